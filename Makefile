@@ -39,7 +39,7 @@ growth:
 	$(GO) test -count=1 -timeout 2h -v ./testground/internal/campaign/growth -run FullRepo -growth.files 1000000
 
 # Cross-compile the command, and vet everything, for each supported system.
-SYSTEMS = darwin/amd64 darwin/arm64 windows/amd64 windows/arm64 linux/arm64
+SYSTEMS = darwin/amd64 darwin/arm64 windows/amd64 windows/arm64 linux/arm64 linux/arm
 systems:
 	@set -e; for system in $(SYSTEMS); do \
 		echo "build for $$system"; \
@@ -134,6 +134,19 @@ operate:
 	$(GO) test -count=1 -timeout 30m ./deploy -run TestCluster -deploy.cluster
 	$(GO) test -count=1 -timeout 30m ./deploy -run TestApply -deploy.kubernetes
 	$(GO) test -count=1 -timeout 2h ./testground/internal/campaign/durability -run TestStorageLimit -v -durability.load 1h
+
+# docs/deploy.md on a real Docker engine, then partitions, crashes and an upgrade. It tests the current commit, and pulls
+# no image. CLUSTER names a folder with ipfs-cluster-service and ipfs-cluster-ctl; without it, their profile is skipped.
+.PHONY: containers
+containers:
+	trap 'deploy/containers/images remove' EXIT; deploy/containers/images make $(CLUSTER) && \
+		$(GO) test -count=1 -timeout 1h -v ./deploy/containers -containers.engine
+
+# The quick tests with 32-bit words, on Linux for amd64.
+.PHONY: 386
+PACKAGES = ./...
+386:
+	GOARCH=386 CGO_ENABLED=0 $(GO) test -timeout 30m $(PACKAGES)
 
 # Random simulations, most of them with faults of all kinds, until one fails:
 # make soak MINUTES=60 JOBS=2
