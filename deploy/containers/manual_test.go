@@ -6,12 +6,11 @@ import (
 	"testing"
 )
 
-// TestManual follows the manual word for word, and leaves its image to the later tests.
+// TestManual follows the manual word for word.
 func TestManual(t *testing.T) {
 	l := newLab(t)
 	lines := l.manual("flash-crowd compose")
 	l.follow(lines[:len(lines)-1]...)
-	l.sh("docker tag p2pnode:dev p2pnode-test:now")
 	l.sh("docker volume inspect p2pnode_{bootstrap-{0,1,2},gateway}")
 	l.sh("docker network inspect -f '{{.Internal}}' p2pnode_lab | grep true")
 	confinement := l.sh("docker ps -q %s | xargs docker inspect -f '{{.Config.User}} {{with .HostConfig}}{{.ReadonlyRootfs}} {{.CapDrop}} {{.Memory}}{{end}}' | uniq -c", ours)
