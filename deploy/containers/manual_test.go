@@ -23,7 +23,10 @@ func TestManual(t *testing.T) {
 	cid := l.sh("echo hello | docker exec -i %s p2pnode add -q -", peer)
 	address := l.sh("docker inspect -f '{{.NetworkSettings.Networks.p2pnode_lab.IPAddress}}' %s", l.names("gateway")[0])
 	l.sh("curl -fsS --noproxy '*' -H 'Host: 127.0.0.1:8080' http://%s:8080/ipfs/%s | grep hello", address, cid)
-	l.sh("docker exec %s p2pnode share --bundle /etc/ssl", peer) // needs a temporary file
+
+	// These two write outside a repo.
+	ticket := l.sh("echo hello | docker exec -i %s p2pnode share --bundle -", peer)
+	l.sh("docker run --rm --read-only --network p2pnode_lab -w /data p2pnode:dev get %s", ticket)
 
 	l.follow(lines[len(lines)-1])
 	if left := l.sh("docker ps -aq %s; docker volume ls -q %[1]s", ours); left != "" {
