@@ -9,12 +9,16 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
 )
 
-var engine = flag.Bool("containers.engine", false, "use this machine's Docker engine, after ./images make")
+var (
+	peers  = flag.Int("containers.peers", 20, "replaces the manual's 20 peers on a slow machine; at least 5")
+	engine = flag.Bool("containers.engine", false, "use this machine's Docker engine, after ./images make")
+)
 
 const (
 	ours = "--filter label=com.docker.compose.project=p2pnode"
@@ -122,16 +126,20 @@ func (l lab) daemons() []string { return l.names("bootstrap|peer|gateway|store")
 
 func (l lab) awaitConnected() {
 	l.t.Helper()
-	for _, name := range l.daemons() {
-		l.until("docker exec %s p2pnode status -q --min-peers 1", name)
-	}
+	l.onEach(l.daemons(), "status -q --min-peers 1")
+}
+
+// onEach runs a command in several containers at once until it succeeds in all, and returns the sorted output.
+func (l lab) onEach(names []string, command string) string {
+	l.t.Helper()
+	return l.until("printf '%%s\\n' %s | xargs -P0 -I@ bash -o pipefail -c 'docker exec @ p2pnode %s' | sort", strings.Join(names, " "), command)
 }
 
 // manual returns the lines of the block of commands in docs/deploy.md that contains a phrase.
 func (l lab) manual(phrase string) []string {
 	for i, block := range strings.Split(l.sh("cat docs/deploy.md"), "```") {
 		if i%2 == 1 && strings.Contains(block, phrase) {
-			return strings.Split(strings.TrimSpace(block), "\n")
+			return strings.Split(strings.TrimSpace(strings.ReplaceAll(block, "20", strconv.Itoa(*peers))), "\n")
 		}
 	}
 	l.t.Fatalf("docs/deploy.md has no commands with %q", phrase)

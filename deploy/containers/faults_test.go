@@ -7,7 +7,6 @@ import (
 )
 
 const (
-	up        = "deploy/compose --profile peers up -d --scale peer=20"
 	fileSize  = 8 << 20
 	largeSize = 600 << 20 // above a container's memory limit
 )
@@ -103,7 +102,7 @@ func (r *trial) converge(members, keys []string) string {
 // transfer has one peer add a file, and others fetch it at once. A command dies with its container, and is repeated.
 func (r *trial) transfer(size int, from string, to ...string) {
 	f := r.add(from, size)
-	r.until("printf '%%s\\n' %s | xargs -P0 -I@ sh -c 'docker exec @ p2pnode pin add --timeout 4m %s | grep .'", strings.Join(to, " "), f.cid)
+	r.onEach(to, "pin add --timeout 4m "+f.cid+" | grep .")
 	for _, name := range append([]string{from}, to...) {
 		r.pins[name] = append(r.pins[name], f)
 	}
@@ -111,9 +110,7 @@ func (r *trial) transfer(size int, from string, to ...string) {
 
 // underLoad runs a command during transfers and edits. Every daemon must keep its identity.
 func (r *trial) underLoad(command string) {
-	identities := func() string {
-		return r.until("for c in %s; do docker exec $c p2pnode id | sed -n 1p; done", strings.Join(r.daemons(), " "))
-	}
+	identities := func() string { return r.onEach(r.daemons(), "id | sed -n 1p") }
 	before := identities()
 	r.transfer(fileSize, r.peers[0], r.peers[1:]...)
 	r.edit(r.members...)
@@ -145,7 +142,7 @@ func (r *trial) partition() {
 	move := func(from, to string) {
 		const line = "docker network disconnect %s %s; docker network connect --alias %s %s %[2]s"
 		r.sh(line, from, r.names("bootstrap-2")[0], "bootstrap-2", to)
-		for _, name := range r.peers[2:12] {
+		for _, name := range r.peers[2 : 2+len(r.peers)/2] {
 			r.sh(line, from, name, "peer", to)
 		}
 	}
@@ -161,7 +158,7 @@ func (r *trial) partition() {
 
 // crash kills all containers at once, and recreates them on their volumes.
 func (r *trial) crash() {
-	r.underLoad("docker ps -q " + ours + " | xargs docker kill; " + up + " --force-recreate")
+	r.underLoad("docker ps -q " + ours + " | xargs docker kill; " + r.manual("flash-crowd compose")[3] + " --force-recreate")
 }
 
 // loseVolumes replaces a peer and a bootstrap peer by empty ones.

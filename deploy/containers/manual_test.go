@@ -1,6 +1,7 @@
 package containers
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -14,7 +15,7 @@ func TestManual(t *testing.T) {
 	l.sh("docker volume inspect p2pnode_{bootstrap-{0,1,2},gateway}")
 	l.sh("docker network inspect -f '{{.Internal}}' p2pnode_lab | grep true")
 	confinement := l.sh("docker ps -q %s | xargs docker inspect -f '{{.Config.User}} {{with .HostConfig}}{{.ReadonlyRootfs}} {{.CapDrop}} {{.Memory}}{{end}}' | uniq -c", ours)
-	if confinement != "24 65532:65532 true [ALL] 536870912" {
+	if confinement != fmt.Sprint(*peers+4, " 65532:65532 true [ALL] 536870912") {
 		t.Errorf("number, user, read-only root, dropped capabilities and memory limit:\n%s", confinement)
 	}
 
