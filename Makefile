@@ -148,6 +148,15 @@ PACKAGES = ./...
 386:
 	GOARCH=386 CGO_ENABLED=0 $(GO) test -timeout 30m $(PACKAGES)
 
+# The tour of the commands as arm64 and as arm, against a native peer. It needs Debian's qemu-user.
+.PHONY: arm
+arm:
+	set -e; for pair in arm64:aarch64 arm:arm; do \
+		program="$(CURDIR)/bin/p2pnode-$${pair%:*}"; \
+		GOARCH=$${pair%:*} CGO_ENABLED=0 $(GO) build -o "$$program" ./cmd/p2pnode; \
+		$(GO) test -count=1 ./testground/internal/campaign/tour -tour.program "$$program" -tour.wrapper qemu-$${pair#*:}; \
+	done
+
 # Random simulations, most of them with faults of all kinds, until one fails:
 # make soak MINUTES=60 JOBS=2
 MINUTES ?= 10
