@@ -12,6 +12,7 @@ func TestManual(t *testing.T) {
 	l := newLab(t)
 	lines := l.manual("flash-crowd compose")
 	l.follow(lines[:len(lines)-1]...)
+	l.sh("docker run --rm --network none p2pnode:dev version | sed -n 1p | grep -vE 'dirty|source'")
 	l.sh("docker volume inspect p2pnode_{bootstrap-{0,1,2},gateway}")
 	l.sh("docker network inspect -f '{{.Internal}}' p2pnode_lab | grep true")
 	confinement := l.sh("docker ps -q %s | xargs docker inspect -f '{{.Config.User}} {{with .HostConfig}}{{.ReadonlyRootfs}} {{.CapDrop}} {{.Memory}}{{end}}' | uniq -c", ours)
