@@ -142,11 +142,13 @@ containers:
 	trap 'deploy/containers/images remove' EXIT; deploy/containers/images make $(CLUSTER) && \
 		$(GO) test -count=1 -timeout 1h -v ./deploy/containers -containers.engine
 
-# The quick tests with 32-bit words, on Linux for amd64. EXEC=qemu-i386 serves a kernel that runs no 32-bit programs.
-.PHONY: 386
+# The quick tests with 32-bit words, on Linux for amd64. If the kernel runs no 32-bit programs, add
+# ARCH=arm EXEC=qemu-arm; Go crashes under qemu-i386 7.2.
+.PHONY: test32
+ARCH = 386
 PACKAGES = ./...
-386:
-	GOARCH=386 CGO_ENABLED=0 $(GO) test -timeout 30m -exec "$(EXEC)" $(PACKAGES)
+test32:
+	GOARCH=$(ARCH) CGO_ENABLED=0 $(GO) test -timeout 30m -exec "$(EXEC)" $(PACKAGES)
 
 # The tour of the commands as arm64 and as arm, against a native peer. It needs Debian's qemu-user.
 .PHONY: arm
