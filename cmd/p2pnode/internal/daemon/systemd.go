@@ -35,7 +35,7 @@ func openTold(ctx context.Context, o node.Options) (*node.Node, error) {
 		}
 	}()
 	defer func() { close(opened); <-told }()
-	return node.Open(ctx, o)
+	return openWhenFree(ctx, o)
 }
 
 // notify tells systemd how far a service of Type=notify is; see sd_notify(3).
