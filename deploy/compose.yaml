@@ -40,7 +40,7 @@ x-store: &store
   profiles: [cluster]
   command: [daemon, --network, lab, --no-mdns, --gateway, "off", --metrics, "0.0.0.0:9100", --kubo-api, "127.0.0.1:5001"]
 
-# Members of ipfs-cluster find each other by mDNS.
+# Members of ipfs-cluster find each other by the addresses in cluster.env: not every network carries mDNS.
 x-member: &member
   image: ipfs/ipfs-cluster:v1.1.6
   profiles: [cluster]
