@@ -73,7 +73,9 @@ func newLab(t *testing.T) lab {
 		if t.Failed() {
 			t.Log(l.try("docker ps -aq %s | xargs -rtn1 docker logs --tail 10 2>&1", ours))
 		}
+		volumes := l.sh("docker ps -aq %s | xargs -r docker inspect -f '{{range .Mounts}}{{.Name}} {{end}}'", ours)
 		l.sh("deploy/compose --profile peers --profile cluster down --volumes; docker network prune -f %s; docker rmi -f p2pnode:dev", ours)
+		l.sh("xargs -r docker volume rm -f <<<'%s'", volumes) // Compose 1.29 leaves those of recreated peers
 	})
 	return l
 }
