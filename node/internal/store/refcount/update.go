@@ -101,7 +101,7 @@ func (x *Index) countUnwatched(ctx context.Context, all bool) error {
 	return x.finish(err)
 }
 
-// replace gives roots their new classes. It counts the gains before the losses, so the blocks that pass from one root
+// replace gives roots their new classes and CIDs. It counts the gains before the losses, so the blocks that pass from one root
 // to another are not read.
 func (x *Index) replace(ctx context.Context, counted *derived.Table, roots []Root) error {
 	var losses []reference
@@ -110,7 +110,11 @@ func (x *Index) replace(ctx context.Context, counted *derived.Table, roots []Roo
 		record, err := counted.Get(r.ID)
 		if record != "" {
 			old = Class(record[0])
-			r.Cid, err = cid.Cast([]byte(record[1:]))
+			var was cid.Cid
+			was, err = cid.Cast([]byte(record[1:]))
+			if r.Cid = cmp.Or(r.Cid, was); r.Cid != was {
+				losses, old = append(losses, reference{was, old}), 0
+			}
 		}
 		if old&^r.Class != 0 {
 			losses = append(losses, reference{r.Cid, old &^ r.Class})
