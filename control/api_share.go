@@ -1,6 +1,7 @@
 package control
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"iter"
@@ -28,6 +29,9 @@ type ShareOptions struct {
 	Legacy  bool          // older versions can read the ticket; any peer with the CID is served
 
 	Internet bool // the ticket's holders meet through the public IPFS network
+
+	Live   string // identifies a live share, of which the content is the newest version; see node.ShareOptions
+	Update bool   // the live share must exist
 }
 
 // RouteOptions adds NAT traversal methods to a running node.
@@ -45,6 +49,10 @@ func (o *ShareOptions) addTo(q url.Values) {
 	q.Set("public", strconv.FormatBool(o.Public))
 	q.Set("private", strconv.FormatBool(!o.Public && !o.Legacy))
 	setFlag(q, "internet", o.Internet)
+	setFlag(q, "update", o.Update)
+	if o.Live != "" {
+		q.Set("live", o.Live)
+	}
 	if o.Expires != 0 {
 		q.Set("expires", o.Expires.String())
 	}
@@ -61,6 +69,8 @@ type Share struct {
 	Public  bool      `json:"public,omitempty"`   // the CID is advertised, and served to any peer
 	Legacy  bool      `json:"legacy,omitempty"`   // a legacy ticket exists, so any peer with the CID is served
 	InPlace bool      `json:"in_place,omitempty"` // see Client.InPlace
+	Live    string    `json:"live,omitempty"`     // see ShareOptions; a list then has the share's key as Cid
+	Version string    `json:"version,omitempty"`  // the newest root of a live share
 
 	Tickets   []IssuedTicket `json:"tickets,omitempty"`   // the live ones, oldest first
 	Receivers []Receiver     `json:"receivers,omitempty"` // current and recent downloaders
@@ -155,8 +165,12 @@ func (s *server) addRoutes(ctx context.Context, r *request, portMapping bool) (a
 }
 
 func shareOf(s node.Share) Share {
-	return Share{Cid: s.Cid.String(), Name: s.Name, Size: s.Size, Folder: s.Folder, Created: s.Created, Expires: s.Expires,
-		Public: s.Public, Legacy: s.Legacy, InPlace: s.InPlace}
+	x := Share{Cid: s.Cid.String(), Name: s.Name, Size: s.Size, Folder: s.Folder, Created: s.Created, Expires: s.Expires,
+		Public: s.Public, Legacy: s.Legacy, InPlace: s.InPlace, Live: s.Live}
+	if s.Version.Defined() {
+		x.Version = s.Version.String()
+	}
+	return x
 }
 
 // share reads how something is to be shared, or nil if it is not. A client that does not ask for a private ticket
@@ -165,8 +179,9 @@ func (p *params) share() *node.ShareOptions {
 	if !p.flag("share") {
 		return nil
 	}
-	o := &node.ShareOptions{Name: p.text("name"), Public: p.flag("public"), Legacy: !p.flag("private"), Internet: p.flag("internet")}
-	if o.Internet && (o.Public || p.text("private") == "") { // a client that knows this parameter proves tickets
+	o := &node.ShareOptions{Name: p.text("name"), Public: p.flag("public"), Legacy: !p.flag("private"), Internet: p.flag("internet"),
+		Live: p.text("live"), Update: p.flag("update")}
+	if (o.Internet || o.Live != "") && (o.Public || p.text("private") == "") { // a client that knows these parameters proves tickets
 		o.Legacy = false
 	}
 	if text := p.text("expires"); text != "" {
@@ -187,6 +202,8 @@ func (s *server) shares(ctx context.Context, r *request) (any, error) {
 			return nil, r.err
 		}
 		return nil, s.sendShareOf(ctx, r.out, root)
+	case r.query.Has("live"):
+		return nil, s.sendLive(ctx, r)
 	case r.text("limit") != "":
 		return s.firstShares(ctx, r)
 	case r.flag("served"):
@@ -247,10 +264,10 @@ func (s *server) sendShare(ctx context.Context, out *stream, x node.Share) error
 	for _, t := range tickets {
 		item.Tickets = append(item.Tickets, IssuedTicket(t))
 	}
-	for _, to := range s.node.Receivers(x.Cid) {
+	for _, to := range s.node.Receivers(cmp.Or(x.Version, x.Cid)) {
 		item.Receivers = append(item.Receivers, Receiver{to.Peer.String(), to.Of, to.Leaves})
 	}
-	item.Out = s.node.IsOut(x.Cid)
+	item.Out = s.node.IsOut(cmp.Or(x.Version, x.Cid))
 	return out.item(item)
 }
 

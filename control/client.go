@@ -165,10 +165,14 @@ var errEnough = errors.New("enough")
 
 // items yields the items of a stream as they come.
 func items[T any](ctx context.Context, c *Client, route string, query url.Values) iter.Seq2[T, error] {
+	return itemsBy[T](ctx, c, http.MethodGet, route, query)
+}
+
+func itemsBy[T any](ctx context.Context, c *Client, method, route string, query url.Values) iter.Seq2[T, error] {
 	return func(yield func(T, error) bool) {
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
-		err := c.call(ctx, http.MethodGet, route, query, func(kind string, line []byte) error {
+		err := c.call(ctx, method, route, query, func(kind string, line []byte) error {
 			var v T
 			if kind != kindItem {
 				return nil

@@ -30,6 +30,8 @@ func features() []feature {
 		{name: "internet-tickets", route: "doc/share", param: "internet"},
 		{name: "in-place", route: "add", param: "in-place"},
 		{name: "in-place", route: "add", param: "loan"},
+		{name: "live-shares", route: "add", param: "live"},
+		{name: "live-shares", route: "shares/ls", param: "live"},
 		{name: "doc-match", route: "doc/ls", param: "match"},
 		{name: "compact-now", route: "doc/compact", param: "now"},
 		{name: featureLongValues, probe: "transfers"},

@@ -108,6 +108,9 @@ func (s *server) fileRoutes() []route {
 		{"GET", "shares/ticket", s.events(with((*params).cid, s.ticket))},
 		{"POST", "tickets/open", s.events(s.openTicket)},
 		{"POST", "routes/add", s.events(with(flag("port-mapping"), s.addRoutes))},
+		// api_live.go
+		{"POST", "live/newest", s.events(checked(s.newest))},
+		{"POST", "live/follow", s.events(endless(checked(s.follow)))},
 	}
 }
 

@@ -50,6 +50,12 @@ type ShareOptions struct {
 	// ticket's rendezvous key. Peers there need the ticket, even with Public. It cannot be combined with Legacy or
 	// Options.PSK. Options.Internet makes it the default except for legacy tickets.
 	Internet bool
+	// Live makes the content the newest version of a live share, whose ticket stays the same; see Node.Follow. It
+	// identifies the share in this repo, as a folder's path can, and is sent to no peer. The first add sets the terms,
+	// and others are ErrLiveTerms. Public then also publishes /ipns/ and the share's CID as a name.
+	Live string
+	// Update continues a live share under its terms, and fails with ErrNotShared if that has ended.
+	Update bool
 }
 
 func (o *ShareOptions) private() bool { return o != nil && !o.Public && !o.Legacy }
@@ -65,6 +71,10 @@ type Share struct {
 	Public  bool      `json:"public,omitempty"`   // has a public ticket
 	Legacy  bool      `json:"legacy,omitempty"`   // has a legacy ticket
 	InPlace bool      `json:"in_place,omitempty"` // was shared with AddOptions.InPlace alone
+
+	// A live share is listed by the CID of its key.
+	Live    string  `json:"live,omitempty"`   // see ShareOptions
+	Version cid.Cid `json:"version,omitzero"` // its newest root
 }
 
 // openShares opens the private blocks' labels and the tickets.
@@ -87,13 +97,17 @@ func (n *Node) openShares(ctx context.Context) (err error) {
 		Protect:   n.access.Protect,
 		Changed:   n.holders.Issued,
 		Unprovide: func(ctx context.Context, keys ...cid.Cid) error { return n.provider.Unprovide(ctx, keys...) },
-		Remove:    n.keeper.Remove,
+		Remove:    n.removeShared,
 		Logger:    n.log,
+
+		AcceptVersion: n.acceptVersion,
+		RecordLive:    func(ctx context.Context) error { return n.keeper.Record(ctx, share.Previous{}) },
 	})
 	if err != nil {
 		return err
 	}
 	n.keeper.Add(n.shares)
+	n.keeper.AddOptional(share.Previous{Shares: n.shares})
 	n.keeper.Watch(n.access.RootChanged)
 	n.background("keyring", func(context.Context) error { n.holders.Load(); return nil })
 	n.background("shares", n.shares.Run)
@@ -135,10 +149,16 @@ func (n *Node) share(ctx context.Context, root unixfs.Link, o ShareOptions, inPl
 	if s.Folder {
 		s.Size = root.Tsize
 	}
-	if s, err = n.shares.Issue(ctx, s, share.Ticket{Name: o.Name, Expires: o.Expires, Public: o.Public, Legacy: o.Legacy, Internet: o.Internet}); err != nil {
-		return fmt.Errorf("share %s: %w", root.Cid, err)
+	terms := share.Ticket{Name: o.Name, Expires: o.Expires, Public: o.Public, Legacy: o.Legacy, Internet: o.Internet}
+	if o.Live != "" || o.Update {
+		s, err = n.publish(ctx, s, terms, o)
+	} else {
+		s, err = n.shares.Issue(ctx, s, terms)
 	}
-	if err := n.provide(ctx, s.Root().Advertise...); err != nil || issued == nil || n.host == nil {
+	if err != nil || o.Update && !s.Public() { // whose only key is advertised already
+		return opError("share "+root.Cid.String(), err)
+	}
+	if err := n.provide(ctx, s.Root().Advertise...); err != nil || issued == nil || n.host == nil || o.Update {
 		return err
 	}
 	text := n.ticketText(ctx, s)
@@ -153,7 +173,7 @@ func (n *Node) Shares(ctx context.Context) iter.Seq2[Share, error] {
 
 func shareOf(s share.Share) Share {
 	return Share{Cid: s.Cid, Name: s.Newest().Name, Size: s.Size, Folder: s.Folder, Created: s.Created,
-		Expires: s.Expires(), Public: s.Public(), Legacy: s.Legacy(), InPlace: s.InPlace}
+		Expires: s.Expires(), Public: s.Public(), Legacy: s.Legacy(), InPlace: s.InPlace, Live: string(s.Live.ID), Version: s.Live.Head.Root}
 }
 
 // FindShare returns the share of a root, or ErrNotShared.

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
+	"github.com/p2pnode/p2pnode/node/internal/access/holders"
 	"github.com/p2pnode/p2pnode/node/internal/access/share"
 )
 
@@ -96,7 +98,7 @@ func (n *Node) Withdraw(ctx context.Context, textOrID string) (_ cid.Cid, err er
 
 // OpenTicket accepts a ticket; read its content by the returned CID. The node exchanges that content only with peers
 // that prove the same ticket, also after a restart. Pinning makes it public. A legacy or public ticket involves no
-// proof, and is forgotten at Close.
+// proof, and is forgotten at Close. The CID of a live ticket is that of [Node.Newest].
 func (n *Node) OpenTicket(ctx context.Context, text string) (_ Share, err error) {
 	ctx, call, err := n.life.Admit(ctx)
 	if err != nil {
@@ -104,25 +106,31 @@ func (n *Node) OpenTicket(ctx context.Context, text string) (_ Share, err error)
 	}
 	defer call.End(&err)
 	t, err := ticket.Parse(text)
-	if err == nil {
-		err = n.shares.Recall(ctx, t.Secret)
-	}
-	switch {
-	case err != nil:
+	if err != nil {
 		return Share{}, err
-	case t.Expired(time.Now()):
-		err = fmt.Errorf("%w, on %s", ErrExpired, t.Expires.Local().Format(time.DateTime))
-	case n.shares.Withdrawn(t.Secret):
-		err = ErrWithdrawn
-	case n.host == nil:
-		err = ErrOffline
-	default:
-		err = n.receive(ctx, t)
+	}
+	var newest holders.Version
+	if err = n.openTicket(ctx, t); err == nil && t.Live {
+		newest, err = n.holders.Newest(ctx, t)
 	}
 	if err != nil {
 		return Share{}, fmt.Errorf("open ticket: %w", err)
 	}
-	return Share{Cid: t.Root, Name: t.Name, Size: t.Size, Folder: t.Folder, Expires: t.Expires}, nil
+	return Share{Cid: cmp.Or(newest.Cid, t.Root), Name: t.Name, Size: t.Size, Folder: t.Folder, Expires: t.Expires, Version: newest.Cid}, nil
+}
+
+func (n *Node) openTicket(ctx context.Context, t ticket.Ticket) error {
+	switch err := n.shares.Recall(ctx, t.Secret); {
+	case err != nil:
+		return err
+	case t.Expired(time.Now()):
+		return fmt.Errorf("%w, on %s", ErrExpired, t.Expires.Local().Format(time.DateTime))
+	case n.shares.Withdrawn(t.Secret):
+		return ErrWithdrawn
+	case n.host == nil:
+		return ErrOffline
+	}
+	return n.receive(ctx, t)
 }
 
 // receive has the holders of a ticket met from now on.

@@ -2,6 +2,7 @@ package dag
 
 import (
 	"context"
+	"maps"
 
 	"github.com/ipfs/go-cid"
 
@@ -62,6 +63,9 @@ func visitOf(c cid.Cid) visits {
 
 // Len returns the number of blocks.
 func (s *Set) Len() int { return len(s.blocks) }
+
+// Clone returns a copy.
+func (s *Set) Clone() *Set { return &Set{maps.Clone(s.blocks), maps.Clone(s.absent)} }
 
 // Has reports whether the set has the content of c, by any CID.
 func (s *Set) Has(c cid.Cid) bool {

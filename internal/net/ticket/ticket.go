@@ -77,6 +77,9 @@ type Ticket struct {
 	// Internet means that the holders meet through the public IPFS network. It implies Proof. Such a ticket is of
 	// version 3, which programs that cannot meet there refuse.
 	Internet bool
+	// Live means that Root is the CID of a key, which signs the root of each version. It implies Proof. Such a ticket
+	// is of version 4, which programs that cannot follow it refuse.
+	Live bool
 }
 
 // Key is what those are found by who have what a ticket is for. It says nothing to who has no ticket.
@@ -108,6 +111,7 @@ const (
 	versionPlain    = 1
 	versionProof    = 2
 	versionInternet = 3
+	versionLive     = 4
 )
 
 // The flags.
@@ -115,10 +119,11 @@ const (
 	folder  = 1 << iota
 	expires // a time follows
 	private
-	named   // a network follows
-	leaf    // the root is a block of bytes, and no node of a DAG
-	anyRoot // the root is a whole CID: not version 1 with SHA-256
-	anyPeer // the peer has a whole ID: not an Ed25519 key
+	named        // a network follows
+	leaf         // the root is a block of bytes, and no node of a DAG
+	anyRoot      // the root is a whole CID: not version 1 with SHA-256
+	anyPeer      // the peer has a whole ID: not an Ed25519 key
+	liveInternet // a live ticket is an internet ticket too
 )
 
 var (
@@ -160,7 +165,10 @@ func (t Ticket) String() string {
 		rest = append(rest, key...)
 	}
 	version := byte(versionPlain)
-	if t.Internet {
+	if t.Live {
+		version = versionLive
+		set(liveInternet, t.Internet)
+	} else if t.Internet {
 		version = versionInternet
 	} else if t.Proof {
 		version = versionProof
@@ -220,11 +228,12 @@ func decodeFile(b []byte, _ bool) (t Ticket, err error) {
 	if crc32.Checksum(b, checksum) != sum {
 		return t, ErrDamaged
 	}
-	if b[0] < versionPlain || b[0] > versionInternet {
+	if b[0] < versionPlain || b[0] > versionLive {
 		return t, ErrNewer
 	}
-	t.Proof, t.Internet = b[0] >= versionProof, b[0] == versionInternet
 	flags, r := b[1], newReader(b[2:])
+	t.Proof, t.Live = b[0] >= versionProof, b[0] == versionLive
+	t.Internet = b[0] == versionInternet || t.Live && flags&liveInternet != 0
 	t.Folder = flags&folder != 0
 	if flags&anyRoot != 0 {
 		root, err := cid.Cast(r.Sized(sizeMax))
@@ -239,6 +248,7 @@ func decodeFile(b []byte, _ bool) (t Ticket, err error) {
 		r.Require(err == nil)
 		t.Root = cid.NewCidV1(codec, hash)
 	}
+	r.Require(!t.Live || t.Root.Defined() && t.Root.Type() == cid.Libp2pKey)
 	r.Copy(t.Secret[:])
 	t.Size = r.Uvarint()
 	t.Name = string(r.Sized(NameSizeMax))

@@ -5,6 +5,8 @@
 // records under a rendezvous key that reveals nothing to outsiders. It routes each fetch so that only proven peers
 // see a private CID. node/internal/access/labels labels the private blocks, and node/internal/access/share issues the tickets.
 //
+// The holders of a live share also pass on its heads: see head.go and follow.go.
+//
 // Invariant: a peer receives a private block, or its CID, only while it has proven a live ticket whose DAG contains
 // that block.
 package holders
@@ -64,6 +66,7 @@ type Holders struct {
 	o        Options
 	net      Network // zero when offline
 	proofs   *reqresp.Protocol
+	heads    *reqresp.Protocol
 	began    time.Time
 	salt     string        // of decoys
 	meetings chan struct{} // a token for each that runs
@@ -77,28 +80,33 @@ type Holders struct {
 	grants  map[peer.ID]map[labels.Scope]struct{} // the tickets that connected peers have proven
 	lanes   map[*lane]struct{}                    // running fetches by ticket
 	stalled map[*wait]struct{}                    // fetches that are reconnecting to their sources
+	news    chan struct{}                         // closed and replaced when a ticket ends or gets a head
 }
 
 // Open reads the received tickets from the state.
 func Open(ctx context.Context, o Options) (*Holders, error) {
 	h := &Holders{o: o, began: time.Now(), salt: rand.Text(), meetings: make(chan struct{}, meetingsMax), ring: newKeyring(),
 		grants: make(map[peer.ID]map[labels.Scope]struct{}), lanes: make(map[*lane]struct{}),
-		stalled: make(map[*wait]struct{})}
+		stalled: make(map[*wait]struct{}), news: make(chan struct{})}
 	h.proofs = &reqresp.Protocol{Life: o.Life, RequestSize: 1 + sha256.Size, AnswerSize: sha256.Size,
 		Timeout: proofTime, AnswersPerPeerMax: answersPerPeerMax}
+	h.heads = &reqresp.Protocol{Life: o.Life, RequestSize: headRequestSize, AnswerSize: headAnswerSize,
+		Timeout: headWait + proofTime, AnswersPerPeerMax: receivedMax}
 	if err := h.loadReceived(ctx); err != nil {
 		return nil, err
 	}
 	return h, nil
 }
 
-// Attach answers proofs on a network until detach is called. It must be called before the exchange runs.
+// Attach answers proofs and requests for heads on a network until detach is called. It must be called before the exchange runs.
 func (h *Holders) Attach(net Network) (detach func()) {
 	h.net = net
 	gone := &network.NotifyBundle{DisconnectedF: func(_ network.Network, c network.Conn) { h.revokeIfGone(c.RemotePeer()) }}
 	net.Host.Network().Notify(gone)
 	net.Host.SetStreamHandler(protocolID, h.proofs.Handler(h.respond))
+	net.Host.SetStreamHandler(headProtocolID, h.heads.Handler(h.respondHead))
 	return func() {
+		net.Host.RemoveStreamHandler(headProtocolID)
 		net.Host.RemoveStreamHandler(protocolID)
 		net.Host.Network().StopNotify(gone)
 	}

@@ -1,6 +1,7 @@
 package holders
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -17,17 +18,20 @@ import (
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
 	"github.com/p2pnode/p2pnode/node/internal/access/labels"
 	"github.com/p2pnode/p2pnode/node/internal/access/share"
+	"github.com/p2pnode/p2pnode/node/internal/routing/namesys"
 )
 
 // held is a ticket that this node has issued or received. It is replaced, never changed.
 type held struct {
 	ticket.Ticket
-	scope  labels.Scope // identifies it, and labels the blocks that came by it
-	key    cid.Cid      // of its provider records
-	since  time.Time    // issued, or opened last
-	dag    *explored
-	issued bool
-	listed bool // the root is advertised too
+	scope    labels.Scope // identifies it, and labels the blocks that came by it
+	key      cid.Cid      // of its provider records
+	since    time.Time    // issued, or opened last
+	dag      *explored
+	head     namesys.Head // the newest known, of a live ticket
+	previous cid.Cid      // the version before it, if issued
+	issued   bool
+	listed   bool // the root is advertised too
 	// withdrawn means that the issuer has refused it.
 	withdrawn bool
 }
@@ -35,6 +39,14 @@ type held struct {
 func hold(t ticket.Ticket, since time.Time) *held {
 	id := sha256.Sum256(slices.Concat([]byte("p2pnode ticket scope\x00"), t.Secret[:], t.Root.Bytes()))
 	return &held{Ticket: t, scope: labels.Scope(id[:]), key: t.Secret.Key(), since: since, dag: new(explored)}
+}
+
+// content returns the root of the ticket's DAG, or the key of a live ticket without a head.
+func (t *held) content() cid.Cid { return cmp.Or(t.head.Root, t.Root) }
+
+// roots returns the keys of the ticket in keyring.byRoot.
+func (t *held) roots() []string {
+	return slices.Compact([]string{string(t.Root.Hash()), string(t.content().Hash())})
 }
 
 // over returns why the ticket is good no more, or nil.
@@ -58,25 +70,44 @@ func (t *held) labelScope() labels.Scope {
 
 // explored is what is known of the DAG of a ticket. The tickets of one share have it in common.
 type explored struct {
-	walking sync.Mutex
-	whole   atomic.Bool             // every node was stored when it was walked last
-	blocks  atomic.Pointer[dag.Set] // found by that walk
+	walking sync.Mutex // guards the following two fields
+	root    cid.Cid    // of the last walk
+	size    int        // blocks found by the last walk that began without any
+
+	whole  atomic.Bool             // every node was stored when it was walked last
+	blocks atomic.Pointer[dag.Set] // found by that walk
 
 	consulted atomic.Pointer[consultation] // the last one, of a received ticket
 }
 
 // explore walks the stored DAG of a ticket, unless that was whole before. A proof waits for it, so it reads no leaf.
+//
+// A new version adds its changes to the blocks of the earlier ones, until those have doubled.
 func (h *Holders) explore(ctx context.Context, t *held) {
 	t.dag.walking.Lock()
 	defer t.dag.walking.Unlock()
-	if t.dag.whole.Load() {
+	h.mu.RLock()
+	now := cmp.Or(h.ring.byScope[t.scope], t)
+	h.mu.RUnlock()
+	root, marks, whole := now.content(), new(dag.Set), true
+	if known := t.dag.blocks.Load(); t.dag.whole.Load() && t.dag.root == root {
 		return
+	} else if t.dag.whole.Load() && known.Len() <= 2*t.dag.size {
+		marks = known.Clone()
 	}
-	marks, whole := new(dag.Set), true
-	err := dag.Walker{Blocks: h.o.Store, IsLeaf: h.o.IsLeaf, Seen: marks}.Walk(ctx, t.Root, func(n *dag.Node) error {
+	anew := marks.Len() == 0
+	walker := dag.Walker{Blocks: h.o.Store, IsLeaf: h.o.IsLeaf, Seen: marks}
+	visit := func(n *dag.Node) error {
 		whole = whole && (n.Err == nil || n.State == dag.InPlace)
 		return nil
-	})
+	}
+	err := walker.Walk(ctx, root, visit)
+	if anew && now.previous.Defined() {
+		err = cmp.Or(err, walker.Walk(ctx, now.previous, visit))
+	}
+	if t.dag.root = root; anew {
+		t.dag.size = marks.Len()
+	}
 	t.dag.blocks.Store(marks)
 	t.dag.whole.Store(whole && err == nil) // or the next walk finds the rest
 }
@@ -108,8 +139,10 @@ func (r *keyring) put(t *held) {
 	if old := r.withKey(t.key); old != nil {
 		r.remove(old)
 	}
-	root := string(t.Root.Hash())
-	r.byScope[t.scope], r.byKey[string(t.key.Hash())], r.byRoot[root] = t, t, append(r.byRoot[root], t)
+	r.byScope[t.scope], r.byKey[string(t.key.Hash())] = t, t
+	for _, root := range t.roots() {
+		r.byRoot[root] = append(r.byRoot[root], t)
+	}
 	if !t.issued {
 		i := sort.Search(len(r.byAge), func(i int) bool { return r.byAge[i].since.After(t.since) })
 		r.byAge = slices.Insert(r.byAge, i, t)
@@ -128,9 +161,10 @@ func (r *keyring) remove(t *held) {
 	delete(r.byScope, t.scope)
 	delete(r.byKey, string(t.key.Hash()))
 	r.byHint[t.hint()] = slices.DeleteFunc(r.byHint[t.hint()], is)
-	root := string(t.Root.Hash())
-	if r.byRoot[root] = slices.DeleteFunc(r.byRoot[root], is); len(r.byRoot[root]) == 0 {
-		delete(r.byRoot, root)
+	for _, root := range t.roots() {
+		if r.byRoot[root] = slices.DeleteFunc(r.byRoot[root], is); len(r.byRoot[root]) == 0 {
+			delete(r.byRoot, root)
+		}
 	}
 }
 
@@ -193,6 +227,7 @@ func (h *Holders) Issued(s share.Share) {
 		h.newer[s.Cid] = true
 	}
 	internet := h.replace(s)
+	h.wakeFollowers()
 	h.mu.Unlock()
 	h.Reconsider()
 	if internet {
@@ -213,6 +248,7 @@ func (h *Holders) replace(s share.Share) (internet bool) {
 	for _, x := range s.Tickets {
 		t := hold(s.Ticket(x), x.Created)
 		t.dag, t.issued, t.listed = blocks, true, x.Public
+		t.head, t.previous = s.Live.Head, s.Live.Previous
 		h.ring.put(t)
 		internet = internet || t.Internet
 	}
@@ -233,8 +269,8 @@ func (h *Holders) above(ctx context.Context, c cid.Cid, fits func(*held) bool) *
 		return t
 	}
 	tickets := lookup(h, func(r keyring) (list []*held) {
-		for _, same := range r.byRoot {
-			if t := r.withRoot(same[0].Root); t != nil && fits(t) {
+		for hash := range r.byRoot {
+			if t := r.withRoot(cid.NewCidV1(cid.Raw, []byte(hash))); t != nil && fits(t) {
 				list = append(list, t)
 			}
 		}
@@ -248,11 +284,14 @@ func (h *Holders) above(ctx context.Context, c cid.Cid, fits func(*held) bool) *
 	return nil
 }
 
-// Advertises reports whether key is that of a live ticket whose root is stored.
+// Advertises reports whether key is that of a valid ticket whose root or head is stored.
 func (h *Holders) Advertises(ctx context.Context, key cid.Cid) (bool, error) {
 	t := lookup(h, func(r keyring) *held { return r.withKey(key) })
 	if t == nil || t.over() != nil {
 		return false, nil
+	}
+	if t.Live {
+		return t.head.Root.Defined(), nil
 	}
 	_, err := h.o.Store.Size(ctx, t.Root)
 	if errors.Is(err, block.ErrNotFound) {

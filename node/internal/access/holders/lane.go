@@ -33,6 +33,8 @@ type lane struct {
 	dag    atomic.Pointer[cid.Cid] // root that is fetched as a whole, if any
 	vetted atomic.Bool             // the issuer has answered, or had the time to
 	over   atomic.Pointer[error]   // why the ticket is good no more
+
+	follows atomic.Bool // it fetches nothing, but keeps the proofs for the other lanes of its ticket
 }
 
 // end fails the lane's fetches because its ticket is over.
@@ -108,14 +110,17 @@ func (h *Holders) accompany(ctx context.Context, l *lane) {
 	later.SetLimit(proofsMax)
 	ctx, cancel := context.WithCancel(ctx)
 	defer func() { cancel(); _ = identified.Close(); first.Wait(); _ = later.Wait() }() // neither fails
+	proven := h.followed(t) && !l.follows.Load()                                        // a version may take hundreds of lanes
 	first.Go(func() {
-		if !t.issued {
+		if !t.issued && !proven {
 			h.consultIssuer(ctx, t)
 		}
 		l.vetted.Store(true)
 		h.Reconsider()
 	})
-	first.Go(func() { h.proveToConnected(ctx, t) })
+	if !proven {
+		first.Go(func() { h.proveToConnected(ctx, t) })
+	}
 	var expiry <-chan time.Time
 	if !t.Expires.IsZero() {
 		expiry = time.After(time.Until(t.Expires))

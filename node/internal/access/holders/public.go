@@ -38,10 +38,10 @@ func (r *Reader) publicName(ctx context.Context, c cid.Cid) cid.Cid {
 // avoidHolders keeps a stranger's read from the holders of tickets whose DAGs are not known in full. They would
 // serve this node a private block that has no label here yet, and the stranger would get it.
 func (r *Reader) avoidHolders(ctx context.Context, first cid.Cid) {
-	unknown := func(t *held) bool { return t.Proof && !t.issued && t.over() == nil && !t.dag.whole.Load() }
+	unknown := func(t *held) bool { return t.Proof && !t.issued && t.over() == nil && (t.Live || !t.dag.whole.Load()) }
 	tickets := lookup(r.h, keyring.received)
 	for _, t := range tickets {
-		if unknown(t) {
+		if unknown(t) && !t.Live { // whose holders may always have a later version
 			r.h.explore(ctx, t)
 		}
 	}

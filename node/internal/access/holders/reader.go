@@ -298,7 +298,7 @@ func (r *Reader) FetchDAG(ctx context.Context, root cid.Cid, o exchange.FetchOpt
 	if way := r.h.route(root); t == nil && way.unlisted && !way.private {
 		t = r.h.ticketFor(ctx, way, root)
 	}
-	if before := l.dag.Swap(&root); t != nil && t.over() == nil && (before == nil || *before != root) {
+	if before := l.dag.Swap(&root); t != nil && t.over() == nil && !r.h.followed(t) && (before == nil || *before != root) {
 		r.h.meet(t, l.done)
 	}
 	l.FetchDAG(root, o)

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/ipfs/go-cid"
@@ -15,6 +16,7 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
 	"github.com/p2pnode/p2pnode/node/internal/access/labels"
+	"github.com/p2pnode/p2pnode/node/internal/routing/namesys"
 )
 
 const (
@@ -31,6 +33,8 @@ type receivedRecord struct {
 	Ticket    string    `json:"ticket"`
 	Opened    time.Time `json:"opened"`
 	Withdrawn bool      `json:"withdrawn,omitempty"`
+
+	Head namesys.Head `json:"head,omitzero"`
 }
 
 func (t *held) recordKey() ds.Key { return ds.NewKey(receivedPrefix).ChildString(t.Secret.ID()) }
@@ -55,7 +59,7 @@ func readReceived(ctx context.Context, state ds.Read) (tickets []*held, _ error)
 		}
 		if given, err := ticket.Parse(r.Ticket); err == nil {
 			t := hold(given, r.Opened)
-			t.withdrawn = r.Withdrawn
+			t.withdrawn, t.head = r.Withdrawn, r.Head
 			tickets = append(tickets, t)
 		}
 	}
@@ -106,7 +110,7 @@ func (h *Holders) Receive(ctx context.Context, given ticket.Ticket) error {
 		return nil
 	}
 	if old != nil && old.scope == t.scope {
-		t.dag = old.dag
+		t.dag, t.head = old.dag, old.head
 	}
 	h.ring.put(t)
 	all := h.ring.received()
@@ -115,7 +119,7 @@ func (h *Holders) Receive(ctx context.Context, given ticket.Ticket) error {
 		h.save(ctx, t)
 	}
 	if len(all) > receivedMax {
-		h.forget(ctx, all[0])
+		h.forget(ctx, all[max(slices.IndexFunc(all, func(t *held) bool { return !h.followed(t) }), 0)])
 	}
 	h.Reconsider()
 	return nil
@@ -129,7 +133,7 @@ func (h *Holders) save(ctx context.Context, t *held) {
 }
 
 func (h *Holders) write(ctx context.Context, t *held) error {
-	value, err := json.Marshal(receivedRecord{Ticket: t.String(), Opened: t.since.UTC(), Withdrawn: t.withdrawn})
+	value, err := json.Marshal(receivedRecord{Ticket: t.String(), Opened: t.since.UTC(), Withdrawn: t.withdrawn, Head: t.head})
 	if err != nil {
 		return err
 	}
@@ -154,7 +158,7 @@ func (h *Holders) forget(ctx context.Context, t *held) {
 func (h *Holders) Prune(ctx context.Context, final func() bool) error {
 	h.receiving.Lock()
 	for _, t := range lookup(h, keyring.received) {
-		_, err := h.o.Store.Size(ctx, t.Root)
+		_, err := h.o.Store.Size(ctx, t.content())
 		if errors.Is(err, block.ErrNotFound) && (t.over() != nil || time.Since(t.since) > idleTime) && !h.fetching(t) {
 			h.forget(ctx, t)
 		}

@@ -104,6 +104,9 @@ func (h *Holders) Part(ctx context.Context, root cid.Cid, stays func()) {
 	if t == nil || ctx.Err() != nil {
 		return
 	}
+	if root == t.Root {
+		root = t.content()
+	}
 	needed := func(r exchange.Receiver) bool { return r.Leaves < r.Of && h.connected(r.Peer) }
 	began, fair := time.Now(), min(time.Since(h.began), stayTime)
 	for told := false; slices.ContainsFunc(h.net.Exchange.Receivers(root), needed); told = true {

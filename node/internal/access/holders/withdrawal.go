@@ -84,6 +84,7 @@ func (h *Holders) refused(ctx context.Context, scope labels.Scope) {
 	t := *old
 	t.withdrawn = true
 	h.ring.put(&t)
+	h.wakeFollowers()
 	for l := range h.lanes {
 		if l.ticket.scope == scope {
 			l.end(t.over())

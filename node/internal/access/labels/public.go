@@ -80,14 +80,22 @@ func (l *Labels) mayBeShared(ctx context.Context, c cid.Cid) (bool, error) {
 // Protect labels all of the stored DAG below root, also the blocks that were here before. Those that a public root
 // reaches are served without interruption. The labels are on disk when it returns.
 func (l *Labels) Protect(ctx context.Context, root cid.Cid) error {
-	fresh, err := l.below(ctx, root, func(c cid.Cid) bool {
-		s, labelled := l.label(c)
-		return !labelled || s == Withheld()
-	})
-	if err == nil {
-		err = l.sync(ctx)
-	}
+	fresh, err := l.below(ctx, root, l.unprotected)
 	if err != nil {
+		return fmt.Errorf("label private blocks: %w", err)
+	}
+	return l.ProtectBlocks(ctx, fresh)
+}
+
+func (l *Labels) unprotected(c cid.Cid) bool {
+	s, labelled := l.label(c)
+	return !labelled || s == Withheld()
+}
+
+// ProtectBlocks is Protect for single blocks. It overwrites their list.
+func (l *Labels) ProtectBlocks(ctx context.Context, cids []cid.Cid) error {
+	fresh := slices.DeleteFunc(cids, func(c cid.Cid) bool { return !l.unprotected(c) })
+	if err := l.sync(ctx); err != nil {
 		return fmt.Errorf("label private blocks: %w", err)
 	}
 	l.set(Scope{}, fresh...)

@@ -14,6 +14,7 @@ import (
 const (
 	ticketPrefix   = "ticket/"    // and a ticket's ID → its root
 	deadlinePrefix = "deadline/"  // and a root → the deadline at which its record is out of date
+	livePrefix     = "live/"      // and the key of a live share is set
 	earliestKey    = "earliest"   // → a deadline that no other precedes
 	tombstonesKey  = "tombstones" // → their number
 	internetKey    = "internet"   // is set once a record has had an internet ticket
@@ -58,6 +59,13 @@ func (s *Set) reindex(before, after Share) {
 		if t.Internet {
 			s.index.Set(internetKey, "true")
 		}
+	}
+	if after.IsLive() && len(after.Tickets) > 0 {
+		s.index.Set(livePrefix+after.Cid.KeyString(), "true")
+		s.versions.Store(after.Cid, after)
+	} else if after.IsLive() {
+		s.index.Set(livePrefix+after.Cid.KeyString(), "")
+		s.versions.Delete(after.Cid)
 	}
 	s.schedule(after.Cid, after.deadline())
 }

@@ -49,11 +49,15 @@ type Options struct {
 	Upgrade func() error
 	// Protect makes the stored blocks below a root private, before it gets a ticket that needs proof.
 	Protect func(ctx context.Context, root cid.Cid) error
-	// Changed gets a share whenever its tickets change. An ended share has none. It must not block.
+	// AcceptVersion checks that a new version is stored, and protects a private one, at the cost of its changes.
+	AcceptVersion func(ctx context.Context, old, next cid.Cid, private bool) error
+	// RecordLive names the kind of Previous in the repo, before a live share is written.
+	RecordLive func(context.Context) error
+	// Changed gets a share whenever its tickets or its head change. An ended share has none. It must not block.
 	Changed func(Share)
 	// Unprovide ends the provider records of tickets.
 	Unprovide func(ctx context.Context, keys ...cid.Cid) error
-	// Remove deletes the blocks of an ended share, unless something else needs them.
+	// Remove deletes the blocks of an ended share, unless something else needs them. It also gets the key of a live share.
 	Remove func(ctx context.Context, root cid.Cid) error
 	Logger *slog.Logger
 }
@@ -66,12 +70,15 @@ type Set struct {
 	overdue   []cid.Cid     // at Open: see Watch
 	issued    chan struct{} // a token when the next expiry may have changed
 
+	publishing sync.Mutex // held across Publish
+	versions   sync.Map   // the live shares by their keys; written with changing held
+
 	changing sync.Mutex     // guards the following fields; held from the reading of a record to its writing
 	index    *derived.Table // see index.go
 	queue    []string       // the index's deadlines, each followed by its root, sorted; nil until one has passed
 }
 
-// Open reads only the shares of which a ticket has ended, unless the index is lost.
+// Open reads only the live shares and those of which a ticket has ended, unless the index is lost.
 func Open(ctx context.Context, o Options) (_ *Set, err error) {
 	s := &Set{o: o, issued: make(chan struct{}, 1), index: o.Indexes.Table("shares"),
 		withdrawn: &tombstones{state: o.State, known: make(map[string]bool)}}
@@ -80,6 +87,9 @@ func Open(ctx context.Context, o Options) (_ *Set, err error) {
 		return nil, err
 	}
 	s.overdue, _, err = s.due(ctx)
+	if err == nil {
+		err = s.loadLive(ctx)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -195,13 +205,14 @@ func (s *Set) Issue(ctx context.Context, x Share, t Ticket) (Share, error) {
 	return x, err
 }
 
-// merge adds those tickets of x to its share that are new and not withdrawn, and reports whether there were any.
+// merge adds those tickets of x to its share that are new and not withdrawn, or takes its later head. It reports
+// whether the share has changed.
 func (s *Set) merge(ctx context.Context, x Share) (changed bool, err error) {
 	if s.o.ReadOnly {
 		return false, disk.ErrReadOnly
 	}
 	if slices.ContainsFunc(x.Tickets, Ticket.NeedsProof) {
-		if err := s.o.Protect(ctx, x.Cid); err != nil {
+		if err := s.o.Protect(ctx, x.Content()); err != nil {
 			return false, err
 		}
 	}
@@ -210,7 +221,7 @@ func (s *Set) merge(ctx context.Context, x Share) (changed bool, err error) {
 	old, err := s.stored(ctx, x.Cid)
 	switch {
 	case err == nil:
-		x.Created, x.InPlace = old.Created, x.InPlace && old.InPlace
+		x.Created, x.InPlace = old.Created, x.InPlace && (old.InPlace || x.IsLive())
 	case !errors.Is(err, ErrNotShared):
 		return false, err
 	case s.ledger.Count() >= sharesMax:
@@ -222,7 +233,7 @@ func (s *Set) merge(ctx context.Context, x Share) (changed bool, err error) {
 	x = x.without(func(t Ticket) bool {
 		return s.Withdrawn(t.Secret) || slices.ContainsFunc(old.Tickets, func(o Ticket) bool { return o.Secret == t.Secret })
 	})
-	if len(x.Tickets) == 0 {
+	if later := err == nil && x.Live.Head.Sequence > old.Live.Head.Sequence; len(x.Tickets) == 0 && !later {
 		return false, nil
 	}
 	if x.Tickets = append(s.live(old).Tickets, x.Tickets...); len(x.Tickets) > ticketsMax {
@@ -256,6 +267,11 @@ func (s *Set) write(ctx context.Context, old, x Share) (err error) {
 func (s *Set) put(ctx context.Context, r record) error {
 	if r.Tickets != nil && s.o.Upgrade != nil {
 		if err := s.o.Upgrade(); err != nil {
+			return err
+		}
+	}
+	if r.IsLive() {
+		if err := s.o.RecordLive(ctx); err != nil {
 			return err
 		}
 	}

@@ -40,6 +40,7 @@ type Share struct {
 	InPlace bool      `json:"in_place,omitempty"` // its leaves may lie in the user's files alone
 	Created time.Time `json:"created"`
 	Tickets []Ticket  `json:"tickets,omitempty"` // oldest first
+	Live    Live      `json:"live,omitzero"`
 }
 
 // Newest returns the ticket that was issued last, or the zero Ticket.
@@ -75,18 +76,21 @@ func (s Share) Expires() (last time.Time) {
 
 // Ticket returns t as its receiver gets it, but for the network and the issuer.
 func (s Share) Ticket(t Ticket) ticket.Ticket {
+	if s.IsLive() {
+		s.Size = 0 // the ticket stays the same
+	}
 	return ticket.Ticket{Root: s.Cid, Name: t.Name, Size: s.Size, Folder: s.Folder, Secret: t.Secret, Expires: t.Expires,
-		Proof: t.NeedsProof() || t.Internet, Internet: t.Internet}
+		Proof: t.NeedsProof() || t.Internet || s.IsLive(), Internet: t.Internet, Live: s.IsLive()}
 }
 
 // Root returns what the share keeps, for whom, and under which keys.
 func (s Share) Root() retain.Root {
-	r := retain.Root{Cid: s.Cid, Name: s.Newest().Name, InPlace: s.InPlace, Audience: retain.TicketHolders}
+	r := retain.Root{Cid: s.Content(), Key: s.Cid, Name: s.Newest().Name, InPlace: s.InPlace, Audience: retain.TicketHolders}
 	for _, t := range s.Tickets {
 		r.Advertise = append(r.Advertise, t.Secret.Key())
 	}
 	if s.Public() {
-		r.Advertise = append(r.Advertise, s.Cid)
+		r.Advertise = append(r.Advertise, r.Cid)
 	}
 	if s.Public() || s.Legacy() {
 		r.Audience, r.MayTurnPrivate = retain.Everyone, slices.ContainsFunc(s.Tickets, Ticket.NeedsProof)
@@ -118,7 +122,7 @@ type record struct {
 
 // recordOf writes a share with one ticket that needs no proof as repo format 1 does.
 func recordOf(s Share) record {
-	if t := s.Newest(); len(s.Tickets) == 1 && !t.NeedsProof() && !t.Internet {
+	if t := s.Newest(); len(s.Tickets) == 1 && !t.NeedsProof() && !t.Internet && !s.IsLive() {
 		s.Tickets = nil
 		return record{Share: s, Secret: t.Secret, Name: t.Name, Until: t.Expires, Provide: t.Public}
 	}

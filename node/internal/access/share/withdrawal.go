@@ -47,7 +47,12 @@ func (s *Set) end(ctx context.Context, root cid.Cid, chosen func(Ticket) bool) e
 	if err := s.o.Unprovide(ctx, keys...); err != nil || len(after.Tickets) > 0 {
 		return err
 	}
-	return s.o.Remove(ctx, root)
+	for _, c := range []cid.Cid{root, before.Live.Head.Root, before.Live.Previous} {
+		if c.Defined() {
+			err = cmp.Or(err, s.o.Remove(ctx, c))
+		}
+	}
+	return err
 }
 
 // strike changes the record. The tombstones are written first and take effect by themselves, so a crash cannot undo

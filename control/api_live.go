@@ -1,0 +1,57 @@
+package control
+
+import (
+	"context"
+	"errors"
+	"iter"
+	"net/http"
+	"net/url"
+
+	"github.com/p2pnode/p2pnode/internal/adapter"
+	"github.com/p2pnode/p2pnode/node"
+)
+
+// Version is the content that a live ticket or a name stands for at one time. See node.Version.
+type Version struct {
+	Cid      string `json:"cid"`
+	Sequence uint64 `json:"sequence"`
+	Source   string `json:"source"`
+}
+
+// FindLive returns the share with that ShareOptions.Live, or the zero Share.
+func (c *Client) FindLive(ctx context.Context, live string) (found Share, err error) {
+	err = c.call(ctx, http.MethodGet, "shares/ls", url.Values{"live": {live}}, on(kindItem, func(s Share) { found = s }), nil)
+	return found, err
+}
+
+// Newest returns the newest version of a live ticket or of /ipns/NAME, which Get can then fetch by CID.
+func (c *Client) Newest(ctx context.Context, ref string) (Version, error) {
+	return post[Version](ctx, c, "live/newest", url.Values{"of": {ref}})
+}
+
+// Follow yields the Newest version, and again whenever one of its fields changes, until an error. Unlike
+// node.Node.Follow it queues the versions that the loop is too slow for.
+func (c *Client) Follow(ctx context.Context, ref string) iter.Seq2[Version, error] {
+	return itemsBy[Version](ctx, c, http.MethodPost, "live/follow", url.Values{"of": {ref}})
+}
+
+func versionOf(v node.Version) Version { return Version{v.Cid.String(), v.Sequence, v.Source} }
+
+func (s *server) sendLive(ctx context.Context, r *request) error {
+	x, err := adapter.Of(s.node).FindLive(ctx, r.text("live"))
+	if errors.Is(err, node.ErrNotShared) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	return s.sendShare(ctx, r.out, x)
+}
+
+func (s *server) newest(ctx context.Context, r *request) (any, error) {
+	v, err := s.node.Newest(ctx, r.text("of"))
+	return versionOf(v), err
+}
+
+func (s *server) follow(ctx context.Context, r *request) (any, error) {
+	return nil, sendEach(r.out, s.node.Follow(ctx, r.text("of")), versionOf)
+}

@@ -1,0 +1,207 @@
+package holders
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/ipfs/go-cid"
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/p2pnode/p2pnode/internal/base/backoff"
+	"github.com/p2pnode/p2pnode/internal/net/redial"
+	"github.com/p2pnode/p2pnode/internal/net/ticket"
+)
+
+const (
+	// gossipPolls is how many other holders a follower polls at a time. Each poll picks one at random, so neither a
+	// stale nor a lying holder can keep a head from it.
+	gossipPolls = 3
+	// issuerPauseMax is the longest pause between two dials of an issuer that is away.
+	issuerPauseMax = 4 * time.Second
+	// issuerLookupPeriod is after how many failed dials the issuer is looked up, in case it has moved.
+	issuerLookupPeriod = 8
+)
+
+// ErrNoVersion means that no holder of a live ticket has answered.
+var ErrNoVersion = errors.New("neither the publisher nor a follower can be reached")
+
+// The values of Version.Source.
+const (
+	SourcePublisher = "publisher"
+	SourceFollowers = "followers"
+	SourceNone      = "none"
+)
+
+// Version is node.Version.
+type Version struct {
+	Cid      cid.Cid
+	Sequence uint64
+	Source   string
+}
+
+// version describes the head of a ticket. It labels the root, which must stay private when the next head replaces it.
+func (h *Holders) version(ctx context.Context, t *held) Version {
+	v := Version{t.head.Root, t.head.Sequence, SourceNone}
+	if !t.issued && v.Cid.Defined() {
+		h.o.Labels.Claim(ctx, t.scope, v.Cid)
+	}
+	if t.issued || h.mayHear(t.Peer.ID, t) {
+		v.Source = SourcePublisher
+	} else if len(h.others(t)) > 0 {
+		v.Source = SourceFollowers
+	}
+	return v
+}
+
+// others returns up to companyMax random peers that have proven a ticket, but not its issuer.
+func (h *Holders) others(t *held) (peers []peer.ID) {
+	h.mu.RLock()
+	defer h.mu.RUnlock()
+	for p, proven := range h.grants {
+		if _, ok := proven[t.scope]; ok && p != t.Peer.ID {
+			peers = append(peers, p)
+		}
+	}
+	rand.Shuffle(len(peers), func(i, j int) { peers[i], peers[j] = peers[j], peers[i] })
+	return peers[:min(len(peers), companyMax)]
+}
+
+// followed reports whether Follow runs for a received ticket.
+func (h *Holders) followed(t *held) bool {
+	h.mu.RLock()
+	defer h.mu.RUnlock()
+	for l := range h.lanes {
+		if l.ticket.scope == t.scope && l.follows.Load() {
+			return true
+		}
+	}
+	return false
+}
+
+// Newest returns the newest version of a live ticket that was issued or received.
+func (h *Holders) Newest(ctx context.Context, given ticket.Ticket) (Version, error) {
+	scope := hold(given, time.Time{}).scope
+	t, _, err := h.current(scope)
+	if err == nil && !t.issued {
+		err = h.catchUp(ctx, t)
+	}
+	t, _, over := h.current(scope)
+	if err := cmp.Or(over, ctx.Err(), err); err != nil {
+		return Version{}, err
+	}
+	return h.version(ctx, t), nil
+}
+
+// catchUp asks the issuer for its head, and the other holders if the issuer is slow or away.
+func (h *Holders) catchUp(ctx context.Context, t *held) error {
+	ctx, settle := context.WithCancel(ctx)
+	defer settle()
+	var issuerErr error
+	asked := make(chan struct{})
+	go func() {
+		defer close(asked)
+		if issuerErr = h.pollIssuer(ctx, t, 0, true); issuerErr == nil || h.live(t.scope) == nil {
+			settle()
+		}
+	}()
+	var answered atomic.Bool
+	if sleep(ctx, asked, verdictTime); ctx.Err() == nil {
+		var tasks sync.WaitGroup
+		tasks.Go(func() { h.proveToConnected(ctx, t) })
+		h.lookForOthers(ctx, t)
+		tasks.Wait()
+		brief, cancel := context.WithTimeout(ctx, proofTime)
+		defer cancel()
+		for _, p := range append(h.others(t), t.Peer.ID) { // the search may have found the issuer too
+			tasks.Go(func() { answered.CompareAndSwap(false, h.poll(brief, p, t, 0) == nil) })
+		}
+		if tasks.Wait(); answered.Load() {
+			settle()
+		}
+	}
+	if <-asked; issuerErr != nil && !answered.Load() {
+		return fmt.Errorf("%w: %v", ErrNoVersion, issuerErr)
+	}
+	return nil
+}
+
+// pollIssuer is poll after a dial, and with search after a lookup if the dial fails. A limited relay is good enough.
+func (h *Holders) pollIssuer(ctx context.Context, t *held, wait time.Duration, search bool) error {
+	if !h.connected(t.Peer.ID) {
+		h.meetIssuer(t)
+		err := redial.Dial(ctx, h.net.Host, t.Peer)
+		if err != nil && search {
+			h.followIssuer(ctx, t)
+		}
+		if err != nil && !h.connected(t.Peer.ID) {
+			return err
+		}
+	}
+	return h.poll(ctx, t.Peer.ID, t, wait)
+}
+
+// Follow passes the newest version of a live ticket that was issued or received to yield, and again whenever it
+// differs. It returns nil when yield returns false, and else why the ticket or ctx has ended.
+func (h *Holders) Follow(ctx context.Context, given ticket.Ticket, yield func(Version) bool) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	scope := hold(given, time.Time{}).scope
+	if t := h.live(scope); t != nil && !t.issued {
+		h.listen(ctx, t)
+	}
+	for last := (Version{}); ; {
+		t, news, err := h.current(scope)
+		if given.Expired(time.Now()) { // its issuer forgets it then
+			err = ticket.ErrExpired
+		}
+		if err := cmp.Or(ctx.Err(), err); err != nil {
+			return err
+		}
+		if v := h.version(ctx, t); v != last && v.Cid.Defined() {
+			if last = v; !yield(v) {
+				return nil
+			}
+		}
+		sleep(ctx, news, redial.Pause) // Source and expiry make no news
+	}
+}
+
+// listen catches up, and then keeps a ticket's head and proofs current until ctx ends, which the node's Close must cause.
+func (h *Holders) listen(ctx context.Context, t *held) {
+	l := h.NewReader(ctx, false, nil).laneOf(t) // no other goroutine has that reader
+	_ = h.catchUp(ctx, t)                       // the polls go on trying
+	l.follows.Store(true)
+	h.spawn(func(context.Context) {
+		for pause := range backoff.Delays(meetPause, meetPauseMax) {
+			if hasHead, _ := h.Advertises(ctx, t.key); hasHead || !backoff.Sleep(ctx, pause) {
+				break
+			}
+			h.lookForOthers(ctx, t)
+		}
+		h.joinOthers(ctx, t, l.done)
+	})
+	h.spawn(func(context.Context) {
+		for failures := 0; backoff.Sleep(ctx, backoff.Delay(pollInterval, issuerPauseMax, failures)); {
+			if failures++; h.pollIssuer(ctx, t, headWait, failures%issuerLookupPeriod == 0) == nil {
+				failures = 0
+			} else {
+				redial.Probe(ctx, h.net.Host, t.Peer.ID)
+			}
+		}
+	})
+	for i := range gossipPolls {
+		h.spawn(func(context.Context) {
+			for backoff.Sleep(ctx, redial.Pause) {
+				if peers := h.others(t); i < len(peers) && h.poll(ctx, peers[i], t, headWait) != nil {
+					redial.Probe(ctx, h.net.Host, peers[i])
+				}
+			}
+		})
+	}
+}

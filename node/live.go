@@ -1,0 +1,96 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/ipfs/go-cid"
+	"github.com/libp2p/go-libp2p/core/crypto"
+
+	"github.com/p2pnode/p2pnode/internal/content/dag"
+	"github.com/p2pnode/p2pnode/node/internal/access/share"
+	"github.com/p2pnode/p2pnode/node/internal/routing/namesys"
+)
+
+const (
+	// liveSizeMax bounds ShareOptions.Live in bytes, at the longest path of Linux.
+	liveSizeMax = 4096
+	// liveTTL is how long resolvers may cache the name of a public live share.
+	liveTTL = 10 * time.Second
+)
+
+// ErrLiveTerms means ShareOptions that the ticket of a live share does not have, or cannot have.
+var ErrLiveTerms = share.ErrLiveTerms
+
+// publish makes the DAG that s describes the newest version of a live share.
+func (n *Node) publish(ctx context.Context, s share.Share, terms share.Ticket, o ShareOptions) (share.Share, error) {
+	if o.Legacy || o.Live == "" || len(o.Live) > liveSizeMax {
+		return s, fmt.Errorf("%w: it is no legacy ticket, and its share has an identity of 1 to %d bytes", ErrLiveTerms, liveSizeMax)
+	}
+	defer n.store.Hold(s.Cid)() // the add protects only the blocks that it has written
+	s, err := n.shares.Publish(ctx, o.Live, s, terms, o.Update)
+	if err != nil || !s.Public() {
+		return s, err
+	}
+	key, err := crypto.UnmarshalPrivateKey(s.Live.Key)
+	if err == nil {
+		_, err = n.names.Add(ctx, liveLabel(s.Cid), key)
+	}
+	if err == nil {
+		_, err = n.names.Publish(ctx, "/ipfs/"+s.Content().String(),
+			namesys.PublishOptions{Key: liveLabel(s.Cid), TTL: liveTTL, Sequence: s.Live.Head.Sequence, Local: true})
+	}
+	if errors.Is(err, ErrSequence) { // the name has this head, or that of a concurrent add
+		err = nil
+	}
+	return s, opError("publish its name", err)
+}
+
+// liveLabel returns the label that the key of a public live share has among the keys of names.
+func liveLabel(key cid.Cid) string { return "live-" + key.String() }
+
+// acceptVersion implements share.Options.AcceptVersion. An add may link to blocks that it has not written.
+func (n *Node) acceptVersion(ctx context.Context, old, next cid.Cid, private bool) error {
+	var added []cid.Cid
+	stored := dag.Walker{Blocks: n.files.Known(), Size: n.files.Known().Size, IsLeaf: n.files.IsLeaf}
+	err := stored.Changes(ctx, old, next, func(level []cid.Cid) (links []cid.Cid, _ error) {
+		for _, c := range level {
+			node, err := stored.Load(ctx, c)
+			if err != nil || node.Absent() {
+				return nil, node.Err
+			}
+			if node.State != dag.Inline {
+				added = append(added, c)
+			}
+			for _, l := range node.Links {
+				links = append(links, l.Cid)
+			}
+		}
+		return links, nil
+	})
+	if err != nil || !private {
+		return err
+	}
+	return n.access.ProtectBlocks(ctx, added)
+}
+
+// removeShared implements share.Options.Remove. Without its key, the name of a public live share expires.
+func (n *Node) removeShared(ctx context.Context, root cid.Cid) error {
+	if root.Type() != cid.Libp2pKey {
+		return n.keeper.Remove(ctx, root)
+	}
+	if _, err := n.names.Remove(ctx, liveLabel(root)); !errors.Is(err, namesys.ErrNoKey) {
+		return err
+	}
+	return nil
+}
+
+// FindLive returns the share with that ShareOptions.Live, or ErrNotShared.
+func (n adapterAPI) FindLive(ctx context.Context, live string) (Share, error) {
+	return admitCall(ctx, n.Node, "find live share", func(context.Context) (Share, error) {
+		s, err := n.shares.FindLive(live)
+		return shareOf(s), err
+	})
+}
