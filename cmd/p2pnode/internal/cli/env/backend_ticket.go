@@ -122,7 +122,7 @@ func daemonFor(ctx context.Context, dir string, t ticket.Ticket) (*Backend, erro
 		return nil, err
 	}
 	_, err = c.OpenTicket(ctx, t.String())
-	if e := control.Explain(err); e != nil {
+	if e := control.Explain(err); e != nil && !(t.Live && e.Code == control.CodeNotFound) { // a follower waits for its publisher
 		if e.Code == control.CodeConfig {
 			err = nil
 		}
