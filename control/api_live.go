@@ -35,6 +35,24 @@ func (c *Client) Follow(ctx context.Context, ref string) iter.Seq2[Version, erro
 	return itemsBy[Version](ctx, c, http.MethodPost, "live/follow", url.Values{"of": {ref}})
 }
 
+// PinNewest pins the Newest version of r, and has the daemon move the pin to each later one.
+func (c *Client) PinNewest(ctx context.Context, r Ref, name string, progress func(Progress)) (p Pin, err error) {
+	q := r.query()
+	q.Del("ref") // which is resolved once
+	q["of"], q["name"] = []string{r.Ref}, []string{name}
+	err = c.call(ctx, http.MethodPost, "live/pin", q, on(kindProgress, progress), &p)
+	return p, err
+}
+
+// UnpinNewest removes a pin of PinNewest, given its ticket or its Follows. Unpin takes its CID.
+func (c *Client) UnpinNewest(ctx context.Context, ref string) (Pin, error) {
+	return post[Pin](ctx, c, "live/unpin", url.Values{"of": {ref}})
+}
+
+func followingPinOf(p node.FollowingPin) Pin {
+	return Pin{Cid: p.Cid.String(), Name: p.Name, Created: p.Created, Follows: p.Follows}
+}
+
 func versionOf(v node.Version) Version { return Version{v.Cid.String(), v.Sequence, v.Source} }
 
 func (s *server) sendLive(ctx context.Context, r *request) error {
@@ -54,4 +72,14 @@ func (s *server) newest(ctx context.Context, r *request) (any, error) {
 
 func (s *server) follow(ctx context.Context, r *request) (any, error) {
 	return nil, sendEach(r.out, s.node.Follow(ctx, r.text("of")), versionOf)
+}
+
+func (s *server) pinNewest(ctx context.Context, r *request) (any, error) {
+	p, err := s.node.PinNewest(ctx, r.text("of"), r.text("name"), reportPin(r.out))
+	return followingPinOf(p), err
+}
+
+func (s *server) unpinNewest(ctx context.Context, r *request) (any, error) {
+	p, err := s.node.UnpinNewest(ctx, r.text("of"))
+	return followingPinOf(p), err
 }

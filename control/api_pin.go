@@ -23,6 +23,7 @@ type Pin struct {
 	Private bool      `json:"private,omitempty"`  // see node.Pin
 	InPlace bool      `json:"in_place,omitempty"` // see Client.InPlace
 	Direct  bool      `json:"direct,omitempty"`   // see node.Pin
+	Follows string    `json:"follows,omitempty"`  // see node.FollowingPin
 }
 
 // Pin fetches the DAG below r and pins it.
@@ -53,7 +54,7 @@ func (c *Client) Pins(ctx context.Context) iter.Seq2[Pin, error] {
 	return items[Pin](ctx, c, "pin/ls", nil)
 }
 
-// IsPinned reports whether Pins would yield a CID.
+// IsPinned reports whether a CID has a pin that does not follow.
 func (c *Client) IsPinned(ctx context.Context, root string) (pinned bool, err error) {
 	match := func(p Pin) { pinned = pinned || p.Cid == root } // an older daemon lists all
 	err = c.call(ctx, http.MethodGet, "pin/ls", url.Values{"ref": {root}}, on(kindItem, match), nil)
@@ -94,12 +95,21 @@ func reportPin(out *stream) func(node.PinProgress) {
 }
 
 func (s *server) unpin(ctx context.Context, _ *request, root cid.Cid) (any, error) {
-	return Pin{Cid: root.String()}, s.node.Unpin(ctx, root)
+	err := s.node.Unpin(ctx, root)
+	if errors.Is(err, node.ErrNotPinned) {
+		if p, followErr := s.node.UnpinNewest(ctx, root.String()); !errors.Is(followErr, node.ErrNotPinned) {
+			return followingPinOf(p), followErr
+		}
+	}
+	return Pin{Cid: root.String()}, err
 }
 
 func (s *server) pins(ctx context.Context, r *request) (any, error) {
 	if r.text("ref") == "" {
-		return nil, sendEach(r.out, s.node.Pins(ctx), pinOf)
+		if err := sendEach(r.out, s.node.Pins(ctx), pinOf); err != nil {
+			return nil, err
+		}
+		return nil, sendEach(r.out, s.node.FollowingPins(ctx), followingPinOf)
 	}
 	root := r.cid()
 	if r.err != nil {

@@ -111,6 +111,8 @@ func (s *server) fileRoutes() []route {
 		// api_live.go
 		{"POST", "live/newest", s.events(checked(s.newest))},
 		{"POST", "live/follow", s.events(endless(checked(s.follow)))},
+		{"POST", "live/pin", s.events(checked(s.pinNewest))},
+		{"POST", "live/unpin", s.events(checked(s.unpinNewest))},
 	}
 }
 

@@ -13,6 +13,7 @@
 //   - Publish: [Node.Add] for a file, [Node.NewAdd] for a directory.
 //   - Fetch: [Node.OpenFile], [Node.Get], [Node.List], [Node.FS].
 //   - Share privately: AddOptions.Share and [Node.Ticket]; the receiver calls [Node.OpenTicket].
+//   - Publish and follow versions: ShareOptions.Live, [Node.Follow], [Node.PinNewest].
 //   - Keep or free content: [Node.Pin], [Node.Unpin], [Node.GC].
 //   - Edit CRDT documents: [Node.Docs], [Node.ShareDoc], [Node.JoinDoc].
 //   - Reach peers: [Node.Connect], [Node.Gossip], [Node.Doctor].

@@ -128,11 +128,12 @@ func (n *Node) findings(ctx context.Context, look func(*doctor.Doctor, context.C
 // doctorTickets implements doctor.Tickets.
 type doctorTickets struct{ n *Node }
 
-func (d doctorTickets) Open(ctx context.Context, t ticket.Ticket) (otherNetwork bool, err error) {
-	if _, err = d.n.OpenTicket(ctx, t.String()); errors.Is(err, ErrOffline) {
-		return false, nil // local blocks can be checked all the same
+func (d doctorTickets) Open(ctx context.Context, t ticket.Ticket) (root cid.Cid, otherNetwork bool, _ error) {
+	s, err := d.n.OpenTicket(ctx, t.String())
+	if errors.Is(err, ErrOffline) && !t.Live {
+		return t.Root, false, nil // local blocks can be checked all the same
 	}
-	return errors.Is(err, ErrNetwork), err
+	return s.Cid, errors.Is(err, ErrNetwork), err
 }
 
 func (d doctorTickets) Unlisted(c cid.Cid) (key cid.Cid, ok bool) {

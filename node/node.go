@@ -47,6 +47,7 @@ type Node struct {
 	sharing
 	pins        *pin.Set
 	directPins  *pin.DirectSet
+	following   *following
 	downloads   *download.Set
 	assemblies  *assemble.Jobs
 	attachments *attach.Set

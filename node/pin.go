@@ -52,7 +52,12 @@ func (n *Node) openPins(ctx context.Context) (err error) {
 		return err
 	}
 	n.keeper.Add(n.pins)
-	n.directPins, err = pin.OpenDirect(ctx, n.keeper, n.format2State(), n.readOnly)
+	if n.directPins, err = pin.OpenDirect(ctx, n.keeper, n.format2State(), n.readOnly); err != nil {
+		return err
+	}
+	n.following = &following{stop: make(map[cid.Cid]context.CancelFunc)}
+	n.following.pins, err = pin.OpenFollowing(ctx, n.keeper, n.format2State(), n.readOnly)
+	n.background("following pins", n.resumeMoving)
 	return err
 }
 
@@ -134,10 +139,20 @@ func (n *Node) firstNodes(ctx context.Context, root cid.Cid, most int) ([]cid.Ci
 }
 
 // pin fetches and keeps what is below path. Some blocks below which all is here may be told.
-func (n *Node) pin(ctx context.Context, call *lifetime.Call, path unixfs.Path, name string, here []cid.Cid, progress func(PinProgress)) (_ cid.Cid, err error) {
+func (n *Node) pin(ctx context.Context, call *lifetime.Call, path unixfs.Path, name string, here []cid.Cid, progress func(PinProgress)) (cid.Cid, error) {
 	if err := checkPinName(name); err != nil {
 		return cid.Undef, err
 	}
+	return n.fetchAndKeep(ctx, call, path, here, progress, func(root cid.Cid) error {
+		if err := n.putPin(ctx, root, name, false); err != nil {
+			return err
+		}
+		return n.provide(ctx, root)
+	})
+}
+
+// fetchAndKeep stores the DAG below path, and holds it until keep has made it a root.
+func (n *Node) fetchAndKeep(ctx context.Context, call *lifetime.Call, path unixfs.Path, here []cid.Cid, progress func(PinProgress), keep func(cid.Cid) error) (_ cid.Cid, err error) {
 	var root cid.Cid
 	end := func() {}
 	defer func() { end() }()
@@ -160,21 +175,23 @@ func (n *Node) pin(ctx context.Context, call *lifetime.Call, path unixfs.Path, n
 			drop, attempt := g.Hold(found), n.beginDownload(outer, g, found, path)
 			root, end = found, func() { attempt.End(outcomeOf(err)); drop() }
 		}
-		if _, err := unixfs.Fetch(ctx, g, root, unixfs.FetchOptions{Progress: visited}); err != nil {
-			return err
-		}
-		if err := n.keeper.CopyIn(ctx, g, root); err != nil {
-			return err
-		}
-		return g.flush(ctx)
+		return n.storeAll(ctx, g, root, visited)
 	})
 	if err != nil {
 		return cid.Undef, err
 	}
-	if err := n.putPin(ctx, root, name, false); err != nil {
-		return cid.Undef, err
+	return root, keep(root)
+}
+
+// storeAll returns when the repo has a copy of each block below a root, which the caller holds. visited may be nil.
+func (n *Node) storeAll(ctx context.Context, g *Session, root cid.Cid, visited func(unixfs.Totals)) error {
+	if _, err := unixfs.Fetch(ctx, g, root, unixfs.FetchOptions{Progress: visited}); err != nil {
+		return err
 	}
-	return root, n.provide(ctx, root)
+	if err := n.keeper.CopyIn(ctx, g, root); err != nil {
+		return err
+	}
+	return g.flush(ctx)
 }
 
 // putPin records the pin of a DAG that is here. If name is empty, an existing pin keeps its name.

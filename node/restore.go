@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -78,5 +79,6 @@ func (n *Node) Restore(ctx context.Context, paths []string, o RestoreOptions) (_
 			call.Aside(func() { o.Note(text) })
 		},
 	})
+	err = cmp.Or(err, n.resumeMoving(ctx))
 	return RestoreResult(res), opError("restore", exportLocked(err))
 }

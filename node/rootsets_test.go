@@ -44,6 +44,23 @@ func rootKinds() map[string]rootKind {
 			func(t *testing.T, n *node.Node, c cid.Cid) error { return n.Unpin(t.Context(), c) }},
 		"share": {add(node.AddOptions{Share: &node.ShareOptions{}}),
 			func(t *testing.T, n *node.Node, c cid.Cid) error { return n.Unshare(t.Context(), c) }},
+		"live share": {
+			func(t *testing.T, n *node.Node, c cid.Cid) {
+				publishText(t, n, "the previous version", node.ShareOptions{})
+				add(node.AddOptions{Share: &node.ShareOptions{Live: liveID}})(t, n, c)
+			},
+			func(t *testing.T, n *node.Node, _ cid.Cid) error {
+				return n.Unshare(t.Context(), ok(adapter.Of(n).FindLive(t.Context(), liveID)).Cid)
+			}},
+		"following pin": {
+			func(t *testing.T, n *node.Node, c cid.Cid) {
+				name := ok(n.PublishName(t.Context(), c.String(), node.PublishOptions{Local: true})).Name
+				ok(n.PinNewest(t.Context(), "/ipns/"+name, "", nil))
+			},
+			func(t *testing.T, n *node.Node, c cid.Cid) error {
+				_, err := n.UnpinNewest(t.Context(), c.String())
+				return err
+			}},
 		"attachment": {
 			func(t *testing.T, n *node.Node, _ cid.Cid) {
 				attachTo(t, n, newAlbum(t, n), "film", randomBytes(7, 3<<20))
@@ -84,6 +101,11 @@ func TestEveryKindOfRootHasARow(t *testing.T) {
 	if slices.Contains(kinds(), "direct pin") {
 		t.Error("a repo without direct pins names their kind, so older builds collect nothing in it")
 	}
+	if slices.Contains(kinds(), "live share") || slices.Contains(kinds(), "following pin") {
+		t.Error("a repo without versions names their kinds, so older builds collect nothing in it")
+	}
+	rootKinds()["live share"].make(t, n, cid.Undef)
+	rootKinds()["following pin"].make(t, n, addText(t, n, "public", node.AddOptions{}))
 	rootKinds()["direct pin"].make(t, n, ok(n.Add(t.Context(), bytes.NewReader(nil), node.AddOptions{NoPin: true})).Cid)
 	ok(n.Attach(t.Context(), bytes.NewReader(nil), ""))
 	rootKinds()["MFS root"].make(t, n, cid.Undef)

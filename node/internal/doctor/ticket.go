@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"iter"
 	"time"
@@ -10,13 +11,14 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
+	"github.com/p2pnode/p2pnode/node/internal/access/holders"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
 
 // Tickets knows which content is private, and who may hear of it.
 type Tickets interface {
 	// Open makes the content of a ticket known to the other methods.
-	Open(context.Context, ticket.Ticket) (otherNetwork bool, err error)
+	Open(context.Context, ticket.Ticket) (root cid.Cid, otherNetwork bool, err error)
 	// Unlisted reports whether c is found by ticket alone, and returns the key of its provider records.
 	Unlisted(c cid.Cid) (key cid.Cid, ok bool)
 	// Providers yields the peers that may have c, without naming a private CID.
@@ -29,19 +31,22 @@ type Tickets interface {
 // Ticket checks whether a ticket is valid here, and then its content.
 func (d *Doctor) Ticket(ctx context.Context, t ticket.Ticket) iter.Seq[Finding] {
 	return func(yield func(Finding) bool) {
-		f := d.checkTicket(ctx, t).named("ticket")
+		root, otherNetwork, err := d.Tickets.Open(ctx, t)
+		f := checkTicket(t, otherNetwork, err).named("ticket")
 		if !yield(f) || f.State == Problem {
 			return
 		}
-		d.Content(ctx, unixfs.Path{Root: t.Root})(yield)
+		d.Content(ctx, unixfs.Path{Root: root})(yield)
 	}
 }
 
-// checkTicket opens a ticket, so that its content can be looked up.
-func (d *Doctor) checkTicket(ctx context.Context, t ticket.Ticket) Finding {
-	switch otherNetwork, err := d.Tickets.Open(ctx, t); {
+// checkTicket describes a ticket, and the outcome of opening it.
+func checkTicket(t ticket.Ticket, otherNetwork bool, err error) Finding {
+	switch {
 	case otherNetwork:
 		return problem(err.Error(), "p2pnode get TICKET joins the ticket's network by itself; a private network also needs its key: p2pnode config set psk_file FILE")
+	case errors.Is(err, holders.ErrNoVersion):
+		return problem(err.Error(), "try again when the publisher or another follower is online")
 	case err != nil:
 		return problem(err.Error(), newTicket)
 	}
@@ -49,7 +54,11 @@ func (d *Doctor) checkTicket(ctx context.Context, t ticket.Ticket) Finding {
 	if t.Folder {
 		what = "folder"
 	}
-	found := fmt.Sprintf("%s %q, %s, in network %s, issued by %s", what, t.Name, size(int64(t.Size)), t.Network, t.Peer.ID)
+	extent := size(int64(t.Size))
+	if t.Live {
+		extent = "live"
+	}
+	found := fmt.Sprintf("%s %q, %s, in network %s, issued by %s", what, t.Name, extent, t.Network, t.Peer.ID)
 	switch {
 	case t.Expires.IsZero():
 		return ok(found)

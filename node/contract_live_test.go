@@ -1,0 +1,16 @@
+package node_test
+
+import "github.com/p2pnode/p2pnode/node"
+
+// liveMethods returns the rows of methods for versions.
+func liveMethods() []method {
+	live := func(f *fixture) string { return publishText(f.t, f.n, "version", node.ShareOptions{}) }
+	return []method{
+		{"node.Node.FindLive", 0, func(f *fixture) []any { live(f); return []any{liveID} }},
+		{"node.Node.Follow", waits, with("/ipns/k51qzi5uqu5dlvj2baxnqndepeb86cbk3ng7n3i46uzyxzyqj2xjonzllnv0v8")},
+		{"node.Node.FollowingPins", 0, nil},
+		{"node.Node.Newest", varies, func(f *fixture) []any { return []any{live(f)} }},
+		{"node.Node.PinNewest", varies | takesZero, func(f *fixture) []any { return []any{live(f), "name", func(node.PinProgress) {}} }},
+		{"node.Node.UnpinNewest", varies, func(f *fixture) []any { return []any{ok(f.n.PinNewest(f.t.Context(), live(f), "", nil)).Follows} }},
+	}
+}
