@@ -86,12 +86,14 @@ func (d *downloads) add(ctx context.Context, in struct{ Text string }) (added, e
 			p, err = unixfs.ParsePath(t.Root.String() + below)
 		}
 		if err == nil {
-			_, err = d.node.OpenTicket(ctx, t.String())
+			var opened node.Share
+			opened, err = d.node.OpenTicket(ctx, t.String())
+			p.Root = opened.Cid // the newest version of a live ticket
 		}
 		if err != nil {
 			return added{}, err
 		}
-		s = status{Ref: t.Root.String(), Name: t.Name, Size: t.Size, Folder: t.Folder}
+		s = status{Ref: p.Root.String(), Name: t.Name, Size: t.Size, Folder: t.Folder}
 		if len(p.Segments) > 0 {
 			s = status{Ref: p.String(), Name: path.Base(p.String())}
 		}

@@ -25,7 +25,7 @@ function ticketRow(t) {
   return row(t.id, opener(name, () => browse(cid, name)), actions(
     newest && button("Show", name, async () => showShare(cid, await get("shares/ticket", { ref: cid }))),
     button("Withdraw", name, () => withdraw(t, name)),
-  ), more(folder && "Folder", size(t.share.size), t.expires ? `expires ${when(t.expires)}` : "never expires", t.internet && "internet",
+  ), more(folder && "Folder", t.share.version && "live", size(t.share.size), t.expires ? `expires ${when(t.expires)}` : "never expires", t.internet && "internet",
     (t.public || t.legacy) && "readable by CID", tickets.length > 1 && `issued ${when(t.created)}`));
 }
 
