@@ -13,6 +13,7 @@ import (
 	"github.com/p2pnode/p2pnode/control"
 	"github.com/p2pnode/p2pnode/internal/base/errno"
 	"github.com/p2pnode/p2pnode/internal/base/suggest"
+	"github.com/p2pnode/p2pnode/internal/net/ticket"
 	"github.com/p2pnode/p2pnode/internal/transfer/extract"
 )
 
@@ -118,7 +119,7 @@ func (a *Env) Each(ctx context.Context, args []string, f func(arg string) error)
 		if len(args) == 1 || ctx.Err() != nil || code == control.CodeUnreachable || code == control.CodeFull {
 			return err
 		}
-		fmt.Fprintf(a.Stderr, "p2pnode: %s: %s\n", Display(arg), Display(strings.ReplaceAll(a.asTyped(control.Explain(err)), "\n", "; ")))
+		fmt.Fprintf(a.Stderr, "p2pnode: %s: %s\n", Display(ticket.Hide(arg)), Display(strings.ReplaceAll(a.asTyped(control.Explain(err)), "\n", "; ")))
 		if failed++; first == nil {
 			first = err
 		}

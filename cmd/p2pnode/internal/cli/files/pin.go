@@ -8,6 +8,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/cli/env"
 	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/internal/net/ticket"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -18,17 +19,23 @@ func pinCommand(a *app) *cobra.Command {
 func pinAddCommand(a *app) *cobra.Command {
 	var (
 		name    string
+		follow  bool
 		timeout time.Duration
 	)
 	cmd := &cobra.Command{
 		Use:   "add REF…",
 		Short: "Fetch content recursively and pin it",
 		Long: "Fetch all blocks of REF and pin them. Repeating an interrupted command fetches only the\n" +
-			"remainder: the repo keeps the received blocks for 7 days (see \"p2pnode downloads\").",
+			"remainder: the repo keeps the received blocks for 7 days (see \"p2pnode downloads\").\n\n" +
+			"With --follow, REF is /ipns/NAME or a live ticket, and the daemon moves the pin to each new\n" +
+			"version. The content of a ticket stays private.",
 		Args: cobra.MinimumNArgs(1),
 		RunE: a.OnNode(func(ctx context.Context, b *env.Backend, args []string) error {
 			err := a.Each(ctx, args, func(ref string) error {
 				return a.pin(func(progress func(control.Progress)) (control.Pin, error) {
+					if follow {
+						return b.PinNewest(ctx, control.Ref{Ref: ref, Timeout: timeout}, name, progress)
+					}
 					return b.Pin(ctx, control.Ref{Ref: ref, Timeout: timeout}, name, progress)
 				})
 			})
@@ -39,6 +46,7 @@ func pinAddCommand(a *app) *cobra.Command {
 		}),
 	}
 	cmd.Flags().StringVar(&name, "name", "", "name of the pin (default: an existing pin keeps its name)")
+	cmd.Flags().BoolVar(&follow, "follow", false, "keep the pin at the newest version of a name or live ticket")
 	env.TimeoutFlag(cmd.Flags(), &timeout)
 	return cmd
 }
@@ -80,8 +88,11 @@ func (a *app) pin(do func(progress func(control.Progress)) (control.Pin, error))
 	return a.Item(p, p.Cid)
 }
 
-// listPin is namedPin, followed by the place of an in-place pin, or by "direct".
+// listPin is namedPin, followed by the place of an in-place pin, by "direct", or by the name that it follows.
 func (a *app) listPin(ctx context.Context, b *env.Backend, p control.Pin) error {
+	if p.Follows != "" && !a.Quiet {
+		return a.Item(p, p.Cid, p.Name, "follows "+p.Follows)
+	}
 	if p.Direct && !a.Quiet {
 		return a.Item(p, p.Cid, p.Name, "direct")
 	}
@@ -116,10 +127,15 @@ func pinRmCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "rm CID…",
 		Short: "Remove pins, so that gc can remove their blocks",
+		Long:  "Remove pins, so that gc can remove their blocks. A pin of \"pin add --follow\" may also be given by\nits /ipns/ name, its ticket or the ticket's ID.",
 		Args:  cobra.MinimumNArgs(1),
 		RunE: a.OnNode(func(ctx context.Context, b *env.Backend, args []string) error {
 			err := a.Each(ctx, args, func(ref string) error {
-				p, err := b.Unpin(ctx, ref)
+				unpin := b.Unpin
+				if node.IsName(ref) || ticket.Is(ref) || ticket.IsID(ref) {
+					unpin = b.UnpinNewest
+				}
+				p, err := unpin(ctx, ref)
 				if err == nil {
 					err = a.Item(p, p.Cid)
 				}

@@ -21,7 +21,8 @@ func sharesCommand(a *app) *cobra.Command {
 		Use:   "ls",
 		Short: "List shares, their tickets and their downloaders",
 		Long: "List shares. Each share is followed by its tickets, if it has several, and by its downloaders. A\n" +
-			"share marked legacy or public is served to any peer that knows its CID.",
+			"share marked legacy or public is served to any peer that knows its CID. A live share is listed\n" +
+			"by its key, followed by the CID of its newest version.",
 		Args: cobra.NoArgs,
 		RunE: a.OnNode(func(ctx context.Context, b *env.Backend, _ []string) error {
 			return env.PrintEach(a.Env, b.Shares(ctx), func(s control.Share) error {
@@ -71,7 +72,7 @@ func sharesRmCommand(a *app) *cobra.Command {
 }
 
 func (a *app) printShare(ctx context.Context, b *env.Backend, s control.Share) error {
-	files, err := a.filesOf(ctx, b, s.Cid, s.InPlace)
+	files, err := a.filesOf(ctx, b, cmp.Or(s.Version, s.Cid), s.InPlace)
 	if err != nil {
 		return err
 	}
@@ -80,6 +81,9 @@ func (a *app) printShare(ctx context.Context, b *env.Backend, s control.Share) e
 		Files *node.InPlaceFiles `json:"files,omitempty"`
 	}{s, files}
 	fields := slices.Concat([]string{s.Cid, s.Name}, terms(s.Expires, s.Public, s.Legacy), placeField(files))
+	if s.Version != "" {
+		fields = append(fields, "live at "+s.Version)
+	}
 	if err := a.Item(item, fields...); err != nil || a.JSON || a.Quiet {
 		return err
 	}
