@@ -28,7 +28,7 @@ nightly: systems race model events growth durability operate interop broken exac
 # Every protocol against every event, at full size and at later moments of a request; as root, on real sockets too.
 EVENTS = $(GO) test -count=1 -timeout 30m ./testground/internal/campaign/events
 events:
-	$(EVENTS) -run . -events.restarts 20 -events.subscribers 200
+	$(EVENTS) -run . -events.restarts 20 -events.subscribers 200 -events.followers 200
 	$(EVENTS) -run Every////busy -events.delay 50ms
 	$(EVENTS) -run Every////busy -events.delay 110ms
 	$(EVENTS) -run AfterEvery -parallel 32 -events.sockets tcp

@@ -50,6 +50,7 @@ var rows = []row{
 	{name: "bitswap", prefixes: []string{"/ipfs/bitswap/"}, begin: each(fetchBlock)},
 	{name: "swarm", prefixes: []string{"/p2pnode/swarm/"}, begin: each(fetchFile), lead: 10 * latency},
 	{name: "ticket", prefixes: []string{"/p2pnode/ticket/"}, begin: each(fetchTicket)},
+	{name: "head", prefixes: []string{"/p2pnode/head/"}, begin: followHead},
 	{name: "gossip", prefixes: []string{"/meshsub/", "/floodsub/", "/p2pnode/internet/meshsub/"}, begin: publish},
 	{name: "document", prefixes: []string{"/p2pnode/crdt/sync/1", "/p2pnode/crdt/hello/"}, begin: func(w *world) func() request {
 		return edit(w, must(w.server.docs.Create(w.ctx, "notes")))

@@ -136,3 +136,24 @@ func TestPubsub(t *testing.T) {
 		}
 	}
 }
+
+// TestFollowName has a pin follow the versions that Kubo publishes.
+func TestFollowName(t *testing.T) {
+	enterLoopback(t)
+	kubo, ours := startInDHT(t)
+	kubo.run(t, "swarm", "connect", ours.addr)
+	name, site := kubo.run(t, "key", "gen", "site"), t.TempDir()
+	for i, page := range []string{"first", "second"} {
+		if err := os.WriteFile(filepath.Join(site, page), []byte(page), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		root := kubo.run(t, "add", "-rQ", site)
+		kubo.run(t, "name", "publish", "--key", "site", root)
+		if i == 0 {
+			ours.awaitOutput(t, root, "pin", "add", "--follow", "/ipns/"+name)
+		}
+		ours.awaitOutput(t, root, "pin", "ls")
+	}
+	ours.run(t, "verify")
+	ours.run(t, "pin", "rm", "/ipns/"+name)
+}

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ipfs/go-cid"
+
 	tickets "github.com/p2pnode/p2pnode/internal/net/ticket"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/testground/fabric"
@@ -51,6 +53,8 @@ type ticket struct {
 	file     *file
 	kind     kind
 	text, id string
+	share    cid.Cid // the root of file, or the key of a live share
+	live     string  // see node.ShareOptions
 	expires  time.Time
 	opened   bool // by the holder, who may prove it from then on
 	ended    bool // the owner has withdrawn or lost it at some time
@@ -92,20 +96,24 @@ func (w *world) ticketed() pieces {
 
 func share(k kind, life time.Duration) func(*member, *file) {
 	return func(m *member, f *file) {
-		t := &ticket{file: f, kind: k}
+		t := &ticket{file: f, kind: k, share: f.root}
 		if life > 0 {
 			t.expires = time.Now().Add(life).Truncate(time.Second)
 		}
 		m.addFile(f, node.AddOptions{Share: &node.ShareOptions{Name: f.name(), Expires: t.expires, Legacy: k == legacy, Public: k == public}})
-		var err error
-		t.text, err = m.node.Ticket(m.ctx(), f.root)
-		must(err, "make a ticket for %s", f)
-		m.tickets, m.grants[t] = append(m.tickets, t), granted
-		parsed, err := tickets.Parse(t.text)
-		must(err, "parse the ticket")
-		t.id = parsed.Secret.ID()
-		m.secrets = append(m.secrets, secret{"the secret of a ticket", parsed.Secret[:]})
+		m.noteIssued(t)
 	}
+}
+
+func (m *member) noteIssued(t *ticket) {
+	var err error
+	t.text, err = m.node.Ticket(m.ctx(), t.share)
+	must(err, "make a ticket for %s", t.file)
+	m.tickets, m.grants[t] = append(m.tickets, t), granted
+	parsed, err := tickets.Parse(t.text)
+	must(err, "parse the ticket")
+	t.id = parsed.Secret.ID()
+	m.secrets = append(m.secrets, secret{"the secret of a ticket", parsed.Secret[:]})
 }
 
 func shared(m *member, f *file) bool { return m.ticketFor(f, m.usable) != nil }
@@ -119,11 +127,12 @@ func withdraw(m *member, f *file) {
 }
 
 func unshare(m *member, f *file) {
-	if err := m.node.Unshare(m.ctx(), f.root); !m.mayBeStuck() {
+	share := m.ticketFor(f, m.usable).share
+	if err := m.node.Unshare(m.ctx(), share); !m.mayBeStuck() {
 		must(err, "unshare %s", f)
 	}
 	for t, g := range m.grants {
-		if t.file == f && g == granted {
+		if t.share == share && g == granted {
 			m.grants[t], t.ended = withdrawn, true
 		}
 	}
@@ -132,7 +141,7 @@ func unshare(m *member, f *file) {
 // checkTickets checks that a node lists its live tickets, and no dead one.
 func (w *world) checkTickets(n *node.Node, grants map[*ticket]grant, i invariant, who string) {
 	for t, g := range grants {
-		list, err := n.Tickets(w.ctx(), t.file.root)
+		list, err := n.Tickets(w.ctx(), t.share)
 		if !errors.Is(err, node.ErrNotShared) {
 			require(err, i, "list the tickets of %s", who)
 		}
@@ -248,6 +257,9 @@ func getDead(m *member, f *file) {
 	m.receive(f, t)
 	delete(m.downloads, f)
 	if _, err = m.node.OpenTicket(m.ctx(), undated.String()); err == nil {
+		if t.live != "" {
+			violate(deadTicketFails, "the holder got a head")
+		}
 		t.opened = true
 		err = m.download(m.node, f, denialTime)
 	}
