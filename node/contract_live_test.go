@@ -6,7 +6,6 @@ import "github.com/p2pnode/p2pnode/node"
 func liveMethods() []method {
 	live := func(f *fixture) string { return publishText(f.t, f.n, "version", node.ShareOptions{}) }
 	return []method{
-		{"node.Node.FindLive", 0, func(f *fixture) []any { live(f); return []any{liveID} }},
 		{"node.Node.Follow", waits, with("/ipns/k51qzi5uqu5dlvj2baxnqndepeb86cbk3ng7n3i46uzyxzyqj2xjonzllnv0v8")},
 		{"node.Node.FollowingPins", 0, nil},
 		{"node.Node.Newest", varies, func(f *fixture) []any { return []any{live(f)} }},

@@ -80,12 +80,16 @@ func TestFollowersUnderChurn(t *testing.T) {
 		publisher := w.newSide(t, event{}, node.Options{Bootstrap: hub.Addrs()})
 		_, ticket := publisher.publishVersion(100)
 		crowd, blocks := make([]*side, *followers), new(sync.Map)
+		var joining sync.WaitGroup
 		for i := range crowd {
 			crowd[i] = w.newSide(t, event{}, node.Options{Bootstrap: hub.Addrs(),
 				Store: internedStore{blockstore.NewMem(), blocks}, State: dssync.MutexWrap(ds.NewMapDatastore())})
-			must(crowd[i].PinNewest(w.ctx, ticket, "", nil))
+			joining.Go(func() { must(crowd[i].PinNewest(w.ctx, ticket, "", nil)) })
+			time.Sleep(latency)
 		}
+		joining.Wait()
 		time.Sleep(repairTime)
+		t.Log("all have the first version")
 		rand.New(rand.NewPCG(1, 0)).Shuffle(len(crowd), func(i, j int) { crowd[i], crowd[j] = crowd[j], crowd[i] })
 		nic := publisher.plug.(*simPlug).nic
 		before, began := nic.Traffic().BytesOut, time.Now()
