@@ -53,12 +53,13 @@ type someEntries struct {
 //
 // Deprecated: Other modules cannot name the type of the job. Use [Client.Get].
 func (c *Client) Assemble(ctx context.Context, r Ref, id string, progress func(done, total int64), f func(assemble.Node) error) error {
-	return c.assemble(ctx, r, id, progress, f)
+	return c.assemble(ctx, r, id, false, progress, f)
 }
 
-func (c *Client) assemble(ctx context.Context, r Ref, id string, progress func(done, total int64), f func(assemble.Node) error) error {
+func (c *Client) assemble(ctx context.Context, r Ref, id string, update bool, progress func(done, total int64), f func(assemble.Node) error) error {
 	q := r.query()
 	q.Set("id", id)
+	setFlag(q, "update", update) // an older daemon ignores it, and sends no shallow round
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	j := &remoteJob{c: c}
@@ -175,6 +176,12 @@ func (j *remoteJob) Plan(ctx context.Context) (assemble.Round, error) {
 	return result.Round, nil
 }
 
+func (j *remoteJob) Suggest(ctx context.Context, nodes [][]byte) error {
+	list, _ := json.Marshal(nodes) // bytes cannot fail
+	_, _, err := j.step(ctx, "suggest", url.Values{"nodes": {string(list)}})
+	return err
+}
+
 func (j *remoteJob) Reuse(ctx context.Context, olds []assemble.Offer, toRepo bool) ([]bool, error) {
 	result, err := j.offer(ctx, "reuse", olds, toRepo)
 	return result.Same, err
@@ -220,7 +227,7 @@ type assembly struct {
 // assemble keeps a job open until its client hangs up. A timeout is left for a step to report, which knows what it
 // was waiting for.
 func (s *server) assemble(ctx context.Context, r *request) (any, error) {
-	ref := r.path()
+	ref, o := r.path(), assemble.Options{Update: r.flag("update")}
 	loan, err := s.borrow(r.params)
 	if err != nil {
 		return nil, err
@@ -231,7 +238,7 @@ func (s *server) assemble(ctx context.Context, r *request) (any, error) {
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	job, err := adapter.Of(s.node).Assemble(ctx, ref)
+	job, err := adapter.Of(s.node).AssembleOnto(ctx, ref, o)
 	if err != nil {
 		return nil, err
 	}
@@ -281,6 +288,13 @@ func (s *server) assembleStep(ctx context.Context, r *request) (any, error) {
 	case "plan":
 		result.Round, err = a.job.Plan(ctx)
 		entries = result.Round.Files
+	case "suggest":
+		var nodes [][]byte
+		if json.Unmarshal([]byte(r.text("nodes")), &nodes) != nil {
+			r.refuse("nodes", errors.New("not a list of blocks in base64"))
+			return nil, r.err
+		}
+		err = a.job.Suggest(ctx, nodes)
 	case "tree":
 		entries, err = a.job.Tree(ctx)
 	case "fetch":
@@ -308,7 +322,7 @@ func (a *assembly) offer(ctx context.Context, step string, r *request) (same []b
 		r.refuse("offers", errors.New("not a list of up to 128 files"))
 	}
 	if step != "keep" && step != "reuse" && step != "into" {
-		r.refuse("step", errors.New("use plan, reuse, into, tree, fetch or keep"))
+		r.refuse("step", errors.New("use plan, suggest, reuse, into, tree, fetch or keep"))
 	}
 	if r.err != nil {
 		return nil, r.err

@@ -75,7 +75,7 @@ func TestAssembledLeavesArePassedOn(t *testing.T) {
 	}
 	c, out := control.Local(control.New(middle, control.Options{})), filepath.Join(t.TempDir(), "film")
 	defer c.Close()
-	check(t, assemble.Of(c)(ctx, control.Ref{Ref: link.Cid.String()}, "", func(_, _ int64) {}, func(job assemble.Node) error {
+	check(t, assemble.Of(c)(ctx, control.Ref{Ref: link.Cid.String()}, "", false, func(_, _ int64) {}, func(job assemble.Node) error {
 		round, err := job.Plan(ctx)
 		check(t, err)
 		_, err = extract.Assemble(ctx, out, beforeCommit{job, func() {

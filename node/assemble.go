@@ -13,9 +13,21 @@ import (
 // Assemble starts a download whose leaves go to the caller's files instead of the repo. The job lives until ctx ends,
 // and must be closed.
 func (n adapterAPI) Assemble(ctx context.Context, path unixfs.Path) (*assemble.Job, error) {
+	return n.AssembleOnto(ctx, path, assemble.Options{})
+}
+
+// AssembleOnto is Assemble for a caller with an older copy.
+func (n adapterAPI) AssembleOnto(ctx context.Context, path unixfs.Path, o assemble.Options) (*assemble.Job, error) {
 	ctx, r := n.read(ctx)
 	s := r.session
-	link, err := s.resolve(ctx, path, exchange.FetchOptions{OnDemand: true})
+	link, err := unixfs.Link{}, checkPath(s.denied, path)
+	switch {
+	case err != nil:
+	case o.Update:
+		link, err = unixfs.Resolve(ctx, s, path)
+	default:
+		link, err = s.resolve(ctx, path, exchange.FetchOptions{OnDemand: true})
+	}
 	if err != nil {
 		return nil, r.abandon(err)
 	}
@@ -23,8 +35,9 @@ func (n adapterAPI) Assemble(ctx context.Context, path unixfs.Path) (*assemble.J
 	r.onClose(func() { attempt.End(assemble.Interrupted) }) // before the hold ends
 	r.hold(link.Cid)
 	return n.assemblies.Open(link.Cid, assemble.Source{
-		Life: n.life, Files: n.files, Store: n.access.Guard(n.store), Session: s, Flush: s.flush, Transfer: s.Progress,
-		FetchAll: func() { s.FetchDAG(link.Cid, exchange.FetchOptions{}) },
+		Options: o, Life: n.life, Files: n.files, Store: n.access.Guard(n.store), Session: s, Flush: s.flush, Transfer: s.Progress,
+		FetchNodes: func() { s.FetchDAG(link.Cid, exchange.FetchOptions{OnDemand: true}) },
+		FetchAll:   func() { s.FetchDAG(link.Cid, exchange.FetchOptions{}) },
 		Announce: func(ctx context.Context, cids ...cid.Cid) {
 			if n.exchange != nil {
 				n.exchange.AnnounceNow(ctx, cids...)

@@ -47,6 +47,10 @@ type Entry struct {
 	// names it again.
 	Guess   bool `json:"guess,omitempty"`
 	Missing bool `json:"missing,omitempty"` // see Job.Fetch
+
+	// For a client in the node's process:
+	Cid  cid.Cid `json:"-"`
+	Held bool    `json:"-"` // see Options.Has; its type is unknown
 }
 
 // ModTime is zero if none is recorded.
@@ -64,6 +68,8 @@ type Round struct {
 	Size  int64   `json:"size"`  // estimated bytes of all files
 	Final bool    `json:"final"` // no further round is needed
 	Files []Entry `json:"-"`     // that no earlier round has named
+	// Shallow: Files are only names in the root, for Suggest. Those whose nodes are missing have the size of their DAG.
+	Shallow bool `json:"shallow,omitempty"`
 }
 
 // Offer is a client's file for the entry with that ID.
@@ -73,11 +79,14 @@ type Offer struct {
 	File  *os.File `json:"-"`               // open; the caller closes it. Keep needs none.
 	Name  string   `json:"name,omitempty"`  // for Into: the user's name of the file, for errors
 	Stays bool     `json:"stays,omitempty"` // for Reuse: the entry is not fetched, even if it differs
+	// Elsewhere, for Reuse: the file has another path than the entry, and only supplies leaves.
+	Elsewhere bool `json:"elsewhere,omitempty"`
 }
 
 // Node is a Job as its client sees it, which may be in another process. The calls may close the offered files.
 type Node interface {
 	Plan(ctx context.Context) (Round, error)
+	Suggest(ctx context.Context, nodes [][]byte) error
 	Reuse(ctx context.Context, olds []Offer, toRepo bool) (same []bool, err error)
 	Into(ctx context.Context, parts []Offer) error
 	Tree(ctx context.Context) ([]Entry, error)
@@ -90,12 +99,15 @@ const OffersMax = 128
 
 // Source is the part of a node that one job works with.
 type Source struct {
+	Options
 	Life  *lifetime.Lifetime
 	Files *inplace.Store
 	// Store holds the node's blocks, those in Files too.
 	Store blockstore.Store
 	// Session gets a block from the store or the network, and fetches no other.
 	Session block.Getter
+	// FetchNodes makes the Session of an Update fetch all inner nodes, and ask the swarm for the leaves.
+	FetchNodes func()
 	// FetchAll makes Session fetch every missing block, in the order that suits the swarm.
 	FetchAll func()
 	// Flush waits until the blocks that Session has returned have gone through Put.
@@ -136,6 +148,10 @@ type Job struct {
 	outcome Outcome
 	closed  bool
 
+	suggested     map[cid.Cid]block.Block
+	suggestedSize int             // bytes
+	borrowed      []*inplace.File // see Offer.Elsewhere
+
 	writing sync.RWMutex // held shared during a write, and exclusively to change what follows, or a file's part
 	sealed  bool         // nothing is written any more
 	leaves  map[cid.Cid][]*extent
@@ -143,7 +159,7 @@ type Job struct {
 
 // Open starts the job of the tree below root.
 func (js *Jobs) Open(root cid.Cid, src Source) *Job {
-	j := &Job{jobs: js, src: src, root: root, failed: make(chan struct{}),
+	j := &Job{jobs: js, src: src, root: root, failed: make(chan struct{}), suggested: make(map[cid.Cid]block.Block),
 		zeros: make(map[int64][]cid.Cid), byPath: make(map[string]*file), leaves: make(map[cid.Cid][]*extent)}
 	js.mu.Lock()
 	defer js.mu.Unlock()
@@ -219,17 +235,29 @@ func (j *Job) Transfer() exchange.Progress { return j.src.Transfer() }
 // Keep notes where the client has moved its parts. Their leaves, and those of unchanged files, are served like cached
 // blocks until they are collected or the node closes.
 func (j *Job) Keep(ctx context.Context, moved []Offer) error {
-	return j.call(ctx, func(context.Context) error {
+	return j.call(ctx, func(ctx context.Context) error {
 		j.seal()
+		var kept []*inplace.File
 		for _, m := range moved {
 			f, err := j.fileOf(m)
 			if err != nil {
 				return err
 			}
 			f.kept = f.part != nil && f.part.tracked.Move(string(m.Path)) == nil // else it is forgotten
+			if f.kept {
+				kept = append(kept, f.part.tracked)
+			}
 		}
-		return nil
+		return j.save(ctx, kept)
 	})
+}
+
+// save makes references durable for a client with Options.Has.
+func (j *Job) save(ctx context.Context, files []*inplace.File) error {
+	if j.src.Has == nil {
+		return nil
+	}
+	return j.src.Files.Save(ctx, files...)
 }
 
 // seal waits for running writes, and refuses later ones.
@@ -251,7 +279,7 @@ func (j *Job) Close() error {
 	j.jobs.list = slices.DeleteFunc(slices.Clone(j.jobs.list), func(other *Job) bool { return other == j })
 	j.jobs.mu.Unlock()
 	j.seal()
-	var gone []*inplace.File
+	gone := j.borrowed
 	for _, f := range j.files {
 		if f.old != nil && (!f.same || f.part != nil) {
 			gone = append(gone, f.old)

@@ -66,9 +66,7 @@ func (j *Job) Fetch(ctx context.Context) (entries []Entry, err error) {
 		if j.tree == nil {
 			return errNotFinal
 		}
-		if !slices.ContainsFunc(j.tree, func(f *file) bool { return f.stays && !f.same }) {
-			j.src.FetchAll()
-		}
+		j.joinSwarm(ctx)
 		if err := j.eachLeaf(ctx, j.tree, j.await); err != nil {
 			return err
 		}

@@ -2,8 +2,9 @@ package assemble
 
 import "context"
 
-// A Func calls f with a job for the content at ref. control.Client.Assemble documents the parameters.
-type Func[Ref any] func(ctx context.Context, ref Ref, id string, progress func(done, total int64), f func(Node) error) error
+// A Func calls f with a job for the content at ref. control.Client.Assemble documents the parameters, and
+// Options.Update the one that it lacks.
+type Func[Ref any] func(ctx context.Context, ref Ref, id string, update bool, progress func(done, total int64), f func(Node) error) error
 
 // A Handle, embedded in a public type, offers a Func to this module without adding a public name.
 type Handle[Ref any] struct{ run Func[Ref] }

@@ -52,32 +52,56 @@ func (j *Job) Reuse(ctx context.Context, olds []Offer, toRepo bool) (same []bool
 		}
 		for i, o := range files {
 			o.file.stays = olds[i].Stays
-			if o.file.old == nil && !toRepo {
+			switch {
+			case toRepo:
+			case olds[i].Elsewhere:
+				if o.tracked, err = j.track(olds[i]); err == nil {
+					j.borrowed = append(j.borrowed, o.tracked)
+				}
+			case o.file.old == nil:
 				o.file.old, _ = j.track(olds[i]) // if the path has changed, the leaves are fetched
+				fallthrough
+			default:
+				o.tracked = o.file.old
 			}
 		}
-		err = j.scan(ctx, files, func(found []chunk) error {
-			for _, c := range found {
-				if c.block.Cid() == c.at.cid {
-					c.disk.matched.Add(1)
-					j.count(c.at, int64(len(c.data)))
-				}
-			}
-			if toRepo {
-				return j.store(ctx, found)
-			}
-			j.refer(ctx, found, func(f *file) *inplace.File { return f.old })
-			return nil
-		})
+		if err := j.search(ctx, files, toRepo); err != nil {
+			return err
+		}
+		var resized []*opened
+		var unchanged []*inplace.File
 		for i, o := range files {
 			f := o.file
-			f.same = int(o.matched.Load()) == len(f.extents) && (f.extents[0].size == wholeFile || f.Size == o.info.Size())
-			same[i] = f.same
+			f.same = !olds[i].Elsewhere && int(o.matched.Load()) == len(f.extents) && (f.extents[0].size == wholeFile || f.Size == o.info.Size())
+			same[i], o.shift = f.same, o.info.Size()-f.Size
 			if f.same {
 				f.length.Store(o.info.Size())
 			}
+			if f.same && f.old != nil {
+				unchanged = append(unchanged, f.old)
+			}
+			if o.shift != 0 && len(f.extents) > 1 && !f.stays { // an insertion or a cut has moved the rest by that much
+				resized = append(resized, o)
+			}
 		}
-		return err
+		return cmp.Or(j.search(ctx, resized, toRepo), j.save(ctx, unchanged))
+	})
+}
+
+// search takes the leaves of the plan that older copies hold.
+func (j *Job) search(ctx context.Context, files []*opened, toRepo bool) error {
+	return j.scan(ctx, files, func(found []chunk) error {
+		for _, c := range found {
+			if c.block.Cid() == c.at.cid {
+				c.disk.matched.Add(1)
+				j.count(c.at, int64(len(c.data)))
+			}
+		}
+		if toRepo {
+			return j.store(ctx, found)
+		}
+		j.refer(ctx, found)
+		return nil
 	})
 }
 
@@ -105,10 +129,10 @@ func (j *Job) store(ctx context.Context, found []chunk) error {
 }
 
 // refer has chunks served from the file that they were found in.
-func (j *Job) refer(ctx context.Context, found []chunk, in func(*file) *inplace.File) {
+func (j *Job) refer(ctx context.Context, found []chunk) {
 	var cids []cid.Cid
 	for _, c := range found {
-		if f := in(c.at.file); f != nil && f.Add(c.block, c.at.offset) == nil { // else it is empty, and as good as free
+		if f := c.disk.tracked; f != nil && f.Add(c.block, c.at.offset+c.disk.shift) == nil { // else it is empty, and as good as free
 			cids = append(cids, c.block.Cid())
 		}
 	}
@@ -140,7 +164,7 @@ func (j *Job) Into(ctx context.Context, parts []Offer) error {
 					j.wrote(c.at, int64(len(c.data)))
 				}
 			}
-			j.refer(ctx, right, func(f *file) *inplace.File { return f.part.tracked })
+			j.refer(ctx, right)
 			return nil
 		})
 	})
@@ -168,6 +192,6 @@ func (j *Job) attach(o *opened, offer Offer, probe bool) error {
 	}
 	j.writing.Lock()
 	defer j.writing.Unlock()
-	f.part = p
+	f.part, o.tracked = p, tracked
 	return nil
 }

@@ -73,6 +73,13 @@ func (j *Job) count(e *extent, size int64) {
 func (j *Job) Plan(ctx context.Context) (r Round, err error) {
 	err = j.call(ctx, func(ctx context.Context) (err error) {
 		j.rounds++
+		if j.src.Update && j.src.Has == nil && j.rounds == 1 {
+			r, err = j.glance(ctx)
+			return err
+		}
+		if j.src.Update && len(slices.DeleteFunc(slices.Clone(j.files), func(f *file) bool { return !f.Guess || f.same || f.part == nil })) > singlesMax {
+			j.src.FetchNodes()
+		}
 		r, err = j.walk(ctx)
 		if IsLost(err) && j.eachLeaf(ctx, slices.DeleteFunc(slices.Clone(j.files), func(f *file) bool { return !f.Guess }), j.await) == nil && j.losses.Load() > 0 {
 			r, err = j.walk(ctx) // without the unread entries that are lost
@@ -100,7 +107,11 @@ func (j *Job) skips(ctx context.Context, e unixfs.Entry) bool {
 	if f := j.byPath[e.Path]; f != nil {
 		return !f.Guess || f.lost.Load() != nil
 	}
-	return j.rounds < roundsMax && e.Cid.Type() == cid.DagProtobuf && e.Tsize > 0 && e.Tsize <= block.SizeMax && !j.has(ctx, e.Cid)
+	if j.src.has(&e) {
+		return true
+	}
+	j.adopt(ctx, e.Cid)
+	return j.rounds < roundsMax && !j.src.omits(e.Path) && e.Cid.Type() == cid.DagProtobuf && e.Tsize > 0 && e.Tsize <= block.SizeMax && !j.has(ctx, e.Cid)
 }
 
 func (j *Job) has(ctx context.Context, c cid.Cid) bool {
@@ -134,13 +145,20 @@ func (p *planner) add(piece unixfs.Piece) error {
 	return nil
 }
 
+func entryOf(e *unixfs.Entry) Entry {
+	entry := Entry{Path: []byte(e.Path), Cid: e.Cid, Type: e.Type, Size: int64(e.Size), Mode: e.Mode.Perm()}
+	if !e.ModTime.IsZero() {
+		entry.Time = &[2]int64{e.ModTime.Unix(), int64(e.ModTime.Nanosecond())}
+	}
+	return entry
+}
+
 func (p *planner) beginEntry(piece unixfs.Piece) error {
 	e := piece.Entry
-	f := &file{Entry: Entry{Path: []byte(e.Path), Type: e.Type, Size: int64(e.Size), Mode: e.Mode.Perm()}}
-	if !e.ModTime.IsZero() {
-		f.Time = &[2]int64{e.ModTime.Unix(), int64(e.ModTime.Nanosecond())}
-	}
+	f := &file{Entry: entryOf(e)}
 	switch {
+	case p.job.src.has(e):
+		f.Held = true
 	case piece.Unread:
 		f.Type, f.Size, f.Guess = unixfs.TypeFile, int64(min(piece.Tsize, block.SizeMax)), e.Cid.Type() != cid.Raw
 		f.extents = []*extent{{file: f, cid: piece.Cid, tsize: piece.Tsize, size: wholeFile}}
@@ -172,6 +190,8 @@ func (p *planner) finish() (Round, error) {
 			if known.part == nil && !known.same {
 				r.Files = append(r.Files, f.Entry)
 			}
+		case len(f.extents) > 0 && j.src.omits(string(f.Path)):
+			f.extents, f.Size = nil, 0
 		case len(f.extents) > 0:
 			j.register(f)
 			r.Files, r.Final = append(r.Files, f.Entry), r.Final && !f.Guess

@@ -15,6 +15,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
+	"github.com/p2pnode/p2pnode/internal/transfer/inplace"
 	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
 
@@ -42,7 +43,9 @@ type opened struct {
 	info fs.FileInfo
 	// sparse: zeros are probably unwritten parts, and not worth hashing.
 	sparse  bool
-	matched atomic.Int64 // extents that hold their leaves
+	matched atomic.Int64  // extents that hold their leaves
+	tracked *inplace.File // serves the leaves that are found; or nil
+	shift   int64         // is added to the offsets, in a second search for the extents that the first has missed
 }
 
 // sizeAt returns the length of the chunk at e, or -1 if there can be none.
@@ -51,7 +54,7 @@ func (o *opened) sizeAt(e *extent) int64 {
 	if size == wholeFile {
 		size = o.info.Size()
 	}
-	if size > block.SizeMax || e.offset+size > o.info.Size() {
+	if size > block.SizeMax || e.offset+o.shift < 0 || e.offset+o.shift+size > o.info.Size() || o.shift != 0 && e.counted.Load() {
 		return -1
 	}
 	return size
@@ -68,6 +71,9 @@ func (j *Job) scan(ctx context.Context, files []*opened, found func([]chunk) err
 		buffers = sync.Pool{New: func() any { return new([]byte) }}
 	)
 	flush := func() {
+		if len(batch) == 0 {
+			return
+		}
 		chunks, n := batch, size
 		batch, size = nil, 0
 		g.Go(func() error {
@@ -101,7 +107,7 @@ func read(chunks []chunk, buf []byte) (filled []chunk) {
 	for _, c := range chunks {
 		n := int(c.disk.sizeAt(c.at))
 		c.data, buf = buf[:n:n], buf[n:n]
-		if _, err := c.disk.ReadAt(c.data, c.at.offset); err == nil && !(c.disk.sparse && outfile.IsZero(c.data)) {
+		if _, err := c.disk.ReadAt(c.data, c.at.offset+c.disk.shift); err == nil && !(c.disk.sparse && outfile.IsZero(c.data)) {
 			filled = append(filled, c)
 		}
 	}

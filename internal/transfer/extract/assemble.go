@@ -28,12 +28,15 @@ func Assemble(ctx context.Context, out string, node assemble.Node, round assembl
 	return run(t, round.Root, o, func(u *update) error {
 		a := &assembly{update: u, node: node}
 		tree, lost := a.receive(ctx, round)
-		if tree == nil {
+		if tree == nil || lost != nil && o.revision != nil {
 			return lost
 		}
 		steps, err := u.deliver(tree)
 		if u.o.InPlace && !o.DryRun {
 			a.keep(ctx, steps)
+		}
+		if err == nil && o.revision != nil {
+			err = u.record(steps)
 		}
 		return cmp.Or(err, lost)
 	})
@@ -49,6 +52,11 @@ type assembly struct {
 
 // receive returns the tree when its files are staged. It may come with the error of Node.Fetch for missing files.
 func (a *assembly) receive(ctx context.Context, round assemble.Round) (tree []assemble.Entry, err error) {
+	searches := round.Shallow // an older daemon lacks both searches
+	if searches {
+		a.suggest(ctx, round)
+		round.Files = nil
+	}
 	for err = a.offer(ctx, round.Files); err == nil && !round.Final; {
 		if round, err = a.node.Plan(ctx); err == nil {
 			err = a.offer(ctx, round.Files)
@@ -60,6 +68,11 @@ func (a *assembly) receive(ctx context.Context, round assemble.Round) (tree []as
 	if len(a.lent)+len(a.pending) > 0 || a.o.DryRun {
 		if tree, err = a.preview(ctx); err != nil || a.o.DryRun {
 			return tree, err
+		}
+	}
+	if searches && len(a.pending) > 0 {
+		if err := a.offerRenamed(ctx, tree); err != nil {
+			return nil, err
 		}
 	}
 	if a.stage.resumed {
@@ -174,8 +187,12 @@ func (a *assembly) reuse(ctx context.Context, files []assemble.Entry) error {
 		}
 		if f, err := p.read(); err == nil {
 			defer f.Close()
+			var sum uint64
+			if a.o.revision != nil && (e.Size == info.Size() || info.Size() <= block.SizeMax) {
+				sum = checksum(p, info, a.buf) // before the node reads it, so that a later edit cannot pass for the entry
+			}
 			offers = append(offers, assemble.Offer{ID: e.ID, Path: []byte(p.path()), File: f, Stays: a.o.Existing == Skip})
-			paths, versions = append(paths, string(e.Path)), append(versions, versionOf(at, info, 0))
+			paths, versions = append(paths, string(e.Path)), append(versions, versionOf(at, info, sum))
 		}
 	}
 	if len(offers) == 0 {

@@ -5,6 +5,8 @@
 //  2. Plan. The tree and the disk give one action for each entry, or a conflict.
 //  3. Write. The staged files and the journal are synced, and then the files are renamed.
 //
+// A [Mirror] takes these steps for each version of a tree, and also deletes.
+//
 // Invariants: no name or symbolic link, in the tree or on disk, causes a write outside the target. A file gets its
 // final name only when it is complete and synced. A file is replaced only if the journal lists its version.
 package extract
@@ -29,6 +31,7 @@ const (
 	Replace  Policy = iota // unless it was saved after the download began; then as KeepBoth
 	KeepBoth               // it stays, and the downloaded file is written beside it
 	Skip                   // it stays, and the entry is not downloaded
+	shelve                 // of a Mirror: it moves to the trash, or to the kept files
 )
 
 // Options say how a tree is written.
@@ -43,8 +46,9 @@ type Options struct {
 	// Staging, unless nil, is called with the stage's absolute path before any file is written there.
 	Staging func(path string)
 
-	fault  func() error // of tests: called between changes to the disk
-	volume *volume      // of tests: replaces the probes
+	revision *revision    // of a Mirror; or nil
+	fault    func() error // of tests: called between changes to the disk
+	volume   *volume      // of tests: replaces the probes
 }
 
 // Result describes a download. Its paths are relative to Out, unless that is a single file.
@@ -56,12 +60,14 @@ type Result struct {
 	New       int    `json:"new"`
 	Replaced  int    `json:"replaced"`
 	Unchanged int    `json:"unchanged"`
+	Deleted   int    `json:"deleted,omitempty"`          // by a Mirror
 	Existing  int    `json:"skipped_existing,omitempty"` // see Skip
 	Skipped   int    `json:"skipped_links,omitempty"`
 	Parts     int    `json:"skipped_parts,omitempty"` // files that another get had not finished
 	Exposed   int    `json:"exposed,omitempty"`       // private files that the file system opens to others
 
 	LeftOut     []string  `json:"left_out,omitempty"`          // the volume takes their names for those of other entries
+	Reserved    []string  `json:"reserved,omitempty"`          // a Mirror has left them out; see StateName
 	Kept        []string  `json:"kept,omitempty"`              // the user's version has stayed
 	Beside      []Renamed `json:"beside,omitempty"`            // the downloaded versions of kept files
 	Moved       []Renamed `json:"moved,omitempty"`             // the user's files and folders that were in the way

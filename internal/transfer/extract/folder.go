@@ -2,6 +2,7 @@ package extract
 
 import (
 	"cmp"
+	"errors"
 	"io/fs"
 	"os"
 	"path"
@@ -95,6 +96,18 @@ func (c *cursor) seek(at string) (place, error) {
 			return place{folder: f}, err
 		}
 	}
+}
+
+// place is seek, which makes the missing folders private. The error matches fs.ErrExist if a file is in the way.
+func (c *cursor) place(at string) (place, error) {
+	p, err := c.seek(at)
+	for left := strings.Count(at, "/"); left > 0 && errors.Is(err, fs.ErrNotExist); left-- {
+		next, _, _ := strings.Cut(at[len(p.prefix):], "/")
+		if err = p.Mkdir(next, 0o700); err == nil {
+			p, err = c.seek(at)
+		}
+	}
+	return p, err
 }
 
 // find is seek, with the attributes of the file there.

@@ -67,11 +67,13 @@ func (v version) resembles(info fs.FileInfo) bool {
 	return !v.Folder && !info.IsDir() && v.Size == info.Size() && v.ModTime == info.ModTime().UnixNano()
 }
 
+func linkSum(target string) uint64 { return ^xxhash.Sum64String(target) }
+
 // checksum returns the sum of a file or link, or 0 if it cannot be read.
 func checksum(p place, info fs.FileInfo, buf []byte) uint64 {
 	if !info.Mode().IsRegular() {
 		target, _ := p.Readlink(p.name)
-		return ^xxhash.Sum64String(target)
+		return linkSum(target)
 	}
 	f, err := p.read()
 	if err != nil {

@@ -63,7 +63,7 @@ type view interface {
 // actionFor is the rule of all downloads.
 func actionFor(s state, p Policy, lost bool) Action {
 	switch {
-	case s == otherMode && p == Replace:
+	case s == otherMode && (p == Replace || p == shelve):
 		return chmod
 	case s == current || s == otherMode:
 		return unchanged
@@ -73,9 +73,9 @@ func actionFor(s state, p Policy, lost bool) Action {
 		return missing
 	case s == absent:
 		return create
-	case s == outdated:
+	case s == outdated || s == edited && p == shelve:
 		return replace
-	case s == otherType && p == Replace:
+	case s == otherType && (p == Replace || p == shelve):
 		return displace
 	}
 	return keep
@@ -117,7 +117,7 @@ func plan(tree []assemble.Entry, lone string, d view, o Options, notes *Result) 
 		if s.at == "" {
 			continue
 		}
-		s.action = actionFor(found, o.Existing, s.Missing)
+		s.action = actionFor(found, o.Existing, s.Missing || s.Held)
 		if s.writes() && parent.action == unchanged {
 			conflicts.add(s.at, d.obstacle(s, parent.Entry))
 		}

@@ -70,6 +70,9 @@ func (w *writer) copyPart(s *step, part, near place) error {
 
 // move renames a complete file to its place, or beside it if a file of the user's is there by now.
 func (w *writer) move(s *step, from, to place) error {
+	if w.o.Existing == shelve {
+		return w.supplant(s, from, to)
+	}
 	if s.action == replace && w.stage.lists(s.at, to, w.buf) {
 		return w.overwrite(s, from, to, w.swap(s, from, to))
 	}
@@ -88,23 +91,28 @@ func (w *writer) move(s *step, from, to place) error {
 
 // swap replaces a file. Where the system can, the two change places, so that even a save in the last instant survives.
 func (w *writer) swap(s *step, from, to place) error {
-	slot := place{w.stage.top(), slotOf(s.at)}
-	if rename(from, slot) != nil {
-		return rename(from, to)
-	}
-	if w.o.fault() == nil && exchange(slot, to) == nil {
-		if err := w.o.fault(); err != nil {
-			return err
-		}
-		return w.clearSlot(s.at, to)
-	}
-	if err := rename(slot, from); err != nil {
+	if swapped, err := w.swapBySlot(s, from, to); swapped || err != nil {
 		return err
 	}
 	if !w.stage.lists(s.at, to, w.buf) {
 		return w.move(s, from, to)
 	}
 	return rename(from, to)
+}
+
+// swapBySlot exchanges two files by way of the stage, and clears the older one away. If it cannot, both stay.
+func (w *writer) swapBySlot(s *step, from, to place) (swapped bool, _ error) {
+	slot := place{w.stage.top(), slotOf(s.at)}
+	if rename(from, slot) != nil {
+		return false, nil
+	}
+	if w.o.fault() != nil || exchange(slot, to) != nil {
+		return false, rename(slot, from)
+	}
+	if err := w.o.fault(); err != nil {
+		return true, err
+	}
+	return true, w.clearSlot(s.at, to)
 }
 
 // slotOf returns the name in the stage with which a path is exchanged.
@@ -117,6 +125,9 @@ func (u *update) clearSlot(at string, to place) error {
 	if err != nil {
 		return err
 	}
+	if u.o.Existing == shelve {
+		return u.shelveSlot(at, slot, info)
+	}
 	// The exchange has set the change time, which is no reason to read a large file again.
 	untouched := func(v version) bool { return v.Size > rereadSizeMax && v.resembles(info) }
 	if slices.ContainsFunc(u.stage.versions[at], untouched) || u.stage.lists(at, slot, u.buf) {
@@ -127,7 +138,7 @@ func (u *update) clearSlot(at string, to place) error {
 
 // overwrite writes into a file if cause says that it cannot be replaced, as when it is a mount point.
 func (w *writer) overwrite(s *step, from, to place, cause error) error {
-	if !outfile.Refused(cause) || s.action != replace || !s.isFile() || !w.stage.lists(s.at, to, w.buf) {
+	if !outfile.Refused(cause) || w.o.Existing == shelve || s.action != replace || !s.isFile() || !w.stage.lists(s.at, to, w.buf) {
 		return cause
 	}
 	if info, err := to.lstat(); err != nil || !info.Mode().IsRegular() {

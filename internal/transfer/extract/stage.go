@@ -47,8 +47,12 @@ func StagesIn(dir string) (list []Unfinished) {
 func (u *update) openStage() (err error) {
 	s, t := u.stage, u.target
 	key := u.o.Ref + "\x00" + t.lone
-	own := filepath.Join(t.dir, outfile.StageName(key))
-	found := slices.DeleteFunc(StagesIn(t.dir), func(d Unfinished) bool { return t.absent || d.Ref != "" && string(d.Lone) != t.lone })
+	home := t.dir
+	if u.o.revision != nil {
+		home = u.o.revision.State("")
+	}
+	own := filepath.Join(home, outfile.StageName(key))
+	found := slices.DeleteFunc(StagesIn(home), func(d Unfinished) bool { return t.absent || d.Ref != "" && string(d.Lone) != t.lone })
 	if i := slices.IndexFunc(found, func(d Unfinished) bool { return d.Stage == own || d.Ref == u.o.Ref }); i > 0 {
 		found[0], found[i] = found[i], found[0]
 	}
@@ -63,7 +67,7 @@ func (u *update) openStage() (err error) {
 		}
 	}
 	if !s.resumed && !u.o.DryRun {
-		if err = s.make(t.dir, key); err != nil && (u.o.Spare == "" || s.make(u.o.Spare, t.dir+key) != nil) {
+		if err = s.make(home, key); err != nil && (u.o.Spare == "" || s.make(u.o.Spare, t.dir+key) != nil) {
 			return t.failure("", err)
 		}
 	}
@@ -142,17 +146,6 @@ func (s *stage) isOn(f *folder) bool {
 func partOf(treePath []byte) string {
 	dir, file := sha256.Sum256([]byte(path.Dir(string(treePath)))), sha256.Sum256(treePath)
 	return fmt.Sprintf("%x/%x", dir[:1], file[:16])
-}
-
-// place returns the place of a path in the stage, whose folder it makes.
-func (s *stage) place(at string) (place, error) {
-	p, err := s.seek(at)
-	if errors.Is(err, fs.ErrNotExist) {
-		if err = s.top().Mkdir(path.Dir(at), 0o700); err == nil {
-			return s.seek(at)
-		}
-	}
-	return p, err
 }
 
 func (s *stage) openPart(e *assemble.Entry, flag int) (*os.File, place, error) {

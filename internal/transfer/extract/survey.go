@@ -7,6 +7,7 @@ import (
 	"io"
 	"io/fs"
 	"path"
+	"runtime"
 	"slices"
 	"strings"
 
@@ -33,6 +34,9 @@ func (u *update) older(e *assemble.Entry) (at string, p place, info fs.FileInfo)
 	}
 	if !u.target.absent && !u.target.made {
 		p, info, _ = u.target.find(at) // the planner reports errors
+	}
+	if info != nil && u.o.revision.isRespelled(at) {
+		return at, p, nil
 	}
 	return at, p, info
 }
@@ -62,6 +66,9 @@ func (u *update) endSurvey() error {
 
 // plan plans a tree against the target, and checks the space of the volumes that are mounted below it.
 func (u *update) plan(tree []assemble.Entry, notes *Result) ([]step, error) {
+	if u.o.revision != nil {
+		tree = u.o.revision.narrow(tree, notes)
+	}
 	steps, err := plan(tree, u.target.lone, u, u.o, notes)
 	if conflict, ok := errors.AsType[*ConflictError](err); ok {
 		conflict.Path = u.target.out
@@ -82,9 +89,14 @@ func (u *update) plan(tree []assemble.Entry, notes *Result) ([]step, error) {
 }
 
 func (u *update) state(s step) (state, error) {
+	if r := u.o.revision; s.Held && r.find(string(s.Path)) == r.index.Entries[s.at] {
+		return current, nil
+	} else if s.Held { // another entry has taken its substitute
+		return absent, nil
+	}
 	p, info, err := u.target.find(s.at)
 	switch {
-	case u.target.absent || errors.Is(err, fs.ErrNotExist):
+	case u.target.absent || errors.Is(err, fs.ErrNotExist) || u.o.revision.isRespelled(s.at):
 		return absent, nil
 	case err != nil:
 		return absent, u.target.failure(s.at, err)
@@ -157,6 +169,8 @@ func (u *update) obstacle(s step, parent *assemble.Entry) string {
 		return "" // at worst it is overwritten
 	case !isWritable(place{p.folder, "."}) && !mayReopen(p.info, parent):
 		return "its folder is read-only, or on a read-only file system"
+	case u.o.Existing == shelve && runtime.GOOS == "windows":
+		return "" // a read-only file can be moved away
 	case exists && s.action != keep && isPinned(p, info):
 		return "it is immutable, or belongs to another user"
 	}

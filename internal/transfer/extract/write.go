@@ -36,6 +36,10 @@ func (u *update) newWriter() *writer {
 // write syncs the parts and the journal, renames the parts, and syncs the folders.
 func (u *update) write(steps []step) error {
 	w := u.newWriter()
+	if u.o.revision != nil {
+		w.unfinished = true
+		w.listDropped(steps)
+	}
 	for _, s := range steps {
 		w.unfinished = w.unfinished || s.action == keep || s.action == missing
 		if s.writes() {
@@ -49,9 +53,14 @@ func (u *update) write(steps []step) error {
 	if err = cmp.Or(err, w.group.Flush()); err != nil {
 		return err
 	}
-	err = w.each(steps, w.commit)
+	if u.o.revision != nil {
+		err = w.deleteDropped()
+	}
+	if err == nil {
+		err = w.each(steps, w.commit)
+	}
 	for _, s := range slices.Backward(steps) { // after a failure too, which must leave no folder reopened
-		if s.isDir() && s.action != skip && s.action != keep {
+		if s.isDir() && !s.Held && s.action != skip && s.action != keep {
 			err = cmp.Or(err, u.target.failure(s.at, w.finish(s)))
 		}
 	}
@@ -92,7 +101,7 @@ func (w *writer) prepare(s *step) error {
 			w.stage.list(version{Path: []byte(s.at), Folder: true})
 		}
 		return nil
-	case s.action == chmod: // which a newer version must not take for an edit
+	case s.action == chmod && w.o.Existing != shelve: // which a newer version must not take for an edit
 		if p, info, err := w.target.find(s.at); err == nil {
 			if v := versionOf(s.at, info, 0); v.Changed == w.same[string(s.Path)].Changed || s.Size+v.Size == 0 {
 				return cmp.Or(w.listPart(s, p), w.stage.out.Flush())
@@ -261,7 +270,7 @@ func (w *writer) commit(s *step) error {
 		}
 		return to.Mkdir(to.name, fillMode(s.Entry))
 	case s.action == displace && !removeFolder(to):
-		if err := w.moveBeside(to, to, oldTag, &w.done.Moved); err != nil {
+		if err := w.moveBeside(to, to, oldTag, &w.done.Moved); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 	}

@@ -166,7 +166,7 @@ func (r *receipt) fitsTwice(size int64) bool {
 func (r *receipt) assemble(ctx context.Context) (done extract.Result, err error) {
 	id, unwatch := r.meter.Watch(ctx)
 	defer unwatch()
-	err = assemble.Of(r.client)(ctx, r.ref, id, r.meter.Show, func(node assemble.Node) error {
+	err = assemble.Of(r.client)(ctx, r.ref, id, extract.HasOlder(r.out), r.meter.Show, func(node assemble.Node) error {
 		round, err := node.Plan(ctx)
 		if err != nil {
 			return err

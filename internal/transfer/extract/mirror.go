@@ -1,0 +1,211 @@
+package extract
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/gob"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+
+	"github.com/gofrs/flock"
+	"github.com/ipfs/go-cid"
+
+	"github.com/p2pnode/p2pnode/internal/fsio/infile"
+	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
+	"github.com/p2pnode/p2pnode/internal/transfer/assemble"
+	"github.com/p2pnode/p2pnode/unixfs"
+)
+
+// StateName is the folder in which a mirror has its index, stage and shelves. No version may write that name.
+const StateName = ".p2pnode"
+
+// ErrMirrorGone means that a mirror's path no longer leads to the folder that was opened.
+var ErrMirrorGone = errors.New("the folder or its " + StateName + " was moved or deleted, or its disk is not mounted")
+
+// MirrorOptions say which tree a mirror follows, and how.
+type MirrorOptions struct {
+	// Source names the series of versions. The files of another source are foreign.
+	Source string
+	// Basis identifies Wants and the node. After a change, every file is compared again.
+	Basis string
+	// Wants, unless nil, selects entries by their path in the tree. The others are neither written nor deleted.
+	Wants    func(path string, dir bool) bool
+	NoDelete bool
+	Symlinks bool
+
+	fault  func() error // see Options
+	volume *volume
+}
+
+// A Mirror is a folder that is kept equal to the versions of a tree. It is not safe for concurrent use.
+//
+// Invariant: it destroys only bytes whose checksum it has recorded as those of a version.
+type Mirror struct {
+	o     MirrorOptions
+	dir   string
+	lock  *flock.Flock
+	index index
+}
+
+// index lists the entries that a mirror has written. It is a cache: without it, all is compared and nothing deleted.
+type index struct {
+	Source, Basis string
+	Sequence      uint64
+	Entries       map[string]*indexed // by path on disk; the root is "."
+}
+
+type indexed struct {
+	Cid      string // in binary; "" if the disk may differ, here or below
+	TreePath string // if the name on disk is a substitute
+	Type     unixfs.Type
+	Version  version // without a path. Changed is 0 until a scan has found the sum with settled times.
+}
+
+// OpenMirror makes the folder if needed, and locks it until Close. A link at dir is followed once.
+func OpenMirror(dir string, o MirrorOptions) (_ *Mirror, err error) {
+	m := &Mirror{o: o}
+	if err := makeFolders(filepath.Join(dir, StateName), 0o700); err != nil {
+		return nil, err
+	}
+	if m.dir, err = realPath(dir); err != nil {
+		return nil, err
+	}
+	if info, err := os.Lstat(m.State("")); err != nil || !info.IsDir() {
+		return nil, &TargetError{Path: m.State("")}
+	}
+	m.lock = flock.New(m.State("lock"))
+	if locked, err := m.lock.TryLock(); !locked {
+		return nil, fmt.Errorf("lock %s: %w", dir, cmp.Or(err, errors.New("another follow is writing it; stop that one first")))
+	}
+	text, _ := os.ReadFile(m.State("index"))
+	if gob.NewDecoder(bytes.NewReader(text)).Decode(&m.index) != nil || m.index.Source != o.Source || m.index.Entries["."] == nil {
+		m.index = index{Source: o.Source, Entries: map[string]*indexed{".": {Type: unixfs.TypeDir}}}
+	}
+	if basis := fmt.Sprint(o.Basis, o.NoDelete, o.Symlinks); m.index.Basis != basis {
+		m.index.Basis = basis
+		for _, e := range m.index.Entries {
+			e.Cid = ""
+		}
+	}
+	if len(StagesIn(m.State(""))) > 0 {
+		m.doubt(".")
+	}
+	return m, nil
+}
+
+// Close unlocks the folder.
+func (m *Mirror) Close() error { return m.lock.Close() }
+
+// State returns the path of a name in the mirror's own folder.
+func (m *Mirror) State(name string) string { return filepath.Join(m.dir, StateName, name) }
+
+// Sequence returns the number that came with the last applied version.
+func (m *Mirror) Sequence() uint64 { return m.index.Sequence }
+
+// Holds reports whether the folder had all of a version at the last Scan or Apply.
+func (m *Mirror) Holds(root cid.Cid) bool { return m.index.Entries["."].Cid == root.KeyString() }
+
+func (m *Mirror) save() error {
+	var text bytes.Buffer
+	if err := gob.NewEncoder(&text).Encode(m.index); err != nil {
+		return err
+	}
+	return outfile.Write(m.State("index"), text.Bytes(), outfile.Options{Mode: 0o600})
+}
+
+// doubt has the next update look at a path.
+func (m *Mirror) doubt(at string) {
+	for last := ""; at != last; at, last = path.Dir(at), at {
+		if e := m.index.Entries[at]; e != nil {
+			e.Cid = ""
+		}
+	}
+}
+
+// check fails if the folder is gone, so that the disk below a mount point is not filled instead.
+func (m *Mirror) check() error {
+	locked, _ := m.lock.Stat()
+	if now, err := os.Lstat(m.lock.Path()); err != nil || !os.SameFile(locked, now) {
+		return fmt.Errorf("update %s: %w", m.dir, ErrMirrorGone)
+	}
+	return nil
+}
+
+// Scan notes local edits and deletions, and empties old trash. It reads only files whose times prove nothing.
+func (m *Mirror) Scan(ctx context.Context) (done Result, _ error) {
+	var c cursor
+	defer c.close()
+	if err := cmp.Or(m.check(), c.start(m.dir)); err != nil {
+		return done, err
+	}
+	buf, settled := make([]byte, compareSize), 0
+	for at, e := range m.index.Entries {
+		if e.Cid == "" || ctx.Err() != nil {
+			continue
+		}
+		info, err := os.Lstat(m.dir + string(filepath.Separator) + at)
+		switch {
+		case err != nil || info.IsDir() != (e.Type == unixfs.TypeDir):
+			m.doubt(at)
+		case info.IsDir() || e.Version.resembles(info) && e.Version.Changed == infile.ChangeTime(info).UnixNano():
+		default:
+			recent := infile.IsRecent(info)
+			if p, err := c.seek(at); err != nil || checksum(p, info, buf) != e.Version.Sum {
+				m.doubt(at)
+			} else if !recent {
+				e.Version, settled = versionOf("", info, e.Version.Sum), settled+int(min(info.Size(), rereadSizeMax))+clusterSize
+			}
+		}
+	}
+	if settled > rereadSizeMax {
+		_ = m.save() // else the next start reads those files again
+	}
+	m.expire(&done)
+	return done, context.Cause(ctx)
+}
+
+// Apply brings the folder to the version of the job that open starts. Nothing changes before all files have arrived.
+// If the user changes a file meanwhile, it may succeed although the mirror does not hold the version.
+func (m *Mirror) Apply(ctx context.Context, sequence uint64, open func(assemble.Options) (assemble.Node, error)) (Result, error) {
+	if err := m.check(); err != nil {
+		return Result{}, err
+	}
+	m.doubt(".")
+	r := newRevision(m)
+	node, err := open(r.jobOptions())
+	if err != nil {
+		return Result{}, err
+	}
+	round, err := node.Plan(ctx)
+	if err != nil {
+		return Result{}, err
+	}
+	if round.Root.Type != unixfs.TypeDir {
+		return Result{}, fmt.Errorf("follow %s: it is a %s, not a folder; use p2pnode get", round.Cid, round.Root.Type)
+	}
+	r.root, r.sequence = round.Cid, sequence
+	done, err := Assemble(ctx, m.dir, node, round, Options{Record: Record{Ref: StateName, InPlace: true},
+		Symlinks: m.o.Symlinks, Existing: shelve, revision: r, fault: m.o.fault, volume: m.o.volume})
+	if err != nil {
+		m.doubt(".")
+	}
+	return done, err
+}
+
+// isState reports whether a path in the tree names a mirror's own folder, also by an alias such as P2PNOD~1.
+func (m *Mirror) isState(treePath string, state fs.FileInfo) bool {
+	dir, name := path.Split(treePath)
+	if Fold(name) == StateName {
+		return true
+	}
+	if dir != "" || windowsRefuses(name) {
+		return false
+	}
+	info, _ := os.Lstat(filepath.Join(m.dir, name))
+	return os.SameFile(info, state)
+}

@@ -1,0 +1,151 @@
+package extract
+
+import (
+	"cmp"
+	"context"
+	"io/fs"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
+	"github.com/p2pnode/p2pnode/internal/transfer/assemble"
+	"github.com/p2pnode/p2pnode/internal/transfer/inplace"
+	"github.com/p2pnode/p2pnode/unixfs/build"
+)
+
+// An older copy has more to give than the file at the same path: inner nodes, and files under other names. The target
+// may be a home folder, so both searches are in proportion to the download.
+
+const (
+	// rebuiltSizeMax is the largest file in bytes that is hashed to save the nodes above it.
+	rebuiltSizeMax = 4 << 20
+	// linkSize is about what an entry adds to its folder's node, in bytes.
+	linkSize = 50
+	// suggestionSize is about how many bytes of nodes make one call.
+	suggestionSize = 256 << 10
+	// strangersMax is how many entries the search for renamed files passes, besides twice those of the tree.
+	strangersMax = 1000
+)
+
+// suggester passes the inner nodes of a build to a job.
+type suggester struct{ node assemble.Node }
+
+func (s suggester) Put(ctx context.Context, blocks ...block.Block) error {
+	var nodes [][]byte
+	size := 0
+	for i, b := range blocks {
+		if _, isLeaf := inplace.Payload(b); !isLeaf {
+			nodes, size = append(nodes, slices.Clone(b.RawData())), size+b.Size()
+		}
+		if size >= suggestionSize || size > 0 && i == len(blocks)-1 {
+			if err := s.node.Suggest(ctx, nodes); err != nil {
+				return err
+			}
+			nodes, size = nil, 0
+		}
+	}
+	return nil
+}
+
+// suggest rebuilds the older copies of a shallow round's folders as the sender has probably built them. A wrong guess
+// or a failure only means that nodes are fetched.
+func (a *assembly) suggest(ctx context.Context, round assemble.Round) {
+	var o build.Options
+	if round.Cid.Version() == 0 {
+		o.Profile = build.V0_2015
+	}
+	tree := build.NewTree(suggester{a.node}, o)
+	for _, e := range round.Files {
+		top, _, info := a.older(&e)
+		if info == nil || !info.IsDir() || e.Size == 0 {
+			continue
+		}
+		budget := 2 * e.Size
+		_ = fs.WalkDir(a.target.top().FS(), top, func(at string, _ fs.DirEntry, _ error) error {
+			budget -= linkSize + a.rebuild(ctx, tree, at)
+			if budget < 0 {
+				return fs.SkipAll
+			}
+			return ctx.Err()
+		})
+	}
+	_, _ = tree.Finish(ctx, nil)
+}
+
+// rebuild adds a path to tree, with the attributes that the root has, and returns the bytes that it has read.
+func (a *assembly) rebuild(ctx context.Context, tree *build.Tree, at string) int64 {
+	p, info, err := a.target.find(at)
+	if err != nil {
+		return 0
+	}
+	mode, mtime := fs.FileMode(0), time.Time{}
+	if a.root.Mode != 0 {
+		mode = info.Mode().Perm()
+	}
+	if a.root.Time != nil {
+		mtime = info.ModTime()
+	}
+	switch {
+	case info.IsDir():
+		_ = tree.Dir(at, mode, mtime)
+	case !info.Mode().IsRegular():
+		target, _ := p.Readlink(p.name)
+		_, _ = tree.Symlink(ctx, at, target, mtime)
+	case info.Size() <= rebuiltSizeMax:
+		if f, err := p.read(); err == nil {
+			defer f.Close()
+			_, _ = tree.File(ctx, at, f, mode, mtime)
+			return info.Size()
+		}
+	}
+	return 0
+}
+
+// offerRenamed offers the target's files that have the size of a pending one. The node takes any leaf of the tree from
+// any offer, so each is read once. Hidden files are left alone.
+func (a *assembly) offerRenamed(ctx context.Context, tree []assemble.Entry) error {
+	wanted, compared := make(map[int64]int), make(map[string]int64) // IDs by size; sizes by path
+	for _, e := range a.pending {
+		wanted[e.Size], compared[string(e.Path)] = e.ID, e.Size
+	}
+	var offers []assemble.Offer
+	flush := func() (err error) {
+		if len(offers) > 0 {
+			_, err = a.node.Reuse(ctx, offers, !a.o.InPlace)
+		}
+		for _, o := range offers {
+			o.File.Close()
+		}
+		offers = nil
+		return err
+	}
+	budget := 2*len(tree) + strangersMax
+	err := fs.WalkDir(a.target.top().FS(), ".", func(at string, d fs.DirEntry, err error) error {
+		budget--
+		_, same := a.same[at]
+		switch {
+		case budget < 0:
+			return fs.SkipAll
+		case err != nil || same || at == ".":
+			return nil
+		case d.IsDir() && (strings.HasPrefix(d.Name(), ".") || outfile.IsStage(d.Name())):
+			return fs.SkipDir
+		case !d.Type().IsRegular() || strings.HasPrefix(d.Name(), "."):
+			return nil
+		}
+		p, info, err := a.target.find(at)
+		if err != nil || wanted[info.Size()] == 0 || compared[at] == info.Size() {
+			return nil
+		}
+		if f, err := p.read(); err == nil {
+			offers = append(offers, assemble.Offer{ID: wanted[info.Size()], Path: []byte(p.path()), File: f, Elsewhere: true})
+		}
+		if len(offers) == assemble.OffersMax {
+			return flush()
+		}
+		return nil
+	})
+	return cmp.Or(err, flush())
+}

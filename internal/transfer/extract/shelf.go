@@ -1,0 +1,163 @@
+package extract
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/p2pnode/p2pnode/internal/base/errno"
+	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
+)
+
+// A mirror overwrites nothing. It moves a file out of the user's reach, and only then looks at it: its own goes to
+// trash/DAY/PATH, and any other to kept/TIME/PATH. A file in the trash has its day as its time, which reveals a later
+// write by a program that still has it open.
+
+// The shelves, in StateName.
+const (
+	KeptName  = "kept"
+	trashName = "trash"
+)
+
+// trashTime counts from the start of the day, so that a file stays for seven whole days.
+const trashTime = 8 * 24 * time.Hour
+
+// supplant is move for a mirror. Where the system can exchange two files, the name never leads nowhere.
+func (w *writer) supplant(s *step, from, to place) error {
+	if err := renameNew(from, to); !errors.Is(err, fs.ErrExist) {
+		return err
+	}
+	if swapped, err := w.swapBySlot(s, from, to); swapped || err != nil {
+		return err
+	}
+	if err := w.vacate(s.at, to); err != nil {
+		return err
+	}
+	return renameNew(from, to)
+}
+
+// vacate moves the file at p to a shelf. Another mount cannot reach one.
+func (u *update) vacate(at string, p place) error {
+	switch err := rename(p, place{u.stage.top(), slotOf(at)}); {
+	case err == nil:
+		return cmp.Or(u.o.fault(), u.clearSlot(at, p))
+	case !errno.Is(err, errno.OtherMount):
+		return err
+	case u.owns(at, p):
+		return p.Remove(p.name)
+	}
+	return u.moveBeside(p, p, oldTag, &u.done.Moved)
+}
+
+// owns reports whether the file at p has bytes that the mirror has written to a path. It trusts no times.
+func (u *update) owns(at string, p place) bool {
+	info, err := p.lstat()
+	if err != nil {
+		return false
+	}
+	sum, e := checksum(p, info, u.buf), u.o.revision.index.Entries[at]
+	return sum != 0 && (e != nil && e.Version.Sum == sum || slices.ContainsFunc(u.stage.versions[at], func(v version) bool { return v.Sum == sum }))
+}
+
+// shelveSlot moves the former file of a path from the stage to its shelf.
+func (u *update) shelveSlot(at string, slot place, info fs.FileInfo) error {
+	m := u.o.revision.Mirror
+	if !u.owns(at, slot) {
+		return m.keep(slot, at, &u.done)
+	}
+	for _, day := range namesIn(m.State(trashName), 0) {
+		m.destroy(day, at, &u.done)
+	}
+	today := time.Now().UTC().Format(time.DateOnly)
+	if info.Mode().IsRegular() {
+		_ = slot.Chtimes(slot.name, time.Time{}, dayOf(today)) // else it ends among the kept files
+	}
+	_, err := m.put(slot, path.Join(trashName, today), at)
+	return err
+}
+
+// keep moves a file of the user's to the shelf that is never emptied.
+func (m *Mirror) keep(from place, at string, notes *Result) error {
+	to, err := m.put(from, path.Join(KeptName, time.Now().UTC().Format("2006-01-02T150405")), at)
+	if err != nil {
+		return err
+	}
+	notes.Moved = append(notes.Moved, Renamed{From: at, To: path.Join(StateName, to)})
+	for to != "." && err == nil {
+		to = path.Dir(to)
+		var dir *os.File
+		if dir, err = os.Open(m.State(to)); err == nil {
+			err = cmp.Or(outfile.SyncFolder(dir), dir.Close())
+		}
+	}
+	return err
+}
+
+// put renames a file to box/at, or box.2/at if that is taken, and returns the path.
+func (m *Mirror) put(from place, box, at string) (to string, err error) {
+	var c cursor
+	if err := c.start(m.State("")); err != nil {
+		return "", err
+	}
+	defer c.close()
+	to = path.Join(box, at)
+	for attempt := range attemptsMax {
+		var p place
+		if p, err = c.place(to); err == nil {
+			err = renameNew(from, p)
+		}
+		if !errors.Is(err, fs.ErrExist) {
+			break
+		}
+		to = fmt.Sprintf("%s.%d/%s", box, attempt+2, at)
+	}
+	return to, err
+}
+
+// dayOf returns the day of a folder in the trash, or zero.
+func dayOf(name string) time.Time {
+	name, _, _ = strings.Cut(name, ".")
+	day, _ := time.Parse(time.DateOnly, name)
+	return day
+}
+
+// destroy removes a file or an empty folder from the trash. After a failure it stays.
+func (m *Mirror) destroy(day, at string, notes *Result) {
+	var c cursor
+	if c.start(m.State("")) != nil {
+		return
+	}
+	defer c.close()
+	switch p, info, err := c.find(path.Join(trashName, day, at)); {
+	case err != nil:
+	case info.Mode().IsRegular() && !info.ModTime().Equal(dayOf(day)):
+		_ = m.keep(p, at, notes)
+	default:
+		_ = p.Remove(p.name)
+	}
+}
+
+// expire empties the days of the trash that are over.
+func (m *Mirror) expire(notes *Result) {
+	var empty func(day, at string)
+	empty = func(day, at string) {
+		name := m.State(path.Join(trashName, day, at))
+		if info, err := os.Lstat(name); err == nil && info.IsDir() {
+			for _, below := range namesIn(name, 0) {
+				empty(day, path.Join(at, below))
+			}
+		}
+		m.destroy(day, at, notes)
+	}
+	for _, day := range namesIn(m.State(trashName), 0) {
+		if began := dayOf(day); !began.IsZero() && time.Since(began) > trashTime {
+			empty(day, "")
+		}
+	}
+}
