@@ -255,6 +255,9 @@ func recordedTime(h *tar.Header) time.Time {
 // addEntry adds a file or link. A mode or time of zero is not recorded.
 func addEntry(ctx context.Context, a *node.Adder, files lentFiles, name string, h *tar.Header, r io.Reader) (unixfs.Link, error) {
 	a.Remove(name)
+	if _, stored := h.PAXRecords[paxCid]; stored {
+		return unixfs.Link{}, addStored(a, name, h)
+	}
 	switch h.Typeflag {
 	case tar.TypeReg, tar.TypeCont, tar.TypeGNUSparse:
 		if _, lent := h.PAXRecords[paxPath]; lent || files.inPlace {
