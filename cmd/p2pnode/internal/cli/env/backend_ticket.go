@@ -41,6 +41,14 @@ func (a *Env) OpenFor(ctx context.Context, t ticket.Ticket) (b *Backend, drop fu
 			return b, drop, err
 		}
 	}
+	download.RemoveExpired()
+	o = temporary(o, download.TempRepo(t), t)
+	b, err = openOnline(ctx, o)
+	return b, func() { download.RemoveIdle(o.Repo) }, err
+}
+
+// temporary returns the options of a node in the ticket's network that can run beside the user's.
+func temporary(o node.Options, repo string, t ticket.Ticket) node.Options {
 	if o.Network != t.Network {
 		o.Bootstrap = waysInAnew(t)
 	}
@@ -49,10 +57,8 @@ func (a *Env) OpenFor(ctx context.Context, t ticket.Ticket) (b *Backend, drop fu
 		o.PSK = nil
 		o.Listen = append(o.Listen, "/ip4/0.0.0.0/udp/0/quic-v1", "/ip6/::/udp/0/quic-v1")
 	}
-	download.RemoveExpired()
-	o.Repo, o.Network, o.Relay = download.TempRepo(t), t.Network, false
-	b, err = openOnline(ctx, o)
-	return b, func() { download.RemoveIdle(o.Repo) }, err
+	o.Repo, o.Network, o.Relay = repo, t.Network, false
+	return o
 }
 
 // OpenForDoc returns the daemon, or else the repo with a network until the command ends. A missing repo is made,

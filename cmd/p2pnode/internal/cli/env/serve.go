@@ -63,7 +63,9 @@ func (a *Env) ServeUntil(ctx context.Context, f, wait func(context.Context, *Bac
 	b := &Backend{Client: d.Client(), Online: true}
 	err = f(ctx, b)
 	if err == nil {
-		a.Note("serving until Ctrl-C")
+		if ctx.Err() == nil {
+			a.Note("serving until Ctrl-C")
+		}
 		err = wait(ctx, b)
 	}
 	a.NoteShares(context.WithoutCancel(ctx), b, "still shared (the next share or daemon command resumes serving)")

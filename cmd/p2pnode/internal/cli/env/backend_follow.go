@@ -1,0 +1,50 @@
+package env
+
+import (
+	"context"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/daemon/config"
+	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/download"
+	"github.com/p2pnode/p2pnode/internal/net/ticket"
+)
+
+// OpenApart opens a node with the user's settings in a repo of its own, so that a command that never ends locks no
+// other out. It is in the network of the ticket. With the zero Ticket it is in the user's, which it enters by the daemon.
+func (a *Env) OpenApart(ctx context.Context, repo string, t ticket.Ticket) (*Backend, error) {
+	dir, err := a.Repo()
+	if err != nil {
+		return nil, err
+	}
+	if !t.Root.Defined() {
+		c, err := config.Load(dir)
+		if err != nil {
+			return nil, err
+		}
+		t.Network, t.Private = c.Network, c.PSKFile != ""
+		a.enterByDaemon(ctx, &t)
+	}
+	o, err := a.optionsFor(dir, t)
+	if err != nil {
+		return nil, err
+	}
+	o.Announce, o.StorageMax = nil, 0 // they describe the user's node
+	defer download.RemoveExpired()    // when this repo is locked
+	return openOnline(ctx, temporary(o, repo, t))
+}
+
+// enterByDaemon gives t the network and the addresses of the daemon, if one runs.
+func (a *Env) enterByDaemon(ctx context.Context, t *ticket.Ticket) {
+	c, err := a.Daemon(ctx)
+	if err != nil {
+		return
+	}
+	defer c.Close()
+	status, _ := c.Status(ctx)
+	for _, addr := range status.Addrs {
+		if p, err := peer.AddrInfoFromString(addr); err == nil {
+			t.Network, t.Peer.ID, t.Peer.Addrs = status.Network, p.ID, append(t.Peer.Addrs, p.Addrs...)
+		}
+	}
+}
