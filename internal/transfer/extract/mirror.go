@@ -27,6 +27,9 @@ const StateName = ".p2pnode"
 // ErrMirrorGone means that a mirror's path no longer leads to the folder that was opened.
 var ErrMirrorGone = errors.New("the folder or its " + StateName + " was moved or deleted, or its disk is not mounted")
 
+// ErrMirrorBusy means that another process has opened the mirror.
+var ErrMirrorBusy = errors.New("another follow is writing it; stop that one first")
+
 // MirrorOptions say which tree a mirror follows, and how.
 type MirrorOptions struct {
 	// Source names the series of versions. The files of another source are foreign.
@@ -80,7 +83,7 @@ func OpenMirror(dir string, o MirrorOptions) (_ *Mirror, err error) {
 	}
 	m.lock = flock.New(m.State("lock"))
 	if locked, err := m.lock.TryLock(); !locked {
-		return nil, fmt.Errorf("lock %s: %w", dir, cmp.Or(err, errors.New("another follow is writing it; stop that one first")))
+		return nil, fmt.Errorf("lock %s: %w", dir, cmp.Or(err, ErrMirrorBusy))
 	}
 	text, _ := os.ReadFile(m.State("index"))
 	if gob.NewDecoder(bytes.NewReader(text)).Decode(&m.index) != nil || m.index.Source != o.Source || m.index.Entries["."] == nil {

@@ -26,6 +26,8 @@ func parsedOnly() map[string]string {
 		"p2pnode offers --follow":             "never ends",
 		"p2pnode pubsub sub news":             "never ends",
 		"p2pnode name resolve example.org":    "asks the DNS",
+		"p2pnode share --live photos":         "never ends",
+		"p2pnode follow TICKET maps":          "never ends",
 		"p2pnode demo":                        "never ends",
 	}
 }

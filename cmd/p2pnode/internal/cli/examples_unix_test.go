@@ -36,6 +36,8 @@ func exampleSetup(command string) []string {
 	switch command {
 	case "get":
 		return []string{`echo TICKET > ticket.txt`}
+	case "follow":
+		return []string{`TICKET=p2pnode --repo "$REMOTE" share -q --live --once photos`}
 	case "shares rm":
 		return []string{`TICKET=p2pnode share -q draft.txt`, `CID=p2pnode add -q --only-hash draft.txt`}
 	case "downloads rm": // a reader that quits interrupts the download

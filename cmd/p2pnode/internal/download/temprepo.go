@@ -1,6 +1,8 @@
 package download
 
 import (
+	"crypto/sha256"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -61,4 +63,11 @@ func RemoveIdle(dir string) {
 // TempRepo returns the folder that holds a ticket's blocks until all have arrived, so an interrupted get resumes.
 func TempRepo(t ticket.Ticket) string {
 	return filepath.Join(cacheFolder(), keptPrefix+t.Secret.Key().String()[10:30])
+}
+
+// FollowerRepo returns the folder that holds the inner nodes, peers and ticket of a follower. It is not inside the
+// followed folder, which a web server may expose. It expires like a TempRepo.
+func FollowerRepo(source, dir string) string {
+	sum := sha256.Sum256([]byte(source + "\x00" + dir))
+	return filepath.Join(cacheFolder(), fmt.Sprintf("%slive-%x", keptPrefix, sum[:10]))
 }

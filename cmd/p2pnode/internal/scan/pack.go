@@ -1,4 +1,4 @@
-// Package scan writes a folder as a tar while other programs may be changing it.
+// Package scan writes a folder as a tar while other programs may be changing it. A [Watch] finds its changes.
 //
 // It stores no blocks and follows no symbolic links.
 //
@@ -134,7 +134,7 @@ func (p *Packer) Size(s Source) (total int64) {
 // It fails with infile.ErrChanged if a file shrinks or is rewritten while it is read.
 func (p *Packer) PackSource(ctx context.Context, t *tar.Writer, s Source) error {
 	root := s.Path
-	private := func(name string) { p.leaveOut(name, "it holds the private key of a node") }
+	private := func(name string) { p.leaveOut(name, whyPrivate) }
 	return p.walk(s, p.exclude, private, func(name string, d os.DirEntry, err error) error {
 		if err := context.Cause(ctx); err != nil {
 			return err
@@ -156,6 +156,22 @@ func (p *Packer) walk(s Source, excluded, private func(name string), visit fs.Wa
 	return walkListed(s.Path, s.excluding(excluded, p.o.Private.without(private, visit)))
 }
 
+const (
+	whyPrivate = "it holds the private key of a node"
+	whySpecial = "not a file, directory or symbolic link"
+)
+
+// omission returns why an entry of a folder is never packed, or "".
+func omission(info fs.FileInfo) string {
+	switch mode := info.Mode(); {
+	case mode.IsDir() && outfile.IsStage(info.Name()) || mode.IsRegular() && outfile.IsTemp(info.Name()):
+		return "it belongs to a running or interrupted get"
+	case !mode.IsDir() && !mode.IsRegular() && mode&fs.ModeSymlink == 0:
+		return whySpecial
+	}
+	return ""
+}
+
 func (p *Packer) entry(t *tar.Writer, name, rel string, d os.DirEntry) error {
 	info, err := d.Info()
 	if err != nil {
@@ -169,13 +185,10 @@ func (p *Packer) entry(t *tar.Writer, name, rel string, d os.DirEntry) error {
 		h.ModTime = info.ModTime().Round(time.Nanosecond)
 	}
 	p.remark(name, info)
-	switch {
-	case d.IsDir() && outfile.IsStage(d.Name()) && rel != ".":
-		p.leaveOut(name, "it belongs to a running or interrupted get")
-		return fs.SkipDir
-	case d.Type().IsRegular() && outfile.IsTemp(d.Name()) && rel != ".":
-		p.leaveOut(name, "it belongs to a running or interrupted get")
-		return nil
+	switch why := omission(info); {
+	case why != "" && rel != ".":
+		p.leaveOut(name, why)
+		return skip(d)
 	case d.Type().IsRegular():
 		return p.file(t, name, h)
 	case d.IsDir():
@@ -187,7 +200,7 @@ func (p *Packer) entry(t *tar.Writer, name, rel string, d os.DirEntry) error {
 		}
 		h.Linkname = filepath.ToSlash(h.Linkname)
 	default:
-		p.leaveOut(name, "not a file, directory or symbolic link")
+		p.leaveOut(name, whySpecial)
 		return nil
 	}
 	return t.WriteHeader(h)

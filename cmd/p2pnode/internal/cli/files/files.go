@@ -14,7 +14,7 @@ type app struct{ *env.Env }
 func Commands(e *env.Env) []*cobra.Command {
 	a := &app{e}
 	return []*cobra.Command{
-		shareCommand(a), getCommand(a), sharesCommand(a), downloadsCommand(a), addCommand(a), catCommand(a),
+		shareCommand(a), getCommand(a), followCommand(a), sharesCommand(a), downloadsCommand(a), addCommand(a), catCommand(a),
 		lsCommand(a), pinCommand(a), carCommand(a), nameCommand(a), keyCommand(a),
 	}
 }

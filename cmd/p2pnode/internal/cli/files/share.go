@@ -20,6 +20,8 @@ type shareOptions struct {
 	name    string
 	bundle  bool
 	inPlace bool
+
+	live, once, allowDeletes bool
 }
 
 func shareCommand(a *app) *cobra.Command {
@@ -34,7 +36,9 @@ func shareCommand(a *app) *cobra.Command {
 			"running daemon serves the share. Without a daemon, this command serves it until Ctrl-C, and the\n" +
 			"next daemon or share command serves it again.\n\n" +
 			"A share is a snapshot: the repo takes a copy. With --in-place it takes none, and serves the files\n" +
-			"from where they are. A file that is then changed or moved is no longer served.",
+			"from where they are. A file that is then changed or moved is no longer served.\n\n" +
+			"With --live the command publishes each change of a folder until Ctrl-C, under a ticket that stays\n" +
+			"the same in every run. Receivers run \"p2pnode follow TICKET DIR\".",
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if o.Expires < 0 {
@@ -45,6 +49,9 @@ func shareCommand(a *app) *cobra.Command {
 				o.mtime = o.mtime || !cmd.Flags().Changed("preserve-mtime")
 			}
 			o.Internet = o.route.Internet
+			if o.live || o.once || o.allowDeletes {
+				return a.shareLive(cmd.Context(), args, o)
+			}
 			return a.shareAll(cmd.Context(), args, o)
 		},
 	}
@@ -54,6 +61,9 @@ func shareCommand(a *app) *cobra.Command {
 	f.BoolVar(&o.Public, "public", false, "advertise the CID and serve it to any peer, as add does")
 	f.BoolVar(&o.Legacy, "legacy-ticket", false, "issue a ticket for older p2pnode versions; any peer that learns the CID can then fetch it")
 	f.StringVar(&o.name, "name", "", "name shown to receivers (default: the last component of PATH)")
+	f.BoolVar(&o.live, "live", false, "publish each change of a folder under one ticket")
+	f.BoolVar(&o.once, "once", false, "with --live: publish one version, and do not watch the folder")
+	f.BoolVar(&o.allowDeletes, "allow-deletes", false, "with --live: let the first version delete over half of the files")
 	o.contentFlags.register(f)
 	inPlaceFlag(f, &o.inPlace)
 	o.route.Register(f)

@@ -1,0 +1,113 @@
+package files
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"path/filepath"
+
+	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/cli/env"
+	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/live"
+	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/scan"
+	"github.com/p2pnode/p2pnode/control"
+)
+
+// shareLive publishes the versions of a folder under one ticket, and serves them if no daemon does.
+func (a *app) shareLive(ctx context.Context, args []string, o shareOptions) error {
+	options, err := a.publishOptions(args, o)
+	if err != nil {
+		return err
+	}
+	stale := false
+	publish := func(ctx context.Context, b *env.Backend) error {
+		if err := o.route.Apply(ctx, b); err != nil {
+			return err
+		}
+		m := a.StartMeter("add " + options.Add.Name)
+		defer m.End()
+		options.Client, options.Watch.OnRead = b.Client, func(n int) { m.Bytes.Add(int64(n)) }
+		p, err := live.OpenPublisher(options)
+		if err != nil {
+			return err
+		}
+		defer p.Close()
+		v, err := p.Publish(ctx)
+		m.End()
+		if err == nil {
+			stale, err = v.Stale > 0, a.printLiveTicket(ctx, b, v, o)
+		}
+		if err != nil || o.once {
+			return err
+		}
+		a.Note("publishing changes until Ctrl-C")
+		err = p.Run(ctx, func(v live.Published) error {
+			a.notePublished(v, o)
+			if a.JSON {
+				return a.Emit("item", v)
+			}
+			return nil
+		})
+		if errors.Is(err, live.ErrEnded) {
+			a.Note("%v", err)
+			return nil
+		}
+		return err
+	}
+	if err = a.Serve(ctx, publish); err == nil && stale && o.once {
+		return env.ErrLeftOut
+	}
+	return err
+}
+
+// publishOptions checks the arguments. The result lacks its client.
+func (a *app) publishOptions(args []string, o shareOptions) (p live.PublishOptions, _ error) {
+	switch {
+	case !o.live:
+		return p, env.Usage("--once and --allow-deletes need --live")
+	case len(args) > 1 || args[0] == "-" || o.bundle || o.Legacy:
+		return p, env.Usage("--live takes one folder, and neither --bundle nor --legacy-ticket")
+	}
+	if _, _, err := a.choose(args, o.ignore); err != nil {
+		return p, err
+	}
+	source, info, err := a.source(args[0], o.ignore)
+	if err != nil {
+		return p, err
+	}
+	if !info.IsDir() {
+		return p, env.Usage("--live needs a folder, and %s is a file: share the folder that holds it", args[0])
+	}
+	if o.Live, err = filepath.Abs(args[0]); err != nil { // with its links, so that one can be turned to the next release
+		return p, err
+	}
+	if source.Path, err = filepath.EvalSymlinks(o.Live); err != nil {
+		return p, err
+	}
+	p.Repo, err = a.Made()
+	p.Add = control.AddOptions{Name: cmp.Or(o.name, shareName(args[0])), Share: &o.ShareOptions, InPlace: o.inPlace}
+	p.Watch = scan.Watch{Source: source, AllowDeletes: o.allowDeletes, Options: scan.Options{Private: scan.OpenPrivate(p.Repo), Mode: o.mode, Mtime: o.mtime}}
+	p.Warn = a.Warn
+	return p, err
+}
+
+func (a *app) printLiveTicket(ctx context.Context, b *env.Backend, v live.Published, o shareOptions) error {
+	if err := a.Item(v, v.Ticket); err != nil {
+		return err
+	}
+	a.PrintQR(v.Ticket)
+	a.Note("to follow it on another machine: p2pnode follow TICKET FOLDER")
+	if t, _, err := env.ParseTicket(v.Ticket); err == nil && o.Public {
+		a.Note("its public name is /ipns/%s", t.Root)
+	} else {
+		a.noteExposed(ctx, b, v.Cid)
+	}
+	a.NoteRoute(v.Route, &o.route)
+	a.noteExcluded(nil, o.ignore)
+	a.notePublished(v, o)
+	return nil
+}
+
+func (a *app) notePublished(v live.Published, o shareOptions) {
+	a.Note("published %s: %s (%d hashed, %d deleted)", v.Cid, env.Count(v.Files, "file"), v.Hashed, v.Deleted)
+	a.noteContent(v.Left, o.ignore)
+}

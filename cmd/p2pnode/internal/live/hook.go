@@ -1,0 +1,85 @@
+package live
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
+	"github.com/p2pnode/p2pnode/internal/transfer/extract"
+	"github.com/p2pnode/p2pnode/node"
+)
+
+const (
+	// hookedName is the mirror's record of the hook's last success.
+	hookedName = "hooked"
+	// outputWait is how long a hook's output is awaited after its end. A server that it has started may hold the pipe.
+	outputWait = time.Second
+)
+
+// A Hook is the user's shell command, which runs after an update until it has succeeded, also across restarts. Of the
+// version it gets only a CID and a number, in its environment. The zero Hook does nothing.
+type Hook struct {
+	Command string
+	Dir     string // the followed folder; absolute
+	Basis   string // another one makes the hook due, as another version does
+	Output  io.Writer
+}
+
+// Check refuses a command that would run the publisher's files by accident.
+func (h Hook) Check() error {
+	words := strings.Fields(h.Command)
+	if len(words) == 0 {
+		return nil
+	}
+	paths := []string{"."}
+	if program := strings.Trim(words[0], `"'`); filepath.Base(program) != program {
+		paths = append(paths, program)
+	}
+	folder, _ := os.Stat(h.Dir)
+	for _, path := range paths {
+		at, _ := filepath.Abs(path)
+		if real, err := filepath.EvalSymlinks(at); err == nil {
+			at = real
+		}
+		for below := ""; at != below; at, below = filepath.Dir(at), at {
+			if info, _ := os.Stat(at); at == h.Dir || os.SameFile(info, folder) {
+				return fmt.Errorf("the publisher controls %s; keep the program, and start follow, outside that folder", h.Dir)
+			}
+		}
+	}
+	return nil
+}
+
+func (h Hook) record(v node.Version) string { return fmt.Sprintln(v.Cid, h.Basis, h.Command) }
+
+func (h Hook) isDue(m *extract.Mirror, v node.Version) bool {
+	text, _ := os.ReadFile(m.State(hookedName))
+	return h.Command != "" && string(text) != h.record(v)
+}
+
+// expect forgets the last success before the folder leaves its version, to which it may return.
+func (h Hook) expect(m *extract.Mirror, v node.Version) {
+	if h.isDue(m, v) {
+		_ = os.Remove(m.State(hookedName)) // there may be none
+	}
+}
+
+func (h Hook) run(ctx context.Context, m *extract.Mirror, v node.Version) error {
+	if !h.isDue(m, v) {
+		return nil
+	}
+	cmd := shell(ctx, h.Command)
+	cmd.Env = append(os.Environ(), "FOLLOW_DIR="+h.Dir, "FOLLOW_CID="+v.Cid.String(), fmt.Sprint("FOLLOW_SEQUENCE=", v.Sequence))
+	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = h.Output, h.Output, outputWait
+	if err := cmd.Run(); err != nil && !errors.Is(err, exec.ErrWaitDelay) {
+		return fmt.Errorf("run %s: %w", h.Command, err)
+	}
+	return outfile.Write(m.State(hookedName), []byte(h.record(v)), outfile.Options{Mode: 0o600})
+}

@@ -1,0 +1,96 @@
+package live
+
+import (
+	"bytes"
+	"context"
+	"encoding/gob"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/scan"
+	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
+	"github.com/p2pnode/p2pnode/unixfs"
+)
+
+// indexPrefix begins the name of a publisher's index in the repo, which no version includes.
+const indexPrefix = "live-index-"
+
+// index is the last version with the stamps of its files. It is a cache: without it, every file is hashed.
+type index struct {
+	Basis string // the options that affect how a file is added
+	Tree  *scan.Node
+}
+
+func (p *Publisher) basis() string {
+	return fmt.Sprint(p.o.Watch.Mode, p.o.Watch.Mtime, p.o.Add.InPlace, p.o.Watch.Path)
+}
+
+func (p *Publisher) save() {
+	var text bytes.Buffer
+	err := gob.NewEncoder(&text).Encode(index{p.basis(), p.last})
+	if err == nil {
+		err = outfile.Write(p.indexFile, text.Bytes(), outfile.Options{Mode: 0o600, FolderOwner: true})
+	}
+	if err != nil {
+		p.warn("cannot save the index in %s, so the next start hashes every file", p.o.Repo)
+	}
+}
+
+// load returns the tree of a version. Without an index it lists the version, since the guards need its names.
+func (p *Publisher) load(ctx context.Context, version string) (*scan.Node, error) {
+	var x index
+	text, _ := os.ReadFile(p.indexFile)
+	if gob.NewDecoder(bytes.NewReader(text)).Decode(&x) != nil || x.Tree == nil || x.Tree.Cid != version {
+		return p.list(ctx, control.Item{Cid: version, Type: unixfs.TypeDir.String()})
+	}
+	rehash := x.Basis != p.basis()
+	for n := range x.Tree.Beyond(nil) {
+		if n.IsDir || rehash { // the exclusions may have changed too
+			n.Stamp = scan.Stamp{}
+		}
+	}
+	return x.Tree, nil
+}
+
+// list returns the names below an item, as far as its blocks can be read.
+func (p *Publisher) list(ctx context.Context, it control.Item) (*scan.Node, error) {
+	n := &scan.Node{Name: it.Name, IsDir: it.Type == unixfs.TypeDir.String(), Cid: it.Cid, Tsize: it.Tsize}
+	if !n.IsDir {
+		return n, nil
+	}
+	for below, err := range p.o.Client.List(ctx, control.Ref{Ref: it.Cid}) {
+		var e *scan.Node
+		if err == nil {
+			e, err = p.list(ctx, below)
+		} else if p.o.Watch.AllowDeletes {
+			break
+		} else {
+			err = fmt.Errorf("compare with the last version (--allow-deletes does without it): %w", err)
+		}
+		if err != nil {
+			return nil, err
+		}
+		n.Entries = append(n.Entries, e)
+	}
+	slices.SortFunc(n.Entries, func(a, b *scan.Node) int { return strings.Compare(a.Name, b.Name) })
+	return n, nil
+}
+
+// doubtUnserved has the in-place files hashed again that the node has failed to read. Their times may be unchanged.
+func (p *Publisher) doubtUnserved(ctx context.Context) {
+	files, _ := p.o.Client.InPlace(ctx, p.last.Cid) // the next check tries again
+	for _, problem := range files.Problems {
+		n := p.last
+		rel, _ := filepath.Rel(p.o.Watch.Path, problem.Path)
+		for name := range strings.SplitSeq(filepath.ToSlash(rel), "/") {
+			n = n.Find(name)
+		}
+		if n != nil {
+			n.Stamp.Changed = 0
+		}
+	}
+}

@@ -1,0 +1,36 @@
+// Package live runs the two ends of a live folder: a [Publisher] adds each change of a folder as a version, and a
+// [Follower] applies each version to a folder.
+//
+// It decides when to work and when to try again. Package scan reads the publisher's folder, extract.Mirror writes the
+// follower's, and the node passes the versions on.
+//
+// Invariant: no version drops over half of the files without the user's consent, and no follower goes back.
+package live
+
+import (
+	"slices"
+	"time"
+)
+
+const (
+	pollPauseMin = 2 * time.Second
+	// pollShare is the ratio of a pause to a scan. It leaves the node a third of 1% of a core.
+	pollShare = 150
+	// retryPauseMax bounds the pause after repeated failures, each of which may read whole files.
+	retryPauseMax = time.Minute
+)
+
+// A pace spaces out scans by their cost. The fastest of the last few counts, since a cold cache or a busy machine makes
+// a scan slow without making it costly.
+type pace struct {
+	took  [3]time.Duration
+	scans int
+}
+
+// note records a scan that began at that time.
+func (p *pace) note(began time.Time) {
+	p.took[p.scans%len(p.took)] = time.Since(began)
+	p.scans++
+}
+
+func (p *pace) pause() time.Duration { return max(pollPauseMin, pollShare*slices.Min(p.took[:])) }

@@ -1,0 +1,12 @@
+package scan
+
+import (
+	"io/fs"
+	"syscall"
+)
+
+// identityOf takes the time of creation for the inode, which only an open file has. A missing drive leaves no empty
+// folder behind, so no device is needed.
+func identityOf(info fs.FileInfo) (device, inode uint64) {
+	return 0, uint64(info.Sys().(*syscall.Win32FileAttributeData).CreationTime.Nanoseconds())
+}

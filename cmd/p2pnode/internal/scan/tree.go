@@ -1,0 +1,185 @@
+package scan
+
+import (
+	"archive/tar"
+	"io/fs"
+	"iter"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/internal/fsio/infile"
+)
+
+// Node is a file, link or folder of a watched tree. Versions of a tree share their unchanged nodes.
+type Node struct {
+	Name    string
+	IsDir   bool
+	Stamp   Stamp
+	Device  uint64  // of a folder; 0 is unknown
+	Entries []*Node // by name
+	Cid     string  // "" until it is added
+	Tsize   uint64
+}
+
+// A Stamp changes with every write to a file or folder. The zero Stamp matches none.
+type Stamp struct {
+	Size, ModTime, Changed int64
+	Inode                  uint64
+}
+
+// stampOf is zero while another write could leave the times as they are.
+func stampOf(info fs.FileInfo) Stamp {
+	if infile.IsRecent(info) {
+		return Stamp{}
+	}
+	s := Stamp{Size: info.Size(), ModTime: info.ModTime().UnixNano(), Changed: infile.ChangeTime(info).UnixNano()}
+	if !s.isCoarse() {
+		_, s.Inode = identityOf(info)
+	}
+	return s
+}
+
+// isCoarse reports the clock of FAT and exFAT, whose inode numbers do not last and whose folders may keep their times.
+func (s Stamp) isCoarse() bool { return s.Changed%int64(10*time.Millisecond) == 0 }
+
+func (s Stamp) matches(other Stamp) bool { return s == other && s != Stamp{} }
+
+// Find returns an entry of n, or nil. n may be nil.
+func (n *Node) Find(name string) *Node {
+	if n == nil {
+		return nil
+	}
+	if i, ok := slices.BinarySearchFunc(n.Entries, name, func(e *Node, name string) int { return strings.Compare(e.Name, name) }); ok {
+		return n.Entries[i]
+	}
+	return nil
+}
+
+// Beyond yields the nodes from n down that other does not share, each with other's node at its path or nil.
+func (n *Node) Beyond(other *Node) iter.Seq2[*Node, *Node] {
+	return func(yield func(*Node, *Node) bool) { n.beyond(other, yield) }
+}
+
+func (n *Node) beyond(other *Node, yield func(*Node, *Node) bool) bool {
+	return n == nil || n == other || yield(n, other) &&
+		!slices.ContainsFunc(n.Entries, func(e *Node) bool { return !e.beyond(other.Find(e.Name), yield) })
+}
+
+// Files counts the files and links from n down.
+func (n *Node) Files() (count int) {
+	for e := range n.Beyond(nil) {
+		if !e.IsDir {
+			count++
+		}
+	}
+	return count
+}
+
+// Dropped counts the files of last that n lacks. A file whose size and time appear elsewhere has only moved.
+func (n *Node) Dropped(last *Node) (count int) {
+	key := func(e *Node) [2]int64 { return [2]int64{e.Stamp.Size, e.Stamp.ModTime} }
+	arrived := make(map[[2]int64]int)
+	for e := range n.Beyond(last) {
+		if !e.IsDir && e.Stamp != (Stamp{}) {
+			arrived[key(e)]++
+		}
+	}
+	for e, now := range last.Beyond(n) {
+		if !e.IsDir && now == nil {
+			arrived[key(e)]--
+			if arrived[key(e)] < 0 {
+				count++
+			}
+		}
+	}
+	return count
+}
+
+// Settled returns the scan n as far as an earlier scan agrees with it, and the rest as it is in the last version.
+// restless gets the names of that rest.
+func (n *Node) Settled(earlier, last *Node, restless func(name string)) *Node {
+	switch {
+	case n == earlier || n == last:
+		return n
+	case n == nil:
+		restless(last.Name)
+		return last
+	case earlier == nil || n.IsDir != earlier.IsDir || !n.IsDir && !n.Stamp.matches(earlier.Stamp):
+		restless(n.Name)
+		return last
+	}
+	calm := *n
+	calm.Entries = nil
+	names := slices.Concat(n.names(), earlier.names())
+	slices.Sort(names)
+	for _, name := range slices.Compact(names) {
+		e := n.Find(name).Settled(earlier.Find(name), last.Find(name), restless)
+		calm.add(e)
+	}
+	return &calm
+}
+
+// add appends an entry. Without one, the folder must be listed again.
+func (n *Node) add(e *Node) {
+	if e == nil {
+		n.Stamp = Stamp{}
+	} else {
+		n.Entries = append(n.Entries, e)
+	}
+}
+
+func (n *Node) names() (names []string) {
+	for _, e := range n.Entries {
+		names = append(names, e.Name)
+	}
+	return names
+}
+
+// PackChanges writes the tree n of the folder root, and reads only the nodes that lack a CID. It returns them in the
+// order in which an add reports them. A node that has changed since its scan gives way to that of the last version.
+func (p *Packer) PackChanges(t *tar.Writer, root string, n, last *Node, restless func(name string)) ([]*Node, error) {
+	var files, folders []*Node
+	var pack func(at string, n, last *Node) (*Node, error)
+	pack = func(at string, n, last *Node) (*Node, error) {
+		if n == nil {
+			return nil, nil
+		}
+		if n.Cid != "" {
+			return n, t.WriteHeader(control.StoredHeader(control.Item{Name: at, Cid: n.Cid, Tsize: n.Tsize}))
+		}
+		name, stat := filepath.Join(root, at), os.Lstat
+		if at == "." {
+			stat = os.Stat
+		}
+		info, err := stat(name)
+		if err != nil || info.IsDir() != n.IsDir || !n.IsDir && !n.Stamp.matches(stampOf(info)) {
+			if at == "." {
+				return nil, &fs.PathError{Op: "read", Path: root, Err: errMoved}
+			}
+			restless(n.Name)
+			return pack(at, last, nil)
+		}
+		if err := p.entry(t, name, at, fs.FileInfoToDirEntry(info)); err != nil || !n.IsDir {
+			files = append(files, n)
+			return n, err
+		}
+		entries := n.Entries
+		n.Entries = nil
+		for _, e := range entries {
+			packed, err := pack(path.Join(at, e.Name), e, last.Find(e.Name))
+			if err != nil {
+				return nil, err
+			}
+			n.add(packed)
+		}
+		folders = append(folders, n)
+		return n, nil
+	}
+	_, err := pack(".", n, last)
+	return append(files, folders...), err
+}
