@@ -1,4 +1,4 @@
-// Command versus benchmarks p2pnode against Kubo and croc, and prints Markdown tables. They do the
+// Command versus benchmarks p2pnode against Kubo, croc, Syncthing and rsync, and prints Markdown tables. They do the
 // same work in turn, with new repos each time.
 //
 //	go run ./testground/internal/bench/versus                          all that this machine can run
@@ -6,7 +6,7 @@
 //	go run ./testground/internal/bench/versus -scale                   also a file of 10 GiB
 //	go run ./testground/internal/bench/versus -before OLD -run add     an older p2pnode in Kubo's place
 //
-// The wide-area and swarm rows use emulated links in network namespaces, and croc runs in a namespace
+// The wide-area, swarm and live rows use emulated links in network namespaces, and croc runs in a namespace
 // without a route out. These rows need root on Linux.
 //
 // Kubo has its defaults, the profile "test" and no routing, so the daemons know only each other.
@@ -65,6 +65,9 @@ var scenarios = []scenario{
 	{"changed", (*versus).changed},
 	{"wan", (*versus).overWAN},
 	{"crowd", (*versus).crowd},
+	{"live", (*versus).liveEdits},
+	{"livecrowd", (*versus).liveCrowd},
+	{"liveidle", (*versus).liveIdle},
 	{"gateway", (*versus).gateway},
 	{"rpc", (*versus).rpc},
 	{"memory", (*versus).memory},
@@ -94,7 +97,7 @@ func run(ctx context.Context, args []string) error {
 	kuboBinary := flags.String("kubo", "", "Kubo binary (default: build it)")
 	flags.StringVar(&v.croc, "croc", "", "croc binary (default: build it)")
 	before := flags.String("before", "", "an older p2pnode `binary` that takes Kubo's place")
-	only := flags.String("run", "", "scenarios to run, of add,loopback,inplace,small,files,changed,wan,crowd,gateway,rpc,memory,provide (default: all)")
+	only := flags.String("run", "", "scenarios to run, of add,loopback,inplace,small,files,changed,wan,crowd,live,livecrowd,liveidle,gateway,rpc,memory,provide (default: all)")
 	out := flags.String("out", "", "also write the table to this Markdown `file`, whose \"## \" sections are kept")
 	scale := flags.Bool("scale", false, "also send a file of ten times the size")
 	sizeMiB := flags.Int64("size", 1024, "size of the large file in MiB")

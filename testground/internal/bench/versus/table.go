@@ -65,6 +65,7 @@ type row struct {
 	more        bool // more is better
 	ours        sample
 	usual, best sample // Kubo's; best may be empty
+	rsync       sample
 	goal        goal
 	plain       float64 // what plain code takes or gives for the same on this machine, 0 if there is none
 }
@@ -119,6 +120,7 @@ func (r row) verdict() string {
 type table struct {
 	rows   []row
 	sends  []row // beside croc, whose figures are in usual
+	lives  []row // beside Syncthing, whose figures are in usual, and rsync
 	notes  []string
 	paired bool // an older p2pnode stands in for Kubo
 }
@@ -149,11 +151,15 @@ func (t *table) markdown(heading string) string {
 	for _, r := range t.sends {
 		croc.Add(r.what, r.unit, r.ours.String(), r.usual.String(), r.ratioText(), r.goal.String(), r.verdict())
 	}
-	legend := "\nMedian (minimum–maximum). The ratio, and a goal marked ×, are against croc or the better of Kubo's ways.\n"
+	live := report.NewTable("Live folder", "Unit", "p2pnode", "Syncthing", "rsync", "p2pnode ÷ Syncthing", "Goal", "")
+	for _, r := range t.lives {
+		live.Add(r.what, r.unit, r.ours.String(), r.usual.String(), r.rsync.String(), r.ratioText(), r.goal.String(), r.verdict())
+	}
+	legend := "\nMedian (minimum–maximum). The ratio, and a goal marked ×, are against croc, Syncthing or the better of Kubo's ways.\n"
 	if len(t.notes) > 0 {
 		legend += "\n- " + strings.Join(t.notes, "\n- ") + "\n"
 	}
-	return heading + kubo.String() + croc.String() + legend
+	return heading + kubo.String() + croc.String() + live.String() + legend
 }
 
 // heading says what was measured, where and how.

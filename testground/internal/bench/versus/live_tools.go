@@ -1,0 +1,137 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+
+	"github.com/p2pnode/p2pnode/internal/net/ticket"
+	"github.com/p2pnode/p2pnode/internal/testbed/netns"
+	"github.com/p2pnode/p2pnode/internal/testbed/process"
+)
+
+// A site is a host with a copy of the folder. The first of a group publishes.
+type site struct {
+	*netns.Host
+	home    string
+	process *process.Process // nil for a client of rsync
+	pulled  float64          // CPU seconds of those clients
+}
+
+func (s *site) path(at string) string { return filepath.Join(s.home, "folder", at) }
+
+func (s *site) command(binary string, args ...string) process.Command {
+	return process.Command{Path: binary, Args: args, Dir: s.home, On: s.Do, Tied: true,
+		Env: []string{"HOME=" + s.home, "XDG_DATA_HOME=", "XDG_CONFIG_HOME=", "XDG_CACHE_HOME=", "P2PNODE_REPO=", "P2PNODE_MDNS=false", "STMONITORED=yes"}}
+}
+
+func (s *site) start(ctx context.Context, binary string, args ...string) (err error) {
+	s.process, err = process.Start(ctx, s.command(binary, args...))
+	return err
+}
+
+// cpu returns the seconds that the site's programs and their ended children have used.
+func (s *site) cpu() (seconds float64) {
+	if s.process == nil {
+		return s.pulled
+	}
+	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", s.process.Pid()))
+	if fields := strings.Fields(string(text)); len(fields) > 17 {
+		for _, field := range fields[13:17] { // see proc_pid_stat(5)
+			ticks, _ := strconv.ParseFloat(field, 64)
+			seconds += ticks / 100
+		}
+	}
+	return seconds
+}
+
+// A syncer is a program that keeps folders equal.
+type syncer struct {
+	name  string
+	start func(ctx context.Context, sites []*site) error
+	pull  func(ctx context.Context, from, to *site) error // nil if it notices changes by itself
+}
+
+func (v *versus) syncers() []syncer {
+	return []syncer{{"p2pnode", v.startFollowers, nil}, {"syncthing", startSyncthing, nil}, {"rsync", startRsync, pullRsync}}
+}
+
+func (v *versus) startFollowers(ctx context.Context, sites []*site) error {
+	if err := sites[0].start(ctx, v.ours.binary, "share", "--live", "folder"); err != nil {
+		return err
+	}
+	text, err := sites[0].process.Await(ctx, func(line string) bool { return strings.HasPrefix(line, string(ticket.File)) })
+	for _, s := range sites[1:] {
+		if err == nil {
+			err = s.start(ctx, v.ours.binary, "follow", text, "folder")
+		}
+	}
+	return err
+}
+
+// syncthingConfig has the defaults of a new folder, and turns off every service on the internet.
+const syncthingConfig = `<configuration version="36">
+<folder id="f" path="%s" type="%s" rescanIntervalS="3600" fsWatcherEnabled="true" fsWatcherDelayS="10">%s</folder>%[3]s
+<gui enabled="false"></gui>
+<options><listenAddress>tcp://0.0.0.0:22000</listenAddress><globalAnnounceEnabled>false</globalAnnounceEnabled>
+<localAnnounceEnabled>false</localAnnounceEnabled><relaysEnabled>false</relaysEnabled><natEnabled>false</natEnabled>
+<urAccepted>-1</urAccepted><autoUpgradeIntervalH>0</autoUpgradeIntervalH><crashReportingEnabled>false</crashReportingEnabled>
+<setLowPriority>false</setLowPriority></options></configuration>`
+
+func startSyncthing(ctx context.Context, sites []*site) error {
+	devices := ""
+	for _, s := range sites {
+		if _, err := process.Run(ctx, s.command("syncthing", "generate", "--home=st", "--no-default-folder")); err != nil {
+			return err
+		}
+		text, err := os.ReadFile(filepath.Join(s.home, "st", "config.xml"))
+		if err != nil {
+			return err
+		}
+		devices += fmt.Sprintf(`<device id="%s"><address>tcp://%s:22000</address></device>`, regexp.MustCompile(`(\w{7}-){7}\w{7}`).Find(text), s.Addr())
+	}
+	role := "sendonly"
+	for _, s := range sites {
+		err := os.WriteFile(filepath.Join(s.home, "st", "config.xml"), fmt.Appendf(nil, syncthingConfig, s.path(""), role, devices), 0o600)
+		if err == nil {
+			err = s.start(ctx, "syncthing", "serve", "--home=st", "--no-browser", "--no-restart", "--no-upgrade")
+		}
+		if err == nil {
+			_, err = s.process.Await(ctx, func(line string) bool { return strings.Contains(line, "Completed initial scan") })
+		}
+		if err != nil {
+			return err
+		}
+		role = "receiveonly"
+	}
+	return nil
+}
+
+func startRsync(ctx context.Context, sites []*site) error {
+	s := sites[0]
+	config := fmt.Appendf(nil, "log file = /dev/stdout\nreverse lookup = no\nuse chroot = no\nuid = 0\n[f]\npath = %s\n", s.path(""))
+	err := os.WriteFile(filepath.Join(s.home, "rsyncd.conf"), config, 0o600)
+	if err == nil {
+		err = s.start(ctx, "rsync", "--daemon", "--no-detach", "--config=rsyncd.conf")
+	}
+	if err == nil {
+		_, err = s.process.Await(ctx, func(line string) bool { return strings.Contains(line, "listening on port") })
+	}
+	return err
+}
+
+func pullRsync(ctx context.Context, from, to *site) error {
+	cmd := exec.CommandContext(ctx, "rsync", "-a", "--delete", fmt.Sprintf("rsync://%s/f/", from.Addr()), to.path(""))
+	cmd.Stderr = os.Stderr
+	if err := to.Do(cmd.Start); err != nil {
+		return err
+	}
+	err := cmd.Wait()
+	to.pulled += (cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()).Seconds()
+	return err
+}
