@@ -19,6 +19,7 @@ import (
 
 	"github.com/ipfs/go-cid"
 	ds "github.com/ipfs/go-datastore"
+	dssync "github.com/ipfs/go-datastore/sync"
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore"
@@ -58,7 +59,7 @@ type receiver struct {
 
 func receiverOf(sender *blockstore.Mem) *receiver {
 	r := &receiver{sender: sender, repo: blockstore.NewMem()}
-	r.files = ok(inplace.Open(context.Background(), inplace.Options{Copies: r.repo, State: ds.NewNullDatastore()}))
+	r.files = ok(inplace.Open(context.Background(), inplace.Options{Copies: r.repo, State: dssync.MutexWrap(ds.NewMapDatastore())}))
 	return r
 }
 
@@ -76,10 +77,14 @@ func (r *receiver) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
 	return b, r.jobs.Divert(r.files).Put(ctx, b)
 }
 
+func (r *receiver) start(root cid.Cid, o assemble.Options) *assemble.Job {
+	return r.jobs.Open(root, assemble.Source{Options: o, Life: new(lifetime.Lifetime), Files: r.files, Store: r.files, Session: r, FetchNodes: func() {},
+		FetchAll: func() {}, Flush: func(context.Context) error { return nil }, Announce: func(context.Context, ...cid.Cid) {}, End: func(assemble.Outcome) {}})
+}
+
 // open starts a job, and plans its first round.
 func (r *receiver) open(t *testing.T, root cid.Cid) (*assemble.Job, assemble.Round, error) {
-	job := r.jobs.Open(root, assemble.Source{Life: new(lifetime.Lifetime), Files: r.files, Store: r.files, Session: r,
-		FetchAll: func() {}, Flush: func(context.Context) error { return nil }, Announce: func(context.Context, ...cid.Cid) {}, End: func(assemble.Outcome) {}})
+	job := r.start(root, assemble.Options{})
 	t.Cleanup(func() { job.Close() })
 	round, err := job.Plan(t.Context())
 	return job, round, err

@@ -332,11 +332,12 @@ func (d download) run(t *testing.T, tree map[string][]byte, out string, o Option
 	}
 	r := receiverOf(sender)
 	r.limit = d.limit
-	job, round, err := r.open(t, root)
+	job := r.start(root, assemble.Options{Update: HasOlder(out)})
+	defer job.Close()
+	round, err := job.Plan(t.Context())
 	if err != nil {
 		return Result{}, err
 	}
-	defer job.Close()
 	return Assemble(t.Context(), out, eventfulNode{job, d.moment}, round, o)
 }
 

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/gofrs/flock"
@@ -207,7 +208,12 @@ func (p *Publisher) add(ctx context.Context, next scan.Node) (v Published, err e
 	var built []*scan.Node
 	var items []control.Item
 	packer, item := scan.New(p.o.Watch.Options), func(it control.Item) { items = append(items, it) }
+	var packing sync.Mutex // the body of a failed request may outlive it
 	pack := func(t *tar.Writer) (err error) {
+		if !packing.TryLock() {
+			return context.Canceled
+		}
+		defer packing.Unlock()
 		built, err = packer.PackChanges(t, p.o.Watch.Path, &next, p.last, p.noteRestless)
 		return err
 	}
@@ -216,6 +222,7 @@ func (p *Publisher) add(ctx context.Context, next scan.Node) (v Published, err e
 	} else {
 		v.Item, err = p.o.Client.AddTree(ctx, pack, p.o.Add, item)
 	}
+	packing.Lock()
 	if err != nil {
 		return Published{}, err
 	}

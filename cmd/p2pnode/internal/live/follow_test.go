@@ -1,0 +1,69 @@
+package live
+
+import (
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/download"
+	"github.com/p2pnode/p2pnode/internal/transfer/extract"
+	"github.com/p2pnode/p2pnode/node"
+)
+
+type noMeter struct{ download.Progress }
+
+func (noMeter) Show(_, _ int64) {}
+func (noMeter) End()            {}
+
+func newFollower(t *testing.T, ticket string) (_ *Follower, dir string) {
+	dir = t.TempDir()
+	m := ok(extract.OpenMirror(dir, extract.MirrorOptions{}))
+	t.Cleanup(func() { m.Close() })
+	return &Follower{Node: openNode(t), Mirror: m, Ref: ticket, StartMeter: func() download.Progress { return noMeter{} },
+		OnUpdate: func(node.Version, extract.Result, bool) {}, OnState: func(_ node.Version, problem string) { t.Log(problem) }}, dir
+}
+
+func TestFollowerRunsUntilWithdrawal(t *testing.T) {
+	s := newSource(t, "a", "d/b")
+	ticket := s.want(2, 2, 0).Ticket
+	f, dir := newFollower(t, ticket)
+	steps := []func(){
+		func() { s.write("a", "second"); s.want(2, 1, 0) },
+		func() { ok(0, os.Remove(filepath.Join(dir, "a"))) },
+		func() { ok(s.o.Client.Withdraw(t.Context(), ticket)) },
+	}
+	f.OnUpdate = func(_ node.Version, _ extract.Result, whole bool) {
+		if whole {
+			steps[0]()
+			steps = steps[1:]
+		}
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+	if err := f.Run(ctx); !errors.Is(err, node.ErrWithdrawn) || string(ok(os.ReadFile(filepath.Join(dir, "a")))) != "second" {
+		t.Errorf("%v, with %d steps left", err, len(steps))
+	}
+}
+
+func TestFollowerCollectsAndNeverGoesBack(t *testing.T) {
+	s := newSource(t, "a", "d/b")
+	f, _ := newFollower(t, s.want(2, 2, 0).Ticket)
+	first := ok(f.Once(t.Context()))
+	s.write("a", "second")
+	s.want(2, 1, 0)
+	ok(0, os.Chtimes(f.Mirror.State("collected"), time.Time{}, time.Now().Add(-2*collectPeriod)))
+	second := ok(f.Once(t.Context()))
+	if _, err := f.Node.Local().Get(t.Context(), first.Cid); err == nil {
+		t.Error("the first root is still stored")
+	}
+	if files := ok(f.Node.InPlace(t.Context(), second.Cid)); files.Files != 2 || len(files.Problems) > 0 {
+		t.Errorf("the follower serves %+v", files)
+	}
+	if err := f.sync(t.Context(), first, true); err == nil || !strings.Contains(err.Error(), "newer version") {
+		t.Errorf("going back: %v", err)
+	}
+}

@@ -1,0 +1,187 @@
+package live
+
+import (
+	"archive/tar"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/scan"
+	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/node"
+)
+
+func ok[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}
+
+func openNode(t *testing.T) *node.Node {
+	n := ok(node.Open(t.Context(), node.Options{Listen: []string{"/ip4/127.0.0.1/tcp/0"}, Network: "live-test", NoMDNS: true, NoNATTraversal: true}))
+	t.Cleanup(func() { n.Close() })
+	return n
+}
+
+// source is a published folder.
+type source struct {
+	*Publisher
+	t       *testing.T
+	dir     string
+	options PublishOptions
+}
+
+func newSource(t *testing.T, paths ...string) *source {
+	t.Parallel()
+	s := &source{t: t, dir: filepath.Join(ok(filepath.EvalSymlinks(t.TempDir())), "maps")}
+	s.options = PublishOptions{Client: control.Local(control.New(openNode(t), control.Options{})), Repo: t.TempDir(), Warn: t.Logf,
+		Add: control.AddOptions{Share: &control.ShareOptions{Live: s.dir}}, Watch: scan.Watch{Source: scan.Source{Path: s.dir}}}
+	for _, at := range paths {
+		s.write(at, at)
+	}
+	s.Publisher = ok(OpenPublisher(s.options))
+	t.Cleanup(func() { s.Close(); s.options.Client.Close() })
+	return s
+}
+
+func (s *source) restart() {
+	s.Close()
+	s.Publisher = ok(OpenPublisher(s.options))
+}
+
+func (s *source) path(at string) string { return filepath.Join(s.dir, at) }
+
+func (s *source) write(at, text string) {
+	ok(0, errors.Join(os.MkdirAll(filepath.Dir(s.path(at)), 0o777), os.WriteFile(s.path(at), []byte(text), 0o644)))
+}
+
+func (s *source) want(files, hashed, deleted int) Published {
+	s.t.Helper()
+	v, err := s.Publish(s.t.Context())
+	if err != nil || v.Files != files || v.Hashed != hashed || v.Deleted != deleted {
+		s.t.Fatalf("published %d files, hashed %d and deleted %d; want %d, %d and %d: %v", v.Files, v.Hashed, v.Deleted, files, hashed, deleted, err)
+	}
+	return v
+}
+
+func (s *source) wantRefusal(cause string) {
+	s.t.Helper()
+	if _, err := s.Publish(s.t.Context()); err == nil || !strings.Contains(err.Error(), cause) {
+		s.t.Fatalf("got %v, want %q", err, cause)
+	}
+}
+
+func TestOnlyChangedFilesAreHashed(t *testing.T) {
+	s := newSource(t, "a", "d/b", "d/c", "e/f", ".p2pnode/index")
+	first := s.want(4, 4, 0)
+	s.want(0, 0, 0)
+	s.write("d/b", "new text")
+	s.want(4, 1, 0)
+	if _, err := OpenPublisher(s.options); err == nil {
+		t.Error("a second publisher has started")
+	}
+	s.options.Watch.Ignore.Exclude = []string{"f"}
+	s.restart()
+	if s.want(3, 0, 1).Ticket != first.Ticket {
+		t.Error("the ticket has changed")
+	}
+	ok(s.options.Client.Withdraw(t.Context(), first.Ticket))
+	s.wantRefusal(ErrEnded.Error())
+}
+
+func TestVersionsEqualAFreshAdd(t *testing.T) {
+	s, r := newSource(t, "keep"), rand.New(rand.NewPCG(1, 0))
+	anyPath := func() string { return s.path(fmt.Sprintf("%d/%d/%d", r.IntN(3), r.IntN(3), r.IntN(3))[:1+2*r.IntN(3)]) }
+	for i := range 8 {
+		for j := range 8 { // many of these fail
+			name := anyPath()
+			_ = os.MkdirAll(filepath.Dir(name), 0o777)
+			_ = os.WriteFile(name, fmt.Append(nil, i, j), 0o644)
+		}
+		_, _ = os.RemoveAll(anyPath()), os.Rename(anyPath(), anyPath())
+		s.o.Watch.AllowDeletes = true
+		ok(s.Publish(t.Context()))
+		pack := func(w *tar.Writer) error {
+			return scan.New(scan.Options{}).PackSource(t.Context(), w, s.o.Watch.Source)
+		}
+		if fresh := ok(s.o.Client.AddTree(t.Context(), pack, control.AddOptions{OnlyHash: true}, nil)); fresh.Cid != s.last.Cid {
+			t.Fatalf("version %d is %s, and a fresh add %s", i, s.last.Cid, fresh.Cid)
+		}
+	}
+}
+
+func TestMassDeletionNeedsConsent(t *testing.T) {
+	s := newSource(t, "d/a", "d/b", "d/c")
+	s.want(3, 3, 0)
+	ok(0, os.Rename(s.path("d"), s.path("renamed")))
+	s.want(3, 3, 0)
+	ok(0, os.Rename(s.dir, s.dir+"-away"))
+	s.wantRefusal("maps")
+	s.write("marker", "")
+	s.wantRefusal("delete 3 of 3")
+	ok(0, os.Remove(s.indexFile))
+	s.restart()
+	s.wantRefusal("delete 3 of 3")
+	s.options.Watch.AllowDeletes = true
+	s.restart()
+	s.want(1, 1, 3)
+	ok(0, os.Remove(s.path("marker")))
+	s.wantRefusal("delete 1 of 1")
+}
+
+// An unreadable pattern file fails the listing of its folder, even for root.
+func TestUnreadableFolderStays(t *testing.T) {
+	s := newSource(t, "a", "b", "d/c")
+	s.o.Watch.Ignore.Git = true
+	s.want(3, 3, 0)
+	s.write("d/.gitignore", "no text\x00")
+	ok(0, os.Remove(s.path("d/c")))
+	s.write("a", "new text")
+	if v := s.want(3, 1, 0); v.Stale != 1 {
+		t.Errorf("%d stale paths", v.Stale)
+	}
+}
+
+func TestRestlessFileKeepsItsLastVersion(t *testing.T) {
+	s := newSource(t, "a", "log")
+	s.want(2, 2, 0)
+	before, lines := s.last.Find("log").Cid, ""
+	s.write("a", "new text")
+	s.write("p2pnode-unfinished-00000000/x", "") // each scan reports it
+	s.patience, s.o.Watch.Ignore.Git = 0, true
+	s.o.Watch.OnLeftOut = func(string, string) {
+		lines += "line\n"
+		s.write("log", lines)
+	}
+	for deadline := time.Now().Add(time.Minute); ok(s.Publish(t.Context())).Hashed == 0; { // until the times of a have settled
+		if time.Now().After(deadline) {
+			t.Fatal("the calm file is not published")
+		}
+	}
+	if s.last.Find("log").Cid != before {
+		t.Error("the restless file was published")
+	}
+	s.restart()
+	s.want(2, 1, 0)
+}
+
+func TestUnservedFileIsHashedAgain(t *testing.T) {
+	s := newSource(t, "a", "d/b")
+	s.o.Add.InPlace = true
+	s.want(2, 2, 0)
+	s.write("d/b", "new")
+	var stamp scan.Stamp
+	for stamp == (scan.Stamp{}) {
+		stamp = ok(s.scan(t.Context())).Find("d").Find("b").Stamp
+	}
+	s.last.Find("d").Find("b").Stamp = stamp // as if the write had left the times alone
+	s.want(0, 0, 0)
+	s.doubtUnserved(t.Context())
+	s.want(2, 1, 0)
+}
