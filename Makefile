@@ -77,7 +77,8 @@ fuzz:
 bench:
 	$(GO) test -run '^$$' -bench . -benchmem ./...
 
-# Side by side with Kubo and croc. The rows in network namespaces need root on Linux. SCALE=1 adds a file
+# Side by side with Kubo, croc, and the installed syncthing and rsync.
+# The rows in network namespaces need root on Linux. SCALE=1 adds a file
 # of 10 GiB, which needs twice that on disk.
 versus:
 	$(GO) run ./testground/internal/bench/versus $(if $(SCALE),-scale) -out docs/benchmarks/versus.md
@@ -118,7 +119,7 @@ interop:
 durability:
 	$(GO) test -count=1 -timeout 1h ./testground/internal/campaign/durability -durability.full
 	$(GO) test -count=1 -timeout 30m ./blockstore/disk -run '^(TestPowerLoss|TestKill|TestBitFlips)$$' -args -times 40
-	$(GO) test -count=1 -timeout 30m ./internal/transfer/extract -run Model -model.histories 1000
+	$(GO) test -count=1 -timeout 30m ./internal/transfer/extract -run Model -model.histories 1000 -model.mirrors 1000
 	$(GO) test -count=1 -timeout 30m ./blockstore/disk -run '^TestModel$$' -rapid.checks 200
 
 # The features against each other, from a new seed each night; then with each seeded mistake.

@@ -144,6 +144,7 @@ var baseMethods = []method{
 	{"node.Adder.Commit", takesZero, with(func(string, unixfs.Link) {})},
 	{"node.Adder.Dir", 0, with("empty", fs.FileMode(0o700), time.Time{})},
 	{"node.Adder.File", 0, func(*fixture) []any { return []any{"file", strings.NewReader("text"), fs.FileMode(0), time.Time{}} }},
+	{"node.Adder.Link", mayFail, func(f *fixture) []any { return []any{"stored", unixfs.Link{Cid: f.file}} }},
 	{"node.Adder.Remove", 0, with("sub/first")},
 	{"node.Adder.Symlink", 0, with("link", "sub/first", time.Time{})},
 
