@@ -2,6 +2,7 @@ package extract
 
 import (
 	"bytes"
+	"flag"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -12,9 +13,11 @@ import (
 	"testing"
 )
 
+var mirrorHistories = flag.Int("model.mirrors", 20, "how many histories TestMirrorModel plays")
+
 // TestMirrorModel plays the events of TestModel on a mirror, whose publisher also deletes, renames and goes back.
 func TestMirrorModel(t *testing.T) {
-	for seed := *firstSeed; seed < *firstSeed+*histories; seed++ {
+	for seed := *firstSeed; seed < *firstSeed+*mirrorHistories; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			f := newFollower(t)
 			h := &history{T: t, Rand: rand.New(rand.NewPCG(uint64(seed), 1)), dir: filepath.Dir(f.out), out: f.out,
