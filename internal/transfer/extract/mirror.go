@@ -179,6 +179,11 @@ func (m *Mirror) Apply(ctx context.Context, sequence uint64, open func(assemble.
 		return Result{}, err
 	}
 	m.doubt(".")
+	for _, d := range StagesIn(m.State("")) { // the index lacks the changes of an interrupted attempt
+		for at := range readJournal(d.Stage).versions {
+			m.doubt(at)
+		}
+	}
 	r := newRevision(m)
 	node, err := open(r.jobOptions())
 	if err != nil {

@@ -220,6 +220,11 @@ func TestMirrorFailsAtEveryStep(t *testing.T) {
 				t.Errorf("step %d: %s has %q", steps, at, text)
 			}
 		}
+		ok(f.apply(old)) // without a scan
+		if got := f.contents(""); got["a"] != "11" || got["gone"] != "33" || got["new"] != "" {
+			t.Errorf("step %d: the folder has not gone back", steps)
+		}
+		ok(0, os.RemoveAll(f.State(trashName)))
 		f.sync(next)
 		f.want("a=44 d/b=55 new=66 trash:a=11 trash:d/b=22 trash:gone=33")
 	}
