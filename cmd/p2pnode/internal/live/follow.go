@@ -146,7 +146,7 @@ func (f *Follower) sync(ctx context.Context, v node.Version, scans bool) error {
 		return fmt.Errorf("follow %s: the folder has a newer version than any reachable peer; try again later", v.Cid)
 	}
 	if scans {
-		began := time.Now()
+		began := cpuTime()
 		done, err := f.Mirror.Scan(ctx)
 		f.pace.note(began)
 		f.OnUpdate(v, done, false)

@@ -20,16 +20,16 @@ const (
 	retryPauseMax = time.Minute
 )
 
-// A pace spaces out scans by their cost. The fastest of the last few counts, since a cold cache or a busy machine makes
-// a scan slow without making it costly.
+// A pace spaces out scans by their processor time. The cheapest of the last few counts, since a cold cache or a
+// transfer adds to it.
 type pace struct {
 	took  [3]time.Duration
 	scans int
 }
 
-// note records a scan that began at that time.
-func (p *pace) note(began time.Time) {
-	p.took[p.scans%len(p.took)] = time.Since(began)
+// note records a scan that began at that cpuTime.
+func (p *pace) note(began time.Duration) {
+	p.took[p.scans%len(p.took)] = cpuTime() - began
 	p.scans++
 }
 

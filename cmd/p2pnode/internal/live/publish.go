@@ -192,7 +192,7 @@ func (p *Publisher) catchUp(ctx context.Context) error {
 }
 
 func (p *Publisher) scan(ctx context.Context) (*scan.Node, error) {
-	defer p.pace.note(time.Now())
+	defer p.pace.note(cpuTime())
 	p.stale = 0
 	return p.o.Watch.Scan(ctx, p.last)
 }

@@ -5,9 +5,28 @@ package scan
 import (
 	"io/fs"
 	"syscall"
+
+	"golang.org/x/sys/unix"
 )
 
 func identityOf(info fs.FileInfo) (device, inode uint64) {
 	s := info.Sys().(*syscall.Stat_t)
 	return uint64(s.Dev), uint64(s.Ino)
+}
+
+// untouched marks the files of n that still have their stamps. It is the inner loop of polling, so it resolves the
+// folder's path once. A file that it does not mark gets a closer look.
+func untouched(dir string, n *Node) []bool {
+	marks := make([]bool, len(n.Entries))
+	fd, err := unix.Open(dir, unix.O_RDONLY|unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
+	if err != nil {
+		return marks
+	}
+	defer unix.Close(fd)
+	var s unix.Stat_t
+	for i, e := range n.Entries {
+		marks[i] = !e.IsDir && unix.Fstatat(fd, e.Name, &s, unix.AT_SYMLINK_NOFOLLOW) == nil &&
+			e.Stamp.matches(Stamp{s.Size, s.Mtim.Nano(), s.Ctim.Nano(), uint64(s.Ino)})
+	}
+	return marks
 }

@@ -133,7 +133,8 @@ func (n *Node) add(e *Node) {
 	}
 }
 
-func (n *Node) names() (names []string) {
+func (n *Node) names() []string {
+	names := make([]string, 0, len(n.Entries))
 	for _, e := range n.Entries {
 		names = append(names, e.Name)
 	}

@@ -66,7 +66,13 @@ func (w *Watch) folder(ctx context.Context, dir string, info fs.FileInfo, last *
 	if err != nil {
 		return nil, err
 	}
-	for _, name := range names {
+	n.Entries = make([]*Node, 0, len(names))
+	same := untouched(dir, last)
+	for i, name := range names {
+		if i < len(same) && same[i] && last.Entries[i].Name == name {
+			n.add(last.Entries[i])
+			continue
+		}
 		was, path := last.Find(name), dir+string(filepath.Separator)+name
 		e, err := w.entry(ctx, path, was, rules)
 		if errors.Is(err, fs.ErrNotExist) && !isPresent(path) {
