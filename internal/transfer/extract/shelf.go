@@ -76,7 +76,7 @@ func (u *update) shelveSlot(at string, slot place, info fs.FileInfo) error {
 	}
 	today := time.Now().UTC().Format(time.DateOnly)
 	if info.Mode().IsRegular() {
-		_ = slot.Chtimes(slot.name, time.Time{}, dayOf(today)) // else it ends among the kept files
+		_ = slot.Chtimes(slot.name, dayOf(today), dayOf(today)) // else it ends among the kept files
 	}
 	_, err := m.put(slot, path.Join(trashName, today), at)
 	return err

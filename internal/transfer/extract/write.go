@@ -261,6 +261,9 @@ func (w *writer) commit(s *step) error {
 		}
 		return err
 	case s.isDir():
+		if to.Mkdir(to.name, fillMode(s.Entry)) == nil { // first, since FUSE may still report a deleted folder of another case
+			return nil
+		}
 		if info, err := to.lstat(); err == nil && info.IsDir() { // the user has made it meanwhile
 			return nil
 		} else if err == nil {
