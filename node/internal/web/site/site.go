@@ -1,0 +1,170 @@
+// Package site answers the HTTP requests of web links, on their sender and on a host alike.
+//
+//	/s/KEY/           a page without scripts
+//	/s/KEY/d/PATH     the page of a subfolder
+//	/s/KEY/f/PATH     a file
+//	/s/KEY/zip/PATH   a folder as a zip archive
+//
+// Invariant: a request reaches only paths below the root of a live key, never a CID. Nothing here logs or traces, and
+// no answer quotes an error, which could name a path of this machine.
+package site
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/time/rate"
+
+	"github.com/p2pnode/p2pnode/node/internal/access/denylist"
+	"github.com/p2pnode/p2pnode/node/internal/web/zipfile"
+	"github.com/p2pnode/p2pnode/unixfs"
+)
+
+// A refusal is an error that a visitor may read.
+type refusal struct {
+	status int
+	Title  string
+	Advice string
+}
+
+func (r *refusal) Error() string { return r.Title }
+
+// Errors of links.
+var (
+	// ErrGone is the one answer for unknown, expired and withdrawn keys.
+	ErrGone = &refusal{http.StatusNotFound, "This link does not work",
+		"It is incomplete, has expired or was withdrawn, or its sender is offline. Ask the sender."}
+	// ErrAway means that the link may work again. A browser then keeps its partial download.
+	ErrAway = &refusal{http.StatusServiceUnavailable, "The content is not available now",
+		"The sender is offline, or has changed or moved the file. Try again later."}
+
+	errMethod   = &refusal{http.StatusMethodNotAllowed, "This link is only for downloads", "Use GET or HEAD."}
+	errNoEntry  = &refusal{http.StatusNotFound, "No such file or folder", "Open the link that you were sent."}
+	errDenied   = &refusal{http.StatusGone, "This content is blocked", "A denylist of the server refuses it."}
+	errBusy     = &refusal{http.StatusTooManyRequests, "Too many requests", "Try again in a moment."}
+	errTooLarge = &refusal{http.StatusUnprocessableEntity, "This folder is too large for one archive", "Download its subfolders."}
+	errChanged  = &refusal{http.StatusPreconditionFailed, "The folder has changed", "Reload its page, and start the download anew."}
+)
+
+// A Link is the share that a key opens.
+type Link struct {
+	Quota   *Quota
+	Expires time.Time // zero: never
+	Live    bool      // its root changes
+	// Open returns the newest version, for as long as ctx lasts.
+	Open func(ctx context.Context) (Content, error)
+}
+
+// Options configure a handler.
+type Options struct {
+	// Find returns the link of a lower-case key, or ErrGone or ErrAway. It is called before every write, so it must be quick.
+	Find func(key string) (Link, error)
+	// Origin is the scheme and host at which visitors arrive. Default: http, and the host of each request.
+	Origin string
+	// BytesPerSec limits all answers together. 0 is unlimited.
+	BytesPerSec int64
+}
+
+type handler struct {
+	Options
+	pages     pages
+	all       *Quota
+	bandwidth *rate.Limiter
+}
+
+// New returns the handler of some links.
+func New(o Options) http.Handler {
+	return &handler{o, newPages(), newQuota(linksAtFullUse), rate.NewLimiter(cmp.Or(rate.Limit(o.BytesPerSec), rate.Inf), writeSize)}
+}
+
+// Path returns the path of a key's page.
+func Path(key string) string { return "/s/" + key + "/" }
+
+// protect keeps content from running in this origin, and the key from other sites, caches and search engines.
+func protect(h http.Header) {
+	h.Set("Content-Security-Policy", "sandbox allow-downloads; default-src 'none'; style-src 'unsafe-inline'; frame-ancestors 'none'")
+	h.Set("X-Content-Type-Options", "nosniff")
+	h.Set("Referrer-Policy", "no-referrer")
+	h.Set("Cache-Control", "no-store, no-transform")
+	h.Set("X-Robots-Tag", "noindex, nofollow")
+}
+
+func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	ctx, cancel := context.WithCancel(r.Context())
+	defer cancel()
+	protect(w.Header())
+	err := h.serve(w, r.WithContext(ctx))
+	if err == nil {
+		return
+	}
+	why := explain(err)
+	switch why {
+	case ErrAway, errBusy:
+		w.Header().Set("Retry-After", "5")
+	case errMethod:
+		w.Header().Set("Allow", "GET, HEAD")
+	}
+	extendDeadline(w)
+	h.pages.send(w, why.status, "refusal", why)
+}
+
+func (h *handler) serve(w http.ResponseWriter, r *http.Request) error {
+	if r.Method != http.MethodGet && r.Method != http.MethodHead {
+		return errMethod
+	}
+	var parts [5]string
+	copy(parts[:], strings.SplitN(r.URL.Path, "/", len(parts)))
+	key, route, path := strings.ToLower(parts[2]), parts[3], parts[4] // a QR code has capitals
+	link, err := h.Find(key)
+	if err != nil || !strings.EqualFold(parts[1], "s") {
+		return cmp.Or[error](err, ErrGone)
+	}
+	names, err := unixfs.SplitPath(path)
+	if err != nil || !slices.Contains([]string{"", "d", "f", "zip"}, route) {
+		return errNoEntry
+	}
+	for _, q := range []*Quota{link.Quota, h.all} {
+		if !q.enter() {
+			return errBusy
+		}
+		defer q.leave()
+	}
+	c, err := link.Open(r.Context())
+	if err != nil {
+		return err
+	}
+	c.Name, c.Path.Segments = cmp.Or(path[strings.LastIndex(path, "/")+1:], c.Name, "download"), names
+	w = &paced{w, func(size int) error {
+		if err := h.bandwidth.WaitN(r.Context(), size); err != nil {
+			return err
+		}
+		_, err := h.Find(key)
+		return err
+	}}
+	if route == "" || route == "d" {
+		return h.servePage(w, r, key, link, c)
+	}
+	if link.Live && r.Header.Get("If-Range")+r.Header.Get("If-Match")+r.URL.Query().Get("version") == "" {
+		r.Header.Del("Range") // the client's first part may be of another version
+	}
+	return Download(w, r, c)
+}
+
+func explain(err error) *refusal {
+	why := ErrAway
+	switch {
+	case errors.As(err, &why):
+	case errors.As(err, new(*unixfs.NoLinkError)), errors.As(err, new(*unixfs.NotDirError)):
+		return errNoEntry
+	case errors.Is(err, denylist.ErrDenied):
+		return errDenied
+	case errors.Is(err, zipfile.ErrTooLarge):
+		return errTooLarge
+	}
+	return why
+}
