@@ -1,0 +1,58 @@
+package holders
+
+import (
+	"context"
+
+	"github.com/ipfs/go-cid"
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/p2pnode/p2pnode/internal/net/ticket"
+)
+
+// withSecret returns a live ticket, or nil.
+func (h *Holders) withSecret(secret ticket.Secret) *held {
+	if t := lookup(h, func(r keyring) *held { return r.withKey(secret.Key()) }); t != nil && t.over() == nil {
+		return t
+	}
+	return nil
+}
+
+// Own returns a live ticket that this node has issued, without its network and issuer.
+func (h *Holders) Own(secret ticket.Secret) (ticket.Ticket, bool) {
+	if t := h.withSecret(secret); t != nil && t.issued {
+		return t.Ticket, true
+	}
+	return ticket.Ticket{}, false
+}
+
+// Gives reports whether a block lies below a live ticket that this node has issued.
+func (h *Holders) Gives(ctx context.Context, secret ticket.Secret, c cid.Cid) bool {
+	t := h.withSecret(secret)
+	if t == nil || !t.issued {
+		return false
+	}
+	if !t.dag.has(c) {
+		h.explore(ctx, t)
+	}
+	return t.dag.has(c)
+}
+
+// HasReceived reports whether a ticket was received and is still live.
+func (h *Holders) HasReceived(given ticket.Ticket) bool {
+	t := h.withSecret(given.Secret)
+	return t != nil && t.Root == given.Root && t.Peer.ID == given.Peer.ID
+}
+
+// CameFrom reports whether a block came by a ticket of an issuer.
+func (h *Holders) CameFrom(issuer peer.ID, c cid.Cid) bool {
+	label, _ := h.o.Labels.Scope(c)
+	t := lookup(h, func(r keyring) *held { return r.byScope[label] })
+	return t != nil && t.Peer.ID == issuer
+}
+
+// Under has root fetched by one ticket, even if the node has a newer one for it from another issuer.
+func (r *Reader) Under(secret ticket.Secret, root cid.Cid) {
+	if t := r.h.withSecret(secret); t != nil {
+		r.link(root, routeOf(t))
+	}
+}
