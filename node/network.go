@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/ipfs/go-cid"
@@ -125,7 +126,7 @@ func (n *Node) openNetwork(ctx context.Context, key crypto.PrivKey, o Options) e
 		n.holders.Load() // the public side must be on before an outsider connects
 	}
 	n.resumeInternet(ctx)
-	return n.openNames(ctx, key, o)
+	return errors.Join(n.openNames(ctx, key, o), n.openWebLinks(ctx))
 }
 
 // openGossip makes the gossip of the node's network, and the public side with its own.

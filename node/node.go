@@ -25,6 +25,7 @@ import (
 	"github.com/p2pnode/p2pnode/node/internal/store/download"
 	"github.com/p2pnode/p2pnode/node/internal/store/mfsroot"
 	"github.com/p2pnode/p2pnode/node/internal/store/pin"
+	"github.com/p2pnode/p2pnode/node/internal/web/weblink"
 )
 
 // ErrOffline is returned by calls that need the network on an offline node.
@@ -54,6 +55,7 @@ type Node struct {
 	mfs         *mfsroot.Set
 	denylists   *denylist.Lists
 	provider    provider
+	webLinks    *weblink.Sender
 	names       *namesys.System
 	docs        *replica.Replica // nil without an Ed25519 key
 	docsServing chan struct{}    // closed when docs answers peers
@@ -133,7 +135,7 @@ func Open(ctx context.Context, o Options) (_ *Node, err error) {
 	}
 	if o.Offline {
 		n.provider = dht.NewPromises(n.state)
-		err := errors.Join(n.openDocs(ctx, key, o), n.openNames(ctx, key, o))
+		err := errors.Join(n.openDocs(ctx, key, o), n.openNames(ctx, key, o), n.openWebLinks(ctx))
 		n.connectAttachments()
 		return n, err
 	}

@@ -5,8 +5,11 @@ import (
 	"context"
 	"fmt"
 
+	ds "github.com/ipfs/go-datastore"
+
 	"github.com/p2pnode/p2pnode/node/internal/backup"
 	"github.com/p2pnode/p2pnode/node/internal/store/pin"
+	"github.com/p2pnode/p2pnode/node/internal/web/weblink"
 )
 
 // ErrArchiveDamaged means that a tar is truncated or damaged. Its readable part was restored.
@@ -62,8 +65,14 @@ func (n *Node) Restore(ctx context.Context, paths []string, o RestoreOptions) (_
 	if err := n.upgrade(); err != nil { // the blocks are private until a public root reaches them
 		return RestoreResult{}, fmt.Errorf("restore: %w", err)
 	}
+	var webLinks []weblink.Record // they are added after their tickets
+	receive := func(ctx context.Context, state ds.Read) error {
+		saved, err := weblink.Read(ctx, state)
+		webLinks = append(webLinks, saved...)
+		return cmp.Or(n.holders.Restore(ctx, state), err)
+	}
 	target := backup.Target{Dir: n.dir, State: n.state, Keeper: n.keeper, Labels: n.access, Pins: n.pins, Docs: n.docs, Names: n.names,
-		Provide: n.provide, Receive: n.holders.Restore}
+		Provide: n.provide, Receive: receive}
 	res, err := target.Restore(ctx, paths, backup.Options{
 		Key: o.Key, Settings: o.Settings,
 		Pinned: func(p pin.Pin) {
@@ -80,5 +89,6 @@ func (n *Node) Restore(ctx context.Context, paths []string, o RestoreOptions) (_
 		},
 	})
 	err = cmp.Or(err, n.resumeMoving(ctx))
+	err = cmp.Or(err, n.restoreWebLinks(ctx, webLinks))
 	return RestoreResult(res), opError("restore", exportLocked(err))
 }

@@ -1,0 +1,3 @@
+package weblink
+
+var KeyOf = keyOf

@@ -1,0 +1,166 @@
+package weblink
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+
+	ds "github.com/ipfs/go-datastore"
+	"github.com/ipfs/go-datastore/query"
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/p2pnode/p2pnode/internal/base/notify"
+	"github.com/p2pnode/p2pnode/internal/net/ticket"
+	"github.com/p2pnode/p2pnode/node/internal/access/share"
+	"github.com/p2pnode/p2pnode/node/internal/web/site"
+)
+
+// recordPrefix and a Record's name are its key in the state.
+const recordPrefix = "/weblinks"
+
+// A Record is a link that this node has made.
+type Record struct {
+	Secret  ticket.Secret `json:"secret"`
+	Created time.Time     `json:"created"`
+	Port    int           `json:"port,omitempty"` // of a link for the local network
+	Host    peer.ID       `json:"host,omitempty"` // of any other
+	Addr    string        `json:"addr,omitempty"` // of Host
+
+	quota *site.Quota
+}
+
+// name differs for each host of a ticket. For a local link it is the key.
+func (r Record) name() string { return keyOf(r.Secret, r.Host) }
+
+func (r Record) stateKey() ds.Key {
+	return ds.NewKey(recordPrefix).ChildString(r.Secret.ID() + r.Host.String())
+}
+
+// Sender has the links of a node's own tickets. Its methods are safe for concurrent use.
+type Sender struct {
+	o       Options
+	added   chan struct{} // a token for Run
+	writing sync.Mutex    // held while a record is written
+
+	mu      sync.Mutex         // guards the following fields
+	records map[string]Record  // by name
+	leases  map[peer.ID]*lease // of the hosts that the user has named
+}
+
+// OpenSender reads the links from the state.
+func OpenSender(ctx context.Context, o Options) (*Sender, error) {
+	s := &Sender{o: o, added: make(chan struct{}, 1), records: make(map[string]Record), leases: make(map[peer.ID]*lease)}
+	records, err := Read(ctx, o.State)
+	for _, r := range records {
+		s.remember(r)
+	}
+	if o.Host != nil {
+		o.Host.SetStreamHandler(possessionProtocol, possession(o).Handler(s.provePossession))
+	}
+	return s, err
+}
+
+// Read returns the legible links of a repo's state.
+func Read(ctx context.Context, state ds.Read) (records []Record, _ error) {
+	for e, err := range ds.QueryIter(ctx, state, query.Query{Prefix: recordPrefix}) {
+		if err != nil {
+			return nil, fmt.Errorf("read web links: %w", err)
+		}
+		if r := (Record{}); json.Unmarshal(e.Value, &r) == nil {
+			records = append(records, r)
+		}
+	}
+	return records, nil
+}
+
+// Add stores a link. The error is share.ErrNotShared unless its ticket is a live one of this node.
+func (s *Sender) Add(ctx context.Context, r Record) error {
+	s.writing.Lock()
+	defer s.writing.Unlock()
+	if _, ok := s.o.Holders.Own(r.Secret); !ok {
+		return share.ErrNotShared
+	}
+	if _, known := s.record(r.name()); !known && len(s.all()) >= linksMax {
+		return fmt.Errorf("the limit of %d web links is reached: withdraw some tickets with p2pnode shares rm", linksMax)
+	}
+	value, err := json.Marshal(r)
+	if err == nil {
+		err = s.o.State.Put(ctx, r.stateKey(), value)
+	}
+	if err == nil {
+		s.remember(r)
+	}
+	return err
+}
+
+func (s *Sender) remember(r Record) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	r.quota = site.NewQuota()
+	s.records[r.name()] = r
+	if r.Host != "" && s.leases[r.Host] == nil {
+		s.leases[r.Host] = newLease(r.Host)
+	}
+	notify.Send(s.added)
+}
+
+// sweep forgets the links whose tickets have ended.
+func (s *Sender) sweep(ctx context.Context) {
+	s.writing.Lock()
+	defer s.writing.Unlock()
+	for _, r := range s.all() {
+		if _, live := s.o.Holders.Own(r.Secret); !live {
+			_ = s.o.State.Delete(ctx, r.stateKey()) // a record opens nothing once its ticket has ended
+			s.mu.Lock()
+			delete(s.records, r.name())
+			s.mu.Unlock()
+		}
+	}
+}
+
+func (s *Sender) record(name string) (Record, bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	r, ok := s.records[name]
+	return r, ok
+}
+
+// all returns the links, oldest first.
+func (s *Sender) all() []Record {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.SortedFunc(maps.Values(s.records), func(a, b Record) int { return a.Created.Compare(b.Created) })
+}
+
+// AddLocal makes a link for the local network, and returns its path.
+func (s *Sender) AddLocal(ctx context.Context, secret ticket.Secret, port int) (string, error) {
+	r := Record{Secret: secret, Created: time.Now(), Port: port}
+	return site.Path(r.name()), s.Add(ctx, r)
+}
+
+// LocalPort returns the port of the newest link for the local network, or 0 if there is none.
+func (s *Sender) LocalPort() (port int) {
+	for _, r := range s.all() {
+		port = cmp.Or(r.Port, port)
+	}
+	return port
+}
+
+// LocalHandler returns a handler of the links for the local network.
+func (s *Sender) LocalHandler() http.Handler {
+	return site.New(site.Options{Find: func(key string) (site.Link, error) {
+		r, known := s.record(key)
+		t, live := s.o.Holders.Own(r.Secret)
+		if !known || !live || r.Host != "" {
+			return site.Link{}, site.ErrGone
+		}
+		open := func(ctx context.Context) (site.Content, error) { return s.o.Open(ctx, t) }
+		return site.Link{Quota: r.quota, Expires: t.Expires, Open: open}, nil
+	}})
+}

@@ -1,0 +1,157 @@
+package weblink_test
+
+import (
+	"archive/zip"
+	"fmt"
+	"html"
+	"io/fs"
+	"mime"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/p2pnode/p2pnode/internal/net/ticket"
+	"github.com/p2pnode/p2pnode/node"
+)
+
+func unzip(archive, path string) string {
+	return string(must(fs.ReadFile(must(zip.NewReader(strings.NewReader(archive), int64(len(archive)))), path)))
+}
+
+func TestRanges(t *testing.T) {
+	bothWays(t, func(w *world, sender, server *machine) {
+		data := noise(1<<20 + 5)
+		link := sender.link(server, sender.share(node.ShareOptions{Name: "top"}, files{"sub/a": data, "empty": ""}))
+		server.get(200, strings.ToUpper(link))
+		server.expect(data[1<<20:][:2], 206, link+"f/sub/a", "Range", "bytes=1048576-1048577")
+		server.expect("", 200, link+"f/empty")
+		archive := server.get(200, link+"zip/").Body.String()
+		if unzip(archive, "top/sub/a") != data || unzip(server.get(200, link+"zip/sub").Body.String(), "sub/a") != data {
+			w.Error("an archive has other bytes")
+		}
+		for url, whole := range map[string]string{link + "zip/": archive, link + "f/sub/a": data} {
+			h := server.get(200, url).Header()
+			if h.Get("Content-Length") != fmt.Sprint(len(whole)) {
+				w.Errorf("%s: %v", url, h)
+			}
+			for _, from := range []int{0, 1, 300e3, len(whole) - 1} {
+				server.expect(whole[from:], 206, url, "Range", fmt.Sprintf("bytes=%d-", from), "If-Range", h.Get("ETag"))
+			}
+			server.expect(whole[len(whole)-9:], 206, url, "Range", "bytes=-9")
+			server.expect(whole, 200, url, "Range", "bytes=5-", "If-Range", `"other"`)
+			server.expect(whole, 200, url, "Range", "bytes=9-10,0-1")
+			server.get(416, url, "Range", fmt.Sprintf("bytes=%d-", len(whole)))
+			server.get(412, url, "If-Match", `"other"`)
+		}
+	})
+}
+
+func TestKeyOpensOneShareWhileItsTicketLives(t *testing.T) {
+	bothWays(t, func(w *world, sender, server *machine) {
+		data := noise(1 << 20)
+		other := sender.share(node.ShareOptions{Expires: time.Now().Add(time.Minute)}, files{"b": "other"})
+		brief, root := sender.link(server, other), must(ticket.Parse(other)).Root.String()
+		server.expect("other", 200, brief+"f/b")
+		unknown := server.get(404, "/s/aaaaaaaaaaaaaaaaaaaaaaaaaa/").Body.String()
+		for _, o := range []node.ShareOptions{{}, {Legacy: true}, {Public: true}} {
+			data += "more"
+			text := sender.share(o, files{"a": data})
+			link := sender.link(server, text)
+			server.expect(data, 200, link+"f/a")
+			for _, path := range []string{"f/b", "f/" + root, "f/../../" + root, "f/%2e%2e/a", "f//ipfs/" + root, "f/a/b", "f/%00", "ipfs/" + root} {
+				server.get(404, link+path)
+			}
+			if server != sender {
+				sender.get(404, link)
+			}
+			withdraw := func() {
+				if must(sender.Withdraw(w.Context(), text)); server != sender {
+					time.Sleep(2 * time.Second)
+				}
+			}
+			if got := server.getDuring(link+"f/a", withdraw); len(got) == len(data) {
+				w.Error("a download outlasts its ticket")
+			}
+			sender.share(o, files{"a": data})
+			server.expect(unknown, 404, link)
+		}
+		time.Sleep(time.Until(must(ticket.Parse(other)).Expires))
+		for _, url := range []string{brief, brief + "f/b", "/", "/s/", "/ipfs/" + root, "/s/" + root, "/s/" + other} {
+			server.expect(unknown, 404, url)
+		}
+	})
+}
+
+// curlOf returns the file and the URL of a page's command, which must hold nothing that a shell interprets.
+func (w *world) curlOf(page string) (file, url string) {
+	m := regexp.MustCompile(`<code>curl -f -C - -o ([\pL\w][\pL\w.-]*) "([\w:/.%~?=-]+)"</code>`).FindStringSubmatch(html.UnescapeString(page))
+	if m == nil {
+		w.Fatalf("no plain command in %s", page)
+	}
+	return m[1], m[2]
+}
+
+func TestNamesStayText(t *testing.T) {
+	inWorld(t, func(w *world) {
+		m := w.machine(node.Options{})
+		for _, name := range []string{`"><script>.html`, "'; $(id) `id` $HOME!", "a\r\nSet-Cookie: b", "-o", ".bashrc", "a\u202egpj.exe", "é 日本+%2F#?.svg", "\xff", `a\b`} {
+			link := m.link(m, m.share(node.ShareOptions{Name: name}, files{name: "<svg/>"}))
+			page := m.get(200, link).Body.String()
+			url := regexp.MustCompile(`<li><a href="(.*?)"`).FindStringSubmatch(page)[1]
+			w.curlOf(page)
+			_, direct := w.curlOf(m.get(200, strings.Replace(url, "/f/", "/d/", 1)).Body.String())
+			m.expect("<svg/>", 200, direct)
+			h := m.get(200, url).Header()
+			kind, params, err := mime.ParseMediaType(h.Get("Content-Disposition"))
+			if err != nil || kind != "attachment" || strings.ContainsAny(params["filename"], "\r\n\\\u202e") ||
+				h.Get("Content-Type") != "application/octet-stream" || strings.Contains(page, "<script") {
+				w.Errorf("%q: %v\n%s", name, h, page)
+			}
+		}
+	})
+}
+
+func TestLimits(t *testing.T) {
+	inWorld(t, func(w *world) {
+		m, links, stalled := w.machine(node.Options{}), []string(nil), make(chan struct{})
+		for range 3 {
+			links = append(links, m.link(m, m.share(node.ShareOptions{}, files{"": "a"}))+"f/")
+		}
+		for _, link := range links[:2] {
+			m.get(200, links[2])
+			for range 16 {
+				go m.getDuring(link, func() { <-stalled })
+			}
+			synctest.Wait()
+			m.get(429, link)
+		}
+		m.get(429, links[2])
+		close(stalled)
+		time.Sleep(time.Minute)
+		for range 200 {
+			m.get(200, links[0])
+		}
+		m.get(429, links[0])
+		m.get(200, links[1])
+	})
+}
+
+func TestDenylistOfHost(t *testing.T) {
+	inWorld(t, func(w *world) {
+		sender, list := w.machine(node.Options{}), filepath.Join(w.TempDir(), "a.deny")
+		text := sender.share(node.ShareOptions{}, files{"bad": "1", "good": "2"})
+		must(0, os.WriteFile(list, fmt.Appendf(nil, "/ipfs/%s/bad\n", must(ticket.Parse(text)).Root), 0o600))
+		host := w.machine(node.Options{Denylists: []string{list}}).hostFor(sender.ID())
+		link := sender.link(host, text)
+		host.expect("2", 200, link+"f/good")
+		host.get(410, link+"f/bad")
+		host.get(410, link+"zip/")
+		if strings.Contains(host.get(200, link).Body.String(), "f/bad") {
+			w.Error("the page lists a denied file")
+		}
+	})
+}

@@ -1,0 +1,115 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+
+	"github.com/ipfs/go-cid"
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/p2pnode/p2pnode/internal/net/ticket"
+	"github.com/p2pnode/p2pnode/node/internal/host/p2phost"
+	"github.com/p2pnode/p2pnode/node/internal/web/site"
+	"github.com/p2pnode/p2pnode/node/internal/web/weblink"
+	"github.com/p2pnode/p2pnode/unixfs"
+)
+
+// ErrWebRefused means that a peer hosts no web links for this node.
+var ErrWebRefused = weblink.ErrRefused
+
+func (n *Node) webOptions() weblink.Options {
+	return weblink.Options{State: n.state, Local: n.Local(), Holders: n.holders, Life: n.life, Logger: n.log, Host: n.host,
+		Connect: n.Connect, Open: n.webContent}
+}
+
+func (n *Node) openWebLinks(ctx context.Context) (err error) {
+	n.webLinks, err = weblink.OpenSender(ctx, n.webOptions())
+	n.background("web", n.webLinks.Run)
+	return err
+}
+
+// webContent reads the node's own share from the store alone, so that a changed file in place fails at once. It does
+// not hold a received one, which may be larger than the cache.
+func (n *Node) webContent(ctx context.Context, t ticket.Ticket) (site.Content, error) {
+	root, s := t.Root, n.Local().(*Session)
+	if t.Peer.ID == "" {
+		context.AfterFunc(ctx, s.Hold(root))
+	} else {
+		s = n.Session(ctx)
+		s.network.Under(t.Secret, root)
+	}
+	return s.content(unixfs.Path{Root: root}, t.Name), nil
+}
+
+func (s *Session) content(path unixfs.Path, name string) site.Content {
+	check := func(dir unixfs.Path, below string, c cid.Cid) error { return checkEntry(s.denied, dir, below, c) }
+	return site.Content{Blocks: s, Path: path, Name: name, Check: check}
+}
+
+// restoreWebLinks adds the links of those restored tickets that are live.
+func (n *Node) restoreWebLinks(ctx context.Context, saved []weblink.Record) error {
+	for _, r := range saved {
+		if err := n.webLinks.Add(ctx, r); err != nil && !errors.Is(err, ErrNotShared) {
+			return fmt.Errorf("add web link: %w", err)
+		}
+	}
+	return nil
+}
+
+// ServeDownload sends a file, or a folder as a zip archive, to a browser. After an error it has sent nothing.
+func (n adapterAPI) ServeDownload(w http.ResponseWriter, r *http.Request, path unixfs.Path, name string) error {
+	s := n.Session(r.Context())
+	defer s.Hold(path.Root)()
+	return site.Download(w, r, s.content(path, name))
+}
+
+// AddLocalLink has LocalLinks serve a ticket of this node, and returns the link's path. port is kept for LocalLinkPort.
+func (n adapterAPI) AddLocalLink(ctx context.Context, text string, port int) (string, error) {
+	return admitCall(ctx, n.Node, "make web link", func(ctx context.Context) (string, error) {
+		t, err := ticket.Parse(text)
+		if err != nil {
+			return "", err
+		}
+		return n.webLinks.AddLocal(ctx, t.Secret, port)
+	})
+}
+
+// LocalLinks returns a handler of the web links for the local network.
+func (n adapterAPI) LocalLinks() http.Handler { return n.webLinks.LocalHandler() }
+
+// LocalLinkPort returns the port of the newest of those links, or 0 if none is left.
+func (n adapterAPI) LocalLinkPort() int { return n.webLinks.LocalPort() }
+
+// AddHostedLink has the host at a multiaddr serve a ticket of this node, and returns the link. Without a ticket it only
+// checks that the host serves this node, and returns its origin.
+func (n adapterAPI) AddHostedLink(ctx context.Context, text, addr string) (string, error) {
+	return admitCall(ctx, n.Node, "make web link", func(ctx context.Context) (string, error) {
+		host, err := p2phost.ParseAddr(addr)
+		switch {
+		case err != nil:
+			return "", err
+		case n.host == nil:
+			return "", ErrOffline
+		case host.ID == n.id:
+			return "", errors.New("a daemon cannot host its own links: share from a second repo, with --repo")
+		case text == "":
+			return n.webLinks.Renew(ctx, host.ID, addr)
+		}
+		t, err := ticket.Parse(text)
+		if err != nil {
+			return "", err
+		}
+		return n.webLinks.AddHosted(ctx, t.Secret, host.ID, addr)
+	})
+}
+
+// HostLinks makes an online node the host of some senders' web links, and returns their handler, which visitors reach
+// at origin. bytesPerSec limits all downloads together; 0 is unlimited.
+func (n adapterAPI) HostLinks(origin string, senders []peer.ID, bytesPerSec int64) http.Handler {
+	for _, id := range senders {
+		n.border.Admit(id)
+	}
+	return weblink.Host(n.webOptions(), origin, senders, bytesPerSec)
+}
