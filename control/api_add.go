@@ -33,6 +33,7 @@ type Item struct {
 	ModTime time.Time `json:"mtime,omitzero"`   // if recorded
 	Ticket  string    `json:"ticket,omitempty"` // of the root of an add that shares, on an online node
 	Route   Route     `json:"route,omitzero"`   // where that ticket works
+	Web     string    `json:"web,omitempty"`    // that ticket's web link, which the share command adds
 }
 
 // AddOptions configures an add. The zero value pins the content and uses the default profile.

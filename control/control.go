@@ -31,6 +31,7 @@ package control
 
 import (
 	"cmp"
+	"context"
 	"log/slog"
 	"net/http"
 	"time"
@@ -67,6 +68,9 @@ type Options struct {
 
 	// Page starts the web UI if needed, and returns its URL. Nil: the ui route fails.
 	Page func() (string, error)
+
+	// LocalLink returns the web link of a ticket for the local network, and serves it. Nil: only hosts make links.
+	LocalLink func(ctx context.Context, ticket string) (string, error)
 
 	// Token, if not empty, must be in the Authorization header of every request,
 	// as "Bearer TOKEN".

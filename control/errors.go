@@ -125,6 +125,8 @@ func specificClasses() []class {
 		{CodeUsage, "choose another name; to list keys: p2pnode key ls", false, is(node.ErrKeyExists)},
 		{CodeNotFound, "a name resolves in its publisher's network, until its record expires; to list connections: p2pnode peers ls", true, unresolved},
 		{CodeUsage, "", false, is(node.ErrNameInvalid, node.ErrSequence)},
+		// Web links
+		{CodeAuth, "", false, is(node.ErrWebRefused)},
 		// Pubsub
 		{CodeUsage, "", false, as[*gossip.TopicError]},
 		{CodeGeneral, "end a subscription first; to list their topics: p2pnode pubsub ls", true, is(node.ErrSubscribers)},

@@ -113,6 +113,8 @@ func (s *server) fileRoutes() []route {
 		{"POST", "live/follow", s.events(endless(checked(s.follow)))},
 		{"POST", "live/pin", s.events(checked(s.pinNewest))},
 		{"POST", "live/unpin", s.events(checked(s.unpinNewest))},
+		// api_web.go
+		{"POST", "tickets/web", s.events(checked(s.webLink))},
 	}
 }
 
