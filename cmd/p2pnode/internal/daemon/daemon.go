@@ -1,5 +1,5 @@
 // Package daemon runs a node with the servers that its settings ask for: the control API, the gateway, Kubo's RPC API,
-// metrics and the web UI.
+// metrics, web links and the web UI.
 package daemon
 
 import (
@@ -56,6 +56,7 @@ func Open(ctx context.Context, stop func(), dir string, c *config.Config, log *s
 		traces.Close()
 		return nil, errors.Join(err, d.drop(), n.Close())
 	}
+	d.links.resume()
 	return d, nil
 }
 
@@ -72,10 +73,12 @@ type Daemon struct {
 	apiURL     string
 	kuboURL    string
 	metricsURL string
+	webURL     string
 	metrics    *metrics.Metrics // nil: nobody wants them
 	traces     *otlp.Exporter   // nil when off
 	endpoints  []Endpoint
 	page       *page
+	links      *localLinks
 }
 
 // Endpoint is a server and what it listens on.
@@ -98,7 +101,12 @@ func (d *Daemon) open() error {
 	if err := d.openMetrics(); err != nil {
 		return err
 	}
+	if err := d.openWebHost(); err != nil {
+		return err
+	}
+	d.links = &localLinks{node: d.node, listen: d.config.Listen, log: d.log}
 	o := control.Options{
+		LocalLink:      d.links.add,
 		Profile:        d.config.AddProfile(),
 		Stop:           d.stop,
 		Logger:         d.log,
@@ -164,12 +172,15 @@ func (d *Daemon) Announce(w io.Writer, records *slog.Logger) {
 	if d.metricsURL != "" {
 		fmt.Fprintf(w, "metrics %s\n", d.metricsURL)
 	}
+	if d.webURL != "" {
+		fmt.Fprintf(w, "web %s\n", d.webURL)
+	}
 	fmt.Fprintln(w, "ready")
 }
 
 // Client returns a client that calls the node within this process.
 func (d *Daemon) Client() *control.Client {
-	return control.Local(control.New(d.node, control.Options{Profile: d.config.AddProfile()}))
+	return control.Local(control.New(d.node, control.Options{Profile: d.config.AddProfile(), LocalLink: d.links.add}))
 }
 
 // Run serves until ctx ends, then lets what runs come to its end.
@@ -215,6 +226,7 @@ func (d *Daemon) drop() (err error) {
 // Close closes the node, and says so when it does not come to an end.
 func (d *Daemon) Close() error {
 	defer d.traces.Close()
+	d.links.closeIf(func() bool { return true })
 	if err := d.page.close(); err != nil {
 		d.log.Warn("close the web UI", "err", err)
 	}

@@ -46,6 +46,11 @@ type Config struct {
 	KeepOwnerQuota   string
 	FetchAttachments bool
 
+	Web     string
+	WebURL  string
+	WebFor  []string
+	WebRate string
+
 	Gateway           string
 	GatewayFixedPort  bool
 	GatewayHosts      []string
@@ -116,6 +121,10 @@ func (c *Config) Settings() []Setting {
 		{"gateway_sites", &c.GatewaySites, []string(nil), "domains whose DNSLink the gateway serves as a website; * for all", checkGatewayHost},
 		{"gateway_mode", &c.GatewayMode, GatewayFetch, "what the gateway serves: fetch for any content, no-fetch for blocks in the repo, pinned for pins and public shares", checkGatewayMode},
 		{"gateway_routing", &c.GatewayRouting, false, "serve delegated routing (/routing/v1) on the gateway's port", nil},
+		{"web", &c.Web, Off, "host:port on which this daemon hosts the web links of other peers, behind a reverse proxy, or off", checkListen},
+		{"web_url", &c.WebURL, "", "URL at which browsers reach those links, such as https://files.example.org", checkWebURL},
+		{"web_for", &c.WebFor, []string(nil), "peer IDs of the senders whose web links this daemon hosts", checkSender},
+		{"web_rate", &c.WebRate, "100mbit", "total bandwidth limit of the hosted web links; 0 is unlimited", checkLimit},
 		{"denylists", &c.Denylists, []string(nil), "denylists (IPIP-383), or folders of them, in addition to denylists/*.deny in the repo; changes apply without a restart", checkDenylist},
 		{"routers", &c.Routers, []string(nil), "URLs of delegated routers to ask besides the DHT; they learn the public CIDs that are searched for", checkRouter},
 		{"http_retrieval", &c.HTTPRetrieval, false, "also fetch public blocks from providers with an HTTPS address", nil},

@@ -3,8 +3,11 @@ package ui_test
 import (
 	"archive/zip"
 	"bytes"
+	"context"
 	"crypto/rand"
+	"io"
 	"io/fs"
+	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
@@ -14,6 +17,7 @@ import (
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/daemon/ui"
 	"github.com/p2pnode/p2pnode/control"
 	"github.com/p2pnode/p2pnode/crdt"
+	"github.com/p2pnode/p2pnode/internal/adapter"
 	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/node"
 )
@@ -37,7 +41,13 @@ func newNode(t *testing.T) *node.Node {
 
 func newUser(t *testing.T, width int, scheme string) user {
 	u := user{browser: newBrowser(t), width: width, folder: t.TempDir(), node: newNode(t)}
-	page, err := ui.New(u.node, control.New(u.node, control.Options{Token: "token", Status: control.Status{Network: "test"}}), "token")
+	links := httptest.NewServer(adapter.Of(u.node).LocalLinks())
+	t.Cleanup(links.Close)
+	link := func(ctx context.Context, ticket string) (string, error) {
+		path, err := adapter.Of(u.node).AddLocalLink(ctx, ticket, 1)
+		return links.URL + path, err
+	}
+	page, err := ui.New(u.node, control.New(u.node, control.Options{LocalLink: link, Token: "token", Status: control.Status{Network: "test"}}), "token")
 	must(t, err)
 	t.Cleanup(page.Close)
 	u.faults = &faults{page: page, abandoned: make(chan struct{})}
@@ -105,6 +115,7 @@ func TestPage(t *testing.T) {
 	testbed.Long(t)
 	desk, phone := newUser(t, 1280, "light"), newUser(t, 360, "dark")
 	sendFolder(t, desk, phone)
+	sendLink(t, desk, phone)
 	withdraw(t, phone, desk)
 	editTogether(t, desk, phone)
 	typeWithoutDaemon(desk)
@@ -125,6 +136,21 @@ func TestPage(t *testing.T) {
 	desk.see("#shares", "album")
 	desk.server.Close()
 	desk.see("#error", "does not answer")
+}
+
+// sendLink follows sendFolder, and expects the archive that the receiver has saved there.
+func sendLink(t *testing.T, from, to user) {
+	from.enter("#shares [data-key=Show]", "")
+	from.see("#web-note", "not end-to-end encrypted")
+	from.look("link-offer")
+	from.enter("#web-link button", "")
+	from.see("#ticket-facts", "can see the content")
+	answer, err := http.Get(from.ticket() + "zip/")
+	must(t, err)
+	defer answer.Body.Close()
+	if got, err := io.ReadAll(answer.Body); err != nil || !bytes.Equal(got, to.saved("album.zip")) {
+		t.Errorf("the link gives another archive than Save: %v", err)
+	}
 }
 
 func sendFolder(t *testing.T, from, to user) {

@@ -12,7 +12,7 @@ type picture struct {
 	PNG []byte `json:"png"`
 }
 
-// qrCode draws a ticket. Tickets are read in either case, and capitals make a smaller code.
+// qrCode draws a ticket or a web link. Both are read in either case, and capitals make a smaller code.
 func qrCode(_ context.Context, in struct{ Ticket string }) (picture, error) {
 	code, err := qr.Encode(strings.ToUpper(in.Ticket), qr.L)
 	if err != nil {

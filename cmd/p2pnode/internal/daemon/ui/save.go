@@ -1,18 +1,11 @@
 package ui
 
 import (
-	"archive/zip"
 	"cmp"
 	"context"
-	"io"
-	"io/fs"
-	"mime"
 	"net/http"
-	"strconv"
-	"strings"
-	"time"
 
-	"github.com/p2pnode/p2pnode/internal/transfer/archive"
+	"github.com/p2pnode/p2pnode/internal/adapter"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
@@ -57,96 +50,17 @@ func (s *saves) link(ctx context.Context, in struct{ Ref, Name string }) (link, 
 	if err != nil {
 		return link{}, err
 	}
-	return link{"/save/" + s.links.issue(saved{p, plainName(cmp.Or(in.Name, root.Cid.String()))})}, nil
+	return link{"/save/" + s.links.issue(saved{p, cmp.Or(in.Name, root.Cid.String())})}, nil
 }
 
-// serve sends a file as it is, and a folder as a zip archive. Its headers keep a browser from rendering either.
+// serve sends a file as it is, and a folder as a zip archive.
 func (s *saves) serve(w http.ResponseWriter, r *http.Request) {
-	h := w.Header()
-	h.Set("Content-Security-Policy", "sandbox; default-src 'none'")
-	h.Set("X-Content-Type-Options", "nosniff")
-	h.Set("Cache-Control", "no-store")
 	what, ok := s.links.use(r.PathValue("key"))
 	if !ok {
 		http.Error(w, "unknown or used link: press Save again", http.StatusForbidden)
 		return
 	}
-	tree, err := s.node.Get(r.Context(), what.path)
-	if err == nil {
-		defer tree.Close()
-		err = send(w, tree, what.name)
+	if err := adapter.Of(s.node).ServeDownload(w, r, what.path, what.name); err != nil {
+		panic(http.ErrAbortHandler) // the browser reports a failed download, and stays on the page
 	}
-	if err != nil {
-		panic(http.ErrAbortHandler) // a broken connection makes the browser discard the partial file
-	}
-}
-
-func send(w http.ResponseWriter, tree *node.Tree, name string) error {
-	root, err := tree.Next()
-	if err != nil {
-		return err
-	}
-	attach := func(name string) {
-		w.Header().Set("Content-Type", "application/octet-stream")
-		w.Header().Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": name}))
-	}
-	if root.Type != unixfs.TypeDir {
-		attach(name)
-		w.Header().Set("Content-Length", strconv.FormatUint(root.Size, 10))
-		_, err := tree.WriteTo(w)
-		return err
-	}
-	attach(name + ".zip")
-	out, names := zip.NewWriter(w), newZipNames(name)
-	for e, err := range archive.Entries(tree, root) {
-		if err == nil {
-			err = addEntry(out, names.next(e.Path), e, tree)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return out.Close()
-}
-
-// addEntry stores the tree's current entry at path, uncompressed. A symlink that could lead out of the
-// folder becomes a file that holds its target.
-func addEntry(w *zip.Writer, path string, e archive.Entry, tree *node.Tree) error {
-	h := &zip.FileHeader{Name: path, Modified: cmp.Or(e.ModTime, time.Now())}
-	mode, content := cmp.Or(e.Mode.Perm(), 0o644), io.Reader(tree)
-	switch e.Type {
-	case unixfs.TypeDir:
-		h.Name += "/"
-		mode, content = fs.ModeDir|0o755, strings.NewReader("")
-	case unixfs.TypeSymlink:
-		target := e.Target[:min(len(e.Target), archive.TargetSizeMax)]
-		mode, content = 0o644, strings.NewReader(target)
-		if leadsDown(target) {
-			mode = fs.ModeSymlink | 0o777
-		}
-	}
-	h.SetMode(mode)
-	out, err := w.CreateHeader(h)
-	if err == nil {
-		_, err = io.Copy(out, content)
-	}
-	return err
-}
-
-// plainName turns a name that a stranger chose into one path element on every system.
-func plainName(name string) string {
-	if strings.Trim(name, ". ") == "" {
-		return "_"
-	}
-	return strings.Map(func(r rune) rune {
-		if r < ' ' || strings.ContainsRune(`/\:`, r) {
-			return '_'
-		}
-		return r
-	}, name)
-}
-
-// leadsDown reports whether a symlink's target stays below the symlink's folder on every system.
-func leadsDown(target string) bool {
-	return fs.ValidPath(strings.TrimPrefix(target, "./")) && !strings.ContainsAny(target, `\:`)
 }

@@ -38,5 +38,5 @@ export const refreshShares = poll("shares", 2, async () => {
 // showShare shows the newest ticket of a share, given its text and route.
 export function showShare(cid, { ticket, route }) {
   const t = shares.find((s) => s.cid === cid)?.tickets.at(-1) ?? {};
-  return showTicket({ ticket, route, name: t.name || short(cid), expires: t.expires ? when(t.expires) : "Never", command: "p2pnode get" });
+  return showTicket({ ticket, route, name: t.name || short(cid), expires: t.expires ? when(t.expires) : "Never", command: "p2pnode get", linkable: true });
 }
