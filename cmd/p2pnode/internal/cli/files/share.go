@@ -17,6 +17,7 @@ type shareOptions struct {
 	control.ShareOptions
 	contentFlags
 	route   env.RouteFlags
+	web     webFlags
 	name    string
 	bundle  bool
 	inPlace bool
@@ -67,6 +68,7 @@ func shareCommand(a *app) *cobra.Command {
 	o.contentFlags.register(f)
 	inPlaceFlag(f, &o.inPlace)
 	o.route.Register(f)
+	o.web.register(f)
 	return cmd
 }
 
@@ -79,6 +81,9 @@ func (a *app) shareAll(ctx context.Context, args []string, o shareOptions) error
 	incomplete := false
 	err = a.Serve(ctx, func(ctx context.Context, b *env.Backend) error {
 		if err := o.route.Apply(ctx, b); err != nil {
+			return err
+		}
+		if _, err := o.web.link(ctx, b, ""); err != nil {
 			return err
 		}
 		a.NoteShares(ctx, b, "also serving earlier shares")
@@ -126,10 +131,9 @@ func (a *app) share(ctx context.Context, b *env.Backend, paths []string, o share
 		root.Ticket = t.Ticket
 	}
 	root.Name = add.Name
-	if err := a.Item(root, root.Ticket); err != nil {
+	if err := a.printTicket(ctx, b, root, o.web); err != nil {
 		return left, err
 	}
-	a.PrintQR(root.Ticket)
 	command := root.Ticket
 	if env.IsTerminal(a.Stdout) {
 		command = "TICKET" // which is there already
