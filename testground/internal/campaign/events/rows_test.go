@@ -51,6 +51,8 @@ var rows = []row{
 	{name: "swarm", prefixes: []string{"/p2pnode/swarm/"}, begin: each(fetchFile), lead: 10 * latency},
 	{name: "ticket", prefixes: []string{"/p2pnode/ticket/"}, begin: each(fetchTicket)},
 	{name: "head", prefixes: []string{"/p2pnode/head/"}, begin: followHead},
+	{name: "web", prefixes: []string{"/p2pnode/web/"}, begin: hostLink},
+	{name: "web block", prefixes: []string{"/p2pnode/web-block/"}, begin: visitCachedLink},
 	{name: "gossip", prefixes: []string{"/meshsub/", "/floodsub/", "/p2pnode/internet/meshsub/"}, begin: publish},
 	{name: "document", prefixes: []string{"/p2pnode/crdt/sync/1", "/p2pnode/crdt/hello/"}, begin: func(w *world) func() request {
 		return edit(w, must(w.server.docs.Create(w.ctx, "notes")))
@@ -77,6 +79,7 @@ func TestEveryProtocolHasARow(t *testing.T) {
 		w.client = w.newSide(t, event{}, node.Options{})
 		w.server = w.newSide(t, event{}, node.Options{Relay: true, KeepFor: []peer.ID{w.client.ID()}, TracerProvider: sdktrace.NewTracerProvider()})
 		publish(w)
+		hostLink(w)
 		time.Sleep(time.Minute)
 		for _, id := range w.server.host.Mux().Protocols() {
 			if !exempt.covers(id) && !slices.ContainsFunc(rows, func(r row) bool { return r.covers(id) }) {
