@@ -34,6 +34,13 @@ func (n *Node) openWebLinks(ctx context.Context) (err error) {
 // not hold a received one, which may be larger than the cache.
 func (n *Node) webContent(ctx context.Context, t ticket.Ticket) (site.Content, error) {
 	root, s := t.Root, n.Local().(*Session)
+	if t.Live {
+		v, err := n.holders.Newest(ctx, t)
+		if err != nil {
+			return site.Content{}, err
+		}
+		root = v.Cid
+	}
 	if t.Peer.ID == "" {
 		context.AfterFunc(ctx, s.Hold(root))
 	} else {
@@ -48,7 +55,7 @@ func (s *Session) content(path unixfs.Path, name string) site.Content {
 	return site.Content{Blocks: s, Path: path, Name: name, Check: check}
 }
 
-// restoreWebLinks adds the links of those restored tickets that are live.
+// restoreWebLinks adds the links of those restored tickets that are valid.
 func (n *Node) restoreWebLinks(ctx context.Context, saved []weblink.Record) error {
 	for _, r := range saved {
 		if err := n.webLinks.Add(ctx, r); err != nil && !errors.Is(err, ErrNotShared) {

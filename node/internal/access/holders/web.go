@@ -9,7 +9,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
 )
 
-// withSecret returns a live ticket, or nil.
+// withSecret returns a valid ticket, or nil.
 func (h *Holders) withSecret(secret ticket.Secret) *held {
 	if t := lookup(h, func(r keyring) *held { return r.withKey(secret.Key()) }); t != nil && t.over() == nil {
 		return t
@@ -17,7 +17,7 @@ func (h *Holders) withSecret(secret ticket.Secret) *held {
 	return nil
 }
 
-// Own returns a live ticket that this node has issued, without its network and issuer.
+// Own returns a valid ticket that this node has issued, without its network and issuer.
 func (h *Holders) Own(secret ticket.Secret) (ticket.Ticket, bool) {
 	if t := h.withSecret(secret); t != nil && t.issued {
 		return t.Ticket, true
@@ -25,7 +25,7 @@ func (h *Holders) Own(secret ticket.Secret) (ticket.Ticket, bool) {
 	return ticket.Ticket{}, false
 }
 
-// Gives reports whether a block lies below a live ticket that this node has issued.
+// Gives reports whether a block lies below a valid ticket that this node has issued.
 func (h *Holders) Gives(ctx context.Context, secret ticket.Secret, c cid.Cid) bool {
 	t := h.withSecret(secret)
 	if t == nil || !t.issued {
@@ -37,7 +37,7 @@ func (h *Holders) Gives(ctx context.Context, secret ticket.Secret, c cid.Cid) bo
 	return t.dag.has(c)
 }
 
-// HasReceived reports whether a ticket was received and is still live.
+// HasReceived reports whether a ticket was received and is still valid.
 func (h *Holders) HasReceived(given ticket.Ticket) bool {
 	t := h.withSecret(given.Secret)
 	return t != nil && t.Root == given.Root && t.Peer.ID == given.Peer.ID

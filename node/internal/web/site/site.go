@@ -5,7 +5,7 @@
 //	/s/KEY/f/PATH     a file
 //	/s/KEY/zip/PATH   a folder as a zip archive
 //
-// Invariant: a request reaches only paths below the root of a live key, never a CID. Nothing here logs or traces, and
+// Invariant: a request reaches only paths below the root of a valid key, never a CID. Nothing here logs or traces, and
 // no answer quotes an error, which could name a path of this machine.
 package site
 

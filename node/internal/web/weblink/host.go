@@ -110,7 +110,7 @@ func (s *server) find(key string) (site.Link, error) {
 			return site.Link{}, site.ErrAway
 		default:
 			open := func(ctx context.Context) (site.Content, error) { return s.open(ctx, l.Ticket) }
-			return site.Link{Quota: l.quota, Expires: l.Expires, Open: open}, nil
+			return site.Link{Quota: l.quota, Expires: l.Expires, Live: l.Live, Open: open}, nil
 		}
 	}
 	return site.Link{}, unknown

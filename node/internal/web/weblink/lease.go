@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"golang.org/x/sync/semaphore"
 
@@ -35,6 +36,7 @@ type lease struct {
 	turn     *semaphore.Weighted // guards the following fields; held during a request, so that lists arrive in order
 	addr     string
 	sent     []string
+	conns    []network.Conn // at the last request
 	due      time.Time
 	failures int
 }
@@ -97,8 +99,8 @@ func (s *Sender) check(ctx context.Context, renewals *sync.WaitGroup) bool {
 // keep renews a lease if that is due, its links have changed, or the host may have restarted. It is called with turn held.
 func (s *Sender) keep(ctx context.Context, l *lease) {
 	tickets, addr := s.ticketsAt(l.host)
-	lost := l.failures == 0 && !redial.Connected(s.o.Host, l.host)
-	if slices.Equal(tickets, l.sent) && (len(tickets) == 0 || !lost && time.Now().Before(l.due)) {
+	steady := slices.Equal(l.conns, s.o.Host.Network().ConnsToPeer(l.host))
+	if slices.Equal(tickets, l.sent) && (len(tickets) == 0 || steady && time.Now().Before(l.due)) {
 		return
 	}
 	if _, err := s.send(ctx, l, cmp.Or(addr, l.addr)); err != nil && ctx.Err() == nil {
@@ -109,10 +111,10 @@ func (s *Sender) keep(ctx context.Context, l *lease) {
 	}
 }
 
-// ticketsAt returns the live tickets that have a link at a host, and its newest address.
+// ticketsAt returns the valid tickets that have a link at a host, and its newest address.
 func (s *Sender) ticketsAt(host peer.ID) (tickets []string, addr string) {
 	for _, r := range s.all() {
-		if t, live := s.o.Holders.Own(r.Secret); live && r.Host == host {
+		if t, valid := s.o.Holders.Own(r.Secret); valid && r.Host == host {
 			t.Peer.ID = s.o.Host.ID()
 			tickets, addr = append(tickets, t.String()), r.Addr
 		}
@@ -128,7 +130,7 @@ func (s *Sender) send(ctx context.Context, l *lease, addr string) (origin string
 		defer cancel()
 		err = s.o.Connect(dial, addr)
 	}
-	l.addr = addr
+	l.addr, l.conns = addr, s.o.Host.Network().ConnsToPeer(l.host)
 	l.sent, _ = s.ticketsAt(l.host)
 	if err == nil {
 		err = redial.Across(ctx, s.o.Host, l.host, func() (err error) { origin, err = s.ask(ctx, l); return err })

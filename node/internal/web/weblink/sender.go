@@ -79,7 +79,7 @@ func Read(ctx context.Context, state ds.Read) (records []Record, _ error) {
 	return records, nil
 }
 
-// Add stores a link. The error is share.ErrNotShared unless its ticket is a live one of this node.
+// Add stores a link. The error is share.ErrNotShared unless its ticket is a valid one of this node.
 func (s *Sender) Add(ctx context.Context, r Record) error {
 	s.writing.Lock()
 	defer s.writing.Unlock()
@@ -115,7 +115,7 @@ func (s *Sender) sweep(ctx context.Context) {
 	s.writing.Lock()
 	defer s.writing.Unlock()
 	for _, r := range s.all() {
-		if _, live := s.o.Holders.Own(r.Secret); !live {
+		if _, valid := s.o.Holders.Own(r.Secret); !valid {
 			_ = s.o.State.Delete(ctx, r.stateKey()) // a record opens nothing once its ticket has ended
 			s.mu.Lock()
 			delete(s.records, r.name())
@@ -156,11 +156,11 @@ func (s *Sender) LocalPort() (port int) {
 func (s *Sender) LocalHandler() http.Handler {
 	return site.New(site.Options{Find: func(key string) (site.Link, error) {
 		r, known := s.record(key)
-		t, live := s.o.Holders.Own(r.Secret)
-		if !known || !live || r.Host != "" {
+		t, valid := s.o.Holders.Own(r.Secret)
+		if !known || !valid || r.Host != "" {
 			return site.Link{}, site.ErrGone
 		}
 		open := func(ctx context.Context) (site.Content, error) { return s.o.Open(ctx, t) }
-		return site.Link{Quota: r.quota, Expires: t.Expires, Open: open}, nil
+		return site.Link{Quota: r.quota, Expires: t.Expires, Live: t.Live, Open: open}, nil
 	}})
 }

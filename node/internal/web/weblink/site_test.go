@@ -155,3 +155,34 @@ func TestDenylistOfHost(t *testing.T) {
 		}
 	})
 }
+
+func TestLiveLinkMixesNoVersions(t *testing.T) {
+	bothWays(t, func(w *world, sender, server *machine) {
+		publish := func(data string) string {
+			return sender.share(node.ShareOptions{Name: "top", Live: "top"}, files{"a": data, "b": data[:3]})
+		}
+		first := noise(8 << 20) // more than a download reads ahead
+		link := sender.link(server, publish(first))
+		file, url := w.curlOf(server.get(200, link).Body.String())
+		tag := server.get(206, url, "Range", "bytes=1-2").Header().Get("ETag")
+		archive := server.getDuring(link+"zip/", func() {
+			publish("second")
+			if server == sender { // its own download holds even a version that the share has dropped
+				publish("third")
+			}
+			must(sender.GC(w.Context(), node.GCOptions{}))
+		})
+		if unzip(archive, "top/a") != first || unzip(archive, "top/b") != first[:3] {
+			w.Error("a running download has changed its version")
+		}
+		publish("last")
+		server.expect("last", 200, link+"f/a")
+		server.get(412, url, "Range", "bytes=5-")
+		server.get(412, link+"zip/", "Range", "bytes=5-", "If-Match", tag)
+		server.get(200, link+"zip/", "Range", "bytes=5-", "If-Range", tag)
+		server.get(200, link+"zip/", "Range", "bytes=5-")
+		if next, _ := w.curlOf(server.get(200, link).Body.String()); next == file {
+			w.Errorf("curl would append a new version to %s", file)
+		}
+	})
+}
