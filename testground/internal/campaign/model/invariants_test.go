@@ -60,6 +60,7 @@ func (w *world) checkInvariants() {
 	for _, m := range w.members() {
 		m.classify()
 	}
+	w.checkLinks()
 	w.stranger.ask()
 	w.stranger.listen()
 	for _, m := range w.members() {

@@ -97,6 +97,8 @@ func TestStories(t *testing.T) {
 		{"a read outlasts its connection", "owner attachment-drop"},
 		{"attachments are fetched unasked", "owner attachment-fetch-all"},
 		{"two ended tickets hide no public file", "owner share 1; holder get 1; owner add 1; owner restart; owner withdraw 1; owner archive; owner share 0; owner share-briefly 1; holder get 1; owner recover-tar; holder get-dead 0; holder pin 1"},
+		{"a web link lives as long as its ticket", "owner share-web 9; holder visit 9; owner backup; owner recover; owner kill; holder gc; holder visit 9; owner withdraw 9; owner restore; holder visit 9"},
+		{"a web link mixes no versions", "owner share-live-web 0"},
 		{"a ticket opens one share", "owner share 0; owner share 2; holder get-foreign 0"},
 		{"edits stay among members", "owner edit; holder edit; owner kill; owner edit"},
 		{"a name outlives its repo", "owner gen-key; owner backup; owner publish-name 0; owner publish-name 1; owner publish-name 1; owner recover; owner publish-name-kill 1; owner publish-name-kill 0; owner open-backup; owner publish-name-kill 1; owner remove-key; owner restore; owner publish-name 1"},

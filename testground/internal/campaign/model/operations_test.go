@@ -72,7 +72,7 @@ func operations() []operation {
 
 		{"fetch", 1, []string{stranger}, published, fetch},
 		{"browse", 3, both, withheld, browse},
-	}, inPlaceOperations(), membershipOperations(), keeperOperations(), lossOperations(), nameOperations(), mfsOperations(), rpcOperations(), gatewayOperations(), indexOperations(), liveOperations())
+	}, inPlaceOperations(), membershipOperations(), keeperOperations(), lossOperations(), nameOperations(), mfsOperations(), rpcOperations(), gatewayOperations(), webOperations(), indexOperations(), liveOperations())
 }
 
 func anyFile(*member, *file) bool { return true }

@@ -58,6 +58,8 @@ type ticket struct {
 	expires  time.Time
 	opened   bool // by the holder, who may prove it from then on
 	ended    bool // the owner has withdrawn or lost it at some time
+
+	link, hostedLink string // for browsers; may be empty
 }
 
 func (t *ticket) expired() bool { return t.endsWithin(0) }

@@ -36,6 +36,7 @@ func TestManyFiles(t *testing.T) {
 	}
 	l.write("holiday/<b>"+strings.Repeat("long", 20)+".html", 3<<20)
 	link := l.share(l.sender, "--web --expires 7d holiday")
+	l.Logf("%d MB of memory before any download", must(daemon.Memory()).Peak/1e6)
 	l.sh(l.visitor, "curl -fsS -o holiday.zip %szip/", link)
 	l.unpack("holiday")
 	l.inBrowsers(link, "holiday.zip", "holiday.zip")
@@ -52,6 +53,7 @@ func TestLargeFile(t *testing.T) {
 	l.write("large/日本", 100) // its offset needs zip64
 	daemon, peak := l.daemon(l.sender, "sender"), int64(0)
 	folder, file := l.share(l.sender, "--web large"), l.share(l.sender, "--web large/été.bin")
+	l.Logf("%d MB of memory before any download", must(daemon.Memory()).Peak/1e6)
 	l.inBrowsers(file, "été.bin", "large/été.bin")
 	sent := func() float64 { return number(l.sh(l.sender, `awk '/lan:/ { print $10 }' /proc/net/dev`)) }
 	resume := func(url, name string) {
