@@ -60,18 +60,16 @@ func (h *handler) servePage(w http.ResponseWriter, r *http.Request, key string, 
 	if len(names) > 0 {
 		p.Up = address(key, "d", names[:len(names)-1])
 	}
-	output, query := cmp.Or(strings.TrimLeft(shellWord(c.Name, ".-"), ".-"), "download"), "" // no hidden file, and no option
-	if link.Live {
-		// curl resumes without naming the version that it has, so both the file and the URL do.
-		output, query = version(root.Cid)+"-"+output, "?version="+version(root.Cid)
-	}
+	file := c.Name
 	if p.Folder {
-		p.Download, output = address(key, "zip", names), output+".zip"
+		p.Download, file = address(key, "zip", names), file+".zip"
 		if err := p.list(r.Context(), key, c, root.Cid); err != nil {
 			return err
 		}
 	}
-	p.Curl = fmt.Sprintf(`curl -f -C - -o %s "%s"`, output, origin+p.Download+query)
+	// curl appends to any file of the given name, and does not say which version that has. So the name and the URL do.
+	// The prefix also rules out hidden files and options.
+	p.Curl = fmt.Sprintf(`curl -f -C - -o %s-%s "%s?version=%[1]s"`, version(root.Cid), shellWord(file, ".-"), origin+p.Download)
 	h.pages.send(w, http.StatusOK, "share", p)
 	return nil
 }
@@ -119,7 +117,7 @@ func address(key, route string, names []string) string {
 // version is a short name for a CID.
 func version(c cid.Cid) string {
 	sum := sha256.Sum256(c.Bytes())
-	return hex.EncodeToString(sum[:6])
+	return hex.EncodeToString(sum[:4])
 }
 
 // shellWord replaces all but letters, digits and the allowed signs, since no way of quoting works in every shell.
