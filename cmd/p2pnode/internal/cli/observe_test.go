@@ -242,11 +242,11 @@ func TestTracesKeepSharesSecret(t *testing.T) {
 	if err := os.WriteFile(file, []byte("dear diary"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	client.do("", "get", server.do("", "share", file), "-o", file+".copy")
+	client.do("", "get", server.do("", "share", "--web", file), "-o", file+".copy")
 	c.await(span{}, server, "add")
 	c.await(c.await(c.await(span{}, client, "get"), client, "fetch"), server, "serve")
 	for _, s := range c.seen {
-		if attr(s.Attributes, "p2pnode.cid") != nil || strings.Contains(s.String(), "diary") {
+		if attr(s.Attributes, "p2pnode.cid") != nil || strings.Contains(s.String(), "diary") || strings.Contains(s.String(), "/s/") {
 			t.Errorf("recorded %v", s)
 		}
 	}

@@ -131,7 +131,7 @@ func (a *app) share(ctx context.Context, b *env.Backend, paths []string, o share
 		root.Ticket = t.Ticket
 	}
 	root.Name = add.Name
-	if err := a.printTicket(ctx, b, root, o.web); err != nil {
+	if err := a.printTicket(ctx, b, &root, &root, o.web); err != nil {
 		return left, err
 	}
 	command := root.Ticket

@@ -23,6 +23,9 @@ func (a *app) shareLive(ctx context.Context, args []string, o shareOptions) erro
 		if err := o.route.Apply(ctx, b); err != nil {
 			return err
 		}
+		if _, err := o.web.link(ctx, b, ""); err != nil {
+			return err
+		}
 		m := a.StartMeter("add " + options.Add.Name)
 		defer m.End()
 		options.Client, options.Watch.OnRead = b.Client, func(n int) { m.Bytes.Add(int64(n)) }
@@ -91,10 +94,9 @@ func (a *app) publishOptions(args []string, o shareOptions) (p live.PublishOptio
 }
 
 func (a *app) printLiveTicket(ctx context.Context, b *env.Backend, v live.Published, o shareOptions) error {
-	if err := a.Item(v, v.Ticket); err != nil {
+	if err := a.printTicket(ctx, b, &v, &v.Item, o.web); err != nil {
 		return err
 	}
-	a.PrintQR(v.Ticket)
 	a.Note("to follow it on another machine: p2pnode follow TICKET FOLDER")
 	if t, _, err := env.ParseTicket(v.Ticket); err == nil && o.Public {
 		a.Note("its public name is /ipns/%s", t.Root)

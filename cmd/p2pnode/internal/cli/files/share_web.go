@@ -33,9 +33,10 @@ func (w webFlags) link(ctx context.Context, b *env.Backend, ticket string) (stri
 }
 
 // printTicket prints a new ticket, its link if one is wanted, and one QR code. The ticket is valid even if the link fails.
-func (a *app) printTicket(ctx context.Context, b *env.Backend, root control.Item, w webFlags) (err error) {
+// result is root, or points to the JSON that contains it.
+func (a *app) printTicket(ctx context.Context, b *env.Backend, result any, root *control.Item, w webFlags) (err error) {
 	root.Web, err = w.link(ctx, b, root.Ticket)
-	if err := cmp.Or(a.Item(root, root.Ticket), err); err != nil {
+	if err := cmp.Or(a.Item(result, root.Ticket), err); err != nil {
 		return err
 	}
 	a.PrintQR(cmp.Or(root.Web, root.Ticket))
