@@ -15,27 +15,28 @@ import (
 	"github.com/p2pnode/p2pnode/node"
 )
 
-// webHost is the server as the host of the client's web links.
+// webHost serves the web links of the other side.
 type webHost struct {
 	*world
-	handler atomic.Pointer[http.Handler]
+	host, sender *side
+	handler      atomic.Pointer[http.Handler]
 }
 
-func newWebHost(w *world) *webHost {
-	h := &webHost{world: w}
-	w.server.started = func() {
-		h.handler.Store(new(adapter.Of(w.server.Node).HostLinks("https://files.test", []peer.ID{w.client.ID()}, 0)))
+func newWebHost(w *world, host, sender *side) *webHost {
+	h := &webHost{world: w, host: host, sender: sender}
+	host.started = func() {
+		h.handler.Store(new(adapter.Of(host.Node).HostLinks("https://files.test", []peer.ID{sender.ID()}, 0)))
 	}
-	w.server.started()
+	host.started()
 	return h
 }
 
 func (h *webHost) share(data []byte) (ticket string) {
-	return must(h.client.Ticket(h.ctx, must(h.client.Add(h.ctx, bytes.NewReader(data), node.AddOptions{Share: &node.ShareOptions{}})).Cid))
+	return must(h.sender.Ticket(h.ctx, must(h.sender.Add(h.ctx, bytes.NewReader(data), node.AddOptions{Share: &node.ShareOptions{}})).Cid))
 }
 
 func (h *webHost) link(ctx context.Context, ticket string) (string, error) {
-	return adapter.Of(h.client.Node).AddHostedLink(ctx, ticket, fmt.Sprintf("%s/p2p/%s", h.server.listen(), h.server.ID()))
+	return adapter.Of(h.sender.Node).AddHostedLink(ctx, ticket, fmt.Sprintf("%s/p2p/%s", h.host.listen(), h.host.ID()))
 }
 
 // visit repeats a request that the host asks to be repeated.
@@ -53,7 +54,7 @@ func (h *webHost) visit(ctx context.Context, link string, want []byte) error {
 }
 
 func hostLink(w *world) func() request {
-	h := newWebHost(w)
+	h := newWebHost(w, w.server, w.client)
 	return func() request {
 		data := random(10e3)
 		ticket := h.share(data)
@@ -69,10 +70,10 @@ func hostLink(w *world) func() request {
 
 // visitCachedLink uses a link from before the event, for content that the host has from elsewhere.
 func visitCachedLink(w *world) func() request {
-	h := newWebHost(w)
+	h := newWebHost(w, w.client, w.server)
 	return func() request {
 		data := random(10e3)
-		must(w.server.Add(w.ctx, bytes.NewReader(data), node.AddOptions{}))
+		must(h.host.Add(w.ctx, bytes.NewReader(data), node.AddOptions{}))
 		link := must(h.link(w.ctx, h.share(data)))
 		return func(ctx context.Context) error { return h.visit(ctx, link, data) }
 	}
