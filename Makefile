@@ -110,6 +110,13 @@ bench-crdt:
 	$(GO) run ./testground/internal/bench/crdt -out docs/benchmarks/crdt.md
 	$(GO) run ./testground/internal/bench/crdt -private -n 9
 
+# Web links at full size, as root on Linux. It needs 20 GiB of disk, and Debian's chromium, firefox-esr, curl, caddy,
+# unzip, 7zip and python3. Screenshots go to dist/web.
+.PHONY: web
+web:
+	$(GO) build -o dist/web/ ./cmd/p2pnode
+	$(GO) test -count=1 -timeout 1h -v ./testground/internal/campaign/weblinks -web.binary $(CURDIR)/dist/web/p2pnode -web.screenshots $(CURDIR)/dist/web
+
 # Real Kubo peers, built by Go from a module of their own.
 SIZE = # -short: smaller files, and fewer
 interop:
