@@ -20,7 +20,7 @@ func webOperations() []operation {
 	return []operation{
 		{"share-web", 2, []string{owner}, anyFile, shareWeb(0)},
 		{"share-web-briefly", 1, []string{owner}, anyFile, shareWeb(briefLife)},
-		{"visit", 3, []string{holder}, visitable, visit},
+		{"visit", 3, []string{holder}, visitable, visitLink},
 		{"share-live-web", 1, []string{owner}, unrotted, shareLiveWeb},
 	}
 }
@@ -105,7 +105,7 @@ func hasLink(t *ticket) bool { return t.link != "" }
 
 func visitable(m *member, f *file) bool { return m.ticketFor(f, hasLink) != nil }
 
-func visit(m *member, f *file) {
+func visitLink(m *member, f *file) {
 	t := m.ticketFor(f, hasLink)
 	if m.usable(t) {
 		t.opened = true
