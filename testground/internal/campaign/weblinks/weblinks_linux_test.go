@@ -129,7 +129,6 @@ func TestHost(t *testing.T) {
 		l.sh(l.visitor, "cmp file got; rm got")
 	}
 	l.atMost("seconds to the first byte of content, the slowest of 20", slowest, 3)
-	l.run("browsers", func(l lab) { l.tenBrowsers(via) })
 	l.run("archives", func(l lab) {
 		for i := range 200 {
 			l.write(fmt.Sprint("album/", i), int64(i*i*i/10))
@@ -154,6 +153,7 @@ func TestHost(t *testing.T) {
 	await("its start", "200")
 	l.sh(l.home, "p2pnode --repo sender shares rm $(p2pnode --repo sender add -q --only-hash file)")
 	await("a withdrawal", "404")
+	l.run("browsers", func(l lab) { l.tenBrowsers(via) })
 }
 
 func (l lab) tenBrowsers(via string) {
