@@ -9,6 +9,7 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/control"
 	"github.com/p2pnode/p2pnode/gateway"
+	"github.com/p2pnode/p2pnode/internal/adapter"
 	"github.com/p2pnode/p2pnode/kubo"
 	"github.com/p2pnode/p2pnode/node"
 )
@@ -26,7 +27,10 @@ func start(t *testing.T, o node.Options) *daemon {
 	n, err := node.Open(t.Context(), o)
 	must(t, err)
 	mux := http.NewServeMux()
-	api := control.New(n, control.Options{Stop: func() {}, Page: func() (string, error) { return "", nil }})
+	api := control.New(n, control.Options{Stop: func() {}, Page: func() (string, error) { return "", nil },
+		LocalLink: func(ctx context.Context, ticket string) (string, error) {
+			return adapter.Of(n).AddLocalLink(ctx, ticket, 1)
+		}})
 	d := &daemon{Node: n, options: o, server: httptest.NewServer(mux), client: control.Local(api)}
 	mux.Handle("/api/v1/", api)
 	rpc, err := kubo.NewServer(n, d.server.Listener.Addr(), kubo.ServerOptions{Repo: o.Repo})
