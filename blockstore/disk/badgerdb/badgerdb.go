@@ -17,6 +17,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 
@@ -127,6 +128,7 @@ func prepare(o badger.Options) error {
 // empty one never holds what was acknowledged.
 //
 // Badger would remove empty tables and earlier value logs without entries itself, but fails if a scanner has one open.
+// Only Windows has that problem. Elsewhere they stay, so that a refused database is unchanged.
 func removeEmptyLogs(dir string) error {
 	logs, err := filesOf(dir, logExt, valueLogExt, tableExt)
 	if err != nil {
@@ -138,8 +140,9 @@ func removeEmptyLogs(dir string) error {
 		if err != nil {
 			return err
 		}
-		unused := isValueLog(name) && info.Size() == logHeaderSize && slices.ContainsFunc(logs[i+1:], isValueLog)
-		if info.Size() > 0 && !unused {
+		emptyLog := info.Size() == 0 && filepath.Ext(name) != tableExt
+		unused := info.Size() == 0 || isValueLog(name) && info.Size() == logHeaderSize && slices.ContainsFunc(logs[i+1:], isValueLog)
+		if !emptyLog && (!unused || runtime.GOOS != "windows") {
 			continue
 		}
 		if err := outfile.Remove(name); err != nil {
