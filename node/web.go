@@ -27,6 +27,9 @@ func (n *Node) webOptions() weblink.Options {
 func (n *Node) openWebLinks(ctx context.Context) (err error) {
 	n.webLinks, err = weblink.OpenSender(ctx, n.webOptions())
 	n.background("web", n.webLinks.Run)
+	if n.host != nil {
+		n.closers = append(n.closers, func() error { weblink.Detach(n.host); return nil })
+	}
 	return err
 }
 

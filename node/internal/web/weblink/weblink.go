@@ -72,3 +72,9 @@ func keyOf(secret ticket.Secret, sender peer.ID) string {
 	mac.Write([]byte("p2pnode web link\x00" + sender))
 	return strings.ToLower(base32.StdEncoding.WithPadding(base32.NoPadding).EncodeToString(mac.Sum(nil)[:16]))
 }
+
+// Detach removes the handlers that OpenSender and Host have given to a libp2p host.
+func Detach(h host.Host) {
+	h.RemoveStreamHandler(possessionProtocol)
+	h.RemoveStreamHandler(leaseProtocol)
+}
