@@ -27,7 +27,9 @@ func (w *world) call(r row) error {
 	ctx, cancel := context.WithTimeout(w.t.Context(), 2*time.Minute)
 	defer cancel()
 	if r.verb == "GO" {
-		return map[string]func(context.Context) error{"loan": w.addInPlace, "assemble,assemble/{step}": w.getInPlace}[r.target](ctx)
+		return map[string]func(context.Context) error{
+			"loan": w.addInPlace, "assemble,assemble/{step}": w.getInPlace, "device/join": w.joinGuest,
+		}[r.target](ctx)
 	}
 	answer, err := w.send(ctx, r)
 	switch {
@@ -138,4 +140,16 @@ func (w *world) getInPlace(ctx context.Context) error {
 		}
 		return err
 	})
+}
+
+// joinGuest links the node by $ticket, and waits until the guest has its documents.
+func (w *world) joinGuest(ctx context.Context) error {
+	_, err := w.peers["self"].client.JoinLink(ctx, w.vars["ticket"], "self")
+	own, _ := w.peers["self"].Docs() // both are open
+	guests, _ := w.peers["guest"].Docs()
+	for err == nil && len(guests.Docs()) < len(own.Docs()) {
+		time.Sleep(20 * time.Millisecond) // a replica announces no new documents
+		err = ctx.Err()
+	}
+	return err
 }

@@ -41,11 +41,7 @@ type world struct {
 func newWorld(t *testing.T) *world {
 	w := &world{t: t, dir: t.TempDir(), peers: make(map[string]*daemon), vars: make(map[string]string)}
 	own, friends := t.TempDir(), t.TempDir()
-	t.Cleanup(func() {
-		for name := range w.peers {
-			w.stop(name)
-		}
-	})
+	t.Cleanup(w.stopAll)
 	w.start("self", node.Options{Repo: own})
 	w.start("friend", node.Options{Repo: friends, KeepFor: []peer.ID{w.peers["self"].ID()}})
 	w.start("self", node.Options{Repo: own, KeepFor: []peer.ID{w.peers["friend"].ID()}, Relay: true})
@@ -72,6 +68,12 @@ func (w *world) start(name string, o node.Options) {
 	w.peers[name], w.vars[name] = d, d.ID().String()
 	if !o.Offline {
 		w.vars[name+"Addr"] = d.Addrs()[0]
+	}
+}
+
+func (w *world) stopAll() {
+	for name := range w.peers {
+		w.stop(name)
 	}
 }
 
@@ -199,5 +201,24 @@ func TestGrowth(t *testing.T) {
 	kinds := []string{"pins", "versions", "shares", "files", "in-place", "members", "attachments", "documents"}
 	t.Run("node", func(t *testing.T) { grow(t, rows[:starts], kinds...) })
 	t.Run("start", func(t *testing.T) { grow(t, rows[starts:devices], kinds...) })
-	t.Run("devices", func(t *testing.T) { grow(t, rows[devices:], "pins", "shares", "in-place", "documents") })
+	// Each link lengthens the documents' history, so each round has a new node.
+	t.Run("devices", func(t *testing.T) {
+		rows := rows[devices:]
+		round := func(count int, lowest []cost) []cost {
+			w := newWorld(t)
+			defer w.stopAll()
+			for _, kind := range kinds[:slices.Index(kinds, "members")] {
+				must(t, w.filler().add(t.Context(), kind, count))
+			}
+			return w.round(rows, lowest)
+		}
+		before, after := round(*size, nil), round(10**size, nil)
+		for i := 1; i < roundsMax && excesses(rows, "content", before, after) != nil; i++ {
+			after = round(10**size, after)
+		}
+		t.Log(before, after)
+		for _, f := range excesses(rows, "content", before, after) {
+			t.Error(f)
+		}
+	})
 }

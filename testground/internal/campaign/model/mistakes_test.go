@@ -26,7 +26,7 @@ func mistakes() []mistake {
 	}
 	return []mistake{
 		{"shares-are-no-roots", keptIsReadable, edit("node/internal/access/share/share.go",
-			"r := retain.Root{Cid: s.Cid, Name:", "r := retain.Root{Cid: s.Newest().Secret.Key(), Partial: true, Name:")},
+			"r := retain.Root{Cid: s.Content(), Key:", "r := retain.Root{Cid: s.Newest().Secret.Key(), Partial: true, Key:")},
 		{"loss-goes-unreported", damageIsReported, edit("node/internal/backup/update.go",
 			"\treturn res, u.verdict(res)\n", "\treturn res, nil\n")},
 		{"good-copies-are-pruned", backupIsComplete, edit("node/internal/backup/prune.go",
