@@ -21,7 +21,7 @@ const (
 	// streamingObjectMin is the mean size in bytes from which allocations are taken for blocks.
 	streamingObjectMin = 1 << 10
 	// releasedHeapMin is the live heap in bytes that an idle daemon stays below.
-	releasedHeapMin = 64 << 20
+	releasedHeapMin = 40 << 20
 	// idleTime is longer than the pauses between the collections of a busy process.
 	idleTime = 5 * time.Second
 	// streamingHeapMin is the live heap in bytes below which there is little to save.
