@@ -207,7 +207,9 @@ func TestGrowth(t *testing.T) {
 		round := func(count int, lowest []cost) []cost {
 			w := newWorld(t)
 			defer w.stopAll()
-			for _, kind := range kinds[:slices.Index(kinds, "members")] {
+			// The guest is the first peer, so all provider records would go out during the join. Shares always have one.
+			w.start("self", node.Options{Repo: w.peers["self"].options.Repo, NoProvide: true})
+			for _, kind := range []string{"pins", "files", "in-place"} {
 				must(t, w.filler().add(t.Context(), kind, count))
 			}
 			return w.round(rows, lowest)
