@@ -22,7 +22,7 @@ release:
 # All exploratory tests, at full length and with new seeds: several hours on two processors.
 # make -k nightly goes on after a failure.
 nightly: FIRST = $(shell date +%s)000
-nightly: systems race model events growth durability operate interop broken exact converge fuzz
+nightly: systems windows race model events growth durability operate interop broken exact converge fuzz
 	$(MAKE) soak MINUTES=60 JOBS=2
 
 # Every protocol against every event, at full size and at later moments of a request; as root, on real sockets too.
