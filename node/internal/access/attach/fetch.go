@@ -76,6 +76,7 @@ func (s *Set) declaredSize(ctx context.Context, root cid.Cid) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
+	_ = g.flush(ctx) // fetch gets the block again if it was not stored
 	links, err := codec.Links(b)
 	if err != nil {
 		return 0, err
@@ -86,7 +87,6 @@ func (s *Set) declaredSize(ctx context.Context, root cid.Cid) (int64, error) {
 			return 0, fmt.Errorf("%w: its declared size is absurd", ErrMalformed)
 		}
 	}
-	_ = g.flush(ctx) // fetch gets the block again if it was not stored
 	return int64(size), nil
 }
 
