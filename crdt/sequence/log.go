@@ -32,8 +32,8 @@ type run struct {
 // made says which operations belong to which commits: stride to each of count commits that
 // follow one another.
 type made struct {
-	at                    int64
-	commit, count, stride int32
+	at, stride    int64
+	commit, count int32
 }
 
 // log is all operations on a sequence, in the order of the commits' numbers. Operations are numbered in 64 bits:
@@ -46,7 +46,7 @@ type log struct {
 }
 
 // add notes that commit c did n times the same.
-func (l *log) add(g *causal.Graph, c int, kind Kind, pos, n int) {
+func (l *log) add(g *causal.Graph, c int, kind Kind, pos int, n int64) {
 	last := -1
 	if k := len(l.commits); k > 0 {
 		last = int(l.commits[k-1].commit + l.commits[k-1].count - 1)
@@ -56,14 +56,14 @@ func (l *log) add(g *causal.Graph, c int, kind Kind, pos, n int) {
 		l.runs = append(l.runs, run{at: l.n, pos: int32(pos), length: unknown, element: int32(l.elements), kind: kind})
 	}
 	l.sign(c, last, n)
-	l.n += int64(n)
+	l.n += n
 	if kind == Insert {
-		l.elements += n
+		l.elements += int(n)
 	}
 }
 
 // extend makes the operations part of the last run if they go on where it ends.
-func (l *log) extend(kind Kind, pos, n int) bool {
+func (l *log) extend(kind Kind, pos int, n int64) bool {
 	r := &l.runs[len(l.runs)-1]
 	size := l.n - r.at
 	switch {
@@ -79,19 +79,19 @@ func (l *log) extend(kind Kind, pos, n int) bool {
 }
 
 // sign notes that the next n operations are commit c's.
-func (l *log) sign(c, last, n int) {
+func (l *log) sign(c, last int, n int64) {
 	k := len(l.commits) - 1
 	switch {
-	case last != c && last >= 0 && last+1 == c && int(l.commits[k].stride) == n:
+	case last != c && last >= 0 && last+1 == c && l.commits[k].stride == n:
 		l.commits[k].count++
 	case last != c:
-		l.commits = append(l.commits, made{at: l.n, commit: int32(c), count: 1, stride: int32(n)})
+		l.commits = append(l.commits, made{at: l.n, commit: int32(c), count: 1, stride: n})
 	case l.commits[k].count == 1:
-		l.commits[k].stride += int32(n)
+		l.commits[k].stride += n
 	default:
 		m := &l.commits[k]
 		m.count--
-		l.commits = append(l.commits, made{at: m.at + int64(m.count)*int64(m.stride), commit: int32(c), count: 1, stride: m.stride + int32(n)})
+		l.commits = append(l.commits, made{at: m.at + int64(m.count)*m.stride, commit: int32(c), count: 1, stride: m.stride + n})
 	}
 }
 
@@ -110,7 +110,7 @@ func (l *log) commitOf(i int64) int {
 		k = sort.Search(k, func(k int) bool { return l.commits[k].at > i }) - 1
 	}
 	m := l.commits[k]
-	return int(m.commit) + int((i-m.at)/int64(m.stride))
+	return int(m.commit) + int((i-m.at)/m.stride)
 }
 
 // firstOf is the first operation of the commits from c on.
@@ -123,7 +123,7 @@ func (l *log) firstOf(c int) int64 {
 		return 0
 	}
 	m := l.commits[k]
-	return m.at + int64(min(c-int(m.commit), int(m.count)))*int64(m.stride)
+	return m.at + int64(min(c-int(m.commit), int(m.count)))*m.stride
 }
 
 // commitOfElement is the commit that inserted element e.

@@ -24,8 +24,7 @@ const kinds = 4
 // did is operations of one commit.
 type did struct {
 	commit int
-	at     int64
-	n      int
+	at, n  int64
 }
 
 // Append writes the sequence, of which everything must have been merged. number is what the
@@ -35,7 +34,7 @@ func (s *Sequence) Append(b []byte, g *causal.Graph, number []int32) []byte {
 	var list []did
 	for _, m := range s.log.commits {
 		for k := range int(m.count) {
-			list = append(list, did{int(number[int(m.commit)+k]), m.at + int64(k)*int64(m.stride), int(m.stride)})
+			list = append(list, did{int(number[int(m.commit)+k]), m.at + int64(k)*m.stride, m.stride})
 		}
 	}
 	slices.SortFunc(list, func(x, y did) int { return cmp.Compare(x.commit, y.commit) })
@@ -58,17 +57,17 @@ func (s *Sequence) Append(b []byte, g *causal.Graph, number []int32) []byte {
 // copy adds the operations of a commit to another log. It deletes as if one by one, as it does not
 // matter for what is written how they came.
 func (l *log) copy(to *log, g *causal.Graph, d did) {
-	first, end := d.at, d.at+int64(d.n)
+	first, end := d.at, d.at+d.n
 	for i := l.runOf(first); first < end; i++ {
 		p := l.cut(i, first, end)
 		first += p.n
 		switch p.kind {
 		case Insert:
-			to.add(g, d.commit, Insert, p.pos, int(p.n))
+			to.add(g, d.commit, Insert, p.pos, p.n)
 		case Delete:
 			to.add(g, d.commit, Delete, p.pos, 1) // only the first can continue a run of backspaces
 			if p.n > 1 {
-				to.add(g, d.commit, Delete, p.pos, int(p.n)-1)
+				to.add(g, d.commit, Delete, p.pos, p.n-1)
 			}
 		case backspace:
 			for k := range int(p.n) {
@@ -106,7 +105,7 @@ func appendCommits(b []byte, list []did) []byte {
 	next := 0
 	for _, group := range groups {
 		b = pack.AppendUint(b, group[0].commit-next)
-		b = pack.AppendUint(pack.AppendUint(b, len(group)), group[0].n)
+		b = binary.AppendUvarint(pack.AppendUint(b, len(group)), uint64(group[0].n))
 		next = group[0].commit + len(group)
 	}
 	return b
@@ -137,9 +136,9 @@ func (s *Sequence) Read(r *pack.Reader, g *causal.Graph) {
 	for range r.Count(3) {
 		m := made{at: ops, commit: int32(next + r.UpTo(g.Len()-next))}
 		m.count = int32(r.UpTo(g.Len() - int(m.commit)))
-		m.stride = int32(r.UpTo(elementsMax))
+		m.stride = r.UpTo64((operationsMax - ops) / int64(max(m.count, 1)))
 		next = int(m.commit) + int(m.count)
-		ops += int64(m.count) * int64(m.stride)
+		ops += int64(m.count) * m.stride
 		if m.count == 0 || m.stride == 0 {
 			r.Fail("commits without operations")
 			return
@@ -174,7 +173,7 @@ func (s *Sequence) readRuns(r *pack.Reader) {
 		head := numbers[at]
 		kind, size, pos := Kind(head%kinds), int64(head/kinds), cursor+pack.Unzigzag(numbers[at+1])
 		end := pos + size*kind.direction()
-		if pos < 0 || pos > elementsMax || size == 0 || head > elementsMax*kinds || kind > backspace || end < -1 || end > elementsMax {
+		if pos < 0 || pos > elementsMax || size == 0 || size > operationsMax-ops || kind > backspace || end < -1 || end > elementsMax {
 			r.Fail("run of %d at %d", size, pos)
 			return
 		}

@@ -79,7 +79,7 @@ func (s *Sequence) Insert(g *causal.Graph, c, pos, n int) (first int, ok bool) {
 	if n <= 0 || pos < 0 || pos > first || n > elementsMax-first {
 		return first, false
 	}
-	s.log.add(g, c, Insert, pos, n)
+	s.log.add(g, c, Insert, pos, int64(n))
 	return first, true
 }
 
@@ -89,7 +89,7 @@ func (s *Sequence) Delete(g *causal.Graph, c, pos, n int) {
 	if pos < 0 || pos >= s.log.elements || n <= 0 {
 		return
 	}
-	s.log.add(g, c, Delete, pos, min(n, s.log.elements-pos))
+	s.log.add(g, c, Delete, pos, int64(min(n, s.log.elements-pos)))
 }
 
 // Known is how many elements were ever inserted by others than the commits of these spans: of
@@ -262,3 +262,6 @@ func (m *measured) Delete(pos, n int) {
 
 // elementsMax is how many elements one sequence may ever have had.
 const elementsMax = math.MaxInt32 - 2
+
+// operationsMax bounds a log that is read, so that no sum overflows.
+const operationsMax = 1 << 60
