@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -21,14 +22,9 @@ const (
 	crowdRTT     = 50 * time.Millisecond
 	crowdUp      = 20e6  // bits/s of each, the one that has it included
 	crowdDown    = 100e6 // bits/s
-	crowdTimeMax = 1.3   // times what the seed needs to send it once
+	crowdTimeMax = 1.25  // times what the seed needs to send it once
 	crowdPingMax = 100   // ms more than on an idle line
 )
-
-// crowdQueues are the lengths of the routers' queues. Kubo, which needs minutes, gets the first only.
-func crowdQueues() []time.Duration {
-	return []time.Duration{100 * time.Millisecond, 50 * time.Millisecond, 300 * time.Millisecond, 500 * time.Millisecond}
-}
 
 // crowd has peers fetch a file at the same time that one of them has, each in a network of its own.
 func (v *versus) crowd(ctx context.Context) error {
@@ -37,8 +33,12 @@ func (v *versus) crowd(ctx context.Context) error {
 		return err
 	}
 	defer os.Remove(path)
-	for i, queue := range crowdQueues() {
-		err := v.crowdBehind(ctx, queue, path, i == 0)
+	for i, text := range strings.Split(v.queues, ",") {
+		queue, err := time.ParseDuration(text)
+		if err != nil {
+			return fmt.Errorf("-queues: %w", err)
+		}
+		err = v.crowdBehind(ctx, queue, path, i == 0 && !v.table.paired)
 		if _, none := errors.AsType[*netns.UnavailableError](err); none {
 			v.table.note("The swarm rows are missing: %v.", err)
 			return nil
@@ -47,7 +47,7 @@ func (v *versus) crowd(ctx context.Context) error {
 			return err
 		}
 	}
-	v.table.note("Swarm: chunks of 256 KiB; every peer is connected to every other by TCP, in network namespaces, with %s round trip, %g Mbit/s up and %g down. The ping goes from the seed to an idle host; the figure is its 95th percentile less the round trip. Kubo's usual way is `cat`, its best `pin add`, each tried once. Baseline: the seed's time to send one copy (computed).",
+	v.table.note("Swarm: each program's default chunks; every peer is connected to every other by TCP, in network namespaces, with %s round trip, %g Mbit/s up and %g down. The ping goes from the seed to an idle host; the figure is its 95th percentile less the round trip. Kubo's usual way is `cat`, its best `pin add`, each tried once. Baseline: the seed's time to send one copy (computed).",
 		crowdRTT, crowdUp/1e6, crowdDown/1e6)
 	return nil
 }
@@ -66,7 +66,11 @@ func (v *versus) crowdBehind(ctx context.Context, queue time.Duration, path stri
 	r := row{what: fmt.Sprintf("swarm of %d, %s from one seed, last peer, queues of %s", crowdPeers, sizeName(crowdSize), queue), unit: "s", goal: goal{bound: crowdTimeMax * bound}, plain: bound}
 	ping := row{what: "added ping delay meanwhile", unit: "ms", goal: goal{bound: crowdPingMax}}
 	for range v.n {
-		if err := v.crowdOnce(ctx, lab, v.ours, get, path, &r.ours, &ping.ours); err != nil {
+		err := v.crowdOnce(ctx, lab, v.ours, get, path, &r.ours, &ping.ours)
+		if err == nil && v.table.paired {
+			err = v.crowdOnce(ctx, lab, v.kubo, get, path, &r.usual, &ping.usual)
+		}
+		if err != nil {
 			return err
 		}
 	}
@@ -94,7 +98,7 @@ func (v *versus) crowdOnce(ctx context.Context, lab *netns.Lab, s side, w way, p
 		}
 		peers = append(peers, p)
 	}
-	cid, err := command(ctx, peers[0], s.add256KiB, path)
+	cid, err := command(ctx, peers[0], s.add, path)
 	if err != nil {
 		return err
 	}

@@ -38,6 +38,10 @@ func (v *versus) isolated(rows string, f func(*process.Thread) error) error {
 // files sends a large file and many small ones, beside croc.
 func (v *versus) files(ctx context.Context) error {
 	return v.isolated("croc", func(on *process.Thread) (err error) {
+		if v.table.paired {
+			copier := sharer(v.kubo.binary, false)
+			return errors.Join(v.sendLarge(ctx, on, sharer(v.kubo.binary, true), copier), v.sendSmall(ctx, on, copier))
+		}
 		if v.croc == "" {
 			if v.croc, err = buildCroc(ctx, v.dir); err != nil {
 				return err
@@ -55,27 +59,32 @@ func (v *versus) files(ctx context.Context) error {
 			return err
 		}
 		v.table.note("Sending: on loopback, without daemons, from the sender's command until `sync` returns at the receiver. In place is `share --in-place` to a receiver without a repo; with a copy is `share` to a receiver with one. croc %s runs with `--no-compress` and its own relay. Extra disk is the peak beyond the sent and the received file.", moduleVersion(v.croc))
-		return errors.Join(v.sendLarge(ctx, on, croc), v.sendSmall(ctx, on, croc))
+		return errors.Join(v.sendLarge(ctx, on, croc, croc), v.sendSmall(ctx, on, croc))
 	})
 }
 
-func (v *versus) sendLarge(ctx context.Context, on *process.Thread, croc sender) error {
+func (v *versus) sendLarge(ctx context.Context, on *process.Thread, rivalInPlace, rivalCopying sender) error {
 	path := filepath.Join(v.dir, "large")
 	if err := writeFile(path, v.size, 5); err != nil {
 		return err
 	}
 	defer os.Remove(path)
-	type samples struct{ took, sender, receiver sample }
-	var inPlace, copied, rival samples
+	type samples struct{ took, rival, sender, receiver sample }
+	var inPlace, copied samples
 	for range v.n {
 		for _, c := range []struct {
-			sender
-			to *samples
-		}{{sharer(v.ours.binary, true), &inPlace}, {sharer(v.ours.binary, false), &copied}, {croc, &rival}} {
-			s, err := v.send(ctx, on, c.sender, path)
+			ours, rival sender
+			to          *samples
+		}{{sharer(v.ours.binary, true), rivalInPlace, &inPlace}, {sharer(v.ours.binary, false), rivalCopying, &copied}} {
+			s, err := v.send(ctx, on, c.ours, path)
 			if err != nil {
 				return err
 			}
+			rival, err := v.send(ctx, on, c.rival, path)
+			if err != nil {
+				return err
+			}
+			c.to.rival.add(rival.took.Seconds())
 			c.to.took.add(s.took.Seconds())
 			c.to.sender.add(percent * float64(s.from.disk) / float64(v.size))
 			c.to.receiver.add(percent * float64(s.to.disk-v.size) / float64(v.size))
@@ -83,7 +92,7 @@ func (v *versus) sendLarge(ctx context.Context, on *process.Thread, croc sender)
 	}
 	add := func(what string, ours samples, time, disk goal) {
 		v.table.sends = append(v.table.sends,
-			row{what: what, unit: "s", ours: ours.took, usual: rival.took, goal: time},
+			row{what: what, unit: "s", ours: ours.took, usual: ours.rival, goal: time},
 			row{what: "extra disk, sender", unit: "% of the file", ours: ours.sender, goal: disk},
 			row{what: "extra disk, receiver", unit: "% of the file", ours: ours.receiver, goal: disk})
 	}

@@ -4,7 +4,7 @@
 //	go run ./testground/internal/bench/versus                          all that this machine can run
 //	go run ./testground/internal/bench/versus -run add,gateway -n 5    two scenarios, five times
 //	go run ./testground/internal/bench/versus -scale                   also a file of 10 GiB
-//	go run ./testground/internal/bench/versus -before OLD -run add     an older p2pnode in Kubo's place
+//	go run ./testground/internal/bench/versus -before OLD -run add     an older p2pnode in Kubo's and croc's place
 //
 // The wide-area, swarm and live rows use emulated links in network namespaces, and croc runs in a namespace
 // without a route out. These rows need root on Linux.
@@ -47,6 +47,7 @@ type versus struct {
 	patience   time.Duration // with Kubo's usual way
 	idle       time.Duration // before a daemon counts as idle
 	wan        wide
+	queues     string // of the routers in a swarm
 	table      table
 	log        io.Writer
 }
@@ -96,7 +97,7 @@ func run(ctx context.Context, args []string) error {
 	ourBinary := flags.String("p2pnode", "", "p2pnode binary (default: build it)")
 	kuboBinary := flags.String("kubo", "", "Kubo binary (default: build it)")
 	flags.StringVar(&v.croc, "croc", "", "croc binary (default: build it)")
-	before := flags.String("before", "", "an older p2pnode `binary` that takes Kubo's place")
+	before := flags.String("before", "", "an older p2pnode `binary` that takes Kubo's and croc's place")
 	only := flags.String("run", "", "scenarios to run, of add,loopback,inplace,small,files,changed,wan,crowd,live,livecrowd,liveidle,gateway,rpc,memory,provide (default: all)")
 	out := flags.String("out", "", "also write the table to this Markdown `file`, whose \"## \" sections are kept")
 	scale := flags.Bool("scale", false, "also send a file of ten times the size")
@@ -107,6 +108,7 @@ func run(ctx context.Context, args []string) error {
 	flags.DurationVar(&v.idle, "idle", 10*time.Second, "time after which a daemon counts as idle")
 	flags.DurationVar(&v.wan.rtt, "wan-rtt", 50*time.Millisecond, "round-trip time of the wide area")
 	flags.Float64Var(&v.wan.mbit, "wan-mbit", 100, "rate of the wide area in Mbit/s")
+	flags.StringVar(&v.queues, "queues", "100ms,50ms,300ms,500ms", "lengths of the routers' queues in a swarm; Kubo, which needs minutes, gets only the first")
 	if err := flags.Parse(args); err != nil {
 		return err
 	}

@@ -30,6 +30,10 @@ type provider struct {
 	load, provide []string
 }
 
+func nodeProvider(s side, repo string) provider {
+	return provider{s.new(repo, place{}), []string{"car", "import"}, []string{"provide"}}
+}
+
 // catalogue is many small blocks in an archive.
 type catalogue struct {
 	path         string
@@ -48,12 +52,15 @@ func (v *versus) provide(ctx context.Context) error {
 	var ours, kubo provideCosts
 	for i := range v.n {
 		dir := filepath.Join(v.dir, fmt.Sprint("provide", i))
-		p := provider{v.ours.new(dir+"-ours", place{}), []string{"car", "import"}, []string{"provide"}}
+		p := nodeProvider(v.ours, dir+"-ours")
 		if err := v.provideOnce(ctx, p, c, &ours); err != nil {
 			return fmt.Errorf("p2pnode: %w", err)
 		}
 		config := map[string]any{"Routing.Type": "dht", "Provide.Strategy": "roots"}
 		p = provider{&external.Kubo{Binary: v.kubo.binary, Repo: dir + "-kubo", Config: config}, []string{"dag", "import"}, []string{"provide", "once"}}
+		if v.table.paired {
+			p = nodeProvider(v.kubo, dir+"-before")
+		}
 		if err := v.provideOnce(ctx, p, c, &kubo); err != nil {
 			return fmt.Errorf("kubo: %w", err)
 		}

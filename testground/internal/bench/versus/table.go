@@ -132,9 +132,9 @@ func (t *table) note(format string, args ...any) {
 }
 
 func (t *table) markdown(heading string) string {
-	rival := "Kubo"
+	rival, sender := "Kubo", "croc"
 	if t.paired {
-		rival = "before"
+		rival, sender = "before", "before"
 	}
 	kubo := report.NewTable("Measurement", "Unit", "p2pnode", rival+", usual way", rival+", best way", "p2pnode ÷ "+rival, "Goal", "Baseline", "")
 	for _, r := range t.rows {
@@ -147,8 +147,11 @@ func (t *table) markdown(heading string) string {
 		}
 		kubo.Add(r.what, r.unit, r.ours.String(), r.usual.String(), r.best.String(), r.ratioText(), r.goal.String(), plain, r.verdict())
 	}
-	croc := report.NewTable("Measurement", "Unit", "p2pnode", "croc", "p2pnode ÷ croc", "Goal", "")
+	croc := report.NewTable("Measurement", "Unit", "p2pnode", sender, "p2pnode ÷ "+sender, "Goal", "")
 	for _, r := range t.sends {
+		if t.paired && r.goal.ratio {
+			r.goal = goal{}
+		}
 		croc.Add(r.what, r.unit, r.ours.String(), r.usual.String(), r.ratioText(), r.goal.String(), r.verdict())
 	}
 	live := report.NewTable("Live folder", "Unit", "p2pnode", "Syncthing", "rsync", "p2pnode ÷ Syncthing", "Goal", "")
