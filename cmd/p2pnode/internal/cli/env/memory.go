@@ -41,6 +41,7 @@ func LimitMemory() {
 type heapStats struct {
 	bytes, objects  uint64 // allocated so far
 	live, scannable uint64 // bytes
+	peak            uint64 // the largest live heap since files began to stream
 }
 
 // pace sets GOGC, now and after every collection. When collections of a large heap pause, the work has probably ended,
@@ -48,8 +49,9 @@ type heapStats struct {
 func pace(before heapStats, release *time.Timer) {
 	s := []metrics.Sample{{Name: "/gc/heap/allocs:bytes"}, {Name: "/gc/heap/allocs:objects"}, {Name: "/gc/heap/live:bytes"}, {Name: "/gc/scan/total:bytes"}}
 	metrics.Read(s)
-	now := heapStats{s[0].Value.Uint64(), s[1].Value.Uint64(), s[2].Value.Uint64(), s[3].Value.Uint64()}
-	debug.SetGCPercent(gcPercent(before, now))
+	now := heapStats{s[0].Value.Uint64(), s[1].Value.Uint64(), s[2].Value.Uint64(), s[3].Value.Uint64(), 0}
+	now.peak = streamingPeak(before, now)
+	debug.SetGCPercent(gcPercent(now))
 	due := release != nil && release.Stop()
 	if due || now.live > releasedHeapMin && now.bytes-before.bytes > now.live/2 {
 		release = time.AfterFunc(idleTime, debug.FreeOSMemory)
@@ -57,10 +59,20 @@ func pace(before heapStats, release *time.Timer) {
 	runtime.AddCleanup(new(heapStats), func(release *time.Timer) { pace(now, release) }, release)
 }
 
-// gcPercent never lets a collection scan more bytes than were allocated since the last one.
-func gcPercent(before, now heapStats) int {
+// streamingPeak returns zero unless files stream.
+func streamingPeak(before, now heapStats) uint64 {
 	if now.live < streamingHeapMin || now.bytes-before.bytes < streamingObjectMin*(now.objects-before.objects) {
+		return 0
+	}
+	return max(before.peak, now.live)
+}
+
+// gcPercent holds the heap's goal steady while a stream's queues fill and drain: a lower goal would cost collections and
+// page faults, and save nothing at the peak. No collection scans more bytes than were allocated since the last one.
+func gcPercent(now heapStats) int {
+	if now.peak == 0 {
 		return gcPercentDefault
 	}
-	return int(min(max(100*now.scannable/now.live, gcPercentStreaming), gcPercentDefault))
+	headroom := max(now.peak*(100+gcPercentStreaming)/100-now.live, now.scannable)
+	return int(min(100*headroom/now.live, gcPercentDefault))
 }

@@ -7,9 +7,11 @@ func TestOnlyStreamingIsCollectedEarly(t *testing.T) {
 		{bytes: 1e7, objects: 1e3, live: 5e7, scannable: 3e6}: gcPercentStreaming,
 		{bytes: 1e7, objects: 1e5, live: 5e7, scannable: 3e6}: gcPercentDefault,
 		{bytes: 1e7, objects: 1e3, live: 5e7, scannable: 6e7}: gcPercentDefault,
+		{bytes: 1e7, objects: 1e3, live: 4e7, scannable: 3e6}: 56, // the same goal as at the peak
 		{}: gcPercentDefault,
 	} {
-		if got := gcPercent(heapStats{}, now); got != want {
+		now.peak = streamingPeak(heapStats{peak: 5e7}, now)
+		if got := gcPercent(now); got != want {
 			t.Errorf("%+v: GOGC is %d, want %d", now, got, want)
 		}
 	}
