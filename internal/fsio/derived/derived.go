@@ -50,6 +50,7 @@ type DB struct {
 	tables  map[string]*Table
 	disk    *leveldb.DB // nil until it is needed
 	changes int         // since the last flush
+	version uint64      // of the disk; it rises with each flush
 }
 
 // Open returns the sealed tables, or none if the seal is broken.
@@ -117,6 +118,7 @@ func closeDisk(disk *leveldb.DB) error {
 // flush moves the recent changes to the disk, if that takes them.
 func (db *DB) flush() {
 	db.changes = 0
+	db.version++
 	if db.o.Dir == "" || db.o.Room(spaceMin) != nil || db.disk == nil && db.openDisk() != nil {
 		return
 	}

@@ -166,3 +166,18 @@ func TestAStaleTableIsLost(t *testing.T) {
 		}
 	}
 }
+
+func TestARepeatedLookupSeesEachFlush(t *testing.T) {
+	l := newLab(t)
+	table := l.db.Table("uncached")
+	l.must(table.Rebuild(func() error { return nil }))
+	for _, want := range []string{"first", "second", "", "third"} {
+		table.Set("key", want)
+		l.db.flush()
+		for range 2 {
+			if got, err := table.Get("key"); got != want || err != nil {
+				t.Fatalf("got %q, %v; want %q", got, err, want)
+			}
+		}
+	}
+}

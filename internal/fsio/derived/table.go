@@ -2,6 +2,7 @@ package derived
 
 import (
 	"strings"
+	"sync/atomic"
 
 	"github.com/syndtr/goleveldb/leveldb"
 	"github.com/syndtr/goleveldb/leveldb/iterator"
@@ -28,7 +29,14 @@ type Table struct {
 	onDisk bool              // the disk may have entries
 	used   bool              // this build knows the table, and so keeps it current
 
-	cache *burst.Cache[shared] // of the disk; nil for none
+	cache *burst.Cache[shared]   // of the disk; nil for none
+	last  atomic.Pointer[lookup] // without a cache; a walk asks several questions about each block
+}
+
+// A lookup is an entry as one version of the disk had it.
+type lookup struct {
+	version    uint64
+	key, value string
 }
 
 // Cached gives the table a cache while it is read heavily, and returns it. That suits a table with few distinct values.
@@ -80,6 +88,7 @@ func (t *Table) Get(key string) (_ string, err error) {
 	t.db.mu.RLock()
 	value, known := t.recent[key]
 	state, onDisk, disk, cache := t.state, t.onDisk, stored{t.db.disk, t.prefix}, t.cache
+	version := t.db.version
 	t.db.mu.RUnlock()
 	if state == lost {
 		return "", ErrLost
@@ -89,7 +98,7 @@ func (t *Table) Get(key string) (_ string, err error) {
 	}
 	var cached shared
 	if cache == nil {
-		value, err = disk.read(key)
+		value, err = t.read(disk, version, key)
 	} else if cached, err = cache.Get(disk, key); cached != (shared{}) {
 		value = cached.Value()
 	}
@@ -97,6 +106,18 @@ func (t *Table) Get(key string) (_ string, err error) {
 		return "", t.db.fail(disk.disk)
 	}
 	return value, nil
+}
+
+// read looks up a key on the disk, unless it was the last one.
+func (t *Table) read(disk stored, version uint64, key string) (string, error) {
+	if last := t.last.Load(); last != nil && last.version == version && last.key == key {
+		return last.value, nil
+	}
+	value, err := disk.read(key)
+	if err == nil {
+		t.last.Store(&lookup{version, key, value})
+	}
+	return value, err
 }
 
 // write commits a batch of the recent changes. mu is held.

@@ -23,8 +23,11 @@ const restoredName = "restored"
 func (r *restore) stored(ctx context.Context, inPlace bool) unreliable {
 	files := r.Keeper.Files()
 	copies := unreliable{blocks: r.store, has: func(c cid.Cid) bool {
+		if files != nil && files.Uncopied(ctx, c) {
+			return false // Size would look at the user's file
+		}
 		_, err := r.store.Size(ctx, c)
-		return err == nil && (files == nil || !files.Uncopied(ctx, c))
+		return err == nil
 	}}
 	if inPlace {
 		copies.files = files

@@ -65,7 +65,7 @@ func (a *app) restore(ctx context.Context, n *node.Node, paths []string, o node.
 func (a *app) noteRestored(r node.RestoreResult, o node.RestoreOptions) {
 	a.Note("restored %s (%s) and pinned %s", env.Count(r.Blocks, "block"), env.Count(r.Bytes, "byte"), env.Count(r.Pins, "root"))
 	if r.Roots > 0 {
-		a.Note("restored %s: shares or unfinished downloads", env.Count(r.Roots, "other root"))
+		a.Note("restored %s: shares, attachments or unfinished downloads", env.Count(r.Roots, "other root"))
 	}
 	if r.Docs > 0 {
 		a.Note("restored %s", env.Count(r.Docs, "document"))
