@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/p2pnode/p2pnode/internal/testbed/process"
+	"github.com/p2pnode/p2pnode/internal/transfer/extract"
 )
 
 // stepMax bounds one command. An emulator on a busy machine is slow.
@@ -32,7 +33,7 @@ type machine struct {
 func (m machine) command(args []string) process.Command {
 	return process.Command{Path: m.program[0], Args: slices.Concat(m.program[1:], args), Dir: m.dir, Env: []string{
 		"P2PNODE_REPO=repo", "P2PNODE_NETWORK=tour", "P2PNODE_MDNS=false", "P2PNODE_GATEWAY=127.0.0.1:0",
-		"P2PNODE_LISTEN=/ip4/127.0.0.1/tcp/0,/ip4/127.0.0.1/udp/0/quic-v1",
+		"XDG_CACHE_HOME=" + filepath.Join(m.dir, "cache"), "P2PNODE_LISTEN=/ip4/127.0.0.1/tcp/0,/ip4/127.0.0.1/udp/0/quic-v1",
 	}}
 }
 
@@ -99,6 +100,9 @@ func (m machine) sums(folder string) map[string][sha256.Size]byte {
 	m.Helper()
 	sums, files := make(map[string][sha256.Size]byte), os.DirFS(filepath.Join(m.dir, folder))
 	m.check(fs.WalkDir(files, ".", func(name string, d fs.DirEntry, err error) error {
+		if name == extract.StateName {
+			return fs.SkipDir
+		}
 		if err != nil || d.IsDir() {
 			return err
 		}

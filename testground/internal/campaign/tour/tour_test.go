@@ -3,6 +3,8 @@ package tour
 import (
 	"crypto/rand"
 	"flag"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -28,6 +30,7 @@ func TestTour(t *testing.T) {
 	}
 	for name, story := range map[string]func(guest, host machine){
 		"send": send, "receive": receive, "serve": serve, "documents": documents, "maintain": maintain, "typed": typed,
+		"publish": publish, "follow": func(guest, host machine) { publish(host, guest) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			story(machine{t, append(strings.Fields(*wrapper), *program), t.TempDir()}, machine{t, []string{native}, t.TempDir()})
@@ -97,6 +100,22 @@ func serve(guest, host machine) {
 	guest.run("status")
 	guest.run("stop")
 	guest.check(daemon.Wait())
+}
+
+// publish edits, renames and deletes in a live folder.
+func publish(from, to machine) {
+	from.makeAlbum()
+	from.daemon()
+	ticket := from.run("share", "--live", "--once", "album")
+	to.run("follow", "--once", ticket, "copy")
+	to.expectCopy("copy", from)
+
+	from.write("album/style.css", "p { margin: 0 }")
+	from.check(os.Rename(filepath.Join(from.dir, "album/film.bin"), filepath.Join(from.dir, "album/renamed.bin")))
+	from.check(os.RemoveAll(filepath.Join(from.dir, "album/Grüße 日本")))
+	from.start(ticketLine, "share", "--live", "album")
+	to.start("^hooked", "follow", "--exec", "echo hooked", ticket, "copy")
+	to.expectCopy("copy", from)
 }
 
 func documents(guest, host machine) {
