@@ -14,13 +14,13 @@ import (
 	"github.com/p2pnode/p2pnode/node"
 )
 
-// Stat is the result of GET stat and of p2pnode stat --json; docs/stat.md lists its keys.
+// Stat is the result of GET stat and of p2pnode stat --json; docs/reference/counters.md lists its keys.
 // Keys may be added, but keep their name, type and meaning. Counters start at zero with
 // the process, and parts that the node does not run are nil.
 type Stat struct {
-	ID             string               `json:"id"`
-	Peers          int                  `json:"peers"` // connected
-	Pins           int                  `json:"pins"`
+	ID             string               `json:"id"`    // peer ID
+	Peers          int                  `json:"peers"` // connected peers
+	Pins           int                  `json:"pins"`  // pinned roots
 	Store          *disk.Stats          `json:"store,omitempty"`
 	Exchange       *ExchangeStat        `json:"exchange,omitempty"`
 	InPlace        *node.InPlaceStats   `json:"in_place,omitempty"`
@@ -32,13 +32,13 @@ type Stat struct {
 	Keeper         *replica.KeeperStats `json:"keeper,omitempty"`
 	Denylists      *node.DenylistStats  `json:"denylists,omitempty"`
 	Delegated      *node.DelegatedStats `json:"delegated,omitempty"`
-	CollectedBytes int64                `json:"collected_bytes"` // of unpinned blocks removed
+	CollectedBytes int64                `json:"collected_bytes"` // size of the blocks removed by gc or eviction
 }
 
 // StandingStat counts the misbehaviour of peers.
 type StandingStat struct {
-	Faults uint64 `json:"faults"`
-	Bans   uint64 `json:"bans"`
+	Faults uint64 `json:"faults"` // faults that lowered a peer score
+	Bans   uint64 `json:"bans"`   // peers banned for faults
 }
 
 // ExchangeStat counts block transfers. Its own counters are of bitswap; Swarm has the swarm protocol's.

@@ -2,11 +2,13 @@ package control
 
 import (
 	"os"
+	"path/filepath"
 	"reflect"
 	"regexp"
 	"strings"
 	"testing"
 
+	"github.com/p2pnode/p2pnode/internal/testbed/doctable"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -33,28 +35,44 @@ func leaves(v reflect.Value, key string, f func(string, reflect.Value)) {
 	}
 }
 
-func TestStatIsDocumented(t *testing.T) {
-	page, err := os.ReadFile("../docs/stat.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	promised := make(map[string]string)
-	for _, m := range regexp.MustCompile("(?m)^\\| `(\\S+)` \\| (\\w+)").FindAllStringSubmatch(string(page), -1) {
-		promised[m[1]] = m[2]
-	}
-	leaves(reflect.ValueOf(new(Stat)), "", func(key string, v reflect.Value) {
-		kind := map[reflect.Kind]string{reflect.String: "string", reflect.Bool: "boolean", reflect.Float64: "number"}[v.Kind()]
-		if v.CanInt() || v.CanUint() {
-			kind = "integer"
+// fieldComment returns the comment at the end of a field's line in the source.
+func fieldComment(t *testing.T, owner reflect.Type, field string) string {
+	line := regexp.MustCompile(`\ntype ` + owner.Name() + ` struct \{\r?\n(?:[^}].*\n)*?\t` + field + ` .*?// (.*\S)`)
+	names, _ := filepath.Glob(strings.Replace(owner.PkgPath(), "github.com/p2pnode/p2pnode", "..", 1) + "/*.go")
+	for _, name := range names {
+		source, _ := os.ReadFile(name)
+		if m := line.FindSubmatch(source); m != nil {
+			return string(m[1])
 		}
-		if promised[key] != kind {
-			t.Errorf("docs/stat.md needs the row | `%s` | %s |", key, kind)
-		}
-		delete(promised, key)
-	})
-	if len(promised) > 0 {
-		t.Errorf("promised keys are gone: %v", promised)
 	}
+	t.Fatalf("%s.%s needs a comment on its line, for the manual", owner, field)
+	return ""
+}
+
+// statRows describes the scalars below a struct. Only the few that are not integers state their type.
+func statRows(t *testing.T, owner reflect.Type, prefix string) (rows [][]string) {
+	for f := range owner.Fields() {
+		key, _, _ := strings.Cut(prefix+f.Tag.Get("json"), ",")
+		switch kind := f.Type.Kind(); kind {
+		case reflect.Struct:
+			rows = append(rows, statRows(t, f.Type, key+".")...)
+		case reflect.Pointer:
+			rows = append(rows, statRows(t, f.Type.Elem(), key+".")...)
+		case reflect.Slice:
+			rows = append(rows, statRows(t, f.Type.Elem(), key+"[].")...)
+		default:
+			if v := reflect.Zero(f.Type); !v.CanInt() && !v.CanUint() {
+				key += ": " + kind.String()
+			}
+			rows = append(rows, []string{doctable.Code(key), fieldComment(t, owner, f.Name)})
+		}
+	}
+	return rows
+}
+
+func TestManualTable(t *testing.T) {
+	rows := append([][]string{{"key", "meaning"}}, statRows(t, reflect.TypeFor[Stat](), "")...)
+	doctable.Check(t, "../docs/reference/counters.md", "stat", rows)
 }
 
 // Every key has the value that node.Stats has under that key, which Client.Stat relies on.

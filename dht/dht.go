@@ -284,17 +284,15 @@ func (d *DHT) start(known []knownPeer) (*core, error) {
 
 // Stats is a snapshot of a DHT's counters.
 type Stats struct {
-	Network string `json:"network"`
-	// Mode is "server", "client", "auto" (a server once it is seen to be
-	// reachable), or "stopped".
-	Mode           string `json:"mode"`
+	Network        string `json:"network"`         // name of the network
+	Mode           string `json:"mode"`            // "server", "client", "auto" (a server once it is reachable) or "stopped"
 	TableSize      int    `json:"table_size"`      // peers in the routing table
 	Provided       int    `json:"provided"`        // CIDs whose provider records are published and renewed
 	Pending        int    `json:"pending"`         // CIDs not yet published
-	ProvidesDone   uint64 `json:"provides_done"`   // since Run
-	ProvidesFailed uint64 `json:"provides_failed"` // attempts; each is retried
+	ProvidesDone   uint64 `json:"provides_done"`   // provider records published
+	ProvidesFailed uint64 `json:"provides_failed"` // failed attempts; each is retried
 	Lookups        uint64 `json:"lookups"`         // finds, gets and puts begun by callers
-	LookupsRunning int    `json:"lookups_running"`
+	LookupsRunning int    `json:"lookups_running"` // lookups in progress
 }
 
 // counts are the parts of Stats that only grow.

@@ -22,8 +22,8 @@ import (
 // Limits are bandwidth limits for block data in bytes per second, summed over all peers; 0 is
 // unlimited. LAN and loopback peers and control messages are exempt.
 type Limits struct {
-	UpBytesPerSec   int64 `json:"up_bytes_per_sec"`
-	DownBytesPerSec int64 `json:"down_bytes_per_sec"`
+	UpBytesPerSec   int64 `json:"up_bytes_per_sec"`   // upload limit; 0 is unlimited
+	DownBytesPerSec int64 `json:"down_bytes_per_sec"` // download limit; 0 is unlimited
 }
 
 // LimitMin is the lowest limit, in bytes/s. Below it, peers time out on 1 MiB blocks.

@@ -323,13 +323,13 @@ func (g *Gossip) supports(feature pubsub.GossipSubFeature, id protocol.ID) bool 
 
 // Stats is a snapshot of the counters since New.
 type Stats struct {
-	Topics      int    `json:"topics"`
-	Peers       int    `json:"peers"`     // that speak gossipsub
-	Links       int    `json:"links"`     // mesh peers, summed over topics
-	Delivered   uint64 `json:"delivered"` // valid new messages, including own ones
-	Duplicate   uint64 `json:"duplicate"`
-	Rejected    uint64 `json:"rejected"`    // by signature, size or a Validator
-	Undelivered uint64 `json:"undelivered"` // dropped because a subscription's reader was slow
+	Topics      int    `json:"topics"`      // topics joined
+	Peers       int    `json:"peers"`       // peers that speak gossipsub
+	Links       int    `json:"links"`       // mesh peers, summed over topics
+	Delivered   uint64 `json:"delivered"`   // valid new messages, including own ones
+	Duplicate   uint64 `json:"duplicate"`   // messages seen before
+	Rejected    uint64 `json:"rejected"`    // messages with an invalid signature, size or content
+	Undelivered uint64 `json:"undelivered"` // messages dropped because a subscriber was slow
 	Unsent      uint64 `json:"unsent"`      // RPCs dropped because a peer was slow
 }
 

@@ -37,8 +37,8 @@ type Stats struct {
 
 // InPlaceStats count the user's files that hold blocks, until those are collected.
 type InPlaceStats struct {
-	Files int   `json:"files"`
-	Bytes int64 `json:"bytes"` // of the blocks
+	Files int   `json:"files"` // files that hold blocks in place
+	Bytes int64 `json:"bytes"` // size of those blocks
 }
 
 // StandingStats count peer faults since Open, across all protocols.

@@ -178,17 +178,17 @@ type Stats struct {
 	Segments       int   `json:"segments"`        // segment files
 	SegmentBytes   int64 `json:"segment_bytes"`   // size of these files
 	DeadBytes      int64 `json:"dead_bytes"`      // bytes that compaction may free
-	CacheBytes     int64 `json:"cache_bytes"`     // size of cached blocks
-	FreeBytes      int64 `json:"free_bytes"`      // of the file system; -1 if unknown
-	TotalBytes     int64 `json:"total_bytes"`     // of the file system; 0 if unknown
+	CacheBytes     int64 `json:"cache_bytes"`     // size of the blocks cached in memory
+	FreeBytes      int64 `json:"free_bytes"`      // free disk space; -1 if unknown
+	TotalBytes     int64 `json:"total_bytes"`     // disk size; 0 if unknown
 	TakenBytes     int64 `json:"taken_bytes"`     // disk usage of blocks and index
-	SizeMax        int64 `json:"size_max"`        // limit of TakenBytes; 0: none
-	CorruptBlocks  int64 `json:"corrupt_blocks"`  // quarantined since Open
-	Recovered      int64 `json:"recovered"`       // blocks that Open found after the mark
-	TruncatedBytes int64 `json:"truncated_bytes"` // torn bytes that Open truncated
-	BadBytes       int64 `json:"bad_bytes"`       // corrupt bytes found by Open's index rebuild
-	Groups         int64 `json:"groups"`          // group commits since Open
-	ReadOnly       bool  `json:"read_only"`
+	SizeMax        int64 `json:"size_max"`        // limit of that usage; 0 is unlimited
+	CorruptBlocks  int64 `json:"corrupt_blocks"`  // damaged blocks quarantined since opening
+	Recovered      int64 `json:"recovered"`       // blocks indexed again after a crash
+	TruncatedBytes int64 `json:"truncated_bytes"` // torn writes cut off after a crash
+	BadBytes       int64 `json:"bad_bytes"`       // corrupt bytes found by an index rebuild
+	Groups         int64 `json:"groups"`          // group commits since opening
+	ReadOnly       bool  `json:"read_only"`       // the store takes no writes
 }
 
 // Open opens or creates the store in dir. It scans the segments after the mark, and rebuilds a missing, damaged or

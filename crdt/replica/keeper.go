@@ -229,8 +229,8 @@ func (r *Replica) DropKept(ctx context.Context, id commit.ID) error {
 
 // KeeperStats describe a node as a keeper. Refusals are counted since Open.
 type KeeperStats struct {
-	Owners       int    `json:"owners"`         // served
-	Docs         int    `json:"docs"`           // kept
+	Owners       int    `json:"owners"`         // owners served
+	Docs         int    `json:"docs"`           // documents kept
 	Size         int64  `json:"size"`           // bytes that count against the quota
 	SizeMax      int64  `json:"size_max"`       // the quota in bytes; 0 is unlimited
 	OwnerSizeMax int64  `json:"owner_size_max"` // the same for each owner

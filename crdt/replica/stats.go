@@ -12,8 +12,8 @@ type counts struct {
 
 // Stats is a snapshot of a replica's counters since Open.
 type Stats struct {
-	Docs       int    `json:"docs"`
-	MemorySize int64  `json:"memory_size"` // approximate bytes
+	Docs       int    `json:"docs"`        // stored documents
+	MemorySize int64  `json:"memory_size"` // estimated bytes of memory of open documents
 	Announced  uint64 `json:"announced"`   // announcements sent
 	Heard      uint64 `json:"heard"`       // announcements received
 	Forged     uint64 `json:"forged"`      // announcements rejected

@@ -47,8 +47,8 @@ type Options struct {
 
 // Stats describes the loaded lists.
 type Stats struct {
-	Lists   int    `json:"lists"`
-	Rules   int    `json:"rules"`
+	Lists   int    `json:"lists"`   // loaded lists
+	Rules   int    `json:"rules"`   // their rules
 	Invalid int    `json:"invalid"` // lines that were skipped
 	Stale   int    `json:"stale"`   // files and folders that cannot be read, and keep their earlier rules
 	Matches uint64 `json:"matches"` // checks that ended in a denial

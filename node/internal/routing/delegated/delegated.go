@@ -69,7 +69,7 @@ type Options struct {
 // Stats holds counters since New.
 type Stats struct {
 	Lookups        uint64 `json:"lookups"`         // requests to routers
-	LookupsFailed  uint64 `json:"lookups_failed"`  // of these
+	LookupsFailed  uint64 `json:"lookups_failed"`  // of these, the failed ones
 	Blocks         uint64 `json:"blocks"`          // verified blocks from HTTP providers
 	Bytes          uint64 `json:"bytes"`           // their size
 	BlocksFailed   uint64 `json:"blocks_failed"`   // requests that failed by a provider's fault

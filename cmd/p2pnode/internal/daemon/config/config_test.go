@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/spf13/pflag"
+
+	"github.com/p2pnode/p2pnode/internal/testbed/doctable"
 )
 
 // An empty list of addresses is the default, as the setting says, and not a daemon that nobody
@@ -70,14 +72,13 @@ func TestPrecedence(t *testing.T) {
 	}
 }
 
-func TestSettingsAreDocumented(t *testing.T) {
-	page, err := os.ReadFile("../../../../../docs/cli.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+func TestManualTable(t *testing.T) {
+	rows := [][]string{{"key", "default", "meaning"}}
 	for _, s := range Default().Settings() {
-		if !strings.Contains(string(page), "| `"+s.Key+"` | `"+s.Env()+"` |") {
-			t.Errorf("docs/cli.md has no row for %s", s.Key)
+		if s.Env() != "P2PNODE_"+strings.ToUpper(s.Key) {
+			t.Errorf("$%s breaks the manual's rule for variables", s.Env())
 		}
+		rows = append(rows, []string{doctable.Code(s.Key), doctable.Code(Format(s.Default)), s.Doc})
 	}
+	doctable.Check(t, "../../../../../docs/reference/configuration.md", "settings", rows)
 }

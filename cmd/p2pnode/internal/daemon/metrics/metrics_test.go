@@ -7,7 +7,6 @@ import (
 	"net/http/httptest"
 	"os"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
@@ -15,6 +14,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil/promlint"
 
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/daemon/metrics"
+	"github.com/p2pnode/p2pnode/internal/testbed/doctable"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -55,16 +55,11 @@ func get(t *testing.T, url string) (status int, body []byte) {
 	return r.StatusCode, body
 }
 
-// TestMetrics: what is served is as Prometheus wants it, has the counters of the node, of libp2p, Go and
-// the process, and is what the documentation lists.
+// TestMetrics: what is served is as Prometheus wants it, and has the counters of the node, of libp2p, Go and
+// the process.
 func TestMetrics(t *testing.T) {
 	s := open(t)
 	_, text := get(t, s.URL+"/metrics")
-	own := regexp.MustCompile(`(?m)^# TYPE p2pnode_(\S+) `)
-	var served []string
-	for _, m := range own.FindAllSubmatch(text, -1) {
-		served = append(served, string(m[1]))
-	}
 	problems, err := promlint.New(bytes.NewReader(text)).Lint()
 	if err != nil {
 		t.Fatal(err)
@@ -84,19 +79,17 @@ func TestMetrics(t *testing.T) {
 			t.Errorf("missing: %q", line)
 		}
 	}
-	page, err := os.ReadFile("../../../../../docs/metrics.md")
-	if err != nil {
-		t.Fatal(err)
+}
+
+func TestManualTable(t *testing.T) {
+	_, text := get(t, open(t).URL+"/metrics")
+	rows := [][]string{{"name and labels", "type", "meaning"}}
+	family := regexp.MustCompile(`# HELP (p2pnode_\w+) (.*)\n# TYPE \w+ (\w+)\n\w+(\{.*\})?`)
+	values := regexp.MustCompile(`(,le)?=".*?"`) // and a histogram's bucket
+	for _, m := range family.FindAllStringSubmatch(string(text), -1) {
+		rows = append(rows, []string{doctable.Code(m[1] + values.ReplaceAllString(m[4], "")), m[3], m[2]})
 	}
-	var listed []string
-	for _, m := range regexp.MustCompile("(?m)^\\| `p2pnode_([a-z_]+)").FindAllSubmatch(page, -1) {
-		listed = append(listed, string(m[1]))
-	}
-	slices.Sort(served)
-	slices.Sort(listed)
-	if !slices.Equal(served, listed) {
-		t.Errorf("docs/metrics.md lists\n%q\nand these are served:\n%q", listed, served)
-	}
+	doctable.Check(t, "../../../../../docs/reference/counters.md", "metrics", rows)
 }
 
 // TestHealth: a node that knows nobody is alive, and not ready.
