@@ -60,14 +60,14 @@ func TestCIRunsTheTestCommand(t *testing.T) {
 
 // Each pair of figures in the README is a row of the benchmark's table.
 func TestReadmeFigures(t *testing.T) {
-	table := read(t, "docs/benchmarks/versus.md")
+	table := read(t, "docs/benchmarks.md")
 	rows := regexp.MustCompile(`(?m)^\| (.+) \| ([\d.]+) \| ([\d.]+) \|$`).FindAllStringSubmatch(read(t, "README.md"), -1)
 	if len(rows) == 0 {
 		t.Error("the README has no figures")
 	}
 	for _, row := range rows {
 		if !regexp.MustCompile(`\| ` + regexp.QuoteMeta(row[2]) + ` .*\| ` + regexp.QuoteMeta(row[3]) + ` `).MatchString(table) {
-			t.Errorf("%s: docs/benchmarks/versus.md has no row with %s and %s", row[1], row[2], row[3])
+			t.Errorf("%s: docs/benchmarks.md has no row with %s and %s", row[1], row[2], row[3])
 		}
 	}
 }
@@ -76,12 +76,12 @@ func TestReadmeFigures(t *testing.T) {
 // whose comment has it.
 func TestSearchTerms(t *testing.T) {
 	for _, c := range []struct{ term, page, pkg string }{
-		{"Sybil", "docs/trust.md", "dht"},
-		{"eclipse", "docs/trust.md", "dht"},
-		{"provider record", "docs/trust.md", "dht"},
-		{"peer score", "docs/trust.md", "node/internal/host/peerscore"},
-		{"NAT traversal", "docs/reach.md", "node/internal/host/nat"},
-		{"relay reservation", "docs/reach.md", "node/internal/host/nat"},
+		{"Sybil", "docs/reference/security.md", "dht"},
+		{"eclipse", "docs/reference/security.md", "dht"},
+		{"provider record", "docs/reference/security.md", "dht"},
+		{"peer score", "docs/reference/security.md", "node/internal/host/peerscore"},
+		{"NAT traversal", "docs/operate/troubleshooting.md", "node/internal/host/nat"},
+		{"relay reservation", "docs/operate/troubleshooting.md", "node/internal/host/nat"},
 	} {
 		linesWith := func(name, text string) string {
 			return strings.Join(groups("(.*"+regexp.QuoteMeta(text)+".*)", read(t, name)), "\n")
@@ -112,28 +112,32 @@ func packageComment(t *testing.T, pkg string) (text string) {
 
 // Every relative link leads to a file, and its anchor to a heading.
 func TestLinks(t *testing.T) {
-	for _, pattern := range []string{"*.md", "docs/*.md", "docs/*/*.md", "examples/*.md"} {
-		names, err := filepath.Glob(filepath.Join(root, pattern))
-		must(t, err)
-		for _, name := range names {
-			page := strings.TrimPrefix(filepath.ToSlash(name), root+"/")
-			for _, link := range groups(`\]\(([^):\s]+)\)`, read(t, page)) {
-				file, anchor, _ := strings.Cut(link, "#")
-				target := page
-				if file != "" {
-					target = path.Join(path.Dir(page), file)
-				}
-				if _, err := os.Stat(filepath.Join(root, target)); err != nil || anchor != "" && !slices.Contains(anchors(read(t, target)), anchor) {
-					t.Errorf("%s: broken link %s", page, link)
-				}
+	for _, page := range files(t, ".", ".md") {
+		for _, link := range groups(`\]\(([^):\s]+)\)`, prose(read(t, page))) {
+			file, anchor, _ := strings.Cut(link, "#")
+			target := page
+			if file != "" {
+				target = path.Join(path.Dir(page), file)
+			}
+			if !exists(t, target, anchor) {
+				t.Errorf("%s: broken link %s", page, link)
 			}
 		}
 	}
 }
 
+// exists reports whether the repository has a file, and the file a heading for the anchor, if one is given.
+func exists(t *testing.T, name, anchor string) bool {
+	_, err := os.Stat(filepath.Join(root, name))
+	return err == nil && (anchor == "" || slices.Contains(anchors(read(t, name)), anchor))
+}
+
+// prose returns a page without its fenced code, in which a comment would pass for a heading.
+func prose(page string) string { return regexp.MustCompile("(?s)```.*?```").ReplaceAllString(page, "") }
+
 // anchors derives the anchors of a page's headings as GitHub does.
 func anchors(page string) []string {
-	headings := groups(`(?m)^#+ (.*)`, page)
+	headings := groups(`(?m)^#+ (.*)`, prose(page))
 	for i, h := range headings {
 		headings[i] = strings.ReplaceAll(regexp.MustCompile(`[^\w -]`).ReplaceAllString(strings.ToLower(h), ""), " ", "-")
 	}
