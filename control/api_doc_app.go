@@ -22,7 +22,7 @@ import (
 
 // The routes for apps see a document as package crdt/app does. They are routes of their own, because an older daemon
 // would ignore a parameter such as base, and erase edits. A path consists of keys and item IDs, and a version of ""
-// is the latest. docs/control-api.md defines the JSON of values and operations.
+// is the latest. docs/reference/control-api.md defines the JSON of values and operations.
 
 // Snapshot is a value at one version.
 type Snapshot struct {

@@ -115,7 +115,7 @@ func TestAMirrorFromChangesEqualsARead(t *testing.T) {
 
 // startExample runs the JavaScript of the documentation against a device, and returns its output.
 func startExample(t *testing.T, d *device) *bufio.Scanner {
-	page, err := os.ReadFile("../docs/control-api.md")
+	page, err := os.ReadFile("../docs/reference/control-api.md")
 	check(t, err)
 	dir, err := os.MkdirTemp("", "js") // t.TempDir is too long for a socket's path
 	check(t, err)

@@ -58,7 +58,7 @@ type Error struct {
 	Hint      string `json:"hint,omitempty"`      // what the user can do
 	Retryable bool   `json:"retryable,omitempty"` // the same call may work later
 	Param     string `json:"param,omitempty"`     // the invalid request parameter; Message then begins with "invalid PARAM"
-	Reason    string `json:"reason,omitempty"`    // a word for the cause, on the routes for apps: see docs/control-api.md
+	Reason    string `json:"reason,omitempty"`    // a word for the cause, on the routes for apps: see docs/reference/control-api.md
 
 	cause error // nil in an error from a daemon
 }

@@ -30,7 +30,7 @@ func TestNamedRoutesExist(t *testing.T) {
 			t.Errorf("feature %+v names an unknown route", f)
 		}
 	}
-	manual, err := os.ReadFile("../docs/control-api.md")
+	manual, err := os.ReadFile("../docs/reference/control-api.md")
 	rows := regexp.MustCompile("`((?:GET|POST) [a-z][a-z/-]*)`").FindAllStringSubmatch(string(manual), -1)
 	if len(rows) == 0 {
 		t.Fatalf("the manual lists no route: %v", err)

@@ -11,7 +11,7 @@ import (
 var kubernetesFlag = flag.Bool("deploy.kubernetes", false,
 	"apply the manifests to a real API server; needs root, etcd, kube-apiserver, kube-controller-manager and kubectl")
 
-// TestApply follows docs/deploy.md on a real control plane: the manifests, scaling, an upgrade, then the overlay on top.
+// TestApply follows docs/operate/deploy.md on a real control plane: the manifests, scaling, an upgrade, then the overlay on top.
 func TestApply(t *testing.T) {
 	if !*kubernetesFlag {
 		t.Skip("needs root and the programs of Kubernetes: run with -deploy.kubernetes")

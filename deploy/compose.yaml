@@ -1,5 +1,5 @@
 # A network of p2pnode peers on one machine: 3 bootstrappers, any number of
-# peers, and one with a gateway. The profile "cluster" adds three peers with ipfs-cluster. See docs/deploy.md.
+# peers, and one with a gateway. The profile "cluster" adds three peers with ipfs-cluster. See docs/operate/deploy.md.
 #
 #	deploy/compose up -d
 #	deploy/addresses compose > deploy/bootstrap.env

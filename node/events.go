@@ -24,7 +24,7 @@ const (
 	joinGrace = 30 * time.Second
 )
 
-// A condition is a state whose beginning is logged as an event; docs/logs.md lists them.
+// A condition is a state whose beginning is logged as an event; docs/operate/monitoring.md lists them.
 type condition struct {
 	name    string // "" while the state is not known
 	level   slog.Level

@@ -159,7 +159,7 @@ type Options struct {
 	Logger *slog.Logger
 
 	// TracerProvider records spans for adds and fetches whose context has a sampled
-	// span; nil turns tracing off. See docs/traces.md.
+	// span; nil turns tracing off. See docs/operate/monitoring.md.
 	TracerProvider trace.TracerProvider
 
 	// TracePeers holds the IDs of the peers that share traces with this node, or "*" for all.

@@ -1,5 +1,5 @@
 // Command testground simulates and measures networks of p2pnode nodes, in one process and in
-// virtual time. docs/simulation.md is its guide.
+// virtual time. docs/guides/simulate.md is its guide.
 //
 //	go run ./testground list
 //	go run ./testground run bootstrap -peers 300 -seed 7 -set uplink=20mbit -report out.html

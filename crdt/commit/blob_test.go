@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// blobVector is that of docs/private-format.md.
+// blobVector is that of docs/protocols/private-format.md.
 func blobVector() []byte {
 	data, _ := hex.DecodeString("0701551220447f5596fb0cd9e9b5b8e5d87cbcaad2e7fe28ddc00b4a6e2cef35930a109302000102030405060708090a0b0c0d0e0f000000000000000a05612e747874")
 	return data

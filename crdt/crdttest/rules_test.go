@@ -8,7 +8,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 )
 
-// The reference for private documents: the rules of docs/private-format.md by plain recursion, on sets of commits. It
+// The reference for private documents: the rules of docs/protocols/private-format.md by plain recursion, on sets of commits. It
 // shares no code with package authority.
 
 // version is a set of commits, by their numbers in a ledger.

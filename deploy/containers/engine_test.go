@@ -137,14 +137,14 @@ func (l lab) onEach(names []string, command string) string {
 	return l.until("printf '%%s\\n' %s | xargs -P0 -I@ bash -o pipefail -c 'docker exec @ p2pnode %s' | sort", strings.Join(names, " "), command)
 }
 
-// manual returns the lines of the block of commands in docs/deploy.md that contains a phrase.
+// manual returns the lines of the block of commands in docs/operate/deploy.md that contains a phrase.
 func (l lab) manual(phrase string) []string {
-	for i, block := range strings.Split(l.sh("cat docs/deploy.md"), "```") {
+	for i, block := range strings.Split(l.sh("cat docs/operate/deploy.md"), "```") {
 		if i%2 == 1 && strings.Contains(block, phrase) {
 			return strings.Split(strings.TrimSpace(strings.ReplaceAll(block, "20", strconv.Itoa(*peers))), "\n")
 		}
 	}
-	l.t.Fatalf("docs/deploy.md has no commands with %q", phrase)
+	l.t.Fatalf("docs/operate/deploy.md has no commands with %q", phrase)
 	return nil
 }
 

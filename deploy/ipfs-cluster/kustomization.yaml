@@ -1,4 +1,4 @@
-# The manifests of ../kubernetes, with a member of ipfs-cluster in every pod. See docs/deploy.md.
+# The manifests of ../kubernetes, with a member of ipfs-cluster in every pod. See docs/operate/deploy.md.
 #
 #	kubectl apply -k deploy/ipfs-cluster
 namespace: p2pnode

@@ -1,5 +1,5 @@
 // Package frame (inner: its API is not promised) is the wire format of the swarm protocol,
-// which transfers whole DAGs. docs/swarm-protocol.md specifies when each frame is sent. Block
+// which transfers whole DAGs. docs/protocols/swarm.md specifies when each frame is sent. Block
 // bytes are neither copied nor hashed.
 // It is public for historical reasons: programs use package exchange.
 //

@@ -4,7 +4,7 @@
 // This inner package is public only for compatibility. Use [github.com/p2pnode/p2pnode/exchange].
 //
 // It has no I/O, clock or goroutine: a driver feeds it events, with verified blocks, and runs its
-// actions. exchange/frame encodes the frames, and docs/swarm-protocol.md specifies them.
+// actions. exchange/frame encodes the frames, and docs/protocols/swarm.md specifies them.
 //
 // The life of a leaf:
 //

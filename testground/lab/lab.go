@@ -3,7 +3,7 @@
 //
 // A [Scenario] is ordinary Go code that starts peers, partitions, crashes and heals them, and checks what
 // they hold. [Test] runs one within go test. [Main] makes a program of some, with commands to run, replay,
-// compare and sweep them. docs/simulation.md is the guide.
+// compare and sweep them. docs/guides/simulate.md is the guide.
 //
 // # Virtual time
 //

@@ -20,7 +20,7 @@ func read(t *testing.T, path ...string) string {
 
 // TestGuide: the guide begins with the two examples.
 func TestGuide(t *testing.T) {
-	blocks := regexp.MustCompile("(?s)```go\n(.*?)```").FindAllStringSubmatch(read(t, "../../docs/simulation.md"), 2)
+	blocks := regexp.MustCompile("(?s)```go\n(.*?)```").FindAllStringSubmatch(read(t, "../../docs/guides/simulate.md"), 2)
 	for i, file := range []string{"board/board_test.go", "epidemic/main.go"} {
 		if len(blocks) < 2 || !strings.Contains(read(t, "examples", file), blocks[i][1]) {
 			t.Errorf("the guide's Go block %d is not an excerpt of %s", i+1, file)

@@ -16,7 +16,7 @@ import (
 
 // vectors reads the lines "name = hex" of the specification. A value may continue on indented lines.
 func vectors(t *testing.T) map[string][]byte {
-	page, err := os.ReadFile("../../../docs/private-format.md")
+	page, err := os.ReadFile("../../../docs/protocols/private-format.md")
 	must(t, err)
 	v := make(map[string][]byte)
 	for _, m := range regexp.MustCompile(`(?m)^(\w+) += ([0-9a-f]+(?:\r?\n +[0-9a-f]+)*)`).FindAllStringSubmatch(string(page), -1) {

@@ -1,4 +1,4 @@
-// Package docitem is the layout of a collection's items in a document (docs/document-protocol.md). Package docvalue reads
+// Package docitem is the layout of a collection's items in a document (docs/protocols/documents.md). Package docvalue reads
 // and writes items; package crdt needs their layout to undo moves and deletions.
 //
 // Invariant: any bytes parse as a move, so every state has one reading.

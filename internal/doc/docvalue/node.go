@@ -9,7 +9,7 @@
 //	op.go          the same difference as operations for apps; patch.go applies them
 //	json.go        the JSON form of values and operations, for the control API
 //
-// Collections are ordinary maps and registers of package crdt (docs/document-protocol.md), so they need no new format.
+// Collections are ordinary maps and registers of package crdt (docs/protocols/documents.md), so they need no new format.
 //
 // Invariant: a tree is a function of the document's state alone, and any state has one, whatever a member has written.
 package docvalue

@@ -2,12 +2,9 @@ package broken_test
 
 import (
 	"errors"
-	"fmt"
 	"go/format"
 	"os"
 	"path/filepath"
-	"slices"
-	"strings"
 	"testing"
 
 	"github.com/p2pnode/p2pnode/internal/testbed/broken"
@@ -51,23 +48,5 @@ func TestAnchorError(t *testing.T) {
 	}
 	if _, err := (broken.Bug{Edits: []broken.Edit{{File: "b.go"}}}).Files(dir); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("got %v", err)
-	}
-}
-
-// TestDocs: the list for people is this one.
-func TestDocs(t *testing.T) {
-	text, err := os.ReadFile(filepath.Join(root, "docs", "testing.md"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	rows := strings.Split(string(text), "\n")
-	for _, b := range broken.All() {
-		row := fmt.Sprintf("| `%s` | %s | `%s`, %d peers, seed %d |", b.Name, b.Doc, b.Scenario, b.Peers, b.Seed)
-		if b.Test != "" {
-			row = fmt.Sprintf("| `%s` | %s | `%s` of `%s` |", b.Name, b.Doc, b.Test, b.Package)
-		}
-		if !slices.Contains(rows, row) {
-			t.Errorf("it lacks\n%s", row)
-		}
 	}
 }

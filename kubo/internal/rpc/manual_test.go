@@ -13,7 +13,7 @@ import (
 
 // The table of calls in "Coming from Kubo" is exactly the command table.
 func TestManualListsEveryCall(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/coming-from-kubo.md")
+	page, err := os.ReadFile("../../../docs/reference/kubo.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -132,7 +132,7 @@ func (c CLI) usage() {
 	for _, a := range c.commands() {
 		fmt.Fprintf(c.Errs, "    %-8s %s\n", a.Name, a.Doc)
 	}
-	fmt.Fprintf(c.Errs, "\nRun %s COMMAND -h for its flags. p2pnode's docs/simulation.md is the guide.\n", c.name())
+	fmt.Fprintf(c.Errs, "\nRun %s COMMAND -h for its flags. p2pnode's docs/guides/simulate.md is the guide.\n", c.name())
 }
 
 func (c CLI) exit(ctx context.Context, err error) int {

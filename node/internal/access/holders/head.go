@@ -17,7 +17,7 @@ import (
 	"github.com/p2pnode/p2pnode/node/internal/routing/namesys"
 )
 
-// headProtocolID is a long poll for the head of a live ticket, between peers that have proven it. See docs/live-protocol.md.
+// headProtocolID is a long poll for the head of a live ticket, between peers that have proven it. See docs/protocols/live.md.
 //
 //	request: scope (16), the highest known sequence number (8), seconds to wait for a higher one (1)
 //	answer:  1 (1), length of the responder's head (2), that head, zeros; or only zeros to a peer without a proof

@@ -88,7 +88,7 @@ func TestEveryRouteIsListed(t *testing.T) {
 		}
 	}
 	// A test of the RPC server keeps this page equal to its commands.
-	families := regexp.MustCompile("(?m)^\\| `/([a-z/]*)` \\|([^|]*)").FindAllStringSubmatch(readFile(t, module+"docs/coming-from-kubo.md"), -1)
+	families := regexp.MustCompile("(?m)^\\| `/([a-z/]*)` \\|([^|]*)").FindAllStringSubmatch(readFile(t, module+"docs/reference/kubo.md"), -1)
 	for _, m := range families {
 		for _, call := range regexp.MustCompile("[a-z/]+").FindAllString(m[2], -1) {
 			if !listed["RPC "+m[1]+call] {

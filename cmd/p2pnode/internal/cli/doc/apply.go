@@ -101,7 +101,7 @@ func docApplyCommand(a *app) *cobra.Command {
 			return a.applied(b.EditDoc(cmd.Context(), args[0], a.Stdin, control.EditOptions{Base: string(base), Unit: unit}))
 		})
 	cmd.Long = "Apply a JSON array of operations from standard input as one edit, and print the new version. The\n" +
-		"actions are set, assign, delete, splice, add, insert and move; docs/control-api.md defines them."
+		"actions are set, assign, delete, splice, add, insert and move; docs/reference/control-api.md defines them."
 	cmd.Flags().Var(&base, "base", "the version that the operations refer to (default: the latest)")
 	cmd.Flags().StringVar(&unit, "unit", "", unitUsage)
 	return cmd

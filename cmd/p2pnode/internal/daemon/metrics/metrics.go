@@ -1,7 +1,7 @@
 // Package metrics serves Prometheus metrics and the liveness and readiness checks. It exports the
 // node's own counters, and measures only the gateway's requests itself.
 //
-// Names that begin with p2pnode_ are stable, for dashboards and alerts. docs/metrics.md lists them.
+// Names that begin with p2pnode_ are stable, for dashboards and alerts. docs/reference/counters.md lists them.
 package metrics
 
 import (

@@ -113,7 +113,7 @@ func TestMissingBytesAreNoDamage(t *testing.T) {
 	}
 }
 
-// The vector of docs/private-format.md.
+// The vector of docs/protocols/private-format.md.
 const (
 	vectorKey   = "\x00\x01\x02\x03\x04\x05\x06\x07\x08\x09\x0a\x0b\x0c\x0d\x0e\x0f"
 	vectorPlain = "attachment"
