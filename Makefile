@@ -15,7 +15,7 @@ check: ## required for every commit
 test:
 	$(GO) test ./...
 
-# make release VERSION=0.2.0 puts archives, packages for Linux and checksums into dist/.
+# make release VERSION=0.3.0 puts archives, packages for Linux and checksums into dist/.
 release:
 	cd deploy/release && $(GO) run . -version "$(VERSION)" -out ../../dist
 
@@ -77,22 +77,38 @@ fuzz:
 bench:
 	$(GO) test -run '^$$' -bench . -benchmem ./...
 
+# The generated tables of docs/reference. Two tests write one page, so they run in turn.
+.PHONY: manual recording
+manual:
+	P2PNODE_REWRITE=1 $(GO) test -p 1 -count=1 -run '^TestManualTable$$' ./control ./cmd/p2pnode/internal/cli \
+		./cmd/p2pnode/internal/daemon/config ./cmd/p2pnode/internal/daemon/metrics
+
+# The README's recording of share and get.
+recording:
+	$(GO) build -o dist/p2pnode ./cmd/p2pnode
+	$(GO) run ./testground/internal/recording dist/p2pnode docs/images/share.svg
+
+# The benchmarks save their complete tables in dist; docs/benchmarks.md quotes them.
+versus bench-exchange attacks reach bench-crdt: | dist
+dist:
+	mkdir dist
+
 # Side by side with Kubo, croc, and the installed syncthing and rsync.
 # The rows in network namespaces need root on Linux. SCALE=1 adds a file
 # of 10 GiB, which needs twice that on disk.
 versus:
-	$(GO) run ./testground/internal/bench/versus $(if $(SCALE),-scale) -out docs/benchmarks/versus.md
+	$(GO) run ./testground/internal/bench/versus $(if $(SCALE),-scale) -out dist/versus.md
 
 # The exchange against the bandwidth bound and boxo, in simulated networks.
 bench-exchange:
-	$(GO) run ./testground bench -out docs/benchmarks/exchange.md
+	$(GO) run ./testground bench -out dist/exchange.md
 
 # Sybil, eclipse and invalid-data attacks: five seeds, compared with the stock libraries. KEEP caches runs, so
 # the target can be interrupted; ONLY selects attacks by a part of their name.
 KEEP ?= $(or $(TMPDIR),/tmp)/attacks-$(shell git rev-parse --short HEAD)
 ONLY ?=
 attacks:
-	$(GO) run ./testground attacks -jobs 2 -keep "$(KEEP)" -only "$(ONLY)" -out docs/benchmarks/attacks.md
+	$(GO) run ./testground attacks -jobs 2 -keep "$(KEEP)" -only "$(ONLY)" -out dist/attacks.md
 
 # The same once, in smaller networks: each criterion, and how many hold.
 attacks-smoke:
@@ -103,11 +119,11 @@ attacks-smoke:
 TABLES ?= newcomers events exchanges
 reach: KEEP = $(or $(TMPDIR),/tmp)/reach-$(shell git rev-parse --short HEAD)
 reach:
-	for t in $(TABLES); do $(GO) run ./testground reach -table $$t -keep "$(KEEP)" -only "$(ONLY)" -out docs/benchmarks/reach.md || exit; done
+	for t in $(TABLES); do $(GO) run ./testground reach -table $$t -keep "$(KEEP)" -only "$(ONLY)" -out dist/reach.md || exit; done
 
 # Documents compared with Yjs, Loro and Automerge, which npm installs and Node.js 20 runs, and go-ds-crdt.
 bench-crdt:
-	$(GO) run ./testground/internal/bench/crdt -out docs/benchmarks/crdt.md
+	$(GO) run ./testground/internal/bench/crdt -out dist/crdt.md
 	$(GO) run ./testground/internal/bench/crdt -private -n 9
 
 # Web links at full size, as root on Linux. It needs 20 GiB of disk, and Debian's chromium, firefox-esr, curl, caddy,
@@ -143,7 +159,7 @@ operate:
 	$(GO) test -count=1 -timeout 30m ./deploy -run TestApply -deploy.kubernetes
 	$(GO) test -count=1 -timeout 2h ./testground/internal/campaign/durability -run TestStorageLimit -v -durability.load 1h
 
-# docs/deploy.md on a real Docker engine, then partitions, crashes and an upgrade. It tests the current commit, and pulls
+# docs/operate/deploy.md on a real Docker engine, then partitions, crashes and an upgrade. It tests the current commit, and pulls
 # no image. CLUSTER names a folder with ipfs-cluster-service and ipfs-cluster-ctl; without it, their profile is skipped.
 .PHONY: containers
 containers:

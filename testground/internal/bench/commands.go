@@ -1,4 +1,4 @@
-// Package bench makes the tables of docs/benchmarks from simulated runs and from real daemons.
+// Package bench makes the tables of docs/benchmarks.md from simulated runs and from real daemons.
 package bench
 
 import "github.com/p2pnode/p2pnode/testground/internal/runner"
