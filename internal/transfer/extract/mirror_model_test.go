@@ -41,6 +41,7 @@ func (h *history) follow(f *follower) {
 		}
 		h.odds = 5 + h.IntN(100)
 		h.tryVersion(f)
+		closeOrphans()
 		h.wantPrecious(true)
 	}
 	h.odds, f.limit = 0, 0

@@ -65,6 +65,13 @@ type history struct {
 
 var errKilled = errors.New("killed")
 
+// closeOrphans closes the files that errKilled has left open, as a real kill does. Only Windows minds them.
+func closeOrphans() {
+	if runtime.GOOS == "windows" {
+		runtime.GC()
+	}
+}
+
 func (h *history) play() {
 	all := layouts()
 	h.layout = all[slices.Sorted(maps.Keys(all))[h.IntN(len(all))]]
@@ -244,9 +251,7 @@ func (h *history) attempt() (done Result, err error) {
 	defer func() {
 		if cause := recover(); cause == errKilled {
 			err = errKilled
-			if runtime.GOOS == "windows" {
-				runtime.GC() // closes its files, as a real kill does
-			}
+			closeOrphans()
 		} else if cause != nil {
 			panic(cause)
 		}
