@@ -31,10 +31,14 @@ type machine struct {
 }
 
 func (m machine) command(args []string) process.Command {
-	return process.Command{Path: m.program[0], Args: slices.Concat(m.program[1:], args), Dir: m.dir, Env: []string{
+	env := []string{
 		"P2PNODE_REPO=repo", "P2PNODE_NETWORK=tour", "P2PNODE_MDNS=false", "P2PNODE_GATEWAY=127.0.0.1:0",
-		"XDG_CACHE_HOME=" + filepath.Join(m.dir, "cache"), "P2PNODE_LISTEN=/ip4/127.0.0.1/tcp/0,/ip4/127.0.0.1/udp/0/quic-v1",
-	}}
+		"P2PNODE_LISTEN=/ip4/127.0.0.1/tcp/0,/ip4/127.0.0.1/udp/0/quic-v1",
+	}
+	if !strings.HasSuffix(m.program[len(m.program)-1], ".exe") { // wine.sh keeps its own files there
+		env = append(env, "XDG_CACHE_HOME="+filepath.Join(m.dir, "cache"))
+	}
+	return process.Command{Path: m.program[0], Args: slices.Concat(m.program[1:], args), Dir: m.dir, Env: env}
 }
 
 func (m machine) check(err error) {
