@@ -16,6 +16,9 @@ const (
 	pollPauseMin = 2 * time.Second
 	// pollShare is the ratio of a pause to a scan. It leaves the node a third of 1% of a core.
 	pollShare = 150
+	// promptPauseMax is the pause beyond which that ratio doubles. In such a large folder the mean scan
+	// costs far more than the cheapest.
+	promptPauseMax = 10 * time.Second
 	// retryPauseMax bounds the pause after repeated failures, each of which may read whole files.
 	retryPauseMax = time.Minute
 )
@@ -33,4 +36,7 @@ func (p *pace) note(began time.Duration) {
 	p.scans++
 }
 
-func (p *pace) pause() time.Duration { return max(pollPauseMin, pollShare*slices.Min(p.took[:])) }
+func (p *pace) pause() time.Duration {
+	pause := max(pollPauseMin, pollShare*slices.Min(p.took[:]))
+	return pause + max(0, pause-promptPauseMax)
+}
