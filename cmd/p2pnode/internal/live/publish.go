@@ -29,6 +29,8 @@ const (
 	roundsMax = 24
 	// surveyPeriod is the number of polls between two checks of in-place files, each of which costs several scans.
 	surveyPeriod = 64
+	// hintGainMax is the factor by which hints may shorten a pause. It bounds the cost of a folder that keeps changing.
+	hintGainMax = 10
 	// warningsMax bounds the warnings that are remembered so as not to be repeated.
 	warningsMax = 1000
 )
@@ -82,11 +84,15 @@ func OpenPublisher(o PublishOptions) (*Publisher, error) {
 	if locked, err := p.lock.TryLock(); !locked && err == nil { // another user's repo has no room for a lock
 		return nil, fmt.Errorf("share %s: another share --live is publishing it; stop that one first", o.Add.Share.Live)
 	}
+	p.o.Watch.Hints = scan.OpenHints()
 	return p, nil
 }
 
 // Close ends the publishing. The share stays.
-func (p *Publisher) Close() error { return p.lock.Close() }
+func (p *Publisher) Close() error {
+	p.o.Watch.Hints.Close()
+	return p.lock.Close()
+}
 
 func (p *Publisher) warn(format string, args ...any) {
 	if text := fmt.Sprintf(format, args...); !p.warned[text] && len(p.warned) < warningsMax {
@@ -97,13 +103,21 @@ func (p *Publisher) warn(format string, args ...any) {
 
 // Run publishes each change after a first Publish, until ctx or the ticket ends. It outlasts other failures.
 func (p *Publisher) Run(ctx context.Context, published func(Published) error) error {
-	failures, reported := 0, ""
-	for polls := 1; backoff.Sleep(ctx, max(p.pace.pause(), backoff.Delay(pollPauseMin, retryPauseMax, failures))); polls++ {
+	failures, reported, hints := 0, "", p.o.Watch.Hints
+	for polls := 1; ; polls++ {
+		hinted := rest(ctx, max(p.pace.pause(), backoff.Delay(pollPauseMin, retryPauseMax, failures)), hints)
+		if ctx.Err() != nil {
+			return nil
+		}
 		if p.o.Add.InPlace && polls%surveyPeriod == 0 {
 			p.doubtUnserved(ctx)
 		}
 		before := p.last.Cid
 		v, err := p.Publish(ctx)
+		hints = p.o.Watch.Hints
+		if err != nil || hinted && v.Cid == "" {
+			hints = nil // so a busy file that is excluded at most doubles the scans
+		}
 		switch {
 		case errors.Is(err, ErrEnded):
 			return err
@@ -122,7 +136,18 @@ func (p *Publisher) Run(ctx context.Context, published func(Published) error) er
 			}
 		}
 	}
-	return nil
+}
+
+// rest waits for a pause, and reports whether a hint has ended it early.
+func rest(ctx context.Context, pause time.Duration, hints *scan.Hints) bool {
+	step := max(pollPauseMin, pause/hintGainMax)
+	for ; pause > step && backoff.Sleep(ctx, step); pause -= step {
+		if hints.Take() {
+			return true
+		}
+	}
+	backoff.Sleep(ctx, pause)
+	return false
 }
 
 // describe returns an error with its remedy.

@@ -30,6 +30,8 @@ type Watch struct {
 	OnUnreadable func(name string, err error)
 	// AllowDeletes accepts the loss of a disk below the folder.
 	AllowDeletes bool
+	// Hints, if not nil, cover the scanned folders.
+	Hints *Hints
 
 	scans, folders int // count toward relistPeriod
 }
@@ -38,6 +40,7 @@ type lazyRules func() (ignore.Rules, error)
 
 // Scan returns the tree as it is now, or last itself if nothing has changed. last may be nil. It reads no content.
 func (w *Watch) Scan(ctx context.Context, last *Node) (*Node, error) {
+	w.Hints.Take() // this scan finds those changes
 	w.scans++
 	w.folders = w.scans
 	before, err := os.Stat(w.Path)
@@ -60,7 +63,8 @@ func (w *Watch) folder(ctx context.Context, dir string, info fs.FileInfo, last *
 	rules = sync.OnceValues(rules)
 	names, err := last.names(), context.Cause(ctx)
 	w.folders++
-	if err == nil && (!n.Stamp.matches(last.Stamp) || n.Stamp.isCoarse() || w.Ignore.Git || w.folders%relistPeriod == 0) {
+	if err == nil && (w.scans == 1 || !n.Stamp.matches(last.Stamp) || n.Stamp.isCoarse() || w.Ignore.Git || w.folders%relistPeriod == 0) {
+		w.Hints.watch(dir)
 		names, err = list(dir, rules)
 	}
 	if err != nil {
