@@ -67,8 +67,8 @@ func streamingPeak(before, now heapStats) uint64 {
 	return max(before.peak, now.live)
 }
 
-// gcPercent holds the heap's goal steady while a stream's queues fill and drain: a lower goal would cost collections and
-// page faults, and save nothing at the peak. No collection scans more bytes than were allocated since the last one.
+// gcPercent holds the heap's goal steady while a stream's queues fill and drain, which trades some memory for far
+// fewer collections and page faults. No collection scans more bytes than were allocated since the last one.
 func gcPercent(now heapStats) int {
 	if now.peak == 0 {
 		return gcPercentDefault
