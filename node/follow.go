@@ -9,6 +9,7 @@ import (
 
 	"github.com/ipfs/go-cid"
 
+	"github.com/p2pnode/p2pnode/dht"
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
 	"github.com/p2pnode/p2pnode/node/internal/access/holders"
@@ -18,6 +19,9 @@ import (
 
 // The pause between two lookups of a followed name doubles between these bounds while the name does not change.
 const namePauseMin, namePauseMax = 2 * time.Second, 30 * time.Second
+
+// A new node gets joinTimeMax to meet its first DHT server, and repeats a name's lookup after each joinPause.
+const joinTimeMax, joinPause = 10 * time.Second, 250 * time.Millisecond
 
 // Errors of Newest and Follow.
 var (
@@ -83,6 +87,9 @@ func (n *Node) Newest(ctx context.Context, ref string) (Version, error) {
 
 func (n *Node) newestOfName(ctx context.Context, name namesys.Path) (Version, error) {
 	value, sequence, err := n.names.Newest(ctx, name)
+	for errors.Is(err, dht.ErrNoPeers) && time.Since(n.began) < joinTimeMax && backoff.Sleep(ctx, joinPause) {
+		value, sequence, err = n.names.Newest(ctx, name)
+	}
 	if err != nil {
 		return Version{}, err
 	}

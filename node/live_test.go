@@ -171,6 +171,9 @@ func TestLivePublicName(t *testing.T) {
 	text := publishText(t, publisher, "one", node.ShareOptions{Public: true})
 	name := "/ipns/" + parsed(t, text).Root.String()
 	startFollowing(t, mirror, name).await("one")
+	if _, err := unrelayed(t, node.Options{Bootstrap: publisher.Addrs()}).Newest(t.Context(), name); err != nil {
+		t.Errorf("a node that has just started: %v", err)
+	}
 	ok(mirror.PinNewest(t.Context(), name, "", nil))
 	publishText(t, publisher, "two", node.ShareOptions{Update: true})
 	two := startFollowing(t, unrelayed(t, node.Options{}), text).await("two").Cid
