@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"maps"
+	"math/bits"
 	"math/rand/v2"
 	"runtime"
 	"strings"
@@ -88,7 +89,8 @@ func TestOverheadIsCloseToTheHeap(t *testing.T) {
 		before := live()
 		loaded := restored(t, r)
 		used, counted := live()-before, loaded.Overhead()
-		if counted != r.Overhead() || counted < used*2/3 || counted > used*3/2 {
+		wide := used * 64 / bits.UintSize // Overhead counts 64-bit words on every system
+		if counted != r.Overhead() || counted < used*2/3 || counted > wide*3/2 {
 			t.Errorf("%s: the overhead is %d bytes, and %d after a restart, which takes %d", name, r.Overhead(), counted, used)
 		}
 	}
