@@ -172,6 +172,7 @@ func (r *row) provide(ctx context.Context, it item) (err error) {
 			return err
 		}
 	}
+	r.dht.crowded.note(it.hash, r.near.crowded != nil)
 	reach, err := r.near.send(ctx, it, self)
 	if err != nil {
 		return err

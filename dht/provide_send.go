@@ -20,7 +20,7 @@ import (
 type nearby struct {
 	region    keyspace.Region
 	peers     []peer.ID // those of region, then others that a cross-check has chosen
-	wide      bool      // they are all for one record, whose region Sybils crowd
+	crowded   *region   // if not nil, they are all of this region, and each gets every record
 	sender    *orderedSender
 	messenger *pb.ProtocolMessenger
 }
@@ -32,8 +32,8 @@ func (d *DHT) lookupNearby(ctx context.Context, c *core, it item) (nearby, error
 	if err != nil {
 		return nearby{}, err
 	}
-	peers, wide := d.widen(ctx, c, it.hash, peers)
-	if wide && ctx.Err() != nil {
+	peers, crowded := d.widen(ctx, c, it.hash, peers)
+	if crowded != nil && ctx.Err() != nil {
 		return nearby{}, ctx.Err()
 	}
 	if len(peers) == 0 {
@@ -53,8 +53,7 @@ func (d *DHT) lookupNearby(ctx context.Context, c *core, it item) (nearby, error
 	if err != nil {
 		return nearby{}, err
 	}
-	d.crowded.note(it.hash, wide)
-	return nearby{keyspace.NewRegion(it.key, keys, replicas), peers, wide, sender, m}, nil
+	return nearby{keyspace.NewRegion(it.key, keys, replicas), peers, crowded, sender, m}, nil
 }
 
 // nearest returns the peers nearest to a hash, and others that a cross-check has chosen. Dead or invented
@@ -84,7 +83,10 @@ func (d *DHT) nearest(ctx context.Context, c *core, hash multihash.Multihash) (n
 
 // serves reports whether the nearest peers of a key are among these.
 func (n *nearby) serves(k keyspace.Key) bool {
-	return len(n.peers) > 0 && !n.wide && n.region.Exact(k) >= min(reuseMin, len(n.peers))
+	if n.crowded != nil {
+		return n.crowded.standsFor(k)
+	}
+	return len(n.peers) > 0 && n.region.Exact(k) >= min(reuseMin, len(n.peers))
 }
 
 // leave ends the streams.
@@ -98,7 +100,7 @@ func (n *nearby) leave() {
 func (n *nearby) nearest(k keyspace.Key) []int {
 	order := n.region.Nearest(k)
 	others := len(order)
-	if !n.wide {
+	if n.crowded == nil {
 		order = order[:min(len(order), replicas)]
 	}
 	for i := others; i < len(n.peers); i++ {

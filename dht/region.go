@@ -43,6 +43,9 @@ func (r region) radius() float64 { return replicas / float64(r.size) }
 // bits is the length of the prefix of the smallest subtree that holds the region.
 func (r region) bits() int { return max(0, bits.Len(uint(r.size/replicas))-1) }
 
+// standsFor reports whether the region of k shares at least seven eighths with this one.
+func (r region) standsFor(k keyspace.Key) bool { return keyspace.Distance(r.key, k) < r.radius()/8 }
+
 // crowdedBy reports whether the nearest peers are nearer to the key than chance explains.
 func (r region) crowdedBy(near []peer.ID) bool {
 	return r.size > 0 && farthest(r.key, near) < crowdedShare*r.radius()
@@ -71,11 +74,11 @@ func (d *DHT) crowdedRegion(ctx context.Context, c *core, key keyspace.Key, near
 }
 
 // widen returns the peers that should have the records of a hash: the nearest, or all of the region if
-// they crowd it.
-func (d *DHT) widen(ctx context.Context, c *core, hash multihash.Multihash, near []peer.ID) (peers []peer.ID, wide bool) {
+// they crowd it. Only then does it return that region.
+func (d *DHT) widen(ctx context.Context, c *core, hash multihash.Multihash, near []peer.ID) (peers []peer.ID, _ *region) {
 	r, crowded := d.crowdedRegion(ctx, c, keyspace.Of(hash), near)
 	if !crowded {
-		return near, false
+		return near, nil
 	}
 	peers = slices.DeleteFunc(slices.Clone(near), func(p peer.ID) bool { return !connected(c, p) })
 	var mu sync.Mutex // guards peers
@@ -85,7 +88,7 @@ func (d *DHT) widen(ctx context.Context, c *core, hash multihash.Multihash, near
 		peers = append(peers, p)
 	})
 	d.log.Debug("provide to the whole region of a possible Sybil cluster", "hash", hash.B58String(), "peers", len(peers))
-	return peers, true
+	return peers, &r
 }
 
 // regionProviders are those that the peers of a crowded region know. They are asked when the lookup

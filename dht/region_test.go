@@ -6,9 +6,11 @@ import (
 	"crypto/rand"
 	"slices"
 	"strconv"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/ipfs/go-cid"
 	pb "github.com/libp2p/go-libp2p-kad-dht/pb"
 	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/host"
@@ -196,6 +198,47 @@ func TestCrowdAmongManyRecords(t *testing.T) {
 		time.Sleep(2 * interval)
 		if h := owner.Health(); !slices.Contains(h.Crowded, all[0]) {
 			t.Errorf("the record was not sent to its whole region; %d others were", len(h.Crowded))
+		}
+	})
+}
+
+// Neighbouring CIDs in a crowded region share its survey.
+func TestManyRecordsInCrowd(t *testing.T) {
+	testbed.Long(t)
+	inLab(t, func(t *testing.T, l *lab) {
+		nodes := l.grow(40)
+		centre := cidOf(t, "centre").Hash()
+		var all []cidCid
+		for i := 0; len(all) < 200; i++ {
+			if c := cidOf(t, strconv.Itoa(i)); keyspace.CommonPrefixLen(keyspace.Of(centre), keyspace.Of(c.Hash())) >= 6 {
+				all = append(all, c)
+			}
+		}
+		crowd := l.crowd(centre, 20, nodes)
+		var answer pb.Message
+		for _, h := range crowd {
+			defer h.Close()
+			answer.CloserPeers = append(answer.CloserPeers, pb.RawPeerInfosToPBPeers([]peer.AddrInfo{*host.InfoFromHost(h)})...)
+		}
+		var lookups atomic.Int64
+		answerAll(crowd[0], func(m *pb.Message) *pb.Message {
+			if m.GetType() == pb.Message_FIND_NODE && slices.Contains(all, cid.NewCidV1(all[0].Type(), m.GetKey())) {
+				lookups.Add(1)
+			}
+			return &answer
+		})
+		time.Sleep(time.Minute)
+		if err := nodes[0].Provide(t.Context(), all...); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(3 * time.Minute)
+		if n := lookups.Load(); n == 0 || n > 20 {
+			t.Errorf("%d lookups for %d CIDs, want 1 to 20", n, len(all))
+		}
+		for _, c := range all {
+			if n := holders(t, nodes, c.Hash(), nodes[0]); n < 3 {
+				t.Fatalf("%d honest peers have the record of %s, want at least 3", n, c)
+			}
 		}
 	})
 }
