@@ -53,7 +53,7 @@ func (v *versus) provide(ctx context.Context) error {
 	for i := range v.n {
 		dir := filepath.Join(v.dir, fmt.Sprint("provide", i))
 		p := nodeProvider(v.ours, dir+"-ours")
-		if err := v.provideOnce(ctx, p, c, &ours); err != nil {
+		if err := v.provideOnce(ctx, p, c, i, &ours); err != nil {
 			return fmt.Errorf("p2pnode: %w", err)
 		}
 		config := map[string]any{"Routing.Type": "dht", "Provide.Strategy": "roots"}
@@ -61,7 +61,7 @@ func (v *versus) provide(ctx context.Context) error {
 		if v.table.paired {
 			p = nodeProvider(v.kubo, dir+"-before")
 		}
-		if err := v.provideOnce(ctx, p, c, &kubo); err != nil {
+		if err := v.provideOnce(ctx, p, c, i, &kubo); err != nil {
 			return fmt.Errorf("kubo: %w", err)
 		}
 	}
@@ -75,8 +75,8 @@ func (v *versus) provide(ctx context.Context) error {
 	return nil
 }
 
-func (v *versus) provideOnce(ctx context.Context, p provider, c catalogue, costs *provideCosts) (err error) {
-	servers, err := openDHTServers(provideServers, c.hashes)
+func (v *versus) provideOnce(ctx context.Context, p provider, c catalogue, seed int, costs *provideCosts) (err error) {
+	servers, err := openDHTServers(provideServers, seed, c.hashes)
 	if err != nil {
 		return err
 	}

@@ -2,6 +2,7 @@ package main
 
 import (
 	"errors"
+	"math/rand/v2"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -9,6 +10,7 @@ import (
 	"github.com/libp2p/go-libp2p"
 	"github.com/libp2p/go-libp2p-kad-dht/amino"
 	pb "github.com/libp2p/go-libp2p-kad-dht/pb"
+	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
 	libpeer "github.com/libp2p/go-libp2p/core/peer"
@@ -37,14 +39,17 @@ type dhtServer struct {
 	key  keyspace.Key
 }
 
-// openDHTServers starts count servers that expect records of the hashes.
-func openDHTServers(count int, hashes []string) (*dhtServers, error) {
+// openDHTServers starts count servers that expect records of the hashes. The seed decides their IDs, and so
+// the regions that chance crowds.
+func openDHTServers(count, seed int, hashes []string) (*dhtServers, error) {
 	d := &dhtServers{provided: make(chan struct{}), waiting: make(map[string][]int)}
 	for _, h := range hashes {
 		d.waiting[h] = nil
 	}
+	random := rand.NewChaCha8([32]byte{byte(seed)})
 	for range count {
-		h, err := libp2p.New(libp2p.ListenAddrStrings("/ip4/127.0.0.1/tcp/0"), libp2p.DisableRelay(),
+		key, _, _ := crypto.GenerateEd25519Key(random) // which never runs dry
+		h, err := libp2p.New(libp2p.Identity(key), libp2p.ListenAddrStrings("/ip4/127.0.0.1/tcp/0"), libp2p.DisableRelay(),
 			libp2p.DisableMetrics(), libp2p.ResourceManager(&network.NullResourceManager{}))
 		if err != nil {
 			return nil, errors.Join(err, d.close())
