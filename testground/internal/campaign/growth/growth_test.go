@@ -26,7 +26,7 @@ type cost [len(units)]int64
 
 var units = [...]string{"blocks read", "keys read", "allocations"}
 
-// roundsMax bounds the repetitions of the table. Background work only ever adds to a count, so a row's cost is its
+// roundsMax bounds the repetitions of the table. Background work adds to a count, so a row's cost is its
 // lowest, and a row that seems to have grown is measured again.
 const roundsMax = 8
 
@@ -145,8 +145,18 @@ func (w *world) round(rows []row, lowest []cost) (costs []cost) {
 	return costs
 }
 
-// excesses describes the rows whose cost has grown more than it may.
-func excesses(rows []row, kind string, before, after []cost) (list []string) {
+// settle repeats the rows while their costs are suspect, and returns the lowest.
+func (w *world) settle(rows []row, suspect func([]cost) []string) []cost {
+	costs := w.round(rows, w.round(rows, nil))
+	for i := 2; i < roundsMax && suspect(costs) != nil; i++ {
+		costs = w.round(rows, costs)
+	}
+	return costs
+}
+
+// excesses describes the rows whose cost has grown more than it may. If later has the costs beside as much new content
+// again, the growth must go on. A single step is a timer's work that has moved from one row to another.
+func excesses(rows []row, kind string, before, after, later []cost) (list []string) {
 	added := int64(9 * *size)
 	// A read for every second new item fails, as do two allocations for each. Badger allocates more for a key in a
 	// table than for one in memory, hence the factor.
@@ -157,7 +167,8 @@ func excesses(rows []row, kind string, before, after []cost) (list []string) {
 			factor = 13
 		}
 		for unit, name := range units {
-			if r.peer == "self" && after[i][unit] > factor*before[i][unit]+slack[unit] {
+			goesOn := later == nil || 2*(later[i][unit]-after[i][unit]) > after[i][unit]-before[i][unit]
+			if r.peer == "self" && goesOn && after[i][unit] > factor*before[i][unit]+slack[unit] {
 				list = append(list, fmt.Sprintf("%s: %d %s, and %d beside ten times the %s", r, before[i][unit], name, after[i][unit], kind))
 			}
 		}
@@ -175,17 +186,20 @@ func grow(t *testing.T, rows []row, kinds ...string) {
 	var failures []string
 	for _, kind := range kinds {
 		must(t, w.filler().add(t.Context(), kind, 9**size))
-		after := w.round(rows, w.round(rows, nil))
-		for i := 2; i < roundsMax && excesses(rows, kind, before, after) != nil; i++ {
-			after = w.round(rows, after)
+		after := w.settle(rows, func(after []cost) []string { return excesses(rows, kind, before, after, nil) })
+		if suspects := excesses(rows, kind, before, after, nil); suspects != nil {
+			t.Log("adding more to confirm:", suspects)
+			must(t, w.filler().add(t.Context(), kind, 9**size))
+			later := w.settle(rows, func(later []cost) []string { return excesses(rows, kind, before, after, later) })
+			failures, after = append(failures, excesses(rows, kind, before, after, later)...), later
 		}
-		failures, before = append(failures, excesses(rows, kind, before, after)...), after
-	}
-	for i, r := range rows {
-		t.Logf("%7d  %s", before[i], r)
+		before = after
 	}
 	for _, f := range failures {
 		t.Error(f)
+	}
+	for i, r := range rows {
+		t.Logf("%7d  %s", before[i], r)
 	}
 }
 
@@ -215,11 +229,11 @@ func TestGrowth(t *testing.T) {
 			return w.round(rows, lowest)
 		}
 		before, after := round(*size, nil), round(10**size, nil)
-		for i := 1; i < roundsMax && excesses(rows, "content", before, after) != nil; i++ {
+		for i := 1; i < roundsMax && excesses(rows, "content", before, after, nil) != nil; i++ {
 			after = round(10**size, after)
 		}
 		t.Log(before, after)
-		for _, f := range excesses(rows, "content", before, after) {
+		for _, f := range excesses(rows, "content", before, after, nil) {
 			t.Error(f)
 		}
 	})
