@@ -35,17 +35,14 @@ func (n *Node) openAttachments(ctx context.Context, fetchAll bool) (err error) {
 	return err
 }
 
-// connectAttachments gives the attachments the documents and the network, as far as the node has them.
-func (n *Node) connectAttachments() {
-	if n.docs == nil {
+// serveAttachments connects the attachments to the network, if the node has documents.
+func (n *Node) serveAttachments() {
+	if _, err := n.Docs(); err != nil {
 		return
 	}
-	n.attachments.Follow(n.docs)
-	if n.exchange != nil {
-		stop := n.attachments.Serve(n.host, n.exchange)
-		n.closers = append(n.closers, func() error { stop(); return nil })
-		n.background("attachments", n.attachments.Run)
-	}
+	stop := n.attachments.Serve(n.host, n.exchange)
+	n.closers = append(n.closers, func() error { stop(); return nil })
+	n.background("attachments", n.attachments.Run)
 }
 
 // mayServe reports whether a peer may have a block.

@@ -14,6 +14,7 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore"
 	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/node/internal/access/attach"
 	"github.com/p2pnode/p2pnode/node/internal/host/internet"
 	"github.com/p2pnode/p2pnode/node/internal/host/p2phost"
 )
@@ -21,66 +22,91 @@ import (
 // ErrKeyType means that the node's key is not Ed25519, which editing documents requires.
 var ErrKeyType = errors.New("key is not Ed25519")
 
-// Docs returns the node's documents. The error is ErrKeyType or ErrClosed.
+// Docs returns the node's documents. The error is ErrKeyType or ErrClosed. An offline node reads the list of its
+// documents at the first call, which may also fail.
 func (n *Node) Docs() (*replica.Replica, error) {
 	if err := n.life.Err(); err != nil {
 		return nil, fmt.Errorf("open documents: %w", err)
 	}
-	if n.docs == nil {
-		return nil, fmt.Errorf("open documents: %w", ErrKeyType)
-	}
-	return n.docs, nil
+	return n.docs.open(context.Background())
 }
 
-// openDocs opens the documents. Nothing runs yet.
-func (n *Node) openDocs(ctx context.Context, k crypto.PrivKey, o Options) error {
-	if k.Type() != crypto.Ed25519 {
+// documents opens a replica at its first use, so that a command on files does not pay for the list of documents.
+type documents struct {
+	options     replica.Options
+	attachments *attach.Set
+	serving     chan struct{} // closed when the replica answers peers
+
+	mu      sync.Mutex // guards the following fields
+	replica *replica.Replica
+	refusal error // ErrKeyType or ErrClosed
+}
+
+func (n *Node) prepareDocs(k crypto.PrivKey, o Options) {
+	d := &documents{attachments: n.attachments, serving: make(chan struct{})}
+	raw, err := k.Raw()
+	if err != nil || k.Type() != crypto.Ed25519 {
+		d.refusal = ErrKeyType
+	}
+	d.options = replica.Options{Store: n.guardedState(), Key: ed25519.PrivateKey(raw), Window: o.DocWindow, Host: n.host,
+		Judge: p2phost.DocsJudge{Book: n.scores}, BeforePrivate: n.upgrade, Keep: n.keepOptions(o), Logger: o.Logger,
+		OnServing: sync.OnceFunc(func() { close(d.serving) })}
+	if n.topics != nil {
+		d.options.Topics, d.options.Locator = n.topics, internet.Members{Documents: n.topics, DHT: n.dht}
+	}
+	n.docs, n.closers = d, append(n.closers, d.close)
+}
+
+// open returns the replica. One that was opened is returned after close too.
+func (d *documents) open(ctx context.Context) (_ *replica.Replica, err error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.replica != nil {
+		return d.replica, nil
+	}
+	if d.refusal != nil {
+		return nil, fmt.Errorf("open documents: %w", d.refusal)
+	}
+	d.attachments.Load()
+	if d.replica, err = replica.Open(ctx, d.options); err == nil {
+		d.attachments.Follow(d.replica)
+	}
+	return d.replica, err
+}
+
+// close closes the replica from a goroutine of its own. It refuses to be closed from within
+// the function of an Update, but the state beneath it is closed next in any case.
+func (d *documents) close() error {
+	d.mu.Lock()
+	r := d.replica
+	d.refusal = ErrClosed
+	d.mu.Unlock()
+	if r == nil {
 		return nil
 	}
-	raw, err := k.Raw()
-	if err != nil {
-		return fmt.Errorf("open documents: %w", err)
-	}
-	r := replica.Options{Store: n.guardedState(), Key: ed25519.PrivateKey(raw), Window: o.DocWindow, Host: n.host, Judge: p2phost.DocsJudge{Book: n.scores}, BeforePrivate: n.upgrade, Keep: n.keepOptions(o), Logger: o.Logger}
-	n.docsServing = make(chan struct{})
-	r.OnServing = sync.OnceFunc(func() { close(n.docsServing) })
-	if n.topics != nil {
-		r.Topics, r.Locator = n.topics, internet.Members{Documents: n.topics, DHT: n.dht}
-	}
-	if n.docs, err = replica.Open(ctx, r); err != nil {
-		return err
-	}
-	n.closers = append(n.closers, n.closeDocs)
-	return nil
-}
-
-// closeDocs closes the documents from a goroutine of its own. They refuse to be closed from within
-// the function of an Update, but the state beneath them is closed next in any case.
-func (n *Node) closeDocs() error {
 	closed := make(chan error)
-	go func() { closed <- n.docs.Close() }()
+	go func() { closed <- r.Close() }()
 	return <-closed
 }
 
 // startDocs syncs documents until stop is called, which waits for the end. It returns once peers are answered, since
 // a ticket may be redeemed as soon as Open has returned.
 func (n *Node) startDocs() (stop func()) {
-	if n.docs == nil {
+	docs, err := n.Docs()
+	if err != nil {
 		return func() {}
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		if err := n.docs.Run(ctx); err != nil {
+		if err := docs.Run(ctx); err != nil {
 			n.log.Error("protocol stopped with an error", "protocol", "documents", "err", err)
 		}
 	}()
-	if n.host != nil {
-		select {
-		case <-n.docsServing:
-		case <-ended:
-		}
+	select {
+	case <-n.docs.serving:
+	case <-ended:
 	}
 	return func() { cancel(); <-ended }
 }
@@ -102,10 +128,11 @@ func (unwritable) Batch(context.Context) (ds.Batch, error)   { return nil, ErrRe
 
 // served is what the exchange serves.
 func (n *Node) served() blockstore.Store {
-	if n.docs == nil {
+	docs, err := n.Docs()
+	if err != nil {
 		return n.store
 	}
-	return servedBlocks{n.store, n.docs}
+	return servedBlocks{n.store, docs}
 }
 
 // servedBlocks are the blocks that are served: those of the store, and commits of documents while those are online.

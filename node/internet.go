@@ -51,10 +51,11 @@ func (n *Node) openInternet(ctx context.Context, bootstrap []string, o gossip.Op
 // resumeInternet opens the border for the tickets of an earlier run, before any protocol runs.
 func (n *Node) resumeInternet(ctx context.Context) {
 	n.internet.Review()
-	if n.docs == nil {
+	docs, err := n.Docs()
+	if err != nil {
 		return
 	}
-	if err := n.topics.Resume(ctx, append(n.docs.Docs(), n.docs.Indexes()...)); err != nil { // as on a full disk
+	if err := n.topics.Resume(ctx, append(docs.Docs(), docs.Indexes()...)); err != nil { // as on a full disk
 		n.log.Warn("cannot remove forgotten documents from the public network", "err", err)
 	}
 }

@@ -38,10 +38,11 @@ func (k keptAttachments) Holds(ctx context.Context, root cid.Cid) bool {
 
 // keeperStats returns nil for a node that is no keeper.
 func (n *Node) keeperStats() *replica.KeeperStats {
-	if n.docs == nil {
+	docs, err := n.docs.open(context.Background())
+	if err != nil {
 		return nil
 	}
-	s := n.docs.KeeperStats()
+	s := docs.KeeperStats()
 	if s.Owners+s.Docs == 0 {
 		return nil
 	}

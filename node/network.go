@@ -116,7 +116,8 @@ func (n *Node) openNetwork(ctx context.Context, key crypto.PrivKey, o Options) e
 	if own := n.host.Peerstore().PrivKey(n.id); own != nil {
 		key = own
 	}
-	if err := n.openDocs(ctx, key, o); err != nil {
+	n.prepareDocs(key, o)
+	if _, err := n.docs.open(ctx); err != nil && !errors.Is(err, ErrKeyType) {
 		return err
 	}
 	if err := n.openExchange(ctx, o); err != nil {

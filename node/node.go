@@ -11,7 +11,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/p2pnode/p2pnode/crdt/replica"
 	"github.com/p2pnode/p2pnode/dht"
 	"github.com/p2pnode/p2pnode/internal/adapter"
 	"github.com/p2pnode/p2pnode/internal/base/lifetime"
@@ -57,8 +56,7 @@ type Node struct {
 	provider    provider
 	webLinks    *weblink.Sender
 	names       *namesys.System
-	docs        *replica.Replica // nil without an Ed25519 key
-	docsServing chan struct{}    // closed when docs answers peers
+	docs        *documents
 
 	*runState
 }
@@ -135,14 +133,13 @@ func Open(ctx context.Context, o Options) (_ *Node, err error) {
 	}
 	if o.Offline {
 		n.provider = dht.NewPromises(n.state)
-		err := errors.Join(n.openDocs(ctx, key, o), n.openNames(ctx, key, o), n.openWebLinks(ctx))
-		n.connectAttachments()
-		return n, err
+		n.prepareDocs(key, o)
+		return n, errors.Join(n.openNames(ctx, key, o), n.openWebLinks(ctx))
 	}
 	if err := n.openNetwork(ctx, key, o); err != nil {
 		return nil, err
 	}
-	n.connectAttachments()
+	n.serveAttachments()
 	n.runNetwork(o)
 	n.start()
 	return n, nil

@@ -3,6 +3,7 @@ package node
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 
 	ds "github.com/ipfs/go-datastore"
@@ -65,13 +66,17 @@ func (n *Node) Restore(ctx context.Context, paths []string, o RestoreOptions) (_
 	if err := n.upgrade(); err != nil { // the blocks are private until a public root reaches them
 		return RestoreResult{}, fmt.Errorf("restore: %w", err)
 	}
+	docs, err := n.docs.open(ctx)
+	if err != nil && !errors.Is(err, ErrKeyType) {
+		return RestoreResult{}, fmt.Errorf("restore: %w", err)
+	}
 	var webLinks []weblink.Record // they are added after their tickets
 	receive := func(ctx context.Context, state ds.Read) error {
 		saved, err := weblink.Read(ctx, state)
 		webLinks = append(webLinks, saved...)
 		return cmp.Or(n.holders.Restore(ctx, state), err)
 	}
-	target := backup.Target{Dir: n.dir, State: n.state, Keeper: n.keeper, Labels: n.access, Pins: n.pins, Docs: n.docs, Names: n.names,
+	target := backup.Target{Dir: n.dir, State: n.state, Keeper: n.keeper, Labels: n.access, Pins: n.pins, Docs: docs, Names: n.names,
 		Provide: n.provide, Receive: receive}
 	res, err := target.Restore(ctx, paths, backup.Options{
 		Key: o.Key, Settings: o.Settings,

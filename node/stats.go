@@ -1,6 +1,8 @@
 package node
 
 import (
+	"context"
+
 	"fmt"
 
 	"github.com/p2pnode/p2pnode/blockstore/disk"
@@ -57,8 +59,8 @@ func (n *Node) Stats() Stats {
 	if files, bytes := n.files.Count(); files > 0 {
 		s.InPlace = &InPlaceStats{Files: files, Bytes: bytes}
 	}
-	if n.docs != nil {
-		d := n.docs.Stats()
+	if docs, err := n.docs.open(context.Background()); err == nil {
+		d := docs.Stats()
 		s.Docs, s.Keeper = &d, n.keeperStats()
 	}
 	if n.host != nil {

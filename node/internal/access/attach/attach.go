@@ -47,11 +47,12 @@ type Options struct {
 	FetchAll bool // the attachments of all documents are fetched in the background; default: by each one's policy
 }
 
-// Set is the attachments of a node. Its methods are safe for concurrent use, but for Follow, Watch and Serve.
+// Set is the attachments of a node. Its methods are safe for concurrent use, but for Watch and Serve.
 type Set struct {
 	o        Options
 	requests *reqresp.Protocol // greetings, and questions about copies
 	ledger   *retain.Ledger[record]
+	loading  sync.Once        // precedes any use of damage, roots and listings
 	damage   error            // why some listed roots may be unknown
 	docs     *replica.Replica // nil if the node has none
 	watchers []func(commit.ID)
@@ -75,7 +76,7 @@ type listing struct {
 	docs []commit.ID
 }
 
-// Open reads which roots the documents in the state list, and adds the set to o.Keeper.
+// Open adds the set to o.Keeper. It reads no list of roots.
 func Open(ctx context.Context, o Options) (_ *Set, err error) {
 	s := &Set{o: o, roots: make(map[commit.ID]map[cid.Cid]struct{}), listings: make(map[labels.Scope]*listing),
 		changed: make(chan struct{}), grants: make(map[peer.ID]map[labels.Scope]grant)}
@@ -87,7 +88,15 @@ func Open(ctx context.Context, o Options) (_ *Set, err error) {
 	if s.policy, err = openPolicy(ctx, s); err != nil {
 		return nil, err
 	}
-	listed, err := replica.StoredAttachments(ctx, o.State)
+	o.Keeper.AddOptional(s)
+	return s, ctx.Err()
+}
+
+// Load reads the roots that the documents list, unless it has already. Call it before a replica changes the state.
+func (s *Set) Load() { s.loading.Do(s.readListings) }
+
+func (s *Set) readListings() {
+	listed, err := replica.StoredAttachments(context.Background(), s.o.State) // all later calls share the result
 	if err != nil {
 		s.damage = fmt.Errorf("%w: %w; forget or restore that document, and restart", retain.ErrDamaged, err)
 	}
@@ -95,13 +104,14 @@ func Open(ctx context.Context, o Options) (_ *Set, err error) {
 		s.list(doc, roots)
 		s.policy.review(doc)
 	}
-	o.Keeper.AddOptional(s)
-	return s, ctx.Err()
 }
 
 // Follow keeps the set up to date with the documents, before they are used.
 func (s *Set) Follow(docs *replica.Replica) {
+	s.Load()
+	s.mu.Lock()
 	s.docs = docs
+	s.mu.Unlock()
 	docs.OnAttachments(s.apply)
 	docs.OnOnline(s.switched)
 }
@@ -202,6 +212,7 @@ func (s *Set) isListed(root cid.Cid) bool { return s.Lists(labels.AttachmentScop
 
 // rootOf returns the listed root of a label, or cid.Undef.
 func (s *Set) rootOf(scope labels.Scope) cid.Cid {
+	s.Load()
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	if l := s.listings[scope]; l != nil {
@@ -213,6 +224,7 @@ func (s *Set) rootOf(scope labels.Scope) cid.Cid {
 // docsOf returns the documents that list a root.
 func (s *Set) docsOf(root cid.Cid) (docs []*replica.Doc) {
 	var ids []commit.ID
+	s.Load()
 	s.mu.RLock()
 	if l := s.listings[labels.AttachmentScope(root)]; l != nil && s.docs != nil {
 		ids = slices.Clone(l.docs)

@@ -129,7 +129,7 @@ func (*Set) Kind() string { return "attachment" }
 
 // Roots implements retain.RootSet. It first removes the records that have outlived their root.
 func (s *Set) Roots(ctx context.Context) (roots []retain.Root, _ error) {
-	if s.damage != nil {
+	if s.Load(); s.damage != nil {
 		return nil, s.damage
 	}
 	records, err := s.ledger.List(ctx)
