@@ -167,7 +167,7 @@ containers:
 		$(GO) test -count=1 -timeout 1h -v ./deploy/containers -containers.engine
 
 # The quick tests with 32-bit words, on Linux for amd64. If the kernel runs no 32-bit programs, add
-# ARCH=arm EXEC=qemu-arm; Go crashes under qemu-i386 7.2.
+# ARCH=arm EXEC=qemu-arm; Go crashes under qemu-i386 7.2. Tests that start programs then need qemu-user-binfmt.
 .PHONY: test32
 ARCH = 386
 PACKAGES = ./...

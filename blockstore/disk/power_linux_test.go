@@ -72,7 +72,9 @@ func powerOff(t *testing.T, dir string) {
 		return
 	}
 	defer d.Close()
-	if err := unix.IoctlSetPointerInt(int(d.Fd()), fsShutdown, fsNoLogFlush); err != nil {
+	if err := unix.IoctlSetPointerInt(int(d.Fd()), fsShutdown, fsNoLogFlush); errors.Is(err, unix.ENOSYS) {
+		t.Log("qemu-user cannot shut down a file system, so this cycle is only a kill")
+	} else if err != nil {
 		t.Errorf("shut %s down: %v", dir, err)
 	}
 }

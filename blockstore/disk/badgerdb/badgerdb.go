@@ -15,6 +15,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"math/bits"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -48,6 +49,7 @@ var ErrDamaged = errors.New("database is damaged")
 //   - It writes through maps of sparse files, to which a full disk is SIGBUS; here
 //     half a memtable must be free, or it is volume.ErrFull.
 //   - Of the cause of an error badger keeps only the text; here errors.Is works.
+//   - With 32-bit words badger corrupts large tables; here their sizes are adapted, and only Commit starts compactions.
 //
 // A damaged log still passes for a torn one. A database that cannot be rebuilt needs OpenMarked.
 func Open(o badger.Options) (*badger.DB, error) { return open(o, nil, math.MaxInt64) }
@@ -77,8 +79,7 @@ func OpenLazy(o badger.Options, path string) (*badger.DB, error) {
 	if path != "" {
 		m = &mark{path: path}
 	}
-	// Badger's stall would never end after a failed compaction; the compactor slows writers itself.
-	o = o.WithNumCompactors(0).WithNumLevelZeroTablesStall(math.MaxInt32).WithBaseLevelSize(baseLevelSize)
+	o = compactOnCommit(o).WithBaseLevelSize(baseLevelSize)
 	return open(o.WithChecksumVerificationMode(options.NoVerification), m, eagerSizeMax)
 }
 
@@ -88,6 +89,9 @@ func open(o badger.Options, m *mark, verifiedSizeMax int64) (db *badger.DB, err 
 			db, err = nil, fmt.Errorf("open database %s: %v: %w", o.Dir, p, ErrDamaged)
 		}
 	}()
+	if bits.UintSize == 32 {
+		o = fitArena(o)
+	}
 	found, err := inspect(o)
 	w := newWatch(o.Logger, m, found.tables)
 	if err == nil && found.size <= verifiedSizeMax {

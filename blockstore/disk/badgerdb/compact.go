@@ -1,6 +1,7 @@
 package badgerdb
 
 import (
+	"math"
 	"runtime"
 	"slices"
 	"strings"
@@ -25,6 +26,12 @@ type compactor struct {
 	running  sync.Mutex  // held throughout a compaction, Erase or Close; guards the following
 	proceed  func() bool // decides on Flatten's next step
 	failedAt int         // tables in level 0 after a failure; the next attempt waits for one more
+}
+
+// compactOnCommit turns off badger's compactors. Its stall would never end after a failed compaction, and the compactor
+// slows writers itself.
+func compactOnCommit(o badger.Options) badger.Options {
+	return o.WithNumCompactors(0).WithNumLevelZeroTablesStall(math.MaxInt32)
 }
 
 // Infof implements badger.Logger.

@@ -60,6 +60,7 @@ const (
 const (
 	memTableSize = 8 << 20
 	tableSize    = 2 << 20
+	valueSizeMax = 512     // no record is as large, so none goes to the value log
 	valueLogSize = 1 << 20 // the least; nothing is ever written to it
 )
 
@@ -155,7 +156,7 @@ func badgerOptions(dir string, o Options) badger.Options {
 		WithMemTableSize(memTableSize).
 		WithNumMemtables(3).
 		WithBaseTableSize(tableSize).
-		WithValueThreshold(1 << 20).
+		WithValueThreshold(valueSizeMax).
 		WithValueLogFileSize(valueLogSize).
 		WithCompression(options.None).
 		WithBlockCacheSize(0). // tables are mapped; a cache would be a copy
