@@ -8,6 +8,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/protocol"
+	"github.com/libp2p/go-msgio"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/p2pnode/p2pnode/dht/keyspace"
@@ -59,7 +60,11 @@ func (q *questions) Read(b []byte) (int, error) {
 			}
 			q.left, q.length = size, q.length[:0]
 		}
-		q.unread = q.left == 0 || q.left > network.MessageSizeMax
+		if q.left > network.MessageSizeMax { // kad-dht would panic at a length that overflows its int
+			q.unread = true
+			return 0, msgio.ErrMsgTooLarge
+		}
+		q.unread = q.left == 0
 	}
 	return n, err
 }

@@ -31,6 +31,7 @@ func TestMalformedMessages(t *testing.T) {
 		"a cut question":    {ping[:2], 0},
 		"cut after another": {slices.Concat(ping, garbage[:200]), 0},
 		"too long":          {binary.AppendUvarint(nil, 1<<40), 1},
+		"negative as int32": {binary.AppendUvarint(nil, 1<<31), 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inLab(t, func(t *testing.T, l *lab) {
@@ -68,6 +69,24 @@ func TestMalformedMessages(t *testing.T) {
 				t.Error("nobody is told of a malformed answer")
 			}
 		})
+	})
+}
+
+// A length that is negative as an int32 must not panic a client with 32-bit words.
+func TestHugeAnswer(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		h := l.host(nil)
+		defer h.Close()
+		var asked faultList
+		h.SetStreamHandler("/p2pnode/kad/1.0.0", func(s network.Stream) {
+			asked.add(s.Conn().RemotePeer())
+			_, _ = s.Write(binary.AppendUvarint(nil, 1<<31))
+		})
+		n := l.start(nil, dht.Options{Bootstrap: []peer.AddrInfo{{ID: h.ID(), Addrs: h.Addrs()}}})
+		time.Sleep(time.Second)
+		if len(asked.list()) == 0 || n.Stats().TableSize > 0 {
+			t.Errorf("after %d requests the table has %d peers, want none", len(asked.list()), n.Stats().TableSize)
+		}
 	})
 }
 

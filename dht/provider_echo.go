@@ -1,6 +1,7 @@
 package dht
 
 import (
+	"cmp"
 	"io"
 
 	pb "github.com/libp2p/go-libp2p-kad-dht/pb"
@@ -21,6 +22,9 @@ const echoesMax = finishedMax
 // readAnswer reads the answer to a request that was written after so many records.
 func readAnswer(r io.Reader, records int) (*pb.Message, error) {
 	for in := msgio.NewVarintReaderSize(r, network.MessageSizeMax); ; records-- {
+		if size, err := in.NextMsgLen(); err != nil || size < 0 { // ReadMsg would panic at a length that overflows an int
+			return nil, cmp.Or(err, msgio.ErrMsgTooLarge)
+		}
 		b, err := in.ReadMsg()
 		answer := new(pb.Message)
 		if err == nil {
