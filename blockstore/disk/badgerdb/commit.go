@@ -3,6 +3,8 @@ package badgerdb
 import (
 	"errors"
 	"fmt"
+	"math/bits"
+	"runtime"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -67,6 +69,9 @@ func Close(db *badger.DB) error {
 	w, watched := db.Opts().Logger.(*watch)
 	if !watched {
 		return db.Close()
+	}
+	if bits.UintSize == 32 {
+		defer runtime.GC() // the arenas of fitArena outlive one collection, and some fifty fill the address space
 	}
 	defer w.mark.close()
 	w.compactor.running.Lock()
