@@ -28,6 +28,9 @@ func TestMain(m *testing.M) {
 // daemonMax is how long a daemon may take to be ready or to end.
 const daemonMax = 60 * time.Second
 
+// scriptMax is how long the daemons of a script live, which must also suffice under an emulator.
+const scriptMax = 5 * time.Minute
+
 // TestScript runs the stories in testdata/script. Beside the commands of
 // testscript they have:
 //
@@ -93,7 +96,7 @@ func startDaemon(ts *testscript.TestScript, _ bool, args []string) {
 	name := args[0]
 	all := append([]string{"--repo", ts.MkAbs(name), "daemon", "--listen", "/ip4/127.0.0.1/tcp/0",
 		"--gateway", "127.0.0.1:0", "--network", "testscript"}, args[1:]...)
-	ctx, cancel := context.WithTimeout(context.Background(), daemonMax)
+	ctx, cancel := context.WithTimeout(context.Background(), scriptMax)
 	ts.Defer(cancel)
 	program, err := exec.LookPath(filepath.Join(strings.Split(ts.Getenv("PATH"), string(os.PathListSeparator))[0], "p2pnode"))
 	ts.Check(err)
