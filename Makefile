@@ -65,14 +65,14 @@ race:
 	[ -z "$$all" ] || $(GO) test -race -timeout 40m $$all
 	$(if $(filter ./...,$(RACE)),$(GO) test -race ./crdt/crdttest -converge.schedules 300 -converge.private 20)
 
-# Every fuzz target of the module, one after the other.
+# Every fuzz target of the module, one after the other. A failure does not stop the others.
 fuzz:
-	@set -e; for pkg in $$($(GO) list ./...); do \
-		for target in $$($(GO) test -list '^Fuzz' $$pkg | grep '^Fuzz' || true); do \
+	@failed=; for pkg in $$(grep -rl --include='*_test.go' '^func Fuzz' . | xargs -n1 dirname | sort -u); do \
+		for target in $$(sed -n 's/^func \(Fuzz[^(]*\).*/\1/p' $$pkg/*_test.go); do \
 			echo "$$pkg $$target"; \
-			$(GO) test -run '^$$' -fuzz "^$$target\$$" -fuzztime $(FUZZTIME) -fuzzminimizetime 1x $$pkg; \
+			$(GO) test -run '^$$' -fuzz "^$$target\$$" -fuzztime $(FUZZTIME) -fuzzminimizetime 1x $$pkg || failed="$$failed $$pkg:$$target"; \
 		done; \
-	done
+	done; [ -z "$$failed" ] || { echo "failed:$$failed"; exit 1; }
 
 bench:
 	$(GO) test -run '^$$' -bench . -benchmem ./...
