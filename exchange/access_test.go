@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/ipfs/go-cid"
@@ -158,6 +159,7 @@ func TestLostPermission(t *testing.T) {
 			if s := seed.x.Stats(); s.BytesOut+s.Swarm.BytesOut > 3<<20 {
 				w.t.Errorf("%d bytes were sent", s.BytesOut+s.Swarm.BytesOut)
 			}
+			synctest.Wait() // the other wants fail in the same instant, and would end the next fetch's prefetches too
 			a.permit(b, true)
 			began = time.Now()
 			must(w.t, g.download(w.ctx, root))
