@@ -151,7 +151,8 @@ func explanation(ctx context.Context, sharing *process.Process) string {
 	return line
 }
 
-// Explains reports whether a message names the routers as the cause of a failure.
+// Explains reports whether a message names the routers or hole punching as the cause of a failure.
 func Explains(message string) bool {
-	return strings.Contains(message, "NAT") || strings.Contains(message, "router") || strings.Contains(message, "direct connection")
+	return strings.Contains(message, "NAT") || strings.Contains(message, "router") || strings.Contains(message, "direct connection") ||
+		strings.Contains(message, "hole punching failed")
 }
