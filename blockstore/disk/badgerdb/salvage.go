@@ -9,6 +9,8 @@ import (
 	"github.com/dgraph-io/badger/v4/options"
 	"github.com/dgraph-io/badger/v4/table"
 	"github.com/dgraph-io/badger/v4/y"
+
+	"github.com/p2pnode/p2pnode/internal/fsio/markfile"
 )
 
 // Bits of an entry's meta byte.
@@ -30,7 +32,7 @@ func Salvage(dir, markPath string) (values map[string][]byte, whole bool) {
 	for _, name := range logs {
 		s.readLog(name)
 	}
-	mark, marked, _ := readMark(markPath)
+	mark, marked, _ := markfile.Read(markPath)
 	last := s.newest[numberKey].value
 	values = make(map[string][]byte)
 	for key, v := range s.newest {
