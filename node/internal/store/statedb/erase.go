@@ -1,0 +1,141 @@
+package statedb
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
+)
+
+// erasePrefix begins the key of a prefix whose entries are deleted, but may still be in the files.
+const erasePrefix = "!erase/"
+
+// Erase deletes all keys that begin with one of the prefixes, in one commit, and then removes their values from the
+// files. A delete does not: it adds a tombstone, and the value stays until a compaction happens to merge the two. If
+// Erase is interrupted after its commit, the next Open completes it.
+//
+// It rewrites the tables that overlap the prefixes, and other writers wait meanwhile. No prefix may be empty.
+func (db *DB) Erase(prefixes []string) error {
+	return db.withTurn(func() error {
+		err := db.write(func(b *pebble.Batch) error {
+			for _, p := range prefixes {
+				start := []byte(p)
+				if err := errors.Join(b.DeleteRange(start, prefixEnd(start), nil), b.Set([]byte(erasePrefix+p), nil, nil)); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+		return db.finishErasure()
+	})
+}
+
+// finishErasure rewrites the files that hold erased values. The caller has the turn.
+func (db *DB) finishErasure() error {
+	var prefixes [][]byte
+	err := db.instance.scan([]byte(erasePrefix), nil, func(key, _ []byte) bool {
+		prefixes = append(prefixes, append([]byte{}, key[len(erasePrefix):]...))
+		return true
+	})
+	if err != nil || len(prefixes) == 0 {
+		return db.noteDamage(err)
+	}
+	if err := db.rewrite(prefixes); err != nil {
+		return err
+	}
+	// The keys below erasePrefix name the erased documents, so they are erased in turn.
+	own := []byte(erasePrefix)
+	if err := db.write(func(b *pebble.Batch) error { return b.DeleteRange(own, prefixEnd(own), nil) }); err != nil {
+		return err
+	}
+	if err := db.rewrite([][]byte{own}); err != nil {
+		return err
+	}
+	return removeOldManifests(db.o.Dir)
+}
+
+// rewrite removes the deleted entries with one of the prefixes from the tables, and opens a new instance. That removes
+// the old logs, which Pebble would keep for reuse. They are gone once the new instance is closed.
+func (db *DB) rewrite(prefixes [][]byte) error {
+	err := db.instance.compact(prefixes)
+	if err == nil {
+		_, err = db.reopen()
+	}
+	if err == nil {
+		err = db.instance.fs.Err()
+	}
+	if err != nil {
+		return writeError(db.o.Dir, db.noteDamage(err))
+	}
+	return nil
+}
+
+// removeOldManifests removes the manifest that Pebble keeps for debugging. It has the first and last keys of old tables.
+func removeOldManifests(dir string) error {
+	found, err := pebble.Peek(dir, vfs.Default)
+	if err != nil {
+		return err
+	}
+	current := filepath.Base(found.ManifestFilename)
+	names, err := fs.Glob(os.DirFS(dir), manifestPattern)
+	for _, name := range names {
+		if len(name) <= len(current) && name < current {
+			err = errors.Join(err, outfile.RemoveAll(filepath.Join(dir, name)))
+		}
+	}
+	return err
+}
+
+// compact merges the tables that overlap each prefix into one level, where no deleted value remains.
+func (in *instance) compact(prefixes [][]byte) error {
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	go func() {
+		select {
+		case <-in.fs.Stopped(): // the compaction would never be scheduled
+			cancel()
+		case <-ctx.Done():
+		}
+	}()
+	err := in.pebble.Flush()
+	for _, prefix := range prefixes {
+		if err == nil {
+			err = in.compactRange(ctx, prefix, prefixEnd(prefix))
+		}
+	}
+	if cause := in.fs.Err(); cause != nil {
+		return cause
+	}
+	return err
+}
+
+func (in *instance) compactRange(ctx context.Context, start, end []byte) error {
+	// One call is enough unless a compaction in the background moves a table further down meanwhile.
+	for range len(in.options.Levels) {
+		if err := in.pebble.Compact(ctx, start, end, false); err != nil {
+			return err
+		}
+		levels, err := in.pebble.SSTables(pebble.WithKeyRangeFilter(start, end))
+		if err != nil {
+			return err
+		}
+		used := 0
+		for _, tables := range levels {
+			used += min(len(tables), 1)
+		}
+		if used <= 1 {
+			return nil
+		}
+	}
+	return fmt.Errorf("compact %q: its tables stay on several levels", start)
+}

@@ -1,0 +1,199 @@
+// Package statedb is the key-value store for the part of a repo that cannot be rebuilt: pins, shares, documents, keys.
+//
+// It runs Pebble, which checksums every byte that it stores, and adds three promises:
+//
+//   - A failed system call is an error, never the end of the process. Pebble runs on package failstop, and is opened
+//     again by the next write (commit.go).
+//   - A lost commit is noticed. Commits are numbered, and a markfile outside the folder holds the last number
+//     (history.go). Damage is ErrDamaged, and a database that Open refuses is unchanged.
+//   - Erase removes the bytes of deleted values from the files (erase.go).
+//
+// Read this file first, then commit.go.
+//
+// Invariant: a commit that has returned nil survives any crash, and readers see no commit before its sync has ended.
+package statedb
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+
+	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/p2pnode/p2pnode/blockstore/disk/badgerdb"
+	"github.com/p2pnode/p2pnode/internal/fsio/markfile"
+	"github.com/p2pnode/p2pnode/node/internal/store/statedb/failstop"
+)
+
+// Errors that callers decide on. Programs know the first two by their public names.
+var (
+	// ErrDamaged means that the files are not what the database has written.
+	ErrDamaged = badgerdb.ErrDamaged
+	// ErrUnsettled means that a commit has reached the disk although it was reported as failed. Its caller's memory
+	// then disagrees with the database, so nothing more is written before the next Open.
+	ErrUnsettled = badgerdb.ErrUnsettled
+	// ErrNotFound means that a key has no value.
+	ErrNotFound = errors.New("key not found")
+	// ErrClosed is the error of every call after Close.
+	ErrClosed = errors.New("state database is closed")
+	// ErrReadOnly is the error of a write under Options.ReadOnly.
+	ErrReadOnly = errors.New("state database is open for reading only")
+)
+
+// Options say where a database lies.
+type Options struct {
+	Dir      string // its folder; required
+	Mark     string // the path of its high-water mark, outside Dir; required
+	ReadOnly bool   // change no file
+
+	inject failstop.Injector // for tests
+}
+
+// DB is an open database. Its methods are safe for concurrent use. Keys must not begin with "!", which the database's
+// own keys do.
+type DB struct {
+	o      Options
+	mark   markfile.Writer
+	damage atomic.Pointer[error] // the first ErrDamaged; all writes fail with it
+
+	queueMu sync.Mutex // guards queue
+	queue   []*request // commits that wait for the next sync
+
+	turn    chan struct{} // holds a token while a writer is at work; guards the following
+	last    uint64        // the number of the last acknowledged commit
+	refusal error         // why nothing is written any more; nil if writes are accepted
+
+	// mu is held across I/O: shared by readers, and exclusively to replace the instance. A writer that has the turn
+	// may use the instance without it.
+	mu       sync.RWMutex
+	instance *instance // nil after Close, and if it could not be opened again
+	closed   bool
+}
+
+// Open opens the database, or creates one if the folder holds none and the mark names no commit. If the disk takes no
+// writes at the moment, an existing database still opens, and each write tries again.
+//
+// A large database is verified as it is read, so ErrDamaged may come from a later call.
+func Open(o Options) (*DB, error) {
+	db := &DB{o: o, turn: make(chan struct{}, 1)}
+	if err := db.open(); err != nil {
+		_ = db.Close()
+		return nil, fmt.Errorf("open database %s: %w", o.Dir, err)
+	}
+	return db, nil
+}
+
+func (db *DB) open() (err error) {
+	marked, _, err := markfile.Read(db.o.Mark)
+	if err != nil {
+		return err
+	}
+	db.instance, db.last, err = db.openChecked(marked)
+	if err != nil {
+		return err
+	}
+	if db.o.ReadOnly {
+		db.refusal = ErrReadOnly
+		return nil
+	}
+	db.mark.Open(db.o.Mark, marked)
+	if db.instance.fs.Err() == nil { // Pebble has copied the log to a synced table
+		db.mark.Raise(db.last)
+	}
+	if db.last == 0 {
+		return db.Commit(nil) // so that the mark tells of the database even while it is empty
+	}
+	_ = db.withTurn(db.finishErasure) // the next Open or Erase tries again
+	return nil
+}
+
+// read calls f with the state after the last acknowledged commit.
+func (db *DB) read(f func(*instance) error) error {
+	db.mu.RLock()
+	if db.instance == nil && !db.closed {
+		db.mu.RUnlock()
+		_ = db.withTurn(db.reopenIfStopped) // readers go on even if writers cannot
+		db.mu.RLock()
+	}
+	defer db.mu.RUnlock()
+	switch {
+	case db.closed:
+		return ErrClosed
+	case db.instance == nil:
+		return fmt.Errorf("read database %s: it could not be opened again after a failed write; check the disk", db.o.Dir)
+	}
+	return db.noteDamage(f(db.instance))
+}
+
+// noteDamage gives a corruption error of Pebble's our name, and remembers it.
+func (db *DB) noteDamage(err error) error {
+	if pebble.IsCorruptionError(err) && !errors.Is(err, ErrDamaged) {
+		err = fmt.Errorf("%w: %w", ErrDamaged, err)
+	}
+	if errors.Is(err, ErrDamaged) {
+		db.damage.CompareAndSwap(nil, &err)
+	}
+	return err
+}
+
+func (db *DB) damaged() error {
+	if err := db.damage.Load(); err != nil {
+		return *err
+	}
+	return nil
+}
+
+// Get returns the value of a key, or ErrNotFound.
+func (db *DB) Get(key []byte) (value []byte, err error) {
+	err = db.read(func(in *instance) error {
+		value, err = in.get(key)
+		return err
+	})
+	return value, err
+}
+
+// A Visitor gets each entry of a scan, and returns false to end it. It must neither keep the slices nor write to the
+// database.
+type Visitor func(key, value []byte) bool
+
+// Scan visits the entries whose keys have a prefix and are not below from, in order and as of one moment.
+func (db *DB) Scan(prefix, from []byte, visit Visitor) error {
+	return db.read(func(in *instance) error {
+		return in.scan(prefix, from, func(key, value []byte) bool {
+			return isOwnKey(key) || visit(key, value)
+		})
+	})
+}
+
+func isOwnKey(key []byte) bool { return bytes.HasPrefix(key, []byte("!")) }
+
+// Verify checks the checksums of all tables, even of those that were read before.
+func (db *DB) Verify() error {
+	return db.read((*instance).verifyTables)
+}
+
+// Close closes the database. All commits are on disk already, so a failure to write is no error. Damage that was found
+// since Open is one, because a compaction has no other caller to report to.
+func (db *DB) Close() error {
+	return db.withTurn(func() error {
+		db.mu.Lock()
+		defer db.mu.Unlock()
+		if db.closed {
+			return nil
+		}
+		db.closed, db.refusal = true, ErrClosed
+		db.closeInstance()
+		db.mark.Close()
+		return db.damaged()
+	})
+}
+
+// closeInstance closes Pebble. mu is held.
+func (db *DB) closeInstance() {
+	if db.instance != nil {
+		_ = db.instance.close() // the next instance finds the files as after a kill
+		db.instance = nil
+	}
+}
