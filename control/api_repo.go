@@ -1,6 +1,7 @@
 package control
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"net/http"
@@ -8,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/p2pnode/p2pnode/internal/adapter"
+	"github.com/p2pnode/p2pnode/internal/fsio/repodir"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -29,7 +32,8 @@ func (c *Client) Backup(ctx context.Context, have []node.SavedSegment) (*Data, e
 	if err != nil {
 		return nil, err
 	}
-	form := strings.NewReader(url.Values{"have": {string(list)}}.Encode())
+	// An older daemon ignores the format and sends its own, which this release reads too.
+	form := strings.NewReader(url.Values{"have": {string(list)}, "format": {strconv.Itoa(repodir.Format)}}.Encode())
 	resp, err := c.do(ctx, http.MethodPost, "backup", nil, form, typeForm)
 	if err != nil {
 		return nil, err
@@ -56,8 +60,9 @@ func (s *server) backup(ctx context.Context, r *request, w *dataWriter) error {
 			r.refuse("have", err)
 		}
 	}
+	format := cmp.Or(int(r.number("format", 8)), 2) // clients that name none know no later one
 	if r.err != nil {
 		return r.err
 	}
-	return s.node.Backup(ctx, w, have)
+	return adapter.Of(s.node).BackupAs(ctx, w, have, format)
 }

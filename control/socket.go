@@ -24,7 +24,7 @@ const (
 	// pointerName is the file in the repo that names the socket where it could
 	// not be in the repo itself.
 	pointerName = "api.path"
-	tokenName   = "api.token"
+	tokenName   = repodir.TokenName
 	// socketPathMax is what fits into sockaddr_un on every system that has it:
 	// 104 bytes on darwin, 108 on Linux, with a zero at the end.
 	socketPathMax = 103

@@ -6,6 +6,7 @@ import (
 	"io"
 	"time"
 
+	"github.com/p2pnode/p2pnode/internal/fsio/repodir"
 	"github.com/p2pnode/p2pnode/node/internal/backup"
 	"github.com/p2pnode/p2pnode/node/internal/store/repo"
 )
@@ -33,12 +34,17 @@ type SavedSegment struct {
 	Unchecked bool `json:"unchecked,omitempty"`
 }
 
-// Backup writes the running repo to w as a tar: all blocks, and a snapshot of roots, documents and settings. The
+// Backup writes the running repo to w as a tar: all blocks, and a snapshot of roots, documents, denylists and settings. The
 // unpacked tar is a repo. The segments in have, which an earlier backup holds, are omitted. Compaction pauses
 // meanwhile.
 //
 // Of in-place content it holds the references, not the files. All blocks are verified, including those in have. The tar is complete even after ErrSourceDamaged.
 func (n *Node) Backup(ctx context.Context, w io.Writer, have []SavedSegment) error {
+	return adapterAPI{n}.BackupAs(ctx, w, have, repodir.Format)
+}
+
+// BackupAs is Backup for a reader that knows the repo formats up to the given one.
+func (n adapterAPI) BackupAs(ctx context.Context, w io.Writer, have []SavedSegment, format int) error {
 	_ = n.flushMFS(ctx)
 	return n.do(ctx, "back up", func(ctx context.Context) error {
 		state, ok := n.state.(*repo.State)
@@ -49,7 +55,12 @@ func (n *Node) Backup(ctx context.Context, w io.Writer, have []SavedSegment) err
 		for i, s := range have {
 			segments[i] = backup.Segment(s)
 		}
-		source := backup.Source{Dir: n.dir, ReadOnly: n.readOnly, Disk: n.disk, State: state, Keeper: n.keeper}
+		denylists, err := n.denylists.Files()
+		if err != nil {
+			return err
+		}
+		source := backup.Source{Dir: n.dir, ReadOnly: n.readOnly, Disk: n.disk, State: state, Keeper: n.keeper,
+			Denylists: denylists, Format: format}
 		return source.Write(ctx, w, segments)
 	})
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/fsio/repodir"
 	"github.com/p2pnode/p2pnode/node/internal/access/denylist"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
@@ -26,7 +27,7 @@ type DenylistStats = denylist.Stats
 func (n *Node) openDenylists(o Options) (err error) {
 	lists := denylist.Options{Paths: o.Denylists, Logger: n.log}
 	if o.Repo != "" {
-		lists.Folder = filepath.Join(o.Repo, "denylists")
+		lists.Folder = filepath.Join(o.Repo, repodir.DenylistsFolder)
 	}
 	if n.denylists, err = denylist.Open(lists); err != nil {
 		return err

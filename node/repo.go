@@ -107,7 +107,7 @@ func (n *Node) openRepo(ctx context.Context, o Options) (crypto.PrivKey, error) 
 		}
 		store = n.disk
 	}
-	if err := n.openState(o); err != nil {
+	if err := n.openState(ctx, o); err != nil {
 		return nil, err
 	}
 	if err := n.openFiles(ctx, store); err != nil {
@@ -214,33 +214,63 @@ func (n *Node) openFolder(o Options) (crypto.PrivKey, error) {
 
 // openState opens the repo's database. The blocks are open by now: on a full
 // disk they have made room for it, or have found that there is none.
-func (n *Node) openState(o Options) error {
+func (n *Node) openState(ctx context.Context, o Options) error {
 	n.indexes = new(derived.DB)
 	if n.state != nil {
 		return nil
 	}
-	if n.disk != nil && n.takesWrites() {
-		n.indexes = derived.Open(derived.Options{Dir: filepath.Join(o.Repo, "derived"), Source: repo.StateDir(o.Repo),
-			Room: func(need int64) error { return volume.CheckSpace(o.Repo, need) }})
-		n.closers = append(n.closers, func() error { n.indexes.Close(); return nil })
-	}
-	open := repo.OpenState
-	openCopy := func(dir string) (*repo.State, error) { return repo.OpenStateCopy(dir, filepath.Dir(o.Repo)) }
-	var room func(int64) error // nobody to ask when the blocks are elsewhere
-	if n.disk != nil {
-		room = n.disk.MakeRoom
-		if err := n.disk.Writable(); err != nil {
-			open, room = openCopy, func(int64) error { return err }
-		}
+	if n.disk != nil && n.disk.Writable() != nil {
+		return n.readState(n.disk.Writable())
 	}
 	if n.readOnly {
-		open = openCopy
+		return n.readState(ErrReadOnly)
 	}
-	s, err := open(repo.StateDir(o.Repo))
+	err := n.folder.Migrate(ctx)
+	if errors.Is(err, volume.ErrFull) || volume.IsFull(err) {
+		// The node opens all the same, so that gc can make room.
+		n.log.Warn("the disk is too full to migrate the repo, which takes no changes until a start with more free space", "err", err)
+		return n.readState(fmt.Errorf("%w: %w", volume.ErrFull, err))
+	}
 	if err != nil {
 		return err
 	}
-	s.Room = room
+	dir := repo.StateDir(n.dir)
+	if n.disk != nil {
+		n.indexes = derived.Open(derived.Options{Dir: filepath.Join(o.Repo, "derived"), Source: dir,
+			Room: func(need int64) error { return volume.CheckSpace(o.Repo, need) }})
+		n.closers = append(n.closers, func() error { n.indexes.Close(); return nil })
+	}
+	s, err := repo.OpenState(dir)
+	if err != nil {
+		return err
+	}
+	s.Room = func(need int64) error { return n.roomForState(dir, need) }
+	n.useState(s)
+	return nil
+}
+
+// roomForState returns ErrFull unless the state's disk has need bytes free. The store's ballast may lie on the same one.
+func (n *Node) roomForState(dir string, need int64) error {
+	err := volume.CheckSpace(dir, need)
+	if errors.Is(err, volume.ErrFull) && n.disk != nil && n.disk.MakeRoom(need) == nil {
+		return volume.CheckSpace(dir, need)
+	}
+	return err
+}
+
+// readState opens the repo's database without changing it. Writes fail with the refusal.
+func (n *Node) readState(refusal error) error {
+	s, err := repo.ReadState(repo.StateDir(n.dir), filepath.Dir(n.dir))
+	if err != nil {
+		return err
+	}
+	s.Room = func(int64) error { return refusal }
+	n.useState(s)
+	return nil
+}
+
+func (n *Node) useState(s *repo.State) {
+	n.state = s
 	n.closers = append(n.closers, func() error {
 		err := s.Close()
 		if err != nil || s.Doubtful() {
@@ -248,6 +278,4 @@ func (n *Node) openState(o Options) error {
 		}
 		return err
 	})
-	n.state = s
-	return nil
 }

@@ -7,7 +7,7 @@ import (
 	ds "github.com/ipfs/go-datastore"
 )
 
-// upgrade moves the repo to format 2, which older builds refuse. Until something needs that, a user can go back.
+// upgrade records that the repo's content needs format 2. Until then, builds of format 1 can use the backups that they ask for.
 func (n *Node) upgrade() error {
 	if n.folder == nil || !n.takesWrites() {
 		return nil

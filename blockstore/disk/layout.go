@@ -35,8 +35,12 @@ func (s *Store) checkVersion() error {
 	if err != nil {
 		return fmt.Errorf("read version: %w", err)
 	}
-	// The store's owner may append a note after a comma, which keeps out builds that predate notes.
-	if format, _, noted := strings.Cut(string(got), ","); string(got) != version && !(noted && format+"\n" == version) {
+	// The store's owner may append a note after a comma or a semicolon, which keeps out builds that predate that mark.
+	format := string(got)
+	if note := strings.IndexAny(format, ",;"); note >= 0 {
+		format = format[:note] + "\n"
+	}
+	if format != version {
 		return fmt.Errorf("%w: found %.40q, this build supports %q", ErrVersion, got, version)
 	}
 	return nil

@@ -37,7 +37,7 @@ func (s *Store) Forget(ctx context.Context, doc commit.ID) error {
 // An Eraser is a datastore in whose files deleted values linger.
 type Eraser interface {
 	// Erase removes all keys that begin with one of the prefixes, and their bytes from the disk.
-	// If it is interrupted, the most recently written keys are still there.
+	// If it is interrupted, the most recently written keys are still there, or the datastore completes it later.
 	Erase(ctx context.Context, prefixes []string) error
 }
 

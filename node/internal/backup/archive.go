@@ -20,13 +20,14 @@ import (
 	"github.com/p2pnode/p2pnode/blockstore/disk/volume"
 	"github.com/p2pnode/p2pnode/internal/base/ctxio"
 	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
+	"github.com/p2pnode/p2pnode/internal/fsio/repodir"
 	"github.com/p2pnode/p2pnode/node/internal/store/repo"
 )
 
 const (
 	// reposMax is how many repos a tar may hold. Each keeps a database open.
 	reposMax = 16
-	// stateFilesMax is how many files of states a tar may hold: badger's tables have megabytes each.
+	// stateFilesMax is how many files of states a tar may hold: their tables have megabytes each.
 	stateFilesMax = 1 << 16
 	// spaceMin is how many bytes stay free while a file is unpacked, for the target's databases. It is checked
 	// after each spoolStep bytes, as a compressed archive may expand without limit.
@@ -85,7 +86,7 @@ func (r *restore) noteBroken(err error) error {
 }
 
 // unpacking is a tar that is being read. Segments are stored as they come; the other files of each repo wait in a
-// temporary folder. No name in the tar becomes a path, but for the plain name of a file of a state.
+// temporary folder. No name in the tar becomes a path unless each of its parts is plain.
 type unpacking struct {
 	*restore
 	byPrefix   map[string]*oldRepo
@@ -150,21 +151,42 @@ func (u *unpacking) entry(ctx context.Context, name string, in io.Reader) error 
 	if path.Ext(base) == ".car" {
 		return u.spoolBlocks(in, "spooled.car", func(file string) error { return u.readCAR(ctx, file) })
 	}
-	for _, known := range []string{"key", "config.toml", "version", "blocks/VERSION", "state" + repo.MarkSuffix, repo.BackupName, mixedName, "state/" + base, repo.OldState + "/" + base} {
-		prefix, ok := strings.CutSuffix(name, "/"+known)
-		if !ok || !isPlainName(base) {
-			continue
-		}
-		if u.stateFiles++; u.stateFiles > stateFilesMax {
-			return fmt.Errorf("the archive has more than %d state files", stateFilesMax)
-		}
-		old, err := u.repoAt(prefix)
-		if err == nil {
-			_, err = u.spool(in, path.Join(filepath.Base(old.dir), known))
-		}
+	prefix, known, ok := u.locate(name)
+	if !ok {
+		return nil
+	}
+	u.stateFiles++
+	if u.stateFiles > stateFilesMax {
+		return fmt.Errorf("the archive has more than %d state files", stateFilesMax)
+	}
+	old, err := u.repoAt(prefix)
+	if err != nil {
 		return err
 	}
-	return nil
+	_, err = u.spool(in, path.Join(filepath.Base(old.dir), known))
+	return err
+}
+
+// locate splits the name of an entry into the folder of its repo and its name there, if a restore needs the file.
+func (u *unpacking) locate(name string) (prefix, known string, ok bool) {
+	if prefix, below, found := strings.Cut(name, "/"+repodir.DenylistsFolder+"/"); found {
+		if known := path.Join(repodir.DenylistsFolder, below); isDenylist(known) {
+			return prefix, known, true
+		}
+	}
+	base := path.Base(name)
+	if !isPlainName(base) {
+		return "", "", false
+	}
+	for _, known := range []string{"key", "config.toml", "version", "blocks/VERSION", "state" + repo.MarkSuffix, repo.BackupName, mixedName,
+		"state/" + base, "state/" + repo.MigratedFolder + "/" + base, repo.OldState + "/" + base} {
+		if prefix, found := strings.CutSuffix(name, "/"+known); found {
+			return prefix, known, true
+		}
+	}
+	// Any folder has loose files, so they count only where a repo was seen. A backup's tar begins with backup.json.
+	prefix = strings.TrimSuffix(name, "/"+base)
+	return prefix, base, u.byPrefix[prefix] != nil && isLoose(base)
 }
 
 // isPlainName reports whether a name is like those of a repo's files, and means a file in its folder on every system.

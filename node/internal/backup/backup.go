@@ -11,13 +11,16 @@
 //	backup.json          the list of all segments
 //	key
 //	backup.origin        see origin
+//	denylists/**         before the blocks that they deny
 //	blocks/segments/*    those that the folder lacks
 //	state/*, state.mark
 //	backup.report        see report
-//	blocks/VERSION, config.toml
+//	config.toml          and the other loose files: see isLoose
+//	blocks/VERSION
 //	version              last, so it marks a complete tar
 //
-// Releases up to 9a42f33 send and expect no origin, mark or report. A Folder drops the report, and adds:
+// Releases up to 0.3.0 send and expect a state in badger, no denylists, and no loose file but config.toml. Those up to
+// 9a42f33 also know no origin, mark or report. A Folder drops the report, and adds:
 //
 //	backup.checks        see checks
 //	backup.mixed         empty; see HideStrays

@@ -14,9 +14,9 @@ import (
 	ds "github.com/ipfs/go-datastore"
 	"github.com/ipfs/go-datastore/query"
 
-	"github.com/p2pnode/p2pnode/blockstore/disk/badgerdb"
 	"github.com/p2pnode/p2pnode/node/internal/access/labels"
 	"github.com/p2pnode/p2pnode/node/internal/store/repo"
+	"github.com/p2pnode/p2pnode/node/internal/store/statedb"
 )
 
 // compareStates opens the old and the new state where the origin does not settle the matter: to keep the good
@@ -32,8 +32,8 @@ func (u *update) compareStates(ctx context.Context) (err error) {
 	if !exists(u.path("state")) || len(docs) == 0 && !u.doubtful() && len(readJSON[origin](u.path(repo.BackupOrigin)).History) > 0 {
 		return nil
 	}
-	old, err := repo.OpenStateCopy(u.path("state"), u.dir)
-	if errors.Is(err, badgerdb.ErrDamaged) {
+	old, err := repo.ReadState(u.path("state"), u.dir)
+	if errors.Is(err, statedb.ErrDamaged) {
 		return nil // the new one can only be better
 	}
 	if err != nil {

@@ -6,26 +6,27 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
+	"syscall"
 
 	"github.com/ipfs/go-cid"
 	ds "github.com/ipfs/go-datastore"
 	"github.com/ipfs/go-datastore/query"
 
-	"github.com/p2pnode/p2pnode/blockstore/disk/badgerdb"
 	"github.com/p2pnode/p2pnode/blockstore/disk/volume"
 	"github.com/p2pnode/p2pnode/crdt/replica"
 	"github.com/p2pnode/p2pnode/internal/fsio/keyfile"
 	"github.com/p2pnode/p2pnode/node/internal/store/repo"
 	"github.com/p2pnode/p2pnode/node/internal/store/retain"
+	"github.com/p2pnode/p2pnode/node/internal/store/statedb"
 )
 
 // oldRepo is a repo or backup that is being restored.
 type oldRepo struct {
 	dir    string
+	lock   *repo.Repo // keeps writers out while the state is read; nil for a repo from a tar
 	blocks []cid.Cid
 	state  ds.Batching
 	roots  []retain.Saved
@@ -40,7 +41,10 @@ func (old *oldRepo) close() {
 		_ = old.docs.Close()
 	}
 	if old.state != nil {
-		_ = old.state.Close() // a copy
+		_ = old.state.Close() // it was only read
+	}
+	if old.lock != nil {
+		_ = old.lock.Close()
 	}
 }
 
@@ -52,22 +56,22 @@ func anyHasContent(ctx context.Context, repos []*oldRepo, o Options) bool {
 	})
 }
 
-// openState opens a copy of an old state, or salvages it, and lists its roots and documents.
+// openState reads an old state, or salvages it, and lists its roots and documents.
 func (r *restore) openState(ctx context.Context, old *oldRepo) error {
 	dir := repo.StateDir(old.dir)
-	err := fmt.Errorf("state database is missing: %w", badgerdb.ErrDamaged)
-	if exists(filepath.Join(dir, "MANIFEST")) { // else badger would take it for a new one
+	err := fmt.Errorf("state database is missing: %w", statedb.ErrDamaged)
+	if repo.HasState(dir) { // else it would pass for an empty one
 		var spare []string
 		if r.Dir != "" && r.makeScratch() == nil {
 			spare = append(spare, r.scratch)
 		}
 		var state *repo.State
-		if state, err = repo.OpenStateCopy(dir, spare...); err == nil {
+		if state, err = repo.ReadState(dir, spare...); err == nil {
 			old.state = state
 		}
 	}
-	if errors.Is(err, volume.ErrFull) || errors.Is(err, fs.ErrPermission) {
-		return err // the next attempt can do better
+	if err != nil && !errors.Is(err, statedb.ErrDamaged) && !errors.Is(err, syscall.EIO) {
+		return err // the state may be intact, and the next attempt can do better
 	}
 	salvaged, whole := err != nil, true
 	if salvaged {
@@ -124,6 +128,9 @@ func (r *restore) finishRepo(ctx context.Context, old *oldRepo) error {
 		if err := r.restoreFile(old, "key", keyfile.ReplaceKey); err != nil {
 			return fmt.Errorf("key: %w", err)
 		}
+	}
+	if err := r.restoreLooseFiles(old); err != nil {
+		return err
 	}
 	if err := r.restoreSyncRecords(ctx, old); err != nil {
 		return fmt.Errorf("members of documents: %w", err)

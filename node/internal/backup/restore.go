@@ -49,8 +49,8 @@ type Target struct {
 type Options struct {
 	Pinned   func(pin.Pin) // is called for each pin that was made
 	Note     func(string)  // is called with each thing that the user should know
-	Key      bool          // replaces the target's key
-	Settings bool          // replaces its config.toml, and adds banned and allowed peers
+	Key      bool          // replaces the target's key, and the token of its API
+	Settings bool          // replaces its config.toml and the operator's files beside it, and adds banned and allowed peers
 }
 
 // Restored counts what Restore has brought back. Its fields are those of node.RestoreResult.
@@ -119,6 +119,10 @@ func (t Target) Restore(ctx context.Context, paths []string, o Options) (Restore
 		return r.res, err
 	}
 	for _, old := range r.repos {
+		// The blocks are still private, so none is served before the lists that deny it are in place.
+		if err := r.restoreDenylists(old); err != nil {
+			return r.res, fmt.Errorf("denylists: %w", err)
+		}
 		if err := r.adoptFiles(ctx, old); err != nil {
 			return r.res, fmt.Errorf("in-place files: %w", err)
 		}
@@ -176,8 +180,7 @@ func (r *restore) read(ctx context.Context, path string) error {
 	if err != nil {
 		return err
 	}
-	defer lock.Close()
-	old := &oldRepo{dir: path}
+	old := &oldRepo{dir: path, lock: lock}
 	r.repos = append(r.repos, old)
 	for _, name := range segments {
 		if err := r.salvage(ctx, filepath.Join(path, name), &old.blocks); err != nil {

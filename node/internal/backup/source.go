@@ -20,6 +20,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/base/ctxio"
 	"github.com/p2pnode/p2pnode/internal/content/dag"
 	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
+	"github.com/p2pnode/p2pnode/internal/fsio/repodir"
 	"github.com/p2pnode/p2pnode/node/internal/store/repo"
 	"github.com/p2pnode/p2pnode/node/internal/store/retain"
 )
@@ -31,6 +32,11 @@ type Source struct {
 	Disk     *disk.Store
 	State    *repo.State
 	Keeper   *retain.Keeper
+	// Denylists are the paths of the node's denylists, in the order in which they apply.
+	Denylists []string
+	// Format is the latest repo format that the tar's reader knows. Below 3, the state is in badger, and the tar has
+	// only the files that such a reader expects.
+	Format int
 }
 
 // Write writes the repo to w as a tar, without the segments in have, which it only hashes. Nothing is compacted
@@ -44,8 +50,8 @@ func (s Source) Write(ctx context.Context, w io.Writer, have []Segment) error {
 		if err != nil {
 			return err
 		}
-		// Twice, as badger compacts the copy while it is written.
-		scratch, err := newScratch(s.Dir, s.ReadOnly, 2*size+2*repo.StateTableSize)
+		// Twice, as the copy is compacted while it is written.
+		scratch, err := newScratch(s.Dir, s.ReadOnly, 2*size+2*repo.StateSpaceMin)
 		if err != nil {
 			return err
 		}
@@ -97,24 +103,29 @@ type run struct {
 	inPlace []cid.Cid // whole roots whose leaves stay in the user's files
 }
 
-// copyState copies the state, gives the copy a mark, and reads its roots and documents.
+// openCopy opens the copy of the state. Badger has no way to read without writing, and ReadState would copy it again.
+func (r *run) openCopy() (*repo.State, error) {
+	if r.Format < repodir.Format {
+		return repo.OpenState(r.state)
+	}
+	return repo.ReadState(r.state)
+}
+
+// copyState copies the state, and reads its roots and documents.
 func (r *run) copyState(ctx context.Context) (err error) {
 	if !r.ReadOnly {
 		// A full disk must not prevent a backup. Only a rollback to before this run goes unnoticed then.
 		_ = extendHistory(ctx, r.State, newRunID())
 	}
-	if err := r.State.CopyTo(ctx, r.state); err != nil {
+	if err := r.State.CopyTo(ctx, r.state, r.Format); err != nil {
 		return err
 	}
-	state, err := repo.OpenState(r.state)
+	state, err := r.openCopy()
 	if err != nil {
 		return err
 	}
 	state.Room = func(int64) error { return disk.ErrReadOnly }
-	defer func() {
-		state.Room = nil
-		err = errors.Join(err, state.Close())
-	}()
+	defer func() { err = errors.Join(err, state.Close()) }()
 	if r.origin.History, err = readHistory(ctx, state); err != nil {
 		return err
 	}
@@ -156,6 +167,9 @@ func (r *run) write(ctx context.Context, have []Segment) error {
 	if err := r.writeJSON(repo.BackupOrigin, r.origin); err != nil {
 		return err
 	}
+	if err := r.writeDenylists(); err != nil {
+		return err
+	}
 	for i, s := range r.blocks.Segments {
 		var err error
 		if at := slices.IndexFunc(have, list[i].equal); at < 0 {
@@ -171,23 +185,43 @@ func (r *run) write(ctx context.Context, have []Segment) error {
 		return err
 	}
 	scratch := filepath.Dir(r.state)
-	names, err := fs.Glob(os.DirFS(scratch), "state/*")
-	if err == nil {
-		err = r.writeFiles(scratch, append(names, "state"+repo.MarkSuffix)...)
-	}
-	if err == nil {
-		err = r.writeJSON(repo.BackupReport, r.report)
-	}
+	entries, err := os.ReadDir(r.state)
 	if err != nil {
+		return err
+	}
+	var names []string
+	for _, e := range entries {
+		names = append(names, "state/"+e.Name())
+	}
+	if err := r.writeFiles(scratch, append(names, "state"+repo.MarkSuffix)...); err != nil {
+		return err
+	}
+	if err := r.writeJSON(repo.BackupReport, r.report); err != nil {
 		return err
 	}
 	if err := r.writeFiles(r.Dir, "config.toml"); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	if err := r.writeFiles(r.Dir, "blocks/VERSION", "version"); err != nil {
+	if err := r.writeLooseFiles(); err != nil {
+		return err
+	}
+	if err := r.writeVersions(); err != nil {
 		return err
 	}
 	return r.out.Close()
+}
+
+// writeVersions writes the two files that give the format of the tar, which need not be the repo's.
+func (r *run) writeVersions() error {
+	fence, err := repodir.ReadFence(r.Dir)
+	if err != nil {
+		return err
+	}
+	fence.Format3 = r.Format >= repodir.Format
+	if err := r.writeBytes("blocks/VERSION", fence.Encode()); err != nil {
+		return err
+	}
+	return r.writeBytes("version", fmt.Appendln(nil, fence.Format()))
 }
 
 func (r *run) writeSegment(ctx context.Context, name string, s disk.Segment) error {
@@ -240,32 +274,42 @@ func (r *run) begin(name string, size int64) error {
 
 func (r *run) writeJSON(name string, v any) error {
 	text, err := json.MarshalIndent(v, "", " ")
-	if err == nil {
-		err = r.begin(name, int64(len(text)))
+	if err != nil {
+		return err
 	}
-	if err == nil {
-		_, err = r.out.Write(text)
+	return r.writeBytes(name, text)
+}
+
+func (r *run) writeBytes(name string, data []byte) error {
+	if err := r.begin(name, int64(len(data))); err != nil {
+		return err
 	}
+	_, err := r.out.Write(data)
 	return err
 }
 
 // writeFiles writes files of a folder, whose names have slashes.
 func (r *run) writeFiles(dir string, names ...string) error {
 	for _, name := range names {
-		f, err := os.Open(filepath.Join(dir, filepath.FromSlash(name)))
-		if err != nil {
-			return err
-		}
-		info, err := f.Stat()
-		if err == nil {
-			err = r.begin(name, info.Size())
-		}
-		if err == nil {
-			_, err = io.CopyN(r.out, f, info.Size())
-		}
-		if err := errors.Join(err, f.Close()); err != nil {
+		if err := r.writeFile(name, filepath.Join(dir, filepath.FromSlash(name))); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// writeFile writes the file at path under a name.
+func (r *run) writeFile(name, path string) error {
+	f, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	info, err := f.Stat()
+	if err == nil {
+		err = r.begin(name, info.Size())
+	}
+	if err == nil {
+		_, err = io.CopyN(r.out, f, info.Size())
+	}
+	return errors.Join(err, f.Close())
 }

@@ -24,12 +24,13 @@ import (
 // only removes unneeded ones; so the state has its blocks whenever the process dies.
 type update struct {
 	*Folder
-	list    []Segment
-	origin  origin
-	report  *report           // nil from an older release
-	files   map[string][]byte // small ones, which wait for the end
-	arrived map[string]check  // segments
-	suspect bool              // an earlier run has met damage, or was interrupted
+	list      []Segment
+	origin    origin
+	report    *report           // nil from an older release
+	files     map[string][]byte // small ones, which wait for the end
+	arrived   map[string]check  // segments
+	denylists []string          // the names of those that have arrived
+	suspect   bool              // an earlier run has met damage, or was interrupted
 }
 
 func (u *update) run(r io.Reader) (Result, error) {
@@ -150,6 +151,11 @@ func (u *update) receiveFile(in io.Reader, h *tar.Header) (err error) {
 		return u.save(in, repo.NewState+repo.MarkSuffix, nil)
 	case folder == "state/" && isPlainName(name):
 		return u.save(in, path.Join(repo.NewState, name), nil)
+	case isDenylist(h.Name):
+		u.denylists = append(u.denylists, h.Name)
+		return u.save(in, h.Name, nil)
+	case isLoose(h.Name):
+		return u.save(in, h.Name, nil)
 	}
 	return fmt.Errorf("unexpected file %q in the backup stream", h.Name)
 }
@@ -219,6 +225,9 @@ func (u *update) finish(ctx context.Context) (Result, error) {
 		return Result{}, err
 	}
 	if err := u.prune(ctx, &res); err != nil {
+		return Result{}, err
+	}
+	if err := u.pruneDenylists(); err != nil {
 		return Result{}, err
 	}
 	// The checks come first: with the old list they can only cause a segment to be copied again.

@@ -143,6 +143,25 @@ func (l *Lists) reload() (changed bool, failed map[string]string) {
 	return !slices.Equal(before, now), failed
 }
 
+// Files returns the paths of the lists that the options name at this moment, in the order in which they apply.
+func Files(o Options) ([]string, error) {
+	all, err := filesOf(o.Folder)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("list denylists: %w", err)
+	}
+	for _, source := range o.Paths {
+		files, err := filesOf(source)
+		if err != nil {
+			return nil, fmt.Errorf("list denylists: %w", err)
+		}
+		all = append(all, files...)
+	}
+	return all, nil
+}
+
+// Files is the function Files for the options of l.
+func (l *Lists) Files() ([]string, error) { return Files(l.o) }
+
 // filesOf returns the lists below a folder in alphabetical order, or a path that is no folder.
 func filesOf(source string) (files []string, err error) {
 	if source == "" {

@@ -1,7 +1,8 @@
 // Package repo manages a node's folder: format version, lock, private key, and the state database, which holds
 // everything that cannot be rebuilt from blocks.
 //
-// It neither opens the block store nor interprets the state's keys.
+// It neither opens the block store nor interprets the state's keys. Read repo.go first, then state.go, which makes a
+// datastore of package statedb, and migrate.go for repos of earlier releases.
 //
 // Invariant: one process at a time has a repo open, and a folder with a version file is complete.
 package repo
@@ -71,8 +72,9 @@ func Check(dir string) error {
 	if err != nil {
 		return err
 	}
-	_, fence, _ := repodir.ReadFence(dir) // the store reports a file that cannot be read
-	if v = max(v, fence); v > repodir.Format {
+	fence, _ := repodir.ReadFence(dir) // the store reports a file that cannot be read
+	v = max(v, fence.Format())
+	if v > repodir.Format {
 		return fmt.Errorf("open %s: version %d, this build supports up to %d: %w", dir, v, repodir.Format, ErrVersion)
 	}
 	return nil
@@ -153,17 +155,17 @@ func (r *Repo) Close() error {
 	return r.lock.Unlock()
 }
 
-// Upgrade brings the repo to the latest format for good, and earlier builds refuse it. Call it with the block store
-// open, before writing anything that those builds would mishandle. It replaces one file atomically; the version
-// file follows at Close. Further calls cost nothing.
+// Upgrade records for good that the repo holds data that builds of format 1 would mishandle, so that they refuse it and
+// its backups. Call it with the block store open, before writing such data. It replaces one file atomically. Further
+// calls cost nothing.
 func (r *Repo) Upgrade() error {
 	r.upgrading.Lock()
 	defer r.upgrading.Unlock()
 	if r.upgraded {
 		return nil
 	}
-	if err := repodir.Upgrade(r.dir); err != nil {
-		return fmt.Errorf("upgrade %s to format %d: %w", r.dir, repodir.Format, err)
+	if err := repodir.RequireFormat2(r.dir); err != nil {
+		return fmt.Errorf("upgrade %s: %w", r.dir, err)
 	}
 	r.upgraded = true
 	return nil

@@ -4,9 +4,9 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
+	"github.com/p2pnode/p2pnode/internal/fsio/repodir"
 )
 
 // modesKept tells whether the file system keeps Unix permissions.
@@ -20,8 +20,7 @@ func giveBack(string) {}
 func RestrictFolder(dir string) {
 	entries, err := os.ReadDir(dir)
 	foreign := slices.ContainsFunc(entries, func(e os.DirEntry) bool {
-		stem, _, _ := strings.Cut(e.Name(), ".")
-		return !slices.Contains([]string{"version", "lock", "key", "config", "blocks", "state", "derived", "api", "denylists", "backup"}, stem)
+		return e.Name() != "blocks" && repodir.ClassOf(e.Name()) == repodir.Unlisted
 	})
 	if abs, _ := filepath.Abs(dir); err == nil && !foreign && filepath.Dir(abs) != abs {
 		outfile.Restrict(dir)

@@ -4,301 +4,177 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
-	"os"
-	"path/filepath"
-	"sync"
 	"sync/atomic"
 
-	"github.com/dgraph-io/badger/v4"
-	badgeropts "github.com/dgraph-io/badger/v4/options"
 	ds "github.com/ipfs/go-datastore"
 
-	"github.com/p2pnode/p2pnode/blockstore/disk/badgerdb"
-	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
+	"github.com/p2pnode/p2pnode/node/internal/store/statedb"
 )
 
-// Sizes in bytes.
-const (
-	// StateTableSize is the size of one badger memtable. Three of them are the
-	// ceiling of what the state costs in memory.
-	StateTableSize = 8 << 20
-	// What must be free on disk for a write, and for the last table at the end:
-	// less, so that what could be opened can be closed.
-	stateWriteSpaceMin = StateTableSize
-	stateCloseSpaceMin = StateTableSize / 2
-)
+// StateSpaceMin is the free space in bytes that a write asks for: a log and the table that is made of it. A write then
+// fails before it has touched the disk, which leaves nothing in doubt.
+const StateSpaceMin = 2 * statedb.MemTableSize
 
 // MarkSuffix turns the name of the state's folder into that of its high-water mark. The mark lies beside
 // the folder, so that a lost or replaced folder is noticed too.
 const MarkSuffix = ".mark"
 
-var errStateClosed = errors.New("state database is closed")
+// A database holds the entries of a state: a statedb.DB, or the badger database of a repo before format 3.
+type database interface {
+	Get(key []byte) ([]byte, error)
+	Scan(prefix, from []byte, visit statedb.Visitor) error
+	Commit([]statedb.Change) error
+	Verify() error
+	Close() error
+}
 
-// State is a datastore over badger for what is small and must not be lost:
-// pins, the provider journal, settings. Every write is on disk when it
-// returns, and a batch is one transaction.
+// State is the datastore for all that cannot be rebuilt from blocks: pins, shares, documents, keys, the provider
+// journal. Every write is on disk when it returns, and a batch is one commit.
 type State struct {
 	// Room, if set before the first write, refuses writes that the disk could not take.
 	Room func(need int64) error
 
+	db       database
 	doubtful atomic.Bool
 	reads    atomic.Int64
-	scratch  string // folder to be removed at the end; "" for none
-
-	// mu is held across I/O: shared by transactions, and exclusively by Erase and Close, which
-	// badger does not allow beside them.
-	mu       sync.RWMutex
-	db       *badger.DB
-	unusable error // after Close, or a failed Erase
 }
 
 var _ ds.Batching = (*State)(nil)
 
-func stateOptions(dir string) badger.Options {
-	return badger.DefaultOptions(dir).
-		WithSyncWrites(true).
-		WithMemTableSize(StateTableSize).
-		WithNumMemtables(2).
-		WithValueThreshold(1 << 20). // everything inline: the value log swallows sync errors
-		WithValueLogFileSize(16 << 20).
-		WithBlockCacheSize(0).      // tables are mapped; a cache would be a copy
-		WithDetectConflicts(false). // transactions that write do not read
-		WithCompression(badgeropts.None).
-		WithNumCompactors(2).
-		WithNumVersionsToKeep(1).
-		WithMetricsEnabled(false).
-		WithVerifyValueChecksum(true).
-		WithLogger(nil)
+// OpenState opens the state in dir for writing, in the format that it has, or creates one. In a large state,
+// statedb.ErrDamaged may come only from the first read of the damaged part; all writes fail from then on.
+func OpenState(dir string) (*State, error) {
+	if isBadger(dir) {
+		return newState(openBadger(dir, dir+MarkSuffix))
+	}
+	return newState(statedb.Open(statedb.Options{Dir: dir, Mark: dir + MarkSuffix}))
 }
 
-// OpenState opens or creates the database in dir. In a large one, badgerdb.ErrDamaged may come only from the first
-// read of the damaged part; all writes fail from then on.
-func OpenState(dir string) (*State, error) { return openMarkedState(dir, dir+MarkSuffix) }
+// ReadState opens the state in dir without changing a file, and verifies all of it. A state from before format 3 is
+// copied to a temporary folder first; for spare, see volume.ScratchWithSpare.
+func ReadState(dir string, spare ...string) (s *State, err error) {
+	if current := currentFolder(dir); isBadger(current) {
+		s, err = newState(openBadgerCopy(dir, spare...))
+	} else {
+		s, err = newState(statedb.Open(statedb.Options{Dir: current, Mark: dir + MarkSuffix, ReadOnly: true}))
+	}
+	if err != nil {
+		return nil, err
+	}
+	if err := s.Verify(); err != nil {
+		_ = s.Close() // it would repeat the error
+		return nil, fmt.Errorf("open state %s: %w", dir, err)
+	}
+	return s, nil
+}
 
-func openMarkedState(dir, mark string) (*State, error) {
-	db, err := badgerdb.OpenLazy(stateOptions(dir), mark)
+func newState[DB database](db DB, err error) (*State, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open state: %w", err)
 	}
 	return &State{db: db}, nil
 }
 
-// OpenStateCopy opens a temporary copy of the database in dir, which is on a
-// file system that takes no writes, or is full: badger must write to replay its
-// log. All of the copy is verified. For spare, see volume.Scratch.
-func OpenStateCopy(dir string, spare ...string) (*State, error) {
-	scratch, err := badgerdb.CopyWithSpare(dir, StateTableSize, spare...)
-	if err != nil {
-		return nil, err
-	}
-	mark := filepath.Join(scratch, filepath.Base(dir)+MarkSuffix)
-	if err := copyMark(mark, dir+MarkSuffix); err != nil {
-		return nil, errors.Join(fmt.Errorf("open state: %w", err), outfile.RemoveAll(scratch))
-	}
-	s, err := openMarkedState(scratch, mark)
-	if err != nil {
-		return nil, errors.Join(fmt.Errorf("open a copy of %s: %w", dir, err), outfile.RemoveAll(scratch))
-	}
-	s.scratch = scratch
-	if err := s.Verify(); err != nil {
-		return nil, errors.Join(fmt.Errorf("open a copy of %s: %w", dir, err), s.Close())
-	}
-	return s, nil
-}
-
-func copyMark(to, from string) error {
-	mark, err := os.ReadFile(from)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	return os.WriteFile(to, mark, 0o600)
-}
-
-// view runs f in a read-only transaction.
-func (s *State) view(f func(*badger.Txn) error) error {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	if s.unusable != nil {
-		return s.unusable
-	}
-	return s.db.View(f)
-}
-
-func (s *State) item(tx *badger.Txn, key ds.Key) (*badger.Item, error) {
-	s.reads.Add(1)
-	raw := key.Bytes()
-	if err := badgerdb.VerifyKey(s.db, raw); err != nil {
-		return nil, fmt.Errorf("read state: %w", err)
-	}
-	return tx.Get(raw)
+// HasState reports whether dir holds a state of any format, even a damaged one.
+func HasState(dir string) bool {
+	current := currentFolder(dir)
+	return isBadger(current) || statedb.Exists(current)
 }
 
 // Reads counts the keys that were looked up or listed.
 func (s *State) Reads() int64 { return s.reads.Load() }
 
-// Verify checks all tables. The error is badgerdb.ErrDamaged for a bad one.
-func (s *State) Verify() error {
-	return s.view(func(*badger.Txn) error { return badgerdb.Verify(s.db) })
-}
+// Verify checks all tables. The error is statedb.ErrDamaged for a bad one.
+func (s *State) Verify() error { return s.db.Verify() }
 
-func (s *State) Get(_ context.Context, key ds.Key) (value []byte, err error) {
-	err = s.view(func(tx *badger.Txn) error {
-		item, err := s.item(tx, key)
-		if err != nil {
-			return err
-		}
-		value, err = item.ValueCopy(nil)
-		return err
-	})
-	if errors.Is(err, badger.ErrKeyNotFound) {
+// Get implements ds.Read.
+func (s *State) Get(_ context.Context, key ds.Key) ([]byte, error) {
+	s.reads.Add(1)
+	value, err := s.db.Get(key.Bytes())
+	if errors.Is(err, statedb.ErrNotFound) {
 		return nil, ds.ErrNotFound
 	}
-	return value, err
+	if err != nil {
+		return nil, fmt.Errorf("read state: %w", err)
+	}
+	return value, nil
 }
 
+// Has implements ds.Read.
 func (s *State) Has(ctx context.Context, key ds.Key) (bool, error) {
-	_, err := s.GetSize(ctx, key)
-	if errors.Is(err, ds.ErrNotFound) {
-		return false, nil
-	}
-	return err == nil, err
+	return ds.GetBackedHas(ctx, s, key)
 }
 
-func (s *State) GetSize(_ context.Context, key ds.Key) (size int, err error) {
-	err = s.view(func(tx *badger.Txn) error {
-		item, err := s.item(tx, key)
-		if err == nil {
-			size = int(item.ValueSize())
+// GetSize implements ds.Read.
+func (s *State) GetSize(ctx context.Context, key ds.Key) (int, error) {
+	return ds.GetBackedSize(ctx, s, key)
+}
+
+// Put implements ds.Write.
+func (s *State) Put(_ context.Context, key ds.Key, value []byte) error {
+	return s.commit(statedb.Change{Key: key.Bytes(), Value: value})
+}
+
+// Delete implements ds.Write.
+func (s *State) Delete(_ context.Context, key ds.Key) error {
+	return s.commit(statedb.Change{Key: key.Bytes(), Delete: true})
+}
+
+func (s *State) commit(changes ...statedb.Change) error {
+	return s.write(func() error { return s.db.Commit(changes) })
+}
+
+// write runs an operation that changes the database, if there is room.
+func (s *State) write(change func() error) error {
+	if s.Room != nil {
+		if err := s.Room(StateSpaceMin); err != nil {
+			return fmt.Errorf("write state: %w", err)
 		}
-		return err
-	})
-	if errors.Is(err, badger.ErrKeyNotFound) {
-		return -1, ds.ErrNotFound
 	}
-	return size, err
-}
-
-// update runs f in a transaction. Badger writes through maps of sparse files, so
-// a write that the disk cannot take is not an error but the end of the process:
-// hence the question before.
-func (s *State) update(f func(*badger.Txn) error) error {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	if s.unusable != nil {
-		return s.unusable
-	}
-	if err := s.checkRoom(stateWriteSpaceMin); err != nil {
+	if err := change(); err != nil {
+		s.doubtful.Store(true)
 		return fmt.Errorf("write state: %w", err)
 	}
-	txn := s.db.NewTransaction(true)
-	defer txn.Discard()
-	if err := f(txn); err != nil {
-		return err
-	}
-	err := badgerdb.Commit(s.db, txn)
-	if err != nil {
-		s.doubtful.Store(true)
-	}
-	return err
+	return nil
 }
 
 // Doubtful reports whether a commit has failed. The next Open may find it all the same.
 func (s *State) Doubtful() bool { return s.doubtful.Load() }
 
-func (s *State) checkRoom(need int64) error {
-	if s.Room == nil {
-		return nil
-	}
-	return s.Room(need)
-}
-
-// Erase removes all keys that begin with one of the prefixes, and their bytes from the disk. Other calls
-// wait meanwhile.
+// Erase removes all keys that begin with one of the prefixes, and their values from the disk. Other writes wait
+// meanwhile. If it is interrupted, either the keys are still there or the next Open completes it.
 func (s *State) Erase(_ context.Context, prefixes []string) error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.unusable != nil {
-		return s.unusable
+	if old, ok := s.db.(*badgerState); ok {
+		return s.write(func() error { return old.erase(prefixes) })
 	}
-	raw := make([][]byte, len(prefixes))
-	for i, p := range prefixes {
-		raw[i] = []byte(p)
-	}
-	err := badgerdb.Erase(s.db, raw, s.checkRoom)
-	if err != nil {
-		err = fmt.Errorf("erase state: %w", err)
-	}
-	if errors.Is(err, badgerdb.ErrUnsettled) {
-		s.unusable = err
-	}
-	return err
-}
-
-func (s *State) Put(_ context.Context, key ds.Key, value []byte) error {
-	return s.update(func(tx *badger.Txn) error { return tx.Set(key.Bytes(), value) })
-}
-
-func (s *State) Delete(_ context.Context, key ds.Key) error {
-	return s.update(func(tx *badger.Txn) error { return tx.Delete(key.Bytes()) })
+	return s.write(func() error { return s.db.(*statedb.DB).Erase(prefixes) })
 }
 
 // Sync has nothing to do: every write is synced when it returns.
 func (s *State) Sync(context.Context, ds.Key) error { return nil }
 
-// Close closes the database. Badger then writes a table: where there is no room
-// for that, it is left as a kill would leave it.
-func (s *State) Close() error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.unusable == errStateClosed {
-		return nil
-	}
-	s.unusable = errStateClosed
-	if s.scratch == "" {
-		if err := s.checkRoom(stateCloseSpaceMin); err != nil {
-			return fmt.Errorf("close state: %w", err)
-		}
-	}
-	err := errors.Join(badgerdb.Close(s.db), badgerdb.Damage(s.db)) // a compaction has no other caller to report to
-	if s.scratch != "" {
-		err = errors.Join(err, outfile.RemoveAll(s.scratch))
-	}
-	return err
-}
+// Close closes the database.
+func (s *State) Close() error { return s.db.Close() }
 
-// Batch collects writes for one transaction.
+// Batch collects writes for one commit.
 func (s *State) Batch(context.Context) (ds.Batch, error) {
 	return &stateBatch{state: s}, nil
 }
 
 type stateBatch struct {
-	state *State
-	ops   []func(*badger.Txn) error
+	state   *State
+	changes []statedb.Change
 }
 
 func (b *stateBatch) Put(_ context.Context, key ds.Key, value []byte) error {
-	b.ops = append(b.ops, func(tx *badger.Txn) error { return tx.Set(key.Bytes(), value) })
+	b.changes = append(b.changes, statedb.Change{Key: key.Bytes(), Value: value})
 	return nil
 }
 
 func (b *stateBatch) Delete(_ context.Context, key ds.Key) error {
-	b.ops = append(b.ops, func(tx *badger.Txn) error { return tx.Delete(key.Bytes()) })
+	b.changes = append(b.changes, statedb.Change{Key: key.Bytes(), Delete: true})
 	return nil
 }
 
-// Commit writes everything or nothing; a batch that is larger than a badger
-// transaction can be is refused with badger.ErrTxnTooBig.
-func (b *stateBatch) Commit(context.Context) error {
-	return b.state.update(func(tx *badger.Txn) error {
-		for _, op := range b.ops {
-			if err := op(tx); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
-}
+// Commit writes everything or nothing.
+func (b *stateBatch) Commit(context.Context) error { return b.state.commit(b.changes...) }

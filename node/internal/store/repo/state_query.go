@@ -3,12 +3,10 @@ package repo
 import (
 	"context"
 	"fmt"
+	"slices"
 
-	"github.com/dgraph-io/badger/v4"
 	ds "github.com/ipfs/go-datastore"
 	"github.com/ipfs/go-datastore/query"
-
-	"github.com/p2pnode/p2pnode/blockstore/disk/badgerdb"
 )
 
 // A query holds one page in memory, which ends at either limit. A seek for so many entries does not show.
@@ -17,7 +15,7 @@ const (
 	pageSizeMax    = 4 << 20 // bytes of keys and values
 )
 
-// Query lists entries in key order, a page at a time, so that no transaction stays open and the caller may write
+// Query lists entries in key order, a page at a time, so that no iterator stays open and the caller may write
 // meanwhile. A result of one page is a snapshot of the moment of the call. In a longer one, a key that exists throughout
 // appears exactly once, one that is written or deleted meanwhile at most once, and a failure is the last result's Error.
 // Any other order reads all entries into memory.
@@ -71,35 +69,24 @@ func (c *cursor) next(ctx context.Context) (query.Result, bool) {
 func (c *cursor) load(ctx context.Context) error {
 	from := c.resume
 	c.page, c.resume = nil, nil
-	err := c.state.view(func(tx *badger.Txn) error {
-		if err := badgerdb.VerifyPrefix(c.state.db, c.prefix); err != nil {
-			return err
+	size := 0
+	err := c.state.db.Scan(c.prefix, from, func(key, value []byte) bool {
+		c.state.reads.Add(1)
+		if len(c.page) == c.entriesMax || size >= pageSizeMax {
+			c.resume = slices.Clone(key)
+			return false
 		}
-		it := tx.NewIterator(badger.IteratorOptions{Prefix: c.prefix})
-		defer it.Close()
-		size := 0
-		for it.Seek(from); it.Valid(); it.Next() {
-			c.state.reads.Add(1)
-			item := it.Item()
-			if len(c.page) == c.entriesMax || size >= pageSizeMax {
-				c.resume = item.KeyCopy(nil)
-				break
-			}
-			if badgerdb.IsPlaceholder(item.Key()) {
-				continue
-			}
-			e := query.Entry{Key: string(item.Key()), Size: int(item.ValueSize())}
-			err := ctx.Err()
-			if err == nil && !c.keysOnly {
-				e.Value, err = item.ValueCopy(nil)
-			}
-			if err != nil {
-				return err
-			}
-			c.page, size = append(c.page, e), size+len(e.Key)+len(e.Value)
+		e := query.Entry{Key: string(key), Size: len(value)}
+		if !c.keysOnly {
+			e.Value = slices.Clone(value)
 		}
-		return nil
+		c.page = append(c.page, e)
+		size += len(e.Key) + len(e.Value)
+		return ctx.Err() == nil
 	})
+	if err == nil && len(c.page) > 0 {
+		err = ctx.Err()
+	}
 	if err != nil {
 		return fmt.Errorf("query state %s: %w", c.prefix, err)
 	}

@@ -1,0 +1,81 @@
+package repodir
+
+import (
+	"path"
+	"strings"
+
+	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
+)
+
+// A Class says whether a file of a repo belongs in a backup.
+type Class int
+
+// The classes.
+const (
+	// Unlisted files are not p2pnode's. An operator may keep some beside the settings, such as a network's key.
+	Unlisted Class = iota
+	// BackedUp files cannot be rebuilt, so a backup has them.
+	BackedUp
+	// Derived files are rebuilt, or mean something only on this machine and for the moment.
+	Derived
+)
+
+// An Entry gives the class of the files that match a pattern, and of all below them.
+type Entry struct {
+	Pattern string // for path.Match, relative to the repo
+	Class   Class
+}
+
+// Names of files that other packages need.
+const (
+	TokenName       = "api.token"
+	DenylistsFolder = "denylists"
+)
+
+// Files lists every file that p2pnode keeps in a repo. Tests fail on a file that is missing here, and on a backup that
+// lacks one that is BackedUp.
+func Files() []Entry {
+	return []Entry{
+		{"version", BackedUp},          // the format's number, as text
+		{"key", BackedUp},              // the private key, in libp2p's protobuf encoding
+		{"key.old-*", BackedUp},        // a key that restore has replaced
+		{"config.toml", BackedUp},      // settings of the command line program
+		{"config.toml.old*", BackedUp}, // replaced settings
+		{TokenName, BackedUp},          // the secret of the TCP API
+		{TokenName + ".old-*", BackedUp},
+		{DenylistsFolder, BackedUp},
+		{"state", BackedUp},           // roots, documents, IPNS keys, the provider journal, peers
+		{"state.mark", BackedUp},      // the number of the state's last durable commit
+		{"blocks/VERSION", BackedUp},  // the store's format, then the Fence
+		{"blocks/segments", BackedUp}, // the blocks, as CAR files
+
+		{"blocks/index", Derived},      // the place of each block in the segments
+		{"blocks/clean", Derived},      // says that the index was closed in order
+		{"blocks/ballast", Derived},    // space to release on a full disk
+		{"blocks/quarantine", Derived}, // damaged bytes, for diagnosis
+		{"blocks/probe-*", Derived},    // a test whether the disk takes writes
+		{"derived", Derived},           // indexes of the state
+		{"lock", Derived},              // held by the repo's owner, whose process ID it contains
+		{"api.sock", Derived},          // the control socket of a running daemon
+		{"api.path", Derived},          // the socket's path, if that is elsewhere
+		{"live-index-*", Derived},      // the hashes of a published folder's files
+		{"unfinished-*", Derived},      // the places of this machine's interrupted downloads
+		{"backup.*", Derived},          // a backup's own records, which each run writes anew
+		{"state.new*", Derived},        // a backup's next state, while it arrives
+		{"state.old", Derived},         // and its last, while it is replaced
+		{"p2pnode-*", Derived},         // temporary folders of backup and restore
+		{outfile.TempPrefix + "*", Derived},
+	}
+}
+
+// ClassOf returns the class of a file, whose name is relative to the repo and has slashes.
+func ClassOf(name string) Class {
+	parts := strings.Split(name, "/")
+	for _, e := range Files() {
+		depth := min(strings.Count(e.Pattern, "/")+1, len(parts))
+		if ok, _ := path.Match(e.Pattern, path.Join(parts[:depth]...)); ok {
+			return e.Class
+		}
+	}
+	return Unlisted
+}
