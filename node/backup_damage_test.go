@@ -235,7 +235,7 @@ func TestBackupOfDamagedState(t *testing.T) {
 	b.check(t)
 }
 
-// Badger checks a table only when it opens it.
+// A cached block is not checked again, so the backup must read the files.
 func TestBackupOfStateThatDecaysWhileOpen(t *testing.T) {
 	b := newBackedUp(t)
 	b.with(t, func(n *node.Node) {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -50,11 +51,10 @@ func countPins(t *testing.T, n *node.Node) (pins int) {
 	return pins
 }
 
-// A kill can leave files of badger's that were made and not yet written, in both
-// databases.
+// A kill can leave files that were made and not yet written, in both databases.
 func TestOpenAfterKill(t *testing.T) {
 	dir, root, content := repoWithPin(t)
-	for _, name := range []string{"00099.mem", "000099.vlog", "000099.sst"} {
+	for _, name := range []string{"00099.mem", "000099.vlog", "000099.sst", "000199.log"} {
 		for _, db := range []string{"state", filepath.Join("blocks", "index")} {
 			if err := os.WriteFile(filepath.Join(dir, db, name), nil, 0o600); err != nil {
 				t.Fatal(err)
@@ -73,10 +73,10 @@ func TestOpenAfterKill(t *testing.T) {
 	}
 }
 
-// Without its manifest badger would remove every table, and the pins with them.
+// Without its manifest the database would start anew, and remove the pins.
 func TestOpenRefusesDamagedState(t *testing.T) {
 	dir, _, _ := repoWithPin(t)
-	if err := os.Remove(filepath.Join(dir, "state", "MANIFEST")); err != nil {
+	if err := os.Remove(filepath.Join(dir, slices.Max(matches(dir, "state/MANIFEST-*")))); err != nil {
 		t.Fatal(err)
 	}
 	for range 2 {

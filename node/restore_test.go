@@ -66,7 +66,7 @@ func TestRestore(t *testing.T) {
 			}
 		}, ".", node.RestoreResult{Pins: 3}, "restored"},
 		"with damaged pins": {func(t *testing.T, old oldRepo) {
-			files, err := filepath.Glob(filepath.Join(old.dir, "state", "*.sst"))
+			files, err := filepath.Glob(filepath.Join(old.dir, "state", "0*"))
 			if err != nil || len(files) == 0 {
 				t.Fatalf("tables: %v, %v", files, err)
 			}

@@ -19,10 +19,13 @@ import (
 	"github.com/p2pnode/p2pnode/node/internal/store/retain"
 )
 
-// The files version and blocks/VERSION. Builds of format 1 open a repo only with those of format1.
+// The files version and blocks/VERSION. Builds of format 1 open a repo only with those of format1. A repo of format 3
+// still records the format that its content needs, for the backups that earlier releases ask for.
 var (
-	format1 = [2]string{"1\n", "p2pnode blocks 1\n"}
-	format2 = [2]string{"2\n", "p2pnode blocks 1, repo format 2\n"}
+	format1  = [2]string{"1\n", "p2pnode blocks 1\n"}
+	format2  = [2]string{"2\n", "p2pnode blocks 1, repo format 2\n"}
+	content1 = [2]string{"3\n", "p2pnode blocks 1; needs release 0.4.0\n"}
+	content2 = [2]string{"3\n", "p2pnode blocks 1; needs release 0.4.0, repo format 2\n"}
 )
 
 func formatFiles(dir string) [2]string {
@@ -50,7 +53,10 @@ func unmigrated(t *testing.T, dir string, texts [2]string) (unpinned cid.Cid) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	err = errors.Join(state.Delete(t.Context(), ds.NewKey("/retention")), state.Close())
+	old := filepath.Join(t.TempDir(), "state")
+	noError(t, state.Delete(t.Context(), ds.NewKey("/retention")), state.CopyTo(t.Context(), old, 1), state.Close())
+	noError(t, os.RemoveAll(filepath.Join(dir, "state")), os.Remove(filepath.Join(dir, "state.mark")))
+	err = os.CopyFS(filepath.Join(dir, "state"), os.DirFS(old))
 	for i, name := range formatFiles(dir) {
 		err = errors.Join(err, os.WriteFile(name, []byte(texts[i]), 0o600))
 	}
@@ -65,7 +71,7 @@ func sharePrivately(t *testing.T, n *node.Node) {
 	addText(t, n, "private", node.AddOptions{Share: &node.ShareOptions{}})
 }
 
-// A repo can go back to an older build until it holds something that this build would mishandle.
+// Builds of format 1 can use a repo's backups until it holds something that they would mishandle.
 func TestFormat2BeginsOnFirstNeed(t *testing.T) {
 	share := func(o ...node.ShareOptions) func(*testing.T, *node.Node) {
 		return func(t *testing.T, n *node.Node) {
@@ -78,12 +84,12 @@ func TestFormat2BeginsOnFirstNeed(t *testing.T) {
 		use  func(*testing.T, *node.Node)
 		want [2]string
 	}{
-		"pin":                {func(t *testing.T, n *node.Node) { addText(t, n, "pinned", node.AddOptions{}) }, format1},
-		"document":           {func(t *testing.T, n *node.Node) { writeDoc(t, n, "notes", 1) }, format1},
-		"legacy ticket":      {share(node.ShareOptions{Legacy: true}), format1},
-		"two legacy tickets": {share(node.ShareOptions{Legacy: true}, node.ShareOptions{Legacy: true, Name: "other"}), format2},
-		"public ticket":      {share(node.ShareOptions{Public: true}), format2},
-		"private ticket":     {sharePrivately, format2},
+		"pin":                {func(t *testing.T, n *node.Node) { addText(t, n, "pinned", node.AddOptions{}) }, content1},
+		"document":           {func(t *testing.T, n *node.Node) { writeDoc(t, n, "notes", 1) }, content1},
+		"legacy ticket":      {share(node.ShareOptions{Legacy: true}), content1},
+		"two legacy tickets": {share(node.ShareOptions{Legacy: true}, node.ShareOptions{Legacy: true, Name: "other"}), content2},
+		"public ticket":      {share(node.ShareOptions{Public: true}), content2},
+		"private ticket":     {sharePrivately, content2},
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
@@ -108,7 +114,7 @@ func TestUpgradeKeepsUnpinnedBlocks(t *testing.T) {
 			n := mustOpen(t, dir)
 			sharePrivately(t, n)
 			n.Close()
-			wantFormat(t, dir, format2)
+			wantFormat(t, dir, content2)
 			n = mustOpen(t, dir)
 			cached, err := n.Add(t.Context(), bytes.NewReader(randomBytes(1, 8<<20)), node.AddOptions{NoPin: true})
 			if err := errors.Join(err, n.TrimCache(t.Context())); err != nil {
@@ -159,7 +165,7 @@ func TestUpgradeWaitsForAWritableDisk(t *testing.T) {
 			}
 			sharePrivately(t, n)
 			n.Close()
-			wantFormat(t, dir, format2)
+			wantFormat(t, dir, content2)
 		})
 	}
 }
@@ -169,11 +175,11 @@ func TestOldCommandsAreAdmittedOnlyBehindTheFence(t *testing.T) {
 	n := mustOpen(t, dir)
 	repodir.AdmitOldCommands(dir)
 	sharePrivately(t, n)
-	wantFormat(t, dir, [2]string{format1[0], format2[1]})
+	wantFormat(t, dir, [2]string{format1[0], content2[1]})
 	n.Close()
-	wantFormat(t, dir, format2)
+	wantFormat(t, dir, content2)
 
-	later := strings.Replace(format2[1], "format 2", "format 3", 1)
+	later := strings.Replace(format2[1], "format 2", "format 4", 1)
 	if err := os.WriteFile(formatFiles(dir)[1], []byte(later), 0o600); err != nil {
 		t.Fatal(err)
 	}

@@ -124,7 +124,7 @@ func (db *DB) read(f func(*instance) error) error {
 	case db.instance == nil:
 		return fmt.Errorf("read database %s: it could not be opened again after a failed write; check the disk", db.o.Dir)
 	}
-	return db.noteDamage(f(db.instance))
+	return f(db.instance)
 }
 
 // noteDamage gives a corruption error of Pebble's our name, and remembers it.
@@ -151,7 +151,7 @@ func (db *DB) Get(key []byte) (value []byte, err error) {
 		value, err = in.get(key)
 		return err
 	})
-	return value, err
+	return value, db.noteDamage(err)
 }
 
 // A Visitor gets each entry of a scan, and returns false to end it. It must neither keep the slices nor write to the
@@ -160,11 +160,11 @@ type Visitor func(key, value []byte) bool
 
 // Scan visits the entries whose keys have a prefix and are not below from, in order and as of one moment.
 func (db *DB) Scan(prefix, from []byte, visit Visitor) error {
-	return db.read(func(in *instance) error {
+	return db.noteDamage(db.read(func(in *instance) error {
 		return in.scan(prefix, from, func(key, value []byte) bool {
 			return isOwnKey(key) || visit(key, value)
 		})
-	})
+	}))
 }
 
 func isOwnKey(key []byte) bool { return bytes.HasPrefix(key, []byte("!")) }
@@ -174,8 +174,8 @@ func (db *DB) Verify() error {
 	return db.read((*instance).verifyTables)
 }
 
-// Close closes the database. All commits are on disk already, so a failure to write is no error. Damage that was found
-// since Open is one, because a compaction has no other caller to report to.
+// Close closes the database. All commits are on disk already, so a failure to write is no error. Damage that a read or a
+// compaction has met is one, because the latter has no other caller to report to.
 func (db *DB) Close() error {
 	return db.withTurn(func() error {
 		db.mu.Lock()
