@@ -66,6 +66,7 @@ func TestScript(t *testing.T) {
 		Setup: func(e *testscript.Env) error {
 			e.Values[daemonsKey{}] = make(daemons)
 			e.Setenv("P2PNODE_MDNS", "false")
+			e.Defer(func() { checkRepoFiles(t, e.WorkDir) })
 			return nil
 		},
 	})
