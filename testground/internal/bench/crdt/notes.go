@@ -21,8 +21,8 @@ const notes = `- Each repetition runs in its own process, with the libraries in 
 - Catching up runs over an in-memory network in virtual time, so round trips count and computation does not. Each put was
   one commit, and the peers are already connected. go-ds-crdt gets the head's announcement at once and fetches with boxo's
   bitswap; p2pnode pulls from the peer.
-- Puts write 64 bytes under new keys, and each writer waits for its acknowledgement. Both use go-ds-badger4 with the options of
-  a node's state database, synced or not; go-ds-crdt keeps its blocks there too. p2pnode signs each commit, and groups
+- Puts write 64 bytes under new keys, and each writer waits for its acknowledgement. Both use go-ds-badger4 with the same
+  options, synced or not; go-ds-crdt keeps its blocks there too. p2pnode signs each commit, and groups
   waiting puts into one. go-ds-crdt's batches hold 64 puts that the caller has collected.
 - The rows about keys compare p2pnode with itself, once in each process. A version 1 document on a synced database gets keys
   of 12 bytes in no order, with values of 12 bytes, 1,000 to a commit. Putting includes closing, which writes a snapshot.

@@ -54,7 +54,7 @@ func parsePuts(text string) (p puts, err error) {
 	return p, err
 }
 
-// badgerOptions are those of a node's state, for whoever has a database here.
+// badgerOptions configure the database that p2pnode and go-ds-crdt both get here.
 func badgerOptions(sync bool) *badgerds.Options {
 	o := badger.DefaultOptions("").
 		WithSyncWrites(sync).
