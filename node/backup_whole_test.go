@@ -14,7 +14,6 @@ import (
 	"github.com/p2pnode/p2pnode/internal/adapter"
 	"github.com/p2pnode/p2pnode/internal/fsio/repodir"
 	"github.com/p2pnode/p2pnode/node"
-	"github.com/p2pnode/p2pnode/node/internal/store/statedb"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
 
@@ -29,6 +28,8 @@ func matches(dir, pattern string) []string {
 	names, _ := fs.Glob(os.DirFS(dir), pattern)
 	return names
 }
+
+func inPebble(repo string) bool { return len(matches(repo, "state/MANIFEST-*")) > 0 }
 
 func TestBackupHasEveryFileThatIsNotDerived(t *testing.T) {
 	b := newBackedUp(t)
@@ -116,7 +117,7 @@ func TestBackupsOfBothFormatsAlternate(t *testing.T) {
 		noError(t, take(b.backup, stream.Bytes()))
 		latest := format == repodir.Format
 		version, err := repodir.ReadVersion(b.backup)
-		if err != nil || (version == 3) != latest || statedb.Exists(filepath.Join(b.backup, "state")) != latest {
+		if err != nil || (version == 3) != latest || inPebble(b.backup) != latest {
 			t.Errorf("format %d: the backup has version %d and the state %v: %v", format, version, matches(b.backup, "state/*"), err)
 		}
 		if strings.Contains(stream.String(), "denylists/") != latest {
@@ -124,7 +125,7 @@ func TestBackupsOfBothFormatsAlternate(t *testing.T) {
 		}
 		b.check(t)
 	}
-	if got := countPins(t, mustOpen(t, b.backup)); got != 1 || !statedb.Exists(filepath.Join(b.backup, "state")) {
+	if got := countPins(t, mustOpen(t, b.backup)); got != 1 || !inPebble(b.backup) {
 		t.Errorf("the old backup, opened as a repo, has %d pins and the state %v", got, matches(b.backup, "state/*"))
 	}
 }

@@ -59,8 +59,8 @@ func anyHasContent(ctx context.Context, repos []*oldRepo, o Options) bool {
 // openState reads an old state, or salvages it, and lists its roots and documents.
 func (r *restore) openState(ctx context.Context, old *oldRepo) error {
 	dir := repo.StateDir(old.dir)
-	err := fmt.Errorf("state database is missing: %w", statedb.ErrDamaged)
-	if repo.HasState(dir) { // else it would pass for an empty one
+	err := repo.CheckState(dir) // a missing one would pass for an empty one
+	if err == nil {
 		var spare []string
 		if r.Dir != "" && r.makeScratch() == nil {
 			spare = append(spare, r.scratch)

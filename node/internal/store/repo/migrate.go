@@ -12,7 +12,6 @@ import (
 	"github.com/p2pnode/p2pnode/internal/fsio/markfile"
 	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
 	"github.com/p2pnode/p2pnode/internal/fsio/repodir"
-	"github.com/p2pnode/p2pnode/node/internal/store/statedb"
 )
 
 // The migration to format 3 works inside the state's folder, which may be a mount point:
@@ -30,14 +29,6 @@ const (
 	MigratedFolder = "migrated"
 )
 
-// currentFolder returns the folder that has the database of the state in dir.
-func currentFolder(dir string) string {
-	if migrated := filepath.Join(dir, MigratedFolder); exists(migrated) {
-		return migrated
-	}
-	return dir
-}
-
 // Migrate brings the repo to format 3, which earlier releases refuse. It must precede OpenState, with the block store
 // open. After an error, ReadState still reads the state.
 func (r *Repo) Migrate(ctx context.Context) error {
@@ -54,13 +45,18 @@ func (r *Repo) migrate(ctx context.Context, dir string) error {
 			return err
 		}
 	}
+	l, layoutErr := readLayout(dir)
+	marked, _, markErr := markfile.Read(dir + MarkSuffix)
+	if err := errors.Join(layoutErr, markErr); err != nil {
+		return err
+	}
 	switch {
-	case exists(migrated):
-	case isBadger(dir):
-		if err := r.convert(ctx, dir); err != nil {
+	case l == layoutMigrating:
+	case l == layoutBadger:
+		if err := r.convert(ctx, dir, marked); err != nil {
 			return errors.Join(err, outfile.RemoveAll(scratch))
 		}
-	case !statedb.Exists(dir) && exists(dir+MarkSuffix):
+	case l == layoutEmpty && marked > 0:
 		return nil // its disk is missing, so its format is unknown; OpenState says so
 	default:
 		return repodir.RequireFormat3(r.dir)
@@ -74,15 +70,10 @@ func (r *Repo) migrate(ctx context.Context, dir string) error {
 	return outfile.RemoveAll(scratch)
 }
 
-// convert takes steps 1 and 2.
-func (r *Repo) convert(ctx context.Context, dir string) error {
+// convert takes steps 1 and 2. The new database continues the old one's numbers, so one mark is true of both.
+func (r *Repo) convert(ctx context.Context, dir string, marked uint64) error {
 	scratch := filepath.Join(dir, scratchFolder)
 	if err := os.Mkdir(scratch, 0o700); err != nil {
-		return err
-	}
-	// The new database continues the old one's numbers, so one mark is true of both.
-	marked, _, err := markfile.Read(dir + MarkSuffix)
-	if err != nil {
 		return err
 	}
 	old, err := newState(openBadgerCopy(dir, scratch))

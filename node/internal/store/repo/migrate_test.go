@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	ds "github.com/ipfs/go-datastore"
@@ -28,6 +29,11 @@ func oldRepo(t *testing.T, from *repo.State) (r *repo.Repo, state string) {
 	check(t, old.Put(t.Context(), key(0), value(0))) // which raises the mark
 	check(t, old.Close())
 	return r, state
+}
+
+func isFormat3(state string) bool {
+	entries, _ := os.ReadDir(state)
+	return slices.ContainsFunc(entries, func(e os.DirEntry) bool { return statedb.IsOwnFile(e.Name()) })
 }
 
 func wantRecords(t *testing.T, s ds.Read) {
@@ -77,7 +83,7 @@ func TestMigrationContinuesAfterEachStep(t *testing.T) {
 					t.Errorf("%s is left", e.Name())
 				}
 			}
-			if !statedb.Exists(state) {
+			if !isFormat3(state) {
 				t.Fatal("the state is not in the new format")
 			}
 			wantRecords(t, open(t, state))
@@ -96,7 +102,7 @@ func TestDamagedStateIsNotMigrated(t *testing.T) {
 	if err := r.Migrate(t.Context()); !errors.Is(err, statedb.ErrDamaged) {
 		t.Fatalf("got %v, want ErrDamaged", err)
 	}
-	if version, _ := repodir.ReadVersion(filepath.Dir(state)); version != 1 || statedb.Exists(state) {
+	if version, _ := repodir.ReadVersion(filepath.Dir(state)); version != 1 || isFormat3(state) {
 		t.Errorf("the repo has changed, and has version %d", version)
 	}
 	salvaged, whole := repo.SalvageState(t.Context(), state)

@@ -44,8 +44,14 @@ var _ ds.Batching = (*State)(nil)
 // OpenState opens the state in dir for writing, in the format that it has, or creates one. In a large state,
 // statedb.ErrDamaged may come only from the first read of the damaged part; all writes fail from then on.
 func OpenState(dir string) (*State, error) {
-	if isBadger(dir) {
+	l, err := readLayout(dir)
+	switch {
+	case err != nil:
+		return nil, err
+	case l == layoutBadger:
 		return newState(openBadger(dir, dir+MarkSuffix))
+	case l == layoutMigrating:
+		return nil, fmt.Errorf("open state %s: its migration is unfinished; run any command on the repo", dir)
 	}
 	return newState(statedb.Open(statedb.Options{Dir: dir, Mark: dir + MarkSuffix}))
 }
@@ -53,10 +59,14 @@ func OpenState(dir string) (*State, error) {
 // ReadState opens the state in dir without changing a file, and verifies all of it. A state from before format 3 is
 // copied to a temporary folder first; for spare, see volume.ScratchWithSpare.
 func ReadState(dir string, spare ...string) (s *State, err error) {
-	if current := currentFolder(dir); isBadger(current) {
+	l, err := readLayout(dir)
+	if err != nil {
+		return nil, err
+	}
+	if l == layoutBadger {
 		s, err = newState(openBadgerCopy(dir, spare...))
 	} else {
-		s, err = newState(statedb.Open(statedb.Options{Dir: current, Mark: dir + MarkSuffix, ReadOnly: true}))
+		s, err = newState(statedb.Open(statedb.Options{Dir: l.database(dir), Mark: dir + MarkSuffix, ReadOnly: true}))
 	}
 	if err != nil {
 		return nil, err
@@ -73,12 +83,6 @@ func newState[DB database](db DB, err error) (*State, error) {
 		return nil, fmt.Errorf("open state: %w", err)
 	}
 	return &State{db: db}, nil
-}
-
-// HasState reports whether dir holds a state of any format, even a damaged one.
-func HasState(dir string) bool {
-	current := currentFolder(dir)
-	return isBadger(current) || statedb.Exists(current)
 }
 
 // Reads counts the keys that were looked up or listed.

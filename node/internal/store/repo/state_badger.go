@@ -30,24 +30,6 @@ type badgerState struct {
 	db *badger.DB   // nil after Close
 }
 
-// isBadgerFile reports whether only badger gives a file this name. Its tables are named like Pebble's.
-func isBadgerFile(name string) bool {
-	return slices.Contains([]string{"MANIFEST", "KEYREGISTRY", "DISCARD"}, name) ||
-		slices.Contains([]string{".mem", ".vlog"}, filepath.Ext(name))
-}
-
-// isBadger reports whether a folder holds a state from before format 3. An empty file counts for nothing.
-func isBadger(dir string) bool {
-	entries, _ := os.ReadDir(dir) // opening the state reports a folder that cannot be read
-	return slices.ContainsFunc(entries, func(e fs.DirEntry) bool {
-		if !isBadgerFile(e.Name()) {
-			return false
-		}
-		info, err := e.Info()
-		return err != nil || info.Size() > 0
-	})
-}
-
 func badgerOptions(dir string) badger.Options {
 	return badger.DefaultOptions(dir).
 		WithSyncWrites(true).

@@ -96,11 +96,12 @@ func (d digest) add(key, value []byte) bool {
 
 // SalvageState reads the readable part of a state that does not open, into memory. whole means that nothing is missing.
 func SalvageState(ctx context.Context, dir string) (_ ds.Batching, whole bool) {
-	salvage := badgerdb.Salvage
-	if statedb.Exists(currentFolder(dir)) {
-		salvage = statedb.Salvage
+	// A stray file can make a state look like one of the other engine, whose salvage finds nothing in it.
+	l, _ := readLayout(dir)
+	values, whole := statedb.Salvage(l.database(dir), dir+MarkSuffix)
+	if len(values) == 0 && l != layoutMigrating && l != layoutCurrent {
+		values, whole = badgerdb.Salvage(dir, dir+MarkSuffix)
 	}
-	values, whole := salvage(currentFolder(dir), dir+MarkSuffix)
 	state := ds.NewMapDatastore()
 	for key, value := range values {
 		if strings.HasPrefix(key, "/") && !strings.HasSuffix(key, "/") { // RawKey panics at a garbled one

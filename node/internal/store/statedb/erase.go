@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 
@@ -87,9 +86,9 @@ func removeOldManifests(dir string) error {
 		return err
 	}
 	current := filepath.Base(found.ManifestFilename)
-	names, err := fs.Glob(os.DirFS(dir), manifestPattern)
-	for _, name := range names {
-		if len(name) <= len(current) && name < current {
+	entries, err := os.ReadDir(dir)
+	for _, e := range entries {
+		if name := e.Name(); isManifest(name) && len(name) <= len(current) && name < current {
 			err = errors.Join(err, outfile.RemoveAll(filepath.Join(dir, name)))
 		}
 	}

@@ -19,11 +19,15 @@ const (
 	manifestPattern = "MANIFEST-[0-9]*"
 )
 
-// Exists reports whether a folder has files of this package's database, even damaged ones.
-func Exists(dir string) bool {
-	manifests, _ := fs.Glob(os.DirFS(dir), manifestPattern) // Open reports a folder that cannot be read
-	logs, _ := fs.Glob(os.DirFS(dir), "[0-9]*"+logExt)
-	return len(manifests)+len(logs) > 0
+// IsOwnFile reports whether a file's name tells that its folder holds a database of this package. That of a table does
+// not, since badger names its tables alike.
+func IsOwnFile(name string) bool {
+	return isManifest(name) || filepath.Ext(name) == logExt
+}
+
+func isManifest(name string) bool {
+	ok, _ := filepath.Match(manifestPattern, name) // the pattern is valid
+	return ok
 }
 
 // openChecked opens an instance, unless the database lacks a commit up to the number want. It returns the number of the

@@ -23,8 +23,8 @@ import (
 func Salvage(dir, markPath string) (values map[string][]byte, whole bool) {
 	s := salvage{newest: make(map[string]version)}
 	o := pebbleOptions(failstop.New(nil), func(error) {})
-	intact := true
-	entries, _ := os.ReadDir(dir) // an unreadable folder yields nothing
+	entries, err := os.ReadDir(dir)
+	intact := err == nil
 	for _, e := range entries {
 		var err error
 		switch path := filepath.Join(dir, e.Name()); filepath.Ext(path) {
