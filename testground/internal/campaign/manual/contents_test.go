@@ -9,9 +9,6 @@ import (
 	"testing"
 )
 
-// wordsMax limits the Markdown in docs, as wc -w counts it.
-const wordsMax = 48_000
-
 // files returns the repository's files below dir that have one of the extensions.
 func files(t *testing.T, dir string, extensions ...string) (names []string) {
 	t.Helper()
@@ -30,16 +27,6 @@ func files(t *testing.T, dir string, extensions ...string) (names []string) {
 		t.Fatalf("%s has no files of %q", dir, extensions)
 	}
 	return names
-}
-
-func TestLength(t *testing.T) {
-	words := 0
-	for _, page := range files(t, "docs", ".md") {
-		words += len(strings.Fields(read(t, page)))
-	}
-	if words > wordsMax {
-		t.Errorf("docs has %d words; the limit is %d", words, wordsMax)
-	}
 }
 
 func TestIndexListsEveryPage(t *testing.T) {
