@@ -1,4 +1,4 @@
-# The quick tests and the tour on real Windows and macOS. Linux has .ci/run.
+# The quick tests and the tour on real Windows and macOS. ci.yml covers Linux.
 name: systems
 on:
   push:
