@@ -1,7 +1,6 @@
 package gateway
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -16,6 +15,7 @@ import (
 	boxopath "github.com/ipfs/boxo/path"
 	"github.com/ipfs/go-cid"
 
+	"github.com/p2pnode/p2pnode/internal/content/webfile"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
 
@@ -102,7 +102,7 @@ func (h *handler) list(w *response, r *http.Request, at string) {
 		links = append(links, l)
 		size += l.Tsize
 	}
-	sortNames(links)
+	webfile.Sort(links)
 	page := listing{Title: path.Base(f.content), Site: f.site, Size: sizeText(size)}
 	for _, s := range assets.Breadcrumbs(f.content, f.site) {
 		href := s.Path
@@ -176,42 +176,6 @@ func beginning(name, before string) string {
 	for end++; end < len(name) && (!utf8.RuneStart(name[end]) || isDigit(name[end])); end++ {
 	}
 	return name[:min(end, len(name))]
-}
-
-// sortNames puts links in the order in which people look for names: 2 comes before 10, a beside A.
-func sortNames(links []unixfs.Link) {
-	type named struct {
-		lower string
-		unixfs.Link
-	}
-	all := make([]named, len(links))
-	for i, l := range links {
-		all[i] = named{strings.ToLower(l.Name), l}
-	}
-	slices.SortFunc(all, func(a, b named) int { return cmp.Or(natural(a.lower, b.lower), strings.Compare(a.Name, b.Name)) })
-	for i, l := range all {
-		links[i] = l.Link
-	}
-}
-
-// natural compares strings, in which digits stand for numbers.
-func natural(a, b string) int {
-	at := 0 // of the first difference
-	for at < len(a) && at < len(b) && a[at] == b[at] {
-		at++
-	}
-	for at > 0 && isDigit(a[at-1]) {
-		at--
-	}
-	a, b = a[at:], b[at:]
-	n, m := a[:len(a)-len(strings.TrimLeft(a, "0123456789"))], b[:len(b)-len(strings.TrimLeft(b, "0123456789"))]
-	if n != "" && m != "" {
-		n, m = strings.TrimLeft(n, "0"), strings.TrimLeft(m, "0")
-		if c := cmp.Or(cmp.Compare(len(n), len(m)), strings.Compare(n, m)); c != 0 {
-			return c
-		}
-	}
-	return strings.Compare(a, b)
 }
 
 func isDigit(c byte) bool { return c >= '0' && c <= '9' }
