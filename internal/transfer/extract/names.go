@@ -53,6 +53,14 @@ func windowsRefuses(name string) bool {
 	return strings.ContainsFunc(name, reserved) || strings.TrimRight(name, " .") != name || isDevice(name)
 }
 
+// FitWindows returns name, or its substitute if Windows refuses it, it is not UTF-8, or it is too long for ext4.
+func FitWindows(name string) string {
+	if windowsRefuses(name) || !utf8.ValidString(name) || len(name) > nameUnitsMax {
+		return Substitute(name, 0)
+	}
+	return name
+}
+
 func reserved(r rune) bool { return r < ' ' || strings.ContainsRune(windowsReserved, r) }
 
 // isDevice reports whether name is a device of Windows. Before Windows 11, an extension changes nothing.
