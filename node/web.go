@@ -50,7 +50,11 @@ func (n *Node) webContent(ctx context.Context, t ticket.Ticket) (site.Content, e
 		s = n.Session(ctx)
 		s.network.Under(t.Secret, root)
 	}
-	return s.content(unixfs.Path{Root: root}, t.Name), nil
+	c := s.content(unixfs.Path{Root: root}, t.Name)
+	if !t.Folder {
+		c.FileSize = t.Size
+	}
+	return c, nil
 }
 
 func (s *Session) content(path unixfs.Path, name string) site.Content {
@@ -91,6 +95,9 @@ func (n adapterAPI) LocalLinks() http.Handler { return n.webLinks.LocalHandler()
 
 // LocalLinkPort returns the port of the newest of those links, or 0 if none is left.
 func (n adapterAPI) LocalLinkPort() int { return n.webLinks.LocalPort() }
+
+// IsLinkHost reports whether a peer hosts a web link of a share.
+func (n adapterAPI) IsLinkHost(p peer.ID, share cid.Cid) bool { return n.webLinks.IsHost(p, share) }
 
 // AddHostedLink has the host at a multiaddr serve a ticket of this node, and returns the link. Without a ticket it only
 // checks that the host serves this node, and returns its origin.

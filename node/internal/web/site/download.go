@@ -8,13 +8,12 @@ import (
 	"io"
 	"mime"
 	"net/http"
+	"net/url"
+	"path"
+	"slices"
 	"strings"
-	"sync"
-	"time"
 
-	"github.com/ipfs/go-cid"
-
-	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/content/webfile"
 	"github.com/p2pnode/p2pnode/node/internal/web/zipfile"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
@@ -26,131 +25,136 @@ const (
 	writeSize = 128 << 10
 )
 
-// Blocks is the source of one request.
-type Blocks interface {
-	block.Getter
-	block.Prefetcher
-	// Stream announces that the DAG below root will be read, whole or in parts.
-	Stream(root cid.Cid, whole bool)
+// A body is a file or an archive.
+type body struct {
+	name string
+	size int64
+	// write writes the bytes from one offset to before another.
+	write func(w io.Writer, from, to int64) error
 }
 
-// Content is a file or folder.
-type Content struct {
-	Blocks Blocks
-	Path   unixfs.Path
-	Name   string // untrusted
-	// Check returns the denial of an entry, given by its path below dir, or of dir itself.
-	Check func(dir unixfs.Path, below string, c cid.Cid) error
-}
-
-// resolve follows the path, and calls found before it reads the block at its end.
-func (c Content) resolve(ctx context.Context, found func(cid.Cid)) (unixfs.Link, error) {
-	target, err := unixfs.Follow(ctx, c.Blocks, c.Path)
+// Download sends a file, or a folder as a zip archive, with its length and ranges. After an error it has sent nothing.
+// A later failure cuts the connection short of that length. A symlink is an error.
+func Download(w http.ResponseWriter, r *http.Request, c Content) error {
+	target, err := unixfs.Follow(r.Context(), c.Blocks, c.Path) // unlike a link's path, this one may lead through records
 	if err == nil {
 		err = c.Check(c.Path, "", target)
 	}
 	if err != nil {
-		return unixfs.Link{}, err
+		return err
 	}
-	found(target)
-	return unixfs.Stat(ctx, c.Blocks, target)
-}
-
-// Download sends a file, or a folder as a zip archive, with its length and ranges. After an error it has sent nothing.
-// A later failure cuts the connection short of that length.
-func Download(w http.ResponseWriter, r *http.Request, c Content) error {
-	ctx, cancel := context.WithCancel(r.Context())
-	var writing sync.WaitGroup
-	defer writing.Wait()
-	defer cancel()
-	if strings.Contains(r.Header.Get("Range"), ",") { // each range would cost another walk
-		r.Header.Del("Range")
-	}
-	toEnd := r.Method == http.MethodGet && (r.Header.Get("Range") == "" || strings.HasSuffix(r.Header.Get("Range"), "-"))
-	root, err := c.resolve(ctx, func(target cid.Cid) { c.Blocks.Stream(target, toEnd) })
+	root, err := c.stat(r.Context(), target)
 	if err != nil {
 		return err
 	}
-	if want := r.URL.Query().Get("version"); want != "" && want != version(root.Cid) {
-		return errChanged
+	return c.download(w, r, root, false, linkChecksums{new(checksums), ""})
+}
+
+func (c Content) download(w http.ResponseWriter, r *http.Request, root unixfs.Link, live bool, sums zipfile.Checksums) error {
+	e := c.asked(root, r.URL.Query().Get("version"))
+	ranges, err := e.ranges(r, live)
+	if err != nil {
+		return err
+	}
+	toEnd := len(ranges) == 0 || strings.HasSuffix(r.Header.Get("Range"), "-")
+	c.Blocks.Stream(root.Cid, toEnd && r.Method == http.MethodGet)
+	if root.Type == unixfs.TypeDir {
+		b, err := c.archive(r.Context(), e, sums)
+		if err != nil {
+			return err
+		}
+		return b.send(w, r, e.tag(), ranges)
+	}
+	f, err := unixfs.Open(r.Context(), c.Blocks, root.Cid)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	write := func(w io.Writer, from, to int64) error {
+		f.LimitReadAhead(min(readAhead, to-from))
+		if _, err := f.Seek(from, io.SeekStart); err != nil {
+			return err
+		}
+		_, err := io.CopyBuffer(w, io.LimitReader(f, to-from), make([]byte, writeSize))
+		return err
+	}
+	return body{displayName(c.Name), f.Size(), write}.send(w, r, e.tag(), ranges)
+}
+
+// archive follows symlinks only within the folder, so that the folder's CID determines the archive.
+func (c Content) archive(ctx context.Context, e edition, sums zipfile.Checksums) (body, error) {
+	check := func(entry unixfs.Entry) error { return c.Check(c.Path, entry.Path, entry.Cid) }
+	follow := func(path string) (unixfs.Link, error) {
+		t, err := c.follow(ctx, trail{e.root}, strings.Split(path, "/"))
+		if errors.Is(err, errSymlink) {
+			return unixfs.Link{}, nil
+		} else if err != nil {
+			return unixfs.Link{}, err
+		}
+		return unixfs.Stat(ctx, c.Blocks, t.end().Cid)
 	}
 	name := displayName(c.Name)
-	var body io.ReadSeeker
-	switch root.Type {
-	case unixfs.TypeFile:
-		f, err := unixfs.Open(ctx, c.Blocks, root.Cid)
-		if err != nil {
-			return err
-		}
-		defer f.Close()
-		f.LimitReadAhead(readAhead)
-		body = f
-	case unixfs.TypeDir:
-		plan, err := zipfile.New(ctx, c.Blocks, root.Cid, name, func(e unixfs.Entry) error { return c.Check(c.Path, e.Path, e.Cid) })
-		if err != nil {
-			return err
-		}
-		in, out := io.Pipe()
-		defer in.Close()
-		writing.Go(func() { out.CloseWithError(c.writeZip(ctx, out, root.Cid, plan)) })
-		body, name = io.NewSectionReader(&forward{r: bufio.NewReaderSize(in, writeSize)}, 0, plan.Size()), name+".zip"
-	default:
-		target, err := c.readLink(ctx, root.Cid)
-		if err != nil {
-			return err
-		}
-		body = strings.NewReader(target)
+	plan, err := zipfile.New(ctx, zipfile.Folder{Blocks: c.Blocks, Root: e.root.Cid, Name: name, Check: check, Follow: follow}, e.layout)
+	if err != nil {
+		return body{}, err
 	}
-	protect(w.Header())
-	w.Header().Set("Content-Type", "application/octet-stream")
-	w.Header().Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": name}))
-	w.Header().Set("ETag", fmt.Sprintf("%q", root.Cid))
-	http.ServeContent(attachment{w}, r, "", time.Time{}, body)
+	write := func(w io.Writer, from, to int64) error {
+		buffer := bufio.NewWriterSize(w, writeSize)
+		err := plan.Write(ctx, buffer, zipfile.Part{From: from, To: to, ReadAhead: readAhead, Checksums: sums})
+		return errors.Join(err, buffer.Flush())
+	}
+	return body{name + ".zip", plan.Size(), write}, nil
+}
+
+// send answers with one of the ranges, or without any with the whole body.
+func (b body) send(w http.ResponseWriter, r *http.Request, tag string, ranges []webfile.Range) error {
+	h := w.Header()
+	protect(h)
+	if have := r.Header.Get("If-None-Match"); have == "*" || strings.Contains(have, tag) {
+		h.Set("ETag", tag)
+		w.WriteHeader(http.StatusNotModified)
+		return nil
+	}
+	from, to, status := int64(0), b.size, http.StatusOK
+	if len(ranges) > 0 && b.size > 0 { // Content-Range cannot describe a part of an empty file
+		part, found := webfile.Choose(ranges, b.size)
+		if !found {
+			h.Set("Content-Range", fmt.Sprint("bytes */", b.size))
+			return errPastEnd
+		}
+		h.Set("Content-Range", fmt.Sprintf("bytes %d-%d/%d", part.First, part.Last, b.size))
+		from, to, status = part.First, part.Last+1, http.StatusPartialContent
+	}
+	h.Set("ETag", tag)
+	h.Set("Accept-Ranges", "bytes")
+	h.Set("Content-Length", fmt.Sprint(to-from))
+	h.Set("Content-Type", passiveType(b.name))
+	h.Set("Content-Disposition", disposition(b.name))
+	w.WriteHeader(status)
+	if r.Method == http.MethodHead {
+		return nil
+	}
+	_ = http.NewResponseController(w).Flush()     // the content may take long to arrive; Write reports a lost connection
+	_ = b.write(struct{ io.Writer }{w}, from, to) // net/http closes a connection that falls short of its length
 	return nil
 }
 
-func (c Content) writeZip(ctx context.Context, w io.Writer, root cid.Cid, plan *zipfile.Plan) error {
-	tree := unixfs.NewWalker(ctx, c.Blocks, root, unixfs.WalkOptions{WindowBytes: readAhead})
-	defer tree.Close()
-	buffer := bufio.NewWriterSize(w, writeSize)
-	return errors.Join(plan.Write(buffer, tree), buffer.Flush())
-}
-
-func (c Content) readLink(ctx context.Context, root cid.Cid) (string, error) {
-	tree := unixfs.NewWalker(ctx, c.Blocks, root, unixfs.WalkOptions{})
-	defer tree.Close()
-	_, _ = tree.Next() // Read repeats its error
-	target, err := io.ReadAll(tree)
-	return string(target), err
-}
-
-// forward reads a stream at ascending offsets. An archive cannot skip: its end holds the checksums of all files.
-type forward struct {
-	r      io.Reader
-	offset int64
-}
-
-func (f *forward) ReadAt(p []byte, offset int64) (int, error) {
-	if _, err := io.CopyN(io.Discard, f.r, offset-f.offset); err != nil {
-		return 0, err
+// passiveType returns the media type of a name's extension, unless a browser could run such a file or a page load it as code.
+func passiveType(name string) string {
+	full := mime.TypeByExtension(path.Ext(name))
+	kind, _, _ := strings.Cut(full, ";")
+	active := slices.ContainsFunc([]string{"html", "xml", "xsl", "script", "css", "wasm"}, func(s string) bool { return strings.HasSuffix(kind, s) })
+	if kind == "" || active {
+		return "application/octet-stream"
 	}
-	f.offset = offset + int64(len(p))
-	return io.ReadFull(f.r, p)
+	return kind // without a charset, which is not known
 }
 
-// attachment adapts the answers of http.ServeContent.
-type attachment struct{ http.ResponseWriter }
-
-// WriteHeader keeps a browser from saving an error under the file's name.
-func (a attachment) WriteHeader(status int) {
-	if status >= http.StatusBadRequest {
-		a.Header().Del("Content-Disposition")
-	}
-	a.ResponseWriter.WriteHeader(status)
+// disposition names an attachment twice, since curl and older browsers read only the ASCII form (RFC 6266, appendix D).
+func disposition(name string) string {
+	ascii := replace(name, func(r rune) bool { return r > '~' || strings.ContainsRune(`"%;`, r) })
+	return fmt.Sprintf(`attachment; filename="%s"; filename*=UTF-8''%s`, ascii, escape(strings.ToValidUTF8(name, "_")))
 }
 
-// ReadFrom sends the headers first, since the content may take long to arrive.
-func (a attachment) ReadFrom(r io.Reader) (int64, error) {
-	_ = http.NewResponseController(a.ResponseWriter).Flush() // Write reports a lost connection
-	return io.CopyBuffer(struct{ io.Writer }{a.ResponseWriter}, r, make([]byte, writeSize))
-}
+// escape percent-encodes text. Unlike url.PathEscape it leaves nothing that a shell expands.
+func escape(text string) string { return strings.ReplaceAll(url.QueryEscape(text), "+", "%20") }

@@ -3,13 +3,12 @@ package site
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
 	_ "embed" // for the page
-	"encoding/hex"
+	"errors"
 	"fmt"
 	"html/template"
 	"net/http"
-	"net/url"
+	"path"
 	"slices"
 	"strings"
 	"unicode"
@@ -17,6 +16,10 @@ import (
 	"github.com/dustin/go-humanize"
 	"github.com/ipfs/go-cid"
 
+	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/content/webfile"
+	"github.com/p2pnode/p2pnode/internal/transfer/archive"
+	"github.com/p2pnode/p2pnode/node/internal/access/denylist"
 	"github.com/p2pnode/p2pnode/node/internal/web/zipfile"
 	"github.com/p2pnode/p2pnode/unixfs"
 	"github.com/p2pnode/p2pnode/unixfs/codec"
@@ -40,6 +43,7 @@ func (p pages) send(w http.ResponseWriter, status int, name string, data any) {
 
 type page struct {
 	Link
+	key                string
 	Title, Size        string
 	Download, Up, Curl string
 	Folder, Plain      bool
@@ -50,74 +54,132 @@ type page struct {
 type row struct{ Name, Size, URL string }
 
 func (h *handler) servePage(w http.ResponseWriter, r *http.Request, key string, link Link, c Content) error {
-	root, err := c.resolve(r.Context(), func(cid.Cid) {})
+	t, err := c.describe(r.Context())
 	if err != nil {
 		return err
 	}
-	names, origin := c.Path.Segments, cmp.Or(h.Origin, "http://"+shellWord(r.Host, ".-:[]"))
-	p := page{Link: link, Title: displayName(c.Name), Size: humanize.Bytes(root.Size), Download: address(key, "f", names),
+	root, names := t.end(), c.Path.Segments
+	origin := cmp.Or(h.Origin, "http://"+shellWord(r.Host, ".-:[]"))
+	p := page{Link: link, key: key, Title: displayName(c.Name), Size: humanize.Bytes(root.Size),
 		Folder: root.Type == unixfs.TypeDir, Plain: strings.HasPrefix(origin, "http:")}
 	if len(names) > 0 {
-		p.Up = address(key, "d", names[:len(names)-1])
+		p.Up = p.address("d", names[:len(names)-1])
 	}
-	file := c.Name
+	file, route, version := c.Name, "f", c.newest(root).version()
+	p.Download = p.fileAddress(names, root)
 	if p.Folder {
-		p.Download, file = address(key, "zip", names), file+".zip"
-		if err := p.list(r.Context(), key, c, root.Cid); err != nil {
+		file, route = file+".zip", "zip"
+		p.Download = p.address(route, names) + "?version=" + version
+		if err := p.list(r.Context(), c, t); err != nil {
 			return err
 		}
 	}
 	// curl appends to any file of the given name, and does not say which version that has. So the name and the URL do.
 	// The prefix also rules out hidden files and options.
-	p.Curl = fmt.Sprintf(`curl -f -C - -o %s-%s "%s?version=%[1]s"`, version(root.Cid), shellWord(file, ".-"), origin+p.Download)
+	p.Curl = fmt.Sprintf(`curl -f -C - -o %s-%s "%s?version=%[1]s"`, version, shellWord(file, ".-"), origin+p.address(route, names))
 	h.pages.send(w, http.StatusOK, "share", p)
 	return nil
 }
 
-// list adds the entries of a folder, and its approximate size.
-func (p *page) list(ctx context.Context, key string, c Content, dir cid.Cid) error {
-	b, err := c.Blocks.Get(ctx, dir)
-	if err != nil {
-		return err
+// describe is resolve with the size of a file. It reads no block if the ticket says enough.
+func (c Content) describe(ctx context.Context) (trail, error) {
+	if c.FileSize > 0 && len(c.Path.Segments) == 0 {
+		return trail{{Cid: c.Path.Root, Type: unixfs.TypeFile, Size: c.FileSize}}, c.Check(c.Path, "", c.Path.Root)
 	}
-	links, _ := codec.Links(b) // List reports a malformed folder
-	size := uint64(0)
-	for _, l := range links {
-		size += l.Tsize
+	t, err := c.resolve(ctx)
+	if err != nil || t.end().Cid.Type() != cid.Raw {
+		return t, err
 	}
-	p.Size = humanize.Bytes(size)
-	for l, err := range unixfs.List(ctx, c.Blocks, dir) {
-		if l.Name == "" {
+	t[len(t)-1], err = unixfs.Stat(ctx, c.Blocks, t.end().Cid)
+	return t, err
+}
+
+// list adds the entries of the folder at the end of a trail, and its approximate size.
+func (p *page) list(ctx context.Context, c Content, dir trail) error {
+	p.Size = humanize.Bytes(dir.end().Tsize)
+	var entries []unixfs.Link
+	var unknown []cid.Cid
+	for l, err := range unixfs.Names(ctx, c.Blocks, dir.end().Cid) {
+		if err != nil {
 			return err
 		}
-		if len(p.Rows) == rowsMax {
+		if c.checkBoth(c.Path, l.Name, append(dir, l)) != nil {
+			continue
+		}
+		if len(entries) == rowsMax {
 			p.Truncated = true
 			break
 		}
-		path := append(slices.Clone(c.Path.Segments), l.Name)
-		switch {
-		case c.Check(c.Path, l.Name, l.Cid) != nil:
-		case err != nil:
-			return err
-		case l.Type == unixfs.TypeDir:
-			p.Rows = append(p.Rows, row{displayName(l.Name) + "/", humanize.Bytes(l.Tsize), address(key, "d", path)})
-		default:
-			p.Rows = append(p.Rows, row{displayName(l.Name), humanize.Bytes(l.Size), address(key, "f", path)})
+		if c.looksLikeFile(l) {
+			l.Type, l.Size = unixfs.TypeFile, l.Tsize
+		} else {
+			unknown = append(unknown, l.Cid)
 		}
+		entries = append(entries, l)
 	}
-	slices.SortFunc(p.Rows, func(a, b row) int { return strings.Compare(a.Name, b.Name) })
+	c.Blocks.Prefetch(ctx, unknown...)
+	webfile.Sort(entries)
+	for _, l := range entries {
+		r, err := p.row(ctx, c, dir, l)
+		if err != nil {
+			return err
+		}
+		p.Rows = append(p.Rows, r)
+	}
 	return nil
 }
 
-// address returns the path of a route. Unlike url.PathEscape it leaves nothing that a shell expands.
-func address(key, route string, names []string) string {
-	return Path(key) + route + "/" + strings.NewReplacer("+", "%20", "%2F", "/").Replace(url.QueryEscape(strings.Join(names, "/")))
+// looksLikeFile reports whether an entry is listed as a file without reading it. A file of one block that records its mode or
+// time has its content in that block, and only the block tells it from a small folder. A host therefore goes by the
+// name. A wrong guess is harmless: a folder at the address of a file gives its page or its archive.
+func (c Content) looksLikeFile(l unixfs.Link) bool {
+	if l.Cid.Type() != cid.DagProtobuf {
+		return true
+	}
+	const symlinkSizeMax = archive.TargetSizeMax + codec.WrapSizeMax
+	return c.Remote && l.Tsize > symlinkSizeMax && l.Tsize <= block.SizeMax && strings.ContainsFunc(path.Ext(l.Name), unicode.IsLetter)
 }
 
-// version is a short name for a CID.
-func version(c cid.Cid) string {
-	sum := sha256.Sum256(c.Bytes())
-	return hex.EncodeToString(sum[:4])
+func (p *page) row(ctx context.Context, c Content, dir trail, entry unixfs.Link) (_ row, err error) {
+	r, l := row{Name: displayName(entry.Name), Size: humanize.Bytes(entry.Tsize)}, entry
+	if l.Type == unixfs.TypeUnknown {
+		l, err = unixfs.Stat(ctx, c.Blocks, l.Cid)
+	}
+	if err != nil {
+		return row{}, err
+	}
+	switch l.Type {
+	case unixfs.TypeFile:
+		r.Size = humanize.Bytes(l.Size)
+	case unixfs.TypeSymlink:
+		t, err := c.follow(ctx, dir, []string{entry.Name})
+		if errors.Is(err, errSymlink) || errors.Is(err, denylist.ErrDenied) {
+			return row{Name: r.Name, Size: "symlink, not shared"}, nil
+		} else if err != nil {
+			return row{}, err
+		}
+		l, r.Size = t.end(), "symlink"
+	}
+	names := append(slices.Clone(c.Path.Segments), entry.Name)
+	if l.Type == unixfs.TypeDir {
+		r.Name, r.URL = r.Name+"/", p.address("d", names)
+	} else {
+		r.URL = p.fileAddress(names, l)
+	}
+	return r, nil
+}
+
+// address returns the path of a route.
+func (p *page) address(route string, names []string) string {
+	return Path(p.key) + route + "/" + strings.ReplaceAll(escape(strings.Join(names, "/")), "%2F", "/")
+}
+
+// fileAddress names the file's version, unless the key does so because its content never changes.
+func (p *page) fileAddress(names []string, file unixfs.Link) string {
+	if !p.Live {
+		return p.address("f", names)
+	}
+	return p.address("f", names) + "?version=" + edition{root: file}.version()
 }
 
 // shellWord replaces all but letters, digits and the allowed signs, since no way of quoting works in every shell.

@@ -5,6 +5,8 @@
 //	/s/KEY/f/PATH     a file
 //	/s/KEY/zip/PATH   a folder as a zip archive
 //
+// The address of a download may name its bytes with "?version=" (version.go).
+//
 // Invariant: a request reaches only paths below the root of a valid key, never a CID. Nothing here logs or traces, and
 // no answer quotes an error, which could name a path of this machine.
 package site
@@ -48,13 +50,17 @@ var (
 	errDenied   = &refusal{http.StatusGone, "This content is blocked", "A denylist of the server refuses it."}
 	errBusy     = &refusal{http.StatusTooManyRequests, "Too many requests", "Try again in a moment."}
 	errTooLarge = &refusal{http.StatusUnprocessableEntity, "This folder is too large for one archive", "Download its subfolders."}
-	errChanged  = &refusal{http.StatusPreconditionFailed, "The folder has changed", "Reload its page, and start the download anew."}
+	errChanged  = &refusal{http.StatusPreconditionFailed, "The content may have changed", "Reload its page, and start the download anew."}
+	errSymlink  = &refusal{http.StatusNotFound, "This symlink leads to nothing that was shared", "Ask the sender for the file itself."}
+	errBadRange = &refusal{http.StatusBadRequest, "The range is malformed", "Correct the Range header."}
+	errPastEnd  = &refusal{http.StatusRequestedRangeNotSatisfiable, "The range begins after the end", "The download may be complete."}
 )
 
 // A Link is the share that a key opens.
 type Link struct {
 	Quota   *Quota
 	Expires time.Time // zero: never
+	Date    time.Time // when it was first made; zero if that is not known
 	Live    bool      // its root changes
 	// Open returns the newest version, for as long as ctx lasts.
 	Open func(ctx context.Context) (Content, error)
@@ -75,11 +81,13 @@ type handler struct {
 	pages     pages
 	all       *Quota
 	bandwidth *rate.Limiter
+	checksums checksums
 }
 
 // New returns the handler of some links.
 func New(o Options) http.Handler {
-	return &handler{o, newPages(), newQuota(linksAtFullUse), rate.NewLimiter(cmp.Or(rate.Limit(o.BytesPerSec), rate.Inf), writeSize)}
+	bandwidth := rate.NewLimiter(cmp.Or(rate.Limit(o.BytesPerSec), rate.Inf), writeSize)
+	return &handler{Options: o, pages: newPages(), all: newQuota(linksAtFullUse), bandwidth: bandwidth}
 }
 
 // Path returns the path of a key's page.
@@ -92,6 +100,7 @@ func protect(h http.Header) {
 	h.Set("Referrer-Policy", "no-referrer")
 	h.Set("Cache-Control", "no-store, no-transform")
 	h.Set("X-Robots-Tag", "noindex, nofollow")
+	h.Set("X-Accel-Buffering", "no") // or nginx spools a download to its disk, where no withdrawal reaches it
 }
 
 func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -119,7 +128,7 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request) error {
 	}
 	var parts [5]string
 	copy(parts[:], strings.SplitN(r.URL.Path, "/", len(parts)))
-	key, route, path := strings.ToLower(parts[2]), parts[3], parts[4] // a QR code has capitals
+	key, route, path := strings.ToLower(parts[2]), parts[3], parts[4] // older QR codes have capitals
 	link, err := h.Find(key)
 	if err != nil || !strings.EqualFold(parts[1], "s") {
 		return cmp.Or[error](err, ErrGone)
@@ -138,6 +147,7 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	c.Date = link.Date
 	c.Name, c.Path.Segments = cmp.Or(path[strings.LastIndex(path, "/")+1:], c.Name, "download"), names
 	w = &paced{w, func(size int) error {
 		if err := h.bandwidth.WaitN(r.Context(), size); err != nil {
@@ -149,18 +159,21 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request) error {
 	if route == "" || route == "d" {
 		return h.servePage(w, r, key, link, c)
 	}
-	if link.Live && r.Header.Get("If-Range")+r.Header.Get("If-Match")+r.URL.Query().Get("version") == "" {
-		r.Header.Del("Range") // the client's first part may be of another version
+	t, err := c.resolve(r.Context())
+	if err != nil {
+		return err
 	}
-	return Download(w, r, c)
+	if route == "f" && len(names) > 0 && t.end().Type == unixfs.TypeDir && fromBrowser(r) { // see looksLikeFile
+		return h.servePage(w, r, key, link, c)
+	}
+	c.Path = t.path()
+	return c.download(w, r, t.end(), link.Live, linkChecksums{&h.checksums, key})
 }
 
 func explain(err error) *refusal {
 	why := ErrAway
 	switch {
 	case errors.As(err, &why):
-	case errors.As(err, new(*unixfs.NoLinkError)), errors.As(err, new(*unixfs.NotDirError)):
-		return errNoEntry
 	case errors.Is(err, denylist.ErrDenied):
 		return errDenied
 	case errors.Is(err, zipfile.ErrTooLarge):

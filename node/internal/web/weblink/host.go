@@ -38,6 +38,7 @@ type guest struct {
 type hosted struct {
 	ticket.Ticket
 	quota *site.Quota
+	date  time.Time
 }
 
 // Host accepts the links of some senders from now on, and returns their handler, which visitors reach at origin.
@@ -62,7 +63,7 @@ func (s *server) answer(stream network.Stream) error {
 		if err := json.NewDecoder(io.LimitReader(stream, messageSizeMax)).Decode(&request); err != nil {
 			return err
 		}
-		if err := s.lease(from, request.Tickets); err != nil {
+		if err := s.lease(from, request); err != nil {
 			return err
 		}
 		answer.Origin = s.origin
@@ -71,25 +72,26 @@ func (s *server) answer(stream network.Stream) error {
 }
 
 // lease replaces the links of a sender.
-func (s *server) lease(from peer.ID, tickets []string) error {
-	if len(tickets) > linksMax {
+func (s *server) lease(from peer.ID, request leaseRequest) error {
+	if len(request.Tickets) > linksMax {
 		return errors.New("too many links")
 	}
 	links := make(map[string]hosted)
-	for _, text := range tickets {
+	for _, text := range request.Tickets {
 		t, err := ticket.Parse(text)
 		if err != nil {
 			return err
 		}
 		// These fields are unsigned. They could make the host dial any address, or join the public network.
 		t.Peer, t.Internet = peer.AddrInfo{ID: from}, false
-		links[keyOf(t.Secret, from)] = hosted{t, site.NewQuota()}
+		links[keyOf(t.Secret, from)] = hosted{t, site.NewQuota(), time.Unix(request.Dates[t.Secret.ID()], 0)}
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	g := s.guests[from]
 	for key, old := range g.links {
-		if _, stays := links[key]; stays {
+		if l, stays := links[key]; stays {
+			old.date = l.date // an upgraded sender brings it
 			links[key] = old
 		}
 	}
@@ -110,7 +112,7 @@ func (s *server) find(key string) (site.Link, error) {
 			return site.Link{}, site.ErrAway
 		default:
 			open := func(ctx context.Context) (site.Content, error) { return s.open(ctx, l.Ticket) }
-			return site.Link{Quota: l.quota, Expires: l.Expires, Live: l.Live, Open: open}, nil
+			return site.Link{Quota: l.quota, Expires: l.Expires, Date: l.date, Live: l.Live, Open: open}, nil
 		}
 	}
 	return site.Link{}, unknown
@@ -122,6 +124,6 @@ func (s *server) open(ctx context.Context, t ticket.Ticket) (site.Content, error
 		return site.Content{}, site.ErrGone
 	}
 	c, err := s.o.Open(redial.WithPatience(ctx, redial.Patience{Limit: leaseTime, Resumed: true}), t)
-	c.Blocks = confined{c.Blocks, s, t}
+	c.Blocks, c.Remote = confined{c.Blocks, s, t}, true
 	return c, err
 }

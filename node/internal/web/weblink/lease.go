@@ -123,6 +123,16 @@ func (s *Sender) ticketsAt(host peer.ID) (tickets []string, addr string) {
 	return tickets, addr
 }
 
+func (s *Sender) datesAt(host peer.ID) map[string]int64 {
+	dates := make(map[string]int64)
+	for _, r := range s.all() {
+		if r.Host == host {
+			dates[r.Secret.ID()] = r.date().Unix()
+		}
+	}
+	return dates
+}
+
 // send is called with turn held.
 func (s *Sender) send(ctx context.Context, l *lease, addr string) (origin string, err error) {
 	if !redial.Connected(s.o.Host, l.host) {
@@ -155,7 +165,7 @@ func (s *Sender) ask(ctx context.Context, l *lease) (origin string, err error) {
 	}
 	defer stream.Close()
 	defer context.AfterFunc(ctx, func() { _ = stream.Reset() })()
-	unsent := json.NewEncoder(stream).Encode(leaseRequest{l.sent}) // a host refuses without reading
+	unsent := json.NewEncoder(stream).Encode(leaseRequest{l.sent, s.datesAt(l.host)}) // a host refuses without reading
 	var answer leaseAnswer
 	if err := json.NewDecoder(io.LimitReader(stream, messageSizeMax)).Decode(&answer); err != nil {
 		return "", cmp.Or(ctx.Err(), unsent, err)

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ipfs/go-cid"
 	ds "github.com/ipfs/go-datastore"
 	"github.com/ipfs/go-datastore/query"
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -28,6 +29,7 @@ const recordPrefix = "/weblinks"
 type Record struct {
 	Secret  ticket.Secret `json:"secret"`
 	Created time.Time     `json:"created"`
+	First   time.Time     `json:"first,omitzero"` // if it was made again, the Created of the first time
 	Port    int           `json:"port,omitempty"` // of a link for the local network
 	Host    peer.ID       `json:"host,omitempty"` // of any other
 	Addr    string        `json:"addr,omitempty"` // of Host
@@ -37,6 +39,9 @@ type Record struct {
 
 // name differs for each host of a ticket. For a local link it is the key.
 func (r Record) name() string { return keyOf(r.Secret, r.Host) }
+
+// date is the time of a link's archive entries, so it must never change.
+func (r Record) date() time.Time { return cmp.Or(r.First, r.Created) }
 
 func (r Record) stateKey() ds.Key {
 	return ds.NewKey(recordPrefix).ChildString(r.Secret.ID() + r.Host.String())
@@ -86,7 +91,10 @@ func (s *Sender) Add(ctx context.Context, r Record) error {
 	if _, ok := s.o.Holders.Own(r.Secret); !ok {
 		return share.ErrNotShared
 	}
-	if _, known := s.record(r.name()); !known && len(s.all()) >= linksMax {
+	old, known := s.record(r.name())
+	if known {
+		r.First = old.date()
+	} else if len(s.all()) >= linksMax {
 		return fmt.Errorf("the limit of %d web links is reached: withdraw some tickets with p2pnode shares rm", linksMax)
 	}
 	value, err := json.Marshal(r)
@@ -152,6 +160,14 @@ func (s *Sender) LocalPort() (port int) {
 	return port
 }
 
+// IsHost reports whether a peer hosts a link of the share with a root.
+func (s *Sender) IsHost(p peer.ID, root cid.Cid) bool {
+	return slices.ContainsFunc(s.all(), func(r Record) bool {
+		t, _ := s.o.Holders.Own(r.Secret)
+		return r.Host == p && t.Root == root
+	})
+}
+
 // LocalHandler returns a handler of the links for the local network.
 func (s *Sender) LocalHandler() http.Handler {
 	return site.New(site.Options{Find: func(key string) (site.Link, error) {
@@ -161,6 +177,6 @@ func (s *Sender) LocalHandler() http.Handler {
 			return site.Link{}, site.ErrGone
 		}
 		open := func(ctx context.Context) (site.Content, error) { return s.o.Open(ctx, t) }
-		return site.Link{Quota: r.quota, Expires: t.Expires, Live: t.Live, Open: open}, nil
+		return site.Link{Quota: r.quota, Expires: t.Expires, Date: r.date(), Live: t.Live, Open: open}, nil
 	}})
 }

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
+	"github.com/p2pnode/p2pnode/internal/testbed/rangetest"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -43,7 +44,7 @@ func TestRanges(t *testing.T) {
 			}
 			server.expect(whole[len(whole)-9:], 206, url, "Range", "bytes=-9")
 			server.expect(whole, 200, url, "Range", "bytes=5-", "If-Range", `"other"`)
-			server.expect(whole, 200, url, "Range", "bytes=9-10,0-1")
+			rangetest.Run(w.T, server.do, url, []byte(whole))
 			server.get(416, url, "Range", fmt.Sprintf("bytes=%d-", len(whole)))
 			server.get(412, url, "If-Match", `"other"`)
 		}
@@ -108,7 +109,8 @@ func TestNamesStayText(t *testing.T) {
 			h := m.get(200, url).Header()
 			kind, params, err := mime.ParseMediaType(h.Get("Content-Disposition"))
 			if err != nil || kind != "attachment" || strings.ContainsAny(params["filename"], "\r\n\\\u202e") ||
-				h.Get("Content-Type") != "application/octet-stream" || strings.Contains(page, "<script") {
+				!strings.HasPrefix(h.Get("Content-Type"), "application/") || strings.Contains(h.Get("Content-Type"), "ml") ||
+				strings.Contains(page, "<script") {
 				w.Errorf("%q: %v\n%s", name, h, page)
 			}
 		}
@@ -180,7 +182,7 @@ func TestLiveLinkMixesNoVersions(t *testing.T) {
 		server.get(412, url, "Range", "bytes=5-")
 		server.get(412, link+"zip/", "Range", "bytes=5-", "If-Match", tag)
 		server.get(200, link+"zip/", "Range", "bytes=5-", "If-Range", tag)
-		server.get(200, link+"zip/", "Range", "bytes=5-")
+		server.get(412, link+"zip/", "Range", "bytes=5-")
 		if next, _ := w.curlOf(server.get(200, link).Body.String()); next == file {
 			w.Errorf("curl would append a new version to %s", file)
 		}

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
+	"regexp"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -58,6 +59,8 @@ type machine struct {
 	options node.Options
 	addr    netip.Addr
 	handler http.Handler
+
+	modified time.Time // of the files that it shares
 }
 
 func (w *world) machine(o node.Options) *machine {
@@ -82,13 +85,17 @@ func (m *machine) hostFor(senders ...peer.ID) *machine {
 	return m
 }
 
-// files are contents by path. The path "" is a single file.
+// files are contents by path. The path "" is a single file, and "-> TARGET" is a symlink.
 type files map[string]string
 
 func (m *machine) share(o node.ShareOptions, content files) (ticket string) {
 	a := m.NewAdd(node.AddOptions{Share: &o, Ticket: func(text string) { ticket = text }})
 	for path, data := range content {
-		must(a.File(m.w.Context(), path, strings.NewReader(data), 0, time.Time{}))
+		if target, symlink := strings.CutPrefix(data, "-> "); symlink {
+			must(a.Symlink(m.w.Context(), path, target, time.Time{}))
+		} else {
+			must(a.File(m.w.Context(), path, strings.NewReader(data), 0, m.modified))
+		}
 	}
 	must(a.Commit(m.w.Context(), nil))
 	return ticket
@@ -128,10 +135,27 @@ func (m *machine) get(status int, url string, headers ...string) *httptest.Respo
 	m.handler.ServeHTTP(answer, r)
 	h := answer.Header()
 	if answer.Code != status || status >= 400 && h.Get("Content-Disposition") != "" || h.Get("Referrer-Policy") != "no-referrer" ||
+		h.Get("X-Accel-Buffering") != "no" ||
 		h.Get("X-Content-Type-Options") != "nosniff" || !strings.HasPrefix(h.Get("Content-Security-Policy"), "sandbox ") {
 		m.w.Fatalf("%s %q: status %d, want %d; %v", url, headers, answer.Code, status, h)
 	}
 	return answer
+}
+
+func (m *machine) do(r *http.Request) (*http.Response, error) {
+	answer := httptest.NewRecorder()
+	m.handler.ServeHTTP(answer, r)
+	return answer.Result(), nil
+}
+
+// href returns the first address on a page that contains a text, or "".
+func (m *machine) href(page, text string, headers ...string) string {
+	m.w.Helper()
+	found := regexp.MustCompile(`href="([^"]*` + regexp.QuoteMeta(text) + `[^"]*)"`).FindStringSubmatch(m.get(200, page, headers...).Body.String())
+	if found == nil {
+		return ""
+	}
+	return found[1]
 }
 
 func (m *machine) expect(body string, status int, url string, headers ...string) {

@@ -3,12 +3,14 @@ package zipfile
 import (
 	"cmp"
 	"encoding/binary"
+	"hash/crc32"
 	"math"
 	"slices"
 	"time"
 
 	"github.com/p2pnode/p2pnode/internal/transfer/archive"
 	"github.com/p2pnode/p2pnode/unixfs"
+	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
 
 // The records follow PKWARE's APPNOTE.TXT, section 4.3:
@@ -36,6 +38,9 @@ type entry struct {
 	name             string
 	size, offset     uint64
 	mode, mtime, crc uint32
+	summed           bool       // crc is known
+	file             codec.Link // the content, if it lies in blocks
+	target           string     // the content of a symlink
 }
 
 // newEntry turns a symlink that could lead out of the folder into a file that holds its target.
@@ -43,14 +48,19 @@ func newEntry(name string, from archive.Entry) entry {
 	e := entry{name: name, size: from.Size, mode: modeFile | uint32(cmp.Or(from.Mode.Perm(), from.UsualMode())),
 		mtime: uint32(min(max(from.ModTime.Unix(), timeMin), math.MaxUint32))}
 	switch from.Type {
+	case unixfs.TypeFile:
+		e.file = codec.Link{Cid: from.Cid, Tsize: from.Tsize}
 	case unixfs.TypeDir:
 		e.name, e.size, e.mode = e.name+"/", 0, modeDir|0o755
 	case unixfs.TypeSymlink:
-		e.size, e.mode = uint64(min(len(from.Target), archive.TargetSizeMax)), modeFile|0o644
-		if leadsDown(from.Target[:e.size]) {
+		e.target = from.Target[:min(len(from.Target), archive.TargetSizeMax)]
+		e.size, e.mode = uint64(len(e.target)), modeFile|0o644
+		e.crc = crc32.ChecksumIEEE([]byte(e.target))
+		if leadsDown(e.target) {
 			e.mode = modeSymlink | 0o777
 		}
 	}
+	e.summed = e.size == 0 || !e.file.Cid.Defined()
 	return e
 }
 

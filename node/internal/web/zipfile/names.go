@@ -18,15 +18,15 @@ type zipEntry struct {
 
 func newZipNames(root string) *zipNames { return &zipNames{{root, make(map[string]bool)}} }
 
-// next returns the path in the archive for a path in the tree.
-func (z *zipNames) next(path string) string {
+// next returns the path in the archive for a path in the tree. fit replaces a name that the layout forbids.
+func (z *zipNames) next(path string, fit func(string) string) string {
 	depth := strings.Count(path, "/")
 	parent, given := (*z)[depth], path[strings.LastIndex(path, "/")+1:]
 	if path == "" {
 		return parent.path
 	}
-	name := given
-	if PlainName(name) != name || parent.taken[nameKey(name)] {
+	name := fit(given)
+	if PlainName(given) != given || parent.taken[nameKey(name)] {
 		name = extract.Substitute(given, 0)
 	}
 	// Starting at the count keeps a hostile folder that repeats one name from costing quadratic time.

@@ -1,22 +1,20 @@
 // Package zipfile writes a UnixFS folder as an uncompressed zip archive whose size is known before its files are read.
 //
-// Invariant: the archive depends only on the folder's CID and name, so a download can resume after a restart or an
-// upgrade. That rules out archive/zip, whose bytes may change with the Go release.
+// Invariant: the archive depends only on the folder's CID, its name and the Layout, so a download can resume after a
+// restart or an upgrade. That rules out archive/zip, whose bytes may change with the Go release.
 package zipfile
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"fmt"
-	"hash/crc32"
-	"io"
 	"math"
+	"time"
 
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/internal/transfer/archive"
+	"github.com/p2pnode/p2pnode/internal/transfer/extract"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
 
@@ -26,17 +24,46 @@ const directorySizeMax = 64 << 20
 // ErrTooLarge means that a folder exceeds a limit of the archive.
 var ErrTooLarge = errors.New("the folder has too many entries or too long a path for one zip archive")
 
-// A Plan is the layout of an archive. It is not safe for concurrent use.
+// A Layout selects the bytes of an archive.
+type Layout struct {
+	// Original selects the layout of release 0.3.0, whose addresses must keep their bytes. It stores symlinks, which many
+	// unpackers turn into text files, and some names that Windows or Java refuses. The default layout has neither.
+	Original bool
+	// Date is the time of the entries that record none. Default: 1980.
+	Date time.Time
+}
+
+func (l Layout) fit(name string) string {
+	if l.Original {
+		return name
+	}
+	return extract.FitWindows(name)
+}
+
+// A Folder is the source of an archive.
+type Folder struct {
+	Blocks block.Getter
+	Root   cid.Cid
+	Name   string // of the archive's top folder
+	// Check may refuse an entry, and with it the archive.
+	Check func(unixfs.Entry) error
+	// Follow returns the target of the symlink at a path below Root, or the zero Link if that lies not below Root. The
+	// default layout stores a copy of a target that is a file, and leaves out every other symlink.
+	Follow func(path string) (unixfs.Link, error)
+}
+
+// A Plan lists the entries of an archive with their offsets. It is not safe for concurrent use.
 type Plan struct {
-	entries       []entry
+	blocks        block.Getter
+	entries       []*entry
 	contentSize   uint64 // bytes before the central directory
 	directorySize uint64
 }
 
-// New plans the archive of a folder, whose entries lie below name. It reads no raw leaf. check may refuse an entry.
-func New(ctx context.Context, g block.Getter, root cid.Cid, name string, check func(unixfs.Entry) error) (*Plan, error) {
-	p, names := new(Plan), newZipNames(PlainName(name))
-	for piece, err := range unixfs.Outline(ctx, g, root, func(unixfs.Entry) bool { return false }) {
+// New plans the archive of a folder. It reads no raw leaf whose size its folder declares.
+func New(ctx context.Context, f Folder, layout Layout) (*Plan, error) {
+	p, names := &Plan{blocks: f.Blocks}, newZipNames(layout.fit(PlainName(f.Name)))
+	for piece, err := range unixfs.Outline(ctx, f.Blocks, f.Root, func(unixfs.Entry) bool { return false }) {
 		if err != nil {
 			return nil, err
 		}
@@ -44,15 +71,29 @@ func New(ctx context.Context, g block.Getter, root cid.Cid, name string, check f
 			continue
 		}
 		e := archive.Entry{Entry: piece.Entry}
+		if err := f.Check(*e.Entry); err != nil {
+			return nil, err
+		}
 		switch {
 		case piece.Unread && piece.Tsize == 0: // the parent declares no size
-			e.Link, err = unixfs.Stat(ctx, g, piece.Cid)
+			e.Link, err = unixfs.Stat(ctx, f.Blocks, piece.Cid)
 		case piece.Unread:
 			e.Type, e.Size = unixfs.TypeFile, piece.Tsize
-		case e.Type == unixfs.TypeSymlink:
+		case e.Type == unixfs.TypeSymlink && layout.Original:
 			e.Target = string(piece.Data)
+		case e.Type == unixfs.TypeSymlink:
+			e.Link, err = f.Follow(e.Path)
+			if err == nil && e.Type != unixfs.TypeFile {
+				continue
+			}
 		}
-		if err := cmp.Or(err, check(*e.Entry), p.add(newEntry(names.next(e.Path), e))); err != nil {
+		if err != nil {
+			return nil, err
+		}
+		if e.ModTime.IsZero() {
+			e.ModTime = layout.Date
+		}
+		if err := p.add(newEntry(names.next(e.Path, layout.fit), e)); err != nil {
 			return nil, err
 		}
 	}
@@ -61,7 +102,7 @@ func New(ctx context.Context, g block.Getter, root cid.Cid, name string, check f
 
 func (p *Plan) add(e entry) error {
 	e.offset = p.contentSize
-	p.entries = append(p.entries, e)
+	p.entries = append(p.entries, &e)
 	p.contentSize += uint64(len(e.localHeader())+len(e.descriptor())) + e.size
 	p.directorySize += uint64(len(e.centralHeader()))
 	if len(e.name) > math.MaxUint16 || p.directorySize > directorySizeMax || max(e.size, p.contentSize) > unixfs.BytesMaxDefault {
@@ -72,51 +113,3 @@ func (p *Plan) add(e entry) error {
 
 // Size returns the size of the archive in bytes.
 func (p *Plan) Size() int64 { return int64(p.contentSize+p.directorySize) + int64(len(p.end())) }
-
-// Write writes the archive from a new walk of the planned folder. After an error it has written less than Size.
-func (p *Plan) Write(w io.Writer, tree archive.Tree) error {
-	root, err := tree.Next()
-	if err != nil {
-		return err
-	}
-	i := 0
-	for found, err := range archive.Entries(tree, root) {
-		if err == nil {
-			err = p.entries[i].write(w, found, tree)
-		}
-		if err != nil {
-			return err
-		}
-		i++
-	}
-	for _, e := range p.entries {
-		if _, err := w.Write(e.centralHeader()); err != nil {
-			return err
-		}
-	}
-	_, err = w.Write(p.end())
-	return err
-}
-
-// write writes the tree's current entry, and notes its checksum.
-func (e *entry) write(w io.Writer, found archive.Entry, tree archive.Tree) error {
-	if found.Type == unixfs.TypeFile && found.Size != e.size {
-		return fmt.Errorf("archive %q: it has %d bytes, but its folder declares %d", found.Path, found.Size, e.size)
-	}
-	_, err := w.Write(e.localHeader())
-	if err != nil {
-		return err
-	}
-	sum := crc32.NewIEEE()
-	if content := io.MultiWriter(sum, w); found.Type == unixfs.TypeSymlink {
-		_, err = io.WriteString(content, found.Target[:e.size])
-	} else {
-		_, err = tree.WriteTo(content)
-	}
-	if err != nil {
-		return err
-	}
-	e.crc = sum.Sum32()
-	_, err = w.Write(e.descriptor())
-	return err
-}

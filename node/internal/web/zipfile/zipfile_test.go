@@ -3,16 +3,23 @@ package zipfile
 import (
 	"archive/zip"
 	"bytes"
+	"context"
 	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"math"
+	"path"
+	"regexp"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/ipfs/go-cid"
+
+	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore"
 	"github.com/p2pnode/p2pnode/unixfs"
 	"github.com/p2pnode/p2pnode/unixfs/build"
@@ -25,17 +32,119 @@ func must[T any](v T, err error) T {
 	return v
 }
 
-func archiveOf(t *testing.T, profile build.Profile, fill func(*build.Tree)) (data []byte, planned int64, err error) {
+type sums map[cid.Cid]uint32
+
+func (s sums) Get(c cid.Cid) (uint32, bool) { sum, known := s[c]; return sum, known }
+func (s sums) Put(c cid.Cid, sum uint32)    { s[c] = sum }
+
+// counted counts the bytes of raw blocks that are read.
+type counted struct {
+	block.Getter
+	read atomic.Int64
+}
+
+func (c *counted) Get(ctx context.Context, key cid.Cid) (block.Block, error) {
+	b, err := c.Getter.Get(ctx, key)
+	if key.Type() == cid.Raw {
+		c.read.Add(int64(b.Size()))
+	}
+	return b, err
+}
+
+func folderOf(t *testing.T, profile build.Profile, fill func(*build.Tree)) Folder {
 	store := blockstore.NewMem()
 	tree := build.NewTree(store, build.Options{Profile: profile})
 	fill(tree)
-	root := must(tree.Finish(t.Context(), nil)).Cid
-	plan := must(New(t.Context(), store, root, "top", func(unixfs.Entry) error { return nil }))
-	walk := unixfs.NewWalker(t.Context(), store, root, unixfs.WalkOptions{})
-	defer walk.Close()
+	return Folder{Blocks: &counted{Getter: store}, Root: must(tree.Finish(t.Context(), nil)).Cid, Name: "top", Check: func(unixfs.Entry) error { return nil }}
+}
+
+// partOf plans anew, as each request does.
+func partOf(t *testing.T, f Folder, layout Layout, from, to int64, known sums) (data []byte, planned int64, err error) {
+	plan := must(New(t.Context(), f, layout))
 	var out bytes.Buffer
-	err = plan.Write(&out, walk)
+	err = plan.Write(t.Context(), &out, Part{From: from, To: min(to, plan.Size()), Checksums: known})
 	return out.Bytes(), plan.Size(), err
+}
+
+func archiveOf(t *testing.T, profile build.Profile, fill func(*build.Tree)) (data []byte, planned int64, err error) {
+	return partOf(t, folderOf(t, profile, fill), Layout{Original: true}, 0, math.MaxInt64, sums{})
+}
+
+// This digest must never change either.
+func TestDefaultLayout(t *testing.T) {
+	const digest = "33c67b3f991d61a6fbf09d7fa9734cec392fa32802ec80cbfdb62e9559e3012e"
+	ctx, own, shared := t.Context(), time.Unix(1_700_000_000, 0), time.Unix(1_800_000_000, 0)
+	var photo unixfs.Link
+	f := folderOf(t, build.V1_2025, func(tree *build.Tree) {
+		photo = must(tree.File(ctx, "photo", strings.NewReader("content"), 0, own))
+		for _, name := range []string{"5* hits/Why?.mp3", "aux.c", "dot.", "caf\xe9", strings.Repeat("語", 100)} {
+			must(tree.File(ctx, name, strings.NewReader("content"), 0, time.Time{}))
+		}
+		must(tree.Symlink(ctx, "in", "photo", time.Time{}))
+		must(tree.Symlink(ctx, "out", "../x", time.Time{}))
+	})
+	f.Name = "con"
+	f.Follow = func(path string) (unixfs.Link, error) { return map[string]unixfs.Link{"in": photo}[path], nil }
+	data, planned, err := partOf(t, f, Layout{Date: shared}, 0, math.MaxInt64, sums{})
+	if got := fmt.Sprintf("%x", sha256.Sum256(data)); err != nil || got != digest {
+		t.Errorf("digest %s: %v", got, err)
+	}
+	refused := regexp.MustCompile(`[*?\x{fffd}]|\.(/|$)|(^|/)(con|aux)[./]|語{80}`)
+	entries := must(zip.NewReader(bytes.NewReader(data), planned)).File
+	for _, e := range entries {
+		date := shared
+		if name := path.Base(e.Name); name == "photo" || name == "in" {
+			date = own
+		}
+		if refused.MatchString(e.Name) || !e.Modified.Equal(date) {
+			t.Errorf("%q is dated %v", e.Name, e.Modified)
+		}
+		if !e.Mode().IsDir() && (!e.Mode().IsRegular() || string(must(io.ReadAll(must(e.Open())))) != "content") {
+			t.Errorf("%q is no copy of a file", e.Name)
+		}
+	}
+	if len(entries) != 9 {
+		t.Errorf("%d entries, want 2 folders and 7 files", len(entries))
+	}
+}
+
+func TestEveryRange(t *testing.T) {
+	f := folderOf(t, build.V1_2025, func(tree *build.Tree) {
+		for name, content := range map[string]string{"a": "first", "b/c": "second", "d": "", "e": "first"} {
+			must(tree.File(t.Context(), name, strings.NewReader(content), 0, time.Time{}))
+		}
+		must(tree.Symlink(t.Context(), "c", "a", time.Time{}))
+	})
+	layout, shared := Layout{Original: true}, sums{}
+	whole, size, _ := partOf(t, f, layout, 0, math.MaxInt64, sums{})
+	for from := range size {
+		for _, to := range []int64{from + 1, min(from+50, size), size} {
+			for _, known := range []sums{{}, shared} {
+				if got, _, err := partOf(t, f, layout, from, to, known); err != nil || !bytes.Equal(got, whole[from:to]) {
+					t.Fatalf("bytes %d to %d differ: %v", from, to, err)
+				}
+			}
+		}
+	}
+}
+
+func TestRangesReadTheFolderOnce(t *testing.T) {
+	const ranges = 16
+	f := folderOf(t, build.V1_2025, func(tree *build.Tree) {
+		for i := range 2*batchSize + 1 {
+			must(tree.File(t.Context(), fmt.Sprint(i), strings.NewReader(fmt.Sprintf("%1000d", i)), 0, time.Time{}))
+		}
+	})
+	whole, size, _ := partOf(t, f, Layout{}, 0, math.MaxInt64, sums{})
+	read := &f.Blocks.(*counted).read
+	once, known, joined := read.Swap(0), sums{}, []byte(nil)
+	for i := range int64(ranges) {
+		part, _, err := partOf(t, f, Layout{}, i*size/ranges, (i+1)*size/ranges, known)
+		joined = append(joined, must(part, err)...)
+	}
+	if !bytes.Equal(joined, whole) || read.Load() > once+ranges*1000 {
+		t.Errorf("%d bytes were read for %d; equal: %t", read.Load(), once, bytes.Equal(joined, whole))
+	}
 }
 
 // The digest must never change: downloads that began before an upgrade would resume with other bytes.

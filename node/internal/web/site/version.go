@@ -1,0 +1,78 @@
+package site
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"net/http"
+	"strings"
+
+	"github.com/p2pnode/p2pnode/internal/content/webfile"
+	"github.com/p2pnode/p2pnode/node/internal/web/zipfile"
+	"github.com/p2pnode/p2pnode/unixfs"
+)
+
+// An edition names the exact bytes of a download.
+type edition struct {
+	root   unixfs.Link
+	layout zipfile.Layout // of a folder
+}
+
+// newest returns the edition that a page offers.
+func (c Content) newest(root unixfs.Link) edition {
+	return edition{root, zipfile.Layout{Date: c.Date}}
+}
+
+// asked returns the edition for the version in an address. Release 0.3.0 printed addresses without a version, or with
+// that of the original layout. Both keep their bytes, so a download may resume across an upgrade.
+func (c Content) asked(root unixfs.Link, version string) edition {
+	original := edition{root, zipfile.Layout{Original: true}}
+	if version == "" || version == original.version() {
+		return original
+	}
+	return c.newest(root)
+}
+
+func (e edition) suffix() string {
+	if e.root.Type != unixfs.TypeDir || e.layout.Original {
+		return ""
+	}
+	return fmt.Sprint(".zip2.", max(e.layout.Date.Unix(), 0))
+}
+
+func (e edition) tag() string { return `"` + e.root.Cid.String() + e.suffix() + `"` }
+
+// version is a short name for an address.
+func (e edition) version() string {
+	sum := sha256.Sum256(append(e.root.Cid.Bytes(), e.suffix()...))
+	return hex.EncodeToString(sum[:4])
+}
+
+// ranges returns the ranges that a request may have of the edition; none means all of it. The error is errChanged if the
+// client may hold a part of other bytes. Status 200 would not do: wget then skips what it has, and appends the rest.
+func (e edition) ranges(r *http.Request, live bool) ([]webfile.Range, error) {
+	ranges, ok := webfile.ParseRanges(r)
+	version, ifMatch, ifRange := r.URL.Query().Get("version"), r.Header.Get("If-Match"), r.Header.Get("If-Range")
+	switch {
+	case ifMatch != "" && ifMatch != "*" && !strings.Contains(ifMatch, e.tag()):
+		return nil, errChanged
+	case ifRange != "" && ifRange != e.tag(): // such a client starts anew
+		return nil, nil
+	case !ok:
+		return nil, errBadRange
+	case ifRange == e.tag(), strings.Contains(ifMatch, e.tag()), version == e.version():
+		return ranges, nil
+	case len(ranges) == 0 && fromBrowser(r): // its page is old, but it resumes only with the tag
+		return nil, nil
+	case version != "":
+		return nil, errChanged
+	case !live:
+		return ranges, nil
+	case len(ranges) > 0 && ranges[0].First != 0:
+		return nil, errChanged
+	}
+	return nil, nil
+}
+
+// fromBrowser reports whether a person has followed a link. curl, wget and aria2 accept "*/*".
+func fromBrowser(r *http.Request) bool { return strings.Contains(r.Header.Get("Accept"), "text/html") }
