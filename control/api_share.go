@@ -74,7 +74,7 @@ type Share struct {
 
 	Tickets   []IssuedTicket `json:"tickets,omitempty"`   // the live ones, oldest first
 	Receivers []Receiver     `json:"receivers,omitempty"` // current and recent downloaders
-	Out       bool           `json:"out,omitempty"`       // the connected downloaders together have all pieces
+	Out       bool           `json:"out,omitempty"`       // the connected downloaders together have all pieces, and none is a web host
 }
 
 // IssuedTicket describes a ticket of a share, without its secret.
@@ -88,6 +88,8 @@ type Receiver struct {
 	Peer       string `json:"peer"`
 	Pieces     int    `json:"pieces"`
 	PiecesHere int    `json:"pieces_here"` // that the peer has
+	// WebHost means that the peer hosts a web link of the share. Its browsers may lag behind, and need this node until they finish.
+	WebHost bool `json:"web_host,omitempty"`
 }
 
 // Done reports whether the peer has all pieces.
@@ -264,10 +266,12 @@ func (s *server) sendShare(ctx context.Context, out *stream, x node.Share) error
 	for _, t := range tickets {
 		item.Tickets = append(item.Tickets, IssuedTicket(t))
 	}
-	for _, to := range s.node.Receivers(cmp.Or(x.Version, x.Cid)) {
-		item.Receivers = append(item.Receivers, Receiver{to.Peer.String(), to.Of, to.Leaves})
-	}
 	item.Out = s.node.IsOut(cmp.Or(x.Version, x.Cid))
+	for _, to := range s.node.Receivers(cmp.Or(x.Version, x.Cid)) {
+		host := adapter.Of(s.node).IsLinkHost(to.Peer, x.Cid)
+		item.Receivers = append(item.Receivers, Receiver{to.Peer.String(), to.Of, to.Leaves, host})
+		item.Out = item.Out && !host // a host stops serving when this node leaves
+	}
 	return out.item(item)
 }
 
