@@ -141,6 +141,10 @@ func (a *Env) tellReceiver(s control.Share, r, before control.Receiver, live boo
 		return a.Emit("progress", received{s.Cid, r})
 	}
 	switch {
+	case r.WebHost && before.Peer == "":
+		a.clear(live)
+		a.Note("the link's host fetches %s for a browser; stay online until the receiver has it, since the link stops when this node leaves", ShareName(s))
+	case r.WebHost: // its progress says nothing of the browser's
 	case r.Done() && !before.Done():
 		a.clear(live)
 		a.Note("%s has downloaded %s", shortPeer(r.Peer), ShareName(s))

@@ -94,7 +94,11 @@ func (a *app) printShare(ctx context.Context, b *env.Backend, s control.Share) e
 		}
 	}
 	for _, r := range s.Receivers {
-		lines = append(lines, []string{" ", r.Peer, fmt.Sprintf("%d %%", r.Percent())})
+		fields := []string{" ", r.Peer, fmt.Sprintf("%d %%", r.Percent())}
+		if r.WebHost {
+			fields = append(fields, "web host")
+		}
+		lines = append(lines, fields)
 	}
 	for _, fields := range lines {
 		if err := a.Println(fields...); err != nil {

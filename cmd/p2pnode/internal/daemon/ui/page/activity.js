@@ -15,7 +15,7 @@ function incoming(t) {
   return transferRow(t.cid, name, t.pieces ? (t.pieces_here ?? 0) / t.pieces : 0, ...(sources.length ? sources : [t.phase]));
 }
 
-const outgoing = (s) => (s.receivers ?? []).map((r) => transferRow(s.cid + r.peer, s.name || short(s.cid), r.pieces ? r.pieces_here / r.pieces : 0, `to ${short(r.peer)}`));
+const outgoing = (s) => (s.receivers ?? []).map((r) => transferRow(s.cid + r.peer, s.name || short(s.cid), r.pieces ? r.pieces_here / r.pieces : 0, `to ${r.web_host ? "the link's host " : ""}${short(r.peer)}`));
 
 poll("transfers", 1, async () => {
   const { transfers } = await get("transfers");
