@@ -5,6 +5,8 @@ import (
 
 	"golang.org/x/term"
 	"rsc.io/qr"
+
+	"github.com/p2pnode/p2pnode/internal/net/ticket"
 )
 
 // qrMargin is how much white a code needs around it.
@@ -12,7 +14,7 @@ const qrMargin = 2
 
 // qrCode draws text as a QR code, for a terminal of that many columns. It is empty if there is no room.
 func qrCode(text string, columns int) string {
-	code, err := qr.Encode(strings.ToUpper(text), qr.L) // capitals take fewer dots
+	code, err := qr.Encode(ticket.ForQR(text), qr.L)
 	if err != nil || code.Size+2*qrMargin > columns {
 		return ""
 	}

@@ -3,18 +3,19 @@ package ui
 import (
 	"context"
 	"fmt"
-	"strings"
 
 	"rsc.io/qr"
+
+	"github.com/p2pnode/p2pnode/internal/net/ticket"
 )
 
 type picture struct {
 	PNG []byte `json:"png"`
 }
 
-// qrCode draws a ticket or a web link. Both are read in either case, and capitals make a smaller code.
+// qrCode draws a ticket or a web link.
 func qrCode(_ context.Context, in struct{ Ticket string }) (picture, error) {
-	code, err := qr.Encode(strings.ToUpper(in.Ticket), qr.L)
+	code, err := qr.Encode(ticket.ForQR(in.Ticket), qr.L)
 	if err != nil {
 		return picture{}, fmt.Errorf("draw QR code: %w", err)
 	}
