@@ -37,6 +37,7 @@ const (
 type entry struct {
 	name             string
 	size, offset     uint64
+	start            uint64 // the offset of the content
 	mode, mtime, crc uint32
 	summed           bool       // crc is known
 	file             codec.Link // the content, if it lies in blocks

@@ -106,7 +106,7 @@ func (p *Plan) writeBatch(ctx context.Context, out *window, batch []*entry, part
 	}
 	defer files.Close()
 	files.LimitReadAhead(part.ReadAhead)
-	buffer := make([]byte, copySize)
+	buffer := make([]byte, min(copySize, node.Size))
 	for i, e := range batch {
 		out.at = e.offset
 		if _, err := out.Write(append(e.localHeader(), e.target...)); err != nil {
@@ -126,7 +126,7 @@ func (p *Plan) writeBatch(ctx context.Context, out *window, batch []*entry, part
 				part.Checksums.Put(e.file.Cid, e.crc)
 			}
 		}
-		out.at = e.contentOffset() + e.size
+		out.at = e.start + e.size
 		if _, err := out.Write(e.descriptor()); err != nil {
 			return err
 		}
@@ -134,18 +134,15 @@ func (p *Plan) writeBatch(ctx context.Context, out *window, batch []*entry, part
 	return nil
 }
 
-func (e *entry) contentOffset() uint64 { return e.offset + uint64(len(e.localHeader())) }
-
 // needed returns the range of the entry's file that must be read for a window.
 func (e *entry) needed(out *window) (from, to uint64) {
-	start := e.contentOffset()
 	switch {
 	case !e.file.Cid.Defined():
 		return 0, 0
-	case !e.summed && out.to > start+e.size:
+	case !e.summed && out.to > e.start+e.size:
 		return 0, e.size
 	}
-	return out.overlap(start, e.size)
+	return out.overlap(e.start, e.size)
 }
 
 // window passes on the bytes that lie in a range of the archive.

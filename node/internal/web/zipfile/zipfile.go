@@ -102,8 +102,9 @@ func New(ctx context.Context, f Folder, layout Layout) (*Plan, error) {
 
 func (p *Plan) add(e entry) error {
 	e.offset = p.contentSize
+	e.start = e.offset + uint64(len(e.localHeader()))
 	p.entries = append(p.entries, &e)
-	p.contentSize += uint64(len(e.localHeader())+len(e.descriptor())) + e.size
+	p.contentSize = e.start + e.size + uint64(len(e.descriptor()))
 	p.directorySize += uint64(len(e.centralHeader()))
 	if len(e.name) > math.MaxUint16 || p.directorySize > directorySizeMax || max(e.size, p.contentSize) > unixfs.BytesMaxDefault {
 		return ErrTooLarge
