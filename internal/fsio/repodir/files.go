@@ -49,21 +49,22 @@ func Files() []Entry {
 		{"blocks/VERSION", BackedUp},  // the store's format, then the Fence
 		{"blocks/segments", BackedUp}, // the blocks, as CAR files
 
-		{"blocks/index", Derived},      // the place of each block in the segments
-		{"blocks/clean", Derived},      // says that the index was closed in order
-		{"blocks/ballast", Derived},    // space to release on a full disk
-		{"blocks/quarantine", Derived}, // damaged bytes, for diagnosis
-		{"blocks/probe-*", Derived},    // a test whether the disk takes writes
-		{"derived", Derived},           // indexes of the state
-		{"lock", Derived},              // held by the repo's owner, whose process ID it contains
-		{"api.sock", Derived},          // the control socket of a running daemon
-		{"api.path", Derived},          // the socket's path, if that is elsewhere
-		{"live-index-*", Derived},      // the hashes of a published folder's files
-		{"unfinished-*", Derived},      // the places of this machine's interrupted downloads
-		{"backup.*", Derived},          // a backup's own records, which each run writes anew
-		{"state.new*", Derived},        // a backup's next state, while it arrives
-		{"state.old", Derived},         // and its last, while it is replaced
-		{"p2pnode-*", Derived},         // temporary folders of backup and restore
+		{"blocks/index", Derived},       // the place of each block in the segments
+		{"blocks/clean", Derived},       // says that the index was closed in order
+		{"blocks/ballast", Derived},     // space to release on a full disk
+		{"blocks/quarantine", Derived},  // damaged bytes, for diagnosis
+		{"blocks/probe-*", Derived},     // a test whether the disk takes writes
+		{"derived", Derived},            // indexes of the state
+		{"lock", Derived},               // held by the repo's owner, whose process ID it contains
+		{"api.sock", Derived},           // the control socket of a running daemon
+		{"api.path", Derived},           // the socket's path, if that is elsewhere
+		{"live-index-*", Derived},       // the hashes of a published folder's files
+		{"download-history-*", Derived}, // the files that downloads have written on this machine
+		{"unfinished-*", Derived},       // the places of this machine's interrupted downloads
+		{"backup.*", Derived},           // a backup's own records, which each run writes anew
+		{"state.new*", Derived},         // a backup's next state, while it arrives
+		{"state.old", Derived},          // and its last, while it is replaced
+		{"p2pnode-*", Derived},          // temporary folders of backup and restore
 		{outfile.TempPrefix + "*", Derived},
 	}
 }
