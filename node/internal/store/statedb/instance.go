@@ -20,7 +20,7 @@ const (
 	MemTableSize = 4 << 20
 	// cacheSize bounds the memtables and the cached blocks together.
 	cacheSize = 24 << 20
-	// tableSize is the same on all levels, so that Erase rewrites little beside the erased keys.
+	// tableSize is the same on all levels, because Erase rewrites every table that overlaps the erased keys.
 	tableSize = 2 << 20
 	// baseLevelSize bounds the level that each compaction of level 0 rewrites. Every process that writes leaves a
 	// table there, so short commands compact often.
