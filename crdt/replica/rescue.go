@@ -227,7 +227,11 @@ func (d *Doc) explainRemoval(ctx context.Context, err error) error {
 
 // forkCommand returns the command line that forks a version.
 func (d *Doc) forkCommand(heads []commit.ID) string {
-	words := []string{"p2pnode doc fork", d.id.String(), "NEW"}
+	words := []string{"p2pnode doc fork"}
+	if d.private {
+		words = append(words, "--private") // a plain fork refuses a private document
+	}
+	words = append(words, d.id.String(), "NEW")
 	for _, id := range heads {
 		words = append(words, id.String())
 	}

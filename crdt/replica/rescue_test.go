@@ -355,3 +355,20 @@ func TestLastManagerStays(t *testing.T) {
 		}
 	})
 }
+
+func TestRecoveryCommandOfAPrivateDocument(t *testing.T) {
+	inLab(t, func(l *lab) {
+		var log bytes.Buffer
+		ann := l.person(1, replica.Options{})
+		bob := l.person(2, replica.Options{Logger: slog.New(slog.NewTextHandler(&log, nil))})
+		a := ann.found(grantTo(2, commit.Write))
+		b := bob.copyOf(a)
+		late := edit(l.t, b, set("title", "by Bob"))
+		done(a.SetRole(l.ctx, bob.Author(), commit.Read))
+		bob.copyOf(a)
+		bob.stop()
+		if want := fmt.Sprintf("p2pnode doc fork --private %s NEW %s", b.ID(), late); !strings.Contains(log.String(), want) {
+			l.t.Errorf("the log lacks %q:\n%s", want, &log)
+		}
+	})
+}
