@@ -24,9 +24,10 @@ import (
 // heads. It retries until ctx ends, also while the replica is offline, and returns nil at once if the document has no
 // other member. The zero ID, which Update returns for no edits, is ignored.
 //
-// It fails at once with [crdt.ErrMissing] for a commit that is not here, [crdt.ErrRole] after a removal, [crdt.ErrVersion]
-// for a document that is not private, and [ErrOffline] without a host. [Doc.Sync] tries once and also pulls;
-// [Doc.WaitKept] waits for a keeper and the attachments.
+// It fails at once with [crdt.ErrMissing] for a commit that is not here, [crdt.ErrVersion] for a document that is not
+// private, and [ErrOffline] without a host. The error is [crdt.ErrRole] after a removal, and if a demotion has voided one
+// of the commits that this device has made. [Doc.Sync] tries once and pulls from several members; [Doc.WaitKept] waits
+// for a keeper and the attachments.
 func (d *Doc) WaitDelivered(ctx context.Context, heads ...commit.ID) error {
 	heads = slices.DeleteFunc(slices.Clone(heads), func(id commit.ID) bool { return id == commit.ID{} })
 	err := d.whileOpen(ctx, func(ctx context.Context) (err error) {
@@ -36,12 +37,49 @@ func (d *Doc) WaitDelivered(ctx context.Context, heads ...commit.ID) error {
 		if heads, err = d.headsToKeep(ctx, heads); err != nil {
 			return err
 		}
-		return d.deliver(ctx, heads)
+		if err := d.checkVoided(ctx, heads); err != nil {
+			return err
+		}
+		if err := d.deliver(ctx, heads); err != nil {
+			return err
+		}
+		return d.checkVoided(ctx, heads) // the delivery may have brought a demotion
 	})
 	if err != nil {
 		return fmt.Errorf("deliver commits of %s: %w", d.id, err)
 	}
 	return nil
+}
+
+// ownCommits returns those of the commits that this device has made.
+func (d *Doc) ownCommits(ctx context.Context, ids []commit.ID) ([]commit.ID, error) {
+	return ask(ctx, d, func(s *state) []commit.ID {
+		return slices.DeleteFunc(slices.Clone(ids), func(id commit.ID) bool { return !wrote(s.core, d.replica.author, id) })
+	})
+}
+
+// checkVoided fails if one of the commits is this device's and void. Members store such a commit, but none shows its edits.
+func (d *Doc) checkVoided(ctx context.Context, ids []commit.ID) error {
+	role, err := d.Role(ctx, d.replica.author)
+	if err != nil || role >= commit.Write { // a writer's edits are all valid, which spares reading the history
+		return err
+	}
+	own, err := d.ownCommits(ctx, ids)
+	if err != nil || len(own) == 0 {
+		return err
+	}
+	return d.past(ctx, func(core *crdt.Doc) error {
+		for e, err := range core.Commits() {
+			if err != nil {
+				return err
+			}
+			if e.Void && slices.Contains(own, e.ID) {
+				return fmt.Errorf("%w: commit %s is void, since this device has lost its role; recover its edits: %s",
+					crdt.ErrRole, e.ID, d.forkCommand([]commit.ID{e.ID}))
+			}
+		}
+		return nil
+	})
 }
 
 func (d *Doc) deliver(ctx context.Context, heads []commit.ID) error {
@@ -85,7 +123,7 @@ func (d *Doc) pushToAny(ctx context.Context, circle *mesh.Circle, heads []commit
 	neighbours := d.replica.partners.audience(circle, false)
 	results := make(chan error)
 	for _, p := range neighbours {
-		go func() { results <- d.pushAll(ctx, p.id, heads) }()
+		go func() { results <- d.deliverTo(ctx, p.id, heads) }()
 	}
 	failure := ErrUnreachable
 	for range neighbours {
@@ -99,11 +137,21 @@ func (d *Doc) pushToAny(ctx context.Context, circle *mesh.Circle, heads []commit
 	return failure
 }
 
-func (d *Doc) pushAll(ctx context.Context, to peer.ID, heads []commit.ID) error {
+// deliverTo pushes commits to a member. If this device has made one of them, it then pulls: the member also confirms
+// a commit that is void by a demotion of which this device has not heard.
+func (d *Doc) deliverTo(ctx context.Context, to peer.ID, heads []commit.ID) error {
 	for part := range slices.Chunk(heads, wire.LandmarksMax) {
 		if err := d.push(ctx, to, part); err != nil {
 			return err
 		}
+	}
+	own, err := d.ownCommits(ctx, heads)
+	if err != nil || len(own) == 0 {
+		return err
+	}
+	err = retry.Do(ctx, stream.IdleTimeout, isBusy, func() error { _, err := d.pull(ctx, to); return err })
+	if err != nil { // the member has the commits all the same
+		d.replica.log.Debug("pull after a delivery", "doc", d.id, "peer", to, "err", err)
 	}
 	return nil
 }

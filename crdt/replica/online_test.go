@@ -164,3 +164,28 @@ func TestKeeperAddedOfflineGetsTheDocumentOnGoingOnline(t *testing.T) {
 		}
 	})
 }
+
+func TestVoidedEditIsNotDelivered(t *testing.T) {
+	inLab(t, func(l *lab) {
+		ann, bob, _ := l.trio()
+		a := ann.found(grantTo(2, commit.Write))
+		b := bob.copyOf(a)
+		valid := edit(l.t, b, set("title", "in time"))
+		ann.copyOf(b)
+		done(a.SetRole(l.ctx, bob.Author(), commit.Read))
+		late := edit(l.t, b, set("title", "too late"))
+		result := make(chan error, 1)
+		go func() { result <- b.WaitDelivered(l.ctx, late) }()
+		l.connect(ann, bob)
+		l.expect("before the demotion is known", <-result, crdt.ErrRole)
+		within(l.t, time.Minute, a, b)
+		shows(l.t, b, "map[title:in time]")
+		l.expect("the voided edit", b.WaitDelivered(l.ctx, late), crdt.ErrRole)
+		if title, _ := done(b.At(l.ctx, late)).Get("title"); title != "too late" {
+			l.t.Errorf("the version that the error names has the title %v", title)
+		}
+		l.expect("the heads", b.WaitDelivered(l.ctx), crdt.ErrRole)
+		l.expect("the valid edit", b.WaitDelivered(l.ctx, valid), nil)
+		l.expect("another member's heads", a.WaitDelivered(l.ctx), nil)
+	})
+}
