@@ -120,6 +120,9 @@ func (d *Doc) replace(ctx context.Context, old store.Tip, h store.History, how r
 	if how == newer {
 		err = d.rescueFromBase(ctx, h.Base)
 	}
+	if how == newer && err == nil {
+		err = d.recordReplaced(ctx, old)
+	}
 	if err == nil {
 		err = r.store.Replace(ctx, d.id, old, h)
 	}
@@ -143,6 +146,20 @@ func (d *Doc) replace(ctx context.Context, old store.Tip, h store.History, how r
 	d.mu.Unlock()
 	d.sweepSoon()
 	return nil
+}
+
+// recordReplaced records the commits of the log that ends at t as dropped, before a newer base replaces them.
+func (d *Doc) recordReplaced(ctx context.Context, t store.Tip) error {
+	var ids []commit.ID
+	err := d.replica.store.Read(ctx, d.id, t.First, t.End, func(b block.Block) error {
+		id, _ := commit.IDOf(b.Cid())
+		ids = append(ids, id)
+		return nil
+	})
+	if err != nil && !errors.Is(err, ErrDamaged) { // the base may still replace a damaged log
+		return err
+	}
+	return d.replica.dropped.Add(ctx, d.id, ids)
 }
 
 // saveCheckpoints stores the signatures that came with a large candidate.

@@ -136,7 +136,7 @@ func (c *change) compact() (forgotten int, err error) {
 	if err != nil || base.At == before.At {
 		return 0, err
 	}
-	c.base = &base
+	c.base, c.dropped = &base, gone
 	return len(gone), nil
 }
 

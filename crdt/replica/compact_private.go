@@ -169,7 +169,7 @@ func (d *Doc) dropHistory(ctx context.Context, baseOf func(*crdt.Doc) (crdt.Base
 		if err == nil {
 			base, err = core.Origin()
 		}
-		c.base, forgotten = &base, len(gone)
+		c.base, c.dropped, forgotten = &base, gone, len(gone)
 		return err
 	})
 	if errors.Is(refused, crdt.ErrMissing) { // a commit has just cancelled the horizon

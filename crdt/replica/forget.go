@@ -110,6 +110,9 @@ func (d *Doc) forgotten() bool {
 
 // sweep removes what is left of a document that was forgotten, unless the replica is closed before.
 func (r *Replica) sweep(id commit.ID) error {
+	if err := r.dropped.Delete(context.Background(), id); err != nil { // first, since the end of Purge ends the retries
+		return err
+	}
 	eraser, _ := r.o.Store.(store.Eraser)
 	if err := r.store.Purge(context.Background(), id, eraser, r.alive); err != nil {
 		return err

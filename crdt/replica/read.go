@@ -99,8 +99,10 @@ func (d *Doc) Has(ctx context.Context, heads ...commit.ID) (bool, error) {
 
 // Wait blocks until all the commits are applied. With an ID from another node's Update or
 // Heads, it gives read-your-writes across nodes. It sends no request: normal sync delivers the
-// commits. Compacted commits count as absent. The zero ID, which Update returns for no edits,
-// fails at once with [crdt.ErrMissing].
+// commits. The zero ID, which Update returns for no edits, fails at once with [crdt.ErrMissing].
+//
+// The latest 32,768 commits that this node has compacted away count as applied. An older one, or one
+// that was compacted before it reached this node, looks like a commit that has yet to arrive.
 func (d *Doc) Wait(ctx context.Context, heads ...commit.ID) error {
 	if slices.Contains(heads, commit.ID{}) {
 		return fmt.Errorf("wait for commits of %s: the zero ID is not a commit: %w", d.id, cmp.Or(d.alive(), crdt.ErrMissing))
@@ -110,7 +112,7 @@ func (d *Doc) Wait(ctx context.Context, heads ...commit.ID) error {
 		if err != nil {
 			return err
 		}
-		if has, err := d.Has(ctx, heads...); err != nil || has {
+		if has, err := d.hasOrDropped(ctx, heads); err != nil || has {
 			return err
 		}
 		if d.editor.Inside() {
@@ -126,6 +128,22 @@ func (d *Doc) Wait(ctx context.Context, heads ...commit.ID) error {
 			return fmt.Errorf("wait for commits of %s: %w", d.id, ctx.Err())
 		}
 	}
+}
+
+// hasOrDropped reports whether each of the commits is applied, or was applied and then compacted away.
+func (d *Doc) hasOrDropped(ctx context.Context, ids []commit.ID) (bool, error) {
+	var absent []commit.ID
+	compacted, err := ask(ctx, d, func(s *state) bool {
+		absent = slices.DeleteFunc(slices.Clone(ids), s.core.Has)
+		return s.core.Compacted()
+	})
+	if err != nil {
+		return false, err
+	}
+	if len(absent) == 0 || !compacted {
+		return len(absent) == 0, nil
+	}
+	return d.replica.dropped.Has(ctx, d.id, absent)
 }
 
 // Log yields the commits on disk in order of arrival, parents before children.

@@ -58,6 +58,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/addrbook"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/docerr"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/dropped"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/keeper"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/linked"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/lock"
@@ -108,6 +109,7 @@ type Replica struct {
 	closing   sync.Once
 	author    commit.Author
 	store     *store.Store
+	dropped   dropped.Records
 	log       *slog.Logger
 	clock     atomic.Uint64 // counts uses, to know the oldest
 	size      atomic.Int64  // bytes of all documents in memory, about
@@ -155,6 +157,7 @@ func Open(ctx context.Context, o Options) (*Replica, error) {
 		o:       o,
 		author:  commit.AuthorOf(o.Key),
 		store:   store.New(store.Gate(o.Store, disk), o.Logger),
+		dropped: dropped.Records{Store: store.Gate(o.Store, disk)},
 		log:     o.Logger,
 		pulls:   make(chan struct{}, pullsMax),
 		serves:  make(chan struct{}, servesMax),

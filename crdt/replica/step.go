@@ -95,6 +95,10 @@ func (d *Doc) persist(ctx context.Context, c *change) (err error) {
 		d.fail(c.group, err)
 		return err
 	}
+	if err := d.replica.dropped.Add(ctx, d.id, c.dropped); err != nil { // before acknowledge wakes the callers of Wait
+		d.fail(c.group, err)
+		return err
+	}
 	s := c.state
 	t := s.tip
 	t.Excluded += uint64(len(c.report.Outside))
@@ -164,6 +168,7 @@ type change struct {
 	// Each of these is nil unless it must be written too.
 	offer    *store.Offer // the ticket that the commits redeem
 	base     *crdt.Base   // where to cut the log
+	dropped  []commit.ID  // the commits that the cut removes
 	snapshot []byte
 }
 

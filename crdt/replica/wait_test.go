@@ -1,0 +1,72 @@
+package replica_test
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/ipfs/go-datastore/query"
+
+	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/replica"
+)
+
+// waitBriefly is Wait for a minute of virtual time.
+func (l *lab) waitBriefly(d *replica.Doc, heads ...commit.ID) error {
+	ctx, cancel := context.WithTimeout(l.ctx, time.Minute)
+	defer cancel()
+	return d.Wait(ctx, heads...)
+}
+
+func TestWaitReturnsForCompactedCommits(t *testing.T) {
+	for _, private := range []bool{false, true} {
+		inLab(t, func(l *lab) {
+			ann := l.person(1, replica.Options{})
+			a := ann.create("")
+			if private {
+				a = ann.found()
+			}
+			var old []commit.ID
+			for round := range 2 {
+				old = append(old, edit(l.t, a, set("round", round)))
+				fillPrivate(l.t, a)
+				done(a.CompactNow(l.ctx))
+				done(a.CompactNow(l.ctx))
+				if done(a.Has(l.ctx, old[round])) {
+					l.t.Fatal("the commit was not compacted")
+				}
+				l.expect("compacted", l.waitBriefly(a, old...), nil)
+			}
+			ann = l.reopen(ann, 1)
+			a = ann.open(a.ID().String())
+			l.expect("after a restart", l.waitBriefly(a, append(old, heads(l.t, a)...)...), nil)
+			l.expect("with an unknown commit", l.waitBriefly(a, old[0], commit.ID{1}), context.DeadlineExceeded)
+
+			done(0, ann.Forget(l.ctx, a.ID().String()))
+			for _, e := range done(done(ann.store.Query(l.ctx, query.Query{KeysOnly: true})).Rest()) {
+				if strings.Contains(e.Key, a.ID().String()) {
+					l.t.Errorf("Forget has left %s", e.Key)
+				}
+			}
+		})
+	}
+}
+
+func TestWaitReturnsForCommitsThatABaseHasReplaced(t *testing.T) {
+	inLab(t, func(l *lab) {
+		ann, bob, _ := l.trio()
+		a := ann.found(grantTo(2, commit.Read))
+		old := edit(l.t, a, set("title", "first"))
+		b := bob.copyOf(a)
+		fillPrivate(l.t, a)
+		l.compactLater(a)
+		done(a.CompactNow(l.ctx))
+		l.connect(ann, bob)
+		within(l.t, time.Minute, a, b)
+		if done(b.Has(l.ctx, old)) {
+			l.t.Fatal("the history was not replaced")
+		}
+		l.expect("replaced", l.waitBriefly(b, old), nil)
+	})
+}
