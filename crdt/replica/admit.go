@@ -3,7 +3,6 @@ package replica
 import (
 	"context"
 	"crypto/ed25519"
-	"crypto/subtle"
 	"errors"
 	"fmt"
 
@@ -12,6 +11,7 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/proven"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
 	"github.com/p2pnode/p2pnode/crdt/wire"
@@ -63,7 +63,7 @@ func (d *Doc) requestPrivate(ctx context.Context, signer ed25519.PrivateKey, to 
 
 // mayAsk checks that commits may be named to a peer.
 func (d *Doc) mayAsk(ctx context.Context, p peer.ID) error {
-	if _, err := d.readCircle(ctx); err != nil || d.isMember(p) || d.proven.has(p) {
+	if _, err := d.readCircle(ctx); err != nil || d.isMember(p) || d.proven.Has(p) {
 		return err
 	}
 	return errNoMember
@@ -175,7 +175,7 @@ func (r *Replica) privateDoc(topic [32]byte) *Doc {
 // document were not here.
 func (r *Replica) answerPrivate(ctx context.Context, st *stream.Stream, from peer.ID, req wire.Request) (member *Doc) {
 	d := r.privateDoc(req.Topic)
-	if d == nil || !d.provesID(from, req.Proof) {
+	if d == nil || !proven.Verify(d.id, from, r.o.Host.ID(), req.Proof) {
 		st.Reply(wire.Unknown)
 		return nil
 	}
@@ -189,7 +189,7 @@ func (r *Replica) answerPrivate(ctx context.Context, st *stream.Stream, from pee
 			return nil
 		}
 		member = d
-		r.counts.served.Add(1)
+		r.counts.Served.Add(1)
 		switch req.Kind {
 		case wire.Survey:
 			return d.answerSurvey(ctx, st, req.Ranges)
@@ -206,12 +206,6 @@ func (r *Replica) answerPrivate(ctx context.Context, st *stream.Stream, from pee
 		st.Abort()
 	}
 	return member
-}
-
-// provesID reports whether proof shows that a peer knows the document's ID.
-func (d *Doc) provesID(from peer.ID, proof [32]byte) bool {
-	want := wire.Proof(d.id, from, d.replica.o.Host.ID())
-	return subtle.ConstantTimeCompare(proof[:], want[:]) == 1
 }
 
 // admit reports whether the client of a request is a member, by the amendments here and those that it shows.
@@ -242,7 +236,7 @@ func (d *Doc) admit(ctx context.Context, st *stream.Stream, from peer.ID, req wi
 	})
 	switch {
 	case err == nil && role > commit.None:
-		d.proven.add(from)
+		d.proven.Add(from)
 		return true
 	case err == nil && removal != nil:
 		if _, err := st.Write(wire.AppendAmendments([]byte{byte(wire.Refused)}, removal)); err != nil {

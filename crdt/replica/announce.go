@@ -10,6 +10,7 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/limits"
 	"github.com/p2pnode/p2pnode/crdt/wire"
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
@@ -50,13 +51,13 @@ func (d *Doc) announce(ctx context.Context, topic Topic) {
 	if err != nil && ctx.Err() == nil {
 		d.replica.log.Info("announce document", "doc", d.id, "err", err)
 	}
-	d.replica.counts.announced.Add(1)
+	d.replica.counts.Announced.Add(1)
 }
 
 // farewell says what is new though ctx has ended, and stays until it is sent, as far as time can
 // tell: a topic does not say. last is when the last announcement was made.
 func (d *Doc) farewell(ctx context.Context, topic Topic, last time.Time) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), farewellTimeout)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), limits.FarewellTimeout)
 	defer cancel()
 	select {
 	case <-d.news:
@@ -64,7 +65,7 @@ func (d *Doc) farewell(ctx context.Context, topic Topic, last time.Time) {
 		last = time.Now()
 	default:
 	}
-	backoff.Sleep(ctx, time.Until(last.Add(lingerTime)))
+	backoff.Sleep(ctx, time.Until(last.Add(limits.LingerTime)))
 }
 
 // announcement returns the heads that are on disk, or some if they are too many, sealed.
@@ -157,7 +158,7 @@ func (d *Doc) examine(ctx context.Context, m Message) Verdict {
 }
 
 func (d *Doc) reject(m Message, f Fault, err error) Verdict {
-	d.replica.counts.forged.Add(1)
+	d.replica.counts.Forged.Add(1)
 	d.replica.o.Judge.Report(m.Via, f)
 	d.replica.log.Info("announcement rejected", "doc", d.id, "peer", m.Via, "author", m.From, "err", err)
 	return Reject
@@ -178,7 +179,7 @@ func (d *Doc) hearing(ctx context.Context, topic Topic) {
 
 // take handles an announcement that judge has found valid.
 func (d *Doc) take(ctx context.Context, m Message) {
-	d.replica.counts.heard.Add(1)
+	d.replica.counts.Heard.Add(1)
 	err := d.heed(ctx, m.From, func(ctx context.Context) error { return d.hear(ctx, m) })
 	if err != nil && ctx.Err() == nil {
 		d.replica.log.Info("apply announcement", "doc", d.id, "peer", m.Via, "err", err)

@@ -193,7 +193,7 @@ func (d *Doc) pullWhole(ctx context.Context, signer ed25519.PrivateKey, from pee
 	defer st.Release()
 	bundle := wire.NewBundleReader(st)
 	defer bundle.Close()
-	defer func() { d.replica.counts.bytes.Add(st.BytesRead) }()
+	defer func() { d.replica.counts.Bytes.Add(st.BytesRead) }()
 	for more := true; more; {
 		section, err := bundle.Next()
 		if errors.Is(err, io.EOF) {

@@ -203,7 +203,7 @@ func (d *Doc) noteIndex(s *state) {
 func (d *Doc) regroup(before, after *mesh.Circle) {
 	for i := range before.Len() {
 		if a := before.Devices[i]; !after.Has(a) {
-			d.proven.remove(roster.Peer(a))
+			d.proven.Remove(roster.Peer(a))
 			d.poke(a)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/mesh"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/limits"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/retry"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
@@ -117,7 +118,7 @@ func (r *Replica) compared(p *partner, err error) {
 		p.failures = 0
 		return
 	}
-	if again := time.Now().Add(retry.Jitter(againDelay << min(p.failures, 8))); again.Before(p.due) {
+	if again := time.Now().Add(retry.Jitter(limits.AgainDelay << min(p.failures, 8))); again.Before(p.due) {
 		p.due = again
 	}
 	p.failures++

@@ -17,6 +17,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/callback"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/lock"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/proven"
 	"github.com/p2pnode/p2pnode/crdt/wire"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
@@ -43,7 +44,7 @@ type Doc struct {
 	running  sync.WaitGroup
 	health   health
 	pullers  pullers
-	proven   proven
+	proven   proven.Set
 	verified verified
 	keeping  docKeeping
 	editor   callback.Slot // the function of an Update that has mu
@@ -260,7 +261,7 @@ func (d *Doc) open(ctx context.Context) (s *state, err error) {
 			return nil, err
 		}
 		if !errors.Is(err, store.ErrNoSnapshot) {
-			d.replica.counts.ignored.Add(1)
+			d.replica.counts.Ignored.Add(1)
 			d.replica.log.Warn("snapshot of document is ignored", "doc", d.id, "err", err, "crash", crash.Stack())
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/mesh"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/limits"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
 	"github.com/p2pnode/p2pnode/crdt/wire"
@@ -78,9 +79,9 @@ func (d *Doc) spread(from peer.ID, commits []block.Block, heads []crdt.Head) {
 	}
 	frame := news.Frame()
 	for _, p := range audience {
-		r.post(p, frame, from == "" && len(audience) <= fewMembers)
+		r.post(p, frame, from == "" && len(audience) <= limits.FewMembers)
 	}
-	r.counts.announced.Add(1)
+	r.counts.Announced.Add(1)
 }
 
 // poke sends news without heads to a device that was just removed, if it is connected. It pulls, and the refusal proves
@@ -157,7 +158,7 @@ func (r *Replica) feeding(ctx context.Context, p *partner) {
 func (s *partners) compareSoon(a commit.Author) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if p, soon := s.all[a], time.Now().Add(againDelay); p != nil && p.failures == 0 && soon.Before(p.due) {
+	if p, soon := s.all[a], time.Now().Add(limits.AgainDelay); p != nil && p.failures == 0 && soon.Before(p.due) {
 		p.due = soon
 		notify.Send(s.wake)
 	}
@@ -184,13 +185,13 @@ func (r *Replica) writeFeed(ctx context.Context, p *partner, data []byte) (err e
 	return nil
 }
 
-// flushNews waits until the last news is sent and its receivers have had lingerTime to pull, within farewellTimeout.
+// flushNews waits until the last news is sent and its receivers have had limits.LingerTime to pull, within limits.FarewellTimeout.
 func (r *Replica) flushNews() {
 	r.sessions.Leave()
 	s := &r.partners
-	for end := time.Now().Add(farewellTimeout); time.Now().Before(end); time.Sleep(flushPoll) {
+	for end := time.Now().Add(limits.FarewellTimeout); time.Now().Before(end); time.Sleep(flushPoll) {
 		s.mu.Lock()
-		busy := time.Since(s.spoken) < lingerTime
+		busy := time.Since(s.spoken) < limits.LingerTime
 		for _, p := range s.all {
 			busy = busy || p.feed.busy
 		}
@@ -230,8 +231,8 @@ func (r *Replica) serveFeed(ctx context.Context, st *stream.Stream) bool {
 		}
 		switch frame := frame.(type) {
 		case wire.News:
-			if d := r.privateDoc(frame.Topic); d != nil && (d.isMember(from) || d.proven.has(from)) {
-				r.counts.heard.Add(1)
+			if d := r.privateDoc(frame.Topic); d != nil && (d.isMember(from) || d.proven.Has(from)) {
+				r.counts.Heard.Add(1)
 				d.hearNews(ctx, from, frame)
 			}
 		case wire.Presence:

@@ -37,7 +37,7 @@ func (h handle) Read(ctx context.Context, f func(*crdt.Doc, store.Tip)) error {
 }
 
 func (h handle) PullProven(ctx context.Context, from peer.ID) error {
-	h.proven.add(from)
+	h.proven.Add(from)
 	_, err := h.pull(ctx, from)
 	return err
 }

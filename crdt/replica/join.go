@@ -186,7 +186,7 @@ func (d *Doc) requestRole(ctx context.Context, t Ticket) error {
 // fetch pulls the document from a ticket's issuer, which is remembered, and waits for its beginning. For signer,
 // see request.
 func (d *Doc) fetch(ctx context.Context, signer ed25519.PrivateKey, from peer.AddrInfo) error {
-	d.proven.add(from.ID)
+	d.proven.Add(from.ID)
 	if err := d.introduce(ctx, from); err != nil {
 		return fmt.Errorf("join document %s: %w", d.id, err)
 	}

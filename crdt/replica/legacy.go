@@ -9,6 +9,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/limits"
 	"github.com/p2pnode/p2pnode/crdt/wire"
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
@@ -21,7 +22,7 @@ const (
 	// what a dropped one held.
 	plainMax = 64
 	// nudgesMax is how many legacy peers are notified of a change. They announce it to the others.
-	nudgesMax = pullsMax
+	nudgesMax = limits.PullsMax
 	// nudgeTimeout is how long a slow legacy peer may delay the next notification of the others.
 	nudgeTimeout = 5 * time.Second
 )
@@ -57,12 +58,12 @@ func (d *Doc) hearingPlain(ctx context.Context) {
 	}
 }
 
-// nudging notifies legacy peers of changes, at most once in lingerTime. When ctx ends it still
-// notifies them of the last change and leaves them lingerTime to pull, within farewellTimeout.
+// nudging notifies legacy peers of changes, at most once in limits.LingerTime. When ctx ends it still
+// notifies them of the last change and leaves them limits.LingerTime to pull, within limits.FarewellTimeout.
 func (d *Doc) nudging(ctx context.Context, topic Topic) {
 	grace, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
-	defer context.AfterFunc(ctx, func() { time.AfterFunc(farewellTimeout, cancel) })()
+	defer context.AfterFunc(ctx, func() { time.AfterFunc(limits.FarewellTimeout, cancel) })()
 	for grace.Err() == nil {
 		if !notify.Wait(ctx, d.nudges) {
 			select {
@@ -75,7 +76,7 @@ func (d *Doc) nudging(ctx context.Context, topic Topic) {
 		if d.nudge(grace, topic) {
 			end = grace.Done()
 		}
-		backoff.SleepUnless(end, lingerTime)
+		backoff.SleepUnless(end, limits.LingerTime)
 	}
 }
 

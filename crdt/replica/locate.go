@@ -240,7 +240,7 @@ func (d *Doc) topic() string {
 func (d *Doc) introduce(ctx context.Context, who peer.AddrInfo) error {
 	if d.private {
 		if !d.isMember(who.ID) {
-			d.proven.add(who.ID)
+			d.proven.Add(who.ID)
 		}
 		return d.remember(ctx, who)
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/mesh"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/limits"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/retry"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
 	"github.com/p2pnode/p2pnode/crdt/wire"
@@ -26,7 +27,7 @@ const (
 	// only an author and a hub, through which others connect, reach more.
 	audienceMax = 64
 	// workersMax is the number of background pulls from one peer. It leaves a slot for other peers.
-	workersMax = pullsMax - 1
+	workersMax = limits.PullsMax - 1
 	// planPause lies between two choices of neighbours, each of which looks at all circles.
 	planPause = 100 * time.Millisecond
 )
@@ -279,7 +280,7 @@ func (r *Replica) working(ctx context.Context, p *partner) {
 			e.done <- err
 		}
 		if err != nil && ctx.Err() == nil {
-			r.counts.failed.Add(1)
+			r.counts.Failed.Add(1)
 			r.log.Debug("pull document", "doc", d.id, "peer", p.id, "err", err)
 		}
 		if e.seen != (mesh.Difference{}) && before == d.print() {

@@ -4,66 +4,29 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"sync"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/proven"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
 	"github.com/p2pnode/p2pnode/crdt/wire"
 )
 
-// provenMax is how many peers a document remembers as knowing its ID. One that is dropped proves it again.
-const provenMax = 1024
-
-// proven is the set of peers that have proven to know a document's ID, or have issued a ticket for it. Of a private
-// document it holds those that may be asked although the roster here does not name them; it admits no request.
-type proven struct {
-	mu    sync.Mutex
-	peers map[peer.ID]bool
-}
-
-func (s *proven) add(p peer.ID) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.peers == nil {
-		s.peers = make(map[peer.ID]bool)
-	}
-	if len(s.peers) == provenMax && !s.peers[p] {
-		for other := range s.peers {
-			delete(s.peers, other)
-			break
-		}
-	}
-	s.peers[p] = true
-}
-
-func (s *proven) remove(p peer.ID) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	delete(s.peers, p)
-}
-
-func (s *proven) has(p peer.ID) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.peers[p]
-}
-
 // checkProof reports whether proof shows that the peer from knows the document's ID, and remembers it.
 func (d *Doc) checkProof(from peer.ID, proof [32]byte) bool {
-	if !d.provesID(from, proof) {
+	if !proven.Verify(d.id, from, d.replica.o.Host.ID(), proof) {
 		return false
 	}
-	d.proven.add(from)
+	d.proven.Add(from)
 	return true
 }
 
 // mayLearn reports whether commit IDs may be sent to a peer: it has proven to know the document's ID,
 // or its key has a role. Commits that a peer sends prove nothing, as it may have overheard them.
 func (d *Doc) mayLearn(ctx context.Context, p peer.ID) bool {
-	if d.proven.has(p) {
+	if d.proven.Has(p) {
 		return true
 	}
 	author, err := roster.Device(p)

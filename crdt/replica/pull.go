@@ -21,8 +21,6 @@ import (
 )
 
 const (
-	// pullsMax is how many pulls are under way, each with up to a section in memory.
-	pullsMax = 4
 	// landmarksMax is how many commits a pull names at first.
 	landmarksMax = 256
 )
@@ -101,7 +99,7 @@ func (d *Doc) pullAll(ctx context.Context, signer ed25519.PrivateKey, from peer.
 	if err != nil {
 		return 0, err
 	}
-	known := d.private || d.proven.has(from)
+	known := d.private || d.proven.Has(from)
 	if len(request.Have) > 0 {
 		if known, err = d.authenticate(ctx, from); err != nil {
 			return 0, err
@@ -122,7 +120,7 @@ func (d *Doc) pullAll(ctx context.Context, signer ed25519.PrivateKey, from peer.
 	if status != wire.OK {
 		return 0, &StatusError{from, status}
 	}
-	r.counts.pulled.Add(1)
+	r.counts.Pulled.Add(1)
 	applied, err = d.unpack(ctx, signer, from, st)
 	if known || applied > 0 { // any stranger can answer OK
 		d.recordPeer(ctx, from)
@@ -130,7 +128,7 @@ func (d *Doc) pullAll(ctx context.Context, signer ed25519.PrivateKey, from peer.
 			d.supplied.Add(1)
 		}
 	}
-	r.counts.bytes.Add(st.BytesRead)
+	r.counts.Bytes.Add(st.BytesRead)
 	return applied, err
 }
 

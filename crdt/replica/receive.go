@@ -51,7 +51,7 @@ func (d *Doc) integrate(ctx context.Context, from peer.ID, blocks []block.Block,
 		r.log.Warn("commit excluded by the document's horizon", "doc", d.id, "commit", id)
 	}
 	for _, x := range report.Rejected {
-		r.counts.rejected.Add(1)
+		r.counts.Rejected.Add(1)
 		r.log.Info("commit rejected", "doc", d.id, "peer", from, "err", x.Err)
 	}
 	d.reportForks(report.Forks)
@@ -99,7 +99,7 @@ func among(rejected []crdt.Rejection, blocks []block.Block, heads []crdt.Head) [
 func (d *Doc) reportForks(list []crdt.Fork) {
 	r := d.replica
 	for _, f := range list {
-		r.counts.forks.Add(1)
+		r.counts.Forks.Add(1)
 		if f.Author == r.author {
 			r.log.Error("this node's key has been used twice: was an old backup restored?", "doc", d.id, "commit", f.ID1, "other", f.ID2)
 			continue

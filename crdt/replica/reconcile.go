@@ -54,7 +54,7 @@ func (d *Doc) survey(ctx context.Context, signer ed25519.PrivateKey, from peer.I
 	if err != nil {
 		return nil, err
 	}
-	d.replica.counts.surveyed.Add(1)
+	d.replica.counts.Surveyed.Add(1)
 	survey := reconcile.NewSurvey(own)
 	for questions := survey.Questions(); len(questions) > 0; questions = survey.Questions() {
 		var answers []reconcile.Answer
@@ -91,7 +91,7 @@ func (d *Doc) question(ctx context.Context, signer ed25519.PrivateKey, from peer
 	if err != nil {
 		return nil, fmt.Errorf("read reconciliation answers: %w", err)
 	}
-	d.replica.counts.bytes.Add(st.BytesRead)
+	d.replica.counts.Bytes.Add(st.BytesRead)
 	return wire.DecodeAnswers(data, len(ranges))
 }
 

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/limits"
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/net/dialerr"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
@@ -108,8 +109,6 @@ func (d *Doc) awaitIssuer(ctx context.Context, issuer peer.AddrInfo, end time.Ti
 }
 
 const (
-	// fewMembers is the largest topic whose members are probed after an edit. In a larger one others pass it on.
-	fewMembers = 4
 	// A member that has missed an edit is redialled every regainPause for regainTime. After that the topic's own
 	// dials remain, which are rarer because they go on while a node is idle.
 	regainPause = 3 * time.Second
@@ -135,7 +134,7 @@ func (d *Doc) probing(ctx context.Context, topic Topic) {
 		return // the program decides which members are connected
 	}
 	var regains errgroup.Group
-	regains.SetLimit(fewMembers)
+	regains.SetLimit(limits.FewMembers)
 	defer regains.Wait()
 	var members []peer.ID
 	for {
@@ -144,10 +143,10 @@ func (d *Doc) probing(ctx context.Context, topic Topic) {
 			return
 		case p := <-d.arrivals:
 			if !slices.Contains(members, p) {
-				members = append(members[max(0, len(members)+1-fewMembers):], p)
+				members = append(members[max(0, len(members)+1-limits.FewMembers):], p)
 			}
 		case <-d.probes:
-			if !backoff.Sleep(ctx, redial.QuietTime) || len(topic.Peers()) > fewMembers {
+			if !backoff.Sleep(ctx, redial.QuietTime) || len(topic.Peers()) > limits.FewMembers {
 				continue
 			}
 			for _, p := range d.lostOf(ctx, members) {

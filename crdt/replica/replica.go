@@ -57,9 +57,11 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/addrbook"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/counters"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/docerr"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/dropped"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/keeper"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/limits"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/linked"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/lock"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/netswitch"
@@ -113,7 +115,7 @@ type Replica struct {
 	log       *slog.Logger
 	clock     atomic.Uint64 // counts uses, to know the oldest
 	size      atomic.Int64  // bytes of all documents in memory, about
-	counts    counts
+	counts    counters.Set
 	links     *linked.Device
 	pulls     chan struct{} // slots
 	serves    chan struct{}
@@ -159,7 +161,7 @@ func Open(ctx context.Context, o Options) (*Replica, error) {
 		store:   store.New(store.Gate(o.Store, disk), o.Logger),
 		dropped: dropped.Records{Store: store.Gate(o.Store, disk)},
 		log:     o.Logger,
-		pulls:   make(chan struct{}, pullsMax),
+		pulls:   make(chan struct{}, limits.PullsMax),
 		serves:  make(chan struct{}, servesMax),
 		surveys: make(chan struct{}, surveysMax),
 		change:  lock.New(),
@@ -226,7 +228,7 @@ func (r *Replica) add(id commit.ID, name string, private bool) *Doc {
 		notify.Send(r.catalog.wake)
 		return d
 	}
-	d.plain, d.calls, d.arrivals = make(chan Message, plainMax), make(chan call, callsMax), make(chan peer.ID, fewMembers)
+	d.plain, d.calls, d.arrivals = make(chan Message, plainMax), make(chan call, callsMax), make(chan peer.ID, limits.FewMembers)
 	r.topics[wire.Topic(id)] = d
 	r.begin(d)
 	return d

@@ -75,7 +75,7 @@ func isBusy(err error) bool {
 	return errors.Is(err, network.ErrResourceLimitExceeded)
 }
 
-// withSlot calls f as one of the pullsMax requests that may be under way. A peer answers no more
+// withSlot calls f as one of the limits.PullsMax requests that may be under way. A peer answers no more
 // than that for one requester.
 func (r *Replica) withSlot(ctx context.Context, f func() error) error {
 	select {

@@ -10,6 +10,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/limits"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/recoverylist"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/retry"
 	"github.com/p2pnode/p2pnode/crdt/wire"
@@ -22,17 +23,9 @@ const (
 	// announceInterval is how long after an announcement the next one of a document waits, so
 	// that it can tell more at once.
 	announceInterval = 50 * time.Millisecond
-	// lingerTime is for how long after its last announcement a document stays in its topic, and
-	// requests are answered, when Run ends: those who are told get what they are told of.
-	lingerTime = 250 * time.Millisecond
-	// farewellTimeout is how long the end of Run may take for that, in all.
-	farewellTimeout = time.Second
 	// callsMax is how many peers wait to be pulled from, for each document; others are
 	// forgotten, until the next comparison.
 	callsMax = 16
-	// againDelay is when what an announcement named is looked for once more, if those that
-	// should have it had not: they may have passed on what they were only about to fetch.
-	againDelay = time.Second
 	// triesMax is how often.
 	triesMax = 3
 	// refusalsMax is how often a busy peer is asked again in the background. The pauses add up to
@@ -291,7 +284,7 @@ func (d *Doc) answer(ctx context.Context, c call) {
 	}
 	if !c.deferred && d.awaitsProof(ctx, c.from) {
 		c.deferred = true
-		time.AfterFunc(againDelay, func() { d.call(c) })
+		time.AfterFunc(limits.AgainDelay, func() { d.call(c) })
 		return
 	}
 	applied, err := d.pull(ctx, c.from)
@@ -302,7 +295,7 @@ func (d *Doc) answer(ctx context.Context, c call) {
 		return
 	}
 	if err != nil && ctx.Err() == nil {
-		d.replica.counts.failed.Add(1)
+		d.replica.counts.Failed.Add(1)
 		d.replica.log.Info("pull document", "doc", d.id, "peer", c.from, "err", err)
 	}
 	if applied > 0 && c.quiet {
@@ -315,7 +308,7 @@ func (d *Doc) answer(ctx context.Context, c call) {
 	}
 	if has, err := d.Has(ctx, c.heads...); err == nil && !has {
 		c.tries++
-		time.AfterFunc(againDelay, func() { d.call(c) })
+		time.AfterFunc(limits.AgainDelay, func() { d.call(c) })
 	}
 }
 

@@ -20,7 +20,7 @@ import (
 const (
 	// servesMax is how many requests are answered at once; others are told to come again.
 	servesMax = 32
-	// servesPeerMax is how many of them may be of one peer, which never needs more than pullsMax.
+	// servesPeerMax is how many of them may be of one peer, which never needs more than limits.PullsMax.
 	servesPeerMax = 4
 )
 
@@ -82,7 +82,7 @@ func (r *Replica) respond(ctx context.Context, st *stream.Stream, from peer.ID) 
 		st.Reply(wire.Unknown)
 		return nil
 	}
-	r.counts.served.Add(1)
+	r.counts.Served.Add(1)
 	err = d.heed(ctx, from, func(ctx context.Context) error {
 		switch req.Kind {
 		case wire.Hello:

@@ -1,15 +1,5 @@
 package replica
 
-import "sync/atomic"
-
-// counts are events since Open.
-type counts struct {
-	announced, heard, forged      atomic.Uint64
-	pulled, failed, served, bytes atomic.Uint64
-	surveyed                      atomic.Uint64
-	rejected, forks, ignored      atomic.Uint64
-}
-
 // Stats is a snapshot of a replica's counters since Open.
 type Stats struct {
 	Docs       int    `json:"docs"`        // stored documents
@@ -31,9 +21,9 @@ type Stats struct {
 func (r *Replica) Stats() Stats {
 	c := &r.counts
 	s := Stats{
-		Announced: c.announced.Load(), Heard: c.heard.Load(), Forged: c.forged.Load(),
-		Pulled: c.pulled.Load(), Failed: c.failed.Load(), Surveyed: c.surveyed.Load(), Served: c.served.Load(), BytesIn: c.bytes.Load(),
-		Rejected: c.rejected.Load(), Forks: c.forks.Load(), Ignored: c.ignored.Load(),
+		Announced: c.Announced.Load(), Heard: c.Heard.Load(), Forged: c.Forged.Load(),
+		Pulled: c.Pulled.Load(), Failed: c.Failed.Load(), Surveyed: c.Surveyed.Load(), Served: c.Served.Load(), BytesIn: c.Bytes.Load(),
+		Rejected: c.Rejected.Load(), Forks: c.Forks.Load(), Ignored: c.Ignored.Load(),
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
