@@ -212,7 +212,7 @@ func (d *Doc) regroup(before, after *mesh.Circle) {
 	d.regroupPresence(after, neighbours)
 	for _, p := range neighbours {
 		if !before.Has(p.author) {
-			d.call(call{from: p.id})
+			d.syncer.PullSoon(p.id)
 		}
 	}
 }

@@ -132,7 +132,7 @@ func (d *Doc) Rebuild(ctx context.Context) error {
 	if _, err := d.load(ctx); err != nil {
 		return fmt.Errorf("rebuild document %s: %w", d.id, err)
 	}
-	d.announceSoon()
+	d.syncer.AnnounceSoon()
 	return nil
 }
 

@@ -9,8 +9,6 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/libp2p/go-libp2p/core/peer"
-
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
@@ -18,39 +16,32 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/callback"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/lock"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/proven"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/topicsync"
 	"github.com/p2pnode/p2pnode/crdt/wire"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
 // Doc is a stored document. It is safe for concurrent use.
 type Doc struct {
-	replica  *Replica
-	id       commit.ID
-	name     string
-	private  bool          // version 2
-	used     atomic.Uint64 // when, by the replica's clock
-	size     atomic.Int64  // about how many bytes it takes in memory
-	turn     lock.Mutex    // taken before mu by who changes or loads the document
-	begun    chan struct{} // closed once its first commit is here
-	news     chan struct{} // a token when there is something to announce
-	nudges   chan struct{} // the same for legacy peers
-	plain    chan Message  // their announcements
-	calls    chan call     // whom to pull from
-	redeems  chan struct{} // a token when the held ticket is to be presented
-	issuer   atomic.Value  // the peer.ID that made the held ticket
-	probes   chan struct{} // a token when something was announced
-	arrivals chan peer.ID  // of members, for probing
-	gone     chan struct{} // closed when it is forgotten
-	running  sync.WaitGroup
-	health   health
-	pullers  pullers
-	proven   proven.Set
-	verified verified
-	keeping  docKeeping
-	editor   callback.Slot // the function of an Update that has mu
+	replica *Replica
+	id      commit.ID
+	name    string
+	private bool          // version 2
+	used    atomic.Uint64 // when, by the replica's clock
+	size    atomic.Int64  // about how many bytes it takes in memory
+	turn    lock.Mutex    // taken before mu by who changes or loads the document
+	begun   chan struct{} // closed once its first commit is here
+	gone    chan struct{} // closed when it is forgotten
+	running sync.WaitGroup
+	health  health
+	pullers pullers
+	proven  proven.Set
+	syncer  syncer
+	topic   *topicsync.Doc // the syncer of version 1; else nil
+	keeping docKeeping
+	editor  callback.Slot // the function of an Update that has mu
 
 	supplied  atomic.Uint64 // counts the complete pulls from members
-	swallowed atomic.Bool   // a member has missed an announcement
 	owing     atomic.Bool   // a reader lacks a key that this node has
 	supplying atomic.Bool   // supplyKeys is scheduled
 
@@ -58,7 +49,6 @@ type Doc struct {
 	state    *state     // nil when it is put away
 	hasBegun bool
 	horizon  horizonWatch
-	fresh    []block.Block // own commits, to be announced; nil when they are too many
 	changed  chan struct{} // closed when there are more commits
 
 	watching  sync.Mutex // guards the following; unlike mu, never held while a caller's function runs
@@ -105,22 +95,26 @@ func (g *group) end(err error) {
 	}
 }
 
-func newDoc(r *Replica, id commit.ID, name string) *Doc {
-	return &Doc{
+func newDoc(r *Replica, id commit.ID, name string, private bool) *Doc {
+	d := &Doc{
+		private:  private,
 		replica:  r,
 		id:       id,
 		name:     name,
 		turn:     lock.New(),
 		mu:       lock.New(),
 		begun:    make(chan struct{}),
-		news:     make(chan struct{}, 1),
-		nudges:   make(chan struct{}, 1),
-		redeems:  make(chan struct{}, 1),
-		probes:   make(chan struct{}, 1),
 		gone:     make(chan struct{}),
 		changed:  make(chan struct{}),
 		watchers: make(map[*watcher]struct{}),
 	}
+	if private {
+		d.syncer = privateSyncer{d}
+	} else {
+		d.topic = topicsync.New(r.topicOptions(), handle{d}, &d.proven)
+		d.syncer = d.topic
+	}
+	return d
 }
 
 // ID returns the document's global ID.

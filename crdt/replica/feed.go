@@ -263,7 +263,7 @@ func (r *Replica) adoptFeed(from peer.ID, in network.Stream) bool {
 // hearNews applies the commits that come with news, and pulls if that is not enough.
 func (d *Doc) hearNews(ctx context.Context, from peer.ID, news wire.News) {
 	if len(news.Heads) == 0 {
-		d.call(call{from: from})
+		d.syncer.PullSoon(from)
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, hearTimeout)
@@ -282,6 +282,6 @@ func (d *Doc) hearNews(ctx context.Context, from peer.ID, news wire.News) {
 	if err != nil && ctx.Err() == nil {
 		d.replica.log.Debug("apply news", "doc", d.id, "peer", from, "err", err)
 	} else if !has {
-		d.call(call{from: from, heads: heads})
+		d.replica.queue(from, d, errand{heads: heads})
 	}
 }

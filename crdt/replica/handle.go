@@ -7,6 +7,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/mesh"
@@ -15,6 +16,9 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/linked"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/recoverylist"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
+	"github.com/p2pnode/p2pnode/crdt/wire"
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
 // handle is a document as the packages below internal see it. Each declares the methods that it needs, and documents
@@ -34,6 +38,23 @@ func (h handle) Introduce(ctx context.Context, p peer.AddrInfo) error { return h
 
 func (h handle) Read(ctx context.Context, f func(*crdt.Doc, store.Tip)) error {
 	return h.use(ctx, func(s *state) error { f(s.core, s.tip); return nil })
+}
+
+func (h handle) Begun() bool                          { return notify.Closed(h.begun) }
+func (h handle) RedeemHeld(ctx context.Context) error { return h.redeemHeld(ctx) }
+
+func (h handle) Pull(ctx context.Context, from peer.ID) (int, error) { return h.pull(ctx, from) }
+
+func (h handle) Receive(ctx context.Context, from peer.ID, blocks []block.Block, heads []crdt.Head) (crdt.Report, error) {
+	return h.receive(ctx, from, blocks, heads)
+}
+
+func (h handle) Request(ctx context.Context, to peer.ID, req wire.Request) (*stream.Stream, error) {
+	return h.requestOK(ctx, nil, to, req)
+}
+
+func (h handle) GuardPeer(ctx context.Context, from peer.ID, f func(context.Context) error) error {
+	return h.heed(ctx, from, f)
 }
 
 func (h handle) PullProven(ctx context.Context, from peer.ID) error {

@@ -42,7 +42,7 @@ func (r *Replica) Import(ctx context.Context, in io.Reader, name string) (_ *Doc
 	if _, err := d.absorb(context.WithValue(ctx, blamed{}, peer.ID("")), "", b); err != nil {
 		return nil, fmt.Errorf("import %s: nothing was changed: %w", d.id, err)
 	}
-	d.announceSoon()
+	d.syncer.AnnounceSoon()
 	return d, nil
 }
 

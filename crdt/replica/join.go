@@ -67,7 +67,7 @@ func (r *Replica) join(ctx context.Context, t Ticket, name string) (*Doc, error)
 		return nil, fmt.Errorf("join document %s as %q: %w", t.Doc, HideTickets(name), err)
 	}
 	// Nothing is written of a ticket that is refused.
-	away := newDoc(r, t.Doc, name).present(ctx, t)
+	away := newDoc(r, t.Doc, name, false).present(ctx, t)
 	if r.hopeless(ctx, t, away) {
 		return nil, away
 	}
@@ -187,7 +187,7 @@ func (d *Doc) requestRole(ctx context.Context, t Ticket) error {
 // see request.
 func (d *Doc) fetch(ctx context.Context, signer ed25519.PrivateKey, from peer.AddrInfo) error {
 	d.proven.Add(from.ID)
-	if err := d.introduce(ctx, from); err != nil {
+	if err := d.syncer.Remember(ctx, from); err != nil {
 		return fmt.Errorf("join document %s: %w", d.id, err)
 	}
 	pull := func() (bool, error) { applied, err := d.pullAs(ctx, signer, from.ID); return applied > 0, err }

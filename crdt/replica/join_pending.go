@@ -4,21 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
-	"github.com/p2pnode/p2pnode/crdt/replica/internal/retry"
-	"github.com/p2pnode/p2pnode/internal/base/backoff"
-	"github.com/p2pnode/p2pnode/internal/base/notify"
-)
-
-// The pause between attempts to redeem a held ticket doubles from the first to the second. An
-// issuer who comes into the topic is asked at once.
-const (
-	redeemPauseMin = 2 * time.Second
-	redeemPauseMax = 10 * time.Minute
 )
 
 // ErrRolePending accompanies [crdt.ErrRole] from an edit while the ticket is [TicketPending].
@@ -77,7 +66,7 @@ func (d *Doc) hold(ctx context.Context, t Ticket) error {
 	if err != nil {
 		return err
 	}
-	if err := d.introduce(ctx, t.Peer); err != nil {
+	if err := d.syncer.Remember(ctx, t.Peer); err != nil {
 		return err
 	}
 	for len(t.String()) > ticketSizeMax && len(t.Peer.Addrs) > 0 { // or it could not be read again
@@ -86,7 +75,7 @@ func (d *Doc) hold(ctx context.Context, t Ticket) error {
 	if err := d.swapHeld(ctx, nil, &store.Held{Role: role, Ticket: t.String()}); err != nil {
 		return err
 	}
-	notify.Send(d.redeems)
+	d.topic.RedeemSoon()
 	return nil
 }
 
@@ -110,25 +99,6 @@ func (d *Doc) swapHeld(ctx context.Context, old, next *store.Held) error {
 	return r.store.SetHeld(ctx, d.id, next)
 }
 
-// redeeming presents the held ticket, whenever there is one, until its issuer has answered.
-func (d *Doc) redeeming(ctx context.Context) {
-	for pause := redeemPauseMin; ; {
-		var again <-chan time.Time
-		if err := d.redeemHeld(ctx); err != nil {
-			d.replica.log.Debug("redeem ticket of document", "doc", d.id, "err", err)
-			again = time.After(retry.Jitter(pause))
-		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-d.redeems:
-			pause = redeemPauseMin
-		case <-again:
-			pause = backoff.Delay(pause, redeemPauseMax, 1)
-		}
-	}
-}
-
 // redeemHeld makes one attempt. The ticket is dropped only after the grant is on disk here:
 // redeeming it twice does no harm.
 func (d *Doc) redeemHeld(ctx context.Context) error {
@@ -140,7 +110,7 @@ func (d *Doc) redeemHeld(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	d.issuer.Store(t.Peer.ID)
+	d.topic.SetIssuer(t.Peer.ID)
 	err = d.present(ctx, t)
 	if isRefusal(err) {
 		d.replica.log.Warn("ticket of document is refused", "doc", d.id, "peer", t.Peer.ID, "err", err)

@@ -33,8 +33,7 @@ func (r *Replica) joinPrivate(ctx context.Context, t Ticket, name string) (*Doc,
 		return nil, fmt.Errorf("join document %s as %q: %w", t.Doc, HideTickets(name), err)
 	}
 	if d == nil {
-		d = newDoc(r, t.Doc, name) // nothing is written of a ticket that is refused
-		d.private = true
+		d = newDoc(r, t.Doc, name, true) // nothing is written of a ticket that is refused
 	}
 	away := d.present(ctx, t)
 	switch {

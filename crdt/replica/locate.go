@@ -2,7 +2,6 @@ package replica
 
 import (
 	"context"
-	"encoding/hex"
 	"errors"
 	"maps"
 	"math/rand/v2"
@@ -18,6 +17,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/internal/mesh"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/topicsync"
 	"github.com/p2pnode/p2pnode/crdt/wire"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 	"github.com/p2pnode/p2pnode/internal/net/dialerr"
@@ -230,34 +230,18 @@ type Introducer interface {
 	Forget(ctx context.Context, topic string) error
 }
 
-// topic is the name of the topic of the document's announcements.
-func (d *Doc) topic() string {
-	tag := wire.Topic(d.id)
-	return "crdt/" + hex.EncodeToString(tag[:])
-}
-
 // introduce has somebody remembered who has the document.
 func (d *Doc) introduce(ctx context.Context, who peer.AddrInfo) error {
-	if d.private {
-		if !d.isMember(who.ID) {
-			d.proven.Add(who.ID)
-		}
-		return d.remember(ctx, who)
+	if !d.isMember(who.ID) {
+		d.proven.Add(who.ID)
 	}
-	if i, ok := d.replica.o.Topics.(Introducer); ok {
-		return i.Introduce(ctx, d.topic(), who)
-	}
-	return nil
+	return d.remember(ctx, who)
 }
 
 // recordPeer has a peer remembered that has proven to know the document. If that fails, the peer proves
 // it again soon.
 func (d *Doc) recordPeer(ctx context.Context, p peer.ID) {
-	record := d.introduce
-	if d.private {
-		record = d.remember
-	}
-	if err := record(ctx, peer.AddrInfo{ID: p}); err != nil && ctx.Err() == nil {
+	if err := d.syncer.Remember(ctx, peer.AddrInfo{ID: p}); err != nil && ctx.Err() == nil {
 		d.replica.log.Info("record peer of document", "doc", d.id, "peer", p, "err", err)
 	}
 }
@@ -269,7 +253,7 @@ func (d *Doc) forgetPeers(ctx context.Context) {
 	if !ok {
 		return
 	}
-	if err := i.Forget(ctx, d.topic()); err != nil {
+	if err := i.Forget(ctx, topicsync.Name(d.id)); err != nil {
 		d.replica.log.Info("forget peers of document", "doc", d.id, "err", err)
 	}
 }

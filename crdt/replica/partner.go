@@ -309,6 +309,6 @@ func (d *Doc) runErrand(ctx context.Context, from peer.ID, e errand) error {
 // syncSoon has the document synced with its neighbours.
 func (d *Doc) syncSoon() {
 	for _, p := range d.replica.partners.audience(d.circle(), false) {
-		d.call(call{from: p.id})
+		d.syncer.PullSoon(p.id)
 	}
 }

@@ -101,7 +101,7 @@ func (d *Doc) pullAll(ctx context.Context, signer ed25519.PrivateKey, from peer.
 	}
 	known := d.private || d.proven.Has(from)
 	if len(request.Have) > 0 {
-		if known, err = d.authenticate(ctx, from); err != nil {
+		if known, err = d.syncer.Authenticate(ctx, from); err != nil {
 			return 0, err
 		}
 	}

@@ -6,15 +6,12 @@ import (
 	"fmt"
 	"net"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
-	"golang.org/x/sync/errgroup"
 
 	"github.com/p2pnode/p2pnode/block"
-	"github.com/p2pnode/p2pnode/crdt/replica/internal/limits"
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/net/dialerr"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
@@ -106,74 +103,4 @@ func (d *Doc) awaitIssuer(ctx context.Context, issuer peer.AddrInfo, end time.Ti
 		}
 	}
 	return fmt.Errorf("%w after a wait of %s: %w", errGaveUp, patience.Limit, why)
-}
-
-const (
-	// A member that has missed an edit is redialled every regainPause for regainTime. After that the topic's own
-	// dials remain, which are rarer because they go on while a node is idle.
-	regainPause = 3 * time.Second
-	regainTime  = 10 * time.Minute
-)
-
-// noteArrival has a member probed after edits, and repeats an announcement that a member has missed: it may not have
-// noticed the break, and then would not pull.
-func (d *Doc) noteArrival(p peer.ID) {
-	select {
-	case d.arrivals <- p:
-	default: // the topic is not small, or not probed
-	}
-	if d.swallowed.Swap(false) {
-		d.announceSoon()
-	}
-}
-
-// probing checks after each announcement that the latest members are still there, and redials those that are not. A
-// dead connection would swallow edits until the transport times out.
-func (d *Doc) probing(ctx context.Context, topic Topic) {
-	if _, dials := d.replica.o.Topics.(Introducer); !dials {
-		return // the program decides which members are connected
-	}
-	var regains errgroup.Group
-	regains.SetLimit(limits.FewMembers)
-	defer regains.Wait()
-	var members []peer.ID
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case p := <-d.arrivals:
-			if !slices.Contains(members, p) {
-				members = append(members[max(0, len(members)+1-limits.FewMembers):], p)
-			}
-		case <-d.probes:
-			if !backoff.Sleep(ctx, redial.QuietTime) || len(topic.Peers()) > limits.FewMembers {
-				continue
-			}
-			for _, p := range d.lostOf(ctx, members) {
-				members = slices.DeleteFunc(members, func(q peer.ID) bool { return q == p }) // until it arrives again
-				d.swallowed.Store(true)
-				regains.TryGo(func() error { d.regain(ctx, p); return nil })
-			}
-		}
-	}
-}
-
-// lostOf probes members, and returns those that are not connected.
-func (d *Doc) lostOf(ctx context.Context, members []peer.ID) []peer.ID {
-	h := d.replica.o.Host
-	var probes sync.WaitGroup
-	for _, p := range members {
-		probes.Go(func() { redial.Probe(ctx, h, p) })
-	}
-	probes.Wait()
-	return slices.DeleteFunc(slices.Clone(members), func(p peer.ID) bool { return redial.Connected(h, p) })
-}
-
-func (d *Doc) regain(ctx context.Context, p peer.ID) {
-	for end := time.Now().Add(regainTime); time.Now().Before(end); {
-		err := redial.Dial(ctx, d.replica.o.Host, peer.AddrInfo{ID: p})
-		if c := dialerr.Of(err); err == nil || c == dialerr.Banned || c == dialerr.Nowhere || !backoff.Sleep(ctx, regainPause) {
-			return
-		}
-	}
 }

@@ -194,6 +194,6 @@ func (d *Doc) storeOwn(ctx context.Context, blocks []block.Block, heads []crdt.H
 	if err == nil && len(c.report.Rejected) > 0 {
 		return c.report.Rejected[0].Err
 	}
-	d.announceSoon()
+	d.syncer.AnnounceSoon()
 	return err
 }

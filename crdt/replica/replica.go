@@ -216,8 +216,7 @@ func (r *Replica) openDocs(ctx context.Context) error {
 
 // add makes a document known. mu is held, or nobody else is there.
 func (r *Replica) add(id commit.ID, name string, private bool) *Doc {
-	d := newDoc(r, id, name)
-	d.private = private
+	d := newDoc(r, id, name, private)
 	r.docs[id] = d
 	if name != "" {
 		r.names[name] = d
@@ -228,7 +227,6 @@ func (r *Replica) add(id commit.ID, name string, private bool) *Doc {
 		notify.Send(r.catalog.wake)
 		return d
 	}
-	d.plain, d.calls, d.arrivals = make(chan Message, plainMax), make(chan call, callsMax), make(chan peer.ID, limits.FewMembers)
 	r.topics[wire.Topic(id)] = d
 	r.begin(d)
 	return d

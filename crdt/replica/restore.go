@@ -12,7 +12,6 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/archive"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/packer"
-	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
 // RestoreOptions configures [Replica.Restore].
@@ -47,7 +46,7 @@ func (r *Replica) Restore(ctx context.Context, from *Doc, o RestoreOptions) (_ *
 	}
 	if !created {
 		_, err = d.absorb(context.WithValue(ctx, blamed{}, peer.ID("")), "", b)
-		d.announceSoon()
+		d.syncer.AnnounceSoon()
 	}
 	if err == nil {
 		err = errors.Join(d.restoreRecords(ctx, from, o), r.addresses.Restore(ctx, from.replica.addresses, b.core.Devices()))
@@ -108,7 +107,9 @@ func (d *Doc) restoreRecords(ctx context.Context, from *Doc, o RestoreOptions) e
 	if err := d.restoreRescues(ctx, from); err != nil || !o.Tickets {
 		return err
 	}
-	defer notify.Send(d.redeems)
+	if !d.private {
+		defer d.topic.RedeemSoon()
+	}
 	return d.replica.store.RestoreTickets(ctx, d.id, from.replica.store)
 }
 

@@ -3,35 +3,17 @@ package replica
 import (
 	"context"
 	"errors"
-	"math/rand/v2"
 	"sync"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/p2pnode/p2pnode/crdt/commit"
-	"github.com/p2pnode/p2pnode/crdt/replica/internal/limits"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/recoverylist"
-	"github.com/p2pnode/p2pnode/crdt/replica/internal/retry"
 	"github.com/p2pnode/p2pnode/crdt/wire"
-	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
-const (
-	// intervalDefault is about how often a document is compared with a peer's.
-	intervalDefault = 30 * time.Second
-	// announceInterval is how long after an announcement the next one of a document waits, so
-	// that it can tell more at once.
-	announceInterval = 50 * time.Millisecond
-	// callsMax is how many peers wait to be pulled from, for each document; others are
-	// forgotten, until the next comparison.
-	callsMax = 16
-	// triesMax is how often.
-	triesMax = 3
-	// refusalsMax is how often a busy peer is asked again in the background. The pauses add up to
-	// about intervalDefault, after which the next comparison takes over.
-	refusalsMax = 20
-)
+// intervalDefault is about how often a document is compared with a peer's.
+const intervalDefault = 30 * time.Second
 
 // Verdict is the result of validating a message.
 type Verdict int
@@ -65,16 +47,6 @@ type Topic interface {
 	Arrival(ctx context.Context) (peer.ID, error)
 	Peers() []peer.ID
 	Close() error
-}
-
-// call is a peer that may have what is missing.
-type call struct {
-	from     peer.ID
-	heads    []commit.ID // which it should have; none if it may have any
-	tries    int
-	refusals int  // by a peer that was busy
-	deferred bool // once, for the proof of a legacy peer
-	quiet    bool // others in the topic hear of it themselves
 }
 
 // Run syncs the documents with peers until ctx ends, and waits for its goroutines. It takes up
@@ -165,150 +137,7 @@ func (r *Replica) lingering(f func(context.Context)) bool {
 func (r *Replica) begin(d *Doc) {
 	if r.start != nil {
 		d.running.Add(1)
-		r.start(func(ctx context.Context) { defer d.running.Done(); d.run(ctx) })
-	}
-}
-
-// run keeps one document the same as everybody else's, until ctx ends or it is forgotten.
-func (d *Doc) run(ctx context.Context) {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	var watching sync.WaitGroup
-	defer watching.Wait()
-	watching.Go(func() {
-		select {
-		case <-d.gone:
-			cancel()
-		case <-ctx.Done():
-		}
-	})
-	d.replica.online.WhileOnline(ctx, d.runOnline)
-}
-
-// runOnline keeps the document in its topic until ctx ends.
-func (d *Doc) runOnline(ctx context.Context) {
-	var topic Topic = nowhere{}
-	if b := d.replica.o.Topics; b != nil {
-		t, err := b.Join(d.topic(), d.judge)
-		if err != nil {
-			d.replica.log.Error("join topic of document", "doc", d.id, "err", err)
-		} else {
-			topic = t
-		}
-	}
-	var tasks sync.WaitGroup
-	tasks.Go(func() { d.announcing(ctx, topic) })
-	tasks.Go(func() { d.hearing(ctx, topic) })
-	tasks.Go(func() { d.hearingPlain(ctx) })
-	tasks.Go(func() { d.nudging(ctx, topic) })
-	tasks.Go(func() { d.greeting(ctx, topic) })
-	tasks.Go(func() { d.redeeming(ctx) })
-	tasks.Go(func() { d.probing(ctx, topic) })
-	d.pulling(ctx, topic)
-	tasks.Wait()
-	if err := topic.Close(); err != nil {
-		d.replica.log.Info("leave topic of document", "doc", d.id, "err", err)
-	}
-}
-
-// nowhere is the topic of those who have none.
-type nowhere struct{}
-
-func (nowhere) Publish(context.Context, []byte) error { return nil }
-func (nowhere) Next(ctx context.Context) (Message, error) {
-	<-ctx.Done()
-	return Message{}, ctx.Err()
-}
-func (nowhere) Arrival(ctx context.Context) (peer.ID, error) {
-	<-ctx.Done()
-	return "", ctx.Err()
-}
-func (nowhere) Peers() []peer.ID { return nil }
-func (nowhere) Close() error     { return nil }
-
-// greeting pulls from each peer that comes, and has the held ticket presented when its issuer does.
-func (d *Doc) greeting(ctx context.Context, topic Topic) {
-	for {
-		p, err := topic.Arrival(ctx)
-		if err != nil {
-			return
-		}
-		d.call(call{from: p})
-		d.noteArrival(p)
-		if d.issuer.Load() == p {
-			notify.Send(d.redeems)
-		}
-	}
-}
-
-// call has a peer pulled from.
-func (d *Doc) call(c call) {
-	if d.private {
-		d.replica.queue(c.from, d, errand{heads: c.heads})
-		return
-	}
-	select {
-	case d.calls <- c:
-	default:
-	}
-}
-
-// pulling pulls from those who were called, and now and then from anybody.
-func (d *Doc) pulling(ctx context.Context, topic Topic) {
-	interval := d.replica.o.Interval
-	timer := time.NewTimer(retry.Jitter(interval))
-	defer timer.Stop()
-	for {
-		var c call
-		select {
-		case <-ctx.Done():
-			return
-		case c = <-d.calls:
-		case <-timer.C:
-			timer.Reset(retry.Jitter(interval))
-			peers := topic.Peers()
-			if len(peers) == 0 {
-				continue
-			}
-			c.from = peers[rand.IntN(len(peers))]
-		}
-		d.answer(ctx, c)
-	}
-}
-
-// answer pulls from a peer what is still missing.
-func (d *Doc) answer(ctx context.Context, c call) {
-	has, err := d.Has(ctx, c.heads...)
-	if err != nil || len(c.heads) > 0 && has {
-		return
-	}
-	if !c.deferred && d.awaitsProof(ctx, c.from) {
-		c.deferred = true
-		time.AfterFunc(limits.AgainDelay, func() { d.call(c) })
-		return
-	}
-	applied, err := d.pull(ctx, c.from)
-	if isBusy(err) && c.refusals < refusalsMax {
-		pause := retry.Pause(c.refusals)
-		c.refusals++
-		time.AfterFunc(pause, func() { d.call(c) }) // other peers are pulled from meanwhile
-		return
-	}
-	if err != nil && ctx.Err() == nil {
-		d.replica.counts.Failed.Add(1)
-		d.replica.log.Info("pull document", "doc", d.id, "peer", c.from, "err", err)
-	}
-	if applied > 0 && c.quiet {
-		notify.Send(d.nudges)
-	} else if applied > 0 {
-		d.announceSoon()
-	}
-	if len(c.heads) == 0 || c.tries == triesMax {
-		return
-	}
-	if has, err := d.Has(ctx, c.heads...); err == nil && !has {
-		c.tries++
-		time.AfterFunc(limits.AgainDelay, func() { d.call(c) })
+		r.start(func(ctx context.Context) { defer d.running.Done(); d.topic.Run(ctx) })
 	}
 }
 

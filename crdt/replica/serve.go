@@ -78,7 +78,7 @@ func (r *Replica) respond(ctx context.Context, st *stream.Stream, from peer.ID) 
 	r.mu.Lock()
 	d := r.topics[req.Topic]
 	r.mu.Unlock()
-	if d == nil || !d.checkProof(from, req.Proof) {
+	if d == nil || !d.topic.CheckProof(from, req.Proof) {
 		st.Reply(wire.Unknown)
 		return nil
 	}
@@ -86,7 +86,7 @@ func (r *Replica) respond(ctx context.Context, st *stream.Stream, from peer.ID) 
 	err = d.heed(ctx, from, func(ctx context.Context) error {
 		switch req.Kind {
 		case wire.Hello:
-			return d.answerHello(st, from)
+			return d.topic.AnswerHello(st, from)
 		case wire.Redeem:
 			return d.redeem(ctx, st, from, req.Secret)
 		case wire.Survey:
@@ -167,7 +167,7 @@ func (d *Doc) send(ctx context.Context, st *stream.Stream, to peer.ID, req wire.
 		return nil
 	}
 	if x.news && x.base == nil { // else what is not here is before the horizon
-		d.call(call{from: to})
+		d.syncer.PullSoon(to)
 	}
 	if x.base == nil && dark(req.Commits, x.count-min(x.count, uint64(len(x.missing))), len(x.missing)) {
 		st.Reply(wire.Unclear)

@@ -133,7 +133,11 @@ func (d *Doc) acknowledge(ctx context.Context, c *change, t store.Tip) {
 	s.tip = t
 	d.note(s)
 	if len(c.own) > 0 {
-		d.queueCommits(c.own)
+		var heads []crdt.Head
+		if d.state != nil {
+			heads = t.Heads
+		}
+		d.syncer.Publish(c.own, heads)
 	}
 	d.notify(deltas)
 	d.replica.links.Touch(handle{d})

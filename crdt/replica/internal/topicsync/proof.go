@@ -1,4 +1,4 @@
-package replica
+package topicsync
 
 import (
 	"context"
@@ -7,6 +7,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/proven"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
@@ -14,9 +15,9 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/wire"
 )
 
-// checkProof reports whether proof shows that the peer from knows the document's ID, and remembers it.
-func (d *Doc) checkProof(from peer.ID, proof [32]byte) bool {
-	if !proven.Verify(d.id, from, d.replica.o.Host.ID(), proof) {
+// CheckProof reports whether proof shows that the peer from knows the document's ID, and remembers it.
+func (d *Doc) CheckProof(from peer.ID, proof [32]byte) bool {
+	if !proven.Verify(d.id, from, d.o.Host.ID(), proof) {
 		return false
 	}
 	d.proven.Add(from)
@@ -33,20 +34,17 @@ func (d *Doc) mayLearn(ctx context.Context, p peer.ID) bool {
 	if err != nil {
 		return false
 	}
-	member, err := ask(ctx, d, func(s *state) bool { return s.core.Role(author) >= commit.Read })
+	member, err := read(ctx, d, func(core *crdt.Doc) bool { return core.Role(author) >= commit.Read })
 	return err == nil && member
 }
 
-// authenticate is mayLearn, but it asks a peer for its proof if that is missing and the peer's
+// Authenticate is mayLearn, but it asks a peer for its proof if that is missing and the peer's
 // build can answer.
-func (d *Doc) authenticate(ctx context.Context, p peer.ID) (bool, error) {
-	if d.private {
-		return true, nil // request checks its membership
-	}
-	if known := d.mayLearn(ctx, p); known || d.replica.isLegacy(p) {
+func (d *Doc) Authenticate(ctx context.Context, p peer.ID) (bool, error) {
+	if known := d.mayLearn(ctx, p); known || d.isLegacy(p) {
 		return known, nil
 	}
-	st, err := d.requestOK(ctx, nil, p, wire.Request{Kind: wire.Hello})
+	st, err := d.local.Request(ctx, p, wire.Request{Kind: wire.Hello})
 	if err != nil {
 		return false, err
 	}
@@ -55,16 +53,16 @@ func (d *Doc) authenticate(ctx context.Context, p peer.ID) (bool, error) {
 	if _, err := io.ReadFull(st, proof[:]); err != nil {
 		return false, fmt.Errorf("read proof of the document's ID: %w", err)
 	}
-	if !d.checkProof(p, proof) {
-		d.replica.o.Judge.Report(p, FaultMalformed)
+	if !d.CheckProof(p, proof) {
+		d.o.Malformed(p)
 		return false, fmt.Errorf("check proof of the document's ID: %w", wire.ErrMalformed)
 	}
 	return true, nil
 }
 
-// answerHello sends this node's proof to a peer that has sent its own.
-func (d *Doc) answerHello(st *stream.Stream, to peer.ID) error {
-	proof := wire.Proof(d.id, d.replica.o.Host.ID(), to)
+// AnswerHello sends this node's proof to a peer that has sent its own.
+func (d *Doc) AnswerHello(st *stream.Stream, to peer.ID) error {
+	proof := wire.Proof(d.id, d.o.Host.ID(), to)
 	_, err := st.Write(append([]byte{byte(wire.OK)}, proof[:]...))
 	return err
 }

@@ -1,4 +1,4 @@
-package replica
+package topicsync
 
 import (
 	"context"
@@ -28,16 +28,16 @@ const (
 )
 
 // isLegacy reports whether a peer has not advertised wire.HelloProtocol.
-func (r *Replica) isLegacy(p peer.ID) bool {
-	id, err := r.o.Host.Peerstore().FirstSupportedProtocol(p, wire.HelloProtocol)
+func (d *Doc) isLegacy(p peer.ID) bool {
+	id, err := d.o.Host.Peerstore().FirstSupportedProtocol(p, wire.HelloProtocol)
 	return err != nil || id == ""
 }
 
 // awaitsProof reports whether a pull from a peer would fetch the whole document again, for want of
 // the proof that a legacy peer sends only with a request of its own.
 func (d *Doc) awaitsProof(ctx context.Context, p peer.ID) bool {
-	if notify.Closed(d.begun) {
-		return d.replica.isLegacy(p) && !d.mayLearn(ctx, p)
+	if d.local.Begun() {
+		return d.isLegacy(p) && !d.mayLearn(ctx, p)
 	}
 	return false
 }
@@ -85,17 +85,17 @@ func (d *Doc) nudging(ctx context.Context, topic Topic) {
 func (d *Doc) nudge(ctx context.Context, topic Topic) bool {
 	ctx, cancel := context.WithTimeout(ctx, nudgeTimeout)
 	defer cancel()
-	peers := slices.DeleteFunc(slices.Clone(topic.Peers()), func(p peer.ID) bool { return !d.replica.isLegacy(p) || !d.mayLearn(ctx, p) })
+	peers := slices.DeleteFunc(slices.Clone(topic.Peers()), func(p peer.ID) bool { return !d.isLegacy(p) || !d.mayLearn(ctx, p) })
 	rand.Shuffle(len(peers), func(i, j int) { peers[i], peers[j] = peers[j], peers[i] })
 	var pulls sync.WaitGroup
 	for _, p := range peers[:min(len(peers), nudgesMax)] {
 		pulls.Go(func() {
-			applied, err := d.pull(ctx, p)
+			applied, err := d.local.Pull(ctx, p)
 			if err != nil {
 				d.call(call{from: p}) // the background pull waits for busy and slow peers, and logs
 			}
 			if applied > 0 {
-				d.announceSoon()
+				d.AnnounceSoon()
 			}
 		})
 	}

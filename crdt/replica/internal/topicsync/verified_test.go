@@ -1,4 +1,4 @@
-package replica
+package topicsync
 
 import (
 	"crypto/ed25519"

@@ -1,4 +1,4 @@
-package replica
+package topicsync
 
 import (
 	"context"
@@ -7,14 +7,21 @@ import (
 	"sync"
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/peer"
+
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/store"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/limits"
 	"github.com/p2pnode/p2pnode/crdt/wire"
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
+
+// announceInterval is how long after an announcement the next one of a document waits, so
+// that it can tell more at once.
+const announceInterval = 50 * time.Millisecond
 
 // announcing says what is new, once for all that is new at a time. What is new when ctx ends is
 // said too, and whoever hears of it has a while to ask.
@@ -41,17 +48,17 @@ func (d *Doc) announcing(ctx context.Context, topic Topic) {
 // announce says what is new.
 func (d *Doc) announce(ctx context.Context, topic Topic) {
 	data, err := d.announcement(ctx)
-	if !d.replica.Online() {
-		d.announceSoon()
+	if !d.online() {
+		d.AnnounceSoon()
 		return
 	}
 	if err == nil {
 		err = topic.Publish(ctx, data)
 	}
 	if err != nil && ctx.Err() == nil {
-		d.replica.log.Info("announce document", "doc", d.id, "err", err)
+		d.o.Logger.Info("announce document", "doc", d.id, "err", err)
 	}
-	d.replica.counts.Announced.Add(1)
+	d.o.Counts.Announced.Add(1)
 }
 
 // farewell says what is new though ctx has ended, and stays until it is sent, as far as time can
@@ -70,17 +77,17 @@ func (d *Doc) farewell(ctx context.Context, topic Topic, last time.Time) {
 
 // announcement returns the heads that are on disk, or some if they are too many, sealed.
 func (d *Doc) announcement(ctx context.Context) ([]byte, error) {
-	a, err := ask(ctx, d, d.says)
+	var a wire.Announcement
+	err := d.local.Read(ctx, func(core *crdt.Doc, tip store.Tip) { a = d.says(core, tip.Heads) })
 	if err != nil {
 		return nil, err
 	}
-	return a.Seal(d.id, d.replica.o.Host.ID())
+	return a.Seal(d.id, d.o.Host.ID())
 }
 
-func (d *Doc) says(s *state) wire.Announcement {
-	a := wire.Announcement{Commits: uint64(s.core.Recent()), Blocks: d.fresh}
+func (d *Doc) says(core *crdt.Doc, heads []crdt.Head) wire.Announcement {
+	a := wire.Announcement{Commits: uint64(core.Recent()), Blocks: d.fresh}
 	d.fresh = nil
-	heads := s.tip.Heads
 	for _, b := range a.Blocks { // those first that come along
 		id, _ := commit.IDOf(b.Cid())
 		if i := slices.IndexFunc(heads, func(h crdt.Head) bool { return h.ID == id }); i > 0 {
@@ -88,7 +95,7 @@ func (d *Doc) says(s *state) wire.Announcement {
 		}
 	}
 	for _, h := range heads[:min(len(heads), wire.HeadsMax)] {
-		author, _ := s.core.AuthorOf(h.ID)
+		author, _ := core.AuthorOf(h.ID)
 		a.Heads = append(a.Heads, wire.Head{ID: h.ID, Author: author, Signature: *h.Signature})
 	}
 	return a
@@ -99,14 +106,14 @@ func (d *Doc) says(s *state) wire.Announcement {
 // known here is ignored: the role may be in what is missing. A valid plain announcement is
 // applied, but not forwarded.
 func (d *Doc) judge(ctx context.Context, m Message) Verdict {
-	if m.From == d.replica.o.Host.ID() {
+	if m.From == d.o.Host.ID() {
 		return Accept
 	}
-	if !d.replica.Online() {
+	if !d.online() {
 		return Ignore // the topic is about to be left
 	}
 	verdict := Ignore
-	if err := d.heed(ctx, m.From, func(ctx context.Context) error { verdict = d.examine(ctx, m); return nil }); err != nil {
+	if err := d.local.GuardPeer(ctx, m.From, func(ctx context.Context) error { verdict = d.examine(ctx, m); return nil }); err != nil {
 		return Ignore
 	}
 	if verdict == Accept && !wire.Sealed(m.Data) {
@@ -122,11 +129,11 @@ func (d *Doc) examine(ctx context.Context, m Message) Verdict {
 	case errors.Is(err, wire.ErrVersion):
 		return Ignore
 	case err != nil:
-		return d.reject(m, FaultMalformed, err)
+		return d.reject(m, d.o.Malformed, err)
 	}
 	for _, h := range a.Heads {
 		if !d.verified.check(d.id, h) {
-			return d.reject(m, FaultForged, crdt.ErrInvalid)
+			return d.reject(m, d.o.Forged, crdt.ErrInvalid)
 		}
 	}
 	authors := make(map[commit.Author]bool)
@@ -139,13 +146,13 @@ func (d *Doc) examine(ctx context.Context, m Message) Verdict {
 		case errors.Is(err, commit.ErrVersion):
 			return Ignore
 		case err != nil:
-			return d.reject(m, FaultMalformed, err)
+			return d.reject(m, d.o.Malformed, err)
 		}
 		authors[c.Author] = true
 	}
-	verdict, err := ask(ctx, d, func(s *state) Verdict {
+	verdict, err := read(ctx, d, func(core *crdt.Doc) Verdict {
 		for a := range authors {
-			if s.core.Role(a) < commit.Write {
+			if core.Role(a) < commit.Write {
 				return Ignore
 			}
 		}
@@ -157,10 +164,10 @@ func (d *Doc) examine(ctx context.Context, m Message) Verdict {
 	return verdict
 }
 
-func (d *Doc) reject(m Message, f Fault, err error) Verdict {
-	d.replica.counts.Forged.Add(1)
-	d.replica.o.Judge.Report(m.Via, f)
-	d.replica.log.Info("announcement rejected", "doc", d.id, "peer", m.Via, "author", m.From, "err", err)
+func (d *Doc) reject(m Message, report func(peer.ID), err error) Verdict {
+	d.o.Counts.Forged.Add(1)
+	report(m.Via)
+	d.o.Logger.Info("announcement rejected", "doc", d.id, "peer", m.Via, "author", m.From, "err", err)
 	return Reject
 }
 
@@ -171,7 +178,7 @@ func (d *Doc) hearing(ctx context.Context, topic Topic) {
 		if err != nil {
 			return
 		}
-		if m.From != d.replica.o.Host.ID() {
+		if m.From != d.o.Host.ID() {
 			d.take(ctx, m)
 		}
 	}
@@ -179,10 +186,10 @@ func (d *Doc) hearing(ctx context.Context, topic Topic) {
 
 // take handles an announcement that judge has found valid.
 func (d *Doc) take(ctx context.Context, m Message) {
-	d.replica.counts.Heard.Add(1)
-	err := d.heed(ctx, m.From, func(ctx context.Context) error { return d.hear(ctx, m) })
+	d.o.Counts.Heard.Add(1)
+	err := d.local.GuardPeer(ctx, m.From, func(ctx context.Context) error { return d.hear(ctx, m) })
 	if err != nil && ctx.Err() == nil {
-		d.replica.log.Info("apply announcement", "doc", d.id, "peer", m.Via, "err", err)
+		d.o.Logger.Info("apply announcement", "doc", d.id, "peer", m.Via, "err", err)
 	}
 }
 
@@ -196,14 +203,14 @@ func (d *Doc) hear(ctx context.Context, m Message) error {
 		return err
 	}
 	var missing []commit.ID
-	more, err := ask(ctx, d, func(s *state) bool {
+	more, err := read(ctx, d, func(core *crdt.Doc) bool {
 		missing = nil
 		for _, h := range a.Heads {
-			if !s.core.Has(h.ID) {
+			if !core.Has(h.ID) {
 				missing = append(missing, h.ID)
 			}
 		}
-		return len(a.Heads) == wire.HeadsMax && a.Commits > uint64(s.core.Recent())
+		return len(a.Heads) == wire.HeadsMax && a.Commits > uint64(core.Recent())
 	})
 	if err != nil || len(missing) == 0 && !more {
 		return err
@@ -218,10 +225,10 @@ func (d *Doc) hear(ctx context.Context, m Message) error {
 
 // takeAlong applies the blocks of an announcement, if there are any that are not here.
 func (d *Doc) takeAlong(ctx context.Context, m Message, a wire.Announcement) error {
-	blocks, err := ask(ctx, d, func(s *state) []block.Block {
+	blocks, err := read(ctx, d, func(core *crdt.Doc) []block.Block {
 		return slices.DeleteFunc(slices.Clone(a.Blocks), func(b block.Block) bool {
 			id, _ := commit.IDOf(b.Cid())
-			return s.core.Has(id)
+			return core.Has(id)
 		})
 	})
 	if err != nil || len(blocks) == 0 {
@@ -232,25 +239,19 @@ func (d *Doc) takeAlong(ctx context.Context, m Message, a wire.Announcement) err
 		heads[i] = crdt.Head{ID: h.ID, Signature: &h.Signature}
 	}
 	// Whoever passed it on may not have known what is wrong with a commit that is signed.
-	report, err := d.receive(ctx, m.From, blocks, heads)
+	report, err := d.local.Receive(ctx, m.From, blocks, heads)
 	switch {
 	case len(report.Applied) == 0:
 	case wire.Sealed(m.Data):
 		notify.Send(d.nudges) // legacy peers cannot read what the topic has forwarded
 	default:
-		d.announceSoon() // the topic has not forwarded it
+		d.AnnounceSoon() // the topic has not forwarded it
 	}
 	return err
 }
 
-// queueCommits announces the heads with these commits inline, if they fit. mu is held.
-func (d *Doc) queueCommits(own []block.Block) {
-	if d.private {
-		if d.state != nil { // or a reader has found it broken, and the next comparison tells
-			d.spread("", own, d.state.tip.Heads)
-		}
-		return
-	}
+// Publish announces the heads with these commits inline, if they fit. mu is held.
+func (d *Doc) Publish(own []block.Block, _ []crdt.Head) {
 	size := 0
 	d.fresh = append(d.fresh, own...)
 	for _, b := range d.fresh {
@@ -259,15 +260,11 @@ func (d *Doc) queueCommits(own []block.Block) {
 	if size > wire.InlineMax || len(d.fresh) > wire.HeadsMax {
 		d.fresh = nil // whoever hears of the heads pulls them
 	}
-	d.announceSoon()
+	d.AnnounceSoon()
 }
 
-// announceSoon schedules an announcement of the heads.
-func (d *Doc) announceSoon() {
-	if d.private {
-		d.syncSoon()
-		return
-	}
+// AnnounceSoon schedules an announcement of the heads.
+func (d *Doc) AnnounceSoon() {
 	notify.Send(d.news)
 	notify.Send(d.nudges)
 }

@@ -1,0 +1,120 @@
+package topicsync
+
+import (
+	"context"
+	"math/rand/v2"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/limits"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/retry"
+	"github.com/p2pnode/p2pnode/internal/base/notify"
+)
+
+const (
+	// callsMax is how many peers wait to be pulled from, for each document; others are
+	// forgotten, until the next comparison.
+	callsMax = 16
+	// triesMax is how often.
+	triesMax = 3
+	// refusalsMax is how often a busy peer is asked again in the background. The pauses add up to
+	// about intervalDefault, after which the next comparison takes over.
+	refusalsMax = 20
+)
+
+// call is a peer that may have what is missing.
+type call struct {
+	from     peer.ID
+	heads    []commit.ID // which it should have; none if it may have any
+	tries    int
+	refusals int  // by a peer that was busy
+	deferred bool // once, for the proof of a legacy peer
+	quiet    bool // others in the topic hear of it themselves
+}
+
+// greeting pulls from each peer that comes, and has the held ticket presented when its issuer does.
+func (d *Doc) greeting(ctx context.Context, topic Topic) {
+	for {
+		p, err := topic.Arrival(ctx)
+		if err != nil {
+			return
+		}
+		d.call(call{from: p})
+		d.noteArrival(p)
+		if d.issuer.Load() == p {
+			notify.Send(d.redeems)
+		}
+	}
+}
+
+// PullSoon schedules a pull from a peer.
+func (d *Doc) PullSoon(from peer.ID) { d.call(call{from: from}) }
+
+// call has a peer pulled from.
+func (d *Doc) call(c call) {
+	select {
+	case d.calls <- c:
+	default:
+	}
+}
+
+// pulling pulls from those who were called, and now and then from anybody.
+func (d *Doc) pulling(ctx context.Context, topic Topic) {
+	interval := d.o.Interval
+	timer := time.NewTimer(retry.Jitter(interval))
+	defer timer.Stop()
+	for {
+		var c call
+		select {
+		case <-ctx.Done():
+			return
+		case c = <-d.calls:
+		case <-timer.C:
+			timer.Reset(retry.Jitter(interval))
+			peers := topic.Peers()
+			if len(peers) == 0 {
+				continue
+			}
+			c.from = peers[rand.IntN(len(peers))]
+		}
+		d.answer(ctx, c)
+	}
+}
+
+// answer pulls from a peer what is still missing.
+func (d *Doc) answer(ctx context.Context, c call) {
+	has, err := d.local.Has(ctx, c.heads...)
+	if err != nil || len(c.heads) > 0 && has {
+		return
+	}
+	if !c.deferred && d.awaitsProof(ctx, c.from) {
+		c.deferred = true
+		time.AfterFunc(limits.AgainDelay, func() { d.call(c) })
+		return
+	}
+	applied, err := d.local.Pull(ctx, c.from)
+	if d.o.IsBusy(err) && c.refusals < refusalsMax {
+		pause := retry.Pause(c.refusals)
+		c.refusals++
+		time.AfterFunc(pause, func() { d.call(c) }) // other peers are pulled from meanwhile
+		return
+	}
+	if err != nil && ctx.Err() == nil {
+		d.o.Counts.Failed.Add(1)
+		d.o.Logger.Info("pull document", "doc", d.id, "peer", c.from, "err", err)
+	}
+	if applied > 0 && c.quiet {
+		notify.Send(d.nudges)
+	} else if applied > 0 {
+		d.AnnounceSoon()
+	}
+	if len(c.heads) == 0 || c.tries == triesMax {
+		return
+	}
+	if has, err := d.local.Has(ctx, c.heads...); err == nil && !has {
+		c.tries++
+		time.AfterFunc(limits.AgainDelay, func() { d.call(c) })
+	}
+}

@@ -1,0 +1,178 @@
+// Package topicsync keeps a document of version 1 in sync with its other replicas, through one pubsub topic.
+//
+// A node announces its new heads on the topic, encrypted under the document's ID and with small commits inline.
+// Members check signatures and roles before they forward an announcement. A node pulls from a peer when an
+// announcement names unknown commits, when the peer joins the topic, and periodically (anti-entropy). This package
+// decides when and from which peer; package replica performs the pull.
+//
+// Start at [Doc.Run] in this file, which starts one goroutine for each job:
+//
+//	announce.go  publishing, validating and applying announcements
+//	pull.go      the queue of pulls, and anti-entropy
+//	proof.go     the proof that a peer knows the document's ID
+//	legacy.go    peers with older builds, which announce in plain text
+//	probe.go     finding dead connections in a small topic
+//	ticket.go    redeeming a ticket whose issuer was offline
+//
+// Invariant: any commit's ID leads to the document's ID, which grants read access. So commits are named only to peers
+// that have proven that they know the document's ID, or have a role.
+package topicsync
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/crdt"
+	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/store"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/counters"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/limits"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/netswitch"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/proven"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
+	"github.com/p2pnode/p2pnode/crdt/wire"
+)
+
+// Local is the stored document.
+type Local interface {
+	Reader
+	Requester
+	// RedeemHeld makes one attempt to redeem the held ticket. It returns nil if there is none.
+	RedeemHeld(context.Context) error
+}
+
+// Reader reads the stored document.
+type Reader interface {
+	ID() commit.ID
+	// Begun reports whether the document's first commit has arrived.
+	Begun() bool
+	// Gone is closed when the document is forgotten.
+	Gone() <-chan struct{}
+	Has(context.Context, ...commit.ID) (bool, error)
+	// Read calls f with the document locked, and with the tip of its log on disk. After a panic f runs again.
+	Read(ctx context.Context, f func(*crdt.Doc, store.Tip)) error
+}
+
+// Requester makes requests about the document, and applies the commits of peers.
+type Requester interface {
+	// Pull fetches missing commits from a peer, and returns how many it has applied.
+	Pull(ctx context.Context, from peer.ID) (int, error)
+	// Receive applies and stores commits from a peer.
+	Receive(ctx context.Context, from peer.ID, blocks []block.Block, heads []crdt.Head) (crdt.Report, error)
+	// Request returns the rest of an answer with the status OK, which the caller must release.
+	Request(ctx context.Context, to peer.ID, req wire.Request) (*stream.Stream, error)
+	// GuardPeer calls f, which handles a peer's message. If f panics, the peer's later messages are refused.
+	GuardPeer(ctx context.Context, from peer.ID, f func(context.Context) error) error
+}
+
+// Options connect a document to the network. They are required unless noted.
+type Options struct {
+	Host   host.Host // nil if Run is never called
+	Switch *netswitch.Switch
+	// Join joins a topic, whose messages pass through validate. Nil disables announcements.
+	Join func(name string, validate func(context.Context, Message) Verdict) (Topic, error)
+	// Introducer is nil if the program itself connects the members.
+	Introducer Introducer
+	Interval   time.Duration    // between two rounds of anti-entropy, on average
+	IsBusy     func(error) bool // reports whether a peer has refused a request for lack of capacity
+	Malformed  func(peer.ID)    // reports a peer that has broken the protocol
+	Forged     func(peer.ID)    // reports a peer that has forwarded an invalid signature
+	Counts     *counters.Set
+	Logger     *slog.Logger
+}
+
+// Doc syncs one document. It is safe for concurrent use.
+type Doc struct {
+	o        Options
+	id       commit.ID
+	local    Local
+	proven   *proven.Set
+	verified verified
+
+	news      chan struct{} // a token when there is something to announce
+	nudges    chan struct{} // the same for legacy peers
+	plain     chan Message  // their announcements
+	calls     chan call     // whom to pull from
+	redeems   chan struct{} // a token when the held ticket is to be presented
+	issuer    atomic.Value  // the peer.ID that made the held ticket
+	probes    chan struct{} // a token when something was announced
+	arrivals  chan peer.ID  // of members, for probing
+	swallowed atomic.Bool   // a member has missed an announcement
+
+	// fresh holds own commits, to be announced; nil when they are too many. The local document's lock guards it.
+	fresh []block.Block
+}
+
+// New returns the sync of a document. It shares the set of proven peers with the caller, and starts nothing.
+func New(o Options, local Local, peers *proven.Set) *Doc {
+	return &Doc{
+		o: o, id: local.ID(), local: local, proven: peers,
+		news:     make(chan struct{}, 1),
+		nudges:   make(chan struct{}, 1),
+		plain:    make(chan Message, plainMax),
+		calls:    make(chan call, callsMax),
+		redeems:  make(chan struct{}, 1),
+		probes:   make(chan struct{}, 1),
+		arrivals: make(chan peer.ID, limits.FewMembers),
+	}
+}
+
+// Run keeps one document the same as everybody else's, until ctx ends or it is forgotten.
+func (d *Doc) Run(ctx context.Context) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	var watching sync.WaitGroup
+	defer watching.Wait()
+	watching.Go(func() {
+		select {
+		case <-d.local.Gone():
+			cancel()
+		case <-ctx.Done():
+		}
+	})
+	d.o.Switch.WhileOnline(ctx, d.runOnline)
+}
+
+// runOnline keeps the document in its topic until ctx ends.
+func (d *Doc) runOnline(ctx context.Context) {
+	var topic Topic = nowhere{}
+	if d.o.Join != nil {
+		t, err := d.o.Join(Name(d.id), d.judge)
+		if err != nil {
+			d.o.Logger.Error("join topic of document", "doc", d.id, "err", err)
+		} else {
+			topic = t
+		}
+	}
+	var tasks sync.WaitGroup
+	tasks.Go(func() { d.announcing(ctx, topic) })
+	tasks.Go(func() { d.hearing(ctx, topic) })
+	tasks.Go(func() { d.hearingPlain(ctx) })
+	tasks.Go(func() { d.nudging(ctx, topic) })
+	tasks.Go(func() { d.greeting(ctx, topic) })
+	tasks.Go(func() { d.redeeming(ctx) })
+	tasks.Go(func() { d.probing(ctx, topic) })
+	d.pulling(ctx, topic)
+	tasks.Wait()
+	if err := topic.Close(); err != nil {
+		d.o.Logger.Info("leave topic of document", "doc", d.id, "err", err)
+	}
+}
+
+func (d *Doc) online() bool {
+	online, _ := d.o.Switch.State()
+	return online
+}
+
+// read returns the result of f for the local document.
+func read[T any](ctx context.Context, d *Doc, f func(*crdt.Doc) T) (v T, err error) {
+	err = d.local.Read(ctx, func(core *crdt.Doc, _ store.Tip) { v = f(core) })
+	return v, err
+}

@@ -1,0 +1,77 @@
+package replica
+
+import (
+	"context"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/crdt"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/topicsync"
+)
+
+// A syncer decides when a document is synced, and with which peers. Package topicsync has the one for version 1, and
+// package meshsync the one for private documents. Both leave the transfer of commits to pull.go and serve.go.
+type syncer interface {
+	// Publish sends this node's new commits to peers, once they are on disk. heads are the document's, or nil if its
+	// state was dropped meanwhile. The document's mu is held.
+	Publish(own []block.Block, heads []crdt.Head)
+	// AnnounceSoon lets peers know that the document has changed in another way, such as by an import.
+	AnnounceSoon()
+	// PullSoon schedules a pull from a peer.
+	PullSoon(from peer.ID)
+	// Authenticate reports whether a request may name commits to a peer. It may ask the peer for a proof.
+	Authenticate(context.Context, peer.ID) (bool, error)
+	// Remember durably records a peer that has the document, so that it is dialled after a restart.
+	Remember(context.Context, peer.AddrInfo) error
+}
+
+// topicOptions connects package topicsync to the replica.
+func (r *Replica) topicOptions() topicsync.Options {
+	o := topicsync.Options{
+		Host: r.o.Host, Switch: &r.online, Interval: r.o.Interval, IsBusy: isBusy, Counts: &r.counts, Logger: r.log,
+		Malformed: r.reporter(FaultMalformed), Forged: r.reporter(FaultForged),
+	}
+	if r.o.Topics != nil {
+		o.Join = r.joinTopic
+	}
+	if i, ok := r.o.Topics.(Introducer); ok {
+		o.Introducer = i
+	}
+	return o
+}
+
+// reporter returns a function that reports one kind of fault to the Judge.
+func (r *Replica) reporter(f Fault) func(peer.ID) {
+	return func(p peer.ID) { r.o.Judge.Report(p, f) }
+}
+
+func (r *Replica) joinTopic(name string, validate func(context.Context, topicsync.Message) topicsync.Verdict) (topicsync.Topic, error) {
+	t, err := r.o.Topics.Join(name, func(ctx context.Context, m Message) Verdict {
+		return Verdict(validate(ctx, topicsync.Message(m)))
+	})
+	return joinedTopic{t}, err
+}
+
+// joinedTopic adapts a Topic to package topicsync, which cannot import the types of this package.
+type joinedTopic struct{ Topic }
+
+func (t joinedTopic) Next(ctx context.Context) (topicsync.Message, error) {
+	m, err := t.Topic.Next(ctx)
+	return topicsync.Message(m), err
+}
+
+// privateSyncer is the syncer of a private document.
+type privateSyncer struct{ d *Doc }
+
+func (s privateSyncer) Publish(own []block.Block, heads []crdt.Head) {
+	if heads != nil {
+		s.d.spread("", own, heads)
+	}
+}
+func (s privateSyncer) AnnounceSoon()                                       { s.d.syncSoon() }
+func (s privateSyncer) PullSoon(from peer.ID)                               { s.d.replica.queue(from, s.d, errand{}) }
+func (s privateSyncer) Authenticate(context.Context, peer.ID) (bool, error) { return true, nil }
+func (s privateSyncer) Remember(ctx context.Context, p peer.AddrInfo) error {
+	return s.d.remember(ctx, p)
+}
