@@ -56,7 +56,7 @@ func (r *Replica) ensureOnce(ctx context.Context, id commit.ID, name string, h s
 	d = r.add(id, name, h.Private)
 	r.mu.Unlock()
 	r.links.Touch(handle{d})
-	r.catalog.notify()
+	r.changes.notify()
 	return d, true, nil
 }
 

@@ -63,7 +63,7 @@ func (d *Doc) requestPrivate(ctx context.Context, signer ed25519.PrivateKey, to 
 
 // mayAsk checks that commits may be named to a peer.
 func (d *Doc) mayAsk(ctx context.Context, p peer.ID) error {
-	if _, err := d.readCircle(ctx); err != nil || d.isMember(p) || d.proven.Has(p) {
+	if _, err := d.mesh.ReadCircle(ctx); err != nil || d.mesh.IsMember(p) || d.proven.Has(p) {
 		return err
 	}
 	return errNoMember
@@ -79,7 +79,8 @@ func (d *Doc) hearRemoval(ctx context.Context, st *stream.Stream, from peer.ID, 
 	if err != nil {
 		return err
 	}
-	var notice removalNotice
+	var amendment commit.ID
+	var by commit.Author
 	var unseen []block.Block
 	err = d.use(ctx, func(s *state) error {
 		unseen = unseenOf(s, proof)
@@ -88,26 +89,19 @@ func (d *Doc) hearRemoval(ctx context.Context, st *stream.Stream, from peer.ID, 
 		}
 		last, id, err := commit.Decode(unseen[len(unseen)-1])
 		if err == nil {
-			notice = removalNotice{id, last.Author}
+			amendment, by = id, last.Author
 		}
 		return err
 	})
 	if err != nil {
 		return err
 	}
-	x := &d.replica.catalog
-	x.mu.Lock()
-	_, knew := x.removals[d]
-	if !knew && !d.forgotten() {
-		x.removals[d], x.unsaved[d] = notice, true
-	}
-	x.mu.Unlock()
-	if !knew {
-		d.replica.log.Warn("this device was removed from a document", "doc", d.id, "by", notice.by)
-		d.replica.saveIndex(ctx)
+	if d.mesh.NoteRemoval(amendment, by) {
+		d.replica.log.Warn("this device was removed from a document", "doc", d.id, "by", by)
+		d.replica.mesh.SaveCatalog(ctx)
 		d.followRecovery(unseen)
 		d.replica.links.Touch(handle{d})
-		x.notify()
+		d.replica.changes.notify()
 	}
 	return errRemoved
 }
@@ -116,14 +110,10 @@ func (d *Doc) hearRemoval(ctx context.Context, st *stream.Stream, from peer.ID, 
 // device. The document then shows its last state before the removal, and later edits reach nobody. A new invitation ends
 // that.
 func (d *Doc) Removed() (by commit.Author, ok bool) {
-	if d.alive() != nil {
+	if d.alive() != nil || !d.private {
 		return by, false
 	}
-	x := &d.replica.catalog
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	n, ok := x.removals[d]
-	return n.by, ok
+	return d.mesh.RemovedBy()
 }
 
 // unseenOf returns the first unseenMax amendments that the document lacks.
@@ -146,9 +136,9 @@ func (r *Replica) respondPrivate(ctx context.Context, st *stream.Stream, from pe
 		st.Abort()
 		return nil
 	case wire.Kind(data[0]) == wire.Compare:
-		err = r.answerCompare(st, from, data)
+		err = r.mesh.AnswerCompare(st, from, data)
 	case wire.Kind(data[0]) == wire.Locate:
-		err = r.answerLocate(st, from, data)
+		err = r.mesh.AnswerLocate(st, from, data)
 	default:
 		var req wire.Request
 		if req, err = wire.DecodePrivateRequest(data); err == nil {
@@ -215,8 +205,8 @@ func (d *Doc) admit(ctx context.Context, st *stream.Stream, from peer.ID, req wi
 	if req.Signer != nil && req.Signer.Verify(req.Proof) {
 		client, err = req.Signer.Author, nil
 	}
-	circle := d.circle()
-	st.Admitted = func() bool { now := d.circle(); return now == circle || now.Has(client) }
+	circle := d.mesh.Circle()
+	st.Admitted = func() bool { now := d.mesh.Circle(); return now == circle || now.Has(client) }
 	if err == nil && circle.Has(client) {
 		return true
 	}
@@ -228,7 +218,7 @@ func (d *Doc) admit(ctx context.Context, st *stream.Stream, from peer.ID, req wi
 	var role commit.Role
 	var removal []block.Block
 	err = d.use(ctx, func(s *state) (err error) {
-		circle = d.circle()
+		circle = d.mesh.Circle()
 		if role, err = s.core.RoleWith(client, unseenOf(s, req.Amendments)); role == commit.None && len(req.Amendments) > 0 {
 			removal = s.core.RemovalProof(client)
 		}

@@ -183,11 +183,11 @@ func (d *Doc) dropHistory(ctx context.Context, baseOf func(*crdt.Doc) (crdt.Base
 
 // dropWithMembersBase compacts without a key. The digest that the writers have voted for proves the base.
 func (d *Doc) dropWithMembersBase(ctx context.Context) (forgotten int, err error) {
-	circle, err := d.readCircle(ctx)
+	circle, err := d.mesh.ReadCircle(ctx)
 	if err != nil || circle.Len() == 0 || !d.replica.Online() {
 		return 0, err
 	}
-	for _, p := range d.reachable(ctx, circle) {
+	for _, p := range d.mesh.Reachable(ctx, circle) {
 		var base *crdt.Base
 		err := d.replica.withSlot(ctx, func() (err error) { base, err = d.fetchBase(ctx, p); return err })
 		if err != nil {

@@ -14,6 +14,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/mesh"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/docerr"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/meshsync"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/retry"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
 	"github.com/p2pnode/p2pnode/crdt/wire"
@@ -87,7 +88,7 @@ func (d *Doc) deliver(ctx context.Context, heads []commit.ID) error {
 	for n := 0; ; n++ {
 		online, flipped := r.online.State()
 		awaitsKeeper := r.keepers.Adding(d.id)
-		circle, err := d.readCircle(ctx)
+		circle, err := d.mesh.ReadCircle(ctx)
 		switch err = errors.Join(err, d.checkRemoved(), ctx.Err()); {
 		case err != nil || circle.Len() == 0 && !awaitsKeeper:
 			return err
@@ -99,7 +100,7 @@ func (d *Doc) deliver(ctx context.Context, heads []commit.ID) error {
 			if err = d.pushToAny(ctx, circle, heads); err == nil {
 				return nil
 			}
-			if r.dialSoon(circle); awaitsKeeper {
+			if r.mesh.DialSoon(circle); awaitsKeeper {
 				r.keepers.HurryAll()
 			}
 			again = time.After(retry.Pause(n))
@@ -118,12 +119,12 @@ func (d *Doc) deliver(ctx context.Context, heads []commit.ID) error {
 
 // pushToAny returns nil when the first connected neighbour has the commits on disk.
 func (d *Doc) pushToAny(ctx context.Context, circle *mesh.Circle, heads []commit.ID) error {
-	ctx, cancel := context.WithCancel(undialled(ctx))
+	ctx, cancel := context.WithCancel(meshsync.NoDial(ctx))
 	defer cancel()
-	neighbours := d.replica.partners.audience(circle, false)
+	neighbours := d.replica.mesh.Audience(circle)
 	results := make(chan error)
 	for _, p := range neighbours {
-		go func() { results <- d.deliverTo(ctx, p.id, heads) }()
+		go func() { results <- d.deliverTo(ctx, p, heads) }()
 	}
 	failure := ErrUnreachable
 	for range neighbours {
@@ -244,14 +245,14 @@ func (d *Doc) sync(ctx context.Context) error {
 	case !d.private:
 		return crdt.ErrVersion
 	}
-	circle, err := d.readCircle(ctx)
+	circle, err := d.mesh.ReadCircle(ctx)
 	switch {
 	case err != nil || circle.Len() == 0:
 		return err
 	case !d.replica.Online():
 		return fmt.Errorf("%w: %w", ErrUnreachable, ErrOffline)
 	}
-	peers := d.reachable(ctx, circle)
+	peers := d.mesh.Reachable(ctx, circle)
 	errs := make([]error, len(peers))
 	var syncs sync.WaitGroup
 	for i, p := range peers {
@@ -302,8 +303,7 @@ func (d *Doc) push(ctx context.Context, to peer.ID, heads []commit.ID) error {
 // answerPush fetches the commits that a member names. If that takes long it goes on in the background, and the answer is
 // Busy: the client would take silence for a dead stream.
 func (d *Doc) answerPush(ctx context.Context, st *stream.Stream, from peer.ID, heads []commit.ID) error {
-	done := make(chan error, 1)
-	d.replica.queue(from, d, errand{heads: heads, done: done})
+	done := d.mesh.PullHeads(from, heads)
 	wait, cancel := context.WithTimeout(ctx, stream.IdleTimeout/2)
 	defer cancel()
 	select {

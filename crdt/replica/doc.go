@@ -15,6 +15,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/callback"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/lock"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/meshsync"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/proven"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/topicsync"
 	"github.com/p2pnode/p2pnode/crdt/wire"
@@ -38,11 +39,11 @@ type Doc struct {
 	proven  proven.Set
 	syncer  syncer
 	topic   *topicsync.Doc // the syncer of version 1; else nil
+	mesh    *meshsync.Doc  // the syncer of a private document; else nil
 	keeping docKeeping
 	editor  callback.Slot // the function of an Update that has mu
 
 	supplied  atomic.Uint64 // counts the complete pulls from members
-	owing     atomic.Bool   // a reader lacks a key that this node has
 	supplying atomic.Bool   // supplyKeys is scheduled
 
 	mu       lock.Mutex // guards the following
@@ -109,7 +110,8 @@ func newDoc(r *Replica, id commit.ID, name string, private bool) *Doc {
 		watchers: make(map[*watcher]struct{}),
 	}
 	if private {
-		d.syncer = privateSyncer{d}
+		d.mesh = r.mesh.NewDoc(handle{d}, &d.proven)
+		d.syncer = d.mesh
 	} else {
 		d.topic = topicsync.New(r.topicOptions(), handle{d}, &d.proven)
 		d.syncer = d.topic
@@ -202,7 +204,10 @@ func (d *Doc) drop(err error) {
 func (d *Doc) note(s *state) {
 	d.weigh(stateSize + 2*int64(s.tip.Size+s.tip.BaseSize()) + wire.BlockSize*int64(s.tip.Len()) + int64(s.core.Waiting()+s.core.Overhead()))
 	if d.private {
-		d.noteIndex(s)
+		n := s.core.AmendmentCount()
+		amended := n != s.indexed || n == 0
+		s.indexed = n
+		d.mesh.Update(s.core, s.tip, amended)
 		d.supplySoon(s)
 		d.tendSoon(s)
 	}

@@ -87,9 +87,9 @@ func (d *Doc) vanish(ctx context.Context) error {
 		return err
 	}
 	close(d.gone)
-	r.sessions.Remove(handle{d})
-	r.catalog.remove(d)
-	notify.Send(r.partners.wake)
+	if d.private {
+		d.mesh.Remove()
+	}
 	r.mu.Lock()
 	delete(r.docs, d.id)
 	delete(r.topics, wire.Topic(d.id))
@@ -99,7 +99,7 @@ func (d *Doc) vanish(ctx context.Context) error {
 	}
 	r.leaving[d.id] = struct{}{}
 	r.mu.Unlock()
-	r.catalog.notify()
+	r.changes.notify()
 	return nil
 }
 

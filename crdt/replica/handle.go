@@ -10,7 +10,6 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
-	"github.com/p2pnode/p2pnode/crdt/internal/mesh"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/keeper"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/linked"
@@ -25,8 +24,7 @@ import (
 // them. On Doc itself they would be public.
 type handle struct{ *Doc }
 
-func (h handle) Alive() error         { return h.alive() }
-func (h handle) Circle() *mesh.Circle { return h.circle() }
+func (h handle) Alive() error { return h.alive() }
 
 func (h handle) Gone() <-chan struct{}                 { return h.gone }
 func (h handle) CheckRemoved() error                   { return h.checkRemoved() }
@@ -55,6 +53,10 @@ func (h handle) Request(ctx context.Context, to peer.ID, req wire.Request) (*str
 
 func (h handle) GuardPeer(ctx context.Context, from peer.ID, f func(context.Context) error) error {
 	return h.heed(ctx, from, f)
+}
+
+func (h handle) OfferAgain(member commit.Author) {
+	h.replica.spawn(func() { h.replica.keepers.OfferAgain(h, member) })
 }
 
 func (h handle) PullProven(ctx context.Context, from peer.ID) error {
@@ -114,7 +116,7 @@ func (view[D]) of(d *Doc) (none D) {
 }
 
 func (v view[D]) Find(id commit.ID) D             { return v.of(v.r.byID(id)) }
-func (v view[D]) Knows(device commit.Author) bool { return v.r.knows(device) }
+func (v view[D]) Knows(device commit.Author) bool { return v.r.mesh.Knows(device) }
 
 func (v view[D]) List() (list []D) {
 	for _, d := range v.r.Docs() {

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
-	"github.com/p2pnode/p2pnode/crdt/internal/mesh"
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
 )
 
@@ -80,14 +79,14 @@ func (r *Replica) tidying(ctx context.Context) {
 			}
 		}
 		before = now
-		r.saveIndex(ctx)
+		r.mesh.SaveCatalog(ctx)
 		r.mu.Lock()
 		docs := len(r.private)
 		r.mu.Unlock()
-		if consult(r, (*mesh.Table).Len) < docs { // the members of some are unknown
+		if r.mesh.Len() < docs { // the members of some are unknown
 			strangers = nil
 		} else {
-			strangers = r.addresses.Prune(ctx, r.knows, strangers)
+			strangers = r.addresses.Prune(ctx, r.mesh.Knows, strangers)
 		}
 	}
 }
@@ -95,10 +94,10 @@ func (r *Replica) tidying(ctx context.Context) {
 // supplySoon schedules supplyKeys if a reader lacks a key that this node has. mu is held.
 func (d *Doc) supplySoon(s *state) {
 	if !s.core.Owes() {
-		d.owing.Store(false)
+		d.mesh.SetOwing(false)
 		return
 	}
-	d.owing.Store(true)
+	d.mesh.SetOwing(true)
 	if !d.supplying.CompareAndSwap(false, true) {
 		return
 	}
@@ -121,5 +120,14 @@ func (d *Doc) supplySoon(s *state) {
 	})
 	if !started {
 		d.supplying.Store(false)
+	}
+}
+
+// resumeLoaded schedules the background work of the private documents that were loaded before Run.
+func (r *Replica) resumeLoaded(ctx context.Context) {
+	for _, d := range r.resident.list() {
+		if d.private {
+			_ = d.use(ctx, func(s *state) error { d.supplySoon(s); d.tendSoon(s); return nil })
+		}
 	}
 }

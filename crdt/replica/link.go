@@ -187,7 +187,7 @@ func (r *Replica) removeEverywhere(ctx context.Context, device commit.Author, st
 	defer cancel()
 	docs := slices.DeleteFunc(r.Docs(), func(d *Doc) bool { return !d.private })
 	for _, d := range docs {
-		if circle, _ := d.readCircle(ctx); circle.Has(device) { // the next loop meets the same error
+		if circle, _ := d.mesh.ReadCircle(ctx); circle.Has(device) { // the next loop meets the same error
 			d.syncBriefly(syncing)
 		}
 	}

@@ -53,7 +53,7 @@ func (d *Doc) SetPresence(ctx context.Context, session string, state []byte) err
 		err = d.checkReader(ctx)
 	}
 	if err == nil {
-		err = d.replica.sessions.Set(handle{d}, session, state)
+		err = d.mesh.SetPresence(session, state)
 	}
 	if err != nil {
 		return fmt.Errorf("set presence in %s: %w", d.id, err)
@@ -108,7 +108,7 @@ func (d *Doc) watchPresence(ctx context.Context, yield func([]Presence, error) b
 		if err := persons.update(ctx, d); err != nil {
 			return err
 		}
-		entries, stepped := d.replica.sessions.List(handle{d})
+		entries, stepped := d.mesh.Presences()
 		list := persons.name(entries, d.replica.author)
 		if first || !slices.EqualFunc(list, last, Presence.equal) {
 			last, list = list, slices.Clone(list)
@@ -139,7 +139,7 @@ type personsOf struct {
 }
 
 func (x *personsOf) update(ctx context.Context, d *Doc) error {
-	changed, circle := d.replica.Changed(), d.circle()
+	changed, circle := d.replica.Changed(), d.mesh.Circle()
 	if circle != nil && circle == x.circle && changed == x.changed {
 		return nil
 	}
@@ -157,39 +157,6 @@ func (x *personsOf) name(entries []presence.Entry, self commit.Author) []Presenc
 		if person, ok := x.persons[e.Device]; ok {
 			list = append(list, Presence{e.Device, person, e.Session, e.State, e.Device == self})
 		}
-	}
-	return list
-}
-
-// offer queues a frame of presence for a member, unless its link is slow. Presence must not crowd out news.
-func (r *Replica) offer(to commit.Author, frame []byte) bool {
-	s := &r.partners
-	s.mu.Lock()
-	p := s.all[to]
-	free := p != nil && len(p.feed.backlog) < presenceBacklogMax
-	s.mu.Unlock()
-	if free {
-		r.post(p, frame, false)
-	}
-	return free
-}
-
-// regroupPresence ends the presence of members that have left, and asks the neighbours for that of new ones, which was
-// ignored until now.
-func (d *Doc) regroupPresence(circle *mesh.Circle, neighbours []*partner) {
-	d.replica.sessions.Regroup(handle{d})
-	request := (&wire.Presence{Topic: wire.Topic(d.id)}).Frame()
-	for _, p := range neighbours {
-		if circle.Reads(p.author) {
-			d.replica.offer(p.author, request)
-		}
-	}
-}
-
-// presenceAudience returns the members that get a document's presence: see partners.audience.
-func (r *Replica) presenceAudience(c *mesh.Circle, everyone bool) (list []commit.Author) {
-	for _, p := range r.partners.audience(c, everyone) {
-		list = append(list, p.author)
 	}
 	return list
 }

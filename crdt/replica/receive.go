@@ -38,7 +38,7 @@ func (d *Doc) integrate(ctx context.Context, from peer.ID, blocks []block.Block,
 	c, err := d.step(ctx, func(c *change) error { return c.apply(blocks, heads) })
 	report := c.report
 	if d.private && err == nil && len(report.Applied) > 0 {
-		d.spread(from, report.Applied, c.heads)
+		d.mesh.Spread(from, report.Applied, c.heads)
 		d.reportLostWork(ctx, report.Applied)
 		d.followRecovery(report.Applied)
 	}

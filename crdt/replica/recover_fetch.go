@@ -13,7 +13,6 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/keep"
-	"github.com/p2pnode/p2pnode/crdt/internal/mesh"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/recoverylist"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/retry"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
@@ -80,7 +79,7 @@ func (d *Doc) askMembers(ctx context.Context, signer ed25519.PrivateKey, heard a
 		if err != nil {
 			return err
 		}
-		next := d.circle().Neighbours(func(a commit.Author) bool { _, asked := heard[a]; return !asked })
+		next := d.mesh.Circle().Neighbours(func(a commit.Author) bool { _, asked := heard[a]; return !asked })
 		errs := make([]error, len(next))
 		var pulls sync.WaitGroup
 		for i, a := range next {
@@ -99,12 +98,8 @@ func (d *Doc) askMembers(ctx context.Context, signer ed25519.PrivateKey, heard a
 // askMember limits the search for a member, but not a pull that makes progress.
 func (d *Doc) askMember(ctx context.Context, signer ed25519.PrivateKey, device commit.Author, p peer.AddrInfo) error {
 	r := d.replica
-	if r.o.Locator != nil && !redial.Connected(r.o.Host, p.ID) {
-		search, cancel := context.WithTimeout(ctx, syncSearchTimeout)
-		defer cancel()
-		if err := errors.Join(r.addresses.Remember(ctx, p), r.locate(search, mesh.Dial{To: device, Search: true})); err != nil {
-			return err
-		}
+	if err := r.mesh.Search(ctx, device, p); err != nil {
+		return err
 	}
 	if !redial.Connected(r.o.Host, p.ID) {
 		return ErrUnreachable

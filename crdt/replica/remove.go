@@ -121,9 +121,6 @@ func (d *Doc) syncBriefly(ctx context.Context) {
 // checkRemoved fails once a member has proven this device's removal. Its own copy still shows its role, but what it
 // commits reaches no member.
 func (d *Doc) checkRemoved() error {
-	if !d.private {
-		return nil
-	}
 	if _, removed := d.Removed(); removed {
 		return d.removedError(fmt.Errorf("document %s: %w", d.id, crdt.ErrRole))
 	}

@@ -19,16 +19,7 @@
 // commits only to peers that have proven they know the ID (proof.go). legacy.go serves older
 // builds.
 //
-// Private documents have no topic and no goroutine. Their sync is organized by peer:
-//
-//	catalog.go   the members and heads of every document, loaded or not
-//	admit.go     the check of membership before any commit is named
-//	partner.go   the connected members, and the queue of pulls from each
-//	feed.go      news of commits, forwarded among neighbours
-//	compare.go   anti-entropy: one digest for all common documents
-//	locate.go    finding and dialling members
-//	presence.go  presence, which travels in the feeds
-//	idle.go      eviction of idle documents, and keys that are owed
+// Packages topicsync and meshsync below internal schedule the sync of the two versions: see syncer.go.
 //
 // Keepers and linked devices are packages below internal, which see documents through handle.go.
 //
@@ -64,8 +55,8 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/limits"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/linked"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/lock"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/meshsync"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/netswitch"
-	"github.com/p2pnode/p2pnode/crdt/replica/internal/sessions"
 	"github.com/p2pnode/p2pnode/crdt/wire"
 	"github.com/p2pnode/p2pnode/internal/base/lifetime"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
@@ -123,13 +114,12 @@ type Replica struct {
 	relaxing  atomic.Bool
 	runs      atomic.Bool
 	change    lock.Mutex // held while the list of documents is written to disk
-	catalog   catalog
-	partners  partners
+	mesh      *meshsync.Mesh
+	changes   changeSignal
 	resident  resident
 	addresses *addrbook.Book
 	keeper    *keeper.Server
 	keepers   *keeper.Client
-	sessions  *sessions.Hub
 	online    netswitch.Switch
 	onOnline  atomic.Pointer[func()]
 
@@ -173,9 +163,6 @@ func Open(ctx context.Context, o Options) (*Replica, error) {
 		served:  make(map[peer.ID]int),
 		closed:  make(chan struct{}),
 	}
-	r.catalog.init(r.author)
-	r.partners.init()
-	r.sessions = sessions.NewHub(sessions.Options{Key: o.Key, Online: r.Online, Audience: r.presenceAudience, Offer: r.offer})
 	if o.Host != nil {
 		r.o.Host = r.online.Wrap(o.Host)
 	}
@@ -204,12 +191,18 @@ func (r *Replica) openDocs(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	r.addresses, err = addrbook.Open(ctx, r.store, r.o.Host, r.author)
+	if err != nil {
+		return err
+	}
+	r.mesh = meshsync.New(r.meshOptions())
 	for id, name := range names {
 		r.add(id, name, private[id])
 	}
-	r.addresses, err = addrbook.Open(ctx, r.store, r.o.Host, r.author)
-	if err := errors.Join(r.openIndex(ctx), err); err != nil {
-		return err
+	if len(r.private) > 0 {
+		if err := r.mesh.LoadCatalog(ctx); err != nil {
+			return err
+		}
 	}
 	return r.openKeeping(ctx)
 }
@@ -223,8 +216,7 @@ func (r *Replica) add(id commit.ID, name string, private bool) *Doc {
 	}
 	if private {
 		r.private[wire.Topic(id)] = d
-		r.catalog.add(d)
-		notify.Send(r.catalog.wake)
+		d.mesh.Add()
 		return d
 	}
 	r.topics[wire.Topic(id)] = d
@@ -253,7 +245,7 @@ func (r *Replica) close() {
 	r.mu.Lock()
 	close(r.closed)
 	r.mu.Unlock()
-	r.catalog.notify()
+	r.changes.notify()
 	r.tasks.Wait()
 	// A snapshot only saves time, so the function of an Update that blocks is not waited for.
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
@@ -264,7 +256,7 @@ func (r *Replica) close() {
 			d.turn.Unlock()
 		}
 	}
-	r.saveIndex(context.Background())
+	r.mesh.SaveCatalog(context.Background())
 	r.disk.Close(ErrClosed)
 }
 

@@ -75,6 +75,14 @@ func isBusy(err error) bool {
 	return errors.Is(err, network.ErrResourceLimitExceeded)
 }
 
+// isDenied reports whether err means that a peer lacks a private document, or denies that this device is a member.
+func isDenied(err error) bool {
+	if answer, ok := errors.AsType[*StatusError](err); ok && answer.Status == wire.Unknown {
+		return true
+	}
+	return errors.Is(err, errRemoved)
+}
+
 // withSlot calls f as one of the limits.PullsMax requests that may be under way. A peer answers no more
 // than that for one requester.
 func (r *Replica) withSlot(ctx context.Context, f func() error) error {

@@ -91,8 +91,11 @@ func (r *Replica) run(ctx context.Context) {
 	if r.o.OnServing != nil {
 		r.o.OnServing()
 	}
-	docs.Go(func() { r.meeting(ctx) })
-	docs.Go(func() { r.indexing(ctx) })
+	docs.Go(func() { r.mesh.Run(ctx) })
+	docs.Go(func() {
+		r.resumeLoaded(ctx)
+		r.mesh.ReadUnread(ctx)
+	})
 	docs.Go(func() { recoverylist.Serve(ctx, r.o.Host, r.calls, view[recoverylist.Doc]{r}.List) })
 	docs.Go(func() { r.links.Run(ctx) })
 	docs.Go(func() { r.keeper.Run(ctx) })
@@ -110,7 +113,7 @@ func (r *Replica) run(ctx context.Context) {
 	r.mu.Unlock()
 	end()
 	serves.Wait()
-	r.partners.reset()
+	r.mesh.Reset()
 }
 
 // background runs f in a goroutine that ends with Run. It reports false, and does nothing, unless Run runs with a host.
@@ -150,8 +153,7 @@ func (r *Replica) SetOnline(online bool) {
 	if r.alive() != nil || !r.online.Set(online) {
 		return
 	}
-	r.partners.restart()
-	r.sessions.Refresh()
+	r.mesh.Restart()
 	if f := r.onOnline.Load(); f != nil && *f != nil {
 		(*f)()
 	}

@@ -37,7 +37,7 @@ func (r *Replica) serve(ctx context.Context, s network.Stream) {
 	defer s.Close()
 	respond := r.respond
 	if s.Protocol() == wire.PrivateProtocol {
-		if respond = r.respondPrivate; r.serveFeed(ctx, st) {
+		if respond = r.respondPrivate; r.mesh.ServeFeed(ctx, st) {
 			return
 		}
 	}

@@ -132,7 +132,7 @@ func (d *Doc) redeemCard(ctx context.Context, st *stream.Stream, from peer.ID, s
 	case card == nil || card.Verify() != nil:
 	case author == card.Device:
 		err = d.claimCard(ctx, *card, secret)
-	case secret == [32]byte{} && d.isMember(from):
+	case secret == [32]byte{} && d.mesh.IsMember(from):
 		err = d.unite(ctx, author, *card)
 	}
 	answer := []byte{byte(wire.Refused), refusedInvalid}

@@ -7,7 +7,10 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/meshsync"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/topicsync"
+	"github.com/p2pnode/p2pnode/crdt/wire"
 )
 
 // A syncer decides when a document is synced, and with which peers. Package topicsync has the one for version 1, and
@@ -61,17 +64,24 @@ func (t joinedTopic) Next(ctx context.Context) (topicsync.Message, error) {
 	return topicsync.Message(m), err
 }
 
-// privateSyncer is the syncer of a private document.
-type privateSyncer struct{ d *Doc }
-
-func (s privateSyncer) Publish(own []block.Block, heads []crdt.Head) {
-	if heads != nil {
-		s.d.spread("", own, heads)
+// meshOptions connects package meshsync to the replica.
+func (r *Replica) meshOptions() meshsync.Options {
+	return meshsync.Options{
+		Key: r.o.Key, Host: r.o.Host, Locator: r.o.Locator, Interval: r.o.Interval,
+		Store: r.store, Addresses: r.addresses, Counts: &r.counts, Logger: r.log,
+		Find: r.meshDoc, DocsLock: r.change, MembersChanged: r.changes.notify,
+		Online: r.Online, Running: r.runs.Load, Background: r.background, Lingering: r.lingering,
+		IsBusy: isBusy, IsDenied: isDenied, Malformed: r.reporter(FaultMalformed),
+		Request: func(ctx context.Context, to peer.ID, request []byte) (*stream.Stream, wire.Status, error) {
+			return r.exchange(ctx, to, wire.PrivateProtocol, request)
+		},
 	}
 }
-func (s privateSyncer) AnnounceSoon()                                       { s.d.syncSoon() }
-func (s privateSyncer) PullSoon(from peer.ID)                               { s.d.replica.queue(from, s.d, errand{}) }
-func (s privateSyncer) Authenticate(context.Context, peer.ID) (bool, error) { return true, nil }
-func (s privateSyncer) Remember(ctx context.Context, p peer.AddrInfo) error {
-	return s.d.remember(ctx, p)
+
+// meshDoc returns the syncer of the private document with a topic, or nil.
+func (r *Replica) meshDoc(topic [32]byte) *meshsync.Doc {
+	if d := r.privateDoc(topic); d != nil {
+		return d.mesh
+	}
+	return nil
 }

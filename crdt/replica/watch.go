@@ -5,6 +5,7 @@ import (
 	"iter"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt"
@@ -218,4 +219,32 @@ func (d *Doc) notify(deltas []Delta) {
 	}
 	close(d.changed)
 	d.changed = make(chan struct{})
+}
+
+// Changed returns a channel that is closed when a document is added or forgotten, the members of a private one change,
+// this device learns of its removal, or the replica closes. Take it before reading that state.
+func (r *Replica) Changed() <-chan struct{} {
+	x := &r.changes
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if x.changed == nil {
+		x.changed = make(chan struct{})
+	}
+	return x.changed
+}
+
+// changeSignal backs Changed. Its zero value is ready for use.
+type changeSignal struct {
+	mu      sync.Mutex
+	changed chan struct{} // nil until it is needed
+}
+
+// notify closes the channel of Changed.
+func (x *changeSignal) notify() {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if x.changed != nil {
+		close(x.changed)
+		x.changed = nil
+	}
 }

@@ -1,8 +1,9 @@
-package replica
+package meshsync
 
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"time"
 
@@ -67,9 +68,9 @@ func (c *comparison) restart() {
 }
 
 // compareDue starts the comparisons that are due, and returns when the next one is.
-func (r *Replica) compareDue(neighbours map[commit.Author]bool) time.Time {
-	now, s := time.Now(), &r.partners
-	next := now.Add(r.o.Interval)
+func (m *Mesh) compareDue(neighbours map[commit.Author]bool) time.Time {
+	now, s := time.Now(), &m.partners
+	next := now.Add(m.o.Interval)
 	var due []*partner
 	changed := make(map[peer.ID]bool)
 	s.mu.Lock()
@@ -88,7 +89,7 @@ func (r *Replica) compareDue(neighbours map[commit.Author]bool) time.Time {
 		switch {
 		case !neighbours[a] || p.comparing:
 		case !p.due.After(now):
-			p.comparing, p.due, due = true, now.Add(retry.Jitter(r.o.Interval)), append(due, p)
+			p.comparing, p.due, due = true, now.Add(retry.Jitter(m.o.Interval)), append(due, p)
 		case p.due.Before(next):
 			next = p.due
 		}
@@ -96,20 +97,20 @@ func (r *Replica) compareDue(neighbours map[commit.Author]bool) time.Time {
 	s.mu.Unlock()
 	for id, is := range changed {
 		if is {
-			r.o.Host.ConnManager().Protect(id, neighbourTag)
+			m.o.Host.ConnManager().Protect(id, neighbourTag)
 		} else {
-			r.o.Host.ConnManager().Unprotect(id, neighbourTag)
+			m.o.Host.ConnManager().Unprotect(id, neighbourTag)
 		}
 	}
 	for _, p := range due {
-		r.background(func(ctx context.Context) { r.compared(p, r.compare(ctx, p)) })
+		m.o.Background(func(ctx context.Context) { m.compared(p, m.compare(ctx, p)) })
 	}
 	return next
 }
 
 // compared ends a comparison. One that has failed is repeated sooner: the peer may be busy, or still starting.
-func (r *Replica) compared(p *partner, err error) {
-	s := &r.partners
+func (m *Mesh) compared(p *partner, err error) {
+	s := &m.partners
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	defer notify.Send(s.wake)
@@ -126,22 +127,22 @@ func (r *Replica) compared(p *partner, err error) {
 
 // compare finds the documents that differ at a partner, and queues their pulls. A pull also makes the partner fetch
 // what it lacks.
-func (r *Replica) compare(ctx context.Context, p *partner) error {
-	ctx, cancel := context.WithTimeout(undialled(ctx), stream.Timeout)
+func (m *Mesh) compare(ctx context.Context, p *partner) error {
+	ctx, cancel := context.WithTimeout(NoDial(ctx), stream.Timeout)
 	defer cancel()
-	r.retryFruitless(p)
-	buckets := consult(r, func(t *mesh.Table) []wire.Digest { return t.Digests(p.author, 1) })
-	answer, listed, err := r.requestComparison(ctx, p.id, buckets)
+	m.retryFruitless(p)
+	buckets := consult(m, func(t *mesh.Table) []wire.Digest { return t.Digests(p.author, 1) })
+	answer, listed, err := m.requestComparison(ctx, p.id, buckets)
 	if err != nil {
 		return err
 	}
-	if err := r.addresses.Remember(ctx, peer.AddrInfo{ID: p.id}); err != nil {
-		r.log.Debug("record addresses of a member", "peer", p.id, "err", err)
+	if err := m.o.Addresses.Remember(ctx, peer.AddrInfo{ID: p.id}); err != nil {
+		m.o.Logger.Debug("record addresses of a member", "peer", p.id, "err", err)
 	}
 	all := mesh.Difference{Mine: buckets[0], Theirs: answer.All}
-	r.partners.mu.Lock()
+	m.partners.mu.Lock()
 	settled, pulling := all == p.settled, len(p.errands) > 0
-	r.partners.mu.Unlock()
+	m.partners.mu.Unlock()
 	if all.Mine == all.Theirs || settled {
 		return nil
 	}
@@ -149,34 +150,34 @@ func (r *Replica) compare(ctx context.Context, p *partner) error {
 		return errPulling
 	}
 	if !listed {
-		buckets = consult(r, func(t *mesh.Table) []wire.Digest { return t.Digests(p.author, t.Buckets(p.author)) })
-		if answer, _, err = r.requestComparison(ctx, p.id, buckets); err != nil {
+		buckets = consult(m, func(t *mesh.Table) []wire.Digest { return t.Digests(p.author, t.Buckets(p.author)) })
+		if answer, _, err = m.requestComparison(ctx, p.id, buckets); err != nil {
 			return err
 		}
 	}
-	r.resolve(p, all, consult(r, func(t *mesh.Table) map[commit.ID]mesh.Difference {
+	m.resolve(p, all, consult(m, func(t *mesh.Table) map[commit.ID]mesh.Difference {
 		return t.Differences(p.author, len(buckets), answer)
 	}))
 	return nil
 }
 
 // resolve queues a pull for each difference that is not known to be fruitless.
-func (r *Replica) resolve(p *partner, all mesh.Difference, differences map[commit.ID]mesh.Difference) {
-	s := &r.partners
+func (m *Mesh) resolve(p *partner, all mesh.Difference, differences map[commit.ID]mesh.Difference) {
+	s := &m.partners
 	s.mu.Lock()
 	known := p.fruitless
 	p.fruitless = nil
 	s.mu.Unlock()
 	lasting := make(map[commit.ID]fruitless)
 	for id, difference := range differences {
-		d := r.privateDoc(wire.Topic(id))
+		d := m.o.Find(wire.Topic(id))
 		if d == nil {
 			continue
 		}
-		if f, ok := known[id]; ok && f.covers(difference, d.circle()) {
+		if f, ok := known[id]; ok && f.covers(difference, d.Circle()) {
 			lasting[id] = f
 		} else {
-			r.queue(p.id, d, errand{seen: difference})
+			m.queue(p.id, d, errand{seen: difference})
 		}
 	}
 	s.mu.Lock()
@@ -189,16 +190,16 @@ func (r *Replica) resolve(p *partner, all mesh.Difference, differences map[commi
 }
 
 // noteFruitless records a pull that has brought nothing, unless it has failed by accident.
-func (r *Replica) noteFruitless(p *partner, d *Doc, seen mesh.Difference, err error) {
-	if answer, ok := errors.AsType[*StatusError](err); err != nil && !errors.Is(err, errRemoved) && (!ok || answer.Status != wire.Unknown) {
+func (m *Mesh) noteFruitless(p *partner, d *Doc, seen mesh.Difference, err error) {
+	if err != nil && !m.o.IsDenied(err) {
 		return
 	}
 	if seen.Theirs == (wire.Digest{}) {
-		r.spawn(func() { r.keepers.OfferAgain(handle{d}, p.author) })
+		d.local.OfferAgain(p.author)
 	}
-	circle := d.circle()
-	r.partners.mu.Lock()
-	defer r.partners.mu.Unlock()
+	circle := d.Circle()
+	m.partners.mu.Lock()
+	defer m.partners.mu.Unlock()
 	if p.fruitless == nil {
 		p.fruitless = make(map[commit.ID]fruitless)
 	}
@@ -207,49 +208,49 @@ func (r *Replica) noteFruitless(p *partner, d *Doc, seen mesh.Difference, err er
 
 // retryFruitless repeats one fruitless pull now and then. The partner may have imported the document from before this
 // device was a member, and no digest shows that.
-func (r *Replica) retryFruitless(p *partner) {
+func (m *Mesh) retryFruitless(p *partner) {
 	var id commit.ID
-	r.partners.mu.Lock()
+	m.partners.mu.Lock()
 	if p.rounds++; p.rounds%retryRounds == 0 {
 		for id = range p.fruitless {
 			break
 		}
 	}
-	r.partners.mu.Unlock()
-	if d := r.privateDoc(wire.Topic(id)); d != nil {
-		r.queue(p.id, d, errand{})
+	m.partners.mu.Unlock()
+	if d := m.o.Find(wire.Topic(id)); d != nil {
+		m.queue(p.id, d, errand{})
 	}
 }
 
 // requestComparison sends digests. listed is false if the peer asks for more of them.
-func (r *Replica) requestComparison(ctx context.Context, to peer.ID, buckets []wire.Digest) (c wire.Comparison, listed bool, err error) {
-	st, status, err := r.exchange(ctx, to, wire.PrivateProtocol, wire.AppendCompare(nil, buckets))
+func (m *Mesh) requestComparison(ctx context.Context, to peer.ID, buckets []wire.Digest) (c wire.Comparison, listed bool, err error) {
+	st, status, err := m.o.Request(ctx, to, wire.AppendCompare(nil, buckets))
 	if err != nil {
 		return c, false, err
 	}
 	defer st.Release()
 	if status != wire.OK && status != wire.Unclear {
-		return c, false, &StatusError{to, status}
+		return c, false, fmt.Errorf("compare documents: peer %s answers: %s", to, status)
 	}
 	data, err := st.Rest(wire.ComparisonSizeMax)
 	if err != nil {
 		return c, false, err
 	}
 	if c, err = wire.DecodeComparison(data); err != nil {
-		r.o.Judge.Report(to, FaultMalformed)
+		m.o.Malformed(to)
 	}
 	return c, status == wire.OK, err
 }
 
-// answerCompare answers a comparison from the index. A stranger gets the answer of a node without documents.
-func (r *Replica) answerCompare(st *stream.Stream, from peer.ID, request []byte) error {
+// AnswerCompare answers a comparison from the index. A stranger gets the answer of a node without documents.
+func (m *Mesh) AnswerCompare(st *stream.Stream, from peer.ID, request []byte) error {
 	buckets, err := wire.DecodeCompare(request)
 	if err != nil {
 		return err
 	}
 	a, _ := roster.Device(from) // the zero key is no member
 	status, member := wire.OK, false
-	answer := consult(r, func(t *mesh.Table) wire.Comparison {
+	answer := consult(m, func(t *mesh.Table) wire.Comparison {
 		c, listed := t.Answer(a, buckets)
 		if member = t.Knows(a); !listed {
 			status = wire.Unclear
@@ -257,16 +258,16 @@ func (r *Replica) answerCompare(st *stream.Stream, from peer.ID, request []byte)
 		return c
 	})
 	if member {
-		r.partners.mu.Lock()
-		if p := r.partners.get(from); p != nil {
-			p.followed = time.Now().Add(followRounds * r.o.Interval)
+		m.partners.mu.Lock()
+		if p := m.partners.get(from); p != nil {
+			p.followed = time.Now().Add(followRounds * m.o.Interval)
 			if p.silent { // it is back
 				p.silent, p.due = false, time.Time{}
-				notify.Send(r.partners.wake)
+				notify.Send(m.partners.wake)
 			}
 		}
-		r.partners.mu.Unlock()
-		r.sessions.Greet(a) // a member compares when it starts, connects or goes online
+		m.partners.mu.Unlock()
+		m.sessions.Greet(a) // a member compares when it starts, connects or goes online
 	}
 	_, err = st.Write(answer.Append([]byte{byte(status)}))
 	return err

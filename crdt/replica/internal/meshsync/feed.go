@@ -1,4 +1,4 @@
-package replica
+package meshsync
 
 import (
 	"bufio"
@@ -52,13 +52,20 @@ func (f *feed) close() {
 	}
 }
 
-// spread sends news of commits that were just stored. from has supplied them, or is "". Each member forwards all that it
+// Publish sends news of this node's commits. Without heads it sends none, and the next comparison finds the commits.
+func (d *Doc) Publish(own []block.Block, heads []crdt.Head) {
+	if heads != nil {
+		d.Spread("", own, heads)
+	}
+}
+
+// Spread sends news of commits that were just stored. from has supplied them, or is "". Each member forwards all that it
 // stores, in order, so the parents of a commit have usually arrived before it.
-func (d *Doc) spread(from peer.ID, commits []block.Block, heads []crdt.Head) {
-	r, circle := d.replica, d.circle()
-	audience := r.partners.audience(circle, from == "")
+func (d *Doc) Spread(from peer.ID, commits []block.Block, heads []crdt.Head) {
+	m, circle := d.mesh, d.Circle()
+	audience := m.partners.audience(circle, from == "")
 	if from == "" && len(audience) < min(circle.Len(), mesh.Degree) {
-		r.dialSoon(circle)
+		m.DialSoon(circle)
 	}
 	if audience = slices.DeleteFunc(audience, func(p *partner) bool { return p.id == from }); len(audience) == 0 {
 		return
@@ -79,26 +86,26 @@ func (d *Doc) spread(from peer.ID, commits []block.Block, heads []crdt.Head) {
 	}
 	frame := news.Frame()
 	for _, p := range audience {
-		r.post(p, frame, from == "" && len(audience) <= limits.FewMembers)
+		m.post(p, frame, from == "" && len(audience) <= limits.FewMembers)
 	}
-	r.counts.Announced.Add(1)
+	m.o.Counts.Announced.Add(1)
 }
 
 // poke sends news without heads to a device that was just removed, if it is connected. It pulls, and the refusal proves
 // the removal to it.
 func (d *Doc) poke(a commit.Author) {
-	s := &d.replica.partners
+	s := &d.mesh.partners
 	s.mu.Lock()
 	p := s.all[a]
 	s.mu.Unlock()
 	if p != nil {
-		d.replica.post(p, (&wire.News{Topic: wire.Topic(d.id)}).Frame(), false)
+		d.mesh.post(p, (&wire.News{Topic: wire.Topic(d.id)}).Frame(), false)
 	}
 }
 
 // post queues a frame for a partner. With probe, a dead connection is found within seconds.
-func (r *Replica) post(p *partner, frame []byte, probe bool) {
-	s, online := &r.partners, r.Online()
+func (m *Mesh) post(p *partner, frame []byte, probe bool) {
+	s, online := &m.partners, m.o.Online()
 	s.mu.Lock()
 	if !online || s.all[p.author] != p {
 		s.mu.Unlock()
@@ -113,27 +120,27 @@ func (r *Replica) post(p *partner, frame []byte, probe bool) {
 	write, probe := !p.feed.busy, probe && !p.feed.probing
 	p.feed.busy, p.feed.probing, s.spoken = true, p.feed.probing || probe, time.Now()
 	s.mu.Unlock()
-	if write && !r.lingering(func(ctx context.Context) { r.feeding(ctx, p) }) {
+	if write && !m.o.Lingering(func(ctx context.Context) { m.feeding(ctx, p) }) {
 		s.mu.Lock()
 		p.feed.busy, p.feed.backlog = false, nil
 		s.mu.Unlock()
 	}
 	if probe {
-		r.background(func(ctx context.Context) {
+		m.o.Background(func(ctx context.Context) {
 			due := backoff.Sleep(ctx, redial.QuietTime)
 			s.mu.Lock()
 			p.feed.probing = false
 			s.mu.Unlock()
 			if due {
-				redial.Probe(ctx, r.o.Host, p.id)
+				redial.Probe(ctx, m.o.Host, p.id)
 			}
 		})
 	}
 }
 
 // feeding writes a partner's backlog until it is empty. After a failure a comparison makes up for lost news.
-func (r *Replica) feeding(ctx context.Context, p *partner) {
-	s := &r.partners
+func (m *Mesh) feeding(ctx context.Context, p *partner) {
+	s := &m.partners
 	for {
 		s.mu.Lock()
 		data := p.feed.backlog
@@ -143,12 +150,12 @@ func (r *Replica) feeding(ctx context.Context, p *partner) {
 			return
 		}
 		reused := p.feed.out != nil
-		err := r.writeFeed(ctx, p, data)
+		err := m.writeFeed(ctx, p, data)
 		if err == nil {
 			continue
 		}
 		if reused { // it may have ended long ago
-			_ = r.writeFeed(ctx, p, data)
+			_ = m.writeFeed(ctx, p, data)
 		}
 		s.compareSoon(p.author)
 	}
@@ -164,12 +171,12 @@ func (s *partners) compareSoon(a commit.Author) {
 	}
 }
 
-func (r *Replica) writeFeed(ctx context.Context, p *partner, data []byte) (err error) {
-	ctx, cancel := context.WithTimeout(undialled(ctx), stream.IdleTimeout)
+func (m *Mesh) writeFeed(ctx context.Context, p *partner, data []byte) (err error) {
+	ctx, cancel := context.WithTimeout(NoDial(ctx), stream.IdleTimeout)
 	defer cancel()
 	out := p.feed.out
 	if out == nil {
-		if out, err = r.o.Host.NewStream(ctx, p.id, wire.PrivateProtocol); err != nil {
+		if out, err = m.o.Host.NewStream(ctx, p.id, wire.PrivateProtocol); err != nil {
 			return err
 		}
 		data = append([]byte{byte(wire.Feed)}, data...)
@@ -186,9 +193,9 @@ func (r *Replica) writeFeed(ctx context.Context, p *partner, data []byte) (err e
 }
 
 // flushNews waits until the last news is sent and its receivers have had limits.LingerTime to pull, within limits.FarewellTimeout.
-func (r *Replica) flushNews() {
-	r.sessions.Leave()
-	s := &r.partners
+func (m *Mesh) flushNews() {
+	m.sessions.Leave()
+	s := &m.partners
 	for end := time.Now().Add(limits.FarewellTimeout); time.Now().Before(end); time.Sleep(flushPoll) {
 		s.mu.Lock()
 		busy := time.Since(s.spoken) < limits.LingerTime
@@ -202,8 +209,8 @@ func (r *Replica) flushNews() {
 	}
 }
 
-// serveFeed reports whether a stream is a feed, or has ended at once, and reads it to its end. It leaves a request unread.
-func (r *Replica) serveFeed(ctx context.Context, st *stream.Stream) bool {
+// ServeFeed reports whether a stream is a feed, or has ended at once, and reads it to its end. It leaves a request unread.
+func (m *Mesh) ServeFeed(ctx context.Context, st *stream.Stream) bool {
 	var kind [1]byte
 	if _, err := io.ReadFull(st, kind[:]); err != nil {
 		st.Abort()
@@ -215,45 +222,45 @@ func (r *Replica) serveFeed(ctx context.Context, st *stream.Stream) bool {
 	}
 	defer st.Abort()
 	from := st.Conn().RemotePeer()
-	if !r.adoptFeed(from, st.Stream) || st.SetReadDeadline(time.Time{}) != nil {
+	if !m.adoptFeed(from, st.Stream) || st.SetReadDeadline(time.Time{}) != nil {
 		return true
 	}
-	for in := bufio.NewReader(redial.Reader(r.o.Host, st.Stream)); ; {
+	for in := bufio.NewReader(redial.Reader(m.o.Host, st.Stream)); ; {
 		frame, err := wire.ReadFeed(in)
 		if errors.Is(err, wire.ErrMalformed) || errors.Is(err, wire.ErrLimit) {
-			r.o.Judge.Report(from, FaultMalformed)
+			m.o.Malformed(from)
 		}
 		if err != nil {
 			if a, _ := roster.Device(from); err != io.EOF { // the sender notices only at its next news
-				r.partners.compareSoon(a)
+				m.partners.compareSoon(a)
 			}
 			return true
 		}
 		switch frame := frame.(type) {
 		case wire.News:
-			if d := r.privateDoc(frame.Topic); d != nil && (d.isMember(from) || d.proven.Has(from)) {
-				r.counts.Heard.Add(1)
+			if d := m.o.Find(frame.Topic); d != nil && (d.IsMember(from) || d.proven.Has(from)) {
+				m.o.Counts.Heard.Add(1)
 				d.hearNews(ctx, from, frame)
 			}
 		case wire.Presence:
-			if d := r.privateDoc(frame.Topic); d != nil && r.sessions.Hear(handle{d}, from, frame) != nil {
-				r.o.Judge.Report(from, FaultMalformed)
+			if d := m.o.Find(frame.Topic); d != nil && m.sessions.Hear(d, from, frame) != nil {
+				m.o.Malformed(from)
 			}
 		}
 	}
 }
 
 // adoptFeed accepts a feed from a member of any document, in place of its previous one.
-func (r *Replica) adoptFeed(from peer.ID, in network.Stream) bool {
+func (m *Mesh) adoptFeed(from peer.ID, in network.Stream) bool {
 	a, err := roster.Device(from)
-	if err != nil || !r.knows(a) {
+	if err != nil || !m.Knows(a) {
 		return false
 	}
-	r.partners.mu.Lock()
-	f := &r.partners.get(from).feed
+	m.partners.mu.Lock()
+	f := &m.partners.get(from).feed
 	old := f.in
 	f.in = in
-	r.partners.mu.Unlock()
+	m.partners.mu.Unlock()
 	if old != nil {
 		_ = old.Reset() // it has usually ended
 	}
@@ -263,25 +270,25 @@ func (r *Replica) adoptFeed(from peer.ID, in network.Stream) bool {
 // hearNews applies the commits that come with news, and pulls if that is not enough.
 func (d *Doc) hearNews(ctx context.Context, from peer.ID, news wire.News) {
 	if len(news.Heads) == 0 {
-		d.syncer.PullSoon(from)
+		d.PullSoon(from)
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, hearTimeout)
 	defer cancel()
 	heads := store.IDs(news.Heads)
 	var has bool
-	err := d.heed(ctx, from, func(ctx context.Context) (err error) {
-		if has, err = d.Has(ctx, heads...); err != nil || has || len(news.Blocks) == 0 {
+	err := d.local.GuardPeer(ctx, from, func(ctx context.Context) (err error) {
+		if has, err = d.local.Has(ctx, heads...); err != nil || has || len(news.Blocks) == 0 {
 			return err
 		}
-		if _, err = d.receive(ctx, from, news.Blocks, news.Heads); err == nil {
-			has, err = d.Has(ctx, heads...)
+		if _, err = d.local.Receive(ctx, from, news.Blocks, news.Heads); err == nil {
+			has, err = d.local.Has(ctx, heads...)
 		}
 		return err
 	})
 	if err != nil && ctx.Err() == nil {
-		d.replica.log.Debug("apply news", "doc", d.id, "peer", from, "err", err)
+		d.mesh.o.Logger.Debug("apply news", "doc", d.id, "peer", from, "err", err)
 	} else if !has {
-		d.replica.queue(from, d, errand{heads: heads})
+		d.mesh.queue(from, d, errand{heads: heads})
 	}
 }

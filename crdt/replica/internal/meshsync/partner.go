@@ -1,4 +1,4 @@
-package replica
+package meshsync
 
 import (
 	"context"
@@ -121,49 +121,49 @@ func (s *partners) audience(c *mesh.Circle, everyone bool) (list []*partner) {
 	return list
 }
 
-// meeting keeps track of the connected members, compares documents with the neighbours among them, and dials missing
+// Run keeps track of the connected members, compares documents with the neighbours among them, and dials missing
 // ones, until ctx ends. Then it flushes the last news.
-func (r *Replica) meeting(ctx context.Context) {
-	defer r.flushNews()
+func (m *Mesh) Run(ctx context.Context) {
+	defer m.flushNews()
 	notice := &network.NotifyBundle{
-		ConnectedF:    func(_ network.Network, c network.Conn) { r.noteConnection(c.RemotePeer(), true) },
-		DisconnectedF: func(_ network.Network, c network.Conn) { r.noteConnection(c.RemotePeer(), false) },
+		ConnectedF:    func(_ network.Network, c network.Conn) { m.noteConnection(c.RemotePeer(), true) },
+		DisconnectedF: func(_ network.Network, c network.Conn) { m.noteConnection(c.RemotePeer(), false) },
 	}
-	r.o.Host.Network().Notify(notice)
-	defer r.o.Host.Network().StopNotify(notice)
-	dialler := newDialler(r)
+	m.o.Host.Network().Notify(notice)
+	defer m.o.Host.Network().StopNotify(notice)
+	dialler := newDialler(m)
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-r.partners.wake:
+		case <-m.partners.wake:
 		case <-timer.C:
 		}
-		if !r.Online() {
+		if !m.o.Online() {
 			continue // SetOnline wakes it
 		}
 		began := time.Now()
-		online := r.muster()
-		r.sessions.Refresh()
-		next := r.compareDue(r.neighbours(online))
+		online := m.muster()
+		m.sessions.Refresh()
+		next := m.compareDue(m.neighbours(online))
 		timer.Reset(min(time.Until(next), dialler.dialDue(online)))
 		backoff.Sleep(ctx, max(planPause, 10*time.Since(began)))
 	}
 }
 
 // neighbours picks among the connected members for all documents, with stand-ins for the silent ones.
-func (r *Replica) neighbours(online map[commit.Author]bool) map[commit.Author]bool {
+func (m *Mesh) neighbours(online map[commit.Author]bool) map[commit.Author]bool {
 	silent := make(map[commit.Author]bool)
-	r.partners.mu.Lock()
-	for a, p := range r.partners.all {
+	m.partners.mu.Lock()
+	for a, p := range m.partners.all {
 		if p.silent {
 			silent[a] = true
 		}
 	}
-	r.partners.mu.Unlock()
-	return consult(r, func(t *mesh.Table) map[commit.Author]bool {
+	m.partners.mu.Unlock()
+	return consult(m, func(t *mesh.Table) map[commit.Author]bool {
 		all := t.Neighbours(func(a commit.Author) bool { return online[a] })
 		if len(silent) > 0 {
 			maps.Copy(all, t.Neighbours(func(a commit.Author) bool { return online[a] && !silent[a] }))
@@ -173,9 +173,9 @@ func (r *Replica) neighbours(online map[commit.Author]bool) map[commit.Author]bo
 }
 
 // noteConnection has a member compared with when it connects: news may have been lost on an earlier connection.
-func (r *Replica) noteConnection(id peer.ID, opened bool) {
-	s := &r.partners
-	if a, err := roster.Device(id); err != nil || !r.knows(a) {
+func (m *Mesh) noteConnection(id peer.ID, opened bool) {
+	s := &m.partners
+	if a, err := roster.Device(id); err != nil || !m.Knows(a) {
 		if s.alone.Load() {
 			notify.Send(s.wake)
 		}
@@ -190,15 +190,15 @@ func (r *Replica) noteConnection(id peer.ID, opened bool) {
 }
 
 // muster makes the partners those members that are connected, and returns them.
-func (r *Replica) muster() map[commit.Author]bool {
-	h, online := r.o.Host, make(map[commit.Author]bool)
+func (m *Mesh) muster() map[commit.Author]bool {
+	h, online := m.o.Host, make(map[commit.Author]bool)
 	var ids []peer.ID
 	for _, id := range h.Network().Peers() {
-		if a, err := roster.Device(id); err == nil && r.knows(a) && redial.Connected(h, id) {
+		if a, err := roster.Device(id); err == nil && m.Knows(a) && redial.Connected(h, id) {
 			online[a], ids = true, append(ids, id)
 		}
 	}
-	s := &r.partners
+	s := &m.partners
 	var gone []*partner
 	s.mu.Lock()
 	for _, id := range ids {
@@ -219,8 +219,8 @@ func (r *Replica) muster() map[commit.Author]bool {
 }
 
 // queue has a document pulled from a peer in the background. A peer has one errand for each document at most.
-func (r *Replica) queue(from peer.ID, d *Doc, e errand) {
-	s := &r.partners
+func (m *Mesh) queue(from peer.ID, d *Doc, e errand) {
+	s := &m.partners
 	s.mu.Lock()
 	p := s.get(from)
 	if p == nil {
@@ -244,7 +244,7 @@ func (r *Replica) queue(from peer.ID, d *Doc, e errand) {
 		p.workers++
 	}
 	s.mu.Unlock()
-	if more && !r.background(func(ctx context.Context) { r.working(ctx, p) }) {
+	if more && !m.o.Background(func(ctx context.Context) { m.working(ctx, p) }) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		p.workers--
@@ -268,47 +268,65 @@ func (s *partners) next(p *partner, stop bool) (*Doc, errand) {
 }
 
 // working runs a partner's errands. Those that are left when the peer goes are found again by the next comparison.
-func (r *Replica) working(ctx context.Context, p *partner) {
+func (m *Mesh) working(ctx context.Context, p *partner) {
 	for {
-		d, e := r.partners.next(p, ctx.Err() != nil || !redial.Connected(r.o.Host, p.id))
+		d, e := m.partners.next(p, ctx.Err() != nil || !redial.Connected(m.o.Host, p.id))
 		if d == nil {
 			return
 		}
 		before := d.print()
-		err := retry.Do(ctx, r.o.Interval, isBusy, func() error { return d.runErrand(ctx, p.id, e) })
+		err := retry.Do(ctx, m.o.Interval, m.o.IsBusy, func() error { return d.runErrand(ctx, p.id, e) })
 		if e.done != nil {
 			e.done <- err
 		}
 		if err != nil && ctx.Err() == nil {
-			r.counts.Failed.Add(1)
-			r.log.Debug("pull document", "doc", d.id, "peer", p.id, "err", err)
+			m.o.Counts.Failed.Add(1)
+			m.o.Logger.Debug("pull document", "doc", d.id, "peer", p.id, "err", err)
 		}
 		if e.seen != (mesh.Difference{}) && before == d.print() {
-			r.noteFruitless(p, d, e.seen, err)
+			m.noteFruitless(p, d, e.seen, err)
 		}
 	}
 }
 
 // runErrand pulls, unless another peer has supplied the commits meanwhile. Errands of a document take turns for that.
 func (d *Doc) runErrand(ctx context.Context, from peer.ID, e errand) error {
-	end, err := d.pullers.begin(ctx, "")
-	if err != nil {
+	if err := d.pulling.Take(ctx); err != nil {
 		return err
 	}
-	defer end()
+	defer d.pulling.Unlock()
 	if e.seen.Theirs != (wire.Digest{}) && e.seen.Theirs == d.print() {
 		return nil
 	}
-	if has, err := d.Has(ctx, e.heads...); err != nil || len(e.heads) > 0 && has {
+	if has, err := d.local.Has(ctx, e.heads...); err != nil || len(e.heads) > 0 && has {
 		return err
 	}
-	_, err = d.pull(undialled(ctx), from)
+	_, err := d.local.Pull(NoDial(ctx), from)
 	return err
 }
 
-// syncSoon has the document synced with its neighbours.
-func (d *Doc) syncSoon() {
-	for _, p := range d.replica.partners.audience(d.circle(), false) {
-		d.syncer.PullSoon(p.id)
+// AnnounceSoon has the document synced with its neighbours.
+func (d *Doc) AnnounceSoon() {
+	for _, p := range d.mesh.partners.audience(d.Circle(), false) {
+		d.PullSoon(p.id)
 	}
+}
+
+// PullSoon schedules a pull from a peer.
+func (d *Doc) PullSoon(from peer.ID) { d.mesh.queue(from, d, errand{}) }
+
+// PullHeads schedules a pull from a peer that has these heads. The channel gets the result, unless the pull is dropped
+// because the peer has gone or a later call has replaced it.
+func (d *Doc) PullHeads(from peer.ID, heads []commit.ID) <-chan error {
+	done := make(chan error, 1)
+	d.mesh.queue(from, d, errand{heads: heads, done: done})
+	return done
+}
+
+// Audience returns the connected members of a circle that get its news.
+func (m *Mesh) Audience(c *mesh.Circle) (list []peer.ID) {
+	for _, p := range m.partners.audience(c, false) {
+		list = append(list, p.id)
+	}
+	return list
 }

@@ -1,0 +1,61 @@
+package replica
+
+import (
+	"context"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+	ma "github.com/multiformats/go-multiaddr"
+
+	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/topicsync"
+)
+
+// Locator connects the members of private documents. A member's peer ID follows from the roster. Its addresses are
+// remembered, or come from other members, or else from the Locator. In each method, shares reports whether the peer is a
+// member of a document.
+type Locator interface {
+	// Met notes that a peer has a document, or is said to have it.
+	Met(ctx context.Context, doc commit.ID, p peer.ID) error
+	// Dial makes one attempt to connect to a member.
+	Dial(ctx context.Context, who peer.AddrInfo, shares func(doc commit.ID) bool) error
+	// Find looks up the addresses of a member, for example in a DHT.
+	Find(ctx context.Context, p peer.ID, shares func(doc commit.ID) bool) ([]ma.Multiaddr, error)
+}
+
+// Introducer is a Broadcaster that remembers a topic's peers across restarts, and dials them
+// when the topic is empty.
+type Introducer interface {
+	// Introduce durably records a peer of a topic, joined or not. Without addresses it uses those
+	// of the peer's connections.
+	Introduce(ctx context.Context, topic string, who peer.AddrInfo) error
+	// Forget removes the records of a topic that was left.
+	Forget(ctx context.Context, topic string) error
+}
+
+// introduce has somebody remembered who has the document.
+func (d *Doc) introduce(ctx context.Context, who peer.AddrInfo) error {
+	if !d.mesh.IsMember(who.ID) {
+		d.proven.Add(who.ID)
+	}
+	return d.mesh.Remember(ctx, who)
+}
+
+// recordPeer has a peer remembered that has proven to know the document. If that fails, the peer proves
+// it again soon.
+func (d *Doc) recordPeer(ctx context.Context, p peer.ID) {
+	if err := d.syncer.Remember(ctx, peer.AddrInfo{ID: p}); err != nil && ctx.Err() == nil {
+		d.replica.log.Info("record peer of document", "doc", d.id, "peer", p, "err", err)
+	}
+}
+
+// forgetPeers has nobody remembered any more who has the document, which was left. If that fails, it is done
+// later without being asked for.
+func (d *Doc) forgetPeers(ctx context.Context) {
+	i, ok := d.replica.o.Topics.(Introducer)
+	if !ok {
+		return
+	}
+	if err := i.Forget(ctx, topicsync.Name(d.id)); err != nil {
+		d.replica.log.Info("forget peers of document", "doc", d.id, "err", err)
+	}
+}
