@@ -126,14 +126,16 @@ func (r *Replica) obtain(ctx context.Context, id commit.ID, name string, fill fu
 	if err != nil {
 		return nil, err
 	}
-	switch err = fill(d, created); {
+	err = fill(d, created)
+	switch {
 	case err == nil:
 		return d, nil
 	case !created:
 	case errors.Is(err, errUnvouched), errors.Is(err, crdt.ErrVersion):
 		err = errors.Join(err, r.forget(ctx, d))
 	default:
-		if r.dismissUnbegun(ctx, d); !d.forgotten() {
+		r.dismissUnbegun(ctx, d)
+		if !d.forgotten() {
 			err = fmt.Errorf("%w; the local copy may be incomplete: try again", err)
 		}
 	}

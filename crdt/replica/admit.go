@@ -211,7 +211,8 @@ func (d *Doc) admit(ctx context.Context, st *stream.Stream, from peer.ID, req wi
 		return true
 	}
 	// A plain request of a stranger does not load the document.
-	if err != nil || circle != nil && req.Signer == nil && len(req.Amendments) == 0 {
+	showsNothing := req.Signer == nil && len(req.Amendments) == 0
+	if err != nil || (circle != nil && showsNothing) {
 		st.Reply(wire.Unknown)
 		return false
 	}
@@ -219,7 +220,8 @@ func (d *Doc) admit(ctx context.Context, st *stream.Stream, from peer.ID, req wi
 	var removal []block.Block
 	err = d.use(ctx, func(s *state) (err error) {
 		circle = d.mesh.Circle()
-		if role, err = s.core.RoleWith(client, unseenOf(s, req.Amendments)); role == commit.None && len(req.Amendments) > 0 {
+		role, err = s.core.RoleWith(client, unseenOf(s, req.Amendments))
+		if role == commit.None && len(req.Amendments) > 0 {
 			removal = s.core.RemovalProof(client)
 		}
 		return err

@@ -219,12 +219,13 @@ func (d *Doc) refetch(ctx context.Context, signer ed25519.PrivateKey, from peer.
 			b.core, err = crdt.Begin(d.id, *s.Base, d.replica.author, b.blocks)
 			return true, err
 		}
-		if b.size += packer.SizeOf(s); b.size > archive.SizeMax {
+		b.size += packer.SizeOf(s)
+		if b.size > archive.SizeMax {
 			return false, fmt.Errorf("it has more than %d bytes: %w", archive.SizeMax, wire.ErrLimit)
 		}
 		return true, b.apply(s.Blocks, s.Heads)
 	})
-	if err == nil && (b.core.Len() == 0 || b.base != nil && !b.core.Proven()) {
+	if err == nil && !b.isProven() {
 		err = wire.ErrMalformed
 	}
 	if err != nil {
@@ -242,6 +243,11 @@ func (b *candidate) apply(blocks []block.Block, heads []crdt.Head) error {
 	}
 	b.applied, b.signed = append(b.applied, report.Applied...), append(b.signed, heads...)
 	return err
+}
+
+// isProven reports whether the candidate has commits, and they prove its base if it has one.
+func (b *candidate) isProven() bool {
+	return b.core.Len() > 0 && (b.base == nil || b.core.Proven())
 }
 
 // lacks reports whether one of the heads is not applied.
@@ -273,10 +279,13 @@ func (d *Doc) absorbPrivate(ctx context.Context, from peer.ID, b *candidate, h s
 		tip, stranded = s.tip, lacks(s.core, h.Heads) && startsIn(s.core, b.core)
 		return nil
 	})
-	if err != nil || how == overlapping && !stranded {
+	if err != nil {
 		return applied, err
 	}
 	if how == overlapping {
+		if !stranded {
+			return applied, nil
+		}
 		if h, err = d.withLocal(ctx, b, tip); err != nil {
 			return applied, err
 		}
@@ -321,8 +330,9 @@ func startsIn(history, o *crdt.Doc) bool {
 }
 
 func (b *candidate) relationToPrivate(local *crdt.Doc) relation {
+	bothComplete := b.base == nil && !local.Compacted()
 	switch {
-	case b.base == nil && !local.Compacted() || startsIn(b.core, local) || startsIn(local, b.core):
+	case bothComplete, startsIn(b.core, local), startsIn(local, b.core):
 		return overlapping
 	case b.core.Supersedes(local):
 		return newer

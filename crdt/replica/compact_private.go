@@ -48,9 +48,11 @@ func (d *Doc) compactPrivate(ctx context.Context, now bool) (c Compaction, err e
 		return c, err
 	}
 	keyless := false
-	if d.replica.isDue(next) || now && next.At != (commit.ID{}) {
+	forced := now && next.At != (commit.ID{})
+	if forced || d.replica.isDue(next) {
 		c.Forgotten, err = d.dropHistory(ctx, func(core *crdt.Doc) (crdt.Base, error) { return core.BaseAt(next.At) })
-		if keyless = errors.Is(err, crdt.ErrLocked); keyless {
+		keyless = errors.Is(err, crdt.ErrLocked)
+		if keyless {
 			c.Forgotten, err = d.dropWithMembersBase(ctx)
 		}
 		if err == nil {
@@ -67,7 +69,8 @@ func (d *Doc) compactPrivate(ctx context.Context, now bool) (c Compaction, err e
 		if origin, err := s.core.Origin(); err == nil {
 			c.Horizon = origin.At
 		}
-		if c.Pending, c.Awaited, _ = s.core.Pending(); c.Forgotten == 0 {
+		c.Pending, c.Awaited, _ = s.core.Pending()
+		if c.Forgotten == 0 {
 			c.Reason, err = d.explainWait(s.core, c, keyless)
 		}
 		return err
@@ -159,17 +162,20 @@ func (d *Doc) dropHistory(ctx context.Context, baseOf func(*crdt.Doc) (crdt.Base
 	err = d.write(ctx, func(c *change) error {
 		core := c.state.core
 		var base crdt.Base
-		if base, refused = baseOf(core); refused != nil {
+		base, refused = baseOf(core)
+		if refused != nil {
 			return nil // the pending edits of others must still be written
 		}
 		gone, err := core.CompactTo(base)
-		if errors.Is(err, crdt.ErrMissing) || err == nil && len(gone) == 0 {
+		nothingToDrop := err == nil && len(gone) == 0
+		if nothingToDrop || errors.Is(err, crdt.ErrMissing) {
 			return nil
 		}
 		if err == nil {
 			base, err = core.Origin()
 		}
-		c.base, c.dropped, forgotten = &base, gone, len(gone)
+		c.base, c.dropped = &base, gone
+		forgotten = len(gone)
 		return err
 	})
 	if errors.Is(refused, crdt.ErrMissing) { // a commit has just cancelled the horizon
@@ -217,13 +223,15 @@ func (d *Doc) tendSoon(s *state) {
 	waits := hasHistory(core, w.next.At)
 	unseen := !waits && hasHistory(core, at)
 	due := waits && d.replica.isDue(w.next) && time.Since(w.asked) >= baseRetryTime && d.IsKeeper()
-	if w.tended == s.tip.End || !unseen && !due && !slices.Contains(awaited, d.replica.author) {
+	hasWork := unseen || due || slices.Contains(awaited, d.replica.author)
+	if !hasWork || w.tended == s.tip.End {
 		return
 	}
 	if !d.replica.background(func(ctx context.Context) { d.tend(ctx, due || unseen) }) {
 		return
 	}
-	if w.tended = s.tip.End; due {
+	w.tended = s.tip.End
+	if due {
 		w.asked = time.Now()
 	}
 }

@@ -216,7 +216,8 @@ func (d *Doc) suffer(ctx context.Context, n attempt, c *callback.Panic) *Damaged
 			h.crashes = 0
 		}
 		h.last = now
-		if h.crashes++; h.crashes >= crashesMax {
+		h.crashes++
+		if h.crashes >= crashesMax {
 			e.Remedy = d.rebuilds()
 			h.damage = e
 		}

@@ -89,18 +89,23 @@ func (d *Doc) deliver(ctx context.Context, heads []commit.ID) error {
 		online, flipped := r.online.State()
 		awaitsKeeper := r.keepers.Adding(d.id)
 		circle, err := d.mesh.ReadCircle(ctx)
-		switch err = errors.Join(err, d.checkRemoved(), ctx.Err()); {
-		case err != nil || circle.Len() == 0 && !awaitsKeeper:
+		err = errors.Join(err, d.checkRemoved(), ctx.Err())
+		switch {
+		case err != nil:
 			return err
+		case circle.Len() == 0 && !awaitsKeeper:
+			return nil
 		case r.o.Host == nil:
 			return ErrOffline
 		}
 		var again <-chan time.Time
-		if err = ErrOffline; online {
+		err = ErrOffline
+		if online {
 			if err = d.pushToAny(ctx, circle, heads); err == nil {
 				return nil
 			}
-			if r.mesh.DialSoon(circle); awaitsKeeper {
+			r.mesh.DialSoon(circle)
+			if awaitsKeeper {
 				r.keepers.HurryAll()
 			}
 			again = time.After(retry.Pause(n))

@@ -110,7 +110,8 @@ func (s *state) record(step Step) {
 	step.Version, _ = s.core.Version()
 	step.Locked, step.Deltas = s.core.Locked(), s.core.Deltas()
 	if len(step.Deltas) > 0 || step.Locked != s.recorded.Locked || !slices.Equal(step.Version, s.recorded.Version) {
-		s.steps, s.recorded = append(s.steps, step), &Step{Version: step.Version, Locked: step.Locked}
+		s.steps = append(s.steps, step)
+		s.recorded = &Step{Version: step.Version, Locked: step.Locked}
 	}
 }
 
@@ -134,7 +135,8 @@ func (c *change) recordRest() {
 	for _, b := range c.report.Applied {
 		id, _ := commit.IDOf(b.Cid())
 		if a, ok := s.core.AuthorOf(id); ok && !seen[a] {
-			step.Authors, seen[a] = append(step.Authors, a), true
+			seen[a] = true
+			step.Authors = append(step.Authors, a)
 		}
 	}
 	s.record(step)

@@ -108,7 +108,8 @@ func (d *Doc) Diff(ctx context.Context, since ...commit.ID) ([]crdt.Delta, error
 	var deltas []crdt.Delta
 	near := false
 	err := d.use(ctx, func(s *state) (err error) {
-		if near = s.core.Near(since...); near {
+		near = s.core.Near(since...)
+		if near {
 			deltas, err = s.core.Diff(since...)
 		}
 		return err

@@ -35,7 +35,9 @@ func (s *resident) set(d *Doc, loaded bool) {
 	if s.docs == nil {
 		s.docs = make(map[*Doc]bool)
 	}
-	if s.docs[d] = true; !loaded {
+	if loaded {
+		s.docs[d] = true
+	} else {
 		delete(s.docs, d)
 	}
 }

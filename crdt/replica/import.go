@@ -58,7 +58,8 @@ func (r *Replica) ensureArchive(ctx context.Context, a *archive.Archive, name st
 	if err != nil {
 		return nil, nil, false, err
 	}
-	if d, created, err = r.ensure(ctx, a.Doc, name, h); created {
+	d, created, err = r.ensure(ctx, a.Doc, name, h)
+	if created {
 		err = d.saveCheckpoints(context.WithoutCancel(ctx), b)
 	}
 	return d, b, created, err

@@ -36,7 +36,8 @@ func (r *Replica) Join(ctx context.Context, t Ticket, name string) (_ *Doc, err 
 		return nil, err
 	}
 	defer admitted.End(&err)
-	if t.Doc == (commit.ID{}) || t.Secret != nil && t.Peer.ID == "" {
+	lacksIssuer := t.Secret != nil && t.Peer.ID == ""
+	if t.Doc == (commit.ID{}) || lacksIssuer {
 		return nil, fmt.Errorf("join document: the ticket lacks a document or an issuer; get one from ParseTicket or Share: %w", ErrTicket)
 	}
 	if t.Link {
@@ -75,10 +76,12 @@ func (r *Replica) join(ctx context.Context, t Ticket, name string) (*Doc, error)
 	if err != nil {
 		return nil, err
 	}
-	if err = d.join(ctx, t, away, created); err == nil || !created {
+	err = d.join(ctx, t, away, created)
+	if err == nil || !created {
 		return d, err
 	}
-	if r.dismissUnbegun(ctx, d); !d.forgotten() {
+	r.dismissUnbegun(ctx, d)
+	if !d.forgotten() {
 		err = fmt.Errorf("%w; the local copy may be incomplete: open the ticket again", err)
 	}
 	return nil, err
@@ -136,13 +139,22 @@ func (d *Doc) join(ctx context.Context, t Ticket, away error, isNew bool) error 
 
 // hopeless reports whether using a ticket has failed for another reason than its issuer's absence.
 func (r *Replica) hopeless(ctx context.Context, t Ticket, err error) bool {
-	return err != nil && (isRefusal(err) || errors.Is(err, ErrInUpdate) || errors.Is(err, errGaveUp) || ctx.Err() != nil || t.Secret != nil && t.Peer.ID == r.o.Host.ID())
+	if err == nil {
+		return false
+	}
+	if isRefusal(err) || errors.Is(err, ErrInUpdate) || errors.Is(err, errGaveUp) || ctx.Err() != nil {
+		return true
+	}
+	return t.Secret != nil && t.Peer.ID == r.o.Host.ID() // this node is the issuer
 }
 
 // isRefusal reports whether err is an issuer's last word on a ticket.
 func isRefusal(err error) bool {
 	var answer *StatusError
-	return errors.Is(err, ErrRedeemed) || errors.As(err, &answer) && answer.Status == wire.Unknown
+	if errors.As(err, &answer) && answer.Status == wire.Unknown {
+		return true
+	}
+	return errors.Is(err, ErrRedeemed)
 }
 
 // present connects to a ticket's issuer, and redeems it. It waits for a busy peer for as

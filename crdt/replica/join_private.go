@@ -133,7 +133,9 @@ func (d *Doc) Redeemed(ctx context.Context, t Ticket) bool {
 		before, current := r.Past(t.Heads)
 		granted := t.Secret == nil || !d.private || t.Peer.ID == roster.Peer(me)
 		for i := range r.Len() {
-			granted = granted || !before.Has(i) && slices.ContainsFunc(r.Entry(i).Grants, func(g commit.Grant) bool { return g.Card.Device == me })
+			if !before.Has(i) && slices.ContainsFunc(r.Entry(i).Grants, func(g commit.Grant) bool { return g.Card.Device == me }) {
+				granted = true
+			}
 		}
 		return t.Doc == d.id && current && granted && s.core.Role(me) > commit.None
 	})

@@ -201,14 +201,16 @@ func (r *Replica) removeEverywhere(ctx context.Context, device commit.Author, st
 			}
 			var removal Removal
 			if removal, err = d.remove(ctx, device, RemoveOptions{Device: true}); err == nil {
-				result.Removed, result.Missing = append(result.Removed, d), append(result.Missing, removal.Missing...)
+				result.Removed = append(result.Removed, d)
+				result.Missing = append(result.Missing, removal.Missing...)
 				members = removal.Invited
 			}
 		}
 		if ctx.Err() != nil {
 			return result, ctx.Err()
 		}
-		if err != nil && !errors.Is(err, ErrUnknown) || slices.ContainsFunc(members, stray) {
+		failed := err != nil && !errors.Is(err, ErrUnknown)
+		if failed || slices.ContainsFunc(members, stray) {
 			result.Remains = append(result.Remains, d)
 		}
 	}

@@ -109,7 +109,8 @@ func (d *Doc) changeMembersInTurn(ctx context.Context, f func(*amending) error) 
 			return err
 		}
 		m = amending{change: c, core: c.state.core}
-		if refused = f(&m); m.last == (commit.ID{}) {
+		refused = f(&m)
+		if m.last == (commit.ID{}) {
 			return nil
 		}
 		if m.removes {

@@ -192,7 +192,8 @@ func (u *unpacker) take(ctx context.Context, s wire.Section) (err error) {
 // prove applies a section to the unproven base.
 func (u *unpacker) prove(ctx context.Context, s wire.Section) error {
 	b := u.unproven
-	if b.size += packer.SizeOf(s); b.size > wire.SectionSizeMax { // no fault: writers may have agreed late
+	b.size += packer.SizeOf(s)
+	if b.size > wire.SectionSizeMax { // no fault: writers may have agreed late
 		return fmt.Errorf("base is still unproven after %d bytes: %w", b.size, wire.ErrLimit)
 	}
 	b.blocks.keep(s.Blocks...)
@@ -204,11 +205,13 @@ func (u *unpacker) prove(ctx context.Context, s wire.Section) error {
 		return u.blame(FaultInvalid, rejected[0].Err)
 	}
 	b.signed = append(b.signed, s.Heads...)
-	if b.applied = append(b.applied, report.Applied...); !b.core.Proven() {
+	b.applied = append(b.applied, report.Applied...)
+	if !b.core.Proven() {
 		return nil
 	}
 	n, err := u.doc.absorb(ctx, u.from, b)
-	if u.applied += n; errors.Is(err, errApart) {
+	u.applied += n
+	if errors.Is(err, errApart) {
 		u.refused = err // a later amendment may settle the difference
 		return nil
 	}
@@ -232,7 +235,9 @@ func (u *unpacker) apply(ctx context.Context, s wire.Section) error {
 	}
 	u.whole = u.whole || slices.ContainsFunc(s.Blocks, func(b block.Block) bool { return b.Cid() == u.doc.id.Cid() })
 	incomplete, err := ask(ctx, u.doc, func(st *state) bool {
-		u.stranded = u.stranded || u.doc.private && st.core.Compacted() && lacks(st.core, s.Heads)
+		if u.doc.private && st.core.Compacted() && lacks(st.core, s.Heads) {
+			u.stranded = true
+		}
 		if _, ok := st.core.Horizon(); ok {
 			return false // an honest peer's heads may precede it, or be excluded by it
 		}

@@ -175,7 +175,8 @@ func (d *Doc) readLog(ctx context.Context, yield func(*commit.Commit, error) boo
 			return err
 		}
 		has, err := d.Has(ctx, id) // or a horizon has left it outside
-		if err = cmp.Or(err, unchanged()); err == nil && has && !yield(c, nil) {
+		err = cmp.Or(err, unchanged())
+		if err == nil && has && !yield(c, nil) {
 			err = errEnough
 		}
 		return err

@@ -23,7 +23,8 @@ func (d *Doc) receive(ctx context.Context, from peer.ID, blocks []block.Block, h
 	}
 	defer d.turn.Unlock()
 	report, err := d.integrate(ctx, from, blocks, heads)
-	if report.Rejected = among(report.Rejected, blocks, heads); len(report.Rejected) > 0 {
+	report.Rejected = among(report.Rejected, blocks, heads)
+	if len(report.Rejected) > 0 {
 		d.replica.o.Judge.Report(from, FaultInvalid)
 	}
 	return report, err

@@ -79,7 +79,8 @@ func (d *Doc) recover(ctx context.Context, key RecoveryKey, o RecoverOptions, he
 		return removal, err
 	}
 	err = d.commitAs(ctx, key, func(m *amending) (err error) {
-		if o.Lost == r.author || cloned && o.Lost == (commit.Author{}) && roster.Everyone(m.core).Has(r.author) {
+		mayBeLost := cloned && o.Lost == (commit.Author{}) && roster.Everyone(m.core).Has(r.author)
+		if mayBeLost || o.Lost == r.author {
 			return errSameKey
 		}
 		removal, err = m.recover(r.Card(), o)
@@ -114,7 +115,8 @@ func (d *Doc) commitAs(ctx context.Context, key RecoveryKey, f func(*amending) e
 		if _, err := a.Import(s.core); err != nil {
 			return err
 		}
-		if m.core = s.core; m.core.Role(commit.AuthorOf(m.key)) != commit.Recovery {
+		m.core = s.core
+		if m.core.Role(commit.AuthorOf(m.key)) != commit.Recovery {
 			return fmt.Errorf("%w: it belongs to another document", ErrRecoveryKey)
 		}
 		if err := m.mergeHeads(); err != nil {

@@ -87,7 +87,8 @@ func (d *Doc) askMembers(ctx context.Context, signer ed25519.PrivateKey, heard a
 		}
 		pulls.Wait()
 		for i, a := range next {
-			if heard[a] = errs[i] == nil; errs[i] != nil {
+			heard[a] = errs[i] == nil
+			if errs[i] != nil {
 				r.log.Debug("catch up before a recovery", "doc", d.id, "member", a, "err", errs[i])
 			}
 		}

@@ -100,7 +100,8 @@ func (r *Replica) unlinkLost(ctx context.Context, removal *Removal, named commit
 			if err != nil {
 				return fmt.Errorf("the lost device is removed, but still linked: %w; try again: p2pnode device unlink %s", err, device)
 			}
-			removal.Recovery.Unlinked, removal.Recovery.Remains = append(removal.Recovery.Unlinked, device), append(removal.Recovery.Remains, u.Remains...)
+			removal.Recovery.Unlinked = append(removal.Recovery.Unlinked, device)
+			removal.Recovery.Remains = append(removal.Recovery.Remains, u.Remains...)
 		}
 	}
 	return nil

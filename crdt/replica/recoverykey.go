@@ -59,7 +59,8 @@ func ParseRecoveryKey(text string) (RecoveryKey, error) {
 	var k RecoveryKey
 	word = word[:min(len(word), base32.StdEncoding.EncodedLen(len(k.seed)+recoverySumSize))]
 	data, _ := base32.StdEncoding.DecodeString(strings.ToUpper(word)) // the comparison below finds any error
-	if copy(k.seed[:], data); k.String() != recoveryPrefix+word {
+	copy(k.seed[:], data)
+	if k.String() != recoveryPrefix+word {
 		return RecoveryKey{}, fmt.Errorf("read recovery key: %w: it is cut off or mistyped", ErrRecoveryKey)
 	}
 	return k, nil

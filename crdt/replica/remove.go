@@ -133,7 +133,8 @@ func (d *Doc) removedError(err error) error {
 
 // explainPrivate adds to an error of a private document what the user can do.
 func (d *Doc) explainPrivate(ctx context.Context, err error) error {
-	if !errors.Is(err, crdt.ErrRole) && !errors.Is(err, crdt.ErrLocked) || errors.Is(err, ErrRemoved) {
+	explicable := errors.Is(err, crdt.ErrRole) || errors.Is(err, crdt.ErrLocked)
+	if !explicable || errors.Is(err, ErrRemoved) {
 		return err
 	}
 	me := d.replica.author
@@ -206,7 +207,9 @@ func (d *Doc) salvage(ctx context.Context, who commit.Author, o RemoveOptions) (
 // added, the smallest first. A cut names an earlier version of the content.
 func (d *Doc) orphans(ctx context.Context, members roster.List, cut ...commit.ID) []commit.Blob {
 	store := d.replica.o.Keep.Attachments
-	if roots, err := d.Attachments(ctx); store == nil || err == nil && len(roots) == 0 {
+	roots, err := d.Attachments(ctx)
+	listsNone := err == nil && len(roots) == 0
+	if store == nil || listsNone {
 		return nil
 	}
 	blobs := make(map[cid.Cid]commit.Blob)

@@ -68,7 +68,8 @@ func (r *Replica) Run(ctx context.Context) error {
 	if r.o.Host != nil {
 		r.run(bound)
 	}
-	if <-bound.Done(); ctx.Err() == nil {
+	<-bound.Done()
+	if ctx.Err() == nil {
 		return ErrClosed
 	}
 	return nil

@@ -37,7 +37,8 @@ func (r *Replica) serve(ctx context.Context, s network.Stream) {
 	defer s.Close()
 	respond := r.respond
 	if s.Protocol() == wire.PrivateProtocol {
-		if respond = r.respondPrivate; r.mesh.ServeFeed(ctx, st) {
+		respond = r.respondPrivate
+		if r.mesh.ServeFeed(ctx, st) {
 			return
 		}
 	}
@@ -116,7 +117,8 @@ func (r *Replica) admit(p peer.ID) bool {
 func (r *Replica) dismiss(p peer.ID) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.served[p]--; r.served[p] == 0 {
+	r.served[p]--
+	if r.served[p] == 0 {
 		delete(r.served, p)
 	}
 }

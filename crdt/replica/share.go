@@ -188,7 +188,8 @@ func (d *Doc) claimOffer(ctx context.Context, author commit.Author, secret [32]b
 		return err
 	}
 	used := o.RedeemedBy != nil
-	if used && *o.RedeemedBy != author || time.Now().After(o.Expires) {
+	usedByOther := used && *o.RedeemedBy != author
+	if usedByOther || time.Now().After(o.Expires) {
 		return ErrRedeemed
 	}
 	o.RedeemedBy = &author

@@ -72,7 +72,8 @@ func (d *Doc) update(ctx context.Context, who company, f func(*crdt.Tx) error) (
 			}
 			continue
 		}
-		if err != nil && (g == nil || !errors.Is(err, crdt.ErrFull)) || g == nil {
+		failed := err != nil && !errors.Is(err, crdt.ErrFull)
+		if failed || g == nil {
 			return commit.ID{}, d.explainRole(ctx, err)
 		}
 		if err != nil {
@@ -114,7 +115,8 @@ func (d *Doc) edit(ctx context.Context, who company, f func(*crdt.Tx) error) (id
 		return nil, nil, fmt.Errorf("edit %s: %w", d.id, ErrInUpdate)
 	}
 	err = d.use(ctx, func(s *state) error {
-		if g = s.group; g != nil && g.open != nil && who == alone {
+		g = s.group
+		if g != nil && g.open != nil && who == alone {
 			if _, err := d.sealOpen(s); err != nil {
 				return err
 			}
@@ -217,10 +219,12 @@ func (d *Doc) commitEdit(ctx context.Context, offer *store.Offer, edit func(*crd
 		if err := c.prepareEdit(); err != nil {
 			return err
 		}
-		if refused = edit(c.state.core); refused != nil {
+		refused = edit(c.state.core)
+		if refused != nil {
 			return nil // the pending edits of others must still be written
 		}
-		if id, err = c.sealAll(); id != (commit.ID{}) {
+		id, err = c.sealAll()
+		if id != (commit.ID{}) {
 			c.offer = offer
 		}
 		return err

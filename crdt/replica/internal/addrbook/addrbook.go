@@ -91,7 +91,8 @@ func (b *Book) put(ctx context.Context, a commit.Author, entry []byte) error {
 	b.mu.Lock()
 	old, n := b.entries[a], len(b.entries)
 	b.mu.Unlock()
-	if bytes.Equal(old, entry) || old == nil && n >= addressesMax {
+	noRoom := old == nil && n >= addressesMax
+	if noRoom || bytes.Equal(old, entry) {
 		return nil
 	}
 	if err := b.store.PutAddresses(ctx, a, entry); err != nil {
@@ -99,8 +100,10 @@ func (b *Book) put(ctx context.Context, a commit.Author, entry []byte) error {
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.entries[a] = entry; entry == nil {
+	if entry == nil {
 		delete(b.entries, a)
+	} else {
+		b.entries[a] = entry
 	}
 	return nil
 }

@@ -192,8 +192,10 @@ func (cl *Client) requestOnce(ctx context.Context, d Original, keeper peer.AddrI
 	if !cl.o.Online() {
 		return keep.Reply{}, docerr.ErrOffline
 	}
-	if err := redial.Dial(ctx, h, keeper); err != nil && redial.Direct(ctx, h, keeper.ID) != nil || !redial.Connected(h, keeper.ID) {
-		return keep.Reply{}, fmt.Errorf("%w: %w", docerr.ErrUnreachable, cmp.Or(err, errors.New("the connection has closed")))
+	dialErr := redial.Dial(ctx, h, keeper)
+	undialled := dialErr != nil && redial.Direct(ctx, h, keeper.ID) != nil
+	if undialled || !redial.Connected(h, keeper.ID) {
+		return keep.Reply{}, fmt.Errorf("%w: %w", docerr.ErrUnreachable, cmp.Or(dialErr, errors.New("the connection has closed")))
 	}
 	var reply keep.Reply
 	err := redial.Across(ctx, h, keeper.ID, func() (err error) { reply, err = cl.requestConnected(ctx, d, keeper, q); return err })

@@ -170,8 +170,10 @@ func (cl *Client) deliver(ctx context.Context, x keep.Notice) error {
 	}
 	_, err = cl.request(ctx, d, roster.AddrInfo(x.Keeper, addrs), x.Kind, heads)
 	if refused, ok := errors.AsType[Refusal](err); ok {
-		if final := []keep.Status{keep.Dropped, keep.NotGranted, keep.NotMember}; x.Kind == keep.Dismiss && keep.Status(refused) != keep.Failed ||
-			slices.Contains(final, keep.Status(refused)) {
+		status := keep.Status(refused)
+		dismissed := x.Kind == keep.Dismiss && status != keep.Failed
+		final := status == keep.Dropped || status == keep.NotGranted || status == keep.NotMember
+		if dismissed || final {
 			err = nil
 		}
 	}

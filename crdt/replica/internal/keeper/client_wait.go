@@ -38,7 +38,8 @@ func (cl *Client) awaitKeepers(ctx context.Context, d Original) ([]peer.AddrInfo
 		for _, x := range due {
 			err := cl.inquire(ctx, d, x)
 			_, refused := errors.AsType[Refusal](err)
-			failures, final = errors.Join(failures, err), final && (refused || errors.Is(err, docerr.ErrOffline))
+			failures = errors.Join(failures, err)
+			final = final && (refused || errors.Is(err, docerr.ErrOffline))
 		}
 		if final || !backoff.Sleep(ctx, pause) {
 			return nil, errors.Join(failures, ctx.Err())
@@ -118,7 +119,8 @@ func (cl *Client) checkKeeper(ctx context.Context, d Original, keeper peer.AddrI
 		if store := cl.o.Attachments; store == nil || !store.Holds(ctx, x.Root) {
 			continue
 		}
-		if unsent = errUnsent; x.Status != keep.Pending {
+		unsent = errUnsent
+		if x.Status != keep.Pending {
 			return fmt.Errorf("it has the edits, but not an attachment: %w", Refusal(x.Status))
 		}
 	}

@@ -134,7 +134,8 @@ func (k *Server) takeDue(ticked bool) map[Copy]struct{} {
 	due := k.due
 	if ticked || k.arrived {
 		for d := range k.unfinished {
-			due[d], k.fetchingOf(d).retry = struct{}{}, time.Now()
+			due[d] = struct{}{}
+			k.fetchingOf(d).retry = time.Now()
 		}
 	}
 	k.due, k.arrived = make(map[Copy]struct{}), false

@@ -68,7 +68,8 @@ func (k *Server) count(p peer.ID, by int) int {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	n := k.requests[p] + by
-	if k.requests[p] = n; n == 0 {
+	k.requests[p] = n
+	if n == 0 {
 		delete(k.requests, p)
 	}
 	return n
@@ -92,13 +93,15 @@ func (k *Server) answer(ctx context.Context, q *request) (_ keep.Reply, err erro
 			d, s = k.decide(ctx, q, proof)
 		}
 	}
-	switch k.countRefusal(s); {
+	k.countRefusal(s)
+	switch {
 	case s == keep.OK && q.Kind == keep.Inquire:
 		return keep.Reply{Card: commit.NewCard(k.o.Key, commit.Person{}).String()}, nil
 	case s != keep.OK || q.Kind == keep.Dismiss:
 		return keep.Reply{Status: s}, nil
 	}
-	if s = k.storeHeads(ctx, d, q); s != keep.OK || q.Kind != keep.Await {
+	s = k.storeHeads(ctx, d, q)
+	if s != keep.OK || q.Kind != keep.Await {
 		return keep.Reply{Status: s}, nil
 	}
 	return k.awaitAttachments(ctx, d), nil
@@ -109,7 +112,8 @@ func (k *Server) answer(ctx context.Context, q *request) (_ keep.Reply, err erro
 func (k *Server) withoutProof(ctx context.Context, q *request) Copy {
 	a, ok := k.ledger.Account(q.Doc)
 	d := k.docs.Find(q.Doc)
-	if !ok || d == nil || !k.ledger.Serves(a.Owner) || q.Kind != keep.Offer && q.Kind != keep.Await {
+	routine := q.Kind == keep.Offer || q.Kind == keep.Await
+	if !routine || !ok || d == nil || !k.ledger.Serves(a.Owner) {
 		return nil
 	}
 	members, _ := read(ctx, d, func(core *crdt.Doc) bool { return min(core.Role(q.asker), core.Role(k.self)) > commit.None })
@@ -193,7 +197,9 @@ func (k *Server) decide(ctx context.Context, q *request, proof *keep.Proof) (Cop
 		return nil, k.ledger.Room(owner, 0)
 	case q.Kind == keep.Inquire:
 		return nil, k.ledger.Room(owner, keep.DocSize+int64(proof.First.Size()))
-	case !granted || !kept && (!me.Keeper || k.docs.Find(q.Doc) != nil && keep.HadKeys(proof.Blocks, k.self)):
+	case !granted, !kept && !me.Keeper:
+		return nil, keep.NotGranted
+	case !kept && k.docs.Find(q.Doc) != nil && keep.HadKeys(proof.Blocks, k.self):
 		return nil, keep.NotGranted
 	case k.ledger.Dropped(q.Doc) && (q.Kind != keep.Add || proof.Role(q.asker) < commit.Manage):
 		return nil, keep.Dropped

@@ -105,7 +105,8 @@ func (k *Server) claimFetches(d Copy, owner commit.Author, lacks []keep.Lack, at
 		if a != nil {
 			attempts[x.Root] = a
 		}
-		if x.Status == keep.Pending && (a == nil || a.state == fetchEnded && attended && a.began.Before(k.fetchingOf(d).retry)) {
+		again := a != nil && a.state == fetchEnded && attended && a.began.Before(k.fetchingOf(d).retry)
+		if x.Status == keep.Pending && (a == nil || again) {
 			roots = append(roots, x.Root)
 		}
 	}
@@ -115,7 +116,8 @@ func (k *Server) claimFetches(d Copy, owner commit.Author, lacks []keep.Lack, at
 		attempts[root] = &fetchAttempt{fetchRunning, time.Now()}
 		k.fetches[owner]++
 	}
-	if k.fetchingOf(d).attempts = attempts; len(lacks) > 0 {
+	k.fetchingOf(d).attempts = attempts
+	if len(lacks) > 0 {
 		k.unfinished[d] = struct{}{}
 	}
 	return roots
@@ -153,7 +155,8 @@ func (k *Server) reserve(ctx context.Context, d Copy, root cid.Cid, size int64) 
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrKeeperFailed, err)
 	}
-	if k.countRefusal(s); s != keep.OK {
+	k.countRefusal(s)
+	if s != keep.OK {
 		k.o.Logger.Warn("keeper refuses attachment", "doc", d.ID(), "bytes", size, "err", Refusal(s))
 		return Refusal(s)
 	}
@@ -180,7 +183,8 @@ func (k *Server) endFetch(d Copy, owner commit.Author, root cid.Cid, err error) 
 			k.due[other] = struct{}{}
 		}
 	}
-	if k.fetches[owner]--; k.fetches[owner] == 0 {
+	k.fetches[owner]--
+	if k.fetches[owner] == 0 {
 		delete(k.fetches, owner)
 	}
 	k.due[d] = struct{}{}

@@ -137,7 +137,7 @@ func (l *Device) Members(ctx context.Context) (roster.List, error) {
 func (l *Device) Unlink(ctx context.Context, device commit.Author, remove func(stray func(crdt.Device) bool) error) error {
 	return l.withIndex(ctx, func(x *index) error {
 		switch {
-		case x == nil || !x.members.Has(device) && !x.isUnlinked(device):
+		case x == nil, !x.members.Has(device) && !x.isUnlinked(device):
 			return fmt.Errorf("it is not linked: %w", crdt.ErrMember)
 		case device == l.self:
 			return l.leaveLink(ctx)

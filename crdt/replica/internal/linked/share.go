@@ -164,7 +164,8 @@ func (x *index) amend(core *crdt.Doc, amend func(crdt.Amendment) error) error {
 	for _, other := range x.linked() {
 		device := other.Card.Device
 		// A device that a manager or a recovery has removed may be stolen, and stays out.
-		welcome := !former.Has(device) || listed[device.String()] == false && !members.Has(device)
+		relinked := listed[device.String()] == false && !members.Has(device)
+		welcome := relinked || !former.Has(device)
 		card, ok := x.card(me.Card.Person, device)
 		if g := (commit.Grant{Card: card, Role: min(me.Role, commit.Manage)}); ok && welcome && !roster.Revives(core, g) {
 			grants = append(grants, g)

@@ -71,7 +71,8 @@ func (l *Device) Run(ctx context.Context) {
 		var again <-chan time.Time
 		if err := l.inTurn(ctx, func() error { return f.pass(ctx) }); err != nil && ctx.Err() == nil {
 			l.o.Logger.Debug("follow linked devices", "err", err)
-			again, pause = time.After(retry.Jitter(pause)), backoff.Delay(pause, followRetryMax, 1)
+			again = time.After(retry.Jitter(pause))
+			pause = backoff.Delay(pause, followRetryMax, 1)
 		} else {
 			pause = followRetryMin
 		}
@@ -143,8 +144,10 @@ func (f *follower) changes(ctx context.Context) (changed map[commit.ID]bool, due
 func (f *follower) fetchAll(ctx context.Context, x *index) (failed error) {
 	l := f.device
 	if f.followed == nil {
-		if f.followed, failed = l.o.Store.Followed(ctx); failed != nil {
-			return failed
+		followed, err := l.o.Store.Followed(ctx)
+		f.followed = followed
+		if err != nil {
+			return err
 		}
 	}
 	docs := x.content.at(keyDocs)
@@ -160,7 +163,8 @@ func (f *follower) fetchAll(ctx context.Context, x *index) (failed error) {
 		if err == nil {
 			err = l.o.Store.SetFollowed(ctx, id)
 		}
-		f.followed[id], failed = err == nil, cmp.Or(failed, err)
+		f.followed[id] = err == nil
+		failed = cmp.Or(failed, err)
 	}
 	return failed
 }
@@ -195,7 +199,8 @@ func (f *follower) fetch(ctx context.Context, x *index, keepers roster.List, id 
 // move follows the other devices to the index that has replaced x.
 func (f *follower) move(ctx context.Context, x *index, next commit.ID) error {
 	l := f.device
-	if d := l.o.Docs.Find(next); d != nil && !l.IsIndex(next) || next == x.doc.ID() {
+	ordinary := l.o.Docs.Find(next) != nil && !l.IsIndex(next)
+	if ordinary || next == x.doc.ID() {
 		return fmt.Errorf("follow index %s: it is not a new index", next)
 	}
 	if err := l.hide(ctx, next); err != nil {

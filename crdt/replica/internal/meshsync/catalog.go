@@ -182,7 +182,8 @@ func (d *Doc) Update(core *crdt.Doc, tip store.Tip, amended bool) {
 	}
 	if x.table.Summary(d.id) != summary {
 		x.table.SetSummary(d.id, summary)
-		if x.unsaved[d] = true; members != nil {
+		x.unsaved[d] = true
+		if members != nil {
 			defer d.mesh.o.MembersChanged()
 		}
 	}

@@ -57,7 +57,8 @@ type fruitless struct {
 
 // covers reports whether another pull would be fruitless too. A peer without the document cares only for its members.
 func (f fruitless) covers(now mesh.Difference, circle *mesh.Circle) bool {
-	return f.Difference == now || f.Theirs == (wire.Digest{}) && now.Theirs == f.Theirs && f.circle == circle
+	stillLacks := f.Theirs == (wire.Digest{}) && now.Theirs == f.Theirs
+	return f.Difference == now || (stillLacks && f.circle == circle)
 }
 
 func (c *comparison) follows(now time.Time) bool { return now.Before(c.followed) }
@@ -84,12 +85,15 @@ func (m *Mesh) compareDue(neighbours map[commit.Author]bool) time.Time {
 		if p.protected && !neighbours[a] {
 			p.protected, changed[p.id] = false, false
 		} else if !p.protected && neighbours[a] && protected < mesh.ConnectionsMax {
-			p.protected, changed[p.id], protected = true, true, protected+1
+			p.protected, changed[p.id] = true, true
+			protected++
 		}
 		switch {
 		case !neighbours[a] || p.comparing:
 		case !p.due.After(now):
-			p.comparing, p.due, due = true, now.Add(retry.Jitter(m.o.Interval)), append(due, p)
+			p.comparing = true
+			p.due = now.Add(retry.Jitter(m.o.Interval))
+			due = append(due, p)
 		case p.due.Before(next):
 			next = p.due
 		}
@@ -115,7 +119,8 @@ func (m *Mesh) compared(p *partner, err error) {
 	defer s.mu.Unlock()
 	defer notify.Send(s.wake)
 	p.silent = errors.Is(err, network.ErrReset)
-	if p.comparing = false; err == nil {
+	p.comparing = false
+	if err == nil {
 		p.failures = 0
 		return
 	}
@@ -211,7 +216,8 @@ func (m *Mesh) noteFruitless(p *partner, d *Doc, seen mesh.Difference, err error
 func (m *Mesh) retryFruitless(p *partner) {
 	var id commit.ID
 	m.partners.mu.Lock()
-	if p.rounds++; p.rounds%retryRounds == 0 {
+	p.rounds++
+	if p.rounds%retryRounds == 0 {
 		for id = range p.fruitless {
 			break
 		}
@@ -252,7 +258,8 @@ func (m *Mesh) AnswerCompare(st *stream.Stream, from peer.ID, request []byte) er
 	status, member := wire.OK, false
 	answer := consult(m, func(t *mesh.Table) wire.Comparison {
 		c, listed := t.Answer(a, buckets)
-		if member = t.Knows(a); !listed {
+		member = t.Knows(a)
+		if !listed {
 			status = wire.Unclear
 		}
 		return c

@@ -67,7 +67,8 @@ func (d *Doc) Spread(from peer.ID, commits []block.Block, heads []crdt.Head) {
 	if from == "" && len(audience) < min(circle.Len(), mesh.Degree) {
 		m.DialSoon(circle)
 	}
-	if audience = slices.DeleteFunc(audience, func(p *partner) bool { return p.id == from }); len(audience) == 0 {
+	audience = slices.DeleteFunc(audience, func(p *partner) bool { return p.id == from })
+	if len(audience) == 0 {
 		return
 	}
 	fresh := make(map[commit.ID]bool, len(commits))
@@ -117,8 +118,13 @@ func (m *Mesh) post(p *partner, frame []byte, probe bool) {
 		p.due = time.Time{}
 		notify.Send(s.wake)
 	}
-	write, probe := !p.feed.busy, probe && !p.feed.probing
-	p.feed.busy, p.feed.probing, s.spoken = true, p.feed.probing || probe, time.Now()
+	write := !p.feed.busy
+	p.feed.busy = true
+	probe = probe && !p.feed.probing
+	if probe {
+		p.feed.probing = true
+	}
+	s.spoken = time.Now()
 	s.mu.Unlock()
 	if write && !m.o.Lingering(func(ctx context.Context) { m.feeding(ctx, p) }) {
 		s.mu.Lock()
@@ -278,7 +284,8 @@ func (d *Doc) hearNews(ctx context.Context, from peer.ID, news wire.News) {
 	heads := store.IDs(news.Heads)
 	var has bool
 	err := d.local.GuardPeer(ctx, from, func(ctx context.Context) (err error) {
-		if has, err = d.local.Has(ctx, heads...); err != nil || has || len(news.Blocks) == 0 {
+		has, err = d.local.Has(ctx, heads...)
+		if err != nil || has || len(news.Blocks) == 0 {
 			return err
 		}
 		if _, err = d.local.Receive(ctx, from, news.Blocks, news.Heads); err == nil {

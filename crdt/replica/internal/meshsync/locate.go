@@ -105,8 +105,10 @@ func (m *Mesh) locate(ctx context.Context, dial mesh.Dial) error {
 	ctx, cancel := context.WithTimeout(ctx, searchTimeout)
 	defer cancel()
 	try := func(addrs []ma.Multiaddr) bool {
-		if addrs = slices.DeleteFunc(addrs, func(a ma.Multiaddr) bool { return slices.ContainsFunc(tried, a.Equal) }); len(addrs) > 0 {
-			tried, err = append(tried, addrs...), m.o.Locator.Dial(ctx, peer.AddrInfo{ID: p, Addrs: addrs}, shares)
+		addrs = slices.DeleteFunc(addrs, func(a ma.Multiaddr) bool { return slices.ContainsFunc(tried, a.Equal) })
+		if len(addrs) > 0 {
+			tried = append(tried, addrs...)
+			err = m.o.Locator.Dial(ctx, peer.AddrInfo{ID: p, Addrs: addrs}, shares)
 		}
 		return redial.Connected(m.o.Host, p)
 	}

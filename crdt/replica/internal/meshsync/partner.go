@@ -113,7 +113,8 @@ func (s *partners) audience(c *mesh.Circle, everyone bool) (list []*partner) {
 	now, chosen := time.Now(), len(list)
 	for _, wanted := range []bool{true, false} {
 		for a, p := range s.all {
-			if len(list) < audienceMax && p.follows(now) == wanted && (wanted || everyone) && c.Has(a) && !slices.Contains(list[:chosen], p) {
+			eligible := p.follows(now) == wanted && (wanted || everyone)
+			if eligible && len(list) < audienceMax && c.Has(a) && !slices.Contains(list[:chosen], p) {
 				list = append(list, p)
 			}
 		}
@@ -195,7 +196,8 @@ func (m *Mesh) muster() map[commit.Author]bool {
 	var ids []peer.ID
 	for _, id := range h.Network().Peers() {
 		if a, err := roster.Device(id); err == nil && m.Knows(a) && redial.Connected(h, id) {
-			online[a], ids = true, append(ids, id)
+			online[a] = true
+			ids = append(ids, id)
 		}
 	}
 	s := &m.partners
@@ -298,10 +300,14 @@ func (d *Doc) runErrand(ctx context.Context, from peer.ID, e errand) error {
 	if e.seen.Theirs != (wire.Digest{}) && e.seen.Theirs == d.print() {
 		return nil
 	}
-	if has, err := d.local.Has(ctx, e.heads...); err != nil || len(e.heads) > 0 && has {
+	has, err := d.local.Has(ctx, e.heads...)
+	if err != nil {
 		return err
 	}
-	_, err := d.local.Pull(NoDial(ctx), from)
+	if len(e.heads) > 0 && has {
+		return nil
+	}
+	_, err = d.local.Pull(NoDial(ctx), from)
 	return err
 }
 

@@ -56,7 +56,8 @@ func (p *Packer) Pack(ctx context.Context, t store.Tip, ids []commit.ID) error {
 		if err != nil {
 			return err
 		}
-		if heads = slices.DeleteFunc(heads, func(h crdt.Head) bool { return sent[h.ID] }); len(heads) == 0 {
+		heads = slices.DeleteFunc(heads, func(h crdt.Head) bool { return sent[h.ID] })
+		if len(heads) == 0 {
 			continue // the heads of a later mark prove these commits
 		}
 		for _, h := range heads {
@@ -90,7 +91,9 @@ func (p *Packer) section(ctx context.Context, heads []crdt.Head, numbers []uint6
 			held, size = rest, size-SizeOf(s)
 			due = min(size+SplitSize, wire.SectionSizeMax)
 		}
-		if held, size = append(held, b), size+b.Size()+wire.BlockSize; size > wire.SectionSizeMax {
+		held = append(held, b)
+		size += b.Size() + wire.BlockSize
+		if size > wire.SectionSizeMax {
 			return fmt.Errorf("pack more than %d bytes without a signature: %w; restore the backup again, or import a new export", wire.SectionSizeMax, wire.ErrLimit)
 		}
 		return nil

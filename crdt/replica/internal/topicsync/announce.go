@@ -212,8 +212,11 @@ func (d *Doc) hear(ctx context.Context, m Message) error {
 		}
 		return len(a.Heads) == wire.HeadsMax && a.Commits > uint64(core.Recent())
 	})
-	if err != nil || len(missing) == 0 && !more {
+	if err != nil {
 		return err
+	}
+	if len(missing) == 0 && !more {
+		return nil
 	}
 	forwarded := wire.Sealed(m.Data)
 	d.call(call{from: m.Via, heads: missing, quiet: forwarded})

@@ -86,7 +86,8 @@ func (d *Doc) pulling(ctx context.Context, topic Topic) {
 // answer pulls from a peer what is still missing.
 func (d *Doc) answer(ctx context.Context, c call) {
 	has, err := d.local.Has(ctx, c.heads...)
-	if err != nil || len(c.heads) > 0 && has {
+	satisfied := len(c.heads) > 0 && has
+	if err != nil || satisfied {
 		return
 	}
 	if !c.deferred && d.awaitsProof(ctx, c.from) {
