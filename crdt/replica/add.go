@@ -17,12 +17,12 @@ import (
 // purgeTimeout is how long a document that comes back waits for the purge of its earlier self.
 const purgeTimeout = 30 * time.Second
 
-var errLeaving = errors.New("the document is still being deleted")
+var errPurging = errors.New("the document is still being deleted")
 
 // ensure returns the document with this ID. If there is none, it creates one with the name and the
 // history, atomically: on disk, then in memory.
 func (r *Replica) ensure(ctx context.Context, id commit.ID, name string, h store.History) (d *Doc, created bool, err error) {
-	err = retry.Do(ctx, purgeTimeout, func(err error) bool { return errors.Is(err, errLeaving) }, func() (err error) {
+	err = retry.Do(ctx, purgeTimeout, func(err error) bool { return errors.Is(err, errPurging) }, func() (err error) {
 		d, created, err = r.ensureOnce(ctx, id, name, h)
 		return err
 	})
@@ -33,11 +33,11 @@ func (r *Replica) ensure(ctx context.Context, id commit.ID, name string, h store
 }
 
 func (r *Replica) ensureOnce(ctx context.Context, id commit.ID, name string, h store.History) (d *Doc, created bool, err error) {
-	if err := r.change.Take(ctx); err != nil { // across I/O: names are taken one after the other
+	if err := r.docsLock.Take(ctx); err != nil { // across I/O: names are taken one after the other
 		return nil, false, err
 	}
-	defer r.change.Unlock()
-	if d, err := r.vacancyFor(id, name, h.Private); d != nil || err != nil {
+	defer r.docsLock.Unlock()
+	if d, err := r.findOrCheckVacancy(id, name, h.Private); d != nil || err != nil {
 		return d, false, err
 	}
 	if err := ctx.Err(); err != nil {
@@ -60,8 +60,8 @@ func (r *Replica) ensureOnce(ctx context.Context, id commit.ID, name string, h s
 	return d, true, nil
 }
 
-// vacancyFor returns the document with this ID, or else checks that one can be added under the name.
-func (r *Replica) vacancyFor(id commit.ID, name string, private bool) (*Doc, error) {
+// findOrCheckVacancy returns the document with this ID, or else checks that one can be added under the name.
+func (r *Replica) findOrCheckVacancy(id commit.ID, name string, private bool) (*Doc, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if err := r.alive(); err != nil {
@@ -76,8 +76,8 @@ func (r *Replica) vacancyFor(id commit.ID, name string, private bool) (*Doc, err
 	if other := r.names[name]; other != nil {
 		return nil, fmt.Errorf("another document, %s, has that name: %w", other.id, ErrName)
 	}
-	if _, ok := r.leaving[id]; ok {
-		return nil, fmt.Errorf("%w: %w", errLeaving, ErrName)
+	if _, ok := r.purging[id]; ok {
+		return nil, fmt.Errorf("%w: %w", errPurging, ErrName)
 	}
 	if private && len(r.private) >= PrivateDocsMax {
 		return nil, fmt.Errorf("the limit is %d private documents: %w", PrivateDocsMax, ErrFull)
@@ -109,7 +109,7 @@ func (r *Replica) freeName(name string, id commit.ID) string {
 	const idSuffixSize = 8 // characters
 	text := id.String()
 	for _, name := range []string{name, name + "-" + text[len(text)-idSuffixSize:]} {
-		if _, err := r.vacancyFor(id, name, true); !errors.Is(err, ErrName) {
+		if _, err := r.findOrCheckVacancy(id, name, true); !errors.Is(err, ErrName) {
 			return name
 		}
 	}
@@ -131,10 +131,10 @@ func (r *Replica) obtain(ctx context.Context, id commit.ID, name string, fill fu
 	case err == nil:
 		return d, nil
 	case !created:
-	case errors.Is(err, errUnvouched), errors.Is(err, crdt.ErrVersion):
+	case errors.Is(err, errStaleBase), errors.Is(err, crdt.ErrVersion):
 		err = errors.Join(err, r.forget(ctx, d))
 	default:
-		r.dismissUnbegun(ctx, d)
+		r.forgetIfEmpty(ctx, d)
 		if !d.forgotten() {
 			err = fmt.Errorf("%w; the local copy may be incomplete: try again", err)
 		}

@@ -44,7 +44,7 @@ func (d *Doc) requestPrivate(ctx context.Context, signer ed25519.PrivateKey, to 
 		return st, status, err
 	}
 	st.Release()
-	if req.Amendments, err = ask(ctx, d, func(s *state) []block.Block { return s.core.Amendments() }); err != nil {
+	if req.Amendments, err = query(ctx, d, func(s *state) []block.Block { return s.core.Amendments() }); err != nil {
 		return nil, 0, err
 	}
 	if len(req.Amendments) == 0 {
@@ -58,7 +58,7 @@ func (d *Doc) requestPrivate(ctx context.Context, signer ed25519.PrivateKey, to 
 		return st, status, err
 	}
 	defer st.Release()
-	return nil, 0, d.hearRemoval(ctx, st, to, self)
+	return nil, 0, d.recordRemoval(ctx, st, to, self)
 }
 
 // mayAsk checks that commits may be named to a peer.
@@ -69,8 +69,8 @@ func (d *Doc) mayAsk(ctx context.Context, p peer.ID) error {
 	return errNoMember
 }
 
-// hearRemoval verifies and records the amendments by which a member refuses this device. It returns the request's error.
-func (d *Doc) hearRemoval(ctx context.Context, st *stream.Stream, from peer.ID, self commit.Author) error {
+// recordRemoval verifies and records the amendments by which a member refuses this device. It returns the request's error.
+func (d *Doc) recordRemoval(ctx context.Context, st *stream.Stream, from peer.ID, self commit.Author) error {
 	data, err := st.Rest(wire.AmendmentsSizeMax)
 	if err != nil {
 		return err
@@ -128,7 +128,7 @@ func unseenOf(s *state, amendments []block.Block) (list []block.Block) {
 
 // respondPrivate is respond for wire.PrivateProtocol. It returns the document if the peer is a member.
 func (r *Replica) respondPrivate(ctx context.Context, st *stream.Stream, from peer.ID) *Doc {
-	defer r.dismiss(from)
+	defer r.releaseServeSlot(from)
 	data, err := st.Rest(wire.PrivateRequestSizeMax)
 	var d *Doc
 	switch {
@@ -171,7 +171,7 @@ func (r *Replica) answerPrivate(ctx context.Context, st *stream.Stream, from pee
 	}
 	ctx, cancel := context.WithDeadline(ctx, st.End)
 	defer cancel()
-	err := d.heed(ctx, from, func(ctx context.Context) error {
+	err := d.guardPeer(ctx, from, func(ctx context.Context) error {
 		if req.Kind == wire.Redeem {
 			return d.redeemCard(ctx, st, from, req.Secret, req.Card)
 		}

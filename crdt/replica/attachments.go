@@ -17,7 +17,7 @@ import (
 // Attachments returns the sorted roots of the attachments that the document's history lists: those of its values,
 // and of earlier values until they are compacted away. It needs no key, and does not load the document.
 func (d *Doc) Attachments(ctx context.Context) ([]cid.Cid, error) {
-	if err := d.enter(ctx); err != nil {
+	if err := d.takeTurn(ctx); err != nil {
 		return nil, fmt.Errorf("list attachments of %s: %w", d.id, err)
 	}
 	defer d.turn.Unlock()

@@ -61,7 +61,7 @@ const (
 	// An older candidate precedes the local horizon, or is excluded by it.
 	older
 	// A private candidate is apart if neither history can be merged with the other or replace it.
-	apart
+	diverged
 )
 
 func (b *candidate) relationTo(local *crdt.Doc) relation {
@@ -91,7 +91,7 @@ func (d *Doc) absorb(ctx context.Context, from peer.ID, b *candidate) (applied i
 	if err := d.saveCheckpoints(ctx, b); err != nil {
 		return 0, err
 	}
-	if err := d.enter(ctx); err != nil {
+	if err := d.takeTurn(ctx); err != nil {
 		return 0, err
 	}
 	defer d.turn.Unlock()
@@ -167,7 +167,7 @@ func (d *Doc) saveCheckpoints(ctx context.Context, b *candidate) error {
 	if packer.SizeOf(wire.Section{Blocks: b.applied}) < packer.SplitSize {
 		return nil
 	}
-	if err := d.enter(ctx); err != nil { // the turn keeps out Forget
+	if err := d.takeTurn(ctx); err != nil { // the turn keeps out Forget
 		return err
 	}
 	defer d.turn.Unlock()
@@ -180,8 +180,8 @@ func (d *Doc) saveCheckpoints(ctx context.Context, b *candidate) error {
 // A horizon of a private document excludes no commit. If one arrives that needs compacted history, the replica
 // fetches that history again from the member who has merged the commit.
 
-// errApart means that two histories of a private document cannot be merged.
-var errApart = fmt.Errorf("the two histories have split before a compaction, and their members differ; "+
+// errDiverged means that two histories of a private document cannot be merged.
+var errDiverged = fmt.Errorf("the two histories have split before a compaction, and their members differ; "+
 	"on the node with the old backup, fork the document to keep its content, forget it, and join again: %w", crdt.ErrBeforeHorizon)
 
 // pullWhole requests a member's whole history, and yields its sections until take returns false.
@@ -265,8 +265,8 @@ func (d *Doc) absorbPrivate(ctx context.Context, from peer.ID, b *candidate, h s
 	switch how {
 	case older:
 		return 0, nil
-	case apart:
-		return 0, errApart
+	case diverged:
+		return 0, errDiverged
 	case overlapping:
 		report, err := d.integrate(ctx, from, h.Blocks, h.Heads)
 		if applied = len(report.Applied); err != nil {
@@ -294,7 +294,7 @@ func (d *Doc) absorbPrivate(ctx context.Context, from peer.ID, b *candidate, h s
 	if h.Base != nil {
 		size += uint64(len(h.Base.Bytes))
 	}
-	if err := d.replica.keeper.Charge(handle{d}, from, size); err != nil {
+	if err := d.replica.keeperServer.Charge(handle{d}, from, size); err != nil {
 		return applied, err
 	}
 	return len(h.Blocks), d.replace(context.WithoutCancel(ctx), tip, h, how) // never half done
@@ -308,7 +308,7 @@ func (d *Doc) withLocal(ctx context.Context, b *candidate, tip store.Tip) (store
 		err = b.apply(blocks, tip.Heads)
 	}
 	if err == nil && lacks(b.core, tip.Heads) {
-		err = errApart
+		err = errDiverged
 	}
 	if err != nil {
 		return store.History{}, fmt.Errorf("merge the history before the horizon: %w", err)
@@ -337,7 +337,7 @@ func (b *candidate) relationToPrivate(local *crdt.Doc) relation {
 	case b.core.Supersedes(local):
 		return newer
 	case slices.ContainsFunc(b.core.LatestAmendments(), func(id commit.ID) bool { return !local.HasAmendment(id) }), b.core.Outranks(local):
-		return apart
+		return diverged
 	}
 	return older
 }

@@ -178,8 +178,8 @@ func (d *Doc) cut(ctx context.Context, s *state, base *crdt.Base) error {
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	s.tip, s.saved = t, saved{}
-	d.note(s)
+	s.tip, s.saved = t, snapshotInfo{}
+	d.noteState(s)
 	return nil
 }
 

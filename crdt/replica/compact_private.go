@@ -25,9 +25,9 @@ const (
 
 // horizonWatch is a private document's progress towards compaction. The document's mu guards it.
 type horizonWatch struct {
-	next   store.Horizon // as on disk, or zero if unread
-	tended uint64        // the end of the log when tend was last scheduled
-	asked  time.Time     // when a keeper last asked for a base
+	next        store.Horizon // as on disk, or zero if unread
+	scheduledAt uint64        // the end of the log when tend was last scheduled
+	asked       time.Time     // when a keeper last asked for a base
 }
 
 // isDue reports whether the wait for a horizon has ended.
@@ -43,7 +43,7 @@ func (d *Doc) CompactNow(ctx context.Context) (Compaction, error) {
 
 // compactPrivate votes, drops the history that is due, and names the next horizon.
 func (d *Doc) compactPrivate(ctx context.Context, now bool) (c Compaction, err error) {
-	next, err := d.advance(ctx, (*change).voteAndName, now)
+	next, err := d.writeAndPickHorizon(ctx, (*change).voteAndName, now)
 	if err != nil {
 		return c, err
 	}
@@ -56,7 +56,7 @@ func (d *Doc) compactPrivate(ctx context.Context, now bool) (c Compaction, err e
 			c.Forgotten, err = d.dropWithMembersBase(ctx)
 		}
 		if err == nil {
-			next, err = d.advance(context.WithoutCancel(ctx), flush, false)
+			next, err = d.writeAndPickHorizon(context.WithoutCancel(ctx), flush, false)
 		}
 		if err != nil {
 			return c, err
@@ -121,14 +121,14 @@ func (c *change) voteAndName() error {
 	return cmp.Or(err, c.supply())
 }
 
-// advance runs op, and returns the horizon to compact at next, or zero. That is the one that has waited longest, so that
+// writeAndPickHorizon runs op, and returns the horizon to compact at next, or zero. That is the one that has waited longest, so that
 // frequent horizons do not put compaction off for ever; or else the newest.
-func (d *Doc) advance(ctx context.Context, op operation, newest bool) (next store.Horizon, err error) {
-	if err := d.enter(ctx); err != nil {
+func (d *Doc) writeAndPickHorizon(ctx context.Context, op operation, newest bool) (next store.Horizon, err error) {
+	if err := d.takeTurn(ctx); err != nil {
 		return next, err
 	}
 	defer d.turn.Unlock()
-	if _, err := d.step(ctx, op); err != nil {
+	if _, err := d.writeInTurn(ctx, op); err != nil {
 		return next, err
 	}
 	ctx = context.WithoutCancel(ctx)
@@ -215,8 +215,8 @@ func (d *Doc) fetchBase(ctx context.Context, from peer.ID) (base *crdt.Base, err
 	return base, err
 }
 
-// tendSoon schedules tend if a write has left something to do for a horizon. mu is held.
-func (d *Doc) tendSoon(s *state) {
+// maintainHorizonSoon schedules tend if a write has left something to do for a horizon. mu is held.
+func (d *Doc) maintainHorizonSoon(s *state) {
 	w, core := &d.horizon, s.core
 	at, _ := core.Horizon()
 	_, awaited, _ := core.Pending()
@@ -224,21 +224,21 @@ func (d *Doc) tendSoon(s *state) {
 	unseen := !waits && hasHistory(core, at)
 	due := waits && d.replica.isDue(w.next) && time.Since(w.asked) >= baseRetryTime && d.IsKeeper()
 	hasWork := unseen || due || slices.Contains(awaited, d.replica.author)
-	if !hasWork || w.tended == s.tip.End {
+	if !hasWork || w.scheduledAt == s.tip.End {
 		return
 	}
-	if !d.replica.background(func(ctx context.Context) { d.tend(ctx, due || unseen) }) {
+	if !d.replica.background(func(ctx context.Context) { d.maintainHorizon(ctx, due || unseen) }) {
 		return
 	}
-	w.tended = s.tip.End
+	w.scheduledAt = s.tip.End
 	if due {
 		w.asked = time.Now()
 	}
 }
 
-// tend votes and starts the wait. A keeper also compacts, as it has no user to ask for that.
-func (d *Doc) tend(ctx context.Context, mayCompact bool) {
-	next, err := d.advance(ctx, (*change).vote, false)
+// maintainHorizon votes and starts the wait. A keeper also compacts, as it has no user to ask for that.
+func (d *Doc) maintainHorizon(ctx context.Context, mayCompact bool) {
+	next, err := d.writeAndPickHorizon(ctx, (*change).vote, false)
 	if err == nil && mayCompact && d.replica.isDue(next) && d.IsKeeper() {
 		_, err = d.Compact(ctx)
 	}

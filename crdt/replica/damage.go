@@ -40,10 +40,10 @@ type DamagedError struct {
 }
 
 func (e *DamagedError) Error() string {
-	return fmt.Sprintf("document %s is damaged: %v: %s", e.called(), e.Cause, e.Remedy)
+	return fmt.Sprintf("document %s is damaged: %v: %s", e.displayName(), e.Cause, e.Remedy)
 }
 
-func (e *DamagedError) called() string {
+func (e *DamagedError) displayName() string {
 	if e.Name != "" {
 		return e.Name
 	}
@@ -60,17 +60,17 @@ type health struct {
 	suspect bool          // the snapshot on disk may be why
 	damage  *DamagedError // why it cannot be used, or nil
 	partial *DamagedError // why something cannot be done with it, or nil
-	shunned []peer.ID     // peers whose messages made it crash
+	ignored []peer.ID     // peers whose messages made it crash
 }
 
-// errShunned means a message that is not looked at.
-var errShunned = errors.New("ignoring this peer's commits: data from it or from other peers made the document panic")
+// errPeerIgnored means a message that is not looked at.
+var errPeerIgnored = errors.New("ignoring this peer's commits: data from it or from other peers made the document panic")
 
-// hears reports whether messages of a peer are looked at.
-func (h *health) hears(p peer.ID) bool {
+// acceptsFrom reports whether messages of a peer are looked at.
+func (h *health) acceptsFrom(p peer.ID) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return len(h.shunned) < crashesMax && !slices.Contains(h.shunned, p)
+	return len(h.ignored) < crashesMax && !slices.Contains(h.ignored, p)
 }
 
 // broken is why the document cannot be used, or nil.
@@ -83,8 +83,8 @@ func (h *health) broken() error {
 	return h.damage
 }
 
-// suspects tells, once, whether the snapshot on disk may be why the document crashed.
-func (h *health) suspects() bool {
+// takeSuspect tells, once, whether the snapshot on disk may be why the document crashed.
+func (h *health) takeSuspect() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	was := h.suspect
@@ -92,11 +92,11 @@ func (h *health) suspects() bool {
 	return was
 }
 
-// heal forgets what has gone wrong, except that the snapshot may be why.
-func (h *health) heal() {
+// reset forgets what has gone wrong, except that the snapshot may be why.
+func (h *health) reset() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.crashes, h.suspect, h.damage, h.partial, h.shunned = 0, true, nil, nil, nil
+	h.crashes, h.suspect, h.damage, h.partial, h.ignored = 0, true, nil, nil, nil
 }
 
 // Damage returns a *[DamagedError] if some or all operations on the document fail, and
@@ -117,15 +117,15 @@ func (d *Doc) Damage() error {
 // Rebuild clears any damage, recomputes the document from its commits on disk, and accepts
 // commits from all peers again.
 func (d *Doc) Rebuild(ctx context.Context) error {
-	if err := d.enter(ctx); err != nil {
+	if err := d.takeTurn(ctx); err != nil {
 		return fmt.Errorf("rebuild document %s: %w", d.id, err)
 	}
 	defer d.turn.Unlock()
 	ctx = context.WithoutCancel(ctx)
-	if d.edited() {
-		_, _ = d.step(ctx, flush) // whoever made the edits is told
+	if d.hasPendingEdits() {
+		_, _ = d.writeInTurn(ctx, flush) // whoever made the edits is told
 	}
-	d.health.heal()
+	d.health.reset()
 	d.mu.Lock()
 	d.drop(ErrDamaged)
 	d.mu.Unlock()
@@ -136,26 +136,26 @@ func (d *Doc) Rebuild(ctx context.Context) error {
 	return nil
 }
 
-// edited reports whether there are edits that are not on disk.
-func (d *Doc) edited() bool {
+// hasPendingEdits reports whether there are edits that are not on disk.
+func (d *Doc) hasPendingEdits() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.state != nil && d.state.group != nil
 }
 
-// blamed is the key of the peer on whose behalf something is done, "" for an archive. It is to blame if that
+// blamedPeerKey is the key of the peer on whose behalf something is done, "" for an archive. It is to blame if that
 // panics, and not the state in memory.
-type blamed struct{}
+type blamedPeerKey struct{}
 
-// heed calls f for a message of a peer. If that panics, here or anywhere below, it is the last one.
-func (d *Doc) heed(ctx context.Context, from peer.ID, f func(context.Context) error) error {
-	if !d.health.hears(from) {
-		return errShunned
+// guardPeer calls f for a message of a peer. If that panics, here or anywhere below, it is the last one.
+func (d *Doc) guardPeer(ctx context.Context, from peer.ID, f func(context.Context) error) error {
+	if !d.health.acceptsFrom(from) {
+		return errPeerIgnored
 	}
-	ctx = context.WithValue(ctx, blamed{}, from)
+	ctx = context.WithValue(ctx, blamedPeerKey{}, from)
 	c, err := callback.Recover(func() error { return f(ctx) })
 	if c != nil {
-		return d.suffer(ctx, onlyTry, c)
+		return d.recordPanic(ctx, onlyTry, c)
 	}
 	return err
 }
@@ -180,32 +180,32 @@ func (d *Doc) guard(ctx context.Context, s *state, n attempt, f func() error) (c
 	if c == nil {
 		return false, err
 	}
-	err = d.suffer(ctx, n, c)
+	err = d.recordPanic(ctx, n, c)
 	if d.state == s {
 		d.drop(err)
 	}
 	return true, err
 }
 
-// suffer notes a panic of the document's code, and returns the error that says so.
-func (d *Doc) suffer(ctx context.Context, n attempt, c *callback.Panic) *DamagedError {
+// recordPanic notes a panic of the document's code, and returns the error that says so.
+func (d *Doc) recordPanic(ctx context.Context, n attempt, c *callback.Panic) *DamagedError {
 	h := &d.health
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	e := &DamagedError{Doc: d.id, Name: d.name, Cause: c, Remedy: "it will be rebuilt from its commits: try again"}
 	h.suspect = true
-	from, ok := ctx.Value(blamed{}).(peer.ID)
+	from, ok := ctx.Value(blamedPeerKey{}).(peer.ID)
 	switch {
 	case ok && n == firstTry:
 	case ok && from == "":
 		e.Remedy = archiveRemedy
 	case ok:
-		if !slices.Contains(h.shunned, from) {
-			h.shunned = append(h.shunned, from)
+		if !slices.Contains(h.ignored, from) {
+			h.ignored = append(h.ignored, from)
 		}
-		e.Remedy = fmt.Sprintf("commits from peer %s are now ignored; try a newer p2pnode, or %s", from, d.rebuilds())
-		if len(h.shunned) >= crashesMax {
-			e.Remedy = "commits from all peers are now ignored; try a newer p2pnode, or " + d.rebuilds()
+		e.Remedy = fmt.Sprintf("commits from peer %s are now ignored; try a newer p2pnode, or %s", from, d.rebuildAdvice())
+		if len(h.ignored) >= crashesMax {
+			e.Remedy = "commits from all peers are now ignored; try a newer p2pnode, or " + d.rebuildAdvice()
 		}
 		h.partial = e
 	case n == secondTry:
@@ -218,7 +218,7 @@ func (d *Doc) suffer(ctx context.Context, n attempt, c *callback.Panic) *Damaged
 		h.last = now
 		h.crashes++
 		if h.crashes >= crashesMax {
-			e.Remedy = d.rebuilds()
+			e.Remedy = d.rebuildAdvice()
 			h.damage = e
 		}
 	}
@@ -226,12 +226,12 @@ func (d *Doc) suffer(ctx context.Context, n attempt, c *callback.Panic) *Damaged
 	return e
 }
 
-// complain notes a panic that concerns a copy of the document alone.
-func (d *Doc) complain(c *callback.Panic) error {
+// recordCopyPanic notes a panic that concerns a copy of the document alone.
+func (d *Doc) recordCopyPanic(c *callback.Panic) error {
 	h := &d.health
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	e := &DamagedError{Doc: d.id, Name: d.name, Cause: c, Remedy: "only this read fails; try a newer p2pnode, or " + d.rebuilds()}
+	e := &DamagedError{Doc: d.id, Name: d.name, Cause: c, Remedy: "only this read fails; try a newer p2pnode, or " + d.rebuildAdvice()}
 	if h.partial == nil { // else it was said
 		d.replica.log.Error("document crashed", "doc", d.id, "name", d.name, "err", e, "stack", c.Stack())
 	}
@@ -239,12 +239,12 @@ func (d *Doc) complain(c *callback.Panic) error {
 	return e
 }
 
-// condemn notes that the document cannot be computed from what is on disk, until somebody asks for it again.
-func (d *Doc) condemn(cause error) error {
+// markDamaged notes that the document cannot be computed from what is on disk, until somebody asks for it again.
+func (d *Doc) markDamaged(cause error) error {
 	h := &d.health
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	e := &DamagedError{Doc: d.id, Name: d.name, Cause: cause, Remedy: d.rebuilds() + "; if that fails, try a newer p2pnode; other members still have their copies"}
+	e := &DamagedError{Doc: d.id, Name: d.name, Cause: cause, Remedy: d.rebuildAdvice() + "; if that fails, try a newer p2pnode; other members still have their copies"}
 	h.damage = e
 	var c *callback.Panic
 	errors.As(cause, &c)
@@ -252,8 +252,8 @@ func (d *Doc) condemn(cause error) error {
 	return e
 }
 
-// rebuilds is how to have the document rebuilt.
-func (d *Doc) rebuilds() string {
+// rebuildAdvice is how to have the document rebuilt.
+func (d *Doc) rebuildAdvice() string {
 	e := DamagedError{Doc: d.id, Name: d.name}
-	return fmt.Sprintf("run p2pnode doc rebuild %s (Doc.Rebuild in Go) to recompute it from its commits", e.called())
+	return fmt.Sprintf("run p2pnode doc rebuild %s (Doc.Rebuild in Go) to recompute it from its commits", e.displayName())
 }

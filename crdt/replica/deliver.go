@@ -54,7 +54,7 @@ func (d *Doc) WaitDelivered(ctx context.Context, heads ...commit.ID) error {
 
 // ownCommits returns those of the commits that this device has made.
 func (d *Doc) ownCommits(ctx context.Context, ids []commit.ID) ([]commit.ID, error) {
-	return ask(ctx, d, func(s *state) []commit.ID {
+	return query(ctx, d, func(s *state) []commit.ID {
 		return slices.DeleteFunc(slices.Clone(ids), func(id commit.ID) bool { return !wrote(s.core, d.replica.author, id) })
 	})
 }
@@ -69,7 +69,7 @@ func (d *Doc) checkVoided(ctx context.Context, ids []commit.ID) error {
 	if err != nil || len(own) == 0 {
 		return err
 	}
-	return d.past(ctx, func(core *crdt.Doc) error {
+	return d.withCopy(ctx, func(core *crdt.Doc) error {
 		for e, err := range core.Commits() {
 			if err != nil {
 				return err
@@ -87,7 +87,7 @@ func (d *Doc) deliver(ctx context.Context, heads []commit.ID) error {
 	r := d.replica
 	for n := 0; ; n++ {
 		online, flipped := r.online.State()
-		awaitsKeeper := r.keepers.Adding(d.id)
+		awaitsKeeper := r.keeperClient.Adding(d.id)
 		circle, err := d.mesh.ReadCircle(ctx)
 		err = errors.Join(err, d.checkRemoved(), ctx.Err())
 		switch {
@@ -106,7 +106,7 @@ func (d *Doc) deliver(ctx context.Context, heads []commit.ID) error {
 			}
 			r.mesh.DialSoon(circle)
 			if awaitsKeeper {
-				r.keepers.HurryAll()
+				r.keeperClient.HurryAll()
 			}
 			again = time.After(retry.Pause(n))
 		}
@@ -172,7 +172,7 @@ func (d *Doc) deliverTo(ctx context.Context, to peer.ID, heads []commit.ID) erro
 func (d *Doc) WaitKept(ctx context.Context, heads ...commit.ID) error {
 	heads = slices.DeleteFunc(slices.Clone(heads), func(id commit.ID) bool { return id == commit.ID{} })
 	err := d.whileOpen(ctx, func(ctx context.Context) error {
-		keepers, err := d.replica.keepers.Others(ctx, handle{d})
+		keepers, err := d.replica.keeperClient.Others(ctx, handle{d})
 		if err != nil {
 			return err
 		}
@@ -185,7 +185,7 @@ func (d *Doc) WaitKept(ctx context.Context, heads ...commit.ID) error {
 		if heads, err = d.headsToKeep(ctx, heads); err != nil {
 			return err
 		}
-		return d.replica.keepers.Wait(ctx, handle{d}, keepers, heads, index)
+		return d.replica.keeperClient.Wait(ctx, handle{d}, keepers, heads, index)
 	})
 	if err != nil {
 		return fmt.Errorf("wait for a keeper: %w", err)
@@ -329,7 +329,7 @@ func (d *Doc) answerPush(ctx context.Context, st *stream.Stream, from peer.ID, h
 
 // stores reports whether these commits are on disk. It waits for a write in progress.
 func (d *Doc) stores(ctx context.Context, ids []commit.ID) (all bool) {
-	if d.enter(ctx) != nil {
+	if d.takeTurn(ctx) != nil {
 		return false
 	}
 	defer d.turn.Unlock()

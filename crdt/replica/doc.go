@@ -43,8 +43,8 @@ type Doc struct {
 	keeping docKeeping
 	editor  callback.Slot // the function of an Update that has mu
 
-	supplied  atomic.Uint64 // counts the complete pulls from members
-	supplying atomic.Bool   // supplyKeys is scheduled
+	completePulls atomic.Uint64 // counts the complete pulls from members
+	supplying     atomic.Bool   // supplyKeys is scheduled
 
 	mu       lock.Mutex // guards the following
 	state    *state     // nil when it is put away
@@ -61,14 +61,14 @@ type Doc struct {
 type state struct {
 	core   *crdt.Doc
 	blocks *blockCache
-	tip    store.Tip // of the log on disk
-	saved  saved     // the snapshot on disk; of who has the turn
-	group  *group    // edits that are not sealed, or nil
+	tip    store.Tip    // of the log on disk
+	saved  snapshotInfo // the snapshot on disk; of who has the turn
+	group  *group       // edits that are not sealed, or nil
 
 	recorded *Step  // the version of the last step for followers; nil if none has asked
 	steps    []Step // recorded, and not yet part of a change
 
-	indexed int // how many amendments the index reflects
+	catalogued int // how many amendments the index reflects
 }
 
 // group is edits that are written to disk together.
@@ -125,8 +125,8 @@ func (d *Doc) ID() commit.ID { return d.id }
 // Name returns the document's local name, or "".
 func (d *Doc) Name() string { return d.name }
 
-// wait waits for the beginning of the document.
-func (d *Doc) wait(ctx context.Context) error {
+// awaitFirstCommit waits for the beginning of the document.
+func (d *Doc) awaitFirstCommit(ctx context.Context) error {
 	if err := d.use(ctx, func(*state) error { return nil }); err != nil {
 		return err
 	}
@@ -158,7 +158,7 @@ func (d *Doc) load(ctx context.Context) (*state, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.state = s
-	d.note(s)
+	d.noteState(s)
 	return s, nil
 }
 
@@ -168,12 +168,12 @@ func (d *Doc) compute(ctx context.Context) (*state, error) {
 	if err := d.health.broken(); err != nil {
 		return nil, err
 	}
-	s, err := d.open(ctx)
+	s, err := d.loadFromDisk(ctx)
 	if err != nil && ctx.Err() != nil {
 		err = ctx.Err() // a cancelled query may just end, which looks like damage
 	}
 	if errors.Is(err, ErrDamaged) {
-		return nil, d.condemn(err)
+		return nil, d.markDamaged(err)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("load document %s: %w", d.id, err)
@@ -197,19 +197,19 @@ func (d *Doc) drop(err error) {
 	}
 	d.state.group.end(d.unwritten(err))
 	d.state = nil
-	d.weigh(0)
+	d.setSize(0)
 }
 
-// note tells how large the state is, and that it has begun. mu is held.
-func (d *Doc) note(s *state) {
-	d.weigh(stateSize + 2*int64(s.tip.Size+s.tip.BaseSize()) + wire.BlockSize*int64(s.tip.Len()) + int64(s.core.Waiting()+s.core.Overhead()))
+// noteState tells how large the state is, and that it has begun. mu is held.
+func (d *Doc) noteState(s *state) {
+	d.setSize(stateSize + 2*int64(s.tip.Size+s.tip.BaseSize()) + wire.BlockSize*int64(s.tip.Len()) + int64(s.core.Waiting()+s.core.Overhead()))
 	if d.private {
 		n := s.core.AmendmentCount()
-		amended := n != s.indexed || n == 0
-		s.indexed = n
+		amended := n != s.catalogued || n == 0
+		s.catalogued = n
 		d.mesh.Update(s.core, s.tip, amended)
 		d.supplySoon(s)
-		d.tendSoon(s)
+		d.maintainHorizonSoon(s)
 	}
 	if s.tip.End > 0 && !d.hasBegun {
 		d.hasBegun = true
@@ -218,16 +218,16 @@ func (d *Doc) note(s *state) {
 	d.noteKeeping(s)
 }
 
-// weigh notes how many bytes the document takes in memory.
-func (d *Doc) weigh(size int64) {
+// setSize notes how many bytes the document takes in memory.
+func (d *Doc) setSize(size int64) {
 	r := d.replica
 	before := d.size.Swap(size)
 	if (before == 0) != (size == 0) {
 		r.resident.set(d, size > 0)
 	}
-	if r.size.Add(size-before) > r.o.MemorySizeMax && r.relaxing.CompareAndSwap(false, true) {
-		if !r.spawn(r.relax) {
-			r.relaxing.Store(false)
+	if r.size.Add(size-before) > r.o.MemorySizeMax && r.evicting.CompareAndSwap(false, true) {
+		if !r.spawn(r.evictOldest) {
+			r.evicting.Store(false)
 		}
 	}
 }
@@ -235,9 +235,9 @@ func (d *Doc) weigh(size int64) {
 // stateSize is about what an empty document takes in memory, in bytes.
 const stateSize = 16 << 10
 
-// open computes the state from what is on disk: from the snapshot and the tail of the log, or,
+// loadFromDisk computes the state from what is on disk: from the snapshot and the tail of the log, or,
 // if the snapshot is of no use, from all of the log.
-func (d *Doc) open(ctx context.Context) (s *state, err error) {
+func (d *Doc) loadFromDisk(ctx context.Context) (s *state, err error) {
 	if d.forgotten() {
 		return nil, ErrUnknown
 	}
@@ -245,14 +245,14 @@ func (d *Doc) open(ctx context.Context) (s *state, err error) {
 	if err != nil {
 		return nil, err
 	}
-	suspect := d.health.suspects()
+	suspect := d.health.takeSuspect()
 	if suspect {
 		if err := d.replica.store.DropSnapshot(ctx, d.id); err != nil {
 			d.replica.log.Info("remove snapshot of document", "doc", d.id, "err", err)
 		}
 	}
 	if t.End > 0 && !suspect {
-		crash, err := callback.Recover(func() (err error) { s, err = d.restore(ctx, t); return err })
+		crash, err := callback.Recover(func() (err error) { s, err = d.loadSnapshot(ctx, t); return err })
 		if crash == nil && err == nil {
 			return s, nil
 		}
@@ -288,7 +288,7 @@ func (d *Doc) replay(ctx context.Context, t store.Tip) (*state, error) {
 		return nil, err
 	}
 	s.tip.Excluded = 0
-	if err := d.follow(ctx, s, t.First); err != nil {
+	if err := d.applyLog(ctx, s, t.First); err != nil {
 		return nil, err
 	}
 	if t.BaseParts > 0 && !s.core.Proven() {
@@ -354,21 +354,21 @@ func (s *blockCache) Block(id commit.ID) (block.Block, error) {
 	return s.store.Block(context.Background(), id)
 }
 
-// putAway forgets the state, if nobody uses it.
-func (d *Doc) putAway() {
+// evict forgets the state, if nobody uses it.
+func (d *Doc) evict() {
 	if !d.turn.TryLock() {
 		return
 	}
 	defer d.turn.Unlock()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), gracePeriod)
 	defer cancel()
-	d.rest(ctx)
+	d.snapshotBeforeEviction(ctx)
 	if d.mu.Take(ctx) != nil {
 		return // it is in use
 	}
 	defer d.mu.Unlock()
 	if d.state == nil || d.state.group == nil {
 		d.state = nil
-		d.weigh(0)
+		d.setSize(0)
 	}
 }

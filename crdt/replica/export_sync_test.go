@@ -10,7 +10,7 @@ import (
 
 // AmendmentBlocks returns the document's amendments.
 func (d *Doc) AmendmentBlocks(ctx context.Context) []block.Block {
-	list, _ := ask(ctx, d, func(s *state) []block.Block { return s.core.Amendments() })
+	list, _ := query(ctx, d, func(s *state) []block.Block { return s.core.Amendments() })
 	return list
 }
 

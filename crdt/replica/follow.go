@@ -54,21 +54,21 @@ func (d *Doc) Follow(ctx context.Context, f func(Step)) error {
 
 // Flush waits until all that reads have shown so far is on disk, and has reached the followers.
 func (d *Doc) Flush(ctx context.Context) error {
-	if err := d.enter(ctx); err != nil {
+	if err := d.takeTurn(ctx); err != nil {
 		return fmt.Errorf("flush %s: %w", d.id, err)
 	}
 	defer d.turn.Unlock()
-	_, err := d.step(ctx, flush)
+	_, err := d.writeInTurn(ctx, flush)
 	return err
 }
 
 func (d *Doc) addFollower(ctx context.Context, f *func(Step)) error {
-	if err := d.enter(ctx); err != nil {
+	if err := d.takeTurn(ctx); err != nil {
 		return err
 	}
 	defer d.turn.Unlock()
 	var first Step
-	if _, err := d.step(ctx, func(c *change) error { first = c.state.track(); return nil }); err != nil {
+	if _, err := d.writeInTurn(ctx, func(c *change) error { first = c.state.track(); return nil }); err != nil {
 		return err
 	}
 	(*f)(first)

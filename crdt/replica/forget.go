@@ -32,13 +32,13 @@ func (r *Replica) Forget(ctx context.Context, nameOrID string) error {
 }
 
 func (r *Replica) forget(ctx context.Context, d *Doc) error {
-	if err := d.leave(ctx); err != nil {
+	if err := d.retract(ctx); err != nil {
 		return err
 	}
 	d.running.Wait()
 	d.forgetPeers(ctx)
 	swept := make(chan error, 1)
-	if !r.spawn(func() { swept <- r.sweep(d.id) }) {
+	if !r.spawn(func() { swept <- r.purge(d.id) }) {
 		return fmt.Errorf("%w: %w", errSweeping, ErrClosed)
 	}
 	select {
@@ -52,36 +52,36 @@ func (r *Replica) forget(ctx context.Context, d *Doc) error {
 	}
 }
 
-// dismissUnbegun forgets a document of which nothing has come, as what it was made for has failed.
-func (r *Replica) dismissUnbegun(ctx context.Context, d *Doc) {
+// forgetIfEmpty forgets a document of which nothing has come, as what it was made for has failed.
+func (r *Replica) forgetIfEmpty(ctx context.Context, d *Doc) {
 	if notify.Closed(d.begun) {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), patience)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), gracePeriod)
 	defer cancel()
 	if err := r.forget(ctx, d); err != nil && !d.forgotten() && r.alive() == nil {
 		r.log.Warn("remove document that received no commits", "doc", d.id, "err", err)
 	}
 }
 
-// leave makes the document unknown here, on disk and then in memory.
-func (d *Doc) leave(ctx context.Context) error {
-	if err := d.enter(ctx); err != nil {
+// retract makes the document unknown here, on disk and then in memory.
+func (d *Doc) retract(ctx context.Context) error {
+	if err := d.takeTurn(ctx); err != nil {
 		return err
 	}
 	defer d.turn.Unlock()
-	if err := d.vanish(ctx); err != nil {
+	if err := d.unregister(ctx); err != nil {
 		return err
 	}
 	d.fail(nil, ErrUnknown)
 	return nil
 }
 
-// vanish takes the document off the lists on disk and in memory. The caller holds the turn.
-func (d *Doc) vanish(ctx context.Context) error {
+// unregister takes the document off the lists on disk and in memory. The caller holds the turn.
+func (d *Doc) unregister(ctx context.Context) error {
 	r := d.replica
-	r.change.Lock()
-	defer r.change.Unlock()
+	r.docsLock.Lock()
+	defer r.docsLock.Unlock()
 	ctx = context.WithoutCancel(ctx) // or nobody could say whether it has happened
 	if err := r.store.Forget(ctx, d.id); err != nil {
 		return err
@@ -97,7 +97,7 @@ func (d *Doc) vanish(ctx context.Context) error {
 	if d.name != "" {
 		delete(r.names, d.name)
 	}
-	r.leaving[d.id] = struct{}{}
+	r.purging[d.id] = struct{}{}
 	r.mu.Unlock()
 	r.changes.notify()
 	return nil
@@ -108,8 +108,8 @@ func (d *Doc) forgotten() bool {
 	return notify.Closed(d.gone)
 }
 
-// sweep removes what is left of a document that was forgotten, unless the replica is closed before.
-func (r *Replica) sweep(id commit.ID) error {
+// purge removes what is left of a document that was forgotten, unless the replica is closed before.
+func (r *Replica) purge(id commit.ID) error {
 	if err := r.dropped.Delete(context.Background(), id); err != nil { // first, since the end of Purge ends the retries
 		return err
 	}
@@ -119,19 +119,19 @@ func (r *Replica) sweep(id commit.ID) error {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	delete(r.leaving, id)
+	delete(r.purging, id)
 	return nil
 }
 
-// resume goes on with what was being forgotten when the replica was closed.
-func (r *Replica) resume(ctx context.Context) error {
+// resumePurges goes on with what was being forgotten when the replica was closed.
+func (r *Replica) resumePurges(ctx context.Context) error {
 	ids, err := r.store.Forgotten(ctx)
 	for _, id := range ids {
-		r.leaving[id] = struct{}{}
+		r.purging[id] = struct{}{}
 	}
 	for _, id := range ids {
 		r.spawn(func() {
-			if err := r.sweep(id); err != nil && !errors.Is(err, ErrClosed) {
+			if err := r.purge(id); err != nil && !errors.Is(err, ErrClosed) {
 				r.log.Warn("remove forgotten document", "doc", id, "err", err)
 			}
 		})

@@ -31,7 +31,7 @@ func (h handle) CheckRemoved() error                   { return h.checkRemoved()
 func (h handle) CheckMember(ctx context.Context) error { return h.checkMember(ctx) }
 func (h handle) Forget(ctx context.Context) error      { return h.replica.forget(ctx, h.Doc) }
 
-func (h handle) Copy(ctx context.Context) (*crdt.Doc, error)          { return h.copy(ctx) }
+func (h handle) Copy(ctx context.Context) (*crdt.Doc, error)          { return h.openCopy(ctx) }
 func (h handle) Introduce(ctx context.Context, p peer.AddrInfo) error { return h.introduce(ctx, p) }
 
 func (h handle) Read(ctx context.Context, f func(*crdt.Doc, store.Tip)) error {
@@ -52,11 +52,11 @@ func (h handle) Request(ctx context.Context, to peer.ID, req wire.Request) (*str
 }
 
 func (h handle) GuardPeer(ctx context.Context, from peer.ID, f func(context.Context) error) error {
-	return h.heed(ctx, from, f)
+	return h.guardPeer(ctx, from, f)
 }
 
 func (h handle) OfferAgain(member commit.Author) {
-	h.replica.spawn(func() { h.replica.keepers.OfferAgain(h, member) })
+	h.replica.spawn(func() { h.replica.keeperClient.OfferAgain(h, member) })
 }
 
 func (h handle) PullProven(ctx context.Context, from peer.ID) error {
@@ -93,7 +93,7 @@ func (h handle) RecoveryKey(ctx context.Context) (key commit.Author, ok bool) {
 
 // Stored reports whether all the commits are stored durably.
 func (h handle) Stored(ctx context.Context, ids []commit.ID) (bool, error) {
-	return ask(ctx, h.Doc, func(s *state) bool { return s.stores(ids) })
+	return query(ctx, h.Doc, func(s *state) bool { return s.stores(ids) })
 }
 
 // view is the replica as one of those packages sees it. D is that package's interface for a document.

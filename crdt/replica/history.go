@@ -22,9 +22,9 @@ import (
 // Whatever reads old commits again works on a copy of the document, which is opened from disk
 // for that: others can edit meanwhile.
 
-// copy opens what is on disk of the document, for the caller alone.
-func (d *Doc) copy(ctx context.Context) (*crdt.Doc, error) {
-	if err := d.enter(ctx); err != nil { // else a snapshot could be replaced while it is read
+// openCopy opens what is on disk of the document, for the caller alone.
+func (d *Doc) openCopy(ctx context.Context) (*crdt.Doc, error) {
+	if err := d.takeTurn(ctx); err != nil { // else a snapshot could be replaced while it is read
 		return nil, fmt.Errorf("read document %s: %w", d.id, err)
 	}
 	defer d.turn.Unlock()
@@ -35,20 +35,20 @@ func (d *Doc) copy(ctx context.Context) (*crdt.Doc, error) {
 	return s.core, nil
 }
 
-// past calls f with a copy of the document.
-func (d *Doc) past(ctx context.Context, f func(*crdt.Doc) error) error {
-	core, err := d.copy(ctx)
+// withCopy calls f with a copy of the document.
+func (d *Doc) withCopy(ctx context.Context, f func(*crdt.Doc) error) error {
+	core, err := d.openCopy(ctx)
 	if err != nil {
 		return err
 	}
-	return d.study(func() error { return f(core) })
+	return d.guardCopy(func() error { return f(core) })
 }
 
-// study calls f, which reads a copy of the document. If it panics, the document itself is as it was.
-func (d *Doc) study(f func() error) error {
+// guardCopy calls f, which reads a copy of the document. If it panics, the document itself is as it was.
+func (d *Doc) guardCopy(f func() error) error {
 	c, err := callback.Recover(f)
 	if c != nil {
-		return d.complain(c)
+		return d.recordCopyPanic(c)
 	}
 	if err != nil && d.replica.alive() != nil {
 		return ErrClosed // and the store with it
@@ -60,7 +60,7 @@ func (d *Doc) study(f func() error) error {
 // replays the version's commits. It also accepts the versions from Recoverable.
 func (d *Doc) At(ctx context.Context, heads ...commit.ID) (*crdt.Doc, error) {
 	var past *crdt.Doc
-	err := d.past(ctx, func(core *crdt.Doc) (err error) { past, err = d.version(ctx, core, heads); return err })
+	err := d.withCopy(ctx, func(core *crdt.Doc) (err error) { past, err = d.version(ctx, core, heads); return err })
 	return past, err
 }
 
@@ -81,7 +81,7 @@ func (d *Doc) version(ctx context.Context, core *crdt.Doc, heads []commit.ID) (*
 func (d *Doc) History(ctx context.Context, since ...commit.ID) iter.Seq2[crdt.Entry, error] {
 	since = slices.Clone(since)
 	return func(yield func(crdt.Entry, error) bool) {
-		core, err := d.copy(ctx)
+		core, err := d.openCopy(ctx)
 		if err != nil {
 			yield(crdt.Entry{}, err)
 			return
@@ -91,7 +91,7 @@ func (d *Doc) History(ctx context.Context, since ...commit.ID) iter.Seq2[crdt.En
 		for {
 			var e crdt.Entry
 			more := true
-			err := d.study(func() (err error) { e, err, more = next(); return errors.Join(err, ctx.Err()) })
+			err := d.guardCopy(func() (err error) { e, err, more = next(); return errors.Join(err, ctx.Err()) })
 			if !more || !yield(e, err) || err != nil {
 				return
 			}
@@ -117,7 +117,7 @@ func (d *Doc) Diff(ctx context.Context, since ...commit.ID) ([]crdt.Delta, error
 	if near || err != nil {
 		return deltas, err
 	}
-	err = d.past(ctx, func(core *crdt.Doc) (err error) { deltas, err = core.Diff(since...); return err })
+	err = d.withCopy(ctx, func(core *crdt.Doc) (err error) { deltas, err = core.Diff(since...); return err })
 	return deltas, err
 }
 
@@ -154,7 +154,7 @@ func (d *Doc) fork(ctx context.Context, name string, heads []commit.ID, private 
 	r := d.replica
 	var blocks []block.Block
 	var head crdt.Head
-	err := d.past(ctx, func(core *crdt.Doc) (err error) {
+	err := d.withCopy(ctx, func(core *crdt.Doc) (err error) {
 		if len(heads) > 0 {
 			core, err = d.version(ctx, core, heads)
 		}
@@ -187,20 +187,20 @@ func (d *Doc) From(ctx context.Context) (id commit.ID, heads []commit.ID, ok boo
 // returns the new commit, or the last of several, once on disk. If there is nothing to undo,
 // the error is [crdt.ErrMissing].
 func (d *Doc) Undo(ctx context.Context) (commit.ID, error) {
-	return d.inverse(ctx, (*crdt.Doc).Undo)
+	return d.commitGenerated(ctx, (*crdt.Doc).Undo)
 }
 
 // Redo reverts the last Undo: see [crdt.Doc.Redo].
 func (d *Doc) Redo(ctx context.Context) (commit.ID, error) {
-	return d.inverse(ctx, (*crdt.Doc).Redo)
+	return d.commitGenerated(ctx, (*crdt.Doc).Redo)
 }
 
-// inverse makes a commit of edits that the document itself makes.
-func (d *Doc) inverse(ctx context.Context, f func(*crdt.Doc) error) (commit.ID, error) {
+// commitGenerated makes a commit of edits that the document itself makes.
+func (d *Doc) commitGenerated(ctx context.Context, f func(*crdt.Doc) error) (commit.ID, error) {
 	if err := d.checkRemoved(); err != nil {
 		return commit.ID{}, err
 	}
-	if err := d.enter(ctx); err != nil {
+	if err := d.takeTurn(ctx); err != nil {
 		return commit.ID{}, fmt.Errorf("edit %s: nothing was changed: %w", d.id, err)
 	}
 	defer d.turn.Unlock()
@@ -218,7 +218,7 @@ func (d *Doc) Export(ctx context.Context, w io.Writer) (err error) {
 		return fmt.Errorf("export %s: %w", d.id, err)
 	}
 	defer admitted.End(&err)
-	return d.past(ctx, func(core *crdt.Doc) error {
+	return d.withCopy(ctx, func(core *crdt.Doc) error {
 		if core.Len() == 0 {
 			return fmt.Errorf("export %s: %w", d.id, ErrEmpty)
 		}

@@ -48,10 +48,10 @@ func (s *resident) list() []*Doc {
 	return slices.Collect(maps.Keys(s.docs))
 }
 
-// relax puts documents away that were not used for the longest time, while all together take too much memory. The one
+// evictOldest puts documents away that were not used for the longest time, while all together take too much memory. The one
 // that was used last stays. It frees a sixteenth more than it must, so that not every load sorts all documents.
-func (r *Replica) relax() {
-	defer r.relaxing.Store(false)
+func (r *Replica) evictOldest() {
+	defer r.evicting.Store(false)
 	docs := r.resident.list()
 	slices.SortFunc(docs, func(a, b *Doc) int { return cmp.Compare(a.used.Load(), b.used.Load()) })
 	goal := r.o.MemorySizeMax
@@ -62,19 +62,19 @@ func (r *Replica) relax() {
 		if r.size.Load() <= goal {
 			return
 		}
-		d.putAway()
+		d.evict()
 	}
 }
 
-// tidying puts idle private documents away and saves the index, until ctx ends.
-func (r *Replica) tidying(ctx context.Context) {
+// housekeepingLoop puts idle private documents away and saves the index, until ctx ends.
+func (r *Replica) housekeepingLoop(ctx context.Context) {
 	var strangers map[commit.Author]bool
 	for before := map[*Doc]uint64(nil); backoff.Sleep(ctx, idleTime); {
 		now := make(map[*Doc]uint64)
 		for _, d := range r.resident.list() {
 			used := d.used.Load()
 			if last, ok := before[d]; ok && last == used && ctx.Err() == nil {
-				d.putAway()
+				d.evict()
 			}
 			if d.private {
 				now[d] = used
@@ -129,7 +129,7 @@ func (d *Doc) supplySoon(s *state) {
 func (r *Replica) resumeLoaded(ctx context.Context) {
 	for _, d := range r.resident.list() {
 		if d.private {
-			_ = d.use(ctx, func(s *state) error { d.supplySoon(s); d.tendSoon(s); return nil })
+			_ = d.use(ctx, func(s *state) error { d.supplySoon(s); d.maintainHorizonSoon(s); return nil })
 		}
 	}
 }

@@ -39,7 +39,7 @@ func (r *Replica) Import(ctx context.Context, in io.Reader, name string) (_ *Doc
 		}
 		return nil, fmt.Errorf("import %s as %q: the document already exists as %q: %w", a.Doc, HideTickets(name), d.name, ErrName)
 	}
-	if _, err := d.absorb(context.WithValue(ctx, blamed{}, peer.ID("")), "", b); err != nil {
+	if _, err := d.absorb(context.WithValue(ctx, blamedPeerKey{}, peer.ID("")), "", b); err != nil {
 		return nil, fmt.Errorf("import %s: nothing was changed: %w", d.id, err)
 	}
 	d.syncer.AnnounceSoon()
@@ -48,7 +48,7 @@ func (r *Replica) Import(ctx context.Context, in io.Reader, name string) (_ *Doc
 
 // ensureArchive verifies an archive, and adds its document if that is new. Otherwise the caller has it absorb the candidate.
 func (r *Replica) ensureArchive(ctx context.Context, a *archive.Archive, name string) (d *Doc, b *candidate, created bool, err error) {
-	if err := sheltered(a, func() (err error) { b, err = r.verify(a); return err }); err != nil {
+	if err := guardArchive(a, func() (err error) { b, err = r.verify(a); return err }); err != nil {
 		return nil, nil, false, err
 	}
 	h, err := b.history()
@@ -69,7 +69,7 @@ func readArchive(ctx context.Context, in io.Reader) (a *archive.Archive, err err
 	if in == nil {
 		return nil, fmt.Errorf("import: %w", ctxio.ErrNilReader)
 	}
-	err = sheltered(nil, func() (err error) { a, err = archive.Read(ctxio.Reader(ctx, in)); return err })
+	err = guardArchive(nil, func() (err error) { a, err = archive.Read(ctxio.Reader(ctx, in)); return err })
 	if ctx.Err() != nil {
 		return nil, fmt.Errorf("import: nothing was changed: %w", ctx.Err()) // the archive is not at fault
 	}
@@ -97,8 +97,8 @@ func (r *Replica) verify(a *archive.Archive) (b *candidate, err error) {
 // archiveRemedy is what to do about an archive that makes a document crash.
 const archiveRemedy = "nothing was imported; try a newer p2pnode"
 
-// sheltered calls f, which reads an archive, and tells by an error that it panics. a may be nil.
-func sheltered(a *archive.Archive, f func() error) error {
+// guardArchive calls f, which reads an archive, and tells by an error that it panics. a may be nil.
+func guardArchive(a *archive.Archive, f func() error) error {
 	c, err := callback.Recover(f)
 	if c == nil {
 		return err

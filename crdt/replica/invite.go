@@ -138,7 +138,7 @@ func (d *Doc) SetRole(ctx context.Context, who commit.Author, role commit.Role) 
 
 // syncBeforeDemotion syncs if a member has more than this role: a demotion voids what it has not seen.
 func (d *Doc) syncBeforeDemotion(ctx context.Context, who commit.Author, role commit.Role) {
-	demotes, _ := ask(ctx, d, func(s *state) bool { // the caller meets the same error
+	demotes, _ := query(ctx, d, func(s *state) bool { // the caller meets the same error
 		x, err := roster.Target(s.core, who, false)
 		return err == nil && roster.Of(s.core).Named(x).Highest() > role
 	})

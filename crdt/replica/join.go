@@ -57,19 +57,19 @@ func (r *Replica) join(ctx context.Context, t Ticket, name string) (*Doc, error)
 	if t.Encrypted {
 		return r.joinPrivate(ctx, t, name)
 	}
-	d, err := r.vacancyFor(t.Doc, name, false)
+	d, err := r.findOrCheckVacancy(t.Doc, name, false)
 	if d != nil && d.private {
 		return nil, fmt.Errorf("join document %s: %w for a private document", t.Doc, ErrTicket)
 	}
 	if d != nil {
-		return d, d.join(ctx, t, d.present(ctx, t), false)
+		return d, d.join(ctx, t, d.presentTicket(ctx, t), false)
 	}
-	if err != nil && !errors.Is(err, errLeaving) {
+	if err != nil && !errors.Is(err, errPurging) {
 		return nil, fmt.Errorf("join document %s as %q: %w", t.Doc, HideTickets(name), err)
 	}
 	// Nothing is written of a ticket that is refused.
-	away := newDoc(r, t.Doc, name, false).present(ctx, t)
-	if r.hopeless(ctx, t, away) {
+	away := newDoc(r, t.Doc, name, false).presentTicket(ctx, t)
+	if r.isFinalFailure(ctx, t, away) {
 		return nil, away
 	}
 	d, created, err := r.ensure(ctx, t.Doc, name, store.History{})
@@ -80,7 +80,7 @@ func (r *Replica) join(ctx context.Context, t Ticket, name string) (*Doc, error)
 	if err == nil || !created {
 		return d, err
 	}
-	r.dismissUnbegun(ctx, d)
+	r.forgetIfEmpty(ctx, d)
 	if !d.forgotten() {
 		err = fmt.Errorf("%w; the local copy may be incomplete: open the ticket again", err)
 	}
@@ -99,11 +99,11 @@ const (
 func (d *Doc) waitForOthers(ctx context.Context, away error, isNew bool) error {
 	first, cancel := context.WithTimeout(ctx, othersTime)
 	defer cancel()
-	if err := d.wait(first); err != nil {
+	if err := d.awaitFirstCommit(first); err != nil {
 		return fmt.Errorf("%w; and no other member was found: %w", away, err)
 	}
-	for had, end := 0, (time.Time{}); isNew && d.supplied.Load() == 0; {
-		has, err := ask(ctx, d, func(s *state) int { return s.core.Len() })
+	for had, end := 0, (time.Time{}); isNew && d.completePulls.Load() == 0; {
+		has, err := query(ctx, d, func(s *state) int { return s.core.Len() })
 		if err != nil {
 			return err
 		}
@@ -128,17 +128,17 @@ func (d *Doc) join(ctx context.Context, t Ticket, away error, isNew bool) error 
 		return nil
 	case away == nil:
 		return d.swapHeld(ctx, nil, nil)
-	case d.replica.hopeless(ctx, t, away):
+	case d.replica.isFinalFailure(ctx, t, away):
 		return away
 	}
 	if err := d.waitForOthers(ctx, away, isNew); err != nil || t.Secret == nil {
 		return err
 	}
-	return d.hold(ctx, t)
+	return d.holdTicket(ctx, t)
 }
 
-// hopeless reports whether using a ticket has failed for another reason than its issuer's absence.
-func (r *Replica) hopeless(ctx context.Context, t Ticket, err error) bool {
+// isFinalFailure reports whether using a ticket has failed for another reason than its issuer's absence.
+func (r *Replica) isFinalFailure(ctx context.Context, t Ticket, err error) bool {
 	if err == nil {
 		return false
 	}
@@ -157,9 +157,9 @@ func isRefusal(err error) bool {
 	return errors.Is(err, ErrRedeemed)
 }
 
-// present connects to a ticket's issuer, and redeems it. It waits for a busy peer for as
+// presentTicket connects to a ticket's issuer, and redeems it. It waits for a busy peer for as
 // long as the pulls that occupy it can take.
-func (d *Doc) present(ctx context.Context, t Ticket) error {
+func (d *Doc) presentTicket(ctx context.Context, t Ticket) error {
 	r := d.replica
 	return retry.Do(ctx, stream.Timeout, isBusy, func() error {
 		if err := d.connect(ctx, t.Peer); err != nil {
@@ -206,5 +206,5 @@ func (d *Doc) fetch(ctx context.Context, signer ed25519.PrivateKey, from peer.Ad
 	if err := retry.Do(ctx, stream.Timeout, isBusy, func() error { return d.withReconnect(ctx, from, pull) }); err != nil {
 		return err
 	}
-	return d.wait(ctx)
+	return d.awaitFirstCommit(ctx)
 }

@@ -60,8 +60,8 @@ func (d *Doc) explainRole(ctx context.Context, err error) error {
 	return d.explainRemoval(ctx, err)
 }
 
-// hold keeps a ticket on disk, in the place of any other, and has it redeemed later.
-func (d *Doc) hold(ctx context.Context, t Ticket) error {
+// holdTicket keeps a ticket on disk, in the place of any other, and has it redeemed later.
+func (d *Doc) holdTicket(ctx context.Context, t Ticket) error {
 	role, err := d.Role(ctx, d.replica.author)
 	if err != nil {
 		return err
@@ -83,8 +83,8 @@ func (d *Doc) hold(ctx context.Context, t Ticket) error {
 // replaced.
 func (d *Doc) swapHeld(ctx context.Context, old, next *store.Held) error {
 	r := d.replica
-	r.change.Lock() // across I/O: nothing is written of what is forgotten
-	defer r.change.Unlock()
+	r.docsLock.Lock() // across I/O: nothing is written of what is forgotten
+	defer r.docsLock.Unlock()
 	if err := d.alive(); err != nil {
 		return err
 	}
@@ -111,7 +111,7 @@ func (d *Doc) redeemHeld(ctx context.Context) error {
 		return err
 	}
 	d.topic.SetIssuer(t.Peer.ID)
-	err = d.present(ctx, t)
+	err = d.presentTicket(ctx, t)
 	if isRefusal(err) {
 		d.replica.log.Warn("ticket of document is refused", "doc", d.id, "peer", t.Peer.ID, "err", err)
 		return d.swapHeld(ctx, h, &store.Held{Role: h.Role})

@@ -20,24 +20,24 @@ import (
 // supplierDialTime is how long a member other than the ticket's issuer gets to accept a connection.
 const supplierDialTime = 10 * time.Second
 
-// errUnvouched means that a member has sent a compacted history that the ticket does not confirm.
-var errUnvouched = errors.New("its compacted history lacks changes of membership that the ticket names; try again when the issuer is online")
+// errStaleBase means that a member has sent a compacted history that the ticket does not confirm.
+var errStaleBase = errors.New("its compacted history lacks changes of membership that the ticket names; try again when the issuer is online")
 
 // joinPrivate is join for a private document. Nothing of it is readable without a role, so no ticket is held for later.
 func (r *Replica) joinPrivate(ctx context.Context, t Ticket, name string) (*Doc, error) {
 	if err := r.dropPlaceholder(ctx, t.Doc); err != nil {
 		return nil, fmt.Errorf("join document %s: %w", t.Doc, err)
 	}
-	d, err := r.vacancyFor(t.Doc, name, true)
-	if err != nil && !errors.Is(err, errLeaving) {
+	d, err := r.findOrCheckVacancy(t.Doc, name, true)
+	if err != nil && !errors.Is(err, errPurging) {
 		return nil, fmt.Errorf("join document %s as %q: %w", t.Doc, HideTickets(name), err)
 	}
 	if d == nil {
 		d = newDoc(r, t.Doc, name, true) // nothing is written of a ticket that is refused
 	}
-	away := d.present(ctx, t)
+	away := d.presentTicket(ctx, t)
 	switch {
-	case r.hopeless(ctx, t, away):
+	case r.isFinalFailure(ctx, t, away):
 		return nil, away
 	case away != nil && t.Secret != nil:
 		return nil, fmt.Errorf("%w; only its issuer can redeem the ticket of a private document: try again later, or have this device invited by its contact card", away)
@@ -119,7 +119,7 @@ func (r *Replica) dial(ctx context.Context, p peer.AddrInfo) error {
 func (d *Doc) checkHeads(ctx context.Context, from peer.ID, heads []commit.ID) error {
 	return d.use(ctx, func(s *state) error {
 		if s.core.Compacted() && slices.ContainsFunc(heads, func(id commit.ID) bool { return !s.core.HasAmendment(id) }) {
-			return fmt.Errorf("join document %s from member %s: %w", d.id, from, errUnvouched)
+			return fmt.Errorf("join document %s from member %s: %w", d.id, from, errStaleBase)
 		}
 		return nil
 	})
@@ -128,7 +128,7 @@ func (d *Doc) checkHeads(ctx context.Context, from peer.ID, heads []commit.ID) e
 // Redeemed reports whether this node's copy shows the effect of a ticket: the copy is no older than the ticket, and this
 // device is a member whose role may come from it. Only the issuer knows for sure.
 func (d *Doc) Redeemed(ctx context.Context, t Ticket) bool {
-	redeemed, err := ask(ctx, d, func(s *state) bool {
+	redeemed, err := query(ctx, d, func(s *state) bool {
 		me, r := d.replica.author, roster.Authority(s.core)
 		before, current := r.Past(t.Heads)
 		granted := t.Secret == nil || !d.private || t.Peer.ID == roster.Peer(me)

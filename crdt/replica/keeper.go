@@ -55,10 +55,10 @@ func (r *Replica) openKeeping(ctx context.Context) (err error) {
 		Key: r.o.Key, Host: r.o.Host, Records: store.Gate(r.o.Store, r.disk), Attachments: o.Attachments, Logger: r.log,
 		Online: r.Online, Malformed: func(p peer.ID) { r.o.Judge.Report(p, FaultMalformed) },
 	}
-	if r.keepers, err = keeper.OpenClient(ctx, device, view[keeper.Original]{r}.Find); err != nil {
+	if r.keeperClient, err = keeper.OpenClient(ctx, device, view[keeper.Original]{r}.Find); err != nil {
 		return err
 	}
-	r.keeper, err = keeper.OpenServer(ctx, device, policy, view[keeper.Copy]{r}, r.store)
+	r.keeperServer, err = keeper.OpenServer(ctx, device, policy, view[keeper.Copy]{r}, r.store)
 	return err
 }
 
@@ -80,13 +80,13 @@ func (d *Doc) noteKeeping(s *state) {
 		return
 	}
 	r := d.replica
-	kept := r.keeper.Measured(d.id, s.tip)
+	kept := r.keeperServer.Measured(d.id, s.tip)
 	amendments := s.core.Amendments()
 	log := [2]uint64{s.tip.First, s.tip.End}
 	changed, amended := d.keeping.log != log, d.keeping.amendments != len(amendments)
 	d.keeping.log, d.keeping.amendments = log, len(amendments)
 	if kept && changed {
-		r.keeper.TendSoon(handle{d})
+		r.keeperServer.TendSoon(handle{d})
 	}
 	if !amended || len(keep.Addrs(amendments)) == 0 {
 		return
@@ -99,10 +99,10 @@ func (d *Doc) noteKeeping(s *state) {
 	}
 	d.keeping.keepers.Store(keepers)
 	switch granted := slices.Contains(keepers, r.author); {
-	case granted && len(r.keeper.Ledger().Policy().Owners) > 0:
-		r.keeper.TendSoon(handle{d}) // a restored document has no account yet
+	case granted && len(r.keeperServer.Ledger().Policy().Owners) > 0:
+		r.keeperServer.TendSoon(handle{d}) // a restored document has no account yet
 	case !granted && !kept && s.core.Role(r.author) > commit.None:
-		r.spawn(func() { r.keepers.Record(handle{d}, amendments, d.keeping.current) })
+		r.spawn(func() { r.keeperClient.Record(handle{d}, amendments, d.keeping.current) })
 	}
 }
 
@@ -116,7 +116,7 @@ func (d *Doc) IsKeeper() bool {
 	if d.replica == nil || !d.private {
 		return false
 	}
-	return d.replica.keeper.Ledger().Has(d.id) || slices.Contains(d.keeping.current(), d.replica.author)
+	return d.replica.keeperServer.Ledger().Has(d.id) || slices.Contains(d.keeping.current(), d.replica.author)
 }
 
 // Errors of keepers.
@@ -133,7 +133,7 @@ var (
 
 // Keepers returns the keepers of a private document, with the addresses in their grants.
 func (d *Doc) Keepers(ctx context.Context) ([]peer.AddrInfo, error) {
-	return ask(ctx, d, func(s *state) []peer.AddrInfo { return roster.Keepers(s.core) })
+	return query(ctx, d, func(s *state) []peer.AddrInfo { return roster.Keepers(s.core) })
 }
 
 // AddKeeper makes a peer a keeper of a private document: it stores and forwards commits and attachments, and gets no
@@ -145,7 +145,7 @@ func (d *Doc) Keepers(ctx context.Context) ([]peer.AddrInfo, error) {
 // see [Doc.WaitKept].
 func (d *Doc) AddKeeper(ctx context.Context, keeper peer.AddrInfo) error {
 	return addingKeeper(keeper, d.whileOpen(ctx, func(ctx context.Context) error {
-		return d.replica.keepers.Add(ctx, handle{d}, keeper)
+		return d.replica.keeperClient.Add(ctx, handle{d}, keeper)
 	}))
 }
 
@@ -155,7 +155,7 @@ func (d *Doc) AddKeeperCard(ctx context.Context, card commit.Card, keeper peer.A
 	if err := d.replica.alive(); err != nil {
 		return addingKeeper(keeper, err)
 	}
-	return addingKeeper(keeper, d.replica.keepers.AddCard(ctx, handle{d}, card, keeper))
+	return addingKeeper(keeper, d.replica.keeperClient.AddCard(ctx, handle{d}, card, keeper))
 }
 
 // AddKeeperLater has [Doc.AddKeeper] called in the background until it succeeds, also after a restart. It needs no
@@ -164,7 +164,7 @@ func (d *Doc) AddKeeperLater(ctx context.Context, keeper peer.AddrInfo) error {
 	if err := d.replica.alive(); err != nil {
 		return addingKeeper(keeper, err)
 	}
-	return addingKeeper(keeper, d.replica.keepers.AddLater(ctx, handle{d}, keeper))
+	return addingKeeper(keeper, d.replica.keeperClient.AddLater(ctx, handle{d}, keeper))
 }
 
 func addingKeeper(p peer.AddrInfo, err error) error {
@@ -192,14 +192,14 @@ func (r *Replica) Kept(ctx context.Context) (list []KeptDoc, err error) {
 	if err := r.alive(); err != nil {
 		return nil, err
 	}
-	r.keeper.Prune(ctx)
-	r.keepers.Prune(ctx)
-	for _, a := range r.keeper.Ledger().Accounts() {
+	r.keeperServer.Prune(ctx)
+	r.keeperClient.Prune(ctx)
+	for _, a := range r.keeperServer.Ledger().Accounts() {
 		d := r.byID(a.Doc)
 		if d == nil {
 			continue
 		}
-		lacks, err := r.keeper.Lacks(ctx, handle{d})
+		lacks, err := r.keeperServer.Lacks(ctx, handle{d})
 		if err != nil && !d.forgotten() {
 			return nil, fmt.Errorf("list kept documents: %w", err)
 		}
@@ -221,7 +221,7 @@ func (r *Replica) DropKept(ctx context.Context, id commit.ID) error {
 	if err := r.alive(); err != nil {
 		return err
 	}
-	if err := r.keeper.Drop(ctx, id); err != nil {
+	if err := r.keeperServer.Drop(ctx, id); err != nil {
 		return fmt.Errorf("drop kept document %s: %w", id, err)
 	}
 	return nil
@@ -242,13 +242,13 @@ type KeeperStats struct {
 
 // KeeperStats returns the counters of the node as a keeper, even after Close.
 func (r *Replica) KeeperStats() KeeperStats {
-	if r.keeper == nil {
+	if r.keeperServer == nil {
 		return KeeperStats{}
 	}
-	p := r.keeper.Ledger().Policy()
+	p := r.keeperServer.Ledger().Policy()
 	s := KeeperStats{Owners: len(p.Owners), SizeMax: p.SizeMax, OwnerSizeMax: p.OwnerSizeMax}
-	s.RefusedPeer, s.RefusedQuota = r.keeper.Refusals()
-	for _, a := range r.keeper.Ledger().Accounts() {
+	s.RefusedPeer, s.RefusedQuota = r.keeperServer.Refusals()
+	for _, a := range r.keeperServer.Ledger().Accounts() {
 		s.Docs++
 		s.Size += a.History + a.Attachments
 		switch a.Status {

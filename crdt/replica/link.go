@@ -25,12 +25,12 @@ const (
 // ErrLinked means that a device is linked to other devices already.
 var ErrLinked = docerr.ErrLinked
 
-// hidden reports whether the document is an index.
-func (d *Doc) hidden() bool { return d.replica.links.IsIndex(d.id) }
+// isIndex reports whether the document is an index.
+func (d *Doc) isIndex() bool { return d.replica.links.IsIndex(d.id) }
 
 // Indexes returns the documents that Docs omits: those in which linked devices list their documents.
 func (r *Replica) Indexes() []*Doc {
-	return slices.DeleteFunc(r.allDocs(), func(d *Doc) bool { return !d.hidden() })
+	return slices.DeleteFunc(r.allDocs(), func(d *Doc) bool { return !d.isIndex() })
 }
 
 // linking is admitCall, but an ended context precedes any other error of f.

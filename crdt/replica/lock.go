@@ -14,9 +14,9 @@ import (
 // function's edits.
 var ErrInUpdate = errors.New("called inside an Update of the same document: call it before or after the Update")
 
-// enter takes the turn of whoever changes the document, or reads what is on disk of it: a document's log
+// takeTurn takes the turn of whoever changes the document, or reads what is on disk of it: a document's log
 // has one writer at a time. An error means that nothing has happened.
-func (d *Doc) enter(ctx context.Context) error {
+func (d *Doc) takeTurn(ctx context.Context) error {
 	if err := d.replica.alive(); err != nil {
 		return err
 	}
@@ -107,8 +107,8 @@ func (d *Doc) useInTurn(ctx context.Context, f func(*state) error) error {
 	return err
 }
 
-// ask returns what f tells of the state.
-func ask[T any](ctx context.Context, d *Doc, f func(*state) T) (v T, err error) {
+// query returns what f tells of the state.
+func query[T any](ctx context.Context, d *Doc, f func(*state) T) (v T, err error) {
 	err = d.use(ctx, func(s *state) error { v = f(s); return nil })
 	return v, err
 }

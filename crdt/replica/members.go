@@ -52,7 +52,7 @@ func (d *Doc) Private() bool { return d.private }
 
 // Devices returns the members of a private document, with its recovery key and keepers.
 func (d *Doc) Devices(ctx context.Context) ([]crdt.Device, error) {
-	return ask(ctx, d, func(s *state) []crdt.Device { return s.core.Devices() })
+	return query(ctx, d, func(s *state) []crdt.Device { return s.core.Devices() })
 }
 
 // Amend changes the membership of a private document: see [crdt.Doc.Amend]. In the same write it replaces the key
@@ -87,7 +87,7 @@ func (m *amending) amend(a crdt.Amendment) error {
 // changeMembers writes the amendments that f makes, with a new key if they remove a member, and with keys for new
 // members. It returns the last amendment, or the zero ID.
 func (d *Doc) changeMembers(ctx context.Context, f func(*amending) error) (commit.ID, error) {
-	if err := d.enter(ctx); err != nil {
+	if err := d.takeTurn(ctx); err != nil {
 		return commit.ID{}, fmt.Errorf("change members of %s: %w", d.id, err)
 	}
 	id, err := d.changeMembersInTurn(ctx, f)
@@ -104,7 +104,7 @@ func (d *Doc) changeMembersInTurn(ctx context.Context, f func(*amending) error) 
 	}
 	var m amending
 	var refused error // the pending edits of others must still be written
-	_, err := d.step(ctx, func(c *change) error {
+	_, err := d.writeInTurn(ctx, func(c *change) error {
 		if err := c.mergeHeads(); err != nil {
 			return err
 		}
@@ -145,7 +145,7 @@ func (c *change) repeat(next func(ed25519.PrivateKey, uint64) (block.Block, crdt
 
 // supplyKeys wraps keys for the readers that lack them, as a concurrent invitation or removal may leave them.
 func (d *Doc) supplyKeys(ctx context.Context) error {
-	if owes, err := ask(ctx, d, func(s *state) bool { return s.core.Owes() }); err != nil || !owes {
+	if owes, err := query(ctx, d, func(s *state) bool { return s.core.Owes() }); err != nil || !owes {
 		return err
 	}
 	return d.write(ctx, func(c *change) error { return cmp.Or(c.mergeHeads(), c.supply()) })

@@ -68,7 +68,7 @@ func (o Options) check() (Options, error) {
 	o.HorizonWait = cmp.Or(o.HorizonWait, horizonWaitDefault)
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	if o.Judge == nil {
-		o.Judge = lenient{}
+		o.Judge = noJudge{}
 	}
 	return o, nil
 }

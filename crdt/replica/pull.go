@@ -33,7 +33,7 @@ func (d *Doc) pull(ctx context.Context, from peer.ID) (applied int, err error) {
 
 // pullAs is pull with a signer: see request.
 func (d *Doc) pullAs(ctx context.Context, signer ed25519.PrivateKey, from peer.ID) (applied int, err error) {
-	err = d.heed(ctx, from, func(ctx context.Context) error {
+	err = d.guardPeer(ctx, from, func(ctx context.Context) error {
 		end, err := d.pullers.begin(ctx, from)
 		if err != nil {
 			return err
@@ -88,12 +88,12 @@ func (s *pullers) take(p peer.ID) (ended chan struct{}, mine bool) {
 
 func (d *Doc) pullAll(ctx context.Context, signer ed25519.PrivateKey, from peer.ID) (applied int, err error) {
 	r := d.replica
-	if err := d.replica.keeper.Charge(handle{d}, from, 0); err != nil {
+	if err := d.replica.keeperServer.Charge(handle{d}, from, 0); err != nil {
 		return 0, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, stream.Timeout+stream.IdleTimeout) // the stream times out first
 	defer cancel()
-	request, err := ask(ctx, d, func(s *state) wire.Request {
+	request, err := query(ctx, d, func(s *state) wire.Request {
 		return wire.Request{Kind: wire.Pull, Commits: uint64(s.core.Recent()), Have: s.landmarks()}
 	})
 	if err != nil {
@@ -125,7 +125,7 @@ func (d *Doc) pullAll(ctx context.Context, signer ed25519.PrivateKey, from peer.
 	if known || applied > 0 { // any stranger can answer OK
 		d.recordPeer(ctx, from)
 		if err == nil {
-			d.supplied.Add(1)
+			d.completePulls.Add(1)
 		}
 	}
 	r.counts.Bytes.Add(st.BytesRead)
@@ -211,7 +211,7 @@ func (u *unpacker) prove(ctx context.Context, s wire.Section) error {
 	}
 	n, err := u.doc.absorb(ctx, u.from, b)
 	u.applied += n
-	if errors.Is(err, errApart) {
+	if errors.Is(err, errDiverged) {
 		u.refused = err // a later amendment may settle the difference
 		return nil
 	}
@@ -234,7 +234,7 @@ func (u *unpacker) apply(ctx context.Context, s wire.Section) error {
 		return report.Rejected[0].Err
 	}
 	u.whole = u.whole || slices.ContainsFunc(s.Blocks, func(b block.Block) bool { return b.Cid() == u.doc.id.Cid() })
-	incomplete, err := ask(ctx, u.doc, func(st *state) bool {
+	incomplete, err := query(ctx, u.doc, func(st *state) bool {
 		if u.doc.private && st.core.Compacted() && lacks(st.core, s.Heads) {
 			u.stranded = true
 		}

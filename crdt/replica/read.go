@@ -20,7 +20,7 @@ import (
 
 // View returns the document as plain values: see [crdt.Doc.View].
 func (d *Doc) View(ctx context.Context) (map[string]any, error) {
-	return ask(ctx, d, func(s *state) map[string]any { return s.core.View() })
+	return query(ctx, d, func(s *state) map[string]any { return s.core.View() })
 }
 
 // Get returns the part of View at path. ok reports whether it exists.
@@ -37,17 +37,17 @@ func (d *Doc) Field(ctx context.Context, path ...string) (f crdt.Field, ok bool,
 
 // Fields returns a consistent snapshot of a map's registers: see [crdt.Doc.Fields].
 func (d *Doc) Fields(ctx context.Context, path ...string) ([]crdt.Field, error) {
-	return ask(ctx, d, func(s *state) []crdt.Field { return s.core.Fields(path...) })
+	return query(ctx, d, func(s *state) []crdt.Field { return s.core.Fields(path...) })
 }
 
 // Role returns an author's role as known to this node.
 func (d *Doc) Role(ctx context.Context, a commit.Author) (commit.Role, error) {
-	return ask(ctx, d, func(s *state) commit.Role { return s.core.Role(a) })
+	return query(ctx, d, func(s *state) commit.Role { return s.core.Role(a) })
 }
 
 // Members returns the members, sorted by author.
 func (d *Doc) Members(ctx context.Context) ([]Member, error) {
-	return ask(ctx, d, func(s *state) (list []Member) {
+	return query(ctx, d, func(s *state) (list []Member) {
 		for a, role := range s.core.Members() {
 			list = append(list, Member{a, role})
 		}
@@ -59,7 +59,7 @@ func (d *Doc) Members(ctx context.Context) ([]Member, error) {
 // Locked returns the number of commits that reads omit, because they or their ancestors wait for a key. It is 0 for a
 // document of version 1. On a keeper, every edit is locked.
 func (d *Doc) Locked(ctx context.Context) (int, error) {
-	return ask(ctx, d, func(s *state) int { return s.core.Locked() })
+	return query(ctx, d, func(s *state) int { return s.core.Locked() })
 }
 
 // Heads returns the newest commits on disk, sorted by ID, even of a damaged document. View may
@@ -83,7 +83,7 @@ func (d *Doc) tip(ctx context.Context) (store.Tip, error) {
 	if d.private && d.size.Load() == 0 && d.alive() == nil {
 		return d.replica.store.Tip(ctx, d.id) // a list of thousands of documents must not load and decrypt them all
 	}
-	t, err := ask(ctx, d, func(s *state) store.Tip { return s.tip })
+	t, err := query(ctx, d, func(s *state) store.Tip { return s.tip })
 	if errors.Is(err, ErrDamaged) {
 		return d.replica.store.Tip(ctx, d.id)
 	}
@@ -92,7 +92,7 @@ func (d *Doc) tip(ctx context.Context) (store.Tip, error) {
 
 // Has reports whether all the commits are applied, so that View shows them.
 func (d *Doc) Has(ctx context.Context, heads ...commit.ID) (bool, error) {
-	return ask(ctx, d, func(s *state) bool {
+	return query(ctx, d, func(s *state) bool {
 		return !slices.ContainsFunc(heads, func(id commit.ID) bool { return !s.core.Has(id) })
 	})
 }
@@ -108,7 +108,7 @@ func (d *Doc) Wait(ctx context.Context, heads ...commit.ID) error {
 		return fmt.Errorf("wait for commits of %s: the zero ID is not a commit: %w", d.id, cmp.Or(d.alive(), crdt.ErrMissing))
 	}
 	for {
-		changed, err := ask(ctx, d, func(*state) chan struct{} { return d.changed })
+		changed, err := query(ctx, d, func(*state) chan struct{} { return d.changed })
 		if err != nil {
 			return err
 		}
@@ -133,7 +133,7 @@ func (d *Doc) Wait(ctx context.Context, heads ...commit.ID) error {
 // hasOrDropped reports whether each of the commits is applied, or was applied and then compacted away.
 func (d *Doc) hasOrDropped(ctx context.Context, ids []commit.ID) (bool, error) {
 	var absent []commit.ID
-	compacted, err := ask(ctx, d, func(s *state) bool {
+	compacted, err := query(ctx, d, func(s *state) bool {
 		absent = slices.DeleteFunc(slices.Clone(ids), s.core.Has)
 		return s.core.Compacted()
 	})
@@ -149,7 +149,7 @@ func (d *Doc) hasOrDropped(ctx context.Context, ids []commit.ID) (bool, error) {
 // Log yields the commits on disk in order of arrival, parents before children.
 func (d *Doc) Log(ctx context.Context) iter.Seq2[*commit.Commit, error] {
 	return func(yield func(*commit.Commit, error) bool) {
-		if err := d.readLog(ctx, yield); err != nil && !errors.Is(err, errEnough) {
+		if err := d.readLog(ctx, yield); err != nil && !errors.Is(err, errStopped) {
 			yield(nil, err)
 		}
 	}
@@ -157,13 +157,13 @@ func (d *Doc) Log(ctx context.Context) iter.Seq2[*commit.Commit, error] {
 
 func (d *Doc) readLog(ctx context.Context, yield func(*commit.Commit, error) bool) error {
 	tip := func(s *state) store.Tip { return s.tip }
-	t, err := ask(ctx, d, tip)
+	t, err := query(ctx, d, tip)
 	if err != nil {
 		return err
 	}
 	// unchanged fails if commits may have gone since: they would be skipped, or missed on disk.
 	unchanged := func() error {
-		now, err := ask(ctx, d, tip)
+		now, err := query(ctx, d, tip)
 		if err == nil && (now.First != t.First || now.BaseParts != t.BaseParts) {
 			err = fmt.Errorf("read log of %s: it was compacted meanwhile, read it again: %w", d.id, crdt.ErrBeforeHorizon)
 		}
@@ -177,7 +177,7 @@ func (d *Doc) readLog(ctx context.Context, yield func(*commit.Commit, error) boo
 		has, err := d.Has(ctx, id) // or a horizon has left it outside
 		err = cmp.Or(err, unchanged())
 		if err == nil && has && !yield(c, nil) {
-			err = errEnough
+			err = errStopped
 		}
 		return err
 	})
@@ -187,5 +187,5 @@ func (d *Doc) readLog(ctx context.Context, yield func(*commit.Commit, error) boo
 	return err
 }
 
-// errEnough ends what nobody reads any more.
-var errEnough = errors.New("enough")
+// errStopped ends what nobody reads any more.
+var errStopped = errors.New("enough")

@@ -18,12 +18,12 @@ import (
 
 // receive applies and stores commits from a peer. The report's rejections are the peer's faults.
 func (d *Doc) receive(ctx context.Context, from peer.ID, blocks []block.Block, heads []crdt.Head) (crdt.Report, error) {
-	if err := d.enter(ctx); err != nil {
+	if err := d.takeTurn(ctx); err != nil {
 		return crdt.Report{}, err
 	}
 	defer d.turn.Unlock()
 	report, err := d.integrate(ctx, from, blocks, heads)
-	report.Rejected = among(report.Rejected, blocks, heads)
+	report.Rejected = rejectionsOf(report.Rejected, blocks, heads)
 	if len(report.Rejected) > 0 {
 		d.replica.o.Judge.Report(from, FaultInvalid)
 	}
@@ -33,10 +33,10 @@ func (d *Doc) receive(ctx context.Context, from peer.ID, blocks []block.Block, h
 // integrate applies and stores commits made elsewhere; from is "" for an archive. The report omits
 // commits before the horizon, which the sender may not know yet. The caller holds the turn.
 func (d *Doc) integrate(ctx context.Context, from peer.ID, blocks []block.Block, heads []crdt.Head) (crdt.Report, error) {
-	if err := cmp.Or(d.checkVersion(blocks), d.replica.keeper.Charge(handle{d}, from, store.SizeOf(blocks))); err != nil {
+	if err := cmp.Or(d.checkVersion(blocks), d.replica.keeperServer.Charge(handle{d}, from, store.SizeOf(blocks))); err != nil {
 		return crdt.Report{}, err
 	}
-	c, err := d.step(ctx, func(c *change) error { return c.apply(blocks, heads) })
+	c, err := d.writeInTurn(ctx, func(c *change) error { return c.apply(blocks, heads) })
 	report := c.report
 	if d.private && err == nil && len(report.Applied) > 0 {
 		d.mesh.Spread(from, report.Applied, c.heads)
@@ -78,9 +78,9 @@ func invalid(report crdt.Report) []crdt.Rejection {
 	return slices.DeleteFunc(slices.Clone(report.Rejected), func(x crdt.Rejection) bool { return errors.Is(x.Err, crdt.ErrBeforeHorizon) })
 }
 
-// among keeps the rejections of these commits and heads. The others concern commits that another
+// rejectionsOf keeps the rejections of these commits and heads. The others concern commits that another
 // peer sent earlier, and that have waited for their parents.
-func among(rejected []crdt.Rejection, blocks []block.Block, heads []crdt.Head) []crdt.Rejection {
+func rejectionsOf(rejected []crdt.Rejection, blocks []block.Block, heads []crdt.Head) []crdt.Rejection {
 	if len(rejected) == 0 {
 		return nil
 	}

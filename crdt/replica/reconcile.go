@@ -17,22 +17,22 @@ import (
 )
 
 const (
-	// darkMax is how many commits that somebody has may be sent to them again, as their
+	// resendMax is how many commits that somebody has may be sent to them again, as their
 	// landmarks do not tell. Where it may be more, a survey costs less.
-	darkMax = 512
+	resendMax = 512
 	// surveysMax is how many surveys are answered at once: each puts all commits in order.
 	surveysMax = 2
 )
 
-// dark reports whether landmarks say too little: whoever has count commits may have many of the
+// needsSurvey reports whether landmarks say too little: whoever has count commits may have many of the
 // missing ones, as the landmarks account for known commits only.
-func dark(count, known uint64, missing int) bool {
-	return count > known && min(count-known, uint64(missing)) > darkMax
+func needsSurvey(count, known uint64, missing int) bool {
+	return count > known && min(count-known, uint64(missing)) > resendMax
 }
 
-// set is the commits of the document as a survey compares them.
-func (d *Doc) set(ctx context.Context) (*reconcile.Set, error) {
-	commits, err := ask(ctx, d, func(s *state) []reconcile.Commit {
+// commitSet is the commits of the document as a survey compares them.
+func (d *Doc) commitSet(ctx context.Context) (*reconcile.Set, error) {
+	commits, err := query(ctx, d, func(s *state) []reconcile.Commit {
 		commits := make([]reconcile.Commit, 0, s.core.Len())
 		for id, gen := range s.core.Gens() {
 			if s.blocks.has(id) {
@@ -50,7 +50,7 @@ func (d *Doc) set(ctx context.Context) (*reconcile.Set, error) {
 // survey asks a peer about what is here, and returns landmarks that leave out nothing the peer
 // has. If there is no end of differences it returns none.
 func (d *Doc) survey(ctx context.Context, signer ed25519.PrivateKey, from peer.ID) ([]commit.ID, error) {
-	own, err := d.set(ctx)
+	own, err := d.commitSet(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -59,7 +59,7 @@ func (d *Doc) survey(ctx context.Context, signer ed25519.PrivateKey, from peer.I
 	for questions := survey.Questions(); len(questions) > 0; questions = survey.Questions() {
 		var answers []reconcile.Answer
 		err := retry.Do(ctx, retry.PauseMax, isBusy, func() (err error) { // briefly: the pull holds a slot
-			answers, err = d.question(ctx, signer, from, questions)
+			answers, err = d.requestRanges(ctx, signer, from, questions)
 			return err
 		})
 		if err == nil {
@@ -75,13 +75,13 @@ func (d *Doc) survey(ctx context.Context, signer ed25519.PrivateKey, from peer.I
 			return nil, err
 		}
 	}
-	return ask(ctx, d, func(s *state) []commit.ID {
+	return query(ctx, d, func(s *state) []commit.ID {
 		return slices.DeleteFunc(s.core.Without(survey.Lacks(), wire.LandmarksMax), func(id commit.ID) bool { return !s.blocks.has(id) })
 	})
 }
 
-// question asks about some ranges.
-func (d *Doc) question(ctx context.Context, signer ed25519.PrivateKey, from peer.ID, ranges []reconcile.Range) ([]reconcile.Answer, error) {
+// requestRanges asks about some ranges.
+func (d *Doc) requestRanges(ctx context.Context, signer ed25519.PrivateKey, from peer.ID, ranges []reconcile.Range) ([]reconcile.Answer, error) {
 	st, err := d.requestOK(ctx, signer, from, wire.Request{Kind: wire.Survey, Ranges: ranges})
 	if err != nil {
 		return nil, err
@@ -107,7 +107,7 @@ func (d *Doc) answerSurvey(ctx context.Context, st *stream.Stream, ranges []reco
 	}
 	ctx, cancel := context.WithDeadline(ctx, st.End)
 	defer cancel()
-	set, err := d.set(ctx)
+	set, err := d.commitSet(ctx)
 	if err != nil {
 		return err
 	}

@@ -30,7 +30,7 @@ func (d *Doc) connect(ctx context.Context, issuer peer.AddrInfo) error {
 	if err != nil && patience.Resumed {
 		err = d.awaitIssuer(ctx, issuer, began.Add(patience.Limit), err)
 	} else if err != nil {
-		err = d.unreached(err)
+		err = d.explainDial(err)
 	}
 	if err != nil {
 		return err
@@ -44,7 +44,7 @@ func (d *Doc) connect(ctx context.Context, issuer peer.AddrInfo) error {
 	return nil
 }
 
-func (d *Doc) unreached(err error) error {
+func (d *Doc) explainDial(err error) error {
 	own, _ := d.replica.o.Host.Network().InterfaceListenAddresses() // only the words of the error need them
 	return dialerr.Explain("the ticket's issuer", err, own)
 }
@@ -85,7 +85,7 @@ func isTimeout(err error) bool {
 // awaitIssuer redials an issuer that was lost with the error why. It returns why as soon as another member has
 // supplied the document.
 func (d *Doc) awaitIssuer(ctx context.Context, issuer peer.AddrInfo, end time.Time, why error) error {
-	patience, supplied := redial.PatienceOf(ctx), d.supplied.Load()
+	patience, supplied := redial.PatienceOf(ctx), d.completePulls.Load()
 	for time.Now().Before(end) {
 		patience.Tell(redial.PeerAway)
 		err := redial.Dial(ctx, d.replica.o.Host, issuer)
@@ -93,10 +93,10 @@ func (d *Doc) awaitIssuer(ctx context.Context, issuer peer.AddrInfo, end time.Ti
 			return nil
 		}
 		if ctx.Err() == nil {
-			why = d.unreached(err)
+			why = d.explainDial(err)
 		}
 		switch {
-		case d.supplied.Load() != supplied, dialerr.Of(err) == dialerr.Banned, d.forgotten():
+		case d.completePulls.Load() != supplied, dialerr.Of(err) == dialerr.Banned, d.forgotten():
 			return why
 		case !backoff.Sleep(ctx, redial.Pause):
 			return fmt.Errorf("wait for the issuer to come back: %w: %w", why, ctx.Err())

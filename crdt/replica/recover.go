@@ -104,7 +104,7 @@ func (d *Doc) commitAs(ctx context.Context, key RecoveryKey, f func(*amending) e
 	}
 	s := &state{blocks: newBlockCache(d.replica.store)}
 	m := &amending{change: &change{state: s, key: key.signing(), now: uint64(time.Now().UnixMilli())}}
-	err = d.study(func() (err error) {
+	err = d.guardCopy(func() (err error) {
 		s.blocks.keep(a.Blocks...)
 		if s.core, err = a.Open(commit.AuthorOf(m.key), s.blocks); err != nil {
 			return err
@@ -157,7 +157,7 @@ func (m *amending) recover(card commit.Card, o RecoverOptions) (Removal, error) 
 	if err != nil {
 		return Removal{}, err
 	}
-	removal := compare(before, m.core.Devices(), x)
+	removal := removalEffect(before, m.core.Devices(), x)
 	removal.Commit = m.last
 	removal.Invited = roster.List(removal.Invited).Filter(func(d crdt.Device) bool { return d.Card.Device != card.Device })
 	return removal, cmp.Or(m.rekey(), m.supply())
@@ -188,11 +188,11 @@ func lostOwner(r roster.List, me commit.Author, o RecoverOptions) (commit.Author
 
 // storeOwn adds commits that were made in a copy of the document.
 func (d *Doc) storeOwn(ctx context.Context, blocks []block.Block, heads []crdt.Head) error {
-	if err := d.enter(ctx); err != nil {
+	if err := d.takeTurn(ctx); err != nil {
 		return err
 	}
 	defer d.turn.Unlock()
-	c, err := d.step(ctx, func(c *change) error { return c.apply(blocks, heads) })
+	c, err := d.writeInTurn(ctx, func(c *change) error { return c.apply(blocks, heads) })
 	if err == nil && len(c.report.Rejected) > 0 {
 		return c.report.Rejected[0].Err
 	}

@@ -75,7 +75,7 @@ func (d *Doc) askMembers(ctx context.Context, signer ed25519.PrivateKey, heard a
 	r := d.replica
 	for round := 0; round < askRoundsMax && d.private && r.Online(); round++ {
 		// Only a member records the keepers' addresses.
-		keepers, err := ask(ctx, d, func(s *state) map[commit.Author][]string { return keep.Addrs(s.core.Amendments()) })
+		keepers, err := query(ctx, d, func(s *state) map[commit.Author][]string { return keep.Addrs(s.core.Amendments()) })
 		if err != nil {
 			return err
 		}

@@ -84,7 +84,7 @@ func (d *Doc) remove(ctx context.Context, who commit.Author, o RemoveOptions) (R
 		x.Cut = o.Cut
 		err = roster.Revoke(m.core, m.amend, x, nil)
 		after = m.core.Devices()
-		result = compare(before, after, x)
+		result = removalEffect(before, after, x)
 		return err
 	})
 	if err != nil {
@@ -97,8 +97,8 @@ func (d *Doc) remove(ctx context.Context, who commit.Author, o RemoveOptions) (R
 	return result, nil
 }
 
-// compare describes the effect of a removal.
-func compare(before, after roster.List, x crdt.Removal) Removal {
+// removalEffect describes the effect of a removal.
+func removalEffect(before, after roster.List, x crdt.Removal) Removal {
 	removed := before.Filter(func(m crdt.Device) bool { return !after.Has(m.Card.Device) })
 	invited := after.Filter(func(m crdt.Device) bool {
 		return m.Role < commit.Recovery && (removed.Has(m.By) || m.By == x.Device)
@@ -138,7 +138,7 @@ func (d *Doc) explainPrivate(ctx context.Context, err error) error {
 		return err
 	}
 	me := d.replica.author
-	explained, unread := ask(ctx, d, func(s *state) error {
+	explained, unread := query(ctx, d, func(s *state) error {
 		m, member := roster.Of(s.core).Find(me)
 		switch {
 		case m.Keeper:
@@ -175,7 +175,7 @@ func salvaging(ctx context.Context) (context.Context, context.CancelFunc) {
 func (d *Doc) salvage(ctx context.Context, who commit.Author, o RemoveOptions) (tried bool) {
 	r := d.replica
 	var staying roster.List
-	due, _ := ask(ctx, d, func(s *state) bool { // the removal meets the same errors
+	due, _ := query(ctx, d, func(s *state) bool { // the removal meets the same errors
 		x, err := roster.Target(s.core, who, o.Device)
 		members := roster.Of(s.core)
 		leaving := members.Named(x)

@@ -96,44 +96,44 @@ var ErrDamaged = store.ErrDamaged
 
 // Replica holds a node's documents. It is safe for concurrent use.
 type Replica struct {
-	o         Options
-	calls     *lifetime.Lifetime // of Run, Join, Import and Export, which Close interrupts
-	disk      *lifetime.Lifetime // of the gate before o.Store
-	closing   sync.Once
-	author    commit.Author
-	store     *store.Store
-	dropped   dropped.Records
-	log       *slog.Logger
-	clock     atomic.Uint64 // counts uses, to know the oldest
-	size      atomic.Int64  // bytes of all documents in memory, about
-	counts    counters.Set
-	links     *linked.Device
-	pulls     chan struct{} // slots
-	serves    chan struct{}
-	surveys   chan struct{}
-	relaxing  atomic.Bool
-	runs      atomic.Bool
-	change    lock.Mutex // held while the list of documents is written to disk
-	mesh      *meshsync.Mesh
-	changes   changeSignal
-	resident  resident
-	addresses *addrbook.Book
-	keeper    *keeper.Server
-	keepers   *keeper.Client
-	online    netswitch.Switch
-	onOnline  atomic.Pointer[func()]
+	o            Options
+	calls        *lifetime.Lifetime // of Run, Join, Import and Export, which Close interrupts
+	disk         *lifetime.Lifetime // of the gate before o.Store
+	closing      sync.Once
+	author       commit.Author
+	store        *store.Store
+	dropped      dropped.Records
+	log          *slog.Logger
+	clock        atomic.Uint64 // counts uses, to know the oldest
+	size         atomic.Int64  // bytes of all documents in memory, about
+	counts       counters.Set
+	links        *linked.Device
+	pulls        chan struct{} // slots
+	serves       chan struct{}
+	surveys      chan struct{}
+	evicting     atomic.Bool
+	runs         atomic.Bool
+	docsLock     lock.Mutex // held while the list of documents is written to disk
+	mesh         *meshsync.Mesh
+	changes      changeSignal
+	resident     resident
+	addresses    *addrbook.Book
+	keeperServer *keeper.Server
+	keeperClient *keeper.Client
+	online       netswitch.Switch
+	onOnline     atomic.Pointer[func()]
 
-	mu      sync.Mutex // guards the following
-	docs    map[commit.ID]*Doc
-	topics  map[[32]byte]*Doc // of version 1
-	private map[[32]byte]*Doc // by their topics
-	names   map[string]*Doc
-	leaving map[commit.ID]struct{} // forgotten documents of which something is left
-	served  map[peer.ID]int        // requests of each peer that are being answered
-	closed  chan struct{}
-	tasks   sync.WaitGroup              // what must end before the store is closed
-	start   func(func(context.Context)) // starts what must end with Run; nil unless it runs
-	answer  func(func(context.Context)) // starts what may end a little later; nil before, and after
+	mu             sync.Mutex // guards the following
+	docs           map[commit.ID]*Doc
+	topics         map[[32]byte]*Doc // of version 1
+	private        map[[32]byte]*Doc // by their topics
+	names          map[string]*Doc
+	purging        map[commit.ID]struct{} // forgotten documents of which something is left
+	served         map[peer.ID]int        // requests of each peer that are being answered
+	closed         chan struct{}
+	tasks          sync.WaitGroup              // what must end before the store is closed
+	start          func(func(context.Context)) // starts what must end with Run; nil unless it runs
+	startLingering func(func(context.Context)) // starts what may end a little later; nil before, and after
 }
 
 // Open opens the documents in o.Store. Close the replica before the store.
@@ -144,24 +144,24 @@ func Open(ctx context.Context, o Options) (*Replica, error) {
 	}
 	disk := new(lifetime.Lifetime)
 	r := &Replica{
-		calls:   new(lifetime.Lifetime),
-		disk:    disk,
-		o:       o,
-		author:  commit.AuthorOf(o.Key),
-		store:   store.New(store.Gate(o.Store, disk), o.Logger),
-		dropped: dropped.Records{Store: store.Gate(o.Store, disk)},
-		log:     o.Logger,
-		pulls:   make(chan struct{}, limits.PullsMax),
-		serves:  make(chan struct{}, servesMax),
-		surveys: make(chan struct{}, surveysMax),
-		change:  lock.New(),
-		docs:    make(map[commit.ID]*Doc),
-		topics:  make(map[[32]byte]*Doc),
-		private: make(map[[32]byte]*Doc),
-		names:   make(map[string]*Doc),
-		leaving: make(map[commit.ID]struct{}),
-		served:  make(map[peer.ID]int),
-		closed:  make(chan struct{}),
+		calls:    new(lifetime.Lifetime),
+		disk:     disk,
+		o:        o,
+		author:   commit.AuthorOf(o.Key),
+		store:    store.New(store.Gate(o.Store, disk), o.Logger),
+		dropped:  dropped.Records{Store: store.Gate(o.Store, disk)},
+		log:      o.Logger,
+		pulls:    make(chan struct{}, limits.PullsMax),
+		serves:   make(chan struct{}, servesMax),
+		surveys:  make(chan struct{}, surveysMax),
+		docsLock: lock.New(),
+		docs:     make(map[commit.ID]*Doc),
+		topics:   make(map[[32]byte]*Doc),
+		private:  make(map[[32]byte]*Doc),
+		names:    make(map[string]*Doc),
+		purging:  make(map[commit.ID]struct{}),
+		served:   make(map[peer.ID]int),
+		closed:   make(chan struct{}),
 	}
 	if o.Host != nil {
 		r.o.Host = r.online.Wrap(o.Host)
@@ -169,7 +169,7 @@ func Open(ctx context.Context, o Options) (*Replica, error) {
 	if err := r.openDocs(ctx); err != nil {
 		return nil, fmt.Errorf("open documents: %w", err)
 	}
-	if err := errors.Join(r.resume(ctx), r.resumeCuts(ctx)); err != nil {
+	if err := errors.Join(r.resumePurges(ctx), r.resumeCuts(ctx)); err != nil {
 		return nil, fmt.Errorf("open documents: %w", errors.Join(err, r.Close())) // sweeps may have begun
 	}
 	return r, nil
@@ -220,7 +220,7 @@ func (r *Replica) add(id commit.ID, name string, private bool) *Doc {
 		return d
 	}
 	r.topics[wire.Topic(id)] = d
-	r.begin(d)
+	r.startTopic(d)
 	return d
 }
 
@@ -248,11 +248,11 @@ func (r *Replica) close() {
 	r.changes.notify()
 	r.tasks.Wait()
 	// A snapshot only saves time, so the function of an Update that blocks is not waited for.
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), gracePeriod)
 	defer cancel()
 	for _, d := range r.resident.list() {
 		if d.turn.Take(ctx) == nil {
-			d.rest(ctx)
+			d.snapshotBeforeEviction(ctx)
 			d.turn.Unlock()
 		}
 	}
@@ -335,7 +335,7 @@ func (r *Replica) Open(ctx context.Context, nameOrID string) (*Doc, error) {
 			return nil, err
 		}
 	}
-	return d, d.wait(ctx)
+	return d, d.awaitFirstCommit(ctx)
 }
 
 // find finds what is here, or else tells of which ID it would be.
@@ -357,7 +357,7 @@ func (r *Replica) find(nameOrID string) (*Doc, commit.ID, error) {
 
 // Docs returns all documents, sorted by name and ID.
 func (r *Replica) Docs() []*Doc {
-	list := slices.DeleteFunc(r.allDocs(), (*Doc).hidden)
+	list := slices.DeleteFunc(r.allDocs(), (*Doc).isIndex)
 	slices.SortFunc(list, func(a, b *Doc) int { return cmp.Or(cmp.Compare(a.name, b.name), a.id.Compare(b.id)) })
 	return list
 }

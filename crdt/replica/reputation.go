@@ -35,7 +35,7 @@ type Judge interface {
 	Report(peer.ID, Fault)
 }
 
-// lenient is the default Judge, which ignores faults.
-type lenient struct{}
+// noJudge is the default Judge, which ignores faults.
+type noJudge struct{}
 
-func (lenient) Report(peer.ID, Fault) {}
+func (noJudge) Report(peer.ID, Fault) {}

@@ -24,9 +24,9 @@ const (
 	toOwnWork        // commits of this node lose their effect
 )
 
-// room returns how many unforked rescues may exist for another to be saved. Half of the slots are
+// capacity returns how many unforked rescues may exist for another to be saved. Half of the slots are
 // reserved for this node's own work, of which there may be no other copy.
-func (t threat) room() int {
+func (t threat) capacity() int {
 	if t == toOwnWork {
 		return store.RescuesMax
 	}
@@ -57,7 +57,7 @@ func (d *Doc) rescueFromCommits(ctx context.Context, c *change) error {
 	if len(lost) == 0 && !c.report.Disputed {
 		return nil
 	}
-	before, err := d.open(ctx)
+	before, err := d.loadFromDisk(ctx)
 	if err != nil {
 		return err
 	}
@@ -83,7 +83,7 @@ func (d *Doc) rescueFromCommits(ctx context.Context, c *change) error {
 // list its ancestors, but a writer who lacks its horizon has never agreed to it. The caller holds
 // the turn.
 func (d *Doc) rescueFromBase(ctx context.Context, base *crdt.Base) error {
-	before, err := d.open(ctx)
+	before, err := d.loadFromDisk(ctx)
 	if err != nil {
 		return err
 	}
@@ -124,7 +124,7 @@ func (d *Doc) rescue(ctx context.Context, core *crdt.Doc, t threat) error {
 		message = "a removal or a horizon has voided this node's edits"
 	}
 	command := d.forkCommand(store.IDs(heads))
-	slot, ok := freeSlot(rescues, t.room())
+	slot, ok := freeSlot(rescues, t.capacity())
 	if !ok {
 		d.replica.log.Error(message+"; too many versions are saved already, so recover this one before any compaction", "doc", d.id, "recover", command)
 		return nil
@@ -167,7 +167,7 @@ func isOf(r store.Rescue, heads []commit.ID) bool {
 // rescued returns a version from the document's rescues, or nil if none has it. An older version
 // than a rescue's own needs its commits to be on disk still.
 func (d *Doc) rescued(ctx context.Context, heads []commit.ID) (*crdt.Doc, error) {
-	if err := d.enter(ctx); err != nil { // else a slot could be replaced while it is read
+	if err := d.takeTurn(ctx); err != nil { // else a slot could be replaced while it is read
 		return nil, err
 	}
 	defer d.turn.Unlock()
@@ -199,7 +199,7 @@ func (d *Doc) rescued(ctx context.Context, heads []commit.ID) (*crdt.Doc, error)
 
 // markForked takes the rescue with these heads, if there is one, off the list of Recoverable.
 func (d *Doc) markForked(ctx context.Context, heads []commit.ID) error {
-	if err := d.enter(ctx); err != nil {
+	if err := d.takeTurn(ctx); err != nil {
 		return err
 	}
 	defer d.turn.Unlock()

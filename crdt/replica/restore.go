@@ -45,7 +45,7 @@ func (r *Replica) Restore(ctx context.Context, from *Doc, o RestoreOptions) (_ *
 		return nil, err
 	}
 	if !created {
-		_, err = d.absorb(context.WithValue(ctx, blamed{}, peer.ID("")), "", b)
+		_, err = d.absorb(context.WithValue(ctx, blamedPeerKey{}, peer.ID("")), "", b)
 		d.syncer.AnnounceSoon()
 	}
 	if err == nil {
@@ -63,7 +63,7 @@ func (d *Doc) archive(ctx context.Context) (*archive.Archive, error) {
 		return nil, err
 	}
 	a, blocks := &archive.Archive{Doc: d.id}, newBlockCache(d.replica.store)
-	return a, d.past(ctx, func(core *crdt.Doc) (err error) {
+	return a, d.withCopy(ctx, func(core *crdt.Doc) (err error) {
 		if core.Len() == 0 {
 			return ErrEmpty
 		}
@@ -95,7 +95,7 @@ func (d *Doc) archive(ctx context.Context) (*archive.Archive, error) {
 
 // restoreRecords copies what a replica keeps beside the history.
 func (d *Doc) restoreRecords(ctx context.Context, from *Doc, o RestoreOptions) error {
-	if err := d.enter(ctx); err != nil { // the turn keeps out Forget, and a ticket that is being redeemed
+	if err := d.takeTurn(ctx); err != nil { // the turn keeps out Forget, and a ticket that is being redeemed
 		return err
 	}
 	defer d.turn.Unlock()

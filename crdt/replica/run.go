@@ -64,7 +64,7 @@ func (r *Replica) Run(ctx context.Context) error {
 	defer r.runs.Store(false)
 	var tidying sync.WaitGroup
 	defer tidying.Wait()
-	tidying.Go(func() { r.tidying(bound) })
+	tidying.Go(func() { r.housekeepingLoop(bound) })
 	if r.o.Host != nil {
 		r.run(bound)
 	}
@@ -79,14 +79,14 @@ func (r *Replica) run(ctx context.Context) {
 	serving, end := context.WithCancel(context.WithoutCancel(ctx))
 	defer end()
 	var docs, serves sync.WaitGroup
-	r.o.Host.SetStreamHandler(wire.HelloProtocol, r.handle)
-	r.o.Host.SetStreamHandler(wire.Protocol, r.handle)
-	r.o.Host.SetStreamHandler(wire.PrivateProtocol, r.handle)
+	r.o.Host.SetStreamHandler(wire.HelloProtocol, r.handleStream)
+	r.o.Host.SetStreamHandler(wire.Protocol, r.handleStream)
+	r.o.Host.SetStreamHandler(wire.PrivateProtocol, r.handleStream)
 	r.mu.Lock()
 	r.start = func(f func(context.Context)) { docs.Go(func() { f(ctx) }) }
-	r.answer = func(f func(context.Context)) { serves.Go(func() { f(serving) }) }
+	r.startLingering = func(f func(context.Context)) { serves.Go(func() { f(serving) }) }
 	for _, d := range r.topics {
-		r.begin(d)
+		r.startTopic(d)
 	}
 	r.mu.Unlock()
 	if r.o.OnServing != nil {
@@ -99,8 +99,8 @@ func (r *Replica) run(ctx context.Context) {
 	})
 	docs.Go(func() { recoverylist.Serve(ctx, r.o.Host, r.calls, view[recoverylist.Doc]{r}.List) })
 	docs.Go(func() { r.links.Run(ctx) })
-	docs.Go(func() { r.keeper.Run(ctx) })
-	docs.Go(func() { r.keepers.Run(ctx) })
+	docs.Go(func() { r.keeperServer.Run(ctx) })
+	docs.Go(func() { r.keeperClient.Run(ctx) })
 	<-ctx.Done()
 	r.mu.Lock()
 	r.start = nil
@@ -110,7 +110,7 @@ func (r *Replica) run(ctx context.Context) {
 	r.o.Host.RemoveStreamHandler(wire.Protocol)
 	r.o.Host.RemoveStreamHandler(wire.HelloProtocol)
 	r.mu.Lock()
-	r.answer = nil
+	r.startLingering = nil
 	r.mu.Unlock()
 	end()
 	serves.Wait()
@@ -131,14 +131,14 @@ func (r *Replica) background(f func(context.Context)) bool {
 func (r *Replica) lingering(f func(context.Context)) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.answer != nil {
-		r.answer(f)
+	if r.startLingering != nil {
+		r.startLingering(f)
 	}
-	return r.answer != nil
+	return r.startLingering != nil
 }
 
-// begin has a document kept the same as everybody else's, if Run runs. mu is held.
-func (r *Replica) begin(d *Doc) {
+// startTopic has a document kept the same as everybody else's, if Run runs. mu is held.
+func (r *Replica) startTopic(d *Doc) {
 	if r.start != nil {
 		d.running.Add(1)
 		r.start(func(ctx context.Context) { defer d.running.Done(); d.topic.Run(ctx) })
@@ -160,7 +160,7 @@ func (r *Replica) SetOnline(online bool) {
 	}
 	if online {
 		r.links.Wake()
-		r.keepers.HurryAll()
+		r.keeperClient.HurryAll()
 	}
 }
 

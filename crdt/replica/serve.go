@@ -24,8 +24,8 @@ const (
 	servesPeerMax = 4
 )
 
-// handle answers a request, while Run runs.
-func (r *Replica) handle(s network.Stream) {
+// handleStream answers a request, while Run runs.
+func (r *Replica) handleStream(s network.Stream) {
 	if !r.lingering(func(ctx context.Context) { r.serve(ctx, s) }) {
 		_ = s.Reset() // the peer may have before
 	}
@@ -50,7 +50,7 @@ func (r *Replica) serve(ctx context.Context, s network.Stream) {
 		return
 	}
 	from := s.Conn().RemotePeer()
-	if !r.admit(from) {
+	if !r.takeServeSlot(from) {
 		st.Reply(wire.Busy)
 		return
 	}
@@ -62,7 +62,7 @@ func (r *Replica) serve(ctx context.Context, s network.Stream) {
 // respond reads and answers a request that was admitted, and frees the peer's slot. It returns the
 // document that the peer has proven to know, or nil.
 func (r *Replica) respond(ctx context.Context, st *stream.Stream, from peer.ID) *Doc {
-	defer r.dismiss(from)
+	defer r.releaseServeSlot(from)
 	data, err := st.Rest(wire.RequestSizeMax)
 	if err != nil {
 		st.Abort()
@@ -84,7 +84,7 @@ func (r *Replica) respond(ctx context.Context, st *stream.Stream, from peer.ID) 
 		return nil
 	}
 	r.counts.Served.Add(1)
-	err = d.heed(ctx, from, func(ctx context.Context) error {
+	err = d.guardPeer(ctx, from, func(ctx context.Context) error {
 		switch req.Kind {
 		case wire.Hello:
 			return d.topic.AnswerHello(st, from)
@@ -102,9 +102,9 @@ func (r *Replica) respond(ctx context.Context, st *stream.Stream, from peer.ID) 
 	return d
 }
 
-// admit reports whether a peer may have one more request in progress. If so, the caller must call
+// takeServeSlot reports whether a peer may have one more request in progress. If so, the caller must call
 // dismiss afterwards.
-func (r *Replica) admit(p peer.ID) bool {
+func (r *Replica) takeServeSlot(p peer.ID) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.served[p] == servesPeerMax {
@@ -114,7 +114,7 @@ func (r *Replica) admit(p peer.ID) bool {
 	return true
 }
 
-func (r *Replica) dismiss(p peer.ID) {
+func (r *Replica) releaseServeSlot(p peer.ID) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.served[p]--
@@ -123,20 +123,20 @@ func (r *Replica) dismiss(p peer.ID) {
 	}
 }
 
-// delivery is the answer to a pull, as of one moment.
-type delivery struct {
-	tip     store.Tip
-	count   uint64      // commits after the horizon
-	missing []commit.ID // at the peer
-	news    bool        // the peer has named unknown commits
-	base    *crdt.Base  // to send first, or nil
+// pullPlan is the answer to a pull, as of one moment.
+type pullPlan struct {
+	tip       store.Tip
+	count     uint64      // commits after the horizon
+	missing   []commit.ID // at the peer
+	peerAhead bool        // the peer has named unknown commits
+	base      *crdt.Base  // to send first, or nil
 }
 
 // plan decides what to send to a peer that has these commits.
-func (d *Doc) plan(ctx context.Context, have []commit.ID) (p delivery, err error) {
+func (d *Doc) plan(ctx context.Context, have []commit.ID) (p pullPlan, err error) {
 	look := func(s *state) (err error) {
-		p = delivery{tip: s.tip, count: uint64(s.core.Recent()), missing: s.core.Since(store.IDs(s.tip.Heads), have)}
-		p.news = slices.ContainsFunc(have, func(id commit.ID) bool { return !s.core.Has(id) })
+		p = pullPlan{tip: s.tip, count: uint64(s.core.Recent()), missing: s.core.Since(store.IDs(s.tip.Heads), have)}
+		p.peerAhead = slices.ContainsFunc(have, func(id commit.ID) bool { return !s.core.Has(id) })
 		if s.core.Compacted() && !slices.ContainsFunc(have, s.core.Has) {
 			p.base = new(crdt.Base)
 			*p.base, err = s.core.Origin()
@@ -147,7 +147,7 @@ func (d *Doc) plan(ctx context.Context, have []commit.ID) (p delivery, err error
 		return p, err
 	}
 	// While Compact writes, the base is in memory before the commits that prove it are on disk.
-	if err := d.enter(ctx); err != nil {
+	if err := d.takeTurn(ctx); err != nil {
 		return p, err
 	}
 	defer d.turn.Unlock()
@@ -168,10 +168,10 @@ func (d *Doc) send(ctx context.Context, st *stream.Stream, to peer.ID, req wire.
 		st.Reply(wire.Busy)
 		return nil
 	}
-	if x.news && x.base == nil { // else what is not here is before the horizon
+	if x.peerAhead && x.base == nil { // else what is not here is before the horizon
 		d.syncer.PullSoon(to)
 	}
-	if x.base == nil && dark(req.Commits, x.count-min(x.count, uint64(len(x.missing))), len(x.missing)) {
+	if x.base == nil && needsSurvey(req.Commits, x.count-min(x.count, uint64(len(x.missing))), len(x.missing)) {
 		st.Reply(wire.Unclear)
 		return nil
 	}
@@ -192,7 +192,7 @@ func (d *Doc) send(ctx context.Context, st *stream.Stream, to peer.ID, req wire.
 
 // liveHeads returns those heads that are still part of the document.
 func (d *Doc) liveHeads(ctx context.Context, heads []crdt.Head) ([]crdt.Head, error) {
-	return ask(ctx, d, func(s *state) []crdt.Head {
+	return query(ctx, d, func(s *state) []crdt.Head {
 		return slices.DeleteFunc(slices.Clone(heads), func(h crdt.Head) bool { return !s.core.Has(h.ID) })
 	})
 }

@@ -89,7 +89,7 @@ func (r *Replica) Withdraw(ctx context.Context, t Ticket) error {
 }
 
 func (d *Doc) withdraw(ctx context.Context, secret *[32]byte) error {
-	if err := d.enter(ctx); err != nil { // excludes a redemption
+	if err := d.takeTurn(ctx); err != nil { // excludes a redemption
 		return err
 	}
 	defer d.turn.Unlock()
@@ -110,8 +110,8 @@ func (d *Doc) withdraw(ctx context.Context, secret *[32]byte) error {
 }
 
 func (d *Doc) putOffer(ctx context.Context, o store.Offer) error {
-	d.replica.change.Lock() // across I/O: nothing is written of what is forgotten
-	defer d.replica.change.Unlock()
+	d.replica.docsLock.Lock() // across I/O: nothing is written of what is forgotten
+	defer d.replica.docsLock.Unlock()
 	if d.forgotten() {
 		return fmt.Errorf("share %s: %w", d.id, ErrUnknown)
 	}
@@ -179,7 +179,7 @@ func (d *Doc) claim(ctx context.Context, author commit.Author, secret [32]byte) 
 // claimOffer checks that a ticket is valid for an author, and calls grant with the turn. grant writes the offer together
 // with its commit, or returns errHasRole; used means that the author has claimed the ticket before.
 func (d *Doc) claimOffer(ctx context.Context, author commit.Author, secret [32]byte, grant func(o *store.Offer, used bool) error) error {
-	if err := d.enter(ctx); err != nil {
+	if err := d.takeTurn(ctx); err != nil {
 		return err
 	}
 	defer d.turn.Unlock()

@@ -79,12 +79,12 @@ func (d *Doc) sharePrivate(ctx context.Context, role commit.Role, life time.Dura
 // privateTicket returns a ticket for an invited device, or one with a secret. Offline, it has no addresses of the issuer.
 func (d *Doc) privateTicket(ctx context.Context, invitee commit.Author, secret *[32]byte) (t Ticket, err error) {
 	r := d.replica
-	t = Ticket{Doc: d.id, Secret: secret, Encrypted: true, Link: d.hidden()}
+	t = Ticket{Doc: d.id, Secret: secret, Encrypted: true, Link: d.isIndex()}
 	t.Peer.ID = roster.Peer(r.author)
 	if h := r.o.Host; h != nil {
 		t.Peer.Addrs = ticket.Choose(h.Addrs(), ticket.Preference{Default: ticket.DefaultIPs()})
 	}
-	if t.Heads, err = ask(ctx, d, func(s *state) []commit.ID { return s.core.LatestAmendments() }); err != nil {
+	if t.Heads, err = query(ctx, d, func(s *state) []commit.ID { return s.core.LatestAmendments() }); err != nil {
 		return Ticket{}, err
 	}
 	if t.Others, err = d.suppliers(ctx, invitee); err != nil {

@@ -22,33 +22,33 @@ const (
 	tailFactor = 2
 	// tailSizeMin is up to how many bytes a tail is not long. It is applied in milliseconds.
 	tailSizeMin = 256 << 10
-	// restCountMin is how many commits a tail must have for a snapshot when the document is put
+	// evictCountMin is how many commits a tail must have for a snapshot when the document is put
 	// away, and restFactor how many times its bytes must be those of the snapshot: a byte of a
 	// tail takes some twenty times as long to open as one of a snapshot.
-	restCountMin = 4
-	restFactor   = 64
+	evictCountMin = 4
+	evictFactor   = 64
 )
 
-// saved is what the snapshot on disk is of; the zero value if there is none.
-type saved struct {
+// snapshotInfo is what the snapshot on disk is of; the zero value if there is none.
+type snapshotInfo struct {
 	count uint64 // commits
 	log   uint64 // bytes of them
 	size  uint64 // of the snapshot
 }
 
-// long reports whether a log of this size has outgrown the snapshot.
-func (s saved) long(size uint64) bool {
+// outgrownBy reports whether a log of this size has outgrown the snapshot.
+func (s snapshotInfo) outgrownBy(size uint64) bool {
 	return size-s.log > max(tailSizeMin, tailFactor*s.size)
 }
 
-// worth reports whether to take a new snapshot before the document leaves memory.
-func (s saved) worth(t store.Tip) bool {
-	return t.End >= s.count+restCountMin && restFactor*(t.Size-s.log) > s.size
+// worthReplacing reports whether to take a new snapshot before the document leaves memory.
+func (s snapshotInfo) worthReplacing(t store.Tip) bool {
+	return t.End >= s.count+evictCountMin && evictFactor*(t.Size-s.log) > s.size
 }
 
-// restore computes the state from the snapshot and the tail of the log, which ends at t. It
+// loadSnapshot computes the state from the snapshot and the tail of the log, which ends at t. It
 // fails with store.ErrNoSnapshot if there is no snapshot.
-func (d *Doc) restore(ctx context.Context, t store.Tip) (*state, error) {
+func (d *Doc) loadSnapshot(ctx context.Context, t store.Tip) (*state, error) {
 	of, data, err := d.replica.store.Snapshot(ctx, d.id)
 	if err != nil {
 		return nil, err
@@ -80,13 +80,13 @@ func (d *Doc) restore(ctx context.Context, t store.Tip) (*state, error) {
 			return nil, fmt.Errorf("snapshot of another log: head %s: %w", h.ID, errors.Join(err, ErrDamaged))
 		}
 	}
-	s := &state{core: core, blocks: blocks, tip: t, saved: saved{of.End, of.Size, uint64(len(data))}}
+	s := &state{core: core, blocks: blocks, tip: t, saved: snapshotInfo{of.End, of.Size, uint64(len(data))}}
 	s.tip.Excluded = of.Excluded
-	return s, d.follow(ctx, s, of.End)
+	return s, d.applyLog(ctx, s, of.End)
 }
 
-// follow applies the log from its first commit that is not applied yet, mark by mark.
-func (d *Doc) follow(ctx context.Context, s *state, first uint64) error {
+// applyLog applies the log from its first commit that is not applied yet, mark by mark.
+func (d *Doc) applyLog(ctx context.Context, s *state, first uint64) error {
 	if d.private && s.tip.BaseParts > 0 {
 		if err := d.replica.store.Reindex(ctx, d.id, s.tip); err != nil {
 			return err
@@ -149,13 +149,13 @@ func (d *Doc) saveSnapshot(ctx context.Context, s *state, data []byte) {
 		d.replica.log.Info("write snapshot of document", "doc", d.id, "err", err)
 		return
 	}
-	s.saved = saved{t.End, t.Size, uint64(len(data))}
+	s.saved = snapshotInfo{t.End, t.Size, uint64(len(data))}
 }
 
-// rest writes a snapshot of a document that is not needed for a while, if it is worth it. The
+// snapshotBeforeEviction writes a snapshot of a document that is not needed for a while, if it is worth it. The
 // turn is the caller's. ctx limits the wait for the document, not the write.
-func (d *Doc) rest(ctx context.Context) {
-	s, data, err := d.restable(ctx)
+func (d *Doc) snapshotBeforeEviction(ctx context.Context) {
+	s, data, err := d.encodeSnapshot(ctx)
 	if err != nil {
 		d.replica.log.Info("encode snapshot of document", "doc", d.id, "err", err)
 	} else if data != nil {
@@ -163,14 +163,14 @@ func (d *Doc) rest(ctx context.Context) {
 	}
 }
 
-// restable is the snapshot of the document if it is worth to be written, or nil.
-func (d *Doc) restable(ctx context.Context) (s *state, data []byte, err error) {
+// encodeSnapshot is the snapshot of the document if it is worth to be written, or nil.
+func (d *Doc) encodeSnapshot(ctx context.Context) (s *state, data []byte, err error) {
 	if err := d.mu.Take(ctx); err != nil {
 		return nil, nil, err
 	}
 	defer d.mu.Unlock()
 	s = d.state
-	if s == nil || s.group != nil || !s.saved.worth(s.tip) {
+	if s == nil || s.group != nil || !s.saved.worthReplacing(s.tip) {
 		return s, nil, nil
 	}
 	_, err = d.guard(ctx, s, firstTry, func() (err error) { data, err = s.core.Snapshot(); return err })

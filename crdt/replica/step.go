@@ -21,12 +21,12 @@ type operation func(c *change) error
 // flush is the operation that adds nothing to the pending edits.
 func flush(*change) error { return nil }
 
-// step seals the pending edits, runs op, writes the commits of both atomically, and acknowledges
+// writeInTurn seals the pending edits, runs op, writes the commits of both atomically, and acknowledges
 // the edits. The caller holds the turn. ctx can cancel a step only until memory has changed.
 //
 // After an error the state is reloaded from disk when it is next needed, and the change says how
 // far the step got.
-func (d *Doc) step(ctx context.Context, op operation) (*change, error) {
+func (d *Doc) writeInTurn(ctx context.Context, op operation) (*change, error) {
 	c := new(change)
 	crash, err := callback.Recover(func() error {
 		crashed, err := d.prepare(ctx, firstTry, c, op)
@@ -40,7 +40,7 @@ func (d *Doc) step(ctx context.Context, op operation) (*change, error) {
 		return d.persist(context.WithoutCancel(ctx), c)
 	})
 	if crash != nil {
-		err = d.suffer(ctx, onlyTry, crash)
+		err = d.recordPanic(ctx, onlyTry, crash)
 		d.fail(c.group, err)
 	}
 	return c, err
@@ -48,11 +48,11 @@ func (d *Doc) step(ctx context.Context, op operation) (*change, error) {
 
 // write is step for a caller that does not hold the turn.
 func (d *Doc) write(ctx context.Context, op operation) error {
-	if err := d.enter(ctx); err != nil {
+	if err := d.takeTurn(ctx); err != nil {
 		return err
 	}
 	defer d.turn.Unlock()
-	_, err := d.step(ctx, op)
+	_, err := d.writeInTurn(ctx, op)
 	return err
 }
 
@@ -131,7 +131,7 @@ func (d *Doc) acknowledge(ctx context.Context, c *change, t store.Tip) {
 	c.group.end(nil)
 	s.blocks.written(c.commits())
 	s.tip = t
-	d.note(s)
+	d.noteState(s)
 	if len(c.own) > 0 {
 		var heads []crdt.Head
 		if d.state != nil {
@@ -162,12 +162,12 @@ type change struct {
 	key   ed25519.PrivateKey // signs new commits
 	now   uint64             // their time, in Unix milliseconds
 
-	group  *group        // the pending edits, or nil
-	own    []block.Block // commits made here
-	report crdt.Report   // on commits made elsewhere
-	heads  []crdt.Head
-	steps  []Step // for followers
-	relock bool   // the number of locked commits has changed
+	group         *group        // the pending edits, or nil
+	own           []block.Block // commits made here
+	report        crdt.Report   // on commits made elsewhere
+	heads         []crdt.Head
+	steps         []Step // for followers
+	lockedChanged bool   // the number of locked commits has changed
 
 	// Each of these is nil unless it must be written too.
 	offer    *store.Offer // the ticket that the commits redeem
@@ -188,12 +188,12 @@ func (c *change) run(op operation) (err error) {
 	if err := op(c); err != nil {
 		return err
 	}
-	c.relock = s.core.Locked() != locked
+	c.lockedChanged = s.core.Locked() != locked
 	if c.heads, err = s.core.Heads(); err != nil {
 		return err
 	}
 	c.recordRest()
-	if c.base != nil || s.saved.long(s.tip.Size+store.SizeOf(c.commits())) {
+	if c.base != nil || s.saved.outgrownBy(s.tip.Size+store.SizeOf(c.commits())) {
 		c.snapshot, err = s.core.Snapshot()
 	}
 	return err

@@ -69,7 +69,7 @@ func (r *Replica) meshOptions() meshsync.Options {
 	return meshsync.Options{
 		Key: r.o.Key, Host: r.o.Host, Locator: r.o.Locator, Interval: r.o.Interval,
 		Store: r.store, Addresses: r.addresses, Counts: &r.counts, Logger: r.log,
-		Find: r.meshDoc, DocsLock: r.change, MembersChanged: r.changes.notify,
+		Find: r.meshDoc, DocsLock: r.docsLock, MembersChanged: r.changes.notify,
 		Online: r.Online, Running: r.runs.Load, Background: r.background, Lingering: r.lingering,
 		IsBusy: isBusy, IsDenied: isDenied, Malformed: r.reporter(FaultMalformed),
 		Request: func(ctx context.Context, to peer.ID, request []byte) (*stream.Stream, wire.Status, error) {

@@ -51,7 +51,7 @@ func (d *Doc) transact(ctx context.Context, origin string, edit func(*state) err
 }
 
 func (d *Doc) editAndWrite(ctx context.Context, origin string, edit func(*state) error) ([]commit.ID, error) {
-	if err := d.enter(ctx); err != nil {
+	if err := d.takeTurn(ctx); err != nil {
 		return nil, fmt.Errorf("edit %s: nothing was changed: %w", d.id, err)
 	}
 	defer d.turn.Unlock()
@@ -65,7 +65,7 @@ func (d *Doc) editAndWrite(ctx context.Context, origin string, edit func(*state)
 			return err
 		})
 		if errors.Is(err, crdt.ErrHeads) || errors.Is(err, crdt.ErrEpoch) {
-			if _, err = d.step(ctx, (*change).prepareEdit); err == nil {
+			if _, err = d.writeInTurn(ctx, (*change).prepareEdit); err == nil {
 				continue
 			}
 		}
@@ -74,7 +74,7 @@ func (d *Doc) editAndWrite(ctx context.Context, origin string, edit func(*state)
 		}
 		break
 	}
-	_, err := d.step(context.WithoutCancel(ctx), flush)
+	_, err := d.writeInTurn(context.WithoutCancel(ctx), flush)
 	if notify.Closed(g.done) {
 		err = g.err // a later part of the step does not take the edits back
 	}

@@ -14,9 +14,9 @@ import (
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
-// patience is for how long who gives up waits for edits that are being written, so as to say what has become
+// gracePeriod is for how long who gives up waits for edits that are being written, so as to say what has become
 // of them.
-const patience = time.Second
+const gracePeriod = time.Second
 
 // ErrPending means that edits are still being written, and will take effect unless the process
 // or the disk fails. A retry may apply them twice.
@@ -31,24 +31,24 @@ var ErrPending = errors.New("the edits may have been made: they are still being 
 // reads, which do not show its edits; changing or waiting for the same document returns
 // [ErrInUpdate].
 func (d *Doc) Update(ctx context.Context, f func(*crdt.Tx) error) (commit.ID, error) {
-	return d.update(ctx, alone, f)
+	return d.update(ctx, ownCommit, f)
 }
 
 // Gather is like Update for edits that need no separate Undo. Edits that arrive while the disk
 // is busy share one commit, which is cheaper.
 func (d *Doc) Gather(ctx context.Context, f func(*crdt.Tx) error) (commit.ID, error) {
-	return d.update(ctx, shared, f)
+	return d.update(ctx, sharedCommit, f)
 }
 
-// company says whether edits have a commit to themselves.
-type company int
+// commitMode says whether edits have a commit to themselves.
+type commitMode int
 
 const (
-	alone company = iota
-	shared
+	ownCommit commitMode = iota
+	sharedCommit
 )
 
-func (d *Doc) update(ctx context.Context, who company, f func(*crdt.Tx) error) (commit.ID, error) {
+func (d *Doc) update(ctx context.Context, mode commitMode, f func(*crdt.Tx) error) (commit.ID, error) {
 	if f == nil {
 		return commit.ID{}, fmt.Errorf("edit %s: the function is nil", d.id)
 	}
@@ -63,9 +63,9 @@ func (d *Doc) update(ctx context.Context, who company, f func(*crdt.Tx) error) (
 			return commit.ID{}, err
 		}
 		if d.replica.o.Window > 0 {
-			who = shared
+			mode = sharedCommit
 		}
-		id, g, err := d.edit(ctx, who, f)
+		id, g, err := d.edit(ctx, mode, f)
 		if errors.Is(err, crdt.ErrHeads) || errors.Is(err, crdt.ErrEpoch) {
 			if err := d.merge(ctx); err != nil {
 				return commit.ID{}, err
@@ -82,7 +82,7 @@ func (d *Doc) update(ctx context.Context, who company, f func(*crdt.Tx) error) (
 		}
 		if !g.wait(ctx) {
 			var known commit.ID
-			if id != nil && who == alone {
+			if id != nil && mode == ownCommit {
 				known = *id
 			}
 			return known, fmt.Errorf("edit %s: %w: %w", d.id, ErrPending, ctx.Err())
@@ -104,19 +104,19 @@ func (g *group) wait(ctx context.Context) bool {
 	case <-g.done:
 		return true
 	case <-ctx.Done():
-		return !backoff.SleepUnless(g.done, patience)
+		return !backoff.SleepUnless(g.done, gracePeriod)
 	}
 }
 
 // edit makes edits, and returns the group that they belong to, and where the ID of their commit is once that
 // is written; or, with an error, the group that may be in the way.
-func (d *Doc) edit(ctx context.Context, who company, f func(*crdt.Tx) error) (id *commit.ID, g *group, err error) {
+func (d *Doc) edit(ctx context.Context, mode commitMode, f func(*crdt.Tx) error) (id *commit.ID, g *group, err error) {
 	if d.editor.Inside() {
 		return nil, nil, fmt.Errorf("edit %s: %w", d.id, ErrInUpdate)
 	}
 	err = d.use(ctx, func(s *state) error {
 		g = s.group
-		if g != nil && g.open != nil && who == alone {
+		if g != nil && g.open != nil && mode == ownCommit {
 			if _, err := d.sealOpen(s); err != nil {
 				return err
 			}
@@ -136,28 +136,28 @@ func (d *Doc) edit(ctx context.Context, who company, f func(*crdt.Tx) error) (id
 		if err != nil {
 			return err
 		}
-		id, g, err = d.gather(s, who)
+		id, g, err = d.joinGroup(s, mode)
 		return err
 	})
 	return id, g, err
 }
 
-// gather puts the edits that were just made into the group that is written next, and returns it, or nil if
+// joinGroup puts the edits that were just made into the group that is written next, and returns it, or nil if
 // there were none.
-func (d *Doc) gather(s *state, who company) (id *commit.ID, g *group, err error) {
+func (d *Doc) joinGroup(s *state, mode commitMode) (id *commit.ID, g *group, err error) {
 	if _, err := s.core.Heads(); err == nil {
 		return nil, nil, nil // nothing was edited
 	}
 	g = s.group
 	if g == nil {
 		g = &group{done: make(chan struct{})}
-		if !d.replica.spawn(func() { d.seal(g) }) {
+		if !d.replica.spawn(func() { d.writeGroup(g) }) {
 			d.drop(ErrClosed)
 			return nil, nil, fmt.Errorf("edit %s: %w", d.id, ErrClosed)
 		}
 		s.group = g
 	}
-	if who == shared {
+	if mode == sharedCommit {
 		if g.open == nil {
 			g.open = new(commit.ID)
 		}
@@ -180,8 +180,8 @@ func (d *Doc) sealOpen(s *state) (commit.ID, error) {
 	return head.ID, nil
 }
 
-// seal makes a commit of a group in a while, if nobody has before.
-func (d *Doc) seal(g *group) {
+// writeGroup makes a commit of a group in a while, if nobody has before.
+func (d *Doc) writeGroup(g *group) {
 	if w := d.replica.o.Window; w > 0 {
 		select {
 		case <-time.After(w):
@@ -195,18 +195,18 @@ func (d *Doc) seal(g *group) {
 	if notify.Closed(g.done) {
 		return
 	}
-	if _, err := d.step(context.Background(), flush); err != nil {
+	if _, err := d.writeInTurn(context.Background(), flush); err != nil {
 		d.replica.log.Error("write edits", "doc", d.id, "err", err)
 	}
 }
 
 // merge makes commits without edits until an edit is possible.
 func (d *Doc) merge(ctx context.Context) error {
-	if err := d.enter(ctx); err != nil {
+	if err := d.takeTurn(ctx); err != nil {
 		return fmt.Errorf("merge heads of %s: %w", d.id, err)
 	}
 	defer d.turn.Unlock()
-	_, err := d.step(ctx, (*change).prepareEdit)
+	_, err := d.writeInTurn(ctx, (*change).prepareEdit)
 	return err
 }
 
@@ -215,7 +215,7 @@ func (d *Doc) merge(ctx context.Context) error {
 func (d *Doc) commitEdit(ctx context.Context, offer *store.Offer, edit func(*crdt.Doc) error) (commit.ID, error) {
 	var id commit.ID
 	var refused error
-	_, err := d.step(ctx, func(c *change) (err error) {
+	_, err := d.writeInTurn(ctx, func(c *change) (err error) {
 		if err := c.prepareEdit(); err != nil {
 			return err
 		}

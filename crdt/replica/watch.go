@@ -142,21 +142,21 @@ func (d *Doc) deltas(ctx context.Context, c *change) []Delta {
 		return nil
 	}
 	var list []Delta
-	if crash, _ := callback.Recover(func() error { list = d.tellApart(ctx, c); return nil }); crash != nil {
+	if crash, _ := callback.Recover(func() error { list = d.deltasOfChange(ctx, c); return nil }); crash != nil {
 		return []Delta{{}} // look at everything
 	}
 	return list
 }
 
-// tellApart is a delta for each object that each commit of a change is about.
-func (d *Doc) tellApart(ctx context.Context, c *change) (list []Delta) {
+// deltasOfChange is a delta for each object that each commit of a change is about.
+func (d *Doc) deltasOfChange(ctx context.Context, c *change) (list []Delta) {
 	for _, b := range c.own {
 		list = d.appendDeltas(list, c.state.core, b, Delta{Local: true})
 	}
 	for _, b := range c.report.Applied {
 		list = d.appendDeltas(list, c.state.core, b, Delta{})
 	}
-	if len(c.report.Restored) > 0 || c.relock {
+	if len(c.report.Restored) > 0 || c.lockedChanged {
 		return []Delta{{}} // as a rule, commits wait for their keys or have just received them
 	}
 	for _, id := range slices.Concat(c.report.Void, c.report.Outside) {

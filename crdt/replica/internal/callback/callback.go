@@ -56,7 +56,7 @@ func (s *Slot) Borrow() any {
 	case <-c.gone:
 		return nil
 	}
-	if _, own, _ := strings.Cut(traceback(), "goroutine "); number(own) != <-who {
+	if _, own, _ := strings.Cut(traceback(), "goroutine "); leadingNumber(own) != <-who {
 		return nil
 	}
 	return c.state
@@ -74,7 +74,7 @@ func (c *call) identify() {
 			return
 		case who := <-c.asked:
 			_, parent, _ := strings.Cut(traceback(), " in goroutine ")
-			who <- number(parent)
+			who <- leadingNumber(parent)
 		}
 	}
 }
@@ -108,8 +108,8 @@ func traceback() string {
 	return string(b[:runtime.Stack(b, false)])
 }
 
-// number is the one at the beginning of a text.
-func number(text string) string {
+// leadingNumber is the one at the beginning of a text.
+func leadingNumber(text string) string {
 	end := strings.IndexFunc(text, func(r rune) bool { return r < '0' || r > '9' })
 	if end < 0 {
 		return text

@@ -28,7 +28,7 @@ func (c *Panic) Stack() string {
 func Recover(f func() error) (c *Panic, err error) {
 	returned := false
 	defer func() {
-		if returned || ofUser() {
+		if returned || isUserPanic() {
 			return
 		}
 		if p := recover(); p != nil {
@@ -40,9 +40,9 @@ func Recover(f func() error) (c *Panic, err error) {
 	return nil, err
 }
 
-// ofUser reports, in a deferred function, whether the current panic comes from a callback or from the user's Reader or
+// isUserPanic reports, in a deferred function, whether the current panic comes from a callback or from the user's Reader or
 // Writer. The innermost frame of a known package decides.
-func ofUser() bool {
+func isUserPanic() bool {
 	frames := runtime.CallersFrames(callers())
 	for panicking := false; ; {
 		f, more := frames.Next()

@@ -216,15 +216,15 @@ func (cl *Client) requestConnected(ctx context.Context, d Original, keeper peer.
 	defer context.AfterFunc(ctx, abort)()
 	defer time.AfterFunc(redial.QuietTime, func() { redial.Probe(ctx, h, keeper.ID) }).Stop()
 	_ = s.SetDeadline(time.Now().Add(stream.Timeout + 2*stream.IdleTimeout)) // the keeper pulls before it answers
-	reply, err := cl.converse(ctx, d, keep.NewConn(s), q, keeper.ID)
+	reply, err := cl.exchange(ctx, d, keep.NewConn(s), q, keeper.ID)
 	if errors.Is(err, keep.ErrMalformed) {
 		cl.o.Malformed(keeper.ID)
 	}
 	return reply, err
 }
 
-// converse sends a request, and the amendments that the keeper asks for.
-func (cl *Client) converse(ctx context.Context, d Original, c *keep.Conn, q keep.Request, keeper peer.ID) (reply keep.Reply, err error) {
+// exchange sends a request, and the amendments that the keeper asks for.
+func (cl *Client) exchange(ctx context.Context, d Original, c *keep.Conn, q keep.Request, keeper peer.ID) (reply keep.Reply, err error) {
 	if err = c.WriteRequest(q); err == nil {
 		reply, err = c.ReadReply()
 	}

@@ -11,8 +11,8 @@ const (
 	// LingerTime is for how long after its last announcement a document stays in its topic, and
 	// requests are answered, when Run ends: those who are told get what they are told of.
 	LingerTime = 250 * time.Millisecond
-	// FarewellTimeout is how long the end of Run may take for that, in all.
-	FarewellTimeout = time.Second
+	// FlushTimeout is how long the end of Run may take for that, in all.
+	FlushTimeout = time.Second
 	// AgainDelay is when what an announcement named is looked for once more, if those that
 	// should have it had not: they may have passed on what they were only about to fetch.
 	AgainDelay = time.Second

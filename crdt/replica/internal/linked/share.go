@@ -29,7 +29,7 @@ func (l *Device) ShareNow(ctx context.Context, d Doc) (id commit.ID, err error) 
 			return nil
 		}
 		id = x.doc.ID()
-		f := &follower{device: l, amended: make(map[commit.ID]int)}
+		f := &reconciler{device: l, amended: make(map[commit.ID]int)}
 		if err := f.shareAll(ctx, x, []Doc{d}, map[commit.ID]bool{d.ID(): true}); !errors.Is(err, errNoManager) {
 			return err
 		}
@@ -39,7 +39,7 @@ func (l *Device) ShareNow(ctx context.Context, d Doc) (id commit.ID, err error) 
 }
 
 // shareAll gives the linked devices their roles, and lists the documents in the index.
-func (f *follower) shareAll(ctx context.Context, x *index, docs []Doc, changed map[commit.ID]bool) (failed error) {
+func (f *reconciler) shareAll(ctx context.Context, x *index, docs []Doc, changed map[commit.ID]bool) (failed error) {
 	l := f.device
 	devices := fmt.Sprint(x.doc.ID(), x.members, x.unlinked(), x.content.at(keyCards))
 	var entries []entry
@@ -116,7 +116,7 @@ func (x *index) listing(d Doc, members roster.List) (list []entry) {
 
 // share adds the linked devices to a document and removes the unlinked ones, as far as this device's role allows. It
 // returns the members afterwards, and what the index lacks about the keepers.
-func (f *follower) share(ctx context.Context, x *index, d Doc) (members roster.List, kept []entry, err error) {
+func (f *reconciler) share(ctx context.Context, x *index, d Doc) (members roster.List, kept []entry, err error) {
 	if d.CheckRemoved() != nil {
 		return nil, nil, nil
 	}

@@ -22,11 +22,11 @@ import (
 )
 
 const (
-	// followPause is the least time between two passes, so that a burst of edits costs one.
-	followPause = 200 * time.Millisecond
+	// passPause is the least time between two passes, so that a burst of edits costs one.
+	passPause = 200 * time.Millisecond
 	// The pause before a failed pass is repeated doubles from the first to the second.
-	followRetryMin = 2 * time.Second
-	followRetryMax = time.Minute
+	passRetryMin = 2 * time.Second
+	passRetryMax = time.Minute
 	// refusedPauseMax is the longest pause before a device is asked again for a document that it has refused. Each
 	// attempt adds and deletes an empty document.
 	refusedPauseMax = 6 * time.Hour
@@ -34,14 +34,14 @@ const (
 
 var errNoDevice = errors.New("no linked device or keeper that may have the document is connected")
 
-// follower keeps a person's private documents on all linked devices. Its state only saves work: a new one looks at all
+// reconciler keeps a person's private documents on all linked devices. Its state only saves work: a new one looks at all
 // documents that the index does not list as complete.
-type follower struct {
+type reconciler struct {
 	device   *Device
 	amended  map[commit.ID]int  // the number of each document's amendments when it was last shared
 	followed map[commit.ID]bool // as in the store
 	devices  string             // describes the devices and cards with which all documents were last shared
-	refused  map[source]joinDelay
+	refused  map[source]retryDelay
 	settled  bool // the last pass has left nothing to do
 }
 
@@ -51,8 +51,8 @@ type source struct {
 	peer peer.ID
 }
 
-// joinDelay is a pause that doubles.
-type joinDelay struct {
+// retryDelay is a pause that doubles.
+type retryDelay struct {
 	pause time.Duration
 	end   time.Time
 }
@@ -66,15 +66,15 @@ func (l *Device) Run(ctx context.Context) {
 	}}
 	l.o.Host.Network().Notify(arrivals)
 	defer l.o.Host.Network().StopNotify(arrivals)
-	f := &follower{device: l}
-	for pause := followRetryMin; ; {
+	f := &reconciler{device: l}
+	for pause := passRetryMin; ; {
 		var again <-chan time.Time
 		if err := l.inTurn(ctx, func() error { return f.pass(ctx) }); err != nil && ctx.Err() == nil {
 			l.o.Logger.Debug("follow linked devices", "err", err)
 			again = time.After(retry.Jitter(pause))
-			pause = backoff.Delay(pause, followRetryMax, 1)
+			pause = backoff.Delay(pause, passRetryMax, 1)
 		} else {
-			pause = followRetryMin
+			pause = passRetryMin
 		}
 		select {
 		case <-ctx.Done():
@@ -82,7 +82,7 @@ func (l *Device) Run(ctx context.Context) {
 		case <-l.wake:
 		case <-again:
 		}
-		if !backoff.Sleep(ctx, followPause) {
+		if !backoff.Sleep(ctx, passPause) {
 			return
 		}
 	}
@@ -90,11 +90,11 @@ func (l *Device) Run(ctx context.Context) {
 
 // Sync shares and fetches documents now, ahead of Run.
 func (l *Device) Sync(ctx context.Context) error {
-	return l.inTurn(ctx, func() error { return new(follower{device: l}).pass(ctx) })
+	return l.inTurn(ctx, func() error { return new(reconciler{device: l}).pass(ctx) })
 }
 
 // pass shares and fetches whatever is due. The caller holds the turn.
-func (f *follower) pass(ctx context.Context) (err error) {
+func (f *reconciler) pass(ctx context.Context) (err error) {
 	l := f.device
 	changed, due := f.changes(ctx)
 	if !due {
@@ -116,10 +116,10 @@ func (f *follower) pass(ctx context.Context) (err error) {
 }
 
 // changes returns the documents whose membership has changed, and whether a pass is due.
-func (f *follower) changes(ctx context.Context) (changed map[commit.ID]bool, due bool) {
+func (f *reconciler) changes(ctx context.Context) (changed map[commit.ID]bool, due bool) {
 	l := f.device
 	if f.amended == nil { // a new follower leaves the changes to the one that has seen the past
-		f.amended, f.refused = make(map[commit.ID]int), make(map[source]joinDelay)
+		f.amended, f.refused = make(map[commit.ID]int), make(map[source]retryDelay)
 		return nil, true
 	}
 	l.mu.Lock()
@@ -141,7 +141,7 @@ func (f *follower) changes(ctx context.Context) (changed map[commit.ID]bool, due
 }
 
 // fetchAll gets the documents that list this device, unless they have been here before.
-func (f *follower) fetchAll(ctx context.Context, x *index) (failed error) {
+func (f *reconciler) fetchAll(ctx context.Context, x *index) (failed error) {
 	l := f.device
 	if f.followed == nil {
 		followed, err := l.o.Store.Followed(ctx)
@@ -170,7 +170,7 @@ func (f *follower) fetchAll(ctx context.Context, x *index) (failed error) {
 }
 
 // fetch gets a document from any linked device that is connected, or else from such a keeper.
-func (f *follower) fetch(ctx context.Context, x *index, keepers roster.List, id commit.ID, name string) error {
+func (f *reconciler) fetch(ctx context.Context, x *index, keepers roster.List, id commit.ID, name string) error {
 	err := errNoDevice
 	devices := x.linked().Connected(f.device.o.Host)
 	for _, p := range slices.Concat(devices, keepers.Connected(f.device.o.Host)) {
@@ -187,17 +187,17 @@ func (f *follower) fetch(ctx context.Context, x *index, keepers roster.List, id 
 			delete(f.refused, from)
 			return nil
 		}
-		pause := min(max(2*f.refused[from].pause, followRetryMin), refusedPauseMax)
+		pause := min(max(2*f.refused[from].pause, passRetryMin), refusedPauseMax)
 		if errors.Is(err, docerr.ErrOffline) || errors.Is(err, network.ErrReset) { // either replica is offline, and has refused nothing
-			pause = followRetryMin
+			pause = passRetryMin
 		}
-		f.refused[from] = joinDelay{pause, time.Now().Add(pause)}
+		f.refused[from] = retryDelay{pause, time.Now().Add(pause)}
 	}
 	return err
 }
 
 // move follows the other devices to the index that has replaced x.
-func (f *follower) move(ctx context.Context, x *index, next commit.ID) error {
+func (f *reconciler) move(ctx context.Context, x *index, next commit.ID) error {
 	l := f.device
 	ordinary := l.o.Docs.Find(next) != nil && !l.IsIndex(next)
 	if ordinary || next == x.doc.ID() {

@@ -55,8 +55,8 @@ func (x *catalog) remove(d *Doc) {
 	delete(x.removals, d)
 }
 
-// consult returns what f finds in the table.
-func consult[T any](m *Mesh, f func(*mesh.Table) T) T {
+// withTable returns what f finds in the table.
+func withTable[T any](m *Mesh, f func(*mesh.Table) T) T {
 	m.catalog.mu.Lock()
 	defer m.catalog.mu.Unlock()
 	return f(m.catalog.table)
@@ -64,11 +64,11 @@ func consult[T any](m *Mesh, f func(*mesh.Table) T) T {
 
 // Knows reports whether a device is a member of any private document.
 func (m *Mesh) Knows(a commit.Author) bool {
-	return consult(m, func(t *mesh.Table) bool { return t.Knows(a) })
+	return withTable(m, func(t *mesh.Table) bool { return t.Knows(a) })
 }
 
 // Len returns the number of documents whose members are known.
-func (m *Mesh) Len() int { return consult(m, (*mesh.Table).Len) }
+func (m *Mesh) Len() int { return withTable(m, (*mesh.Table).Len) }
 
 // SetOwing records whether a reader lacks a key that this node has. Such a document is loaded at the next start.
 func (d *Doc) SetOwing(owing bool) { d.owing.Store(owing) }
@@ -96,7 +96,7 @@ func (d *Doc) RemovedBy() (by commit.Author, ok bool) {
 
 // Circle returns the other members of a private document, or nil if it is unread.
 func (d *Doc) Circle() *mesh.Circle {
-	return consult(d.mesh, func(t *mesh.Table) *mesh.Circle { return t.Circle(d.id) })
+	return withTable(d.mesh, func(t *mesh.Table) *mesh.Circle { return t.Circle(d.id) })
 }
 
 // ReadCircle is circle, but loads an unread document.
@@ -108,9 +108,9 @@ func (d *Doc) ReadCircle(ctx context.Context) (*mesh.Circle, error) {
 	return d.Circle(), err
 }
 
-// print returns the digest of the heads on disk.
-func (d *Doc) print() wire.Digest {
-	return consult(d.mesh, func(t *mesh.Table) wire.Digest { return t.Summary(d.id).Print })
+// digest returns the digest of the heads on disk.
+func (d *Doc) digest() wire.Digest {
+	return withTable(d.mesh, func(t *mesh.Table) wire.Digest { return t.Summary(d.id).Print })
 }
 
 // IsMember reports whether the index names a peer as a member.
@@ -193,16 +193,16 @@ func (d *Doc) Update(core *crdt.Doc, tip store.Tip, amended bool) {
 	after := x.table.Circle(d.id)
 	x.mu.Unlock()
 	if after != before {
-		d.regroup(before, after)
+		d.applyMembership(before, after)
 	}
 }
 
-// regroup distrusts the members who have left, and has the document synced with new neighbours.
-func (d *Doc) regroup(before, after *mesh.Circle) {
+// applyMembership distrusts the members who have left, and has the document synced with new neighbours.
+func (d *Doc) applyMembership(before, after *mesh.Circle) {
 	for i := range before.Len() {
 		if a := before.Devices[i]; !after.Has(a) {
 			d.proven.Remove(roster.Peer(a))
-			d.poke(a)
+			d.notifyRemoved(a)
 		}
 	}
 	notify.Send(d.mesh.partners.wake)

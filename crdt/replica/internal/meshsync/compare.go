@@ -21,9 +21,9 @@ import (
 )
 
 const (
-	// followRounds is for how many intervals a peer gets news after it has compared with this node. A member compares
+	// subscribeRounds is for how many intervals a peer gets news after it has compared with this node. A member compares
 	// only with its neighbours, so a comparison is also a subscription.
-	followRounds = 4
+	subscribeRounds = 4
 	// retryRounds is after how many comparisons one fruitless pull is tried again.
 	retryRounds = 8
 	// neighbourTag protects the connections to neighbours from the connection manager.
@@ -35,13 +35,13 @@ var errPulling = errors.New("pulls from the peer are waiting")
 
 // comparison is the anti-entropy with one partner.
 type comparison struct {
-	protected bool // by neighbourTag
-	comparing bool
-	due       time.Time
-	failures  int  // in a row
-	silent    bool // it is connected but has not answered, as a replica that is offline does
-	rounds    int
-	followed  time.Time // until when it gets news
+	protected       bool // by neighbourTag
+	comparing       bool
+	due             time.Time
+	failures        int  // in a row
+	silent          bool // it is connected but has not answered, as a replica that is offline does
+	rounds          int
+	subscribedUntil time.Time // until when it gets news
 
 	// Some differences last: a member has not joined a document, has forgotten it, or was removed. They must not cost a
 	// pull, or a list of documents, in every round.
@@ -61,7 +61,7 @@ func (f fruitless) covers(now mesh.Difference, circle *mesh.Circle) bool {
 	return f.Difference == now || (stillLacks && f.circle == circle)
 }
 
-func (c *comparison) follows(now time.Time) bool { return now.Before(c.followed) }
+func (c *comparison) subscribed(now time.Time) bool { return now.Before(c.subscribedUntil) }
 
 // restart has the next comparison run at once, and take nothing for granted.
 func (c *comparison) restart() {
@@ -107,13 +107,13 @@ func (m *Mesh) compareDue(neighbours map[commit.Author]bool) time.Time {
 		}
 	}
 	for _, p := range due {
-		m.o.Background(func(ctx context.Context) { m.compared(p, m.compare(ctx, p)) })
+		m.o.Background(func(ctx context.Context) { m.endComparison(p, m.compare(ctx, p)) })
 	}
 	return next
 }
 
-// compared ends a comparison. One that has failed is repeated sooner: the peer may be busy, or still starting.
-func (m *Mesh) compared(p *partner, err error) {
+// endComparison ends a comparison. One that has failed is repeated sooner: the peer may be busy, or still starting.
+func (m *Mesh) endComparison(p *partner, err error) {
 	s := &m.partners
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -136,7 +136,7 @@ func (m *Mesh) compare(ctx context.Context, p *partner) error {
 	ctx, cancel := context.WithTimeout(NoDial(ctx), stream.Timeout)
 	defer cancel()
 	m.retryFruitless(p)
-	buckets := consult(m, func(t *mesh.Table) []wire.Digest { return t.Digests(p.author, 1) })
+	buckets := withTable(m, func(t *mesh.Table) []wire.Digest { return t.Digests(p.author, 1) })
 	answer, listed, err := m.requestComparison(ctx, p.id, buckets)
 	if err != nil {
 		return err
@@ -146,7 +146,7 @@ func (m *Mesh) compare(ctx context.Context, p *partner) error {
 	}
 	all := mesh.Difference{Mine: buckets[0], Theirs: answer.All}
 	m.partners.mu.Lock()
-	settled, pulling := all == p.settled, len(p.errands) > 0
+	settled, pulling := all == p.settled, len(p.tasks) > 0
 	m.partners.mu.Unlock()
 	if all.Mine == all.Theirs || settled {
 		return nil
@@ -155,19 +155,19 @@ func (m *Mesh) compare(ctx context.Context, p *partner) error {
 		return errPulling
 	}
 	if !listed {
-		buckets = consult(m, func(t *mesh.Table) []wire.Digest { return t.Digests(p.author, t.Buckets(p.author)) })
+		buckets = withTable(m, func(t *mesh.Table) []wire.Digest { return t.Digests(p.author, t.Buckets(p.author)) })
 		if answer, _, err = m.requestComparison(ctx, p.id, buckets); err != nil {
 			return err
 		}
 	}
-	m.resolve(p, all, consult(m, func(t *mesh.Table) map[commit.ID]mesh.Difference {
+	m.queueDifferences(p, all, withTable(m, func(t *mesh.Table) map[commit.ID]mesh.Difference {
 		return t.Differences(p.author, len(buckets), answer)
 	}))
 	return nil
 }
 
-// resolve queues a pull for each difference that is not known to be fruitless.
-func (m *Mesh) resolve(p *partner, all mesh.Difference, differences map[commit.ID]mesh.Difference) {
+// queueDifferences queues a pull for each difference that is not known to be fruitless.
+func (m *Mesh) queueDifferences(p *partner, all mesh.Difference, differences map[commit.ID]mesh.Difference) {
 	s := &m.partners
 	s.mu.Lock()
 	known := p.fruitless
@@ -182,7 +182,7 @@ func (m *Mesh) resolve(p *partner, all mesh.Difference, differences map[commit.I
 		if f, ok := known[id]; ok && f.covers(difference, d.Circle()) {
 			lasting[id] = f
 		} else {
-			m.queue(p.id, d, errand{seen: difference})
+			m.queue(p.id, d, pullTask{seen: difference})
 		}
 	}
 	s.mu.Lock()
@@ -224,7 +224,7 @@ func (m *Mesh) retryFruitless(p *partner) {
 	}
 	m.partners.mu.Unlock()
 	if d := m.o.Find(wire.Topic(id)); d != nil {
-		m.queue(p.id, d, errand{})
+		m.queue(p.id, d, pullTask{})
 	}
 }
 
@@ -256,7 +256,7 @@ func (m *Mesh) AnswerCompare(st *stream.Stream, from peer.ID, request []byte) er
 	}
 	a, _ := roster.Device(from) // the zero key is no member
 	status, member := wire.OK, false
-	answer := consult(m, func(t *mesh.Table) wire.Comparison {
+	answer := withTable(m, func(t *mesh.Table) wire.Comparison {
 		c, listed := t.Answer(a, buckets)
 		member = t.Knows(a)
 		if !listed {
@@ -267,7 +267,7 @@ func (m *Mesh) AnswerCompare(st *stream.Stream, from peer.ID, request []byte) er
 	if member {
 		m.partners.mu.Lock()
 		if p := m.partners.get(from); p != nil {
-			p.followed = time.Now().Add(followRounds * m.o.Interval)
+			p.subscribedUntil = time.Now().Add(subscribeRounds * m.o.Interval)
 			if p.silent { // it is back
 				p.silent, p.due = false, time.Time{}
 				notify.Send(m.partners.wake)

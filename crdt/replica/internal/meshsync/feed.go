@@ -30,8 +30,8 @@ const (
 	backlogMax = 256 << 10
 	// presenceBacklogMax is the backlog from which presence waits in its room, where newer states replace it.
 	presenceBacklogMax = 32 << 10
-	// hearTimeout is how long a document that is busy may hold up the news of others. Then it is pulled later.
-	hearTimeout = 2 * time.Second
+	// newsTimeout is how long a document that is busy may hold up the news of others. Then it is pulled later.
+	newsTimeout = 2 * time.Second
 	// flushPoll is how often the end of Run checks whether all news is sent.
 	flushPoll = 10 * time.Millisecond
 )
@@ -87,25 +87,25 @@ func (d *Doc) Spread(from peer.ID, commits []block.Block, heads []crdt.Head) {
 	}
 	frame := news.Frame()
 	for _, p := range audience {
-		m.post(p, frame, from == "" && len(audience) <= limits.FewMembers)
+		m.queueFrame(p, frame, from == "" && len(audience) <= limits.FewMembers)
 	}
 	m.o.Counts.Announced.Add(1)
 }
 
-// poke sends news without heads to a device that was just removed, if it is connected. It pulls, and the refusal proves
+// notifyRemoved sends news without heads to a device that was just removed, if it is connected. It pulls, and the refusal proves
 // the removal to it.
-func (d *Doc) poke(a commit.Author) {
+func (d *Doc) notifyRemoved(a commit.Author) {
 	s := &d.mesh.partners
 	s.mu.Lock()
 	p := s.all[a]
 	s.mu.Unlock()
 	if p != nil {
-		d.mesh.post(p, (&wire.News{Topic: wire.Topic(d.id)}).Frame(), false)
+		d.mesh.queueFrame(p, (&wire.News{Topic: wire.Topic(d.id)}).Frame(), false)
 	}
 }
 
-// post queues a frame for a partner. With probe, a dead connection is found within seconds.
-func (m *Mesh) post(p *partner, frame []byte, probe bool) {
+// queueFrame queues a frame for a partner. With probe, a dead connection is found within seconds.
+func (m *Mesh) queueFrame(p *partner, frame []byte, probe bool) {
 	s, online := &m.partners, m.o.Online()
 	s.mu.Lock()
 	if !online || s.all[p.author] != p {
@@ -124,9 +124,9 @@ func (m *Mesh) post(p *partner, frame []byte, probe bool) {
 	if probe {
 		p.feed.probing = true
 	}
-	s.spoken = time.Now()
+	s.lastNews = time.Now()
 	s.mu.Unlock()
-	if write && !m.o.Lingering(func(ctx context.Context) { m.feeding(ctx, p) }) {
+	if write && !m.o.Lingering(func(ctx context.Context) { m.drainBacklog(ctx, p) }) {
 		s.mu.Lock()
 		p.feed.busy, p.feed.backlog = false, nil
 		s.mu.Unlock()
@@ -144,8 +144,8 @@ func (m *Mesh) post(p *partner, frame []byte, probe bool) {
 	}
 }
 
-// feeding writes a partner's backlog until it is empty. After a failure a comparison makes up for lost news.
-func (m *Mesh) feeding(ctx context.Context, p *partner) {
+// drainBacklog writes a partner's backlog until it is empty. After a failure a comparison makes up for lost news.
+func (m *Mesh) drainBacklog(ctx context.Context, p *partner) {
 	s := &m.partners
 	for {
 		s.mu.Lock()
@@ -198,13 +198,13 @@ func (m *Mesh) writeFeed(ctx context.Context, p *partner, data []byte) (err erro
 	return nil
 }
 
-// flushNews waits until the last news is sent and its receivers have had limits.LingerTime to pull, within limits.FarewellTimeout.
+// flushNews waits until the last news is sent and its receivers have had limits.LingerTime to pull, within limits.FlushTimeout.
 func (m *Mesh) flushNews() {
 	m.sessions.Leave()
 	s := &m.partners
-	for end := time.Now().Add(limits.FarewellTimeout); time.Now().Before(end); time.Sleep(flushPoll) {
+	for end := time.Now().Add(limits.FlushTimeout); time.Now().Before(end); time.Sleep(flushPoll) {
 		s.mu.Lock()
-		busy := time.Since(s.spoken) < limits.LingerTime
+		busy := time.Since(s.lastNews) < limits.LingerTime
 		for _, p := range s.all {
 			busy = busy || p.feed.busy
 		}
@@ -246,7 +246,7 @@ func (m *Mesh) ServeFeed(ctx context.Context, st *stream.Stream) bool {
 		case wire.News:
 			if d := m.o.Find(frame.Topic); d != nil && (d.IsMember(from) || d.proven.Has(from)) {
 				m.o.Counts.Heard.Add(1)
-				d.hearNews(ctx, from, frame)
+				d.applyNews(ctx, from, frame)
 			}
 		case wire.Presence:
 			if d := m.o.Find(frame.Topic); d != nil && m.sessions.Hear(d, from, frame) != nil {
@@ -273,13 +273,13 @@ func (m *Mesh) adoptFeed(from peer.ID, in network.Stream) bool {
 	return true
 }
 
-// hearNews applies the commits that come with news, and pulls if that is not enough.
-func (d *Doc) hearNews(ctx context.Context, from peer.ID, news wire.News) {
+// applyNews applies the commits that come with news, and pulls if that is not enough.
+func (d *Doc) applyNews(ctx context.Context, from peer.ID, news wire.News) {
 	if len(news.Heads) == 0 {
 		d.PullSoon(from)
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, hearTimeout)
+	ctx, cancel := context.WithTimeout(ctx, newsTimeout)
 	defer cancel()
 	heads := store.IDs(news.Heads)
 	var has bool
@@ -296,6 +296,6 @@ func (d *Doc) hearNews(ctx context.Context, from peer.ID, news wire.News) {
 	if err != nil && ctx.Err() == nil {
 		d.mesh.o.Logger.Debug("apply news", "doc", d.id, "peer", from, "err", err)
 	} else if !has {
-		d.mesh.queue(from, d, errand{heads: heads})
+		d.mesh.queue(from, d, pullTask{heads: heads})
 	}
 }

@@ -59,7 +59,7 @@ func (l *dialler) dialDue(online map[commit.Author]bool) (wait time.Duration) {
 	if m.partners.alone.Swap(alone) && !alone {
 		l.dials.Hurry(time.Now())
 	}
-	dials := consult(m, func(t *mesh.Table) (dials []mesh.Dial) {
+	dials := withTable(m, func(t *mesh.Table) (dials []mesh.Dial) {
 		dials, wait = l.dials.Plan(time.Now(), t, online, urgent)
 		return dials
 	})
@@ -95,7 +95,7 @@ func (m *Mesh) DialSoon(c *mesh.Circle) {
 func (m *Mesh) locate(ctx context.Context, dial mesh.Dial) error {
 	p := roster.Peer(dial.To)
 	shares := func(doc commit.ID) bool {
-		return consult(m, func(t *mesh.Table) bool { return t.Circle(doc).Has(dial.To) })
+		return withTable(m, func(t *mesh.Table) bool { return t.Circle(doc).Has(dial.To) })
 	}
 	tried := m.o.Addresses.Get(dial.To)
 	err := m.o.Locator.Dial(ctx, peer.AddrInfo{ID: p, Addrs: tried}, shares)
@@ -130,7 +130,7 @@ func (m *Mesh) informants(of commit.Author) (list []peer.ID) {
 	all := slices.Collect(maps.Values(m.partners.all))
 	m.partners.mu.Unlock()
 	for _, p := range all {
-		if len(list) < informantsMax && consult(m, func(t *mesh.Table) bool { return t.Together(p.author, of) }) {
+		if len(list) < informantsMax && withTable(m, func(t *mesh.Table) bool { return t.Together(p.author, of) }) {
 			list = append(list, p.id)
 		}
 	}
@@ -189,7 +189,7 @@ func (m *Mesh) AnswerLocate(st *stream.Stream, from peer.ID, request []byte) err
 	answer := []byte{byte(wire.OK)}
 	for _, a := range wanted {
 		var addrs []ma.Multiaddr
-		if consult(m, func(t *mesh.Table) bool { return t.Together(asker, a) }) {
+		if withTable(m, func(t *mesh.Table) bool { return t.Together(asker, a) }) {
 			addrs = m.o.Addresses.Current(a)
 		}
 		answer = wire.AppendAddrs(answer, addrs)
@@ -200,7 +200,7 @@ func (m *Mesh) AnswerLocate(st *stream.Stream, from peer.ID, request []byte) err
 
 // requestAddrs asks a connected member where another one is. A failure has no addresses.
 func (m *Mesh) requestAddrs(ctx context.Context, from peer.ID, of commit.Author) []ma.Multiaddr {
-	ctx, cancel := context.WithTimeout(NoDial(ctx), hearTimeout)
+	ctx, cancel := context.WithTimeout(NoDial(ctx), newsTimeout)
 	defer cancel()
 	st, status, err := m.o.Request(ctx, from, wire.AppendLocate(nil, []commit.Author{of}))
 	if err != nil {

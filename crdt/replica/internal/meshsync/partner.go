@@ -37,10 +37,10 @@ type partners struct {
 	wake  chan struct{} // a token when members or connections have changed
 	alone atomic.Bool   // the host had no connection when dials were last planned
 
-	mu     sync.Mutex // guards the following, and the fields of each partner; no other lock is taken under it
-	all    map[commit.Author]*partner
-	urgent map[*mesh.Circle]bool // those with an edit that has missed a neighbour
-	spoken time.Time             // when news was last queued
+	mu       sync.Mutex // guards the following, and the fields of each partner; no other lock is taken under it
+	all      map[commit.Author]*partner
+	urgent   map[*mesh.Circle]bool // those with an edit that has missed a neighbour
+	lastNews time.Time             // when news was last queued
 }
 
 // partner is a connected member. An idle one has no goroutine but the reader of its feed.
@@ -48,14 +48,14 @@ type partner struct {
 	id     peer.ID
 	author commit.Author
 
-	errands map[*Doc]errand
+	tasks   map[*Doc]pullTask
 	workers int
 	feed    feed
 	comparison
 }
 
-// errand is a pull that waits. It is dropped if the document has the heads, or the print, by its turn.
-type errand struct {
+// pullTask is a pull that waits. It is dropped if the document has the heads, or the print, by its turn.
+type pullTask struct {
 	heads []commit.ID
 	seen  mesh.Difference // by a comparison, or zero
 	done  chan error      // gets the result; nil, or with room for it
@@ -113,7 +113,7 @@ func (s *partners) audience(c *mesh.Circle, everyone bool) (list []*partner) {
 	now, chosen := time.Now(), len(list)
 	for _, wanted := range []bool{true, false} {
 		for a, p := range s.all {
-			eligible := p.follows(now) == wanted && (wanted || everyone)
+			eligible := p.subscribed(now) == wanted && (wanted || everyone)
 			if eligible && len(list) < audienceMax && c.Has(a) && !slices.Contains(list[:chosen], p) {
 				list = append(list, p)
 			}
@@ -146,7 +146,7 @@ func (m *Mesh) Run(ctx context.Context) {
 			continue // SetOnline wakes it
 		}
 		began := time.Now()
-		online := m.muster()
+		online := m.refreshPartners()
 		m.sessions.Refresh()
 		next := m.compareDue(m.neighbours(online))
 		timer.Reset(min(time.Until(next), dialler.dialDue(online)))
@@ -164,7 +164,7 @@ func (m *Mesh) neighbours(online map[commit.Author]bool) map[commit.Author]bool 
 		}
 	}
 	m.partners.mu.Unlock()
-	return consult(m, func(t *mesh.Table) map[commit.Author]bool {
+	return withTable(m, func(t *mesh.Table) map[commit.Author]bool {
 		all := t.Neighbours(func(a commit.Author) bool { return online[a] })
 		if len(silent) > 0 {
 			maps.Copy(all, t.Neighbours(func(a commit.Author) bool { return online[a] && !silent[a] }))
@@ -190,8 +190,8 @@ func (m *Mesh) noteConnection(id peer.ID, opened bool) {
 	notify.Send(s.wake)
 }
 
-// muster makes the partners those members that are connected, and returns them.
-func (m *Mesh) muster() map[commit.Author]bool {
+// refreshPartners makes the partners those members that are connected, and returns them.
+func (m *Mesh) refreshPartners() map[commit.Author]bool {
 	h, online := m.o.Host, make(map[commit.Author]bool)
 	var ids []peer.ID
 	for _, id := range h.Network().Peers() {
@@ -221,7 +221,7 @@ func (m *Mesh) muster() map[commit.Author]bool {
 }
 
 // queue has a document pulled from a peer in the background. A peer has one errand for each document at most.
-func (m *Mesh) queue(from peer.ID, d *Doc, e errand) {
+func (m *Mesh) queue(from peer.ID, d *Doc, e pullTask) {
 	s := &m.partners
 	s.mu.Lock()
 	p := s.get(from)
@@ -229,7 +229,7 @@ func (m *Mesh) queue(from peer.ID, d *Doc, e errand) {
 		s.mu.Unlock()
 		return
 	}
-	if old, ok := p.errands[d]; ok {
+	if old, ok := p.tasks[d]; ok {
 		if e.done == nil {
 			e.done = old.done
 		}
@@ -237,47 +237,47 @@ func (m *Mesh) queue(from peer.ID, d *Doc, e errand) {
 			e.heads, e.seen = nil, mesh.Difference{} // one pull serves both, and must not be dropped
 		}
 	}
-	if p.errands == nil {
-		p.errands = make(map[*Doc]errand)
+	if p.tasks == nil {
+		p.tasks = make(map[*Doc]pullTask)
 	}
-	p.errands[d] = e
+	p.tasks[d] = e
 	more := p.workers < workersMax
 	if more {
 		p.workers++
 	}
 	s.mu.Unlock()
-	if more && !m.o.Background(func(ctx context.Context) { m.working(ctx, p) }) {
+	if more && !m.o.Background(func(ctx context.Context) { m.pullWorker(ctx, p) }) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		p.workers--
-		p.errands = nil
+		p.tasks = nil
 	}
 }
 
 // next takes an errand, or else ends a worker.
-func (s *partners) next(p *partner, stop bool) (*Doc, errand) {
+func (s *partners) next(p *partner, stop bool) (*Doc, pullTask) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !stop {
-		for d, e := range p.errands {
-			delete(p.errands, d)
+		for d, e := range p.tasks {
+			delete(p.tasks, d)
 			return d, e
 		}
 	}
-	p.errands = nil
+	p.tasks = nil
 	p.workers--
-	return nil, errand{}
+	return nil, pullTask{}
 }
 
-// working runs a partner's errands. Those that are left when the peer goes are found again by the next comparison.
-func (m *Mesh) working(ctx context.Context, p *partner) {
+// pullWorker runs a partner's errands. Those that are left when the peer goes are found again by the next comparison.
+func (m *Mesh) pullWorker(ctx context.Context, p *partner) {
 	for {
 		d, e := m.partners.next(p, ctx.Err() != nil || !redial.Connected(m.o.Host, p.id))
 		if d == nil {
 			return
 		}
-		before := d.print()
-		err := retry.Do(ctx, m.o.Interval, m.o.IsBusy, func() error { return d.runErrand(ctx, p.id, e) })
+		before := d.digest()
+		err := retry.Do(ctx, m.o.Interval, m.o.IsBusy, func() error { return d.runPull(ctx, p.id, e) })
 		if e.done != nil {
 			e.done <- err
 		}
@@ -285,19 +285,19 @@ func (m *Mesh) working(ctx context.Context, p *partner) {
 			m.o.Counts.Failed.Add(1)
 			m.o.Logger.Debug("pull document", "doc", d.id, "peer", p.id, "err", err)
 		}
-		if e.seen != (mesh.Difference{}) && before == d.print() {
+		if e.seen != (mesh.Difference{}) && before == d.digest() {
 			m.noteFruitless(p, d, e.seen, err)
 		}
 	}
 }
 
-// runErrand pulls, unless another peer has supplied the commits meanwhile. Errands of a document take turns for that.
-func (d *Doc) runErrand(ctx context.Context, from peer.ID, e errand) error {
+// runPull pulls, unless another peer has supplied the commits meanwhile. Errands of a document take turns for that.
+func (d *Doc) runPull(ctx context.Context, from peer.ID, e pullTask) error {
 	if err := d.pulling.Take(ctx); err != nil {
 		return err
 	}
 	defer d.pulling.Unlock()
-	if e.seen.Theirs != (wire.Digest{}) && e.seen.Theirs == d.print() {
+	if e.seen.Theirs != (wire.Digest{}) && e.seen.Theirs == d.digest() {
 		return nil
 	}
 	has, err := d.local.Has(ctx, e.heads...)
@@ -319,13 +319,13 @@ func (d *Doc) AnnounceSoon() {
 }
 
 // PullSoon schedules a pull from a peer.
-func (d *Doc) PullSoon(from peer.ID) { d.mesh.queue(from, d, errand{}) }
+func (d *Doc) PullSoon(from peer.ID) { d.mesh.queue(from, d, pullTask{}) }
 
 // PullHeads schedules a pull from a peer that has these heads. The channel gets the result, unless the pull is dropped
 // because the peer has gone or a later call has replaced it.
 func (d *Doc) PullHeads(from peer.ID, heads []commit.ID) <-chan error {
 	done := make(chan error, 1)
-	d.mesh.queue(from, d, errand{heads: heads, done: done})
+	d.mesh.queue(from, d, pullTask{heads: heads, done: done})
 	return done
 }
 

@@ -23,13 +23,13 @@ import (
 // that it can tell more at once.
 const announceInterval = 50 * time.Millisecond
 
-// announcing says what is new, once for all that is new at a time. What is new when ctx ends is
+// announceLoop says what is new, once for all that is new at a time. What is new when ctx ends is
 // said too, and whoever hears of it has a while to ask.
-func (d *Doc) announcing(ctx context.Context, topic Topic) {
+func (d *Doc) announceLoop(ctx context.Context, topic Topic) {
 	var last time.Time
 	for {
 		if !notify.Wait(ctx, d.news) {
-			d.farewell(ctx, topic, last)
+			d.flushAnnouncement(ctx, topic, last)
 			return
 		}
 		d.announce(ctx, topic)
@@ -39,7 +39,7 @@ func (d *Doc) announcing(ctx context.Context, topic Topic) {
 		}
 		last = time.Now()
 		if !backoff.SleepUnless(ctx.Done(), announceInterval) {
-			d.farewell(ctx, topic, last)
+			d.flushAnnouncement(ctx, topic, last)
 			return
 		}
 	}
@@ -61,10 +61,10 @@ func (d *Doc) announce(ctx context.Context, topic Topic) {
 	d.o.Counts.Announced.Add(1)
 }
 
-// farewell says what is new though ctx has ended, and stays until it is sent, as far as time can
+// flushAnnouncement says what is new though ctx has ended, and stays until it is sent, as far as time can
 // tell: a topic does not say. last is when the last announcement was made.
-func (d *Doc) farewell(ctx context.Context, topic Topic, last time.Time) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), limits.FarewellTimeout)
+func (d *Doc) flushAnnouncement(ctx context.Context, topic Topic, last time.Time) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), limits.FlushTimeout)
 	defer cancel()
 	select {
 	case <-d.news:
@@ -78,14 +78,14 @@ func (d *Doc) farewell(ctx context.Context, topic Topic, last time.Time) {
 // announcement returns the heads that are on disk, or some if they are too many, sealed.
 func (d *Doc) announcement(ctx context.Context) ([]byte, error) {
 	var a wire.Announcement
-	err := d.local.Read(ctx, func(core *crdt.Doc, tip store.Tip) { a = d.says(core, tip.Heads) })
+	err := d.local.Read(ctx, func(core *crdt.Doc, tip store.Tip) { a = d.buildAnnouncement(core, tip.Heads) })
 	if err != nil {
 		return nil, err
 	}
 	return a.Seal(d.id, d.o.Host.ID())
 }
 
-func (d *Doc) says(core *crdt.Doc, heads []crdt.Head) wire.Announcement {
+func (d *Doc) buildAnnouncement(core *crdt.Doc, heads []crdt.Head) wire.Announcement {
 	a := wire.Announcement{Commits: uint64(core.Recent()), Blocks: d.fresh}
 	d.fresh = nil
 	for _, b := range a.Blocks { // those first that come along
@@ -101,11 +101,11 @@ func (d *Doc) says(core *crdt.Doc, heads []crdt.Head) wire.Announcement {
 	return a
 }
 
-// judge decides what becomes of an announcement before anyone else sees it. What nobody can
+// validate decides what becomes of an announcement before anyone else sees it. What nobody can
 // have got from an honest peer is rejected. A head by somebody who may not write as far as is
 // known here is ignored: the role may be in what is missing. A valid plain announcement is
 // applied, but not forwarded.
-func (d *Doc) judge(ctx context.Context, m Message) Verdict {
+func (d *Doc) validate(ctx context.Context, m Message) Verdict {
 	if m.From == d.o.Host.ID() {
 		return Accept
 	}
@@ -113,7 +113,7 @@ func (d *Doc) judge(ctx context.Context, m Message) Verdict {
 		return Ignore // the topic is about to be left
 	}
 	verdict := Ignore
-	if err := d.local.GuardPeer(ctx, m.From, func(ctx context.Context) error { verdict = d.examine(ctx, m); return nil }); err != nil {
+	if err := d.local.GuardPeer(ctx, m.From, func(ctx context.Context) error { verdict = d.checkAnnouncement(ctx, m); return nil }); err != nil {
 		return Ignore
 	}
 	if verdict == Accept && !wire.Sealed(m.Data) {
@@ -123,7 +123,7 @@ func (d *Doc) judge(ctx context.Context, m Message) Verdict {
 	return verdict
 }
 
-func (d *Doc) examine(ctx context.Context, m Message) Verdict {
+func (d *Doc) checkAnnouncement(ctx context.Context, m Message) Verdict {
 	a, err := wire.OpenAnnouncement(m.Data, d.id, m.From)
 	switch {
 	case errors.Is(err, wire.ErrVersion):
@@ -171,35 +171,35 @@ func (d *Doc) reject(m Message, report func(peer.ID), err error) Verdict {
 	return Reject
 }
 
-// hearing takes announcements.
-func (d *Doc) hearing(ctx context.Context, topic Topic) {
+// receiveLoop takes announcements.
+func (d *Doc) receiveLoop(ctx context.Context, topic Topic) {
 	for {
 		m, err := topic.Next(ctx)
 		if err != nil {
 			return
 		}
 		if m.From != d.o.Host.ID() {
-			d.take(ctx, m)
+			d.handleAnnouncement(ctx, m)
 		}
 	}
 }
 
-// take handles an announcement that judge has found valid.
-func (d *Doc) take(ctx context.Context, m Message) {
+// handleAnnouncement handles an announcement that judge has found valid.
+func (d *Doc) handleAnnouncement(ctx context.Context, m Message) {
 	d.o.Counts.Heard.Add(1)
-	err := d.local.GuardPeer(ctx, m.From, func(ctx context.Context) error { return d.hear(ctx, m) })
+	err := d.local.GuardPeer(ctx, m.From, func(ctx context.Context) error { return d.applyAnnouncement(ctx, m) })
 	if err != nil && ctx.Err() == nil {
 		d.o.Logger.Info("apply announcement", "doc", d.id, "peer", m.Via, "err", err)
 	}
 }
 
-// hear applies what came along with an announcement, and calls for what did not.
-func (d *Doc) hear(ctx context.Context, m Message) error {
+// applyAnnouncement applies what came along with an announcement, and calls for what did not.
+func (d *Doc) applyAnnouncement(ctx context.Context, m Message) error {
 	a, err := wire.OpenAnnouncement(m.Data, d.id, m.From)
 	if err != nil {
 		return err // the judge had let it pass
 	}
-	if err := d.takeAlong(ctx, m, a); err != nil {
+	if err := d.applyInline(ctx, m, a); err != nil {
 		return err
 	}
 	var missing []commit.ID
@@ -219,15 +219,15 @@ func (d *Doc) hear(ctx context.Context, m Message) error {
 		return nil
 	}
 	forwarded := wire.Sealed(m.Data)
-	d.call(call{from: m.Via, heads: missing, quiet: forwarded})
+	d.queuePull(pullTask{from: m.Via, heads: missing, forwarded: forwarded})
 	if m.From != m.Via {
-		d.call(call{from: m.From, heads: missing, quiet: forwarded})
+		d.queuePull(pullTask{from: m.From, heads: missing, forwarded: forwarded})
 	}
 	return nil
 }
 
-// takeAlong applies the blocks of an announcement, if there are any that are not here.
-func (d *Doc) takeAlong(ctx context.Context, m Message, a wire.Announcement) error {
+// applyInline applies the blocks of an announcement, if there are any that are not here.
+func (d *Doc) applyInline(ctx context.Context, m Message, a wire.Announcement) error {
 	blocks, err := read(ctx, d, func(core *crdt.Doc) []block.Block {
 		return slices.DeleteFunc(slices.Clone(a.Blocks), func(b block.Block) bool {
 			id, _ := commit.IDOf(b.Cid())

@@ -37,7 +37,7 @@ func (d *Doc) isLegacy(p peer.ID) bool {
 // the proof that a legacy peer sends only with a request of its own.
 func (d *Doc) awaitsProof(ctx context.Context, p peer.ID) bool {
 	if d.local.Begun() {
-		return d.isLegacy(p) && !d.mayLearn(ctx, p)
+		return d.isLegacy(p) && !d.mayNameCommits(ctx, p)
 	}
 	return false
 }
@@ -51,19 +51,19 @@ func (d *Doc) queuePlain(m Message) {
 	}
 }
 
-// hearingPlain takes the announcements of legacy peers.
-func (d *Doc) hearingPlain(ctx context.Context) {
+// receivePlainLoop takes the announcements of legacy peers.
+func (d *Doc) receivePlainLoop(ctx context.Context) {
 	for m := range notify.Each(ctx, d.plain) {
-		d.take(ctx, m)
+		d.handleAnnouncement(ctx, m)
 	}
 }
 
-// nudging notifies legacy peers of changes, at most once in limits.LingerTime. When ctx ends it still
-// notifies them of the last change and leaves them limits.LingerTime to pull, within limits.FarewellTimeout.
-func (d *Doc) nudging(ctx context.Context, topic Topic) {
+// nudgeLoop notifies legacy peers of changes, at most once in limits.LingerTime. When ctx ends it still
+// notifies them of the last change and leaves them limits.LingerTime to pull, within limits.FlushTimeout.
+func (d *Doc) nudgeLoop(ctx context.Context, topic Topic) {
 	grace, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
-	defer context.AfterFunc(ctx, func() { time.AfterFunc(limits.FarewellTimeout, cancel) })()
+	defer context.AfterFunc(ctx, func() { time.AfterFunc(limits.FlushTimeout, cancel) })()
 	for grace.Err() == nil {
 		if !notify.Wait(ctx, d.nudges) {
 			select {
@@ -85,14 +85,14 @@ func (d *Doc) nudging(ctx context.Context, topic Topic) {
 func (d *Doc) nudge(ctx context.Context, topic Topic) bool {
 	ctx, cancel := context.WithTimeout(ctx, nudgeTimeout)
 	defer cancel()
-	peers := slices.DeleteFunc(slices.Clone(topic.Peers()), func(p peer.ID) bool { return !d.isLegacy(p) || !d.mayLearn(ctx, p) })
+	peers := slices.DeleteFunc(slices.Clone(topic.Peers()), func(p peer.ID) bool { return !d.isLegacy(p) || !d.mayNameCommits(ctx, p) })
 	rand.Shuffle(len(peers), func(i, j int) { peers[i], peers[j] = peers[j], peers[i] })
 	var pulls sync.WaitGroup
 	for _, p := range peers[:min(len(peers), nudgesMax)] {
 		pulls.Go(func() {
 			applied, err := d.local.Pull(ctx, p)
 			if err != nil {
-				d.call(call{from: p}) // the background pull waits for busy and slow peers, and logs
+				d.queuePull(pullTask{from: p}) // the background pull waits for busy and slow peers, and logs
 			}
 			if applied > 0 {
 				d.AnnounceSoon()

@@ -18,8 +18,8 @@ import (
 const (
 	// A member that has missed an edit is redialled every regainPause for regainTime. After that the topic's own
 	// dials remain, which are rarer because they go on while a node is idle.
-	regainPause = 3 * time.Second
-	regainTime  = 10 * time.Minute
+	redialPause = 3 * time.Second
+	redialTime  = 10 * time.Minute
 )
 
 // noteArrival has a member probed after edits, and repeats an announcement that a member has missed: it may not have
@@ -29,20 +29,20 @@ func (d *Doc) noteArrival(p peer.ID) {
 	case d.arrivals <- p:
 	default: // the topic is not small, or not probed
 	}
-	if d.swallowed.Swap(false) {
+	if d.missed.Swap(false) {
 		d.AnnounceSoon()
 	}
 }
 
-// probing checks after each announcement that the latest members are still there, and redials those that are not. A
+// probeLoop checks after each announcement that the latest members are still there, and redials those that are not. A
 // dead connection would swallow edits until the transport times out.
-func (d *Doc) probing(ctx context.Context, topic Topic) {
+func (d *Doc) probeLoop(ctx context.Context, topic Topic) {
 	if d.o.Introducer == nil {
 		return // the program decides which members are connected
 	}
-	var regains errgroup.Group
-	regains.SetLimit(limits.FewMembers)
-	defer regains.Wait()
+	var redials errgroup.Group
+	redials.SetLimit(limits.FewMembers)
+	defer redials.Wait()
 	var members []peer.ID
 	for {
 		select {
@@ -56,17 +56,17 @@ func (d *Doc) probing(ctx context.Context, topic Topic) {
 			if !backoff.Sleep(ctx, redial.QuietTime) || len(topic.Peers()) > limits.FewMembers {
 				continue
 			}
-			for _, p := range d.lostOf(ctx, members) {
+			for _, p := range d.probeMembers(ctx, members) {
 				members = slices.DeleteFunc(members, func(q peer.ID) bool { return q == p }) // until it arrives again
-				d.swallowed.Store(true)
-				regains.TryGo(func() error { d.regain(ctx, p); return nil })
+				d.missed.Store(true)
+				redials.TryGo(func() error { d.redialMember(ctx, p); return nil })
 			}
 		}
 	}
 }
 
-// lostOf probes members, and returns those that are not connected.
-func (d *Doc) lostOf(ctx context.Context, members []peer.ID) []peer.ID {
+// probeMembers probes members, and returns those that are not connected.
+func (d *Doc) probeMembers(ctx context.Context, members []peer.ID) []peer.ID {
 	h := d.o.Host
 	var probes sync.WaitGroup
 	for _, p := range members {
@@ -76,10 +76,10 @@ func (d *Doc) lostOf(ctx context.Context, members []peer.ID) []peer.ID {
 	return slices.DeleteFunc(slices.Clone(members), func(p peer.ID) bool { return redial.Connected(h, p) })
 }
 
-func (d *Doc) regain(ctx context.Context, p peer.ID) {
-	for end := time.Now().Add(regainTime); time.Now().Before(end); {
+func (d *Doc) redialMember(ctx context.Context, p peer.ID) {
+	for end := time.Now().Add(redialTime); time.Now().Before(end); {
 		err := redial.Dial(ctx, d.o.Host, peer.AddrInfo{ID: p})
-		if c := dialerr.Of(err); err == nil || c == dialerr.Banned || c == dialerr.Nowhere || !backoff.Sleep(ctx, regainPause) {
+		if c := dialerr.Of(err); err == nil || c == dialerr.Banned || c == dialerr.Nowhere || !backoff.Sleep(ctx, redialPause) {
 			return
 		}
 	}

@@ -24,9 +24,9 @@ func (d *Doc) CheckProof(from peer.ID, proof [32]byte) bool {
 	return true
 }
 
-// mayLearn reports whether commit IDs may be sent to a peer: it has proven to know the document's ID,
+// mayNameCommits reports whether commit IDs may be sent to a peer: it has proven to know the document's ID,
 // or its key has a role. Commits that a peer sends prove nothing, as it may have overheard them.
-func (d *Doc) mayLearn(ctx context.Context, p peer.ID) bool {
+func (d *Doc) mayNameCommits(ctx context.Context, p peer.ID) bool {
 	if d.proven.Has(p) {
 		return true
 	}
@@ -41,7 +41,7 @@ func (d *Doc) mayLearn(ctx context.Context, p peer.ID) bool {
 // Authenticate is mayLearn, but it asks a peer for its proof if that is missing and the peer's
 // build can answer.
 func (d *Doc) Authenticate(ctx context.Context, p peer.ID) (bool, error) {
-	if known := d.mayLearn(ctx, p); known || d.isLegacy(p) {
+	if known := d.mayNameCommits(ctx, p); known || d.isLegacy(p) {
 		return known, nil
 	}
 	st, err := d.local.Request(ctx, p, wire.Request{Kind: wire.Hello})

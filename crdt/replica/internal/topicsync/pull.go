@@ -14,9 +14,9 @@ import (
 )
 
 const (
-	// callsMax is how many peers wait to be pulled from, for each document; others are
+	// queuedPullsMax is how many peers wait to be pulled from, for each document; others are
 	// forgotten, until the next comparison.
-	callsMax = 16
+	queuedPullsMax = 16
 	// triesMax is how often.
 	triesMax = 3
 	// refusalsMax is how often a busy peer is asked again in the background. The pauses add up to
@@ -24,24 +24,24 @@ const (
 	refusalsMax = 20
 )
 
-// call is a peer that may have what is missing.
-type call struct {
-	from     peer.ID
-	heads    []commit.ID // which it should have; none if it may have any
-	tries    int
-	refusals int  // by a peer that was busy
-	deferred bool // once, for the proof of a legacy peer
-	quiet    bool // others in the topic hear of it themselves
+// pullTask is a peer that may have what is missing.
+type pullTask struct {
+	from      peer.ID
+	heads     []commit.ID // which it should have; none if it may have any
+	tries     int
+	refusals  int  // by a peer that was busy
+	deferred  bool // once, for the proof of a legacy peer
+	forwarded bool // others in the topic hear of it themselves
 }
 
-// greeting pulls from each peer that comes, and has the held ticket presented when its issuer does.
-func (d *Doc) greeting(ctx context.Context, topic Topic) {
+// arrivalLoop pulls from each peer that comes, and has the held ticket presented when its issuer does.
+func (d *Doc) arrivalLoop(ctx context.Context, topic Topic) {
 	for {
 		p, err := topic.Arrival(ctx)
 		if err != nil {
 			return
 		}
-		d.call(call{from: p})
+		d.queuePull(pullTask{from: p})
 		d.noteArrival(p)
 		if d.issuer.Load() == p {
 			notify.Send(d.redeems)
@@ -50,27 +50,27 @@ func (d *Doc) greeting(ctx context.Context, topic Topic) {
 }
 
 // PullSoon schedules a pull from a peer.
-func (d *Doc) PullSoon(from peer.ID) { d.call(call{from: from}) }
+func (d *Doc) PullSoon(from peer.ID) { d.queuePull(pullTask{from: from}) }
 
-// call has a peer pulled from.
-func (d *Doc) call(c call) {
+// queuePull has a peer pulled from.
+func (d *Doc) queuePull(c pullTask) {
 	select {
-	case d.calls <- c:
+	case d.pulls <- c:
 	default:
 	}
 }
 
-// pulling pulls from those who were called, and now and then from anybody.
-func (d *Doc) pulling(ctx context.Context, topic Topic) {
+// pullLoop pulls from those who were called, and now and then from anybody.
+func (d *Doc) pullLoop(ctx context.Context, topic Topic) {
 	interval := d.o.Interval
 	timer := time.NewTimer(retry.Jitter(interval))
 	defer timer.Stop()
 	for {
-		var c call
+		var c pullTask
 		select {
 		case <-ctx.Done():
 			return
-		case c = <-d.calls:
+		case c = <-d.pulls:
 		case <-timer.C:
 			timer.Reset(retry.Jitter(interval))
 			peers := topic.Peers()
@@ -79,12 +79,12 @@ func (d *Doc) pulling(ctx context.Context, topic Topic) {
 			}
 			c.from = peers[rand.IntN(len(peers))]
 		}
-		d.answer(ctx, c)
+		d.runPull(ctx, c)
 	}
 }
 
-// answer pulls from a peer what is still missing.
-func (d *Doc) answer(ctx context.Context, c call) {
+// runPull pulls from a peer what is still missing.
+func (d *Doc) runPull(ctx context.Context, c pullTask) {
 	has, err := d.local.Has(ctx, c.heads...)
 	satisfied := len(c.heads) > 0 && has
 	if err != nil || satisfied {
@@ -92,21 +92,21 @@ func (d *Doc) answer(ctx context.Context, c call) {
 	}
 	if !c.deferred && d.awaitsProof(ctx, c.from) {
 		c.deferred = true
-		time.AfterFunc(limits.AgainDelay, func() { d.call(c) })
+		time.AfterFunc(limits.AgainDelay, func() { d.queuePull(c) })
 		return
 	}
 	applied, err := d.local.Pull(ctx, c.from)
 	if d.o.IsBusy(err) && c.refusals < refusalsMax {
 		pause := retry.Pause(c.refusals)
 		c.refusals++
-		time.AfterFunc(pause, func() { d.call(c) }) // other peers are pulled from meanwhile
+		time.AfterFunc(pause, func() { d.queuePull(c) }) // other peers are pulled from meanwhile
 		return
 	}
 	if err != nil && ctx.Err() == nil {
 		d.o.Counts.Failed.Add(1)
 		d.o.Logger.Info("pull document", "doc", d.id, "peer", c.from, "err", err)
 	}
-	if applied > 0 && c.quiet {
+	if applied > 0 && c.forwarded {
 		notify.Send(d.nudges)
 	} else if applied > 0 {
 		d.AnnounceSoon()
@@ -116,6 +116,6 @@ func (d *Doc) answer(ctx context.Context, c call) {
 	}
 	if has, err := d.local.Has(ctx, c.heads...); err == nil && !has {
 		c.tries++
-		time.AfterFunc(limits.AgainDelay, func() { d.call(c) })
+		time.AfterFunc(limits.AgainDelay, func() { d.queuePull(c) })
 	}
 }

@@ -24,8 +24,8 @@ func (d *Doc) RedeemSoon() { notify.Send(d.redeems) }
 // SetIssuer records the issuer of the held ticket, which is asked at once when it joins the topic.
 func (d *Doc) SetIssuer(p peer.ID) { d.issuer.Store(p) }
 
-// redeeming presents the held ticket, whenever there is one, until its issuer has answered.
-func (d *Doc) redeeming(ctx context.Context) {
+// redeemLoop presents the held ticket, whenever there is one, until its issuer has answered.
+func (d *Doc) redeemLoop(ctx context.Context) {
 	for pause := redeemPauseMin; ; {
 		var again <-chan time.Time
 		if err := d.local.RedeemHeld(ctx); err != nil {

@@ -55,17 +55,17 @@ func (d *Doc) Remember(ctx context.Context, p peer.AddrInfo) error {
 	return d.o.Introducer.Introduce(ctx, Name(d.id), p)
 }
 
-// nowhere is the topic of those who have none.
-type nowhere struct{}
+// noTopic is the topic of those who have none.
+type noTopic struct{}
 
-func (nowhere) Publish(context.Context, []byte) error { return nil }
-func (nowhere) Next(ctx context.Context) (Message, error) {
+func (noTopic) Publish(context.Context, []byte) error { return nil }
+func (noTopic) Next(ctx context.Context) (Message, error) {
 	<-ctx.Done()
 	return Message{}, ctx.Err()
 }
-func (nowhere) Arrival(ctx context.Context) (peer.ID, error) {
+func (noTopic) Arrival(ctx context.Context) (peer.ID, error) {
 	<-ctx.Done()
 	return "", ctx.Err()
 }
-func (nowhere) Peers() []peer.ID { return nil }
-func (nowhere) Close() error     { return nil }
+func (noTopic) Peers() []peer.ID { return nil }
+func (noTopic) Close() error     { return nil }

@@ -96,15 +96,15 @@ type Doc struct {
 	proven   *proven.Set
 	verified verified
 
-	news      chan struct{} // a token when there is something to announce
-	nudges    chan struct{} // the same for legacy peers
-	plain     chan Message  // their announcements
-	calls     chan call     // whom to pull from
-	redeems   chan struct{} // a token when the held ticket is to be presented
-	issuer    atomic.Value  // the peer.ID that made the held ticket
-	probes    chan struct{} // a token when something was announced
-	arrivals  chan peer.ID  // of members, for probing
-	swallowed atomic.Bool   // a member has missed an announcement
+	news     chan struct{} // a token when there is something to announce
+	nudges   chan struct{} // the same for legacy peers
+	plain    chan Message  // their announcements
+	pulls    chan pullTask // whom to pull from
+	redeems  chan struct{} // a token when the held ticket is to be presented
+	issuer   atomic.Value  // the peer.ID that made the held ticket
+	probes   chan struct{} // a token when something was announced
+	arrivals chan peer.ID  // of members, for probing
+	missed   atomic.Bool   // a member has missed an announcement
 
 	// fresh holds own commits, to be announced; nil when they are too many. The local document's lock guards it.
 	fresh []block.Block
@@ -117,7 +117,7 @@ func New(o Options, local Local, peers *proven.Set) *Doc {
 		news:     make(chan struct{}, 1),
 		nudges:   make(chan struct{}, 1),
 		plain:    make(chan Message, plainMax),
-		calls:    make(chan call, callsMax),
+		pulls:    make(chan pullTask, queuedPullsMax),
 		redeems:  make(chan struct{}, 1),
 		probes:   make(chan struct{}, 1),
 		arrivals: make(chan peer.ID, limits.FewMembers),
@@ -142,9 +142,9 @@ func (d *Doc) Run(ctx context.Context) {
 
 // runOnline keeps the document in its topic until ctx ends.
 func (d *Doc) runOnline(ctx context.Context) {
-	var topic Topic = nowhere{}
+	var topic Topic = noTopic{}
 	if d.o.Join != nil {
-		t, err := d.o.Join(Name(d.id), d.judge)
+		t, err := d.o.Join(Name(d.id), d.validate)
 		if err != nil {
 			d.o.Logger.Error("join topic of document", "doc", d.id, "err", err)
 		} else {
@@ -152,14 +152,14 @@ func (d *Doc) runOnline(ctx context.Context) {
 		}
 	}
 	var tasks sync.WaitGroup
-	tasks.Go(func() { d.announcing(ctx, topic) })
-	tasks.Go(func() { d.hearing(ctx, topic) })
-	tasks.Go(func() { d.hearingPlain(ctx) })
-	tasks.Go(func() { d.nudging(ctx, topic) })
-	tasks.Go(func() { d.greeting(ctx, topic) })
-	tasks.Go(func() { d.redeeming(ctx) })
-	tasks.Go(func() { d.probing(ctx, topic) })
-	d.pulling(ctx, topic)
+	tasks.Go(func() { d.announceLoop(ctx, topic) })
+	tasks.Go(func() { d.receiveLoop(ctx, topic) })
+	tasks.Go(func() { d.receivePlainLoop(ctx) })
+	tasks.Go(func() { d.nudgeLoop(ctx, topic) })
+	tasks.Go(func() { d.arrivalLoop(ctx, topic) })
+	tasks.Go(func() { d.redeemLoop(ctx) })
+	tasks.Go(func() { d.probeLoop(ctx, topic) })
+	d.pullLoop(ctx, topic)
 	tasks.Wait()
 	if err := topic.Close(); err != nil {
 		d.o.Logger.Info("leave topic of document", "doc", d.id, "err", err)
