@@ -3,11 +3,13 @@ package replica
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"strings"
 	"time"
 
+	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
@@ -18,6 +20,41 @@ import (
 const purgeTimeout = 30 * time.Second
 
 var errPurging = errors.New("the document is still being deleted")
+
+// Member is an author with a role in a document.
+type Member struct {
+	Author commit.Author
+	Role   commit.Role
+}
+
+// Create creates a document with a local name, which may be "". This replica's author is a
+// manager, and members have their roles from the first commit.
+func (r *Replica) Create(ctx context.Context, name string, members ...Member) (*Doc, error) {
+	if err := r.alive(); err != nil {
+		return nil, err
+	}
+	for _, m := range members {
+		if m.Author == (commit.Author{}) || m.Role > commit.Manage {
+			return nil, fmt.Errorf("create document: member %s with role %s: give an author's key, and Read, Write or Manage: %w", m.Author, m.Role, commit.ErrMalformed)
+		}
+	}
+	b, head, err := crdt.Create(r.o.Key, genesis(members))
+	if err != nil {
+		return nil, err
+	}
+	d, _, err := r.ensure(ctx, head.ID, name, store.History{Blocks: []block.Block{b}, Heads: []crdt.Head{head}})
+	return d, err
+}
+
+// genesis describes the first commit of a new document, with the current time and a random nonce.
+func genesis(members []Member) crdt.Genesis {
+	g := crdt.Genesis{Wall: uint64(time.Now().UnixMilli()), Members: make(map[commit.Author]commit.Role)}
+	rand.Read(g.Nonce[:]) // it never fails
+	for _, m := range members {
+		g.Members[m.Author] = m.Role
+	}
+	return g
+}
 
 // ensure returns the document with this ID. If there is none, it creates one with the name and the
 // history, atomically: on disk, then in memory.

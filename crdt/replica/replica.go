@@ -30,7 +30,6 @@ package replica
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -38,13 +37,11 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/ipfs/go-cid"
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/block"
-	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/addrbook"
@@ -273,41 +270,6 @@ func (r *Replica) spawn(f func()) bool {
 
 // Author returns the author of this replica's edits.
 func (r *Replica) Author() commit.Author { return r.author }
-
-// Member is an author with a role in a document.
-type Member struct {
-	Author commit.Author
-	Role   commit.Role
-}
-
-// Create creates a document with a local name, which may be "". This replica's author is a
-// manager, and members have their roles from the first commit.
-func (r *Replica) Create(ctx context.Context, name string, members ...Member) (*Doc, error) {
-	if err := r.alive(); err != nil {
-		return nil, err
-	}
-	for _, m := range members {
-		if m.Author == (commit.Author{}) || m.Role > commit.Manage {
-			return nil, fmt.Errorf("create document: member %s with role %s: give an author's key, and Read, Write or Manage: %w", m.Author, m.Role, commit.ErrMalformed)
-		}
-	}
-	b, head, err := crdt.Create(r.o.Key, genesis(members))
-	if err != nil {
-		return nil, err
-	}
-	d, _, err := r.ensure(ctx, head.ID, name, store.History{Blocks: []block.Block{b}, Heads: []crdt.Head{head}})
-	return d, err
-}
-
-// genesis is how a document begins now.
-func genesis(members []Member) crdt.Genesis {
-	g := crdt.Genesis{Wall: uint64(time.Now().UnixMilli()), Members: make(map[commit.Author]commit.Role)}
-	rand.Read(g.Nonce[:]) // it never fails
-	for _, m := range members {
-		g.Members[m.Author] = m.Role
-	}
-	return g
-}
 
 // ParseID parses the ID of a document or commit, which is a CID.
 func ParseID(text string) (commit.ID, error) {
