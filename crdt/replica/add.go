@@ -16,7 +16,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/retry"
 )
 
-// purgeTimeout is how long a document that comes back waits for the purge of its earlier self.
+// purgeTimeout is how long adding a document waits for the purge of a forgotten copy with the same ID.
 const purgeTimeout = 30 * time.Second
 
 var errPurging = errors.New("the document is still being deleted")
@@ -70,7 +70,7 @@ func (r *Replica) ensure(ctx context.Context, id commit.ID, name string, h store
 }
 
 func (r *Replica) ensureOnce(ctx context.Context, id commit.ID, name string, h store.History) (d *Doc, created bool, err error) {
-	if err := r.docsLock.Take(ctx); err != nil { // across I/O: names are taken one after the other
+	if err := r.docsLock.Take(ctx); err != nil { // held across I/O, so that two documents cannot take one name
 		return nil, false, err
 	}
 	defer r.docsLock.Unlock()
@@ -80,7 +80,7 @@ func (r *Replica) ensureOnce(ctx context.Context, id commit.ID, name string, h s
 	if err := ctx.Err(); err != nil {
 		return nil, false, err
 	}
-	ctx = context.WithoutCancel(ctx) // or nobody could say whether it is there
+	ctx = context.WithoutCancel(ctx) // a cancelled write would have an unknown outcome
 	if h.Private && r.o.BeforePrivate != nil {
 		if err := r.o.BeforePrivate(); err != nil {
 			return nil, false, err
@@ -153,8 +153,8 @@ func (r *Replica) freeName(name string, id commit.ID) string {
 	return ""
 }
 
-// obtain has fill complete a private document, which is added if it is new. A new one that stays empty, or that is
-// forged, is removed again.
+// obtain adds a private document if it is new, and calls fill to fetch its commits. A new document that stays empty, or
+// turns out to be forged, is removed again.
 func (r *Replica) obtain(ctx context.Context, id commit.ID, name string, fill func(d *Doc, isNew bool) error) (*Doc, error) {
 	if err := r.dropPlaceholder(ctx, id); err != nil {
 		return nil, err
@@ -179,7 +179,8 @@ func (r *Replica) obtain(ctx context.Context, id commit.ID, name string, fill fu
 	return nil, err
 }
 
-// dropPlaceholder makes room for a private document. Opening an unknown ID adds an empty document of version 1.
+// dropPlaceholder forgets the empty document of version 1 that Replica.Open adds for an unknown ID, so that a private
+// document can take its place.
 func (r *Replica) dropPlaceholder(ctx context.Context, id commit.ID) error {
 	d := r.byID(id)
 	if d == nil || d.private {

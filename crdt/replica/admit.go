@@ -17,8 +17,8 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/wire"
 )
 
-// unseenMax is how many amendments that are new here one request has verified. Each one costs an evaluation of the
-// roster, and a former manager can sign any number.
+// unseenMax is how many unknown amendments are verified for one request. Each one costs an evaluation of the roster,
+// and a former manager can sign any number.
 const unseenMax = 512
 
 var (
@@ -26,8 +26,9 @@ var (
 	errRemoved  = fmt.Errorf("%w: %w", crdt.ErrRole, ErrRemoved)
 )
 
-// requestPrivate is request for a private document. Only a ticket's secret goes to a peer that is neither a member nor
-// introduced. A peer that does not know this device is shown the amendments.
+// requestPrivate is request for a private document. A peer that is neither a member nor introduced gets no request,
+// except one that redeems a ticket. If the peer does not know this device, the request is repeated with the amendments
+// that prove its membership.
 func (d *Doc) requestPrivate(ctx context.Context, signer ed25519.PrivateKey, to peer.ID, req wire.Request) (*stream.Stream, wire.Status, error) {
 	r, self := d.replica, d.replica.author
 	if signer != nil {
@@ -50,7 +51,7 @@ func (d *Doc) requestPrivate(ctx context.Context, signer ed25519.PrivateKey, to 
 	if len(req.Amendments) == 0 {
 		return nil, 0, &StatusError{to, status}
 	}
-	if err := d.mayAsk(ctx, to); err != nil { // they may hold its removal by now
+	if err := d.mayAsk(ctx, to); err != nil { // the amendments may include the peer's removal by now
 		return nil, 0, err
 	}
 	st, status, err = r.exchange(ctx, to, wire.PrivateProtocol, req.AppendPrivate(nil))
@@ -107,8 +108,8 @@ func (d *Doc) recordRemoval(ctx context.Context, st *stream.Stream, from peer.ID
 }
 
 // Removed reports whether a member has proven that this device was removed from a private document, and by which
-// device. The document then shows its last state before the removal, and later edits reach nobody. A new invitation ends
-// that.
+// device. The document then shows its last state before the removal, and later edits reach no member. A new invitation
+// ends that.
 func (d *Doc) Removed() (by commit.Author, ok bool) {
 	if d.alive() != nil || !d.private {
 		return by, false
@@ -198,8 +199,8 @@ func (r *Replica) answerPrivate(ctx context.Context, st *stream.Stream, from pee
 	return member
 }
 
-// admit reports whether the client of a request is a member, by the amendments here and those that it shows.
-// Otherwise it answers the request.
+// admit reports whether the client of a request is a member, according to the local amendments and those in the
+// request. If not, it sends the refusal.
 func (d *Doc) admit(ctx context.Context, st *stream.Stream, from peer.ID, req wire.Request) bool {
 	client, err := roster.Device(from)
 	if req.Signer != nil && req.Signer.Verify(req.Proof) {
@@ -210,7 +211,7 @@ func (d *Doc) admit(ctx context.Context, st *stream.Stream, from peer.ID, req wi
 	if err == nil && circle.Has(client) {
 		return true
 	}
-	// A plain request of a stranger does not load the document.
+	// A stranger's request that carries no proof must not load the document.
 	showsNothing := req.Signer == nil && len(req.Amendments) == 0
 	if err != nil || (circle != nil && showsNothing) {
 		st.Reply(wire.Unknown)

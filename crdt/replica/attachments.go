@@ -37,7 +37,7 @@ func StoredAttachments(ctx context.Context, state ds.Batching) (map[commit.ID][]
 	return store.New(state, slog.New(slog.DiscardHandler)).AllAttachments(ctx)
 }
 
-// AttachmentChange describes a write that affects a document's attachments, or who may fetch them.
+// AttachmentChange describes a write that affects a document's attachments, or the members that may fetch them.
 type AttachmentChange struct {
 	Doc       commit.ID
 	Roots     []cid.Cid // listed from now on; some may have been listed before
@@ -46,8 +46,8 @@ type AttachmentChange struct {
 	Forgotten bool      // the document is gone; Replace and Members are set too
 }
 
-// OnAttachments has f called after each such write is on disk, and before it is acknowledged. The calls for one
-// document come in order. f must not call the replica. It replaces an earlier function; nil removes that.
+// OnAttachments registers f to be called after each such write is on disk, and before it is acknowledged. The calls for
+// one document come in order. f must not call the replica. It replaces an earlier function; nil removes that.
 func (r *Replica) OnAttachments(f func(AttachmentChange)) {
 	if r.alive() != nil {
 		return

@@ -19,14 +19,14 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/wire"
 )
 
-// candidate is a history from an archive, or from a peer who sent a base. It is verified in memory,
-// apart from the document, which absorbs it afterwards.
+// candidate is a history from an archive, or from a peer that sent a base. It is verified in memory, apart from the
+// document, which absorbs it afterwards.
 type candidate struct {
 	base    *crdt.Base // nil if the history is complete
 	core    *crdt.Doc
 	blocks  *blockCache
 	applied []block.Block
-	signed  []crdt.Head // all that came with the commits
+	signed  []crdt.Head // all signatures that came with the commits
 	size    int         // bytes received from a peer
 }
 
@@ -44,13 +44,13 @@ func (d *Doc) newCandidate(ctx context.Context, from peer.ID, base crdt.Base) (*
 	return b, err
 }
 
-// history returns the candidate as the store takes it.
+// history returns the candidate in the form that the store takes.
 func (b *candidate) history() (store.History, error) {
 	heads, err := b.core.Heads()
 	return store.History{Private: b.core.Private(), Base: b.base, Blocks: b.applied, Heads: heads, Excluded: len(b.applied) - b.core.Len()}, err
 }
 
-// relation is how a candidate's history lies to the local one.
+// relation describes a candidate's history relative to the local one.
 type relation int
 
 const (
@@ -60,7 +60,7 @@ const (
 	newer
 	// An older candidate precedes the local horizon, or is excluded by it.
 	older
-	// A private candidate is apart if neither history can be merged with the other or replace it.
+	// A private candidate has diverged if neither history can be merged with the other or replace it.
 	diverged
 )
 
@@ -77,9 +77,9 @@ func (b *candidate) relationTo(local *crdt.Doc) relation {
 	return older
 }
 
-// absorb adds what the document lacks of a verified candidate, and returns the number of new commits.
-// It decides in its turn, because several peers may send a base at once. After an error the document
-// is unchanged.
+// absorb adds the commits of a verified candidate that the document lacks, and returns their number. It compares the
+// histories while it holds the turn, because several peers may send a base at once. After an error the document is
+// unchanged.
 func (d *Doc) absorb(ctx context.Context, from peer.ID, b *candidate) (applied int, err error) {
 	h, err := b.history()
 	if err != nil {
@@ -109,12 +109,12 @@ func (d *Doc) absorb(ctx context.Context, from peer.ID, b *candidate) (applied i
 		report, err := d.integrate(ctx, from, h.Blocks, h.Heads)
 		return len(report.Applied), err
 	case newer:
-		return len(h.Blocks), d.replace(context.WithoutCancel(ctx), tip, h, how) // never half done
+		return len(h.Blocks), d.replace(context.WithoutCancel(ctx), tip, h, how) // a cancellation must not leave it half done
 	}
 	return 0, nil
 }
 
-// replace replaces the log that ends at old. The caller holds the turn.
+// replace swaps the log that ends at old for the history h, and reloads the document. The caller holds the turn.
 func (d *Doc) replace(ctx context.Context, old store.Tip, h store.History, how relation) (err error) {
 	r := d.replica
 	if how == newer {
@@ -128,7 +128,7 @@ func (d *Doc) replace(ctx context.Context, old store.Tip, h store.History, how r
 	}
 	if err != nil {
 		if d.private {
-			d.fail(nil, err) // the next load repairs the index
+			d.fail(nil, err) // the next load repairs the store's index of commits
 		}
 		return fmt.Errorf("restart %s from its base: %w", d.id, err)
 	}
@@ -142,7 +142,7 @@ func (d *Doc) replace(ctx context.Context, old store.Tip, h store.History, how r
 		r.log.Warn("load document", "doc", d.id, "err", err)
 	}
 	d.mu.Lock()
-	d.notify([]Delta{{}}) // look at everything
+	d.notify([]Delta{{}}) // a delta without a path: anything may have changed
 	d.mu.Unlock()
 	d.sweepSoon()
 	return nil
@@ -177,8 +177,8 @@ func (d *Doc) saveCheckpoints(ctx context.Context, b *candidate) error {
 	}))
 }
 
-// A horizon of a private document excludes no commit. If one arrives that needs compacted history, the replica
-// fetches that history again from the member who has merged the commit.
+// A horizon of a private document excludes no commit. If a commit arrives that needs compacted history, the replica
+// fetches that history again from the member that has merged the commit.
 
 // errDiverged means that two histories of a private document cannot be merged.
 var errDiverged = fmt.Errorf("the two histories have split before a compaction, and their members differ; "+
@@ -297,7 +297,7 @@ func (d *Doc) absorbPrivate(ctx context.Context, from peer.ID, b *candidate, h s
 	if err := d.replica.keeperServer.Charge(handle{d}, from, size); err != nil {
 		return applied, err
 	}
-	return len(h.Blocks), d.replace(context.WithoutCancel(ctx), tip, h, how) // never half done
+	return len(h.Blocks), d.replace(context.WithoutCancel(ctx), tip, h, how) // a cancellation must not leave it half done
 }
 
 // withLocal returns the candidate's history with the commits of the local log, which ends at tip.
@@ -313,7 +313,7 @@ func (d *Doc) withLocal(ctx context.Context, b *candidate, tip store.Tip) (store
 	if err != nil {
 		return store.History{}, fmt.Errorf("merge the history before the horizon: %w", err)
 	}
-	checkpoints, err := packer.Checkpoints(ctx, d.replica.store, d.id, b.core) // the marks go with the local log
+	checkpoints, err := packer.Checkpoints(ctx, d.replica.store, d.id, b.core) // the signatures in the marks would be lost with the local log
 	if err := errors.Join(err, d.replica.store.PutCheckpoints(ctx, d.id, checkpoints)); err != nil {
 		return store.History{}, err
 	}

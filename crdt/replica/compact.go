@@ -11,8 +11,8 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 )
 
-// horizonMin is how many commits there must be after a horizon for another one to be named: each is
-// two commits, and a base to be computed on every replica.
+// horizonMin is how many commits must follow a horizon before the next one is named. Each horizon costs two commits,
+// and every replica must compute its base.
 const horizonMin = 16
 
 // Compaction describes how much of a document's history this node has dropped.
@@ -23,11 +23,11 @@ type Compaction struct {
 	Forgotten int
 	// Pending is the horizon that is named but not yet in effect, or the zero ID.
 	Pending commit.ID
-	// Awaited are the writers who must commit before Pending takes effect, sorted.
+	// Awaited are the writers that must commit before Pending takes effect, sorted.
 	Awaited []commit.Author
 	// Due is when a private document's history before the horizon in effect may be dropped, or zero.
 	Due time.Time
-	// Reason explains why nothing was dropped and what to do; otherwise it is "".
+	// Reason explains why nothing was dropped, and names a remedy; otherwise it is "".
 	Reason string
 }
 
@@ -72,7 +72,7 @@ func (d *Doc) compactAndSweep(ctx context.Context, now bool) (c Compaction, err 
 	return c, nil
 }
 
-// errSweeping means that what was asked for has happened.
+// errSweeping means that a compaction or Forget has taken effect, but has not finished deleting the old data.
 var errSweeping = errors.New("the change took effect, and the old data is still being deleted")
 
 func (d *Doc) compact(ctx context.Context) (c Compaction, err error) {
@@ -183,7 +183,8 @@ func (d *Doc) cut(ctx context.Context, s *state, base *crdt.Base) error {
 	return nil
 }
 
-// spawn starts what Close and Forget wait for, unless either was called.
+// spawn runs f in a goroutine that Close and Forget wait for. Once either was called it does nothing, and reports
+// false.
 func (d *Doc) spawn(f func()) bool {
 	d.replica.mu.Lock()
 	if d.forgotten() {
@@ -211,7 +212,7 @@ func (d *Doc) sweepSoon() {
 // sweep removes the entries before a cut from disk. It stops early if the replica is closed or the
 // document forgotten.
 func (d *Doc) sweep() error {
-	ctx := context.Background() // each part is short
+	ctx := context.Background() // each batch is short, and d.alive stops the sweep between them
 	for {
 		n, cut, err := d.replica.store.PendingCut(ctx, d.id)
 		if err != nil || !cut {

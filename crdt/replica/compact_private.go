@@ -26,7 +26,7 @@ const (
 // horizonWatch is a private document's progress towards compaction. The document's mu guards it.
 type horizonWatch struct {
 	next        store.Horizon // as on disk, or zero if unread
-	scheduledAt uint64        // the end of the log when tend was last scheduled
+	scheduledAt uint64        // the end of the log when maintainHorizon was last scheduled
 	asked       time.Time     // when a keeper last asked for a base
 }
 
@@ -121,8 +121,8 @@ func (c *change) voteAndName() error {
 	return cmp.Or(err, c.supply())
 }
 
-// writeAndPickHorizon runs op, and returns the horizon to compact at next, or zero. That is the one that has waited longest, so that
-// frequent horizons do not put compaction off for ever; or else the newest.
+// writeAndPickHorizon writes op, and returns the horizon to compact at next, or zero. Unless newest is set, it picks
+// the one that has waited longest, so that frequent horizons do not put compaction off for ever.
 func (d *Doc) writeAndPickHorizon(ctx context.Context, op operation, newest bool) (next store.Horizon, err error) {
 	if err := d.takeTurn(ctx); err != nil {
 		return next, err
@@ -215,7 +215,8 @@ func (d *Doc) fetchBase(ctx context.Context, from peer.ID) (base *crdt.Base, err
 	return base, err
 }
 
-// maintainHorizonSoon schedules tend if a write has left something to do for a horizon. mu is held.
+// maintainHorizonSoon schedules maintainHorizon if this node owes a vote, a horizon has newly taken effect, or a
+// keeper's compaction is due. mu is held.
 func (d *Doc) maintainHorizonSoon(s *state) {
 	w, core := &d.horizon, s.core
 	at, _ := core.Horizon()
@@ -236,7 +237,8 @@ func (d *Doc) maintainHorizonSoon(s *state) {
 	}
 }
 
-// maintainHorizon votes and starts the wait. A keeper also compacts, as it has no user to ask for that.
+// maintainHorizon votes for the pending horizon, and starts the wait of one that has taken effect. A keeper also
+// compacts, as it has no user to ask for that.
 func (d *Doc) maintainHorizon(ctx context.Context, mayCompact bool) {
 	next, err := d.writeAndPickHorizon(ctx, (*change).vote, false)
 	if err == nil && mayCompact && d.replica.isDue(next) && d.IsKeeper() {

@@ -14,17 +14,16 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/callback"
 )
 
-// A panic in what a document is made of (package crdt, and those below) is a fault of this program, or of the
-// memory. It concerns that document alone: whatever calls the document's code does so by guard or callback.Recover,
-// which make an error of it. What is on disk is the truth, and the state is computed again from it, without
-// the snapshot, which may be what is wrong.
+// A panic in package crdt, or in one below it, means a bug or faulty memory. It must affect only that document, so
+// every call into those packages goes through guard or callback.Recover, which turn the panic into an error. The log on
+// disk is authoritative: the state is then rebuilt from it, without the snapshot, which may be the cause.
 //
-// That is done by itself, but not for ever: see crashesMax. After that the document is damaged, until Rebuild
-// is called or the process starts anew. Where a message of a peer made it crash, no more messages of that
-// peer about the document are looked at; and after so many peers, those of none.
+// The rebuild is automatic, but only up to crashesMax times. After that the document counts as damaged, until Rebuild
+// is called or the process restarts. If a peer's message caused the panic, that peer's later messages about the
+// document are ignored. Once crashesMax peers have caused one, the messages of all peers are.
 const (
-	// crashesMax is after how many crashes, none of them crashesTime after the one before, a document
-	// is damaged; and how many peers may have made it crash before it hears none any more.
+	// crashesMax is the number of panics, each within crashesTime of the one before, after which a document is damaged.
+	// It is also the number of peers that may cause a panic before all peers are ignored.
 	crashesMax  = 3
 	crashesTime = time.Hour
 )
@@ -52,28 +51,28 @@ func (e *DamagedError) displayName() string {
 
 func (e *DamagedError) Unwrap() []error { return []error{ErrDamaged, e.Cause} }
 
-// health is what has gone wrong with a document since it was opened, or rebuilt.
+// health records a document's failures since it was opened or rebuilt.
 type health struct {
 	mu      sync.Mutex
-	crashes int           // of late
-	last    time.Time     // when
-	suspect bool          // the snapshot on disk may be why
-	damage  *DamagedError // why it cannot be used, or nil
-	partial *DamagedError // why something cannot be done with it, or nil
-	ignored []peer.ID     // peers whose messages made it crash
+	crashes int           // recent panics: see crashesMax
+	last    time.Time     // the time of the latest one
+	suspect bool          // the snapshot on disk may be the cause
+	damage  *DamagedError // set if all operations fail
+	partial *DamagedError // set if some operations fail
+	ignored []peer.ID     // peers whose messages have caused a panic
 }
 
-// errPeerIgnored means a message that is not looked at.
+// errPeerIgnored refuses the message of a peer that health.acceptsFrom does not accept.
 var errPeerIgnored = errors.New("ignoring this peer's commits: data from it or from other peers made the document panic")
 
-// acceptsFrom reports whether messages of a peer are looked at.
+// acceptsFrom reports whether a peer's messages are still processed.
 func (h *health) acceptsFrom(p peer.ID) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return len(h.ignored) < crashesMax && !slices.Contains(h.ignored, p)
 }
 
-// broken is why the document cannot be used, or nil.
+// broken returns the error of a document that cannot be used at all, or nil.
 func (h *health) broken() error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -83,7 +82,7 @@ func (h *health) broken() error {
 	return h.damage
 }
 
-// takeSuspect tells, once, whether the snapshot on disk may be why the document crashed.
+// takeSuspect reports whether the snapshot on disk may have caused a panic, and clears that flag.
 func (h *health) takeSuspect() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -92,7 +91,7 @@ func (h *health) takeSuspect() bool {
 	return was
 }
 
-// reset forgets what has gone wrong, except that the snapshot may be why.
+// reset clears all failures, and marks the snapshot as suspect, so that the next load replays the log.
 func (h *health) reset() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -123,7 +122,7 @@ func (d *Doc) Rebuild(ctx context.Context) error {
 	defer d.turn.Unlock()
 	ctx = context.WithoutCancel(ctx)
 	if d.hasPendingEdits() {
-		_, _ = d.writeInTurn(ctx, flush) // whoever made the edits is told
+		_, _ = d.writeInTurn(ctx, flush) // the editors get any error
 	}
 	d.health.reset()
 	d.mu.Lock()
@@ -143,11 +142,12 @@ func (d *Doc) hasPendingEdits() bool {
 	return d.state != nil && d.state.group != nil
 }
 
-// blamedPeerKey is the key of the peer on whose behalf something is done, "" for an archive. It is to blame if that
-// panics, and not the state in memory.
+// blamedPeerKey is the context key of the peer whose data is being processed, or "" for an archive. A panic is then
+// blamed on that data, not on the state in memory.
 type blamedPeerKey struct{}
 
-// guardPeer calls f for a message of a peer. If that panics, here or anywhere below, it is the last one.
+// guardPeer calls f, which handles a peer's message. If that panics, here or in a nested guard, the peer's later
+// messages are refused.
 func (d *Doc) guardPeer(ctx context.Context, from peer.ID, f func(context.Context) error) error {
 	if !d.health.acceptsFrom(from) {
 		return errPeerIgnored
@@ -160,8 +160,8 @@ func (d *Doc) guardPeer(ctx context.Context, from peer.ID, f func(context.Contex
 	return err
 }
 
-// attempt is the first or the second one to do something with a document, or the only one. That the first one
-// panics may be because of the state in memory, which is computed again for the second.
+// attempt numbers the tries of an operation. A panic in the first may come from a corrupt state in memory, so the state
+// is rebuilt for the second. onlyTry marks an operation that is not repeated.
 type attempt int
 
 const (
@@ -170,11 +170,11 @@ const (
 	onlyTry
 )
 
-// guard calls f, which uses the state in memory. If it panics, the state is forgotten, and that is told by an
-// error. mu is held.
+// guard calls f, which uses the state in memory. If f panics, guard drops the state and returns the panic as an error.
+// mu is held.
 func (d *Doc) guard(ctx context.Context, s *state, n attempt, f func() error) (crashed bool, err error) {
 	if d.editor.Lends(s) {
-		return false, f() // the caller is the function of an Update, which has the guard
+		return false, f() // the caller is an Update function, which runs inside a guard already
 	}
 	c, err := callback.Recover(f)
 	if c == nil {
@@ -187,7 +187,8 @@ func (d *Doc) guard(ctx context.Context, s *state, n attempt, f func() error) (c
 	return true, err
 }
 
-// recordPanic notes a panic of the document's code, and returns the error that says so.
+// recordPanic logs a panic of the document's code, counts it against the peer or the document, and returns it as an
+// error with a remedy.
 func (d *Doc) recordPanic(ctx context.Context, n attempt, c *callback.Panic) *DamagedError {
 	h := &d.health
 	h.mu.Lock()
@@ -226,20 +227,20 @@ func (d *Doc) recordPanic(ctx context.Context, n attempt, c *callback.Panic) *Da
 	return e
 }
 
-// recordCopyPanic notes a panic that concerns a copy of the document alone.
+// recordCopyPanic records a panic in a copy of the document, which leaves the document's own state intact.
 func (d *Doc) recordCopyPanic(c *callback.Panic) error {
 	h := &d.health
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	e := &DamagedError{Doc: d.id, Name: d.name, Cause: c, Remedy: "only this read fails; try a newer p2pnode, or " + d.rebuildAdvice()}
-	if h.partial == nil { // else it was said
+	if h.partial == nil { // log only the first one
 		d.replica.log.Error("document crashed", "doc", d.id, "name", d.name, "err", e, "stack", c.Stack())
 	}
 	h.partial = e
 	return e
 }
 
-// markDamaged notes that the document cannot be computed from what is on disk, until somebody asks for it again.
+// markDamaged records that the document cannot be loaded from disk. Later calls fail at once, until Rebuild.
 func (d *Doc) markDamaged(cause error) error {
 	h := &d.health
 	h.mu.Lock()
@@ -252,7 +253,7 @@ func (d *Doc) markDamaged(cause error) error {
 	return e
 }
 
-// rebuildAdvice is how to have the document rebuilt.
+// rebuildAdvice returns the remedy that tells the user to rebuild the document.
 func (d *Doc) rebuildAdvice() string {
 	e := DamagedError{Doc: d.id, Name: d.name}
 	return fmt.Sprintf("run p2pnode doc rebuild %s (Doc.Rebuild in Go) to recompute it from its commits", e.displayName())

@@ -122,7 +122,7 @@ func (d *Doc) deliver(ctx context.Context, heads []commit.ID) error {
 	}
 }
 
-// pushToAny returns nil when the first connected neighbour has the commits on disk.
+// pushToAny delivers the commits to all connected neighbours at once, and returns nil when the first has them on disk.
 func (d *Doc) pushToAny(ctx context.Context, circle *mesh.Circle, heads []commit.ID) error {
 	ctx, cancel := context.WithCancel(meshsync.NoDial(ctx))
 	defer cancel()
@@ -288,7 +288,7 @@ func (d *Doc) syncWith(ctx context.Context, p peer.ID) error {
 	return d.push(ctx, p, heads)
 }
 
-// push has a member fetch these commits from this node. Without an error it has them on disk.
+// push asks a member to fetch these commits from this node. A nil error means that the member has them on disk.
 func (d *Doc) push(ctx context.Context, to peer.ID, heads []commit.ID) error {
 	request := wire.Request{Kind: wire.Push, Have: heads[:min(len(heads), wire.LandmarksMax)]}
 	once := func() error {

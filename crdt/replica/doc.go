@@ -28,11 +28,11 @@ type Doc struct {
 	id      commit.ID
 	name    string
 	private bool          // version 2
-	used    atomic.Uint64 // when, by the replica's clock
-	size    atomic.Int64  // about how many bytes it takes in memory
-	turn    lock.Mutex    // taken before mu by who changes or loads the document
+	used    atomic.Uint64 // the replica's clock at the last use
+	size    atomic.Int64  // estimated bytes in memory
+	turn    lock.Mutex    // held to change or load the document; taken before mu
 	begun   chan struct{} // closed once its first commit is here
-	gone    chan struct{} // closed when it is forgotten
+	gone    chan struct{} // closed when the document is forgotten
 	running sync.WaitGroup
 	health  health
 	pullers pullers
@@ -41,13 +41,13 @@ type Doc struct {
 	topic   *topicsync.Doc // the syncer of version 1; else nil
 	mesh    *meshsync.Doc  // the syncer of a private document; else nil
 	keeping docKeeping
-	editor  callback.Slot // the function of an Update that has mu
+	editor  callback.Slot // the Update function that runs under mu, if any
 
 	completePulls atomic.Uint64 // counts the complete pulls from members
 	supplying     atomic.Bool   // supplyKeys is scheduled
 
 	mu       lock.Mutex // guards the following
-	state    *state     // nil when it is put away
+	state    *state     // nil while the document is not loaded
 	hasBegun bool
 	horizon  horizonWatch
 	changed  chan struct{} // closed when there are more commits
@@ -62,32 +62,32 @@ type state struct {
 	core   *crdt.Doc
 	blocks *blockCache
 	tip    store.Tip    // of the log on disk
-	saved  snapshotInfo // the snapshot on disk; of who has the turn
-	group  *group       // edits that are not sealed, or nil
+	saved  snapshotInfo // describes the snapshot on disk; guarded by the turn
+	group  *group       // edits that wait for the next write, or nil
 
-	recorded *Step  // the version of the last step for followers; nil if none has asked
+	recorded *Step  // the version of the last step for followers; nil without followers
 	steps    []Step // recorded, and not yet part of a change
 
-	catalogued int // how many amendments the index reflects
+	catalogued int // how many amendments the catalog of package meshsync reflects
 }
 
-// group is edits that are written to disk together.
+// group is a batch of edits that are written to disk together (group commit).
 type group struct {
-	done chan struct{} // closed when they are on disk, or never will be
-	own  []block.Block // the commits that are made of them
-	// open is where the ID of the open commit will be, for those who share it; nil if nobody does.
+	done chan struct{} // closed when the edits are on disk, or have failed
+	own  []block.Block // the commits sealed from the edits so far
+	// open receives the ID of the open commit once that is sealed. It is nil unless edits share an open commit.
 	open *commit.ID
 	err  error
 }
 
-// sealed notes a commit that was made of the edits.
+// sealed passes the ID of a newly sealed commit to the edits that share it.
 func (g *group) sealed(id commit.ID) {
 	if g.open != nil {
 		*g.open, g.open = id, nil
 	}
 }
 
-// end tells who waits for the edits what has become of them, if nobody has before. g may be nil. The
+// end reports the outcome to the callers that wait for the edits. Only the first call has an effect. g may be nil. The
 // document's mu is held.
 func (g *group) end(err error) {
 	if g != nil && !notify.Closed(g.done) {
@@ -125,7 +125,7 @@ func (d *Doc) ID() commit.ID { return d.id }
 // Name returns the document's local name, or "".
 func (d *Doc) Name() string { return d.name }
 
-// awaitFirstCommit waits for the beginning of the document.
+// awaitFirstCommit loads the document and waits until its first commit has arrived.
 func (d *Doc) awaitFirstCommit(ctx context.Context) error {
 	if err := d.use(ctx, func(*state) error { return nil }); err != nil {
 		return err
@@ -142,8 +142,7 @@ func (d *Doc) awaitFirstCommit(ctx context.Context) error {
 	}
 }
 
-// load returns the state, which is computed from the log if it was put away. The turn is the
-// caller's.
+// load returns the state, which it reads from disk unless it is in memory. The caller holds the turn.
 func (d *Doc) load(ctx context.Context) (*state, error) {
 	if s, err := d.loaded(ctx); s != nil || err != nil {
 		return s, err
@@ -162,8 +161,8 @@ func (d *Doc) load(ctx context.Context) (*state, error) {
 	return s, nil
 }
 
-// compute computes the state from what is on disk, unless it is known that this cannot be done. The turn is
-// the caller's.
+// compute is loadFromDisk with the tracking of damage: it fails at once for a damaged document, and marks one whose
+// data turns out to be corrupt. The caller holds the turn.
 func (d *Doc) compute(ctx context.Context) (*state, error) {
 	if err := d.health.broken(); err != nil {
 		return nil, err
@@ -181,7 +180,7 @@ func (d *Doc) compute(ctx context.Context) (*state, error) {
 	return s, nil
 }
 
-// loaded is the state if it is in memory, or nil.
+// loaded returns the state if it is in memory, or nil.
 func (d *Doc) loaded(ctx context.Context) (*state, error) {
 	if err := d.mu.Take(ctx); err != nil {
 		return nil, fmt.Errorf("wait for document %s: %w", d.id, err)
@@ -190,7 +189,7 @@ func (d *Doc) loaded(ctx context.Context) (*state, error) {
 	return d.state, nil
 }
 
-// drop forgets the state, and ends edits that are not on disk with an error. mu is held.
+// drop discards the state, and fails the edits that are not on disk. mu is held.
 func (d *Doc) drop(err error) {
 	if d.state == nil {
 		return
@@ -200,7 +199,8 @@ func (d *Doc) drop(err error) {
 	d.setSize(0)
 }
 
-// noteState tells how large the state is, and that it has begun. mu is held.
+// noteState updates everything that derives from a state that was just loaded or written: its size, the catalog, the
+// background work of a private document, and the keepers. mu is held.
 func (d *Doc) noteState(s *state) {
 	d.setSize(stateSize + 2*int64(s.tip.Size+s.tip.BaseSize()) + wire.BlockSize*int64(s.tip.Len()) + int64(s.core.Waiting()+s.core.Overhead()))
 	if d.private {
@@ -218,7 +218,7 @@ func (d *Doc) noteState(s *state) {
 	d.noteKeeping(s)
 }
 
-// setSize notes how many bytes the document takes in memory.
+// setSize records how many bytes the document takes in memory, and starts an eviction if the replica is over its limit.
 func (d *Doc) setSize(size int64) {
 	r := d.replica
 	before := d.size.Swap(size)
@@ -232,11 +232,11 @@ func (d *Doc) setSize(size int64) {
 	}
 }
 
-// stateSize is about what an empty document takes in memory, in bytes.
+// stateSize is the estimated memory of an empty document, in bytes.
 const stateSize = 16 << 10
 
-// loadFromDisk computes the state from what is on disk: from the snapshot and the tail of the log, or,
-// if the snapshot is of no use, from all of the log.
+// loadFromDisk builds a new state from the snapshot and the tail of the log. If the snapshot is missing, damaged or
+// suspect, it replays the whole log.
 func (d *Doc) loadFromDisk(ctx context.Context) (s *state, err error) {
 	if d.forgotten() {
 		return nil, ErrUnknown
@@ -300,14 +300,14 @@ func (d *Doc) replay(ctx context.Context, t store.Tip) (*state, error) {
 // blockCache finds the blocks of a document for a crdt.Doc.
 type blockCache struct {
 	store *store.Store
-	fresh map[commit.ID]block.Block // those that are not on disk yet
+	fresh map[commit.ID]block.Block // commits that are not on disk yet
 }
 
 func newBlockCache(s *store.Store) *blockCache {
 	return &blockCache{s, make(map[commit.ID]block.Block)}
 }
 
-// keep notes commits that are not on disk.
+// keep holds commits in memory until they are written.
 func (s *blockCache) keep(blocks ...block.Block) {
 	for _, b := range blocks {
 		if id, ok := commit.IDOf(b.Cid()); ok {
@@ -316,7 +316,7 @@ func (s *blockCache) keep(blocks ...block.Block) {
 	}
 }
 
-// written notes that commits are on disk.
+// written releases commits that are now on disk.
 func (s *blockCache) written(blocks []block.Block) {
 	for _, b := range blocks {
 		if id, ok := commit.IDOf(b.Cid()); ok {
@@ -325,7 +325,7 @@ func (s *blockCache) written(blocks []block.Block) {
 	}
 }
 
-// has reports whether a commit of the document is on disk, so that others may be told of it.
+// has reports whether an applied commit is on disk. Only then may peers learn of it.
 func (s *blockCache) has(id commit.ID) bool {
 	_, fresh := s.fresh[id]
 	return !fresh
@@ -336,7 +336,7 @@ func (s *state) stores(ids []commit.ID) bool {
 	return !slices.ContainsFunc(ids, func(id commit.ID) bool { return !s.core.Has(id) || !s.blocks.has(id) })
 }
 
-// landmarks are commits on disk from which others can tell what else is here.
+// landmarks returns a sample of the commits on disk, from which a peer can infer the commits that this node lacks.
 func (s *state) landmarks() []commit.ID {
 	all := s.core.Landmarks(landmarksMax)
 	list := slices.DeleteFunc(slices.Clone(all), func(id commit.ID) bool { return !s.blocks.has(id) })
@@ -354,7 +354,7 @@ func (s *blockCache) Block(id commit.ID) (block.Block, error) {
 	return s.store.Block(context.Background(), id)
 }
 
-// evict forgets the state, if nobody uses it.
+// evict removes the state from memory, unless the document is in use or has unwritten edits.
 func (d *Doc) evict() {
 	if !d.turn.TryLock() {
 		return

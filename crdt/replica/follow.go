@@ -52,7 +52,7 @@ func (d *Doc) Follow(ctx context.Context, f func(Step)) error {
 	}
 }
 
-// Flush waits until all that reads have shown so far is on disk, and has reached the followers.
+// Flush waits until every edit that reads have shown so far is on disk, and has reached the followers.
 func (d *Doc) Flush(ctx context.Context) error {
 	if err := d.takeTurn(ctx); err != nil {
 		return fmt.Errorf("flush %s: %w", d.id, err)
@@ -93,7 +93,7 @@ func (d *Doc) publish(steps ...Step) {
 	}
 }
 
-// track starts to record steps, and returns the state as a whole one. Edits must be sealed and recorded.
+// track starts to record steps, and returns the current state as a whole step. Edits must be sealed and recorded.
 func (s *state) track() Step {
 	s.core.Deltas()
 	version, _ := s.core.Version()

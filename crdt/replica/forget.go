@@ -52,7 +52,7 @@ func (r *Replica) forget(ctx context.Context, d *Doc) error {
 	}
 }
 
-// forgetIfEmpty forgets a document of which nothing has come, as what it was made for has failed.
+// forgetIfEmpty forgets a document that a failed call has added, unless a commit has arrived.
 func (r *Replica) forgetIfEmpty(ctx context.Context, d *Doc) {
 	if notify.Closed(d.begun) {
 		return
@@ -64,7 +64,7 @@ func (r *Replica) forgetIfEmpty(ctx context.Context, d *Doc) {
 	}
 }
 
-// retract makes the document unknown here, on disk and then in memory.
+// retract unregisters the document and fails its pending edits.
 func (d *Doc) retract(ctx context.Context) error {
 	if err := d.takeTurn(ctx); err != nil {
 		return err
@@ -77,12 +77,13 @@ func (d *Doc) retract(ctx context.Context) error {
 	return nil
 }
 
-// unregister takes the document off the lists on disk and in memory. The caller holds the turn.
+// unregister marks the document as forgotten on disk, and then removes it from the replica's maps. The caller holds the
+// turn.
 func (d *Doc) unregister(ctx context.Context) error {
 	r := d.replica
 	r.docsLock.Lock()
 	defer r.docsLock.Unlock()
-	ctx = context.WithoutCancel(ctx) // or nobody could say whether it has happened
+	ctx = context.WithoutCancel(ctx) // a cancelled write would have an unknown outcome
 	if err := r.store.Forget(ctx, d.id); err != nil {
 		return err
 	}
@@ -103,14 +104,14 @@ func (d *Doc) unregister(ctx context.Context) error {
 	return nil
 }
 
-// forgotten reports whether the document is not here any more.
+// forgotten reports whether Forget has removed the document.
 func (d *Doc) forgotten() bool {
 	return notify.Closed(d.gone)
 }
 
-// purge removes what is left of a document that was forgotten, unless the replica is closed before.
+// purge deletes the data of a forgotten document. It stops early if the replica is closed.
 func (r *Replica) purge(id commit.ID) error {
-	if err := r.dropped.Delete(context.Background(), id); err != nil { // first, since the end of Purge ends the retries
+	if err := r.dropped.Delete(context.Background(), id); err != nil { // before Purge, which removes the marker that makes a restart try again
 		return err
 	}
 	eraser, _ := r.o.Store.(store.Eraser)
@@ -123,7 +124,7 @@ func (r *Replica) purge(id commit.ID) error {
 	return nil
 }
 
-// resumePurges goes on with what was being forgotten when the replica was closed.
+// resumePurges restarts the purges that the last run left unfinished.
 func (r *Replica) resumePurges(ctx context.Context) error {
 	ids, err := r.store.Forgotten(ctx)
 	for _, id := range ids {

@@ -20,8 +20,8 @@ import (
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
-// handle is a document as the packages below internal see it. Each declares the methods that it needs, and documents
-// them. On Doc itself they would be public.
+// handle is a document as the packages below internal see it. Each of them declares and documents the methods that it
+// needs. On Doc itself these methods would be public API.
 type handle struct{ *Doc }
 
 func (h handle) Alive() error { return h.alive() }

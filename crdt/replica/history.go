@@ -19,10 +19,10 @@ import (
 	"github.com/p2pnode/p2pnode/internal/base/ctxio"
 )
 
-// Whatever reads old commits again works on a copy of the document, which is opened from disk
-// for that: others can edit meanwhile.
+// Operations that replay old commits work on a copy of the document, opened from disk, so that edits can go on
+// meanwhile.
 
-// openCopy opens what is on disk of the document, for the caller alone.
+// openCopy loads a separate copy of the document from disk, which the caller owns.
 func (d *Doc) openCopy(ctx context.Context) (*crdt.Doc, error) {
 	if err := d.takeTurn(ctx); err != nil { // else a snapshot could be replaced while it is read
 		return nil, fmt.Errorf("read document %s: %w", d.id, err)
@@ -44,14 +44,15 @@ func (d *Doc) withCopy(ctx context.Context, f func(*crdt.Doc) error) error {
 	return d.guardCopy(func() error { return f(core) })
 }
 
-// guardCopy calls f, which reads a copy of the document. If it panics, the document itself is as it was.
+// guardCopy calls f, which uses a copy of the document. A panic becomes an error, and leaves the document itself
+// unchanged.
 func (d *Doc) guardCopy(f func() error) error {
 	c, err := callback.Recover(f)
 	if c != nil {
 		return d.recordCopyPanic(c)
 	}
 	if err != nil && d.replica.alive() != nil {
-		return ErrClosed // and the store with it
+		return ErrClosed // the store is closed too, which explains err
 	}
 	return err
 }
@@ -104,7 +105,7 @@ func (d *Doc) Diff(ctx context.Context, since ...commit.ID) ([]crdt.Delta, error
 	if d.editor.Inside() {
 		return nil, fmt.Errorf("read document %s: %w", d.id, ErrInUpdate)
 	}
-	// What is new costs less than to open a copy, so others can wait for that.
+	// Diffing recent commits costs less than opening a copy, so it is done under the lock.
 	var deltas []crdt.Delta
 	near := false
 	err := d.use(ctx, func(s *state) (err error) {
@@ -141,7 +142,7 @@ func (d *Doc) Fork(ctx context.Context, name string, heads ...commit.ID) (*Doc, 
 // The error is [crdt.ErrLocked] if the copy would lack commits that still wait for their key.
 func (d *Doc) ForkPrivate(ctx context.Context, name string, o PrivateOptions, heads ...commit.ID) (*Doc, error) {
 	return d.fork(ctx, name, heads, true, func(core *crdt.Doc) ([]block.Block, crdt.Head, error) {
-		// A removed member receives no more keys, and may copy what it can read.
+		// A removed member receives no more keys, and may copy the readable part.
 		if core.Locked() > 0 && (core.Role(d.replica.author) > commit.None || len(core.View()) == 0) {
 			return nil, crdt.Head{}, fmt.Errorf("fork %s: this device cannot read %d commits: %w", d.id, core.Locked(), crdt.ErrLocked)
 		}
@@ -195,7 +196,7 @@ func (d *Doc) Redo(ctx context.Context) (commit.ID, error) {
 	return d.commitGenerated(ctx, (*crdt.Doc).Redo)
 }
 
-// commitGenerated makes a commit of edits that the document itself makes.
+// commitGenerated commits edits that the document generates itself, such as those of an undo.
 func (d *Doc) commitGenerated(ctx context.Context, f func(*crdt.Doc) error) (commit.ID, error) {
 	if err := d.checkRemoved(); err != nil {
 		return commit.ID{}, err

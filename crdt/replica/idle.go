@@ -14,11 +14,11 @@ import (
 )
 
 const (
-	// idleTime is how long a private document stays loaded without use, at least; at most twice that. Loading it again
-	// from its snapshot takes milliseconds.
+	// idleTime is the shortest time that an unused private document stays loaded; the longest is twice that. Loading it
+	// again from its snapshot takes milliseconds.
 	idleTime = time.Minute
-	// A writer waits for a random time of up to supplyPause for each writer before it wraps missing keys. The first one's
-	// commit then reaches most others before their time has come.
+	// Before a writer wraps missing keys, it waits for a random time of up to supplyPause multiplied by the number of
+	// writers. The first writer's commit then usually reaches the others before they act too.
 	supplyPause    = 250 * time.Millisecond
 	supplyPauseMax = 30 * time.Second
 )
@@ -48,8 +48,8 @@ func (s *resident) list() []*Doc {
 	return slices.Collect(maps.Keys(s.docs))
 }
 
-// evictOldest puts documents away that were not used for the longest time, while all together take too much memory. The one
-// that was used last stays. It frees a sixteenth more than it must, so that not every load sorts all documents.
+// evictOldest evicts the least recently used documents while the replica is over its memory limit. The one that was
+// used last stays. With many documents it frees a sixteenth more than it must, so that not every load sorts them all.
 func (r *Replica) evictOldest() {
 	defer r.evicting.Store(false)
 	docs := r.resident.list()
@@ -66,7 +66,7 @@ func (r *Replica) evictOldest() {
 	}
 }
 
-// housekeepingLoop puts idle private documents away and saves the index, until ctx ends.
+// housekeepingLoop evicts idle private documents, saves the catalog and prunes the address book, until ctx ends.
 func (r *Replica) housekeepingLoop(ctx context.Context) {
 	var strangers map[commit.Author]bool
 	for before := map[*Doc]uint64(nil); backoff.Sleep(ctx, idleTime); {

@@ -46,7 +46,8 @@ func (r *Replica) Import(ctx context.Context, in io.Reader, name string) (_ *Doc
 	return d, nil
 }
 
-// ensureArchive verifies an archive, and adds its document if that is new. Otherwise the caller has it absorb the candidate.
+// ensureArchive verifies an archive, and adds its document if that is new. Otherwise the caller must pass the candidate
+// to absorb.
 func (r *Replica) ensureArchive(ctx context.Context, a *archive.Archive, name string) (d *Doc, b *candidate, created bool, err error) {
 	if err := guardArchive(a, func() (err error) { b, err = r.verify(a); return err }); err != nil {
 		return nil, nil, false, err
@@ -94,10 +95,10 @@ func (r *Replica) verify(a *archive.Archive) (b *candidate, err error) {
 	return b, nil
 }
 
-// archiveRemedy is what to do about an archive that makes a document crash.
+// archiveRemedy is the advice for an archive that causes a panic.
 const archiveRemedy = "nothing was imported; try a newer p2pnode"
 
-// guardArchive calls f, which reads an archive, and tells by an error that it panics. a may be nil.
+// guardArchive calls f, which reads an archive, and turns a panic into a DamagedError. a may be nil.
 func guardArchive(a *archive.Archive, f func() error) error {
 	c, err := callback.Recover(f)
 	if c == nil {

@@ -119,8 +119,8 @@ func checkPerson(r roster.List, card commit.Card) error {
 	return nil
 }
 
-// SetRole changes a person's role in a private document. who is the key of the person or of one of the devices. Only
-// that device becomes an owner; the others become managers. None removes the person, as Remove does.
+// SetRole changes a person's role in a private document. The argument who is the key of the person or of one of the
+// devices. Only that device becomes an owner; the others become managers. None removes the person, as Remove does.
 //
 // A demotion ends the old grants and makes new ones in one commit, and so needs a higher role than the person's. The
 // person's work stays. SetRole returns the zero ID if nothing had to change.
@@ -136,9 +136,10 @@ func (d *Doc) SetRole(ctx context.Context, who commit.Author, role commit.Role) 
 	return d.changeMembers(ctx, func(m *amending) error { return m.setRole(who, role, false) })
 }
 
-// syncBeforeDemotion syncs if a member has more than this role: a demotion voids what it has not seen.
+// syncBeforeDemotion syncs if a member has a higher role than the given one, since a demotion voids the member's
+// commits that this node lacks.
 func (d *Doc) syncBeforeDemotion(ctx context.Context, who commit.Author, role commit.Role) {
-	demotes, _ := query(ctx, d, func(s *state) bool { // the caller meets the same error
+	demotes, _ := query(ctx, d, func(s *state) bool { // the caller gets the same error later
 		x, err := roster.Target(s.core, who, false)
 		return err == nil && roster.Of(s.core).Named(x).Highest() > role
 	})

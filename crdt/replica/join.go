@@ -67,7 +67,7 @@ func (r *Replica) join(ctx context.Context, t Ticket, name string) (*Doc, error)
 	if err != nil && !errors.Is(err, errPurging) {
 		return nil, fmt.Errorf("join document %s as %q: %w", t.Doc, HideTickets(name), err)
 	}
-	// Nothing is written of a ticket that is refused.
+	// Present the ticket with an unregistered document, so that a refusal leaves nothing on disk.
 	away := newDoc(r, t.Doc, name, false).presentTicket(ctx, t)
 	if r.isFinalFailure(ctx, t, away) {
 		return nil, away
@@ -117,8 +117,8 @@ func (d *Doc) waitForOthers(ctx context.Context, away error, isNew bool) error {
 	return nil
 }
 
-// join gets the document once a ticket was presented. away is the error of that. An issuer that fails
-// to send the document counts as away too.
+// join fetches the document after presentTicket, whose error is away. An issuer that fails to send the document counts
+// as away too. If other members supply it instead, the ticket is held for later.
 func (d *Doc) join(ctx context.Context, t Ticket, away error, isNew bool) error {
 	if away == nil {
 		away = d.fetch(ctx, nil, t.Peer)
@@ -148,7 +148,7 @@ func (r *Replica) isFinalFailure(ctx context.Context, t Ticket, err error) bool 
 	return t.Secret != nil && t.Peer.ID == r.o.Host.ID() // this node is the issuer
 }
 
-// isRefusal reports whether err is an issuer's last word on a ticket.
+// isRefusal reports whether err is an issuer's final refusal of a ticket.
 func isRefusal(err error) bool {
 	var answer *StatusError
 	if errors.As(err, &answer) && answer.Status == wire.Unknown {
@@ -157,8 +157,8 @@ func isRefusal(err error) bool {
 	return errors.Is(err, ErrRedeemed)
 }
 
-// presentTicket connects to a ticket's issuer, and redeems it. It waits for a busy peer for as
-// long as the pulls that occupy it can take.
+// presentTicket connects to a ticket's issuer, and redeems the ticket if it has a secret. It retries a busy issuer for
+// as long as the pulls that occupy it can take.
 func (d *Doc) presentTicket(ctx context.Context, t Ticket) error {
 	r := d.replica
 	return retry.Do(ctx, stream.Timeout, isBusy, func() error {
@@ -195,8 +195,8 @@ func (d *Doc) requestRole(ctx context.Context, t Ticket) error {
 	return fmt.Errorf("redeem ticket for %s: %w", t.Doc, &StatusError{t.Peer.ID, status})
 }
 
-// fetch pulls the document from a ticket's issuer, which is remembered, and waits for its beginning. For signer,
-// see request.
+// fetch remembers a peer, such as a ticket's issuer, pulls the document from it, and waits for the first commit. For
+// signer, see Doc.request.
 func (d *Doc) fetch(ctx context.Context, signer ed25519.PrivateKey, from peer.AddrInfo) error {
 	d.proven.Add(from.ID)
 	if err := d.syncer.Remember(ctx, from); err != nil {

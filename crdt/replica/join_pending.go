@@ -43,7 +43,7 @@ func (d *Doc) TicketState(ctx context.Context) (TicketState, error) {
 	return TicketPending, nil
 }
 
-// explainRole adds the state of the ticket to an error that is for lack of a role.
+// explainRole adds the likely cause and a remedy to an error for lack of a role, such as the state of a held ticket.
 func (d *Doc) explainRole(ctx context.Context, err error) error {
 	if d.private {
 		return d.explainPrivate(ctx, err)
@@ -51,7 +51,7 @@ func (d *Doc) explainRole(ctx context.Context, err error) error {
 	if !errors.Is(err, crdt.ErrRole) {
 		return err
 	}
-	switch state, _ := d.TicketState(ctx); state { // err is right without it, too
+	switch state, _ := d.TicketState(ctx); state { // if this fails, err is still correct without the detail
 	case TicketPending:
 		return fmt.Errorf("%w: %w", err, ErrRolePending)
 	case TicketRefused:
@@ -60,7 +60,7 @@ func (d *Doc) explainRole(ctx context.Context, err error) error {
 	return d.explainRemoval(ctx, err)
 }
 
-// holdTicket keeps a ticket on disk, in the place of any other, and has it redeemed later.
+// holdTicket stores a ticket, in place of any other, and schedules its redemption.
 func (d *Doc) holdTicket(ctx context.Context, t Ticket) error {
 	role, err := d.Role(ctx, d.replica.author)
 	if err != nil {
@@ -69,7 +69,7 @@ func (d *Doc) holdTicket(ctx context.Context, t Ticket) error {
 	if err := d.syncer.Remember(ctx, t.Peer); err != nil {
 		return err
 	}
-	for len(t.String()) > ticketSizeMax && len(t.Peer.Addrs) > 0 { // or it could not be read again
+	for len(t.String()) > ticketSizeMax && len(t.Peer.Addrs) > 0 { // a longer ticket could not be parsed again
 		t.Peer.Addrs = t.Peer.Addrs[:len(t.Peer.Addrs)-1]
 	}
 	if err := d.swapHeld(ctx, nil, &store.Held{Role: role, Ticket: t.String()}); err != nil {
@@ -83,7 +83,7 @@ func (d *Doc) holdTicket(ctx context.Context, t Ticket) error {
 // replaced.
 func (d *Doc) swapHeld(ctx context.Context, old, next *store.Held) error {
 	r := d.replica
-	r.docsLock.Lock() // across I/O: nothing is written of what is forgotten
+	r.docsLock.Lock() // held across I/O, so that nothing is written for a forgotten document
 	defer r.docsLock.Unlock()
 	if err := d.alive(); err != nil {
 		return err
@@ -99,8 +99,8 @@ func (d *Doc) swapHeld(ctx context.Context, old, next *store.Held) error {
 	return r.store.SetHeld(ctx, d.id, next)
 }
 
-// redeemHeld makes one attempt. The ticket is dropped only after the grant is on disk here:
-// redeeming it twice does no harm.
+// redeemHeld makes one attempt to redeem the held ticket. It drops the ticket only after the grant is on disk here,
+// since redeeming it twice does no harm.
 func (d *Doc) redeemHeld(ctx context.Context) error {
 	h, err := d.replica.store.Held(ctx, d.id)
 	if err != nil || h == nil || h.Ticket == "" {

@@ -33,7 +33,7 @@ func (r *Replica) joinPrivate(ctx context.Context, t Ticket, name string) (*Doc,
 		return nil, fmt.Errorf("join document %s as %q: %w", t.Doc, HideTickets(name), err)
 	}
 	if d == nil {
-		d = newDoc(r, t.Doc, name, true) // nothing is written of a ticket that is refused
+		d = newDoc(r, t.Doc, name, true) // unregistered, so that a refusal leaves nothing on disk
 	}
 	away := d.presentTicket(ctx, t)
 	switch {
@@ -84,10 +84,10 @@ func (d *Doc) fetchFromOthers(ctx context.Context, t Ticket, away error, isNew b
 		if err == nil {
 			return nil
 		}
-		away = fmt.Errorf("%w; member %s: %v", away, p.ID, err) // the issuer's error decides what the caller does
+		away = fmt.Errorf("%w; member %s: %v", away, p.ID, err) // only the issuer's error is wrapped, since the caller branches on it
 	}
 	if !isNew && !isRefusal(away) && d.Redeemed(ctx, t) {
-		return nil // it is here, and syncs when a member appears
+		return nil // the document is here already, and syncs when a member appears
 	}
 	return away
 }
@@ -158,7 +158,8 @@ func (d *Doc) checkMember(ctx context.Context) error {
 	}))
 }
 
-// introduceMember has a peer's addresses remembered if it is a member. They only speed up finding it.
+// introduceMember records a peer's addresses if it is a member. A failure is only logged, since they merely speed up
+// finding it.
 func (d *Doc) introduceMember(ctx context.Context, p peer.AddrInfo) {
 	device, _ := roster.Device(p.ID) // the zero Author has no role
 	if role, err := d.Role(ctx, device); err != nil || role == commit.None || device == d.replica.author {

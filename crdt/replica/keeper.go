@@ -18,8 +18,8 @@ import (
 
 // KeepOptions configure a replica as a keeper. With the zero value it keeps no document.
 type KeepOptions struct {
-	// Owners are the devices that the keeper serves. It accepts a document that one of them has created, or that one
-	// of them offers as its owner. The documents of an owner who is no longer listed stay readable, but cannot grow.
+	// Owners are the devices that the keeper serves. It accepts a document that one of them has created, or that one of
+	// them offers as its owner. The documents of an owner that is no longer listed stay readable, but cannot grow.
 	Owners []peer.ID
 	// SizeMax limits the commits and attachments of all kept documents, in bytes. Default: no limit.
 	SizeMax int64
@@ -62,7 +62,7 @@ func (r *Replica) openKeeping(ctx context.Context) (err error) {
 	return err
 }
 
-// docKeeping is the state that noteKeeping has last seen. The document's mu guards its changes.
+// docKeeping holds the values that noteKeeping saw last. The document's mu guards its changes.
 type docKeeping struct {
 	amendments int
 	log        [2]uint64    // the first and the next entry
@@ -74,7 +74,8 @@ func (k *docKeeping) current() []commit.Author {
 	return keepers
 }
 
-// noteKeeping follows a state that was loaded or written. The document's mu is held.
+// noteKeeping informs the keeper server or client of changes in a state that was loaded or written. The document's mu
+// is held.
 func (d *Doc) noteKeeping(s *state) {
 	if !d.private {
 		return
@@ -127,7 +128,7 @@ var (
 	ErrNotServed = keeper.ErrNotServed
 	// ErrQuota means that commits or an attachment exceed a keeper's quota.
 	ErrQuota = keeper.ErrQuota
-	// ErrKeeperFailed means that a keeper cannot store what it would accept.
+	// ErrKeeperFailed means that a keeper would accept the data, but cannot store it.
 	ErrKeeperFailed = keeper.ErrKeeperFailed
 )
 
@@ -158,7 +159,7 @@ func (d *Doc) AddKeeperCard(ctx context.Context, card commit.Card, keeper peer.A
 	return addingKeeper(keeper, d.replica.keeperClient.AddCard(ctx, handle{d}, card, keeper))
 }
 
-// AddKeeperLater has [Doc.AddKeeper] called in the background until it succeeds, also after a restart. It needs no
+// AddKeeperLater calls [Doc.AddKeeper] in the background until it succeeds, also after a restart. It needs no
 // connection. [Doc.WaitKept] waits for that, and reports a refusal.
 func (d *Doc) AddKeeperLater(ctx context.Context, keeper peer.AddrInfo) error {
 	if err := d.replica.alive(); err != nil {

@@ -25,7 +25,7 @@ const (
 // ErrLinked means that a device is linked to other devices already.
 var ErrLinked = docerr.ErrLinked
 
-// isIndex reports whether the document is an index.
+// isIndex reports whether the document is an index of linked devices, which Docs omits.
 func (d *Doc) isIndex() bool { return d.replica.links.IsIndex(d.id) }
 
 // Indexes returns the documents that Docs omits: those in which linked devices list their documents.
@@ -33,7 +33,7 @@ func (r *Replica) Indexes() []*Doc {
 	return slices.DeleteFunc(r.allDocs(), func(d *Doc) bool { return !d.isIndex() })
 }
 
-// linking is admitCall, but an ended context precedes any other error of f.
+// linking is admitCall, but it does not call f if ctx has ended.
 func (r *Replica) linking(ctx context.Context, f func(context.Context) error) error {
 	return r.admitCall(ctx, func(ctx context.Context) error {
 		if err := ctx.Err(); err != nil {
@@ -86,7 +86,7 @@ func (r *Replica) JoinLink(ctx context.Context, t Ticket, name string) error {
 			break
 		}
 	}
-	// The device is linked, and Run repeats whatever fails here.
+	// The device is linked by now, and Run repeats the following steps if they fail.
 	_ = r.linking(ctx, r.links.Sync)
 	d.syncBriefly(ctx)
 	return nil
@@ -187,7 +187,7 @@ func (r *Replica) removeEverywhere(ctx context.Context, device commit.Author, st
 	defer cancel()
 	docs := slices.DeleteFunc(r.Docs(), func(d *Doc) bool { return !d.private })
 	for _, d := range docs {
-		if circle, _ := d.mesh.ReadCircle(ctx); circle.Has(device) { // the next loop meets the same error
+		if circle, _ := d.mesh.ReadCircle(ctx); circle.Has(device) { // the next loop gets the same error
 			d.syncBriefly(syncing)
 		}
 	}

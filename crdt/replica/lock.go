@@ -14,8 +14,8 @@ import (
 // function's edits.
 var ErrInUpdate = errors.New("called inside an Update of the same document: call it before or after the Update")
 
-// takeTurn takes the turn of whoever changes the document, or reads what is on disk of it: a document's log
-// has one writer at a time. An error means that nothing has happened.
+// takeTurn takes the document's turn, the lock that is held to change the document or to read its data on disk. It
+// gives the log one writer at a time. After an error the turn is not held, and nothing has changed.
 func (d *Doc) takeTurn(ctx context.Context) error {
 	if err := d.replica.alive(); err != nil {
 		return err
@@ -36,8 +36,8 @@ func (d *Doc) takeTurn(ctx context.Context) error {
 	return err
 }
 
-// lock returns the state, which nobody else has until it is released. To the function of an Update it
-// lends the one that its Update has.
+// lock loads the state if necessary, and returns it for exclusive use until release is called. Inside an Update
+// function it returns the state that the Update has locked already.
 func (d *Doc) lock(ctx context.Context) (s *state, release func(), err error) {
 	if err := d.replica.alive(); err != nil {
 		return nil, nil, err
@@ -71,8 +71,8 @@ func (d *Doc) lock(ctx context.Context) (s *state, release func(), err error) {
 	}
 }
 
-// use calls f with the state, which nobody else has meanwhile. If that panics, the state is computed
-// again from the commits on disk, and f called once more.
+// use calls f with exclusive access to the state. If f panics, the state is rebuilt from the commits on disk, and f is
+// called once more.
 func (d *Doc) use(ctx context.Context, f func(*state) error) error {
 	crashed, err := d.useOnce(ctx, firstTry, f)
 	if crashed {
@@ -90,7 +90,7 @@ func (d *Doc) useOnce(ctx context.Context, n attempt, f func(*state) error) (cra
 	return d.guard(ctx, s, n, func() error { return f(s) })
 }
 
-// useInTurn is use for a caller who holds the turn, and so sees no change that is half written.
+// useInTurn is use for a caller that holds the turn, and so sees no half-written change.
 func (d *Doc) useInTurn(ctx context.Context, f func(*state) error) error {
 	once := func(n attempt) (crashed bool, err error) {
 		s, err := d.loadAndLock(ctx)
@@ -107,7 +107,7 @@ func (d *Doc) useInTurn(ctx context.Context, f func(*state) error) error {
 	return err
 }
 
-// query returns what f tells of the state.
+// query is use for a function that returns a value and cannot fail.
 func query[T any](ctx context.Context, d *Doc, f func(*state) T) (v T, err error) {
 	err = d.use(ctx, func(s *state) error { v = f(s); return nil })
 	return v, err

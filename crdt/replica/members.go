@@ -62,7 +62,7 @@ func (d *Doc) Amend(ctx context.Context, a crdt.Amendment) (commit.ID, error) {
 	return d.changeMembers(ctx, func(m *amending) error { return m.amend(a) })
 }
 
-// amending is a step that changes the membership.
+// amending is a change that amends the membership.
 type amending struct {
 	*change
 	core *crdt.Doc
@@ -132,7 +132,7 @@ func (c *change) rekey() error { return c.repeat(c.state.core.Rekey) }
 // supply wraps keys for the readers that lack them.
 func (c *change) supply() error { return c.repeat(c.state.core.Supply) }
 
-// repeat adds the commits of a method until it makes none.
+// repeat calls next and adds its commit, until next makes none.
 func (c *change) repeat(next func(ed25519.PrivateKey, uint64) (block.Block, crdt.Head, error)) error {
 	for {
 		b, _, err := next(c.key, c.now)

@@ -50,7 +50,7 @@ type Options struct {
 	Logger *slog.Logger
 }
 
-// check returns the options with their defaults, or what is wrong with them.
+// check validates the options, and returns them with their defaults.
 func (o Options) check() (Options, error) {
 	switch {
 	case o.Store == nil:

@@ -32,7 +32,8 @@ type Introducer interface {
 	Forget(ctx context.Context, topic string) error
 }
 
-// introduce has somebody remembered who has the document.
+// introduce records the addresses of a peer that has a private document, and allows requests to it even if the local
+// roster does not name it yet.
 func (d *Doc) introduce(ctx context.Context, who peer.AddrInfo) error {
 	if !d.mesh.IsMember(who.ID) {
 		d.proven.Add(who.ID)
@@ -40,16 +41,16 @@ func (d *Doc) introduce(ctx context.Context, who peer.AddrInfo) error {
 	return d.mesh.Remember(ctx, who)
 }
 
-// recordPeer has a peer remembered that has proven to know the document. If that fails, the peer proves
-// it again soon.
+// recordPeer remembers a peer that has proven to know the document. A failure is only logged, since the peer soon
+// proves it again.
 func (d *Doc) recordPeer(ctx context.Context, p peer.ID) {
 	if err := d.syncer.Remember(ctx, peer.AddrInfo{ID: p}); err != nil && ctx.Err() == nil {
 		d.replica.log.Info("record peer of document", "doc", d.id, "peer", p, "err", err)
 	}
 }
 
-// forgetPeers has nobody remembered any more who has the document, which was left. If that fails, it is done
-// later without being asked for.
+// forgetPeers removes the recorded peers of a forgotten document. A failure is only logged, since the Introducer
+// removes stale records later by itself.
 func (d *Doc) forgetPeers(ctx context.Context) {
 	i, ok := d.replica.o.Topics.(Introducer)
 	if !ok {

@@ -113,7 +113,7 @@ func (d *Doc) watchPresence(ctx context.Context, yield func([]Presence, error) b
 		if first || !slices.EqualFunc(list, last, Presence.equal) {
 			last, list = list, slices.Clone(list)
 			for i := range list {
-				list[i].State = bytes.Clone(list[i].State) // each consumer owns what it gets
+				list[i].State = bytes.Clone(list[i].State) // each consumer gets its own copy
 			}
 			if !yield(list, nil) {
 				return nil

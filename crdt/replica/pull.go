@@ -21,7 +21,7 @@ import (
 )
 
 const (
-	// landmarksMax is how many commits a pull names at first.
+	// landmarksMax is how many commits the first request of a pull names.
 	landmarksMax = 256
 )
 
@@ -31,7 +31,7 @@ func (d *Doc) pull(ctx context.Context, from peer.ID) (applied int, err error) {
 	return d.pullAs(ctx, nil, from)
 }
 
-// pullAs is pull with a signer: see request.
+// pullAs is pull with a signer: see Doc.request.
 func (d *Doc) pullAs(ctx context.Context, signer ed25519.PrivateKey, from peer.ID) (applied int, err error) {
 	err = d.guardPeer(ctx, from, func(ctx context.Context) error {
 		end, err := d.pullers.begin(ctx, from)
@@ -55,7 +55,7 @@ type pullers struct {
 	running map[peer.ID]chan struct{} // closed when the pull has ended
 }
 
-// begin waits for the turn of a pull from p.
+// begin waits until no other pull from p is running. The caller must call end afterwards.
 func (s *pullers) begin(ctx context.Context, p peer.ID) (end func(), err error) {
 	for {
 		ended, mine := s.take(p)
@@ -132,8 +132,8 @@ func (d *Doc) pullAll(ctx context.Context, signer ed25519.PrivateKey, from peer.
 	return applied, err
 }
 
-// requestAfterSurvey finds out which commits both sides have, and then requests the rest. If the
-// survey is inconclusive it falls back on the landmarks.
+// requestAfterSurvey finds the common commits by set reconciliation, and then requests the rest. If the survey is
+// inconclusive it falls back on the landmarks.
 func (d *Doc) requestAfterSurvey(ctx context.Context, signer ed25519.PrivateKey, from peer.ID, landmarks []commit.ID) (*stream.Stream, wire.Status, error) {
 	have, err := d.survey(ctx, signer, from)
 	if err != nil {
@@ -173,7 +173,7 @@ type unpacker struct {
 	// These concern private documents.
 	whole    bool  // the bundle is the peer's whole history, so the peer lacks the local horizon
 	stranded bool  // a head needs history that was compacted here
-	refused  error // why the proven candidate was not absorbed so far
+	refused  error // why the proven candidate has not been absorbed yet
 }
 
 func (u *unpacker) take(ctx context.Context, s wire.Section) (err error) {
@@ -193,7 +193,7 @@ func (u *unpacker) take(ctx context.Context, s wire.Section) (err error) {
 func (u *unpacker) prove(ctx context.Context, s wire.Section) error {
 	b := u.unproven
 	b.size += packer.SizeOf(s)
-	if b.size > wire.SectionSizeMax { // no fault: writers may have agreed late
+	if b.size > wire.SectionSizeMax { // not the peer's fault: writers may have agreed late
 		return fmt.Errorf("base is still unproven after %d bytes: %w", b.size, wire.ErrLimit)
 	}
 	b.blocks.keep(s.Blocks...)

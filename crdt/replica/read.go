@@ -15,8 +15,8 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
 )
 
-// What is read here shows the edits of an Update as soon as they are made, which may be before it returns.
-// The function of an Update can read too: it sees the document without its own edits.
+// These reads show the edits of an Update as soon as they are made, which may be before it returns. An Update function
+// can read too: it sees the document without its own edits.
 
 // View returns the document as plain values: see [crdt.Doc.View].
 func (d *Doc) View(ctx context.Context) (map[string]any, error) {
@@ -78,7 +78,7 @@ func (d *Doc) Len(ctx context.Context) (int, error) {
 	return int(t.Len()), err
 }
 
-// tip is that of the log on disk.
+// tip returns the end of the log on disk.
 func (d *Doc) tip(ctx context.Context) (store.Tip, error) {
 	if d.private && d.size.Load() == 0 && d.alive() == nil {
 		return d.replica.store.Tip(ctx, d.id) // a list of thousands of documents must not load and decrypt them all
@@ -161,7 +161,7 @@ func (d *Doc) readLog(ctx context.Context, yield func(*commit.Commit, error) boo
 	if err != nil {
 		return err
 	}
-	// unchanged fails if commits may have gone since: they would be skipped, or missed on disk.
+	// unchanged fails if a compaction has removed commits meanwhile, which the iteration would skip or fail to find.
 	unchanged := func() error {
 		now, err := query(ctx, d, tip)
 		if err == nil && (now.First != t.First || now.BaseParts != t.BaseParts) {
@@ -174,7 +174,7 @@ func (d *Doc) readLog(ctx context.Context, yield func(*commit.Commit, error) boo
 		if err != nil {
 			return err
 		}
-		has, err := d.Has(ctx, id) // or a horizon has left it outside
+		has, err := d.Has(ctx, id) // false if a horizon has excluded it
 		err = cmp.Or(err, unchanged())
 		if err == nil && has && !yield(c, nil) {
 			err = errStopped
@@ -187,5 +187,5 @@ func (d *Doc) readLog(ctx context.Context, yield func(*commit.Commit, error) boo
 	return err
 }
 
-// errStopped ends what nobody reads any more.
+// errStopped ends the reading of the log when the consumer stops iterating.
 var errStopped = errors.New("enough")

@@ -16,7 +16,8 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
 )
 
-// receive applies and stores commits from a peer. The report's rejections are the peer's faults.
+// receive applies and stores commits from a peer. The rejections in the report are that peer's faults, and are reported
+// to the Judge.
 func (d *Doc) receive(ctx context.Context, from peer.ID, blocks []block.Block, heads []crdt.Head) (crdt.Report, error) {
 	if err := d.takeTurn(ctx); err != nil {
 		return crdt.Report{}, err
@@ -78,8 +79,8 @@ func invalid(report crdt.Report) []crdt.Rejection {
 	return slices.DeleteFunc(slices.Clone(report.Rejected), func(x crdt.Rejection) bool { return errors.Is(x.Err, crdt.ErrBeforeHorizon) })
 }
 
-// rejectionsOf keeps the rejections of these commits and heads. The others concern commits that another
-// peer sent earlier, and that have waited for their parents.
+// rejectionsOf keeps the rejections of these commits and heads. The others concern commits that another peer sent
+// earlier, and that have waited for their parents.
 func rejectionsOf(rejected []crdt.Rejection, blocks []block.Block, heads []crdt.Head) []crdt.Rejection {
 	if len(rejected) == 0 {
 		return nil
@@ -95,8 +96,7 @@ func rejectionsOf(rejected []crdt.Rejection, blocks []block.Block, heads []crdt.
 	return slices.DeleteFunc(rejected, func(x crdt.Rejection) bool { return !sent[x.ID] })
 }
 
-// reportForks reports authors who have two histories. The author is to blame, not the peer that
-// relayed the commits.
+// reportForks reports authors with two histories. The author is to blame, not the peer that relayed the commits.
 func (d *Doc) reportForks(list []crdt.Fork) {
 	r := d.replica
 	for _, f := range list {

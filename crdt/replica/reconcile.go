@@ -17,20 +17,20 @@ import (
 )
 
 const (
-	// resendMax is how many commits that somebody has may be sent to them again, as their
-	// landmarks do not tell. Where it may be more, a survey costs less.
+	// resendMax is how many commits a pull may send to a peer that has them already, because its landmarks are too
+	// coarse. Beyond that a survey (set reconciliation, package reconcile) costs less.
 	resendMax = 512
-	// surveysMax is how many surveys are answered at once: each puts all commits in order.
+	// surveysMax is how many surveys are answered at once. Each one sorts all commits of its document.
 	surveysMax = 2
 )
 
-// needsSurvey reports whether landmarks say too little: whoever has count commits may have many of the
-// missing ones, as the landmarks account for known commits only.
+// needsSurvey reports whether a peer's landmarks are too coarse. The peer has count commits, of which its landmarks
+// account for known. The others may be among the missing ones, which would then be sent in vain.
 func needsSurvey(count, known uint64, missing int) bool {
 	return count > known && min(count-known, uint64(missing)) > resendMax
 }
 
-// commitSet is the commits of the document as a survey compares them.
+// commitSet returns the commits on disk in the form that a survey compares.
 func (d *Doc) commitSet(ctx context.Context) (*reconcile.Set, error) {
 	commits, err := query(ctx, d, func(s *state) []reconcile.Commit {
 		commits := make([]reconcile.Commit, 0, s.core.Len())
@@ -47,8 +47,8 @@ func (d *Doc) commitSet(ctx context.Context) (*reconcile.Set, error) {
 	return reconcile.NewSet(commits), nil
 }
 
-// survey asks a peer about what is here, and returns landmarks that leave out nothing the peer
-// has. If there is no end of differences it returns none.
+// survey finds out which local commits a peer has, and returns landmarks that cover all of those. It returns none if
+// the differences exceed the limits of package reconcile.
 func (d *Doc) survey(ctx context.Context, signer ed25519.PrivateKey, from peer.ID) ([]commit.ID, error) {
 	own, err := d.commitSet(ctx)
 	if err != nil {
@@ -80,7 +80,7 @@ func (d *Doc) survey(ctx context.Context, signer ed25519.PrivateKey, from peer.I
 	})
 }
 
-// requestRanges asks about some ranges.
+// requestRanges sends one round of a survey, and returns the peer's answers.
 func (d *Doc) requestRanges(ctx context.Context, signer ed25519.PrivateKey, from peer.ID, ranges []reconcile.Range) ([]reconcile.Answer, error) {
 	st, err := d.requestOK(ctx, signer, from, wire.Request{Kind: wire.Survey, Ranges: ranges})
 	if err != nil {

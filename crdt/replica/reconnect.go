@@ -20,7 +20,7 @@ import (
 // errGaveUp means that an issuer, lost in the middle of a Join, has not come back in time.
 var errGaveUp = fmt.Errorf("the rest of the document is %w", block.ErrNotFound)
 
-// connect connects to a ticket's issuer. A Join that is resumed waits for it.
+// connect connects to a ticket's issuer. A resumed Join waits for an issuer that is away.
 func (d *Doc) connect(ctx context.Context, issuer peer.AddrInfo) error {
 	h, patience, began := d.replica.o.Host, redial.PatienceOf(ctx), time.Now()
 	err := h.Connect(ctx, issuer)
@@ -37,7 +37,7 @@ func (d *Doc) connect(ctx context.Context, issuer peer.AddrInfo) error {
 	}
 	for _, c := range h.Network().ConnsToPeer(issuer.ID) {
 		if !c.Stat().Opened.Before(began) {
-			redial.Heard(h, c) // its handshake
+			redial.Heard(h, c) // the handshake shows that the issuer is alive
 		}
 	}
 	patience.Tell(redial.Moving)
@@ -45,19 +45,20 @@ func (d *Doc) connect(ctx context.Context, issuer peer.AddrInfo) error {
 }
 
 func (d *Doc) explainDial(err error) error {
-	own, _ := d.replica.o.Host.Network().InterfaceListenAddresses() // only the words of the error need them
+	own, _ := d.replica.o.Host.Network().InterfaceListenAddresses() // they only improve the error message
 	return dialerr.Explain("the ticket's issuer", err, own)
 }
 
-// withReconnect calls request, and again each time an issuer is back that was lost after it had answered, within the
-// patience of ctx. request reports whether it has made progress.
+// withReconnect calls request. If the issuer is lost after it has answered, withReconnect redials it and calls request
+// again, for as long as the redial.Patience of ctx allows without progress. request reports whether it has made
+// progress.
 func (d *Doc) withReconnect(ctx context.Context, issuer peer.AddrInfo, request func() (moved bool, err error)) error {
 	h, patience := d.replica.o.Host, redial.PatienceOf(ctx)
 	began, begun := time.Now().Add(-redial.QuietTime), patience.Resumed // the issuer may just have answered the step before
 	for end := (time.Time{}); ; patience.Tell(redial.Moving) {
 		before := h.Network().ConnsToPeer(issuer.ID)
 		moved, err := request()
-		// After sleep a stream has timed out before its connection is known to be dead.
+		// After the machine has slept, a stream times out before its connection is known to be dead.
 		silent := isTimeout(err)
 		lost := silent || !redial.Connected(h, issuer.ID) || slices.ContainsFunc(before, network.Conn.IsClosed) || errors.Is(err, network.ErrReset)
 		begun = begun || redial.HeardSince(h, issuer.ID, began)
@@ -67,7 +68,8 @@ func (d *Doc) withReconnect(ctx context.Context, issuer peer.AddrInfo, request f
 		if moved || end.IsZero() {
 			end = time.Now().Add(patience.Limit)
 		}
-		// A daemon that stops resets its streams before it closes its connections. One that stays has meant the reset.
+		// A daemon that stops resets its streams before it closes its connections. If the connections stay open, the
+		// reset was deliberate.
 		if backoff.Sleep(ctx, redial.Pause) && !silent && len(before) > 0 && !slices.ContainsFunc(before, network.Conn.IsClosed) {
 			return err
 		}
@@ -82,8 +84,8 @@ func isTimeout(err error) bool {
 	return ok && timeout.Timeout()
 }
 
-// awaitIssuer redials an issuer that was lost with the error why. It returns why as soon as another member has
-// supplied the document.
+// awaitIssuer redials an issuer until end; why is the error with which it was lost. It returns the latest error as soon
+// as another member has supplied the document.
 func (d *Doc) awaitIssuer(ctx context.Context, issuer peer.AddrInfo, end time.Time, why error) error {
 	patience, supplied := redial.PatienceOf(ctx), d.completePulls.Load()
 	for time.Now().Before(end) {

@@ -93,7 +93,8 @@ func (d *Doc) recover(ctx context.Context, key RecoveryKey, o RecoverOptions, he
 	return removal, nil
 }
 
-// commitAs has f commit as the recovery key. That takes a copy of the document, since a crdt.Doc has one author.
+// commitAs runs f with the recovery key as the author, and stores its commits. That takes a copy of the document, since
+// a crdt.Doc has one author.
 func (d *Doc) commitAs(ctx context.Context, key RecoveryKey, f func(*amending) error) error {
 	if !d.private {
 		return fmt.Errorf("only a private document has a recovery key: %w", crdt.ErrVersion)
@@ -163,7 +164,7 @@ func (m *amending) recover(card commit.Card, o RecoverOptions) (Removal, error) 
 	return removal, cmp.Or(m.rekey(), m.supply())
 }
 
-// lostOwner returns whom a recovery by a device removes: zero if there is no other owner.
+// lostOwner returns the key that a recovery by the device me removes, or zero if there is no other owner.
 func lostOwner(r roster.List, me commit.Author, o RecoverOptions) (commit.Author, error) {
 	if o.Lost != (commit.Author{}) {
 		return o.Lost, nil

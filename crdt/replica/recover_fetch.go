@@ -24,10 +24,11 @@ import (
 // askRoundsMax limits the rounds in which a recovery asks members, about seven at a time.
 const askRoundsMax = 4
 
-// answers records of each device that a recovery has asked whether it has sent all its commits.
+// answers records, for each device that a recovery has asked, whether it has sent all its commits.
 type answers map[commit.Author]bool
 
-// fetchAs returns the document with all that its members show to the recovery key: a removal voids what it has not seen.
+// fetchAs returns the document after pulling from its members with the recovery key. It must be complete, since a
+// removal voids the commits that it has not seen.
 func (r *Replica) fetchAs(ctx context.Context, key RecoveryKey, o RecoverOptions, heard answers) (*Doc, error) {
 	d, signer := r.byID(o.Doc), key.signing()
 	switch {
@@ -70,7 +71,7 @@ func (a answers) count() (n int) {
 }
 
 // askMembers pulls from the members and keepers that can be reached. One answer is not enough, since it may come from a
-// member who was removed or offline, and each may name further members.
+// member that was removed or offline, and each answer may name further members.
 func (d *Doc) askMembers(ctx context.Context, signer ed25519.PrivateKey, heard answers) error {
 	r := d.replica
 	for round := 0; round < askRoundsMax && d.private && r.Online(); round++ {
@@ -96,7 +97,7 @@ func (d *Doc) askMembers(ctx context.Context, signer ed25519.PrivateKey, heard a
 	return ctx.Err()
 }
 
-// askMember limits the search for a member, but not a pull that makes progress.
+// askMember pulls from one member. The search for it has a timeout, but a pull that makes progress has none.
 func (d *Doc) askMember(ctx context.Context, signer ed25519.PrivateKey, device commit.Author, p peer.AddrInfo) error {
 	r := d.replica
 	if err := r.mesh.Search(ctx, device, p); err != nil {

@@ -88,7 +88,8 @@ func (d *Doc) reportLostWork(ctx context.Context, applied []block.Block) {
 	}
 }
 
-// unlinkLost unlinks the lost ones of the removed devices, or this one would go on sharing documents with them.
+// unlinkLost unlinks those removed devices that are lost. Otherwise this device would go on sharing documents with
+// them.
 func (r *Replica) unlinkLost(ctx context.Context, removal *Removal, named commit.Author) error {
 	ours, err := r.links.Members(ctx)
 	if err != nil {

@@ -30,8 +30,8 @@ type RemoveOptions struct {
 	// Device removes only the named device, not the other devices of its person.
 	Device bool
 	// Cut is the version up to which the target's edits, invitations and removals stay valid. An earlier version undoes
-	// what a stolen device has done. Default: everything that this node has. Only a recovery cuts before the horizon
-	// in effect; any other cut is raised to it.
+	// a stolen device's changes. Default: everything that this node has. Only a recovery cuts before the horizon in
+	// effect; any other cut is raised to it.
 	Cut []commit.ID
 }
 
@@ -42,20 +42,20 @@ type Removal struct {
 	Recovery Recovery
 	// Removed lists the devices that have lost their role, including those whose invitation the cut has voided.
 	Removed []crdt.Device
-	// Invited lists the members whom a removed device had invited. They stay: review them.
+	// Invited lists the members that a removed device had invited. They stay: review them.
 	Invited []crdt.Device
 	// Missing lists the attachments of removed devices that this node has failed to fetch; after a compaction, also those
 	// of unknown authors. They are lost unless a remaining member or keeper has them. Recover does not set it.
 	Missing []commit.Blob
 }
 
-// Remove removes a person from a private document, with all their devices, and replaces the document's key. who is the
-// key of the person or of one of the devices. The error is [crdt.ErrRole] unless this device manages the document and
-// has a higher role than the target.
+// Remove removes a person from a private document, with all their devices, and replaces the document's key. The
+// argument who is the key of the person or of one of the devices. The error is [crdt.ErrRole] unless this device
+// manages the document and has a higher role than the target.
 //
-// Remove first syncs for up to five seconds, since it voids the target's commits that this node lacks, and fetches
-// the target's attachments for up to 30 seconds. It cancels this node's open tickets, as does every manager who hears of it.
-// Repeating it with an earlier cut voids more.
+// Remove first syncs for up to five seconds, since it voids the target's commits that this node lacks, and fetches the
+// target's attachments for up to 30 seconds. It cancels this node's open tickets, as does every manager that receives
+// the removal. Repeating it with an earlier cut voids more.
 func (d *Doc) Remove(ctx context.Context, who commit.Author, o RemoveOptions) (Removal, error) {
 	d.syncBriefly(ctx)
 	fetching, cancel := salvaging(ctx)
@@ -118,8 +118,8 @@ func (d *Doc) syncBriefly(ctx context.Context) {
 	}
 }
 
-// checkRemoved fails once a member has proven this device's removal. Its own copy still shows its role, but what it
-// commits reaches no member.
+// checkRemoved fails once a member has proven this device's removal. The local copy still shows the role, but this
+// device's commits reach no member.
 func (d *Doc) checkRemoved() error {
 	if _, removed := d.Removed(); removed {
 		return d.removedError(fmt.Errorf("document %s: %w", d.id, crdt.ErrRole))
@@ -131,7 +131,7 @@ func (d *Doc) removedError(err error) error {
 	return fmt.Errorf("%w: %w; ask a manager for a new invitation, or copy what is readable: p2pnode doc fork --private %s NEW", err, ErrRemoved, d.id)
 }
 
-// explainPrivate adds to an error of a private document what the user can do.
+// explainPrivate adds a remedy to an ErrRole or ErrLocked of a private document.
 func (d *Doc) explainPrivate(ctx context.Context, err error) error {
 	explicable := errors.Is(err, crdt.ErrRole) || errors.Is(err, crdt.ErrLocked)
 	if !explicable || errors.Is(err, ErrRemoved) {
@@ -158,8 +158,8 @@ func (d *Doc) explainPrivate(ctx context.Context, err error) error {
 	return explained
 }
 
-// salvageTime is how long a removal fetches its target's attachments, which the target is never asked for again. It
-// reads on meanwhile, and must not be able to prolong that.
+// salvageTime is how long a removal fetches its target's attachments, since the target is never asked for them
+// afterwards. The target can still read meanwhile, and must not be able to prolong that.
 const salvageTime = 30 * time.Second
 
 // salvaging returns the context for salvage. It leaves half of the caller's time for the removal.
@@ -175,7 +175,7 @@ func salvaging(ctx context.Context) (context.Context, context.CancelFunc) {
 func (d *Doc) salvage(ctx context.Context, who commit.Author, o RemoveOptions) (tried bool) {
 	r := d.replica
 	var staying roster.List
-	due, _ := query(ctx, d, func(s *state) bool { // the removal meets the same errors
+	due, _ := query(ctx, d, func(s *state) bool { // the removal reports any error
 		x, err := roster.Target(s.core, who, o.Device)
 		members := roster.Of(s.core)
 		leaving := members.Named(x)
@@ -213,7 +213,7 @@ func (d *Doc) orphans(ctx context.Context, members roster.List, cut ...commit.ID
 		return nil
 	}
 	blobs := make(map[cid.Cid]commit.Blob)
-	content, _ := d.View(ctx) // the removal meets the same error
+	content, _ := d.View(ctx) // the removal reports any error
 	if len(cut) > 0 {
 		if past, err := d.At(ctx, cut...); err == nil {
 			content = past.View()

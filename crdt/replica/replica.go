@@ -1,30 +1,51 @@
-// Package replica stores CRDT documents on disk and syncs them with peers.
+// Package replica stores CRDT documents on disk and syncs them with peers. Package crdt defines the data types and
+// how they merge; this package adds durability, the network and invitations.
 //
-// A node provides a [Replica]; [Open] builds one over any datastore. [Replica.Create] makes a
-// document, [Doc.Update] edits it durably, and [Doc.View] and [Doc.Watch] read it. [Doc.Share]
-// issues a ticket, which a peer passes to [Replica.Join]. Roles in the document decide who may
-// write; anyone with its ID may read. Package crdt defines the data types.
+// A node provides a [Replica]; [Open] builds one over any datastore. [Replica.Create] makes a document, [Doc.Update]
+// edits it durably, and [Doc.View] and [Doc.Watch] read it. [Doc.Share] issues a ticket, which a peer passes to
+// [Replica.Join]. In such a document, of version 1, roles limit writing, and any peer with its ID may read.
 //
-// [Replica.CreatePrivate] makes an encrypted document, whose members [Doc.InviteCard] and
-// [Doc.Remove] change. [Doc.WaitDelivered] waits until another member has the edits, and
-// [Doc.WaitKept] until a keeper from [Doc.AddKeeper] has.
+// [Replica.CreatePrivate] makes an encrypted document, of version 2, whose members [Doc.InviteCard] and [Doc.Remove]
+// change. [Doc.WaitDelivered] waits until another member has the edits. [Doc.WaitKept] waits for a keeper from
+// [Doc.AddKeeper]: an always-on peer that stores and forwards the document without its keys.
+//
+// # The path of an edit
+//
+// Read update.go first, and then write.go, through which every write passes.
+//
+//  1. [Doc.Update] applies the edit in memory and seals it into a commit. Commits that arrive while the disk is busy
+//     are written together.
+//  2. One batch writes the commits, their log entries and the signed heads. Only then does Update return, and do peers
+//     learn of the commits.
+//  3. The document's syncer announces the new heads, with small commits inline (syncer.go).
+//  4. A peer that lacks commits pulls them over a stream as one compressed bundle (pull.go, serve.go). Set
+//     reconciliation comes first if the request says too little about the peer's history (reconcile.go). If the
+//     commits were compacted, the bundle starts with the base that replaces them (candidate.go).
+//
+// A document has two locks (lock.go). The turn is held across a write or a load, and gives the log one writer. mu
+// guards the state in memory and is released during a write, so that reads and further edits go on.
+//
+// Snapshots shorten loading, and a damaged one is ignored (snapshot.go). [Doc.Compact] replaces the log before a
+// horizon, a commit that all writers have seen, by a base, the state at that commit (compact.go). A panic in a
+// document's code fails that document alone (damage.go).
 //
 // # Sync
 //
-// [Replica.Run] gossips new heads on one topic per document. It pulls missing commits over a
-// stream (package wire) when an announcement names unknown commits, when a peer joins the
-// topic, and periodically (anti-entropy).
+// [Replica.Run] syncs all documents. Each version has a package below internal that decides when to pull, and from
+// which peer.
 //
-// Any commit's ID leads to the document's, so announcements are encrypted, and requests name
-// commits only to peers that have proven they know the ID (proof.go). legacy.go serves older
-// builds.
+// Package topicsync gives each document of version 1 a gossip topic. A pull follows an announcement of unknown
+// commits, a peer's arrival in the topic, and a timer of about 30 seconds. Any commit's ID leads to the document's,
+// so announcements are encrypted, and requests name commits only to peers that have proven to know the ID.
 //
-// Packages topicsync and meshsync below internal schedule the sync of the two versions: see syncer.go.
+// Package meshsync serves private documents, which have no topic. An idle one has no goroutine, and its state leaves
+// memory (idle.go). One stream per peer carries the heads of all common documents, and no commit is named to a peer
+// before its membership is checked (admit.go).
 //
-// Keepers and linked devices are packages below internal, which see documents through handle.go.
+// Package keeper implements keepers. Package linked keeps a person's documents on all their devices, through a hidden
+// private document that lists them. All these packages see a document through handle.go.
 //
-// Invariant: a commit is on disk before any peer learns of it, so a crash never makes this node
-// fork its own history.
+// Invariant: a commit is on disk before any peer learns of it, so a crash never makes this node fork its own history.
 package replica
 
 import (
@@ -68,7 +89,7 @@ const (
 	PrivateDocsMax = 50_000
 	// NameSizeMax is the maximum length of a document's name in bytes.
 	NameSizeMax = 255
-	// memoryDefault is how much memory documents take, about, in bytes.
+	// memoryDefault is the default of Options.MemorySizeMax, in bytes.
 	memoryDefault = 256 << 20
 )
 
@@ -94,18 +115,18 @@ var ErrDamaged = store.ErrDamaged
 // Replica holds a node's documents. It is safe for concurrent use.
 type Replica struct {
 	o            Options
-	calls        *lifetime.Lifetime // of Run, Join, Import and Export, which Close interrupts
-	disk         *lifetime.Lifetime // of the gate before o.Store
+	calls        *lifetime.Lifetime // covers Run, Join, Import and Export, which Close interrupts
+	disk         *lifetime.Lifetime // covers each access to o.Store, which Close ends
 	closing      sync.Once
 	author       commit.Author
 	store        *store.Store
 	dropped      dropped.Records
 	log          *slog.Logger
-	clock        atomic.Uint64 // counts uses, to know the oldest
-	size         atomic.Int64  // bytes of all documents in memory, about
+	clock        atomic.Uint64 // counts uses of documents, to find the least recently used
+	size         atomic.Int64  // estimated bytes of all documents in memory
 	counts       counters.Set
 	links        *linked.Device
-	pulls        chan struct{} // slots
+	pulls        chan struct{} // a semaphore for outgoing pulls
 	serves       chan struct{}
 	surveys      chan struct{}
 	evicting     atomic.Bool
@@ -122,15 +143,15 @@ type Replica struct {
 
 	mu             sync.Mutex // guards the following
 	docs           map[commit.ID]*Doc
-	topics         map[[32]byte]*Doc // of version 1
-	private        map[[32]byte]*Doc // by their topics
+	topics         map[[32]byte]*Doc // documents of version 1, by topic
+	private        map[[32]byte]*Doc // private documents, by topic
 	names          map[string]*Doc
-	purging        map[commit.ID]struct{} // forgotten documents of which something is left
-	served         map[peer.ID]int        // requests of each peer that are being answered
+	purging        map[commit.ID]struct{} // forgotten documents whose data is still being deleted
+	served         map[peer.ID]int        // the number of requests being answered, by peer
 	closed         chan struct{}
-	tasks          sync.WaitGroup              // what must end before the store is closed
-	start          func(func(context.Context)) // starts what must end with Run; nil unless it runs
-	startLingering func(func(context.Context)) // starts what may end a little later; nil before, and after
+	tasks          sync.WaitGroup              // goroutines that must end before the store is closed
+	start          func(func(context.Context)) // starts a goroutine that ends with Run; nil unless Run is active
+	startLingering func(func(context.Context)) // the same for one that may outlast the final announcements
 }
 
 // Open opens the documents in o.Store. Close the replica before the store.
@@ -172,7 +193,7 @@ func Open(ctx context.Context, o Options) (*Replica, error) {
 	return r, nil
 }
 
-// openDocs makes the stored documents known, and loads none.
+// openDocs registers the stored documents without loading them.
 func (r *Replica) openDocs(ctx context.Context) error {
 	names, err := r.store.Names(ctx)
 	if err != nil {
@@ -204,7 +225,7 @@ func (r *Replica) openDocs(ctx context.Context) error {
 	return r.openKeeping(ctx)
 }
 
-// add makes a document known. mu is held, or nobody else is there.
+// add registers a document and starts its sync. The caller holds mu, or is Open.
 func (r *Replica) add(id commit.ID, name string, private bool) *Doc {
 	d := newDoc(r, id, name, private)
 	r.docs[id] = d
@@ -238,13 +259,13 @@ func (r *Replica) Close() error {
 }
 
 func (r *Replica) close() {
-	r.calls.Close(ErrClosed) // first: Run announces its last edits, and Join removes what it began
+	r.calls.Close(ErrClosed) // first, because Run announces its last edits and Join removes its empty document
 	r.mu.Lock()
 	close(r.closed)
 	r.mu.Unlock()
 	r.changes.notify()
 	r.tasks.Wait()
-	// A snapshot only saves time, so the function of an Update that blocks is not waited for.
+	// A snapshot only saves time, so Close does not wait long for an Update function that blocks.
 	ctx, cancel := context.WithTimeout(context.Background(), gracePeriod)
 	defer cancel()
 	for _, d := range r.resident.list() {
@@ -257,7 +278,7 @@ func (r *Replica) close() {
 	r.disk.Close(ErrClosed)
 }
 
-// spawn starts what Close waits for. It does nothing once Close was called.
+// spawn runs f in a goroutine that Close waits for. Once Close was called it does nothing, and reports false.
 func (r *Replica) spawn(f func()) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -300,7 +321,7 @@ func (r *Replica) Open(ctx context.Context, nameOrID string) (*Doc, error) {
 	return d, d.awaitFirstCommit(ctx)
 }
 
-// find finds what is here, or else tells of which ID it would be.
+// find returns the document with a name or ID. For a valid but unknown ID it returns a nil document and that ID.
 func (r *Replica) find(nameOrID string) (*Doc, commit.ID, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

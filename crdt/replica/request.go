@@ -46,7 +46,7 @@ func (d *Doc) requestOK(ctx context.Context, signer ed25519.PrivateKey, to peer.
 	return st, err
 }
 
-// exchange sends the bytes of a request, and returns what request does.
+// exchange sends an encoded request. Its results are those of Doc.request.
 func (r *Replica) exchange(ctx context.Context, to peer.ID, id protocol.ID, request []byte) (*stream.Stream, wire.Status, error) {
 	st, first, err := stream.Request(ctx, r.o.Host, to, id, request)
 	if err != nil {
@@ -83,8 +83,8 @@ func isDenied(err error) bool {
 	return errors.Is(err, errRemoved)
 }
 
-// withSlot calls f as one of the limits.PullsMax requests that may be under way. A peer answers no more
-// than that for one requester.
+// withSlot calls f as one of the limits.PullsMax requests that may be under way. A peer answers no more than that for
+// one requester.
 func (r *Replica) withSlot(ctx context.Context, f func() error) error {
 	select {
 	case r.pulls <- struct{}{}:

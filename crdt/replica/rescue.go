@@ -11,9 +11,10 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
 )
 
-// The merge rules of document version 1 let a removed manager void other people's work, and every
-// replica must follow them to converge. So a replica saves the document as it was, a rescue, before
-// it stores such a change. At and Fork find a rescue by its heads, whatever became of the log.
+// The merge rules of document version 1 let a removed manager void other people's work, and every replica must follow
+// them to converge. In either version a removal or a horizon can void this node's own edits. Before a replica stores
+// such a change, it saves the previous version of the document, called a rescue. At and Fork find a rescue by its
+// heads, even after the log was compacted or replaced.
 
 // threat is the reason for a rescue.
 type threat int
@@ -24,8 +25,8 @@ const (
 	toOwnWork        // commits of this node lose their effect
 )
 
-// capacity returns how many unforked rescues may exist for another to be saved. Half of the slots are
-// reserved for this node's own work, of which there may be no other copy.
+// capacity returns the number of unforked rescues at which no further one is saved for this threat. Half of the slots
+// are reserved for this node's own work, of which there may be no other copy.
 func (t threat) capacity() int {
 	if t == toOwnWork {
 		return store.RescuesMax
@@ -79,9 +80,8 @@ func (d *Doc) rescueFromCommits(ctx context.Context, c *change) error {
 	return d.rescue(ctx, core, t)
 }
 
-// rescueFromBase saves a rescue if replacing the history by a base may drop work. A base does not
-// list its ancestors, but a writer who lacks its horizon has never agreed to it. The caller holds
-// the turn.
+// rescueFromBase saves a rescue if replacing the history by a base may drop work. A base does not list its ancestors,
+// but a writer that lacks its horizon has never agreed to it. The caller holds the turn.
 func (d *Doc) rescueFromBase(ctx context.Context, base *crdt.Base) error {
 	before, err := d.loadFromDisk(ctx)
 	if err != nil {
@@ -183,7 +183,7 @@ func (d *Doc) rescued(ctx context.Context, heads []commit.ID) (*crdt.Doc, error)
 		if err != nil {
 			return nil, err
 		}
-		core, err := crdt.Restore(snapshot, r.Heads, commit.Author{}, newBlockCache(d.replica.store)) // nobody may edit it
+		core, err := crdt.Restore(snapshot, r.Heads, commit.Author{}, newBlockCache(d.replica.store)) // the zero author makes it read-only
 		if err != nil {
 			return nil, fmt.Errorf("read saved version of %s: %w: %w", d.id, ErrDamaged, err)
 		}
@@ -213,9 +213,9 @@ func (d *Doc) markForked(ctx context.Context, heads []commit.ID) error {
 	return err
 }
 
-// explainRemoval adds to a crdt.ErrRole what the user can still do.
+// explainRemoval adds a remedy to a crdt.ErrRole of a document of version 1.
 func (d *Doc) explainRemoval(ctx context.Context, err error) error {
-	if versions, _ := d.Recoverable(ctx); len(versions) > 0 { // err is right without it, too
+	if versions, _ := d.Recoverable(ctx); len(versions) > 0 { // if this fails, err is still correct without the detail
 		return fmt.Errorf("%w; Doc.Fork recovers the work from before the removal: %s", err, d.forkCommand(versions[len(versions)-1]))
 	}
 	members, _ := d.Members(ctx)

@@ -57,7 +57,7 @@ func (r *Replica) Restore(ctx context.Context, from *Doc, o RestoreOptions) (_ *
 	return d, nil
 }
 
-// archive returns what archive.Read would make of an Export.
+// archive returns the result of Export and archive.Read, without encoding it.
 func (d *Doc) archive(ctx context.Context) (*archive.Archive, error) {
 	if err := d.alive(); err != nil {
 		return nil, err
@@ -93,7 +93,7 @@ func (d *Doc) archive(ctx context.Context) (*archive.Archive, error) {
 	})
 }
 
-// restoreRecords copies what a replica keeps beside the history.
+// restoreRecords copies a document's records other than its history: rescues and, if o asks for them, tickets.
 func (d *Doc) restoreRecords(ctx context.Context, from *Doc, o RestoreOptions) error {
 	if err := d.takeTurn(ctx); err != nil { // the turn keeps out Forget, and a ticket that is being redeemed
 		return err

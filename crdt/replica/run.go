@@ -12,7 +12,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/wire"
 )
 
-// intervalDefault is about how often a document is compared with a peer's.
+// intervalDefault is the average time between two rounds of anti-entropy.
 const intervalDefault = 30 * time.Second
 
 // Verdict is the result of validating a message.
@@ -117,7 +117,8 @@ func (r *Replica) run(ctx context.Context) {
 	r.mesh.Reset()
 }
 
-// background runs f in a goroutine that ends with Run. It reports false, and does nothing, unless Run runs with a host.
+// background runs f in a goroutine that ends with Run. It does nothing and reports false unless Run is active with a
+// host.
 func (r *Replica) background(f func(context.Context)) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -127,7 +128,7 @@ func (r *Replica) background(f func(context.Context)) bool {
 	return r.start != nil
 }
 
-// lingering is background for work that goes on while the last edits are flushed.
+// lingering is like background, but f may go on while Run flushes the last edits.
 func (r *Replica) lingering(f func(context.Context)) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -137,7 +138,7 @@ func (r *Replica) lingering(f func(context.Context)) bool {
 	return r.startLingering != nil
 }
 
-// startTopic has a document kept the same as everybody else's, if Run runs. mu is held.
+// startTopic starts the sync of a document of version 1, if Run is active. mu is held.
 func (r *Replica) startTopic(d *Doc) {
 	if r.start != nil {
 		d.running.Add(1)
@@ -164,8 +165,8 @@ func (r *Replica) SetOnline(online bool) {
 	}
 }
 
-// OnOnline has f called after SetOnline has changed the state. It replaces an earlier function; nil removes that. A node
-// uses it to stop and resume attachments.
+// OnOnline registers f to be called after SetOnline has changed the state. It replaces an earlier function; nil removes
+// that. A node uses it to stop and resume attachments.
 func (r *Replica) OnOnline(f func()) { r.onOnline.Store(&f) }
 
 // Online reports whether the replica has a host, and SetOnline has not stopped its sync.

@@ -18,16 +18,16 @@ import (
 )
 
 const (
-	// servesMax is how many requests are answered at once; others are told to come again.
+	// servesMax is how many requests are answered at once; others get the status Busy.
 	servesMax = 32
-	// servesPeerMax is how many of them may be of one peer, which never needs more than limits.PullsMax.
+	// servesPeerMax is how many of them may come from one peer. An honest peer needs no more than limits.PullsMax.
 	servesPeerMax = 4
 )
 
-// handleStream answers a request, while Run runs.
+// handleStream answers a request while Run is active, and otherwise resets the stream.
 func (r *Replica) handleStream(s network.Stream) {
 	if !r.lingering(func(ctx context.Context) { r.serve(ctx, s) }) {
-		_ = s.Reset() // the peer may have before
+		_ = s.Reset() // it fails only if the peer has reset the stream already
 	}
 }
 
@@ -103,7 +103,7 @@ func (r *Replica) respond(ctx context.Context, st *stream.Stream, from peer.ID) 
 }
 
 // takeServeSlot reports whether a peer may have one more request in progress. If so, the caller must call
-// dismiss afterwards.
+// releaseServeSlot afterwards.
 func (r *Replica) takeServeSlot(p peer.ID) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -123,16 +123,16 @@ func (r *Replica) releaseServeSlot(p peer.ID) {
 	}
 }
 
-// pullPlan is the answer to a pull, as of one moment.
+// pullPlan is the answer to a pull, taken from one consistent state.
 type pullPlan struct {
 	tip       store.Tip
 	count     uint64      // commits after the horizon
-	missing   []commit.ID // at the peer
+	missing   []commit.ID // the commits that the peer lacks
 	peerAhead bool        // the peer has named unknown commits
 	base      *crdt.Base  // to send first, or nil
 }
 
-// plan decides what to send to a peer that has these commits.
+// plan chooses the commits to send to a peer that has named these landmarks.
 func (d *Doc) plan(ctx context.Context, have []commit.ID) (p pullPlan, err error) {
 	look := func(s *state) (err error) {
 		p = pullPlan{tip: s.tip, count: uint64(s.core.Recent()), missing: s.core.Since(store.IDs(s.tip.Heads), have)}
@@ -164,11 +164,11 @@ func (d *Doc) send(ctx context.Context, st *stream.Stream, to peer.ID, req wire.
 	if err != nil {
 		return err
 	}
-	if st.Admitted != nil && !st.Admitted() { // the plan may hold what follows its removal
+	if st.Admitted != nil && !st.Admitted() { // the plan may hold commits that follow the peer's removal
 		st.Reply(wire.Busy)
 		return nil
 	}
-	if x.peerAhead && x.base == nil { // else what is not here is before the horizon
+	if x.peerAhead && x.base == nil { // with a base, the unknown commits precede the horizon
 		d.syncer.PullSoon(to)
 	}
 	if x.base == nil && needsSurvey(req.Commits, x.count-min(x.count, uint64(len(x.missing))), len(x.missing)) {

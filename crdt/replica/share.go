@@ -27,7 +27,7 @@ func (d *Doc) Invite(ctx context.Context, author commit.Author, role commit.Role
 	if d.private {
 		return d.inviteMember(ctx, author, role)
 	}
-	t, err := d.ticket(nil) // before the role is granted: an error means that it is not
+	t, err := d.ticket(nil) // before the grant, so that an error means that no role was granted
 	if err == nil {
 		_, err = d.Update(ctx, func(tx *crdt.Tx) error { tx.Grant(author, role); return nil })
 	}
@@ -110,7 +110,7 @@ func (d *Doc) withdraw(ctx context.Context, secret *[32]byte) error {
 }
 
 func (d *Doc) putOffer(ctx context.Context, o store.Offer) error {
-	d.replica.docsLock.Lock() // across I/O: nothing is written of what is forgotten
+	d.replica.docsLock.Lock() // held across I/O, so that nothing is written for a forgotten document
 	defer d.replica.docsLock.Unlock()
 	if d.forgotten() {
 		return fmt.Errorf("share %s: %w", d.id, ErrUnknown)
@@ -130,7 +130,7 @@ func (d *Doc) ticket(secret *[32]byte) (Ticket, error) {
 	return Ticket{Doc: d.id, Peer: peer.AddrInfo{ID: h.ID(), Addrs: addrs}, Secret: secret}.clone(), nil
 }
 
-// redeem grants a peer what a ticket says.
+// redeem answers a peer that presents a ticket's secret, and grants it the ticket's role.
 func (d *Doc) redeem(ctx context.Context, st *stream.Stream, from peer.ID, secret [32]byte) error {
 	ctx, cancel := context.WithDeadline(ctx, st.End)
 	defer cancel()
@@ -176,8 +176,8 @@ func (d *Doc) claim(ctx context.Context, author commit.Author, secret [32]byte) 
 	return err
 }
 
-// claimOffer checks that a ticket is valid for an author, and calls grant with the turn. grant writes the offer together
-// with its commit, or returns errHasRole; used means that the author has claimed the ticket before.
+// claimOffer checks that a ticket is valid for an author, and calls grant while it holds the turn. grant writes the
+// offer together with its commit, or returns errHasRole; used means that the author has claimed the ticket before.
 func (d *Doc) claimOffer(ctx context.Context, author commit.Author, secret [32]byte, grant func(o *store.Offer, used bool) error) error {
 	if err := d.takeTurn(ctx); err != nil {
 		return err

@@ -208,7 +208,7 @@ func (h handle) Vouch(ctx context.Context, members roster.List, grants []commit.
 }
 
 // unite gives a reader the person on its card, for which a device of that person has vouched. It changes no role. A
-// device gets each person once, or two readers could use up the document's amendments.
+// device gets each person only once; otherwise two readers could use up the document's limit on amendments.
 func (d *Doc) unite(ctx context.Context, voucher commit.Author, card commit.Card) error {
 	_, err := d.changeMembers(ctx, func(m *amending) error {
 		members := roster.Of(m.core).Filter(roster.IsPersonal)

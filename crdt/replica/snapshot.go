@@ -10,30 +10,29 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
 )
 
-// A snapshot spares whoever opens a document all of its log but the tail. It is written beside
-// the log, and never instead of it: one that cannot be used is as good as none. There is at most
-// one of a document.
+// A snapshot lets a load skip all of the log but its tail. It is a cache beside the log and never replaces it, so an
+// unusable snapshot is simply ignored. A document has at most one.
 //
-// It is written when the tail has grown long beside it: all such snapshots of a document together
-// are, at worst, about as many bytes as its log. And it is written when the document is put away
-// or closed with more than a short tail.
+// A snapshot is written when the tail has grown long in proportion to the previous one. All such snapshots of a
+// document together therefore cost at most about as many bytes as its log. One is also written when a document with
+// more than a short tail is evicted or closed.
 const (
-	// tailFactor is how many times as many bytes as the snapshot the tail may have.
+	// tailFactor is the largest ratio of the tail's size to the snapshot's.
 	tailFactor = 2
-	// tailSizeMin is up to how many bytes a tail is not long. It is applied in milliseconds.
+	// tailSizeMin is the size in bytes up to which a tail never causes a snapshot. Applying it takes milliseconds.
 	tailSizeMin = 256 << 10
-	// evictCountMin is how many commits a tail must have for a snapshot when the document is put
-	// away, and restFactor how many times its bytes must be those of the snapshot: a byte of a
-	// tail takes some twenty times as long to open as one of a snapshot.
+	// evictCountMin is how many commits the tail must have for a snapshot at eviction. The tail's size times
+	// evictFactor must also exceed the snapshot's: a byte of the tail takes some twenty times as long to load as a byte
+	// of a snapshot.
 	evictCountMin = 4
 	evictFactor   = 64
 )
 
-// snapshotInfo is what the snapshot on disk is of; the zero value if there is none.
+// snapshotInfo describes the snapshot on disk. It is zero if there is none.
 type snapshotInfo struct {
-	count uint64 // commits
-	log   uint64 // bytes of them
-	size  uint64 // of the snapshot
+	count uint64 // commits that it covers
+	log   uint64 // the size of those commits in bytes
+	size  uint64 // its own size in bytes
 }
 
 // outgrownBy reports whether a log of this size has outgrown the snapshot.
@@ -67,7 +66,7 @@ func (d *Doc) loadSnapshot(ctx context.Context, t store.Tip) (*state, error) {
 	if err != nil {
 		return nil, err
 	}
-	// As many commits as the log begins with, and the heads among these: so they are the same.
+	// The snapshot matches the start of the log if it has as many commits, and its heads are among them.
 	if core.ID() != d.id || uint64(core.Len()) != of.Len() {
 		return nil, fmt.Errorf("snapshot of %s with %d commits, not %d: %w", core.ID(), core.Len(), of.Len(), ErrDamaged)
 	}
@@ -85,7 +84,8 @@ func (d *Doc) loadSnapshot(ctx context.Context, t store.Tip) (*state, error) {
 	return s, d.applyLog(ctx, s, of.End)
 }
 
-// applyLog applies the log from its first commit that is not applied yet, mark by mark.
+// applyLog applies the log from entry first to its end. It goes from mark to mark, since each mark holds the signed
+// heads that prove the commits before it.
 func (d *Doc) applyLog(ctx context.Context, s *state, first uint64) error {
 	if d.private && s.tip.BaseParts > 0 {
 		if err := d.replica.store.Reindex(ctx, d.id, s.tip); err != nil {
@@ -130,8 +130,7 @@ func pastHorizon(core *crdt.Doc, heads []crdt.Head) bool {
 	return ok && !lacks(core, heads)
 }
 
-// outside is how many commits of the log are no part of the document any more, by a horizon that has
-// come into effect.
+// outside returns how many commits of the log a horizon has excluded from the document, according to a report.
 func outside(report crdt.Report) (n uint64) {
 	for _, x := range report.Rejected {
 		if errors.Is(x.Err, crdt.ErrBeforeHorizon) {
@@ -152,8 +151,8 @@ func (d *Doc) saveSnapshot(ctx context.Context, s *state, data []byte) {
 	s.saved = snapshotInfo{t.End, t.Size, uint64(len(data))}
 }
 
-// snapshotBeforeEviction writes a snapshot of a document that is not needed for a while, if it is worth it. The
-// turn is the caller's. ctx limits the wait for the document, not the write.
+// snapshotBeforeEviction writes a snapshot of a document that is about to leave memory, if that is worthwhile. The
+// caller holds the turn. ctx limits the wait for the document, not the write.
 func (d *Doc) snapshotBeforeEviction(ctx context.Context) {
 	s, data, err := d.encodeSnapshot(ctx)
 	if err != nil {
@@ -163,7 +162,7 @@ func (d *Doc) snapshotBeforeEviction(ctx context.Context) {
 	}
 }
 
-// encodeSnapshot is the snapshot of the document if it is worth to be written, or nil.
+// encodeSnapshot returns a snapshot of the loaded state, or nil if none is worth writing.
 func (d *Doc) encodeSnapshot(ctx context.Context) (s *state, data []byte, err error) {
 	if err := d.mu.Take(ctx); err != nil {
 		return nil, nil, err

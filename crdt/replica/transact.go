@@ -76,7 +76,7 @@ func (d *Doc) editAndWrite(ctx context.Context, origin string, edit func(*state)
 	}
 	_, err := d.writeInTurn(context.WithoutCancel(ctx), flush)
 	if notify.Closed(g.done) {
-		err = g.err // a later part of the step does not take the edits back
+		err = g.err // a later failure, such as that of a cut, does not take the edits back
 	}
 	return ids, err
 }

@@ -14,8 +14,8 @@ import (
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
-// gracePeriod is for how long who gives up waits for edits that are being written, so as to say what has become
-// of them.
+// gracePeriod is how long a cancelled Update still waits for a write in progress, so that it can report the outcome. It
+// also bounds the cleanup in Close, in an eviction and after a failed Join.
 const gracePeriod = time.Second
 
 // ErrPending means that edits are still being written, and will take effect unless the process
@@ -40,7 +40,7 @@ func (d *Doc) Gather(ctx context.Context, f func(*crdt.Tx) error) (commit.ID, er
 	return d.update(ctx, sharedCommit, f)
 }
 
-// commitMode says whether edits have a commit to themselves.
+// commitMode says whether an edit gets its own commit, or may share one with other edits.
 type commitMode int
 
 const (
@@ -77,7 +77,7 @@ func (d *Doc) update(ctx context.Context, mode commitMode, f func(*crdt.Tx) erro
 			return commit.ID{}, d.explainRole(ctx, err)
 		}
 		if err != nil {
-			g.wait(ctx) // for room; these edits were not made, so the next round reports an end of ctx
+			g.wait(ctx) // the open commit is full; the edits were not made, so the next round reports an ended ctx
 			continue
 		}
 		if !g.wait(ctx) {
@@ -88,7 +88,7 @@ func (d *Doc) update(ctx context.Context, mode commitMode, f func(*crdt.Tx) erro
 			return known, fmt.Errorf("edit %s: %w: %w", d.id, ErrPending, ctx.Err())
 		}
 		if n == firstTry && errors.Is(g.err, ErrDamaged) {
-			n = secondTry // it is computed again, and what was wrong may have been somebody else's commit
+			n = secondTry // the state is rebuilt, and another author's commit may have caused the panic
 			continue
 		}
 		if g.err != nil {
@@ -98,7 +98,8 @@ func (d *Doc) update(ctx context.Context, mode commitMode, f func(*crdt.Tx) erro
 	}
 }
 
-// wait waits until the edits are written, and reports whether they are. If ctx ends before, it is patient.
+// wait reports whether the write has ended, with or without an error. If ctx ends first, it still waits for
+// gracePeriod.
 func (g *group) wait(ctx context.Context) bool {
 	select {
 	case <-g.done:
@@ -108,8 +109,8 @@ func (g *group) wait(ctx context.Context) bool {
 	}
 }
 
-// edit makes edits, and returns the group that they belong to, and where the ID of their commit is once that
-// is written; or, with an error, the group that may be in the way.
+// edit applies f in memory. It returns the group of the edits, and a pointer that holds their commit's ID once the
+// group is written. With an error, g is the group whose open commit may have caused it, or nil.
 func (d *Doc) edit(ctx context.Context, mode commitMode, f func(*crdt.Tx) error) (id *commit.ID, g *group, err error) {
 	if d.editor.Inside() {
 		return nil, nil, fmt.Errorf("edit %s: %w", d.id, ErrInUpdate)
@@ -142,8 +143,8 @@ func (d *Doc) edit(ctx context.Context, mode commitMode, f func(*crdt.Tx) error)
 	return id, g, err
 }
 
-// joinGroup puts the edits that were just made into the group that is written next, and returns it, or nil if
-// there were none.
+// joinGroup adds the edits that were just made to the group that is written next, and returns that group. It returns
+// nil if there were no edits.
 func (d *Doc) joinGroup(s *state, mode commitMode) (id *commit.ID, g *group, err error) {
 	if _, err := s.core.Heads(); err == nil {
 		return nil, nil, nil // nothing was edited
@@ -167,7 +168,7 @@ func (d *Doc) joinGroup(s *state, mode commitMode) (id *commit.ID, g *group, err
 	return &own, g, err
 }
 
-// sealOpen ends the open commit, which the next write takes along.
+// sealOpen seals the open commit, and adds it to the group that is written next.
 func (d *Doc) sealOpen(s *state) (commit.ID, error) {
 	b, head, err := s.core.Seal(d.replica.o.Key, uint64(time.Now().UnixMilli()))
 	if err != nil {
@@ -180,7 +181,7 @@ func (d *Doc) sealOpen(s *state) (commit.ID, error) {
 	return head.ID, nil
 }
 
-// writeGroup makes a commit of a group in a while, if nobody has before.
+// writeGroup writes a group after Options.Window, unless another write has taken it along by then.
 func (d *Doc) writeGroup(g *group) {
 	if w := d.replica.o.Window; w > 0 {
 		select {
@@ -210,8 +211,8 @@ func (d *Doc) merge(ctx context.Context) error {
 	return err
 }
 
-// commitEdit runs edit in a step and returns its last commit. If there is one, offer, which may be
-// nil, is written with it. The caller holds the turn.
+// commitEdit runs edit in a writeInTurn, and returns its last commit. If there is one, offer, which may be nil, is
+// written with it. The caller holds the turn.
 func (d *Doc) commitEdit(ctx context.Context, offer *store.Offer, edit func(*crdt.Doc) error) (commit.ID, error) {
 	var id commit.ID
 	var refused error

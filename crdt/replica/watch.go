@@ -29,16 +29,16 @@ type Delta struct {
 	Voided bool
 }
 
-// deltasMax is how many deltas wait for a watcher. When there are more, they become one.
+// deltasMax is how many deltas wait for a watcher. Beyond that they are coalesced into one without a path.
 const deltasMax = 256
 
-// watcher is somebody who wants to know of changes.
+// watcher is the queue of one call of Watch.
 type watcher struct {
-	wake chan struct{} // a token when there is something
+	wake chan struct{} // a token when deltas are waiting
 	// The following are guarded by the document's watching.
 	order []Delta
 	seen  map[string]bool
-	any   bool // something has changed anywhere
+	any   bool // the queue has overflowed into one delta without a path
 }
 
 // put adds deltas. The document's watching is held.
@@ -55,14 +55,14 @@ func (w *watcher) put(deltas []Delta) {
 			clear(w.seen)
 			continue
 		}
-		x.Path = slices.Clone(x.Path) // each watcher owns what it gets
+		x.Path = slices.Clone(x.Path) // each watcher gets its own copy
 		w.order = append(w.order, x)
 		w.seen[x.key()] = true
 	}
 	notify.Send(w.wake)
 }
 
-// key is the same for deltas that say the same.
+// key returns a string that is equal for equal deltas.
 func (x Delta) key() string {
 	b := []byte{0, byte(x.Kind)}
 	if x.Local {
@@ -123,7 +123,7 @@ func (d *Doc) Watch(ctx context.Context) iter.Seq2[Delta, error] {
 	}
 }
 
-// drain takes what waits for a watcher.
+// drain removes and returns the deltas that wait for a watcher.
 func (d *Doc) drain(w *watcher) []Delta {
 	d.watching.Lock()
 	defer d.watching.Unlock()
@@ -133,7 +133,7 @@ func (d *Doc) drain(w *watcher) []Delta {
 	return list
 }
 
-// deltas are what a step has changed, if anybody wants to know.
+// deltas returns the deltas of a change, or nil if the document has no watcher.
 func (d *Doc) deltas(ctx context.Context, c *change) []Delta {
 	d.watching.Lock()
 	watched := len(d.watchers) > 0
@@ -143,12 +143,12 @@ func (d *Doc) deltas(ctx context.Context, c *change) []Delta {
 	}
 	var list []Delta
 	if crash, _ := callback.Recover(func() error { list = d.deltasOfChange(ctx, c); return nil }); crash != nil {
-		return []Delta{{}} // look at everything
+		return []Delta{{}} // a delta without a path: anything may have changed
 	}
 	return list
 }
 
-// deltasOfChange is a delta for each object that each commit of a change is about.
+// deltasOfChange returns one delta for each object that each commit of a change touches.
 func (d *Doc) deltasOfChange(ctx context.Context, c *change) (list []Delta) {
 	for _, b := range c.own {
 		list = d.appendDeltas(list, c.state.core, b, Delta{Local: true})
@@ -157,12 +157,12 @@ func (d *Doc) deltasOfChange(ctx context.Context, c *change) (list []Delta) {
 		list = d.appendDeltas(list, c.state.core, b, Delta{})
 	}
 	if len(c.report.Restored) > 0 || c.lockedChanged {
-		return []Delta{{}} // as a rule, commits wait for their keys or have just received them
+		return []Delta{{}} // usually commits wait for their keys, or have just received them
 	}
 	for _, id := range slices.Concat(c.report.Void, c.report.Outside) {
 		b, err := d.replica.store.Block(ctx, id)
 		if err != nil {
-			return []Delta{{}} // look at everything
+			return []Delta{{}} // a delta without a path: anything may have changed
 		}
 		list = d.appendDeltas(list, c.state.core, b, Delta{Voided: true})
 	}
@@ -177,7 +177,7 @@ func (d *Doc) opsOf(core *crdt.Doc, c *commit.Commit) (*commit.Ops, error) {
 	return core.Ops(c)
 }
 
-// appendDeltas adds those of a commit, one for each object that it changes.
+// appendDeltas appends one delta for each object that a commit changes, with the flags of like.
 func (d *Doc) appendDeltas(list []Delta, core *crdt.Doc, b block.Block, like Delta) []Delta {
 	c, _, err := commit.Decode(b)
 	if err != nil {

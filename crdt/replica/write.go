@@ -14,18 +14,19 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/callback"
 )
 
-// An operation changes a document in memory and records in c what must be written. If it panics,
-// it runs once more on a state that is reloaded from disk.
+// An operation changes a document in memory, and records its commits in c for the write. If it panics, it runs once
+// more on a state that is reloaded from disk.
 type operation func(c *change) error
 
 // flush is the operation that adds nothing to the pending edits.
 func flush(*change) error { return nil }
 
-// writeInTurn seals the pending edits, runs op, writes the commits of both atomically, and acknowledges
-// the edits. The caller holds the turn. ctx can cancel a step only until memory has changed.
+// writeInTurn is the one path by which commits reach the disk. It seals the pending edits, runs op, writes the commits
+// of both atomically, and acknowledges the edits. The caller holds the turn. ctx can cancel the call only until memory
+// has changed.
 //
-// After an error the state is reloaded from disk when it is next needed, and the change says how
-// far the step got.
+// After an error the state is reloaded from disk when it is next needed, and the returned change shows how far the call
+// got.
 func (d *Doc) writeInTurn(ctx context.Context, op operation) (*change, error) {
 	c := new(change)
 	crash, err := callback.Recover(func() error {
@@ -46,7 +47,7 @@ func (d *Doc) writeInTurn(ctx context.Context, op operation) (*change, error) {
 	return c, err
 }
 
-// write is step for a caller that does not hold the turn.
+// write is writeInTurn for a caller that does not hold the turn.
 func (d *Doc) write(ctx context.Context, op operation) error {
 	if err := d.takeTurn(ctx); err != nil {
 		return err
@@ -121,8 +122,7 @@ func (d *Doc) persist(ctx context.Context, c *change) (err error) {
 	return nil
 }
 
-// acknowledge tells editors, watchers and peers of a change that is on disk, where the log now ends
-// at t.
+// acknowledge notifies editors, followers, watchers and peers of a change that is on disk, where the log now ends at t.
 func (d *Doc) acknowledge(ctx context.Context, c *change, t store.Tip) {
 	s, deltas := c.state, d.deltas(ctx, c)
 	d.publish(c.steps...)
@@ -156,15 +156,15 @@ func (d *Doc) unwritten(err error) error {
 	return fmt.Errorf("write edits of %s: nothing was changed: %w", d.id, err)
 }
 
-// A change is what one step has done in memory and must write to disk.
+// A change holds the results of one writeInTurn that are in memory and must be written to disk.
 type change struct {
 	state *state
 	key   ed25519.PrivateKey // signs new commits
-	now   uint64             // their time, in Unix milliseconds
+	now   uint64             // their timestamp, in Unix milliseconds
 
 	group         *group        // the pending edits, or nil
 	own           []block.Block // commits made here
-	report        crdt.Report   // on commits made elsewhere
+	report        crdt.Report   // the result of applying commits made elsewhere
 	heads         []crdt.Head
 	steps         []Step // for followers
 	lockedChanged bool   // the number of locked commits has changed
@@ -239,7 +239,7 @@ func (c *change) sealAll() (last commit.ID, err error) {
 // mergeHeads makes empty commits until one commit can follow all heads.
 func (c *change) mergeHeads() error { return c.repeat(c.state.core.Merge) }
 
-// prepareEdit makes the commits that an edit needs before it: merges, and a new epoch.
+// prepareEdit makes the commits that must precede an edit: merges, a new epoch, and keys for readers that lack them.
 func (c *change) prepareEdit() error {
 	if err := c.mergeHeads(); err != nil {
 		return err

@@ -1,4 +1,5 @@
-// Package addrbook remembers where the members of private documents are, across restarts.
+// Package addrbook remembers the addresses of the members of private documents across restarts, so that a node can
+// dial them without a lookup. One bounded [Book] serves all documents.
 //
 // Invariant: an entry is on disk before it is in memory.
 package addrbook
@@ -133,8 +134,9 @@ func (b *Book) connectedAddrs(p peer.ID) []ma.Multiaddr {
 	})
 }
 
-// Prune deletes the addresses of peers that share no document now, and shared none at the call before, whose
-// result is suspects. The wait spares a ticket's issuer, which is remembered before its document arrives.
+// Prune deletes the addresses of peers that share no document now, and shared none at the previous call. It returns the
+// suspects to pass to the next call. The delay spares a ticket's issuer, which is remembered before its document
+// arrives.
 func (b *Book) Prune(ctx context.Context, isMember func(commit.Author) bool, suspects map[commit.Author]bool) map[commit.Author]bool {
 	b.mu.Lock()
 	all := slices.Collect(maps.Keys(b.entries))

@@ -1,5 +1,5 @@
 // Package callback runs a user's function under a document's lock. It detects calls back into the document, which would
-// deadlock, and separates the user's panics from the document's.
+// deadlock (callback.go), and separates the user's panics from the document's (panic.go). Start at [Slot.Run].
 //
 // Both rest on stack traces, since the API passes no token to the function. Nothing else should use this technique.
 package callback
@@ -16,7 +16,7 @@ type Slot struct{ current atomic.Pointer[call] }
 // call is a callback while it runs.
 type call struct {
 	state any
-	asked chan chan string // for the goroutine in which it runs
+	asked chan chan string // requests for the number of the callback's goroutine
 	gone  chan struct{}    // closed when it has returned
 }
 
@@ -89,7 +89,8 @@ func insideAny() bool {
 	return false
 }
 
-// callers are the functions that have led here. Where they are very many, the last ones do.
+// callers returns the program counters of the calling stack. Of a very deep stack it returns only the innermost 65,536
+// or more.
 func callers() []uintptr {
 	pcs := make([]uintptr, 128)
 	for {
@@ -101,14 +102,14 @@ func callers() []uintptr {
 	}
 }
 
-// traceback is how the runtime tells where a goroutine is: the first line begins with its number, the last
-// one ends with that of its parent.
+// traceback returns the start of the calling goroutine's stack trace. Its first line has the goroutine's number, and
+// the trace of a short stack ends with that of its parent.
 func traceback() string {
 	b := make([]byte, 4<<10)
 	return string(b[:runtime.Stack(b, false)])
 }
 
-// leadingNumber is the one at the beginning of a text.
+// leadingNumber returns the digits at the start of a text.
 func leadingNumber(text string) string {
 	end := strings.IndexFunc(text, func(r rune) bool { return r < '0' || r > '9' })
 	if end < 0 {

@@ -24,7 +24,7 @@ func (c *Panic) Stack() string {
 	return string(c.stack)
 }
 
-// Recover calls f, and returns the panic that ends it, if one does; that of the user's code goes on.
+// Recover calls f and returns its panic, if any. It does not recover a panic of the user's own code.
 func Recover(f func() error) (c *Panic, err error) {
 	returned := false
 	defer func() {
@@ -57,12 +57,12 @@ func isUserPanic() bool {
 	}
 }
 
-// documentPackages are the packages that make a document.
+// documentPackages lists the packages that implement a document's state.
 func documentPackages() []string {
 	return []string{"crdt", "crdt/causal", "crdt/commit", "crdt/internal/horizon", "crdt/pack", "crdt/rope", "crdt/sequence"}
 }
 
-// packageOf is the package of a function, within this module.
+// packageOf returns the path of a function's package, relative to this module.
 func packageOf(function string) string {
 	dir := strings.LastIndexByte(function, '/') + 1
 	name, _, _ := strings.Cut(function[dir:], ".")

@@ -1,4 +1,5 @@
-// Package counters counts the events that replica.Stats reports, and documents.
+// Package counters holds the event counters that package replica shares with the sync of both document versions.
+// replica.Stats reports and documents them.
 package counters
 
 import "sync/atomic"

@@ -1,4 +1,4 @@
-// Package docerr holds the errors that package replica shares with its parts.
+// Package docerr holds the errors that package replica shares with the packages below it, which cannot import it.
 package docerr
 
 import "errors"

@@ -119,7 +119,7 @@ func (cl *Client) inquire(ctx context.Context, d Original, x keep.Notice) error 
 	return cl.notices.Done(ctx, x)
 }
 
-// checkNewKeeper refuses before the peer is shown the document's members.
+// checkNewKeeper checks that this device may add the peer as a keeper, before the peer is shown the document's members.
 func (cl *Client) checkNewKeeper(ctx context.Context, d Original, p peer.ID) error {
 	devices, err := read(ctx, d, roster.Of)
 	if err != nil {

@@ -78,7 +78,7 @@ func (cl *Client) HurryAll() {
 	}
 }
 
-// Record notes the keepers' addresses for sync, and which keepers must be told of a change. Calls may
+// Record stores the keepers' addresses for sync, and a notice for each keeper that must learn of a change. Calls may
 // overtake each other, so current returns the latest keepers.
 func (cl *Client) Record(d Original, amendments []block.Block, current func() []commit.Author) {
 	ctx := context.Background() // only local writes, which Close waits for

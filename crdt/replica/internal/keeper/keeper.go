@@ -1,8 +1,10 @@
-// Package keeper drives both sides of the keeper protocol, whose rules and records are in package keep. A keeper is an
-// always-on peer that stores and forwards private documents without their keys. To sync it is a member like any other.
+// Package keeper lets members of a private document sync without being online together. A keeper is an always-on peer
+// that stores and forwards documents without their keys. For sync it is a member like any other. This package drives
+// both sides of the keeper protocol, whose rules and records are in package keep.
 //
 // A [Server] accepts documents, charges them to quotas and fetches their attachments. A [Client] adds keepers, notifies
-// them of their grant or removal, and waits for their acknowledgement. The two share no state.
+// them of their grant or removal, and waits for their acknowledgement. The two share no state. Start at [Client.Add] in
+// client.go, and then read server_answer.go, which answers it.
 //
 // Invariant: a keeper acknowledges only commits that are on its disk.
 package keeper

@@ -142,7 +142,7 @@ func (k *Server) takeDue(ticked bool) map[Copy]struct{} {
 	return due
 }
 
-// TendSoon has a kept document looked at.
+// TendSoon schedules tend for a kept document.
 func (k *Server) TendSoon(d Copy) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -150,7 +150,7 @@ func (k *Server) TendSoon(d Copy) {
 	notify.Send(k.wake)
 }
 
-// noteArrival has the fetches repeated that may have waited for a peer.
+// noteArrival schedules a retry of the fetches that may have failed for lack of a connected peer.
 func (k *Server) noteArrival(peer.ID) {
 	k.mu.Lock()
 	defer k.mu.Unlock()

@@ -31,7 +31,7 @@ func (k *Server) Measured(id commit.ID, t store.Tip) bool {
 	return k.ledger.SetHistory(id, int64(t.Size+keep.EntrySize*t.Len()))
 }
 
-// measure charges a new account what its document takes on disk. Damage is reported when the document is used.
+// measure charges a new account for its document's size on disk. Damage is reported when the document is used.
 func (k *Server) measure(ctx context.Context, id commit.ID) {
 	if t, err := k.store.Tip(ctx, id); err == nil {
 		k.Measured(id, t)

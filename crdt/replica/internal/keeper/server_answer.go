@@ -40,7 +40,7 @@ func (k *Server) serve(ctx context.Context, s network.Stream) {
 	from := s.Conn().RemotePeer()
 	defer context.AfterFunc(ctx, func() { _ = s.Reset() })() // Reset fails only if the stream has ended
 	defer s.Close()
-	_ = s.SetDeadline(time.Now().Add(stream.IdleTimeout)) // the same
+	_ = s.SetDeadline(time.Now().Add(stream.IdleTimeout)) // it too fails only if the stream has ended
 	q := &request{conn: keep.NewConn(s), from: from}
 	var reply keep.Reply
 	var err error
@@ -123,8 +123,8 @@ func (k *Server) withoutProof(ctx context.Context, q *request) Copy {
 	return d
 }
 
-// demandProof has the asker show its amendments, and verifies them together with those that are here. A stranger is
-// refused after one commit, before any signature is checked.
+// demandProof requests the asker's amendments, and verifies them together with the local ones. A stranger is refused
+// after one commit, before any signature is checked.
 func (k *Server) demandProof(ctx context.Context, q *request) (*keep.Proof, keep.Status, error) {
 	demand := func(s keep.Status, countMax int) ([]block.Block, error) {
 		if err := q.conn.WriteReply(keep.Reply{Status: s}); err != nil {
@@ -160,7 +160,7 @@ func (k *Server) demandProof(ctx context.Context, q *request) (*keep.Proof, keep
 	return proof, keep.OK, err
 }
 
-// failed logs why this keeper cannot do what it should. The member hears no detail.
+// failed logs a local failure, and returns the status for the member, which gets no detail.
 func (k *Server) failed(doc commit.ID, err error) keep.Status {
 	if errors.Is(err, context.Canceled) || errors.Is(err, docerr.ErrClosed) || errors.Is(err, docerr.ErrUnknown) {
 		return keep.Pending
@@ -249,7 +249,7 @@ func (k *Server) storeHeads(ctx context.Context, d Copy, q *request) keep.Status
 		return keep.OK
 	case pullErr != nil:
 		k.o.Logger.Info("pull kept document", "doc", d.ID(), "peer", q.from, "err", pullErr)
-		// A write tells a full or broken disk from a lost connection.
+		// A test write distinguishes a full or broken disk from a lost connection.
 		if err := k.ledger.Touch(ctx); err != nil {
 			return k.failed(d.ID(), err)
 		}

@@ -191,7 +191,8 @@ func (k *Server) endFetch(d Copy, owner commit.Author, root cid.Cid, err error) 
 	notify.Send(k.wake)
 }
 
-// awaitAttachments returns the attachments that are still incomplete after the next fetch has ended, or a while.
+// awaitAttachments waits until the next fetch has ended, for attachmentWait at most, and returns the attachments that
+// are still incomplete.
 func (k *Server) awaitAttachments(ctx context.Context, d Copy) keep.Reply {
 	k.mu.Lock()
 	if k.fetchingOf(d).progress == nil {

@@ -4,16 +4,17 @@ package limits
 import "time"
 
 const (
-	// PullsMax is how many pulls are under way, each with up to a section in memory.
+	// PullsMax is how many pulls a replica runs at once. Each holds up to one section of a bundle in memory.
 	PullsMax = 4
-	// FewMembers is the largest topic whose members are probed after an edit. In a larger one others pass it on.
+	// FewMembers is the size of the largest group whose members are probed after an edit. In a larger one, other
+	// members forward an edit that a dead connection has lost.
 	FewMembers = 4
-	// LingerTime is for how long after its last announcement a document stays in its topic, and
-	// requests are answered, when Run ends: those who are told get what they are told of.
+	// LingerTime is how long a node that stops stays in its topics and answers requests after its last announcement, so
+	// that peers can pull the announced commits.
 	LingerTime = 250 * time.Millisecond
-	// FlushTimeout is how long the end of Run may take for that, in all.
+	// FlushTimeout bounds the whole of that final phase: the last announcements and the lingering.
 	FlushTimeout = time.Second
-	// AgainDelay is when what an announcement named is looked for once more, if those that
-	// should have it had not: they may have passed on what they were only about to fetch.
+	// AgainDelay is the pause before announced commits are requested again from a peer that did not have them. It may
+	// have forwarded the announcement before it had fetched them.
 	AgainDelay = time.Second
 )

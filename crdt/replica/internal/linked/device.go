@@ -1,6 +1,11 @@
-// Package linked keeps a person's private documents on all of that person's devices. The devices share a hidden private
-// document, the index (index.go). Each gives the others its role in the documents that it has (share.go), and fetches
-// those that it lacks (sync.go).
+// Package linked keeps a person's private documents on all of that person's devices, without an invitation for each.
+//
+// The devices share a hidden private document, the index, which lists the devices and their documents. Each device
+// grants the others its own role in the documents that it has, and fetches the listed ones that it lacks. Devices that
+// joined a document separately become one person in it by ordinary grants. The person's keepers keep the index too.
+//
+// Read index.go first, for the content of the index. link.go links and unlinks devices, sync.go runs the background
+// passes, and share.go makes the grants.
 //
 // Invariant: an index is hidden before it is stored, so it is never listed or shared as a document.
 package linked
@@ -23,7 +28,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
-// hiddenMax is how many indexes a device keeps. A former one tells a device that was offline where the others went.
+// hiddenMax is how many indexes a device keeps. A former index points a device that was offline to the current one.
 const hiddenMax = 8
 
 // Doc is a stored document: an index, or one that the devices share.
@@ -114,7 +119,7 @@ func (l *Device) Person() commit.Person { return l.get().Person }
 // IsLinked reports whether this device has an index.
 func (l *Device) IsLinked() bool { return l.get().Index != commit.ID{} }
 
-// Wake has Run repeat a failed pass now.
+// Wake makes Run repeat a failed pass now.
 func (l *Device) Wake() { notify.Send(l.wake) }
 
 // Touch notes that a document is new, or has new commits. It does not block.
@@ -130,7 +135,7 @@ func (l *Device) Touch(d Doc) {
 	}
 }
 
-// inTurn calls f with the turn.
+// inTurn calls f while it holds the turn.
 func (l *Device) inTurn(ctx context.Context, f func() error) error {
 	if err := ctx.Err(); err != nil {
 		return err

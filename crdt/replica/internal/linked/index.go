@@ -50,7 +50,7 @@ const (
 // personsMax is the number of persons for which a device signs cards. Each linked device brings about one.
 const personsMax = 64
 
-// index is an index at one moment.
+// index is the index document's state at one moment.
 type index struct {
 	device  *Device
 	doc     Doc
@@ -206,7 +206,7 @@ func (x *index) write(ctx context.Context, entries []entry) error {
 }
 
 // The keepers that a person has added to documents keep the index too, so linked devices need not be online together.
-// The index's content decides who they are, so all devices come to the same result.
+// The index's content determines those keepers, so all devices come to the same result.
 
 // keptListing is an index's record of a document with keepers.
 type keptListing struct {
@@ -238,8 +238,8 @@ func (l keptListing) String() string {
 	return strings.Join(fields, " ")
 }
 
-// keeperEntries returns what the index lacks about a document's keepers. A device that lacks one of the listed
-// amendments changes nothing, so devices with different versions do not undo each other's entries.
+// keeperEntries returns the entries about a document's keepers that the index lacks. A device that lacks one of the
+// listed amendments changes nothing, so devices with different versions do not undo each other's entries.
 func (x *index) keeperEntries(core *crdt.Doc) (list []entry) {
 	id, keepers := core.ID().String(), roster.Of(core).Filter(roster.IsKeeper)
 	old, now := x.keptListing(id), keptListing{amendments: core.LatestAmendments()}

@@ -19,7 +19,8 @@ import (
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
 )
 
-// Invite enters this device in its index, which it creates if necessary, and has issue make a ticket for that.
+// Invite enters this device in its index, which it creates if necessary, and calls issue to make a ticket for that
+// index.
 func (l *Device) Invite(ctx context.Context, name string, issue func(index Doc) error) error {
 	return l.withIndex(ctx, func(x *index) (err error) {
 		if x == nil {
@@ -71,7 +72,7 @@ func (l *Device) newIndex(ctx context.Context, write func(crdt.PrivateGenesis) (
 	return d, err
 }
 
-// Join makes this device one of another's person. redeem fetches that device's index, which has the ID.
+// Join links this device to another device's person. redeem must fetch that device's index, whose ID is id.
 func (l *Device) Join(ctx context.Context, id commit.ID, name string, redeem func() (Doc, error)) error {
 	return l.withIndex(ctx, func(old *index) error {
 		if l.o.Docs.Find(id) != nil && !l.IsIndex(id) {
@@ -202,7 +203,8 @@ func (l *Device) leaveLink(ctx context.Context) error {
 	return err
 }
 
-// UnlinkCreator unlinks a document's creator if a verified revocation, made by a key, is its recovery.
+// UnlinkCreator unlinks a document's creator if the verified revocation a, made by the key by, is a recovery that
+// replaces the creator.
 func (l *Device) UnlinkCreator(ctx context.Context, d Doc, by commit.Author, a *commit.Amendment) error {
 	var lost commit.Author
 	err := d.Read(ctx, func(core *crdt.Doc, _ store.Tip) {

@@ -52,7 +52,7 @@ func (f *reconciler) shareAll(ctx context.Context, x *index, docs []Doc, changed
 		if err != nil && !errors.Is(err, docerr.ErrUnknown) && !errors.Is(err, store.ErrDamaged) {
 			failed = cmp.Or(failed, err)
 			l.mu.Lock()
-			l.touched[d.ID()] = true // for the retry, which it must not hasten
+			l.touched[d.ID()] = true // for the retry; without a wake, which would cut its pause short
 			l.mu.Unlock()
 		}
 		if me, ok := members.Filter(roster.IsPersonal).Find(l.self); ok {
@@ -89,8 +89,8 @@ func (x *index) complete(doc commit.ID) bool {
 		!slices.ContainsFunc(x.unlinked(), func(device commit.Author) bool { return listed[device.String()] == true })
 }
 
-// listing returns what the index lacks about a document. A linked device is never taken off the list, so devices with
-// different versions of the document do not undo each other's entries.
+// listing returns the entries about a document that the index lacks. A linked device is never taken off the list, so
+// devices with different versions of the document do not undo each other's entries.
 func (x *index) listing(d Doc, members roster.List) (list []entry) {
 	id := d.ID().String()
 	listed := x.content.at(keyDocs, id)
@@ -115,13 +115,13 @@ func (x *index) listing(d Doc, members roster.List) (list []entry) {
 }
 
 // share adds the linked devices to a document and removes the unlinked ones, as far as this device's role allows. It
-// returns the members afterwards, and what the index lacks about the keepers.
+// returns the members afterwards, and the entries about keepers that the index lacks.
 func (f *reconciler) share(ctx context.Context, x *index, d Doc) (members roster.List, kept []entry, err error) {
 	if d.CheckRemoved() != nil {
 		return nil, nil, nil
 	}
 	var amended int
-	var wanted []commit.Grant // from a manager
+	var wanted []commit.Grant // grants that a manager must make
 	err = d.ChangeMembers(ctx, func(core *crdt.Doc, amend func(crdt.Amendment) error) error {
 		err := x.amend(core, amend)
 		if core.Role(f.device.self) == commit.Read {

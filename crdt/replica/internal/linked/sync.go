@@ -24,7 +24,7 @@ import (
 const (
 	// passPause is the least time between two passes, so that a burst of edits costs one.
 	passPause = 200 * time.Millisecond
-	// The pause before a failed pass is repeated doubles from the first to the second.
+	// The pause before a failed pass is repeated doubles from passRetryMin to passRetryMax.
 	passRetryMin = 2 * time.Second
 	passRetryMax = time.Minute
 	// refusedPauseMax is the longest pause before a device is asked again for a document that it has refused. Each
@@ -93,7 +93,7 @@ func (l *Device) Sync(ctx context.Context) error {
 	return l.inTurn(ctx, func() error { return new(reconciler{device: l}).pass(ctx) })
 }
 
-// pass shares and fetches whatever is due. The caller holds the turn.
+// pass shares and fetches the documents that are due. The caller holds the turn.
 func (f *reconciler) pass(ctx context.Context) (err error) {
 	l := f.device
 	changed, due := f.changes(ctx)
@@ -118,7 +118,7 @@ func (f *reconciler) pass(ctx context.Context) (err error) {
 // changes returns the documents whose membership has changed, and whether a pass is due.
 func (f *reconciler) changes(ctx context.Context) (changed map[commit.ID]bool, due bool) {
 	l := f.device
-	if f.amended == nil { // a new follower leaves the changes to the one that has seen the past
+	if f.amended == nil { // a new reconciler leaves the touched documents to that of Run, which knows their earlier state
 		f.amended, f.refused = make(map[commit.ID]int), make(map[source]retryDelay)
 		return nil, true
 	}

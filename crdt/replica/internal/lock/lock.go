@@ -1,4 +1,5 @@
-// Package lock provides the mutex for sections that last across I/O, whose waiters must be able to give up.
+// Package lock provides a mutex for sections that last across I/O. Unlike those of a sync.Mutex, its waiters can give
+// up when a context ends, since it is a channel with one slot.
 package lock
 
 import (
@@ -16,7 +17,7 @@ func New() Mutex { return make(Mutex, 1) }
 // Take locks m, unless ctx ends first. A free lock is taken even then.
 func (m Mutex) Take(ctx context.Context) error { return m.TakeUntil(ctx, nil) }
 
-// TakeUntil is Take that gives up with docerr.ErrClosed when closed is.
+// TakeUntil is like Take, but also gives up with docerr.ErrClosed when the channel closed is closed.
 func (m Mutex) TakeUntil(ctx context.Context, closed <-chan struct{}) error {
 	if m.TryLock() {
 		return nil

@@ -17,7 +17,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
-// catalog is the index of private documents. It holds their members and heads, so that sync loads only those that change. In memory it
+// catalog holds the members and heads of all private documents, so that sync loads only those that change. In memory it
 // follows each write. On disk it lags: after a crash, the documents whose heads have moved on are loaded once.
 type catalog struct {
 	wake chan struct{} // a token when there are unread documents
@@ -55,7 +55,7 @@ func (x *catalog) remove(d *Doc) {
 	delete(x.removals, d)
 }
 
-// withTable returns what f finds in the table.
+// withTable returns the result of f, which it calls with the catalog locked.
 func withTable[T any](m *Mesh, f func(*mesh.Table) T) T {
 	m.catalog.mu.Lock()
 	defer m.catalog.mu.Unlock()
@@ -94,12 +94,12 @@ func (d *Doc) RemovedBy() (by commit.Author, ok bool) {
 	return n.by, ok
 }
 
-// Circle returns the other members of a private document, or nil if it is unread.
+// Circle returns the other members of the document, or nil if the catalog has not read them yet.
 func (d *Doc) Circle() *mesh.Circle {
 	return withTable(d.mesh, func(t *mesh.Table) *mesh.Circle { return t.Circle(d.id) })
 }
 
-// ReadCircle is circle, but loads an unread document.
+// ReadCircle is Circle, but loads an unread document.
 func (d *Doc) ReadCircle(ctx context.Context) (*mesh.Circle, error) {
 	if c := d.Circle(); c != nil {
 		return c, nil
@@ -113,13 +113,13 @@ func (d *Doc) digest() wire.Digest {
 	return withTable(d.mesh, func(t *mesh.Table) wire.Digest { return t.Summary(d.id).Print })
 }
 
-// IsMember reports whether the index names a peer as a member.
+// IsMember reports whether the catalog lists a peer as a member.
 func (d *Doc) IsMember(p peer.ID) bool {
 	a, err := roster.Device(p)
 	return err == nil && d.Circle().Has(a)
 }
 
-// LoadCatalog reads the index. Nothing else runs yet.
+// LoadCatalog reads the saved catalog. Call it after adding the stored documents, and before anything else runs.
 func (m *Mesh) LoadCatalog(ctx context.Context) error {
 	x := &m.catalog
 	return m.o.Store.Indexes(ctx, func(id commit.ID, saved store.Index, tip store.Tip) {
@@ -158,8 +158,9 @@ func (m *Mesh) ReadUnread(ctx context.Context) {
 	}
 }
 
-// Update updates the index of a document that was loaded or written. mu and the turn are held, so no commit that
-// follows a removal is ever seen together with the members before it.
+// Update enters a state that was loaded or written in the catalog; amended means that its members may have changed. The
+// caller holds the document's lock and turn, so no commit that follows a removal is ever seen together with the members
+// before it.
 func (d *Doc) Update(core *crdt.Doc, tip store.Tip, amended bool) {
 	var members *mesh.Members
 	if amended {
@@ -197,7 +198,7 @@ func (d *Doc) Update(core *crdt.Doc, tip store.Tip, amended bool) {
 	}
 }
 
-// applyMembership distrusts the members who have left, and has the document synced with new neighbours.
+// applyMembership stops trusting the members that have left, and syncs the document with new neighbours.
 func (d *Doc) applyMembership(before, after *mesh.Circle) {
 	for i := range before.Len() {
 		if a := before.Devices[i]; !after.Has(a) {
@@ -218,7 +219,7 @@ func (d *Doc) applyMembership(before, after *mesh.Circle) {
 // SaveCatalog writes the entries that have changed. A failure only costs loading those documents at the next start.
 func (m *Mesh) SaveCatalog(ctx context.Context) {
 	x := &m.catalog
-	if m.o.DocsLock.Take(ctx) != nil { // across I/O: nothing is written of what is forgotten
+	if m.o.DocsLock.Take(ctx) != nil { // held across I/O, so that nothing is written for a forgotten document
 		return
 	}
 	defer m.o.DocsLock.Unlock()

@@ -21,10 +21,10 @@ import (
 )
 
 const (
-	// subscribeRounds is for how many intervals a peer gets news after it has compared with this node. A member compares
-	// only with its neighbours, so a comparison is also a subscription.
+	// subscribeRounds is for how many intervals a peer gets news after it has compared with this node. A member
+	// compares only with its neighbours, so a comparison is also a subscription.
 	subscribeRounds = 4
-	// retryRounds is after how many comparisons one fruitless pull is tried again.
+	// retryRounds is the number of comparisons after which one fruitless pull is tried again.
 	retryRounds = 8
 	// neighbourTag protects the connections to neighbours from the connection manager.
 	neighbourTag = "private-docs"
@@ -33,15 +33,15 @@ const (
 // errPulling postpones a comparison, which would list the documents that wait for a pull again.
 var errPulling = errors.New("pulls from the peer are waiting")
 
-// comparison is the anti-entropy with one partner.
+// comparison is the state of anti-entropy with one partner.
 type comparison struct {
-	protected       bool // by neighbourTag
+	protected       bool // its connection has neighbourTag
 	comparing       bool
 	due             time.Time
-	failures        int  // in a row
+	failures        int  // consecutive failed comparisons
 	silent          bool // it is connected but has not answered, as a replica that is offline does
 	rounds          int
-	subscribedUntil time.Time // until when it gets news
+	subscribedUntil time.Time // it gets news until then
 
 	// Some differences last: a member has not joined a document, has forgotten it, or was removed. They must not cost a
 	// pull, or a list of documents, in every round.
@@ -55,7 +55,8 @@ type fruitless struct {
 	circle *mesh.Circle
 }
 
-// covers reports whether another pull would be fruitless too. A peer without the document cares only for its members.
+// covers reports whether another pull would be fruitless too. If the peer lacks the document, only a change of members
+// can alter that, and new commits cannot.
 func (f fruitless) covers(now mesh.Difference, circle *mesh.Circle) bool {
 	stillLacks := f.Theirs == (wire.Digest{}) && now.Theirs == f.Theirs
 	return f.Difference == now || (stillLacks && f.circle == circle)
@@ -63,12 +64,13 @@ func (f fruitless) covers(now mesh.Difference, circle *mesh.Circle) bool {
 
 func (c *comparison) subscribed(now time.Time) bool { return now.Before(c.subscribedUntil) }
 
-// restart has the next comparison run at once, and take nothing for granted.
+// restart makes the next comparison due at once, and clears the results of earlier ones.
 func (c *comparison) restart() {
 	c.due, c.silent, c.fruitless, c.settled = time.Time{}, false, nil, mesh.Difference{}
 }
 
-// compareDue starts the comparisons that are due, and returns when the next one is.
+// compareDue protects the connections to neighbours and starts the comparisons that are due. It returns the time of the
+// next one.
 func (m *Mesh) compareDue(neighbours map[commit.Author]bool) time.Time {
 	now, s := time.Now(), &m.partners
 	next := now.Add(m.o.Interval)
@@ -112,7 +114,8 @@ func (m *Mesh) compareDue(neighbours map[commit.Author]bool) time.Time {
 	return next
 }
 
-// endComparison ends a comparison. One that has failed is repeated sooner: the peer may be busy, or still starting.
+// endComparison records the result of a comparison. One that has failed is repeated sooner: the peer may be busy, or
+// still starting.
 func (m *Mesh) endComparison(p *partner, err error) {
 	s := &m.partners
 	s.mu.Lock()
@@ -130,8 +133,8 @@ func (m *Mesh) endComparison(p *partner, err error) {
 	p.failures++
 }
 
-// compare finds the documents that differ at a partner, and queues their pulls. A pull also makes the partner fetch
-// what it lacks.
+// compare finds the documents that differ at a partner, and queues their pulls. A pull also makes the partner fetch the
+// commits that it lacks.
 func (m *Mesh) compare(ctx context.Context, p *partner) error {
 	ctx, cancel := context.WithTimeout(NoDial(ctx), stream.Timeout)
 	defer cancel()
@@ -190,11 +193,11 @@ func (m *Mesh) queueDifferences(p *partner, all mesh.Difference, differences map
 	if len(lasting) == len(differences) {
 		p.settled = all
 	}
-	maps.Copy(lasting, p.fruitless) // the errands may have begun
+	maps.Copy(lasting, p.fruitless) // the queued pulls may have added entries meanwhile
 	p.fruitless = lasting
 }
 
-// noteFruitless records a pull that has brought nothing, unless it has failed by accident.
+// noteFruitless records a pull that has brought nothing, unless its failure may be transient.
 func (m *Mesh) noteFruitless(p *partner, d *Doc, seen mesh.Difference, err error) {
 	if err != nil && !m.o.IsDenied(err) {
 		return
@@ -228,7 +231,7 @@ func (m *Mesh) retryFruitless(p *partner) {
 	}
 }
 
-// requestComparison sends digests. listed is false if the peer asks for more of them.
+// requestComparison sends digests. listed is false if the peer needs finer buckets before it lists documents.
 func (m *Mesh) requestComparison(ctx context.Context, to peer.ID, buckets []wire.Digest) (c wire.Comparison, listed bool, err error) {
 	st, status, err := m.o.Request(ctx, to, wire.AppendCompare(nil, buckets))
 	if err != nil {
@@ -248,7 +251,7 @@ func (m *Mesh) requestComparison(ctx context.Context, to peer.ID, buckets []wire
 	return c, status == wire.OK, err
 }
 
-// AnswerCompare answers a comparison from the index. A stranger gets the answer of a node without documents.
+// AnswerCompare answers a comparison from the catalog. A stranger gets the answer of a node without documents.
 func (m *Mesh) AnswerCompare(st *stream.Stream, from peer.ID, request []byte) error {
 	buckets, err := wire.DecodeCompare(request)
 	if err != nil {

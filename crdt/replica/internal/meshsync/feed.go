@@ -28,9 +28,10 @@ import (
 const (
 	// backlogMax is how many bytes of news wait for one peer. Beyond it news is dropped, and a comparison follows.
 	backlogMax = 256 << 10
-	// presenceBacklogMax is the backlog from which presence waits in its room, where newer states replace it.
+	// presenceBacklogMax is the backlog in bytes from which presence is not queued. It then waits in package sessions,
+	// where newer states replace it.
 	presenceBacklogMax = 32 << 10
-	// newsTimeout is how long a document that is busy may hold up the news of others. Then it is pulled later.
+	// newsTimeout is how long a busy document may hold up the news of others in a feed. After that it is pulled later.
 	newsTimeout = 2 * time.Second
 	// flushPoll is how often the end of Run checks whether all news is sent.
 	flushPoll = 10 * time.Millisecond
@@ -41,11 +42,11 @@ type feed struct {
 	backlog []byte
 	busy    bool           // a goroutine writes the backlog
 	probing bool           // a probe is scheduled
-	out     network.Stream // nil before the first news; of that goroutine while busy
+	out     network.Stream // nil before the first news; owned by that goroutine while busy
 	in      network.Stream // nil if there is none
 }
 
-// close ends the outgoing stream after what was written. The feed is not busy.
+// close ends the outgoing stream after the data already written. The feed must not be busy.
 func (f *feed) close() {
 	if f.out != nil {
 		_ = f.out.Close() // the connection may be gone
@@ -59,8 +60,8 @@ func (d *Doc) Publish(own []block.Block, heads []crdt.Head) {
 	}
 }
 
-// Spread sends news of commits that were just stored. from has supplied them, or is "". Each member forwards all that it
-// stores, in order, so the parents of a commit have usually arrived before it.
+// Spread sends news of commits that were just stored. from is the peer that has supplied them, or "". Each member
+// forwards all commits that it stores, in order, so the parents of a commit have usually arrived before it.
 func (d *Doc) Spread(from peer.ID, commits []block.Block, heads []crdt.Head) {
 	m, circle := d.mesh, d.Circle()
 	audience := m.partners.audience(circle, from == "")
@@ -92,8 +93,8 @@ func (d *Doc) Spread(from peer.ID, commits []block.Block, heads []crdt.Head) {
 	m.o.Counts.Announced.Add(1)
 }
 
-// notifyRemoved sends news without heads to a device that was just removed, if it is connected. It pulls, and the refusal proves
-// the removal to it.
+// notifyRemoved sends news without heads to a device that was just removed, if it is connected. The device then pulls,
+// and the refusal proves the removal to it.
 func (d *Doc) notifyRemoved(a commit.Author) {
 	s := &d.mesh.partners
 	s.mu.Lock()
@@ -160,7 +161,7 @@ func (m *Mesh) drainBacklog(ctx context.Context, p *partner) {
 		if err == nil {
 			continue
 		}
-		if reused { // it may have ended long ago
+		if reused { // the old stream may have ended long ago, so try a new one
 			_ = m.writeFeed(ctx, p, data)
 		}
 		s.compareSoon(p.author)
@@ -198,7 +199,8 @@ func (m *Mesh) writeFeed(ctx context.Context, p *partner, data []byte) (err erro
 	return nil
 }
 
-// flushNews waits until the last news is sent and its receivers have had limits.LingerTime to pull, within limits.FlushTimeout.
+// flushNews waits until the last news is sent and its receivers have had limits.LingerTime to pull, within
+// limits.FlushTimeout.
 func (m *Mesh) flushNews() {
 	m.sessions.Leave()
 	s := &m.partners
@@ -215,7 +217,8 @@ func (m *Mesh) flushNews() {
 	}
 }
 
-// ServeFeed reports whether a stream is a feed, or has ended at once, and reads it to its end. It leaves a request unread.
+// ServeFeed reads a stream to its end if it is a feed. It reports false if the stream holds a request instead, which it
+// leaves unread.
 func (m *Mesh) ServeFeed(ctx context.Context, st *stream.Stream) bool {
 	var kind [1]byte
 	if _, err := io.ReadFull(st, kind[:]); err != nil {

@@ -79,7 +79,7 @@ func (l *dialler) dialDue(online map[commit.Author]bool) (wait time.Duration) {
 	return wait
 }
 
-// DialSoon has the absent neighbours of a circle dialled, since they have missed an edit.
+// DialSoon schedules dials to the absent neighbours in a circle, since they have missed an edit.
 func (m *Mesh) DialSoon(c *mesh.Circle) {
 	s := &m.partners
 	s.mu.Lock()
@@ -90,8 +90,8 @@ func (m *Mesh) DialSoon(c *mesh.Circle) {
 	}
 }
 
-// locate connects to a member: at its remembered addresses, and with a search at those that other members or the Locator
-// know.
+// locate connects to a member at its remembered addresses. If that fails and the dial asks for a search, it tries the
+// addresses that other members and the Locator know.
 func (m *Mesh) locate(ctx context.Context, dial mesh.Dial) error {
 	p := roster.Peer(dial.To)
 	shares := func(doc commit.ID) bool {
@@ -124,7 +124,7 @@ func (m *Mesh) locate(ctx context.Context, dial mesh.Dial) error {
 	return errors.Join(err, unfound)
 }
 
-// informants returns some connected members that share a document with another.
+// informants returns some connected members that share a document with the given member.
 func (m *Mesh) informants(of commit.Author) (list []peer.ID) {
 	m.partners.mu.Lock()
 	all := slices.Collect(maps.Values(m.partners.all))
@@ -174,12 +174,12 @@ func (m *Mesh) Search(ctx context.Context, device commit.Author, p peer.AddrInfo
 	return errors.Join(m.o.Addresses.Remember(ctx, p), m.locate(search, mesh.Dial{To: device, Search: true}))
 }
 
-// NoDial returns a context whose streams use existing connections only. Dials are the dialler's.
+// NoDial returns a context whose streams use existing connections only, so that the dialler alone schedules dials.
 func NoDial(ctx context.Context) context.Context {
 	return network.WithNoDial(ctx, "the member was connected")
 }
 
-// AnswerLocate tells a member where the other members of its documents are.
+// AnswerLocate sends a member the addresses of other members of its documents.
 func (m *Mesh) AnswerLocate(st *stream.Stream, from peer.ID, request []byte) error {
 	wanted, err := wire.DecodeLocate(request)
 	if err != nil {
@@ -198,7 +198,7 @@ func (m *Mesh) AnswerLocate(st *stream.Stream, from peer.ID, request []byte) err
 	return err
 }
 
-// requestAddrs asks a connected member where another one is. A failure has no addresses.
+// requestAddrs asks a connected member for the addresses of another one. After a failure it returns none.
 func (m *Mesh) requestAddrs(ctx context.Context, from peer.ID, of commit.Author) []ma.Multiaddr {
 	ctx, cancel := context.WithTimeout(NoDial(ctx), newsTimeout)
 	defer cancel()

@@ -28,7 +28,7 @@ const (
 	audienceMax = 64
 	// workersMax is the number of background pulls from one peer. It leaves a slot for other peers.
 	workersMax = limits.PullsMax - 1
-	// planPause lies between two choices of neighbours, each of which looks at all circles.
+	// planPause is the shortest time between two choices of neighbours, each of which looks at all circles.
 	planPause = 100 * time.Millisecond
 )
 
@@ -39,7 +39,7 @@ type partners struct {
 
 	mu       sync.Mutex // guards the following, and the fields of each partner; no other lock is taken under it
 	all      map[commit.Author]*partner
-	urgent   map[*mesh.Circle]bool // those with an edit that has missed a neighbour
+	urgent   map[*mesh.Circle]bool // circles with an edit that has missed a neighbour
 	lastNews time.Time             // when news was last queued
 }
 
@@ -54,11 +54,11 @@ type partner struct {
 	comparison
 }
 
-// pullTask is a pull that waits. It is dropped if the document has the heads, or the print, by its turn.
+// pullTask is a queued pull. It is skipped if by its turn the document has the heads, or the partner's digest.
 type pullTask struct {
 	heads []commit.ID
-	seen  mesh.Difference // by a comparison, or zero
-	done  chan error      // gets the result; nil, or with room for it
+	seen  mesh.Difference // the difference that a comparison has found, or zero
+	done  chan error      // gets the result; nil or buffered
 }
 
 func (s *partners) init() {
@@ -75,7 +75,7 @@ func (s *partners) reset() {
 	clear(s.all)
 }
 
-// restart has all partners compared with at once.
+// restart makes a comparison with each partner due at once.
 func (s *partners) restart() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -96,7 +96,8 @@ func (s *partners) get(id peer.ID) *partner {
 }
 
 // audience returns the partners that get news of a document: this node's neighbours, and then those that have picked it
-// as theirs, or with everyone all members. Other members stand in for silent neighbours.
+// as theirs. If everyone is set, the other connected members follow, up to audienceMax. Other members also stand in for
+// silent neighbours.
 func (s *partners) audience(c *mesh.Circle, everyone bool) (list []*partner) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -173,7 +174,8 @@ func (m *Mesh) neighbours(online map[commit.Author]bool) map[commit.Author]bool 
 	})
 }
 
-// noteConnection has a member compared with when it connects: news may have been lost on an earlier connection.
+// noteConnection wakes Run when a member connects or disconnects. A new connection makes a comparison due, since news
+// may have been lost on an earlier one.
 func (m *Mesh) noteConnection(id peer.ID, opened bool) {
 	s := &m.partners
 	if a, err := roster.Device(id); err != nil || !m.Knows(a) {
@@ -190,7 +192,8 @@ func (m *Mesh) noteConnection(id peer.ID, opened bool) {
 	notify.Send(s.wake)
 }
 
-// refreshPartners makes the partners those members that are connected, and returns them.
+// refreshPartners adds the connected members as partners, and removes idle partners that have disconnected. It returns
+// the connected members.
 func (m *Mesh) refreshPartners() map[commit.Author]bool {
 	h, online := m.o.Host, make(map[commit.Author]bool)
 	var ids []peer.ID
@@ -220,7 +223,7 @@ func (m *Mesh) refreshPartners() map[commit.Author]bool {
 	return online
 }
 
-// queue has a document pulled from a peer in the background. A peer has one errand for each document at most.
+// queue schedules a pull of a document from a peer. A peer has at most one task for each document.
 func (m *Mesh) queue(from peer.ID, d *Doc, e pullTask) {
 	s := &m.partners
 	s.mu.Lock()
@@ -254,7 +257,8 @@ func (m *Mesh) queue(from peer.ID, d *Doc, e pullTask) {
 	}
 }
 
-// next takes an errand, or else ends a worker.
+// next removes and returns one of a partner's tasks. If there is none, or stop is set, it retires the calling worker
+// and returns a nil document.
 func (s *partners) next(p *partner, stop bool) (*Doc, pullTask) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -269,7 +273,7 @@ func (s *partners) next(p *partner, stop bool) (*Doc, pullTask) {
 	return nil, pullTask{}
 }
 
-// pullWorker runs a partner's errands. Those that are left when the peer goes are found again by the next comparison.
+// pullWorker runs a partner's tasks. The next comparison finds those again that are left when the peer disconnects.
 func (m *Mesh) pullWorker(ctx context.Context, p *partner) {
 	for {
 		d, e := m.partners.next(p, ctx.Err() != nil || !redial.Connected(m.o.Host, p.id))
@@ -291,7 +295,8 @@ func (m *Mesh) pullWorker(ctx context.Context, p *partner) {
 	}
 }
 
-// runPull pulls, unless another peer has supplied the commits meanwhile. Errands of a document take turns for that.
+// runPull pulls, unless another peer has supplied the commits meanwhile. To allow that check, the tasks of one document
+// run one at a time.
 func (d *Doc) runPull(ctx context.Context, from peer.ID, e pullTask) error {
 	if err := d.pulling.Take(ctx); err != nil {
 		return err
@@ -311,7 +316,8 @@ func (d *Doc) runPull(ctx context.Context, from peer.ID, e pullTask) error {
 	return err
 }
 
-// AnnounceSoon has the document synced with its neighbours.
+// AnnounceSoon schedules a pull from each neighbour. The pull names this node's heads, so a neighbour that lacks them
+// pulls in turn.
 func (d *Doc) AnnounceSoon() {
 	for _, p := range d.mesh.partners.audience(d.Circle(), false) {
 		d.PullSoon(p.id)

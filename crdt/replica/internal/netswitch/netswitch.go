@@ -1,4 +1,5 @@
-// Package netswitch takes some protocols of a host offline, while its connections and other protocols stay.
+// Package netswitch takes the document protocols of a host offline, while its connections and other protocols stay.
+// [Switch.Wrap] returns a host that tracks its streams, resets them on going offline, and refuses new ones.
 //
 // Invariant: offline, no stream of a wrapped host is open.
 package netswitch
@@ -36,7 +37,7 @@ func (sw *Switch) State() (online bool, flipped <-chan struct{}) {
 	return !sw.offline, sw.flipped
 }
 
-// Set reports whether it has changed the state.
+// Set switches the network on or off, and reports whether that is a change.
 func (sw *Switch) Set(online bool) bool {
 	sw.mu.Lock()
 	if sw.offline != online {
@@ -70,7 +71,8 @@ func (sw *Switch) WhileOnline(ctx context.Context, f func(context.Context)) {
 	}
 }
 
-// admit returns a stream that is reset when the switch goes offline, which it may be already.
+// admit tracks a stream, so that going offline resets it. If the switch is offline already, it resets the stream and
+// fails.
 func (sw *Switch) admit(s network.Stream) (network.Stream, error) {
 	admitted := &switchedStream{s, sw}
 	sw.mu.Lock()
@@ -83,13 +85,13 @@ func (sw *Switch) admit(s network.Stream) (network.Stream, error) {
 	}
 	sw.mu.Unlock()
 	if offline {
-		_ = s.Reset() // the peer may have before
+		_ = s.Reset() // it fails only if the peer has reset the stream already
 		return nil, docerr.ErrOffline
 	}
 	return admitted, nil
 }
 
-// switchedStream is a stream that the switch knows until it is closed or reset.
+// switchedStream is a stream that the switch tracks until it is closed or reset.
 type switchedStream struct {
 	network.Stream
 	sw *Switch

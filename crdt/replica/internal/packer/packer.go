@@ -1,7 +1,8 @@
-// Package packer turns a document's log into the sections that answer a pull.
+// Package packer turns a document's log into the sections that answer a pull. Start at [Packer.Pack].
 //
-// A peer takes a history in sections that end at signed commits, and a run of one author's commits holds no signature.
-// So former heads, the checkpoints, travel with a history through exports and restores.
+// A receiver must verify a long history without holding all of it in memory, so it takes sections that each end at
+// signed commits. A run of one author's commits contains no signature, and could not be divided. So the signatures of
+// former heads, called checkpoints, are stored, and travel with a history through exports and restores.
 package packer
 
 import (
@@ -41,7 +42,7 @@ func (p *Packer) Pack(ctx context.Context, t store.Tip, ids []commit.ID) error {
 		}
 		numbers[i] = n
 	}
-	slices.SortFunc(numbers, cmp.Compare[uint64]) // the log, too, has parents before children
+	slices.SortFunc(numbers, cmp.Compare[uint64]) // the log has parents before children
 	marks, err := p.Store.Marks(ctx, p.Doc, t)
 	if err != nil {
 		return err
@@ -99,7 +100,7 @@ func (p *Packer) section(ctx context.Context, heads []crdt.Head, numbers []uint6
 		return nil
 	}
 	for len(numbers) > 0 {
-		k := 1 // those in a row are read at once
+		k := 1 // consecutive entries are read at once
 		for k < len(numbers) && numbers[k] == numbers[0]+uint64(k) {
 			k++
 		}
@@ -150,7 +151,7 @@ func Checkpoints(ctx context.Context, s *store.Store, doc commit.ID, core *crdt.
 	return heads, err
 }
 
-// split divides commits, given parents first, into a section of all that a known signature proves, and the rest.
+// split divides commits, given parents first, into a section of those that a known signature proves, and the rest.
 func (p *Packer) split(ctx context.Context, blocks []block.Block) (s wire.Section, rest []block.Block, _ error) {
 	signed, err := p.Store.Checkpoints(ctx, p.Doc)
 	if err != nil {

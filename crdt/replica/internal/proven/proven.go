@@ -17,11 +17,12 @@ func Verify(doc commit.ID, from, self peer.ID, proof [32]byte) bool {
 	return subtle.ConstantTimeCompare(proof[:], want[:]) == 1
 }
 
-// peersMax is how many peers a document remembers as knowing its ID. One that is dropped proves it again.
+// peersMax is how many peers a Set holds. A peer that is dropped sends its proof again.
 const peersMax = 1024
 
-// Set is the set of peers that have proven to know a document's ID, or have issued a ticket for it. Of a private
-// document it holds those that may be asked although the roster here does not name them; it admits no request.
+// Set holds the peers that have proven to know a document's ID, or have issued a ticket for it. For a private document
+// it holds the peers that may be asked although the local roster does not name them; it never admits an incoming
+// request. The zero value is empty, and a Set is safe for concurrent use.
 type Set struct {
 	mu    sync.Mutex
 	peers map[peer.ID]bool

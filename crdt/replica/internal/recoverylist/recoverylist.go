@@ -1,4 +1,5 @@
-// Package recoverylist is the protocol that lists the documents of a recovery key.
+// Package recoverylist is the protocol that lists the documents of a recovery key. A user whose only device is lost
+// may have lost the documents' IDs with it, and asks a member or keeper for them: see [Request] and [Serve].
 //
 // Invariant: an ID goes only to a peer that has signed for this pair of peers with the document's recovery key.
 package recoverylist
@@ -85,7 +86,7 @@ func Serve(ctx context.Context, h host.Host, calls *lifetime.Lifetime, docs func
 			err = x.serve(ctx, s)
 		}
 		if err != nil {
-			_ = s.Reset() // the peer may have before
+			_ = s.Reset() // it fails only if the peer has reset the stream already
 		}
 	})
 	<-ctx.Done()

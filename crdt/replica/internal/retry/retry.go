@@ -10,8 +10,8 @@ import (
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
 )
 
-// The pause before a busy peer is asked again doubles from the first to the second. Most requests
-// take milliseconds, so a slot is usually free soon.
+// The pause before a busy peer is asked again doubles from pauseMin to PauseMax. Most requests take milliseconds, so a
+// slot is usually free soon.
 const (
 	pauseMin = 20 * time.Millisecond
 	PauseMax = 2 * time.Second
@@ -37,5 +37,5 @@ func Do(ctx context.Context, limit time.Duration, transient func(error) bool, f 
 	return err
 }
 
-// Jitter is between half of d and one and a half.
+// Jitter returns a random duration between 0.5 and 1.5 times d.
 func Jitter(d time.Duration) time.Duration { return d/2 + rand.N(d) }

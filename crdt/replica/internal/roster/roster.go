@@ -94,7 +94,7 @@ func Everyone(core *crdt.Doc) List {
 	return append(core.Devices(), all...)
 }
 
-// Target resolves the key of a device or person, who may have been removed already, to the subject of a revocation.
+// Target resolves the key of a device or person, which may have been removed already, to the subject of a revocation.
 func Target(core *crdt.Doc, who commit.Author, oneDevice bool) (crdt.Removal, error) {
 	all := Everyone(core)
 	m, isDevice := all.Find(who)
@@ -199,7 +199,7 @@ func Peer(device commit.Author) peer.ID {
 	return p
 }
 
-// Device is the key in a peer's ID.
+// Device returns the Ed25519 key in a peer's ID.
 func Device(p peer.ID) (a commit.Author, err error) {
 	key, err := p.ExtractPublicKey()
 	if err != nil {

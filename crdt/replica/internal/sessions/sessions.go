@@ -1,4 +1,6 @@
-// Package sessions drives the state machines of package presence with timers, one for each document.
+// Package sessions shares presence, such as cursors, among the members of private documents. The rules are a pure
+// state machine in package presence. A [Hub] drives one such machine for each document with a timer, and hands its
+// frames to the members' feeds.
 //
 // Invariant: presence never loads a document.
 package sessions
@@ -52,7 +54,7 @@ type room struct {
 
 	mu      sync.Mutex // guards the following; the document's locks are not taken under it
 	state   *presence.Room
-	circle  *mesh.Circle // whose readers state has
+	circle  *mesh.Circle // the members whose readers were last passed to state
 	timer   *time.Timer
 	stepped chan struct{} // closed by the next step
 }
@@ -123,14 +125,14 @@ func (s *Hub) listActive() []*room {
 	return slices.Collect(maps.Keys(s.active))
 }
 
-// Refresh has all rooms with presence take a step, since the partners have changed.
+// Refresh schedules a step of every room with presence. Call it when the connected members have changed.
 func (s *Hub) Refresh() {
 	for _, m := range s.listActive() {
 		m.touch(func(*presence.Room) {})
 	}
 }
 
-// Greet has a member sent all presence again.
+// Greet schedules sending all presence to a member again.
 func (s *Hub) Greet(a commit.Author) {
 	for _, m := range s.listActive() {
 		m.touch(func(r *presence.Room) { r.Greet(a) })
@@ -167,7 +169,7 @@ func (m *room) touch(f func(*presence.Room)) {
 	m.schedule(m.state.Due())
 }
 
-// followCircle tells the state of a change of members. mu is held.
+// followCircle passes a change of members on to the state. mu is held.
 func (m *room) followCircle() {
 	if c := m.doc.Circle(); c != m.circle && c != nil {
 		m.circle = c

@@ -1,4 +1,6 @@
-// Package stream carries one request about documents and its answer.
+// Package stream carries one request about documents and its answer. It wraps a libp2p stream with an idle timeout and
+// an overall deadline, so that a slow or dead peer cannot hold a slot for ever. [Request] is the client's side, and
+// [New] the server's.
 //
 // Invariant: no read or write outlasts the timeouts or the context.
 package stream
@@ -22,7 +24,8 @@ import (
 const (
 	// IdleTimeout is how long a stream may carry nothing.
 	IdleTimeout = 20 * time.Second
-	// Timeout is how long a pull may take. What has come is kept, and the next one goes on.
+	// Timeout is how long a pull may take. The commits received until then are kept, and the next pull continues from
+	// them.
 	Timeout = 5 * time.Minute
 )
 
@@ -47,7 +50,7 @@ func New(ctx context.Context, s network.Stream) *Stream {
 // Abort resets the stream. Reset fails only if it has ended already.
 func (st *Stream) Abort() { _ = st.Reset() }
 
-// Release ends the stream and discards whatever is unread.
+// Release ends the stream and discards any unread data.
 func (st *Stream) Release() {
 	st.Stop()
 	st.Abort()
@@ -80,7 +83,7 @@ func (st *Stream) Write(b []byte) (int, error) {
 	return st.Stream.Write(b)
 }
 
-// Rest reads the remainder of a request or an answer. Beyond most bytes it stops, so that decoding fails.
+// Rest reads the remainder of a request or an answer. It stops one byte after the limit most, so that decoding fails.
 func (st *Stream) Rest(most int) ([]byte, error) {
 	return io.ReadAll(io.LimitReader(st, int64(most)+1))
 }
@@ -92,7 +95,7 @@ func (st *Stream) Reply(s wire.Status) {
 	}
 }
 
-// Unread has the next reads return b first.
+// Unread makes the next reads return b first.
 func (st *Stream) Unread(b []byte) { st.reader = io.MultiReader(bytes.NewReader(b), st.reader) }
 
 // Request sends a request. It returns the first byte of the answer, and the stream with the rest, which the caller must

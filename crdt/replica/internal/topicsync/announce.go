@@ -19,12 +19,11 @@ import (
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
-// announceInterval is how long after an announcement the next one of a document waits, so
-// that it can tell more at once.
+// announceInterval is the shortest time between two announcements of a document, so that a burst of edits shares one.
 const announceInterval = 50 * time.Millisecond
 
-// announceLoop says what is new, once for all that is new at a time. What is new when ctx ends is
-// said too, and whoever hears of it has a while to ask.
+// announceLoop publishes one announcement for all changes since the previous one. When ctx ends it announces the last
+// changes too, and leaves peers time to pull them.
 func (d *Doc) announceLoop(ctx context.Context, topic Topic) {
 	var last time.Time
 	for {
@@ -35,7 +34,7 @@ func (d *Doc) announceLoop(ctx context.Context, topic Topic) {
 		d.announce(ctx, topic)
 		notify.Send(d.probes)
 		if ctx.Err() != nil {
-			notify.Send(d.news) // it may have been interrupted, so farewell repeats it
+			notify.Send(d.news) // the announcement may have been interrupted, so flushAnnouncement repeats it
 		}
 		last = time.Now()
 		if !backoff.SleepUnless(ctx.Done(), announceInterval) {
@@ -45,7 +44,7 @@ func (d *Doc) announceLoop(ctx context.Context, topic Topic) {
 	}
 }
 
-// announce says what is new.
+// announce publishes the current heads. While the replica is offline, it leaves the announcement pending.
 func (d *Doc) announce(ctx context.Context, topic Topic) {
 	data, err := d.announcement(ctx)
 	if !d.online() {
@@ -61,8 +60,8 @@ func (d *Doc) announce(ctx context.Context, topic Topic) {
 	d.o.Counts.Announced.Add(1)
 }
 
-// flushAnnouncement says what is new though ctx has ended, and stays until it is sent, as far as time can
-// tell: a topic does not say. last is when the last announcement was made.
+// flushAnnouncement publishes a pending announcement although ctx has ended. A topic does not report when a message has
+// left, so it then waits until limits.LingerTime after the last announcement, which was made at last.
 func (d *Doc) flushAnnouncement(ctx context.Context, topic Topic, last time.Time) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), limits.FlushTimeout)
 	defer cancel()
@@ -75,7 +74,7 @@ func (d *Doc) flushAnnouncement(ctx context.Context, topic Topic, last time.Time
 	backoff.Sleep(ctx, time.Until(last.Add(limits.LingerTime)))
 }
 
-// announcement returns the heads that are on disk, or some if they are too many, sealed.
+// announcement returns the encrypted announcement of the heads on disk, or of some of them if they are too many.
 func (d *Doc) announcement(ctx context.Context) ([]byte, error) {
 	var a wire.Announcement
 	err := d.local.Read(ctx, func(core *crdt.Doc, tip store.Tip) { a = d.buildAnnouncement(core, tip.Heads) })
@@ -88,7 +87,7 @@ func (d *Doc) announcement(ctx context.Context) ([]byte, error) {
 func (d *Doc) buildAnnouncement(core *crdt.Doc, heads []crdt.Head) wire.Announcement {
 	a := wire.Announcement{Commits: uint64(core.Recent()), Blocks: d.fresh}
 	d.fresh = nil
-	for _, b := range a.Blocks { // those first that come along
+	for _, b := range a.Blocks { // list the heads of inline commits first
 		id, _ := commit.IDOf(b.Cid())
 		if i := slices.IndexFunc(heads, func(h crdt.Head) bool { return h.ID == id }); i > 0 {
 			heads = slices.Concat([]crdt.Head{heads[i]}, heads[:i], heads[i+1:])
@@ -101,10 +100,9 @@ func (d *Doc) buildAnnouncement(core *crdt.Doc, heads []crdt.Head) wire.Announce
 	return a
 }
 
-// validate decides what becomes of an announcement before anyone else sees it. What nobody can
-// have got from an honest peer is rejected. A head by somebody who may not write as far as is
-// known here is ignored: the role may be in what is missing. A valid plain announcement is
-// applied, but not forwarded.
+// validate is the topic's validator, which runs before a message is delivered or forwarded. It rejects a message that
+// no honest peer would forward. It ignores one whose author is not known here as a writer, since the grant may be among
+// the missing commits. A valid plain announcement is applied, but not forwarded.
 func (d *Doc) validate(ctx context.Context, m Message) Verdict {
 	if m.From == d.o.Host.ID() {
 		return Accept
@@ -171,7 +169,7 @@ func (d *Doc) reject(m Message, report func(peer.ID), err error) Verdict {
 	return Reject
 }
 
-// receiveLoop takes announcements.
+// receiveLoop handles the announcements of other peers.
 func (d *Doc) receiveLoop(ctx context.Context, topic Topic) {
 	for {
 		m, err := topic.Next(ctx)
@@ -184,7 +182,7 @@ func (d *Doc) receiveLoop(ctx context.Context, topic Topic) {
 	}
 }
 
-// handleAnnouncement handles an announcement that judge has found valid.
+// handleAnnouncement applies an announcement that validate has found valid, and logs a failure.
 func (d *Doc) handleAnnouncement(ctx context.Context, m Message) {
 	d.o.Counts.Heard.Add(1)
 	err := d.local.GuardPeer(ctx, m.From, func(ctx context.Context) error { return d.applyAnnouncement(ctx, m) })
@@ -193,11 +191,12 @@ func (d *Doc) handleAnnouncement(ctx context.Context, m Message) {
 	}
 }
 
-// applyAnnouncement applies what came along with an announcement, and calls for what did not.
+// applyAnnouncement applies the inline commits of an announcement, and queues pulls for the heads that are still
+// missing.
 func (d *Doc) applyAnnouncement(ctx context.Context, m Message) error {
 	a, err := wire.OpenAnnouncement(m.Data, d.id, m.From)
 	if err != nil {
-		return err // the judge had let it pass
+		return err // validate had accepted it
 	}
 	if err := d.applyInline(ctx, m, a); err != nil {
 		return err
@@ -226,7 +225,7 @@ func (d *Doc) applyAnnouncement(ctx context.Context, m Message) error {
 	return nil
 }
 
-// applyInline applies the blocks of an announcement, if there are any that are not here.
+// applyInline applies those inline commits of an announcement that are new here.
 func (d *Doc) applyInline(ctx context.Context, m Message, a wire.Announcement) error {
 	blocks, err := read(ctx, d, func(core *crdt.Doc) []block.Block {
 		return slices.DeleteFunc(slices.Clone(a.Blocks), func(b block.Block) bool {
@@ -241,19 +240,19 @@ func (d *Doc) applyInline(ctx context.Context, m Message, a wire.Announcement) e
 	for i, h := range a.Heads {
 		heads[i] = crdt.Head{ID: h.ID, Signature: &h.Signature}
 	}
-	// Whoever passed it on may not have known what is wrong with a commit that is signed.
+	// An invalid commit is blamed on the publisher: the forwarding peer could check only its signature.
 	report, err := d.local.Receive(ctx, m.From, blocks, heads)
 	switch {
 	case len(report.Applied) == 0:
 	case wire.Sealed(m.Data):
-		notify.Send(d.nudges) // legacy peers cannot read what the topic has forwarded
+		notify.Send(d.nudges) // legacy peers cannot read the encrypted announcement
 	default:
 		d.AnnounceSoon() // the topic has not forwarded it
 	}
 	return err
 }
 
-// Publish announces the heads with these commits inline, if they fit. mu is held.
+// Publish announces the heads with these commits inline, if they fit. The local document's lock is held.
 func (d *Doc) Publish(own []block.Block, _ []crdt.Head) {
 	size := 0
 	d.fresh = append(d.fresh, own...)
@@ -261,7 +260,7 @@ func (d *Doc) Publish(own []block.Block, _ []crdt.Head) {
 		size += b.Size()
 	}
 	if size > wire.InlineMax || len(d.fresh) > wire.HeadsMax {
-		d.fresh = nil // whoever hears of the heads pulls them
+		d.fresh = nil // peers pull the commits instead
 	}
 	d.AnnounceSoon()
 }

@@ -18,8 +18,7 @@ import (
 // A legacy peer runs a build that publishes announcements in plain text, ignores sealed ones and
 // answers no hello. This file keeps such peers in sync without repeating their plain text.
 const (
-	// plainMax is how many plain announcements of a document wait to be applied. Later pulls bring
-	// what a dropped one held.
+	// plainMax is how many plain announcements of a document wait to be applied. Later pulls make up for a dropped one.
 	plainMax = 64
 	// nudgesMax is how many legacy peers are notified of a change. They announce it to the others.
 	nudgesMax = limits.PullsMax
@@ -33,8 +32,8 @@ func (d *Doc) isLegacy(p peer.ID) bool {
 	return err != nil || id == ""
 }
 
-// awaitsProof reports whether a pull from a peer would fetch the whole document again, for want of
-// the proof that a legacy peer sends only with a request of its own.
+// awaitsProof reports whether a pull from a peer would fetch the whole document again. That happens while a legacy peer
+// has not proven that it knows the ID, which it does only with a request of its own.
 func (d *Doc) awaitsProof(ctx context.Context, p peer.ID) bool {
 	if d.local.Begun() {
 		return d.isLegacy(p) && !d.mayNameCommits(ctx, p)
@@ -42,8 +41,8 @@ func (d *Doc) awaitsProof(ctx context.Context, p peer.ID) bool {
 	return false
 }
 
-// queuePlain hands a valid plain announcement to hearingPlain. The topic must not deliver it, since
-// it would also forward it to peers that lack the document's ID.
+// queuePlain hands a valid plain announcement to receivePlainLoop. The topic must not deliver it, since it would also
+// forward it to peers that lack the document's ID.
 func (d *Doc) queuePlain(m Message) {
 	select {
 	case d.plain <- m:
@@ -51,15 +50,15 @@ func (d *Doc) queuePlain(m Message) {
 	}
 }
 
-// receivePlainLoop takes the announcements of legacy peers.
+// receivePlainLoop handles the announcements of legacy peers.
 func (d *Doc) receivePlainLoop(ctx context.Context) {
 	for m := range notify.Each(ctx, d.plain) {
 		d.handleAnnouncement(ctx, m)
 	}
 }
 
-// nudgeLoop notifies legacy peers of changes, at most once in limits.LingerTime. When ctx ends it still
-// notifies them of the last change and leaves them limits.LingerTime to pull, within limits.FlushTimeout.
+// nudgeLoop notifies legacy peers of changes, at most once per limits.LingerTime. When ctx ends it still notifies them
+// of the last change and leaves them that long to pull, all within limits.FlushTimeout.
 func (d *Doc) nudgeLoop(ctx context.Context, topic Topic) {
 	grace, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()

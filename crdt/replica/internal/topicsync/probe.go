@@ -16,14 +16,14 @@ import (
 )
 
 const (
-	// A member that has missed an edit is redialled every regainPause for regainTime. After that the topic's own
+	// A member that has missed an edit is redialled every redialPause for redialTime. After that only the topic's own
 	// dials remain, which are rarer because they go on while a node is idle.
 	redialPause = 3 * time.Second
 	redialTime  = 10 * time.Minute
 )
 
-// noteArrival has a member probed after edits, and repeats an announcement that a member has missed: it may not have
-// noticed the break, and then would not pull.
+// noteArrival adds a member to those that are probed after edits. It also repeats an announcement that a member has
+// missed: that member may not have noticed the lost connection, and then would not pull.
 func (d *Doc) noteArrival(p peer.ID) {
 	select {
 	case d.arrivals <- p:
@@ -34,8 +34,8 @@ func (d *Doc) noteArrival(p peer.ID) {
 	}
 }
 
-// probeLoop checks after each announcement that the latest members are still there, and redials those that are not. A
-// dead connection would swallow edits until the transport times out.
+// probeLoop checks after each announcement that the latest members are still connected, and redials those that are not.
+// A dead connection would lose edits until the transport times out.
 func (d *Doc) probeLoop(ctx context.Context, topic Topic) {
 	if d.o.Introducer == nil {
 		return // the program decides which members are connected

@@ -38,8 +38,8 @@ func (d *Doc) mayNameCommits(ctx context.Context, p peer.ID) bool {
 	return err == nil && member
 }
 
-// Authenticate is mayLearn, but it asks a peer for its proof if that is missing and the peer's
-// build can answer.
+// Authenticate is mayNameCommits, but it asks the peer for a missing proof, unless that is a legacy peer and cannot
+// answer.
 func (d *Doc) Authenticate(ctx context.Context, p peer.ID) (bool, error) {
 	if known := d.mayNameCommits(ctx, p); known || d.isLegacy(p) {
 		return known, nil

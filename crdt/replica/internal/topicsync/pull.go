@@ -14,27 +14,27 @@ import (
 )
 
 const (
-	// queuedPullsMax is how many peers wait to be pulled from, for each document; others are
-	// forgotten, until the next comparison.
+	// queuedPullsMax is how many pulls of a document wait. Further ones are dropped, and anti-entropy makes up for
+	// them.
 	queuedPullsMax = 16
-	// triesMax is how often.
+	// triesMax is how often a pull is repeated, after limits.AgainDelay each, while announced heads stay missing.
 	triesMax = 3
-	// refusalsMax is how often a busy peer is asked again in the background. The pauses add up to
-	// about intervalDefault, after which the next comparison takes over.
+	// refusalsMax is how often a busy peer is asked again in the background. The pauses add up to about the default
+	// interval of anti-entropy, which then takes over.
 	refusalsMax = 20
 )
 
-// pullTask is a peer that may have what is missing.
+// pullTask is a queued pull from a peer that may have missing commits.
 type pullTask struct {
 	from      peer.ID
-	heads     []commit.ID // which it should have; none if it may have any
+	heads     []commit.ID // the commits expected from the peer; empty to pull in any case
 	tries     int
-	refusals  int  // by a peer that was busy
-	deferred  bool // once, for the proof of a legacy peer
-	forwarded bool // others in the topic hear of it themselves
+	refusals  int  // how often the peer was busy
+	deferred  bool // the pull has waited once for a legacy peer's proof
+	forwarded bool // the topic has forwarded the announcement, so it needs no repetition
 }
 
-// arrivalLoop pulls from each peer that comes, and has the held ticket presented when its issuer does.
+// arrivalLoop pulls from each peer that joins the topic, and redeems the held ticket when its issuer joins.
 func (d *Doc) arrivalLoop(ctx context.Context, topic Topic) {
 	for {
 		p, err := topic.Arrival(ctx)
@@ -52,7 +52,7 @@ func (d *Doc) arrivalLoop(ctx context.Context, topic Topic) {
 // PullSoon schedules a pull from a peer.
 func (d *Doc) PullSoon(from peer.ID) { d.queuePull(pullTask{from: from}) }
 
-// queuePull has a peer pulled from.
+// queuePull queues a pull, or drops it if the queue is full.
 func (d *Doc) queuePull(c pullTask) {
 	select {
 	case d.pulls <- c:
@@ -60,7 +60,7 @@ func (d *Doc) queuePull(c pullTask) {
 	}
 }
 
-// pullLoop pulls from those who were called, and now and then from anybody.
+// pullLoop runs the queued pulls one at a time. About once per interval it also pulls from a random peer of the topic.
 func (d *Doc) pullLoop(ctx context.Context, topic Topic) {
 	interval := d.o.Interval
 	timer := time.NewTimer(retry.Jitter(interval))
@@ -83,7 +83,8 @@ func (d *Doc) pullLoop(ctx context.Context, topic Topic) {
 	}
 }
 
-// runPull pulls from a peer what is still missing.
+// runPull pulls from a peer unless the expected heads have arrived meanwhile. It queues the task again if the peer is
+// busy, or the heads stay missing.
 func (d *Doc) runPull(ctx context.Context, c pullTask) {
 	has, err := d.local.Has(ctx, c.heads...)
 	satisfied := len(c.heads) > 0 && has

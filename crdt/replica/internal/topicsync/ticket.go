@@ -11,8 +11,8 @@ import (
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
-// The pause between attempts to redeem a held ticket doubles from the first to the second. An
-// issuer who comes into the topic is asked at once.
+// The pause between attempts to redeem a held ticket doubles from redeemPauseMin to redeemPauseMax. An issuer that
+// joins the topic is asked at once.
 const (
 	redeemPauseMin = 2 * time.Second
 	redeemPauseMax = 10 * time.Minute

@@ -55,7 +55,7 @@ func (d *Doc) Remember(ctx context.Context, p peer.AddrInfo) error {
 	return d.o.Introducer.Introduce(ctx, Name(d.id), p)
 }
 
-// noTopic is the topic of those who have none.
+// noTopic stands in for the topic if there is no pubsub, or joining has failed. It has no peers and no messages.
 type noTopic struct{}
 
 func (noTopic) Publish(context.Context, []byte) error { return nil }

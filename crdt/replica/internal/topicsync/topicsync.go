@@ -98,15 +98,16 @@ type Doc struct {
 
 	news     chan struct{} // a token when there is something to announce
 	nudges   chan struct{} // the same for legacy peers
-	plain    chan Message  // their announcements
-	pulls    chan pullTask // whom to pull from
+	plain    chan Message  // plain announcements of legacy peers
+	pulls    chan pullTask // the queue of pulls
 	redeems  chan struct{} // a token when the held ticket is to be presented
-	issuer   atomic.Value  // the peer.ID that made the held ticket
-	probes   chan struct{} // a token when something was announced
-	arrivals chan peer.ID  // of members, for probing
+	issuer   atomic.Value  // the peer.ID of the held ticket's issuer
+	probes   chan struct{} // a token after each announcement
+	arrivals chan peer.ID  // peers that have joined the topic, for probeLoop
 	missed   atomic.Bool   // a member has missed an announcement
 
-	// fresh holds own commits, to be announced; nil when they are too many. The local document's lock guards it.
+	// fresh holds this node's commits for the next announcement; nil if they are too many. The local document's lock
+	// guards it.
 	fresh []block.Block
 }
 
@@ -124,7 +125,7 @@ func New(o Options, local Local, peers *proven.Set) *Doc {
 	}
 }
 
-// Run keeps one document the same as everybody else's, until ctx ends or it is forgotten.
+// Run syncs the document whenever the replica is online, until ctx ends or the document is forgotten.
 func (d *Doc) Run(ctx context.Context) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -140,7 +141,7 @@ func (d *Doc) Run(ctx context.Context) {
 	d.o.Switch.WhileOnline(ctx, d.runOnline)
 }
 
-// runOnline keeps the document in its topic until ctx ends.
+// runOnline joins the topic, and runs the document's loops until ctx ends.
 func (d *Doc) runOnline(ctx context.Context) {
 	var topic Topic = noTopic{}
 	if d.o.Join != nil {
