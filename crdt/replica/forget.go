@@ -7,6 +7,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/dropped"
 	"github.com/p2pnode/p2pnode/crdt/wire"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
@@ -114,7 +115,10 @@ func (r *Replica) purge(id commit.ID) error {
 	if err := r.dropped.Delete(context.Background(), id); err != nil { // before Purge, which removes the marker that makes a restart try again
 		return err
 	}
-	eraser, _ := r.o.Store.(store.Eraser)
+	var eraser store.Eraser
+	if e, ok := r.o.Store.(store.Eraser); ok {
+		eraser = dropped.Eraser{Eraser: e, Doc: id}
+	}
 	if err := r.store.Purge(context.Background(), id, eraser, r.alive); err != nil {
 		return err
 	}

@@ -93,7 +93,8 @@ func (d *Doc) archive(ctx context.Context) (*archive.Archive, error) {
 	})
 }
 
-// restoreRecords copies a document's records other than its history: rescues and, if o asks for them, tickets.
+// restoreRecords copies a document's records other than its history: dropped commits, rescues and, if o asks for them,
+// tickets.
 func (d *Doc) restoreRecords(ctx context.Context, from *Doc, o RestoreOptions) error {
 	if err := d.takeTurn(ctx); err != nil { // the turn keeps out Forget, and a ticket that is being redeemed
 		return err
@@ -103,6 +104,9 @@ func (d *Doc) restoreRecords(ctx context.Context, from *Doc, o RestoreOptions) e
 		if err := d.replica.store.SetCloned(ctx, d.id); err != nil {
 			return err
 		}
+	}
+	if err := d.replica.dropped.Restore(ctx, d.id, from.replica.dropped); err != nil {
+		return err
 	}
 	if err := d.restoreRescues(ctx, from); err != nil || !o.Tickets {
 		return err

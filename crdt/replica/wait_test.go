@@ -2,10 +2,12 @@ package replica_test
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	ds "github.com/ipfs/go-datastore"
 	"github.com/ipfs/go-datastore/query"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
@@ -19,10 +21,27 @@ func (l *lab) waitBriefly(d *replica.Doc, heads ...commit.ID) error {
 	return d.Wait(ctx, heads...)
 }
 
+// erasing is a datastore that records the prefixes that it is asked to erase from its files.
+type erasing struct {
+	ds.Batching
+	prefixes []string
+}
+
+func (s *erasing) Erase(ctx context.Context, prefixes []string) error {
+	s.prefixes = append(s.prefixes, prefixes...)
+	for _, p := range prefixes {
+		if err := s.Delete(ctx, ds.RawKey(p)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 func TestWaitReturnsForCompactedCommits(t *testing.T) {
 	for _, private := range []bool{false, true} {
 		inLab(t, func(l *lab) {
-			ann := l.person(1, replica.Options{})
+			store := &erasing{Batching: memory()}
+			ann := l.person(1, replica.Options{Store: store})
 			a := ann.create("")
 			if private {
 				a = ann.found()
@@ -43,7 +62,13 @@ func TestWaitReturnsForCompactedCommits(t *testing.T) {
 			l.expect("after a restart", l.waitBriefly(a, append(old, heads(l.t, a)...)...), nil)
 			l.expect("with an unknown commit", l.waitBriefly(a, old[0], commit.ID{1}), context.DeadlineExceeded)
 
+			heir := l.person(2, replica.Options{})
+			l.expect("after a restore", l.waitBriefly(done(heir.Restore(l.ctx, a, replica.RestoreOptions{})), old...), nil)
+
 			done(0, ann.Forget(l.ctx, a.ID().String()))
+			if key := "/crdt/dropped/" + a.ID().String(); !slices.Contains(store.prefixes, key) {
+				l.t.Errorf("Forget has not erased the bytes of %s", key)
+			}
 			for _, e := range done(done(ann.store.Query(l.ctx, query.Query{KeysOnly: true})).Rest()) {
 				if strings.Contains(e.Key, a.ID().String()) {
 					l.t.Errorf("Forget has left %s", e.Key)

@@ -18,6 +18,7 @@ import (
 	ds "github.com/ipfs/go-datastore"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/store"
 )
 
 const (
@@ -54,7 +55,11 @@ func (r Records) Add(ctx context.Context, doc commit.ID, ids []commit.ID) error 
 		record = append(record, id[:prefixSize]...)
 	}
 	excess := max(0, len(record)-CommitsMax*prefixSize)
-	if err := r.Store.Put(ctx, key(doc), record[excess:]); err != nil {
+	return r.write(ctx, doc, record[excess:])
+}
+
+func (r Records) write(ctx context.Context, doc commit.ID, record []byte) error {
+	if err := r.Store.Put(ctx, key(doc), record); err != nil {
 		return fmt.Errorf("record compacted commits of %s: %w", doc, err)
 	}
 	return nil
@@ -78,10 +83,34 @@ func lists(record []byte, id commit.ID) bool {
 	return false
 }
 
+// Restore copies a document's record from another replica, unless there is one here.
+func (r Records) Restore(ctx context.Context, doc commit.ID, from Records) error {
+	own, err := r.read(ctx, doc)
+	if err != nil || len(own) > 0 {
+		return err
+	}
+	record, err := from.read(ctx, doc)
+	if err != nil || len(record) == 0 {
+		return err
+	}
+	return r.write(ctx, doc, record)
+}
+
 // Delete removes a document's record, if it has one.
 func (r Records) Delete(ctx context.Context, doc commit.ID) error {
 	if err := r.Store.Delete(ctx, key(doc)); err != nil {
 		return fmt.Errorf("remove compacted commits of %s: %w", doc, err)
 	}
 	return nil
+}
+
+// Eraser erases the bytes of a document's record along with the other keys, since each call of Erase is expensive.
+type Eraser struct {
+	store.Eraser
+	Doc commit.ID
+}
+
+// Erase implements [store.Eraser].
+func (e Eraser) Erase(ctx context.Context, prefixes []string) error {
+	return e.Eraser.Erase(ctx, append(slices.Clip(prefixes), key(e.Doc).String()))
 }
