@@ -96,6 +96,9 @@ func TestEachCallFails(t *testing.T) {
 			var calls atomic.Int64
 			o := at(root)
 			o.inject = func(op, path string) error {
+				if op == "list" { // a database that cannot be listed cannot be read either
+					return nil
+				}
 				if call := calls.Add(1); call == n || (lasting && call > n) {
 					return &fs.PathError{Op: op, Path: path, Err: syscall.EIO}
 				}
@@ -144,4 +147,21 @@ func TestFailedCommitThatTurnsUp(t *testing.T) {
 			t.Errorf("the write after a failed %s: %v, want %v", failing, err, want)
 		}
 	}
+}
+
+// The last step of Pebble's Open lists the folder, while the compaction that it has started is running.
+func TestListingFailsDuringACompaction(t *testing.T) {
+	start, acknowledged := aged(t)
+	var flushed atomic.Bool
+	o := at(restore(t, start))
+	o.inject = func(op, path string) error {
+		if op == "create" {
+			flushed.Store(true)
+		}
+		if op == "list" && flushed.Load() {
+			return &fs.PathError{Op: op, Path: path, Err: syscall.EIO}
+		}
+		return nil
+	}
+	check(t, acknowledged.check(open(t, o)))
 }

@@ -15,7 +15,9 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -30,12 +32,14 @@ type FS struct {
 	memory *vfs.MemFS // the files created since the stop, by base name
 	inject Injector
 
+	listing atomic.Pointer[[]string] // the result of the last List
+
 	stopOnce sync.Once
 	stopped  chan struct{}
 	cause    error // set before stopped is closed
 }
 
-// An Injector lets a test fail a call. It is asked before each operation that would change the disk.
+// An Injector lets a test fail a call. It is asked about each listing, and before each operation that would change the disk.
 type Injector func(op, path string) error
 
 // New returns a file system that writes to the disk. inject may be nil.
@@ -123,6 +127,24 @@ func (f *FS) Stat(name string) (vfs.FileInfo, error) {
 func (f *FS) inMemory(name string) bool {
 	_, err := f.memory.Stat(filepath.Base(name))
 	return err == nil && filepath.Ext(name) == tableExt // Pebble reads back nothing else
+}
+
+// List implements vfs.FS. Pebble lists its folder again at the end of Open, when a compaction may be running, and would
+// close its caches under that one. So only the first listing can fail. The stop makes an outdated one harmless.
+func (f *FS) List(dir string) ([]string, error) {
+	names, err := f.FS.List(dir)
+	if err == nil && f.inject != nil {
+		err = f.inject("list", dir)
+	}
+	if err == nil {
+		f.listing.Store(new(slices.Clone(names)))
+		return names, nil
+	}
+	f.Stop(err)
+	if earlier := f.listing.Load(); earlier != nil {
+		return slices.Clone(*earlier), nil
+	}
+	return nil, err
 }
 
 // OpenDir implements vfs.FS.
