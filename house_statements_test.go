@@ -31,7 +31,6 @@ var denseFolders = []string{
 	"crdt/rope",
 	"crdt/sequence",
 	"crdt/wire",
-	"dht",
 	"directio",
 	"examples",
 	"exchange",

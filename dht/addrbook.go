@@ -32,9 +32,9 @@ func (d *DHT) noteServer(p peer.ID) {
 	}
 }
 
-// recallServer puts a saved peer of the table into the address book if it is missing there. It may be dead,
+// restoreServer puts a saved peer of the table into the address book if it is missing there. It may be dead,
 // and only the book's servers are probed. Its subnet is unknown until it connects.
-func (d *DHT) recallServer(p knownPeer) {
+func (d *DHT) restoreServer(p knownPeer) {
 	if _, known := d.book.Get(p.ID); !known && !d.network.ipfs() {
 		d.book.Put(addrbook.Server{ID: p.ID, Addrs: encodeAddrs(p.Addrs), Since: p.Seen, Seen: p.Seen})
 	}
@@ -128,8 +128,8 @@ func (h bookDialer) Connect(ctx context.Context, p peer.AddrInfo) error {
 // and a larger one for as long as samples prove the book wrong: the cost follows the number of dead servers.
 
 const (
-	// namingsPerProbe is how often disconnected servers are named before one is dialled: five full answers.
-	namingsPerProbe = 5 * replicas
+	// referralsPerProbe is how often disconnected servers are named before one is dialled: five full answers.
+	referralsPerProbe = 5 * replicas
 	// probeGrowth is the factor between samples. They end when at most one entry in so many is wrong.
 	probeGrowth = 4
 	// probesMax is the largest sample. It leaves room in libp2p's limit of 160 concurrent dials.
@@ -163,7 +163,8 @@ func (d *DHT) probeWhileWrong(ctx context.Context, state addrbook.State) {
 				}
 			})
 		}
-		if tasks.Wait(); probeGrowth*int(wrong.Load()) <= len(sample) {
+		tasks.Wait()
+		if probeGrowth*int(wrong.Load()) <= len(sample) {
 			return
 		}
 		if state == addrbook.Disconnected && size > 1 { // one failure may be chance

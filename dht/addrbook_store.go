@@ -72,8 +72,8 @@ func (d *DHT) saveBook(ctx context.Context) error {
 	return d.o.Store.Sync(ctx, d.bookKey(0).Parent())
 }
 
-// keepBook expires and saves the address book, for the last time when ctx ends.
-func (d *DHT) keepBook(ctx context.Context, _ *core) {
+// maintainBook expires and saves the address book, for the last time when ctx ends.
+func (d *DHT) maintainBook(ctx context.Context, _ *core) {
 	added, saved := d.book.Added(), time.Now()
 	for ctx.Err() == nil {
 		backoff.Sleep(ctx, d.o.SnapshotInterval)

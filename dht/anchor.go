@@ -35,7 +35,7 @@ func (d *DHT) anchors(count int) (anchors []peer.AddrInfo) {
 		}
 	}
 	for _, s := range shuffled(d.book.Oldest(replicas)) {
-		if len(anchors) <= count && !lists(d.bootstrap, s.ID) {
+		if len(anchors) <= count && !containsPeer(d.bootstrap, s.ID) {
 			anchors = append(anchors, infoOf(s))
 		}
 	}
@@ -56,7 +56,7 @@ func (d *DHT) retryAnchors(ctx context.Context, c *core) {
 // that is full of Sybils, and lookups outlive the bootstrap peers.
 func (d *DHT) meetHidden(ctx context.Context, c *core, key peer.ID) {
 	anchors, target := 1, keyspace.Of([]byte(key))
-	if d.suspicion.aroused() {
+	if d.suspicion.active() {
 		anchors = anchorsMax
 	}
 	nearer := func(a, b peer.AddrInfo) int {
@@ -64,7 +64,7 @@ func (d *DHT) meetHidden(ctx context.Context, c *core, key peer.ID) {
 	}
 	var named, neighbours, hidden []peer.AddrInfo
 	for _, answer := range d.askAll(ctx, c, d.anchors(anchors), key) {
-		if p := slices.MinFunc(answer, nearer); !lists(neighbours, p.ID) {
+		if p := slices.MinFunc(answer, nearer); !containsPeer(neighbours, p.ID) {
 			neighbours = append(neighbours, p)
 		}
 		named = append(named, answer...)
@@ -72,7 +72,7 @@ func (d *DHT) meetHidden(ctx context.Context, c *core, key peer.ID) {
 	for _, answer := range d.askAll(ctx, c, neighbours, key) {
 		last := slices.MaxFunc(answer, nearer)
 		for _, p := range named {
-			if !lists(answer, p.ID) && !lists(hidden, p.ID) && !d.knowsAlive(p.ID) && nearer(p, last) < 0 {
+			if !containsPeer(answer, p.ID) && !containsPeer(hidden, p.ID) && !d.knowsAlive(p.ID) && nearer(p, last) < 0 {
 				hidden = append(hidden, p)
 			}
 		}
@@ -101,7 +101,7 @@ func (d *DHT) knowsAlive(p peer.ID) bool {
 	return known && s.State != addrbook.Unreachable
 }
 
-func lists(peers []peer.AddrInfo, id peer.ID) bool {
+func containsPeer(peers []peer.AddrInfo, id peer.ID) bool {
 	return slices.ContainsFunc(peers, func(p peer.AddrInfo) bool { return p.ID == id })
 }
 

@@ -27,15 +27,15 @@ const (
 	retryMin       = time.Second // between two attempts
 	retryMax       = 10 * time.Minute
 	growthInterval = 30 * time.Second // between two looks at the table's size
-	// thinRetryMax is the longest wait before records are sent again that few took.
-	thinRetryMax    = 2 * time.Minute
-	peersPollPeriod = 50 * time.Millisecond
+	// replicationRetryMax is the longest wait before records are sent again that few took.
+	replicationRetryMax = 2 * time.Minute
+	peersPollPeriod     = 50 * time.Millisecond
 	// outagePause is the least wait before the end of an outage ends a backoff.
 	outagePause = 10 * time.Second
 )
 
-// fresh is a bounded queue in front of the journal's backlog.
-type fresh struct {
+// freshQueue is a bounded queue in front of the journal's backlog.
+type freshQueue struct {
 	wake    chan struct{} // there are hashes
 	backlog chan struct{} // there is backlog
 
@@ -43,11 +43,11 @@ type fresh struct {
 	hashes []multihash.Multihash
 }
 
-func newFresh() fresh {
-	return fresh{wake: make(chan struct{}, 1), backlog: make(chan struct{}, 1)}
+func newFreshQueue() freshQueue {
+	return freshQueue{wake: make(chan struct{}, 1), backlog: make(chan struct{}, 1)}
 }
 
-func (f *fresh) add(hashes []multihash.Multihash) {
+func (f *freshQueue) add(hashes []multihash.Multihash) {
 	f.mu.Lock()
 	fits := len(hashes) < bulkMin && len(f.hashes)+len(hashes) <= freshMax
 	if fits {
@@ -62,7 +62,7 @@ func (f *fresh) add(hashes []multihash.Multihash) {
 }
 
 // take returns the oldest hash, nil if there is none.
-func (f *fresh) take() multihash.Multihash {
+func (f *freshQueue) take() multihash.Multihash {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if len(f.hashes) == 0 {
@@ -77,7 +77,7 @@ func (f *fresh) take() multihash.Multihash {
 }
 
 // clear leaves it all to the backlog.
-func (f *fresh) clear() {
+func (f *freshQueue) clear() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.hashes = nil
@@ -96,7 +96,7 @@ func (d *DHT) provideFresh(ctx context.Context, c *core) {
 					return
 				}
 				h := d.fresh.take()
-				if h != nil && d.provideRow(ctx, c, []item{{h, keyspace.Of(h)}}) == 0 {
+				if h != nil && d.provideSorted(ctx, c, []item{{h, keyspace.Of(h)}}) == 0 {
 					notify.Send(d.fresh.backlog)
 				}
 			}
@@ -111,17 +111,17 @@ func (d *DHT) provideBacklog(ctx context.Context, c *core) {
 	notify.Send(d.fresh.backlog)
 	growth := time.NewTicker(growthInterval)
 	defer growth.Stop()
-	thinAt := 0
-	var again thinRetry
+	checkedSize := 0
+	var retry replicationRetry
 	for attempt := 0; ; {
 		select {
 		case <-ctx.Done():
 			return
 		case <-growth.C:
-			if again.due(&d.thin) {
-				thinAt = 0
+			if retry.due(&d.underReplicated) {
+				checkedSize = 0
 			}
-			thinAt = d.provideThin(ctx, c, thinAt)
+			checkedSize = d.requeueUnderReplicated(ctx, c, checkedSize)
 			continue
 		case <-d.fresh.backlog:
 		}
@@ -156,40 +156,42 @@ func (d *DHT) backlogPage(ctx context.Context) []multihash.Multihash {
 			}
 			continue
 		}
-		if hashes = append(hashes, e.hash); len(hashes) == backlogPageMax {
+		hashes = append(hashes, e.hash)
+		if len(hashes) == backlogPageMax {
 			break
 		}
 	}
 	return hashes
 }
 
-// provideThin puts back to work the records that fewer peers took than would
+// requeueUnderReplicated puts back to work the records that fewer peers took than would
 // take them now: they were sent while the network was still small, or while most of it
 // was cut off. It looks when the table has doubled, until it holds all the replicas of a
 // key, and when a record was sent to few. It returns the size to grow from, which is
 // before unless it has looked or the table has lost half of its peers.
-func (d *DHT) provideThin(ctx context.Context, c *core, before int) int {
+func (d *DHT) requeueUnderReplicated(ctx context.Context, c *core, before int) int {
 	size := min(c.RoutingTable().Size(), replicas)
 	if 2*size <= before {
 		return size
 	}
-	if size <= before || size < replicas && size < 2*before {
+	grown := size > before && (size >= replicas || size >= 2*before)
+	if !grown {
 		return before
 	}
-	var thin []multihash.Multihash
+	var hashes []multihash.Multihash
 	for e, err := range d.journal.provided(ctx, journalDone) {
 		if err == nil && 2*e.reach <= size {
-			thin = append(thin, e.hash)
+			hashes = append(hashes, e.hash)
 		}
-		if len(thin) == backlogPageMax {
+		if len(hashes) == backlogPageMax {
 			size = before // there are more: look again next time
 			break
 		}
 	}
-	if len(thin) == 0 {
+	if len(hashes) == 0 {
 		return size
 	}
-	if err := d.journal.add(ctx, thin); err != nil && ctx.Err() == nil {
+	if err := d.journal.add(ctx, hashes); err != nil && ctx.Err() == nil {
 		d.log.Warn("reprovide after network growth", "error", err)
 		return before
 	}
@@ -197,25 +199,25 @@ func (d *DHT) provideThin(ctx context.Context, c *core, before int) int {
 	return size
 }
 
-// thinRetry says when records are looked for that few took although the table has more:
+// replicationRetry says when records are looked for that few took although the table has more:
 // that part of the network was cut off then, and may not be now.
-type thinRetry struct {
+type replicationRetry struct {
 	wait time.Duration
 	next time.Time
 }
 
 // due tells whether they are to be looked for now. thin tells that one was sent.
-func (r *thinRetry) due(thin *atomic.Bool) bool {
-	if !thin.Load() {
+func (r *replicationRetry) due(underReplicated *atomic.Bool) bool {
+	if !underReplicated.Load() {
 		r.wait = 0
 		return false
 	}
 	if time.Now().Before(r.next) {
 		return false
 	}
-	r.wait = max(growthInterval, backoff.Delay(r.wait, thinRetryMax, 1))
+	r.wait = max(growthInterval, backoff.Delay(r.wait, replicationRetryMax, 1))
 	r.next = time.Now().Add(r.wait)
-	thin.Store(false)
+	underReplicated.Store(false)
 	return true
 }
 
@@ -270,13 +272,13 @@ func (d *DHT) waitPeers(ctx context.Context, c *core) error {
 }
 
 // poll returns once something is so that nobody tells, or with the context's error.
-func poll(ctx context.Context, period time.Duration, so func() bool) error {
-	if so() {
+func poll(ctx context.Context, period time.Duration, done func() bool) error {
+	if done() {
 		return ctx.Err()
 	}
 	tick := time.NewTicker(period)
 	defer tick.Stop()
-	for !so() {
+	for !done() {
 		if !notify.Wait(ctx, tick.C) {
 			return ctx.Err()
 		}

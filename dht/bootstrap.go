@@ -21,8 +21,8 @@ const (
 	dialTimeout  = 10 * time.Second
 	// joinedPeers is how many answering peers of the snapshot are enough.
 	joinedPeers = 8
-	// recalledPeersMax is how many of the snapshot a node that is alone tries each time.
-	recalledPeersMax = 16
+	// redialPeersMax is how many of the snapshot a node that is alone tries each time.
+	redialPeersMax = 16
 	// tableLow is below how many peers in the table the bootstrappers that are not
 	// connected are dialled.
 	tableLow = 10
@@ -76,7 +76,8 @@ func (d *DHT) rejoin() {
 // has been alone for longer dials again because somebody asks.
 func (d *DHT) awaitJoin(ctx context.Context, c *core) {
 	end := d.joinEnd.Load()
-	if end == 0 || !d.alone() && c.RoutingTable().Size() > 0 {
+	joined := func() bool { return !d.alone() && c.RoutingTable().Size() > 0 }
+	if end == 0 || joined() {
 		return
 	}
 	d.rejoin()
@@ -93,7 +94,7 @@ func (d *DHT) awaitJoin(ctx context.Context, c *core) {
 			dialled = now
 			d.rejoin()
 		}
-		return !d.alone() && c.RoutingTable().Size() > 0
+		return joined()
 	})
 }
 
@@ -105,7 +106,7 @@ func (d *DHT) keepJoined(ctx context.Context, c *core) {
 		d.readmit(ctx, c)
 		if alone := d.alone(); !alone && c.RoutingTable().Size() >= tableLow {
 			attempt = 1
-		} else if n := d.dial(ctx, d.entrances(alone && known), joinedPeers); n > 0 {
+		} else if n := d.dial(ctx, d.joinCandidates(alone && known), joinedPeers); n > 0 {
 			attempt = 1
 			d.refreshSoon()
 		}
@@ -138,15 +139,15 @@ func (d *DHT) readmit(ctx context.Context, c *core) {
 	d.askAll(ctx, c, servers, d.host.ID())
 }
 
-// entrances are the bootstrap peers in random order, so that not everyone leans on the
+// joinCandidates are the bootstrap peers in random order, so that not everyone leans on the
 // first, and for one who is alone those whom the table had last.
-func (d *DHT) entrances(alone bool) []peer.AddrInfo {
+func (d *DHT) joinCandidates(alone bool) []peer.AddrInfo {
 	peers := shuffled(d.bootstrap)
 	if !alone {
 		return peers
 	}
 	known := d.contacts.list()
-	for _, p := range known[:min(len(known), recalledPeersMax)] {
+	for _, p := range known[:min(len(known), redialPeersMax)] {
 		peers = append(peers, p.AddrInfo)
 	}
 	return peers

@@ -52,7 +52,8 @@ func (d *DHT) visitWhenDue(ctx context.Context, c *core, moved <-chan struct{}) 
 	for began := time.Now(); ctx.Err() == nil; {
 		backoff.Sleep(ctx, time.Until(began.Add(visitGap)))
 		await(ctx, time.Until(began.Add(jitter(visitInterval))), moved)
-		if began = time.Now(); !d.serves() {
+		began = time.Now()
+		if !d.serves() {
 			d.visitNeighbours(Unhurried(ctx), c)
 			if d.crossChecks() { // those few may all be Sybils
 				d.askAll(Unhurried(ctx), c, d.anchors(anchorsMax), d.host.ID())

@@ -45,8 +45,8 @@ func (c *contacts) list() []knownPeer {
 	return slices.Clone(c.peers)
 }
 
-// see notes who is in the table now.
-func (c *contacts) see(table []knownPeer) {
+// update notes who is in the table now.
+func (c *contacts) update(table []knownPeer) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.peers = merge(table, c.peers, time.Now())
@@ -61,8 +61,8 @@ func (c *contacts) forget(p peer.ID) {
 	c.forgot = c.forgot || len(c.peers) < before
 }
 
-// hasForgotten tells whether somebody was forgotten since it was last called.
-func (c *contacts) hasForgotten() bool {
+// takeForgot tells whether somebody was forgotten since it was last called.
+func (c *contacts) takeForgot() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	defer func() { c.forgot = false }()

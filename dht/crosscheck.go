@@ -44,7 +44,7 @@ func (s *suspicion) note() {
 	s.omissions[0] = time.Now()
 }
 
-func (s *suspicion) aroused() bool {
+func (s *suspicion) active() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return time.Since(s.omissions[omissionsMin-1]) < suspicionTime
@@ -81,23 +81,24 @@ func (d *DHT) omitsNeighbour(from peer.ID, key keyspace.Key, named []*pb.Message
 func (d *DHT) concentrated() bool { return d.book.Len() > replicas && d.book.Concentrated() }
 
 // attacked reports whether there are signs of Sybils all over the key space.
-func (d *DHT) attacked() bool { return d.suspicion.aroused() || d.concentrated() }
+func (d *DHT) attacked() bool { return d.suspicion.active() || d.concentrated() }
 
 // crossChecks reports whether lookups take a second path at present.
 func (d *DHT) crossChecks() bool {
-	return d.attacked() || d.fullAnswers.Load() && time.Since(d.created) < newNodeTime
+	isNew := time.Since(d.created) < newNodeTime
+	return d.attacked() || (isNew && d.fullAnswers.Load())
 }
 
 // crossCheck sends a request to the servers nearest to its key and, while servers are concentrated, to
 // the nearest of each subnet. It passes each answer to hear, if not nil, and returns those servers, the
 // nearest first. It does nothing unless the node cross-checks.
-func (d *DHT) crossCheck(ctx context.Context, c *core, request *pb.Message, hear func(*pb.Message)) (found []peer.ID) {
+func (d *DHT) crossCheck(ctx context.Context, c *core, request *pb.Message, onAnswer func(*pb.Message)) (found []peer.ID) {
 	if !d.crossChecks() || ctx.Err() != nil {
 		return nil
 	}
 	ctx, cancel := d.pacer.within(ctx, crossCheckTime)
 	defer cancel()
-	w := walk{dht: d, core: c, request: request, hear: hear, width: replicas, anchors: d.anchors(anchorsMax), bySubnet: d.concentrated()}
+	w := walk{dht: d, core: c, request: request, onAnswer: onAnswer, width: replicas, anchors: d.anchors(anchorsMax), bySubnet: d.concentrated()}
 	w.run(ctx)
 	for _, p := range w.front(stepAnswered) {
 		found = append(found, p.ID)

@@ -15,14 +15,14 @@ import (
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
-// spreadBitsMax bounds the cross-checks of one round of reproviding, whatever size the network seems to have.
-const spreadBitsMax = 12
+// subtreeBitsMax bounds the cross-checks of one round of reproviding, whatever size the network seems to have.
+const subtreeBitsMax = 12
 
 // crossCheckProviders are those that a cross-check finds. It begins when the ordinary lookup has ended, or
 // has gone on for long.
 func (d *DHT) crossCheckProviders(ctx context.Context, c *core, hash multihash.Multihash, ended <-chan struct{}) <-chan peer.AddrInfo {
 	providers := make(chan peer.AddrInfo)
-	hear := func(answer *pb.Message) {
+	onAnswer := func(answer *pb.Message) {
 		for _, p := range pb.PBPeersToPeerInfos(answer.ProviderPeers) {
 			select {
 			case providers <- *p:
@@ -32,10 +32,10 @@ func (d *DHT) crossCheckProviders(ctx context.Context, c *core, hash multihash.M
 	}
 	go func() {
 		defer close(providers)
-		slow, cancel := d.pacer.within(ctx, patience)
+		slow, cancel := d.pacer.within(ctx, slowLookupTime)
 		defer cancel()
 		notify.Wait(slow, ended)
-		d.crossCheck(ctx, c, pb.NewMessage(pb.Message_GET_PROVIDERS, hash, 0), hear)
+		d.crossCheck(ctx, c, pb.NewMessage(pb.Message_GET_PROVIDERS, hash, 0), onAnswer)
 	}()
 	return providers
 }
@@ -51,9 +51,10 @@ func (d *DHT) reprovideCrossChecked(ctx context.Context, c *core) {
 			continue
 		}
 		due := func(e entry) bool { // old, or published in this run before the attack was noticed
-			return now.Sub(e.at) > d.o.ReprovideInterval/2 || last.IsZero() && e.at.Unix() >= d.created.Unix()
+			beforeAttack := last.IsZero() && e.at.Unix() >= d.created.Unix()
+			return beforeAttack || now.Sub(e.at) > d.o.ReprovideInterval/2
 		}
-		if err := d.spreadAll(d.newPacedSweep(c, true).pace(ctx), c, due); err != nil {
+		if err := d.sendAllCrossChecked(d.newPacedSweep(c, true).pace(ctx), c, due); err != nil {
 			d.log.Debug("reprovide past possible Sybils", "error", err)
 			failures++
 			continue
@@ -62,10 +63,10 @@ func (d *DHT) reprovideCrossChecked(ctx context.Context, c *core) {
 	}
 }
 
-// spreadAll sends the records that are due, with one cross-check for each subtree of about ten peers. A
+// sendAllCrossChecked sends the records that are due, with one cross-check for each subtree of about ten peers. A
 // subtree that fails does not hold up the others.
-func (d *DHT) spreadAll(ctx context.Context, c *core, due func(entry) bool) (failed error) {
-	bits := min(region{size: d.networkSize(c)}.bits()+1, spreadBitsMax)
+func (d *DHT) sendAllCrossChecked(ctx context.Context, c *core, due func(entry) bool) (failed error) {
+	bits := min(region{size: d.networkSize(c)}.bits()+1, subtreeBitsMax)
 	for subtree := 0; subtree < 1<<bits && ctx.Err() == nil; subtree++ {
 		var hashes []multihash.Multihash
 		err := journalKeys{d.journal}.below(ctx, bitstr.Key(fmt.Sprintf("%0*b", bits, subtree)), func(e entry) bool {
@@ -75,7 +76,7 @@ func (d *DHT) spreadAll(ctx context.Context, c *core, due func(entry) bool) (fai
 			return true
 		})
 		if err == nil && len(hashes) > 0 {
-			err = d.spread(ctx, c, hashes)
+			err = d.sendCrossChecked(ctx, c, hashes)
 		}
 		if err != nil {
 			failed = err
@@ -84,8 +85,8 @@ func (d *DHT) spreadAll(ctx context.Context, c *core, due func(entry) bool) (fai
 	return failed
 }
 
-// spread sends the records of neighbouring keys to the peers that a cross-check finds for the first.
-func (d *DHT) spread(ctx context.Context, c *core, hashes []multihash.Multihash) error {
+// sendCrossChecked sends the records of neighbouring keys to the peers that a cross-check finds for the first.
+func (d *DHT) sendCrossChecked(ctx context.Context, c *core, hashes []multihash.Multihash) error {
 	m, err := pb.NewProtocolMessenger(c.MessageSender())
 	if err != nil {
 		return err
@@ -95,7 +96,7 @@ func (d *DHT) spread(ctx context.Context, c *core, hashes []multihash.Multihash)
 		return ErrNoPeers
 	}
 	if d.pacer.paces(ctx) {
-		d.pacer.keep(peers)
+		d.pacer.rememberAddrs(peers)
 	}
 	ctx, cancel := context.WithTimeout(ctx, pacedTimeMax) // a slow reader must not make other records expire
 	defer cancel()

@@ -34,7 +34,8 @@ func (d *DHT) findPeer(ctx context.Context, c *core, id peer.ID) (peer.AddrInfo,
 	found, err := c.FindPeer(ctx, id)
 	endIfReached()
 	ended()
-	if second.Wait(); reached() {
+	second.Wait()
+	if reached() {
 		return d.host.Peerstore().PeerInfo(id), nil
 	}
 	return found, err

@@ -109,19 +109,19 @@ type DHT struct {
 	records   ds.Batching // kad-dht's own: what other peers stored here
 	sweepData ds.Batching // the reprovider's own: its schedule
 
-	gate        gate
-	fresh       fresh
-	thin        atomic.Bool           // a record was taken by fewer peers than the table would have
-	refreshing  chan struct{}         // holds a token while a refresh is wanted
-	rejoining   chan struct{}         // holds a token while dials are wanted because nobody is left
-	probing     chan struct{}         // holds a token while probes of the address book are wanted
-	namings     atomic.Uint64         // of disconnected servers, in answers
-	refreshed   atomic.Int64          // Unix seconds
-	joinEnd     atomic.Int64          // Unix nanoseconds; until then a first peer is expected; 0 if nobody is known
-	joinErr     atomic.Pointer[error] // of the last dial to join, nil if that went well
-	fullAnswers atomic.Bool           // the network has more servers than an answer names, so some can be hidden
-	running     atomic.Bool
-	counts      counts
+	gate            gate
+	fresh           freshQueue
+	underReplicated atomic.Bool           // a record was taken by fewer peers than the table would have
+	refreshing      chan struct{}         // holds a token while a refresh is wanted
+	rejoining       chan struct{}         // holds a token while dials are wanted because nobody is left
+	probing         chan struct{}         // holds a token while probes of the address book are wanted
+	referrals       atomic.Uint64         // of disconnected servers, in answers
+	refreshed       atomic.Int64          // Unix seconds
+	joinEnd         atomic.Int64          // Unix nanoseconds; until then a first peer is expected; 0 if nobody is known
+	joinErr         atomic.Pointer[error] // of the last dial to join, nil if that went well
+	fullAnswers     atomic.Bool           // the network has more servers than an answer names, so some can be hidden
+	running         atomic.Bool
+	counts          counts
 
 	mu      sync.Mutex // guards sweeper
 	sweeper scheduler  // nil unless the reprovider runs
@@ -183,7 +183,7 @@ func newDHT(h host.Host, n networkName, o Options) *DHT {
 		records:    namespace.Wrap(o.Store, ds.NewKey("/records").ChildString(string(n))),
 		sweepData:  uncancelled{namespace.Wrap(o.Store, ds.NewKey("/sweep").ChildString(string(n)))},
 		gate:       newGate(),
-		fresh:      newFresh(),
+		fresh:      newFreshQueue(),
 		refreshing: make(chan struct{}, 1),
 		probing:    make(chan struct{}, 1),
 		rejoining:  make(chan struct{}, 1),
@@ -209,7 +209,7 @@ func (d *DHT) Run(ctx context.Context) error {
 		}
 		tasks.Go(func() error { return d.serve(ctx, c) })
 	}
-	if err := d.mirror(ctx); err != nil && ctx.Err() == nil {
+	if err := d.copyJournalToLAN(ctx); err != nil && ctx.Err() == nil {
 		d.log.Warn("provide on the LAN", "error", err)
 	}
 	return tasks.Wait()
@@ -249,7 +249,7 @@ func (d *DHT) serve(ctx context.Context, c *core) error {
 	var tasks sync.WaitGroup
 	for _, task := range []func(context.Context, *core){
 		d.join, d.refresh, d.stayFindable, d.watchPeers, d.watchClock, d.saveTable, d.provideFresh, d.provideBacklog, sweep,
-		d.keepBook, d.probeServers, d.reprovideCrossChecked,
+		d.maintainBook, d.probeServers, d.reprovideCrossChecked,
 	} {
 		tasks.Go(func() { task(ctx, c) })
 	}
@@ -264,20 +264,20 @@ func (d *DHT) serve(ctx context.Context, c *core) error {
 // start starts kad-dht with the table of the last run. Nobody enters the table who has not
 // answered a question, and none is asked before those of the last run are in it.
 func (d *DHT) start(known []knownPeer) (*core, error) {
-	recalled := make(chan struct{})
-	defer close(recalled)
+	restored := make(chan struct{})
+	defer close(restored)
 	sender := func(_ host.Host, protocols []protocol.ID) pb.MessageSenderWithDisconnect {
-		return d.newMessageSender(protocols, recalled)
+		return d.newMessageSender(protocols, restored)
 	}
 	others := newProviderStore(d.records, d.host.ID())
 	opts := append(d.network.rules(d.host), kad.QueryFilter(d.mayAsk), kad.RoutingTableFilter(d.mayEnter),
 		kad.WithCustomMessageSender(sender), kad.Datastore(d.records), kad.DisableAutoRefresh(),
-		kad.ProviderDatastore(others), kad.ProviderManagerOpts(others.sweepEvery()),
+		kad.ProviderDatastore(others), kad.ProviderManagerOpts(others.expiryInterval()),
 		kad.RoutingTablePersistence(0), // saveTable and recall do that
-		kad.OnRequestHook(understood))
-	c, err := kad.New(serving{d.pacer, d}, opts...)
+		kad.OnRequestHook(noteRequest))
+	c, err := kad.New(serverHost{d.pacer, d}, opts...)
 	if err == nil {
-		d.recall(c, known)
+		d.restoreTable(c, known)
 	}
 	return c, err
 }

@@ -141,9 +141,9 @@ func (h *pacer) restEnd() time.Time {
 
 func (h *pacer) connected(p peer.ID) bool { return h.Network().Connectedness(p) == network.Connected }
 
-// keep notes the addresses of peers that will be sent records. The reprovider makes several lookups
+// rememberAddrs notes the addresses of peers that will be sent records. The reprovider makes several lookups
 // before it sends, and paced ones take longer than libp2p remembers addresses.
-func (h *pacer) keep(peers []peer.ID) {
+func (h *pacer) rememberAddrs(peers []peer.ID) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	maps.DeleteFunc(h.results, func(_ peer.ID, p knownPeer) bool { return time.Since(p.Seen) > resultTime })

@@ -125,7 +125,7 @@ func (d *DHT) Survey(ctx context.Context, key keyspace.Key, size int, crowd []pe
 // ProvideThin does at once what the backlog does now and then.
 func (d *DHT) ProvideThin(ctx context.Context) {
 	c, _ := d.gate.peek()
-	d.provideThin(ctx, c, 0)
+	d.requeueUnderReplicated(ctx, c, 0)
 }
 
 // Knows tells whether a peer is in the routing table.
@@ -137,17 +137,17 @@ func (d *DHT) Knows(p peer.ID) bool {
 // NewShelf is where a peer keeps what others provide, and how often it looks for what has expired.
 func NewShelf(store datastore.Batching, self peer.ID) (datastore.Batching, records.Option) {
 	s := newProviderStore(store, self)
-	return s, s.sweepEvery()
+	return s, s.expiryInterval()
 }
 
 // ShelfMax is how many records of others are taken in a day.
-const ShelfMax = shelfMax
+const ShelfMax = recordsPerDayMax
 
 // SetCensus replaces what the last lookups have shown of the size of the network.
 func (d *DHT) SetCensus(sizes ...int) { d.census.set(sizes) }
 
 // Remember adds a peer to those that were once in the table.
-func (d *DHT) Remember(p peer.AddrInfo) { d.contacts.see([]knownPeer{{p, time.Now()}}) }
+func (d *DHT) Remember(p peer.AddrInfo) { d.contacts.update([]knownPeer{{p, time.Now()}}) }
 
 // SizeByHearsay is the size of the network as peers far from a key tell it.
 func (d *DHT) SizeByHearsay(ctx context.Context, key keyspace.Key) int {

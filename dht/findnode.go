@@ -26,7 +26,8 @@ func (d *DHT) askNearest(ctx context.Context, c *core, p peer.AddrInfo, key peer
 // ask sends a peer a request. One that answers enters the table if there is room, and one that does
 // not leaves it.
 func (d *DHT) ask(ctx context.Context, c *core, p peer.AddrInfo, request *pb.Message) (answer *pb.Message, err error) {
-	if answer = answered(ctx, p.ID, request); answer != nil {
+	answer = answered(ctx, p.ID, request)
+	if answer != nil {
 		return answer, nil
 	}
 	if !connected(c, p.ID) {
@@ -67,7 +68,7 @@ func (d *DHT) fill(ctx context.Context, c *core, bucket uint, peers []peer.AddrI
 	peers = slices.DeleteFunc(slices.Clone(peers), func(p peer.AddrInfo) bool {
 		return d.bucketOf(p.ID) != int(bucket) || c.RoutingTable().Find(p.ID) != ""
 	})
-	for free := room(c, bucket); free > 0 && len(peers) > 0 && ctx.Err() == nil; {
+	for free := freeSlots(c, bucket); free > 0 && len(peers) > 0 && ctx.Err() == nil; {
 		some := peers[:min(len(peers), free)]
 		peers = peers[len(some):]
 		free -= d.meet(ctx, c, some)
@@ -87,7 +88,8 @@ func (d *DHT) meet(ctx context.Context, c *core, peers []peer.AddrInfo) (met int
 			case !known && !d.network.ipfs(): // a message puts each into the other's address book
 				_, err = d.ask(ctx, c, p, findNode(p.ID))
 			case !connected(c, p.ID):
-				if err = d.pacer.Connect(ctx, p); err != nil && ctx.Err() == nil {
+				err = d.pacer.Connect(ctx, p)
+				if err != nil && ctx.Err() == nil {
 					table.RemovePeer(p.ID)
 				}
 			case table.UsefulNewPeer(p.ID): // there was no room when it connected

@@ -14,39 +14,39 @@ import (
 	"github.com/p2pnode/p2pnode/dht/keyspace"
 )
 
-// serving is the host of kad-dht's server, which has no hooks for malformed questions or for answers.
-type serving struct {
+// serverHost is the host of kad-dht's server, which has no hooks for malformed questions or for answers.
+type serverHost struct {
 	host.Host
 	dht *DHT
 }
 
-func (h serving) SetStreamHandler(id protocol.ID, handle network.StreamHandler) {
+func (h serverHost) SetStreamHandler(id protocol.ID, handle network.StreamHandler) {
 	h.Host.SetStreamHandler(id, func(s network.Stream) {
-		q := &questions{Stream: s, dht: h.dht}
+		q := &requestStream{Stream: s, dht: h.dht}
 		handle(q)
-		if q.unread {
+		if q.unparsed {
 			h.dht.o.Fault(s.Conn().RemotePeer())
 		}
 		h.dht.noteServer(s.Conn().RemotePeer()) // its questions may have overtaken identify
 	})
 }
 
-// questions is a stream on which a peer asks. It knows whether the last frame has come whole: a
+// requestStream is a stream on which a peer asks. It knows whether the last frame has come whole: a
 // question that a bad line has cut off is no fault.
-type questions struct {
+type requestStream struct {
 	network.Stream
 	dht *DHT
 
-	length []byte // of the frame that comes, as far as it is known
-	left   uint64 // bytes that it lacks
-	unread bool   // it is whole, and not understood so far
+	length   []byte // of the frame that comes, as far as it is known
+	left     uint64 // bytes that it lacks
+	unparsed bool   // it is whole, and not understood so far
 
 	lookup *keyspace.Key // of the last question, if the address book may add to its answer
 	answer []byte        // as far as kad-dht has written it
 }
 
 // Read implements io.Reader.
-func (q *questions) Read(b []byte) (int, error) {
+func (q *requestStream) Read(b []byte) (int, error) {
 	n, err := q.Stream.Read(b)
 	for rest := b[:n]; len(rest) > 0; {
 		if q.left > 0 {
@@ -61,16 +61,16 @@ func (q *questions) Read(b []byte) (int, error) {
 			q.left, q.length = size, q.length[:0]
 		}
 		if q.left > network.MessageSizeMax { // kad-dht would panic at a length that overflows its int
-			q.unread = true
+			q.unparsed = true
 			return 0, msgio.ErrMsgTooLarge
 		}
-		q.unread = q.left == 0
+		q.unparsed = q.left == 0
 	}
 	return n, err
 }
 
 // Write implements io.Writer. It gathers the answer to a lookup, and chooses its closer peers anew.
-func (q *questions) Write(b []byte) (int, error) {
+func (q *requestStream) Write(b []byte) (int, error) {
 	if q.lookup == nil {
 		return q.Stream.Write(b)
 	}
@@ -85,19 +85,20 @@ func (q *questions) Write(b []byte) (int, error) {
 		return 0, err
 	}
 	fromTable := m.CloserPeers
-	if m.CloserPeers = q.dht.closerPeers(*q.lookup, fromTable, q.Conn().RemotePeer()); proto.Size(m) > network.MessageSizeMax {
+	m.CloserPeers = q.dht.closerPeers(*q.lookup, fromTable, q.Conn().RemotePeer())
+	if proto.Size(m) > network.MessageSizeMax {
 		m.CloserPeers = fromTable // kad-dht has filled the rest with providers
 	}
 	return len(b), write(q.Stream, m)
 }
 
-// understood is called by kad-dht with each question that it can read.
-func understood(_ context.Context, s network.Stream, m *pb.Message) {
-	q, ok := s.(*questions)
+// noteRequest is called by kad-dht with each question that it can read.
+func noteRequest(_ context.Context, s network.Stream, m *pb.Message) {
+	q, ok := s.(*requestStream)
 	if !ok {
 		return
 	}
-	q.unread, q.lookup = false, nil
+	q.unparsed, q.lookup = false, nil
 	q.dht.noteServer(s.Conn().RemotePeer())
 	if isLookup(m) && q.dht.book.Len() > replicas { // fewer fit into any bucket
 		q.lookup = new(keyspace.Of(m.GetKey()))

@@ -33,7 +33,7 @@ func (d *DHT) closerPeers(key keyspace.Key, fromTable []*pb.Message_Peer, reques
 		if s, _ := d.book.Get(peer.ID(p.Id)); s.State != addrbook.Unreachable || at == key {
 			near = append(near, referral{p, keyspace.Distance(key, at)})
 		} else {
-			d.noteNaming(s.ID) // a partition may have ended
+			d.noteReferral(s.ID) // a partition may have ended
 		}
 	}
 	add := func(by addrbook.Metric) {
@@ -56,14 +56,14 @@ func (d *DHT) closerPeers(key keyspace.Key, fromTable []*pb.Message_Peer, reques
 	named := make([]*pb.Message_Peer, min(len(near), count))
 	for i := range named {
 		named[i] = near[i].Message_Peer
-		d.noteNaming(peer.ID(named[i].Id))
+		d.noteReferral(peer.ID(named[i].Id))
 	}
 	return named
 }
 
-// noteNaming has servers probed in proportion to the answers that rely on the state of disconnected ones.
-func (d *DHT) noteNaming(p peer.ID) {
-	if s, known := d.book.Get(p); known && s.State != addrbook.Connected && d.namings.Add(1)%namingsPerProbe == 0 {
+// noteReferral has servers probed in proportion to the answers that rely on the state of disconnected ones.
+func (d *DHT) noteReferral(p peer.ID) {
+	if s, known := d.book.Get(p); known && s.State != addrbook.Connected && d.referrals.Add(1)%referralsPerProbe == 0 {
 		notify.Send(d.probing)
 	}
 }

@@ -76,8 +76,8 @@ func newJournal(store ds.Batching) *journal {
 	return &journal{store: store, used: make(chan struct{})}
 }
 
-// grown notes a change of the sizes; mu is held.
-func (j *journal) grown() {
+// noteUse notes a change of the sizes; mu is held.
+func (j *journal) noteUse() {
 	if j.todo+j.done > 0 && !j.isUsed {
 		j.isUsed = true
 		close(j.used)
@@ -157,7 +157,7 @@ func (j *journal) load(ctx context.Context) error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.todo, j.done, j.loaded = n[0], n[1], true
-	j.grown()
+	j.noteUse()
 	return nil
 }
 
@@ -306,7 +306,7 @@ func (j *journal) apply(ctx context.Context, n int, step func(*change, int) erro
 		j.mu.Lock()
 		j.todo += b.todo
 		j.done += b.done
-		j.grown()
+		j.noteUse()
 		j.mu.Unlock()
 	}
 	return nil

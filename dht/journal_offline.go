@@ -51,7 +51,7 @@ func (p Promises) Reconcile(ctx context.Context, wanted []cid.Cid, here Here) er
 		return fmt.Errorf("load provider journal: %w", err)
 	}
 	has := func(h multihash.Multihash) (bool, error) { return here(ctx, cid.NewCidV1(cid.Raw, h)) }
-	err := errors.Join(p.journal.complete(ctx, hashesOf(wanted), has), p.journal.prune(ctx, has))
+	err := errors.Join(p.journal.addMissing(ctx, hashesOf(wanted), has), p.journal.prune(ctx, has))
 	if err != nil {
 		return fmt.Errorf("reconcile provider journal: %w", err)
 	}
@@ -67,8 +67,8 @@ func (p Promises) Prune(ctx context.Context, cids []cid.Cid, here Here) error {
 	return nil
 }
 
-// complete adds the hashes that are here and that the journal does not have at all.
-func (j *journal) complete(ctx context.Context, hashes []multihash.Multihash, here func(multihash.Multihash) (bool, error)) error {
+// addMissing adds the hashes that are here and that the journal does not have at all.
+func (j *journal) addMissing(ctx context.Context, hashes []multihash.Multihash, here func(multihash.Multihash) (bool, error)) error {
 	var unknown error
 	for page := range slices.Chunk(hashes, journalBatchMax) {
 		missing, err := j.missing(ctx, page)
@@ -140,7 +140,8 @@ func (j *journal) prune(ctx context.Context, here func(multihash.Multihash) (boo
 				unknown = cmp.Or(unknown, err)
 				continue
 			}
-			if gone = append(gone, e.hash); len(gone) == journalBatchMax {
+			gone = append(gone, e.hash)
+			if len(gone) == journalBatchMax {
 				if err := remove(); err != nil {
 					return err
 				}

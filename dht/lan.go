@@ -80,8 +80,8 @@ func (d *DHT) searched(ctx context.Context) []*DHT {
 	return []*DHT{d.primary()}
 }
 
-// mirror makes the LAN DHT's journal hold the same hashes as d's, which also changes while no DHT runs.
-func (d *DHT) mirror(ctx context.Context) error {
+// copyJournalToLAN makes the LAN DHT's journal hold the same hashes as d's, which also changes while no DHT runs.
+func (d *DHT) copyJournalToLAN(ctx context.Context) error {
 	if d.lan == nil {
 		return nil
 	}
@@ -110,13 +110,14 @@ func (j *journal) copyFrom(ctx context.Context, other *journal) error {
 			if err = cmp.Or(err, ctx.Err()); err != nil {
 				return err
 			}
-			if page = append(page, e.hash); len(page) == journalBatchMax {
-				if err := j.complete(ctx, page, listed); err != nil {
+			page = append(page, e.hash)
+			if len(page) == journalBatchMax {
+				if err := j.addMissing(ctx, page, listed); err != nil {
 					return err
 				}
 				page = page[:0]
 			}
 		}
 	}
-	return errors.Join(j.complete(ctx, page, listed), j.prune(ctx, listed))
+	return errors.Join(j.addMissing(ctx, page, listed), j.prune(ctx, listed))
 }

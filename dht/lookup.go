@@ -72,7 +72,8 @@ func (d *DHT) findProvidersInAll(ctx context.Context, c cid.Cid, found chan<- pe
 	for i, d := range searched {
 		searches.Go(func() { errs[i] = d.findProviders(ctx, c, found) })
 	}
-	if searches.Wait(); slices.Contains(errs, nil) {
+	searches.Wait()
+	if slices.Contains(errs, nil) {
 		return nil
 	}
 	return errs[0]
@@ -99,7 +100,7 @@ func (d *DHT) findProviders(ctx context.Context, c cid.Cid, found chan<- peer.Ad
 		}
 	}
 	// One who is heard of without addresses may be heard of again with them.
-	seen := providerSet{state: make(map[peer.ID]bool)}
+	seen := providerSet{yielded: make(map[peer.ID]bool)}
 	var searches sync.WaitGroup
 	slots := make(chan struct{}, addressLookupsRunning)
 	for p := range d.providers(ctx, k, c) {
@@ -115,7 +116,7 @@ func (d *DHT) findProviders(ctx context.Context, c cid.Cid, found chan<- peer.Ad
 			if seen.claim(p.ID) {
 				send(p)
 			}
-		case seen.note(p.ID):
+		case seen.shouldSearch(p.ID):
 			searches.Go(func() {
 				p := d.searchAddrs(ctx, k, p, slots)
 				if len(p.Addrs) > 0 && seen.claim(p.ID) {
@@ -155,7 +156,7 @@ func (d *DHT) providers(ctx context.Context, k *core, c cid.Cid) iter.Seq[peer.A
 		if !d.headStart(ctx, k, c.Hash(), yield) {
 			return
 		}
-		lookup, heard := listen(ctx, keyspace.Of(c.Hash()))
+		lookup, heard := watchLookup(ctx, keyspace.Of(c.Hash()))
 		ended := make(chan struct{})
 		near, region := k.FindProvidersAsync(lookup, c, 0), d.regionProviders(ctx, k, c.Hash(), heard, ended)
 		others := d.crossCheckProviders(ctx, k, c.Hash(), ended)
@@ -202,33 +203,33 @@ func (d *DHT) searchAddrs(ctx context.Context, k *core, p peer.AddrInfo, slots c
 
 // providerSet remembers which providers a lookup has heard of.
 type providerSet struct {
-	mu    sync.Mutex // guards the following
-	state map[peer.ID]bool
-	bare  int
+	mu           sync.Mutex // guards the following
+	yielded      map[peer.ID]bool
+	withoutAddrs int
 }
 
 // claim is true for the one who may yield p.
 func (s *providerSet) claim(p peer.ID) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.state[p] {
+	if s.yielded[p] {
 		return false
 	}
-	s.state[p] = true
+	s.yielded[p] = true
 	return true
 }
 
-// note is true if the addresses of p, heard of for the first time, should be
+// shouldSearch is true if the addresses of p, heard of for the first time, should be
 // searched for.
-func (s *providerSet) note(p peer.ID) bool {
+func (s *providerSet) shouldSearch(p peer.ID) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if _, known := s.state[p]; known {
+	if _, known := s.yielded[p]; known {
 		return false
 	}
-	s.state[p] = false
-	s.bare++
-	return s.bare <= addressLookupsMax
+	s.yielded[p] = false
+	s.withoutAddrs++
+	return s.withoutAddrs <= addressLookupsMax
 }
 
 // unclaimed lists those of whom nobody knew an address.
@@ -236,7 +237,7 @@ func (s *providerSet) unclaimed() []peer.ID {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var all []peer.ID
-	for p, claimed := range s.state {
+	for p, claimed := range s.yielded {
 		if !claimed {
 			all = append(all, p)
 		}
@@ -249,7 +250,8 @@ func (s *providerSet) unclaimed() []peer.ID {
 func (d *DHT) FindPeer(ctx context.Context, id peer.ID) (peer.AddrInfo, error) {
 	var found peer.AddrInfo
 	err := d.lookup(ctx, func(ctx context.Context, c *core) (err error) {
-		if found, err = d.findPeer(ctx, c, id); err != nil || len(found.Addrs) > 0 {
+		found, err = d.findPeer(ctx, c, id)
+		if err != nil || len(found.Addrs) > 0 {
 			return err
 		}
 		for _, conn := range d.host.Network().ConnsToPeer(id) {
@@ -295,7 +297,8 @@ func (d *DHT) PutValue(ctx context.Context, key string, value []byte) error {
 // lookup runs f in the public DHT, and in the LAN DHT if the first has no peers or finds nothing.
 func (d *DHT) lookup(ctx context.Context, f func(context.Context, *core) error) (err error) {
 	for _, d := range d.searched(ctx) {
-		if err = d.lookupHere(ctx, f); !errors.Is(err, ErrNoPeers) && !errors.Is(err, ErrNotFound) {
+		err = d.lookupHere(ctx, f)
+		if !errors.Is(err, ErrNoPeers) && !errors.Is(err, ErrNotFound) {
 			break
 		}
 	}

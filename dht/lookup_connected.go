@@ -74,9 +74,9 @@ func (d *DHT) likelyHolder(c *core, key keyspace.Key) (holder peer.ID, rtt time.
 		if keyspace.Distance(key, keyspace.Of([]byte(p))) > radius {
 			continue
 		}
-		its := cmp.Or(known.LatencyEWMA(p), headStartMax/2) // one that was never asked may be anywhere
-		if server, _ := known.FirstSupportedProtocol(p, d.network.protocol()); server != "" && its < rtt && connected(c, p) && d.mayAsk(c, known.PeerInfo(p)) {
-			holder, rtt = p, its
+		latency := cmp.Or(known.LatencyEWMA(p), headStartMax/2) // one that was never asked may be anywhere
+		if server, _ := known.FirstSupportedProtocol(p, d.network.protocol()); server != "" && latency < rtt && connected(c, p) && d.mayAsk(c, known.PeerInfo(p)) {
+			holder, rtt = p, latency
 		}
 	}
 	return holder, rtt

@@ -17,8 +17,8 @@ import (
 const (
 	mdnsRetryMin = 5 * time.Second
 	mdnsRetryMax = 5 * time.Minute
-	// movePoll is how often it is looked whether this machine has other addresses.
-	movePoll = 2 * time.Second
+	// addrPollPeriod is how often it is looked whether this machine has other addresses.
+	addrPollPeriod = 2 * time.Second
 )
 
 // RunMDNS announces h by multicast DNS and calls found for each other peer of the same network,
@@ -32,7 +32,7 @@ func RunMDNS(ctx context.Context, h host.Host, network string, found func(peer.A
 	if err != nil {
 		return err
 	}
-	at := whereabouts()
+	ips := currentIPs()
 	for attempt := 1; ; attempt++ {
 		end, err := announce(h, n.serviceNames(), notifee(found))
 		again := mdnsRetryMax
@@ -40,14 +40,14 @@ func RunMDNS(ctx context.Context, h host.Host, network string, found func(peer.A
 			slog.Debug("announce on the local network", "network", string(n), "error", err)
 			again = retryDelay(attempt, mdnsRetryMin, mdnsRetryMax)
 		}
-		now, moved := at.next(ctx, again, err == nil)
+		now, moved := ips.awaitChange(ctx, again, err == nil)
 		err = end()
 		if ctx.Err() != nil {
 			return err
 		}
 		if moved {
-			now.leave(h, at)
-			at, attempt = now, 0
+			now.closeStale(h, ips)
+			ips, attempt = now, 0
 		}
 	}
 }
@@ -56,7 +56,7 @@ func RunMDNS(ctx context.Context, h host.Host, network string, found func(peer.A
 func announce(h host.Host, names []string, found mdns.Notifee) (end func() error, err error) {
 	var services []mdns.Service
 	for _, name := range names {
-		s := mdns.NewMdnsService(here{h}, name, found)
+		s := mdns.NewMdnsService(currentAddrHost{h}, name, found)
 		services = append(services, s)
 		err = errors.Join(err, s.Start())
 	}
@@ -72,14 +72,14 @@ type notifee func(peer.AddrInfo)
 
 func (f notifee) HandlePeerFound(p peer.AddrInfo) { f(p) }
 
-// here is a host that knows its addresses of now. Others remember them for a minute.
-type here struct{ host.Host }
+// currentAddrHost is a host that knows its addresses of now. Others remember them for a minute.
+type currentAddrHost struct{ host.Host }
 
-func (h here) Network() network.Network { return hereNetwork{h.Host.Network()} }
+func (h currentAddrHost) Network() network.Network { return currentAddrNetwork{h.Host.Network()} }
 
-type hereNetwork struct{ network.Network }
+type currentAddrNetwork struct{ network.Network }
 
-func (n hereNetwork) InterfaceListenAddresses() ([]ma.Multiaddr, error) {
+func (n currentAddrNetwork) InterfaceListenAddresses() ([]ma.Multiaddr, error) {
 	listen := n.ListenAddresses()
 	if len(listen) == 0 {
 		return nil, nil

@@ -11,16 +11,16 @@ import (
 	manet "github.com/multiformats/go-multiaddr/net"
 )
 
-// site is where a machine is: its addresses but for loopback, as text.
-type site map[string]struct{}
+// localIPs is where a machine is: its addresses but for loopback, as text.
+type localIPs map[string]struct{}
 
-// whereabouts is the site of now; nil if it cannot be known.
-func whereabouts() site {
+// currentIPs is the site of now; nil if it cannot be known.
+func currentIPs() localIPs {
 	addrs, err := net.InterfaceAddrs()
 	if err != nil {
 		return nil
 	}
-	p := make(site)
+	p := make(localIPs)
 	for _, a := range addrs {
 		if ip, ok := a.(*net.IPNet); ok && !ip.IP.IsLoopback() {
 			p[ip.IP.String()] = struct{}{}
@@ -29,9 +29,9 @@ func whereabouts() site {
 	return p
 }
 
-// next waits until the machine is elsewhere, or ctx ends, or it is time to try again, if it does not go on for ever.
-func (s site) next(ctx context.Context, again time.Duration, forever bool) (now site, moved bool) {
-	look := time.NewTicker(movePoll)
+// awaitChange waits until the machine is elsewhere, or ctx ends, or it is time to try again, if it does not go on for ever.
+func (s localIPs) awaitChange(ctx context.Context, again time.Duration, forever bool) (now localIPs, moved bool) {
+	look := time.NewTicker(addrPollPeriod)
 	defer look.Stop()
 	retry := time.NewTimer(again)
 	defer retry.Stop()
@@ -45,16 +45,16 @@ func (s site) next(ctx context.Context, again time.Duration, forever bool) (now 
 		case <-retry.C:
 			return s, false
 		case <-look.C:
-			if now := whereabouts(); now != nil && !maps.Equal(now, s) {
+			if now := currentIPs(); now != nil && !maps.Equal(now, s) {
 				return now, true
 			}
 		}
 	}
 }
 
-// leave closes the connections that began at an address which the machine had before and has no more. Nothing
+// closeStale closes the connections that began at an address which the machine had before and has no more. Nothing
 // would tell for a long time that they are dead, and meanwhile no others would take their place.
-func (s site) leave(h host.Host, before site) {
+func (s localIPs) closeStale(h host.Host, before localIPs) {
 	lost4, lost6 := false, false
 	for text := range before {
 		if _, still := s[text]; !still {
@@ -63,15 +63,15 @@ func (s site) leave(h host.Host, before site) {
 		}
 	}
 	for _, c := range h.Network().Conns() {
-		if s.left(c.LocalMultiaddr(), c.RemoteMultiaddr(), lost4, lost6) {
+		if s.isStale(c.LocalMultiaddr(), c.RemoteMultiaddr(), lost4, lost6) {
 			go c.Close() // which waits for the other side
 		}
 	}
 }
 
-// left tells whether a connection has stayed behind when addresses of IPv4, or IPv6, were lost. One by QUIC
+// isStale tells whether a connection has stayed behind when addresses of IPv4, or IPv6, were lost. One by QUIC
 // does not know its own; it finds another way over the internet, but not to the neighbours of before.
-func (s site) left(local, remote ma.Multiaddr, lost4, lost6 bool) bool {
+func (s localIPs) isStale(local, remote ma.Multiaddr, lost4, lost6 bool) bool {
 	ip, err := manet.ToIP(local)
 	switch {
 	case err != nil || ip.IsLoopback() || manet.IsIPLoopback(remote):

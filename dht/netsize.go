@@ -57,8 +57,8 @@ func (s *census) size() int {
 	return all[(len(all)-1)/2] // of two the smaller: a region that is too large does no harm
 }
 
-// old reports whether it is time for another lookup.
-func (s *census) old() bool {
+// stale reports whether it is time for another lookup.
+func (s *census) stale() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.sizes) == 0 {
@@ -74,7 +74,8 @@ func (s *census) note(key keyspace.Key, near []peer.ID) (size int) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if size = sizeBy(key, near); size < replicas { // these are all
+	size = sizeBy(key, near)
+	if size < replicas { // these are all
 		s.sizes = nil
 	} else {
 		s.sizes = slices.DeleteFunc(s.sizes, func(n int) bool { return n < replicas }) // they were all once
@@ -113,12 +114,12 @@ func (d *DHT) sizeAwayFrom(ctx context.Context, c *core, key keyspace.Key) int {
 	if keyspace.CommonPrefixLen(key, keyspace.Of([]byte(d.host.ID()))) == 0 {
 		bucket = 1
 	}
-	return max(c.RoutingTable().Size(), min(d.count(ctx, c, bucket), d.count(ctx, c, bucket)))
+	return max(c.RoutingTable().Size(), min(d.sampleNetworkSize(ctx, c, bucket), d.sampleNetworkSize(ctx, c, bucket)))
 }
 
-// count estimates the size of the network from one lookup of a random key in a bucket. It returns 0
+// sampleNetworkSize estimates the size of the network from one lookup of a random key in a bucket. It returns 0
 // if the lookup fails.
-func (d *DHT) count(ctx context.Context, c *core, bucket uint) int {
+func (d *DHT) sampleNetworkSize(ctx context.Context, c *core, bucket uint) int {
 	key, err := kbucket.GenRandPeerIDWithCPL(kbucket.ConvertPeerID(d.host.ID()), bucket)
 	if err != nil {
 		d.log.Error("draw a random key", "error", err) // there is one for each prefix

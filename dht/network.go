@@ -125,7 +125,7 @@ func (n networkName) rules(h host.Host) []kad.Option {
 		kad.ProtocolPrefix(n.prefix()),
 		kad.Mode(kad.ModeAuto),
 		kad.RoutingTablePeerDiversityFilter(kad.NewRTPeerDiversityFilter(
-			recalling{h}, amino.DefaultMaxPeersPerIPGroupPerCpl, amino.DefaultMaxPeersPerIPGroup)),
+			savedAddrHost{h}, amino.DefaultMaxPeersPerIPGroupPerCpl, amino.DefaultMaxPeersPerIPGroup)),
 		kad.AddressFilter(func(addrs []ma.Multiaddr) []ma.Multiaddr {
 			return ma.FilterAddrs(addrs, manet.IsPublicAddr)
 		}),

@@ -38,8 +38,8 @@ const (
 	sendTimeout    = 10 * time.Second // one record
 )
 
-// errFewTookIt is an attempt to provide that may be tried again.
-var errFewTookIt = errors.New("fewer than half of the closest peers accepted the provider record")
+// errTooFewAccepted is an attempt to provide that may be tried again.
+var errTooFewAccepted = errors.New("fewer than half of the closest peers accepted the provider record")
 
 // Provide advertises this node as a provider of the CIDs. It returns once they are durably in
 // the journal. Provider records are published in the background as soon as there are peers, and
@@ -71,7 +71,7 @@ func (d *DHT) Unprovide(ctx context.Context, cids ...cid.Cid) error {
 // Reconcile aligns the journal with the stored blocks: see [Promises.Reconcile].
 func (d *DHT) Reconcile(ctx context.Context, wanted []cid.Cid, here Here) error {
 	defer notify.Send(d.fresh.backlog)
-	return errors.Join(d.promises().Reconcile(ctx, wanted, here), d.mirror(ctx))
+	return errors.Join(d.promises().Reconcile(ctx, wanted, here), d.copyJournalToLAN(ctx))
 }
 
 // Prune removes CIDs from the journal if their blocks are gone: see [Promises.Prune].
@@ -110,7 +110,7 @@ func (d *DHT) provideAll(ctx context.Context, c *core, hashes []multihash.Multih
 	var tasks sync.WaitGroup
 	for i := 0; i*share < len(work); i++ {
 		part := work[i*share : min(len(work), (i+1)*share)]
-		tasks.Go(func() { done[i] = d.provideRow(ctx, c, part) })
+		tasks.Go(func() { done[i] = d.provideSorted(ctx, c, part) })
 	}
 	tasks.Wait()
 	total := len(hashes) - len(work)
@@ -125,9 +125,9 @@ type item struct {
 	key  keyspace.Key
 }
 
-// provideRow provides items in the order of their keys, and returns how many succeeded.
-func (d *DHT) provideRow(ctx context.Context, c *core, items []item) int {
-	r := row{dht: d, core: c}
+// provideSorted provides items in the order of their keys, and returns how many succeeded.
+func (d *DHT) provideSorted(ctx context.Context, c *core, items []item) int {
+	r := provideRun{dht: d, core: c}
 	failures := 0
 	for _, it := range items {
 		err := r.provide(ctx, it)
@@ -140,35 +140,36 @@ func (d *DHT) provideRow(ctx context.Context, c *core, items []item) int {
 		}
 		d.log.Debug("provide", "hash", it.hash.B58String(), "error", err)
 		d.counts.failed.Add(1)
-		if failures++; failures == failuresMax {
+		failures++
+		if failures == failuresMax {
 			break
 		}
 	}
 	r.flush(ctx)
-	r.near.leave()
+	r.near.close()
 	return r.done
 }
 
-// row sends the records of neighbouring keys, and reuses a lookup for as long as it serves them.
-type row struct {
+// provideRun sends the records of neighbouring keys, and reuses a lookup for as long as it serves them.
+type provideRun struct {
 	dht  *DHT
 	core *core
-	near nearby
+	near recipients
 	sent []entry // to the peers of near, and not yet confirmed
 	done int     // records confirmed
 }
 
 // provide sends one record. It counts as provided only after a flush.
-func (r *row) provide(ctx context.Context, it item) (err error) {
+func (r *provideRun) provide(ctx context.Context, it item) (err error) {
 	// Peers that ask this node itself must hear of it, whoever else does.
 	self := peer.AddrInfo{ID: r.dht.host.ID(), Addrs: r.core.FilteredAddrs()}
 	if err := r.core.ProviderStore().AddProvider(ctx, it.hash, self); err != nil {
 		return err
 	}
-	if !r.near.serves(it.key) {
+	if !r.near.covers(it.key) {
 		r.flush(ctx)
-		r.near.leave()
-		if r.near, err = r.dht.lookupNearby(ctx, r.core, it); err != nil {
+		r.near.close()
+		if r.near, err = r.dht.findRecipients(ctx, r.core, it); err != nil {
 			return err
 		}
 	}
@@ -177,7 +178,8 @@ func (r *row) provide(ctx context.Context, it item) (err error) {
 	if err != nil {
 		return err
 	}
-	if r.sent = append(r.sent, entry{hash: it.hash, at: time.Now(), reach: reach}); len(r.sent) == finishedMax {
+	r.sent = append(r.sent, entry{hash: it.hash, at: time.Now(), reach: reach})
+	if len(r.sent) == finishedMax {
 		r.flush(ctx)
 	}
 	return nil
@@ -185,22 +187,23 @@ func (r *row) provide(ctx context.Context, it item) (err error) {
 
 // flush has the peers confirm the records sent so far, and notes them in the journal. If too few
 // confirm, the records stay in the backlog.
-func (r *row) flush(ctx context.Context) {
+func (r *provideRun) flush(ctx context.Context) {
 	d, sent := r.dht, r.sent
 	if len(sent) == 0 {
 		return
 	}
 	r.sent = sent[:0]
 	took := r.near.confirm(ctx, sent[len(sent)-1].hash)
-	if few(took, len(r.near.peers)) {
-		d.log.Debug("provide", "count", len(sent), "error", fmt.Errorf("%w: %d of %d responded", errFewTookIt, took, len(r.near.peers)))
+	if tooFew(took, len(r.near.peers)) {
+		d.log.Debug("provide", "count", len(sent), "error", fmt.Errorf("%w: %d of %d responded", errTooFewAccepted, took, len(r.near.peers)))
 		d.counts.failed.Add(uint64(len(sent)))
 		return
 	}
 	possible := min(r.core.RoutingTable().Size(), replicas)
 	for i := range sent {
-		if sent[i].reach = min(sent[i].reach, took); 2*sent[i].reach <= possible {
-			d.thin.Store(true)
+		sent[i].reach = min(sent[i].reach, took)
+		if 2*sent[i].reach <= possible {
+			d.underReplicated.Store(true)
 		}
 	}
 	d.finish(ctx, sent)
@@ -237,7 +240,7 @@ func (d *DHT) ProvideNew(ctx context.Context, cids ...cid.Cid) error {
 
 // Provided reports whether this node provides c, and when its provider record was last
 // published; the time is zero before that.
-func (d *DHT) Provided(ctx context.Context, c cid.Cid) (at time.Time, ordered bool, err error) {
+func (d *DHT) Provided(ctx context.Context, c cid.Cid) (at time.Time, journalled bool, err error) {
 	d, k := d.primary(), keyspace.Of(c.Hash())
 	value, err := d.journal.store.Get(ctx, doneKey(k))
 	if err == nil {
@@ -245,10 +248,10 @@ func (d *DHT) Provided(ctx context.Context, c cid.Cid) (at time.Time, ordered bo
 		return e.at, true, err
 	}
 	if errors.Is(err, ds.ErrNotFound) {
-		ordered, err = d.journal.store.Has(ctx, todoKey(k))
+		journalled, err = d.journal.store.Has(ctx, todoKey(k))
 	}
 	if err != nil {
 		return time.Time{}, false, fmt.Errorf("read provider journal: %w", err)
 	}
-	return time.Time{}, ordered, nil
+	return time.Time{}, journalled, nil
 }

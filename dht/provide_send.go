@@ -16,8 +16,8 @@ import (
 	"github.com/p2pnode/p2pnode/dht/keyspace"
 )
 
-// nearby is what a lookup has found, and the streams to those peers.
-type nearby struct {
+// recipients is what a lookup has found, and the streams to those peers.
+type recipients struct {
 	region    keyspace.Region
 	peers     []peer.ID // those of region, then others that a cross-check has chosen
 	crowded   *region   // if not nil, they are all of this region, and each gets every record
@@ -25,19 +25,19 @@ type nearby struct {
 	messenger *pb.ProtocolMessenger
 }
 
-func (d *DHT) lookupNearby(ctx context.Context, c *core, it item) (nearby, error) {
+func (d *DHT) findRecipients(ctx context.Context, c *core, it item) (recipients, error) {
 	ctx, cancel := context.WithTimeout(askOnce(ctx), provideTimeout)
 	defer cancel()
 	peers, others, err := d.nearest(ctx, c, it.hash)
 	if err != nil {
-		return nearby{}, err
+		return recipients{}, err
 	}
 	peers, crowded := d.widen(ctx, c, it.hash, peers)
 	if crowded != nil && ctx.Err() != nil {
-		return nearby{}, ctx.Err()
+		return recipients{}, ctx.Err()
 	}
 	if len(peers) == 0 {
-		return nearby{}, ErrNoPeers
+		return recipients{}, ErrNoPeers
 	}
 	keys := make([]keyspace.Key, len(peers))
 	for i, p := range peers {
@@ -51,9 +51,9 @@ func (d *DHT) lookupNearby(ctx context.Context, c *core, it item) (nearby, error
 	sender := newOrderedSender(d.host, d.network.protocol())
 	m, err := pb.NewProtocolMessenger(sender)
 	if err != nil {
-		return nearby{}, err
+		return recipients{}, err
 	}
-	return nearby{keyspace.NewRegion(it.key, keys, replicas), peers, crowded, sender, m}, nil
+	return recipients{keyspace.NewRegion(it.key, keys, replicas), peers, crowded, sender, m}, nil
 }
 
 // nearest returns the peers nearest to a hash, and others that a cross-check has chosen. Dead or invented
@@ -62,8 +62,8 @@ func (d *DHT) nearest(ctx context.Context, c *core, hash multihash.Multihash) (n
 	key := keyspace.Of(hash)
 	lookup, cancel := context.WithCancel(ctx)
 	defer cancel()
-	lookup, heard := listen(lookup, key)
-	slow := time.AfterFunc(patience, func() {
+	lookup, heard := watchLookup(lookup, key)
+	slow := time.AfterFunc(slowLookupTime, func() {
 		if d.crossChecks() {
 			cancel()
 		} else if _, crowded := d.crowdedRegion(lookup, c, key, heard.list()); crowded {
@@ -71,7 +71,8 @@ func (d *DHT) nearest(ctx context.Context, c *core, hash multihash.Multihash) (n
 		}
 	})
 	near, err = c.GetClosestPeers(lookup, string(hash))
-	if slow.Stop(); err != nil && lookup.Err() == nil {
+	slow.Stop()
+	if err != nil && lookup.Err() == nil {
 		return nil, nil, err
 	}
 	others = d.crossCheck(ctx, c, findNode(hash), nil)
@@ -81,23 +82,23 @@ func (d *DHT) nearest(ctx context.Context, c *core, hash multihash.Multihash) (n
 	return near, others, ctx.Err()
 }
 
-// serves reports whether the nearest peers of a key are among these.
-func (n *nearby) serves(k keyspace.Key) bool {
+// covers reports whether the nearest peers of a key are among these.
+func (n *recipients) covers(k keyspace.Key) bool {
 	if n.crowded != nil {
-		return n.crowded.standsFor(k)
+		return n.crowded.covers(k)
 	}
 	return len(n.peers) > 0 && n.region.Exact(k) >= min(reuseMin, len(n.peers))
 }
 
-// leave ends the streams.
-func (n *nearby) leave() {
+// close ends the streams.
+func (n *recipients) close() {
 	if n.sender != nil {
 		n.sender.close()
 	}
 }
 
 // nearest are those that should have a record.
-func (n *nearby) nearest(k keyspace.Key) []int {
+func (n *recipients) nearest(k keyspace.Key) []int {
 	order := n.region.Nearest(k)
 	others := len(order)
 	if n.crowded == nil {
@@ -110,13 +111,13 @@ func (n *nearby) nearest(k keyspace.Key) []int {
 }
 
 // send sends one record to the peers nearest to it and returns how many took it.
-func (n *nearby) send(ctx context.Context, it item, self peer.AddrInfo) (reach int, err error) {
+func (n *recipients) send(ctx context.Context, it item, self peer.AddrInfo) (reach int, err error) {
 	nearest := n.nearest(it.key)
 	reach = n.each(ctx, nearest, func(ctx context.Context, p peer.ID) error {
 		return n.messenger.PutProviderAddrs(ctx, p, it.hash, self)
 	})
-	if few(reach, len(nearest)) {
-		return reach, fmt.Errorf("%w: %d of %d", errFewTookIt, reach, len(nearest))
+	if tooFew(reach, len(nearest)) {
+		return reach, fmt.Errorf("%w: %d of %d", errTooFewAccepted, reach, len(nearest))
 	}
 	return reach, nil
 }
@@ -126,7 +127,7 @@ func (n *nearby) send(ctx context.Context, it item, self peer.AddrInfo) (reach i
 // is gone, or cut off, until that is noticed; but a peer reads a stream's messages in order.
 // Without the wait, moreover, thousands of records would queue in the stream, and fresh CIDs
 // behind them.
-func (n *nearby) confirm(ctx context.Context, last multihash.Multihash) (took int) {
+func (n *recipients) confirm(ctx context.Context, last multihash.Multihash) (took int) {
 	return n.each(ctx, n.nearest(keyspace.Of(last)), func(ctx context.Context, p peer.ID) error {
 		_, _, err := n.messenger.GetProviders(ctx, p, last) // whatever it answers, it has read what came before
 		return err
@@ -134,37 +135,37 @@ func (n *nearby) confirm(ctx context.Context, last multihash.Multihash) (took in
 }
 
 // each does something with some of the peers at once, and returns with how many it went well.
-func (n *nearby) each(ctx context.Context, which []int, f func(context.Context, peer.ID) error) int {
+func (n *recipients) each(ctx context.Context, which []int, f func(context.Context, peer.ID) error) int {
 	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
 	defer cancel()
-	var well atomic.Int64
+	var succeeded atomic.Int64
 	var tasks sync.WaitGroup
 	for _, i := range which {
 		tasks.Go(func() {
 			if f(ctx, n.peers[i]) == nil {
-				well.Add(1)
+				succeeded.Add(1)
 			}
 		})
 	}
 	tasks.Wait()
-	return int(well.Load())
+	return int(succeeded.Load())
 }
 
-// few reports whether fewer peers than half of those that should have it took a record.
-func few(took, of int) bool { return took == 0 || 2*took < min(of, replicas) }
+// tooFew reports whether fewer peers than half of those that should have it took a record.
+func tooFew(took, of int) bool { return took == 0 || 2*took < min(of, replicas) }
 
-// heard are the peers nearest to a key of whom a lookup has heard so far.
-type heard struct {
+// lookupProgress are the peers nearest to a key of whom a lookup has heard so far.
+type lookupProgress struct {
 	key keyspace.Key
 
 	mu    sync.Mutex // guards peers
 	peers []peer.ID
 }
 
-// listen returns a context for a lookup, which must end, and what is heard by that lookup.
-func listen(ctx context.Context, key keyspace.Key) (context.Context, *heard) {
+// watchLookup returns a context for a lookup, which must end, and what is heard by that lookup.
+func watchLookup(ctx context.Context, key keyspace.Key) (context.Context, *lookupProgress) {
 	ctx, events := routing.RegisterForQueryEvents(ctx)
-	h := &heard{key: key}
+	h := &lookupProgress{key: key}
 	go func() {
 		for e := range events {
 			for _, p := range e.Responses {
@@ -175,7 +176,7 @@ func listen(ctx context.Context, key keyspace.Key) (context.Context, *heard) {
 	return ctx, h
 }
 
-func (h *heard) add(p peer.ID) {
+func (h *lookupProgress) add(p peer.ID) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	key := keyspace.Of([]byte(p))
@@ -188,7 +189,7 @@ func (h *heard) add(p peer.ID) {
 	}
 }
 
-func (h *heard) list() []peer.ID {
+func (h *lookupProgress) list() []peer.ID {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return slices.Clone(h.peers)

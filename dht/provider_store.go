@@ -19,12 +19,12 @@ import (
 )
 
 const (
-	// shelfMax is how many records of others are taken in a day, after which each peer has an equal
+	// recordsPerDayMax is how many records of others are taken in a day, after which each peer has an equal
 	// share of as many again. One peer alone may have half of them. They are kept for two days.
-	shelfMax = 1 << 19
-	shelfDay = 24 * time.Hour
-	// shelfParts are swept one after the other in a day.
-	shelfParts = 256
+	recordsPerDayMax = 1 << 19
+	storeDay         = 24 * time.Hour
+	// storeParts are swept one after the other in a day.
+	storeParts = 256
 )
 
 // providerStore is where kad-dht keeps what other peers provide: by its own names, of the form
@@ -35,43 +35,43 @@ type providerStore struct {
 	quota  *quota
 	offset int // of the first part that is swept: a node may not run for a day
 
-	mu    sync.Mutex // guards the following
-	sweep int        // how many there were; the first of each day is of the old names
-	old   bool       // there may be some
+	mu        sync.Mutex // guards the following
+	scans     int        // how many there were; the first of each day is of the old names
+	hasLegacy bool       // there may be some
 }
 
 func newProviderStore(store ds.Batching, self peer.ID) *providerStore {
 	own := base32.StdEncoding.WithPadding(base32.NoPadding).EncodeToString([]byte(self))
-	return &providerStore{Batching: store, quota: &quota{own: own}, offset: rand.IntN(shelfParts), old: true}
+	return &providerStore{Batching: store, quota: &quota{own: own}, offset: rand.IntN(storeParts), hasLegacy: true}
 }
 
-// sweepEvery is an option of kad-dht's that looks at one part at a time.
-func (s *providerStore) sweepEvery() records.Option {
-	return records.CleanupInterval(shelfDay / shelfParts)
+// expiryInterval is an option of kad-dht's that looks at one part at a time.
+func (s *providerStore) expiryInterval() records.Option {
+	return records.CleanupInterval(storeDay / storeParts)
 }
 
-const shelfRoot = "/parts/"
+const partsRoot = "/parts/"
 
-// place is the name of a record, or of all those of a hash, in its part.
-func place(name string) string {
+// partKey is the name of a record, or of all those of a hash, in its part.
+func partKey(name string) string {
 	rest := strings.TrimPrefix(name, records.ProvidersKeyPrefix)
 	hash, _, _ := strings.Cut(rest, "/")
 	return partOf(int(keyspace.Of([]byte(hash))[0])) + "/" + rest
 }
 
-func partOf(n int) string { return shelfRoot + hex.EncodeToString([]byte{byte(n)}) }
+func partOf(n int) string { return partsRoot + hex.EncodeToString([]byte{byte(n)}) }
 
 // Query answers the two questions of kad-dht: who provides a hash, and what is there at all. The
 // latter is about the next part alone.
 func (s *providerStore) Query(ctx context.Context, q query.Query) (query.Results, error) {
-	prefixes := s.names(q.Prefix)
+	prefixes := s.prefixes(q.Prefix)
 	var entries []query.Entry
 	for _, p := range prefixes {
 		for e, err := range ds.QueryIter(ctx, s.Batching, query.Query{Prefix: p}) {
 			if err != nil {
 				return nil, err
 			}
-			if after, moved := strings.CutPrefix(e.Key, shelfRoot); moved {
+			if after, moved := strings.CutPrefix(e.Key, partsRoot); moved {
 				e.Key = records.ProvidersKeyPrefix + after[len("00/"):]
 			}
 			entries = append(entries, e)
@@ -80,24 +80,24 @@ func (s *providerStore) Query(ctx context.Context, q query.Query) (query.Results
 	if len(entries) == 0 && prefixes[0] == strings.TrimSuffix(records.ProvidersKeyPrefix, "/") {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.old = false
+		s.hasLegacy = false
 	}
 	return query.ResultsWithEntries(q, entries), nil
 }
 
-// names are those below which to look for what kad-dht asks for.
-func (s *providerStore) names(prefix string) []string {
+// prefixes are those below which to look for what kad-dht asks for.
+func (s *providerStore) prefixes(prefix string) []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	prefix = strings.TrimSuffix(prefix, "/")
 	if prefix+"/" != records.ProvidersKeyPrefix {
-		if s.old {
-			return []string{prefix, place(prefix)} // of two records the last counts
+		if s.hasLegacy {
+			return []string{prefix, partKey(prefix)} // of two records the last counts
 		}
-		return []string{place(prefix)}
+		return []string{partKey(prefix)}
 	}
-	turn := s.sweep % (shelfParts + 1)
-	s.sweep++
+	turn := s.scans % (storeParts + 1)
+	s.scans++
 	if turn == 0 {
 		return []string{prefix}
 	}
@@ -106,29 +106,29 @@ func (s *providerStore) names(prefix string) []string {
 
 // Delete deletes a record by both names.
 func (s *providerStore) Delete(ctx context.Context, name ds.Key) error {
-	return errors.Join(s.Batching.Delete(ctx, name), s.Batching.Delete(ctx, ds.RawKey(place(name.String()))))
+	return errors.Join(s.Batching.Delete(ctx, name), s.Batching.Delete(ctx, ds.RawKey(partKey(name.String()))))
 }
 
 // Batch returns one that takes what the quotas allow.
 func (s *providerStore) Batch(ctx context.Context) (ds.Batch, error) {
 	b, err := s.Batching.Batch(ctx)
-	return shelfBatch{b, s.quota}, err
+	return quotaBatch{b, s.quota}, err
 }
 
-type shelfBatch struct {
+type quotaBatch struct {
 	ds.Batch
 	quota *quota
 }
 
-func (b shelfBatch) Put(ctx context.Context, name ds.Key, value []byte) error {
+func (b quotaBatch) Put(ctx context.Context, name ds.Key, value []byte) error {
 	if !b.quota.take(name.BaseNamespace()) {
 		return nil
 	}
-	return b.Batch.Put(ctx, ds.RawKey(place(name.String())), value)
+	return b.Batch.Put(ctx, ds.RawKey(partKey(name.String())), value)
 }
 
-func (b shelfBatch) Delete(ctx context.Context, name ds.Key) error {
-	return errors.Join(b.Batch.Delete(ctx, name), b.Batch.Delete(ctx, ds.RawKey(place(name.String()))))
+func (b quotaBatch) Delete(ctx context.Context, name ds.Key) error {
+	return errors.Join(b.Batch.Delete(ctx, name), b.Batch.Delete(ctx, ds.RawKey(partKey(name.String()))))
 }
 
 // quota is how many records each peer may still bring today.
@@ -148,12 +148,12 @@ func (q *quota) take(peer string) bool {
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if time.Since(q.began) >= shelfDay {
+	if time.Since(q.began) >= storeDay {
 		q.began, q.all, q.by = time.Now(), 0, make(map[string]int)
 	}
-	share := shelfMax / 2
-	if q.all >= shelfMax {
-		share = shelfMax / len(q.by)
+	share := recordsPerDayMax / 2
+	if q.all >= recordsPerDayMax {
+		share = recordsPerDayMax / len(q.by)
 	}
 	if q.by[peer] >= share {
 		return false

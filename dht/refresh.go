@@ -106,8 +106,8 @@ func (d *DHT) refreshTable(ctx context.Context, c *core) error {
 			return fmt.Errorf("refresh bucket %d: %w", cpl, err)
 		}
 	}
-	if d.census.old() {
-		d.count(Unhurried(ctx), c, rand.N[uint](randomBits+1))
+	if d.census.stale() {
+		d.sampleNetworkSize(Unhurried(ctx), c, rand.N[uint](randomBits+1))
 	}
 	if time.Since(began) >= bucketPause/2 || table.Size() < tableLow { // neighbours that joined with this node were unknown at first
 		if err := d.refreshNeighbours(ctx, c); err != nil {
@@ -135,7 +135,7 @@ func (d *DHT) refreshBucket(ctx context.Context, c *core, bucket uint) error {
 	if at := table.GetTrackedCplsForRefresh(); int(bucket) >= len(at) || time.Since(at[bucket]) < refreshInterval {
 		return ctx.Err()
 	}
-	if room(c, bucket) > 0 {
+	if freeSlots(c, bucket) > 0 {
 		// If a peer is met while there are few, neighbours are of more use.
 		for await(ctx, jitter(d.pause()), d.refreshing) {
 			if err := d.refreshNeighbours(ctx, c); err != nil {

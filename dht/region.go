@@ -26,9 +26,9 @@ const (
 	crowdedShare = 0.5
 	// regionMax is to how many peers of a crowded region a record goes.
 	regionMax = 100
-	// patience is how long a lookup may go on before its region is looked at, and how long one of
+	// slowLookupTime is how long a lookup may go on before its region is looked at, and how long one of
 	// a region may take: who names peers that do not exist can make any last for minutes.
-	patience = 5 * time.Second
+	slowLookupTime = 5 * time.Second
 )
 
 // region is the part of the key space around a key in which its nearest peers should lie.
@@ -43,8 +43,8 @@ func (r region) radius() float64 { return replicas / float64(r.size) }
 // bits is the length of the prefix of the smallest subtree that holds the region.
 func (r region) bits() int { return max(0, bits.Len(uint(r.size/replicas))-1) }
 
-// standsFor reports whether the region of k shares at least seven eighths with this one.
-func (r region) standsFor(k keyspace.Key) bool { return keyspace.Distance(r.key, k) < r.radius()/8 }
+// covers reports whether the region of k shares at least seven eighths with this one.
+func (r region) covers(k keyspace.Key) bool { return keyspace.Distance(r.key, k) < r.radius()/8 }
 
 // crowdedBy reports whether the nearest peers are nearer to the key than chance explains.
 func (r region) crowdedBy(near []peer.ID) bool {
@@ -64,7 +64,8 @@ func (d *DHT) crowdedRegion(ctx context.Context, c *core, key keyspace.Key, near
 		return r, false
 	}
 	if isNew {
-		if r.size = d.sizeByNeighbours(ctx, c, key); r.size > 0 && !r.crowdedBy(near) {
+		r.size = d.sizeByNeighbours(ctx, c, key)
+		if r.size > 0 && !r.crowdedBy(near) {
 			return r, false
 		}
 	}
@@ -93,7 +94,7 @@ func (d *DHT) widen(ctx context.Context, c *core, hash multihash.Multihash, near
 
 // regionProviders are those that the peers of a crowded region know. They are asked when the lookup
 // of the hash has ended, or goes on for long.
-func (d *DHT) regionProviders(ctx context.Context, c *core, hash multihash.Multihash, heard *heard, ended <-chan struct{}) <-chan peer.AddrInfo {
+func (d *DHT) regionProviders(ctx context.Context, c *core, hash multihash.Multihash, heard *lookupProgress, ended <-chan struct{}) <-chan peer.AddrInfo {
 	providers := make(chan peer.AddrInfo)
 	found := func(p peer.AddrInfo) {
 		select {
@@ -103,7 +104,7 @@ func (d *DHT) regionProviders(ctx context.Context, c *core, hash multihash.Multi
 	}
 	go func() {
 		defer close(providers)
-		slow := time.NewTimer(patience)
+		slow := time.NewTimer(slowLookupTime)
 		defer slow.Stop()
 		select {
 		case <-ended:

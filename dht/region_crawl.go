@@ -14,16 +14,16 @@ import (
 )
 
 // survey looks for the peers of the region of a key, besides its nearest, and tells of each.
-func (d *DHT) survey(ctx context.Context, c *core, r region, near []peer.ID, tell func(peer.ID)) {
+func (d *DHT) survey(ctx context.Context, c *core, r region, near []peer.ID, report func(peer.ID)) {
 	s := survey{
-		dht: d, core: c, region: r, tell: tell, told: make(map[peer.ID]bool),
+		dht: d, core: c, region: r, report: report, reported: make(map[peer.ID]bool),
 		deepest: min(bits.Len(uint(r.size))-2, int(kbucket.PeerIDPreimageMaxCpl)),
 	}
 	for _, p := range near {
-		s.told[p] = true
+		s.reported[p] = true
 	}
-	s.beside(ctx, r.key, r.bits(), near)
-	if len(s.told) == len(near) {
+	s.crawlSiblings(ctx, r.key, r.bits(), near)
+	if len(s.reported) == len(near) {
 		s.dialKnown(ctx, d.contacts.list())
 	}
 }
@@ -34,15 +34,15 @@ type survey struct {
 	core    *core
 	dht     *DHT
 	deepest int // more shared bits leave subtrees that have less than a peer each
-	tell    func(peer.ID)
+	report  func(peer.ID)
 
-	mu   sync.Mutex // guards told
-	told map[peer.ID]bool
+	mu       sync.Mutex // guards told
+	reported map[peer.ID]bool
 }
 
-// beside looks at the subtrees next to a place that its nearest peers leave open, in the subtree
+// crawlSiblings looks at the subtrees next to a place that its nearest peers leave open, in the subtree
 // of all keys that share so many bits with it. A lookup of a random key goes to each.
-func (s *survey) beside(ctx context.Context, at keyspace.Key, shared int, near []peer.ID) {
+func (s *survey) crawlSiblings(ctx context.Context, at keyspace.Key, shared int, near []peer.ID) {
 	edge := s.deepest
 	for _, p := range near {
 		edge = min(edge, keyspace.CommonPrefixLen(at, keyspace.Of([]byte(p))))
@@ -64,7 +64,7 @@ func (s *survey) beside(ctx context.Context, at keyspace.Key, shared int, near [
 					s.found(ctx, p)
 				}
 			}
-			s.beside(ctx, next, shared+1, near)
+			s.crawlSiblings(ctx, next, shared+1, near)
 		})
 		if s.dht.pacer.paces(ctx) { // side by side, lookups would outlast the addresses they hear of
 			tasks.Wait()
@@ -76,7 +76,7 @@ func (s *survey) beside(ctx context.Context, at keyspace.Key, shared int, near [
 // lookup returns the nearest peers of a key that are found in time. It asks no peer in the midst of the
 // crowd, as these name only each other.
 func (s *survey) lookup(ctx context.Context, key peer.ID) []peer.ID {
-	ctx, cancel := s.dht.pacer.within(ctx, patience)
+	ctx, cancel := s.dht.pacer.within(ctx, slowLookupTime)
 	defer cancel()
 	w := walk{dht: s.dht, core: s.core, request: findNode(key), width: replicas, avoid: func(k keyspace.Key) bool {
 		return keyspace.CommonPrefixLen(s.key, k) > s.deepest
@@ -84,7 +84,7 @@ func (s *survey) lookup(ctx context.Context, key peer.ID) []peer.ID {
 	w.run(ctx)
 	near := peer.AddrInfosToIDs(w.nearest())
 	if s.dht.pacer.paces(ctx) {
-		s.dht.pacer.keep(near)
+		s.dht.pacer.rememberAddrs(near)
 	}
 	return near
 }
@@ -92,10 +92,10 @@ func (s *survey) lookup(ctx context.Context, key peer.ID) []peer.ID {
 // dialKnown tries the peers of the region that this node remembers. Lookups find none of them if
 // the crowd fills the bucket that leads there, as it can after a long absence.
 func (s *survey) dialKnown(ctx context.Context, known []knownPeer) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, slowLookupTime)
 	defer cancel()
 	known = slices.DeleteFunc(known, func(p knownPeer) bool {
-		return s.told[p.ID] || keyspace.Distance(s.key, keyspace.Of([]byte(p.ID))) > s.radius()
+		return s.reported[p.ID] || keyspace.Distance(s.key, keyspace.Of([]byte(p.ID))) > s.radius()
 	})
 	var tasks sync.WaitGroup
 	for _, p := range known[:min(len(known), regionMax)] {
@@ -111,7 +111,7 @@ func (s *survey) dialKnown(ctx context.Context, known []knownPeer) {
 func (s *survey) full() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return len(s.told) >= regionMax
+	return len(s.reported) >= regionMax
 }
 
 // found tells of a peer that is there, once.
@@ -121,11 +121,11 @@ func (s *survey) found(ctx context.Context, p peer.ID) {
 		return
 	}
 	s.mu.Lock()
-	news := !s.told[p] && len(s.told) < regionMax
-	s.told[p] = true
+	news := !s.reported[p] && len(s.reported) < regionMax
+	s.reported[p] = true
 	s.mu.Unlock()
 	if news {
-		s.tell(p)
+		s.report(p)
 	}
 }
 

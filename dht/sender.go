@@ -35,8 +35,8 @@ const (
 	turnsMax = 8
 )
 
-// bound leaves of an answer what counts, so that nobody can use a search up by naming many.
-func bound(answer *pb.Message) {
+// truncateAnswer leaves of an answer what counts, so that nobody can use a search up by naming many.
+func truncateAnswer(answer *pb.Message) {
 	if p := answer.ProviderPeers; len(p) > answerProvidersMax {
 		rand.Shuffle(len(p), func(i, j int) { p[i], p[j] = p[j], p[i] })
 		answer.ProviderPeers = p[:answerProvidersMax]
@@ -51,15 +51,15 @@ type messageSender struct {
 	protocols []protocol.ID
 	ready     <-chan struct{} // closed when questions may be asked
 	fault     func(peer.ID)   // hears of malformed answers
-	heard     func(from peer.ID, request, answer *pb.Message)
+	onAnswer  func(from peer.ID, request, answer *pb.Message)
 	checks    singleflight.Group // by peer
 
 	mu    sync.Mutex // guards peers, and what is in them
-	peers map[peer.ID]*asked
+	peers map[peer.ID]*peerState
 }
 
-// asked is a peer that is asked something, or to which a stream is kept.
-type asked struct {
+// peerState is a peer that is asked something, or to which a stream is kept.
+type peerState struct {
 	turns  chan struct{} // holds a token for each question that runs
 	asking int           // those that run, or wait for a turn
 	idle   *askStream
@@ -90,7 +90,7 @@ func (s *askStream) request(m *pb.Message) (*pb.Message, error) {
 }
 
 func (d *DHT) newMessageSender(protocols []protocol.ID, ready <-chan struct{}) *messageSender {
-	return &messageSender{host: d.pacer, protocols: protocols, ready: ready, fault: d.o.Fault, heard: d.noteAnswer, peers: make(map[peer.ID]*asked)}
+	return &messageSender{host: d.pacer, protocols: protocols, ready: ready, fault: d.o.Fault, onAnswer: d.noteAnswer, peers: make(map[peer.ID]*peerState)}
 }
 
 // SendMessage implements pb.MessageSender.
@@ -122,8 +122,8 @@ func (a *messageSender) ask(ctx context.Context, p peer.ID, m *pb.Message) (*pb.
 		return nil, err
 	}
 	a.host.Peerstore().RecordLatency(p, time.Since(began))
-	bound(answer)
-	a.heard(p, m, answer)
+	truncateAnswer(answer)
+	a.onAnswer(p, m, answer)
 	return answer, nil
 }
 
@@ -169,7 +169,7 @@ func (a *messageSender) use(ctx context.Context, p peer.ID, f func(*askStream) e
 }
 
 // try lets f use a stream until ctx ends, and keeps it if that goes well.
-func (a *messageSender) try(ctx context.Context, to *asked, s *askStream, f func(*askStream) error) error {
+func (a *messageSender) try(ctx context.Context, to *peerState, s *askStream, f func(*askStream) error) error {
 	err := useOrReset(ctx, s, func() error { return f(s) })
 	if err == nil {
 		a.keep(to, s)
@@ -191,12 +191,12 @@ func useOrReset(ctx context.Context, s network.Stream, use func() error) error {
 }
 
 // enter notes that somebody asks a peer.
-func (a *messageSender) enter(p peer.ID) *asked {
+func (a *messageSender) enter(p peer.ID) *peerState {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	to := a.peers[p]
 	if to == nil {
-		to = &asked{turns: make(chan struct{}, turnsMax)}
+		to = &peerState{turns: make(chan struct{}, turnsMax)}
 		a.peers[p] = to
 	}
 	to.asking++
@@ -204,7 +204,7 @@ func (a *messageSender) enter(p peer.ID) *asked {
 }
 
 // leave forgets a peer whom nobody asks, and to whom no stream is kept.
-func (a *messageSender) leave(p peer.ID, to *asked) {
+func (a *messageSender) leave(p peer.ID, to *peerState) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	to.asking--
@@ -214,18 +214,19 @@ func (a *messageSender) leave(p peer.ID, to *asked) {
 }
 
 // take returns the stream that is kept, or nil.
-func (a *messageSender) take(to *asked) *askStream {
+func (a *messageSender) take(to *peerState) *askStream {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	s := to.idle
-	if to.idle = nil; s != nil {
+	to.idle = nil
+	if s != nil {
 		to.expiry.Stop()
 	}
 	return s
 }
 
 // keep keeps a stream for the next question, if there is none yet and the peer is connected.
-func (a *messageSender) keep(to *asked, s *askStream) {
+func (a *messageSender) keep(to *peerState, s *askStream) {
 	a.mu.Lock()
 	kept := to.idle == nil && !s.Conn().IsClosed()
 	if kept {

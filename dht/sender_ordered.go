@@ -44,7 +44,8 @@ type orderedStream struct {
 func (s *orderedSender) SendMessage(ctx context.Context, p peer.ID, m *pb.Message) error {
 	return s.use(ctx, p, func(l *orderedStream) error {
 		l.unread++
-		if l.sent++; l.sent == 1 {
+		l.sent++
+		if l.sent == 1 {
 			return l.writeNow(m)
 		}
 		return pbio.NewDelimitedWriter(l.out).WriteMsg(m)

@@ -23,9 +23,9 @@ const (
 	// process that lives shortly does not begin one. Nothing is lost: the sweep
 	// keeps its schedule on disk.
 	sweepDelay = time.Minute
-	// sweepDelayFresh is the same for one that has nothing to send again for hours. The
+	// sweepDelayFirstRun is the same for one that has nothing to send again for hours. The
 	// reprovider begins with lookups, to know the size of the network; joining comes first.
-	sweepDelayFresh = 10 * time.Minute
+	sweepDelayFirstRun = 10 * time.Minute
 	// sweepConnsMax is how many connections one worker may open.
 	sweepConnsMax = 10
 )
@@ -45,10 +45,10 @@ type scheduler interface {
 //
 // fresh says that nothing was provided before this run: then nothing is overdue, and the
 // cycle begins without the reprovide of everything that the reprovider begins with.
-func (d *DHT) sweep(ctx context.Context, c *core, fresh bool) {
+func (d *DHT) sweep(ctx context.Context, c *core, firstRun bool) {
 	wait := sweepDelay
-	if fresh {
-		wait = sweepDelayFresh
+	if firstRun {
+		wait = sweepDelayFirstRun
 	}
 	if !backoff.Sleep(ctx, min(wait, d.o.ReprovideInterval)) {
 		return
@@ -60,9 +60,9 @@ func (d *DHT) sweep(ctx context.Context, c *core, fresh bool) {
 	}
 	// The reprovider goes by timers, which stand still while the machine sleeps. One that is
 	// begun anew goes by what it has noted of each region, and sends what has grown old.
-	for resume := true; ctx.Err() == nil; fresh = false {
+	for resume := true; ctx.Err() == nil; firstRun = false {
 		began := time.Now()
-		stop, err := d.startSweeper(c, fresh, resume)
+		stop, err := d.startSweeper(c, firstRun, resume)
 		if err != nil {
 			// Providing new CIDs and finding go on; what was provided before expires.
 			d.log.Error("start reprovider", "error", err)
@@ -74,10 +74,10 @@ func (d *DHT) sweep(ctx context.Context, c *core, fresh bool) {
 }
 
 // startSweeper returns how to stop what it has started.
-func (d *DHT) startSweeper(c *core, fresh, resume bool) (stop func(), err error) {
-	paced := d.newPacedSweep(c, fresh)
+func (d *DHT) startSweeper(c *core, firstRun, resume bool) (stop func(), err error) {
+	paced := d.newPacedSweep(c, firstRun)
 	router := prompt.New(paced)
-	s, err := newSweeper(d, c, router, paced, fresh, resume)
+	s, err := newSweeper(d, c, router, paced, firstRun, resume)
 	if err != nil {
 		return nil, err
 	}
@@ -93,7 +93,7 @@ func (d *DHT) startSweeper(c *core, fresh, resume bool) (stop func(), err error)
 
 // newSweeper is not a method of DHT, or every package that imports this one would compile the generic
 // types inside its result again, which takes a second each.
-func newSweeper(d *DHT, c *core, r *prompt.Router, sender pacedSweep, fresh, resume bool) (*provider.SweepingProvider, error) {
+func newSweeper(d *DHT, c *core, r *prompt.Router, sender pacedSweep, firstRun, resume bool) (*provider.SweepingProvider, error) {
 	return provider.New(
 		provider.WithHost(d.host),
 		provider.WithRouter(r),
@@ -106,7 +106,7 @@ func newSweeper(d *DHT, c *core, r *prompt.Router, sender pacedSweep, fresh, res
 		provider.WithKeystore(journalKeys{d.journal}),
 		provider.WithDatastore(d.sweepData),
 		provider.WithReprovideInterval(d.o.ReprovideInterval),
-		provider.WithSkipBootstrapReprovide(fresh),
+		provider.WithSkipBootstrapReprovide(firstRun),
 		provider.WithResumeCycle(resume),
 		provider.WithReplicationFactor(replicas),
 		provider.WithMaxWorkers(sweepWorkers),
@@ -209,9 +209,9 @@ type pacedSweep struct {
 	turn    chan struct{} // holds a token while a paced lookup runs
 }
 
-func (d *DHT) newPacedSweep(c *core, fresh bool) pacedSweep {
+func (d *DHT) newPacedSweep(c *core, firstRun bool) pacedSweep {
 	s := pacedSweep{MessageSender: c.MessageSender(), lookups: sweepLookups{d, c}, turn: make(chan struct{}, 1)}
-	if !fresh {
+	if !firstRun {
 		s.from = time.Now().Add(catchUpTime)
 	}
 	return s

@@ -32,7 +32,7 @@ func (s sweepLookups) GetClosestPeers(ctx context.Context, id string) ([]peer.ID
 		return near, err
 	}
 	if s.d.pacer.paces(ctx) {
-		s.d.pacer.keep(near)
+		s.d.pacer.rememberAddrs(near)
 	}
 	crowd := near
 	r, crowded := s.d.crowdedRegion(ctx, s.c, keyspace.Of([]byte(id)), near)
@@ -69,7 +69,10 @@ func (d *DHT) provideAround(ctx context.Context, c *core, r region, crowd []peer
 		return len(around) < backlogPageMax
 	})
 	if err == nil {
-		if len(around) == 0 || d.pacer.paces(ctx) && d.providePaced(ctx, c, r, crowd, around) {
+		if len(around) == 0 {
+			return
+		}
+		if d.pacer.paces(ctx) && d.providePaced(ctx, c, r, crowd, around) {
 			return
 		}
 		err = d.journal.add(ctx, around)

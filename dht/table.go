@@ -15,14 +15,14 @@ import (
 )
 
 // Eclipse defence. Live peers keep their routing-table slots. After a restart, recall restores those
-// seen within recallAgeMax ahead of any newcomer, so Sybil identities can fill only empty slots.
+// seen within restoreAgeMax ahead of any newcomer, so Sybil identities can fill only empty slots.
 // mayEnter keeps banned peers out.
 
 const (
 	snapshotInterval = 30 * time.Second
 	snapshotFirst    = 2 * time.Second // for nodes that do not live long
-	// recallAgeMax is for how long a peer is taken into the table unseen.
-	recallAgeMax = time.Hour
+	// restoreAgeMax is for how long a peer is taken into the table unseen.
+	restoreAgeMax = time.Hour
 )
 
 // saveTable saves the routing table when it has changed, and when ctx ends. An unchanged one is
@@ -39,12 +39,12 @@ func (d *DHT) saveTable(ctx context.Context, c *core) {
 		}
 		slices.Sort(ids)
 		// An empty table says nothing about the network, only about this moment.
-		last, forgot := d.refreshed.Load(), d.contacts.hasForgotten()
-		current := slices.Equal(ids, saved) && last == refreshed && time.Since(savedAt) < recallAgeMax/4 && ctx.Err() == nil
+		last, forgot := d.refreshed.Load(), d.contacts.takeForgot()
+		current := slices.Equal(ids, saved) && last == refreshed && time.Since(savedAt) < restoreAgeMax/4 && ctx.Err() == nil
 		if !forgot && (len(ids) == 0 || current) {
 			return
 		}
-		d.contacts.see(table)
+		d.contacts.update(table)
 		if err := d.snapshots.save(context.WithoutCancel(ctx), snapshot{snapshotVersion, last, d.census.list(), d.contacts.list()}); err != nil {
 			d.log.Warn("save routing table", "error", err)
 			return
@@ -57,13 +57,13 @@ func (d *DHT) saveTable(ctx context.Context, c *core) {
 	save()
 }
 
-// recall gives those who were there a short while ago their places back, before anybody else
+// restoreTable gives those who were there a short while ago their places back, before anybody else
 // can take them: none of them gives way to a newcomer while it lives. Whoever is gone falls out
 // when it is asked in vain, or has not been heard of for as long as any other peer.
-func (d *DHT) recall(c *core, known []knownPeer) {
+func (d *DHT) restoreTable(c *core, known []knownPeer) {
 	table := c.RoutingTable()
 	for _, p := range known {
-		if p.ID == d.host.ID() || d.o.Refuse(p.ID) || time.Since(p.Seen) > recallAgeMax {
+		if p.ID == d.host.ID() || d.o.Refuse(p.ID) || time.Since(p.Seen) > restoreAgeMax {
 			continue
 		}
 		// kad-dht renews addresses of this lifetime, and of no other, while the peer is in the table.
@@ -74,7 +74,7 @@ func (d *DHT) recall(c *core, known []knownPeer) {
 			continue
 		}
 		table.UpdateLastSuccessfulOutboundQueryAt(p.ID, p.Seen)
-		d.recallServer(p)
+		d.restoreServer(p)
 	}
 }
 
@@ -134,5 +134,5 @@ func (d *DHT) bucketOf(p peer.ID) int {
 	return keyspace.CommonPrefixLen(keyspace.Of([]byte(d.host.ID())), keyspace.Of([]byte(p)))
 }
 
-// room returns the number of free slots in a bucket.
-func room(c *core, bucket uint) int { return replicas - c.RoutingTable().NPeersForCpl(bucket) }
+// freeSlots returns the number of free slots in a bucket.
+func freeSlots(c *core, bucket uint) int { return replicas - c.RoutingTable().NPeersForCpl(bucket) }

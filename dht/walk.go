@@ -45,7 +45,7 @@ type walk struct {
 	bySubnet bool                    // and as many of different subnets, by addrbook.BySubnet
 	anchors  []peer.AddrInfo         // and these
 	avoid    func(keyspace.Key) bool // if not nil, reports the peers that must not be asked
-	hear     func(*pb.Message)       // if not nil, gets each answer
+	onAnswer func(*pb.Message)       // if not nil, gets each answer
 
 	key  keyspace.Key
 	near []*candidate // the nearest first
@@ -55,14 +55,14 @@ type walk struct {
 // candidate is a peer that a walk has heard of.
 type candidate struct {
 	peer.AddrInfo
-	distance float64
-	step     step
-	asked    time.Time
-	moved    bool            // it was named with new addresses since
-	namedBy  *candidate      // nil if this node knew it
-	misses   int             // peers that it named, and that stalled or failed
-	subnet   addrbook.Subnet // that of a connection, if there was one
-	claimed  int             // until then its weight, by the most favourable answer that named it
+	distance      float64
+	step          step
+	asked         time.Time
+	hasNewAddrs   bool            // it was named with new addresses since
+	namedBy       *candidate      // nil if this node knew it
+	misses        int             // peers that it named, and that stalled or failed
+	subnet        addrbook.Subnet // that of a connection, if there was one
+	claimedWeight int             // until then its weight, by the most favourable answer that named it
 }
 
 // step is how far a walk has come with a candidate, from the best to the worst.
@@ -111,9 +111,10 @@ func (w *walk) run(ctx context.Context) {
 	for ctx.Err() == nil {
 		wanted, running := slices.Concat(anchors, w.front(stepStalled)), w.count(stepAsked)
 		for _, to := range wanted {
-			if (to.step == stepNamed || to.step == stepStalled && to.moved) && left > 0 && running < walkRunning {
+			askable := to.step == stepNamed || (to.step == stepStalled && to.hasNewAddrs)
+			if askable && left > 0 && running < walkRunning {
 				left, running = left-1, running+1
-				to.step, to.asked, to.moved = stepAsked, time.Now(), false
+				to.step, to.asked, to.hasNewAddrs = stepAsked, time.Now(), false
 				info := to.AddrInfo
 				tasks.Go(func() {
 					answer, _ := w.dht.ask(ctx, w.core, info, w.request) // other peers take its place
@@ -121,7 +122,8 @@ func (w *walk) run(ctx context.Context) {
 				})
 			}
 		}
-		if !slices.ContainsFunc(wanted, func(p *candidate) bool { return p.step == stepNamed && left > 0 || w.awaits(p) }) {
+		pending := func(p *candidate) bool { return (p.step == stepNamed && left > 0) || w.awaits(p) }
+		if !slices.ContainsFunc(wanted, pending) {
 			return
 		}
 		select {
@@ -163,7 +165,10 @@ func (w *walk) add(p peer.AddrInfo, namedBy *candidate) *candidate {
 	c := w.byID[p.ID]
 	if c == nil {
 		key := keyspace.Of([]byte(p.ID))
-		if p.ID == w.dht.host.ID() || w.dht.o.Refuse(p.ID) || w.avoid != nil && w.avoid(key) {
+		if p.ID == w.dht.host.ID() || w.dht.o.Refuse(p.ID) {
+			return nil
+		}
+		if w.avoid != nil && w.avoid(key) {
 			return nil
 		}
 		s, _ := w.dht.book.Get(p.ID)
@@ -178,17 +183,17 @@ func (w *walk) add(p peer.AddrInfo, namedBy *candidate) *candidate {
 		c.namedBy = namedBy
 	}
 	p.Addrs = p.Addrs[:min(len(p.Addrs), candidateAddrsMax)]
-	if w.bySubnet && c.claimed != 1 {
+	if w.bySubnet && c.claimedWeight != 1 {
 		weight := w.dht.book.ClaimedWeight(p.Addrs)
-		c.claimed = min(weight, cmp.Or(c.claimed, weight))
+		c.claimedWeight = min(weight, cmp.Or(c.claimedWeight, weight))
 	}
 	for _, a := range p.Addrs {
 		if !ma.Contains(c.Addrs, a) { // the earlier ones may be stale, or a Sybil's lies
-			c.Addrs, c.moved = append(c.Addrs, a), true
+			c.Addrs, c.hasNewAddrs = append(c.Addrs, a), true
 		}
 	}
 	c.Addrs = c.Addrs[max(0, len(c.Addrs)-candidateAddrsMax):]
-	if c.step == stepFailed && c.moved {
+	if c.step == stepFailed && c.hasNewAddrs {
 		c.step, c.namedBy = stepNamed, namedBy
 	}
 	return c
@@ -197,7 +202,7 @@ func (w *walk) add(p peer.AddrInfo, namedBy *candidate) *candidate {
 func (w *walk) take(r reply) {
 	switch p := r.from; {
 	case p.step == stepAnswered: // it was asked twice
-	case r.answer == nil && p.moved:
+	case r.answer == nil && p.hasNewAddrs:
 		p.miss(stepNamed)
 	case r.answer == nil:
 		p.miss(stepFailed)
@@ -205,15 +210,15 @@ func (w *walk) take(r reply) {
 		if p.step == stepStalled && p.namedBy != nil { // it was only slow
 			p.namedBy.misses--
 		}
-		p.step, p.claimed = stepAnswered, 1
+		p.step, p.claimedWeight = stepAnswered, 1
 		if remote := w.dht.remoteAddr(p.ID); remote != nil {
 			p.subnet = addrbook.SubnetOf(remote)
 		}
 		for _, o := range w.dht.namedIn(w.core, r.answer) {
 			w.add(o, p)
 		}
-		if w.hear != nil {
-			w.hear(r.answer)
+		if w.onAnswer != nil {
+			w.onAnswer(r.answer)
 		}
 	}
 }
@@ -236,7 +241,10 @@ func (p *candidate) miss(next step) {
 
 // awaits reports whether a peer's answer is worth waiting for. On a slow link all requests stall.
 func (w *walk) awaits(p *candidate) bool {
-	return p.step == stepAsked || p.step == stepStalled && (time.Since(p.asked) < stallTimeMax || w.count(stepAnswered) < refreshWidth)
+	if p.step == stepStalled {
+		return time.Since(p.asked) < stallTimeMax || w.count(stepAnswered) < refreshWidth
+	}
+	return p.step == stepAsked
 }
 
 func (w *walk) count(s step) (n int) {

@@ -48,7 +48,7 @@ func best(ranked []*candidate, places int) (best []*candidate) {
 func (w *walk) rankBySubnet(near []*candidate) (ranked []*candidate) {
 	rank, taken := make(map[*candidate]float64), make(map[addrbook.Subnet]bool)
 	for _, p := range near {
-		weight := p.claimed
+		weight := p.claimedWeight
 		if p.subnet.IsValid() {
 			if taken[p.subnet] {
 				continue

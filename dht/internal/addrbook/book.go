@@ -88,7 +88,8 @@ func (b *Book) Put(s Server) {
 	e := b.byID[s.ID]
 	switch {
 	case e != nil:
-		if s.Since = e.Since; s.Subnet == indirect() { // says less than what is known
+		s.Since = e.Since
+		if s.Subnet == indirect() { // a relayed connection must not erase a known subnet
 			s.Subnet = e.Subnet
 		}
 		b.uncount(e)
@@ -153,7 +154,8 @@ func (b *Book) remove(match func(*entry) bool) {
 }
 
 func (b *Book) uncount(e *entry) {
-	if *e.inSubnet--; *e.inSubnet == 0 {
+	*e.inSubnet--
+	if *e.inSubnet == 0 {
 		delete(b.subnets, e.Subnet)
 	}
 }
@@ -243,7 +245,10 @@ func (b *Book) Nearest(key keyspace.Key, count int, by Metric) []Server {
 		if by == BySubnet {
 			d *= float64(e.weight())
 		}
-		if len(best) == count && d >= best[count-1].distance || e.State == Unreachable || b.purging && !e.alive() {
+		if e.State == Unreachable || (b.purging && !e.alive()) {
+			continue
+		}
+		if len(best) == count && d >= best[count-1].distance {
 			continue
 		}
 		i, _ := slices.BinarySearchFunc(best, d, func(r ranked, d float64) int { return cmp.Compare(r.distance, d) })

@@ -8,7 +8,12 @@ import (
 )
 
 // alive reports whether there is fresh proof that e is.
-func (e *entry) alive() bool { return e.State == Connected || e.State == Disconnected && e.confirmed }
+func (e *entry) alive() bool {
+	if e.State == Disconnected {
+		return e.confirmed
+	}
+	return e.State == Connected
+}
 
 // Disconnect notes that a server's last connection has closed.
 func (b *Book) Disconnect(p peer.ID, now time.Time) {
@@ -25,7 +30,8 @@ func (b *Book) Fail(p peer.ID) { b.update(p, func(e *entry) { e.State = Unreacha
 // Confirm notes that a probe has reached a server. That counts until EndProbes.
 func (b *Book) Confirm(p peer.ID) {
 	b.update(p, func(e *entry) {
-		if e.confirmed = true; e.State == Unreachable {
+		e.confirmed = true
+		if e.State == Unreachable {
 			e.State = Disconnected
 		}
 	})

@@ -38,7 +38,8 @@ func SubnetOf(remote ma.Multiaddr) Subnet {
 	if strings.HasPrefix(string(raw), nat64) { // all of IPv4, as seen through NAT64
 		ip = netip.AddrFrom4([4]byte(raw[12:]))
 	}
-	if ip = ip.Unmap(); ip.Is4() {
+	ip = ip.Unmap()
+	if ip.Is4() {
 		return netip.PrefixFrom(ip, 16).Masked()
 	}
 	return netip.PrefixFrom(ip, 32).Masked()

@@ -87,7 +87,7 @@ func judgeBugs() []Bug {
 			Name: "answers-unbounded", Doc: "a DHT response may hold any number of providers and peers",
 			Edits: []Edit{{
 				"dht/sender.go",
-				"\tbound(answer)\n",
+				"\ttruncateAnswer(answer)\n",
 				"",
 			}},
 			Package: "dht", Test: "TestAnswersAreBounded",
