@@ -20,9 +20,9 @@ import (
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
-// Sybils that arrive first fill the buckets of the bootstrap peers, which then could not name one honest
-// joiner to the next. So a node keeps every server that it talks to in an address book, and answers
-// from that too (handler_closer.go). The DHTs of the IPFS network leave the book empty.
+// Sybils that arrive first fill the buckets of the bootstrap peers, which then cannot refer one honest joiner to
+// the next. So a node keeps every server that it talks to in an address book, and answers lookups from the book too
+// (handler_closer.go). The DHTs of the IPFS network leave the book empty.
 
 // noteServer puts a peer that has sent a DHT message into the address book, if it is a server. A
 // connection is not enough: the host may also be connected to peers that it bars from this network.
@@ -32,8 +32,8 @@ func (d *DHT) noteServer(p peer.ID) {
 	}
 }
 
-// restoreServer puts a saved peer of the table into the address book if it is missing there. It may be dead,
-// and only the book's servers are probed. Its subnet is unknown until it connects.
+// restoreServer adds a peer of the saved routing table to the address book if it is missing there. The peer may be
+// dead, and only the book's servers are probed. Its subnet is unknown until it connects.
 func (d *DHT) restoreServer(p knownPeer) {
 	if _, known := d.book.Get(p.ID); !known && !d.network.ipfs() {
 		d.book.Put(addrbook.Server{ID: p.ID, Addrs: encodeAddrs(p.Addrs), Since: p.Seen, Seen: p.Seen})
@@ -104,8 +104,8 @@ func infoOf(s addrbook.Server) peer.AddrInfo {
 	return peer.AddrInfo{ID: s.ID, Addrs: (&pb.Message_Peer{Addrs: s.Addrs}).Addresses()}
 }
 
-// bookDialer is a host that dials a server at its addresses in the book too, and notes a failure there.
-// A peer that names a server with false addresses thus cannot make it look unreachable.
+// bookDialer is a host that also dials a server's addresses from the address book, and records a failed dial there.
+// A referral with false addresses thus cannot make a server look unreachable.
 type bookDialer struct {
 	host.Host
 	book *addrbook.Book
@@ -123,24 +123,25 @@ func (h bookDialer) Connect(ctx context.Context, p peer.AddrInfo) error {
 	return err
 }
 
-// Most servers in the address book are not connected, and dead ones would crowd the living out of
-// answers. Dialling them all would cost more than the rest of the DHT. So a node dials a random sample,
-// and a larger one for as long as samples prove the book wrong: the cost follows the number of dead servers.
+// Most servers in the address book are not connected, and dead ones would push live ones out of answers. Dialling
+// them all would cost more than the rest of the DHT. So a node dials a random sample, and larger samples for as
+// long as they prove the book wrong. The cost is proportional to the number of dead servers.
 
 const (
-	// referralsPerProbe is how often disconnected servers are named before one is dialled: five full answers.
+	// referralsPerProbe is how many referrals to disconnected servers cause one probe: five full answers.
 	referralsPerProbe = 5 * replicas
-	// probeGrowth is the factor between samples. They end when at most one entry in so many is wrong.
+	// probeGrowth is the factor by which each sample grows. Sampling ends when at most one entry in
+	// probeGrowth is wrong.
 	probeGrowth = 4
 	// probesMax is the largest sample. It leaves room in libp2p's limit of 160 concurrent dials.
 	probesMax = 64
-	// probeTime is for a dial. A slower server returns to the answers with its next message.
+	// probeTime is the timeout of a probe's dial. A slower server returns to the answers with its next message.
 	probeTime = 3 * time.Second
-	// probePause lies between two rounds, however many requests strangers send.
+	// probePause separates two rounds of probes, however many requests strangers send.
 	probePause = 2 * time.Second
 )
 
-// probeServers keeps the address book true while answers rely on it.
+// probeServers keeps the address book accurate while answers rely on it.
 func (d *DHT) probeServers(ctx context.Context, _ *core) {
 	for notify.Wait(ctx, d.probing) {
 		d.probeWhileWrong(ctx, addrbook.Disconnected)
@@ -173,7 +174,7 @@ func (d *DHT) probeWhileWrong(ctx context.Context, state addrbook.State) {
 	}
 }
 
-// probeServer dials a server, and reports whether it is there.
+// probeServer dials a server, and reports whether it is reachable.
 func (d *DHT) probeServer(ctx context.Context, p peer.ID) bool {
 	s, _ := d.book.Get(p)
 	dial, cancel := d.pacer.within(Unhurried(ctx), probeTime)

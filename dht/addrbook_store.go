@@ -17,7 +17,7 @@ const (
 	// bookPageSize is how many servers are stored in one value, as a JSON array of some 300 KiB at most.
 	bookPageSize = 256
 	bookPages    = addrbook.SizeMax / bookPageSize
-	// The book is saved when one server in bookNewsShare is new, and else every bookSaveInterval.
+	// The book is saved when one server in bookNewsShare is new, and otherwise every bookSaveInterval.
 	bookNewsShare    = 8
 	bookSaveInterval = 15 * time.Minute
 )
@@ -57,7 +57,7 @@ func (d *DHT) loadBook(ctx context.Context) error {
 // of two versions, which together are a usable book.
 func (d *DHT) saveBook(ctx context.Context) error {
 	servers := d.book.Oldest(addrbook.SizeMax)
-	if len(servers) == 0 { // says nothing about the network, only about this moment
+	if len(servers) == 0 { // this node is cut off; the saved book is still useful
 		return nil
 	}
 	for page := range min(bookPages, len(servers)/bookPageSize+1) {

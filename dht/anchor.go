@@ -19,7 +19,7 @@ import (
 const (
 	// anchorsMax is how many bootstrap peers one lookup asks.
 	anchorsMax = 3
-	// introductionsMax is how many hidden servers of a bucket one refresh meets.
+	// introductionsMax is how many hidden servers of a bucket one refresh contacts.
 	introductionsMax = replicas / 2
 )
 
@@ -51,9 +51,9 @@ func (d *DHT) retryAnchors(ctx context.Context, c *core) {
 	d.askAll(ctx, c, lost[:min(len(lost), anchorsMax)], d.host.ID())
 }
 
-// meetHidden meets the servers that anchors name for a key and that the key's neighbours omit. Without an
-// attack there are hardly any. With one, honest peers come to know each other in every bucket, even one
-// that is full of Sybils, and lookups outlive the bootstrap peers.
+// meetHidden contacts the servers that anchors name for a key and that the key's neighbours omit. Without an attack
+// there are hardly any. Under attack, honest peers come to know each other in every bucket, even one that is full
+// of Sybils, so lookups keep working after the bootstrap peers have gone.
 func (d *DHT) meetHidden(ctx context.Context, c *core, key peer.ID) {
 	anchors, target := 1, keyspace.Of([]byte(key))
 	if d.suspicion.active() {
@@ -80,7 +80,7 @@ func (d *DHT) meetHidden(ctx context.Context, c *core, key peer.ID) {
 	d.askAll(ctx, c, shuffled(hidden)[:min(len(hidden), introductionsMax)], key)
 }
 
-// askAll asks peers for the nearest to a key, and returns the answers that name any.
+// askAll sends FIND_NODE for a key to all peers at once, and returns the answers that are not empty.
 func (d *DHT) askAll(ctx context.Context, c *core, peers []peer.AddrInfo, key peer.ID) [][]peer.AddrInfo {
 	ctx, cancel := d.pacer.within(ctx, refreshLookupTimeMax)
 	defer cancel()
@@ -88,7 +88,7 @@ func (d *DHT) askAll(ctx context.Context, c *core, peers []peer.AddrInfo, key pe
 	var tasks sync.WaitGroup
 	for i, p := range peers {
 		if p.ID != d.host.ID() {
-			tasks.Go(func() { answers[i], _ = d.askNearest(ctx, c, p, key) }) // any may be gone
+			tasks.Go(func() { answers[i], _ = d.askNearest(ctx, c, p, key) }) // a peer that fails adds no answer
 		}
 	}
 	tasks.Wait()

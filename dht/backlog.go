@@ -15,29 +15,29 @@ import (
 )
 
 const (
-	// freshMax is how many newly journalled CIDs are remembered in memory so that
-	// they overtake the backlog; beyond that they are backlog themselves.
+	// freshMax is how many newly journalled CIDs are queued in memory to overtake the backlog. Further
+	// ones join the backlog.
 	freshMax = 1024
-	// bulkMin is from how many CIDs at once they are backlog from the start, so
-	// that a large import does not stand in the way of what comes after it.
+	// bulkMin is the size of a batch of CIDs that goes straight to the backlog, so that a large import does not
+	// delay the CIDs added after it.
 	bulkMin = 64
 	// backlogPageMax is how many CIDs of the backlog are in memory at once.
 	backlogPageMax = 16384
 
 	retryMin       = time.Second // between two attempts
 	retryMax       = 10 * time.Minute
-	growthInterval = 30 * time.Second // between two looks at the table's size
-	// replicationRetryMax is the longest wait before records are sent again that few took.
+	growthInterval = 30 * time.Second // between two checks of the routing table's size
+	// replicationRetryMax is the longest wait before under-replicated records are sent again.
 	replicationRetryMax = 2 * time.Minute
 	peersPollPeriod     = 50 * time.Millisecond
-	// outagePause is the least wait before the end of an outage ends a backoff.
+	// outagePause is the minimum backoff, even if the outage ends sooner.
 	outagePause = 10 * time.Second
 )
 
-// freshQueue is a bounded queue in front of the journal's backlog.
+// freshQueue is a bounded queue of new CIDs, which are provided ahead of the journal's backlog.
 type freshQueue struct {
-	wake    chan struct{} // there are hashes
-	backlog chan struct{} // there is backlog
+	wake    chan struct{} // signalled when hashes is not empty
+	backlog chan struct{} // signalled when the journal has pending entries
 
 	mu     sync.Mutex // guards hashes
 	hashes []multihash.Multihash
@@ -61,7 +61,7 @@ func (f *freshQueue) add(hashes []multihash.Multihash) {
 	}
 }
 
-// take returns the oldest hash, nil if there is none.
+// take removes and returns the oldest hash, or nil if there is none.
 func (f *freshQueue) take() multihash.Multihash {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -76,14 +76,14 @@ func (f *freshQueue) take() multihash.Multihash {
 	return h
 }
 
-// clear leaves it all to the backlog.
+// clear empties the queue. Its hashes are still pending in the journal.
 func (f *freshQueue) clear() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.hashes = nil
 }
 
-// provideFresh provides what was just journalled, beside any backlog.
+// provideFresh provides newly journalled CIDs, concurrently with the backlog.
 func (d *DHT) provideFresh(ctx context.Context, c *core) {
 	var workers sync.WaitGroup
 	for range provideWorkers {
@@ -105,8 +105,8 @@ func (d *DHT) provideFresh(ctx context.Context, c *core) {
 	workers.Wait()
 }
 
-// provideBacklog provides what an earlier run, an import or a failure left in
-// the journal. While attempts fail it waits ever longer between them.
+// provideBacklog provides the entries that an earlier run, an import or a failure left pending in the journal. It
+// backs off while attempts fail.
 func (d *DHT) provideBacklog(ctx context.Context, c *core) {
 	notify.Send(d.fresh.backlog)
 	growth := time.NewTicker(growthInterval)
@@ -164,11 +164,12 @@ func (d *DHT) backlogPage(ctx context.Context) []multihash.Multihash {
 	return hashes
 }
 
-// requeueUnderReplicated puts back to work the records that fewer peers took than would
-// take them now: they were sent while the network was still small, or while most of it
-// was cut off. It looks when the table has doubled, until it holds all the replicas of a
-// key, and when a record was sent to few. It returns the size to grow from, which is
-// before unless it has looked or the table has lost half of its peers.
+// requeueUnderReplicated requeues the records that reached at most half of the peers that would accept them now.
+// They were sent while the network was small, or while most of it was cut off.
+//
+// before is the routing table's size at the last check, or 0 to force a check. The journal is checked each time the
+// table has doubled, until it holds a full set of replicas. The result is the next call's before: it changes only
+// after a check, or when the table has lost half of its peers.
 func (d *DHT) requeueUnderReplicated(ctx context.Context, c *core, before int) int {
 	size := min(c.RoutingTable().Size(), replicas)
 	if 2*size <= before {
@@ -184,7 +185,7 @@ func (d *DHT) requeueUnderReplicated(ctx context.Context, c *core, before int) i
 			hashes = append(hashes, e.hash)
 		}
 		if len(hashes) == backlogPageMax {
-			size = before // there are more: look again next time
+			size = before // there are more: check again next time
 			break
 		}
 	}
@@ -199,14 +200,14 @@ func (d *DHT) requeueUnderReplicated(ctx context.Context, c *core, before int) i
 	return size
 }
 
-// replicationRetry says when records are looked for that few took although the table has more:
-// that part of the network was cut off then, and may not be now.
+// replicationRetry schedules checks for records that few peers accepted although the routing table had more. Part
+// of the network was cut off then, and may be back now.
 type replicationRetry struct {
 	wait time.Duration
 	next time.Time
 }
 
-// due tells whether they are to be looked for now. thin tells that one was sent.
+// due reports whether to check now. underReplicated is set when such a record is sent, and cleared here.
 func (r *replicationRetry) due(underReplicated *atomic.Bool) bool {
 	if !underReplicated.Load() {
 		r.wait = 0
@@ -221,8 +222,8 @@ func (r *replicationRetry) due(underReplicated *atomic.Bool) bool {
 	return true
 }
 
-// waitRetry waits for the backoff of an attempt, or until a routing table that
-// was low has grown, or the network seems to be whole again.
+// waitRetry waits out the backoff of an attempt. It returns early if a routing table with few peers has grown, or
+// if an outage seems to be over.
 func (d *DHT) waitRetry(ctx context.Context, c *core, attempt int) {
 	began, peers := time.Now(), func() int { return len(d.host.Network().Peers()) }
 	cut := outage{lowest: peers()}
@@ -245,8 +246,7 @@ func (d *DHT) waitRetry(ctx context.Context, c *core, attempt int) {
 	}
 }
 
-// outage tells from the number of connected peers when a network that was cut may be whole
-// again: it is half as large again as it was at its worst.
+// outage guesses the end of a network partition: the number of connected peers has risen by half from its lowest.
 type outage struct{ lowest int }
 
 func (o *outage) over(peers int) bool {
@@ -254,15 +254,13 @@ func (o *outage) over(peers int) bool {
 	return peers >= o.lowest+max(2, o.lowest/2)
 }
 
-// retryDelay doubles from least to most, and is spread evenly over ±50 % so that
-// peers that failed together do not come back together.
+// retryDelay doubles from least to most, with ±50 % jitter so that peers that failed together do not retry together.
 func retryDelay(attempt int, least, most time.Duration) time.Duration {
 	wait := backoff.Delay(least, most, attempt-1)
 	return wait/2 + rand.N(wait)
 }
 
-// waitPeers returns once the routing table has a peer. kad-dht says nowhere
-// when that happens, so it is asked.
+// waitPeers returns once the routing table has a peer. It polls, because kad-dht has no event for that.
 func (d *DHT) waitPeers(ctx context.Context, c *core) error {
 	period := peersPollPeriod
 	if d.network == networkLAN {
@@ -271,7 +269,7 @@ func (d *DHT) waitPeers(ctx context.Context, c *core) error {
 	return poll(ctx, period, func() bool { return c.RoutingTable().Size() > 0 })
 }
 
-// poll returns once something is so that nobody tells, or with the context's error.
+// poll calls done every period until it returns true. If ctx ends first, poll returns its error.
 func poll(ctx context.Context, period time.Duration, done func() bool) error {
 	if done() {
 		return ctx.Err()

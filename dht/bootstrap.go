@@ -21,29 +21,27 @@ const (
 	dialTimeout  = 10 * time.Second
 	// joinedPeers is how many answering peers of the snapshot are enough.
 	joinedPeers = 8
-	// redialPeersMax is how many of the snapshot a node that is alone tries each time.
+	// redialPeersMax is how many saved peers a node without connections tries in each attempt.
 	redialPeersMax = 16
-	// tableLow is below how many peers in the table the bootstrappers that are not
-	// connected are dialled.
+	// tableLow is the routing table's size below which disconnected bootstrap peers are dialled.
 	tableLow = 10
 
-	// joinTimeMax is for how long a lookup waits for a first peer when the node has
-	// only just begun to dial those that it knows, or has just lost all of them.
+	// joinTimeMax is how long a lookup waits for a first peer when the node has just started, or has just lost all
+	// of its connections.
 	joinTimeMax = 8 * time.Second
-	// rejoinTimeMax is the same for one that has been alone for longer, or has a table
-	// but no connection.
+	// rejoinTimeMax replaces joinTimeMax for a node that has been disconnected for longer, or that has a routing
+	// table but no connection.
 	rejoinTimeMax = 2 * time.Second
-	// rejoinPause is how often a node that is alone dials while somebody waits.
+	// rejoinPause is how often a node without connections redials while a lookup waits.
 	rejoinPause = 300 * time.Millisecond
 
 	bootstrapRetryMin = time.Second
 	bootstrapRetryMax = time.Minute
 )
 
-// join enters the network: through the peers of the last run, so that a restart
-// depends on nobody in particular, and through the bootstrap peers, which it
-// tries for as long as the table is nearly empty. A connected peer of the same
-// network enters the table by itself, when libp2p has identified it.
+// join enters the network in two ways at once. It dials the peers of the last run, so that a restart depends on no
+// particular peer, and it dials the bootstrap peers for as long as the routing table is nearly empty. kad-dht adds
+// a connected peer of the same network to the table once libp2p has identified it.
 func (d *DHT) join(ctx context.Context, c *core) {
 	known := d.contacts.list()
 	var tasks sync.WaitGroup
@@ -60,20 +58,20 @@ func (d *DHT) join(ctx context.Context, c *core) {
 	tasks.Wait()
 }
 
-// expectPeers has lookups wait a while for a first peer.
+// expectPeers makes lookups wait up to joinTimeMax for a first peer.
 func (d *DHT) expectPeers() { d.joinEnd.Store(time.Now().Add(joinTimeMax).UnixNano()) }
 
-// alone tells whether nobody at all is connected.
+// alone reports whether the host has no connection at all.
 func (d *DHT) alone() bool { return len(d.host.Network().Peers()) == 0 }
 
-// rejoin has a node that is alone dial those it knows in a moment.
+// rejoin asks keepJoined to redial soon.
 func (d *DHT) rejoin() {
 	notify.Send(d.rejoining)
 }
 
-// awaitJoin gives a node that has only just started, or just lost everybody, the time to
-// find a first peer, so that "no peers" is not said of a network that is there. One that
-// has been alone for longer dials again because somebody asks.
+// awaitJoin gives a node that has just started, or just lost all connections, time to find a first peer, so that a
+// lookup does not return ErrNoPeers in a working network. A node that has been alone for longer skips its backoff
+// and redials for the lookup.
 func (d *DHT) awaitJoin(ctx context.Context, c *core) {
 	end := d.joinEnd.Load()
 	joined := func() bool { return !d.alone() && c.RoutingTable().Size() > 0 }
@@ -82,13 +80,13 @@ func (d *DHT) awaitJoin(ctx context.Context, c *core) {
 	}
 	d.rejoin()
 	wait := rejoinTimeMax
-	if c.RoutingTable().Size() == 0 { // else the lookup can dial those
+	if c.RoutingTable().Size() == 0 { // otherwise the lookup can dial the table's peers
 		wait = max(wait, time.Until(time.Unix(0, end)))
 	}
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	dialled := time.Now()
-	// Without a peer the lookup says so.
+	// After a timeout the lookup itself reports ErrNoPeers.
 	_ = poll(ctx, peersPollPeriod, func() bool {
 		if now := time.Now(); now.Sub(dialled) >= rejoinPause {
 			dialled = now
@@ -98,10 +96,10 @@ func (d *DHT) awaitJoin(ctx context.Context, c *core) {
 	})
 }
 
-// keepJoined dials bootstrap peers while the table is low, and all that the node knows
-// while it is alone.
+// keepJoined dials the bootstrap peers while the routing table is low, and the saved peers too while
+// the node has no connection.
 func (d *DHT) keepJoined(ctx context.Context, c *core) {
-	known := false // at first, join dials those of the last run
+	known := false // in the first round, join dials the saved peers
 	for attempt := 1; ctx.Err() == nil; attempt++ {
 		d.readmit(ctx, c)
 		if alone := d.alone(); !alone && c.RoutingTable().Size() >= tableLow {
@@ -113,7 +111,7 @@ func (d *DHT) keepJoined(ctx context.Context, c *core) {
 		known = true
 		wait := retryDelay(attempt, bootstrapRetryMin, bootstrapRetryMax)
 		if !d.alone() && c.RoutingTable().Size() > 0 {
-			wait = bootstrapRetryMax // one is inside: there is no hurry
+			wait = bootstrapRetryMax // the node has joined, so there is no hurry
 		}
 		if await(ctx, wait, d.rejoining) {
 			attempt = 0
@@ -139,8 +137,8 @@ func (d *DHT) readmit(ctx context.Context, c *core) {
 	d.askAll(ctx, c, servers, d.host.ID())
 }
 
-// joinCandidates are the bootstrap peers in random order, so that not everyone leans on the
-// first, and for one who is alone those whom the table had last.
+// joinCandidates returns the bootstrap peers in random order, which spreads the load over them. For a node that is
+// alone it appends the peers that were last in the routing table.
 func (d *DHT) joinCandidates(alone bool) []peer.AddrInfo {
 	peers := shuffled(d.bootstrap)
 	if !alone {
@@ -167,8 +165,8 @@ func (d *DHT) dial(ctx context.Context, peers []peer.AddrInfo, enough int) int {
 			break
 		}
 		tasks.Go(func() error {
-			// The caller waits longer each time; libp2p, on top of it, would keep a node
-			// whose network was away alone for minutes.
+			// The caller has its own backoff. libp2p's on top of it would keep the node disconnected for minutes
+			// after an outage.
 			if s, ok := d.host.Network().(*swarm.Swarm); ok {
 				s.Backoff().Clear(p.ID)
 			}

@@ -18,9 +18,10 @@ import (
 )
 
 const (
-	// visitInterval is the IPFS DHT specification's. A server forgets a client's addresses 15 minutes after a connection ends.
+	// visitInterval comes from the IPFS DHT specification: a server forgets a client's addresses 15 minutes after a
+	// connection ends.
 	visitInterval = 10 * time.Minute
-	// visitGap lies between two rounds of visits when the node's addresses keep changing.
+	// visitGap is the minimum time between two rounds of visits when the node's addresses keep changing.
 	visitGap = time.Minute
 	// visitsWanted is how many of the nearest servers are visited. A lookup asks the three nearest at least, and
 	// needs one that knows the addresses; all twenty would double the connections of an idle node.
@@ -32,13 +33,13 @@ const (
 func (d *DHT) stayFindable(ctx context.Context, c *core) {
 	moved, err := d.host.EventBus().Subscribe(new(event.EvtLocalAddressesUpdated))
 	if err != nil {
-		d.log.Error("watch own addresses", "error", err) // not while the host lives
+		d.log.Error("watch own addresses", "error", err) // only after the host has closed
 		return
 	}
 	defer moved.Close()
 	due := make(chan struct{}, 1)
 	visiting := make(chan struct{})
-	go func() { // apart from the events: the host waits while they are not taken
+	go func() { // a goroutine of its own, because unread events block the host
 		defer close(visiting)
 		d.visitWhenDue(ctx, c, due)
 	}()
@@ -62,8 +63,8 @@ func (d *DHT) visitWhenDue(ctx context.Context, c *core, moved <-chan struct{}) 
 	}
 }
 
-// visitNeighbours asks the nearest servers for the node's own ID. Identify tells each of them the addresses.
-// Their answers name newcomers, and the successors of servers that are gone.
+// visitNeighbours sends FIND_NODE for the node's own ID to the nearest servers, which learn its addresses by
+// identify. Their answers name newcomers, and the successors of servers that are gone.
 func (d *DHT) visitNeighbours(ctx context.Context, c *core) {
 	self := kbucket.ConvertPeerID(d.host.ID())
 	near := c.RoutingTable().NearestPeers(self, amino.DefaultBucketSize)

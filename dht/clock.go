@@ -8,26 +8,25 @@ import (
 )
 
 const (
-	// clockPeriod is how often the clock is looked at.
+	// clockPeriod is how often the clock is checked.
 	clockPeriod = time.Minute
-	// clockJumpMin is by how much the wall clock must have gone another way than the timers
-	// have, in all, before what goes by them is begun anew.
+	// clockJumpMin is how far the wall clock must drift from the monotonic clock, in total, before timers are restarted.
 	clockJumpMin = 5 * time.Minute
 )
 
-// A machine's timers stand still while it sleeps, and the network's time does not: records
-// expire, and whoever was known has gone. And somebody may set the clock.
+// Timers stand still while a machine sleeps, but meanwhile records expire and known peers leave. The wall clock can
+// also be set. Both show as a difference between the wall clock and the monotonic clock.
 
-// jump is what happened to the clock.
+// jump is the direction in which the wall clock has jumped.
 type jump int
 
 const (
 	none    jump = iota
 	ahead        // the machine has slept, or its clock was set
-	setBack      // what was noted lies in the future
+	setBack      // stored timestamps now lie in the future
 )
 
-// jumpOf compares the time that has passed by the wall clock with that by the timers.
+// jumpOf compares the time elapsed on the wall clock with the time elapsed on the monotonic clock.
 func jumpOf(wall, timers time.Duration) jump {
 	switch {
 	case wall-timers >= clockJumpMin:
@@ -50,8 +49,8 @@ func awaitJump(ctx context.Context, began time.Time) jump {
 	return none
 }
 
-// watchClock has the network joined and the table refreshed when the machine has slept:
-// connections may look alive for a while, and hold nobody.
+// watchClock rejoins the network and refreshes the routing table after the machine has slept, because dead
+// connections may look alive for a while.
 func (d *DHT) watchClock(ctx context.Context, _ *core) {
 	for began := time.Now(); awaitJump(ctx, began) != none; began = time.Now() {
 		d.log.Debug("clock jump detected", "since", began.Round(0))

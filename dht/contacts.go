@@ -8,15 +8,15 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 )
 
-// contacts are the peers that are in the table, and those that were: what a snapshot keeps.
+// contacts lists the current and former peers of the routing table. A snapshot saves this list.
 type contacts struct {
 	mu     sync.Mutex // guards the following
 	peers  []knownPeer
-	old    map[peer.ID]bool // those of the last run
-	forgot bool             // somebody since the last snapshot
+	old    map[peer.ID]bool // the peers loaded from the last run's snapshot
+	forgot bool             // a peer was removed since the last snapshot
 }
 
-// set replaces all by those of the last run.
+// set replaces the list with the peers of the last run.
 func (c *contacts) set(peers []knownPeer) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -26,7 +26,7 @@ func (c *contacts) set(peers []knownPeer) {
 	}
 }
 
-// countOld counts those who were known to the last run.
+// countOld returns how many of the peers were known to the last run.
 func (c *contacts) countOld(peers []peer.ID) (n int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -38,21 +38,21 @@ func (c *contacts) countOld(peers []peer.ID) (n int) {
 	return n
 }
 
-// list returns all, those seen last first.
+// list returns all contacts, the most recently seen first.
 func (c *contacts) list() []knownPeer {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return slices.Clone(c.peers)
 }
 
-// update notes who is in the table now.
+// update merges the routing table's current peers into the list.
 func (c *contacts) update(table []knownPeer) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.peers = merge(table, c.peers, time.Now())
 }
 
-// forget is as if p had never been there.
+// forget removes a peer, so that the next snapshot omits it.
 func (c *contacts) forget(p peer.ID) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -61,7 +61,7 @@ func (c *contacts) forget(p peer.ID) {
 	c.forgot = c.forgot || len(c.peers) < before
 }
 
-// takeForgot tells whether somebody was forgotten since it was last called.
+// takeForgot reports whether forget has removed a peer since the last call.
 func (c *contacts) takeForgot() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -19,15 +19,16 @@ import (
 // those, an established node cross-checks only while it sees signs of an attack.
 
 const (
-	// newNodeTime is for how long a node cross-checks after its start. It may know too few honest peers to miss any.
+	// newNodeTime is how long a node cross-checks after its start. It may know too few honest peers to notice that
+	// an answer omits them.
 	newNodeTime = time.Hour
-	// suspicionTime is for how long an omission counts: over more than two of the slowest refreshes.
+	// suspicionTime is how long an omission counts. It spans more than two of the slowest refreshes.
 	suspicionTime = 3 * refreshIntervalMax
-	// omissionsMin is how many omissions are no accident.
+	// omissionsMin is how many recent omissions suggest an attack.
 	omissionsMin = 5
 	// joinTime is how long a new server may take to meet its neighbours.
 	joinTime = time.Minute
-	// crossCheckTime is for a whole cross-check.
+	// crossCheckTime is the timeout of a whole cross-check.
 	crossCheckTime = 20 * time.Second
 )
 
@@ -89,9 +90,9 @@ func (d *DHT) crossChecks() bool {
 	return d.attacked() || (isNew && d.fullAnswers.Load())
 }
 
-// crossCheck sends a request to the servers nearest to its key and, while servers are concentrated, to
-// the nearest of each subnet. It passes each answer to hear, if not nil, and returns those servers, the
-// nearest first. It does nothing unless the node cross-checks.
+// crossCheck sends a request to the servers nearest to its key and, while servers are concentrated, to the nearest
+// of each subnet. It passes each answer to onAnswer, if not nil, and returns those servers, the nearest first. It
+// does nothing unless the node cross-checks.
 func (d *DHT) crossCheck(ctx context.Context, c *core, request *pb.Message, onAnswer func(*pb.Message)) (found []peer.ID) {
 	if !d.crossChecks() || ctx.Err() != nil {
 		return nil

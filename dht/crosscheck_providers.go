@@ -18,8 +18,8 @@ import (
 // subtreeBitsMax bounds the cross-checks of one round of reproviding, whatever size the network seems to have.
 const subtreeBitsMax = 12
 
-// crossCheckProviders are those that a cross-check finds. It begins when the ordinary lookup has ended, or
-// has gone on for long.
+// crossCheckProviders streams the providers that a cross-check finds. The cross-check begins when the ordinary
+// lookup has ended, or after slowLookupTime.
 func (d *DHT) crossCheckProviders(ctx context.Context, c *core, hash multihash.Multihash, ended <-chan struct{}) <-chan peer.AddrInfo {
 	providers := make(chan peer.AddrInfo)
 	onAnswer := func(answer *pb.Message) {
@@ -40,8 +40,8 @@ func (d *DHT) crossCheckProviders(ctx context.Context, c *core, hash multihash.M
 	return providers
 }
 
-// reprovideCrossChecked renews, once in each interval of an attack, the records on the peers that cross-checks find.
-// The reprovider knows only the nearest.
+// reprovideCrossChecked renews the records on the peers that cross-checks find, once per reprovide interval while
+// an attack lasts. The reprovider reaches only the nearest peers.
 func (d *DHT) reprovideCrossChecked(ctx context.Context, c *core) {
 	var last time.Time
 	for failures := 0; ctx.Err() == nil; {

@@ -58,7 +58,7 @@ func (d *DHT) putValue(ctx context.Context, c *core, key string, value []byte) e
 	return nil
 }
 
-// getValue looks further even if it has a value: Sybils can replay an old one.
+// getValue cross-checks even if kad-dht has found a value, because Sybils can replay an old one.
 func (d *DHT) getValue(ctx context.Context, c *core, key string) ([]byte, error) {
 	ctx = askOnce(ctx)
 	value, err := c.GetValue(ctx, key)

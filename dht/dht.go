@@ -1,27 +1,54 @@
-// Package dht finds content and peers in a Kademlia distributed hash table: provider records,
-// peer addresses and signed values.
+// Package dht finds content and peers without a central index. It keeps provider records, peer addresses and signed
+// values in a Kademlia distributed hash table. It neither transfers blocks nor verifies providers.
 //
-// Call [New] and [DHT.Run]. [DHT.Provide] publishes provider records and [DHT.FindProviders]
-// looks them up; [RunMDNS] finds peers on the LAN. The package neither transfers blocks nor
-// verifies providers.
+// Call [New] and [DHT.Run]. [DHT.Provide] publishes provider records and [DHT.FindProviders] looks them up;
+// [RunMDNS] finds peers on the LAN.
 //
-// Only this package imports go-libp2p-kad-dht, which supplies the routing table, lookups and
-// server. It adds named networks, a provider journal, a persistent routing table and bootstrap
-// retries.
+// go-libp2p-kad-dht supplies the routing table, the ordinary lookup and the server, and only this package imports
+// it. Read dht.go first: DHT.serve lists the background tasks. Then follow a search through lookup.go, and a
+// provider record through provide.go.
+//
+// # Providing
+//
+// Provide writes CIDs to a journal on disk (journal.go). Workers publish the pending entries (backlog.go), with one
+// lookup for each run of neighbouring keys (provide.go). kad-dht's reprovider then renews them, sweeping the key
+// space once per interval (sweep.go). Behind a home router, background dials are paced (dial_pacing.go).
+//
+// Invariant: once Provide returns nil, the CIDs are durably in the journal and are reprovided until Unprovide.
+// Every queue can be rebuilt from the journal.
+//
+// # Joining
+//
+// A network's name selects the protocol prefix and the bootstrap peers (network.go). The "ipfs" network has a
+// public and a LAN DHT, as in Kubo (lan.go). A node joins through its saved routing table and the bootstrap peers
+// (bootstrap.go), and refreshes the table one bucket at a time (refresh.go).
 //
 // # Sybil and eclipse defence
 //
-// Identities are free, so no decision depends on how many peers agree.
+// Identities are free, so no decision depends on how many peers agree. Against an eclipse, known peers keep their
+// routing-table slots, also across restarts (table.go). Against flooding, no peer's records or answers can exhaust
+// the space that others need (provider_store.go, sender.go).
 //
-//   - Eclipse (table.go): known peers keep their routing-table slots, also across restarts.
-//   - Sybils next to a key (region.go): records and searches cover its whole region.
-//   - Sybils all over the key space: an address book holds the servers that the table has no room
-//     for (addrbook.go), refreshes ask peers that an attacker cannot choose (anchor.go), and lookups
-//     take a second path from both (crosscheck.go).
-//   - Flooding (provider_store.go): no peer's records or answers can exhaust what others need.
+// Sybils that choose IDs next to a key can hide its records. Three mechanisms get past them:
 //
-// Invariant: once Provide returns nil, the CIDs are durably in the journal and are reprovided
-// until Unprovide. Every queue can be rebuilt from the journal.
+//   - The census estimates the network's size, which distinguishes such a cluster from chance (netsize.go).
+//   - A key's region is the part of the key space where its nearest peers should lie. It is crowded if they lie
+//     much closer to the key. Records and searches then go to the whole region (region.go).
+//   - A survey crawls a crowded region for the peers that the node has never met (region_crawl.go).
+//
+// Sybils all over the key space can capture a lookup at its first hop. Four more mechanisms, which are off in the
+// "ipfs" network, keep honest peers in touch:
+//
+//   - The address book holds the servers for which the routing table has no slot, and answers name them too.
+//     Sampled probes keep dead ones out (addrbook.go, handler_closer.go).
+//   - Anchors are the bootstrap peers and long-known servers, which an attacker cannot become. Refreshes ask them
+//     for the peers that Sybils hide (anchor.go).
+//   - A cross-check is a lookup's second path, from the anchors and the address book. A node takes it while it is
+//     new or sees signs of an attack (crosscheck.go).
+//   - Subnet weights make a whole subnet count about as much as one peer, in the address book and in cross-checks
+//     (internal/addrbook, walk_front.go).
+//
+// Refreshes, cross-checks and surveys share one lookup of this package's own, the walk (walk.go).
 //
 // Sources: the libp2p kad-dht specification; IPIP-337 and Kubo's reprovide sweep.
 package dht
@@ -55,7 +82,7 @@ import (
 // not running.
 var ErrNoPeers = errors.New("no DHT peers")
 
-// errRunTwice is a mistake of the caller.
+// errRunTwice is returned by a second, concurrent Run.
 var errRunTwice = errors.New("run DHT: already running")
 
 // Options configures a DHT. The zero value is a server in the default network with no
@@ -106,19 +133,19 @@ type DHT struct {
 	suspicion suspicion
 	created   time.Time
 	crowded   crowdedHashes
-	records   ds.Batching // kad-dht's own: what other peers stored here
-	sweepData ds.Batching // the reprovider's own: its schedule
+	records   ds.Batching // kad-dht's datastore: the records that other peers stored here
+	sweepData ds.Batching // the reprovider's datastore: its schedule
 
 	gate            gate
 	fresh           freshQueue
-	underReplicated atomic.Bool           // a record was taken by fewer peers than the table would have
+	underReplicated atomic.Bool           // a record reached at most half of the peers that the table offers
 	refreshing      chan struct{}         // holds a token while a refresh is wanted
-	rejoining       chan struct{}         // holds a token while dials are wanted because nobody is left
+	rejoining       chan struct{}         // holds a token while a redial is wanted
 	probing         chan struct{}         // holds a token while probes of the address book are wanted
-	referrals       atomic.Uint64         // of disconnected servers, in answers
-	refreshed       atomic.Int64          // Unix seconds
-	joinEnd         atomic.Int64          // Unix nanoseconds; until then a first peer is expected; 0 if nobody is known
-	joinErr         atomic.Pointer[error] // of the last dial to join, nil if that went well
+	referrals       atomic.Uint64         // how often answers have named a disconnected server
+	refreshed       atomic.Int64          // time of the last refresh, in Unix seconds
+	joinEnd         atomic.Int64          // lookups wait for a first peer until then; Unix nanoseconds, or 0 if no peer is known
+	joinErr         atomic.Pointer[error] // of the last dial to join, nil if it succeeded
 	fullAnswers     atomic.Bool           // the network has more servers than an answer names, so some can be hidden
 	running         atomic.Bool
 	counts          counts
@@ -127,7 +154,7 @@ type DHT struct {
 	sweeper scheduler  // nil unless the reprovider runs
 }
 
-// core is kad-dht while it runs.
+// core is the running kad-dht instance.
 type core = kad.IpfsDHT
 
 // New returns a DHT on h that does nothing until Run. An invalid network name gives a
@@ -166,7 +193,7 @@ func New(h host.Host, o Options) (*DHT, error) {
 	return d, nil
 }
 
-// newDHT is New for options that are complete.
+// newDHT is New for options whose defaults are filled in.
 func newDHT(h host.Host, n networkName, o Options) *DHT {
 	book := new(addrbook.Book)
 	return &DHT{
@@ -201,7 +228,7 @@ func (d *DHT) Run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var tasks errgroup.Group
-	for _, d := range slices.Backward(d.all()) { // lookups begin when the last is open
+	for _, d := range slices.Backward(d.all()) { // the LAN DHT first, since lookups begin once d is open
 		c, err := d.open(ctx)
 		if err != nil {
 			cancel()
@@ -215,7 +242,7 @@ func (d *DHT) Run(ctx context.Context) error {
 	return tasks.Wait()
 }
 
-// open starts kad-dht and lets lookups in.
+// open loads the saved state, starts kad-dht and opens the gate for lookups.
 func (d *DHT) open(ctx context.Context) (*core, error) {
 	if err := d.journal.load(ctx); err != nil {
 		return nil, fmt.Errorf("load provider journal: %w", err)
@@ -235,14 +262,14 @@ func (d *DHT) open(ctx context.Context) (*core, error) {
 		return nil, fmt.Errorf("start DHT: %w", err)
 	}
 	if len(snap.Peers)+len(d.bootstrap) > 0 {
-		d.expectPeers() // before the first lookup asks whether it should wait
+		d.expectPeers() // before the gate admits the first lookup
 	}
 	d.gate.open(c)
-	d.fresh.clear() // the backlog, read from the journal, begins with it
+	d.fresh.clear() // the backlog starts with these hashes, read from the journal
 	return c, nil
 }
 
-// serve runs the upkeep until ctx ends, and closes kad-dht.
+// serve runs the background tasks until ctx ends, and closes kad-dht.
 func (d *DHT) serve(ctx context.Context, c *core) error {
 	done, _ := d.journal.sizes()
 	sweep := func(ctx context.Context, c *core) { d.sweep(ctx, c, done == 0) }
@@ -257,12 +284,12 @@ func (d *DHT) serve(ctx context.Context, c *core) error {
 	tasks.Wait()
 	d.gate.close()
 	err := c.Close()
-	d.host.RemoveStreamHandler(d.network.protocol()) // kad-dht leaves it, and it would ask a closed store
+	d.host.RemoveStreamHandler(d.network.protocol()) // kad-dht leaves its handler, which would read a closed store
 	return err
 }
 
-// start starts kad-dht with the table of the last run. Nobody enters the table who has not
-// answered a question, and none is asked before those of the last run are in it.
+// start starts kad-dht with the routing table of the last run. A new peer enters the table only by answering a
+// request, and the sender holds all requests back until the saved peers are restored.
 func (d *DHT) start(known []knownPeer) (*core, error) {
 	restored := make(chan struct{})
 	defer close(restored)
@@ -273,7 +300,7 @@ func (d *DHT) start(known []knownPeer) (*core, error) {
 	opts := append(d.network.rules(d.host), kad.QueryFilter(d.mayAsk), kad.RoutingTableFilter(d.mayEnter),
 		kad.WithCustomMessageSender(sender), kad.Datastore(d.records), kad.DisableAutoRefresh(),
 		kad.ProviderDatastore(others), kad.ProviderManagerOpts(others.expiryInterval()),
-		kad.RoutingTablePersistence(0), // saveTable and recall do that
+		kad.RoutingTablePersistence(0), // saveTable and restoreTable do that
 		kad.OnRequestHook(noteRequest))
 	c, err := kad.New(serverHost{d.pacer, d}, opts...)
 	if err == nil {

@@ -18,19 +18,20 @@ import (
 )
 
 const (
-	// dialGap lies between two paced dials. That is nine in a minute at most, and 18 connections for
-	// the router if each tries two addresses.
+	// dialGap separates two paced dials. That allows nine a minute, or 18 entries in the router's connection table
+	// if each dial tries two addresses.
 	dialGap = 7 * time.Second
-	// dialSlow is after how long a dial is taken to have tried all addresses of a peer.
+	// dialSlow is the duration after which a dial is assumed to have tried all addresses of a peer.
 	dialSlow = 2 * time.Second
-	// With burstPeers connected, paced dials rest for restTime: until the surplus is closed and the
-	// router has forgotten it. They do so once in restEvery, so that a busy node still gets its upkeep done.
+	// With burstPeers connected, paced dials pause for restTime, until the surplus connections are closed and the
+	// router has forgotten them. They pause at most once in restEvery, so that a busy node still gets its
+	// maintenance done.
 	burstPeers = 70
 	restTime   = 150 * time.Second
 	restEvery  = 4 * restTime
 	// pacedTimeMax replaces the time limit of a lookup or a message whose dials wait for their turn.
 	pacedTimeMax = time.Hour
-	// resultTime is for how long the addresses of a lookup's result are kept for sending records.
+	// resultTime is how long the addresses of a lookup's result are kept for sending records.
 	resultTime = 6 * time.Hour
 )
 
@@ -50,13 +51,13 @@ func (d *DHT) Pace(ctx context.Context) (context.Context, bool) {
 // Connect connects to a peer. Under an Unhurried context the dial waits for its turn.
 func (d *DHT) Connect(ctx context.Context, p peer.AddrInfo) error { return d.pacer.Connect(ctx, p) }
 
-// pacer is a host on which unhurried work dials one peer at a time, with gaps. Waiting is no failure:
-// the time limit of a dial begins with its turn, and the peer's addresses are kept until then.
+// pacer is a host on which work with an Unhurried context dials one peer at a time, with gaps. Waiting causes no
+// failure: a dial's timeout begins with its turn, and the peer's addresses are kept until then.
 type pacer struct {
 	host.Host
 	behindRouter func() bool
 
-	turn chan struct{} // holds a token while somebody dials or is next; guards next
+	turn chan struct{} // holds a token while a dial runs or is next; guards next
 	next time.Time
 
 	mu      sync.Mutex // guards the following
@@ -68,12 +69,12 @@ func newPacer(h host.Host, behindRouter func() bool) *pacer {
 	return &pacer{Host: h, behindRouter: behindRouter, turn: make(chan struct{}, 1), results: make(map[peer.ID]knownPeer)}
 }
 
-// paces reports whether the dials of some work wait for their turn.
+// paces reports whether dials under ctx wait for their turn.
 func (h *pacer) paces(ctx context.Context) bool {
 	return ctx.Value(unhurriedKey{}) != nil && h.behindRouter()
 }
 
-// within limits the time of some work, unless its dials have to wait for their turn.
+// within is context.WithTimeout, except that paced work gets pacedTimeMax.
 func (h *pacer) within(ctx context.Context, limit time.Duration) (context.Context, context.CancelFunc) {
 	if h.paces(ctx) {
 		limit = pacedTimeMax
@@ -89,7 +90,7 @@ func (h *pacer) Connect(ctx context.Context, p peer.AddrInfo) error {
 	return h.Host.Connect(ctx, p)
 }
 
-// dialInTurn connects to a peer if that has to be paced, and else leaves the dial to the caller.
+// dialInTurn connects to a peer if the dial must be paced, and otherwise leaves the dial to the caller.
 func (h *pacer) dialInTurn(ctx context.Context, p peer.AddrInfo) error {
 	h.noteBurst()
 	if h.connected(p.ID) || !h.paces(ctx) {
@@ -97,7 +98,7 @@ func (h *pacer) dialInTurn(ctx context.Context, p peer.AddrInfo) error {
 	}
 	p.Addrs = ma.Unique(slices.Concat(p.Addrs, h.addrs(p.ID)))
 	public := len(ma.FilterAddrs(p.Addrs, manet.IsPublicAddr))
-	if public == 0 { // the router sees nothing
+	if public == 0 { // private addresses do not pass the router
 		return nil
 	}
 	select {
@@ -106,7 +107,7 @@ func (h *pacer) dialInTurn(ctx context.Context, p peer.AddrInfo) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	if h.connected(p.ID) { // meanwhile
+	if h.connected(p.ID) { // another dial has connected meanwhile
 		return nil
 	}
 	backoff.Sleep(ctx, time.Until(h.next))
@@ -141,8 +142,8 @@ func (h *pacer) restEnd() time.Time {
 
 func (h *pacer) connected(p peer.ID) bool { return h.Network().Connectedness(p) == network.Connected }
 
-// rememberAddrs notes the addresses of peers that will be sent records. The reprovider makes several lookups
-// before it sends, and paced ones take longer than libp2p remembers addresses.
+// rememberAddrs keeps the addresses of peers that will be sent records. The reprovider makes several lookups before
+// it sends, and paced ones outlast the addresses in libp2p's peerstore.
 func (h *pacer) rememberAddrs(peers []peer.ID) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -154,7 +155,7 @@ func (h *pacer) rememberAddrs(peers []peer.ID) {
 	}
 }
 
-// addrs returns the addresses of a peer, and gives libp2p the kept ones if it has none.
+// addrs returns a peer's addresses, and restores the remembered ones to the peerstore if it has none.
 func (h *pacer) addrs(p peer.ID) []ma.Multiaddr {
 	if addrs := h.Peerstore().Addrs(p); len(addrs) > 0 {
 		return addrs

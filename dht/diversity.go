@@ -10,10 +10,10 @@ import (
 	manet "github.com/multiformats/go-multiaddr/net"
 )
 
-// savedAddrHost is a host for kad-dht's diversity filter, which goes by the addresses of
-// connections and refuses who has none: nobody of a table that was kept from the last run
-// would get in again. Of those who are not connected it shows the address by which they are
-// known. The filter itself has to be the stock one, or answers of others are not filtered.
+// savedAddrHost is the host given to kad-dht's IP diversity filter. The filter reads the addresses of a peer's
+// connections and rejects a peer without any, so it would reject the whole saved routing table. For a disconnected
+// peer this host shows a stand-in connection with a known address. The filter itself must be the stock one, or
+// kad-dht does not apply it to other peers' answers.
 type savedAddrHost struct{ host.Host }
 
 func (h savedAddrHost) Network() network.Network { return savedAddrNetwork{h.Host.Network()} }
@@ -28,12 +28,12 @@ func (n savedAddrNetwork) ConnsToPeer(p peer.ID) []network.Conn {
 	if len(addrs) == 0 {
 		return nil
 	}
-	// One is enough, as of a connection. Private ones are the same everywhere.
+	// A connection has one address. Prefer a public one, as private ones are the same everywhere.
 	i := max(0, slices.IndexFunc(addrs, manet.IsPublicAddr))
 	return []network.Conn{savedAddrConn{addr: addrs[i]}}
 }
 
-// savedAddrConn is a connection that was, of which only the far end is asked.
+// savedAddrConn stands in for a connection. Only RemoteMultiaddr may be called.
 type savedAddrConn struct {
 	network.Conn
 	addr ma.Multiaddr

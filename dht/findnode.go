@@ -17,14 +17,14 @@ func findNode[K ~string | ~[]byte](key K) *pb.Message {
 	return pb.NewMessage(pb.Message_FIND_NODE, []byte(key), 0)
 }
 
-// askNearest asks a peer for those nearest to key.
+// askNearest sends FIND_NODE to a peer, and returns the peers that it names.
 func (d *DHT) askNearest(ctx context.Context, c *core, p peer.AddrInfo, key peer.ID) ([]peer.AddrInfo, error) {
 	answer, err := d.ask(ctx, c, p, findNode(key))
 	return d.namedIn(c, answer), err
 }
 
-// ask sends a peer a request. One that answers enters the table if there is room, and one that does
-// not leaves it.
+// ask sends a peer a request. A peer that answers enters the routing table if its bucket has a free slot, and one
+// that fails is removed.
 func (d *DHT) ask(ctx context.Context, c *core, p peer.AddrInfo, request *pb.Message) (answer *pb.Message, err error) {
 	answer = answered(ctx, p.ID, request)
 	if answer != nil {
@@ -63,7 +63,7 @@ func (d *DHT) namedIn(c *core, answer *pb.Message) (named []peer.AddrInfo) {
 	return named
 }
 
-// fill brings peers into a bucket until it is full, and dials no more than that takes.
+// fill adds peers to a bucket until it is full, and dials no more of them than necessary.
 func (d *DHT) fill(ctx context.Context, c *core, bucket uint, peers []peer.AddrInfo) {
 	peers = slices.DeleteFunc(slices.Clone(peers), func(p peer.AddrInfo) bool {
 		return d.bucketOf(p.ID) != int(bucket) || c.RoutingTable().Find(p.ID) != ""
@@ -75,8 +75,8 @@ func (d *DHT) fill(ctx context.Context, c *core, bucket uint, peers []peer.AddrI
 	}
 }
 
-// meet connects to peers, so that each side can take the other into its table, and returns how many
-// are there. kad-dht asks a peer that was just identified by itself, and admits it if it answers.
+// meet connects to peers, so that each side can add the other to its routing table, and returns how many it
+// reached. kad-dht itself queries a newly identified peer, and admits it if it answers.
 func (d *DHT) meet(ctx context.Context, c *core, peers []peer.AddrInfo) (met int) {
 	ctx, cancel := d.pacer.within(ctx, refreshLookupTimeMax)
 	defer cancel()
@@ -92,7 +92,7 @@ func (d *DHT) meet(ctx context.Context, c *core, peers []peer.AddrInfo) (met int
 				if err != nil && ctx.Err() == nil {
 					table.RemovePeer(p.ID)
 				}
-			case table.UsefulNewPeer(p.ID): // there was no room when it connected
+			case table.UsefulNewPeer(p.ID): // its bucket was full when it connected
 				_, err = d.ask(ctx, c, p, findNode(p.ID))
 			}
 			results <- err

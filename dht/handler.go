@@ -14,7 +14,8 @@ import (
 	"github.com/p2pnode/p2pnode/dht/keyspace"
 )
 
-// serverHost is the host of kad-dht's server, which has no hooks for malformed questions or for answers.
+// serverHost is the host given to kad-dht's server. It wraps inbound streams, because kad-dht has no hooks for
+// malformed requests or for changing answers.
 type serverHost struct {
 	host.Host
 	dht *DHT
@@ -27,22 +28,22 @@ func (h serverHost) SetStreamHandler(id protocol.ID, handle network.StreamHandle
 		if q.unparsed {
 			h.dht.o.Fault(s.Conn().RemotePeer())
 		}
-		h.dht.noteServer(s.Conn().RemotePeer()) // its questions may have overtaken identify
+		h.dht.noteServer(s.Conn().RemotePeer()) // its requests may have overtaken identify
 	})
 }
 
-// requestStream is a stream on which a peer asks. It knows whether the last frame has come whole: a
-// question that a bad line has cut off is no fault.
+// requestStream is an inbound stream. It tracks frame boundaries, so that only a complete frame that kad-dht cannot
+// parse counts as a fault, and a request cut off by a bad link does not.
 type requestStream struct {
 	network.Stream
 	dht *DHT
 
-	length   []byte // of the frame that comes, as far as it is known
-	left     uint64 // bytes that it lacks
-	unparsed bool   // it is whole, and not understood so far
+	length   []byte // the part of the next frame's length prefix read so far
+	left     uint64 // bytes still missing from the current frame
+	unparsed bool   // the last frame is complete, and kad-dht has not accepted it yet
 
-	lookup *keyspace.Key // of the last question, if the address book may add to its answer
-	answer []byte        // as far as kad-dht has written it
+	lookup *keyspace.Key // key of the last request, if the address book may add to its answer
+	answer []byte        // the part of the answer that kad-dht has written so far
 }
 
 // Read implements io.Reader.
@@ -69,7 +70,7 @@ func (q *requestStream) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// Write implements io.Writer. It gathers the answer to a lookup, and chooses its closer peers anew.
+// Write implements io.Writer. It buffers the answer to a lookup, and replaces its closer peers.
 func (q *requestStream) Write(b []byte) (int, error) {
 	if q.lookup == nil {
 		return q.Stream.Write(b)
@@ -92,7 +93,7 @@ func (q *requestStream) Write(b []byte) (int, error) {
 	return len(b), write(q.Stream, m)
 }
 
-// noteRequest is called by kad-dht with each question that it can read.
+// noteRequest is called by kad-dht with each request that it has parsed.
 func noteRequest(_ context.Context, s network.Stream, m *pb.Message) {
 	q, ok := s.(*requestStream)
 	if !ok {

@@ -23,8 +23,8 @@ type referral struct {
 	distance float64
 }
 
-// closerPeers returns the peers to name in an answer: the nearest to a key of those from the routing
-// table and the address book.
+// closerPeers returns the peers to name in an answer: those nearest to the key in the routing table and
+// the address book.
 func (d *DHT) closerPeers(key keyspace.Key, fromTable []*pb.Message_Peer, requester peer.ID) []*pb.Message_Peer {
 	near := make([]referral, 0, 2*replicas+2)
 	for _, p := range fromTable {
@@ -47,8 +47,8 @@ func (d *DHT) closerPeers(key keyspace.Key, fromTable []*pb.Message_Peer, reques
 	add(addrbook.XOR)
 	slices.SortFunc(near, func(a, b referral) int { return cmp.Compare(a.distance, b.distance) })
 	count := min(len(near), max(replicas, len(fromTable))) // kad-dht adds the peer whose ID is the key
-	// A key's neighbours must name exactly its nearest servers. Others only show the way, so half of
-	// their answer can lead past a subnet that has many.
+	// A key's neighbours must name exactly its nearest servers. Other servers only point the way, so half of their
+	// answer can lead past a subnet that has many servers.
 	if d.concentrated() && count >= replicas && keyspace.Distance(key, keyspace.Of([]byte(d.host.ID()))) > near[count-1].distance {
 		near = near[:replicas/2]
 		add(addrbook.BySubnet)
@@ -61,7 +61,7 @@ func (d *DHT) closerPeers(key keyspace.Key, fromTable []*pb.Message_Peer, reques
 	return named
 }
 
-// noteReferral has servers probed in proportion to the answers that rely on the state of disconnected ones.
+// noteReferral triggers probes in proportion to the answers that rely on the state of disconnected servers.
 func (d *DHT) noteReferral(p peer.ID) {
 	if s, known := d.book.Get(p); known && s.State != addrbook.Connected && d.referrals.Add(1)%referralsPerProbe == 0 {
 		notify.Send(d.probing)

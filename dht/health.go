@@ -10,7 +10,7 @@ import (
 	"github.com/multiformats/go-multihash"
 )
 
-// crowdedMax is how many of the CIDs in crowded regions are remembered: more than a person reads.
+// crowdedMax is how many CIDs in crowded regions are remembered: more than a person reads.
 const crowdedMax = 256
 
 // Health describes a node's view of its network, for diagnostics.
@@ -25,7 +25,7 @@ type Health struct {
 	Crowded []cid.Cid `json:"crowded,omitempty"`
 }
 
-// Health may be called at any time.
+// Health returns the node's current view. It may be called at any time.
 func (d *DHT) Health() Health {
 	d = d.primary()
 	c, _ := d.gate.peek()
@@ -39,13 +39,13 @@ func (d *DHT) Health() Health {
 	}
 }
 
-// crowdedHashes are those of this node's that were last provided in crowded regions.
+// crowdedHashes are the provided hashes whose regions were crowded when they were last published.
 type crowdedHashes struct {
 	mu sync.Mutex // guards at
 	at map[string]time.Time
 }
 
-// note learns how it was when a hash was provided, or that it is provided no longer.
+// note records whether a hash's region was crowded. Unprovide passes false.
 func (s *crowdedHashes) note(h multihash.Multihash, crowded bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -61,7 +61,7 @@ func (s *crowdedHashes) note(h multihash.Multihash, crowded bool) {
 	}
 }
 
-// list leaves out what is older: the reprovider has found no crowd there since.
+// list drops the hashes noted more than age ago: the reprovider has found no crowd there since.
 func (s *crowdedHashes) list(age time.Duration) []cid.Cid {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -42,8 +42,8 @@ const (
 	// journalBatchMax is how many changes go into one batch of the store. Stores
 	// whose batches are transactions have limits of their own.
 	journalBatchMax = 1024
-	// scanMax is how many entries are asked of the store at once, since it may
-	// answer from memory. What may be more is read in parts.
+	// scanMax is how many entries one query should return, since the store may hold them all in memory. A larger
+	// journal is read in parts.
 	scanMax = 8192
 )
 
@@ -57,18 +57,17 @@ func (e *EntryError) Error() string {
 	return fmt.Sprintf("read provider journal entry %s: %s", e.Key, e.What)
 }
 
-// journal is what this node provides, on the node's store.
+// journal is the durable list of the multihashes that this node provides.
 type journal struct {
 	store ds.Batching
 
-	// change is held across the store's I/O on purpose: the journal has one
-	// writer at a time, so that its sizes are true.
+	// change is held across the store's I/O on purpose: with one writer at a time, the sizes stay exact.
 	change sync.Mutex
 
 	mu         sync.Mutex // guards the following
 	loaded     bool
 	todo, done int
-	used       chan struct{} // closed once there is, or was, an entry
+	used       chan struct{} // closed once the journal has had an entry
 	isUsed     bool
 }
 
@@ -76,7 +75,7 @@ func newJournal(store ds.Batching) *journal {
 	return &journal{store: store, used: make(chan struct{})}
 }
 
-// noteUse notes a change of the sizes; mu is held.
+// noteUse closes used at the first entry. mu is held.
 func (j *journal) noteUse() {
 	if j.todo+j.done > 0 && !j.isUsed {
 		j.isUsed = true
@@ -84,7 +83,7 @@ func (j *journal) noteUse() {
 	}
 }
 
-// entry is one multihash of the journal. A zero at means that it waits.
+// entry is one multihash of the journal. A zero at means that it is pending.
 type entry struct {
 	hash  multihash.Multihash
 	at    time.Time
@@ -132,7 +131,7 @@ func decodeTodo(key string, b []byte) (entry, error) {
 	return entry{hash: hash}, nil
 }
 
-// load counts what is there, once.
+// load counts the entries. Later calls do nothing.
 func (j *journal) load(ctx context.Context) error {
 	j.change.Lock()
 	defer j.change.Unlock()
@@ -161,23 +160,22 @@ func (j *journal) load(ctx context.Context) error {
 	return nil
 }
 
-// sizes are zero until the journal was loaded.
+// sizes returns the numbers of entries, which are zero until load.
 func (j *journal) sizes() (done, todo int) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return j.done, j.todo
 }
 
-// add makes the hashes durable as work to do.
+// add durably records the hashes as pending.
 func (j *journal) add(ctx context.Context, hashes []multihash.Multihash) error {
 	return j.applyDurably(ctx, len(hashes), func(b *change, i int) error {
 		return b.put(ctx, todoKey(keyspace.Of(hashes[i])), hashes[i])
 	})
 }
 
-// finish notes that the entries' records have been sent, except of those that
-// were removed meanwhile. It need not be durable: what is forgotten is sent
-// again.
+// finish moves entries whose records were sent from todo to done, unless they were removed meanwhile. It does not
+// sync: after a crash the records are sent again.
 func (j *journal) finish(ctx context.Context, entries []entry) error {
 	j.change.Lock()
 	defer j.change.Unlock()
@@ -202,8 +200,7 @@ func (j *journal) finish(ctx context.Context, entries []entry) error {
 	})
 }
 
-// renew notes that provided records were sent again to a whole region, except of those that were
-// removed meanwhile.
+// renew records that published records were sent again to a whole region. It skips hashes that were removed meanwhile.
 func (j *journal) renew(ctx context.Context, hashes []multihash.Multihash, at time.Time) error {
 	j.change.Lock()
 	defer j.change.Unlock()
@@ -221,16 +218,16 @@ func (j *journal) remove(ctx context.Context, hashes []multihash.Multihash) erro
 	return j.applyDurably(ctx, len(hashes), func(b *change, i int) error { return b.forget(ctx, hashes[i]) })
 }
 
-// entries are some of the journal's. An error among them is about one entry.
+// entries iterates over journal entries. An error concerns one entry, and the iteration continues.
 type entries = iter.Seq2[entry, error]
 
-// pending yields what waits for its first provide.
+// pending yields the entries that have not been published yet.
 func (j *journal) pending(ctx context.Context) entries {
 	_, n := j.sizes()
 	return j.scan(ctx, journalTodo, n, decodeTodo)
 }
 
-// provided yields what has been provided. path is journalDone or below it.
+// provided yields the published entries. path is journalDone or below it.
 func (j *journal) provided(ctx context.Context, path string) entries {
 	n, _ := j.sizes()
 	return j.scan(ctx, path, n, decodeDone)
@@ -273,8 +270,7 @@ func parts(path string, depth int) []string {
 	return all
 }
 
-// applyDurably takes the journal for itself, and returns when the changes are
-// on durable storage.
+// applyDurably locks the journal, applies the changes and syncs them.
 func (j *journal) applyDurably(ctx context.Context, n int, step func(*change, int) error) error {
 	if n == 0 {
 		return nil
@@ -312,11 +308,11 @@ func (j *journal) apply(ctx context.Context, n int, step func(*change, int) erro
 	return nil
 }
 
-// change is one batch and what it does to the journal's sizes.
+// change is one batch, with its effect on the journal's sizes.
 type change struct {
 	store      ds.Batching
 	batch      ds.Batch
-	seen       map[ds.Key]bool // what this batch makes of a key: there or not
+	seen       map[ds.Key]bool // whether a key exists after this batch
 	todo, done int
 }
 
@@ -334,7 +330,7 @@ func (c *change) delete(ctx context.Context, k ds.Key) error {
 	return c.batch.Delete(ctx, k)
 }
 
-// forget deletes a hash wherever it is.
+// forget deletes a hash from both todo and done.
 func (c *change) forget(ctx context.Context, h multihash.Multihash) error {
 	k := keyspace.Of(h)
 	return errors.Join(c.delete(ctx, todoKey(k)), c.delete(ctx, doneKey(k)))

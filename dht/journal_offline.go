@@ -67,7 +67,7 @@ func (p Promises) Prune(ctx context.Context, cids []cid.Cid, here Here) error {
 	return nil
 }
 
-// addMissing adds the hashes that are here and that the journal does not have at all.
+// addMissing adds the hashes whose blocks are present and that the journal lacks.
 func (j *journal) addMissing(ctx context.Context, hashes []multihash.Multihash, here func(multihash.Multihash) (bool, error)) error {
 	var unknown error
 	for page := range slices.Chunk(hashes, journalBatchMax) {
@@ -87,7 +87,7 @@ func (j *journal) addMissing(ctx context.Context, hashes []multihash.Multihash, 
 	return unknown
 }
 
-// missing are those of the hashes that the journal does not have.
+// missing returns the hashes that are neither pending nor done.
 func (j *journal) missing(ctx context.Context, hashes []multihash.Multihash) ([]multihash.Multihash, error) {
 	var missing []multihash.Multihash
 	for _, h := range hashes {
@@ -107,8 +107,8 @@ func (j *journal) missing(ctx context.Context, hashes []multihash.Multihash) ([]
 	return missing, nil
 }
 
-// removeAbsent removes those of the hashes that are not here. A block that is put back is provided afterwards, which
-// waits for the journal: so one that is absent while the journal is held has no new entry yet.
+// removeAbsent removes the hashes whose blocks are gone. It checks under the journal's lock: a block that is stored
+// again is provided afterwards, which needs that lock, so a block that is absent now has no new entry yet.
 func (j *journal) removeAbsent(ctx context.Context, hashes []multihash.Multihash, here func(multihash.Multihash) (bool, error)) error {
 	return j.applyDurably(ctx, len(hashes), func(b *change, i int) error {
 		if has, err := here(hashes[i]); has || err != nil {
@@ -118,7 +118,7 @@ func (j *journal) removeAbsent(ctx context.Context, hashes []multihash.Multihash
 	})
 }
 
-// prune removes what is not here.
+// prune removes every entry whose block is gone.
 func (j *journal) prune(ctx context.Context, here func(multihash.Multihash) (bool, error)) error {
 	var unknown error
 	var gone []multihash.Multihash

@@ -13,12 +13,11 @@ import (
 	"github.com/p2pnode/p2pnode/dht/keyspace"
 )
 
-// errKeystoreReadOnly answers changes that the reprovider has no business making.
+// errKeystoreReadOnly is returned if the reprovider tries to change the journal.
 var errKeystoreReadOnly = errors.New("change provider journal: it is read-only; use Provide or Unprovide")
 
-// journalKeys shows the journal's finished part to the stock reprovider as its
-// keystore, so that there is one list of what is provided and not two that can
-// differ. The reprovider reads it and never writes.
+// journalKeys presents the journal's done entries to the stock reprovider as its keystore, so that there is one
+// list of provided keys and not two that can differ. The reprovider only reads it.
 type journalKeys struct{ *journal }
 
 var _ keystore.Keystore = journalKeys{}
@@ -65,8 +64,7 @@ func (j journalKeys) ContainsPrefix(ctx context.Context, prefix bitstr.Key) (boo
 	return n > 0, err
 }
 
-// below visits what has been provided and whose keys begin with the bits of prefix, until
-// visit returns false.
+// below visits the published entries whose keys begin with the bits of prefix, until visit returns false.
 func (j journalKeys) below(ctx context.Context, prefix bitstr.Key, visit func(entry) bool) error {
 	for e, err := range j.provided(ctx, donePath(string(prefix))) {
 		if entryErr := (*EntryError)(nil); errors.As(err, &entryErr) {

@@ -31,8 +31,8 @@ func newLAN(h host.Host, o Options) *DHT {
 	return newDHT(h, networkLAN, o)
 }
 
-// unsynced is the LAN DHT's store. Its journal is a copy, which mirror repairs after a crash, so
-// Provide does not wait for the disk twice.
+// unsynced is the LAN DHT's store. Its journal is a copy, which copyJournalToLAN repairs after a crash, so Provide
+// does not wait for the disk twice.
 type unsynced struct{ ds.Batching }
 
 func (unsynced) Sync(context.Context, ds.Key) error { return nil }

@@ -99,7 +99,7 @@ func (d *DHT) findProviders(ctx context.Context, c cid.Cid, found chan<- peer.Ad
 		case <-ctx.Done():
 		}
 	}
-	// One who is heard of without addresses may be heard of again with them.
+	// A provider that is named without addresses may be named again with them.
 	seen := providerSet{yielded: make(map[peer.ID]bool)}
 	var searches sync.WaitGroup
 	slots := make(chan struct{}, addressLookupsRunning)
@@ -135,7 +135,7 @@ func (d *DHT) findProviders(ctx context.Context, c cid.Cid, found chan<- peer.Ad
 	return nil
 }
 
-// aloneError is ErrNoPeers with the reason why nobody was joined, for whoever wants to explain it.
+// aloneError is ErrNoPeers together with the error of the last attempt to join, for diagnostics.
 type aloneError struct{ join error }
 
 func (e *aloneError) Error() string   { return ErrNoPeers.Error() }
@@ -148,8 +148,8 @@ func (d *DHT) noPeers() error {
 	return ErrNoPeers
 }
 
-// providers are those that the peers know who are nearest to a CID, and then, if many crowd
-// there or the node cross-checks, those that other peers know. The caller stops when it has enough.
+// providers yields the providers known to the peers nearest to a CID. If the region is crowded or the node
+// cross-checks, it also yields those known to further peers. The caller stops when it has enough.
 func (d *DHT) providers(ctx context.Context, k *core, c cid.Cid) iter.Seq[peer.AddrInfo] {
 	return func(yield func(peer.AddrInfo) bool) {
 		ctx := askOnce(ctx)
@@ -201,14 +201,14 @@ func (d *DHT) searchAddrs(ctx context.Context, k *core, p peer.AddrInfo, slots c
 	return p
 }
 
-// providerSet remembers which providers a lookup has heard of.
+// providerSet remembers which providers a search has seen, and which it has yielded.
 type providerSet struct {
 	mu           sync.Mutex // guards the following
 	yielded      map[peer.ID]bool
 	withoutAddrs int
 }
 
-// claim is true for the one who may yield p.
+// claim reports whether the caller may yield p. It returns true once for each peer.
 func (s *providerSet) claim(p peer.ID) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -219,8 +219,8 @@ func (s *providerSet) claim(p peer.ID) bool {
 	return true
 }
 
-// shouldSearch is true if the addresses of p, heard of for the first time, should be
-// searched for.
+// shouldSearch records a provider without addresses, and reports whether to look them up: only at its first
+// mention, and within addressLookupsMax.
 func (s *providerSet) shouldSearch(p peer.ID) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -232,7 +232,7 @@ func (s *providerSet) shouldSearch(p peer.ID) bool {
 	return s.withoutAddrs <= addressLookupsMax
 }
 
-// unclaimed lists those of whom nobody knew an address.
+// unclaimed lists the providers for which no address was found.
 func (s *providerSet) unclaimed() []peer.ID {
 	s.mu.Lock()
 	defer s.mu.Unlock()

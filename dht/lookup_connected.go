@@ -14,25 +14,25 @@ import (
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
 )
 
-// A lookup begins with ten requests to peers of the routing table, and dials whom it must. But in a
-// network of up to some thousand peers a node is often connected to one that holds the key's records,
-// or holds them itself. That peer gets a head start, and a search that its answer ends costs one
-// request. A search that goes on makes the whole lookup, so a false answer hides nothing.
+// A lookup begins with ten requests to peers of the routing table, and dials them if necessary. But in a network of
+// up to a few thousand peers a node is often connected to a peer that holds the key's records, or holds them
+// itself. That peer gets a head start, and a search that ends with its answer costs one request. A search that
+// continues makes the whole lookup, so a false answer hides nothing.
 
 const (
 	// headStartShare is the part of a key's region whose peers hold its records even if the estimate
 	// of the network's size is a quarter too low.
 	headStartShare = 0.8
-	// headStartMax bounds what a search loses to a peer that does not answer.
+	// headStartMax bounds the time that a search loses to a peer that does not answer.
 	headStartMax = 300 * time.Millisecond
-	// headStartSlack is for jitter, and for a caller to end a search that has found enough.
+	// headStartSlack allows for jitter, and gives a caller time to end a search that has found enough.
 	headStartSlack = 20 * time.Millisecond
 )
 
 // headStart yields the providers that this node or one connected peer knows, and reports whether the
 // search is to go on. ctx is from askOnce, so that the peer's providers count once.
 func (d *DHT) headStart(ctx context.Context, c *core, hash multihash.Multihash, yield func(peer.AddrInfo) bool) bool {
-	known, _ := c.ProviderStore().GetProviders(ctx, hash) // the lookup reads them again
+	known, _ := c.ProviderStore().GetProviders(ctx, hash) // on an error, the lookup reads them again
 	known = slices.DeleteFunc(slices.Clone(known), func(p peer.AddrInfo) bool { return p.ID == d.host.ID() })
 	if len(known) == 0 {
 		known = d.askLikelyHolder(ctx, c, hash)
@@ -56,7 +56,7 @@ func (d *DHT) askLikelyHolder(ctx context.Context, c *core, hash multihash.Multi
 	}
 	ctx, cancel := context.WithTimeout(ctx, min(2*rtt+headStartSlack, headStartMax))
 	defer cancel()
-	answer, _ := c.MessageSender().SendRequest(ctx, holder, pb.NewMessage(pb.Message_GET_PROVIDERS, hash, 0)) // the lookup gives it more time
+	answer, _ := c.MessageSender().SendRequest(ctx, holder, pb.NewMessage(pb.Message_GET_PROVIDERS, hash, 0)) // after a timeout, the lookup asks again
 	for _, p := range pb.PBPeersToPeerInfos(answer.GetProviderPeers()) {
 		providers = append(providers, *p)
 	}
@@ -74,7 +74,7 @@ func (d *DHT) likelyHolder(c *core, key keyspace.Key) (holder peer.ID, rtt time.
 		if keyspace.Distance(key, keyspace.Of([]byte(p))) > radius {
 			continue
 		}
-		latency := cmp.Or(known.LatencyEWMA(p), headStartMax/2) // one that was never asked may be anywhere
+		latency := cmp.Or(known.LatencyEWMA(p), headStartMax/2) // a peer that was never asked has no measurement
 		if server, _ := known.FirstSupportedProtocol(p, d.network.protocol()); server != "" && latency < rtt && connected(c, p) && d.mayAsk(c, known.PeerInfo(p)) {
 			holder, rtt = p, latency
 		}

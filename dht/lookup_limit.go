@@ -10,8 +10,8 @@ import (
 // A lookup keeps up to ten requests in flight.
 const lookupsMax = 128
 
-// gate lets lookups in while the DHT runs, and on closing ends those inside and
-// waits for them, so that kad-dht is never used after it was closed.
+// gate admits lookups while the DHT runs. Closing it cancels the running lookups and waits for them, so that
+// kad-dht is never used after it was closed.
 type gate struct {
 	slots chan struct{}
 
@@ -19,7 +19,7 @@ type gate struct {
 	core   *core
 	next   int
 	inside map[int]context.CancelFunc
-	left   *sync.Cond // a lookup has ended
+	left   *sync.Cond // signalled when a lookup ends
 }
 
 func newGate() gate {
@@ -33,8 +33,8 @@ func (g *gate) open(c *core) {
 	g.left = sync.NewCond(&g.mu)
 }
 
-// enter returns a context that also ends when the DHT stops, and what must be
-// called when the lookup is over.
+// enter waits for a slot. It returns a context that also ends when the DHT stops, and a function to
+// call when the lookup is over.
 func (g *gate) enter(ctx context.Context) (context.Context, *core, func(), error) {
 	select {
 	case g.slots <- struct{}{}:
@@ -75,7 +75,7 @@ func (g *gate) close() {
 	}
 }
 
-// peek returns what runs, nil if nothing does, and how many lookups are inside.
+// peek returns the running kad-dht, or nil, and the number of running lookups.
 func (g *gate) peek() (*core, int) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -17,7 +17,7 @@ import (
 const (
 	mdnsRetryMin = 5 * time.Second
 	mdnsRetryMax = 5 * time.Minute
-	// addrPollPeriod is how often it is looked whether this machine has other addresses.
+	// addrPollPeriod is how often the machine's IP addresses are checked for a change.
 	addrPollPeriod = 2 * time.Second
 )
 
@@ -52,7 +52,7 @@ func RunMDNS(ctx context.Context, h host.Host, network string, found func(peer.A
 	}
 }
 
-// announce announces a host under each name, until end.
+// announce announces a host under each service name, until end is called.
 func announce(h host.Host, names []string, found mdns.Notifee) (end func() error, err error) {
 	var services []mdns.Service
 	for _, name := range names {
@@ -72,7 +72,7 @@ type notifee func(peer.AddrInfo)
 
 func (f notifee) HandlePeerFound(p peer.AddrInfo) { f(p) }
 
-// currentAddrHost is a host that knows its addresses of now. Others remember them for a minute.
+// currentAddrHost is a host that reads the machine's interface addresses afresh. libp2p caches them for a minute.
 type currentAddrHost struct{ host.Host }
 
 func (h currentAddrHost) Network() network.Network { return currentAddrNetwork{h.Host.Network()} }

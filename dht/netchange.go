@@ -11,10 +11,10 @@ import (
 	manet "github.com/multiformats/go-multiaddr/net"
 )
 
-// localIPs is where a machine is: its addresses but for loopback, as text.
+// localIPs is the set of a machine's IP addresses as text, without loopback.
 type localIPs map[string]struct{}
 
-// currentIPs is the site of now; nil if it cannot be known.
+// currentIPs returns the machine's addresses, or nil if they cannot be read.
 func currentIPs() localIPs {
 	addrs, err := net.InterfaceAddrs()
 	if err != nil {
@@ -29,7 +29,8 @@ func currentIPs() localIPs {
 	return p
 }
 
-// awaitChange waits until the machine is elsewhere, or ctx ends, or it is time to try again, if it does not go on for ever.
+// awaitChange waits until the machine's addresses differ from s or ctx ends. Unless forever is set, it also returns
+// after the duration again.
 func (s localIPs) awaitChange(ctx context.Context, again time.Duration, forever bool) (now localIPs, moved bool) {
 	look := time.NewTicker(addrPollPeriod)
 	defer look.Stop()
@@ -52,8 +53,8 @@ func (s localIPs) awaitChange(ctx context.Context, again time.Duration, forever 
 	}
 }
 
-// closeStale closes the connections that began at an address which the machine had before and has no more. Nothing
-// would tell for a long time that they are dead, and meanwhile no others would take their place.
+// closeStale closes the connections from addresses that are in before but not in s. They would look alive for a
+// long time, and meanwhile no new connection would replace them.
 func (s localIPs) closeStale(h host.Host, before localIPs) {
 	lost4, lost6 := false, false
 	for text := range before {
@@ -64,13 +65,13 @@ func (s localIPs) closeStale(h host.Host, before localIPs) {
 	}
 	for _, c := range h.Network().Conns() {
 		if s.isStale(c.LocalMultiaddr(), c.RemoteMultiaddr(), lost4, lost6) {
-			go c.Close() // which waits for the other side
+			go c.Close() // Close waits for the other side
 		}
 	}
 }
 
-// isStale tells whether a connection has stayed behind when addresses of IPv4, or IPv6, were lost. One by QUIC
-// does not know its own; it finds another way over the internet, but not to the neighbours of before.
+// isStale reports whether a connection died with the lost IPv4 or IPv6 addresses. A QUIC connection does not know
+// its local address. It migrates if the peer is on the internet, but cannot reach a peer on the old LAN.
 func (s localIPs) isStale(local, remote ma.Multiaddr, lost4, lost6 bool) bool {
 	ip, err := manet.ToIP(local)
 	switch {

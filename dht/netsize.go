@@ -14,50 +14,50 @@ import (
 )
 
 const (
-	// censusMax is how many lookups the size of the network is the median of. One alone is often
-	// off by a fifth; more would know of a network's growth later.
+	// censusMax is how many samples the estimate of the network's size is the median of. A single sample is often
+	// off by a fifth, and more samples would notice growth later.
 	censusMax = 5
-	// censusMin is how many it takes to tell a crowd from chance.
+	// censusMin is how many samples it takes to distinguish a crowd from chance.
 	censusMin = 3
-	// censusAge is how old the last of them may become before a refresh adds another.
+	// censusAge is the age of the newest sample at which a refresh takes another.
 	censusAge = time.Hour
-	// randomBits are those that a key may share with the node's own to count as random. Whoever
-	// crowds the neighbourhood of the node crowds no other half or quarter of the key space.
+	// randomBits is how many leading bits a key may share with the node's own and still count as random. Sybils
+	// that crowd the node's neighbourhood do not affect the other half or quarter of the key space.
 	randomBits = 1
 )
 
-// census is about how many peers the network has, by how near the nearest are to random keys.
+// census estimates the number of peers in the network from the distances of the peers nearest to random keys.
 type census struct {
 	mu    sync.Mutex // guards the following
-	sizes []int      // as the last lookups have shown it, the newest last
-	at    time.Time  // of the newest, or when the node has started
+	sizes []int      // the latest samples, the newest last
+	at    time.Time  // time of the newest sample, or of the node's start
 }
 
-// set takes over what the last run has found out.
+// set restores the samples of the last run.
 func (s *census) set(sizes []int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.sizes, s.at = sizes, time.Now()
 }
 
-// list is what the next run should know.
+// list returns a copy of the samples.
 func (s *census) list() []int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return slices.Clone(s.sizes)
 }
 
-// size is 0 while nothing is known.
+// size returns the median of the samples, or 0 if there are none.
 func (s *census) size() int {
 	all := s.list()
 	if len(all) == 0 {
 		return 0
 	}
 	slices.Sort(all)
-	return all[(len(all)-1)/2] // of two the smaller: a region that is too large does no harm
+	return all[(len(all)-1)/2] // the smaller of two: a region that is too large does no harm
 }
 
-// stale reports whether it is time for another lookup.
+// stale reports whether another sample is due.
 func (s *census) stale() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -67,7 +67,7 @@ func (s *census) stale() bool {
 	return time.Since(s.at) >= censusAge
 }
 
-// note learns from who is nearest to a random key.
+// note adds a sample from the peers nearest to a random key, and returns it.
 func (s *census) note(key keyspace.Key, near []peer.ID) (size int) {
 	if len(near) == 0 {
 		return 0
@@ -75,10 +75,10 @@ func (s *census) note(key keyspace.Key, near []peer.ID) (size int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	size = sizeBy(key, near)
-	if size < replicas { // these are all
+	if size < replicas { // the lookup has seen the whole network
 		s.sizes = nil
 	} else {
-		s.sizes = slices.DeleteFunc(s.sizes, func(n int) bool { return n < replicas }) // they were all once
+		s.sizes = slices.DeleteFunc(s.sizes, func(n int) bool { return n < replicas }) // the network has outgrown these
 	}
 	s.sizes = append(s.sizes, size)
 	s.sizes = s.sizes[max(0, len(s.sizes)-censusMax):]
@@ -94,7 +94,7 @@ func sizeBy(key keyspace.Key, near []peer.ID) int {
 	return int(min(math.MaxInt32, max(replicas, (replicas-1)/max(farthest(key, near), math.SmallestNonzeroFloat32))))
 }
 
-// farthest is how far the last of some peers is from a key, as a share of the key space.
+// farthest returns the largest distance of the peers from a key, as a share of the key space.
 func farthest(key keyspace.Key, peers []peer.ID) (far float64) {
 	for _, p := range peers {
 		far = max(far, keyspace.Distance(key, keyspace.Of([]byte(p))))
@@ -102,8 +102,8 @@ func farthest(key keyspace.Key, peers []peer.ID) (far float64) {
 	return far
 }
 
-// networkSize is about how many peers there are: no fewer than are in the table, which is all that
-// a new node knows.
+// networkSize estimates the number of peers. It is at least the size of the routing table, which is all
+// that a new node knows.
 func (d *DHT) networkSize(c *core) int { return max(d.census.size(), c.RoutingTable().Size()) }
 
 // sizeAwayFrom estimates the size of the network afresh, in the half of the key space that does not
@@ -117,12 +117,12 @@ func (d *DHT) sizeAwayFrom(ctx context.Context, c *core, key keyspace.Key) int {
 	return max(c.RoutingTable().Size(), min(d.sampleNetworkSize(ctx, c, bucket), d.sampleNetworkSize(ctx, c, bucket)))
 }
 
-// sampleNetworkSize estimates the size of the network from one lookup of a random key in a bucket. It returns 0
-// if the lookup fails.
+// sampleNetworkSize estimates the size of the network from one lookup of a random key in a bucket, and adds that to
+// the census. It returns 0 if the lookup fails.
 func (d *DHT) sampleNetworkSize(ctx context.Context, c *core, bucket uint) int {
 	key, err := kbucket.GenRandPeerIDWithCPL(kbucket.ConvertPeerID(d.host.ID()), bucket)
 	if err != nil {
-		d.log.Error("draw a random key", "error", err) // there is one for each prefix
+		d.log.Error("draw a random key", "error", err) // cannot happen: kbucket has a key for each prefix
 		return 0
 	}
 	near, err := d.refreshLookup(ctx, c, key)
@@ -136,16 +136,16 @@ func (d *DHT) sampleNetworkSize(ctx context.Context, c *core, bucket uint) int {
 const (
 	// witnessCount is how many peers are asked for their neighbours. One honest answer is enough.
 	witnessCount = 3
-	// witnessDistance is how far from a key they must be, as a share of the key space, so that a
-	// crowd at the key is not what they report.
+	// witnessDistance is how far from a key the witnesses must be, as a share of the key space, so that they do not
+	// report the crowd at the key.
 	witnessDistance = 1.0 / 8
-	// witnessTime is for their answers, a round trip on an open connection.
+	// witnessTime is the timeout for their answers, a round trip on an open connection.
 	witnessTime = time.Second
 )
 
-// sizeByNeighbours estimates the size of the network without a dial, by how near some connected peers
-// say their neighbours are. A census would cost a new node some sixty connections. Only too high an
-// estimate hides a crowd, so the lowest counts. It returns 0 unless all witnesses answer.
+// sizeByNeighbours estimates the size of the network without a dial, from the distances of the neighbours that some
+// connected peers name. A census would cost a new node some sixty connections. Only too high an estimate hides a
+// crowd, so the lowest counts. It returns 0 unless all witnesses answer.
 func (d *DHT) sizeByNeighbours(ctx context.Context, c *core, awayFrom keyspace.Key) int {
 	witnesses := d.witnesses(c, awayFrom)
 	if len(witnesses) < witnessCount {
@@ -173,7 +173,7 @@ func (d *DHT) witnesses(c *core, key keyspace.Key) (far []peer.ID) {
 	return far
 }
 
-// sizeAround is the size of the network by the neighbours that p names, or 0 if it does not answer.
+// sizeAround estimates the size of the network from the neighbours that p names. It returns 0 if p does not answer.
 func sizeAround(ctx context.Context, c *core, p peer.ID) int {
 	answer, err := c.MessageSender().SendRequest(ctx, p, findNode(p))
 	if err != nil {

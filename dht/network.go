@@ -37,7 +37,7 @@ func (e *NameError) Error() string {
 	return fmt.Sprintf("network name %q: %s", e.Name, e.What)
 }
 
-// networkName is the name of a network in its only spelling.
+// networkName is a validated network name.
 type networkName string
 
 // networkLAN is the LAN DHT of the public network. No user can name it.
@@ -83,10 +83,10 @@ func (n networkName) prefix() protocol.ID {
 	}
 }
 
-// protocol is that of the network's DHT.
+// protocol returns the protocol ID of the network's DHT.
 func (n networkName) protocol() protocol.ID { return n.prefix() + "/kad/1.0.0" }
 
-// serviceNames are those of the network in multicast DNS. In the public network Kubo is found by the second.
+// serviceNames returns the network's mDNS service names. In the public network the second one finds Kubo.
 func (n networkName) serviceNames() []string {
 	switch n {
 	case NetworkDefault:
@@ -97,7 +97,7 @@ func (n networkName) serviceNames() []string {
 	return []string{"_p2pnode-" + string(n) + "._udp"}
 }
 
-// bootstrap is whom to dial when nobody was named.
+// bootstrap returns the network's default bootstrap peers.
 func (n networkName) bootstrap() []peer.AddrInfo {
 	if n.public() {
 		return PublicBootstrappers()
@@ -105,15 +105,15 @@ func (n networkName) bootstrap() []peer.AddrInfo {
 	return nil
 }
 
-// rules are the options in which the public DHT and one's own network differ.
+// rules returns the kad-dht options in which the networks differ.
 //
-// In a network of one's own whoever can be reached is a server, and so is everybody while
-// nobody has said who can: ModeAuto would make everyone a client until AutoNAT has seen a
-// public address, which on a LAN is never. The
-// IP diversity filter groups IPv4 peers by /16, which on a loopback or a LAN
-// holds everyone, and would cap the whole table at three: it is for the public
-// network only, as are the filters that refuse private addresses (see mayAsk).
-// In the LAN DHT every node is a server, as in Kubo: reachability from the internet does not matter.
+// Outside the public network a node is a server unless it is known to be unreachable. ModeAuto would make every
+// node a client until AutoNAT has seen a public address, which on a LAN is never. In the LAN DHT every node is a
+// server, as in Kubo: reachability from the internet does not matter.
+//
+// The IP diversity filter groups IPv4 peers by /16. On loopback or a LAN one group holds all peers, which would cap
+// the routing table at three. So that filter is for the public network only, as are the filters that refuse private
+// addresses (see mayAsk).
 func (n networkName) rules(h host.Host) []kad.Option {
 	if n == networkLAN {
 		return []kad.Option{kad.ProtocolPrefix(n.prefix()), kad.Mode(kad.ModeServer)}
@@ -132,7 +132,7 @@ func (n networkName) rules(h host.Host) []kad.Option {
 	}
 }
 
-// The bootstrappers that kad-dht knows under the first name are run under the second.
+// The bootstrappers that kad-dht lists under the first DNS name are operated under the second.
 const (
 	bootstrapName    = "/dnsaddr/bootstrap.libp2p.io"
 	bootstrapNameNew = "/dnsaddr/bootstrap.ipni.io"

@@ -21,24 +21,22 @@ import (
 const (
 	// replicas is how many peers are asked to keep each record.
 	replicas = amino.DefaultBucketSize
-	// reuseMin is how many of the nearest peers a lookup for another key must
-	// have proven, for its result to be used instead of a lookup of one's own.
+	// reuseMin is how many of a key's nearest peers a lookup for another key must have proven for its
+	// result to be reused.
 	reuseMin = replicas / 2
-	// provideWorkers is how many lookups for providing run at once, for fresh
-	// CIDs and for the backlog each.
+	// provideWorkers is how many lookups for providing run at once. Fresh CIDs and the backlog each have that many.
 	provideWorkers = 4
 	// failuresMax is how many failures in a row make a worker leave the rest for
 	// the next attempt.
 	failuresMax = 4
-	// finishedMax is how many sent records are noted in the journal together, and
-	// how many go to a peer before it is asked whether it has kept up.
+	// finishedMax is how many records are sent before the peers confirm them and the journal marks them as done.
 	finishedMax = 128
 
 	provideTimeout = 2 * time.Minute  // one lookup
 	sendTimeout    = 10 * time.Second // one record
 )
 
-// errTooFewAccepted is an attempt to provide that may be tried again.
+// errTooFewAccepted means that an attempt to provide has failed and will be retried.
 var errTooFewAccepted = errors.New("fewer than half of the closest peers accepted the provider record")
 
 // Provide advertises this node as a provider of the CIDs. It returns once they are durably in
@@ -84,7 +82,7 @@ func (d *DHT) Prune(ctx context.Context, cids []cid.Cid, here Here) (err error) 
 
 func (d *DHT) promises() Promises { return Promises{d.journal} }
 
-// hashesOf drops identity CIDs, which everyone has, and undefined ones.
+// hashesOf returns the multihashes of the CIDs. It drops undefined CIDs, and identity CIDs, which need no provider.
 func hashesOf(cids []cid.Cid) []multihash.Multihash {
 	hashes := make([]multihash.Multihash, 0, len(cids))
 	for _, c := range cids {
@@ -95,8 +93,8 @@ func hashesOf(cids []cid.Cid) []multihash.Multihash {
 	return hashes
 }
 
-// provideAll tries every hash once and returns how many succeeded. Neighbours
-// in the key space are provided in a row, so that one lookup serves many.
+// provideAll tries every hash once and returns how many succeeded. It sorts them by key, so that one lookup serves
+// many neighbours.
 func (d *DHT) provideAll(ctx context.Context, c *core, hashes []multihash.Multihash) int {
 	work := make([]item, len(hashes))
 	for i, h := range hashes {
@@ -125,7 +123,7 @@ type item struct {
 	key  keyspace.Key
 }
 
-// provideSorted provides items in the order of their keys, and returns how many succeeded.
+// provideSorted provides items that are sorted by key, and returns how many succeeded.
 func (d *DHT) provideSorted(ctx context.Context, c *core, items []item) int {
 	r := provideRun{dht: d, core: c}
 	failures := 0
@@ -150,7 +148,7 @@ func (d *DHT) provideSorted(ctx context.Context, c *core, items []item) int {
 	return r.done
 }
 
-// provideRun sends the records of neighbouring keys, and reuses a lookup for as long as it serves them.
+// provideRun sends the records of neighbouring keys, and reuses a lookup for as long as it covers them.
 type provideRun struct {
 	dht  *DHT
 	core *core
@@ -161,7 +159,7 @@ type provideRun struct {
 
 // provide sends one record. It counts as provided only after a flush.
 func (r *provideRun) provide(ctx context.Context, it item) (err error) {
-	// Peers that ask this node itself must hear of it, whoever else does.
+	// The node stores its own record too, for the peers that ask it directly.
 	self := peer.AddrInfo{ID: r.dht.host.ID(), Addrs: r.core.FilteredAddrs()}
 	if err := r.core.ProviderStore().AddProvider(ctx, it.hash, self); err != nil {
 		return err
@@ -212,7 +210,7 @@ func (r *provideRun) flush(ctx context.Context) {
 
 func (d *DHT) finish(ctx context.Context, sent []entry) {
 	defer d.counts.provided.Add(uint64(len(sent)))
-	// What was sent is noted even when the DHT is stopping.
+	// Sent records are journalled even when the DHT is stopping.
 	if err := d.journal.finish(context.WithoutCancel(ctx), sent); err != nil {
 		d.log.Warn("journal published provider records", "count", len(sent), "error", err)
 		return

@@ -16,11 +16,11 @@ import (
 	"github.com/p2pnode/p2pnode/dht/keyspace"
 )
 
-// recipients is what a lookup has found, and the streams to those peers.
+// recipients are the peers that a lookup has found for provider records, with the streams to them.
 type recipients struct {
 	region    keyspace.Region
 	peers     []peer.ID // those of region, then others that a cross-check has chosen
-	crowded   *region   // if not nil, they are all of this region, and each gets every record
+	crowded   *region   // if not nil, the peers are this whole region, and each gets every record
 	sender    *orderedSender
 	messenger *pb.ProtocolMessenger
 }
@@ -76,13 +76,13 @@ func (d *DHT) nearest(ctx context.Context, c *core, hash multihash.Multihash) (n
 		return nil, nil, err
 	}
 	others = d.crossCheck(ctx, c, findNode(hash), nil)
-	if len(others) >= replicas { // these have all answered, unlike kad-dht's
+	if len(others) >= replicas { // these have all answered, unlike kad-dht's results
 		near, others = others[:replicas:replicas], others[replicas:]
 	}
 	return near, others, ctx.Err()
 }
 
-// covers reports whether the nearest peers of a key are among these.
+// covers reports whether the recipients include the nearest peers of a key.
 func (n *recipients) covers(k keyspace.Key) bool {
 	if n.crowded != nil {
 		return n.crowded.covers(k)
@@ -90,14 +90,14 @@ func (n *recipients) covers(k keyspace.Key) bool {
 	return len(n.peers) > 0 && n.region.Exact(k) >= min(reuseMin, len(n.peers))
 }
 
-// close ends the streams.
+// close closes the streams.
 func (n *recipients) close() {
 	if n.sender != nil {
 		n.sender.close()
 	}
 }
 
-// nearest are those that should have a record.
+// nearest returns the indices in n.peers of the peers that should store a key's record.
 func (n *recipients) nearest(k keyspace.Key) []int {
 	order := n.region.Nearest(k)
 	others := len(order)
@@ -110,7 +110,7 @@ func (n *recipients) nearest(k keyspace.Key) []int {
 	return order
 }
 
-// send sends one record to the peers nearest to it and returns how many took it.
+// send sends one record to the peers nearest to its key, and returns how many writes succeeded.
 func (n *recipients) send(ctx context.Context, it item, self peer.AddrInfo) (reach int, err error) {
 	nearest := n.nearest(it.key)
 	reach = n.each(ctx, nearest, func(ctx context.Context, p peer.ID) error {
@@ -122,19 +122,19 @@ func (n *recipients) send(ctx context.Context, it item, self peer.AddrInfo) (rea
 	return reach, nil
 }
 
-// confirm waits until the peers have worked off what a row has sent them, and returns how many
-// of them have. A record is sent without an answer, and a connection takes bytes for a peer that
-// is gone, or cut off, until that is noticed; but a peer reads a stream's messages in order.
-// Without the wait, moreover, thousands of records would queue in the stream, and fresh CIDs
-// behind them.
+// confirm waits until the peers have processed the records sent so far, and returns how many have.
+//
+// ADD_PROVIDER has no answer, and writes to a dead or partitioned peer succeed until the connection times out. But
+// a peer reads a stream's messages in order, so the answer to a later request confirms them. The wait is also
+// backpressure: without it thousands of records would queue in the stream, ahead of fresh CIDs.
 func (n *recipients) confirm(ctx context.Context, last multihash.Multihash) (took int) {
 	return n.each(ctx, n.nearest(keyspace.Of(last)), func(ctx context.Context, p peer.ID) error {
-		_, _, err := n.messenger.GetProviders(ctx, p, last) // whatever it answers, it has read what came before
+		_, _, err := n.messenger.GetProviders(ctx, p, last) // any answer proves that it has read the records
 		return err
 	})
 }
 
-// each does something with some of the peers at once, and returns with how many it went well.
+// each calls f concurrently for the peers with the given indices, and returns how many calls succeeded.
 func (n *recipients) each(ctx context.Context, which []int, f func(context.Context, peer.ID) error) int {
 	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
 	defer cancel()
@@ -151,10 +151,10 @@ func (n *recipients) each(ctx context.Context, which []int, f func(context.Conte
 	return int(succeeded.Load())
 }
 
-// tooFew reports whether fewer peers than half of those that should have it took a record.
+// tooFew reports whether fewer than half of the intended peers accepted a record.
 func tooFew(took, of int) bool { return took == 0 || 2*took < min(of, replicas) }
 
-// lookupProgress are the peers nearest to a key of whom a lookup has heard so far.
+// lookupProgress holds the nearest peers that a running lookup has heard of so far.
 type lookupProgress struct {
 	key keyspace.Key
 
@@ -162,7 +162,7 @@ type lookupProgress struct {
 	peers []peer.ID
 }
 
-// watchLookup returns a context for a lookup, which must end, and what is heard by that lookup.
+// watchLookup returns a context for a kad-dht lookup, and that lookup's progress. The caller must cancel ctx.
 func watchLookup(ctx context.Context, key keyspace.Key) (context.Context, *lookupProgress) {
 	ctx, events := routing.RegisterForQueryEvents(ctx)
 	h := &lookupProgress{key: key}

@@ -19,7 +19,7 @@ import (
 // stream's window, and a server that cannot write stops reading.
 const echoesMax = finishedMax
 
-// readAnswer reads the answer to a request that was written after so many records.
+// readAnswer reads the answer to a request, skipping the echoes of the records that were written before it.
 func readAnswer(r io.Reader, records int) (*pb.Message, error) {
 	for in := msgio.NewVarintReaderSize(r, network.MessageSizeMax); ; records-- {
 		if size, err := in.NextMsgLen(); err != nil || size < 0 { // ReadMsg would panic at a length that overflows an int

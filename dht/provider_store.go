@@ -19,25 +19,25 @@ import (
 )
 
 const (
-	// recordsPerDayMax is how many records of others are taken in a day, after which each peer has an equal
-	// share of as many again. One peer alone may have half of them. They are kept for two days.
+	// recordsPerDayMax is how many records of other peers are accepted in a day. Beyond it, each peer has an equal
+	// share of as many again. One peer alone may use half of it. Records are kept for two days.
 	recordsPerDayMax = 1 << 19
 	storeDay         = 24 * time.Hour
-	// storeParts are swept one after the other in a day.
+	// storeParts is the number of partitions. Each is scanned for expired records once a day.
 	storeParts = 256
 )
 
-// providerStore is where kad-dht keeps what other peers provide: by its own names, of the form
-// /providers/HASH/PEER, but in parts, so that looking for what has expired does not read all at
-// once. Records of earlier releases have those names alone; they are found until they expire.
+// providerStore is kad-dht's datastore for provider records. kad-dht uses keys of the form /providers/HASH/PEER.
+// The store spreads them over partitions, so that a scan for expired records does not read them all at once.
+// Earlier releases stored records under kad-dht's keys; those legacy records are found until they expire.
 type providerStore struct {
 	ds.Batching
 	quota  *quota
-	offset int // of the first part that is swept: a node may not run for a day
+	offset int // of the first partition to scan; random, as a node may run for less than a day
 
 	mu        sync.Mutex // guards the following
-	scans     int        // how many there were; the first of each day is of the old names
-	hasLegacy bool       // there may be some
+	scans     int        // expiry scans so far; the first of each day reads the legacy keys
+	hasLegacy bool       // legacy records may exist
 }
 
 func newProviderStore(store ds.Batching, self peer.ID) *providerStore {
@@ -45,14 +45,14 @@ func newProviderStore(store ds.Batching, self peer.ID) *providerStore {
 	return &providerStore{Batching: store, quota: &quota{own: own}, offset: rand.IntN(storeParts), hasLegacy: true}
 }
 
-// expiryInterval is an option of kad-dht's that looks at one part at a time.
+// expiryInterval returns the option that makes kad-dht scan one partition at a time, and all in a day.
 func (s *providerStore) expiryInterval() records.Option {
 	return records.CleanupInterval(storeDay / storeParts)
 }
 
 const partsRoot = "/parts/"
 
-// partKey is the name of a record, or of all those of a hash, in its part.
+// partKey maps kad-dht's key of a record, or its prefix for a hash, to the key in its partition.
 func partKey(name string) string {
 	rest := strings.TrimPrefix(name, records.ProvidersKeyPrefix)
 	hash, _, _ := strings.Cut(rest, "/")
@@ -61,8 +61,8 @@ func partKey(name string) string {
 
 func partOf(n int) string { return partsRoot + hex.EncodeToString([]byte{byte(n)}) }
 
-// Query answers the two questions of kad-dht: who provides a hash, and what is there at all. The
-// latter is about the next part alone.
+// Query serves kad-dht's two queries: the providers of one hash, and all records for an expiry scan. For the scan
+// it returns only the next partition.
 func (s *providerStore) Query(ctx context.Context, q query.Query) (query.Results, error) {
 	prefixes := s.prefixes(q.Prefix)
 	var entries []query.Entry
@@ -85,14 +85,14 @@ func (s *providerStore) Query(ctx context.Context, q query.Query) (query.Results
 	return query.ResultsWithEntries(q, entries), nil
 }
 
-// prefixes are those below which to look for what kad-dht asks for.
+// prefixes returns the prefixes to read for a query of kad-dht's.
 func (s *providerStore) prefixes(prefix string) []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	prefix = strings.TrimSuffix(prefix, "/")
 	if prefix+"/" != records.ProvidersKeyPrefix {
 		if s.hasLegacy {
-			return []string{prefix, partKey(prefix)} // of two records the last counts
+			return []string{prefix, partKey(prefix)} // of two records the last one counts
 		}
 		return []string{partKey(prefix)}
 	}
@@ -104,12 +104,12 @@ func (s *providerStore) prefixes(prefix string) []string {
 	return []string{partOf(s.offset + turn)}
 }
 
-// Delete deletes a record by both names.
+// Delete deletes a record under both its legacy and its partitioned key.
 func (s *providerStore) Delete(ctx context.Context, name ds.Key) error {
 	return errors.Join(s.Batching.Delete(ctx, name), s.Batching.Delete(ctx, ds.RawKey(partKey(name.String()))))
 }
 
-// Batch returns one that takes what the quotas allow.
+// Batch returns a batch that silently drops the records that exceed a peer's quota.
 func (s *providerStore) Batch(ctx context.Context) (ds.Batch, error) {
 	b, err := s.Batching.Batch(ctx)
 	return quotaBatch{b, s.quota}, err
@@ -131,9 +131,9 @@ func (b quotaBatch) Delete(ctx context.Context, name ds.Key) error {
 	return errors.Join(b.Batch.Delete(ctx, name), b.Batch.Delete(ctx, ds.RawKey(partKey(name.String()))))
 }
 
-// quota is how many records each peer may still bring today.
+// quota counts the records that each peer has stored today.
 type quota struct {
-	own string // has none
+	own string // this node's ID, which has no limit
 
 	mu    sync.Mutex // guards the following
 	began time.Time
@@ -141,7 +141,7 @@ type quota struct {
 	by    map[string]int
 }
 
-// take tells whether there is room for one more of a peer's.
+// take counts one more record of a peer, and reports whether its quota allows that.
 func (q *quota) take(peer string) bool {
 	if peer == q.own {
 		return true

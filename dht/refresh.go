@@ -22,38 +22,35 @@ import (
 )
 
 const (
-	// refreshInterval is how often the routing table is refreshed: a lookup of the
-	// node's own place, one in each bucket, and a question to everyone in the table
-	// who was not heard of.
+	// refreshInterval is how often the routing table is refreshed: a lookup of the node's own ID, one in each
+	// bucket, and a request to each peer in the table that has been silent.
 	refreshInterval = 10 * time.Minute
-	// refreshIntervalMax is how often it is after some that have changed nothing. Who comes
-	// connects to his neighbours, and so tells of himself.
+	// refreshIntervalMax caps the interval, which grows while refreshes change nothing. That is safe because a new
+	// peer connects to its neighbours by itself.
 	refreshIntervalMax = time.Hour
 	// refreshJitter is the share by which intervals differ, so that nodes that
 	// were started together do not refresh together.
 	refreshJitter = 0.2
-	// soonDelay is how soon a table with few peers is refreshed when one more was met,
-	// who may know others: not before he is in the table himself. And how soon those
-	// that are known are dialled when everybody was lost.
+	// soonDelay postpones a requested refresh until the newly met peer, which may know others, is in the routing
+	// table. It also postpones the redial after the last connection was lost.
 	soonDelay = 500 * time.Millisecond
-	// bucketPause lies between the lookups of a refresh. Each connects to up to
-	// twenty peers, and all of them at once to hundreds.
+	// bucketPause separates the lookups of a refresh. Each connects to up to twenty peers, so all at once would
+	// connect to hundreds.
 	bucketPause = 20 * time.Second
-	// clientPause is that of a node which others cannot dial. A home's router remembers for minutes whom it
-	// has connected with, and has room for few.
+	// clientPause replaces bucketPause for a node that others cannot dial. A home router remembers each connection
+	// for minutes, and its table is small.
 	clientPause = 2 * time.Minute
-	// refreshLookupTimeMax is for one lookup.
+	// refreshLookupTimeMax is the timeout of one lookup.
 	refreshLookupTimeMax = 30 * time.Second
-	// silenceMax is how long a peer in the table may go unheard before it is asked, as in kad-dht.
+	// silenceMax is how long a peer in the table may be silent before it is queried, as in kad-dht.
 	silenceMax = 43 * time.Minute
 )
 
-// refresh keeps the routing table true. kad-dht's own schedule begins with all lookups
-// at every start, which is hundreds of connections at once; but a node that knows its
-// neighbours can find and be found, and the distant buckets may fill one by one. A node
-// that was away for a minute has its table from the snapshot and needs none.
+// refresh keeps the routing table current. kad-dht's own schedule runs all lookups at every start, which opens hundreds
+// of connections at once. But a node that knows its neighbours can find and be found, so the distant buckets may fill
+// one by one. A node that was away for a minute has its table from the snapshot and needs no refresh.
 func (d *DHT) refresh(ctx context.Context, c *core) {
-	var table []peer.ID // after the last one
+	var table []peer.ID // as the last refresh left it
 	interval := refreshInterval
 	for failures := 0; ; {
 		wait := jitter(interval)
@@ -121,8 +118,8 @@ func (d *DHT) refreshTable(ctx context.Context, c *core) error {
 	return d.askSilent(Unhurried(ctx), c)
 }
 
-// refreshBucket asks the anchors about a bucket. It then fills the bucket after a pause, if that has room
-// and no lookup has touched it of late.
+// refreshBucket asks the anchors about a bucket. It then fills the bucket after a pause, if that has a free slot
+// and no recent lookup has touched it.
 func (d *DHT) refreshBucket(ctx context.Context, c *core, bucket uint) error {
 	table := c.RoutingTable()
 	key, err := table.GenRandPeerID(bucket)
@@ -136,7 +133,7 @@ func (d *DHT) refreshBucket(ctx context.Context, c *core, bucket uint) error {
 		return ctx.Err()
 	}
 	if freeSlots(c, bucket) > 0 {
-		// If a peer is met while there are few, neighbours are of more use.
+		// A signal means that a small table has a new peer; the neighbours are then more urgent.
 		for await(ctx, jitter(d.pause()), d.refreshing) {
 			if err := d.refreshNeighbours(ctx, c); err != nil {
 				return err
@@ -162,7 +159,7 @@ func (d *DHT) beyondNeighbours(bucket uint) bool {
 	return len(near) > replicas && int(bucket) <= d.bucketOf(near[replicas].ID)
 }
 
-// askSilent asks the peers in the table that were not heard for long, and drops those that do not
+// askSilent queries the peers in the table that have been silent for silenceMax, and drops those that do not
 // answer. kad-dht's own refresh would dial them all at once, and repeat the lookup of the neighbours.
 func (d *DHT) askSilent(ctx context.Context, c *core) error {
 	table := c.RoutingTable()
@@ -193,8 +190,8 @@ func (d *DHT) pause() time.Duration {
 	return clientPause
 }
 
-// refreshNeighbours connects to the peers that are nearest to the node. Buckets that can
-// hold nobody else need no lookup of their own.
+// refreshNeighbours connects to the peers that are nearest to the node. A bucket that can hold no other peers is
+// marked as refreshed, and needs no lookup of its own.
 func (d *DHT) refreshNeighbours(ctx context.Context, c *core) error {
 	if c.RoutingTable().Size() >= tableLow { // else the node is still joining
 		ctx = Unhurried(ctx)
@@ -223,8 +220,8 @@ func (d *DHT) refreshNeighbours(ctx context.Context, c *core) error {
 	return nil
 }
 
-// refreshLookup fills the table with peers around key, and returns the nearest. That
-// the time for it is over is no error: who has answered is in the table.
+// refreshLookup fills the table with peers around key, and returns the nearest. A timeout is no error, as the peers
+// that have answered are in the table.
 func (d *DHT) refreshLookup(ctx context.Context, c *core, key peer.ID) ([]peer.ID, error) {
 	ctx, cancel := d.pacer.within(askOnce(ctx), refreshLookupTimeMax)
 	defer cancel()
@@ -235,12 +232,12 @@ func (d *DHT) refreshLookup(ctx context.Context, c *core, key peer.ID) ([]peer.I
 	return near, err
 }
 
-// watchPeers has a table with few peers refreshed when one more was met, and the network
-// joined again when all were lost. It keeps the address book current.
+// watchPeers requests a refresh when a small routing table meets a new peer, and a rejoin when the last connection
+// is lost. It also keeps the address book current.
 func (d *DHT) watchPeers(ctx context.Context, c *core) {
 	events, err := d.host.EventBus().Subscribe([]any{new(event.EvtPeerIdentificationCompleted), new(event.EvtPeerConnectednessChanged)})
 	if err != nil {
-		d.log.Error("watch for peers", "error", err) // not while the host lives
+		d.log.Error("watch for peers", "error", err) // only after the host has closed
 		return
 	}
 	defer events.Close()
@@ -268,8 +265,7 @@ func (d *DHT) watchPeers(ctx context.Context, c *core) {
 	}
 }
 
-// refreshSoon has the table refreshed in a moment, or once more after a refresh that
-// runs.
+// refreshSoon requests a refresh after soonDelay. If one is running, another follows it.
 func (d *DHT) refreshSoon() {
 	notify.Send(d.refreshing)
 }

@@ -21,13 +21,13 @@ import (
 // which peers are Sybils, and also applies to the one key in a hundred that is crowded by chance.
 
 const (
-	// crowdedShare is how near the last of the nearest is, by how far it is on average, where a
-	// region is crowded.
+	// crowdedShare is the fraction of a region's radius within which the nearest peers must all lie for
+	// the region to be crowded.
 	crowdedShare = 0.5
-	// regionMax is to how many peers of a crowded region a record goes.
+	// regionMax is how many peers of a crowded region get a record.
 	regionMax = 100
-	// slowLookupTime is how long a lookup may go on before its region is looked at, and how long one of
-	// a region may take: who names peers that do not exist can make any last for minutes.
+	// slowLookupTime is how long a lookup may run before its region is checked for a crowd or a cross-check begins. It
+	// is also the timeout of a survey's lookups. Referrals to invented peers can make any lookup last for minutes.
 	slowLookupTime = 5 * time.Second
 )
 
@@ -60,7 +60,7 @@ func (d *DHT) crowdedRegion(ctx context.Context, c *core, key keyspace.Key, near
 		// test still leaves about five honest peers among the nearest.
 		r.size = 2 * c.RoutingTable().Size()
 	}
-	if len(near) < replicas || ctx.Err() != nil || !r.crowdedBy(near) { // fewer are all that there are
+	if len(near) < replicas || ctx.Err() != nil || !r.crowdedBy(near) { // with fewer, the lookup saw the whole network
 		return r, false
 	}
 	if isNew {
@@ -92,8 +92,8 @@ func (d *DHT) widen(ctx context.Context, c *core, hash multihash.Multihash, near
 	return peers, &r
 }
 
-// regionProviders are those that the peers of a crowded region know. They are asked when the lookup
-// of the hash has ended, or goes on for long.
+// regionProviders streams the providers known to the peers of a crowded region. They are asked when the ordinary
+// lookup has ended, or after slowLookupTime.
 func (d *DHT) regionProviders(ctx context.Context, c *core, hash multihash.Multihash, heard *lookupProgress, ended <-chan struct{}) <-chan peer.AddrInfo {
 	providers := make(chan peer.AddrInfo)
 	found := func(p peer.AddrInfo) {
@@ -123,8 +123,8 @@ func (d *DHT) regionProviders(ctx context.Context, c *core, hash multihash.Multi
 	return providers
 }
 
-// askRegion asks the peers of the region of a hash for providers, if it is crowded, and tells
-// whether it is. Those who are nearest have been asked.
+// askRegion reports whether the region of a hash is crowded, and if so asks its peers for providers. It skips the
+// peers in near, which the lookup has asked.
 func (d *DHT) askRegion(ctx context.Context, c *core, hash multihash.Multihash, near []peer.ID, found func(peer.AddrInfo)) bool {
 	r, crowded := d.crowdedRegion(ctx, c, keyspace.Of(hash), near)
 	if !crowded {
@@ -132,12 +132,12 @@ func (d *DHT) askRegion(ctx context.Context, c *core, hash multihash.Multihash, 
 	}
 	m, err := pb.NewProtocolMessenger(c.MessageSender())
 	if err != nil {
-		return false // it has no options that could fail
+		return false // cannot happen without options
 	}
 	var tasks sync.WaitGroup
 	d.survey(ctx, c, r, near, func(p peer.ID) {
 		tasks.Go(func() {
-			providers, _, _ := m.GetProviders(ctx, p, hash) // whoever does not answer knows none
+			providers, _, _ := m.GetProviders(ctx, p, hash) // a peer that fails adds no providers
 			for _, o := range providers {
 				found(*o)
 			}

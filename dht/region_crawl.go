@@ -13,7 +13,7 @@ import (
 	"github.com/p2pnode/p2pnode/dht/keyspace"
 )
 
-// survey looks for the peers of the region of a key, besides its nearest, and tells of each.
+// survey crawls a region, and calls report, possibly concurrently, for each reachable peer that is not in near.
 func (d *DHT) survey(ctx context.Context, c *core, r region, near []peer.ID, report func(peer.ID)) {
 	s := survey{
 		dht: d, core: c, region: r, report: report, reported: make(map[peer.ID]bool),
@@ -28,34 +28,35 @@ func (d *DHT) survey(ctx context.Context, c *core, r region, near []peer.ID, rep
 	}
 }
 
-// survey goes through a region, subtree by subtree.
+// survey is the state of a crawl through a region, subtree by subtree.
 type survey struct {
 	region
 	core    *core
 	dht     *DHT
-	deepest int // more shared bits leave subtrees that have less than a peer each
+	deepest int // a longer prefix leaves subtrees with less than one peer each
 	report  func(peer.ID)
 
-	mu       sync.Mutex // guards told
+	mu       sync.Mutex // guards reported
 	reported map[peer.ID]bool
 }
 
-// crawlSiblings looks at the subtrees next to a place that its nearest peers leave open, in the subtree
-// of all keys that share so many bits with it. A lookup of a random key goes to each.
+// crawlSiblings explores the subtree of the keys that have shared leading bits in common with at. near, the peers
+// nearest to at, covers the innermost part of it. Each sibling subtree outside that part gets a lookup of a random
+// key, and is then explored in the same way.
 func (s *survey) crawlSiblings(ctx context.Context, at keyspace.Key, shared int, near []peer.ID) {
 	edge := s.deepest
 	for _, p := range near {
 		edge = min(edge, keyspace.CommonPrefixLen(at, keyspace.Of([]byte(p))))
 	}
 	var tasks sync.WaitGroup
-	for shared := shared; shared <= edge && len(near) >= replicas; shared++ { // fewer are all that there are
+	for shared := shared; shared <= edge && len(near) >= replicas; shared++ { // with fewer, the lookup saw the whole network
 		tasks.Go(func() {
 			if s.full() || ctx.Err() != nil {
 				return
 			}
 			id, err := kbucket.GenRandPeerIDWithCPL(at[:], uint(shared))
 			if err != nil {
-				return // there is one for each prefix
+				return // cannot happen: kbucket has a key for each prefix
 			}
 			near := s.lookup(ctx, id)
 			next := keyspace.Of([]byte(id))
@@ -66,7 +67,7 @@ func (s *survey) crawlSiblings(ctx context.Context, at keyspace.Key, shared int,
 			}
 			s.crawlSiblings(ctx, next, shared+1, near)
 		})
-		if s.dht.pacer.paces(ctx) { // side by side, lookups would outlast the addresses they hear of
+		if s.dht.pacer.paces(ctx) { // concurrent paced lookups would outlast the addresses that they learn
 			tasks.Wait()
 		}
 	}
@@ -114,7 +115,7 @@ func (s *survey) full() bool {
 	return len(s.reported) >= regionMax
 }
 
-// found tells of a peer that is there, once.
+// found reports a peer once, if it is reachable.
 func (s *survey) found(ctx context.Context, p peer.ID) {
 	// A paced lookup outlasts its connections.
 	if s.dht.pacer.dialInTurn(ctx, peer.AddrInfo{ID: p}) != nil || !connected(s.core, p) {
@@ -129,8 +130,8 @@ func (s *survey) found(ctx context.Context, p peer.ID) {
 	}
 }
 
-// connected reports whether a peer of whom a lookup has heard is there: a lookup connects to those
-// that are nearest.
+// connected reports whether a peer is connected. A lookup connects to the nearest peers, so for its results this
+// means that they are alive.
 func connected(c *core, p peer.ID) bool {
 	return c.Host().Network().Connectedness(p) == network.Connected
 }

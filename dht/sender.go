@@ -19,23 +19,23 @@ import (
 )
 
 const (
-	// answerProvidersMax is how many providers of one answer count. Who has an honest one is
-	// asked as well as those who invent thousands.
+	// answerProvidersMax is how many providers of one answer are used, so that a peer that invents thousands cannot
+	// drown out an honest answer.
 	answerProvidersMax = 32
-	// answerTime is for one message, and its answer.
+	// answerTime is the timeout for one message and its answer.
 	answerTime = 10 * time.Second
-	// idleTime is for how long a stream is kept for the next question. It costs the server a goroutine,
-	// and a new one costs no round trip.
+	// idleTime is how long a stream is kept for the next request. It costs the server a goroutine, and a new one
+	// costs no round trip.
 	idleTime = 2 * time.Second
-	// recordsIdleTime replaces it after records, which a slow peer may still be reading and echoing. Peers
-	// end a stream after a minute.
+	// recordsIdleTime replaces idleTime after records, which a slow peer may still be reading and echoing. Peers
+	// close a stream after a minute.
 	recordsIdleTime = 45 * time.Second
-	// turnsMax is how many questions to a peer run at once. Of too many streams it would refuse
-	// some, and whoever refuses leaves the routing table.
+	// turnsMax is how many requests to a peer run at once. A peer refuses excess streams, and a refusal removes it
+	// from the routing table.
 	turnsMax = 8
 )
 
-// truncateAnswer leaves of an answer what counts, so that nobody can use a search up by naming many.
+// truncateAnswer limits the peers in an answer, so that one peer cannot exhaust a search by naming many.
 func truncateAnswer(answer *pb.Message) {
 	if p := answer.ProviderPeers; len(p) > answerProvidersMax {
 		rand.Shuffle(len(p), func(i, j int) { p[i], p[j] = p[j], p[i] })
@@ -44,29 +44,29 @@ func truncateAnswer(answer *pb.Message) {
 	answer.CloserPeers = answer.CloserPeers[:min(len(answer.CloserPeers), replicas)]
 }
 
-// messageSender asks other peers what the DHT wants to know, and keeps a stream to each for the next
-// question. One that has broken is opened again: see orderedSender for those that are not.
+// messageSender sends the DHT's requests, and keeps one idle stream per peer for the next request. It replaces a
+// broken stream with a new one, unlike orderedSender.
 type messageSender struct {
 	host      *pacer
 	protocols []protocol.ID
-	ready     <-chan struct{} // closed when questions may be asked
-	fault     func(peer.ID)   // hears of malformed answers
+	ready     <-chan struct{} // closed when requests may be sent
+	fault     func(peer.ID)   // called for each malformed answer
 	onAnswer  func(from peer.ID, request, answer *pb.Message)
 	checks    singleflight.Group // by peer
 
-	mu    sync.Mutex // guards peers, and what is in them
+	mu    sync.Mutex // guards peers and the fields of its values
 	peers map[peer.ID]*peerState
 }
 
-// peerState is a peer that is asked something, or to which a stream is kept.
+// peerState exists while a peer has requests in progress or an idle stream.
 type peerState struct {
-	turns  chan struct{} // holds a token for each question that runs
-	asking int           // those that run, or wait for a turn
+	turns  chan struct{} // holds a token for each running request
+	asking int           // requests that run or wait for a turn
 	idle   *askStream
-	expiry *time.Timer // of idle
+	expiry *time.Timer // closes idle
 }
 
-// askStream is a stream on which a peer is asked.
+// askStream is an outbound stream.
 type askStream struct {
 	network.Stream
 	unread int // records since the last answer, which the peer may have echoed
@@ -106,7 +106,7 @@ func (a *messageSender) SendMessage(ctx context.Context, p peer.ID, m *pb.Messag
 	})
 }
 
-// ask sends a request, and returns what counts of its answer.
+// ask sends a request, and returns its truncated answer.
 func (a *messageSender) ask(ctx context.Context, p peer.ID, m *pb.Message) (*pb.Message, error) {
 	var answer *pb.Message
 	var began time.Time
@@ -127,7 +127,7 @@ func (a *messageSender) ask(ctx context.Context, p peer.ID, m *pb.Message) (*pb.
 	return answer, nil
 }
 
-// write writes a message at once: its length would else be a packet of its own.
+// write sends a message in one Write, so that its length prefix is not a packet of its own.
 func write(s network.Stream, m *pb.Message) error {
 	size := proto.Size(m)
 	b, err := proto.MarshalOptions{}.MarshalAppend(binary.AppendUvarint(make([]byte, 0, binary.MaxVarintLen32+size), uint64(size)), m)
@@ -137,8 +137,8 @@ func write(s network.Stream, m *pb.Message) error {
 	return err
 }
 
-// use lets f use a stream to a peer when it is its turn, and another if that was an old one that
-// has broken.
+// use waits for a turn and calls f with a stream to the peer. If f fails on a reused stream, it is
+// called again with a new one.
 func (a *messageSender) use(ctx context.Context, p peer.ID, f func(*askStream) error) error {
 	if !notify.Wait(ctx, a.ready) {
 		return ctx.Err()
@@ -153,7 +153,7 @@ func (a *messageSender) use(ctx context.Context, p peer.ID, f func(*askStream) e
 		defer func() { <-to.turns }()
 	case <-ctx.Done():
 	}
-	if ctx.Err() != nil { // it may be both
+	if ctx.Err() != nil { // select may have taken the turn although ctx has ended
 		return ctx.Err()
 	}
 	ctx, cancel := context.WithTimeout(ctx, answerTime)
@@ -168,7 +168,7 @@ func (a *messageSender) use(ctx context.Context, p peer.ID, f func(*askStream) e
 	return a.try(ctx, to, &askStream{Stream: s}, f)
 }
 
-// try lets f use a stream until ctx ends, and keeps it if that goes well.
+// try calls f with a stream, and keeps the stream for reuse if f succeeds before ctx ends.
 func (a *messageSender) try(ctx context.Context, to *peerState, s *askStream, f func(*askStream) error) error {
 	err := useOrReset(ctx, s, func() error { return f(s) })
 	if err == nil {
@@ -190,7 +190,7 @@ func useOrReset(ctx context.Context, s network.Stream, use func() error) error {
 	return err
 }
 
-// enter notes that somebody asks a peer.
+// enter registers a request to a peer.
 func (a *messageSender) enter(p peer.ID) *peerState {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -203,7 +203,7 @@ func (a *messageSender) enter(p peer.ID) *peerState {
 	return to
 }
 
-// leave forgets a peer whom nobody asks, and to whom no stream is kept.
+// leave undoes enter, and forgets a peer that has neither requests nor an idle stream.
 func (a *messageSender) leave(p peer.ID, to *peerState) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -213,7 +213,7 @@ func (a *messageSender) leave(p peer.ID, to *peerState) {
 	}
 }
 
-// take returns the stream that is kept, or nil.
+// take removes and returns the idle stream, or nil.
 func (a *messageSender) take(to *peerState) *askStream {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -225,7 +225,7 @@ func (a *messageSender) take(to *peerState) *askStream {
 	return s
 }
 
-// keep keeps a stream for the next question, if there is none yet and the peer is connected.
+// keep makes s the peer's idle stream. It closes s if there is one already or the connection has closed.
 func (a *messageSender) keep(to *peerState, s *askStream) {
 	a.mu.Lock()
 	kept := to.idle == nil && !s.Conn().IsClosed()
@@ -238,7 +238,7 @@ func (a *messageSender) keep(to *peerState, s *askStream) {
 	}
 }
 
-// closeIdle closes the stream that is kept to a peer.
+// closeIdle closes a peer's idle stream.
 func (a *messageSender) closeIdle(p peer.ID) {
 	to := a.enter(p)
 	s := a.take(to)

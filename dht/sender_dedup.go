@@ -22,7 +22,7 @@ type request struct {
 	key  string
 }
 
-// answers are those that the lookups of one context have had.
+// answers caches the answers that the lookups under one context have received.
 type answers struct {
 	mu sync.Mutex // guards by
 	by map[request]*pb.Message
@@ -30,7 +30,7 @@ type answers struct {
 
 type answersKey struct{}
 
-// askOnce returns a context under which a peer is asked nothing that it has answered.
+// askOnce returns a context under which a repeated request gets the peer's earlier answer, without being sent.
 func askOnce(ctx context.Context) context.Context {
 	return context.WithValue(ctx, answersKey{}, &answers{by: make(map[request]*pb.Message)})
 }
@@ -68,7 +68,7 @@ func (a *messageSender) SendRequest(ctx context.Context, p peer.ID, m *pb.Messag
 	return answer, err
 }
 
-// check asks a peer for its own neighbours, together with all who ask that meanwhile.
+// check asks a peer for its own neighbours. Concurrent callers share one request.
 func (a *messageSender) check(ctx context.Context, p peer.ID, m *pb.Message) (*pb.Message, error) {
 	own := false // read only after the result has come
 	select {

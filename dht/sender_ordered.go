@@ -13,10 +13,9 @@ import (
 	"github.com/libp2p/go-msgio/pbio"
 )
 
-// orderedSender sends messages over a stream of its own to each peer. The DHT's sender opens another
-// stream when one breaks, or was closed by a peer as nothing came for a minute: what the first
-// one had taken and not delivered is lost, and a question that is asked then is answered all the
-// same. Here a stream that breaks stays broken, so an answer says that all that went before has arrived.
+// orderedSender sends messages over one dedicated stream per peer, and never replaces it, so an answer proves that all
+// earlier messages have arrived. messageSender cannot promise that. It opens a new stream when one breaks, or when the
+// peer closes it after an idle minute; undelivered messages are then lost, yet the next request is answered.
 type orderedSender struct {
 	host     host.Host
 	protocol protocol.ID
@@ -31,12 +30,12 @@ func newOrderedSender(h host.Host, p protocol.ID) *orderedSender {
 
 // orderedStream is a stream to a peer, opened when it is first used.
 type orderedStream struct {
-	mu     sync.Mutex // held while a message goes, and its answer comes
+	mu     sync.Mutex // held while a message is written and its answer is read
 	stream network.Stream
 	out    *bufio.Writer
 	sent   int   // records
-	unread int   // those since the last answer, which the peer may have echoed
-	err    error // by which it broke
+	unread int   // records since the last answer, which the peer may have echoed
+	err    error // the error that broke the stream
 }
 
 // SendMessage implements pb.MessageSender. The first message to a peer goes at once. Later ones
@@ -74,7 +73,7 @@ func (s *orderedSender) SendRequest(ctx context.Context, p peer.ID, m *pb.Messag
 	return answer, err
 }
 
-// use lets f use the stream to a peer. If it fails, or ctx ends, the stream is broken.
+// use calls f with the stream to a peer. If f fails or ctx ends, the stream is broken for good.
 func (s *orderedSender) use(ctx context.Context, p peer.ID, f func(*orderedStream) error) error {
 	s.mu.Lock()
 	l := s.by[p]
@@ -96,11 +95,11 @@ func (s *orderedSender) use(ctx context.Context, p peer.ID, f func(*orderedStrea
 	return l.err
 }
 
-// close ends all streams. What was sent and not confirmed may be lost.
+// close closes all streams. Unconfirmed records may be lost.
 func (s *orderedSender) close() {
 	for _, l := range s.by {
 		if l.stream != nil {
-			_ = l.stream.Close() // of a broken one, again
+			_ = l.stream.Close() // harmless on a stream that was reset
 		}
 	}
 }

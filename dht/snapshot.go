@@ -21,8 +21,8 @@ const (
 	// network, until the first refresh.
 	snapshotPeersMax = 512
 	snapshotAddrsMax = 8
-	snapshotSizeMax  = 1 << 20 // bytes that are read back
-	// snapshotAgeMax is for how long a peer that was not seen again is kept.
+	snapshotSizeMax  = 1 << 20 // the largest snapshot that is loaded, in bytes
+	// snapshotAgeMax is how long a peer is kept without being seen again.
 	snapshotAgeMax  = 30 * 24 * time.Hour
 	snapshotVersion = 1
 )
@@ -38,7 +38,7 @@ func (e *SnapshotError) Error() string {
 type snapshot struct {
 	Version   int
 	Refreshed int64 `json:",omitempty"` // Unix seconds
-	Sizes     []int `json:",omitempty"` // of the network, as lookups have shown them
+	Sizes     []int `json:",omitempty"` // the census's samples
 	Peers     []knownPeer
 }
 
@@ -48,12 +48,12 @@ type knownPeer struct {
 	Seen time.Time
 }
 
-// MarshalJSON keeps AddrInfo's own from hiding Seen.
+// MarshalJSON overrides the embedded AddrInfo's method, which would omit Seen.
 func (p knownPeer) MarshalJSON() ([]byte, error) {
 	return json.Marshal(knownPeerJSON{p.ID, addrStrings(p.Addrs), p.Seen.Unix()})
 }
 
-// UnmarshalJSON passes over addresses of kinds that are not known here.
+// UnmarshalJSON skips addresses whose protocols this build does not know.
 func (p *knownPeer) UnmarshalJSON(b []byte) error {
 	var raw knownPeerJSON
 	if err := json.Unmarshal(b, &raw); err != nil {
@@ -102,7 +102,7 @@ func decodeSnapshot(b []byte) (snapshot, error) {
 	return s, nil
 }
 
-// merge puts the peers of now before those of old, newest first, within bounds.
+// merge combines the current peers with older ones, the most recently seen first, within the snapshot's limits.
 func merge(now, old []knownPeer, at time.Time) []knownPeer {
 	seen := make(map[peer.ID]bool, len(now))
 	all := make([]knownPeer, 0, len(now)+len(old))
@@ -116,7 +116,7 @@ func merge(now, old []knownPeer, at time.Time) []knownPeer {
 	return all[:min(len(all), snapshotPeersMax)]
 }
 
-// snapshots is where the routing table is kept between runs.
+// snapshots stores the routing table between runs.
 type snapshots struct {
 	store ds.Batching
 	key   ds.Key

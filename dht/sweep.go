@@ -16,35 +16,33 @@ import (
 )
 
 const (
-	// sweepWorkers is how many regions are provided again at once. The sweep has
-	// a day's time; few workers keep its memory small.
+	// sweepWorkers is how many regions are reprovided at once. The sweep has a whole day, and few
+	// workers keep its memory small.
 	sweepWorkers = 2
-	// sweepDelay is for how long the DHT runs before the sweep begins, so that a
-	// process that lives shortly does not begin one. Nothing is lost: the sweep
-	// keeps its schedule on disk.
+	// sweepDelay is how long the DHT runs before the sweep begins, so that a short-lived process does not begin
+	// one. Nothing is lost: the sweep keeps its schedule on disk.
 	sweepDelay = time.Minute
-	// sweepDelayFirstRun is the same for one that has nothing to send again for hours. The
-	// reprovider begins with lookups, to know the size of the network; joining comes first.
+	// sweepDelayFirstRun replaces sweepDelay for a node that has nothing to reprovide for hours. The reprovider
+	// begins with lookups to estimate the network's size, and joining comes first.
 	sweepDelayFirstRun = 10 * time.Minute
 	// sweepConnsMax is how many connections one worker may open.
 	sweepConnsMax = 10
 )
 
-// scheduler is what the rest of the package needs of the reprovider.
+// scheduler is the part of the reprovider that the rest of the package uses.
 type scheduler interface {
 	AddToSchedule(hashes ...multihash.Multihash) error
 }
 
-// sweep runs the stock reprovider, which walks the key space once per interval,
-// region by region, and sends all the records of a region together.
+// sweep runs the stock reprovider, which walks the key space once per interval, region by region, and sends all the
+// records of a region together.
 //
-// Only its schedule is used. It reads the keys from the journal, and the first
-// provide of a key is not left to it: its queue of new keys lives in memory, is
-// cleared when the node was offline for long, and is saved only by a clean
+// Only its schedule is used. It reads the keys from the journal, and does not make the first provide of a key: its
+// queue of new keys lives in memory, is cleared when the node was offline for long, and is saved only by a clean
 // stop, so a crash would leave keys unprovided for a day.
 //
-// fresh says that nothing was provided before this run: then nothing is overdue, and the
-// cycle begins without the reprovide of everything that the reprovider begins with.
+// firstRun means that nothing was provided before this run. No record is overdue then, so the reprovider skips its
+// initial reprovide of all keys.
 func (d *DHT) sweep(ctx context.Context, c *core, firstRun bool) {
 	wait := sweepDelay
 	if firstRun {
@@ -58,22 +56,22 @@ func (d *DHT) sweep(ctx context.Context, c *core, firstRun bool) {
 		return
 	case <-d.journal.used:
 	}
-	// The reprovider goes by timers, which stand still while the machine sleeps. One that is
-	// begun anew goes by what it has noted of each region, and sends what has grown old.
+	// The reprovider's timers stand still while the machine sleeps. A restarted one reads each region's last
+	// reprovide time, and sends the overdue records.
 	for resume := true; ctx.Err() == nil; firstRun = false {
 		began := time.Now()
 		stop, err := d.startSweeper(c, firstRun, resume)
 		if err != nil {
-			// Providing new CIDs and finding go on; what was provided before expires.
+			// Searches and new provides continue, but earlier records will expire.
 			d.log.Error("start reprovider", "error", err)
 			return
 		}
-		resume = awaitJump(ctx, began) != setBack // else what is old has been noted as new
+		resume = awaitJump(ctx, began) != setBack // after a step back, the saved times make old records look new
 		stop()
 	}
 }
 
-// startSweeper returns how to stop what it has started.
+// startSweeper starts the reprovider, and returns a function that stops it.
 func (d *DHT) startSweeper(c *core, firstRun, resume bool) (stop func(), err error) {
 	paced := d.newPacedSweep(c, firstRun)
 	router := prompt.New(paced)
@@ -122,9 +120,8 @@ func (d *DHT) setSweeper(s scheduler) {
 	d.sweeper = s
 }
 
-// schedule tells the reprovider of keys that have entered the journal's done
-// part. While it does not know the network yet it does nothing, and reads the
-// whole journal once it does.
+// schedule passes the reprovider the keys that the journal has marked as done. The reprovider ignores them until it
+// has estimated the network's size, and then reads the whole journal.
 func (d *DHT) schedule(sent []entry) {
 	d.mu.Lock()
 	s := d.sweeper
@@ -195,13 +192,13 @@ func (u uncancelledBatch) Commit(ctx context.Context) error {
 const (
 	// regionDials is about how many dials the lookups and the records of one region take.
 	regionDials = 100
-	// catchUpTime is for how long a reprovider is not paced after the node was off or asleep: records
-	// may have expired meanwhile.
+	// catchUpTime is how long the reprovider runs unpaced after the node was off or asleep, since records may have
+	// expired meanwhile.
 	catchUpTime = 10 * time.Minute
 )
 
-// pacedSweep is the reprovider's way to the network. It paces lookups and records as long as that
-// lets no record expire.
+// pacedSweep is the reprovider's router and message sender. It paces lookups and records, unless that
+// would let records expire.
 type pacedSweep struct {
 	pb.MessageSender
 	lookups sweepLookups
@@ -217,7 +214,7 @@ func (d *DHT) newPacedSweep(c *core, firstRun bool) pacedSweep {
 	return s
 }
 
-// pace makes work unhurried if a paced cycle takes no more than half of the time it has.
+// pace returns an Unhurried context if a paced cycle takes at most half of the reprovide interval.
 func (s pacedSweep) pace(ctx context.Context) context.Context {
 	d := s.lookups.d
 	provided, _ := d.journal.sizes()
@@ -228,8 +225,8 @@ func (s pacedSweep) pace(ctx context.Context) context.Context {
 	return Unhurried(ctx)
 }
 
-// GetClosestPeers runs paced lookups one by one. Side by side each would be so slow that the
-// addresses it has heard of expire before it dials them.
+// GetClosestPeers runs paced lookups one at a time. Concurrent ones would be so slow that the addresses they learn
+// expire before they are dialled.
 func (s pacedSweep) GetClosestPeers(ctx context.Context, key string) ([]peer.ID, error) {
 	ctx = s.pace(ctx)
 	if !s.lookups.d.pacer.paces(ctx) {

@@ -18,9 +18,9 @@ import (
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
-// sweepLookups are those of the reprovider. It sends a record to the nearest peers of its key, and
-// would let those in crowded regions be forgotten: where a lookup comes upon a crowd, what this
-// node provides there is provided anew, as at first.
+// sweepLookups runs the reprovider's lookups. The reprovider sends a record only to the nearest peers of its key,
+// so in a crowded region the honest peers' copies would expire. When a lookup meets a crowd, the node's keys in
+// that region are provided again, as they were the first time.
 type sweepLookups struct {
 	d *DHT
 	c *core
@@ -58,7 +58,7 @@ func endsInCluster(near []peer.ID, size int) bool {
 	return farthest(keyspace.Of([]byte(tail[0])), tail)*float64(size) < crowdedShare
 }
 
-// provideAround has the CIDs of a region provided again, except those sent recently.
+// provideAround provides the CIDs of a region again, except those sent recently.
 func (d *DHT) provideAround(ctx context.Context, c *core, r region, crowd []peer.ID) {
 	path := fmt.Sprintf("%032b", binary.BigEndian.Uint32(r.key[:]))
 	var around []multihash.Multihash
@@ -83,13 +83,13 @@ func (d *DHT) provideAround(ctx context.Context, c *core, r region, crowd []peer
 	notify.Send(d.fresh.backlog)
 }
 
-// providePaced surveys the subtree that holds a crowded region at the pace of a home's router, and
-// sends its peers the records. It reports whether they got past the crowd within pacedTimeMax: a
-// crowd that stalls the survey must not make records expire.
+// providePaced surveys the subtree that holds a crowded region with paced dials, and sends its peers
+// the records. It reports whether they got past the crowd within pacedTimeMax: a crowd that stalls the
+// survey must not make records expire.
 func (d *DHT) providePaced(ctx context.Context, c *core, r region, crowd []peer.ID, hashes []multihash.Multihash) bool {
 	m, err := pb.NewProtocolMessenger(c.MessageSender())
 	if err != nil {
-		return false // it has no options that could fail
+		return false // cannot happen without options
 	}
 	ctx, cancel := context.WithTimeout(ctx, pacedTimeMax)
 	defer cancel()

@@ -14,19 +14,18 @@ import (
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
 )
 
-// Eclipse defence. Live peers keep their routing-table slots. After a restart, recall restores those
-// seen within restoreAgeMax ahead of any newcomer, so Sybil identities can fill only empty slots.
-// mayEnter keeps banned peers out.
+// Eclipse defence. Live peers keep their routing-table slots. After a restart, restoreTable adds those seen within
+// restoreAgeMax ahead of any newcomer, so Sybil identities can fill only empty slots. mayEnter keeps banned peers out.
 
 const (
 	snapshotInterval = 30 * time.Second
-	snapshotFirst    = 2 * time.Second // for nodes that do not live long
-	// restoreAgeMax is for how long a peer is taken into the table unseen.
+	snapshotFirst    = 2 * time.Second // the first save comes early, for short-lived nodes
+	// restoreAgeMax is how recently a saved peer must have been seen to get its slot back without a check.
 	restoreAgeMax = time.Hour
 )
 
-// saveTable saves the routing table when it has changed, and when ctx ends. An unchanged one is
-// saved now and then, or after a crash its peers would seem too old to recall.
+// saveTable saves the routing table when it has changed, and when ctx ends. An unchanged one is saved now and then,
+// or after a crash its peers would seem too old to restore.
 func (d *DHT) saveTable(ctx context.Context, c *core) {
 	var saved []peer.ID
 	var refreshed int64
@@ -38,7 +37,7 @@ func (d *DHT) saveTable(ctx context.Context, c *core) {
 			ids[i] = p.ID
 		}
 		slices.Sort(ids)
-		// An empty table says nothing about the network, only about this moment.
+		// An empty table means that this node is cut off, and must not replace the snapshot.
 		last, forgot := d.refreshed.Load(), d.contacts.takeForgot()
 		current := slices.Equal(ids, saved) && last == refreshed && time.Since(savedAt) < restoreAgeMax/4 && ctx.Err() == nil
 		if !forgot && (len(ids) == 0 || current) {
@@ -57,9 +56,9 @@ func (d *DHT) saveTable(ctx context.Context, c *core) {
 	save()
 }
 
-// restoreTable gives those who were there a short while ago their places back, before anybody else
-// can take them: none of them gives way to a newcomer while it lives. Whoever is gone falls out
-// when it is asked in vain, or has not been heard of for as long as any other peer.
+// restoreTable gives recently seen peers their slots back before a newcomer can take them, and marks
+// them as irreplaceable. A dead one is removed like any other peer: when a request to it fails.
+// askSilent sends one after silenceMax.
 func (d *DHT) restoreTable(c *core, known []knownPeer) {
 	table := c.RoutingTable()
 	for _, p := range known {
@@ -90,12 +89,12 @@ func (d *DHT) Drop(p peer.ID) {
 	}
 }
 
-// mayAsk tells whether a lookup may ask a peer that it has heard of.
+// mayAsk reports whether a lookup may query a peer that it has heard of.
 func (d *DHT) mayAsk(dht any, p peer.AddrInfo) bool {
 	return !d.o.Refuse(p.ID) && (!d.network.public() || kad.PublicQueryFilter(dht, p))
 }
 
-// mayEnter tells whether a peer that has connected may enter the table.
+// mayEnter reports whether a connected peer may enter the routing table.
 func (d *DHT) mayEnter(dht any, p peer.ID) bool {
 	switch {
 	case d.o.Refuse(p):
@@ -109,7 +108,7 @@ func (d *DHT) mayEnter(dht any, p peer.ID) bool {
 func tablePeers(c *core) []knownPeer {
 	now := time.Now()
 	var peers []knownPeer
-	for _, p := range byAge(c) { // recall keeps this order
+	for _, p := range byAge(c) { // restoreTable keeps this order
 		if info := c.Host().Peerstore().PeerInfo(p); len(info.Addrs) > 0 {
 			peers = append(peers, knownPeer{info, now})
 		}
@@ -117,7 +116,7 @@ func tablePeers(c *core) []knownPeer {
 	return peers
 }
 
-// byAge lists the peers of the table, the longest there first.
+// byAge lists the peers of the routing table in the order in which they were added.
 func byAge(c *core) []peer.ID {
 	table := c.RoutingTable().GetPeerInfos()
 	slices.Reverse(table) // for ties: a bucket lists its newest peer first

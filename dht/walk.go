@@ -22,14 +22,14 @@ const (
 	refreshWidth = amino.DefaultResiliency
 	// walkRunning is how many requests run at once, besides stalled ones.
 	walkRunning = amino.DefaultConcurrency
-	// stallTime is after how long without an answer a further peer is asked: a dial to one that is
-	// gone takes seconds to fail.
+	// stallTime is how long a walk waits for an answer before it asks a further peer: a dial to a dead peer takes
+	// seconds to fail.
 	stallTime = time.Second
 	// stallTimeMax is how long a walk that has enough answers waits for a nearer peer.
 	stallTimeMax = 3 * time.Second
-	// requestsPerWidth ends a walk among peers that keep naming nearer ones.
+	// requestsPerWidth limits a walk's requests, in case peers keep naming nearer ones.
 	requestsPerWidth = 20
-	// missesMax is how many of a peer's referrals may fail before its others come last.
+	// missesMax is how many of a peer's referrals may fail before its remaining ones are tried last.
 	missesMax = 4
 	// candidateAddrsMax bounds the addresses that answers can pile on one candidate.
 	candidateAddrsMax = 4 * snapshotAddrsMax
@@ -41,9 +41,9 @@ type walk struct {
 	dht      *DHT
 	core     *core
 	request  *pb.Message
-	width    int                     // so many of the nearest peers must answer
-	bySubnet bool                    // and as many of different subnets, by addrbook.BySubnet
-	anchors  []peer.AddrInfo         // and these
+	width    int                     // how many of the nearest peers must answer
+	bySubnet bool                    // as many must also answer from different subnets, by addrbook.BySubnet
+	anchors  []peer.AddrInfo         // these must answer too
 	avoid    func(keyspace.Key) bool // if not nil, reports the peers that must not be asked
 	onAnswer func(*pb.Message)       // if not nil, gets each answer
 
@@ -58,11 +58,11 @@ type candidate struct {
 	distance      float64
 	step          step
 	asked         time.Time
-	hasNewAddrs   bool            // it was named with new addresses since
+	hasNewAddrs   bool            // it was named with new addresses since it was asked
 	namedBy       *candidate      // nil if this node knew it
-	misses        int             // peers that it named, and that stalled or failed
-	subnet        addrbook.Subnet // that of a connection, if there was one
-	claimedWeight int             // until then its weight, by the most favourable answer that named it
+	misses        int             // its referrals that stalled or failed
+	subnet        addrbook.Subnet // of its connection, if there was one
+	claimedWeight int             // used while subnet is unknown: the lowest weight that a referral's addresses gave it
 }
 
 // step is how far a walk has come with a candidate, from the best to the worst.
@@ -154,7 +154,7 @@ func (w *walk) seed() (anchors []*candidate) {
 	}
 	for _, p := range w.anchors {
 		if anchor := w.add(p, nil); anchor != nil {
-			anchors, anchor.misses = append(anchors, anchor), -replicas // all that these few name are tried
+			anchors, anchor.misses = append(anchors, anchor), -replicas // all of an anchor's referrals are tried
 		}
 	}
 	return anchors

@@ -24,8 +24,8 @@ func (w *walk) front(worst step) []*candidate {
 	return front
 }
 
-// best fills some places from ranked candidates. Invented peers cannot hold up the real ones: a stalled
-// candidate takes no place, and the referrals of an unreliable peer get only those that are left.
+// best fills a number of places from ranked candidates. Invented peers cannot hold up the real ones: a stalled
+// candidate takes no place, and the referrals of an unreliable peer get only the places left over.
 func best(ranked []*candidate, places int) (best []*candidate) {
 	var doubtful []*candidate
 	for _, p := range ranked {
@@ -43,8 +43,8 @@ func best(ranked []*candidate, places int) (best []*candidate) {
 	return append(best, doubtful[:min(len(doubtful), places)]...)
 }
 
-// rankBySubnet keeps the nearest candidate of each subnet, and sorts them by addrbook.BySubnet. The
-// addresses that a stranger is named with can only count against it, which saves dialling most Sybils.
+// rankBySubnet keeps the nearest candidate of each subnet, and sorts them by addrbook.BySubnet. The unverified
+// addresses in a referral can only lower a candidate's rank, which saves dialling most Sybils.
 func (w *walk) rankBySubnet(near []*candidate) (ranked []*candidate) {
 	rank, taken := make(map[*candidate]float64), make(map[addrbook.Subnet]bool)
 	for _, p := range near {

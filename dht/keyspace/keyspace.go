@@ -25,7 +25,7 @@ const Size = sha256.Size
 // Key is a point in the key space: the sha2-256 of a peer ID or a multihash.
 type Key [Size]byte
 
-// Of is where the bytes of a peer ID or of a multihash lie.
+// Of returns the key of a peer ID or a multihash, given as bytes.
 func Of(id []byte) Key { return sha256.Sum256(id) }
 
 // CommonPrefixLen is how many leading bits a and b share, 256 when equal.
@@ -56,12 +56,12 @@ func Distance(a, b Key) float64 {
 // Compare orders keys as numbers, so that neighbours share long prefixes.
 func Compare(a, b Key) int { return bytes.Compare(a[:], b[:]) }
 
-// Region is what one finished lookup has learned: the peers nearest to its
-// target. They are all the peers at least as near as the farthest of them.
+// Region is the result of one finished lookup: the peers nearest to its target. No other peer is as near as the
+// farthest of them.
 type Region struct {
 	target Key
 	peers  []Key
-	whole  bool // the peers are all the peers there are
+	whole  bool // the network has no other peers
 	last   Key  // the farthest peer
 }
 

@@ -37,10 +37,10 @@ type Router struct {
 // New returns a router that looks keys up with l.
 func New(l Lookups) *Router { return &Router{lookups: l} }
 
-// GetClosestPeers is that of the lookups. When the reprovider closes it returns nobody, and no error.
+// GetClosestPeers forwards to the Lookups. While the reprovider closes, it returns no peers and no error.
 func (r *Router) GetClosestPeers(ctx context.Context, key string) ([]peer.ID, error) {
 	if r.closes() {
-		return nil, nil // nobody reads it any more
+		return nil, nil // the result is no longer read
 	}
 	peers, err := r.lookups.GetClosestPeers(ctx, key)
 	r.mu.Lock()

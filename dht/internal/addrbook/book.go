@@ -1,8 +1,9 @@
-// Package addrbook remembers the DHT servers that a node has exchanged messages with, whether or not
-// its routing table has room for them. It does no I/O and reads no clock.
+// Package addrbook remembers the DHT servers that a node has exchanged messages with, so that Sybils that fill its
+// routing table cannot make it forget honest ones. A full book evicts from its largest subnet first. It does no I/O
+// and reads no clock. Read book.go first.
 //
-// Invariant: a newcomer never evicts a reachable server that has served for a minute, unless that
-// server's subnet has more entries than the newcomer's would have.
+// Invariant: a newcomer never evicts a reachable server that has served for a minute, unless that server's subnet
+// has more entries than the newcomer's would have.
 package addrbook
 
 import (
@@ -22,10 +23,10 @@ const (
 	// addrsMax and addrBytesMax bound the addresses of a server, and so a full book to about 4 MiB.
 	addrsMax     = 8
 	addrBytesMax = 768
-	// silenceMax is for how long a server is kept without contact. Servers ask the bootstrap peers
-	// about once an hour at least.
+	// silenceMax is how long a server is kept without contact. Servers ask the bootstrap peers about
+	// once an hour at least.
 	silenceMax = 3 * time.Hour
-	// probation is for how long a server must have been known to keep its entry after it disconnects.
+	// probation is how long a server must have been known to keep its entry after it disconnects.
 	probation = time.Minute
 )
 
@@ -74,7 +75,7 @@ type Book struct {
 	purging bool
 }
 
-// Put adds a server, or updates its entry but for Since. A full book may refuse a new one.
+// Put adds a server, or updates all of its entry except Since. A full book may refuse a new server.
 func (b *Book) Put(s Server) {
 	s.Addrs = bounded(s.Addrs)
 	if len(s.Addrs) == 0 {

@@ -7,7 +7,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 )
 
-// alive reports whether there is fresh proof that e is.
+// alive reports whether the server is connected, or was reached by a probe of this round.
 func (e *entry) alive() bool {
 	if e.State == Disconnected {
 		return e.confirmed

@@ -13,19 +13,19 @@ import (
 // Identities are free, but addresses in many subnets are not. No server is refused for its subnet
 // while there is room, so an office or a carrier's NAT loses nothing.
 
-// distinctMin is the number of subnets per server below which servers are concentrated. A new node
-// has met too few Sybils to reach a lower one.
+// distinctMin is the ratio of subnets to servers below which servers are concentrated. A new node has met too few
+// Sybils to reach a lower ratio.
 const distinctMin = 0.75
 
 // nat64 is the prefix 64:ff9b::/96.
 const nat64 = "\x00\x64\xff\x9b\x00\x00\x00\x00\x00\x00\x00\x00"
 
-// Subnet is a /16 of IPv4 or a /32 of IPv6, about what one provider is allotted. The zero value is
-// that of a private address, which no stranger has: such peers are never grouped.
+// Subnet is a /16 of IPv4 or a /32 of IPv6, about the allocation of one internet provider. The zero value stands
+// for a private address, which no stranger has: such peers are never grouped.
 type Subnet = netip.Prefix
 
-// SubnetOf returns the subnet of a connection's remote address. Addresses that peers claim prove
-// nothing. Neither does a relay's, which anyone can borrow, so all indirect peers share one subnet.
+// SubnetOf returns the subnet of a connection's remote address. Addresses that peers claim prove nothing. Neither
+// does a relay's, which any peer can use, so all indirect peers share one subnet.
 func SubnetOf(remote ma.Multiaddr) Subnet {
 	raw, err := manet.ToIP(remote)
 	if err != nil || maddr.IsRelayed(remote) {
@@ -63,7 +63,7 @@ func (b *Book) Weight(at Subnet) int {
 	return max(1, b.count(at))
 }
 
-// ClaimedWeight returns the largest weight of the direct addresses that a stranger is named with.
+// ClaimedWeight returns the largest weight of the direct addresses in a referral.
 func (b *Book) ClaimedWeight(addrs []ma.Multiaddr) int {
 	most := 1
 	for _, a := range addrs {
