@@ -35,7 +35,6 @@ var denseFolders = []string{
 	"examples",
 	"exchange",
 	"gateway",
-	"gossip",
 	"internal/base",
 	"internal/content",
 	"internal/doc",

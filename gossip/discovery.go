@@ -27,28 +27,28 @@ const (
 	// dialTime is for how long a dial waits. TCP repeats its first packet later and later: a new
 	// dial soon finds that the network is back, an old one does not.
 	dialTime = 5 * time.Second
-	// followsMax is how many peers are looked for at a time that are not where others say.
-	followsMax = 4
-	// missedPause is about how long after a member was lost it is dialled.
-	missedPause = time.Second
-	// recallPause lies between the first dials to the members of a topic that was entered, so that
+	// relocationsMax is how many peers are looked for at a time that are not where others say.
+	relocationsMax = 4
+	// redialPause is about how long after a member was lost it is dialled.
+	redialPause = time.Second
+	// rememberedPause lies between the first dials to the members of a topic that was entered, so that
 	// who is in many topics first dials one of each.
-	recallPause = 200 * time.Millisecond
+	rememberedPause = 200 * time.Millisecond
 )
 
 // discoverer finds and dials the members of topics that are not connected.
 type discoverer struct {
-	host   host.Host
-	log    *slog.Logger
-	book   book
-	finder Finder // or nil
-	pacer  Pacer  // or nil
-	tracer *tracer
-	wake   chan struct{} // holds a token when there may be something to begin
-	away   atomic.Bool   // this peer was away for so long that nobody may find it any more
+	host         host.Host
+	log          *slog.Logger
+	book         book
+	finder       Finder // or nil
+	pacer        Pacer  // or nil
+	tracer       *tracer
+	wake         chan struct{} // holds a token when there may be something to begin
+	recordsStale atomic.Bool   // this peer was away for so long that nobody may find it any more
 
-	follows   chan struct{} // slots
-	wakePaced chan struct{} // holds a token when a search may be postponed
+	relocations chan struct{} // slots
+	wakePaced   chan struct{} // holds a token when a search may be postponed
 
 	mu         sync.Mutex // guards the following
 	dials      *discovery.Dials
@@ -61,7 +61,7 @@ func newDiscoverer(h host.Host, o Options, y *tracer) *discoverer {
 	rng := rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64()))
 	return &discoverer{
 		host: h, log: o.Logger, book: book{store: o.Store}, finder: o.Finder, tracer: y,
-		wake: make(chan struct{}, 1), follows: make(chan struct{}, followsMax), advertised: make(map[topicKey]struct{}),
+		wake: make(chan struct{}, 1), relocations: make(chan struct{}, relocationsMax), advertised: make(map[topicKey]struct{}),
 		dials: discovery.NewDials(rng), searches: discovery.NewSearches(rng),
 		pacer: o.Pacer, wakePaced: make(chan struct{}, 1),
 	}
@@ -69,16 +69,16 @@ func newDiscoverer(h host.Host, o Options, y *tracer) *discoverer {
 
 // run lives until ctx ends.
 func (m *discoverer) run(ctx context.Context) {
-	if away, err := m.book.wake(ctx, time.Now()); err != nil {
+	if away, err := m.book.noteRunning(ctx, time.Now()); err != nil {
 		m.log.Warn("read time of last run", "err", err)
-	} else if away > recordTime {
-		m.away.Store(true)
+	} else if away > republishAfter {
+		m.recordsStale.Store(true)
 	}
 	var tasks sync.WaitGroup
 	defer tasks.Wait()
-	tasks.Go(func() { m.watching(ctx) })
-	tasks.Go(func() { m.noting(ctx) })
-	tasks.Go(func() { m.withdrawing(ctx) })
+	tasks.Go(func() { m.watchIdentify(ctx) })
+	tasks.Go(func() { m.applyPresence(ctx) })
+	tasks.Go(func() { m.withdrawLeftTopics(ctx) })
 	tasks.Go(func() { m.searchPostponed(ctx) })
 	timer := time.NewTimer(0)
 	defer timer.Stop()
@@ -90,20 +90,23 @@ func (m *discoverer) run(ctx context.Context) {
 		case <-timer.C:
 		}
 		timer.Stop()
-		if wake := m.begin(ctx, tasks.Go); !wake.IsZero() {
+		if wake := m.startDue(ctx, tasks.Go); !wake.IsZero() {
 			timer.Reset(time.Until(wake))
 		}
 	}
 }
 
-// begin begins what is due, and returns when something is next; zero for never.
-func (m *discoverer) begin(ctx context.Context, start func(func())) time.Time {
+// startDue begins what is due, and returns when something is next; zero for never.
+func (m *discoverer) startDue(ctx context.Context, start func(func())) time.Time {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.beginDials(ctx, start)
 	m.beginSearches(ctx, start)
 	dial, search := m.dials.Wake(), m.searches.Wake()
-	if dial.IsZero() || !search.IsZero() && search.Before(dial) {
+	if dial.IsZero() {
+		return search
+	}
+	if !search.IsZero() && search.Before(dial) {
 		return search
 	}
 	return dial
@@ -127,8 +130,8 @@ func (m *discoverer) leave(topic string) {
 	m.tracer.leave(topic)
 }
 
-// want has a peer dialled after a while, if it is not connected then: who is lost may seem to be for a moment.
-func (m *discoverer) want(p peer.ID, why discovery.Why, after time.Duration) {
+// scheduleDial has a peer dialled after a while, if it is not connected then: who is lost may seem to be for a moment.
+func (m *discoverer) scheduleDial(p peer.ID, why discovery.Reason, after time.Duration) {
 	if p == m.host.ID() {
 		return
 	}
@@ -138,7 +141,7 @@ func (m *discoverer) want(p peer.ID, why discovery.Why, after time.Duration) {
 	notify.Send(m.wake)
 }
 
-func (m *discoverer) here(p peer.ID) bool {
+func (m *discoverer) connected(p peer.ID) bool {
 	return m.host.Network().Connectedness(p) == network.Connected
 }
 
@@ -151,10 +154,13 @@ func (m *discoverer) beginDials(ctx context.Context, start func(func())) {
 		}
 		if why != discovery.Heard { // else it is forgotten where they listen
 			known := m.host.Peerstore()
-			known.AddAddrs(p, known.Addrs(p), discovery.PatienceTime)
+			known.AddAddrs(p, known.Addrs(p), discovery.RedialTimeMax)
 		}
 		start(func() {
-			reached := m.here(p) || m.dial(ctx, p) || why == discovery.Heard && m.finder != nil && m.follow(ctx, p, searchTime)
+			reached := m.connected(p) || m.dial(ctx, p)
+			if !reached && why == discovery.Heard && m.finder != nil {
+				reached = m.relocate(ctx, p, searchTime)
+			}
 			m.mu.Lock()
 			m.dials.End(time.Now(), p, reached)
 			m.mu.Unlock()
@@ -178,32 +184,32 @@ func (m *discoverer) dial(ctx context.Context, p peer.ID) bool {
 	return err == nil
 }
 
-// follow dials a peer where it is now: others may know it from where it was before. Of many who do not answer
+// relocate dials a peer where it is now: others may know it from where it was before. Of many who do not answer
 // few are followed, for that is a search each, and anybody can have many dialled.
-func (m *discoverer) follow(ctx context.Context, p peer.ID, limit time.Duration) bool {
+func (m *discoverer) relocate(ctx context.Context, p peer.ID, limit time.Duration) bool {
 	select {
-	case m.follows <- struct{}{}:
-		defer func() { <-m.follows }()
+	case m.relocations <- struct{}{}:
+		defer func() { <-m.relocations }()
 	default:
 		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	before := m.host.Peerstore().Addrs(p)
-	who, err := m.finder.FindPeer(ctx, p)
-	if err != nil || m.here(p) {
+	found, err := m.finder.FindPeer(ctx, p)
+	if err != nil || m.connected(p) {
 		return err == nil
 	}
-	if !slices.ContainsFunc(who.Addrs, func(a ma.Multiaddr) bool { return !slices.ContainsFunc(before, a.Equal) }) {
+	if !slices.ContainsFunc(found.Addrs, func(a ma.Multiaddr) bool { return !slices.ContainsFunc(before, a.Equal) }) {
 		return false
 	}
-	m.host.Peerstore().AddAddrs(p, who.Addrs, heardTime)
+	m.host.Peerstore().AddAddrs(p, found.Addrs, heardAddrTime)
 	return m.dial(ctx, p)
 }
 
-// watching hears where peers listen: what they say comes after the connection, and may come after
+// watchIdentify hears where peers listen: what they say comes after the connection, and may come after
 // the topics that they are in.
-func (m *discoverer) watching(ctx context.Context) {
+func (m *discoverer) watchIdentify(ctx context.Context) {
 	events, err := m.host.EventBus().Subscribe(new(event.EvtPeerIdentificationCompleted))
 	if err != nil {
 		m.log.Error("watch for members of topics", "err", err) // not while the host lives
@@ -229,47 +235,47 @@ func (m *discoverer) watching(ctx context.Context) {
 	}
 }
 
-// noting follows who comes and goes, and reads and writes the book.
-func (m *discoverer) noting(ctx context.Context) {
+// applyPresence follows who comes and goes, and reads and writes the book.
+func (m *discoverer) applyPresence(ctx context.Context) {
 	for notify.Wait(ctx, m.tracer.news) {
-		news := m.tracer.take()
+		news := m.tracer.takePresence()
 		for _, p := range sorted(news.met) {
 			m.mu.Lock()
 			m.dials.Met(time.Now(), p)
 			m.mu.Unlock()
-			topics, who := m.tracer.shared(p), member{AddrInfo: peer.AddrInfo{ID: p, Addrs: m.addrs(p)}}
-			if err := m.book.note(ctx, topics, who, m.here); err != nil && ctx.Err() == nil {
+			topics, info := m.tracer.sharedTopics(p), member{AddrInfo: peer.AddrInfo{ID: p, Addrs: m.addrs(p)}}
+			if err := m.book.note(ctx, topics, info, m.connected); err != nil && ctx.Err() == nil {
 				m.log.Info("remember a member of a topic", "peer", p, "err", err)
 			}
 		}
 		for _, p := range sorted(news.lost) {
-			m.want(p, news.lost[p], missedPause)
+			m.scheduleDial(p, news.lost[p], redialPause)
 		}
 		m.mu.Lock()
-		for _, topic := range sorted(news.lonely) {
+		for _, topic := range sorted(news.emptied) {
 			m.searches.Hurry(time.Now(), topic)
 		}
 		m.mu.Unlock()
 		notify.Send(m.wake)
 		for _, topic := range sorted(news.entered) {
-			if err := m.recall(ctx, topic); err != nil && ctx.Err() == nil {
+			if err := m.dialRemembered(ctx, topic); err != nil && ctx.Err() == nil {
 				m.log.Warn("load members of a topic", "err", err)
 			}
 		}
 	}
 }
 
-// recall has those dialled who were in a topic before.
-func (m *discoverer) recall(ctx context.Context, topic string) error {
+// dialRemembered has those dialled who were in a topic before.
+func (m *discoverer) dialRemembered(ctx context.Context, topic string) error {
 	m.book.change.Lock()
-	members, err := m.book.recall(ctx, topic)
+	members, err := m.book.cachedMembers(ctx, topic)
 	m.book.change.Unlock()
 	for i, o := range members {
-		if m.here(o.ID) {
+		if m.connected(o.ID) {
 			continue
 		}
-		m.host.Peerstore().AddAddrs(o.ID, o.Addrs, discovery.PatienceTime)
-		m.want(o.ID, discovery.Missed, time.Duration(i)*recallPause)
+		m.host.Peerstore().AddAddrs(o.ID, o.Addrs, discovery.RedialTimeMax)
+		m.scheduleDial(o.ID, discovery.Missed, time.Duration(i)*rememberedPause)
 	}
 	return err
 }
@@ -310,10 +316,10 @@ func (g *Gossip) Introduce(ctx context.Context, topic string, who peer.AddrInfo)
 	if len(who.Addrs) == 0 {
 		who.Addrs = m.addrs(who.ID)
 	}
-	if err := m.book.note(ctx, []string{wire}, member{who, true}, m.here); err != nil {
+	if err := m.book.note(ctx, []string{wire}, member{who, true}, m.connected); err != nil {
 		return fmt.Errorf("introduce %s: %w", who.ID, err)
 	}
-	if m.tracer.in(wire) {
+	if m.tracer.joined(wire) {
 		m.tracer.enter(wire)
 	}
 	return nil

@@ -31,7 +31,11 @@ func readFrame(r *bufio.Reader, large *atomic.Bool) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if size > PlainSizeMax+envelopeSizeMax || size > frameSizeMax && !large.Load() {
+	limit := uint64(frameSizeMax)
+	if large.Load() {
+		limit = PlainSizeMax + envelopeSizeMax
+	}
+	if size > limit {
 		return nil, errFrameSize
 	}
 	frame := binary.AppendUvarint(nil, size)

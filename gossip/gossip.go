@@ -119,13 +119,13 @@ type Gossip struct {
 
 	// life is held while topics come and go, calls into pubsub included: pubsub
 	// never calls back into what takes it.
-	life   sync.Mutex
-	topics map[string]*Topic // by wire name
-	ran    bool
-	spawn  func(func(context.Context)) // starts what must end with Run; nil unless running
-	begin  func() (*pubsub.PubSub, error)
-	pubsub *pubsub.PubSub // nil before the first topic
-	woke   time.Time      // when that was
+	life          sync.Mutex
+	topics        map[string]*Topic // by wire name
+	ran           bool
+	spawn         func(func(context.Context)) // starts what must end with Run; nil unless running
+	createPubSub  func() (*pubsub.PubSub, error)
+	pubsub        *pubsub.PubSub // nil before the first topic
+	pubsubStarted time.Time      // when that was
 }
 
 // New returns a Gossip on h that does nothing until Run. The host must have its private key, to
@@ -179,7 +179,7 @@ func (g *Gossip) Run(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	if !g.claim() {
+	if !g.claimRun() {
 		return errRunTwice
 	}
 	var tasks sync.WaitGroup
@@ -196,11 +196,11 @@ func (g *Gossip) Run(ctx context.Context) error {
 	close(g.ended)
 	g.life.Unlock()
 	tasks.Wait()
-	g.hangUp()
+	g.resetStreams()
 	return err
 }
 
-func (g *Gossip) claim() bool {
+func (g *Gossip) claimRun() bool {
 	g.life.Lock()
 	defer g.life.Unlock()
 	first := !g.ran
@@ -211,7 +211,7 @@ func (g *Gossip) claim() bool {
 func (g *Gossip) start(ctx context.Context, tasks *sync.WaitGroup) error {
 	g.life.Lock()
 	defer g.life.Unlock()
-	g.begin = g.starter(ctx, tasks)
+	g.createPubSub = g.starter(ctx, tasks)
 	tasks.Go(func() { g.discoverer.run(ctx) })
 	g.spawn = func(f func(context.Context)) { tasks.Go(func() { f(ctx) }) }
 	for _, t := range g.topics {
@@ -223,17 +223,17 @@ func (g *Gossip) start(ctx context.Context, tasks *sync.WaitGroup) error {
 	return nil
 }
 
-// wake begins to speak gossipsub: with the first topic, for it costs streams to every
+// startPubSub begins to speak gossipsub: with the first topic, for it costs streams to every
 // peer, and whoever is in no topic has no use for them. life is held.
-func (g *Gossip) wake() error {
+func (g *Gossip) startPubSub() error {
 	if g.pubsub != nil {
 		return nil
 	}
-	ps, err := g.begin()
+	ps, err := g.createPubSub()
 	if err != nil {
 		return fmt.Errorf("start gossipsub: %w", err)
 	}
-	g.pubsub, g.woke = ps, time.Now()
+	g.pubsub, g.pubsubStarted = ps, time.Now()
 	return nil
 }
 
@@ -254,7 +254,7 @@ func (g *Gossip) starter(ctx context.Context, tasks *sync.WaitGroup) func() (*pu
 			case <-orders:
 				ps, err := g.newPubSub(ctx)
 				if err == nil {
-					tasks.Go(func() { g.repairing(ctx) })
+					tasks.Go(func() { g.repairStreams(ctx) })
 				}
 				results <- started{ps, err}
 			}
@@ -278,7 +278,7 @@ func (g *Gossip) newPubSub(ctx context.Context) (*pubsub.PubSub, error) {
 		pubsub.WithMaxMessageSize(PlainSizeMax+envelopeSizeMax),
 		pubsub.WithMaxControlMessageSize(frameSizeMax),
 		pubsub.WithSubscriptionFilter(g.tracer),
-		pubsub.WithAppSpecificRpcInspector(g.excuseRestarts),
+		pubsub.WithAppSpecificRpcInspector(g.dropRestartEffects),
 		pubsub.WithRawTracer(g.tracer),
 		pubsub.WithGossipSubParams(meshParams()),
 		pubsub.WithPeerScore(peerScore(g.o.Score), scoreThresholds()),
@@ -291,9 +291,9 @@ func (g *Gossip) newPubSub(ctx context.Context) (*pubsub.PubSub, error) {
 	)
 }
 
-// hangUp ends the streams of pubsub, whose readers would else live as long as
+// resetStreams ends the streams of pubsub, whose readers would else live as long as
 // the connections, and refuses new ones.
-func (g *Gossip) hangUp() {
+func (g *Gossip) resetStreams() {
 	for _, id := range g.protocols() {
 		g.host.RemoveStreamHandler(id)
 	}

@@ -36,7 +36,7 @@ const (
 // member is somebody who was in a topic with this peer.
 type member struct {
 	peer.AddrInfo
-	told bool // see Introduce
+	introduced bool // see Introduce
 }
 
 // book is where members are kept, so that they meet again when all were away:
@@ -50,9 +50,9 @@ type book struct {
 	store ds.Batching
 	// change is held across the store's I/O on purpose: pages have one writer at a time.
 	change sync.Mutex
-	// noted is the members of up to TopicsMax topics as they are in the store, guarded by change. Every
+	// cache is the members of up to TopicsMax topics as they are in the store, guarded by change. Every
 	// peer that connects is noted, and in a large topic hardly any of them changes the page.
-	noted map[topicKey][]member
+	cache map[topicKey][]member
 }
 
 // page is what the book has of a topic.
@@ -92,7 +92,7 @@ func (k topicKey) page() ds.Key { return ds.RawKey(membersPrefix + "/" + hex.Enc
 func encodePage(members []member) ([]byte, error) {
 	p := page{Version: pageVersion}
 	for _, m := range members {
-		j := memberJSON{ID: m.ID, Told: m.told}
+		j := memberJSON{ID: m.ID, Told: m.introduced}
 		for _, a := range m.Addrs {
 			j.Addrs = append(j.Addrs, a.String())
 		}
@@ -145,26 +145,26 @@ func (b *book) members(ctx context.Context, topic string) ([]member, error) {
 	return members, nil
 }
 
-// recall is members, from memory if the page has not changed since it was read. change is held.
-func (b *book) recall(ctx context.Context, topic string) ([]member, error) {
+// cachedMembers is members, from memory if the page has not changed since it was read. change is held.
+func (b *book) cachedMembers(ctx context.Context, topic string) ([]member, error) {
 	key := keyOf(topic)
-	if members, ok := b.noted[key]; ok {
+	if members, ok := b.cache[key]; ok {
 		return members, nil
 	}
 	members, err := b.members(ctx, topic)
 	if err != nil {
 		return nil, err
 	}
-	if b.noted == nil || len(b.noted) >= TopicsMax {
-		b.noted = make(map[topicKey][]member)
+	if b.cache == nil || len(b.cache) >= TopicsMax {
+		b.cache = make(map[topicKey][]member)
 	}
-	b.noted[key] = members
+	b.cache[key] = members
 	return members, nil
 }
 
 // note remembers somebody as a member of topics. When it returns, that is on disk. here tells who is
 // connected.
-func (b *book) note(ctx context.Context, topics []string, m member, here func(peer.ID) bool) error {
+func (b *book) note(ctx context.Context, topics []string, m member, connected func(peer.ID) bool) error {
 	m.Addrs = m.Addrs[:min(len(m.Addrs), memberAddrsMax)]
 	if len(m.Addrs) == 0 {
 		return nil
@@ -173,15 +173,15 @@ func (b *book) note(ctx context.Context, topics []string, m member, here func(pe
 	defer b.change.Unlock()
 	var batch ds.Batch
 	for _, topic := range topics {
-		before, err := b.recall(ctx, topic)
+		before, err := b.cachedMembers(ctx, topic)
 		if err != nil {
 			return err
 		}
-		after, changed := enlist(before, m, here)
+		after, changed := insertMember(before, m, connected)
 		if !changed {
 			continue
 		}
-		delete(b.noted, keyOf(topic))
+		delete(b.cache, keyOf(topic))
 		data, err := encodePage(after)
 		if err == nil && batch == nil {
 			batch, err = b.store.Batch(ctx)
@@ -208,8 +208,8 @@ func (b *book) note(ctx context.Context, topics []string, m member, here func(pe
 
 func (b *book) sync(ctx context.Context) error { return b.store.Sync(ctx, ds.NewKey("/gossip")) }
 
-// begin makes a page, unless there is one. When it returns, it is on disk.
-func (b *book) begin(ctx context.Context, key topicKey) (fresh bool, err error) {
+// createPage makes a page, unless there is one. When it returns, it is on disk.
+func (b *book) createPage(ctx context.Context, key topicKey) (fresh bool, err error) {
 	b.change.Lock()
 	defer b.change.Unlock()
 	if has, err := b.has(ctx, key); has || err != nil {
@@ -249,12 +249,12 @@ func (b *book) keys(ctx context.Context) (keys []topicKey, err error) {
 func (b *book) drop(ctx context.Context, key topicKey) error {
 	b.change.Lock()
 	defer b.change.Unlock()
-	delete(b.noted, key)
+	delete(b.cache, key)
 	return b.store.Delete(ctx, key.page())
 }
 
-// wake notes that this peer runs, and tells for how long it had not: zero if it never has.
-func (b *book) wake(ctx context.Context, now time.Time) (away time.Duration, err error) {
+// noteRunning notes that this peer runs, and tells for how long it had not: zero if it never has.
+func (b *book) noteRunning(ctx context.Context, now time.Time) (away time.Duration, err error) {
 	b.change.Lock()
 	defer b.change.Unlock()
 	before, err := b.store.Get(ctx, ds.RawKey(awakeKey))
@@ -267,39 +267,39 @@ func (b *book) wake(ctx context.Context, now time.Time) (away time.Duration, err
 	return away, b.store.Put(ctx, ds.RawKey(awakeKey), binary.BigEndian.AppendUint64(nil, uint64(now.Unix())))
 }
 
-// enlist puts a member into the list of a topic, and tells whether it is to be written. Of too many
+// insertMember puts a member into the list of a topic, and tells whether it is to be written. Of too many
 // go first those who are away and have only said themselves that they are in the topic, then others who
 // are away, then others of whom only they have said it; and of the same those who were noted the longest
 // ago. So strangers who come into a topic do not push out whom one is waiting for.
-func enlist(list []member, m member, here func(peer.ID) bool) (_ []member, changed bool) {
+func insertMember(list []member, m member, connected func(peer.ID) bool) (_ []member, changed bool) {
 	if i := slices.IndexFunc(list, func(o member) bool { return o.ID == m.ID }); i >= 0 {
 		old := list[i]
 		known := slices.ContainsFunc(old.Addrs, m.Addrs[0].Equal)
-		if known && (old.told || !m.told) {
+		if known && (old.introduced || !m.introduced) {
 			return list, false
 		}
-		m.told = m.told || old.told
+		m.introduced = m.introduced || old.introduced
 		list = slices.Delete(slices.Clone(list), i, i+1)
 	}
 	list = append([]member{m}, list...)
 	if len(list) <= membersMax {
 		return list, true
 	}
-	worth := func(o member) int {
-		switch away := !here(o.ID) && o.ID != m.ID; {
-		case away && !o.told:
+	priority := func(o member) int {
+		switch away := !connected(o.ID) && o.ID != m.ID; {
+		case away && !o.introduced:
 			return 0
 		case away:
 			return 1
-		case !o.told:
+		case !o.introduced:
 			return 2
 		}
 		return 3
 	}
-	own := worth(m)
+	own := priority(m)
 	last, least := 0, own
 	for i := range list {
-		if w := worth(list[i]); w <= least {
+		if w := priority(list[i]); w <= least {
 			last, least = i, w
 		}
 	}

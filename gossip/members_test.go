@@ -50,12 +50,12 @@ func TestLost(t *testing.T) {
 		for _, p := range []peer.ID{"friend", "polite", "bored", "one", "other", "former"} {
 			y.OnClosedOutboundStream(p)
 		}
-		news := y.take()
-		if want := map[peer.ID]discovery.Why{"friend": discovery.Missed, "polite": discovery.Missed, "one": discovery.Spare}; !maps.Equal(news.lost, want) {
+		news := y.takePresence()
+		if want := map[peer.ID]discovery.Reason{"friend": discovery.Missed, "polite": discovery.Missed, "one": discovery.Spare}; !maps.Equal(news.lost, want) {
 			t.Errorf("lost are %v, want %v", news.lost, want)
 		}
-		if _, lonely := news.lonely["/n/here"]; !lonely || len(news.lonely) != 1 {
-			t.Errorf("lonely topics are %v", news.lonely)
+		if _, lonely := news.emptied["/n/here"]; !lonely || len(news.emptied) != 1 {
+			t.Errorf("lonely topics are %v", news.emptied)
 		}
 	})
 }
@@ -92,7 +92,9 @@ func TestStrangersPushNobodyOut(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, m := range []member{friend, guest} {
-		if !slices.ContainsFunc(members, func(o member) bool { return o.ID == m.ID && o.told == m.told && o.Addrs[0].Equal(m.Addrs[0]) }) {
+		if !slices.ContainsFunc(members, func(o member) bool {
+			return o.ID == m.ID && o.introduced == m.introduced && o.Addrs[0].Equal(m.Addrs[0])
+		}) {
 			t.Errorf("%v is forgotten; there are %v", m, members)
 		}
 	}
@@ -172,7 +174,7 @@ func TestEnteringAgainNotesNobody(t *testing.T) {
 	y.peers["member"].topics["news"] = struct{}{}
 	for _, want := range []int{1, 0} {
 		y.enter("news")
-		if news := y.take(); len(news.met) != want || len(news.entered) != 1 {
+		if news := y.takePresence(); len(news.met) != want || len(news.entered) != 1 {
 			t.Errorf("got %+v, want %d met", news, want)
 		}
 	}

@@ -12,7 +12,7 @@ import (
 // on, that is how messages get through, and they are there within a second. It costs no more bytes,
 // for each message is told of as often.
 //
-// And each second a mesh that brings little takes in better peers (see scoreFew), instead of each
+// And each second a mesh that brings little takes in better peers (see scoreGraftBelow), instead of each
 // minute: until there are messages nobody can tell who passes them on, and then it is urgent.
 func meshParams() pubsub.GossipSubParams {
 	p := pubsub.DefaultGossipSubParams()

@@ -31,8 +31,8 @@ const (
 
 func isPlain(wire string) bool { return !strings.HasPrefix(wire, ownPrefix) }
 
-// countLike returns how many of the wire names are of the same kind as wire.
-func countLike[V any](topics map[string]V, wire string) (n int) {
+// countSameKind returns how many of the wire names are of the same kind as wire.
+func countSameKind[V any](topics map[string]V, wire string) (n int) {
 	for other := range topics {
 		if isPlain(other) == isPlain(wire) {
 			n++
@@ -82,25 +82,25 @@ func (g *Gossip) PlainPeers(ctx context.Context, name string) (_ []peer.ID, err 
 		return nil, fmt.Errorf("list peers of a topic: %w", err)
 	}
 	defer call.End(&err)
-	woke, err := g.awaken(ctx)
+	started, err := g.awaitPubSub(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("list peers of a topic: %w", err)
 	}
-	if time.Since(woke) < greetTime && !backoff.Sleep(ctx, min(time.Until(g.greetEnd(woke)), greetTime)) {
+	if time.Since(started) < helloTime && !backoff.Sleep(ctx, min(time.Until(g.helloDeadline(started)), helloTime)) {
 		return nil, ctx.Err()
 	}
 	return g.tracer.plainPeers(name), nil
 }
 
-// awaken waits for Run, starts gossipsub, and returns since when it is spoken.
-func (g *Gossip) awaken(ctx context.Context) (time.Time, error) {
+// awaitPubSub waits for Run, starts gossipsub, and returns since when it is spoken.
+func (g *Gossip) awaitPubSub(ctx context.Context) (time.Time, error) {
 	if !notify.Wait(ctx, g.started) {
 		return time.Time{}, ctx.Err()
 	}
 	g.life.Lock()
 	defer g.life.Unlock()
-	err := g.wake()
-	return g.woke, err
+	err := g.startPubSub()
+	return g.pubsubStarted, err
 }
 
 func (y *tracer) plainPeers(name string) (peers []peer.ID) {
@@ -108,7 +108,9 @@ func (y *tracer) plainPeers(name string) (peers []peer.ID) {
 	defer y.mu.Unlock()
 	for _, p := range slices.Sorted(maps.Keys(y.peers)) {
 		topics := y.peers[p].topics
-		if _, in := topics[name]; in || name == "" && countLike(topics, "") > 0 {
+		_, in := topics[name]
+		inAny := name == "" && countSameKind(topics, "") > 0
+		if in || inAny {
 			peers = append(peers, p)
 		}
 	}

@@ -13,18 +13,18 @@ import (
 
 // presence is what has happened to the members of topics, and nobody has taken note of.
 type presence struct {
-	met     map[peer.ID]struct{}      // they came into a topic of this peer, or said where they listen
-	lost    map[peer.ID]discovery.Why // they were in one, and are not connected any more
-	entered map[string]struct{}       // topics that this peer has come into
-	lonely  map[string]struct{}       // topics of which the last member was lost
+	met     map[peer.ID]struct{}         // they came into a topic of this peer, or said where they listen
+	lost    map[peer.ID]discovery.Reason // they were in one, and are not connected any more
+	entered map[string]struct{}          // topics that this peer has come into
+	emptied map[string]struct{}          // topics of which the last member was lost
 }
 
 func newPresence() presence {
-	return presence{make(map[peer.ID]struct{}), make(map[peer.ID]discovery.Why), make(map[string]struct{}), make(map[string]struct{})}
+	return presence{make(map[peer.ID]struct{}), make(map[peer.ID]discovery.Reason), make(map[string]struct{}), make(map[string]struct{})}
 }
 
-// take returns what has happened since it was called last.
-func (y *tracer) take() presence {
+// takePresence returns what has happened since it was called last.
+func (y *tracer) takePresence() presence {
 	y.mu.Lock()
 	defer y.mu.Unlock()
 	p := y.presence
@@ -36,11 +36,11 @@ func (y *tracer) take() presence {
 func (y *tracer) meet(p peer.ID) {
 	y.mu.Lock()
 	defer y.mu.Unlock()
-	y.met(p)
+	y.meetLocked(p)
 }
 
-// met is meet with mu held.
-func (y *tracer) met(p peer.ID) {
+// meetLocked is meet with mu held.
+func (y *tracer) meetLocked(p peer.ID) {
 	for topic := range y.peers[p].topics {
 		if _, shared := y.own[topic]; shared {
 			y.presence.met[p] = struct{}{}
@@ -77,8 +77,8 @@ func (y *tracer) leave(topic string) {
 	delete(y.presence.entered, topic)
 }
 
-// in tells whether this peer is in a topic.
-func (y *tracer) in(topic string) bool {
+// joined tells whether this peer is in a topic.
+func (y *tracer) joined(topic string) bool {
 	y.mu.Lock()
 	defer y.mu.Unlock()
 	_, in := y.own[topic]
@@ -96,15 +96,15 @@ func (y *tracer) keys() map[topicKey]struct{} {
 	return keys
 }
 
-// members is how many connected peers are in a topic.
-func (y *tracer) members(topic string) int {
+// memberCount is how many connected peers are in a topic.
+func (y *tracer) memberCount(topic string) int {
 	y.mu.Lock()
 	defer y.mu.Unlock()
-	return y.count(topic)
+	return y.memberCountLocked(topic)
 }
 
-// part notes that a peer has left a topic. mu is held.
-func (y *tracer) part(a account, topic string) {
+// peerLeft notes that a peer has left a topic. mu is held.
+func (y *tracer) peerLeft(a peerState, topic string) {
 	_, was := a.topics[topic]
 	_, shared := y.own[topic]
 	delete(a.topics, topic)
@@ -112,8 +112,8 @@ func (y *tracer) part(a account, topic string) {
 		return
 	}
 	a.left[topic] = time.Now()
-	if y.count(topic) == 0 {
-		y.presence.lonely[topic] = struct{}{}
+	if y.memberCountLocked(topic) == 0 {
+		y.presence.emptied[topic] = struct{}{}
 		notify.Send(y.news)
 	}
 }
@@ -121,8 +121,8 @@ func (y *tracer) part(a account, topic string) {
 // goodbyeTime is how soon after it has left a topic a peer is gone that ends: most programs say so first.
 const goodbyeTime = 5 * time.Second
 
-// lose has a peer dialled again that is gone, if it was in a topic with this one. mu is held.
-func (y *tracer) lose(p peer.ID) {
+// peerLost has a peer dialled again that is gone, if it was in a topic with this one. mu is held.
+func (y *tracer) peerLost(p peer.ID) {
 	a := y.peers[p]
 	delete(y.peers, p)
 	for topic, at := range a.left {
@@ -136,9 +136,9 @@ func (y *tracer) lose(p peer.ID) {
 			continue
 		}
 		why = min(why, discovery.Spare)
-		switch left := y.count(topic); {
+		switch left := y.memberCountLocked(topic); {
 		case left == 0:
-			y.presence.lonely[topic] = struct{}{}
+			y.presence.emptied[topic] = struct{}{}
 			fallthrough
 		case left < discovery.Enough:
 			why = discovery.Missed
@@ -150,8 +150,8 @@ func (y *tracer) lose(p peer.ID) {
 	}
 }
 
-// count is how many connected peers are in a topic. mu is held.
-func (y *tracer) count(topic string) (n int) {
+// memberCountLocked is how many connected peers are in a topic. mu is held.
+func (y *tracer) memberCountLocked(topic string) (n int) {
 	for _, a := range y.peers {
 		if _, in := a.topics[topic]; in {
 			n++
@@ -160,8 +160,8 @@ func (y *tracer) count(topic string) (n int) {
 	return n
 }
 
-// shared are the topics that a peer is in with this one.
-func (y *tracer) shared(p peer.ID) (topics []string) {
+// sharedTopics are the topics that a peer is in with this one.
+func (y *tracer) sharedTopics(p peer.ID) (topics []string) {
 	y.mu.Lock()
 	defer y.mu.Unlock()
 	for topic := range y.peers[p].topics {

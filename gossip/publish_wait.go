@@ -10,51 +10,51 @@ import (
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
-// greetTime is how long peers that connect may take to say what topics they are in: some round
+// helloTime is how long peers that connect may take to say what topics they are in: some round
 // trips on a slow line.
-const greetTime = 2 * time.Second
+const helloTime = 2 * time.Second
 
-// awaitListener waits for somebody to be known in the topic, as long as there are peers that have
+// awaitMember waits for somebody to be known in the topic, as long as there are peers that have
 // not had the time to say whether they are. What is published before goes to nobody.
-func (t *Topic) awaitListener(ctx context.Context, inner *pubsub.Topic, woke time.Time) {
+func (t *Topic) awaitMember(ctx context.Context, inner *pubsub.Topic, started time.Time) {
 	if len(inner.ListPeers()) > 0 {
 		return
 	}
-	ctx, cancel := context.WithDeadline(ctx, t.gossip.greetEnd(woke))
+	ctx, cancel := context.WithDeadline(ctx, t.gossip.helloDeadline(started))
 	defer cancel()
 	for ctx.Err() == nil {
-		greeted := t.gossip.tracer.nextGreeting()
+		hello := t.gossip.tracer.nextHello()
 		if len(inner.ListPeers()) > 0 {
 			return
 		}
-		notify.Wait(ctx, greeted)
+		notify.Wait(ctx, hello)
 	}
 }
 
-// nextGreeting is closed when a peer has said what topics it is in, or can be spoken to. Both are
+// nextHello is closed when a peer has said what topics it is in, or can be spoken to. Both are
 // needed, in any order.
-func (y *tracer) nextGreeting() <-chan struct{} {
+func (y *tracer) nextHello() <-chan struct{} {
 	y.mu.Lock()
 	defer y.mu.Unlock()
-	return y.greeted
+	return y.hello
 }
 
-// greet closes nextGreeting. mu is held.
-func (y *tracer) greet() {
-	close(y.greeted)
-	y.greeted = make(chan struct{})
+// signalHello closes nextHello. mu is held.
+func (y *tracer) signalHello() {
+	close(y.hello)
+	y.hello = make(chan struct{})
 }
 
-// greetEnd is when all connected peers have said what topics they are in. They begin when they are
+// helloDeadline is when all connected peers have said what topics they are in. They begin when they are
 // connected, and when this one begins to speak gossipsub.
-func (g *Gossip) greetEnd(woke time.Time) time.Time {
+func (g *Gossip) helloDeadline(started time.Time) time.Time {
 	var end time.Time
 	for _, c := range g.host.Network().Conns() {
 		began := c.Stat().Opened
-		if began.Before(woke) {
-			began = woke
+		if began.Before(started) {
+			began = started
 		}
-		if at := began.Add(greetTime); at.After(end) && g.maySpeak(c.RemotePeer()) {
+		if at := began.Add(helloTime); at.After(end) && g.maySpeak(c.RemotePeer()) {
 			end = at
 		}
 	}

@@ -118,7 +118,7 @@ func TestWordsToNobody(t *testing.T) {
 			t.Errorf("alone: after %v", d)
 		}
 		dial(t, speaker.host, other.host)
-		if d := publish(); d > greetTime {
+		if d := publish(); d > helloTime {
 			t.Errorf("with somebody who has just come: after %v", d)
 		}
 		if d := publish(); d != 0 {

@@ -32,8 +32,8 @@ const (
 	pushTime  = 5 * time.Second
 )
 
-// repairing has missing streams with connected peers reopened, until ctx ends.
-func (g *Gossip) repairing(ctx context.Context) {
+// repairStreams has missing streams with connected peers reopened, until ctx ends.
+func (g *Gossip) repairStreams(ctx context.Context) {
 	reports, err := g.host.EventBus().Emitter(new(event.EvtPeerProtocolsUpdated))
 	if err != nil {
 		g.o.Logger.Error("repair gossip streams", "err", err) // not while the host lives
@@ -68,7 +68,12 @@ func (g *Gossip) repairing(ctx context.Context) {
 func (g *Gossip) checkStreams(before map[peer.ID]int) map[peer.ID]int {
 	failed := make(map[peer.ID]int)
 	for _, p := range g.host.Network().Peers() {
-		if in, out := g.streams.open(p); (in != out || !in && g.maySpeak(p)) && g.discoverer.here(p) {
+		in, out := g.streams.open(p)
+		if in && out {
+			continue
+		}
+		expected := in || out || g.maySpeak(p)
+		if expected && g.discoverer.connected(p) {
 			failed[p] = before[p] + 1
 		}
 	}

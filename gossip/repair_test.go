@@ -177,7 +177,7 @@ func TestARestartInManyTopicsCostsNoScore(t *testing.T) {
 			}
 			time.Sleep(2 * time.Second)
 			stop()
-			b.hangUp()
+			b.resetStreams()
 		}
 	})
 }

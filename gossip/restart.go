@@ -22,8 +22,8 @@ type pruneBackoff struct {
 	forgotten bool // possibly: the peer has opened a new stream since
 }
 
-// excuseRestarts removes from an incoming RPC what a restart of either side explains.
-func (g *Gossip) excuseRestarts(from peer.ID, rpc *pubsub.RPC) error {
+// dropRestartEffects removes from an incoming RPC what a restart of either side explains.
+func (g *Gossip) dropRestartEffects(from peer.ID, rpc *pubsub.RPC) error {
 	self := string(g.host.ID())
 	rpc.Publish = slices.DeleteFunc(rpc.Publish, func(m *pb.Message) bool { return string(m.GetFrom()) == self })
 	c := rpc.Control
@@ -34,7 +34,7 @@ func (g *Gossip) excuseRestarts(from peer.ID, rpc *pubsub.RPC) error {
 		offer.MessageIDs = slices.DeleteFunc(offer.MessageIDs, func(id string) bool { return strings.HasPrefix(id, self) })
 	}
 	grafts := len(c.Graft)
-	c.Graft = slices.DeleteFunc(c.Graft, func(graft *pb.ControlGraft) bool { return g.tracer.forgot(from, graft.GetTopicID()) })
+	c.Graft = slices.DeleteFunc(c.Graft, func(graft *pb.ControlGraft) bool { return g.tracer.mayHaveForgotten(from, graft.GetTopicID()) })
 	if len(c.Graft) < grafts {
 		g.streams.repeatSoon(from)
 	}
@@ -73,15 +73,15 @@ func (y *tracer) beginStream(p peer.ID) {
 	}
 }
 
-func (y *tracer) forgot(p peer.ID, topic string) bool {
+func (y *tracer) mayHaveForgotten(p peer.ID, topic string) bool {
 	y.mu.Lock()
 	defer y.mu.Unlock()
 	b := y.backoffs[p][topic]
 	return b.forgotten && time.Now().Before(b.end)
 }
 
-// reminders returns the frames of a PRUNE for each backoff that a peer may have forgotten.
-func (y *tracer) reminders(p peer.ID) (frames []byte) {
+// pruneFrames returns the frames of a PRUNE for each backoff that a peer may have forgotten.
+func (y *tracer) pruneFrames(p peer.ID) (frames []byte) {
 	y.mu.Lock()
 	defer y.mu.Unlock()
 	for topic, b := range y.backoffs[p] {

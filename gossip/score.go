@@ -9,7 +9,7 @@ import (
 )
 
 // A peer score is one point per recent first delivery, minus penalties, plus the application's
-// score. Below 0 a peer is pruned from every mesh but still exchanges gossip. Below scoreSilent it
+// score. Below 0 a peer is pruned from every mesh but still exchanges gossip. Below scoreGraylist it
 // is graylisted.
 //
 // The terms are gossipsub's. The one-hour decay and the tiny weight of time in the mesh come from
@@ -22,29 +22,29 @@ const (
 	scoreMemory = time.Hour
 	// scoreMax is the most that a peer can earn, in all topics. An invalid message costs as much.
 	scoreMax = 10
-	// scoreSilent is what two invalid messages at once come to, and one does not: it takes scoreMax,
+	// scoreGraylist is what two invalid messages at once come to, and one does not: it takes scoreMax,
 	// even from a peer that is known for worse elsewhere (a node says −20 at most until it bans).
 	// Who is banned elsewhere, at −50, is below it whatever it has earned.
-	scoreSilent = -35
-	// scoreForgiven is what may be known against a peer and costs it nothing here: standings mend
+	scoreGraylist = -35
+	// scoreIgnored is what may be known against a peer and costs it nothing here: standings mend
 	// by halves and never quite, and below 0 there is no mesh.
-	scoreForgiven = -10
-	// scoreFew is what half of a mesh must have earned for the mesh to be good: a message in nine
+	scoreIgnored = -10
+	// scoreGraftBelow is what half of a mesh must have earned for the mesh to be good: a message in nine
 	// minutes. Otherwise peers are taken in who have earned more, though they were not in it.
-	scoreFew = 0.5
+	scoreGraftBelow = 0.5
 )
 
 // peerScore is the score of a peer over all topics.
-func peerScore(known func(peer.ID) float64) *pubsub.PeerScoreParams {
+func peerScore(appScore func(peer.ID) float64) *pubsub.PeerScoreParams {
 	return &pubsub.PeerScoreParams{
 		Topics:        make(map[string]*pubsub.TopicScoreParams), // pubsub adds to it
 		TopicScoreCap: scoreMax,
 
 		AppSpecificScore: func(p peer.ID) float64 {
-			if known == nil {
+			if appScore == nil {
 				return 0
 			}
-			if s := known(p); s < scoreForgiven || s > 0 {
+			if s := appScore(p); s < scoreIgnored || s > 0 {
 				return s
 			}
 			return 0
@@ -71,11 +71,11 @@ func peerScore(known func(peer.ID) float64) *pubsub.PeerScoreParams {
 // scoreThresholds say what a score costs.
 func scoreThresholds() *pubsub.PeerScoreThresholds {
 	return &pubsub.PeerScoreThresholds{
-		GossipThreshold:             scoreSilent,
-		PublishThreshold:            scoreSilent,
-		GraylistThreshold:           scoreSilent,
+		GossipThreshold:             scoreGraylist,
+		PublishThreshold:            scoreGraylist,
+		GraylistThreshold:           scoreGraylist,
 		AcceptPXThreshold:           math.MaxFloat64, // whom to meet, no stranger says: see Finder
-		OpportunisticGraftThreshold: scoreFew,
+		OpportunisticGraftThreshold: scoreGraftBelow,
 	}
 }
 
@@ -85,7 +85,7 @@ func topicScore() *pubsub.TopicScoreParams {
 		TopicWeight: 1,
 
 		// Time in the mesh decides only between those who are the same in all else: an hour is worth
-		// a hundredth of a message, so that silence in many topics does not come to scoreFew.
+		// a hundredth of a message, so that silence in many topics does not come to scoreGraftBelow.
 		TimeInMeshQuantum: time.Minute,
 		TimeInMeshCap:     60,
 		TimeInMeshWeight:  0.01 / 60,

@@ -151,7 +151,7 @@ func TestInvalidMessageCosts(t *testing.T) {
 	inCourt(t, func(c *court) {
 		w := c.witness()
 		w.say("lie", 1)
-		if s := w.score(); s >= 0 || s < scoreSilent {
+		if s := w.score(); s >= 0 || s < scoreGraylist {
 			t.Errorf("after an invalid message the score is %.1f", s)
 		}
 		began := time.Now()
@@ -161,7 +161,7 @@ func TestInvalidMessageCosts(t *testing.T) {
 			t.Errorf("it was forgiven after %v", d)
 		}
 		w.say("lie", 2)
-		if s := w.score(); s >= scoreSilent {
+		if s := w.score(); s >= scoreGraylist {
 			t.Errorf("after two at once the score is %.1f", s)
 		}
 	})
@@ -181,7 +181,7 @@ func TestMostThatIsEarned(t *testing.T) {
 			t.Errorf("a small fault has taken %.1f", most-s)
 		}
 		w.known(-50)
-		if s := w.score(); s >= scoreSilent {
+		if s := w.score(); s >= scoreGraylist {
 			t.Errorf("who is banned elsewhere has a score of %.1f", s)
 		}
 		w.known(0)
@@ -199,7 +199,7 @@ func TestSilenceEarnsNothing(t *testing.T) {
 		mute, speaker := c.witness(), c.witness()
 		time.Sleep(3 * time.Hour)
 		speaker.say("truth", 1)
-		if m, s := mute.score(), speaker.score(); m >= scoreFew || s < scoreFew {
+		if m, s := mute.score(), speaker.score(); m >= scoreGraftBelow || s < scoreGraftBelow {
 			t.Errorf("the score of the silent one is %.2f, of the speaker %.2f", m, s)
 		}
 	})

@@ -21,11 +21,11 @@ const (
 	searchTime = 10 * time.Second
 	// triedMax is how many peers a search remembers who say that they are in a topic, and were dialled lately.
 	triedMax = 64
-	// heardTime is for how long their addresses are kept.
-	heardTime = 10 * time.Minute
-	// recordTime is after which time without this peer its records are sent again at once. They last for
+	// heardAddrTime is for how long their addresses are kept.
+	heardAddrTime = 10 * time.Minute
+	// republishAfter is after which time without this peer its records are sent again at once. They last for
 	// 48 hours, and the addresses in them for 24.
-	recordTime = 12 * time.Hour
+	republishAfter = 12 * time.Hour
 )
 
 // Finder discovers peers by key, as a DHT does.
@@ -46,14 +46,16 @@ func (m *discoverer) beginSearches(ctx context.Context, start func(func())) {
 	if m.finder == nil {
 		return
 	}
-	company := func(topic string) discovery.Company { return discovery.CompanyOf(m.tracer.members(topic)) }
+	connectivity := func(topic string) discovery.Connectivity {
+		return discovery.ConnectivityOf(m.tracer.memberCount(topic))
+	}
 	for {
-		topic, c, ok := m.searches.Begin(time.Now(), company)
+		topic, c, ok := m.searches.Begin(time.Now(), connectivity)
 		if !ok {
 			return
 		}
 		start(func() {
-			o := discovery.Outcome{Company: c, Hidden: m.hidden()}
+			o := discovery.Outcome{Connectivity: c, Hidden: m.seemsUndialable()}
 			o.Fresh = m.search(ctx, topic, c)
 			m.mu.Lock()
 			m.searches.End(time.Now(), topic, o)
@@ -63,22 +65,22 @@ func (m *discoverer) beginSearches(ctx context.Context, start func(func())) {
 	}
 }
 
-// hidden tells whether this peer seems to be one that others cannot dial: nobody has.
-func (m *discoverer) hidden() bool {
+// seemsUndialable tells whether this peer seems to be one that others cannot dial: nobody has.
+func (m *discoverer) seemsUndialable() bool {
 	return !slices.ContainsFunc(m.host.Network().Conns(), func(c network.Conn) bool { return c.Stat().Direction == network.DirInbound })
 }
 
 // search has this peer found by other members of a topic, and those dialled whom it finds. fresh tells
 // whether others could not find it before.
-func (m *discoverer) search(ctx context.Context, topic string, c discovery.Company) (fresh bool) {
+func (m *discoverer) search(ctx context.Context, topic string, c discovery.Connectivity) (fresh bool) {
 	ctx, cancel := context.WithTimeout(ctx, searchTime)
 	defer cancel()
 	fresh, err := m.advertise(ctx, topic)
 	if err != nil && ctx.Err() == nil {
 		m.log.Warn("publish provider record for a topic", "err", err)
 	}
-	if c != discovery.Full && len(m.host.Network().Peers()) > 0 && !m.postpone(ctx, topic) {
-		m.look(ctx, topic)
+	if c != discovery.EnoughMembers && len(m.host.Network().Peers()) > 0 && !m.postpone(ctx, topic) {
+		m.findMembers(ctx, topic)
 	}
 	return fresh
 }
@@ -93,11 +95,11 @@ func (m *discoverer) advertise(ctx context.Context, topic string) (fresh bool, e
 	if done {
 		return false, nil
 	}
-	if fresh, err = m.book.begin(ctx, key); err != nil {
+	if fresh, err = m.book.createPage(ctx, key); err != nil {
 		return false, err
 	}
 	provide := m.finder.ProvideNew
-	if m.away.Load() {
+	if m.recordsStale.Load() {
 		fresh, provide = true, m.finder.Provide
 	}
 	if err := provide(ctx, key.cid()); err != nil {
@@ -124,37 +126,40 @@ func (g *Gossip) Advertises(ctx context.Context, key cid.Cid) (_ bool, err error
 	return g.discoverer.book.has(ctx, topicKey(hash.Digest))
 }
 
-// look looks for members of a topic, and has some of them dialled: at once who was not dialled lately, and
+// findMembers looks for members of a topic, and has some of them dialled: at once who was not dialled lately, and
 // if these are few, others after the search.
-func (m *discoverer) look(ctx context.Context, topic string) {
+func (m *discoverer) findMembers(ctx context.Context, topic string) {
 	var tried []peer.ID
 	dialled := 0
-	for p := range m.absent(ctx, topic) {
+	for p := range m.unconnectedMembers(ctx, topic) {
 		if dialled < discovery.HeardMax && !m.tried(p) {
-			m.want(p, discovery.Heard, 0)
+			m.scheduleDial(p, discovery.Heard, 0)
 			dialled++
-		} else if tried = append(tried, p); len(tried) == triedMax {
+			continue
+		}
+		tried = append(tried, p)
+		if len(tried) == triedMax {
 			break
 		}
 	}
 	for _, p := range m.choose(ctx, topic, tried, discovery.HeardMax-dialled) {
-		m.want(p, discovery.Heard, 0)
+		m.scheduleDial(p, discovery.Heard, 0)
 	}
 }
 
-// absent yields the peers that are said to be in a topic and are not connected, and keeps their addresses.
-func (m *discoverer) absent(ctx context.Context, topic string) iter.Seq[peer.ID] {
+// unconnectedMembers yields the peers that are said to be in a topic and are not connected, and keeps their addresses.
+func (m *discoverer) unconnectedMembers(ctx context.Context, topic string) iter.Seq[peer.ID] {
 	return func(yield func(peer.ID) bool) {
-		for who, err := range m.finder.FindProviders(ctx, keyOf(topic).cid()) {
+		for info, err := range m.finder.FindProviders(ctx, keyOf(topic).cid()) {
 			if err != nil {
 				m.log.Debug("look for members of a topic", "err", err)
 				return
 			}
-			if m.here(who.ID) {
+			if m.connected(info.ID) {
 				continue
 			}
-			m.host.Peerstore().AddAddrs(who.ID, who.Addrs, heardTime)
-			if !yield(who.ID) {
+			m.host.Peerstore().AddAddrs(info.ID, info.Addrs, heardAddrTime)
+			if !yield(info.ID) {
 				return
 			}
 		}
@@ -168,8 +173,8 @@ func (m *discoverer) choose(ctx context.Context, topic string, heard []peer.ID, 
 		m.log.Warn("load members of a topic", "err", err)
 	}
 	for _, o := range members {
-		if !m.here(o.ID) && !slices.Contains(heard, o.ID) {
-			m.host.Peerstore().AddAddrs(o.ID, o.Addrs, heardTime)
+		if !m.connected(o.ID) && !slices.Contains(heard, o.ID) {
+			m.host.Peerstore().AddAddrs(o.ID, o.Addrs, heardAddrTime)
 			heard = append(heard, o.ID)
 		}
 	}

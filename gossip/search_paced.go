@@ -48,7 +48,7 @@ func (m *discoverer) searchPostponed(ctx context.Context) {
 	for notify.Wait(ctx, m.wakePaced) {
 		if topic, ok := m.nextPostponed(); ok {
 			paced, _ := m.pacer.Pace(ctx)
-			m.lookPaced(paced, topic)
+			m.findMembersPaced(paced, topic)
 			notify.Send(m.wakePaced)
 		}
 	}
@@ -64,14 +64,15 @@ func (m *discoverer) nextPostponed() (topic string, ok bool) {
 	return topic, true
 }
 
-// lookPaced looks for members of a topic and dials some in turn. Of those that do not answer it
+// findMembersPaced looks for members of a topic and dials some in turn. Of those that do not answer it
 // looks up one, who may have moved.
-func (m *discoverer) lookPaced(ctx context.Context, topic string) {
+func (m *discoverer) findMembersPaced(ctx context.Context, topic string) {
 	search, cancel := context.WithTimeout(ctx, pacedSearchTime)
 	defer cancel()
 	var heard []peer.ID
-	for p := range m.absent(search, topic) {
-		if heard = append(heard, p); len(heard) == triedMax {
+	for p := range m.unconnectedMembers(search, topic) {
+		heard = append(heard, p)
+		if len(heard) == triedMax {
 			break
 		}
 	}
@@ -82,6 +83,6 @@ func (m *discoverer) lookPaced(ctx context.Context, topic string) {
 		}
 	}
 	if silent != "" {
-		m.follow(ctx, silent, pacedSearchTime)
+		m.relocate(ctx, silent, pacedSearchTime)
 	}
 }

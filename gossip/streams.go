@@ -167,7 +167,7 @@ func (s *outbound) repeat() {
 	defer func() { <-s.turn }()
 	s.due.Store(false)
 	_ = s.SetWriteDeadline(time.Now().Add(writeTime)) // it fails only if the write does
-	frames := append(s.topics.frames(), s.host.tracer.reminders(s.Conn().RemotePeer())...)
+	frames := append(s.topics.frames(), s.host.tracer.pruneFrames(s.Conn().RemotePeer())...)
 	if _, err := s.Stream.Write(frames); err != nil {
 		_ = s.Reset() // pubsub notices, and opens another
 	}

@@ -99,7 +99,7 @@ func (g *Gossip) join(name, wire string, validate Validator) (*Topic, error) {
 		return nil, fmt.Errorf("join topic %q: %w", name, ErrStopped)
 	case g.topics[wire] != nil:
 		return nil, &TopicError{name, "already joined"}
-	case countLike(g.topics, wire) == TopicsMax:
+	case countSameKind(g.topics, wire) == TopicsMax:
 		return nil, &TopicError{name, fmt.Sprintf("the limit of %d topics is reached; close one first", TopicsMax)}
 	}
 	t := &Topic{gossip: g, name: name, wire: wire, validate: validate, subs: make(map[*Subscription]struct{})}
@@ -158,10 +158,10 @@ func stopped(err error) error {
 // attach joins the topic in pubsub, which runs. gossip.life is held.
 func (t *Topic) attach() error {
 	g := t.gossip
-	if err := g.wake(); err != nil {
+	if err := g.startPubSub(); err != nil {
 		return err
 	}
-	err := g.pubsub.RegisterTopicValidator(t.wire, t.judge,
+	err := g.pubsub.RegisterTopicValidator(t.wire, t.validateMessage,
 		pubsub.WithValidatorTimeout(validationTimeout),
 		pubsub.WithValidatorInline(isPlain(t.wire)), // it is instant, and must not take the others' slots
 		pubsub.WithValidatorConcurrency(validationsRunning))
@@ -185,9 +185,9 @@ func (t *Topic) attach() error {
 	return nil
 }
 
-// judge is cheap first: the size, then what the application thinks. pubsub has
+// validateMessage is cheap first: the size, then what the application thinks. pubsub has
 // verified the signature before.
-func (t *Topic) judge(ctx context.Context, _ peer.ID, m *pubsub.Message) pubsub.ValidationResult {
+func (t *Topic) validateMessage(ctx context.Context, _ peer.ID, m *pubsub.Message) pubsub.ValidationResult {
 	if len(m.Data) > DataSizeMax && !isPlain(t.wire) {
 		return pubsub.ValidationReject
 	}
@@ -239,12 +239,12 @@ func (t *Topic) publish(ctx context.Context, data []byte) error {
 	}
 	defer end()
 	t.gossip.life.Lock()
-	inner, woke := t.inner, t.gossip.woke
+	inner, started := t.inner, t.gossip.pubsubStarted
 	t.gossip.life.Unlock()
 	if inner == nil {
 		return ErrClosed // before gossip ran
 	}
-	t.awaitListener(ctx, inner, woke)
+	t.awaitMember(ctx, inner, started)
 	// The Validator runs here and not inside pubsub, where it would ignore ctx and hold a lock
 	// that Close needs.
 	limited, cancel := context.WithTimeout(ctx, validationTimeout)

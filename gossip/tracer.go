@@ -29,22 +29,22 @@ type tracer struct {
 	news chan struct{} // holds a token while there is something in presence
 
 	mu       sync.Mutex // guards the following
-	peers    map[peer.ID]account
+	peers    map[peer.ID]peerState
 	own      map[string]struct{} // topics of this peer
-	greeted  chan struct{}       // closed, and made anew, when a peer greets
+	hello    chan struct{}       // closed, and made anew, when a peer greets
 	presence presence
 	backoffs map[peer.ID]map[string]pruneBackoff // by topic; they outlast a connection
 }
 
-// account is what a peer makes this one remember.
-type account struct {
+// peerState is what a peer makes this one remember.
+type peerState struct {
 	topics map[string]struct{}  // that it is in
-	links  map[string]struct{}  // topics whose messages it and this peer exchange
+	meshes map[string]struct{}  // topics whose messages it and this peer exchange
 	left   map[string]time.Time // when it has left which topics of this peer
 }
 
-func newAccount() account {
-	return account{make(map[string]struct{}), make(map[string]struct{}), make(map[string]time.Time)}
+func newPeerState() peerState {
+	return peerState{make(map[string]struct{}), make(map[string]struct{}), make(map[string]time.Time)}
 }
 
 var (
@@ -55,7 +55,7 @@ var (
 func newTracer(prefix string, invalid func(peer.ID)) *tracer {
 	return &tracer{
 		prefix: prefix, invalid: invalid, news: make(chan struct{}, 1), backoffs: make(map[peer.ID]map[string]pruneBackoff),
-		peers: make(map[peer.ID]account), own: make(map[string]struct{}), greeted: make(chan struct{}), presence: newPresence(),
+		peers: make(map[peer.ID]peerState), own: make(map[string]struct{}), hello: make(chan struct{}), presence: newPresence(),
 	}
 }
 
@@ -86,16 +86,16 @@ func (y *tracer) FilterIncomingSubscriptions(from peer.ID, subs []*pb.RPC_SubOpt
 		if len(y.peers) >= peersMax {
 			return nil, nil
 		}
-		a = newAccount()
+		a = newPeerState()
 		y.peers[from] = a
 	}
 	n := 0
 	for _, s := range kept {
 		topic := s.GetTopicid()
 		if !s.GetSubscribe() {
-			y.part(a, topic)
+			y.peerLeft(a, topic)
 		} else if _, in := a.topics[topic]; !in {
-			if len(a.topics) >= TopicsMax && countLike(a.topics, topic) >= TopicsMax {
+			if len(a.topics) >= TopicsMax && countSameKind(a.topics, topic) >= TopicsMax {
 				continue
 			}
 			a.topics[topic] = struct{}{}
@@ -103,8 +103,8 @@ func (y *tracer) FilterIncomingSubscriptions(from peer.ID, subs []*pb.RPC_SubOpt
 		kept[n] = s
 		n++
 	}
-	y.met(from)
-	y.greet()
+	y.meetLocked(from)
+	y.signalHello()
 	return kept[:n], nil
 }
 
@@ -112,7 +112,7 @@ func (y *tracer) stats() Stats {
 	y.mu.Lock()
 	peers, links := len(y.peers), 0
 	for _, a := range y.peers {
-		links += len(a.links)
+		links += len(a.meshes)
 	}
 	y.mu.Unlock()
 	return Stats{
@@ -131,16 +131,16 @@ func (y *tracer) OnNewOutboundStream(p peer.ID, _ protocol.ID) {
 	y.mu.Lock()
 	defer y.mu.Unlock()
 	if _, known := y.peers[p]; !known {
-		y.peers[p] = newAccount()
+		y.peers[p] = newPeerState()
 	}
-	y.greet()
+	y.signalHello()
 }
 
 // OnClosedOutboundStream ends it: pubsub has forgotten the peer.
 func (y *tracer) OnClosedOutboundStream(p peer.ID) {
 	y.mu.Lock()
 	defer y.mu.Unlock()
-	y.lose(p)
+	y.peerLost(p)
 }
 
 // Graft begins a link.
@@ -148,7 +148,7 @@ func (y *tracer) Graft(p peer.ID, topic string) {
 	y.mu.Lock()
 	defer y.mu.Unlock()
 	if a, known := y.peers[p]; known {
-		a.links[topic] = struct{}{}
+		a.meshes[topic] = struct{}{}
 	}
 }
 
@@ -156,7 +156,7 @@ func (y *tracer) Graft(p peer.ID, topic string) {
 func (y *tracer) Prune(p peer.ID, topic string) {
 	y.mu.Lock()
 	defer y.mu.Unlock()
-	delete(y.peers[p].links, topic)
+	delete(y.peers[p].meshes, topic)
 }
 
 // DeliverMessage counts.

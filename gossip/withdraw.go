@@ -8,13 +8,13 @@ import (
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
-// idleTime is how long this peer can still be found in a topic that it has left, at least: many are
+// withdrawDelay is how long this peer can still be found in a topic that it has left, at least: many are
 // joined again soon.
-const idleTime = time.Hour
+const withdrawDelay = time.Hour
 
-// withdrawing forgets topics that this peer is not in any more, until ctx ends.
-func (m *discoverer) withdrawing(ctx context.Context) {
-	tick := time.NewTicker(idleTime)
+// withdrawLeftTopics forgets topics that this peer is not in any more, until ctx ends.
+func (m *discoverer) withdrawLeftTopics(ctx context.Context) {
+	tick := time.NewTicker(withdrawDelay)
 	defer tick.Stop()
 	for before := m.tracer.keys(); ; {
 		if !notify.Wait(ctx, tick.C) {
@@ -30,7 +30,7 @@ func (m *discoverer) withdrawing(ctx context.Context) {
 
 // withdrawIdle forgets the topics that are in neither set, and notes that this peer runs.
 func (m *discoverer) withdrawIdle(ctx context.Context, before, now map[topicKey]struct{}) error {
-	if _, err := m.book.wake(ctx, time.Now()); err != nil {
+	if _, err := m.book.noteRunning(ctx, time.Now()); err != nil {
 		return err
 	}
 	keys, err := m.book.keys(ctx)

@@ -29,7 +29,7 @@ func TestIdleTopics(t *testing.T) {
 	ctx := t.Context()
 	was, is, idle := keyOf("was"), keyOf("is"), keyOf("idle")
 	for _, k := range []topicKey{was, is, idle} {
-		if fresh, err := m.book.begin(ctx, k); err != nil || !fresh {
+		if fresh, err := m.book.createPage(ctx, k); err != nil || !fresh {
 			t.Fatal(fresh, err)
 		}
 	}
@@ -43,7 +43,7 @@ func TestIdleTopics(t *testing.T) {
 	if len(keys) != 2 || slices.Contains(keys, idle) || !slices.Equal(f.keys, []cid.Cid{idle.cid()}) {
 		t.Errorf("left are %v, taken back %v", keys, f.keys)
 	}
-	if away, err := m.book.wake(ctx, time.Now().Add(time.Hour)); err != nil || away < 59*time.Minute || away > 61*time.Minute {
+	if away, err := m.book.noteRunning(ctx, time.Now().Add(time.Hour)); err != nil || away < 59*time.Minute || away > 61*time.Minute {
 		t.Errorf("away for %v, want an hour: %v", away, err)
 	}
 }

@@ -17,30 +17,30 @@ const (
 	wantedMax = 256
 	// sparesMax is how many of them may be Spare.
 	sparesMax = 8
-	// pastMax is of how many it is remembered how it went.
-	pastMax = 1024
+	// resultsMax is of how many it is remembered how it went.
+	resultsMax = 1024
 	// A peer is dialled after a second at first, then after a quarter of the time that it has been
-	// away for, up to dialPauseMax, or a sixtieth of that time if it is more, for as long as PatienceTime.
-	dialPauseMin = time.Second
-	dialPauseMax = 20 * time.Second
-	PatienceTime = 24 * time.Hour
+	// away for, up to dialPauseMax, or a sixtieth of that time if it is more, for as long as RedialTimeMax.
+	dialPauseMin  = time.Second
+	dialPauseMax  = 20 * time.Second
+	RedialTimeMax = 24 * time.Hour
 	// confirmPause is how long after a peer was reached it is looked whether it still is. When two dial each
 	// other at the same moment, both connections may end.
 	confirmPause = 2 * time.Second
-	// pastTime is for how long a peer is left alone that was reached: if it is lost again and not missed,
+	// resultTime is for how long a peer is left alone that was reached: if it is lost again and not missed,
 	// somebody has too many connections, and has ended this one on purpose; and if it was only said to be
 	// in a topic, it is not. Who is missed is dialled all the same, after lostAgainPause.
-	pastTime       = 10 * time.Minute
+	resultTime     = 10 * time.Minute
 	lostAgainPause = 10 * time.Second
 )
 
-// Why says why a peer is dialled.
-type Why int
+// Reason says why a peer is dialled.
+type Reason int
 
 // The reasons, the best first.
 const (
 	// Missed is who was in a topic of which few others are connected.
-	Missed Why = iota
+	Missed Reason = iota
 	// Spare is who was in a topic of which there are others. A network that was cut in two comes
 	// together by few of them, who tell the others what they have missed.
 	Spare
@@ -52,35 +52,36 @@ const (
 type Dials struct {
 	rng     *rand.Rand
 	wanted  map[peer.ID]*wanted
-	past    map[peer.ID]past
+	results map[peer.ID]result
 	running int
 }
 
 // wanted is a peer that is to be connected.
 type wanted struct {
-	why     Why
+	why     Reason
 	since   time.Time
 	next    time.Time // when it is dialled
 	running bool
 	reached bool // the last time, see confirmPause
 }
 
-// past is how it went with a peer.
-type past struct {
+// result is how it went with a peer.
+type result struct {
 	at      time.Time
-	why     Why
+	why     Reason
 	reached bool
 }
 
 // NewDials returns dials whose pauses depend on rng.
 func NewDials(rng *rand.Rand) *Dials {
-	return &Dials{rng: rng, wanted: make(map[peer.ID]*wanted), past: make(map[peer.ID]past)}
+	return &Dials{rng: rng, wanted: make(map[peer.ID]*wanted), results: make(map[peer.ID]result)}
 }
 
 // Want has a peer dialled after about a while, unless that is of no use.
-func (d *Dials) Want(now time.Time, p peer.ID, why Why, after time.Duration) {
-	if before := d.past[p]; before.reached && now.Sub(before.at) < pastTime {
-		if why == Spare || why == Heard && before.why == Heard {
+func (d *Dials) Want(now time.Time, p peer.ID, why Reason, after time.Duration) {
+	if before := d.results[p]; before.reached && now.Sub(before.at) < resultTime {
+		falselyListed := why == Heard && before.why == Heard
+		if why == Spare || falselyListed {
 			return
 		}
 		after = max(after, lostAgainPause)
@@ -89,15 +90,15 @@ func (d *Dials) Want(now time.Time, p peer.ID, why Why, after time.Duration) {
 		w.why = min(w.why, why)
 		return
 	}
-	if !d.room(why) {
+	if !d.makeRoom(why) {
 		return
 	}
-	d.wanted[p] = &wanted{why: why, since: now, next: now.Add(spread(d.rng, after))}
+	d.wanted[p] = &wanted{why: why, since: now, next: now.Add(jitter(d.rng, after))}
 }
 
-// room tells whether there is room for one more peer, and makes it if there are worse ones: those of
+// makeRoom tells whether there is room for one more peer, and makes it if there are worse ones: those of
 // a worse reason, and of the same those that have been away for the longest time.
-func (d *Dials) room(why Why) bool {
+func (d *Dials) makeRoom(why Reason) bool {
 	var worst peer.ID
 	spares := 0
 	for p, w := range d.wanted {
@@ -128,7 +129,7 @@ func worse(p peer.ID, w *wanted, q peer.ID, than *wanted) bool {
 }
 
 // Begin returns a peer that is to be dialled now, if there is one. End must follow.
-func (d *Dials) Begin(now time.Time) (peer.ID, Why, bool) {
+func (d *Dials) Begin(now time.Time) (peer.ID, Reason, bool) {
 	p, w := d.first()
 	if w == nil || w.next.After(now) {
 		return "", 0, false
@@ -167,14 +168,15 @@ func (d *Dials) End(now time.Time, p peer.ID, reached bool) {
 	w.running = false
 	d.running--
 	away := now.Sub(w.since)
+	persist := w.why != Heard && away < RedialTimeMax
 	switch {
 	case reached && !w.reached:
-		w.next = now.Add(spread(d.rng, confirmPause))
-	case !reached && (w.reached || w.why != Heard && away < PatienceTime):
-		w.next = now.Add(spread(d.rng, dialPause(away)))
+		w.next = now.Add(jitter(d.rng, confirmPause))
+	case !reached && (w.reached || persist):
+		w.next = now.Add(jitter(d.rng, dialPause(away)))
 	default:
 		delete(d.wanted, p)
-		d.note(now, p, past{now, w.why, reached})
+		d.note(now, p, result{now, w.why, reached})
 	}
 	w.reached = reached
 }
@@ -184,38 +186,38 @@ func dialPause(away time.Duration) time.Duration {
 }
 
 // note remembers how it went with a peer, and forgets what is old.
-func (d *Dials) note(now time.Time, p peer.ID, how past) {
-	if len(d.past) >= pastMax {
+func (d *Dials) note(now time.Time, p peer.ID, how result) {
+	if len(d.results) >= resultsMax {
 		var oldest peer.ID
-		for o, h := range d.past {
-			if now.Sub(h.at) >= pastTime {
-				delete(d.past, o)
-			} else if oldest == "" || cmp.Or(h.at.Compare(d.past[oldest].at), cmp.Compare(o, oldest)) < 0 {
+		for o, h := range d.results {
+			if now.Sub(h.at) >= resultTime {
+				delete(d.results, o)
+			} else if oldest == "" || cmp.Or(h.at.Compare(d.results[oldest].at), cmp.Compare(o, oldest)) < 0 {
 				oldest = o
 			}
 		}
-		if len(d.past) >= pastMax {
-			delete(d.past, oldest)
+		if len(d.results) >= resultsMax {
+			delete(d.results, oldest)
 		}
 	}
-	d.past[p] = how
+	d.results[p] = how
 }
 
 // Met notes that a peer is in a topic with this one, and connected.
 func (d *Dials) Met(now time.Time, p peer.ID) {
 	if w := d.wanted[p]; w != nil && !w.running {
 		delete(d.wanted, p)
-		d.note(now, p, past{now, w.why, true})
+		d.note(now, p, result{now, w.why, true})
 	}
-	if h, ok := d.past[p]; ok && h.why == Heard {
-		delete(d.past, p)
+	if h, ok := d.results[p]; ok && h.why == Heard {
+		delete(d.results, p)
 	}
 }
 
 // Tried tells whether a peer was dialled lately.
 func (d *Dials) Tried(now time.Time, p peer.ID) bool {
-	h, ok := d.past[p]
-	return ok && now.Sub(h.at) < pastTime
+	h, ok := d.results[p]
+	return ok && now.Sub(h.at) < resultTime
 }
 
 // Choose picks up to n of the peers that are said to be in a topic: first those who were not dialled
@@ -223,10 +225,10 @@ func (d *Dials) Tried(now time.Time, p peer.ID) bool {
 // is left out.
 func (d *Dials) Choose(now time.Time, heard []peer.ID, n int) []peer.ID {
 	list := slices.DeleteFunc(slices.Clone(heard), func(p peer.ID) bool {
-		h := d.past[p]
-		return h.reached && h.why == Heard && now.Sub(h.at) < pastTime
+		h := d.results[p]
+		return h.reached && h.why == Heard && now.Sub(h.at) < resultTime
 	})
 	d.rng.Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] })
-	slices.SortStableFunc(list, func(a, b peer.ID) int { return d.past[a].at.Compare(d.past[b].at) })
+	slices.SortStableFunc(list, func(a, b peer.ID) int { return d.results[a].at.Compare(d.results[b].at) })
 	return list[:min(n, len(list))]
 }

@@ -61,18 +61,18 @@ func TestPatience(t *testing.T) {
 // TestParted: who was reached and is lost again is left alone for a while, but not if it is missed.
 func TestParted(t *testing.T) {
 	for _, c := range []struct {
-		before, why Why
+		before, why Reason
 		met         bool
 		after       time.Duration
 		want        bool
 	}{
 		{Missed, Spare, false, time.Minute, false},
-		{Missed, Spare, false, pastTime, true},
+		{Missed, Spare, false, resultTime, true},
 		{Missed, Missed, false, time.Minute, true},
 		{Missed, Heard, false, time.Minute, true},
 		{Heard, Heard, false, time.Minute, false},
 		{Heard, Heard, true, time.Minute, true},
-		{Heard, Heard, false, pastTime, true},
+		{Heard, Heard, false, resultTime, true},
 	} {
 		d, now := NewDials(newRand()), time.Unix(0, 0)
 		d.Want(now, "p", c.before, 0)
@@ -91,7 +91,7 @@ func TestParted(t *testing.T) {
 
 // TestConfirm: who is gone again a moment after it was reached is dialled again.
 func TestConfirm(t *testing.T) {
-	for _, why := range []Why{Missed, Heard} {
+	for _, why := range []Reason{Missed, Heard} {
 		d, now := NewDials(newRand()), time.Unix(0, 0)
 		d.Want(now, "p", why, 0)
 		dials := 0
@@ -131,11 +131,11 @@ func TestFlood(t *testing.T) {
 			break
 		}
 	}
-	for i := range 3 * pastMax {
-		d.note(now.Add(time.Duration(i)), name(i), past{now.Add(time.Duration(i)), Heard, false})
+	for i := range 3 * resultsMax {
+		d.note(now.Add(time.Duration(i)), name(i), result{now.Add(time.Duration(i)), Heard, false})
 	}
-	if len(d.past) > pastMax || d.past[name(3*pastMax-1)].at.IsZero() {
-		t.Errorf("%d are remembered", len(d.past))
+	if len(d.results) > resultsMax || d.results[name(3*resultsMax-1)].at.IsZero() {
+		t.Errorf("%d are remembered", len(d.results))
 	}
 }
 

@@ -15,8 +15,8 @@ import (
 // Enough is how many members of a topic a peer is connected with when it looks for no more of them.
 const Enough = 4
 
-// spread is between half of d and one and a half, so that those who have lost each other at the same
+// jitter is between half of d and one and a half, so that those who have lost each other at the same
 // moment do not dial at the same moment.
-func spread(rng *rand.Rand, d time.Duration) time.Duration {
+func jitter(rng *rand.Rand, d time.Duration) time.Duration {
 	return d/2 + time.Duration(rng.Int64N(int64(d)+1))
 }

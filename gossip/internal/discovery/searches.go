@@ -27,16 +27,16 @@ const (
 	urgentTime = time.Minute
 	// Then it is searched for again after about 10 seconds, 20, 40 and so on, up to a time that depends
 	// on what there is to win.
-	againPause     = 10 * time.Second
-	lonelyPauseMax = 10 * time.Minute
+	againPause    = 10 * time.Second
+	emptyPauseMax = 10 * time.Minute
 	// hiddenPauseMax is the same for a peer that nobody can dial: those who come do not find it, so it has
 	// to find them. After hiddenTries, about an hour, it gives way to the network.
 	hiddenPauseMax = 40 * time.Second
 	hiddenTries    = 90
 	// A topic of which somebody is connected is searched for in case that there are others, apart from
 	// these.
-	socialPause    = 10 * time.Minute
-	socialPauseMax = 2 * time.Hour
+	connectedPause    = 10 * time.Minute
+	connectedPauseMax = 2 * time.Hour
 
 	// Whoever is in many topics searches for each of them more rarely. All together they are searched for
 	// no more often than at these intervals: at first, again soon, later, and in the long run.
@@ -46,25 +46,25 @@ const (
 	longInterval  = 30 * time.Second
 )
 
-// Company is how many members of a topic are connected.
-type Company int
+// Connectivity is how many members of a topic are connected.
+type Connectivity int
 
 // What searches make of it.
 const (
-	Lonely Company = iota // nobody
-	Social                // some, fewer than Enough
-	Full                  // no search is needed
+	NoMembers     Connectivity = iota // nobody
+	FewMembers                        // some, fewer than Enough
+	EnoughMembers                     // no search is needed
 )
 
-// CompanyOf is what so many members are.
-func CompanyOf(members int) Company {
+// ConnectivityOf is what so many members are.
+func ConnectivityOf(members int) Connectivity {
 	switch {
 	case members == 0:
-		return Lonely
+		return NoMembers
 	case members < Enough:
-		return Social
+		return FewMembers
 	}
-	return Full
+	return EnoughMembers
 }
 
 // Searches are the topics of which members are looked for. They are for one goroutine at a time.
@@ -94,7 +94,7 @@ func NewSearches(rng *rand.Rand) *Searches {
 // Enter begins with a topic.
 func (s *Searches) Enter(now time.Time, topic string) {
 	if s.topics[topic] == nil {
-		s.topics[topic] = &search{since: now, next: now.Add(spread(s.rng, firstPause))}
+		s.topics[topic] = &search{since: now, next: now.Add(jitter(s.rng, firstPause))}
 	}
 }
 
@@ -108,7 +108,7 @@ func (s *Searches) Hurry(now time.Time, topic string) {
 		return
 	}
 	t.since, t.tries, t.last, t.fresh = now, 0, time.Time{}, false
-	if next := now.Add(spread(s.rng, againPause)); next.Before(t.next) {
+	if next := now.Add(jitter(s.rng, againPause)); next.Before(t.next) {
 		t.next = next
 	}
 }
@@ -128,12 +128,12 @@ func (s *Searches) Routine(now time.Time, topic string) bool {
 
 // Begin returns a topic that is to be searched for now, if there is one: first those of which nobody is
 // connected. company tells how many members are. End must follow.
-func (s *Searches) Begin(now time.Time, company func(topic string) Company) (string, Company, bool) {
+func (s *Searches) Begin(now time.Time, connectivity func(topic string) Connectivity) (string, Connectivity, bool) {
 	s.wake = time.Time{}
 	if s.running == SearchesMax {
 		return "", 0, false // the end of one wakes
 	}
-	first, of := "", Full
+	first, of := "", EnoughMembers
 	for topic, t := range s.topics {
 		if t.running {
 			continue
@@ -142,9 +142,9 @@ func (s *Searches) Begin(now time.Time, company func(topic string) Company) (str
 			s.wakeAt(t.next)
 			continue
 		}
-		c := company(topic)
-		if c != Lonely && now.Sub(t.last) < socialPause { // it was lonely when the time was set
-			t.next = t.last.Add(spread(s.rng, 2*socialPause))
+		c := connectivity(topic)
+		if c != NoMembers && now.Sub(t.last) < connectedPause { // it was lonely when the time was set
+			t.next = t.last.Add(jitter(s.rng, 2*connectedPause))
 			s.wakeAt(t.next)
 			continue
 		}
@@ -156,7 +156,7 @@ func (s *Searches) Begin(now time.Time, company func(topic string) Company) (str
 		return "", 0, false
 	}
 	interval := firstInterval
-	if of != Lonely {
+	if of != NoMembers {
 		interval = againInterval
 	}
 	if at := s.last.Add(interval); at.After(now) {
@@ -181,9 +181,9 @@ func (s *Searches) Wake() time.Time { return s.wake }
 
 // Outcome is what a search was like.
 type Outcome struct {
-	Company Company // when it began
-	Fresh   bool    // others who have just come into the topic may not have been there yet to be found
-	Hidden  bool    // nobody can dial this peer
+	Connectivity Connectivity // when it began
+	Fresh        bool         // others who have just come into the topic may not have been there yet to be found
+	Hidden       bool         // nobody can dial this peer
 }
 
 // End notes that a search is over, and when the next one is.
@@ -195,16 +195,16 @@ func (s *Searches) End(now time.Time, topic string, o Outcome) {
 	}
 	t.running, t.last, t.fresh = false, now, t.fresh || o.Fresh
 	o.Fresh = t.fresh
-	t.next = now.Add(spread(s.rng, s.pause(t.tries, o)))
+	t.next = now.Add(jitter(s.rng, s.pause(t.tries, o)))
 	t.tries++
 }
 
 func (s *Searches) pause(tries int, o Outcome) time.Duration {
 	all := time.Duration(len(s.topics))
-	least, most := max(againPause, all*againInterval), lonelyPauseMax
+	least, most := max(againPause, all*againInterval), emptyPauseMax
 	switch {
-	case o.Company != Lonely:
-		least, most = socialPause, socialPauseMax
+	case o.Connectivity != NoMembers:
+		least, most = connectedPause, connectedPauseMax
 	case o.Fresh && tries < freshTries:
 		return max(againPause, all*freshInterval)
 	case o.Hidden && tries < hiddenTries:

@@ -13,16 +13,16 @@ type begun struct {
 }
 
 // play lets time pass, and has each search take a second. It returns those that began.
-func play(s *Searches, now time.Time, span time.Duration, company func(string) Company, o Outcome) (list []begun) {
+func play(s *Searches, now time.Time, span time.Duration, company func(string) Connectivity, o Outcome) (list []begun) {
 	type ending struct {
 		topic   string
 		at      time.Time
-		company Company
+		company Connectivity
 	}
 	var running []ending
 	for began, end := now, now.Add(span); now.Before(end); {
 		for len(running) > 0 && !running[0].at.After(now) {
-			o.Company = running[0].company
+			o.Connectivity = running[0].company
 			s.End(now, running[0].topic, o)
 			running = running[1:]
 		}
@@ -41,13 +41,13 @@ func play(s *Searches, now time.Time, span time.Duration, company func(string) C
 		now = next
 	}
 	for _, r := range running {
-		o.Company = r.company
+		o.Connectivity = r.company
 		s.End(r.at, r.topic, o)
 	}
 	return list
 }
 
-func alone(string) Company { return Lonely }
+func alone(string) Connectivity { return NoMembers }
 
 // within counts the searches in a span of time.
 func within(list []begun, from, to time.Duration) (n int) {
@@ -117,11 +117,11 @@ func TestManyTopics(t *testing.T) {
 // TestLonelyFirst: topics of which nobody is connected do not wait for those of which somebody is.
 func TestLonelyFirst(t *testing.T) {
 	s := NewSearches(newRand())
-	company := func(topic string) Company {
+	company := func(topic string) Connectivity {
 		if topic[0] == 'l' {
-			return Lonely
+			return NoMembers
 		}
-		return Social
+		return FewMembers
 	}
 	for i := range 50 {
 		s.Enter(time.Unix(0, 0), fmt.Sprint("social ", i))
@@ -131,7 +131,7 @@ func TestLonelyFirst(t *testing.T) {
 	}
 	lonely, social := 0, 0
 	for _, b := range play(s, time.Unix(0, 0), 10*time.Second, company, Outcome{}) {
-		if company(b.topic) == Lonely {
+		if company(b.topic) == NoMembers {
 			lonely++
 		} else {
 			social++
@@ -155,7 +155,7 @@ func TestCompany(t *testing.T) {
 			t.Fatal("no search")
 		}
 		now = now.Add(10 * time.Second)
-		social := func(string) Company { return Social }
+		social := func(string) Connectivity { return FewMembers }
 		if n := len(play(s, now, 5*time.Minute, social, Outcome{})); n > 0 {
 			t.Errorf("%d searches though somebody is there", n)
 		}
