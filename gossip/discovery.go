@@ -24,19 +24,20 @@ import (
 )
 
 const (
-	// dialTime is for how long a dial waits. TCP repeats its first packet later and later: a new
-	// dial soon finds that the network is back, an old one does not.
+	// dialTime is the timeout of a dial. TCP backs off between its SYNs, so a new dial notices sooner than an old
+	// one that the network is back.
 	dialTime = 5 * time.Second
-	// relocationsMax is how many peers are looked for at a time that are not where others say.
+	// relocationsMax is how many unreachable peers have their addresses looked up at a time.
 	relocationsMax = 4
-	// redialPause is about how long after a member was lost it is dialled.
+	// redialPause is roughly the delay before a lost member is dialled.
 	redialPause = time.Second
-	// rememberedPause lies between the first dials to the members of a topic that was entered, so that
-	// who is in many topics first dials one of each.
+	// rememberedPause staggers the first dials to a joined topic's remembered members, so that a peer in many
+	// topics first dials one member of each.
 	rememberedPause = 200 * time.Millisecond
 )
 
-// discoverer finds and dials the members of topics that are not connected.
+// discoverer finds and dials the topic members that are not connected. It drives the state machines of
+// package discovery.
 type discoverer struct {
 	host         host.Host
 	log          *slog.Logger
@@ -44,17 +45,17 @@ type discoverer struct {
 	finder       Finder // or nil
 	pacer        Pacer  // or nil
 	tracer       *tracer
-	wake         chan struct{} // holds a token when there may be something to begin
-	recordsStale atomic.Bool   // this peer was away for so long that nobody may find it any more
+	wake         chan struct{} // holds a token when a dial or search may be due
+	recordsStale atomic.Bool   // this peer was offline for so long that its provider records may have expired
 
-	relocations chan struct{} // slots
-	wakePaced   chan struct{} // holds a token when a search may be postponed
+	relocations chan struct{} // a semaphore of relocationsMax slots
+	wakePaced   chan struct{} // holds a token when postponed may not be empty
 
 	mu         sync.Mutex // guards the following
 	dials      *discovery.Dials
 	searches   *discovery.Searches
 	postponed  []string              // topics that wait for a paced search, each once
-	advertised map[topicKey]struct{} // where this peer can be found, as far as it has found out since it runs
+	advertised map[topicKey]struct{} // topics that were passed to the Finder in this run
 }
 
 func newDiscoverer(h host.Host, o Options, y *tracer) *discoverer {
@@ -67,7 +68,7 @@ func newDiscoverer(h host.Host, o Options, y *tracer) *discoverer {
 	}
 }
 
-// run lives until ctx ends.
+// run starts dials and searches as they become due, until ctx ends.
 func (m *discoverer) run(ctx context.Context) {
 	if away, err := m.book.noteRunning(ctx, time.Now()); err != nil {
 		m.log.Warn("read time of last run", "err", err)
@@ -96,7 +97,7 @@ func (m *discoverer) run(ctx context.Context) {
 	}
 }
 
-// startDue begins what is due, and returns when something is next; zero for never.
+// startDue starts the dials and searches that are due, and returns when the next one is; zero for never.
 func (m *discoverer) startDue(ctx context.Context, start func(func())) time.Time {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -112,7 +113,7 @@ func (m *discoverer) startDue(ctx context.Context, start func(func())) time.Time
 	return dial
 }
 
-// enter has members of a topic met from now on.
+// enter starts discovery for a topic.
 func (m *discoverer) enter(topic string) {
 	m.mu.Lock()
 	m.searches.Enter(time.Now(), topic)
@@ -121,7 +122,7 @@ func (m *discoverer) enter(topic string) {
 	notify.Send(m.wake)
 }
 
-// leave ends that. They can still find this peer for a while, see withdrawing.
+// leave stops discovery for a topic. Its members can still find this peer until withdrawLeftTopics removes it.
 func (m *discoverer) leave(topic string) {
 	m.mu.Lock()
 	m.searches.Leave(topic)
@@ -130,7 +131,8 @@ func (m *discoverer) leave(topic string) {
 	m.tracer.leave(topic)
 }
 
-// scheduleDial has a peer dialled after a while, if it is not connected then: who is lost may seem to be for a moment.
+// scheduleDial dials a peer after a delay, unless it is connected by then. The delay matters, because a lost peer
+// may look connected for a moment.
 func (m *discoverer) scheduleDial(p peer.ID, why discovery.Reason, after time.Duration) {
 	if p == m.host.ID() {
 		return
@@ -152,7 +154,7 @@ func (m *discoverer) beginDials(ctx context.Context, start func(func())) {
 		if !ok {
 			return
 		}
-		if why != discovery.Heard { // else it is forgotten where they listen
+		if why != discovery.Heard { // or the peerstore would forget the addresses between dials
 			known := m.host.Peerstore()
 			known.AddAddrs(p, known.Addrs(p), discovery.RedialTimeMax)
 		}
@@ -169,7 +171,7 @@ func (m *discoverer) beginDials(ctx context.Context, start func(func())) {
 	}
 }
 
-// dial tells whether a peer is connected now.
+// dial connects to a peer, and reports whether that succeeded.
 func (m *discoverer) dial(ctx context.Context, p peer.ID) bool {
 	// libp2p's own backoff would come on top of ours. A forced dial skips it too, but uses no relay.
 	if s, ok := m.host.Network().(*swarm.Swarm); ok {
@@ -184,8 +186,9 @@ func (m *discoverer) dial(ctx context.Context, p peer.ID) bool {
 	return err == nil
 }
 
-// relocate dials a peer where it is now: others may know it from where it was before. Of many who do not answer
-// few are followed, for that is a search each, and anybody can have many dialled.
+// relocate looks up a peer's current addresses, and dials it if any is new: the known ones may be from before it
+// moved. Each call costs a DHT lookup, and a stranger can cause many failed dials, so relocate gives up at once if
+// relocationsMax calls are running.
 func (m *discoverer) relocate(ctx context.Context, p peer.ID, limit time.Duration) bool {
 	select {
 	case m.relocations <- struct{}{}:
@@ -207,12 +210,12 @@ func (m *discoverer) relocate(ctx context.Context, p peer.ID, limit time.Duratio
 	return m.dial(ctx, p)
 }
 
-// watchIdentify hears where peers listen: what they say comes after the connection, and may come after
-// the topics that they are in.
+// watchIdentify records a member again when identify has reported its listen addresses. That happens after it
+// connects, and possibly after it has announced its topics.
 func (m *discoverer) watchIdentify(ctx context.Context) {
 	events, err := m.host.EventBus().Subscribe(new(event.EvtPeerIdentificationCompleted))
 	if err != nil {
-		m.log.Error("watch for members of topics", "err", err) // not while the host lives
+		m.log.Error("watch for members of topics", "err", err) // only after the host has closed
 		return
 	}
 	defer events.Close()
@@ -225,7 +228,7 @@ func (m *discoverer) watchIdentify(ctx context.Context) {
 				return
 			}
 			m.tracer.meet(e.(event.EvtPeerIdentificationCompleted).Peer)
-			if len(m.host.Network().Peers()) == 1 { // the network is back, or was not there yet
+			if len(m.host.Network().Peers()) == 1 { // the first connection after the start or an outage
 				m.mu.Lock()
 				m.searches.HurryAll(time.Now())
 				m.mu.Unlock()
@@ -235,7 +238,8 @@ func (m *discoverer) watchIdentify(ctx context.Context) {
 	}
 }
 
-// applyPresence follows who comes and goes, and reads and writes the book.
+// applyPresence acts on the tracer's events: it records new members in the book, schedules dials for lost ones, and
+// hurries the searches of topics that have no member left.
 func (m *discoverer) applyPresence(ctx context.Context) {
 	for notify.Wait(ctx, m.tracer.news) {
 		news := m.tracer.takePresence()
@@ -265,7 +269,7 @@ func (m *discoverer) applyPresence(ctx context.Context) {
 	}
 }
 
-// dialRemembered has those dialled who were in a topic before.
+// dialRemembered schedules dials to a topic's members from the book.
 func (m *discoverer) dialRemembered(ctx context.Context, topic string) error {
 	m.book.change.Lock()
 	members, err := m.book.cachedMembers(ctx, topic)
@@ -280,8 +284,7 @@ func (m *discoverer) dialRemembered(ctx context.Context, topic string) error {
 	return err
 }
 
-// addrs are where a peer listens, as far as is known, and first those at the address from which it is
-// connected.
+// addrs returns a peer's known addresses, first those on an IP address from which it is connected.
 func (m *discoverer) addrs(p peer.ID) []ma.Multiaddr {
 	addrs := m.host.Peerstore().Addrs(p)
 	slices.SortFunc(addrs, func(a, b ma.Multiaddr) int { return a.Compare(b) })

@@ -13,8 +13,8 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// pubsub has one limit for the frames of all topics, and plain topics need Kubo's megabyte. This file keeps that
-// limit from reaching anybody else. A frame is a varint length and a protobuf message.
+// pubsub has one size limit for the frames of all topics, and plain topics need Kubo's megabyte. This file keeps
+// the smaller limit for all other traffic. A frame is a varint length and a protobuf message.
 
 // frameSizeMax is the largest frame in bytes without a plain topic, and the largest that earlier releases read.
 const frameSizeMax = DataSizeMax + envelopeSizeMax
@@ -25,7 +25,8 @@ func frameOf(body []byte) []byte {
 	return append(binary.AppendUvarint(nil, uint64(len(body))), body...)
 }
 
-// readFrame fails at the length of a frame that is too large. large says whether a plain topic was joined.
+// readFrame reads one frame, and rejects an oversized one by its length prefix. large is true once a
+// plain topic was joined.
 func readFrame(r *bufio.Reader, large *atomic.Bool) ([]byte, error) {
 	size, err := binary.ReadUvarint(r)
 	if err != nil {
@@ -40,7 +41,7 @@ func readFrame(r *bufio.Reader, large *atomic.Bool) ([]byte, error) {
 	}
 	frame := binary.AppendUvarint(nil, size)
 	for left := int(size); left > 0 && err == nil; {
-		n := min(left, max(len(frame), envelopeSizeMax)) // the buffer grows with what has arrived
+		n := min(left, max(len(frame), envelopeSizeMax)) // the buffer grows only with received bytes
 		frame, left = append(frame, make([]byte, n)...), left-n
 		_, err = io.ReadFull(r, frame[len(frame)-n:])
 	}
@@ -64,7 +65,7 @@ func writeFrame(w io.Writer, frame []byte) (int, error) {
 	return len(frame), nil
 }
 
-// fieldsThatFit returns the bytes of as many protobuf fields as fit a frame, and at least of one.
+// fieldsThatFit returns the size in bytes of the leading protobuf fields that fit into a frame, but at least of one.
 func fieldsThatFit(fields []byte) (size int) {
 	for size < len(fields) {
 		_, _, n := protowire.ConsumeField(fields[size:])
@@ -79,7 +80,7 @@ func fieldsThatFit(fields []byte) (size int) {
 	return size
 }
 
-// announced are the subscriptions that a stream has carried and not withdrawn: the encoded field of each topic.
+// announced holds the subscriptions that a stream has carried and not withdrawn, as the encoded field of each topic.
 type announced map[string][]byte
 
 const (
@@ -117,7 +118,7 @@ func (a announced) apply(field []byte) {
 	}
 }
 
-// frames repeats the subscriptions. Each has its own frame, so that no limit on a frame applies.
+// frames encodes the subscriptions again. Each gets its own frame, so that no limit on a frame is exceeded.
 func (a announced) frames() (frames []byte) {
 	for _, topic := range sorted(a) {
 		frames = append(frames, frameOf(a[topic])...)

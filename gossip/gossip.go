@@ -1,24 +1,33 @@
-// Package gossip is publish/subscribe for small signed messages. They usually reach a topic's
-// members within a second, though no member knows all the others.
+// Package gossip is publish/subscribe for small signed messages. They usually reach a topic's members within a
+// second, though no member knows all the others.
 //
-// Call [New] and [Gossip.Run], [Gossip.Join] a topic, then [Topic.Publish] and
-// [Topic.Subscribe]. Members find each other among remembered peers and through a [Finder].
+// Call [New] and [Gossip.Run], [Gossip.Join] a topic, then [Topic.Publish] and [Topic.Subscribe]. Members find each
+// other among remembered peers and through a [Finder].
 //
-// Delivery is best effort: a message may be lost, reordered or, after a while, repeated. Use
-// gossip to announce data, and fetch the data by other means.
+// Delivery is best effort: a message may be lost, reordered or, after a while, repeated. Use gossip to announce
+// data, and fetch the data by other means.
 //
 // # Protocol
 //
-// Only this package imports go-libp2p-pubsub (gossipsub 1.1 and later). Its policy is fixed:
-// messages are signed and validated before forwarding, sizes and counts are bounded, and a peer
-// score (score.go) keeps spammers out of the mesh.
+// Only this package imports go-libp2p-pubsub (gossipsub 1.1 and later). Its policy is fixed: messages are signed and
+// validated before forwarding, sizes and counts are bounded, and a peer score (score.go) keeps spammers out of the mesh.
 //
-// Invariant: [Subscription.Next] returns only messages that their author signed and the topic's
-// [Validator] accepted.
+// Invariant: [Subscription.Next] returns only messages that their author signed and the topic's [Validator] accepted.
 //
-// Sources: the libp2p gossipsub specification, versions 1.0 to 1.3; Vyzovitis et al.,
-// "GossipSub: Attack-Resilient Message Propagation", 2020; the score parameters of Lotus, a
-// Filecoin client.
+// # Reading the code
+//
+// Read topic.go first, which follows a message from Publish through validation. gossip.go configures and starts
+// pubsub. pubsub only talks to connected peers, so the package adds two things:
+//
+//   - Discovery keeps members connected. The tracer reports members that come and go (presence.go), and a book on
+//     disk remembers a few of each topic (members.go). The discoverer redials them (discovery.go) and searches the
+//     Finder for more (search.go), on the schedule of internal/discovery.
+//   - Recovery restores the state that pubsub loses. A wrapper around its streams repeats forgotten subscriptions
+//     (streams.go), missing streams are reopened (repair.go), and a restarted peer is not scored as an attacker
+//     (restart.go).
+//
+// Sources: the libp2p gossipsub specification, versions 1.0 to 1.3; Vyzovitis et al., "GossipSub: Attack-Resilient
+// Message Propagation", 2020; the score parameters of Lotus, a Filecoin client.
 package gossip
 
 import (
@@ -52,8 +61,8 @@ const (
 	TopicSizeMax = 128
 
 	networkSizeMax = 64 // bytes of a network's name
-	// envelopeSizeMax is what a message needs besides its data: author, sequence
-	// number, topic, signature and, for RSA authors, their key.
+	// envelopeSizeMax is a message's overhead besides its data: author, sequence number, topic, signature and, for
+	// RSA authors, their key.
 	envelopeSizeMax = 4 << 10
 	// bufferDefault is how many messages wait for a slow reader.
 	bufferDefault = 64
@@ -117,15 +126,15 @@ type Gossip struct {
 	started, ended chan struct{}
 	calls          lifetime.Lifetime // closed with ErrStopped when Run ends
 
-	// life is held while topics come and go, calls into pubsub included: pubsub
-	// never calls back into what takes it.
+	// life is held while topics are joined or closed, including the calls into pubsub. That is safe because none of
+	// pubsub's callbacks takes it.
 	life          sync.Mutex
 	topics        map[string]*Topic // by wire name
 	ran           bool
-	spawn         func(func(context.Context)) // starts what must end with Run; nil unless running
+	spawn         func(func(context.Context)) // starts a goroutine that Run waits for; nil unless running
 	createPubSub  func() (*pubsub.PubSub, error)
 	pubsub        *pubsub.PubSub // nil before the first topic
-	pubsubStarted time.Time      // when that was
+	pubsubStarted time.Time      // when pubsub was set
 }
 
 // New returns a Gossip on h that does nothing until Run. The host must have its private key, to
@@ -223,8 +232,8 @@ func (g *Gossip) start(ctx context.Context, tasks *sync.WaitGroup) error {
 	return nil
 }
 
-// startPubSub begins to speak gossipsub: with the first topic, for it costs streams to every
-// peer, and whoever is in no topic has no use for them. life is held.
+// startPubSub starts gossipsub unless it runs. That waits for the first topic, because gossipsub opens streams to
+// every peer, which a node without topics does not need. life is held.
 func (g *Gossip) startPubSub() error {
 	if g.pubsub != nil {
 		return nil
@@ -237,9 +246,8 @@ func (g *Gossip) startPubSub() error {
 	return nil
 }
 
-// starter returns what starts pubsub: in a goroutine of Run, not of whoever joins the
-// first topic, for pubsub's own inherit its labels, by which profiles and traces tell
-// the nodes of a process apart.
+// starter returns a function that creates pubsub on a goroutine of Run, and not on the caller's. pubsub's
+// goroutines then inherit Run's pprof labels, by which profiles and traces tell the nodes of a process apart.
 func (g *Gossip) starter(ctx context.Context, tasks *sync.WaitGroup) func() (*pubsub.PubSub, error) {
 	type started struct {
 		pubsub *pubsub.PubSub
@@ -283,16 +291,16 @@ func (g *Gossip) newPubSub(ctx context.Context) (*pubsub.PubSub, error) {
 		pubsub.WithGossipSubParams(meshParams()),
 		pubsub.WithPeerScore(peerScore(g.o.Score), scoreThresholds()),
 		pubsub.WithPeerGater(pubsub.DefaultPeerGaterParams()),
-		// What this peer writes goes to everyone it knows in the topic: else it
-		// would be lost to those whom the mesh takes in only afterwards.
+		// Own messages go to every known member of the topic. Otherwise peers that join the mesh a moment later
+		// would miss them.
 		pubsub.WithFloodPublish(true),
 		pubsub.WithLogger(g.o.Logger),
 		pubsub.WithRPCLogger(g.o.Logger),
 	)
 }
 
-// resetStreams ends the streams of pubsub, whose readers would else live as long as
-// the connections, and refuses new ones.
+// resetStreams resets pubsub's streams and refuses new ones. Their readers would otherwise live as long
+// as the connections.
 func (g *Gossip) resetStreams() {
 	for _, id := range g.protocols() {
 		g.host.RemoveStreamHandler(id)

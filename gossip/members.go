@@ -23,9 +23,9 @@ import (
 const (
 	// membersMax is how many members of a topic are remembered.
 	membersMax = 8
-	// memberAddrsMax is how many addresses of each.
+	// memberAddrsMax is how many addresses of each member are remembered.
 	memberAddrsMax = 8
-	// pageSizeMax is how many bytes of a page are read.
+	// pageSizeMax is the largest page that is decoded, in bytes.
 	pageSizeMax = 64 << 10
 	pageVersion = 1
 
@@ -33,29 +33,28 @@ const (
 	awakeKey      = "/gossip/awake"
 )
 
-// member is somebody who was in a topic with this peer.
+// member is a peer that has shared a topic with this one.
 type member struct {
 	peer.AddrInfo
-	introduced bool // see Introduce
+	introduced bool // by Gossip.Introduce, and not merely by its own subscription
 }
 
-// book is where members are kept, so that they meet again when all were away:
+// book stores the members of topics, so that they find each other again after all were offline:
 //
 //	/gossip/members/<hex of the topic's key> → page, as JSON
-//	/gossip/awake → when this peer ran last, about: Unix seconds, 8 bytes, big-endian
+//	/gossip/awake → roughly when this peer last ran: Unix seconds, 8 bytes, big-endian
 //
-// Who was noted last comes first. A topic in which this peer can be found has a page, empty if nobody was
-// met there.
+// A page lists the newest member first. Every advertised topic has a page, which is empty if no member was met.
 type book struct {
 	store ds.Batching
 	// change is held across the store's I/O on purpose: pages have one writer at a time.
 	change sync.Mutex
-	// cache is the members of up to TopicsMax topics as they are in the store, guarded by change. Every
-	// peer that connects is noted, and in a large topic hardly any of them changes the page.
+	// cache holds the stored members of up to TopicsMax topics, guarded by change. It saves a read for every peer
+	// that connects, and in a large topic hardly any of them changes the page.
 	cache map[topicKey][]member
 }
 
-// page is what the book has of a topic.
+// page is the stored list of one topic's members.
 type page struct {
 	Version int
 	Members []memberJSON
@@ -67,22 +66,21 @@ type memberJSON struct {
 	Told  bool `json:",omitempty"`
 }
 
-// topicKey names a topic for those who know its name: whoever sees the key cannot tell which it is, but
-// can tell whether it is one that he thinks of.
+// topicKey is a hash of a topic's name. An observer cannot derive the name from it, but can confirm a guess.
 type topicKey [sha256.Size]byte
 
 func keyOf(topic string) topicKey {
 	if isPlain(topic) {
-		return sha256.Sum256([]byte("floodsub:" + topic)) // where Kubo's subscribers meet
+		return sha256.Sum256([]byte("floodsub:" + topic)) // the key that Kubo's subscribers provide
 	}
 	return sha256.Sum256([]byte("p2pnode/gossip/members/1\x00" + topic))
 }
 
-// cid is the key as a Finder has it. It looks like that of any block.
+// cid returns the key as a CID for the Finder. It looks like that of any block.
 func (k topicKey) cid() cid.Cid {
 	hash, err := multihash.Encode(k[:], multihash.SHA2_256)
 	if err != nil {
-		panic("gossip: " + err.Error()) // not with 32 bytes
+		panic("gossip: " + err.Error()) // cannot happen with 32 bytes
 	}
 	return cid.NewCidV1(cid.Raw, hash)
 }
@@ -101,7 +99,7 @@ func encodePage(members []member) ([]byte, error) {
 	return json.Marshal(p)
 }
 
-// decodePage passes over addresses of kinds that are not known here.
+// decodePage skips addresses whose protocols this build does not know.
 func decodePage(b []byte) ([]member, error) {
 	var p page
 	if len(b) > pageSizeMax {
@@ -128,8 +126,7 @@ func decodePage(b []byte) ([]member, error) {
 	return members, nil
 }
 
-// members are those of a topic who are remembered. A page that cannot be read is an empty one: it will
-// be written anew.
+// members reads a topic's page. A damaged page counts as empty, and will be overwritten.
 func (b *book) members(ctx context.Context, topic string) ([]member, error) {
 	data, err := b.store.Get(ctx, keyOf(topic).page())
 	if errors.Is(err, ds.ErrNotFound) {
@@ -145,7 +142,7 @@ func (b *book) members(ctx context.Context, topic string) ([]member, error) {
 	return members, nil
 }
 
-// cachedMembers is members, from memory if the page has not changed since it was read. change is held.
+// cachedMembers is members through the cache. change is held.
 func (b *book) cachedMembers(ctx context.Context, topic string) ([]member, error) {
 	key := keyOf(topic)
 	if members, ok := b.cache[key]; ok {
@@ -162,8 +159,7 @@ func (b *book) cachedMembers(ctx context.Context, topic string) ([]member, error
 	return members, nil
 }
 
-// note remembers somebody as a member of topics. When it returns, that is on disk. here tells who is
-// connected.
+// note durably records m as a member of the topics. connected decides which member a full page evicts.
 func (b *book) note(ctx context.Context, topics []string, m member, connected func(peer.ID) bool) error {
 	m.Addrs = m.Addrs[:min(len(m.Addrs), memberAddrsMax)]
 	if len(m.Addrs) == 0 {
@@ -208,7 +204,7 @@ func (b *book) note(ctx context.Context, topics []string, m member, connected fu
 
 func (b *book) sync(ctx context.Context) error { return b.store.Sync(ctx, ds.NewKey("/gossip")) }
 
-// createPage makes a page, unless there is one. When it returns, it is on disk.
+// createPage durably creates an empty page unless there is one, and reports whether it did.
 func (b *book) createPage(ctx context.Context, key topicKey) (fresh bool, err error) {
 	b.change.Lock()
 	defer b.change.Unlock()
@@ -225,12 +221,12 @@ func (b *book) createPage(ctx context.Context, key topicKey) (fresh bool, err er
 	return true, err
 }
 
-// has tells whether there is a page.
+// has reports whether a topic has a page.
 func (b *book) has(ctx context.Context, key topicKey) (bool, error) {
 	return b.store.Has(ctx, key.page())
 }
 
-// keys are those of the topics that have a page.
+// keys lists the topics that have a page.
 func (b *book) keys(ctx context.Context) (keys []topicKey, err error) {
 	for e, err := range ds.QueryIter(ctx, b.store, query.Query{Prefix: membersPrefix, KeysOnly: true}) {
 		if err != nil {
@@ -253,7 +249,7 @@ func (b *book) drop(ctx context.Context, key topicKey) error {
 	return b.store.Delete(ctx, key.page())
 }
 
-// noteRunning notes that this peer runs, and tells for how long it had not: zero if it never has.
+// noteRunning records that this peer runs now. It returns the time since the last record, or zero if there is none.
 func (b *book) noteRunning(ctx context.Context, now time.Time) (away time.Duration, err error) {
 	b.change.Lock()
 	defer b.change.Unlock()
@@ -267,10 +263,9 @@ func (b *book) noteRunning(ctx context.Context, now time.Time) (away time.Durati
 	return away, b.store.Put(ctx, ds.RawKey(awakeKey), binary.BigEndian.AppendUint64(nil, uint64(now.Unix())))
 }
 
-// insertMember puts a member into the list of a topic, and tells whether it is to be written. Of too many
-// go first those who are away and have only said themselves that they are in the topic, then others who
-// are away, then others of whom only they have said it; and of the same those who were noted the longest
-// ago. So strangers who come into a topic do not push out whom one is waiting for.
+// insertMember adds m to a topic's list, and reports whether the list has changed. A full list evicts a member of
+// lower priority than m, so that strangers that join a topic do not push out an awaited peer. Disconnected members
+// go before connected ones, then those that were not introduced, then the oldest.
 func insertMember(list []member, m member, connected func(peer.ID) bool) (_ []member, changed bool) {
 	if i := slices.IndexFunc(list, func(o member) bool { return o.ID == m.ID }); i >= 0 {
 		old := list[i]
@@ -304,7 +299,7 @@ func insertMember(list []member, m member, connected func(peer.ID) bool) (_ []me
 		}
 	}
 	if least == own {
-		return list[1:], false // nobody is worth less: in a large topic that would go on for ever
+		return list[1:], false // replacing an equal would rewrite a large topic's page for ever
 	}
 	return slices.Delete(list, last, last+1), true
 }

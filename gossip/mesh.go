@@ -6,22 +6,22 @@ import (
 	pubsub "github.com/libp2p/go-libp2p-pubsub"
 )
 
-// meshParams are gossipsub's own but for a few.
+// meshParams returns gossipsub's default parameters with a few changes.
 //
-// Peers tell each other twice a second what has come, instead of once: where a mesh passes nothing
-// on, that is how messages get through, and they are there within a second. It costs no more bytes,
-// for each message is told of as often.
+// The heartbeat runs twice a second instead of once. When a mesh forwards nothing, messages get through by the
+// heartbeat's IHAVE gossip, and then arrive within a second. That costs no more bytes, since each message is
+// advertised as often as before.
 //
-// And each second a mesh that brings little takes in better peers (see scoreGraftBelow), instead of each
-// minute: until there are messages nobody can tell who passes them on, and then it is urgent.
+// Opportunistic grafting (see scoreGraftBelow) runs each second instead of each minute. Until there are messages,
+// scores cannot show which peers forward them, and then a better mesh is urgent.
 func meshParams() pubsub.GossipSubParams {
 	p := pubsub.DefaultGossipSubParams()
 	p.HeartbeatInterval /= 2
 	p.OpportunisticGraftTicks = 2
-	// These are counted in heartbeats, and are to last as long as before.
+	// These count heartbeats, and must last as long as by default.
 	p.HistoryLength *= 2
 	p.IDontWantMessageTTL *= 2
-	// The backoff from a stop is over before the next process grafts: earlier releases excuse no restart.
+	// The backoff from a shutdown ends before the next process grafts, because earlier releases penalise a restart.
 	p.UnsubscribeBackoff, p.HeartbeatInitialDelay = time.Second, time.Second
 	return p
 }

@@ -16,9 +16,8 @@ import (
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
-// A plain topic has its bare name on the wire, as in Kubo and other libp2p programs. Anybody may write anything
-// there, so it is kept apart from the topics of Join: it has its own TopicsMax, and neither earns nor costs a peer
-// any score.
+// A plain topic has its bare name on the wire, as in Kubo and other libp2p programs. Any peer may publish anything
+// there, so it is kept apart from the topics of Join: it has its own TopicsMax, and does not affect peer scores.
 
 const (
 	// PlainSizeMax is the largest message in bytes that Publish sends to a plain topic. With its envelope it fits the
@@ -31,7 +30,7 @@ const (
 
 func isPlain(wire string) bool { return !strings.HasPrefix(wire, ownPrefix) }
 
-// countSameKind returns how many of the wire names are of the same kind as wire.
+// countSameKind returns how many of the topics are plain if wire is, or not plain if wire is not.
 func countSameKind[V any](topics map[string]V, wire string) (n int) {
 	for other := range topics {
 		if isPlain(other) == isPlain(wire) {
@@ -92,7 +91,7 @@ func (g *Gossip) PlainPeers(ctx context.Context, name string) (_ []peer.ID, err 
 	return g.tracer.plainPeers(name), nil
 }
 
-// awaitPubSub waits for Run, starts gossipsub, and returns since when it is spoken.
+// awaitPubSub waits for Run, starts gossipsub if necessary, and returns when it was started.
 func (g *Gossip) awaitPubSub(ctx context.Context) (time.Time, error) {
 	if !notify.Wait(ctx, g.started) {
 		return time.Time{}, ctx.Err()

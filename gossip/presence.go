@@ -11,19 +11,19 @@ import (
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
-// presence is what has happened to the members of topics, and nobody has taken note of.
+// presence collects the membership events that the discoverer has not handled yet.
 type presence struct {
-	met     map[peer.ID]struct{}         // they came into a topic of this peer, or said where they listen
-	lost    map[peer.ID]discovery.Reason // they were in one, and are not connected any more
-	entered map[string]struct{}          // topics that this peer has come into
-	emptied map[string]struct{}          // topics of which the last member was lost
+	met     map[peer.ID]struct{}         // peers that joined a shared topic, or whose addresses became known
+	lost    map[peer.ID]discovery.Reason // members that have disconnected, with the reason to redial them
+	entered map[string]struct{}          // topics that this peer has joined
+	emptied map[string]struct{}          // topics that have lost their last connected member
 }
 
 func newPresence() presence {
 	return presence{make(map[peer.ID]struct{}), make(map[peer.ID]discovery.Reason), make(map[string]struct{}), make(map[string]struct{})}
 }
 
-// takePresence returns what has happened since it was called last.
+// takePresence returns the events since the last call.
 func (y *tracer) takePresence() presence {
 	y.mu.Lock()
 	defer y.mu.Unlock()
@@ -32,7 +32,7 @@ func (y *tracer) takePresence() presence {
 	return p
 }
 
-// meet has a peer noted as a member of the topics that it shares with this one.
+// meet queues a peer to be recorded as a member, if it shares a topic with this one.
 func (y *tracer) meet(p peer.ID) {
 	y.mu.Lock()
 	defer y.mu.Unlock()
@@ -51,8 +51,8 @@ func (y *tracer) meetLocked(p peer.ID) {
 	}
 }
 
-// enter notes that this peer is in a topic, and has those dialled who were in it before. It may be called
-// again: there may be more of them.
+// enter records that this peer has joined a topic, and queues dials to its remembered members. It may be called
+// again when the book has gained members.
 func (y *tracer) enter(topic string) {
 	y.mu.Lock()
 	defer y.mu.Unlock()
@@ -69,7 +69,7 @@ func (y *tracer) enter(topic string) {
 	}
 }
 
-// leave notes that this peer is not in a topic any more.
+// leave records that this peer has left a topic.
 func (y *tracer) leave(topic string) {
 	y.mu.Lock()
 	defer y.mu.Unlock()
@@ -77,7 +77,7 @@ func (y *tracer) leave(topic string) {
 	delete(y.presence.entered, topic)
 }
 
-// joined tells whether this peer is in a topic.
+// joined reports whether this peer is in a topic.
 func (y *tracer) joined(topic string) bool {
 	y.mu.Lock()
 	defer y.mu.Unlock()
@@ -85,7 +85,7 @@ func (y *tracer) joined(topic string) bool {
 	return in
 }
 
-// keys are those of the topics that this peer is in.
+// keys returns the keys of this peer's topics.
 func (y *tracer) keys() map[topicKey]struct{} {
 	y.mu.Lock()
 	defer y.mu.Unlock()
@@ -96,14 +96,14 @@ func (y *tracer) keys() map[topicKey]struct{} {
 	return keys
 }
 
-// memberCount is how many connected peers are in a topic.
+// memberCount returns how many connected peers are in a topic.
 func (y *tracer) memberCount(topic string) int {
 	y.mu.Lock()
 	defer y.mu.Unlock()
 	return y.memberCountLocked(topic)
 }
 
-// peerLeft notes that a peer has left a topic. mu is held.
+// peerLeft records that a peer has unsubscribed from a topic. mu is held.
 func (y *tracer) peerLeft(a peerState, topic string) {
 	_, was := a.topics[topic]
 	_, shared := y.own[topic]
@@ -118,10 +118,11 @@ func (y *tracer) peerLeft(a peerState, topic string) {
 	}
 }
 
-// goodbyeTime is how soon after it has left a topic a peer is gone that ends: most programs say so first.
+// goodbyeTime is how long before a disconnection an unsubscription counts as part of a shutdown. Most programs
+// unsubscribe first, and such a peer is still redialled.
 const goodbyeTime = 5 * time.Second
 
-// peerLost has a peer dialled again that is gone, if it was in a topic with this one. mu is held.
+// peerLost forgets a disconnected peer, and queues a redial if it shared a topic with this one. mu is held.
 func (y *tracer) peerLost(p peer.ID) {
 	a := y.peers[p]
 	delete(y.peers, p)
@@ -150,7 +151,7 @@ func (y *tracer) peerLost(p peer.ID) {
 	}
 }
 
-// memberCountLocked is how many connected peers are in a topic. mu is held.
+// memberCountLocked is memberCount with mu held.
 func (y *tracer) memberCountLocked(topic string) (n int) {
 	for _, a := range y.peers {
 		if _, in := a.topics[topic]; in {
@@ -160,7 +161,7 @@ func (y *tracer) memberCountLocked(topic string) (n int) {
 	return n
 }
 
-// sharedTopics are the topics that a peer is in with this one.
+// sharedTopics returns the topics that both p and this peer are in.
 func (y *tracer) sharedTopics(p peer.ID) (topics []string) {
 	y.mu.Lock()
 	defer y.mu.Unlock()
@@ -173,5 +174,5 @@ func (y *tracer) sharedTopics(p peer.ID) (topics []string) {
 	return topics
 }
 
-// sorted are the keys of a set, in an order that does not depend on the set.
+// sorted returns a map's keys in a deterministic order.
 func sorted[K ~string, V any](set map[K]V) []K { return slices.Sorted(maps.Keys(set)) }

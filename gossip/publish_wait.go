@@ -10,12 +10,12 @@ import (
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
-// helloTime is how long peers that connect may take to say what topics they are in: some round
-// trips on a slow line.
+// helloTime is how long a new peer may take to send its hello, the first RPC with its subscriptions: a few round
+// trips on a slow link.
 const helloTime = 2 * time.Second
 
-// awaitMember waits for somebody to be known in the topic, as long as there are peers that have
-// not had the time to say whether they are. What is published before goes to nobody.
+// awaitMember waits until the topic has a known member, for as long as a connected peer's hello may still arrive. A
+// message published earlier would reach no peer.
 func (t *Topic) awaitMember(ctx context.Context, inner *pubsub.Topic, started time.Time) {
 	if len(inner.ListPeers()) > 0 {
 		return
@@ -31,22 +31,22 @@ func (t *Topic) awaitMember(ctx context.Context, inner *pubsub.Topic, started ti
 	}
 }
 
-// nextHello is closed when a peer has said what topics it is in, or can be spoken to. Both are
-// needed, in any order.
+// nextHello returns a channel that is closed when a peer has sent subscriptions, or an outbound stream has opened.
+// Publishing needs both, and they come in any order.
 func (y *tracer) nextHello() <-chan struct{} {
 	y.mu.Lock()
 	defer y.mu.Unlock()
 	return y.hello
 }
 
-// signalHello closes nextHello. mu is held.
+// signalHello closes the channel of nextHello. mu is held.
 func (y *tracer) signalHello() {
 	close(y.hello)
 	y.hello = make(chan struct{})
 }
 
-// helloDeadline is when all connected peers have said what topics they are in. They begin when they are
-// connected, and when this one begins to speak gossipsub.
+// helloDeadline returns when all connected peers should have sent their hellos. A peer's helloTime begins when it
+// is connected and gossipsub has started here.
 func (g *Gossip) helloDeadline(started time.Time) time.Time {
 	var end time.Time
 	for _, c := range g.host.Network().Conns() {
@@ -61,7 +61,7 @@ func (g *Gossip) helloDeadline(started time.Time) time.Time {
 	return end
 }
 
-// maySpeak tells whether a peer speaks gossipsub, or has not said yet what it speaks.
+// maySpeak reports whether a peer supports gossipsub, or has not been identified yet.
 func (g *Gossip) maySpeak(p peer.ID) bool {
 	all, err := g.host.Peerstore().GetProtocols(p)
 	if err != nil || len(all) == 0 {

@@ -23,20 +23,20 @@ import (
 // whose stream is missing.
 
 const (
-	// repairPause lies between two checks of the streams.
+	// repairPause separates two checks of the streams.
 	repairPause = 2 * time.Second
-	// repairsMax is how many checks in a row may act on a peer. After that one in so many does.
+	// repairsMax is how many consecutive checks may try to repair a peer's streams. After that, one in repairsMax does.
 	repairsMax = 30
 	// pushesMax is how many identify pushes run at a time, each for pushTime at most.
 	pushesMax = 16
 	pushTime  = 5 * time.Second
 )
 
-// repairStreams has missing streams with connected peers reopened, until ctx ends.
+// repairStreams reopens missing streams with connected peers, until ctx ends.
 func (g *Gossip) repairStreams(ctx context.Context) {
 	reports, err := g.host.EventBus().Emitter(new(event.EvtPeerProtocolsUpdated))
 	if err != nil {
-		g.o.Logger.Error("repair gossip streams", "err", err) // not while the host lives
+		g.o.Logger.Error("repair gossip streams", "err", err) // only after the host has closed
 		return
 	}
 	defer reports.Close()
@@ -64,7 +64,7 @@ func (g *Gossip) repairStreams(ctx context.Context) {
 	}
 }
 
-// checkStreams returns the connected peers that lack a stream, and at how many checks in a row.
+// checkStreams returns the connected peers that lack a stream, each with its number of consecutive failed checks.
 func (g *Gossip) checkStreams(before map[peer.ID]int) map[peer.ID]int {
 	failed := make(map[peer.ID]int)
 	for _, p := range g.host.Network().Peers() {

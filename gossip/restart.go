@@ -22,7 +22,8 @@ type pruneBackoff struct {
 	forgotten bool // possibly: the peer has opened a new stream since
 }
 
-// dropRestartEffects removes from an incoming RPC what a restart of either side explains.
+// dropRestartEffects removes the parts of an incoming RPC that a restart of either side explains,
+// before pubsub can penalise them.
 func (g *Gossip) dropRestartEffects(from peer.ID, rpc *pubsub.RPC) error {
 	self := string(g.host.ID())
 	rpc.Publish = slices.DeleteFunc(rpc.Publish, func(m *pb.Message) bool { return string(m.GetFrom()) == self })
@@ -63,7 +64,8 @@ func (y *tracer) noteBackoffs(p peer.ID, prunes []*pb.ControlPrune) {
 	}
 }
 
-// beginStream precedes a peer's new stream, before which pubsub forgets its topics too.
+// beginStream is called for a peer's new inbound stream. It forgets the peer's topics, as pubsub does, and marks
+// its backoffs as possibly forgotten.
 func (y *tracer) beginStream(p peer.ID) {
 	y.mu.Lock()
 	defer y.mu.Unlock()

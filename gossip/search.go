@@ -16,15 +16,15 @@ import (
 )
 
 const (
-	// searchTime is how long a search may take: who is there answers sooner, and the rest is waiting for peers
-	// that are gone.
+	// searchTime is the timeout of a search. Live peers answer sooner, and the rest of the time would
+	// be spent on dead ones.
 	searchTime = 10 * time.Second
-	// triedMax is how many peers a search remembers who say that they are in a topic, and were dialled lately.
+	// triedMax is how many found peers a search collects besides those that it dials at once.
 	triedMax = 64
-	// heardAddrTime is for how long their addresses are kept.
+	// heardAddrTime is how long the addresses of found peers are kept.
 	heardAddrTime = 10 * time.Minute
-	// republishAfter is after which time without this peer its records are sent again at once. They last for
-	// 48 hours, and the addresses in them for 24.
+	// republishAfter is the downtime after which this peer's provider records are published again at once. They
+	// last for 48 hours, and the addresses in them for 24.
 	republishAfter = 12 * time.Hour
 )
 
@@ -65,13 +65,13 @@ func (m *discoverer) beginSearches(ctx context.Context, start func(func())) {
 	}
 }
 
-// seemsUndialable tells whether this peer seems to be one that others cannot dial: nobody has.
+// seemsUndialable reports whether this peer has no inbound connection.
 func (m *discoverer) seemsUndialable() bool {
 	return !slices.ContainsFunc(m.host.Network().Conns(), func(c network.Conn) bool { return c.Stat().Direction == network.DirInbound })
 }
 
-// search has this peer found by other members of a topic, and those dialled whom it finds. fresh tells
-// whether others could not find it before.
+// search advertises this peer in a topic and, if the topic needs members, looks for some and dials them. fresh
+// reports whether other members could not find this peer before.
 func (m *discoverer) search(ctx context.Context, topic string, c discovery.Connectivity) (fresh bool) {
 	ctx, cancel := context.WithTimeout(ctx, searchTime)
 	defer cancel()
@@ -85,8 +85,8 @@ func (m *discoverer) search(ctx context.Context, topic string, c discovery.Conne
 	return fresh
 }
 
-// advertise has this peer found by other members of a topic. The topic is in the book before that, so
-// that it can be taken back whatever happens.
+// advertise provides a topic's key, once per run. It creates the topic's page first, so that the record can be
+// withdrawn even after a crash.
 func (m *discoverer) advertise(ctx context.Context, topic string) (fresh bool, err error) {
 	key := keyOf(topic)
 	m.mu.Lock()
@@ -126,8 +126,8 @@ func (g *Gossip) Advertises(ctx context.Context, key cid.Cid) (_ bool, err error
 	return g.discoverer.book.has(ctx, topicKey(hash.Digest))
 }
 
-// findMembers looks for members of a topic, and has some of them dialled: at once who was not dialled lately, and
-// if these are few, others after the search.
+// findMembers searches for a topic's members and schedules dials to up to HeardMax of them. Peers that were not
+// dialled recently are dialled as they are found, and others fill the remaining slots after the search.
 func (m *discoverer) findMembers(ctx context.Context, topic string) {
 	var tried []peer.ID
 	dialled := 0
@@ -147,7 +147,8 @@ func (m *discoverer) findMembers(ctx context.Context, topic string) {
 	}
 }
 
-// unconnectedMembers yields the peers that are said to be in a topic and are not connected, and keeps their addresses.
+// unconnectedMembers yields the providers of a topic's key that are not connected, and adds their
+// addresses to the peerstore.
 func (m *discoverer) unconnectedMembers(ctx context.Context, topic string) iter.Seq[peer.ID] {
 	return func(yield func(peer.ID) bool) {
 		for info, err := range m.finder.FindProviders(ctx, keyOf(topic).cid()) {

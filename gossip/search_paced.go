@@ -22,8 +22,8 @@ type Pacer interface {
 	Connect(ctx context.Context, p peer.AddrInfo) error
 }
 
-// postpone queues a routine search if dials are paced, and reports whether it did. The queue keeps
-// such searches from holding up those that somebody waits for.
+// postpone queues a routine search if dials are paced, and reports whether it did. The queue keeps such searches
+// from delaying urgent ones.
 func (m *discoverer) postpone(ctx context.Context, topic string) bool {
 	if m.pacer == nil {
 		return false
@@ -64,8 +64,8 @@ func (m *discoverer) nextPostponed() (topic string, ok bool) {
 	return topic, true
 }
 
-// findMembersPaced looks for members of a topic and dials some in turn. Of those that do not answer it
-// looks up one, who may have moved.
+// findMembersPaced searches for a topic's members and dials some in turn. It looks up the current addresses of one
+// that does not answer, in case that one has moved.
 func (m *discoverer) findMembersPaced(ctx context.Context, topic string) {
 	search, cancel := context.WithTimeout(ctx, pacedSearchTime)
 	defer cancel()

@@ -28,7 +28,7 @@ const (
 	readAhead = 512
 )
 
-// streams is the host as pubsub sees it.
+// streams is the host given to pubsub. It wraps pubsub's streams.
 type streams struct {
 	host.Host
 	tracer *tracer
@@ -73,7 +73,7 @@ func (h *streams) adopt(p peer.ID, in *inbound) {
 	h.in[p] = in
 }
 
-// repeatSoon has a peer sent what it may have forgotten: our subscriptions, and its backoffs.
+// repeatSoon schedules a repetition of the state that a peer may have forgotten: our subscriptions, and its backoffs.
 func (h *streams) repeatSoon(p peer.ID) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

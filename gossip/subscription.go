@@ -89,7 +89,7 @@ func (s *Subscription) NextNumbered(ctx context.Context) (_ Message, seqno uint6
 	if s == nil || s.topic == nil {
 		return Message{}, 0, lifetime.ErrZero
 	}
-	if notify.Closed(s.done) { // a message that was waiting must not win against it
+	if notify.Closed(s.done) { // Close takes precedence over a waiting message
 		return Message{}, 0, ErrClosed
 	}
 	select {

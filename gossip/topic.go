@@ -76,7 +76,7 @@ type Topic struct {
 	subs   map[*Subscription]struct{}
 	closed bool
 	inner  *pubsub.Topic             // nil until gossip runs
-	events *pubsub.TopicEventHandler // nil until somebody waits for an arrival
+	events *pubsub.TopicEventHandler // nil until the first call of Arrival
 }
 
 // Join joins a topic, and fails if it is already joined. A nil validator accepts every signed
@@ -147,7 +147,7 @@ func (g *Gossip) stopped() bool {
 	return notify.Closed(g.ended)
 }
 
-// stopped translates what pubsub answers when its context has ended.
+// stopped translates pubsub's context errors to ErrStopped.
 func stopped(err error) error {
 	if errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
 		return ErrStopped
@@ -155,7 +155,7 @@ func stopped(err error) error {
 	return err
 }
 
-// attach joins the topic in pubsub, which runs. gossip.life is held.
+// attach joins the topic in pubsub. Run has started, and gossip.life is held.
 func (t *Topic) attach() error {
 	g := t.gossip
 	if err := g.startPubSub(); err != nil {
@@ -185,8 +185,8 @@ func (t *Topic) attach() error {
 	return nil
 }
 
-// validateMessage is cheap first: the size, then what the application thinks. pubsub has
-// verified the signature before.
+// validateMessage is pubsub's validator. It checks the size first, which is cheap, and then asks the application.
+// pubsub has already verified the signature.
 func (t *Topic) validateMessage(ctx context.Context, _ peer.ID, m *pubsub.Message) pubsub.ValidationResult {
 	if len(m.Data) > DataSizeMax && !isPlain(t.wire) {
 		return pubsub.ValidationReject

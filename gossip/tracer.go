@@ -13,34 +13,34 @@ import (
 	"github.com/libp2p/go-libp2p/core/protocol"
 )
 
-// peersMax bounds how many peers are accounted for. It is far more than a host
-// keeps connections to; beyond it, subscriptions are refused.
+// peersMax bounds how many peers are tracked. It is far more than a host keeps connections to; beyond it,
+// subscriptions are refused.
 const peersMax = 8192
 
-// tracer watches pubsub: it counts for Stats, and bounds how many topics each
-// peer can make this one remember. pubsub's own filter bounds only how many one
-// RPC can name.
+// tracer is pubsub's RawTracer and SubscriptionFilter. It counts for Stats, tracks topic membership for the
+// discoverer (presence.go), and bounds how many topics each peer can make this one remember. pubsub's own filter
+// bounds only how many one RPC can name.
 type tracer struct {
 	prefix  string        // of this network's topics; those of other networks are ignored
-	invalid func(peer.ID) // nil: nobody hears
+	invalid func(peer.ID) // Options.Invalid; may be nil
 
 	delivered, duplicate, rejected, undelivered, unsent atomic.Uint64
 
-	news chan struct{} // holds a token while there is something in presence
+	news chan struct{} // holds a token while presence has events
 
 	mu       sync.Mutex // guards the following
 	peers    map[peer.ID]peerState
 	own      map[string]struct{} // topics of this peer
-	hello    chan struct{}       // closed, and made anew, when a peer greets
+	hello    chan struct{}       // closed and replaced by signalHello
 	presence presence
 	backoffs map[peer.ID]map[string]pruneBackoff // by topic; they outlast a connection
 }
 
-// peerState is what a peer makes this one remember.
+// peerState is the tracer's record of one peer.
 type peerState struct {
-	topics map[string]struct{}  // that it is in
-	meshes map[string]struct{}  // topics whose messages it and this peer exchange
-	left   map[string]time.Time // when it has left which topics of this peer
+	topics map[string]struct{}  // its subscriptions
+	meshes map[string]struct{}  // topics in whose mesh it is
+	left   map[string]time.Time // when it unsubscribed from topics of this peer
 }
 
 func newPeerState() peerState {
@@ -59,7 +59,7 @@ func newTracer(prefix string, invalid func(peer.ID)) *tracer {
 	}
 }
 
-// CanSubscribe holds for this peer and for others.
+// CanSubscribe applies to this peer's subscriptions and to those of others.
 func (y *tracer) CanSubscribe(topic string) bool {
 	if isPlain(topic) {
 		return checkName(topic) == nil
@@ -67,7 +67,7 @@ func (y *tracer) CanSubscribe(topic string) bool {
 	return strings.HasPrefix(topic, y.prefix) && len(topic) <= len(y.prefix)+TopicSizeMax
 }
 
-// FilterIncomingSubscriptions drops what goes beyond TopicsMax for one peer.
+// FilterIncomingSubscriptions drops a peer's subscriptions beyond TopicsMax.
 func (y *tracer) FilterIncomingSubscriptions(from peer.ID, subs []*pb.RPC_SubOpts) ([]*pb.RPC_SubOpts, error) {
 	own := 0
 	for _, s := range subs {
@@ -126,7 +126,7 @@ func (y *tracer) stats() Stats {
 	}
 }
 
-// OnNewOutboundStream begins a peer's account.
+// OnNewOutboundStream starts tracking a peer.
 func (y *tracer) OnNewOutboundStream(p peer.ID, _ protocol.ID) {
 	y.mu.Lock()
 	defer y.mu.Unlock()
@@ -136,14 +136,14 @@ func (y *tracer) OnNewOutboundStream(p peer.ID, _ protocol.ID) {
 	y.signalHello()
 }
 
-// OnClosedOutboundStream ends it: pubsub has forgotten the peer.
+// OnClosedOutboundStream stops tracking a peer, which pubsub has forgotten.
 func (y *tracer) OnClosedOutboundStream(p peer.ID) {
 	y.mu.Lock()
 	defer y.mu.Unlock()
 	y.peerLost(p)
 }
 
-// Graft begins a link.
+// Graft records that a peer has entered a topic's mesh.
 func (y *tracer) Graft(p peer.ID, topic string) {
 	y.mu.Lock()
 	defer y.mu.Unlock()
@@ -152,7 +152,7 @@ func (y *tracer) Graft(p peer.ID, topic string) {
 	}
 }
 
-// Prune ends a link.
+// Prune records that a peer has left a topic's mesh.
 func (y *tracer) Prune(p peer.ID, topic string) {
 	y.mu.Lock()
 	defer y.mu.Unlock()
@@ -162,7 +162,7 @@ func (y *tracer) Prune(p peer.ID, topic string) {
 // DeliverMessage counts.
 func (y *tracer) DeliverMessage(*pubsub.Message) { y.delivered.Add(1) }
 
-// RejectMessage counts, and tells of those who have made the message what it is.
+// RejectMessage counts, and reports the sender if it is certainly at fault: see Options.Invalid.
 func (y *tracer) RejectMessage(m *pubsub.Message, reason string) {
 	y.rejected.Add(1)
 	if y.invalid == nil || m.Local {

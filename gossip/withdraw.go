@@ -8,11 +8,11 @@ import (
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
-// withdrawDelay is how long this peer can still be found in a topic that it has left, at least: many are
-// joined again soon.
+// withdrawDelay is the minimum time for which a topic is still advertised after this peer has left it. Many topics
+// are joined again soon.
 const withdrawDelay = time.Hour
 
-// withdrawLeftTopics forgets topics that this peer is not in any more, until ctx ends.
+// withdrawLeftTopics periodically forgets the topics that this peer has left, until ctx ends.
 func (m *discoverer) withdrawLeftTopics(ctx context.Context) {
 	tick := time.NewTicker(withdrawDelay)
 	defer tick.Stop()
@@ -49,8 +49,8 @@ func (m *discoverer) withdrawIdle(ctx context.Context, before, now map[topicKey]
 	return nil
 }
 
-// withdraw has nobody find this peer in a topic any more, and forgets who was in it. If that is cut
-// short, the topic is still in the book.
+// withdraw stops advertising a topic, and then deletes its page. If it is interrupted, the page remains and causes
+// another attempt.
 func (m *discoverer) withdraw(ctx context.Context, key topicKey) error {
 	if m.finder != nil {
 		if err := m.finder.Unprovide(ctx, key.cid()); err != nil {

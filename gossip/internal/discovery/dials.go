@@ -13,42 +13,42 @@ import (
 const (
 	// DialsMax is how many run at a time.
 	DialsMax = 8
-	// wantedMax is how many peers are waited for.
+	// wantedMax is how many peers can be waiting for a dial.
 	wantedMax = 256
 	// sparesMax is how many of them may be Spare.
 	sparesMax = 8
-	// resultsMax is of how many it is remembered how it went.
+	// resultsMax is how many peers' last results are remembered.
 	resultsMax = 1024
-	// A peer is dialled after a second at first, then after a quarter of the time that it has been
-	// away for, up to dialPauseMax, or a sixtieth of that time if it is more, for as long as RedialTimeMax.
+	// A lost peer is redialled for RedialTimeMax. The pause is a quarter of the time that it has been away, between
+	// dialPauseMin and dialPauseMax, or a sixtieth of that time if that is longer.
 	dialPauseMin  = time.Second
 	dialPauseMax  = 20 * time.Second
 	RedialTimeMax = 24 * time.Hour
-	// confirmPause is how long after a peer was reached it is looked whether it still is. When two dial each
-	// other at the same moment, both connections may end.
+	// confirmPause is the delay before a successful dial is checked again. When two peers dial each other at the
+	// same moment, both connections may end.
 	confirmPause = 2 * time.Second
-	// resultTime is for how long a peer is left alone that was reached: if it is lost again and not missed,
-	// somebody has too many connections, and has ended this one on purpose; and if it was only said to be
-	// in a topic, it is not. Who is missed is dialled all the same, after lostAgainPause.
+	// resultTime is how long a peer that was reached is left alone. If it is lost again and only Spare, one side
+	// has trimmed the connection on purpose. If it was only Heard, it has turned out not to be a member. A Missed
+	// peer is redialled all the same, after lostAgainPause.
 	resultTime     = 10 * time.Minute
 	lostAgainPause = 10 * time.Second
 )
 
-// Reason says why a peer is dialled.
+// Reason is the cause of a dial, and decides its priority and retries.
 type Reason int
 
 // The reasons, the best first.
 const (
-	// Missed is who was in a topic of which few others are connected.
+	// Missed is a former member of a topic that has too few connected members.
 	Missed Reason = iota
-	// Spare is who was in a topic of which there are others. A network that was cut in two comes
-	// together by few of them, who tell the others what they have missed.
+	// Spare is a former member of a topic that has enough. Redialling a few of them heals a partition, since they
+	// pass the missed messages on.
 	Spare
-	// Heard is who is said to be in a topic. Anybody can say so: it is dialled once.
+	// Heard is a peer that a search has found. Any peer can claim to be a member, so it is dialled only once.
 	Heard
 )
 
-// Dials are the peers that are to be connected. They are for one goroutine at a time.
+// Dials schedules the dials to wanted peers. It is not safe for concurrent use.
 type Dials struct {
 	rng     *rand.Rand
 	wanted  map[peer.ID]*wanted
@@ -60,12 +60,12 @@ type Dials struct {
 type wanted struct {
 	why     Reason
 	since   time.Time
-	next    time.Time // when it is dialled
+	next    time.Time // of the next dial
 	running bool
-	reached bool // the last time, see confirmPause
+	reached bool // by the last dial; see confirmPause
 }
 
-// result is how it went with a peer.
+// result is how the dials to a peer have ended.
 type result struct {
 	at      time.Time
 	why     Reason
@@ -77,7 +77,7 @@ func NewDials(rng *rand.Rand) *Dials {
 	return &Dials{rng: rng, wanted: make(map[peer.ID]*wanted), results: make(map[peer.ID]result)}
 }
 
-// Want has a peer dialled after about a while, unless that is of no use.
+// Want schedules a dial to a peer after roughly the given delay, unless a recent result shows that it is useless.
 func (d *Dials) Want(now time.Time, p peer.ID, why Reason, after time.Duration) {
 	if before := d.results[p]; before.reached && now.Sub(before.at) < resultTime {
 		falselyListed := why == Heard && before.why == Heard
@@ -96,8 +96,8 @@ func (d *Dials) Want(now time.Time, p peer.ID, why Reason, after time.Duration) 
 	d.wanted[p] = &wanted{why: why, since: now, next: now.Add(jitter(d.rng, after))}
 }
 
-// makeRoom tells whether there is room for one more peer, and makes it if there are worse ones: those of
-// a worse reason, and of the same those that have been away for the longest time.
+// makeRoom reports whether one more peer can be wanted. If the list is full, it evicts the peer with the worst
+// reason that is no better than why, and among equals the one that has been away longest.
 func (d *Dials) makeRoom(why Reason) bool {
 	var worst peer.ID
 	spares := 0
@@ -139,7 +139,7 @@ func (d *Dials) Begin(now time.Time) (peer.ID, Reason, bool) {
 	return p, w.why, true
 }
 
-// Wake is when Begin has something next, unless anything happens before; zero for never.
+// Wake returns when the next dial is due, unless another call changes that; zero for never.
 func (d *Dials) Wake() time.Time {
 	if _, w := d.first(); w != nil {
 		return w.next
@@ -159,7 +159,7 @@ func (d *Dials) first() (first peer.ID, of *wanted) {
 	return first, of
 }
 
-// End notes how a dial went. A peer that was reached is looked at once more, unless it is met before.
+// End records the result of a dial. A peer that was reached is checked once more, unless Met is called first.
 func (d *Dials) End(now time.Time, p peer.ID, reached bool) {
 	w := d.wanted[p]
 	if w == nil || !w.running {
@@ -185,7 +185,7 @@ func dialPause(away time.Duration) time.Duration {
 	return min(max(away/4, dialPauseMin), max(away/60, dialPauseMax))
 }
 
-// note remembers how it went with a peer, and forgets what is old.
+// note records a peer's result. At resultsMax it drops the expired results, or else the oldest.
 func (d *Dials) note(now time.Time, p peer.ID, how result) {
 	if len(d.results) >= resultsMax {
 		var oldest peer.ID
@@ -214,15 +214,14 @@ func (d *Dials) Met(now time.Time, p peer.ID) {
 	}
 }
 
-// Tried tells whether a peer was dialled lately.
+// Tried reports whether a peer was dialled recently.
 func (d *Dials) Tried(now time.Time, p peer.ID) bool {
 	h, ok := d.results[p]
 	return ok && now.Sub(h.at) < resultTime
 }
 
-// Choose picks up to n of the peers that are said to be in a topic: first those who were not dialled
-// lately, then those who did not answer, the longest ago first. Who was reached and is not in the topic
-// is left out.
+// Choose picks up to n of a topic's alleged members: first those that were not dialled recently, then those that
+// did not answer, the longest ago first. It omits peers that were reached and turned out not to be members.
 func (d *Dials) Choose(now time.Time, heard []peer.ID, n int) []peer.ID {
 	list := slices.DeleteFunc(slices.Clone(heard), func(p peer.ID) bool {
 		h := d.results[p]

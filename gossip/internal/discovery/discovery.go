@@ -1,10 +1,11 @@
-// Package discovery schedules peer discovery for a gossip topic: when to search the DHT for members, and which side
-// dials.
+// Package discovery schedules peer discovery for gossip topics, so that members reconnect quickly without flooding
+// the network. [Dials] decides when to dial a lost or newly found peer, and [Searches] when to search the DHT for a
+// topic's members. Read dials.go first.
 //
-// It is a pure state machine without a clock or connections. Package gossip feeds it events and executes its actions.
+// Both are pure state machines without a clock or connections. Package gossip feeds them events and
+// executes their actions.
 //
-// Invariant: concurrent operations and remembered peers have fixed limits, whatever peers claim about a topic's
-// members.
+// Invariant: concurrent operations and remembered peers have fixed limits, whatever peers claim about a topic's members.
 package discovery
 
 import (
@@ -12,11 +13,10 @@ import (
 	"time"
 )
 
-// Enough is how many members of a topic a peer is connected with when it looks for no more of them.
+// Enough is the number of connected members at which a topic needs no more.
 const Enough = 4
 
-// jitter is between half of d and one and a half, so that those who have lost each other at the same
-// moment do not dial at the same moment.
+// jitter returns d ± 50 %, so that peers that have lost each other do not dial at the same moment.
 func jitter(rng *rand.Rand, d time.Duration) time.Duration {
 	return d/2 + time.Duration(rng.Int64N(int64(d)+1))
 }

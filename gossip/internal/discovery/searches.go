@@ -14,49 +14,47 @@ import (
 const (
 	// SearchesMax is how many run at a time.
 	SearchesMax = 4
-	// HeardMax is how many of those whom a search has found are dialled.
+	// HeardMax is how many of the peers that a search finds are dialled.
 	HeardMax = 8
 
-	// A topic that was entered is searched for after a few seconds: by then those have been dialled who
-	// were in it before.
+	// firstPause delays a topic's first search, until its remembered members have been dialled.
 	firstPause = 3 * time.Second
-	// If nobody could find this peer in it before, that may still take a while, and so it may be for others who
-	// have come at the same time: so that is repeated freshTries times after againPause.
+	// freshTries is how often a search is repeated after againPause if this peer was not advertised before. Its
+	// record takes a while to appear, and so do those of peers that joined at the same time.
 	freshTries = 3
-	// urgentTime covers those tries: for so long somebody is taken to wait for the result.
+	// urgentTime covers those tries. For so long a user is assumed to be waiting for the result.
 	urgentTime = time.Minute
-	// Then it is searched for again after about 10 seconds, 20, 40 and so on, up to a time that depends
-	// on what there is to win.
+	// Later searches back off from againPause: about 10 seconds, 20, 40 and so on. The cap is emptyPauseMax for a
+	// topic without connected members.
 	againPause    = 10 * time.Second
 	emptyPauseMax = 10 * time.Minute
-	// hiddenPauseMax is the same for a peer that nobody can dial: those who come do not find it, so it has
-	// to find them. After hiddenTries, about an hour, it gives way to the network.
+	// hiddenPauseMax is the cap for a peer that cannot be dialled: newcomers cannot reach it, so it has to find
+	// them. After hiddenTries, about an hour, it returns to the usual cap to spare the network.
 	hiddenPauseMax = 40 * time.Second
 	hiddenTries    = 90
-	// A topic of which somebody is connected is searched for in case that there are others, apart from
-	// these.
+	// A topic with connected members is searched rarely, in case it has a second group that is cut off from them.
 	connectedPause    = 10 * time.Minute
 	connectedPauseMax = 2 * time.Hour
 
-	// Whoever is in many topics searches for each of them more rarely. All together they are searched for
-	// no more often than at these intervals: at first, again soon, later, and in the long run.
+	// A peer in many topics searches for each of them less often. These are the minimum intervals between searches
+	// over all topics: for first searches, for fresh tries, for the backoff's start, and for its cap.
 	firstInterval = 500 * time.Millisecond
 	freshInterval = time.Second
 	againInterval = 5 * time.Second
 	longInterval  = 30 * time.Second
 )
 
-// Connectivity is how many members of a topic are connected.
+// Connectivity classifies a topic by its number of connected members.
 type Connectivity int
 
-// What searches make of it.
+// The classes, the most urgent first.
 const (
-	NoMembers     Connectivity = iota // nobody
+	NoMembers     Connectivity = iota // none is connected
 	FewMembers                        // some, fewer than Enough
 	EnoughMembers                     // no search is needed
 )
 
-// ConnectivityOf is what so many members are.
+// ConnectivityOf classifies a number of connected members.
 func ConnectivityOf(members int) Connectivity {
 	switch {
 	case members == 0:
@@ -67,16 +65,16 @@ func ConnectivityOf(members int) Connectivity {
 	return EnoughMembers
 }
 
-// Searches are the topics of which members are looked for. They are for one goroutine at a time.
+// Searches schedules the searches for the members of topics. It is not safe for concurrent use.
 type Searches struct {
 	rng     *rand.Rand
 	topics  map[string]*search
 	running int
-	last    time.Time // when a search began
-	wake    time.Time // when one may begin next, as Begin has found
+	last    time.Time // when the last search began
+	wake    time.Time // when the next may begin, as computed by Begin
 }
 
-// search is what is known of the searches for one topic.
+// search is the schedule of one topic.
 type search struct {
 	since   time.Time // when the topic was entered, or last hurried
 	next    time.Time
@@ -91,17 +89,17 @@ func NewSearches(rng *rand.Rand) *Searches {
 	return &Searches{rng: rng, topics: make(map[string]*search)}
 }
 
-// Enter begins with a topic.
+// Enter schedules a topic's first search.
 func (s *Searches) Enter(now time.Time, topic string) {
 	if s.topics[topic] == nil {
 		s.topics[topic] = &search{since: now, next: now.Add(jitter(s.rng, firstPause))}
 	}
 }
 
-// Leave ends with it.
+// Leave ends a topic's searches.
 func (s *Searches) Leave(topic string) { delete(s.topics, topic) }
 
-// Hurry begins anew with a topic: somebody is gone who was in it.
+// Hurry resets a topic's backoff, because it has lost a member.
 func (s *Searches) Hurry(now time.Time, topic string) {
 	t := s.topics[topic]
 	if t == nil {
@@ -113,25 +111,25 @@ func (s *Searches) Hurry(now time.Time, topic string) {
 	}
 }
 
-// HurryAll is Hurry for all topics: the network was away.
+// HurryAll is Hurry for all topics, after an outage.
 func (s *Searches) HurryAll(now time.Time) {
 	for _, topic := range slices.Sorted(maps.Keys(s.topics)) {
 		s.Hurry(now, topic)
 	}
 }
 
-// Routine reports whether a topic's search is a mere repetition, for which nobody waits.
+// Routine reports whether a topic's search is a mere repetition, for which no user waits.
 func (s *Searches) Routine(now time.Time, topic string) bool {
 	t := s.topics[topic]
 	return t != nil && t.tries > 0 && now.Sub(t.since) > urgentTime
 }
 
-// Begin returns a topic that is to be searched for now, if there is one: first those of which nobody is
-// connected. company tells how many members are. End must follow.
+// Begin returns a topic whose search is due, if there is one. Topics without connected members come
+// first. End must follow.
 func (s *Searches) Begin(now time.Time, connectivity func(topic string) Connectivity) (string, Connectivity, bool) {
 	s.wake = time.Time{}
 	if s.running == SearchesMax {
-		return "", 0, false // the end of one wakes
+		return "", 0, false // the caller tries again after an End
 	}
 	first, of := "", EnoughMembers
 	for topic, t := range s.topics {
@@ -143,7 +141,7 @@ func (s *Searches) Begin(now time.Time, connectivity func(topic string) Connecti
 			continue
 		}
 		c := connectivity(topic)
-		if c != NoMembers && now.Sub(t.last) < connectedPause { // it was lonely when the time was set
+		if c != NoMembers && now.Sub(t.last) < connectedPause { // it had no members when next was set
 			t.next = t.last.Add(jitter(s.rng, 2*connectedPause))
 			s.wakeAt(t.next)
 			continue
@@ -175,18 +173,18 @@ func (s *Searches) wakeAt(at time.Time) {
 	}
 }
 
-// Wake is when Begin has something next, after it has had nothing, and unless anything happens before;
-// zero for never.
+// Wake returns when the next search is due, or zero for never. It is valid after Begin has returned false, until
+// another call changes the schedule.
 func (s *Searches) Wake() time.Time { return s.wake }
 
-// Outcome is what a search was like.
+// Outcome describes a finished search.
 type Outcome struct {
-	Connectivity Connectivity // when it began
-	Fresh        bool         // others who have just come into the topic may not have been there yet to be found
-	Hidden       bool         // nobody can dial this peer
+	Connectivity Connectivity // when the search began
+	Fresh        bool         // this peer was newly advertised, and other newcomers may not be findable yet
+	Hidden       bool         // this peer cannot be dialled
 }
 
-// End notes that a search is over, and when the next one is.
+// End records that a search is over, and schedules the next one.
 func (s *Searches) End(now time.Time, topic string, o Outcome) {
 	s.running--
 	t := s.topics[topic]
