@@ -102,7 +102,7 @@ func (m *Machine) narrow(w *want) {
 		if w.ask(a.r) == nil || w.permits(a.r) {
 			continue
 		}
-		if a.keeps() {
+		if a.isOnWantlist() {
 			m.cancel(a.r, w.cid, a.again)
 		}
 		m.unask(w, a.r)
@@ -111,7 +111,7 @@ func (m *Machine) narrow(w *want) {
 
 // unask forgets that the peer was asked for a want. Its block may be on the way, and is no junk.
 func (m *Machine) unask(w *want, r *remote) {
-	m.crossing.add(m.now, w.cid)
+	m.unanswered.add(m.now, w.cid)
 	m.release(w, r)
 	w.forget(r)
 	m.watch(r)
@@ -132,14 +132,14 @@ func (m *Machine) reconsiderServing(r *remote) {
 		}
 		return lost
 	})
-	for _, i := range l.queue.Remove(func(i int) bool { return !m.mayServe(r, m.catalog.names[i]) }) {
-		o := l.wants[m.catalog.names[i]]
+	for _, i := range l.queue.Remove(func(i int) bool { return !m.mayServe(r, m.catalog.cids[i]) }) {
+		o := l.wants[m.catalog.cids[i]]
 		o.withheld = true
-		m.grant(o, -1)
+		m.answerWant(o, -1)
 	}
 	var released []cid.Cid
 	for e := l.missing.Front(); e != nil; e = e.Next() {
-		if o := e.Value.(*owed); o.withheld && m.mayServe(r, o.cid) {
+		if o := e.Value.(*inWant); o.withheld && m.mayServe(r, o.cid) {
 			o.withheld = false
 			released = append(released, o.cid)
 		}
@@ -147,5 +147,5 @@ func (m *Machine) reconsiderServing(r *remote) {
 	if len(released) > 0 {
 		m.do(Recheck{Cids: released})
 	}
-	m.lookUp(r)
+	m.startLook(r)
 }

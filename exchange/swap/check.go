@@ -13,7 +13,7 @@ func (m *Machine) Invariants() error {
 			return fmt.Errorf("want %s: %w", w.cid, err)
 		}
 	}
-	owing := 0
+	inWants := 0
 	for _, r := range m.order {
 		if err := m.checkRemote(r); err != nil {
 			return fmt.Errorf("peer %s: %w", r.id, err)
@@ -21,17 +21,17 @@ func (m *Machine) Invariants() error {
 		if err := m.checkLedger(&r.ledger); err != nil {
 			return fmt.Errorf("ledger of %s: %w", r.id, err)
 		}
-		owing += len(r.ledger.wants)
+		inWants += len(r.ledger.wants)
 	}
-	if owing != m.owed {
-		return fmt.Errorf("7: %d wants are kept, %d are accounted for", owing, m.owed)
+	if inWants != m.inWantCount {
+		return fmt.Errorf("7: %d wants are kept, %d are accounted for", inWants, m.inWantCount)
 	}
-	for _, list := range m.owing {
-		owing -= len(list)
+	for _, list := range m.inWants {
+		inWants -= len(list)
 	}
 	switch {
-	case owing != 0:
-		return fmt.Errorf("5: the index of what is owed is off by %d", owing)
+	case inWants != 0:
+		return fmt.Errorf("5: the index of what is owed is off by %d", inWants)
 	case len(m.order) != len(m.peers):
 		return fmt.Errorf("7: %d peers are in order, %d are known", len(m.order), len(m.peers))
 	}
@@ -39,20 +39,20 @@ func (m *Machine) Invariants() error {
 }
 
 func (m *Machine) checkWant(w *want) error {
-	holders := 0
+	assignees := 0
 	for _, r := range m.order {
 		if slices.Contains(r.assigned, w) {
-			holders++
+			assignees++
 		}
 	}
 	switch {
-	case holders > 1 || (w.state() == wantAssigned) != (holders == 1):
-		return fmt.Errorf("1: assigned to %d peers", holders)
-	case w.holder != nil && !m.isConnected(w.holder):
+	case assignees > 1 || (w.state() == wantAssigned) != (assignees == 1):
+		return fmt.Errorf("1: assigned to %d peers", assignees)
+	case w.assignee != nil && !m.isConnected(w.assignee):
 		return fmt.Errorf("1: assigned to a peer that is gone")
 	case len(w.sessions) == 0:
 		return fmt.Errorf("no session wants it")
-	case w.search != nil && !w.search.look.IsSet():
+	case w.search != nil && !w.search.timer.IsSet():
 		return fmt.Errorf("2: the search has come to a halt")
 	}
 	if w.state() == wantReady && !slices.ContainsFunc(w.sessions, func(s *session) bool {
@@ -75,7 +75,7 @@ func (m *Machine) checkRemote(r *remote) error {
 	out, open := 0, 0
 	for _, w := range r.assigned {
 		out += w.size
-		if a := w.ask(r); w.holder != r || m.wants[w.cid] != w || a == nil || a.state != openBlock {
+		if a := w.ask(r); w.assignee != r || m.wants[w.cid] != w || a == nil || a.state != openBlock {
 			return fmt.Errorf("1: it is to deliver what it is not asked for")
 		}
 	}
@@ -107,18 +107,18 @@ func (m *Machine) checkLedger(l *ledger) error {
 	queued, missing := 0, 0
 	for _, o := range l.wants {
 		switch o.state {
-		case owedWaiting:
-			if free := l.active() < owedMax || l.missing.Len() > 0; free && !o.to.outbox.IsSending() && !o.to.outbox.isDue() {
+		case inWaiting:
+			if free := l.active() < activeWantsMax || l.missing.Len() > 0; free && !o.to.outbox.IsSending() && !o.to.outbox.isDue() {
 				return fmt.Errorf("5: a want waits although there is room")
 			}
-		case owedKept, owedTold:
+		case inKept, inTold:
 			missing++
-		case owedLooking:
+		case inLooking:
 			if !m.looking[o.to.id] {
 				return fmt.Errorf("5: a want waits for a look that nobody takes")
 			}
-		case owedQueued:
-			if m.catalog.names[o.number] != o.cid {
+		case inQueued:
+			if m.catalog.cids[o.number] != o.cid {
 				return fmt.Errorf("5: a queued want has lost its number")
 			}
 			queued++
@@ -127,7 +127,7 @@ func (m *Machine) checkLedger(l *ledger) error {
 	switch {
 	case queued != l.queue.Len():
 		return fmt.Errorf("5: %d wants are queued, the scheduler knows of %d", queued, l.queue.Len())
-	case len(l.wants) > wantsMax || l.active() > owedMax || l.look.Len() > l.active()-queued-missing || l.missing.Len() != missing:
+	case len(l.wants) > wantsMax || l.active() > activeWantsMax || l.look.Len() > l.active()-queued-missing || l.missing.Len() != missing:
 		return fmt.Errorf("7: more is kept for it than may be")
 	}
 	return nil

@@ -25,8 +25,8 @@ const (
 // pick returns the peer that would deliver a block first among the least doubtful candidates. If
 // those are all busy it returns nil: waiting beats trusting a doubtful peer. hope reports whether
 // there is any candidate.
-func (m *Machine) pick(w *want) (best *remote, hope bool) {
-	limited := !slices.ContainsFunc(w.sessions, func(s *session) bool { return !m.sated(s) })
+func (m *Machine) pick(w *want) (best *remote, anyCandidate bool) {
+	limited := !slices.ContainsFunc(w.sessions, func(s *session) bool { return !m.atLimit(s) })
 	proven := slices.ContainsFunc(w.sessions, (*session).hasProvenPeer)
 	size, leastDoubt := w.estimate(), math.MaxInt
 	var buf [membersMax]*remote // pick runs for every ready want, and should not allocate
@@ -35,7 +35,10 @@ func (m *Machine) pick(w *want) (best *remote, hope bool) {
 		leastDoubt = min(leastDoubt, w.doubt(r))
 	}
 	for _, r := range candidates {
-		if !r.hasRoom(proven) || limited && !r.src.Near || w.doubt(r) > leastDoubt {
+		if limited && !r.src.Near {
+			continue
+		}
+		if !r.hasRoom(proven) || w.doubt(r) > leastDoubt {
 			continue
 		}
 		if best == nil || r.src.Finish(size) < best.src.Finish(size) {
@@ -66,9 +69,9 @@ func (s *session) hasProvenPeer() bool {
 	return slices.ContainsFunc(s.members, func(b *member) bool { return b.r.src.State() == source.Proven })
 }
 
-// sated reports whether the limit has no room for more of the session from peers that are not
+// atLimit reports whether the limit has no room for more of the session from peers that are not
 // near. Every session may have a few blocks under way.
-func (m *Machine) sated(s *session) bool {
+func (m *Machine) atLimit(s *session) bool {
 	if !m.o.Appetite.Limited() {
 		return false
 	}
@@ -89,15 +92,15 @@ func (m *Machine) sated(s *session) bool {
 
 // hasRoom reports whether any peer of the session could take another want.
 func (m *Machine) hasRoom(s *session) bool {
-	sated := m.sated(s)
+	atLimit := m.atLimit(s)
 	return slices.ContainsFunc(s.members, func(b *member) bool {
-		return !b.r.src.IsStalled() && b.r.hasRoom(true) && (b.r.src.Near || !sated)
+		return !b.r.src.IsStalled() && b.r.hasRoom(true) && (b.r.src.Near || !atLimit)
 	})
 }
 
-// rescue gives the fastest peer what would arrive last, as long as that saves
+// reassignSlowest gives the fastest peer what would arrive last, as long as that saves
 // much.
-func (m *Machine) rescue(s *session) {
+func (m *Machine) reassignSlowest(s *session) {
 	size := s.largest() // or an idle peer that is slow, and near, would pass for the fastest
 	for range lookAheadMax {
 		var r *remote
@@ -107,14 +110,17 @@ func (m *Machine) rescue(s *session) {
 				r = b.r
 			}
 		}
-		if r == nil || !r.hasRoom(true) || !r.src.Near && m.sated(s) {
+		if r == nil || !r.hasRoom(true) {
+			return
+		}
+		if !r.src.Near && m.atLimit(s) {
 			return
 		}
 		w := m.latest(s, r)
 		if w == nil {
 			return
 		}
-		late := w.holder
+		late := w.assignee
 		m.release(w, late)
 		w.note(late, m.now, silent) // becomeAssigned cancels it
 		w.moves++
@@ -161,7 +167,7 @@ func (r *remote) lastOf(s *session, to *remote) *want {
 // late to cancel it: what is ahead of it is no more than the path holds. That a
 // peer is late for twice what it should have taken says that it was not.
 func (m *Machine) underWay(w *want) bool {
-	h := w.holder
+	h := w.assignee
 	if m.now.Sub(h.src.ProgressAt()) > max(lateMin, 2*h.src.Window.Finish(w.size)) {
 		return false
 	}
@@ -197,15 +203,15 @@ func (m *Machine) review(s *session) {
 		return
 	}
 	if s.leader == nil && len(s.members) < membersMax {
-		m.widen(s)
+		m.askMorePeers(s)
 	}
 	s.reviews++
 	m.beginReview(s)
 	m.touch(s)
 }
 
-// widen asks connected peers that are not members yet.
-func (m *Machine) widen(s *session) {
+// askMorePeers asks connected peers that are not members yet.
+func (m *Machine) askMorePeers(s *session) {
 	w, left := s.sample(), source.GuessesMin
 	for _, r := range m.unasked(w) {
 		if left > 0 && !r.caps.BlocksOnly && s.member(r) == nil {

@@ -11,18 +11,18 @@ import (
 
 // Limits on what is kept for a peer.
 const (
-	// owedMax is how many wants of a peer are being answered, or kept for blocks that are not here.
-	owedMax = 1024
+	// activeWantsMax is how many wants of a peer are being answered, or kept for blocks that are not here.
+	activeWantsMax = 1024
 	// wantsMax includes those that wait in the backlog. Boxo and Helia ask for all links of a block
 	// at once, up to 2¹⁶, and do not ask again after a DONT_HAVE.
 	wantsMax = 1 << 16
 	// wantsTotalMax is the number of wants of all peers, about 300 bytes each, beyond which no
-	// peer gets more than owedMax.
+	// peer gets more than activeWantsMax.
 	wantsTotalMax = 1 << 18
 	lookMax       = 256 // CIDs in one Look
 	// answersMax is how many presences may wait for a peer that asks but does
 	// not read. At half of it the backlog stops.
-	answersMax = 8 * owedMax
+	answersMax = 8 * activeWantsMax
 	// inlineMax is the block size in bytes up to which a question for HAVE is
 	// answered with the block: it is as short as the answer.
 	inlineMax = 1 << 10
@@ -30,7 +30,7 @@ const (
 
 // ledger is what one peer wants of us, and has got.
 type ledger struct {
-	wants    map[cid.Cid]*owed
+	wants    map[cid.Cid]*inWant
 	backlog  list.List // wants that are Waiting, oldest first
 	look     list.List // wants that are Looking, and wait for a Look
 	missing  list.List // wants that are Kept or Told, oldest first
@@ -41,47 +41,47 @@ type ledger struct {
 	sent     int64            // bytes
 }
 
-// active returns the number of wants that count against owedMax.
+// active returns the number of wants that count against activeWantsMax.
 func (l *ledger) active() int { return len(l.wants) - l.backlog.Len() }
 
-// owed is one want of a peer.
-type owed struct {
+// inWant is one want of a peer.
+type inWant struct {
 	cid      cid.Cid
 	to       *remote
 	conn     string // on which it came last
 	have     bool   // wants to know, not to have
 	sendDont bool
 	withheld bool // the block was here, and the peer was not permitted
-	state    owedState
+	state    inState
 	number   int           // in the catalog, while it is queued
 	place    *list.Element // in one of the ledger's lists, or nil
 }
 
-type owedState uint8
+type inState uint8
 
 const (
-	owedWaiting owedState = iota // for one of the owedMax places
-	owedLooking                  // whether we have it
-	owedKept                     // we have not; answered when we get it
-	owedTold                     // we have not, and said so; answered again when we get it
-	owedQueued                   // the block is to be sent
+	inWaiting inState = iota // for one of the activeWantsMax places
+	inLooking                // whether we have it
+	inKept                   // we have not; answered when we get it
+	inTold                   // we have not, and said so; answered again when we get it
+	inQueued                 // the block is to be sent
 )
 
 // become changes the want's state, and moves it to the ledger's list for that state.
-func (o *owed) become(state owedState) {
+func (o *inWant) become(state inState) {
 	o.unlist()
 	o.state = state
 	switch l := &o.to.ledger; state {
-	case owedWaiting:
+	case inWaiting:
 		o.place = l.backlog.PushBack(o)
-	case owedLooking:
+	case inLooking:
 		o.place = l.look.PushBack(o)
-	case owedKept, owedTold:
+	case inKept, inTold:
 		o.place = l.missing.PushBack(o)
 	}
 }
 
-func (o *owed) unlist() {
+func (o *inWant) unlist() {
 	if l := &o.to.ledger; o.place != nil { // a list ignores the elements of another
 		l.backlog.Remove(o.place)
 		l.look.Remove(o.place)
@@ -90,12 +90,12 @@ func (o *owed) unlist() {
 	}
 }
 
-// owingKey is the key of Machine.owing. The store knows a block by its multihash, so a block that
+// inWantKey is the key of Machine.owing. The store knows a block by its multihash, so a block that
 // is added under one CID also answers the wants for another version or codec.
-func owingKey(c cid.Cid) string { return string(c.Hash()) }
+func inWantKey(c cid.Cid) string { return string(c.Hash()) }
 
-// wanted takes a wantlist.
-func (m *Machine) wanted(r *remote, e Received) {
+// receiveWantlist takes a wantlist.
+func (m *Machine) receiveWantlist(r *remote, e Received) {
 	if e.Full {
 		m.keepOnly(r, e.Entries)
 	}
@@ -105,31 +105,32 @@ func (m *Machine) wanted(r *remote, e Received) {
 		case entry.Cancel:
 			m.confirm(r, entry.Cid)
 			if o != nil {
-				m.settle(o)
+				m.removeInWant(o)
 			}
 		case o == nil:
 			m.stats.WantsIn++
-			m.owe(r, entry)
-		case o.state == owedKept || o.state == owedTold: // asked again, so answered again
+			m.addInWant(r, entry)
+		case o.state == inKept || o.state == inTold: // asked again, so answered again
 			o.have, o.sendDont = entry.Have, entry.SendDontHave
-			o.become(owedLooking)
+			o.become(inLooking)
 		default:
 			o.have, o.sendDont = o.have && entry.Have, o.sendDont || entry.SendDontHave
 		}
-		if o = r.ledger.wants[entry.Cid]; o != nil {
+		o = r.ledger.wants[entry.Cid]
+		if o != nil {
 			o.conn = e.Conn
 		}
 	}
-	m.lookUp(r)
+	m.startLook(r)
 }
 
 func (m *Machine) connDown(r *remote, e ConnDown) {
 	for _, o := range r.ledger.wants {
 		if o.conn == e.Conn {
-			m.settle(o)
+			m.removeInWant(o)
 		}
 	}
-	m.lookUp(r)
+	m.startLook(r)
 }
 
 // keepOnly cancels all wants that are not among the entries.
@@ -140,31 +141,35 @@ func (m *Machine) keepOnly(r *remote, entries []Entry) {
 	}
 	for c, o := range r.ledger.wants {
 		if !keep[c] {
-			m.settle(o)
+			m.removeInWant(o)
 		}
 	}
 }
 
-// owe puts a new want into the backlog. If there is no room, it answers DONT_HAVE: never silence.
-func (m *Machine) owe(r *remote, e Entry) {
+// addInWant puts a new want into the backlog. If there is no room, it answers DONT_HAVE: never silence.
+func (m *Machine) addInWant(r *remote, e Entry) {
 	l := &r.ledger
-	full := len(l.wants) >= wantsMax || len(l.wants) >= owedMax && m.owed >= wantsTotalMax
+	limit := wantsMax
+	if m.inWantCount >= wantsTotalMax {
+		limit = activeWantsMax
+	}
+	full := len(l.wants) >= limit
 	if full && !m.evict(l) {
-		m.answer(r, e.Cid, false)
+		m.sendPresence(r, e.Cid, false)
 		return
 	}
-	o, key := &owed{cid: e.Cid, to: r, have: e.Have, sendDont: e.SendDontHave}, owingKey(e.Cid)
+	o, key := &inWant{cid: e.Cid, to: r, have: e.Have, sendDont: e.SendDontHave}, inWantKey(e.Cid)
 	l.wants[e.Cid] = o
-	m.owing[key] = append(m.owing[key], o)
-	m.owed++
-	o.become(owedWaiting)
+	m.inWants[key] = append(m.inWants[key], o)
+	m.inWantCount++
+	o.become(inWaiting)
 }
 
 // admit moves wants from the backlog to the free places, as long as the peer reads its answers.
 func (m *Machine) admit(r *remote) {
 	l := &r.ledger
-	for l.backlog.Len() > 0 && r.outbox.answers() < answersMax/2 && (l.active() < owedMax || m.evict(l)) {
-		l.backlog.Front().Value.(*owed).become(owedLooking)
+	for l.backlog.Len() > 0 && r.outbox.answers() < answersMax/2 && (l.active() < activeWantsMax || m.evict(l)) {
+		l.backlog.Front().Value.(*inWant).become(inLooking)
 	}
 }
 
@@ -174,33 +179,33 @@ func (m *Machine) evict(l *ledger) bool {
 	if l.missing.Len() == 0 {
 		return false
 	}
-	o := l.missing.Front().Value.(*owed)
-	if o.state == owedKept {
-		m.answer(o.to, o.cid, false)
+	o := l.missing.Front().Value.(*inWant)
+	if o.state == inKept {
+		m.sendPresence(o.to, o.cid, false)
 	}
-	m.settle(o)
+	m.removeInWant(o)
 	return true
 }
 
-// settle forgets a want that was answered or cancelled.
-func (m *Machine) settle(o *owed) {
+// removeInWant forgets a want that was answered or cancelled.
+func (m *Machine) removeInWant(o *inWant) {
 	l := &o.to.ledger
-	if o.state == owedQueued && l.queue.Has(o.number) {
+	if o.state == inQueued && l.queue.Has(o.number) {
 		l.queue.Remove(func(i int) bool { return i == o.number })
 	}
 	o.unlist()
 	delete(l.wants, o.cid)
-	m.owed--
-	key := owingKey(o.cid)
-	if rest := slices.DeleteFunc(m.owing[key], func(x *owed) bool { return x == o }); len(rest) == 0 {
-		delete(m.owing, key)
+	m.inWantCount--
+	key := inWantKey(o.cid)
+	if rest := slices.DeleteFunc(m.inWants[key], func(x *inWant) bool { return x == o }); len(rest) == 0 {
+		delete(m.inWants, key)
 	} else {
-		m.owing[key] = rest
+		m.inWants[key] = rest
 	}
 }
 
-// answer queues a presence for the peer.
-func (m *Machine) answer(r *remote, c cid.Cid, have bool) {
+// sendPresence queues a presence for the peer.
+func (m *Machine) sendPresence(r *remote, c cid.Cid, have bool) {
 	switch o := &r.outbox; {
 	case o.answers() >= answersMax:
 		m.do(Report{Peer: r.id, Fault: FaultFlood})
@@ -212,8 +217,8 @@ func (m *Machine) answer(r *remote, c cid.Cid, have bool) {
 	m.outboxes.Touch(&r.outbox.Outbox)
 }
 
-// lookUp starts the peer's next Look. It must follow whatever adds a want or frees a place.
-func (m *Machine) lookUp(r *remote) {
+// startLook starts the peer's next Look. It must follow whatever adds a want or frees a place.
+func (m *Machine) startLook(r *remote) {
 	m.admit(r)
 	l := &r.ledger
 	if m.looking[r.id] || l.look.Len() == 0 {
@@ -221,7 +226,7 @@ func (m *Machine) lookUp(r *remote) {
 	}
 	var cids []cid.Cid
 	for range min(l.look.Len(), lookMax) {
-		o := l.look.Front().Value.(*owed)
+		o := l.look.Front().Value.(*inWant)
 		o.unlist()
 		cids = append(cids, o.cid)
 	}
@@ -237,54 +242,54 @@ func (m *Machine) looked(e Looked) {
 		return
 	}
 	for _, b := range e.Blocks {
-		if o := r.ledger.wants[b.Cid]; o != nil && o.state == owedLooking && o.place == nil {
-			m.grant(o, b.Size)
+		if o := r.ledger.wants[b.Cid]; o != nil && o.state == inLooking && o.place == nil {
+			m.answerWant(o, b.Size)
 		}
 	}
-	m.lookUp(r)
+	m.startLook(r)
 }
 
-// grant answers a want, knowing the size of the block, -1 if we have not got it.
-func (m *Machine) grant(o *owed, size int) {
+// answerWant answers a want, knowing the size of the block, -1 if we have not got it.
+func (m *Machine) answerWant(o *inWant, size int) {
 	r := o.to
 	if size >= 0 && !m.mayServe(r, o.cid) {
 		o.withheld, size = true, -1
 	}
 	switch {
 	case size >= 0 && o.have && size > inlineMax:
-		m.answer(r, o.cid, true)
-		m.settle(o)
+		m.sendPresence(r, o.cid, true)
+		m.removeInWant(o)
 	case size >= 0:
 		m.becomeQueued(o, size)
 	case o.sendDont:
-		o.become(owedTold)
-		m.answer(r, o.cid, false)
+		o.become(inTold)
+		m.sendPresence(r, o.cid, false)
 	default:
-		o.become(owedKept)
+		o.become(inKept)
 	}
 }
 
 // held answers the wants for blocks that we have now. A peer that was told DONT_HAVE may be
 // getting the block elsewhere, so it is sent HAVE, if it will then ask again.
 func (m *Machine) held(blocks []Sized) {
-	if len(m.owing) == 0 {
+	if len(m.inWants) == 0 {
 		return
 	}
 	for _, b := range blocks {
-		for _, o := range slices.Clone(m.owing[owingKey(b.Cid)]) {
+		for _, o := range slices.Clone(m.inWants[inWantKey(b.Cid)]) {
 			switch {
 			case !m.mayServe(o.to, o.cid):
 				o.withheld = true
-			case o.state == owedTold && !o.to.caps.AsksOnce:
-				m.answer(o.to, o.cid, true)
-				m.settle(o)
-			case o.state != owedWaiting && o.state != owedQueued:
-				m.grant(o, b.Size)
+			case o.state == inTold && !o.to.caps.AsksOnce:
+				m.sendPresence(o.to, o.cid, true)
+				m.removeInWant(o)
+			case o.state != inWaiting && o.state != inQueued:
+				m.answerWant(o, b.Size)
 			}
 		}
 	}
 	for _, r := range m.order {
-		m.lookUp(r)
+		m.startLook(r)
 	}
 }
 
@@ -292,7 +297,7 @@ func (m *Machine) held(blocks []Sized) {
 func (m *Machine) forgetLedger(r *remote) {
 	r.ledger.queue.RemoveAll()
 	for _, o := range r.ledger.wants {
-		m.settle(o)
+		m.removeInWant(o)
 	}
 	m.uploads.Remove(r.ledger.up)
 	r.ledger = ledger{}

@@ -102,27 +102,27 @@ type Machine struct {
 	now time.Time
 	out []Action
 
-	peers    map[peer.ID]*remote
-	order    []*remote // peers, oldest first: maps have no order that a seed could fix
-	wants    map[cid.Cid]*want
-	sessions map[uint64]*session
-	dirty    []*session // to be looked at before the Step ends
-	outboxes machine.Outboxes
-	dials    map[peer.ID]*waiters
-	lookups  map[cid.Cid]*waiters
-	late     recent // wants that have ended
-	crossing recent // those that a peer had not answered yet: a fast fetch soon overflows late
-	alarms   alarm.Alarms
-	seq      uint64
-	stats    Stats
+	peers      map[peer.ID]*remote
+	order      []*remote // peers, oldest first: maps have no order that a seed could fix
+	wants      map[cid.Cid]*want
+	sessions   map[uint64]*session
+	dirty      []*session // to be looked at before the Step ends
+	outboxes   machine.Outboxes
+	dials      map[peer.ID]*waiters
+	lookups    map[cid.Cid]*waiters
+	ended      recent // wants that have ended
+	unanswered recent // those that a peer had not answered yet: a fast fetch soon overflows late
+	alarms     alarm.Alarms
+	seq        uint64
+	stats      Stats
 
 	// Serving.
-	owing   map[string][]*owed // by owingKey, oldest first
-	owed    int                // wants of all peers
-	looking map[peer.ID]bool   // a Look is under way; it may outlive the connection
-	catalog catalog
-	uploads *upload.Scheduler
-	serves  uint64 // ever
+	inWants     map[string][]*inWant // by inWantKey, oldest first
+	inWantCount int                  // wants of all peers
+	looking     map[peer.ID]bool     // a Look is under way; it may outlive the connection
+	catalog     catalog
+	uploads     *upload.Scheduler
+	serves      uint64 // ever
 }
 
 // New returns a machine that knows nobody.
@@ -135,19 +135,19 @@ func New(o Options) *Machine {
 	}
 	o.Appetite = cmp.Or(o.Appetite, new(flow.Appetite))
 	m := &Machine{
-		o:        o,
-		rng:      rand.New(rand.NewPCG(o.Seed, 0x5ca1ab1e)),
-		peers:    make(map[peer.ID]*remote),
-		wants:    make(map[cid.Cid]*want),
-		sessions: make(map[uint64]*session),
-		dials:    make(map[peer.ID]*waiters),
-		lookups:  make(map[cid.Cid]*waiters),
-		owing:    make(map[string][]*owed),
-		looking:  make(map[peer.ID]bool),
-		catalog:  catalog{numbers: make(map[cid.Cid]int)},
-		late:     recent{until: make(map[cid.Cid]time.Time)},
-		crossing: recent{until: make(map[cid.Cid]time.Time)},
-		uploads:  o.Uploads,
+		o:          o,
+		rng:        rand.New(rand.NewPCG(o.Seed, 0x5ca1ab1e)),
+		peers:      make(map[peer.ID]*remote),
+		wants:      make(map[cid.Cid]*want),
+		sessions:   make(map[uint64]*session),
+		dials:      make(map[peer.ID]*waiters),
+		lookups:    make(map[cid.Cid]*waiters),
+		inWants:    make(map[string][]*inWant),
+		looking:    make(map[peer.ID]bool),
+		catalog:    catalog{numbers: make(map[cid.Cid]int)},
+		ended:      recent{until: make(map[cid.Cid]time.Time)},
+		unanswered: recent{until: make(map[cid.Cid]time.Time)},
+		uploads:    o.Uploads,
 	}
 	m.uploads.Attach(upload.Bitswap, &m.alarms, m.rng)
 	return m

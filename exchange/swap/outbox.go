@@ -20,15 +20,15 @@ type outbox struct {
 	entries          []Entry
 	told             []Entry // from Tell, at most one for a block
 	haves, dontHaves []cid.Cid
-	greeted          bool // the peer has been sent a full wantlist
-	unsure           bool // it needs a full wantlist now
+	sentFull         bool // the peer has been sent a full wantlist
+	needsFull        bool // it needs a full wantlist now
 	lastFlush        time.Time
 	flushAt          alarm.Alarm
 	resendAt         alarm.Alarm // after a failed Send
 }
 
 // isDue reports whether there is anything to send.
-func (o *outbox) isDue() bool { return len(o.entries)+len(o.told)+o.answers() > 0 || o.unsure }
+func (o *outbox) isDue() bool { return len(o.entries)+len(o.told)+o.answers() > 0 || o.needsFull }
 
 func (o *outbox) answers() int { return len(o.haves) + len(o.dontHaves) }
 
@@ -66,10 +66,11 @@ func (m *Machine) flush(r *remote) bool {
 func (m *Machine) send(r *remote) {
 	// The peer may remember what was wanted over a connection that ended for us and
 	// not yet for it, if not by a process before this one.
-	s := Send{Peer: r.id, Full: !r.outbox.greeted && len(r.outbox.entries)+len(r.outbox.told) > 0 || r.outbox.unsure}
+	first := !r.outbox.sentFull && len(r.outbox.entries)+len(r.outbox.told) > 0
+	s := Send{Peer: r.id, Full: first || r.outbox.needsFull}
 	if s.Full {
-		r.outbox.greeted, r.outbox.unsure = true, false
-		m.outboxAll(r)
+		r.outbox.sentFull, r.outbox.needsFull = true, false
+		m.queueFullWantlist(r)
 	}
 	n := min(len(r.outbox.entries), 2*entriesMax)
 	s.Entries = append(s.Entries, r.outbox.entries[:n]...)
@@ -93,13 +94,13 @@ func (m *Machine) send(r *remote) {
 
 // replaceWantlist makes the next Send to the peer a full wantlist.
 func (m *Machine) replaceWantlist(r *remote) {
-	r.outbox.unsure = true
+	r.outbox.needsFull = true
 	m.outboxes.Touch(&r.outbox.Outbox)
 }
 
-// outboxAll makes the outbox a whole wantlist: all that the peer was asked and has not
+// queueFullWantlist makes the outbox a whole wantlist: all that the peer was asked and has not
 // answered, and no cancels. What others have to say is added by them.
-func (m *Machine) outboxAll(r *remote) {
+func (m *Machine) queueFullWantlist(r *remote) {
 	r.outbox.told = nil
 	waiting := make(map[cid.Cid]bool, len(r.outbox.entries))
 	r.outbox.entries = slices.DeleteFunc(r.outbox.entries, func(e Entry) bool {
@@ -115,20 +116,20 @@ func (m *Machine) outboxAll(r *remote) {
 
 func (m *Machine) sent(r *remote, e Sent) {
 	m.outboxes.Sent(&r.outbox.Outbox)
-	m.lookUp(r)
-	r.outbox.unsure = r.outbox.unsure || e.Broken
+	m.startLook(r)
+	r.outbox.needsFull = r.outbox.needsFull || e.Broken
 	if !e.Failed {
 		return
 	}
 	// What was in the message may or may not have arrived: ask again, later.
-	r.outbox.greeted = false
+	r.outbox.sentFull = false
 	m.becomeStalled(r)
 	m.alarms.Set(&r.outbox.resendAt, r.src.RetryAt()) // the stall's own timer stops if the peer sends anything
 }
 
 // resend replaces the peer's wantlist, unless a Send has done so since one failed.
 func (m *Machine) resend(r *remote) {
-	if !r.outbox.greeted {
+	if !r.outbox.sentFull {
 		m.replaceWantlist(r)
 	}
 }
@@ -140,8 +141,8 @@ func (m *Machine) tell(r *remote, e Tell) {
 	for _, entry := range e.Entries {
 		r.outbox.told = slices.DeleteFunc(r.outbox.told, func(o Entry) bool { return o.Cid == entry.Cid })
 		if !entry.Cancel {
-			m.late.add(m.now, entry.Cid)
-		} else if w := m.wants[entry.Cid]; w != nil && w.ask(r).keeps() {
+			m.ended.add(m.now, entry.Cid)
+		} else if w := m.wants[entry.Cid]; w != nil && w.ask(r).isOnWantlist() {
 			w.ask(r).again = true // so that it is taken back with what the machine asks, sent or not
 			continue
 		}
@@ -155,7 +156,7 @@ func (m *Machine) tell(r *remote, e Tell) {
 	m.outboxes.Touch(&r.outbox.Outbox)
 }
 
-// keeps reports whether the peer has the entry on our wantlist. a is nil if it was not asked.
-func (a *ask) keeps() bool {
+// isOnWantlist reports whether the peer has the entry on our wantlist. a is nil if it was not asked.
+func (a *ask) isOnWantlist() bool {
 	return a != nil && a.listed && a.state != saidHave
 }

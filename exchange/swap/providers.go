@@ -47,7 +47,7 @@ func (m *Machine) searching(cids []cid.Cid) iter.Seq[*want] {
 func (m *Machine) mayLookUp(w *want) bool {
 	ps := w.search
 	late := ps.lookups > 1 && m.now.Sub(ps.began) > lookupsTime
-	return m.o.Search && !late && ps.lookups < lookupsMax && (ps.lookups == 0 || !w.barren())
+	return m.o.Search && !late && ps.lookups < lookupsMax && (ps.lookups == 0 || !w.followsFailure())
 }
 
 // maybeLookUp starts a lookup if one is due.
@@ -56,7 +56,7 @@ func (m *Machine) maybeLookUp(w *want, open, fresh int) {
 	if ps.lookingUp || !m.mayLookUp(w) || m.now.Before(ps.nextLookup) {
 		return
 	}
-	if open+fresh > 0 && m.now.Sub(w.born) < lookupDelay {
+	if open+fresh > 0 && m.now.Sub(w.createdAt) < lookupDelay {
 		return
 	}
 	ps.lookingUp = true
@@ -98,7 +98,7 @@ func (m *Machine) found(e Found) {
 			w.search.lookups = lookupsMax // it has waited for somebody to ask, and there is nobody
 		}
 		w.search.nextLookup = m.now.Add(source.Jitter(m.rng, lookupPause<<(w.search.lookups-1)))
-		m.pursue(w)
+		m.advanceSearch(w)
 	}
 }
 
@@ -136,7 +136,7 @@ func (m *Machine) provider(e Provider) {
 				stale = true
 				continue
 			}
-			w.search.providers[e.Peer], w.search.named = false, m.now
+			w.search.providers[e.Peer], w.search.lastFoundAt = false, m.now
 			w.search.first = cmp.Or(w.search.first, e.Peer)
 		}
 		fresh = append(fresh, c)
@@ -145,7 +145,7 @@ func (m *Machine) provider(e Provider) {
 		return
 	}
 	if r := m.peers[e.Peer]; r != nil {
-		m.named(r, fresh, lk.sessions)
+		m.useProvider(r, fresh, lk.sessions)
 	} else {
 		m.dial(e.Peer, fresh, lk)
 	}
@@ -183,12 +183,12 @@ func (m *Machine) dialFailed(e DialFailed) {
 		if ps := w.search; e.Peer == ps.first || !ps.providers[ps.first] {
 			ps.dialErr = e.Err
 		}
-		m.pursue(w)
+		m.advanceSearch(w)
 	}
 }
 
-// named puts a provider to use.
-func (m *Machine) named(r *remote, cids []cid.Cid, sessions []*session) {
+// useProvider puts a provider to use.
+func (m *Machine) useProvider(r *remote, cids []cid.Cid, sessions []*session) {
 	for _, s := range sessions {
 		if m.sessions[s.id] == s {
 			m.join(s, r)
@@ -202,12 +202,12 @@ func (m *Machine) named(r *remote, cids []cid.Cid, sessions []*session) {
 		switch a := w.ask(r); {
 		case !w.permits(r):
 			if w.search != nil {
-				w.search.lastHope = m.now // a provider that has just connected needs time to earn its permission
+				w.search.lastExpectedAt = m.now // a provider that has just connected needs time to earn its permission
 			}
-		case a == nil || a.state == silent && !r.src.IsStalled():
+		case a == nil, a.state == silent && !r.src.IsStalled():
 			w.note(r, m.now, provider)
 		}
-		m.pursue(w)
+		m.advanceSearch(w)
 	}
 }
 
@@ -218,7 +218,7 @@ func (m *Machine) introduce(r *remote) {
 		for w := range m.searching(d.wants) {
 			delete(w.search.dialing, r.id)
 		}
-		m.named(r, d.wants, d.sessions)
+		m.useProvider(r, d.wants, d.sessions)
 	}
 	for _, s := range m.inOrder() {
 		if s.permits(r) {
@@ -235,7 +235,7 @@ func (m *Machine) introduceTo(s *session, r *remote) {
 	}
 	if w.search != nil {
 		w.search.roundEnd = m.now // ask the newcomer at once
-		m.pursue(w)
+		m.advanceSearch(w)
 	} else if w.ask(r) == nil && !r.caps.BlocksOnly && r.open < entriesMax {
 		m.askHave(w, r)
 	}

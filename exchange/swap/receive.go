@@ -32,7 +32,7 @@ func (m *Machine) received(r *remote, e Received) {
 	}
 	m.watch(r)
 	if e.Full || len(e.Entries) > 0 {
-		m.wanted(r, e)
+		m.receiveWantlist(r, e)
 	}
 }
 
@@ -50,11 +50,11 @@ func (m *Machine) receiving(r *remote, e Receiving) {
 func (m *Machine) block(r *remote, b block.Block) {
 	w := m.wantFrom(r, b.Cid())
 	if w == nil {
-		if m.late.has(m.now, b.Cid()) || m.crossing.has(m.now, b.Cid()) {
+		if m.ended.has(m.now, b.Cid()) || m.unanswered.has(m.now, b.Cid()) {
 			m.stats.DupBlocks++
 			m.stats.DupBytes += int64(b.Size())
 			m.joinProbed(r, b.Cid())
-			m.revive(r)
+			m.noteUseful(r)
 			return
 		}
 		m.junk(r, b.Size())
@@ -65,24 +65,24 @@ func (m *Machine) block(r *remote, b block.Block) {
 	if a := w.ask(r); a != nil && a.promised && r.record.credit < 0 {
 		r.record.credit++
 	}
-	m.heard(r, w)
+	m.sampleRTT(r, w)
 	r.overtake(w)
-	m.revive(r)
+	m.noteUseful(r)
 	r.src.Delivered(m.now, b.Size())
 	for _, s := range w.sessions {
-		s.served(m, r, b)
+		s.noteDelivery(m, r, b)
 	}
 	m.do(Deliver{Block: b, From: r.id})
-	m.end(w, r)
+	m.endWant(w, r)
 }
 
-// revive notes that the peer is of use. If it was given up, it may be asked
+// noteUseful notes that the peer is of use. If it was given up, it may be asked
 // again what it kept silent about.
-func (m *Machine) revive(r *remote) {
+func (m *Machine) noteUseful(r *remote) {
 	if r.src.OnProbation() {
 		for _, w := range inOrder(r.asked) {
 			if a := w.ask(r); a.state == silent && a.failures == 0 {
-				if a.keeps() {
+				if a.isOnWantlist() {
 					m.cancel(r, w.cid, a.again)
 				}
 				w.forget(r)
@@ -94,8 +94,8 @@ func (m *Machine) revive(r *remote) {
 	m.watch(r)
 }
 
-// heard takes a round trip sample from an answer about w.
-func (m *Machine) heard(r *remote, w *want) {
+// sampleRTT takes a round trip sample from an answer about w.
+func (m *Machine) sampleRTT(r *remote, w *want) {
 	if a := w.ask(r); a != nil && a.state.open() && !a.again {
 		r.src.Window.RoundTrip(m.now.Sub(a.at))
 	}
@@ -111,8 +111,8 @@ func (m *Machine) have(r *remote, c cid.Cid) {
 	if a == nil || a.failures > retriesMax {
 		return // nobody asked, or it has said so too often
 	}
-	m.heard(r, w)
-	if a.state == openBlock && w.holder == r {
+	m.sampleRTT(r, w)
+	if a.state == openBlock && w.assignee == r {
 		return // it says that it will
 	}
 	w.note(r, m.now, saidHave)
@@ -145,10 +145,10 @@ func (m *Machine) dontHave(r *remote, c cid.Cid) {
 		}
 		return
 	}
-	m.heard(r, w)
+	m.sampleRTT(r, w)
 	if a.promised {
 		a.failures++
-		m.breach(r)
+		m.penalise(r)
 	}
 	asked := a.state == openBlock || a.state == silent
 	w.note(r, m.now, saidDont)
@@ -160,7 +160,7 @@ func (m *Machine) dontHave(r *remote, c cid.Cid) {
 	}
 	m.release(w, r)
 	m.requeue(w)
-	m.pursue(w)
+	m.advanceSearch(w)
 }
 
 // junk charges a peer for bytes that nobody asked for.

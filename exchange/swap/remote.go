@@ -17,9 +17,9 @@ const (
 	entriesMax = 1000
 	// creditMin is the credit after two broken promises.
 	creditMin = -2
-	// creditHopeless is the credit below which nothing is expected any more of a peer
+	// creditWrittenOff is the credit below which nothing is expected any more of a peer
 	// that has delivered nothing.
-	creditHopeless = -8
+	creditWrittenOff = -8
 	// junkMax is how many bytes of junk a peer is forgiven.
 	junkMax = 4 << 20
 	// strikesMax is how many blocks of junk a peer is forgiven; one is
@@ -129,9 +129,9 @@ func (r *remote) hasRoom(proven bool) bool {
 // doubtful reports whether the peer is to be asked only if nobody else can be.
 func (r *remote) doubtful() bool { return r.record.credit <= creditMin || r.record.score < 0 }
 
-// hopeless reports whether the peer has broken its word again and again, and has never
+// writtenOff reports whether the peer has broken its word again and again, and has never
 // kept it.
-func (r *remote) hopeless() bool { return r.record.credit <= creditHopeless && r.src.Blocks() == 0 }
+func (r *remote) writtenOff() bool { return r.record.credit <= creditWrittenOff && r.src.Blocks() == 0 }
 
 // rank orders peers that might be asked: proven, unknown, doubtful.
 func (r *remote) rank() int {

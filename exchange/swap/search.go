@@ -34,23 +34,23 @@ const (
 // lookups through the driver's Finder.
 type search struct {
 	began time.Time
-	look  alarm.Alarm
+	timer alarm.Alarm
 
 	round    int       // groups asked so far
 	roundEnd time.Time // when the next group is due
 	probed   int       // peers in these groups
 
-	lookups    int // ended
-	lookingUp  bool
-	nextLookup time.Time
-	providers  map[peer.ID]bool // true if it could not be reached
-	named      time.Time        // when the last one was found
-	first      peer.ID          // the provider that was named first: a ticket's issuer
-	dialErr    error            // of the dial of first, or else of the last one that failed
-	dialing    map[peer.ID]bool
+	lookups     int // ended
+	lookingUp   bool
+	nextLookup  time.Time
+	providers   map[peer.ID]bool // true if it could not be reached
+	lastFoundAt time.Time        // when the last one was found
+	first       peer.ID          // the provider that was named first: a ticket's issuer
+	dialErr     error            // of the dial of first, or else of the last one that failed
+	dialing     map[peer.ID]bool
 
-	lastHope    time.Time // when a peer was last expected to answer
-	silentSince time.Time // when only silent peers were first left; zero if never
+	lastExpectedAt time.Time // when a peer was last expected to answer
+	silentSince    time.Time // when only silent peers were first left; zero if never
 }
 
 // undialable returns how many providers could not be reached.
@@ -70,17 +70,17 @@ func (ps *search) allUndialable() bool {
 
 // becomeSearching starts the provider search of a Ready want.
 func (m *Machine) becomeSearching(w *want) {
-	ps := &search{began: m.now, providers: make(map[peer.ID]bool), dialing: make(map[peer.ID]bool), lastHope: m.now, nextLookup: w.born}
-	if w.barren() {
-		ps.lastHope = w.born
+	ps := &search{began: m.now, providers: make(map[peer.ID]bool), dialing: make(map[peer.ID]bool), lastExpectedAt: m.now, nextLookup: w.createdAt}
+	if w.followsFailure() {
+		ps.lastExpectedAt = w.createdAt
 	}
-	ps.look.Fire = func() { m.pursue(w) }
+	ps.timer.Fire = func() { m.advanceSearch(w) }
 	w.search = ps
 	for _, s := range w.sessions {
 		s.searching++
 		s.leader = cmp.Or(s.leader, w)
 	}
-	m.pursue(w)
+	m.advanceSearch(w)
 }
 
 // leads reports whether the want may ask many: it is the first of a session, or
@@ -91,32 +91,33 @@ func (w *want) leads() bool {
 	})
 }
 
-// pursue takes the next step of a search.
-func (m *Machine) pursue(w *want) {
+// advanceSearch takes the next step of a search.
+func (m *Machine) advanceSearch(w *want) {
 	ps := w.search
 	if ps == nil {
 		return
 	}
-	if m.hesitates(w) {
-		m.takeBack(w, w.holder) // and somebody else is asked
+	if m.assigneeHesitates(w) {
+		m.takeBack(w, w.assignee) // and somebody else is asked
 		return
 	}
-	hope := false
-	if w.holder == nil {
+	anyCandidate := false
+	if w.assignee == nil {
 		var r *remote
-		if r, hope = m.pick(w); r != nil {
+		r, anyCandidate = m.pick(w)
+		if r != nil {
 			m.becomeAssigned(w, r)
 		}
 	}
 	open := m.openAsks(w)
 	var fresh []*remote
-	if hope && w.holder == nil {
+	if anyCandidate && w.assignee == nil {
 		open++ // somebody will be asked who is only busy now
 	} else {
 		fresh = m.unasked(w)
 	}
-	if hope || w.hopeful() {
-		ps.lastHope = m.now
+	if anyCandidate || w.expectsAnswer() {
+		ps.lastExpectedAt = m.now
 	}
 	left := len(fresh)
 	if left > 0 && (open == 0 || !m.now.Before(ps.roundEnd)) {
@@ -127,15 +128,15 @@ func (m *Machine) pursue(w *want) {
 	if m.maybeFail(w, open, left) {
 		return
 	}
-	m.alarms.Set(&ps.look, m.now.Add(searchPeriod))
+	m.alarms.Set(&ps.timer, m.now.Add(searchPeriod))
 }
 
-// hesitates reports whether somebody else had better be asked for the want, which is the first of its
+// assigneeHesitates reports whether somebody else had better be asked for the want, which is the first of its
 // sessions: its holder has never sent anything, nor begun to in hesitateTime, and another says
 // that it has the block. Later on wants wait in turn, and whoever is asked anew loses its place.
-func (m *Machine) hesitates(w *want) bool {
-	h := w.holder
-	if h == nil || h.src.Blocks() > 0 || h.src.Partial > 0 || m.now.Sub(w.since) < max(hesitateTime, hesitateTrips*h.src.Window.RTT) || !w.fed().IsZero() {
+func (m *Machine) assigneeHesitates(w *want) bool {
+	h := w.assignee
+	if h == nil || h.src.Blocks() > 0 || h.src.Partial > 0 || m.now.Sub(w.assignedAt) < max(hesitateTime, hesitateTrips*h.src.Window.RTT) || !w.lastBlockAt().IsZero() {
 		return false
 	}
 	return slices.ContainsFunc(w.asks, func(a ask) bool {
@@ -173,26 +174,30 @@ func (m *Machine) unasked(w *want) []*remote {
 	return list
 }
 
-// hopeful reports whether a peer may still answer, or is busy with other wants. One
+// expectsAnswer reports whether a peer may still answer, or is busy with other wants. One
 // that has fallen silent gives hope again when it has answered something; that
 // it is probed does not, or the pauses between probes would add to silenceMax.
-func (w *want) hopeful() bool {
+func (w *want) expectsAnswer() bool {
 	return slices.ContainsFunc(w.asks, func(a ask) bool {
-		return !a.r.src.OnProbation() && (a.state.open() || a.state != saidDont && len(a.r.assigned) > 0)
+		if a.r.src.OnProbation() {
+			return false
+		}
+		busy := a.state != saidDont && len(a.r.assigned) > 0
+		return busy || a.state.open()
 	})
 }
 
-// barren reports whether another want of the same sessions was given up a moment ago. This
+// followsFailure reports whether another want of the same sessions was given up a moment ago. This
 // one has waited as long, for the same peers: it is given up as soon as it is clear that
 // nobody else has it.
-func (w *want) barren() bool {
-	return !slices.ContainsFunc(w.sessions, func(s *session) bool { return !s.barren })
+func (w *want) followsFailure() bool {
+	return !slices.ContainsFunc(w.sessions, func(s *session) bool { return !s.justFailed })
 }
 
-// fed is when a block came last of a session that wants w.
-func (w *want) fed() (last time.Time) {
+// lastBlockAt is when a block came last of a session that wants w.
+func (w *want) lastBlockAt() (last time.Time) {
 	for _, s := range w.sessions {
-		last = later(last, s.fed)
+		last = later(last, s.lastBlockAt)
 	}
 	return last
 }
@@ -208,7 +213,7 @@ func (m *Machine) probe(w *want, fresh []*remote) (busy int) {
 	}
 	for _, r := range fresh[:max(group, 0)] {
 		switch {
-		case w.holder == nil && r.hasRoom(false):
+		case w.assignee == nil && r.hasRoom(false):
 			m.becomeAssigned(w, r)
 		case w.leads() && !r.caps.BlocksOnly:
 			m.askHave(w, r)
@@ -241,7 +246,7 @@ func (m *Machine) maybeFail(w *want, open, unasked int) bool {
 		ps.silentSince = m.now // their time runs during lookups too
 	}
 	switch {
-	case unasked > 0, m.awaitsProviders(w), m.now.Sub(ps.lastHope) < graceTime:
+	case unasked > 0, m.awaitsProviders(w), m.now.Sub(ps.lastExpectedAt) < graceTime:
 		return false
 	case silence && m.toleratesSilence(w):
 		return false
@@ -249,38 +254,41 @@ func (m *Machine) maybeFail(w *want, open, unasked int) bool {
 	m.stats.Failed++
 	m.do(Fail{Cid: w.cid, Reason: m.reason(w, silence)})
 	for _, s := range w.sessions {
-		s.barren = true
+		s.justFailed = true
 	}
-	m.end(w, nil)
+	m.endWant(w, nil)
 	return true
 }
 
 // hasSilentPeers reports whether a peer that may have the block has neither sent nor denied it.
 func (m *Machine) hasSilentPeers(w *want) bool {
-	return m.unheard(w) || slices.ContainsFunc(w.asks, func(a ask) bool {
-		return !a.r.hopeless() && (a.state == silent || a.state == provider || a.state == saidHave)
+	return m.hasUnaskedBusyPeer(w) || slices.ContainsFunc(w.asks, func(a ask) bool {
+		return !a.r.writtenOff() && (a.state == silent || a.state == provider || a.state == saidHave)
 	})
 }
 
-// unheard reports whether a connected peer could not be asked yet because it is
+// hasUnaskedBusyPeer reports whether a connected peer could not be asked yet because it is
 // stalled or busy.
-func (m *Machine) unheard(w *want) bool {
+func (m *Machine) hasUnaskedBusyPeer(w *want) bool {
 	return slices.ContainsFunc(m.order, func(r *remote) bool {
-		return (r.src.OnProbation() || r.open >= entriesMax) && !r.hopeless() && w.ask(r) == nil && w.permits(r)
+		return (r.src.OnProbation() || r.open >= entriesMax) && !r.writtenOff() && w.ask(r) == nil && w.permits(r)
 	})
 }
 
 // toleratesSilence reports whether silent peers still have time.
 func (m *Machine) toleratesSilence(w *want) bool {
-	ps, fed := w.search, w.fed()
-	return m.now.Sub(later(ps.lastHope, fed)) < silenceMax && m.now.Sub(later(ps.silentSince, fed)) < silenceTotalMax
+	ps, lastBlock := w.search, w.lastBlockAt()
+	return m.now.Sub(later(ps.lastExpectedAt, lastBlock)) < silenceMax && m.now.Sub(later(ps.silentSince, lastBlock)) < silenceTotalMax
 }
 
 // awaitsProviders reports whether a dial or a lookup is still worth waiting for.
 func (m *Machine) awaitsProviders(w *want) bool {
 	ps := w.search
-	futile := ps.allUndialable() && m.now.Sub(ps.named) >= undialableTime
-	return len(ps.dialing) > 0 || !futile && (ps.lookingUp || m.mayLookUp(w))
+	if len(ps.dialing) > 0 {
+		return true
+	}
+	futile := ps.allUndialable() && m.now.Sub(ps.lastFoundAt) >= undialableTime
+	return !futile && (ps.lookingUp || m.mayLookUp(w))
 }
 
 // reason explains why a search has failed.

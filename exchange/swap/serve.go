@@ -16,27 +16,27 @@ import (
 type catalog struct {
 	stock   upload.Stock
 	numbers map[cid.Cid]int
-	names   []cid.Cid // by number
+	cids    []cid.Cid // by number
 	oldest  int
 }
 
 // number returns the number of a wanted block. A full catalog reuses the oldest that is not wanted.
-func (m *Machine) number(name cid.Cid, size int) int {
+func (m *Machine) number(wanted cid.Cid, size int) int {
 	c := &m.catalog
-	if i, known := c.numbers[name]; known {
+	if i, known := c.numbers[wanted]; known {
 		return i
 	}
-	i := len(c.names)
-	if i < max(recentMax, 2*m.owed) {
-		c.names = append(c.names, name)
+	i := len(c.cids)
+	if i < max(recentMax, 2*m.inWantCount) {
+		c.cids = append(c.cids, wanted)
 	} else {
-		for i = c.oldest; len(m.owing[owingKey(c.names[i])]) > 0; {
-			i = (i + 1) % len(c.names)
+		for i = c.oldest; len(m.inWants[inWantKey(c.cids[i])]) > 0; {
+			i = (i + 1) % len(c.cids)
 		}
-		delete(c.numbers, c.names[i])
-		c.names[i], c.oldest = name, (i+1)%len(c.names)
+		delete(c.numbers, c.cids[i])
+		c.cids[i], c.oldest = wanted, (i+1)%len(c.cids)
 	}
-	c.numbers[name] = i
+	c.numbers[wanted] = i
 	c.stock.Reuse(i, size)
 	return i
 }
@@ -58,12 +58,12 @@ const receiptsMax = flow.WindowMax / upload.Quantum
 
 func (m *Machine) newLedger(r *remote) ledger {
 	up := m.uploads.AddBitswap(func() { m.serve(r) })
-	return ledger{wants: make(map[cid.Cid]*owed), writes: make(map[uint64]write), up: up, queue: up.Open(&m.catalog.stock)}
+	return ledger{wants: make(map[cid.Cid]*inWant), writes: make(map[uint64]write), up: up, queue: up.Open(&m.catalog.stock)}
 }
 
 // becomeQueued hands a want for a stored block to the scheduler.
-func (m *Machine) becomeQueued(o *owed, size int) {
-	o.become(owedQueued)
+func (m *Machine) becomeQueued(o *inWant, size int) {
+	o.become(inQueued)
 	o.number = m.number(o.cid, size)
 	if leaf, ok := m.o.Shared(o.cid); ok {
 		o.to.ledger.queue.AddAs(o.number, leaf)
@@ -79,13 +79,13 @@ func (m *Machine) serve(r *remote) {
 	m.serves++
 	a := Serve{Peer: r.id, Seq: m.serves, Pending: l.up.Queued()}
 	for _, i := range reply.Leaves() {
-		a.Cids = append(a.Cids, m.catalog.names[i])
-		m.settle(l.wants[m.catalog.names[i]])
+		a.Cids = append(a.Cids, m.catalog.cids[i])
+		m.removeInWant(l.wants[m.catalog.cids[i]])
 	}
 	l.writes[a.Seq] = write{reply, len(a.Cids)}
 	l.receipts = append(l.receipts[max(0, len(l.receipts)+1-receiptsMax):], receipt{a.Cids[len(a.Cids)-1], reply})
 	m.do(a)
-	m.lookUp(r)
+	m.startLook(r)
 }
 
 // confirm tells the scheduler if a cancel is the receipt of a reply.
@@ -112,6 +112,6 @@ func (m *Machine) served(r *remote, e Served) {
 	m.stats.BytesOut += int64(e.Size)
 	m.stats.BlocksOut += int64(w.blocks - len(e.Missing))
 	for _, c := range e.Missing {
-		m.answer(r, c, false)
+		m.sendPresence(r, c, false)
 	}
 }

@@ -23,23 +23,23 @@ const (
 
 // session is a group of wants that the same peers can probably serve.
 type session struct {
-	id        uint64
-	root      cid.Cid            // who has it probably has the rest
-	may       func(peer.ID) bool // see Restrict
-	wants     map[*want]struct{}
-	retry     []*want // to be asked for again
-	ready     []*want // to be asked for, oldest first, but for the urgent one
-	members   []*member
-	sizes     map[uint64]int // estimated block size in bytes by codec
-	searching int
-	fed       time.Time // when a block of it came last
-	barren    bool      // a want of it was given up, and since then neither a block came nor a peer
-	urgent    *want     // the last that was asked for again: it may search beside searchesMax others
-	leader    *want     // the searching want that asks around for all
-	probed    cid.Cid   // the last leader that is done: late answers still tell who is of use
-	review    alarm.Alarm
-	reviews   int // since there was nothing to want
-	dirty     bool
+	id          uint64
+	root        cid.Cid            // who has it probably has the rest
+	may         func(peer.ID) bool // see Restrict
+	wants       map[*want]struct{}
+	retry       []*want // to be asked for again
+	ready       []*want // to be asked for, oldest first, but for the urgent one
+	members     []*member
+	sizes       map[uint64]int // estimated block size in bytes by codec
+	searching   int
+	lastBlockAt time.Time // when a block of it came last
+	justFailed  bool      // a want of it was given up, and since then neither a block came nor a peer
+	urgent      *want     // the last that was asked for again: it may search beside searchesMax others
+	leader      *want     // the searching want that asks around for all
+	probed      cid.Cid   // the last leader that is done: late answers still tell who is of use
+	review      alarm.Alarm
+	reviews     int // since there was nothing to want
+	dirty       bool
 }
 
 // member is a peer that has shown to have content of the session.
@@ -125,7 +125,7 @@ func (m *Machine) join(s *session, r *remote) *member {
 		b = &member{r: r}
 		s.members = append(s.members, b)
 		r.memberOf = append(r.memberOf, s)
-		s.barren = false
+		s.justFailed = false
 		m.touch(s)
 	}
 	return b
@@ -136,9 +136,9 @@ func (s *session) removeMember(r *remote) {
 	r.memberOf = slices.DeleteFunc(r.memberOf, func(o *session) bool { return o == s })
 }
 
-// served notes that r delivered b.
-func (s *session) served(m *Machine, r *remote, b block.Block) {
-	s.fed, s.barren = m.now, false
+// noteDelivery notes that r delivered b.
+func (s *session) noteDelivery(m *Machine, r *remote, b block.Block) {
+	s.lastBlockAt, s.justFailed = m.now, false
 	e := m.join(s, r)
 	e.hits, e.misses = 0.95*e.hits+1, 0.95*e.misses
 	codec := b.Cid().Prefix().Codec
@@ -196,7 +196,7 @@ func (w *want) estimate() int {
 
 // fill assigns what is ready, as far as windows allow.
 func (m *Machine) fill(s *session) {
-	s.takeIn()
+	s.mergeRetries()
 	kept, passed := 0, 0
 	i := 0
 	for ; i < len(s.ready) && passed < lookAheadMax; i++ {
@@ -204,12 +204,12 @@ func (m *Machine) fill(s *session) {
 		if !s.holds(w) || w.state() != wantReady {
 			continue
 		}
-		r, hope := m.pick(w)
+		r, anyCandidate := m.pick(w)
 		switch {
 		case r != nil:
 			m.becomeAssigned(w, r)
 			continue
-		case !hope && (s.searching < searchesMax || w == s.urgent && s.searching < 2*searchesMax):
+		case !anyCandidate && s.maySearch(w):
 			m.becomeSearching(w)
 			continue
 		case !m.hasRoom(s):
@@ -221,13 +221,21 @@ func (m *Machine) fill(s *session) {
 	}
 	s.ready = slices.Delete(s.ready, kept, i)
 	if len(s.ready) == 0 {
-		m.rescue(s)
+		m.reassignSlowest(s)
 	}
 }
 
-// takeIn puts what is to be asked for again among what is ready, by age: a reader needs the
+// maySearch reports whether the session has a free slot for the search of a want.
+func (s *session) maySearch(w *want) bool {
+	if w == s.urgent {
+		return s.searching < 2*searchesMax
+	}
+	return s.searching < searchesMax
+}
+
+// mergeRetries puts what is to be asked for again among what is ready, by age: a reader needs the
 // oldest first, and others come when it has that, or is told that it will not have it.
-func (s *session) takeIn() {
+func (s *session) mergeRetries() {
 	if len(s.retry) == 0 {
 		return
 	}

@@ -38,7 +38,7 @@ func (m *Machine) checkDeadlines(r *remote) {
 		m.becomeStalled(r)
 	default:
 		for _, w := range slices.Clone(r.assigned) {
-			if w.holder == r && !m.mayCome(r) && !m.now.Before(r.deadline(w)) {
+			if w.assignee == r && !m.mayCome(r) && !m.now.Before(r.deadline(w)) {
 				m.giveUp(w, r) // it sends other things, but not this
 			}
 		}
@@ -56,7 +56,7 @@ func (m *Machine) mayCome(r *remote) bool {
 // told to forget it only when somebody else has.
 func (m *Machine) giveUp(w *want, r *remote) {
 	if m.takeBack(w, r) {
-		m.breach(r)
+		m.penalise(r)
 	}
 }
 
@@ -71,8 +71,8 @@ func (m *Machine) takeBack(w *want, r *remote) (broken bool) {
 	return broken
 }
 
-// breach charges a peer for a promise that it broke.
-func (m *Machine) breach(r *remote) {
+// penalise charges a peer for a promise that it broke.
+func (m *Machine) penalise(r *remote) {
 	r.record.credit--
 	m.do(Report{Peer: r.id, Fault: FaultPromise})
 }
@@ -89,7 +89,7 @@ func (m *Machine) becomeStalled(r *remote) {
 		broken = m.takeBack(w, r) || broken
 	}
 	if broken { // once: it may only have many to serve, and its turn not come yet
-		m.breach(r)
+		m.penalise(r)
 	}
 }
 
@@ -99,7 +99,8 @@ func (m *Machine) tryAgain(r *remote) {
 	r.src.BecomeActive(m.now)
 	probe := slices.DeleteFunc(inOrder(r.asked), func(w *want) bool {
 		a := w.ask(r)
-		return w.holder != nil || a.state != silent && a.state != saidHave && a.state != provider
+		retryable := a.state == silent || a.state == saidHave || a.state == provider
+		return w.assignee != nil || !retryable
 	})
 	slices.SortStableFunc(probe, func(a, b *want) int { return a.ask(r).failures - b.ask(r).failures })
 	for _, w := range probe[:min(len(probe), probeWants)] {
@@ -160,11 +161,11 @@ func (w *want) doubt(r *remote) int {
 // overtake frees the room in the window of what was asked of r long before w,
 // which has come. The deadlines stay: it may only be late.
 func (r *remote) overtake(w *want) {
-	if w.holder != r {
+	if w.assignee != r {
 		return
 	}
 	for _, o := range r.assigned {
-		if w.since.Sub(o.since) < lateMin {
+		if w.assignedAt.Sub(o.assignedAt) < lateMin {
 			return
 		}
 		r.src.Pending -= o.size

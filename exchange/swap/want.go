@@ -10,17 +10,17 @@ import (
 
 // want is a block that sessions wait for.
 type want struct {
-	cid      cid.Cid
-	seq      uint64
-	born     time.Time
-	sessions []*session
+	cid       cid.Cid
+	seq       uint64
+	createdAt time.Time
+	sessions  []*session
 
-	holder *remote // who is to send it; nil if nobody
-	since  time.Time
-	ahead  int // bytes asked of the holder before it, itself included
-	size   int // bytes it was estimated at when it was assigned; 0 if overtaken
-	moves  int // rescues
-	asks   []ask
+	assignee   *remote // who is to send it; nil if nobody
+	assignedAt time.Time
+	ahead      int // bytes asked of the holder before it, itself included
+	size       int // bytes it was estimated at when it was assigned; 0 if overtaken
+	moves      int // rescues
+	asks       []ask
 
 	search *search // nil unless nobody known could be asked
 }
@@ -36,7 +36,7 @@ const (
 
 func (w *want) state() wantState {
 	switch {
-	case w.holder != nil:
+	case w.assignee != nil:
 		return wantAssigned
 	case w.search != nil:
 		return wantSearching
@@ -114,7 +114,7 @@ func (m *Machine) want(e Want) {
 		w := m.wants[c]
 		if w == nil {
 			m.seq++
-			w = &want{cid: c, seq: m.seq, born: m.now}
+			w = &want{cid: c, seq: m.seq, createdAt: m.now}
 			m.wants[c] = w
 		}
 		if s.holds(w) {
@@ -128,7 +128,7 @@ func (m *Machine) want(e Want) {
 		switch {
 		case w.search != nil:
 			s.searching++
-		case w.holder == nil:
+		case w.assignee == nil:
 			s.ready = append(s.ready, w)
 		}
 	}
@@ -154,7 +154,7 @@ func (m *Machine) leave(w *want, s *session) {
 	w.sessions = slices.DeleteFunc(w.sessions, func(o *session) bool { return o == s })
 	s.remove(w)
 	if len(w.sessions) == 0 {
-		m.end(w, nil)
+		m.endWant(w, nil)
 	} else {
 		m.narrow(w)
 	}
@@ -168,7 +168,7 @@ func (m *Machine) askHave(w *want, r *remote) {
 
 // becomeAssigned asks r for the block.
 func (m *Machine) becomeAssigned(w *want, r *remote) {
-	w.holder, w.since = r, m.now
+	w.assignee, w.assignedAt = r, m.now
 	w.size = w.estimate()
 	w.ahead = r.src.Pending + w.size
 	if len(r.assigned) == 0 {
@@ -192,15 +192,15 @@ func (m *Machine) becomeAssigned(w *want, r *remote) {
 // deadline is when r should have delivered the want, if it sends at all. It
 // moves with what is known of the peer's speed.
 func (r *remote) deadline(w *want) time.Time {
-	return w.since.Add(r.src.Patience() + 4*r.src.Window.Finish(w.ahead))
+	return w.assignedAt.Add(r.src.Patience() + 4*r.src.Window.Finish(w.ahead))
 }
 
 // release takes the want back from r, if r has it.
 func (m *Machine) release(w *want, r *remote) {
-	if r == nil || w.holder != r {
+	if r == nil || w.assignee != r {
 		return
 	}
-	w.holder = nil
+	w.assignee = nil
 	i := slices.Index(r.assigned, w)
 	r.assigned = slices.Delete(r.assigned, i, i+1)
 	r.src.Pending -= w.size
@@ -209,11 +209,11 @@ func (m *Machine) release(w *want, r *remote) {
 
 // requeue looks for somebody else.
 func (m *Machine) requeue(w *want) {
-	if m.wants[w.cid] != w || w.holder != nil {
+	if m.wants[w.cid] != w || w.assignee != nil {
 		return
 	}
 	if w.search != nil {
-		m.pursue(w)
+		m.advanceSearch(w)
 		return
 	}
 	for _, s := range w.sessions {
@@ -222,16 +222,20 @@ func (m *Machine) requeue(w *want) {
 	}
 }
 
-// end forgets a want, and cancels it with everybody but from.
-func (m *Machine) end(w *want, from *remote) {
+// endWant forgets a want, and cancels it with everybody but from.
+func (m *Machine) endWant(w *want, from *remote) {
 	delete(m.wants, w.cid)
-	m.late.add(m.now, w.cid)
-	m.release(w, w.holder)
-	if slices.ContainsFunc(w.asks, func(a ask) bool { return a.again || a.r != from && (a.state.open() || a.state == silent) }) {
-		m.crossing.add(m.now, w.cid)
+	m.ended.add(m.now, w.cid)
+	m.release(w, w.assignee)
+	mayArrive := func(a ask) bool {
+		unanswered := a.r != from && (a.state.open() || a.state == silent)
+		return a.again || unanswered
+	}
+	if slices.ContainsFunc(w.asks, mayArrive) {
+		m.unanswered.add(m.now, w.cid)
 	}
 	for _, a := range slices.Clone(w.asks) {
-		if a.r != from && a.keeps() {
+		if a.r != from && a.isOnWantlist() {
 			m.cancel(a.r, w.cid, a.again)
 		}
 		w.forget(a.r)
@@ -244,7 +248,7 @@ func (m *Machine) end(w *want, from *remote) {
 		m.touch(s)
 	}
 	if w.search != nil {
-		m.alarms.Stop(&w.search.look)
+		m.alarms.Stop(&w.search.timer)
 	}
 	w.sessions, w.search = nil, nil
 }

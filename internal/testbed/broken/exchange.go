@@ -39,7 +39,7 @@ func wantBugs() []Bug {
 			Name: "have-for-ever", Doc: "a HAVE outlives a later DONT_HAVE",
 			Edits: []Edit{{
 				"exchange/swap/receive.go",
-				"\tif a.promised {\n\t\ta.failures++\n\t\tm.breach(r)\n\t}\n\tasked :=",
+				"\tif a.promised {\n\t\ta.failures++\n\t\tm.penalise(r)\n\t}\n\tasked :=",
 				"\tif a.promised {\n\t\tw.note(r, m.now, saidHave)\n\t\tr.progress(m.now)\n\t\tm.release(w, r)\n\t\tm.requeue(w)\n\t\treturn\n\t}\n\tasked :=",
 			}},
 			Package: "exchange/swap", Test: "TestHaveTakenBack",
@@ -49,7 +49,7 @@ func wantBugs() []Bug {
 			Name: "cancel-lost", Doc: "no CANCEL is sent",
 			Edits: []Edit{{
 				"exchange/swap/want.go",
-				"\t\tif a.r != from && a.keeps() {\n\t\t\tm.cancel(a.r, w.cid, a.again)\n\t\t}\n\t\tw.forget(a.r)\n",
+				"\t\tif a.r != from && a.isOnWantlist() {\n\t\t\tm.cancel(a.r, w.cid, a.again)\n\t\t}\n\t\tw.forget(a.r)\n",
 				"\t\tw.forget(a.r)\n",
 			}},
 			Shows: "no fetch is running",
@@ -58,8 +58,8 @@ func wantBugs() []Bug {
 			Name: "old-wantlist", Doc: "a reconnecting peer does not mark its wantlist as full",
 			Edits: []Edit{{
 				"exchange/swap/outbox.go",
-				"\tif s.Full {\n\t\tr.outbox.greeted, r.outbox.unsure = true, false\n\t\tm.outboxAll(r)\n\t}\n",
-				"\tr.outbox.greeted, r.outbox.unsure, s.Full = true, false, false\n",
+				"\tif s.Full {\n\t\tr.outbox.sentFull, r.outbox.needsFull = true, false\n\t\tm.queueFullWantlist(r)\n\t}\n",
+				"\tr.outbox.sentFull, r.outbox.needsFull, s.Full = true, false, false\n",
 			}},
 			Package: "exchange/swap", Test: "TestUnsentIsMadeUpFor",
 			Shows: "the last message is",
@@ -90,8 +90,8 @@ func blockBugs() []Bug {
 				},
 				{
 					"exchange/swap/receive.go",
-					"\tw := m.wantFrom(r, b.Cid())\n\tif w == nil {\n\t\tif m.late",
-					"\tw := m.wantFrom(r, b.Cid())\n\tif w == nil && len(r.assigned) == 1 {\n\t\tw = r.assigned[0]\n\t\tb = b.As(w.cid)\n\t}\n\tif w == nil {\n\t\tif m.late",
+					"\tw := m.wantFrom(r, b.Cid())\n\tif w == nil {\n\t\tif m.ended",
+					"\tw := m.wantFrom(r, b.Cid())\n\tif w == nil && len(r.assigned) == 1 {\n\t\tw = r.assigned[0]\n\t\tb = b.As(w.cid)\n\t}\n\tif w == nil {\n\t\tif m.ended",
 				},
 			},
 			Shows: "wrong bytes|which no peer has",
