@@ -9,23 +9,25 @@ import (
 // loadsMax is how many DAGs are walked at a time on behalf of other peers.
 const loadsMax = 4
 
-// opened handles an Open. It returns false if the channel is in use.
-func (m *Machine) opened(r *remote, f frame.Open) bool {
+// handleOpen handles an Open. It returns false if the channel is in use.
+func (m *Machine) handleOpen(r *remote, f frame.Open) bool {
 	if r.byTheirs(f.Channel) != nil {
 		return false
 	}
 	key := NewKey(f.Root, f.Stops)
-	cause := m.obstacle(r, key)
+	cause := m.forbiddenBlock(r, key)
 	key.masked = cause.Defined()
 	// Writes outlive their channels, so they need a limit of their own.
-	if r.channels() >= channelsMax || len(r.writes) >= 2*channelsMax || m.dags[key] == nil && m.loads() >= loadsMax {
+	peerBusy := r.channels() >= channelsMax || len(r.writes) >= 2*channelsMax
+	storeBusy := m.dags[key] == nil && m.loads() >= loadsMax
+	if peerBusy || storeBusy {
 		m.send(r, frame.End{Channel: f.Channel, Reason: frame.EndBusy})
 		return true
 	}
 	d := m.dag(key)
 	l := m.link(r, d)
 	if l.theirs.state != channelClosed {
-		m.closed(l)
+		m.forgetTheirs(l)
 		l = m.link(r, d)
 	}
 	l.theirs = inChannel{number: f.Channel, state: channelOpening, open: f, cause: cause}
@@ -66,12 +68,12 @@ func (m *Machine) loads() (n int) {
 func (m *Machine) admit(l *link) {
 	d, f := l.d, l.theirs.open
 	if !f.Nodes && f.Leaves != 0 && f.Leaves != len(d.leaves) {
-		m.end(l, frame.EndWrong)
+		m.endTheirs(l, frame.EndWrong)
 		return
 	}
 	l.theirs.state = channelOpen
-	m.takes(l)
-	m.screen(l)
+	m.trackReceiver(l)
+	m.updateHidden(l)
 	if f.Nodes {
 		m.serveNodes(l)
 	}
@@ -84,21 +86,21 @@ func (m *Machine) admit(l *link) {
 	}
 	m.uploads.Rotate()
 	if l.mine.state == channelClosed && d.fetch != nil && d.fetch.left > 0 && m.mayOpen(l.r, d) {
-		m.open(l, false)
+		m.openMine(l, false)
 	}
 	m.seekLeaves(d) // now that it is shared, bitswap peers qualify
 }
 
-// end closes the peer's channel and tells it why.
-func (m *Machine) end(l *link, reason frame.EndReason) {
+// endTheirs closes the peer's channel and tells it why.
+func (m *Machine) endTheirs(l *link, reason frame.EndReason) {
 	if l.theirs.state != channelClosed {
 		m.send(l.r, frame.End{Channel: l.theirs.number, Reason: reason})
-		m.closed(l)
+		m.forgetTheirs(l)
 	}
 }
 
-// closed forgets the peer's channel.
-func (m *Machine) closed(l *link) {
+// forgetTheirs forgets the peer's channel.
+func (m *Machine) forgetTheirs(l *link) {
 	m.uploads.Clear(l.queue)
 	l.theirs = inChannel{}
 	if l.mine.state == channelClosed {

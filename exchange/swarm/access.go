@@ -15,8 +15,8 @@ const (
 	// refusalsMax is how many refused Opens of a peer are remembered. The oldest make room, and are
 	// repeated after refuseTime.
 	refusalsMax = 64
-	// recallsMax is how often a peer may cut short its own refusal of one DAG.
-	recallsMax = 8
+	// reopensMax is how often a peer may cut short its own refusal of one DAG.
+	reopensMax = 8
 )
 
 // refusal is an Open that was ended for lack of permission.
@@ -44,12 +44,15 @@ func (m *Machine) mayServe(r *remote, c cid.Cid) bool {
 	return m.o.MayServe == nil || m.o.MayServe(r.id, c)
 }
 
-// obstacle returns a block that makes the DAG unknown to the peer, or cid.Undef. That is any block
+// forbiddenBlock returns a block that makes the DAG unknown to the peer, or cid.Undef. That is any block
 // that a walk must read and the peer may not have, or the root while only a fetch that excludes the
 // peer knows of it.
-func (m *Machine) obstacle(r *remote, key Key) cid.Cid {
+func (m *Machine) forbiddenBlock(r *remote, key Key) cid.Cid {
 	d := m.dags[key]
-	if !m.mayServe(r, key.Root) || d != nil && d.state == dagAsked && !m.MayAsk(key, r.id) {
+	if !m.mayServe(r, key.Root) {
+		return key.Root
+	}
+	if d != nil && d.state == dagAsked && !m.MayAsk(key, r.id) {
 		return key.Root
 	}
 	if d == nil || d.state != dagKnown || m.o.MayServe == nil {
@@ -68,9 +71,9 @@ func (m *Machine) obstacle(r *remote, key Key) cid.Cid {
 	return cid.Undef
 }
 
-// refuses ends the peer's channel if the DAG is unknown to it, and reports whether it did.
-func (m *Machine) refuses(l *link) bool {
-	cause := m.obstacle(l.r, l.d.key)
+// refuseIfForbidden ends the peer's channel if the DAG is unknown to it, and reports whether it did.
+func (m *Machine) refuseIfForbidden(l *link) bool {
+	cause := m.forbiddenBlock(l.r, l.d.key)
 	if cause.Defined() {
 		m.refuse(l, cause)
 	}
@@ -81,39 +84,39 @@ func (m *Machine) refuses(l *link) bool {
 func (m *Machine) refuse(l *link, cause cid.Cid) {
 	r, x := l.r, refusal{l.theirs.number, l.d.key, cause}
 	x.key.masked = false
-	m.end(l, frame.EndUnknown)
+	m.endTheirs(l, frame.EndUnknown)
 	r.refusals = slices.DeleteFunc(r.refusals, func(o refusal) bool { return o.key == x.key })
-	if !m.lift(r, x) { // the permission may have come during the Load
+	if !m.liftRefusal(r, x) { // the permission may have come during the Load
 		r.refusals = append(r.refusals[max(0, len(r.refusals)+1-refusalsMax):], x)
 	}
 }
 
-// lift reports whether the peer has got the permission that it lacked. If so, it is recalled once
+// liftRefusal reports whether the peer has got the permission that it lacked. If so, it is recalled once
 // the DAG turns out to be here: else it would learn that the DAG used to be.
-func (m *Machine) lift(r *remote, x refusal) bool {
-	if !m.mayServe(r, x.cause) || m.obstacle(r, x.key).Defined() {
+func (m *Machine) liftRefusal(r *remote, x refusal) bool {
+	if !m.mayServe(r, x.cause) || m.forbiddenBlock(r, x.key).Defined() {
 		return false
 	}
 	if d := m.dags[x.key]; d != nil && d.fetch != nil && d.fetch.permits(r.id) {
-		m.recall(r, Checked{Channel: x.channel})
+		m.inviteReopen(r, Checked{Channel: x.channel})
 	} else {
 		m.do(Check{Peer: r.id, Channel: x.channel, Cid: x.cause})
 	}
 	return true
 }
 
-// recall tells the peer to repeat a refused Open, by a Have on the ended channel.
-func (m *Machine) recall(r *remote, e Checked) {
+// inviteReopen tells the peer to repeat a refused Open, by a Have on the ended channel.
+func (m *Machine) inviteReopen(r *remote, e Checked) {
 	if r.byTheirs(e.Channel) == nil {
 		m.send(r, frame.Have{Channel: e.Channel})
 	}
 }
 
-// recalled opens a DAG again if a Have is for a channel that the peer has refused.
-func (m *Machine) recalled(r *remote, channel uint32) {
+// reopenIfInvited opens a DAG again if a Have is for a channel that the peer has refused.
+func (m *Machine) reopenIfInvited(r *remote, channel uint32) {
 	l := find(r.links, func(l *link) bool { return l.mine.refused != 0 && l.mine.refused == channel })
-	if l != nil && l.recalls < recallsMax {
-		l.recalls++
+	if l != nil && l.reopens < reopensMax {
+		l.reopens++
 		l.mine.refused, l.mine.reopenAt = 0, m.now
 		m.seek(l.d)
 	}
@@ -140,8 +143,8 @@ func (l *link) hide(i int) {
 	l.hidden.add(i)
 }
 
-// screen decides anew which stored leaves are hidden from the peer.
-func (m *Machine) screen(l *link) {
+// updateHidden decides anew which stored leaves are hidden from the peer.
+func (m *Machine) updateHidden(l *link) {
 	if m.o.MayServe == nil {
 		return
 	}
@@ -153,16 +156,19 @@ func (m *Machine) screen(l *link) {
 	}
 }
 
-// screenFresh splits newly stored leaves into those that the peer may see, and those that it may
+// splitVisible splits newly stored leaves into those that the peer may see, and those that it may
 // not but has sent itself: they need an acknowledgement, which tells it nothing.
-func (m *Machine) screenFresh(l *link, fresh []int) (shown, receipts []int) {
+func (m *Machine) splitVisible(l *link, fresh []int) (shown, receipts []int) {
 	for _, i := range fresh {
 		if m.mayServe(l.r, l.d.leaves[i]) {
 			shown = append(shown, i)
-		} else if l.hide(i); l.gave[i] {
-			receipts = append(receipts, i)
+		} else {
+			l.hide(i)
+			if l.unstored[i] {
+				receipts = append(receipts, i)
+			}
 		}
-		delete(l.gave, i)
+		delete(l.unstored, i)
 	}
 	return shown, receipts
 }
@@ -172,7 +178,8 @@ func (m *Machine) restrict(e Restrict) {
 	if d == nil {
 		return
 	}
-	if d.fetch.may[e.ID] = e.May; e.May == nil {
+	d.fetch.may[e.ID] = e.May
+	if e.May == nil {
 		delete(d.fetch.may, e.ID)
 	}
 	m.reconsiderFetch(d)
@@ -184,7 +191,7 @@ func (m *Machine) reconsiderFetch(d *dag) {
 		m.reconsiderLink(l)
 	}
 	for _, r := range m.order {
-		r.refusals = slices.DeleteFunc(r.refusals, func(x refusal) bool { return x.key == d.key && m.lift(r, x) })
+		r.refusals = slices.DeleteFunc(r.refusals, func(x refusal) bool { return x.key == d.key && m.liftRefusal(r, x) })
 	}
 	m.seek(d)
 }
@@ -194,7 +201,7 @@ func (m *Machine) reconsider(e Reconsider) {
 		if len(e.Peers) > 0 && !slices.Contains(e.Peers, r.id) {
 			continue
 		}
-		r.refusals = slices.DeleteFunc(r.refusals, func(x refusal) bool { return m.lift(r, x) })
+		r.refusals = slices.DeleteFunc(r.refusals, func(x refusal) bool { return m.liftRefusal(r, x) })
 		for _, l := range slices.Clone(r.links) {
 			if f := l.d.fetch; len(e.Peers) > 0 && f != nil && len(f.may) > 0 && l.mine.refused != 0 {
 				l.mine.reopenAt = m.now // its own view of us has probably changed too
@@ -213,17 +220,17 @@ func (m *Machine) reconsider(e Reconsider) {
 // sees on one that stays open.
 func (m *Machine) reconsiderLink(l *link) {
 	if f := l.d.fetch; f != nil && !f.permits(l.r.id) {
-		m.close(l)
+		m.closeMine(l)
 		m.watch(l.r)
 		if l.theirs.state == channelClosed {
 			m.unlink(l)
 		}
 	}
-	if l.theirs.state == channelClosed || l.theirs.state == channelOpening || m.refuses(l) || l.theirs.state != channelOpen {
+	if l.theirs.state == channelClosed || l.theirs.state == channelOpening || m.refuseIfForbidden(l) || l.theirs.state != channelOpen {
 		return
 	}
 	before := l.hidden
-	m.screen(l)
+	m.updateHidden(l)
 	m.miss(l, frame.MissGone, l.queue.Remove(func(i int) bool { return !l.shows(i) }))
 	var fresh []int
 	for w, word := range before {
@@ -234,7 +241,7 @@ func (m *Machine) reconsiderLink(l *link) {
 		}
 	}
 	if len(fresh) > 0 {
-		m.tell(l, rangesOf(fresh))
+		m.announceTo(l, rangesOf(fresh))
 		m.uploads.Restocked()
 	}
 }

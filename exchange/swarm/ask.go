@@ -10,8 +10,8 @@ import (
 // ask is a leaf that a peer is to send.
 type ask struct {
 	source.Ask
-	leaf int
-	heir *link // to be asked once this peer has confirmed the cancel
+	leaf      int
+	successor *link // to be asked once this peer has confirmed the cancel
 }
 
 // ask asks the peer for a leaf.
@@ -68,34 +68,34 @@ func (m *Machine) answered(l *link, a *ask) {
 		l.r.src.Pending -= a.Size
 		m.touchLinks(l.r)
 	}
-	a.disinherit()
+	a.clearSuccessor()
 }
 
-// disinherit lets the heir ask for something else.
-func (a *ask) disinherit() {
-	if a.heir != nil {
-		a.heir.inherits--
-		a.heir = nil
+// clearSuccessor lets the heir ask for something else.
+func (a *ask) clearSuccessor() {
+	if a.successor != nil {
+		a.successor.steals--
+		a.successor = nil
 	}
 }
 
 // takeBack ends an ask without its leaf, which goes to the heir or becomes free.
 func (m *Machine) takeBack(l *link, a *ask) {
-	d, heir := l.d, a.heir
+	d, successor := l.d, a.successor
 	m.answered(l, a)
 	if d.fetch == nil || !d.fetch.need.has(a.leaf) || d.askedOf(a.leaf) > 0 {
 		return
 	}
 	d.fetch.busy.remove(a.leaf)
-	if heir != nil && heir.hasRoom() && heir.has.has(a.leaf) {
-		m.ask(heir, a.leaf)
+	if successor != nil && successor.hasRoom() && successor.has.has(a.leaf) {
+		m.ask(successor, a.leaf)
 	}
 	m.touch(d)
 }
 
 // askedOf returns how many peers are asked for a leaf.
 func (d *dag) askedOf(i int) int {
-	return count(d.links, func(l *link) bool { return l.byNumber(i) != nil })
+	return count(d.links, func(l *link) bool { return l.askFor(i) != nil })
 }
 
 func (m *Machine) takeBackAll(l *link) {
@@ -105,5 +105,5 @@ func (m *Machine) takeBackAll(l *link) {
 	}
 }
 
-// byNumber returns the ask for a leaf, or nil.
-func (l *link) byNumber(i int) *ask { return l.byLeaf[i] }
+// askFor returns the ask for a leaf, or nil.
+func (l *link) askFor(i int) *ask { return l.byLeaf[i] }

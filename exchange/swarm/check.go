@@ -70,7 +70,9 @@ func (l *link) check() error {
 
 func (m *Machine) checkDAG(d *dag) error {
 	if f := d.fetch; f != nil {
-		if (f.verdict == verdictKnown) != (d.state == dagKnown) || f.verdict == verdictReloading && d.state != dagLoading {
+		knownDiffers := (f.verdict == verdictKnown) != (d.state == dagKnown)
+		reloadsNothing := f.verdict == verdictReloading && d.state != dagLoading
+		if knownDiffers || reloadsNothing {
 			return fmt.Errorf("7: verdict %d in state %d", f.verdict, d.state)
 		}
 	}
@@ -80,7 +82,7 @@ func (m *Machine) checkDAG(d *dag) error {
 	for i := range d.leaves {
 		asked, peers := 0, 0
 		for _, l := range d.links {
-			if a := l.byNumber(i); a != nil {
+			if a := l.askFor(i); a != nil {
 				asked++
 			}
 			if l.has.has(i) {

@@ -75,7 +75,12 @@ func (m *Machine) fill(d *dag) {
 func (m *Machine) choose(d *dag) (best *link, leaf int) {
 	timeLeft, limited := d.timeLeft(), m.isLimited(d)
 	for _, l := range d.links {
-		if !l.hasAny(d.fetch.need) || !l.hasRoom() || limited && !l.r.src.Near || best != nil && l.cost(1) >= best.cost(1) || m.awaitsTrial(l) {
+		if !l.hasAny(d.fetch.need) || !l.hasRoom() {
+			continue
+		}
+		overLimit := limited && !l.r.src.Near
+		costlier := best != nil && l.cost(1) >= best.cost(1)
+		if overLimit || costlier || m.awaitsTrial(l) {
 			continue
 		}
 		if i := m.nextLeaf(l); i >= 0 && (l.cost(1) <= timeLeft || !m.cheaperElsewhere(l, i)) {
@@ -176,14 +181,17 @@ func (m *Machine) atLimit() bool {
 func (m *Machine) steal(d *dag) {
 	usual, _ := d.usualLeafTime()
 	anyProven := usual > 0
-	heirs := slices.DeleteFunc(slices.Clone(d.links), func(l *link) bool { return !l.hasAny(d.fetch.busy) || !l.hasRoom() })
-	slices.SortStableFunc(heirs, func(a, b *link) int { return cmp.Compare(a.cost(1), b.cost(1)) })
-	for _, to := range heirs {
+	thieves := slices.DeleteFunc(slices.Clone(d.links), func(l *link) bool { return !l.hasAny(d.fetch.busy) || !l.hasRoom() })
+	slices.SortStableFunc(thieves, func(a, b *link) int { return cmp.Compare(a.cost(1), b.cost(1)) })
+	for _, to := range thieves {
 		if !m.maySteal(to, anyProven) {
 			continue
 		}
 		c, ok := m.slowestAsk(to)
-		if !ok || c.begun() && !anyProven { // nobody knows how long a leaf should take
+		if !ok {
+			continue
+		}
+		if c.begun() && !anyProven { // the usual time for a leaf is still unknown
 			continue
 		}
 		c.from.r.noteSilence(m.now)
@@ -192,8 +200,8 @@ func (m *Machine) steal(d *dag) {
 			m.ask(to, c.ask.leaf)
 			continue
 		}
-		c.ask.heir = to
-		to.inherits++
+		c.ask.successor = to
+		to.steals++
 		to.r.grant.idleUntil = m.now
 		m.cancel(c.from, c.ask)
 	}
@@ -202,10 +210,16 @@ func (m *Machine) steal(d *dag) {
 // maySteal reports whether the peer may take over a request. Among proven peers a new one may only
 // if it is idle and most leaves are still to come, which leaves time to recover.
 func (m *Machine) maySteal(l *link, anyProven bool) bool {
-	if l.inherits == stealsMax || !l.hasRoom() || m.awaitsTrial(l) || !l.r.src.Near && m.atLimit() {
+	if l.steals == stealsMax || !l.hasRoom() || m.awaitsTrial(l) {
 		return false
 	}
-	return l.r.src.State() == source.Proven || !anyProven || m.isIdle(l.r) && 2*l.d.have.count() < len(l.d.leaves)
+	if !l.r.src.Near && m.atLimit() {
+		return false
+	}
+	if l.r.src.State() == source.Proven || !anyProven {
+		return true
+	}
+	return m.isIdle(l.r) && 2*l.d.have.count() < len(l.d.leaves)
 }
 
 // candidate is a request that might be stolen.
@@ -247,7 +261,10 @@ func (m *Machine) slowestAsk(to *link) (slowest candidate, ok bool) {
 	endgame, idle, cost := to.d.fetch.allAsked(), m.isIdle(to.r), m.stealCost(to)
 	var longest time.Duration
 	for _, from := range to.d.links {
-		if from == to || !endgame && !idle && slices.ContainsFunc(from.asks, (*ask).IsCancelled) {
+		if from == to {
+			continue
+		}
+		if !endgame && !idle && slices.ContainsFunc(from.asks, (*ask).IsCancelled) {
 			continue // normally one steal from a peer at a time
 		}
 		c := candidate{from: from, ahead: -from.r.src.Partial}
@@ -270,14 +287,14 @@ func (m *Machine) mayMove(c candidate, to *link, endgame bool) bool {
 	case c.begun() && (!endgame || to.d.askedOf(a.leaf) > 1):
 		return false
 	case m.isIdle(to.r):
-		return a.heir == nil
+		return a.successor == nil
 	}
 	return m.now.Sub(a.Since) >= c.from.r.rtt()+source.SavingMin // or it may have been sent at once
 }
 
 // stealCost estimates how long the peer would take for one more stolen leaf, the cancel included.
 func (m *Machine) stealCost(l *link) time.Duration {
-	r, n := l.r, l.inherits+1
+	r, n := l.r, l.steals+1
 	cost := l.cost(n)
 	if m.isIdle(r) { // it would send at full speed
 		if rate := cmp.Or(r.timing.rate, l.d.medianRate(), r.src.Window.Rate); rate > 0 {

@@ -35,13 +35,13 @@ type dag struct {
 	have   leaves    // in the store
 	stock  upload.Stock
 
-	links  []*link  // oldest first
-	takers []*taker // oldest first
-	fetch  *fetch   // nil if nobody here wants it
-	dirty  bool     // in Machine.dirtyDAGs
-	retry  alarm.Alarm
-	seq    uint64 // of its last use
-	turn   uint64 // Machine.turns at its last request
+	links     []*link          // oldest first
+	receivers []*receiverState // oldest first
+	fetch     *fetch           // nil if nobody here wants it
+	dirty     bool             // in Machine.dirtyDAGs
+	retry     alarm.Alarm
+	seq       uint64 // of its last use
+	turn      uint64 // Machine.turns at its last request
 }
 
 // load is what has to be remembered around a Load.
@@ -101,8 +101,8 @@ func (m *Machine) becomeAsked(d *dag, missing cid.Cid) {
 		case d.key.masked:
 			m.refuse(l, l.theirs.cause)
 		case d.fetch == nil:
-			m.end(l, frame.EndUnknown)
-		case l.theirs.state == channelOpening && !m.refuses(l):
+			m.endTheirs(l, frame.EndUnknown)
+		case l.theirs.state == channelOpening && !m.refuseIfForbidden(l):
 			m.becomeDeferred(l)
 		}
 	}
@@ -128,8 +128,8 @@ func (m *Machine) reload(d *dag) {
 	}
 }
 
-// keep records a leaf that the store has.
-func (d *dag) keep(i, size int) {
+// markStored records a leaf that the store has.
+func (d *dag) markStored(i, size int) {
 	d.have.add(i)
 	d.stock.Put(i, size)
 }
@@ -147,12 +147,12 @@ func (m *Machine) becomeKnown(d *dag, x Index) {
 	for i, c := range x.Leaves {
 		d.number[c] = i
 		if x.Sizes[i] >= 0 {
-			d.keep(i, x.Sizes[i])
+			d.markStored(i, x.Sizes[i])
 		}
 	}
 	for _, b := range d.load.late {
 		if i, ok := d.number[b.Cid]; ok {
-			d.keep(i, b.Size)
+			d.markStored(i, b.Size)
 		}
 	}
 	d.load.late = nil
@@ -163,14 +163,14 @@ func (m *Machine) becomeKnown(d *dag, x Index) {
 		l.has = newLeaves(n)
 		m.addLeaves(l, l.early)
 		l.early = nil
-		if l.theirs.isPending() && !m.refuses(l) {
+		if l.theirs.isPending() && !m.refuseIfForbidden(l) {
 			m.admit(l)
 		}
 	}
 	if d.fetch != nil {
 		for _, l := range d.links {
 			if l.mine.nodes == nodesDeferred { // it need not send them any more
-				m.close(l)
+				m.closeMine(l)
 			}
 			m.expectPushed(l)
 		}
@@ -229,9 +229,9 @@ func (m *Machine) held(blocks []Sized) {
 		var fresh []int
 		for _, b := range blocks {
 			if i, ok := d.number[b.Cid]; ok && !d.have.has(i) {
-				d.keep(i, b.Size)
+				d.markStored(i, b.Size)
 				fresh = append(fresh, i)
-				m.gain(d, i)
+				m.markFetched(d, i)
 			}
 		}
 		if len(fresh) > 0 {
@@ -247,21 +247,21 @@ func (m *Machine) announce(d *dag, fresh []int) {
 	all := rangesOf(fresh)
 	for _, l := range d.links {
 		if m.o.MayServe == nil {
-			m.tell(l, all)
+			m.announceTo(l, all)
 			continue
 		}
-		shown, receipts := m.screenFresh(l, fresh)
+		shown, receipts := m.splitVisible(l, fresh)
 		if len(shown) == len(fresh) {
-			m.tell(l, all)
+			m.announceTo(l, all)
 		} else {
-			m.tell(l, rangesOf(shown))
+			m.announceTo(l, rangesOf(shown))
 			m.acknowledge(l, rangesOf(receipts))
 		}
 	}
 }
 
-// tell announces leaves on the peer's channel, or else on ours.
-func (m *Machine) tell(l *link, list []frame.Range) {
+// announceTo announces leaves on the peer's channel, or else on ours.
+func (m *Machine) announceTo(l *link, list []frame.Range) {
 	if l.theirs.state != channelOpen {
 		m.acknowledge(l, list)
 		return
@@ -306,7 +306,7 @@ func (m *Machine) prune() {
 
 func (m *Machine) forget(d *dag) {
 	for _, l := range slices.Clone(d.links) {
-		m.end(l, frame.EndBusy)
+		m.endTheirs(l, frame.EndBusy)
 		m.unlink(l)
 	}
 	m.alarms.Stop(&d.retry)

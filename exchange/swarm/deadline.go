@@ -168,7 +168,7 @@ func (m *Machine) becomeStalled(r *remote) {
 	for _, l := range slices.Clone(r.links) {
 		owedNodes := l.owesNodes()
 		if l.owesAnswer() {
-			m.close(l)
+			m.closeMine(l)
 		}
 		m.takeBackAll(l)
 		if owedNodes {

@@ -183,7 +183,7 @@ func (e Served) apply(m *Machine)     { machine.From(m.peers[e.Peer], e, m.serve
 func (e Fetch) apply(m *Machine)      { m.fetch(e) }
 func (e Restrict) apply(m *Machine)   { m.restrict(e) }
 func (e Reconsider) apply(m *Machine) { m.reconsider(e) }
-func (e Checked) apply(m *Machine)    { machine.From(m.peers[e.Peer], e, m.recall) }
+func (e Checked) apply(m *Machine)    { machine.From(m.peers[e.Peer], e, m.inviteReopen) }
 func (e Leave) apply(m *Machine)      { m.leave(e.ID) }
 func (e Hurry) apply(m *Machine)      { m.hurry(e) }
 func (e Missing) apply(m *Machine)    { m.missing(e) }

@@ -92,7 +92,10 @@ func (m *Machine) handOver(d *dag) {
 // appearing, a seed is sending them as fast as it can, and requests by name would make it send some twice.
 func (s *shortage) isReaderOverdue(now time.Time) bool {
 	lasted := now.Sub(s.since)
-	return lasted >= graceTimeReader || lasted >= graceTimeCrowd && now.Sub(s.appearedAt) >= graceTimeCrowd/2
+	if lasted >= graceTimeReader {
+		return true
+	}
+	return lasted >= graceTimeCrowd && now.Sub(s.appearedAt) >= graceTimeCrowd/2
 }
 
 // graceIsOver reports whether no peer can be expected to offer the leaves soon.

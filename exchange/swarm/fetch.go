@@ -207,7 +207,7 @@ func (m *Machine) leave(id uint64) {
 	}
 	for _, l := range slices.Clone(d.links) {
 		m.cancelAll(l)
-		m.close(l)
+		m.closeMine(l)
 	}
 	m.alarms.Stop(&d.fetch.shortage.rescan)
 	m.alarms.Stop(&d.fetch.review)
@@ -301,8 +301,8 @@ func (f *fetch) findUrgent(i int) (int, bool) {
 	return slices.BinarySearchFunc(f.urgent, i, func(w wait, i int) int { return w.leaf - i })
 }
 
-// gain notes that a leaf need not be fetched any more.
-func (m *Machine) gain(d *dag, i int) {
+// markFetched notes that a leaf need not be fetched any more.
+func (m *Machine) markFetched(d *dag, i int) {
 	f := d.fetch
 	if f == nil || !f.need.has(i) {
 		return
@@ -320,7 +320,7 @@ func (m *Machine) gain(d *dag, i int) {
 	}
 	f.busy.remove(i)
 	for _, l := range d.links {
-		if a := l.byNumber(i); a != nil {
+		if a := l.askFor(i); a != nil {
 			m.cancel(l, a)
 		}
 	}

@@ -25,28 +25,28 @@ func (m *Machine) frames(r *remote, e Frames) {
 func (m *Machine) frame(r *remote, f frame.Frame) bool {
 	switch f := f.(type) {
 	case frame.Open:
-		return m.opened(r, f)
+		return m.handleOpen(r, f)
 	case frame.Request:
-		return r.onTheirs(f.Channel, func(l *link) bool { return m.requested(l, f.Ranges) })
+		return r.onTheirs(f.Channel, func(l *link) bool { return m.handleRequest(l, f.Ranges) })
 	case frame.Cancel:
-		return r.onTheirs(f.Channel, func(l *link) bool { m.cancelled(l, f.Ranges); return true })
+		return r.onTheirs(f.Channel, func(l *link) bool { m.handleCancel(l, f.Ranges); return true })
 	case frame.Got:
 		return r.onTheirs(f.Channel, func(l *link) bool { return m.announced(l, f.Ranges) })
 	case frame.Close:
 		if l := r.byTheirs(f.Channel); l != nil { // also one that we have not answered yet
-			m.closed(l)
+			m.forgetTheirs(l)
 		}
 	case frame.Have:
-		m.recalled(r, f.Channel)
-		return r.onMine(f.Channel, func(l *link) bool { return m.having(l, f.Ranges) })
+		m.reopenIfInvited(r, f.Channel)
+		return r.onMine(f.Channel, func(l *link) bool { return m.handleHave(l, f.Ranges) })
 	case frame.Miss:
-		return r.onMine(f.Channel, func(l *link) bool { m.missed(l, f); return true })
+		return r.onMine(f.Channel, func(l *link) bool { m.handleMiss(l, f); return true })
 	case frame.End:
-		return r.onMine(f.Channel, func(l *link) bool { m.ended(l, f.Reason); return true })
+		return r.onMine(f.Channel, func(l *link) bool { m.handleEnd(l, f.Reason); return true })
 	case frame.Ping:
-		m.pinged(r)
+		m.handlePing(r)
 	case frame.Pong:
-		m.ponged(r, f)
+		m.handlePong(r, f)
 	case frame.Idle:
 		r.grant.idleUntil = m.now.Add(idleTime)
 		m.touchLinks(r)
@@ -72,8 +72,8 @@ func (r *remote) onMine(number uint32, do func(*link) bool) bool {
 	return l == nil || do(l)
 }
 
-// having handles a Have. It returns false if the frame is invalid.
-func (m *Machine) having(l *link, list []frame.Range) bool {
+// handleHave handles a Have. It returns false if the frame is invalid.
+func (m *Machine) handleHave(l *link, list []frame.Range) bool {
 	// A first empty Have means "I do not know the leaves yet", a second "I have none".
 	if len(list) == 0 && l.mine.peer == peerUnheard {
 		l.mine.peer = peerSeeks
@@ -111,8 +111,8 @@ func (m *Machine) becomeOpen(l *link) {
 	}
 }
 
-// ended handles an End of our channel.
-func (m *Machine) ended(l *link, reason frame.EndReason) {
+// handleEnd handles an End of our channel.
+func (m *Machine) handleEnd(l *link, reason frame.EndReason) {
 	if reason == frame.EndUnknown { // its leaves would count as offered for ever
 		l.mine.refused = l.mine.number
 		l.removeLeaves()
@@ -149,7 +149,7 @@ func (m *Machine) indexed(r *remote, e Indexed) {
 	if e.Err != nil {
 		m.do(Report{Peer: r.id, Fault: FaultNodes})
 		r.record.faults++
-		m.close(l)
+		m.closeMine(l)
 		l.mine.reopenAt = m.now.Add(refuseTime)
 		m.seek(l.d)
 		return

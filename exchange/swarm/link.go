@@ -24,16 +24,16 @@ type link struct {
 	byLeaf   map[int]*ask      // the same
 	cancels  int               // how many of them are cancelled
 	asking   []int             // leaves for the next Request
-	inherits int               // leaves being cancelled elsewhere in this peer's favour
+	steals   int               // leaves being cancelled elsewhere in this peer's favour
 	barred   map[int]time.Time // leaves to get elsewhere, and until when
 	denials  map[int]int       // by leaf, how often it answered a request with a Miss
-	gave     map[int]bool      // leaves that it has sent and that are not stored yet; see screenFresh
-	recalls  int               // see recallsMax
+	unstored map[int]bool      // leaves that it has sent and that are not stored yet; see splitVisible
+	reopens  int               // see reopensMax
 
-	theirs inChannel
-	hidden leaves // stored leaves that the peer may not see; nil if there are none
-	queue  *upload.Queue
-	taker  *taker // nil until theirs has been open
+	theirs   inChannel
+	hidden   leaves // stored leaves that the peer may not see; nil if there are none
+	queue    *upload.Queue
+	receiver *receiverState // nil until theirs has been open
 }
 
 type channelState uint8
@@ -94,10 +94,10 @@ const (
 
 // link returns the link between a peer and a DAG, creating it if necessary.
 func (m *Machine) link(r *remote, d *dag) *link {
-	if l := r.about(d); l != nil {
+	if l := r.linkTo(d); l != nil {
 		return l
 	}
-	l := &link{r: r, d: d, byLeaf: make(map[int]*ask), barred: make(map[int]time.Time), denials: make(map[int]int), gave: make(map[int]bool), queue: r.up.Open(&d.stock)}
+	l := &link{r: r, d: d, byLeaf: make(map[int]*ask), barred: make(map[int]time.Time), denials: make(map[int]int), unstored: make(map[int]bool), queue: r.up.Open(&d.stock)}
 	if d.state == dagKnown {
 		l.has = newLeaves(len(d.leaves))
 	}
@@ -120,8 +120,8 @@ func (m *Machine) unlink(l *link) {
 	}
 }
 
-// about returns the peer's link to a DAG, or nil.
-func (r *remote) about(d *dag) *link { return find(r.links, func(l *link) bool { return l.d == d }) }
+// linkTo returns the peer's link to a DAG, or nil.
+func (r *remote) linkTo(d *dag) *link { return find(r.links, func(l *link) bool { return l.d == d }) }
 
 // byMine returns the link on which we have opened a channel, or nil.
 func (r *remote) byMine(number uint32) *link {
@@ -176,7 +176,10 @@ const denialsMax = 8
 
 // isBelieved reports whether the peer's announcement of a leaf counts.
 func (l *link) isBelieved(i int) bool {
-	return l.denials[i] == 0 || l.denials[i] < denialsMax && l.r.record.denials <= denialsMax+l.r.src.Blocks()
+	if l.denials[i] == 0 {
+		return true
+	}
+	return l.denials[i] < denialsMax && l.r.record.denials <= denialsMax+l.r.src.Blocks()
 }
 
 // addLeaves records that the peer has leaves. It returns false if the DAG has no such leaves.
@@ -203,7 +206,7 @@ func (m *Machine) addLeaves(l *link, list []frame.Range) bool {
 func (l *link) addLeaf(now time.Time, i int) {
 	d := l.d
 	l.has.add(i)
-	l.took(i)
+	l.noteReceived(i)
 	d.stock.AddHolder(i)
 	holders := d.stock.Holders(i)
 	if holders == 1 && d.fetch != nil && !d.have.has(i) && l.theirs.state != channelClosed && l.denials[i] == 0 {

@@ -75,13 +75,13 @@ func (m *Machine) seekNodes(d *dag) {
 	senders := d.nodeSendersWanted()
 	for _, l := range d.links {
 		if senders > 0 && l.couldSendNodes() {
-			m.close(l)
-			m.open(l, true)
+			m.closeMine(l)
+			m.openMine(l, true)
 			senders--
 		}
 	}
 	for k, r := range m.nodeCandidates(d, source.GuessesMin+refusals-open) {
-		m.open(m.link(r, d), k < senders)
+		m.openMine(m.link(r, d), k < senders)
 	}
 }
 
@@ -113,7 +113,7 @@ func (m *Machine) nodeCandidates(d *dag, n int) []*remote {
 		case r.bitswap || !m.mayOpen(r, d):
 		case d.fetch.isProvider(r.id):
 			providers = append(providers, r)
-		case r.about(d) != nil:
+		case r.linkTo(d) != nil:
 			others = append(others, r)
 		case guesses < source.GuessesMax:
 			others = append(others, r)
@@ -138,10 +138,11 @@ func (m *Machine) seekLeaves(d *dag) {
 		bitswapRoom = bitswapLinksMax - count(d.links, func(l *link) bool { return l.r.bitswap })
 	}
 	for _, r := range m.partners() {
-		if room == 0 || r.bitswap && bitswapRoom <= 0 || !m.mayOpen(r, d) {
+		noRoom := room == 0 || (r.bitswap && bitswapRoom <= 0)
+		if noRoom || !m.mayOpen(r, d) {
 			continue
 		}
-		m.open(m.link(r, d), false)
+		m.openMine(m.link(r, d), false)
 		room--
 		if r.bitswap {
 			bitswapRoom--
@@ -149,7 +150,7 @@ func (m *Machine) seekLeaves(d *dag) {
 	}
 }
 
-// isShared reports whether the DAG is exchanged with a swarm peer. Until then bitswap peers are
+// dividesUplink reports whether the DAG is exchanged with a swarm peer. Until then bitswap peers are
 // left to the swap machine.
 func (d *dag) isShared() bool {
 	return slices.ContainsFunc(d.links, func(l *link) bool {
@@ -159,12 +160,15 @@ func (d *dag) isShared() bool {
 
 // mayOpen reports whether the peer can be asked about the DAG now.
 func (m *Machine) mayOpen(r *remote, d *dag) bool {
-	l := r.about(d)
-	return !r.src.IsStalled() && (l == nil || l.mine.state == channelClosed && !m.now.Before(l.mine.reopenAt)) && d.fetch.permits(r.id)
+	l := r.linkTo(d)
+	if l != nil && (l.mine.state != channelClosed || m.now.Before(l.mine.reopenAt)) {
+		return false
+	}
+	return !r.src.IsStalled() && d.fetch.permits(r.id)
 }
 
-// open opens our channel, and asks for the nodes if nodes is set.
-func (m *Machine) open(l *link, nodes bool) {
+// openMine opens our channel, and asks for the nodes if nodes is set.
+func (m *Machine) openMine(l *link, nodes bool) {
 	r := l.r
 	if !r.owes() {
 		r.src.Expect(m.now)
@@ -194,8 +198,8 @@ func (m *Machine) credit(l *link) int {
 	return m.o.Appetite.Credit(creditSize)
 }
 
-// close closes our channel.
-func (m *Machine) close(l *link) {
+// closeMine closes our channel.
+func (m *Machine) closeMine(l *link) {
 	if l.mine.state != channelClosed {
 		m.send(l.r, frame.Close{Channel: l.mine.number})
 		l.mine.becomeClosed()

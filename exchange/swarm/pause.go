@@ -21,16 +21,17 @@ const (
 	trickleShare = 0.125
 )
 
-// isShared reports whether the peer divides its uplink among several receivers.
-func (r *remote) isShared() bool { return !r.bitswap && r.grant.size <= upload.AllowStart }
+// dividesUplink reports whether the peer divides its uplink among several receivers.
+func (r *remote) dividesUplink() bool { return !r.bitswap && r.grant.size <= upload.AllowStart }
 
 // isPaused reports whether the peer must not be asked until the downlink drains.
-func (l *link) isPaused() bool { return l.d.fetch.paused && l.r.isShared() }
+func (l *link) isPaused() bool { return l.d.fetch.paused && l.r.dividesUplink() }
 
 // reviewPause begins, extends or ends the pause of a fetch.
 func (m *Machine) reviewPause(d *dag) {
 	f, was := d.fetch, d.fetch.paused
-	if f.paused = m.isDownlinkBooked(d); f.paused {
+	f.paused = m.isDownlinkBooked(d)
+	if f.paused {
 		m.alarms.Set(&f.review, m.now.Add(pauseReview))
 	}
 	if was && !f.paused {

@@ -58,25 +58,25 @@ func (m *Machine) keepProbing() {
 // ping probes the next peer, and those never measured. It prefers one that is being sent nothing,
 // since a ping also waits behind the blocks of its own connection.
 func (m *Machine) ping() {
-	crowd := slices.DeleteFunc(slices.Clone(m.order), func(r *remote) bool {
+	downloaders := slices.DeleteFunc(slices.Clone(m.order), func(r *remote) bool {
 		return r.channels() == 0 || flow.OnLAN(r.src.Near, r.rtt())
 	})
-	if len(crowd) < 2 || !slices.ContainsFunc(crowd, func(r *remote) bool { return r.up.IsReceiving() }) {
+	if len(downloaders) < 2 || !slices.ContainsFunc(downloaders, func(r *remote) bool { return r.up.IsReceiving() }) {
 		return
 	}
 	m.keepProbing()
-	crowd = slices.DeleteFunc(crowd, func(r *remote) bool { return r.probe.awaiting })
-	crowd = crowd[:min(len(crowd), probedMax)]
+	downloaders = slices.DeleteFunc(downloaders, func(r *remote) bool { return r.probe.awaiting })
+	downloaders = downloaders[:min(len(downloaders), probedMax)]
 	burden := func(r *remote) int {
 		if r.up.IsReceiving() || r == m.prober.from {
 			return 1
 		}
 		return 0
 	}
-	slices.SortStableFunc(crowd, func(a, b *remote) int {
+	slices.SortStableFunc(downloaders, func(a, b *remote) int {
 		return cmp.Or(burden(a)-burden(b), a.probe.sentAt.Compare(b.probe.sentAt))
 	})
-	for k, r := range crowd {
+	for k, r := range downloaders {
 		if k == 0 || r.probe.least == noDelay {
 			r.probe.awaiting, r.probe.sentAt = true, m.now
 			m.send(r, frame.Ping{})
@@ -84,16 +84,16 @@ func (m *Machine) ping() {
 	}
 }
 
-// pinged answers a Ping, unless the last answer has not left yet.
-func (m *Machine) pinged(r *remote) {
+// handlePing answers a Ping, unless the last answer has not left yet.
+func (m *Machine) handlePing(r *remote) {
 	if !r.outbox.hasPong {
 		r.outbox.hasPong = true
 		m.send(r, frame.Pong{Clock: m.now.Sub(r.probe.epoch).Milliseconds()})
 	}
 }
 
-// ponged handles a Pong. One that answers no Ping may be left from an earlier connection.
-func (m *Machine) ponged(r *remote, f frame.Pong) {
+// handlePong handles a Pong. One that answers no Ping may be left from an earlier connection.
+func (m *Machine) handlePong(r *remote, f frame.Pong) {
 	p, last := &r.probe, &m.prober
 	if !p.awaiting {
 		return

@@ -28,7 +28,7 @@ func (m *Machine) nextLeaf(l *link) int {
 		return m.firstLeaf(l)
 	}
 	rarest := m.rarestLeaf(l)
-	if rarest >= 0 && l.r.isShared() && l.d.stock.Holders(rarest) <= scarceMax && l.d.isCrowded() {
+	if rarest >= 0 && l.r.dividesUplink() && l.d.stock.Holders(rarest) <= scarceMax && l.d.isCrowded() {
 		return rarest
 	}
 	if i := m.awaitedLeaf(l, urgentDelay); i >= 0 {
@@ -79,7 +79,9 @@ func (m *Machine) rarestLeaf(l *link) int {
 				continue
 			}
 			seen++
-			if n := l.d.stock.Holders(i); n < fewest || n == fewest && m.rng.IntN(seen) == 0 {
+			n := l.d.stock.Holders(i)
+			winsTie := n == fewest && m.rng.IntN(seen) == 0
+			if n < fewest || winsTie {
 				best, fewest = i, n
 			}
 		}

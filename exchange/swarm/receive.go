@@ -48,7 +48,7 @@ func (m *Machine) leaf(r *remote, e Leaf) {
 	}
 	d.fetch.leafSize = source.NextSize(d.fetch.leafSize, size)
 	m.deliver(l, e)
-	m.gain(d, e.Number)
+	m.markFetched(d, e.Number)
 }
 
 // measure ends the ask for a leaf that has arrived, and updates the peer's rates and times.
@@ -62,7 +62,7 @@ func (m *Machine) measure(l *link, leaf, size int) {
 	}
 	t.left = 0
 	src.Delivered(m.now, size)
-	if a := l.byNumber(leaf); a != nil {
+	if a := l.askFor(leaf); a != nil {
 		if l.asks[0] == a {
 			src.Window.RoundTrip(m.now.Sub(a.Since))
 		}
@@ -85,7 +85,7 @@ func (m *Machine) countDuplicate(r *remote, size int) {
 
 func (m *Machine) deliver(l *link, e Leaf) {
 	if m.o.MayServe != nil {
-		l.gave[e.Number] = true
+		l.unstored[e.Number] = true
 	}
 	m.stats.LeavesIn++
 	m.stats.BytesIn += int64(e.Block.Size())
@@ -102,8 +102,8 @@ func (m *Machine) corrupt(r *remote, _ Corrupt) {
 // barTime is how long a leaf is not requested from a peer that said to get it elsewhere.
 const barTime = 2 * time.Second
 
-// missed handles a Miss.
-func (m *Machine) missed(l *link, f frame.Miss) {
+// handleMiss handles a Miss.
+func (m *Machine) handleMiss(l *link, f frame.Miss) {
 	// The asks are walked, not the ranges, which may name a billion leaves.
 	for _, a := range slices.Clone(l.asks) {
 		if inRanges(f.Ranges, a.leaf) {
@@ -121,7 +121,7 @@ func (m *Machine) missedAsk(l *link, a *ask, reason frame.MissReason) {
 	switch reason {
 	case frame.MissLate:
 		a.BecomeComing(m.now, &l.r.src)
-		a.disinherit()
+		a.clearSuccessor()
 		return
 	case frame.MissGone:
 		l.denials[a.leaf]++
@@ -129,7 +129,8 @@ func (m *Machine) missedAsk(l *link, a *ask, reason frame.MissReason) {
 		l.removeLeaf(a.leaf)
 	case frame.MissElsewhere:
 		l.barred[a.leaf] = m.now.Add(barTime)
-		if l.denials[a.leaf]++; l.denials[a.leaf] >= denialsMax {
+		l.denials[a.leaf]++
+		if l.denials[a.leaf] >= denialsMax {
 			l.removeLeaf(a.leaf)
 		}
 	}

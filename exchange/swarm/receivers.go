@@ -8,11 +8,11 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 )
 
-// takersMax is how many peers' progress is remembered for a DAG. The oldest make room.
-const takersMax = 128
+// receiversMax is how many peers' progress is remembered for a DAG. The oldest make room.
+const receiversMax = 128
 
-// taker is the progress of a peer that fetches a DAG from us. It outlives the link.
-type taker struct {
+// receiverState is the progress of a peer that fetches a DAG from us. It outlives the link.
+type receiverState struct {
 	id  peer.ID
 	has leaves // as it says, or as they were sent
 }
@@ -30,7 +30,7 @@ func (m *Machine) Receivers(root cid.Cid) (list []Receiver) {
 	if d == nil {
 		return nil
 	}
-	for _, t := range d.takers {
+	for _, t := range d.receivers {
 		list = append(list, Receiver{t.id, t.has.count(), len(d.leaves)})
 	}
 	return list
@@ -39,7 +39,7 @@ func (m *Machine) Receivers(root cid.Cid) (list []Receiver) {
 // Served returns the roots that have Receivers, in the order of their bytes.
 func (m *Machine) Served() (roots []cid.Cid) {
 	for key, d := range m.dags {
-		if len(d.takers) > 0 && key == (Key{Root: key.Root}) {
+		if len(d.receivers) > 0 && key == (Key{Root: key.Root}) {
 			roots = append(roots, key.Root)
 		}
 	}
@@ -47,23 +47,24 @@ func (m *Machine) Served() (roots []cid.Cid) {
 	return roots
 }
 
-// takes notes that the peer of a link fetches the DAG, of which the leaves are known.
-func (m *Machine) takes(l *link) {
+// trackReceiver notes that the peer of a link fetches the DAG, of which the leaves are known.
+func (m *Machine) trackReceiver(l *link) {
 	d := l.d
-	if l.taker = find(d.takers, func(t *taker) bool { return t.id == l.r.id }); l.taker == nil {
-		if len(d.takers) == takersMax {
-			d.takers = slices.Delete(d.takers, 0, 1)
+	l.receiver = find(d.receivers, func(t *receiverState) bool { return t.id == l.r.id })
+	if l.receiver == nil {
+		if len(d.receivers) == receiversMax {
+			d.receivers = slices.Delete(d.receivers, 0, 1)
 		}
-		l.taker = &taker{id: l.r.id, has: newLeaves(len(d.leaves))}
-		d.takers = append(d.takers, l.taker)
+		l.receiver = &receiverState{id: l.r.id, has: newLeaves(len(d.leaves))}
+		d.receivers = append(d.receivers, l.receiver)
 	}
-	l.taker.has.addAll(l.has)
+	l.receiver.has.addAll(l.has)
 }
 
-// took notes that the peer of a link has a leaf.
-func (l *link) took(i int) {
-	if l.taker != nil {
-		l.taker.has.add(i)
+// noteReceived notes that the peer of a link has a leaf.
+func (l *link) noteReceived(i int) {
+	if l.receiver != nil {
+		l.receiver.has.add(i)
 	}
 }
 
@@ -75,12 +76,12 @@ func (m *Machine) Elsewhere(root cid.Cid) (have, of int) {
 		return 0, 0
 	}
 	all := newLeaves(len(d.leaves))
-	for _, t := range d.takers {
+	for _, t := range d.receivers {
 		r := m.peers[t.id]
 		if r == nil {
 			continue
 		}
-		switch l := r.about(d); {
+		switch l := r.linkTo(d); {
 		case l != nil:
 			all.addAll(l.has) // what was only sent is lost if this side leaves now
 		case t.has.count() == len(d.leaves): // a peer that is done confirms nothing more

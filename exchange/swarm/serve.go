@@ -75,8 +75,8 @@ func (m *Machine) serveNodes(l *link) {
 	m.do(ServeNodes{Peer: r.id, Seq: seq, Channel: l.theirs.number, Key: d.key, From: l.theirs.open.From, Pushed: pushed})
 }
 
-// requested handles a Request. It returns false if the DAG has no such leaves.
-func (m *Machine) requested(l *link, list []frame.Range) bool {
+// handleRequest handles a Request. It returns false if the DAG has no such leaves.
+func (m *Machine) handleRequest(l *link, list []frame.Range) bool {
 	var gone, choked []int
 	for _, g := range list {
 		if g.First+g.Count > len(l.d.leaves) {
@@ -101,8 +101,8 @@ func (m *Machine) requested(l *link, list []frame.Range) bool {
 	return true
 }
 
-// cancelled handles a Cancel.
-func (m *Machine) cancelled(l *link, list []frame.Range) {
+// handleCancel handles a Cancel.
+func (m *Machine) handleCancel(l *link, list []frame.Range) {
 	listed := func(i int) bool { return inRanges(list, i) }
 	m.miss(l, frame.MissCancelled, l.queue.Remove(listed))
 	m.miss(l, frame.MissLate, l.queue.InFlight(listed))
@@ -135,7 +135,7 @@ func (m *Machine) served(r *remote, e Served) {
 	l, rest := w.link, w.reply.Leaves()
 	if !e.Failed {
 		for _, i := range rest {
-			l.took(i)
+			l.noteReceived(i)
 		}
 		r.traffic.out += int64(e.Size)
 		m.stats.BytesOut += int64(e.Size)
@@ -149,7 +149,7 @@ func (m *Machine) served(r *remote, e Served) {
 	}
 	switch {
 	case e.Failed && w.leaves == 0:
-		m.end(l, frame.EndBusy)
+		m.endTheirs(l, frame.EndBusy)
 	case e.Failed:
 		m.miss(l, frame.MissCancelled, rest)
 	}

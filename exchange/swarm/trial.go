@@ -28,7 +28,9 @@ func (m *Machine) awaitsTrial(l *link) bool {
 		if o.r.src.Blocks() > 0 {
 			proven = proven || useful
 		} else {
-			taken = taken || len(o.asks)+o.inherits > 0 || older && useful
+			active := len(o.asks)+o.steals > 0
+			goesFirst := older && useful
+			taken = taken || active || goesFirst
 		}
 	}
 	return proven && taken
