@@ -31,10 +31,10 @@ func (s *Session) Restrict(may func(peer.ID) bool) {
 	s.may = may
 	s.x.mu.Unlock()
 	s.x.post(context.Background(), func(ctx context.Context, d *driver) {
-		if s.x.lives(s.id) { // else nothing would free the state
+		if s.x.sessionOpen(s.id) { // else nothing would free the state
 			d.restrictions[s.id] = may
 			d.stepSwarm(ctx, swarm.Restrict{ID: s.id, May: may})
-			d.step(ctx, swap.Restrict{Session: s.id, May: may})
+			d.stepSwap(ctx, swap.Restrict{Session: s.id, May: may})
 		}
 	})
 }
@@ -81,7 +81,7 @@ func (c *changed) take() (peers []peer.ID, ok bool) {
 func (d *driver) reconsider(ctx context.Context) {
 	if peers, ok := d.x.changed.take(); ok {
 		d.stepSwarm(ctx, swarm.Reconsider{Peers: peers})
-		d.step(ctx, swap.Reconsider{Peers: peers})
+		d.stepSwap(ctx, swap.Reconsider{Peers: peers})
 	}
 }
 

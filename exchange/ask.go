@@ -25,7 +25,7 @@ func (x *Exchange) Ask(ctx context.Context, p peer.ID, c cid.Cid) (has bool, err
 	}
 	if x.connected(p) && x.speaks(p, protocols) == "" {
 		// A connection is there a round trip before the host knows what the peer speaks.
-		if err := x.agree(ctx, p); err != nil {
+		if err := x.negotiate(ctx, p); err != nil {
 			return false, fmt.Errorf("ask %s for %s: %w: %w", p, c, ErrNotHeard, err)
 		}
 	}
@@ -51,13 +51,13 @@ type inquiry struct {
 func (q *inquiry) open(ctx context.Context, d *driver, answer chan<- bool) {
 	d.inquiries[q] = answer
 	d.refresh(ctx, q.peer) // it may have come a moment ago
-	d.step(ctx, swap.Tell{Peer: q.peer, Entries: []swap.Entry{q.entry}})
+	d.stepSwap(ctx, swap.Tell{Peer: q.peer, Entries: []swap.Entry{q.entry}})
 }
 
 func (q *inquiry) close(ctx context.Context, d *driver) {
 	if d.inquiries[q] != nil {
 		delete(d.inquiries, q)
-		d.step(ctx, swap.Tell{Peer: q.peer, Entries: []swap.Entry{{Cid: q.entry.Cid, Cancel: true}}})
+		d.stepSwap(ctx, swap.Tell{Peer: q.peer, Entries: []swap.Entry{{Cid: q.entry.Cid, Cancel: true}}})
 	}
 }
 

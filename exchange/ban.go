@@ -24,8 +24,8 @@ func (d *driver) ban(ctx context.Context, p peer.ID, span time.Duration) {
 		d.refreshSoon(ctx, p)
 	}
 	d.later(func() {
-		d.drop(ctx, p)
-		d.leave(ctx, p)
+		d.dropRemote(ctx, p)
+		d.dropMember(ctx, p)
 		d.dropBitswapPeer(ctx, p)
 	})
 }

@@ -35,9 +35,9 @@ func newBitswapPeer(p peer.ID, seed uint64) *bitswapPeer {
 	return &bitswapPeer{id: p, rng: rand.New(rand.NewPCG(seed, 0x9e57)), wantlists: make(map[uint32]*wantlist)}
 }
 
-// say translates the swarm machine's frames into wantlist entries and HAVEs. answers are the
+// toBitswap translates the swarm machine's frames into wantlist entries and HAVEs. answers are the
 // frames that a swarm peer would have sent back at once.
-func (bp *bitswapPeer) say(frames []frame.Frame, x leafIndex) (entries []swap.Entry, haves []cid.Cid, answers []frame.Frame) {
+func (bp *bitswapPeer) toBitswap(frames []frame.Frame, x leafIndex) (entries []swap.Entry, haves []cid.Cid, answers []frame.Frame) {
 	for _, f := range frames {
 		switch f := f.(type) {
 		case frame.Open:
@@ -63,7 +63,7 @@ func (bp *bitswapPeer) say(frames []frame.Frame, x leafIndex) (entries []swap.En
 
 func (bp *bitswapPeer) open(f frame.Open, x leafIndex) []swap.Entry {
 	key := swarm.NewKey(f.Root, f.Stops)
-	t := &wantlist{key: key, leaves: x.Leaves(key), asked: make(map[int]question), most: questionsStart}
+	t := &wantlist{key: key, leaves: x.Leaves(key), asked: make(map[int]leafWant), openMax: probesStart}
 	bp.wantlists[f.Channel] = t
 	return t.probe(x)
 }
@@ -91,9 +91,9 @@ func (bp *bitswapPeer) outstanding() (entries []swap.Entry) {
 	return entries
 }
 
-// keep protects the swarm's entries from a message of swap: it adds them to a full wantlist, and
+// preserveEntries protects the swarm's entries from a message of swap: it adds them to a full wantlist, and
 // repeats them in place of a cancel.
-func (bp *bitswapPeer) keep(entries []swap.Entry, full bool, x leafIndex) []swap.Entry {
+func (bp *bitswapPeer) preserveEntries(entries []swap.Entry, full bool, x leafIndex) []swap.Entry {
 	if full {
 		return append(entries, bp.outstanding()...)
 	}
@@ -118,16 +118,16 @@ func (bp *bitswapPeer) entry(c cid.Cid, x leafIndex) (e swap.Entry, ok bool) {
 	return e, false
 }
 
-// withdrawn takes back all that the bitswap peer was asked.
-func (bp *bitswapPeer) withdrawn() (entries []swap.Entry) {
+// cancelAll takes back all that the bitswap peer was asked.
+func (bp *bitswapPeer) cancelAll() (entries []swap.Entry) {
 	for _, e := range bp.outstanding() {
 		entries = append(entries, swap.Entry{Cid: e.Cid, Cancel: true})
 	}
 	return entries
 }
 
-// hear puts presences into frames.
-func (bp *bitswapPeer) hear(haves, dontHaves []cid.Cid, x leafIndex) (frames []frame.Frame, entries []swap.Entry) {
+// toFrames puts presences into frames.
+func (bp *bitswapPeer) toFrames(haves, dontHaves []cid.Cid, x leafIndex) (frames []frame.Frame, entries []swap.Entry) {
 	for _, channel := range slices.Sorted(maps.Keys(bp.wantlists)) {
 		t := bp.wantlists[channel]
 		for _, c := range haves {
@@ -136,7 +136,7 @@ func (bp *bitswapPeer) hear(haves, dontHaves []cid.Cid, x leafIndex) (frames []f
 				continue
 			}
 			if t.asked[i] != wantPadding {
-				t.most = min(t.most+questionsGain, questionsMax)
+				t.openMax = min(t.openMax+probesGain, probesMax)
 			}
 			t.set(i, unasked)
 			frames = append(frames, frame.Have{Channel: channel, Ranges: one(i)})
@@ -185,18 +185,18 @@ func (d *driver) dropBitswapPeer(ctx context.Context, p peer.ID) {
 	}
 	delete(d.bitswapPeers, p)
 	d.stepSwarm(ctx, swarm.PeerDown{Peer: p})
-	d.step(ctx, swap.Tell{Peer: p, Entries: bp.withdrawn()})
+	d.stepSwap(ctx, swap.Tell{Peer: p, Entries: bp.cancelAll()})
 }
 
-// tellBitswapPeer translates frames and hands them to swap's outbox, which delivers them. For the
+// sendToBitswapPeer translates frames and hands them to swap's outbox, which delivers them. For the
 // swarm machine they are then sent.
-func (d *driver) tellBitswapPeer(ctx context.Context, bp *bitswapPeer, frames []frame.Frame) {
+func (d *driver) sendToBitswapPeer(ctx context.Context, bp *bitswapPeer, frames []frame.Frame) {
 	retract := false // cancels would name the leaves to a peer that has lost its permission
 	for _, t := range bp.wantlists {
 		retract = retract || !d.swarm.MayAsk(t.key, bp.id)
 	}
-	entries, haves, answers := bp.say(frames, d.swarm)
-	d.step(ctx, swap.Tell{Peer: bp.id, Entries: entries, Haves: haves, Full: retract})
+	entries, haves, answers := bp.toBitswap(frames, d.swarm)
+	d.stepSwap(ctx, swap.Tell{Peer: bp.id, Entries: entries, Haves: haves, Full: retract})
 	d.later(func() {
 		if d.bitswapPeers[bp.id] == bp {
 			d.stepSwarm(ctx, swarm.Frames{Peer: bp.id, Frames: answers})
@@ -205,8 +205,8 @@ func (d *driver) tellBitswapPeer(ctx context.Context, bp *bitswapPeer, frames []
 	})
 }
 
-// heardBitswapPeer takes what a bitswap peer has said about leaves, and returns the rest.
-func (d *driver) heardBitswapPeer(ctx context.Context, e swap.Received) swap.Received {
+// takeBitswapLeaves takes what a bitswap peer has said about leaves, and returns the rest.
+func (d *driver) takeBitswapLeaves(ctx context.Context, e swap.Received) swap.Received {
 	bp := d.bitswapPeers[e.Peer]
 	if bp == nil || len(bp.wantlists) == 0 {
 		return e
@@ -217,14 +217,14 @@ func (d *driver) heardBitswapPeer(ctx context.Context, e swap.Received) swap.Rec
 		if ok {
 			d.stepSwarm(ctx, swarm.Leaf{Peer: e.Peer, Channel: channel, Number: i, Block: b})
 		}
-		if !ok || d.machine.Wants(b.Cid()) { // the swarm may not need it any more
+		if !ok || d.swap.Wants(b.Cid()) { // the swarm may not need it any more
 			blocks = append(blocks, b)
 		}
 	}
 	e.Blocks = blocks
-	frames, entries := bp.hear(e.Haves, e.DontHaves, d.swarm)
+	frames, entries := bp.toFrames(e.Haves, e.DontHaves, d.swarm)
 	if len(entries) > 0 {
-		d.step(ctx, swap.Tell{Peer: bp.id, Entries: entries})
+		d.stepSwap(ctx, swap.Tell{Peer: bp.id, Entries: entries})
 	}
 	if len(frames) > 0 {
 		d.stepSwarm(ctx, swarm.Frames{Peer: e.Peer, Frames: frames})

@@ -47,30 +47,30 @@ func (x *oneDAG) Number(_ swarm.Key, leaf cid.Cid) (int, bool) {
 func TestBitswapPeerIsAsked(t *testing.T) {
 	x := newDAG(t, 100, true)
 	bp := newBitswapPeer("g", 1)
-	entries, _, answers := bp.say([]frame.Frame{frame.Open{Channel: 7, Root: x.root, Leaves: 100}}, x)
-	if len(entries) != questionsStart || !entries[0].Have || len(answers) != 1 {
+	entries, _, answers := bp.toBitswap([]frame.Frame{frame.Open{Channel: 7, Root: x.root, Leaves: 100}}, x)
+	if len(entries) != probesStart || !entries[0].Have || len(answers) != 1 {
 		t.Fatalf("an Open is %d entries, answered by %v", len(entries), answers)
 	}
-	frames, entries := bp.hear(x.leaves[:2], x.leaves[2:4], x)
-	if len(frames) != 2 || len(entries) != 2*questionsGain+2 {
+	frames, entries := bp.toFrames(x.leaves[:2], x.leaves[2:4], x)
+	if len(frames) != 2 || len(entries) != 2*probesGain+2 {
 		t.Errorf("two HAVEs are %v, and then %d questions are asked", frames, len(entries))
 	}
-	entries, _, _ = bp.say([]frame.Frame{frame.Request{Channel: 7, Ranges: []frame.Range{{First: 0, Count: 2}}}}, x)
+	entries, _, _ = bp.toBitswap([]frame.Frame{frame.Request{Channel: 7, Ranges: []frame.Range{{First: 0, Count: 2}}}}, x)
 	blocks := slices.DeleteFunc(slices.Clone(entries), func(e swap.Entry) bool { return e.Have })
 	if len(blocks) != 2 || blocks[0].Cid != x.leaves[0] || blocks[1].Cid != x.leaves[1] {
 		t.Fatalf("a Request for two leaves is %v", blocks)
 	}
-	if frames, _ = bp.hear(nil, x.leaves[1:2], x); len(frames) != 1 || frames[0].(frame.Miss).Reason != frame.MissGone {
+	if frames, _ = bp.toFrames(nil, x.leaves[1:2], x); len(frames) != 1 || frames[0].(frame.Miss).Reason != frame.MissGone {
 		t.Errorf("DONT_HAVE of what was requested is %v", frames)
 	}
-	if frames, _ = bp.hear(x.leaves[1:3], nil, x); len(frames) != 2 {
+	if frames, _ = bp.toFrames(x.leaves[1:3], nil, x); len(frames) != 2 {
 		t.Errorf("two HAVEs after DONT_HAVE are %v", frames)
 	}
-	_, haves, _ := bp.say([]frame.Frame{frame.Got{Channel: 7, Ranges: []frame.Range{{First: 3, Count: 2}}}}, x)
+	_, haves, _ := bp.toBitswap([]frame.Frame{frame.Got{Channel: 7, Ranges: []frame.Range{{First: 3, Count: 2}}}}, x)
 	if len(haves) != 1 || haves[0] != x.leaves[3] {
 		t.Errorf("told %v, want the leaf that it has said to lack", haves)
 	}
-	entries, _, answers = bp.say([]frame.Frame{frame.Cancel{Channel: 7, Ranges: []frame.Range{{First: 0, Count: 1}}}}, x)
+	entries, _, answers = bp.toBitswap([]frame.Frame{frame.Cancel{Channel: 7, Ranges: []frame.Range{{First: 0, Count: 1}}}}, x)
 	if len(entries) != 1 || !entries[0].Cancel || len(answers) != 1 || answers[0].(frame.Miss).Reason != frame.MissCancelled {
 		t.Errorf("a Cancel is %v, answered by %v", entries, answers)
 	}
@@ -83,7 +83,7 @@ func TestBitswapPeerIsAsked(t *testing.T) {
 	if _, _, ok := bp.leaf(x.blocks[99], x); ok {
 		t.Error("a leaf is taken that was not asked for")
 	}
-	if bp.say([]frame.Frame{frame.Close{Channel: 7}}, x); len(bp.outstanding()) > 0 {
+	if bp.toBitswap([]frame.Frame{frame.Close{Channel: 7}}, x); len(bp.outstanding()) > 0 {
 		t.Errorf("after Close it is still asked %d questions", len(bp.outstanding()))
 	}
 }
@@ -105,27 +105,27 @@ func TestBitswapPeerQuestions(t *testing.T) {
 				}
 			}
 		}
-		entries, _, _ := bp.say([]frame.Frame{frame.Open{Channel: 1, Root: x.root}}, x)
+		entries, _, _ := bp.toBitswap([]frame.Frame{frame.Open{Channel: 1, Root: x.root}}, x)
 		apply(entries)
 		for range 300 {
 			one, entries := one(rng.IntN(100)), []swap.Entry(nil)
 			c := x.leaves[one[0].First]
 			switch rng.IntN(6) {
 			case 0:
-				entries, _, _ = bp.say([]frame.Frame{frame.Request{Channel: 1, Ranges: one}}, x)
+				entries, _, _ = bp.toBitswap([]frame.Frame{frame.Request{Channel: 1, Ranges: one}}, x)
 			case 1:
-				entries, _, _ = bp.say([]frame.Frame{frame.Cancel{Channel: 1, Ranges: one}}, x)
+				entries, _, _ = bp.toBitswap([]frame.Frame{frame.Cancel{Channel: 1, Ranges: one}}, x)
 			case 2:
-				entries, _, _ = bp.say([]frame.Frame{frame.Got{Channel: 1, Ranges: one}}, x)
+				entries, _, _ = bp.toBitswap([]frame.Frame{frame.Got{Channel: 1, Ranges: one}}, x)
 			case 3:
 				if block, known := asked[c]; known && !block {
 					delete(asked, c)
 				}
-				_, entries = bp.hear([]cid.Cid{c}, nil, x)
+				_, entries = bp.toFrames([]cid.Cid{c}, nil, x)
 			case 5:
 				if _, known := asked[c]; known {
 					asked[c] = false // it keeps it in mind, to say so when it has it
-					_, entries = bp.hear(nil, []cid.Cid{c}, x)
+					_, entries = bp.toFrames(nil, []cid.Cid{c}, x)
 				}
 			case 4:
 				delete(asked, c)
@@ -151,7 +151,7 @@ func TestBitswapPeerQuestions(t *testing.T) {
 func TestBitswapPeerKeeps(t *testing.T) {
 	x := newDAG(t, 10, true)
 	bp := newBitswapPeer("g", 1)
-	bp.say([]frame.Frame{
+	bp.toBitswap([]frame.Frame{
 		frame.Open{Channel: 7, Root: x.root, Leaves: 10}, frame.Open{Channel: 8, Root: x.root, Leaves: 10},
 		frame.Request{Channel: 7, Ranges: one(2)},
 	}, x)
@@ -161,23 +161,23 @@ func TestBitswapPeerKeeps(t *testing.T) {
 		}
 		return entries
 	}
-	if list := bp.keep(cancels(1, 2), false, x); !list[0].Have || list[0].Cancel || list[1].Have || list[1].Cancel {
+	if list := bp.preserveEntries(cancels(1, 2), false, x); !list[0].Have || list[0].Cancel || list[1].Have || list[1].Cancel {
 		t.Errorf("cancels of what is asked are sent as %v", list)
 	}
-	if list := bp.keep(nil, true, x); len(list) != 20 {
+	if list := bp.preserveEntries(nil, true, x); len(list) != 20 {
 		t.Errorf("a full wantlist has %d entries", len(list))
 	}
-	if entries, _, _ := bp.say([]frame.Frame{frame.Close{Channel: 7}}, &oneDAG{}); len(entries) != 10 {
+	if entries, _, _ := bp.toBitswap([]frame.Frame{frame.Close{Channel: 7}}, &oneDAG{}); len(entries) != 10 {
 		t.Errorf("Close of a channel of a DAG that is forgotten takes back %d entries", len(entries))
 	}
-	if list := bp.keep(cancels(3), false, x); !list[0].Have || list[0].Cancel {
+	if list := bp.preserveEntries(cancels(3), false, x); !list[0].Have || list[0].Cancel {
 		t.Errorf("a cancel of what the other channel asks is sent as %v", list)
 	}
-	if list := bp.withdrawn(); len(list) != 10 || !list[0].Cancel {
+	if list := bp.cancelAll(); len(list) != 10 || !list[0].Cancel {
 		t.Errorf("all is taken back by %v", list)
 	}
-	bp.say([]frame.Frame{frame.Close{Channel: 8}}, x)
-	if list := bp.keep(cancels(3), false, x); !list[0].Cancel {
+	bp.toBitswap([]frame.Frame{frame.Close{Channel: 8}}, x)
+	if list := bp.preserveEntries(cancels(3), false, x); !list[0].Cancel {
 		t.Errorf("a cancel of what nobody asks is sent as %v", list)
 	}
 }

@@ -43,13 +43,13 @@ func (x *Exchange) leaveSwarm(ctx context.Context, key swarm.Key) error {
 		}
 		for _, id := range ids {
 			delete(d.parked, id)
-			d.want(ctx, swap.Want{Session: id, Cids: x.waitedBy(id)})
+			d.want(ctx, swap.Want{Session: id, Cids: x.wantedBy(id)})
 		}
 	})
 }
 
-// refuse fails the waits for a block that was denied after it was requested, and reports whether it is denied.
-func (x *Exchange) refuse(c cid.Cid) bool {
+// failIfDenied fails the waits for a block that was denied after it was requested, and reports whether it is denied.
+func (x *Exchange) failIfDenied(c cid.Cid) bool {
 	err := x.denial(c)
 	if err != nil {
 		for _, w := range x.takeWaiting(c) {

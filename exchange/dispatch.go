@@ -14,7 +14,7 @@ import (
 
 // deliver hands a block on, and tags its sender so that the connection manager trims others first.
 func (d *driver) deliver(b block.Block, from peer.ID, sessions []uint64) {
-	if d.x.refuse(b.Cid()) {
+	if d.x.failIfDenied(b.Cid()) {
 		return
 	}
 	d.kept += d.x.deliver(b, from, sessions)
@@ -24,25 +24,25 @@ func (d *driver) deliver(b block.Block, from peer.ID, sessions []uint64) {
 	}
 }
 
-// arrived delivers a block of the swarm, and cancels swap's wants for it.
-func (d *driver) arrived(ctx context.Context, b block.Block, from peer.ID, sessions []uint64) {
+// deliverAndCancel delivers a block of the swarm, and cancels swap's wants for it.
+func (d *driver) deliverAndCancel(ctx context.Context, b block.Block, from peer.ID, sessions []uint64) {
 	for _, id := range d.x.sessionsFor(b.Cid()) {
-		d.step(ctx, swap.Drop{Session: id, Cids: []cid.Cid{b.Cid()}})
+		d.stepSwap(ctx, swap.Drop{Session: id, Cids: []cid.Cid{b.Cid()}})
 	}
 	d.deliver(b, from, sessions)
 }
 
-// gained hands out a block that reached the store without the exchange, and cancels the wants for it.
-func (d *driver) gained(ctx context.Context, b block.Block) {
+// deliverStored hands out a block that reached the store without the exchange, and cancels the wants for it.
+func (d *driver) deliverStored(ctx context.Context, b block.Block) {
 	for _, w := range d.x.takeWaiting(b.Cid()) {
-		d.step(ctx, swap.Drop{Session: w.s.id, Cids: []cid.Cid{b.Cid()}})
+		d.stepSwap(ctx, swap.Drop{Session: w.s.id, Cids: []cid.Cid{b.Cid()}})
 		w.wake(result{b: b})
 	}
 }
 
-// named tells the swarm machine of a member that has shown in bitswap that it has the
+// noteRootProvider tells the swarm machine of a member that has shown in bitswap that it has the
 // root of a DAG.
-func (d *driver) named(ctx context.Context, e swap.Received) {
+func (d *driver) noteRootProvider(ctx context.Context, e swap.Received) {
 	if d.members[e.Peer] == nil {
 		return
 	}
@@ -62,9 +62,9 @@ func (d *driver) named(ctx context.Context, e swap.Received) {
 // want routes blocks to the swarm machine if it claims them, and to swap if not. They are parked
 // while it has not decided.
 func (d *driver) want(ctx context.Context, e swap.Want) {
-	var claimed, soon, named []cid.Cid
+	var claimed, soon, byCID []cid.Cid
 	// What was delivered since it was asked for is not to be fetched again.
-	for _, c := range d.x.stillWaited(e.Cids) {
+	for _, c := range d.x.stillWanted(e.Cids) {
 		switch d.swarm.Claim(e.Session, c) {
 		case swarm.Claimed:
 			if d.x.isAwaited(c) {
@@ -75,7 +75,7 @@ func (d *driver) want(ctx context.Context, e swap.Want) {
 		case swarm.Undecided:
 			d.parked[e.Session] = append(d.parked[e.Session], c)
 		case swarm.Unclaimed:
-			named = append(named, c)
+			byCID = append(byCID, c)
 		}
 	}
 	if len(claimed) > 0 {
@@ -84,29 +84,30 @@ func (d *driver) want(ctx context.Context, e swap.Want) {
 	if len(soon) > 0 {
 		d.stepSwarm(ctx, swarm.Hurry{ID: e.Session, Cids: soon, Soon: true})
 	}
-	d.wantByCID(ctx, e.Session, named)
+	d.wantByCID(ctx, e.Session, byCID)
 }
 
-// settled routes the sessions' wants again, after the swarm machine has changed its claims.
-func (d *driver) settled(ctx context.Context, sessions []uint64) {
+// reroute routes the sessions' wants again, after the swarm machine has changed its claims.
+func (d *driver) reroute(ctx context.Context, sessions []uint64) {
 	for _, id := range sessions {
 		parked := d.parked[id]
 		delete(d.parked, id)
 		// What is asked for by name, and was not claimed until now.
-		claimed := slices.DeleteFunc(d.x.waitedBy(id), func(c cid.Cid) bool { return d.swarm.Claim(id, c) != swarm.Claimed })
+		claimed := slices.DeleteFunc(d.x.wantedBy(id), func(c cid.Cid) bool { return d.swarm.Claim(id, c) != swarm.Claimed })
 		if len(claimed) > 0 {
-			d.step(ctx, swap.Drop{Session: id, Cids: claimed})
+			d.stepSwap(ctx, swap.Drop{Session: id, Cids: claimed})
 		}
-		if parked = append(parked, claimed...); len(parked) > 0 {
+		parked = append(parked, claimed...)
+		if len(parked) > 0 {
 			d.want(ctx, swap.Want{Session: id, Cids: parked})
 		}
 	}
 }
 
-// lacked hands the leaves that no swarm peer has over to swap.
-func (d *driver) lacked(ctx context.Context, a swarm.Lack) {
+// handOverToSwap hands the leaves that no swarm peer has over to swap.
+func (d *driver) handOverToSwap(ctx context.Context, a swarm.Lack) {
 	for _, id := range a.IDs {
-		if cids := d.x.stillWaited(slices.Clone(a.Cids)); len(cids) > 0 {
+		if cids := d.x.stillWanted(slices.Clone(a.Cids)); len(cids) > 0 {
 			d.wantByCID(ctx, id, cids)
 			if slices.Contains(cids, a.First) {
 				d.wantByCID(ctx, id, []cid.Cid{a.First}) // once more: before all others
@@ -115,23 +116,23 @@ func (d *driver) lacked(ctx context.Context, a swarm.Lack) {
 	}
 }
 
-// failed gives up a block that nobody has, except for sessions whose swarm or HTTP providers may soon have it.
-func (d *driver) failed(ctx context.Context, a swap.Fail) {
-	var hopeful []uint64
+// failWant gives up a block that nobody has, except for sessions whose swarm or HTTP providers may soon have it.
+func (d *driver) failWant(ctx context.Context, a swap.Fail) {
+	var stillTrying []uint64
 	for _, id := range d.x.sessionsFor(a.Cid) {
-		if d.webHopes(ctx, id, a.Cid) {
-			hopeful = append(hopeful, id)
+		if d.webMayDeliver(ctx, id, a.Cid) {
+			stillTrying = append(stillTrying, id)
 		} else {
 			d.stepSwarm(ctx, swarm.Missing{ID: id, Cid: a.Cid})
 		}
 	}
 	d.x.fail(a, func(id uint64) bool {
-		return slices.Contains(hopeful, id) || d.swarm.Claim(id, a.Cid) != swarm.Unclaimed
+		return slices.Contains(stillTrying, id) || d.swarm.Claim(id, a.Cid) != swarm.Unclaimed
 	})
 }
 
-// lives reports whether a session is open, so that its CloseSession is still to come.
-func (x *Exchange) lives(id uint64) bool {
+// sessionOpen reports whether a session is open, so that its CloseSession is still to come.
+func (x *Exchange) sessionOpen(id uint64) bool {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	return x.sessions[id] != nil
@@ -149,8 +150,8 @@ func (x *Exchange) sessionsFor(c cid.Cid) (ids []uint64) {
 	return ids
 }
 
-// waitedBy lists the blocks that a session waits for.
-func (x *Exchange) waitedBy(id uint64) (cids []cid.Cid) {
+// wantedBy lists the blocks that a session waits for.
+func (x *Exchange) wantedBy(id uint64) (cids []cid.Cid) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	for c, list := range x.waiting {

@@ -42,10 +42,10 @@ type walked struct {
 // driver is the state of the loop; only the loop touches it.
 type driver struct {
 	x            *Exchange
-	machine      *swap.Machine
+	swap         *swap.Machine
 	swarm        *swarm.Machine
-	pace         *flow.Pace     // of both
-	appetite     *flow.Appetite // the same
+	upLimit      *flow.Pace     // of both
+	downLimit    *flow.Appetite // the same
 	uploads      *upload.Scheduler
 	finds        map[cid.Cid]context.CancelFunc
 	parked       map[uint64][]cid.Cid // by session, what waits until swarm has settled who fetches it
@@ -70,10 +70,10 @@ func newDriver(x *Exchange) *driver {
 	})
 	return &driver{
 		x:            x,
-		machine:      swaps,
+		swap:         swaps,
 		swarm:        swarms,
-		pace:         pace,
-		appetite:     appetite,
+		upLimit:      pace,
+		downLimit:    appetite,
 		uploads:      uploads,
 		finds:        make(map[cid.Cid]context.CancelFunc),
 		parked:       make(map[uint64][]cid.Cid),
@@ -90,7 +90,7 @@ func newDriver(x *Exchange) *driver {
 // loop feeds the machines until Run ends.
 func (d *driver) loop(ctx context.Context) {
 	defer d.close()
-	d.limit(ctx)
+	d.applyLimits(ctx)
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
@@ -104,7 +104,7 @@ func (d *driver) loop(ctx context.Context) {
 		case <-timer.C:
 			d.wake(ctx)
 		}
-		d.finish()
+		d.runDeferred()
 		d.x.brake.set(int64(d.uploads.BrakeRate()))
 		if next := d.next(); next.IsZero() {
 			timer.Stop()
@@ -136,8 +136,8 @@ func (d *driver) async(ctx context.Context, f func() any) {
 // would overwrite the actions still to come.
 func (d *driver) later(f func()) { d.after = append(d.after, f) }
 
-// finish does what was left for later.
-func (d *driver) finish() {
+// runDeferred does what was left for later.
+func (d *driver) runDeferred() {
 	for len(d.after) > 0 {
 		f := d.after[0]
 		d.after = d.after[1:]
@@ -158,21 +158,21 @@ func (d *driver) handle(ctx context.Context, in any) {
 		d.x.unsaved.Release(in.size - d.kept)
 	case walked:
 		for _, b := range in.nodes {
-			d.arrived(ctx, b, in.event.Peer, nil)
+			d.deliverAndCancel(ctx, b, in.event.Peer, nil)
 		}
 		d.stepSwarm(ctx, in.event)
 	case swap.Received:
 		d.answerInquiries(ctx, in)
-		d.named(ctx, in)
-		d.step(ctx, d.heardBitswapPeer(ctx, in))
+		d.noteRootProvider(ctx, in)
+		d.stepSwap(ctx, d.takeBitswapLeaves(ctx, in))
 		d.confirm(ctx, in)
 	case swap.Receiving:
-		d.step(ctx, in)
+		d.stepSwap(ctx, in)
 		if d.bitswapPeers[in.Peer] != nil {
 			d.stepSwarm(ctx, swarm.Receiving{Peer: in.Peer, Size: in.Size})
 		}
 	case swap.Want:
-		if d.x.lives(in.Session) {
+		if d.x.sessionOpen(in.Session) {
 			d.want(ctx, in)
 		}
 	case swap.CloseSession:
@@ -181,21 +181,21 @@ func (d *driver) handle(ctx context.Context, in any) {
 		delete(d.restrictions, in.Session)
 		delete(d.webs, in.Session)
 		d.stepSwarm(ctx, swarm.Leave{ID: in.Session})
-		d.step(ctx, in)
+		d.stepSwap(ctx, in)
 	case swap.Held:
 		d.held(ctx, in)
 	case swap.Found:
 		delete(d.finds, in.Cid)
-		d.step(ctx, in)
+		d.stepSwap(ctx, in)
 	case swap.Provider:
-		d.step(ctx, in)
+		d.stepSwap(ctx, in)
 		d.stepSwarm(ctx, swarm.Provider{Peer: in.Peer, Root: in.Cid})
 	case swap.Event:
-		d.step(ctx, in)
+		d.stepSwap(ctx, in)
 	case swarm.Fetch:
-		if d.x.lives(in.ID) { // else nobody would ever end it
+		if d.x.sessionOpen(in.ID) { // else nobody would ever end it
 			d.orders[in.ID], in.May = in.Order, d.restrictions[in.ID]
-			d.step(ctx, swap.Begin{Session: in.ID, Root: in.Root})
+			d.stepSwap(ctx, swap.Begin{Session: in.ID, Root: in.Root})
 			d.stepSwarm(ctx, in)
 		}
 	case swarm.Loaded:
@@ -207,7 +207,7 @@ func (d *driver) handle(ctx context.Context, in any) {
 
 // held tells both machines of newly stored blocks.
 func (d *driver) held(ctx context.Context, e swap.Held) {
-	d.step(ctx, e)
+	d.stepSwap(ctx, e)
 	same := swarm.Held{Blocks: make([]swarm.Sized, len(e.Blocks))}
 	for i, b := range e.Blocks {
 		same.Blocks[i] = swarm.Sized(b)
@@ -217,30 +217,33 @@ func (d *driver) held(ctx context.Context, e swap.Held) {
 
 // next is when the machines want to be woken, zero if they do not.
 func (d *driver) next() time.Time {
-	a, b := d.machine.Next(), d.swarm.Next()
-	if a.IsZero() || !b.IsZero() && b.Before(a) {
+	a, b := d.swap.Next(), d.swarm.Next()
+	if a.IsZero() {
+		return b
+	}
+	if !b.IsZero() && b.Before(a) {
 		return b
 	}
 	return a
 }
 
 func (d *driver) wake(ctx context.Context) {
-	d.step(ctx, swap.Wake{})
+	d.stepSwap(ctx, swap.Wake{})
 	d.stepSwarm(ctx, swarm.Wake{})
 }
 
-// limit tells the machines what may be exchanged.
-func (d *driver) limit(ctx context.Context) {
+// applyLimits tells the machines what may be exchanged.
+func (d *driver) applyLimits(ctx context.Context) {
 	l := d.x.Limits()
-	d.pace.Set(l.UpBytesPerSec)
-	d.appetite.Set(l.DownBytesPerSec)
+	d.upLimit.Set(l.UpBytesPerSec)
+	d.downLimit.Set(l.DownBytesPerSec)
 	d.wake(ctx)
 }
 
-// step feeds the swap machine and does what it says.
-func (d *driver) step(ctx context.Context, e swap.Event) {
+// stepSwap feeds the swap machine and does what it says.
+func (d *driver) stepSwap(ctx context.Context, e swap.Event) {
 	x := d.x
-	for _, a := range d.machine.Step(time.Now(), e) {
+	for _, a := range d.swap.Step(time.Now(), e) {
 		switch a := a.(type) {
 		case swap.Send:
 			d.send(ctx, a)
@@ -255,7 +258,7 @@ func (d *driver) step(ctx context.Context, e swap.Event) {
 		case swap.Deliver:
 			d.deliver(a.Block, a.From, nil)
 		case swap.Fail:
-			d.later(func() { d.failed(ctx, a) })
+			d.later(func() { d.failWant(ctx, a) })
 		case swap.Find:
 			d.find(ctx, a)
 		case swap.StopFind:
@@ -293,11 +296,11 @@ func (d *driver) stepSwarm(ctx context.Context, e swarm.Event) {
 				d.async(ctx, func() any { return x.serveLeaves(ctx, m, a) })
 			}
 		case swarm.Deliver:
-			d.arrived(ctx, a.Block, a.From, a.IDs)
+			d.deliverAndCancel(ctx, a.Block, a.From, a.IDs)
 		case swarm.Settled:
-			d.later(func() { d.settled(ctx, a.IDs) })
+			d.later(func() { d.reroute(ctx, a.IDs) })
 		case swarm.Lack:
-			d.lacked(ctx, a)
+			d.handOverToSwap(ctx, a)
 		case swarm.Report:
 			x.report(a.Peer, Fault(a.Fault))
 		case swarm.Ban:

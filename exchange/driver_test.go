@@ -52,16 +52,16 @@ func TestActionsAreNotLost(t *testing.T) {
 		}
 		d.swarm.Step(time.Now(), swarm.Frames{Peer: "p", Frames: []frame.Frame{frame.Have{Channel: channel, Ranges: []frame.Range{{First: 0, Count: 40}}}}})
 		d.swarm.Step(time.Now(), swarm.Sent{Peer: "p"})
-		d.step(ctx, swap.Want{Session: 1, Cids: []cid.Cid{dag.root}}) // which nobody has
+		d.stepSwap(ctx, swap.Want{Session: 1, Cids: []cid.Cid{dag.root}}) // which nobody has
 		time.Sleep(time.Minute)
 		g := newBitswapPeer("p", 1)
-		g.wantlists[channel] = &wantlist{key: swarm.Key{Root: dag.root}, leaves: dag.leaves, asked: make(map[int]question), most: questionsStart}
+		g.wantlists[channel] = &wantlist{key: swarm.Key{Root: dag.root}, leaves: dag.leaves, asked: make(map[int]leafWant), openMax: probesStart}
 		d.bitswapPeers["p"] = g
 		d.stepSwarm(ctx, swarm.Leaf{Peer: "p", Channel: channel, Number: 0, Block: dag.blocks[0]})
 		if len(g.outstanding()) == 0 {
 			t.Error("the peer was asked for nothing more")
 		}
-		d.finish()
+		d.runDeferred()
 		if len(x.waiting) > 0 {
 			t.Errorf("%d blocks are still waited for", len(x.waiting))
 		}

@@ -72,11 +72,11 @@ func (e *NotFoundError) Error() string {
 		if n := e.Reason.Undialable; n > 1 {
 			what = fmt.Sprintf("none of %d providers is reachable; the first ", n)
 		}
-		what += e.unreached()
+		what += e.dialFailure()
 	case e.Reason.Phase == PhaseRefused:
 		what = plural(e.Reason.Providers, "provider") + " found, none of which has it"
 		if e.Reason.DialErr != nil {
-			what = fmt.Sprintf("%s found; those reached lack it, and another %s", plural(e.Reason.Providers, "provider"), e.unreached())
+			what = fmt.Sprintf("%s found; those reached lack it, and another %s", plural(e.Reason.Providers, "provider"), e.dialFailure())
 		}
 	case e.Reason.Phase == PhaseStalled:
 		what = fmt.Sprintf("stalled: %s, %d not reached", plural(e.Reason.Providers, "provider"), e.Reason.Undialable)
@@ -92,12 +92,20 @@ func (e *NotFoundError) onlyWeb() bool { return e.web != nil && e.Reason.Provide
 
 // namesProvider reports whether the failed dial of a provider says more than that no peer is connected.
 func (e *NotFoundError) namesProvider() bool {
-	c := e.cause()
-	return e.Reason.Phase == PhaseUndialable && (c == dialerr.Router || c == dialerr.Limited || c != dialerr.Unknown && dialerr.Of(e.Search) == dialerr.Unknown)
+	if e.Reason.Phase != PhaseUndialable {
+		return false
+	}
+	switch e.cause() {
+	case dialerr.Router, dialerr.Limited:
+		return true
+	case dialerr.Unknown:
+		return false
+	}
+	return dialerr.Of(e.Search) == dialerr.Unknown
 }
 
-// unreached says of a provider why it was not reached.
-func (e *NotFoundError) unreached() string {
+// dialFailure says of a provider why it was not reached.
+func (e *NotFoundError) dialFailure() string {
 	c := e.cause().From(e.Own)
 	if c == dialerr.Unknown && e.Reason.DialErr != nil {
 		return "was not reached: " + firstLine(e.Reason.DialErr)

@@ -137,26 +137,26 @@ type Exchange struct {
 	o    Options
 	log  *slog.Logger
 
-	inputs  chan any // see driver.handle
-	started atomic.Bool
-	stopped chan struct{} // closed when the loop has ended
-	unsaved *semaphore.Weighted
-	dials   *semaphore.Weighted
-	hashes  chan hashJob // buffers a batch less one job
-	up      *pacer       // of blocks that are sent
-	brake   *pacer       // the same, while they queue up in the router
-	down    *pacer       // of blocks that are received
-	gate    *gate
-	kinds   kinds
-	saves   chan struct{} // a token when there may be something to save
-	offers  offers
-	listed  listed
-	changed changed
-	idle    sync.Pool // of *outgoing
-	nextID  atomic.Uint64
-	findErr atomic.Pointer[error] // of the last search that failed
-	served  connmgr.DecayingTag   // nil if the host has no such tags; set before the loop begins
-	tasks   sync.WaitGroup
+	inputs          chan any // see driver.handle
+	started         atomic.Bool
+	stopped         chan struct{} // closed when the loop has ended
+	unsaved         *semaphore.Weighted
+	dials           *semaphore.Weighted
+	hashes          chan hashJob // buffers a batch less one job
+	up              *pacer       // of blocks that are sent
+	brake           *pacer       // the same, while they queue up in the router
+	down            *pacer       // of blocks that are received
+	missGate        *missGate
+	wantedHashes    wantedHashes
+	saves           chan struct{} // a token when there may be something to save
+	offers          offers
+	publicProviders publicProviders
+	changed         changed
+	idle            sync.Pool // of *outgoing
+	nextID          atomic.Uint64
+	findErr         atomic.Pointer[error] // of the last search that failed
+	served          connmgr.DecayingTag   // nil if the host has no such tags; set before the loop begins
+	tasks           sync.WaitGroup
 
 	mu         sync.Mutex // guards the following fields
 	closing    bool
@@ -176,7 +176,7 @@ var ErrStopped = errors.New("exchange stopped")
 // New returns an exchange over h that does nothing until Run.
 func New(h host.Host, o Options) *Exchange {
 	if o.Store == nil {
-		o.Store = nowhere{}
+		o.Store = emptyStore{}
 	}
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	if o.UnsavedSizeMax <= 0 {
@@ -190,28 +190,28 @@ func New(h host.Host, o Options) *Exchange {
 		o.DialsMax = 8
 	}
 	return &Exchange{
-		host:       h,
-		o:          o,
-		log:        o.Logger.With("part", "exchange"),
-		inputs:     make(chan any, inputsMax),
-		stopped:    make(chan struct{}),
-		unsaved:    semaphore.NewWeighted(o.UnsavedSizeMax),
-		dials:      semaphore.NewWeighted(int64(o.DialsMax)),
-		hashes:     make(chan hashJob, block.BatchSize()-1),
-		gate:       newGate(),
-		kinds:      newKinds(),
-		saves:      make(chan struct{}, 1),
-		changed:    changed{ready: make(chan struct{}, 1), peers: make(map[peer.ID]bool)},
-		waiting:    make(map[cid.Cid][]*waiter),
-		pending:    make(map[cid.Cid]block.Block),
-		saved:      recentlySaved{has: make(map[cid.Cid]bool)},
-		sessions:   make(map[uint64]*Session),
-		inbound:    make(map[peer.ID]*inbound),
-		receptions: make(map[channelID]*reception),
-		banned:     make(map[peer.ID]time.Time),
-		up:         newPacer(o.Limits.UpBytesPerSec, paceBurst),
-		brake:      newPacer(0, brakeBurst),
-		down:       newPacer(o.Limits.DownBytesPerSec, paceBurst),
+		host:         h,
+		o:            o,
+		log:          o.Logger.With("part", "exchange"),
+		inputs:       make(chan any, inputsMax),
+		stopped:      make(chan struct{}),
+		unsaved:      semaphore.NewWeighted(o.UnsavedSizeMax),
+		dials:        semaphore.NewWeighted(int64(o.DialsMax)),
+		hashes:       make(chan hashJob, block.BatchSize()-1),
+		missGate:     newMissGate(),
+		wantedHashes: newWantedHashes(),
+		saves:        make(chan struct{}, 1),
+		changed:      changed{ready: make(chan struct{}, 1), peers: make(map[peer.ID]bool)},
+		waiting:      make(map[cid.Cid][]*waiter),
+		pending:      make(map[cid.Cid]block.Block),
+		saved:        recentlySaved{has: make(map[cid.Cid]bool)},
+		sessions:     make(map[uint64]*Session),
+		inbound:      make(map[peer.ID]*inbound),
+		receptions:   make(map[channelID]*reception),
+		banned:       make(map[peer.ID]time.Time),
+		up:           newPacer(o.Limits.UpBytesPerSec, paceBurst),
+		brake:        newPacer(0, brakeBurst),
+		down:         newPacer(o.Limits.DownBytesPerSec, paceBurst),
 	}
 }
 
@@ -224,19 +224,20 @@ func (x *Exchange) Run(ctx context.Context) error {
 		return fmt.Errorf("run exchange: %w", err)
 	}
 	ctx, cancel := context.WithCancel(ctx)
-	if x.served = x.newServedTag(); x.served != nil {
+	x.served = x.newServedTag()
+	if x.served != nil {
 		defer x.served.Close()
 	}
 	defer x.wait()
 	defer close(x.stopped) // before wait: tasks may be posting
 	defer cancel()
 	for range min(max(runtime.GOMAXPROCS(0), hashersMin), hashersMax) {
-		x.spawn(func() { x.hashing(ctx) })
+		x.spawn(func() { x.runHasher(ctx) })
 	}
 	for range putsMax {
-		x.spawn(func() { x.saving(ctx) })
+		x.spawn(func() { x.runSaver(ctx) })
 	}
-	x.spawn(func() { x.gate.run(ctx) })
+	x.spawn(func() { x.missGate.run(ctx) })
 	if err := x.listen(ctx); err != nil {
 		return fmt.Errorf("run exchange: %w", err)
 	}
@@ -307,9 +308,9 @@ func (x *Exchange) announce(ctx context.Context, cids []cid.Cid) {
 		if size, err := x.o.Store.Size(ctx, c); err == nil {
 			held.Blocks = append(held.Blocks, swap.Sized{Cid: c, Size: size})
 		}
-		if len(x.stillWaited([]cid.Cid{c})) > 0 {
+		if len(x.stillWanted([]cid.Cid{c})) > 0 {
 			if b, err := x.o.Store.Get(ctx, c); err == nil {
-				x.post(ctx, func(ctx context.Context, d *driver) { d.gained(ctx, b) })
+				x.post(ctx, func(ctx context.Context, d *driver) { d.deliverStored(ctx, b) })
 			}
 		}
 	}
@@ -318,18 +319,18 @@ func (x *Exchange) announce(ctx context.Context, cids []cid.Cid) {
 	}
 }
 
-// nowhere is the store of an exchange that was given none.
-type nowhere struct{}
+// emptyStore is the store of an exchange that was given none.
+type emptyStore struct{}
 
-func (nowhere) Get(_ context.Context, c cid.Cid) (block.Block, error) {
+func (emptyStore) Get(_ context.Context, c cid.Cid) (block.Block, error) {
 	return block.Block{}, &block.NotFoundError{Cid: c}
 }
-func (nowhere) Put(context.Context, ...block.Block) error { return nil }
-func (nowhere) Size(_ context.Context, c cid.Cid) (int, error) {
+func (emptyStore) Put(context.Context, ...block.Block) error { return nil }
+func (emptyStore) Size(_ context.Context, c cid.Cid) (int, error) {
 	return 0, &block.NotFoundError{Cid: c}
 }
-func (nowhere) Delete(context.Context, ...cid.Cid) error { return nil }
-func (nowhere) All(context.Context) iter.Seq2[cid.Cid, error] {
+func (emptyStore) Delete(context.Context, ...cid.Cid) error { return nil }
+func (emptyStore) All(context.Context) iter.Seq2[cid.Cid, error] {
 	return func(func(cid.Cid, error) bool) {}
 }
 

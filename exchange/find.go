@@ -22,7 +22,7 @@ import (
 func (d *driver) find(ctx context.Context, a swap.Find) {
 	search, cancel := context.WithTimeout(ctx, findTime)
 	d.finds[a.Cid] = cancel
-	by := d.x.searchName(a)
+	by := d.x.searchKey(a)
 	public := by == a.Cid && d.x.o.Public != nil && slices.ContainsFunc(a.Sessions, func(id uint64) bool { return d.maySearchPublic(id, a.Cid) })
 	d.async(ctx, func() any {
 		defer cancel()
@@ -31,9 +31,9 @@ func (d *driver) find(ctx context.Context, a swap.Find) {
 	})
 }
 
-// searchName is what a search names, to the Finder and so to strangers: the block, unless a session
+// searchKey is what a search names, to the Finder and so to strangers: the block, unless a session
 // has another name for all that it fetches. It is undefined if all sessions are restricted or closed.
-func (x *Exchange) searchName(a swap.Find) (name cid.Cid) {
+func (x *Exchange) searchKey(a swap.Find) (name cid.Cid) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	for _, id := range a.Sessions {
@@ -68,7 +68,7 @@ func (x *Exchange) find(ctx context.Context, a swap.Find, by cid.Cid, public boo
 		if info.ID == x.host.ID() || info.ID == "" || x.isBanned(info.ID) {
 			continue
 		}
-		if public && !x.list(ctx, a, &info) {
+		if public && !x.notePublicProvider(ctx, a, &info) {
 			continue
 		}
 		if len(info.Addrs) > 0 {
@@ -81,25 +81,26 @@ func (x *Exchange) find(ctx context.Context, a swap.Find, by cid.Cid, public boo
 	return e
 }
 
-// list takes the URLs out of a public search's provider, and reports whether it is also a peer to dial.
-func (x *Exchange) list(ctx context.Context, a swap.Find, info *peer.AddrInfo) bool {
+// notePublicProvider takes the URLs out of a public search's provider, and reports whether it is also a peer to dial.
+func (x *Exchange) notePublicProvider(ctx context.Context, a swap.Find, info *peer.AddrInfo) bool {
 	if x.o.Web != nil && len(info.Addrs) > 0 {
 		var urls []string
-		if urls, info.Addrs = x.o.Web.Split(info.Addrs); len(urls) > 0 {
+		urls, info.Addrs = x.o.Web.Split(info.Addrs)
+		if len(urls) > 0 {
 			x.post(ctx, func(ctx context.Context, d *driver) { d.foundURLs(ctx, a, urls) })
 		}
 		if len(info.Addrs) == 0 {
 			return false
 		}
 	}
-	x.listed.add(info.ID)
+	x.publicProviders.add(info.ID)
 	return true
 }
 
 // dial connects to a provider, if need be at addresses newer than those of its record.
 func (x *Exchange) dial(ctx context.Context, p peer.ID) swap.DialFailed {
 	err := x.dialKnown(ctx, p)
-	if err != nil && !x.relook(ctx, p) {
+	if err != nil && !x.relocate(ctx, p) {
 		x.log.Debug("dial provider", "peer", p, "err", err)
 	}
 	x.post(ctx, refresh{p})
@@ -142,22 +143,22 @@ func (x *Exchange) connect(ctx context.Context, p peer.ID) error {
 	if err := x.host.Connect(dial, peer.AddrInfo{ID: p}); err != nil || x.speaks(p, protocols) != "" {
 		return err
 	}
-	return x.agree(ctx, p)
+	return x.negotiate(ctx, p)
 }
 
-// holeTime is how long to wait for a direct connection to replace one through a limited relay, which
+// holePunchTime is how long to wait for a direct connection to replace one through a limited relay, which
 // NewStream does. It covers a failed hole punch and the next attempt.
-const holeTime = 8 * time.Second
+const holePunchTime = 8 * time.Second
 
-// agree finds a protocol to speak with a connected peer that libp2p has not identified:
+// negotiate finds a protocol to speak with a connected peer that libp2p has not identified:
 // it gives that up after a few seconds, once and for all, and the answer of a peer that
 // serves a crowd takes longer.
-func (x *Exchange) agree(ctx context.Context, p peer.ID) error {
-	patience := dialTime
+func (x *Exchange) negotiate(ctx context.Context, p peer.ID) error {
+	timeout := dialTime
 	if x.host.Network().Connectedness(p) == network.Limited {
-		patience = holeTime
+		timeout = holePunchTime
 	}
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	s, err := x.host.NewStream(ctx, p, protocols...)
 	if err != nil && x.host.Network().Connectedness(p) == network.Limited {

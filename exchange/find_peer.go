@@ -16,13 +16,13 @@ import (
 // up by its ID. The holders of a ticket are not: a router must not learn of them.
 
 const (
-	// relookTime is as long as swap waits for another provider.
-	relookTime = 7 * time.Second
-	// relookPause is the least time between two lookups of one provider.
-	relookPause = time.Minute
-	// relooksMax is how many providers are looked up at a time, and listedMax how many are remembered.
-	relooksMax = 8
-	listedMax  = 4096
+	// relocateTime is as long as swap waits for another provider.
+	relocateTime = 7 * time.Second
+	// relocatePause is the least time between two lookups of one provider.
+	relocatePause = time.Minute
+	// relocationsMax is how many providers are looked up at a time, and publicProvidersMax how many are remembered.
+	relocationsMax     = 8
+	publicProvidersMax = 4096
 )
 
 // PublicRouter answers the searches that reveal nothing private. Its sequences end with the search; an error comes last.
@@ -32,31 +32,31 @@ type PublicRouter interface {
 	FindPeer(ctx context.Context, id peer.ID) iter.Seq2[peer.AddrInfo, error]
 }
 
-// listed are the providers that public searches have found.
-type listed struct {
+// publicProviders are the providers that public searches have found.
+type publicProviders struct {
 	mu       sync.Mutex            // guards the following fields
 	lookedUp map[peer.ID]time.Time // zero if never
 	running  int
 }
 
-func (l *listed) add(p peer.ID) {
+func (l *publicProviders) add(p peer.ID) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if _, known := l.lookedUp[p]; known {
 		return
 	}
-	if l.lookedUp == nil || len(l.lookedUp) == listedMax {
+	if l.lookedUp == nil || len(l.lookedUp) == publicProvidersMax {
 		l.lookedUp = make(map[peer.ID]time.Time)
 	}
 	l.lookedUp[p] = time.Time{}
 }
 
 // begin reports whether a provider may be looked up now. If so, end must follow.
-func (l *listed) begin(p peer.ID) bool {
+func (l *publicProviders) begin(p peer.ID) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	last, known := l.lookedUp[p]
-	if !known || time.Since(last) < relookPause || l.running == relooksMax {
+	if !known || time.Since(last) < relocatePause || l.running == relocationsMax {
 		return false
 	}
 	l.lookedUp[p] = time.Now()
@@ -64,24 +64,27 @@ func (l *listed) begin(p peer.ID) bool {
 	return true
 }
 
-func (l *listed) end() {
+func (l *publicProviders) end() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.running--
 }
 
-// relook looks up a provider whose dial has failed, and reports whether it is connected at a new address.
-func (x *Exchange) relook(ctx context.Context, p peer.ID) bool {
-	if x.connected(p) || !x.listed.begin(p) {
+// relocate looks up a provider whose dial has failed, and reports whether it is connected at a new address.
+func (x *Exchange) relocate(ctx context.Context, p peer.ID) bool {
+	if x.connected(p) || !x.publicProviders.begin(p) {
 		return false
 	}
-	defer x.listed.end()
+	defer x.publicProviders.end()
 	tried := x.host.Peerstore().Addrs(p)
-	lookup, cancel := context.WithTimeout(ctx, relookTime)
+	lookup, cancel := context.WithTimeout(ctx, relocateTime)
 	defer cancel()
 	for info, err := range x.o.Public.FindPeer(lookup, p) {
 		fresh := slices.DeleteFunc(slices.Clone(info.Addrs), func(a ma.Multiaddr) bool { return ma.Contains(tried, a) })
-		if err != nil || len(fresh) == 0 && !x.connected(p) { // a DHT lookup ends by dialling the peer
+		if err != nil {
+			continue
+		}
+		if len(fresh) == 0 && !x.connected(p) { // a DHT lookup ends by dialling the peer
 			continue
 		}
 		tried = append(tried, fresh...)

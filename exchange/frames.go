@@ -38,11 +38,11 @@ func (r *inStream) takeFrame(ctx context.Context, buf []byte) (blocks bool, err 
 		x.offers.add(Offered{p, f.Root, f.Size})
 		return false, nil
 	case frame.Open:
-		if err := x.gate.pass(ctx, &r.account, openMiss); err != nil {
+		if err := x.missGate.pass(ctx, &r.account, openMiss); err != nil {
 			return false, err
 		}
 	}
-	return false, x.post(ctx, func(ctx context.Context, d *driver) { d.hear(ctx, p, r.stream, f) })
+	return false, x.post(ctx, func(ctx context.Context, d *driver) { d.receiveControl(ctx, p, r.stream, f) })
 }
 
 // leavesOf is how many leaves a frame makes the machine look at, as the limit of in.leaves
@@ -211,7 +211,7 @@ func (x *Exchange) takeIndex(ctx context.Context, p peer.ID, f frame.Index) erro
 	if err := x.post(ctx, *e); err != nil {
 		return err
 	}
-	for _, b := range r.learn(e.Leaves) {
+	for _, b := range r.setLeaves(e.Leaves) {
 		if err := x.takeLeaf(ctx, p, b); err != nil {
 			return err
 		}
@@ -240,9 +240,9 @@ func (r *reception) index(p peer.ID, f frame.Index) *swarm.Indexed {
 	return e
 }
 
-// learn takes the names of the leaves, now that the loop has been told of them, and returns the leaves
+// setLeaves takes the names of the leaves, now that the loop has been told of them, and returns the leaves
 // that came before. Sooner it would not know what to do with one that comes on another stream.
-func (r *reception) learn(leaves []cid.Cid) (early []frame.Block) {
+func (r *reception) setLeaves(leaves []cid.Cid) (early []frame.Block) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	early = r.early
@@ -256,16 +256,16 @@ func (x *Exchange) takeLeaf(ctx context.Context, p peer.ID, f frame.Block) error
 	if r == nil {
 		return nil
 	}
-	c := r.name(f)
+	c := r.leafCid(f)
 	if !c.Defined() {
 		return nil
 	}
 	return x.hash(ctx, hashJob{size: int64(len(f.Data)), leaf: unverified{f, p, c}})
 }
 
-// name is that of a leaf, undefined if it has none. A leaf that was faster than the nodes is
+// leafCid is that of a leaf, undefined if it has none. A leaf that was faster than the nodes is
 // kept until they are here, as far as the credit goes.
-func (r *reception) name(f frame.Block) cid.Cid {
+func (r *reception) leafCid(f frame.Block) cid.Cid {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	switch {

@@ -54,7 +54,7 @@ func TestLeafBesideIndex(t *testing.T) {
 		if e, ok := (<-x.inputs).(swarm.Indexed); !ok || len(e.Leaves) != 2 {
 			t.Fatalf("told %+v, not of two leaves", e)
 		}
-		go x.hashing(ctx)
+		go x.runHasher(ctx)
 		if e, ok := (<-x.inputs).(arrival); !ok || e.event.(swarm.Leaf).Number != 0 {
 			t.Errorf("told %+v, not of the first leaf", e)
 		}
@@ -65,7 +65,7 @@ func TestLeafBesideIndex(t *testing.T) {
 func TestEarlyMax(t *testing.T) {
 	r := &reception{pushes: true}
 	for i := range frame.RequestedMax + 1 {
-		if c := r.name(frame.Block{Channel: 1, Number: i}); c.Defined() {
+		if c := r.leafCid(frame.Block{Channel: 1, Number: i}); c.Defined() {
 			t.Fatalf("leaf %d is called %s before the nodes are here", i, c)
 		}
 	}

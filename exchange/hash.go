@@ -43,9 +43,9 @@ func (x *Exchange) hash(ctx context.Context, job hashJob) error {
 	}
 }
 
-// hashing names and verifies blocks. It takes the jobs that are queued, as many as the CPU hashes
+// runHasher names and verifies blocks. It takes the jobs that are queued, as many as the CPU hashes
 // at once, and never waits for more.
-func (x *Exchange) hashing(ctx context.Context) {
+func (x *Exchange) runHasher(ctx context.Context) {
 	for job := range notify.Each(ctx, x.hashes) {
 		for _, a := range runJobs(x.gatherJobs(job)) {
 			x.post(ctx, a)
@@ -90,25 +90,25 @@ func runJobs(jobs []hashJob) (arrivals []arrival) {
 	return arrivals
 }
 
-// kinds holds the hash functions of recent wants. A block with any other is not even hashed.
+// wantedHashes holds the hash functions of recent wants. A block with any other is not even hashed.
 // All peers share the set, because one may reconnect and answer an earlier want. It is bounded by
 // the functions that package block allows, and never evicts: an answer would be taken for junk.
-type kinds struct {
+type wantedHashes struct {
 	mu    sync.Mutex
 	until map[uint64]time.Time // by multihash code, for how long it is worth hashing
 }
 
-func newKinds() kinds { return kinds{until: make(map[uint64]time.Time)} }
+func newWantedHashes() wantedHashes { return wantedHashes{until: make(map[uint64]time.Time)} }
 
 // has reports whether blocks of this kind were asked for.
-func (k *kinds) has(p cid.Prefix) bool {
+func (k *wantedHashes) has(p cid.Prefix) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return time.Now().Before(k.until[p.MhType])
 }
 
-// ask notes what a peer is asked for.
-func (k *kinds) ask(entries []swap.Entry) {
+// add notes what a peer is asked for.
+func (k *wantedHashes) add(entries []swap.Entry) {
 	until := time.Now().Add(expectTime)
 	k.mu.Lock()
 	defer k.mu.Unlock()

@@ -33,7 +33,7 @@ func TestHashBatch(t *testing.T) {
 			for i := range count {
 				x.hashes <- job(i)
 			}
-			go x.hashing(t.Context())
+			go x.runHasher(t.Context())
 			synctest.Wait()
 			if len(x.inputs) != count {
 				t.Fatalf("%d events for %d jobs", len(x.inputs), count)

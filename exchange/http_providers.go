@@ -118,7 +118,7 @@ func (d *driver) foundURLs(ctx context.Context, a swap.Find, urls []string) {
 		if len(w.urls) == known {
 			continue
 		}
-		for _, c := range d.x.waitedBy(id) {
+		for _, c := range d.x.wantedBy(id) {
 			if w.wants[c].givenUp() {
 				delete(w.wants, c)
 			}
@@ -132,7 +132,7 @@ func (d *driver) foundURLs(ctx context.Context, a swap.Find, urls []string) {
 // peersDeliver reports whether a peer has sent the session a block lately.
 func (d *driver) peersDeliver(id uint64) bool {
 	s := d.x.publicSession(id)
-	return s == nil || time.Since(time.Unix(0, s.peersFed.Load())) < peersFirstTime
+	return s == nil || time.Since(time.Unix(0, s.lastPeerBlock.Load())) < peersFirstTime
 }
 
 // wantByCID requests blocks that no swarm fetches: from the session's HTTP providers, or else from peers.
@@ -141,7 +141,7 @@ func (d *driver) wantByCID(ctx context.Context, id uint64, cids []cid.Cid) {
 		cids = slices.DeleteFunc(slices.Clone(cids), func(c cid.Cid) bool { return d.askWeb(ctx, id, c) })
 	}
 	if len(cids) > 0 {
-		d.step(ctx, swap.Want{Session: id, Cids: cids})
+		d.stepSwap(ctx, swap.Want{Session: id, Cids: cids})
 	}
 }
 
@@ -158,8 +158,8 @@ func (d *driver) askWeb(ctx context.Context, id uint64, c cid.Cid) bool {
 	return w.wants[c] == webPending
 }
 
-// webHopes is asked when swap gives a block up. A miss is forgotten then, so that a later Get tries again.
-func (d *driver) webHopes(ctx context.Context, id uint64, c cid.Cid) bool {
+// webMayDeliver is asked when swap gives a block up. A miss is forgotten then, so that a later Get tries again.
+func (d *driver) webMayDeliver(ctx context.Context, id uint64, c cid.Cid) bool {
 	if w := d.webs[id]; w != nil && w.wants[c].givenUp() {
 		delete(w.wants, c)
 		return false
@@ -244,7 +244,8 @@ func (x *Exchange) tryURLs(ctx context.Context, s *Session, urls []string, c cid
 			failure = new(fmt.Errorf("HTTP provider %s: %w", url, err))
 			s.webErr.Store(failure)
 		}
-		if urls = again; len(urls) == 0 || time.Now().After(end) {
+		urls = again
+		if len(urls) == 0 || time.Now().After(end) {
 			return none
 		}
 		x.post(ctx, func(ctx context.Context, d *driver) { d.hedgeWeb(ctx, s.id, c) })
@@ -277,7 +278,7 @@ func (d *driver) webAnswered(ctx context.Context, id uint64, c cid.Cid, got webA
 	default:
 		i := slices.Index(w.urls, got.url)
 		w.urls[0], w.urls[i] = got.url, w.urls[0]
-		d.arrived(ctx, got.block, "", nil) // a URL proves no peer ID
+		d.deliverAndCancel(ctx, got.block, "", nil) // a URL proves no peer ID
 	}
 	d.pumpWeb(ctx, id)
 }
@@ -286,7 +287,7 @@ func (d *driver) webAnswered(ctx context.Context, id uint64, c cid.Cid, got webA
 func (d *driver) webGaveUp(ctx context.Context, id uint64, c cid.Cid, state webWant) {
 	if slices.Contains(d.x.sessionsFor(c), id) {
 		d.webs[id].wants[c] = state
-		d.step(ctx, swap.Want{Session: id, Cids: []cid.Cid{c}})
+		d.stepSwap(ctx, swap.Want{Session: id, Cids: []cid.Cid{c}})
 	}
 }
 
@@ -297,10 +298,10 @@ func (d *driver) hedgeWeb(ctx context.Context, id uint64, c cid.Cid) {
 		return
 	}
 	w.hedged = time.Now()
-	cids := slices.DeleteFunc(d.x.waitedBy(id), func(other cid.Cid) bool {
+	cids := slices.DeleteFunc(d.x.wantedBy(id), func(other cid.Cid) bool {
 		return other != c && (w.wants[other] != webPending || !d.peersDeliver(id))
 	})
 	if len(cids) > 0 {
-		d.step(ctx, swap.Want{Session: id, Cids: cids})
+		d.stepSwap(ctx, swap.Want{Session: id, Cids: cids})
 	}
 }

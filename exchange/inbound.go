@@ -29,7 +29,7 @@ type inbound struct {
 	bodies  *semaphore.Weighted // slots for messages
 	entries *rate.Limiter       // of bitswap
 	leaves  *rate.Limiter       // that frames make the machine look at
-	account account             // of both
+	account missAccount         // of both
 }
 
 // listen has the host tell of peers and streams.
@@ -96,8 +96,8 @@ func (x *Exchange) spoken() []protocol.ID {
 	return Protocols()
 }
 
-// enter counts a stream in. It returns nil if the peer has too many.
-func (x *Exchange) enter(p peer.ID) *inbound {
+// enterStream counts a stream in. It returns nil if the peer has too many.
+func (x *Exchange) enterStream(p peer.ID) *inbound {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	in := x.inbound[p]
@@ -115,7 +115,7 @@ func (x *Exchange) enter(p peer.ID) *inbound {
 	return in
 }
 
-func (x *Exchange) leave(p peer.ID, in *inbound) {
+func (x *Exchange) leaveStream(p peer.ID, in *inbound) {
 	x.mu.Lock()
 	in.streams--
 	x.mu.Unlock()
@@ -138,13 +138,13 @@ func (x *Exchange) forgetInbound(p peer.ID) {
 // window, and us no more than that.
 func (x *Exchange) receive(ctx context.Context, s network.Stream) {
 	p := s.Conn().RemotePeer()
-	in := x.enter(p)
+	in := x.enterStream(p)
 	if in == nil {
 		x.log.Debug("too many streams", "peer", p)
 		s.Reset()
 		return
 	}
-	defer x.leave(p, in)
+	defer x.leaveStream(p, in)
 	turn, cancel := context.WithTimeout(ctx, turnTime)
 	defer cancel()
 	if x.isBanned(p) || in.readers.Acquire(turn, 1) != nil {
@@ -168,7 +168,7 @@ func (x *Exchange) receive(ctx context.Context, s network.Stream) {
 		err = r.read(ctx, take)
 	}
 	if s.Protocol() == frame.Protocol {
-		x.post(ctx, func(ctx context.Context, d *driver) { d.silenced(ctx, p, s) })
+		x.post(ctx, func(ctx context.Context, d *driver) { d.inboundEnded(ctx, p, s) })
 	}
 	x.endRead(s, err)
 	if listed, _ := x.host.Peerstore().FirstSupportedProtocol(p, s.Protocol()); listed == "" {
@@ -308,7 +308,7 @@ func (r *inStream) takeLists(ctx context.Context, m *wire.Message) error {
 	if err := r.entries.WaitN(ctx, min(len(m.Entries)+len(m.Presences), entryBurst)); err != nil {
 		return err
 	}
-	if err := r.x.gate.pass(ctx, &r.account, wants); err != nil {
+	if err := r.x.missGate.pass(ctx, &r.account, wants); err != nil {
 		return err
 	}
 	if m.Full || len(m.Entries)+len(m.Presences) > 0 {
@@ -321,7 +321,7 @@ func (r *inStream) takeLists(ctx context.Context, m *wire.Message) error {
 func (r *inStream) identify(payloads []wire.Payload, size int) swap.Received {
 	e := swap.Received{Peer: r.peer}
 	for _, p := range payloads {
-		if !r.x.kinds.has(p.Prefix) {
+		if !r.x.wantedHashes.has(p.Prefix) {
 			e.JunkSize += len(p.Data)
 			continue
 		}

@@ -22,15 +22,15 @@ const (
 	openMiss = 16 // questions that an Open counts for
 )
 
-// account is what a peer has asked for.
-type account struct {
+// missAccount is what a peer has asked for.
+type missAccount struct {
 	mu   sync.Mutex
 	due  int // questions to which the answer was not yes, and that were not waited for
 	paid int // those that were
 }
 
 // ask counts n more questions, and returns how many are to be waited for.
-func (a *account) ask(n int) int {
+func (a *missAccount) ask(n int) int {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.due += n
@@ -38,48 +38,48 @@ func (a *account) ask(n int) int {
 }
 
 // refund says that the answer to n questions was yes.
-func (a *account) refund(n int) {
+func (a *missAccount) refund(n int) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.due = max(0, a.due-n)
 }
 
 // pay says that n questions were waited for.
-func (a *account) pay(n int) {
+func (a *missAccount) pay(n int) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.due = max(0, a.due-n)
 	a.paid += n
 }
 
-func (a *account) spent() int {
+func (a *missAccount) spent() int {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.paid
 }
 
-// gate throttles peers that ask for many blocks that are not here. The one that has asked least
+// missGate throttles peers that ask for many blocks that are not here. The one that has asked least
 // goes first, so a flood delays only itself.
-type gate struct{ visits chan *visit }
+type missGate struct{ waiters chan *missWaiter }
 
-// visit is a wait at the gate.
-type visit struct {
-	of   *account
+// missWaiter is a wait at the gate.
+type missWaiter struct {
+	of   *missAccount
 	cost int
 	in   chan struct{} // closed when it is over
 }
 
-func newGate() *gate { return &gate{visits: make(chan *visit)} }
+func newMissGate() *missGate { return &missGate{waiters: make(chan *missWaiter)} }
 
 // pass counts n questions of a peer, and waits until they may be asked.
-func (g *gate) pass(ctx context.Context, a *account, n int) error {
+func (g *missGate) pass(ctx context.Context, a *missAccount, n int) error {
 	over := a.ask(n)
 	if over == 0 {
 		return nil
 	}
-	v := &visit{of: a, cost: over, in: make(chan struct{})}
+	v := &missWaiter{of: a, cost: over, in: make(chan struct{})}
 	select {
-	case g.visits <- v:
+	case g.waiters <- v:
 	case <-ctx.Done():
 		return ctx.Err()
 	}
@@ -93,20 +93,20 @@ func (g *gate) pass(ctx context.Context, a *account, n int) error {
 }
 
 // run opens the gate until ctx ends. As many wait as there are streams that are read.
-func (g *gate) run(ctx context.Context) {
-	var waiting []*visit
+func (g *missGate) run(ctx context.Context) {
+	var waiting []*missWaiter
 	next, open := time.NewTimer(0), false
 	defer next.Stop()
 	for {
 		if open && len(waiting) > 0 {
-			first := slices.MinFunc(waiting, func(a, b *visit) int { return cmp.Compare(a.of.spent(), b.of.spent()) })
-			waiting = slices.DeleteFunc(waiting, func(v *visit) bool { return v == first })
+			first := slices.MinFunc(waiting, func(a, b *missWaiter) int { return cmp.Compare(a.of.spent(), b.of.spent()) })
+			waiting = slices.DeleteFunc(waiting, func(v *missWaiter) bool { return v == first })
 			close(first.in)
 			next.Reset(time.Duration(first.cost) * time.Second / missRateMax)
 			open = false
 		}
 		select {
-		case v := <-g.visits:
+		case v := <-g.waiters:
 			waiting = append(waiting, v)
 		case <-next.C:
 			open = true
@@ -116,8 +116,8 @@ func (g *gate) run(ctx context.Context) {
 	}
 }
 
-// gave says that what a peer has asked for was here, n times.
-func (x *Exchange) gave(p peer.ID, n int) {
+// refundMisses says that what a peer has asked for was here, n times.
+func (x *Exchange) refundMisses(p peer.ID, n int) {
 	x.mu.Lock()
 	in := x.inbound[p]
 	x.mu.Unlock()

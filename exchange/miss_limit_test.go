@@ -15,12 +15,12 @@ func TestGate(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		const flooders, questions = 200, 1000
-		g := newGate()
+		g := newMissGate()
 		go g.run(ctx)
 		var asked atomic.Int64
 		for range flooders {
 			go func() {
-				var a account
+				var a missAccount
 				for g.pass(ctx, &a, questions) == nil {
 					asked.Add(questions)
 				}
@@ -32,7 +32,7 @@ func TestGate(t *testing.T) {
 			t.Errorf("%d were let in after a minute, not %d to %d", n, least, most)
 		}
 		began := time.Now()
-		var honest account
+		var honest missAccount
 		if err := g.pass(ctx, &honest, missFree+questions); err != nil {
 			t.Fatal(err)
 		}
@@ -40,7 +40,7 @@ func TestGate(t *testing.T) {
 			t.Errorf("who asks for the first time waited %v", took)
 		}
 		began = time.Now()
-		var given account
+		var given missAccount
 		for range 100 {
 			if err := g.pass(ctx, &given, missFree); err != nil {
 				t.Fatal(err)

@@ -116,7 +116,8 @@ func (x *Exchange) Offers(ctx context.Context) iter.Seq[Offered] {
 		for {
 			list, more := x.offers.after(seen)
 			for _, o := range list {
-				if seen = o.n; !yield(o.Offered) {
+				seen = o.n
+				if !yield(o.Offered) {
 					return
 				}
 			}

@@ -111,7 +111,7 @@ func (x *Exchange) serve(ctx context.Context, r *remote, a swap.Serve) swap.Serv
 		}
 	}
 	if len(m.Payloads) > 0 {
-		x.gave(a.Peer, len(m.Payloads))
+		x.refundMisses(a.Peer, len(m.Payloads))
 		if x.served != nil {
 			x.served.Bump(a.Peer, servedValue) // if its queue is full, the next reply does it
 		}

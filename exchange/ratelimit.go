@@ -50,7 +50,7 @@ func (x *Exchange) SetLimits(l Limits) error {
 	x.up.set(l.UpBytesPerSec)
 	x.down.set(l.DownBytesPerSec)
 	if x.started.Load() {
-		x.spawn(func() { x.post(context.Background(), func(ctx context.Context, d *driver) { d.limit(ctx) }) })
+		x.spawn(func() { x.post(context.Background(), func(ctx context.Context, d *driver) { d.applyLimits(ctx) }) })
 	}
 	return nil
 }

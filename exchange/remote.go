@@ -64,7 +64,7 @@ func (d *driver) refresh(ctx context.Context, p peer.ID) {
 	x := d.x
 	version := x.speaks(p, protocols)
 	if version == "" {
-		d.drop(ctx, p)
+		d.dropRemote(ctx, p)
 		x.forgetInbound(p)
 	} else {
 		if d.remotes[p] == nil {
@@ -75,9 +75,9 @@ func (d *driver) refresh(ctx context.Context, p peer.ID) {
 		if x.o.Judge != nil {
 			e.Score = x.o.Judge.Score(p)
 		}
-		d.step(ctx, e)
+		d.stepSwap(ctx, e)
 	}
-	if m := d.join(ctx, p); m == nil && version == wire.Protocol120 && x.o.Links != nil {
+	if m := d.addMember(ctx, p); m == nil && version == wire.Protocol120 && x.o.Links != nil {
 		d.addBitswapPeer(ctx, p)
 	} else {
 		d.dropBitswapPeer(ctx, p)
@@ -93,10 +93,10 @@ func (d *driver) connClosed(ctx context.Context, c network.Conn) {
 	}
 	// The end of a hole punch is no restart, and boxo would take 30 s to repeat its wants.
 	if !maddr.IsRelayed(c.RemoteMultiaddr()) || d.x.allConns(p, maddr.IsRelayed) {
-		d.step(ctx, swap.ConnDown{Peer: p, Conn: c.ID()})
+		d.stepSwap(ctx, swap.ConnDown{Peer: p, Conn: c.ID()})
 	}
 	if r.control.uses(c) {
-		d.step(ctx, swap.Tell{Peer: p, Full: true})
+		d.stepSwap(ctx, swap.Tell{Peer: p, Full: true})
 	}
 	d.refresh(ctx, p) // it may be near now
 }
@@ -110,12 +110,12 @@ func (d *driver) refreshSoon(ctx context.Context, p peer.ID) {
 	})
 }
 
-// drop ends bitswap with a peer.
-func (d *driver) drop(ctx context.Context, p peer.ID) {
+// dropRemote ends bitswap with a peer.
+func (d *driver) dropRemote(ctx context.Context, p peer.ID) {
 	if r := d.remotes[p]; r != nil {
 		delete(d.remotes, p)
 		d.x.spawn(r.close)
-		d.step(ctx, swap.PeerDown{Peer: p})
+		d.stepSwap(ctx, swap.PeerDown{Peer: p})
 	}
 }
 
@@ -127,7 +127,7 @@ func (d *driver) send(ctx context.Context, a swap.Send) {
 		return
 	}
 	if g := d.bitswapPeers[a.Peer]; g != nil {
-		a.Entries = g.keep(a.Entries, a.Full, d.swarm)
+		a.Entries = g.preserveEntries(a.Entries, a.Full, d.swarm)
 	}
 	if a.Full {
 		for q := range d.inquiries {
@@ -136,7 +136,7 @@ func (d *driver) send(ctx context.Context, a swap.Send) {
 			}
 		}
 	}
-	x.kinds.ask(a.Entries)
+	x.wantedHashes.add(a.Entries)
 	m := &wire.Message{Full: a.Full, Entries: make([]wire.Entry, len(a.Entries))}
 	size := 0
 	for i := range a.Entries {
@@ -150,7 +150,7 @@ func (d *driver) send(ctx context.Context, a swap.Send) {
 		m.Presences = append(m.Presences, wire.Presence{Cid: c})
 	}
 	size += len(m.Presences) * block.CIDSizeMax
-	x.gave(a.Peer, len(a.Haves))
+	x.refundMisses(a.Peer, len(a.Haves))
 	d.async(ctx, func() any {
 		broken, err := r.control.sendMessage(ctx, size, m)
 		return swap.Sent{Peer: a.Peer, Failed: err != nil, Broken: broken}
@@ -161,6 +161,6 @@ func (d *driver) send(ctx context.Context, a swap.Send) {
 // tell the sender that its uplink is free for the next peer.
 func (d *driver) confirm(ctx context.Context, e swap.Received) {
 	if n := len(e.Blocks); n > 0 {
-		d.step(ctx, swap.Tell{Peer: e.Peer, Entries: []swap.Entry{{Cid: e.Blocks[n-1].Cid(), Cancel: true}}})
+		d.stepSwap(ctx, swap.Tell{Peer: e.Peer, Entries: []swap.Entry{{Cid: e.Blocks[n-1].Cid(), Cancel: true}}})
 	}
 }

@@ -13,9 +13,9 @@ import (
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
-// saving puts delivered blocks into the store, as many at a time as are queued by then. When ctx
+// runSaver puts delivered blocks into the store, as many at a time as are queued by then. When ctx
 // ends it empties the queue and returns.
-func (x *Exchange) saving(ctx context.Context) {
+func (x *Exchange) runSaver(ctx context.Context) {
 	for ctx.Err() == nil {
 		notify.Wait(ctx, x.saves)
 		for batch := x.takeBatch(); len(batch) > 0; batch = x.takeBatch() {
@@ -46,7 +46,7 @@ func (x *Exchange) save(ctx context.Context, batch []block.Block) {
 	err := x.o.Store.Put(put, batch...)
 	if err != nil {
 		x.log.Error("store fetched blocks", "blocks", len(batch), "err", err)
-		x.blame(err)
+		x.noteStoreError(err)
 	}
 	held := swap.Held{Blocks: make([]swap.Sized, len(batch))}
 	var size int64
@@ -121,8 +121,8 @@ func (s *Session) Flush(ctx context.Context) error {
 	return nil
 }
 
-// blame tells every session that blocks could not be stored.
-func (x *Exchange) blame(err error) {
+// noteStoreError tells every session that blocks could not be stored.
+func (x *Exchange) noteStoreError(err error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	for _, s := range x.sessions {

@@ -27,7 +27,7 @@ type Session struct {
 	bytes  atomic.Int64
 	blocks atomic.Int64
 
-	peersFed atomic.Int64 // when a peer last sent it a block, in Unix nanoseconds
+	lastPeerBlock atomic.Int64 // when a peer last sent it a block, in Unix nanoseconds
 
 	root     atomic.Pointer[cid.Cid] // of the DAG that it fetches, if any
 	unstored atomic.Pointer[error]   // why a block could not be stored
@@ -125,7 +125,7 @@ func (s *Session) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
 		err = ErrStopped
 	}
 	if errors.Is(err, context.DeadlineExceeded) {
-		err = &TimeoutError{Cid: c, Step: s.step(), web: s.webFailure()}
+		err = &TimeoutError{Cid: c, Step: s.phase(), web: s.webFailure()}
 	} else {
 		err = fmt.Errorf("fetch %s: %w", c, err)
 	}
@@ -135,8 +135,8 @@ func (s *Session) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
 	return block.Block{}, err
 }
 
-// step is what the session is doing, or was doing when it ended.
-func (s *Session) step() string {
+// phase is what the session is doing, or was doing when it ended.
+func (s *Session) phase() string {
 	phase := s.Progress().Phase
 	if phase == "idle" && notify.Closed(s.done) {
 		return s.last
@@ -203,8 +203,8 @@ func (x *Exchange) setWaiting(c cid.Cid, list []*waiter) {
 	}
 }
 
-// stillWaited returns those of the blocks that somebody waits for.
-func (x *Exchange) stillWaited(cids []cid.Cid) []cid.Cid {
+// stillWanted returns those of the blocks that somebody waits for.
+func (x *Exchange) stillWanted(cids []cid.Cid) []cid.Cid {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	return slices.DeleteFunc(cids, func(c cid.Cid) bool { return len(x.waiting[c]) == 0 })
@@ -278,7 +278,7 @@ func (s *Session) count(b block.Block, from peer.ID) {
 	if from == "" { // an HTTP provider
 		return
 	}
-	s.peersFed.Store(time.Now().UnixNano())
+	s.lastPeerBlock.Store(time.Now().UnixNano())
 	if _, known := s.from[from]; known || len(s.from) < sourcesMax {
 		s.from[from] += int64(b.Size())
 	}
@@ -286,11 +286,11 @@ func (s *Session) count(b block.Block, from peer.ID) {
 
 // fail tells those that wait for a block that it will not come, but for the sessions that
 // have hope.
-func (x *Exchange) fail(a swap.Fail, hopes func(session uint64) bool) {
+func (x *Exchange) fail(a swap.Fail, stillTrying func(session uint64) bool) {
 	x.mu.Lock()
 	var end, wait []*waiter
 	for _, w := range x.waiting[a.Cid] {
-		if hopes(w.s.id) {
+		if stillTrying(w.s.id) {
 			wait = append(wait, w)
 		} else {
 			end = append(end, w)

@@ -124,7 +124,7 @@ func (s *Session) Peers() []peer.ID {
 func (x *Exchange) inspect(f func(*swap.Machine, *swarm.Machine)) {
 	if x.started.Load() {
 		call(context.Background(), x, func(_ context.Context, d *driver, done chan<- struct{}) {
-			f(d.machine, d.swarm)
+			f(d.swap, d.swarm)
 			close(done)
 		})
 	}

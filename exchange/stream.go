@@ -147,7 +147,8 @@ func (s *outStream) sendFrames(ctx context.Context, size int, frames ...frame.Fr
 func (s *outStream) send(ctx context.Context, size int, put func() error) (broken bool, err error) {
 	if s.stream != nil {
 		err := s.attempt(size, put)
-		if broken = err != nil; !broken || s.pool.ordered || ctx.Err() != nil {
+		broken = err != nil
+		if !broken || s.pool.ordered || ctx.Err() != nil {
 			return broken, err
 		}
 	}

@@ -19,18 +19,18 @@ var swarmProtocols = []protocol.ID{frame.Protocol}
 // member is a peer that speaks the swarm protocol. Outside the loop only its streams are used.
 type member struct {
 	*remote
-	// heard is the peer's control stream, nil before its first frame. When it ends, neither side
+	// inControl is the peer's control stream, nil before its first frame. When it ends, neither side
 	// knows what the other has received.
-	heard   network.Stream
-	pinged  bool
-	relayed bool // only a relay led to it when it joined
+	inControl network.Stream
+	pinged    bool
+	relayed   bool // only a relay led to it when it joined
 }
 
-// join makes a peer a member if it speaks the protocol. If not, it leaves and join returns nil.
-func (d *driver) join(ctx context.Context, p peer.ID) *member {
+// addMember makes a peer a member if it speaks the protocol. If not, it leaves and join returns nil.
+func (d *driver) addMember(ctx context.Context, p peer.ID) *member {
 	x := d.x
 	if x.o.Links == nil || x.speaks(p, swarmProtocols) == "" {
-		d.leave(ctx, p)
+		d.dropMember(ctx, p)
 		return nil
 	}
 	m := d.members[p]
@@ -44,8 +44,8 @@ func (d *driver) join(ctx context.Context, p peer.ID) *member {
 	return m
 }
 
-// leave forgets a member, and all that is under way with it.
-func (d *driver) leave(ctx context.Context, p peer.ID) {
+// dropMember forgets a member, and all that is under way with it.
+func (d *driver) dropMember(ctx context.Context, p peer.ID) {
 	m := d.members[p]
 	if m == nil {
 		return
@@ -53,8 +53,8 @@ func (d *driver) leave(ctx context.Context, p peer.ID) {
 	delete(d.members, p)
 	d.x.spawn(func() {
 		m.close()
-		if m.heard != nil {
-			m.heard.Reset()
+		if m.inControl != nil {
+			m.inControl.Reset()
 		}
 	})
 	for id := range d.x.receptions {
@@ -65,13 +65,13 @@ func (d *driver) leave(ctx context.Context, p peer.ID) {
 	d.stepSwarm(ctx, swarm.PeerDown{Peer: p})
 }
 
-// lost restarts a member after a control stream broke, since frames may be missing. It waits
+// restartMember restarts a member after a control stream broke, since frames may be missing. It waits
 // rejoinDelay first, unless a direct connection has just replaced a relayed one.
-func (d *driver) lost(ctx context.Context, m *member) {
+func (d *driver) restartMember(ctx context.Context, m *member) {
 	if d.members[m.id] != m {
 		return
 	}
-	d.leave(ctx, m.id)
+	d.dropMember(ctx, m.id)
 	if m.relayed && !d.x.allConns(m.id, maddr.IsRelayed) {
 		d.later(func() { d.refresh(ctx, m.id) })
 	} else {
@@ -79,20 +79,20 @@ func (d *driver) lost(ctx context.Context, m *member) {
 	}
 }
 
-// hear takes a control frame that came on s.
-func (d *driver) hear(ctx context.Context, p peer.ID, s network.Stream, f frame.Frame) {
+// receiveControl takes a control frame that came on s.
+func (d *driver) receiveControl(ctx context.Context, p peer.ID, s network.Stream, f frame.Frame) {
 	if s.Conn().IsClosed() {
 		return // what it said is void
 	}
-	if m := d.members[p]; m != nil && m.heard != nil && m.heard != s {
-		d.leave(ctx, p) // it has restarted, and the end of its old stream is still to come
+	if m := d.members[p]; m != nil && m.inControl != nil && m.inControl != s {
+		d.dropMember(ctx, p) // it has restarted, and the end of its old stream is still to come
 	}
-	m := d.join(ctx, p)
+	m := d.addMember(ctx, p)
 	if m == nil {
 		d.x.spawn(func() { s.Reset() })
 		return
 	}
-	m.heard = s
+	m.inControl = s
 	switch f := f.(type) {
 	case frame.End:
 		d.x.closeChannel(channelID{p, f.Channel})
@@ -102,10 +102,10 @@ func (d *driver) hear(ctx context.Context, p peer.ID, s network.Stream, f frame.
 	d.stepSwarm(ctx, swarm.Frames{Peer: p, Frames: []frame.Frame{f}})
 }
 
-// silenced takes the end of an inbound stream, which matters if it is a member's control stream.
-func (d *driver) silenced(ctx context.Context, p peer.ID, s network.Stream) {
-	if m := d.members[p]; m != nil && m.heard == s {
-		d.lost(ctx, m)
+// inboundEnded takes the end of an inbound stream, which matters if it is a member's control stream.
+func (d *driver) inboundEnded(ctx context.Context, p peer.ID, s network.Stream) {
+	if m := d.members[p]; m != nil && m.inControl == s {
+		d.restartMember(ctx, m)
 	}
 }
 
@@ -130,7 +130,7 @@ func (d *driver) ping(ctx context.Context, m *member) {
 // sendFrames writes the swarm machine's control frames.
 func (d *driver) sendFrames(ctx context.Context, a swarm.Send) {
 	if bp := d.bitswapPeers[a.Peer]; bp != nil {
-		d.tellBitswapPeer(ctx, bp, a.Frames)
+		d.sendToBitswapPeer(ctx, bp, a.Frames)
 		return
 	}
 	m := d.members[a.Peer]
@@ -144,7 +144,7 @@ func (d *driver) sendFrames(ctx context.Context, a swarm.Send) {
 		case frame.Close:
 			d.x.closeChannel(channelID{m.id, f.Channel})
 		case frame.Have:
-			d.x.gave(m.id, openMiss)
+			d.x.refundMisses(m.id, openMiss)
 		}
 	}
 	d.x.spawn(func() {
@@ -158,7 +158,7 @@ func (d *driver) sendFrames(ctx context.Context, a swarm.Send) {
 func (x *Exchange) writeControl(ctx context.Context, m *member, frames ...frame.Frame) error {
 	err := m.control.sendFrames(ctx, controlSize, frames...)
 	if err != nil {
-		x.post(ctx, func(ctx context.Context, d *driver) { d.lost(ctx, m) })
+		x.post(ctx, func(ctx context.Context, d *driver) { d.restartMember(ctx, m) })
 	}
 	return err
 }

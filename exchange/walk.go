@@ -18,7 +18,7 @@ import (
 // the store is not asked about them again.
 func (x *Exchange) walk(ctx context.Context, w *skeleton.Walk, leaves []cid.Cid, visit func(cid.Cid, block.Block) error) error {
 	for c, more := w.Next(); more; c, more = w.Next() {
-		b, err := x.step(ctx, w, c, leaves)
+		b, err := x.walkBlock(ctx, w, c, leaves)
 		if err == nil {
 			err = visit(c, b)
 		}
@@ -29,12 +29,14 @@ func (x *Exchange) walk(ctx context.Context, w *skeleton.Walk, leaves []cid.Cid,
 	return nil
 }
 
-// step takes w past c, and returns the block if it is a node.
-func (x *Exchange) step(ctx context.Context, w *skeleton.Walk, c cid.Cid, leaves []cid.Cid) (block.Block, error) {
+// walkBlock takes w past c, and returns the block if it is a node.
+func (x *Exchange) walkBlock(ctx context.Context, w *skeleton.Walk, c cid.Cid, leaves []cid.Cid) (block.Block, error) {
 	number := len(w.Leaves())
 	known := number < len(leaves) && leaves[number] == c
-	if ctx.Err() == nil && (known || x.o.IsLeaf != nil && x.o.IsLeaf(c)) {
-		return block.Block{}, w.Leaf()
+	if ctx.Err() == nil {
+		if known || (x.o.IsLeaf != nil && x.o.IsLeaf(c)) {
+			return block.Block{}, w.Leaf()
+		}
 	}
 	b, err := x.o.Store.Get(ctx, c)
 	if err != nil {
@@ -59,7 +61,7 @@ func (x *Exchange) load(ctx context.Context, a swarm.Load) swarm.Loaded {
 	}
 	if a.Leaves == nil {
 		w := skeleton.New(a.Key.Root, a.Key.Stops()...)
-		e.Err = x.walk(ctx, w, nil, x.border(a.Key.Root))
+		e.Err = x.walk(ctx, w, nil, x.stopAtSecret(a.Key.Root))
 		if e.Err != nil {
 			if errors.Is(e.Err, block.ErrNotFound) {
 				e.Missing, _ = w.Next()
@@ -97,7 +99,8 @@ func (x *Exchange) writeNodes(ctx context.Context, s *outStream, a swarm.ServeNo
 			return errNotPermitted
 		}
 		node := b.Cid().Defined()
-		if len(f.Items) == frame.ItemsMax || node && size > 0 && size+b.Size() > nodesSize {
+		overflows := node && size > 0 && size+b.Size() > nodesSize
+		if overflows || len(f.Items) == frame.ItemsMax {
 			if err := s.sendFrames(ctx, size, f); err != nil {
 				return err
 			}
@@ -127,9 +130,9 @@ func (x *Exchange) writeNodes(ctx context.Context, s *outStream, a swarm.ServeNo
 
 var errSecret = errors.New("a private node is below a public root")
 
-// border returns a visitor that ends a walk where a public DAG links into a secret one. A fetch would otherwise name
+// stopAtSecret returns a visitor that ends a walk where a public DAG links into a secret one. A fetch would otherwise name
 // the missing leaves of that one to every peer.
-func (x *Exchange) border(root cid.Cid) func(cid.Cid, block.Block) error {
+func (x *Exchange) stopAtSecret(root cid.Cid) func(cid.Cid, block.Block) error {
 	public := x.o.Secret != nil && !x.o.Secret(root)
 	return func(c cid.Cid, node block.Block) error {
 		if public && node.Cid().Defined() && x.o.Secret(c) {

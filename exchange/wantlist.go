@@ -14,31 +14,31 @@ import (
 
 // Limits on what a bitswap peer is asked.
 const (
-	// questionsStart is about how many leaves of a DAG a bitswap peer is asked whether it has them
-	// at a time, questionsGain how many more for each that it says to have, and questionsMax
+	// probesStart is about how many leaves of a DAG a bitswap peer is asked whether it has them
+	// at a time, probesGain how many more for each that it says to have, and probesMax
 	// the most: boxo keeps 1024 wants for each of its peers.
-	questionsStart = 32
-	questionsGain  = 8
-	questionsMax   = 256
+	probesStart = 32
+	probesGain  = 8
+	probesMax   = 256
 	// paddedMin is how many entries are to wait with a bitswap peer that is to send something.
 	paddedMin = 20
 )
 
 // wantlist is what we have asked a bitswap peer about the leaves of one DAG.
 type wantlist struct {
-	key    swarm.Key
-	leaves []cid.Cid
-	asked  map[int]question // by leaf
-	open   int              // of these, those whether it has a leaf
-	most   int              // that may be open
-	next   int              // leaf to ask about
+	key     swarm.Key
+	leaves  []cid.Cid
+	asked   map[int]leafWant // by leaf
+	open    int              // of these, those whether it has a leaf
+	openMax int              // that may be open
+	next    int              // leaf to ask about
 }
 
-// question is what a bitswap peer was asked about a leaf.
-type question uint8
+// leafWant is what a bitswap peer was asked about a leaf.
+type leafWant uint8
 
 const (
-	unasked       question = iota // not in wantlist.asked
+	unasked       leafWant = iota // not in wantlist.asked
 	dontHave                      // it answered DONT_HAVE, and will send HAVE when it gets the leaf
 	wantHave                      // WANT_HAVE
 	wantBlock                     // WANT_BLOCK
@@ -47,7 +47,7 @@ const (
 )
 
 // outstanding reports whether the question is on the peer's copy of our wantlist.
-func (q question) outstanding() bool { return q != unasked && q != wantCancelled }
+func (q leafWant) outstanding() bool { return q != unasked && q != wantCancelled }
 
 // request returns the wants for leaves, at random priorities. t is nil if its channel is closed.
 func (t *wantlist) request(list []frame.Range, rng *rand.Rand) (entries []swap.Entry) {
@@ -83,15 +83,16 @@ func (t *wantlist) lacking(list []frame.Range) (cids []cid.Cid) {
 }
 
 // set notes what the bitswap peer was asked about a leaf.
-func (t *wantlist) set(i int, q question) {
-	about := func(q question) bool { return q == wantHave || q == dontHave }
+func (t *wantlist) set(i int, q leafWant) {
+	about := func(q leafWant) bool { return q == wantHave || q == dontHave }
 	if about(t.asked[i]) {
 		t.open--
 	}
 	if about(q) {
 		t.open++
 	}
-	if t.asked[i] = q; q == unasked {
+	t.asked[i] = q
+	if q == unasked {
 		delete(t.asked, i)
 	}
 }
@@ -111,7 +112,7 @@ func (t *wantlist) drop(entries []swap.Entry, i int) []swap.Entry {
 
 // probe returns WANT_HAVEs for further leaves, as far as the limit allows.
 func (t *wantlist) probe(x leafIndex) (entries []swap.Entry) {
-	for ; t.open < t.most && t.next < len(t.leaves); t.next++ {
+	for ; t.open < t.openMax && t.next < len(t.leaves); t.next++ {
 		if t.asked[t.next] == unasked && x.Needs(t.key, t.next) {
 			t.set(t.next, wantHave)
 			entries = append(entries, swap.Entry{Cid: t.leaves[t.next], Priority: math.MaxInt32, Have: true, SendDontHave: true})
