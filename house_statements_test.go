@@ -33,7 +33,6 @@ var denseFolders = []string{
 	"crdt/wire",
 	"directio",
 	"examples",
-	"exchange",
 	"gateway",
 	"internal/base",
 	"internal/content",

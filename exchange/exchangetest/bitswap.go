@@ -123,7 +123,7 @@ func (n *Node) lie(to *Node, wants []swap.Entry) {
 			reply.Haves = append(reply.Haves, w.Cid)
 		case n.Manner == Corrupt:
 			reply.Blocks = append(reply.Blocks, n.w.Block(junkSize))
-		case n.Manner == Denier || n.Manner == Fickle && key[len(key)-1]%2 == 1:
+		case n.Manner == Denier, n.Manner == Fickle && key[len(key)-1]%2 == 1:
 			reply.DontHaves = append(reply.DontHaves, w.Cid)
 		}
 	}

@@ -100,12 +100,12 @@ func (n *Node) ban(o *Node, d time.Duration) {
 }
 
 // Stop takes a running node down. Its peers notice when the goodbye arrives.
-func (n *Node) Stop() { n.fall(n.w.Latency) }
+func (n *Node) Stop() { n.goDown(n.w.Latency) }
 
 // Crash takes a running node down. Its peers notice after KeepAlive.
-func (n *Node) Crash() { n.fall(func(_, _ *Node) time.Duration { return n.w.KeepAlive }) }
+func (n *Node) Crash() { n.goDown(func(_, _ *Node) time.Duration { return n.w.KeepAlive }) }
 
-func (n *Node) fall(noticed func(a, b *Node) time.Duration) {
+func (n *Node) goDown(noticed func(a, b *Node) time.Duration) {
 	for _, o := range n.neighbours() {
 		c := n.life.conns[o]
 		c.queue = nil

@@ -44,7 +44,8 @@ func (n *Node) Fetch(cids []cid.Cid, within time.Duration, done func(*Fetch)) *F
 	l.sessions++
 	f := &Fetch{Failed: make(map[swap.Phase]int), n: n, life: l, session: l.sessions, cids: cids, open: make(map[cid.Cid]bool)}
 	f.done = func() {
-		if f.Took = w.now - began; done != nil {
+		f.Took = w.now - began
+		if done != nil {
 			done(f)
 		}
 	}
@@ -58,7 +59,8 @@ func (n *Node) Fetch(cids []cid.Cid, within time.Duration, done func(*Fetch)) *F
 	n.after(0, func() { f.ask(1) })
 	w.deadlines++
 	w.After(within, func() {
-		if w.deadlines--; !f.Over() {
+		w.deadlines--
+		if !f.Over() {
 			w.failf("%s: %d of %d blocks are not answered within %v", n, len(cids)-f.asked+len(f.open), len(cids), within)
 		}
 	})
@@ -71,7 +73,8 @@ func (f *Fetch) ask(most int) {
 	var cids []cid.Cid
 	for ; f.asked < len(f.cids) && len(f.open) < most; f.asked++ {
 		if c := f.cids[f.asked]; !n.Has(c) {
-			if l.waiting++; l.waiting == 1 {
+			l.waiting++
+			if l.waiting == 1 {
 				l.since = n.w.now
 			}
 			f.open[c], cids = true, append(cids, c)
@@ -105,12 +108,13 @@ func (f *Fetch) route(cids []cid.Cid) {
 	if claimed := by[swarm.Claimed]; len(claimed) > 0 {
 		f.n.Step(swarm.Hurry{ID: f.session, Cids: claimed, Soon: true})
 	}
-	f.name(by[swarm.Unclaimed])
+	f.wantByCID(by[swarm.Unclaimed])
 }
 
-// name asks bitswap for those blocks that are still open.
-func (f *Fetch) name(cids []cid.Cid) {
-	if cids = f.stillOpen(cids); len(cids) > 0 {
+// wantByCID asks bitswap for those blocks that are still open.
+func (f *Fetch) wantByCID(cids []cid.Cid) {
+	cids = f.stillOpen(cids)
+	if len(cids) > 0 {
 		f.n.Step(swap.Want{Session: f.session, Cids: cids})
 	}
 }
@@ -134,7 +138,8 @@ func (f *Fetch) settled() {
 func (f *Fetch) answer(c cid.Cid) {
 	n, l := f.n, f.life
 	delete(f.open, c)
-	if l.waiting--; l.waiting == 0 {
+	l.waiting--
+	if l.waiting == 0 {
 		n.w.Tally.Waited += n.w.now - l.since
 	}
 	n.after(0, func() { f.ask(aheadMax) })
@@ -144,7 +149,8 @@ func (f *Fetch) answer(c cid.Cid) {
 func (n *Node) failed(a swap.Fail) {
 	n.w.Tally.Failed++
 	for _, f := range n.waitersOf(a.Cid) {
-		if n.Step(swarm.Missing{ID: f.session, Cid: a.Cid}); f.open[a.Cid] && f.claim(a.Cid) == swarm.Unclaimed {
+		n.Step(swarm.Missing{ID: f.session, Cid: a.Cid})
+		if f.open[a.Cid] && f.claim(a.Cid) == swarm.Unclaimed {
 			if n.Swap.Wants(a.Cid) { // the swarm has handed it over again meanwhile
 				n.Step(swap.Drop{Session: f.session, Cids: []cid.Cid{a.Cid}})
 			}

@@ -123,7 +123,8 @@ func (c *conn) control(arrive func()) {
 func (c *conn) buffer() {
 	room := c.from.SocketSize
 	for _, p := range c.queue {
-		if room -= p.size; room < 0 {
+		room -= p.size
+		if room < 0 {
 			return
 		}
 		c.report(p, true)
@@ -164,7 +165,8 @@ func (n *Node) pump() {
 	l := n.life
 	for !l.busy && len(l.turn) > 0 {
 		c := l.turn[0]
-		if l.turn = l.turn[1:]; len(c.queue) == 0 {
+		l.turn = l.turn[1:]
+		if len(c.queue) == 0 {
 			c.inTurn = false
 			continue
 		}

@@ -121,7 +121,8 @@ func (w *Network) Run(d time.Duration, done func() bool) bool {
 			break
 		}
 		e := heap.Pop(&w.queue).(*event)
-		if moment++; e.at > w.now {
+		moment++
+		if e.at > w.now {
 			moment = 0
 		} else if moment > momentMax {
 			w.failf("%d events, and no time has passed", moment)
@@ -158,7 +159,10 @@ type queue []*event
 
 func (q queue) Len() int { return len(q) }
 func (q queue) Less(i, j int) bool {
-	return q[i].at < q[j].at || q[i].at == q[j].at && q[i].seq < q[j].seq
+	if q[i].at != q[j].at {
+		return q[i].at < q[j].at
+	}
+	return q[i].seq < q[j].seq
 }
 func (q queue) Swap(i, j int) { q[i], q[j] = q[j], q[i] }
 func (q *queue) Push(x any)   { *q = append(*q, x.(*event)) }
@@ -185,7 +189,7 @@ func encode(buf []byte, v reflect.Value) []byte {
 		return binary.AppendVarint(buf, v.Int())
 	case v.CanUint():
 		return binary.AppendUvarint(buf, v.Uint())
-	case !v.IsValid() || kind != reflect.Struct && v.IsZero():
+	case !v.IsValid(), kind != reflect.Struct && v.IsZero():
 		return append(buf, 0)
 	case kind == reflect.String:
 		return append(binary.AppendUvarint(buf, uint64(v.Len())), v.String()...)

@@ -162,7 +162,8 @@ func step[E, A any](n *Node, e E, machine func(time.Time, E) []A, next func() ti
 		n.w.trace(n, a)
 		n.Do(a)
 	}
-	if n.steps++; n.w.CheckEvery > 0 && n.steps%n.w.CheckEvery == 0 {
+	n.steps++
+	if n.w.CheckEvery > 0 && n.steps%n.w.CheckEvery == 0 {
 		n.check(e)
 	}
 	// A step of one machine can set an alarm of the other, as they share the uplink.
@@ -176,7 +177,8 @@ func step[E, A any](n *Node, e E, machine func(time.Time, E) []A, next func() ti
 
 func (n *Node) wakeAt(next time.Time) {
 	l := n.life
-	if next.IsZero() || l.wake.After(n.now()) && !next.Before(l.wake) {
+	wakesInTime := l.wake.After(n.now()) && !next.Before(l.wake)
+	if next.IsZero() || wakesInTime {
 		return
 	}
 	l.wake = next

@@ -91,8 +91,8 @@ func (n *Node) Load(a swarm.Load) swarm.Loaded {
 	return swarm.Loaded{Key: a.Key, Index: x}
 }
 
-// arrived delivers a block of the swarm, and cancels bitswap's wants for it.
-func (n *Node) arrived(b block.Block) {
+// deliverAndCancel delivers a block of the swarm, and cancels bitswap's wants for it.
+func (n *Node) deliverAndCancel(b block.Block) {
 	for _, f := range n.waitersOf(b.Cid()) {
 		n.Step(swap.Drop{Session: f.session, Cids: []cid.Cid{b.Cid()}})
 	}

@@ -14,7 +14,7 @@ func (n *Node) carrySwarm(action swarm.Action) {
 	case swarm.Send:
 		c := n.life.conns[n.w.byID[a.Peer]]
 		c.soon(func() { n.Step(swarm.Sent{Peer: a.Peer}) })
-		c.control(func() { c.to.hear(n, a.Frames) })
+		c.control(func() { c.to.receiveControl(n, a.Frames) })
 	case swarm.Load:
 		n.after(storeTime, func() { n.Step(n.Load(a)) })
 	case swarm.ServeNodes:
@@ -22,23 +22,23 @@ func (n *Node) carrySwarm(action swarm.Action) {
 	case swarm.Serve:
 		n.serveLeaves(a)
 	case swarm.Deliver:
-		n.arrived(a.Block)
+		n.deliverAndCancel(a.Block)
 	case swarm.Settled:
 		for _, f := range n.fetchesOf(a.IDs) {
 			n.after(0, f.settled)
 		}
 	case swarm.Lack:
 		for _, f := range n.fetchesOf(a.IDs) {
-			f.name(a.Cids)
-			f.name([]cid.Cid{a.First}) // a second want puts it before the others
+			f.wantByCID(a.Cids)
+			f.wantByCID([]cid.Cid{a.First}) // a second want puts it before the others
 		}
 	case swarm.Ban:
 		n.ban(n.w.byID[a.Peer], a.For)
 	}
 }
 
-// hear takes control frames. A Mute node hears only answers.
-func (n *Node) hear(from *Node, frames []frame.Frame) {
+// receiveControl takes control frames. A Mute node hears only answers.
+func (n *Node) receiveControl(from *Node, frames []frame.Frame) {
 	if n.Manner == Mute {
 		frames = slices.DeleteFunc(slices.Clone(frames), func(f frame.Frame) bool {
 			switch f.(type) {
@@ -69,7 +69,7 @@ func (n *Node) serveNodes(a swarm.ServeNodes) {
 	to, f := n.w.byID[a.Peer], n.w.files[a.Key.Root]
 	n.life.conns[to].reply(f.Root.Size(), &swarm.Served{Peer: a.Peer, Seq: a.Seq, Size: f.Root.Size()}, func() {
 		if len(to.waitersOf(a.Key.Root)) > 0 {
-			to.arrived(f.Root)
+			to.deliverAndCancel(f.Root)
 		}
 		to.Keep(f.Root)
 		to.Step(swarm.Indexed{Peer: n.ID, Channel: a.Channel, Leaves: f.Cids()[1:], Nodes: 1, Pushed: a.Pushed})

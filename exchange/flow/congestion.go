@@ -48,9 +48,9 @@ type Brake struct {
 	short time.Time // when the queue was last below its target
 
 	// In bytes/s.
-	peak float64 // the most that was delivered while Engaged
-	line float64 // what would keep the queue as it is
-	rate float64
+	peak     float64 // the most that was delivered while Engaged
+	capacity float64 // what would keep the queue as it is
+	rate     float64
 }
 
 // State returns the brake's state as of the last measurement.
@@ -72,7 +72,7 @@ func (b *Brake) Observe(now time.Time, queue time.Duration, delivered float64, b
 	}
 	if b.state == Released && queue > 2*queueTarget && delivered > 0 {
 		// Deliveries lag behind the line, most of all at the start.
-		*b = Brake{state: Engaged, at: now, short: now, line: brakeHigh * delivered}
+		*b = Brake{state: Engaged, at: now, short: now, capacity: brakeHigh * delivered}
 	}
 	if b.state != Engaged {
 		return
@@ -80,19 +80,19 @@ func (b *Brake) Observe(now time.Time, queue time.Duration, delivered float64, b
 	if now.Sub(b.at) > staleTime { // nothing was braked meanwhile
 		b.short = now
 	}
-	room := queueTarget - queue
-	if room < queueTarget/2 {
+	slack := queueTarget - queue
+	if slack < queueTarget/2 {
 		b.until = now.Add(brakeRest)
 	}
-	if room < 0 || busy {
-		b.line *= 1 + brakeSlope*min(now.Sub(b.at), drainTime).Seconds()*max(-0.5, room.Seconds()/queueTarget.Seconds())
+	if slack < 0 || busy {
+		b.capacity *= 1 + brakeSlope*min(now.Sub(b.at), drainTime).Seconds()*max(-0.5, slack.Seconds()/queueTarget.Seconds())
 	}
 	b.at, b.peak = now, max(b.peak, delivered)
-	b.line = min(max(b.line, brakeLow*b.peak), brakeHigh*b.peak)
-	if room >= 0 {
-		b.short, b.line = now, max(b.line, brakeDrained*b.peak)
+	b.capacity = min(max(b.capacity, brakeLow*b.peak), brakeHigh*b.peak)
+	if slack >= 0 {
+		b.short, b.capacity = now, max(b.capacity, brakeDrained*b.peak)
 	}
-	b.rate = b.line * max(0.5, 1+room.Seconds()/drainTime.Seconds())
+	b.rate = b.capacity * max(0.5, 1+slack.Seconds()/drainTime.Seconds())
 	if now.Sub(b.short) > standingTime {
 		b.state = Competing
 	}

@@ -10,23 +10,23 @@ const (
 	// appetiteTime is how long a sample is of what comes, and enough which part of the limit
 	// that has to be, or more is asked for.
 	appetiteTime = time.Second
-	enough       = 0.9
+	enoughShare  = 0.9
 )
 
 // Appetite decides how much may be asked of all peers together, so that what comes has not
 // to wait for a limit: it would fill buffers, and peers would take this side for slow. It
 // grows while less comes than may. The zero Appetite has no limit.
 type Appetite struct {
-	limit float64   // bytes/s; 0 is none
-	most  float64   // bytes that may be asked for
-	since time.Time // of the current sample; zero if there is none
-	bytes int       // that have come in it
-	sated bool      // more was to be asked for in it, and could not
+	limit   float64   // bytes/s; 0 is none
+	ahead   float64   // bytes that may be asked for
+	since   time.Time // of the current sample; zero if there is none
+	bytes   int       // that have come in it
+	blocked bool      // more was to be asked for in it, and could not
 }
 
 // Set changes the limit, in bytes/s; 0 is none.
 func (a *Appetite) Set(limit int64) {
-	*a = Appetite{limit: float64(limit), most: float64(limit) * aheadTime.Seconds()}
+	*a = Appetite{limit: float64(limit), ahead: float64(limit) * aheadTime.Seconds()}
 }
 
 // Limited reports whether there is a limit.
@@ -50,22 +50,22 @@ func (a *Appetite) Came(now time.Time, size int) {
 		return
 	}
 	a.bytes += size
-	a.judge(now)
+	a.adjust(now)
 }
 
-// judge ends the current sample if it is long enough.
-func (a *Appetite) judge(now time.Time) {
+// adjust ends the current sample if it is long enough.
+func (a *Appetite) adjust(now time.Time) {
 	span := now.Sub(a.since)
 	if span < appetiteTime {
 		return
 	}
 	least := a.limit * aheadTime.Seconds()
-	if rate := float64(a.bytes) / span.Seconds(); rate > enough*a.limit {
-		a.most = max(least, a.most*3/4)
-	} else if a.sated {
-		a.most = min(2*a.most, aheadMax*least)
+	if rate := float64(a.bytes) / span.Seconds(); rate > enoughShare*a.limit {
+		a.ahead = max(least, a.ahead*3/4)
+	} else if a.blocked {
+		a.ahead = min(2*a.ahead, aheadMax*least)
 	}
-	a.since, a.bytes, a.sated = now, 0, false
+	a.since, a.bytes, a.blocked = now, 0, false
 }
 
 // Sated reports whether no more is to be asked for than these bytes.
@@ -76,10 +76,10 @@ func (a *Appetite) Sated(now time.Time, bytes int) bool {
 	if a.since.IsZero() && bytes > 0 {
 		a.since = now
 	}
-	a.judge(now)
-	if float64(bytes) < a.most {
+	a.adjust(now)
+	if float64(bytes) < a.ahead {
 		return false
 	}
-	a.sated = true
+	a.blocked = true
 	return true
 }

@@ -61,22 +61,22 @@ type Uplink struct {
 	// Bulk says that many replies will follow, so that a full link matters more than an early reply.
 	Bulk bool
 
-	under []*Reply  // that no receiver has said to have, oldest first
-	out   int       // bytes of these
-	size  int       // bytes of the reply that began last: the next is taken to be as large
-	free  time.Time // when the link is taken to have sent them all
-	onWay int       // bytes of these that were taken to have left the link, when one was heard last
+	inFlight  []*Reply  // that no receiver has said to have, oldest first
+	out       int       // bytes of these
+	size      int       // bytes of the reply that began last: the next is taken to be as large
+	free      time.Time // when the link is taken to have sent them all
+	inTransit int       // bytes of these that were taken to have left the link, when one was heard last
 
-	arrived int        // bytes, ever
-	last    time.Time  // when some did, or the link began to be busy
-	begun   time.Time  // when the reply began of which the receiver was heard last, or the same
-	samples []float64  // bytes/s, the last samplesMax
-	rates   [2]float64 // bytes/s, the highest median since turned, and in the time before
-	turned  time.Time  // when the first of these began
-	steady  int        // samples since the rate has risen
-	depth   float64    // replies that may share the link
-	proven  float64    // depth that has raised the rate in the last trial
-	trial   trial
+	arrived   int        // bytes, ever
+	last      time.Time  // when some did, or the link began to be busy
+	begun     time.Time  // when the reply began of which the receiver was heard last, or the same
+	samples   []float64  // bytes/s, the last samplesMax
+	rates     [2]float64 // bytes/s, the highest median since turned, and in the time before
+	rotatedAt time.Time  // when the first of these began
+	steady    int        // samples since the rate has risen
+	depth     float64    // replies that may share the link
+	proven    float64    // depth that has raised the rate in the last trial
+	trial     trial
 }
 
 // Reply is one under way.
@@ -101,12 +101,12 @@ type trial struct {
 
 // Begin notes that a reply of size bytes begins.
 func (u *Uplink) Begin(now time.Time, size int) *Reply {
-	alone := len(u.under) == 0
+	alone := len(u.inFlight) == 0
 	if alone {
 		u.last, u.begun = now, now // from now on it is busy
 	}
 	r := &Reply{size: size, begun: now, alone: alone, arrived: u.arrived, last: u.last, before: u.begun}
-	u.under = append(u.under, r)
+	u.inFlight = append(u.inFlight, r)
 	u.out += size
 	u.size = size
 	u.queue(r)
@@ -118,11 +118,11 @@ func (u *Uplink) queue(r *Reply) {
 	if r.begun.After(u.free) {
 		u.free = r.begun
 	}
-	u.free = u.free.Add(u.takes(r.size))
+	u.free = u.free.Add(u.sendTime(r.size))
 }
 
-// takes is how long the link needs to send size bytes, 0 if its rate is unknown.
-func (u *Uplink) takes(size int) time.Duration {
+// sendTime is how long the link needs to send size bytes, 0 if its rate is unknown.
+func (u *Uplink) sendTime(size int) time.Duration {
 	if u.Rate() == 0 {
 		return 0
 	}
@@ -140,13 +140,13 @@ func (u *Uplink) Arrived(now time.Time, r *Reply, rtt time.Duration, waiting boo
 	rate := u.measure(now, r, rtt)
 	// It left the link a round trip ago, but not sooner than it can have been sent: round trips may be
 	// overestimated.
-	gone := min(rtt, max(0, now.Sub(r.begun)-u.takes(r.size)))
+	gone := min(rtt, max(0, now.Sub(r.begun)-u.sendTime(r.size)))
 	u.free = now.Add(-gone)
-	for _, o := range u.under {
+	for _, o := range u.inFlight {
 		u.queue(o)
 	}
-	u.onWay = int(min(float64(u.out), u.Rate()*gone.Seconds()))
-	u.judge(now, r.size, rate, waiting)
+	u.inTransit = int(min(float64(u.out), u.Rate()*gone.Seconds()))
+	u.adjustDepth(now, r.size, rate, waiting)
 }
 
 // measure returns the rate as it is now, 0 if that cannot be told. Receivers are not heard evenly: so it
@@ -164,8 +164,8 @@ func (u *Uplink) measure(now time.Time, r *Reply, rtt time.Duration) (rate float
 	if r.alone { // for a round trip of that time the link had nothing to do
 		span = max(span-rtt, span/2)
 	}
-	if now.Sub(u.turned) >= rateTime {
-		u.rates, u.turned = [2]float64{0, u.rates[0]}, now
+	if now.Sub(u.rotatedAt) >= rateTime {
+		u.rates, u.rotatedAt = [2]float64{0, u.rates[0]}, now
 	}
 	return u.sample(float64(u.arrived-r.arrived) / max(span, time.Millisecond).Seconds())
 }
@@ -178,19 +178,20 @@ func (u *Uplink) sample(rate float64) (median float64) {
 	if median > steadyShare*u.Rate() {
 		u.steady = 0
 	}
-	if u.rates[0] = max(u.rates[0], median); len(u.samples) < samplesMax {
-		u.rates[0] = median // it is of too few to be sure of it
+	u.rates[0] = max(u.rates[0], median)
+	if len(u.samples) < samplesMax {
+		u.rates[0] = median // too few samples to trust their maximum
 	}
 	return median
 }
 
 // Lost notes that a reply will not be heard of.
 func (u *Uplink) Lost(now time.Time, r *Reply) {
-	k := slices.Index(u.under, r)
+	k := slices.Index(u.inFlight, r)
 	if k < 0 {
 		return
 	}
-	u.under = slices.Delete(u.under, k, k+1)
+	u.inFlight = slices.Delete(u.inFlight, k, k+1)
 	u.out -= r.size
 	if u.out == 0 {
 		u.free = now
@@ -203,12 +204,12 @@ func (u *Uplink) Rate() float64 { return max(u.rates[0], u.rates[1]) }
 // IsFull reports whether the next reply has to wait for an acknowledgement.
 func (u *Uplink) IsFull() bool {
 	switch {
-	case len(u.under) == 0:
+	case len(u.inFlight) == 0:
 		return false
 	case u.Rate() == 0:
-		return len(u.under) >= depthStart
+		return len(u.inFlight) >= depthStart
 	}
-	return float64(u.out) >= float64(u.onWay)+(max(u.depth, 1)+excessMax)*float64(u.size)
+	return float64(u.out) >= float64(u.inTransit)+(max(u.depth, 1)+excessMax)*float64(u.size)
 }
 
 // Ready is when the next reply may begin, if nothing arrives before.
@@ -225,7 +226,7 @@ func (u *Uplink) Ready(now time.Time) time.Time {
 	if u.Bulk {
 		overlap = u.size
 	}
-	at := u.free.Add(-time.Duration(max(u.depth, 1) * float64(u.takes(overlap))))
+	at := u.free.Add(-time.Duration(max(u.depth, 1) * float64(u.sendTime(overlap))))
 	if at.Before(now) {
 		return now
 	}
@@ -235,27 +236,29 @@ func (u *Uplink) Ready(now time.Time) time.Time {
 // Free is when the link has sent all that has begun.
 func (u *Uplink) Free() time.Time { return u.free }
 
-// judge tries what another depth is good for. rate is that of now, 0 if it was not measured.
-func (u *Uplink) judge(now time.Time, size int, rate float64, waiting bool) {
+// adjustDepth tries what another depth is good for. rate is that of now, 0 if it was not measured.
+func (u *Uplink) adjustDepth(now time.Time, size int, rate float64, waiting bool) {
 	u.depth = max(u.depth, 1)
 	t := &u.trial
 	switch {
 	case !waiting && t.before > 0:
-		u.giveUp(now) // it says nothing of the link
+		u.abandonTrial(now) // it says nothing of the link
 	case !waiting:
 	case t.before > 0:
 		t.ended++
-		if span := now.Sub(t.began); span < trialMin || t.ended < int(2*u.depth) && span < trialMax {
+		span := now.Sub(t.began)
+		needsReplies := t.ended < int(2*u.depth) && span < trialMax
+		if span < trialMin || needsReplies {
 			return
 		}
 		if u.Rate() < trialGain*t.before {
-			u.giveUp(now)
+			u.abandonTrial(now)
 			u.proven = u.depth
 			return
 		}
-		u.double(now)
+		u.beginTrial(now)
 	case u.steady >= steadyMin && !now.Before(t.rest):
-		u.double(now)
+		u.beginTrial(now)
 	case rate > 0:
 		share := float64(size) / float64(u.out+size) // of what was under way
 		switch full := rate / u.Rate(); {
@@ -267,8 +270,8 @@ func (u *Uplink) judge(now time.Time, size int, rate float64, waiting bool) {
 	}
 }
 
-// double begins a trial.
-func (u *Uplink) double(now time.Time) {
+// beginTrial begins a trial.
+func (u *Uplink) beginTrial(now time.Time) {
 	if u.depth > depthMax/2 {
 		return
 	}
@@ -277,8 +280,8 @@ func (u *Uplink) double(now time.Time) {
 	u.samples = u.samples[:0] // those of before say nothing of it
 }
 
-// giveUp ends a trial in vain. The next is not soon: it costs those who wait.
-func (u *Uplink) giveUp(now time.Time) {
+// abandonTrial ends a trial in vain. The next is not soon: it costs those who wait.
+func (u *Uplink) abandonTrial(now time.Time) {
 	u.depth = max(1, u.depth/2)
 	u.trial = trial{rest: now.Add(trialPause)}
 }

@@ -58,7 +58,9 @@ func (w *Window) Counted() { w.blocks++ }
 func (w *Window) Delivered(now time.Time, size int) {
 	w.bytes += size
 	span := now.Sub(w.since)
-	if least := max(sampleMin, w.RTT/2); span < least || w.blocks < sampleBlocks && span < 4*least {
+	least := max(sampleMin, w.RTT/2)
+	needsBlocks := w.blocks < sampleBlocks && span < 4*least
+	if span < least || needsBlocks {
 		return
 	}
 	rate := float64(w.bytes) / span.Seconds()

@@ -47,12 +47,12 @@ func New(root cid.Cid, stops ...cid.Cid) *Walk {
 	for _, c := range stops {
 		w.seen[c.KeyString()] = struct{}{}
 	}
-	w.meet(root)
+	w.enqueue(root)
 	return w
 }
 
-// meet queues c unless it was met before. An identity CID holds its block itself.
-func (w *Walk) meet(c cid.Cid) {
+// enqueue queues c unless it was met before. An identity CID holds its block itself.
+func (w *Walk) enqueue(c cid.Cid) {
 	if c.Prefix().MhType == multihash.IDENTITY {
 		return
 	}
@@ -66,16 +66,17 @@ func (w *Walk) meet(c cid.Cid) {
 // is over. Raw blocks are leaves without being told.
 func (w *Walk) Next() (c cid.Cid, ok bool) {
 	for len(w.queue) > 0 {
-		if c = w.queue[0]; c.Type() != cid.Raw || len(w.leaves) == LeavesMax {
+		c = w.queue[0]
+		if c.Type() != cid.Raw || len(w.leaves) == LeavesMax {
 			return c, true
 		}
-		w.leave(c)
+		w.addLeaf(c)
 	}
 	return cid.Undef, false
 }
 
-// leave takes the next block for a leaf.
-func (w *Walk) leave(c cid.Cid) {
+// addLeaf takes the next block for a leaf.
+func (w *Walk) addLeaf(c cid.Cid) {
 	w.leaves = append(w.leaves, c)
 	w.queue = w.queue[1:]
 }
@@ -93,7 +94,7 @@ func (w *Walk) Node(size int, links []cid.Cid) error {
 	}
 	w.queue = w.queue[1:]
 	for _, c := range links {
-		w.meet(c)
+		w.enqueue(c)
 	}
 	return nil
 }
@@ -107,7 +108,7 @@ func (w *Walk) Leaf() error {
 	case len(w.leaves) == LeavesMax:
 		return fmt.Errorf("walk %d leaves: %w", LeavesMax, ErrTooLarge)
 	}
-	w.leave(c)
+	w.addLeaf(c)
 	return nil
 }
 

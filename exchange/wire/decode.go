@@ -20,7 +20,8 @@ import (
 // left out. A message that does not fit one Message is ErrLimit; see DecodeParts.
 func Decode(buf []byte) (Message, error) {
 	d := decoder{spill: func(Message) error { return fmt.Errorf("too many entries, presences or blocks: %w", ErrLimit) }}
-	if d.message(buf); d.err != nil {
+	d.message(buf)
+	if d.err != nil {
 		return Message{}, d.err
 	}
 	return d.Message, nil
@@ -31,7 +32,8 @@ func Decode(buf []byte) (Message, error) {
 // entries can be Full. An error of take ends the decoding and is returned.
 func DecodeParts(buf []byte, take func(Message) error) error {
 	d := decoder{spill: take}
-	if d.message(buf); d.err != nil {
+	d.message(buf)
+	if d.err != nil {
 		return d.err
 	}
 	return take(d.Message)
@@ -102,7 +104,8 @@ func (d *decoder) entry(buf []byte) {
 			e.SendDontHave = v.number != 0
 		}
 	}
-	if e.Cid = d.cid(name); e.Cid.Defined() {
+	e.Cid = d.cid(name)
+	if e.Cid.Defined() {
 		d.Entries = append(d.Entries, e)
 	}
 }
@@ -119,7 +122,8 @@ func (d *decoder) presence(buf []byte) {
 			p.Have = v.number == 0
 		}
 	}
-	if p.Cid = d.cid(name); p.Cid.Defined() {
+	p.Cid = d.cid(name)
+	if p.Cid.Defined() {
 		d.Presences = append(d.Presences, p)
 	}
 }

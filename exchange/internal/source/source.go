@@ -31,8 +31,8 @@ import (
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
 )
 
-// gapPatienceMax bounds the patience that a peer can earn by sending slowly.
-const gapPatienceMax = 10 * time.Second
+// gapTimeoutMax bounds the patience that a peer can earn by sending slowly.
+const gapTimeoutMax = 10 * time.Second
 
 // Limits that hold for both protocols.
 const (
@@ -124,7 +124,7 @@ func (s *Source) ProgressAt() time.Time { return s.progressAt }
 
 // Patience returns how long the source may be silent while it owes something.
 func (s *Source) Patience() time.Duration {
-	return max(s.policy.PatienceMin, time.Duration(s.policy.PatienceTrips)*s.Window.RTT, min(4*s.gap, gapPatienceMax))
+	return max(s.policy.PatienceMin, time.Duration(s.policy.PatienceTrips)*s.Window.RTT, min(4*s.gap, gapTimeoutMax))
 }
 
 // Watch sets the timer: to the end of the backoff, or else, if the source owes anything, to its next

@@ -88,7 +88,8 @@ func (s *Stock) isBulk() bool {
 func (s *Stock) IsSmall() bool {
 	size := 0
 	for _, l := range s.leaves {
-		if size += int(l.size); l.size == 0 || size > smallSize {
+		size += int(l.size)
+		if l.size == 0 || size > smallSize {
 			return false
 		}
 	}

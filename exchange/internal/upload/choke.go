@@ -97,7 +97,7 @@ func (s *Scheduler) elect(candidates []*Peer, chosen map[*Peer]bool, count int) 
 		choose(candidates, count)
 		return
 	}
-	choose(filter(candidates, s.keepsPlace), count)
+	choose(filter(candidates, s.keepsSlot), count)
 
 	// Break ties at random, or every node would serve the same peers.
 	s.machines[Swarm].rng.Shuffle(len(candidates), func(i, j int) { candidates[i], candidates[j] = candidates[j], candidates[i] })
@@ -110,8 +110,8 @@ func (s *Scheduler) elect(candidates []*Peer, chosen map[*Peer]bool, count int) 
 	choose(candidates, count)
 }
 
-// keepsPlace reports whether the peer is within its holdTime, or the limit has delayed its turn.
-func (s *Scheduler) keepsPlace(p *Peer) bool {
+// keepsSlot reports whether the peer is within its holdTime, or the limit has delayed its turn.
+func (s *Scheduler) keepsSlot(p *Peer) bool {
 	if p.state == Waiting && p.hasRequests() && s.o.Pace.Limited() {
 		return true
 	}
@@ -120,7 +120,8 @@ func (s *Scheduler) keepsPlace(p *Peer) bool {
 
 // allow sets a peer's allowance, and tells the peer if that is news or a keepalive is due.
 func (s *Scheduler) allow(p *Peer, size int) {
-	if size != p.choke.allowance || p.hasRequests() && s.now.Sub(p.lastTurn) >= keepalivePeriod {
+	keepaliveDue := p.hasRequests() && s.now.Sub(p.lastTurn) >= keepalivePeriod
+	if size != p.choke.allowance || keepaliveDue {
 		p.client.Allow(size)
 	}
 	if size > 0 {

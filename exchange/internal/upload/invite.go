@@ -34,7 +34,10 @@ func (s *Scheduler) invite() {
 	if s.now.Before(s.invitedAt.Add(idleTime)) || s.hasRequests() || s.o.Pace.Limited() {
 		return
 	}
-	if s.uplink.Rate() > 0 && s.uplink.IsFull() || !s.machines[Swarm].await(&s.inviteDue, s.now, s.uplink.Free().Add(-inviteAhead)) {
+	if s.uplink.Rate() > 0 && s.uplink.IsFull() {
+		return
+	}
+	if !s.machines[Swarm].await(&s.inviteDue, s.now, s.uplink.Free().Add(-inviteAhead)) {
 		return
 	}
 	peers := filter(s.peers, s.mayInvite)

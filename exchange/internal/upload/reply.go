@@ -144,7 +144,8 @@ func (s *Scheduler) Acknowledge(q *Queue, has func(leaf int) bool, rtt time.Dura
 		if r.queue != q || len(r.unacked) == 0 {
 			continue
 		}
-		if r.unacked = slices.DeleteFunc(r.unacked, has); len(r.unacked) == 0 {
+		r.unacked = slices.DeleteFunc(r.unacked, has)
+		if len(r.unacked) == 0 {
 			q.peer.acked = true
 			s.becomeArrived(r, rtt)
 		}

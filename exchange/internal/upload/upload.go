@@ -150,12 +150,12 @@ func (s *Scheduler) next() (next *Peer) {
 
 // before reports whether a's turn comes before b's. Peers that lose replies come last.
 func (s *Scheduler) before(a, b *Peer) bool {
-	return cmp.Or(a.lostInRow-b.lostInRow, s.place(a).Compare(s.place(b)), a.choke.unchokedAt.Compare(b.choke.unchokedAt)) < 0
+	return cmp.Or(a.lostInRow-b.lostInRow, s.turnOrder(a).Compare(s.turnOrder(b)), a.choke.unchokedAt.Compare(b.choke.unchokedAt)) < 0
 }
 
-// place returns the time of the peer's last turn, plus one turn for each leaf that it has not
+// turnOrder returns the time of the peer's last turn, plus one turn for each leaf that it has not
 // passed on: what goes to a peer that spreads it reaches the others too.
-func (s *Scheduler) place(p *Peer) time.Time {
+func (s *Scheduler) turnOrder(p *Peer) time.Time {
 	rate := s.uplink.Rate()
 	if p.lastTurn.IsZero() || rate == 0 {
 		return p.lastTurn
@@ -166,7 +166,10 @@ func (s *Scheduler) place(p *Peer) time.Time {
 // mayReply reports whether a reply to the peer may begin now.
 func (s *Scheduler) mayReply(p *Peer) bool {
 	m := &s.machines[p.protocol]
-	if p.writes() >= p.pipeline.depth() || !s.hasMemory(p) || !p.Near && !m.await(&m.paceReady, s.now, s.o.Pace.Ready(s.now)) {
+	if p.writes() >= p.pipeline.depth() || !s.hasMemory(p) {
+		return false
+	}
+	if !p.Near && !m.await(&m.paceReady, s.now, s.o.Pace.Ready(s.now)) {
 		return false
 	}
 	if p.wantsLittle() || s.bypassesUplink(p) || s.isAlone(p) {
@@ -197,7 +200,8 @@ func (m *machine) await(a *alarm.Alarm, now, at time.Time) bool {
 // bypassesUplink reports whether replies to the peer delay nobody: it takes them at once, or it
 // is exempt from a limit that holds the others back.
 func (s *Scheduler) bypassesUplink(p *Peer) bool {
-	return p.pipeline.isQuick() || p.Near && s.o.Pace.Limited()
+	exempt := p.Near && s.o.Pace.Limited()
+	return exempt || p.pipeline.isQuick()
 }
 
 // isAlone reports whether no other peer uses the uplink or is likely to soon.
@@ -211,7 +215,13 @@ func (s *Scheduler) isCrowded(p *Peer) bool {
 	if !s.o.Pace.Limited() {
 		return s.anyBut(p, (*Peer).hasRequests)
 	}
-	return !p.Near && s.anyBut(p, func(o *Peer) bool { return !o.Near && (o.isInterested() || o.protocol == Bitswap && o.hasRequests()) })
+	competes := func(o *Peer) bool {
+		if o.protocol == Bitswap {
+			return o.hasRequests()
+		}
+		return o.isInterested()
+	}
+	return !p.Near && s.anyBut(p, func(o *Peer) bool { return !o.Near && competes(o) })
 }
 
 func (s *Scheduler) hasRequests() bool { return slices.ContainsFunc(s.peers, (*Peer).hasRequests) }
