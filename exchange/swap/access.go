@@ -76,8 +76,8 @@ func (m *Machine) reconsiderAsking(r *remote, sessions []*session) {
 	}
 }
 
-// retract takes back the wants that may no longer be named to the peer. A cancel would name them
-// once more, so the peer gets a full wantlist without them.
+// retract withdraws the wants that may no longer be named to the peer. A cancel would name them once more, so the
+// peer gets a full wantlist without them.
 func (m *Machine) retract(r *remote) {
 	queued := len(r.outbox.entries)
 	r.outbox.entries = slices.DeleteFunc(r.outbox.entries, func(e Entry) bool {
@@ -95,8 +95,7 @@ func (m *Machine) retract(r *remote) {
 	}
 }
 
-// narrow cancels a want at the peers that only a session that has left it permitted, as if that
-// session had been alone.
+// narrow cancels a want at the peers that only a departed session permitted, as if that session had been alone.
 func (m *Machine) narrow(w *want) {
 	for _, a := range slices.Clone(w.asks) {
 		if w.ask(a.r) == nil || w.permits(a.r) {
@@ -118,7 +117,7 @@ func (m *Machine) unask(w *want, r *remote) {
 	m.requeue(w)
 }
 
-// reconsiderServing withholds what the peer may no longer have, and has the driver look for the
+// reconsiderServing withholds the blocks that the peer may no longer have, and asks the driver to look for the
 // withheld blocks that it may have now.
 func (m *Machine) reconsiderServing(r *remote) {
 	if m.o.MayServe == nil {

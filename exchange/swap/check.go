@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// Invariants returns an error that names an invariant of the package comment
-// that does not hold, nil if all do. It is slow, and for tests.
+// Invariants returns an error that names a broken invariant of the package comment, or nil. It is slow,
+// and meant for tests.
 func (m *Machine) Invariants() error {
 	for _, w := range m.wants {
 		if err := m.checkWant(w); err != nil {

@@ -14,17 +14,16 @@ import (
 const (
 	// movesMax is how often a want is moved to a faster peer.
 	movesMax = 2
-	// copyMin is what must be saved to ask for a block that may be on its way:
-	// there may be two of it then.
+	// copyMin is the extra time that a move must save if the block may already be on its way, since it
+	// may then arrive twice.
 	copyMin = 500 * time.Millisecond
-	// lateMin is the least delay that is more than jitter: a block that is so late, or that a want so
-	// much younger has overtaken, is probably not on its way. Peers send roughly in order.
+	// lateMin is the smallest delay that is more than jitter. Peers send roughly in order, so a block that is this
+	// late, or was overtaken by a want this much younger, is probably not on its way.
 	lateMin = 250 * time.Millisecond
 )
 
-// pick returns the peer that would deliver a block first among the least doubtful candidates. If
-// those are all busy it returns nil: waiting beats trusting a doubtful peer. hope reports whether
-// there is any candidate.
+// pick returns the peer that would deliver a block first among the least doubtful candidates. If those are all busy
+// it returns nil: waiting beats trusting a doubtful peer. anyCandidate reports whether there is a candidate at all.
 func (m *Machine) pick(w *want) (best *remote, anyCandidate bool) {
 	limited := !slices.ContainsFunc(w.sessions, func(s *session) bool { return !m.atLimit(s) })
 	proven := slices.ContainsFunc(w.sessions, (*session).hasProvenPeer)
@@ -69,8 +68,8 @@ func (s *session) hasProvenPeer() bool {
 	return slices.ContainsFunc(s.members, func(b *member) bool { return b.r.src.State() == source.Proven })
 }
 
-// atLimit reports whether the limit has no room for more of the session from peers that are not
-// near. Every session may have a few blocks under way.
+// atLimit reports whether the download limit forbids more of the session's requests to peers that are not near.
+// Every session may have a few blocks in flight.
 func (m *Machine) atLimit(s *session) bool {
 	if !m.o.Appetite.Limited() {
 		return false
@@ -98,10 +97,9 @@ func (m *Machine) hasRoom(s *session) bool {
 	})
 }
 
-// reassignSlowest gives the fastest peer what would arrive last, as long as that saves
-// much.
+// reassignSlowest moves the wants that would arrive last to the fastest peer, as long as that saves much time.
 func (m *Machine) reassignSlowest(s *session) {
-	size := s.largest() // or an idle peer that is slow, and near, would pass for the fastest
+	size := s.largest() // with a small size, a slow idle peer with a short round trip would seem fastest
 	for range lookAheadMax {
 		var r *remote
 		for _, b := range s.members {
@@ -128,8 +126,7 @@ func (m *Machine) reassignSlowest(s *session) {
 	}
 }
 
-// latest is the want of the session that will arrive last, if r would deliver
-// it much earlier.
+// latest returns the session's want that will arrive last, if r would deliver it much earlier.
 func (m *Machine) latest(s *session, r *remote) *want {
 	var worst *want
 	var at time.Duration
@@ -149,8 +146,7 @@ func (m *Machine) latest(s *session, r *remote) *want {
 	return worst
 }
 
-// lastOf is the want of the session that r will deliver last, if it can be
-// moved to another peer.
+// lastOf returns the session's last want at r that can be moved to the peer to, or nil.
 func (r *remote) lastOf(s *session, to *remote) *want {
 	if r == to {
 		return nil
@@ -163,9 +159,8 @@ func (r *remote) lastOf(s *session, to *remote) *want {
 	return nil
 }
 
-// underWay reports whether the block was probably sent already, so that it is too
-// late to cancel it: what is ahead of it is no more than the path holds. That a
-// peer is late for twice what it should have taken says that it was not.
+// underWay reports whether the block was probably sent already, so that a cancel would come too late: the bytes ahead of
+// it fit into the path. If the peer has been silent for twice the block's expected duration, it was not sent.
 func (m *Machine) underWay(w *want) bool {
 	h := w.assignee
 	if m.now.Sub(h.src.ProgressAt()) > max(lateMin, 2*h.src.Window.Finish(w.size)) {
@@ -175,8 +170,8 @@ func (m *Machine) underWay(w *want) bool {
 	return h.src.Pending-w.size < path
 }
 
-// arrival estimates when all that r owes will be there. A peer that is late
-// already is taken to need as long again.
+// arrival estimates when r's last pending block will arrive. A peer that is already late is assumed to
+// need as long again.
 func (m *Machine) arrival(r *remote) time.Duration {
 	gone := m.now.Sub(r.src.ProgressAt())
 	if left := r.src.Finish(0) - gone; left > 0 {
@@ -185,9 +180,8 @@ func (m *Machine) arrival(r *remote) time.Duration {
 	return gone
 }
 
-// The peers of a session may all be slow while a faster one idles, or was never asked
-// because the nearest had what was wanted first. So a session that waits is looked at
-// now and then, even if nothing is delivered.
+// A session's peers may all be slow while a faster one idles, or was never asked because the nearest had the first
+// blocks. So a waiting session is reviewed now and then, even if nothing is delivered.
 const reviewsMax = 8 // at doubling intervals, so the last is after two minutes
 
 func (m *Machine) beginReview(s *session) {
@@ -196,7 +190,7 @@ func (m *Machine) beginReview(s *session) {
 	}
 }
 
-// review has wants moved to faster peers, if there are, and asks more peers.
+// review asks more peers, and lets fill move wants to faster ones.
 func (m *Machine) review(s *session) {
 	if len(s.wants) == 0 {
 		s.reviews = 0

@@ -18,17 +18,17 @@ type Entry struct {
 	Cid          cid.Cid
 	Priority     int32
 	Cancel       bool
-	Have         bool // asks whether the block is there, not for the block
-	SendDontHave bool // wants to hear that the block is not there
+	Have         bool // WANT_HAVE instead of WANT_BLOCK
+	SendDontHave bool // asks for a DONT_HAVE if the block is missing
 }
 
-// Sized is a block that a store has, or with Size -1 one that it has not.
+// Sized is a block's CID and size. Size is -1 if the store lacks the block.
 type Sized struct {
 	Cid  cid.Cid
 	Size int // bytes
 }
 
-// Caps says what the wire to a peer can carry, and how the peer asks.
+// Caps describes a peer's version and dialect of bitswap.
 type Caps struct {
 	// BlocksOnly means that only blocks can be asked for: no HAVE, no DONT_HAVE
 	// (bitswap before 1.2.0).
@@ -40,16 +40,16 @@ type Caps struct {
 
 // Events of the network.
 type (
-	// PeerUp means that a peer can be talked to. It may be said again when Near or
+	// PeerUp means that a peer is connected and speaks bitswap. It may be repeated when Near or
 	// Caps.AsksOnce has changed.
 	PeerUp struct {
 		Peer  peer.ID
 		Caps  Caps
 		RTT   time.Duration // 0 if unknown
-		Score float64       // what others think of the peer; below 0 is bad
-		Near  bool          // what is exchanged with it is not limited
+		Score float64       // the Judge's peer score; below 0 is bad
+		Near  bool          // exempt from the bandwidth limits
 	}
-	// PeerDown means that it no longer can. All it owes and is owed is void.
+	// PeerDown means that a peer is gone. The wants in both directions are void.
 	PeerDown struct{ Peer peer.ID }
 	// ConnDown means that one connection to a peer has ended. The wants that last came on it
 	// are void: another connection may belong to the peer's next process.
@@ -57,7 +57,7 @@ type (
 		Peer peer.ID
 		Conn string
 	}
-	// Received is what one message said.
+	// Received is the content of one message.
 	Received struct {
 		Peer             peer.ID
 		Blocks           []block.Block
@@ -79,7 +79,7 @@ type (
 		Peer           peer.ID
 		Failed, Broken bool
 	}
-	// Served ends a Serve. Missing are blocks that turned out not to be there.
+	// Served ends a Serve. Missing are blocks that the store turned out not to have.
 	Served struct {
 		Peer    peer.ID
 		Seq     uint64
@@ -89,25 +89,23 @@ type (
 	}
 )
 
-// Events of whoever uses the machine.
+// Events of the driver and its sessions.
 type (
-	// Begin opens a session and says what it is about: who has the root probably has
-	// the rest, of which often nothing else is provided. Of a session that begins with
-	// a Want, that is the first block that it asks for.
+	// Begin opens a session and names its root. A peer that has the root probably has the rest, which often has no
+	// provider records. A session that begins with a Want takes its first block as the root.
 	Begin struct {
 		Session uint64
 		Root    cid.Cid
 	}
-	// Want asks for blocks on behalf of a session, which it opens if need be. To ask
-	// once more for a block says that it is needed before the others.
+	// Want asks for blocks on behalf of a session, which it opens if necessary. Repeating a want moves
+	// it before the others.
 	Want struct {
 		Session uint64
 		Cids    []cid.Cid
 	}
-	// Tell puts what somebody else has to say to a peer into the next Send to it, and the
-	// peer may send the blocks that it is so asked for. Of several entries about a block the
-	// last holds. A Send that is Full has none of them: whoever told them adds those that
-	// still hold.
+	// Tell adds the driver's own entries to the next Send to a peer, and accepts the blocks that they
+	// ask for. Of several entries for one block the last counts. A Full Send omits them, so the driver
+	// must add those that still apply.
 	Tell struct {
 		Peer    peer.ID
 		Entries []Entry
@@ -146,12 +144,12 @@ type (
 		Cid cid.Cid
 		Err error // nil if the search ran to its end
 	}
-	// DialFailed ends a Dial in vain; PeerUp ends it well.
+	// DialFailed ends a Dial that failed; PeerUp ends one that succeeded.
 	DialFailed struct {
 		Peer peer.ID
 		Err  error
 	}
-	// Wake means that the time that Next told has come.
+	// Wake means that the time returned by Next has come.
 	Wake struct{}
 )
 
@@ -224,12 +222,12 @@ type (
 	StopFind struct{ Cid cid.Cid }
 	// Dial connects to a peer: PeerUp or DialFailed follows.
 	Dial struct{ Peer peer.ID }
-	// Report tells of misbehaviour.
+	// Report reports a peer's misbehaviour.
 	Report struct {
 		Peer  peer.ID
 		Fault Fault
 	}
-	// Ban disconnects a peer and keeps it away.
+	// Ban disconnects a peer and refuses it for a time.
 	Ban struct {
 		Peer peer.ID
 		For  time.Duration
@@ -253,7 +251,7 @@ type Fault string
 
 // The faults.
 const (
-	// FaultJunk is bytes that nobody asked for; a corrupt block is such.
+	// FaultJunk is a block that was not requested, which includes a corrupt one.
 	FaultJunk Fault = "junk"
 	// FaultPromise is a HAVE that was not kept.
 	FaultPromise Fault = "broken promise"
@@ -268,13 +266,13 @@ type Phase string
 
 // The phases.
 const (
-	// PhaseNoPeers means that nobody was connected and nobody could be searched for.
+	// PhaseNoPeers means that no peer was connected and no search was possible.
 	PhaseNoPeers Phase = "no peers"
 	// PhaseNoProviders means that no peer had it and the search named none.
 	PhaseNoProviders Phase = "no providers"
 	// PhaseUndialable means that the search named providers that could not be reached.
 	PhaseUndialable Phase = "providers undialable"
-	// PhaseRefused means that providers were reached, and said that they have it not.
+	// PhaseRefused means that providers were reached, and answered DONT_HAVE.
 	PhaseRefused Phase = "providers do not have it"
 	// PhaseStalled means that a peer that should have it kept silent.
 	PhaseStalled Phase = "stalled"

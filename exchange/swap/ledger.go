@@ -9,7 +9,7 @@ import (
 	"github.com/p2pnode/p2pnode/exchange/internal/upload"
 )
 
-// Limits on what is kept for a peer.
+// Limits on a peer's ledger.
 const (
 	// activeWantsMax is how many wants of a peer are being answered, or kept for blocks that are not here.
 	activeWantsMax = 1024
@@ -23,12 +23,12 @@ const (
 	// answersMax is how many presences may wait for a peer that asks but does
 	// not read. At half of it the backlog stops.
 	answersMax = 8 * activeWantsMax
-	// inlineMax is the block size in bytes up to which a question for HAVE is
-	// answered with the block: it is as short as the answer.
+	// inlineMax is the block size in bytes up to which a WANT_HAVE is answered with the block, which is about as
+	// short as a HAVE.
 	inlineMax = 1 << 10
 )
 
-// ledger is what one peer wants of us, and has got.
+// ledger holds one peer's wants, and the replies that it has been sent.
 type ledger struct {
 	wants    map[cid.Cid]*inWant
 	backlog  list.List // wants that are Waiting, oldest first
@@ -44,12 +44,12 @@ type ledger struct {
 // active returns the number of wants that count against activeWantsMax.
 func (l *ledger) active() int { return len(l.wants) - l.backlog.Len() }
 
-// inWant is one want of a peer.
+// inWant is one want that a peer has sent us.
 type inWant struct {
 	cid      cid.Cid
 	to       *remote
-	conn     string // on which it came last
-	have     bool   // wants to know, not to have
+	conn     string // the connection on which it came last
+	have     bool   // WANT_HAVE instead of WANT_BLOCK
 	sendDont bool
 	withheld bool // the block was here, and the peer was not permitted
 	state    inState
@@ -60,10 +60,10 @@ type inWant struct {
 type inState uint8
 
 const (
-	inWaiting inState = iota // for one of the activeWantsMax places
-	inLooking                // whether we have it
-	inKept                   // we have not; answered when we get it
-	inTold                   // we have not, and said so; answered again when we get it
+	inWaiting inState = iota // in the backlog, for one of the activeWantsMax slots
+	inLooking                // the store is being asked for the block
+	inKept                   // the block is missing; answered when it arrives
+	inTold                   // DONT_HAVE was sent; answered again when the block arrives
 	inQueued                 // the block is to be sent
 )
 
@@ -90,11 +90,11 @@ func (o *inWant) unlist() {
 	}
 }
 
-// inWantKey is the key of Machine.owing. The store knows a block by its multihash, so a block that
-// is added under one CID also answers the wants for another version or codec.
+// inWantKey is the key of Machine.inWants. The store knows a block by its multihash, so a block that is added under
+// one CID also answers the wants for another version or codec.
 func inWantKey(c cid.Cid) string { return string(c.Hash()) }
 
-// receiveWantlist takes a wantlist.
+// receiveWantlist applies the entries of a message to the peer's ledger.
 func (m *Machine) receiveWantlist(r *remote, e Received) {
 	if e.Full {
 		m.keepOnly(r, e.Entries)
@@ -146,7 +146,7 @@ func (m *Machine) keepOnly(r *remote, entries []Entry) {
 	}
 }
 
-// addInWant puts a new want into the backlog. If there is no room, it answers DONT_HAVE: never silence.
+// addInWant puts a new want into the backlog. If the ledger is full, it answers DONT_HAVE rather than staying silent.
 func (m *Machine) addInWant(r *remote, e Entry) {
 	l := &r.ledger
 	limit := wantsMax
@@ -165,7 +165,7 @@ func (m *Machine) addInWant(r *remote, e Entry) {
 	o.become(inWaiting)
 }
 
-// admit moves wants from the backlog to the free places, as long as the peer reads its answers.
+// admit moves wants from the backlog to the free slots, as long as the peer reads its answers.
 func (m *Machine) admit(r *remote) {
 	l := &r.ledger
 	for l.backlog.Len() > 0 && r.outbox.answers() < answersMax/2 && (l.active() < activeWantsMax || m.evict(l)) {
@@ -217,7 +217,7 @@ func (m *Machine) sendPresence(r *remote, c cid.Cid, have bool) {
 	m.outboxes.Touch(&r.outbox.Outbox)
 }
 
-// startLook starts the peer's next Look. It must follow whatever adds a want or frees a place.
+// startLook starts the peer's next Look. It must be called after adding a want or freeing a slot.
 func (m *Machine) startLook(r *remote) {
 	m.admit(r)
 	l := &r.ledger
@@ -249,7 +249,7 @@ func (m *Machine) looked(e Looked) {
 	m.startLook(r)
 }
 
-// answerWant answers a want, knowing the size of the block, -1 if we have not got it.
+// answerWant answers a want, given the block's size, which is -1 if the store lacks it.
 func (m *Machine) answerWant(o *inWant, size int) {
 	r := o.to
 	if size >= 0 && !m.mayServe(r, o.cid) {
@@ -293,7 +293,7 @@ func (m *Machine) held(blocks []Sized) {
 	}
 }
 
-// forgetLedger frees what was kept for a peer.
+// forgetLedger frees a peer's ledger.
 func (m *Machine) forgetLedger(r *remote) {
 	r.ledger.queue.RemoveAll()
 	for _, o := range r.ledger.wants {

@@ -1,6 +1,6 @@
 // Package swap is the state machine of bitswap: it fetches and serves blocks by CID, keeps wantlists and searches for
 // providers. It has no I/O, clock or goroutine: a driver feeds it events and runs its actions. The wire format is in
-// exchange/wire.
+// exchange/wire. Read event.go first, then want.go for fetching and ledger.go for serving.
 //
 // This inner package is public only for compatibility. Use [github.com/p2pnode/p2pnode/exchange].
 //
@@ -60,17 +60,15 @@ import (
 
 // Options tunes a Machine. The zero value works.
 type Options struct {
-	// Seed makes backoff jitter. Two machines with the same seed and the same
-	// events do the same.
+	// Seed determines the jitter of backoffs. Two machines with the same seed and events return the same actions.
 	Seed uint64
-	// Search says that Find may lead somewhere. Without it, only connected
-	// peers are asked.
+	// Search enables Find actions. Without it, only connected peers are asked.
 	Search bool
 	// Uploads schedules the uplink, which both machines share. Default: a scheduler of its own.
 	Uploads *upload.Scheduler
 	// Shared finds a block among the leaves that the swarm machine serves. Default: there are none.
 	Shared func(cid.Cid) (upload.Leaf, bool)
-	// Appetite bounds what is asked of peers that are not near. Default: no limit.
+	// Appetite bounds the requests to peers that are not near. Default: no limit.
 	Appetite *flow.Appetite
 	// MayServe reports whether a peer may have a block; if not, the block counts as absent. Default: all may.
 	MayServe func(peer.ID, cid.Cid) bool
@@ -78,7 +76,7 @@ type Options struct {
 	Outsider func(peer.ID) bool
 }
 
-// Stats counts what the machine has seen; the first three are as of now.
+// Stats holds the machine's counters. The first three are current values, the others totals.
 type Stats struct {
 	Peers     int   `json:"peers"`
 	Sessions  int   `json:"sessions"`
@@ -106,12 +104,12 @@ type Machine struct {
 	order      []*remote // peers, oldest first: maps have no order that a seed could fix
 	wants      map[cid.Cid]*want
 	sessions   map[uint64]*session
-	dirty      []*session // to be looked at before the Step ends
+	dirty      []*session // to fill before the Step ends
 	outboxes   machine.Outboxes
 	dials      map[peer.ID]*waiters
 	lookups    map[cid.Cid]*waiters
-	ended      recent // wants that have ended
-	unanswered recent // those that a peer had not answered yet: a fast fetch soon overflows late
+	ended      recent // wants that have ended, whose blocks may still arrive
+	unanswered recent // those that a peer had not answered yet; kept apart, as a fast fetch soon overflows ended
 	alarms     alarm.Alarms
 	seq        uint64
 	stats      Stats
@@ -122,10 +120,10 @@ type Machine struct {
 	looking     map[peer.ID]bool     // a Look is under way; it may outlive the connection
 	catalog     catalog
 	uploads     *upload.Scheduler
-	serves      uint64 // ever
+	serves      uint64 // Serve actions so far
 }
 
-// New returns a machine that knows nobody.
+// New returns a machine without peers.
 func New(o Options) *Machine {
 	if o.Uploads == nil {
 		o.Uploads = upload.New(upload.Options{})
@@ -153,8 +151,7 @@ func New(o Options) *Machine {
 	return m
 }
 
-// Next is the time by which Step wants to be called with Wake, if nothing else
-// happens before; zero if it need not be.
+// Next returns when Step must be called with Wake, unless another event comes first; zero for never.
 func (m *Machine) Next() time.Time { return m.alarms.Next() }
 
 // Wants reports whether a session waits for the block.
@@ -167,8 +164,7 @@ func (m *Machine) Stats() Stats {
 	return s
 }
 
-// Step takes an event and returns what is to be done about it. now never goes
-// backwards. The actions are valid until the next Step.
+// Step takes an event and returns the resulting actions, which are valid until the next Step. now never goes backwards.
 func (m *Machine) Step(now time.Time, e Event) []Action {
 	m.now = now
 	m.uploads.Advance(now)
@@ -189,7 +185,7 @@ func (m *Machine) Step(now time.Time, e Event) []Action {
 
 func (m *Machine) do(a Action) { m.out = append(m.out, a) }
 
-// touch has the session looked at before the Step ends.
+// touch schedules a fill of the session before the Step ends.
 func (m *Machine) touch(s *session) {
 	if !s.dirty {
 		s.dirty = true

@@ -38,8 +38,8 @@ func (m *Machine) ask(r *remote, e Entry) {
 	m.outboxes.Touch(&r.outbox.Outbox)
 }
 
-// cancel tells r to forget what it was asked. An entry that was not sent yet needs no
-// cancel, unless there was one before it.
+// cancel withdraws a want from r. An entry that was not sent yet is simply removed, unless an earlier
+// one was sent (again).
 func (m *Machine) cancel(r *remote, c cid.Cid, again bool) {
 	queued := len(r.outbox.entries)
 	r.outbox.entries = slices.DeleteFunc(r.outbox.entries, func(e Entry) bool { return e.Cid == c && !e.Cancel })
@@ -48,8 +48,8 @@ func (m *Machine) cancel(r *remote, c cid.Cid, again bool) {
 	}
 }
 
-// flush sends what has gathered, and reports whether it did. While the peer has other questions to
-// answer, messages are at least coalesceTime apart.
+// flush sends the outbox, and reports whether it did. While the peer has other wants to answer, messages are at
+// least coalesceTime apart.
 func (m *Machine) flush(r *remote) bool {
 	o := &r.outbox
 	if !o.isDue() {
@@ -64,8 +64,8 @@ func (m *Machine) flush(r *remote) bool {
 }
 
 func (m *Machine) send(r *remote) {
-	// The peer may remember what was wanted over a connection that ended for us and
-	// not yet for it, if not by a process before this one.
+	// The first wantlist is a full one. The peer may remember wants from a connection that has ended for us but not
+	// yet for it, or from an earlier process.
 	first := !r.outbox.sentFull && len(r.outbox.entries)+len(r.outbox.told) > 0
 	s := Send{Peer: r.id, Full: first || r.outbox.needsFull}
 	if s.Full {
@@ -98,8 +98,8 @@ func (m *Machine) replaceWantlist(r *remote) {
 	m.outboxes.Touch(&r.outbox.Outbox)
 }
 
-// queueFullWantlist makes the outbox a whole wantlist: all that the peer was asked and has not
-// answered, and no cancels. What others have to say is added by them.
+// queueFullWantlist fills the outbox with every unanswered want at the peer, and no cancels. It drops the entries
+// from Tell, which the driver adds again.
 func (m *Machine) queueFullWantlist(r *remote) {
 	r.outbox.told = nil
 	waiting := make(map[cid.Cid]bool, len(r.outbox.entries))
@@ -121,7 +121,7 @@ func (m *Machine) sent(r *remote, e Sent) {
 	if !e.Failed {
 		return
 	}
-	// What was in the message may or may not have arrived: ask again, later.
+	// The message may or may not have arrived, so repeat the wantlist later.
 	r.outbox.sentFull = false
 	m.becomeStalled(r)
 	m.alarms.Set(&r.outbox.resendAt, r.src.RetryAt()) // the stall's own timer stops if the peer sends anything
@@ -143,7 +143,7 @@ func (m *Machine) tell(r *remote, e Tell) {
 		if !entry.Cancel {
 			m.ended.add(m.now, entry.Cid)
 		} else if w := m.wants[entry.Cid]; w != nil && w.ask(r).isOnWantlist() {
-			w.ask(r).again = true // so that it is taken back with what the machine asks, sent or not
+			w.ask(r).again = true // so that the machine's own cancel is sent even if its want was not
 			continue
 		}
 		r.outbox.told = append(r.outbox.told, entry)
@@ -156,7 +156,7 @@ func (m *Machine) tell(r *remote, e Tell) {
 	m.outboxes.Touch(&r.outbox.Outbox)
 }
 
-// isOnWantlist reports whether the peer has the entry on our wantlist. a is nil if it was not asked.
+// isOnWantlist reports whether the peer's copy of our wantlist has the entry. a is nil if the peer was not asked.
 func (a *ask) isOnWantlist() bool {
 	return a != nil && a.listed && a.state != saidHave
 }

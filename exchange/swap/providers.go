@@ -43,7 +43,7 @@ func (m *Machine) searching(cids []cid.Cid) iter.Seq[*want] {
 	}
 }
 
-// mayLookUp reports whether the want may start another lookup. A barren one gets only one.
+// mayLookUp reports whether the want may start another lookup. One that follows a failure gets only one.
 func (m *Machine) mayLookUp(w *want) bool {
 	ps := w.search
 	late := ps.lookups > 1 && m.now.Sub(ps.began) > lookupsTime
@@ -75,8 +75,8 @@ func (m *Machine) maybeLookUp(w *want, open, fresh int) {
 	lk.sessions = appendNew(lk.sessions, w.sessions...)
 }
 
-// target is what to search for: the block itself, and if nobody provides that, what
-// its session began with. Often only the root of a file is provided.
+// target returns the CID to search for: the block itself, and if that has no provider, its session's root. Often
+// only the root of a file is provided.
 func (w *want) target() cid.Cid {
 	if w.search.lookups > 0 && len(w.search.providers) == 0 {
 		public := slices.IndexFunc(w.sessions, func(s *session) bool { return s.may == nil })
@@ -95,7 +95,7 @@ func (m *Machine) found(e Found) {
 		w.search.lookingUp = false
 		w.search.lookups++
 		if e.Err != nil && m.now.Sub(w.search.began) >= undialableTime {
-			w.search.lookups = lookupsMax // it has waited for somebody to ask, and there is nobody
+			w.search.lookups = lookupsMax // the lookup has waited for a peer to ask, and found none
 		}
 		w.search.nextLookup = m.now.Add(source.Jitter(m.rng, lookupPause<<(w.search.lookups-1)))
 		m.advanceSearch(w)
@@ -130,7 +130,7 @@ func (m *Machine) provider(e Provider) {
 			continue
 		}
 		if w.search != nil {
-			// One whose connection has ended is dialled again.
+			// A provider whose connection has ended is dialled again.
 			undialable, known := w.search.providers[e.Peer]
 			if known && (undialable || m.peers[e.Peer] != nil || m.dials[e.Peer] != nil) {
 				stale = true
@@ -187,7 +187,7 @@ func (m *Machine) dialFailed(e DialFailed) {
 	}
 }
 
-// useProvider puts a provider to use.
+// useProvider adds a connected provider to the sessions, and makes it a candidate for the wants.
 func (m *Machine) useProvider(r *remote, cids []cid.Cid, sessions []*session) {
 	for _, s := range sessions {
 		if m.sessions[s.id] == s {
@@ -211,7 +211,7 @@ func (m *Machine) useProvider(r *remote, cids []cid.Cid, sessions []*session) {
 	}
 }
 
-// introduce offers a new peer to those that could use one.
+// introduce offers a new peer to the searches that dialled it, and to the sessions that permit it.
 func (m *Machine) introduce(r *remote) {
 	if d := m.dials[r.id]; d != nil {
 		delete(m.dials, r.id)

@@ -36,8 +36,8 @@ func (m *Machine) received(r *remote, e Received) {
 	}
 }
 
-// receiving takes notice of a message that is on its way: a peer that sends a
-// large block over a slow link is neither silent nor of unknown speed.
+// receiving counts the bytes of an incomplete message, so that a peer that sends a large block over a slow link is
+// neither silent nor of unknown speed.
 func (m *Machine) receiving(r *remote, e Receiving) {
 	if len(r.assigned) == 0 {
 		return
@@ -76,8 +76,8 @@ func (m *Machine) block(r *remote, b block.Block) {
 	m.endWant(w, r)
 }
 
-// noteUseful notes that the peer is of use. If it was given up, it may be asked
-// again what it kept silent about.
+// noteUseful records that the peer has sent a block. If it was on probation, it may be asked again for the wants
+// that it left unanswered.
 func (m *Machine) noteUseful(r *remote) {
 	if r.src.OnProbation() {
 		for _, w := range inOrder(r.asked) {
@@ -109,11 +109,11 @@ func (m *Machine) have(r *remote, c cid.Cid) {
 	}
 	a := w.ask(r)
 	if a == nil || a.failures > retriesMax {
-		return // nobody asked, or it has said so too often
+		return // it was not asked, or has failed too often
 	}
 	m.sampleRTT(r, w)
 	if a.state == openBlock && w.assignee == r {
-		return // it says that it will
+		return // it has been asked for the block already
 	}
 	w.note(r, m.now, saidHave)
 	a.promised = true
@@ -123,8 +123,7 @@ func (m *Machine) have(r *remote, c cid.Cid) {
 	m.requeue(w)
 }
 
-// joinProbed makes a peer a member of sessions by an answer that came when the
-// block was there already.
+// joinProbed adds a peer to the sessions whose probe it has answered after the block had already arrived.
 func (m *Machine) joinProbed(r *remote, c cid.Cid) {
 	for _, s := range m.inOrder() {
 		if s.probed == c {
@@ -139,7 +138,7 @@ func (m *Machine) dontHave(r *remote, c cid.Cid) {
 		return
 	}
 	a := w.ask(r)
-	if a == nil { // forgotten by revive, or never asked
+	if a == nil { // forgotten by noteUseful, or never asked
 		if len(r.outbox.entries) < entriesMax {
 			m.cancel(r, c, false)
 		}
@@ -163,7 +162,7 @@ func (m *Machine) dontHave(r *remote, c cid.Cid) {
 	m.advanceSearch(w)
 }
 
-// junk charges a peer for bytes that nobody asked for.
+// junk charges a peer for unrequested bytes.
 func (m *Machine) junk(r *remote, size int) {
 	m.stats.JunkBytes += int64(size)
 	if gone := m.now.Sub(r.record.struck); gone > strikeTime {

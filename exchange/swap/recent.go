@@ -7,7 +7,7 @@ import (
 )
 
 const (
-	recentTime = 10 * time.Minute // in which a peer on a slow line may have it under way
+	recentTime = 10 * time.Minute // how long a peer on a slow link may still be sending it
 	recentMax  = 1 << 16          // CIDs
 )
 

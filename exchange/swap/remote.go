@@ -10,15 +10,13 @@ import (
 	"github.com/p2pnode/p2pnode/exchange/internal/upload"
 )
 
-// Limits on what is asked of one peer.
+// Limits on the requests to one peer.
 const (
-	// entriesMax is how many questions may be open at a peer: boxo keeps 1024
-	// wants for each of its peers and drops what is beyond.
+	// entriesMax is how many wants may be open at a peer: boxo keeps 1024 for each of its peers and drops the rest.
 	entriesMax = 1000
-	// creditMin is the credit after two broken promises.
+	// creditMin is the credit after two HAVEs that were not followed by their blocks.
 	creditMin = -2
-	// creditWrittenOff is the credit below which nothing is expected any more of a peer
-	// that has delivered nothing.
+	// creditWrittenOff is the credit at which nothing more is expected of a peer that has delivered nothing.
 	creditWrittenOff = -8
 	// junkMax is how many bytes of junk a peer is forgiven.
 	junkMax = 4 << 20
@@ -49,7 +47,7 @@ type remote struct {
 	ledger ledger
 }
 
-// record is what counts against a peer.
+// record holds the evidence against a peer.
 type record struct {
 	score   float64 // from PeerUp
 	credit  int     // below 0 after broken promises
@@ -126,11 +124,10 @@ func (r *remote) hasRoom(proven bool) bool {
 	return window.Fits(len(r.assigned), r.src.Pending)
 }
 
-// doubtful reports whether the peer is to be asked only if nobody else can be.
+// doubtful reports whether the peer should be asked only if no other can be.
 func (r *remote) doubtful() bool { return r.record.credit <= creditMin || r.record.score < 0 }
 
-// writtenOff reports whether the peer has broken its word again and again, and has never
-// kept it.
+// writtenOff reports whether the peer has broken many promises and has never delivered a block.
 func (r *remote) writtenOff() bool { return r.record.credit <= creditWrittenOff && r.src.Blocks() == 0 }
 
 // rank orders peers that might be asked: proven, unknown, doubtful.

@@ -18,7 +18,7 @@ const (
 	// A new peer has hesitateTime and hesitateTrips round trips to begin, if others have the block.
 	hesitateTime  = 150 * time.Millisecond
 	hesitateTrips = 3
-	// graceTime is how long a want outlives its last hope: a peer may still connect.
+	// graceTime is how long a want survives after the last peer that might have answered: another may still connect.
 	graceTime = 2 * time.Second
 	// silenceMax is how long a want waits for silent peers that should have it, counted from its
 	// session's last block: until then they may just be busy. It covers at least five probes.
@@ -83,8 +83,8 @@ func (m *Machine) becomeSearching(w *want) {
 	m.advanceSearch(w)
 }
 
-// leads reports whether the want may ask many: it is the first of a session, or
-// its session has peers and they do not have it.
+// leads reports whether the want may ask many peers: it is its session's first search, or the session has members
+// and they lack the block.
 func (w *want) leads() bool {
 	return slices.ContainsFunc(w.sessions, func(s *session) bool {
 		return s.leader == w || s.leader == nil || len(s.members) > 0
@@ -98,7 +98,7 @@ func (m *Machine) advanceSearch(w *want) {
 		return
 	}
 	if m.assigneeHesitates(w) {
-		m.takeBack(w, w.assignee) // and somebody else is asked
+		m.takeBack(w, w.assignee) // this requeues the want for another peer
 		return
 	}
 	anyCandidate := false
@@ -112,7 +112,7 @@ func (m *Machine) advanceSearch(w *want) {
 	open := m.openAsks(w)
 	var fresh []*remote
 	if anyCandidate && w.assignee == nil {
-		open++ // somebody will be asked who is only busy now
+		open++ // a candidate is only busy, and will be asked
 	} else {
 		fresh = m.unasked(w)
 	}
@@ -131,9 +131,9 @@ func (m *Machine) advanceSearch(w *want) {
 	m.alarms.Set(&ps.timer, m.now.Add(searchPeriod))
 }
 
-// assigneeHesitates reports whether somebody else had better be asked for the want, which is the first of its
-// sessions: its holder has never sent anything, nor begun to in hesitateTime, and another says
-// that it has the block. Later on wants wait in turn, and whoever is asked anew loses its place.
+// assigneeHesitates reports whether a session's first want should move to another peer: its assignee has never sent
+// anything, has not begun within hesitateTime, and another peer has sent HAVE. Later wants are not moved, because
+// they queue at the peer, and a repeated want loses its position there.
 func (m *Machine) assigneeHesitates(w *want) bool {
 	h := w.assignee
 	if h == nil || h.src.Blocks() > 0 || h.src.Partial > 0 || m.now.Sub(w.assignedAt) < max(hesitateTime, hesitateTrips*h.src.Window.RTT) || !w.lastBlockAt().IsZero() {
@@ -174,9 +174,8 @@ func (m *Machine) unasked(w *want) []*remote {
 	return list
 }
 
-// expectsAnswer reports whether a peer may still answer, or is busy with other wants. One
-// that has fallen silent gives hope again when it has answered something; that
-// it is probed does not, or the pauses between probes would add to silenceMax.
+// expectsAnswer reports whether a peer may still answer, or is busy with other wants. A stalled peer counts again
+// only once it has answered something. If probing it counted, the pauses between probes would add to silenceMax.
 func (w *want) expectsAnswer() bool {
 	return slices.ContainsFunc(w.asks, func(a ask) bool {
 		if a.r.src.OnProbation() {
@@ -187,14 +186,13 @@ func (w *want) expectsAnswer() bool {
 	})
 }
 
-// followsFailure reports whether another want of the same sessions was given up a moment ago. This
-// one has waited as long, for the same peers: it is given up as soon as it is clear that
-// nobody else has it.
+// followsFailure reports whether another want of the same sessions has just been given up. This one has waited as
+// long for the same peers, so it is given up as soon as it is clear that no other peer has it.
 func (w *want) followsFailure() bool {
 	return !slices.ContainsFunc(w.sessions, func(s *session) bool { return !s.justFailed })
 }
 
-// lastBlockAt is when a block came last of a session that wants w.
+// lastBlockAt returns when any of the want's sessions last received a block.
 func (w *want) lastBlockAt() (last time.Time) {
 	for _, s := range w.sessions {
 		last = later(last, s.lastBlockAt)

@@ -11,8 +11,8 @@ import (
 
 // This file translates between wants and the upload scheduler, which makes the decisions.
 
-// catalog numbers the blocks that peers have lately wanted, since the scheduler knows blocks by
-// number. The numbers outlive the wants, so that it remembers how often each block was sent.
+// catalog numbers the blocks that peers have recently wanted, since the scheduler knows blocks by number. The
+// numbers outlive the wants, so that it remembers how often each block was sent.
 type catalog struct {
 	stock   upload.Stock
 	numbers map[cid.Cid]int

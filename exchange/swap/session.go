@@ -24,7 +24,7 @@ const (
 // session is a group of wants that the same peers can probably serve.
 type session struct {
 	id          uint64
-	root        cid.Cid            // who has it probably has the rest
+	root        cid.Cid            // a peer that has it probably has the rest
 	may         func(peer.ID) bool // see Restrict
 	wants       map[*want]struct{}
 	retry       []*want // to be asked for again
@@ -32,13 +32,13 @@ type session struct {
 	members     []*member
 	sizes       map[uint64]int // estimated block size in bytes by codec
 	searching   int
-	lastBlockAt time.Time // when a block of it came last
-	justFailed  bool      // a want of it was given up, and since then neither a block came nor a peer
-	urgent      *want     // the last that was asked for again: it may search beside searchesMax others
-	leader      *want     // the searching want that asks around for all
-	probed      cid.Cid   // the last leader that is done: late answers still tell who is of use
+	lastBlockAt time.Time // when it last received a block
+	justFailed  bool      // a want was given up, and neither a block nor a new member has come since
+	urgent      *want     // the last repeated want: it may search even if searchesMax others do
+	leader      *want     // the searching want that probes peers on behalf of all
+	probed      cid.Cid   // the last leader that has ended: late answers to it still reveal useful peers
 	review      alarm.Alarm
-	reviews     int // since there was nothing to want
+	reviews     int // since the session last had no wants
 	dirty       bool
 }
 
@@ -48,7 +48,7 @@ type member struct {
 	hits, misses float64 // decaying counts of blocks and DONT_HAVEs
 }
 
-// reliable reports whether the peer probably has what it was not asked for yet.
+// reliable reports whether the peer probably has the session's other blocks too.
 func (b *member) reliable() bool { return b.misses <= 1+b.hits }
 
 func (m *Machine) session(id uint64) *session {
@@ -136,7 +136,7 @@ func (s *session) removeMember(r *remote) {
 	r.memberOf = slices.DeleteFunc(r.memberOf, func(o *session) bool { return o == s })
 }
 
-// noteDelivery notes that r delivered b.
+// noteDelivery records that r has delivered b, and updates the estimate of the block size.
 func (s *session) noteDelivery(m *Machine, r *remote, b block.Block) {
 	s.lastBlockAt, s.justFailed = m.now, false
 	e := m.join(s, r)
@@ -150,8 +150,7 @@ func (s *session) noteDelivery(m *Machine, r *remote, b block.Block) {
 	}
 }
 
-// resize corrects what was assigned while blocks were taken for larger, or
-// smaller, than they are.
+// resize corrects the estimated sizes of the session's assigned wants, after the estimate has changed.
 func (s *session) resize(codec uint64, size int) {
 	for _, b := range s.members {
 		for _, w := range b.r.assigned {
@@ -163,7 +162,7 @@ func (s *session) resize(codec uint64, size int) {
 	}
 }
 
-// size is what a block of the codec is taken for, in bytes.
+// size returns the estimated size of a block of the codec, in bytes.
 func (s *session) size(codec uint64) int {
 	if size, known := s.sizes[codec]; known {
 		return size
@@ -174,7 +173,7 @@ func (s *session) size(codec uint64) int {
 	return nodeUnknown
 }
 
-// largest is what its largest blocks are taken for, in bytes.
+// largest returns the largest estimate of any codec, in bytes.
 func (s *session) largest() int {
 	most := 0
 	for _, size := range s.sizes {
@@ -194,7 +193,7 @@ func (w *want) estimate() int {
 	return w.sessions[0].size(codec)
 }
 
-// fill assigns what is ready, as far as windows allow.
+// fill assigns the ready wants, as far as windows allow.
 func (m *Machine) fill(s *session) {
 	s.mergeRetries()
 	kept, passed := 0, 0
@@ -233,8 +232,8 @@ func (s *session) maySearch(w *want) bool {
 	return s.searching < searchesMax
 }
 
-// mergeRetries puts what is to be asked for again among what is ready, by age: a reader needs the
-// oldest first, and others come when it has that, or is told that it will not have it.
+// mergeRetries merges the wants to retry into the ready ones, by age. A reader needs the oldest first, and asks for
+// more only when that one has arrived or failed.
 func (s *session) mergeRetries() {
 	if len(s.retry) == 0 {
 		return
@@ -250,7 +249,7 @@ func (s *session) mergeRetries() {
 	s.ready, s.retry = append(merged, rest...), nil
 }
 
-// order is that in which wants are asked for.
+// order sorts wants for requesting: the urgent one, then the oldest first.
 func (s *session) order(a, b *want) int {
 	switch {
 	case a == b:

@@ -29,7 +29,7 @@ func (m *Machine) watch(r *remote) {
 	})
 }
 
-// checkDeadlines runs when a deadline of the peer may be over, or its backoff.
+// checkDeadlines runs when the peer's timer fires, at a deadline or at the end of its backoff.
 func (m *Machine) checkDeadlines(r *remote) {
 	switch {
 	case r.src.IsStalled():
@@ -52,8 +52,8 @@ func (m *Machine) mayCome(r *remote) bool {
 	return r.src.Partial > 0 && !r.src.Near && m.o.Appetite.Limited()
 }
 
-// giveUp takes an overdue want back. The peer may still deliver it, so it is
-// told to forget it only when somebody else has.
+// giveUp takes an overdue want back. The peer may still deliver it, so it gets a cancel only when another peer is
+// asked or has delivered.
 func (m *Machine) giveUp(w *want, r *remote) {
 	if m.takeBack(w, r) {
 		m.penalise(r)
@@ -71,7 +71,7 @@ func (m *Machine) takeBack(w *want, r *remote) (broken bool) {
 	return broken
 }
 
-// penalise charges a peer for a promise that it broke.
+// penalise charges a peer for a HAVE that was not followed by the block.
 func (m *Machine) penalise(r *remote) {
 	r.record.credit--
 	m.do(Report{Peer: r.id, Fault: FaultPromise})
@@ -88,13 +88,12 @@ func (m *Machine) becomeStalled(r *remote) {
 	for _, w := range slices.Clone(r.assigned) {
 		broken = m.takeBack(w, r) || broken
 	}
-	if broken { // once: it may only have many to serve, and its turn not come yet
+	if broken { // only once: the peer may just be busy serving others
 		m.penalise(r)
 	}
 }
 
-// tryAgain ends the backoff of a stalled peer with a probe: a few wants that
-// nobody else has taken, each time others.
+// tryAgain ends the backoff of a stalled peer with a probe: a few unassigned wants, different ones each time.
 func (m *Machine) tryAgain(r *remote) {
 	r.src.BecomeActive(m.now)
 	probe := slices.DeleteFunc(inOrder(r.asked), func(w *want) bool {
@@ -111,13 +110,12 @@ func (m *Machine) tryAgain(r *remote) {
 	}
 }
 
-// What a peer was asked for may be lost on its way while all else arrives, and
-// the peer may be the only one that has it. So it is asked again.
+// One request may be lost while all others arrive, and the peer may be the only one that has the block.
+// So it is asked again.
 const (
 	// retriesMax is how often a peer is asked again for one block.
 	retriesMax = 8
-	// The first time it is asked at once: the deadline was patient. Then
-	// it gets pauseMin, and twice that each time, up to pauseMax.
+	// The first retry is immediate, since the deadline was generous. Later ones wait pauseMin, doubling up to pauseMax.
 	pauseMin = 250 * time.Millisecond
 	pauseMax = 8 * time.Second
 )
@@ -158,8 +156,8 @@ func (w *want) doubt(r *remote) int {
 	return d
 }
 
-// overtake frees the room in the window of what was asked of r long before w,
-// which has come. The deadlines stay: it may only be late.
+// overtake is called when w has arrived. It frees the window from the wants that were assigned to r long before w,
+// which are probably lost. Their deadlines stay, since they may only be late.
 func (r *remote) overtake(w *want) {
 	if w.assignee != r {
 		return

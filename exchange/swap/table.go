@@ -6,7 +6,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 )
 
-// PeerStats is what the machine knows of a peer. Sizes are in bytes.
+// PeerStats describes one connected peer. Sizes are in bytes.
 type PeerStats struct {
 	Peer      peer.ID       `json:"peer"`
 	BlocksIn  int           `json:"blocks_in"`
@@ -43,7 +43,7 @@ type SessionInfo struct {
 	Asks         []Asked
 }
 
-// Asked is what a peer is asked for.
+// Asked counts a session's open requests to one peer.
 type Asked struct {
 	Peer   peer.ID
 	Blocks int

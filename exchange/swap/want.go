@@ -15,17 +15,17 @@ type want struct {
 	createdAt time.Time
 	sessions  []*session
 
-	assignee   *remote // who is to send it; nil if nobody
+	assignee   *remote // the peer that is to send it, or nil
 	assignedAt time.Time
-	ahead      int // bytes asked of the holder before it, itself included
+	ahead      int // bytes that the assignee owed when it was assigned, its own included
 	size       int // bytes it was estimated at when it was assigned; 0 if overtaken
-	moves      int // rescues
+	moves      int // times that reassignSlowest has moved it
 	asks       []ask
 
-	search *search // nil unless nobody known could be asked
+	search *search // nil until no known peer could be asked
 }
 
-// wantState follows from a want's holder and search, so it is not stored.
+// wantState follows from a want's assignee and search, so it is not stored.
 type wantState uint8
 
 const (
@@ -44,7 +44,7 @@ func (w *want) state() wantState {
 	return wantReady
 }
 
-// ask is what a peer was asked about a want, and what it said.
+// ask is the state of one want at one peer.
 type ask struct {
 	r        *remote
 	at       time.Time
@@ -55,7 +55,7 @@ type ask struct {
 	listed   bool // the peer was sent an entry, and no cancel since
 }
 
-// answer is dated by ask.at.
+// answer is a peer's last known state for a want. ask.at says since when.
 type answer uint8
 
 const (
@@ -78,7 +78,7 @@ func (w *want) ask(r *remote) *ask {
 	return nil
 }
 
-// note records what r was asked, or has answered.
+// note records a request to r, or its answer.
 func (w *want) note(r *remote, now time.Time, state answer) {
 	a := w.ask(r)
 	if a == nil {
@@ -176,7 +176,7 @@ func (m *Machine) becomeAssigned(w *want, r *remote) {
 		r.src.Expect(m.now)
 	}
 	for i := range w.asks {
-		// Whoever was too slow is not to send it as well.
+		// A peer that was too slow must not send the block as well.
 		if a := &w.asks[i]; a.r != r && a.state == silent && a.listed {
 			a.listed = false
 			m.cancel(a.r, w.cid, a.again)
@@ -189,8 +189,8 @@ func (m *Machine) becomeAssigned(w *want, r *remote) {
 	m.watch(r)
 }
 
-// deadline is when r should have delivered the want, if it sends at all. It
-// moves with what is known of the peer's speed.
+// deadline returns when r should have delivered the want, if it sends at all. It moves with the
+// estimate of the peer's speed.
 func (r *remote) deadline(w *want) time.Time {
 	return w.assignedAt.Add(r.src.Patience() + 4*r.src.Window.Finish(w.ahead))
 }
@@ -207,7 +207,7 @@ func (m *Machine) release(w *want, r *remote) {
 	m.touchSessions(r)
 }
 
-// requeue looks for somebody else.
+// requeue looks for another peer for an unassigned want.
 func (m *Machine) requeue(w *want) {
 	if m.wants[w.cid] != w || w.assignee != nil {
 		return
@@ -217,12 +217,12 @@ func (m *Machine) requeue(w *want) {
 		return
 	}
 	for _, s := range w.sessions {
-		s.retry = append(s.retry, w) // fill drops what it finds twice
+		s.retry = append(s.retry, w) // fill skips duplicates
 		m.touch(s)
 	}
 }
 
-// endWant forgets a want, and cancels it with everybody but from.
+// endWant forgets a want, and cancels it at every peer except from.
 func (m *Machine) endWant(w *want, from *remote) {
 	delete(m.wants, w.cid)
 	m.ended.add(m.now, w.cid)
