@@ -9,7 +9,7 @@ import (
 // loadsMax is how many DAGs are walked at a time on behalf of other peers.
 const loadsMax = 4
 
-// handleOpen handles an Open. It returns false if the channel is in use.
+// handleOpen accepts or refuses a peer's new channel. It returns false if the channel's number is in use.
 func (m *Machine) handleOpen(r *remote, f frame.Open) bool {
 	if r.byTheirs(f.Channel) != nil {
 		return false

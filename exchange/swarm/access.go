@@ -9,13 +9,13 @@ import (
 	"github.com/p2pnode/p2pnode/exchange/frame"
 )
 
-// This file applies permissions: which peers may be asked about a DAG, and what a peer may see of it.
+// This file applies permissions: which peers may be asked about a DAG, and which of its blocks a peer may see.
 
 const (
-	// refusalsMax is how many refused Opens of a peer are remembered. The oldest make room, and are
-	// repeated after refuseTime.
+	// refusalsMax is how many refused Opens of a peer are remembered. The oldest are evicted, and the peer repeats
+	// those after refuseTime.
 	refusalsMax = 64
-	// reopensMax is how often a peer may cut short its own refusal of one DAG.
+	// reopensMax is how often a peer may invite us to repeat an Open of one DAG before refuseTime is over.
 	reopensMax = 8
 )
 
@@ -44,9 +44,8 @@ func (m *Machine) mayServe(r *remote, c cid.Cid) bool {
 	return m.o.MayServe == nil || m.o.MayServe(r.id, c)
 }
 
-// forbiddenBlock returns a block that makes the DAG unknown to the peer, or cid.Undef. That is any block
-// that a walk must read and the peer may not have, or the root while only a fetch that excludes the
-// peer knows of it.
+// forbiddenBlock returns a block because of which the DAG must look absent to the peer, or cid.Undef. That is any block
+// that a walk must read and the peer may not have, or the root while only a fetch that excludes the peer knows of it.
 func (m *Machine) forbiddenBlock(r *remote, key Key) cid.Cid {
 	d := m.dags[key]
 	if !m.mayServe(r, key.Root) {
@@ -71,7 +70,7 @@ func (m *Machine) forbiddenBlock(r *remote, key Key) cid.Cid {
 	return cid.Undef
 }
 
-// refuseIfForbidden ends the peer's channel if the DAG is unknown to it, and reports whether it did.
+// refuseIfForbidden ends the peer's channel if the DAG must look absent to it, and reports whether it did.
 func (m *Machine) refuseIfForbidden(l *link) bool {
 	cause := m.forbiddenBlock(l.r, l.d.key)
 	if cause.Defined() {
@@ -80,7 +79,7 @@ func (m *Machine) refuseIfForbidden(l *link) bool {
 	return cause.Defined()
 }
 
-// refuse ends the peer's channel as for an absent DAG, and remembers to recall the peer.
+// refuse ends the peer's channel as for an absent DAG, and remembers the refusal for liftRefusal.
 func (m *Machine) refuse(l *link, cause cid.Cid) {
 	r, x := l.r, refusal{l.theirs.number, l.d.key, cause}
 	x.key.masked = false
@@ -91,8 +90,8 @@ func (m *Machine) refuse(l *link, cause cid.Cid) {
 	}
 }
 
-// liftRefusal reports whether the peer has got the permission that it lacked. If so, it is recalled once
-// the DAG turns out to be here: else it would learn that the DAG used to be.
+// liftRefusal reports whether the peer has gained the permission that it lacked. If so, it is invited to reopen,
+// but only once the DAG turns out to be here: otherwise it would learn that the DAG used to be.
 func (m *Machine) liftRefusal(r *remote, x refusal) bool {
 	if !m.mayServe(r, x.cause) || m.forbiddenBlock(r, x.key).Defined() {
 		return false
@@ -143,7 +142,7 @@ func (l *link) hide(i int) {
 	l.hidden.add(i)
 }
 
-// updateHidden decides anew which stored leaves are hidden from the peer.
+// updateHidden recomputes which stored leaves are hidden from the peer.
 func (m *Machine) updateHidden(l *link) {
 	if m.o.MayServe == nil {
 		return
@@ -216,8 +215,8 @@ func (m *Machine) reconsider(e Reconsider) {
 	}
 }
 
-// reconsiderLink closes the channels that have lost their permission, and updates what the peer
-// sees on one that stays open.
+// reconsiderLink closes the channels that have lost their permission, and updates which leaves the peer sees on one
+// that stays open.
 func (m *Machine) reconsiderLink(l *link) {
 	if f := l.d.fetch; f != nil && !f.permits(l.r.id) {
 		m.closeMine(l)

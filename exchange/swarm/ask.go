@@ -71,7 +71,7 @@ func (m *Machine) answered(l *link, a *ask) {
 	a.clearSuccessor()
 }
 
-// clearSuccessor lets the heir ask for something else.
+// clearSuccessor releases the peer that was waiting to take the request over.
 func (a *ask) clearSuccessor() {
 	if a.successor != nil {
 		a.successor.steals--
@@ -79,7 +79,7 @@ func (a *ask) clearSuccessor() {
 	}
 }
 
-// takeBack ends an ask without its leaf, which goes to the heir or becomes free.
+// takeBack ends an ask without its leaf, which goes to the successor or becomes free.
 func (m *Machine) takeBack(l *link, a *ask) {
 	d, successor := l.d, a.successor
 	m.answered(l, a)

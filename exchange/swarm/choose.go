@@ -15,8 +15,8 @@ import (
 // A preference among peers belongs in two functions: partners orders the peers to which channels
 // are opened, and cost ranks those that have one, both for free leaves and for taking over a leaf.
 
-// depthBitswap is the pipeline depth of a bitswap peer whatever its window says. It is kept low
-// because others may ask that peer for the same leaves.
+// depthBitswap is the pipeline depth that a bitswap peer gets regardless of its window. It is kept low because
+// others may ask that peer for the same leaves.
 const depthBitswap = 2 * source.DepthMin
 
 // Limits on stealing, which moves a request to a peer that would answer it sooner.
@@ -135,7 +135,7 @@ func (l *link) hasRoom() bool {
 		// then be idle for a round trip.
 		window.Size += min(2*window.Measured(), upload.DepthMax*max(upload.Quantum, l.d.fetch.leafSize))
 	}
-	window.Size = min(window.Size, r.grant.size) // of this copy
+	window.Size = min(window.Size, r.grant.size) // window is a copy
 	switch {
 	case r.bitswap:
 		return r.asked < depthBitswap || r.src.Pending < window.Size

@@ -6,17 +6,17 @@ import (
 	"github.com/ipfs/go-cid"
 )
 
-// Claim is what the machine does about a block that a fetch needs.
+// Claim says whether the machine fetches a block that a session needs.
 type Claim uint8
 
 // The claims.
 const (
-	Unclaimed Claim = iota // nothing: it has to be asked for by name
-	Undecided              // that is not known yet; Settled says when it is
-	Claimed                // it fetches it
+	Unclaimed Claim = iota // it does not: the block must be requested by CID
+	Undecided              // that is not known yet; Settled follows when it is
+	Claimed                // it does
 )
 
-// Claim returns what the machine does about a block of a fetch.
+// Claim reports whether the machine fetches a block for the fetch with the given ID.
 func (m *Machine) Claim(id uint64, c cid.Cid) Claim {
 	d := m.fetches[id]
 	switch {
@@ -72,12 +72,12 @@ func (m *Machine) becomeSettled(f *fetch, v verdict) {
 	m.do(Settled{IDs: f.ids})
 }
 
-// verdict is what the driver has been told about whether the swarm can fetch a DAG.
+// verdict records the driver's last information on whether the swarm can fetch a DAG.
 type verdict uint8
 
 const (
 	verdictPending   verdict = iota
-	verdictUnknown           // no peer knows it, so its blocks are fetched by name
+	verdictUnknown           // no peer knows it, so its blocks are fetched by CID
 	verdictReloading         // the same, but those blocks may have completed the nodes
 	verdictKnown
 )

@@ -14,8 +14,8 @@ import (
 
 // Limits on DAGs.
 const (
-	// dagsMax is how many DAGs are remembered that nobody fetches, and idleLeavesMax how
-	// many leaves and nodes they have in all.
+	// dagsMax is how many DAGs without a local fetch are remembered, and idleLeavesMax how many leaves and nodes
+	// they have in all.
 	dagsMax       = 64
 	idleLeavesMax = 1 << 19
 	// channelsMax is how many channels a peer may have open; those beyond are turned away.
@@ -37,14 +37,14 @@ type dag struct {
 
 	links     []*link          // oldest first
 	receivers []*receiverState // oldest first
-	fetch     *fetch           // nil if nobody here wants it
+	fetch     *fetch           // nil if the DAG is only served
 	dirty     bool             // in Machine.dirtyDAGs
 	retry     alarm.Alarm
 	seq       uint64 // of its last use
 	turn      uint64 // Machine.turns at its last request
 }
 
-// load is what has to be remembered around a Load.
+// load is the state of a DAG's current or last Load.
 type load struct {
 	missing   cid.Cid // the node at which the last one stopped
 	unblocked bool    // that node has been stored since
@@ -56,7 +56,7 @@ type dagState uint8
 
 const (
 	dagAsked   dagState = iota // a peer is asked for its nodes
-	dagLoading                 // the store is asked what there is of it
+	dagLoading                 // the store is asked which of its blocks it has
 	dagKnown
 )
 
@@ -72,7 +72,7 @@ func (m *Machine) dag(key Key) *dag {
 	return d
 }
 
-// becomeLoading asks the store what it has of the DAG.
+// becomeLoading asks the store which blocks of the DAG it has.
 func (m *Machine) becomeLoading(d *dag, leaves []cid.Cid) {
 	d.state = dagLoading
 	m.do(Load{Key: d.key, Leaves: leaves, Nodes: d.nodes})
@@ -113,8 +113,8 @@ func (m *Machine) becomeAsked(d *dag, missing cid.Cid) {
 	m.prune()
 }
 
-// reload asks the store again once the missing node has arrived by name, if swarm peers are
-// waiting and none of them is sending the nodes.
+// reload asks the store again once the missing node has arrived by CID, if swarm peers are waiting and none of them
+// is sending the nodes.
 func (m *Machine) reload(d *dag) {
 	waits := func(l *link) bool {
 		return !l.r.bitswap && (l.theirs.isPending() || l.mine.state == channelOpen)

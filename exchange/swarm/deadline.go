@@ -19,9 +19,9 @@ const (
 	// walkTimeMax is how long a live peer may leave an Open unanswered or send no nodes: the stream
 	// that carried them may have broken.
 	walkTimeMax = time.Minute
-	// A new peer is doubted if 1/doubtShare of its first leaf has not arrived in doubtFactor times
-	// what proven peers need for a leaf, and at least doubtMin. Nobody is doubted when those need
-	// more than doubtUsualMax: on slow uplinks long queues are normal.
+	// A new peer is doubted if 1/doubtShare of its first leaf has not arrived in doubtFactor times the proven
+	// peers' time for a leaf, and at least doubtMin. No peer is doubted when those need more than doubtUsualMax: on
+	// slow uplinks long queues are normal.
 	doubtShare    = 16
 	doubtFactor   = 3
 	doubtMin      = 200 * time.Millisecond

@@ -20,50 +20,49 @@ type Sized struct {
 	Size int // bytes
 }
 
-// Index is what there is of a DAG.
+// Index lists a DAG's blocks, and which of its leaves the store has.
 type Index struct {
 	Leaves []cid.Cid
-	Sizes  []int // bytes of each, -1 of those that are not there
+	Sizes  []int // bytes of each leaf; -1 if it is missing
 	Nodes  int
 	Inner  []cid.Cid // the nodes; nil if the Load named the leaves
 }
 
-// Order is which leaves are wanted, and which first.
+// Order selects which leaves are fetched, and which first.
 type Order uint8
 
 // The orders.
 const (
-	// Rarest is all of them, those first that few peers have.
+	// Rarest fetches all leaves, starting with those that few peers have.
 	Rarest Order = iota
-	// Forward is all of them as somebody reads them from the beginning to the end: those
-	// that are hurried first, and others no further ahead of the last of these than
-	// aheadSize.
+	// Forward fetches all leaves for a reader that goes from start to end: those named in a Hurry first, and others
+	// at most aheadSize ahead of the last of these.
 	Forward
-	// Parts is only those that are hurried.
+	// Parts fetches only the leaves named in a Hurry.
 	Parts
 )
 
 // Events of the network.
 type (
-	// PeerUp means that a peer speaks the protocol and can be talked to. It may be said
-	// again when Near has changed, or the round trip time is known.
+	// PeerUp means that a peer is connected and speaks the protocol. It may be repeated when Near has changed, or
+	// the round trip time is known.
 	PeerUp struct {
 		Peer peer.ID
 		RTT  time.Duration // 0 if unknown
-		Near bool          // what is exchanged with it is not limited
+		Near bool          // exempt from the bandwidth limits
 		// Bitswap means that it speaks only bitswap, and the driver translates. It is asked
 		// for leaves, but not for nodes, and swap serves it.
 		Bitswap bool
 	}
-	// PeerDown means that it no longer can. All it owes and is owed is void.
+	// PeerDown means that a peer is gone. The requests in both directions are void.
 	PeerDown struct{ Peer peer.ID }
-	// Provider means that a peer, which need not be connected, is said to have a DAG: a search
-	// has named it, or it has said so, or shown it, in another protocol.
+	// Provider means that a peer, which need not be connected, probably has a DAG: a search has found it, or it has
+	// sent the root or a HAVE for it over bitswap.
 	Provider struct {
 		Peer peer.ID
 		Root cid.Cid
 	}
-	// Frames are what a peer's control stream said, in order.
+	// Frames carries frames from a peer's control stream, in order.
 	Frames struct {
 		Peer   peer.ID
 		Frames []frame.Frame
@@ -74,41 +73,40 @@ type (
 		Size int // bytes
 		Left int // bytes of the frame that are still to come; 0 if unknown
 	}
-	// Walked means that some of the nodes have come, and were what they had to be.
+	// Walked means that some of the nodes have arrived and were verified.
 	Walked struct {
 		Peer    peer.ID
 		Channel uint32
 	}
-	// Indexed means that all nodes have come, and were what they had to be: the leaves
-	// are known now. Err says that they did not, or were not.
+	// Indexed means that all nodes have arrived and were verified, so the leaves are known. Err is set if nodes
+	// were missing or wrong.
 	Indexed struct {
 		Peer    peer.ID
 		Channel uint32
 		Leaves  []cid.Cid
 		Inner   []cid.Cid // the nodes
 		Nodes   int
-		Pushed  int // leaves that are taken for requested
+		Pushed  int // leading leaves that follow as if requested
 		Err     error
 	}
-	// Leaf is a leaf that came, verified.
+	// Leaf is a verified leaf that has arrived.
 	Leaf struct {
 		Peer    peer.ID
 		Channel uint32
 		Number  int
 		Block   block.Block
 	}
-	// Corrupt is one that was not what it had to be.
+	// Corrupt is a leaf whose bytes do not match its CID.
 	Corrupt struct {
 		Peer    peer.ID
 		Channel uint32
 		Number  int
 		Size    int // bytes
 	}
-	// Sent ends a Send. One that failed is no Sent, but a PeerDown: neither side knows
-	// then what the other has heard.
+	// Sent ends a Send. A failed Send is reported as PeerDown instead, since neither side then knows which frames
+	// the other has received.
 	Sent struct{ Peer peer.ID }
-	// Served ends a ServeNodes or Serve. Missing are leaves that turned out not to be
-	// there.
+	// Served ends a ServeNodes or Serve. Missing are leaves that the store turned out not to have.
 	Served struct {
 		Peer    peer.ID
 		Seq     uint64
@@ -118,7 +116,7 @@ type (
 	}
 )
 
-// Events of whoever uses the machine.
+// Events of the driver and its sessions.
 type (
 	// Fetch asks for leaves of a DAG, of which the store may have some.
 	Fetch struct {
@@ -141,31 +139,30 @@ type (
 		Peer    peer.ID
 		Channel uint32
 	}
-	// Leave takes a Fetch back.
+	// Leave ends a Fetch.
 	Leave struct{ ID uint64 }
-	// Hurry says that somebody waits for these blocks, or soon will.
+	// Hurry says that a reader waits for these blocks or, with Soon, is about to.
 	Hurry struct {
 		ID   uint64
 		Cids []cid.Cid
 		Soon bool
 	}
-	// Missing says that a block that was said to be lacking is nowhere else either. It is
-	// claimed again if a peer may soon have it.
+	// Missing says that a block from a Lack could not be fetched by CID either. It is claimed again if
+	// a peer may soon have it.
 	Missing struct {
 		ID  uint64
 		Cid cid.Cid
 	}
 	// Held means that the store has these blocks from now on.
 	Held struct{ Blocks []Sized }
-	// Loaded ends a Load. If there is an error, Missing is the first block that is not there
-	// and must be, if it is that.
+	// Loaded ends a Load. If Err is due to a missing node, Missing is the first such node.
 	Loaded struct {
 		Key     Key
 		Index   Index
 		Err     error
 		Missing cid.Cid
 	}
-	// Wake means that the time that Next told has come.
+	// Wake means that the time returned by Next has come.
 	Wake struct{}
 )
 
@@ -234,27 +231,27 @@ type (
 		Numbers []int
 		Cids    []cid.Cid
 	}
-	// Settled says that Claim has an answer for these fetches, or another one.
+	// Settled says that Claim's answers for these fetches are decided, or have changed.
 	Settled struct{ IDs []uint64 }
 	// Lack says that no peer of the machine has these blocks of a fetch, in the order of their
 	// numbers. They are not claimed any more.
 	Lack struct {
 		IDs   []uint64
 		Cids  []cid.Cid
-		First cid.Cid // of these, that without which nobody can go on; may be undefined
+		First cid.Cid // the one of them that a reader needs first; may be undefined
 	}
-	// Deliver hands over a leaf of a DAG that is fetched, and by whom.
+	// Deliver hands over a leaf for the fetches with these IDs.
 	Deliver struct {
 		IDs   []uint64
 		Block block.Block
 		From  peer.ID
 	}
-	// Report tells of misbehaviour.
+	// Report reports a peer's misbehaviour.
 	Report struct {
 		Peer  peer.ID
 		Fault Fault
 	}
-	// Ban disconnects a peer and keeps it away.
+	// Ban disconnects a peer and refuses it for a time.
 	Ban struct {
 		Peer peer.ID
 		For  time.Duration
@@ -279,10 +276,10 @@ type Fault string
 const (
 	// FaultNodes is nodes that are not those of the DAG.
 	FaultNodes Fault = "wrong nodes"
-	// FaultCorrupt is a leaf that is not what it has to be.
+	// FaultCorrupt is a leaf that does not match its CID.
 	FaultCorrupt Fault = "corrupt leaf"
 	// FaultStall is silence while the peer owed something.
 	FaultStall Fault = "stall"
-	// FaultFrame is a frame that has no place.
+	// FaultFrame is a frame that is invalid in its channel's state.
 	FaultFrame Fault = "frame out of place"
 )

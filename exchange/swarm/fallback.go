@@ -8,32 +8,31 @@ import (
 	"github.com/p2pnode/p2pnode/exchange/alarm"
 )
 
-// This file decides when leaves that no peer offers are handed over to be fetched by name.
+// This file decides when leaves that no peer offers are handed over to be fetched by CID.
 
 const (
 	// scanTime is the least time between two scans for such leaves.
 	scanTime = 100 * time.Millisecond
-	// graceTime is how long a peer gets to learn a DAG, or to say what it has of it. While others
-	// fetch the DAG too, leaves are awaited for graceTimeCrowd. Any peer's gain restarts the wait,
-	// up to graceTimeMax.
+	// graceTime is how long a peer gets to learn a DAG, or to announce its leaves. While others fetch the DAG too,
+	// leaves are awaited for graceTimeCrowd. Any peer's new leaf restarts the wait, up to graceTimeMax.
 	graceTime      = time.Second
 	graceTimeCrowd = 5 * time.Second
 	graceTimeMax   = 2 * time.Minute
 	// graceTimeReader is the longest that a reader awaits a leaf that no peer offers.
 	graceTimeReader = 15 * time.Second
-	// chokedMax is how long a peer may choke us before its leaves stop counting. An honest peer
-	// unchokes everybody now and then.
+	// chokedMax is how long a peer may choke us before its leaves stop counting. An honest peer unchokes every
+	// requester now and then.
 	chokedMax = 35 * time.Second
 )
 
 // shortage tracks the needed leaves that no peer offers.
 type shortage struct {
 	handedOver leaves    // reported in a Lack
-	active     bool      // the last scan found others
+	active     bool      // the last scan found some that are not handed over
 	since      time.Time // when it became active
 	scannedAt  time.Time
 	gainedAt   time.Time // when a peer last gained a leaf
-	appearedAt time.Time // when one last gained a leaf that nobody had
+	appearedAt time.Time // when a peer last gained a leaf that no other had
 	rescan     alarm.Alarm
 }
 
@@ -62,8 +61,8 @@ func (m *Machine) watchShortage(d *dag) {
 	}
 }
 
-// handOver reports the unoffered leaves in a Lack: all of them when the grace is over, and those
-// that a reader awaits when its patience is.
+// handOver reports the unoffered leaves in a Lack: all of them when the grace time is over, and before that those
+// for which a reader has waited too long.
 func (m *Machine) handOver(d *dag) {
 	f, s := d.fetch, &d.fetch.shortage
 	all := m.graceIsOver(d)
@@ -88,8 +87,8 @@ func (m *Machine) handOver(d *dag) {
 	}
 }
 
-// isReaderOverdue reports whether a reader has waited long enough for the crowd. While new leaves keep
-// appearing, a seed is sending them as fast as it can, and requests by name would make it send some twice.
+// isReaderOverdue reports whether a reader has waited long enough for the crowd. While new leaves keep appearing, a
+// seed is sending them as fast as it can, and requests by CID would make it send some twice.
 func (s *shortage) isReaderOverdue(now time.Time) bool {
 	lasted := now.Sub(s.since)
 	if lasted >= graceTimeReader {
@@ -150,8 +149,8 @@ func (d *dag) expected() leaves {
 	return expected
 }
 
-// reclaim takes back the handed-over leaves that a peer has, once it has proved itself by sending
-// one of them, leaf i. They are being fetched by name as well, and would all arrive twice.
+// reclaim takes back the handed-over leaves that a peer has, once it has proved itself by sending one of them, leaf
+// i. They are being fetched by CID as well, and would all arrive twice.
 func (m *Machine) reclaim(l *link, i int) {
 	f := l.d.fetch
 	if f == nil || !f.shortage.handedOver.has(i) {
@@ -163,8 +162,8 @@ func (m *Machine) reclaim(l *link, i int) {
 	m.do(Settled{IDs: f.ids})
 }
 
-// missing reclaims a leaf that could not be fetched by name either, as long as new leaves keep
-// appearing in the crowd: one of its peers has a source that we cannot reach, and may be choked there.
+// missing reclaims a leaf that could not be fetched by CID either, as long as new leaves keep appearing in the
+// crowd: one of its peers has a source that we cannot reach, and may be choked there.
 func (m *Machine) missing(e Missing) {
 	d := m.fetches[e.ID]
 	if d == nil || d.state != dagKnown {

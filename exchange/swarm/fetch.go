@@ -15,7 +15,7 @@ import (
 
 // fetch is the state of a DAG that is wanted here, shared by all Fetch events for it.
 type fetch struct {
-	outsider func(peer.ID) bool // that of the Options
+	outsider func(peer.ID) bool // Options.Outsider
 
 	ids       []uint64                      // shared with actions, so never changed in place
 	reads     map[uint64]int                // the leaf that each reader is at; -1 if it reads parts
@@ -98,8 +98,8 @@ func (m *Machine) fetch(e Fetch) {
 	}
 }
 
-// mayBeStale reports whether a new fetch should ask the store again about an idle DAG, since nobody
-// says when blocks are collected. Reads of parts are too frequent for that, unless all seems here.
+// mayBeStale reports whether a new fetch should ask the store again about an idle DAG, since no event reports
+// garbage collection. Reads of parts are too frequent for that, unless all leaves seem to be here.
 func (d *dag) mayBeStale(o Order) bool {
 	idle := d.state == dagKnown && d.fetch == nil && len(d.links) == 0
 	return idle && (o != Parts || d.have.count() == len(d.leaves))
@@ -139,10 +139,10 @@ func (f *fetch) toCome() int {
 	return n
 }
 
-// free returns, word by word, the needed leaves that nobody is asked for and that may be requested
-// yet: readers bound how far ahead to fetch.
+// free returns, word by word, the needed leaves that are not requested yet and may be: readers bound
+// how far ahead to fetch.
 func (f *fetch) free() func(w int) uint64 {
-	if len(f.reads) < len(f.ids) { // somebody wants all
+	if len(f.reads) < len(f.ids) { // a fetch without a reader wants all leaves
 		return func(w int) uint64 { return f.need[w] &^ f.busy[w] }
 	}
 	readers, ahead := slices.Collect(maps.Values(f.reads)), aheadSize/f.leafSize
@@ -175,7 +175,7 @@ func (m *Machine) preempt(d *dag) {
 	}
 }
 
-// begin counts what has to be fetched.
+// begin works out which leaves have to be fetched.
 func (f *fetch) begin(d *dag) {
 	n := len(d.leaves)
 	f.need, f.busy, f.shortage.handedOver, f.hurried = newLeaves(n), newLeaves(n), newLeaves(n), newLeaves(n)
@@ -223,14 +223,14 @@ func (m *Machine) leave(id uint64) {
 
 // Info is the progress of a fetch.
 type Info struct {
-	// Leaves are those of the DAG, once it is known, or those of the parts that are read,
-	// and Needed those of them that are not here.
+	// Leaves counts the DAG's leaves, once it is known, or those of the parts that are read. Needed counts those of
+	// them that are not here.
 	Leaves, Needed int
 	Peers          int // that have some
 	Asks           []Asked
 }
 
-// Asked is what a peer is asked for.
+// Asked counts a fetch's open requests to one peer.
 type Asked struct {
 	Peer   peer.ID
 	Leaves int
@@ -287,7 +287,7 @@ func (m *Machine) hurry(e Hurry) {
 	}
 }
 
-// hurry notes that somebody waits for a leaf.
+// hurry records that a reader waits for a leaf.
 func (f *fetch) hurry(i int, now time.Time) {
 	k, known := f.findUrgent(i)
 	if known || k == urgentMax {

@@ -8,7 +8,7 @@ import (
 	"github.com/p2pnode/p2pnode/exchange/internal/source"
 )
 
-// frames handles what a peer's control stream said.
+// frames handles frames from a peer's control stream.
 func (m *Machine) frames(r *remote, e Frames) {
 	r.src.Heard(m.now)
 	m.watch(r)
@@ -72,7 +72,7 @@ func (r *remote) onMine(number uint32, do func(*link) bool) bool {
 	return l == nil || do(l)
 }
 
-// handleHave handles a Have. It returns false if the frame is invalid.
+// handleHave records the leaves that the peer announces on our channel. It returns false if the frame is invalid.
 func (m *Machine) handleHave(l *link, list []frame.Range) bool {
 	// A first empty Have means "I do not know the leaves yet", a second "I have none".
 	if len(list) == 0 && l.mine.peer == peerUnheard {
@@ -111,7 +111,7 @@ func (m *Machine) becomeOpen(l *link) {
 	}
 }
 
-// handleEnd handles an End of our channel.
+// handleEnd closes our channel, which the peer has ended, and looks for other peers.
 func (m *Machine) handleEnd(l *link, reason frame.EndReason) {
 	if reason == frame.EndUnknown { // its leaves would count as offered for ever
 		l.mine.refused = l.mine.number
@@ -188,7 +188,7 @@ func (m *Machine) send(r *remote, f frame.Frame) {
 	m.outboxes.Touch(&r.outbox.Outbox)
 }
 
-// flush sends what has gathered, and reports whether there was anything.
+// flush sends the outbox and the pending requests, and reports whether there were any.
 func (m *Machine) flush(r *remote) bool {
 	o := &r.outbox
 	for _, l := range r.links {

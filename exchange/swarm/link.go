@@ -10,8 +10,8 @@ import (
 	"github.com/p2pnode/p2pnode/exchange/internal/upload"
 )
 
-// link is what we and one peer know of each other's part of one DAG. Each side may have opened a
-// channel to fetch from the other.
+// link is the state of one DAG between this node and one peer. Each side may have opened a channel to
+// fetch from the other.
 type link struct {
 	r *remote
 	d *dag
@@ -83,7 +83,7 @@ const (
 	nodesDeferred // the peer is still fetching them itself
 )
 
-// peerKnowledge is what a peer has said about a DAG.
+// peerKnowledge is a peer's last statement about a DAG.
 type peerKnowledge uint8
 
 const (
@@ -106,7 +106,7 @@ func (m *Machine) link(r *remote, d *dag) *link {
 	return l
 }
 
-// unlink forgets a link. What the peer owed is asked of others.
+// unlink forgets a link. Its open requests go to other peers.
 func (m *Machine) unlink(l *link) {
 	m.takeBackAll(l)
 	l.removeLeaves()

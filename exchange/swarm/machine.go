@@ -4,7 +4,8 @@
 // This inner package is public only for compatibility. Use [github.com/p2pnode/p2pnode/exchange].
 //
 // It has no I/O, clock or goroutine: a driver feeds it events, with verified blocks, and runs its
-// actions. exchange/frame encodes the frames, and docs/protocols/swarm.md specifies them.
+// actions. exchange/frame encodes the frames, and docs/protocols/swarm.md specifies them. Read event.go
+// first, then open.go and choose.go for fetching, and accept.go and serve.go for serving.
 //
 // The life of a leaf:
 //
@@ -67,11 +68,11 @@ import (
 
 // Options tunes a Machine. The zero value works.
 type Options struct {
-	// Seed makes all choices among equals.
+	// Seed determines all random choices.
 	Seed uint64
 	// Uploads schedules the uplink, which both machines share. Default: a scheduler of its own.
 	Uploads *upload.Scheduler
-	// Appetite bounds what is asked of peers that are not near. Default: no limit.
+	// Appetite bounds the requests to peers that are not near. Default: no limit.
 	Appetite *flow.Appetite
 	// MayServe reports whether a peer may have a block; if not, the block counts as absent. Default: all may.
 	MayServe func(peer.ID, cid.Cid) bool
@@ -79,7 +80,7 @@ type Options struct {
 	Outsider func(peer.ID) bool
 }
 
-// Stats counts what the machine has seen; the first three are as of now.
+// Stats holds the machine's counters. The first three are current values, the others totals.
 type Stats struct {
 	Peers     int   `json:"peers"`
 	DAGs      int   `json:"dags"`
@@ -115,7 +116,7 @@ type Machine struct {
 	stats       Stats
 }
 
-// New returns a machine that knows nobody.
+// New returns a machine without peers.
 func New(o Options) *Machine {
 	if o.Uploads == nil {
 		o.Uploads = upload.New(upload.Options{})
@@ -134,8 +135,7 @@ func New(o Options) *Machine {
 	return m
 }
 
-// Next is the time by which Step wants to be called with Wake, if nothing else happens
-// before; zero if it need not be.
+// Next returns when Step must be called with Wake, unless another event comes first; zero for never.
 func (m *Machine) Next() time.Time { return m.alarms.Next() }
 
 // Stats returns the counts.
@@ -145,8 +145,7 @@ func (m *Machine) Stats() Stats {
 	return s
 }
 
-// Step takes an event and returns what is to be done about it. now never goes backwards.
-// The actions are valid until the next Step.
+// Step takes an event and returns the resulting actions, which are valid until the next Step. now never goes backwards.
 func (m *Machine) Step(now time.Time, e Event) []Action {
 	m.now = now
 	m.uploads.Advance(now)
@@ -206,8 +205,8 @@ func (m *Machine) touch(d *dag) {
 // Dropped is the Event of blocks that were delivered, and that the store has refused.
 type Dropped struct{ Cids []cid.Cid }
 
-// apply acknowledges the leaves to the peers that have them, without offering them to anybody: a
-// sender counts a reply against its uplink until it is acknowledged.
+// apply acknowledges the leaves to the peers that have them, without offering them to any peer: a sender counts a
+// reply against its uplink until it is acknowledged.
 func (e Dropped) apply(m *Machine) {
 	for _, d := range m.inOrder() {
 		if d.state != dagKnown {

@@ -11,8 +11,8 @@ import (
 // This file opens channels: first to find the nodes of a DAG, then to find its leaves.
 
 const (
-	// creditSize is how many bytes of leaves may follow the nodes unrequested: what a fast path
-	// carries until the first Request arrives.
+	// creditSize is how many bytes of leaves may follow the nodes unrequested: as many as a fast path carries until
+	// the first Request arrives.
 	creditSize = 4 << 20
 	// Each peer whose nodes are overdue doubles how many are asked for them, up to overdueMax times.
 	overdueMax = 2

@@ -14,8 +14,8 @@ import (
 
 // This file measures the queue before our uplink while a crowd is served, for the brake.
 //
-// A Ping's one-way delay, less the least ever seen to that peer, is its time in queues; the offset
-// between the clocks cancels out. Only what two peers both see can be our own queue.
+// A Ping's one-way delay, less the least ever seen to that peer, is its time in queues; the offset between the
+// clocks cancels out. Only a delay that two peers both see can be our own queue.
 
 const (
 	// probePeriod is the least time between two pings while the brake is engaged, and watchPeriod
@@ -44,7 +44,7 @@ type prober struct {
 	queue time.Duration
 }
 
-// keepProbing schedules the next ping. On a slow line there are at most eight to a quantum.
+// keepProbing schedules the next ping. On a slow link there are at most eight to a quantum.
 func (m *Machine) keepProbing() {
 	period := watchPeriod
 	if rate := m.uploads.BrakeRate(); rate > 0 {
@@ -92,7 +92,7 @@ func (m *Machine) handlePing(r *remote) {
 	}
 }
 
-// handlePong handles a Pong. One that answers no Ping may be left from an earlier connection.
+// handlePong takes a sample of the queue. A Pong that answers no Ping may be left from an earlier connection.
 func (m *Machine) handlePong(r *remote, f frame.Pong) {
 	p, last := &r.probe, &m.prober
 	if !p.awaiting {

@@ -72,7 +72,7 @@ func (m *Machine) measure(l *link, leaf, size int) {
 	t.arrived = m.now
 	if src.Blocks() == 1 {
 		for _, o := range l.d.links {
-			m.watch(o.r) // new peers now have somebody to be compared with
+			m.watch(o.r) // new peers can now be compared with this one
 		}
 	}
 }
@@ -102,7 +102,7 @@ func (m *Machine) corrupt(r *remote, _ Corrupt) {
 // barTime is how long a leaf is not requested from a peer that said to get it elsewhere.
 const barTime = 2 * time.Second
 
-// handleMiss handles a Miss.
+// handleMiss ends the asks that a Miss names.
 func (m *Machine) handleMiss(l *link, f frame.Miss) {
 	// The asks are walked, not the ranges, which may name a billion leaves.
 	for _, a := range slices.Clone(l.asks) {

@@ -8,13 +8,13 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 )
 
-// receiversMax is how many peers' progress is remembered for a DAG. The oldest make room.
+// receiversMax is how many peers' progress is remembered for a DAG. The oldest are evicted.
 const receiversMax = 128
 
 // receiverState is the progress of a peer that fetches a DAG from us. It outlives the link.
 type receiverState struct {
 	id  peer.ID
-	has leaves // as it says, or as they were sent
+	has leaves // announced by it, or sent to it
 }
 
 // Receiver is the progress of a peer that fetches a DAG.
@@ -47,7 +47,7 @@ func (m *Machine) Served() (roots []cid.Cid) {
 	return roots
 }
 
-// trackReceiver notes that the peer of a link fetches the DAG, of which the leaves are known.
+// trackReceiver starts or resumes tracking the progress of a link's peer. The DAG's leaves must be known.
 func (m *Machine) trackReceiver(l *link) {
 	d := l.d
 	l.receiver = find(d.receivers, func(t *receiverState) bool { return t.id == l.r.id })
@@ -83,7 +83,7 @@ func (m *Machine) Elsewhere(root cid.Cid) (have, of int) {
 		}
 		switch l := r.linkTo(d); {
 		case l != nil:
-			all.addAll(l.has) // what was only sent is lost if this side leaves now
+			all.addAll(l.has) // not t.has: leaves in flight are lost if this side leaves now
 		case t.has.count() == len(d.leaves): // a peer that is done confirms nothing more
 			all.addAll(t.has)
 		}

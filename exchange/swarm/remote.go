@@ -37,7 +37,7 @@ type remote struct {
 // traffic counts bytes of leaves.
 type traffic struct{ in, duplicate, out int64 }
 
-// grant is what a peer lets us request.
+// grant is the allowance that a peer gives our requests.
 type grant struct {
 	size      int       // bytes
 	chokedAt  time.Time // when size last fell to zero
@@ -56,7 +56,7 @@ type timing struct {
 	arrived time.Time     // when the last leaf was complete
 }
 
-// record is what counts against a peer.
+// record holds the evidence against a peer.
 type record struct {
 	faults  int
 	denials int // leaves that it announced and then did not have
@@ -138,18 +138,18 @@ func (r *remote) noteSilence(now time.Time) {
 // isMute reports whether a bitswap peer has failed to send, so that its HAVEs cannot be relied on.
 func (r *remote) isMute() bool { return r.record.silence > 0 }
 
-// PeerStats is what the machine knows of a peer. Sizes are in bytes.
+// PeerStats describes one connected peer. Sizes are in bytes.
 type PeerStats struct {
 	Peer     peer.ID       `json:"peer"`
 	BytesIn  int64         `json:"bytes_in"`
-	BytesDup int64         `json:"bytes_dup"` // of these, those that were here
+	BytesDup int64         `json:"bytes_dup"` // the part of BytesIn that was here already
 	BytesOut int64         `json:"bytes_out"`
 	Rate     float64       `json:"rate"` // bytes/s that it delivers
 	RTT      time.Duration `json:"rtt"`
 	Asked    int           `json:"asked"`  // bytes that are asked of it
 	Queued   int           `json:"queued"` // bytes that it waits for
-	Chokes   bool          `json:"chokes"` // it lets nothing be asked of it
-	Choked   bool          `json:"choked"` // it may ask for nothing
+	Chokes   bool          `json:"chokes"` // it chokes us
+	Choked   bool          `json:"choked"` // we choke it
 	Stalled  bool          `json:"stalled"`
 }
 

@@ -75,7 +75,7 @@ func (m *Machine) serveNodes(l *link) {
 	m.do(ServeNodes{Peer: r.id, Seq: seq, Channel: l.theirs.number, Key: d.key, From: l.theirs.open.From, Pushed: pushed})
 }
 
-// handleRequest handles a Request. It returns false if the DAG has no such leaves.
+// handleRequest queues the requested leaves, or answers with a Miss. It returns false if the DAG has no such leaves.
 func (m *Machine) handleRequest(l *link, list []frame.Range) bool {
 	var gone, choked []int
 	for _, g := range list {
@@ -101,7 +101,7 @@ func (m *Machine) handleRequest(l *link, list []frame.Range) bool {
 	return true
 }
 
-// handleCancel handles a Cancel.
+// handleCancel removes leaves from the peer's queue, and tells it which were already on their way.
 func (m *Machine) handleCancel(l *link, list []frame.Range) {
 	listed := func(i int) bool { return inRanges(list, i) }
 	m.miss(l, frame.MissCancelled, l.queue.Remove(listed))

@@ -2,17 +2,17 @@ package swarm
 
 import "time"
 
-// A sender of corrupt leaves is banned, and can return under a new ID at once. Each ID takes a share
-// of the downlink until its first leaf is whole, so many of them starve a fetch. What they lack is a
-// record of service: after a ban, peers that have delivered nothing are tried one at a time, as long
-// as a proven peer can serve. The oldest goes first, so a new ID joins the end of the queue. An honest
-// newcomer is proven by its first leaf, whatever its address and its neighbours.
+// A sender of corrupt leaves is banned, and can return under a new ID at once. Each ID takes a share of the
+// downlink until its first leaf is whole, so many of them starve a fetch. But they lack a record of service: after
+// a ban, peers that have delivered nothing are tried one at a time, as long as a proven peer can serve. The oldest
+// goes first, so a new ID joins the end of the queue. An honest newcomer is proven by its first leaf, regardless of
+// its address and its neighbours.
 
 const (
-	// trialsTime is for how long after a ban newcomers take turns.
+	// trialsTime is how long after a ban newcomers take turns.
 	trialsTime = 10 * time.Minute
-	// trialGap lies between a ban and the next trial. In it a proven peer takes over the spoilt leaf,
-	// which the reader may wait for, and which would else go from one new ID to the next.
+	// trialGap separates a ban from the next trial. Meanwhile a proven peer takes over the corrupt leaf, which a
+	// reader may be waiting for, and which would otherwise go from one new ID to the next.
 	trialGap = 2 * time.Second
 )
 
