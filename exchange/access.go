@@ -15,7 +15,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
-// changedMax is how many peers may wait for the loop to reconsider them. Beyond it all peers are.
+// changedMax is how many peers may wait for the loop to reconsider them. Beyond it, the loop reconsiders all peers.
 const changedMax = 1024
 
 var errNotPermitted = errors.New("the peer is not permitted to learn of this block")
@@ -31,7 +31,7 @@ func (s *Session) Restrict(may func(peer.ID) bool) {
 	s.may = may
 	s.x.mu.Unlock()
 	s.x.post(context.Background(), func(ctx context.Context, d *driver) {
-		if s.x.sessionOpen(s.id) { // else nothing would free the state
+		if s.x.sessionOpen(s.id) { // otherwise nothing would free the state
 			d.restrictions[s.id] = may
 			d.stepSwarm(ctx, swarm.Restrict{ID: s.id, May: may})
 			d.stepSwap(ctx, swap.Restrict{Session: s.id, May: may})
@@ -47,7 +47,7 @@ func (x *Exchange) Reconsider(peers ...peer.ID) { x.changed.add(peers) }
 
 // changed collects the arguments of Reconsider until the loop takes them.
 type changed struct {
-	ready chan struct{} // holds a token when there may be something to take
+	ready chan struct{} // holds a token when take may return peers
 
 	mu    sync.Mutex // guards the following fields
 	all   bool

@@ -24,7 +24,7 @@ func (x *Exchange) Ask(ctx context.Context, p peer.ID, c cid.Cid) (has bool, err
 		return false, fmt.Errorf("ask %s for %s: %w", p, c, errNotPermitted)
 	}
 	if x.connected(p) && x.speaks(p, protocols) == "" {
-		// A connection is there a round trip before the host knows what the peer speaks.
+		// A connection exists a round trip before the host knows the peer's protocols.
 		if err := x.negotiate(ctx, p); err != nil {
 			return false, fmt.Errorf("ask %s for %s: %w: %w", p, c, ErrNotHeard, err)
 		}
@@ -50,7 +50,7 @@ type inquiry struct {
 
 func (q *inquiry) open(ctx context.Context, d *driver, answer chan<- bool) {
 	d.inquiries[q] = answer
-	d.refresh(ctx, q.peer) // it may have come a moment ago
+	d.refresh(ctx, q.peer) // the peer may have connected a moment ago
 	d.stepSwap(ctx, swap.Tell{Peer: q.peer, Entries: []swap.Entry{q.entry}})
 }
 

@@ -7,7 +7,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 )
 
-// report passes a fault on.
+// report logs a fault and passes it to the Judge.
 func (x *Exchange) report(p peer.ID, f Fault) {
 	x.log.Debug("peer misbehaves", "peer", p, "fault", string(f))
 	if x.o.Judge != nil {
@@ -30,7 +30,7 @@ func (d *driver) ban(ctx context.Context, p peer.ID, span time.Duration) {
 	})
 }
 
-// ban keeps a peer away.
+// ban disconnects a peer and refuses it for the duration d.
 func (x *Exchange) ban(p peer.ID, d time.Duration) {
 	x.log.Info("peer banned", "peer", p, "for", d)
 	x.mu.Lock()

@@ -15,16 +15,16 @@ import (
 	"github.com/p2pnode/p2pnode/exchange/swarm"
 )
 
-// bitswapPeer lets a peer that speaks only bitswap take part in swarms, by translating the swarm
-// machine's frames. An Open becomes WANT_HAVEs, a Request WANT_BLOCKs, and a Cancel is taken to
-// succeed. The peer's own wants are swap's.
+// bitswapPeer lets a peer that speaks only bitswap take part in swarms, by translating the swarm machine's frames.
+// An Open becomes WANT_HAVEs, a Request becomes WANT_BLOCKs, and a Cancel is assumed to succeed. The swap machine
+// handles the peer's own wants.
 type bitswapPeer struct {
 	id        peer.ID
 	rng       *rand.Rand
 	wantlists map[uint32]*wantlist // by channel
 }
 
-// leafIndex is what a bitswap peer needs to know of DAGs.
+// leafIndex maps between leaf numbers and CIDs for the translation. The swarm machine implements it.
 type leafIndex interface {
 	Leaves(key swarm.Key) []cid.Cid
 	Number(key swarm.Key, leaf cid.Cid) (int, bool)
@@ -78,7 +78,7 @@ func (bp *bitswapPeer) close(channel uint32) (cancels []swap.Entry) {
 	return cancels
 }
 
-// outstanding is all that the bitswap peer was asked and has not answered.
+// outstanding returns the entries that are on the peer's copy of our wantlist.
 func (bp *bitswapPeer) outstanding() (entries []swap.Entry) {
 	for _, channel := range slices.Sorted(maps.Keys(bp.wantlists)) {
 		t := bp.wantlists[channel]
@@ -91,8 +91,8 @@ func (bp *bitswapPeer) outstanding() (entries []swap.Entry) {
 	return entries
 }
 
-// preserveEntries protects the swarm's entries from a message of swap: it adds them to a full wantlist, and
-// repeats them in place of a cancel.
+// preserveEntries protects the swarm's entries from a message of the swap machine: it adds them to a full wantlist,
+// and repeats them in place of a cancel.
 func (bp *bitswapPeer) preserveEntries(entries []swap.Entry, full bool, x leafIndex) []swap.Entry {
 	if full {
 		return append(entries, bp.outstanding()...)
@@ -107,7 +107,7 @@ func (bp *bitswapPeer) preserveEntries(entries []swap.Entry, full bool, x leafIn
 	return entries
 }
 
-// entry is what the bitswap peer was asked about a block.
+// entry returns the outstanding entry for a block, if there is one.
 func (bp *bitswapPeer) entry(c cid.Cid, x leafIndex) (e swap.Entry, ok bool) {
 	for _, channel := range slices.Sorted(maps.Keys(bp.wantlists)) {
 		t := bp.wantlists[channel]
@@ -118,7 +118,7 @@ func (bp *bitswapPeer) entry(c cid.Cid, x leafIndex) (e swap.Entry, ok bool) {
 	return e, false
 }
 
-// cancelAll takes back all that the bitswap peer was asked.
+// cancelAll returns a cancel for each outstanding entry.
 func (bp *bitswapPeer) cancelAll() (entries []swap.Entry) {
 	for _, e := range bp.outstanding() {
 		entries = append(entries, swap.Entry{Cid: e.Cid, Cancel: true})
@@ -126,7 +126,7 @@ func (bp *bitswapPeer) cancelAll() (entries []swap.Entry) {
 	return entries
 }
 
-// toFrames puts presences into frames.
+// toFrames translates HAVEs and DONT_HAVEs into frames. It also returns the WANT_HAVEs to send next.
 func (bp *bitswapPeer) toFrames(haves, dontHaves []cid.Cid, x leafIndex) (frames []frame.Frame, entries []swap.Entry) {
 	for _, channel := range slices.Sorted(maps.Keys(bp.wantlists)) {
 		t := bp.wantlists[channel]
@@ -147,7 +147,7 @@ func (bp *bitswapPeer) toFrames(haves, dontHaves []cid.Cid, x leafIndex) (frames
 				frames = append(frames, frame.Miss{Channel: channel, Reason: frame.MissGone, Ranges: one(i)})
 			}
 			if ok && t.asked[i].outstanding() {
-				t.set(i, dontHave) // and the bitswap peer keeps in mind that it is to say so when it has it
+				t.set(i, dontHave) // the peer keeps the want, and sends HAVE when it gets the leaf
 			}
 		}
 		entries = append(entries, t.probe(x)...)
@@ -155,7 +155,7 @@ func (bp *bitswapPeer) toFrames(haves, dontHaves []cid.Cid, x leafIndex) (frames
 	return frames, entries
 }
 
-// leaf tells which leaf a block is that the bitswap peer was asked for.
+// leaf returns the channel and number of a block that the peer was asked for, and marks that want as answered.
 func (bp *bitswapPeer) leaf(b block.Block, x leafIndex) (channel uint32, number int, ok bool) {
 	for _, channel := range slices.Sorted(maps.Keys(bp.wantlists)) {
 		t := bp.wantlists[channel]
@@ -167,7 +167,7 @@ func (bp *bitswapPeer) leaf(b block.Block, x leafIndex) (channel uint32, number 
 	return 0, 0, false
 }
 
-// addBitswapPeer tells the swarm machine of a peer that speaks only bitswap.
+// addBitswapPeer introduces a peer that speaks only bitswap to the swarm machine.
 func (d *driver) addBitswapPeer(ctx context.Context, p peer.ID) {
 	e := swarm.PeerUp{Peer: p, Near: d.x.allConns(p, near), Bitswap: true}
 	if d.bitswapPeers[p] == nil {
@@ -188,8 +188,8 @@ func (d *driver) dropBitswapPeer(ctx context.Context, p peer.ID) {
 	d.stepSwap(ctx, swap.Tell{Peer: p, Entries: bp.cancelAll()})
 }
 
-// sendToBitswapPeer translates frames and hands them to swap's outbox, which delivers them. For the
-// swarm machine they are then sent.
+// sendToBitswapPeer translates frames and hands them to swap's outbox, which delivers them. For the swarm machine
+// they are then sent.
 func (d *driver) sendToBitswapPeer(ctx context.Context, bp *bitswapPeer, frames []frame.Frame) {
 	retract := false // cancels would name the leaves to a peer that has lost its permission
 	for _, t := range bp.wantlists {
@@ -205,7 +205,8 @@ func (d *driver) sendToBitswapPeer(ctx context.Context, bp *bitswapPeer, frames 
 	})
 }
 
-// takeBitswapLeaves takes what a bitswap peer has said about leaves, and returns the rest.
+// takeBitswapLeaves passes the parts of a message that concern leaves to the swarm machine, and returns the message
+// for the swap machine.
 func (d *driver) takeBitswapLeaves(ctx context.Context, e swap.Received) swap.Received {
 	bp := d.bitswapPeers[e.Peer]
 	if bp == nil || len(bp.wantlists) == 0 {

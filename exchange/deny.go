@@ -34,7 +34,7 @@ func (x *Exchange) links(b block.Block) ([]cid.Cid, error) {
 	return links, err
 }
 
-// leaveSwarm has the sessions that fetch a DAG ask for its blocks by CID. The peer that sent the nodes is not at fault.
+// leaveSwarm switches the sessions that fetch a DAG to requests by CID. The peer that sent the nodes is not at fault.
 func (x *Exchange) leaveSwarm(ctx context.Context, key swarm.Key) error {
 	return x.post(ctx, func(ctx context.Context, d *driver) {
 		ids := d.swarm.Fetches(key)

@@ -30,7 +30,7 @@ func (x *Exchange) asksOnce(p peer.ID) bool {
 	return !x.offersProtocol(p, wire.Protocol110) || x.offersProtocol(p, protocolUnversioned)
 }
 
-// keepsStreams reports whether a stream to the peer may carry more than one bitswap message, which
-// is faster because its window grows. Helia resets a stream on which no message has been completed
-// for ten seconds, idle time included, and never asks again for what was lost.
+// keepsStreams reports whether a stream to the peer may carry more than one bitswap message, which is faster
+// because its window grows. Helia resets a stream on which no message has been completed for ten seconds, idle time
+// included, and never asks again for the lost blocks.
 func (x *Exchange) keepsStreams(p peer.ID) bool { return x.offersProtocol(p, wire.Protocol110) }

@@ -40,8 +40,7 @@ func (d *driver) deliverStored(ctx context.Context, b block.Block) {
 	}
 }
 
-// noteRootProvider tells the swarm machine of a member that has shown in bitswap that it has the
-// root of a DAG.
+// noteRootProvider tells the swarm machine when a member's bitswap message shows that it has the root of a DAG.
 func (d *driver) noteRootProvider(ctx context.Context, e swap.Received) {
 	if d.members[e.Peer] == nil {
 		return
@@ -63,7 +62,7 @@ func (d *driver) noteRootProvider(ctx context.Context, e swap.Received) {
 // while it has not decided.
 func (d *driver) want(ctx context.Context, e swap.Want) {
 	var claimed, soon, byCID []cid.Cid
-	// What was delivered since it was asked for is not to be fetched again.
+	// Blocks that were delivered since the request must not be fetched again.
 	for _, c := range d.x.stillWanted(e.Cids) {
 		switch d.swarm.Claim(e.Session, c) {
 		case swarm.Claimed:
@@ -92,7 +91,7 @@ func (d *driver) reroute(ctx context.Context, sessions []uint64) {
 	for _, id := range sessions {
 		parked := d.parked[id]
 		delete(d.parked, id)
-		// What is asked for by name, and was not claimed until now.
+		// The blocks that were requested by CID and that the swarm now claims.
 		claimed := slices.DeleteFunc(d.x.wantedBy(id), func(c cid.Cid) bool { return d.swarm.Claim(id, c) != swarm.Claimed })
 		if len(claimed) > 0 {
 			d.stepSwap(ctx, swap.Drop{Session: id, Cids: claimed})
@@ -110,13 +109,14 @@ func (d *driver) handOverToSwap(ctx context.Context, a swarm.Lack) {
 		if cids := d.x.stillWanted(slices.Clone(a.Cids)); len(cids) > 0 {
 			d.wantByCID(ctx, id, cids)
 			if slices.Contains(cids, a.First) {
-				d.wantByCID(ctx, id, []cid.Cid{a.First}) // once more: before all others
+				d.wantByCID(ctx, id, []cid.Cid{a.First}) // a repeated want goes before all others
 			}
 		}
 	}
 }
 
-// failWant gives up a block that nobody has, except for sessions whose swarm or HTTP providers may soon have it.
+// failWant fails the waits for a block that swap has given up, except in sessions whose swarm or HTTP providers may
+// still deliver it.
 func (d *driver) failWant(ctx context.Context, a swap.Fail) {
 	var stillTrying []uint64
 	for _, id := range d.x.sessionsFor(a.Cid) {

@@ -24,7 +24,7 @@ var protocols = []protocol.ID{wire.Protocol120, wire.Protocol110, wire.Protocol1
 // Protocols returns the supported protocols, preferred first.
 func Protocols() []protocol.ID { return slices.Concat(swarmProtocols, protocols) }
 
-// refresh makes the loop recheck whether a peer is connected, and what it speaks.
+// refresh makes the loop recheck whether a peer is connected, and which protocols it speaks.
 type refresh struct{ peer peer.ID }
 
 // arrival is an event that brings blocks. size bytes of Exchange.unsaved are held for them.
@@ -44,11 +44,11 @@ type driver struct {
 	x            *Exchange
 	swap         *swap.Machine
 	swarm        *swarm.Machine
-	upLimit      *flow.Pace     // of both
-	downLimit    *flow.Appetite // the same
+	upLimit      *flow.Pace     // shared by both machines
+	downLimit    *flow.Appetite // shared by both machines
 	uploads      *upload.Scheduler
 	finds        map[cid.Cid]context.CancelFunc
-	parked       map[uint64][]cid.Cid // by session, what waits until swarm has settled who fetches it
+	parked       map[uint64][]cid.Cid // by session: wants that wait until the swarm machine has decided its claims
 	orders       map[uint64]swarm.Order
 	restrictions map[uint64]func(peer.ID) bool // by session
 	webs         map[uint64]*webFetch          // by session
@@ -136,7 +136,7 @@ func (d *driver) async(ctx context.Context, f func() any) {
 // would overwrite the actions still to come.
 func (d *driver) later(f func()) { d.after = append(d.after, f) }
 
-// runDeferred does what was left for later.
+// runDeferred runs the functions passed to later.
 func (d *driver) runDeferred() {
 	for len(d.after) > 0 {
 		f := d.after[0]
@@ -193,7 +193,7 @@ func (d *driver) handle(ctx context.Context, in any) {
 	case swap.Event:
 		d.stepSwap(ctx, in)
 	case swarm.Fetch:
-		if d.x.sessionOpen(in.ID) { // else nobody would ever end it
+		if d.x.sessionOpen(in.ID) { // otherwise no CloseSession would end the fetch
 			d.orders[in.ID], in.May = in.Order, d.restrictions[in.ID]
 			d.stepSwap(ctx, swap.Begin{Session: in.ID, Root: in.Root})
 			d.stepSwarm(ctx, in)
@@ -215,7 +215,7 @@ func (d *driver) held(ctx context.Context, e swap.Held) {
 	d.stepSwarm(ctx, same)
 }
 
-// next is when the machines want to be woken, zero if they do not.
+// next returns when a machine needs its next Wake, or zero if neither does.
 func (d *driver) next() time.Time {
 	a, b := d.swap.Next(), d.swarm.Next()
 	if a.IsZero() {
@@ -232,7 +232,7 @@ func (d *driver) wake(ctx context.Context) {
 	d.stepSwarm(ctx, swarm.Wake{})
 }
 
-// applyLimits tells the machines what may be exchanged.
+// applyLimits passes the current bandwidth limits to the machines.
 func (d *driver) applyLimits(ctx context.Context) {
 	l := d.x.Limits()
 	d.upLimit.Set(l.UpBytesPerSec)
@@ -240,7 +240,7 @@ func (d *driver) applyLimits(ctx context.Context) {
 	d.wake(ctx)
 }
 
-// stepSwap feeds the swap machine and does what it says.
+// stepSwap feeds the swap machine an event and carries out its actions.
 func (d *driver) stepSwap(ctx context.Context, e swap.Event) {
 	x := d.x
 	for _, a := range d.swap.Step(time.Now(), e) {
@@ -275,7 +275,7 @@ func (d *driver) stepSwap(ctx context.Context, e swap.Event) {
 	}
 }
 
-// stepSwarm feeds the swarm machine and does what it says.
+// stepSwarm feeds the swarm machine an event and carries out its actions.
 func (d *driver) stepSwarm(ctx context.Context, e swarm.Event) {
 	x := d.x
 	for _, a := range d.swarm.Step(time.Now(), e) {

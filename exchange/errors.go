@@ -25,7 +25,7 @@ const (
 	PhaseStalled     = swap.PhaseStalled
 )
 
-// NotFoundError describes a failed fetch and what was tried. It matches [block.ErrNotFound].
+// NotFoundError describes a failed fetch and the attempts that were made. It matches [block.ErrNotFound].
 type NotFoundError struct {
 	Cid    cid.Cid
 	Reason swap.Reason
@@ -52,7 +52,7 @@ func (e *NotFoundError) PeersAsked() int { return e.Reason.Asked }
 // and no relay reservation.
 func (e *NotFoundError) Private() bool { return e.cause() == dialerr.Router }
 
-// cause is why the first provider that was named could not be reached.
+// cause returns why the first provider that was found could not be reached.
 func (e *NotFoundError) cause() dialerr.Cause { return dialerr.Of(e.Reason.DialErr) }
 
 func (e *NotFoundError) Error() string {
@@ -104,7 +104,7 @@ func (e *NotFoundError) namesProvider() bool {
 	return dialerr.Of(e.Search) == dialerr.Unknown
 }
 
-// dialFailure says of a provider why it was not reached.
+// dialFailure describes why a provider was not reached, as the predicate of a sentence.
 func (e *NotFoundError) dialFailure() string {
 	c := e.cause().From(e.Own)
 	if c == dialerr.Unknown && e.Reason.DialErr != nil {
@@ -132,7 +132,7 @@ func (e *NotFoundError) Remedy() string {
 	return ""
 }
 
-// firstLine leaves out the list of addresses that an error of a dial goes on with.
+// firstLine cuts off the list of addresses that follows the first line of a dial error.
 func firstLine(err error) string {
 	line, _, _ := strings.Cut(err.Error(), "\n")
 	return line

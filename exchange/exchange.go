@@ -1,23 +1,46 @@
-// Package exchange fetches blocks from peers and serves them: by CID over bitswap, and as whole
-// DAGs over the swarm protocol.
+// Package exchange fetches blocks from untrusted peers and serves them: by CID over bitswap, and as whole DAGs over
+// the swarm protocol.
 //
-// Call [New] and [Exchange.Run], then open a [Session] per download. [Session.Get] fetches a
-// block and [Session.FetchDAG] a DAG. Blocks live in a [blockstore.Store], a [Finder] finds
-// providers, and a [Judge] keeps peer scores.
+// Call [New] and [Exchange.Run], then open a [Session] per download. [Session.Get] fetches a block and
+// [Session.FetchDAG] a DAG. Blocks live in a [blockstore.Store], a [Finder] finds providers, and a
+// [Judge] keeps peer scores.
 //
 // # Design
 //
-// This package drives two state machines, exchange/swap for blocks and exchange/swarm for DAGs,
-// with the wire formats exchange/wire and exchange/frame. A DAG's blocks come from its swarm,
-// or by CID if no swarm peer has them; a block that arrives one way is not requested the other
-// way. Bitswap-only peers join swarms through bitswap_peer.go. One scheduler,
-// exchange/internal/upload, serves both protocols.
+// Two state machines make all decisions: exchange/swap for single blocks, and exchange/swarm for DAGs. This package
+// is their driver. Run's goroutine, the loop, owns both machines and waits only for events. All I/O and hashing run
+// elsewhere and report back as events. Read driver.go first.
 //
-// Run's goroutine owns the machines and waits only for events. All I/O and hashing run
-// elsewhere and report back as events.
+// Bitswap names each block by its CID. In the swarm protocol a peer first sends the DAG's inner nodes, from which
+// both sides number the leaves (exchange/skeleton), so that a few bytes can request or announce thousands of them.
+// The wire formats are exchange/wire and exchange/frame.
 //
-// Invariant: a block is returned only after it is verified, and announced only after it is
-// stored. A peer's memory cost is bounded by the bytes it has sent, and by limits.go.
+// Invariant: a block is returned only after it is verified, and announced only after it is stored. A peer's memory
+// cost is bounded by the bytes it has sent, and by limits.go.
+//
+// # The path of a block
+//
+//  1. A Session posts a want or a fetch to the loop (session.go, fetch.go).
+//  2. The swarm machine claims the leaves of the DAGs that it fetches. The other blocks go to swap, which asks by
+//     CID and searches for providers (dispatch.go, find.go), or to providers that speak HTTP (http_providers.go). A
+//     block that arrives one way is not requested the other way.
+//  3. swarm/choose.go picks the peer for a leaf, and swarm/rarest.go the leaf. For both machines,
+//     exchange/internal/source sets each peer's pipeline depth, timeout and backoff.
+//  4. Requests leave through stream.go. For a swarm's peers that speak only bitswap, bitswap_peer.go translates
+//     them; dialect.go adapts to boxo and Helia.
+//  5. At the other end, exchange/internal/upload schedules the replies of both protocols, and flow/congestion.go
+//     keeps the bottleneck's queue short. outgoing.go reads and sends the blocks.
+//  6. Arriving messages are decoded under limits (inbound.go, frames.go) and hashed (hash.go). Waiting Gets return
+//     at once, while a bounded queue of writes stores the blocks (save.go).
+//
+// access.go and deny.go restrict which blocks are named to a peer, served and stored.
+//
+// # Terms
+//
+//   - A node is an inner block of a DAG, and a leaf is a block without links.
+//   - A member is a connected peer that speaks the swarm protocol.
+//   - A channel is one peer's fetch of one DAG from another, numbered within their control stream.
+//   - A near peer has a loopback or private address, and is exempt from the bandwidth limits.
 package exchange
 
 import (
@@ -111,8 +134,8 @@ type Options struct {
 	IsLeaf func(cid.Cid) bool
 	// Judge receives faults. Default: none.
 	Judge Judge
-	// Ban is called for a peer that sent what no honest peer does, and decides whether to
-	// disconnect and ban it. It must not block. Default: a one-hour ban.
+	// Ban is called for a peer that sent data that no honest peer sends, and decides whether to disconnect and ban
+	// it. It must not block. Default: a one-hour ban.
 	Ban func(peer.ID)
 	// OnSend observes the blocks that are served. Default: none.
 	OnSend SendObserver
@@ -143,12 +166,12 @@ type Exchange struct {
 	unsaved         *semaphore.Weighted
 	dials           *semaphore.Weighted
 	hashes          chan hashJob // buffers a batch less one job
-	up              *pacer       // of blocks that are sent
-	brake           *pacer       // the same, while they queue up in the router
-	down            *pacer       // of blocks that are received
+	up              *pacer       // paces sent blocks to the upload limit
+	brake           *pacer       // paces sent blocks while they queue up in the router
+	down            *pacer       // paces received blocks to the download limit
 	missGate        *missGate
 	wantedHashes    wantedHashes
-	saves           chan struct{} // a token when there may be something to save
+	saves           chan struct{} // holds a token when queue may not be empty
 	offers          offers
 	publicProviders publicProviders
 	changed         changed
@@ -162,7 +185,7 @@ type Exchange struct {
 	closing    bool
 	waiting    map[cid.Cid][]*waiter
 	pending    map[cid.Cid]block.Block // delivered, not stored yet
-	queue      []block.Block           // of these, those that no Put has begun for
+	queue      []block.Block           // the pending blocks for which no Put has begun
 	saved      recentlySaved
 	sessions   map[uint64]*Session
 	inbound    map[peer.ID]*inbound
@@ -246,7 +269,7 @@ func (x *Exchange) Run(ctx context.Context) error {
 	return nil
 }
 
-// spawn runs a part of Run. It does nothing if Run is about to return.
+// spawn starts a goroutine that Run waits for. It does nothing and returns false if Run is about to return.
 func (x *Exchange) spawn(f func()) bool {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -264,8 +287,7 @@ func (x *Exchange) wait() {
 	x.tasks.Wait()
 }
 
-// post gives the loop something to do. It fails when the exchange has stopped
-// or ctx has ended.
+// post sends the loop an input. It fails when the exchange has stopped or ctx has ended.
 func (x *Exchange) post(ctx context.Context, in any) error {
 	select {
 	case x.inputs <- in:
@@ -277,8 +299,8 @@ func (x *Exchange) post(ctx context.Context, in any) error {
 	}
 }
 
-// call runs f in the loop, with Run's context, and waits for the result that f sends, then or
-// later. reply has room for one.
+// call runs f in the loop, with Run's context, and waits for the result that f sends, then or later.
+// reply buffers one value.
 func call[T any](ctx context.Context, x *Exchange, f func(ctx context.Context, d *driver, reply chan<- T)) (result T, err error) {
 	reply := make(chan T, 1)
 	if err := x.post(ctx, func(ctx context.Context, d *driver) { f(ctx, d, reply) }); err != nil {
@@ -297,7 +319,7 @@ func call[T any](ctx context.Context, x *Exchange, f func(ctx context.Context, d
 // Announce reports that the store now has these blocks, which answers waiting peers and Gets.
 // Blocks that the exchange fetched need no Announce.
 func (x *Exchange) Announce(cids ...cid.Cid) {
-	if x.started.Load() { // else nobody waits
+	if x.started.Load() { // otherwise no peer or Get is waiting
 		x.spawn(func() { x.announce(context.Background(), cids) })
 	}
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/p2pnode/p2pnode/exchange/swarm"
 )
 
-// FetchOptions says which blocks of a DAG to fetch, and in what order. The zero value fetches all
-// of them, rarest first, so that peers that want the same DAG can soon serve each other.
+// FetchOptions selects which blocks of a DAG to fetch, and their order. The zero value fetches all of them, rarest
+// first, so that peers that want the same DAG can soon serve each other.
 type FetchOptions struct {
 	// Sequential fetches from start to end for a reader: the block that Get waits for comes first,
 	// and others only a limited way ahead of it.

@@ -31,8 +31,8 @@ func (d *driver) find(ctx context.Context, a swap.Find) {
 	})
 }
 
-// searchKey is what a search names, to the Finder and so to strangers: the block, unless a session
-// has another name for all that it fetches. It is undefined if all sessions are restricted or closed.
+// searchKey returns the CID that a search reveals to the Finder, and so to strangers: the block's own, unless a
+// session has set another with SearchBy. It is undefined if all sessions are restricted or closed.
 func (x *Exchange) searchKey(a swap.Find) (name cid.Cid) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -48,7 +48,7 @@ func (x *Exchange) searchKey(a swap.Find) (name cid.Cid) {
 	return name
 }
 
-// find searches for providers of a block by a name. A public search is one for Options.Public.
+// find searches for the providers of a block under the key by. A public search uses Options.Public.
 func (x *Exchange) find(ctx context.Context, a swap.Find, by cid.Cid, public bool) swap.Found {
 	c, finder := a.Cid, x.o.Finder
 	if public {
@@ -81,7 +81,8 @@ func (x *Exchange) find(ctx context.Context, a swap.Find, by cid.Cid, public boo
 	return e
 }
 
-// notePublicProvider takes the URLs out of a public search's provider, and reports whether it is also a peer to dial.
+// notePublicProvider records a provider from a public search. It moves the provider's URLs out of info to the loop,
+// and reports whether the provider is also a peer to dial.
 func (x *Exchange) notePublicProvider(ctx context.Context, a swap.Find, info *peer.AddrInfo) bool {
 	if x.o.Web != nil && len(info.Addrs) > 0 {
 		var urls []string
@@ -115,8 +116,8 @@ func (x *Exchange) dialKnown(ctx context.Context, p peer.ID) error {
 	defer x.dials.Release(1)
 	began := time.Now()
 	err := x.connect(ctx, p)
-	// Retry a dial that failed at once. The peer may have dialled too, and closed one connection or
-	// given its dial up; or libp2p is backing off after somebody else's attempt.
+	// Retry a dial that failed at once. The peer may have dialled too, and closed one connection or given its dial
+	// up; or libp2p is backing off after another caller's attempt.
 	retry := err != nil && time.Since(began) <= dialAgainDelay && len(x.host.Peerstore().Addrs(p)) > 0
 	if !retry && redial.MayBeStale(x.host, p, err) {
 		var cancel context.CancelFunc
@@ -130,7 +131,7 @@ func (x *Exchange) dialKnown(ctx context.Context, p peer.ID) error {
 			s.Backoff().Clear(p) // a forced dial would skip it too, but use no relay
 		}
 		if err = x.connect(ctx, p); err != nil {
-			err = errors.Join(first, err) // either may say why
+			err = errors.Join(first, err) // either may name the cause
 		}
 	}
 	return err
@@ -146,13 +147,12 @@ func (x *Exchange) connect(ctx context.Context, p peer.ID) error {
 	return x.negotiate(ctx, p)
 }
 
-// holePunchTime is how long to wait for a direct connection to replace one through a limited relay, which
-// NewStream does. It covers a failed hole punch and the next attempt.
+// holePunchTime is how long NewStream may wait for a direct connection to replace one through a limited relay. It
+// covers a failed hole punch and the next attempt.
 const holePunchTime = 8 * time.Second
 
-// negotiate finds a protocol to speak with a connected peer that libp2p has not identified:
-// it gives that up after a few seconds, once and for all, and the answer of a peer that
-// serves a crowd takes longer.
+// negotiate finds a common protocol with a connected peer that libp2p has not identified. libp2p gives identify up
+// for good after a few seconds, and a peer that serves a crowd takes longer to answer.
 func (x *Exchange) negotiate(ctx context.Context, p peer.ID) error {
 	timeout := dialTime
 	if x.host.Network().Connectedness(p) == network.Limited {
@@ -167,5 +167,5 @@ func (x *Exchange) negotiate(ctx context.Context, p peer.ID) error {
 	if err != nil {
 		return fmt.Errorf("agree on a protocol: %w", err)
 	}
-	return s.Close() // the host has noted what was agreed
+	return s.Close() // the peerstore now lists the protocol
 }

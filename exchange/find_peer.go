@@ -18,7 +18,7 @@ import (
 const (
 	// relocateTime is as long as swap waits for another provider.
 	relocateTime = 7 * time.Second
-	// relocatePause is the least time between two lookups of one provider.
+	// relocatePause is the minimum time between two lookups of one provider.
 	relocatePause = time.Minute
 	// relocationsMax is how many providers are looked up at a time, and publicProvidersMax how many are remembered.
 	relocationsMax     = 8
@@ -32,7 +32,7 @@ type PublicRouter interface {
 	FindPeer(ctx context.Context, id peer.ID) iter.Seq2[peer.AddrInfo, error]
 }
 
-// publicProviders are the providers that public searches have found.
+// publicProviders are the providers that public searches have found. Only these may be looked up by ID.
 type publicProviders struct {
 	mu       sync.Mutex            // guards the following fields
 	lookedUp map[peer.ID]time.Time // zero if never

@@ -45,8 +45,7 @@ func (r *inStream) takeFrame(ctx context.Context, buf []byte) (blocks bool, err 
 	return false, x.post(ctx, func(ctx context.Context, d *driver) { d.receiveControl(ctx, p, r.stream, f) })
 }
 
-// leavesOf is how many leaves a frame makes the machine look at, as the limit of in.leaves
-// counts them.
+// leavesOf returns a frame's cost for the rate limit inbound.leaves: the number of leaves that the machine must look at.
 func leavesOf(f frame.Frame) int {
 	var list []frame.Range
 	switch f := f.(type) {
@@ -76,16 +75,16 @@ type channelID struct {
 	channel uint32
 }
 
-// reception is what comes in on a channel that this side has opened.
+// reception is the state for verifying the nodes and leaves that arrive on a channel that this side has opened.
 type reception struct {
 	key swarm.Key
 
 	mu     sync.Mutex // guards the following fields
 	walk   *skeleton.Walk
 	leaves []cid.Cid     // nil while they are not known
-	pushes bool          // leaves may come before
-	early  []frame.Block // these
-	credit int           // bytes of them that may still come
+	pushes bool          // the peer may push leaves before their CIDs are known
+	early  []frame.Block // the leaves that it has pushed so far
+	credit int           // bytes that it may still push
 }
 
 // openChannel prepares for the answers to an Open that is about to be sent.
@@ -113,7 +112,7 @@ func (x *Exchange) receptionOf(p peer.ID, channel uint32) *reception {
 	return x.receptions[channelID{p, channel}]
 }
 
-// loaded tells the receptions, before the machine, which leaves a DAG has.
+// loaded gives the receptions a DAG's leaves, before the machine learns them.
 func (d *driver) loaded(ctx context.Context, e swarm.Loaded) {
 	for _, r := range d.x.receptions {
 		if r.key == e.Key && e.Err == nil {
@@ -150,13 +149,13 @@ func (x *Exchange) takeNodes(ctx context.Context, p peer.ID, f frame.Nodes) erro
 	return x.post(ctx, arrival{walked{swarm.Walked{Peer: p, Channel: f.Channel}, nodes}, size})
 }
 
-// verify takes items for what comes next in the walk, and returns the nodes among them;
-// none if no walk goes on. It waits for nobody, as the loop may be waiting for r.
+// verify checks items against the next steps of the walk, and returns the nodes among them, or none if no walk is
+// running. It must not block, because the loop may be waiting for r.mu.
 func (x *Exchange) verify(r *reception, items []frame.Item) (nodes []block.Block, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.walk == nil {
-		return nil, nil // not asked for, or wrong before
+		return nil, nil // the nodes were not requested, or an earlier one was wrong
 	}
 	for _, item := range items {
 		b, err := x.takeItem(r, item)
@@ -171,7 +170,7 @@ func (x *Exchange) verify(r *reception, items []frame.Item) (nodes []block.Block
 	return nodes, nil
 }
 
-// takeItem takes a node, or leaves, for what comes next in the walk.
+// takeItem advances the walk by one node or by a run of leaves.
 func (x *Exchange) takeItem(r *reception, item frame.Item) (block.Block, error) {
 	for range item.Leaves {
 		if err := r.walk.Leaf(); err != nil {
@@ -198,7 +197,7 @@ func (x *Exchange) takeItem(r *reception, item frame.Item) (block.Block, error) 
 
 var errBeyond = errors.New("nodes beyond the end of the DAG")
 
-// takeIndex ends the nodes of a channel.
+// takeIndex handles the Index frame, which follows a channel's last node.
 func (x *Exchange) takeIndex(ctx context.Context, p peer.ID, f frame.Index) error {
 	r := x.receptionOf(p, f.Channel)
 	if r == nil {
@@ -219,7 +218,7 @@ func (x *Exchange) takeIndex(ctx context.Context, p peer.ID, f frame.Index) erro
 	return nil
 }
 
-// index ends the nodes; it returns nil if there were none to end.
+// index ends the walk and checks the Index frame against it. It returns nil if no walk was running.
 func (r *reception) index(p peer.ID, f frame.Index) *swarm.Indexed {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -240,8 +239,8 @@ func (r *reception) index(p peer.ID, f frame.Index) *swarm.Indexed {
 	return e
 }
 
-// setLeaves takes the names of the leaves, now that the loop has been told of them, and returns the leaves
-// that came before. Sooner it would not know what to do with one that comes on another stream.
+// setLeaves records the CIDs of the leaves, and returns the leaves that were pushed earlier. The Indexed event must
+// be posted first, or the loop could not place a leaf that arrives on another stream.
 func (r *reception) setLeaves(leaves []cid.Cid) (early []frame.Block) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -250,7 +249,7 @@ func (r *reception) setLeaves(leaves []cid.Cid) (early []frame.Block) {
 	return early
 }
 
-// takeLeaf has a leaf verified. What has no name is not even looked at.
+// takeLeaf queues a leaf for verification. A leaf without a known CID is not hashed.
 func (x *Exchange) takeLeaf(ctx context.Context, p peer.ID, f frame.Block) error {
 	r := x.receptionOf(p, f.Channel)
 	if r == nil {
@@ -263,8 +262,8 @@ func (x *Exchange) takeLeaf(ctx context.Context, p peer.ID, f frame.Block) error
 	return x.hash(ctx, hashJob{size: int64(len(f.Data)), leaf: unverified{f, p, c}})
 }
 
-// leafCid is that of a leaf, undefined if it has none. A leaf that was faster than the nodes is
-// kept until they are here, as far as the credit goes.
+// leafCid returns a leaf's CID, or cid.Undef if that is unknown. A leaf that has overtaken the nodes is kept until
+// they arrive, within the credit.
 func (r *reception) leafCid(f frame.Block) cid.Cid {
 	r.mu.Lock()
 	defer r.mu.Unlock()

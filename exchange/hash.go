@@ -15,7 +15,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
-// hashJob makes an event of size bytes of blocks: a leaf, or what identify returns.
+// hashJob is size bytes of blocks to verify: either one leaf, or the bitswap payloads that identify hashes.
 type hashJob struct {
 	size     int64
 	leaf     unverified
@@ -29,7 +29,7 @@ type unverified struct {
 	cid  cid.Cid
 }
 
-// hash waits for room among the unsaved blocks, and hands the job to the hashers.
+// hash reserves the job's bytes in Exchange.unsaved, and hands it to the hashers.
 func (x *Exchange) hash(ctx context.Context, job hashJob) error {
 	if err := x.unsaved.Acquire(ctx, job.size); err != nil {
 		return err
@@ -43,8 +43,8 @@ func (x *Exchange) hash(ctx context.Context, job hashJob) error {
 	}
 }
 
-// runHasher names and verifies blocks. It takes the jobs that are queued, as many as the CPU hashes
-// at once, and never waits for more.
+// runHasher verifies blocks until ctx ends. It takes as many queued jobs as the CPU hashes at once, and
+// never waits for more.
 func (x *Exchange) runHasher(ctx context.Context) {
 	for job := range notify.Each(ctx, x.hashes) {
 		for _, a := range runJobs(x.gatherJobs(job)) {
@@ -90,24 +90,24 @@ func runJobs(jobs []hashJob) (arrivals []arrival) {
 	return arrivals
 }
 
-// wantedHashes holds the hash functions of recent wants. A block with any other is not even hashed.
-// All peers share the set, because one may reconnect and answer an earlier want. It is bounded by
-// the functions that package block allows, and never evicts: an answer would be taken for junk.
+// wantedHashes holds the hash functions of recent wants. A block with any other is not even hashed. All peers share
+// the set, because one may reconnect and answer an earlier want. It is bounded by the functions that package block
+// allows, and never evicts: an answer would be taken for junk.
 type wantedHashes struct {
 	mu    sync.Mutex
-	until map[uint64]time.Time // by multihash code, for how long it is worth hashing
+	until map[uint64]time.Time // by multihash code: when the last want for it expires
 }
 
 func newWantedHashes() wantedHashes { return wantedHashes{until: make(map[uint64]time.Time)} }
 
-// has reports whether blocks of this kind were asked for.
+// has reports whether a recent want used the prefix's hash function.
 func (k *wantedHashes) has(p cid.Prefix) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return time.Now().Before(k.until[p.MhType])
 }
 
-// add notes what a peer is asked for.
+// add records the hash functions of outgoing wants.
 func (k *wantedHashes) add(entries []swap.Entry) {
 	until := time.Now().Add(expectTime)
 	k.mu.Lock()

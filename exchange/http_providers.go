@@ -16,7 +16,7 @@ import (
 )
 
 // A search may find providers that speak only HTTP. They then get the session's wants in place of swap, which would
-// search again for every block. Peers keep priority: while they deliver, HTTP gets only what swap gives up.
+// search again for every block. Peers keep priority: while they deliver, HTTP gets only the blocks that swap gives up.
 
 const (
 	// webProvidersMax is how many URLs a session uses.
@@ -158,7 +158,8 @@ func (d *driver) askWeb(ctx context.Context, id uint64, c cid.Cid) bool {
 	return w.wants[c] == webPending
 }
 
-// webMayDeliver is asked when swap gives a block up. A miss is forgotten then, so that a later Get tries again.
+// webMayDeliver is askWeb for a block that swap has given up. An earlier miss is forgotten then, so that a later
+// Get tries again.
 func (d *driver) webMayDeliver(ctx context.Context, id uint64, c cid.Cid) bool {
 	if w := d.webs[id]; w != nil && w.wants[c].givenUp() {
 		delete(w.wants, c)

@@ -22,17 +22,17 @@ import (
 	"github.com/p2pnode/p2pnode/internal/net/redial"
 )
 
-// inbound is what the streams of one peer to us share.
+// inbound holds the limits that one peer's inbound streams share.
 type inbound struct {
 	streams int                 // open; guarded by Exchange.mu
 	readers *semaphore.Weighted // slots for streams
 	bodies  *semaphore.Weighted // slots for messages
 	entries *rate.Limiter       // of bitswap
-	leaves  *rate.Limiter       // that frames make the machine look at
-	account missAccount         // of both
+	leaves  *rate.Limiter       // of the leaves that frames name; see leavesOf
+	account missAccount         // of misses in both protocols
 }
 
-// listen has the host tell of peers and streams.
+// listen subscribes to the host's peer events and registers the stream handlers.
 func (x *Exchange) listen(ctx context.Context) error {
 	sub, err := x.host.EventBus().Subscribe([]any{
 		new(event.EvtPeerConnectednessChanged),
@@ -88,7 +88,7 @@ func (x *Exchange) unlisten() {
 	}
 }
 
-// spoken lists the protocols that are spoken here.
+// spoken lists the protocols that this exchange serves.
 func (x *Exchange) spoken() []protocol.ID {
 	if x.o.Links == nil {
 		return protocols
@@ -96,7 +96,7 @@ func (x *Exchange) spoken() []protocol.ID {
 	return Protocols()
 }
 
-// enterStream counts a stream in. It returns nil if the peer has too many.
+// enterStream counts a new inbound stream. It returns nil if the peer has too many.
 func (x *Exchange) enterStream(p peer.ID) *inbound {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -134,8 +134,7 @@ func (x *Exchange) forgetInbound(p peer.ID) {
 	}
 }
 
-// receive reads a stream when its turn has come. Until then it costs the peer its flow-control
-// window, and us no more than that.
+// receive reads a stream once a reader slot is free. Until then the stream costs only its flow-control window.
 func (x *Exchange) receive(ctx context.Context, s network.Stream) {
 	p := s.Conn().RemotePeer()
 	in := x.enterStream(p)
@@ -185,7 +184,7 @@ type inStream struct {
 	reader *wire.Reader
 }
 
-// endRead ends a stream of which no more can be read, and reports what was wrong with it.
+// endRead closes or resets a stream that cannot be read further, and reports the peer if err is its fault.
 func (x *Exchange) endRead(s network.Stream, err error) {
 	p := s.Conn().RemotePeer()
 	switch {
@@ -236,7 +235,7 @@ func (r *inStream) read(ctx context.Context, take func(context.Context, []byte) 
 	paid := 0
 	pay := func(have int) {
 		if x.down.get() > 0 && !near(s.Conn().RemoteMultiaddr()) {
-			// The time that passes is not the peer's, nor is it silent.
+			// Time spent at our limit counts against neither the peer's deadline nor its idle timeout.
 			begun = begun.Add(x.down.pass(have-paid, ctx.Done(), func() { r.receiving(ctx, 0, length-have) }))
 		}
 		paid = have
@@ -317,7 +316,7 @@ func (r *inStream) takeLists(ctx context.Context, m *wire.Message) error {
 	return nil
 }
 
-// identify hashes payloads of size bytes in all, except those that nobody can have asked for.
+// identify hashes payloads of size bytes in all, except those with a hash function that no recent want has used.
 func (r *inStream) identify(payloads []wire.Payload, size int) swap.Received {
 	e := swap.Received{Peer: r.peer}
 	for _, p := range payloads {

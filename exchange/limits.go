@@ -7,20 +7,19 @@ import (
 	"github.com/p2pnode/p2pnode/exchange/wire"
 )
 
-// Limits on what strangers, and a fast network, may cost.
+// Limits on the resources that strangers, or a fast network, can use.
 const (
 	inputsMax = 1024 // events that wait for the machine
-	// readersMax is how many streams of a peer may be read at a time. Others
-	// wait for their turn, turnTime at most: boxo opens a stream for each few
-	// blocks and never sends again what was in one that was reset. As many
-	// wait as the wants that a peer may be asked at a time can cause, and more.
+	// readersMax is how many streams of a peer are read at a time. Others wait for up to turnTime instead of being
+	// reset, because boxo opens a stream for every few blocks and never resends the blocks of a reset one.
+	// streamsMax exceeds the number of streams that our open wants can cause.
 	readersMax = 32
 	streamsMax = 1024 // inbound streams of a peer that may be open
 	turnTime   = time.Minute
-	bodiesMax  = 8        // inbound messages of a peer that may be read at a time, but for
-	smallMax   = 16 << 10 // those of no more bytes
-	hashersMin = 2        // messages that are hashed at a time, however few cores there are
-	hashersMax = 8        // the same, however many
+	bodiesMax  = 8        // large inbound messages of a peer that may be read at a time
+	smallMax   = 16 << 10 // bytes up to which a message is not large
+	hashersMin = 2        // hashing goroutines, however few cores there are
+	hashersMax = 8        // hashing goroutines, however many cores there are
 	waitersMax = 1 << 17
 
 	// answerTime is how long a connected peer may take to react: to a new stream, to a ping, and
@@ -28,31 +27,31 @@ const (
 	answerTime     = 10 * time.Second
 	messageRateMin = 100_000 / 8 // bytes/s: boxo goes on sending at 100 kbit/s
 
-	// entryRateMax and entryBurst bound how many wants and presences of a peer are looked at.
+	// entryRateMax and entryBurst limit the wants and presences that are read from a peer.
 	entryRateMax = 50_000 // per second
 	entryBurst   = 2 * wire.EntriesMax
 
 	// leafRateMax and leafBurst bound how many leaves the frames of a peer may name.
 	leafRateMax = 1 << 20 // per second
 	leafBurst   = 2 * skeleton.LeavesMax
-	openLeaves  = 1000 // that an Open counts for: the store may be asked for a DAG
+	openLeaves  = 1000 // the cost of an Open in leaves, as it may walk a DAG in the store
 
 	// nodesSize is about how many bytes of nodes go into a frame.
 	nodesSize = 128 << 10
-	// controlSize is what control frames are taken to have, for how long they may take.
+	// controlSize is the size assumed for control frames when their write deadline is computed.
 	controlSize = 64 << 10
-	// rejoinDelay is how long a peer with whom a stream of frames broke is left alone.
+	// rejoinDelay is how long a member is left alone after its control stream broke.
 	rejoinDelay = time.Second
 
-	// expectTime is how long after a want its block is still worth hashing: what package swap takes
-	// for late, and not for junk, has to be known by its name.
+	// expectTime is how long after a want its block is still worth hashing. Package swap needs the CID to tell a
+	// late block from junk.
 	expectTime = 10 * time.Minute
 
 	dialTime = 15 * time.Second
 	// dialAgainDelay is how soon a dial that was refused at once is tried again.
 	dialAgainDelay = 500 * time.Millisecond
 	findTime       = 45 * time.Second // for one search for providers
-	flushTime      = 10 * time.Second // to store what is left when Run ends
+	flushTime      = 10 * time.Second // for storing the queued blocks when Run ends
 
 	putsMax       = 4       // Puts under way
 	putSizeMax    = 8 << 20 // bytes in one Put
@@ -60,37 +59,36 @@ const (
 	bannedMax     = 4096    // peers
 	savedMax      = 1 << 16 // CIDs of blocks that were stored lately
 	addrTime      = 10 * time.Minute
-	progressEvery = 20 * time.Millisecond // least time between two reports of a long message that comes in
-	// pieceSize is how much of a message that goes out is written at a time: with its
-	// header of 12 bytes the most that yamux sends as one, which is just four records of
-	// TLS.
+	progressEvery = 20 * time.Millisecond // minimum time between two progress reports of an inbound message
+	// pieceSize is how much of an outbound message is written at a time. With its 12-byte header it is yamux's
+	// largest frame, which is exactly four TLS records.
 	pieceSize = 64<<10 - 12
 
-	// paceSize is how much of a message moves at a time while there is a limit, and
-	// paceBurst for how long what was not used of the limit may be made up for.
+	// paceSize is how much of a message moves at a time under a limit, and paceBurst is how long unused bandwidth
+	// may be saved up.
 	paceSize  = 8 << 10
 	paceBurst = 50 * time.Millisecond
 	// brakeBurst is paceBurst for the brake, where a burst goes straight into the queue.
 	brakeBurst = 10 * time.Millisecond
-	// waitingEvery is how often it is said that a peer waits for this side's limit.
+	// waitingEvery is how often the machine is told that a peer is held up by this side's limit, and is not silent.
 	waitingEvery = 500 * time.Millisecond
 )
 
-// What a connection to a peer that delivered blocks is worth to the host.
+// The connection manager's tag for a peer that has delivered blocks.
 const (
 	connTag   = "exchange"
 	connValue = 20
 )
 
-// What a connection to a peer that was just served over bitswap is worth, and what it loses each
-// minute. Helia neither redials nor asks again if it is trimmed in the middle of a download.
+// The connection manager's tag for a peer that was just served over bitswap, and its decay per minute. Helia
+// neither redials nor asks again if it is trimmed in the middle of a download.
 const (
 	servedTag   = "exchange-served"
 	servedValue = 15
 	servedDecay = 5
 )
 
-// timeFor is what size bytes of a message may take.
+// timeFor returns how long size bytes of a message may take.
 func timeFor(size int) time.Duration {
 	return answerTime + time.Duration(size)*time.Second/messageRateMin
 }

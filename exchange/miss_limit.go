@@ -10,26 +10,24 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 )
 
-// Limits on questions to which the answer is no: a DONT_HAVE, or the end of a channel.
-// Nothing else bounds what such answers take of the uplink.
+// Limits on misses: requests whose answer is a DONT_HAVE, or the end of a channel. Nothing else bounds the uplink
+// that such answers use.
 const (
-	// missRateMax is how many of all peers together are let in per second, of those that
-	// peers may not ask freely.
+	// missRateMax is how many misses per second are admitted beyond missFree, for all peers together.
 	missRateMax = 20_000
-	// missFree is how many a peer may ask freely: what a fetch that begins may ask of
-	// everybody.
+	// missFree is how many misses a peer may cause without waiting: as many as a starting fetch may send to every peer.
 	missFree = 4096
-	openMiss = 16 // questions that an Open counts for
+	openMiss = 16 // the cost of an Open in misses
 )
 
-// missAccount is what a peer has asked for.
+// missAccount counts a peer's misses. A request counts as a miss until a hit refunds it.
 type missAccount struct {
 	mu   sync.Mutex
-	due  int // questions to which the answer was not yes, and that were not waited for
-	paid int // those that were
+	due  int // misses that the peer has not waited for
+	paid int // misses that it has waited for
 }
 
-// ask counts n more questions, and returns how many are to be waited for.
+// ask counts n more requests, and returns how many exceed missFree and must wait.
 func (a *missAccount) ask(n int) int {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -37,14 +35,14 @@ func (a *missAccount) ask(n int) int {
 	return max(0, a.due-missFree)
 }
 
-// refund says that the answer to n questions was yes.
+// refund records that n requests were hits.
 func (a *missAccount) refund(n int) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.due = max(0, a.due-n)
 }
 
-// pay says that n questions were waited for.
+// pay records that n requests have waited at the gate.
 func (a *missAccount) pay(n int) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -58,20 +56,20 @@ func (a *missAccount) spent() int {
 	return a.paid
 }
 
-// missGate throttles peers that ask for many blocks that are not here. The one that has asked least
-// goes first, so a flood delays only itself.
+// missGate throttles peers that ask for many blocks that are not here. The peer that has waited for the fewest
+// misses goes first, so a flood delays only itself.
 type missGate struct{ waiters chan *missWaiter }
 
-// missWaiter is a wait at the gate.
+// missWaiter is a call of pass that waits at the gate.
 type missWaiter struct {
 	of   *missAccount
 	cost int
-	in   chan struct{} // closed when it is over
+	in   chan struct{} // closed when it is admitted
 }
 
 func newMissGate() *missGate { return &missGate{waiters: make(chan *missWaiter)} }
 
-// pass counts n questions of a peer, and waits until they may be asked.
+// pass counts n requests of a peer, and waits until they are admitted.
 func (g *missGate) pass(ctx context.Context, a *missAccount, n int) error {
 	over := a.ask(n)
 	if over == 0 {
@@ -92,7 +90,7 @@ func (g *missGate) pass(ctx context.Context, a *missAccount, n int) error {
 	}
 }
 
-// run opens the gate until ctx ends. As many wait as there are streams that are read.
+// run admits waiters until ctx ends. Their number is bounded by the streams that are being read.
 func (g *missGate) run(ctx context.Context) {
 	var waiting []*missWaiter
 	next, open := time.NewTimer(0), false
@@ -116,7 +114,7 @@ func (g *missGate) run(ctx context.Context) {
 	}
 }
 
-// refundMisses says that what a peer has asked for was here, n times.
+// refundMisses records that n of a peer's requests were hits.
 func (x *Exchange) refundMisses(p peer.ID, n int) {
 	x.mu.Lock()
 	in := x.inbound[p]

@@ -18,8 +18,7 @@ import (
 )
 
 const (
-	// offersMax is how many offers are remembered, and offersPerPeerMax how many of one peer.
-	// The oldest make room.
+	// offersMax is how many offers are remembered, and offersPerPeerMax how many of one peer. The oldest are evicted.
 	offersMax        = 256
 	offersPerPeerMax = 16
 )
@@ -35,21 +34,21 @@ type Offered struct {
 	Size int64 // total bytes, as claimed by the peer; 0 if unknown
 }
 
-// offers is what peers have offered, oldest first. The zero value has none.
+// offers holds the offers received, oldest first. The zero value is empty.
 type offers struct {
 	mu    sync.Mutex // guards the following fields
 	list  []numbered
 	last  uint64
-	fresh chan struct{} // closed when there is more; nil if nobody waits
+	fresh chan struct{} // closed at the next offer; nil if no reader waits
 }
 
-// numbered is an offer that was the nth.
+// numbered is an offer with its sequence number.
 type numbered struct {
 	Offered
 	n uint64
 }
 
-// add takes an offer. One that is there already becomes the newest.
+// add records an offer. A repeated one becomes the newest.
 func (o *offers) add(f Offered) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -74,7 +73,7 @@ func (o *offers) add(f Offered) {
 	}
 }
 
-// after lists the offers after the nth, and tells when there are more.
+// after lists the offers after the nth, and returns a channel that is closed at the next one.
 func (o *offers) after(n uint64) ([]numbered, <-chan struct{}) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

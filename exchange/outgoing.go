@@ -28,8 +28,7 @@ type Copier interface {
 // The inner nodes that the swarm protocol sends ahead of a DAG's leaves are not observed.
 type SendObserver func(to peer.ID, c cid.Cid, size int) (ended func())
 
-// outgoing holds the blocks of one reply. Nobody else sees their bytes, so the next reply reuses
-// the memory.
+// outgoing holds the blocks of one reply. Their bytes never leave the reply, so the next one reuses the memory.
 type outgoing struct {
 	x      *Exchange
 	copied []byte

@@ -60,8 +60,8 @@ func (x *Exchange) Limits() Limits {
 	return Limits{UpBytesPerSec: x.up.get(), DownBytesPerSec: x.down.get()}
 }
 
-// pacer lets bytes pass no faster than a limit. Streams take turns, one piece each, so that
-// who moves much does not keep the others waiting.
+// pacer limits a rate of bytes. Streams take turns, one piece each, so that a large transfer does not
+// keep the others waiting.
 type pacer struct {
 	burst   time.Duration
 	turn    chan struct{}                // holds a token while a stream has its turn
@@ -74,7 +74,7 @@ func newPacer(limit int64, burst time.Duration) *pacer {
 	return p
 }
 
-// set takes bytes/s. Of those that wait, only who has the turn goes by what held before.
+// set changes the limit, in bytes/s. Only the stream that has the turn still waits by the old limit.
 func (p *pacer) set(limit int64) {
 	burst := max(paceSize, int(min(float64(limit)*p.burst.Seconds(), math.MaxInt32)))
 	switch l := p.limiter.Load(); {

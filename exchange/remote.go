@@ -15,8 +15,8 @@ import (
 	"github.com/p2pnode/p2pnode/internal/net/maddr"
 )
 
-// remote is the outbound streams to a peer, in one protocol. Requests and answers have a stream of
-// their own, so that they never wait behind blocks.
+// remote holds the outbound streams to a peer, in one protocol. Requests and answers have a stream of their own, so
+// that they never wait behind blocks.
 type remote struct {
 	id            peer.ID
 	control, data *streamPool
@@ -58,8 +58,8 @@ func (x *Exchange) speaks(p peer.ID, protocols []protocol.ID) protocol.ID {
 	return ""
 }
 
-// refresh tells the machines whether the peer can be talked to now. It looks that up itself, so a
-// late notice is harmless.
+// refresh tells the machines whether the peer is connected, and in which protocols. It reads the host's current
+// state, so a late or repeated call is harmless.
 func (d *driver) refresh(ctx context.Context, p peer.ID) {
 	x := d.x
 	version := x.speaks(p, protocols)

@@ -13,8 +13,8 @@ import (
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
-// runSaver puts delivered blocks into the store, as many at a time as are queued by then. When ctx
-// ends it empties the queue and returns.
+// runSaver stores delivered blocks, in batches of as many as are queued by then. When ctx ends it
+// empties the queue and returns.
 func (x *Exchange) runSaver(ctx context.Context) {
 	for ctx.Err() == nil {
 		notify.Wait(ctx, x.saves)
@@ -38,7 +38,7 @@ func (x *Exchange) takeBatch() []block.Block {
 	return batch
 }
 
-// save stores a batch. When Run ends the store still gets flushTime: the blocks are paid for.
+// save stores a batch. When Run ends the store still gets flushTime, since the blocks have been downloaded already.
 func (x *Exchange) save(ctx context.Context, batch []block.Block) {
 	put, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
@@ -121,7 +121,7 @@ func (s *Session) Flush(ctx context.Context) error {
 	return nil
 }
 
-// noteStoreError tells every session that blocks could not be stored.
+// noteStoreError records a failed Put in every session, for Session.Flush.
 func (x *Exchange) noteStoreError(err error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()

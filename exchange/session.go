@@ -34,8 +34,8 @@ type Session struct {
 	webErr   atomic.Pointer[error]   // see webFailure
 
 	// Guarded by Exchange.mu:
-	prefetches bool               // some wait may have no channel
-	from       map[peer.ID]int64  // bytes of it that came, by peer
+	prefetches bool               // it has waiters without a channel
+	from       map[peer.ID]int64  // bytes received, by peer
 	by         cid.Cid            // see SearchBy
 	may        func(peer.ID) bool // see Restrict
 	observer   func(peer.ID, cid.Cid, int)
@@ -49,7 +49,7 @@ var (
 // waiter is a Get, or a Prefetch, for which ch is nil.
 type waiter struct {
 	s  *Session
-	ch chan result // has room for one
+	ch chan result // buffers one result
 }
 
 // wake ends the wait.
@@ -135,7 +135,7 @@ func (s *Session) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
 	return block.Block{}, err
 }
 
-// phase is what the session is doing, or was doing when it ended.
+// phase returns the session's current phase, or its last one if it has ended.
 func (s *Session) phase() string {
 	phase := s.Progress().Phase
 	if phase == "idle" && notify.Closed(s.done) {
@@ -167,8 +167,8 @@ func (s *Session) Prefetch(ctx context.Context, cids ...cid.Cid) {
 	}
 }
 
-// await has w wait for c, unless the block is at hand already. saved means that
-// it was stored a moment ago.
+// await registers w as a waiter for c, unless the block has arrived and is not stored yet. saved means that it was
+// stored a moment ago.
 func (x *Exchange) await(c cid.Cid, w *waiter) (b block.Block, saved bool, err error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -186,8 +186,7 @@ func (x *Exchange) await(c cid.Cid, w *waiter) (b block.Block, saved bool, err e
 	return block.Block{}, x.saved.has[c], nil
 }
 
-// abandon ends the wait of w. It returns true if nobody of its session waits
-// for c any more.
+// abandon removes the waiter w. It reports whether that was its session's last waiter for c.
 func (x *Exchange) abandon(c cid.Cid, w *waiter) bool {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -203,7 +202,7 @@ func (x *Exchange) setWaiting(c cid.Cid, list []*waiter) {
 	}
 }
 
-// stillWanted returns those of the blocks that somebody waits for.
+// stillWanted returns those of the blocks that have a waiter. It overwrites its argument.
 func (x *Exchange) stillWanted(cids []cid.Cid) []cid.Cid {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -217,7 +216,7 @@ func (x *Exchange) isAwaited(c cid.Cid) bool {
 	return slices.ContainsFunc(x.waiting[c], func(w *waiter) bool { return w.ch != nil })
 }
 
-// takeWaiting ends the wait for c.
+// takeWaiting removes and returns the waiters for c.
 func (x *Exchange) takeWaiting(c cid.Cid) []*waiter {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -234,8 +233,8 @@ func (s *Session) SearchBy(root cid.Cid) {
 	s.by = root
 }
 
-// deliver hands a block to those that wait for it, and to the store. sessions fetch it,
-// whether they wait or not. It returns how many bytes the store owes to unsaved.
+// deliver hands a block to its waiters and queues it for the store. It also counts the block for the given sessions,
+// which fetch it whether or not they wait. It returns the bytes that stay reserved in unsaved until the Put ends.
 func (x *Exchange) deliver(b block.Block, from peer.ID, sessions []uint64) int64 {
 	x.mu.Lock()
 	list := x.waiting[b.Cid()]
@@ -284,8 +283,7 @@ func (s *Session) count(b block.Block, from peer.ID) {
 	}
 }
 
-// fail tells those that wait for a block that it will not come, but for the sessions that
-// have hope.
+// fail wakes a block's waiters with an error, except those whose session is still trying another source.
 func (x *Exchange) fail(a swap.Fail, stillTrying func(session uint64) bool) {
 	x.mu.Lock()
 	var end, wait []*waiter
@@ -311,9 +309,9 @@ func (x *Exchange) fail(a swap.Fail, stillTrying func(session uint64) bool) {
 	}
 }
 
-// notFound is the error of a want that was given up, with what this side knows of the reason.
+// notFound returns the error for a want that was given up, with local details about the reason.
 func (x *Exchange) notFound(a swap.Fail) *NotFoundError {
-	own, _ := x.host.Network().InterfaceListenAddresses() // only the words of the error need them
+	own, _ := x.host.Network().InterfaceListenAddresses() // only the error's text needs them
 	err := &NotFoundError{Cid: a.Cid, Reason: a.Reason, Alone: len(x.host.Network().Peers()) == 0, Own: own}
 	if search := x.findErr.Load(); err.Alone && search != nil {
 		err.Search = *search

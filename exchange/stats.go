@@ -51,7 +51,7 @@ type Source struct {
 	Rate  float64 // bytes/s over all sessions; 0 without open requests
 }
 
-// sourcesMax is how many peers a session remembers to have had something from.
+// sourcesMax is how many of a session's sources are remembered.
 const sourcesMax = 256
 
 // Stats returns the counters and the connected peers. They are zero unless Run is active.
@@ -102,7 +102,7 @@ func (s *Session) Progress() Progress {
 	return p
 }
 
-// sources are the peers that blocks of the session came from.
+// sources returns the peers that have sent the session blocks.
 func (s *Session) sources() map[peer.ID]Source {
 	s.x.mu.Lock()
 	defer s.x.mu.Unlock()

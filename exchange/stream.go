@@ -142,8 +142,8 @@ func (s *outStream) sendFrames(ctx context.Context, size int, frames ...frame.Fr
 	return err
 }
 
-// send has put write about size bytes. A stream may break while it is idle, so a failure on an old
-// one is retried on a new one. broken then says that earlier writes may not have arrived.
+// send calls put, which writes about size bytes. A stream may break while it is idle, so a failure on an old one is
+// retried on a new one. broken then reports that earlier writes may not have arrived.
 func (s *outStream) send(ctx context.Context, size int, put func() error) (broken bool, err error) {
 	if s.stream != nil {
 		err := s.attempt(size, put)
@@ -223,7 +223,7 @@ func (s *outStream) Write(p []byte) (n int, err error) {
 	return n, err
 }
 
-// pacers returns those that hold for blocks on a connection.
+// pacers returns the pacers that apply to blocks sent on a connection.
 func (x *Exchange) pacers(c network.Conn) []*pacer {
 	switch private := near(c.RemoteMultiaddr()); {
 	case flow.OnLAN(private, x.host.Peerstore().LatencyEWMA(c.RemotePeer())):

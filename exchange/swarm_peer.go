@@ -13,20 +13,21 @@ import (
 	"github.com/p2pnode/p2pnode/internal/net/maddr"
 )
 
-// swarmProtocols are what members of swarms speak.
+// swarmProtocols are the versions of the swarm protocol.
 var swarmProtocols = []protocol.ID{frame.Protocol}
 
 // member is a peer that speaks the swarm protocol. Outside the loop only its streams are used.
 type member struct {
 	*remote
-	// inControl is the peer's control stream, nil before its first frame. When it ends, neither side
-	// knows what the other has received.
+	// inControl is the peer's inbound control stream, nil before its first frame. When it ends, neither side knows
+	// which frames the other has received.
 	inControl network.Stream
 	pinged    bool
-	relayed   bool // only a relay led to it when it joined
+	relayed   bool // it had only relayed connections when it was added
 }
 
-// addMember makes a peer a member if it speaks the protocol. If not, it leaves and join returns nil.
+// addMember makes a peer a member if it speaks the swarm protocol. Otherwise it drops the peer's
+// membership and returns nil.
 func (d *driver) addMember(ctx context.Context, p peer.ID) *member {
 	x := d.x
 	if x.o.Links == nil || x.speaks(p, swarmProtocols) == "" {
@@ -44,7 +45,7 @@ func (d *driver) addMember(ctx context.Context, p peer.ID) *member {
 	return m
 }
 
-// dropMember forgets a member, and all that is under way with it.
+// dropMember forgets a member, and ends all transfers with it.
 func (d *driver) dropMember(ctx context.Context, p peer.ID) {
 	m := d.members[p]
 	if m == nil {
@@ -79,10 +80,10 @@ func (d *driver) restartMember(ctx context.Context, m *member) {
 	}
 }
 
-// receiveControl takes a control frame that came on s.
+// receiveControl handles a control frame that came on s.
 func (d *driver) receiveControl(ctx context.Context, p peer.ID, s network.Stream, f frame.Frame) {
 	if s.Conn().IsClosed() {
-		return // what it said is void
+		return // the frame belongs to a connection that has ended
 	}
 	if m := d.members[p]; m != nil && m.inControl != nil && m.inControl != s {
 		d.dropMember(ctx, p) // it has restarted, and the end of its old stream is still to come
@@ -102,7 +103,7 @@ func (d *driver) receiveControl(ctx context.Context, p peer.ID, s network.Stream
 	d.stepSwarm(ctx, swarm.Frames{Peer: p, Frames: []frame.Frame{f}})
 }
 
-// inboundEnded takes the end of an inbound stream, which matters if it is a member's control stream.
+// inboundEnded handles the end of an inbound stream, which matters if it is a member's control stream.
 func (d *driver) inboundEnded(ctx context.Context, p peer.ID, s network.Stream) {
 	if m := d.members[p]; m != nil && m.inControl == s {
 		d.restartMember(ctx, m)
@@ -123,7 +124,7 @@ func (d *driver) ping(ctx context.Context, m *member) {
 			d.x.log.Debug("ping", "peer", m.id, "err", r.Error)
 			return nil
 		}
-		return refresh{m.id} // the host has noted it
+		return refresh{m.id} // the peerstore now has the round trip
 	})
 }
 

@@ -13,9 +13,9 @@ import (
 	"github.com/p2pnode/p2pnode/exchange/swarm"
 )
 
-// walk takes w through the store, and visits the blocks that are not raw: a node, or the zero
-// Block for a leaf. If a block is missing, w stands before it. leaves are those of an earlier walk, or nil;
-// the store is not asked about them again.
+// walk advances w through the store, and visits the blocks that are not raw: a node, or the zero Block for a leaf.
+// If a block is missing, w stops before it. leaves are those of an earlier walk, or nil; the store is not asked
+// about them again.
 func (x *Exchange) walk(ctx context.Context, w *skeleton.Walk, leaves []cid.Cid, visit func(cid.Cid, block.Block) error) error {
 	for c, more := w.Next(); more; c, more = w.Next() {
 		b, err := x.walkBlock(ctx, w, c, leaves)
@@ -29,7 +29,7 @@ func (x *Exchange) walk(ctx context.Context, w *skeleton.Walk, leaves []cid.Cid,
 	return nil
 }
 
-// walkBlock takes w past c, and returns the block if it is a node.
+// walkBlock advances w past c, and returns the block if it is a node.
 func (x *Exchange) walkBlock(ctx context.Context, w *skeleton.Walk, c cid.Cid, leaves []cid.Cid) (block.Block, error) {
 	number := len(w.Leaves())
 	known := number < len(leaves) && leaves[number] == c
@@ -52,7 +52,7 @@ func (x *Exchange) walkBlock(ctx context.Context, w *skeleton.Walk, c cid.Cid, l
 	return b, w.Node(b.Size(), links)
 }
 
-// load finds out what the store has of a DAG.
+// load finds out which blocks of a DAG the store has.
 func (x *Exchange) load(ctx context.Context, a swarm.Load) swarm.Loaded {
 	e := swarm.Loaded{Key: a.Key, Index: swarm.Index{Leaves: a.Leaves, Nodes: a.Nodes}}
 	if a.Key.IsMasked() {

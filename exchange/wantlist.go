@@ -12,29 +12,28 @@ import (
 	"github.com/p2pnode/p2pnode/exchange/swarm"
 )
 
-// Limits on what a bitswap peer is asked.
+// Limits on the wantlist at a bitswap peer.
 const (
-	// probesStart is about how many leaves of a DAG a bitswap peer is asked whether it has them
-	// at a time, probesGain how many more for each that it says to have, and probesMax
-	// the most: boxo keeps 1024 wants for each of its peers.
+	// probesStart is roughly how many WANT_HAVEs for one DAG may be open at a bitswap peer at first. Each HAVE adds
+	// probesGain, up to probesMax: boxo keeps 1024 wants for each of its peers.
 	probesStart = 32
 	probesGain  = 8
 	probesMax   = 256
-	// paddedMin is how many entries are to wait with a bitswap peer that is to send something.
+	// paddedMin is how many entries should be waiting at a bitswap peer that owes blocks: see pad.
 	paddedMin = 20
 )
 
-// wantlist is what we have asked a bitswap peer about the leaves of one DAG.
+// wantlist holds our wants at one bitswap peer for the leaves of one DAG.
 type wantlist struct {
 	key     swarm.Key
 	leaves  []cid.Cid
 	asked   map[int]leafWant // by leaf
-	open    int              // of these, those whether it has a leaf
-	openMax int              // that may be open
-	next    int              // leaf to ask about
+	open    int              // how many of them are wantHave or dontHave
+	openMax int              // the limit of open
+	next    int              // the next leaf to probe
 }
 
-// leafWant is what a bitswap peer was asked about a leaf.
+// leafWant is the state of our want for one leaf at a bitswap peer.
 type leafWant uint8
 
 const (
@@ -46,7 +45,7 @@ const (
 	wantCancelled                 // a cancelled WANT_BLOCK, which may still be answered
 )
 
-// outstanding reports whether the question is on the peer's copy of our wantlist.
+// outstanding reports whether the want is on the peer's copy of our wantlist.
 func (q leafWant) outstanding() bool { return q != unasked && q != wantCancelled }
 
 // request returns the wants for leaves, at random priorities. t is nil if its channel is closed.
@@ -82,7 +81,7 @@ func (t *wantlist) lacking(list []frame.Range) (cids []cid.Cid) {
 	return cids
 }
 
-// set notes what the bitswap peer was asked about a leaf.
+// set changes the state of a leaf's want.
 func (t *wantlist) set(i int, q leafWant) {
 	about := func(q leafWant) bool { return q == wantHave || q == dontHave }
 	if about(t.asked[i]) {
@@ -97,7 +96,7 @@ func (t *wantlist) set(i int, q leafWant) {
 	}
 }
 
-// drop takes back what the bitswap peer was asked about a leaf.
+// drop cancels a leaf's want, and appends the cancel to entries if the peer needs one.
 func (t *wantlist) drop(entries []swap.Entry, i int) []swap.Entry {
 	switch t.asked[i] {
 	case unasked, wantCancelled:
@@ -144,7 +143,7 @@ func (t *wantlist) pad() (entries []swap.Entry) {
 	return entries
 }
 
-// entry is the question about a leaf once more.
+// entry rebuilds the wantlist entry for a leaf.
 func (t *wantlist) entry(i int) swap.Entry {
 	e := swap.Entry{Cid: t.leaves[i], Priority: math.MaxInt32 / 2, Have: true, SendDontHave: true}
 	switch t.asked[i] {
