@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// Alarm calls Fire when its time has come. Putting one off is free: the entry
-// in the heap stays where it is and is renewed when it surfaces.
+// Alarm calls Fire when its time has come. Postponing one is free: its entry stays in the heap, and is renewed when
+// it reaches the top.
 type Alarm struct {
 	Fire  func()
 	due   time.Time // zero if not set
@@ -25,17 +25,16 @@ type timed struct {
 	a   *Alarm
 }
 
-// IsSet reports whether it is to ring.
+// IsSet reports whether the alarm is going to fire.
 func (a *Alarm) IsSet() bool { return !a.due.IsZero() }
 
-// Alarms are those that may be set. The zero value is ready; it is not safe for
-// concurrent use.
+// Alarms is a set of alarms. The zero value is ready; it is not safe for concurrent use.
 type Alarms struct {
 	heap queue
 	seq  uint64
 }
 
-// Set makes a ring at the given time, and at no other.
+// Set schedules a for the given time, in place of any earlier setting.
 func (t *Alarms) Set(a *Alarm, at time.Time) {
 	a.due = at
 	if a.armed.IsZero() || at.Before(a.armed) {
@@ -45,7 +44,7 @@ func (t *Alarms) Set(a *Alarm, at time.Time) {
 	}
 }
 
-// Stop makes a not ring.
+// Stop cancels a.
 func (t *Alarms) Stop(a *Alarm) { a.due = time.Time{} }
 
 // Next is the time of the earliest alarm, zero if there is none.

@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	dialTime   = 15 * time.Second // until a dial that nobody answers fails
+	dialTime   = 15 * time.Second // until an unanswered dial fails
 	handshakes = 3                // round trips of a dial
 )
 
@@ -123,7 +123,7 @@ func (n *Node) goDown(noticed func(a, b *Node) time.Duration) {
 type cut struct {
 	first int // of the nodes beyond it
 	holds bool
-	held  []func() // sends again what it has stopped
+	held  []func() // resends the messages that the partition has stopped
 }
 
 // Split separates the nodes from number first on from the others. If it holds, sent bytes wait for

@@ -9,10 +9,9 @@ import (
 
 // Line is a node's link to the network. The zero Line has no limits.
 //
-// Connections take turns on the uplink. Towards a node with a limited downlink they follow
-// testground/fabric: each has a congestion window, and the swarm's control frames queue behind its
-// data. Towards any other node those frames are in nobody's way. Bitswap's wants and presences
-// always take their turn, but on a stream of their own.
+// Connections take turns on the uplink. Towards a node with a limited downlink they follow testground/fabric: each
+// has a congestion window, and the swarm's control frames queue behind its data. Towards any other node those
+// frames use no bandwidth. Bitswap's wants and presences always take their turn, but on a stream of their own.
 type Line struct {
 	Up, Down float64       // bytes/s
 	RTT      time.Duration // see Network.Latency
@@ -45,7 +44,7 @@ type conn struct {
 	flight   int // bytes that have left and not arrived
 	inTurn   bool
 	last     time.Duration // when the latest piece arrives; none overtakes it
-	resets   int           // what was in flight at a reset is lost
+	resets   int           // a reset loses the pieces in flight
 	ramp     ramp
 	sending  bool // a swap.Send has not ended
 }

@@ -1,12 +1,12 @@
-// Package exchangetest simulates networks of the exchange's state machines, swap and swarm, in one event loop without
-// goroutines, clocks or libp2p. It serves the machines' tests and testground's -floor machine. Faults of goroutines,
-// streams and codecs need complete nodes.
+// Package exchangetest simulates networks of the exchange's state machines, swap and swarm, in one event loop
+// without goroutines, clocks or libp2p. It serves the machines' tests and testground's -floor machine. Faults of
+// goroutines, streams and codecs need complete nodes.
 //
 // This inner package is public only for compatibility. Use [github.com/p2pnode/p2pnode/testground/lab].
 //
-// A Network moves bytes between Nodes over lines with a rate, latency, jitter and loss, and has
-// partitions, crashes and wrong clocks. A Node carries out its machines' actions as the driver in
-// package exchange does. Computation takes no time.
+// A Network moves bytes between Nodes over links with a rate, latency, jitter and loss, and has partitions, crashes
+// and wrong clocks. A Node carries out its machines' actions as the driver in package exchange does. Computation
+// takes no time. Read network.go first, then node.go.
 //
 // Invariant: the seed alone decides a run, because events are ordered by time and sequence number.
 package exchangetest
@@ -62,7 +62,7 @@ type Network struct {
 	record    []byte // a buffer for Trace
 }
 
-// Tally counts what all nodes have done, in all their lives.
+// Tally sums the activity of all nodes, across restarts.
 type Tally struct {
 	Events int64
 	// SwapSteps and SwarmSteps leave out parts of messages, and alarms that were put off.
@@ -87,7 +87,7 @@ func New(seed uint64) *Network {
 // Elapsed returns the virtual time since New.
 func (w *Network) Elapsed() time.Duration { return w.now }
 
-// Now returns what a right clock shows.
+// Now returns the time on an accurate clock.
 func (w *Network) Now() time.Time { return Clock{}.local(w.now) }
 
 // After schedules f.
@@ -181,8 +181,8 @@ func (w *Network) trace(n *Node, action any) {
 	}
 }
 
-// encode appends all that a value says, but for the bytes of blocks, for which their CIDs stand.
-// Package fmt would spend most of a run on the text forms of CIDs and peer IDs.
+// encode appends a value's contents, except the bytes of blocks, for which their CIDs stand. Package fmt would
+// spend most of a run on the text forms of CIDs and peer IDs.
 func encode(buf []byte, v reflect.Value) []byte {
 	switch kind := v.Kind(); {
 	case v.CanInt():

@@ -87,7 +87,7 @@ type life struct {
 	since    time.Duration // when waiting rose from zero
 }
 
-// Add starts a node that knows nobody.
+// Add starts a node without connections.
 func (w *Network) Add(o Options) *Node {
 	number := len(w.Nodes)
 	n := &Node{
@@ -217,7 +217,7 @@ func (n *Node) Carry(action any) {
 	}
 }
 
-// Clock is how wrong a node's clock is. The zero Clock is right.
+// Clock is the error of a node's clock. The zero Clock is accurate.
 type Clock struct {
 	Offset time.Duration
 	Drift  int64 // parts per million that it is too fast; above -1,000,000
@@ -228,7 +228,7 @@ const million = 1_000_000
 // epoch is when a network begins, in Unix seconds.
 const epoch = 1_000_000_000
 
-// local is what the clock shows at a time of the network.
+// local converts a time of the network to the clock's reading.
 func (c Clock) local(at time.Duration) time.Time {
 	return time.Unix(epoch, 0).Add(c.Offset + at + c.drift(at))
 }
@@ -238,7 +238,7 @@ func (c Clock) drift(at time.Duration) time.Duration {
 	return s*time.Duration(c.Drift)*(time.Second/million) + ns*time.Duration(c.Drift)/million
 }
 
-// when is the first time of the network at which the clock shows t, or more.
+// when returns the first time of the network at which the clock reads t or later.
 func (c Clock) when(t time.Time) time.Duration {
 	ahead := t.Sub(time.Unix(epoch, 0)) - c.Offset
 	at := time.Duration(float64(ahead) / (1 + float64(c.Drift)/million))

@@ -3,19 +3,19 @@ package flow
 import "time"
 
 const (
-	// queueTarget is the queue that is aimed at: enough to keep the line busy, too little to notice.
+	// queueTarget is the queueing delay to aim for: enough to keep the link busy, too little to notice.
 	queueTarget = 20 * time.Millisecond
 	// drainTime is the time in which a longer queue is to drain. It must exceed the age of a
 	// measurement, or the rate swings.
 	drainTime = 500 * time.Millisecond
-	// The estimate of the line stays between brakeLow and brakeHigh times the delivered rate. It
-	// rises by at most brakeSlope of itself in a second, and falls half as fast.
+	// The estimate of the link's capacity stays between brakeLow and brakeHigh times the delivered rate. It rises
+	// by at most brakeSlope of itself in a second, and falls half as fast.
 	brakeLow, brakeHigh = 0.7, 1.3
 	brakeSlope          = 0.3
 	// brakeDrained replaces brakeLow when the queue is seen short. Delays that come and go are
 	// mostly jitter, and must not wear the estimate down.
 	brakeDrained = 0.85
-	// standingTime is how long a queue must outlast braking to count as somebody else's.
+	// standingTime is how long a queue must outlast braking to be attributed to other traffic.
 	standingTime = 4 * time.Second
 	// brakeRest is how long a Brake stays Engaged without seeing a queue, and how long Competing.
 	brakeRest = 30 * time.Second
@@ -23,18 +23,18 @@ const (
 	staleTime = 2 * time.Second
 )
 
-// BrakeState is what a Brake makes of the router's queue.
+// BrakeState is a Brake's assessment of the router's queue.
 type BrakeState uint8
 
 // The states of a brake.
 const (
 	Released  BrakeState = iota // there is no queue to speak of
 	Engaged                     // writes are paced
-	Competing                   // the queue is somebody else's, and yielding would only starve us
+	Competing                   // other traffic causes the queue, and yielding would only starve us
 )
 
 // Brake keeps the queue before the uplink short. Most home routers have one queue for all packets,
-// and TCP and QUIC fill it, which delays our own requests and everybody else in the house. So
+// and TCP and QUIC fill it, which delays our own requests and all other traffic in the house. So
 // writes are paced by the queueing delay, as in LEDBAT (RFC 6817). The zero value is Released.
 //
 //	          a queue builds up           slowing down does not drain it
@@ -49,7 +49,7 @@ type Brake struct {
 
 	// In bytes/s.
 	peak     float64 // the most that was delivered while Engaged
-	capacity float64 // what would keep the queue as it is
+	capacity float64 // the rate that would keep the queue at its length
 	rate     float64
 }
 
@@ -71,7 +71,7 @@ func (b *Brake) Observe(now time.Time, queue time.Duration, delivered float64, b
 		b.state = Released
 	}
 	if b.state == Released && queue > 2*queueTarget && delivered > 0 {
-		// Deliveries lag behind the line, most of all at the start.
+		// The delivered rate lags behind the capacity, most of all at the start.
 		*b = Brake{state: Engaged, at: now, short: now, capacity: brakeHigh * delivered}
 	}
 	if b.state != Engaged {

@@ -3,25 +3,24 @@ package flow
 import "time"
 
 const (
-	// aheadTime is how much may be asked for at least, in time at the limit, and aheadMax
-	// how many times as much at most.
+	// The requests in flight may cover at least aheadTime at the limit, and at most aheadMax times that.
 	aheadTime = 2 * time.Second
 	aheadMax  = 16
-	// appetiteTime is how long a sample is of what comes, and enough which part of the limit
-	// that has to be, or more is asked for.
+	// appetiteTime is the length of a sample of the download rate. Below enoughShare of the limit, more
+	// requests are allowed.
 	appetiteTime = time.Second
 	enoughShare  = 0.9
 )
 
-// Appetite decides how much may be asked of all peers together, so that what comes has not
-// to wait for a limit: it would fill buffers, and peers would take this side for slow. It
-// grows while less comes than may. The zero Appetite has no limit.
+// Appetite limits the bytes requested from all peers together, so that blocks do not queue up behind the download
+// limit: they would fill buffers, and peers would take this side for slow. It grows while the rate stays below the
+// limit. The zero Appetite has no limit.
 type Appetite struct {
 	limit   float64   // bytes/s; 0 is none
-	ahead   float64   // bytes that may be asked for
+	ahead   float64   // bytes that may be requested at a time
 	since   time.Time // of the current sample; zero if there is none
-	bytes   int       // that have come in it
-	blocked bool      // more was to be asked for in it, and could not
+	bytes   int       // received in the current sample
+	blocked bool      // a request was held back in the current sample
 }
 
 // Set changes the limit, in bytes/s; 0 is none.
@@ -32,7 +31,7 @@ func (a *Appetite) Set(limit int64) {
 // Limited reports whether there is a limit.
 func (a *Appetite) Limited() bool { return a.limit > 0 }
 
-// Credit is how many bytes may come unasked, which is most if there is no limit.
+// Credit returns how many bytes a peer may push unrequested: most, or less under a limit.
 func (a *Appetite) Credit(most int) int {
 	if a.limit == 0 {
 		return most
@@ -40,7 +39,7 @@ func (a *Appetite) Credit(most int) int {
 	return int(min(float64(most), a.limit*aheadTime.Seconds()))
 }
 
-// Came notes that size bytes have come that were asked for.
+// Came records the arrival of size requested bytes.
 func (a *Appetite) Came(now time.Time, size int) {
 	if a.limit == 0 {
 		return
@@ -53,7 +52,7 @@ func (a *Appetite) Came(now time.Time, size int) {
 	a.adjust(now)
 }
 
-// adjust ends the current sample if it is long enough.
+// adjust ends the current sample if it is long enough, and adapts ahead to its rate.
 func (a *Appetite) adjust(now time.Time) {
 	span := now.Sub(a.since)
 	if span < appetiteTime {
@@ -68,7 +67,7 @@ func (a *Appetite) adjust(now time.Time) {
 	a.since, a.bytes, a.blocked = now, 0, false
 }
 
-// Sated reports whether no more is to be asked for than these bytes.
+// Sated reports whether further requests must wait, given the bytes already requested.
 func (a *Appetite) Sated(now time.Time, bytes int) bool {
 	if a.limit == 0 {
 		return false

@@ -11,19 +11,17 @@ const (
 	// depthMax how many there may ever be.
 	depthStart = 1
 	depthMax   = 256
-	// rateTime is for how long, and up to twice that, the highest rate counts.
+	// rateTime is how long the highest rate is remembered, at least; at most it is twice that.
 	rateTime = 5 * time.Second
-	// With less than lowShare of its rate a link is not full, and with fullShare it is. Between
-	// trials the depth grows by a reply in the time that those under way take while it is not, and
-	// shrinks by depthRounds times less while it is.
+	// A link is underused below lowShare of its rate, and full above fullShare. Between trials the depth of an underused
+	// link grows by one for each round of replies, and that of a full link shrinks depthRounds times more slowly.
 	lowShare    = 0.75
 	fullShare   = 0.9
 	depthRounds = 2
-	// depthDrift is how far it grows so, unless a trial has shown that more are of use: the rate may
-	// have been overestimated.
+	// depthDrift caps that growth, unless a trial has proven a greater depth: the rate may have been overestimated.
 	depthDrift = 4
-	// excessMax is how many replies more than the depth may be in the link before one is heard: all
-	// that share it are late together, and if the rate was overestimated ever more would.
+	// excessMax is how many replies beyond the depth may be unacknowledged. Replies that share the link are all
+	// late together, and with an overestimated rate their number would keep growing.
 	excessMax = 2
 	// overlapMax is the most bytes by which a reply overlaps the one before, for each step of depth.
 	// Two long replies side by side would both take twice as long. Uplink.Bulk lifts the limit.
@@ -31,11 +29,11 @@ const (
 	// bulkGain is how much faster than the measured rate long replies begin in bulk, as with BBR's
 	// pacing gain. A sender that keeps to an underestimate never measures more.
 	bulkGain = 1.2
-	// samplesMax is of how many samples in a row the rate is the median. Each of them may be wrong by
-	// as much as receivers are heard late.
+	// samplesMax is how many consecutive samples the rate is the median of. Late acknowledgements
+	// distort any single one.
 	samplesMax = 5
-	// There is no trial before the rate has risen by no more than steadyShare over steadyMin samples:
-	// while it rises by itself, a trial would be taken for the cause.
+	// A trial begins only after steadyMin samples in which the rate has not risen by more than steadyShare. While
+	// it rises by itself, the trial would get the credit.
 	steadyShare = 1.05
 	steadyMin   = 5
 	// A trial of a greater depth lasts from trialMin to trialMax, and must raise the rate by
@@ -46,57 +44,57 @@ const (
 	trialPause = 10 * time.Second
 )
 
-// Uplink decides when the next reply may begin, so that the link is busy with as few replies as
-// possible: concurrent replies all finish late, and nobody can pass on half a block. It goes by
-// acknowledgements, not by what a socket has taken.
+// Uplink decides when the next reply may begin, so that the link is busy with as few replies as possible:
+// concurrent replies all finish late, and a peer cannot pass on half a block. It relies on acknowledgements, not on
+// the bytes that a socket has accepted.
 //
 // The rate is measured as BBR does it, see Cardwell et al., "Delivery Rate Estimation"
-// (draft-cheng-iccrg-delivery-rate-estimation): by what has arrived in the lifetime of each
-// reply. Acknowledgements come in bursts, so the median of a few samples counts. The highest recent
-// median is the link's rate, since one connection alone may not fill it.
+// (draft-cheng-iccrg-delivery-rate-estimation): by the bytes acknowledged during the lifetime of each reply.
+// Acknowledgements come in bursts, so the median of a few samples counts. The highest recent median is the link's
+// rate, since one connection alone may not fill it.
 //
-// Slow receivers and connections in slow start need many replies at a time. So it tries a greater
-// depth now and then, and keeps it while that raises the rate.
+// Slow receivers and connections in slow start need many replies at a time. So the Uplink runs a trial of a greater
+// depth now and then, and keeps that depth while it raises the rate.
 type Uplink struct {
 	// Bulk says that many replies will follow, so that a full link matters more than an early reply.
 	Bulk bool
 
-	inFlight  []*Reply  // that no receiver has said to have, oldest first
-	out       int       // bytes of these
-	size      int       // bytes of the reply that began last: the next is taken to be as large
-	free      time.Time // when the link is taken to have sent them all
-	inTransit int       // bytes of these that were taken to have left the link, when one was heard last
+	inFlight  []*Reply  // unacknowledged replies, oldest first
+	out       int       // their bytes
+	size      int       // bytes of the latest reply; the next is assumed to be as large
+	free      time.Time // when the link is expected to have sent them all
+	inTransit int       // the part of out that had probably left the link at the last acknowledgement
 
-	arrived   int        // bytes, ever
-	last      time.Time  // when some did, or the link began to be busy
-	begun     time.Time  // when the reply began of which the receiver was heard last, or the same
+	arrived   int        // bytes acknowledged, ever
+	last      time.Time  // time of the last acknowledgement, or when the link became busy
+	begun     time.Time  // when the newest acknowledged reply began, or when the link became busy
 	samples   []float64  // bytes/s, the last samplesMax
-	rates     [2]float64 // bytes/s, the highest median since turned, and in the time before
-	rotatedAt time.Time  // when the first of these began
+	rates     [2]float64 // bytes/s: the highest median since rotatedAt, and in the period before
+	rotatedAt time.Time  // when the period of rates[0] began
 	steady    int        // samples since the rate has risen
 	depth     float64    // replies that may share the link
 	proven    float64    // depth that has raised the rate in the last trial
 	trial     trial
 }
 
-// Reply is one under way.
+// Reply is a reply in flight.
 type Reply struct {
 	size  int
 	begun time.Time
-	alone bool // nothing else was under way then
+	alone bool // no other reply was in flight when it began
 
-	// Of the Uplink, when it began.
+	// The Uplink's fields when the reply began.
 	arrived int
 	last    time.Time
-	before  time.Time // begun
+	before  time.Time // Uplink.begun
 }
 
-// trial is of twice the depth.
+// trial is an experiment with twice the depth.
 type trial struct {
 	before float64   // bytes/s, the rate before it; 0 if there is no trial
 	began  time.Time // when the depth was doubled
 	ended  int       // replies since
-	rest   time.Time // before which there is no other
+	rest   time.Time // no other trial begins before this
 }
 
 // Begin notes that a reply of size bytes begins.
@@ -113,7 +111,7 @@ func (u *Uplink) Begin(now time.Time, size int) *Reply {
 	return r
 }
 
-// queue has the link send a reply when it has sent those before.
+// queue advances free by the time that a reply takes after the earlier ones.
 func (u *Uplink) queue(r *Reply) {
 	if r.begun.After(u.free) {
 		u.free = r.begun
@@ -133,8 +131,8 @@ func (u *Uplink) sendTime(size int) time.Duration {
 	return time.Duration(float64(size) / rate * float64(time.Second))
 }
 
-// Arrived notes that a reply has arrived, as was heard over a path with the round trip time.
-// waiting says whether another is to follow at once: only then does the link limit the rate.
+// Arrived records a reply's acknowledgement, which came over a path with the given round trip time. waiting reports
+// whether another reply is to follow at once: only then does the link limit the rate.
 func (u *Uplink) Arrived(now time.Time, r *Reply, rtt time.Duration, waiting bool) {
 	u.Lost(now, r)
 	rate := u.measure(now, r, rtt)
@@ -149,8 +147,8 @@ func (u *Uplink) Arrived(now time.Time, r *Reply, rtt time.Duration, waiting boo
 	u.adjustDepth(now, r.size, rate, waiting)
 }
 
-// measure returns the rate as it is now, 0 if that cannot be told. Receivers are not heard evenly: so it
-// counts neither what was heard in less time than it took to send, nor in less than a round trip.
+// measure returns the current rate, or 0 if it cannot be measured. Acknowledgements arrive unevenly, so a sample
+// spans at least the time that sending took, and one shorter than a round trip is dropped.
 func (u *Uplink) measure(now time.Time, r *Reply, rtt time.Duration) (rate float64) {
 	u.arrived += r.size
 	u.last = now
@@ -161,7 +159,7 @@ func (u *Uplink) measure(now time.Time, r *Reply, rtt time.Duration) (rate float
 	if span < max(rtt, sampleMin) && u.Rate() > 0 {
 		return 0
 	}
-	if r.alone { // for a round trip of that time the link had nothing to do
+	if r.alone { // the link was idle for a round trip of that time
 		span = max(span-rtt, span/2)
 	}
 	if now.Sub(u.rotatedAt) >= rateTime {
@@ -170,7 +168,7 @@ func (u *Uplink) measure(now time.Time, r *Reply, rtt time.Duration) (rate float
 	return u.sample(float64(u.arrived-r.arrived) / max(span, time.Millisecond).Seconds())
 }
 
-// sample takes one of the rate, and returns the median of the last.
+// sample adds a sample of the rate, and returns the median of the latest ones.
 func (u *Uplink) sample(rate float64) (median float64) {
 	u.samples = append(u.samples[max(0, len(u.samples)+1-samplesMax):], rate)
 	median = slices.Sorted(slices.Values(u.samples))[len(u.samples)/2]
@@ -185,7 +183,7 @@ func (u *Uplink) sample(rate float64) (median float64) {
 	return median
 }
 
-// Lost notes that a reply will not be heard of.
+// Lost records that a reply will not be acknowledged.
 func (u *Uplink) Lost(now time.Time, r *Reply) {
 	k := slices.Index(u.inFlight, r)
 	if k < 0 {
@@ -198,7 +196,7 @@ func (u *Uplink) Lost(now time.Time, r *Reply) {
 	}
 }
 
-// Rate is what was measured, in bytes/s; 0 if nothing was.
+// Rate returns the measured rate in bytes/s, or 0 before the first measurement.
 func (u *Uplink) Rate() float64 { return max(u.rates[0], u.rates[1]) }
 
 // IsFull reports whether the next reply has to wait for an acknowledgement.
@@ -212,16 +210,17 @@ func (u *Uplink) IsFull() bool {
 	return float64(u.out) >= float64(u.inTransit)+(max(u.depth, 1)+excessMax)*float64(u.size)
 }
 
-// Ready is when the next reply may begin, if nothing arrives before.
+// Ready returns when the next reply may begin, unless an acknowledgement comes first. It is zero if the
+// reply must wait for one.
 func (u *Uplink) Ready(now time.Time) time.Time {
 	switch {
 	case u.IsFull():
-		return time.Time{} // when one arrives
+		return time.Time{}
 	case u.Rate() == 0:
 		return now
 	}
-	// It begins beside others, be it one: a connection that had nothing to send has to find its speed
-	// again, and would leave the link half empty until then.
+	// A reply overlaps the previous one even at depth 1: an idle connection is in slow start again, and would leave
+	// the link half empty until it has sped up.
 	overlap := min(u.size, overlapMax)
 	if u.Bulk {
 		overlap = u.size
@@ -236,13 +235,13 @@ func (u *Uplink) Ready(now time.Time) time.Time {
 // Free is when the link has sent all that has begun.
 func (u *Uplink) Free() time.Time { return u.free }
 
-// adjustDepth tries what another depth is good for. rate is that of now, 0 if it was not measured.
+// adjustDepth runs trials and adapts the depth between them. rate is the current one, or 0 if it was not measured.
 func (u *Uplink) adjustDepth(now time.Time, size int, rate float64, waiting bool) {
 	u.depth = max(u.depth, 1)
 	t := &u.trial
 	switch {
 	case !waiting && t.before > 0:
-		u.abandonTrial(now) // it says nothing of the link
+		u.abandonTrial(now) // without a backlog the trial says nothing about the link
 	case !waiting:
 	case t.before > 0:
 		t.ended++
@@ -260,7 +259,7 @@ func (u *Uplink) adjustDepth(now time.Time, size int, rate float64, waiting bool
 	case u.steady >= steadyMin && !now.Before(t.rest):
 		u.beginTrial(now)
 	case rate > 0:
-		share := float64(size) / float64(u.out+size) // of what was under way
+		share := float64(size) / float64(u.out+size) // of the bytes in flight
 		switch full := rate / u.Rate(); {
 		case full < lowShare:
 			u.depth = max(u.depth, min(u.depth+share, max(u.proven, depthDrift)))
@@ -270,17 +269,17 @@ func (u *Uplink) adjustDepth(now time.Time, size int, rate float64, waiting bool
 	}
 }
 
-// beginTrial begins a trial.
+// beginTrial doubles the depth.
 func (u *Uplink) beginTrial(now time.Time) {
 	if u.depth > depthMax/2 {
 		return
 	}
 	u.depth *= 2
 	u.trial = trial{before: u.Rate(), began: now}
-	u.samples = u.samples[:0] // those of before say nothing of it
+	u.samples = u.samples[:0] // earlier samples say nothing about this depth
 }
 
-// abandonTrial ends a trial in vain. The next is not soon: it costs those who wait.
+// abandonTrial halves the depth again. The next trial waits for trialPause, because trials delay the waiting peers.
 func (u *Uplink) abandonTrial(now time.Time) {
 	u.depth = max(1, u.depth/2)
 	u.trial = trial{rest: now.Add(trialPause)}

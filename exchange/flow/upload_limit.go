@@ -7,21 +7,19 @@ import (
 )
 
 const (
-	// paceTime is for how long a reply of several blocks may take the limit, but that it may
-	// always have paceMin bytes.
+	// Under a limit, a reply of several blocks may take paceTime, but may always have paceMin bytes.
 	paceTime = 500 * time.Millisecond
 	paceMin  = 16 << 10
-	// turnShare is what the last reply counts in the time that one takes.
+	// turnShare is the weight of the latest reply in the moving average Pace.turn.
 	turnShare = 0.25
 )
 
-// Pace spaces replies so that together they keep to a limit: the next begins when the limit
-// has room for it, however fast the link is. What is begun before would only be late
-// together with all others. The zero Pace has no limit.
+// Pace spaces replies so that together they keep to a limit: the next begins when the limit allows it, however fast
+// the link is. A reply that began earlier would only make all of them late. The zero Pace has no limit.
 type Pace struct {
 	limit float64       // bytes/s; 0 is none
-	free  time.Time     // when what has begun has taken its part of the limit
-	turn  time.Duration // that a reply takes of late
+	free  time.Time     // when the replies so far have used up their share of the limit
+	turn  time.Duration // moving average of the time that a reply takes
 }
 
 // Set changes the limit, in bytes/s; 0 is none.
@@ -52,8 +50,7 @@ func (p *Pace) Ready(now time.Time) time.Time {
 	return p.free
 }
 
-// Reply is how many bytes a reply of several blocks may have, which is most if there is no
-// limit.
+// Reply returns how many bytes a reply of several blocks may have: most, or less under a limit.
 func (p *Pace) Reply(most int) int {
 	if p.limit == 0 {
 		return most
@@ -61,8 +58,7 @@ func (p *Pace) Reply(most int) int {
 	return int(min(float64(most), max(paceMin, p.limit*paceTime.Seconds())))
 }
 
-// Turns is for how many replies, as they are of late, there is room in a time: for one at
-// least.
+// Turns returns how many average replies fit into a duration, but at least one.
 func (p *Pace) Turns(d time.Duration) int {
 	if p.turn == 0 {
 		return math.MaxInt

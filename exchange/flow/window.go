@@ -1,13 +1,13 @@
-// Package flow implements flow and congestion control. Window sizes the request pipeline to one peer, and Uplink the
-// data in flight to all. Brake prevents bufferbloat by keeping the bottleneck's queue short. Pace and Appetite
-// enforce the upload and download limits.
+// Package flow implements flow and congestion control, so that transfers fill a link without queueing in front of
+// it. Window sizes the request pipeline to one peer, and Uplink the data in flight to all. Brake prevents
+// bufferbloat by keeping the bottleneck's queue short. Pace and Appetite enforce the upload and download limits.
+// Read window.go first.
 //
 // This inner package is public only for compatibility. Use [github.com/p2pnode/p2pnode/exchange].
 //
 // It does no I/O: callers pass the time and their measurements.
 //
-// Invariant: Window and Uplink grow only with a measured rise in rate, and never beyond their
-// limits.
+// Invariant: Window and Uplink grow only with a measured rise in rate, and never beyond their limits.
 package flow
 
 import (
@@ -21,22 +21,21 @@ const (
 	WindowStart = 1 << 20  // bytes; fills 160 Mbit/s at 50 ms from the first moment
 	WindowMax   = 16 << 20 // bytes
 	windowMin   = 64 << 10 // bytes, once a rate was measured
-	blocksMin   = 3        // blocks a window always has room for
-	blocksStart = 8        // the same before a rate was measured
+	blocksMin   = 3        // blocks that always fit a window
+	blocksStart = 8        // replaces blocksMin before a rate was measured
 	// sampleMin is the shortest time over which a rate is measured: shorter
 	// ones measure bursts of the operating system.
 	sampleMin = 50 * time.Millisecond
-	// sampleBlocks is how many blocks a sample holds at least, unless they are
-	// slow to come: with fewer, the one that was half there already counts double.
+	// sampleBlocks is the minimum number of blocks in a sample, unless they arrive slowly. With fewer, a block that
+	// had half arrived before the sample would inflate the rate.
 	sampleBlocks = 4
 	// flatMax is how many samples in a row must show no growth to end slow start.
 	flatMax = 3
 )
 
-// Window decides how many bytes may be asked of one peer at a time. It follows
-// the bandwidth-delay product: rate is what was delivered while the peer was busy,
-// quick to rise and slow to fall, rtt the least round trip seen. While the rate still
-// grows the window doubles every round trip, as slow start does.
+// Window decides how many bytes may be requested from one peer at a time. It follows the bandwidth-delay product.
+// Rate is measured while the peer is busy, and is quick to rise and slow to fall; RTT is the shortest round trip
+// seen. While the rate still grows, the window doubles every round trip, as in slow start.
 type Window struct {
 	Size int           // bytes, WindowStart at first
 	Rate float64       // bytes/s; 0 if nothing was measured yet
@@ -44,7 +43,7 @@ type Window struct {
 
 	since  time.Time // start of the current sample
 	bytes  int       // delivered in the current sample
-	blocks int       // that is how many blocks
+	blocks int       // completed in the current sample
 	flat   int       // samples in a row in which the rate did not grow
 }
 
@@ -86,11 +85,11 @@ func (w *Window) Delivered(now time.Time, size int) {
 	w.Begin(now)
 }
 
-// Measured is how large the window need be until the rate has doubled twice, in bytes; 0 if no rate
-// was measured. Beside others a peer is asked for no more.
+// Measured returns the window in bytes that allows for four times the measured rate, or 0 if no rate was measured.
+// A peer that is one of several is asked for no more.
 func (w *Window) Measured() int { return w.product(4) }
 
-// product is how many bytes are on their way if the rate is times that which was measured.
+// product returns the bandwidth-delay product in bytes, for a multiple of the measured rate.
 func (w *Window) product(times float64) int {
 	const most = math.MaxInt / 4 // callers double it
 	return int(min(most, times*w.Rate*max(w.RTT, sampleMin).Seconds()))
@@ -110,17 +109,15 @@ func (w *Window) Finish(out int) time.Duration {
 	return w.RTT + time.Duration(float64(out)/rate*float64(time.Second))
 }
 
-// Fits reports whether one more block may be asked of the peer, of whom n are already,
-// which have size bytes.
+// Fits reports whether one more block may be requested from a peer that already owes n blocks of size bytes in all.
 func (w *Window) Fits(n, size int) bool {
 	least := blocksMin
 	if w.Rate == 0 {
 		least = blocksStart
 	}
-	// The window may be overdrawn by one block: the one that is half there.
+	// The window may be exceeded by one block, to make up for the one that has half arrived.
 	return n < least || size < w.Size
 }
 
-// rateUnknown is what a peer is taken to deliver before it was measured, in
-// bytes/s.
+// rateUnknown is the rate assumed for a peer before it was measured, in bytes/s.
 const rateUnknown = 1 << 20

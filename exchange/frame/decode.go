@@ -65,7 +65,7 @@ func Decode(buf []byte) (Frame, error) {
 // parser reads the fields of a frame's body.
 type parser struct{ binread.Reader }
 
-// upTo reads a number.
+// upTo reads a number, and fails if it exceeds most.
 func (p *parser) upTo(most uint64) uint64 {
 	n := p.Uvarint()
 	if n > most {
@@ -120,7 +120,7 @@ func (p *parser) open() Open {
 	return f
 }
 
-// ranges reads ranges that are in order and do not touch what numberMax forbids.
+// ranges reads ascending ranges, none of which may end beyond numberMax.
 func (p *parser) ranges() []Range {
 	n := p.count(RangesMax, 2)
 	if n == 0 {

@@ -39,12 +39,12 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 )
 
-// Protocol is what speaks frames.
+// Protocol is the libp2p protocol ID of streams of frames.
 const Protocol = "/p2pnode/swarm/1"
 
 // Limits on frames.
 const (
-	// SizeMax is the largest frame in bytes: a block and what names it.
+	// SizeMax is the largest frame in bytes: a block and its header.
 	SizeMax = block.SizeMax + 64
 	// RangesMax is how many ranges one frame may hold.
 	RangesMax = 4096
@@ -52,7 +52,7 @@ const (
 	StopsMax = 256
 	// ItemsMax is how many nodes and runs of leaves one frame may hold.
 	ItemsMax = 4096
-	// RequestedMax is how many leaves of a DAG a peer may wait for, those that are pushed among them.
+	// RequestedMax is how many leaves of a DAG a peer may wait for, including pushed ones.
 	RequestedMax = 1 << 14
 	// ChannelMax is the largest number of a channel.
 	ChannelMax = 1<<31 - 1
@@ -84,25 +84,25 @@ type Frame interface {
 	encode(b encoder) encoder
 }
 
-// Range is count numbers of leaves, from First on.
+// Range is Count consecutive leaf numbers, starting at First.
 type Range struct{ First, Count int }
 
-// Item is the bytes of a node, or if there are none a number of leaves that come next.
+// Item is either the bytes of a node, or the number of leaves that come next in the walk.
 type Item struct {
 	Data   []byte
 	Leaves int
 }
 
-// Frames of whoever opened the channel.
+// Frames sent by the peer that opened the channel.
 type (
 	// Open begins a channel about the DAG below Root.
 	Open struct {
 		Channel uint32
 		Root    cid.Cid
-		Stops   []cid.Cid // left out, and what is below them
+		Stops   []cid.Cid // left out, with everything below them
 		Nodes   bool      // asks for the nodes
-		From    int       // nodes that need not be sent
-		Leaves  int       // that the sender has counted, unless Nodes is set
+		From    int       // how many leading nodes need not be sent
+		Leaves  int       // the sender's count of the leaves, unless Nodes is set
 		Credit  int       // bytes of leaves that may follow the nodes unasked
 	}
 	// Request asks for leaves. Each gets one answer, a Block or a Miss.
@@ -110,12 +110,12 @@ type (
 		Channel uint32
 		Ranges  []Range
 	}
-	// Cancel takes requests back that were not answered yet.
+	// Cancel withdraws requests that were not answered yet.
 	Cancel struct {
 		Channel uint32
 		Ranges  []Range
 	}
-	// Got tells which leaves the sender has.
+	// Got announces leaves that the sender has.
 	Got struct {
 		Channel uint32
 		Ranges  []Range
@@ -124,9 +124,9 @@ type (
 	Close struct{ Channel uint32 }
 )
 
-// Frames of the other.
+// Frames sent by the peer that serves the channel.
 type (
-	// Nodes are the next in the walk.
+	// Nodes carries the next items of the walk.
 	Nodes struct {
 		Channel uint32
 		Items   []Item
@@ -134,9 +134,9 @@ type (
 	// Index ends the nodes.
 	Index struct {
 		Channel               uint32
-		Nodes, Leaves, Pushed int // Pushed is how many leaves are taken for requested
+		Nodes, Leaves, Pushed int // Pushed is how many leading leaves follow as if requested
 	}
-	// Have tells which leaves the sender has.
+	// Have announces leaves that the sender has.
 	Have struct {
 		Channel uint32
 		Ranges  []Range
@@ -155,7 +155,7 @@ type (
 	}
 	// Allow says how many bytes may be asked of the sender at a time, on all channels.
 	Allow struct{ Size int }
-	// Idle says that nobody waits for anything from the sender.
+	// Idle says that the sender's uplink is free, so a request would be served at once.
 	Idle struct{}
 	// End ends the channel.
 	End struct {
@@ -164,7 +164,7 @@ type (
 	}
 )
 
-// Offer tells of a DAG that the sender has, and that the receiver may want.
+// Offer advertises a DAG that the sender has, and that the receiver may want.
 type Offer struct {
 	Root cid.Cid
 	Size int64 // bytes of all blocks, 0 if unknown
@@ -183,11 +183,11 @@ type MissReason byte
 
 // The reasons.
 const (
-	MissGone      MissReason = iota // it is not there
-	MissCancelled                   // as was asked
+	MissGone      MissReason = iota // the sender does not have it
+	MissCancelled                   // the request was cancelled
 	MissChoked                      // the sender serves others first
-	MissElsewhere                   // others have it, and there is what nobody has but the sender
-	MissLate                        // it is on its way: the Block is the answer, and this only that to a Cancel
+	MissElsewhere                   // other peers have it, and the sender has leaves that exist nowhere else
+	MissLate                        // answers a Cancel only: the Block is already on its way
 )
 
 // EndReason is why a channel ends.
@@ -195,9 +195,9 @@ type EndReason byte
 
 // The reasons.
 const (
-	EndUnknown EndReason = iota // the root is not there
-	EndLarge                    // more than a walk may have
-	EndBusy                     // later, perhaps
+	EndUnknown EndReason = iota // the sender does not have the root
+	EndLarge                    // the DAG exceeds the limits of a walk
+	EndBusy                     // a later Open may succeed
 	EndWrong                    // the numbers of leaves differ, or a frame is wrong
 )
 
@@ -205,7 +205,7 @@ const (
 // an Offer.
 const numberMax = 1 << 30
 
-// Errors of Decode. Each means that the stream is of no more use.
+// Errors of Decode. After either, the stream is unusable.
 var (
 	// ErrMalformed means bytes that are no frame.
 	ErrMalformed = errors.New("malformed frame")

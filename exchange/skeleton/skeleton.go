@@ -34,14 +34,13 @@ var ErrTooLarge = errors.New("DAG too large to walk at once")
 // Walk is a walk under way. It is not safe for concurrent use.
 type Walk struct {
 	seen   map[string]struct{}
-	queue  []cid.Cid // met and not visited yet
+	queue  []cid.Cid // seen and not visited yet
 	leaves []cid.Cid
 	inner  []cid.Cid
 	size   int
 }
 
-// New begins a walk at root. What is below the stops, and these themselves, are left
-// out.
+// New begins a walk at root. It leaves out the stops and everything below them.
 func New(root cid.Cid, stops ...cid.Cid) *Walk {
 	w := &Walk{seen: make(map[string]struct{})}
 	for _, c := range stops {
@@ -51,7 +50,7 @@ func New(root cid.Cid, stops ...cid.Cid) *Walk {
 	return w
 }
 
-// enqueue queues c unless it was met before. An identity CID holds its block itself.
+// enqueue queues c unless it was seen before. It skips an identity CID, which contains its block.
 func (w *Walk) enqueue(c cid.Cid) {
 	if c.Prefix().MhType == multihash.IDENTITY {
 		return
@@ -62,8 +61,8 @@ func (w *Walk) enqueue(c cid.Cid) {
 	}
 }
 
-// Next returns the block that Node or Leaf is to be told of; ok is false when the walk
-// is over. Raw blocks are leaves without being told.
+// Next returns the block for the next call of Node or Leaf; ok is false when the walk is over. It passes raw blocks
+// by itself, since they are always leaves.
 func (w *Walk) Next() (c cid.Cid, ok bool) {
 	for len(w.queue) > 0 {
 		c = w.queue[0]
@@ -75,7 +74,7 @@ func (w *Walk) Next() (c cid.Cid, ok bool) {
 	return cid.Undef, false
 }
 
-// addLeaf takes the next block for a leaf.
+// addLeaf numbers the next block as a leaf.
 func (w *Walk) addLeaf(c cid.Cid) {
 	w.leaves = append(w.leaves, c)
 	w.queue = w.queue[1:]
@@ -112,16 +111,16 @@ func (w *Walk) Leaf() error {
 	return nil
 }
 
-// errOver means that a walk is told of a block beyond its end.
+// errOver means that Node or Leaf was called after the end of the walk.
 var errOver = errors.New("walk DAG: no block remains")
 
-// Leaves returns those met so far, each at its number. The caller must not change them.
+// Leaves returns the leaves so far, indexed by number. The caller must not change them.
 func (w *Walk) Leaves() []cid.Cid { return w.leaves }
 
 // Inner returns the nodes visited so far. The caller must not change them.
 func (w *Walk) Inner() []cid.Cid { return w.inner }
 
-// Nodes is how many nodes were visited, and Size how many bytes they have.
+// Nodes is how many nodes were visited.
 func (w *Walk) Nodes() int { return len(w.inner) }
 
 // Size is how many bytes the visited nodes have.

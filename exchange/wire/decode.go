@@ -141,7 +141,7 @@ func (d *decoder) payload(buf []byte) {
 	switch p, ok := readPrefix(prefix); {
 	case !ok:
 		d.fail(fmt.Errorf("block prefix: %w", ErrMalformed))
-	case p.MhType != multihash.IDENTITY: // nobody asks a peer for an inline block
+	case p.MhType != multihash.IDENTITY: // an inline block is never requested
 		d.block(Payload{Prefix: p, Data: data})
 	}
 }

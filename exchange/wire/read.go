@@ -62,8 +62,7 @@ func (r *Reader) Body(length int, gate Gate) (Message, error) {
 	return Decode(buf)
 }
 
-// Bytes reads the length bytes of a message, whatever it is, into memory that nothing
-// else uses. gate may be nil.
+// Bytes reads the length bytes of a message of any protocol into memory that nothing else uses. gate may be nil.
 func (r *Reader) Bytes(length int, gate Gate) ([]byte, error) {
 	if gate == nil {
 		gate = func(_, _ int) error { return nil }

@@ -39,9 +39,9 @@ const (
 	Protocol100 = "/ipfs/bitswap/1.0.0" // CIDv0 only, blocks without prefix
 )
 
-// Limits on what is read from a stranger. The specification bounds only the bytes of a message:
-// boxo puts some 45,000 wants into one, and Helia twice as many. The counts bound the memory of
-// one decoded Message, and DecodeParts splits a message that exceeds them.
+// Limits on a stranger's messages. The specification bounds only the bytes of a message: boxo puts some 45,000
+// wants into one, and Helia twice as many. The counts bound the memory of one decoded Message, and DecodeParts
+// splits a message that exceeds them.
 const (
 	// MessageSizeMax is the largest message in bytes (bitswap specification).
 	MessageSizeMax = 4 << 20
@@ -81,13 +81,13 @@ type Message struct {
 	Pending   int // bytes that the sender still has queued for the receiver
 }
 
-// Entry asks for a block, or takes that back.
+// Entry asks for a block, or cancels that.
 type Entry struct {
 	Cid          cid.Cid
 	Priority     int32
 	Cancel       bool
-	Have         bool // asks whether the block is there, not for the block
-	SendDontHave bool // wants to hear that the block is not there
+	Have         bool // WANT_HAVE instead of WANT_BLOCK
+	SendDontHave bool // asks for a DONT_HAVE if the block is missing
 }
 
 // Presence says whether the sender has a block.
@@ -96,8 +96,7 @@ type Presence struct {
 	Have bool
 }
 
-// Payload is the bytes of a block and how it is named, all but the digest:
-// the receiver hashes Data to know which block it is.
+// Payload is a block's bytes and its CID without the digest: the receiver hashes Data to learn which block it is.
 type Payload struct {
 	Prefix cid.Prefix
 	Data   []byte
@@ -129,13 +128,13 @@ func (m *Message) Empty() bool {
 // v0 is the prefix of blocks in messages of version 1.0.0.
 var v0 = cid.Prefix{Version: 0, Codec: cid.DagProtobuf, MhType: multihash.SHA2_256, MhLength: 32}
 
-// Errors of a Reader. Each means that the stream is of no more use.
+// Errors of a Reader. After any of them, the stream is unusable.
 var (
 	// ErrMalformed means bytes that are not a bitswap message.
 	ErrMalformed = errors.New("malformed bitswap message")
 	// ErrLimit means a message beyond one of the limits of this package.
 	ErrLimit = errors.New("bitswap message over the limit")
-	// ErrBlockSize is the ErrLimit of a block that is too large for this software. Other software can be
-	// told to make such, and sends it to who asks.
+	// ErrBlockSize is the ErrLimit of a block that is too large for this software. Other software can be configured
+	// to make such blocks, and sends them on request.
 	ErrBlockSize = fmt.Errorf("large block: %w", ErrLimit)
 )

@@ -24,10 +24,9 @@ type Writer struct {
 	part     [2 * block.CIDSizeMax]byte // for one entry, presence or payload header
 }
 
-// NewWriter writes messages in the given version of the protocol. What a
-// version cannot say is left out: presences before 1.2.0, and blocks that are
-// not CIDv0 before 1.1.0. A WANT_HAVE would be taken for a WANT_BLOCK before
-// 1.2.0, so it is left out as well.
+// NewWriter writes messages in the given version of the protocol. It omits the parts that a version cannot express:
+// presences before 1.2.0, and blocks that are not CIDv0 before 1.1.0. A WANT_HAVE would be taken for a WANT_BLOCK
+// before 1.2.0, so it is omitted as well.
 func NewWriter(w io.Writer, protocol string) *Writer {
 	return &Writer{w: bufio.NewWriterSize(w, writeBuffer), protocol: protocol}
 }

@@ -1,5 +1,5 @@
-// Package machine holds the plumbing that swap and swarm share: routing a peer's events, and
-// batching what is sent to it. It knows neither protocol.
+// Package machine holds the plumbing that swap and swarm share: routing a peer's events, and batching the messages
+// to it. It knows neither protocol.
 //
 // Invariant: a peer has at most one Send under way, and none begins after it has disconnected.
 package machine
@@ -24,7 +24,7 @@ func (o *Outbox) IsSending() bool { return o.sending }
 // Close records that the peer has disconnected.
 func (o *Outbox) Close() { o.closed = true }
 
-// Outboxes lets all that a Step says to a peer share one message. The zero value is ready.
+// Outboxes lets everything that one Step sends to a peer share one message. The zero value is ready.
 type Outboxes struct{ touched []*Outbox }
 
 // Touch includes the outbox in the next Flush.

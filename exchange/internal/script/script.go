@@ -10,10 +10,10 @@ import (
 	"testing"
 )
 
-// A Player starts a machine that prints its actions to out, and returns what gives it a command.
+// A Player starts a machine that prints its actions to out, and returns a function that gives it a command.
 type Player func(t *testing.T, out io.Writer) func(words []string)
 
-// Run plays testdata/*.txt. With rewrite it replaces what they expect by what the machine does.
+// Run plays testdata/*.txt. With rewrite it replaces the expected actions with the machine's.
 func Run(t *testing.T, rewrite bool, start Player) {
 	files, err := filepath.Glob("testdata/*.txt")
 	if err != nil || len(files) == 0 {

@@ -11,8 +11,8 @@ const (
 	cancelTime    = 250 * time.Millisecond
 	cancelTrips   = 3
 	cancelTimeMax = 2 * time.Second
-	// A block that is said to be on its way has at least comingTime to arrive, and comingFactor
-	// times what it should take.
+	// A block that is said to be on its way has at least comingTime to arrive, and comingFactor times
+	// its expected duration.
 	comingTime   = time.Second
 	comingFactor = 3
 )

@@ -31,7 +31,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
 )
 
-// gapTimeoutMax bounds the patience that a peer can earn by sending slowly.
+// gapTimeoutMax bounds the idle timeout that a peer can earn by sending slowly.
 const gapTimeoutMax = 10 * time.Second
 
 // Limits that hold for both protocols.
@@ -42,7 +42,7 @@ const (
 	SizeMin     = 64
 	// DepthMin is the pipeline depth that no limit cuts: one block arriving, and one behind it.
 	DepthMin = 2
-	// SavingMin is what moving a request to a faster peer must save.
+	// SavingMin is the time that moving a request to a faster peer must save.
 	SavingMin = 20 * time.Millisecond
 	// ReviewTime is how soon requests to bitswap peers are reconsidered, since their silence causes
 	// no event.
@@ -51,7 +51,7 @@ const (
 	// Providers do not count.
 	GuessesMin = 8
 	GuessesMax = 64
-	// BanTime is how long a peer that sends wrong bytes is kept away.
+	// BanTime is how long a peer that sends wrong bytes is banned.
 	BanTime = time.Hour
 )
 
@@ -144,7 +144,7 @@ func (s *Source) Watch(alarms *alarm.Alarms, now time.Time, owes bool, timeLeft 
 	}
 }
 
-// Finish estimates how long the source needs for what it owes and size bytes more.
+// Finish estimates how long the source needs for its pending bytes and size more.
 func (s *Source) Finish(size int) time.Duration { return s.Window.Finish(s.Pending + size) }
 
 // Expect starts the clocks of a source that owed nothing until now.
@@ -153,8 +153,8 @@ func (s *Source) Expect(now time.Time) { s.heardAt, s.progressAt = now, now }
 // Heard records a sign of life.
 func (s *Source) Heard(now time.Time) { s.heardAt = now }
 
-// SampleGap counts the silence that ends now towards the source's patience. It is for protocols
-// without keepalives, where a busy peer shows only by sending slowly. Call it before Progress.
+// SampleGap counts the silence that ends now towards the source's idle timeout. It is for protocols without
+// keepalives, where a busy peer shows only by sending slowly. Call it before Progress.
 func (s *Source) SampleGap(now time.Time) { s.gap = (3*s.gap + now.Sub(s.progressAt)) / 4 }
 
 // Progress records that the source has sent something that it owed, which ends any backoff.
@@ -169,7 +169,7 @@ func (s *Source) Receiving(now time.Time, size int) {
 	s.count(now, size)
 }
 
-// Delivered counts a whole block of size bytes, less what Receiving has counted.
+// Delivered counts a whole block of size bytes, less the part that Receiving has counted.
 func (s *Source) Delivered(now time.Time, size int) {
 	counted := min(s.Partial, size)
 	s.Partial -= counted
@@ -188,7 +188,7 @@ func (s *Source) count(now time.Time, size int) {
 	}
 }
 
-// BecomeStalled starts a backoff and resets the window. The owner takes back what the source owes.
+// BecomeStalled starts a backoff and resets the window. The owner takes back the source's open requests.
 func (s *Source) BecomeStalled(now time.Time, rng *rand.Rand) {
 	s.backoff = max(s.policy.BackoffMin, backoff.Delay(s.backoff, s.policy.BackoffMax, 1))
 	s.state, s.retryAt = Stalled, now.Add(Jitter(rng, s.backoff))

@@ -9,8 +9,8 @@ const (
 	tailLeaves = 8
 )
 
-// Stock records, by leaf number, what is here of one DAG and how far it has spread. Blocks that
-// are wanted by name make up one more stock.
+// Stock records, by leaf number, which leaves of one DAG are here and how far they have spread. The blocks that are
+// wanted by CID make up one more stock.
 type Stock struct {
 	leaves []supply
 	unsent int // leaves that exist only here

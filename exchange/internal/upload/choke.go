@@ -22,9 +22,9 @@ const (
 	// unchokedMin is how many peers are unchoked while they keep the uplink busy. Few are better
 	// than many: the sooner a peer has a whole leaf, the sooner it can pass it on.
 	unchokedMin = 6
-	// optimisticCount is how many of these are chosen regardless of what they give.
+	// optimisticCount is how many of these are chosen regardless of their uploads to us.
 	optimisticCount = 2
-	// holdTime is how long an unchoked peer keeps its place.
+	// holdTime is how long an unchoked peer keeps its slot.
 	holdTime       = time.Second
 	rotationPeriod = 500 * time.Millisecond
 	idlePeriod     = 100 * time.Millisecond // between rotations while nothing is requested
@@ -83,8 +83,8 @@ func (s *Scheduler) Rotate() {
 	s.machines[Swarm].Set(&s.rotation, s.now.Add(period))
 }
 
-// elect adds candidates to chosen until it holds count peers: first those that keep their place,
-// then those that give most, then those that pass leaves on and have waited longest.
+// elect adds candidates to chosen until it holds count peers: first those that keep their slot, then those that
+// upload most to us, then those that pass leaves on and have waited longest.
 func (s *Scheduler) elect(candidates []*Peer, chosen map[*Peer]bool, count int) {
 	choose := func(list []*Peer, upTo int) {
 		for _, p := range list {

@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-// In a crowd every leaf is soon requested from somebody, and a peer that also has it sits idle
-// because nobody knows that it is free. So it invites requests, from a few peers at a time: if all
-// came at once they would wait for each other.
+// In a crowd every leaf is soon requested from some peer, and another peer that also has it sits idle because the
+// requesters do not know that it is free. So it invites requests, from a few peers at a time: if all came at once
+// they would wait for each other.
 const (
 	// idleTime is the least time between two attempts to find work for an idle uplink.
 	idleTime   = 50 * time.Millisecond
@@ -17,7 +17,7 @@ const (
 	// round trips, since they are first cancelled elsewhere.
 	inviteAhead = 300 * time.Millisecond
 	// ignoredMax is how many invitations, at doubling intervals, a peer may ignore: it need not want
-	// what it lacks.
+	// the leaves that it lacks.
 	ignoredMax = 5
 )
 

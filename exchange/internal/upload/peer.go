@@ -23,7 +23,7 @@ type Client interface {
 	Invite()
 }
 
-// PeerState is a peer's standing with the choker.
+// PeerState is a peer's choke state.
 type PeerState uint8
 
 // The states of a peer.
@@ -54,7 +54,7 @@ type Peer struct {
 	lostInRow int  // replies
 }
 
-// choke is what the rotations have granted a peer.
+// choke is the result of the rotations for one peer.
 type choke struct {
 	allowance  int       // bytes it may request
 	unchokedAt time.Time // when it last left Choked

@@ -47,5 +47,5 @@ func (p *pipeline) delivered(size int, took time.Duration) {
 	}
 }
 
-// isQuick reports whether the peer takes replies so fast that nobody waits for it, as on a LAN.
+// isQuick reports whether the peer takes replies so fast that they delay no other peer, as on a LAN.
 func (p *pipeline) isQuick() bool { return p.quick >= quickSize }

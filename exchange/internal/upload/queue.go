@@ -80,7 +80,7 @@ func (q *Queue) Remove(match func(leaf int) bool) (removed []int) {
 	return removed
 }
 
-// RemoveAll empties the queue and returns what it held.
+// RemoveAll empties the queue and returns its leaves.
 func (q *Queue) RemoveAll() []int { return q.Remove(func(int) bool { return true }) }
 
 func (q *Queue) release(leaf int) {
@@ -130,8 +130,8 @@ func (s *Scheduler) Begin(q *Queue) (r *Reply, elsewhere []int) {
 	return r, elsewhere
 }
 
-// isSmall reports whether the requests are for so little that they need not wait for the uplink.
-// Bitswap does not say what its wants are part of.
+// isSmall reports whether the requests are for so little that they need not wait for the uplink. Bitswap does not
+// say which DAG its wants belong to.
 func (q *Queue) isSmall() bool {
 	if q.peer.protocol == Bitswap {
 		return q.peer.queued <= smallSize

@@ -9,24 +9,24 @@ import (
 	"github.com/p2pnode/p2pnode/exchange/flow"
 )
 
-// A reply to a peer that has never acknowledged one is lost after newcomerTime plus twice what it
-// should take. Until the uplink is measured that assumes newcomerRate, in bytes/s, halved for each
-// reply lost in a row, up to halvingsMax times.
+// A reply to a peer that has never acknowledged one is lost after newcomerTime plus twice its expected duration.
+// Until the uplink is measured that assumes newcomerRate, in bytes/s, halved for each reply lost in a row, up to
+// halvingsMax times.
 const (
 	newcomerTime = 500 * time.Millisecond
 	newcomerRate = 1 << 20
 	halvingsMax  = 2
 )
 
-// Any reply is lost after replyTimeMin plus what it takes at replyRateMin, in bytes/s. A peer that
-// reads more slowly keeps nobody waiting.
+// Any reply is lost after replyTimeMin plus its duration at replyRateMin, in bytes/s. A peer that reads more slowly
+// thus cannot hold up the others.
 const (
 	replyTimeMin = 2 * time.Second
 	replyRateMin = 64 << 10
 )
 
-// repliesMax is how many replies to a peer await an acknowledgement, which it may never send. It
-// is four times what fills the largest allowance.
+// repliesMax is how many replies to a peer await an acknowledgement, which it may never send. It is four times the
+// number that fills the largest allowance.
 const repliesMax = 4 * allowAlone / Quantum
 
 // ReplyState is how far a reply has come.
@@ -79,8 +79,8 @@ func (s *Scheduler) begin(q *Queue, leaves []int, size int) *Reply {
 	return r
 }
 
-// timeout returns how long a reply may hold the uplink. Newcomers get less, because many of them
-// may never read what they request.
+// timeout returns how long a reply may hold the uplink. Newcomers get less, because many of them may
+// never read their replies.
 func (s *Scheduler) timeout(p *Peer, size int) time.Duration {
 	long := replyTimeMin + time.Duration(size)*time.Second/replyRateMin
 	if p.acked || s.o.Pace.Limited() {

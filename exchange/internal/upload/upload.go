@@ -46,7 +46,7 @@ import (
 // behind large ones.
 const smallSize = 64 << 10
 
-// Protocol is what a peer is served over. Each has a machine of its own.
+// Protocol is the protocol over which a peer is served. Each has a machine of its own.
 type Protocol uint8
 
 // The protocols.
@@ -61,9 +61,9 @@ type Options struct {
 	WritingSizeMax int        // bytes of replies that may be unwritten at a time; default 64 MiB
 }
 
-// Scheduler shares one uplink among the peers of both protocols. For every event a machine calls
-// Advance, rings its alarms, reports what happened, and calls Run. A client is only ever called
-// during a step of its own machine. It is not safe for concurrent use.
+// Scheduler shares one uplink among the peers of both protocols. For every event a machine calls Advance, rings its
+// alarms, reports the event, and calls Run. A client is only ever called during a step of its own machine. It is
+// not safe for concurrent use.
 type Scheduler struct {
 	o        Options
 	machines [2]machine // by protocol
@@ -76,7 +76,7 @@ type Scheduler struct {
 	stuck     int // the part of those that has timed out
 	lostInRow int // replies lost since one arrived
 
-	unchokeCount int // peers that the last rotation had room for
+	unchokeCount int // slots in the last rotation
 	rotatedAt    time.Time
 	invitedAt    time.Time
 	rotation     alarm.Alarm
@@ -153,8 +153,8 @@ func (s *Scheduler) before(a, b *Peer) bool {
 	return cmp.Or(a.lostInRow-b.lostInRow, s.turnOrder(a).Compare(s.turnOrder(b)), a.choke.unchokedAt.Compare(b.choke.unchokedAt)) < 0
 }
 
-// turnOrder returns the time of the peer's last turn, plus one turn for each leaf that it has not
-// passed on: what goes to a peer that spreads it reaches the others too.
+// turnOrder returns the time of the peer's last turn, plus one turn for each leaf that it has not passed on. A leaf
+// sent to a peer that spreads it reaches the others too.
 func (s *Scheduler) turnOrder(p *Peer) time.Time {
 	rate := s.uplink.Rate()
 	if p.lastTurn.IsZero() || rate == 0 {
@@ -179,9 +179,8 @@ func (s *Scheduler) mayReply(p *Peer) bool {
 	return !at.IsZero() && m.await(&m.uplinkReady, s.now, at)
 }
 
-// hasMemory reports whether another reply may be read from the store. Stuck writes count only
-// against peers that have one, or those who never read would lock everybody out. The driver's
-// write deadline ends them.
+// hasMemory reports whether another reply may be read from the store. Stuck writes count only against peers that
+// have one, or peers that never read would lock all others out. The driver's write deadline ends them.
 func (s *Scheduler) hasMemory(p *Peer) bool {
 	if p.lostInRow > 0 {
 		return s.writing < s.o.WritingSizeMax
@@ -197,8 +196,8 @@ func (m *machine) await(a *alarm.Alarm, now, at time.Time) bool {
 	return !at.After(now)
 }
 
-// bypassesUplink reports whether replies to the peer delay nobody: it takes them at once, or it
-// is exempt from a limit that holds the others back.
+// bypassesUplink reports whether replies to the peer delay no other peer: it takes them at once, or it is exempt
+// from a limit that holds the others back.
 func (s *Scheduler) bypassesUplink(p *Peer) bool {
 	exempt := p.Near && s.o.Pace.Limited()
 	return exempt || p.pipeline.isQuick()
