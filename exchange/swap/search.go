@@ -151,7 +151,7 @@ func (m *Machine) openAsks(w *want) int {
 		a := &w.asks[i]
 		switch {
 		case !a.state.open():
-		case a.state == openHave && m.now.Sub(a.at) > a.r.src.Patience():
+		case a.state == openHave && m.now.Sub(a.at) > a.r.src.IdleTimeout():
 			w.note(a.r, m.now, silent)
 		default:
 			open++

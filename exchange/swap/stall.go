@@ -15,13 +15,13 @@ const probeWants = 3
 // policy returns the timeouts for a peer. The longest backoff is well below silenceMax, so a peer
 // that comes back is noticed before its wants fail.
 func policy() source.Policy {
-	return source.Policy{PatienceMin: time.Second, PatienceTrips: 4, BackoffMin: time.Second, BackoffMax: pauseMax}
+	return source.Policy{IdleTimeoutMin: time.Second, IdleTrips: 4, BackoffMin: time.Second, BackoffMax: pauseMax}
 }
 
 // watch sets the peer's timer.
 func (m *Machine) watch(r *remote) {
 	r.src.Watch(&m.alarms, m.now, len(r.assigned) > 0, func() time.Duration {
-		left := r.src.Patience() - m.now.Sub(r.src.ProgressAt())
+		left := r.src.IdleTimeout() - m.now.Sub(r.src.ProgressAt())
 		if m.mayCome(r) {
 			return left
 		}
@@ -34,7 +34,7 @@ func (m *Machine) checkDeadlines(r *remote) {
 	switch {
 	case r.src.IsStalled():
 		m.tryAgain(r)
-	case len(r.assigned) > 0 && m.now.Sub(r.src.ProgressAt()) >= r.src.Patience():
+	case len(r.assigned) > 0 && m.now.Sub(r.src.ProgressAt()) >= r.src.IdleTimeout():
 		m.becomeStalled(r)
 	default:
 		for _, w := range slices.Clone(r.assigned) {

@@ -192,7 +192,7 @@ func (m *Machine) becomeAssigned(w *want, r *remote) {
 // deadline returns when r should have delivered the want, if it sends at all. It moves with the
 // estimate of the peer's speed.
 func (r *remote) deadline(w *want) time.Time {
-	return w.assignedAt.Add(r.src.Patience() + 4*r.src.Window.Finish(w.ahead))
+	return w.assignedAt.Add(r.src.IdleTimeout() + 4*r.src.Window.Finish(w.ahead))
 }
 
 // release takes the want back from r, if r has it.

@@ -52,7 +52,7 @@ func (m *Machine) settle(d *dag) {
 	if f == nil || f.verdict == verdictKnown || d.state == dagLoading {
 		return
 	}
-	mayAnswer := func(l *link) bool { return l.owesAnswer() && m.now.Sub(l.mine.activeAt) < l.r.src.Patience() }
+	mayAnswer := func(l *link) bool { return l.owesAnswer() && m.now.Sub(l.mine.activeAt) < l.r.src.IdleTimeout() }
 	mayLearn := func(l *link) bool { return l.mine.state == channelOpen }
 	switch age := m.now.Sub(f.began); {
 	case d.state == dagKnown:

@@ -77,7 +77,7 @@ func (r *remote) untilDeadline(now time.Time) time.Duration {
 }
 
 func (r *remote) untilStall(now time.Time) time.Duration {
-	left := r.src.Patience() - now.Sub(r.src.HeardAt())
+	left := r.src.IdleTimeout() - now.Sub(r.src.HeardAt())
 	if r.asked > 0 {
 		left = min(left, upload.WaitMax-now.Sub(r.src.ProgressAt()))
 	}

@@ -150,7 +150,7 @@ func (m *Machine) seekLeaves(d *dag) {
 	}
 }
 
-// dividesUplink reports whether the DAG is exchanged with a swarm peer. Until then bitswap peers are
+// isShared reports whether the DAG is exchanged with a swarm peer. Until then bitswap peers are
 // left to the swap machine.
 func (d *dag) isShared() bool {
 	return slices.ContainsFunc(d.links, func(l *link) bool {

@@ -68,9 +68,9 @@ type record struct {
 // policy returns the timeouts for a peer. A busy swarm peer sends a keepalive every second;
 // bitswap has none, so there silence says less.
 func policy(bitswap bool) source.Policy {
-	p := source.Policy{PatienceMin: 4 * time.Second, PatienceTrips: 8, BackoffMin: 2 * time.Second, BackoffMax: 30 * time.Second}
+	p := source.Policy{IdleTimeoutMin: 4 * time.Second, IdleTrips: 8, BackoffMin: 2 * time.Second, BackoffMax: 30 * time.Second}
 	if bitswap {
-		p.PatienceMin, p.PatienceTrips = upload.WaitMax, 0
+		p.IdleTimeoutMin, p.IdleTrips = upload.WaitMax, 0
 	}
 	return p
 }

@@ -60,9 +60,9 @@ func NextSize(estimate, size int) int { return max((3*estimate+size)/4, SizeMin)
 
 // Policy holds the times that differ between protocols.
 type Policy struct {
-	// A source may be silent for PatienceMin or PatienceTrips round trips, whichever is longer.
-	PatienceMin   time.Duration
-	PatienceTrips int
+	// A source may be silent for IdleTimeoutMin or IdleTrips round trips, whichever is longer.
+	IdleTimeoutMin time.Duration
+	IdleTrips      int
 	// The backoff starts at BackoffMin and doubles with each stall in a row, up to BackoffMax.
 	BackoffMin, BackoffMax time.Duration
 }
@@ -122,9 +122,9 @@ func (s *Source) HeardAt() time.Time { return s.heardAt }
 // ProgressAt returns when the source last sent something that it owed, or began to owe.
 func (s *Source) ProgressAt() time.Time { return s.progressAt }
 
-// Patience returns how long the source may be silent while it owes something.
-func (s *Source) Patience() time.Duration {
-	return max(s.policy.PatienceMin, time.Duration(s.policy.PatienceTrips)*s.Window.RTT, min(4*s.gap, gapTimeoutMax))
+// IdleTimeout returns how long the source may be silent while it owes something.
+func (s *Source) IdleTimeout() time.Duration {
+	return max(s.policy.IdleTimeoutMin, time.Duration(s.policy.IdleTrips)*s.Window.RTT, min(4*s.gap, gapTimeoutMax))
 }
 
 // Watch sets the timer: to the end of the backoff, or else, if the source owes anything, to its next

@@ -10,7 +10,7 @@ import (
 )
 
 func newSource() source.Source {
-	return source.Make(source.Policy{PatienceMin: time.Second, PatienceTrips: 4, BackoffMin: time.Second, BackoffMax: 4 * time.Second}, new(flow.Appetite))
+	return source.Make(source.Policy{IdleTimeoutMin: time.Second, IdleTrips: 4, BackoffMin: time.Second, BackoffMax: 4 * time.Second}, new(flow.Appetite))
 }
 
 func TestBackoff(t *testing.T) {
