@@ -171,7 +171,7 @@ func (bp *bitswapPeer) leaf(b block.Block, x leafIndex) (channel uint32, number 
 func (d *driver) addBitswapPeer(ctx context.Context, p peer.ID) {
 	e := swarm.PeerUp{Peer: p, Near: d.x.allConns(p, near), Bitswap: true}
 	if d.bitswapPeers[p] == nil {
-		d.bitswapPeers[p] = newBitswapPeer(p, rand.Uint64())
+		d.bitswapPeers[p] = newBitswapPeer(p, d.x.newSeed())
 		e.RTT = d.x.host.Peerstore().LatencyEWMA(p)
 	}
 	d.stepSwarm(ctx, e)

@@ -2,7 +2,6 @@ package exchange
 
 import (
 	"context"
-	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -63,9 +62,9 @@ type driver struct {
 func newDriver(x *Exchange) *driver {
 	pace, appetite := new(flow.Pace), new(flow.Appetite)
 	uploads := upload.New(upload.Options{Pace: pace, WritingSizeMax: x.o.ServingSizeMax})
-	swarms := swarm.New(swarm.Options{Seed: rand.Uint64(), Uploads: uploads, Appetite: appetite, MayServe: x.o.MayServe, Outsider: x.o.Outsider})
+	swarms := swarm.New(swarm.Options{Seed: x.newSeed(), Uploads: uploads, Appetite: appetite, MayServe: x.o.MayServe, Outsider: x.o.Outsider})
 	swaps := swap.New(swap.Options{
-		Seed: rand.Uint64(), Search: x.o.Finder != nil, Uploads: uploads, Shared: swarms.Shared, Appetite: appetite, MayServe: x.o.MayServe,
+		Seed: x.newSeed(), Search: x.o.Finder != nil, Uploads: uploads, Shared: swarms.Shared, Appetite: appetite, MayServe: x.o.MayServe,
 		Outsider: x.o.Outsider,
 	})
 	return &driver{

@@ -50,6 +50,7 @@ import (
 	"fmt"
 	"iter"
 	"log/slog"
+	"math/rand/v2"
 	"runtime"
 	"sync"
 	"sync/atomic"
@@ -160,6 +161,8 @@ type Exchange struct {
 	o    Options
 	log  *slog.Logger
 
+	newSeed func() uint64 // seeds the loop's random generators; tests replace it
+
 	inputs          chan any // see driver.handle
 	started         atomic.Bool
 	stopped         chan struct{} // closed when the loop has ended
@@ -216,6 +219,7 @@ func New(h host.Host, o Options) *Exchange {
 		host:         h,
 		o:            o,
 		log:          o.Logger.With("part", "exchange"),
+		newSeed:      rand.Uint64,
 		inputs:       make(chan any, inputsMax),
 		stopped:      make(chan struct{}),
 		unsaved:      semaphore.NewWeighted(o.UnsavedSizeMax),

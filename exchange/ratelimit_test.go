@@ -1,12 +1,16 @@
 package exchange_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"flag"
 	"fmt"
+	"math/rand/v2"
 	"net"
 	"sync"
 	"testing"
+	"testing/cryptotest"
 	"testing/synctest"
 	"time"
 
@@ -50,10 +54,17 @@ type crowdResult struct {
 	judge   judge
 }
 
-// run has all leechers fetch the same file at once.
+var crowdSeed = flag.Uint64("seed", 0, "seed of the crowds in the TestSimLimits tests; 0 draws one for each run")
+
+// run has all leechers fetch the same file at once. The seed decides the peers' keys and the
+// machines' choices, but not the order in which goroutines run.
 func (c crowd) run(t *testing.T) *crowdResult {
+	seed := cmp.Or(*crowdSeed, rand.Uint64())
+	t.Logf("-seed %d", seed)
+	cryptotest.SetGlobalRandom(t, seed)
 	r := &crowdResult{}
 	inWorld(t, 50*time.Millisecond, func(w *world) {
+		w.rng = rand.New(rand.NewPCG(seed, 0))
 		store := blockstore.NewMem()
 		root := file(t, store, 1, c.size, c.chunk)
 		var hosts []host.Host

@@ -3,6 +3,7 @@ package exchange_test
 import (
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"net"
 	"sync"
 	"testing"
@@ -33,6 +34,7 @@ type world struct {
 	ctx   context.Context
 	net   *simnet.Simnet
 	hosts int
+	rng   *rand.Rand // if not nil, it seeds the exchanges
 	ends  []func()
 }
 
@@ -98,6 +100,9 @@ func (w *world) run(h host.Host, o exchange.Options) *exchange.Exchange {
 		o.Store = blockstore.NewMem()
 	}
 	x := exchange.New(h, o)
+	if w.rng != nil {
+		x.SetSeed(w.rng.Uint64())
+	}
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		if err := x.Run(w.ctx); err != nil {
