@@ -30,7 +30,8 @@ func readAnswer(r io.Reader, records int) (*pb.Message, error) {
 		if err == nil {
 			err = proto.Unmarshal(b, answer)
 		}
-		if in.ReleaseMsg(b); err != nil {
+		in.ReleaseMsg(b)
+		if err != nil {
 			return nil, err
 		}
 		if answer.GetType() != pb.Message_ADD_PROVIDER || records == 0 {
