@@ -70,7 +70,8 @@ func (w *Writer) writePages(q *queue, size, off int64) error {
 		if err := <-last; err != nil {
 			return err
 		}
-		if done += int64(len(p)); done == size {
+		done += int64(len(p))
+		if done == size {
 			return w.writeDirect(p, at)
 		}
 		go func() { last <- w.writeDirect(p, at) }()

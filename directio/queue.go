@@ -25,7 +25,8 @@ func (q *queue) copyTo(p []byte) int {
 	for n < len(p) && len(*q) > 0 {
 		c := copy(p[n:], (*q)[0])
 		n += c
-		if (*q)[0] = (*q)[0][c:]; len((*q)[0]) == 0 {
+		(*q)[0] = (*q)[0][c:]
+		if len((*q)[0]) == 0 {
 			*q = (*q)[1:]
 		}
 	}

@@ -107,7 +107,8 @@ func growFile(p place, b block.Block, n *codec.Node) (grown, error) {
 	g := grown{link: p.link, data: cut(n.Data, p.from, p.to), kind: kindPart}
 	g.link.Type, g.link.Size = TypeFile, total
 	parts := fileParts{p: p, links: n.Links, sizes: n.BlockSizes, start: uint64(len(n.Data))}
-	if g.links = parts.trim(); g.links > 0 {
+	g.links = parts.trim()
+	if g.links > 0 {
 		g.next = parts.next
 	}
 	return g, nil
@@ -202,7 +203,8 @@ func entryPlace(p place, dir cid.Cid, l codec.Link, name string) (place, error) 
 	if what := badName(name); what != "" {
 		return child, malformed(dir, "entry %.64q: %s", name, what)
 	}
-	if child.path = join(p.path, name); len(child.path) > PathSizeMax {
+	child.path = join(p.path, name)
+	if len(child.path) > PathSizeMax {
 		return child, malformed(dir, "entry %.64q…: path of more than %d bytes", name, PathSizeMax)
 	}
 	return child, nil

@@ -71,7 +71,10 @@ func growOutline(skip func(Entry) bool) func(place, block.Block) (grown, error) 
 		g.next = func() (place, error) {
 			child, err := next()
 			if err == nil {
-				child.known = !child.mayBranch() || child.kind == kindEntry && skip(Entry{Path: child.path, Link: child.link})
+				child.known = !child.mayBranch()
+				if !child.known && child.kind == kindEntry {
+					child.known = skip(Entry{Path: child.path, Link: child.link})
+				}
 			}
 			return child, err
 		}

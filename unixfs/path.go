@@ -26,7 +26,8 @@ func ParsePath(s string) (Path, error) {
 	rest, isURL := strings.CutPrefix(s, "ipfs://")
 	if !isURL {
 		var absolute bool
-		if rest, absolute = strings.CutPrefix(s, "/ipfs/"); !absolute && strings.HasPrefix(s, "/") {
+		rest, absolute = strings.CutPrefix(s, "/ipfs/")
+		if !absolute && strings.HasPrefix(s, "/") {
 			return Path{}, &PathError{Path: s, What: "an absolute path must start with /ipfs/"}
 		}
 	}

@@ -167,7 +167,8 @@ func (f *fileBuilder) large(ctx context.Context, out *batch, r io.Reader, first,
 		if err := f.stopped(); err != nil {
 			return unixfs.Link{}, fmt.Errorf("read file: %w", err)
 		}
-		if eof || len(flight) == hashers.flightMax() || len(flight) > 0 && flight[0].isDone() {
+		oldestDone := len(flight) > 0 && flight[0].isDone()
+		if eof || oldestDone || len(flight) == hashers.flightMax() {
 			if err := f.take(ctx, out, flight[0]); err != nil {
 				return unixfs.Link{}, err
 			}
@@ -178,7 +179,8 @@ func (f *fileBuilder) large(ctx context.Context, out *batch, r io.Reader, first,
 		if err != nil {
 			return unixfs.Link{}, fmt.Errorf("read file: %w", err)
 		}
-		if eof = len(chunk) < f.o.Profile.ChunkSize; len(chunk) > 0 {
+		eof = len(chunk) < f.o.Profile.ChunkSize
+		if len(chunk) > 0 {
 			flight = append(flight, hashers.add(chunk))
 		}
 	}

@@ -36,7 +36,10 @@ const (
 )
 
 func (p Profile) hasRawLeaves() bool {
-	return p.Leaves == RawLeaves || p.Leaves == LeavesByVersion && !p.V0
+	if p.Leaves == LeavesByVersion {
+		return !p.V0
+	}
+	return p.Leaves == RawLeaves
 }
 
 // The profiles of IPIP-499.

@@ -105,7 +105,8 @@ func (t *Tree) above(path string) (*dir, string) {
 	names := strings.Split(path, "/")
 	d, last := t.root, len(names)-1
 	for _, name := range names[:last] {
-		if d = d.dirs[name]; d == nil {
+		d = d.dirs[name]
+		if d == nil {
 			break
 		}
 	}

@@ -30,7 +30,8 @@ func Follow(b block.Block, names []string) (link cid.Cid, used int, err error) {
 	}
 	value := b.RawData()
 	for i, name := range names {
-		if value = field(value, name); value == nil {
+		value = field(value, name)
+		if value == nil {
 			return cid.Undef, i + 1, nil
 		}
 		if link := asLink(value); link.Defined() {
@@ -49,7 +50,8 @@ func isIndex(name string, i uint64) bool {
 // cborField returns b from the named element of the map or list that b begins with, or nil.
 func cborField(b []byte, name string) []byte {
 	major, count, b, err := cborHead(b)
-	if err != nil || major != cborMap && major != cborList {
+	container := major == cborMap || major == cborList
+	if err != nil || !container {
 		return nil
 	}
 	for i := range count {

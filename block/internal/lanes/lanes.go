@@ -110,7 +110,8 @@ func newLane(m []byte) lane {
 }
 
 func (l *lane) advance(size int) {
-	if l.next = l.next[size:]; len(l.next) == 0 {
+	l.next = l.next[size:]
+	if len(l.next) == 0 {
 		l.next, l.tail = l.tail, nil
 	}
 }
@@ -125,14 +126,16 @@ func sumGroup(k Kernel, group [][]byte) []Digest {
 	for step := shortest(lanes); step != nil; step = shortest(lanes) {
 		var inputs [Count][]byte
 		for i := range inputs {
-			if inputs[i] = step; i < len(lanes) && len(lanes[i].next) > 0 {
+			inputs[i] = step
+			if i < len(lanes) && len(lanes[i].next) > 0 {
 				inputs[i] = lanes[i].next[:len(step)]
 			}
 		}
 		k(&state, inputs)
 		for i := range lanes {
 			if l := &lanes[i]; len(l.next) > 0 {
-				if l.advance(len(step)); len(l.next) == 0 {
+				l.advance(len(step))
+				if len(l.next) == 0 {
 					digests[i] = digestOf(&state, i)
 				}
 			}
