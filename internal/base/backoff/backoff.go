@@ -9,7 +9,8 @@ import (
 
 // Delay returns first, doubled n times, but at most limit. No n overflows it.
 func Delay(first, limit time.Duration, n int) time.Duration {
-	if n = max(n, 0); first > limit>>n {
+	n = max(n, 0)
+	if first > limit>>n {
 		return limit
 	}
 	return first << n

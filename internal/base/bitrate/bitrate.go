@@ -48,11 +48,13 @@ func Parse(text string) (Rate, error) {
 // bitsOf returns the bits per second in a unit. The case of a lone B or b decides between bytes and bits.
 func bitsOf(unit string) (bits float64, known bool) {
 	m := regexp.MustCompile(`^(?i:([kmg]i?)?)((?i:bits?|bytes?)(?:/s|/sec|ps)?|B(?:/s|/sec|ps)?|bps|b/s)$`).FindStringSubmatch(unit)
-	if m == nil || m[2] == "b/s" && m[1] == strings.ToLower(m[1]) { // mb/s is written for both
+	if m == nil || (m[2] == "b/s" && m[1] == strings.ToLower(m[1])) { // mb/s is written for both
 		return 0, false
 	}
 	bits = map[string]float64{"": 1, "k": 1e3, "m": 1e6, "g": 1e9, "ki": 1 << 10, "mi": 1 << 20, "gi": 1 << 30}[strings.ToLower(m[1])]
-	if name := strings.ToLower(m[2]); strings.HasPrefix(name, "byte") || m[2][0] == 'B' && !strings.HasPrefix(name, "bit") {
+	name := strings.ToLower(m[2])
+	capitalB := m[2][0] == 'B' && !strings.HasPrefix(name, "bit")
+	if capitalB || strings.HasPrefix(name, "byte") {
 		bits *= 8
 	}
 	return bits, true

@@ -104,7 +104,8 @@ type search struct {
 // divide appends the hunks within h: by Myers' algorithm where there are few, else between anchors,
 // else from both ends inward.
 func (s *search) divide(h Hunk, depth int) {
-	if h = s.trim(h); !h.replaces() || *s.budget <= 0 {
+	h = s.trim(h)
+	if !h.replaces() || *s.budget <= 0 {
 		s.add(h)
 		return
 	}

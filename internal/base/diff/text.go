@@ -179,7 +179,10 @@ func cutWord(text string) (string, int) {
 		return text[:n], n
 	}
 	rest := strings.TrimLeftFunc(text[n:], func(r rune) bool {
-		return inWord(first) && inWord(r) || r >= utf8.RuneSelf && unicode.IsMark(r)
+		if inWord(first) && inWord(r) {
+			return true
+		}
+		return r >= utf8.RuneSelf && unicode.IsMark(r)
 	})
 	n = len(text) - len(strings.TrimLeftFunc(rest, isSpace))
 	return text[:n], n

@@ -35,7 +35,8 @@ func Duration(text string) (time.Duration, error) {
 			return 0, fmt.Errorf("%q is longer than 292 years", text)
 		}
 		sum += time.Duration(math.Round(n * float64(unit)))
-		if rest = rest[len(m[0]):]; rest == "" {
+		rest = rest[len(m[0]):]
+		if rest == "" {
 			return sum, nil
 		}
 	}

@@ -27,7 +27,8 @@ func Split(text string) (n float64, unit string, err error) {
 	if err != nil {
 		return 0, "", err
 	}
-	if n, err = strconv.ParseFloat(plain, 64); err != nil || n < 0 {
+	n, err = strconv.ParseFloat(plain, 64)
+	if err != nil || n < 0 {
 		return 0, "", fmt.Errorf("%q is not a number of 0 or more", text[:at])
 	}
 	return n, strings.TrimSpace(text[at:]), nil

@@ -82,7 +82,10 @@ func (n *node[K, V]) from(i int, yield func(K, V) bool) bool {
 		return true
 	}
 	before := n.left.len()
-	if i < before && !n.left.from(i, yield) || i <= before && !yield(n.key, n.value) {
+	if i < before && !n.left.from(i, yield) {
+		return false
+	}
+	if i <= before && !yield(n.key, n.value) {
 		return false
 	}
 	return n.right.from(i-before-1, yield)

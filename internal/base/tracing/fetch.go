@@ -93,7 +93,8 @@ func (f *Fetch) Received(from peer.ID, c cid.Cid, size int) {
 	}
 	s.add(now, now, size)
 	if f.t.sharesWith(from) {
-		if s.unreported = append(s.unreported, idOf(c)); len(s.unreported) == receiptBlocksMax {
+		s.unreported = append(s.unreported, idOf(c))
+		if len(s.unreported) == receiptBlocksMax {
 			f.report(from, s)
 		}
 	}

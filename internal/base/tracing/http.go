@@ -47,7 +47,8 @@ func Gateway(p trace.TracerProvider, h http.Handler) http.Handler {
 	}
 	tracer, limit := p.Tracer(scope), rate.NewLimiter(remoteRate, remoteBurst)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.Method != http.MethodGet && r.Method != http.MethodHead || !limit.Allow() {
+		reads := r.Method == http.MethodGet || r.Method == http.MethodHead
+		if !reads || !limit.Allow() {
 			h.ServeHTTP(w, r)
 			return
 		}

@@ -55,8 +55,12 @@ func ParseSectionHeader(p []byte) (c cid.Cid, header, size int, ok bool) {
 		return cid.Undef, 0, 0, false
 	}
 	p = p[width:min(len(p), width+block.CIDSizeMax)]
-	if len(p) < 2 || p[0] != 1 && (p[0] != multihash.SHA2_256 || p[1] != 32) {
-		return cid.Undef, 0, 0, false // neither CIDv1 nor CIDv0
+	if len(p) < 2 {
+		return cid.Undef, 0, 0, false
+	}
+	isV1, isV0 := p[0] == 1, p[0] == multihash.SHA2_256 && p[1] == 32
+	if !isV1 && !isV0 {
+		return cid.Undef, 0, 0, false
 	}
 	used, c, err := cid.CidFromBytes(p)
 	if err != nil || uint64(used) > n {

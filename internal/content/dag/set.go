@@ -88,7 +88,10 @@ func (s *Set) add(k Key, by visits) (first bool) {
 // Visit adds a block, and reports whether this is the first visit by that CID.
 func (s *Set) Visit(c cid.Cid) bool {
 	_, inline := block.Inline(c)
-	return inline || !s.absent[c] && s.add(KeyOf(c), visitOf(c))
+	if inline {
+		return true
+	}
+	return !s.absent[c] && s.add(KeyOf(c), visitOf(c))
 }
 
 // miss records that a visit has found no block.

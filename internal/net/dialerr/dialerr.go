@@ -198,7 +198,10 @@ func inHandshake(err error) bool {
 // timedOut reports whether a deadline or the system ended a dial. Timeout does not know Windows' numbers.
 func timedOut(err error) bool {
 	var ne net.Error
-	return errors.Is(err, context.DeadlineExceeded) || errors.As(err, &ne) && ne.Timeout() || errno.Is(err, errno.TimedOut)
+	if errors.As(err, &ne) && ne.Timeout() {
+		return true
+	}
+	return errors.Is(err, context.DeadlineExceeded) || errno.Is(err, errno.TimedOut)
 }
 
 // From is the cause as it is for a node with these addresses of its own machine.

@@ -53,7 +53,8 @@ func (c *corked) writeThrough(above *tls.Conn, p []byte) error {
 
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.held = nil; err == nil {
+	c.held = nil
+	if err == nil {
 		_, err = c.Conn.Write(*held)
 	}
 	if err != nil {

@@ -19,7 +19,8 @@ import (
 // password.
 func ParseRouter(text string) (*url.URL, error) {
 	u, err := url.Parse(text)
-	if err != nil || u.Hostname() == "" || u.Scheme != "http" && u.Scheme != "https" || u.RawQuery != "" || u.Fragment != "" {
+	isHTTP := err == nil && (u.Scheme == "http" || u.Scheme == "https")
+	if !isHTTP || u.Hostname() == "" || u.RawQuery != "" || u.Fragment != "" {
 		return nil, errors.New("invalid router: use a URL without a query, such as https://router.example.org")
 	}
 	u.Path, u.RawPath = strings.TrimSuffix(strings.TrimRight(u.Path, "/"), "/routing/v1"), ""
@@ -66,7 +67,10 @@ func (r Rules) Permits(a ma.Multiaddr) bool {
 	switch a[0].Code() {
 	case ma.P_DNS, ma.P_DNS4, ma.P_DNS6, ma.P_DNSADDR:
 		// A local name may lead into Subnets, and only an HTTP dial can check that.
-		return manet.IsPublicAddr(a) || len(r.Subnets) > 0 && Origin(a) != ""
+		if manet.IsPublicAddr(a) {
+			return true
+		}
+		return len(r.Subnets) > 0 && Origin(a) != ""
 	}
 	return false
 }

@@ -32,7 +32,8 @@ type spot struct {
 // spotOf is that of an address.
 func spotOf(a ma.Multiaddr) spot {
 	other := spot{other: string(a.Bytes())}
-	if len(a) < 2 || a[0].Code() != ma.P_IP4 && a[0].Code() != ma.P_IP6 {
+	startsWithIP := len(a) >= 2 && (a[0].Code() == ma.P_IP4 || a[0].Code() == ma.P_IP6)
+	if !startsWithIP {
 		return other
 	}
 	s, rest := spot{ip: string(a[0].RawValue()), port: string(a[1].RawValue())}, a[2:]
@@ -51,7 +52,8 @@ func spotOf(a ma.Multiaddr) spot {
 		return other
 	}
 	key, ok := bytes.CutPrefix(rest[0].RawValue(), ed25519)
-	if s.relay = string(key); !ok || len(key) != 32 {
+	s.relay = string(key)
+	if !ok || len(key) != 32 {
 		return other
 	}
 	return s
@@ -87,7 +89,8 @@ func appendAddrs(b []byte, addrs []ma.Multiaddr) []byte {
 			flags |= bySame
 		}
 		b = append(append(append(b, flags), s.ip...), s.port...)
-		if relay = s.relay; !same {
+		relay = s.relay
+		if !same {
 			b = append(b, relay...)
 		}
 	}

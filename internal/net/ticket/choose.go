@@ -108,7 +108,8 @@ func splitRelay(a ma.Multiaddr) (hop ma.Multiaddr, relay peer.ID) {
 	if len(circuit) == 0 {
 		return a, ""
 	}
-	if hop, relay = peer.SplitAddr(hop); relay == "" {
+	hop, relay = peer.SplitAddr(hop)
+	if relay == "" {
 		return nil, ""
 	}
 	return hop, relay
@@ -171,7 +172,8 @@ func has(a ma.Multiaddr, codes ...int) bool {
 func proxyFit(a ma.Multiaddr) (fit int) {
 	port, _ := a.ValueForProtocol(ma.P_TCP)
 	for _, good := range []bool{port == "443", has(a, ma.P_TLS, ma.P_WSS), has(a, ma.P_DNS, ma.P_DNS4, ma.P_DNS6)} {
-		if fit *= 2; good && isWebSocket(a) {
+		fit *= 2
+		if good && isWebSocket(a) {
 			fit++
 		}
 	}

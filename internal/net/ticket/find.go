@@ -53,7 +53,9 @@ func reduce(s string) pasted {
 }
 
 func isGap(r rune) bool {
-	return !('a' <= r && r <= 'z' || 'A' <= r && r <= 'Z' || '2' <= r && r <= '7')
+	letter := ('a' <= r && r <= 'z') || ('A' <= r && r <= 'Z')
+	digit := '2' <= r && r <= '7'
+	return !letter && !digit
 }
 
 // starts returns the positions behind the marks of a kind.
@@ -83,7 +85,8 @@ func longest[T any](p pasted, start int, decode decoder[T]) (t T, code string, e
 		if err != nil || text.EncodeToString(b) != code {
 			continue
 		}
-		if t, err = decode(b, end == len(p.letters)); !errors.Is(err, ErrDamaged) {
+		t, err = decode(b, end == len(p.letters))
+		if !errors.Is(err, ErrDamaged) {
 			return t, code, err
 		}
 	}

@@ -145,7 +145,10 @@ func (t Ticket) String() string {
 		return is
 	}
 	set(folder, t.Folder)
-	if p := t.Root.Prefix(); set(anyRoot, p.Version != 1 || p.MhType != multihash.SHA2_256 || p.MhLength != 32 || p.Codec != cid.Raw && p.Codec != cid.DagProtobuf) {
+	p := t.Root.Prefix()
+	usualHash := p.Version == 1 && p.MhType == multihash.SHA2_256 && p.MhLength == 32
+	usualCodec := p.Codec == cid.Raw || p.Codec == cid.DagProtobuf
+	if set(anyRoot, !usualHash || !usualCodec) {
 		rest = long(rest, t.Root.Bytes())
 	} else {
 		set(leaf, p.Codec == cid.Raw)
@@ -233,7 +236,7 @@ func decodeFile(b []byte, _ bool) (t Ticket, err error) {
 	}
 	flags, r := b[1], newReader(b[2:])
 	t.Proof, t.Live = b[0] >= versionProof, b[0] == versionLive
-	t.Internet = b[0] == versionInternet || t.Live && flags&liveInternet != 0
+	t.Internet = b[0] == versionInternet || (t.Live && flags&liveInternet != 0)
 	t.Folder = flags&folder != 0
 	if flags&anyRoot != 0 {
 		root, err := cid.Cast(r.Sized(sizeMax))
@@ -248,7 +251,9 @@ func decodeFile(b []byte, _ bool) (t Ticket, err error) {
 		r.Require(err == nil)
 		t.Root = cid.NewCidV1(codec, hash)
 	}
-	r.Require(!t.Live || t.Root.Defined() && t.Root.Type() == cid.Libp2pKey)
+	if t.Live {
+		r.Require(t.Root.Defined() && t.Root.Type() == cid.Libp2pKey)
+	}
 	r.Copy(t.Secret[:])
 	t.Size = r.Uvarint()
 	t.Name = string(r.Sized(NameSizeMax))

@@ -193,7 +193,8 @@ func (p *Process) Await(ctx context.Context, match func(line string) bool) (stri
 				return line, nil
 			}
 		}
-		if next = after; ended {
+		next = after
+		if ended {
 			return "", fmt.Errorf("await a line of %s: %w", p.command, errors.Join(errEnded, p.err))
 		}
 		select {

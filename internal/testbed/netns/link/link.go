@@ -175,7 +175,7 @@ func (n *Net) Send(now time.Time, from int, packet []byte) {
 		return
 	}
 	left, ok := n.wait(&a.upFree, now, len(packet), a.line.Up)
-	if !ok || n.lost(a, b) || b.line.NoInbound && opens(packet) {
+	if !ok || n.lost(a, b) || (b.line.NoInbound && opens(packet)) {
 		a.traffic.Lost++
 		return
 	}

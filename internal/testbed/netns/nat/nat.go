@@ -109,7 +109,8 @@ func (t *Table) Options() Options { return t.o }
 
 // Out returns from where a packet of somebody inside comes to others; ok is false if it is dropped.
 func (t *Table) Out(now time.Time, p Packet) (from netip.AddrPort, ok bool) {
-	if t.o.NoUDP && !p.TCP || p.To.Addr() == t.outside {
+	blockedUDP := t.o.NoUDP && !p.TCP
+	if blockedUDP || p.To.Addr() == t.outside {
 		return from, false // no machine inside is reached by the address outside
 	}
 	t.sweep(now)
@@ -195,7 +196,8 @@ func (t *Table) sweep(now time.Time) {
 func (t *Table) forget(f flow) {
 	m := t.flows[f].mapping
 	delete(t.flows, f)
-	if m.flows--; m.flows == 0 {
+	m.flows--
+	if m.flows == 0 {
 		delete(t.sources, m.source)
 		delete(t.ports, f.port)
 	}
