@@ -153,7 +153,10 @@ func (c *copier) pin(ctx context.Context, pin fsrepo.Pin) (err error) {
 	name := strings.ToValidUTF8(pin.Name[:min(len(pin.Name), nameSizeMax)], "")
 	if !pin.Direct {
 		_, err = c.node.Pin(ctx, unixfs.Path{Root: pin.Cid}, name, nil)
-	} else if err = c.node.PinDirect(ctx, pin.Cid, name); errors.Is(err, node.ErrPinnedRecursively) {
+		return err
+	}
+	err = c.node.PinDirect(ctx, pin.Cid, name)
+	if errors.Is(err, node.ErrPinnedRecursively) {
 		return nil
 	}
 	return err

@@ -42,7 +42,8 @@ func (t *Translation) note(format string, args ...any) {
 
 // translate is Repo.Translate. private says that Kubo has a swarm.key.
 func translate(c fsrepo.Config, private, identity bool) (t Translation) {
-	if t.Unannounced = unannounced(c); t.Unannounced != "" {
+	t.Unannounced = unannounced(c)
+	if t.Unannounced != "" {
 		t.set("provide", "false")
 		t.note("Kubo did not keep its pins announced (%s); to announce content here: p2pnode config set provide true", t.Unannounced)
 	}
@@ -99,9 +100,11 @@ func unannounced(c fsrepo.Config) string {
 // network joins the public network only if Kubo did, since that publishes the pins.
 func (t *Translation) network(c fsrepo.Config, private bool) {
 	auto := c.Text("AutoConf.Enabled") != "false" && cmp.Or(c.Text("AutoConf.URL"), publicAutoConf) == publicAutoConf
-	public := !private && (auto && slices.Contains(c.Bootstrap, "auto") || slices.ContainsFunc(c.Bootstrap, isDefaultPeer))
+	autoPeers := auto && slices.Contains(c.Bootstrap, "auto")
+	public := !private && (autoPeers || slices.ContainsFunc(c.Bootstrap, isDefaultPeer))
 	peers := slices.DeleteFunc(slices.Clone(c.Bootstrap), func(addr string) bool { return addr == "auto" || isDefaultPeer(addr) })
-	alone := !public && len(peers) == 0 || firstSet(c, "Routing.Type=none Routing.Type=custom") != "" ||
+	noPeers := !public && len(peers) == 0
+	alone := noPeers || firstSet(c, "Routing.Type=none Routing.Type=custom") != "" ||
 		strings.Contains(c.Text("Swarm.AddrFilters"), "/ip4/0.0.0.0/ipcidr/0")
 	for _, p := range c.Peering.Peers {
 		if len(p.Addrs) == 0 {
@@ -153,7 +156,10 @@ func (t *Translation) addresses(c fsrepo.Config, private, identity bool) {
 	}
 	usual := regexp.MustCompile(`^/ip./(0\.0\.0\.0|::)/(tcp/4001$|udp/4001/)`)
 	left := slices.DeleteFunc(append(strings.Fields(swarm), announce...), func(addr string) bool {
-		return usual.MatchString(addr) || identity && !unspoken(addr)
+		if usual.MatchString(addr) {
+			return true
+		}
+		return identity && !unspoken(addr)
 	})
 	if len(left) > 0 {
 		t.note("not imported from Addresses.Swarm, Announce and AppendAnnounce (--identity takes the ports of TCP and QUIC): %s", strings.Join(left, " "))
@@ -170,7 +176,9 @@ func (t *Translation) gateway(c fsrepo.Config) {
 	if c.Text("Gateway.NoFetch") == "true" {
 		t.set("gateway_mode", "no-fetch")
 	}
-	if addrs, found := c.Lookup("Addresses.Gateway"); found && !strings.Contains(addrs, "/tcp/") || c.Text("Gateway.DeserializedResponses") == "false" {
+	addrs, found := c.Lookup("Addresses.Gateway")
+	noTCP := found && !strings.Contains(addrs, "/tcp/")
+	if noTCP || c.Text("Gateway.DeserializedResponses") == "false" {
 		t.set("gateway", "off")
 	}
 }
@@ -224,7 +232,8 @@ func nameOf(p build.Profile) string {
 		return ""
 	}
 	for _, named := range []build.Profile{build.V0_2015, build.V1_2025} {
-		if p.Name, p.Hash, p.Leaves = named.Name, named.Hash, named.Leaves; p == named {
+		p.Name, p.Hash, p.Leaves = named.Name, named.Hash, named.Leaves
+		if p == named {
 			return p.Name
 		}
 	}

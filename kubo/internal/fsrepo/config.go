@@ -57,7 +57,8 @@ func (c Config) Keys() []string { return slices.Sorted(maps.Keys(c.values)) }
 
 // Lookup returns the value of a key, whose case Kubo ignores. Spaces separate the members of a list, and null is "".
 func (c Config) Lookup(key string) (text string, found bool) {
-	if text, found = c.values[key]; text != "" {
+	text, found = c.values[key]
+	if text != "" {
 		return text, true
 	}
 	for spelled, v := range c.values {

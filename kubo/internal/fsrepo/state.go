@@ -78,7 +78,7 @@ func decodePin(value []byte) (p Pin, _ error) {
 	}
 	const recursive, direct = 0, 1
 	switch m, err := mode.AsInt(); {
-	case err != nil || m != recursive && m != direct:
+	case err != nil, m != recursive && m != direct:
 		return p, errors.New("it is neither recursive nor direct")
 	case m == direct:
 		p.Direct = true

@@ -115,7 +115,8 @@ func (d *dag) take(sizeMin int) []block.Block {
 func (d *dag) takeBelow(root cid.Cid) (blocks []block.Block) {
 	for stack := []cid.Cid{root}; len(stack) > 0; {
 		b, ok := d.added[stack[len(stack)-1]]
-		if stack = stack[:len(stack)-1]; !ok {
+		stack = stack[:len(stack)-1]
+		if !ok {
 			continue
 		}
 		delete(d.added, b.Cid())

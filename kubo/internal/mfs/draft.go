@@ -103,7 +103,8 @@ func (f *FS) leave(d *draft) {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if d.users--; d.users == 0 {
+	d.users--
+	if d.users == 0 {
 		for _, release := range d.holds {
 			release()
 		}

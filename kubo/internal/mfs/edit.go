@@ -80,7 +80,8 @@ func (f *FS) commit(ctx context.Context, to block.Putter, from *limited, linked 
 		return err
 	}
 	blocks := t.take(0)
-	if t.state.Cid = root.Cid; root.Cid == emptyFolder() {
+	t.state.Cid = root.Cid
+	if root.Cid == emptyFolder() {
 		t.state.Cid, t.state.Complete = cid.Undef, false // so the last removal needs no free space
 	} else if f.draft != nil {
 		err = to.Put(ctx, blocks...) // it is too late to refuse a folder that equals a private one
@@ -149,7 +150,8 @@ func (l *limited) Get(ctx context.Context, c cid.Cid) (_ block.Block, err error)
 		}
 		l.known[c] = b
 	}
-	if l.read += b.Size(); l.read > editReadMax {
+	l.read += b.Size()
+	if l.read > editReadMax {
 		return block.Block{}, fmt.Errorf("the folders on the path exceed the limit of %d bytes", editReadMax)
 	}
 	return b, ctx.Err()

@@ -54,7 +54,8 @@ func (d *dag) find(ctx context.Context, dir part, name string) (l codec.Link, er
 		return l, fs.ErrNotExist
 	}
 	for level := 0; err == nil; level++ {
-		if l = dir.inSlot(dir.slotOf(name, level)); l.Name == name {
+		l = dir.inSlot(dir.slotOf(name, level))
+		if l.Name == name {
 			return l, nil
 		} else if l.Name != "" || !l.Cid.Defined() {
 			return l, fs.ErrNotExist
@@ -70,7 +71,8 @@ func (d *dag) relink(ctx context.Context, dir part, changes []codec.Link) (part,
 		return dir, nil
 	}
 	if dir.Type == codec.TypeDir {
-		if dir.Links = merge(dir.Links, changes); plainSize(dir.Links...) <= plainSizeMax {
+		dir.Links = merge(dir.Links, changes)
+		if plainSize(dir.Links...) <= plainSizeMax {
 			return dir, nil
 		}
 		changes, dir.Links = dir.Links, nil
@@ -93,7 +95,8 @@ func (d *dag) flatten(ctx context.Context, dir part, level int, room *int) (link
 	digits := len(dir.width().Prefix(0))
 	for i := 0; i < len(dir.Links) && *room >= 0; i++ {
 		l := dir.Links[i]
-		if l.Name = l.Name[digits:]; l.Name != "" {
+		l.Name = l.Name[digits:]
+		if l.Name != "" {
 			links, *room = append(links, l), *room-plainSize(l)
 			continue
 		}
@@ -147,8 +150,11 @@ func (d *dag) relinkSlot(ctx context.Context, dir part, old codec.Link, changes 
 	below := part{codec.Node{Type: codec.TypeShard, HashType: dir.HashType, Fanout: dir.Fanout}, dir.format}
 	if old.Cid.Defined() && old.Name == "" {
 		below, err = d.loadShard(ctx, dir, old, level+1)
-	} else if changes = slices.DeleteFunc(merge([]codec.Link{old}, changes), isRemoval); len(changes) == 1 {
-		return changes[0], nil
+	} else {
+		changes = slices.DeleteFunc(merge([]codec.Link{old}, changes), isRemoval)
+		if len(changes) == 1 {
+			return changes[0], nil
+		}
 	}
 	if err == nil && len(changes) > 0 {
 		below, err = d.relinkShard(ctx, below, changes, level+1)
@@ -157,7 +163,8 @@ func (d *dag) relinkSlot(ctx context.Context, dir part, old codec.Link, changes 
 		return l, err
 	}
 	l = below.Links[0]
-	if l.Name = l.Name[len(dir.width().Prefix(0)):]; l.Name != "" && len(below.Links) == 1 {
+	l.Name = l.Name[len(dir.width().Prefix(0)):]
+	if l.Name != "" && len(below.Links) == 1 {
 		return l, nil
 	}
 	return d.save(below)

@@ -35,7 +35,8 @@ type editor struct {
 
 // adopt checks a node of a file, and returns a copy that may be changed. Data beside links moves into a first leaf.
 func (e editor) adopt(p part) (part, error) {
-	if !p.isFile() || len(p.Links) != len(p.BlockSizes) || p.size() >= codec.SizeMax || p.HasSize && p.Size != p.size() {
+	wrongSize := p.size() >= codec.SizeMax || (p.HasSize && p.Size != p.size())
+	if !p.isFile() || len(p.Links) != len(p.BlockSizes) || wrongSize {
 		return p, errors.New("change the file: a node of it has a wrong type or size; remove it and write it anew")
 	}
 	p.Links, p.BlockSizes, p.Size, p.HasSize = slices.Clone(p.Links), slices.Clone(p.BlockSizes), p.size(), true
@@ -99,7 +100,8 @@ func (e editor) truncate(ctx context.Context, p part, depth int) (_ part, err er
 	switch first := slices.IndexFunc(p.BlockSizes, func(size uint64) bool { return size > 0 }); {
 	case p.Size == 0:
 	case first < 0:
-		if p.Data = []byte{}; !p.isRaw() {
+		p.Data = []byte{}
+		if !p.isRaw() {
 			p.format = merkledag.V0CidPrefix()
 		}
 	case first >= emptyLeavesMax:
@@ -143,7 +145,8 @@ func (e editor) clearEdge(ctx context.Context, p part, depth int) (part, error) 
 	if len(p.Data) > 0 || p.isRaw() {
 		return e.lower(p)
 	}
-	if p.Type = codec.TypeFile; len(p.Links) <= helpers.DefaultLinksPerBlock {
+	p.Type = codec.TypeFile
+	if len(p.Links) <= helpers.DefaultLinksPerBlock {
 		return p, nil
 	}
 	return p, e.descend(ctx, p, len(p.Links)-1, depth, func(child part) (part, error) { return e.clearEdge(ctx, child, depth+1) })

@@ -55,7 +55,7 @@ func (t *tree) mkdir(ctx context.Context, p string, parents bool, format *cid.Pr
 		return errors.New("cannot create directory '/': Already exists")
 	case err == nil:
 		return fs.ErrExist
-	case !isAbsent(err) || !parents && depth < len(names):
+	case !isAbsent(err), !parents && depth < len(names):
 		return err
 	}
 	dir = &inode{part: part{codec.Node{Type: codec.TypeDir}, t.format(format)}}
@@ -97,7 +97,8 @@ func (f *FS) Remove(ctx context.Context, p string, how Removal) error {
 			return err
 		}
 		if how == FileOnly {
-			if entry, err = t.open(ctx, entry); err != nil && !errors.Is(err, node.ErrDenied) {
+			entry, err = t.open(ctx, entry)
+			if err != nil && !errors.Is(err, node.ErrDenied) {
 				return err
 			} else if entry.part.isFolder() {
 				return errors.New("path is a directory, use -r to remove directories")
@@ -200,7 +201,8 @@ func (f *FS) SetFormat(ctx context.Context, p string, format *cid.Prefix) error 
 		return err
 	}
 	return f.amend(ctx, p, func(own *part) error {
-		if own.format = *format; !own.isFolder() {
+		own.format = *format
+		if !own.isFolder() {
 			return errors.New("can only update directories")
 		}
 		return nil

@@ -93,7 +93,8 @@ func (f *FS) Adopt(ctx context.Context, c cid.Cid, prefix string) (p string, err
 	local := func(context.Context) block.Getter { return f.local() }
 	err = f.Flushing(true).bring(ctx, local, c, func(t *tree, entry *inode) error {
 		t.state.Restored = slices.DeleteFunc(slices.Clone(t.state.Restored), c.Equals)
-		if p = "/"; t.root.link.Cid == c || t.root.link.Cid == emptyFolder() {
+		p = "/"
+		if t.root.link.Cid == c || t.root.link.Cid == emptyFolder() {
 			return cmp.Or(t.checkFolder(ctx, c), t.set(ctx, p, entry))
 		}
 		p = "/" + prefix + "-" + c.String()

@@ -101,7 +101,8 @@ func (f *FS) snapshot(ctx context.Context) (_ adapter.MFSRoot, release func(), _
 		// A collection may have passed between the reading and the holding.
 		held := root.Cid
 		release = f.hold(held)
-		if root, err = adapter.Of(f.node).MFSRoot(ctx); err == nil && root.Cid == held {
+		root, err = adapter.Of(f.node).MFSRoot(ctx)
+		if err == nil && root.Cid == held {
 			return root, release, nil
 		}
 		release()

@@ -35,13 +35,15 @@ func (p part) size() uint64 {
 }
 
 func decode(b block.Block) (p part, err error) {
-	if p.format = b.Cid().Prefix(); p.isRaw() {
+	p.format = b.Cid().Prefix()
+	if p.isRaw() {
 		p.Node = codec.Node{Type: codec.TypeFile, Data: b.RawData(), Size: uint64(b.Size()), HasSize: true}
 		return p, nil
 	} else if p.format.Codec != cid.DagProtobuf {
 		return p, errNotUnixFS
 	}
-	if p.Node, err = codec.Decode(b); p.Type == codec.TypeShard {
+	p.Node, err = codec.Decode(b)
+	if p.Type == codec.TypeShard {
 		err = p.checkShard()
 	} else if p.Type == codec.TypeDir {
 		slices.SortStableFunc(p.Links, byName)

@@ -229,7 +229,8 @@ func (f *FS) Flush(ctx context.Context, p string) (cid.Cid, error) {
 	defer release()
 	if state.Cid == e.Cid && !state.Complete {
 		next := state
-		if next.Complete, err = adapter.Of(f.node).CopyIn(ctx, state.Cid); err == nil && next.Complete {
+		next.Complete, err = adapter.Of(f.node).CopyIn(ctx, state.Cid)
+		if err == nil && next.Complete {
 			_ = adapter.Of(f.node).SetMFSRoot(ctx, state, next) // or at the next flush
 		}
 	}

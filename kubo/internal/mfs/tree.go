@@ -100,7 +100,8 @@ func (t *tree) set(ctx context.Context, p string, entry *inode) (err error) {
 }
 
 func (t *tree) with(ctx context.Context, dir *inode, names []string, entry *inode) (*inode, error) {
-	if t.inodes++; len(names) == 0 {
+	t.inodes++
+	if len(names) == 0 {
 		return entry, nil
 	}
 	dir, err := t.open(ctx, dir)

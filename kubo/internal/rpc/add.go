@@ -167,7 +167,8 @@ func (a *adding) read(ctx context.Context, p part) error {
 	}
 	a.top = p
 	l, err := a.buildAlone(ctx, p)
-	if l.Name = p.path; err == nil {
+	l.Name = p.path
+	if err == nil {
 		a.roots = append(a.roots, l)
 		a.noteFile(cmp.Or(p.path, l.Cid.String()), l)
 	}
@@ -210,7 +211,8 @@ func (a *adding) readEntry(ctx context.Context, below string, p part) (err error
 	if bare := a.bare; bare != nil && strings.HasPrefix(below, bare.path+"/") {
 		err = a.makeDir(bare.path, *bare)
 	}
-	if a.bare = nil; err == nil {
+	a.bare = nil
+	if err == nil {
 		err = a.makeDir(parentOf(below), part{})
 	}
 	var l unixfs.Link
@@ -290,7 +292,8 @@ type progress struct {
 
 func (p *progress) Read(buf []byte) (int, error) {
 	n, err := p.file.Read(buf)
-	if p.read += int64(n); err != io.EOF && p.read-p.event.Bytes < progressStep {
+	p.read += int64(n)
+	if err != io.EOF && p.read-p.event.Bytes < progressStep {
 		return n, err
 	}
 	p.event.Bytes = p.read

@@ -28,7 +28,8 @@ func (d AddDefaults) profileFor(given options) (p build.Profile, _ error) {
 		return p, err
 	}
 	for name, v := range given {
-		if v != nil && v != "" || o[name] == nil {
+		isSet := v != nil && v != ""
+		if isSet || o[name] == nil {
 			o[name] = v
 		}
 	}

@@ -67,7 +67,8 @@ func hasMetadata(o options) bool {
 
 // metadataOf returns the mode and time to record for a part.
 func metadataOf(o options, p part) (mode fs.FileMode, mtime time.Time) {
-	if mode = fs.FileMode(o.int("mode", 0)); mode == 0 && o.bool("preserve-mode", false) {
+	mode = fs.FileMode(o.int("mode", 0))
+	if mode == 0 && o.bool("preserve-mode", false) {
 		mode = p.mode
 	}
 	if seconds := o.int("mtime", 0); seconds != 0 {
@@ -96,7 +97,8 @@ func profileOf(o options) (p build.Profile, err error) {
 	default:
 		p.V0 = version != 1 && p.Hash == multihash.SHA2_256
 	}
-	if p.Leaves = build.WrappedLeaves; o.bool("raw-leaves", !p.V0) && !hasMetadata(o) {
+	p.Leaves = build.WrappedLeaves
+	if o.bool("raw-leaves", !p.V0) && !hasMetadata(o) {
 		p.Leaves = build.RawLeaves
 	}
 	if links := o.int("max-file-links", 0); links < 0 || links == 1 || links > 1<<13 {

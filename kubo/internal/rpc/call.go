@@ -109,7 +109,7 @@ func (e usageError) Error() string { return string(e) }
 
 // spell returns a CID as the answer spells it. The option cid-base turns version 0 into version 1.
 func (c *call) spell(id cid.Cid) string {
-	if c.base == nil || id.Version() == 0 && c.base.Encoding() == multibase.Base58BTC {
+	if c.base == nil || (id.Version() == 0 && c.base.Encoding() == multibase.Base58BTC) {
 		return id.String()
 	}
 	return cid.NewCidV1(id.Type(), id.Hash()).Encode(*c.base)

@@ -59,7 +59,8 @@ func parseOptions(query url.Values, cmd command) (options, error) {
 			for alias := range strings.SplitSeq(option, "|") {
 				values = append(values, query[alias]...)
 			}
-			if o[name] = nil; len(values) == 0 {
+			o[name] = nil
+			if len(values) == 0 {
 				continue
 			}
 			if len(values) > 1 {

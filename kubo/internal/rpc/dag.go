@@ -155,7 +155,8 @@ func (s *server) dagStat(ctx context.Context, c *call) error {
 		}
 		sum.DagStats = append(sum.DagStats, stat)
 	}
-	if sum.UniqueBlocks = len(lastRoot); sum.TotalSize > 0 {
+	sum.UniqueBlocks = len(lastRoot)
+	if sum.TotalSize > 0 {
 		sum.Ratio = float32(sum.TotalSize+sum.SharedSize) / float32(sum.TotalSize)
 	}
 	return c.emit(sum)

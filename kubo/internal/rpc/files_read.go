@@ -17,7 +17,8 @@ import (
 // filesSource resolves an argument that names content, such as /ipfs/CID/a. For a path in MFS it returns cid.Undef.
 // As in Kubo, /ipfs/notes is such a path, since it has no CID.
 func (s *server) filesSource(ctx context.Context, arg string) (cid.Cid, error) {
-	named := strings.HasPrefix(arg, "/ipns/") && arg != "/ipns/" || strings.HasPrefix(arg, "ipns://")
+	namePath := strings.HasPrefix(arg, "/ipns/") && arg != "/ipns/"
+	named := namePath || strings.HasPrefix(arg, "ipns://")
 	if !named && !strings.HasPrefix(arg, "/ipfs/") && !strings.HasPrefix(arg, "/ipld/") && !strings.HasPrefix(arg, "ipfs://") {
 		return cid.Undef, nil
 	}
@@ -102,7 +103,8 @@ func (s *server) filesStat(ctx context.Context, c *call) error {
 	if !e.ModTime.IsZero() {
 		out.Mtime, out.MtimeNsecs = e.ModTime.Unix(), e.ModTime.Nanosecond()
 	}
-	if out.WithLocality = c.bool("with-local", false); out.WithLocality {
+	out.WithLocality = c.bool("with-local", false)
+	if out.WithLocality {
 		if out.SizeLocal, out.Local, err = s.files.Stored(ctx, e.Cid); err != nil {
 			return err
 		}

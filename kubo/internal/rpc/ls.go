@@ -95,7 +95,8 @@ func entries(ctx context.Context, g block.Getter, root cid.Cid, stat bool) iter.
 			if stat && l.Cid.Type() == cid.DagProtobuf {
 				entry, err = unixfs.Stat(ctx, g, l.Cid)
 			}
-			if entry.Name, entry.Tsize = l.Name, l.Tsize; !yield(entry, err) {
+			entry.Name, entry.Tsize = l.Name, l.Tsize
+			if !yield(entry, err) {
 				return
 			}
 		}

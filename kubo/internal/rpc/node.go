@@ -81,7 +81,8 @@ func (s *server) size() repoStat {
 
 func (s *server) repoStat(_ context.Context, c *call) error {
 	stat := s.size()
-	if stat.RepoPath, stat.Version = s.options.Repo, "fs-repo@"+repoVersion; c.bool("size-only", false) {
+	stat.RepoPath, stat.Version = s.options.Repo, "fs-repo@"+repoVersion
+	if c.bool("size-only", false) {
 		stat = repoStat{RepoSize: stat.RepoSize, StorageMax: stat.StorageMax}
 	}
 	return c.reply(stat)
@@ -171,7 +172,8 @@ func (s *server) configGet(ctx context.Context, c *call) error {
 	var value any = config
 	for name := range strings.SplitSeq(c.args[0], ".") {
 		section, _ := value.(map[string]any)
-		if value = section[name]; value == nil {
+		value = section[name]
+		if value == nil {
 			return unsupported(fmt.Sprintf("the setting %.100q", c.args[0]))
 		}
 	}

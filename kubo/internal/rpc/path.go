@@ -44,8 +44,11 @@ func (s *server) resolve(ctx context.Context, g block.Getter, text string) (targ
 		next := target{fields: at.fields[1:]}
 		if at.cid.Type() == cid.DagProtobuf && !strings.HasPrefix(text, "/ipld/") {
 			next.cid, err = unixfs.Follow(ctx, g, unixfs.Path{Root: at.cid, Segments: at.fields[:1]})
-		} else if next, _, err = descend(ctx, g, at); err == nil && !next.cid.Defined() {
-			break
+		} else {
+			next, _, err = descend(ctx, g, at)
+			if err == nil && !next.cid.Defined() {
+				break
+			}
 		}
 		if err != nil {
 			return target{}, err
@@ -67,7 +70,8 @@ func descend(ctx context.Context, g block.Getter, at target) (target, datamodel.
 		return target{}, nil, err
 	}
 	for i, name := range at.fields {
-		if value, err = value.LookupBySegment(datamodel.PathSegmentOfString(name)); err != nil || value.IsAbsent() {
+		value, err = value.LookupBySegment(datamodel.PathSegmentOfString(name))
+		if err != nil || value.IsAbsent() {
 			return target{}, nil, fmt.Errorf("no link named %q under %s", name, at.cid)
 		}
 		if link, err := value.AsLink(); err == nil {

@@ -90,7 +90,8 @@ func (s *server) listAllPins(ctx context.Context, c *call, wanted pinType, found
 	}
 	name, listed := c.text("name", ""), cid.NewSet()
 	for _, p := range pins {
-		if listed.Add(p.Cid); wanted.includes(typeOf(p)) && strings.Contains(p.Name, name) {
+		listed.Add(p.Cid)
+		if wanted.includes(typeOf(p)) && strings.Contains(p.Name, name) {
 			if err := found(listedPin{c.spell(p.Cid), p.Name, typeOf(p)}); err != nil {
 				return err
 			}
@@ -166,7 +167,8 @@ func (s *server) listNamedPins(ctx context.Context, c *call, wanted pinType, fou
 				if open.Has(below) {
 					results[below] = listedPin{Cid: c.spell(below), Type: "indirect through " + pinType(c.spell(via))}
 				}
-				if open.Remove(below); open.Len() == 0 {
+				open.Remove(below)
+				if open.Len() == 0 {
 					return errFoundAll
 				}
 				return nil
@@ -213,7 +215,8 @@ func (s *server) pinVerify(ctx context.Context, c *call) error {
 				return block.Block{}, nil
 			}
 			b, err := g.Get(ctx, e.Cid)
-			if status.Ok = status.Ok && err == nil; err != nil && !quiet {
+			status.Ok = status.Ok && err == nil
+			if err != nil && !quiet {
 				status.BadNodes = append(status.BadNodes, badNode{c.spell(e.Cid), explain(err)})
 			}
 			return b, ctx.Err()

@@ -36,7 +36,8 @@ func (s *server) findProviders(ctx context.Context, c *call) error {
 		if err == nil {
 			err = c.emitNow(&routing.QueryEvent{Type: routing.Provider, Responses: []*peer.AddrInfo{&provider}})
 		}
-		if left--; err != nil || left == 0 {
+		left--
+		if err != nil || left == 0 {
 			return err
 		}
 	}

@@ -86,12 +86,14 @@ func (s *server) swarmPeers(ctx context.Context, c *call) error {
 	for _, p := range s.node.Peers() {
 		conn := connection{Addr: p.Addr, Peer: p.ID, Identify: identity{PublicKey: []byte{}}}
 		if wants("latency") {
-			if conn.Latency = "n/a"; p.RTT > 0 {
+			conn.Latency = "n/a"
+			if p.RTT > 0 {
 				conn.Latency = p.RTT.String()
 			}
 		}
 		if wants("direction") {
-			if conn.Direction = network.DirOutbound; p.Direction == "inbound" {
+			conn.Direction = network.DirOutbound
+			if p.Direction == "inbound" {
 				conn.Direction = network.DirInbound
 			}
 		}

@@ -20,6 +20,9 @@ version version/check version/deps`
 
 func isKuboCommand(name string) bool {
 	return slices.ContainsFunc(strings.Fields(kuboCommands), func(known string) bool {
-		return name == known || strings.HasSuffix(known, "/") && strings.HasPrefix(name, known)
+		if strings.HasSuffix(known, "/") {
+			return strings.HasPrefix(name, known)
+		}
+		return name == known
 	})
 }

@@ -93,7 +93,8 @@ func (c *call) nextPart() (part, error) { return c.upload.next() }
 // firstFile returns the content of a command that takes one file.
 func (c *call) firstFile() (io.Reader, error) {
 	p, err := c.nextPart()
-	if err == io.EOF || err == nil && p.kind != unixfs.TypeFile {
+	notFile := err == nil && p.kind != unixfs.TypeFile
+	if err == io.EOF || notFile {
 		return nil, usageError("expected a file in the request's body")
 	}
 	return p.Reader, err

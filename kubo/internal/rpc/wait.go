@@ -56,7 +56,8 @@ func (s *server) awaitPin(ctx context.Context, c *call, root cid.Cid, pin func()
 			session := s.node.Session(search)
 			session.FetchDAG(root, exchange.FetchOptions{OnDemand: true}) // often only the root has provider records
 			_, err = session.Get(search, missing.Cid)
-			if cancel(); err != nil && ctx.Err() != nil {
+			cancel()
+			if err != nil && ctx.Err() != nil {
 				return missing // it says more than the search that was cut short
 			}
 		}
