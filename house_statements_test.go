@@ -14,7 +14,6 @@ var allStatements = flag.Bool("statements", false, "report dense statements in t
 // denseFolders are exempt from checkStatements until their statements are rewritten. The list only shrinks, and is
 // deleted with its last entry. `go test -run TestHouse . -statements` prints every place.
 var denseFolders = []string{
-	"block",
 	"blockstore",
 	"cmd",
 	"control",
@@ -31,17 +30,11 @@ var denseFolders = []string{
 	"crdt/rope",
 	"crdt/sequence",
 	"crdt/wire",
-	"directio",
 	"examples",
 	"gateway",
-	"internal/base",
-	"internal/content",
 	"internal/doc",
 	"internal/fsio",
-	"internal/net",
-	"internal/testbed",
 	"internal/transfer",
-	"kubo",
 	"node$",
 	"node/internal/access",
 	"node/internal/backup",
@@ -50,8 +43,6 @@ var denseFolders = []string{
 	"node/internal/routing",
 	"node/internal/store",
 	"node/internal/web",
-	"testground",
-	"unixfs",
 }
 
 // checkStatements refuses the two forms that STYLE.md forbids under "Statements".

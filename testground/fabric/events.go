@@ -9,7 +9,12 @@ type event struct {
 	do  func(now time.Time) // with mu held
 }
 
-func (e event) before(o event) bool { return e.at < o.at || e.at == o.at && e.seq < o.seq }
+func (e event) before(o event) bool {
+	if e.at != o.at {
+		return e.at < o.at
+	}
+	return e.seq < o.seq
+}
 
 // events is a binary heap, the next event first. Every frame is three events, and container/heap
 // would allocate twice for each.

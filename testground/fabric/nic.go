@@ -150,7 +150,8 @@ func wireSize(size int) int { return size + packets(size)*headerSize }
 // flightMax is how much a connection from n may have on the way to o, in bytes.
 func (n *NIC) flightMax(o *NIC) int {
 	rate := n.line.Up
-	if rate == 0 || o.line.Down != 0 && o.line.Down < rate {
+	slowerDown := o.line.Down != 0 && o.line.Down < rate
+	if rate == 0 || slowerDown {
 		rate = o.line.Down
 	}
 	if rate == 0 {
@@ -219,17 +220,20 @@ func (c *conn) travel(fr frame, left time.Time) {
 // probability p. A connection that gets nothing through for KeepAlive ends.
 func (c *conn) retransmit(n int, p float64, due time.Time) time.Time {
 	f, to := c.nic.f, c.remote.nic
-	if n = f.lost(n, p); n == 0 {
+	n = f.lost(n, p)
+	if n == 0 {
 		return due
 	}
 	c.nic.traffic.Lost += int64(n)
 	wait := f.delay(c.nic, to) + f.delay(to, c.nic) // noticed, and sent again
 	for timeout := max(wait, timeoutMin); p > lossLight; timeout *= 2 {
-		if n = f.lost(n, p); n == 0 {
+		n = f.lost(n, p)
+		if n == 0 {
 			break
 		}
 		c.nic.traffic.Lost += int64(n)
-		if wait += timeout; wait > f.o.KeepAlive {
+		wait += timeout
+		if wait > f.o.KeepAlive {
 			f.at(due.Add(f.o.KeepAlive), func(time.Time) {
 				if c.nic.line.LossTo(to.line) > lossLight {
 					c.end(errTimeout)

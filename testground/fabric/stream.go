@@ -168,7 +168,8 @@ func (s *stream) Read(p []byte) (int, error) {
 	for n < len(p) && len(h.data) > 0 {
 		m := copy(p[n:], h.data[0])
 		n += m
-		if h.data[0] = h.data[0][m:]; len(h.data[0]) == 0 {
+		h.data[0] = h.data[0][m:]
+		if len(h.data[0]) == 0 {
 			h.data[0] = nil
 			h.data = h.data[1:]
 		}

@@ -29,7 +29,8 @@ func Each(ctx context.Context, peers []*Peer, f func(context.Context, *Peer) err
 		})
 	}
 	tasks.Wait()
-	if errs = slices.DeleteFunc(errs, func(err error) bool { return err == nil }); len(errs) > errorsShown {
+	errs = slices.DeleteFunc(errs, func(err error) bool { return err == nil })
+	if len(errs) > errorsShown {
 		errs = append(errs[:errorsShown], fmt.Errorf("and %d more peers", len(errs)-errorsShown))
 	}
 	return errors.Join(errs...)

@@ -87,7 +87,7 @@ func parseAttacks(c runner.CLI, args []string) (*attackSuite, error) {
 		return nil, err
 	case len(s.list) == 0:
 		return nil, runner.Usagef("attacks: no attack has %q in its name", only)
-	case s.jobs < 0 || s.jobs == 0 && s.dir == "":
+	case s.jobs < 0, s.jobs == 0 && s.dir == "":
 		return nil, runner.Usagef("-jobs: %d, want at least 1, or 0 with -keep", s.jobs)
 	}
 	return s, runner.MakeCache(s.dir)

@@ -63,7 +63,10 @@ func (r result) reached() bool {
 	if r.attack.median {
 		v = median(r.ours)
 	}
-	return r.least && v >= r.bound || !r.least && v <= r.bound
+	if r.least {
+		return v >= r.bound
+	}
+	return v <= r.bound
 }
 
 // holds tells whether it was run with every seed, and holds.

@@ -61,7 +61,11 @@ func (c chapter) line(t trial, runs map[string][]measure.Run) string {
 	if len(took) > 0 && limit > 0 {
 		ratio = report.Figure(median(took)/limit) + " (" + report.Figure(took[len(took)-1]/limit) + ")"
 		reached = "no"
-		if t.least && median(took) >= t.goal*limit || !t.least && median(took) <= t.goal*limit {
+		met := median(took) <= t.goal*limit
+		if t.least {
+			met = median(took) >= t.goal*limit
+		}
+		if met {
 			reached = "yes"
 		}
 	}

@@ -131,14 +131,17 @@ func parseReach(c runner.CLI, args []string) (*reachSuite, error) {
 	if err != nil {
 		return nil, runner.Usagef("-only: %w", err)
 	}
-	t.cases = slices.DeleteFunc(t.cases, func(l reachCase) bool { return !only.MatchString(l.name) || l.mixed && *kubo == "none" })
+	t.cases = slices.DeleteFunc(t.cases, func(l reachCase) bool {
+		lacksKubo := l.mixed && *kubo == "none"
+		return lacksKubo || !only.MatchString(l.name)
+	})
 	for i := range t.cases {
 		t.cases[i].alone = t.cases[i].alone || *kubo == "none"
 	}
 	switch {
 	case len(t.cases) == 0:
 		return nil, runner.Usagef("reach: no row has %q in its name", t.only)
-	case t.runs < 0 || t.runs == 0 && t.keep == "":
+	case t.runs < 0, t.runs == 0 && t.keep == "":
 		return nil, runner.Usagef("-runs: %d, want at least 1, or 0 with -keep", t.runs)
 	}
 	return t, runner.MakeCache(t.keep)
@@ -189,7 +192,8 @@ func (t *reachSuite) one(ctx context.Context, c runner.CLI, l reachCase, program
 		if t.runs == 0 {
 			return
 		}
-		if r, err = t.run(ctx, l, program); err == nil && t.keep != "" {
+		r, err = t.run(ctx, l, program)
+		if err == nil && t.keep != "" {
 			err = measure.WriteFile(file, func(w io.Writer) error { return json.NewEncoder(w).Encode(r) })
 		}
 	}

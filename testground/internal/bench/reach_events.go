@@ -92,7 +92,8 @@ func (l reachCase) eventCells(runs []reach.Result) []string {
 		}
 		// Two thirds of a file were left: a relay that carried over half was not replaced by a hole.
 		relayed := slices.ContainsFunc(runs, func(r reach.Result) bool { return r.How == reach.Relayed })
-		if !l.event.Relayed && (relayed || l.event.Load == reach.File && carried > int64(l.event.Size/2)) {
+		carriedMost := l.event.Load == reach.File && carried > int64(l.event.Size/2)
+		if !l.event.Relayed && (relayed || carriedMost) {
 			missed = append(missed, "not punched")
 		}
 	}

@@ -60,7 +60,7 @@ func (l reachCase) missed(o outcome) (list []string) {
 		{"first byte", over(o.first, l.first)},
 		{"rate", l.share > 0 && (len(o.share) == 0 || median(o.share) < l.share)},
 		{"way", l.how != "" && o.how != l.how},
-		{"time", !l.fails && over(o.took, l.took) || l.fails && over(o.after, l.took)},
+		{"time", (!l.fails && over(o.took, l.took)) || (l.fails && over(o.after, l.took))},
 		{"connections", over(o.most, float64(l.most))},
 		{"new connections", over(o.new, l.new)},
 	} {

@@ -103,7 +103,8 @@ func (s *soaking) next(ctx context.Context) (number int, j runner.Job, more bool
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	over := time.Since(s.began) >= time.Duration(s.minutes*float64(time.Minute))
-	if ctx.Err() != nil || over || s.runsMax > 0 && s.begun >= s.runsMax || len(s.failed) >= s.failuresMax {
+	allBegun := s.runsMax > 0 && s.begun >= s.runsMax
+	if ctx.Err() != nil || over || allBegun || len(s.failed) >= s.failuresMax {
 		return 0, runner.Job{}, false
 	}
 	j = randomJob(s.rng)

@@ -17,7 +17,8 @@ var units = map[string]string{"s": "s", "ms": "ms", "bytes": "bytes", "mb": "MB"
 func titleOf(name string) (title, unit string) {
 	words := strings.Split(name, "_")
 	if last := len(words) - 1; last > 0 {
-		if unit = units[words[last]]; unit != "" {
+		unit = units[words[last]]
+		if unit != "" {
 			words = words[:last]
 		}
 		if last > 2 && words[last-1] == "per" && units[words[last-2]] != "" && unit != "" {

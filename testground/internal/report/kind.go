@@ -32,7 +32,8 @@ func kindOf(name string, points []measure.Point) kind {
 	for _, p := range points {
 		times[int64(p.At)] = true
 		peers = peers || p.Peer >= 0
-		if allWhole = allWhole && p.Value == math.Trunc(p.Value); allWhole && len(whole) <= countsMax {
+		allWhole = allWhole && p.Value == math.Trunc(p.Value)
+		if allWhole && len(whole) <= countsMax {
 			whole[p.Value] = true
 		}
 	}

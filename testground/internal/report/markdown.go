@@ -21,7 +21,8 @@ func ReplaceSection(name, title, text string) error {
 	placed, skipping := false, false
 	for line := range strings.Lines(string(old)) {
 		if strings.HasPrefix(line, "## ") {
-			if skipping = strings.TrimRight(line, "\r\n") == title; skipping {
+			skipping = strings.TrimRight(line, "\r\n") == title
+			if skipping {
 				placed = true
 				kept.WriteString(text + "\n")
 			}

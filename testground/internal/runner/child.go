@@ -85,7 +85,8 @@ func (j Job) guarded(t *testing.T, tell *eventWriter, errs io.Writer) int {
 
 // ending makes e the last event of a run.
 func ending(e event, err error) event {
-	if e.End = true; err != nil {
+	e.End = true
+	if err != nil {
 		e.Error = err.Error()
 	}
 	if f, is := errors.AsType[*fault](err); is {
@@ -252,7 +253,8 @@ func (w watch) loop(ctx context.Context) {
 			if upSince < 0 {
 				upSince = at
 			}
-			if pictured = at-upSince >= settledTime; pictured && len(w.run.Measure.Graphs()) == 0 {
+			pictured = at-upSince >= settledTime
+			if pictured && len(w.run.Measure.Graphs()) == 0 {
 				w.run.Measure.AddGraph(graphOf(w.net, "all peers have started"))
 			}
 		}

@@ -126,7 +126,8 @@ func (j *Job) flags(set *flag.FlagSet) {
 
 // findJob begins a job by the name of its scenario.
 func (c CLI) findJob(command string, args []string) (Job, error) {
-	if len(args) == 0 || strings.HasPrefix(args[0], "-") && args[0] != "-h" && args[0] != "-help" && args[0] != "--help" {
+	asksHelp := len(args) > 0 && (args[0] == "-h" || args[0] == "-help" || args[0] == "--help")
+	if len(args) == 0 || (strings.HasPrefix(args[0], "-") && !asksHelp) {
 		return Job{}, Usagef("%s: name a scenario; see %s list", command, c.name())
 	}
 	name := args[0]

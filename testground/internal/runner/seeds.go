@@ -120,7 +120,8 @@ func (c CLI) runMany(ctx context.Context, all []variant, o Outputs, atOnce int, 
 			fmt.Fprintln(c.Errs, report.Omitted(made))
 		}
 	}
-	if err = errors.Join(append(failed, err)...); err == nil && judge != nil {
+	err = errors.Join(append(failed, err)...)
+	if err == nil && judge != nil {
 		return judge(runs)
 	}
 	return err

@@ -69,7 +69,8 @@ func (e *experiment) vary(text string) error {
 	name, list, _ := strings.Cut(text, "=")
 	f := sweep.Factor{Name: name}
 	for v := range strings.SplitSeq(list, ",") {
-		if v = strings.TrimSpace(v); v == "" || slices.Contains(f.Values, v) {
+		v = strings.TrimSpace(v)
+		if v == "" || slices.Contains(f.Values, v) {
 			return errors.New("want a name and different values, such as degree=6,12")
 		}
 		f.Values = append(f.Values, v)
@@ -80,7 +81,8 @@ func (e *experiment) vary(text string) error {
 	params := append(e.base.Scenario.AllParams(), scenario.Param{Name: "peers", Doc: "size of the network (number)"}, scenario.Param{Name: "net", Doc: "simulated network"})
 	var names []string
 	for _, p := range params {
-		if names = append(names, p.Name); p.Name == name {
+		names = append(names, p.Name)
+		if p.Name == name {
 			f.Doc = p.Doc
 			e.Factors = append(e.Factors, f)
 			return nil
@@ -112,10 +114,13 @@ func (e *experiment) plan(set *flag.FlagSet) (jobs []Job, err error) {
 	runs := int(to-from) + 1
 	e.Title = fmt.Sprintf("%s, seeds %s", e.base.Scenario.Name, e.seeds)
 	for _, f := range e.Factors {
-		if _, also := e.base.Values[f.Name]; also || given(set, f.Name) && (f.Name == "peers" || f.Name == "net") {
+		_, also := e.base.Values[f.Name]
+		byFlag := given(set, f.Name) && (f.Name == "peers" || f.Name == "net")
+		if also || byFlag {
 			return nil, Usagef("sweep: %s is both set and varied", f.Name)
 		}
-		if runs *= len(f.Values); runs > seedsMax {
+		runs *= len(f.Values)
+		if runs > seedsMax {
 			return nil, Usagef("sweep: more than %d runs; use fewer values or seeds", seedsMax)
 		}
 	}

@@ -50,7 +50,9 @@ func Test(t *testing.T, s scenario.Scenario, args []string) {
 	if !strings.Contains(os.Getenv("GODEBUG"), peerLabels) {
 		os.Setenv("GODEBUG", withDebug(peerLabels)) // the runtime follows it; t.Setenv refuses parallel tests
 	}
-	if j.Exact && !det.Exact || *isolate && os.Getenv(childVariable) == "" {
+	needsRuntime := j.Exact && !det.Exact
+	needsChild := *isolate && os.Getenv(childVariable) == ""
+	if needsRuntime || needsChild {
 		j.testApart(t, dir, only, more)
 		return
 	}
@@ -61,7 +63,8 @@ func Test(t *testing.T, s scenario.Scenario, args []string) {
 	// At once, because a panic or a timeout discards what a test has logged.
 	fmt.Printf("%s: seed %d; to replay: %s\n", t.Name(), j.Seed, replay)
 	defer func() {
-		if t.Helper(); t.Failed() && !j.Exact {
+		t.Helper()
+		if t.Failed() && !j.Exact {
 			t.Logf("seed %d; to replay: %s\nif it depends on the order of goroutines, add -det to %s, and try -schedule 1, 2, …", j.Seed, replay, flagsVariable)
 		}
 	}()

@@ -137,7 +137,8 @@ func (g *watchdog) watch() *fault {
 		if idle := used < g.period/500; idle || runtime.NumGoroutine() < goroutinesFew {
 			awake = filter(g.stacks(), stopsClock)
 		}
-		if blocked++; len(awake) == 0 || len(filter(awake, waits)) < len(awake) {
+		blocked++
+		if len(awake) == 0 || len(filter(awake, waits)) < len(awake) {
 			blocked = 0
 		}
 		if blocked >= blockedLooks {
@@ -146,7 +147,8 @@ func (g *watchdog) watch() *fault {
 		if cpu == 0 || slices.ContainsFunc(awake, inSyscall) { // Windows has no count
 			used = g.period
 		}
-		if spent += used; spent >= g.stall {
+		spent += used
+		if spent >= g.stall {
 			what := fmt.Sprintf("%v, for %v of real time (-stall allows more): a goroutine never sleeps", errStalled, g.stall)
 			return blame(what, filter(g.stacks(), stopsClock))
 		}

@@ -38,7 +38,8 @@ var bootstrap = Scenario{
 
 func runBootstrap(ctx context.Context, r *Run) error {
 	settle, finds, turn := r.Duration("settle"), r.Int("finds"), r.Int("turn")
-	warm := r.Text("join") == "warm" || r.Text("join") == "auto" && r.Peers > 300
+	join := r.Text("join")
+	warm := join == "warm" || (join == "auto" && r.Peers > 300)
 	ramp := time.Duration(0)
 	switch {
 	case r.Text("ramp") != "auto":

@@ -74,7 +74,8 @@ func runComebackExchange(ctx context.Context, r *Run) error {
 
 // populateProviders starts a reader and honest providers, which know nobody.
 func (r *Run) populateProviders(ctx context.Context, neighbours bool) (reader *sim.Peer, providers []*sim.Peer, err error) {
-	if r.Peers < 2 || neighbours && comebackSeatsMax+r.Peers > 254 {
+	overflowsSubnet := neighbours && comebackSeatsMax+r.Peers > 254
+	if r.Peers < 2 || overflowsSubnet {
 		return nil, nil, fmt.Errorf("%d peers: want a reader and a provider at least, and no more neighbours than a /24 holds", r.Peers)
 	}
 	for i := range r.Peers {

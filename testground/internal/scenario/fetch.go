@@ -69,7 +69,8 @@ func runFetch(ctx context.Context, r *Run) error {
 	note("fetch_time_s", took)
 	costs.drain()
 	costs.measure()
-	if asked = r.asked() - asked; asked > 0 { // somebody counts
+	asked = r.asked() - asked
+	if asked > 0 { // somebody counts
 		note("wants_per_block", float64(asked)/float64(len(blocks)))
 		r.Measure.AddBound(measure.Bound{Series: "wants_per_block", Label: "one", Value: 1})
 	}

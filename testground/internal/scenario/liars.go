@@ -43,7 +43,8 @@ func runLiars(ctx context.Context, r *Run) error {
 	if err := r.populateAt(r.Duration("rtt")); err != nil {
 		return err
 	}
-	if r.speak(); r.Check() != nil {
+	r.speak()
+	if r.Check() != nil {
 		return r.Check()
 	}
 	peers := r.Net.Peers()

@@ -161,7 +161,8 @@ func (m *mixed) fetchAgain(ctx context.Context, w *member, f file, parts []span,
 func (m *mixed) setFetching(root cid.Cid, by int) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.fetching[root] += by; m.fetching[root] == 0 {
+	m.fetching[root] += by
+	if m.fetching[root] == 0 {
 		delete(m.fetching, root)
 	}
 }

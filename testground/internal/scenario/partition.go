@@ -52,7 +52,9 @@ func runPartition(ctx context.Context, r *Run) error {
 	if err := r.fetch(ctx, here[1], during, "fetch_in_cut_s"); err != nil {
 		return err
 	}
-	if came, err := r.answered(ctx, here[2], before, 2*time.Minute); err != nil || came && time.Since(began) < cut {
+	came, err := r.answered(ctx, here[2], before, 2*time.Minute)
+	tooEarly := came && time.Since(began) < cut
+	if err != nil || tooEarly {
 		return fmt.Errorf("%s fetches across the partition: completed %v: %w", here[2], came, err)
 	}
 	time.Sleep(cut - min(cut, time.Since(began)))

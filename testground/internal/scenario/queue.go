@@ -16,7 +16,8 @@ type queued interface{ Backlog() time.Duration }
 // long a ping would wait there, and then records the 95th percentile of each peer.
 func (r *Run) watchQueues(peers []*sim.Peer) (stop func(), err error) {
 	line := r.Line()
-	if line.Queue = r.Duration("queue"); line.Queue == 0 {
+	line.Queue = r.Duration("queue")
+	if line.Queue == 0 {
 		return func() {}, nil
 	}
 	for _, p := range peers {

@@ -160,7 +160,8 @@ func (r *Run) loadLatencies() error {
 		return errors.New("the parameter rtt would override it; add -set rtt=0s")
 	}
 	m, err := sim.LoadMatrix(r.values["latency"])
-	if r.regions = len(m); err == nil && r.Net != nil {
+	r.regions = len(m)
+	if err == nil && r.Net != nil {
 		r.Net.SetLatency(m.Latency)
 	}
 	return err

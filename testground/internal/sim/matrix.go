@@ -150,7 +150,9 @@ func named(rows []row) (names []string, body []row, err error) {
 	}
 	for i, name := range head.cells {
 		// Numbers among the latencies may be a region whose row is missing.
-		if _, used := rowOf[i]; used || i == key || i < key && key < first || strings.HasPrefix(name, "#") || !numeric(rows, i) {
+		_, used := rowOf[i]
+		beforeKey := i < key && key < first
+		if used || i == key || beforeKey || strings.HasPrefix(name, "#") || !numeric(rows, i) {
 			continue
 		}
 		if k := head.find(name, key); k >= 0 && k != i {

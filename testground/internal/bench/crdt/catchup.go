@@ -162,7 +162,8 @@ func catchUpTheirs(ctx context.Context, hosts [2]host.Host, commits int) (r resu
 	heard := make(air, 1)
 	arrived, here := make(chan struct{}), 0
 	hook := func(ds.Key, []byte) { // one at a time: the store is locked
-		if here++; here == commits {
+		here++
+		if here == commits {
 			close(arrived)
 		}
 	}

@@ -80,7 +80,8 @@ func timed(once func() (time.Duration, string, error)) (result, error) {
 				return err
 			}
 			kept.Add(took.Seconds())
-			if text = got; time.Now().After(end) {
+			text = got
+			if time.Now().After(end) {
 				return nil
 			}
 		}

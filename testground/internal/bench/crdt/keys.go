@@ -58,7 +58,9 @@ func entry(i int) (key, value string) {
 func checkKeys(ctx context.Context, d *replica.Doc, n int) (int, error) {
 	for i := range n + 1 {
 		key, want := entry(i)
-		if got, ok, err := d.Get(ctx, key); err != nil || ok != (i < n) || ok && got != want {
+		got, ok, err := d.Get(ctx, key)
+		wrong := ok && got != want
+		if err != nil || ok != (i < n) || wrong {
 			return 0, fmt.Errorf("get %s: %w", key, errors.Join(err, errWrong))
 		}
 	}

@@ -211,7 +211,8 @@ func (p puts) run(ctx context.Context, k keyed, prefix string, limit time.Durati
 				for i := range p.Batch {
 					keys, values = append(keys, keyName(prefix, w, counts[w]+i)), append(values, valueOf(w, counts[w]+i))
 				}
-				if errs[w] = k.put(ctx, keys, values); errs[w] == nil {
+				errs[w] = k.put(ctx, keys, values)
+				if errs[w] == nil {
 					counts[w] += p.Batch
 				}
 			}

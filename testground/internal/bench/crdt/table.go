@@ -29,7 +29,11 @@ func (m *measure) best(of samples, rival string) string {
 		if rival == "" || !strings.HasPrefix(w.who, rival) || s == nil {
 			continue
 		}
-		if best == "" || s.Median() != of[best].Median() && (s.Median() > of[best].Median()) == m.more {
+		if best == "" {
+			best = w.who
+			continue
+		}
+		if s.Median() != of[best].Median() && (s.Median() > of[best].Median()) == m.more {
 			best = w.who
 		}
 	}

@@ -180,7 +180,8 @@ func typeAhead(ctx context.Context, d *replica.Doc, tr *trace) error {
 	do := func(j job) {
 		tries := 0
 		_, errs[j.txn] = d.Update(ctx, func(tx *crdt.Tx) error {
-			if tries++; tries > 1 { // inFlightMax is too large
+			tries++
+			if tries > 1 { // inFlightMax is too large
 				return fmt.Errorf("commit full, and later edits may have been made: %w", errWrong)
 			}
 			close(j.made)

@@ -47,7 +47,8 @@ func openSite(ctx context.Context, dir string, key byte, window time.Duration, n
 	}()
 	s.end = func() error {
 		err := s.Close()
-		if <-done; s.host != nil {
+		<-done
+		if s.host != nil {
 			err = errors.Join(err, s.host.Close())
 		}
 		return errors.Join(err, db.Close())
@@ -96,7 +97,8 @@ func typeCommits(ctx context.Context, d *replica.Doc, tr *trace, every int) erro
 func stored(ctx context.Context, private bool, tr *trace, parent string) (dir string, err error) {
 	err = withSite(ctx, parent, authorKey, 0, nil, func(s *site) error {
 		d, err := s.create(ctx, private)
-		if dir = s.dir; err != nil {
+		dir = s.dir
+		if err != nil {
 			return err
 		}
 		return typeCommits(ctx, d, tr, commitEdits)

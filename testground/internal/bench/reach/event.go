@@ -91,7 +91,8 @@ func (e Event) stage(ctx context.Context, b Bench, s *network) (p *play, err err
 	if err != nil {
 		return nil, err
 	}
-	if e.Load != File || e.Fault == Restart && e.At == Receiver {
+	receiverRestarts := e.Fault == Restart && e.At == Receiver
+	if e.Load != File || receiverRestarts {
 		soft := ours{b.Binaries[Ours], s.dir, "testground"}
 		d := soft.atHome(hosts[2], nil)
 		if err := d.Start(ctx); err != nil {
@@ -233,7 +234,8 @@ func (p *play) interrupt(ctx context.Context) (time.Time, error) {
 		meanwhile <- err
 	}()
 	back, err := m.suffer(ctx, p.Fault, p.Gap)
-	if err = errors.Join(err, <-meanwhile); err != nil || p.At == Relay {
+	err = errors.Join(err, <-meanwhile)
+	if err != nil || p.At == Relay {
 		return back, err
 	}
 	return back, p.edit(ctx, p.At, "during")

@@ -68,7 +68,8 @@ func (n Newcomers) Run(ctx context.Context, b Bench) (r Result, err error) {
 	ticket, failure := awaitWord(ctx, sharing, ticketMin, ticketMax)
 	r.Ticket = time.Since(began).Seconds()
 	if failure == nil {
-		if failure = n.receive(ctx, &r, receiver, ticket, sum); failure != nil {
+		failure = n.receive(ctx, &r, receiver, ticket, sum)
+		if failure != nil {
 			r.Told = explanation(ctx, sharing)
 		}
 	}
@@ -114,7 +115,8 @@ func (n Newcomers) receive(ctx context.Context, r *Result, u user, ticket string
 		}
 		r.Took = time.Since(began).Seconds()
 		_, missing := os.Stat(u.file())
-		if r.First == 0 && (ended && err == nil || missing == nil || u.host.Traffic().BytesIn-mark > firstBytes) {
+		done := ended && err == nil
+		if r.First == 0 && (done || missing == nil || u.host.Traffic().BytesIn-mark > firstBytes) {
 			r.First = r.Took
 		}
 	}

@@ -121,7 +121,8 @@ func (v *versus) crowdOnce(ctx context.Context, lab *netns.Lab, s side, w way, p
 		all.Go(func() {
 			out := filepath.Join(dir, fmt.Sprint(i))
 			for _, words := range w(external.LastLine(cid), out) {
-				if _, errs[i] = command(ctx, p, words); errs[i] != nil {
+				_, errs[i] = command(ctx, p, words)
+				if errs[i] != nil {
 					return
 				}
 			}

@@ -212,7 +212,7 @@ func (v *versus) liveCrowd(ctx context.Context) error {
 		for _, s := range g.sites {
 			s.SetLine(fabric.Line{Up: crowdUp, Down: crowdDown})
 		}
-		for i := 0; i == 0 || i < v.n && g.name == v.ours.name; i++ { // the others need minutes
+		for i := 0; i == 0 || (i < v.n && g.name == v.ours.name); i++ { // the others need minutes
 			c, err := g.add(ctx, fmt.Sprint("large", i), crowdSize, 1+i)
 			if err != nil {
 				return err

@@ -52,7 +52,8 @@ func (v *versus) rpc(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if v.table.add(add); !load.apart {
+		v.table.add(add)
+		if !load.apart {
 			v.table.add(cat)
 		}
 	}

@@ -80,7 +80,12 @@ func (r *row) of(ours bool) *sample {
 
 // better is Kubo's better way.
 func (r row) better() sample {
-	if len(r.usual.values) == 0 || r.usual.over && len(r.best.values) > 0 || len(r.best.values) > 0 && (r.best.values.Median() < r.usual.values.Median()) != r.more {
+	switch {
+	case len(r.usual.values) == 0:
+		return r.best
+	case len(r.best.values) == 0:
+		return r.usual
+	case r.usual.over, (r.best.values.Median() < r.usual.values.Median()) != r.more:
 		return r.best
 	}
 	return r.usual
@@ -108,7 +113,7 @@ func (r row) verdict() string {
 	switch {
 	case r.goal.bound == 0:
 		return ""
-	case len(r.ours.values) == 0 || r.goal.ratio && v == 0:
+	case len(r.ours.values) == 0, r.goal.ratio && v == 0:
 		return "not measured"
 	case (v >= r.goal.bound) == r.goal.least || v == r.goal.bound:
 		return "pass"
