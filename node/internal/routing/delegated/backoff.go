@@ -75,7 +75,8 @@ func (s *server) fail(cause error) (fresh bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := time.Now()
-	if fresh = !now.Before(s.until); fresh {
+	fresh = !now.Before(s.until)
+	if fresh {
 		s.pause = max(backoffMin, backoff.Delay(s.pause, backoffMax, 1))
 	}
 	if until := now.Add(max(s.pause, least)); until.After(s.until) {

@@ -40,7 +40,8 @@ func (c *Client) dialer(permits func(netip.Addr) bool) func(context.Context, str
 				return nil, err
 			}
 		}
-		if ips = slices.DeleteFunc(slices.Clone(ips), func(ip netip.Addr) bool { return !permits(ip) }); len(ips) == 0 {
+		ips = slices.DeleteFunc(slices.Clone(ips), func(ip netip.Addr) bool { return !permits(ip) })
+		if len(ips) == 0 {
 			c.refused.Add(1)
 			return nil, fmt.Errorf("dial %s: %w", addr, errAddress)
 		}
@@ -52,7 +53,8 @@ func (c *Client) dialer(permits func(netip.Addr) bool) func(context.Context, str
 			}
 			attempt, cancel := context.WithTimeout(ctx, limit)
 			conn, err = c.o.Dial(attempt, network, net.JoinHostPort(ip.Unmap().String(), port))
-			if cancel(); err == nil {
+			cancel()
+			if err == nil {
 				break
 			}
 		}

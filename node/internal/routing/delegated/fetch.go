@@ -102,7 +102,8 @@ func (c *Client) Fetch(ctx context.Context, url string, want cid.Cid) (block.Blo
 	case errors.Is(err, errCorrupt):
 		c.corrupt.Add(1)
 	}
-	if c.failed.Add(1); s.fail(err) {
+	c.failed.Add(1)
+	if s.fail(err) {
 		c.o.Logger.Info("backing off an HTTP provider", "url", url, "err", err)
 	}
 	if isPermanent(err) {

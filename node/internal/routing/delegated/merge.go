@@ -23,7 +23,8 @@ func Merge(ctx context.Context, searches ...Search) iter.Seq2[peer.AddrInfo, err
 		for i, search := range searches {
 			running.Go(func() {
 				for p, err := range search(ctx) {
-					if errs[i] = err; err != nil {
+					errs[i] = err
+					if err != nil {
 						return
 					}
 					found <- p

@@ -66,7 +66,10 @@ func (r *Router) FindProviders(ctx context.Context, c cid.Cid) iter.Seq2[peer.Ad
 func (r *Router) FindPeer(ctx context.Context, id peer.ID) iter.Seq2[peer.AddrInfo, error] {
 	return func(yield func(peer.AddrInfo, error) bool) {
 		r.records(ctx, "peers/"+peer.ToCid(id).String())(func(p peer.AddrInfo, err error) bool {
-			return err == nil && p.ID != id || yield(p, err)
+			if err == nil && p.ID != id {
+				return true
+			}
+			return yield(p, err)
 		})
 	}
 }
@@ -128,7 +131,10 @@ func eachRecord(kind string, body io.Reader, visit func(json.RawMessage) bool) e
 // peerOf returns the peer of a record, unless that is of no use: malformed, banned, or only for other protocols.
 func (c *Client) peerOf(raw json.RawMessage) (p peer.AddrInfo, ok bool) {
 	var r record
-	if json.Unmarshal(raw, &r) != nil || r.Schema != "peer" && r.Schema != "bitswap" || len(r.ID) > textSizeMax {
+	if json.Unmarshal(raw, &r) != nil || len(r.ID) > textSizeMax {
+		return p, false
+	}
+	if r.Schema != "peer" && r.Schema != "bitswap" {
 		return p, false
 	}
 	id, err := peer.Decode(r.ID)
@@ -136,7 +142,8 @@ func (c *Client) peerOf(raw json.RawMessage) (p peer.AddrInfo, ok bool) {
 		return p, false
 	}
 	speaks := func(protocol string) bool {
-		return len(r.Protocols) == 0 && r.Protocol == "" || r.Protocol == protocol || slices.Contains(r.Protocols, protocol)
+		unknown := len(r.Protocols) == 0 && r.Protocol == ""
+		return unknown || r.Protocol == protocol || slices.Contains(r.Protocols, protocol)
 	}
 	p.ID = id
 	for _, text := range r.Addrs {
@@ -144,15 +151,22 @@ func (c *Client) peerOf(raw json.RawMessage) (p peer.AddrInfo, ok bool) {
 			continue
 		}
 		a, err := ma.NewMultiaddr(text)
-		switch isHTTP := provideraddr.Origin(a) != ""; {
-		case err != nil || isHTTP && !speaks(protocolHTTP) || !isHTTP && !speaks(protocolBitswap):
+		needed := protocolBitswap
+		if provideraddr.Origin(a) != "" {
+			needed = protocolHTTP
+		}
+		switch {
+		case err != nil || !speaks(needed):
 		case c.o.Rules.Permits(a):
 			p.Addrs = append(p.Addrs, a)
 		default:
 			c.refused.Add(1)
 		}
 	}
-	return p, len(p.Addrs) > 0 || len(r.Addrs) == 0 && speaks(protocolBitswap)
+	if len(r.Addrs) == 0 {
+		return p, speaks(protocolBitswap)
+	}
+	return p, len(p.Addrs) > 0
 }
 
 // GetValue returns the IPNS record under a DHT key, unverified. The error is routing.ErrNotFound if there is none.
@@ -165,7 +179,8 @@ func (r *Router) GetValue(ctx context.Context, key string) (value []byte, err er
 		if kind != typeIPNS { // the answer for an unknown name is text
 			return routing.ErrNotFound
 		}
-		if value, err = io.ReadAll(io.LimitReader(body, nameSizeMax+1)); len(value) > nameSizeMax {
+		value, err = io.ReadAll(io.LimitReader(body, nameSizeMax+1))
+		if len(value) > nameSizeMax {
 			value, err = nil, fmt.Errorf("the record is larger than %d bytes", nameSizeMax)
 		}
 		return err
@@ -214,7 +229,7 @@ func (r *Router) do(ctx context.Context, method, path string, header http.Header
 	header.Set("User-Agent", userAgent)
 	response, err := r.c.toRouters.Do(request)
 	if err != nil {
-		return r.blame(ctx, errors.Unwrap(err)) // without the URL
+		return r.backOff(ctx, errors.Unwrap(err)) // without the URL
 	}
 	defer response.Body.Close()
 	switch code := response.StatusCode; {
@@ -225,26 +240,27 @@ func (r *Router) do(ctx context.Context, method, path string, header http.Header
 		r.c.lookupsFailed.Add(1)
 		return statusOf(response)
 	default:
-		return r.blame(ctx, statusOf(response))
+		return r.backOff(ctx, statusOf(response))
 	}
 	kind, _, _ := mime.ParseMediaType(response.Header.Get("Content-Type")) // read copes with any
 	switch err := read(kind, response.Body); {
-	case err == nil || err == errEnough || limited.Err() != nil && kind == typeNDJSON: // a stream may outlast the lookup
+	case err == nil, err == errEnough, limited.Err() != nil && kind == typeNDJSON: // a stream may outlast the lookup
 		r.server.succeed()
 		return nil
 	case err == routing.ErrNotFound:
 		return err
 	default:
-		return r.blame(ctx, err)
+		return r.backOff(ctx, err)
 	}
 }
 
-// blame backs the router off, unless the caller has given up, and returns err.
-func (r *Router) blame(ctx context.Context, err error) error {
+// backOff backs the router off, unless the caller has given up, and returns err.
+func (r *Router) backOff(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return err
 	}
-	if r.c.lookupsFailed.Add(1); r.server.fail(err) {
+	r.c.lookupsFailed.Add(1)
+	if r.server.fail(err) {
 		r.c.o.Logger.Warn("backing off a delegated router", "router", r.base.Host, "err", err)
 	}
 	return err

@@ -38,7 +38,10 @@ func (r Record) follows(other Record) bool {
 	if !r.exists() || !other.exists() {
 		return r.exists()
 	}
-	return r.Sequence > other.Sequence || r.Sequence == other.Sequence && r.Expires.After(other.Expires)
+	if r.Sequence != other.Sequence {
+		return r.Sequence > other.Sequence
+	}
+	return r.Expires.After(other.Expires)
 }
 
 // parseRecord verifies a record of a name. It may have expired.
@@ -108,7 +111,8 @@ func readEntry(ctx context.Context, state ds.Read, id peer.ID) (e entry, _ error
 	if err != nil {
 		return entry{}, fmt.Errorf("read the last record: %w", err)
 	}
-	if err = json.Unmarshal(text, &e); err == nil && e.Data != nil {
+	err = json.Unmarshal(text, &e)
+	if err == nil && e.Data != nil {
 		e.last, err = parseRecord(id, e.Data)
 	}
 	if err != nil {

@@ -103,7 +103,8 @@ func (s *System) Resolve(ctx context.Context, ref string, o ResolveOptions) (str
 		if err != nil {
 			return "", err
 		}
-		if ref = value; p.Rest != "" {
+		ref = value
+		if p.Rest != "" {
 			ref = strings.TrimSuffix(value, "/") + p.Rest
 		}
 		if o.Once || !IsPath(ref) {
@@ -159,7 +160,7 @@ func (s *System) lookup(ctx context.Context, id peer.ID, fresh bool) (Record, er
 	best, current, err := s.known(ctx, id)
 	var searchErr error
 	switch {
-	case err != nil || current && !fresh:
+	case err != nil, current && !fresh:
 		return best, err
 	case best.exists() && best.Key != "" && !fresh:
 		own := best // the search outlasts this call, and own stands in after its failure

@@ -74,7 +74,8 @@ func (s *System) ask(f func(Router) (Record, error), got func(Record)) error {
 	errs, succeeded := make([]error, len(s.o.Routers)), false
 	for range s.o.Routers {
 		a := <-answers
-		if errs[a.from] = a.err; a.err == nil {
+		errs[a.from] = a.err
+		if a.err == nil {
 			succeeded = true
 			got(a.record)
 		}

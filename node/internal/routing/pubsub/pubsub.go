@@ -69,7 +69,8 @@ func (h *Hub) acquire(name string) (*topic, error) {
 		t = &topic{name: name, joined: joined, since: time.Now(), queues: make(map[*queue]struct{})}
 		h.topics[name] = t
 	}
-	if t.users++; t.linger != nil {
+	t.users++
+	if t.linger != nil {
 		t.linger.Stop()
 	}
 	return t, nil
@@ -77,7 +78,8 @@ func (h *Hub) acquire(name string) (*topic, error) {
 
 // release ends a use of a topic. mu is held.
 func (h *Hub) release(t *topic) {
-	if t.users--; t.users > 0 {
+	t.users--
+	if t.users > 0 {
 		return
 	}
 	t.linger = time.AfterFunc(lingerTime, func() {
@@ -161,7 +163,8 @@ func (h *Hub) remove(t *topic, q *queue) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.subscribers--
-	if delete(t.queues, q); len(t.queues) == 0 {
+	delete(t.queues, q)
+	if len(t.queues) == 0 {
 		t.stop()
 		t.stop = nil
 	}
