@@ -39,8 +39,6 @@ var denseFolders = []string{
 	"node/internal/access",
 	"node/internal/backup",
 	"node/internal/doctor",
-	"node/internal/host",
-	"node/internal/routing",
 	"node/internal/store",
 	"node/internal/web",
 }

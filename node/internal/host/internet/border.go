@@ -151,7 +151,8 @@ func (b *Border) setOpen(open bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	was := b.open
-	if b.open = open; open == was || b.host == nil {
+	b.open = open
+	if open == was || b.host == nil {
 		return
 	}
 	for _, p := range b.host.Network().Peers() {
@@ -162,8 +163,8 @@ func (b *Border) setOpen(open bool) {
 	b.changed()
 }
 
-// hangUp closes the connections to outsiders, unless the border has opened again.
-func (b *Border) hangUp() {
+// disconnectOutsiders closes the connections to outsiders, unless the border has opened again.
+func (b *Border) disconnectOutsiders() {
 	if b.host == nil {
 		return
 	}
@@ -190,14 +191,14 @@ func (b *Border) Run(ctx context.Context) error {
 	announcing.Go(func() { b.announce(ctx) })
 	for e := range notify.Each(ctx, identified.Out()) {
 		if p := e.(event.EvtPeerIdentificationCompleted).Peer; b.isOpen() {
-			b.settle(p)
+			b.admitIfMember(p)
 		}
 	}
 	return nil
 }
 
-// settle makes an identified member an insider, unless it was met through the public side.
-func (b *Border) settle(p peer.ID) {
+// admitIfMember makes an identified member an insider, unless it was met through the public side.
+func (b *Border) admitIfMember(p peer.ID) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if _, outside := b.outsiders[p]; !outside && b.isMember(p) {

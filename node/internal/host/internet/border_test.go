@@ -133,7 +133,7 @@ func TestClosedBorderDialsNoOutsider(t *testing.T) {
 		t.Errorf("stream to an outsider: got %v", err)
 	}
 	b.setOpen(false)
-	b.hangUp()
+	b.disconnectOutsiders()
 	if err := h.Connect(t.Context(), infoOf(p)); !errors.Is(err, swarm.ErrGaterDisallowedConnection) {
 		t.Errorf("dial to an outsider: got %v", err)
 	}

@@ -119,7 +119,7 @@ func (d *Documents) Resume(ctx context.Context, docs []*replica.Doc) (err error)
 			}
 		}
 	}
-	return errors.Join(err, d.beFindable(ctx))
+	return errors.Join(err, d.provideMemberKey(ctx))
 }
 
 // Add makes a document an internet document until it is forgotten, whether it is here yet or not. undo restores the

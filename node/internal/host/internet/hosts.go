@@ -78,17 +78,17 @@ type outside struct {
 
 // Connect implements host.Host.
 func (h outside) Connect(ctx context.Context, p peer.AddrInfo) error {
-	h.dialling(p.ID)
+	h.excludeIfUnconnected(p.ID)
 	return h.Host.Connect(ctx, p)
 }
 
 // NewStream implements host.Host.
 func (h outside) NewStream(ctx context.Context, p peer.ID, ids ...protocol.ID) (network.Stream, error) {
-	h.dialling(p)
+	h.excludeIfUnconnected(p)
 	return h.Host.NewStream(ctx, p, ids...)
 }
 
-func (h outside) dialling(p peer.ID) {
+func (h outside) excludeIfUnconnected(p peer.ID) {
 	if len(h.Network().ConnsToPeer(p)) == 0 {
 		h.border.exclude(p)
 	}

@@ -188,7 +188,7 @@ func (s *Side) visit(ctx context.Context) error {
 	err := tasks.Wait()
 	release()
 	if ctx.Err() == nil {
-		s.o.Border.hangUp()
+		s.o.Border.disconnectOutsiders()
 		s.o.Logger.Info("left the public IPFS network: no internet ticket is in use")
 	}
 	return err
@@ -199,15 +199,15 @@ func (s *Side) visit(ctx context.Context) error {
 func (s *Side) advertise(ctx context.Context) {
 	tick := time.NewTicker(reviewInterval)
 	defer tick.Stop()
-	var told []string
+	var advertised []string
 	for ctx.Err() == nil {
 		keys, needed := s.review()
 		err := s.records.setTickets(ctx, keys)
 		if !needed {
 			return
 		}
-		if now := waysIn(s.o.Host.Addrs()); err == nil && !slices.Equal(now, told) {
-			told, err = now, s.records.renew(ctx)
+		if now := entryPoints(s.o.Host.Addrs()); err == nil && !slices.Equal(now, advertised) {
+			advertised, err = now, s.records.renew(ctx)
 		}
 		if err != nil && ctx.Err() == nil {
 			s.o.Logger.Warn("cannot publish the provider records of internet tickets", "err", err)

@@ -51,8 +51,8 @@ func (d *Documents) release(ctx context.Context, name string) error {
 	return d.side.records.Unprovide(ctx, memberKey(d.side.o.Host.ID()))
 }
 
-// beFindable provides this node's key, if a document is held. mu is held.
-func (d *Documents) beFindable(ctx context.Context) error {
+// provideMemberKey provides this node's key, if a document is held. mu is held.
+func (d *Documents) provideMemberKey(ctx context.Context) error {
 	if d.findable || len(d.held) == 0 {
 		return nil
 	}
@@ -81,14 +81,14 @@ func (m Members) Met(ctx context.Context, doc commit.ID, p peer.ID) error {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return errors.Join(err, m.beFindable(ctx))
+	return errors.Join(err, m.provideMemberKey(ctx))
 }
 
 // Dial implements replica.Locator. A member of an internet document is an outsider unless it is known to be inside.
 func (m Members) Dial(ctx context.Context, who peer.AddrInfo, shares func(commit.ID) bool) error {
 	h := m.side.o.Host
 	if len(who.Addrs) > 0 && m.isPublic(shares) {
-		outside{h, m.side.o.Border}.dialling(who.ID)
+		outside{h, m.side.o.Border}.excludeIfUnconnected(who.ID)
 	}
 	return redial.Dial(ctx, h, who)
 }
@@ -112,7 +112,8 @@ func (m Members) Find(ctx context.Context, p peer.ID, shares func(commit.ID) boo
 	var all result
 	for range searches {
 		r := <-results
-		if all.addrs, all.err = append(all.addrs, r.addrs...), errors.Join(all.err, r.err); len(r.addrs) > 0 {
+		all.addrs, all.err = append(all.addrs, r.addrs...), errors.Join(all.err, r.err)
+		if len(r.addrs) > 0 {
 			cancel()
 		}
 	}

@@ -68,9 +68,9 @@ func (r *records) renew(ctx context.Context) error {
 	return r.DHT.Provide(ctx, slices.Collect(maps.Keys(r.keys))...)
 }
 
-// waysIn names the relays of a host's addresses, or without any its public IP addresses. Ports are left out: those
+// entryPoints names the relays of a host's addresses, or without any its public IP addresses. Ports are left out: those
 // that a NAT shows come and go.
-func waysIn(addrs []ma.Multiaddr) []string {
+func entryPoints(addrs []ma.Multiaddr) []string {
 	var relays, ips []string
 	for _, a := range addrs {
 		if relay := maddr.RelayID(a); relay != "" {

@@ -24,11 +24,11 @@ type Router struct {
 // FindProviders yields the providers of a key. The error of the public search comes last.
 func (r Router) FindProviders(ctx context.Context, key cid.Cid) iter.Seq2[peer.AddrInfo, error] {
 	border := r.Side.o.Border
-	own := noting(r.DHT.FindProviders, border.Admit)
+	own := withProviderHook(r.DHT.FindProviders, border.Admit)
 	if !r.Side.o.Tickets.IsInternetKey(key) || !border.isOpen() {
 		return own(ctx, key)
 	}
-	public := noting(r.Side.findProviders, border.exclude)
+	public := withProviderHook(r.Side.findProviders, border.exclude)
 	return func(yield func(peer.AddrInfo, error) bool) {
 		ctx, cancel := context.WithCancel(ctx)
 		found := make(chan peer.AddrInfo)
@@ -55,8 +55,8 @@ func (r Router) FindProviders(ctx context.Context, key cid.Cid) iter.Seq2[peer.A
 
 type search func(context.Context, cid.Cid) iter.Seq2[peer.AddrInfo, error]
 
-// noting returns a search that passes each provider to note before it is yielded, and so before it is dialled.
-func noting(find search, note func(peer.ID)) search {
+// withProviderHook returns a search that passes each provider to note before it is yielded, and so before it is dialled.
+func withProviderHook(find search, note func(peer.ID)) search {
 	return func(ctx context.Context, key cid.Cid) iter.Seq2[peer.AddrInfo, error] {
 		return func(yield func(peer.AddrInfo, error) bool) {
 			find(ctx, key)(func(p peer.AddrInfo, err error) bool {

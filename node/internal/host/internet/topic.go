@@ -20,12 +20,12 @@ type topic struct {
 	judge    func(context.Context, replica.Message) replica.Verdict
 	messages chan replica.Message
 	arrivals chan peer.ID
-	own      *half
-	public   atomic.Pointer[half] // nil unless it is an internet document
+	own      *joinedTopic
+	public   atomic.Pointer[joinedTopic] // nil unless it is an internet document
 }
 
-// half is the topic in one gossip.
-type half struct {
+// joinedTopic is the topic in one gossip.
+type joinedTopic struct {
 	*gossip.Topic
 	ended   chan struct{} // closed when no more messages come
 	err     error         // why; set before
@@ -34,7 +34,7 @@ type half struct {
 }
 
 // join joins the topic in a gossip, and passes on its messages and arrivals.
-func (t *topic) join(g *gossip.Gossip) (*half, error) {
+func (t *topic) join(g *gossip.Gossip) (*joinedTopic, error) {
 	joined, err := g.Join(t.name, func(ctx context.Context, m gossip.Message) gossip.Verdict {
 		verdict := t.judge(ctx, replica.Message(m))
 		if verdict == replica.Reject {
@@ -54,7 +54,7 @@ func (t *topic) join(g *gossip.Gossip) (*half, error) {
 		return replica.Message(m), err
 	}
 	ctx, stop := context.WithCancel(context.Background())
-	h := &half{Topic: joined, ended: make(chan struct{}), stop: stop}
+	h := &joinedTopic{Topic: joined, ended: make(chan struct{}), stop: stop}
 	h.reading.Go(func() { h.err = pump(ctx, next, t.messages); close(h.ended) })
 	h.reading.Go(func() { _ = pump(ctx, joined.Arrival, t.arrivals) }) // it ends with the messages
 	return h, nil
@@ -74,13 +74,13 @@ func pump[T any](ctx context.Context, next func(context.Context) (T, error), to 
 	}
 }
 
-func (h *half) close() error {
+func (h *joinedTopic) close() error {
 	h.stop()
 	h.reading.Wait()
 	return h.Close()
 }
 
-func receive[T any](ctx context.Context, from <-chan T, own *half) (v T, err error) {
+func receive[T any](ctx context.Context, from <-chan T, own *joinedTopic) (v T, err error) {
 	select {
 	case v = <-from:
 	case <-own.ended:

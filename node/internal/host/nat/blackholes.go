@@ -22,8 +22,8 @@ func (r *Relays) BlackHole(name string) *swarm.BlackHoleSuccessCounter {
 	return c
 }
 
-// forgiveOutage resets the counters that block a transport while no transport at all reaches the internet.
-func (r *Relays) forgiveOutage() {
+// resetBlackHoles resets the counters that block a transport while no transport at all reaches the internet.
+func (r *Relays) resetBlackHoles() {
 	online := func(c network.Conn) bool { return manet.IsPublicAddr(c.RemoteMultiaddr()) }
 	for _, c := range r.blackHoles {
 		if c.State().String() == "Blocked" && !slices.ContainsFunc(r.host.Network().Conns(), online) {

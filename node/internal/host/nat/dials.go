@@ -31,7 +31,7 @@ type ifaces struct {
 }
 
 // have reports whether an address of this machine matches, or the addresses cannot be listed.
-func (i *ifaces) have(such func(*net.IPNet) bool) bool {
+func (i *ifaces) have(match func(*net.IPNet) bool) bool {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	if now := time.Now(); i.asked.IsZero() || now.Sub(i.asked) > ifaceTime {
@@ -44,7 +44,7 @@ func (i *ifaces) have(such func(*net.IPNet) bool) bool {
 			}
 		}
 	}
-	return i.err != nil || slices.ContainsFunc(i.nets, such)
+	return i.err != nil || slices.ContainsFunc(i.nets, match)
 }
 
 func (i *ifaces) private() bool { return i.have(func(n *net.IPNet) bool { return n.IP.IsPrivate() }) }
@@ -59,9 +59,9 @@ func (i *ifaces) foreign(a ma.Multiaddr) bool {
 	return !i.have(func(n *net.IPNet) bool { return n.Contains(ip) })
 }
 
-// dials keeps a node on the internet from dialling foreign private addresses. Strangers name those
+// dialGater keeps a node on the internet from dialling foreign private addresses. Strangers name those
 // of their homes, and hosters take such dials for scans.
-type dials struct {
+type dialGater struct {
 	connmgr.ConnectionGater
 	relays *Relays
 	routed atomic.Bool // a peer has connected at such an address: the network spans private subnets
@@ -69,7 +69,7 @@ type dials struct {
 
 // Gater returns a gater that refuses what next does, and such dials.
 func (r *Relays) Gater(next connmgr.ConnectionGater) connmgr.ConnectionGater {
-	return &dials{ConnectionGater: next, relays: r}
+	return &dialGater{ConnectionGater: next, relays: r}
 }
 
 // namedMax is how many peers Name remembers.
@@ -94,11 +94,11 @@ func (r *Relays) trusts(p peer.ID) bool {
 }
 
 // InterceptAddrDial implements connmgr.ConnectionGater.
-func (d *dials) InterceptAddrDial(p peer.ID, a ma.Multiaddr) bool {
+func (d *dialGater) InterceptAddrDial(p peer.ID, a ma.Multiaddr) bool {
 	if d.relays.own.foreign(a) && !d.routed.Load() && !d.relays.trusts(p) {
 		return false
 	}
-	d.relays.forgiveOutage()
+	d.relays.resetBlackHoles()
 	if relay := maddr.RelayID(a); relay != "" {
 		d.relays.links.suspect(relay) // the dial would wait in vain on a dead connection to the relay
 	}
@@ -106,7 +106,7 @@ func (d *dials) InterceptAddrDial(p peer.ID, a ma.Multiaddr) bool {
 }
 
 // InterceptSecured implements connmgr.ConnectionGater.
-func (d *dials) InterceptSecured(dir network.Direction, p peer.ID, c network.ConnMultiaddrs) bool {
+func (d *dialGater) InterceptSecured(dir network.Direction, p peer.ID, c network.ConnMultiaddrs) bool {
 	allowed := d.ConnectionGater.InterceptSecured(dir, p, c)
 	if allowed && d.relays.own.foreign(c.RemoteMultiaddr()) {
 		d.routed.Store(true)
@@ -125,15 +125,15 @@ func BothWays(addrs []ma.Multiaddr) []ma.Multiaddr {
 			return addrs // of both, or on a network without such routers
 		}
 		host, rest := ma.SplitFirst(a)
-		if other := otherWay(rest); other != nil {
+		if other := otherTransport(rest); other != nil {
 			both = append(both, host.Encapsulate(other))
 		}
 	}
 	return both
 }
 
-// otherWay is a port by the other transport, nil if it is not one of TCP or QUIC alone.
-func otherWay(port ma.Multiaddr) ma.Multiaddr {
+// otherTransport is a port by the other transport, nil if it is not one of TCP or QUIC alone.
+func otherTransport(port ma.Multiaddr) ma.Multiaddr {
 	if tcp, err := port.ValueForProtocol(ma.P_TCP); err == nil && len(port) == 1 {
 		return ma.StringCast("/udp/" + tcp + "/quic-v1")
 	}

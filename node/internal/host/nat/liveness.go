@@ -35,18 +35,18 @@ const (
 	checksMax = 64
 )
 
-// links closes connections to relays that look open but carry nothing, as after the reboot of a NAT, a sleep or a new
+// linkChecker closes connections to relays that look open but carry nothing, as after the reboot of a NAT, a sleep or a new
 // address. While such a connection exists libp2p opens streams on it, and dials no other.
-type links struct {
+type linkChecker struct {
 	suspects chan peer.ID // relays to ping
 }
 
-func newLinks() *links {
-	return &links{suspects: make(chan peer.ID, checksMax)}
+func newLinkChecker() *linkChecker {
+	return &linkChecker{suspects: make(chan peer.ID, checksMax)}
 }
 
 // suspect has the connections to relays checked. It never blocks.
-func (l *links) suspect(relays ...peer.ID) {
+func (l *linkChecker) suspect(relays ...peer.ID) {
 	for _, p := range relays {
 		select {
 		case l.suspects <- p:
@@ -56,7 +56,7 @@ func (l *links) suspect(relays ...peer.ID) {
 }
 
 // run makes the checks, one at a time for each connection, until ctx ends.
-func (l *links) run(ctx context.Context, n network.Network) {
+func (l *linkChecker) run(ctx context.Context, n network.Network) {
 	var tasks sync.WaitGroup
 	defer tasks.Wait()
 	running, ended := make(map[network.Conn]bool), make(chan network.Conn, checksMax)
@@ -86,14 +86,14 @@ func checkRelay(ctx context.Context, n network.Network, c network.Conn) {
 	defer cancel()
 	pinging.Go(func() { answers(ctx, c); cancel() }) // an answer or the end of the connection ends the check
 
-	patience := pingTime
+	timeout := pingTime
 	if slices.ContainsFunc(c.GetStreams(), isCircuit) {
-		patience = busyPingTime
+		timeout = busyPingTime
 	}
 	for wait := pingTime; backoff.Sleep(ctx, wait) && pathIsDown(ctx, n, c); wait = redialPauseMin {
-		patience = pingTime // an outage explains the silence, not a queue
+		timeout = pingTime // an outage explains the silence, not a queue
 	}
-	if backoff.Sleep(ctx, patience) {
+	if backoff.Sleep(ctx, timeout) {
 		_ = c.Close()
 	}
 }

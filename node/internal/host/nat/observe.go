@@ -93,9 +93,9 @@ func observerAddr(n network.Network, relay peer.ID) ma.Multiaddr {
 func isPlainQUIC(a ma.Multiaddr) bool { return len(a) == 3 && maddr.IsQUIC(a) }
 
 // await returns the latest observation. It starts a new one if that is old, and waits for it no longer than patience.
-func (o *observer) await(n network.Network, relay peer.ID, patience time.Duration) []ma.Multiaddr {
+func (o *observer) await(n network.Network, relay peer.ID, timeout time.Duration) []ma.Multiaddr {
 	if done := o.refresh(n, relay); done != nil {
-		backoff.SleepUnless(done, patience)
+		backoff.SleepUnless(done, timeout)
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()

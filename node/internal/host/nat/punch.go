@@ -50,7 +50,7 @@ func (p *puncher) open() (err error) {
 	// The service polls for a first address, every 5 s in the end, and ignores connections until it has one.
 	// This placeholder has it ready from the start; FilterLocal supplies the real addresses.
 	placeholder := func() []ma.Multiaddr { return []ma.Multiaddr{ma.StringCast("/p2p-circuit")} }
-	p.service, err = holepunch.NewService(impatient{p.host}, p.host.IDService(), placeholder,
+	p.service, err = holepunch.NewService(quickDialHost{p.host}, p.host.IDService(), placeholder,
 		holepunch.WithAddrFilter(p), holepunch.WithTracer(p), holepunch.DirectDialTimeout(punchTime))
 	if err == nil {
 		p.host.Network().Notify(p.watch)
@@ -78,11 +78,11 @@ func (p *puncher) connected(n network.Network, c network.Conn) {
 func (p *puncher) FilterLocal(to peer.ID, _ []ma.Multiaddr) []ma.Multiaddr {
 	var seen []ma.Multiaddr
 	if conns := slices.DeleteFunc(p.host.Network().ConnsToPeer(to), func(c network.Conn) bool { return !isRelayed(c) }); len(conns) > 0 {
-		c, patience := conns[len(conns)-1], observeWait
+		c, wait := conns[len(conns)-1], observeWait
 		if c.Stat().Direction == network.DirOutbound {
-			patience = 0 // the other peer is timing this answer
+			wait = 0 // the other peer is timing this answer
 		}
-		seen = p.observer.await(p.host.Network(), relayOf(c), patience)
+		seen = p.observer.await(p.host.Network(), relayOf(c), wait)
 	}
 	return p.neighbours.FilterLocal(to, ma.Unique(slices.DeleteFunc(slices.Concat(p.public(), seen), maddr.IsRelayed)))
 }
@@ -94,7 +94,8 @@ func (p *puncher) Trace(e *holepunch.Event) {
 		return
 	}
 	// Without a relayed connection the punch was cut short, or another dial has succeeded.
-	if conns := p.host.Network().ConnsToPeer(e.Remote); !ended && len(conns) == 0 || len(directConns(p.host.Network(), e.Remote)) > 0 {
+	cutShort := !ended && len(p.host.Network().ConnsToPeer(e.Remote)) == 0
+	if cutShort || len(directConns(p.host.Network(), e.Remote)) > 0 {
 		return
 	}
 	p.mu.Lock()
@@ -117,12 +118,12 @@ func (r *Relays) PunchFailed(p peer.ID) bool {
 	return failed
 }
 
-// impatient is the host of the hole punching service. Before a punch the service dials the peer's advertised
+// quickDialHost is the host of the hole punching service. Before a punch the service dials the peer's advertised
 // addresses, which behind NAT are mere observations, and would wait punchTime for that to fail.
-type impatient struct{ Host }
+type quickDialHost struct{ Host }
 
 // Connect implements host.Host.
-func (h impatient) Connect(ctx context.Context, p peer.AddrInfo) error {
+func (h quickDialHost) Connect(ctx context.Context, p peer.AddrInfo) error {
 	if punching, _, _ := network.GetSimultaneousConnect(ctx); punching {
 		return h.Host.Connect(ctx, p)
 	}

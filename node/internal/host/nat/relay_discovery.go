@@ -89,8 +89,12 @@ func (r *Relays) remove(s *source) {
 		}
 	})
 	owned := slices.DeleteFunc(known, func(e relay) bool { // without the lock: Owns is foreign code
-		owns := s.Owns == nil && e.limited || s.Owns != nil && s.Owns(e.ID)
-		return e.named || !owns && !slices.Contains(s.Bootstrap, e.ID)
+		owns := e.limited
+		if s.Owns != nil {
+			owns = s.Owns(e.ID)
+		}
+		belongs := owns || slices.Contains(s.Bootstrap, e.ID)
+		return e.named || !belongs
 	})
 	r.update(func(list roster) {
 		for _, e := range owned {
@@ -105,7 +109,7 @@ func (r *Relays) remove(s *source) {
 }
 
 // startSearches starts the searches that are due, and returns the time of the next (zero for none). The caller holds mu.
-func (k *keeper) startSearches(ctx context.Context, now time.Time) (next time.Time) {
+func (k *reserver) startSearches(ctx context.Context, now time.Time) (next time.Time) {
 	for _, s := range k.sources {
 		switch {
 		case s.Search == nil || s.stop != nil:
@@ -140,7 +144,8 @@ func (r *Relays) offer(p peer.AddrInfo) {
 	}
 	p.Addrs = slices.DeleteFunc(slices.Concat(p.Addrs, r.host.Peerstore().Addrs(p.ID)), maddr.IsRelayed)
 	c := relay{AddrInfo: p, public: publicAddrs(p.Addrs)}
-	if c.Addrs = c.public; len(c.public) == 0 {
+	c.Addrs = c.public
+	if len(c.public) == 0 {
 		c.Addrs = p.Addrs[:min(len(p.Addrs), relayAddrsMax)]
 	}
 	speaks, _ := r.host.Peerstore().GetProtocols(p.ID) // none for an unknown peer
@@ -151,8 +156,8 @@ func (r *Relays) offer(p peer.AddrInfo) {
 	})
 }
 
-// meet offers every connected peer that is a relay, until ctx ends.
-func (r *Relays) meet(ctx context.Context) error {
+// watchRelays offers every connected peer that is a relay, until ctx ends.
+func (r *Relays) watchRelays(ctx context.Context) error {
 	events, err := r.host.EventBus().Subscribe(new(event.EvtPeerIdentificationCompleted), eventbus.Name("reach relays"))
 	if err != nil {
 		return err
@@ -160,7 +165,7 @@ func (r *Relays) meet(ctx context.Context) error {
 	defer events.Close()
 	for _, p := range r.host.Network().Peers() {
 		if speaks, err := r.host.Peerstore().GetProtocols(p); err == nil {
-			r.met(p, speaks)
+			r.noteProtocols(p, speaks)
 		}
 	}
 	for {
@@ -169,14 +174,14 @@ func (r *Relays) meet(ctx context.Context) error {
 			return nil
 		case e := <-events.Out(): // also after a peer has changed its protocols or addresses
 			if e, ok := e.(event.EvtPeerIdentificationCompleted); ok {
-				r.met(e.Peer, e.Protocols)
+				r.noteProtocols(e.Peer, e.Protocols)
 			}
 		}
 	}
 }
 
-// met notes whether a connected peer is a relay.
-func (r *Relays) met(p peer.ID, speaks []protocol.ID) {
+// noteProtocols notes whether a connected peer is a relay.
+func (r *Relays) noteProtocols(p peer.ID, speaks []protocol.ID) {
 	conns := directConns(r.host.Network(), p)
 	relays := slices.Contains(speaks, proto.ProtoIDv2Hop) && len(conns) > 0
 	if relays {

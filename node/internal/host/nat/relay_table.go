@@ -121,7 +121,8 @@ func (r roster) circuits() []ma.Multiaddr {
 func (r roster) covered(least rank) bool {
 	n := 0
 	for _, e := range r {
-		if e.rank() <= least && (e.phase == held || e.phase == candidate && e.asking) {
+		firstRequest := e.phase == candidate && e.asking
+		if e.rank() <= least && (e.phase == held || firstRequest) {
 			n++
 		}
 	}
@@ -179,7 +180,10 @@ func (r roster) replaced(e *relay, now time.Time) bool {
 	if e.named || !r.covered(e.rank()) {
 		return false
 	}
-	return e.phase == held && e.rank() != rankUnlimited && e.rank() != rankPrivate || e.phase == lost && now.Sub(e.lostAt) >= forgetAfter
+	if e.phase == held {
+		return e.rank() != rankUnlimited && e.rank() != rankPrivate
+	}
+	return e.phase == lost && now.Sub(e.lostAt) >= forgetAfter
 }
 
 // grant is a reservation that a relay has made.
@@ -210,7 +214,8 @@ func (r roster) granted(e *relay, g grant, now time.Time) {
 func (r roster) failed(e *relay, err error, connected bool, now time.Time) {
 	e.err = err
 	if e.phase == candidate {
-		if e.next = now.Add(candidatePause); !connected {
+		e.next = now.Add(candidatePause)
+		if !connected {
 			delete(r, e.ID)
 		}
 		return

@@ -21,7 +21,7 @@ type Relays struct {
 	own        *ifaces
 	near       *neighbours
 	wake       chan struct{} // has Watch look at the roster again
-	links      *links
+	links      *linkChecker
 	ports      *portmap.Mapper // nil unless the host was made with PortMapper
 	blackHoles []*swarm.BlackHoleSuccessCounter
 	stated     []ma.Multiaddr // see Announce
@@ -42,7 +42,7 @@ type Relays struct {
 
 // NewRelays returns Relays that do nothing until Attach and Watch.
 func NewRelays() *Relays {
-	r := &Relays{own: &ifaces{list: net.InterfaceAddrs}, wake: make(chan struct{}, 1), links: newLinks(), roster: make(roster)}
+	r := &Relays{own: &ifaces{list: net.InterfaceAddrs}, wake: make(chan struct{}, 1), links: newLinkChecker(), roster: make(roster)}
 	r.near = &neighbours{local: r.Local, known: make(map[peer.ID]struct{})}
 	return r
 }
@@ -83,7 +83,9 @@ func (r *Relays) State() State {
 		}
 	}
 	for _, e := range r.roster {
-		s.Provisional = s.Provisional || e.phase == candidate && e.asking && e.err == nil
+		if e.phase == candidate && e.asking && e.err == nil {
+			s.Provisional = true
+		}
 		if isRefusal(e.err) {
 			if s.Refused == nil {
 				s.Refused = make(map[peer.ID]error)

@@ -43,9 +43,9 @@ func (r *Relays) Watch(ctx context.Context, h host.Host, announced bool) error {
 	defer r.punch.close()
 	tasks, ctx := errgroup.WithContext(ctx)
 	tasks.Go(func() error { r.links.run(ctx, r.host.Network()); return nil })
-	tasks.Go(func() error { return r.meet(ctx) })
+	tasks.Go(func() error { return r.watchRelays(ctx) })
 	tasks.Go(func() error {
-		k := keeper{Relays: r, judge: Judge{Announced: announced, Stated: r.stated}, told: network.ReachabilityPublic}
+		k := reserver{Relays: r, judge: Judge{Announced: announced, Stated: r.stated}, emittedVerdict: network.ReachabilityPublic}
 		return k.run(ctx, h.EventBus())
 	})
 	if err := tasks.Wait(); err != nil {
@@ -54,20 +54,20 @@ func (r *Relays) Watch(ctx context.Context, h host.Host, announced bool) error {
 	return nil
 }
 
-// keeper carries out the roster's plans, and tells libp2p the results. libp2p's AutoRelay is not used:
+// reserver carries out the roster's plans, and tells libp2p the results. libp2p's AutoRelay is not used:
 // it never redials a lost relay, and has no order of preference.
-type keeper struct {
+type reserver struct {
 	*Relays
 	judge Judge
 	tasks sync.WaitGroup
 
 	verdicts, addresses event.Emitter
-	told                network.Reachability // a host assumes at first that it is public
-	toldAddrs           []ma.Multiaddr
+	emittedVerdict      network.Reachability // a host assumes at first that it is public
+	emittedAddrs        []ma.Multiaddr
 	protected           []peer.ID
 }
 
-func (k *keeper) run(ctx context.Context, bus event.Bus) (err error) {
+func (k *reserver) run(ctx context.Context, bus event.Bus) (err error) {
 	events, err := bus.Subscribe([]any{new(event.EvtHostReachableAddrsChanged), new(event.EvtLocalAddressesUpdated)}, eventbus.Name("reach"))
 	if err != nil {
 		return err
@@ -123,7 +123,7 @@ func (k *keeper) run(ctx context.Context, bus event.Bus) (err error) {
 }
 
 // step starts the requests and searches that are due, and returns the time of the next ones (zero for none).
-func (k *keeper) step(ctx context.Context) (time.Time, error) {
+func (k *reserver) step(ctx context.Context) (time.Time, error) {
 	own, err := k.host.Network().InterfaceListenAddresses()
 	if err != nil {
 		return time.Time{}, err
@@ -159,11 +159,11 @@ func (k *keeper) step(ctx context.Context) (time.Time, error) {
 		k.tasks.Go(func() { k.ask(ctx, e) })
 	}
 	k.protect(reserved)
-	return next, k.tell(circuits, verdict)
+	return next, k.emitChanges(circuits, verdict)
 }
 
-func (k *keeper) ask(ctx context.Context, asked relay) {
-	k.forgiveOutage()
+func (k *reserver) ask(ctx context.Context, asked relay) {
+	k.resetBlackHoles()
 	g, err := reserve(ctx, k.host, asked)
 	connected := k.host.Network().Connectedness(asked.ID) == network.Connected
 	k.update(func(list roster) {
@@ -171,7 +171,8 @@ func (k *keeper) ask(ctx context.Context, asked relay) {
 		if e == nil { // its source was removed meanwhile
 			return
 		}
-		if e.asking = false; err != nil {
+		e.asking = false
+		if err != nil {
 			list.failed(e, err, connected, time.Now())
 		} else if e.named == asked.named { // else Via has been quicker
 			list.granted(e, g, time.Now())
@@ -180,7 +181,7 @@ func (k *keeper) ask(ctx context.Context, asked relay) {
 }
 
 // protect keeps the connections to these relays, and no others.
-func (k *keeper) protect(reserved []peer.ID) {
+func (k *reserver) protect(reserved []peer.ID) {
 	for _, p := range k.protected {
 		if !slices.Contains(reserved, p) {
 			k.host.ConnManager().Unprotect(p, reservationTag)
@@ -192,15 +193,15 @@ func (k *keeper) protect(reserved []peer.ID) {
 	k.protected = reserved
 }
 
-// tell has libp2p push new addresses to its peers, and the DHT serve or only ask.
-func (k *keeper) tell(circuits []ma.Multiaddr, verdict network.Reachability) (err error) {
+// emitChanges has libp2p push new addresses to its peers, and the DHT serve or only ask.
+func (k *reserver) emitChanges(circuits []ma.Multiaddr, verdict network.Reachability) (err error) {
 	// This event has libp2p compute all addresses anew, so it serves for mapped ones too.
-	if extra := k.Complete(nil); !slices.EqualFunc(extra, k.toldAddrs, ma.Multiaddr.Equal) {
-		k.toldAddrs = extra
+	if extra := k.Complete(nil); !slices.EqualFunc(extra, k.emittedAddrs, ma.Multiaddr.Equal) {
+		k.emittedAddrs = extra
 		err = k.addresses.Emit(event.EvtAutoRelayAddrsUpdated{RelayAddrs: circuits})
 	}
-	if verdict != k.told {
-		k.told = verdict
+	if verdict != k.emittedVerdict {
+		k.emittedVerdict = verdict
 		err = errors.Join(err, k.verdicts.Emit(event.EvtLocalReachabilityChanged{Reachability: verdict}))
 	}
 	return err
@@ -210,7 +211,10 @@ func isOpen(c network.Conn) bool { return !c.IsClosed() }
 
 // earliest returns the earlier of two times, where zero means never.
 func earliest(a, b time.Time) time.Time {
-	if a.IsZero() || !b.IsZero() && b.Before(a) {
+	if a.IsZero() {
+		return b
+	}
+	if !b.IsZero() && b.Before(a) {
 		return b
 	}
 	return a

@@ -37,12 +37,12 @@ func (c *Clocks) Watch(ctx context.Context, h host.Host) error {
 	}
 	defer sub.Close()
 	for e := range notify.Each(ctx, sub.Out()) {
-		c.hear(e.(event.EvtPeerIdentificationCompleted))
+		c.noteRecord(e.(event.EvtPeerIdentificationCompleted))
 	}
 	return nil
 }
 
-func (c *Clocks) hear(e event.EvtPeerIdentificationCompleted) {
+func (c *Clocks) noteRecord(e event.EvtPeerIdentificationCompleted) {
 	if e.SignedPeerRecord == nil {
 		return
 	}

@@ -78,7 +78,7 @@ func listenAll(h host.Host, addrs []ma.Multiaddr) error {
 		case optional(a) && !errno.Is(err, errno.AddrInUse):
 			missing = append(missing, err)
 		default:
-			return refused(a, err)
+			return listenError(a, err)
 		}
 	}
 	if len(missing) > 0 && len(missing) == len(addrs) {
@@ -95,8 +95,8 @@ func listenOn(h host.Host, a ma.Multiaddr) error {
 	return h.Network().Listen(a)
 }
 
-// refused is the error of an address that cannot be listened on.
-func refused(a ma.Multiaddr, err error) error {
+// listenError is the error of an address that cannot be listened on.
+func listenError(a ma.Multiaddr, err error) error {
 	if errno.Is(err, errno.AddrInUse) {
 		return fmt.Errorf("listen on %s: %w", a, ErrPortTaken)
 	}
@@ -128,7 +128,7 @@ func claimAll(h host.Host, addrs []ma.Multiaddr) (claims, error) {
 		}
 		l, err := claim(network, addr.String())
 		if errno.Is(err, errno.AddrInUse) {
-			return held, refused(a, err)
+			return held, listenError(a, err)
 		}
 		if err != nil {
 			continue // libp2p will say so

@@ -21,8 +21,8 @@ import (
 	"github.com/p2pnode/p2pnode/node/internal/host/nat"
 )
 
-// reachable are the options by which others reach a host.
-func reachable(o Options, relays *nat.Relays) ([]libp2p.Option, error) {
+// reachabilityOptions are the options by which others reach a host.
+func reachabilityOptions(o Options, relays *nat.Relays) ([]libp2p.Option, error) {
 	announce := make([]ma.Multiaddr, len(o.Announce))
 	for i, text := range o.Announce {
 		var err error
@@ -32,7 +32,7 @@ func reachable(o Options, relays *nat.Relays) ([]libp2p.Option, error) {
 	}
 	relays.Announce(announce)
 	private := slices.ContainsFunc(o.Bootstrap, isPrivate)
-	return []libp2p.Option{throughNAT(relays), mapping(relays, o.PortMapping), telling(announce, relays, private)}, nil
+	return []libp2p.Option{throughNAT(relays), mapping(relays, o.PortMapping), advertising(announce, relays, private)}, nil
 }
 
 // mapping lets a host map its ports: from the start if now is set, else on request.
@@ -82,9 +82,9 @@ func throughNAT(relays *nat.Relays) libp2p.Option {
 	}
 }
 
-// telling says which addresses others are told: those that announce names, and of those that the host finds itself
+// advertising says which addresses others are told: those that announce names, and of those that the host finds itself
 // the private ones only if nothing else leads here, or the node joins its network at such an address.
-func telling(announce []ma.Multiaddr, relays *nat.Relays, private bool) libp2p.Option {
+func advertising(announce []ma.Multiaddr, relays *nat.Relays, private bool) libp2p.Option {
 	return func(c *libp2p.Config) error {
 		found := c.AddrsFactory
 		c.AddrsFactory = func(own []ma.Multiaddr) []ma.Multiaddr {
@@ -107,10 +107,10 @@ func isPrivate(text string) bool {
 	return err == nil && manet.IsPrivateAddr(a)
 }
 
-// dialsBack says whether a host tells others how they can be reached, which it finds out by dialling
+// serveAutoNAT says whether a host tells others how they can be reached, which it finds out by dialling
 // them. Relays do: a home's router would see dials to addresses that strangers have named.
-func dialsBack(h host.Host, yes bool) {
-	if !yes {
+func serveAutoNAT(h host.Host, enabled bool) {
+	if !enabled {
 		h.RemoveStreamHandler(autonatv2.DialProtocol)
 	}
 }

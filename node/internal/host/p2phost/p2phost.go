@@ -47,7 +47,7 @@ type Options struct {
 // New makes a host that refuses the peers that book bans, and is reached through relays while it is behind NAT.
 // The error is ErrPortTaken if another program has one of its ports.
 func New(key crypto.PrivKey, book *peerscore.Book, relays *nat.Relays, o Options) (host.Host, error) {
-	own, err := reachable(o, relays)
+	own, err := reachabilityOptions(o, relays)
 	if err != nil {
 		return nil, err
 	}
@@ -55,6 +55,6 @@ func New(key crypto.PrivKey, book *peerscore.Book, relays *nat.Relays, o Options
 	if err != nil {
 		return nil, err
 	}
-	dialsBack(h, o.Relay)
+	serveAutoNAT(h, o.Relay)
 	return h, nil
 }

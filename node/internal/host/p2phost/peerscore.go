@@ -48,7 +48,7 @@ func OpenExchangeJudge(ctx context.Context, b *peerscore.Book, state datastore.D
 	case err != nil:
 		return j, fmt.Errorf("read the restart marker: %w", err)
 	case ran:
-		j.leftovers = time.Now().Add(leftoverTime)
+		j.leftoversUntil = time.Now().Add(leftoverTime)
 	default:
 		if err := state.Put(ctx, ranBefore, []byte("yes")); err != nil { // as on a full disk
 			log.Debug("cannot write the restart marker", "err", err)
@@ -60,7 +60,7 @@ func OpenExchangeJudge(ctx context.Context, b *peerscore.Book, state datastore.D
 // ExchangeJudge is what the exchange tells of peers, and hears of them.
 type ExchangeJudge struct {
 	*peerscore.Book
-	leftovers time.Time // until then blocks that nobody asked for may be what an earlier process wanted
+	leftoversUntil time.Time // until then blocks that nobody asked for may be what an earlier process wanted
 }
 
 // Score implements exchange.Judge. Whom the operator has named is asked last as well if it sends garbage.
@@ -71,7 +71,7 @@ func (j ExchangeJudge) Score(p peer.ID) float64 { return j.Of(p).Score }
 func (j ExchangeJudge) Report(p peer.ID, f exchange.Fault) {
 	switch f {
 	case exchange.FaultJunk:
-		if !j.mayBeLeft() {
+		if !j.mayBeLeftover() {
 			j.note(p, string(f), weightOdd)
 		}
 	case exchange.FaultMalformed:
@@ -84,14 +84,14 @@ func (j ExchangeJudge) Report(p peer.ID, f exchange.Fault) {
 // Corrupt hears of those who have sent corrupt blocks again and again. Whoever sends what is left of an earlier
 // process forgets it when it is disconnected.
 func (j ExchangeJudge) Corrupt(p peer.ID) {
-	if j.mayBeLeft() {
+	if j.mayBeLeftover() {
 		j.HangUp(p)
 		return
 	}
 	j.note(p, "corrupt blocks", weightBan)
 }
 
-func (j ExchangeJudge) mayBeLeft() bool { return time.Now().Before(j.leftovers) }
+func (j ExchangeJudge) mayBeLeftover() bool { return time.Now().Before(j.leftoversUntil) }
 
 func (j ExchangeJudge) note(p peer.ID, what string, weight float64) {
 	j.Book.Report(p, "exchange", what, weight)

@@ -51,25 +51,25 @@ func (g gater) InterceptUpgraded(c network.Conn) (bool, control.DisconnectReason
 // Run disconnects peers that are banned, until ctx ends, and tells gone of each; and those of HangUp. It closes new
 // connections with them too: the host may have been made without the Gater, or the ban may have come
 // during the handshake.
-func (b *Book) Run(ctx context.Context, n network.Network, gone func(peer.ID)) {
+func (b *Book) Run(ctx context.Context, n network.Network, onBanned func(peer.ID)) {
 	var closing sync.WaitGroup // one that reads nothing takes its time
 	defer closing.Wait()
-	door := &network.NotifyBundle{ConnectedF: func(_ network.Network, c network.Conn) {
+	watch := &network.NotifyBundle{ConnectedF: func(_ network.Network, c network.Conn) {
 		if b.Banned(c.RemotePeer()) {
 			closing.Go(func() { _ = c.Close() }) // it ends in any case
 		}
 	}}
-	n.Notify(door)
-	defer n.StopNotify(door)
+	n.Notify(watch)
+	defer n.StopNotify(watch)
 	for _, p := range n.Peers() { // who came before
 		if b.Banned(p) {
 			closing.Go(func() { _ = n.ClosePeer(p) })
 		}
 	}
 	for notify.Wait(ctx, b.news) {
-		for _, p := range b.takeLeaving() {
+		for _, p := range b.takeDisconnects() {
 			if b.Banned(p) {
-				gone(p)
+				onBanned(p)
 			}
 			closing.Go(func() { _ = n.ClosePeer(p) })
 		}

@@ -10,34 +10,34 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 )
 
-// order is what the operator has said about a peer.
-type order string
+// override is what the operator has said about a peer.
+type override string
 
 const (
-	banned  order = "banned"
-	allowed order = "allowed"
+	banned  override = "banned"
+	allowed override = "allowed"
 )
 
-// orders is where they are kept, each under the ID of its peer.
-var orders = datastore.NewKey("/standing")
+// overridesKey is where they are kept, each under the ID of its peer.
+var overridesKey = datastore.NewKey("/standing")
 
 // Open reads what the operator has said from a store, where each write is on disk when it returns.
 func Open(ctx context.Context, store datastore.Datastore) (*Book, error) {
 	b := &Book{
-		store:    store,
-		news:     make(chan struct{}, 1),
-		accounts: make(map[peer.ID]*account),
-		bans:     make(map[peer.ID]time.Time),
-		named:    make(map[peer.ID]struct{}),
-		orders:   make(map[peer.ID]order),
-		leaving:  make(map[peer.ID]struct{}),
+		store:        store,
+		news:         make(chan struct{}, 1),
+		accounts:     make(map[peer.ID]*account),
+		bans:         make(map[peer.ID]time.Time),
+		named:        make(map[peer.ID]struct{}),
+		overrides:    make(map[peer.ID]override),
+		toDisconnect: make(map[peer.ID]struct{}),
 	}
-	for e, err := range datastore.QueryIter(ctx, store, query.Query{Prefix: orders.String()}) {
+	for e, err := range datastore.QueryIter(ctx, store, query.Query{Prefix: overridesKey.String()}) {
 		if err != nil {
 			return nil, fmt.Errorf("load banned and allowed peers: %w", err)
 		}
 		if p, err := peer.Decode(datastore.RawKey(e.Key).BaseNamespace()); err == nil { // else by a later version
-			b.orders[p] = order(e.Value)
+			b.overrides[p] = override(e.Value)
 		}
 	}
 	return b, nil
@@ -45,7 +45,7 @@ func Open(ctx context.Context, store datastore.Datastore) (*Book, error) {
 
 // Ban keeps a peer away until it is allowed.
 func (b *Book) Ban(ctx context.Context, p peer.ID) error {
-	if err := b.keep(ctx, p, banned); err != nil {
+	if err := b.setOverride(ctx, p, banned); err != nil {
 		return fmt.Errorf("ban peer %s: %w", p, err)
 	}
 	return nil
@@ -53,14 +53,14 @@ func (b *Book) Ban(ctx context.Context, p peer.ID) error {
 
 // Allow ends whatever ban a peer has, and from then on it gets none for faults.
 func (b *Book) Allow(ctx context.Context, p peer.ID) error {
-	if err := b.keep(ctx, p, allowed); err != nil {
+	if err := b.setOverride(ctx, p, allowed); err != nil {
 		return fmt.Errorf("allow peer %s: %w", p, err)
 	}
 	return nil
 }
 
-func (b *Book) keep(ctx context.Context, p peer.ID, o order) error {
-	key := orders.ChildString(p.String())
+func (b *Book) setOverride(ctx context.Context, p peer.ID, o override) error {
+	key := overridesKey.ChildString(p.String())
 	if err := b.store.Put(ctx, key, []byte(o)); err != nil {
 		return err
 	}
@@ -69,10 +69,10 @@ func (b *Book) keep(ctx context.Context, p peer.ID, o order) error {
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.orders[p] = o
+	b.overrides[p] = o
 	delete(b.bans, p)
 	if o == banned {
-		b.sendAway(p)
+		b.queueDisconnect(p)
 	}
 	return nil
 }

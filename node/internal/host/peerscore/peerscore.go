@@ -83,13 +83,13 @@ type Book struct {
 	store datastore.Datastore
 	news  chan struct{} // holds a token while there is somebody in leaving
 
-	mu       sync.Mutex // guards the following
-	accounts map[peer.ID]*account
-	bans     map[peer.ID]time.Time // for faults, until then
-	named    map[peer.ID]struct{}  // by the operator, until the next start
-	orders   map[peer.ID]order     // of the operator, kept
-	leaving  map[peer.ID]struct{}  // still to be sent away
-	counts   Counts
+	mu           sync.Mutex // guards the following
+	accounts     map[peer.ID]*account
+	bans         map[peer.ID]time.Time // for faults, until then
+	named        map[peer.ID]struct{}  // by the operator, until the next start
+	overrides    map[peer.ID]override  // of the operator, kept
+	toDisconnect map[peer.ID]struct{}  // still to be sent away
+	counts       Counts
 }
 
 // account is what a peer has lost.
@@ -134,7 +134,7 @@ func (b *Book) Report(p peer.ID, protocol, what string, weight float64) {
 	makeRoom(b.bans, func(until time.Time) time.Time { return until })
 	b.bans[p] = now.Add(banTime)
 	b.counts.Bans++
-	b.sendAway(p)
+	b.queueDisconnect(p)
 }
 
 // makeRoom forgets a quarter of m if it is full, those whose time is the first. One at a time would
@@ -162,7 +162,7 @@ func (b *Book) Score(p peer.ID) float64 {
 }
 
 func (b *Book) scoreAt(p peer.ID, now time.Time) float64 {
-	if b.orders[p] == banned {
+	if b.overrides[p] == banned {
 		return scoreMin
 	}
 	if a := b.accounts[p]; a != nil {
@@ -181,9 +181,9 @@ func (b *Book) Banned(p peer.ID) bool {
 func (b *Book) statusAt(p peer.ID, now time.Time) Status {
 	_, named := b.named[p]
 	switch {
-	case b.orders[p] == banned:
+	case b.overrides[p] == banned:
 		return Banned
-	case named || b.orders[p] == allowed:
+	case named || b.overrides[p] == allowed:
 		return Trusted
 	case now.Before(b.bans[p]):
 		return Banned
@@ -211,7 +211,7 @@ func (b *Book) Of(p peer.ID) Entry {
 
 func (b *Book) entry(p peer.ID, now time.Time) Entry {
 	e := Entry{Peer: p, Score: b.scoreAt(p, now), Status: b.statusAt(p, now)}
-	if e.Status == Banned && b.orders[p] != banned {
+	if e.Status == Banned && b.overrides[p] != banned {
 		e.Until = b.bans[p]
 	}
 	if a := b.accounts[p]; a != nil {
@@ -235,7 +235,7 @@ func (b *Book) All() []Entry {
 			known[p] = struct{}{}
 		}
 	}
-	for p := range b.orders {
+	for p := range b.overrides {
 		known[p] = struct{}{}
 	}
 	var list []Entry
@@ -259,20 +259,20 @@ func (b *Book) Counts() Counts {
 func (b *Book) HangUp(p peer.ID) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.sendAway(p)
+	b.queueDisconnect(p)
 }
 
-// sendAway has Run see a peer off. mu is held.
-func (b *Book) sendAway(p peer.ID) {
-	b.leaving[p] = struct{}{}
+// queueDisconnect has Run see a peer off. mu is held.
+func (b *Book) queueDisconnect(p peer.ID) {
+	b.toDisconnect[p] = struct{}{}
 	notify.Send(b.news)
 }
 
-// takeLeaving returns who is to be sent away.
-func (b *Book) takeLeaving() []peer.ID {
+// takeDisconnects returns who is to be sent away.
+func (b *Book) takeDisconnects() []peer.ID {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	list := slices.Collect(maps.Keys(b.leaving))
-	clear(b.leaving)
+	list := slices.Collect(maps.Keys(b.toDisconnect))
+	clear(b.toDisconnect)
 	return list
 }

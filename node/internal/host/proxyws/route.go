@@ -55,7 +55,8 @@ func FromEnvironment(log *slog.Logger) *Route {
 func newRoute(c httpproxy.Config, dns network.MultiaddrDNSResolver) *Route {
 	r := &Route{names: &resolver{MultiaddrDNSResolver: dns}, log: slog.New(slog.DiscardHandler), warnings: rate.Sometimes{Interval: warningPause}}
 	// Plain WebSocket needs a CONNECT tunnel too, which is the job of the HTTPS proxy.
-	if c.HTTPProxy = cmp.Or(c.HTTPSProxy, c.HTTPProxy); c.HTTPProxy != "" {
+	c.HTTPProxy = cmp.Or(c.HTTPSProxy, c.HTTPProxy)
+	if c.HTTPProxy != "" {
 		r.proxyOf = c.ProxyFunc()
 	}
 	return r

@@ -83,12 +83,12 @@ func (g *gate) awaitIdentify(p peer.ID) {
 	if !ok || g.allowList() != nil {
 		return
 	}
-	patience := time.NewTimer(identifyTime)
-	defer patience.Stop()
+	timeout := time.NewTimer(identifyTime)
+	defer timeout.Stop()
 	for _, c := range g.host.Network().ConnsToPeer(p) {
 		select {
 		case <-h.IDService().IdentifyWait(c):
-		case <-patience.C:
+		case <-timeout.C:
 			return
 		}
 	}

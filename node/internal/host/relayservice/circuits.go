@@ -50,7 +50,8 @@ func (t *circuits) add(c *circuit, now time.Time) (evicted []*circuit, admitted 
 		t.open, evicted = without(t.open, idlest), append(evicted, idlest)
 		return true
 	}
-	if admitted = makeRoom(c.from, CircuitsPerPeer) && makeRoom(c.to, CircuitsPerPeer) && makeRoom("", CircuitsMax); admitted {
+	admitted = makeRoom(c.from, CircuitsPerPeer) && makeRoom(c.to, CircuitsPerPeer) && makeRoom("", CircuitsMax)
+	if admitted {
 		c.busy, t.open = now, append(t.open, c)
 	}
 	return evicted, admitted
@@ -73,7 +74,8 @@ func (t *circuits) forward(c *circuit, size int, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	c.held--
-	if c.size += size; c.size >= busySize {
+	c.size += size
+	if c.size >= busySize {
 		c.busy, c.size = now, 0
 	}
 }

@@ -17,7 +17,7 @@ const requestSizeMax = 4096
 
 // receive reads a request ahead of the relay service, which does not say which circuit a stream carries.
 func (c *Service) receive(s network.Stream, serve network.StreamHandler, done <-chan struct{}) {
-	h := &hop{Stream: s, carrier: c, done: done}
+	h := &hop{Stream: s, service: c, done: done}
 	reader := util.NewDelimitedReader(io.TeeReader(s, &h.request), requestSizeMax)
 	defer reader.Close()
 	var m pb.HopMessage
@@ -58,7 +58,7 @@ func (c *Service) admit(asked *circuit) pb.Status {
 // hop is the stream of a request. Both directions of a circuit pass it, so it paces and counts them.
 type hop struct {
 	network.Stream
-	carrier *Service
+	service *Service
 	circuit *circuit     // without a target for a reservation
 	request bytes.Buffer // for the service to read again
 	done    <-chan struct{}
@@ -80,18 +80,18 @@ func (h *hop) Write(b []byte) (int, error) {
 
 func (h *hop) pass(size int) {
 	if c := h.circuit; c.to != "" && size > 0 {
-		h.carrier.circuits.hold(c)
-		h.carrier.pacer.pass(c.from, c.to, size, h.done)
-		h.carrier.circuits.forward(c, size, time.Now())
+		h.service.circuits.hold(c)
+		h.service.pacer.pass(c.from, c.to, size, h.done)
+		h.service.circuits.forward(c, size, time.Now())
 	}
 }
 
 func (h *hop) Close() error {
-	h.carrier.circuits.remove(h.circuit)
+	h.service.circuits.remove(h.circuit)
 	return h.Stream.Close()
 }
 
 func (h *hop) Reset() error {
-	h.carrier.circuits.remove(h.circuit)
+	h.service.circuits.remove(h.circuit)
 	return h.Stream.Reset()
 }

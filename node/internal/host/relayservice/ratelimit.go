@@ -26,12 +26,12 @@ const (
 // serviceHost is the host as the relay service sees it: requests pass Service.receive first, and its tags weigh more.
 type serviceHost struct {
 	host.Host
-	carrier *Service
+	service *Service
 	done    <-chan struct{} // ends all waiting
 }
 
 func (h serviceHost) SetStreamHandler(id protocol.ID, handle network.StreamHandler) {
-	h.Host.SetStreamHandler(id, func(s network.Stream) { h.carrier.receive(s, handle, h.done) })
+	h.Host.SetStreamHandler(id, func(s network.Stream) { h.service.receive(s, handle, h.done) })
 }
 
 func (h serviceHost) ConnManager() connmgr.ConnManager { return weighted{h.Host.ConnManager()} }

@@ -60,7 +60,8 @@ func (v *Visits) Run(ctx context.Context, n network.Network, punchFailed func(pe
 		}
 		due = nil
 		for _, p := range v.open() {
-			if due = time.After(visitCheck); punchFailed(p) && v.fail(p) {
+			due = time.After(visitCheck)
+			if punchFailed(p) && v.fail(p) {
 				report(p)
 			}
 		}
@@ -72,7 +73,10 @@ func (v *Visits) add(p peer.ID) bool {
 	defer v.mu.Unlock()
 	v.list = slices.DeleteFunc(v.list, func(x visit) bool {
 		age := time.Since(x.at)
-		return age > visitKept || !x.failed && (age > punchMax || x.peer == p)
+		if x.failed {
+			return age > visitKept
+		}
+		return age > punchMax || x.peer == p
 	})
 	if len(v.list) == visitsMax || slices.ContainsFunc(v.list, func(x visit) bool { return x.peer == p }) {
 		return false

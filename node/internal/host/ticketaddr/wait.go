@@ -99,12 +99,12 @@ func (p *Planner) identified(b peer.AddrInfo) bool {
 // newRelays are the connected relays that may not have answered a request for a reservation yet.
 func (p *Planner) newRelays() (relays []peer.ID) {
 	for _, c := range p.o.Host.Network().Conns() {
-		patience := nearWait
+		maxAge := nearWait
 		if manet.IsPublicAddr(c.RemoteMultiaddr()) {
-			patience = waitMax
+			maxAge = waitMax
 		}
 		hop, _ := p.o.Host.Peerstore().FirstSupportedProtocol(c.RemotePeer(), proto.ProtoIDv2Hop) // "" after an error
-		if hop != "" && time.Since(c.Stat().Opened) < patience {
+		if hop != "" && time.Since(c.Stat().Opened) < maxAge {
 			relays = append(relays, c.RemotePeer())
 		}
 	}

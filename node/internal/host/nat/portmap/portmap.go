@@ -131,7 +131,8 @@ func (m *Mapper) Await(ctx context.Context) ([]ma.Multiaddr, error) {
 // Close removes the mappings.
 func (m *Mapper) Close() error {
 	m.mu.Lock()
-	if m.closed = true; m.stop != nil {
+	m.closed = true
+	if m.stop != nil {
 		m.stop()
 	}
 	m.mu.Unlock()
@@ -181,7 +182,10 @@ func (m *Mapper) GetMapping(a ma.Multiaddr) ma.Multiaddr {
 
 // portOf returns the port of a listen address, if a gateway can forward to it.
 func portOf(a ma.Multiaddr) (Port, bool) {
-	if len(a) < 2 || a[0].Code() != ma.P_IP4 || manet.IsIPLoopback(a) || a[1].Code() != ma.P_TCP && a[1].Code() != ma.P_UDP {
+	if len(a) < 2 || a[0].Code() != ma.P_IP4 || manet.IsIPLoopback(a) {
+		return Port{}, false
+	}
+	if a[1].Code() != ma.P_TCP && a[1].Code() != ma.P_UDP {
 		return Port{}, false
 	}
 	number, err := strconv.ParseUint(a[1].Value(), 10, 16)

@@ -106,7 +106,8 @@ func (g upnp) Map(ctx context.Context, p Port, last Mapping) (m Mapping, err err
 	var first error
 	for _, port := range ports {
 		m, err = g.claim(ctx, p, Mapping{External: port, local: local}, last)
-		if codeOf(err) == 0 || last.live() && !isConflict(err) {
+		keepsPort := last.live() && !isConflict(err)
+		if codeOf(err) == 0 || keepsPort {
 			return m, err
 		}
 		first = cmp.Or(first, err)
@@ -128,16 +129,19 @@ func (g upnp) claim(ctx context.Context, p Port, m, last Mapping) (Mapping, erro
 	seconds, _ := strconv.Atoi(e.NewLeaseDuration)
 	left := time.Duration(seconds) * time.Second // the whole lease on routers that do not count down
 	kept := Mapping{External: m.External, local: m.local, permanent: e.NewLeaseDuration == "0"}
+	stillPermanent := kept.permanent && last.permanent
+	leaseLasts := left > 3*renewEvery && left < lease
 	switch {
 	case leadsHere && !held && e.NewPortMappingDescription != description:
 		kept.borrowed, kept.permanent = true, false
 		return kept, nil
-	case leadsHere && (!isConflict(refusal) || kept.permanent && last.permanent || left > 3*renewEvery && left < lease):
+	case leadsHere && (!isConflict(refusal) || stillPermanent || leaseLasts):
 		return kept, nil
 	case !isConflict(refusal):
 	case leadsHere, leftBehind, held && e.NewInternalClient == "":
 		_ = g.Unmap(ctx, p, m.External) // the next request shows whether it has worked
-		if m, refusal = g.add(ctx, p, m, last); leadsHere && isConflict(refusal) {
+		m, refusal = g.add(ctx, p, m, last)
+		if leadsHere && isConflict(refusal) {
 			return kept, nil
 		}
 	}
@@ -156,7 +160,9 @@ func (g upnp) add(ctx context.Context, p Port, m, last Mapping) (Mapping, error)
 	}
 	err := g.call(ctx, "AddPortMapping", e, nil)
 	hasLeases := last.live() && !last.permanent
-	if code := codeOf(err); code == codeOf(first) && (code == onlyPermanent || code == invalidArgs && !hasLeases) {
+	code := codeOf(err)
+	refusesLease := code == onlyPermanent || (code == invalidArgs && !hasLeases)
+	if code == codeOf(first) && refusesLease {
 		e.NewLeaseDuration, m.permanent = "0", true
 		err = g.call(ctx, "AddPortMapping", e, nil)
 	}
