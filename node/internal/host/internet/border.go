@@ -20,7 +20,7 @@ import (
 )
 
 const (
-	// rememberedMax is how many insiders and how many outsiders are remembered, beside those that are connected.
+	// rememberedMax is how many insiders and how many outsiders are remembered, besides those that are connected.
 	rememberedMax = 4096
 	// admissionsMax is how many admitted peers wait to be announced. Others are noticed at their next connection.
 	admissionsMax = 64
@@ -51,9 +51,9 @@ func NewBorder() *Border {
 	return &Border{admitted: make(chan peer.ID, admissionsMax), insiders: make(map[peer.ID]struct{}), outsiders: make(map[peer.ID]struct{})}
 }
 
-// Attach watches the connections of a host until detach is called. changed hears of peers for which Outsider has a
-// new answer, or of none for all; it must return at once. A border that is never attached has no outsiders, as befits
-// a node whose own network is the public one.
+// Attach watches the connections of a host until detach is called. changed is called with the peers for which
+// Outsider has a new answer, or with none for all; it must not block. A border that is never attached has no
+// outsiders, which suits a node whose own network is the public one.
 func (b *Border) Attach(h host.Host, networkName string, changed func(...peer.ID)) (detach func() error) {
 	b.mu.Lock()
 	b.host, b.member, b.changed = h, nat.Member(networkName), changed
@@ -225,7 +225,7 @@ func (b *Border) Own(addrs []ma.Multiaddr) []ma.Multiaddr {
 	return slices.DeleteFunc(slices.Clone(addrs), func(a ma.Multiaddr) bool { return b.excluded(maddr.RelayID(a)) })
 }
 
-// Gater returns a gater that refuses what next does, and dials to outsiders while the border is closed.
+// Gater returns a gater that adds one rule to next: it refuses dials to outsiders while the border is closed.
 func (b *Border) Gater(next connmgr.ConnectionGater) connmgr.ConnectionGater { return gater{next, b} }
 
 type gater struct {

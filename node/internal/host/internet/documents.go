@@ -27,14 +27,14 @@ const (
 	// Its key ends in the topic, and its value is a JSON list of members.
 	statePrefix     = "/internet"
 	documentsPrefix = "/documents"
-	// membersMax is how many a record lists; the oldest make room.
+	// membersMax is how many members a record lists; the oldest are evicted.
 	membersMax = 64
 	// gossipNetwork and gossipProtocol are the same whatever the networks of a document's members.
 	gossipNetwork  = "internet"
 	gossipProtocol = "/p2pnode/internet/meshsub/1.2.0"
 )
 
-// member keeps the side of a peer across a restart, after which either end may dial first and by any route.
+// member records on which side of the border a peer is. After a restart either end may dial first, and by any route.
 type member struct {
 	Peer     peer.ID `json:"peer"`
 	Outsider bool    `json:"outsider,omitempty"`
@@ -174,7 +174,7 @@ func (d *Documents) remove(ctx context.Context, name string) (err error) {
 	return errors.Join(err, d.release(ctx, name), d.state.Delete(ctx, recordKey(name)), d.public.Forget(ctx, name))
 }
 
-// joinPublic gives a topic its public half. mu is held.
+// joinPublic joins a topic in the public gossip too. mu is held.
 func (d *Documents) joinPublic(t *topic) error {
 	if d.side.o.Forbidden {
 		return nil
@@ -190,7 +190,7 @@ func (d *Documents) joinPublic(t *topic) error {
 	return nil
 }
 
-// leavePublic closes the public half of a topic, if it has one. mu is held.
+// leavePublic leaves a topic in the public gossip, if it was joined there. mu is held.
 func (d *Documents) leavePublic(t *topic) error {
 	h := t.public.Swap(nil)
 	if h == nil {

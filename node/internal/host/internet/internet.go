@@ -70,7 +70,7 @@ type Options struct {
 // Side is the public side of a node. Its methods are safe for concurrent use.
 type Side struct {
 	o       Options
-	dht     *dht.DHT // its journal is in memory: the tickets say what is provided
+	dht     *dht.DHT // its journal is in memory, since the tickets determine the provided keys
 	records *records
 	wake    chan struct{} // holds a token when the tickets have changed
 
@@ -134,7 +134,7 @@ func (s *Side) Meet(issuer peer.AddrInfo) {
 	}
 }
 
-// Outsider is that of the Border.
+// Outsider is Border.Outsider.
 func (s *Side) Outsider(p peer.ID) bool { return s.o.Border.Outsider(p) }
 
 func (s *Side) countDocuments(change int) {
@@ -157,7 +157,7 @@ func (s *Side) review() (keys []cid.Cid, needed bool) {
 	return keys, needed
 }
 
-// Run is in the public network whenever a ticket needs that, until ctx ends.
+// Run joins the public network whenever a ticket needs it, until ctx ends.
 func (s *Side) Run(ctx context.Context) error {
 	for ctx.Err() == nil {
 		if _, needed := s.review(); needed {

@@ -25,7 +25,7 @@ type Members struct {
 }
 
 func memberKey(p peer.ID) cid.Cid {
-	hash, _ := multihash.Sum([]byte("p2pnode/internet/member/1\x00"+p), multihash.SHA2_256, -1) // the function is known
+	hash, _ := multihash.Sum([]byte("p2pnode/internet/member/1\x00"+p), multihash.SHA2_256, -1) // cannot fail for SHA-256
 	return cid.NewCidV1(cid.Raw, hash)
 }
 

@@ -68,8 +68,8 @@ func (r *records) renew(ctx context.Context) error {
 	return r.DHT.Provide(ctx, slices.Collect(maps.Keys(r.keys))...)
 }
 
-// entryPoints names the relays of a host's addresses, or without any its public IP addresses. Ports are left out: those
-// that a NAT shows come and go.
+// entryPoints lists the relays in a host's addresses, or without any its public IP addresses. It omits ports,
+// because those that a NAT assigns keep changing.
 func entryPoints(addrs []ma.Multiaddr) []string {
 	var relays, ips []string
 	for _, a := range addrs {

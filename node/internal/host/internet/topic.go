@@ -13,7 +13,7 @@ import (
 	"github.com/p2pnode/p2pnode/gossip"
 )
 
-// topic is that of a document in both gossips. It implements replica.Topic.
+// topic is a document's topic in both gossips. It implements replica.Topic.
 type topic struct {
 	docs     *Documents
 	name     string
@@ -28,7 +28,7 @@ type topic struct {
 type joinedTopic struct {
 	*gossip.Topic
 	ended   chan struct{} // closed when no more messages come
-	err     error         // why; set before
+	err     error         // the reason; set before ended is closed
 	stop    context.CancelFunc
 	reading sync.WaitGroup
 }
@@ -99,7 +99,7 @@ func (t *topic) Next(ctx context.Context) (replica.Message, error) {
 // Arrival implements replica.Topic.
 func (t *topic) Arrival(ctx context.Context) (peer.ID, error) { return receive(ctx, t.arrivals, t.own) }
 
-// Publish implements replica.Topic. Each half may wait for a first listener, so neither waits for the other.
+// Publish implements replica.Topic. Each gossip may wait for a first member, so the two publish concurrently.
 func (t *topic) Publish(ctx context.Context, data []byte) error {
 	public := t.public.Load()
 	if public == nil {

@@ -13,11 +13,11 @@ import (
 	"github.com/p2pnode/p2pnode/internal/net/maddr"
 )
 
-// neighboursMax is how many peers are known to be behind the same router.
+// neighboursMax is how many peers behind the same NAT are remembered.
 const neighboursMax = 256
 
-// Told are those of a host's addresses that everybody is told. Private ones say nothing to strangers, but
-// what this network is like; so they are told only while nothing else leads here.
+// Told returns those of a host's addresses that are advertised to all peers. Private ones are useless to strangers
+// and reveal the local network's layout, so they are advertised only while the host has no other way to be reached.
 func (r *Relays) Told(addrs []ma.Multiaddr) []ma.Multiaddr {
 	r.mu.Lock()
 	r.local = slices.DeleteFunc(ma.FilterAddrs(addrs, manet.IsPrivateAddr), maddr.IsRelayed)
@@ -32,11 +32,11 @@ func (r *Relays) Told(addrs []ma.Multiaddr) []ma.Multiaddr {
 	return addrs
 }
 
-// neighbours has peers behind the same router tell each other their private addresses, as they punch a hole: few
-// routers let them through to each other by their common public one. It implements holepunch.AddrFilter. libp2p
-// tries several times, so what the first exchange of addresses shows serves the second.
+// neighbours lets peers behind the same NAT exchange their private addresses during a hole punch, because few
+// routers support hairpinning. It implements holepunch.AddrFilter. libp2p tries several times, so the first
+// exchange of addresses detects a neighbour and the second uses that.
 type neighbours struct {
-	local func() []ma.Multiaddr // of Relays
+	local func() []ma.Multiaddr // Relays.Local
 
 	mu    sync.Mutex
 	own   []ma.Multiaddr
@@ -88,14 +88,14 @@ func shareIP(a, b []ma.Multiaddr) bool {
 	})
 }
 
-// Local are the private addresses of the host, whether others are told them or not.
+// Local returns the host's private addresses, whether or not they are advertised.
 func (r *Relays) Local() []ma.Multiaddr {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.local
 }
 
-// isPublic4 tells of an address on the internet; see maddr.IsPublicIP4.
+// isPublic4 is maddr.IsPublicIP4 for a net.IP.
 func isPublic4(ip net.IP) bool {
 	a, err := manet.FromIP(ip)
 	return err == nil && maddr.IsPublicIP4(a)

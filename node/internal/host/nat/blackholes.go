@@ -15,7 +15,7 @@ const (
 )
 
 // BlackHole returns a counter by which libp2p finds out that UDP or IPv6 is blocked, for a host that is being made.
-// Unlike libp2p's own it forgets the dials of an outage: the host would else come back without QUIC.
+// Unlike libp2p's own it forgets the dials of an outage, or the host would come back without QUIC.
 func (r *Relays) BlackHole(name string) *swarm.BlackHoleSuccessCounter {
 	c := &swarm.BlackHoleSuccessCounter{N: blackHoleDials, MinSuccesses: blackHoleSuccesses, Name: name}
 	r.blackHoles = append(r.blackHoles, c)

@@ -16,11 +16,11 @@ import (
 	"github.com/p2pnode/p2pnode/internal/net/maddr"
 )
 
-// ifaceTime is for how long the addresses of this machine are taken as known. It is short, as
-// neighbours on a new Wi-Fi cannot be dialled before.
+// ifaceTime is how long the machine's addresses are cached. It is short, because neighbours on a new Wi-Fi cannot
+// be dialled until it has passed.
 const ifaceTime = time.Second
 
-// ifaces knows what networks this machine is on.
+// ifaces caches the subnets of this machine's interfaces.
 type ifaces struct {
 	list func() ([]net.Addr, error)
 
@@ -59,15 +59,16 @@ func (i *ifaces) foreign(a ma.Multiaddr) bool {
 	return !i.have(func(n *net.IPNet) bool { return n.Contains(ip) })
 }
 
-// dialGater keeps a node on the internet from dialling foreign private addresses. Strangers name those
-// of their homes, and hosters take such dials for scans.
+// dialGater keeps a node on the internet from dialling foreign private addresses. Strangers advertise those of
+// their homes, and hosting providers take such dials for port scans.
 type dialGater struct {
 	connmgr.ConnectionGater
 	relays *Relays
 	routed atomic.Bool // a peer has connected at such an address: the network spans private subnets
 }
 
-// Gater returns a gater that refuses what next does, and such dials.
+// Gater returns a gater that adds one rule to next: it refuses dials to private addresses outside this
+// machine's subnets.
 func (r *Relays) Gater(next connmgr.ConnectionGater) connmgr.ConnectionGater {
 	return &dialGater{ConnectionGater: next, relays: r}
 }
@@ -114,15 +115,15 @@ func (d *dialGater) InterceptSecured(dir network.Direction, p peer.ID, c network
 	return allowed
 }
 
-// BothWays adds to the addresses of a peer the same port by QUIC if all are of TCP, and by TCP if all are of
-// QUIC. Two peers behind routers meet by a transport that both have used with their relay, so who was told
-// of one only would often not be met; and some networks let no UDP out.
+// BothWays adds to a peer's addresses the same port by QUIC if all are TCP, and by TCP if all are QUIC. Two peers
+// behind NAT can punch a hole only by a transport that both have used with their relay, so a peer that knows only
+// one would often fail. Some networks also block outbound UDP.
 func BothWays(addrs []ma.Multiaddr) []ma.Multiaddr {
 	both := slices.Clone(addrs)
 	quic := slices.ContainsFunc(addrs, maddr.IsQUIC)
 	for _, a := range addrs {
 		if maddr.IsQUIC(a) != quic || !manet.IsPublicAddr(a) {
-			return addrs // of both, or on a network without such routers
+			return addrs // it has both transports, or is on a network without NAT
 		}
 		host, rest := ma.SplitFirst(a)
 		if other := otherTransport(rest); other != nil {
@@ -132,7 +133,7 @@ func BothWays(addrs []ma.Multiaddr) []ma.Multiaddr {
 	return both
 }
 
-// otherTransport is a port by the other transport, nil if it is not one of TCP or QUIC alone.
+// otherTransport returns the same port by the other transport, or nil if it is neither plain TCP nor plain QUIC.
 func otherTransport(port ma.Multiaddr) ma.Multiaddr {
 	if tcp, err := port.ValueForProtocol(ma.P_TCP); err == nil && len(port) == 1 {
 		return ma.StringCast("/udp/" + tcp + "/quic-v1")

@@ -25,7 +25,7 @@ const (
 	pingEvery = 5 * time.Second
 	// pingTime is how long an answer may take on an idle connection.
 	pingTime = 2 * time.Second
-	// busyPingTime is how long it may take behind relayed data on a slow line.
+	// busyPingTime is how long it may take behind relayed data on a slow link.
 	busyPingTime = 8 * time.Second
 	// sideDialTime bounds one test of the path.
 	sideDialTime = 3 * time.Second
@@ -45,7 +45,7 @@ func newLinkChecker() *linkChecker {
 	return &linkChecker{suspects: make(chan peer.ID, checksMax)}
 }
 
-// suspect has the connections to relays checked. It never blocks.
+// suspect schedules checks of the connections to relays. It never blocks.
 func (l *linkChecker) suspect(relays ...peer.ID) {
 	for _, p := range relays {
 		select {
@@ -125,7 +125,8 @@ func answers(ctx context.Context, c network.Conn) bool {
 	return ctx.Err() == nil && !c.IsClosed()
 }
 
-// sideDial makes a connection that the host does not learn of. The error is errors.ErrUnsupported without a transport for it.
+// sideDial makes a connection that the host does not learn of. The error is errors.ErrUnsupported if no transport
+// can dial the address.
 func sideDial(ctx context.Context, n network.Network, p peer.ID, at ma.Multiaddr) (transport.CapableConn, error) {
 	s, ok := n.(*swarm.Swarm)
 	if !ok {

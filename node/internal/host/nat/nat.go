@@ -1,8 +1,11 @@
 // Package nat implements NAT traversal with circuit relay v2 and hole punching (DCUtR). A host behind NAT keeps
-// relay reservations at two relays; a peer dials it through one, and both then try to upgrade to a direct connection.
-// On request the host also maps its ports on the router, by UPnP or NAT-PMP.
+// relay reservations at two relays; a peer dials it through one, and both then try to upgrade to a direct
+// connection. On request the host also maps its ports on the router, by UPnP or NAT-PMP.
 //
 // Relay candidates come from connected peers, the DHT and the user. The package does not relay for other peers.
+//
+// Read watch.go first: its loop carries out the plans of the roster (relay_table.go), which decides where to
+// reserve. punch.go runs the hole punches.
 //
 // Invariant: the host advertises a relay only while it holds a reservation there.
 package nat
@@ -18,18 +21,18 @@ import (
 	"github.com/p2pnode/p2pnode/internal/net/maddr"
 )
 
-// Judge finds out whether others can reach a host, and tells libp2p: by that verdict its DHT answers others
-// or only asks. An open address says nothing about the other address family.
+// Judge decides whether other peers can dial a host. libp2p gets the verdict, and by it the DHT is a server or a
+// client. An open address says nothing about the other address family.
 type Judge struct {
-	Announced bool           // its operator says how it can be reached
-	Stated    []ma.Multiaddr // at these addresses
-	Confirmed []ma.Multiaddr // public addresses that others have reached it by
-	Refuted   []ma.Multiaddr // and those by which they could not
+	Announced bool           // the operator has stated how it can be reached
+	Stated    []ma.Multiaddr // the addresses that the operator has stated
+	Confirmed []ma.Multiaddr // public addresses at which AutoNAT has reached it
+	Refuted   []ma.Multiaddr // public addresses at which AutoNAT has failed
 	Relays    []peer.ID      // at which it has a relay reservation
 }
 
-// Verdict is what is known now. Without a sign to the contrary a host can be reached: in a network
-// of one's own there may be nobody who could tell.
+// Verdict returns the host's reachability. Without evidence it is unknown, which counts as reachable: a small
+// network may have no peer that could test it.
 func (j Judge) Verdict(own []ma.Multiaddr) network.Reachability {
 	hasIP4 := slices.ContainsFunc(own, func(a ma.Multiaddr) bool { return a[0].Code() == ma.P_IP4 && !manet.IsIPLoopback(a) })
 	switch {

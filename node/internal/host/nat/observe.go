@@ -92,7 +92,7 @@ func observerAddr(n network.Network, relay peer.ID) ma.Multiaddr {
 
 func isPlainQUIC(a ma.Multiaddr) bool { return len(a) == 3 && maddr.IsQUIC(a) }
 
-// await returns the latest observation. It starts a new one if that is old, and waits for it no longer than patience.
+// await returns the latest observation. It starts a new one if that is old, and waits for it no longer than timeout.
 func (o *observer) await(n network.Network, relay peer.ID, timeout time.Duration) []ma.Multiaddr {
 	if done := o.refresh(n, relay); done != nil {
 		backoff.SleepUnless(done, timeout)
@@ -113,7 +113,7 @@ func (o *observer) close() {
 	}
 }
 
-// observe asks a peer, on a new connection, where that comes from.
+// observe opens a new connection to a peer, and returns the source address that the peer reports by identify.
 func observe(ctx context.Context, n network.Network, p peer.ID, at ma.Multiaddr) (ma.Multiaddr, error) {
 	side, err := sideDial(ctx, n, p, at)
 	if err != nil {

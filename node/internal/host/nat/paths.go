@@ -19,7 +19,7 @@ type Path string
 
 const (
 	Direct  Path = "direct"
-	Punched Path = "punched" // through the routers of both, which a relay has introduced
+	Punched Path = "punched" // direct, through both NATs after a hole punch
 	Relayed Path = "relayed" // every byte goes through a relay, which cannot read it
 )
 
@@ -32,7 +32,7 @@ const (
 	drainTime = time.Second
 )
 
-// Paths knows how peers are reached, and leaves relays as soon as there is a way without.
+// Paths tracks how each peer is reached, and closes a relayed connection once a direct one exists.
 type Paths struct {
 	net  network.Network
 	bulk []protocol.ID
@@ -75,7 +75,7 @@ func (p *Paths) Best(id peer.ID) network.Conn {
 	return first
 }
 
-// Run keeps watch until ctx ends.
+// Run watches the network's connections until ctx ends.
 func (p *Paths) Run(ctx context.Context) {
 	var tasks sync.WaitGroup
 	defer tasks.Wait()
@@ -133,7 +133,7 @@ func (p *Paths) leave(ctx context.Context, c network.Conn) {
 	delete(p.leaving, c)
 	p.mu.Unlock()
 	if p.hasDirect(c.RemotePeer()) {
-		go c.Close() // which waits for the other side
+		go c.Close() // Close waits for the other side
 	}
 }
 

@@ -24,11 +24,11 @@ import (
 const (
 	// searchDelay is how long a host waits for relays among the peers that it meets anyway, before it searches.
 	searchDelay = 10 * time.Second
-	// searchPause lies between two searches. Each costs a NAT some twenty connections.
+	// searchPause separates two searches. Each costs a NAT some twenty connections.
 	searchPause = 30 * time.Minute
 )
 
-// Key is what relays of a network are found by in its DHT.
+// Key returns the DHT key that a network's relays provide.
 func Key(network string) cid.Cid {
 	hash, err := multihash.Sum([]byte("p2pnode relay "+network), multihash.SHA2_256, -1)
 	if err != nil {
@@ -205,10 +205,11 @@ func (r *Relays) noteProtocols(p peer.ID, speaks []protocol.ID) {
 // relayOf returns the relay of a relayed connection, or "".
 func relayOf(c network.Conn) peer.ID { return maddr.RelayID(c.RemoteMultiaddr()) }
 
-// Member is a protocol by which a relay knows the peers of its network. It is spoken, and says nothing.
+// Member returns the protocol ID by which a relay recognises the peers of its network. Peers advertise it through
+// identify, and it carries no messages.
 func Member(network string) protocol.ID { return protocol.ID("/p2pnode/member/" + network) }
 
-// Join has a host say that it is a member of a network, until leave.
+// Join makes a host advertise its membership in a network, until leave is called.
 func Join(h host.Host, name string) (leave func() error) {
 	h.SetStreamHandler(Member(name), func(s network.Stream) { _ = s.Reset() })
 	return func() error { h.RemoveStreamHandler(Member(name)); return nil }

@@ -55,7 +55,7 @@ const (
 // relay is one entry of the roster.
 type relay struct {
 	peer.AddrInfo                // where it is dialled
-	public        []ma.Multiaddr // where others are told to dial it
+	public        []ma.Multiaddr // the addresses through which this host is advertised
 	named         bool
 	limited       bool // a guess until the first reservation
 	bootstrapper  bool

@@ -20,7 +20,7 @@ import (
 type Relays struct {
 	own        *ifaces
 	near       *neighbours
-	wake       chan struct{} // has Watch look at the roster again
+	wake       chan struct{} // makes Watch look at the roster again
 	links      *linkChecker
 	ports      *portmap.Mapper // nil unless the host was made with PortMapper
 	blackHoles []*swarm.BlackHoleSuccessCounter
@@ -56,7 +56,7 @@ func (r *Relays) Attach(h Host, public func() []ma.Multiaddr) {
 // Announce notes the addresses at which the operator says that the host is reached. It comes before Watch.
 func (r *Relays) Announce(addrs []ma.Multiaddr) { r.stated = addrs }
 
-// State is what is known of how others reach a host.
+// State describes how other peers can reach a host.
 type State struct {
 	Used    bool // whether it uses relays at all
 	Verdict network.Reachability
@@ -69,7 +69,7 @@ type State struct {
 	Permanent bool
 }
 
-// State returns what is known now.
+// State returns the current state.
 func (r *Relays) State() State {
 	permanent := r.ports != nil && r.ports.Permanent()
 	r.mu.Lock()
@@ -116,7 +116,7 @@ func (r *Relays) Complete(found []ma.Multiaddr) []ma.Multiaddr {
 	return slices.Concat(found, r.circuits, mapped)
 }
 
-// update changes the roster, and has Watch act on it.
+// update changes the roster, and wakes Watch to act on it.
 func (r *Relays) update(change func(roster)) {
 	r.mu.Lock()
 	change(r.roster)

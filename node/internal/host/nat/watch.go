@@ -54,8 +54,8 @@ func (r *Relays) Watch(ctx context.Context, h host.Host, announced bool) error {
 	return nil
 }
 
-// reserver carries out the roster's plans, and tells libp2p the results. libp2p's AutoRelay is not used:
-// it never redials a lost relay, and has no order of preference.
+// reserver carries out the roster's plans, and reports the results to libp2p. libp2p's AutoRelay is not used: it
+// never redials a lost relay, and has no order of preference.
 type reserver struct {
 	*Relays
 	judge Judge
@@ -174,7 +174,7 @@ func (k *reserver) ask(ctx context.Context, asked relay) {
 		e.asking = false
 		if err != nil {
 			list.failed(e, err, connected, time.Now())
-		} else if e.named == asked.named { // else Via has been quicker
+		} else if e.named == asked.named { // otherwise Via has reserved meanwhile
 			list.granted(e, g, time.Now())
 		}
 	})
@@ -193,9 +193,9 @@ func (k *reserver) protect(reserved []peer.ID) {
 	k.protected = reserved
 }
 
-// emitChanges has libp2p push new addresses to its peers, and the DHT serve or only ask.
+// emitChanges makes libp2p push new addresses to its peers, and switches the DHT between server and client.
 func (k *reserver) emitChanges(circuits []ma.Multiaddr, verdict network.Reachability) (err error) {
-	// This event has libp2p compute all addresses anew, so it serves for mapped ones too.
+	// This event makes libp2p recompute all addresses, so it serves for mapped ones too.
 	if extra := k.Complete(nil); !slices.EqualFunc(extra, k.emittedAddrs, ma.Multiaddr.Equal) {
 		k.emittedAddrs = extra
 		err = k.addresses.Emit(event.EvtAutoRelayAddrsUpdated{RelayAddrs: circuits})

@@ -27,8 +27,8 @@ const (
 	idleRelayDelay = 2 * time.Second
 )
 
-// circuits has a peer with several relays dialled through one that answers. libp2p tries a peer's circuits one at a
-// time, so a relay that is gone would hold up the others for five seconds.
+// circuits makes libp2p dial a peer with several relays through one that answers. libp2p tries a peer's circuits
+// one at a time, so a relay that is gone would hold up the others for five seconds.
 type circuits struct {
 	host atomic.Pointer[host.Host] // nil until the host exists
 }

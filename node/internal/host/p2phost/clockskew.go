@@ -16,9 +16,9 @@ import (
 )
 
 const (
-	// clocksMax is of how many peers it is remembered what time they had.
+	// clocksMax is how many peers' clock offsets are remembered.
 	clocksMax = 64
-	// clocksMin is how many there must be to say something about the clock here.
+	// clocksMin is how many offsets it takes to judge the local clock.
 	clocksMin = 3
 )
 
@@ -29,7 +29,7 @@ type Clocks struct {
 	ahead map[peer.ID]time.Duration
 }
 
-// Watch notes what peers say until ctx ends.
+// Watch records the offsets in identified peers' records until ctx ends.
 func (c *Clocks) Watch(ctx context.Context, h host.Host) error {
 	sub, err := h.EventBus().Subscribe(new(event.EvtPeerIdentificationCompleted))
 	if err != nil {
@@ -48,7 +48,7 @@ func (c *Clocks) noteRecord(e event.EvtPeerIdentificationCompleted) {
 	}
 	var record peer.PeerRecord
 	if err := e.SignedPeerRecord.TypedRecord(&record); err != nil {
-		return // of another kind
+		return // another kind of record
 	}
 	c.Note(e.Peer, time.Until(time.Unix(0, int64(record.Seq))))
 }
@@ -69,8 +69,8 @@ func (c *Clocks) Note(p peer.ID, ahead time.Duration) {
 	c.ahead[p] = ahead
 }
 
-// Behind is by how much the clock here is behind those of most peers, at least; 0 if it is not, or
-// that is not known.
+// Behind returns a lower bound of how far the local clock is behind those of most peers. It is 0 if the clock is
+// not behind, or that is unknown.
 func (c *Clocks) Behind() time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -21,16 +21,15 @@ import (
 var ErrAddress = errors.New("not a multiaddr with /p2p/ID")
 
 const (
-	// connectAgainMax is how soon a dial must have failed to be tried once more.
+	// connectAgainMax is how quickly a dial must have failed to be tried once more.
 	connectAgainMax = time.Second
-	// connectPause is about how long later.
+	// connectPause is roughly the pause before that retry.
 	connectPause = 300 * time.Millisecond
 )
 
 // Dial dials a peer now, whatever its dial backoff and that of its relays.
 func Dial(ctx context.Context, h host.Host, ai peer.AddrInfo) error {
-	// That a dial of our own failed a moment ago is no answer to somebody who asks for one
-	// now.
+	// The caller wants a dial now, even if a background dial failed a moment ago.
 	if s, ok := h.Network().(*swarm.Swarm); ok {
 		s.Backoff().Clear(ai.ID)
 		for _, a := range slices.Concat(ai.Addrs, h.Peerstore().Addrs(ai.ID)) {
@@ -50,7 +49,7 @@ func Connect(ctx context.Context, h host.Host, ai peer.AddrInfo) error {
 	case err == nil:
 		return nil
 	case time.Since(began) < connectAgainMax:
-		// It may have met a dial from there, which neither side survives over TCP.
+		// It may have collided with the peer's own dial, which fails both over TCP.
 		if pause(ctx) {
 			return Dial(ctx, h, ai)
 		}

@@ -31,22 +31,21 @@ const (
 	// and how many are too many. Home routers track a few hundred at best.
 	connsLow  = 32
 	connsHigh = 96
-	// connGrace is how long a new connection is safe from being trimmed. It is time
-	// enough to find out what it is good for; what is in use is marked as such, and
-	// what a lookup leaves behind are connections that are not.
+	// connGrace is how long a new connection is safe from being trimmed. That is long enough for a protocol that
+	// uses it to tag it, so the untagged ones are the leftovers of lookups.
 	connGrace = 10 * time.Second
 	// quicDelay is the head start of TCP over QUIC on private addresses.
 	quicDelay = 150 * time.Millisecond
-	// tcpDelay is the head start of QUIC over TCP on public ones. Two peers behind routers meet by a
-	// transport that both have joined by, so both have to prefer the same.
+	// tcpDelay is the head start of QUIC over TCP on public ones. Two peers behind NAT punch a hole by a transport
+	// that both have used with their relay, so both have to prefer the same.
 	tcpDelay = 2 * time.Second
-	// dialTime is how long an address may take to become a connection. Lookups and fetches wait so
-	// long for each peer that is gone.
+	// dialTime is how long an address may take to become a connection. Lookups and fetches wait that
+	// long for each dead peer.
 	dialTime = 6 * time.Second
 )
 
-// newHost makes the libp2p host, with options of the node beside those that o names. It maps no
-// port on the router: a node does to its network what its owner asked for, and no more.
+// newHost makes the libp2p host from o and the node's own options. It maps no port on the router by itself: a node
+// changes its network only as its owner asks.
 func newHost(key crypto.PrivKey, o Options, own ...libp2p.Option) (host.Host, error) {
 	opts := []libp2p.Option{
 		libp2p.UserAgent("p2pnode"),
@@ -93,8 +92,8 @@ func newHost(key crypto.PrivKey, o Options, own ...libp2p.Option) (host.Host, er
 	return nil, err
 }
 
-// What follows completes the options of one host, which owns what they make: each
-// does nothing where an option before has set the same.
+// The following options supply defaults: each does nothing if an earlier option has set the same field. They serve
+// one host, which owns the objects that they make.
 
 func identity(key crypto.PrivKey) libp2p.Option {
 	return func(c *libp2p.Config) error {
@@ -105,7 +104,7 @@ func identity(key crypto.PrivKey) libp2p.Option {
 	}
 }
 
-// security is that of libp2p, but for clocks.
+// security selects libp2p's security transports, with a TLS that tolerates clock skew.
 func security(c *libp2p.Config) error {
 	if c.SecurityTransports != nil || c.Insecure {
 		return nil
@@ -113,7 +112,7 @@ func security(c *libp2p.Config) error {
 	return c.Apply(libp2p.Security(libp2ptls.ID, handshake.New), libp2p.Security(noise.ID, noise.New))
 }
 
-// transports are those of libp2p, but for clocks and proxies.
+// transports selects libp2p's transports, adapted to clock skew and proxies.
 func transports(route *proxyws.Route) libp2p.Option {
 	return func(c *libp2p.Config) error {
 		if c.Transports != nil || c.PSK != nil {
@@ -148,8 +147,7 @@ func connections(extra int) libp2p.Option {
 	}
 }
 
-// extraConns is how many more connections a node may have than others: a relay has one for
-// each peer that keeps a place there.
+// extraConns returns the connections that a node may have beyond the usual limits: a relay has one for each reservation.
 func extraConns(o Options) int {
 	if o.Relay {
 		return relayservice.ReservationsMax

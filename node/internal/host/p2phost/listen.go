@@ -16,10 +16,10 @@ import (
 	"github.com/p2pnode/p2pnode/internal/base/errno"
 )
 
-// ErrPortTaken means that another program listens on a port that the node was told to.
+// ErrPortTaken means that another program listens on a port that the node was configured to use.
 var ErrPortTaken = errors.New("port is taken by another program")
 
-// errNoAddress is a machine that has none of the addresses that a node was told to listen on.
+// errNoAddress means that the machine has none of the configured listen addresses.
 var errNoAddress = errors.New("no network interface has any of these addresses")
 
 // DefaultPort is the port of a node with a repo, unless another program has it.
@@ -58,7 +58,7 @@ func listen(addrs []string, opts []libp2p.Option) (host.Host, error) {
 	return h, nil
 }
 
-// listenLater has a host listen on nothing yet. NoListenAddrs decides against relays as well.
+// listenLater makes a host start without listeners. NoListenAddrs alone would disable relays as well.
 func listenLater(c *libp2p.Config) error {
 	err := c.Apply(libp2p.NoListenAddrs)
 	c.RelayCustom = false
@@ -87,7 +87,7 @@ func listenAll(h host.Host, addrs []ma.Multiaddr) error {
 	return nil
 }
 
-// listenOn keeps the cause of the error, which a Listen of all has only as text.
+// listenOn listens on one address. It keeps the cause of an error, which Network.Listen has only as text.
 func listenOn(h host.Host, a ma.Multiaddr) error {
 	if s, ok := h.Network().(*swarm.Swarm); ok {
 		return s.AddListenAddr(a)
@@ -103,21 +103,21 @@ func listenError(a ma.Multiaddr, err error) error {
 	return fmt.Errorf("listen on %s: %w", a, err)
 }
 
-// optional tells whether addr may fail to be listened on: machines without IPv6 are common.
+// optional reports whether listening on addr may fail: machines without IPv6 are common.
 func optional(addr ma.Multiaddr) bool {
 	v, err := addr.ValueForProtocol(ma.P_IP6)
 	return err == nil && v == "::"
 }
 
-// claims are TCP ports that are proven to be nobody else's. libp2p shares the port that it
-// listens on, so that it can dial from there, which routers want; but a second program that
-// shares it gets some of the connections that are meant for the first, and neither is told.
+// claims are TCP ports that no other program has. libp2p listens with SO_REUSEPORT, so that it can dial from the
+// same port, as NAT traversal needs. But a second program could then bind the port too and get some of the first
+// one's connections, and neither would see an error.
 type claims []net.Listener
 
 // claimAll claims the ports of addrs that h will share, until it has them.
 func claimAll(h host.Host, addrs []ma.Multiaddr) (claims, error) {
 	addrs = slices.Clone(addrs)
-	// Who has all addresses of a port has each.
+	// A claim on the unspecified address covers all others of its port.
 	slices.SortStableFunc(addrs, func(a, b ma.Multiaddr) int { return rank(a) - rank(b) })
 	var held claims
 	whole := make(map[string]bool) // networks and ports
@@ -131,7 +131,7 @@ func claimAll(h host.Host, addrs []ma.Multiaddr) (claims, error) {
 			return held, listenError(a, err)
 		}
 		if err != nil {
-			continue // libp2p will say so
+			continue // libp2p reports the error when it listens
 		}
 		held = append(held, l)
 		whole[network+addr.String()] = true
@@ -156,7 +156,7 @@ func rank(a ma.Multiaddr) int {
 	return 1
 }
 
-// sharedAddr is where a host listens for a, if it will share the port; ok is false if not.
+// sharedAddr returns where a host will listen for a. ok is false unless it will share the port.
 func sharedAddr(h host.Host, a ma.Multiaddr) (network string, addr *net.TCPAddr, ok bool) {
 	s, ok := h.Network().(*swarm.Swarm)
 	if !ok {

@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// claim listens on a port that nobody else listens on, and then lets this process share it.
+// claim listens on a port exclusively, which fails if another program has it, and then lets this process share it.
 func claim(network, addr string) (net.Listener, error) {
 	l, err := net.Listen(network, addr)
 	if err != nil {

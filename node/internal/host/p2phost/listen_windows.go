@@ -2,8 +2,8 @@ package p2phost
 
 import "net"
 
-// claim finds out whether anybody listens on a port. It holds nothing: here a port that is held
-// cannot be shared.
+// claim checks that no other program listens on a port. It holds nothing, because on Windows a held
+// port cannot be shared.
 func claim(network, addr string) (net.Listener, error) {
 	l, err := net.Listen(network, addr)
 	if err != nil {

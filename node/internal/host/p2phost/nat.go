@@ -21,7 +21,7 @@ import (
 	"github.com/p2pnode/p2pnode/node/internal/host/nat"
 )
 
-// reachabilityOptions are the options by which others reach a host.
+// reachabilityOptions returns the options that let other peers reach a host.
 func reachabilityOptions(o Options, relays *nat.Relays) ([]libp2p.Option, error) {
 	announce := make([]ma.Multiaddr, len(o.Announce))
 	for i, text := range o.Announce {
@@ -51,15 +51,15 @@ func mapping(relays *nat.Relays, now bool) libp2p.Option {
 	}
 }
 
-// throughNAT has a host reached through relays and hole punches while others cannot dial it.
+// throughNAT makes a host reachable by relays and hole punches while other peers cannot dial it.
 func throughNAT(relays *nat.Relays) libp2p.Option {
 	return func(c *libp2p.Config) error {
 		c.ConnectionGater = relays.Gater(c.ConnectionGater)
 		if c.RelayCustom {
-			return nil // an option before has decided
+			return nil // an earlier option has decided
 		}
 		if c.ForceReachability == nil {
-			public := network.ReachabilityPublic // until the node runs, and finds out
+			public := network.ReachabilityPublic // until the running node finds out
 			c.ForceReachability = &public
 		}
 		c.EnableAutoRelay, c.EnableHolePunching = false, false // relays does both
@@ -82,8 +82,8 @@ func throughNAT(relays *nat.Relays) libp2p.Option {
 	}
 }
 
-// advertising says which addresses others are told: those that announce names, and of those that the host finds itself
-// the private ones only if nothing else leads here, or the node joins its network at such an address.
+// advertising selects the advertised addresses: those in announce, and those that the host finds itself. Private
+// ones are included only if the host has no other way to be reached, or joins its network at a private address.
 func advertising(announce []ma.Multiaddr, relays *nat.Relays, private bool) libp2p.Option {
 	return func(c *libp2p.Config) error {
 		found := c.AddrsFactory
@@ -101,14 +101,14 @@ func advertising(announce []ma.Multiaddr, relays *nat.Relays, private bool) libp
 	}
 }
 
-// isPrivate tells of the address of a peer on this machine or a private network.
+// isPrivate reports whether an address is on this machine or a private network.
 func isPrivate(text string) bool {
 	a, err := ma.NewMultiaddr(text)
 	return err == nil && manet.IsPrivateAddr(a)
 }
 
-// serveAutoNAT says whether a host tells others how they can be reached, which it finds out by dialling
-// them. Relays do: a home's router would see dials to addresses that strangers have named.
+// serveAutoNAT sets whether a host tests other peers' reachability by dialling them back. Only relays do: a home
+// router would see dials to addresses that strangers have chosen.
 func serveAutoNAT(h host.Host, enabled bool) {
 	if !enabled {
 		h.RemoveStreamHandler(autonatv2.DialProtocol)
@@ -118,7 +118,7 @@ func serveAutoNAT(h host.Host, enabled bool) {
 // FindRelays starts the search for the relays of a network. Until leave is called, the host
 // identifies itself as a member of that network.
 func FindRelays(h host.Host, relays *nat.Relays, d *dht.DHT, network string, bootstrap []peer.AddrInfo) (leave func() error) {
-	var lacked atomic.Bool // a relay, at the last search
+	var lacked atomic.Bool // the node had no relay at the last search
 	var own nat.Source
 	own.Search = func(ctx context.Context) iter.Seq2[peer.AddrInfo, error] {
 		// Only the first search of a node without a relay is urgent.

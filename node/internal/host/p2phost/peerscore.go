@@ -19,26 +19,25 @@ import (
 	"github.com/p2pnode/p2pnode/node/internal/host/peerscore"
 )
 
-// What faults take from a peer's score, of 100. It is banned at half of that.
+// The weights that faults subtract from a peer's score. A peer is banned at −50, and −100 is the minimum.
 const (
-	// weightGarbage is for what no honest program sends: it is forgiven twice, and a third time
-	// only after a while.
+	// weightGarbage is for data that no honest program sends. It is forgiven twice, and a third time only after a while.
 	weightGarbage = 20
-	// weightOdd is for what can have an honest cause now and then. An honest peer comes to a tenth
-	// within a few minutes never.
+	// weightOdd is for faults that can have an honest cause now and then. An honest peer never has ten of them
+	// within a few minutes.
 	weightOdd = 6
-	// weightGossip is for invalid messages of gossip, which has no ear for a peer after two of them: so the
-	// second has to ban.
+	// weightGossip is for invalid gossip messages. Gossip graylists a peer after two of them and then sees no more,
+	// so the second has to ban.
 	weightGossip = 30
 	// weightBan bans at once.
 	weightBan = 100
 )
 
-// leftoverTime is for how long after a start peers may send what the process before had asked them for:
-// they notice after up to 45 seconds that it is gone, and slow lines take their time.
+// leftoverTime is how long after a start peers may still send blocks that the previous process asked for. They take
+// up to 45 seconds to notice that it is gone, and slow links take longer.
 const leftoverTime = 3 * time.Minute
 
-// ranBefore is where it is noted that the node has had a network.
+// ranBefore is the key that records that the node has been online before.
 var ranBefore = datastore.NewKey("/ran")
 
 // OpenExchangeJudge makes the judge of the exchange, and notes in state that the node has run.
@@ -57,17 +56,17 @@ func OpenExchangeJudge(ctx context.Context, b *peerscore.Book, state datastore.D
 	return j, nil
 }
 
-// ExchangeJudge is what the exchange tells of peers, and hears of them.
+// ExchangeJudge connects the exchange to the peer scores.
 type ExchangeJudge struct {
 	*peerscore.Book
-	leftoversUntil time.Time // until then blocks that nobody asked for may be what an earlier process wanted
+	leftoversUntil time.Time // until then, unrequested blocks may answer the wants of an earlier process
 }
 
-// Score implements exchange.Judge. Whom the operator has named is asked last as well if it sends garbage.
+// Score implements exchange.Judge. Even a trusted peer is asked last if it sends garbage.
 func (j ExchangeJudge) Score(p peer.ID) float64 { return j.Of(p).Score }
 
-// Report implements exchange.Judge. Slowness, stalls and broken promises are no fault here: honest
-// peers have slow lines, and lose blocks that they had.
+// Report implements exchange.Judge. Slowness, stalls and broken promises are no fault here: honest peers have slow
+// links, and lose blocks that they had.
 func (j ExchangeJudge) Report(p peer.ID, f exchange.Fault) {
 	switch f {
 	case exchange.FaultJunk:
@@ -81,8 +80,8 @@ func (j ExchangeJudge) Report(p peer.ID, f exchange.Fault) {
 	}
 }
 
-// Corrupt hears of those who have sent corrupt blocks again and again. Whoever sends what is left of an earlier
-// process forgets it when it is disconnected.
+// Corrupt bans a peer that has sent corrupt blocks repeatedly. Shortly after a restart it only disconnects the
+// peer, which makes it forget the wants of the earlier process.
 func (j ExchangeJudge) Corrupt(p peer.ID) {
 	if j.mayBeLeftover() {
 		j.HangUp(p)
@@ -97,25 +96,25 @@ func (j ExchangeJudge) note(p peer.ID, what string, weight float64) {
 	j.Book.Report(p, "exchange", what, weight)
 }
 
-// DocsJudge is what documents tell of peers.
+// DocsJudge connects documents to the peer scores.
 type DocsJudge struct{ *peerscore.Book }
 
-// Report implements replica.Judge. Two histories are no fault here: whoever runs two machines with
-// one key, or restores a backup, has made them in good faith.
+// Report implements replica.Judge. A forked history is no fault here: a user who runs two machines with one key, or
+// restores a backup, makes one in good faith.
 func (j DocsJudge) Report(p peer.ID, f replica.Fault) {
 	if f != replica.FaultForked {
 		j.Book.Report(p, "documents", string(f), f.Weight())
 	}
 }
 
-// GossipJudge is what gossip reports of peers, and reads of them.
+// GossipJudge connects gossip to the peer scores.
 type GossipJudge struct{ Book *peerscore.Book }
 
 // Invalid notes that a peer has written an invalid message.
 func (j GossipJudge) Invalid(p peer.ID) { j.Book.Report(p, "gossip", "invalid message", weightGossip) }
 
-// Score is a peer's score for gossip. Until the peer is banned it is never so low that gossip
-// would stop listening: a message that is not heard cannot be judged.
+// Score returns a peer's score for gossip. Until the peer is banned it is never low enough for graylisting, because
+// the faults in ignored messages would go unnoticed.
 func (j GossipJudge) Score(p peer.ID) float64 {
 	score := j.Book.Score(p)
 	if score <= peerscore.BanScore {
@@ -124,13 +123,13 @@ func (j GossipJudge) Score(p peer.ID) float64 {
 	return max(score, -weightGarbage)
 }
 
-// DHTJudge is what the DHT reports of peers.
+// DHTJudge connects the DHT to the peer scores.
 type DHTJudge struct{ Book *peerscore.Book }
 
 // Malformed notes that a peer has sent a malformed request or response.
 func (j DHTJudge) Malformed(p peer.ID) { j.Book.Report(p, "dht", "malformed message", weightGarbage) }
 
-// gate has a host refuse banned peers, and those that its own gater or a further one refuses.
+// gate makes a host refuse banned peers, and those that its own gater or a further one refuses.
 func gate(b *peerscore.Book, further func(connmgr.ConnectionGater) connmgr.ConnectionGater) libp2p.Option {
 	return func(c *libp2p.Config) (err error) {
 		c.ConnectionGater, err = b.Gater(c.ConnectionGater)

@@ -13,15 +13,14 @@ import (
 	"github.com/p2pnode/p2pnode/node/internal/host/relayservice"
 )
 
-// What libp2p may hold. A stream beyond a limit is reset, and what was in it is
-// lost; Kubo opens one for each few blocks, so a fetch of small blocks has many.
-// The limits of exchange are within these, and let a peer wait instead.
+// Limits of libp2p's resource manager. A stream beyond a limit is reset, and its data is lost; Kubo opens one for
+// every few blocks, so a fetch of small blocks has many. The exchange's own limits are within these, and make a
+// peer wait instead.
 const (
 	peerStreams = 1024 // inbound streams of a peer
-	nodeStreams = 4096 // and of all, for each protocol of the exchange too
-	// A yamux stream reserves its window from the start, and yamux ends the whole
-	// connection if it cannot. So memory must last until streams are counted,
-	// which those in the backlog are not yet.
+	nodeStreams = 4096 // inbound streams of all peers, also for each protocol of the exchange
+	// A yamux stream reserves its window from the start, and yamux ends the whole connection if it cannot. So the
+	// memory must suffice for the stream limit plus the backlog, whose streams are not counted yet.
 	streamWindow  = 256 << 10 // bytes
 	streamBacklog = 256
 	peerMemory    = (peerStreams + streamBacklog) * streamWindow
@@ -31,22 +30,20 @@ const (
 )
 
 const (
-	// nodeConns is how many inbound connections there may be at least. More than connsHigh
-	// are there for moments only: then those that are of least use are closed.
+	// nodeConns is the minimum limit of inbound connections. More than connsHigh exist only for moments, until the
+	// least useful are closed.
 	nodeConns = 256
-	// addressConns is how many connections there may be with one address: of IPv4, or the
-	// first 48 bits of IPv6, which is what a site gets. An office, a school or a carrier has
-	// one address for hundreds of peers; but nobody who has one takes more than half of the
-	// places.
+	// addressConns is how many connections there may be with one IPv4 address, or one IPv6 /48, which is the
+	// allocation of a site. An office, a school or a carrier has one address for hundreds of peers, but no address
+	// can take more than half of the slots.
 	addressConns = nodeConns / 2
-	// addressRate is how many more there may be in a second once all have come at the same
-	// time: each of them again every half minute.
+	// addressRate is how many new connections per second an address gets after a burst of addressConns: enough for
+	// each to reconnect every half minute.
 	addressRate = addressConns / 30.0
 )
 
-// resources bounds what libp2p holds: by the defaults of libp2p, which grow with
-// the machine, but with room for a peer that sends each block on a stream of its
-// own, and for extra connections.
+// resources sets the resource manager's limits: libp2p's defaults, which grow with the machine, raised for a peer
+// that sends each block on a stream of its own, and for extra connections.
 func resources(extra int) libp2p.Option {
 	return func(c *libp2p.Config) (err error) {
 		if c.ResourceManager != nil {
@@ -65,7 +62,7 @@ func limitsFor(conns int) rcmgr.ConcreteLimitConfig {
 	limits := rcmgr.DefaultLimits
 	libp2p.SetDefaultServiceLimits(&limits)
 	raise(&limits.SystemBaseLimit, nodeStreams, nodeMemory)
-	raise(&limits.TransientBaseLimit, peerStreams, 0) // whose protocol is not known yet
+	raise(&limits.TransientBaseLimit, peerStreams, 0) // streams whose protocol is not known yet
 	raise(&limits.PeerBaseLimit, peerStreams, peerMemory)
 	// All may come at once, as after a restart.
 	admit(&limits.SystemBaseLimit, conns)
@@ -77,7 +74,7 @@ func limitsFor(conns int) rcmgr.ConcreteLimitConfig {
 		limits.AddProtocolLimit(id, all, limits.ProtocolLimitIncrease)
 		limits.AddProtocolPeerLimit(id, each, limits.ProtocolPeerLimitIncrease)
 	}
-	// Twice what a relay's circuits take, so that its own limits come first: only they make room and name the cause.
+	// Twice the needs of a relay's circuits, so that its own limits come first: only they evict and name the cause.
 	all, each = rcmgr.BaseLimit{StreamsOutbound: 2 * relayservice.CircuitsMax}, rcmgr.BaseLimit{StreamsOutbound: 2 * relayservice.CircuitsPerPeer}
 	raise(&all, 2*relayservice.CircuitsMax, relayMemory)
 	raise(&each, 2*relayservice.CircuitsPerPeer, relayMemory)
@@ -106,14 +103,14 @@ func perAddress() []rcmgr.Option {
 	}
 }
 
-// raise lets there be at least so many inbound streams, and bytes.
+// raise raises a limit to at least these inbound streams and bytes.
 func raise(l *rcmgr.BaseLimit, streams int, memory int64) {
 	l.StreamsInbound = max(l.StreamsInbound, streams)
 	l.Streams = max(l.Streams, l.StreamsInbound+l.StreamsOutbound)
 	l.Memory = max(l.Memory, memory)
 }
 
-// admit lets there be at least so many inbound connections, of TCP too.
+// admit raises a limit to at least these inbound connections, including the file descriptors for TCP.
 func admit(l *rcmgr.BaseLimit, conns int) {
 	l.ConnsInbound = max(l.ConnsInbound, conns)
 	l.Conns = max(l.Conns, l.ConnsInbound+l.ConnsOutbound)

@@ -13,13 +13,13 @@ import (
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
-// gater refuses connections with banned peers. What else is refused says the one inside.
+// gater refuses connections with banned peers, and leaves all other decisions to the embedded gater.
 type gater struct {
 	connmgr.ConnectionGater
 	book *Book
 }
 
-// Gater returns a gater that refuses banned peers, and whomever next refuses; nil refuses nobody.
+// Gater returns a gater that refuses banned peers, and the peers that next refuses. next may be nil.
 func (b *Book) Gater(next connmgr.ConnectionGater) (connmgr.ConnectionGater, error) {
 	if next == nil {
 		var err error
@@ -39,8 +39,7 @@ func (g gater) InterceptSecured(d network.Direction, p peer.ID, a network.ConnMu
 	return !g.book.Banned(p) && g.ConnectionGater.InterceptSecured(d, p, a)
 }
 
-// InterceptUpgraded is the first to be asked about a peer that comes in by a transport without
-// a handshake of its own.
+// InterceptUpgraded is the first check of an inbound peer on a transport without a handshake of its own.
 func (g gater) InterceptUpgraded(c network.Conn) (bool, control.DisconnectReason) {
 	if g.book.Banned(c.RemotePeer()) {
 		return false, 0
@@ -48,11 +47,11 @@ func (g gater) InterceptUpgraded(c network.Conn) (bool, control.DisconnectReason
 	return g.ConnectionGater.InterceptUpgraded(c)
 }
 
-// Run disconnects peers that are banned, until ctx ends, and tells gone of each; and those of HangUp. It closes new
-// connections with them too: the host may have been made without the Gater, or the ban may have come
-// during the handshake.
+// Run disconnects banned peers and those passed to HangUp, until ctx ends, and calls onBanned for each banned one.
+// It closes new connections with banned peers too: the host may have been made without the Gater, or the ban may
+// have come during the handshake.
 func (b *Book) Run(ctx context.Context, n network.Network, onBanned func(peer.ID)) {
-	var closing sync.WaitGroup // one that reads nothing takes its time
+	var closing sync.WaitGroup // closing waits for a peer that does not read
 	defer closing.Wait()
 	watch := &network.NotifyBundle{ConnectedF: func(_ network.Network, c network.Conn) {
 		if b.Banned(c.RemotePeer()) {
@@ -61,7 +60,7 @@ func (b *Book) Run(ctx context.Context, n network.Network, onBanned func(peer.ID
 	}}
 	n.Notify(watch)
 	defer n.StopNotify(watch)
-	for _, p := range n.Peers() { // who came before
+	for _, p := range n.Peers() { // peers that connected before Run
 		if b.Banned(p) {
 			closing.Go(func() { _ = n.ClosePeer(p) })
 		}

@@ -10,7 +10,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 )
 
-// override is what the operator has said about a peer.
+// override is the operator's decision about a peer.
 type override string
 
 const (
@@ -18,10 +18,10 @@ const (
 	allowed override = "allowed"
 )
 
-// overridesKey is where they are kept, each under the ID of its peer.
+// overridesKey is the prefix under which overrides are stored, by peer ID.
 var overridesKey = datastore.NewKey("/standing")
 
-// Open reads what the operator has said from a store, where each write is on disk when it returns.
+// Open loads the operator's overrides from a store. Later ones are on disk when Ban or Allow returns.
 func Open(ctx context.Context, store datastore.Datastore) (*Book, error) {
 	b := &Book{
 		store:        store,
@@ -36,14 +36,14 @@ func Open(ctx context.Context, store datastore.Datastore) (*Book, error) {
 		if err != nil {
 			return nil, fmt.Errorf("load banned and allowed peers: %w", err)
 		}
-		if p, err := peer.Decode(datastore.RawKey(e.Key).BaseNamespace()); err == nil { // else by a later version
+		if p, err := peer.Decode(datastore.RawKey(e.Key).BaseNamespace()); err == nil { // other keys belong to a later version
 			b.overrides[p] = override(e.Value)
 		}
 	}
 	return b, nil
 }
 
-// Ban keeps a peer away until it is allowed.
+// Ban bans a peer until Allow is called for it.
 func (b *Book) Ban(ctx context.Context, p peer.ID) error {
 	if err := b.setOverride(ctx, p, banned); err != nil {
 		return fmt.Errorf("ban peer %s: %w", p, err)
@@ -51,7 +51,7 @@ func (b *Book) Ban(ctx context.Context, p peer.ID) error {
 	return nil
 }
 
-// Allow ends whatever ban a peer has, and from then on it gets none for faults.
+// Allow lifts any ban of a peer, and exempts it from bans for faults.
 func (b *Book) Allow(ctx context.Context, p peer.ID) error {
 	if err := b.setOverride(ctx, p, allowed); err != nil {
 		return fmt.Errorf("allow peer %s: %w", p, err)

@@ -28,17 +28,16 @@ const BanScore = -50
 
 const (
 	scoreMin = -100
-	// halfLife is how long it takes until half of what a peer has lost is forgiven.
+	// halfLife is the time in which a score decays halfway back to 0.
 	halfLife = 10 * time.Minute
 	// banTime is long enough for the score to be as good as new when it ends.
 	banTime = time.Hour
 	// faultsMax is how many faults of a peer are remembered, for people to see.
 	faultsMax = 20
-	// peersMax is of how many peers faults are remembered, and the same again of how many bans.
-	// To be forgotten a peer must have thousands of others misbehave after it: a new name is cheaper.
+	// peersMax limits the peers whose faults are remembered, and separately the bans. A peer is forgotten only
+	// after thousands of others have misbehaved, so a new identity is cheaper.
 	peersMax = 4096
-	// namedMax is how many peers can be named until the next start: a program may connect to
-	// whomever it finds.
+	// namedMax is how many peers can be named until the next start: a program may connect to every peer that it finds.
 	namedMax = 4096
 )
 
@@ -47,22 +46,22 @@ type Fault struct {
 	Time     time.Time `json:"time"`
 	Protocol string    `json:"protocol"`
 	What     string    `json:"what"`
-	Weight   float64   `json:"weight"` // what it takes from the score
+	Weight   float64   `json:"weight"` // subtracted from the score
 }
 
 // Status is how a peer is treated.
 type Status string
 
 const (
-	// Normal is everybody who is not known for anything else.
+	// Normal is the status of a peer that is neither trusted nor banned.
 	Normal Status = "normal"
-	// Trusted is whom the operator has named: it is not banned for faults.
+	// Trusted is the status of a peer that the operator has named or allowed. It is not banned for faults.
 	Trusted Status = "trusted"
-	// Banned is who is kept away.
+	// Banned is the status of a peer whose connections are refused.
 	Banned Status = "banned"
 )
 
-// Entry is what is known of a peer.
+// Entry is a peer's score, status and recent faults.
 type Entry struct {
 	Peer   peer.ID
 	Score  float64 // 0 if nothing bad is known, and −100 at worst
@@ -71,28 +70,28 @@ type Entry struct {
 	Faults []Fault   // the last ones, oldest first
 }
 
-// Counts only grow.
+// Counts are totals since Open.
 type Counts struct {
-	Faults uint64 `json:"faults"` // that peers were reported for
-	Bans   uint64 `json:"bans"`   // for faults
+	Faults uint64 `json:"faults"` // faults reported
+	Bans   uint64 `json:"bans"`   // bans for faults
 }
 
-// Book is what is known of peers. Its methods are safe for concurrent use, and but for those that
-// write to the store they return at once.
+// Book holds the scores and bans of all peers. Its methods are safe for concurrent use, and do not block unless
+// they write to the store.
 type Book struct {
 	store datastore.Datastore
-	news  chan struct{} // holds a token while there is somebody in leaving
+	news  chan struct{} // holds a token while toDisconnect is not empty
 
 	mu           sync.Mutex // guards the following
 	accounts     map[peer.ID]*account
-	bans         map[peer.ID]time.Time // for faults, until then
+	bans         map[peer.ID]time.Time // when each ban for faults ends
 	named        map[peer.ID]struct{}  // by the operator, until the next start
-	overrides    map[peer.ID]override  // of the operator, kept
-	toDisconnect map[peer.ID]struct{}  // still to be sent away
+	overrides    map[peer.ID]override  // a copy of the stored ones
+	toDisconnect map[peer.ID]struct{}  // peers that Run has yet to disconnect
 	counts       Counts
 }
 
-// account is what a peer has lost.
+// account is the score and the faults of one peer.
 type account struct {
 	score  float64 // at the last fault
 	last   time.Time
@@ -112,7 +111,7 @@ func (a *account) add(f Fault) {
 	a.faults = append(a.faults, f)
 }
 
-// Report notes a fault of a peer. One that weighs nothing is none.
+// Report records a fault of a peer, and bans the peer at BanScore. A fault without weight is ignored.
 func (b *Book) Report(p peer.ID, protocol, what string, weight float64) {
 	if weight <= 0 {
 		return
@@ -137,8 +136,8 @@ func (b *Book) Report(p peer.ID, protocol, what string, weight float64) {
 	b.queueDisconnect(p)
 }
 
-// makeRoom forgets a quarter of m if it is full, those whose time is the first. One at a time would
-// cost each newcomer a look at all.
+// makeRoom evicts the oldest quarter of m if it is full. Evicting one at a time would cost a full scan
+// for each newcomer.
 func makeRoom[V any](m map[peer.ID]V, at func(V) time.Time) {
 	if len(m) < peersMax {
 		return
@@ -149,8 +148,7 @@ func makeRoom[V any](m map[peer.ID]V, at func(V) time.Time) {
 	}
 }
 
-// Score is what a peer's faults count for: 0 if nothing bad is known of it or the operator has named
-// it, and −100 at worst.
+// Score returns a peer's score: 0 if it has no faults or is trusted, and −100 at worst.
 func (b *Book) Score(p peer.ID) float64 {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -171,7 +169,7 @@ func (b *Book) scoreAt(p peer.ID, now time.Time) float64 {
 	return 0
 }
 
-// Banned tells whether a peer is to be kept away.
+// Banned reports whether a peer is banned.
 func (b *Book) Banned(p peer.ID) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -191,8 +189,8 @@ func (b *Book) statusAt(p peer.ID, now time.Time) Status {
 	return Normal
 }
 
-// Name says that the operator has named a peer: until the next start it is not banned for
-// faults, and if it was, that ends. A ban by the operator stays.
+// Name records that the operator has named a peer. That lifts a ban for faults, and prevents new ones until the
+// next start. A ban by the operator stays.
 func (b *Book) Name(p peer.ID) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -202,7 +200,7 @@ func (b *Book) Name(p peer.ID) {
 	}
 }
 
-// Of tells what is known of a peer.
+// Of returns a peer's entry.
 func (b *Book) Of(p peer.ID) Entry {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -220,8 +218,7 @@ func (b *Book) entry(p peer.ID, now time.Time) Entry {
 	return e
 }
 
-// All tells of all peers that have faults, are banned, or were by the operator's order banned or
-// allowed. The worst are the first.
+// All returns the entries of all peers that have faults, a ban or an override, the lowest score first.
 func (b *Book) All() []Entry {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -248,27 +245,27 @@ func (b *Book) All() []Entry {
 	return list
 }
 
-// Counts can be called at any time.
+// Counts returns the totals. It can be called at any time.
 func (b *Book) Counts() Counts {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.counts
 }
 
-// HangUp has a peer disconnected, who may come back.
+// HangUp disconnects a peer without banning it.
 func (b *Book) HangUp(p peer.ID) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.queueDisconnect(p)
 }
 
-// queueDisconnect has Run see a peer off. mu is held.
+// queueDisconnect asks Run to disconnect a peer. mu is held.
 func (b *Book) queueDisconnect(p peer.ID) {
 	b.toDisconnect[p] = struct{}{}
 	notify.Send(b.news)
 }
 
-// takeDisconnects returns who is to be sent away.
+// takeDisconnects removes and returns the queued peers.
 func (b *Book) takeDisconnects() []peer.ID {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -25,8 +25,8 @@ type circuit struct {
 	held int       // chunks that wait for a rate limit, which is not idleness
 }
 
-// circuits enforces the limits on open circuits. They have no time limit and peers keep their connections, so an idle
-// one is evicted when a new one needs its place. The zero value works.
+// circuits enforces the limits on open circuits. They have no time limit and peers keep their connections, so an
+// idle one is evicted when a new one needs its slot. The zero value works.
 type circuits struct {
 	mu   sync.Mutex
 	open []*circuit

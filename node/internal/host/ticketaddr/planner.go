@@ -31,7 +31,7 @@ type Relays interface {
 	Mapped() (addrs []ma.Multiaddr, on bool)
 }
 
-// Options say what a Planner plans for. Host, Relays, Addrs and DefaultIPs are required.
+// Options configure a Planner. Host, Relays, Addrs and DefaultIPs are required.
 type Options struct {
 	Host   host.Host
 	Relays Relays

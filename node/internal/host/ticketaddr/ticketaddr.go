@@ -4,7 +4,7 @@
 //
 // It makes no reservation and maps no port itself: node/internal/host/nat does.
 //
-// Invariant: a Route is derived from the addresses in the ticket, never from what the node expects to have.
+// Invariant: a Route is derived from the addresses in the ticket, never from those that the node expects to have.
 package ticketaddr
 
 import (
@@ -24,7 +24,7 @@ type Route struct {
 	Missing   string // the routes that were asked for and did not come, with their causes
 }
 
-// facts are what a host knows of its addresses at one moment.
+// facts is a snapshot of a host's knowledge about its addresses.
 type facts struct {
 	open     []ma.Multiaddr // announced, confirmed, or public on an interface
 	mapped   []ma.Multiaddr

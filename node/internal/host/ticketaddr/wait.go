@@ -26,8 +26,8 @@ const (
 	poll       = 25 * time.Millisecond
 )
 
-// Await returns the addresses for a ticket as soon as none that can still come would make it work further away, after
-// waitMax at the latest, or when ctx ends.
+// Await returns the addresses for a ticket as soon as no pending one would extend its reach, after waitMax at the
+// latest, or when ctx ends.
 func (p *Planner) Await(ctx context.Context, internet bool) []ma.Multiaddr {
 	start := time.Now()
 	p.mu.Lock()

@@ -23,7 +23,7 @@ const (
 
 var errBackoff = errors.New("backed off")
 
-// A server is what is known of a router or a provider.
+// A server holds the request slots and the backoff of a router or a provider.
 type server struct {
 	requests chan struct{} // a token for each
 

@@ -86,7 +86,7 @@ func sign(key crypto.PrivKey, r Record, lifetime time.Duration) (Record, error) 
 	return parseRecord(describe("", key).ID, data)
 }
 
-// entry is what the state has about a name.
+// entry is the stored state of a name.
 type entry struct {
 	Data     []byte        `json:"record,omitempty"`
 	Lifetime time.Duration `json:"lifetime,omitempty"` // of each renewal; 0 means LifetimeDefault

@@ -21,8 +21,8 @@ func clockSequence() uint64 { return uint64(max(time.Now().UnixMilli(), 0)) }
 // Restored counts the keys of a Restore.
 type Restored struct{ Keys, Skipped int }
 
-// Restore adds the keys and records of an old state, whose node had the encoded identity; that may be nil.
-// A key whose label is taken gets another. note receives what the user should know.
+// Restore adds the keys and records of an old state, whose node had the encoded identity; that may be nil. A key
+// whose label is taken gets another. note receives messages for the user.
 func (s *System) Restore(ctx context.Context, old ds.Read, identity []byte, note func(string)) (res Restored, _ error) {
 	keys, err := slots(ctx, old, KeysPrefix)
 	if err != nil {

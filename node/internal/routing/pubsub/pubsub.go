@@ -1,8 +1,8 @@
 // Package pubsub lets many callers share the plain gossip topics, those of the pubsub commands. A topic is joined
 // at its first use, and left a while after its last.
 //
-// Invariant: a subscriber that does not read delays nobody and costs a bounded amount of memory. It loses the
-// newest messages, and learns how many.
+// Invariant: a subscriber that does not read delays no other and costs a bounded amount of memory. It loses
+// the newest messages, and learns how many.
 package pubsub
 
 import (

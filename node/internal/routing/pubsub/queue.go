@@ -13,7 +13,7 @@ import (
 const (
 	// queueSizeMax is how many bytes wait for one subscriber: four of the largest messages, or thousands of small ones.
 	queueSizeMax = 4 << 20
-	// messageCost is what a message counts besides its data, in bytes, so that empty ones are limited too.
+	// messageCost is the size charged for a message besides its data, in bytes, so that empty ones are limited too.
 	messageCost = 256
 )
 

@@ -18,7 +18,7 @@ import (
 // withdraw the address, or move it to another protocol and port.
 const missesMax = 1
 
-// Mapping is what a gateway has granted for one port.
+// Mapping is a gateway's grant for one port.
 type Mapping struct {
 	External  uint16
 	permanent bool   // it has no lease

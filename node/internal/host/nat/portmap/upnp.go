@@ -24,7 +24,7 @@ const (
 )
 
 const (
-	// sparePorts is how many other external ports are tried if the wished one is refused.
+	// sparePorts is how many other external ports are tried if the preferred one is refused.
 	sparePorts = 3
 	// dynamicPorts is the first port of the range that no service is assigned to.
 	dynamicPorts = 49152
@@ -115,7 +115,8 @@ func (g upnp) Map(ctx context.Context, p Port, last Mapping) (m Mapping, err err
 	return m, first
 }
 
-// claim asks for one external port. Some routers refuse to renew an entry, so after a refusal it looks whose that is.
+// claim asks for one external port. Some routers refuse to renew an entry, so after a refusal it checks which
+// machine the entry leads to.
 func (g upnp) claim(ctx context.Context, p Port, m, last Mapping) (Mapping, error) {
 	m, refusal := g.add(ctx, p, m, last)
 	if codeOf(refusal) == 0 {
