@@ -39,7 +39,7 @@
 // Sybils all over the key space can capture a lookup at its first hop. Four more mechanisms, which are off in the
 // "ipfs" network, keep honest peers in touch:
 //
-//   - The address book holds the servers for which the routing table has no slot, and answers name them too.
+//   - The address book also holds the servers for which the routing table has no slot, and answers name them.
 //     Sampled probes keep dead ones out (addrbook.go, handler_closer.go).
 //   - Anchors are the bootstrap peers and long-known servers, which an attacker cannot become. Refreshes ask them
 //     for the peers that Sybils hide (anchor.go).

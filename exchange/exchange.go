@@ -37,7 +37,7 @@
 //
 // # Terms
 //
-//   - A node is an inner block of a DAG, and a leaf is a block without links.
+//   - In a DAG, a node is an inner block, and a leaf is a block without links.
 //   - A member is a connected peer that speaks the swarm protocol.
 //   - A channel is one peer's fetch of one DAG from another, numbered within their control stream.
 //   - A near peer has a loopback or private address, and is exempt from the bandwidth limits.
