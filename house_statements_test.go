@@ -26,7 +26,6 @@ var denseFolders = []string{
 	"crdt/datastore",
 	"crdt/internal",
 	"crdt/reconcile",
-	"crdt/replica",
 	"crdt/rope",
 	"crdt/sequence",
 	"crdt/wire",
