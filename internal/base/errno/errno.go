@@ -33,6 +33,7 @@ const (
 	NotFolder                       // a part of the path is a file
 	OtherMount                      // a rename cannot cross mounts
 	InUse                           // another program has the file open, which matters only on Windows
+	BadDevice                       // the device cannot read or write, as at a bad sector
 )
 
 // Is reports whether err, or an error that it wraps, is of kind k. Winsock's numbers are beyond those
@@ -101,6 +102,9 @@ func numbersOf(k Kind) numbers {
 			win32: list{170}} // ERROR_BUSY
 	case InUse:
 		return numbers{win32: list{32, 33, 1224}} // ERROR_SHARING_VIOLATION, ERROR_LOCK_VIOLATION, ERROR_USER_MAPPED_FILE
+	case BadDevice:
+		return numbers{linux: list{5}, darwin: list{5}, other: list{syscall.EIO},
+			win32: list{23, 1117}} // ERROR_CRC, ERROR_IO_DEVICE
 	case NotFolder:
 		return numbers{linux: list{20}, darwin: list{20}, other: list{syscall.ENOTDIR},
 			win32: list{267}} // ERROR_DIRECTORY

@@ -9,7 +9,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"syscall"
 
 	"github.com/ipfs/go-cid"
 	ds "github.com/ipfs/go-datastore"
@@ -17,6 +16,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/blockstore/disk/volume"
 	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/internal/base/errno"
 	"github.com/p2pnode/p2pnode/internal/fsio/keyfile"
 	"github.com/p2pnode/p2pnode/node/internal/store/repo"
 	"github.com/p2pnode/p2pnode/node/internal/store/retain"
@@ -70,7 +70,7 @@ func (r *restore) openState(ctx context.Context, old *oldRepo) error {
 			old.state = state
 		}
 	}
-	if err != nil && !errors.Is(err, statedb.ErrDamaged) && !errors.Is(err, syscall.EIO) {
+	if err != nil && !errors.Is(err, statedb.ErrDamaged) && !errno.Is(err, errno.BadDevice) {
 		return err // the state may be intact, and the next attempt can do better
 	}
 	salvaged, whole := err != nil, true
