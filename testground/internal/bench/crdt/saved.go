@@ -10,8 +10,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/ipfs/go-datastore/query"
-	badgerds "github.com/ipfs/go-ds-badger4"
+	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt"
@@ -49,7 +48,7 @@ func (w work) save(ctx context.Context) (result, error) {
 		return err
 	})
 	if err == nil {
-		r.Disk, err = sizeOnDisk(ctx, filepath.Join(w.file, "state"))
+		r.Disk, err = sizeOnDisk(filepath.Join(w.file, "state"))
 	}
 	return r, err
 }
@@ -124,25 +123,27 @@ func unbundle(data []byte) (*writer, error) {
 	}
 }
 
-// sizeOnDisk is how many bytes of keys and values a database has about documents.
-func sizeOnDisk(ctx context.Context, dir string) (size int64, err error) {
-	db, err := badgerds.NewDatastore(dir, badgerOptions(true))
+// sizeOnDisk returns how many bytes of keys and values the documents take in a node's state.
+func sizeOnDisk(dir string) (size int64, err error) {
+	db, err := pebble.Open(dir, &pebble.Options{ReadOnly: true, Logger: quietPebble{pebble.DefaultLogger}})
 	if err != nil {
 		return 0, err
 	}
 	defer func() { err = errors.Join(err, db.Close()) }()
-	list, err := db.Query(ctx, query.Query{Prefix: "/crdt"})
+	it, err := db.NewIter(&pebble.IterOptions{LowerBound: []byte("/crdt/"), UpperBound: []byte("/crdt0")})
 	if err != nil {
 		return 0, err
 	}
-	for e := range list.Next() {
-		if e.Error != nil {
-			return 0, errors.Join(e.Error, list.Close())
-		}
-		size += int64(len(e.Key) + len(e.Value))
+	for it.First(); it.Valid(); it.Next() {
+		size += int64(len(it.Key()) + len(it.Value()))
 	}
-	return size, list.Close()
+	return size, it.Close()
 }
+
+// quietPebble keeps Pebble's notes out of the results.
+type quietPebble struct{ pebble.Logger }
+
+func (quietPebble) Infof(string, ...any) {}
 
 // load opens the document of a node that has just been opened.
 func (w work) load(ctx context.Context) (result, error) {
