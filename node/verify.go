@@ -18,7 +18,7 @@ const refetchTimeout = 20 * time.Second
 // ErrNoDisk means that there is no disk to verify: the blocks are in memory or in Options.Store.
 var ErrNoDisk = errors.New("node has no disk store")
 
-// VerifyOptions configure Verify. A running node cannot repair a damaged index: see Options.RebuildIndex.
+// VerifyOptions configure Verify.
 type VerifyOptions struct {
 	// Problem, if not nil, is called for every damaged or missing block.
 	Problem func(VerifyProblem)

@@ -164,6 +164,9 @@ func (c *committer) commit(group []*request) error {
 			c.seal()
 		}
 	}
+	if c.s.index().Incomplete() {
+		return ErrIndex
+	}
 	b, err := c.plan(group)
 	if err != nil {
 		return err
@@ -185,13 +188,13 @@ func (c *committer) commit(group []*request) error {
 		return c.broken
 	}
 	if len(b.changes) > 0 || mark != nil {
-		if _, err := c.s.index.Update(b.changes, mark); err != nil {
-			return c.fail(err)
+		if _, err := c.s.index().Update(b.changes, mark); err != nil {
+			return c.indexFailed(err)
 		}
 	}
 	for _, r := range group {
 		if err := c.tidy(r); err != nil {
-			return c.fail(err)
+			return err
 		}
 	}
 	return nil
@@ -200,82 +203,31 @@ func (c *committer) commit(group []*request) error {
 // tidy does what a request says about whole segments.
 func (c *committer) tidy(r *request) error {
 	if r.forget != 0 {
-		return c.s.index.Forget(r.forget)
+		return c.indexFailed(c.s.index().Forget(r.forget))
 	}
 	if r.cut.Segment == 0 {
 		return nil
 	}
 	if c.end.Segment == r.cut.Segment { // the mark must not point behind the end
 		c.end = r.cut
-		if _, err := c.s.index.Update(nil, &c.end); err != nil {
-			return err
+		if _, err := c.s.index().Update(nil, &c.end); err != nil {
+			return c.indexFailed(err)
 		}
 	}
-	return c.s.segs.Trim(r.cut.Segment, r.cut.Offset)
-}
-
-// batch is what a group comes to: blocks to append, and changes of the index
-// in the order of the requests.
-type batch struct {
-	blocks  []block.Block
-	changes []index.Change
-	places  []*index.Location // where each block will be; a change's to
-	urgent  bool              // compaction is among them, which may use the reserve
-}
-
-// dropBlocks leaves what needs no bytes: deletions.
-func (b *batch) dropBlocks() {
-	kept := b.changes[:0]
-	for _, ch := range b.changes {
-		if ch.To == nil {
-			kept = append(kept, ch)
-		}
+	if err := c.s.segs.Trim(r.cut.Segment, r.cut.Offset); err != nil {
+		return c.fail(err)
 	}
-	b.changes = kept
-}
-
-// plan leaves out the blocks that are held, or come twice in the group.
-func (c *committer) plan(group []*request) (*batch, error) {
-	b := &batch{}
-	now := make(map[string]bool) // held, after what was planned so far
-	for _, r := range group {
-		mhs := make([]string, len(r.blocks))
-		for i, blk := range r.blocks {
-			mhs[i] = string(blk.Cid().Hash())
-		}
-		held, err := c.s.index.Held(mhs)
-		if err != nil {
-			return nil, fmt.Errorf("put blocks: %w", err)
-		}
-		for i, blk := range r.blocks {
-			if planned, ok := now[mhs[i]]; ok {
-				held[i] = planned
-			}
-			move := r.moves != nil
-			if held[i] != move {
-				continue // a put of what is held, or a move of what was deleted
-			}
-			to := new(index.Location) // known when it is written
-			ch := index.Change{Multihash: mhs[i], To: to}
-			if move {
-				ch.From = r.moves[i].From
-				b.urgent = true
-			}
-			b.blocks, b.places, b.changes = append(b.blocks, blk), append(b.places, to), append(b.changes, ch)
-			now[mhs[i]] = true
-		}
-		for _, ch := range r.changes {
-			b.changes = append(b.changes, ch)
-			now[ch.Multihash] = false // or perhaps not, if it has a from; then a put costs bytes for nothing
-		}
-	}
-	return b, nil
+	return nil
 }
 
 // write appends the batch's blocks to the active segment, durably. On a full
 // disk nothing changes; any other error breaks the store.
 func (c *committer) write(b *batch) error {
-	if err := c.s.checkSpace(SpaceFor(b.blocks), b.urgent); err != nil {
+	err := c.s.checkSpace(SpaceFor(b.blocks), b.urgent)
+	if err == nil {
+		err = c.s.roomForIndex()
+	}
+	if err != nil {
 		return fmt.Errorf("put %d blocks: %w", len(b.blocks), err)
 	}
 	for from := 0; from < len(b.blocks); {
@@ -366,6 +318,14 @@ func (c *committer) seal() {
 		c.active.Close()
 		c.active = nil
 	}
+}
+
+// indexFailed ends all writing if err leaves the index in doubt. A full disk does not, and damage is repaired.
+func (c *committer) indexFailed(err error) error {
+	if errors.Is(err, index.ErrUnsettled) {
+		return c.fail(err)
+	}
+	return err
 }
 
 // fail ends all writing: what the disk holds is no longer known.

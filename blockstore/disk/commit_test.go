@@ -285,7 +285,7 @@ func TestNoSpaceLeft(t *testing.T) {
 	if !mount(t, segments, "1m") {
 		return
 	}
-	s := open(t, dir, disk.Options{})
+	s := open(t, dir, disk.Options{}.WithSpace(func() (free, total int64) { return 1 << 30, 1 << 30 }))
 	small := storetest.NewBlocks(t, 30, 1000)
 	put(t, s, small[:10]...)
 	big := storetest.NewBlock(t, 1, 2<<20)

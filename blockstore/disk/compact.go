@@ -52,19 +52,27 @@ func (s *Store) CompactFor(ctx context.Context, need int64) (CompactResult, erro
 		return res, err
 	}
 	defer s.leave()
+	err := s.repairing(ctx, func() error { return s.compactAll(ctx, need, &res) })
+	if err != nil {
+		return res, fmt.Errorf("compact: %w", err)
+	}
+	return res, nil
+}
+
+func (s *Store) compactAll(ctx context.Context, need int64, res *CompactResult) error {
 	s.compacting.Lock()
 	defer s.compacting.Unlock()
 	if s.Frozen() != nil {
-		return res, fmt.Errorf("compact: %w", ErrFrozen)
+		return ErrFrozen
 	}
 	tried := make(map[uint32]bool)
 	for {
 		victims := s.victims(tried, need)
 		if len(victims) == 0 {
-			return res, nil
+			return nil
 		}
-		if err := s.compact(ctx, victims, &res); err != nil {
-			return res, fmt.Errorf("compact: %w", err)
+		if err := s.compact(ctx, victims, res); err != nil {
+			return err
 		}
 	}
 }
@@ -86,7 +94,7 @@ func (s *Store) victims(tried map[uint32]bool, need int64) []*victim {
 	for _, n := range s.segs.Numbers() {
 		v := &victim{number: n, dead: s.dead(n)}
 		v.size, _ = s.segs.Size(n)
-		a, _ := s.index.Account(n)
+		a, _ := s.index().Account(n)
 		v.blocks = a.Blocks
 		content := v.size - segment.HeaderSize
 		switch {
@@ -127,7 +135,7 @@ func (s *Store) compact(ctx context.Context, victims []*victim, res *CompactResu
 		if err := s.evacuate(ctx, v, res); err != nil {
 			return err
 		}
-		if a, _ := s.index.Account(v.number); a.Blocks != 0 {
+		if a, _ := s.index().Account(v.number); a.Blocks != 0 {
 			continue // a block that could not be read just now
 		}
 		size, _ := s.segs.Size(v.number)
@@ -158,7 +166,7 @@ func (s *Store) locate(ctx context.Context, victims []*victim) error {
 		of[v.number] = v
 	}
 	var stopped error
-	err := s.index.Each(func(e index.Entry) bool {
+	err := s.index().Each(func(e index.Entry) bool {
 		if v := of[e.Segment]; v != nil {
 			v.live = append(v.live, e)
 		}
@@ -239,7 +247,7 @@ func (s *Store) copyLast(ctx context.Context, live []index.Entry) (amount, error
 
 // roomForCopies returns how many bytes may be copied in one step.
 func (s *Store) roomForCopies() (int64, error) {
-	free, _, err := s.opts.space(s.dir)
+	free, _, err := s.opts.space(s.segmentsDir())
 	if err != nil {
 		return 0, fmt.Errorf("check free space: %w", err)
 	}

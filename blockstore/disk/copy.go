@@ -85,7 +85,7 @@ func (c *Copy) scan(ctx context.Context, in *segment.Lenient, seg Segment) error
 
 // Has reports whether the index places a block within the copy, and no damage was found there.
 func (c *Copy) Has(id cid.Cid) bool {
-	l, held, err := c.store.index.Lookup(string(id.Hash()))
+	l, held, err := c.store.lookup(context.Background(), string(id.Hash()))
 	return err == nil && held && l.Offset+l.SectionSize() <= c.sizes[l.Segment] && !c.isBad(l)
 }
 
@@ -102,7 +102,7 @@ func (c *Copy) Damaged(ctx context.Context) (cids []cid.Cid, err error) {
 		return nil, nil
 	}
 	var entries []index.Entry
-	err = c.store.index.Each(func(e index.Entry) bool {
+	err = c.store.each(ctx, func(e index.Entry) bool {
 		if c.isBad(e.Location) {
 			entries, cids = append(entries, e), append(cids, e.Cid())
 		}

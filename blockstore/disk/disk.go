@@ -113,8 +113,8 @@ var (
 	ErrFull = volume.ErrFull
 	// ErrBroken means that a disk write failed. Reads still work; writes fail until the store is reopened.
 	ErrBroken = errors.New("disk failed; store accepts no more writes")
-	// ErrIndex means that the index disagrees with the segments: call RebuildIndex. Open rebuilds it automatically if
-	// that hides no loss.
+	// ErrIndex means that the index disagrees with the segments: call RebuildIndex. The store rebuilds it by itself,
+	// at Open or while it runs, if that hides no loss.
 	ErrIndex = index.ErrDamaged
 	// ErrVersion means a store of another, probably newer, format.
 	ErrVersion = errors.New("unknown block store format")
@@ -151,17 +151,18 @@ type Store struct {
 	refusal  error  // why it is read-only, if not for the file system
 	scratch  string // temporary copy of the index of a read-only store
 
-	segs  *segment.Set
-	index *index.Index
-	cache *cache
-	reads reads
+	segs    *segment.Set
+	current atomic.Pointer[index.Index]
+	cache   *cache
+	reads   reads
 
 	committer  *committer                    // nil if read-only
 	compacting sync.Mutex                    // held by the one compaction at a time
 	frozen     atomic.Pointer[chan struct{}] // set during Freeze, and closed at its end
 
-	gate   sync.Mutex     // guards closed, and with it the growth of ops
+	gate   sync.Mutex     // guards closed and repair, and the growth of ops
 	closed bool           // operations may not begin any more
+	repair *repair        // the latest; nil before the first
 	ops    sync.WaitGroup // operations that Close waits for
 
 	corrupt, truncated, recovered atomic.Int64
@@ -254,6 +255,9 @@ func (s *Store) Close() error {
 	s.gate.Lock()
 	again := s.closed
 	s.closed = true
+	if s.repair != nil {
+		s.repair.cancel()
+	}
 	s.gate.Unlock()
 	s.ops.Wait()
 	if again {
@@ -264,7 +268,7 @@ func (s *Store) Close() error {
 		err = s.committer.close()
 	}
 	s.segs.Close()
-	x := s.index
+	x := s.index()
 	if closeErr := s.closeIndex(); err == nil {
 		err = closeErr
 	}
@@ -300,7 +304,7 @@ func (s *Store) Stats() Stats {
 		return Stats{}
 	}
 	defer s.leave()
-	st := s.index.State()
+	st := s.index().State()
 	out := Stats{
 		Blocks: st.Blocks, Bytes: st.Bytes, CacheBytes: s.cache.size(), FreeBytes: -1, SizeMax: s.opts.SizeMax,
 		CorruptBlocks: s.corrupt.Load(), Recovered: s.recovered.Load(),
@@ -310,7 +314,7 @@ func (s *Store) Stats() Stats {
 	for _, n := range s.segs.Numbers() {
 		out.DeadBytes += s.dead(n)
 	}
-	if free, total, err := s.opts.space(s.dir); err == nil {
+	if free, total, err := s.opts.space(s.segmentsDir()); err == nil {
 		out.FreeBytes, out.TotalBytes = free, total
 	}
 	out.TakenBytes, _ = s.taken()
@@ -326,7 +330,7 @@ func (s *Store) dead(n uint32) int64 {
 	if !ok {
 		return 0
 	}
-	a, _ := s.index.Account(n)
+	a, _ := s.index().Account(n)
 	return max(0, size-segment.HeaderSize-a.Bytes)
 }
 
@@ -343,5 +347,5 @@ func (s *Store) removeScratch() {
 	}
 }
 
-// Reads counts the blocks that were looked up or listed in the index since Open.
-func (s *Store) Reads() int64 { return s.index.Reads() }
+// Reads counts the blocks that were looked up or listed in the index since Open, or since its repair.
+func (s *Store) Reads() int64 { return s.index().Reads() }

@@ -50,7 +50,7 @@ func (s *Store) Oldest(ctx context.Context, want int64, mayGo func(cid.Cid) bool
 		}
 		defer s.leave()
 		sizes := make(map[rank]int64)
-		err := s.index.Each(func(e index.Entry) bool {
+		err := s.each(ctx, func(e index.Entry) bool {
 			if mayGo(e.Cid()) {
 				sizes[s.reads.rank(e)] += e.SectionSize()
 			}
@@ -65,7 +65,7 @@ func (s *Store) Oldest(ctx context.Context, want int64, mayGo func(cid.Cid) bool
 		}
 		last := lastNeeded(sizes, want)
 		more := true
-		err = s.index.Each(func(e index.Entry) bool {
+		err = s.each(ctx, func(e index.Entry) bool {
 			if s.reads.rank(e) <= last && mayGo(e.Cid()) {
 				more = yield(e.Cid(), nil)
 			}
@@ -83,7 +83,7 @@ func (s *Store) SizeOf(ctx context.Context, which func(cid.Cid) bool) (sum int64
 		return 0, err
 	}
 	defer s.leave()
-	err = s.index.Each(func(e index.Entry) bool {
+	err = s.each(ctx, func(e index.Entry) bool {
 		if which(e.Cid()) {
 			sum += e.SectionSize()
 		}

@@ -35,7 +35,7 @@ func (s *Store) Seal() error {
 // ForgetSum makes the entry of a block like those that were written before there were checksums.
 func (s *Store) ForgetSum(c cid.Cid) error {
 	mh := string(c.Hash())
-	old, _, err := s.index.Lookup(mh)
+	old, _, err := s.index().Lookup(mh)
 	if err != nil {
 		return err
 	}
@@ -43,6 +43,9 @@ func (s *Store) ForgetSum(c cid.Cid) error {
 	without.Sum = 0
 	return s.committer.submit(context.Background(), &request{changes: []index.Change{{Multihash: mh, From: &old, To: &without}}})
 }
+
+// Index returns the current index, which a repair replaces.
+func (s *Store) Index() *index.Index { return s.index() }
 
 // Constants that tests need.
 const (

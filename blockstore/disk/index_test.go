@@ -230,12 +230,16 @@ func TestIncompleteListing(t *testing.T) {
 	put(t, s, bs...)
 	mustClose(t, s) // and so the next Open has no reason to list the index
 	loseIndexEntry(t, dir, bs[3].Cid())
+	s = open(t, image(t, dir), disk.Options{})
+	if _, err := s.Verify(t.Context(), nil); !errors.Is(err, disk.ErrIndex) {
+		t.Errorf("Verify: %v", err)
+	}
+	if all, err := list(t, s); err != nil || len(all) != 50 {
+		t.Errorf("after Verify, All yields %d of 50 blocks and %v", len(all), err)
+	}
 	s = open(t, dir, disk.Options{})
 	if all, err := list(t, s); !errors.Is(err, disk.ErrIndex) {
 		t.Errorf("All yields %d of 50 blocks and %v", len(all), err)
-	}
-	if _, err := s.Verify(t.Context(), nil); !errors.Is(err, disk.ErrIndex) {
-		t.Errorf("Verify: %v", err)
 	}
 	killed := image(t, dir)
 	mustClose(t, s)

@@ -47,7 +47,7 @@ func (s *Store) checkVersion() error {
 }
 
 func (s *Store) makeLayout() error {
-	for _, d := range []string{s.dir, s.segmentsDir(), s.quarantineDir()} {
+	for _, d := range []string{s.dir, s.segmentsDir(), s.indexDir(), s.quarantineDir()} {
 		if err := os.MkdirAll(d, 0o700); err != nil {
 			return err
 		}
@@ -68,10 +68,16 @@ func (s *Store) makeLayout() error {
 
 // writeClean says that the store was closed when its index held st. Until it is
 // opened again, an index that holds anything else has lost something.
-func writeClean(path string, st index.State) error { return volume.WriteFile(path, st.Encode()) }
+func writeClean(path string, st index.State) error {
+	return volume.WriteFile(path, append(st.Encode(), cleanChecked))
+}
+
+// cleanChecked ends the file clean if every compaction of the index was checked. Releases that wrote none may have
+// lost a table unnoticed.
+const cleanChecked = 1
 
 // wasClean tells whether the store was closed with the index at st.
 func wasClean(path string, st index.State) bool {
 	got, err := os.ReadFile(path)
-	return err == nil && bytes.Equal(got, st.Encode())
+	return err == nil && bytes.Equal(got, append(st.Encode(), cleanChecked))
 }

@@ -25,7 +25,11 @@ const quarantineFilesMax = 256
 func (s *Store) quarantine(c cid.Cid, l index.Location, cause error) error {
 	ctx := context.Background() // whoever asked for the block may be gone; it is corrupt all the same
 	mh := string(c.Hash())
-	if now, held, err := s.index.Lookup(mh); err == nil && (!held || now != l) {
+	now, held, lookupErr := s.index().Lookup(mh)
+	if lookupErr != nil {
+		return fmt.Errorf("get %s: %w", c, lookupErr)
+	}
+	if !held || now != l {
 		return segment.ErrGone
 	}
 	err := &CorruptError{Cid: c, Segment: s.segs.Path(l.Segment), Offset: l.Offset, Cause: cause}
@@ -47,7 +51,7 @@ func (s *Store) quarantine(c cid.Cid, l index.Location, cause error) error {
 
 // lost is quarantine for a block whose segment is gone.
 func (s *Store) lost(c cid.Cid, cause error) error {
-	l, held, err := s.index.Lookup(string(c.Hash()))
+	l, held, err := s.index().Lookup(string(c.Hash()))
 	if err != nil {
 		return fmt.Errorf("get %s: %w", c, err)
 	}

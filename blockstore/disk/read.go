@@ -32,9 +32,18 @@ func (s *Store) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
 		return block.Block{}, err
 	}
 	defer s.leave()
+	var b block.Block
+	err := s.repairing(ctx, func() (err error) {
+		b, err = s.get(c)
+		return err
+	})
+	return b, err
+}
+
+func (s *Store) get(c cid.Cid) (block.Block, error) {
 	mh := string(c.Hash())
 	for range readAttemptsMax {
-		l, held, err := s.index.Lookup(mh)
+		l, held, err := s.index().Lookup(mh)
 		if err != nil {
 			return block.Block{}, fmt.Errorf("get %s: %w", c, err)
 		}
@@ -68,7 +77,7 @@ func (s *Store) Copy(dst []byte, c cid.Cid) (_ []byte, ok bool) {
 	}
 	defer s.leave()
 	mh := string(c.Hash())
-	l, held, err := s.index.Lookup(mh)
+	l, held, err := s.index().Lookup(mh)
 	if err != nil || !held || l.Sum == 0 {
 		return dst, false
 	}
@@ -91,7 +100,7 @@ func (s *Store) Peek(head []byte, c cid.Cid) (size int, ok bool) {
 		return 0, false
 	}
 	defer s.leave()
-	l, held, err := s.index.Lookup(string(c.Hash()))
+	l, held, err := s.index().Lookup(string(c.Hash()))
 	if err != nil || !held || l.Size < len(head) {
 		return 0, false
 	}
@@ -111,7 +120,7 @@ func (s *Store) Size(ctx context.Context, c cid.Cid) (int, error) {
 		return 0, err
 	}
 	defer s.leave()
-	l, held, err := s.index.Lookup(string(c.Hash()))
+	l, held, err := s.lookup(ctx, string(c.Hash()))
 	if err != nil {
 		return 0, fmt.Errorf("get size of %s: %w", c, err)
 	}
@@ -122,7 +131,7 @@ func (s *Store) Size(ctx context.Context, c cid.Cid) (int, error) {
 }
 
 // All implements blockstore.Store. It ends with ErrIndex if the index has lost
-// entries.
+// entries; the next call repairs it first.
 func (s *Store) All(ctx context.Context) iter.Seq2[cid.Cid, error] {
 	return func(yield func(cid.Cid, error) bool) {
 		if err := s.enter(ctx); err != nil {
@@ -132,7 +141,7 @@ func (s *Store) All(ctx context.Context) iter.Seq2[cid.Cid, error] {
 		defer s.leave()
 		more := true
 		var stopped error
-		err := s.index.Each(func(e index.Entry) bool {
+		err := s.each(ctx, func(e index.Entry) bool {
 			if stopped = ctx.Err(); stopped != nil {
 				return false
 			}
@@ -159,6 +168,10 @@ func (s *Store) Put(ctx context.Context, blocks ...block.Block) error {
 		return err
 	}
 	defer s.leave()
+	return s.repairing(ctx, func() error { return s.put(ctx, blocks) })
+}
+
+func (s *Store) put(ctx context.Context, blocks []block.Block) error {
 	missing, err := s.missing(blocks)
 	if err != nil {
 		return fmt.Errorf("put blocks: %w", err)
@@ -175,22 +188,23 @@ func (s *Store) Delete(ctx context.Context, cids ...cid.Cid) error {
 		return err
 	}
 	defer s.leave()
-	r := &request{}
+	var changes []index.Change
 	for _, c := range cids {
 		if c.Defined() {
-			r.changes = append(r.changes, index.Change{Multihash: string(c.Hash())})
+			changes = append(changes, index.Change{Multihash: string(c.Hash())})
 		}
 	}
-	if len(r.changes) == 0 {
+	if len(changes) == 0 {
 		return nil
 	}
-	if err := s.MakeRoom(index.UpdateSpaceMin); err != nil {
+	if err := s.roomForIndex(); err != nil {
 		return fmt.Errorf("delete %d blocks: %w", len(cids), err)
 	}
-	if err := s.committer.submit(ctx, r); err != nil {
+	err := s.repairing(ctx, func() error { return s.committer.submit(ctx, &request{changes: changes}) })
+	if err != nil {
 		return err
 	}
-	for _, ch := range r.changes {
+	for _, ch := range changes {
 		s.cache.remove(ch.Multihash)
 	}
 	return nil
@@ -220,7 +234,7 @@ func (s *Store) missing(blocks []block.Block) ([]block.Block, error) {
 	for i, b := range blocks {
 		mhs[i] = string(b.Cid().Hash())
 	}
-	held, err := s.index.Held(mhs)
+	held, err := s.index().Held(mhs)
 	if err != nil {
 		return nil, err
 	}
@@ -244,7 +258,7 @@ func (s *Store) missing(blocks []block.Block) ([]block.Block, error) {
 // dropIfDecayed quarantines the stored copy of b if its bytes differ, and reports whether the store lacks b now.
 // Otherwise a Put would acknowledge a block that cannot be read. buf has the size of b.
 func (s *Store) dropIfDecayed(b block.Block, buf []byte) bool {
-	l, held, err := s.index.Lookup(string(b.Cid().Hash()))
+	l, held, err := s.index().Lookup(string(b.Cid().Hash()))
 	if err != nil || !held {
 		return true // the write reports the error
 	}
@@ -252,7 +266,7 @@ func (s *Store) dropIfDecayed(b block.Block, buf []byte) bool {
 		return false
 	}
 	_, err = s.read(b.Cid(), l)
-	return errors.Is(err, block.ErrNotFound)
+	return errors.Is(err, block.ErrNotFound) || errors.Is(err, ErrIndex)
 }
 
 // cut makes requests of blocks that stay within the limits of a group.

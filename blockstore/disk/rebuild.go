@@ -44,7 +44,7 @@ func (s *Store) rebuild(ctx context.Context) (RebuildResult, error) {
 		return RebuildResult{}, err
 	}
 	defer s.segs.Close()
-	if err := s.MakeRoom(index.UpdateSpaceMin); err != nil {
+	if err := s.roomForIndex(); err != nil {
 		return RebuildResult{}, err
 	}
 	if err := outfile.Remove(s.cleanPath()); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -84,12 +84,11 @@ func unfinished(dir string) string { return dir + ".new" }
 // has lost anything, or knows segments that are gone, is not gone on with.
 func (s *Store) resumeIndex(ctx context.Context, dir string) (err error) {
 	// Nothing is acknowledged on the way; Close makes it durable as a whole.
-	o := index.Options{NoSync: true, Logger: s.opts.Logger}
-	if s.index, err = index.Open(dir, o); err == nil {
-		if _, err = s.index.Load(); err == nil {
+	if err = s.openIndexIn(dir, true); err == nil {
+		if _, err = s.index().Load(); err == nil {
 			err = s.checkIndex(ctx)
 		}
-		for n := range s.index.Accounts() {
+		for n := range s.index().Accounts() {
 			if _, there := s.segs.Size(n); !there {
 				err = errors.Join(err, ErrIndex)
 			}
@@ -104,19 +103,24 @@ func (s *Store) resumeIndex(ctx context.Context, dir string) (err error) {
 	if err := outfile.RemoveAll(dir); err != nil {
 		return err
 	}
-	s.index, err = index.Open(dir, o)
+	return s.openIndexIn(dir, true)
+}
+
+func (s *Store) openIndexIn(dir string, noSync bool) error {
+	x, err := index.Open(dir, index.Options{NoSync: noSync, Logger: s.opts.Logger})
+	s.current.Store(x)
 	return err
 }
 
 // rebuildInto enters into the open index all segments behind its mark, and closes it.
 func (s *Store) rebuildInto(ctx context.Context) (res RebuildResult, err error) {
 	defer func() {
-		res.Blocks, res.Bytes = s.index.State().Blocks, s.index.State().Bytes
+		res.Blocks, res.Bytes = s.index().State().Blocks, s.index().State().Bytes
 		if closeErr := s.closeIndex(); err == nil {
 			err = closeErr
 		}
 	}()
-	mark := s.index.State().Mark
+	mark := s.index().State().Mark
 	for _, n := range s.segs.Numbers() {
 		if n <= mark.Segment && mark != (index.Position{}) {
 			continue
@@ -131,7 +135,7 @@ func (s *Store) rebuildInto(ctx context.Context) (res RebuildResult, err error) 
 		size, _ := s.segs.Size(n)
 		res.BadBytes += max(0, size-scanned.End)
 		// What follows in the last one, Open cuts off.
-		if _, err := s.index.Update(nil, &index.Position{Segment: n, Offset: scanned.End}); err != nil {
+		if _, err := s.index().Update(nil, &index.Position{Segment: n, Offset: scanned.End}); err != nil {
 			return res, err
 		}
 	}
@@ -193,15 +197,13 @@ func (s *Store) copyIndex() (dir string, err error) {
 // a map: where that could be the end of the process, the index is left as it is,
 // which is as a kill would leave it.
 func (s *Store) closeIndex() error {
-	if s.index == nil {
+	if s.index() == nil {
 		return nil
 	}
 	if !s.readOnly {
-		if err := s.MakeRoom(index.CloseSpaceMin); errors.Is(err, ErrFull) {
+		if err := s.makeRoom(s.indexDir(), index.CloseSpaceMin); errors.Is(err, ErrFull) {
 			return fmt.Errorf("close index: %w", err)
 		}
 	}
-	err := s.index.Close()
-	s.index = nil
-	return err
+	return s.current.Swap(nil).Close()
 }

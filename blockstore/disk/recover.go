@@ -21,12 +21,12 @@ type appendPoint struct {
 
 // recover brings the index up to the segments, and cuts off what was torn.
 func (s *Store) recover(ctx context.Context) (appendPoint, error) {
-	mark := s.index.State().Mark
+	mark := s.index().State().Mark
 	numbers := s.segs.Numbers()
 	at := appendPoint{Position: mark}
 	for i, n := range numbers {
 		from := segment.HeaderSize
-		if _, known := s.index.Account(n); n == mark.Segment {
+		if _, known := s.index().Account(n); n == mark.Segment {
 			from = max(from, mark.Offset)
 		} else if n < mark.Segment && known {
 			continue
@@ -57,11 +57,11 @@ func (s *Store) recover(ctx context.Context) (appendPoint, error) {
 
 // loadIndex opens the index in dir, reads its state and, unless the store was
 // closed properly, makes sure that no entry is missing.
-func (s *Store) loadIndex(ctx context.Context, dir string) (err error) {
-	if s.index, err = index.Open(dir, index.Options{NoSync: s.readOnly, Logger: s.opts.Logger}); err != nil {
+func (s *Store) loadIndex(ctx context.Context, dir string) error {
+	if err := s.openIndexIn(dir, s.readOnly); err != nil {
 		return err
 	}
-	found, err := s.index.Load()
+	found, err := s.index().Load()
 	if err != nil {
 		return fmt.Errorf("load index: %w", err)
 	}
@@ -69,10 +69,10 @@ func (s *Store) loadIndex(ctx context.Context, dir string) (err error) {
 		if s.hasSections() {
 			return fmt.Errorf("load index: the index is empty but the segments are not: %w", ErrIndex)
 		}
-		_, err := s.index.Update(nil, &index.Position{})
+		_, err := s.index().Update(nil, &index.Position{})
 		return err
 	}
-	clean := wasClean(s.cleanPath(), s.index.State())
+	clean := wasClean(s.cleanPath(), s.index().State())
 	if !s.readOnly {
 		if err := outfile.Remove(s.cleanPath()); err == nil {
 			err = volume.SyncDir(s.dir)
@@ -89,7 +89,7 @@ func (s *Store) loadIndex(ctx context.Context, dir string) (err error) {
 
 // checkIndex makes sure that no entry is missing.
 func (s *Store) checkIndex(ctx context.Context) error {
-	err := s.index.Each(func(index.Entry) bool { return ctx.Err() == nil })
+	err := s.index().Each(func(index.Entry) bool { return ctx.Err() == nil })
 	if err == nil {
 		err = ctx.Err()
 	}
@@ -183,19 +183,19 @@ func (s *Store) reportBad(n uint32, res segment.ScanResult) {
 
 // settle moves the mark to the end, and compares the index with the files.
 func (s *Store) settle(end index.Position) error {
-	if s.index.State().Mark != end {
-		if _, err := s.index.Update(nil, &end); err != nil {
+	if s.index().State().Mark != end {
+		if _, err := s.index().Update(nil, &end); err != nil {
 			return err
 		}
 	}
-	for n, a := range s.index.Accounts() {
+	for n, a := range s.index().Accounts() {
 		if _, ok := s.segs.Size(n); ok {
 			continue
 		}
 		if a.Blocks != 0 {
 			return fmt.Errorf("segment %s with %d blocks is missing: %w", s.segs.Path(n), a.Blocks, ErrIndex)
 		}
-		if err := s.index.Forget(n); err != nil {
+		if err := s.index().Forget(n); err != nil {
 			return err
 		}
 	}
@@ -217,7 +217,7 @@ func (in *intake) visit(sec segment.Section) error {
 	}
 	to := locate(in.segment, sec)
 	ch := index.Change{Multihash: mh, To: &to}
-	old, held, err := in.s.index.Lookup(mh)
+	old, held, err := in.s.index().Lookup(mh)
 	if err != nil {
 		return err
 	}
@@ -241,7 +241,7 @@ func (in *intake) flush() error {
 	if err := in.s.roomForIndex(); err != nil {
 		return err
 	}
-	n, err := in.s.index.Update(in.pending, nil)
+	n, err := in.s.index().Update(in.pending, nil)
 	in.added += int64(n)
 	in.pending = in.pending[:0]
 	return err

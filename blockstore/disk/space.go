@@ -12,10 +12,9 @@ import (
 	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
 )
 
-// ballastSize is a reserve in bytes. Badger's files are sparse and mapped: writing
-// to one when the disk is full is SIGBUS, which no program survives. So the store
-// stops well before that (see index.SpaceMin), and keeps a ballast to throw off
-// should others fill the disk.
+// ballastSize is a reserve in bytes. Badger creates a table as a sparse file and fills it through a map, which is SIGBUS
+// on a full disk. So the store stops well before that (see index.SpaceMin), and keeps a ballast to throw off should
+// others fill the disk.
 const ballastSize = 2 * index.UpdateSpaceMin
 
 // SpaceFor returns the most bytes that a Put of the blocks needs.
@@ -26,12 +25,12 @@ func SpaceFor(blocks []block.Block) (need int64) {
 	return need
 }
 
-// checkSpace fails with ErrFull if need bytes more would leave too little.
+// checkSpace fails with ErrFull if need bytes more would leave too little on the disk of the segments.
 // Urgent writes free space in the end, and may use the reserve but for what the
 // index needs to note them.
 func (s *Store) checkSpace(need int64, urgent bool) error {
 	if urgent {
-		return s.MakeRoom(need + index.UpdateSpaceMin)
+		return s.makeRoom(s.segmentsDir(), need+index.UpdateSpaceMin)
 	}
 	r, err := s.room()
 	if err != nil {
@@ -44,7 +43,7 @@ func (s *Store) checkSpace(need int64, urgent bool) error {
 	if r.free-need < floor {
 		return fmt.Errorf("%w: %d bytes are free, %d are needed and %d reserved", r.full, r.free, need, floor)
 	}
-	return s.prove(r.free, need, index.UpdateSpaceMin)
+	return s.prove(s.segmentsDir(), r.free, need, index.UpdateSpaceMin)
 }
 
 // floor returns how many bytes Put leaves free on a file system of a size.
@@ -70,40 +69,43 @@ const (
 
 // prove fails with ErrFull unless there is really room for need bytes of those that
 // are said to be free, and others that are kept.
-func (s *Store) prove(free, need, kept int64) error {
+func (s *Store) prove(dir string, free, need, kept int64) error {
 	if free < provenFreeMin || s.proven.Add(-need) >= 0 {
 		return nil
 	}
 	s.proven.Store(0)
-	if s.opts.probe(s.dir, need+kept+provenStep) == nil {
+	if s.opts.probe(dir, need+kept+provenStep) == nil {
 		s.proven.Store(provenStep)
 		return nil
 	}
-	return s.opts.probe(s.dir, need+kept)
+	return s.opts.probe(dir, need+kept)
 }
 
 // MakeRoom returns ErrFull unless need bytes are available for a write that must work on a full disk, such as a
 // deletion or a pin, in or beside the store. It deletes the ballast file if necessary.
-func (s *Store) MakeRoom(need int64) error {
-	err := s.hasRoom(need)
+func (s *Store) MakeRoom(need int64) error { return s.makeRoom(s.dir, need) }
+
+// makeRoom is MakeRoom for one of the store's folders, each of which may be on a disk of its own.
+func (s *Store) makeRoom(dir string, need int64) error {
+	err := s.hasRoom(dir, need)
 	if errors.Is(err, ErrFull) && s.hasBallast() {
 		if err := outfile.Remove(s.ballastPath()); err == nil {
 			s.opts.Logger.Warn("disk is full: deleted the ballast file to free space", "dir", s.dir)
 		}
-		err = s.hasRoom(need)
+		err = s.hasRoom(dir, need)
 	}
 	return err
 }
 
-func (s *Store) hasRoom(need int64) error {
-	free, _, err := s.opts.space(s.dir)
+func (s *Store) hasRoom(dir string, need int64) error {
+	free, _, err := s.opts.space(dir)
 	if err != nil {
 		return fmt.Errorf("check free space: %w", err)
 	}
 	if free < need {
-		return fmt.Errorf("%w: %d bytes are free, %d are needed", ErrFull, free, need)
+		return fmt.Errorf("%w: %d bytes are free in %s, %d are needed", ErrFull, free, dir, need)
 	}
-	return s.prove(free, updateCost, need)
+	return s.prove(dir, free, updateCost, need)
 }
 
 // roomForIndex makes sure that the index, or the copy of it, can grow.
@@ -111,7 +113,7 @@ func (s *Store) roomForIndex() error {
 	if s.readOnly {
 		return volume.CheckSpace(s.scratch, index.UpdateSpaceMin)
 	}
-	return s.MakeRoom(index.UpdateSpaceMin)
+	return s.makeRoom(s.indexDir(), index.UpdateSpaceMin)
 }
 
 // adjustBallast lets Open work on a full disk: by the ballast, else read-only. With
@@ -120,7 +122,7 @@ func (s *Store) adjustBallast() {
 	if s.readOnly {
 		return
 	}
-	if err := s.MakeRoom(index.UpdateSpaceMin); err != nil {
+	if err := s.roomForIndex(); err != nil {
 		s.opts.Logger.Warn("disk is full: store is read-only", "dir", s.dir, "err", err)
 		s.readOnly, s.refusal = true, err
 		return
@@ -149,7 +151,7 @@ type room struct {
 // room returns what Put has room for. A store with a limit behaves as on a disk of that size. But what frees space in
 // the end, or may not be lost, asks the file system alone.
 func (s *Store) room() (room, error) {
-	free, total, err := s.opts.space(s.dir)
+	free, total, err := s.opts.space(s.segmentsDir())
 	if err != nil {
 		return room{}, fmt.Errorf("check free space: %w", err)
 	}

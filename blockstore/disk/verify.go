@@ -25,30 +25,34 @@ type VerifyResult struct {
 
 // Verify reads and hashes every stored block, bypassing the cache, and checks that the index is complete. Each
 // corrupt block is quarantined and then passed to report, which may be nil, with a *CorruptError or the disk's read
-// error. An error from Verify means that the check is incomplete; ErrIndex means that the index is damaged.
+// error. An error from Verify means that the check is incomplete; ErrIndex means that the index is damaged, and the
+// next operation repairs it.
 func (s *Store) Verify(ctx context.Context, report func(cid.Cid, error)) (VerifyResult, error) {
 	var res VerifyResult
 	if err := s.enter(ctx); err != nil {
 		return res, err
 	}
 	defer s.leave()
-	if err := s.index.VerifyTables(); err != nil {
+	if err := s.awaitRepair(ctx); err != nil {
+		return res, fmt.Errorf("verify index: %w", err)
+	}
+	if err := s.index().VerifyTables(); err != nil {
 		return res, fmt.Errorf("verify index: %w", err)
 	}
 	var stopped error
 	var batch []index.Entry
-	err := s.index.Each(func(e index.Entry) bool {
+	err := s.index().Each(func(e index.Entry) bool {
 		if stopped = ctx.Err(); stopped != nil {
 			return false
 		}
 		if batch = append(batch, e); len(batch) == verifyBatch {
-			s.verifyAll(batch, &res, report)
+			s.verifyAll(ctx, batch, &res, report)
 			batch = batch[:0]
 		}
 		return true
 	})
 	if err = cmp.Or(err, stopped); stopped == nil {
-		s.verifyAll(batch, &res, report)
+		s.verifyAll(ctx, batch, &res, report)
 	}
 	if err != nil {
 		return res, fmt.Errorf("verify store: %w", err)
@@ -57,7 +61,7 @@ func (s *Store) Verify(ctx context.Context, report func(cid.Cid, error)) (Verify
 }
 
 // verifyAll hashes the blocks of entries together, and counts them. One that fails is examined alone.
-func (s *Store) verifyAll(entries []index.Entry, res *VerifyResult, report func(cid.Cid, error)) {
+func (s *Store) verifyAll(ctx context.Context, entries []index.Entry, res *VerifyResult, report func(cid.Cid, error)) {
 	cids, data := make([]cid.Cid, len(entries)), make([][]byte, len(entries))
 	for i, e := range entries {
 		data[i] = make([]byte, e.Size)
@@ -71,7 +75,7 @@ func (s *Store) verifyAll(entries []index.Entry, res *VerifyResult, report func(
 		if errs[i] == nil {
 			continue
 		}
-		err := s.verify(e)
+		err := s.repairing(ctx, func() error { return s.verify(e) })
 		if err == nil || errors.Is(err, block.ErrNotFound) && !errors.As(err, new(*CorruptError)) {
 			continue // it was moved or deleted meanwhile
 		}
@@ -91,7 +95,7 @@ func (s *Store) verify(e index.Entry) error {
 			return err
 		}
 		var held bool
-		if l, held, err = s.index.Lookup(e.Multihash); err != nil || !held {
+		if l, held, err = s.index().Lookup(e.Multihash); err != nil || !held {
 			return errors.Join(err, &block.NotFoundError{Cid: c})
 		}
 	}

@@ -12,6 +12,7 @@
 package badgerdb
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -25,6 +26,7 @@ import (
 	"github.com/dgraph-io/badger/v4"
 	"github.com/dgraph-io/badger/v4/options"
 
+	"github.com/p2pnode/p2pnode/blockstore/disk/internal/mapped"
 	"github.com/p2pnode/p2pnode/blockstore/disk/volume"
 	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
 )
@@ -72,8 +74,8 @@ const (
 )
 
 // OpenLazy is OpenMarked, or Open if path is empty, for a database that must be cheap to open and to leave idle. It
-// reads only the index and both ends of each table. In return, every read must follow VerifyKey or VerifyPrefix, and
-// writes must use Commit, which also starts compactions.
+// reads only the index and both ends of each table. In return, every read must follow VerifyKey or VerifyPrefix and
+// precede Confirm, and writes must use Commit, which also starts compactions.
 func OpenLazy(o badger.Options, path string) (*badger.DB, error) {
 	var m *mark
 	if path != "" {
@@ -84,11 +86,21 @@ func OpenLazy(o badger.Options, path string) (*badger.DB, error) {
 }
 
 func open(o badger.Options, m *mark, verifiedSizeMax int64) (db *badger.DB, err error) {
-	defer func() {
-		if p := recover(); p != nil { // some kinds of damage
-			db, err = nil, fmt.Errorf("open database %s: %v: %w", o.Dir, p, ErrDamaged)
-		}
-	}()
+	err = mapped.Guard(func() error {
+		db, err = openUnguarded(o, m, verifiedSizeMax)
+		return err
+	})
+	if errors.Is(err, mapped.ErrFault) { // the first write to a new log
+		err = cmp.Or(volume.CheckSpace(o.Dir, o.MemTableSize/2), err)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("open database %s: %w", o.Dir, explain(err))
+	}
+	return db, nil
+}
+
+// openUnguarded panics on some kinds of damage.
+func openUnguarded(o badger.Options, m *mark, verifiedSizeMax int64) (db *badger.DB, err error) {
 	if bits.UintSize == 32 {
 		o = fitArena(o)
 	}
@@ -106,13 +118,10 @@ func open(o badger.Options, m *mark, verifiedSizeMax int64) (db *badger.DB, err 
 	if err == nil {
 		db, err = badger.Open(o.WithLogger(w))
 	}
-	if err != nil {
-		return nil, fmt.Errorf("open database %s: %w", o.Dir, explain(err))
-	}
-	if m != nil {
+	if err == nil && m != nil {
 		m.start(found.last)
 	}
-	return db, nil
+	return db, err
 }
 
 // prepare makes the folder fit for badger.Open.

@@ -10,6 +10,9 @@ import (
 	"sync/atomic"
 
 	"github.com/dgraph-io/badger/v4"
+
+	"github.com/p2pnode/p2pnode/blockstore/disk/internal/mapped"
+	"github.com/p2pnode/p2pnode/blockstore/disk/volume"
 )
 
 // failuresMax is how often badger may fail to write a table, which it tries again
@@ -76,8 +79,12 @@ func Close(db *badger.DB) error {
 	defer w.mark.close()
 	w.compactor.running.Lock()
 	defer w.compactor.running.Unlock()
+	// The disk may have filled during a compaction.
+	if err := volume.CheckSpace(db.Opts().Dir, db.Opts().MemTableSize/2); errors.Is(err, volume.ErrFull) && !db.IsClosed() {
+		return fmt.Errorf("close database %s: %w", db.Opts().Dir, err)
+	}
 	done := make(chan error, 1)
-	go func() { done <- db.Close() }()
+	go func() { done <- mapped.Guard(db.Close) }()
 	err, ended := w.await(done)
 	if !ended {
 		err, _ = outer(err)

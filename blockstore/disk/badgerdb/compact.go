@@ -1,14 +1,17 @@
 package badgerdb
 
 import (
+	"cmp"
 	"math"
 	"runtime"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/dgraph-io/badger/v4"
 
+	"github.com/p2pnode/p2pnode/blockstore/disk/internal/mapped"
 	"github.com/p2pnode/p2pnode/blockstore/disk/volume"
 )
 
@@ -22,6 +25,9 @@ const stepBegins = "Attempting to compact"
 // The compactor ends it early, from the logger.
 type compactor struct {
 	writes sync.RWMutex // held to make commits wait
+
+	step atomic.Pointer[step]  // the merge that is running or being checked
+	loss atomic.Pointer[error] // set once a merge has lost a table
 
 	running  sync.Mutex  // held throughout a compaction, Erase or Close; guards the following
 	proceed  func() bool // decides on Flatten's next step
@@ -67,6 +73,9 @@ func (c *compactor) admit(db *badger.DB) {
 func (c *compactor) compact(db *badger.DB) (err error) {
 	var begun, behind bool
 	c.proceed = func() bool {
+		if err = c.endStep(); err != nil {
+			return false
+		}
 		levels := db.Levels()
 		if !slices.ContainsFunc(levels, func(l badger.LevelInfo) bool { return l.Score >= 1 }) {
 			return false
@@ -77,14 +86,19 @@ func (c *compactor) compact(db *badger.DB) (err error) {
 			c.writes.Lock()
 		}
 		begun, err = true, prepareStep(db, levels, begun)
-		return err == nil
+		if err != nil {
+			return false
+		}
+		c.beginStep(db)
+		return true
 	}
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		err = db.Flatten(1)
+		err = mapped.Guard(func() error { return db.Flatten(1) })
 	}()
 	<-done
+	err = cmp.Or(c.endStep(), err)
 	c.proceed = nil
 	if behind {
 		c.writes.Unlock()

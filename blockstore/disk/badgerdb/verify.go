@@ -10,13 +10,17 @@ import (
 	"github.com/dgraph-io/badger/v4/table"
 )
 
-// keyRange is one key, or all keys with a prefix.
+// keyRange is one key, all keys with a prefix, or the keys from one to another.
 type keyRange struct {
 	from   []byte
+	to     []byte // inclusive
 	prefix bool
 }
 
 func (r keyRange) endsBefore(key []byte) bool {
+	if r.to != nil {
+		return bytes.Compare(r.to, key) < 0
+	}
 	return bytes.Compare(r.from, key) < 0 && (!r.prefix || !bytes.HasPrefix(key, r.from))
 }
 

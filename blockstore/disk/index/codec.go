@@ -95,6 +95,7 @@ func appendAccount(key []byte, a Account) []byte {
 func readAccounts(txn *badger.Txn) (map[uint32]Account, error) {
 	o := badger.DefaultIteratorOptions
 	o.Prefix = []byte{accountPrefix}
+	o.PrefetchValues = false // its goroutines would be outside the caller's guard
 	it := txn.NewIterator(o)
 	defer it.Close()
 	accounts := make(map[uint32]Account)

@@ -7,7 +7,8 @@
 // Invariant: the index detects lost entries. Every transaction that changes entries rewrites their count and sum, and
 // a listing that does not match them fails with ErrDamaged. The check is needed because badger ends an iteration
 // silently on a read error, and drops all transactions after a flipped bit in its log. The mark, the position up to
-// which the segments are indexed, rolls back with those transactions.
+// which the segments are indexed, rolls back with those transactions. No lookup answers from a compaction's result
+// before that is known to be whole.
 //
 // Sources: badger v4.9; CRC-32C of RFC 3720, section 12.1, by package hash/crc32.
 package index
@@ -25,14 +26,17 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 	"github.com/dgraph-io/badger/v4/options"
-	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/blockstore/disk/badgerdb"
+	"github.com/p2pnode/p2pnode/blockstore/disk/internal/mapped"
 	"github.com/p2pnode/p2pnode/internal/base/burst"
 )
 
 // ErrDamaged means that the index cannot be opened or read, or has lost entries.
 var ErrDamaged = errors.New("index is damaged and must be rebuilt")
+
+// ErrUnsettled comes with the error of an update that may be on disk in part. Nothing more may be written.
+var ErrUnsettled = errors.New("outcome of the write is unknown")
 
 // Options of an index. The zero value works.
 type Options struct {
@@ -75,6 +79,8 @@ const (
 	// CloseSpaceMin is for badger's last table. It is less, so that what could
 	// be opened can be closed.
 	CloseSpaceMin = UpdateSpaceMin / 2
+	// flushSpaceMin is for the table of a full memtable.
+	flushSpaceMin = memTableSize * 5 / 8
 )
 
 // ChangesMax is how many entries one transaction changes; badger refuses more
@@ -128,6 +134,10 @@ type Index struct {
 	short atomic.Bool // entries were found missing
 	reads atomic.Int64
 	cache burst.Cache[Location]
+	log   *logSpace // belongs to the writer
+
+	using  sync.RWMutex // held by readers while they touch badger's maps; guards closed
+	closed bool
 
 	mu       sync.Mutex // guards the following
 	state    State
@@ -146,7 +156,11 @@ func Open(dir string, o Options) (*Index, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open index: %w", err)
 	}
-	return &Index{db: db, accounts: make(map[uint32]Account)}, nil
+	log, err := findLog(dir)
+	if err != nil {
+		return nil, fmt.Errorf("open index: %w", errors.Join(err, badgerdb.Close(db)))
+	}
+	return &Index{db: db, log: log, accounts: make(map[uint32]Account)}, nil
 }
 
 func badgerOptions(dir string, o Options) badger.Options {
@@ -174,29 +188,39 @@ func Copy(dir string) (scratch string, err error) {
 
 // Close closes the index. Badger writes a table then, for which there must be
 // CloseSpaceMin; without that, drop the index as it is, which is what a kill
-// would leave.
+// would leave. Readers that are still at work get ErrDamaged.
 func (x *Index) Close() error {
+	x.using.Lock()
+	x.closed = true
+	x.using.Unlock()
 	x.cache.Drop()
 	return badgerdb.Close(x.db)
 }
 
 // VerifyTables checks the checksums of all files that badger keeps tables in.
 func (x *Index) VerifyTables() error {
-	return x.noteDamage(badgerdb.Verify(x.db))
+	return x.read(func() error { return badgerdb.Verify(x.db) })
 }
 
-// noteDamage turns damage to the database into ErrDamaged, and has the next Open look for it.
-func (x *Index) noteDamage(err error) error {
-	if !errors.Is(err, badgerdb.ErrDamaged) {
-		return err
+// read calls f, which reads the database. Badger panics on a bad sector, and after a commit that could not begin a log.
+func (x *Index) read(f func() error) error {
+	x.using.RLock()
+	defer x.using.RUnlock()
+	if x.closed {
+		return fmt.Errorf("read closed index: %w", ErrDamaged)
 	}
-	x.short.Store(true)
-	return fmt.Errorf("%w: %w", ErrDamaged, err)
+	return x.noteDamage(mapped.Guard(f))
 }
 
-// verifyEntry must precede the read of a block's entry.
-func (x *Index) verifyEntry(mh string) error {
-	return x.noteDamage(badgerdb.VerifyKey(x.db, blockKey(mh)))
+// noteDamage turns damage to the database into ErrDamaged, and has Incomplete report it.
+func (x *Index) noteDamage(err error) error {
+	if errors.Is(err, badgerdb.ErrDamaged) || errors.Is(err, mapped.ErrFault) || errors.Is(err, mapped.ErrPanic) {
+		err = fmt.Errorf("%w: %w", ErrDamaged, err)
+	}
+	if errors.Is(err, ErrDamaged) {
+		x.short.Store(true)
+	}
+	return err
 }
 
 // Reads counts the entries that were looked up or listed.
@@ -204,37 +228,52 @@ func (x *Index) Reads() int64 { return x.reads.Load() }
 
 // Load reads state and accounts, before anything else. It returns false if there
 // is no state: the index is new, or has lost all.
-func (x *Index) Load() (bool, error) {
-	if err := cmp.Or(badgerdb.VerifyKey(x.db, []byte(stateKey)), badgerdb.VerifyPrefix(x.db, []byte{accountPrefix})); err != nil {
-		return false, x.noteDamage(err)
-	}
-	found := false
-	err := x.db.View(func(txn *badger.Txn) error {
-		st, err := readState(txn)
-		if errors.Is(err, badger.ErrKeyNotFound) {
-			return nil
-		}
+func (x *Index) Load() (found bool, err error) {
+	err = x.read(func() error {
+		err := cmp.Or(badgerdb.VerifyKey(x.db, []byte(stateKey)), badgerdb.VerifyPrefix(x.db, []byte{accountPrefix}))
 		if err != nil {
 			return err
 		}
-		found = true
-		accounts, err := readAccounts(txn)
-		if err != nil {
-			return err
-		}
-		x.mu.Lock()
-		defer x.mu.Unlock()
-		x.state, x.accounts = st, accounts
-		return nil
+		return x.db.View(x.load)
 	})
-	return found, err
+	if errors.Is(err, badger.ErrKeyNotFound) {
+		return false, nil
+	}
+	return err == nil, err
 }
 
-// Lookup returns where the block of this multihash is.
+func (x *Index) load(txn *badger.Txn) error {
+	st, err := readState(txn)
+	if err != nil {
+		return err
+	}
+	accounts, err := readAccounts(txn)
+	if err != nil {
+		return err
+	}
+	var blocks int64
+	for _, a := range accounts {
+		blocks += a.Blocks
+	}
+	if blocks != st.Blocks {
+		return fmt.Errorf("the segments' accounts have %d blocks, expected %d: %w", blocks, st.Blocks, ErrDamaged)
+	}
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	x.state, x.accounts = st, accounts
+	return nil
+}
+
+// Lookup returns where the block of this multihash is. An incomplete index cannot tell that a block is absent, and
+// returns ErrDamaged instead.
 func (x *Index) Lookup(mh string) (l Location, found bool, err error) {
 	x.reads.Add(1)
 	l, err = x.cache.Get(uncached{x}, mh)
-	return l, l != Location{}, err
+	found = l != Location{}
+	if err == nil && !found && x.Incomplete() {
+		err = ErrDamaged
+	}
+	return l, found, err
 }
 
 // Held tells which of the multihashes are there.
@@ -250,75 +289,29 @@ func (x *Index) Held(mhs []string) (held []bool, err error) {
 type uncached struct{ *Index }
 
 func (x uncached) Get(mh string) (l Location, err error) {
-	if err := x.verifyEntry(mh); err != nil {
+	err = x.read(func() error {
+		if err := badgerdb.VerifyKey(x.db, blockKey(mh)); err != nil {
+			return err
+		}
+		err := x.db.View(func(txn *badger.Txn) (err error) {
+			l, _, err = readLocation(txn, blockKey(mh))
+			return err
+		})
+		if err != nil && !errors.Is(err, badger.ErrKeyNotFound) {
+			return err
+		}
+		return badgerdb.Confirm(x.db)
+	})
+	if err != nil {
 		return Location{}, err
 	}
-	err = x.db.View(func(txn *badger.Txn) error {
-		l, _, err = readLocation(txn, blockKey(mh))
-		return err
-	})
-	if errors.Is(err, badger.ErrKeyNotFound) {
-		return Location{}, nil
-	}
-	return l, err
+	return l, nil
 }
 
 func (x uncached) Len() int { return int(x.State().Blocks) }
 
 func (x uncached) Scan(visit func(string, Location) bool) error {
 	return x.Each(func(e Entry) bool { return visit(e.Multihash, e.Location) })
-}
-
-// Entry is a block that Each found.
-type Entry struct {
-	Multihash string
-	Location
-}
-
-// Cid returns the CID that the block was stored by.
-func (e Entry) Cid() cid.Cid {
-	if e.Version == 0 {
-		return cid.NewCidV0([]byte(e.Multihash))
-	}
-	return cid.NewCidV1(e.Codec, []byte(e.Multihash))
-}
-
-// Each calls visit with all entries as they are now, until it returns false.
-// When Each returns nil, and visit never returned false, they were all: their
-// number and their checksums agree with the state.
-func (x *Index) Each(visit func(Entry) bool) error {
-	if err := badgerdb.VerifyPrefix(x.db, nil); err != nil {
-		return x.noteDamage(err)
-	}
-	return x.db.View(func(txn *badger.Txn) error {
-		want, err := readState(txn)
-		if err != nil && !errors.Is(err, badger.ErrKeyNotFound) {
-			return err
-		}
-		o := badger.DefaultIteratorOptions
-		o.Prefix = []byte{blockPrefix}
-		o.PrefetchValues = false // it would start a goroutine for each
-		it := txn.NewIterator(o)
-		defer it.Close()
-		var got State
-		for it.Rewind(); it.Valid(); it.Next() {
-			x.reads.Add(1)
-			l, crc, err := itemLocation(it.Item())
-			if err != nil {
-				return err
-			}
-			got.Blocks, got.Bytes, got.sum = got.Blocks+1, got.Bytes+int64(l.Size), got.sum^crc
-			if !visit(Entry{Multihash: string(it.Item().Key()[1:]), Location: l}) {
-				return nil
-			}
-		}
-		if got.Mark = want.Mark; got != want {
-			x.short.Store(true)
-			return fmt.Errorf("list index: found %d blocks of %d bytes, expected %d blocks of %d bytes: %w",
-				got.Blocks, got.Bytes, want.Blocks, want.Bytes, ErrDamaged)
-		}
-		return nil
-	})
 }
 
 // State returns what is held now.
@@ -343,8 +336,8 @@ func (x *Index) Accounts() map[uint32]Account {
 	return maps.Clone(x.accounts)
 }
 
-// Incomplete reports whether entries were found missing or damaged since Open: then the next
-// Open must list the index again.
+// Incomplete reports whether entries were found missing or damaged since Open: then the index
+// must be opened and listed again.
 func (x *Index) Incomplete() bool { return x.short.Load() || badgerdb.Damage(x.db) != nil }
 
 func blockKey(mh string) []byte { return append([]byte{blockPrefix}, mh...) }

@@ -22,7 +22,8 @@ type Change struct {
 // The mark (if any) moves with the last of them. It returns how many changes
 // did something. Only one goroutine may call it at a time.
 //
-// After an error nobody knows what is on disk: the caller must not write on.
+// After ErrUnsettled or ErrDamaged the caller must not write on. Any other error, such as volume.ErrFull, has left
+// the failing transaction undone.
 func (x *Index) Update(changes []Change, mark *Position) (done int, err error) {
 	for {
 		batch := changes[:min(len(changes), ChangesMax)]
@@ -49,18 +50,26 @@ func (x *Index) transact(batch []Change, mark *Position) (done int, err error) {
 	x.mu.Unlock()
 	// before is only written by this goroutine, below: reading it is safe.
 	changed := make(map[string]Location, len(batch))
-	for _, c := range batch {
-		if err := x.verifyEntry(c.Multihash); err != nil {
-			return 0, fmt.Errorf("update index: %w", err)
+	var size int64 // of the log entries
+	err = x.read(func() error {
+		for _, c := range batch {
+			if err := badgerdb.VerifyKey(x.db, blockKey(c.Multihash)); err != nil {
+				return err
+			}
+			did, err := d.apply(txn, c)
+			if err != nil {
+				return err
+			}
+			if did {
+				done++
+				changed[c.Multihash] = *cmp.Or(c.To, new(Location))
+				size += int64(len(c.Multihash)) + entryCostMax
+			}
 		}
-		did, err := d.apply(txn, c)
-		if err != nil {
-			return 0, fmt.Errorf("update index: %w", err)
-		}
-		if did {
-			done++
-			changed[c.Multihash] = *cmp.Or(c.To, new(Location))
-		}
+		return badgerdb.Confirm(x.db)
+	})
+	if err != nil {
+		return 0, fmt.Errorf("update index: %w", err)
 	}
 	if mark != nil {
 		d.state.Mark = *mark
@@ -71,8 +80,8 @@ func (x *Index) transact(batch []Change, mark *Position) (done int, err error) {
 	if err := d.write(txn); err != nil {
 		return 0, fmt.Errorf("update index: %w", err)
 	}
-	commit := func() error { return x.noteDamage(badgerdb.Commit(x.db, txn)) }
-	if err := x.cache.Write(changed, commit); err != nil {
+	size += int64(len(d.accounts)+1) * entryCostMax
+	if err := x.cache.Write(changed, func() error { return x.commit(txn, size) }); err != nil {
 		return 0, fmt.Errorf("update index: %w", err)
 	}
 	x.mu.Lock()
@@ -82,13 +91,29 @@ func (x *Index) transact(batch []Change, mark *Position) (done int, err error) {
 	return done, nil
 }
 
+// commit commits a transaction whose log entries have up to size bytes.
+func (x *Index) commit(txn *badger.Txn, size int64) error {
+	if err := x.log.reserve(size); err != nil {
+		return err
+	}
+	err := x.noteDamage(badgerdb.Commit(x.db, txn))
+	if err == nil || errors.Is(err, ErrDamaged) {
+		return err
+	}
+	// A commit that could not begin the next log has left badger unreadable too.
+	if _, readErr := (uncached{x}).Get(""); errors.Is(readErr, ErrDamaged) {
+		return fmt.Errorf("%w: %w", ErrDamaged, err)
+	}
+	return fmt.Errorf("%w: %w", ErrUnsettled, err)
+}
+
 // Forget removes the account of a segment that is gone.
 func (x *Index) Forget(segment uint32) error {
 	txn := x.db.NewTransaction(true)
 	defer txn.Discard()
 	err := txn.Delete(accountKey(segment))
 	if err == nil {
-		err = x.noteDamage(badgerdb.Commit(x.db, txn))
+		err = x.commit(txn, entryCostMax)
 	}
 	if err != nil {
 		return fmt.Errorf("update index: %w", err)

@@ -48,6 +48,10 @@ func (k *Keeper) GCEach(ctx context.Context, dry bool, removed func(cid.Cid)) (C
 	}
 	k.counts.Release(ctx)
 	res, err := k.sweep(ctx, k.store.All(ctx), marked, dry, removed)
+	if errors.Is(err, disk.ErrIndex) && !dry {
+		// The next listing repairs the index first, which brings back the blocks that this one has removed.
+		res, err = k.sweep(ctx, k.store.All(ctx), marked, dry, removed)
+	}
 	if err != nil {
 		return res, fmt.Errorf("collect garbage: %w", err)
 	}

@@ -1,0 +1,35 @@
+package badgerdb_test
+
+import (
+	"log"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/p2pnode/p2pnode/blockstore/disk/badgerdb"
+)
+
+type abortingLog struct{}
+
+func (abortingLog) Write(message []byte) (int, error) {
+	badgerdb.AbortOpen(message)
+	return len(message), nil
+}
+
+func TestAbortOpen(t *testing.T) {
+	defer log.SetOutput(log.Writer())
+	log.SetOutput(abortingLog{})
+	log.Print("another message")
+	dir, err := os.MkdirTemp("", "badgerdb-*")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer os.RemoveAll(dir) // which Windows refuses, since badger has left its log open
+	if err := os.Mkdir(filepath.Join(dir, "DISCARD"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := badgerdb.Open(badgerOptions(dir)); err == nil || !strings.Contains(err.Error(), "DISCARD") {
+		t.Errorf("Open: %v", err)
+	}
+}

@@ -1,0 +1,66 @@
+package disk
+
+import (
+	"fmt"
+
+	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/blockstore/disk/index"
+)
+
+// batch is what a group comes to: blocks to append, and changes of the index
+// in the order of the requests.
+type batch struct {
+	blocks  []block.Block
+	changes []index.Change
+	places  []*index.Location // where each block will be; a change's to
+	urgent  bool              // compaction is among them, which may use the reserve
+}
+
+// dropBlocks leaves what needs no bytes: deletions.
+func (b *batch) dropBlocks() {
+	kept := b.changes[:0]
+	for _, ch := range b.changes {
+		if ch.To == nil {
+			kept = append(kept, ch)
+		}
+	}
+	b.changes = kept
+}
+
+// plan leaves out the blocks that are held, or come twice in the group.
+func (c *committer) plan(group []*request) (*batch, error) {
+	b := &batch{}
+	now := make(map[string]bool) // held, after what was planned so far
+	for _, r := range group {
+		mhs := make([]string, len(r.blocks))
+		for i, blk := range r.blocks {
+			mhs[i] = string(blk.Cid().Hash())
+		}
+		held, err := c.s.index().Held(mhs)
+		if err != nil {
+			return nil, fmt.Errorf("put blocks: %w", err)
+		}
+		for i, blk := range r.blocks {
+			if planned, ok := now[mhs[i]]; ok {
+				held[i] = planned
+			}
+			move := r.moves != nil
+			if held[i] != move {
+				continue // a put of what is held, or a move of what was deleted
+			}
+			to := new(index.Location) // known when it is written
+			ch := index.Change{Multihash: mhs[i], To: to}
+			if move {
+				ch.From = r.moves[i].From
+				b.urgent = true
+			}
+			b.blocks, b.places, b.changes = append(b.blocks, blk), append(b.places, to), append(b.changes, ch)
+			now[mhs[i]] = true
+		}
+		for _, ch := range r.changes {
+			b.changes = append(b.changes, ch)
+			now[ch.Multihash] = false // or perhaps not, if it has a from; then a put costs bytes for nothing
+		}
+	}
+	return b, nil
+}

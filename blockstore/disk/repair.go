@@ -1,0 +1,137 @@
+package disk
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/p2pnode/p2pnode/blockstore/disk/index"
+)
+
+// repairPause is how long a failed repair is the answer to all operations, before one of them tries again.
+const repairPause = time.Second
+
+// A repair replaces the damaged index of an open store. It outlasts the operation that began it.
+type repair struct {
+	cancel context.CancelFunc
+	done   chan struct{} // closed when the following are set
+	err    error
+	ended  time.Time
+}
+
+// index returns the current index. One that a repair has closed fails with ErrIndex.
+func (s *Store) index() *index.Index { return s.current.Load() }
+
+// repairing calls f, and once more after a repair if f finds the index damaged. It is called within an operation, and
+// without s.compacting.
+func (s *Store) repairing(ctx context.Context, f func() error) error {
+	err := f()
+	if !errors.Is(err, ErrIndex) || s.readOnly {
+		return err
+	}
+	if err := s.awaitRepair(ctx); err != nil {
+		return err
+	}
+	return f()
+}
+
+// lookup returns where a block is.
+func (s *Store) lookup(ctx context.Context, mh string) (l index.Location, held bool, err error) {
+	err = s.repairing(ctx, func() error {
+		l, held, err = s.index().Lookup(mh)
+		return err
+	})
+	return l, held, err
+}
+
+// each lists the index, after the repair of known damage. Damage that it finds itself is repaired by the next operation.
+func (s *Store) each(ctx context.Context, visit func(index.Entry) bool) error {
+	if err := s.awaitRepair(ctx); err != nil {
+		return err
+	}
+	return s.index().Each(visit)
+}
+
+// awaitRepair repairs the index of a writable store if it is known to be damaged.
+func (s *Store) awaitRepair(ctx context.Context) error {
+	if s.readOnly || !s.index().Incomplete() {
+		return nil
+	}
+	r, err := s.beginRepair()
+	if err != nil {
+		return err
+	}
+	select {
+	case <-r.done:
+		return r.err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// beginRepair returns the repair that is running or has just failed, or else a new one.
+func (s *Store) beginRepair() (*repair, error) {
+	s.gate.Lock()
+	defer s.gate.Unlock()
+	if s.closed {
+		return nil, ErrClosed
+	}
+	if s.repair != nil && s.repair.isCurrent() {
+		return s.repair, nil
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	r := &repair{cancel: cancel, done: make(chan struct{})}
+	s.repair = r
+	s.ops.Go(func() {
+		defer close(r.done)
+		defer cancel()
+		if err := s.reopenIndex(ctx); err != nil {
+			r.err = fmt.Errorf("%w, which failed: %w", ErrIndex, err)
+		}
+		r.ended = time.Now()
+	})
+	return r, nil
+}
+
+func (r *repair) isCurrent() bool {
+	select {
+	case <-r.done:
+		return r.err != nil && time.Since(r.ended) < repairPause
+	default:
+		return true
+	}
+}
+
+// reopenIndex does for a damaged index what Open does after a crash: it checks the entries, and rebuilds them if need be.
+func (s *Store) reopenIndex(ctx context.Context) error {
+	// A compaction must not cut a segment by a listing from before the repair, which brings back deleted blocks.
+	s.compacting.Lock()
+	defer s.compacting.Unlock()
+	if !s.index().Incomplete() {
+		return nil
+	}
+	if err := s.roomForIndex(); err != nil {
+		return err
+	}
+	// The committer is idle from here on, since it refuses all work while the index is damaged.
+	_ = s.committer.submit(context.Background(), &request{seal: true})
+	if err := s.index().Close(); err != nil {
+		return err
+	}
+	next := &Store{dir: s.dir, opts: s.opts, segs: s.segs} // readers must not see its unfinished index
+	var at appendPoint
+	err := next.openIndex(ctx)
+	if err == nil {
+		at, err = next.recover(ctx)
+	}
+	if err != nil {
+		return errors.Join(err, next.closeIndex())
+	}
+	if at.writer != nil {
+		at.writer.Close() // the committer begins a new segment
+	}
+	s.current.Store(next.index())
+	s.opts.Logger.Info("index is repaired", "dir", s.dir, "blocks", s.index().State().Blocks)
+	return nil
+}
