@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"iter"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -14,6 +15,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
 	"github.com/p2pnode/p2pnode/node/internal/doctor"
 	"github.com/p2pnode/p2pnode/node/internal/host/p2phost"
+	"github.com/p2pnode/p2pnode/node/internal/store/repo"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
 
@@ -48,6 +50,7 @@ func (n *Node) doctor() *doctor.Doctor {
 		Standing: n.scores, Clocks: n.clocks, Tickets: doctorTickets{n}, Keeping: n.doctorKeeping()}
 	if n.disk != nil {
 		d.Disk = n.disk
+		d.Folders = []string{n.dir, repo.StateDir(n.dir), filepath.Join(n.dir, "blocks", "index")}
 	}
 	if n.host != nil {
 		d.Network = doctor.Network{Host: n.host, Relays: n.relays, Paths: n.paths, DHT: n.dht, Exchange: n.exchange,

@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/p2pnode/p2pnode/node/internal/store/retain"
 )
@@ -26,7 +27,15 @@ type GCOptions struct {
 type GCResult struct {
 	Kept    int   `json:"kept"`    // blocks
 	Removed int   `json:"removed"` // blocks; with DryRun, removable ones
-	Freed   int64 `json:"freed"`   // bytes in removed blocks
+	Freed   int64 `json:"freed"`   // bytes in removed blocks; 0 if a backup keeps them on disk
+
+	// Reclaimed is the disk space in bytes that was given back. A segment file is rewritten once half of it is garbage,
+	// so this may be less than Freed, or include blocks of earlier collections.
+	Reclaimed int64 `json:"reclaimed"`
+	// Pending is the disk space in bytes that removed blocks still take.
+	Pending int64 `json:"pending"`
+	// BackupSince is the start of a running backup, during which no space is given back. It is zero if none runs.
+	BackupSince time.Time `json:"backup_since,omitzero"`
 }
 
 // GC removes the blocks that no pin, share or unfinished download reaches and no running call uses. Reads and adds

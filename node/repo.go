@@ -129,6 +129,9 @@ func (n *Node) startKeeper(ctx context.Context) error {
 	if !n.takesWrites() {
 		return nil
 	}
+	if err := n.checkBlocksPresent(ctx); err != nil {
+		return err
+	}
 	if err := n.keeper.Register(ctx); err != nil {
 		if ctx.Err() != nil {
 			return err

@@ -11,6 +11,7 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore/disk/index"
 	"github.com/p2pnode/p2pnode/blockstore/disk/segment"
+	"github.com/p2pnode/p2pnode/blockstore/disk/volume"
 )
 
 // Limits of a group, which share one sync. A larger Put is cut into several.
@@ -167,6 +168,9 @@ func (c *committer) commit(group []*request) error {
 	if c.s.index().Incomplete() {
 		return ErrIndex
 	}
+	if err := c.s.CheckMount(); err != nil {
+		return err
+	}
 	b, err := c.plan(group)
 	if err != nil {
 		return err
@@ -215,7 +219,7 @@ func (c *committer) tidy(r *request) error {
 		}
 	}
 	if err := c.s.segs.Trim(r.cut.Segment, r.cut.Offset); err != nil {
-		return c.fail(err)
+		return c.segmentFailed(err)
 	}
 	return nil
 }
@@ -272,11 +276,8 @@ func (c *committer) append(blocks []block.Block, places []*index.Location) error
 	})
 	sections, err := c.active.Append(blocks)
 	summing.Wait()
-	if errors.Is(err, ErrFull) {
-		return fmt.Errorf("put blocks: %w", err)
-	}
 	if err != nil {
-		return c.fail(err)
+		return fmt.Errorf("put blocks: %w", c.segmentFailed(err))
 	}
 	for i, sec := range sections {
 		*places[i] = locateSummed(c.end.Segment, sec, sums[i])
@@ -301,11 +302,8 @@ func locateSummed(n uint32, sec segment.Section, sum uint32) index.Location {
 // begin makes the next segment the active one.
 func (c *committer) begin() error {
 	w, err := c.s.segs.Create(c.end.Segment + 1)
-	if errors.Is(err, ErrFull) {
-		return err
-	}
 	if err != nil {
-		return c.fail(err)
+		return c.segmentFailed(err)
 	}
 	c.active, c.end = w, index.Position{Segment: c.end.Segment + 1, Offset: w.End()}
 	c.s.reads.now.Store(c.end.Segment)
@@ -318,6 +316,14 @@ func (c *committer) seal() {
 		c.active.Close()
 		c.active = nil
 	}
+}
+
+// segmentFailed ends all writing, unless err is a shortage, which has changed nothing.
+func (c *committer) segmentFailed(err error) error {
+	if errors.Is(err, ErrFull) || volume.IsExhausted(err) {
+		return err
+	}
+	return c.fail(err)
 }
 
 // indexFailed ends all writing if err leaves the index in doubt. A full disk does not, and damage is repaired.

@@ -16,6 +16,8 @@
 //	dir/quarantine/         sections that did not hash to their CID
 //	dir/ballast             reserved space, freed when the disk is full
 //
+// Each folder may be a mount point or a link to another disk.
+//
 // # Durability
 //
 // Put is durable when it returns. Concurrent callers share a group commit: one pwritev, one fdatasync, and one synced
@@ -148,7 +150,9 @@ type Store struct {
 	dir      string
 	opts     Options
 	readOnly bool
-	refusal  error  // why it is read-only, if not for the file system
+	refusal  error // why it is read-only, if not for the file system
+	created  bool  // by this Open
+	anchor   anchor
 	scratch  string // temporary copy of the index of a read-only store
 
 	segs    *segment.Set
@@ -156,9 +160,9 @@ type Store struct {
 	cache   *cache
 	reads   reads
 
-	committer  *committer                    // nil if read-only
-	compacting sync.Mutex                    // held by the one compaction at a time
-	frozen     atomic.Pointer[chan struct{}] // set during Freeze, and closed at its end
+	committer  *committer             // nil if read-only
+	compacting sync.Mutex             // held by the one compaction at a time
+	frozen     atomic.Pointer[freeze] // set during Freeze
 
 	gate   sync.Mutex     // guards closed and repair, and the growth of ops
 	closed bool           // operations may not begin any more
@@ -193,7 +197,7 @@ type Stats struct {
 }
 
 // Open opens or creates the store in dir. It scans the segments after the mark, and rebuilds a missing, damaged or
-// incomplete index by hashing all segments. It returns ErrIndex if a segment with blocks is missing, which a rebuild
+// incomplete index by hashing all segments. It returns ErrMissing if a segment with blocks is missing, which a rebuild
 // would hide. The caller must ensure exclusive access to dir.
 func Open(dir string, o Options) (*Store, error) { return OpenContext(context.Background(), dir, o) }
 
@@ -206,6 +210,7 @@ func OpenContext(ctx context.Context, dir string, o Options) (*Store, error) {
 		if s.segs != nil {
 			s.segs.Close()
 		}
+		s.anchor.dir.Close() // which takes nil
 		s.removeScratch()
 		return nil, fmt.Errorf("open store %s: %w", dir, err)
 	}
@@ -218,6 +223,9 @@ func (s *Store) open(ctx context.Context) error {
 	}
 	var err error
 	if s.segs, err = segment.List(s.segmentsDir()); err != nil {
+		return err
+	}
+	if err := s.setAnchor(); err != nil {
 		return err
 	}
 	s.sizeSegments()
@@ -272,9 +280,10 @@ func (s *Store) Close() error {
 	if closeErr := s.closeIndex(); err == nil {
 		err = closeErr
 	}
-	if err == nil && !s.readOnly && !x.Incomplete() {
+	if err == nil && !s.readOnly && !x.Incomplete() && s.CheckMount() == nil {
 		err = writeClean(s.cleanPath(), x.State())
 	}
+	s.anchor.dir.Close()
 	s.removeScratch()
 	if err != nil {
 		return fmt.Errorf("close store %s: %w", s.dir, err)

@@ -19,6 +19,12 @@ type Segment struct {
 	Modified time.Time
 }
 
+// freeze is a running Freeze.
+type freeze struct {
+	began  time.Time
+	thawed chan struct{} // closed at its end
+}
+
 // Freeze calls f while no segment shrinks, so that f can copy them. Reads, writes and deletes continue. Compaction
 // fails with ErrFrozen, so no space is freed on a full disk.
 func (s *Store) Freeze(ctx context.Context, f func() error) error {
@@ -26,9 +32,9 @@ func (s *Store) Freeze(ctx context.Context, f func() error) error {
 		return err
 	}
 	defer s.leave()
-	thawed := make(chan struct{})
-	defer close(thawed)
-	if !s.frozen.CompareAndSwap(nil, &thawed) {
+	this := &freeze{began: time.Now(), thawed: make(chan struct{})}
+	defer close(this.thawed)
+	if !s.frozen.CompareAndSwap(nil, this) {
 		return ErrFrozen
 	}
 	defer s.frozen.Store(nil)
@@ -43,10 +49,18 @@ func (s *Store) awaitCompaction() {
 
 // Frozen returns a channel that is closed when the running Freeze ends, or nil if none is running.
 func (s *Store) Frozen() <-chan struct{} {
-	if thawed := s.frozen.Load(); thawed != nil {
-		return *thawed
+	if f := s.frozen.Load(); f != nil {
+		return f.thawed
 	}
 	return nil
+}
+
+// FrozenSince returns when the running Freeze began, and whether one is running.
+func (s *Store) FrozenSince() (time.Time, bool) {
+	if f := s.frozen.Load(); f != nil {
+		return f.began, true
+	}
+	return time.Time{}, false
 }
 
 // Segments lists the segments, newest first. Compaction appends to the newest, so a copy made in this order misses no

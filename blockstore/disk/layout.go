@@ -2,6 +2,7 @@ package disk
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -33,7 +34,7 @@ func (s *Store) openLayout() error {
 func (s *Store) checkVersion() error {
 	got, err := os.ReadFile(s.versionPath())
 	if err != nil {
-		return fmt.Errorf("read version: %w", err)
+		return cmp.Or(checkLink(s.dir), fmt.Errorf("read version: %w", err))
 	}
 	// The store's owner may append a note after a comma or a semicolon, which keeps out builds that predate that mark.
 	format := string(got)
@@ -49,7 +50,7 @@ func (s *Store) checkVersion() error {
 func (s *Store) makeLayout() error {
 	for _, d := range []string{s.dir, s.segmentsDir(), s.indexDir(), s.quarantineDir()} {
 		if err := os.MkdirAll(d, 0o700); err != nil {
-			return err
+			return cmp.Or(checkLink(d), err)
 		}
 	}
 	probe, err := os.CreateTemp(s.dir, "probe-*") // existing directories prove nothing
@@ -63,21 +64,43 @@ func (s *Store) makeLayout() error {
 	if _, err := os.Stat(s.versionPath()); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
+	s.created = true
 	return volume.WriteFile(s.versionPath(), []byte(version))
-}
-
-// writeClean says that the store was closed when its index held st. Until it is
-// opened again, an index that holds anything else has lost something.
-func writeClean(path string, st index.State) error {
-	return volume.WriteFile(path, append(st.Encode(), cleanChecked))
 }
 
 // cleanChecked ends the file clean if every compaction of the index was checked. Releases that wrote none may have
 // lost a table unnoticed.
 const cleanChecked = 1
 
-// wasClean tells whether the store was closed with the index at st.
-func wasClean(path string, st index.State) bool {
+// writeClean says that the store was closed when its index held st. Until it is opened again, an index that holds
+// anything else has lost something. A full disk only costs the next Open a listing.
+func writeClean(path string, st index.State) error {
+	err := volume.WriteFile(path, append(st.Encode(), cleanChecked))
+	if volume.IsFull(err) {
+		return nil
+	}
+	return err
+}
+
+// closing is what the file clean tells of an index.
+type closing int
+
+const (
+	unchecked closing = iota // the store was killed, or closed by an earlier release
+	clean                    // it was closed with this index
+	outdated                 // it was closed with another, as while the disk of this one was missing
+)
+
+func readClean(path string, st index.State) closing {
 	got, err := os.ReadFile(path)
-	return err == nil && bytes.Equal(got, append(st.Encode(), cleanChecked))
+	rest, same := bytes.CutPrefix(got, st.Encode())
+	switch {
+	case err != nil:
+		return unchecked
+	case !same:
+		return outdated
+	case bytes.Equal(rest, []byte{cleanChecked}):
+		return clean
+	}
+	return unchecked
 }

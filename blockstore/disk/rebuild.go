@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"path/filepath"
 
 	"github.com/p2pnode/p2pnode/blockstore/disk/index"
@@ -50,11 +51,24 @@ func (s *Store) rebuild(ctx context.Context) (RebuildResult, error) {
 	if err := outfile.Remove(s.cleanPath()); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return RebuildResult{}, err
 	}
-	return s.replaceIndex(ctx, s.indexDir())
+	res, err := s.replaceIndex(ctx, s.indexDir())
+	if err != nil || len(s.segs.Numbers()) > 0 {
+		return res, err
+	}
+	return res, s.markUsed()
+}
+
+// markUsed records in an index without segments that their loss is accepted: see Unused.
+func (s *Store) markUsed() error {
+	if err := s.openIndexIn(s.indexDir(), false); err != nil {
+		return err
+	}
+	_, err := s.index().Update(nil, &index.Position{Segment: 1})
+	return errors.Join(err, s.closeIndex())
 }
 
 // replaceIndex makes the index in dir anew. A crash before the new one is
-// complete leaves the old one, or none, and Open rebuilds that.
+// complete leaves the old one, or a damaged one, and Open rebuilds that.
 func (s *Store) replaceIndex(ctx context.Context, dir string) (RebuildResult, error) {
 	fresh := unfinished(dir)
 	if err := s.resumeIndex(ctx, fresh); err != nil {
@@ -67,18 +81,49 @@ func (s *Store) replaceIndex(ctx context.Context, dir string) (RebuildResult, er
 		}
 		return res, err
 	}
-	if err := outfile.RemoveAll(dir); err != nil {
-		return res, err
-	}
-	if err := outfile.Rename(fresh, dir); err != nil {
-		return res, err
-	}
-	return res, volume.SyncDir(filepath.Dir(dir))
+	return res, moveIndex(fresh, dir)
 }
 
-// unfinished is where an index is made that will be in dir. What is there is of use until the
-// store has been opened: then segments grow and go.
-func unfinished(dir string) string { return dir + ".new" }
+// unfinished is where an index is made that will be in dir: inside it, since dir may be a disk of its own. What is there
+// is of use until the store has been opened: then segments grow and go.
+func unfinished(dir string) string { return filepath.Join(dir, "new") }
+
+// moveIndex replaces the index in dir by the closed one in from. Until it has all files, a check finds it damaged.
+func moveIndex(from, dir string) error {
+	if err := removeIndex(dir); err != nil {
+		return err
+	}
+	entries, err := os.ReadDir(from)
+	if err != nil {
+		return err
+	}
+	for _, e := range entries {
+		if err := outfile.Rename(filepath.Join(from, e.Name()), filepath.Join(dir, e.Name())); err != nil {
+			return err
+		}
+	}
+	if err := outfile.Remove(from); err != nil {
+		return err
+	}
+	return volume.SyncDir(dir)
+}
+
+// removeIndex durably removes the files of the index in dir, and leaves folders such as lost+found.
+func removeIndex(dir string) error {
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		return err
+	}
+	for _, e := range entries {
+		if e.IsDir() {
+			continue
+		}
+		if err := outfile.Remove(filepath.Join(dir, e.Name())); err != nil {
+			return err
+		}
+	}
+	return volume.SyncDir(dir)
+}
 
 // resumeIndex opens the index that an interrupted rebuild has left in dir, or a new one. One that
 // has lost anything, or knows segments that are gone, is not gone on with.
@@ -168,9 +213,9 @@ func (s *Store) openIndex(ctx context.Context) error {
 	}
 	err := s.loadIndex(ctx, dir)
 	if err == nil && !s.readOnly {
-		err = outfile.RemoveAll(unfinished(dir))
+		err = errors.Join(outfile.RemoveAll(unfinished(dir)), outfile.RemoveAll(dir+".new")) // as of earlier releases
 	}
-	if !errors.Is(err, ErrIndex) {
+	if !errors.Is(err, ErrIndex) || errors.Is(err, ErrMissing) {
 		return err
 	}
 	s.opts.Logger.Warn("index is being rebuilt from the segments", "dir", s.dir, "cause", err)

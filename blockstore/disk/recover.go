@@ -72,7 +72,15 @@ func (s *Store) loadIndex(ctx context.Context, dir string) error {
 		_, err := s.index().Update(nil, &index.Position{})
 		return err
 	}
-	clean := wasClean(s.cleanPath(), s.index().State())
+	closed := readClean(s.cleanPath(), s.index().State())
+	if err := s.checkSegments(); err != nil {
+		if len(s.segs.Numbers()) == 0 {
+			return err // before anything changes, since their disk may come back
+		}
+		if closed == outdated {
+			return fmt.Errorf("load index: it is older than the segments: %w", ErrIndex)
+		}
+	}
 	if !s.readOnly {
 		if err := outfile.Remove(s.cleanPath()); err == nil {
 			err = volume.SyncDir(s.dir)
@@ -81,7 +89,7 @@ func (s *Store) loadIndex(ctx context.Context, dir string) error {
 			}
 		}
 	}
-	if clean {
+	if closed == clean {
 		return nil
 	}
 	return s.checkIndex(ctx)
@@ -188,12 +196,12 @@ func (s *Store) settle(end index.Position) error {
 			return err
 		}
 	}
-	for n, a := range s.index().Accounts() {
+	if err := s.checkSegments(); err != nil {
+		return err
+	}
+	for n := range s.index().Accounts() {
 		if _, ok := s.segs.Size(n); ok {
 			continue
-		}
-		if a.Blocks != 0 {
-			return fmt.Errorf("segment %s with %d blocks is missing: %w", s.segs.Path(n), a.Blocks, ErrIndex)
 		}
 		if err := s.index().Forget(n); err != nil {
 			return err

@@ -1,6 +1,7 @@
 package disk
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -111,7 +112,7 @@ func (s *Store) reopenIndex(ctx context.Context) error {
 	if !s.index().Incomplete() {
 		return nil
 	}
-	if err := s.roomForIndex(); err != nil {
+	if err := cmp.Or(s.CheckMount(), s.roomForIndex()); err != nil {
 		return err
 	}
 	// The committer is idle from here on, since it refuses all work while the index is damaged.

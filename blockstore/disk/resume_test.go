@@ -42,10 +42,10 @@ func TestRebuildGoesOn(t *testing.T) {
 	}{
 		"as it was":         {func(string) error { return nil }, 50},
 		"the first is bad":  {func(dir string) error { return flipFirst(filepath.Join(dir, "segments")) }, 50}, // nobody has looked again
-		"index overwritten": {func(dir string) error { return overwrite(dir, "index.new/MANIFEST") }, 50},
-		"index incomplete":  {func(dir string) error { return remove(dir, "index.new/*.sst") }, 50},
+		"index overwritten": {func(dir string) error { return overwrite(dir, "index/new/MANIFEST") }, 50},
+		"index incomplete":  {func(dir string) error { return remove(dir, "index/new/*.sst") }, 50},
 		"all begins anew": {func(dir string) error {
-			return errors.Join(flipFirst(filepath.Join(dir, "segments")), os.RemoveAll(filepath.Join(dir, "index.new")))
+			return errors.Join(flipFirst(filepath.Join(dir, "segments")), os.RemoveAll(filepath.Join(dir, "index/new")))
 		}, 49},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -66,7 +66,7 @@ func TestRebuildGoesOn(t *testing.T) {
 			if got := s.Stats().Blocks; got != c.blocks {
 				t.Errorf("%d blocks, want %d", got, c.blocks)
 			}
-			if _, err := os.Stat(filepath.Join(dir, "index.new")); !errors.Is(err, os.ErrNotExist) {
+			if _, err := os.Stat(filepath.Join(dir, "index/new")); !errors.Is(err, os.ErrNotExist) {
 				t.Errorf("the unfinished index is still there: %v", err)
 			}
 		})

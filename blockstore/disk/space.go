@@ -108,6 +108,18 @@ func (s *Store) hasRoom(dir string, need int64) error {
 	return s.prove(dir, free, updateCost, need)
 }
 
+// CheckIndexDisk returns ErrFull if the index lies on a disk of its own that is full. Removing blocks frees nothing there.
+func (s *Store) CheckIndexDisk() error {
+	free, _, err := s.opts.space(s.indexDir())
+	if err != nil || free >= index.UpdateSpaceMin {
+		return nil
+	}
+	if besides, _, err := s.opts.space(s.segmentsDir()); err != nil || besides < index.SpaceMin {
+		return nil // it may be the same disk
+	}
+	return fmt.Errorf("%w: %d bytes are free in %s", ErrFull, free, s.indexDir())
+}
+
 // roomForIndex makes sure that the index, or the copy of it, can grow.
 func (s *Store) roomForIndex() error {
 	if s.readOnly {

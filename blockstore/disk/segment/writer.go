@@ -1,7 +1,6 @@
 package segment
 
 import (
-	"errors"
 	"fmt"
 	"os"
 
@@ -24,7 +23,7 @@ type Writer struct {
 }
 
 // Create makes segment n with its header, durably. On a full disk the error is
-// volume.ErrFull and nothing has changed; after any other, nobody knows.
+// volume.ErrFull and nothing has changed, as after volume.IsExhausted; after any other, nobody knows.
 func (s *Set) Create(n uint32) (*Writer, error) {
 	f, err := s.createFile(n)
 	if err != nil {
@@ -78,7 +77,7 @@ func (w *Writer) End() int64 { return w.end }
 
 // Append writes blocks behind the end by one write, makes them durable by one
 // sync, and returns their sections. On a full disk the error is volume.ErrFull
-// and nothing has changed. After any other nobody knows what is on disk, and
+// and nothing has changed, as after volume.IsExhausted. After any other nobody knows what is on disk, and
 // nothing more may be written.
 func (w *Writer) Append(blocks []block.Block) ([]Section, error) {
 	sections, bufs := w.layout(blocks)
@@ -121,13 +120,16 @@ func (w *Writer) layout(blocks []block.Block) (sections []Section, bufs [][]byte
 
 // undo takes a failed write back.
 func (w *Writer) undo(cause error) error {
-	if !volume.IsFull(cause) {
+	if !volume.IsFull(cause) && !volume.IsExhausted(cause) {
 		return cause
 	}
 	if err := w.file.Truncate(w.end); err != nil {
-		return errors.Join(cause, err)
+		return fmt.Errorf("%v, and cannot be undone: %v", cause, err) // the causes no longer mean that nothing has changed
 	}
-	return fmt.Errorf("%w: %w", volume.ErrFull, cause)
+	if volume.IsFull(cause) {
+		return fmt.Errorf("%w: %w", volume.ErrFull, cause)
+	}
+	return cause
 }
 
 // Close ends the writing. All that was appended is durable already.

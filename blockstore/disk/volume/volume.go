@@ -19,6 +19,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
+	"syscall"
 
 	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
 )
@@ -114,4 +116,14 @@ func writeZeros(f *os.File, size int64) error {
 		}
 	}
 	return nil
+}
+
+// IsExhausted reports whether a call was refused for lack of file descriptors or memory, and may work later. A failed
+// sync never counts, since the kernel may have dropped the pages.
+func IsExhausted(err error) bool {
+	call, ok := errors.AsType[*fs.PathError](err)
+	if !ok || strings.HasSuffix(call.Op, "sync") {
+		return false
+	}
+	return errors.Is(call, syscall.EMFILE) || errors.Is(call, syscall.ENFILE) || errors.Is(call, syscall.ENOMEM)
 }

@@ -11,6 +11,8 @@ import (
 	"github.com/p2pnode/p2pnode/node/internal/store/download"
 
 	"github.com/p2pnode/p2pnode/blockstore/disk"
+	"github.com/p2pnode/p2pnode/blockstore/disk/index"
+	"github.com/p2pnode/p2pnode/blockstore/disk/volume"
 	"github.com/p2pnode/p2pnode/node/internal/store/retain"
 )
 
@@ -19,11 +21,13 @@ type Disk interface {
 	Stats() disk.Stats
 	Writable() error
 	Shortage(need int64) int64
+	FrozenSince() (time.Time, bool)
 }
 
 // Keeper is what the checks read of a *retain.Keeper.
 type Keeper interface {
 	Roots(context.Context) ([]retain.Root, error)
+	Absent(context.Context) ([]retain.Root, error)
 	Writable() error
 	Evictable(context.Context) (int64, error)
 	StoredBelow(context.Context, cid.Cid) (int64, error)
@@ -41,6 +45,8 @@ const (
 	limitLowShare = 10
 	// writeMin is the size of one chunk, in bytes: a store that cannot take it is full.
 	writeMin = 1 << 20
+	// folderSpaceMin is the free space, in bytes, that a database needs for a write.
+	folderSpaceMin = index.UpdateSpaceMin
 	// measureTime bounds each measuring that follows roots.
 	measureTime = 5 * time.Second
 )
@@ -60,6 +66,9 @@ func (d *Doctor) checkDisk(ctx context.Context) Finding {
 	if d.ReadOnly {
 		return warning("the repo is on a read-only file system: content can be read, but not added", "remount it read-write, or use another repo: p2pnode --repo DIR init")
 	}
+	if dir := d.fullFolder(); dir != "" {
+		return problem("the disk of "+dir+" is full, so nothing can be added", "free some space on that disk; p2pnode gc frees none there")
+	}
 	if err := d.Disk.Writable(); err != nil {
 		return problem("the repo is not writable: "+err.Error(), freeDisk)
 	}
@@ -68,6 +77,44 @@ func (d *Doctor) checkDisk(ctx context.Context) Finding {
 		return problem("the repo is not writable: "+err.Error(), "check the disk, restart the daemon and run p2pnode verify")
 	}
 	return d.withDownloads(ctx, d.checkRoom(ctx, errors.Is(err, disk.ErrFull)))
+}
+
+// fullFolder returns a folder whose disk is full although that of the segments is not, or "".
+func (d *Doctor) fullFolder() string {
+	if d.Disk.Stats().FreeBytes < index.SpaceMin {
+		return ""
+	}
+	for _, dir := range d.Folders {
+		if errors.Is(volume.CheckSpace(dir, folderSpaceMin), volume.ErrFull) {
+			return dir
+		}
+	}
+	return ""
+}
+
+// checkRoots reports the roots whose content is gone altogether, as with a disk that is lost or was replaced.
+func (d *Doctor) checkRoots(ctx context.Context) Finding {
+	ctx, cancel := context.WithTimeout(ctx, measureTime)
+	defer cancel()
+	absent, _ := d.Keeper.Absent(ctx) // verify reports damaged roots
+	if len(absent) == 0 {
+		return ok("every root is stored")
+	}
+	return problem(fmt.Sprintf("the blocks of %s are missing, such as those of the %s %s", count(len(absent), "root"), absent[0].Kind, absent[0].Cid),
+		"mount the disk of the folder blocks and restart, or restore a backup (p2pnode restore DIR), or fetch them (p2pnode pin add CID); p2pnode verify lists all")
+}
+
+// checkBackup reports a running backup. A slow one cannot be told from one whose reader hangs.
+func (d *Doctor) checkBackup() Finding {
+	if d.Disk == nil {
+		return ok("the node has no block store on disk")
+	}
+	since, running := d.Disk.FrozenSince()
+	if !running {
+		return ok("no backup is running")
+	}
+	return warning(fmt.Sprintf("a backup has been running for %s; until it ends, no space is freed and no other backup runs", time.Since(since).Round(time.Second)),
+		"wait for it; if it hangs, end the process of p2pnode backup, and run p2pnode gc")
 }
 
 // withDownloads adds the unfinished downloads to a finding of low space: they take space, and no pin lists them.

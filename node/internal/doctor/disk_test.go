@@ -13,7 +13,10 @@ import (
 )
 
 // fakeDisk keeps 50 MB of the disk or the limit in reserve.
-type fakeDisk struct{ stats disk.Stats }
+type fakeDisk struct {
+	Disk
+	stats disk.Stats
+}
 
 func (f fakeDisk) Stats() disk.Stats { return f.stats }
 func (f fakeDisk) Writable() error   { return nil }
@@ -74,7 +77,7 @@ func TestCheckDisk(t *testing.T) {
 		"quota":                 {100 * gb, gb, 0, fakeKeeper{refusal: disk.ErrFull}, Problem, "quota", "pin rm"},
 		"failed write":          {100 * gb, gb, 0, fakeKeeper{refusal: disk.ErrBroken}, Problem, "not writable", "restart"},
 	} {
-		d := Doctor{Disk: fakeDisk{disk.Stats{FreeBytes: c.free, TakenBytes: c.taken, SizeMax: c.limit}}, Keeper: c.keeper, Downloads: c.keeper}
+		d := Doctor{Disk: fakeDisk{stats: disk.Stats{FreeBytes: c.free, TakenBytes: c.taken, SizeMax: c.limit}}, Keeper: c.keeper, Downloads: c.keeper}
 		if f := d.checkDisk(t.Context()); f.State != c.state || !strings.Contains(f.Found, c.found) || !strings.Contains(f.Do, c.do) {
 			t.Errorf("%s: got %+v, want %s with %q and %q", name, f, c.state, c.found, c.do)
 		}

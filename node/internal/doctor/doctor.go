@@ -26,15 +26,16 @@ import (
 	"github.com/p2pnode/p2pnode/node/internal/host/peerscore"
 )
 
-// Doctor holds the parts of a node that the checks read. All but Disk, Files, Keeping and Network are required.
+// Doctor holds the parts of a node that the checks read. All but Disk, Folders, Files, Keeping and Network are required.
 type Doctor struct {
 	Blocks    block.Getter // local ones alone
 	Sizes     Sizer
 	Keeper    Keeper
 	Files     Files
 	Downloads Downloads
-	Disk      Disk // nil if the blocks are not on a disk of the node's
-	ReadOnly  bool // the repo is on a read-only file system
+	Disk      Disk     // nil if the blocks are not on a disk of the node's
+	Folders   []string // of the repo beside the segments, which may be on other disks
+	ReadOnly  bool     // the repo is on a read-only file system
 	Standing  *peerscore.Book
 	Clocks    *p2phost.Clocks
 	Tickets   Tickets
@@ -73,6 +74,12 @@ type check struct {
 // checks lists the checks of the node, causes before their effects.
 func (d *Doctor) checks(ctx context.Context) []check {
 	list := []check{{"disk", d.checkDisk}, {"files", checkFiles}, {"clock", d.checkClock}}
+	if f := d.checkRoots(ctx); f.State != OK {
+		list = append(list, check{"blocks", func(context.Context) Finding { return f }})
+	}
+	if f := d.checkBackup(); f.State != OK {
+		list = append(list, check{"backup", func(context.Context) Finding { return f }})
+	}
 	if roots := d.inPlaceRoots(ctx); len(roots) > 0 {
 		list = append(list, check{"in-place", func(ctx context.Context) Finding { return d.checkInPlace(ctx, roots...) }})
 	}

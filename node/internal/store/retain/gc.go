@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"time"
 
 	"github.com/ipfs/go-cid"
 
@@ -25,7 +26,11 @@ var ErrCollecting = errors.New("garbage collection is already running")
 type Collected struct {
 	Kept    int   // blocks
 	Removed int   // blocks; in a dry run those that would be
-	Freed   int64 // bytes in removed blocks
+	Freed   int64 // bytes in removed blocks; 0 if a backup keeps them on disk
+
+	Reclaimed   int64     // bytes by which the segments have shrunk
+	Pending     int64     // bytes of removed blocks, of this run or earlier, that are still in segments
+	BackupSince time.Time // when the backup began that keeps them there; zero if none runs
 }
 
 // GC removes the blocks that no root reaches and no running call uses; inherited ones too; a dry run only
@@ -55,11 +60,8 @@ func (k *Keeper) GCEach(ctx context.Context, dry bool, removed func(cid.Cid)) (C
 	if err != nil {
 		return res, fmt.Errorf("collect garbage: %w", err)
 	}
-	if k.disk != nil && !dry {
-		// The next one compacts if a backup runs.
-		if _, err := k.disk.Compact(ctx); err != nil && !errors.Is(err, disk.ErrFrozen) {
-			return res, fmt.Errorf("collect garbage: compact: %w", err)
-		}
+	if err := k.reclaim(ctx, dry, &res); err != nil {
+		return res, fmt.Errorf("collect garbage: %w", err)
 	}
 	if !dry {
 		if err := k.disinherit(ctx); err != nil {
@@ -68,6 +70,31 @@ func (k *Keeper) GCEach(ctx context.Context, dry bool, removed func(cid.Cid)) (C
 		k.collected(ctx)
 	}
 	return res, nil
+}
+
+// reclaim gives the space of removed blocks back to the disk, and adds to res what came of it. During a backup that is left
+// to the next collection.
+func (k *Keeper) reclaim(ctx context.Context, dry bool, res *Collected) error {
+	if k.disk == nil {
+		return nil
+	}
+	since, frozen := k.disk.FrozenSince()
+	if !dry && !frozen {
+		compacted, err := k.disk.Compact(ctx)
+		frozen = errors.Is(err, disk.ErrFrozen)
+		if err != nil && !frozen {
+			return err
+		}
+		res.Reclaimed, since = max(0, compacted.Freed), time.Now()
+	}
+	res.Pending = k.disk.Stats().DeadBytes
+	if frozen {
+		res.BackupSince = since
+	}
+	if frozen && !dry {
+		res.Freed = 0
+	}
+	return nil
 }
 
 // Remove removes the blocks below root that no other root reaches, no running call uses, and that are not inherited.

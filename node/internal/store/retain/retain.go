@@ -109,7 +109,7 @@ func (k *Keeper) Writable() error {
 	if k.disk == nil {
 		return nil
 	}
-	if err := k.disk.Writable(); err != nil {
+	if err := cmp.Or(k.disk.Writable(), k.disk.CheckMount(), k.disk.CheckIndexDisk()); err != nil {
 		return err
 	}
 	if need := k.store.refused.Load(); need > 0 && k.disk.Shortage(need) > 0 {

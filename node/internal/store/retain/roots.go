@@ -8,6 +8,7 @@ import (
 	"github.com/ipfs/go-cid"
 	ds "github.com/ipfs/go-datastore"
 
+	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/node/internal/store/refcount"
 )
 
@@ -111,6 +112,24 @@ func (k *Keeper) Roots(ctx context.Context) (all []Root, err error) {
 		}
 	}
 	return all, nil
+}
+
+// Absent returns the roots that should be complete, but whose first block is missing from the store.
+func (k *Keeper) Absent(ctx context.Context) (absent []Root, err error) {
+	roots, err := k.Roots(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, r := range roots {
+		inFile := r.InPlace && k.files != nil && k.files.IsLeaf(r.Cid)
+		if r.Partial || inFile || ctx.Err() != nil {
+			continue
+		}
+		if _, err := k.store.Size(ctx, r.Cid); errors.Is(err, block.ErrNotFound) {
+			absent = append(absent, r)
+		}
+	}
+	return absent, ctx.Err()
 }
 
 // Saved returns the roots of all kinds in the state of another repo or of a backup. After an error, such

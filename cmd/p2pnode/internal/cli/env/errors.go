@@ -5,16 +5,19 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
 
+	"github.com/p2pnode/p2pnode/blockstore/disk"
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/daemon/config"
 	"github.com/p2pnode/p2pnode/control"
 	"github.com/p2pnode/p2pnode/internal/base/errno"
 	"github.com/p2pnode/p2pnode/internal/base/suggest"
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
 	"github.com/p2pnode/p2pnode/internal/transfer/extract"
+	"github.com/p2pnode/p2pnode/node"
 )
 
 // Exit codes: 0 ok, 1 general, 2 usage, 3 partial, 4 refused, 5 not found,
@@ -41,6 +44,7 @@ func (a *Env) classify(err error) *control.Error {
 		target *extract.TargetError
 		path   *fs.PathError
 		conf   *config.Error
+		locked *node.LockedError
 	)
 	e := *control.Explain(err)
 	switch {
@@ -61,6 +65,10 @@ func (a *Env) classify(err error) *control.Error {
 		e.Code, e.Hint = control.CodeConfig, conf.Hint
 	case errors.Is(err, ErrSignal):
 		e.Code, e.Message, e.Hint = control.CodeInterrupted, "interrupted", ""
+	case errors.Is(err, disk.ErrMissing):
+		e.Hint = "mount their disk or put the files back; if they are lost for good, give them up with p2pnode verify --rebuild-index, and restore a backup"
+	case errors.As(err, &locked) && a.runsBackup(locked.PID):
+		e.Hint = "that process is a backup: wait for it, or end it if it hangs"
 	case errno.Is(err, errno.InUse):
 		e.Hint = "the file is in use: close the program that has it open, and repeat the command"
 	case e.Code == control.CodeGeneral && errors.As(err, &path) && errors.Is(err, fs.ErrPermission):
@@ -74,6 +82,16 @@ func (a *Env) classify(err error) *control.Error {
 	}
 	e.Message, e.Hint = a.ForRepo(a.asTyped(&e)), a.ForRepo(e.Hint)
 	return &e
+}
+
+// runsBackup reports whether a process is known to be p2pnode backup. Only Linux tells.
+func (a *Env) runsBackup(pid int) bool {
+	line, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
+	if err != nil || a.command == nil {
+		return false
+	}
+	cmd, _, err := a.command.Root().Find(strings.Split(string(line), "\x00")[1:])
+	return err == nil && cmd.Name() == "backup"
 }
 
 // mistyped explains an argument that e refuses and that was pasted from a word processor, or
