@@ -58,8 +58,9 @@ func shortPath(cmd *cobra.Command) string {
 // helpCommand is cobra's, but knows what it does not know.
 func helpCommand() *cobra.Command {
 	return &cobra.Command{
-		Use:   "help [COMMAND]",
-		Short: "Show help for a command",
+		Use:         "help [COMMAND]",
+		Short:       "Show help for a command",
+		Annotations: env.Reads(),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			about, rest, err := cmd.Root().Find(args)
 			if err != nil {

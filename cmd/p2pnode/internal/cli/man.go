@@ -4,16 +4,19 @@ import (
 	"os"
 
 	"github.com/spf13/cobra"
+
+	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/cli/env"
 	"github.com/spf13/cobra/doc"
 )
 
 // manCommand is for those who make packages.
 func manCommand() *cobra.Command {
 	return &cobra.Command{
-		Use:    "man DIR",
-		Short:  "Write manual pages to a folder",
-		Args:   cobra.ExactArgs(1),
-		Hidden: true,
+		Use:         "man DIR",
+		Short:       "Write manual pages to a folder",
+		Args:        cobra.ExactArgs(1),
+		Hidden:      true,
+		Annotations: env.Reads(),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := os.MkdirAll(args[0], 0o755); err != nil {
 				return err

@@ -27,9 +27,10 @@ import (
 // Main runs the program and exits.
 func Main() {
 	undo := env.AdaptProcess()
-	env.EscapeLibraryLogs()
+	stderr := env.NewOutlet(os.Stderr)
+	env.EscapeLibraryLogs(stderr)
 	env.LimitMemory()
-	code := run(os.Args[1:], os.Stdin, os.Stdout, os.Stderr)
+	code := run(os.Args[1:], os.Stdin, os.Stdout, stderr)
 	undo()
 	os.Exit(code)
 }
@@ -55,6 +56,7 @@ func newRoot(a *env.Env) *cobra.Command {
 		SilenceErrors: true,
 		SilenceUsage:  true,
 		Args:          cobra.ArbitraryArgs,
+		Annotations:   env.Reads(),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			switch {
 			case len(args) > 0:

@@ -9,10 +9,11 @@ import (
 
 func versionCommand(a *env.Env) *cobra.Command {
 	return &cobra.Command{
-		Use:   "version",
-		Short: "Print the p2pnode and Go versions",
-		Args:  cobra.NoArgs,
-		RunE:  func(*cobra.Command, []string) error { return printVersion(a) },
+		Use:         "version",
+		Short:       "Print the p2pnode and Go versions",
+		Args:        cobra.NoArgs,
+		Annotations: env.Reads(),
+		RunE:        func(*cobra.Command, []string) error { return printVersion(a) },
 	}
 }
 

@@ -15,6 +15,8 @@ const (
 	// startInterval how often there is one.
 	startExtension = time.Minute
 	startInterval  = startExtension / 4
+	// notifyTime bounds the wait for a systemd that does not read its socket.
+	notifyTime = 10 * time.Second
 )
 
 // openTold is node.Open that tells systemd, for as long as it takes, that the start goes on: to
@@ -53,5 +55,6 @@ func notify(state string) {
 		return
 	}
 	defer c.Close()
+	_ = c.SetWriteDeadline(time.Now().Add(notifyTime))
 	_, _ = c.Write([]byte(state))
 }

@@ -96,7 +96,7 @@ const unitUsage = "count positions in texts in runes (code points, the default),
 func docApplyCommand(a *app) *cobra.Command {
 	var base versionFlag
 	var unit string
-	cmd := a.docAt("apply NAME", "Apply a JSON array of operations from standard input, atomically", cobra.ExactArgs(1),
+	cmd := a.docAt(env.Writes(), "apply NAME", "Apply a JSON array of operations from standard input, atomically", cobra.ExactArgs(1),
 		func(cmd *cobra.Command, b *env.Backend, args []string) error {
 			return a.applied(b.EditDoc(cmd.Context(), args[0], a.Stdin, control.EditOptions{Base: string(base), Unit: unit}))
 		})
@@ -109,10 +109,11 @@ func docApplyCommand(a *app) *cobra.Command {
 
 func docSyncCommand(a *app) *cobra.Command {
 	return &cobra.Command{
-		Use:       "sync [on|off]",
-		Short:     "Print whether documents sync, or stop or resume that until the daemon restarts",
-		ValidArgs: []string{"on", "off"},
-		Args:      cobra.MaximumNArgs(1),
+		Use:         "sync [on|off]",
+		Short:       "Print whether documents sync, or stop or resume that until the daemon restarts",
+		ValidArgs:   []string{"on", "off"},
+		Args:        cobra.MaximumNArgs(1),
+		Annotations: env.Writes(),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 && args[0] != "on" && args[0] != "off" {
 				return env.Usage("invalid argument %q: use on or off", args[0])

@@ -23,7 +23,7 @@ func docAttachCommands(a *app) []*cobra.Command {
 
 func docAttachCommand(a *app) *cobra.Command {
 	var name string
-	cmd := a.docAt("attach NAME /PATH FILE", "Encrypt a file and attach it to a private document", cobra.ExactArgs(3),
+	cmd := a.docAt(env.Writes(), "attach NAME /PATH FILE", "Encrypt a file and attach it to a private document", cobra.ExactArgs(3),
 		func(cmd *cobra.Command, b *env.Backend, args []string) error {
 			m := a.StartMeter("attach")
 			defer m.End()
@@ -70,7 +70,7 @@ func docCatCommand(a *app) *cobra.Command {
 	var timeout time.Duration
 	var values bool
 	offset, length := env.SizeFlag(0), env.SizeFlag(-1)
-	cmd := a.docAt("cat NAME /PATH", "Print an attachment or a byte range of it", cobra.ExactArgs(2),
+	cmd := a.docAt(env.Reads(), "cat NAME /PATH", "Print an attachment or a byte range of it", cobra.ExactArgs(2),
 		func(cmd *cobra.Command, b *env.Backend, args []string) error {
 			m := a.StartMeter("cat")
 			defer m.End()
@@ -108,7 +108,7 @@ func docAttachmentsCommand(a *app) *cobra.Command {
 		policy  string
 		timeout time.Duration
 	)
-	cmd := a.docAt("attachments NAME", "List or fetch attachments: stored or missing, bytes, path, name", cobra.ExactArgs(1),
+	cmd := a.docAt(env.Reads("fetch", "policy"), "attachments NAME", "List or fetch attachments: stored or missing, bytes, path, name", cobra.ExactArgs(1),
 		func(cmd *cobra.Command, b *env.Backend, args []string) (err error) {
 			if cmd.Flags().Changed("policy") {
 				err = b.SetAttachmentPolicy(cmd.Context(), args[0], policy)

@@ -71,7 +71,7 @@ func docCreateCommand(a *app) *cobra.Command {
 
 func docForkCommand(a *app) *cobra.Command {
 	var f privateFlags
-	cmd := a.docAt("fork NAME NEW [HEAD…]", "Copy a document, or an earlier version of it, without its history", cobra.MinimumNArgs(2),
+	cmd := a.docAt(env.Writes(), "fork NAME NEW [HEAD…]", "Copy a document, or an earlier version of it, without its history", cobra.MinimumNArgs(2),
 		func(cmd *cobra.Command, b *env.Backend, args []string) error {
 			ctx, from, name, heads := cmd.Context(), args[0], args[1], args[2:]
 			var d control.PrivateDoc

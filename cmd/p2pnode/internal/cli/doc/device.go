@@ -45,7 +45,8 @@ func deviceLinkCommand(a *app) *cobra.Command {
 			"you only read, a manager adds the device with \"p2pnode doc invite --same-person\".\n\n" +
 			"The ticket works once, within 15 minutes, and gives its holder all your private documents. Without a\n" +
 			"daemon, this command serves until Ctrl-C, under the same conditions as \"p2pnode doc share\".",
-		Args: cobra.NoArgs,
+		Args:        cobra.NoArgs,
+		Annotations: env.Serves(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return a.issueTicket(cmd.Context(), &route, "link a device", func(ctx context.Context, b *env.Backend) (control.Ticket, error) {
 				return b.LinkDevice(ctx, deviceName(ctx, b, name), route.Internet)
@@ -65,7 +66,8 @@ func deviceJoinCommand(a *app) *cobra.Command {
 		Long: "Redeem a ticket from \"p2pnode device link\" (- reads standard input). Both devices then get each other's\n" +
 			"private documents, so use only a ticket that you made yourself. The command waits up to 30 seconds for\n" +
 			"the documents; a daemon fetches the rest, and later ones.",
-		Args: env.TicketArgs(cobra.ExactArgs(1)),
+		Args:        env.TicketArgs(cobra.ExactArgs(1)),
+		Annotations: env.Writes(),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx := cmd.Context()
 			text, err := a.Ticket(env.JoinTicket(args)[0])
@@ -97,7 +99,7 @@ func deviceJoinCommand(a *app) *cobra.Command {
 }
 
 func deviceLsCommand(a *app) *cobra.Command {
-	return a.docAt("ls", "List your linked devices: key, name, whether it is this one", cobra.NoArgs,
+	return a.docAt(env.Reads(), "ls", "List your linked devices: key, name, whether it is this one", cobra.NoArgs,
 		func(cmd *cobra.Command, b *env.Backend, _ []string) error {
 			for d, err := range b.Devices(cmd.Context()) {
 				if err != nil {
@@ -119,7 +121,7 @@ func deviceLsCommand(a *app) *cobra.Command {
 }
 
 func deviceUnlinkCommand(a *app) *cobra.Command {
-	cmd := a.docAt("unlink DEVICE", "Unlink a lost or retired device, and remove it from your documents", cobra.ExactArgs(1),
+	cmd := a.docAt(env.Writes(), "unlink DEVICE", "Unlink a lost or retired device, and remove it from your documents", cobra.ExactArgs(1),
 		func(cmd *cobra.Command, b *env.Backend, args []string) error {
 			key, err := deviceKey(cmd.Context(), b, args[0])
 			if err != nil {

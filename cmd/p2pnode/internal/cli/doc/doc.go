@@ -33,15 +33,15 @@ func docCommand(a *app) *cobra.Command {
 }
 
 // docAt makes a command about one document, whose first argument is its name or ID.
-func (a *app) docAt(use, short string, args cobra.PositionalArgs, f func(cmd *cobra.Command, b *env.Backend, args []string) error) *cobra.Command {
-	return &cobra.Command{Use: use, Short: short, Args: args, RunE: func(cmd *cobra.Command, args []string) error {
+func (a *app) docAt(effect env.Effect, use, short string, args cobra.PositionalArgs, f func(cmd *cobra.Command, b *env.Backend, args []string) error) *cobra.Command {
+	return &cobra.Command{Use: use, Short: short, Args: args, Annotations: effect, RunE: func(cmd *cobra.Command, args []string) error {
 		return a.With(cmd.Context(), func(b *env.Backend) error { return f(cmd, b, args) })
 	}}
 }
 
 // docNew is docAt for a command that adds a document. Like add, it creates the repo if needed.
 func (a *app) docNew(use, short string, args cobra.PositionalArgs, f func(cmd *cobra.Command, b *env.Backend, args []string) error) *cobra.Command {
-	return &cobra.Command{Use: use, Short: short, Args: args, RunE: func(cmd *cobra.Command, args []string) error {
+	return &cobra.Command{Use: use, Short: short, Args: args, Annotations: env.Writes(), RunE: func(cmd *cobra.Command, args []string) error {
 		return a.WithMade(cmd.Context(), func(b *env.Backend) error { return f(cmd, b, args) })
 	}}
 }
@@ -92,7 +92,7 @@ func (a *app) checkRecoverable(ctx context.Context, b *env.Backend, doc string) 
 }
 
 func docLsCommand(a *app) *cobra.Command {
-	cmd := a.docAt("ls [TEXT]", "List documents: ID, commits, name, whether private", cobra.MaximumNArgs(1),
+	cmd := a.docAt(env.Reads(), "ls [TEXT]", "List documents: ID, commits, name, whether private", cobra.MaximumNArgs(1),
 		func(cmd *cobra.Command, b *env.Backend, args []string) error {
 			for d, err := range b.MatchDocs(cmd.Context(), strings.Join(args, "")) {
 				if err != nil {

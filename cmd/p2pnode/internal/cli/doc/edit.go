@@ -32,7 +32,8 @@ func docEditCommand(a *app) *cobra.Command {
 			"Without --base the input is compared with the latest text, which undoes whatever has arrived since\n" +
 			"you read it. With --base it is compared with that version, and later edits are kept. --editor opens\n" +
 			"the text in $VISUAL or $EDITOR, and uses the version that it has shown as the base.",
-		Args: cobra.ExactArgs(2),
+		Args:        cobra.ExactArgs(2),
+		Annotations: env.Writes(),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx, at := cmd.Context(), pathOf(args)
 			if editor {

@@ -16,7 +16,7 @@ import (
 
 func docGetCommand(a *app) *cobra.Command {
 	var flags readFlags
-	cmd := a.docAt("get NAME [/PATH]", "Print a document or a value: text verbatim, other values as JSON with sorted keys", cobra.RangeArgs(1, 2),
+	cmd := a.docAt(env.Reads(), "get NAME [/PATH]", "Print a document or a value: text verbatim, other values as JSON with sorted keys", cobra.RangeArgs(1, 2),
 		func(cmd *cobra.Command, b *env.Backend, args []string) error {
 			if flags != (readFlags{}) {
 				return a.printValue(cmd.Context(), b, pathOf(args), flags)

@@ -16,7 +16,7 @@ import (
 )
 
 func docAtCommand(a *app) *cobra.Command {
-	return a.docAt("at NAME HEAD… [/PATH]", "Print an earlier version of a document, given its head commits", cobra.MinimumNArgs(2),
+	return a.docAt(env.Reads(), "at NAME HEAD… [/PATH]", "Print an earlier version of a document, given its head commits", cobra.MinimumNArgs(2),
 		func(cmd *cobra.Command, b *env.Backend, args []string) error {
 			at, heads := control.DocPath{Doc: args[0]}, args[1:]
 			if last := len(heads) - 1; strings.HasPrefix(heads[last], "/") {
@@ -31,7 +31,7 @@ func docAtCommand(a *app) *cobra.Command {
 }
 
 func docExportCommand(a *app) *cobra.Command {
-	return a.docAt("export NAME FILE", "Export a document and its history as a CAR file; - is standard output", cobra.ExactArgs(2),
+	return a.docAt(env.Reads(), "export NAME FILE", "Export a document and its history as a CAR file; - is standard output", cobra.ExactArgs(2),
 		func(cmd *cobra.Command, b *env.Backend, args []string) error {
 			if args[1] != "-" {
 				return a.exportDoc(cmd.Context(), b, args[0], args[1])
@@ -70,14 +70,14 @@ func (a *app) exportDoc(ctx context.Context, b *env.Backend, doc, name string) e
 }
 
 func docForgetCommand(a *app) *cobra.Command {
-	return a.docAt("forget NAME", "Remove a document from this node, including unsynced local edits", cobra.ExactArgs(1),
+	return a.docAt(env.Writes(), "forget NAME", "Remove a document from this node, including unsynced local edits", cobra.ExactArgs(1),
 		func(cmd *cobra.Command, b *env.Backend, args []string) error {
 			return b.ForgetDoc(cmd.Context(), args[0])
 		})
 }
 
 func docRebuildCommand(a *app) *cobra.Command {
-	cmd := a.docAt("rebuild NAME", "Rebuild a damaged document from its commits", cobra.ExactArgs(1),
+	cmd := a.docAt(env.Writes(), "rebuild NAME", "Rebuild a damaged document from its commits", cobra.ExactArgs(1),
 		func(cmd *cobra.Command, b *env.Backend, args []string) error {
 			d, err := b.RebuildDoc(cmd.Context(), args[0])
 			if err != nil {
@@ -93,7 +93,7 @@ func docRebuildCommand(a *app) *cobra.Command {
 
 func docCompactCommand(a *app) *cobra.Command {
 	var now bool
-	cmd := a.docAt("compact NAME", "Discard old history, as far as all writers have agreed", cobra.ExactArgs(1),
+	cmd := a.docAt(env.Writes(), "compact NAME", "Discard old history, as far as all writers have agreed", cobra.ExactArgs(1),
 		func(cmd *cobra.Command, b *env.Backend, args []string) error {
 			compact := b.CompactDoc
 			if now {
@@ -160,7 +160,7 @@ func docImportCommand(a *app) *cobra.Command {
 }
 
 func docLogCommand(a *app) *cobra.Command {
-	return a.docAt("log NAME", "List commits: generation, author's timestamp, author, size, ID, and the kind if private", cobra.ExactArgs(1),
+	return a.docAt(env.Reads(), "log NAME", "List commits: generation, author's timestamp, author, size, ID, and the kind if private", cobra.ExactArgs(1),
 		func(cmd *cobra.Command, b *env.Backend, args []string) error {
 			for e, err := range b.DocLog(cmd.Context(), args[0]) {
 				if err != nil {

@@ -12,13 +12,13 @@ import (
 
 // docKeeperCommands returns the subcommands of doc for keepers.
 func docKeeperCommands(a *app) []*cobra.Command {
-	ls := a.docAt("ls NAME", "List a document's keepers and their addresses", cobra.ExactArgs(1),
+	ls := a.docAt(env.Reads(), "ls NAME", "List a document's keepers and their addresses", cobra.ExactArgs(1),
 		func(cmd *cobra.Command, b *env.Backend, args []string) error {
 			return env.PrintEach(a.Env, b.DocKeepers(cmd.Context(), args[0]), func(k control.Keeper) error {
 				return a.Item(k, append([]string{k.Peer}, k.Addrs...)...)
 			})
 		})
-	rm := a.docAt("rm NAME PEER", "Remove a keeper, which then deletes the document", cobra.ExactArgs(2),
+	rm := a.docAt(env.Writes(), "rm NAME PEER", "Remove a keeper, which then deletes the document", cobra.ExactArgs(2),
 		func(cmd *cobra.Command, b *env.Backend, args []string) error {
 			k, err := b.RemoveKeeper(cmd.Context(), args[0], args[1])
 			if err != nil {
@@ -35,7 +35,7 @@ func docKeeperCommands(a *app) []*cobra.Command {
 func docKeeperAddCommand(a *app) *cobra.Command {
 	var card string
 	var timeout env.DurationFlag
-	cmd := a.docAt("add NAME MULTIADDR...", "Add a keeper to a private document", cobra.MinimumNArgs(2),
+	cmd := a.docAt(env.Writes(), "add NAME MULTIADDR...", "Add a keeper to a private document", cobra.MinimumNArgs(2),
 		func(cmd *cobra.Command, b *env.Backend, args []string) error {
 			k, err := b.AddKeeper(cmd.Context(), args[0], args[1:], card, time.Duration(timeout))
 			if err != nil {
@@ -57,7 +57,7 @@ func docKeeperAddCommand(a *app) *cobra.Command {
 
 func docKeeperWaitCommand(a *app) *cobra.Command {
 	var timeout env.DurationFlag
-	cmd := a.docAt("wait NAME [COMMIT...]", "Wait until a keeper has the edits and attachments on disk", cobra.MinimumNArgs(1),
+	cmd := a.docAt(env.Writes(), "wait NAME [COMMIT...]", "Wait until a keeper has the edits and attachments on disk", cobra.MinimumNArgs(1),
 		func(cmd *cobra.Command, b *env.Backend, args []string) error {
 			if err := b.DocSynced(cmd.Context(), args[0], time.Duration(timeout), args[1:]...); err != nil {
 				return err
@@ -78,7 +78,8 @@ func keeperCommands(a *app) []*cobra.Command {
 		Short: "List kept documents: ID, owner, size",
 		Long: "List the documents that this node stores as a keeper, by owner. The size includes attachments, and\n" +
 			"counts against keep_quota and keep_owner_quota.",
-		Args: cobra.NoArgs,
+		Args:        cobra.NoArgs,
+		Annotations: env.Reads(),
 		RunE: a.OnNode(func(ctx context.Context, b *env.Backend, _ []string) error {
 			return env.PrintEach(a.Env, b.KeptDocs(ctx), func(k control.KeptDoc) error {
 				return a.Item(k, keptFields(k)...)
@@ -91,7 +92,8 @@ func keeperCommands(a *app) []*cobra.Command {
 		Long: "Delete a kept document and free its quota; \"p2pnode gc\" then removes its attachments. The keeper\n" +
 			"refuses the document until a manager adds the keeper again. To refuse an owner for good, remove\n" +
 			"the owner from keep_for.",
-		Args: cobra.ExactArgs(1),
+		Args:        cobra.ExactArgs(1),
+		Annotations: env.Writes(),
 		RunE: a.OnNode(func(ctx context.Context, b *env.Backend, args []string) error {
 			if err := b.DropKept(ctx, args[0]); err != nil {
 				return err

@@ -41,7 +41,7 @@ const cardSizeMax = 64 << 10
 func docInviteCommand(a *app) *cobra.Command {
 	var o control.InviteOptions
 	var route env.RouteFlags
-	cmd := a.docAt("invite NAME CARD", "Invite a device to a private document by its contact card", cobra.MinimumNArgs(2),
+	cmd := a.docAt(env.Writes(), "invite NAME CARD", "Invite a device to a private document by its contact card", cobra.MinimumNArgs(2),
 		func(cmd *cobra.Command, b *env.Backend, args []string) error {
 			if o.SamePerson && (cmd.Flags().Changed("role") || o.Revive) {
 				return env.Usage("--same-person gives the device its person's role, so it cannot be combined with --role or --revive")
@@ -89,7 +89,7 @@ func (a *app) docInvite(ctx context.Context, b *env.Backend, doc, card string, o
 }
 
 func docRoleCommand(a *app) *cobra.Command {
-	cmd := a.docAt("role NAME MEMBER ROLE", "Change a person's role in a private document: read, write, manage or owner", cobra.ExactArgs(3),
+	cmd := a.docAt(env.Writes(), "role NAME MEMBER ROLE", "Change a person's role in a private document: read, write, manage or owner", cobra.ExactArgs(3),
 		func(cmd *cobra.Command, b *env.Backend, args []string) error {
 			if args[2] == "none" {
 				return env.Usage("none is not a role; to remove a member: p2pnode doc revoke NAME MEMBER")
@@ -109,7 +109,7 @@ func revokeFlags(flags *pflag.FlagSet, o *control.RevokeOptions) {
 
 func docRevokeCommand(a *app) *cobra.Command {
 	var o control.RevokeOptions
-	cmd := a.docAt("revoke NAME MEMBER", "Remove a person from a private document, and replace its key", cobra.ExactArgs(2),
+	cmd := a.docAt(env.Writes(), "revoke NAME MEMBER", "Remove a person from a private document, and replace its key", cobra.ExactArgs(2),
 		func(cmd *cobra.Command, b *env.Backend, args []string) error {
 			r, err := b.Revoke(cmd.Context(), args[0], args[1], o)
 			if err != nil {
@@ -163,7 +163,7 @@ const personDigits = 8
 
 func docWritersCommand(a *app) *cobra.Command {
 	var grant, role string
-	cmd := a.docAt("writers NAME", "List the members of a document, or change a role", cobra.ExactArgs(1),
+	cmd := a.docAt(env.Reads("grant"), "writers NAME", "List the members of a document, or change a role", cobra.ExactArgs(1),
 		func(cmd *cobra.Command, b *env.Backend, args []string) error {
 			if grant != "" {
 				if err := b.Grant(cmd.Context(), args[0], grant, role); err != nil {

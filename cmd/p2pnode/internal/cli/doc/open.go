@@ -29,7 +29,8 @@ func docOpenCommand(a *app) *cobra.Command {
 			"but only a daemon keeps the document in sync afterwards.\n\n" +
 			"A ticket contains a secret, and other users of this machine can see command arguments.\n" +
 			"\"p2pnode doc open -\" reads the ticket from standard input instead.",
-		Args: env.TicketArgs(cobra.ExactArgs(1)),
+		Args:        env.TicketArgs(cobra.ExactArgs(1)),
+		Annotations: env.Writes(),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx := cmd.Context()
 			text, err := a.Ticket(env.JoinTicket(args)[0])

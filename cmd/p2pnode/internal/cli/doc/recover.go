@@ -61,6 +61,7 @@ func docRecoveryKeyCommand(a *app) *cobra.Command {
 			}
 			return cobra.NoArgs(cmd, args)
 		},
+		Annotations: env.Reads(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var out struct {
 				Key  string `json:"recovery_key,omitempty"`
@@ -108,6 +109,7 @@ func docRecoverCommand(a *app) *cobra.Command {
 			}
 			return env.TicketArgs(cobra.MaximumNArgs(1))(cmd, args)
 		},
+		Annotations: env.Writes(),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if file == "" {
 				return env.Usage("name the file with the recovery key: --key-file FILE, or - for standard input")
@@ -228,7 +230,7 @@ func docReapplyCommand(a *app) *cobra.Command {
 	args := func(cmd *cobra.Command, args []string) error {
 		return cmp.Or(refuseKeyArgs(append(args, file)...), cobra.ExactArgs(1)(cmd, args))
 	}
-	cmd := a.docAt("reapply NAME", "Apply the edits and removals again that a recovery has voided", args,
+	cmd := a.docAt(env.Writes(), "reapply NAME", "Apply the edits and removals again that a recovery has voided", args,
 		func(cmd *cobra.Command, b *env.Backend, args []string) error {
 			var text string
 			if file != "" {

@@ -30,6 +30,7 @@ func docSetCommand(a *app) *cobra.Command {
 			}
 			return cobra.ExactArgs(3)(cmd, args)
 		},
+		Annotations: env.Writes(),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			if stdin { // before the repo is opened: the writer of the pipe may have it open
 				if args, err = a.appendInput(args, kind); err != nil {
@@ -186,7 +187,7 @@ func (a *app) edited(e control.Edited, err error) error {
 
 func docRmCommand(a *app) *cobra.Command {
 	var flags editFlags
-	cmd := a.docAt("rm NAME /PATH", "Remove a value; concurrent edits by other authors survive", cobra.ExactArgs(2),
+	cmd := a.docAt(env.Writes(), "rm NAME /PATH", "Remove a value; concurrent edits by other authors survive", cobra.ExactArgs(2),
 		func(cmd *cobra.Command, b *env.Backend, args []string) error {
 			if flags.given() {
 				return a.editValue(cmd.Context(), b, pathOf(args), flags.base, "delete", nil)

@@ -27,7 +27,8 @@ func docShareCommand(a *app) *cobra.Command {
 			"A running daemon serves the document. Without a daemon, this command serves it until Ctrl-C,\n" +
 			"provided that the output is a terminal, that --internet, --via or --port-mapping is given, or\n" +
 			"that the internet setting is on.",
-		Args: cobra.ExactArgs(1),
+		Args:        cobra.ExactArgs(1),
+		Annotations: env.Serves(),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			o.Internet = route.Internet
 			return a.issueTicket(cmd.Context(), &route, "share "+args[0], func(ctx context.Context, b *env.Backend) (control.Ticket, error) {

@@ -8,7 +8,7 @@ import (
 )
 
 func docWatchCommand(a *app) *cobra.Command {
-	return a.docAt("watch NAME", "Print changes as they happen: path (/ means any), author, whether local", cobra.ExactArgs(1),
+	return a.docAt(env.Reads(), "watch NAME", "Print changes as they happen: path (/ means any), author, whether local", cobra.ExactArgs(1),
 		func(cmd *cobra.Command, b *env.Backend, args []string) error {
 			var last control.Delta
 			locked := 0
@@ -54,7 +54,7 @@ func deltaFields(d control.Delta) []string {
 func docChangesCommand(a *app) *cobra.Command {
 	var after versionFlag
 	var unit string
-	cmd := a.docAt("changes NAME", "Print the document and then its changes as JSON lines, with their operations", cobra.ExactArgs(1),
+	cmd := a.docAt(env.Reads(), "changes NAME", "Print the document and then its changes as JSON lines, with their operations", cobra.ExactArgs(1),
 		func(cmd *cobra.Command, b *env.Backend, args []string) error {
 			return env.PrintEach(a.Env, b.DocChanges(cmd.Context(), args[0], string(after), unit), func(c control.Change) error {
 				return a.Emit("item", c)

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -152,24 +151,6 @@ func (a *Env) StorageMax(dir string) int64 {
 		return 0
 	}
 	return c.StorageBytes()
-}
-
-// ReadsBackup reports whether dir is a backup and the running command only reads, so that it can stay one.
-func (a *Env) ReadsBackup(dir string) bool {
-	if a.command == nil || !node.IsBackup(dir) {
-		return false
-	}
-	switch _, name, _ := strings.Cut(a.command.CommandPath(), " "); name {
-	case "gc":
-		return a.command.Flags().Changed("dry-run")
-	case "doc writers":
-		return !a.command.Flags().Changed("grant")
-	case "backup", "car export", "cat", "doc at", "doc export", "doc get", "doc log", "doc ls", "doc watch",
-		"doctor", "get", "id", "key export", "key ls", "ls", "name ls", "name resolve",
-		"peers score", "pin ls", "shares ls", "stat", "stat exchange", "verify":
-		return true
-	}
-	return false
 }
 
 // keeperSettings adds the keeper's settings to the options of a node that a command opens itself, so that it reports

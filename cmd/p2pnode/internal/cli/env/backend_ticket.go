@@ -35,6 +35,7 @@ func (a *Env) OpenFor(ctx context.Context, t ticket.Ticket) (b *Backend, drop fu
 		return nil, nil, err
 	}
 	if here && (t.Internet || o.Network == t.Network) && t.Private == (len(o.PSK) > 0) {
+		o.ReadOnly = a.ReadsBackup(dir)
 		b, err := openOnline(ctx, o)
 		var locked *node.LockedError
 		if !errors.As(err, &locked) { // by a command that has no network, or a daemon in another one
@@ -57,7 +58,7 @@ func temporary(o node.Options, repo string, t ticket.Ticket) node.Options {
 		o.PSK = nil
 		o.Listen = append(o.Listen, "/ip4/0.0.0.0/udp/0/quic-v1", "/ip6/::/udp/0/quic-v1")
 	}
-	o.Repo, o.Network, o.Relay = repo, t.Network, false
+	o.Repo, o.Network, o.Relay, o.ReadOnly = repo, t.Network, false, false
 	return o
 }
 

@@ -32,6 +32,7 @@ type Env struct {
 	Stdin  io.Reader
 	Stdout io.Writer // escapes control characters on a terminal; a pipe or file gets exact bytes
 	Stderr io.Writer // always escapes them, since logs are read on a terminal later
+	outlet *Outlet   // below Stderr
 
 	args     []string       // as typed
 	command  *cobra.Command // that runs; nil before
@@ -58,7 +59,12 @@ func Run(args []string, stdin io.Reader, stdout, stderr io.Writer, command func(
 		defer screen.Close()
 		stdout = screen
 	}
-	a := &Env{args: args, Stdin: stdin, Stdout: stdout, Stderr: terminal.NewWriter(stderr), Started: time.Now()}
+	outlet, ok := stderr.(*Outlet)
+	if !ok {
+		outlet = NewOutlet(stderr)
+	}
+	defer outlet.flush()
+	a := &Env{args: args, Stdin: stdin, Stdout: stdout, Stderr: terminal.NewWriter(outlet), outlet: outlet, Started: time.Now()}
 	err := command(ctx, a)
 	if a.log != nil {
 		a.log.Flush()

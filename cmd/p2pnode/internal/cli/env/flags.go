@@ -27,6 +27,9 @@ func (a *Env) AddFlags(root *cobra.Command) {
 // Begin applies those flags, once the command line has been understood.
 func (a *Env) Begin(cmd *cobra.Command, _ []string) error {
 	a.running, a.command = true, cmd
+	if cmd.Annotations[effectKey] == serves {
+		a.outliveReaders()
+	}
 	if out := cmd.Flags().Lookup("output"); out != nil {
 		_ = out.Value.Set(config.ExpandHome(out.Value.String())) // a string flag takes any text
 	}

@@ -6,7 +6,6 @@ import (
 	"log"
 	"log/slog"
 	"net/url"
-	"os"
 
 	golog "github.com/ipfs/go-log/v2"
 	"github.com/libp2p/go-libp2p/gologshim"
@@ -58,8 +57,8 @@ func (m mdnsLog) Write(message []byte) (int, error) {
 }
 
 // EscapeLibraryLogs escapes control characters in the global loggers of libraries, which quote peers.
-func EscapeLibraryLogs() {
-	stderr := terminal.NewWriter(os.Stderr)
+func EscapeLibraryLogs(to io.Writer) {
+	stderr := terminal.NewWriter(to)
 	log.SetOutput(fatalLog{stderr})
 	c := golog.GetConfig()
 	open := func(*url.URL) (zap.Sink, error) { return logSink{stderr}, nil }

@@ -61,7 +61,11 @@ func (a *Env) StartMeter(label string) *Meter {
 
 // terminalOf returns the terminal that w writes to, or nil.
 func terminalOf(w io.Writer) *os.File {
-	if f, ok := terminal.Raw(w).(*os.File); ok && term.IsTerminal(int(f.Fd())) {
+	w = terminal.Raw(w)
+	if outlet, ok := w.(*Outlet); ok {
+		w = outlet.to
+	}
+	if f, ok := w.(*os.File); ok && term.IsTerminal(int(f.Fd())) {
 		return f
 	}
 	return nil

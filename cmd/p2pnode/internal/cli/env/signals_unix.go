@@ -16,3 +16,6 @@ func endSignals() []os.Signal {
 	}
 	return signals
 }
+
+// catchBrokenPipes turns SIGPIPE into an error of the write. Child processes would inherit an ignored signal.
+func catchBrokenPipes() { signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) }

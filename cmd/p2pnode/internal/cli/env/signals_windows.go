@@ -7,3 +7,6 @@ import (
 
 // endSignals end the program in order: Ctrl-C, and the end of the window or the session.
 func endSignals() []os.Signal { return []os.Signal{os.Interrupt, syscall.SIGTERM} }
+
+// catchBrokenPipes does nothing: a broken pipe is an error already.
+func catchBrokenPipes() {}

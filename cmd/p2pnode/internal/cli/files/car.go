@@ -23,9 +23,10 @@ func carCommand(a *app) *cobra.Command {
 func carExportCommand(a *app) *cobra.Command {
 	var timeout time.Duration
 	cmd := &cobra.Command{
-		Use:   "export REF",
-		Short: "Write the DAG of REF to standard output as a CARv1 archive",
-		Args:  cobra.ExactArgs(1),
+		Use:         "export REF",
+		Short:       "Write the DAG of REF to standard output as a CARv1 archive",
+		Args:        cobra.ExactArgs(1),
+		Annotations: env.Reads(),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if env.IsTerminal(a.Stdout) {
 				return env.Usage("refusing to write an archive to a terminal: redirect the output to a file")
@@ -52,7 +53,8 @@ func carImportCommand(a *app) *cobra.Command {
 		Short: "Import CAR archives and pin their roots",
 		Long: "Store the blocks of CAR archives and pin their roots; - reads standard input. Roots are checked\n" +
 			"after the last archive, so pass all parts of a split archive in one command.",
-		Args: cobra.MinimumNArgs(1),
+		Args:        cobra.MinimumNArgs(1),
+		Annotations: env.Writes(),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.WithMade(cmd.Context(), func(b *env.Backend) error { return a.carImport(cmd.Context(), b, args) })
 		},

@@ -29,9 +29,10 @@ func downloadsCommand(a *app) *cobra.Command {
 
 func downloadsLsCommand(a *app) *cobra.Command {
 	return &cobra.Command{
-		Use:   "ls",
-		Short: "List unfinished downloads: CID, bytes stored, expiry, requested path",
-		Args:  cobra.NoArgs,
+		Use:         "ls",
+		Short:       "List unfinished downloads: CID, bytes stored, expiry, requested path",
+		Args:        cobra.NoArgs,
+		Annotations: env.Reads(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return a.withDownloads(cmd.Context(), func(_ *env.Backend, list []unfinished) error {
 				for _, d := range list {
@@ -97,9 +98,10 @@ func withStages(list []unfinished, stages []download.Stage) []unfinished {
 func downloadsRmCommand(a *app) *cobra.Command {
 	var all bool
 	cmd := &cobra.Command{
-		Use:   "rm CID… | --all",
-		Short: "Abandon unfinished downloads, so that gc or eviction can remove their blocks",
-		Args:  cobra.ArbitraryArgs,
+		Use:         "rm CID… | --all",
+		Short:       "Abandon unfinished downloads, so that gc or eviction can remove their blocks",
+		Args:        cobra.ArbitraryArgs,
+		Annotations: env.Writes(),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if all == (len(args) > 0) {
 				return env.Usage("downloads rm: specify either CIDs or --all")

@@ -50,7 +50,8 @@ func followCommand(a *app) *cobra.Command {
 			"command needs no repo or daemon. Only differences travel.\n\n" +
 			"Files that you add stay. A file that you edit moves to DIR/.p2pnode/kept, and the published one\n" +
 			"returns. The last replaced or deleted copy of each file stays in DIR/.p2pnode/trash for 7 days.",
-		Args: env.TicketArgs(cobra.ExactArgs(2)),
+		Args:        env.TicketArgs(cobra.ExactArgs(2)),
+		Annotations: env.Serves(),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			args = env.JoinTicket(args)
 			return withFollowHint(a.follow(cmd.Context(), args[0], args[1], o))

@@ -54,7 +54,8 @@ func getCommand(a *app) *cobra.Command {
 			"Repeating an interrupted command resumes the download, also with a new ticket or a newer version:\n" +
 			"the received data is kept for 7 days (see \"p2pnode downloads\"). A file that you save in OUT after\n" +
 			"the download began stays, and the downloaded version is written beside it (exit code 3).",
-		Args: env.TicketArgs(cobra.ExactArgs(1)),
+		Args:        env.TicketArgs(cobra.ExactArgs(1)),
+		Annotations: env.Reads(),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if args = env.JoinTicket(args); isTicket(args[0]) {
 				return a.getTickets(cmd.Context(), args[0], o)

@@ -36,7 +36,8 @@ func keyGenCommand(a *app) *cobra.Command {
 		Short: "Make a key, and print its IPNS name",
 		Long: "Make a private key, and print the IPNS name that it publishes. LABEL is known only to this repo.\n" +
 			"Backups include the key. Without it, the name can never be updated again.",
-		Args: cobra.ExactArgs(1),
+		Args:        cobra.ExactArgs(1),
+		Annotations: env.Writes(),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.With(cmd.Context(), func(b *env.Backend) error { return a.printKey(b.GenerateKey(cmd.Context(), args[0], o)) })
 		},
@@ -48,9 +49,10 @@ func keyGenCommand(a *app) *cobra.Command {
 
 func keyLsCommand(a *app) *cobra.Command {
 	return &cobra.Command{
-		Use:   "ls",
-		Short: "List keys: IPNS name, type, label",
-		Args:  cobra.NoArgs,
+		Use:         "ls",
+		Short:       "List keys: IPNS name, type, label",
+		Args:        cobra.NoArgs,
+		Annotations: env.Reads(),
 		RunE: a.OnNode(func(ctx context.Context, b *env.Backend, _ []string) error {
 			return env.PrintAll(a.Env, b.Keys(ctx), func(k node.Key) []string {
 				return []string{k.Name, cmp.Or(k.Type, "damaged"), k.Label}
@@ -62,9 +64,10 @@ func keyLsCommand(a *app) *cobra.Command {
 func keyRenameCommand(a *app) *cobra.Command {
 	var replace bool
 	cmd := &cobra.Command{
-		Use:   "rename LABEL NEW",
-		Short: "Change a key's label; its IPNS name stays",
-		Args:  cobra.ExactArgs(2),
+		Use:         "rename LABEL NEW",
+		Short:       "Change a key's label; its IPNS name stays",
+		Args:        cobra.ExactArgs(2),
+		Annotations: env.Writes(),
 		RunE: a.OnNode(func(ctx context.Context, b *env.Backend, args []string) error {
 			return a.printKey(b.RenameKey(ctx, args[0], args[1], replace))
 		}),
@@ -79,7 +82,8 @@ func keyRmCommand(a *app) *cobra.Command {
 		Short: "Erase keys, and stop renewing their names",
 		Long: "Erase keys. Their names stop resolving when the last records expire, by default within 48 hours.\n" +
 			"Only an export or a backup can bring a key back.",
-		Args: cobra.MinimumNArgs(1),
+		Args:        cobra.MinimumNArgs(1),
+		Annotations: env.Writes(),
 		RunE: a.OnNode(func(ctx context.Context, b *env.Backend, args []string) error {
 			err := a.Each(ctx, args, func(label string) error {
 				k, err := b.RemoveKey(ctx, label)
@@ -105,7 +109,8 @@ func keyExportCommand(a *app) *cobra.Command {
 		Long: "Write a private key to FILE, which only you can read; - is standard output. Anyone with the file can\n" +
 			"publish under its name. Both p2pnode key import and ipfs key import read it. A FILE that holds\n" +
 			"another key is replaced only with --replace.",
-		Args: cobra.ExactArgs(2),
+		Args:        cobra.ExactArgs(2),
+		Annotations: env.Reads(),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if args[1] == "-" && env.IsTerminal(a.Stdout) && !o.PEM {
 				return env.Usage("refusing to write a binary key to a terminal: name a file, or use --pem")
@@ -161,7 +166,8 @@ func keyImportCommand(a *app) *cobra.Command {
 		Long: "Read a private key from FILE; - is standard input. It may come from p2pnode key export, from ipfs key\n" +
 			"export, or unencrypted from OpenSSL or OpenSSH. The name's sequence numbers continue from the record\n" +
 			"that the network has.",
-		Args: cobra.ExactArgs(2),
+		Args:        cobra.ExactArgs(2),
+		Annotations: env.Writes(),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			data, err := a.ReadSmall(args[1], node.KeySizeMax)
 			if err != nil {

@@ -13,10 +13,11 @@ import (
 func lsCommand(a *app) *cobra.Command {
 	var timeout time.Duration
 	cmd := &cobra.Command{
-		Use:   "ls REF",
-		Short: "List a directory by CID or ticket: CID, total block size, name",
-		Long:  "List a directory: CID, total block size, name. " + refHelp,
-		Args:  env.TicketArgs(cobra.ExactArgs(1)),
+		Use:         "ls REF",
+		Short:       "List a directory by CID or ticket: CID, total block size, name",
+		Long:        "List a directory: CID, total block size, name. " + refHelp,
+		Args:        env.TicketArgs(cobra.ExactArgs(1)),
+		Annotations: env.Reads(),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.withRef(cmd.Context(), env.JoinTicket(args)[0], func(b *env.Backend, ref string) error {
 				return env.PrintEach(a.Env, b.List(cmd.Context(), control.Ref{Ref: ref, Timeout: timeout}), func(it control.Item) error {

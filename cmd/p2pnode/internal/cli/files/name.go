@@ -29,7 +29,8 @@ func namePublishCommand(a *app) *cobra.Command {
 			"/ipns/NAME, as does the gateway. REF is not pinned: add or pin it first.\n\n" +
 			"The daemon renews the record for as long as it has the key. Without a daemon or peers the record is\n" +
 			"saved, and is sent once there are some.",
-		Args: cobra.ExactArgs(1),
+		Args:        cobra.ExactArgs(1),
+		Annotations: env.Writes(),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if isTicket(args[0]) {
 				return env.Usage("a name is public, so it cannot point at a ticket: publish a CID from p2pnode add")
@@ -71,9 +72,10 @@ func nameResolveCommand(a *app) *cobra.Command {
 		timeout time.Duration
 	)
 	cmd := &cobra.Command{
-		Use:   "resolve NAME",
-		Short: "Print the path that an IPNS name or a DNSLink domain points at",
-		Args:  cobra.ExactArgs(1),
+		Use:         "resolve NAME",
+		Short:       "Print the path that an IPNS name or a DNSLink domain points at",
+		Args:        cobra.ExactArgs(1),
+		Annotations: env.Reads(),
 		RunE: a.OnNode(func(ctx context.Context, b *env.Backend, args []string) error {
 			r, err := b.ResolveName(ctx, control.Ref{Ref: args[0], Timeout: timeout}, o)
 			if err != nil {
@@ -90,9 +92,10 @@ func nameResolveCommand(a *app) *cobra.Command {
 
 func nameLsCommand(a *app) *cobra.Command {
 	return &cobra.Command{
-		Use:   "ls",
-		Short: "List published names: name, value, sequence number, sent or pending, label",
-		Args:  cobra.NoArgs,
+		Use:         "ls",
+		Short:       "List published names: name, value, sequence number, sent or pending, label",
+		Args:        cobra.NoArgs,
+		Annotations: env.Reads(),
 		RunE: a.OnNode(func(ctx context.Context, b *env.Backend, _ []string) error {
 			return env.PrintAll(a.Env, b.Names(ctx), func(r node.NameRecord) []string {
 				state := "sent"

@@ -29,7 +29,8 @@ func pinAddCommand(a *app) *cobra.Command {
 			"remainder: the repo keeps the received blocks for 7 days (see \"p2pnode downloads\").\n\n" +
 			"With --follow, REF is /ipns/NAME or a live ticket, and the daemon moves the pin to each new\n" +
 			"version. The content of a ticket stays private.",
-		Args: cobra.MinimumNArgs(1),
+		Args:        cobra.MinimumNArgs(1),
+		Annotations: env.Writes(),
 		RunE: a.OnNode(func(ctx context.Context, b *env.Backend, args []string) error {
 			err := a.Each(ctx, args, func(ref string) error {
 				return a.pin(func(progress func(control.Progress)) (control.Pin, error) {
@@ -54,9 +55,10 @@ func pinAddCommand(a *app) *cobra.Command {
 func pinUpdateCommand(a *app) *cobra.Command {
 	var timeout time.Duration
 	cmd := &cobra.Command{
-		Use:   "update CID REF",
-		Short: "Replace a pin with a new version, reusing the blocks they share",
-		Args:  cobra.ExactArgs(2),
+		Use:         "update CID REF",
+		Short:       "Replace a pin with a new version, reusing the blocks they share",
+		Args:        cobra.ExactArgs(2),
+		Annotations: env.Writes(),
 		RunE: a.OnNode(func(ctx context.Context, b *env.Backend, args []string) error {
 			err := a.pin(func(progress func(control.Progress)) (control.Pin, error) {
 				return b.UpdatePin(ctx, args[0], control.Ref{Ref: args[1], Timeout: timeout}, progress)
@@ -112,9 +114,10 @@ func (a *app) listPin(ctx context.Context, b *env.Backend, p control.Pin) error 
 
 func pinLsCommand(a *app) *cobra.Command {
 	return &cobra.Command{
-		Use:   "ls",
-		Short: "List pins: CID, name",
-		Args:  cobra.NoArgs,
+		Use:         "ls",
+		Short:       "List pins: CID, name",
+		Args:        cobra.NoArgs,
+		Annotations: env.Reads(),
 		RunE: a.OnNode(func(ctx context.Context, b *env.Backend, _ []string) error {
 			return env.PrintEach(a.Env, b.Pins(ctx), func(p control.Pin) error {
 				return a.listPin(ctx, b, p)
@@ -125,10 +128,11 @@ func pinLsCommand(a *app) *cobra.Command {
 
 func pinRmCommand(a *app) *cobra.Command {
 	return &cobra.Command{
-		Use:   "rm CID…",
-		Short: "Remove pins, so that gc can remove their blocks",
-		Long:  "Remove pins, so that gc can remove their blocks. A pin of \"pin add --follow\" may also be given by\nits /ipns/ name, its ticket or the ticket's ID.",
-		Args:  cobra.MinimumNArgs(1),
+		Use:         "rm CID…",
+		Short:       "Remove pins, so that gc can remove their blocks",
+		Long:        "Remove pins, so that gc can remove their blocks. A pin of \"pin add --follow\" may also be given by\nits /ipns/ name, its ticket or the ticket's ID.",
+		Args:        cobra.MinimumNArgs(1),
+		Annotations: env.Writes(),
 		RunE: a.OnNode(func(ctx context.Context, b *env.Backend, args []string) error {
 			err := a.Each(ctx, args, func(ref string) error {
 				unpin := b.Unpin

@@ -40,7 +40,8 @@ func shareCommand(a *app) *cobra.Command {
 			"from where they are. A file that is then changed or moved is no longer served.\n\n" +
 			"With --live the command publishes each change of a folder until Ctrl-C, under a ticket that stays\n" +
 			"the same in every run. Receivers run \"p2pnode follow TICKET DIR\".",
-		Args: cobra.MinimumNArgs(1),
+		Args:        cobra.MinimumNArgs(1),
+		Annotations: env.Serves(),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if o.Expires < 0 {
 				return env.Usage("invalid --expires %q: use a positive duration, such as 12h or 7d", o.Expires)

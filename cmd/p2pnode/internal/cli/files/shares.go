@@ -23,7 +23,8 @@ func sharesCommand(a *app) *cobra.Command {
 		Long: "List shares. Each share is followed by its tickets, if it has several, and by its downloaders. A\n" +
 			"share marked legacy or public is served to any peer that knows its CID. A live share is listed\n" +
 			"by its key, followed by the CID of its newest version.",
-		Args: cobra.NoArgs,
+		Args:        cobra.NoArgs,
+		Annotations: env.Reads(),
 		RunE: a.OnNode(func(ctx context.Context, b *env.Backend, _ []string) error {
 			return env.PrintEach(a.Env, b.Shares(ctx), func(s control.Share) error {
 				return a.printShare(ctx, b, s)
@@ -41,7 +42,8 @@ func sharesRmCommand(a *app) *cobra.Command {
 		Long: "Withdraw tickets permanently. TICKET is a ticket, its ID from \"p2pnode shares ls\", or - to read\n" +
 			"tickets from standard input. Withdrawing the last ticket removes the content from this node,\n" +
 			"unless it is pinned. Receivers keep their copies.",
-		Args: cobra.ArbitraryArgs,
+		Args:        cobra.ArbitraryArgs,
+		Annotations: env.Writes(),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if all == (len(args) > 0) || slices.Contains(args, "") {
 				return env.Usage("shares rm: specify either names, CIDs and tickets, or --all")

@@ -45,9 +45,10 @@ func (a *app) setting(key string) (setJSON, error) {
 
 func configGetCommand(a *app) *cobra.Command {
 	return &cobra.Command{
-		Use:   "get KEY",
-		Short: "Print the effective value of a setting",
-		Args:  cobra.ExactArgs(1),
+		Use:         "get KEY",
+		Short:       "Print the effective value of a setting",
+		Args:        cobra.ExactArgs(1),
+		Annotations: env.Reads(),
 		RunE: func(_ *cobra.Command, args []string) error {
 			v, err := a.setting(args[0])
 			if err != nil {
@@ -60,9 +61,10 @@ func configGetCommand(a *app) *cobra.Command {
 
 func configListCommand(a *app) *cobra.Command {
 	return &cobra.Command{
-		Use:   "list",
-		Short: "List all settings with their values and sources",
-		Args:  cobra.NoArgs,
+		Use:         "list",
+		Short:       "List all settings with their values and sources",
+		Args:        cobra.NoArgs,
+		Annotations: env.Reads(),
 		RunE: func(*cobra.Command, []string) error {
 			c, err := a.Config()
 			if err != nil {
@@ -85,9 +87,10 @@ func configListCommand(a *app) *cobra.Command {
 
 func configCheckCommand(a *app) *cobra.Command {
 	return &cobra.Command{
-		Use:   "check",
-		Short: "Validate the configuration",
-		Args:  cobra.NoArgs,
+		Use:         "check",
+		Short:       "Validate the configuration",
+		Args:        cobra.NoArgs,
+		Annotations: env.Reads(),
 		RunE: func(*cobra.Command, []string) error {
 			c, err := a.Config()
 			if err != nil {
@@ -103,9 +106,10 @@ func configCheckCommand(a *app) *cobra.Command {
 
 func configExplainCommand(a *app) *cobra.Command {
 	return &cobra.Command{
-		Use:   "explain KEY",
-		Short: "Describe a setting, its value and its source",
-		Args:  cobra.ExactArgs(1),
+		Use:         "explain KEY",
+		Short:       "Describe a setting, its value and its source",
+		Args:        cobra.ExactArgs(1),
+		Annotations: env.Reads(),
 		RunE: func(_ *cobra.Command, args []string) error {
 			v, err := a.setting(args[0])
 			if err != nil {
@@ -130,7 +134,8 @@ func configSetCommand(a *app) *cobra.Command {
 		Short: "Change a setting in config.toml",
 		Long: "Change a setting in the repo's config.toml, preserving comments and order. Separate list items\n" +
 			"with commas. The change takes effect when the daemon next starts. A missing repo is created.",
-		Args: cobra.ExactArgs(2),
+		Args:        cobra.ExactArgs(2),
+		Annotations: env.Writes(),
 		RunE: func(_ *cobra.Command, args []string) error {
 			if _, err := config.Parse(args[0], args[1]); err != nil { // before a repo is made
 				return err

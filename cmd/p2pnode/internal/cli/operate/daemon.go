@@ -19,7 +19,8 @@ func daemonCommand(a *app) *cobra.Command {
 			"standard error once it is serving. The first SIGINT, SIGTERM or SIGHUP starts a graceful\n" +
 			"shutdown; a second SIGINT or SIGTERM exits immediately.\n\n" +
 			"Each daemon flag is also a setting (see \"p2pnode config\") and an environment variable.",
-		Args: cobra.NoArgs,
+		Args:        cobra.NoArgs,
+		Annotations: env.Serves(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			dir, err := a.Repo()
 			if err != nil {

@@ -41,7 +41,8 @@ func demoCommand(a *app) *cobra.Command {
 		Short: "Run five local peers that find and transfer a file",
 		Long: "Run five peers in this process, on loopback, with temporary repos. One peer adds FILE, or 8 MiB\n" +
 			"of random bytes. Another peer finds the provider through the DHT and downloads the file.",
-		Args: cobra.MaximumNArgs(1),
+		Args:        cobra.MaximumNArgs(1),
+		Annotations: env.Serves(),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			dir, err := os.MkdirTemp("", "p2pnode-demo-")
 			if err != nil {

@@ -5,14 +5,17 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/cli/env"
+
 	"github.com/p2pnode/p2pnode/node"
 )
 
 func initCommand(a *app) *cobra.Command {
 	return &cobra.Command{
-		Use:   "init",
-		Short: "Create a repo if none exists",
-		Args:  cobra.NoArgs,
+		Use:         "init",
+		Short:       "Create a repo if none exists",
+		Args:        cobra.NoArgs,
+		Annotations: env.Writes(),
 		RunE: func(*cobra.Command, []string) error {
 			dir, err := a.Repo()
 			if err != nil {

@@ -31,7 +31,8 @@ func limitCommand(a *app) *cobra.Command {
 			"GiB. 0 is unlimited, and the minimum is " + bitrate.FromBytes(node.LimitMin).String() + ".\n\n" +
 			"A change lasts until the daemon stops. --save also writes limit_up and limit_down to\n" +
 			"config.toml, for later starts.",
-		Args: cobra.NoArgs,
+		Args:        cobra.NoArgs,
+		Annotations: env.Writes(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			set := make(map[string]string) // keys of the configuration
 			for name, text := range map[string]string{"up": up, "down": down} {

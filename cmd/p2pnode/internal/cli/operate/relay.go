@@ -26,7 +26,8 @@ func relayAllowCommand(a *app) *cobra.Command {
 		Short: "Add peers to the relay's allow-list",
 		Long: "Add peer IDs to relay_allow, in config.toml and in the running daemon. Only listed peers may\n" +
 			"hold a reservation; any peer may dial them. Without a list, a relay serves its whole network.",
-		Args: cobra.MinimumNArgs(1),
+		Args:        cobra.MinimumNArgs(1),
+		Annotations: env.Writes(),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.editAllowed(cmd.Context(), args, func(list []peer.ID, id peer.ID) []peer.ID {
 				if slices.Contains(list, id) {
@@ -44,7 +45,8 @@ func relayDenyCommand(a *app) *cobra.Command {
 		Short: "Remove peers from the relay's allow-list",
 		Long: "Remove peer IDs from relay_allow, in config.toml and in the running daemon, which ends their\n" +
 			"reservations and circuits. After the last one is removed, the relay admits no peer.",
-		Args: cobra.MinimumNArgs(1),
+		Args:        cobra.MinimumNArgs(1),
+		Annotations: env.Writes(),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			open := env.Invalid("to start a list: p2pnode relay allow PEER; to block a single peer: p2pnode peers ban PEER",
 				"the relay has no allow-list: it serves its whole network")
@@ -130,7 +132,8 @@ func relayLimitCommand(a *app) *cobra.Command {
 		Short: "Change the relay's bandwidth limits",
 		Long: "Set relay_rate or relay_peer_rate, in config.toml and in the running daemon. Rates use the\n" +
 			"syntax of \"p2pnode limit\", whose limits also apply to relayed traffic.",
-		Args: cobra.NoArgs,
+		Args:        cobra.NoArgs,
+		Annotations: env.Writes(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			set := make(map[string]string) // keys of the configuration
 			for _, f := range []struct{ name, key, text string }{{"all", "relay_rate", all}, {"peer", "relay_peer_rate", each}} {

@@ -18,9 +18,10 @@ import (
 
 func statCommand(a *app) *cobra.Command {
 	c := &cobra.Command{
-		Use:   "stat",
-		Short: "Print the node's counters",
-		Args:  cobra.NoArgs,
+		Use:         "stat",
+		Short:       "Print the node's counters",
+		Args:        cobra.NoArgs,
+		Annotations: env.Reads(),
 		RunE: a.OnNode(func(ctx context.Context, b *env.Backend, _ []string) error {
 			st, err := b.Counters(ctx)
 			if err != nil {
@@ -64,9 +65,10 @@ type exchanged struct {
 
 func statExchangeCommand(a *app) *cobra.Command {
 	return &cobra.Command{
-		Use:   "exchange",
-		Short: "Print block exchange statistics for each peer",
-		Args:  cobra.NoArgs,
+		Use:         "exchange",
+		Short:       "Print block exchange statistics for each peer",
+		Args:        cobra.NoArgs,
+		Annotations: env.Reads(),
 		RunE: a.OnNode(func(ctx context.Context, b *env.Backend, _ []string) error {
 			st, err := b.Counters(ctx)
 			if err != nil {

@@ -18,9 +18,10 @@ import (
 func statusCommand(a *app) *cobra.Command {
 	var peersMin uint
 	status := &cobra.Command{
-		Use:   "status",
-		Short: "Show the daemon's status",
-		Args:  cobra.NoArgs,
+		Use:         "status",
+		Short:       "Show the daemon's status",
+		Args:        cobra.NoArgs,
+		Annotations: env.Reads(),
 		RunE: a.OnDaemon(func(ctx context.Context, c *control.Client, _ []string) error {
 			st, err := c.Status(ctx)
 			if err != nil {
@@ -96,9 +97,10 @@ func pathsText(p node.Paths) string {
 
 func idCommand(a *app) *cobra.Command {
 	return &cobra.Command{
-		Use:   "id",
-		Short: "Print the peer ID and the daemon's addresses",
-		Args:  cobra.NoArgs,
+		Use:         "id",
+		Short:       "Print the peer ID and the daemon's addresses",
+		Args:        cobra.NoArgs,
+		Annotations: env.Reads(),
 		RunE: a.OnNode(func(ctx context.Context, b *env.Backend, _ []string) error {
 			id, err := b.ID(ctx)
 			if err != nil {

@@ -10,15 +10,18 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/cli/env"
+
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/daemon"
 	"github.com/p2pnode/p2pnode/node"
 )
 
 func stopCommand(a *app) *cobra.Command {
 	return &cobra.Command{
-		Use:   "stop",
-		Short: "Stop the daemon and wait for it to exit",
-		Args:  cobra.NoArgs,
+		Use:         "stop",
+		Short:       "Stop the daemon and wait for it to exit",
+		Args:        cobra.NoArgs,
+		Annotations: env.Writes(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			ctx := cmd.Context()
 			c, err := a.Daemon(ctx)

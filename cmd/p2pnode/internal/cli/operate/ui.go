@@ -21,7 +21,8 @@ func uiCommand(a *app) *cobra.Command {
 		Long: "Open the daemon's web UI, to send and receive files by ticket, browse pins, edit documents and\n" +
 			"watch transfers. The UI is served to this machine only. Each printed URL works once, and grants\n" +
 			"full control of the daemon until it stops.",
-		Args: cobra.NoArgs,
+		Args:        cobra.NoArgs,
+		Annotations: env.Writes(),
 		RunE: a.OnDaemon(func(ctx context.Context, c *control.Client, _ []string) error {
 			page, err := c.Page(ctx)
 			if err != nil {

@@ -36,7 +36,8 @@ func doctorCommand(a *app) *cobra.Command {
 			"none. Both take at most 30 seconds.\n\n" +
 			"With a TICKET, doctor validates the ticket and looks for providers of its content; - reads the\n" +
 			"ticket from standard input. Like get, this needs no daemon and no repo.",
-		Args: env.TicketArgs(cobra.MaximumNArgs(1)),
+		Args:        env.TicketArgs(cobra.MaximumNArgs(1)),
+		Annotations: env.Reads(),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx := cmd.Context()
 			if len(args) == 0 {

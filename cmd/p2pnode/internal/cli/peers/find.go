@@ -15,9 +15,10 @@ import (
 func findCommand(a *app) *cobra.Command {
 	var timeout time.Duration
 	cmd := &cobra.Command{
-		Use:   "find CID",
-		Short: "Find the providers of a CID: peer ID, addresses",
-		Args:  cobra.ExactArgs(1),
+		Use:         "find CID",
+		Short:       "Find the providers of a CID: peer ID, addresses",
+		Args:        cobra.ExactArgs(1),
+		Annotations: env.Reads(),
 		RunE: a.OnDaemon(func(ctx context.Context, c *control.Client, args []string) error {
 			found := 0
 			for p, err := range c.Find(ctx, control.Ref{Ref: args[0], Timeout: timeout}) {
@@ -42,9 +43,10 @@ func findCommand(a *app) *cobra.Command {
 
 func provideCommand(a *app) *cobra.Command {
 	return &cobra.Command{
-		Use:   "provide CID…",
-		Short: "Publish provider records for CIDs in the DHT",
-		Args:  cobra.MinimumNArgs(1),
+		Use:         "provide CID…",
+		Short:       "Publish provider records for CIDs in the DHT",
+		Args:        cobra.MinimumNArgs(1),
+		Annotations: env.Writes(),
 		RunE: a.OnDaemon(func(ctx context.Context, c *control.Client, args []string) error {
 			// A batch that fails is tried CID by CID, so that each error names its argument.
 			done := make(map[string]bool)

@@ -12,9 +12,10 @@ import (
 
 func offerCommand(a *app) *cobra.Command {
 	return &cobra.Command{
-		Use:   "offer CID PEER…",
-		Short: "Offer content to connected peers, by peer ID",
-		Args:  cobra.MinimumNArgs(2),
+		Use:         "offer CID PEER…",
+		Short:       "Offer content to connected peers, by peer ID",
+		Args:        cobra.MinimumNArgs(2),
+		Annotations: env.Writes(),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.order(cmd.Context(), args[1:], "offered to %s", func(c *control.Client, ctx context.Context, peer string) error {
 				return c.Offer(ctx, args[0], peer)
@@ -26,9 +27,10 @@ func offerCommand(a *app) *cobra.Command {
 func offersCommand(a *app) *cobra.Command {
 	follow := false
 	cmd := &cobra.Command{
-		Use:   "offers",
-		Short: "List content offered by peers: CID, size, peer",
-		Args:  cobra.NoArgs,
+		Use:         "offers",
+		Short:       "List content offered by peers: CID, size, peer",
+		Args:        cobra.NoArgs,
+		Annotations: env.Reads(),
 		RunE: a.OnDaemon(func(ctx context.Context, c *control.Client, _ []string) error {
 			return env.PrintEach(a.Env, c.Offers(ctx, follow), func(o control.Offer) error {
 				return a.Item(o, o.CID, strconv.FormatInt(o.Size, 10), o.Peer)

@@ -30,9 +30,10 @@ func peersCommand(a *app) *cobra.Command {
 
 func peersLsCommand(a *app) *cobra.Command {
 	return &cobra.Command{
-		Use:   "ls",
-		Short: "List connected peers: ID, address, direction, round-trip time, agent, path",
-		Args:  cobra.NoArgs,
+		Use:         "ls",
+		Short:       "List connected peers: ID, address, direction, round-trip time, agent, path",
+		Args:        cobra.NoArgs,
+		Annotations: env.Reads(),
 		RunE: a.OnDaemon(func(ctx context.Context, c *control.Client, _ []string) error {
 			list, err := c.Peers(ctx)
 			if err != nil {
@@ -56,9 +57,10 @@ func peersLsCommand(a *app) *cobra.Command {
 
 func peersConnectCommand(a *app) *cobra.Command {
 	return &cobra.Command{
-		Use:   "connect MULTIADDR…",
-		Short: "Connect to peers by multiaddr, as printed by p2pnode id",
-		Args:  cobra.MinimumNArgs(1),
+		Use:         "connect MULTIADDR…",
+		Short:       "Connect to peers by multiaddr, as printed by p2pnode id",
+		Args:        cobra.MinimumNArgs(1),
+		Annotations: env.Writes(),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.order(cmd.Context(), args, "connected to %s", (*control.Client).Connect)
 		},

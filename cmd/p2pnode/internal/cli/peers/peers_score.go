@@ -20,7 +20,8 @@ func peersScoreCommand(a *app) *cobra.Command {
 			"Scores range from 0 (no known faults) to -100. A peer that reaches -50 is banned for an hour.\n\n" +
 			"With a PEER (an ID or address), the output includes its last 20 faults: time, protocol,\n" +
 			"description, penalty.",
-		Args: cobra.MaximumNArgs(1),
+		Args:        cobra.MaximumNArgs(1),
+		Annotations: env.Reads(),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			who := ""
 			if len(args) > 0 {
@@ -65,9 +66,10 @@ func (a *app) printScores(list []node.PeerScore, faults bool) error {
 
 func peersBanCommand(a *app) *cobra.Command {
 	return &cobra.Command{
-		Use:   "ban PEER…",
-		Short: "Ban peers by ID or address, until they are allowed again",
-		Args:  cobra.MinimumNArgs(1),
+		Use:         "ban PEER…",
+		Short:       "Ban peers by ID or address, until they are allowed again",
+		Args:        cobra.MinimumNArgs(1),
+		Annotations: env.Writes(),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.settle(cmd.Context(), args, "banned %s", (*control.Client).Ban)
 		},
@@ -76,9 +78,10 @@ func peersBanCommand(a *app) *cobra.Command {
 
 func peersAllowCommand(a *app) *cobra.Command {
 	return &cobra.Command{
-		Use:   "allow PEER…",
-		Short: "Unban peers and exempt them from automatic bans",
-		Args:  cobra.MinimumNArgs(1),
+		Use:         "allow PEER…",
+		Short:       "Unban peers and exempt them from automatic bans",
+		Args:        cobra.MinimumNArgs(1),
+		Annotations: env.Writes(),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.settle(cmd.Context(), args, "allowed %s", (*control.Client).Allow)
 		},

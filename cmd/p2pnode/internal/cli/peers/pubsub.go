@@ -23,9 +23,10 @@ func pubsubCommand(a *app) *cobra.Command {
 func pubsubPubCommand(a *app) *cobra.Command {
 	var text string
 	cmd := &cobra.Command{
-		Use:   "pub TOPIC [FILE]",
-		Short: "Publish a file, standard input or a text as one message, of up to 1 MB",
-		Args:  cobra.RangeArgs(1, 2),
+		Use:         "pub TOPIC [FILE]",
+		Short:       "Publish a file, standard input or a text as one message, of up to 1 MB",
+		Args:        cobra.RangeArgs(1, 2),
+		Annotations: env.Writes(),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 2 && cmd.Flags().Changed("message") {
 				return env.Usage("use either FILE or --message")
@@ -62,7 +63,8 @@ func pubsubSubCommand(a *app) *cobra.Command {
 		Short: "Print the messages of a topic as they arrive",
 		Long: "Print the messages of a topic until interrupted. A line end is added to a message that has none.\n" +
 			"--json gives the exact bytes, in base64, and the author. A reader that falls 4 MiB behind loses messages.",
-		Args: cobra.ExactArgs(1),
+		Args:        cobra.ExactArgs(1),
+		Annotations: env.Reads(),
 		RunE: a.OnDaemon(func(ctx context.Context, c *control.Client, args []string) error {
 			ready := func() { a.Note("subscribed to %s", args[0]) }
 			err := c.Subscribe(ctx, args[0], ready, func(m node.TopicMessage) error {
@@ -100,9 +102,10 @@ func (a *app) printMessage(m node.TopicMessage) error {
 
 func pubsubLsCommand(a *app) *cobra.Command {
 	return &cobra.Command{
-		Use:   "ls",
-		Short: "List the topics that this node subscribes to",
-		Args:  cobra.NoArgs,
+		Use:         "ls",
+		Short:       "List the topics that this node subscribes to",
+		Args:        cobra.NoArgs,
+		Annotations: env.Reads(),
 		RunE: a.OnDaemon(func(ctx context.Context, c *control.Client, _ []string) error {
 			return env.PrintAll(a.Env, c.Topics(ctx), func(t control.Topic) []string { return []string{t.Topic} })
 		}),
@@ -111,9 +114,10 @@ func pubsubLsCommand(a *app) *cobra.Command {
 
 func pubsubPeersCommand(a *app) *cobra.Command {
 	return &cobra.Command{
-		Use:   "peers [TOPIC]",
-		Short: "List the connected peers that subscribe to a topic, or to any",
-		Args:  cobra.MaximumNArgs(1),
+		Use:         "peers [TOPIC]",
+		Short:       "List the connected peers that subscribe to a topic, or to any",
+		Args:        cobra.MaximumNArgs(1),
+		Annotations: env.Reads(),
 		RunE: a.OnDaemon(func(ctx context.Context, c *control.Client, args []string) error {
 			return env.PrintAll(a.Env, c.TopicPeers(ctx, append(args, "")[0]), func(p control.TopicPeer) []string { return []string{p.Peer} })
 		}),

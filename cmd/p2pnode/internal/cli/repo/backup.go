@@ -25,7 +25,8 @@ func backupCommand(a *app) *cobra.Command {
 			"the exit code is 7.\n\n" +
 			"\"p2pnode --repo DIR verify\" checks a backup, and \"p2pnode restore DIR\" restores it. Running a\n" +
 			"daemon or a command that writes on DIR permanently turns the backup into a repo.",
-		Args: cobra.ExactArgs(1),
+		Args:        cobra.ExactArgs(1),
+		Annotations: env.Reads(),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if args[0] == "-" && env.IsTerminal(a.Stdout) {
 				return env.Usage("refusing to write a backup to a terminal: redirect the output to a file")

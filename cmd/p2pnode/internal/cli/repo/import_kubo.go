@@ -47,8 +47,9 @@ func importKuboCommand(a *app) *cobra.Command {
 			"Denylists are copied. A repo without content also takes Kubo's settings, and those without a\n" +
 			"counterpart are named. In any other repo the content is merged, and the settings stay. Damaged\n" +
 			"blocks and incomplete pins are named, and the exit code is then 3.",
-		Args: cobra.ExactArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error { return explainKubo(k.run(cmd.Context(), args[0])) },
+		Args:        cobra.ExactArgs(1),
+		Annotations: env.Writes(),
+		RunE:        func(cmd *cobra.Command, args []string) error { return explainKubo(k.run(cmd.Context(), args[0])) },
 	}
 	f := cmd.Flags()
 	f.BoolVar(&k.identity, "identity", false, "also take Kubo's peer ID, its own IPNS name and its ports; never run both nodes afterwards")

@@ -22,7 +22,8 @@ func restoreCommand(a *app) *cobra.Command {
 			"names and audiences, the keys of IPNS names, and documents, which merge with the local ones.\n\n" +
 			"If the old roots are unreadable, private pins keep the content; these are neither advertised nor\n" +
 			"served. PATH is never modified. The daemon must be stopped.",
-		Args: cobra.MinimumNArgs(1),
+		Args:        cobra.MinimumNArgs(1),
+		Annotations: env.Writes(),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			dir, err := a.Repo()
 			if err != nil {

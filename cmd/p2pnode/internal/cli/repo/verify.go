@@ -14,9 +14,10 @@ import (
 func verifyCommand(a *app) *cobra.Command {
 	var rebuild bool
 	cmd := &cobra.Command{
-		Use:   "verify",
-		Short: "Check the hash of every block, and that all pins are complete",
-		Args:  cobra.NoArgs,
+		Use:         "verify",
+		Short:       "Check the hash of every block, and that all pins are complete",
+		Args:        cobra.NoArgs,
+		Annotations: env.Reads(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			verify := func(b *env.Backend) error { return a.verify(cmd.Context(), b) }
 			if !rebuild {
