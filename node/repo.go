@@ -239,8 +239,7 @@ func (n *Node) openState(ctx context.Context, o Options) error {
 	}
 	dir := repo.StateDir(n.dir)
 	if n.disk != nil {
-		n.indexes = derived.Open(derived.Options{Dir: filepath.Join(o.Repo, "derived"), Source: dir,
-			Room: func(need int64) error { return volume.CheckSpace(o.Repo, need) }})
+		n.indexes = derived.Open(derivedOptions(o.Repo, dir))
 		n.closers = append(n.closers, func() error { n.indexes.Close(); return nil })
 	}
 	s, err := repo.OpenState(dir)

@@ -63,7 +63,8 @@ func TestReadingCommandsLeaveABackupUnchanged(t *testing.T) {
 	prepare("init")
 	folder, name := prepare("add -q folder"), prepare("key gen -q site")
 	prepare("name publish --key site " + folder)
-	head := prepare("doc create -q --private notes") // the ID is that of the first commit
+	created := strings.Fields(prepare("doc create -q --private notes"))
+	head := created[slices.IndexFunc(created, func(word string) bool { return strings.HasPrefix(word, "bafy") })] // the ID names the first commit
 	prepare("doc attach notes /file folder/file")
 	prepare("backup saved")
 	before := fingerprint(t, "saved")
