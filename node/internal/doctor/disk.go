@@ -114,7 +114,7 @@ func (d *Doctor) checkBackup() Finding {
 		return ok("no backup is running")
 	}
 	return warning(fmt.Sprintf("a backup has been running for %s; until it ends, no space is freed and no other backup runs", time.Since(since).Round(time.Second)),
-		"wait for it; if it hangs, end the process of p2pnode backup, and run p2pnode gc")
+		"wait for it; if it hangs, end its process and run p2pnode gc")
 }
 
 // withDownloads adds the unfinished downloads to a finding of low space: they take space, and no pin lists them.

@@ -3,8 +3,11 @@ package env
 import (
 	"context"
 	"errors"
+	"os"
+	"path/filepath"
 	"slices"
 
+	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/peer"
 	manet "github.com/multiformats/go-multiaddr/net"
 
@@ -34,8 +37,11 @@ func (a *Env) OpenFor(ctx context.Context, t ticket.Ticket) (b *Backend, drop fu
 	if err != nil {
 		return nil, nil, err
 	}
+	o.ReadOnly = a.ReadsBackup(dir)
+	if o.ReadOnly {
+		here = hasKeyOf(dir, t.Peer.ID) // a backup serves its own tickets, and cannot store a download
+	}
 	if here && (t.Internet || o.Network == t.Network) && t.Private == (len(o.PSK) > 0) {
-		o.ReadOnly = a.ReadsBackup(dir)
 		b, err := openOnline(ctx, o)
 		var locked *node.LockedError
 		if !errors.As(err, &locked) { // by a command that has no network, or a daemon in another one
@@ -46,6 +52,13 @@ func (a *Env) OpenFor(ctx context.Context, t ticket.Ticket) (b *Backend, drop fu
 	o = temporary(o, download.TempRepo(t), t)
 	b, err = openOnline(ctx, o)
 	return b, func() { download.RemoveIdle(o.Repo) }, err
+}
+
+// hasKeyOf reports whether the repo in dir is that of a peer.
+func hasKeyOf(dir string, id peer.ID) bool {
+	encoded, _ := os.ReadFile(filepath.Join(dir, "key"))
+	key, err := crypto.UnmarshalPrivateKey(encoded)
+	return err == nil && id.MatchesPrivateKey(key)
 }
 
 // temporary returns the options of a node in the ticket's network that can run beside the user's.

@@ -46,7 +46,7 @@ func (a *app) noteSpace(r node.GCResult, dry bool) {
 	switch {
 	case !r.BackupSince.IsZero():
 		a.Warn("a backup has been running for %s, and no disk space is freed until it ends (removed blocks take %s); "+
-			"if it hangs, end the process of p2pnode backup, and run gc again", time.Since(r.BackupSince).Round(time.Second), env.Size(r.Pending))
+			"if it hangs, end its process and run gc again", time.Since(r.BackupSince).Round(time.Second), env.Size(r.Pending))
 	case !dry && r.Pending >= pendingNotedMin:
 		a.Note("%s of disk space was freed; removed blocks still take %s in files that are mostly in use, which are rewritten when space runs out",
 			env.Size(r.Reclaimed), env.Size(r.Pending))
