@@ -10,7 +10,7 @@ import (
 	"github.com/p2pnode/p2pnode/blockstore/disk/index"
 )
 
-// repairPause is how long a failed repair is the answer to all operations, before one of them tries again.
+// repairPause is the least time between a failed repair and the next, for which operations wait.
 const repairPause = time.Second
 
 // A repair replaces the damaged index of an open store. It outlasts the operation that began it.
@@ -71,15 +71,23 @@ func (s *Store) awaitRepair(ctx context.Context) error {
 	}
 }
 
-// beginRepair returns the repair that is running or has just failed, or else a new one.
+// beginRepair returns the repair that is running, or else a new one.
 func (s *Store) beginRepair() (*repair, error) {
 	s.gate.Lock()
 	defer s.gate.Unlock()
 	if s.closed {
 		return nil, ErrClosed
 	}
-	if s.repair != nil && s.repair.isCurrent() {
-		return s.repair, nil
+	var pause time.Duration
+	if last := s.repair; last != nil {
+		select {
+		case <-last.done:
+		default:
+			return last, nil
+		}
+		if last.err != nil {
+			pause = repairPause - time.Since(last.ended)
+		}
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	r := &repair{cancel: cancel, done: make(chan struct{})}
@@ -87,21 +95,16 @@ func (s *Store) beginRepair() (*repair, error) {
 	s.ops.Go(func() {
 		defer close(r.done)
 		defer cancel()
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done(): // which ends the rebuild at once
+		}
 		if err := s.reopenIndex(ctx); err != nil {
 			r.err = fmt.Errorf("%w, which failed: %w", ErrIndex, err)
 		}
 		r.ended = time.Now()
 	})
 	return r, nil
-}
-
-func (r *repair) isCurrent() bool {
-	select {
-	case <-r.done:
-		return r.err != nil && time.Since(r.ended) < repairPause
-	default:
-		return true
-	}
 }
 
 // reopenIndex does for a damaged index what Open does after a crash: it checks the entries, and rebuilds them if need be.
