@@ -31,9 +31,9 @@ type GCResult struct {
 
 	// Reclaimed is the disk space in bytes that was given back. A segment file is rewritten once half of it is garbage,
 	// so this may be less than Freed, or include blocks of earlier collections.
-	Reclaimed int64 `json:"reclaimed"`
+	Reclaimed int64 `json:"reclaimed,omitzero"`
 	// Pending is the disk space in bytes that removed blocks still take.
-	Pending int64 `json:"pending"`
+	Pending int64 `json:"pending,omitzero"`
 	// BackupSince is the start of a running backup, during which no space is given back. It is zero if none runs.
 	BackupSince time.Time `json:"backup_since,omitzero"`
 }
