@@ -118,6 +118,7 @@ func TestBackupOfDamagedBlocks(t *testing.T) {
 		"truncated":     func(t *testing.T, b backedUp) { noError(t, os.Truncate(firstSegment(b.repo), 1000)) },
 		"segment and index lost": func(t *testing.T, b backedUp) {
 			noError(t, os.Remove(firstSegment(b.repo)), os.RemoveAll(filepath.Join(b.repo, "blocks", "index")))
+			noError(t, ok(node.Open(t.Context(), node.Options{Repo: b.repo, Offline: true, RebuildIndex: true})).Close())
 		},
 		"quarantined and compacted": func(t *testing.T, b backedUp) {
 			flip(t, b.repo, b.content[1000:1100])

@@ -97,7 +97,7 @@ func TestBackupKeepsTheOldOne(t *testing.T) {
 	if err := errors.Join(os.Link(filepath.Join(dir, "key"), filepath.Join(same, "key")), os.CopyFS(filepath.Join(same, "state"), os.DirFS(filepath.Join(dir, "state")))); err != nil {
 		t.Fatal(err)
 	}
-	emptied := mustOpen(t, same)
+	emptied := ok(node.Open(t.Context(), node.Options{Repo: same, Offline: true, RebuildIndex: true}))
 	if err := errors.Join(emptied.Unpin(t.Context(), pin), emptied.Close()); err != nil {
 		t.Fatal(err)
 	}
