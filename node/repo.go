@@ -114,10 +114,18 @@ func (n *Node) openRepo(ctx context.Context, o Options) (crypto.PrivKey, error) 
 		return nil, err
 	}
 	n.keeper = retain.New(retain.Options{Store: n.files, Files: n.files, Disk: n.disk, State: n.state,
-		Indexes: n.indexes, Life: n.life, Unsaved: n.unsaved, Collected: n.collected, Logger: n.log})
+		Settled: n.stateSettled, Indexes: n.indexes, Life: n.life, Unsaved: n.unsaved, Collected: n.collected, Logger: n.log})
 	n.store = n.keeper.Store()
 	n.closers = append(n.closers, func() error { n.keeper.Counts().Close(); return nil })
 	return key, nil
+}
+
+// stateSettled returns an error while a commit that was reported as failed may be on the disk.
+func (n *Node) stateSettled() error {
+	if s, onDisk := n.state.(*repo.State); onDisk {
+		return s.Settled()
+	}
+	return nil
 }
 
 // takesWrites is false for a repo that was opened for reading only, also because its disk is full. Such a

@@ -145,6 +145,14 @@ func (s *State) write(change func() error) error {
 // Doubtful reports whether a commit has failed. The next Open may find it all the same.
 func (s *State) Doubtful() bool { return s.doubtful.Load() }
 
+// Settled returns nil if the next Open will find no commit that was reported as failed.
+func (s *State) Settled() error {
+	if db, ok := s.db.(*statedb.DB); ok {
+		return db.Settled()
+	}
+	return nil // no node writes to an older state
+}
+
 // Erase removes all keys that begin with one of the prefixes, and their values from the disk. Other writes wait
 // meanwhile. If it is interrupted, either the keys are still there or the next Open completes it.
 func (s *State) Erase(_ context.Context, prefixes []string) error {

@@ -6,6 +6,9 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/ipfs/go-cid"
+
+	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore"
 )
 
@@ -36,4 +39,23 @@ func TestGCWaitsForRoom(t *testing.T) {
 			t.Error(err)
 		}
 	})
+}
+
+// A pin whose sync has failed can turn up after a restart, and must then find its blocks.
+func TestGCRemovesNothingWhileACommitIsInDoubt(t *testing.T) {
+	inDoubt := errors.New("a commit is in doubt")
+	k := New(Options{Store: blockstore.NewMem(), Settled: func() error { return inDoubt }})
+	b, err := block.New([]byte("its pin has failed"), block.Prefix{Codec: cid.Raw})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := errors.Join(k.Register(t.Context()), k.store.Put(t.Context(), b)); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := k.GC(t.Context(), false); !errors.Is(err, inDoubt) {
+		t.Errorf("GC: %v, want %v", err, inDoubt)
+	}
+	if _, err := k.store.Get(t.Context(), b.Cid()); err != nil {
+		t.Errorf("the block is gone: %v", err)
+	}
 }

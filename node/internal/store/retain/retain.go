@@ -40,6 +40,8 @@ type Options struct {
 	Disk *disk.Store
 	// State records the kinds of roots and the inherited blocks. Default: memory.
 	State ds.Datastore
+	// Settled returns an error while State may hold a write that it has reported as failed. Default: it never does.
+	Settled func() error
 	// Indexes holds the reference counts. Default: memory.
 	Indexes *derived.DB
 	// Life ends their updates. Default: it never ends.
@@ -78,6 +80,9 @@ func New(o Options) *Keeper {
 	if o.State == nil {
 		o.State = dssync.MutexWrap(ds.NewMapDatastore())
 	}
+	if o.Settled == nil {
+		o.Settled = func() error { return nil }
+	}
 	if o.Unsaved == nil {
 		o.Unsaved = func(cid.Cid) (block.Block, bool) { return block.Block{}, false }
 	}
@@ -85,7 +90,7 @@ func New(o Options) *Keeper {
 		o.Collected = func(context.Context) {}
 	}
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
-	k := &Keeper{store: newStore(o.Store), files: o.Files, disk: o.Disk, state: o.State, unsaved: o.Unsaved, collected: o.Collected, log: o.Logger,
+	k := &Keeper{store: newStore(o.Store, o.Settled), files: o.Files, disk: o.Disk, state: o.State, unsaved: o.Unsaved, collected: o.Collected, log: o.Logger,
 		unrecorded: make(map[string]bool), asks: make(chan ask), ended: make(chan struct{})}
 	k.counts = refcount.New(refcount.Options{DB: cmp.Or(o.Indexes, new(derived.DB)), Roots: countedRoots{k}, Blocks: arrived{k},
 		IsLeaf: func(c cid.Cid) bool { return k.files != nil && k.files.IsLeaf(c) }, Life: cmp.Or(o.Life, new(lifetime.Lifetime))})

@@ -32,6 +32,7 @@ import (
 type Store struct {
 	blockstore.Store
 	room    func(ctx context.Context, need int64, why purpose) error // makes some on a full disk; nil: nobody does
+	settled func() error                                             // Options.Settled
 	refused atomic.Int64                                             // bytes of the last write that needed room, if it found none
 
 	broken atomic.Bool // the disk has failed; it takes no writes until the next Open
@@ -68,8 +69,14 @@ type Lease struct {
 	written map[string]struct{} // multihashes
 }
 
-func newStore(inner blockstore.Store) *Store {
-	return &Store{Store: inner, leases: make(map[*Lease]struct{}), roots: make(map[cid.Cid]int), grace: make(map[string]time.Time)}
+func newStore(inner blockstore.Store, settled func() error) *Store {
+	return &Store{
+		Store:   inner,
+		settled: settled,
+		leases:  make(map[*Lease]struct{}),
+		roots:   make(map[cid.Cid]int),
+		grace:   make(map[string]time.Time),
+	}
 }
 
 // Get reads a block, protected from a collection that is running now.
@@ -250,6 +257,10 @@ func (s *Store) collect(ctx context.Context, cids []cid.Cid, marked *dag.Set, fr
 	}
 	if dry || len(garbage) == 0 {
 		return garbage, nil
+	}
+	// A pin that has failed ends its lease, and may yet be found after a restart.
+	if err := s.settled(); err != nil {
+		return nil, fmt.Errorf("a failed write may have recorded a root, so no block is removed before a restart: %w", err)
 	}
 	for _, c := range garbage {
 		delete(s.grace, string(c.Hash()))

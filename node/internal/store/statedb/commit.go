@@ -99,6 +99,7 @@ func (db *DB) write(fill func(*pebble.Batch) error) error {
 	err = db.instance.apply(b)
 	_ = b.Close() // it only returns the batch to a pool
 	if err != nil && !db.survived(db.last+1) {
+		db.inDoubt.Store(true)
 		return writeError(db.o.Dir, err)
 	}
 	db.last++
@@ -144,6 +145,37 @@ func (db *DB) survived(number uint64) bool {
 		return false
 	}
 	return true
+}
+
+// Settled returns nil if the next Open will find no commit that was reported as failed. It writes nothing, so it also
+// works on a full disk.
+func (db *DB) Settled() error {
+	if !db.inDoubt.Load() {
+		return nil
+	}
+	return db.withTurn(func() error {
+		err := db.ruleOutFailedCommit()
+		db.inDoubt.Store(err != nil)
+		return err
+	})
+}
+
+// ruleOutFailedCommit looks for a commit behind the last acknowledged one. The caller has the turn.
+func (db *DB) ruleOutFailedCommit() error {
+	if db.refusal != nil {
+		return db.refusal
+	}
+	if db.instance != nil && db.instance.fs.Err() == nil {
+		return nil // it has read the log since, and found none
+	}
+	in, last, err := db.openReadOnly(db.last)
+	if err != nil {
+		return fmt.Errorf("read database %s: %w", db.o.Dir, err)
+	}
+	if last != db.last {
+		err = ErrUnsettled
+	}
+	return errors.Join(err, in.close())
 }
 
 // reopenIfStopped replaces an instance that can write no more. The caller has the turn.

@@ -142,6 +142,9 @@ func TestFailedCommitThatTurnsUp(t *testing.T) {
 		if _, err := db.Get([]byte("/doubtful")); !errors.Is(err, ErrNotFound) {
 			t.Errorf("a failed %s is visible: %v", failing, err)
 		}
+		if err := db.Settled(); !errors.Is(err, want) {
+			t.Errorf("Settled after a failed %s: %v, want %v", failing, err, want)
+		}
 		broken.Store(false)
 		if err := put(db, "/next", ""); !errors.Is(err, want) {
 			t.Errorf("the write after a failed %s: %v, want %v", failing, err, want)

@@ -58,6 +58,8 @@ type DB struct {
 	mark   markfile.Writer
 	damage atomic.Pointer[error] // the first ErrDamaged; all writes fail with it
 
+	inDoubt atomic.Bool // a commit has failed, and Settled has not ruled out that it is in the log
+
 	queueMu sync.Mutex // guards queue
 	queue   []*request // commits that wait for the next sync
 
