@@ -142,6 +142,7 @@ interop:
 durability:
 	$(GO) test -count=1 -timeout 1h ./testground/internal/campaign/durability -durability.full
 	$(GO) test -count=1 -timeout 30m ./blockstore/disk -run '^(TestPowerLoss|TestKill|TestBitFlips)$$' -args -times 40
+	$(GO) test -count=1 -timeout 30m ./node/internal/store/statedb -faults.step 1
 	$(GO) test -count=1 -timeout 30m ./internal/transfer/extract -run Model -model.histories 1000 -model.mirrors 1000
 	$(GO) test -count=1 -timeout 30m ./blockstore/disk -run '^TestModel$$' -rapid.checks 200
 

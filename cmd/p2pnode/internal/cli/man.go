@@ -4,9 +4,9 @@ import (
 	"os"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/cobra/doc"
 
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/cli/env"
-	"github.com/spf13/cobra/doc"
 )
 
 // manCommand is for those who make packages.

@@ -11,7 +11,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/cli/env"
-
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/daemon"
 	"github.com/p2pnode/p2pnode/node"
 )
