@@ -6,7 +6,8 @@
 // extract is that client; it alone chooses names, and moves the files to them.
 //
 // Invariant: a job reads or writes only files that its client has opened for that access and passed to it. It trusts
-// no byte on disk that it has not hashed, so it keeps no state across a crash.
+// no byte on disk that it has not hashed, so it keeps no state across a crash. No byte of a private offer reaches the
+// node's store, and so no peer.
 package assemble
 
 import (
@@ -47,6 +48,7 @@ type Entry struct {
 	// names it again.
 	Guess   bool `json:"guess,omitempty"`
 	Missing bool `json:"missing,omitempty"` // see Job.Fetch
+	Private bool `json:"private,omitempty"` // after Fetch: the file has bytes of a private offer
 
 	// For a client in the node's process:
 	Cid  cid.Cid `json:"-"`
@@ -70,6 +72,8 @@ type Round struct {
 	Files []Entry `json:"-"`     // that no earlier round has named
 	// Shallow: Files are only names in the root, for Suggest. Those whose nodes are missing have the size of their DAG.
 	Shallow bool `json:"shallow,omitempty"`
+	// Withholds: the job obeys Offer.Private, which an older daemon ignores.
+	Withholds bool `json:"withholds,omitempty"`
 }
 
 // Offer is a client's file for the entry with that ID.
@@ -81,6 +85,8 @@ type Offer struct {
 	Stays bool     `json:"stays,omitempty"` // for Reuse: the entry is not fetched, even if it differs
 	// Elsewhere, for Reuse: the file has another path than the entry, and only supplies leaves.
 	Elsewhere bool `json:"elsewhere,omitempty"`
+	// Private, for Reuse and Into: the bytes that the file has now may go into parts, but to no peer.
+	Private bool `json:"private,omitempty"`
 }
 
 // Node is a Job as its client sees it, which may be in another process. The calls may close the offered files.
@@ -139,6 +145,9 @@ type Job struct {
 	failure     error        // of a write; set before failed is closed
 	losses      atomic.Int32 // leaves that no source has
 
+	private   *inplace.Store // the leaves of private offers
+	withholds atomic.Bool    // it has some
+
 	calls   sync.Mutex // held by each method; guards the following fields
 	rounds  int
 	zeros   map[int64][]cid.Cid // the leaves of so many zeros
@@ -159,7 +168,7 @@ type Job struct {
 
 // Open starts the job of the tree below root.
 func (js *Jobs) Open(root cid.Cid, src Source) *Job {
-	j := &Job{jobs: js, src: src, root: root, failed: make(chan struct{}), suggested: make(map[cid.Cid]block.Block),
+	j := &Job{jobs: js, src: src, root: root, failed: make(chan struct{}), suggested: make(map[cid.Cid]block.Block), private: newPrivateStore(),
 		zeros: make(map[int64][]cid.Cid), byPath: make(map[string]*file), leaves: make(map[cid.Cid][]*extent)}
 	js.mu.Lock()
 	defer js.mu.Unlock()
@@ -233,7 +242,7 @@ func (j *Job) Progress() (done, total int64) { return j.done.Load(), j.total.Loa
 func (j *Job) Transfer() exchange.Progress { return j.src.Transfer() }
 
 // Keep notes where the client has moved its parts. Their leaves, and those of unchanged files, are served like cached
-// blocks until they are collected or the node closes.
+// blocks until they are collected or the node closes, unless they are from a private offer.
 func (j *Job) Keep(ctx context.Context, moved []Offer) error {
 	return j.call(ctx, func(ctx context.Context) error {
 		j.seal()

@@ -90,6 +90,7 @@ func (j *Job) entries() (entries []Entry, lost error) {
 	entries = make([]Entry, len(j.tree))
 	for i, f := range j.tree {
 		entries[i] = f.Entry
+		entries[i].Private = f.private.Load()
 		if len(f.extents) > 0 && f.extents[0].size == wholeFile && (f.extents[0].written.Load() || f.same) {
 			entries[i].Size = f.length.Load()
 		}
@@ -179,7 +180,7 @@ func (j *Job) fill(ctx context.Context, e *extent) error {
 	if !slices.ContainsFunc(j.leaves[e.cid], lacks) {
 		return nil
 	}
-	b, err := j.src.Session.Get(ctx, e.cid)
+	b, private, err := j.get(ctx, e.cid)
 	if err != nil {
 		return err
 	}
@@ -194,7 +195,7 @@ func (j *Job) fill(ctx context.Context, e *extent) error {
 		case e.size != wholeFile && e.size != int64(len(data)):
 			err = &codec.FormatError{Cid: e.cid, What: fmt.Sprintf("leaf of %d bytes where %d are declared", len(data), e.size)}
 		default:
-			err = j.writeFile([]write{{e, b, data}})
+			err = j.writeFile([]write{{e, b, data, private}})
 		}
 	}
 	return err
@@ -232,7 +233,7 @@ func (j *Job) pour(ctx context.Context, e *extent) error {
 	}
 	_, err = from.WriteTo(io.NewOffsetWriter(to, e.offset))
 	if err = errors.Join(err, to.Close()); err == nil {
-		j.wrote(e, e.size)
+		j.wrote(e, e.size, false)
 	}
 	return err
 }

@@ -28,7 +28,10 @@ func (j *Job) open(offers []Offer, write bool) ([]*opened, error) {
 		if !info.Mode().IsRegular() || !permits(o.File, write) {
 			return nil, fmt.Errorf("assemble %s: not a regular file that is open for that access", o.Path)
 		}
-		list[i] = &opened{File: o.File, file: f, info: info, sparse: write}
+		list[i] = &opened{File: o.File, file: f, info: info, sparse: write, private: o.Private}
+		if o.Private {
+			list[i].withheld, _ = j.private.Track(o.File, string(o.Path)) // else its leaves are fetched
+		}
 	}
 	return list, nil
 }
@@ -42,7 +45,8 @@ func (j *Job) track(o Offer) (*inplace.File, error) {
 }
 
 // Reuse reads older copies of files, and takes the leaves that they hold from there. It reports which of them have
-// exactly the bytes of their entry, and need no Into. With toRepo the leaves are copied into the repo instead.
+// exactly the bytes of their entry, and need no Into. With toRepo the leaves are copied into the repo instead, unless
+// the offer is private.
 func (j *Job) Reuse(ctx context.Context, olds []Offer, toRepo bool) (same []bool, err error) {
 	same = make([]bool, len(olds))
 	return same, j.call(ctx, func(ctx context.Context) error {
@@ -53,7 +57,7 @@ func (j *Job) Reuse(ctx context.Context, olds []Offer, toRepo bool) (same []bool
 		for i, o := range files {
 			o.file.stays = olds[i].Stays
 			switch {
-			case toRepo:
+			case toRepo || o.private:
 			case olds[i].Elsewhere:
 				if o.tracked, err = j.track(olds[i]); err == nil {
 					j.borrowed = append(j.borrowed, o.tracked)
@@ -76,6 +80,7 @@ func (j *Job) Reuse(ctx context.Context, olds []Offer, toRepo bool) (same []bool
 			same[i], o.shift = f.same, o.info.Size()-f.Size
 			if f.same {
 				f.length.Store(o.info.Size())
+				f.private.Store(o.private)
 			}
 			if f.same && f.old != nil {
 				unchanged = append(unchanged, f.old)
@@ -97,6 +102,7 @@ func (j *Job) search(ctx context.Context, files []*opened, toRepo bool) error {
 				j.count(c.at, int64(len(c.data)))
 			}
 		}
+		found = j.withhold(found)
 		if toRepo {
 			return j.store(ctx, found)
 		}
@@ -110,7 +116,7 @@ func (j *Job) store(ctx context.Context, found []chunk) error {
 	var blocks []block.Block
 	var cids []cid.Cid
 	for _, c := range found {
-		if id := c.block.Cid(); !j.has(ctx, id) || j.src.Files.Uncopied(ctx, id) {
+		if id := c.block.Cid(); !j.isStored(ctx, id) || j.src.Files.Uncopied(ctx, id) {
 			b, err := block.Verify(id, slices.Clone(c.block.RawData())) // a store may keep the bytes
 			if err != nil {
 				return err
@@ -161,10 +167,10 @@ func (j *Job) Into(ctx context.Context, parts []Offer) error {
 			for _, c := range found {
 				if c.block.Cid() == c.at.cid {
 					right = append(right, c)
-					j.wrote(c.at, int64(len(c.data)))
+					j.wrote(c.at, int64(len(c.data)), c.disk.private)
 				}
 			}
-			j.refer(ctx, right)
+			j.refer(ctx, j.withhold(right))
 			return nil
 		})
 	})

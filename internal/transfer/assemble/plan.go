@@ -41,6 +41,7 @@ type file struct {
 	extents []*extent
 	lost    atomic.Pointer[error] // why a leaf cannot be had; or nil
 	length  atomic.Int64          // bytes of a wholeFile extent, once they were seen
+	private atomic.Bool           // see Entry.Private
 
 	same  bool          // the older copy has the same bytes
 	old   *inplace.File // the older copy; or nil
@@ -86,12 +87,13 @@ func (j *Job) Plan(ctx context.Context) (r Round, err error) {
 		}
 		return err
 	})
+	r.Withholds = true
 	return r, err
 }
 
 func (j *Job) walk(ctx context.Context) (Round, error) {
 	p := planner{job: j, round: Round{Cid: j.root, Final: true}, budget: planSizeMax}
-	for piece, err := range unixfs.Outline(ctx, j.src.Session, j.root, func(e unixfs.Entry) bool { return j.skips(ctx, e) }) {
+	for piece, err := range unixfs.Outline(ctx, reader{j}, j.root, func(e unixfs.Entry) bool { return j.skips(ctx, e) }) {
 		if err == nil {
 			err = p.add(piece)
 		}
@@ -112,11 +114,6 @@ func (j *Job) skips(ctx context.Context, e unixfs.Entry) bool {
 	}
 	j.adopt(ctx, e.Cid)
 	return j.rounds < roundsMax && !j.src.omits(e.Path) && e.Cid.Type() == cid.DagProtobuf && e.Tsize > 0 && e.Tsize <= block.SizeMax && !j.has(ctx, e.Cid)
-}
-
-func (j *Job) has(ctx context.Context, c cid.Cid) bool {
-	_, err := j.src.Store.Size(ctx, c)
-	return err == nil
 }
 
 // planner is the state of one round. It changes the job only when the walk has ended, since that reads byPath.

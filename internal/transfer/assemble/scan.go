@@ -45,7 +45,10 @@ type opened struct {
 	sparse  bool
 	matched atomic.Int64  // extents that hold their leaves
 	tracked *inplace.File // serves the leaves that are found; or nil
-	shift   int64         // is added to the offsets, in a second search for the extents that the first has missed
+	// private is Offer.Private. withheld then takes the place of tracked, unless the node cannot open the path.
+	private  bool
+	withheld *inplace.File
+	shift    int64 // is added to the offsets, in a second search for the extents that the first has missed
 }
 
 // sizeAt returns the length of the chunk at e, or -1 if there can be none.

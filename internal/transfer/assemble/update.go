@@ -34,6 +34,8 @@ type Options struct {
 	Has func(path string, c cid.Cid) bool
 	// Omits, unless nil, reports whether the client does without a file. It gets no ID.
 	Omits func(path string) bool
+	// Withheld: some Held entries were Private, so the node lacks their leaves and must not fetch them.
+	Withheld bool
 }
 
 func (o Options) has(e *unixfs.Entry) bool {
@@ -99,8 +101,10 @@ func (j *Job) joinSwarm(ctx context.Context) {
 	if j.src.Update {
 		_ = j.src.Flush(ctx) // the swarm looks for the nodes in the store, and else fetches them
 	}
+	withholds := j.src.Withheld || j.withholds.Load()
+	skips := j.src.Omits != nil || slices.ContainsFunc(j.tree, func(f *file) bool { return f.stays && !f.same })
 	switch {
-	case j.src.Omits == nil && !slices.ContainsFunc(j.tree, func(f *file) bool { return f.stays && !f.same }):
+	case !withholds && !skips:
 		j.src.FetchAll()
 	case j.src.Update:
 		j.src.FetchNodes()

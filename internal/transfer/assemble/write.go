@@ -16,9 +16,10 @@ import (
 
 // A write is the bytes of a leaf on their way to an extent.
 type write struct {
-	at    *extent
-	block block.Block
-	data  []byte
+	at      *extent
+	block   block.Block
+	data    []byte
+	private bool // the bytes are from a private offer
 }
 
 // awaits reports whether e is still to be written, and size bytes fit it. writing is held.
@@ -43,7 +44,7 @@ func (j *Job) take(blocks []block.Block) (rest []block.Block) {
 		}
 		data, isLeaf := inplace.Payload(b)
 		if i := slices.IndexFunc(extents, func(e *extent) bool { return e.awaits(len(data)) }); isLeaf && i >= 0 {
-			writes = append(writes, write{extents[i], b, data})
+			writes = append(writes, write{at: extents[i], block: b, data: data})
 		} else if !isLeaf || !slices.ContainsFunc(extents, func(e *extent) bool { return e.written.Load() }) {
 			rest = append(rest, b)
 		}
@@ -90,8 +91,10 @@ func (j *Job) writeFile(writes []write) error {
 		return p.failure(err)
 	}
 	for _, w := range writes {
-		_ = p.tracked.Add(w.block, w.at.offset) // what is no leaf is served from the repo
-		j.wrote(w.at, int64(len(w.data)))
+		if !w.private {
+			_ = p.tracked.Add(w.block, w.at.offset) // what is no leaf is served from the repo
+		}
+		j.wrote(w.at, int64(len(w.data)), w.private)
 	}
 	return nil
 }
@@ -140,7 +143,10 @@ func endWhole(f *os.File, p *part, w write) error {
 }
 
 // wrote notes that an extent holds its size bytes.
-func (j *Job) wrote(e *extent, size int64) {
+func (j *Job) wrote(e *extent, size int64, private bool) {
+	if private {
+		e.file.private.Store(true)
+	}
 	if e.size == wholeFile {
 		e.file.length.Store(size)
 	}

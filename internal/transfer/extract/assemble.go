@@ -5,11 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
 	"github.com/p2pnode/p2pnode/internal/transfer/assemble"
 	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
@@ -26,7 +28,7 @@ func Assemble(ctx context.Context, out string, node assemble.Node, round assembl
 		return Result{}, fmt.Errorf("%w: %s is not a regular file", assemble.ErrUnsuitable, t.out)
 	}
 	return run(t, round.Root, o, func(u *update) error {
-		a := &assembly{update: u, node: node}
+		a := &assembly{update: u, node: node, isDiscreet: round.Withholds}
 		tree, lost := a.receive(ctx, round)
 		if tree == nil || lost != nil && o.revision != nil {
 			return lost
@@ -48,6 +50,8 @@ type assembly struct {
 	node    assemble.Node
 	lent    []assemble.Entry // the node has their parts
 	pending []assemble.Entry // they need a part
+
+	isDiscreet bool // see assemble.Round.Withholds
 }
 
 // receive returns the tree when its files are staged. It may come with the error of Node.Fetch for missing files.
@@ -70,7 +74,7 @@ func (a *assembly) receive(ctx context.Context, round assemble.Round) (tree []as
 			return tree, err
 		}
 	}
-	if searches && len(a.pending) > 0 {
+	if (searches || a.o.revision.hasPrivate()) && len(a.pending) > 0 { // the node knows a mirror's other files
 		if err := a.offerRenamed(ctx, tree); err != nil {
 			return nil, err
 		}
@@ -185,26 +189,48 @@ func (a *assembly) reuse(ctx context.Context, files []assemble.Entry) error {
 		if info == nil || !info.Mode().IsRegular() {
 			continue
 		}
+		v, origin := a.inspect(at, p, info)
+		if a.withholds(origin) && !a.isDiscreet {
+			continue
+		}
 		if f, err := p.read(); err == nil {
 			defer f.Close()
-			var sum uint64
-			if a.o.revision != nil && (e.Size == info.Size() || info.Size() <= block.SizeMax) {
-				sum = checksum(p, info, a.buf) // before the node reads it, so that a later edit cannot pass for the entry
+			if v.Sum == 0 && a.needsSum(e, info) {
+				v.Sum = checksum(p, info, a.buf) // before the node reads it, so that a later edit cannot pass for the entry
 			}
-			offers = append(offers, assemble.Offer{ID: e.ID, Path: []byte(p.path()), File: f, Stays: a.o.Existing == Skip})
-			paths, versions = append(paths, string(e.Path)), append(versions, versionOf(at, info, sum))
+			offers = append(offers, assemble.Offer{ID: e.ID, Path: []byte(p.path()), File: f, Stays: a.o.Existing == Skip, Private: a.withholds(origin)})
+			paths, versions = append(paths, string(e.Path)), append(versions, v)
 		}
 	}
-	if len(offers) == 0 {
-		return nil
-	}
-	same, err := a.node.Reuse(ctx, offers, !a.o.InPlace && !a.o.DryRun)
+	same, err := a.supply(ctx, offers)
 	for i := range same {
 		if same[i] {
 			a.same[paths[i]] = versions[i]
 		}
 	}
 	return err
+}
+
+// needsSum reports whether an older copy that turns out to be the entry is recorded by its checksum.
+func (a *assembly) needsSum(e assemble.Entry, info fs.FileInfo) bool {
+	if a.o.revision != nil {
+		return e.Size == info.Size() || info.Size() <= block.SizeMax
+	}
+	return a.o.History != nil && info.Size() <= rereadSizeMax
+}
+
+// supply passes older copies to the node. A resumed download must know if its parts may have private bytes.
+func (a *assembly) supply(ctx context.Context, offers []assemble.Offer) (same []bool, _ error) {
+	if len(offers) == 0 {
+		return nil, nil
+	}
+	if !a.stage.Private && !a.o.DryRun && slices.ContainsFunc(offers, func(o assemble.Offer) bool { return o.Private }) {
+		a.stage.Private = true
+		if err := cmp.Or(a.stage.save(), outfile.Sync(a.stage.file)); err != nil {
+			return nil, a.target.failure("", err)
+		}
+	}
+	return a.node.Reuse(ctx, offers, !a.o.InPlace && !a.o.DryRun)
 }
 
 // lend gives the node a part for each file, if all fit.
@@ -232,12 +258,17 @@ func (a *assembly) lend(ctx context.Context, files []assemble.Entry) error {
 func (a *assembly) into(ctx context.Context, files []assemble.Entry) error {
 	var parts []assemble.Offer
 	for _, e := range files {
-		f, p, err := a.stage.openPart(&e, os.O_CREATE)
+		flag := os.O_CREATE
+		if a.stage.tainted && !a.isDiscreet {
+			flag |= os.O_TRUNC
+		}
+		f, p, err := a.stage.openPart(&e, flag)
 		if err != nil {
 			return a.target.failure(string(e.Path), err)
 		}
 		defer f.Close()
-		parts = append(parts, assemble.Offer{ID: e.ID, Path: []byte(p.path()), File: f, Name: filepath.Join(a.target.out, string(e.Path))})
+		parts = append(parts, assemble.Offer{ID: e.ID, Path: []byte(p.path()), File: f, Name: filepath.Join(a.target.out, string(e.Path)),
+			Private: a.stage.tainted})
 	}
 	return a.node.Into(ctx, parts)
 }

@@ -162,8 +162,8 @@ func TestAssembleWritesOnceAndReuses(t *testing.T) {
 	for name, l := range layouts() {
 		t.Run(name, func(t *testing.T) {
 			sender, content, out := blockstore.NewMem(), sample(), filepath.Join(t.TempDir(), "out")
-			r := receiverOf(sender)
-			done := ok(r.assemble(t, l.add(t, sender, content), out, Options{}))
+			r, o := receiverOf(sender), Options{History: make(History)}
+			done := ok(r.assemble(t, l.add(t, sender, content), out, o))
 			wantContent(t, out, content)
 			before := ok(os.Stat(filepath.Join(out, "small/x")))
 			if r.repoSize() > nodesSize || done.Files != len(content) || done.Bytes != (128*2+29)*chunk-1 {
@@ -182,7 +182,7 @@ func TestAssembleWritesOnceAndReuses(t *testing.T) {
 			content["small/xx"], content["new"] = []byte("shorter"), noise(201, 10)
 			root := l.add(t, sender, content)
 			r = receiverOf(sender)
-			ok(r.assemble(t, root, out, Options{}))
+			ok(r.assemble(t, root, out, o))
 			wantContent(t, out, content)
 			if r.received > nodesSize || !os.SameFile(before, ok(os.Stat(filepath.Join(out, "small/x")))) {
 				t.Errorf("%d bytes were received, or an unchanged file was replaced", r.received)
@@ -190,7 +190,7 @@ func TestAssembleWritesOnceAndReuses(t *testing.T) {
 
 			r = receiverOf(sender)
 			job, round, _ := r.open(t, root)
-			if ok(Assemble(t.Context(), out, job, round, Options{})).Unchanged != len(content) || r.received > nodesSize || r.repoSize() < 220*chunk {
+			if ok(Assemble(t.Context(), out, job, round, o)).Unchanged != len(content) || r.received > nodesSize || r.repoSize() < 220*chunk {
 				t.Errorf("through the repo: %d bytes received, and %d in the repo", r.received, r.repoSize())
 			}
 		})

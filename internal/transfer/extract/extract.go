@@ -9,6 +9,7 @@
 //
 // Invariants: no name or symbolic link, in the tree or on disk, causes a write outside the target. A file gets its
 // final name only when it is complete and synced. A file is replaced only if the journal lists its version.
+// No byte of the user's own files is served to a peer, unless the user asks for that.
 package extract
 
 import (
@@ -45,6 +46,10 @@ type Options struct {
 	Spare    string    // the folder for the stage if the target has no room or permission for it; may be ""
 	// Staging, unless nil, is called with the stage's absolute path before any file is written there.
 	Staging func(path string)
+	// History, unless nil, is that of the target and the sender. The download adds its files.
+	History History
+	// SeedExisting lets the node serve the blocks that it takes from the user's own files.
+	SeedExisting bool
 
 	revision *revision    // of a Mirror; or nil
 	fault    func() error // of tests: called between changes to the disk
@@ -173,6 +178,9 @@ func (u *update) deliver(tree []assemble.Entry) ([]step, error) {
 	}
 	for _, s := range steps {
 		u.done.count(s, u.target.shown(s.at), u.o.DryRun)
+	}
+	if u.o.History != nil && u.target.lone == "" && !u.o.DryRun {
+		u.remember(steps)
 	}
 	return steps, nil
 }

@@ -45,6 +45,7 @@ type Unfinished struct {
 	Reopened bool   `json:"reopened,omitempty"` // see folder.reopen
 	Empty    bool   `json:"empty,omitempty"`    // the target had no files at first
 	Surveyed bool   `json:"surveyed,omitempty"` // see endSurvey
+	Private  bool   `json:"private,omitempty"`  // the parts may have bytes of the user's own files
 	Stage    string `json:"-"`                  // the path
 }
 

@@ -21,9 +21,6 @@ import (
 	"github.com/p2pnode/p2pnode/unixfs"
 )
 
-// StateName is the folder in which a mirror has its index, stage and shelves. No version may write that name.
-const StateName = ".p2pnode"
-
 // ErrMirrorGone means that a mirror's path no longer leads to the folder that was opened.
 var ErrMirrorGone = errors.New("the folder or its " + StateName + " was moved or deleted, or its disk is not mounted")
 
@@ -40,6 +37,10 @@ type MirrorOptions struct {
 	Wants    func(path string, dir bool) bool
 	NoDelete bool
 	Symlinks bool
+	// State is a folder outside the mirror that takes the place of StateName; or "".
+	State string
+	// SeedExisting is that of Options.
+	SeedExisting bool
 
 	fault  func() error // see Options
 	volume *volume
@@ -49,15 +50,18 @@ type MirrorOptions struct {
 //
 // Invariant: it destroys only bytes whose checksum it has recorded as those of a version.
 type Mirror struct {
-	o     MirrorOptions
-	dir   string
-	lock  *flock.Flock
-	index index
+	o      MirrorOptions
+	dir    string
+	folder fs.FileInfo // of dir, when it was opened
+	state  string
+	lock   *flock.Flock
+	index  index
 }
 
 // index lists the entries that a mirror has written. It is a cache: without it, all is compared and nothing deleted.
 type index struct {
 	Source, Basis string
+	Folder        string // the mirror's path, if the state lies outside it
 	Sequence      uint64
 	Entries       map[string]*indexed // by path on disk; the root is "."
 }
@@ -67,32 +71,39 @@ type indexed struct {
 	TreePath string // if the name on disk is a substitute
 	Type     unixfs.Type
 	Version  version // without a path. Changed is 0 until a scan has found the sum with settled times.
+	Private  bool    // see assemble.Entry
 }
 
 // OpenMirror makes the folder if needed, and locks it until Close. A link at dir is followed once.
 func OpenMirror(dir string, o MirrorOptions) (_ *Mirror, err error) {
 	m := &Mirror{o: o}
-	if err := makeFolders(filepath.Join(dir, StateName), 0o700); err != nil {
+	if err := m.makeState(dir); err != nil {
 		return nil, err
 	}
-	if m.dir, err = realPath(dir); err != nil {
-		return nil, err
+	if m.lock, err = lockState(m.state); err != nil {
+		return nil, fmt.Errorf("lock %s: %w", dir, err)
 	}
-	if info, err := os.Lstat(m.State("")); err != nil || !info.IsDir() {
-		return nil, &TargetError{Path: m.State("")}
-	}
-	m.lock = flock.New(m.State("lock"))
-	if locked, err := m.lock.TryLock(); !locked {
-		return nil, fmt.Errorf("lock %s: %w", dir, cmp.Or(err, ErrMirrorBusy))
-	}
-	text, _ := os.ReadFile(m.State("index"))
+	text, _ := os.ReadFile(m.State(indexName))
 	if gob.NewDecoder(bytes.NewReader(text)).Decode(&m.index) != nil || m.index.Source != o.Source || m.index.Entries["."] == nil {
 		m.index = index{Source: o.Source, Entries: map[string]*indexed{".": {Type: unixfs.TypeDir}}}
+	}
+	if m.isApart() && m.index.Folder != "" && m.index.Folder != m.dir {
+		m.Close()
+		return nil, fmt.Errorf("%s %w: it belongs to %s; name another folder, or delete its index", o.State, ErrBadState, m.index.Folder)
+	}
+	m.index.Folder = ""
+	if m.isApart() {
+		m.index.Folder = m.dir
 	}
 	if basis := fmt.Sprint(o.Basis, o.NoDelete, o.Symlinks); m.index.Basis != basis {
 		m.index.Basis = basis
 		for _, e := range m.index.Entries {
 			e.Cid = ""
+		}
+	}
+	for at, e := range m.index.Entries {
+		if e.Private && o.SeedExisting {
+			m.doubt(at) // so that the node reads it again
 		}
 	}
 	if len(StagesIn(m.State(""))) > 0 {
@@ -105,7 +116,7 @@ func OpenMirror(dir string, o MirrorOptions) (_ *Mirror, err error) {
 func (m *Mirror) Close() error { return m.lock.Close() }
 
 // State returns the path of a name in the mirror's own folder.
-func (m *Mirror) State(name string) string { return filepath.Join(m.dir, StateName, name) }
+func (m *Mirror) State(name string) string { return filepath.Join(m.state, name) }
 
 // Sequence returns the number that came with the last applied version.
 func (m *Mirror) Sequence() uint64 { return m.index.Sequence }
@@ -118,7 +129,7 @@ func (m *Mirror) save() error {
 	if err := gob.NewEncoder(&text).Encode(m.index); err != nil {
 		return err
 	}
-	return outfile.Write(m.State("index"), text.Bytes(), outfile.Options{Mode: 0o600})
+	return outfile.Write(m.State(indexName), text.Bytes(), outfile.Options{Mode: 0o600})
 }
 
 // doubt has the next update look at a path.
@@ -133,7 +144,9 @@ func (m *Mirror) doubt(at string) {
 // check fails if the folder is gone, so that the disk below a mount point is not filled instead.
 func (m *Mirror) check() error {
 	locked, _ := m.lock.Stat()
-	if now, err := os.Lstat(m.lock.Path()); err != nil || !os.SameFile(locked, now) {
+	lock, _ := os.Lstat(m.lock.Path())
+	folder, _ := os.Stat(m.dir)
+	if !os.SameFile(locked, lock) || (m.isApart() && !os.SameFile(m.folder, folder)) {
 		return fmt.Errorf("update %s: %w", m.dir, ErrMirrorGone)
 	}
 	return nil
@@ -198,7 +211,7 @@ func (m *Mirror) Apply(ctx context.Context, sequence uint64, open func(assemble.
 	}
 	r.root, r.sequence = round.Cid, sequence
 	done, err := Assemble(ctx, m.dir, node, round, Options{Record: Record{Ref: StateName, InPlace: true},
-		Symlinks: m.o.Symlinks, Existing: shelve, revision: r, fault: m.o.fault, volume: m.o.volume})
+		Symlinks: m.o.Symlinks, SeedExisting: m.o.SeedExisting, Existing: shelve, revision: r, fault: m.o.fault, volume: m.o.volume})
 	if err != nil {
 		m.doubt(".")
 	}

@@ -283,12 +283,11 @@ func TestOnlyDifferencesTravel(t *testing.T) {
 		f.sync(old)
 		f.received = 0
 		f.sync(tree)
-		for at, data := range old {
-			put(out, at, string(data))
-		}
+		history := make(History)
+		ok(receiverOf(f.sender).assemble(t, f.layout.add(t, f.sender, old), out, Options{History: history}))
 		r := receiverOf(f.sender)
 		job := r.start(f.layout.add(t, f.sender, tree), assemble.Options{Update: true})
-		ok(Assemble(t.Context(), out, job, ok(job.Plan(t.Context())), Options{Record: Record{InPlace: name != "cut", Began: begin(out)}}))
+		ok(Assemble(t.Context(), out, job, ok(job.Plan(t.Context())), Options{Record: Record{InPlace: name != "cut", Began: begin(out)}, History: history}))
 		if job.Close(); max(f.received, r.received) > c.sizeMax {
 			t.Errorf("%s: the mirror received %d bytes and the copy %d, want at most %d", name, f.received, r.received, c.sizeMax)
 		}

@@ -16,7 +16,7 @@ import (
 )
 
 // An older copy has more to give than the file at the same path: inner nodes, and files under other names. The target
-// may be a home folder, so both searches are in proportion to the download.
+// may be a home folder, so both searches are in proportion to the download, and pass over foreign files.
 
 const (
 	// rebuiltSizeMax is the largest file in bytes that is hashed to save the nodes above it.
@@ -52,6 +52,9 @@ func (s suggester) Put(ctx context.Context, blocks ...block.Block) error {
 // suggest rebuilds the older copies of a shallow round's folders as the sender has probably built them. A wrong guess
 // or a failure only means that nodes are fetched.
 func (a *assembly) suggest(ctx context.Context, round assemble.Round) {
+	if len(a.o.History) == 0 {
+		return
+	}
 	var o build.Options
 	if round.Cid.Version() == 0 {
 		o.Profile = build.V0_2015
@@ -80,6 +83,11 @@ func (a *assembly) rebuild(ctx context.Context, tree *build.Tree, at string) int
 	if err != nil {
 		return 0
 	}
+	if !info.IsDir() {
+		if v, origin := a.inspect(at, p, info); origin == foreign {
+			return min(v.Size, rereadSizeMax)
+		}
+	}
 	mode, mtime := fs.FileMode(0), time.Time{}
 	if a.root.Mode != 0 {
 		mode = info.Mode().Perm()
@@ -103,18 +111,19 @@ func (a *assembly) rebuild(ctx context.Context, tree *build.Tree, at string) int
 	return 0
 }
 
-// offerRenamed offers the target's files that have the size of a pending one. The node takes any leaf of the tree from
-// any offer, so each is read once. Hidden files are left alone.
+// offerRenamed offers the files of earlier downloads that have the size of a pending one. The node takes any leaf of the
+// tree from any offer, so each is read once. Hidden files are left alone.
 func (a *assembly) offerRenamed(ctx context.Context, tree []assemble.Entry) error {
+	if len(a.o.History) == 0 && a.o.revision == nil {
+		return nil
+	}
 	wanted, compared := make(map[int64]int), make(map[string]int64) // IDs by size; sizes by path
 	for _, e := range a.pending {
 		wanted[e.Size], compared[string(e.Path)] = e.ID, e.Size
 	}
 	var offers []assemble.Offer
-	flush := func() (err error) {
-		if len(offers) > 0 {
-			_, err = a.node.Reuse(ctx, offers, !a.o.InPlace)
-		}
+	flush := func() error {
+		_, err := a.supply(ctx, offers)
 		for _, o := range offers {
 			o.File.Close()
 		}
@@ -139,8 +148,12 @@ func (a *assembly) offerRenamed(ctx context.Context, tree []assemble.Entry) erro
 		if err != nil || wanted[info.Size()] == 0 || compared[at] == info.Size() {
 			return nil
 		}
+		_, origin := a.inspect(at, p, info)
+		if origin == foreign || (a.withholds(origin) && !a.isDiscreet) {
+			return nil
+		}
 		if f, err := p.read(); err == nil {
-			offers = append(offers, assemble.Offer{ID: wanted[info.Size()], Path: []byte(p.path()), File: f, Elsewhere: true})
+			offers = append(offers, assemble.Offer{ID: wanted[info.Size()], Path: []byte(p.path()), File: f, Elsewhere: true, Private: a.withholds(origin)})
 		}
 		if len(offers) == assemble.OffersMax {
 			return flush()

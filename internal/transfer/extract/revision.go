@@ -55,10 +55,24 @@ func (r *revision) jobOptions() assemble.Options {
 		e := r.find(treePath)
 		return e != nil && e.Cid == c.KeyString() && e.Type != unixfs.TypeSymlink // the planner needs a link's target
 	}}
+	o.Withheld = r.hasPrivate()
 	if r.o.Wants != nil {
 		o.Omits = func(treePath string) bool { return !r.wants(treePath, unixfs.TypeFile) }
 	}
 	return o
+}
+
+// hasPrivate reports whether the node lacks the leaves of some indexed file. r may be nil.
+func (r *revision) hasPrivate() bool {
+	if r == nil {
+		return false
+	}
+	for _, e := range r.index.Entries {
+		if e.Private {
+			return true
+		}
+	}
+	return false
 }
 
 // isRespelled reports whether a path is new, and may lead to an indexed entry whose name differs in case or accents.
@@ -185,7 +199,7 @@ func (u *update) record(steps []step) error {
 		case s.action == keep || s.action == missing:
 			r.doubt(s.at)
 		case !s.Held:
-			e := &indexed{Cid: s.Cid.KeyString(), Type: s.Type, Version: u.written(s)}
+			e := &indexed{Cid: s.Cid.KeyString(), Type: s.Type, Version: u.written(s), Private: s.Private}
 			if s.at != string(s.Path) {
 				e.TreePath = string(s.Path)
 			}

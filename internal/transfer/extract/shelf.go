@@ -19,7 +19,7 @@ import (
 // trash/DAY/PATH, and any other to kept/TIME/PATH. A file in the trash has its day as its time, which reveals a later
 // write by a program that still has it open.
 
-// The shelves, in StateName.
+// The shelves, in the state folder.
 const (
 	KeptName  = "kept"
 	trashName = "trash"
@@ -88,7 +88,7 @@ func (m *Mirror) keep(from place, at string, notes *Result) error {
 	if err != nil {
 		return err
 	}
-	notes.Moved = append(notes.Moved, Renamed{From: at, To: path.Join(StateName, to)})
+	notes.Moved = append(notes.Moved, Renamed{From: at, To: m.shown(to)})
 	for to != "." && err == nil {
 		to = path.Dir(to)
 		var dir *os.File

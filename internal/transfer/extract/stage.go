@@ -28,6 +28,7 @@ type stage struct {
 	journal
 	resumed  bool // an earlier attempt has made it
 	consents bool // the user has named the target only now, and so agrees to replace files that were kept
+	tainted  bool // an earlier attempt has set Private
 
 	claim *os.File // of the journal; only on Windows
 }
@@ -76,7 +77,7 @@ func (u *update) openStage() (err error) {
 	}
 	u.o.Began, u.o.InPlace = slices.MinFunc([]time.Time{s.Began, u.o.Began}, time.Time.Compare), u.o.InPlace || s.InPlace
 	s.Surveyed, s.consents = s.Surveyed && s.Ref == u.o.Ref, s.resumed && u.o.Named && !s.Named
-	s.Record, s.Lone = u.o.Record, []byte(t.lone)
+	s.Record, s.Lone, s.tainted = u.o.Record, []byte(t.lone), s.Private && !u.o.SeedExisting
 	if u.o.DryRun {
 		return nil
 	}

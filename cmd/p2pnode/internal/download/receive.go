@@ -39,7 +39,7 @@ type Request struct {
 	Foreign   bool   // the sender has chosen Out
 	Began     time.Time
 
-	Symlinks, InPlace, DryRun, NoReplace bool // the flags of get
+	Symlinks, InPlace, DryRun, NoReplace, SeedExisting bool // the flags of get
 
 	StartMeter func() Progress
 	Note       func(format string, args ...any) // informs the user
@@ -72,7 +72,8 @@ type receipt struct {
 func Receive(ctx context.Context, q Request) (extract.Result, error) {
 	ref, out := q.Ref.Ref, q.Out
 	r := &receipt{client: q.Client, ref: q.Ref, repo: q.Repo, out: out}
-	r.o = extract.Options{Name: q.Name, Symlinks: q.Symlinks, DryRun: q.DryRun, Spare: q.Repo,
+	history := historyOf(q)
+	r.o = extract.Options{Name: q.Name, Symlinks: q.Symlinks, DryRun: q.DryRun, Spare: q.Repo, History: history.load(), SeedExisting: q.SeedExisting,
 		Record: extract.Record{Ref: ref, Cid: ref, Sender: q.Sender, Named: q.Named, InPlace: q.InPlace || q.Temporary, Began: q.Began}}
 	earlier := AllStages(q.UserRepo)
 	former, began := formerRecord(q.Repo, ref, out)
@@ -99,6 +100,9 @@ func Receive(ctx context.Context, q Request) (extract.Result, error) {
 	r.meter = q.StartMeter()
 	done, err := r.run(ctx, slices.ContainsFunc(earlier, func(s Stage) bool { return s.isAt(out) }))
 	r.meter.End()
+	if done.Files > 0 && !q.DryRun {
+		history.save(r.o.History)
+	}
 	if r.cause != nil && q.InPlace {
 		q.Note("%s; the download went through the repo", r.cause)
 	}

@@ -20,6 +20,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/internal/fsio/infile"
 	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
+	"github.com/p2pnode/p2pnode/internal/transfer/extract"
 )
 
 // copySize is what is read at once, in bytes.
@@ -162,10 +163,12 @@ const (
 )
 
 // omission returns why an entry of a folder is never packed, or "".
-func omission(info fs.FileInfo) string {
+func omission(name string, info fs.FileInfo) string {
 	switch mode := info.Mode(); {
 	case mode.IsDir() && outfile.IsStage(info.Name()) || mode.IsRegular() && outfile.IsTemp(info.Name()):
 		return "it belongs to a running or interrupted get"
+	case mode.IsDir() && info.Name() == extract.StateName && extract.IsState(name):
+		return "it holds the trash and the kept edits of a follow"
 	case !mode.IsDir() && !mode.IsRegular() && mode&fs.ModeSymlink == 0:
 		return whySpecial
 	}
@@ -185,7 +188,7 @@ func (p *Packer) entry(t *tar.Writer, name, rel string, d os.DirEntry) error {
 		h.ModTime = info.ModTime().Round(time.Nanosecond)
 	}
 	p.remark(name, info)
-	switch why := omission(info); {
+	switch why := omission(name, info); {
 	case why != "" && rel != ".":
 		p.leaveOut(name, why)
 		return skip(d)

@@ -141,7 +141,7 @@ func (w *Watch) entry(ctx context.Context, path string, last *Node, above lazyRu
 	}
 	stamp := stampOf(info)
 	if last == nil || !stamp.matches(last.Stamp) || last.IsDir != info.IsDir() {
-		why := omission(info)
+		why := omission(path, info)
 		if w.Private.is(path, info) {
 			why = whyPrivate
 		}

@@ -1,6 +1,7 @@
 package files
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -62,13 +63,18 @@ func followCommand(a *app) *cobra.Command {
 	f.StringArrayVar(&o.only, "only", nil, "follow only paths that match a .gitignore-style `pattern`, such as '*.pdf'; repeatable")
 	f.BoolVar(&o.mirror.NoDelete, "no-delete", false, "keep the files that the publisher deletes")
 	f.BoolVar(&o.mirror.Symlinks, "symlinks", false, "create symbolic links that stay inside DIR (default: skip all links)")
+	f.StringVar(&o.mirror.State, "state", "", "keep the index, the trash and your kept edits in this `folder` (default: DIR/.p2pnode)")
 	f.StringVar(&o.hook.Command, "exec", "", "run this shell `command` after each new version, until it succeeds")
+	seedExistingFlag(f, &o.mirror.SeedExisting)
 	o.route.RegisterPortMapping(f)
 	return cmd
 }
 
 // withFollowHint keeps the hints of get, which name its flags, from the errors of the folder.
 func withFollowHint(err error) error {
+	if errors.Is(err, extract.ErrBadState) {
+		return env.Usage("invalid --state: %v", err)
+	}
 	if errors.As(err, new(*extract.SpaceError)) || errors.As(err, new(*extract.ConflictError)) || errors.As(err, new(*extract.TargetError)) {
 		return &control.Error{Code: control.Explain(err).Code, Message: err.Error(), Hint: "nothing was changed; fix that, or choose another folder"}
 	}
@@ -136,7 +142,7 @@ func (a *app) follow(ctx context.Context, arg, dir string, o followOptions) erro
 		}
 		defer mirror.Close()
 		if kept, _ := os.ReadDir(mirror.State(extract.KeptName)); len(kept) > 0 {
-			a.Note("earlier edits of yours are in %s", filepath.Join(dir, extract.StateName, extract.KeptName))
+			a.Note("earlier edits of yours are in %s", filepath.Join(cmp.Or(o.mirror.State, filepath.Join(dir, extract.StateName)), extract.KeptName))
 		}
 		return a.runFollower(ctx, dir, o, &live.Follower{Node: b.Node, Mirror: mirror, Ref: ref, Hook: o.hook,
 			StartMeter: func() download.Progress { return a.StartMeter("follow").For(b) }})

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/cli/env"
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/download"
@@ -26,6 +27,7 @@ type getOptions struct {
 	inPlace   bool
 	dryRun    bool
 	noReplace bool
+	seed      bool
 	timeout   time.Duration
 	route     env.RouteFlags
 
@@ -48,7 +50,8 @@ func getCommand(a *app) *cobra.Command {
 			"an existing directory. An OUT that ends in / is a folder, created if needed. -o - prints a file,\n" +
 			"or a directory as a tar archive. The command never writes outside OUT, and a file gets its final\n" +
 			"name only when it is complete. A name that the file system rejects is changed and reported.\n\n" +
-			"An older copy at OUT supplies the blocks that it has, so only the differences travel.\n\n" +
+			"An older copy at OUT supplies the blocks that it has, so only the differences travel. Blocks\n" +
+			"from files that this sender did not send are served to no peer, unless you pass --seed-existing.\n\n" +
 			"With a repo, the content is stored there and copied to OUT. With --in-place it is written once,\n" +
 			"to OUT; that is the default without a repo, and where two copies would not fit.\n\n" +
 			"Repeating an interrupted command resumes the download, also with a new ticket or a newer version:\n" +
@@ -85,9 +88,14 @@ func getCommand(a *app) *cobra.Command {
 	f.BoolVar(&o.inPlace, "in-place", false, "write the content only to OUT, without a copy in the repo")
 	f.BoolVar(&o.dryRun, "dry-run", false, "list the changes to OUT without making them")
 	f.BoolVar(&o.noReplace, "no-replace", false, "leave existing files alone, and download only the others")
+	seedExistingFlag(f, &o.seed)
 	env.TimeoutFlag(f, &o.timeout)
 	o.route.RegisterPortMapping(f)
 	return cmd
+}
+
+func seedExistingFlag(f *pflag.FlagSet, seed *bool) {
+	f.BoolVar(seed, "seed-existing", false, "also serve the blocks that come from your own files at the destination")
 }
 
 // get fetches what ref leads to, which is called name.
@@ -106,7 +114,7 @@ func (a *app) get(ctx context.Context, b *env.Backend, ref, name string, o getOp
 	done, err := download.Receive(ctx, download.Request{
 		Client: b.Client, Ref: control.Ref{Ref: ref, Timeout: o.timeout}, Out: out, Name: path.Base(name),
 		UserRepo: home, Repo: o.repo, Temporary: o.temporary, Sender: o.sender, Named: o.out != "", Foreign: o.foreign, Began: a.Started,
-		Symlinks: o.symlinks, InPlace: o.inPlace, DryRun: o.dryRun, NoReplace: o.noReplace,
+		Symlinks: o.symlinks, InPlace: o.inPlace, DryRun: o.dryRun, NoReplace: o.noReplace, SeedExisting: o.seed,
 		StartMeter: func() download.Progress { return a.StartMeter("get").For(b) }, Note: a.Note,
 	})
 	if err != nil {

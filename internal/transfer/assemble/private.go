@@ -1,0 +1,77 @@
+package assemble
+
+import (
+	"context"
+	"slices"
+
+	"github.com/ipfs/go-cid"
+	ds "github.com/ipfs/go-datastore"
+
+	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/blockstore"
+	"github.com/p2pnode/p2pnode/internal/transfer/inplace"
+)
+
+// A tree may name a leaf that its sender has never had. If the user's own file supplied that leaf to the node, the
+// sender could fetch it. So the leaves of a private offer go to a store that only the job reads.
+
+func newPrivateStore() *inplace.Store {
+	// An empty state in memory cannot fail.
+	s, _ := inplace.Open(context.Background(), inplace.Options{Copies: blockstore.NewMem(), State: ds.NewMapDatastore()})
+	return s
+}
+
+// withhold notes chunks of private offers in the job's own store, and returns the others.
+func (j *Job) withhold(found []chunk) []chunk {
+	return slices.DeleteFunc(found, func(c chunk) bool {
+		if f := c.disk.withheld; f != nil && f.Add(c.block, c.at.offset+c.disk.shift) == nil {
+			j.withholds.Store(true)
+		}
+		return c.disk.private
+	})
+}
+
+// isStored reports whether the node has a block.
+func (j *Job) isStored(ctx context.Context, c cid.Cid) bool {
+	_, err := j.src.Store.Size(ctx, c)
+	return err == nil
+}
+
+// isWithheld reports whether a private offer has a leaf, and the node does not.
+func (j *Job) isWithheld(ctx context.Context, c cid.Cid) bool {
+	if !j.withholds.Load() {
+		return false
+	}
+	_, err := j.private.Size(ctx, c)
+	return err == nil && !j.isStored(ctx, c)
+}
+
+// has reports whether a block needs no fetch.
+func (j *Job) has(ctx context.Context, c cid.Cid) bool {
+	return j.isStored(ctx, c) || j.isWithheld(ctx, c)
+}
+
+// get returns a block, and whether it is from a private offer.
+func (j *Job) get(ctx context.Context, c cid.Cid) (b block.Block, private bool, err error) {
+	if j.isWithheld(ctx, c) {
+		if b, err := j.private.Get(ctx, c); err == nil {
+			return b, true, nil
+		}
+	}
+	b, err = j.src.Session.Get(ctx, c)
+	return b, false, err
+}
+
+// reader is the job's Session with the withheld leaves.
+type reader struct{ job *Job }
+
+func (r reader) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
+	b, _, err := r.job.get(ctx, c)
+	return b, err
+}
+
+func (r reader) Prefetch(ctx context.Context, cids ...cid.Cid) {
+	if p, ok := r.job.src.Session.(block.Prefetcher); ok {
+		p.Prefetch(ctx, slices.DeleteFunc(slices.Clone(cids), func(c cid.Cid) bool { return r.job.isWithheld(ctx, c) })...)
+	}
+}

@@ -1,0 +1,127 @@
+package extract
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"github.com/gofrs/flock"
+
+	"github.com/p2pnode/p2pnode/internal/base/errno"
+)
+
+// StateName is the folder in which a mirror has its index, stage and shelves, unless MirrorOptions.State names another.
+// No version may write that name.
+const StateName = ".p2pnode"
+
+// Files of a state folder.
+const (
+	lockName  = "lock"
+	indexName = "index"
+)
+
+// ErrBadState means that a folder cannot hold the state of a mirror.
+var ErrBadState = errors.New("cannot hold the state")
+
+// IsState reports whether dir is the state folder of a mirror.
+func IsState(dir string) bool {
+	_, noLock := os.Lstat(filepath.Join(dir, lockName))
+	_, noIndex := os.Lstat(filepath.Join(dir, indexName))
+	return noLock == nil && noIndex == nil
+}
+
+// Within reports whether path is dir or lies below it. Both are absolute and have no links.
+func Within(path, dir string) bool {
+	rel, err := filepath.Rel(dir, path)
+	return err == nil && filepath.IsLocal(rel)
+}
+
+// Resolve returns the absolute path without links that a path has, or will have once it is made.
+func Resolve(path string) (string, error) {
+	path = filepath.Clean(path)
+	existing := nearest(path)
+	real, err := realPath(existing)
+	rest, relErr := filepath.Rel(existing, path)
+	return filepath.Join(real, rest), cmp.Or(err, relErr)
+}
+
+// makeState makes the mirror's folder and its state folder. A state inside the folder moves to a new one outside.
+func (m *Mirror) makeState(dir string) (err error) {
+	if m.dir, err = Resolve(dir); err != nil {
+		return err
+	}
+	inside := filepath.Join(m.dir, StateName)
+	m.state = inside
+	if m.o.State != "" {
+		if m.state, err = Resolve(m.o.State); err != nil {
+			return err
+		}
+	}
+	if m.state != inside {
+		if err := m.takeOver(inside); err != nil {
+			return fmt.Errorf("%s %w: %w", m.o.State, ErrBadState, err)
+		}
+	}
+	if err := cmp.Or(makeFolders(m.dir, os.ModePerm), makeFolders(m.state, 0o700)); err != nil {
+		return err
+	}
+	if info, err := os.Lstat(m.state); err != nil || !info.IsDir() {
+		return &TargetError{Path: m.state}
+	}
+	m.folder, err = os.Stat(m.dir)
+	return err
+}
+
+func lockState(state string) (*flock.Flock, error) {
+	lock := flock.New(filepath.Join(state, lockName))
+	if locked, err := lock.TryLock(); !locked {
+		return nil, cmp.Or(err, ErrMirrorBusy)
+	}
+	return lock, nil
+}
+
+// isApart reports whether the state folder lies outside the mirror.
+func (m *Mirror) isApart() bool { return !Within(m.state, m.dir) }
+
+// takeOver checks a state folder outside the mirror, and moves the one inside there.
+func (m *Mirror) takeOver(inside string) error {
+	_, noLock := os.Lstat(m.State(lockName))
+	_, noneInside := os.Lstat(inside)
+	isEmpty := len(namesIn(m.state, 1)) == 0
+	switch {
+	case Within(m.state, m.dir) || Within(m.dir, m.state):
+		return errors.New("it must lie beside the followed folder, not inside or above it")
+	case !isEmpty && noLock != nil:
+		return errors.New("it has other files; name a new or empty folder")
+	case noneInside != nil:
+		return nil
+	case !isEmpty:
+		return fmt.Errorf("%s holds one too; save its kept files, and delete it", inside)
+	}
+	if info, err := os.Lstat(m.state); err == nil && info.IsDir() {
+		_ = os.Remove(m.state) // the rename reports a failure
+	}
+	lock, err := lockState(inside)
+	if err != nil {
+		return err
+	}
+	if err := cmp.Or(lock.Close(), makeFolders(filepath.Dir(m.state), os.ModePerm)); err != nil {
+		return err
+	}
+	err = os.Rename(inside, m.state)
+	if errno.Is(err, errno.OtherMount) {
+		return fmt.Errorf("it is on another disk; move %s there yourself", inside)
+	}
+	return err
+}
+
+// shown returns the path of a name in the state folder as a Result has it.
+func (m *Mirror) shown(name string) string {
+	rel, err := filepath.Rel(m.dir, m.State(name))
+	if err != nil {
+		return m.State(name)
+	}
+	return filepath.ToSlash(rel)
+}
