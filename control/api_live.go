@@ -18,10 +18,33 @@ type Version struct {
 	Source   string `json:"source"`
 }
 
+// exclusionsBytesMax bounds the form of SetExclusions, in which a byte of text may take three.
+const exclusionsBytesMax = 4 << 20
+
+type exclusions struct {
+	Text string `json:"text"`
+}
+
 // FindLive returns the share with that ShareOptions.Live, or the zero Share.
 func (c *Client) FindLive(ctx context.Context, live string) (found Share, err error) {
 	err = c.call(ctx, http.MethodGet, "shares/ls", url.Values{"live": {live}}, on(kindItem, func(s Share) { found = s }), nil)
 	return found, err
+}
+
+// Exclusions returns the text that SetExclusions has stored with a live share, or "". With an older daemon the error
+// matches errors.ErrUnsupported.
+func (c *Client) Exclusions(ctx context.Context, live string) (string, error) {
+	x, err := get[exclusions](ctx, c, "live/exclusions", url.Values{"live": {live}})
+	if errors.Is(err, errNoRoute) {
+		err = unsupported{err}
+	}
+	return x.Text, err
+}
+
+// SetExclusions stores a publisher's record of its exclusions with a live share. The daemon does not apply them.
+func (c *Client) SetExclusions(ctx context.Context, live, text string) error {
+	_, err := postForm[exclusions](ctx, c, "live/exclusions", url.Values{"live": {live}, "text": {text}})
+	return err
 }
 
 // Newest returns the newest version of a live ticket or of /ipns/NAME, which Get can then fetch by CID.
@@ -63,6 +86,15 @@ func (s *server) sendLive(ctx context.Context, r *request) error {
 		return err
 	}
 	return s.sendShare(ctx, r.out, x)
+}
+
+func (s *server) exclusions(ctx context.Context, r *request) (any, error) {
+	text, err := adapter.Of(s.node).Exclusions(ctx, r.text("live"))
+	return exclusions{text}, err
+}
+
+func (s *server) setExclusions(ctx context.Context, r *request) (any, error) {
+	return nil, adapter.Of(s.node).SetExclusions(ctx, r.text("live"), r.text("text"))
 }
 
 func (s *server) newest(ctx context.Context, r *request) (any, error) {

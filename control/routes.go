@@ -109,6 +109,8 @@ func (s *server) fileRoutes() []route {
 		{"POST", "tickets/open", s.events(s.openTicket)},
 		{"POST", "routes/add", s.events(with(flag("port-mapping"), s.addRoutes))},
 		// api_live.go
+		{"GET", "live/exclusions", s.events(checked(s.exclusions))},
+		{"POST", "live/exclusions", s.eventsUpTo(exclusionsBytesMax, checked(s.setExclusions))},
 		{"POST", "live/newest", s.events(checked(s.newest))},
 		{"POST", "live/follow", s.events(endless(checked(s.follow)))},
 		{"POST", "live/pin", s.events(checked(s.pinNewest))},

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"time"
+	"unicode/utf8"
 
 	"github.com/ipfs/go-cid"
 	"github.com/libp2p/go-libp2p/core/crypto"
@@ -17,6 +18,8 @@ import (
 const (
 	// liveSizeMax bounds ShareOptions.Live in bytes, at the longest path of Linux.
 	liveSizeMax = 4096
+	// exclusionsSizeMax bounds the exclusions of a live share in bytes. Each version rewrites them with the share.
+	exclusionsSizeMax = 1 << 20
 	// liveTTL is how long resolvers may cache the name of a public live share.
 	liveTTL = 10 * time.Second
 )
@@ -92,5 +95,24 @@ func (n adapterAPI) FindLive(ctx context.Context, live string) (Share, error) {
 	return admitCall(ctx, n.Node, "find live share", func(context.Context) (Share, error) {
 		s, err := n.shares.FindLive(live)
 		return shareOf(s), err
+	})
+}
+
+// Exclusions returns the text that SetExclusions has stored with a live share, or "". The error may be ErrNotShared.
+func (n adapterAPI) Exclusions(ctx context.Context, live string) (string, error) {
+	return admitCall(ctx, n.Node, "read exclusions", func(context.Context) (string, error) {
+		s, err := n.shares.FindLive(live)
+		return s.Live.Exclusions, err
+	})
+}
+
+// SetExclusions stores the publisher's record of its exclusions with a live share, so that it outlasts the publisher
+// and returns with a restore. The node does not interpret the text, and sends it to no peer.
+func (n adapterAPI) SetExclusions(ctx context.Context, live, text string) error {
+	return n.admit(ctx, "record exclusions", func(ctx context.Context) error {
+		if len(text) > exclusionsSizeMax || !utf8.ValidString(text) {
+			return fmt.Errorf("they must be UTF-8 of up to %d bytes, and have %d", exclusionsSizeMax, len(text))
+		}
+		return n.shares.SetExclusions(ctx, live, text)
 	})
 }

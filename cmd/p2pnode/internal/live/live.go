@@ -4,7 +4,8 @@
 // It decides when to work and when to try again. Package scan reads the publisher's folder, extract.Mirror writes the
 // follower's, and the node passes the versions on.
 //
-// Invariant: no version drops over half of the files without the user's consent, and no follower goes back.
+// Invariant: without the user's consent, no version has a path that the share has excluded, or shrinks the folder to
+// less than half. No follower goes back.
 package live
 
 import (

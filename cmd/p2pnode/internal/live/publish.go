@@ -44,7 +44,9 @@ type PublishOptions struct {
 	Repo   string             // the folder for the index
 	Add    control.AddOptions // with Share.Live
 	Watch  scan.Watch         // its AllowDeletes holds for the first version alone
-	Warn   func(format string, args ...any)
+	// ResetExcludes makes Watch.Ignore replace the share's exclusions, to which it is otherwise added.
+	ResetExcludes bool
+	Warn, Note    func(format string, args ...any)
 }
 
 // Published describes a version.
@@ -60,14 +62,15 @@ type Published struct {
 
 // A Publisher adds the versions of one folder. It is not safe for concurrent use.
 type Publisher struct {
-	o         PublishOptions
-	indexFile string
-	lock      *flock.Flock
-	last      *scan.Node // nil before the first version
-	pace      pace
-	patience  time.Duration // settleTimeMax outside tests
-	stale     int           // see Published; since the last scan began
-	warned    map[string]bool
+	o          PublishOptions
+	indexFile  string
+	lock       *flock.Flock
+	last       *scan.Node // nil before the first version
+	exclusions exclusions
+	pace       pace
+	patience   time.Duration // settleTimeMax outside tests
+	stale      int           // see Published; since the last scan began
+	warned     map[string]bool
 }
 
 // OpenPublisher fails if another process publishes the folder.
@@ -160,10 +163,7 @@ func describe(err error) string {
 
 // Publish adds the folder once two scans agree. After the first time, it returns no version if nothing has changed.
 func (p *Publisher) Publish(ctx context.Context) (Published, error) {
-	if err := p.catchUp(ctx); err != nil {
-		return Published{}, err
-	}
-	earlier, err := p.scan(ctx)
+	earlier, err := p.begin(ctx)
 	if err != nil || earlier == p.last && p.o.Add.Share.Update {
 		return Published{}, err
 	}
@@ -189,6 +189,25 @@ func (p *Publisher) Publish(ctx context.Context) (Published, error) {
 	return Published{}, context.Cause(ctx)
 }
 
+// begin returns the first scan of an attempt.
+func (p *Publisher) begin(ctx context.Context) (*scan.Node, error) {
+	s, err := p.catchUp(ctx)
+	if err == nil && p.exclusions.Standing == nil {
+		err = p.recallExclusions(ctx, s)
+	}
+	if err != nil {
+		return nil, err
+	}
+	now, err := p.scan(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if err := p.checkUnrecorded(now, s); err != nil {
+		return nil, err
+	}
+	return now, p.recordExclusions(ctx)
+}
+
 // isChanged reports infile.ErrChanged, of which only the text comes from a daemon.
 func isChanged(err error) bool {
 	return err != nil && strings.Contains(err.Error(), infile.ErrChanged.Error())
@@ -199,21 +218,21 @@ func (p *Publisher) noteRestless(name string) {
 	p.warn("not updating %s until it stops changing", name)
 }
 
-// catchUp makes last the node's newest version.
-func (p *Publisher) catchUp(ctx context.Context) error {
+// catchUp makes last the node's newest version, and returns the share.
+func (p *Publisher) catchUp(ctx context.Context) (control.Share, error) {
 	s, err := p.o.Client.FindLive(ctx, p.o.Add.Share.Live)
 	switch {
 	case err != nil:
 	case s.Version == "" && p.o.Add.Share.Update:
 		_ = os.Remove(p.indexFile) // a new share replaces it
-		return ErrEnded
+		return s, ErrEnded
 	case s.Version != "" && (p.last == nil || p.last.Cid != s.Version):
 		var last *scan.Node
 		if last, err = p.load(ctx, s.Version); err == nil {
 			p.last = last
 		}
 	}
-	return err
+	return s, err
 }
 
 func (p *Publisher) scan(ctx context.Context) (*scan.Node, error) {
@@ -264,5 +283,5 @@ func (p *Publisher) add(ctx context.Context, next scan.Node) (v Published, err e
 	p.last, p.o.Add.Share.Update, p.o.Watch.AllowDeletes = &next, true, false
 	p.save()
 	v.Name, v.Files, v.Stale, v.Left = p.o.Add.Name, next.Files(), p.stale, packer.LeftOut()
-	return v, nil
+	return v, p.recordExclusions(ctx)
 }

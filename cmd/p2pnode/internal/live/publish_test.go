@@ -40,7 +40,7 @@ type source struct {
 func newSource(t *testing.T, paths ...string) *source {
 	t.Parallel()
 	s := &source{t: t, dir: filepath.Join(ok(filepath.EvalSymlinks(t.TempDir())), "maps")}
-	s.options = PublishOptions{Client: control.Local(control.New(openNode(t), control.Options{})), Repo: t.TempDir(), Warn: t.Logf,
+	s.options = PublishOptions{Client: control.Local(control.New(openNode(t), control.Options{})), Repo: t.TempDir(), Warn: t.Logf, Note: t.Logf,
 		Add: control.AddOptions{Share: &control.ShareOptions{Live: s.dir}}, Watch: scan.Watch{Source: scan.Source{Path: s.dir}}}
 	for _, at := range paths {
 		s.write(at, at)
@@ -138,7 +138,8 @@ func TestMassDeletionNeedsConsent(t *testing.T) {
 // An unreadable pattern file fails the listing of its folder, even for root.
 func TestUnreadableFolderStays(t *testing.T) {
 	s := newSource(t, "a", "b", "d/c")
-	s.o.Watch.Ignore.Git = true
+	s.options.Watch.Ignore.Git = true
+	s.restart()
 	s.want(3, 3, 0)
 	s.write("d/.gitignore", "no text\x00")
 	ok(0, os.Remove(s.path("d/c")))

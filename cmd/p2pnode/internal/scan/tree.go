@@ -80,19 +80,49 @@ func (n *Node) Files() (count int) {
 	return count
 }
 
+// likeness is what a file keeps when it moves.
+func (n *Node) likeness() [2]int64 { return [2]int64{n.Stamp.Size, n.Stamp.ModTime} }
+
+// PassedOver returns the topmost paths that last lacks although they, or files below them, had not changed since a time.
+func (n *Node) PassedOver(last *Node, since time.Time) (paths []string) {
+	known := make(map[[2]int64]bool)
+	for e := range last.Beyond(n) {
+		known[e.likeness()] = true
+	}
+	isOld := func(top *Node) bool {
+		for e := range top.Beyond(nil) {
+			if !e.IsDir && e.Stamp.Changed != 0 && e.Stamp.Changed < since.UnixNano() && !known[e.likeness()] {
+				return true
+			}
+		}
+		return false
+	}
+	var walk func(at string, n, last *Node)
+	walk = func(at string, n, last *Node) {
+		for _, e := range n.Entries {
+			if was := last.Find(e.Name); was != nil && was != e {
+				walk(path.Join(at, e.Name), e, was)
+			} else if was == nil && isOld(e) {
+				paths = append(paths, path.Join(at, e.Name))
+			}
+		}
+	}
+	walk("", n, last)
+	return paths
+}
+
 // Dropped counts the files of last that n lacks. A file whose size and time appear elsewhere has only moved.
 func (n *Node) Dropped(last *Node) (count int) {
-	key := func(e *Node) [2]int64 { return [2]int64{e.Stamp.Size, e.Stamp.ModTime} }
 	arrived := make(map[[2]int64]int)
 	for e := range n.Beyond(last) {
 		if !e.IsDir && e.Stamp != (Stamp{}) {
-			arrived[key(e)]++
+			arrived[e.likeness()]++
 		}
 	}
 	for e, now := range last.Beyond(n) {
 		if !e.IsDir && now == nil {
-			arrived[key(e)]--
-			if arrived[key(e)] < 0 {
+			arrived[e.likeness()]--
+			if arrived[e.likeness()] < 0 {
 				count++
 			}
 		}

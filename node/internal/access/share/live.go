@@ -27,6 +27,8 @@ type Live struct {
 	Key      []byte       `json:"key"` // signs the heads
 	Head     namesys.Head `json:"head"`
 	Previous cid.Cid      `json:"previous,omitzero"` // the root before Head's, which followers may still be fetching
+	// Exclusions is the publisher's record of the paths that no version may have. Shares of release 0.3 have none.
+	Exclusions string `json:"exclusions,omitempty"`
 }
 
 // IsLive reports whether the share has versions.
@@ -86,6 +88,25 @@ func (s *Set) Publish(ctx context.Context, id string, x Share, t Ticket, update 
 	}
 	x.Created, x.Tickets = old.Created, old.Tickets
 	return x, s.write(ctx, old, x)
+}
+
+// SetExclusions replaces the exclusions of the live share with an ID.
+func (s *Set) SetExclusions(ctx context.Context, id, text string) error {
+	s.publishing.Lock()
+	defer s.publishing.Unlock()
+	found, err := s.FindLive(id)
+	if err != nil {
+		return err
+	}
+	s.changing.Lock()
+	defer s.changing.Unlock()
+	old, err := s.Get(ctx, found.Cid)
+	if err != nil {
+		return err
+	}
+	x := old
+	x.Live.Exclusions = text
+	return s.write(ctx, old, x)
 }
 
 func newLive(id string) (Share, error) {

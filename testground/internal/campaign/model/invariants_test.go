@@ -23,6 +23,8 @@ const (
 	strangerGetsNone  invariant = "the stranger is served nothing private"
 	gatewayWithholds  invariant = "a public gateway serves nothing private"
 	keeperReadsNone   invariant = "a keeper reads nothing"
+	ownFilesStayHome  invariant = "a download serves none of the user's own files"
+	exclusionsStay    invariant = "a live share keeps its exclusions"
 	operationsSucceed invariant = "a valid operation succeeds"
 )
 
@@ -85,6 +87,7 @@ func (w *world) checkHoldings(n *node.Node, h holdings, i invariant, who string)
 		}
 	}
 	w.checkTickets(n, h.grants, i, who)
+	w.checkExclusions(n, h.grants, who)
 	w.checkBlocks(n, h.kept(), h.damaged, i, who)
 	w.checkEdits(n, h.edits, i, who)
 	w.checkKeys(n, h.keys, i, who)

@@ -32,12 +32,28 @@ func shareLive(life time.Duration) func(*member, *file) {
 			t.expires = time.Now().Add(life).Truncate(time.Second)
 		}
 		m.publishDraft(node.ShareOptions{Live: t.live, Name: f.name(), Expires: t.expires})
+		must(adapter.Of(m.node).SetExclusions(m.ctx(), t.live, t.exclusions()), "record exclusions")
+		m.secrets = append(m.secrets, secret{"the exclusions of a live share", []byte(t.exclusions())})
 		m.addFile(f, node.AddOptions{Share: &node.ShareOptions{Live: t.live, Update: true}})
 		s, err := adapter.Of(m.node).FindLive(m.ctx(), t.live)
 		must(err, "find the live share of %s", f)
 		t.share = s.Cid
 		m.secrets = append(m.secrets, secret{"the key of a live share", s.Cid.Hash()})
 		m.noteIssued(t)
+	}
+}
+
+func (t *ticket) exclusions() string { return "the excluded paths of " + t.live }
+
+// checkExclusions checks that the publisher of each live share would get its exclusions back.
+func (w *world) checkExclusions(n *node.Node, grants map[*ticket]grant, who string) {
+	for t, g := range grants {
+		if t.live == "" || g != granted || t.expired() {
+			continue
+		}
+		if got, err := adapter.Of(n).Exclusions(w.ctx(), t.live); got != t.exclusions() {
+			violate(exclusionsStay, "%s has %q for %s: %v", who, got, t.file, err)
+		}
 	}
 }
 

@@ -45,6 +45,10 @@ func mistakes() []mistake {
 			"denied: n.denylists, public: n.public}", "denied: n.denylists}")},
 		{"unpinned-blocks-stay-public", strangerGetsNone, edit("node/internal/store/refcount/update.go",
 			"reference{r.Cid, old &^ r.Class}", "reference{r.Cid, old &^ r.Class &^ Public}")},
+		{"own-files-are-served", ownFilesStayHome, edit("internal/transfer/assemble/write.go",
+			"if !w.private {", "if true {")},
+		{"versions-drop-the-exclusions", exclusionsStay, edit("node/internal/access/share/live.go",
+			"l.Previous = l.Head.Root\n", "l.Previous, l.Exclusions = l.Head.Root, \"\"\n")},
 		{"tickets-open-nothing", operationsSucceed, edit("node/internal/access/holders/grants.go",
 			"h.grants[p][t.scope] = struct{}{}", "delete(h.grants[p], t.scope)")},
 	}

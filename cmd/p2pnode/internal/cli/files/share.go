@@ -22,7 +22,7 @@ type shareOptions struct {
 	bundle  bool
 	inPlace bool
 
-	live, once, allowDeletes bool
+	live, once, allowDeletes, resetExcludes bool
 }
 
 func shareCommand(a *app) *cobra.Command {
@@ -39,7 +39,7 @@ func shareCommand(a *app) *cobra.Command {
 			"A share is a snapshot: the repo takes a copy. With --in-place it takes none, and serves the files\n" +
 			"from where they are. A file that is then changed or moved is no longer served.\n\n" +
 			"With --live the command publishes each change of a folder until Ctrl-C, under a ticket that stays\n" +
-			"the same in every run. Receivers run \"p2pnode follow TICKET DIR\".",
+			"the same in every run, as do its exclusions. Receivers run \"p2pnode follow TICKET DIR\".",
 		Args:        cobra.MinimumNArgs(1),
 		Annotations: env.Serves(),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -51,7 +51,7 @@ func shareCommand(a *app) *cobra.Command {
 				o.mtime = o.mtime || !cmd.Flags().Changed("preserve-mtime")
 			}
 			o.Internet = o.route.Internet
-			if o.live || o.once || o.allowDeletes {
+			if o.live || o.once || o.allowDeletes || o.resetExcludes {
 				return a.shareLive(cmd.Context(), args, o)
 			}
 			return a.shareAll(cmd.Context(), args, o)
@@ -66,6 +66,7 @@ func shareCommand(a *app) *cobra.Command {
 	f.BoolVar(&o.live, "live", false, "publish each change of a folder under one ticket")
 	f.BoolVar(&o.once, "once", false, "with --live: publish one version, and do not watch the folder")
 	f.BoolVar(&o.allowDeletes, "allow-deletes", false, "with --live: let the first version delete over half of the files")
+	f.BoolVar(&o.resetExcludes, "reset-excludes", false, "with --live: drop the exclusions of earlier runs, and apply only those of this one")
 	o.contentFlags.register(f)
 	inPlaceFlag(f, &o.inPlace)
 	o.route.Register(f)

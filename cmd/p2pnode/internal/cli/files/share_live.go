@@ -66,7 +66,7 @@ func (a *app) shareLive(ctx context.Context, args []string, o shareOptions) erro
 func (a *app) publishOptions(args []string, o shareOptions) (p live.PublishOptions, _ error) {
 	switch {
 	case !o.live:
-		return p, env.Usage("--once and --allow-deletes need --live")
+		return p, env.Usage("--once, --allow-deletes and --reset-excludes need --live")
 	case len(args) > 1 || args[0] == "-" || o.bundle || o.Legacy:
 		return p, env.Usage("--live takes one folder, and neither --bundle nor --legacy-ticket")
 	}
@@ -89,7 +89,7 @@ func (a *app) publishOptions(args []string, o shareOptions) (p live.PublishOptio
 	p.Repo, err = a.Made()
 	p.Add = control.AddOptions{Name: cmp.Or(o.name, shareName(args[0])), Share: &o.ShareOptions, InPlace: o.inPlace}
 	p.Watch = scan.Watch{Source: source, AllowDeletes: o.allowDeletes, Options: scan.Options{Private: scan.OpenPrivate(p.Repo), Mode: o.mode, Mtime: o.mtime}}
-	p.Warn = a.Warn
+	p.ResetExcludes, p.Warn, p.Note = o.resetExcludes, a.Warn, a.Note
 	return p, err
 }
 

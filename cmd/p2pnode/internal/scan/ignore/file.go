@@ -15,9 +15,9 @@ import (
 // fileSizeMax bounds a file of patterns, in bytes: real ones have a few thousand.
 const fileSizeMax = 4 << 20
 
-// readPatterns reads a file in the format of .gitignore. A missing file has no patterns. An unreadable
+// readLines returns the valid patterns of a file in the format of .gitignore. A missing file has none. An unreadable
 // one is an error, since the files that it names would be sent.
-func readPatterns(file string, report *Report) (patterns []pattern, err error) {
+func readLines(file string, report *Report) (lines []string, err error) {
 	text, err := readText(file)
 	if err != nil {
 		return nil, fmt.Errorf("read ignore rules: %w", err)
@@ -26,9 +26,9 @@ func readPatterns(file string, report *Report) (patterns []pattern, err error) {
 		if line = trimSpaces(strings.TrimSuffix(line, "\r")); line == "" || line[0] == '#' {
 			continue
 		}
-		p, err := compile(line)
+		_, err := compile(line)
 		if err == nil {
-			patterns, err = append(patterns, p), textfile.Check(line) // names may have the same encoding
+			lines, err = append(lines, line), textfile.Check(line) // names may have the same encoding
 		} else {
 			err = fmt.Errorf("skipped: %w", err)
 		}
@@ -39,7 +39,7 @@ func readPatterns(file string, report *Report) (patterns []pattern, err error) {
 			report.warn(fmt.Sprintf("%s: line %d: %v", file, i+1, err))
 		}
 	}
-	return patterns, nil
+	return lines, nil
 }
 
 // readText returns a regular file's text, and "" if there is no such file.

@@ -29,7 +29,8 @@ type Options struct {
 	// Report is told of doubtful lines and of matches. Default: none.
 	Report *Report
 
-	prefixes []string // spellings of the root
+	prefixes []string  // spellings of the root
+	standing *Standing // or nil
 }
 
 // Check returns an error for the first malformed pattern.
@@ -51,17 +52,25 @@ func (o Options) Rooted(path string) Options {
 	return o
 }
 
-// compile returns the patterns of Exclude, each followed by its readings without a prefix.
-func (o Options) compile() (patterns []pattern, _ error) {
-	for _, typed := range o.Exclude {
-		whole := fold(unquoted(typed))
-		readings, body := []string{whole}, strings.TrimPrefix(whole, "!")
-		for _, prefix := range o.prefixes {
-			if rest, ok := strings.CutPrefix(body, strings.TrimSuffix(fold(prefix), "/")+"/"); ok && rest != "" {
-				readings = append(readings, strings.TrimSuffix(whole, body)+"/"+rest)
-			}
+// readings returns a pattern of Exclude, followed by its readings without a prefix.
+func (o Options) readings(typed string) []string {
+	whole := fold(unquoted(typed))
+	readings, body := []string{whole}, strings.TrimPrefix(whole, "!")
+	for _, prefix := range o.prefixes {
+		if rest, ok := strings.CutPrefix(body, strings.TrimSuffix(fold(prefix), "/")+"/"); ok && rest != "" {
+			readings = append(readings, strings.TrimSuffix(whole, body)+"/"+rest)
 		}
-		for _, text := range withPlainBrackets(readings) {
+	}
+	return withPlainBrackets(readings)
+}
+
+// compile returns the standing patterns, and the readings of Exclude.
+func (o Options) compile() (patterns []pattern, _ error) {
+	if o.standing != nil {
+		patterns = compileValid(o.standing.exclude)
+	}
+	for _, typed := range o.Exclude {
+		for _, text := range o.readings(typed) {
 			p, err := compile(text)
 			if err != nil {
 				return nil, fmt.Errorf("pattern %q: %w", text, err)
@@ -71,6 +80,16 @@ func (o Options) compile() (patterns []pattern, _ error) {
 		}
 	}
 	return patterns, nil
+}
+
+// compileValid compiles lines that have compiled before.
+func compileValid(lines []string) (patterns []pattern) {
+	for _, line := range lines {
+		if p, err := compile(line); err == nil {
+			patterns = append(patterns, p)
+		}
+	}
+	return patterns
 }
 
 // list is the patterns of one source.
@@ -97,18 +116,25 @@ type Rules struct {
 	report  *Report
 	exclude list
 	files   []list // in rising precedence
+
+	standing *Standing // or nil
+	root     string    // without links; only with git
 }
 
 // Open returns the rules for the entries of the folder root. Within a repository, the
 // files of its parents apply too. The root itself is never excluded.
 func Open(root string, o Options) (r Rules, err error) {
-	r = Rules{git: o.Git, dir: root, report: o.Report}
+	r = Rules{git: o.Git, dir: root, report: o.Report, standing: o.standing}
 	if o.Git {
 		if root, err = realPath(root); err != nil {
 			return r, err
 		}
 		var below []string
+		r.root = root
 		r.dir, below = repositoryOf(root)
+		for len(below) < o.standing.height() && r.dir != filepath.Dir(r.dir) { // the repository has lost its .git
+			r.dir, below = filepath.Dir(r.dir), slices.Insert(below, 0, filepath.Base(r.dir))
+		}
 		if r, err = r.load(); err != nil {
 			return r, err
 		}
@@ -158,19 +184,30 @@ func (r Rules) Enter(name string) (Rules, error) {
 
 // load adds the files of r's own folder.
 func (r Rules) load() (Rules, error) {
-	files := []string{filepath.Join(r.dir, ".gitignore")}
+	infoFile := "" // which reads as empty
 	if git := gitFolder(r.dir); git != "" {
 		r.files = nil // those of an outer repository end here
-		files = slices.Insert(files, 0, filepath.Join(git, "info", "exclude"))
+		infoFile = filepath.Join(git, "info", "exclude")
 	}
-	for _, file := range files {
-		patterns, err := readPatterns(file, r.report)
-		if err != nil {
-			return r, err
-		}
-		if len(patterns) > 0 {
-			r.files = append(slices.Clip(r.files), list{len(r.names), patterns})
-		}
+	r, err := r.loadFile(".git/info/exclude", infoFile)
+	if err != nil {
+		return r, err
+	}
+	return r.loadFile(".gitignore", filepath.Join(r.dir, ".gitignore"))
+}
+
+// loadFile adds the file that r's folder knows by a name.
+func (r Rules) loadFile(name, file string) (Rules, error) {
+	lines, err := readLines(file, r.report)
+	if err != nil {
+		return r, err
+	}
+	if r.standing != nil {
+		at, _ := filepath.Rel(r.root, filepath.Join(r.dir, name)) // both are absolute
+		lines = r.standing.merge(filepath.ToSlash(at), lines, r.report)
+	}
+	if len(lines) > 0 {
+		r.files = append(slices.Clip(r.files), list{len(r.names), compileValid(lines)})
 	}
 	return r, nil
 }

@@ -1,0 +1,85 @@
+package live
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+
+	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/scan"
+	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/scan/ignore"
+	"github.com/p2pnode/p2pnode/control"
+)
+
+// pathsShown is how many paths an error names.
+const pathsShown = 5
+
+// exclusions are a publisher's side of the record that the node stores with the share.
+type exclusions struct {
+	*ignore.Standing        // nil until the first Publish
+	recorded         string // the node's text; "" if it has none
+	isOlderDaemon    bool   // it stores none
+}
+
+// recallExclusions adds the exclusions of the share's earlier runs to the flags. s is zero for a new share.
+func (p *Publisher) recallExclusions(ctx context.Context, s control.Share) error {
+	var x exclusions
+	var err error
+	x.recorded, err = p.o.Client.Exclusions(ctx, p.o.Add.Share.Live)
+	x.isOlderDaemon = errors.Is(err, errors.ErrUnsupported)
+	if err != nil && !x.isOlderDaemon && s.Version != "" {
+		return err
+	}
+	x.Standing = new(ignore.Standing)
+	if !p.o.ResetExcludes {
+		if x.Standing, err = ignore.ParseStanding(x.recorded); err != nil {
+			return fmt.Errorf("read the exclusions of %s: %w; upgrade p2pnode, or replace them with --reset-excludes", s.Live, err)
+		}
+	}
+	if flags := x.Flags(); flags != "" {
+		p.o.Note("the share keeps its exclusions: %s; to replace them, use --reset-excludes", flags)
+	}
+	p.o.Watch.Ignore = x.Extend(p.o.Watch.Ignore)
+	if x.isOlderDaemon && x.Flags() != "" {
+		p.warn("the running daemon is too old to remember the exclusions; restart it, or repeat them in every run")
+	}
+	p.exclusions = x
+	return nil
+}
+
+// recordExclusions stores the exclusions that a scan has applied, unless the share is yet to be made.
+func (p *Publisher) recordExclusions(ctx context.Context) error {
+	x := &p.exclusions
+	if p.last == nil || x.isOlderDaemon || x.Text() == x.recorded {
+		return nil
+	}
+	err := p.o.Client.SetExclusions(ctx, p.o.Add.Share.Live, x.Text())
+	if err == nil {
+		x.recorded = x.Text()
+	}
+	return err
+}
+
+// checkUnrecorded guards a share whose exclusions are unknown, because an earlier release has made it. A path that is
+// older than the last version and is not in it was probably excluded.
+func (p *Publisher) checkUnrecorded(now *scan.Node, s control.Share) error {
+	if p.last == nil || p.exclusions.recorded != "" || p.o.ResetExcludes || p.o.Add.Share.Update {
+		return nil
+	}
+	published := s.Created
+	if info, err := os.Stat(p.indexFile); err == nil {
+		published = info.ModTime()
+	}
+	paths := now.PassedOver(p.last, published)
+	if len(paths) == 0 {
+		return nil
+	}
+	list := strings.Join(paths[:min(len(paths), pathsShown)], ", ")
+	if more := len(paths) - pathsShown; more > 0 {
+		list += fmt.Sprintf(" and %d more", more)
+	}
+	return &control.Error{Code: control.CodeAuth,
+		Message: fmt.Sprintf("share %s: its exclusions were not recorded, and the last version has left out %s", s.Live, list),
+		Hint:    "repeat the earlier --exclude and --gitignore once; to publish those paths, use --reset-excludes"}
+}

@@ -1,0 +1,140 @@
+package ignore
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// Standing are the exclusions of a live share: the flags of all its runs, and every pattern that its ignore files have
+// had. They lose nothing when a flag is forgotten or a file vanishes. The zero value has none. They are not safe for
+// concurrent use.
+//
+// As text, each line is a word and two quoted strings, so that a pattern need not be UTF-8:
+//
+//	version "1" ""
+//	exclude "PATTERN" ""
+//	gitignore "" ""
+//	line "PATTERN" "PATH OF ITS FILE, FROM THE ROOT"
+type Standing struct {
+	exclude []string // readings, which do not depend on how the root was typed
+	git     bool
+	files   map[string][]string // lines, by the file's path
+	text    string              // "" after a change
+}
+
+const standingLine = "%s %q %q\n"
+
+// ParseStanding reads the result of Text. It refuses a line that it does not know, which might exclude something.
+func ParseStanding(text string) (*Standing, error) {
+	s := &Standing{files: make(map[string][]string)}
+	for line := range strings.Lines(text) {
+		var word, value, file string
+		_, err := fmt.Sscanf(line, standingLine, &word, &value, &file)
+		switch {
+		case err == nil && word == "version" && value == "1":
+		case err == nil && word == "exclude":
+			s.exclude = append(s.exclude, value)
+		case err == nil && word == "gitignore":
+			s.git = true
+		case err == nil && word == "line":
+			s.files[file] = append(s.files[file], value)
+		default:
+			return nil, fmt.Errorf("unknown line %q", line)
+		}
+	}
+	return s, nil
+}
+
+// Text is never empty.
+func (s *Standing) Text() string {
+	if s.text != "" {
+		return s.text
+	}
+	text := fmt.Appendf(nil, standingLine, "version", "1", "")
+	for _, pattern := range s.exclude {
+		text = fmt.Appendf(text, standingLine, "exclude", pattern, "")
+	}
+	if s.git {
+		text = fmt.Appendf(text, standingLine, "gitignore", "", "")
+	}
+	for _, file := range slices.Sorted(maps.Keys(s.files)) {
+		for _, pattern := range s.files[file] {
+			text = fmt.Appendf(text, standingLine, "line", pattern, file)
+		}
+	}
+	s.text = string(text)
+	return s.text
+}
+
+// Flags returns the flags that the exclusions stand for, or "".
+func (s *Standing) Flags() string {
+	var flags []string
+	for _, pattern := range s.exclude {
+		flags = append(flags, fmt.Sprintf("--exclude '%s'", pattern))
+	}
+	if s.git {
+		flags = append(flags, "--gitignore")
+	}
+	return strings.Join(flags, " ")
+}
+
+// Extend adds the flags of a run, which take precedence. It returns options that apply s, and add to it the ignore
+// files that they read.
+func (s *Standing) Extend(o Options) Options {
+	for _, typed := range o.Exclude {
+		for _, text := range o.readings(typed) {
+			others := slices.DeleteFunc(s.exclude, func(earlier string) bool { return earlier == text })
+			s.exclude = append(others, text)
+		}
+	}
+	s.git, s.text = s.git || o.Git, ""
+	o.Git, o.standing = s.git, s
+	return o
+}
+
+// height returns how many folders above the root have had patterns. s may be nil.
+func (s *Standing) height() (levels int) {
+	if s == nil {
+		return 0
+	}
+	for file := range s.files {
+		for strings.HasPrefix(file, strings.Repeat("../", levels+1)) {
+			levels++
+		}
+	}
+	return levels
+}
+
+// merge returns the lines of a file, with those that it has lost in their former places. A lost negation returns only
+// with the pattern before it, so that deleting it alone excludes more.
+func (s *Standing) merge(file string, lines []string, report *Report) []string {
+	if slices.Equal(lines, s.files[file]) {
+		return lines
+	}
+	var lost []string
+	next, followsLost := 0, false
+	for _, line := range s.files[file] {
+		i, negates := slices.Index(lines, line), strings.HasPrefix(line, "!")
+		if !negates {
+			followsLost = i < 0
+		}
+		if i >= 0 {
+			next = i + 1
+		} else if followsLost {
+			lines, lost = slices.Insert(lines, next, line), append(lost, line)
+			next++
+		}
+	}
+	if len(lost) > 0 {
+		report.warn(fmt.Sprintf("still applying %q, which %s no longer has; to drop them, restart with --reset-excludes", lost, file))
+	}
+	if !slices.Equal(lines, s.files[file]) {
+		if s.files == nil {
+			s.files = make(map[string][]string)
+		}
+		s.files[file], s.text = lines, ""
+	}
+	return lines
+}
