@@ -18,6 +18,7 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/control/internal/fdpass"
+	"github.com/p2pnode/p2pnode/internal/adapter"
 	"github.com/p2pnode/p2pnode/internal/base/ctxio"
 	"github.com/p2pnode/p2pnode/internal/fsio/infile"
 	"github.com/p2pnode/p2pnode/node"
@@ -92,7 +93,11 @@ func lendEntry(ctx context.Context, files *fdpass.Conn, t *tar.Writer, h tar.Hea
 		// the daemon fails now, for want of this file.
 		files.Close()
 	}
-	h.Typeflag, h.Size, h.Format, h.PAXRecords = tar.TypeReg, 0, tar.FormatPAX, map[string]string{paxPath: path}
+	records := map[string]string{paxPath: path}
+	if changed, ok := h.PAXRecords[adapter.PAXChangeTime]; ok {
+		records[adapter.PAXChangeTime] = changed
+	}
+	h.Typeflag, h.Size, h.Format, h.PAXRecords = tar.TypeReg, 0, tar.FormatPAX, records
 	return errors.Join(context.Cause(ctx), t.WriteHeader(&h))
 }
 
@@ -156,7 +161,13 @@ func (l lentFiles) add(ctx context.Context, a *node.Adder, name string, h *tar.H
 		}
 		r = ctxio.Obedient{Reader: checked}
 	}
-	return a.File(ctx, name, r, fs.FileMode(h.Mode).Perm(), recordedTime(h))
+	link, err := a.File(ctx, name, r, fs.FileMode(h.Mode).Perm(), recordedTime(h))
+	if want, ok := h.PAXRecords[adapter.PAXChangeTime]; ok && err == nil {
+		if info, err := f.Stat(); err != nil || strconv.FormatInt(infile.ChangeTime(info).UnixNano(), 10) != want {
+			return link, &fs.PathError{Op: "read", Path: path, Err: infile.ErrChanged}
+		}
+	}
+	return link, err
 }
 
 func (s *server) inPlace(ctx context.Context, _ *request, root cid.Cid) (any, error) {

@@ -47,13 +47,17 @@ func (p *Publisher) load(ctx context.Context, version string) (*scan.Node, error
 	if gob.NewDecoder(bytes.NewReader(text)).Decode(&x) != nil || x.Tree == nil || x.Tree.Cid != version {
 		return p.list(ctx, control.Item{Cid: version, Type: unixfs.TypeDir.String()})
 	}
-	rehash := x.Basis != p.basis()
-	for n := range x.Tree.Beyond(nil) {
-		if n.IsDir || rehash { // the exclusions may have changed too
+	doubt(x.Tree, x.Basis != p.basis()) // the exclusions may have changed too
+	return x.Tree, nil
+}
+
+// doubt has the next scan list every folder of a tree, which may be nil. With rehash, every file is read too.
+func doubt(tree *scan.Node, rehash bool) {
+	for n := range tree.Beyond(nil) {
+		if n.IsDir || rehash {
 			n.Stamp = scan.Stamp{}
 		}
 	}
-	return x.Tree, nil
 }
 
 // list returns the names below an item, as far as its blocks can be read.

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 	"sync"
 	"time"
 
@@ -17,16 +16,9 @@ import (
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/scan"
 	"github.com/p2pnode/p2pnode/control"
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
-	"github.com/p2pnode/p2pnode/internal/fsio/infile"
 )
 
 const (
-	// settlePause is the first pause between two scans that must agree.
-	settlePause = 250 * time.Millisecond
-	// settleTimeMax is how long restless files may hold back the others.
-	settleTimeMax = 30 * time.Second
-	// roundsMax bounds the scans after which a failed read is tried again at once. It outlasts settleTimeMax.
-	roundsMax = 24
 	// surveyPeriod is the number of polls between two checks of in-place files, each of which costs several scans.
 	surveyPeriod = 64
 	// hintGainMax is the factor by which hints may shorten a pause. It bounds the cost of a folder that keeps changing.
@@ -44,6 +36,8 @@ type PublishOptions struct {
 	Repo   string             // the folder for the index
 	Add    control.AddOptions // with Share.Live
 	Watch  scan.Watch         // its AllowDeletes holds for the first version alone
+	// Once says that no later version follows, so a busy file is worth waiting for.
+	Once bool
 	// ResetExcludes makes Watch.Ignore replace the share's exclusions, to which it is otherwise added.
 	ResetExcludes bool
 	Warn, Note    func(format string, args ...any)
@@ -69,7 +63,9 @@ type Publisher struct {
 	exclusions exclusions
 	pace       pace
 	patience   time.Duration // settleTimeMax outside tests
-	stale      int           // see Published; since the last scan began
+	stale      int           // restless groups, since the last scan began
+	unread     []string      // the paths that the last scan could not read
+	busy       groups        // those that were restless in this attempt, or at the end of the one before
 	warned     map[string]bool
 }
 
@@ -80,7 +76,8 @@ func OpenPublisher(o PublishOptions) (*Publisher, error) {
 	p := &Publisher{o: o, indexFile: filepath.Join(o.Repo, fmt.Sprintf("%s%x", indexPrefix, sum[:16])), patience: settleTimeMax, warned: make(map[string]bool)}
 	p.o.Watch.OnLeftOut = func(name, why string) { p.warn("left out %s: %s", name, why) }
 	p.o.Watch.OnUnreadable = func(name string, err error) {
-		p.stale++
+		at, _ := filepath.Rel(p.o.Watch.Path, name) // it begins with that path
+		p.unread = append(p.unread, filepath.ToSlash(at))
 		p.warn("not updating %s: %v", name, err)
 	}
 	p.lock = flock.New(p.indexFile + ".lock")
@@ -161,34 +158,6 @@ func describe(err error) string {
 	return err.Error()
 }
 
-// Publish adds the folder once two scans agree. After the first time, it returns no version if nothing has changed.
-func (p *Publisher) Publish(ctx context.Context) (Published, error) {
-	earlier, err := p.begin(ctx)
-	if err != nil || earlier == p.last && p.o.Add.Share.Update {
-		return Published{}, err
-	}
-	for round, began := 0, time.Now(); backoff.Sleep(ctx, backoff.Delay(settlePause, p.pace.pause(), round)); round++ {
-		now, err := p.scan(ctx)
-		if err != nil {
-			return Published{}, err
-		}
-		var restless []string
-		next := now.Settled(earlier, p.last, func(name string) { restless = append(restless, name) })
-		earlier = now
-		if len(restless) > 0 && time.Since(began) < p.patience {
-			continue
-		}
-		for _, name := range restless {
-			p.noteRestless(name)
-		}
-		// A file that changes while it is read differs in the next scan, and so is left out of the next attempt.
-		if v, err := p.add(ctx, *next); !isChanged(err) || round >= roundsMax {
-			return v, err
-		}
-	}
-	return Published{}, context.Cause(ctx)
-}
-
 // begin returns the first scan of an attempt.
 func (p *Publisher) begin(ctx context.Context) (*scan.Node, error) {
 	s, err := p.catchUp(ctx)
@@ -206,16 +175,6 @@ func (p *Publisher) begin(ctx context.Context) (*scan.Node, error) {
 		return nil, err
 	}
 	return now, p.recordExclusions(ctx)
-}
-
-// isChanged reports infile.ErrChanged, of which only the text comes from a daemon.
-func isChanged(err error) bool {
-	return err != nil && strings.Contains(err.Error(), infile.ErrChanged.Error())
-}
-
-func (p *Publisher) noteRestless(name string) {
-	p.stale++
-	p.warn("not updating %s until it stops changing", name)
 }
 
 // catchUp makes last the node's newest version, and returns the share.
@@ -237,8 +196,30 @@ func (p *Publisher) catchUp(ctx context.Context) (control.Share, error) {
 
 func (p *Publisher) scan(ctx context.Context) (*scan.Node, error) {
 	defer p.pace.note(cpuTime())
-	p.stale = 0
+	p.stale, p.unread = 0, nil
+	if err := p.resolve(); err != nil {
+		return nil, err
+	}
 	return p.o.Watch.Scan(ctx, p.last)
+}
+
+// resolve follows the links in the share's path, which a deployment may have turned to the next release.
+func (p *Publisher) resolve() error {
+	dir, err := filepath.EvalSymlinks(p.o.Add.Share.Live)
+	if err != nil || dir == p.o.Watch.Path {
+		return err
+	}
+	repo, err := p.o.Watch.Private.Enclosing(dir)
+	if err != nil {
+		return err
+	}
+	if repo != "" {
+		return fmt.Errorf("share %s: it now leads into %s, which contains a private key", p.o.Add.Share.Live, repo)
+	}
+	p.o.Note("%s now leads to %s", p.o.Add.Share.Live, dir)
+	p.o.Watch.Path = dir
+	doubt(p.last, p.o.Add.InPlace) // the node finds in-place files by their paths
+	return nil
 }
 
 // add publishes a tree, whose root it always builds anew.
@@ -258,7 +239,7 @@ func (p *Publisher) add(ctx context.Context, next scan.Node) (v Published, err e
 			return context.Canceled
 		}
 		defer packing.Unlock()
-		built, err = packer.PackChanges(t, p.o.Watch.Path, &next, p.last, p.noteRestless)
+		built, err = packer.PackChanges(t, p.o.Watch.Path, &next, p.last, func(at string) { p.noteRestless(at) })
 		return err
 	}
 	if p.o.Add.InPlace {
@@ -282,6 +263,6 @@ func (p *Publisher) add(ctx context.Context, next scan.Node) (v Published, err e
 	}
 	p.last, p.o.Add.Share.Update, p.o.Watch.AllowDeletes = &next, true, false
 	p.save()
-	v.Name, v.Files, v.Stale, v.Left = p.o.Add.Name, next.Files(), p.stale, packer.LeftOut()
+	v.Name, v.Files, v.Stale, v.Left = p.o.Add.Name, next.Files(), p.stale+len(p.unread), packer.LeftOut()
 	return v, p.recordExclusions(ctx)
 }

@@ -154,8 +154,8 @@ func TestRestlessFileKeepsItsLastVersion(t *testing.T) {
 	s.want(2, 2, 0)
 	before, lines := s.last.Find("log").Cid, ""
 	s.write("a", "new text")
-	s.write("p2pnode-unfinished-00000000/x", "") // each scan reports it
-	s.patience, s.o.Watch.Ignore.Git = 0, true
+	s.write("p2pnode-unfinished-00000000/x", "")       // each scan reports it
+	s.patience, s.o.Watch.Ignore.Git = time.Hour, true // which a single busy file does not use up
 	s.o.Watch.OnLeftOut = func(string, string) {
 		lines += "line\n"
 		s.write("log", lines)

@@ -142,7 +142,7 @@ func (p *Packer) PackSource(ctx context.Context, t *tar.Writer, s Source) error 
 		}
 		if err == nil {
 			rel, _ := filepath.Rel(root, name) // it begins with root
-			err = p.entry(t, name, path.Join(s.Name, filepath.ToSlash(rel)), d)
+			err = p.entry(t, name, path.Join(s.Name, filepath.ToSlash(rel)), d, nil)
 		}
 		if errors.Is(err, fs.ErrNotExist) && name != root {
 			p.vanish(name, d)
@@ -175,12 +175,12 @@ func omission(name string, info fs.FileInfo) string {
 	return ""
 }
 
-func (p *Packer) entry(t *tar.Writer, name, rel string, d os.DirEntry) error {
+func (p *Packer) entry(t *tar.Writer, name, rel string, d os.DirEntry, records map[string]string) error {
 	info, err := d.Info()
 	if err != nil {
 		return err
 	}
-	h := &tar.Header{Name: rel, Format: tar.FormatPAX}
+	h := &tar.Header{Name: rel, Format: tar.FormatPAX, PAXRecords: records}
 	if p.o.Mode {
 		h.Mode = int64(modeOf(info))
 	}

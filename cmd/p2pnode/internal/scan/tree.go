@@ -1,17 +1,13 @@
 package scan
 
 import (
-	"archive/tar"
 	"io/fs"
 	"iter"
-	"os"
 	"path"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/p2pnode/p2pnode/control"
 	"github.com/p2pnode/p2pnode/internal/fsio/infile"
 )
 
@@ -130,30 +126,6 @@ func (n *Node) Dropped(last *Node) (count int) {
 	return count
 }
 
-// Settled returns the scan n as far as an earlier scan agrees with it, and the rest as it is in the last version.
-// restless gets the names of that rest.
-func (n *Node) Settled(earlier, last *Node, restless func(name string)) *Node {
-	switch {
-	case n == earlier || n == last:
-		return n
-	case n == nil:
-		restless(last.Name)
-		return last
-	case earlier == nil || n.IsDir != earlier.IsDir || !n.IsDir && !n.Stamp.matches(earlier.Stamp):
-		restless(n.Name)
-		return last
-	}
-	calm := *n
-	calm.Entries = nil
-	names := slices.Concat(n.names(), earlier.names())
-	slices.Sort(names)
-	for _, name := range slices.Compact(names) {
-		e := n.Find(name).Settled(earlier.Find(name), last.Find(name), restless)
-		calm.add(e)
-	}
-	return &calm
-}
-
 // add appends an entry. Without one, the folder must be listed again.
 func (n *Node) add(e *Node) {
 	if e == nil {
@@ -169,48 +141,4 @@ func (n *Node) names() []string {
 		names = append(names, e.Name)
 	}
 	return names
-}
-
-// PackChanges writes the tree n of the folder root, and reads only the nodes that lack a CID. It returns them in the
-// order in which an add reports them. A node that has changed since its scan gives way to that of the last version.
-func (p *Packer) PackChanges(t *tar.Writer, root string, n, last *Node, restless func(name string)) ([]*Node, error) {
-	var files, folders []*Node
-	var pack func(at string, n, last *Node) (*Node, error)
-	pack = func(at string, n, last *Node) (*Node, error) {
-		if n == nil {
-			return nil, nil
-		}
-		if n.Cid != "" {
-			return n, t.WriteHeader(control.StoredHeader(control.Item{Name: at, Cid: n.Cid, Tsize: n.Tsize}))
-		}
-		name, stat := filepath.Join(root, at), os.Lstat
-		if at == "." {
-			stat = os.Stat
-		}
-		info, err := stat(name)
-		if err != nil || info.IsDir() != n.IsDir || !n.IsDir && !n.Stamp.matches(stampOf(info)) {
-			if at == "." {
-				return nil, &fs.PathError{Op: "read", Path: root, Err: errMoved}
-			}
-			restless(n.Name)
-			return pack(at, last, nil)
-		}
-		if err := p.entry(t, name, at, fs.FileInfoToDirEntry(info)); err != nil || !n.IsDir {
-			files = append(files, n)
-			return n, err
-		}
-		entries := n.Entries
-		n.Entries = nil
-		for _, e := range entries {
-			packed, err := pack(path.Join(at, e.Name), e, last.Find(e.Name))
-			if err != nil {
-				return nil, err
-			}
-			n.add(packed)
-		}
-		folders = append(folders, n)
-		return n, nil
-	}
-	_, err := pack(".", n, last)
-	return append(files, folders...), err
 }

@@ -89,7 +89,7 @@ func (a *app) publishOptions(args []string, o shareOptions) (p live.PublishOptio
 	p.Repo, err = a.Made()
 	p.Add = control.AddOptions{Name: cmp.Or(o.name, shareName(args[0])), Share: &o.ShareOptions, InPlace: o.inPlace}
 	p.Watch = scan.Watch{Source: source, AllowDeletes: o.allowDeletes, Options: scan.Options{Private: scan.OpenPrivate(p.Repo), Mode: o.mode, Mtime: o.mtime}}
-	p.ResetExcludes, p.Warn, p.Note = o.resetExcludes, a.Warn, a.Note
+	p.Once, p.ResetExcludes, p.Warn, p.Note = o.once, o.resetExcludes, a.Warn, a.Note
 	return p, err
 }
 

@@ -1,0 +1,127 @@
+package live
+
+import (
+	"context"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/scan"
+	"github.com/p2pnode/p2pnode/internal/base/backoff"
+	"github.com/p2pnode/p2pnode/internal/fsio/infile"
+)
+
+const (
+	// settlePause is the first pause between two scans that must agree.
+	settlePause = 250 * time.Millisecond
+	// settleTimeMax is how long a program that keeps changing further files may hold back the others.
+	settleTimeMax = 30 * time.Second
+	// failedReadsMax bounds the attempts in a row that a change during a read may end.
+	failedReadsMax = 8
+)
+
+// groups are sets of paths that belong together, each under its first path.
+type groups map[string][]string
+
+// Publish adds the folder once two scans agree, apart from the files that are known to be busy. After the first time, it
+// returns no version if nothing else has changed.
+func (p *Publisher) Publish(ctx context.Context) (Published, error) {
+	earlier, err := p.begin(ctx)
+	if err != nil {
+		return Published{}, err
+	}
+	if p.isPublished(earlier) {
+		p.busy = nil
+		return Published{}, nil
+	}
+	began, failedReads := time.Now(), 0
+	for round := 0; backoff.Sleep(ctx, backoff.Delay(settlePause, p.pace.pause(), round)); round++ {
+		now, err := p.scan(ctx)
+		if err != nil {
+			return Published{}, err
+		}
+		restless := p.groupsOf(now, now.Restless(earlier, p.last))
+		earlier = now
+		spreads := p.noteBusy(restless) && failedReads == 0
+		if (spreads || (p.o.Once && len(restless) > 0)) && time.Since(began) < p.patience {
+			continue
+		}
+		p.busy = restless
+		next := p.hold(now, restless)
+		if p.isPublished(next) {
+			return Published{}, nil
+		}
+		// A file that changes while it is read differs in the next scan, and so is left out of the next attempt.
+		if v, err := p.add(ctx, *next); !isChanged(err) || failedReads == failedReadsMax {
+			return v, err
+		}
+		failedReads++
+	}
+	return Published{}, context.Cause(ctx)
+}
+
+func (p *Publisher) isPublished(tree *scan.Node) bool { return tree == p.last && p.o.Add.Share.Update }
+
+// isChanged reports infile.ErrChanged, of which only the text comes from a daemon.
+func isChanged(err error) bool {
+	return err != nil && strings.Contains(err.Error(), infile.ErrChanged.Error())
+}
+
+func (p *Publisher) groupsOf(now *scan.Node, paths []string) groups {
+	all := make(groups)
+	for _, at := range paths {
+		group := now.Group(at, p.last)
+		all[group[0]] = group
+	}
+	return all
+}
+
+// noteBusy reports whether a group has only now begun to change. A build or a checkout moves on to further files, and is
+// worth waiting for; a log does not.
+func (p *Publisher) noteBusy(restless groups) (isNew bool) {
+	if p.busy == nil {
+		p.busy = make(groups)
+	}
+	for first, group := range restless {
+		isNew = isNew || p.busy[first] == nil
+		p.busy[first] = group
+	}
+	return isNew
+}
+
+// hold returns a scan in which the restless groups, and those with an unreadable member, have their last version.
+func (p *Publisher) hold(now *scan.Node, restless groups) *scan.Node {
+	held := make(map[string]bool)
+	for _, group := range restless {
+		p.noteRestless(group...)
+		for _, at := range group {
+			held[at] = true
+		}
+	}
+	for _, unread := range p.unread {
+		for _, at := range now.Group(unread, p.last) {
+			held[at] = true
+			if at != unread {
+				p.warn("not updating %s, which belongs together with %s", p.shown(at), p.shown(unread))
+			}
+		}
+	}
+	return now.Holding(held, p.last)
+}
+
+func (p *Publisher) noteRestless(group ...string) {
+	p.stale++
+	if len(group) == 1 {
+		p.warn("not updating %s until it stops changing", p.shown(group[0]))
+		return
+	}
+	p.warn("not updating %s, which belong together, until they stop changing", strings.Join(group, ", "))
+}
+
+// shown returns a path of the tree for a message.
+func (p *Publisher) shown(at string) string {
+	if at == "." {
+		return p.o.Add.Share.Live
+	}
+	return filepath.FromSlash(at)
+}

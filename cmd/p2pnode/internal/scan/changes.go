@@ -1,0 +1,98 @@
+package scan
+
+import (
+	"archive/tar"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"strconv"
+
+	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/internal/adapter"
+	"github.com/p2pnode/p2pnode/internal/fsio/infile"
+)
+
+// PackChanges writes the tree n of the folder root, and reads only the nodes that lack a CID. It returns them in the
+// order in which an add reports them. A node that has changed since its scan gives way to that of the last version, and
+// restless gets its path. If it belongs together with others, the error is infile.ErrChanged instead.
+func (p *Packer) PackChanges(t *tar.Writer, root string, n, last *Node, restless func(at string)) ([]*Node, error) {
+	c := changes{Packer: p, out: t, root: root, restless: restless}
+	_, err := c.pack(".", n, last, false)
+	return append(c.files, c.folders...), err
+}
+
+// changes is one call of PackChanges.
+type changes struct {
+	*Packer
+	out            *tar.Writer
+	root           string
+	restless       func(at string)
+	files, folders []*Node
+}
+
+// pack returns the node that it has written, or nil. A bound node belongs to a database or a store.
+func (c *changes) pack(at string, n, last *Node, bound bool) (*Node, error) {
+	if n == nil {
+		return nil, nil
+	}
+	if n.Cid != "" {
+		return n, c.out.WriteHeader(control.StoredHeader(control.Item{Name: at, Cid: n.Cid, Tsize: n.Tsize}))
+	}
+	name := filepath.Join(c.root, at)
+	info, unchanged := n.verify(name, at == ".")
+	switch {
+	case unchanged:
+	case at == ".":
+		return nil, &fs.PathError{Op: "read", Path: c.root, Err: errMoved}
+	case bound:
+		return nil, &fs.PathError{Op: "read", Path: name, Err: infile.ErrChanged}
+	default:
+		c.restless(at)
+		return c.pack(at, last, nil, false)
+	}
+	if n.IsDir {
+		return n, c.folder(at, info, n, last, bound || n.isStore() || last.isStore())
+	}
+	c.files = append(c.files, n)
+	if !bound {
+		return n, c.entry(c.out, name, at, fs.FileInfoToDirEntry(info), nil)
+	}
+	records := map[string]string{adapter.PAXChangeTime: strconv.FormatInt(n.Stamp.Changed, 10)} // the node reads a lent file later
+	err := c.entry(c.out, name, at, fs.FileInfoToDirEntry(info), records)
+	if _, unchanged := n.verify(name, false); !unchanged {
+		err = &fs.PathError{Op: "read", Path: name, Err: infile.ErrChanged}
+	}
+	return n, err
+}
+
+func (c *changes) folder(at string, info fs.FileInfo, n, last *Node, bound bool) error {
+	if err := c.entry(c.out, filepath.Join(c.root, at), at, fs.FileInfoToDirEntry(info), nil); err != nil {
+		return err
+	}
+	scanned := *n
+	n.Entries = nil
+	for _, e := range scanned.Entries {
+		isBound := bound || (e.Cid == "" && !e.IsDir && isDatabase(e.Name, &scanned, last))
+		packed, err := c.pack(path.Join(at, e.Name), e, last.Find(e.Name), isBound)
+		if err != nil {
+			return err
+		}
+		n.add(packed)
+	}
+	c.folders = append(c.folders, n)
+	return nil
+}
+
+// verify reports whether a path still has the type of n and, unless that is a folder, its stamp.
+func (n *Node) verify(name string, isRoot bool) (fs.FileInfo, bool) {
+	stat := os.Lstat
+	if isRoot {
+		stat = os.Stat
+	}
+	info, err := stat(name)
+	if err != nil || info.IsDir() != n.IsDir {
+		return nil, false
+	}
+	return info, n.IsDir || n.Stamp.matches(stampOf(info))
+}
