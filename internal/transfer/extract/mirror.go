@@ -39,6 +39,10 @@ type MirrorOptions struct {
 	Symlinks bool
 	// State is a folder outside the mirror that takes the place of StateName; or "".
 	State string
+	// TrashMax limits the trash in bytes. Default: a tenth of its volume.
+	TrashMax int64
+	// Nested records the user's consent to a mirror inside a published folder; see Subscription.
+	Nested bool
 	// SeedExisting is that of Options.
 	SeedExisting bool
 
@@ -56,6 +60,8 @@ type Mirror struct {
 	state  string
 	lock   *flock.Flock
 	index  index
+
+	trashRoom int64 // bytes that the trash may gain before it must be listed again
 }
 
 // index lists the entries that a mirror has written. It is a cache: without it, all is compared and nothing deleted.
@@ -91,6 +97,7 @@ func OpenMirror(dir string, o MirrorOptions) (_ *Mirror, err error) {
 		m.Close()
 		return nil, fmt.Errorf("%s %w: it belongs to %s; name another folder, or delete its index", o.State, ErrBadState, m.index.Folder)
 	}
+	_ = m.subscribe() // a full disk must not keep the mirror from emptying its trash
 	m.index.Folder = ""
 	if m.isApart() {
 		m.index.Folder = m.dir
@@ -182,6 +189,7 @@ func (m *Mirror) Scan(ctx context.Context) (done Result, _ error) {
 		_ = m.save() // else the next start reads those files again
 	}
 	m.expire(&done)
+	m.trim(&done)
 	return done, context.Cause(ctx)
 }
 
@@ -215,6 +223,7 @@ func (m *Mirror) Apply(ctx context.Context, sequence uint64, open func(assemble.
 	if err != nil {
 		m.doubt(".")
 	}
+	m.trim(&done)
 	return done, err
 }
 

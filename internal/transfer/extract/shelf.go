@@ -8,7 +8,6 @@ import (
 	"os"
 	"path"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/p2pnode/p2pnode/internal/base/errno"
@@ -24,9 +23,6 @@ const (
 	KeptName  = "kept"
 	trashName = "trash"
 )
-
-// trashTime counts from the start of the day, so that a file stays for seven whole days.
-const trashTime = 8 * 24 * time.Hour
 
 // supplant is move for a mirror. Where the system can exchange two files, the name never leads nowhere.
 func (w *writer) supplant(s *step, from, to place) error {
@@ -78,6 +74,7 @@ func (u *update) shelveSlot(at string, slot place, info fs.FileInfo) error {
 	if info.Mode().IsRegular() {
 		_ = slot.Chtimes(slot.name, dayOf(today), dayOf(today)) // else it ends among the kept files
 	}
+	m.trashRoom -= trashedSize(info)
 	_, err := m.put(slot, path.Join(trashName, today), at)
 	return err
 }
@@ -118,46 +115,4 @@ func (m *Mirror) put(from place, box, at string) (to string, err error) {
 		to = fmt.Sprintf("%s.%d/%s", box, attempt+2, at)
 	}
 	return to, err
-}
-
-// dayOf returns the day of a folder in the trash, or zero.
-func dayOf(name string) time.Time {
-	name, _, _ = strings.Cut(name, ".")
-	day, _ := time.Parse(time.DateOnly, name)
-	return day
-}
-
-// destroy removes a file or an empty folder from the trash. After a failure it stays.
-func (m *Mirror) destroy(day, at string, notes *Result) {
-	var c cursor
-	if c.start(m.State("")) != nil {
-		return
-	}
-	defer c.close()
-	switch p, info, err := c.find(path.Join(trashName, day, at)); {
-	case err != nil:
-	case info.Mode().IsRegular() && !info.ModTime().Equal(dayOf(day)):
-		_ = m.keep(p, at, notes)
-	default:
-		_ = p.Remove(p.name)
-	}
-}
-
-// expire empties the days of the trash that are over.
-func (m *Mirror) expire(notes *Result) {
-	var empty func(day, at string)
-	empty = func(day, at string) {
-		name := m.State(path.Join(trashName, day, at))
-		if info, err := os.Lstat(name); err == nil && info.IsDir() {
-			for _, below := range namesIn(name, 0) {
-				empty(day, path.Join(at, below))
-			}
-		}
-		m.destroy(day, at, notes)
-	}
-	for _, day := range namesIn(m.State(trashName), 0) {
-		if began := dayOf(day); !began.IsZero() && time.Since(began) > trashTime {
-			empty(day, "")
-		}
-	}
 }

@@ -18,19 +18,13 @@ const StateName = ".p2pnode"
 
 // Files of a state folder.
 const (
-	lockName  = "lock"
-	indexName = "index"
+	lockName         = "lock"
+	indexName        = "index"
+	subscriptionName = "p2pnode-follows"
 )
 
 // ErrBadState means that a folder cannot hold the state of a mirror.
 var ErrBadState = errors.New("cannot hold the state")
-
-// IsState reports whether dir is the state folder of a mirror.
-func IsState(dir string) bool {
-	_, noLock := os.Lstat(filepath.Join(dir, lockName))
-	_, noIndex := os.Lstat(filepath.Join(dir, indexName))
-	return noLock == nil && noIndex == nil
-}
 
 // Within reports whether path is dir or lies below it. Both are absolute and have no links.
 func Within(path, dir string) bool {

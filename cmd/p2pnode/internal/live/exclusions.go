@@ -22,19 +22,19 @@ type exclusions struct {
 	isOlderDaemon    bool   // it stores none
 }
 
-// recallExclusions adds the exclusions of the share's earlier runs to the flags. s is zero for a new share.
-func (p *Publisher) recallExclusions(ctx context.Context, s control.Share) error {
+// recallExclusions adds the exclusions of the share's earlier runs to the flags.
+func (p *Publisher) recallExclusions(ctx context.Context) error {
 	var x exclusions
 	var err error
 	x.recorded, err = p.o.Client.Exclusions(ctx, p.o.Add.Share.Live)
 	x.isOlderDaemon = errors.Is(err, errors.ErrUnsupported)
-	if err != nil && !x.isOlderDaemon && s.Version != "" {
+	if err != nil && !x.isOlderDaemon && p.share.Version != "" {
 		return err
 	}
 	x.Standing = new(ignore.Standing)
 	if !p.o.ResetExcludes {
 		if x.Standing, err = ignore.ParseStanding(x.recorded); err != nil {
-			return fmt.Errorf("read the exclusions of %s: %w; upgrade p2pnode, or replace them with --reset-excludes", s.Live, err)
+			return fmt.Errorf("read the exclusions of %s: %w; upgrade p2pnode, or replace them with --reset-excludes", p.share.Live, err)
 		}
 	}
 	if flags := x.Flags(); flags != "" {
@@ -63,11 +63,11 @@ func (p *Publisher) recordExclusions(ctx context.Context) error {
 
 // checkUnrecorded guards a share whose exclusions are unknown, because an earlier release has made it. A path that is
 // older than the last version and is not in it was probably excluded.
-func (p *Publisher) checkUnrecorded(now *scan.Node, s control.Share) error {
+func (p *Publisher) checkUnrecorded(now *scan.Node) error {
 	if p.last == nil || p.exclusions.recorded != "" || p.o.ResetExcludes || p.o.Add.Share.Update {
 		return nil
 	}
-	published := s.Created
+	published := p.share.Created
 	if info, err := os.Stat(p.indexFile); err == nil {
 		published = info.ModTime()
 	}
@@ -80,6 +80,6 @@ func (p *Publisher) checkUnrecorded(now *scan.Node, s control.Share) error {
 		list += fmt.Sprintf(" and %d more", more)
 	}
 	return &control.Error{Code: control.CodeAuth,
-		Message: fmt.Sprintf("share %s: its exclusions were not recorded, and the last version has left out %s", s.Live, list),
+		Message: fmt.Sprintf("share %s: its exclusions were not recorded, and the last version has left out %s", p.share.Live, list),
 		Hint:    "repeat the earlier --exclude and --gitignore once; to publish those paths, use --reset-excludes"}
 }

@@ -159,7 +159,7 @@ func (f *Follower) sync(ctx context.Context, v node.Version, scans bool) error {
 			return fmt.Errorf("follow %s: another program keeps changing the folder's files", v.Cid)
 		}
 		f.Hook.expect(f.Mirror, v)
-		done, err := f.apply(ctx, v)
+		done, err := f.applyWithRoom(ctx, v)
 		f.OnUpdate(v, done, err == nil)
 		if err != nil {
 			return err
@@ -167,6 +167,19 @@ func (f *Follower) sync(ctx context.Context, v node.Version, scans bool) error {
 		f.collect(ctx, v)
 	}
 	return f.Hook.run(ctx, f.Mirror, v)
+}
+
+// applyWithRoom is apply, to which the trash gives way. Each repeat leaves less trash.
+func (f *Follower) applyWithRoom(ctx context.Context, v node.Version) (extract.Result, error) {
+	for {
+		done, err := f.apply(ctx, v)
+		emptied, freed := f.Mirror.MakeRoom(err)
+		done.Moved = append(done.Moved, emptied.Moved...)
+		if !freed {
+			return done, err
+		}
+		f.OnUpdate(v, done, false)
+	}
 }
 
 func (f *Follower) apply(ctx context.Context, v node.Version) (extract.Result, error) {

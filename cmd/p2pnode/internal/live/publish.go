@@ -30,6 +30,9 @@ const (
 // ErrEnded means that the ticket of a running publisher was withdrawn or has expired.
 var ErrEnded = errors.New("the ticket was withdrawn or has expired")
 
+// ErrRunning means that another process publishes the folder.
+var ErrRunning = errors.New("another share --live is publishing it")
+
 // PublishOptions configure a Publisher. All are required.
 type PublishOptions struct {
 	Client *control.Client
@@ -59,7 +62,9 @@ type Publisher struct {
 	o          PublishOptions
 	indexFile  string
 	lock       *flock.Flock
-	last       *scan.Node // nil before the first version
+	last       *scan.Node    // nil before the first version
+	share      control.Share // as the attempt began; zero before the first version
+	failedAdds int           // in a row. Only they lengthen the pause, since a refused version costs no more than a scan.
 	exclusions exclusions
 	pace       pace
 	patience   time.Duration // settleTimeMax outside tests
@@ -69,21 +74,27 @@ type Publisher struct {
 	warned     map[string]bool
 }
 
-// OpenPublisher fails if another process publishes the folder.
-func OpenPublisher(o PublishOptions) (*Publisher, error) {
+func indexFileOf(o PublishOptions) string {
 	sum := sha256.Sum256([]byte(o.Add.Share.Live))
+	return filepath.Join(o.Repo, fmt.Sprintf("%s%x", indexPrefix, sum[:16]))
+}
+
+// OpenPublisher may fail with ErrRunning.
+func OpenPublisher(o PublishOptions) (*Publisher, error) {
 	o.Add.Share = new(*o.Add.Share)
-	p := &Publisher{o: o, indexFile: filepath.Join(o.Repo, fmt.Sprintf("%s%x", indexPrefix, sum[:16])), patience: settleTimeMax, warned: make(map[string]bool)}
+	p := &Publisher{o: o, indexFile: indexFileOf(o), patience: settleTimeMax, warned: make(map[string]bool)}
 	p.o.Watch.OnLeftOut = func(name, why string) { p.warn("left out %s: %s", name, why) }
 	p.o.Watch.OnUnreadable = func(name string, err error) {
 		at, _ := filepath.Rel(p.o.Watch.Path, name) // it begins with that path
 		p.unread = append(p.unread, filepath.ToSlash(at))
 		p.warn("not updating %s: %v", name, err)
 	}
-	p.lock = flock.New(p.indexFile + ".lock")
+	p.o.Watch.CheckFollowed = p.checkFollowed
+	p.lock = flock.New(p.indexFile + lockSuffix)
 	if locked, err := p.lock.TryLock(); !locked && err == nil { // another user's repo has no room for a lock
-		return nil, fmt.Errorf("share %s: another share --live is publishing it; stop that one first", o.Add.Share.Live)
+		return nil, fmt.Errorf("share %s: %w; stop that one first", o.Add.Share.Live, ErrRunning)
 	}
+	_ = os.Remove(p.indexFile + releaseSuffix) // it was meant for an earlier publisher
 	p.o.Watch.Hints = scan.OpenHints()
 	return p, nil
 }
@@ -103,9 +114,9 @@ func (p *Publisher) warn(format string, args ...any) {
 
 // Run publishes each change after a first Publish, until ctx or the ticket ends. It outlasts other failures.
 func (p *Publisher) Run(ctx context.Context, published func(Published) error) error {
-	failures, reported, hints := 0, "", p.o.Watch.Hints
+	reported, hints := "", p.o.Watch.Hints
 	for polls := 1; ; polls++ {
-		hinted := rest(ctx, max(p.pace.pause(), backoff.Delay(pollPauseMin, retryPauseMax, failures)), hints)
+		hinted := rest(ctx, max(p.pace.pause(), backoff.Delay(pollPauseMin, retryPauseMax, p.failedAdds)), hints)
 		if ctx.Err() != nil {
 			return nil
 		}
@@ -113,7 +124,7 @@ func (p *Publisher) Run(ctx context.Context, published func(Published) error) er
 			p.doubtUnserved(ctx)
 		}
 		before := p.last.Cid
-		v, err := p.Publish(ctx)
+		v, err := p.publishOrRelease(ctx)
 		hints = p.o.Watch.Hints
 		if err != nil || hinted && v.Cid == "" {
 			hints = nil // so a busy file that is excluded at most doubles the scans
@@ -122,13 +133,10 @@ func (p *Publisher) Run(ctx context.Context, published func(Published) error) er
 		case errors.Is(err, ErrEnded):
 			return err
 		case err == nil:
-			failures, reported = 0, ""
+			p.failedAdds, reported = 0, ""
 		case ctx.Err() == nil && err.Error() != reported:
 			p.o.Warn("followers keep the last version: %s", describe(err))
 			reported = err.Error()
-			fallthrough
-		default:
-			failures++
 		}
 		if v.Cid != "" && v.Cid != before {
 			if err := published(v); err != nil {
@@ -160,9 +168,9 @@ func describe(err error) string {
 
 // begin returns the first scan of an attempt.
 func (p *Publisher) begin(ctx context.Context) (*scan.Node, error) {
-	s, err := p.catchUp(ctx)
+	err := p.catchUp(ctx)
 	if err == nil && p.exclusions.Standing == nil {
-		err = p.recallExclusions(ctx, s)
+		err = p.recallExclusions(ctx)
 	}
 	if err != nil {
 		return nil, err
@@ -171,27 +179,28 @@ func (p *Publisher) begin(ctx context.Context) (*scan.Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := p.checkUnrecorded(now, s); err != nil {
+	if err := p.checkUnrecorded(now); err != nil {
 		return nil, err
 	}
 	return now, p.recordExclusions(ctx)
 }
 
-// catchUp makes last the node's newest version, and returns the share.
-func (p *Publisher) catchUp(ctx context.Context) (control.Share, error) {
+// catchUp makes last the node's newest version.
+func (p *Publisher) catchUp(ctx context.Context) error {
 	s, err := p.o.Client.FindLive(ctx, p.o.Add.Share.Live)
+	p.share = s
 	switch {
 	case err != nil:
 	case s.Version == "" && p.o.Add.Share.Update:
 		_ = os.Remove(p.indexFile) // a new share replaces it
-		return s, ErrEnded
+		return ErrEnded
 	case s.Version != "" && (p.last == nil || p.last.Cid != s.Version):
 		var last *scan.Node
 		if last, err = p.load(ctx, s.Version); err == nil {
 			p.last = last
 		}
 	}
-	return s, err
+	return err
 }
 
 func (p *Publisher) scan(ctx context.Context) (*scan.Node, error) {
@@ -225,10 +234,8 @@ func (p *Publisher) resolve() error {
 // add publishes a tree, whose root it always builds anew.
 func (p *Publisher) add(ctx context.Context, next scan.Node) (v Published, err error) {
 	v.Deleted, next.Cid = next.Dropped(p.last), ""
-	if v.Deleted > 0 && 2*v.Deleted > p.last.Files() && !p.o.Watch.AllowDeletes {
-		return Published{}, &control.Error{Code: control.CodeAuth,
-			Message: fmt.Sprintf("share %s: the new version would delete %d of %d files", p.o.Add.Share.Live, v.Deleted, p.last.Files()),
-			Hint:    "check that its disk is mounted; to publish the deletions, start the command with --allow-deletes"}
+	if err := p.checkLoss(&next); err != nil {
+		return Published{}, err
 	}
 	var built []*scan.Node
 	var items []control.Item
@@ -249,6 +256,7 @@ func (p *Publisher) add(ctx context.Context, next scan.Node) (v Published, err e
 	}
 	packing.Lock()
 	if err != nil {
+		p.failedAdds++
 		return Published{}, err
 	}
 	items = append(items, v.Item)

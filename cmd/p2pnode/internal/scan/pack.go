@@ -167,12 +167,17 @@ func omission(name string, info fs.FileInfo) string {
 	switch mode := info.Mode(); {
 	case mode.IsDir() && outfile.IsStage(info.Name()) || mode.IsRegular() && outfile.IsTemp(info.Name()):
 		return "it belongs to a running or interrupted get"
-	case mode.IsDir() && info.Name() == extract.StateName && extract.IsState(name):
+	case mode.IsDir() && isMirrorState(name):
 		return "it holds the trash and the kept edits of a follow"
 	case !mode.IsDir() && !mode.IsRegular() && mode&fs.ModeSymlink == 0:
 		return whySpecial
 	}
 	return ""
+}
+
+func isMirrorState(dir string) bool {
+	_, found := extract.SubscriptionIn(dir)
+	return found
 }
 
 func (p *Packer) entry(t *tar.Writer, name, rel string, d os.DirEntry, records map[string]string) error {

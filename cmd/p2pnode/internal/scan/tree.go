@@ -126,6 +126,21 @@ func (n *Node) Dropped(last *Node) (count int) {
 	return count
 }
 
+// Loss returns by how many files n is smaller than last, so new files make up for deleted ones. A store that is in both
+// counts as unchanged, since it packs its own files.
+func (n *Node) Loss(last *Node) (count int) {
+	switch {
+	case n == last || (n.isStore() && last.isStore()):
+		return 0
+	case n == nil || last == nil || !n.IsDir || !last.IsDir:
+		return last.Files() - n.Files()
+	}
+	for _, name := range namesOf(n, last) {
+		count += n.Find(name).Loss(last.Find(name))
+	}
+	return count
+}
+
 // add appends an entry. Without one, the folder must be listed again.
 func (n *Node) add(e *Node) {
 	if e == nil {

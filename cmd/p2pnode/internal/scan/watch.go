@@ -19,7 +19,7 @@ const relistPeriod = 16
 
 var (
 	errMoved     = errors.New("the folder was moved or replaced, or its disk is not mounted")
-	errUnmounted = errors.New("its disk seems not to be mounted; if its files are gone for good, restart with --allow-deletes")
+	errUnmounted = errors.New("its disk seems not to be mounted; if its files are gone for good, repeat the command with --allow-deletes")
 )
 
 // A Watch finds the changes of a folder by polling. Only "not found" deletes an entry: after any other error it stays.
@@ -28,6 +28,8 @@ type Watch struct {
 	Options
 	// OnUnreadable is called in each scan for a path that keeps its last version.
 	OnUnreadable func(name string, err error)
+	// CheckFollowed, unless nil, may refuse a folder that a follower writes. The folder then counts as unreadable.
+	CheckFollowed func(extract.Subscription) error
 	// AllowDeletes accepts the loss of a disk below the folder.
 	AllowDeletes bool
 	// Hints, if not nil, cover the scanned folders.
@@ -65,9 +67,10 @@ func (w *Watch) folder(ctx context.Context, dir string, info fs.FileInfo, last *
 	w.folders++
 	if err == nil && (w.scans == 1 || !n.Stamp.matches(last.Stamp) || n.Stamp.isCoarse() || w.Ignore.Git || w.folders%relistPeriod == 0) {
 		w.Hints.watch(dir)
-		names, err = list(dir, rules)
+		names, err = w.list(dir, rules)
 	}
 	if err != nil {
+		last.Stamp = Stamp{} // the next scan must list it too
 		return nil, err
 	}
 	n.Entries = make([]*Node, 0, len(names))
@@ -119,18 +122,28 @@ func (w *Watch) lacksDisk(n, last *Node, isRoot bool) bool {
 }
 
 // list returns the sorted names in a folder that are not excluded.
-func list(dir string, rules lazyRules) (names []string, _ error) {
+func (w *Watch) list(dir string, rules lazyRules) (names []string, _ error) {
 	r, err := rules()
 	if err != nil {
 		return nil, err
 	}
 	entries, err := os.ReadDir(dir)
 	for _, e := range entries {
-		if e.Name() != extract.StateName && !r.Excludes(e.Name(), e.IsDir()) {
+		if e.Name() == extract.StateName {
+			err = cmp.Or(err, w.checkFollowed(dir))
+		} else if !r.Excludes(e.Name(), e.IsDir()) {
 			names = append(names, e.Name())
 		}
 	}
 	return names, err
+}
+
+func (w *Watch) checkFollowed(dir string) error {
+	s, found := extract.SubscriptionIn(filepath.Join(dir, extract.StateName))
+	if !found || w.CheckFollowed == nil {
+		return nil
+	}
+	return w.CheckFollowed(s)
 }
 
 // entry returns nil for a path that is left out.

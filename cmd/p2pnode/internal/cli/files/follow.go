@@ -50,11 +50,15 @@ func followCommand(a *app) *cobra.Command {
 			"ticket of \"p2pnode share --live\", or /ipns/NAME; - reads the ticket from standard input. The\n" +
 			"command needs no repo or daemon. Only differences travel.\n\n" +
 			"Files that you add stay. A file that you edit moves to DIR/.p2pnode/kept, and the published one\n" +
-			"returns. The last replaced or deleted copy of each file stays in DIR/.p2pnode/trash for 7 days.",
+			"returns. The last replaced or deleted copy of each file stays in DIR/.p2pnode/trash for 7 days,\n" +
+			"unless the trash exceeds --trash-max or an update needs the space.",
 		Args:        env.TicketArgs(cobra.ExactArgs(2)),
 		Annotations: env.Serves(),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			args = env.JoinTicket(args)
+			if cmd.Flags().Changed("trash-max") {
+				o.mirror.TrashMax = max(o.mirror.TrashMax, 1) // 0 is the default there
+			}
 			return withFollowHint(a.follow(cmd.Context(), args[0], args[1], o))
 		},
 	}
@@ -64,6 +68,8 @@ func followCommand(a *app) *cobra.Command {
 	f.BoolVar(&o.mirror.NoDelete, "no-delete", false, "keep the files that the publisher deletes")
 	f.BoolVar(&o.mirror.Symlinks, "symlinks", false, "create symbolic links that stay inside DIR (default: skip all links)")
 	f.StringVar(&o.mirror.State, "state", "", "keep the index, the trash and your kept edits in this `folder` (default: DIR/.p2pnode)")
+	f.Var((*env.SizeFlag)(&o.mirror.TrashMax), "trash-max", "limit of the trash, such as 2GB; 0 keeps none (default: a tenth of the disk)")
+	f.BoolVar(&o.mirror.Nested, "allow-nested", false, "begin although DIR overlaps a published or followed folder")
 	f.StringVar(&o.hook.Command, "exec", "", "run this shell `command` after each new version, until it succeeds")
 	seedExistingFlag(f, &o.mirror.SeedExisting)
 	o.route.RegisterPortMapping(f)
@@ -125,6 +131,9 @@ func (a *app) follow(ctx context.Context, arg, dir string, o followOptions) erro
 	if t.Live {
 		o.mirror.Source = t.Root.String()
 	}
+	if err := a.checkNesting(ctx, dir, o.mirror); err != nil {
+		return err
+	}
 	b, err := a.OpenApart(ctx, download.FollowerRepo(o.mirror.Source, o.hook.Dir), t)
 	if errors.As(err, new(*node.LockedError)) {
 		return fmt.Errorf("lock %s: %w", dir, extract.ErrMirrorBusy)
@@ -147,6 +156,25 @@ func (a *app) follow(ctx context.Context, arg, dir string, o followOptions) erro
 		return a.runFollower(ctx, dir, o, &live.Follower{Node: b.Node, Mirror: mirror, Ref: ref, Hook: o.hook,
 			StartMeter: func() download.Progress { return a.StartMeter("follow").For(b) }})
 	})
+}
+
+// checkNesting keeps a follow from beginning in a folder that overlaps a published or followed one.
+func (a *app) checkNesting(ctx context.Context, dir string, o extract.MirrorOptions) error {
+	if o.Nested || o.HasBegun(dir) {
+		return nil
+	}
+	dir, err := extract.Resolve(dir)
+	if err != nil {
+		return err
+	}
+	refusal := live.CheckUnfollowed(dir)
+	if repo, err := a.Repo(); refusal == nil && err == nil && live.HasPublished(repo) {
+		_ = a.With(ctx, func(b *env.Backend) error { // a follow needs no repo, so it does not fail with one
+			refusal = live.CheckUnpublished(ctx, b.Client, dir)
+			return nil
+		})
+	}
+	return refusal
 }
 
 func (a *app) runFollower(ctx context.Context, dir string, o followOptions, f *live.Follower) error {

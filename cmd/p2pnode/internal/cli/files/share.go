@@ -65,7 +65,7 @@ func shareCommand(a *app) *cobra.Command {
 	f.StringVar(&o.name, "name", "", "name shown to receivers (default: the last component of PATH)")
 	f.BoolVar(&o.live, "live", false, "publish each change of a folder under one ticket")
 	f.BoolVar(&o.once, "once", false, "with --live: publish one version, and do not watch the folder")
-	f.BoolVar(&o.allowDeletes, "allow-deletes", false, "with --live: let the first version delete over half of the files")
+	f.BoolVar(&o.allowDeletes, "allow-deletes", false, "with --live: let the next version delete over half of the files, also in a running share")
 	f.BoolVar(&o.resetExcludes, "reset-excludes", false, "with --live: drop the exclusions of earlier runs, and apply only those of this one")
 	o.contentFlags.register(f)
 	inPlaceFlag(f, &o.inPlace)

@@ -30,6 +30,10 @@ func (a *app) shareLive(ctx context.Context, args []string, o shareOptions) erro
 		defer m.End()
 		options.Client, options.Watch.OnRead = b.Client, func(n int) { m.Bytes.Add(int64(n)) }
 		p, err := live.OpenPublisher(options)
+		if errors.Is(err, live.ErrRunning) && o.allowDeletes {
+			m.End()
+			return a.release(ctx, options)
+		}
 		if err != nil {
 			return err
 		}
@@ -58,6 +62,16 @@ func (a *app) shareLive(ctx context.Context, args []string, o shareOptions) erro
 	}
 	if err = a.Serve(ctx, publish); err == nil && stale && o.once {
 		return env.ErrLeftOut
+	}
+	return err
+}
+
+// release passes --allow-deletes on to the folder's running publisher.
+func (a *app) release(ctx context.Context, o live.PublishOptions) error {
+	a.Note("asking the running publisher of %s to allow the deletions; its other flags stay", o.Add.Name)
+	err := live.Release(ctx, o)
+	if err == nil {
+		a.Note("it has published the folder as it is now")
 	}
 	return err
 }

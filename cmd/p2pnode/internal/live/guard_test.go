@@ -1,0 +1,84 @@
+package live
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/scan/ignore"
+	"github.com/p2pnode/p2pnode/internal/transfer/extract"
+)
+
+func TestAReplacementIsNoMassDeletion(t *testing.T) {
+	s := newSource(t, "index", "assets/a-1", "assets/b-1", "assets/c-1", ".git/HEAD", ".git/refs/main")
+	for i := range 20 {
+		s.write(fmt.Sprint(".git/objects/", i), "loose")
+	}
+	s.want(26, 26, 0)
+	ok(0, os.RemoveAll(s.path(".git/objects")))
+	s.write(".git/objects/pack/1", "all objects")
+	s.want(7, 1, 20)
+	ok(0, errors.Join(os.RemoveAll(s.path("assets")), os.Remove(s.path("index"))))
+	s.wantRefusal("delete 4 of 7")
+	for _, at := range []string{"home", "assets/a-22", "assets/b-22"} {
+		s.write(at, at)
+	}
+	s.want(6, 3, 4)
+}
+
+func TestAHeldVersionIsReleased(t *testing.T) {
+	s := newSource(t, "a", "d/b", "d/c")
+	s.want(3, 3, 0)
+	ok(0, os.RemoveAll(s.path("d")))
+	s.wantRefusal("delete 2 of 3")
+	other := s.options
+	other.Watch.Ignore.Exclude = []string{"a"}
+	if err := Release(t.Context(), other); !errors.Is(err, ErrRunning) {
+		t.Errorf("a release with other exclusions: %v", err)
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	ended := make(chan error, 1)
+	go func() { ended <- s.Run(ctx, func(Published) error { return nil }) }()
+	ok(0, Release(ctx, s.options))
+	cancel()
+	ok(0, <-ended)
+	s.wantPaths("a")
+	ok(0, os.Remove(s.path("a")))
+	s.wantRefusal("delete 1 of 1")
+}
+
+func TestLoopsAndNestedCopiesAreRefused(t *testing.T) {
+	s := newSource(t, "a", "b", "c")
+	follow := func(at string, o extract.MirrorOptions) {
+		ok(0, ok(extract.OpenMirror(s.path(at), o)).Close())
+		s.write(at+"/file", "text")
+	}
+	follow("chain", extract.MirrorOptions{Source: "upstream"})
+	s.rerun(ignore.Options{Exclude: []string{"/inbox/"}}, false)
+	s.wantPaths("a b c chain/file")
+	for at, refused := range map[string]bool{".": true, "..": true, "d/new": true, "inbox/new": false, "../beside": false} {
+		if err := CheckUnpublished(t.Context(), s.o.Client, s.path(at)); (err != nil) != refused {
+			t.Errorf("a follow into %s: %v", at, err)
+		}
+	}
+	for at, refused := range map[string]bool{".": true, "chain/below": true, "chain": false, "d": false} {
+		if err := CheckUnfollowed(s.path(at)); (err != nil) != refused {
+			t.Errorf("a second follow into %s: %v", at, err)
+		}
+	}
+
+	follow("copy", extract.MirrorOptions{Source: ok(s.o.Client.FindLive(t.Context(), s.dir)).Cid, Nested: true})
+	follow("later", extract.MirrorOptions{Source: "other"})
+	follow("agreed", extract.MirrorOptions{Source: "other", Nested: true})
+	follow("../apart", extract.MirrorOptions{Source: "other", State: s.path("state")})
+	s.wantPaths("a agreed/file b c chain/file")
+	if told := fmt.Sprint(s.warned); !strings.Contains(told, "nest without end") || !strings.Contains(told, "loop") {
+		t.Errorf("the publisher was told %s", told)
+	}
+	follow(".", extract.MirrorOptions{Source: "other"})
+	s.wantRefusal("loop")
+}

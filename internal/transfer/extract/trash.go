@@ -1,0 +1,146 @@
+package extract
+
+import (
+	"cmp"
+	"errors"
+	"io/fs"
+	"os"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	disk "github.com/p2pnode/p2pnode/blockstore/disk/volume"
+	"github.com/p2pnode/p2pnode/internal/base/errno"
+	"github.com/p2pnode/p2pnode/internal/fsio/infile"
+)
+
+const (
+	// trashTime counts from the start of the day, so that a file stays for seven whole days.
+	trashTime = 8 * 24 * time.Hour
+	// trashShare is the ratio of a volume's size to the default limit of its trash.
+	trashShare = 10
+	// trashMaxUnknown is that limit in bytes on a volume that does not tell its size.
+	trashMaxUnknown = 1 << 30
+	// trashSlack is the ratio of the limit to the room that a trim leaves, so that few updates must list the trash.
+	trashSlack = 10
+)
+
+// dayOf returns the day of a folder in the trash, or zero.
+func dayOf(name string) time.Time {
+	name, _, _ = strings.Cut(name, ".")
+	day, _ := time.Parse(time.DateOnly, name)
+	return day
+}
+
+// destroy removes a file or an empty folder from the trash. After a failure it stays.
+func (m *Mirror) destroy(day, at string, notes *Result) {
+	var c cursor
+	if c.start(m.State("")) != nil {
+		return
+	}
+	defer c.close()
+	switch p, info, err := c.find(path.Join(trashName, day, at)); {
+	case err != nil:
+	case info.Mode().IsRegular() && !info.ModTime().Equal(dayOf(day)):
+		_ = m.keep(p, at, notes)
+	default:
+		_ = p.Remove(p.name)
+	}
+}
+
+// expire empties the days of the trash that are over.
+func (m *Mirror) expire(notes *Result) {
+	var empty func(day, at string)
+	empty = func(day, at string) {
+		name := m.State(path.Join(trashName, day, at))
+		if info, err := os.Lstat(name); err == nil && info.IsDir() {
+			for _, below := range namesIn(name, 0) {
+				empty(day, path.Join(at, below))
+			}
+		}
+		m.destroy(day, at, notes)
+	}
+	for _, day := range namesIn(m.State(trashName), 0) {
+		if began := dayOf(day); !began.IsZero() && time.Since(began) > trashTime {
+			empty(day, "")
+		}
+	}
+}
+
+// trashed is a file in the trash.
+type trashed struct {
+	day, at string
+	size    int64 // bytes on disk
+	since   time.Time
+}
+
+func trashedSize(info fs.FileInfo) int64 { return max(allocated(info), clusterSize) }
+
+// listTrash returns the files of the trash, oldest first, and their size.
+func (m *Mirror) listTrash() (files []trashed, total int64) {
+	_ = fs.WalkDir(os.DirFS(m.State(trashName)), ".", func(name string, d fs.DirEntry, err error) error {
+		day, at, _ := strings.Cut(name, "/")
+		if err != nil || d.IsDir() || dayOf(day).IsZero() {
+			return nil
+		}
+		if info, err := d.Info(); err == nil {
+			files = append(files, trashed{day, at, trashedSize(info), infile.ChangeTime(info)})
+			total += trashedSize(info)
+		}
+		return nil
+	})
+	slices.SortFunc(files, func(a, b trashed) int { return cmp.Or(dayOf(a.day).Compare(dayOf(b.day)), a.since.Compare(b.since)) })
+	return files, total
+}
+
+// discard destroys files of the trash in order until it has so many bytes, and the folders that they leave empty.
+func (m *Mirror) discard(files []trashed, size int64, notes *Result) (discarded int64) {
+	for _, f := range files {
+		if discarded >= size {
+			break
+		}
+		for at := f.at; at != "."; at = path.Dir(at) {
+			m.destroy(f.day, at, notes)
+		}
+		discarded += f.size
+	}
+	return discarded
+}
+
+// trim keeps the trash within its limit. A file that exceeds the limit alone goes first, and so displaces no other.
+func (m *Mirror) trim(notes *Result) {
+	if m.trashRoom > 0 {
+		return
+	}
+	_, volume := spaceAt(m.state)
+	limit := cmp.Or(m.o.TrashMax, volume/trashShare, trashMaxUnknown)
+	files, total := m.listTrash()
+	large := slices.DeleteFunc(slices.Clone(files), func(f trashed) bool { return f.size <= limit })
+	total -= m.discard(large, total, notes)
+	if total > limit {
+		rest := slices.DeleteFunc(files, func(f trashed) bool { return f.size > limit })
+		total -= m.discard(rest, total-limit+limit/trashSlack, notes)
+	}
+	m.trashRoom = limit - total
+}
+
+// MakeRoom destroys the oldest trash if Apply has failed for want of space, and reports whether that has freed some.
+// The trash stays if all of it would not be enough. The kept files always stay.
+func (m *Mirror) MakeRoom(failure error) (done Result, freed bool) {
+	if !errors.Is(failure, disk.ErrFull) && !errno.Is(failure, errno.DiskFull) {
+		return done, false
+	}
+	files, total := m.listTrash()
+	need := total / 2 // a failed write does not tell
+	if e, ok := errors.AsType[*SpaceError](failure); ok {
+		free, _ := spaceAt(m.state)
+		need = e.Need - free // not positive if another volume is full
+	}
+	if need <= 0 || need > total {
+		return done, false
+	}
+	m.discard(files, need, &done)
+	_, left := m.listTrash()
+	return done, left < total
+}

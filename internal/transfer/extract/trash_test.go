@@ -1,0 +1,66 @@
+package extract
+
+import (
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	disk "github.com/p2pnode/p2pnode/blockstore/disk/volume"
+)
+
+// trashNames returns the paths in the trash, without their days.
+func (f *follower) trashNames() string {
+	files, _ := f.listTrash()
+	var names []string
+	for _, file := range files {
+		names = append(names, file.at)
+	}
+	slices.Sort(names)
+	return strings.Join(names, " ")
+}
+
+// fillTrash puts files of 64 KiB there, each a day older than the one before.
+func (f *follower) fillTrash(paths ...string) {
+	for i, at := range paths {
+		day := time.Now().UTC().AddDate(0, 0, -1-i).Format(time.DateOnly)
+		ok(0, os.Chtimes(put(f.State(trashName), day+"/"+at, string(noise(1, 64<<10))), dayOf(day), dayOf(day)))
+	}
+}
+
+func TestTrashHasALimit(t *testing.T) {
+	f := newFollower(t)
+	f.o.TrashMax = 170 << 10
+	f.restart()
+	f.fillTrash("new", "d/old")
+	for i, c := range []struct {
+		size int
+		want string
+	}{{200 << 10, "d/old new"}, {64 << 10, "d/old new"}, {1, "dump1 new"}} {
+		f.sync(map[string][]byte{fmt.Sprint("dump", i): noise(byte(i), c.size)})
+		if got := f.trashNames(); got != c.want {
+			t.Errorf("version %d: the trash has %s, want %s", i, got, c.want)
+		}
+	}
+}
+
+func TestTrashGivesWayAndKeptFilesDoNot(t *testing.T) {
+	f := newFollower(t)
+	f.fillTrash("a", "b", "c", "written")
+	put(f.State(trashName), time.Now().UTC().AddDate(0, 0, -4).Format(time.DateOnly)+"/written", "mine")
+	free, _ := spaceAt(f.out)
+	for _, failure := range []error{nil, os.ErrPermission, &SpaceError{Need: free + 1<<40}, &SpaceError{Need: 1}} {
+		if _, freed := f.MakeRoom(failure); freed {
+			t.Errorf("the trash has given way to %v", failure)
+		}
+	}
+	if _, freed := f.MakeRoom(disk.ErrFull); !freed || f.trashNames() != "a" {
+		t.Errorf("the trash has %s", f.trashNames())
+	}
+	for freed := true; freed; {
+		_, freed = f.MakeRoom(disk.ErrFull)
+	}
+	f.want("kept:written=mine")
+}
