@@ -89,7 +89,11 @@ func OpenMirror(dir string, o MirrorOptions) (_ *Mirror, err error) {
 	if m.lock, err = lockState(m.state); err != nil {
 		return nil, fmt.Errorf("lock %s: %w", dir, err)
 	}
-	text, _ := os.ReadFile(m.State(indexName))
+	text, err := os.ReadFile(m.State(indexName))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) { // an empty index would replace the good one
+		m.Close()
+		return nil, err
+	}
 	if gob.NewDecoder(bytes.NewReader(text)).Decode(&m.index) != nil || m.index.Source != o.Source || m.index.Entries["."] == nil {
 		m.index = index{Source: o.Source, Entries: map[string]*indexed{".": {Type: unixfs.TypeDir}}}
 	}

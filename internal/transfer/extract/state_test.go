@@ -38,3 +38,12 @@ func TestStateMovesOutOfTheMirror(t *testing.T) {
 		t.Errorf("a replaced folder: %v", err)
 	}
 }
+
+func TestAnUnreadableIndexIsAnError(t *testing.T) {
+	out := t.TempDir()
+	ok(0, os.MkdirAll(filepath.Join(out, StateName, indexName), 0o700))
+	if m, err := OpenMirror(out, MirrorOptions{}); err == nil {
+		m.Close()
+		t.Error("the mirror has started with an empty index")
+	}
+}
