@@ -10,13 +10,17 @@ import (
 type backlog struct {
 	undone []commit.ID // by all that is left; each commit says so of one at least; nil for Transact
 	edits  []edit
-	upkeep bool // they undo the empty commit before them: see Doc.upkeep
+	then   []edit // of upkeep, which follow the others
+	upkeep bool   // they undo the empty commit before them: see Doc.upkeep
 }
 
 // proceed opens a commit with as much of the backlog as it can hold. previous is the commit with the
 // preceding edits, or nil.
 func (d *Doc) proceed(previous *commit.ID) error {
 	r := d.backlog
+	if len(r.edits) == 0 && len(r.then) > 0 {
+		return d.upkeep(r.then)
+	}
 	if r.upkeep && r.undone == nil {
 		r.undone = []commit.ID{*previous}
 	}
@@ -32,7 +36,12 @@ func (d *Doc) proceed(previous *commit.ID) error {
 	again := len(r.undone) <= 1
 	r.undone = r.undone[:min(1, len(r.undone))]
 	left := len(r.edits)
-	for len(r.edits) > 0 {
+	mark := ""
+	if left > 0 && r.edits[0].isMarked() {
+		mark = r.edits[0].mark
+		tx.clear(tx.path(nil, name{mark, commit.Register}))
+	}
+	for len(r.edits) > 0 && r.edits[0].mark == mark {
 		target := tx.again(r.edits[0].target)
 		if size, objects := tx.cost(target, r.edits[0].op); tx.size+size > opsMax+tx.room || tx.objects+objects > commit.ObjectsMax {
 			break
@@ -40,7 +49,7 @@ func (d *Doc) proceed(previous *commit.ID) error {
 		tx.add(target, r.edits[0].op)
 		r.edits = r.edits[1:]
 	}
-	if len(r.edits) == 0 {
+	if len(r.edits)+len(r.then) == 0 {
 		d.backlog = nil
 	} else if again && len(r.edits) == left {
 		return fmt.Errorf("undo in %s: an edit of %d bytes is too large: %w", d.id, len(r.edits[0].op.Data), ErrFull)

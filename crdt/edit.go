@@ -18,10 +18,11 @@ type Tx struct {
 	doc      *Doc
 	children map[name]*path // of the document
 	edits    []edit
-	objects  int   // how many they are about, and not less
-	size     int   // about how many bytes they have, and not less
-	room     int   // how many more than opsMax these may be
-	err      error // the first
+	objects  int    // how many they are about, and not less
+	size     int    // about how many bytes they have, and not less
+	room     int    // how many more than opsMax these may be
+	err      error  // the first
+	mark     string // of the next edits: see Migrate
 
 	grants map[commit.Author]commit.Role // the last role that it gives to each author
 }
@@ -43,7 +44,10 @@ type path struct {
 type edit struct {
 	target *path
 	op     commit.Op
+	mark   string // of its migration, or ""
 }
+
+func (e edit) isMarked() bool { return e.mark != "" }
 
 // known returns what the Tx knows of an object: nothing, for the nil path of a zero handle.
 func (p *path) known() path {
@@ -165,7 +169,7 @@ func (tx *Tx) add(target *path, op commit.Op) {
 	if target != nil {
 		target.edits = append(target.edits, len(tx.edits))
 	}
-	tx.edits = append(tx.edits, edit{target, op})
+	tx.edits = append(tx.edits, edit{target, op, tx.mark})
 }
 
 // cost is how many bytes and objects more there are with an operation.

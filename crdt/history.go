@@ -12,21 +12,22 @@ import (
 // history is the commits of a document, without what they did: who made each after which,
 // and who had which role when. It knows commits, and authors, by their numbers.
 type history struct {
-	graph   causal.Graph
-	ids     []commit.ID
-	index   map[commit.ID]int // numbers of the first commits
-	indexed int               // how many
-	gens    []uint32
-	author  []int32 // of each commit
-	last    []int   // commit of each author
-	authors []commit.Author
-	known   map[commit.Author]int32
-	grants  map[commit.Author][]grant
-	roles   map[commit.Author]commit.Role // now, of authors with grants, as far as they were asked for
-	removed []grant                       // those after which the author may not write
-	undos   map[int][]int                 // what commits undo, all by the author of the commit
-	skipped []int                         // commits without effect in the end
-	revived []int                         // void commits with an effect in the end, ascending
+	graph    causal.Graph
+	ids      []commit.ID
+	index    map[commit.ID]int // numbers of the first commits
+	indexed  int               // how many
+	gens     []uint32
+	author   []int32 // of each commit
+	last     []int   // commit of each author
+	authors  []commit.Author
+	known    map[commit.Author]int32
+	grants   map[commit.Author][]grant
+	roles    map[commit.Author]commit.Role // now, of authors with grants, as far as they were asked for
+	removed  []grant                       // those after which the author may not write
+	undos    map[int][]int                 // what commits undo, all by the author of the commit
+	unmarked []bool                        // true for the commits that markOf has found to be no migration
+	skipped  []int                         // commits without effect in the end
+	revived  []int                         // void commits with an effect in the end, ascending
 
 	base     *base // what commit 0 stands for after compaction, or nil
 	horizons *horizon.Tracker

@@ -22,7 +22,7 @@ func (d *Doc) Transact(f func(*Tx) error) error {
 		return fmt.Errorf("edit %s: %w", d.id, ErrOpen)
 	}
 	return d.update(f, func(tx *Tx) error {
-		if !tx.Full() {
+		if !tx.Full() && !slices.ContainsFunc(tx.edits, edit.isMarked) {
 			return d.take(tx)
 		}
 		if tx.size > TransactionSizeMax {
@@ -42,9 +42,18 @@ func (d *Doc) Transact(f func(*Tx) error) error {
 					d.id, path, len(e.op.Data), ValueSizeMax(path...), ErrFull)
 			}
 		}
+		sortByMark(edits)
 		d.backlog = &backlog{edits: edits}
 		return d.proceed(nil)
 	})
+}
+
+// names returns the names that lead to an object.
+func (p *path) names() []name {
+	if p == nil {
+		return nil
+	}
+	return append(p.parent.names(), p.name)
 }
 
 // keys returns the keys that lead to an object.
@@ -62,7 +71,7 @@ func appendPieces(edits []edit, e edit) []edit {
 	}
 	pos, data := e.op.Pos, e.op.Data
 	cut := func(size, count int) {
-		edits = append(edits, edit{e.target, commit.Op{Code: commit.OpInsert, Pos: pos, Count: count, Data: data[:size]}})
+		edits = append(edits, edit{e.target, commit.Op{Code: commit.OpInsert, Pos: pos, Count: count, Data: data[:size]}, e.mark})
 		pos, data = pos+count, data[size:]
 	}
 	if e.target.name.kind == commit.Text {
@@ -107,7 +116,7 @@ func (d *Doc) firstOfTransaction(mine []int, i int) (int, error) {
 const RevertMax = 2048
 
 // Revert is like Undo for chosen commits of the author, which need not be the latest. Reverting the commits of a revert
-// redoes it. Commits that are undone, void or compacted are ignored; [ErrMissing] means that none is left.
+// redoes it. Commits that are undone, void or compacted are ignored, like migrations; [ErrMissing] means that none is left.
 func (d *Doc) Revert(commits ...commit.ID) error {
 	if d.open != nil {
 		return fmt.Errorf("undo in %s: %w", d.id, ErrOpen)
@@ -118,6 +127,7 @@ func (d *Doc) Revert(commits ...commit.ID) error {
 	h := d.history
 	undone := h.undone()
 	targets := slices.DeleteFunc(d.here(commits), func(n int) bool { return n == 0 || undone[n] || h.isVoid(h.graph.Heads(), n) })
+	targets = d.withoutMigrations(targets)
 	if len(targets) == 0 {
 		return fmt.Errorf("undo in %s: %w", d.id, ErrMissing)
 	}

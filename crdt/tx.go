@@ -28,7 +28,14 @@ type opened struct {
 
 // Update applies the edits of f atomically: if f or an edit fails, nothing changes. Seal turns
 // them into a commit. f must not retain any part of the Tx.
-func (d *Doc) Update(f func(*Tx) error) error { return d.update(f, d.take) }
+func (d *Doc) Update(f func(*Tx) error) error {
+	return d.update(f, func(tx *Tx) error {
+		if slices.ContainsFunc(tx.edits, edit.isMarked) {
+			return fmt.Errorf("edit %s: a migration needs commits of its own; use Transact: %w", d.id, ErrFull)
+		}
+		return d.take(tx)
+	})
+}
 
 // update runs f, and passes its Tx to take if it is valid.
 func (d *Doc) update(f, take func(*Tx) error) error {

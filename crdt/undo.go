@@ -23,7 +23,7 @@ import (
 //   - Map entries that it removed or replaced by another kind are restored, unless that would
 //     hide a later write to the key.
 //
-// Roles are not undone. Edits must be sealed first; [ErrMissing] means that there is nothing to
+// Roles and migrations are not undone. Edits must be sealed first; [ErrMissing] means that there is nothing to
 // undo. If the undo exceeds one commit, call Seal until it returns the zero Block; until then
 // Update returns [ErrFull].
 //
@@ -41,7 +41,7 @@ func (d *Doc) Undo() error {
 	undone := h.undone()
 	return d.undo(func(mine []int, i int) (targets []int, done bool, err error) {
 		n := mine[i]
-		if h.undos[n] != nil || undone[n] {
+		if h.undos[n] != nil || undone[n] || len(d.withoutMigrations(mine[i:i+1])) == 0 {
 			return nil, false, nil
 		}
 		edits, err := d.edited(n)
@@ -49,7 +49,7 @@ func (d *Doc) Undo() error {
 			return nil, false, err
 		}
 		first, err := d.firstOfTransaction(mine, i)
-		return mine[first : i+1], true, err
+		return d.withoutMigrations(mine[first : i+1]), true, err
 	})
 }
 
@@ -62,7 +62,7 @@ func (d *Doc) Redo() error {
 		n := mine[i]
 		if h.undos[n] == nil {
 			edits, err := d.edited(n)
-			return nil, edits, err
+			return nil, edits && len(d.withoutMigrations(mine[i:i+1])) > 0, err
 		}
 		if undone[n] || d.isUpkeep(n) || slices.ContainsFunc(h.undos[n], func(t int) bool { return h.undos[t] != nil }) {
 			return nil, false, nil

@@ -12,11 +12,12 @@ import (
 // An undo merges as ordinary edits, so the old value that it writes can win over a concurrent edit, and the text that it
 // copies misses one. The merge rules are fixed. So the undo's author corrects it when such an edit arrives.
 
-// CrossesUndo reports whether any of the commits that Apply has just applied is concurrent with an undo of the author.
-// Then call CorrectUndos.
+// CrossesUndo reports whether any of the commits that Apply has just applied is concurrent with an undo or a migration
+// of the author. Then call CorrectUndos.
 func (d *Doc) CrossesUndo(applied []block.Block) bool {
-	_, undos := d.crossed(applied)
-	return slices.ContainsFunc(undos, d.isOwnUndo)
+	late, undos := d.crossed(applied)
+	f := &rollback{doc: d, from: d.source(nil)}
+	return slices.ContainsFunc(undos, d.isOwnUndo) || len(f.crossedMigrations(late)) > 0
 }
 
 func (d *Doc) isOwnUndo(n int) bool {
@@ -26,7 +27,7 @@ func (d *Doc) isOwnUndo(n int) bool {
 // crossed returns the numbers of the applied commits, and the earlier undos that any of them had not seen, ascending.
 func (d *Doc) crossed(applied []block.Block) (late, undos []int) {
 	h := d.history
-	if len(h.undos) == 0 {
+	if _, hasEdited := h.known[d.author]; !hasEdited {
 		return nil, nil
 	}
 	ids := make([]commit.ID, len(applied))
@@ -34,6 +35,11 @@ func (d *Doc) crossed(applied []block.Block) (late, undos []int) {
 		ids[i], _ = commit.IDOf(b.Cid())
 	}
 	late = d.here(ids)
+	return late, h.missedBy(late, func(n int) bool { return len(h.undos[n]) > 0 })
+}
+
+// missedBy returns the wanted ones among the earlier commits that any of the late ones had not seen, ascending.
+func (h *history) missedBy(late []int, wanted func(n int) bool) (missed []int) {
 	for _, n := range late {
 		parents := h.graph.Parents(nil, n)
 		if len(parents) == 0 || slices.Max(parents) >= late[0] {
@@ -41,36 +47,59 @@ func (d *Doc) crossed(applied []block.Block) (late, undos []int) {
 		}
 		for _, s := range h.unseen(h.graph.Prefix(late[0]), parents) {
 			for u := s.First; u < s.End; u++ {
-				if len(h.undos[u]) > 0 {
-					undos = append(undos, u)
+				if wanted(u) {
+					missed = append(missed, u)
 				}
 			}
 		}
 	}
-	slices.Sort(undos)
-	return late, slices.Compact(undos)
+	slices.Sort(missed)
+	return slices.Compact(missed)
 }
 
 // CorrectUndos makes the edits that the author's undos would have made, had the applied commits arrived before them.
-// It corrects registers, erased items, and restored texts and lists that have not been edited since. If all is right,
-// it does nothing. Seal as for Undo; Undo and Redo pass over these commits.
+// It corrects registers, erased items, and restored texts and lists that have not been edited since. It corrects the
+// author's migrations too: see [Tx.Migrate]. If all is right, it does nothing. Seal as for Undo; Undo and Redo pass over
+// these commits.
 func (d *Doc) CorrectUndos(applied []block.Block) error {
 	if d.open != nil {
 		return fmt.Errorf("correct undos in %s: %w", d.id, ErrOpen)
 	}
 	late, undos := d.crossed(applied)
+	migrated, err := d.correctMigrations(late)
+	if err != nil {
+		return fmt.Errorf("correct migrations in %s: %w", d.id, err)
+	}
+	undone, err := d.correctCrossed(late, undos)
+	if err != nil {
+		return fmt.Errorf("correct undos in %s: %w", d.id, err)
+	}
+	if len(migrated) == 0 {
+		return d.upkeep(undone)
+	}
+	if err := d.writable(); err != nil {
+		return err
+	}
+	// Both were computed from the present state, so only one may edit an object.
+	var corrected writeSet
+	for _, e := range migrated {
+		corrected.reach(e.target.names())
+	}
+	undone = slices.DeleteFunc(undone, func(e edit) bool { return e.target.name.kind != commit.Map && corrected.covers(e.target.names()) })
+	d.backlog = &backlog{edits: migrated, then: undone}
+	return d.proceed(nil)
+}
+
+// correctCrossed returns the corrections of the author's undos among those that the late commits cross.
+func (d *Doc) correctCrossed(late, undos []int) ([]edit, error) {
 	if len(undos) == 0 {
-		return nil
+		return nil, nil
 	}
 	h := d.history
 	f := &rollback{doc: d, touched: new(writeSet), version: h.tips(), from: d.source(nil), first: undos[0]}
 	f.touchCrossed(late, undos, h.without(f.first, nil).skipped)
 	f.touchErased(late, func(live []name) bool { return d.showsOwnUndo(live) || f.isHollow(live, late, undos) })
-	edits, err := (&reverting{rollback: f, targets: undos[:1]}).inverse(nil)
-	if err != nil {
-		return fmt.Errorf("correct undos in %s: %w", d.id, err)
-	}
-	return d.upkeep(edits)
+	return (&reverting{rollback: f, targets: undos[:1]}).inverse(nil)
 }
 
 // isHollow reports whether a late undo shows an erased item without its content. Its author had seen the erasure, and

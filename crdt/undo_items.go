@@ -33,9 +33,12 @@ func (o *object) isItemOf(key string) bool {
 	return o != nil && o.parent != nil && o.parent.name.key == key && o.name.kind == commit.Map && o.name.key != docitem.ValueKey
 }
 
+// isItem reports whether an object is an item of a list or tree.
+func (o *object) isItem() bool { return o.isItemOf(docitem.ListKey) || o.isItemOf(docitem.TreeKey) }
+
 // isDeleted reports whether an object is the hidden content of a deleted item.
 func (h *history) isDeleted(o *object) bool {
-	if !o.isItemOf(docitem.ListKey) && !o.isItemOf(docitem.TreeKey) || o.child(liveName()).isThere() {
+	if !o.isItem() || o.child(liveName()).isThere() {
 		return false
 	}
 	_, ok := h.moveIn(o.child(placeName()))
@@ -83,7 +86,7 @@ func (f *rollback) touchErased(commits []int, wanted func(live []name) bool) {
 // The old move has an old clock, so in a cycle it would cancel a later move of another item. It is written as the latest
 // move instead, and so is the one that has no effect.
 func (r *reverting) moveBack(tx *Tx, p *path, now *object, value string) bool {
-	if p.name != placeName() || !now.parent.isItemOf(docitem.TreeKey) {
+	if p.name != placeName() || !now.parent.isItem() {
 		return false
 	}
 	h := r.doc.history
