@@ -7,7 +7,7 @@ import (
 )
 
 // convert returns a node that a related type has stored as the codec's type would store it, and any other unchanged.
-// Every member computes the same result, and the first edit of the value writes it.
+// Only an edit that the stored kind cannot express writes the result.
 func (c *codec) convert(n *docvalue.Node) *docvalue.Node {
 	switch {
 	case c.of == docvalue.Text && n.Type() == docvalue.Scalar:
@@ -15,9 +15,7 @@ func (c *codec) convert(n *docvalue.Node) *docvalue.Node {
 			return n.WithText(s)
 		}
 	case c.of == docvalue.List || c.of == docvalue.Tree:
-		return n.As(c.of)
-	case c.form == formSlice && n.HasTree():
-		return n.As(docvalue.List)
+		return n.AsItems()
 	case c.form == formCounter && n.Type() == docvalue.Scalar:
 		if sum, ok := scalarAs[int64](n); ok {
 			return n.WithCount(sum)
@@ -39,46 +37,26 @@ func scalarAs[T any](n *docvalue.Node) (v T, ok bool) {
 	return v, ok
 }
 
-// Each member who converts an integer field to a counter adds the integer to it. An object beside the field records
-// that, so that readers count it once.
-const (
-	startPrefix = "$start:" // and the field's key
-	startAdded  = "added"   // a counter: the sum that the conversions have added
-	startOnce   = "once"    // a register: the sum after one of them
-)
-
-// start returns the record of a field's conversions in a struct's node.
-func (f field) start(n *docvalue.Node) (added, once int64) {
-	record := n.Get(startPrefix + f.key)
-	added, _ = record.Get(startAdded).Scalar().(int64)
-	once, _ = record.Get(startOnce).Scalar().(int64)
-	return added, once
-}
-
-// get returns the field's value in a struct's node.
-func (f field) get(n *docvalue.Node) *docvalue.Node {
-	v := n.Get(f.key)
-	if v.Type() != docvalue.Counter {
-		return v
+// inStoredKind returns the edited copy n of a converted node in the kind of the stored one, if that can express it.
+func (c *codec) inStoredKind(stored, converted, n *docvalue.Node) *docvalue.Node {
+	switch from, to := stored.Type(), n.Type(); {
+	case from == docvalue.Object && c.form == formMarshaler && c.t.Kind() == reflect.Struct:
+		return stored.With(c.t.Name(), n) // the other fields of the struct that embeds it stay
+	case converted == nil || c.form == formPointer || c.form == formAny: // these have encoded their element
+	case from == docvalue.Text && to == docvalue.Scalar:
+		if s, ok := scalarAs[string](n); ok {
+			return stored.WithText(s)
+		}
+	case from == docvalue.Counter && to == docvalue.Scalar:
+		if sum, ok := scalarAs[int64](n); ok {
+			return stored.WithCount(sum)
+		}
+	case from == docvalue.Scalar && c.form == formStruct:
+		for key := range converted.All() {
+			if docvalue.Equal(converted.With(key, n.Get(key)), n) { // only the embedded value has changed
+				return n.Get(key)
+			}
+		}
 	}
-	added, once := f.start(n)
-	return v.WithCount(v.Scalar().(int64) - added + once)
-}
-
-// set returns a struct's node in which get finds v. It corrects a counter's own sum too, for other readers.
-func (f field) set(n, v *docvalue.Node) *docvalue.Node {
-	if v.Type() != docvalue.Counter {
-		return n.With(f.key, v)
-	}
-	added, once := f.start(n)
-	if old := n.Get(f.key); old.Type() == docvalue.Scalar {
-		integer, _ := scalarAs[int64](old)
-		once = added + integer
-	}
-	if added != once {
-		record := n.Get(startPrefix + f.key)
-		record = record.With(startAdded, record.Get(startAdded).WithCount(once))
-		n = n.With(startPrefix+f.key, record.With(startOnce, docvalue.NewScalar(once)))
-	}
-	return n.With(f.key, v)
+	return n
 }

@@ -22,13 +22,16 @@ func (c *codec) fits(n *docvalue.Node) bool {
 	case formCounter:
 		return t == docvalue.Counter
 	case formHandle:
-		return t == c.of || c.of == docvalue.Map && t == docvalue.Object
+		if c.of == docvalue.List || c.of == docvalue.Tree {
+			return n.HasOrder()
+		}
+		return t == c.of || (c.of == docvalue.Map && t == docvalue.Object)
 	case formStruct, formMap:
 		return t == docvalue.Object || t == docvalue.Map
 	case formPointer:
 		return c.elem.fits(c.elem.convert(n))
 	case formSlice:
-		return t == docvalue.Array || t == docvalue.List
+		return t == docvalue.Array || n.HasOrder()
 	}
 	return !isNull(n)
 }
@@ -63,7 +66,7 @@ func (c *codec) decode(n *docvalue.Node, v reflect.Value) {
 		v.Addr().Interface().(binder).bind(n, c.elem)
 	case formStruct:
 		for _, f := range c.fields {
-			f.codec.decode(f.get(n), v.FieldByIndex(f.index))
+			f.codec.decode(n.Get(f.key), v.FieldByIndex(f.index))
 		}
 	case formPointer:
 		v.Set(c.elem.value(n).Addr())

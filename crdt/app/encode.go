@@ -30,6 +30,7 @@ const nestingMax = 128
 type encoder struct {
 	nesting int
 	items   int          // the scalars that have become items: see scalarItemsMax
+	shared  bool         // another member may be creating the same struct, as a field of an existing one
 	cyclic  reflect.Type // where nestingMax was reached; the rest is then skipped
 }
 
@@ -51,11 +52,10 @@ func (e *encoder) encode(c *codec, base *docvalue.Node, v reflect.Value, z zeros
 	}
 	e.nesting++
 	defer func() { e.nesting-- }()
-	converted := c.convert(base)
+	stored, converted := base, c.convert(base)
 	if !c.fits(converted) {
-		hasShape := c.form == formCounter || c.form == formHandle || c.form == formStruct ||
-			c.isArray() && c.cells() <= min(shapeCellsMax, scalarItemsMax-e.items)
-		if c.isZero(v) && (base != nil || z == omitZeros || z == writeShape && !hasShape) {
+		isOmitted := z == omitZeros || (z == writeShape && !e.hasShape(c))
+		if c.isZero(v) && (base != nil || isOmitted) {
 			return base
 		}
 		base, converted = nil, nil
@@ -64,13 +64,18 @@ func (e *encoder) encode(c *codec, base *docvalue.Node, v reflect.Value, z zeros
 	if converted != base && docvalue.Equal(n, converted) {
 		return base
 	}
-	if converted != base && c.form == formMarshaler {
-		return base.With(c.t.Name(), n) // the other fields of the struct that embeds it stay
-	}
 	if err := n.Err(); err != nil && c.form <= formHandle {
 		return docvalue.NewInvalid(fmt.Errorf("%s: %w", c.t, err))
 	}
-	return n
+	return c.inStoredKind(stored, converted, n)
+}
+
+// hasShape reports whether a zero value is written with its struct.
+func (e *encoder) hasShape(c *codec) bool {
+	if c.form == formCounter || c.of == docvalue.Text {
+		return !e.shared // it would hide a number or string that another version of the app writes concurrently
+	}
+	return c.form == formHandle || c.form == formStruct || (c.isArray() && c.cells() <= min(shapeCellsMax, scalarItemsMax-e.items))
 }
 
 // isZero reports whether v equals what an absent node decodes to.
@@ -99,6 +104,12 @@ func (c *codec) isZero(v reflect.Value) bool {
 
 // encodeForm encodes a value against a base that is nil or fits.
 func (e *encoder) encodeForm(c *codec, base *docvalue.Node, v reflect.Value, z zeros) *docvalue.Node {
+	defer func(shared bool) { e.shared = shared }(e.shared)
+	if c.form == formSlice || c.form == formMap {
+		e.shared = false
+	} else if c.form == formStruct && base != nil {
+		e.shared = true
+	}
 	switch c.form {
 	case formCounter:
 		return base.WithCount(v.Int())
@@ -125,11 +136,8 @@ func (e *encoder) encodeForm(c *codec, base *docvalue.Node, v reflect.Value, z z
 			return base
 		}
 	}
-	if s, ok := x.(string); ok && (c.form == formText || base.Type() == docvalue.Text) {
+	if s, ok := x.(string); ok && c.form == formText {
 		return base.WithText(s)
-	}
-	if sum, ok := x.(int64); ok && base.Type() == docvalue.Counter {
-		return base.WithCount(sum)
 	}
 	if x == nil && z != writeZero {
 		return nil
@@ -181,10 +189,10 @@ func (e *encoder) encodeStruct(c *codec, base *docvalue.Node, v reflect.Value, z
 		members = writeShape
 	}
 	for _, f := range c.fields {
-		old := f.get(base)
+		old := base.Get(f.key)
 		// An unchanged list is set too: it may end with a hidden array, which earlier releases see only once it is written.
-		if member := e.encode(f.codec, old, v.FieldByIndex(f.index), members); member != old || old.Type() == docvalue.List {
-			n = f.set(n, member)
+		if member := e.encode(f.codec, old, v.FieldByIndex(f.index), members); member != old || old.HasOrder() {
+			n = n.WithField(f.key, member)
 		}
 	}
 	if n == nil && z == writeZero {

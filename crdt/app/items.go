@@ -1,6 +1,7 @@
 package app
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"iter"
@@ -77,12 +78,10 @@ func (c *items[T]) delete(id string) error {
 	return nil
 }
 
-func (c *items[T]) insert(of docvalue.Type, parent ID, index int, v T) (ID, error) {
-	id, value, n := docvalue.NewID(), c.encode(nil, v), c.node
-	if n == nil {
-		n = docvalue.New(of)
-	}
-	n, err := n.Insert(id, string(parent), index, value, c.tag())
+// insert adds an item, which put places.
+func (c *items[T]) insert(of docvalue.Type, v T, put func(n *docvalue.Node, id string, value *docvalue.Node) (*docvalue.Node, error)) (ID, error) {
+	id, value := docvalue.NewID(), cmp.Or(c.encode(nil, v), docvalue.New(docvalue.Scalar))
+	n, err := put(cmp.Or(c.node, docvalue.New(of)), id, value)
 	if err != nil {
 		return "", fmt.Errorf("insert item: %w", err)
 	}
@@ -90,10 +89,12 @@ func (c *items[T]) insert(of docvalue.Type, parent ID, index int, v T) (ID, erro
 	return ID(id), nil
 }
 
-func (c *items[T]) move(id, parent ID, index int) (err error) {
-	if c.node, err = c.node.Move(string(id), string(parent), index, c.tag()); err != nil {
+// moved takes the result of a move.
+func (c *items[T]) moved(n *docvalue.Node, err error) error {
+	if err != nil {
 		return fmt.Errorf("move: %w", err)
 	}
+	c.node = n
 	return nil
 }
 
@@ -124,10 +125,13 @@ type Item struct {
 	Value  any `json:"value"`
 }
 
-func (c items[T]) marshal() ([]byte, error) {
+func (c items[T]) marshal(of docvalue.Type) ([]byte, error) {
 	list := make([]Item, 0, c.node.Len())
 	for id, v := range c.all() {
-		parent, _, _ := c.node.Place(string(id))
+		var parent string
+		if of == docvalue.Tree {
+			parent, _, _ = c.node.Place(string(id))
+		}
 		list = append(list, Item{id, ID(parent), v})
 	}
 	return json.Marshal(list)
@@ -146,11 +150,11 @@ func (List[T]) describe() (docvalue.Type, reflect.Type) { return docvalue.List, 
 func (l List[T]) Len() int { return l.node.Len() }
 
 // All yields the items in order.
-func (l List[T]) All() iter.Seq2[ID, T] { return l.children(Root) }
+func (l List[T]) All() iter.Seq2[ID, T] { return l.all() }
 
 // At returns the item at an index. The ID is "" if the index is out of range.
 func (l List[T]) At(index int) (id ID, v T) {
-	for id := range l.node.Children("", index) {
+	for id := range l.node.From(index) {
 		return ID(id), l.decode(l.node.Get(id))
 	}
 	return "", v
@@ -160,15 +164,14 @@ func (l List[T]) At(index int) (id ID, v T) {
 func (l List[T]) Get(id ID) (v T, ok bool) { return l.get(string(id)) }
 
 // Index returns an item's index, or -1.
-func (l List[T]) Index(id ID) int {
-	if _, index, ok := l.node.Place(string(id)); ok {
-		return index
-	}
-	return -1
-}
+func (l List[T]) Index(id ID) int { return l.node.Index(string(id)) }
 
 // Insert inserts an item at an index.
-func (l *List[T]) Insert(index int, v T) (ID, error) { return l.insert(docvalue.List, Root, index, v) }
+func (l *List[T]) Insert(index int, v T) (ID, error) {
+	return l.insert(docvalue.List, v, func(n *docvalue.Node, id string, value *docvalue.Node) (*docvalue.Node, error) {
+		return n.PutAt(id, index, value, l.tag())
+	})
+}
 
 // Append inserts an item at the end.
 func (l *List[T]) Append(v T) ID {
@@ -180,13 +183,18 @@ func (l *List[T]) Append(v T) ID {
 func (l *List[T]) Update(id ID, f func(*T)) error { return l.update(string(id), f) }
 
 // Move moves an item so that it has this index afterwards.
-func (l *List[T]) Move(id ID, index int) error { return l.move(id, Root, index) }
+func (l *List[T]) Move(id ID, index int) error {
+	return l.moved(l.node.PutAt(string(id), index, nil, l.tag()))
+}
 
 // Delete deletes an item.
-func (l *List[T]) Delete(id ID) error { return l.delete(string(id)) }
+func (l *List[T]) Delete(id ID) error {
+	l.node = l.node.Childless(string(id), l.tag()) // another version of the app may have given it children
+	return l.delete(string(id))
+}
 
 // MarshalJSON returns an array of [Item].
-func (l List[T]) MarshalJSON() ([]byte, error) { return l.marshal() }
+func (l List[T]) MarshalJSON() ([]byte, error) { return l.marshal(docvalue.List) }
 
 // Tree is like [List] for items that each have a parent, which is another item or [Root].
 //
@@ -220,7 +228,9 @@ func (t Tree[T]) Place(id ID) (parent ID, index int, ok bool) {
 
 // Insert inserts an item at an index among a parent's children.
 func (t *Tree[T]) Insert(parent ID, index int, v T) (ID, error) {
-	return t.insert(docvalue.Tree, parent, index, v)
+	return t.insert(docvalue.Tree, v, func(n *docvalue.Node, id string, value *docvalue.Node) (*docvalue.Node, error) {
+		return n.Insert(id, string(parent), index, value, t.tag())
+	})
 }
 
 // Append inserts an item as a parent's last child.
@@ -231,13 +241,15 @@ func (t *Tree[T]) Update(id ID, f func(*T)) error { return t.update(string(id), 
 
 // Move moves an item with its descendants, so that it has this index among a parent's children afterwards. The error
 // is [ErrCycle] if the parent is among them.
-func (t *Tree[T]) Move(id, parent ID, index int) error { return t.move(id, parent, index) }
+func (t *Tree[T]) Move(id, parent ID, index int) error {
+	return t.moved(t.node.Move(string(id), string(parent), index, t.tag()))
+}
 
 // Delete deletes an item with its descendants.
 func (t *Tree[T]) Delete(id ID) error { return t.delete(string(id)) }
 
 // MarshalJSON returns a flat array of [Item], depth first.
-func (t Tree[T]) MarshalJSON() ([]byte, error) { return t.marshal() }
+func (t Tree[T]) MarshalJSON() ([]byte, error) { return t.marshal(docvalue.Tree) }
 
 // Map is like [List] for items with keys that the app chooses. It replaces a Go map that is too large to be copied
 // by every read and edit. Items that members create concurrently under one key are merged.

@@ -9,9 +9,9 @@ import (
 )
 
 const (
-	// scalarItemsMax is how many scalars one value adds to lists. An item takes about 200 bytes of an edit, so slices
-	// and arrays beyond that are packed: stored as a document's array, which merges only insertions and deletions.
-	scalarItemsMax = 1 << 14
+	// scalarItemsMax is how many scalars one value adds to lists. Slices and arrays beyond that are packed: stored as a
+	// document's array, which merges only insertions and deletions.
+	scalarItemsMax = docvalue.ScalarItemsMax
 	// shapeCellsMax is the size of the largest array whose items are made with its struct. Otherwise its first edit
 	// makes them, and undoing that edit removes them all.
 	shapeCellsMax = 256
@@ -80,7 +80,7 @@ func (e *encoder) storeSlice(c *codec, base *docvalue.Node, items []docvalue.Ite
 	if scalars && len(items)-base.Len() > scalarItemsMax {
 		return base.WithValues(values)
 	}
-	if base.Type() != docvalue.List {
+	if !base.HasOrder() {
 		list := docvalue.New(docvalue.List)
 		if scalars {
 			inOrder := slices.IsSorted(slices.DeleteFunc(slices.Clone(matches), func(j int) bool { return j < 0 }))
@@ -108,7 +108,7 @@ func (e *encoder) storeSlice(c *codec, base *docvalue.Node, items []docvalue.Ite
 // replaces all its elements, or finds the wrong number of them.
 func (e *encoder) storeArray(c *codec, base *docvalue.Node, items []docvalue.Item, v reflect.Value) *docvalue.Node {
 	old := base.Elements()
-	if base.Type() == docvalue.List {
+	if base.HasOrder() {
 		for _, surplus := range old[len(c.elements(base)):] {
 			base = base.With(surplus.ID, nil)
 		}

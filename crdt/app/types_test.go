@@ -1,84 +1,16 @@
 package app
 
 import (
-	"bytes"
-	"crypto/ed25519"
 	"flag"
 	"fmt"
-	"maps"
 	"math/rand/v2"
 	"reflect"
 	"slices"
 	"testing"
 	"time"
-
-	"github.com/p2pnode/p2pnode/block"
-	"github.com/p2pnode/p2pnode/crdt"
-	"github.com/p2pnode/p2pnode/crdt/commit"
-	"github.com/p2pnode/p2pnode/internal/doc/docvalue"
 )
 
 var typeCount = flag.Uint64("types", 300, "the number of generated types")
-
-// A bareDoc is a replica without a node, so that its type need not be known at compile time.
-type bareDoc struct {
-	*crdt.Doc
-	t      *testing.T
-	key    ed25519.PrivateKey
-	blocks blockMap // of both replicas
-	head   crdt.Head
-}
-
-type blockMap map[commit.ID]block.Block
-
-func (m blockMap) Block(id commit.ID) (block.Block, error) { return m[id], nil }
-
-func newBareDocs(t *testing.T) (ann, bob *bareDoc) {
-	blocks := make(blockMap)
-	ann = &bareDoc{t: t, blocks: blocks, key: ed25519.NewKeyFromSeed(bytes.Repeat([]byte{1}, ed25519.SeedSize))}
-	bob = &bareDoc{t: t, blocks: blocks, key: ed25519.NewKeyFromSeed(bytes.Repeat([]byte{2}, ed25519.SeedSize))}
-	first, head, err := crdt.Create(ann.key, crdt.Genesis{Members: map[commit.Author]commit.Role{commit.AuthorOf(bob.key): commit.Write}})
-	ann.check(err)
-	blocks[head.ID] = first
-	for _, d := range []*bareDoc{ann, bob} {
-		d.Doc, d.head = crdt.New(head.ID, commit.AuthorOf(d.key), blocks), head
-	}
-	ann.meet(bob)
-	return ann, bob
-}
-
-func (d *bareDoc) check(err error) {
-	if d.t.Helper(); err != nil {
-		d.t.Fatal(err)
-	}
-}
-
-func (d *bareDoc) meet(other *bareDoc) {
-	for _, x := range []*bareDoc{d, other} {
-		_, err := x.Apply(slices.Collect(maps.Values(d.blocks)), []crdt.Head{d.head, other.head})
-		d.check(err)
-	}
-}
-
-func (d *bareDoc) read(t reflect.Type) (*codec, *docvalue.Node, reflect.Value) {
-	c, err := compile(t, docvalue.TagOf(commit.AuthorOf(d.key)))
-	d.check(err)
-	root := docvalue.Apply(nil, d.Content())
-	return c, root, c.value(root)
-}
-
-func (d *bareDoc) edit(t reflect.Type, f func(reflect.Value)) {
-	c, root, v := d.read(t)
-	f(v)
-	d.check(d.Transact(docvalue.Edit{Base: root, Draft: encode(c, root, v), Now: root}.Write))
-	for {
-		b, head, err := d.Seal(d.key, 0)
-		if d.check(err); b.Size() == 0 {
-			return
-		}
-		d.blocks[head.ID], d.head = b, head
-	}
-}
 
 // A model describes generated types that hold the same data. Each leaf stands for a number.
 type model struct {
@@ -211,7 +143,8 @@ func TestGeneratedTypesMerge(t *testing.T) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 0))
 			m := structOf(generate(r, r.IntN(4)), generate(r, r.IntN(2)))
-			ann, bob := newBareDocs(t)
+			team := newBareTeam(t, 2)
+			ann, bob := team[0], team[1]
 			var want []int
 			// A zero array is absent, and two members who then fill it as a slice both add elements.
 			least := r.IntN(2)

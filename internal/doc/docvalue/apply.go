@@ -62,6 +62,8 @@ func (n *Node) apply(of Type, deltas []crdt.Delta, depth int) *Node {
 			old = n.index
 		}
 		m.index = old.update(n, m, ids...)
+	} else {
+		m.unite(n)
 	}
 	return m
 }

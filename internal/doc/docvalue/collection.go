@@ -30,8 +30,11 @@ func collectionType(key string) Type {
 
 // items returns the map of a collection's items, or nil for any other type.
 func (n *Node) items() *Node {
+	if n != nil && n.union != nil {
+		return n.union
+	}
 	for _, key := range [...]string{"$list", "$map", "$tree"} {
-		if items := n.child(name{key, commit.Map}); items != nil {
+		if items := n.child(name{key, commit.Map}); items != nil && items.index != nil { // else the key is an ID
 			return items
 		}
 	}
@@ -56,6 +59,9 @@ func (n *Node) withItem(id string, item *Node) *Node {
 
 // withItems returns the collection with a new map of items, in which these have changed.
 func (n *Node) withItems(items *Node, changed ...string) *Node {
+	if n.union != nil {
+		return n.withUnited(items, changed)
+	}
 	x := n.items().index
 	items.index = x.update(n.items(), items, changed...)
 	return n.put("$"+string(x.of), items)
@@ -87,7 +93,7 @@ func (n *Node) settled(id string) *Node {
 func (n *Node) delete(id string) *Node {
 	n = n.settled("")
 	items, gone := n.items(), []string{id}
-	if items.index.of == Tree {
+	if items.index.isTree() {
 		gone = slices.AppendSeq(gone, items.index.below(id))
 	}
 	for _, id := range gone {
@@ -135,7 +141,8 @@ func (n *Node) Children(parent string, from int) iter.Seq[string] {
 	}
 }
 
-// Insert returns a list or tree with a new item, which has this index among its parent's children.
+// Insert returns a list or tree with a new item, which has this index among its parent's children. A parent makes a
+// list a tree.
 func (n *Node) Insert(id, parent string, index int, v *Node, tag Tag) (*Node, error) {
 	if id == "" || n.Get(id) != nil {
 		return n, fmt.Errorf("%w: the ID %q is empty or taken", ErrValue, id)
@@ -156,7 +163,7 @@ func (n *Node) Move(id, parent string, index int, tag Tag) (*Node, error) {
 		return n, nil
 	}
 	x := n.items().index
-	for p := x.place(parent); p != nil && x.of == Tree; p = x.place(p.parent) {
+	for p := x.place(parent); p != nil; p = x.place(p.parent) {
 		if p.id == id {
 			return n, fmt.Errorf("item %q: %w", id, ErrCycle)
 		}
@@ -166,11 +173,10 @@ func (n *Node) Move(id, parent string, index int, tag Tag) (*Node, error) {
 
 // place writes an item's move, and its value unless that is nil.
 func (n *Node) place(id, parent string, index int, v *Node, tag Tag) (*Node, error) {
-	t := n.Type()
-	if t != List && t != Tree {
-		return n, fmt.Errorf("list or tree %w: the value has type %s", ErrNotFound, t)
+	if !n.HasOrder() {
+		return n, fmt.Errorf("list or tree %w: the value has type %s", ErrNotFound, n.Type())
 	}
-	if parent != "" && (t == List || n.Get(parent) == nil) {
+	if parent != "" && n.Get(parent) == nil {
 		return n, fmt.Errorf("parent %q: %w", parent, ErrNotFound)
 	}
 	from, run, newParent := n.items().index.place(id), tag.insertions(), ""
@@ -194,7 +200,7 @@ func (n *Node) place(id, parent string, index int, v *Node, tag Tag) (*Node, err
 		after, _ = others.order.At(start + index)
 	}
 	var m docitem.Move
-	if t == Tree && from != nil {
+	if from != nil && (others.isTree() || parent != "") {
 		// A move among siblings keeps the previous parent, to which the item returns if this one is deleted.
 		if m = *others.moveOf(settled.items(), id); from.parent != parent || m.To.Parent != parent {
 			m.Clock, m.From = others.clock+1, from.stored()

@@ -64,18 +64,13 @@ func (n *Node) Elements() []Item {
 // FromArray reports whether the item is or was an array's element.
 func (it Item) FromArray() bool { return it.ID == "" || strings.HasPrefix(it.ID, copyPrefix) }
 
-// HasTree reports whether the value is a tree, or a list that hides one.
-func (n *Node) HasTree() bool { return n.child(name{tagTree, commit.Map}) != nil }
-
-// As returns an array, list or tree as a list or tree, and any other value unchanged.
-func (n *Node) As(t Type) *Node {
-	switch have := n.Type(); {
-	case have == List && n.HasTree(): // it was edited while a member converted it
-		return n.put(tagList, nil).Concat(n).As(t)
-	case have == t && n.arrayMark() != nil:
+// AsItems returns an array as a list, a list from [NewScalarList] as an ordinary one, and any other value unchanged.
+func (n *Node) AsItems() *Node {
+	switch {
+	case n.Type() == Array:
+		return New(List).Concat(n)
+	case n.HasOrder() && n.arrayMark() != nil:
 		return n.put(arrayKey, nil)
-	case have != t && (have == Array || have == List || have == Tree):
-		return New(t).Concat(n)
 	}
 	return n
 }
@@ -98,18 +93,21 @@ func (n *Node) Concat(other *Node) *Node {
 // shown returns the first child under a key as readers see it. A list does not hide an array that a member has written
 // concurrently: it ends with those elements.
 func (n *Node) shown(key string, first *Node) *Node {
-	if first.Type() != List {
+	if !first.HasOrder() {
 		return first
 	}
 	return first.Concat(n.child(name{key, commit.List}))
 }
 
-// WithElements returns a list with exactly these items. It gives an ID to those that have none.
+// WithElements returns a list or tree with exactly these items, in this order. It gives an ID to those that have none.
 func (n *Node) WithElements(items []Item, tag Tag) (*Node, error) {
 	for i := range items {
 		if items[i].ID == "" {
 			items[i].ID = NewID()
 		}
+	}
+	if n.isNested() {
+		return n.arrangeNested(items, tag)
 	}
 	return n.Arrange(items, tag)
 }
@@ -117,7 +115,7 @@ func (n *Node) WithElements(items []Item, tag Tag) (*Node, error) {
 // WithSlots returns a list whose first items have the values of these, and moves none. A missing item gets its index
 // as its ID, so members who add it concurrently add the same one. A nil value is not written, and so overwrites nothing.
 func (n *Node) WithSlots(items []Item) *Node {
-	ids := slices.Collect(n.Children("", 0))
+	ids := slices.Collect(n.ids())
 	for i, it := range items {
 		if i < len(ids) {
 			n = n.With(ids[i], it.Value)
@@ -127,7 +125,7 @@ func (n *Node) WithSlots(items []Item) *Node {
 		for n.Get(id) != nil {
 			id += "+"
 		}
-		n, _ = n.Insert(id, "", i, it.Value, sharedTag) // the ID is free, and the index is the end
+		n, _ = n.Insert(id, "", n.Count(""), it.Value, sharedTag) // the ID is free, and the index is the end
 		if it.Value == nil {
 			n = n.withItem(id, n.item(id).put(valueKey, nil))
 		}

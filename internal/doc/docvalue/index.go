@@ -15,6 +15,7 @@ import (
 // Invariant: every item's parents lead to the top level.
 type index struct {
 	of     Type
+	nested bool // it is of a list in which an item has had a parent
 	order  ranked.Map[place, struct{}]
 	places ranked.Map[itemID, *place]
 
@@ -52,6 +53,9 @@ func (p place) Compare(o place) int {
 	return cmp.Or(slices.Compare(p.key, o.key), cmp.Compare(p.id, o.id))
 }
 
+// isTree reports whether the items may have parents.
+func (x *index) isTree() bool { return x.of == Tree || x.nested }
+
 func (x *index) place(id string) *place {
 	p, _ := x.places.Get(itemID(id))
 	return p
@@ -79,7 +83,7 @@ func (x *index) below(parent string) iter.Seq[string] {
 			if top[0]++; !yield(p.id) {
 				return
 			}
-			if x.of == Tree {
+			if x.isTree() {
 				start, end := x.children(p.id)
 				stack = append(stack, [2]int{start, end})
 			}
@@ -129,11 +133,14 @@ func (x *index) update(old, items *Node, ids ...string) *index {
 		if x.isLive(old, id) == x.isLive(items, id) && old.register(id, placeKey) == items.register(id, placeKey) {
 			continue
 		}
-		switch m := x.moveOf(items, id); {
-		case x.of == Tree:
-			if moved = append(moved, id); m != nil {
-				next.clock = max(next.clock, m.Clock)
-			}
+		m := x.moveOf(items, id)
+		if m != nil {
+			next.clock = max(next.clock, m.Clock)
+			next.nested = next.nested || (x.of == List && m.To.Parent != "")
+		}
+		switch {
+		case next.isTree():
+			moved = append(moved, id)
 		case m == nil:
 			next.set(id, nil)
 		case x.of == List:

@@ -123,10 +123,14 @@ func (d Decoder) tagged(tag string, content any) (n *Node, err error) {
 
 // items fills an empty list or tree.
 func (d Decoder) items(n *Node, list []any) (*Node, error) {
+	isList := n.Type() == List
 	for i, item := range list {
 		f := fieldsOf(item)
 		id, parent, content := f.text("id"), f.text("parent"), f.required("value")
 		v, err := d.node(content)
+		if err == nil && isList && parent != "" {
+			err = fmt.Errorf("parent %q: %w", parent, ErrNotFound)
+		}
 		if err = cmp.Or(f.end(), err); err == nil {
 			n, err = n.Insert(cmp.Or(id, NewID()), parent, n.Count(parent), v, d.Tag)
 		}

@@ -1,100 +1,226 @@
 package docvalue
 
 import (
+	"cmp"
 	"fmt"
-	"reflect"
+	"maps"
+	"slices"
+	"strings"
 
 	"github.com/p2pnode/p2pnode/internal/base/diff"
 )
 
-// pairsMax bounds the comparisons between changed elements. Beyond it, they are matched by their place alone.
-const pairsMax = 10_000
+const (
+	// comparisonsMax bounds the comparisons of changed elements by one member. Beyond it, an element is compared only
+	// by its rarer members, and always by those that up to rivalsMin others share.
+	comparisonsMax = 1 << 18
+	rivalsMin      = 8
+	// bulkMin is the number of changed elements from which a field can be seen to have changed throughout.
+	bulkMin = 3
+)
 
 // Match returns, for each new element, the index of the old one that it most likely continues, or -1. If idKey is not
-// "", that member alone identifies an element.
+// "", that member alone identifies the old elements that have it.
 func Match(old, new []Item, idKey string) []int {
 	a, b := identities(old, idKey), identities(new, idKey)
-	matches, taken := make([]int, len(new)), make([]bool, len(old))
+	m := matching{matches: make([]int, len(new)), taken: make([]bool, len(old))}
 	// The diff comes first, so that equal elements keep their places. The rest may have moved.
 	moved := make(map[string][]int)
 	i, j := 0, 0
 	for _, h := range append(diff.List(a, b), diff.Hunk{Start: len(a)}) {
 		for ; j < h.Start; i, j = i+1, j+1 {
-			matches[i], taken[j] = j, true
+			m.pair(j, i)
 		}
 		for ; j < h.End; j++ {
 			moved[a[j]] = append(moved[a[j]], j)
 		}
 		for ; i < h.ReplEnd; i++ {
-			matches[i] = -1
+			m.matches[i] = -1
 		}
 	}
 	for i, key := range b {
-		if from := moved[key]; matches[i] < 0 && len(from) > 0 {
-			matches[i], taken[from[0]], moved[key] = from[0], true, from[1:]
+		if from := moved[key]; m.matches[i] < 0 && len(from) > 0 {
+			m.pair(from[0], i)
+			moved[key] = from[1:]
 		}
 	}
-	if idKey == "" {
-		matchChanged(old, new, matches, taken)
+	for j, it := range old {
+		m.taken[j] = m.taken[j] || it.id(idKey) != nil
 	}
-	return matches
+	if slices.Contains(m.matches, -1) && slices.Contains(m.taken, false) {
+		m.old, m.new = traitsOf(old), traitsOf(new)
+		m.byKeptFields()
+		m.bySimilarity()
+		m.byPlace()
+	}
+	return m.matches
+}
+
+// id returns the member that identifies an element, or nil. A struct's zero fields are absent.
+func (it Item) id(key string) *Node {
+	if key == "" {
+		return nil
+	}
+	return it.Value.Get(key)
 }
 
 func identities(items []Item, idKey string) []string {
 	list := make([]string, len(items))
 	for i, it := range items {
-		if idKey != "" {
-			it.Value = it.Value.Get(idKey)
-		}
-		list[i] = fmt.Sprintf("%#v", it.Value.Plain())
+		list[i] = fmt.Sprintf("%#v", cmp.Or(it.id(idKey), it.Value).Plain())
 	}
 	return list
 }
 
-// matchChanged pairs the remaining elements: those that share most members, and then those that are in the same place.
-func matchChanged(old, new []Item, matches []int, taken []bool) {
-	var lost, found []int
-	for j := range old {
-		if !taken[j] {
+// A trait is a scalar or text anywhere in an element.
+type trait struct {
+	field, value string
+	isText       bool
+}
+
+func traitsOf(items []Item) [][]trait {
+	list := make([][]trait, len(items))
+	for i, it := range items {
+		list[i] = it.Value.appendTraits(nil, "")
+	}
+	return list
+}
+
+func (n *Node) appendTraits(list []trait, field string) []trait {
+	switch n.Type() {
+	case Object, Map:
+		for key, v := range n.All() {
+			list = v.appendTraits(list, field+"/"+key)
+		}
+	case Array, List, Tree:
+		for _, it := range n.Elements() {
+			list = it.Value.appendTraits(list, field)
+		}
+	default:
+		v := n.Plain()
+		if _, isText := v.(string); v != "" && v != int64(0) {
+			list = append(list, trait{field, encodeScalar(v), isText})
+		}
+	}
+	return list
+}
+
+// A matching pairs the elements that have changed.
+type matching struct {
+	old, new [][]trait
+	matches  []int  // of the new elements
+	taken    []bool // of the old ones
+}
+
+func (m matching) pair(old, new int) { m.matches[new], m.taken[old] = old, true }
+
+// rest returns the old and the new elements that have no partner yet.
+func (m matching) rest() (lost, found []int) {
+	for j, taken := range m.taken {
+		if !taken {
 			lost = append(lost, j)
 		}
 	}
-	for i, j := range matches {
+	for i, j := range m.matches {
 		if j < 0 {
 			found = append(found, i)
 		}
 	}
-	if int64(len(lost))*int64(len(found)) <= pairsMax {
-		for _, j := range lost {
-			best, score := -1, 0.5
-			for _, i := range found {
-				if s := similarity(old[j].Value, new[i].Value); matches[i] < 0 && s > score {
-					best, score = i, s
-				}
-			}
-			if best >= 0 {
-				matches[best], taken[j] = j, true
+	return lost, found
+}
+
+// holders returns, for each trait, those of some elements that have it.
+func holders(traits [][]trait, among []int) map[trait][]int {
+	all := make(map[trait][]int)
+	for _, i := range among {
+		for _, t := range traits[i] {
+			if list := all[t]; len(list) == 0 || list[len(list)-1] != i {
+				all[t] = append(list, i)
 			}
 		}
 	}
-	next := 0 // the old element behind the last match
-	for i := range matches {
-		if matches[i] < 0 && next < len(old) && !taken[next] {
-			matches[i], taken[next] = next, true
+	return all
+}
+
+// byKeptFields pairs the elements that are equal, and unique, apart from the fields that have changed throughout.
+func (m matching) byKeptFields() {
+	lost, found := m.rest()
+	size := min(len(lost), len(found))
+	if size < bulkMin {
+		return
+	}
+	kept, after := make(map[string]int), holders(m.new, found) // values, by field
+	for t, list := range holders(m.old, lost) {
+		kept[t.field] += min(len(list), len(after[t]))
+	}
+	group := func(traits [][]trait, among []int) map[string][]int {
+		groups := make(map[string][]int)
+		for _, i := range among {
+			var key strings.Builder
+			for _, t := range traits[i] {
+				if 2*kept[t.field] > size {
+					fmt.Fprintf(&key, "%q%q", t.field, t.value)
+				}
+			}
+			groups[key.String()] = append(groups[key.String()], i)
 		}
-		if matches[i] >= 0 {
-			next = matches[i] + 1
+		return groups
+	}
+	partners := group(m.new, found)
+	for key, list := range group(m.old, lost) {
+		if key != "" && len(list) == 1 && len(partners[key]) == 1 {
+			m.pair(list[0], partners[key][0])
 		}
 	}
 }
 
-// similarity returns the share of an old element's members that a new one has too.
-func similarity(old, new *Node) float64 {
-	same, all := 0, 0
-	for key, v := range old.All() {
-		if all++; reflect.DeepEqual(v.Plain(), new.Get(key).Plain()) {
-			same++
+// bySimilarity pairs the elements that share more than half of the old one's traits, the most similar first. A trait
+// weighs less the more elements have it, and a number half as much as a string, since it more often recurs by chance.
+func (m matching) bySimilarity() {
+	type candidate struct {
+		old, new int
+		share    float64
+	}
+	lost, found := m.rest()
+	before, after := holders(m.old, lost), holders(m.new, found)
+	rivalsMax := max(rivalsMin, comparisonsMax/max(len(lost), 1))
+	var candidates []candidate
+	for _, j := range lost {
+		whole, shared := 0.0, make(map[int]float64)
+		for _, t := range m.old[j] {
+			weight := 1 / float64(len(before[t]))
+			if t.isText {
+				weight *= 2
+			}
+			if whole += weight; len(after[t]) <= rivalsMax {
+				for _, i := range after[t] {
+					shared[i] += weight
+				}
+			}
+		}
+		for _, i := range slices.Sorted(maps.Keys(shared)) {
+			if 2*shared[i] > whole {
+				candidates = append(candidates, candidate{j, i, shared[i] / whole})
+			}
 		}
 	}
-	return float64(same) / float64(max(all, 1))
+	slices.SortStableFunc(candidates, func(a, b candidate) int { return cmp.Compare(b.share, a.share) })
+	for _, c := range candidates {
+		if !m.taken[c.old] && m.matches[c.new] < 0 {
+			m.pair(c.old, c.new)
+		}
+	}
+}
+
+// byPlace pairs the elements that follow the same pair.
+func (m matching) byPlace() {
+	next := 0 // the old element behind the last match
+	for i := range m.matches {
+		if m.matches[i] < 0 && next < len(m.taken) && !m.taken[next] {
+			m.pair(next, i)
+		}
+		if m.matches[i] >= 0 {
+			next = m.matches[i] + 1
+		}
+	}
 }

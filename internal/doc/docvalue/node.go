@@ -3,8 +3,10 @@
 //
 //	apply.go       follows the document: a tree and its deltas give the next tree
 //	collection.go  lists, trees and maps of items; index.go and resolve.go order them, by the keys of position.go
+//	sequential.go  trees that are edited as lists; union.go reads a value that was created in two layouts
 //	elements.go    lists that stand for Go's slices and arrays; match.go finds their items again
 //	write.go       turns the difference between a version and its edited copy into edits of the document
+//	convert.go     the part of such an edit that changes a value's kind; counter.go counts it once
 //	target.go      the same for one path of the latest version
 //	op.go          the same difference as operations for apps; patch.go applies them
 //	json.go        the JSON form of values and operations, for the control API
@@ -70,6 +72,7 @@ type Node struct {
 	value    any         // a scalar, a counter's int64, an array's []any, a rope, or the error of an invalid node
 	children ranked.Map[name, *Node]
 	index    *index   // of the map that holds a collection's items
+	union    *Node    // of a map with the items of a list and of a tree: both together
 	lineage  *lineage // of a text or array
 }
 
@@ -160,10 +163,14 @@ func (n *Node) Type() Type {
 	}
 	switch n.kind {
 	case commit.Map:
-		if items := n.items(); items != nil {
-			return items.index.of
+		items := n.items()
+		switch {
+		case items == nil:
+			return Object
+		case items.index.nested && n.isNested():
+			return Tree
 		}
-		return Object
+		return items.index.of
 	case commit.Text:
 		return Text
 	case commit.List, commit.MultiRegister, commit.Set:
@@ -184,24 +191,15 @@ func (n *Node) Scalar() any {
 	return n.value
 }
 
-// WithCount returns a counter with the sum v, in place of n.
-func (n *Node) WithCount(v int64) *Node {
-	switch {
-	case n.Type() != Counter:
-		return &Node{kind: commit.Counter, value: v}
-	case n.value == v:
-		return n
-	}
-	return &Node{kind: n.kind, value: v}
-}
-
 // Get returns the value under an object's key, or that of a collection's item.
-func (n *Node) Get(key string) *Node {
+func (n *Node) Get(key string) *Node { return n.counted(key, n.stored(key)) }
+
+func (n *Node) stored(key string) *Node {
 	items := n.items()
-	if items == nil {
+	if items == nil || n.isPlain(key) {
 		return n.shown(key, n.first(key))
 	}
-	if _, ok := items.index.places.Get(itemID(key)); !ok {
+	if items.index.place(key) == nil {
 		return nil
 	}
 	item := items.child(name{key, commit.Map})
@@ -214,8 +212,8 @@ func (n *Node) Get(key string) *Node {
 // Find follows a path of keys and IDs. It also returns the path in terms of package crdt.
 func (n *Node) Find(path ...string) (v *Node, keys []string) {
 	for _, key := range path {
-		if items := n.items(); items != nil {
-			keys = append(keys, "$"+string(items.index.of), key, valueKey)
+		if n.items() != nil && !n.isPlain(key) {
+			keys = append(keys, n.home(key), key, valueKey)
 		} else {
 			keys = append(keys, key)
 		}
@@ -227,8 +225,8 @@ func (n *Node) Find(path ...string) (v *Node, keys []string) {
 // All yields an object's keys or a collection's IDs with their values, in order. In a tree, parents precede children.
 func (n *Node) All() iter.Seq2[string, *Node] {
 	return func(yield func(string, *Node) bool) {
-		if items := n.items(); items != nil {
-			for id := range items.index.below("") {
+		if n.items() != nil {
+			for id := range n.ids() {
 				if !yield(id, n.Get(id)) {
 					return
 				}
@@ -237,7 +235,8 @@ func (n *Node) All() iter.Seq2[string, *Node] {
 		}
 		last := name{}
 		for name, child := range n.below().From(0) {
-			if (last.kind == 0 || name.key != last.key) && !yield(name.key, n.shown(name.key, child)) {
+			isFirst := last.kind == 0 || name.key != last.key
+			if isFirst && !n.isStart(name.key) && !yield(name.key, n.counted(name.key, n.shown(name.key, child))) {
 				return
 			}
 			last = name
@@ -248,11 +247,19 @@ func (n *Node) All() iter.Seq2[string, *Node] {
 // With returns an object or collection in which a key or ID has the value v; nil deletes it. A list or tree must have
 // the item already.
 func (n *Node) With(key string, v *Node) *Node {
-	switch items, old := n.items(), n.Get(key); {
-	case v == old || old.Type() == Scalar && Equal(old, v):
+	old := n.Get(key)
+	isLeaf := old.Type() == Scalar || old.Type() == Counter
+	if v == old || (isLeaf && Equal(old, v)) {
 		return n
+	}
+	if v.Type() == Counter {
+		n = n.withStart(key, 0)
+	}
+	switch items := n.items(); {
+	case n.isPlain(key):
+		return n.put(key, v)
 	case items != nil && v == nil:
-		return n.delete(key)
+		return n.delete(key).With(key, nil) // the item may have hidden a plain key
 	case items != nil:
 		return n.withItem(key, n.item(key).put(valueKey, v))
 	case v != nil && v.kind == commit.Map && collectionType(key) != Absent:
@@ -301,11 +308,14 @@ func (n *Node) put(key string, v *Node) *Node {
 	for old := m.first(key); old != nil && (v == nil || old.kind != v.kind); old = m.first(key) {
 		m.children = m.children.Delete(name{key, old.kind})
 	}
-	if array := (name{key, commit.List}); m.child(array) != nil && v.Type() == List {
+	if array := (name{key, commit.List}); m.child(array) != nil && v.HasOrder() {
 		m.children = m.children.Delete(array) // v has taken its elements: see shown
 	}
 	if v != nil {
 		m.children = m.children.Put(name{key, v.kind}, v)
+	}
+	if (n != nil && n.union != nil) || key == tagList || key == tagTree {
+		m.unite(n)
 	}
 	return m
 }
@@ -368,7 +378,7 @@ func cloneScalar(v any) any {
 // Len returns the number of a text's code points, an array's values, or a collection's items.
 func (n *Node) Len() int {
 	if items := n.items(); items != nil {
-		return items.index.places.Len()
+		return items.index.places.Len() + len(n.plainKeys())
 	}
 	return n.rope().end().Runes + len(n.Values())
 }

@@ -71,9 +71,9 @@ func (d *differ) value(path []string, old, new *Node) {
 			d.add(Op{Action: Add, Path: path, Delta: delta})
 		}
 	case t == Object:
-		d.members(path, old, new, changedKeys(old, new))
+		d.members(path, old, new, slices.DeleteFunc(changedKeys(old, new), func(key string) bool { return old.isStart(key) || new.isStart(key) }))
 	case t == Map:
-		d.members(path, old, new, changedKeys(old.items(), new.items()))
+		d.members(path, old, new, changedMembers(old, new))
 	case t == List || t == Tree:
 		d.places(path, old, new)
 		kept := func(id string) bool { return old.Get(id) != nil && new.Get(id) != nil }
@@ -87,6 +87,13 @@ func changedKeys(old, new *Node) (keys []string) {
 	for c := range ranked.Diff(old.children, new.children) {
 		keys = append(keys, c.Key.key)
 	}
+	return slices.Compact(keys)
+}
+
+// changedMembers returns the keys that may differ between two maps of items.
+func changedMembers(old, new *Node) []string {
+	keys := slices.Concat(changedKeys(old.items(), new.items()), old.plainKeys(), new.plainKeys())
+	slices.Sort(keys)
 	return slices.Compact(keys)
 }
 

@@ -26,7 +26,7 @@ func NewTarget(tx *crdt.Tx, path []string, view func(keys ...string) (any, bool,
 	if len(path) > commit.DepthMax {
 		return Target{}, fmt.Errorf("a path of %d keys: %w", len(path), commit.ErrLimit)
 	}
-	w := writer{keys: tx.Keys}
+	w := writer{tx: tx, keys: tx.Keys}
 	for ; len(path) > 0 && !w.takesAsID(path[0]); w, path = w.below(path[0]), path[1:] {
 		key := path[0]
 		if w.hides(key) {
@@ -122,7 +122,7 @@ func appendContent(deltas []crdt.Delta, keys crdt.Keys, path []string, view memb
 		switch v := view[key].(type) {
 		case members:
 			d.Kind = commit.Map
-			if deltas = append(deltas, d); v[tagList] != nil && keys.List(key).Len() > 0 { // see Node.shown
+			if deltas = append(deltas, d); (v[tagList] != nil || v[tagTree] != nil) && keys.List(key).Len() > 0 { // see Node.shown
 				deltas = append(deltas, crdt.Delta{Path: d.Path, Kind: commit.List, Splices: []crdt.Splice{{NewValues: keys.List(key).Values()}}})
 			}
 			deltas = appendContent(deltas, keys.Map(key), d.Path, v)

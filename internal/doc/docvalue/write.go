@@ -26,19 +26,22 @@ type Edit struct {
 // Write makes the edits that turn Base into Draft. Whatever has arrived since Version is treated as concurrent with
 // them, and so is neither erased nor misplaced.
 func (e Edit) Write(tx *crdt.Tx) error {
-	return writer{version: e.Version, keys: tx.Keys, undoable: e.Undoable}.root(e.Base, e.Draft, e.Now)
+	return writer{tx: tx, version: e.Version, keys: tx.Keys, undoable: e.Undoable}.root(e.Base, e.Draft, e.Now)
 }
 
 // A writer edits one map of the document.
 type writer struct {
-	version  []commit.ID
-	keys     crdt.Keys
-	path     []string
-	undoable bool
+	tx         *crdt.Tx
+	version    []commit.ID
+	keys       crdt.Keys
+	path       []string
+	undoable   bool
+	converting bool // the draft is a conversion: see convert
 }
 
 func (w writer) below(key string) writer {
-	return writer{w.version, w.keys.Map(key), append(slices.Clip(w.path), key), w.undoable}
+	w.keys, w.path = w.keys.Map(key), append(slices.Clip(w.path), key)
+	return w
 }
 
 // holdsItems reports whether the map's children are a collection's items.
@@ -61,13 +64,23 @@ func (w writer) root(base, draft, now *Node) error {
 // children writes the differences between two maps. Any of the three may be nil.
 func (w writer) children(base, draft, now *Node) error {
 	differences := slices.Collect(ranked.Diff(base.below(), draft.below()))
+	unconverted := base
+	for _, d := range differences {
+		var err error
+		if base, now, err = w.convert(d.Key.key, base, draft, now); err != nil {
+			return err
+		}
+	}
+	if base != unconverted {
+		differences = slices.Collect(ranked.Diff(base.below(), draft.below()))
+	}
 	cleared := make(map[string]bool)
 	for _, d := range differences {
 		switch key := d.Key.key; {
 		case crossesConversion(key, base, draft, now):
 			return fmt.Errorf("%s has changed, and is converted between an array and a list: %w", describe(w.below(key).path), crdt.ErrMissing)
 		case d.New != nil:
-		case d.Key.kind == commit.List && draft.first(key).Type() == List:
+		case d.Key.kind == commit.List && draft.first(key).HasOrder():
 			array := w.keys.List(key) // the list under the same key stays
 			array.Delete(0, array.Len())
 		default:
@@ -104,10 +117,10 @@ func crossesConversion(key string, base, draft, now *Node) bool {
 	}
 	array, list := name{key, commit.List}, name{key, commit.Map}
 	switch draft.first(key).Type() {
-	case List:
+	case List, Tree:
 		return now.child(array).Len() > 0 && !Equal(base.child(array), now.child(array))
 	case Array:
-		return now.child(list).Type() == List && !Equal(base.child(list), now.child(list))
+		return now.child(list).HasOrder() && !Equal(base.child(list), now.child(list))
 	}
 	return false
 }
@@ -155,7 +168,11 @@ func (w writer) write(key string, base, draft, now *Node) error {
 		}
 		return below.children(base, draft, now)
 	case commit.Text:
-		w.sequence(w.keys.Text(key), base, draft, now)
+		if base != now && base != nil && base.lineage.self == nil { // the base had it as a string
+			w.keys.Text(key).Rebase(base.String(), draft.String())
+		} else {
+			w.sequence(w.keys.Text(key), base, draft, now)
+		}
 	case commit.List:
 		w.sequence(w.keys.List(key), base, draft, now)
 	case commit.Counter, commit.GrowCounter:
