@@ -1,26 +1,25 @@
 package app
 
 import (
-	"cmp"
 	"encoding"
 	"fmt"
 	"reflect"
 	"runtime"
 	"slices"
-	"strings"
 
 	"github.com/p2pnode/p2pnode/internal/doc/docvalue"
 )
 
 // A codec converts between one Go type and a document's values: see decode.go and encode.go.
 type codec struct {
-	t      reflect.Type
-	form   form
-	tag    docvalue.Tag
-	of     docvalue.Type // of a handle
-	elem   *codec        // of a pointer, slice, map or collection
-	key    *codec        // of a map
-	fields []field
+	t         reflect.Type
+	form      form
+	tag       docvalue.Tag
+	of        docvalue.Type // of a handle
+	elem      *codec        // of a pointer, slice, map or collection
+	key       *codec        // of a map
+	fields    []field
+	marshaler marshaler // of a struct that is more than its fields
 }
 
 // form is the way in which a type is stored.
@@ -39,18 +38,12 @@ const (
 	formAny
 )
 
-type field struct {
-	key   string
-	index []int
-	id    bool // it identifies the struct in a slice
-	codec *codec
-}
-
 // handle is a type of this package that wraps a node.
 type handle interface {
 	// describe returns the node's type, and the Go type of its items or nil.
 	describe() (docvalue.Type, reflect.Type)
-	stored() *docvalue.Node
+	// stored returns the node, and whether it stems from the document.
+	stored() (n *docvalue.Node, isRead bool)
 }
 
 type binder interface {
@@ -59,7 +52,15 @@ type binder interface {
 
 // compile returns the codec of a type, or an error that names the part which a document cannot hold.
 func compile(t reflect.Type, tag docvalue.Tag) (*codec, error) {
-	return compiler{tag, make(map[reflect.Type]*codec)}.compile(t, t.String())
+	k := compiler{tag, make(map[reflect.Type]*codec)}
+	c, err := k.compile(t, t.String())
+	if err != nil {
+		return nil, err
+	}
+	for _, part := range k.known {
+		part.embed()
+	}
+	return c, nil
 }
 
 type compiler struct {
@@ -81,7 +82,7 @@ func (k compiler) compile(t reflect.Type, path string) (c *codec, err error) {
 	case t == reflect.TypeFor[Blob]():
 	case t == reflect.TypeFor[Counter]():
 		c.form = formCounter
-	case t.PkgPath() == reflect.TypeFor[Text]().PkgPath() && t.Implements(reflect.TypeFor[handle]()):
+	case isHandle(t):
 		var item reflect.Type
 		c.form = formHandle
 		if c.of, item = reflect.Zero(t).Interface().(handle).describe(); item != nil {
@@ -93,10 +94,7 @@ func (k compiler) compile(t reflect.Type, path string) (c *codec, err error) {
 		c.form = formMarshaler
 	case kind >= reflect.Bool && kind <= reflect.Float64 && kind != reflect.Uintptr, kind == reflect.String, isBytes(t):
 	case kind == reflect.Struct:
-		c.form, err = formStruct, k.addFields(c, t, nil, path)
-		if err == nil && len(c.fields) == 0 && t.NumField() > 0 && !hasExportedFields(t) {
-			err = unsupported(t, path, "it has no exported fields, and no MarshalText and UnmarshalText")
-		}
+		err = k.compileStruct(c, path)
 	case kind == reflect.Pointer && t.Elem().Kind() != reflect.Pointer:
 		c.form = formPointer
 		c.elem, err = k.compile(t.Elem(), path)
@@ -113,15 +111,36 @@ func (k compiler) compile(t reflect.Type, path string) (c *codec, err error) {
 	return c, err
 }
 
+// compileStruct completes the codec of a struct that is stored field by field.
+func (k compiler) compileStruct(c *codec, path string) error {
+	t := c.t
+	c.form, c.marshaler = formStruct, marshalerOf(t)
+	switch err := k.addFields(c, t, nil, path); {
+	case err != nil:
+		return err
+	case c.storesAll():
+		c.marshaler = noMarshaler
+	case hasAmbiguousMarshaler(t):
+		return unsupported(t, path, "it does not inherit the marshalers of all embedded structs; give those fields names")
+	}
+	if len(c.fields) == 0 && t.NumField() > 0 && !hasExportedFields(t) && c.marshaler == noMarshaler {
+		return unsupported(t, path, "it has no exported fields, and no methods that marshal and unmarshal it as text, JSON or binary")
+	}
+	return nil
+}
+
+func isHandle(t reflect.Type) bool {
+	return t.PkgPath() == reflect.TypeFor[Text]().PkgPath() && t.Implements(reflect.TypeFor[handle]())
+}
+
 func isMarshaler(t reflect.Type) bool {
-	p := reflect.PointerTo(t)
-	return p.Implements(reflect.TypeFor[encoding.TextMarshaler]()) && p.Implements(reflect.TypeFor[encoding.TextUnmarshaler]())
+	return implements[encoding.TextMarshaler, encoding.TextUnmarshaler](t)
 }
 
 // marshalsOnlyAPart reports whether a marshaler is a struct that inherits MarshalText from an embedded field, and is
 // more than that field.
 func marshalsOnlyAPart(t reflect.Type) bool {
-	if t.Kind() != reflect.Struct || declaresMarshalText(t) || declaresMarshalText(reflect.PointerTo(t)) {
+	if t.Kind() != reflect.Struct || declares(t, "MarshalText") {
 		return false
 	}
 	inherits, more := false, false
@@ -131,22 +150,24 @@ func marshalsOnlyAPart(t reflect.Type) bool {
 			inherits, more = true, more || inherits || marshalsOnlyAPart(f.Type)
 		case f.Anonymous && f.Type.Implements(reflect.TypeFor[encoding.TextMarshaler]()):
 			return true // a pointer, which is nil when UnmarshalText is called
-		case tagOf(f) != "-":
+		case !tagOf(f).skip:
 			more = more || f.IsExported() || f.Anonymous && hasExportedFields(f.Type)
 		}
 	}
 	return inherits && more
 }
 
-// declaresMarshalText reports whether the method is the type's own. Package reflect does not say, but a promoted method
-// has no source file.
-func declaresMarshalText(t reflect.Type) bool {
-	m, ok := t.MethodByName("MarshalText")
-	if !ok {
-		return false
-	}
-	file, _ := runtime.FuncForPC(m.Func.Pointer()).FileLine(m.Func.Pointer())
-	return file != "<autogenerated>"
+// declares reports whether a method is the type's own. Package reflect does not say, but a promoted method has no
+// source file.
+func declares(t reflect.Type, method string) bool {
+	return slices.ContainsFunc([]reflect.Type{t, reflect.PointerTo(t)}, func(t reflect.Type) bool {
+		m, ok := t.MethodByName(method)
+		if !ok {
+			return false
+		}
+		file, _ := runtime.FuncForPC(m.Func.Pointer()).FileLine(m.Func.Pointer())
+		return file != "<autogenerated>"
+	})
 }
 
 func hasExportedFields(t reflect.Type) bool {
@@ -154,14 +175,6 @@ func hasExportedFields(t reflect.Type) bool {
 		t = t.Elem()
 	}
 	return t.Kind() == reflect.Struct && slices.ContainsFunc(reflect.VisibleFields(t), reflect.StructField.IsExported)
-}
-
-func tagOf(f reflect.StructField) string {
-	tag, ours := f.Tag.Lookup("doc")
-	if !ours {
-		tag, _, _ = strings.Cut(f.Tag.Get("json"), ",")
-	}
-	return tag
 }
 
 func isBytes(t reflect.Type) bool {
@@ -177,56 +190,6 @@ func (k compiler) addKeyAndElem(c *codec, path string) (err error) {
 		c.elem, err = k.compile(c.t.Elem(), path+"[]")
 	}
 	return err
-}
-
-// addFields adds the fields of a struct, which is c's type or embedded in it at index.
-func (k compiler) addFields(c *codec, t reflect.Type, index []int, path string) error {
-	for f := range t.Fields() {
-		tag := tagOf(f)
-		if tag != "-" && isUnreachable(f) {
-			return unsupported(f.Type, path+"."+f.Name, "it is embedded and unexported, and so cannot be set; give the field an exported name, or skip it with `doc:\"-\"`")
-		}
-		key, option, _ := strings.Cut(tag, ",")
-		embedded := f.Anonymous && f.Type.Kind() == reflect.Struct
-		if tag == "-" || !f.IsExported() && !embedded {
-			continue
-		}
-		next, path := field{key: cmp.Or(key, f.Name), index: slices.Concat(index, f.Index)}, path+"."+f.Name
-		var err error
-		switch next.codec, err = k.compile(f.Type, path); {
-		case !f.IsExported() || err == nil && embedded && key == "" && next.codec.form == formStruct:
-			if err = k.addFields(c, f.Type, next.index, path); err == nil {
-				continue
-			}
-		case err != nil:
-		case slices.ContainsFunc(c.fields, func(o field) bool { return o.key == next.key }):
-			err = unsupported(c.t, path, fmt.Sprintf("two fields have the key %q", next.key))
-		case option == "text" && f.Type.Kind() == reflect.String:
-			next.codec = &codec{t: f.Type, form: formText}
-		case option == "counter" && f.Type.Kind() == reflect.Int64:
-			next.codec = &codec{t: f.Type, form: formCounter}
-		case option == "id" && next.codec.form <= formMarshaler:
-			next.id = true
-		case option != "":
-			err = unsupported(f.Type, path, fmt.Sprintf(`the option %q does not apply; "text" suits a string, "counter" an int64, and "id" a string or number`, option))
-		}
-		if err != nil {
-			return err
-		}
-		c.fields = append(c.fields, next)
-	}
-	return nil
-}
-
-// isUnreachable reports whether a field promotes data that package reflect cannot set.
-func isUnreachable(f reflect.StructField) bool {
-	switch {
-	case !f.Anonymous || f.IsExported():
-		return false
-	case f.Type.Kind() == reflect.Pointer:
-		return hasExportedFields(f.Type) || isMarshaler(f.Type.Elem())
-	}
-	return !hasExportedFields(f.Type) && isMarshaler(f.Type)
 }
 
 // isScalar reports whether the type's values are stored as scalars.

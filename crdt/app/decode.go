@@ -65,8 +65,11 @@ func (c *codec) decode(n *docvalue.Node, v reflect.Value) {
 	case formHandle:
 		v.Addr().Interface().(binder).bind(n, c.elem)
 	case formStruct:
+		_ = c.marshaler.unmarshal(n, v) // check reports it
 		for _, f := range c.fields {
-			f.codec.decode(n.Get(f.key), v.FieldByIndex(f.index))
+			member := v.FieldByIndex(f.index)
+			member.SetZero()
+			f.codec.decode(f.get(n), member)
 		}
 	case formPointer:
 		v.Set(c.elem.value(n).Addr())
@@ -171,7 +174,7 @@ const mismatchesMax = 16
 func (c *codec) check(errs []error, n *docvalue.Node, path []string) []error {
 	below := func(key string) []string { return append(slices.Clip(path), key) }
 	switch n = c.convert(n); {
-	case len(errs) == mismatchesMax || isNull(n) || c.form == formAny:
+	case len(errs) >= mismatchesMax || isNull(n) || c.form == formAny:
 	case !c.fits(n):
 		found := string(n.Flat().Type())
 		if v := n.Scalar(); v != nil {
@@ -183,9 +186,7 @@ func (c *codec) check(errs []error, n *docvalue.Node, path []string) []error {
 	case c.form == formPointer:
 		return c.elem.check(errs, n, path)
 	case c.form == formStruct:
-		for _, f := range c.fields {
-			errs = f.codec.check(errs, n.Get(f.key), below(f.key))
-		}
+		return c.checkFields(errs, n, path)
 	case c.elem != nil:
 		n = n.Flat()
 		for i, e := range n.Elements() {
@@ -196,4 +197,22 @@ func (c *codec) check(errs []error, n *docvalue.Node, path []string) []error {
 		}
 	}
 	return errs
+}
+
+func (c *codec) checkFields(errs []error, n *docvalue.Node, path []string) []error {
+	below := func(key string) []string { return append(slices.Clip(path), key) }
+	if err := c.marshaler.unmarshal(n, reflect.New(c.t).Elem()); err != nil {
+		errs = append(errs, fmt.Errorf("%s: %w: it does not read as %s: %w", docvalue.Describe(path), ErrMismatch, c.t, err))
+	}
+	for _, f := range c.fields {
+		at := below(f.keyIn(n))
+		for _, key := range f.hidden(n) {
+			errs = append(errs, fmt.Errorf("%s: %w: %s hides it", docvalue.Describe(below(key)), ErrMismatch, docvalue.Describe(at)))
+		}
+		if f.isInline(n) {
+			at = path
+		}
+		errs = f.codec.check(errs, f.get(n), at)
+	}
+	return errs[:min(len(errs), mismatchesMax)]
 }

@@ -193,8 +193,8 @@ func (d *Doc[T]) snapshot(s mirror.State) Snapshot[T] {
 	return snapshot
 }
 
-// Check reports the values that read as zero because a member has stored another type, up to 16. The errors match
-// [ErrMismatch]. It reads the whole document.
+// Check reports up to 16 values that read as zero because a member has stored another type, or that a value under
+// another key of their field hides. The errors match [ErrMismatch]. It reads the whole document.
 func (s Snapshot[T]) Check() error {
 	if s.codec == nil {
 		return nil

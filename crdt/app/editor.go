@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/p2pnode/p2pnode/internal/doc/docvalue"
@@ -78,7 +77,7 @@ func (d *Doc[T]) Cursor(ctx context.Context, v Version, u Unit, pos int, path ..
 	s, err := d.mirror.At(ctx, string(v))
 	var c mirror.Cursor
 	if err == nil {
-		c, err = s.Cursor(slices.Clone(path), pos, docvalue.Unit(u))
+		c, err = s.Cursor(d.codec.storedPath(s.Root, path), pos, docvalue.Unit(u))
 	}
 	if err != nil {
 		return Cursor{}, fmt.Errorf("make cursor: %w", err)

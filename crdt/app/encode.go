@@ -1,6 +1,7 @@
 package app
 
 import (
+	"cmp"
 	"encoding"
 	"fmt"
 	"math"
@@ -28,10 +29,11 @@ const nestingMax = 128
 //
 // An invalid value becomes an invalid node, which fails the edit with its path.
 type encoder struct {
-	nesting int
-	items   int          // the scalars that have become items: see scalarItemsMax
-	shared  bool         // another member may be creating the same struct, as a field of an existing one
-	cyclic  reflect.Type // where nestingMax was reached; the rest is then skipped
+	nesting  int
+	items    int          // the scalars that have become items: see scalarItemsMax
+	shared   bool         // another member may be creating the same struct, as a field of an existing one
+	adopting bool         // the value stems from a collection that the app has built: see adopt
+	cyclic   reflect.Type // where nestingMax was reached; the rest is then skipped
 }
 
 func encode(c *codec, base *docvalue.Node, v reflect.Value) *docvalue.Node {
@@ -82,14 +84,15 @@ func (e *encoder) hasShape(c *codec) bool {
 func (c *codec) isZero(v reflect.Value) bool {
 	switch c.form {
 	case formHandle:
-		return v.Interface().(handle).stored() == nil
+		n, _ := v.Interface().(handle).stored()
+		return n == nil
 	case formStruct:
 		for _, f := range c.fields {
 			if !f.codec.isZero(v.FieldByIndex(f.index)) {
 				return false
 			}
 		}
-		return true
+		return c.marshaled(v) == nil
 	}
 	if c.isArray() {
 		for i := range v.Len() {
@@ -114,10 +117,11 @@ func (e *encoder) encodeForm(c *codec, base *docvalue.Node, v reflect.Value, z z
 	case formCounter:
 		return base.WithCount(v.Int())
 	case formHandle:
-		if n := v.Interface().(handle).stored(); n != nil {
-			return n
+		n, isRead := v.Interface().(handle).stored()
+		if isBuilt := !isRead || e.adopting; isBuilt && base != nil && c.elem != nil {
+			return e.adopt(c, base, n)
 		}
-		return docvalue.New(c.of)
+		return cmp.Or(n, docvalue.New(c.of))
 	case formStruct:
 		return e.encodeStruct(c, base, v, z)
 	case formSlice:
@@ -189,14 +193,38 @@ func (e *encoder) encodeStruct(c *codec, base *docvalue.Node, v reflect.Value, z
 		members = writeShape
 	}
 	for _, f := range c.fields {
-		old := base.Get(f.key)
+		if f.isInline(base) {
+			n = e.encodeInline(f, n, v.FieldByIndex(f.index))
+			continue
+		}
+		old := f.get(base)
 		// An unchanged list is set too: it may end with a hidden array, which earlier releases see only once it is written.
 		if member := e.encode(f.codec, old, v.FieldByIndex(f.index), members); member != old || old.HasOrder() {
-			n = n.WithField(f.key, member)
+			n = f.set(n, member)
+		}
+	}
+	if c.marshaler != noMarshaler {
+		if rest := c.marshaled(v); !docvalue.Equal(rest, c.marshaled(c.value(base))) {
+			n = n.With(string(c.marshaler), rest)
 		}
 	}
 	if n == nil && z == writeZero {
 		return docvalue.New(docvalue.Object)
+	}
+	return n
+}
+
+// encodeInline adds the fields of an embedded pointer to the node of the struct that embeds it.
+func (e *encoder) encodeInline(f field, n *docvalue.Node, v reflect.Value) *docvalue.Node {
+	if v.IsNil() {
+		return f.set(n, nil)
+	}
+	c := f.codec.elem
+	n = e.encodeStruct(c, n, v.Elem(), omitZeros)
+	for _, first := range c.fields {
+		if first.embedding != inline && !c.hasFieldsIn(n) { // without any field, the pointer would read as nil
+			n = first.set(n, e.encode(first.codec, nil, v.Elem().FieldByIndex(first.index), writeZero))
+		}
 	}
 	return n
 }

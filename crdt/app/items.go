@@ -19,13 +19,14 @@ const Root ID = ""
 
 // items is the common part of List, Tree and Map. It decodes an item only when that is read.
 type items[T any] struct {
-	node  *docvalue.Node
-	codec *codec // of T; nil in the zero value
+	node   *docvalue.Node
+	codec  *codec // of T; nil in the zero value
+	isRead bool   // the node stems from the document
 }
 
-func (c items[T]) stored() *docvalue.Node { return c.node }
+func (c items[T]) stored() (*docvalue.Node, bool) { return c.node, c.isRead }
 
-func (c *items[T]) bind(n *docvalue.Node, elem *codec) { c.node, c.codec = n, elem }
+func (c *items[T]) bind(n *docvalue.Node, elem *codec) { c.node, c.codec, c.isRead = n, elem, n != nil }
 
 func (c items[T]) decode(n *docvalue.Node) (v T) {
 	if c.codec != nil && n != nil {

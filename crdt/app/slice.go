@@ -178,8 +178,13 @@ func (c *codec) idKey() string {
 	if c.form == formPointer {
 		c = c.elem
 	}
-	if i := slices.IndexFunc(c.fields, func(f field) bool { return f.id }); i >= 0 {
-		return c.fields[i].key
+	for _, f := range c.fields {
+		if f.id {
+			return f.key
+		}
+		if f.embedding == inline && f.codec.idKey() != "" {
+			return f.codec.idKey()
+		}
 	}
 	return ""
 }

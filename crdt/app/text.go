@@ -43,7 +43,7 @@ func NewText(s string) (t Text) {
 }
 
 func (Text) describe() (docvalue.Type, reflect.Type) { return docvalue.Text, nil }
-func (t Text) stored() *docvalue.Node                { return t.node }
+func (t Text) stored() (*docvalue.Node, bool)        { return t.node, true }
 
 func (t *Text) bind(n *docvalue.Node, _ *codec) { t.node = n }
 
