@@ -33,10 +33,11 @@
 // [List], [Tree] and [Map] cost only as much as the items that are used.
 //
 // A field's key is its name, unless a tag `doc:"key"`, or else `json:"key"`, gives another. `doc:"-"` skips a field.
-// The elements of a slice are recognized by their content; a field tagged `doc:",id"` identifies them exactly.
+// `doc:",was=old"` names an earlier key. The elements of a slice are recognized by their content; a field
+// tagged `doc:",id"` identifies them exactly.
 //
 // Members may run different versions of an app. An edit keeps the fields that its type lacks. A value of the wrong
-// type reads as zero, and stays until the field is set: see [Snapshot.Check].
+// type reads as zero, and stays until the field is set: see [Snapshot.Check]. [Doc.Migrate] moves data.
 package app
 
 import (

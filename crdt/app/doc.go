@@ -233,16 +233,19 @@ func (d *Doc[T]) edit(ctx context.Context, e mirror.Edit, f func(*T) error) (Ver
 	if f == nil {
 		return "", fmt.Errorf("edit %s: the function is nil", d.doc.ID())
 	}
-	e.Func = func(root *docvalue.Node) (*docvalue.Node, error) {
-		shown := withoutNames(root)
-		v := d.codec.value(shown)
-		if err := f(v.Addr().Interface().(*T)); err != nil {
-			return nil, err
-		}
-		return withNames(encode(d.codec, shown, v), root)
-	}
+	e.Func = func(root *docvalue.Node) (*docvalue.Node, error) { return edited(d.codec, root, f) }
 	v, err := d.mirror.Edit(ctx, e)
 	return Version(v), err
+}
+
+// edited returns the copy of a root that has the changes of f.
+func edited[T any](c *codec, root *docvalue.Node, f func(*T) error) (*docvalue.Node, error) {
+	shown := withoutNames(root)
+	v := c.value(shown)
+	if err := f(v.Addr().Interface().(*T)); err != nil {
+		return nil, err
+	}
+	return withNames(encode(c, shown, v), root)
 }
 
 // Wait waits until this device has received a version, such as one that another member has sent along with a message.

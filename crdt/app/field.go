@@ -109,11 +109,13 @@ func (c *codec) addField(next field, f reflect.StructField, tag fieldTag, path s
 	if len(next.index) > 1 {
 		next.within = c.t.Field(next.index[0]).Name
 	}
-	if f.Anonymous && tag.key == "" && next.codec.form == formPointer {
+	if f.Anonymous && tag.key == "" && len(tag.options) == 0 && next.codec.form == formPointer {
 		next.embedding = embedded
 	}
 	for _, option := range tag.options {
-		switch {
+		switch earlier, isRename := strings.CutPrefix(option, "was="); {
+		case isRename && earlier != "":
+			next.key, next.keys = earlier, append(next.keys, earlier) // the oldest key is the one that all versions read
 		case option == "text" && f.Type.Kind() == reflect.String:
 			next.codec = &codec{t: f.Type, form: formText}
 		case option == "counter" && f.Type.Kind() == reflect.Int64:
@@ -121,7 +123,7 @@ func (c *codec) addField(next field, f reflect.StructField, tag fieldTag, path s
 		case option == "id" && next.codec.form <= formMarshaler:
 			next.id = true
 		case option != "":
-			return tagError{unsupported(f.Type, path, fmt.Sprintf(`the option %q does not apply; "text" suits a string, "counter" an int64, and "id" a string or number`, option))}
+			return tagError{unsupported(f.Type, path, fmt.Sprintf(`the option %q does not apply; "text" suits a string, "counter" an int64, "id" a string or number, and "was=KEY" any field`, option))}
 		}
 	}
 	for _, key := range next.keys {

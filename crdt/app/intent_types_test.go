@@ -34,9 +34,9 @@ type (
 		Note string `doc:",text"`
 	}
 	rowRenamed struct {
-		Name string `doc:"Name"`
+		Name string `doc:"title,was=label,was=Name"`
 		Done *bool
-		Sum  *float64 `doc:"Sum"`
+		Sum  *float64 `json:"total" doc:",was=Sum"`
 		Note []byte
 	}
 )

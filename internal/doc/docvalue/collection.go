@@ -41,8 +41,11 @@ func (n *Node) items() *Node {
 	return nil
 }
 
-// NewID returns a random ID for an item. With 80 bits, a collision in one collection is not a concern.
-func NewID() string { return strings.ToLower(rand.Text()[:16]) }
+// idSize is the length of a new ID. With 80 bits, a collision in one collection is not a concern.
+const idSize = 16
+
+// NewID returns a random ID for an item.
+func NewID() string { return strings.ToLower(rand.Text()[:idSize]) }
 
 // item returns a live item, or else a new one.
 func (n *Node) item(id string) *Node {

@@ -7,6 +7,7 @@
 //	elements.go    lists that stand for Go's slices and arrays; match.go finds their items again
 //	write.go       turns the difference between a version and its edited copy into edits of the document
 //	convert.go     the part of such an edit that changes a value's kind; counter.go counts it once
+//	reproduce.go   gives a migration's new items the same IDs on every device
 //	target.go      the same for one path of the latest version
 //	op.go          the same difference as operations for apps; patch.go applies them
 //	json.go        the JSON form of values and operations, for the control API

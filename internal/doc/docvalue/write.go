@@ -21,12 +21,19 @@ type Edit struct {
 	// Undoable makes the deleted items of lists and trees keep their content, hidden. An undo then brings back the item
 	// itself, with concurrent edits and cursors, instead of a copy.
 	Undoable bool
+	// Migration, unless it is "", names the migration that the edit is: see [crdt.Tx.Migrate].
+	Migration string
 }
 
 // Write makes the edits that turn Base into Draft. Whatever has arrived since Version is treated as concurrent with
 // them, and so is neither erased nor misplaced.
-func (e Edit) Write(tx *crdt.Tx) error {
-	return writer{tx: tx, version: e.Version, keys: tx.Keys, undoable: e.Undoable}.root(e.Base, e.Draft, e.Now)
+func (e Edit) Write(tx *crdt.Tx) (err error) {
+	w := writer{tx: tx, version: e.Version, keys: tx.Keys, undoable: e.Undoable}
+	if e.Migration == "" {
+		return w.root(e.Base, e.Draft, e.Now)
+	}
+	tx.Migrate(e.Migration, func() { err = w.root(e.Base, e.Draft, e.Now) })
+	return err
 }
 
 // A writer edits one map of the document.

@@ -19,6 +19,8 @@ type Edit struct {
 	Origin string
 	// Undoer, if not nil, records the edit.
 	Undoer *Undoer
+	// Migration, unless it is "", names the migration that the edit is: see [crdt.Tx.Migrate].
+	Migration string
 	// Func returns the edited copy of the root at Base. It runs with the document locked, and may run more than once.
 	Func func(root *docvalue.Node) (*docvalue.Node, error)
 }
@@ -46,7 +48,7 @@ func (d *Doc) Edit(ctx context.Context, e Edit) (version string, err error) {
 		if err != nil {
 			return err
 		}
-		return docvalue.Edit{Version: base.heads, Base: base.Root, Draft: draft, Now: now.Root, Undoable: e.Undoer != nil}.Write(tx)
+		return docvalue.Edit{Version: base.heads, Base: base.Root, Draft: draft, Now: now.Root, Undoable: e.Undoer != nil, Migration: e.Migration}.Write(tx)
 	})
 	if err != nil {
 		return "", explain(err)

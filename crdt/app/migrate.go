@@ -1,0 +1,68 @@
+package app
+
+import (
+	"context"
+	"fmt"
+	"unicode/utf8"
+
+	"github.com/p2pnode/p2pnode/internal/doc/docvalue"
+	"github.com/p2pnode/p2pnode/internal/doc/mirror"
+)
+
+const (
+	// migratedPrefix and a name are the key that records a migration. It lies among the members' names, which every
+	// release hides from Go values.
+	migratedPrefix = "$migrated:"
+	// migrationNameSizeMax is in bytes.
+	migrationNameSizeMax = 255
+)
+
+// Migrate is [Doc.Update] for an edit that the document needs once, such as moving data to a new field. It does nothing
+// if a migration with this name has run here, or has arrived from another device. So call it whenever the app opens the
+// document.
+//
+// Devices that run it while they are out of touch end with the effect of one run, if f depends on nothing but the value.
+// New items get their IDs when f has returned; those that f has stored in the document are replaced too. Concurrent
+// edits win over the migration, and are not migrated. No undo reverts it.
+func (d *Doc[T]) Migrate(ctx context.Context, name string, f func(*T) error) (Version, error) {
+	if f == nil {
+		return "", fmt.Errorf("migrate %s: the function is nil", d.doc.ID())
+	}
+	if name == "" || len(name) > migrationNameSizeMax || !utf8.ValidString(name) {
+		return "", fmt.Errorf("migrate %s: %w: a name must be UTF-8 of 1 to %d bytes", d.doc.ID(), ErrValue, migrationNameSizeMax)
+	}
+	latest, err := d.mirror.At(ctx, "")
+	if err != nil {
+		return "", fmt.Errorf("migrate %s: %w", d.doc.ID(), err)
+	}
+	if hasMigrated(latest.Root, name) { // a reader may ask too
+		return Version(latest.Version), nil
+	}
+	v, err := d.mirror.Edit(ctx, mirror.Edit{Migration: name, Func: func(root *docvalue.Node) (*docvalue.Node, error) {
+		return migrated(d.codec, root, name, f)
+	}})
+	return Version(v), err
+}
+
+// onlyNames returns an object that has only the names of a root.
+func onlyNames(root *docvalue.Node) *docvalue.Node {
+	return docvalue.New(docvalue.Object).Carry(namesKey, root)
+}
+
+func hasMigrated(root *docvalue.Node, name string) bool {
+	return onlyNames(root).Get(namesKey).Get(migratedPrefix+name) != nil
+}
+
+// migrated returns the edited copy of a root after a migration.
+func migrated[T any](c *codec, root *docvalue.Node, name string, f func(*T) error) (*docvalue.Node, error) {
+	if hasMigrated(root, name) {
+		return root, nil
+	}
+	draft, err := edited(c, root, f)
+	if err != nil {
+		return nil, err
+	}
+	names := onlyNames(root)
+	names = names.With(namesKey, names.Get(namesKey).With(migratedPrefix+name, docvalue.NewScalar(true)))
+	return docvalue.Reproducible(root, draft, name).Carry(namesKey, names), nil
+}
