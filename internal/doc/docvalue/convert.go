@@ -20,7 +20,7 @@ const ScalarItemsMax = 1 << 14
 
 // convert writes the conversion that the draft's value under a key implies, if any, and returns the maps after it.
 func (w writer) convert(key string, base, draft, now *Node) (_, _ *Node, err error) {
-	if w.converting || w.holdsItems() {
+	if w.replaces || w.holdsItems() {
 		return base, now, nil
 	}
 	v := base.converted(key, draft.first(key))
@@ -34,7 +34,7 @@ func (w writer) convert(key string, base, draft, now *Node) (_, _ *Node, err err
 	if is := now.first(key); is != nil && is.kind == v.kind && now.child(name{key, commit.List}) == nil {
 		return next, now, nil // a member has converted it since the base
 	}
-	w.converting = true
+	w.replaces = true
 	w.tx.Migrate("", func() { err = w.children(base, next, now) })
 	return next, now.put(key, v), err
 }

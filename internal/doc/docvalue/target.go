@@ -26,7 +26,7 @@ func NewTarget(tx *crdt.Tx, path []string, view func(keys ...string) (any, bool,
 	if len(path) > commit.DepthMax {
 		return Target{}, fmt.Errorf("a path of %d keys: %w", len(path), commit.ErrLimit)
 	}
-	w := writer{tx: tx, keys: tx.Keys}
+	w := writer{tx: tx, keys: tx.Keys, replaces: true}
 	for ; len(path) > 0 && !w.takesAsID(path[0]); w, path = w.below(path[0]), path[1:] {
 		key := path[0]
 		if w.hides(key) {

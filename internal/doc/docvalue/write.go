@@ -38,12 +38,12 @@ func (e Edit) Write(tx *crdt.Tx) (err error) {
 
 // A writer edits one map of the document.
 type writer struct {
-	tx         *crdt.Tx
-	version    []commit.ID
-	keys       crdt.Keys
-	path       []string
-	undoable   bool
-	converting bool // the draft is a conversion: see convert
+	tx       *crdt.Tx
+	version  []commit.ID
+	keys     crdt.Keys
+	path     []string
+	undoable bool
+	replaces bool // a value of another kind is replaced, and not converted first: see convert
 }
 
 func (w writer) below(key string) writer {
