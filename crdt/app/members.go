@@ -34,7 +34,8 @@ type Member struct {
 	Name    string   // from [Doc.SetName], or ""
 }
 
-// Members returns the members, sorted by ID. Keepers and the recovery key are omitted.
+// Members returns the members, sorted by ID. Keepers and the recovery key are omitted, as is this member once the device
+// has heard of its removal.
 func (d *Doc[T]) Members(ctx context.Context) (members []Member, err error) {
 	devices, err := d.doc.Devices(ctx)
 	if err != nil {
@@ -56,6 +57,9 @@ func (d *Doc[T]) Members(ctx context.Context) (members []Member, err error) {
 	}
 	if err := d.readNames(ctx, members); err != nil {
 		return nil, err
+	}
+	if _, removed := d.doc.Removed(); removed { // this copy lacks the removal
+		members = slices.DeleteFunc(members, func(m Member) bool { return m.Self })
 	}
 	slices.SortFunc(members, func(a, b Member) int { return cmp.Compare(a.ID, b.ID) })
 	return members, nil

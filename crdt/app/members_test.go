@@ -49,6 +49,7 @@ func TestMembersHaveNamesAndEvents(t *testing.T) {
 	failsWith(t, p.ann.SetName(ctx, bob, "\xff"), app.ErrValue)
 	failsWith(t, p.ann.SetName(ctx, "Cem", "Cem"), app.ErrNotFound)
 	await(t, p.bob.WatchMembers(ctx), func() { check(p.ann.Remove(ctx, bob)) }, func(m app.Membership) bool { return m.Removed })
+	same(t, len(must(p.bob.Members(ctx))), 1)
 
 	var err error
 	for _, err = range p.ann.WatchMembers(ctx) {

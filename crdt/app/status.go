@@ -37,9 +37,6 @@ func (d *Doc[T]) WatchMembers(ctx context.Context) iter.Seq2[Membership, error] 
 		watch(ctx, d.app, edited, yield, func() (Membership, error) {
 			members, err := d.Members(ctx)
 			self := func(m Member) bool { return m.Self }
-			if _, removed := d.doc.Removed(); removed { // this copy lacks the removal
-				members = slices.DeleteFunc(members, self)
-			}
 			return Membership{members, !slices.ContainsFunc(members, self)}, errors.Join(err, d.mirror.Err())
 		})
 	}
