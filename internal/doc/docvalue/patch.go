@@ -26,7 +26,7 @@ func (op Op) patch(n *Node, path []string, tag Tag) (*Node, error) {
 	}
 	n = n.Flat()
 	switch t := n.Type(); {
-	case len(path) == 1 && op.Parent != "" && t == List:
+	case len(path) == 1 && op.Parent != "" && t == List && !n.items().index.nested: // else an earlier operation may have flattened it
 		return nil, fmt.Errorf("parent %q: %w", op.Parent, ErrNotFound)
 	case len(path) == 1 && op.Action == Insert && t == Absent:
 		return New(List).Insert(path[0], op.Parent, op.Index, op.Value, tag)
