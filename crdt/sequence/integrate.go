@@ -33,7 +33,7 @@ func (w *walker) insert(p piece, void bool, sink Sink) {
 	k := int32(len(w.items))
 	w.items = append(w.items, x)
 	w.tree.insert(after, k)
-	w.own(x.first, x.n, k)
+	w.owners.set(x.first, x.n, k)
 	if void {
 		w.tree.resize(k, x.n, 0)
 		return
@@ -60,7 +60,7 @@ func (w *walker) grow(i int32, x *item, sink Sink) {
 		sink.Insert(w.tree.shownBefore(i)+int(it.n), int(x.first)+w.origin, int(x.n))
 	}
 	it.n += x.n
-	w.own(x.first, x.n, i)
+	w.owners.set(x.first, x.n, i)
 	w.tree.resize(i, x.n, x.n)
 }
 

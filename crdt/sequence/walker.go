@@ -62,7 +62,7 @@ type walker struct {
 	run0    int   // the first run after base
 	items   []item
 	tree    tree
-	owner   []int32  // the item of each element since base; none if it was inserted nowhere
+	owners  owners   // the item of each element since base; none if it was inserted nowhere
 	old     []int32  // items of elements up to base, in order
 	strikes []strike // parts of deletions
 	chains  []chain  // of each run since run0
@@ -222,10 +222,7 @@ func (w *walker) change(e, n, by int32) {
 // itemOf is the item of an element, or none.
 func (w *walker) itemOf(e int32) int32 {
 	if e >= 0 {
-		if int(e) >= len(w.owner) {
-			return none
-		}
-		return w.owner[e]
+		return w.owners.of(e)
 	}
 	return w.old[sort.Search(len(w.old), func(i int) bool { return w.items[w.old[i]].first > e })-1]
 }
@@ -264,18 +261,8 @@ func (w *walker) split(i, e int32) int32 {
 		w.old = slices.Insert(w.old, at, k)
 		return k
 	}
-	w.own(rest.first, rest.n, k)
+	w.owners.set(rest.first, rest.n, k)
 	return k
-}
-
-// own notes the item of n elements.
-func (w *walker) own(first, n, i int32) {
-	for len(w.owner) < int(first+n) {
-		w.owner = append(w.owner, none)
-	}
-	for k := range n {
-		w.owner[first+k] = i
-	}
 }
 
 // delete does a deletion of run i, which is void if it has no effect in the end.
