@@ -32,10 +32,11 @@ const (
 type Command struct {
 	Path   string
 	Args   []string
-	Env    []string  // added to this process's own
-	Dir    string    // default: the current directory
-	Stdin  io.Reader // default: none
-	Stdout io.Writer // default: kept as lines
+	Env    []string   // added to this process's own
+	Dir    string     // default: the current directory
+	Stdin  io.Reader  // default: none
+	Stdout io.Writer  // default: kept as lines
+	Files  []*os.File // inherited as descriptors 3 and up; not on Windows
 	// On, if not nil, runs what starts the process, on the thread that it is to be a child of:
 	// Thread.Do, or a host's.
 	On func(start func() error) error
@@ -50,6 +51,7 @@ func (c Command) cmd(ctx context.Context) *exec.Cmd {
 	cmd.Env = append(os.Environ(), c.Env...)
 	cmd.Dir = c.Dir
 	cmd.Stdin = c.Stdin
+	cmd.ExtraFiles = c.Files
 	cmd.WaitDelay = drainMax
 	if c.Tied {
 		tie(cmd)
