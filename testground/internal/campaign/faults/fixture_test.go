@@ -1,0 +1,117 @@
+//go:build linux && (amd64 || arm64)
+
+package faults
+
+import (
+	"encoding/json"
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/p2pnode/p2pnode/internal/testbed/process"
+	"github.com/p2pnode/p2pnode/testground/internal/campaign/faults/inject"
+)
+
+var rewriteFlag = flag.Bool("faults.rewrite", false, "let -faults.earlier make the archive in testdata again")
+
+const (
+	// attachmentKey is where the private document has its attachment.
+	attachmentKey = "scan"
+	// agingMax bounds the commands that age a repo. Each adds a table, and a merge is due after about five.
+	agingMax = 40
+	// earlierArchive holds a repo of format 2, and factsFile what its release has read from it.
+	earlierArchive = "testdata/format2.tar.gz"
+	factsFile      = "facts.json"
+)
+
+// newAgedFixture returns a repo with pins, a share, documents and garbage, whose next write merges tables.
+func newAgedFixture(m machine) snapshot {
+	m.write("in/album/a.txt", "a picture", "in/album/sub/b.txt", "another one", "in/old.txt", "an old pin",
+		"in/secret.txt", "a private share", "in/scan.txt", "an attachment", "in/garbage.txt", strings.Repeat("garbage ", 1000))
+	daemon, a := m.startDaemon("repo")
+	check(m.T, a.err)
+	m.run("add", "in/album", "in/old.txt")
+	m.run("add", "--no-pin", "in/garbage.txt")
+	m.run("share", "in/secret.txt")
+	m.run("doc", "create", "notes")
+	m.run("doc", "set", "notes", "/title", "Lisbon")
+	m.run("doc", "create", "--private", "diary")
+	m.run("doc", "set", "diary", "/title", "Monday")
+	m.run("doc", "attach", "diary", "/"+attachmentKey, "in/scan.txt")
+	check(m.T, daemon.Stop())
+	m.run("config", "set", "limit_up", "100mbit")
+	check(m.T, os.RemoveAll(m.path("in")))
+	m.age()
+	return m.save(".")
+}
+
+// age writes to the repo until the next write would merge the tables of the block index, and those of the state if it
+// has any.
+func (m machine) age() {
+	for round := range agingMax {
+		m.write("filler", fmt.Sprint("filler ", round))
+		before := m.save(".")
+		calls := m.trace("add", "filler")
+		m.load(before)
+		isDue := func(folder string) bool {
+			return slices.ContainsFunc(calls, func(c inject.Call) bool { return c.Kind == inject.Remove && isTable(c.Path, folder) })
+		}
+		stateHasTables := slices.ContainsFunc(before, func(e entry) bool { return isTable(e.name, "repo/state") })
+		switch {
+		case !isDue("repo/blocks"):
+			m.run("add", "filler")
+		case stateHasTables && !isDue("repo/state"):
+			m.run("doc", "set", "notes", "/round", fmt.Sprint(round)) // leaves the index alone
+		default:
+			check(m.T, os.Remove(m.path("filler")))
+			return
+		}
+	}
+	m.Fatalf("no write merges tables after %d commands", agingMax)
+}
+
+func isTable(path, folder string) bool {
+	return strings.HasPrefix(path, folder) && filepath.Ext(path) == ".sst"
+}
+
+// trace runs a command without a fault, and returns its calls.
+func (m machine) trace(args ...string) []inject.Call {
+	p, err := inject.Start(m.Context(), m.command(args...), m.dir, inject.Fault{})
+	check(m.T, err)
+	check(m.T, p.Wait())
+	return p.Calls()
+}
+
+// loadEarlier replaces the machine's files by the repo of an earlier release, and returns its facts.
+func (m machine) loadEarlier() facts {
+	m.load(nil)
+	m.tar("-xzf", earlierArchive)
+	text, err := os.ReadFile(m.path(factsFile))
+	check(m.T, err)
+	var known facts
+	check(m.T, json.Unmarshal(text, &known))
+	return known
+}
+
+func (m machine) tar(args ...string) {
+	_, err := process.Run(m.Context(), process.Command{Path: "tar", Args: append([]string{"-C", m.dir, "--no-same-owner"}, args...)})
+	check(m.T, err)
+}
+
+func TestRewriteArchive(t *testing.T) {
+	if !*rewriteFlag {
+		t.Skip("needs -faults.rewrite and -faults.earlier")
+	}
+	m := newMachine(t, *earlierFlag)
+	newAgedFixture(m)
+	known, err := m.observe("repo", m.save("repo"), nil)
+	check(t, err)
+	text, err := json.MarshalIndent(known, "", "\t")
+	check(t, err)
+	m.write(factsFile, string(text))
+	m.tar("--format=posix", "--sparse", "-czf", earlierArchive, "repo", factsFile)
+}

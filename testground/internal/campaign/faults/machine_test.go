@@ -1,0 +1,143 @@
+//go:build linux && (amd64 || arm64)
+
+package faults
+
+import (
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/p2pnode/p2pnode/internal/testbed/process"
+)
+
+// A machine is a binary with a folder, which holds every file that the binary writes.
+type machine struct {
+	*testing.T
+	binary, dir string
+}
+
+func newMachine(t *testing.T, binary string) machine { return machine{t, binary, scratch(t)} }
+
+func (m machine) path(name string) string { return filepath.Join(m.dir, name) }
+
+func (m machine) command(args ...string) process.Command {
+	env := []string{
+		"P2PNODE_REPO=" + m.path("repo"), "HOME=" + m.dir, "XDG_CACHE_HOME=" + m.path("cache"), "TMPDIR=" + m.dir,
+		"P2PNODE_NETWORK=faults", "P2PNODE_MDNS=false", "P2PNODE_LISTEN=/ip4/127.0.0.1/tcp/0",
+		"P2PNODE_GATEWAY=127.0.0.1:0", "P2PNODE_GATEWAY_MODE=pinned",
+	}
+	return process.Command{Path: m.binary, Args: args, Dir: m.dir, Env: env}
+}
+
+func (m machine) try(args ...string) (string, error) {
+	ctx, cancel := limited(m.T)
+	defer cancel()
+	out, err := process.Run(ctx, m.command(args...))
+	return strings.TrimSpace(out), err
+}
+
+func (m machine) run(args ...string) string {
+	m.Helper()
+	out, err := m.try(args...)
+	check(m.T, err)
+	return out
+}
+
+// write takes the names and contents of files in turn.
+func (m machine) write(pairs ...string) {
+	m.Helper()
+	for i := 0; i < len(pairs); i += 2 {
+		check(m.T, os.MkdirAll(filepath.Dir(m.path(pairs[i])), 0o777))
+		check(m.T, os.WriteFile(m.path(pairs[i]), []byte(pairs[i+1]), 0o666))
+	}
+}
+
+// A snapshot is a folder in memory. It keeps the times of files, by which the derived indexes recognise their state.
+type snapshot []entry
+
+type entry struct {
+	name string
+	info fs.FileInfo
+	data []byte // without a final hole
+}
+
+func (s snapshot) digest() string {
+	h := sha256.New()
+	for _, e := range s {
+		fmt.Fprintln(h, e.name, e.info.Size(), len(e.data))
+		h.Write(e.data)
+	}
+	return string(h.Sum(nil))
+}
+
+// save returns the files and folders below a name, which may be missing.
+func (m machine) save(name string) snapshot {
+	m.Helper()
+	var s snapshot
+	err := fs.WalkDir(os.DirFS(m.dir), name, func(name string, d fs.DirEntry, err error) error {
+		if err != nil || name == "." {
+			return err
+		}
+		e := entry{name: name}
+		e.info, err = d.Info()
+		if err == nil && d.Type().IsRegular() {
+			e.data, err = readSparse(m.path(name))
+		}
+		if d.IsDir() || d.Type().IsRegular() {
+			s = append(s, e)
+		}
+		return err
+	})
+	if len(s) > 0 || !errors.Is(err, fs.ErrNotExist) {
+		check(m.T, err)
+	}
+	return s
+}
+
+// readSparse reads a file up to its final hole. The ballast and the databases' logs have megabytes of those.
+func readSparse(path string) ([]byte, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	var end int64
+	for {
+		start, err := f.Seek(end, unix.SEEK_DATA)
+		if errors.Is(err, unix.ENXIO) {
+			return io.ReadAll(io.NewSectionReader(f, 0, end))
+		}
+		if err == nil {
+			end, err = f.Seek(start, unix.SEEK_HOLE)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+}
+
+// load replaces all files of the machine.
+func (m machine) load(s snapshot) {
+	m.Helper()
+	check(m.T, errors.Join(os.RemoveAll(m.dir), os.Mkdir(m.dir, 0o700)))
+	for _, e := range s {
+		path := m.path(e.name)
+		if e.info.IsDir() {
+			check(m.T, os.Mkdir(path, e.info.Mode()))
+			continue
+		}
+		check(m.T, os.WriteFile(path, e.data, e.info.Mode()))
+		check(m.T, os.Truncate(path, e.info.Size()))
+		check(m.T, os.Chtimes(path, e.info.ModTime(), e.info.ModTime()))
+	}
+}
+
+func (m machine) remove() { check(m.T, os.RemoveAll(m.dir)) }
