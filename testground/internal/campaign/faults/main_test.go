@@ -23,6 +23,7 @@ import (
 
 var (
 	binaryFlag  = flag.String("faults.binary", "", "p2pnode binary to test (default: build it)")
+	callsFlag   = flag.String("faults.calls", "", `regular expression that selects calls, such as "^sync repo/state" (default: all)`)
 	earlierFlag = flag.String("faults.earlier", "", "binary of an earlier release, which then meets each interrupted migration")
 	onlyFlag    = flag.String("faults.only", "", "regular expression that selects operations (default: all)")
 	seedFlag    = flag.Uint64("faults.seed", 1, "seed of the sample")
@@ -65,7 +66,10 @@ func TestSweep(t *testing.T) {
 // sweep runs the trials of one operation.
 func sweep(t *testing.T, s *script, r *row) {
 	r.calls = len(s.calls)
-	faults := inject.Faults(s.calls)
+	all := inject.Faults(s.calls)
+	wanted, err := regexp.Compile(*callsFlag)
+	check(t, err)
+	faults := slices.DeleteFunc(slices.Clone(all), func(f inject.Fault) bool { return !wanted.MatchString(f.First(s.calls).String()) })
 	if *trialsFlag != allTrials {
 		for _, fault := range sample(t, faults) {
 			try(t, s, fault, r)
@@ -76,7 +80,7 @@ func sweep(t *testing.T, s *script, r *row) {
 		// Goroutines race, so a run may make more calls than the rehearsal did.
 		for try(t, s, fault, r) {
 			fault.N++
-			if slices.Contains(faults, fault) {
+			if slices.Contains(all, fault) {
 				break
 			}
 		}

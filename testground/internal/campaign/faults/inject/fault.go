@@ -77,6 +77,21 @@ func (f Fault) String() string {
 	return fmt.Sprintf("%s-%d-once", names[f.Errno], f.N)
 }
 
+// First returns the call at which the fault would begin in a run with these calls, or the zero Call.
+func (f Fault) First(calls []Call) Call {
+	n := 0
+	for _, c := range calls {
+		if !c.Kind.Allows(f.Errno) {
+			continue
+		}
+		n++
+		if n == f.N {
+			return c
+		}
+	}
+	return Call{}
+}
+
 // Faults returns every fault that would hit a run with these calls.
 func Faults(calls []Call) []Fault {
 	var faults []Fault

@@ -96,6 +96,9 @@ func TestEachCallFails(t *testing.T) {
 		if first < 0 || slices.Index(results, fault.Errno.Error()) != first {
 			t.Fatalf("%v: call %d failed, but the results are %q", fault, first, results)
 		}
+		if got := fault.First(calls); got != calls[first] {
+			t.Errorf("%v: First returns %v, but %v has failed", fault, got, calls[first])
+		}
 		hit[first] = true
 	}
 	if len(hit) != len(calls) {
