@@ -33,6 +33,7 @@ func (m machine) command(args ...string) process.Command {
 		"P2PNODE_REPO=" + m.path("repo"), "HOME=" + m.dir, "XDG_CACHE_HOME=" + m.path("cache"), "TMPDIR=" + m.dir,
 		"P2PNODE_NETWORK=faults", "P2PNODE_MDNS=false", "P2PNODE_LISTEN=/ip4/127.0.0.1/tcp/0",
 		"P2PNODE_GATEWAY=127.0.0.1:0", "P2PNODE_GATEWAY_MODE=pinned",
+		"GOMAXPROCS=1", // saves a third of the time, and the order of calls varies less
 	}
 	return process.Command{Path: m.binary, Args: args, Dir: m.dir, Env: env}
 }
