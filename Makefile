@@ -2,7 +2,7 @@
 GO ?= go
 FUZZTIME ?= 20s
 
-.PHONY: check test release race fuzz bench bench-exchange bench-crdt attacks attacks-smoke reach versus interop durability soak broken exact converge systems operate model events growth nightly
+.PHONY: check test release race fuzz bench bench-exchange bench-crdt attacks attacks-smoke reach versus interop durability faults soak broken exact converge systems operate model events growth nightly
 
 # Targets that explore run the long tests too.
 durability model operate broken exact converge interop nightly: export P2PNODE_LONG = 1
@@ -22,7 +22,7 @@ release:
 # All exploratory tests, at full length and with new seeds: several hours on two processors.
 # make -k nightly goes on after a failure.
 nightly: FIRST = $(shell date +%s)000
-nightly: systems windows race model events growth durability operate interop broken exact converge fuzz
+nightly: systems windows race model events growth durability faults operate interop broken exact converge fuzz
 	$(MAKE) soak MINUTES=60 JOBS=2
 
 # Every protocol against every event, at full size and at later moments of a request; as root, on real sockets too.
@@ -145,6 +145,10 @@ durability:
 	$(GO) test -count=1 -timeout 30m ./node/internal/store/statedb -faults.step 1
 	$(GO) test -count=1 -timeout 30m ./internal/transfer/extract -run Model -model.histories 1000 -model.mirrors 1000
 	$(GO) test -count=1 -timeout 30m ./blockstore/disk -run '^TestModel$$' -rapid.checks 200
+
+# Each call on a file fails in turn, in every operation, on Linux. EARLIER may name the binary of an earlier release.
+faults:
+	$(GO) test -count=1 -timeout 3h ./testground/internal/campaign/faults -run Sweep -v -faults.trials all -faults.earlier "$(EARLIER)"
 
 # The features against each other, from a new seed each night; then with each seeded mistake.
 MODEL_STEPS = 100000

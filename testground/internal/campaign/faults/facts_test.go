@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"os"
 	"strings"
 )
 
@@ -39,6 +40,8 @@ func (m machine) observe(place string, files snapshot, known facts) (facts, erro
 	a.verify()
 	collected := a.result("POST gc") // first, so that content counts only if gc spares it
 	found := a.facts(place, known)
+	settings, _ := os.ReadFile(m.path(place + "/config.toml")) // a new repo has none
+	found[place+" settings"] = string(settings)
 	found[place+" garbage"] = fmt.Sprint(collected.Removed > 0)
 	if a.err != nil {
 		daemon.Kill()
