@@ -27,7 +27,6 @@ type event struct {
 	Type, Message, ID, CID, Name, Gateway string
 	Value                                 json.RawMessage
 	Tickets                               []struct{}
-	Attachments                           []struct{ Path string }
 	Removed, Corrupt, Missing, Repaired   int
 }
 

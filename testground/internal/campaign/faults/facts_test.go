@@ -40,13 +40,13 @@ func (m machine) observe(place string, files snapshot, known facts) (facts, erro
 	a.verify()
 	collected := a.result("POST gc") // first, so that content counts only if gc spares it
 	found := a.facts(place, known)
-	settings, _ := os.ReadFile(m.path(place + "/config.toml")) // a new repo has none
-	found[place+" settings"] = string(settings)
-	found[place+" garbage"] = fmt.Sprint(collected.Removed > 0)
 	if a.err != nil {
 		daemon.Kill()
 		return nil, a.err
 	}
+	settings, _ := os.ReadFile(m.path(place + "/config.toml")) // a new repo has none
+	found[place+" settings"] = string(settings)
+	found[place+" garbage"] = fmt.Sprint(collected.Removed > 0)
 	a.call("POST add", "the next write")
 	if err := errors.Join(a.err, daemon.Stop()); err != nil {
 		return found, fmt.Errorf("%w: %w", errUnwritable, err)
@@ -81,14 +81,26 @@ func (a *api) facts(place string, known facts) facts {
 			found[key] = "removed, but still public"
 		}
 	}
-	for _, doc := range a.items("GET doc/ls") {
-		key := place + " doc " + doc.Name
-		found[key] = string(a.result("GET doc/get?doc=" + doc.ID).Value)
-		if strings.Contains(found[key], attachmentKey) {
-			found[key] += " " + digest(a.raw("GET doc/cat?timeout=20s&path=/"+attachmentKey+"&doc="+doc.ID, ""))
-		}
+	docs := a.items("GET doc/ls")
+	if a.err != nil {
+		return nil
+	}
+	for _, doc := range docs {
+		found[place+" doc "+doc.Name] = a.readDoc(doc.ID)
 	}
 	return found
+}
+
+// readDoc returns a document's value and the digest of its attachment, or why they are unreadable.
+func (a *api) readDoc(id string) string {
+	value := string(a.result("GET doc/get?doc=" + id).Value)
+	if strings.Contains(value, attachmentKey) {
+		value += " " + digest(a.raw("GET doc/cat?timeout=20s&path=/"+attachmentKey+"&doc="+id, ""))
+	}
+	if err := a.takeError(); err != nil {
+		return err.Error()
+	}
+	return value
 }
 
 // folderFacts describes the files of a download, without its stage and its records.

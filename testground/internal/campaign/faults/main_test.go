@@ -16,8 +16,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/p2pnode/p2pnode/internal/testbed"
-	"github.com/p2pnode/p2pnode/internal/testbed/process"
 	"github.com/p2pnode/p2pnode/testground/internal/campaign/faults/inject"
 )
 
@@ -35,19 +33,18 @@ const allTrials = "all"
 
 func TestMain(m *testing.M) {
 	inject.Enter()
-	os.Exit(m.Run())
+	flag.Parse()
+	code, err := runIsolated(m)
+	if err != nil {
+		fmt.Fprintln(os.Stderr, err)
+	}
+	os.Exit(code)
 }
 
 func TestSweep(t *testing.T) {
-	testbed.Long(t)
 	only, err := regexp.Compile(*onlyFlag)
 	check(t, err)
-	binary := *binaryFlag
-	if binary == "" {
-		binary, err = process.Build(t.Context(), t.TempDir())
-		check(t, err)
-	}
-	aged := newAgedFixture(newMachine(t, binary))
+	aged := newAgedFixture(newMachine(t, *binaryFlag))
 	var rows []*row
 	t.Cleanup(func() { printTable(rows) })
 	for _, op := range operations() {
@@ -58,7 +55,7 @@ func TestSweep(t *testing.T) {
 		rows = append(rows, r)
 		t.Run(op.name, func(t *testing.T) {
 			t.Parallel() // the trials of one operation share a folder and a peer ID, so they run in turn
-			sweep(t, rehearse(newMachine(t, binary), op, aged), r)
+			sweep(t, rehearse(newMachine(t, *binaryFlag), op, aged), r)
 		})
 	}
 }

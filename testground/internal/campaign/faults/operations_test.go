@@ -16,6 +16,8 @@ type operation struct {
 	// places are observed. The first is the target, in which a fact whose key begins with changes must change.
 	places  []string
 	changes string
+	// gradual begins the keys of facts that may be halfway until the operation is acknowledged.
+	gradual string
 	// receipt begins a line of output that acknowledges the operation, whatever the exit code.
 	receipt string
 	// repeats says that the command must succeed when it is run again after a failure.
@@ -41,7 +43,7 @@ func operations() []operation {
 		{name: "follow", prepare: without("repo", prepareFollow), places: []string{outFolder}, changes: "out file", repeats: true},
 		{name: "first-backup", prepare: command("backup", "backup"), places: []string{"backup", "repo"}, changes: "backup pin", repeats: true},
 		{name: "backup", prepare: prepareBackup, places: []string{"backup", "repo"}, changes: "backup pin", repeats: true},
-		{name: "restore", prepare: prepareRestore, places: repo, changes: "repo pin", repeats: true},
+		{name: "restore", prepare: prepareRestore, places: repo, changes: "repo pin", gradual: "repo doc", repeats: true},
 		{name: "migration", prepare: prepareAdd, places: repo, changes: "repo pin", receipt: "baf", migrates: true},
 		{name: "daemon", prepare: command("daemon"), places: repo, changes: "repo pin", drive: (*trial).useDaemon},
 	}

@@ -131,6 +131,7 @@ func (s *script) runTrial(tt *testing.T, fault inject.Fault) *trial {
 	for _, place := range s.places {
 		t.inspect(place)
 	}
+	t.inspectSyncs()
 	if s.migrates && *earlierFlag != "" {
 		t.inspectWithEarlier()
 	}
@@ -208,15 +209,29 @@ func (t *trial) inspect(place string) {
 	}
 }
 
+// inspectSyncs reports an acknowledged download or backup in which a sync has failed. No read could show that.
+func (t *trial) inspectSyncs() {
+	target := t.places[0]
+	if target == "repo" || len(t.acknowledged) == 0 {
+		return // a database also syncs files that hold nothing of the operation
+	}
+	for _, c := range t.process.Calls() {
+		if c.Failed && c.Kind == inject.Sync && strings.HasPrefix(c.Path, target) {
+			t.report(falseSuccess, "%s has failed", c)
+		}
+	}
+}
+
 func (t *trial) judge(place string, found facts) {
 	if t.after == nil {
 		return // the rehearsal
 	}
 	for _, key := range t.keys(place) {
 		acknowledged := slices.ContainsFunc(t.acknowledged, func(prefix string) bool { return strings.HasPrefix(key, prefix) })
+		isGradual := t.gradual != "" && strings.HasPrefix(key, t.gradual)
 		switch {
 		case found[key] == t.after[key]:
-		case found[key] != t.before[key]:
+		case found[key] != t.before[key] && !isGradual:
 			t.report(loss, "%s is %q; want %q or %q", key, found[key], t.before[key], t.after[key])
 		case acknowledged:
 			t.report(falseSuccess, "%s is %q; want %q", key, found[key], t.after[key])

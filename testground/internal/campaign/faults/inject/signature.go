@@ -43,7 +43,7 @@ func signatures() map[int32]signature {
 		unix.SYS_FSYNC:           byDescriptor(Sync, 0),
 		unix.SYS_FDATASYNC:       byDescriptor(Sync, 0),
 		unix.SYS_SYNCFS:          byDescriptor(Sync, 0),
-		unix.SYS_SYNC_FILE_RANGE: byDescriptor(Sync, 0),
+		unix.SYS_SYNC_FILE_RANGE: byDescriptor(Write, 0), // it starts the writing, and promises nothing
 		unix.SYS_MSYNC:           func(r *request) (Kind, string) { return Sync, r.mappedAt(r.args[0]) },
 		unix.SYS_TRUNCATE:        byPath(Truncate, 0),
 		unix.SYS_FTRUNCATE:       byDescriptor(Truncate, 0),
