@@ -67,6 +67,7 @@ func limitsFor(conns int) rcmgr.ConcreteLimitConfig {
 	// All may come at once, as after a restart.
 	admit(&limits.SystemBaseLimit, conns)
 	admit(&limits.TransientBaseLimit, conns)
+	admit(&limits.PeerBaseLimit, 1) // beside the dials of its dead addresses, which may take all outbound places
 	all, each := limits.ProtocolBaseLimit, limits.ProtocolPeerBaseLimit
 	raise(&all, nodeStreams, nodeMemory)
 	raise(&each, peerStreams, messageMemory)
