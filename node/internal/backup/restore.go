@@ -14,6 +14,7 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore/disk"
 	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/internal/base/errno"
 	"github.com/p2pnode/p2pnode/internal/content/car"
 	"github.com/p2pnode/p2pnode/internal/content/dag"
 	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
@@ -166,15 +167,12 @@ func (r *restore) read(ctx context.Context, path string) error {
 	if !info.IsDir() {
 		return r.readFile(ctx, path, info.Mode().IsRegular())
 	}
-	segments, _ := fs.Glob(os.DirFS(path), repo.SegmentsFolder+"/*.car")
+	segments, err := carFiles(filepath.Join(path, repo.SegmentsFolder))
+	if err != nil {
+		return err
+	}
 	if len(segments) == 0 && !exists(repo.StateDir(path)) {
-		files, _ := fs.Glob(os.DirFS(path), "*.car")
-		for _, name := range files {
-			if err := r.readCAR(ctx, filepath.Join(path, name)); err != nil {
-				return err
-			}
-		}
-		return nil
+		return r.readCARs(ctx, path)
 	}
 	lock, err := repo.LockShared(path)
 	if err != nil {
@@ -182,12 +180,41 @@ func (r *restore) read(ctx context.Context, path string) error {
 	}
 	old := &oldRepo{dir: path, lock: lock}
 	r.repos = append(r.repos, old)
-	for _, name := range segments {
-		if err := r.salvage(ctx, filepath.Join(path, name), &old.blocks); err != nil {
+	for _, segment := range segments {
+		if err := r.salvage(ctx, segment, &old.blocks); err != nil {
 			return err
 		}
 	}
 	return r.openState(ctx, old)
+}
+
+// carFiles returns the paths of the CAR files in a folder, which may be missing. Unlike fs.Glob, it reports a folder
+// that cannot be read.
+func carFiles(dir string) (paths []string, err error) {
+	entries, err := os.ReadDir(dir)
+	if errors.Is(err, fs.ErrNotExist) || errno.Is(err, errno.NotFolder) {
+		return nil, nil
+	}
+	for _, e := range entries {
+		if filepath.Ext(e.Name()) == ".car" {
+			paths = append(paths, filepath.Join(dir, e.Name()))
+		}
+	}
+	return paths, err
+}
+
+// readCARs stores the blocks of a folder that is no repo.
+func (r *restore) readCARs(ctx context.Context, dir string) error {
+	files, err := carFiles(dir)
+	if err != nil {
+		return err
+	}
+	for _, file := range files {
+		if err := r.readCAR(ctx, file); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // readCAR stores the blocks of a file that belongs to no repo.

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/node/internal/backup"
 )
@@ -85,4 +86,20 @@ func fileWith(t *testing.T, data []byte) string {
 	name := filepath.Join(t.TempDir(), "archive")
 	must(t, os.WriteFile(name, data, 0o600))
 	return name
+}
+
+// A folder that cannot be listed is no empty folder: the restore would report every pin as incomplete, and succeed.
+func TestRestoreOfUnreadableSegments(t *testing.T) {
+	testbed.NeedLinks(t)
+	s, dir := newSource(t), t.TempDir()
+	s.pin("photos")
+	ok(take(dir, s.stream().tar()))
+	segments := filepath.Join(dir, "blocks", "segments")
+	must(t, os.RemoveAll(segments))
+	must(t, os.Symlink("segments", segments)) // a loop, which even root cannot open
+	n := openNode(t, "")
+	_, err := n.Restore(t.Context(), []string{dir}, node.RestoreOptions{})
+	if pins := pinsOf(t, n); err == nil || len(pins) > 0 {
+		t.Errorf("got %+v, %v; want an error and no pin", pins, err)
+	}
 }
