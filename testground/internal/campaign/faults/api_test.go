@@ -24,10 +24,10 @@ type api struct {
 
 // An event has the fields that the sweep reads, of all routes.
 type event struct {
-	Type, Message, ID, CID, Name, Gateway string
-	Value                                 json.RawMessage
-	Tickets                               []struct{}
-	Removed, Corrupt, Missing, Repaired   int
+	Type, Message, ID, CID, Name, Gateway, Repo string
+	Value                                       json.RawMessage
+	Tickets                                     []struct{}
+	Removed, Corrupt, Missing, Repaired         int
 }
 
 // connect waits until the daemon of a repo is ready.
@@ -47,7 +47,7 @@ func (m machine) connect(daemon *process.Process, repo string) *api {
 
 // startDaemon returns a daemon that the caller must stop.
 func (m machine) startDaemon(repo string) (*process.Process, *api) {
-	daemon, err := process.Start(m.Context(), m.command("--repo", repo, "daemon"))
+	daemon, err := process.Start(m.Context(), m.command("--repo", m.path(repo), "daemon"))
 	check(m.T, err)
 	return daemon, m.connect(daemon, repo)
 }

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 )
 
@@ -44,8 +45,6 @@ func (m machine) observe(place string, files snapshot, known facts) (facts, erro
 		daemon.Kill()
 		return nil, a.err
 	}
-	settings, _ := os.ReadFile(m.path(place + "/config.toml")) // a new repo has none
-	found[place+" settings"] = string(settings)
 	found[place+" garbage"] = fmt.Sprint(collected.Removed > 0)
 	a.call("POST add", "the next write")
 	if err := errors.Join(a.err, daemon.Stop()); err != nil {
@@ -64,7 +63,8 @@ func (a *api) verify() {
 // facts reads all pins, shares and documents of a daemon.
 func (a *api) facts(place string, known facts) facts {
 	status := a.result("GET status")
-	found := facts{place + " id": status.ID}
+	settings, _ := os.ReadFile(filepath.Join(status.Repo, "config.toml")) // a new repo has none
+	found := facts{place + " id": status.ID, place + " settings": string(settings)}
 	describe := func(root event) string {
 		content := digest(a.raw("GET car/export?timeout=20s&ref="+root.CID, ""))
 		return fmt.Sprintf("%q, %s, %d tickets, public: %t", root.Name, content, len(root.Tickets), a.isPublic(status.Gateway, root.CID))
