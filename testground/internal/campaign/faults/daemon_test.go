@@ -41,8 +41,8 @@ func (t *trial) useDaemon() {
 	t.awaitEnd()
 }
 
-// wantService checks a daemon whose disk works again. It must serve everything, and take writes unless the disk has
-// reported damage: after a failed sync the kernel may have dropped the pages.
+// wantService checks a daemon whose disk works again. It must serve everything, and take writes unless a file may be
+// damaged: after a failed sync the kernel may have dropped the pages, and a failed truncation leaves a torn tail.
 func (t *trial) wantService(a *api) {
 	found := a.facts("repo", t.before)
 	if err := a.takeError(); err != nil {
@@ -50,10 +50,13 @@ func (t *trial) wantService(a *api) {
 		return
 	}
 	t.judge("repo", found)
-	syncFailed := slices.ContainsFunc(t.process.Calls(), func(c inject.Call) bool { return c.Failed && c.Kind == inject.Sync })
+	mayStop := slices.ContainsFunc(t.process.Calls(), func(c inject.Call) bool {
+		damaging := c.Kind == inject.Sync || c.Kind == inject.Truncate || t.fault.Errno == syscall.EIO
+		return c.Failed && damaging
+	})
 	a.call("POST add?no-pin=true", "a write after the fault")
 	a.call("POST doc/create?name=later", "")
-	if a.err != nil && !syncFailed && t.fault.Errno != syscall.EIO {
+	if a.err != nil && !mayStop {
 		t.report(outage, "the running daemon takes no write: %v", a.err)
 	}
 }
