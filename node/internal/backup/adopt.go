@@ -55,7 +55,7 @@ func (r *restore) adoptFiles(ctx context.Context, old *oldRepo) error {
 	if files == nil {
 		return nil
 	}
-	return files.Adopt(ctx, old.state, r.o.Key || r.hasKeyOf(old), func(cids []cid.Cid) error {
+	return files.Adopt(ctx, old.state, r.o.Key || old.sameKey, func(cids []cid.Cid) error {
 		r.store.ProtectCids(r.lease, cids)
 		old.blocks, r.inPlace = append(old.blocks, cids...), true
 		return r.hide(ctx, slices.DeleteFunc(slices.Clone(cids), func(c cid.Cid) bool {

@@ -76,7 +76,7 @@ func (r *restore) restoreLinks(ctx context.Context, from *replica.Replica) error
 func (r *restore) restoreSyncRecords(ctx context.Context, old *oldRepo) error {
 	// The peers of topics, and the documents that meet through the internet.
 	prefixes := []string{"/gossip/members", "/internet/gossip/members", "/internet/documents"}
-	if !old.doubtful && r.res.Skipped == 0 && r.hasKeyOf(old) {
+	if !old.doubtful && r.res.Skipped == 0 && (r.o.Key || old.sameKey) {
 		// The documents that this device has dropped or forgotten, and the removals that keepers have yet to hear of.
 		prefixes = append(prefixes, "/crdt/keeper/accounts", "/crdt/followed", "/crdt/keeper/notices")
 	}

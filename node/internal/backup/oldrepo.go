@@ -2,10 +2,12 @@ package backup
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -32,6 +34,7 @@ type oldRepo struct {
 	roots  []retain.Saved
 	docs   *replica.Replica // nil if they cannot be listed
 
+	sameKey  bool // the target had its key before the restore
 	doubtful bool // it may have had more roots
 	outdated bool // its roots may have been removed or withdrawn since, so only their names are used
 }
@@ -106,7 +109,7 @@ func (r *restore) finishRepo(ctx context.Context, old *oldRepo) error {
 	}
 	if old.docs != nil {
 		// Tickets belong to the key, and a salvaged state may have lost that one was redeemed.
-		o := replica.RestoreOptions{Tickets: !old.outdated && (r.o.Key || r.hasKeyOf(old)), Cloned: r.o.Key && !r.hasKeyOf(old)}
+		o := replica.RestoreOptions{Tickets: !old.outdated && (r.o.Key || old.sameKey), Cloned: r.o.Key && !old.sameKey}
 		for _, d := range old.docs.Docs() {
 			if err := r.restoreDoc(ctx, d, o); err != nil {
 				return err
@@ -146,10 +149,18 @@ func (r *restore) finishRepo(ctx context.Context, old *oldRepo) error {
 	return extendHistory(ctx, r.State, runs...)
 }
 
+// hasKeyOf reports whether the target has the key of an old repo. A missing key differs.
 func (r *restore) hasKeyOf(old *oldRepo) bool {
-	here, err := os.ReadFile(filepath.Join(r.Dir, "key"))
-	there, _ := os.ReadFile(filepath.Join(old.dir, "key")) // a missing one differs
-	return r.Dir != "" && err == nil && bytes.Equal(here, there)
+	if r.Dir == "" {
+		return false
+	}
+	here, hereErr := os.ReadFile(filepath.Join(r.Dir, "key"))
+	there, thereErr := os.ReadFile(filepath.Join(old.dir, "key"))
+	err := cmp.Or(hereErr, thereErr)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) && !r.o.Key {
+		r.skip("tickets and accounts that belong to the key: %v", err)
+	}
+	return err == nil && bytes.Equal(here, there)
 }
 
 // restoreDoc merges a document. Its own faults are reported, and do not stop the others.

@@ -120,6 +120,7 @@ func (t Target) Restore(ctx context.Context, paths []string, o Options) (Restore
 		return r.res, err
 	}
 	for _, old := range r.repos {
+		old.sameKey = r.hasKeyOf(old)
 		// The blocks are still private, so none is served before the lists that deny it are in place.
 		if err := r.restoreDenylists(old); err != nil {
 			return r.res, fmt.Errorf("denylists: %w", err)

@@ -103,3 +103,16 @@ func TestRestoreOfUnreadableSegments(t *testing.T) {
 		t.Errorf("got %+v, %v; want an error and no pin", pins, err)
 	}
 }
+
+// An unreadable key may be the target's own, and then the restore lacks what belongs to it.
+func TestRestoreOfUnreadableKey(t *testing.T) {
+	s, dir := newSource(t), t.TempDir()
+	s.pin("photos")
+	ok(take(dir, s.stream().tar()))
+	must(t, os.Remove(filepath.Join(dir, "key")))
+	must(t, os.Mkdir(filepath.Join(dir, "key"), 0o700))
+	res := ok(s.Restore(t.Context(), []string{dir}, node.RestoreOptions{}))
+	if res.Skipped != 1 {
+		t.Errorf("got %+v, want one thing skipped", res)
+	}
+}
