@@ -31,7 +31,7 @@ type operation struct {
 func operations() []operation {
 	repo := []string{"repo"}
 	return []operation{
-		{name: "add", prepare: prepareAdd, places: repo, changes: "repo pin", receipt: "baf"},
+		{name: "add", prepare: prepareAddWithProfile, places: repo, changes: "repo pin", receipt: "Qm"},
 		{name: "first-add", prepare: without("repo", prepareAdd), places: repo, changes: "repo pin", receipt: "baf", repeats: true},
 		{name: "pin-rm", prepare: command("pin", "rm", oldPin), places: repo, changes: "repo pin", receipt: "baf"},
 		{name: "large-pin-rm", prepare: prepareLargePinRm, places: repo, changes: "repo pin", receipt: "baf"},
@@ -63,6 +63,12 @@ func without(folder string, prepare func(machine) []string) func(machine) []stri
 func prepareAdd(m machine) []string {
 	m.write("in/a.txt", "new content", "in/sub/b.txt", "more of it")
 	return []string{"add", "-q", "in"}
+}
+
+// prepareAddWithProfile makes the CID depend on the configuration.
+func prepareAddWithProfile(m machine) []string {
+	m.run("config", "set", "profile", "unixfs-v0-2015")
+	return prepareAdd(m)
 }
 
 func prepareShare(m machine) []string {

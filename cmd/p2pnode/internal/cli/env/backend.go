@@ -58,13 +58,17 @@ func (a *Env) open(ctx context.Context) (*Backend, error) {
 
 // OpenLocal opens the repo itself.
 func OpenLocal(ctx context.Context, o node.Options) (*Backend, error) {
+	var api control.Options
+	if o.Repo != "" {
+		c, err := configOrDefault(o.Repo)
+		if err != nil {
+			return nil, err
+		}
+		api.Profile = c.AddProfile()
+	}
 	n, err := node.Open(ctx, o)
 	if err != nil {
 		return nil, err
-	}
-	var api control.Options
-	if c, err := config.Load(o.Repo); err == nil && o.Repo != "" { // StorageMax warns of an invalid configuration
-		api.Profile = c.AddProfile()
 	}
 	return &Backend{Client: control.Local(control.New(n, api)), Node: n, Repo: o.Repo}, nil
 }
@@ -123,13 +127,15 @@ func (a *Env) OnDaemon(f func(ctx context.Context, c *control.Client, args []str
 
 // openDenying is OpenLocal with the daemon's denylists. It prints the warnings that the daemon would log.
 func (a *Env) openDenying(ctx context.Context, o node.Options) (*Backend, error) {
-	if c, err := config.Load(o.Repo); err == nil { // StorageMax warns of an invalid configuration
-		for _, path := range c.Denylists {
-			if _, err := os.Stat(path); err != nil { // a backup must open on another machine
-				a.Warn("skipped a denylist: %v", err)
-			} else {
-				o.Denylists = append(o.Denylists, path)
-			}
+	c, err := configOrDefault(o.Repo)
+	if err != nil {
+		return nil, err
+	}
+	for _, path := range c.Denylists {
+		if _, err := os.Stat(path); err != nil { // a backup must open on another machine
+			a.Warn("skipped a denylist: %v", err)
+		} else {
+			o.Denylists = append(o.Denylists, path)
 		}
 	}
 	b, err := OpenLocal(ctx, o)
