@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -98,8 +99,11 @@ func makeFolders(dir string, mode fs.FileMode) error {
 		return err
 	}
 	parent, err := os.Open(filepath.Dir(dir))
-	if err != nil {
+	if errors.Is(err, fs.ErrPermission) {
 		return nil // a drop box cannot be read
+	}
+	if err != nil {
+		return err
 	}
 	return errors.Join(outfile.SyncFolder(parent), parent.Close())
 }
@@ -152,22 +156,32 @@ func (t *target) failure(at string, err error) error {
 	return err
 }
 
-// HasOlder reports whether out may hold an older copy of a download: it is a file, or a folder, that is not empty.
+// HasOlder reports whether out may hold an older copy of a download: it is a file, or a folder, that is not
+// known to be empty.
 func HasOlder(out string) bool {
 	info, err := os.Stat(out)
 	if err != nil || !info.IsDir() {
 		return err == nil && info.Mode().IsRegular() && info.Size() > 0
 	}
-	return slices.ContainsFunc(namesIn(out, stagesMax+1), func(name string) bool { return !outfile.IsStage(name) })
+	names, err := readNames(out, stagesMax+1)
+	return err != nil || slices.ContainsFunc(names, func(name string) bool { return !outfile.IsStage(name) })
 }
 
 // namesIn returns up to n names of a folder that can be read, or all if n is 0.
 func namesIn(dir string, n int) []string {
+	names, _ := readNames(dir, n)
+	return names
+}
+
+func readNames(dir string, n int) ([]string, error) {
 	f, err := os.OpenFile(dir, os.O_RDONLY|readFlags, 0)
 	if err != nil {
-		return nil
+		return nil, err
 	}
 	defer f.Close()
-	names, _ := f.Readdirnames(n)
-	return names
+	names, err := f.Readdirnames(n)
+	if err == io.EOF {
+		return nil, nil
+	}
+	return names, err
 }
