@@ -25,7 +25,7 @@ const (
 	erasedCommits = 140_000 // 50 MB of keys and values
 	fillGroup     = 100     // commits in a transaction of fill
 	rateTime      = 3 * time.Second
-	settleTime    = 2 * time.Second // for merges and removals in the background, which no engine lets us await
+	settleTime    = 2 * time.Second
 )
 
 // fill writes the commits after from, up to to.
@@ -44,6 +44,17 @@ func fill(e engine, from, to int) error {
 	return nil
 }
 
+// settle returns once the process has written nothing for settleTime. No engine lets us await its background merges.
+func settle() {
+	for {
+		before := readProc("io")["write_bytes"]
+		time.Sleep(settleTime)
+		if readProc("io")["write_bytes"] == before {
+			return
+		}
+	}
+}
+
 func measureRate(e engine) error {
 	if err := fill(e, 0, filledCommits); err != nil {
 		return err
@@ -51,7 +62,7 @@ func measureRate(e engine) error {
 	var last atomic.Int64
 	last.Store(filledCommits)
 	for _, writers := range []int{1, 64} {
-		time.Sleep(settleTime)
+		settle()
 		first, began := last.Load(), time.Now()
 		var group errgroup.Group
 		for range writers {
@@ -75,7 +86,7 @@ func measureMemory(e engine, before map[string]float64) error {
 	if err := errors.Join(fill(e, 0, filledCommits), e.scan(func(_, _ []byte) {})); err != nil {
 		return err
 	}
-	time.Sleep(settleTime)
+	settle()
 	debug.FreeOSMemory()
 	after := readProc("status")
 	growth := func(field string) float64 { return (after[field] - before[field]) * 1024 / 1e6 }
@@ -110,13 +121,13 @@ func measureErasure(e engine, dir string) error {
 	if err != nil {
 		return err
 	}
-	time.Sleep(settleTime)
+	settle()
 	fmt.Printf("Files with a deleted value (old / recent)\t%s / %s\n", holders(dir, old.value), holders(dir, recent.value))
 	before := readProc("io")["write_bytes"]
 	if err := e.purge(); err != nil {
 		return err
 	}
-	time.Sleep(settleTime)
+	settle()
 	fmt.Printf("… after the purge\t%s / %s\n", holders(dir, old.value), holders(dir, recent.value))
 	fmt.Printf("… MB that the purge writes, with 50 MB of entries\t%.1f\n", (readProc("io")["write_bytes"]-before)/1e6)
 	return nil

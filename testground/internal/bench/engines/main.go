@@ -6,7 +6,10 @@
 //
 // The engines run unpatched and unguarded, in child processes. The rows rate, memory and erase use the disk of TMPDIR;
 // the others use /dev/shm. Power cuts need root. Releases have no cgo, and Pebble allocates differently with it, so set
-// CGO_ENABLED=0. The program is a module of its own, so that p2pnode does not depend on bbolt.
+// CGO_ENABLED=0. A mount namespace that another program makes during the cuts keeps the dead disk mounted and ends the
+// run; unshare -m prevents that.
+//
+// The program is a module of its own, so that p2pnode does not depend on bbolt.
 package main
 
 import (
