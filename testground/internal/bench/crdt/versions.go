@@ -115,7 +115,7 @@ func compareSizes(ctx context.Context, name string, tr *trace, dir string, out i
 		}
 		repo, err := stored(ctx, i == 1, tr, dir)
 		if err == nil {
-			sizes[2][i], err = sizeOnDisk(ctx, repo)
+			sizes[2][i], err = siteSize(ctx, repo)
 		}
 		if err != nil {
 			return err

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ipfs/go-datastore/query"
 	badgerds "github.com/ipfs/go-ds-badger4"
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -68,6 +69,24 @@ func withSite(ctx context.Context, parent string, key byte, window time.Duration
 	}
 	err = f(s)
 	return errors.Join(err, s.end())
+}
+
+// siteSize returns how many bytes of keys and values the documents take in a closed site's database.
+func siteSize(ctx context.Context, dir string) (size int64, err error) {
+	db, err := badgerds.NewDatastore(dir, badgerOptions(true))
+	if err != nil {
+		return 0, err
+	}
+	defer func() { err = errors.Join(err, db.Close()) }()
+	list, err := db.Query(ctx, query.Query{Prefix: "/crdt"})
+	if err != nil {
+		return 0, err
+	}
+	entries, err := list.Rest()
+	for _, e := range entries {
+		size += int64(len(e.Key) + len(e.Value))
+	}
+	return size, err
 }
 
 func (s *site) create(ctx context.Context, private bool) (*replica.Doc, error) {
