@@ -144,7 +144,8 @@ func Read(r io.Reader) (*Archive, error) {
 		if err != nil {
 			return nil, fmt.Errorf("import %s: block %d: %w", a.Doc, len(a.Blocks), err)
 		}
-		if size += b.Size(); size > SizeMax {
+		size += b.Size()
+		if size > SizeMax {
 			return nil, fmt.Errorf("import %s: %w (%d bytes)", a.Doc, ErrLimit, SizeMax)
 		}
 		if b.Cid().Type() == cid.Raw && len(a.Blocks) == 0 {

@@ -209,7 +209,8 @@ func (g *Graph) Base(c int) (before, after int) {
 	i := g.criticalAfter(c)
 	before, after = -1, g.n
 	if i < len(g.critical) {
-		if after = max(c+1, g.critical[i].First); after == g.critical[i].End {
+		after = max(c+1, g.critical[i].First)
+		if after == g.critical[i].End {
 			after = g.n
 			if i+1 < len(g.critical) {
 				after = g.critical[i+1].First

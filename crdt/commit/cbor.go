@@ -85,7 +85,9 @@ func (p *parser) head(kind byte) uint64 {
 	for _, c := range p.rest[1 : 1+size] {
 		n = n<<8 | uint64(c)
 	}
-	if least := uint64(1) << (size * 4); n < 24 || size > 1 && n < least {
+	least := uint64(1) << (size * 4)
+	fitsFewerBytes := size > 1 && n < least
+	if n < 24 || fitsFewerBytes {
 		p.fail("%d is not minimally encoded in %d bytes", n, size)
 		return 0
 	}
@@ -108,7 +110,8 @@ func (p *parser) array(least, most int) int {
 // bytes reads size bytes, or any number if that is negative.
 func (p *parser) bytes(size int) []byte {
 	n := p.head(typeBytes)
-	if p.err == nil && (n > uint64(len(p.rest)) || size >= 0 && n != uint64(size)) {
+	wrongSize := size >= 0 && n != uint64(size)
+	if p.err == nil && (n > uint64(len(p.rest)) || wrongSize) {
 		p.fail("%d bytes declared, %d remaining, %d expected", n, len(p.rest), size)
 	}
 	if p.err != nil {

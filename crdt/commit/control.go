@@ -220,7 +220,9 @@ func readAmendment(r *pack.Reader) *Amendment {
 		} else {
 			copy(v.Person[:], target)
 		}
-		if v.Cut, v.CutAmendments = readIDs(r), readIDs(r); (len(v.Cut) == 0) != (len(v.CutAmendments) == 0) {
+		v.Cut = readIDs(r)
+		v.CutAmendments = readIDs(r)
+		if (len(v.Cut) == 0) != (len(v.CutAmendments) == 0) {
 			r.Fail("a cut without its amendments")
 		}
 		a.Revocation = v
@@ -234,10 +236,12 @@ func readAmendment(r *pack.Reader) *Amendment {
 func readGrant(r *pack.Reader) Grant {
 	g := Grant{Card: cardOf(r.Bytes(cardSize)), Role: Role(r.UpTo(int(Recovery)))}
 	keeper := r.UpTo(2)
-	if g.Keeper = keeper > 0; keeper == 2 {
+	g.Keeper = keeper > 0
+	if keeper == 2 {
 		g.Addrs = string(r.Sized())
 	}
-	if g.Role == None || g.Keeper && g.Role != Read {
+	keeperNotReader := g.Keeper && g.Role != Read
+	if g.Role == None || keeperNotReader {
 		r.Fail("grant of role %s", g.Role)
 	}
 	if len(g.Addrs) > AddrsSizeMax || strings.ContainsFunc(g.Addrs, func(c rune) bool { return c < ' ' || c > '~' }) {

@@ -53,7 +53,8 @@ func (e *Envelope) appendClear(b []byte, gen uint64) []byte {
 func (p *parser) envelope(e *Envelope, gen uint64) {
 	e.Control = p.bytes(-1)
 	epoch := p.bytes(-1)
-	if copy(e.Epoch[:], epoch); len(epoch) > 0 && (len(epoch) != len(e.Epoch) || !e.IsEdit()) {
+	copy(e.Epoch[:], epoch)
+	if len(epoch) > 0 && (len(epoch) != len(e.Epoch) || !e.IsEdit()) {
 		p.fail("invalid epoch")
 	}
 	saltSize := 0

@@ -230,7 +230,10 @@ func (r *reader) op() Op {
 	case OpAdd:
 		if kind == Set {
 			op.Data = r.value()
-		} else if op.Delta = r.Signed(); kind == GrowCounter && op.Delta < 0 {
+			break
+		}
+		op.Delta = r.Signed()
+		if kind == GrowCounter && op.Delta < 0 {
 			r.Fail("%d added to a grow-only counter", op.Delta)
 		}
 	case OpSet, OpRemove:
@@ -263,8 +266,11 @@ func (r *reader) splice(op *Op, kind Kind) {
 		if n != op.Count {
 			r.Fail("%d values, not %d", n, op.Count)
 		}
-	} else if op.Data = r.Sized(); utf8.Valid(op.Data) {
-		op.Count = utf8.RuneCount(op.Data)
+	} else {
+		op.Data = r.Sized()
+		if utf8.Valid(op.Data) {
+			op.Count = utf8.RuneCount(op.Data)
+		}
 	}
 	if op.Count == 0 {
 		r.Fail("empty operation, or invalid UTF-8")

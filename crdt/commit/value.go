@@ -132,20 +132,26 @@ func valueSize(data []byte) int {
 			return 0
 		}
 		bits := binary.BigEndian.Uint64(data[1:])
-		if f := math.Float64frombits(bits); math.IsNaN(f) || f == 0 && bits != 0 {
+		f := math.Float64frombits(bits)
+		negativeZero := f == 0 && bits != 0
+		if math.IsNaN(f) || negativeZero {
 			return 0
 		}
 		return 9
 	case valueInt, valueString, valueBytes:
 		n, size := binary.Uvarint(data[1:])
-		if size <= 0 || size > 1 && data[size] == 0 {
+		padded := size > 1 && data[size] == 0
+		if size <= 0 || padded {
 			return 0
 		}
 		if data[0] == valueInt {
 			return 1 + size
 		}
 		text := data[1+size:]
-		if n > uint64(len(text)) || data[0] == valueString && !utf8.Valid(text[:n]) {
+		if n > uint64(len(text)) {
+			return 0
+		}
+		if data[0] == valueString && !utf8.Valid(text[:n]) {
 			return 0
 		}
 		return 1 + size + int(n)

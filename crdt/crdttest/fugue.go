@@ -50,7 +50,8 @@ func (m *model) sequences(void map[*node]bool) map[string][]string {
 			if o.Code == commit.OpClear {
 				prefix := fmt.Sprint(o.path)
 				for path, f := range trees {
-					if path == prefix || len(path) >= len(prefix) && path[:len(prefix)-1] == prefix[:len(prefix)-1] {
+					below := len(path) >= len(prefix) && path[:len(prefix)-1] == prefix[:len(prefix)-1]
+					if path == prefix || below {
 						f.clear(n, version, n.void)
 					}
 				}
@@ -132,7 +133,10 @@ func (f *fugue) insert(x *leaf, pos int, version, void map[*node]bool) {
 	}
 	at := slices.IndexFunc(*siblings, func(s *leaf) bool {
 		if onRight && x.right != s.right {
-			return x.right == nil || s.right != nil && slices.Index(all, x.right) > slices.Index(all, s.right)
+			if x.right == nil {
+				return true
+			}
+			return s.right != nil && slices.Index(all, x.right) > slices.Index(all, s.right)
 		}
 		return cmp.Or(slices.Compare(x.node.Author[:], s.node.Author[:]), x.node.id.Compare(s.node.id)) < 0
 	})

@@ -56,7 +56,10 @@ func (r *replica) drop(ids []commit.ID) {
 func (r *replica) offer(to *replica) (*crdt.Base, error) {
 	at, ok := r.doc.Horizon()
 	_, has := to.doc.Horizon()
-	if !ok || to.doc.Has(at) || !r.doc.Compacted() && !has {
+	if !ok || to.doc.Has(at) {
+		return nil, nil
+	}
+	if !r.doc.Compacted() && !has {
 		return nil, nil
 	}
 	base, err := r.doc.Base()

@@ -179,7 +179,8 @@ func (m *model) void(version map[*node]bool) map[*node]bool {
 
 // precedes tells whether whoever did o had seen p.
 func (p op) precedes(o op) bool {
-	return o.node.before[p.node] || o.node == p.node && p.index < o.index
+	earlierInCommit := o.node == p.node && p.index < o.index
+	return o.node.before[p.node] || earlierInCommit
 }
 
 // covers tells whether o, if whoever did it had seen p, takes away what p did.

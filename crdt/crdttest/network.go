@@ -280,7 +280,9 @@ func (n *network) deliver(now int) error {
 		switch {
 		case m.due > now:
 			rest = append(rest, m)
-		case m.from >= 0 && n.parts[m.from] != n.parts[m.to.number] || n.rng.IntN(10) == 0:
+		case m.from >= 0 && n.parts[m.from] != n.parts[m.to.number]:
+		// cut off by a partition
+		case n.rng.IntN(10) == 0:
 			// lost
 		default:
 			due = append(due, m)

@@ -96,7 +96,8 @@ func (b *batch) Commit(ctx context.Context) error {
 func (b *batch) commit(ctx context.Context, n int) (int, error) {
 	_, err := b.datastore.doc.Gather(ctx, func(tx *crdt.Tx) error {
 		for i, e := range b.edits[:n] {
-			if e.do(tx); tx.Full() && i > 0 {
+			e.do(tx)
+			if tx.Full() && i > 0 {
 				n = i
 				return errCut
 			}

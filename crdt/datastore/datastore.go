@@ -108,7 +108,8 @@ func keyOf(at []string) (k ds.Key, ok bool) {
 
 // entry is what a register says, if it is a key with a value.
 func entry(f crdt.Field) (k ds.Key, value string, ok bool) {
-	if value, ok = f.Bytes(); ok {
+	value, ok = f.Bytes()
+	if ok {
 		k, ok = keyOf(f.Path)
 	}
 	return k, value, ok
@@ -214,7 +215,8 @@ func (d *Datastore) Query(ctx context.Context, q query.Query) (query.Results, er
 	next := func() (query.Result, bool) {
 		for len(fields) > 0 {
 			k, value, ok := entry(fields[0])
-			if fields = fields[1:]; !ok {
+			fields = fields[1:]
+			if !ok {
 				continue
 			}
 			e := query.Entry{Key: k.String(), Size: len(value)}

@@ -179,7 +179,8 @@ func (s *Survey) Take(answers []Answer) error {
 	if len(answers) != len(asked) {
 		return fmt.Errorf("%d answers to %d questions: %w", len(answers), len(asked), ErrMalformed)
 	}
-	if s.asked += len(asked); s.asked > questionsMax {
+	s.asked += len(asked)
+	if s.asked > questionsMax {
 		return ErrEndless
 	}
 	var next []Range
@@ -215,7 +216,8 @@ func (s *Survey) compare(r Range, parts []Part) (different []Range, err error) {
 	}
 	from := r.From
 	for i, p := range parts {
-		if from.Compare(p.To) >= 0 || i == len(parts)-1 && p.To != r.To {
+		lastEndsElsewhere := i == len(parts)-1 && p.To != r.To
+		if from.Compare(p.To) >= 0 || lastEndsElsewhere {
 			return nil, fmt.Errorf("part %d of a range ends elsewhere: %w", i, ErrMalformed)
 		}
 		part := Range{from, p.To}

@@ -125,7 +125,7 @@ func (r *Rope) Len(u Unit) int { return r.size[u] }
 // find is the chunk in which a position is, or at the end of which: the first such one, or
 // with after set the last.
 func (r *Rope) find(pos int, u Unit, after bool) place {
-	beyond := func(n int) bool { return n > pos || n == pos && !after }
+	beyond := func(n int) bool { return n > pos || (n == pos && !after) }
 	if p := r.last; r.valid && p.before[u] <= pos && (p.before[u] < pos || after || pos == 0) {
 		if beyond(p.before[u] + r.blocks[p.block].chunks[p.chunk].size()[u]) {
 			return p
@@ -241,11 +241,10 @@ func (r *Rope) Delete(pos, n int) {
 // tidy joins a small chunk with a neighbour, or removes it if it is empty.
 func (r *Rope) tidy(p place) {
 	b := r.blocks[p.block]
-	i := p.chunk
-	if len(b.chunks[i].text) == 0 {
+	if i := p.chunk; len(b.chunks[i].text) == 0 {
 		b.chunks = slices.Delete(b.chunks, i, i+1)
 		r.valid = false
-	} else if i = max(0, i-1); i+1 < len(b.chunks) {
+	} else if i := max(0, p.chunk-1); i+1 < len(b.chunks) {
 		l, m := &b.chunks[i], &b.chunks[i+1]
 		if len(l.text)+len(m.text) <= chunkMax/2 {
 			l.text = append(l.text, m.text...)

@@ -95,7 +95,8 @@ func (w *walker) contrasts(from Judge) (list []Contrast, ok bool) {
 			continue
 		}
 		if !c.Is {
-			if c.First, ok = w.number(it); !ok {
+			c.First, ok = w.number(it)
+			if !ok {
 				return nil, false
 			}
 		}
@@ -138,7 +139,8 @@ func (w *walker) parts() (parts []Part, ok bool) {
 			continue
 		}
 		if !p.Is {
-			if p.First, ok = w.number(it); !ok {
+			p.First, ok = w.number(it)
+			if !ok {
 				return nil, false
 			}
 		}

@@ -52,7 +52,7 @@ func (l *log) add(g *causal.Graph, c int, kind Kind, pos int, n int64) {
 		last = int(l.commits[k-1].commit + l.commits[k-1].count - 1)
 	}
 	// A run does not leave a chain, so that whoever follows the chain meets it in order.
-	if last < 0 || !(last == c || g.Chain(last, c) && !entersCritical(g, last, c)) || !l.extend(kind, pos, n) {
+	if !continuesChain(g, last, c) || !l.extend(kind, pos, n) {
 		l.runs = append(l.runs, run{at: l.n, pos: int32(pos), length: unknown, element: int32(l.elements), kind: kind})
 	}
 	l.sign(c, last, n)
@@ -215,4 +215,15 @@ func (p piece) start() int {
 func entersCritical(g *causal.Graph, a, b int) bool {
 	span, critical := g.Critical(b)
 	return critical && a < span.First
+}
+
+// continuesChain reports whether a run whose newest commit is last, or -1, may take the operations of commit c.
+func continuesChain(g *causal.Graph, last, c int) bool {
+	if last < 0 {
+		return false
+	}
+	if last == c {
+		return true
+	}
+	return g.Chain(last, c) && !entersCritical(g, last, c)
 }

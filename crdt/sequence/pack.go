@@ -178,7 +178,9 @@ func (s *Sequence) readRuns(r *pack.Reader) {
 			return
 		}
 		runs[i] = run{at: ops, pos: int32(pos), length: unknown, element: int32(elements), kind: kind}
-		if cursor, ops, elements = end, ops+size, elements+size*kind.inserts(); elements > elementsMax {
+		cursor, ops = end, ops+size
+		elements += size * kind.inserts()
+		if elements > elementsMax {
 			r.Fail("%d elements", elements)
 			return
 		}
@@ -195,7 +197,8 @@ func (s *Sequence) readLengths(r *pack.Reader, g *causal.Graph) {
 		if at == end {
 			continue
 		}
-		if n--; n < 0 {
+		n--
+		if n < 0 {
 			break
 		}
 		length = r.UpTo64(elementsMax)

@@ -212,7 +212,8 @@ func (w *walker) change(e, n, by int32) {
 		if it.state == present {
 			w.tree.resize(i, -it.n, 0)
 		}
-		if it.state += by; it.state == present {
+		it.state += by
+		if it.state == present {
 			w.tree.resize(i, it.n, 0)
 		}
 		e = it.end()

@@ -231,7 +231,8 @@ func (r *BundleReader) blocks(s *Section) error {
 		if n == 0 || err != nil {
 			return err
 		}
-		if size += n + BlockSize; size > SectionSizeMax {
+		size += n + BlockSize
+		if size > SectionSizeMax {
 			return fmt.Errorf("section of more than %d bytes: %w", SectionSizeMax, ErrLimit)
 		}
 		data, err := r.bytes(n)

@@ -161,7 +161,8 @@ func readFrame(r *bufio.Reader) (kind byte, data []byte, err error) {
 	if err == nil {
 		data, err = io.ReadAll(io.LimitReader(r, int64(size)))
 	}
-	if err == io.EOF || err == nil && len(data) < size {
+	short := err == nil && len(data) < size
+	if err == io.EOF || short {
 		err = io.ErrUnexpectedEOF
 	}
 	if err != nil {

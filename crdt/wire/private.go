@@ -111,7 +111,8 @@ func DecodePrivateRequest(data []byte) (r Request, err error) {
 func AppendAmendments(b []byte, list []block.Block) []byte {
 	size := binary.MaxVarintLen32
 	for i, a := range list {
-		if size += binary.MaxVarintLen32 + a.Size(); size > AmendmentsSizeMax {
+		size += binary.MaxVarintLen32 + a.Size()
+		if size > AmendmentsSizeMax {
 			list = list[:i]
 			break
 		}

@@ -46,7 +46,9 @@ func checkFirst(author commit.Author, a *commit.Amendment) error {
 		if g.Role == commit.Recovery {
 			recoveries++
 		}
-		owned = owned || g.Role == commit.Owner && g.Card.Device == author
+		if g.Role == commit.Owner && g.Card.Device == author {
+			owned = true
+		}
 	}
 	if recoveries != 1 || !owned || a.Revocation != nil {
 		return fmt.Errorf("the first commit must make its author an owner, and name one other key for recovery: %w", ErrInvalid)

@@ -40,7 +40,8 @@ func (r *Roster) View(s Set) *View {
 		if !s.Has(i) {
 			continue
 		}
-		if members = append(members, i); e.Revocation != nil {
+		members = append(members, i)
+		if e.Revocation != nil {
 			t := target{e.Revocation.Device, e.Revocation.Person}
 			revocations[t] = append(revocations[t], i)
 		}

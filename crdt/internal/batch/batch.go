@@ -125,7 +125,8 @@ func addMultiples(sums []sum, p *edwards25519.Point, scalars []scalar) {
 		prepare(table, multiples, twiceD)
 		for i := range sums {
 			digit := int(binary.LittleEndian.Uint32(scalars[i][bit/8:])>>(bit%8)&(1<<width-1)) + carries[i]
-			if carries[i] = 0; digit > half {
+			carries[i] = 0
+			if digit > half {
 				digit, carries[i] = digit-2*half, 1
 			}
 			if digit != 0 {

@@ -103,7 +103,10 @@ func newHorizon(h History, p Proposal) *Horizon {
 // add records whether commit n is outside the horizon or acknowledges it. Commits come in order.
 func (z *Horizon) add(h History, n int, parents []int) {
 	g := h.Graph()
-	if n == z.At || n < z.At && g.Contains([]int{z.At}, n) {
+	if n == z.At {
+		return
+	}
+	if n < z.At && g.Contains([]int{z.At}, n) {
 		return
 	}
 	outside := func(p int) bool { return z.outside[p] }

@@ -69,7 +69,11 @@ func (t *Tracker) outranks(a, b int) bool {
 
 // needed reports whether a horizon is in effect, is where the history begins, or may take effect.
 func (t *Tracker) needed(z *Horizon) bool {
-	return z.At == t.current || z.At == 0 && t.history.Compacted() || t.outranks(z.At, t.current)
+	if z.At == t.current {
+		return true
+	}
+	beginsHistory := z.At == 0 && t.history.Compacted()
+	return beginsHistory || t.outranks(z.At, t.current)
 }
 
 // Pending returns the best horizon that may still find a witness, or None, and the writers who

@@ -167,7 +167,8 @@ func (l *Ledger) reserve(doc commit.ID, root cid.Cid, size int64, held bool) (ch
 	if size < 0 || size > attachmentSizeMax {
 		return 0, Failed
 	}
-	if charge = size + EntrySize; held {
+	charge = size + EntrySize
+	if held {
 		l.add(a.owner, charge)
 	} else if s := l.take(a, charge, claim{root: root}); s != OK {
 		return 0, s

@@ -172,7 +172,8 @@ func (l *Ledger) room(owner commit.Author, size int64, root cid.Cid) Status {
 // add changes an owner's bytes. mu is held.
 func (l *Ledger) add(owner commit.Author, size int64) {
 	l.total += size
-	if l.used[owner] += size; l.used[owner] == 0 {
+	l.used[owner] += size
+	if l.used[owner] == 0 {
 		delete(l.used, owner)
 	}
 }

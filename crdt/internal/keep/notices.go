@@ -170,7 +170,8 @@ func (n *Notices) change(ctx context.Context, doc commit.ID, f func([]Notice) []
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.docs[doc] = after; len(after) == 0 {
+	n.docs[doc] = after
+	if len(after) == 0 {
 		delete(n.docs, doc)
 	}
 	return nil

@@ -124,7 +124,8 @@ func (c *Conn) parse(f func(*pack.Reader)) error {
 	}
 	r := pack.NewReader(frame)
 	f(r)
-	if r.End(); r.Err() != nil {
+	r.End()
+	if r.Err() != nil {
 		return fmt.Errorf("%w: %w", ErrMalformed, r.Err())
 	}
 	return nil
@@ -142,7 +143,8 @@ func (c *Conn) WriteRequest(q Request) error {
 // ReadRequest receives a request.
 func (c *Conn) ReadRequest() (q Request, err error) {
 	err = c.parse(func(r *pack.Reader) {
-		if q.Kind = Kind(r.UpTo(int(Dismiss))); q.Kind == 0 {
+		q.Kind = Kind(r.UpTo(int(Dismiss)))
+		if q.Kind == 0 {
 			r.Fail("request of kind 0")
 		}
 		copy(q.Doc[:], r.Bytes(len(q.Doc)))

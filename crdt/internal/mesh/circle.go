@@ -101,7 +101,8 @@ func (c *Circle) Neighbours(usable func(commit.Author) bool) (list []commit.Auth
 	pick := func(most, n int, at func(int) commit.Author) {
 		for i := 0; i < n && most > 0; i++ {
 			if a := at(i); usable(a) {
-				if most--; !slices.Contains(list, a) {
+				most--
+				if !slices.Contains(list, a) {
 					list = append(list, a)
 				}
 			}

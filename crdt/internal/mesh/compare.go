@@ -39,7 +39,8 @@ func (t *Table) Buckets(with commit.Author) int {
 func (t *Table) Answer(to commit.Author, theirs []wire.Digest) (c wire.Comparison, ok bool) {
 	mine := t.Digests(to, len(theirs))
 	for i, d := range mine {
-		if fold(&c.All, d); d != theirs[i] {
+		fold(&c.All, d)
+		if d != theirs[i] {
 			c.Buckets = append(c.Buckets, i)
 		}
 	}

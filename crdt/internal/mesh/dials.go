@@ -96,7 +96,8 @@ func (d *Dials) Plan(now time.Time, t *Table, online map[commit.Author]bool, urg
 		if due.After(now) {
 			wait = min(wait, due.Sub(now))
 		} else if d.running < DialsMax {
-			if dials = append(dials, d.begin(now, a, x)); crowded {
+			dials = append(dials, d.begin(now, a, x))
+			if crowded {
 				d.rotated = now
 			}
 		}
@@ -141,7 +142,8 @@ func (x *absence) due(isNeighbour bool) time.Time {
 
 func (d *Dials) begin(now time.Time, a commit.Author, x *absence) Dial {
 	x.dial, x.urgent = &Dial{a, d.searches < searchesMax && !x.nextSearch.After(now)}, false
-	if d.running++; x.dial.Search {
+	d.running++
+	if x.dial.Search {
 		d.searches++
 		x.nextSearch = now.Add(min(max(now.Sub(x.since)/2, searchPauseMin), searchPauseMax))
 	}
@@ -151,7 +153,8 @@ func (d *Dials) begin(now time.Time, a commit.Author, x *absence) Dial {
 // End records the outcome of a dial.
 func (d *Dials) End(now time.Time, a commit.Author, reached bool) {
 	x := d.absent[a]
-	if d.running--; x.dial.Search {
+	d.running--
+	if x.dial.Search {
 		d.searches--
 	}
 	x.dial, x.last, x.failed, x.spread = nil, now, !reached, 0.5+d.rng.Float64()

@@ -78,12 +78,14 @@ func (t *Table) Remove(doc commit.ID) {
 		return
 	}
 	delete(t.docs, doc)
-	if delete(e.circle.docs, doc); len(e.circle.docs) > 0 {
+	delete(e.circle.docs, doc)
+	if len(e.circle.docs) > 0 {
 		return
 	}
 	delete(t.circles, e.circle.key)
 	for _, a := range e.circle.Devices {
-		if t.shared[a]--; t.shared[a] == 0 {
+		t.shared[a]--
+		if t.shared[a] == 0 {
 			delete(t.shared, a)
 		}
 	}

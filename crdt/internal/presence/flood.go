@@ -125,7 +125,8 @@ func (r *Room) forward(now time.Time, x *record, peers []commit.Author, send fun
 	}
 	x.behind = nil
 	// Where the readers differ, either side may not know of a removal yet. The document's sync ends that.
-	if x.told == nil || !p.Lapsed && p.Readers != r.digest {
+	readersDiffer := !p.Lapsed && p.Readers != r.digest
+	if x.told == nil || readersDiffer {
 		return true
 	}
 	var frame []byte

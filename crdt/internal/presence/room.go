@@ -133,8 +133,11 @@ func (r *Room) Set(now time.Time, name string, state []byte) error {
 
 // Publishes reports whether this device has a record to send.
 func (r *Room) Publishes() bool {
+	if r.changed {
+		return true
+	}
 	own := r.records[r.self]
-	return r.changed || own != nil && own.told != nil
+	return own != nil && own.told != nil
 }
 
 // Leave ends all sessions of this device. The next step is not paced.

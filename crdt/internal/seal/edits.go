@@ -69,7 +69,8 @@ func (e *Edits) cipher(s session) cipher.AEAD {
 	if e.gcm != nil && e.recent == s {
 		return e.gcm
 	}
-	if e.recent, e.gcm = s, e.ciphers[s]; e.gcm != nil {
+	e.recent, e.gcm = s, e.ciphers[s]
+	if e.gcm != nil {
 		return e.gcm
 	}
 	if e.ciphers == nil || len(e.ciphers) == sessionsMax {

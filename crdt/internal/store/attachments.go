@@ -139,7 +139,8 @@ func (s *Store) putRoots(ctx context.Context, b ds.Batch, doc commit.ID, roots [
 // writeRoots adds roots with a count of 1, or removes them with -1. It returns the last batch still open.
 func (s *Store) writeRoots(ctx context.Context, b ds.Batch, doc commit.ID, sum *rootSum, roots []cid.Cid, count int64) (_ ds.Batch, err error) {
 	for i, root := range roots {
-		if sum.fold(root, count); count > 0 {
+		sum.fold(root, count)
+		if count > 0 {
 			err = b.Put(ctx, rootKey(doc, root), nil)
 		} else {
 			err = b.Delete(ctx, rootKey(doc, root))
@@ -249,7 +250,8 @@ func (s *Store) AllAttachments(ctx context.Context) (map[commit.ID][]cid.Cid, er
 	}
 	for doc, indexed := range found {
 		var damage error
-		if found[doc], damage = s.proven(ctx, doc, indexed, sums[doc]); damage != nil {
+		found[doc], damage = s.proven(ctx, doc, indexed, sums[doc])
+		if damage != nil {
 			err = errors.Join(err, fmt.Errorf("list attachments of %s: %w", doc, damage))
 		}
 	}

@@ -86,7 +86,8 @@ func (s *Store) PutIndexes(ctx context.Context, indexes map[commit.ID]Index) err
 	size := 0
 	for doc, x := range indexes {
 		value := x.encode()
-		if size += len(value); err == nil && size > batchSizeMax {
+		size += len(value)
+		if err == nil && size > batchSizeMax {
 			if size, err = len(value), b.Commit(ctx); err == nil {
 				b, err = s.ds.Batch(ctx)
 			}

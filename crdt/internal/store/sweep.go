@@ -117,7 +117,9 @@ func (s *Store) removeOld(ctx context.Context, doc commit.ID, t Tip) error {
 				return err
 			}
 			// Numbers are padded, so keys sort as they do.
-			if prefix == marksPrefix && e.Key <= markKey(doc, t.First).String() || prefix == basesPrefix && e.Key < baseKey(doc, t.First) {
+			oldMark := prefix == marksPrefix && e.Key <= markKey(doc, t.First).String()
+			oldBase := prefix == basesPrefix && e.Key < baseKey(doc, t.First)
+			if oldMark || oldBase {
 				old = append(old, e.Key)
 			}
 		}
