@@ -43,7 +43,7 @@ const SizeMax = 256 << 20
 // blockMax is the largest block: one of heads.
 const blockMax = 1 << 20
 
-// bufferSize is how many bytes are written at once: most commits are tiny.
+// bufferSize is the size of a write in bytes. Most commits are tiny, so they are buffered.
 const bufferSize = 64 << 10
 
 // Write exports d, whose edits must be sealed, reading its commits from blocks.
@@ -73,7 +73,7 @@ func WriteWithCheckpoints(w io.Writer, d *crdt.Doc, blocks crdt.Blocks, checkpoi
 		return fmt.Errorf("export %s: %w", d.ID(), err)
 	}
 	out := bufio.NewWriterSize(w, bufferSize)
-	// A bufio.Writer keeps its first error, which Flush tells.
+	// A bufio.Writer keeps its first error, which Flush returns.
 	_ = car.WriteHeader(out, b.Cid())
 	_ = car.WriteBlock(out, b)
 	if d.Compacted() {
@@ -156,7 +156,7 @@ func Read(r io.Reader) (*Archive, error) {
 	}
 }
 
-// begin reads the base, of which these are the bytes.
+// begin decodes the archive's base, if it has one.
 func (a *Archive) begin(data []byte) error {
 	if len(data) == 0 {
 		return nil
@@ -169,7 +169,7 @@ func (a *Archive) begin(data []byte) error {
 	return nil
 }
 
-// ended is what it means that the stream ends before anything is there.
+// ended turns an early io.EOF into ErrMalformed.
 func ended(err error) error {
 	if errors.Is(err, io.EOF) {
 		return fmt.Errorf("unexpected end of stream: %w", ErrMalformed)

@@ -1,6 +1,8 @@
-// Package causal (inner: its API is not promised) tracks the causal order of a document's
-// commits.
-// It is public for historical reasons: programs use package crdt.
+// Package causal (inner: its API is not promised) tracks the causal order of a document's commits. It is public for
+// historical reasons: programs use package crdt.
+//
+// A merge must know which commits an author had seen. A [Graph] holds the parents of each commit, and compares versions
+// by walking back from their heads. Read causal.go first; diff.go compares versions, and order.go sorts commits.
 //
 // Commits are numbered in order of addition, so parents have smaller numbers than children.
 // Numbers differ between replicas and must not decide anything that replicas agree on. A
@@ -24,14 +26,14 @@ import (
 // Span is the commits First to End-1.
 type Span struct{ First, End int }
 
-// Len is how many commits it holds.
+// Len returns the number of commits in the span.
 func (s Span) Len() int { return s.End - s.First }
 
-// run is commits of which each but the first has the one before as its only parent. It
-// ends where the next begins.
+// run is a chain of commits: each but the first has its predecessor as its only parent. A run ends where the next
+// begins.
 type run struct {
 	first   int32
-	parents int32 // where those of the first begin in Graph.parents
+	parents int32 // the index in Graph.parents of the first commit's parents
 }
 
 // CommitsMax is how many commits a graph may hold.
@@ -88,8 +90,7 @@ func (g *Graph) Add(parents ...int) int {
 	return c
 }
 
-// AddChain adds n commits, the first with these parents, each other with the one before. It
-// returns the number of the last.
+// AddChain adds a chain of n commits, the first of which has these parents. It returns the number of the last.
 func (g *Graph) AddChain(n int, parents ...int) int {
 	c := g.Add(parents...)
 	g.n += n - 1
@@ -101,9 +102,8 @@ func (g *Graph) AddChain(n int, parents ...int) int {
 	return last
 }
 
-// retract takes from the critical commits those that are no ancestors of a commit with
-// this newest parent. All that came after a critical commit descends from it, so numbers
-// tell.
+// retract unmarks the critical commits that are not ancestors of a new commit with this newest parent. Every commit
+// that was added after a critical one descends from it, so comparing numbers is enough.
 func (g *Graph) retract(newest int) {
 	for len(g.critical) > 0 {
 		last := &g.critical[len(g.critical)-1]
@@ -163,8 +163,8 @@ func (g *Graph) Parents(buf []int, c int) []int {
 	return buf
 }
 
-// Critical tells whether c is critical, and the span of commits that are as critical as
-// it and have no others between them: from First on they are a chain.
+// Critical reports whether c is critical, and returns the span of consecutive critical commits around it. They form a
+// chain.
 func (g *Graph) Critical(c int) (Span, bool) {
 	i := g.criticalAfter(c)
 	if i < len(g.critical) && g.critical[i].First <= c {
@@ -188,12 +188,10 @@ func (g *Graph) Unsettle(s Span) {
 	g.critical = kept
 }
 
-// CriticalSpans are all critical commits: spans that have others between them, ascending. They
-// must not be changed.
+// CriticalSpans returns all critical commits as ascending spans with gaps between them. The slice must not be changed.
 func (g *Graph) CriticalSpans() []Span { return g.critical }
 
-// Runs are all commits, cut into chains: of each the first, the last and the parents of the
-// first, as they were added.
+// Runs yields all commits as chains, each with the parents of its first commit, in the order in which they were given.
 func (g *Graph) Runs() iter.Seq2[Span, []int32] {
 	return func(yield func(Span, []int32) bool) {
 		for i, r := range g.runs {
@@ -204,7 +202,7 @@ func (g *Graph) Runs() iter.Seq2[Span, []int32] {
 	}
 }
 
-// Base is the newest critical commit before c, or -1, and the first one after it, or Len.
+// Base returns the newest critical commit before c, or -1, and the first one after c, or Len.
 func (g *Graph) Base(c int) (before, after int) {
 	i := g.criticalAfter(c)
 	before, after = -1, g.n
@@ -231,8 +229,7 @@ func (g *Graph) criticalAfter(c int) int {
 	return sort.Search(len(g.critical), func(i int) bool { return g.critical[i].End > c })
 }
 
-// Chain tells whether all commits from a to b, but a, have the one before as their only
-// parent.
+// Chain reports whether each commit after a, up to b, has its predecessor as its only parent.
 func (g *Graph) Chain(a, b int) bool { return g.runOf(a) == g.runOf(b) }
 
 // First is the first commit of the longest chain that ends in c and has no gaps in its

@@ -16,8 +16,8 @@ type visit struct {
 	from   side
 }
 
-// frontier is what a walk towards the roots has reached and not passed, ascending, each
-// commit once.
+// frontier holds the commits that a walk towards the roots has reached and not yet passed, ascending and without
+// duplicates.
 type frontier struct {
 	list  []visit
 	apart int // how many were reached from one side only
@@ -54,8 +54,8 @@ func (f *frontier) pop() visit {
 	return v
 }
 
-// Diff returns what is in version a and not in b, and the other way round, in descending
-// order. It takes time in proportion to the runs of the difference.
+// Diff returns the commits that only version a has, and those that only b has, in descending order. It takes time in
+// proportion to the runs of the difference.
 func (g *Graph) Diff(a, b []int) (onlyA, onlyB []Span) {
 	g.diff(a, b, func(s Span, from side) bool {
 		switch from {
@@ -112,7 +112,7 @@ func (g *Graph) diff(a, b []int, visit func(Span, side) bool) {
 	}
 }
 
-// Contains tells whether c is in the version.
+// Contains reports whether c is in the version.
 func (g *Graph) Contains(version []int, c int) bool {
 	newest := -1
 	for _, v := range version {
@@ -124,7 +124,7 @@ func (g *Graph) Contains(version []int, c int) bool {
 	if newest < c {
 		return false
 	}
-	// Whatever is not older than a critical commit contains all that is not newer.
+	// A version that has a critical commit has all earlier commits too.
 	if before, _ := g.Base(newest + 1); before >= c {
 		return true
 	}
@@ -138,8 +138,7 @@ func (g *Graph) Contains(version []int, c int) bool {
 	return found
 }
 
-// Reduce removes from the version, in place, what is there twice or is an ancestor of
-// another member, and sorts it.
+// Reduce sorts a version in place, and removes duplicates and the commits that are ancestors of another of its heads.
 func (g *Graph) Reduce(version []int) []int {
 	slices.Sort(version)
 	version = slices.Compact(version)

@@ -2,9 +2,8 @@ package causal
 
 import "slices"
 
-// Order returns the commits from first to end-1 with parents before children, so that
-// what belongs to one branch stays together: who follows it moves seldom from one version
-// to another that is far away.
+// Order returns the commits from first to end-1, parents before children. The commits of a branch stay together, so a
+// replay in this order seldom jumps between distant versions.
 func (g *Graph) Order(first, end int) []Span {
 	if first >= end {
 		return nil
@@ -36,9 +35,8 @@ func (g *Graph) Order(first, end int) []Span {
 	return order
 }
 
-// Sorted returns the commits of some spans with parents before children, as the graph and less
-// decide, and not the numbers: what follows a commit comes after it as far as it can, the least
-// child first. So a branch stays together, as in Order.
+// Sorted returns the commits of some spans, parents before children. The order depends on the graph and on less, and
+// not on the commits' numbers. It is depth first, the least child first, so a branch stays together, as in Order.
 func (g *Graph) Sorted(spans []Span, less func(a, b int) bool) []int {
 	var commits, parents []int
 	index := make(map[int]int32) // in commits

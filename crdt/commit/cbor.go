@@ -52,7 +52,7 @@ func appendParent(b []byte, p Parent) []byte {
 	return appendBytes(b, p.Signature[:])
 }
 
-// parser takes a commit apart. After the first error it yields nothing more.
+// parser decodes the CBOR of a commit. After the first error it returns zero values.
 type parser struct {
 	rest []byte
 	err  error

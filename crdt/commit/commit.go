@@ -2,6 +2,9 @@
 // need only [ID], [Author], [Role] and [Kind]; package crdt interprets operations and checks
 // roles.
 //
+// Read commit.go first. ops.go and value.go encode a commit's operations, and sign.go signs heads. envelope.go,
+// control.go, card.go and blob.go add the parts of private documents.
+//
 // A commit is a DAG-CBOR block, so any IPFS tool can follow its links. It holds one author's
 // operations and links to the heads that the author had seen:
 //
@@ -76,7 +79,7 @@ func IDOf(c cid.Cid) (id ID, ok bool) {
 func (id ID) Cid() cid.Cid {
 	mh, err := multihash.Encode(id[:], multihash.SHA2_256)
 	if err != nil {
-		panic(err) // of 32 bytes there is always one
+		panic(err) // a digest of 32 bytes is always valid
 	}
 	return cid.NewCidV1(cid.DagCBOR, mh)
 }
@@ -244,7 +247,7 @@ func newCommit(private bool) *Commit {
 	return &both.Commit
 }
 
-// check is what holds of every commit.
+// check returns an error if the commit breaks a rule that needs no other commit to check.
 func (c *Commit) check() error {
 	switch {
 	case len(c.Parents) > ParentsMax || len(c.Refs) > RefsMax || c.Gen > GenMax:
@@ -259,7 +262,7 @@ func (c *Commit) check() error {
 	return nil
 }
 
-// ascending tells whether the parents are in order, and none is there twice.
+// ascending reports whether the parents are sorted and distinct.
 func ascending(parents []Parent) bool {
 	for i := 1; i < len(parents); i++ {
 		if parents[i-1].ID.Compare(parents[i].ID) >= 0 {

@@ -295,7 +295,7 @@ func VerifyAmendment(doc ID, c *Commit, a *Amendment) error {
 	return nil
 }
 
-// amendmentMessage covers all of the commit but the signature, so that nobody can move an amendment to another commit.
+// amendmentMessage covers all of the commit but the signature, so that an amendment cannot be moved to another commit.
 func amendmentMessage(doc ID, c *Commit) []byte {
 	unsigned, envelope := *c, *c.Envelope
 	envelope.Control = envelope.Control[:len(envelope.Control)-len(Signature{})]

@@ -67,7 +67,7 @@ const (
 	codes                 // at most codesMax
 )
 
-// codesMax is for how many codes there is room.
+// codesMax is the number of codes that the encoding can hold.
 const codesMax = 16
 
 // Op is one operation. It applies to the result of the preceding ones.
@@ -189,7 +189,7 @@ func (o *Ops) reader() *reader {
 	return &reader{Reader: pack.NewReader(o.body), objects: o.Objects, cursors: make([]int64, len(o.Objects))}
 }
 
-// reader takes operations apart.
+// reader decodes operations.
 type reader struct {
 	*pack.Reader
 	objects []Object
@@ -301,8 +301,7 @@ func (r *reader) cutValue(data []byte) (value, rest []byte) {
 	return data[:n], data[n:]
 }
 
-// fits tells whether there is such an operation on objects of the kind; an object of -1 is
-// the document.
+// fits reports whether the operation applies to objects of this kind. An object of -1 is the document.
 func (c Code) fits(kind Kind, object int) bool {
 	switch c {
 	case OpRole, OpUndo, OpFrom, OpHorizon:

@@ -6,7 +6,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/internal/batch"
 )
 
-// The purposes keep signatures from being taken for those of anything else.
+// The purposes separate the domains of signatures, so that none is valid for another kind of message.
 const (
 	headPurpose = "p2pnode/crdt/head/1\x00"
 	basePurpose = "p2pnode/crdt/base/1\x00"

@@ -9,7 +9,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/pack"
 )
 
-// Values are written as a byte and what it needs:
+// A value is encoded as a type byte and its payload:
 //
 //	0 null   1 false   2 true
 //	3 integer: zigzag varint

@@ -1,7 +1,8 @@
 // Package crdttest (inner: its API is not promised) is a randomized convergence test for
 // documents.
 //
-// [Run] plays one seeded schedule, which [Options] shape. To test an app, use testground/lab.
+// [Run] plays one seeded schedule, which [Options] shape. To test an app, use testground/lab. Read network.go first,
+// which has the steps of a schedule; model.go and fugue.go are the reference model.
 //
 // Replicas edit and exchange commits over a network that delays,
 // duplicates, reorders, drops and partitions. They restart from blocks or snapshots, and
@@ -27,11 +28,11 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 )
 
-// Options say what a schedule is like. The zero value is usable.
+// Options shape a schedule. The zero value is usable.
 type Options struct {
-	// Replicas is how many honest ones there are; 0 is two to four.
+	// Replicas is the number of honest replicas; 0 is two to four.
 	Replicas int
-	// Steps is how many things happen; 0 is 20 to 80.
+	// Steps is the number of random events; 0 is 20 to 80.
 	Steps int
 	// Kinds are the kinds of objects that are edited; none is all.
 	Kinds []commit.Kind
@@ -39,7 +40,7 @@ type Options struct {
 	Honest bool
 }
 
-// Run plays a schedule. An error says what went wrong, and when.
+// Run plays a schedule. An error names the seed, the step and the failed check.
 func Run(seed uint64, o Options) error {
 	n, err := newNetwork(seed, o)
 	if err != nil {
@@ -56,7 +57,7 @@ func Run(seed uint64, o Options) error {
 	return nil
 }
 
-// check compares a replica with the model of what it has applied.
+// check compares a replica with a model of the commits that it has applied.
 func (n *network) check(r *replica) error {
 	m := newModel()
 	history, err := r.history()

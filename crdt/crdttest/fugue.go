@@ -10,11 +10,11 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 )
 
-// leaf is an element of a text or list in the tree that FugueMax is defined by: what comes
-// before it and hangs on it, itself, and what comes after it.
+// leaf is an element of a text or list, as a node of the tree that defines FugueMax. Its left children come before it,
+// and its right children after it.
 type leaf struct {
 	element       string
-	node          *node // who inserted it
+	node          *node // the commit that inserted it
 	right         *leaf // right origin; nil at the end
 	lefts, rights []*leaf
 	deleted       []*node

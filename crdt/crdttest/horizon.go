@@ -27,7 +27,7 @@ func (n *network) retire(r *replica) error {
 	return nil
 }
 
-// compact forgets what is before the horizon, if there is one.
+// compact drops the history before the horizon, if there is one.
 func (r *replica) compact() error {
 	gone, err := r.doc.Compact()
 	if err != nil {
@@ -51,8 +51,7 @@ func (r *replica) drop(ids []commit.ID) {
 	}
 }
 
-// offer is the base that a replica must be given to begin with what another one has; nil if it
-// needs none.
+// offer returns the base that the replica to needs before it can apply r's commits, or nil if it needs none.
 func (r *replica) offer(to *replica) (*crdt.Base, error) {
 	at, ok := r.doc.Horizon()
 	_, has := to.doc.Horizon()
@@ -86,8 +85,7 @@ func (r *replica) adopt(base *crdt.Base, blocks []block.Block, heads []crdt.Head
 	return nil
 }
 
-// history is all commits that a replica's heads follow, parents first, of which it may have
-// forgotten the older ones.
+// history returns all ancestors of a replica's heads, parents first, including those that it has compacted.
 func (r *replica) history() ([]block.Block, error) {
 	heads, err := r.doc.Heads()
 	if err != nil {

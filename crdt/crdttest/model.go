@@ -15,25 +15,24 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 )
 
-// model is all commits of a document, and computes from them, by the definitions and slowly,
-// what it is.
+// model holds all commits of a document, and computes its state from them slowly, straight from the definitions.
 type model struct {
 	commits []*node
 	byID    map[commit.ID]*node
 }
 
-// node is a commit, and all that came before it.
+// node is a commit with its ancestors.
 type node struct {
 	*commit.Commit
 	id      commit.ID
 	parents []*node
 	before  map[*node]bool // ancestors
-	void    map[*node]bool // of those, who were removed at the same time
-	role    commit.Role    // of the author, by then
+	void    map[*node]bool // the ancestors whose authors were removed concurrently
+	role    commit.Role    // of the author, as of the ancestors
 	ops     []op
 }
 
-// op is an operation, with the path of what it is about.
+// op is an operation with the path of its object.
 type op struct {
 	commit.Op
 	node  *node
@@ -139,7 +138,7 @@ func (m *model) grants(version map[*node]bool) []grant {
 	return list
 }
 
-// role is what somebody may do in a version.
+// role returns an author's role in a version.
 func (m *model) role(a commit.Author, version, void map[*node]bool) commit.Role {
 	var mine []grant
 	for _, g := range m.grants(version) {
@@ -156,7 +155,7 @@ func (m *model) role(a commit.Author, version, void map[*node]bool) commit.Role 
 	return role
 }
 
-// void are the commits of a version whose authors were removed at the same time.
+// void returns the commits of a version whose authors were removed concurrently.
 func (m *model) void(version map[*node]bool) map[*node]bool {
 	void := make(map[*node]bool)
 	for _, n := range m.commits {
@@ -177,13 +176,13 @@ func (m *model) void(version map[*node]bool) map[*node]bool {
 	return void
 }
 
-// precedes tells whether whoever did o had seen p.
+// precedes reports whether the author of o had seen p.
 func (p op) precedes(o op) bool {
 	earlierInCommit := o.node == p.node && p.index < o.index
 	return o.node.before[p.node] || earlierInCommit
 }
 
-// covers tells whether o, if whoever did it had seen p, takes away what p did.
+// covers reports whether o removes the effect of p, provided that its author had seen p.
 func (o op) covers(p op) bool {
 	switch o.Code {
 	case commit.OpClear:
@@ -196,14 +195,14 @@ func (o op) covers(p op) bool {
 	return false
 }
 
-// object is something in the document.
+// object is an object of the document.
 type object struct {
 	path []step
 	made bool
 	ops  []op // that have an effect still
 }
 
-// View is what crdt.Doc.View should be.
+// view returns the expected result of crdt.Doc.View.
 func (m *model) view() map[string]any { return m.viewWithout(m.void(m.all())) }
 
 // viewWithout returns the document in which these commits are void.

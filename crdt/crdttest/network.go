@@ -23,17 +23,17 @@ type message struct {
 	base   *crdt.Base // with which the blocks begin, or nil
 }
 
-// network is a document with some replicas, and what is on its way between them.
+// network is the replicas of one document and the messages in flight between them.
 type network struct {
 	rng      *rand.Rand
 	options  Options
 	kinds    []commit.Kind
 	steps    int
 	now      int
-	replicas []*replica // of which the first manages
+	replicas []*replica // the first is a manager
 	liars    []*liar
 	forged   map[commit.ID]bool // commits in the name of others
-	parts    []int              // of the network, in which each replica is
+	parts    []int              // the partition of each replica
 	messages []message
 	keys     map[commit.Author]ed25519.PrivateKey
 	memories []memory
@@ -93,7 +93,7 @@ func newNetwork(seed uint64, o Options) (*network, error) {
 	return n, nil
 }
 
-// step is something that happens.
+// step plays one random event.
 func (n *network) step() error {
 	n.now++
 	r := n.replicas[n.rng.IntN(len(n.replicas))]
@@ -143,7 +143,7 @@ func (n *network) step() error {
 	return n.deliver(n.now)
 }
 
-// edit makes commits, and sends them to some.
+// edit makes commits and publishes them.
 func (n *network) edit(r *replica) error {
 	for range 1 + n.rng.IntN(3) {
 		if err := n.undo(r); err != nil {
@@ -167,7 +167,7 @@ func (n *network) edit(r *replica) error {
 	return nil
 }
 
-// undo undoes or redoes what the author has done, if there is anything.
+// undo sometimes undoes or redoes the author's last commit, if there is one.
 func (n *network) undo(r *replica) error {
 	if n.rng.IntN(8) > 0 {
 		return nil
@@ -183,7 +183,7 @@ func (n *network) undo(r *replica) error {
 	return err
 }
 
-// publish sends to all, some of whom get it late, twice, or never.
+// publish sends commits to all other replicas. A message may arrive late, twice or never.
 func (n *network) publish(r *replica, blocks []block.Block, heads []crdt.Head) {
 	for _, to := range n.replicas {
 		for range n.rng.IntN(3) {
@@ -194,7 +194,7 @@ func (n *network) publish(r *replica, blocks []block.Block, heads []crdt.Head) {
 	}
 }
 
-// pull asks another replica for what it has, of which some may get lost.
+// pull requests all commits of another replica. Some may get lost.
 func (n *network) pull(r *replica) error {
 	from := n.replicas[n.rng.IntN(len(n.replicas))]
 	heads, err := from.doc.Heads()
@@ -214,7 +214,7 @@ func (n *network) pull(r *replica) error {
 	return nil
 }
 
-// split makes parts of the network, or makes it whole.
+// split partitions the network, or joins it again.
 func (n *network) split() {
 	whole := n.rng.IntN(2) == 0
 	for i := range n.parts {
@@ -257,7 +257,7 @@ func (n *network) restart(r *replica) error {
 	return nil
 }
 
-// grant gives somebody another role, if the replica may.
+// grant changes a random author's role, if the replica may.
 func (n *network) grant(r *replica) error {
 	if n.options.Honest || n.rng.IntN(3) > 0 {
 		return nil
@@ -273,7 +273,7 @@ func (n *network) grant(r *replica) error {
 	return n.edit(r)
 }
 
-// deliver hands over what is due and not lost.
+// deliver delivers the messages that are due and not lost.
 func (n *network) deliver(now int) error {
 	var due, rest []message
 	for _, m := range n.messages {
@@ -298,7 +298,7 @@ func (n *network) deliver(now int) error {
 	return nil
 }
 
-// heal gives everybody what everybody has, and compares.
+// heal syncs all replicas with each other, and compares them.
 func (n *network) heal() error {
 	for range 3 {
 		for _, r := range n.replicas {

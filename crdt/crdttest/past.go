@@ -12,7 +12,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 )
 
-// memory is a version that some replica had, and what the document was then.
+// memory is a version that some replica had, and the document's state at it.
 type memory struct {
 	heads []commit.ID
 	dump  []byte
@@ -76,8 +76,8 @@ func (n *network) alone(r *replica, heads []commit.ID) (*replica, error) {
 	return alone, err
 }
 
-// tell checks that the deltas from nothing to a version, and from there to the present, make
-// the document; and so do those of all commits.
+// checkDeltas checks that the deltas from the empty document to a version, and from there to the present, reproduce the
+// document.
 func (r *replica) tell(past *crdt.Doc, heads []commit.ID) error {
 	first, err := past.Diff()
 	if err != nil {
@@ -99,7 +99,7 @@ func (r *replica) tell(past *crdt.Doc, heads []commit.ID) error {
 	return nil
 }
 
-// log is all commits of the replica with their deltas, which make the document.
+// log returns the replica's commits with their deltas, and checks that these reproduce the document.
 func (r *replica) log() ([]crdt.Entry, error) {
 	var list []crdt.Entry
 	s := make(shadow)

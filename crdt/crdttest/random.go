@@ -14,7 +14,7 @@ import (
 
 var words = []string{"a", "bc", "def", "é", "🙂", "x"}
 
-// values that registers, sets and lists hold: few, so that they meet.
+// value returns a value for a register, set or list. There are few, so that edits collide.
 func (n *network) value() any {
 	return []any{nil, true, 1, -2, 0.5, "s", []byte{1}}[n.rng.IntN(7)]
 }
@@ -57,7 +57,7 @@ func (n *network) random(r *replica, tx *crdt.Tx) {
 	}
 }
 
-// typeText writes or deletes, often where everybody does.
+// typeText inserts or deletes, often at a position that other replicas edit too.
 func (n *network) typeText(r *replica, t crdt.Text) {
 	pos := n.rng.IntN(t.Len() + 1)
 	if n.rng.IntN(2) == 0 {
@@ -85,15 +85,14 @@ func (n *network) list(l crdt.List) {
 	l.Insert(pos, n.value(), n.value())
 }
 
-// liar is a writer who sends what no honest replica makes.
+// liar is a Byzantine writer.
 type liar struct {
 	key    ed25519.PrivateKey
 	rng    *rand.Rand
 	forged map[commit.ID]bool
 }
 
-// lie sends some a commit with something wrong in it, or with operations that nobody who sees
-// the document would make.
+// lie sends some replicas an invalid commit, or one with operations that do not fit the document.
 func (l *liar) lie(n *network, r *replica) {
 	heads, err := r.doc.Heads()
 	if err != nil {

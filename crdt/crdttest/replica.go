@@ -36,7 +36,7 @@ func keyOf(n int) ed25519.PrivateKey {
 
 func authorOf(n int) commit.Author { return commit.AuthorOf(keyOf(n)) }
 
-// start makes the replica one that knows nothing.
+// start resets the replica to an empty one.
 func (r *replica) start(id commit.ID) {
 	r.applied, r.blocks = nil, make(map[commit.ID]block.Block)
 	r.doc = crdt.New(id, commit.AuthorOf(r.key), r)
@@ -52,7 +52,7 @@ func (r *replica) keep(blocks ...block.Block) {
 	}
 }
 
-// take takes a message.
+// take applies a message.
 func (r *replica) take(m message) (crdt.Report, error) {
 	if m.base != nil {
 		if err := r.adopt(m.base, m.blocks, m.heads); err != nil {

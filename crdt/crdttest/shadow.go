@@ -10,10 +10,10 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 )
 
-// shadow is a document that knows deltas alone.
+// shadow is a copy of a document that is built from its deltas alone.
 type shadow map[string]*thing
 
-// thing is an object of it.
+// shadowObject is an object of a shadow.
 type thing struct {
 	path   []string
 	kind   commit.Kind
@@ -22,7 +22,7 @@ type thing struct {
 	values []string // of the others: code points, or the bytes of values
 }
 
-// apply makes a delta. It fails if that does not fit.
+// apply applies a delta. It fails if the delta does not fit the object's state.
 func (s shadow) apply(d crdt.Delta) error {
 	key := fmt.Sprintf("%q %d", d.Path, d.Kind)
 	o := s[key]
@@ -74,7 +74,7 @@ func bytesOf(values []any) []string {
 	return list
 }
 
-// view is what the Doc's View should be, of the map at a path.
+// view returns the expected view of the map at a path.
 func (s shadow) view(path []string) map[string]any {
 	v := make(map[string]any)
 	for k := commit.Set; k >= commit.Map; k-- { // the first comes last, and is seen

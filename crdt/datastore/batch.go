@@ -27,12 +27,12 @@ func (e edit) do(tx *crdt.Tx) {
 	}
 }
 
-// batch is edits that are gathered.
+// batch collects edits until Commit.
 type batch struct {
 	datastore *Datastore
 	edits     []edit
 	made      int            // edits that preceded these, and are committed
-	index     map[ds.Key]int // of the edit of each key, counting those that are made
+	index     map[ds.Key]int // the position of each key's edit, counting the committed ones
 }
 
 // Batch collects edits. A batch that fits in one commit (240 KiB, 4,096 keys and namespaces) is
@@ -71,8 +71,8 @@ func (b *batch) add(e edit) {
 // errCut means that not all of the edits fit.
 var errCut = errors.New("batch is cut")
 
-// Commit makes the edits. They are on disk when it returns. If it fails, those that went into
-// commits before are made, and the batch holds the others for another Commit.
+// Commit writes the edits. They are on disk when it returns. After a failure, the edits of the earlier commits stay
+// written, and the batch holds the others for another Commit.
 func (b *batch) Commit(ctx context.Context) error {
 	for len(b.edits) > 0 {
 		n, err := b.commit(ctx, len(b.edits))
@@ -91,8 +91,7 @@ func (b *batch) Commit(ctx context.Context) error {
 	return nil
 }
 
-// commit makes the first n edits. If they do not fit into one commit, the error is errCut, and n is
-// how many do.
+// commit writes the first n edits. If they do not fit into one commit, it returns errCut and the number that fit.
 func (b *batch) commit(ctx context.Context, n int) (int, error) {
 	_, err := b.datastore.doc.Gather(ctx, func(tx *crdt.Tx) error {
 		for i, e := range b.edits[:n] {

@@ -4,6 +4,8 @@
 // each on its own disk, with [Datastore.Put], [Datastore.Get], [Datastore.Delete], [Datastore.Query] and
 // [Datastore.Batch]. The hooks in [Options] report changes.
 //
+// Read datastore.go first; batch.go has batches, and hooks.go the hooks.
+//
 // The value of /a/b is the register b in the document's map a. Of concurrent puts, the same one
 // wins on every node, and a put wins over a concurrent delete. Only registers that hold bytes
 // and whose names are valid namespaces are keys; all other content is ignored.
@@ -94,7 +96,7 @@ func (d *Datastore) Close() error {
 	return nil
 }
 
-// path is where the register of a key is.
+// path returns the path of a key's register.
 func path(k ds.Key) []string {
 	return strings.Split(strings.TrimPrefix(ds.NewKey(k.String()).String(), "/"), "/")
 }
@@ -106,7 +108,7 @@ func keyOf(at []string) (k ds.Key, ok bool) {
 	return k, slices.Equal(path(k), at)
 }
 
-// entry is what a register says, if it is a key with a value.
+// entry returns a register's key and value. ok is false unless it has a valid key and holds bytes.
 func entry(f crdt.Field) (k ds.Key, value string, ok bool) {
 	value, ok = f.Bytes()
 	if ok {
@@ -115,7 +117,7 @@ func entry(f crdt.Field) (k ds.Key, value string, ok bool) {
 	return k, value, ok
 }
 
-// fits tells whether a value of a size can be put.
+// fits returns a *SizeError if a value of this size is too large for the key.
 func fits(k ds.Key, size int) error {
 	if most := crdt.ValueSizeMax(path(k)...); size > most {
 		return &SizeError{k, size, most}
@@ -160,7 +162,7 @@ func (d *Datastore) value(ctx context.Context, k ds.Key) (string, error) {
 	if value, isBytes := f.Bytes(); ok && isBytes {
 		return value, nil
 	}
-	return "", ds.ErrNotFound // as it is: there is code that compares
+	return "", ds.ErrNotFound // not wrapped, since some callers compare with ==
 }
 
 // Get returns a key's value on this node, or [ds.ErrNotFound].

@@ -10,8 +10,8 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/replica"
 )
 
-// hooks tell what changes. They know of each key that is there what they have told, so that nothing
-// is told twice, and nothing is missed when the document says that anything may have changed.
+// hooks calls the hooks of Options. It remembers the last reported value of each key, so that no change is reported
+// twice, and none is missed when the document reports only that anything may have changed.
 type hooks struct {
 	o    Options
 	doc  *replica.Doc
@@ -19,7 +19,7 @@ type hooks struct {
 	told map[ds.Key]uint64 // hashes of values
 }
 
-// newHooks are hooks that know what is there.
+// newHooks returns hooks that count the document's present content as reported.
 func newHooks(ctx context.Context, doc *replica.Doc, o Options) (*hooks, error) {
 	if o.PutHook == nil {
 		o.PutHook = func(ds.Key, []byte) {}
@@ -37,7 +37,7 @@ func newHooks(ctx context.Context, doc *replica.Doc, o Options) (*hooks, error) 
 	return h, err
 }
 
-// watch tells what changes until ctx ends, or the document is closed.
+// watch reports changes until ctx ends or the document is closed.
 func (h *hooks) watch(ctx context.Context) {
 	for delta, err := range h.doc.Watch(ctx) {
 		switch {
@@ -55,7 +55,7 @@ func (h *hooks) watch(ctx context.Context) {
 	}
 }
 
-// look tells of a register if it has changed.
+// checkKey reports a register if it has changed.
 func (h *hooks) look(ctx context.Context, path []string) error {
 	k, ok := keyOf(path)
 	if !ok {
@@ -73,7 +73,7 @@ func (h *hooks) look(ctx context.Context, path []string) error {
 	return nil
 }
 
-// compare tells of all that has changed.
+// compare reports all keys that have changed.
 func (h *hooks) compare(ctx context.Context) error {
 	fields, err := h.doc.Fields(ctx)
 	if err != nil {
@@ -101,7 +101,7 @@ func (h *hooks) compare(ctx context.Context) error {
 	return nil
 }
 
-// put tells what a key holds, if it is something else than before.
+// put calls PutHook unless the value was reported already.
 func (h *hooks) put(k ds.Key, value string) {
 	hash := maphash.String(h.seed, value)
 	if before, ok := h.told[k]; !ok || before != hash {
@@ -110,7 +110,7 @@ func (h *hooks) put(k ds.Key, value string) {
 	}
 }
 
-// remove tells that a key is gone, if it was there.
+// remove calls DeleteHook if the key had a value.
 func (h *hooks) remove(k ds.Key) {
 	if _, ok := h.told[k]; ok {
 		delete(h.told, k)

@@ -14,29 +14,29 @@ import (
 	"github.com/p2pnode/p2pnode/internal/base/binread"
 )
 
-// ErrMalformed means bytes that are not what they should be.
+// ErrMalformed means that the input is not a valid encoding.
 var ErrMalformed = errors.New("malformed")
 
 // errNumber is the only error that binread raises here: the other reads check first, and give details.
 var errNumber = fmt.Errorf("number: %w", ErrMalformed)
 
-// Reader takes bytes apart. After the first error it yields zeros.
+// Reader decodes numbers and byte strings. After the first error it returns zero values.
 type Reader struct{ in binread.Reader }
 
 // NewReader reads data, which must not change.
 func NewReader(data []byte) *Reader { return &Reader{binread.New(data, errNumber)} }
 
-// Err is what was wrong first.
+// Err returns the first error.
 func (r *Reader) Err() error { return r.in.Err() }
 
-// Fail notes that something is wrong.
+// Fail records an error, unless there is one already.
 func (r *Reader) Fail(format string, args ...any) {
 	if r.Err() == nil {
 		r.in.Fail(fmt.Errorf(format+": %w", append(args, ErrMalformed)...))
 	}
 }
 
-// Len is how many bytes are left.
+// Len returns the number of unread bytes.
 func (r *Reader) Len() int { return r.in.Len() }
 
 // End checks that nothing is left.
@@ -46,7 +46,7 @@ func (r *Reader) End() {
 	}
 }
 
-// UpTo is a number from 0 to most.
+// UpTo reads a number from 0 to most.
 func (r *Reader) UpTo(most int) int { return int(r.UpTo64(int64(most))) }
 
 // UpTo64 is UpTo for limits that need more than 32 bits.
@@ -79,13 +79,13 @@ func (r *Reader) Fill(list []uint64) {
 	r.in.Bytes(at)
 }
 
-// Signed is a number, positive or negative.
+// Signed reads a signed number.
 func (r *Reader) Signed() int64 { return Unzigzag(r.in.MinimalUvarint()) }
 
 // Unzigzag returns the signed number that was read as n.
 func Unzigzag(n uint64) int64 { return binread.Unzigzag(n) }
 
-// Count is how many things follow, of size bytes at least.
+// Count reads the number of the following items, each of which takes at least size bytes.
 func (r *Reader) Count(size int) int {
 	n := r.in.MinimalUvarint()
 	if n > uint64(r.Len()/size) {
@@ -95,7 +95,7 @@ func (r *Reader) Count(size int) int {
 	return int(n)
 }
 
-// Bytes are the next n, which must not be changed.
+// Bytes reads n bytes, which must not be changed.
 func (r *Reader) Bytes(n int) []byte {
 	if n < 0 || n > r.Len() {
 		r.Fail("%d bytes declared, %d remaining", n, r.Len())
@@ -104,7 +104,7 @@ func (r *Reader) Bytes(n int) []byte {
 	return r.in.Bytes(n)
 }
 
-// Sized are bytes with their length before them.
+// Sized reads a length and that many bytes.
 func (r *Reader) Sized() []byte { return r.Bytes(r.Count(1)) }
 
 // AppendUint appends a number that is not negative.

@@ -31,15 +31,15 @@ import (
 
 // Limits on questions and answers.
 const (
-	// RangesMax is how many ranges are asked about at a time.
+	// RangesMax is the number of ranges in one round of questions.
 	RangesMax = 256
-	// PartsMax is into how many parts a range is cut.
+	// PartsMax is the number of parts that a range is split into.
 	PartsMax = 16
-	// ListMax is how many commits of a range are listed.
+	// ListMax is the number of commits up to which a range is listed.
 	ListMax = 32
 
-	// questionsMax is about how many ranges a Survey asks in all. Sets that need more have
-	// thousands of differences all over, and no use for it.
+	// questionsMax limits the ranges that a Survey asks about in all. Sets that need more have thousands of scattered
+	// differences, and gain nothing from reconciliation.
 	questionsMax = 64 * RangesMax
 )
 
@@ -47,7 +47,7 @@ const (
 var (
 	// ErrMalformed means answers to other questions, or that contradict themselves.
 	ErrMalformed = errors.New("answers do not fit the questions")
-	// ErrEndless means that there is no end of questions.
+	// ErrEndless means that a Survey has exceeded its limit of questions.
 	ErrEndless = errors.New("too many questions")
 )
 
@@ -61,8 +61,8 @@ func (c Commit) compare(o Commit) int {
 	return cmp.Or(cmp.Compare(c.Gen, o.Gen), c.ID.Compare(o.ID))
 }
 
-// Point is a point in the order, before the commits with this gen whose IDs begin with this
-// prefix, big end first, or are greater.
+// Point is a position in the order of commits. It precedes the commits of this generation whose IDs begin with Prefix,
+// read as a big-endian number, and all greater commits.
 type Point struct{ Gen, Prefix uint64 }
 
 func (c Commit) point() Point { return Point{c.Gen, prefixOf(c.ID)} }
@@ -80,7 +80,7 @@ var last = Point{Gen: math.MaxUint64}
 // Range is the commits between two points.
 type Range struct{ From, To Point }
 
-// Print tells sets of commits apart.
+// Print is the fingerprint of a set of commits.
 type Print [16]byte
 
 // Part is a part of a range, from the end of the part before it.
@@ -89,7 +89,7 @@ type Part struct {
 	Print Print
 }
 
-// Answer is what somebody has in a range: a list of the prefixes of IDs, or two or more parts.
+// Answer describes a peer's commits in a range: a list of the prefixes of their IDs, or two or more parts.
 type Answer struct {
 	Prefixes []uint64
 	Parts    []Part
@@ -114,7 +114,7 @@ func (s *Set) in(r Range) []Commit {
 	return s.commits[from:max(from, at(r.To))]
 }
 
-// Answer tells what is in a range.
+// Answer describes the set's commits in a range.
 func (s *Set) Answer(r Range) (a Answer) {
 	commits := s.in(r)
 	if len(commits) > ListMax {
@@ -123,7 +123,8 @@ func (s *Set) Answer(r Range) (a Answer) {
 	if len(a.Parts) > 1 {
 		return a
 	}
-	// More than fit into a list, and not to be cut: somebody has made IDs that begin alike.
+	// Here the commits fit into a list, or the range cannot be split because an attacker has made IDs with equal
+	// prefixes.
 	a.Parts = nil
 	for _, c := range commits[:min(len(commits), ListMax)] {
 		a.Prefixes = append(a.Prefixes, prefixOf(c.ID))
@@ -156,7 +157,7 @@ func printOf(commits []Commit) (p Print) {
 	return p
 }
 
-// Survey asks somebody about one's own commits.
+// Survey finds out which local commits a peer lacks.
 type Survey struct {
 	own   *Set
 	open  []Range // to be asked about, in order
@@ -164,13 +165,13 @@ type Survey struct {
 	lacks []commit.ID
 }
 
-// NewSurvey asks about a set, which must stay as it is.
+// NewSurvey starts a survey of a set, which must not change.
 func NewSurvey(own *Set) *Survey {
 	return &Survey{own: own, open: []Range{{To: last}}}
 }
 
-// Questions are those to be asked next, in their order, at most RangesMax. None means that all
-// is known.
+// Questions returns the next ranges to ask about, in order, at most RangesMax. It returns none when the survey is
+// complete.
 func (s *Survey) Questions() []Range { return s.open[:min(len(s.open), RangesMax)] }
 
 // Take takes the answers to Questions, one to each.
@@ -199,7 +200,7 @@ func (s *Survey) Take(answers []Answer) error {
 	return nil
 }
 
-// list takes all that somebody has in a range.
+// list records the local commits of a range that the peer has not listed.
 func (s *Survey) list(r Range, prefixes []uint64) {
 	for _, c := range s.own.in(r) {
 		if !slices.Contains(prefixes, prefixOf(c.ID)) {
@@ -208,8 +209,8 @@ func (s *Survey) list(r Range, prefixes []uint64) {
 	}
 }
 
-// compare finds the parts of a range that differ. Where there is nothing of one's own, there is
-// nothing to ask.
+// compare returns the parts of a range that differ. It skips parts without local commits, since the peer can lack none
+// there.
 func (s *Survey) compare(r Range, parts []Part) (different []Range, err error) {
 	if len(parts) == 1 || len(parts) > PartsMax {
 		return nil, fmt.Errorf("a range in %d parts: %w", len(parts), ErrMalformed)
@@ -229,5 +230,5 @@ func (s *Survey) compare(r Range, parts []Part) (different []Range, err error) {
 	return different, nil
 }
 
-// Lacks are those of the set that the other does not have, as far as the answers tell.
+// Lacks returns the commits of the set that the peer lacks, according to its answers so far.
 func (s *Survey) Lacks() []commit.ID { return s.lacks }

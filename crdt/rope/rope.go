@@ -81,8 +81,8 @@ func newChunk(text []byte) chunk {
 
 func (c *chunk) size() size { return size{int(c.runes), len(c.text), int(c.utf16)} }
 
-// byteAt is the byte of the chunk at a position in the unit. Within a code point it is that
-// where the code point begins.
+// byteAt converts a position in the unit to a byte offset in the chunk. A position inside a code point yields the start
+// of that code point.
 func (c *chunk) byteAt(pos int, u Unit) int {
 	if int(c.runes) == len(c.text) {
 		return pos
@@ -105,7 +105,7 @@ type block struct {
 	size   size
 }
 
-// place is a chunk, and what comes before it.
+// place locates a chunk, and holds the size of the text before it.
 type place struct {
 	block, chunk int
 	before       size
@@ -122,8 +122,8 @@ type Rope struct {
 // Len is its length in the unit.
 func (r *Rope) Len(u Unit) int { return r.size[u] }
 
-// find is the chunk in which a position is, or at the end of which: the first such one, or
-// with after set the last.
+// find returns the chunk that contains a position. At a boundary it returns the chunk before it, or with after set the
+// chunk after it.
 func (r *Rope) find(pos int, u Unit, after bool) place {
 	beyond := func(n int) bool { return n > pos || (n == pos && !after) }
 	if p := r.last; r.valid && p.before[u] <= pos && (p.before[u] < pos || after || pos == 0) {
@@ -172,7 +172,7 @@ func (r *Rope) Insert(pos int, text []byte) {
 	r.last, r.valid = p, true
 }
 
-// grow changes the sizes of a block and of all.
+// grow adds s, times sign, to the sizes of a block and of the rope.
 func (r *Rope) grow(b *block, s size, sign int) {
 	b.size.add(s, sign)
 	r.size.add(s, sign)
@@ -203,7 +203,7 @@ func (r *Rope) fill(p place, n int, text []byte) {
 	}
 }
 
-// divide makes of a block some that are half full.
+// divide splits a block into blocks that are half full.
 func (r *Rope) divide(i int) {
 	var parts []*block
 	for chunks := range slices.Chunk(r.blocks[i].chunks, blockMax/2) {
@@ -260,7 +260,7 @@ func (r *Rope) tidy(p place) {
 	}
 }
 
-// join makes one of blocks i and i+1 if they are small.
+// join merges blocks i and i+1 if they are small.
 func (r *Rope) join(i int) {
 	if i+1 >= len(r.blocks) || len(r.blocks[i].chunks)+len(r.blocks[i+1].chunks) > blockMax/2 {
 		return
@@ -314,9 +314,8 @@ func (r *Rope) visit(pos, n int, f func([]byte)) {
 // String is the whole text.
 func (r *Rope) String() string { return r.Part(0, r.size[Runes]) }
 
-// Convert tells which position in one unit is the same as pos in another. A position
-// within a code point becomes that where the code point begins; one before the text, or
-// after it, becomes the beginning or the end.
+// Convert converts a position from one unit to another. A position inside a code point moves to the start of that code
+// point, and one outside the text to the nearest end.
 func (r *Rope) Convert(pos int, from, to Unit) int {
 	if pos <= 0 || len(r.blocks) == 0 {
 		return 0

@@ -2,10 +2,9 @@ package sequence
 
 import "github.com/p2pnode/p2pnode/crdt/causal"
 
-// Compare tells how the sequence would be if another Judge had judged: it goes through the
-// elements in order, and tells of how many it comes to next whether they are in the sequence as
-// it is, and whether they would be in the other. The Judges must agree about whatever is before
-// commit first. Everything in the log must have been merged.
+// Compare compares the sequence with its state under another Judge. It visits the elements in order, n at a time, and
+// reports whether they are in the sequence and whether they would be in the other. The Judges must agree about all
+// commits before first. The whole log must have been merged.
 func (s *Sequence) Compare(g *causal.Graph, judge, other Judge, first int, visit func(n int, is, would bool)) {
 	w := s.walkBack(g, judge, other, g.Heads(), first)
 	for i := w.tree.first(); i != none; i = w.tree.next(i) {
@@ -14,20 +13,20 @@ func (s *Sequence) Compare(g *causal.Graph, judge, other Judge, first int, visit
 	}
 }
 
-// Part is elements that follow one another in the order.
+// Part is a run of adjacent elements.
 type Part struct {
 	N     int
 	Is    bool // they are in the sequence
 	Was   bool // they are in the other one
-	First int  // the number of the first, if they only were: those of the others follow
+	First int  // the number of the first, unless Is; the others have the following numbers
 }
 
-// Parts tells how the sequence differs from what it is at a version, as another Judge judges it. What
-// is in neither is left out. The version must hold all before commit first, and the Judges agree
-// about that. Everything in the log must have been merged.
+// Parts compares the sequence with its state at a version under another Judge. Elements that are in neither are left
+// out. The version must hold all commits before first, and the Judges must agree about those. The whole log must have
+// been merged.
 //
-// It takes as long as following the commits from first on does, and where elements have gone that
-// are older, up to some times as long as following those since they were inserted.
+// It takes the time of a replay from commit first. If older elements were deleted, it takes up to a few times that of a
+// replay from their insertion.
 func (s *Sequence) Parts(g *causal.Graph, judge, other Judge, version []int, first int) []Part {
 	for {
 		w := s.walkBack(g, judge, other, version, first)
@@ -58,7 +57,7 @@ func (s *Sequence) Runs(g *causal.Graph, judge Judge, version []int, first int) 
 	return runs
 }
 
-// Contrast is elements that follow one another in the order, as three Judges see them.
+// Contrast is a run of adjacent elements, as three Judges see them.
 type Contrast struct {
 	N        int
 	Is       bool // they are in the sequence
@@ -77,7 +76,7 @@ func (s *Sequence) Contrasts(g *causal.Graph, judge, from, to Judge, first int) 
 	}
 }
 
-// contrasts compares what the walker shows with another Judge's view. ok is as that of parts.
+// contrasts compares the walker's view with another Judge's. ok has the same meaning as in parts.
 func (w *walker) contrasts(from Judge) (list []Contrast, ok bool) {
 	to, version := w.judge, w.graph.Heads()
 	w.judge = from
@@ -105,8 +104,8 @@ func (w *walker) contrasts(from Judge) (list []Contrast, ok bool) {
 	return list, true
 }
 
-// number returns that of an item's first element. ok is false if the element is older than base, and
-// the log is too.
+// number returns the number of an item's first element. ok is false if the element is older than base and the log has
+// operations before base.
 func (w *walker) number(it *item) (n int, ok bool) {
 	if it.first >= 0 {
 		return int(it.first) + w.origin, true
@@ -114,11 +113,10 @@ func (w *walker) number(it *item) (n int, ok bool) {
 	return int(it.first) + w.origin + 1, w.log.firstOf(w.base+1) == 0 // there is none with -1
 }
 
-// backFactor is how many times as many commits a walker has to follow in addition where one did not
-// go back far enough.
+// backFactor is the multiple of its commits by which a replay is extended when it did not start early enough.
 const backFactor = 3
 
-// walkBack is a walker that has followed all commits, and shows the version as the other Judge judges it.
+// walkBack returns a walker that has replayed all commits, and shows the version under the other Judge.
 func (s *Sequence) walkBack(g *causal.Graph, judge, other Judge, version []int, first int) *walker {
 	base, _ := g.Base(first)
 	base, length := s.known(g, base)
@@ -129,8 +127,8 @@ func (s *Sequence) walkBack(g *causal.Graph, judge, other Judge, version []int, 
 	return w
 }
 
-// parts are those of Parts. ok is false if elements from before base are gone: their numbers are not
-// known, unless nothing was logged before it.
+// parts computes the result of Parts. ok is false if elements from before base were deleted: their numbers are unknown,
+// unless the log has nothing before base.
 func (w *walker) parts() (parts []Part, ok bool) {
 	for i := w.tree.first(); i != none; i = w.tree.next(i) {
 		it := &w.items[i]
@@ -153,13 +151,13 @@ func (w *walker) parts() (parts []Part, ok bool) {
 	return parts, true
 }
 
-// joins tells whether o goes on where p ends.
+// joins reports whether o continues p.
 func (p Part) joins(o Part) bool {
 	return p.Is == o.Is && p.Was == o.Was && (p.Is || p.First+p.N == o.First)
 }
 
-// Made tells which commit inserted an element, and the numbers of all that it inserted: from first to
-// end-1. Of those that were there before the log, the commit is -1.
+// Made returns the commit that inserted an element, and the numbers of all elements that this commit inserted: first to
+// end-1. For an element that is older than the log, the commit is -1.
 func (s *Sequence) Made(element int) (c, first, end int) {
 	if element < s.before {
 		return -1, 0, s.before

@@ -1,8 +1,7 @@
 package sequence
 
-// insert does an insertion: it finds the elements between which its author put it, and
-// among those that others put there, which the author did not see, its place. It is void if
-// it has no effect in the end.
+// insert applies an insertion. It finds the elements between which the author put it, and then its place among the
+// concurrent insertions there. A void insertion is recorded but not shown.
 func (w *walker) insert(p piece, void bool, sink Sink) {
 	x := item{first: int32(p.element - w.origin), n: int32(p.n), left: front, right: back, state: present, gone: void}
 	after := int32(none)
@@ -44,7 +43,7 @@ func (w *walker) insert(p piece, void bool, sink Sink) {
 	}
 }
 
-// extends tells whether x can be made part of item i, after the end of which it belongs.
+// extends reports whether x, which belongs right after item i, can become part of it.
 func (w *walker) extends(i int32, x *item) bool {
 	if i == none {
 		return false
@@ -64,13 +63,12 @@ func (w *walker) grow(i int32, x *item, sink Sink) {
 	w.tree.resize(i, x.n, x.n)
 }
 
-// integrate finds the item after which x belongs: after, or one of those from next to x's
-// right origin, all of which are concurrent to x. The order is that of FugueMax: what has
-// the same left origin is ordered by right origins, the farthest first, and then by commit;
-// what has another left origin stays with that.
+// integrate returns the item that x follows: after, or one of those from next to x's right origin, all of which are
+// concurrent with x. The order is that of FugueMax. Items with the same left origin are ordered by their right origins,
+// the farthest first, and then by commit. An item with another left origin stays with that origin.
 func (w *walker) integrate(x *item, after, next int32) int32 {
 	dst := after
-	waiting := false // what comes after dst so far may be what x must come before
+	waiting := false // x may still belong before the items scanned since dst
 	for next != none && w.items[next].first != x.right {
 		o := &w.items[next]
 		if o.left != x.left {
@@ -93,7 +91,7 @@ func (w *walker) integrate(x *item, after, next int32) int32 {
 	return dst
 }
 
-// precedes tells whether element a comes before element b.
+// precedes reports whether element a comes before element b.
 func (w *walker) precedes(a, b int32) bool {
 	if a == b || a == back || b == front {
 		return false
@@ -108,10 +106,10 @@ func (w *walker) precedes(a, b int32) bool {
 	return w.tree.precedes(i, k)
 }
 
-// commit is the one that inserted an element.
+// commit returns the commit that inserted an element.
 func (w *walker) commit(e int32) int { return w.log.commitOfElement(int(e) + w.origin) }
 
-// gap tells where a gap of the version that the walker is at is in the sequence.
+// gap maps a position between two elements of the walker's version to the present sequence.
 func (w *walker) gap(pos int, left bool) int {
 	pos = min(max(pos, 0), w.tree.seen)
 	switch {

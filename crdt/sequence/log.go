@@ -6,21 +6,21 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/causal"
 )
 
-// Kind is what an operation does.
+// Kind is the type of an operation.
 type Kind uint8
 
 // The kinds of operations.
 const (
 	Insert    Kind = iota
-	Delete         // always at the same position, as the elements behind move up
-	backspace      // each before the one deleted before
+	Delete         // forwards: the position stays, as the following elements move up
+	backspace      // backwards: the position falls by one each time
 )
 
 // unknown is the length before a run that was merged by a walker.
 const unknown = -1
 
-// run is operations that go on where the one before has ended. Each operation inserts or
-// deletes one element.
+// run is a series of operations, each of which continues where the last has ended. Each operation inserts or deletes
+// one element.
 type run struct {
 	at      int64 // operations before it in the log
 	pos     int32 // of the first
@@ -29,8 +29,7 @@ type run struct {
 	kind    Kind
 }
 
-// made says which operations belong to which commits: stride to each of count commits that
-// follow one another.
+// commitGroup assigns operations to commits: count consecutive commits have stride operations each.
 type made struct {
 	at, stride    int64
 	commit, count int32
@@ -45,13 +44,13 @@ type log struct {
 	elements int   // insertions among them
 }
 
-// add notes that commit c did n times the same.
+// add appends n operations of one kind by commit c.
 func (l *log) add(g *causal.Graph, c int, kind Kind, pos int, n int64) {
 	last := -1
 	if k := len(l.commits); k > 0 {
 		last = int(l.commits[k-1].commit + l.commits[k-1].count - 1)
 	}
-	// A run does not leave a chain, so that whoever follows the chain meets it in order.
+	// A run never leaves a chain of commits, so that a replay of the chain meets it in order.
 	if !continuesChain(g, last, c) || !l.extend(kind, pos, n) {
 		l.runs = append(l.runs, run{at: l.n, pos: int32(pos), length: unknown, element: int32(l.elements), kind: kind})
 	}
@@ -62,7 +61,7 @@ func (l *log) add(g *causal.Graph, c int, kind Kind, pos int, n int64) {
 	}
 }
 
-// extend makes the operations part of the last run if they go on where it ends.
+// extend adds the operations to the last run if they continue it.
 func (l *log) extend(kind Kind, pos int, n int64) bool {
 	r := &l.runs[len(l.runs)-1]
 	size := l.n - r.at
@@ -78,7 +77,7 @@ func (l *log) extend(kind Kind, pos int, n int64) bool {
 	return n == 1 && r.kind == backspace && int64(pos) == int64(r.pos)-size
 }
 
-// sign notes that the next n operations are commit c's.
+// attribute assigns the next n operations to commit c.
 func (l *log) sign(c, last int, n int64) {
 	k := len(l.commits) - 1
 	switch {
@@ -138,7 +137,7 @@ func (l *log) commitOfElement(e int) int {
 	return l.commitOf(r.at + int64(e) - int64(r.element))
 }
 
-// elementOf is how many elements the first i operations have inserted.
+// elementOf returns the number of elements that the first i operations have inserted.
 func (l *log) elementOf(i int64) int {
 	if i == l.n {
 		return l.elements
@@ -182,9 +181,8 @@ func (l *log) cut(i int, first, end int64) piece {
 	return p
 }
 
-// within is what remains of the piece in a sequence of some length: operations on
-// positions that are not there have no effect. For an insertion that is all or nothing.
-// The remaining number fits 32 bits.
+// within clips the piece to a sequence of this length: operations on missing positions have no effect. An insertion is
+// kept or dropped as a whole. The remaining number fits 32 bits.
 func (p piece) within(length int) piece {
 	switch p.kind {
 	case Insert:
@@ -202,7 +200,7 @@ func (p piece) within(length int) piece {
 	return p
 }
 
-// start is the position of the first element in order that the piece is about.
+// start returns the lowest position that the piece affects.
 func (p piece) start() int {
 	if p.kind == backspace {
 		return p.pos - int(p.n) + 1

@@ -9,8 +9,8 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/pack"
 )
 
-// A sequence is written as the log in the order of a graph that numbers the commits in an order
-// on which all replicas agree, in unsigned varints where nothing else is said:
+// A sequence is encoded as its log, sorted by a numbering of the commits on which all replicas agree. Numbers are
+// unsigned varints unless noted:
 //
 //	length   of the sequence
 //	before   elements that were there before the log
@@ -21,14 +21,13 @@ import (
 //	lengths  how many critical chains have operations; of each: length before the first
 const kinds = 4
 
-// did is operations of one commit.
+// commitOps is the operations of one commit.
 type did struct {
 	commit int
 	at, n  int64
 }
 
-// Append writes the sequence, of which everything must have been merged. number is what the
-// graph calls a commit.
+// Append encodes the sequence, whose whole log must have been merged. number maps each commit to its number in g.
 func (s *Sequence) Append(b []byte, g *causal.Graph, number []int32) []byte {
 	b = pack.AppendUint(pack.AppendUint(b, s.length), s.before)
 	var list []did
@@ -54,8 +53,8 @@ func (s *Sequence) Append(b []byte, g *causal.Graph, number []int32) []byte {
 	return s.appendLengths(b, g)
 }
 
-// copy adds the operations of a commit to another log. It deletes as if one by one, as it does not
-// matter for what is written how they came.
+// copy adds the operations of a commit to another log. It adds deletions as if one by one, so that the encoding does
+// not depend on how they arrived.
 func (l *log) copy(to *log, g *causal.Graph, d did) {
 	first, end := d.at, d.at+d.n
 	for i := l.runOf(first); first < end; i++ {
@@ -111,9 +110,8 @@ func appendCommits(b []byte, list []did) []byte {
 	return b
 }
 
-// appendLengths writes the length before each critical chain that has operations. A critical
-// commit has the same number in all orders, and what is critical is so from the beginning: it
-// was merged directly.
+// appendLengths writes the length before each critical chain that has operations. A critical commit has the same number
+// in every order. It was critical when it arrived too, so it was merged directly and the length is known.
 func (s *Sequence) appendLengths(b []byte, g *causal.Graph) []byte {
 	var lengths []int
 	for _, span := range g.CriticalSpans() {
@@ -128,7 +126,7 @@ func (s *Sequence) appendLengths(b []byte, g *causal.Graph) []byte {
 	return b
 }
 
-// Read reads what Append has written, into an empty sequence.
+// Read decodes the output of Append into an empty sequence.
 func (s *Sequence) Read(r *pack.Reader, g *causal.Graph) {
 	s.length, s.before = r.UpTo(elementsMax), r.UpTo(elementsMax)
 	s.log.elements = s.before

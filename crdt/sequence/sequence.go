@@ -9,8 +9,8 @@
 // FugueMax (Weidner and Kleppmann, "The Art of the Fugue", 2023), which does not interleave
 // runs typed forwards or backwards.
 //
-// Elements are stored elsewhere: the package numbers them in order of insertion and reports
-// changes to a Sink.
+// Elements are stored elsewhere: the package numbers them in order of insertion and reports changes to a Sink. Read
+// sequence.go first, then log.go; walker.go and integrate.go replay concurrent operations.
 //
 // Invariant: the order, and which operations are void for an invalid position, depend only on
 // the commits, not on their arrival order or on where a replay began. A replay therefore starts
@@ -24,31 +24,28 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/causal"
 )
 
-// Sink is told what happens to the elements, each position being valid after all that came
-// before.
+// Sink receives the changes to the elements. Each position is valid after the preceding changes.
 type Sink interface {
-	// Insert puts the n elements from number first on before what is at pos.
+	// Insert inserts n elements, numbered from first on, at pos.
 	Insert(pos, first, n int)
 	// Delete removes n elements from pos on.
 	Delete(pos, n int)
 }
 
-// Judge knows what the numbers of commits do not tell. All replicas must judge alike, so not
-// by the numbers.
+// Judge orders concurrent commits and names the void ones. All replicas must judge alike, so a Judge must not rely on
+// the commits' numbers.
 type Judge interface {
-	// Before tells which of two concurrent commits comes first where both insert at the same
-	// place.
+	// Before reports whether commit a comes before the concurrent commit b where both insert at the same place.
 	Before(a, b int) bool
-	// Void lists, in ascending order, the commits of a version that have no effect in it. Those
-	// that it names of a version and are ancestors of a critical commit, it names of each
-	// later one too.
+	// Void lists, in ascending order, the commits of a version that have no effect in it. A listed commit that is an
+	// ancestor of a critical commit is listed for every later version too.
 	Void(version []int) []int
-	// Voids tells whether Void lists any commit of any version.
+	// Voids reports whether Void lists any commit of any version.
 	Voids() bool
 }
 
-// Sequence is the log and what is known about its present state. The zero value is empty.
-// It is not safe for concurrent use.
+// Sequence is a log of operations and the progress of merging it. The zero value is empty. It is not safe for
+// concurrent use.
 type Sequence struct {
 	before  int // elements that were there before the log
 	log     log
@@ -58,22 +55,21 @@ type Sequence struct {
 	lengths []mark  // ascending
 }
 
-// mark is a length that the log does not tell: that of the version that is commit.
+// knownLength is the length of the sequence at a commit, where the log does not hold it.
 type mark struct{ commit, length int32 }
 
 // Len is the length of the sequence, as the Sink knows it.
 func (s *Sequence) Len() int { return s.length }
 
-// Begin makes an empty sequence one that n elements were in before its log begins, with the
-// numbers from 0 on. Their commits must be ancestors of all in the log.
+// Begin gives an empty sequence n elements, numbered from 0, that are older than its log. Their commits must be
+// ancestors of all commits in the log.
 func (s *Sequence) Begin(n int) { s.before, s.length, s.log.elements = n, n, n }
 
 // Elements is how many elements were ever inserted; the next gets it as its number.
 func (s *Sequence) Elements() int { return s.log.elements }
 
-// Insert adds to the log that commit c inserts n elements before what is at pos, and tells
-// the number of the first. ok is false if there has never been such a position, in which
-// case nothing is added. Commits must come in the order of their numbers.
+// Insert logs that commit c inserts n elements at pos, and returns the number of the first. If no version can have had
+// that position, ok is false and nothing is logged. Commits must come in the order of their numbers.
 func (s *Sequence) Insert(g *causal.Graph, c, pos, n int) (first int, ok bool) {
 	first = s.log.elements
 	if n <= 0 || pos < 0 || pos > first || n > elementsMax-first {
@@ -92,11 +88,11 @@ func (s *Sequence) Delete(g *causal.Graph, c, pos, n int) {
 	s.log.add(g, c, Delete, pos, int64(min(n, s.log.elements-pos)))
 }
 
-// Known is how many elements were ever inserted by others than the commits of these spans: of
-// all versions that do not hold those, none is longer.
+// Known returns the number of elements that were ever inserted by commits outside these spans. No version without the
+// spans is longer.
 func (s *Sequence) Known(except []causal.Span) int { return s.KnownTo(math.MaxInt, except) }
 
-// KnownTo is what Known was when the commits from c on were not there yet.
+// KnownTo is Known as of the time before commit c was added.
 func (s *Sequence) KnownTo(c int, except []causal.Span) int {
 	n := s.log.elementOf(s.log.firstOf(c))
 	for _, span := range except {
@@ -105,14 +101,12 @@ func (s *Sequence) KnownTo(c int, except []causal.Span) int {
 	return n
 }
 
-// Merge tells the sink what the operations mean that were added since the last Merge. g
-// must hold their commits.
+// Merge passes the sink the effects of the operations that were added since the last Merge. g must hold their commits.
 func (s *Sequence) Merge(g *causal.Graph, judge Judge, sink Sink) {
 	s.merge(g, judge, sink, s.log.n)
 }
 
-// Replay is the one Merge of a sequence where commits from first on may be void though they are
-// critical.
+// Replay replaces the first Merge of a sequence in which commits from first on may be void though they are critical.
 func (s *Sequence) Replay(g *causal.Graph, judge Judge, first int, sink Sink) {
 	if s.merged > 0 {
 		return
@@ -124,8 +118,8 @@ func (s *Sequence) Replay(g *causal.Graph, judge Judge, first int, sink Sink) {
 	s.merged = s.log.n
 }
 
-// merge tells the sink what the operations mean up to end, which is none or that after a critical
-// commit.
+// merge passes the sink the effects of the operations before end. end is the start or end of the log, or follows a
+// critical commit.
 func (s *Sequence) merge(g *causal.Graph, judge Judge, sink Sink, end int64) {
 	for s.merged < end {
 		c := s.log.commitOf(s.merged)
@@ -138,7 +132,7 @@ func (s *Sequence) merge(g *causal.Graph, judge Judge, sink Sink, end int64) {
 	}
 }
 
-// direct does the operations up to end as they stand: their authors knew all the others.
+// direct applies the operations up to end without a replay: their authors had seen all earlier ones.
 func (s *Sequence) direct(end int64, sink Sink) {
 	for i := s.log.runOf(s.merged); s.merged < end; i++ {
 		r := &s.log.runs[i]
@@ -159,11 +153,10 @@ func (s *Sequence) direct(end int64, sink Sink) {
 	}
 }
 
-// concurrent does the operations from commit c to the next critical one.
+// concurrent replays the operations from commit c to the next critical one.
 func (s *Sequence) concurrent(g *causal.Graph, judge Judge, c int, sink Sink) {
 	base, end := g.Base(c)
-	// A walker that has stopped can go on, if there is less for it to catch up with than a new
-	// one would have to replay.
+	// The last walker is reused if it has less to catch up with than a new one would have to replay.
 	if w := s.walker; w == nil || w.next <= base+1 || !isCritical(g, w.base) {
 		from, length := s.begin(g, base)
 		s.walker = newWalker(g, &s.log, judge, from, length)
@@ -178,15 +171,15 @@ func isCritical(g *causal.Graph, c int) bool {
 	return ok || c < 0
 }
 
-// release lets the walker go when as much has come after it as it has done: whoever forks
-// from there makes a new one replay no more than that again.
+// release drops the walker once more operations have followed it than it has replayed. A commit that branches off there
+// then costs a new walker no more than those operations again.
 func (s *Sequence) release() {
 	if w := s.walker; w != nil && s.merged-s.log.firstOf(w.next) > w.done {
 		s.walker = nil
 	}
 }
 
-// begin chooses where a replay begins, if possible at base.
+// replayStart returns the commit at which a replay begins, if possible base, and the length there.
 func (s *Sequence) begin(g *causal.Graph, base int) (from, length int) {
 	if base >= 0 && s.log.firstOf(base+1) == s.merged {
 		if _, ok := s.lengthAt(base); !ok {
@@ -230,9 +223,9 @@ func (s *Sequence) lengthAt(c int) (length int, ok bool) {
 	return 0, false
 }
 
-// Shift tells where a gap between two elements of an old version is now. The gap is at pos,
-// which is brought within the version's length. It follows the element after it, or, if
-// left is set, the one before it. Everything in the log must have been merged.
+// Shift maps a position between two elements of an old version to the present. pos is clamped to the version's length.
+// The position sticks to the element after it, or with left set to the one before it. The whole log must have been
+// merged.
 func (s *Sequence) Shift(g *causal.Graph, judge Judge, version []int, pos int, left bool) int {
 	newest := -1
 	for _, v := range version {
@@ -244,7 +237,7 @@ func (s *Sequence) Shift(g *causal.Graph, judge Judge, version []int, pos int, l
 	return s.walkBack(g, judge, judge, version, newest+1).gap(pos, left)
 }
 
-// measured keeps count of the length.
+// countingSink is a Sink that keeps the sequence's length up to date.
 type measured struct {
 	Sink
 	length *int

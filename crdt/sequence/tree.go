@@ -1,39 +1,37 @@
 package sequence
 
-// fan is how many children a node has at most. At 32 the sizes of a node's children fill
-// two cache lines each.
+// fanout is the maximum number of a node's children. At 32, each array of their sizes fills two cache lines.
 const fan = 32
 
 // none stands for no node and no item.
 const none = -1
 
-// node is a node of a tree, its kids being other nodes, or items in a leaf. Nodes and items
-// are known by their index, as pointers would cost more memory and the garbage collector's
-// time.
+// node is a node of a tree. Its children are other nodes or, in a leaf, items. Both are referred to by index, as
+// pointers would cost more memory and the garbage collector's time.
 type node struct {
 	parent int32
 	next   int32 // of a leaf, the leaf after it
 	n      int32
 	leaf   bool
 	kids   [fan]int32
-	seen   [fan]int32 // by the version that the walker is at
-	shown  [fan]int32 // in the sequence now
+	seen   [fan]int32 // elements in the walker's version
+	shown  [fan]int32 // elements in the present sequence
 }
 
-// tree keeps items in order, and finds them by how many elements come before them. Items
-// are added and never removed.
+// tree is a B-tree that keeps items in order, and finds them by the number of elements before them. Items are never
+// removed.
 type tree struct {
 	nodes []node
 	home  []int32 // the leaf of each item
 	root  int32
-	seen  int // by the version that the walker is at
+	seen  int // elements in the walker's version
 }
 
 func newTree() tree {
 	return tree{nodes: []node{{parent: none, next: none, leaf: true}}}
 }
 
-// slot is the index of a kid.
+// slot returns the index of a child.
 func (n *node) slot(kid int32) int {
 	for i, k := range n.kids[:n.n] {
 		if k == kid {
@@ -67,8 +65,7 @@ func (t *tree) next(item int32) int32 {
 	return t.nodes[n.next].kids[0]
 }
 
-// find is the item with the element at pos of the version that the walker is at, and how
-// many of the item's come before it.
+// find returns the item that holds the element at pos of the walker's version, and the element's offset in it.
 func (t *tree) find(pos int) (item int32, offset int) {
 	n, rest := &t.nodes[t.root], int32(pos)
 	for {
@@ -83,7 +80,7 @@ func (t *tree) find(pos int) (item int32, offset int) {
 	}
 }
 
-// shownBefore is how many elements of the sequence as it is now come before the item.
+// shownBefore returns the number of elements of the present sequence that come before the item.
 func (t *tree) shownBefore(item int32) int {
 	sum, kid := int32(0), item
 	for at := t.home[item]; at != none; at = t.nodes[at].parent {
@@ -96,7 +93,7 @@ func (t *tree) shownBefore(item int32) int {
 	return int(sum)
 }
 
-// precedes tells whether item a comes before item b.
+// precedes reports whether item a comes before item b.
 func (t *tree) precedes(a, b int32) bool {
 	up, vp := t.home[a], t.home[b]
 	for up != vp {
@@ -107,7 +104,7 @@ func (t *tree) precedes(a, b int32) bool {
 	return n.slot(a) < n.slot(b)
 }
 
-// resize changes how many elements of the item there are.
+// resize adds to both counts of an item's elements.
 func (t *tree) resize(item, seen, shown int32) {
 	t.seen += int(seen)
 	kid := item
@@ -136,7 +133,7 @@ func (t *tree) insert(after, item int32) {
 	t.put(at, i, item, 0, 0)
 }
 
-// put makes kid the i-th of node at.
+// put inserts kid as child i of node at.
 func (t *tree) put(at int32, i int, kid, seen, shown int32) {
 	if t.nodes[at].n == fan {
 		right := t.split(at)
@@ -153,7 +150,7 @@ func (t *tree) put(at int32, i int, kid, seen, shown int32) {
 	t.adopt(at, kid)
 }
 
-// adopt tells a kid who its parent is.
+// adopt records node at as the parent of kid.
 func (t *tree) adopt(at, kid int32) {
 	if t.nodes[at].leaf {
 		t.home[kid] = at
@@ -164,8 +161,7 @@ func (t *tree) adopt(at, kid int32) {
 
 // split moves the upper half of a full node to a new one, which it returns.
 func (t *tree) split(at int32) int32 {
-	// Room above comes first: while it is made, every node must still have the size that its
-	// parent knows.
+	// The parent is split first: during that, every node must still have the size that its parent has recorded.
 	if parent := t.nodes[at].parent; parent == none {
 		t.raise()
 	} else if t.nodes[parent].n == fan {
@@ -205,7 +201,7 @@ func (t *tree) raise() {
 	t.nodes = append(t.nodes, n)
 }
 
-// sums adds up the first n kids.
+// sums adds up the counts of the first k children.
 func (n *node) sums(k int) (seen, shown int32) {
 	for i := range k {
 		seen += n.seen[i]

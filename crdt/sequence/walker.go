@@ -8,32 +8,31 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/causal"
 )
 
-// What an item's origins are if they are no element.
+// The origins of an item at either end of the sequence.
 const (
 	front = math.MinInt32 // before everything
 	back  = math.MaxInt32 // after everything
 )
 
-// Of an item, as the version that the walker is at sees it: deleted twice is deleted+1.
+// The states of an item in the walker's version. An item that was deleted twice has the state deleted+1.
 const (
 	absent  = 0
 	present = 1
 	deleted = 2
 )
 
-// item is elements that follow one another in number and in order, and all have the same
-// state. Elements are known to the walker by their number less that of the first since
-// base; those that were there before have negative ones.
+// item is a run of elements that are adjacent, have consecutive numbers and share one state. The walker numbers
+// elements from the first one inserted after base, so older elements have negative numbers.
 type item struct {
 	first, n    int32
 	left, right int32 // the elements between which the first was inserted; left of the others is the one before
 	state       int32
-	gone        bool // deleted by somebody, or void
+	gone        bool // deleted by any commit, or void
 }
 
 func (it *item) end() int32 { return it.first + it.n }
 
-// strike is what a part of a deletion run has deleted, and the next part of the same run.
+// deletion records the elements that a part of a deletion run has deleted, and links to the run's next part.
 type strike struct {
 	at     int64 // operations before it in the log
 	target int32
@@ -42,12 +41,11 @@ type strike struct {
 	kind   Kind // backspace if the last operation deleted the first element
 }
 
-// chain is the parts of one deletion run, the first and the last, or none.
+// deletionList holds the first and the last part of one deletion run, or none.
 type chain struct{ first, last int32 }
 
-// walker is a list CRDT of all operations since base. It shows the sequence at two versions
-// at once: the one that it was moved to, in which the next operation was made, and that
-// which holds all operations it has followed.
+// walker is a list CRDT of all operations since base. It shows the sequence at two versions at once: the walker's
+// version, in which the next operation was made, and the present one, with all operations replayed so far.
 type walker struct {
 	graph   *causal.Graph
 	log     *log
@@ -56,8 +54,8 @@ type walker struct {
 	at      []int // the version it was moved to
 	hidden  []int // commits of that version, after base, that have no effect in it
 	void    []int // commits that have none in the version of all
-	next    int   // the commit after those it has followed
-	done    int64 // operations it has followed
+	next    int   // the next commit to replay
+	done    int64 // operations replayed
 	origin  int   // elements up to base
 	run0    int   // the first run after base
 	items   []item
@@ -66,7 +64,7 @@ type walker struct {
 	old     []int32  // items of elements up to base, in order
 	strikes []strike // parts of deletions
 	chains  []chain  // of each run since run0
-	buf     []int    // room for parents
+	buf     []int    // scratch space for parents
 }
 
 func newWalker(g *causal.Graph, l *log, judge Judge, base, length int) *walker {
@@ -74,14 +72,14 @@ func newWalker(g *causal.Graph, l *log, judge Judge, base, length int) *walker {
 	w := &walker{graph: g, log: l, judge: judge, base: base, next: base + 1, tree: newTree(), run0: len(l.runs), origin: l.elements}
 	if begin < l.n {
 		w.run0 = l.runOf(begin)
-		// A run that goes on over base has begun before.
+		// The run may have begun before base.
 		w.origin = l.cut(w.run0, begin, l.n).element
 	}
 	if base >= 0 {
 		w.at = []int{base}
 	}
 	if length > 0 {
-		// They end at -2, so that the first element after them does not go on where they end.
+		// The old elements end at -2, so that the first new element does not extend their item.
 		w.items = append(w.items, item{first: int32(-length) - 1, n: int32(length), left: front, right: back, state: present})
 		w.tree.insert(none, 0)
 		w.tree.resize(0, int32(length), int32(length))
@@ -90,8 +88,7 @@ func newWalker(g *causal.Graph, l *log, judge Judge, base, length int) *walker {
 	return w
 }
 
-// follow does the operations of the commits before end that it has not followed, and tells
-// the sink, unless it is nil, where they belong.
+// follow replays the remaining commits before end, and passes their effects to the sink, unless it is nil.
 func (w *walker) follow(end int, sink Sink) {
 	spans := w.graph.Order(w.next, end)
 	w.next = end
@@ -103,14 +100,14 @@ func (w *walker) follow(end int, sink Sink) {
 	}
 	w.void = w.judge.Void(w.graph.Heads())
 	for _, s := range spans {
-		// What is void may change with each commit.
+		// The set of void commits may change with each commit.
 		for c := s.First; c < s.End; c++ {
 			w.do(causal.Span{First: c, End: c + 1}, sink)
 		}
 	}
 }
 
-// do does the operations of a chain of commits.
+// do replays a chain of commits.
 func (w *walker) do(s causal.Span, sink Sink) {
 	first, end := w.log.firstOf(s.First), w.log.firstOf(s.End)
 	if first == end {
@@ -134,7 +131,7 @@ func (w *walker) do(s causal.Span, sink Sink) {
 	w.at = append(w.at[:0], s.End-1)
 }
 
-// move takes back what the version does not hold, and brings back what it holds.
+// move takes the walker to a version: it retreats the commits that the version lacks, and advances those that it has.
 func (w *walker) move(version []int) {
 	hidden := w.hide(version)
 	if slices.Equal(w.at, version) && slices.Equal(w.hidden, hidden) {
@@ -160,8 +157,8 @@ func (w *walker) move(version []int) {
 	w.at, w.hidden = append(w.at[:0], version...), hidden
 }
 
-// hide lists the commits after base that have no effect in the version: what they inserted
-// is there like something deleted, what they deleted is there.
+// hide lists the commits after base that have no effect in the version. Their insertions count as deleted elements, and
+// their deletions are ignored.
 func (w *walker) hide(version []int) []int {
 	if !w.judge.Voids() {
 		return nil
@@ -171,7 +168,7 @@ func (w *walker) hide(version []int) []int {
 	return void[i:]
 }
 
-// toggle adds to the states of what the commits inserted, and of what they deleted.
+// toggle adds to the states of the elements that the commits inserted, and of those that they deleted.
 func (w *walker) toggle(s causal.Span, inserted, deleted int32) {
 	first, end := w.log.firstOf(s.First), w.log.firstOf(s.End)
 	if first == end {
@@ -228,8 +225,7 @@ func (w *walker) itemOf(e int32) int32 {
 	return w.old[sort.Search(len(w.old), func(i int) bool { return w.items[w.old[i]].first > e })-1]
 }
 
-// isolate splits item i so that one item holds what it has of the elements from first to
-// end-1, which is returned.
+// isolate splits item i so that its elements from first to end-1 form an item of their own, which it returns.
 func (w *walker) isolate(i, first, end int32) int32 {
 	if first > w.items[i].first {
 		i = w.split(i, first)
@@ -240,7 +236,7 @@ func (w *walker) isolate(i, first, end int32) int32 {
 	return i
 }
 
-// split makes of item i two, and returns the second, which begins with element e.
+// split splits item i before element e, and returns the second half.
 func (w *walker) split(i, e int32) int32 {
 	it := &w.items[i]
 	rest := item{first: e, n: it.end() - e, left: e - 1, right: it.right, state: it.state, gone: it.gone}
@@ -266,7 +262,7 @@ func (w *walker) split(i, e int32) int32 {
 	return k
 }
 
-// delete does a deletion of run i, which is void if it has no effect in the end.
+// delete applies a piece of deletion run i. A void deletion is recorded but not shown.
 func (w *walker) delete(p piece, i int, void bool, sink Sink) {
 	for p.n > 0 {
 		k, offset := w.tree.find(p.pos)
@@ -295,7 +291,7 @@ func (w *walker) delete(p piece, i int, void bool, sink Sink) {
 	}
 }
 
-// firstStrike is the first part of a run.
+// firstDeletion returns the first part of a deletion run, or none.
 func (w *walker) firstStrike(run int) int32 {
 	if run-w.run0 >= len(w.chains) {
 		return none
@@ -303,7 +299,7 @@ func (w *walker) firstStrike(run int) int32 {
 	return w.chains[run-w.run0].first
 }
 
-// strike adds a part to a run, of which the parts come in order.
+// addDeletion appends a part to a deletion run. Parts come in order.
 func (w *walker) strike(run int, s strike) {
 	for len(w.chains) <= run-w.run0 {
 		w.chains = append(w.chains, chain{none, none})
@@ -323,7 +319,7 @@ func (w *walker) strike(run int, s strike) {
 	w.strikes = append(w.strikes, s)
 }
 
-// joins makes s part of k if it goes on with what is next to it.
+// joins merges s into k if it continues k, and reports whether it did.
 func (k *strike) joins(s strike) bool {
 	switch {
 	case k.at+int64(k.n) != s.at:

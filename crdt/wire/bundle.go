@@ -16,10 +16,10 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/pack"
 )
 
-// window is how far back a bundle refers, in bytes: what a reader needs in memory.
+// window is the zstd window of a bundle in bytes, which a reader needs in memory.
 const window = 1 << 20
 
-// Section is a part of a bundle: commits, or a base, which others follow.
+// Section is a part of a bundle: commits with their heads, or the base that the later sections build on.
 type Section struct {
 	Base   *crdt.Base // or nil
 	Heads  []crdt.Head
@@ -39,7 +39,7 @@ func NewBundleWriter(w io.Writer) *BundleWriter {
 	return &BundleWriter{z: compressor{w: w}}
 }
 
-// Base is with what the bundle begins.
+// Base writes a base, which must come first.
 func (w *BundleWriter) Base(b crdt.Base) error {
 	return w.write(pack.AppendSized([]byte{2}, b.Encode()))
 }
@@ -93,7 +93,7 @@ func (w *BundleWriter) Close() error {
 	return nil
 }
 
-// source is where bytes come from. It remembers why there are no more.
+// source wraps a reader and remembers its error, so that a broken stream can be told from a malformed bundle.
 type source struct {
 	r   io.Reader
 	err error // or nil
@@ -125,11 +125,10 @@ func NewBundleReader(r io.Reader) *BundleReader {
 	return &BundleReader{source: s, z: z, r: bufio.NewReader(z)}
 }
 
-// Close frees what the reader needs. It does not close what it reads from.
+// Close frees the decoder. It does not close the underlying reader.
 func (r *BundleReader) Close() { r.z.Close() }
 
-// Next reads the next section. After the last one it fails with io.EOF; a bundle that ends
-// before its end is malformed.
+// Next reads the next section. After the last one it returns io.EOF. A truncated bundle is malformed.
 func (r *BundleReader) Next() (Section, error) {
 	var s Section
 	tag, err := r.r.ReadByte()
@@ -156,7 +155,7 @@ func (r *BundleReader) Next() (Section, error) {
 	return s, nil
 }
 
-// explain tells whose fault an error is: that of the bytes, or of where they come from.
+// explain attributes an error either to the stream or to the bundle's bytes.
 func (r *BundleReader) explain(err error) error {
 	switch {
 	case errors.Is(r.source.err, io.EOF): // it must not pass for the bundle's end
@@ -194,7 +193,7 @@ func (r *BundleReader) base(s *Section) error {
 	return err
 }
 
-// bytes reads n bytes into memory that grows with what arrives.
+// bytes reads n bytes into a buffer that grows as they arrive.
 func (r *BundleReader) bytes(n int) ([]byte, error) {
 	if arrived, _ := r.r.Peek(min(n, r.r.Buffered())); len(arrived) == n {
 		data := bytes.Clone(arrived)

@@ -80,8 +80,8 @@ func (p *parser) answer() (a reconcile.Answer) {
 	return a
 }
 
-// ranges reads those of a survey, which are in order: so that nobody is asked to look at the
-// same commits twice.
+// ranges reads the ranges of a survey. They must be sorted and disjoint, so that a request cannot make the server hash
+// the same commits twice.
 func (p *parser) ranges() (list []reconcile.Range) {
 	var end reconcile.Point
 	for range p.upTo(reconcile.RangesMax) {

@@ -46,7 +46,8 @@
 // complete the history of its heads, so sections are applied one at a time in bounded memory. A
 // compacted server sends its base unless the landmarks include the horizon.
 //
-// The package checks neither signatures nor roles.
+// The package checks neither signatures nor roles. Read wire.go first, then bundle.go; private.go, members.go and
+// presence.go have the messages of private documents.
 //
 // Invariant: decoded data is proportional to the input, except in compressed bundles, where
 // SectionSizeMax and BaseSizeMax bound it.
@@ -76,11 +77,11 @@ const HelloProtocol = protocol.ID("/p2pnode/crdt/hello/1")
 
 // Limits on messages.
 const (
-	// HeadsMax is how many heads, or blocks, an announcement has.
+	// HeadsMax is the maximum number of heads, and of blocks, in an announcement.
 	HeadsMax = 16
-	// InlineMax is how many bytes the blocks of an announcement have.
+	// InlineMax is the maximum size of an announcement's blocks in bytes.
 	InlineMax = 4 << 10
-	// LandmarksMax is how many commits a pull names.
+	// LandmarksMax is the maximum number of landmarks: commits that a pull names because the client has them.
 	LandmarksMax = 4096
 	// SectionHeadsMax is how many heads a section has.
 	SectionHeadsMax = 4096
@@ -89,7 +90,7 @@ const (
 	SectionSizeMax = 48 << 20
 	// BaseSizeMax is how many bytes a base takes in a bundle.
 	BaseSizeMax = crdt.CertificateSize + crdt.BaseSizeMax
-	// BlockSize is what a block takes besides its bytes.
+	// BlockSize is the memory that a block takes besides its content, in bytes.
 	BlockSize = 512
 	// RequestSizeMax is the longest request in bytes.
 	RequestSizeMax = 1 + 2*32 + binary.MaxVarintLen64 + binary.MaxVarintLen16 + LandmarksMax*32
@@ -112,7 +113,7 @@ type Head struct {
 	Signature commit.Signature
 }
 
-// Announcement says which heads somebody has.
+// Announcement lists a peer's heads.
 type Announcement struct {
 	Commits uint64
 	Heads   []Head
@@ -130,7 +131,8 @@ func (a *Announcement) Append(b []byte) []byte {
 	return appendBlocks(b, a.Blocks)
 }
 
-// DecodeAnnouncement reads an announcement that is not sealed, whose blocks are commits, as far as bytes tell.
+// DecodeAnnouncement reads an announcement that is not sealed. It hashes the blocks as commits, but does not decode
+// them.
 func DecodeAnnouncement(data []byte) (a Announcement, err error) {
 	p := newParser(data)
 	if v := p.Byte(); p.Err() == nil && v != 1 {
@@ -161,15 +163,15 @@ func DecodeAnnouncement(data []byte) (a Announcement, err error) {
 	return finish(p, "announcement", a)
 }
 
-// Kind is what a request is for.
+// Kind is the type of a request.
 type Kind byte
 
 // The kinds of requests.
 const (
-	Pull   Kind = 1 + iota // sends what is not known to the landmarks
-	Redeem                 // makes a writer, or what the ticket says, of the peer that asks
-	Survey                 // tells what there is in ranges of commits
-	Hello                  // proves that the answerer knows the document's name too
+	Pull   Kind = 1 + iota // requests the commits that are not ancestors of the landmarks
+	Redeem                 // redeems a ticket, which grants its role to the client
+	Survey                 // requests a summary of ranges of commits
+	Hello                  // has the server prove that it knows the document's ID too
 )
 
 // Status is the first byte of an answer.
@@ -200,12 +202,12 @@ func StatusOf(b byte) (Status, error) {
 	return Status(b), nil
 }
 
-// Request is what the asker wants.
+// Request is a client's message.
 type Request struct {
 	Kind    Kind
 	Topic   [32]byte
 	Proof   [32]byte
-	Commits uint64            // of a Pull: how many the asker has, or 0 for whatever there is
+	Commits uint64            // of a Pull: the client's count, or 0 to decline a survey
 	Have    []commit.ID       // of a Pull
 	Secret  [32]byte          // of a Redeem
 	Ranges  []reconcile.Range // of a Survey
@@ -258,12 +260,13 @@ func DecodeRequest(data []byte) (r Request, err error) {
 	return finish(p, "request", r)
 }
 
-// Topic is the name of a document for those who know it: whoever hears it cannot tell which it is.
+// Topic returns a hash of a document's ID. Peers that know the ID recognise it, and others cannot derive the ID from
+// it.
 func Topic(doc commit.ID) [32]byte {
 	return sha256.Sum256(append([]byte("p2pnode/crdt/topic/1\x00"), doc[:]...))
 }
 
-// Proof shows the peer to that the peer from knows the name of a document.
+// Proof returns the hash by which the peer from proves to the peer to that it knows a document's ID.
 func Proof(doc commit.ID, from, to peer.ID) (p [32]byte) {
 	h := sha256.New()
 	h.Write([]byte("p2pnode/crdt/proof/1\x00"))

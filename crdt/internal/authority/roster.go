@@ -1,4 +1,6 @@
-// Package authority decides the roles in a private document, from its amendments alone.
+// Package authority decides the roles in a private document, from its amendments alone. An amendment is a commit that
+// grants or revokes roles. Amendments are not encrypted and link to each other, so they prove roles without the edits.
+// Read roster.go first; view.go applies the rules below, and check.go validates a new amendment.
 //
 // Roles are read < write < manage < owner < recovery. A revocation has a cut: the commits that it keeps.
 //

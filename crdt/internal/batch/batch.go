@@ -1,4 +1,5 @@
-// Package batch verifies many Ed25519 signatures of few keys, several times faster than one by one.
+// Package batch verifies many Ed25519 signatures of few keys, several times faster than one by one. Read batch.go
+// first; point.go has the curve arithmetic.
 //
 // Invariant: each verdict is that of crypto/ed25519, whatever else is in the batch. Replicas batch differently, and
 // older builds not at all, so one differing verdict would split a document for ever.

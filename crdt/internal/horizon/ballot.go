@@ -62,7 +62,7 @@ func (b *Ballot) Vote(author commit.Author, n int) bool {
 	return ok
 }
 
-// Awaited returns the voters who have not voted, sorted.
+// Awaited returns the voters whose votes are missing, sorted.
 func (b *Ballot) Awaited() []commit.Author {
 	return slices.DeleteFunc(slices.Clone(b.voters), func(a commit.Author) bool { return b.votes[a] != nil })
 }

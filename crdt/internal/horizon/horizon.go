@@ -11,18 +11,20 @@
 //
 // A horizon passes through three states.
 //
-//   - Named: a founder, who has managed the document since its first commit, commits N. No ancestor
-//     of N may be concurrent with H.
-//   - Witnessed: some commit W has nothing concurrent with H among its ancestors, and everyone who
-//     may write as of W has committed after N or became a writer only after N.
-//   - In effect: its digest is right, and of all such horizons it has the greatest generation, then
-//     ID. Commits concurrent with it, such as x, and their descendants are now outside the
-//     document. Only a removed writer, or one with two histories, can have made them.
+//   - Named: a founder, a manager since the document's first commit, commits N. No ancestor of N may be concurrent
+//     with H.
+//   - Witnessed: some commit W has nothing concurrent with H among its ancestors, and every writer as of W has
+//     committed after N or became a writer only after N.
+//   - In effect: its digest is right, and of all such horizons it has the greatest generation, then ID. Commits
+//     concurrent with it, such as x, and their descendants are now outside the document. Only a removed writer, or one
+//     with two histories, can have made them.
 //
-// The package sees commits by number and knows nothing of their content. Package crdt checks who
-// named a horizon, computes digests, and drops the history (crdt/compact.go).
+// The package sees commits by number and knows nothing of their content. Package crdt checks the author of a proposal,
+// computes digests, and drops the history (crdt/compact.go). Read horizon.go first; tracker.go follows all horizons of
+// a history.
 //
-// Private documents have other rules: see [Ballot].
+// Private documents have other rules, in ballot.go: writers vote for a horizon, and it excludes no commit. Nodes
+// compact 30 days later by default, and fetch the earlier history again if a commit needs it. See [Ballot].
 //
 // Invariant: whether a commit is a witness depends on its ancestors alone, so all replicas agree on
 // it and no later commit undoes it.
@@ -44,7 +46,7 @@ const None = -1
 type History interface {
 	Graph() *causal.Graph
 	Commit(n int) Commit
-	// Writers yields everyone who was ever allowed to write.
+	// Writers yields every author that was ever allowed to write.
 	Writers() iter.Seq[Writer]
 	// MayWrite reports whether an author may write as of the version with these heads.
 	MayWrite(a commit.Author, version []int) bool
@@ -52,7 +54,7 @@ type History interface {
 	Compacted() bool
 }
 
-// Commit is what the rules need to know of a commit.
+// Commit holds the fields of a commit that the rules need.
 type Commit struct {
 	ID     commit.ID
 	Gen    uint32
@@ -64,14 +66,14 @@ func (c Commit) Outranks(o Commit) bool {
 	return cmp.Or(cmp.Compare(c.Gen, o.Gen), c.ID.Compare(o.ID)) > 0
 }
 
-// Writer is an author who is or was allowed to write.
+// Writer is an author that is or was allowed to write.
 type Writer struct {
 	Author commit.Author
 	Grants []int // the commits that allowed it, oldest first; never empty
 	Last   int   // the author's newest commit, or None
 }
 
-// Proposal is what the commit that names a horizon says.
+// Proposal is the content of a commit that names a horizon.
 type Proposal struct {
 	By        int // that commit
 	At        int // the horizon, an ancestor of By

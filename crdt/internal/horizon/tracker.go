@@ -76,8 +76,8 @@ func (t *Tracker) needed(z *Horizon) bool {
 	return beginsHistory || t.outranks(z.At, t.current)
 }
 
-// Pending returns the best horizon that may still find a witness, or None, and the writers who
-// must commit first, sorted. It skips proposals that the caller knows to be wrong.
+// Pending returns the best horizon that may still find a witness, or None, and the writers that must commit first,
+// sorted. It skips proposals that the caller knows to be wrong.
 func (t *Tracker) Pending(wrong func(Proposal) bool) (at int, awaited []commit.Author) {
 	var best *Horizon
 	at = t.current
@@ -102,8 +102,8 @@ func (t *Tracker) Pending(wrong func(Proposal) bool) (at int, awaited []commit.A
 // nothing concurrent with it and that every active writer has built on, so that their commits
 // still in transit follow it too.
 //
-// Only the newer half of the commits since the current horizon counts. If a writer who is silent
-// there has unknown commits, another horizon must be named later.
+// Only the newer half of the commits since the current horizon counts. If a writer has no commit there but has made
+// unknown ones, another horizon must be named later.
 func (t *Tracker) Suggest() int {
 	g := t.history.Graph()
 	bound := g.Len() - 1

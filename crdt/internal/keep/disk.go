@@ -193,7 +193,7 @@ func (l *Ledger) Release(ctx context.Context, doc commit.ID, roots []cid.Cid) er
 	return nil
 }
 
-// Touch writes nothing of value, and so finds out whether the disk takes writes.
+// Touch writes a dummy record, to find out whether the disk accepts writes.
 func (l *Ledger) Touch(ctx context.Context) error {
 	return put(ctx, l.store, ds.RawKey(touchKey), true)
 }

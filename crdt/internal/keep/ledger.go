@@ -1,13 +1,15 @@
-// Package keep holds the rules and records of keepers: peers that store private documents without their keys.
+// Package keep holds the rules and records of keepers: peers that store private documents without their keys, so that
+// members need not be online at the same time. A keeper accepts the documents of the owners that its operator has
+// named, and charges their bytes to quotas. Read ledger.go first.
 //
-//	ledger.go   the keeper's accounts and quotas
-//	disk.go     their records
-//	proof.go    which documents a keeper accepts
-//	notices.go  what a member still has to tell its keepers
-//	wire.go     the protocol between members and keepers
+// \tledger.go   the keeper's accounts and quotas
+// \tdisk.go     their records
+// \tproof.go    which documents a keeper accepts
+// \tnotices.go  a member's undelivered notices to its keepers
+// \twire.go     the protocol between members and keepers
 //
-// Invariant: bytes are charged to an account before they are stored, and an account names only an owner who has
-// proven its key.
+// Invariant: bytes are charged to an account before they are stored, and an account names only an owner that has proven
+// its key.
 package keep
 
 import (

@@ -12,14 +12,14 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 )
 
-// dismissalTime is how long a member tries to tell a keeper of its removal. Such a keeper is often gone for good.
+// dismissalTime is how long a member tries to notify a keeper of its removal. Such a keeper is often gone for good.
 const dismissalTime = 30 * 24 * time.Hour
 
-// Notice says what a member has to tell one keeper of a document.
+// Notice is a message that a member owes to one keeper of a document.
 type Notice struct {
 	Doc    commit.ID     `json:"-"`
 	Keeper commit.Author `json:"keeper"`
-	Kind   Kind          `json:"kind,omitempty"` // Inquire, Offer, Dismiss, or 0 if the keeper has been told
+	Kind   Kind          `json:"kind,omitempty"` // Inquire, Offer, Dismiss, or 0 once it is delivered
 	Since  time.Time     `json:"since"`
 	// Addrs, separated by spaces, belong to the kind Inquire: the keeper has no grant yet, since its card is unknown.
 	Addrs string `json:"addrs,omitempty"`

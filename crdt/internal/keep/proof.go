@@ -46,7 +46,7 @@ func Prove(doc commit.ID, amendments []block.Block) (*Proof, error) {
 	return &Proof{roster.View(roster.All()), first.Author, first.Block, roster.Len(), amendments}, nil
 }
 
-// Payer returns the served owner to whom a document is charged when the member asker offers it.
+// Payer returns the served owner that is charged for a document when the member asker offers it.
 //
 // Cards are public, so anyone can make a served device the owner of a document, or claim its person. Only a key that
 // has acted counts: the asker's, which the connection has proven, or the creator's, which has signed the first commit.

@@ -39,7 +39,8 @@ func (m Members) key() string {
 	return string(b)
 }
 
-// Circle is the other members of all documents that have the same ones. Its members never change. A nil Circle is empty.
+// Circle is a set of other members, shared by all documents that have exactly these. Its members never change. A nil
+// Circle is empty.
 type Circle struct {
 	Members
 	key    string

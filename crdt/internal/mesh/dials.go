@@ -160,7 +160,7 @@ func (d *Dials) End(now time.Time, a commit.Author, reached bool) {
 	x.dial, x.last, x.failed, x.spread = nil, now, !reached, 0.5+d.rng.Float64()
 }
 
-// Hurry starts all pauses anew, as is right when the network is back.
+// Hurry restarts the backoff of the failed dials, for use when the network is back.
 func (d *Dials) Hurry(now time.Time) {
 	for _, x := range d.absent {
 		if x.failed && now.Sub(x.since) > searchPauseMin {

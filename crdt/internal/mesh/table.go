@@ -1,5 +1,7 @@
-// Package mesh indexes a node's private documents by their members. It picks the neighbours that news goes to, compares
-// all documents that two members share, and schedules dials. It has no clock, lock, disk or network.
+// Package mesh indexes a node's private documents by their members. These documents have no gossip topic, so the node
+// itself must choose the peers to sync with. The package picks the neighbours that new commits are sent to (circle.go),
+// compares all documents that two members share (compare.go), and schedules dials (dials.go). It has no clock, lock,
+// disk or network. Read table.go first.
 //
 // Invariant: a result for a peer covers only documents of which that peer is a member.
 package mesh

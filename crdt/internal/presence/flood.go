@@ -54,8 +54,8 @@ func (x *record) answer(peer commit.Author) {
 	x.behind[peer] = true
 }
 
-// merge takes another copy of the record. The younger and fuller one counts, so that a member who forwards a record
-// cannot cut it short.
+// merge takes another copy of the record. The younger and fuller one counts, so that a forwarding member cannot cut a
+// record's life short.
 func (x *record) merge(now time.Time, from commit.Author, p wire.Presence) {
 	if !x.current(now) || p.Sum != x.Sum || p.Lapsed {
 		return
@@ -71,8 +71,8 @@ func (x *record) merge(now time.Time, from commit.Author, p wire.Presence) {
 	x.told[from] = true
 }
 
-// Step sends the peers what they lack. send reports whether it has taken the frame. The result is when Step is due
-// again, or zero if the room is idle. Step is also due after every other call that changes the room.
+// Step sends the peers the records that they lack. send reports whether it has taken the frame. The result is when Step
+// is due again, or zero if the room is idle. Step is also due after every other call that changes the room.
 func (r *Room) Step(now time.Time, peers []commit.Author, send func(to commit.Author, frame []byte) bool) (next time.Time) {
 	if due := r.Due(); now.Before(due) {
 		return due

@@ -1,5 +1,5 @@
 // Package presence spreads the short-lived states of a document's members, such as their cursors. It has no clock,
-// lock, disk or network.
+// lock, disk or network. Read room.go first; flood.go exchanges the records.
 //
 // Each device signs one record of all its sessions, and members flood the newest record of each device. A member keeps
 // the signed sequence number of a lapsed record, and answers an older record with it. That ends a replay, and tells a

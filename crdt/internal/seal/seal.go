@@ -1,5 +1,6 @@
-// Package seal is the cryptography of private documents: it encrypts edits under an epoch's key, and wraps that key
-// for each reader. It uses only primitives of Go's standard library.
+// Package seal is the cryptography of private documents: it encrypts edits under an epoch's key, and wraps that key for
+// each reader. It uses only primitives of Go's standard library. Read seal.go first, for the keys; edits.go encrypts
+// edits and bases.
 //
 // Invariant: no key encrypts twice with one nonce, and neither depends on a counter, which a restored backup would repeat.
 package seal
@@ -41,7 +42,7 @@ func (k Key) Epoch() commit.Digest {
 }
 
 // Claim returns the proof that an author has the key. An epoch's name is public, so a removed member can declare it
-// again on a version before the removal. Without the proof, members who have only that version would wrap the key for
+// again on a version before the removal. Without the proof, members that have only that version would wrap the key for
 // the removed one.
 func (k Key) Claim(doc commit.ID, author commit.Author) commit.Digest {
 	claim, err := hkdf.Key(sha256.New, k[:], nil, claimPurpose+string(doc[:])+string(author[:]), len(commit.Digest{}))

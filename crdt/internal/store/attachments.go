@@ -28,7 +28,7 @@ const (
 	rootsPerBatch = 1024
 )
 
-// AttachmentChange describes a write that affects a document's attachments, or who may fetch them.
+// AttachmentChange describes a write that affects a document's attachments, or the members that may fetch them.
 type AttachmentChange struct {
 	Doc       commit.ID
 	Roots     []cid.Cid
@@ -46,7 +46,7 @@ func (s *Store) notify(c AttachmentChange) {
 	}
 }
 
-// changeOf returns what adding the commits changes.
+// changeOf returns the change that adding the commits causes.
 func changeOf(doc commit.ID, blocks ...block.Block) AttachmentChange {
 	change := AttachmentChange{Doc: doc}
 	for _, b := range blocks {
@@ -65,7 +65,7 @@ func changeOf(doc commit.ID, blocks ...block.Block) AttachmentChange {
 	return change
 }
 
-// change returns what writing the history changes.
+// change returns the change that writing the history causes.
 func (h History) change(doc commit.ID) AttachmentChange {
 	change := changeOf(doc, h.Blocks...)
 	if h.Base != nil {

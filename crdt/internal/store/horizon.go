@@ -26,7 +26,7 @@ type Horizon struct {
 	Seen time.Time // when this node saw it in effect
 }
 
-// Horizon returns what PutHorizon wrote. It is zero if that is missing or unreadable, which only restarts the wait.
+// Horizon returns the record of PutHorizon. It is zero if that is missing or unreadable, which only restarts the wait.
 func (s *Store) Horizon(ctx context.Context, doc commit.ID) (Horizon, error) {
 	b, err := s.ds.Get(ctx, horizonKey(doc))
 	if err != nil && !errors.Is(err, ds.ErrNotFound) {

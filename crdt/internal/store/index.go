@@ -10,8 +10,8 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 )
 
-// Index is what sync needs of a private document that is not loaded. It is a cache, written later than the commits:
-// its members hold only if its print is that of the tip's heads.
+// Index holds the data that sync needs while a private document is not loaded. It is a cache, written later than the
+// commits: its members are valid only if Print is the fingerprint of the tip's heads.
 //
 // It is the value of the document's key under privatePrefix: version 1 (a byte), Print, Removal, RemovedBy, the number of
 // keepers (4 bytes, big-endian), the keepers and the devices.

@@ -17,8 +17,8 @@ const (
 	followedPrefix = "/crdt/followed" // /<doc>: empty; the document of an index has been here
 )
 
-// Link is what a device knows of its person. It is stored under the device's key, so that it applies again when a
-// restore brings that key back.
+// Link ties a device to its person. It is stored under the device's key, so that it applies again when a restore brings
+// that key back.
 type Link struct {
 	Person commit.Person
 	Index  commit.ID   // lists the person's devices and documents; zero if the device is not linked

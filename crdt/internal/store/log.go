@@ -247,7 +247,7 @@ func (s *Store) Block(ctx context.Context, id commit.ID) (block.Block, error) {
 	}
 	b, err := decodeEntry(data)
 	if got, ok := commit.IDOf(b.Cid()); err != nil || !ok || got != id {
-		// A crash had left it beyond the tip, and another one was written there.
+		// A crash had left the commit beyond the tip, and another one was written there.
 		return block.Block{}, &block.NotFoundError{Cid: id.Cid()}
 	}
 	return b, nil

@@ -17,7 +17,7 @@ import (
 // ErrNoOffer means that no ticket with a secret was issued here.
 var ErrNoOffer = errors.New("no such ticket")
 
-// Offer is the role that a ticket issued here grants to the first author who redeems it.
+// Offer is the role that a ticket issued here grants to the first author to redeem it.
 type Offer struct {
 	Secret     [32]byte // only its hash is stored
 	Role       commit.Role

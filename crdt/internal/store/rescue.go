@@ -65,8 +65,8 @@ func (s *Store) Rescues(ctx context.Context, doc commit.ID) ([]Rescue, error) {
 	return list, nil
 }
 
-// PutRescue replaces what is in r's slot. A crash leaves the slot empty. Parts of a larger snapshot
-// that was there stay until the document is purged.
+// PutRescue replaces the rescue in r's slot. A crash leaves the slot empty. Parts of a larger snapshot that was there
+// stay until the document is purged.
 func (s *Store) PutRescue(ctx context.Context, doc commit.ID, r Rescue, snapshot []byte) error {
 	if err := s.ds.Delete(ctx, rescueKey(doc, r.Slot)); err != nil {
 		return fmt.Errorf("save a version of %s: %w", doc, err)

@@ -1,5 +1,5 @@
-// Package store keeps documents in a datastore, each as a log of its commits, parents first.
-// It knows the keys and their encodings; it neither applies commits nor talks to peers.
+// Package store keeps documents in a datastore, each as a log of its commits, parents first. It knows the keys and
+// their encodings; it neither applies commits nor talks to peers. Read store.go first, then tip.go and log.go.
 //
 //	/crdt/docs/<doc>                      name
 //	/crdt/private/<doc>                   empty: the document has version 2
@@ -18,7 +18,11 @@
 //	/crdt/snapshots/<doc>/<count>/<part>  part of the snapshot of count commits
 //	/crdt/rescues/<doc>/<slot>[/<part>]   Rescue
 //	/crdt/attachments/<doc>/<root>        empty: the base or a commit lists this attachment
-//	/crdt/attachmentsums/<doc>            checksum of those roots
+//
+// \t/crdt/attachmentsums/<doc>            checksum of those roots
+// \t/crdt/dropped/<doc>                   commits that compaction removed: see crdt/replica/internal/dropped
+//
+// link.go, peers.go and horizon.go describe their own keys.
 //
 // Documents and commits are named by CID; hashes and numbers are in hex. The low eight bits of a
 // commit's number are its entry, the others its page.
@@ -64,7 +68,7 @@ const (
 	deletesMax   = 64        // entries
 )
 
-// ErrDamaged means that the datastore does not hold what was written to it.
+// ErrDamaged means that stored data is missing or corrupt.
 var ErrDamaged = errors.New("document is damaged on disk")
 
 // Store is the documents in a datastore. It is safe for concurrent use, but each log must have
@@ -124,9 +128,8 @@ type History struct {
 	Excluded int // how many of the blocks a later horizon excludes
 }
 
-// Create adds a document under a name, with its history so far, which may be empty. A large history
-// takes several batches; until the last, the document counts as Forgotten, so that a failure leaves
-// only what Purge removes.
+// Create adds a document under a name, with its history so far, which may be empty. A large history takes several
+// batches. Until the last, the document counts as Forgotten, so that Purge removes the remains of a failure.
 func (s *Store) Create(ctx context.Context, doc commit.ID, name string, h History) error {
 	unfinished := key(forgottenPrefix, doc.String())
 	if h.Base != nil || SizeOf(h.Blocks) > batchSizeMax {

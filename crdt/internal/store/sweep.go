@@ -22,9 +22,8 @@ func (s *Store) Unswept(ctx context.Context) (docs []commit.ID, err error) {
 	return docs, nil
 }
 
-// Sweep removes what precedes tip t of a log that was cut, starting at entry from (see
-// PendingCut). It may run beside the log's writer. Before each page it calls proceed, and stops at
-// its error.
+// Sweep removes the entries before tip t of a log that was cut, starting at entry from (see PendingCut). It may run
+// concurrently with the log's writer. Before each page it calls proceed, and stops at its error.
 func (s *Store) Sweep(ctx context.Context, doc commit.ID, from uint64, t Tip, proceed func() error) error {
 	for from < t.First {
 		if err := proceed(); err != nil {
