@@ -40,7 +40,7 @@ func (n *network) remember(r *replica) error {
 		return fmt.Errorf("replica %d: at %v the document was %v, a replica with only those commits has %v", r.number, heads, past.View(), alone.doc.View())
 	}
 	n.memories = append(n.memories, memory{heads, past.Dump()})
-	return r.tell(past, heads)
+	return r.checkDeltas(past, heads)
 }
 
 // alone is a replica that was sent the ancestors of some commits of another one, and nothing else.
@@ -78,7 +78,7 @@ func (n *network) alone(r *replica, heads []commit.ID) (*replica, error) {
 
 // checkDeltas checks that the deltas from the empty document to a version, and from there to the present, reproduce the
 // document.
-func (r *replica) tell(past *crdt.Doc, heads []commit.ID) error {
+func (r *replica) checkDeltas(past *crdt.Doc, heads []commit.ID) error {
 	first, err := past.Diff()
 	if err != nil {
 		return err

@@ -11,10 +11,10 @@ import (
 )
 
 // shadow is a copy of a document that is built from its deltas alone.
-type shadow map[string]*thing
+type shadow map[string]*shadowObject
 
 // shadowObject is an object of a shadow.
-type thing struct {
+type shadowObject struct {
 	path   []string
 	kind   commit.Kind
 	there  bool
@@ -27,7 +27,7 @@ func (s shadow) apply(d crdt.Delta) error {
 	key := fmt.Sprintf("%q %d", d.Path, d.Kind)
 	o := s[key]
 	if o == nil {
-		o = &thing{path: d.Path, kind: d.Kind}
+		o = &shadowObject{path: d.Path, kind: d.Kind}
 		s[key] = o
 	}
 	if o.there == (d.Change == crdt.Made) || !reflect.DeepEqual(o.value, d.Old) {
@@ -88,7 +88,7 @@ func (s shadow) view(path []string) map[string]any {
 	return v
 }
 
-func (o *thing) view(s shadow) any {
+func (o *shadowObject) view(s shadow) any {
 	switch o.kind {
 	case commit.Map:
 		return s.view(o.path)

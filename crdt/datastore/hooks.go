@@ -13,10 +13,10 @@ import (
 // hooks calls the hooks of Options. It remembers the last reported value of each key, so that no change is reported
 // twice, and none is missed when the document reports only that anything may have changed.
 type hooks struct {
-	o    Options
-	doc  *replica.Doc
-	seed maphash.Seed
-	told map[ds.Key]uint64 // hashes of values
+	o        Options
+	doc      *replica.Doc
+	seed     maphash.Seed
+	reported map[ds.Key]uint64 // hashes of values
 }
 
 // newHooks returns hooks that count the document's present content as reported.
@@ -27,11 +27,11 @@ func newHooks(ctx context.Context, doc *replica.Doc, o Options) (*hooks, error) 
 	if o.DeleteHook == nil {
 		o.DeleteHook = func(ds.Key) {}
 	}
-	h := &hooks{o: o, doc: doc, seed: maphash.MakeSeed(), told: make(map[ds.Key]uint64)}
+	h := &hooks{o: o, doc: doc, seed: maphash.MakeSeed(), reported: make(map[ds.Key]uint64)}
 	fields, err := doc.Fields(ctx)
 	for _, f := range fields {
 		if k, value, ok := entry(f); ok {
-			h.told[k] = maphash.String(h.seed, value)
+			h.reported[k] = maphash.String(h.seed, value)
 		}
 	}
 	return h, err
@@ -44,7 +44,7 @@ func (h *hooks) watch(ctx context.Context) {
 		case err != nil:
 			return
 		case delta.Kind == commit.Register:
-			if h.look(ctx, delta.Path) != nil {
+			if h.checkKey(ctx, delta.Path) != nil {
 				return
 			}
 		case len(delta.Path) == 0 || delta.Kind == commit.Map: // which may have been removed
@@ -56,7 +56,7 @@ func (h *hooks) watch(ctx context.Context) {
 }
 
 // checkKey reports a register if it has changed.
-func (h *hooks) look(ctx context.Context, path []string) error {
+func (h *hooks) checkKey(ctx context.Context, path []string) error {
 	k, ok := keyOf(path)
 	if !ok {
 		return nil
@@ -89,7 +89,7 @@ func (h *hooks) compare(ctx context.Context) error {
 			h.put(k, value)
 		}
 	}
-	for k := range h.told {
+	for k := range h.reported {
 		if there[k] {
 			continue
 		}
@@ -104,16 +104,16 @@ func (h *hooks) compare(ctx context.Context) error {
 // put calls PutHook unless the value was reported already.
 func (h *hooks) put(k ds.Key, value string) {
 	hash := maphash.String(h.seed, value)
-	if before, ok := h.told[k]; !ok || before != hash {
-		h.told[k] = hash
+	if before, ok := h.reported[k]; !ok || before != hash {
+		h.reported[k] = hash
 		h.o.PutHook(k, []byte(value))
 	}
 }
 
 // remove calls DeleteHook if the key had a value.
 func (h *hooks) remove(k ds.Key) {
-	if _, ok := h.told[k]; ok {
-		delete(h.told, k)
+	if _, ok := h.reported[k]; ok {
+		delete(h.reported, k)
 		h.o.DeleteHook(k)
 	}
 }

@@ -40,10 +40,10 @@ func (w *walker) check() error {
 // checkNode adds up the sizes of the items below a node, and lists these in order.
 func (w *walker) checkNode(at int32) (seen, shown int32, items []int32, err error) {
 	n := &w.tree.nodes[at]
-	if n.n > fan || n.n < 1 && at != w.tree.root {
+	if n.n > fanout || n.n < 1 && at != w.tree.root {
 		return 0, 0, nil, fmt.Errorf("node %d has %d kids", at, n.n)
 	}
-	for i, kid := range n.kids[:n.n] {
+	for i, kid := range n.children[:n.n] {
 		var a, b int32
 		home := int32(none)
 		if n.leaf {

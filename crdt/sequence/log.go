@@ -30,7 +30,7 @@ type run struct {
 }
 
 // commitGroup assigns operations to commits: count consecutive commits have stride operations each.
-type made struct {
+type commitGroup struct {
 	at, stride    int64
 	commit, count int32
 }
@@ -39,7 +39,7 @@ type made struct {
 // each clearing of a text counts one for every element that it has ever had.
 type log struct {
 	runs     []run
-	commits  []made
+	commits  []commitGroup
 	n        int64 // operations
 	elements int   // insertions among them
 }
@@ -54,7 +54,7 @@ func (l *log) add(g *causal.Graph, c int, kind Kind, pos int, n int64) {
 	if !continuesChain(g, last, c) || !l.extend(kind, pos, n) {
 		l.runs = append(l.runs, run{at: l.n, pos: int32(pos), length: unknown, element: int32(l.elements), kind: kind})
 	}
-	l.sign(c, last, n)
+	l.attribute(c, last, n)
 	l.n += n
 	if kind == Insert {
 		l.elements += int(n)
@@ -78,19 +78,19 @@ func (l *log) extend(kind Kind, pos int, n int64) bool {
 }
 
 // attribute assigns the next n operations to commit c.
-func (l *log) sign(c, last int, n int64) {
+func (l *log) attribute(c, last int, n int64) {
 	k := len(l.commits) - 1
 	switch {
 	case last != c && last >= 0 && last+1 == c && l.commits[k].stride == n:
 		l.commits[k].count++
 	case last != c:
-		l.commits = append(l.commits, made{at: l.n, commit: int32(c), count: 1, stride: n})
+		l.commits = append(l.commits, commitGroup{at: l.n, commit: int32(c), count: 1, stride: n})
 	case l.commits[k].count == 1:
 		l.commits[k].stride += n
 	default:
 		m := &l.commits[k]
 		m.count--
-		l.commits = append(l.commits, made{at: m.at + int64(m.count)*m.stride, commit: int32(c), count: 1, stride: m.stride + n})
+		l.commits = append(l.commits, commitGroup{at: m.at + int64(m.count)*m.stride, commit: int32(c), count: 1, stride: m.stride + n})
 	}
 }
 

@@ -22,7 +22,7 @@ import (
 const kinds = 4
 
 // commitOps is the operations of one commit.
-type did struct {
+type commitOps struct {
 	commit int
 	at, n  int64
 }
@@ -30,13 +30,13 @@ type did struct {
 // Append encodes the sequence, whose whole log must have been merged. number maps each commit to its number in g.
 func (s *Sequence) Append(b []byte, g *causal.Graph, number []int32) []byte {
 	b = pack.AppendUint(pack.AppendUint(b, s.length), s.before)
-	var list []did
+	var list []commitOps
 	for _, m := range s.log.commits {
 		for k := range int(m.count) {
-			list = append(list, did{int(number[int(m.commit)+k]), m.at + int64(k)*m.stride, m.stride})
+			list = append(list, commitOps{int(number[int(m.commit)+k]), m.at + int64(k)*m.stride, m.stride})
 		}
 	}
-	slices.SortFunc(list, func(x, y did) int { return cmp.Compare(x.commit, y.commit) })
+	slices.SortFunc(list, func(x, y commitOps) int { return cmp.Compare(x.commit, y.commit) })
 	var sorted log
 	for _, d := range list {
 		s.log.copy(&sorted, g, d)
@@ -55,7 +55,7 @@ func (s *Sequence) Append(b []byte, g *causal.Graph, number []int32) []byte {
 
 // copy adds the operations of a commit to another log. It adds deletions as if one by one, so that the encoding does
 // not depend on how they arrived.
-func (l *log) copy(to *log, g *causal.Graph, d did) {
+func (l *log) copy(to *log, g *causal.Graph, d commitOps) {
 	first, end := d.at, d.at+d.n
 	for i := l.runOf(first); first < end; i++ {
 		p := l.cut(i, first, end)
@@ -90,8 +90,8 @@ func (k Kind) inserts() int64 { return (2 - int64(k)) >> 1 }
 // reach is the number of elements from its position on that a run of n operations needs: 0, n or 1.
 func (k Kind) reach(n int64) int64 { return n*int64(k&1) + int64(k>>1) }
 
-func appendCommits(b []byte, list []did) []byte {
-	var groups [][]did
+func appendCommits(b []byte, list []commitOps) []byte {
+	var groups [][]commitOps
 	for first := 0; first < len(list); {
 		end := first + 1
 		for end < len(list) && list[end].n == list[first].n && list[end].commit == list[end-1].commit+1 {
@@ -132,7 +132,7 @@ func (s *Sequence) Read(r *pack.Reader, g *causal.Graph) {
 	s.log.elements = s.before
 	next, ops := 0, int64(0)
 	for range r.Count(3) {
-		m := made{at: ops, commit: int32(next + r.UpTo(g.Len()-next))}
+		m := commitGroup{at: ops, commit: int32(next + r.UpTo(g.Len()-next))}
 		m.count = int32(r.UpTo(g.Len() - int(m.commit)))
 		m.stride = r.UpTo64((operationsMax - ops) / int64(max(m.count, 1)))
 		next = int(m.commit) + int(m.count)

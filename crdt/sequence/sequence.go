@@ -49,14 +49,14 @@ type Judge interface {
 type Sequence struct {
 	before  int // elements that were there before the log
 	log     log
-	walker  *walker // of the last concurrent operations, or nil
-	merged  int64   // operations the sink knows about
-	length  int     // of the sequence after them
-	lengths []mark  // ascending
+	walker  *walker       // of the last concurrent operations, or nil
+	merged  int64         // operations the sink knows about
+	length  int           // of the sequence after them
+	lengths []knownLength // ascending
 }
 
 // knownLength is the length of the sequence at a commit, where the log does not hold it.
-type mark struct{ commit, length int32 }
+type knownLength struct{ commit, length int32 }
 
 // Len is the length of the sequence, as the Sink knows it.
 func (s *Sequence) Len() int { return s.length }
@@ -114,7 +114,7 @@ func (s *Sequence) Replay(g *causal.Graph, judge Judge, first int, sink Sink) {
 	base, _ := g.Base(first)
 	s.merge(g, judge, sink, s.log.firstOf(base+1))
 	w := newWalker(g, &s.log, judge, base, s.length)
-	w.follow(g.Len(), &measured{sink, &s.length})
+	w.follow(g.Len(), &countingSink{sink, &s.length})
 	s.merged = s.log.n
 }
 
@@ -158,11 +158,11 @@ func (s *Sequence) concurrent(g *causal.Graph, judge Judge, c int, sink Sink) {
 	base, end := g.Base(c)
 	// The last walker is reused if it has less to catch up with than a new one would have to replay.
 	if w := s.walker; w == nil || w.next <= base+1 || !isCritical(g, w.base) {
-		from, length := s.begin(g, base)
+		from, length := s.replayStart(g, base)
 		s.walker = newWalker(g, &s.log, judge, from, length)
 	}
 	s.walker.follow(c, nil)
-	s.walker.follow(end, &measured{sink, &s.length})
+	s.walker.follow(end, &countingSink{sink, &s.length})
 	s.merged = s.log.firstOf(end)
 }
 
@@ -180,10 +180,10 @@ func (s *Sequence) release() {
 }
 
 // replayStart returns the commit at which a replay begins, if possible base, and the length there.
-func (s *Sequence) begin(g *causal.Graph, base int) (from, length int) {
+func (s *Sequence) replayStart(g *causal.Graph, base int) (from, length int) {
 	if base >= 0 && s.log.firstOf(base+1) == s.merged {
 		if _, ok := s.lengthAt(base); !ok {
-			s.lengths = append(s.lengths, mark{int32(base), int32(s.length)})
+			s.lengths = append(s.lengths, knownLength{int32(base), int32(s.length)})
 		}
 		return base, s.length
 	}
@@ -238,17 +238,17 @@ func (s *Sequence) Shift(g *causal.Graph, judge Judge, version []int, pos int, l
 }
 
 // countingSink is a Sink that keeps the sequence's length up to date.
-type measured struct {
+type countingSink struct {
 	Sink
 	length *int
 }
 
-func (m *measured) Insert(pos, first, n int) {
+func (m *countingSink) Insert(pos, first, n int) {
 	m.Sink.Insert(pos, first, n)
 	*m.length += n
 }
 
-func (m *measured) Delete(pos, n int) {
+func (m *countingSink) Delete(pos, n int) {
 	m.Sink.Delete(pos, n)
 	*m.length -= n
 }

@@ -1,7 +1,7 @@
 package sequence
 
 // fanout is the maximum number of a node's children. At 32, each array of their sizes fills two cache lines.
-const fan = 32
+const fanout = 32
 
 // none stands for no node and no item.
 const none = -1
@@ -9,13 +9,13 @@ const none = -1
 // node is a node of a tree. Its children are other nodes or, in a leaf, items. Both are referred to by index, as
 // pointers would cost more memory and the garbage collector's time.
 type node struct {
-	parent int32
-	next   int32 // of a leaf, the leaf after it
-	n      int32
-	leaf   bool
-	kids   [fan]int32
-	seen   [fan]int32 // elements in the walker's version
-	shown  [fan]int32 // elements in the present sequence
+	parent   int32
+	next     int32 // of a leaf, the leaf after it
+	n        int32
+	leaf     bool
+	children [fanout]int32
+	seen     [fanout]int32 // elements in the walker's version
+	shown    [fanout]int32 // elements in the present sequence
 }
 
 // tree is a B-tree that keeps items in order, and finds them by the number of elements before them. Items are never
@@ -33,7 +33,7 @@ func newTree() tree {
 
 // slot returns the index of a child.
 func (n *node) slot(kid int32) int {
-	for i, k := range n.kids[:n.n] {
+	for i, k := range n.children[:n.n] {
 		if k == kid {
 			return i
 		}
@@ -45,24 +45,24 @@ func (n *node) slot(kid int32) int {
 func (t *tree) first() int32 {
 	n := &t.nodes[t.root]
 	for !n.leaf {
-		n = &t.nodes[n.kids[0]]
+		n = &t.nodes[n.children[0]]
 	}
 	if n.n == 0 {
 		return none
 	}
-	return n.kids[0]
+	return n.children[0]
 }
 
 // next is the item after this one, or none.
 func (t *tree) next(item int32) int32 {
 	n := &t.nodes[t.home[item]]
 	if i := n.slot(item) + 1; i < int(n.n) {
-		return n.kids[i]
+		return n.children[i]
 	}
 	if n.next == none {
 		return none
 	}
-	return t.nodes[n.next].kids[0]
+	return t.nodes[n.next].children[0]
 }
 
 // find returns the item that holds the element at pos of the walker's version, and the element's offset in it.
@@ -74,9 +74,9 @@ func (t *tree) find(pos int) (item int32, offset int) {
 			rest -= n.seen[i]
 		}
 		if n.leaf {
-			return n.kids[i], int(rest)
+			return n.children[i], int(rest)
 		}
-		n = &t.nodes[n.kids[i]]
+		n = &t.nodes[n.children[i]]
 	}
 }
 
@@ -85,7 +85,7 @@ func (t *tree) shownBefore(item int32) int {
 	sum, kid := int32(0), item
 	for at := t.home[item]; at != none; at = t.nodes[at].parent {
 		n := &t.nodes[at]
-		for i := 0; n.kids[i] != kid; i++ {
+		for i := 0; n.children[i] != kid; i++ {
 			sum += n.shown[i]
 		}
 		kid = at
@@ -123,7 +123,7 @@ func (t *tree) insert(after, item int32) {
 	at, i := t.root, 0
 	if after == none {
 		for !t.nodes[at].leaf {
-			at = t.nodes[at].kids[0]
+			at = t.nodes[at].children[0]
 		}
 	} else {
 		at = t.home[after]
@@ -135,17 +135,17 @@ func (t *tree) insert(after, item int32) {
 
 // put inserts kid as child i of node at.
 func (t *tree) put(at int32, i int, kid, seen, shown int32) {
-	if t.nodes[at].n == fan {
+	if t.nodes[at].n == fanout {
 		right := t.split(at)
-		if i > fan/2 {
-			at, i = right, i-fan/2
+		if i > fanout/2 {
+			at, i = right, i-fanout/2
 		}
 	}
 	n := &t.nodes[at]
-	copy(n.kids[i+1:n.n+1], n.kids[i:n.n])
+	copy(n.children[i+1:n.n+1], n.children[i:n.n])
 	copy(n.seen[i+1:n.n+1], n.seen[i:n.n])
 	copy(n.shown[i+1:n.n+1], n.shown[i:n.n])
-	n.kids[i], n.seen[i], n.shown[i] = kid, seen, shown
+	n.children[i], n.seen[i], n.shown[i] = kid, seen, shown
 	n.n++
 	t.adopt(at, kid)
 }
@@ -164,24 +164,24 @@ func (t *tree) split(at int32) int32 {
 	// The parent is split first: during that, every node must still have the size that its parent has recorded.
 	if parent := t.nodes[at].parent; parent == none {
 		t.raise()
-	} else if t.nodes[parent].n == fan {
+	} else if t.nodes[parent].n == fanout {
 		t.split(parent)
 	}
 	right := int32(len(t.nodes))
 	t.nodes = append(t.nodes, node{next: none})
 	l, r := &t.nodes[at], &t.nodes[right]
-	r.leaf, r.n = l.leaf, fan/2
-	l.n = fan / 2
-	copy(r.kids[:], l.kids[fan/2:])
-	copy(r.seen[:], l.seen[fan/2:])
-	copy(r.shown[:], l.shown[fan/2:])
+	r.leaf, r.n = l.leaf, fanout/2
+	l.n = fanout / 2
+	copy(r.children[:], l.children[fanout/2:])
+	copy(r.seen[:], l.seen[fanout/2:])
+	copy(r.shown[:], l.shown[fanout/2:])
 	if l.leaf {
 		r.next, l.next = l.next, right
 	}
-	for _, kid := range r.kids[:fan/2] {
+	for _, kid := range r.children[:fanout/2] {
 		t.adopt(right, kid)
 	}
-	seen, shown := r.sums(fan / 2)
+	seen, shown := r.sums(fanout / 2)
 	p := &t.nodes[l.parent]
 	i := p.slot(at)
 	p.seen[i] -= seen
@@ -195,7 +195,7 @@ func (t *tree) raise() {
 	was, top := t.root, int32(len(t.nodes))
 	n := node{parent: none, next: none, n: 1}
 	old := &t.nodes[was]
-	n.kids[0] = was
+	n.children[0] = was
 	n.seen[0], n.shown[0] = old.sums(int(old.n))
 	old.parent, t.root = top, top
 	t.nodes = append(t.nodes, n)

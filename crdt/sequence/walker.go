@@ -33,7 +33,7 @@ type item struct {
 func (it *item) end() int32 { return it.first + it.n }
 
 // deletion records the elements that a part of a deletion run has deleted, and links to the run's next part.
-type strike struct {
+type deletion struct {
 	at     int64 // operations before it in the log
 	target int32
 	n      int32
@@ -42,29 +42,29 @@ type strike struct {
 }
 
 // deletionList holds the first and the last part of one deletion run, or none.
-type chain struct{ first, last int32 }
+type deletionList struct{ first, last int32 }
 
 // walker is a list CRDT of all operations since base. It shows the sequence at two versions at once: the walker's
 // version, in which the next operation was made, and the present one, with all operations replayed so far.
 type walker struct {
-	graph   *causal.Graph
-	log     *log
-	judge   Judge
-	base    int   // a critical commit, or -1
-	at      []int // the version it was moved to
-	hidden  []int // commits of that version, after base, that have no effect in it
-	void    []int // commits that have none in the version of all
-	next    int   // the next commit to replay
-	done    int64 // operations replayed
-	origin  int   // elements up to base
-	run0    int   // the first run after base
-	items   []item
-	tree    tree
-	owners  owners   // the item of each element since base; none if it was inserted nowhere
-	old     []int32  // items of elements up to base, in order
-	strikes []strike // parts of deletions
-	chains  []chain  // of each run since run0
-	buf     []int    // scratch space for parents
+	graph         *causal.Graph
+	log           *log
+	judge         Judge
+	base          int   // a critical commit, or -1
+	at            []int // the version it was moved to
+	hidden        []int // commits of that version, after base, that have no effect in it
+	void          []int // commits that have none in the version of all
+	next          int   // the next commit to replay
+	done          int64 // operations replayed
+	origin        int   // elements up to base
+	run0          int   // the first run after base
+	items         []item
+	tree          tree
+	owners        owners         // the item of each element since base; none if it was inserted nowhere
+	old           []int32        // items of elements up to base, in order
+	deletions     []deletion     // parts of deletions
+	deletionLists []deletionList // of each run since run0
+	buf           []int          // scratch space for parents
 }
 
 func newWalker(g *causal.Graph, l *log, judge Judge, base, length int) *walker {
@@ -181,8 +181,8 @@ func (w *walker) toggle(s causal.Span, inserted, deleted int32) {
 			w.change(int32(p.element-w.origin), int32(p.n), inserted)
 			continue
 		}
-		for k := w.firstStrike(i); k != none; k = w.strikes[k].next {
-			k := w.strikes[k]
+		for k := w.firstDeletion(i); k != none; k = w.deletions[k].next {
+			k := w.deletions[k]
 			from, to := max(p.at, k.at), min(p.at+p.n, k.at+int64(k.n))
 			if from >= to {
 				continue
@@ -285,42 +285,42 @@ func (w *walker) delete(p piece, i int, void bool, sink Sink) {
 		}
 		it.gone = it.gone || !void
 		w.tree.resize(k, -n, -shown)
-		w.strike(i, strike{at: p.at, target: e, n: n, kind: p.kind})
+		w.addDeletion(i, deletion{at: p.at, target: e, n: n, kind: p.kind})
 		p.at += int64(n)
 		p.n -= int64(n)
 	}
 }
 
 // firstDeletion returns the first part of a deletion run, or none.
-func (w *walker) firstStrike(run int) int32 {
-	if run-w.run0 >= len(w.chains) {
+func (w *walker) firstDeletion(run int) int32 {
+	if run-w.run0 >= len(w.deletionLists) {
 		return none
 	}
-	return w.chains[run-w.run0].first
+	return w.deletionLists[run-w.run0].first
 }
 
 // addDeletion appends a part to a deletion run. Parts come in order.
-func (w *walker) strike(run int, s strike) {
-	for len(w.chains) <= run-w.run0 {
-		w.chains = append(w.chains, chain{none, none})
+func (w *walker) addDeletion(run int, s deletion) {
+	for len(w.deletionLists) <= run-w.run0 {
+		w.deletionLists = append(w.deletionLists, deletionList{none, none})
 	}
 	s.next = none
-	c := &w.chains[run-w.run0]
-	k := int32(len(w.strikes))
+	c := &w.deletionLists[run-w.run0]
+	k := int32(len(w.deletions))
 	switch {
 	case c.last == none:
 		c.first = k
-	case w.strikes[c.last].joins(s):
+	case w.deletions[c.last].joins(s):
 		return
 	default:
-		w.strikes[c.last].next = k
+		w.deletions[c.last].next = k
 	}
 	c.last = k
-	w.strikes = append(w.strikes, s)
+	w.deletions = append(w.deletions, s)
 }
 
 // joins merges s into k if it continues k, and reports whether it did.
-func (k *strike) joins(s strike) bool {
+func (k *deletion) joins(s deletion) bool {
 	switch {
 	case k.at+int64(k.n) != s.at:
 		return false
