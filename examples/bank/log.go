@@ -49,7 +49,8 @@ func (a Account) Log(ctx context.Context, version []commit.ID) ([]Entry, error) 
 	commits := make(map[commit.ID]*commit.Commit)
 	for todo := slices.Clone(version); len(todo) > 0; {
 		id := todo[0]
-		if todo = todo[1:]; commits[id] != nil {
+		todo = todo[1:]
+		if commits[id] != nil {
 			continue
 		}
 		b, err := a.docs.Block(ctx, id.Cid())

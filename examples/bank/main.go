@@ -168,7 +168,8 @@ func (p *person) waitFor(ctx context.Context, balance int64) error {
 		if err != nil {
 			return err
 		}
-		if have, err = p.account.BalanceAt(ctx, version); err != nil || have == balance {
+		have, err = p.account.BalanceAt(ctx, version)
+		if err != nil || have == balance {
 			return err
 		}
 	}

@@ -35,7 +35,8 @@ func run(o app.Options) error {
 	port := flag.String("port", "8420", "`port` of the page, on 127.0.0.1")
 	ticket := flag.String("join", "", "join the board of this `ticket`")
 	flag.BoolVar(&o.Internet, "internet", false, "meet members behind NAT through the public IPFS network")
-	if flag.Parse(); flag.NArg() > 0 {
+	flag.Parse()
+	if flag.NArg() > 0 {
 		return errors.New("unexpected argument; pass a ticket with -join")
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)

@@ -106,7 +106,9 @@ func (s Store) List(ctx context.Context, prefix string) (keys []string, err erro
 // Await waits until a key has the given value or, for nil, is absent.
 func (s Store) Await(ctx context.Context, key string, value []byte) error {
 	for now, err := range s.doc.Watch(ctx) {
-		if have, ok := now.Value.Get(key); err != nil || ok == (value != nil) && bytes.Equal(have, value) {
+		have, ok := now.Value.Get(key)
+		matches := ok == (value != nil) && bytes.Equal(have, value)
+		if err != nil || matches {
 			return err
 		}
 	}

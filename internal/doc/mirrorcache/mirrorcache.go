@@ -57,13 +57,15 @@ type history struct {
 
 // Open returns the mirror of a document whose edits author makes. Call release once when the request ends.
 func (c *Cache) Open(ctx context.Context, doc *replica.Doc, author commit.Author) (d *Doc, release func(), err error) {
-	if d = c.find(doc); d == nil {
+	d = c.find(doc)
+	if d == nil {
 		m, err := mirror.Open(ctx, doc, author) // without mu: it loads the document
 		if err != nil {
 			return nil, nil, err
 		}
 		var surplus *mirror.Doc
-		if d, surplus = c.add(&Doc{Doc: m, Replica: doc}); surplus != nil {
+		d, surplus = c.add(&Doc{Doc: m, Replica: doc})
+		if surplus != nil {
 			surplus.Close()
 		}
 	}
@@ -88,7 +90,8 @@ func (c *Cache) use(doc *replica.Doc) *Doc {
 	}
 	d := c.docs[i]
 	c.docs = append(slices.Delete(c.docs, i, i+1), d)
-	if d.users++; d.idle != nil {
+	d.users++
+	if d.idle != nil {
 		d.idle.Stop()
 		d.idle = nil
 	}
@@ -118,7 +121,8 @@ func (c *Cache) add(fresh *Doc) (d *Doc, surplus *mirror.Doc) {
 func (c *Cache) release(d *Doc) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if d.users--; d.users > 0 {
+	d.users--
+	if d.users > 0 {
 		return
 	}
 	var timer *time.Timer
