@@ -127,7 +127,8 @@ func (d *Doc) Agree(key ed25519.PrivateKey, wall uint64) (block.Block, Head, err
 		return d.agreePrivate(key, wall)
 	}
 	_, awaited, ok := d.Pending()
-	if !ok || len(awaited) > 0 && !slices.Contains(awaited, d.author) || d.Role(d.author) < commit.Write {
+	awaitsOnlyOthers := len(awaited) > 0 && !slices.Contains(awaited, d.author)
+	if !ok || awaitsOnlyOthers || d.Role(d.author) < commit.Write {
 		return block.Block{}, Head{}, nil
 	}
 	heads := d.history.graph.Heads()
@@ -200,7 +201,8 @@ func (d *Doc) Compact() ([]commit.ID, error) {
 	}
 	gone := slices.Collect(maps.Keys(outside))
 	floor := d.history.horizons.Current()
-	if floor < 0 || floor == 0 && d.base != nil {
+	compactedThere := floor == 0 && d.base != nil
+	if floor < 0 || compactedThere {
 		return gone, nil
 	}
 	data, err := d.baseAt(floor, from)

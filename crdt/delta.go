@@ -132,11 +132,13 @@ func (d *Doc) noteOf(o *object) *note {
 			n.old = c.view(d.history)
 		}
 	case *text: // which may be another one than before, if that was spent
-		if c.edits = n.text.edits; c.edits != nil {
+		c.edits = n.text.edits
+		if c.edits != nil {
 			c.edits.read = c.runes
 		}
 	case *list:
-		if c.edits = n.list.edits; c.edits != nil {
+		c.edits = n.list.edits
+		if c.edits != nil {
 			c.edits.read = c.part
 		}
 	}

@@ -107,7 +107,8 @@ func (c *copying) seal() {
 
 // take adds a commit, if one was made.
 func (c *copying) take(b block.Block, head Head, err error) {
-	if c.err = err; err == nil && b.Size() > 0 {
+	c.err = err
+	if err == nil && b.Size() > 0 {
 		c.blocks, c.head = append(c.blocks, b), head
 	}
 }

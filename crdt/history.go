@@ -129,7 +129,10 @@ func (h *history) beats(a, b int) bool {
 
 // Voids reports whether any commit may be void.
 func (h *history) Voids() bool {
-	return len(h.removed)+len(h.skipped) > 0 || h.private != nil && h.private.now().Revokes()
+	if len(h.removed)+len(h.skipped) > 0 {
+		return true
+	}
+	return h.private != nil && h.private.now().Revokes()
 }
 
 // Void lists the commits of a version that an author has made who was removed at the same
@@ -272,7 +275,10 @@ func (h *history) by(author commit.Author) []int {
 func (h *history) main(parents []int) int {
 	best := -1
 	for _, p := range parents {
-		if best < 0 || h.gens[p] > h.gens[best] || h.gens[p] == h.gens[best] && h.ids[p].Compare(h.ids[best]) < 0 {
+		switch {
+		case best < 0, h.gens[p] > h.gens[best]:
+			best = p
+		case h.gens[p] == h.gens[best] && h.ids[p].Compare(h.ids[best]) < 0:
 			best = p
 		}
 	}

@@ -87,8 +87,8 @@ func (e *edits[E]) delete(pos, n int) {
 		k.back = append(k.back, gone[at-pos:]...)
 	}
 	k.pos, k.n = min(k.pos, pos), kept
-	if i++; k.n+len(k.front)+len(k.back) == 0 {
-		i-- // what was inserted is gone
+	if k.n+len(k.front)+len(k.back) > 0 { // else the deletion has cancelled the hunk's insertion
+		i++
 	}
 	e.list = slices.Delete(e.list, i, last)
 	e.shift(i, -n)

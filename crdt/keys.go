@@ -67,7 +67,8 @@ func (m Keys) Remove(key string) {
 	for k := commit.Map; k <= commit.Set; k++ {
 		n := name{key, k}
 		p := (*m.tx.below(m.at))[n]
-		if p != nil && p.edited || o != nil && o.content.(*mapping).get(n) != nil {
+		edited := p != nil && p.edited
+		if edited || (o != nil && o.content.(*mapping).get(n) != nil) {
 			m.tx.clear(m.child(key, k))
 		}
 	}

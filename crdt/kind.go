@@ -54,7 +54,10 @@ func (tx *Tx) onlyChild(p *path) bool {
 		return false
 	}
 	m, ok := tx.have(p.parent).(*mapping)
-	return !ok || len(m.children) == 0 || len(m.children) == 1 && m.get(p.name) != nil
+	if !ok || len(m.children) == 0 {
+		return true
+	}
+	return len(m.children) == 1 && m.get(p.name) != nil
 }
 
 // holds reports whether a map has a live child after the edits so far.
@@ -91,7 +94,10 @@ func (tx *Tx) live(p *path) bool {
 		}
 		return false
 	default:
-		return len(p.edits) > 0 || before != nil && before.live()
+		if len(p.edits) > 0 {
+			return true
+		}
+		return before != nil && before.live()
 	}
 }
 

@@ -102,7 +102,8 @@ func (m *mapping) add(o *object) {
 
 // reindex makes the index anew. Hashing all keys first lets the processor overlap the accesses to the table.
 func (m *mapping) reindex() {
-	if m.index = nil; len(m.children) <= scanMax {
+	m.index = nil
+	if len(m.children) <= scanMax {
 		return
 	}
 	m.index = &index{seed: maphash.MakeSeed()}
@@ -123,7 +124,8 @@ func (m *mapping) remove(at int) {
 		}
 	}
 	m.children[at], m.children[last] = m.children[last], nil
-	if m.children = m.children[:last]; cap(m.children) > scanMax*(last+1) {
+	m.children = m.children[:last]
+	if cap(m.children) > scanMax*(last+1) {
 		m.children = slices.Clone(m.children)
 		m.reindex()
 	}

@@ -78,7 +78,7 @@ func sortGrants(grants []commit.Grant) error {
 		switch {
 		case i > 0 && g.Compare(grants[i-1]) == 0:
 			return fmt.Errorf("device %s is named twice: %w", g.Card.Device, commit.ErrMalformed)
-		case g.Role == commit.None || g.Role > commit.Recovery || g.Keeper && g.Role != commit.Read:
+		case g.Role == commit.None, g.Role > commit.Recovery, g.Keeper && g.Role != commit.Read:
 			return fmt.Errorf("grant role %s: use Read, Write, Manage or Owner, and Read for a keeper: %w", g.Role, commit.ErrMalformed)
 		}
 		if err := g.Card.Verify(); err != nil {
@@ -99,7 +99,8 @@ func (d *Doc) Unlock(key ed25519.PrivateKey) error {
 		return err
 	}
 	known, p := d.keys.signing != nil, d.history.private
-	if d.keys.signing = key; known || p == nil {
+	d.keys.signing = key
+	if known || p == nil {
 		return nil
 	}
 	p.chosen, p.supplied = choice{}, 0

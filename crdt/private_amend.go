@@ -74,7 +74,8 @@ func (d *Doc) draft(change Amendment) (*commit.Amendment, error) {
 			return nil, fmt.Errorf("cut: %w", err)
 		}
 		a.Revocation = &commit.Revocation{Device: r.Device, Person: r.Person, Cut: h.named(h.byID(h.graph.Reduce(cut)))}
-		if cut, _ = h.numbered(a.Revocation.Cut); len(cut) > 0 {
+		cut, _ = h.numbered(a.Revocation.Cut)
+		if len(cut) > 0 {
 			a.Revocation.CutAmendments = p.roster.Latest(h.amendmentsIn(cut))
 		}
 	}
@@ -158,7 +159,8 @@ func (d *Doc) RemovalProof(device commit.Author) []block.Block {
 		if !effective.Has(i) || !slices.ContainsFunc(cards, e.Revocation.Names) {
 			continue
 		}
-		if shown = shown.Union(e.Past()); r.View(shown).Role(device) == commit.None {
+		shown = shown.Union(e.Past())
+		if r.View(shown).Role(device) == commit.None {
 			return blocksOf(r, shown)
 		}
 	}

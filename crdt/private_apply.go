@@ -133,9 +133,9 @@ func (d *Doc) addPrivate(h *history, id commit.ID, b block.Block, c *commit.Comm
 	if lacksKey {
 		h.private.lacks[e.Epoch] = true
 	}
-	unreadable := lacksKey || e.IsEdit() && !d.claimedIn(h, parents, e.Epoch)
+	unclaimed := !lacksKey && e.IsEdit() && !d.claimedIn(h, parents, e.Epoch)
 	h.private.setEpoch(n, e.Epoch)
-	return n, h.private.place(n, parents, unreadable)
+	return n, h.private.place(n, parents, lacksKey || unclaimed)
 }
 
 // claimedIn reports whether a version declares an epoch, whose key is known, with the right claim. Otherwise no writer

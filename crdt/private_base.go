@@ -126,7 +126,8 @@ func parseSealed(data []byte) (doc commit.ID, b *base, err error) {
 	for _, field := range [][]byte{doc[:], s.at[:], s.author[:], s.ownEpoch[:]} {
 		copy(field, r.Bytes(len(field)))
 	}
-	if b.readSpine(r); b.gen == 0 {
+	b.readSpine(r)
+	if b.gen == 0 {
 		r.Fail("generation 0")
 	}
 	for i := range r.Count(2) {
@@ -135,7 +136,8 @@ func parseSealed(data []byte) (doc commit.ID, b *base, err error) {
 		if err == nil {
 			c, err = carry(blk)
 		}
-		if err != nil || i > 0 && s.controls[i-1].compare(c) >= 0 {
+		unsorted := err == nil && i > 0 && s.controls[i-1].compare(c) >= 0
+		if err != nil || unsorted {
 			r.Fail("control %d", i)
 			break
 		}
@@ -144,7 +146,8 @@ func parseSealed(data []byte) (doc commit.ID, b *base, err error) {
 	for range r.Count(2) {
 		s.blobs = append(s.blobs, r.Sized())
 	}
-	if copy(s.epoch[:], r.Bytes(len(s.epoch))); r.Err() != nil {
+	copy(s.epoch[:], r.Bytes(len(s.epoch)))
+	if r.Err() != nil {
 		return doc, nil, fmt.Errorf("read base: %w: %w", ErrSnapshot, r.Err())
 	}
 	s.header, s.box, s.digest = data[:len(data)-r.Len()], data[len(data)-r.Len():], sha256.Sum256(data)
@@ -208,7 +211,8 @@ func (d *Doc) openSealed() (*history, *object) {
 	} else if content, ok := key.OpenBase(d.id, s.header, s.box); ok {
 		r, root := &restorer{Reader: pack.NewReader(content), history: h}, newRoot()
 		r.mapping(root, 0)
-		if r.End(); r.Err() == nil {
+		r.End()
+		if r.Err() == nil {
 			return h, root
 		}
 	}

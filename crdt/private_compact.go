@@ -130,7 +130,8 @@ func (d *Doc) baseOf(z *ballot) (Base, error) {
 	data, err := d.sealBase(z.At, z.epoch, d.source(nil))
 	if err == nil || errors.Is(err, ErrEpoch) {
 		right := err == nil && len(data) <= BaseSizeMax && sha256.Sum256(data) == z.digest
-		if d.judged[z.claim()] = right; right {
+		d.judged[z.claim()] = right
+		if right {
 			b.Bytes = data
 			return b, nil
 		}
@@ -173,7 +174,8 @@ func (d *Doc) CompactTo(b Base) ([]commit.ID, error) {
 	var z *ballot
 	var parsed *base
 	if d.Private() && isSealed(b.Bytes) {
-		if _, parsed, _ = parseSealed(slices.Clone(b.Bytes)); parsed != nil {
+		_, parsed, _ = parseSealed(slices.Clone(b.Bytes))
+		if parsed != nil {
 			z = d.history.private.ballotOn(parsed.sealed.motion)
 		}
 	}

@@ -136,7 +136,11 @@ func (h *history) formerAt(at int) map[commit.Author]bool {
 func (h *history) judgeAmendment(z *ballot, i int) {
 	a, e := h.private.amendments[i], h.private.roster.Entry(i)
 	early := slices.ContainsFunc(a.cut, func(n int) bool { return !h.graph.Contains([]int{n}, z.At) })
-	if early || restores(e.Grants, z.former) && !z.AgreedIn(&h.graph, []int{a.commit}) {
+	if early {
+		z.Break(a.commit)
+		return
+	}
+	if restores(e.Grants, z.former) && !z.AgreedIn(&h.graph, []int{a.commit}) {
 		z.Break(a.commit)
 	}
 }

@@ -20,7 +20,8 @@ type unopened struct {
 }
 
 func (u *unopened) keep(id commit.ID, b block.Block) {
-	if u.size += b.Size() + waiterSize; u.size > unopenedMax {
+	u.size += b.Size() + waiterSize
+	if u.size > unopenedMax {
 		return
 	}
 	if u.blocks == nil {

@@ -134,7 +134,8 @@ func (d *Doc) lostEdits(recoveries []recovery) (e lostEdits, _ error) {
 			}
 		}
 	}
-	if e.pending = slices.Compact(slices.Sorted(slices.Values(e.pending))); len(e.pending) == 0 {
+	e.pending = slices.Compact(slices.Sorted(slices.Values(e.pending)))
+	if len(e.pending) == 0 {
 		return e, nil
 	}
 	for n := e.pending[0]; n < h.graph.Len() && len(e.pending) > 0; n++ {
@@ -143,7 +144,10 @@ func (d *Doc) lostEdits(recoveries []recovery) (e lostEdits, _ error) {
 			return e, fmt.Errorf("list the lost work of %s: %w", d.id, err)
 		}
 		valid := !sortedHas(h.voidIn(p.now()), n)
-		if len(originals) == 0 || !valid && !sortedHas(e.pending, n) {
+		if len(originals) == 0 {
+			continue
+		}
+		if !valid && !sortedHas(e.pending, n) {
 			continue
 		}
 		covered := func(c int) bool { return h.graph.Contains(originals, c) }

@@ -39,7 +39,8 @@ func (w *writer) private(d *Doc) {
 	}
 	if d.base != nil {
 		controls = slices.DeleteFunc(controls, func(c keyCommit) bool { return c.commit == 0 })
-		if w.b = append(w.b, 0); p.isLocked(0) {
+		w.b = append(w.b, 0)
+		if p.isLocked(0) {
 			w.b[len(w.b)-1] = 1
 		}
 	}
@@ -66,7 +67,8 @@ func (w *writer) epochs(p *privateHistory) {
 			i++
 		}
 		w.uint(i - first)
-		if w.uint(state); state != epochNone {
+		w.uint(state)
+		if state != epochNone {
 			w.b = append(w.b, epoch[:]...)
 		}
 	}
@@ -97,7 +99,8 @@ func (r *restorer) private(d *Doc) {
 	at := 0
 	for i := range r.Count(2) {
 		before := at
-		if at = r.after(at); (at == before) != (i == 0 && h.base == nil) {
+		at = r.after(at)
+		if (at == before) != (i == 0 && h.base == nil) {
 			r.Fail("control of commit %d", at)
 		}
 		if b, err := commit.Block(bytes.Clone(r.Sized())); r.Err() == nil && (err != nil || !r.control(at, b)) {

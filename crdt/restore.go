@@ -102,7 +102,8 @@ func (r *restorer) commits() {
 		}
 		for range r.Count(1) {
 			p := first - r.UpTo(first)
-			if len(parents) > 0 && p <= parents[len(parents)-1] || p == first {
+			unsorted := len(parents) > 0 && p <= parents[len(parents)-1]
+			if unsorted || p == first {
 				r.Fail("parent %d of %d", p, first)
 				return
 			}
@@ -289,7 +290,8 @@ func (r *restorer) sequence(o *ordered) { o.seq.Read(r.Reader, &r.history.graph)
 // dots appends the dots that it reads. also, unless it is nil, reads the rest of each.
 func (r *restorer) dots(dots []dot, also func(*dot)) []dot {
 	for range r.Count(1) {
-		if dots = append(dots, dot{commit: r.commit()}); also != nil {
+		dots = append(dots, dot{commit: r.commit()})
+		if also != nil {
 			also(&dots[len(dots)-1])
 		}
 	}

@@ -121,7 +121,10 @@ func (o origin) mustSign(child *commit.Commit) bool {
 
 // maySign reports whether a child may carry that signature. A merge in a private document always may: see opensWith.
 func (o origin) maySign(child *commit.Commit) bool {
-	return o.mustSign(child) || child.Envelope != nil && len(child.Parents) > 1
+	if o.mustSign(child) {
+		return true
+	}
+	return child.Envelope != nil && len(child.Parents) > 1
 }
 
 // vouches checks that a commit has the signature of its i-th parent if it must, and none unless it may.
@@ -130,9 +133,14 @@ func (d *Doc) vouches(w *waiter, i int, parent origin) error {
 		return nil
 	}
 	p := w.commit.Parents[i]
-	known := p.Signature != nil && parent.signature != nil && *p.Signature == *parent.signature
-	must := parent.mustSign(w.commit) || p.Signature != nil && parent.maySign(w.commit)
-	if must != (p.Signature != nil) || must && !known && !commit.Verify(parent.author, d.id, p.ID, p.Signature) {
+	signed := p.Signature != nil
+	known := signed && parent.signature != nil && *p.Signature == *parent.signature
+	expected := parent.mustSign(w.commit) || (signed && parent.maySign(w.commit))
+	valid := signed == expected
+	if valid && signed && !known {
+		valid = commit.Verify(parent.author, d.id, p.ID, p.Signature)
+	}
+	if !valid {
 		return fmt.Errorf("verify parent %s: bad signature: %w", p.ID, ErrInvalid)
 	}
 	w.vouch(i)
@@ -144,7 +152,10 @@ func (d *Doc) vouches(w *waiter, i int, parent origin) error {
 func (d *Doc) unproven() map[commit.ID]bool {
 	g := &d.history.graph
 	list := make(map[commit.ID]bool)
-	proven := func(n int) bool { return d.signed[d.history.ids[n]] != nil || n == 0 && d.base != nil }
+	proven := func(n int) bool {
+		isBase := n == 0 && d.base != nil
+		return d.signed[d.history.ids[n]] != nil || isBase
+	}
 	if !slices.ContainsFunc(g.Heads(), func(n int) bool { return !proven(n) }) {
 		return list
 	}

@@ -57,7 +57,8 @@ func (d *Doc) Snapshot() ([]byte, error) {
 	for i, n := range order {
 		w.number[n] = int32(i)
 	}
-	if w.b = []byte(magic); d.Private() {
+	w.b = []byte(magic)
+	if d.Private() {
 		w.b = []byte(privateMagic)
 	}
 	w.b = append(w.b, d.id[:]...)

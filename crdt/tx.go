@@ -137,7 +137,8 @@ func (d *Doc) header(parents []int, wall uint64, envelope *commit.Envelope) *com
 	c.Parents = make([]commit.Parent, len(parents))
 	for i, n := range h.byID(parents) {
 		c.Parents[i].ID = h.ids[n]
-		if o := d.originOf(n); o.mustSign(c) || o.maySign(c) && !h.opensWith(n, parents) {
+		o := d.originOf(n)
+		if o.mustSign(c) || (o.maySign(c) && !h.opensWith(n, parents)) {
 			c.Parents[i].Signature = o.signature
 		}
 	}

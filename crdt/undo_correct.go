@@ -190,7 +190,7 @@ func (f *rollback) touchCopies(copied map[*object][]int, skipped []int) {
 			case !ok:
 			case copies && d.isOwnUndo(n):
 				copied[o] = append(copiers, n)
-			case copies || !isSkipped && len(copiers) > 0 && h.graph.Contains([]int{n}, copiers[0]):
+			case copies, !isSkipped && len(copiers) > 0 && h.graph.Contains([]int{n}, copiers[0]):
 				delete(copied, o)
 			}
 		}

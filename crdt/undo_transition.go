@@ -13,7 +13,10 @@ import (
 func (h *history) undone() map[int]bool {
 	undone := make(map[int]bool)
 	for _, u := range slices.Backward(slices.Sorted(maps.Keys(h.undos))) {
-		if undone[u] || u < h.graph.Len() && h.isVoid(h.graph.Heads(), u) {
+		if undone[u] {
+			continue
+		}
+		if u < h.graph.Len() && h.isVoid(h.graph.Heads(), u) {
 			continue
 		}
 		for _, t := range h.undos[u] {

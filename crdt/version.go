@@ -144,7 +144,8 @@ func (tx *Tx) rebase(p *path, version []commit.ID) *rebase {
 		tx.fail("edit %q at an earlier version: %w", p.name.key, err)
 	}
 	for _, run := range slices.Backward(runs) {
-		if r.after = append(r.after, run); run.Was {
+		r.after = append(r.after, run)
+		if run.Was {
 			r.length += run.N
 		}
 	}
@@ -195,7 +196,8 @@ func (r *rebase) delete(pos, n int) {
 			r.pass(run)
 			continue
 		}
-		if n -= run.N; run.Is {
+		n -= run.N
+		if run.Is {
 			r.tx.delete(r.at, r.is, run.N)
 		}
 	}

@@ -22,7 +22,8 @@ func (d *Doc) Get(path ...string) (v any, ok bool) {
 		if !isMap {
 			return nil, false
 		}
-		if o = m.first(key); o == nil {
+		o = m.first(key)
+		if o == nil {
 			return nil, false
 		}
 	}

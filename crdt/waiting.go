@@ -88,7 +88,8 @@ func (q *waiting) add(w *waiter) {
 	if _, ok := q.commits[w.id]; ok {
 		return
 	}
-	if q.put(w); w.complete() {
+	q.put(w)
+	if w.complete() {
 		q.completed(w)
 	}
 }
@@ -96,7 +97,8 @@ func (q *waiting) add(w *waiter) {
 // undo makes a commit wait again that was applied a moment ago. To those that wait for it, it has
 // arrived already.
 func (q *waiting) undo(w *waiter) {
-	if q.put(w); w.complete() && w.signature != nil {
+	q.put(w)
+	if w.complete() && w.signature != nil {
 		q.ready = append(q.ready, w)
 	}
 }
@@ -136,7 +138,8 @@ func (q *waiting) completed(w *waiter) {
 func (q *waiting) arrived(id commit.ID) (complete []*waiter) {
 	delete(q.absent, id)
 	for _, child := range q.children[id] {
-		if child.lacks--; child.complete() {
+		child.lacks--
+		if child.complete() {
 			complete = append(complete, child)
 		}
 	}
@@ -191,7 +194,8 @@ func (q *waiting) remove(w *waiter) bool {
 	q.size -= w.size()
 	for _, p := range w.commit.Parents {
 		siblings := slices.DeleteFunc(q.children[p.ID], func(s *waiter) bool { return s == w })
-		if q.children[p.ID] = siblings; len(siblings) == 0 {
+		q.children[p.ID] = siblings
+		if len(siblings) == 0 {
 			delete(q.children, p.ID)
 			delete(q.absent, p.ID)
 		}
@@ -207,7 +211,8 @@ func (q *waiting) remove(w *waiter) bool {
 		list = list[:len(list)-1]
 		if w.complete() || q.commits[w.id] == w {
 			for _, child := range q.children[w.id] {
-				if child.lacks++; child.lacks == 1 {
+				child.lacks++
+				if child.lacks == 1 {
 					list = append(list, child)
 				}
 			}

@@ -57,7 +57,8 @@ func (t *writeSet) find(o *object) *writeSet {
 	if o.parent == nil {
 		return t
 	}
-	if t = t.find(o.parent); t != nil {
+	t = t.find(o.parent)
+	if t != nil {
 		t = t.at(o.name)
 	}
 	return t
@@ -66,7 +67,8 @@ func (t *writeSet) find(o *object) *writeSet {
 // covers reports whether they were about the object at a path.
 func (t *writeSet) covers(path []name) bool {
 	for _, n := range path {
-		if t = t.at(n); t == nil {
+		t = t.at(n)
+		if t == nil {
 			return false
 		}
 	}
@@ -125,7 +127,8 @@ func (t *writeSet) of(a, b *object) []string {
 // onlyOrdered reports whether they were about nothing but the elements of texts and lists.
 func (t *writeSet) onlyOrdered() bool {
 	for n, o := range t.below {
-		if o.made || o.edited && !n.ordered() || !o.onlyOrdered() {
+		editedUnordered := o.edited && !n.ordered()
+		if o.made || editedUnordered || !o.onlyOrdered() {
 			return false
 		}
 	}

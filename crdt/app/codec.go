@@ -85,7 +85,8 @@ func (k compiler) compile(t reflect.Type, path string) (c *codec, err error) {
 	case isHandle(t):
 		var item reflect.Type
 		c.form = formHandle
-		if c.of, item = reflect.Zero(t).Interface().(handle).describe(); item != nil {
+		c.of, item = reflect.Zero(t).Interface().(handle).describe()
+		if item != nil {
 			c.elem, err = k.compile(item, path+"[]")
 		}
 	case kind == reflect.Struct && t.ConvertibleTo(reflect.TypeFor[Blob]()):
@@ -151,7 +152,7 @@ func marshalsOnlyAPart(t reflect.Type) bool {
 		case f.Anonymous && f.Type.Implements(reflect.TypeFor[encoding.TextMarshaler]()):
 			return true // a pointer, which is nil when UnmarshalText is called
 		case !tagOf(f).skip:
-			more = more || f.IsExported() || f.Anonymous && hasExportedFields(f.Type)
+			more = more || f.IsExported() || (f.Anonymous && hasExportedFields(f.Type))
 		}
 	}
 	return inherits && more

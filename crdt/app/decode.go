@@ -37,7 +37,10 @@ func (c *codec) fits(n *docvalue.Node) bool {
 }
 
 func isNull(n *docvalue.Node) bool {
-	return n == nil || n.Type() == docvalue.Scalar && n.Scalar() == nil
+	if n == nil {
+		return true
+	}
+	return n.Type() == docvalue.Scalar && n.Scalar() == nil
 }
 
 // value returns a node as a new value of the codec's type.
@@ -106,7 +109,11 @@ func (c *codec) setScalar(n *docvalue.Node, v reflect.Value) bool {
 	}
 	if c.form == formMarshaler {
 		s, ok := x.(string)
-		if ok = ok && v.Addr().Interface().(encoding.TextUnmarshaler).UnmarshalText([]byte(s)) == nil; !ok {
+		if ok {
+			err := v.Addr().Interface().(encoding.TextUnmarshaler).UnmarshalText([]byte(s))
+			ok = err == nil
+		}
+		if !ok {
 			v.SetZero()
 		}
 		return ok
@@ -123,7 +130,10 @@ func (c *codec) setScalar(n *docvalue.Node, v reflect.Value) bool {
 		}
 		v.SetFloat(x)
 	case []byte:
-		if !isBytes(c.t) || c.t.Kind() == reflect.Array && len(x) != c.t.Len() {
+		if !isBytes(c.t) {
+			return false
+		}
+		if c.t.Kind() == reflect.Array && len(x) != c.t.Len() {
 			return false
 		}
 		v.Set(reflect.ValueOf(bytes.Clone(x)).Convert(c.t))

@@ -254,7 +254,8 @@ func (e *encoder) encodeMap(c *codec, base *docvalue.Node, v reflect.Value) *doc
 	n := base
 	if base == nil {
 		// Entries with members are items, so that a deletion takes the members that are edited concurrently.
-		if n = docvalue.New(docvalue.Map); c.holdsScalars() {
+		n = docvalue.New(docvalue.Map)
+		if c.holdsScalars() {
 			n = docvalue.New(docvalue.Object)
 		}
 	}

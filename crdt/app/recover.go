@@ -68,7 +68,8 @@ func (a *App) recoveryOf(ctx context.Context, doc string, o RecoverOptions) (ter
 	if _, absent := a.docs.Lookup(terms.Doc); absent != nil && len(o.From) == 0 {
 		terms.From = append(terms.From, a.keepers...)
 	}
-	if terms.Name = o.Name; o.Lost != "" {
+	terms.Name = o.Name
+	if o.Lost != "" {
 		terms.Lost, err = parseMember(o.Lost)
 	}
 	return terms, err

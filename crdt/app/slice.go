@@ -84,7 +84,8 @@ func (e *encoder) storeSlice(c *codec, base *docvalue.Node, items []docvalue.Ite
 		list := docvalue.New(docvalue.List)
 		if scalars {
 			inOrder := slices.IsSorted(slices.DeleteFunc(slices.Clone(matches), func(j int) bool { return j < 0 }))
-			if base != nil && inOrder || !e.reserve(len(items)) {
+			staysPacked := base != nil && inOrder
+			if staysPacked || !e.reserve(len(items)) {
 				return base.WithValues(values)
 			}
 			list = docvalue.NewScalarList(nil)

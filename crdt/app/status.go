@@ -73,7 +73,14 @@ func watch[V any](ctx context.Context, a *App, also <-chan struct{}, yield func(
 		changed := a.docs.Changed()
 		v, err := read()
 		now := fmt.Sprintf("%#v", v) // the consumer may modify v
-		if ctx.Err() != nil || (err != nil || now != last) && !yield(v, err) || err != nil {
+		if ctx.Err() != nil {
+			return
+		}
+		if err != nil {
+			yield(v, err)
+			return
+		}
+		if now != last && !yield(v, nil) {
 			return
 		}
 		last = now

@@ -67,7 +67,7 @@ var mistakes = []broken.Bug{{
 }, {
 	Name:  "signature-unchecked",
 	Doc:   "a parent by somebody else needs no signature",
-	Edits: []broken.Edit{{File: "crdt/signatures.go", Anchor: "must != (p.Signature != nil) || must && !known", With: "must && p.Signature != nil && !known"}},
+	Edits: []broken.Edit{{File: "crdt/signatures.go", Anchor: "valid := signed == expected", With: "valid := !signed || expected"}},
 }, {
 	Name:  "log-by-arrival",
 	Doc:   "what the log of a text notes depends on what else was here",

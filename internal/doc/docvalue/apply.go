@@ -78,7 +78,12 @@ func (n *Node) applyKey(changes []ranked.Difference[name, *Node], key string, de
 	isMap := len(own) > 0 && own[0].Kind == commit.Map
 	if at := (name{key, commit.Map}); isMap || len(below) > 0 {
 		var m *Node
-		if old := n.child(at); !isMap && old != nil || isMap && own[0].Change != crdt.Removed {
+		old := n.child(at)
+		exists := old != nil
+		if isMap {
+			exists = own[0].Change != crdt.Removed
+		}
+		if exists {
 			m = old.apply(collectionType(key), below, depth+1)
 		}
 		changes = append(changes, ranked.Difference[name, *Node]{Key: at, New: m})

@@ -184,7 +184,8 @@ func (n *Node) place(id, parent string, index int, v *Node, tag Tag) (*Node, err
 	}
 	from, run, newParent := n.items().index.place(id), tag.insertions(), ""
 	if from != nil {
-		if run = tag.moves(); from.parent != parent {
+		run = tag.moves()
+		if from.parent != parent {
 			newParent = parent
 		}
 	}
@@ -205,7 +206,8 @@ func (n *Node) place(id, parent string, index int, v *Node, tag Tag) (*Node, err
 	var m docitem.Move
 	if from != nil && (others.isTree() || parent != "") {
 		// A move among siblings keeps the previous parent, to which the item returns if this one is deleted.
-		if m = *others.moveOf(settled.items(), id); from.parent != parent || m.To.Parent != parent {
+		m = *others.moveOf(settled.items(), id)
+		if from.parent != parent || m.To.Parent != parent {
 			m.Clock, m.From = others.clock+1, from.stored()
 		}
 	}
@@ -228,7 +230,8 @@ type Item struct {
 func (n *Node) Arrange(items []Item, tag Tag) (_ *Node, err error) {
 	wanted, children := make(map[string]bool), make(map[string][]string)
 	for _, it := range items {
-		if it.ID == "" || wanted[it.ID] || it.Parent != "" && !wanted[it.Parent] {
+		precedesParent := it.Parent != "" && !wanted[it.Parent]
+		if it.ID == "" || wanted[it.ID] || precedesParent {
 			return n, fmt.Errorf("%w: the ID %q is empty or repeated, or precedes its parent", ErrValue, it.ID)
 		}
 		wanted[it.ID], children[it.Parent] = true, append(children[it.Parent], it.ID)

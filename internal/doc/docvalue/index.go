@@ -80,7 +80,8 @@ func (x *index) below(parent string) iter.Seq[string] {
 				continue
 			}
 			p, _ := x.order.At(top[0])
-			if top[0]++; !yield(p.id) {
+			top[0]++
+			if !yield(p.id) {
 				return
 			}
 			if x.isTree() {
@@ -94,7 +95,10 @@ func (x *index) below(parent string) iter.Seq[string] {
 // set changes the place of an item in an index that is not shared yet; nil removes it.
 func (x *index) set(id string, p *place) {
 	old := x.place(id)
-	if old == p || old != nil && p != nil && old.Compare(*p) == 0 {
+	if old == p {
+		return
+	}
+	if old != nil && p != nil && old.Compare(*p) == 0 {
 		return
 	}
 	if old != nil {

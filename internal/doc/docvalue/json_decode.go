@@ -251,7 +251,8 @@ func decimalOf(text string) (d decimal) {
 	whole, part, _ := strings.Cut(mantissa, ".")
 	all := strings.TrimRight(whole+part, "0")
 	d.power += len(whole) - len(all)
-	if d.digits = strings.TrimLeft(all, "0"); d.digits == "" {
+	d.digits = strings.TrimLeft(all, "0")
+	if d.digits == "" {
 		return decimal{}
 	}
 	return d

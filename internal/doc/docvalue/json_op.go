@@ -80,7 +80,8 @@ func (d Decoder) step(f *fields) (s step, err error) {
 		s.Value, err = d.node(f.required("value"))
 	case Add:
 		var ok bool
-		if s.Delta, ok = integerOf(f.required("delta")); !ok {
+		s.Delta, ok = integerOf(f.required("delta"))
+		if !ok {
 			f.fail("delta", "must be an integer of 64 bits")
 		}
 	case Splice:
@@ -122,7 +123,8 @@ func (f *fields) path() (path []string) {
 	case []any:
 		for _, element := range v {
 			key, ok := element.(string)
-			if path = append(path, key); !ok {
+			path = append(path, key)
+			if !ok {
 				f.fail("path", rule)
 			}
 		}

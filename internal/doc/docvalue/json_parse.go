@@ -56,7 +56,8 @@ func (p *parser) token() (json.Token, error) {
 }
 
 func (p *parser) value(depth int) (v any, err error) {
-	if p.values++; p.values > jsonValuesMax {
+	p.values++
+	if p.values > jsonValuesMax {
 		return nil, fmt.Errorf("the JSON has more than %d values: %w", jsonValuesMax, crdt.ErrFull)
 	}
 	if depth > nestingMax {

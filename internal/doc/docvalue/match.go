@@ -192,7 +192,8 @@ func (m matching) bySimilarity() {
 			if t.isText {
 				weight *= 2
 			}
-			if whole += weight; len(after[t]) <= rivalsMax {
+			whole += weight
+			if len(after[t]) <= rivalsMax {
 				for _, i := range after[t] {
 					shared[i] += weight
 				}

@@ -108,7 +108,8 @@ func (d *differ) text(path []string, old, new *Node) {
 	for i, s := range list {
 		pos, _, _ := r.seek(s.Pos, Runes)
 		op := Op{Action: Splice, Path: path, Pos: pos, Len: sizeOf(s.Old), Text: s.New}
-		if d.add(op); i < len(list)-1 {
+		d.add(op)
+		if i < len(list)-1 {
 			r, _ = r.splice(s.Pos, s.Pos+op.Len.Runes, s.New)
 		}
 	}

@@ -57,7 +57,7 @@ func (op Op) change(n *Node, tag Tag) (*Node, error) {
 	case op.Action == Add && (t == Counter || t == Absent):
 		sum, _ := n.Scalar().(int64)
 		return n.WithCount(sum + op.Delta), nil
-	case op.Action == Splice && op.Text == "" && (t == Array || t == Absent && op.Values != nil):
+	case op.Action == Splice && op.Text == "" && (t == Array || (t == Absent && op.Values != nil)):
 		array, err := flat.SpliceValues(op.Pos.In(op.Unit), op.Len.In(op.Unit), op.Values...)
 		if err != nil || flat == n {
 			return array, err

@@ -75,7 +75,10 @@ func between(a, b position, m mark) position {
 		}
 		if high > low && i+1 < len(b) && b.isLike(m) && !a.isLike(m) {
 			p, a = append(p, high), nil // each side grows at a level of its own, where it has no bound
-		} else if p = append(p, max(low, -digitMax)); p[i] < high {
+			continue
+		}
+		p = append(p, max(low, -digitMax))
+		if p[i] < high {
 			b = nil
 		}
 	}

@@ -78,7 +78,8 @@ func (r *resolver) parent(id string) string {
 	if r.round == 0 {
 		return ""
 	}
-	if m.To = fallback(*m); r.isOrphan(id, m.To) {
+	m.To = fallback(*m)
+	if r.isOrphan(id, m.To) {
 		m.To.Parent = ""
 	}
 	return m.To.Parent

@@ -105,7 +105,8 @@ func (r rope) splice(start, end int, s string) (_ rope, old string) {
 		touched := r[first : last+1].String()
 		to += len(touched) - len(r[last].text)
 		s, old = touched[:from]+s+touched[to:], strings.Clone(touched[from:to])
-		if last++; len(s) < chunkMax/4 && last < len(r) {
+		last++
+		if len(s) < chunkMax/4 && last < len(r) {
 			s, last = s+r[last].text, last+1
 		}
 	}

@@ -32,7 +32,8 @@ func (n *Node) From(index int) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		skip := index
 		for id := range n.ids() {
-			if skip--; skip < 0 && !yield(id) {
+			skip--
+			if skip < 0 && !yield(id) {
 				return
 			}
 		}

@@ -70,7 +70,8 @@ func (w writer) hides(key string) bool {
 		return false
 	}
 	_, live := w.keys.Kind(liveKey)
-	return key != liveKey && (!live || key != placeKey && key != valueKey)
+	isItemField := live && (key == placeKey || key == valueKey)
+	return key != liveKey && !isItemField
 }
 
 // Value returns the present value.
@@ -122,13 +123,15 @@ func appendContent(deltas []crdt.Delta, keys crdt.Keys, path []string, view memb
 		switch v := view[key].(type) {
 		case members:
 			d.Kind = commit.Map
-			if deltas = append(deltas, d); (v[tagList] != nil || v[tagTree] != nil) && keys.List(key).Len() > 0 { // see Node.shown
+			deltas = append(deltas, d)
+			if (v[tagList] != nil || v[tagTree] != nil) && keys.List(key).Len() > 0 { // see Node.shown
 				deltas = append(deltas, crdt.Delta{Path: d.Path, Kind: commit.List, Splices: []crdt.Splice{{NewValues: keys.List(key).Values()}}})
 			}
 			deltas = appendContent(deltas, keys.Map(key), d.Path, v)
 			continue
 		case []any:
-			if d.Splices, d.Added = []crdt.Splice{{NewValues: v}}, v; d.Kind == commit.Register {
+			d.Splices, d.Added = []crdt.Splice{{NewValues: v}}, v
+			if d.Kind == commit.Register {
 				d.Kind = commit.List
 			}
 		case string:

@@ -99,7 +99,10 @@ func (w writer) children(base, draft, now *Node) error {
 		if cleared[d.Key.key] {
 			d.Old, is = nil, nil
 		}
-		if d.New == nil || w.holdsItems() && isLive(d.Old) && !isLive(is) {
+		if d.New == nil {
+			continue
+		}
+		if w.holdsItems() && isLive(d.Old) && !isLive(is) {
 			continue // an item that was deleted meanwhile stays deleted
 		}
 		if w.holdsItems() && d.Old == nil && !isLive(d.New) && draft.register(d.Key.key, placeKey) != nil {
@@ -170,7 +173,9 @@ func (w writer) write(key string, base, draft, now *Node) error {
 	switch draft.kind {
 	case commit.Map:
 		below := w.below(key)
-		if base == nil && below.holdsItems() || draft.children.Len() == 0 && (base == nil || base.children.Len() > 0) {
+		newCollection := base == nil && below.holdsItems()
+		newlyEmpty := draft.children.Len() == 0 && (base == nil || base.children.Len() > 0)
+		if newCollection || newlyEmpty {
 			below.keys.Make()
 		}
 		return below.children(base, draft, now)

@@ -102,7 +102,8 @@ func Open(ctx context.Context, doc *replica.Doc, author commit.Author) (*Doc, er
 	d := &Doc{doc: doc, tag: docvalue.TagOf(author), stop: stop, done: make(chan struct{}), changed: first}
 	go func() {
 		defer close(d.done)
-		if d.err = doc.Follow(following, d.add); following.Err() != nil {
+		d.err = doc.Follow(following, d.add)
+		if following.Err() != nil {
 			d.err = replica.ErrClosed
 		}
 	}()
@@ -141,7 +142,7 @@ func (d *Doc) add(step replica.Step) {
 	}
 	d.states = append(d.states, next)
 	// The previous state stays in any case: a reader has usually just seen it.
-	for len(d.states) > statesMax || len(d.states) > 2 && d.size > statesSizeMax {
+	for len(d.states) > statesMax || (len(d.states) > 2 && d.size > statesSizeMax) {
 		d.size -= d.states[1].size
 		d.states[0] = State{}
 		d.states, d.dropped = d.states[1:], d.dropped+1
