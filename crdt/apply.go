@@ -65,7 +65,7 @@ func (d *Doc) Apply(blocks []block.Block, heads []Head) (Report, error) {
 	a.learnAhead(proven)
 	for _, w := range proven {
 		if d.waiting.commits[w.id] != w {
-			continue // it follows what was rejected
+			continue // it descends from a rejected commit
 		}
 		if err := a.admit(w); err != nil {
 			d.reject(w, err, &r)
@@ -83,7 +83,7 @@ func (d *Doc) Apply(blocks []block.Block, heads []Head) (Report, error) {
 	return r, nil
 }
 
-// receive makes a block wait.
+// receive decodes a block and adds it to the waiting commits.
 func (d *Doc) receive(b block.Block, r *Report) {
 	c, id, err := commit.Decode(b)
 	if err == nil && (len(c.Parents) == 0) != (id == d.id) {
@@ -101,7 +101,7 @@ func (d *Doc) receive(b block.Block, r *Report) {
 	}
 }
 
-// authenticate keeps the signature of a head that waits.
+// authenticate verifies and keeps the signature of a waiting head.
 func (d *Doc) authenticate(h Head, r *Report) {
 	w, ok := d.waiting.commits[h.ID]
 	if !ok || w.signature != nil {
@@ -133,7 +133,7 @@ func (d *Doc) reject(w *waiter, err error, r *Report) {
 	}
 }
 
-// applying is an Apply under way.
+// applying is the state of one call of Apply.
 type applying struct {
 	doc       *Doc
 	report    *Report
@@ -141,7 +141,7 @@ type applying struct {
 	void      []commit.ID // commits that were applied and have become void
 	early     []earlyKeys
 	noControl commit.Control // that of most edits
-	plaintext []byte         // room for the operations of one edit
+	plaintext []byte         // a buffer for the operations of one edit
 	// hidden is not nil if the state of a private document must be computed again. It holds the commits that had no
 	// effect until then.
 	hidden map[commit.ID]bool
@@ -150,7 +150,7 @@ type applying struct {
 // stale reports whether the state must be computed again.
 func (a *applying) stale() bool { return len(a.void) > 0 || a.hidden != nil }
 
-// admit applies a commit of which all parents are applied, or tells what is wrong with it.
+// admit validates and applies a commit whose parents are all applied, or returns why it is invalid.
 func (a *applying) admit(w *waiter) error {
 	d, h, c := a.doc, a.doc.history, w.commit
 	parents := h.parents(c)
@@ -189,7 +189,7 @@ func (a *applying) admit(w *waiter) error {
 	return nil
 }
 
-// apply applies a commit that may be applied.
+// apply applies a valid commit.
 func (a *applying) apply(w *waiter, parents []int, role commit.Role, ops *commit.Ops) {
 	d, h, c := a.doc, a.doc.history, w.commit
 	if other := h.fork(c.Author, parents); other >= 0 {
@@ -209,13 +209,13 @@ func (a *applying) apply(w *waiter, parents []int, role commit.Role, ops *commit
 	}
 	h.undoes(n, ops)
 	h.trackHorizons(d.id, n, parents, role, ops)
-	if len(a.void) == 0 { // or all is computed again in the end
+	if len(a.void) == 0 { // else finish recomputes the whole state
 		void := h.isVoid(h.graph.Heads(), n)
 		d.apply(&step{history: h, commit: n, unseen: unseen, void: void}, ops)
 	}
 }
 
-// grant gives somebody a role, or takes it away, and with it what they did meanwhile.
+// grant records a change of role. A removal voids the member's concurrent commits.
 func (a *applying) grant(g grant) {
 	h := a.doc.history
 	if g.role >= commit.Write {
@@ -261,7 +261,8 @@ func (a *applying) finish() error {
 	return nil
 }
 
-// sort tells what has become of the commits that were admitted, and of older ones.
+// reportOutcomes reports each admitted commit as applied or rejected, or returns it to the waiting ones. It also
+// reports the older commits that the horizon now excludes.
 func (a *applying) sort(outside, unproven map[commit.ID]bool) {
 	for _, w := range a.admitted {
 		switch {

@@ -8,14 +8,14 @@ import (
 
 // backlog is the edits of an Undo or Transact that are in no commit yet.
 type backlog struct {
-	undone []commit.ID // by all that is left; each commit says so of one at least; nil for Transact
+	undone []commit.ID // the commits that the edits undo; each new commit names at least one; nil for Transact
 	edits  []edit
 	then   []edit // of upkeep, which follow the others
 	upkeep bool   // they undo the empty commit before them: see Doc.upkeep
 }
 
-// proceed opens a commit with as much of the backlog as it can hold. previous is the commit with the
-// preceding edits, or nil.
+// openBacklog opens a commit with as much of the backlog as it can hold. previous is the commit with the preceding
+// edits, or nil.
 func (d *Doc) proceed(previous *commit.ID) error {
 	r := d.backlog
 	if len(r.edits) == 0 && len(r.then) > 0 {
@@ -25,7 +25,7 @@ func (d *Doc) proceed(previous *commit.ID) error {
 		r.undone = []commit.ID{*previous}
 	}
 	tx := newTx(d)
-	// A value that has once filled a commit must fit beside what says that it is undone.
+	// A value that has once filled a commit must still fit together with the OpUndo.
 	tx.room = editSize + len(commit.ID{})
 	for _, id := range r.undone {
 		tx.add(nil, commit.Op{Code: commit.OpUndo, Data: id[:]})
@@ -57,7 +57,7 @@ func (d *Doc) proceed(previous *commit.ID) error {
 	return d.take(tx)
 }
 
-// again finds the path that another Tx has found.
+// importPath returns this Tx's path for a path of another Tx.
 func (tx *Tx) again(p *path) *path {
 	if p == nil {
 		return nil

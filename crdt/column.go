@@ -5,19 +5,19 @@ import (
 	"slices"
 )
 
-// chunkMax is how many values are in one piece of a column.
+// chunkMax is the maximum number of values in a chunk of a column.
 const chunkMax = 512
 
-// column is the values of a list, in pieces, so that one in the middle of a long list can be
-// put in or taken out without moving all others.
+// column holds the values of a list in chunks, so that an insertion or deletion in a long list moves only one chunk's
+// values.
 //
-// Invariant: no piece is empty.
+// Invariant: no chunk is empty.
 type column struct {
 	chunks [][]string
 	n      int
 }
 
-// find is the piece with the value at pos, or where the last one ends, and the place in it.
+// find returns the chunk that holds the value at pos, or else the last chunk, and the offset in it.
 func (c *column) find(pos int) (chunk, at int) {
 	for ; chunk < len(c.chunks)-1 && pos >= len(c.chunks[chunk]); chunk++ {
 		pos -= len(c.chunks[chunk])
@@ -61,7 +61,7 @@ func (c *column) delete(pos, n int) {
 	}
 }
 
-// part are the n values from pos on.
+// part returns n values from pos on.
 func (c *column) part(pos, n int) []string {
 	part := make([]string, 0, n)
 	i, at := c.find(pos)

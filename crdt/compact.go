@@ -13,9 +13,9 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/internal/horizon"
 )
 
-// Compaction replaces old history by the state that it produced. A founder names a horizon
-// (Retire), the other writers commit after that (Agree), and then each replica may drop what
-// precedes it (Compact). A new replica starts from the state at the horizon, the base (Begin).
+// Compaction replaces old history by the state that it produced. A founder names a horizon (Retire), the other writers
+// commit after that (Agree), and then each replica may drop the earlier commits (Compact). A new replica starts from
+// the state at the horizon, the base (Begin).
 //
 //	internal/horizon    when a horizon takes effect; read this first
 //	compact_horizon.go  feeds commits to that package, and acts on its decisions
@@ -85,8 +85,8 @@ func (d *Doc) Retire(key ed25519.PrivateKey, wall uint64) ([]block.Block, Head, 
 	return append(blocks, b), head, err
 }
 
-// Founders returns the authors who may call Retire, sorted: those who have been managers since
-// the first commit or, in a private document, all managers and owners.
+// Founders returns the authors that may call Retire, sorted: the managers since the first commit or, in a private
+// document, all managers and owners.
 func (d *Doc) Founders() []commit.Author {
 	return slices.DeleteFunc(sortedAuthors(d.Members()), func(a commit.Author) bool {
 		if d.Private() {
@@ -96,9 +96,8 @@ func (d *Doc) Founders() []commit.Author {
 	})
 }
 
-// Pending returns the horizon that was named but is not in effect yet, and the authors who must
-// commit first, sorted. If there are none, any commit that follows all heads puts it into effect.
-// ok is false if no horizon is pending.
+// Pending returns the horizon that was named but is not in effect yet, and the authors that must commit first, sorted.
+// If there are none, any commit that follows all heads puts it into effect. ok is false if no horizon is pending.
 func (d *Doc) Pending() (id commit.ID, awaited []commit.Author, ok bool) {
 	h := d.history
 	if d.Private() {

@@ -85,7 +85,7 @@ func (b *Base) Encode() []byte {
 	return slices.Concat(b.At[:], b.Author[:], b.Signature[:], b.Bytes)
 }
 
-// DecodeBase splits what Encode wrote into its fields without verifying them. It retains data.
+// DecodeBase splits the output of Encode into its fields without verifying them. It retains data.
 func DecodeBase(data []byte) (b Base, err error) {
 	if len(data) < CertificateSize || len(data) > CertificateSize+BaseSizeMax {
 		return b, fmt.Errorf("read base: %d bytes: %w", len(data), ErrSnapshot)
@@ -116,7 +116,7 @@ func (b *Base) verify(doc commit.ID) error {
 	return nil
 }
 
-// signedBase adds to the bytes of a base the signature of the founder who named its horizon.
+// signedBase adds to the bytes of a base the signature of the founder that named its horizon.
 func (d *Doc) signedBase(at int, data []byte) (Base, error) {
 	h := d.history
 	digest := commit.Digest(sha256.Sum256(data))
@@ -162,7 +162,7 @@ func (d *Doc) baseAt(n int, from *source) ([]byte, error) {
 	return folded.Snapshot()
 }
 
-// genesis is the first commit of the document.
+// genesis returns the first commit of the document.
 func (d *Doc) genesis(from *source) (block.Block, error) {
 	if d.base != nil {
 		return d.base.genesis, nil
@@ -170,7 +170,7 @@ func (d *Doc) genesis(from *source) (block.Block, error) {
 	return from.block(d.id)
 }
 
-// header writes how the history begins.
+// header writes the snapshot's base, if it has one.
 func (w *writer) header(d *Doc) {
 	b := d.base
 	switch {

@@ -80,8 +80,8 @@ func (h *history) founder(a commit.Author) bool {
 	return h.role(a, []int{0}) == commit.Manage
 }
 
-// conclude calls settle and, if that excludes commits, recomputes the state without them. It
-// returns those commits.
+// enforceHorizons calls settleHorizons and, if that excludes commits, recomputes the state without them. It returns
+// those commits.
 func (d *Doc) conclude(from *source) (map[commit.ID]bool, error) {
 	outside, err := d.settle(from)
 	if err != nil || len(outside) == 0 {
@@ -110,7 +110,7 @@ func (d *Doc) conclude(from *source) (map[commit.ID]bool, error) {
 	return outside, err
 }
 
-// settle puts witnessed horizons into effect, and returns the commits that this excludes.
+// settleHorizons puts witnessed horizons into effect, and returns the commits that this excludes.
 func (d *Doc) settle(from *source) (map[commit.ID]bool, error) {
 	numbers, err := d.history.horizons.Settle(func(p horizon.Proposal) (bool, error) { return d.verify(p, from) })
 	if err != nil || len(numbers) == 0 {

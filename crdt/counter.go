@@ -7,8 +7,8 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 )
 
-// sum is a Counter and a GrowCounter: the sum of its dots. It is exact whatever they are, and what
-// readers see of it is the nearest int64: so it does not matter in which order they came.
+// sum is the content of a Counter or GrowCounter: the sum of its dots. The sum is exact, and only readers round it to
+// the nearest int64, so the order of additions does not matter.
 type sum struct{ dots []dot }
 
 func (c *sum) do(s *step, op commit.Op) {
@@ -42,8 +42,7 @@ func (c *sum) dump(h *history, b []byte) []byte {
 	return dumpDots(h, b, c.fold(h, h.floor()).dots)
 }
 
-// fold makes of all dots up to a horizon as few as can hold their sum, which is one if that is an
-// int64.
+// fold merges the dots up to a horizon into as few as can hold their sum: one, if it fits an int64.
 func (c *sum) fold(_ *history, horizon int) *sum {
 	old, rest := until(c.dots, horizon)
 	if len(old) == 0 {
@@ -56,8 +55,8 @@ func (c *sum) fold(_ *history, horizon int) *sum {
 	return &sum{dots: append(dots, rest...)}
 }
 
-// amount is high × 2³² + low, low being less than 2³²: room for more numbers of 64 bits than there
-// can be commits.
+// amount is the exact sum high × 2³² + low, with low less than 2³². It can hold more 64-bit addends than a document can
+// have commits.
 type amount struct{ high, low int64 }
 
 const lowMask = 1<<32 - 1
@@ -68,7 +67,7 @@ func (a *amount) add(n int64) {
 	a.low &= lowMask
 }
 
-// minus is how much more it is than b.
+// minus returns a - b.
 func (a amount) minus(b amount) amount {
 	low := a.low - b.low
 	return amount{a.high - b.high + low>>32, low & lowMask}
@@ -81,7 +80,7 @@ func (a amount) compare(b amount) int {
 // fits reports whether it is an int64.
 func (a amount) fits() bool { return a.high >= math.MinInt32 && a.high <= math.MaxInt32 }
 
-// int64 is the nearest one.
+// int64 returns the nearest int64.
 func (a amount) int64() int64 {
 	switch {
 	case a.high > math.MaxInt32:
@@ -92,7 +91,7 @@ func (a amount) int64() int64 {
 	return a.high<<32 | a.low
 }
 
-// parts are numbers that make it: itself if it fits.
+// parts returns int64 values that add up to the amount: a single one if it fits.
 func (a amount) parts() []int64 {
 	var parts []int64
 	for !a.fits() {

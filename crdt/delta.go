@@ -66,7 +66,7 @@ func (d Delta) compare(o Delta) int {
 	return cmp.Or(slices.Compare(d.Path, o.Path), cmp.Compare(d.Kind, o.Kind))
 }
 
-// settle ends the notes of a text or list about how it has changed.
+// stopTracking stops recording the edits of a text or list.
 func (o *object) settle() {
 	switch c := o.content.(type) {
 	case *text:
@@ -76,24 +76,24 @@ func (o *object) settle() {
 	}
 }
 
-// note is what an object was before it changed.
+// note holds an object's state as of the last call of Deltas.
 type note struct {
 	path     []string
 	kind     commit.Kind
 	live     bool
 	old      any             // of counters and registers
-	elements map[string]bool // of a set: whether it had them, of those that may have changed
+	elements map[string]bool // of a set: whether it had each element that may have changed
 	text     was[rune]
 	list     was[string]
 }
 
-// was is what a text or list was: whole, or how it differs from what it is.
+// was is the former content of a text or list: either the edits since, or a full copy.
 type was[E comparable] struct {
 	edits *edits[E]
 	whole []E
 }
 
-// note notes what an object is before an operation, and those it is in, if Deltas will ask.
+// note records the state of an object and of its enclosing maps before an operation, if deltas are being tracked.
 func (d *Doc) note(o *object, op commit.Op) {
 	if d.notes == nil || o.parent == nil {
 		return
@@ -116,7 +116,7 @@ func (d *Doc) note(o *object, op commit.Op) {
 	}
 }
 
-// noteOf is the note of an object, made if there is none.
+// noteOf returns the note of an object, and creates it if necessary.
 func (d *Doc) noteOf(o *object) *note {
 	key := string(o.key(nil))
 	n, ok := d.notes[key]
@@ -131,7 +131,7 @@ func (d *Doc) noteOf(o *object) *note {
 		if n.live && !ok {
 			n.old = c.view(d.history)
 		}
-	case *text: // which may be another one than before, if that was spent
+	case *text: // it may be a new object, if the former one was pruned
 		c.edits = n.text.edits
 		if c.edits != nil {
 			c.edits.read = c.runes
@@ -145,7 +145,7 @@ func (d *Doc) noteOf(o *object) *note {
 	return n
 }
 
-// keep notes whether a set has elements.
+// keep records whether a set has these elements, unless that is recorded already.
 func (n *note) keep(s *set, elements ...string) {
 	for _, e := range elements {
 		if _, ok := n.elements[e]; !ok {
@@ -154,7 +154,7 @@ func (n *note) keep(s *set, elements ...string) {
 	}
 }
 
-// noteAll notes all that there is, whole, as it will be computed again.
+// noteAll records full copies of an object and its descendants, before the state is recomputed.
 func (d *Doc) noteAll(o *object) {
 	if o.parent != nil {
 		n := d.noteOf(o)
@@ -174,8 +174,8 @@ func (d *Doc) noteAll(o *object) {
 	}
 }
 
-// noteNone notes that what is in the state that the history begins with, and was not noted, was not
-// there before: it was removed since.
+// noteNone is called with the state that a replay starts from. An object or element in it that has no note was removed
+// before the last call of Deltas, so it is recorded as absent.
 func (d *Doc) noteNone(o *object) {
 	if o.parent != nil {
 		key := string(o.key(nil))
@@ -199,20 +199,20 @@ func (d *Doc) noteNone(o *object) {
 	}
 }
 
-// settle makes it whole, of what has n elements now.
+// materialize replaces the edits by a full copy. n is the present length.
 func (w *was[E]) settle(n int) {
 	if w.edits != nil {
 		w.whole, w.edits = w.edits.whole(n), nil
 	}
 }
 
-// hunks turn what it was into what it is now, with n elements.
+// hunks returns the differences between the former content and the present one, which has n elements.
 func (w *was[E]) hunks(n int, read func(pos, n int) []E) []hunk[E] {
 	if w.edits != nil {
 		return w.edits.list
 	}
 	now := read(0, n)
-	// It is not known what has moved: all between what is the same at both ends has changed.
+	// The edits are unknown, so everything between the common prefix and suffix counts as changed.
 	old := w.whole
 	from, end := same(old, now)
 	if len(old) == from+end && len(now) == from+end {
@@ -221,7 +221,7 @@ func (w *was[E]) hunks(n int, read func(pos, n int) []E) []hunk[E] {
 	return []hunk[E]{{pos: from, n: len(now) - from - end, back: old[from : len(old)-end]}}
 }
 
-// same is how many elements are the same in the front, and of the rest in the back.
+// same returns the lengths of the common prefix, and of the common suffix of the rest.
 func same[E comparable](a, b []E) (front, back int) {
 	n := min(len(a), len(b))
 	for front < n && a[front] == b[front] {
@@ -233,7 +233,7 @@ func same[E comparable](a, b []E) (front, back int) {
 	return front, back
 }
 
-// delta is how an object, nil if it is not there, differs from what it was.
+// delta compares an object, which is nil if it is gone, with its note.
 func (n *note) delta(h *history, o *object) (d Delta, changed bool) {
 	if o == nil {
 		o = newObject(nil, name{kind: n.kind})
@@ -266,7 +266,7 @@ func (n *note) delta(h *history, o *object) (d Delta, changed bool) {
 	return d, !same
 }
 
-// compare tells which elements the set has got, and which it has lost.
+// compare returns the elements that the set has gained and lost.
 func (n *note) compare(s *set) (added, gone []any) {
 	for _, e := range slices.Sorted(maps.Keys(n.elements)) {
 		has := len(s.elements[e]) > 0

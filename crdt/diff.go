@@ -38,7 +38,7 @@ func (d *Doc) Diff(since ...commit.ID) ([]Delta, error) {
 	return deltas, nil
 }
 
-// nearMax is how many commits Near finds few.
+// nearMax is the number of later commits up to which Near reports true.
 const nearMax = 1 << 10
 
 // Near reports whether Diff is cheap: few commits follow the version, and only the content they
@@ -46,14 +46,14 @@ const nearMax = 1 << 10
 func (d *Doc) Near(since ...commit.ID) bool {
 	seen, err := d.version(since)
 	if err != nil {
-		return true // Diff says so at once
+		return true // Diff fails at once
 	}
 	first, ok := d.changedFrom(seen)
 	return ok && first >= max(d.rollbackLog.since, d.history.graph.Len()-nearMax)
 }
 
-// changedFrom is the oldest commit that is not in a version. ok is false if the version cannot be told
-// from what is there now: if something of it has become void since, or edits are not sealed.
+// changedFrom returns the oldest commit that a version lacks. ok is false if the version cannot be derived from the
+// present state: one of its commits has become void since, or edits are not sealed.
 func (d *Doc) changedFrom(seen []int) (first int, ok bool) {
 	h := d.history
 	heads := h.graph.Heads()
@@ -74,7 +74,7 @@ func (d *Doc) changedFrom(seen []int) (first int, ok bool) {
 	return first, true
 }
 
-// repeatedSince is what has changed since a version, by applying it and what came after it again.
+// diffByReplay returns the changes since a version by replaying it, and then the later commits.
 func (d *Doc) repeatedSince(seen []int) ([]Delta, error) {
 	from := d.source(nil)
 	past, err := d.at(seen, from)
@@ -94,7 +94,7 @@ func (d *Doc) repeatedSince(seen []int) ([]Delta, error) {
 	return past.Deltas(), nil
 }
 
-// deltas are how what is touched of a map has changed. The objects may be nil.
+// deltas appends the changes of a map's touched children. The objects may be nil.
 func (f *rollback) deltas(list []Delta, path []string, t *writeSet, now, then *object) ([]Delta, error) {
 	for _, n := range t.names(now, then) {
 		path := append(slices.Clip(path), n.key)
@@ -116,7 +116,7 @@ func (f *rollback) deltas(list []Delta, path []string, t *writeSet, now, then *o
 	return list, nil
 }
 
-// note notes what an object was.
+// note fills in an object's former state.
 func (f *rollback) note(n *note, t *writeSet, is, was *object) (err error) {
 	n.text.edits, n.list.edits = new(edits[rune]), new(edits[string])
 	n.elements = make(map[string]bool)

@@ -22,8 +22,47 @@
 //   - Roles are part of the DAG. Removing a member voids that member's commits that the remover
 //     had not seen, on every replica.
 //
-// To drop old history, a manager names a horizon ([Doc.Retire]). Once every writer has seen it,
-// [Doc.Compact] drops the commits before it without changing the state.
+// # How an edit travels
+//
+//  1. [Doc.Update] applies edits to the state and to the open commit. [Doc.Seal] makes that commit a block and signs
+//     its hash (tx.go).
+//  2. [Doc.Apply] takes blocks and signed heads in any order. A commit waits for its ancestors, and for a signature
+//     that covers it (apply.go, waiting.go, signatures.go).
+//  3. Counters, registers, sets and maps hold dots: values tagged with the commit that wrote them (dot.go, object.go).
+//     Texts and lists keep a log of positions. Package sequence applies sequential operations directly and replays
+//     concurrent ones (text.go).
+//
+// Read doc.go first, and then those files in that order.
+//
+// # History
+//
+// [Doc.Deltas] reports changes as they are applied (delta.go). [Doc.Diff] and [Doc.Undo] compute recent history
+// backwards from the present (rollback.go), and older history by a replay, as [Doc.At] and [Doc.Log] do (log.go). An
+// undo consists of ordinary edits, so its author corrects it when a concurrent edit arrives (undo_correct.go).
+// [Doc.Snapshot] encodes the state, identically on every replica, and [Restore] continues from it without a replay.
+//
+// To drop old history, a manager names a commit as the horizon ([Doc.Retire]). Once every writer has committed after
+// that, no commit can be concurrent with the horizon, and [Doc.Compact] drops the commits before it without changing
+// the state. A new replica starts from the state at the horizon ([Begin]), whose digest is in the signed commit that
+// names it (compact.go).
+//
+// # Private documents
+//
+// Version 2 of the format ([CreatePrivate]) shares the graph and the data types, and replaces roles and compaction.
+// Read private.go first.
+//
+//   - A commit is either an encrypted edit or unencrypted control: an amendment of the membership, wrapped keys, or a
+//     vote for a horizon. Amendments link to each other, so they prove roles without the edits.
+//   - An epoch is one encryption key. A writer encrypts only under an epoch that follows every removal it knows of,
+//     and wraps keys for the readers that lack them (private_keys.go).
+//   - An edit whose key is missing is stored and forwarded, but locked: it has no effect yet. A keeper is a replica
+//     that gets no keys, so all its edits are locked.
+//   - A horizon excludes no commit. Writers vote for it, and a commit that needs the earlier history cancels it
+//     (private_horizon.go).
+//   - A recovery voids the lost device's commits that it had not seen, and an owner can copy their edits
+//     (private_lost.go).
+//
+// Package crdt/crdttest runs schedules of faults and Byzantine members against a reference model.
 //
 // Invariant: every applied commit is authentic. A chain of signatures leads to it from a signed
 // head, through the parent signatures that commits carry.
@@ -80,7 +119,7 @@ type Head struct {
 type Doc struct {
 	id          commit.ID
 	blocks      Blocks
-	author      commit.Author // who edits here
+	author      commit.Author // of this replica's edits
 	keys        *keyring      // of a private document
 	history     *history
 	root        *object
@@ -90,11 +129,11 @@ type Doc struct {
 	touched     []merger         // texts and lists that are not up to date
 	open        *opened          // the commit that edits go into, or nil
 	broken      error            // why the state could not be computed
-	base        *base            // as which the history begins, or nil
-	judged      map[claim]bool   // whether what horizons say is right
-	rollbackLog rollbackLog      // what was taken away lately
+	base        *base            // the state that a compacted history begins with, or nil
+	judged      map[claim]bool   // whether each horizon's digest is right
+	rollbackLog rollbackLog      // the dots that recent commits have removed
 	backlog     *backlog         // of an Undo that needs more commits than the open one, or nil
-	notes       map[string]*note // what objects were when Deltas was called, by key; nil if it was not
+	notes       map[string]*note // the objects as of the last call of Deltas, by key; nil before the first
 }
 
 // merger is a text or a list.
@@ -124,7 +163,7 @@ const NonceSize = 16
 type Genesis struct {
 	Nonce   [NonceSize]byte               // random
 	Wall    uint64                        // Unix time in milliseconds
-	Members map[commit.Author]commit.Role // besides the creator, who is a manager
+	Members map[commit.Author]commit.Role // besides the creator, which is a manager
 	From    []commit.ID                   // for a fork: the source document and its heads
 }
 

@@ -9,32 +9,32 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/pack"
 )
 
-// step is a commit that is being applied, and what its author had not seen.
+// step is the context of a commit that is being applied.
 type step struct {
 	history     *history
 	commit      int
-	unseen      []causal.Span // commits that are here, and no ancestors
-	void        bool          // only its place in texts and lists counts
-	cleared     []*mapping    // maps of which it has removed everything
-	at          spot          // of the dots that it is looking at
-	rollbackLog *rollbackLog  // where what it takes away goes, or nil
+	unseen      []causal.Span // applied commits that are not its ancestors
+	void        bool          // it only takes its place in the logs of texts and lists
+	cleared     []*mapping    // the maps that it has cleared
+	at          spot          // the location of the dots that it is editing
+	rollbackLog *rollbackLog  // receives the dots that it removes, or nil
 }
 
-// saw reports whether the author had seen what a commit did.
+// saw reports whether the author had seen commit c.
 func (s *step) saw(c int) bool {
 	return !slices.ContainsFunc(s.unseen, func(u causal.Span) bool { return u.First <= c && c < u.End })
 }
 
-// dot is something that a commit has put there and nobody who saw it has taken away. What
-// is taken away leaves nothing behind: a dot that comes later was put there by somebody who
-// had not seen it being taken away, or its taker would have been applied after it.
+// dot is a value that a commit has written and no descendant of that commit has removed. A removed dot needs no
+// tombstone: a remover is applied after all commits that it had seen, so a dot that arrives later was not seen and
+// stays.
 type dot struct {
 	commit int
 	value  string // or none
 	delta  int64
 }
 
-// unseenDots are the dots that the author of the step had not seen. The others go into the rollback log.
+// unseenDots returns the dots that the step's author had not seen. The others go into the rollback log.
 func (s *step) unseenDots(dots []dot) []dot {
 	var kept, lost []dot
 	switch seen := func(d dot) bool { return s.saw(d.commit) }; {
@@ -57,24 +57,23 @@ func (s *step) unseenDots(dots []dot) []dot {
 	return kept
 }
 
-// content is what an object holds. Each kind is one.
+// content is the value of an object. Each kind of object has an implementation.
 type content interface {
 	// do applies an operation of the kind.
 	do(*step, commit.Op)
-	// clear takes away what the author had seen.
+	// clear removes the content that the author had seen.
 	clear(*step)
-	// live reports whether there is anything.
+	// live reports whether readers see any content.
 	live() bool
-	// spent reports whether nothing is lost if the object is forgotten.
+	// spent reports whether the object can be dropped without losing state that a merge needs.
 	spent() bool
-	// view is it as plain values.
+	// view returns the content as plain Go values.
 	view(*history) any
 	// dump appends all that replicas must agree on.
 	dump(*history, []byte) []byte
 }
 
-// register is a Register and a MultiRegister: its dots are the values that were set at the
-// same time.
+// register is the content of a Register or MultiRegister. Its dots are the values that were set concurrently.
 type register struct {
 	dots  []dot
 	multi bool
@@ -85,7 +84,8 @@ func (r *register) do(s *step, op commit.Op) {
 	r.dots = append(r.dots, dot{commit: s.commit, value: string(op.Data)})
 }
 
-// clear keeps the room of a single dot, which may be part of the object and would hold the old value for ever.
+// clear reuses the storage of a single dot, which may be allocated with the object and would otherwise hold the old
+// value for ever.
 func (r *register) clear(s *step) {
 	if len(r.dots) == 1 && s.saw(r.dots[0].commit) {
 		s.unseenDots([]dot{r.dots[0]})
@@ -97,7 +97,7 @@ func (r *register) clear(s *step) {
 func (r *register) live() bool  { return len(r.dots) > 0 }
 func (r *register) spent() bool { return !r.live() }
 
-// sorted are the dots, that which wins first.
+// sorted returns the dots, the winner first.
 func (r *register) sorted(h *history) []dot {
 	return slices.SortedStableFunc(slices.Values(r.dots), func(a, b dot) int {
 		switch {
@@ -110,7 +110,7 @@ func (r *register) sorted(h *history) []dot {
 	})
 }
 
-// winner is the value that wins, in bytes, of a register that is live.
+// winner returns the encoded winning value of a live register.
 func (r *register) winner(h *history) string {
 	best := r.dots[0]
 	for _, d := range r.dots[1:] {
@@ -121,7 +121,7 @@ func (r *register) winner(h *history) string {
 	return best.value
 }
 
-// view is the value that wins, or of a MultiRegister all, the winner first.
+// view returns the winning value or, for a MultiRegister, all values with the winner first.
 func (r *register) view(h *history) any {
 	if !r.multi {
 		if !r.live() {
@@ -141,8 +141,7 @@ func (r *register) dump(h *history, b []byte) []byte {
 	return dumpDots(h, b, r.fold(h, h.floor()).dots)
 }
 
-// set is a Set: each element is there as long as it has dots, so who adds it wins over who
-// removes it at the same time.
+// set is the content of a Set. An element is present while it has dots, so an addition wins over a concurrent removal.
 type set struct{ elements map[string][]dot }
 
 func (e *set) do(s *step, op commit.Op) {
@@ -172,7 +171,7 @@ func (e *set) clear(s *step) {
 func (e *set) live() bool  { return len(e.elements) > 0 }
 func (e *set) spent() bool { return !e.live() }
 
-// sorted are the elements in the order of their bytes.
+// sorted returns the elements in the order of their bytes.
 func (e *set) sorted() []string { return slices.Sorted(maps.Keys(e.elements)) }
 
 func (e *set) view(*history) any { return values(e.sorted()) }

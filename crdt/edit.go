@@ -18,16 +18,16 @@ type Tx struct {
 	doc      *Doc
 	children map[name]*path // of the document
 	edits    []edit
-	objects  int    // how many they are about, and not less
-	size     int    // about how many bytes they have, and not less
-	room     int    // how many more than opsMax these may be
+	objects  int    // an upper bound of the objects that the edits touch
+	size     int    // an upper bound of their size in bytes
+	room     int    // bytes by which size may exceed opsMax
 	err      error  // the first
 	mark     string // of the next edits: see Migrate
 
 	grants map[commit.Author]commit.Role // the last role that it gives to each author
 }
 
-// path is where an object is; nil stands for the document.
+// path locates an object within a Tx; nil stands for the document.
 type path struct {
 	parent   *path
 	name     name
@@ -35,12 +35,12 @@ type path struct {
 	depth    int
 	index    int   // in the open commit, or -1
 	length   int   // of a text or list, after the edits so far
-	edits    []int // of it, in the Tx, and since it was cleared there
-	edited   bool  // an edit is about it, or about what is in it
-	cleared  bool  // the Tx has removed what was there before
+	edits    []int // indexes in Tx.edits of its edits since the Tx last cleared it
+	edited   bool  // an edit touches it or a descendant
+	cleared  bool  // the Tx has removed its earlier content
 }
 
-// edit is an operation, and what it is about.
+// edit is an operation and its target.
 type edit struct {
 	target *path
 	op     commit.Op
@@ -49,7 +49,7 @@ type edit struct {
 
 func (e edit) isMarked() bool { return e.mark != "" }
 
-// known returns what the Tx knows of an object: nothing, for the nil path of a zero handle.
+// known returns a copy of the path, or the zero path for the nil one of a zero handle.
 func (p *path) known() path {
 	if p == nil {
 		return path{}
@@ -64,11 +64,11 @@ func newTx(d *Doc) *Tx {
 }
 
 const (
-	// editSize is about what an edit takes besides its value, in bytes, and not less.
+	// editSize is an upper bound of an edit's encoded size without its value, in bytes.
 	editSize = 32
-	// objectSize is about what an object takes besides its key.
+	// objectSize is the approximate encoded size of an object without its key.
 	objectSize = 8
-	// valueSize is what a value that is not short takes besides its bytes.
+	// valueSize is the encoding overhead of a long value.
 	valueSize = 4
 )
 
@@ -124,7 +124,7 @@ func (tx *Tx) path(parent *path, n name) *path {
 	return p
 }
 
-// below are the paths of what is in an object, as far as the Tx knows them.
+// below returns the paths that the Tx knows of an object's children.
 func (tx *Tx) below(p *path) *map[name]*path {
 	if p == nil {
 		return &tx.children
@@ -132,7 +132,7 @@ func (tx *Tx) below(p *path) *map[name]*path {
 	return &p.children
 }
 
-// find is the object as it was before the Tx, or nil.
+// find returns the object as it was before the Tx, or nil.
 func (tx *Tx) find(p *path) *object {
 	if tx.detached() {
 		return nil
@@ -143,7 +143,7 @@ func (tx *Tx) find(p *path) *object {
 	return tx.find(p.parent).child(p.name)
 }
 
-// have is what of the object as it was before the Tx is still there, or nil.
+// have returns the object's content from before the Tx, or nil if there is none or the Tx has cleared it.
 func (tx *Tx) have(p *path) content {
 	if p == nil || !p.cleared {
 		if o := tx.find(p); o != nil {
@@ -172,7 +172,7 @@ func (tx *Tx) add(target *path, op commit.Op) {
 	tx.edits = append(tx.edits, edit{target, op, tx.mark})
 }
 
-// cost is how many bytes and objects more there are with an operation.
+// cost returns the bytes and objects that an operation would add to the Tx.
 func (tx *Tx) cost(target *path, op commit.Op) (size, objects int) {
 	size = editSize + len(op.Data) + listedSize*countBlobs(target, op)
 	for p := target; p != nil && !p.edited; p = p.parent {
@@ -222,7 +222,7 @@ func (tx *Tx) put(p *path, code commit.Code, v any) {
 	tx.add(p, commit.Op{Code: code, Data: data})
 }
 
-// clear adds an operation that clears an object and what is in it.
+// clear adds an operation that clears an object and its descendants.
 func (tx *Tx) clear(p *path) {
 	if tx.detached() {
 		return
@@ -231,7 +231,7 @@ func (tx *Tx) clear(p *path) {
 	p.clear()
 }
 
-// clear notes that nothing is left.
+// clear marks the path and its descendants as cleared.
 func (p *path) clear() {
 	p.length, p.edits, p.cleared = 0, nil, true
 	for _, below := range p.children {

@@ -12,7 +12,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 )
 
-// pieceMax is how much of a text or list goes into one operation of a copy, in bytes.
+// pieceMax limits the size in bytes of one insertion, where a long text or list is split into several.
 const pieceMax = 64 << 10
 
 // Fork creates a new document, signed with key, with the content of d, which may be a version
@@ -86,7 +86,7 @@ func (d *Doc) From() (id commit.ID, heads []commit.ID, ok bool, err error) {
 	return id, heads, ok, nil
 }
 
-// copying is a document that is written anew.
+// copying is the state of a fork that is being written.
 type copying struct {
 	doc     *Doc
 	history *history // of the original
@@ -136,7 +136,7 @@ func (c *copying) add(names []name, op commit.Op) {
 	c.edit(names, func(tx *Tx, p *path) { tx.add(p, op) })
 }
 
-// object copies an object, but a map that is there by what is in it alone.
+// object copies an object. A map gets an operation of its own only if it was made explicitly.
 func (c *copying) object(names []name, o *object) {
 	if len(o.made) > 0 {
 		c.add(names, commit.Op{Code: commit.OpMake})

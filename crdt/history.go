@@ -9,27 +9,27 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/internal/horizon"
 )
 
-// history is the commits of a document, without what they did: who made each after which,
-// and who had which role when. It knows commits, and authors, by their numbers.
+// history holds the commits of a document without their operations: the graph, the authors and the roles. It refers to
+// commits and authors by number.
 type history struct {
 	graph    causal.Graph
 	ids      []commit.ID
-	index    map[commit.ID]int // numbers of the first commits
-	indexed  int               // how many
+	index    map[commit.ID]int // the numbers of the commits that are indexed so far
+	indexed  int               // the number of those commits
 	gens     []uint32
 	author   []int32 // of each commit
 	last     []int   // commit of each author
 	authors  []commit.Author
 	known    map[commit.Author]int32
 	grants   map[commit.Author][]grant
-	roles    map[commit.Author]commit.Role // now, of authors with grants, as far as they were asked for
+	roles    map[commit.Author]commit.Role // a cache of the present roles of authors with grants
 	removed  []grant                       // those after which the author may not write
-	undos    map[int][]int                 // what commits undo, all by the author of the commit
+	undos    map[int][]int                 // the commits that each commit undoes, all by the same author
 	unmarked []bool                        // true for the commits that markOf has found to be no migration
 	skipped  []int                         // commits without effect in the end
 	revived  []int                         // void commits with an effect in the end, ascending
 
-	base     *base // what commit 0 stands for after compaction, or nil
+	base     *base // the state that commit 0 stands for after compaction, or nil
 	horizons *horizon.Tracker
 
 	private *privateHistory // nil in version 1; otherwise it replaces grants, roles and removed
@@ -54,7 +54,7 @@ func newHistory() *history {
 	return h
 }
 
-// add adds a commit, of which the ID may be unknown yet, and returns its number.
+// add adds a commit, whose ID may not be known yet, and returns its number.
 func (h *history) add(author commit.Author, parents []int) int {
 	gen := uint32(0)
 	for _, p := range parents {
@@ -80,8 +80,8 @@ func (h *history) add(author commit.Author, parents []int) int {
 	return n
 }
 
-// fork is a commit that the author made before and a commit with these parents does not
-// follow, or -1: nobody should have two histories.
+// fork returns the author's latest commit if a commit with these parents does not descend from it, or else -1. An
+// honest author has a single history.
 func (h *history) fork(author commit.Author, parents []int) int {
 	a, ok := h.known[author]
 	if !ok || h.graph.Contains(parents, h.last[a]) {
@@ -90,7 +90,7 @@ func (h *history) fork(author commit.Author, parents []int) int {
 	return h.last[a]
 }
 
-// name tells the ID of commit n.
+// name sets the ID of commit n.
 func (h *history) name(n int, id commit.ID) {
 	h.ids[n] = id
 	h.index[id] = n
@@ -99,8 +99,7 @@ func (h *history) name(n int, id commit.ID) {
 	}
 }
 
-// number is that of a commit. The index of a history that was restored is made when it is
-// asked for the first time.
+// number returns the number of a commit. A restored history is indexed on the first call.
 func (h *history) number(id commit.ID) (n int, ok bool) {
 	for ; h.indexed < len(h.ids); h.indexed++ {
 		if id := h.ids[h.indexed]; id != (commit.ID{}) {
@@ -113,15 +112,15 @@ func (h *history) number(id commit.ID) (n int, ok bool) {
 
 func (h *history) authorOf(n int) commit.Author { return h.authors[h.author[n]] }
 
-// Before orders concurrent insertions at one place in a text or list: by author, and those
-// of one author who has forked by ID.
+// Before orders concurrent insertions at one place in a text or list: by author, and then by ID if the author has
+// forked.
 func (h *history) Before(a, b int) bool {
 	x, y := h.authorOf(a), h.authorOf(b)
 	return cmp.Or(slices.Compare(x[:], y[:]), h.ids[a].Compare(h.ids[b])) < 0
 }
 
-// beats reports whether commit a wins over a concurrent b: by gen, author and ID. A liar can
-// win such a race, but not for long, as whoever has seen the liar's commit wins over it.
+// beats reports whether commit a wins over a concurrent b: by gen, author and ID. A Byzantine writer can win such a
+// race, but not for long, as any commit that has seen the winner beats it.
 func (h *history) beats(a, b int) bool {
 	x, y := h.authorOf(a), h.authorOf(b)
 	return cmp.Or(cmp.Compare(h.gens[a], h.gens[b]), slices.Compare(x[:], y[:]), h.ids[a].Compare(h.ids[b])) > 0
@@ -135,8 +134,8 @@ func (h *history) Voids() bool {
 	return h.private != nil && h.private.now().Revokes()
 }
 
-// Void lists the commits of a version that an author has made who was removed at the same
-// time, as far as the version knows. They keep their place, as others may have built on them.
+// Void lists the commits of a version that are concurrent with their author's removal in that version. They keep their
+// place, as other commits may have built on them.
 func (h *history) Void(version []int) []int {
 	var void []int
 	if h.private != nil {
@@ -156,7 +155,7 @@ func (h *history) Void(version []int) []int {
 		}
 	}
 	if slices.Equal(version, h.graph.Heads()) || slices.Equal(version, h.tips()) {
-		void = append(void, h.skipped...) // whoever followed them has seen what they did
+		void = append(void, h.skipped...) // their descendants have seen their effects
 		if len(h.revived) > 0 {
 			void = slices.DeleteFunc(void, func(n int) bool { return sortedHas(h.revived, n) })
 		}
@@ -178,9 +177,8 @@ func (h *history) isVoid(version []int, c int) bool {
 	})
 }
 
-// role is what an author may do as of a version: of the grants that no later one replaces,
-// the least. Grants by those who were removed meanwhile are void, removals are not: two who
-// remove each other are both removed.
+// role returns an author's role as of a version: the lowest among the grants that no later one replaces. Grants by a
+// concurrently removed manager are void, but removals are not: two managers that remove each other are both removed.
 func (h *history) role(author commit.Author, version []int) commit.Role {
 	if h.private != nil {
 		return h.viewAt(version).Role(author)
@@ -206,8 +204,8 @@ func (h *history) role(author commit.Author, version []int) commit.Role {
 	return role
 }
 
-// roleNow is what an author may do as of the version that holds every commit. It changes with
-// grants alone: which of them come before which stays as it is, whatever is added.
+// roleNow returns an author's role as of all commits. Only a new grant can change it, because other commits do not
+// affect the order of the grants.
 func (h *history) roleNow(author commit.Author) commit.Role {
 	if h.private != nil {
 		return h.private.now().Role(author)
@@ -240,7 +238,7 @@ func (h *history) undo(n int, id commit.ID) {
 	}
 }
 
-// by are the commits of an author, the newest last.
+// commitsBy returns the commits of an author, the newest last.
 func (h *history) by(author commit.Author) []int {
 	a, ok := h.known[author]
 	if !ok {
@@ -271,7 +269,7 @@ func (h *history) by(author commit.Author) []int {
 	return list
 }
 
-// main is that of the commits through which the longest chain goes, or -1.
+// mainParent returns the parent on the longest chain, or -1.
 func (h *history) main(parents []int) int {
 	best := -1
 	for _, p := range parents {
@@ -285,7 +283,7 @@ func (h *history) main(parents []int) int {
 	return best
 }
 
-// refs are the IDs to which a commit with these parents must refer: see commit.Refs.
+// refs returns the IDs that a commit with these parents must refer to: see commit.Refs.
 func (h *history) refs(parents []int) []commit.ID {
 	at := h.main(parents)
 	if at < 0 {
@@ -308,7 +306,7 @@ func (h *history) byID(commits []int) []int {
 	return slices.SortedFunc(slices.Values(commits), func(a, b int) int { return h.ids[a].Compare(h.ids[b]) })
 }
 
-// numbered are the numbers of IDs, ascending. ok is false if one is not there.
+// numbered returns the numbers of commits, ascending. ok is false if one is unknown.
 func (h *history) numbered(ids []commit.ID) (version []int, ok bool) {
 	for _, id := range ids {
 		n, ok := h.number(id)

@@ -5,21 +5,21 @@ import (
 	"sort"
 )
 
-// hunksMax is how many places of change are told apart. Where there would be more, neighbours
-// become one, with what is between them.
+// hunksMax limits the hunks of one text or list. Beyond it, neighbouring hunks are merged with the elements between
+// them.
 const hunksMax = 1 << 10
 
 // hunk is a place in a text or list where elements were replaced.
 type hunk[E comparable] struct {
 	pos int // in the present order
-	n   int // present elements that were not there
-	// Those that were there: front backwards, then back. So they can grow at both ends.
+	n   int // the number of inserted elements
+	// The replaced elements are front, reversed, and then back. So they can grow at both ends.
 	front, back []E
 }
 
 func (k *hunk[E]) end() int { return k.pos + k.n }
 
-// old are the elements that were there.
+// old returns the replaced elements.
 func (k *hunk[E]) old() []E {
 	old := make([]E, 0, len(k.front)+len(k.back))
 	for _, e := range slices.Backward(k.front) {
@@ -28,15 +28,15 @@ func (k *hunk[E]) old() []E {
 	return append(old, k.back...)
 }
 
-// edits is how a text or list differs from what it was.
+// edits records how a text or list differs from an earlier state.
 //
-// Invariant: between two hunks there is an element that was there and is, and no hunk is empty.
+// Invariant: an unchanged element lies between any two hunks, and no hunk is empty.
 type edits[E comparable] struct {
 	list []hunk[E]            // in order
 	read func(pos, n int) []E // of the present elements
 }
 
-// touching is the first hunk that ends at pos or after it.
+// touching returns the first hunk that ends at pos or after it.
 func (e *edits[E]) touching(pos int) int {
 	return sort.Search(len(e.list), func(i int) bool { return e.list[i].end() >= pos })
 }
@@ -94,7 +94,7 @@ func (e *edits[E]) delete(pos, n int) {
 	e.shift(i, -n)
 }
 
-// join makes one hunk of every two, if there are too many.
+// join merges the hunks in pairs, if there are too many.
 func (e *edits[E]) join() {
 	if len(e.list) <= hunksMax {
 		return
@@ -112,7 +112,7 @@ func (e *edits[E]) join() {
 	e.list = list
 }
 
-// whole is all that was there, of what has n elements now.
+// whole returns the earlier content. n is the present length.
 func (e *edits[E]) whole(n int) []E {
 	var all []E
 	at := 0

@@ -8,9 +8,8 @@ import (
 
 // Keys edits a map and returns editors for the objects under its keys.
 //
-// A key holds one kind at a time. A write (Set, Insert, Add, Make) replaces the other kinds
-// under its key and the keys above, so readers see what was written. Reading, deleting and
-// removing elements replace nothing.
+// A key holds one kind at a time. A write (Set, Insert, Add, Make) replaces the other kinds under its key and the keys
+// above, so readers see the written value. Reading, deleting and removing elements replace nothing.
 type Keys struct {
 	tx *Tx
 	at *path

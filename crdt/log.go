@@ -34,7 +34,7 @@ func (d *Doc) At(heads ...commit.ID) (*Doc, error) {
 	return past, nil
 }
 
-// version is the numbers of commits.
+// version returns the numbers of commits.
 func (d *Doc) version(ids []commit.ID) ([]int, error) {
 	version, ok := d.history.numbered(ids)
 	if !ok && d.base != nil {
@@ -46,7 +46,7 @@ func (d *Doc) version(ids []commit.ID) ([]int, error) {
 	return version, nil
 }
 
-// at is the document as of a version, which is the base if it is empty.
+// at returns the document as of a version. An empty version yields the base.
 func (d *Doc) at(version []int, from *source) (*Doc, error) {
 	past := d.blank()
 	spans, _ := d.history.graph.Diff(version, nil)
@@ -126,7 +126,7 @@ func (d *Doc) Log(since ...commit.ID) iter.Seq2[Entry, error] {
 	}
 }
 
-// sorted are the commits that are not in a version.
+// sorted returns the commits that a version lacks, in an order on which all replicas agree.
 func (d *Doc) sorted(seen []int) []int {
 	h := d.history
 	heads := h.graph.Heads()
@@ -140,7 +140,7 @@ func (d *Doc) sorted(seen []int) []int {
 	return h.graph.Sorted(unseen, func(a, b int) bool { return h.ids[a].Compare(h.ids[b]) < 0 })
 }
 
-// entry is that of commit n.
+// entry returns the Entry of commit n.
 func (d *Doc) entry(n int, from *source) (Entry, *commit.Commit, error) {
 	h := d.history
 	_, c, err := from.decode(h.ids[n])
@@ -154,7 +154,7 @@ func (d *Doc) entry(n int, from *source) (Entry, *commit.Commit, error) {
 	return e, c, nil
 }
 
-// follow applies a commit that was valid before, and of which the parents are here.
+// replay applies a commit that was validated before, and whose parents are applied.
 func (d *Doc) follow(from *source, c *commit.Commit, id commit.ID) error {
 	a := applying{doc: d, report: new(Report)}
 	if err := a.reapply(from, c, id); err != nil {

@@ -90,7 +90,7 @@ type migration struct {
 
 func (m *migration) last() int { return m.commits[len(m.commits)-1] }
 
-// An effect is what a migration has done to one object.
+// An effect is a migration's change of one object.
 type effect struct {
 	path     []name
 	cleared  bool

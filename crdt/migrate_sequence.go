@@ -178,7 +178,7 @@ func (c *correction) insertions(o *object) (list []passage) {
 	return list
 }
 
-// copyOf returns the passage that a migration has made, with the edits of the members who had seen no other copy.
+// copyOf returns the passage that a migration has made, with the edits of the members that had seen no other copy.
 func (c *correction) copyOf(o *object, m *migration) passage {
 	h, path := c.doc.history, o.names()
 	var others []int

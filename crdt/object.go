@@ -9,16 +9,16 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/pack"
 )
 
-// object is the document, which is a map, or something in it.
+// object is the document's root map, or an object in it.
 type object struct {
 	name    name
 	parent  *object
-	made    []dot // that somebody wanted it to be there, though empty
+	made    []dot // of the OpMake operations, which keep it visible while it is empty
 	content content
 }
 
-// name is what an object is called in its map. Objects of different kinds under the same
-// key are different ones; of those that are there a reader sees the first kind.
+// name identifies an object in its map. Objects of different kinds under one key are separate, and readers see the
+// first kind that is live.
 type name struct {
 	key  string
 	kind commit.Kind
@@ -64,7 +64,7 @@ func newRegister(parent *object, n name) *object {
 	return &all.object
 }
 
-// path is the keys that lead to the object.
+// path returns the keys that lead to the object.
 func (o *object) path() []string {
 	if o.parent == nil {
 		return nil
@@ -72,7 +72,7 @@ func (o *object) path() []string {
 	return append(o.parent.path(), o.name.key)
 }
 
-// key appends what tells the object from all others of the document.
+// key appends an encoding of the object's path that is unique in the document.
 func (o *object) key(b []byte) []byte {
 	if o.parent == nil {
 		return b
@@ -117,7 +117,7 @@ func (o *object) clear(s *step) {
 	o.weigh(o.weight() - before)
 }
 
-// prune forgets the object, and those it is in, if there is nothing to remember.
+// prune drops the object, and then its enclosing maps, as long as they hold no state.
 func (o *object) prune() {
 	for o.parent != nil && len(o.made) == 0 && o.content.spent() {
 		m := o.parent.content.(*mapping)
@@ -128,12 +128,11 @@ func (o *object) prune() {
 	}
 }
 
-// keepsPlace reports whether the kind logs operations that are void too.
+// keepsPlace reports whether void operations must reach objects of this kind too, for the logs of texts and lists.
 func keepsPlace(k commit.Kind) bool { return k == commit.Text || k == commit.List || k == commit.Map }
 
-// mapping is a Map. It has no state of its own: a child is there if anything in it is, so
-// that what somebody changes in it is there, though somebody else has removed it at the same
-// time, and nothing else of it.
+// mapping is the content of a Map. It has no state of its own: a child exists while it has any content. So if one
+// author edits a child that another removes concurrently, the child survives with that edit alone.
 type mapping struct {
 	children []*object // in no order
 	index    *index    // of the children, or nil if they are few
@@ -149,7 +148,7 @@ func (m *mapping) clear(s *step) {
 	}
 }
 
-// sweep forgets the children of which nothing has to be remembered.
+// sweep drops the children that hold no state.
 func (m *mapping) sweep() {
 	for at := len(m.children) - 1; at >= 0; at-- {
 		o := m.children[at]
@@ -181,7 +180,7 @@ func (m *mapping) live() bool {
 
 func (m *mapping) spent() bool { return len(m.children) == 0 }
 
-// child is the child with this name, made if it is not there.
+// child returns the child with this name, and creates it if necessary.
 func (m *mapping) child(parent *object, n name) *object {
 	o := m.get(n)
 	if o == nil {
@@ -192,7 +191,7 @@ func (m *mapping) child(parent *object, n name) *object {
 	return o
 }
 
-// sorted are the children that are there, by key and kind.
+// sorted returns the live children, by key and kind.
 func (m *mapping) sorted() []*object {
 	var list []*object
 	for _, o := range m.children {
@@ -223,8 +222,8 @@ func (m *mapping) dump(h *history, b []byte) []byte {
 	return b
 }
 
-// dumpDots appends dots in an order that does not depend on that in which they came. Those
-// of one commit stay as they are: they came in one order everywhere.
+// dumpDots appends dots in an order that does not depend on their arrival. The dots of one commit keep their order,
+// which is the same on every replica.
 func dumpDots(h *history, b []byte, dots []dot) []byte {
 	b = binary.AppendUvarint(b, uint64(len(dots)))
 	for _, d := range slices.SortedStableFunc(slices.Values(dots), func(x, y dot) int {

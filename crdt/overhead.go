@@ -3,7 +3,7 @@ package crdt
 // The approximate sizes in memory, in bytes, besides keys and values.
 const (
 	objectWeight   = 176 // a register with its value's dot, or an empty object, and its place in its map
-	sequenceWeight = 400 // what a text or list takes more
+	sequenceWeight = 400 // the extra cost of a text or list
 	elementWeight  = 96  // of a set
 	valueWeight    = 24  // of a list
 )

@@ -32,7 +32,7 @@ var (
 	// ErrEpoch means that an edit needs a new key, as the first one does and each after a removal: call Rekey.
 	ErrEpoch = errors.New("the document needs a new key")
 	// ErrLocked means that commits are waiting for a key that no member has sent yet, and that one of them changes the
-	// membership. Editing is possible again after a sync with a writer who has the key.
+	// membership. Editing is possible again after a sync with a writer that has the key.
 	ErrLocked = errors.New("the document is waiting for a key")
 	// ErrVersion means a call that only the other version of documents supports.
 	ErrVersion = errors.New("not supported by this version of document")
@@ -41,7 +41,7 @@ var (
 // PrivateGenesis describes the first commit of a private document.
 type PrivateGenesis struct {
 	Wall     uint64         // Unix time in milliseconds
-	Person   commit.Person  // of the creator, who is an owner; zero names a person after the device
+	Person   commit.Person  // of the creator, which is an owner; zero names a person after the device
 	Recovery commit.Card    // of an offline key that can replace owners
 	Members  []commit.Grant // besides these two
 }
@@ -174,8 +174,8 @@ func (d *Doc) RoleWith(device commit.Author, amendments []block.Block) (commit.R
 	return roster.View(roster.All()).Role(device), nil
 }
 
-// Ops returns the operations of an applied commit, decrypted if necessary. A commit whose key is missing has none.
-// It updates caches, so it must not run beside any other call of d.
+// Ops returns the operations of an applied commit, decrypted if necessary. A commit whose key is missing has none. It
+// updates caches, so it must not run concurrently with any other call of d.
 func (d *Doc) Ops(c *commit.Commit) (*commit.Ops, error) {
 	if c == nil {
 		return nil, fmt.Errorf("read operations: the commit is nil: %w", commit.ErrMalformed)

@@ -26,8 +26,8 @@ type Removal struct {
 	Device commit.Author
 	Person commit.Person // all devices of this person, instead of Device
 	// Cut is the version up to which the target's edits and invitations stay valid. By default it is all that this
-	// replica shows. An earlier one undoes what a stolen device has done. A manager's cut is raised to the horizon
-	// in effect. An earlier cut by an owner or the recovery key cancels the horizon, and needs a replica that has not
+	// replica shows. An earlier one undoes the work of a stolen device. A manager's cut is raised to the horizon in
+	// effect. An earlier cut by an owner or the recovery key cancels the horizon, and needs a replica that has not
 	// compacted.
 	Cut []commit.ID
 }
@@ -48,7 +48,7 @@ func (d *Doc) Amend(key ed25519.PrivateKey, wall uint64, change Amendment) (bloc
 	return d.emit(key, wall, d.history.tips(), commit.Control{Amendment: a})
 }
 
-// draft returns an amendment that every replica accepts, and that does what it says.
+// draft returns an amendment that every replica accepts, and that takes full effect.
 func (d *Doc) draft(change Amendment) (*commit.Amendment, error) {
 	h, p := d.history, d.history.private
 	switch {

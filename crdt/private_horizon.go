@@ -41,7 +41,8 @@ func decodeVote(data []byte) (v vote, ok bool) {
 	return v, len(data) == voteSize
 }
 
-// checkVote rejects only what a compacted replica can see as well. A vote for an unknown commit has no effect.
+// checkVote makes only the checks that a compacted replica can make as well. A vote for an unknown commit has no
+// effect.
 func checkVote(doc commit.ID, author commit.Author, data []byte) error {
 	if v, ok := decodeVote(data); !ok || !commit.VerifyBase(author, doc, v.at, v.digest, &v.signature) {
 		return fmt.Errorf("its vote for a horizon is malformed or badly signed: %w", ErrInvalid)
@@ -64,7 +65,7 @@ type ballot struct {
 }
 
 // addVote counts commit n if its horizon is an ancestor, and its author is a manager as of the horizon, or is a writer
-// who has seen a manager's vote.
+// that has seen a manager's vote.
 func (h *history) addVote(n int, b block.Block, data []byte) {
 	p, author := h.private, h.authorOf(n)
 	v, _ := decodeVote(data)

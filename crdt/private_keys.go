@@ -16,8 +16,8 @@ import (
 // wrapsMax is the number of wraps in one commit: about 150 kB.
 const wrapsMax = 1024
 
-// keyring holds the epoch keys that were wrapped for this device. Keys of void epochs stay, since valid edits may
-// build on what they encrypt.
+// keyring holds the epoch keys that were wrapped for this device. Keys of void epochs stay, since valid edits may build
+// on the edits under them.
 type keyring struct {
 	signing   ed25519.PrivateKey // nil until Unlock
 	wrapKey   *ecdh.PrivateKey   // derived when it is first needed

@@ -15,7 +15,7 @@ import (
 // LostWork is the work of lost devices that a recovery without a cut has voided, and that no owner has applied again.
 type LostWork struct {
 	Edits []commit.ID // parents first
-	// Removed lists the members whom a lost device had removed or demoted, and who have their roles back.
+	// Removed lists the members that a lost device had removed or demoted, and that have their roles back.
 	Removed []Device
 	// Removals repeat those changes, with their original cuts.
 	Removals []Amendment
@@ -27,7 +27,7 @@ type LostWork struct {
 func (w LostWork) Empty() bool { return len(w.Edits)+len(w.Removed)+len(w.Invited) == 0 }
 
 // LostWork returns the work of lost devices that has turned up after their recovery. Only an owner gets any. It updates
-// caches, so it must not run beside any other call of d.
+// caches, so it must not run concurrently with any other call of d.
 func (d *Doc) LostWork() (w LostWork, err error) {
 	h, recoveries := d.history, d.recoveries()
 	for _, r := range recoveries {
@@ -186,8 +186,8 @@ func (d *Doc) originalsOf(n int) ([]int, error) {
 	return originals, nil
 }
 
-// ReapplyEdits makes the edits of [Doc.LostWork] again, as this author's: the content becomes what it would be if they were
-// valid. Seal as for Undo. The error is [ErrLocked] if one of them lacks its key.
+// ReapplyEdits makes the edits of [Doc.LostWork] again, as this author's, so the content is as if they were valid. Seal
+// as for Undo. The error is [ErrLocked] if one of them lacks its key.
 func (d *Doc) ReapplyEdits() error {
 	if d.open != nil {
 		return fmt.Errorf("apply lost edits to %s: %w", d.id, ErrOpen)

@@ -8,10 +8,9 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/rope"
 )
 
-// What a Tx reads is what its own edits have made of the document so far. Reading what it has not
-// edited takes no place in its commit.
+// Reads within a Tx include its own edits so far. A read adds nothing to the commit.
 
-// ops are the operations on an object since the Tx has cleared it.
+// ops returns the Tx's operations on an object since the Tx last cleared it.
 func (tx *Tx) ops(p *path) []commit.Op {
 	if tx.detached() {
 		return nil

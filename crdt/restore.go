@@ -63,7 +63,7 @@ func restore(snapshot []byte, author commit.Author, blocks Blocks) (*Doc, error)
 	return d, nil
 }
 
-// hold keeps the signatures of all heads.
+// restoreSignatures keeps the signatures of all heads.
 func (d *Doc) hold(heads []Head) error {
 	h := d.history
 	for _, n := range h.graph.Heads() {
@@ -169,7 +169,7 @@ func (r *restorer) grants() {
 	}
 }
 
-// after reads a commit, as how far it is after another one.
+// after reads a commit's number, encoded as its distance from commit c.
 func (r *restorer) after(c int) int {
 	return c + r.UpTo(r.history.graph.Len()-1-c)
 }
@@ -207,7 +207,7 @@ func (r *restorer) undos() {
 	}
 }
 
-// mapping reads what is in a map.
+// mapping reads the children of a map.
 func (r *restorer) mapping(parent *object, depth int) {
 	if depth > commit.DepthMax {
 		r.Fail("objects at depth %d", depth)

@@ -30,7 +30,7 @@ func (tx *Tx) Grant(author commit.Author, role commit.Role) {
 	tx.add(nil, commit.Op{Code: commit.OpRole, Count: int(role), Data: author[:]})
 }
 
-// checkGrant refuses a role that no replica can decode, and a member who can never commit.
+// checkGrant refuses a role that no replica can decode, and a member that can never commit.
 func checkGrant(author commit.Author, role commit.Role) error {
 	if role > commit.Manage {
 		return fmt.Errorf("grant role %s: use None, Read, Write or Manage: %w", role, commit.ErrMalformed)
@@ -57,7 +57,7 @@ func (tx *Tx) requireManager() {
 // governs reports whether an operation is one that only managers may make.
 func governs(op commit.Op) bool { return op.Code == commit.OpRole || op.Code == commit.OpHorizon }
 
-// sortedAuthors are the keys of a map in order.
+// sortedAuthors returns the keys of a map in order.
 func sortedAuthors(m map[commit.Author]commit.Role) []commit.Author {
 	authors := make([]commit.Author, 0, len(m))
 	for a := range m {

@@ -8,25 +8,24 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/sequence"
 )
 
-// rollback is what a document was at a version, or would be if some commits had no effect: of what is
-// touched, and of nothing else. It is found by going back from the present, so it takes as long as
-// what has happened since, and not as all of the history.
+// rollback computes an earlier state of the touched objects: at a version, or as if some commits had no effect. It
+// works backwards from the present, so its cost depends on the commits since then, and not on the whole history.
 type rollback struct {
 	doc        *Doc
 	touched    *writeSet
-	judge      sequence.Judge // of what is void in the version
+	judge      sequence.Judge // names the void commits of the version
 	version    []int
 	first      int // all commits before it are in the version, and have the effect that they have now
 	from       *source
-	transition *transition // of an undo: what texts and lists follow instead of judge; else nil
+	transition *transition // of an undo, where texts and lists follow it instead of judge; else nil
 	err        error       // the first of compare
 
 	root  *object                     // has all that is touched but the elements of texts and lists
 	parts map[*object][]sequence.Part // of texts and lists as they are now
-	base  *object                     // the document as which the history begins, if it was needed
+	base  *object                     // the state that the history begins with, once it was needed
 }
 
-// find finds out. If the rollback log does not reach back far enough, it reads all commits.
+// find computes the earlier state into root. If the rollback log does not reach back far enough, it reads all commits.
 func (f *rollback) find() error {
 	d := f.doc
 	f.root = newRoot()
@@ -45,7 +44,7 @@ func (f *rollback) find() error {
 	return f.repeat(f.first, nil)
 }
 
-// repeatAll does again what all commits of the version have done to what is touched. The rollback log may be nil.
+// replayAll replays all commits of the version on the touched objects. The rollback log may be nil.
 func (f *rollback) repeatAll(lost *rollbackLog) error {
 	h, root, err := f.doc.origin()
 	if err != nil {
@@ -56,7 +55,7 @@ func (f *rollback) repeatAll(lost *rollbackLog) error {
 	return f.repeat(begun.first, lost)
 }
 
-// keep copies what older commits than the first have put there, and is there still.
+// keep copies the surviving dots that are older than commit first.
 func (f *rollback) keep(to, now *object, t *writeSet) {
 	older := func(dots []dot) []dot {
 		return slices.DeleteFunc(slices.Clone(dots), func(d dot) bool { return d.commit >= f.first })
@@ -83,7 +82,7 @@ func (f *rollback) keep(to, now *object, t *writeSet) {
 	}
 }
 
-// bringBack puts what older commits than the first had put there where it was.
+// bringBack restores the removed dots that are older than commit first.
 func (f *rollback) bringBack(l loss) {
 	dots := slices.DeleteFunc(slices.Clone(l.dots), func(d dot) bool { return d.commit >= f.first })
 	if len(dots) == 0 {
@@ -104,7 +103,7 @@ func (f *rollback) bringBack(l loss) {
 	}
 }
 
-// object is the one here that an object of the document was, made if it is not there.
+// object returns the earlier state of one of the document's objects, and creates it if necessary.
 func (f *rollback) object(o *object) *object {
 	if o.parent == nil {
 		return f.root
@@ -113,7 +112,7 @@ func (f *rollback) object(o *object) *object {
 	return parent.content.(*mapping).child(parent, o.name)
 }
 
-// repeat does again what the commits of the version from first on have done. The rollback log may be nil.
+// replay replays the version's commits from first on. The rollback log may be nil.
 func (f *rollback) repeat(first int, lost *rollbackLog) error {
 	h := f.doc.history
 	void := f.judge.Void(f.version)
@@ -133,7 +132,7 @@ func (f *rollback) repeat(first int, lost *rollbackLog) error {
 	return nil
 }
 
-// do does the operations of a commit that are about what is touched.
+// do applies those operations of a commit that affect touched objects.
 func (f *rollback) do(s *step, ops *commit.Ops) {
 	objects, touched := make([]*object, len(ops.Objects)), make([]*writeSet, len(ops.Objects))
 	for i, o := range ops.Objects {
@@ -157,7 +156,7 @@ func (f *rollback) do(s *step, ops *commit.Ops) {
 	}
 }
 
-// live tells whether there was anything in an object that is touched, or now is if it is not.
+// live reports whether a touched object was live in the earlier state, or whether an untouched one is live now.
 func (f *rollback) live(n name, now, then *object, t *writeSet) bool {
 	if t == nil {
 		return now != nil && now.live()
@@ -197,7 +196,7 @@ func (f *rollback) live(n name, now, then *object, t *writeSet) bool {
 	return false
 }
 
-// child is what a map holds under a name, or nil. The map may be nil.
+// child returns a map's child with this name, or nil. The map may be nil.
 func (o *object) child(n name) *object {
 	if o == nil {
 		return nil
@@ -213,7 +212,7 @@ func (o *object) descend(path []name) *object {
 	return o
 }
 
-// compare tells how a text or list differs from what it was.
+// compare returns the differences between a text or list and its earlier state.
 func (f *rollback) compare(now *object) []sequence.Part {
 	parts, ok := f.parts[now]
 	if ok {
@@ -238,7 +237,7 @@ func (f *rollback) fail(err error) {
 	f.err = cmp.Or(f.err, err)
 }
 
-// length is how long a text or list was.
+// length returns the earlier length of a text or list.
 func (f *rollback) length(now *object) int {
 	n := 0
 	for _, p := range f.compare(now) {
@@ -249,7 +248,7 @@ func (f *rollback) length(now *object) int {
 	return n
 }
 
-// order is what a text and a list have in common.
+// order returns the part that texts and lists have in common.
 func (o *object) order() *ordered {
 	if t, ok := o.content.(*text); ok {
 		return &t.ordered

@@ -5,41 +5,41 @@ import (
 )
 
 const (
-	// rollbackLogMax is about how many bytes of what was taken away are kept for a document.
+	// rollbackLogMax is the approximate limit of a document's rollback log in bytes.
 	rollbackLogMax = 1 << 20
-	// lossSize and dotSize are about what a loss takes, and each of its dots besides its value, in bytes.
+	// lossSize and dotSize are the approximate sizes in bytes of a loss, and of each dot without its value.
 	lossSize, dotSize = 72, 32
 )
 
-// rollbackLog keeps what the newest commits have taken away from counters, registers, sets and maps, which
-// know only what is there. So what one of these was a while ago can be told without applying all
-// commits again. Texts and lists need it not: they have a log.
+// rollbackLog keeps the dots that recent commits have removed from counters, registers, sets and maps, which store only
+// their present state. A recent state can then be computed without replaying all commits. Texts and lists have logs of
+// their own.
 //
-// Invariant: it has all that the commits from since on have taken away.
+// Invariant: it has all dots that the commits from since on have removed.
 type rollbackLog struct {
 	since  int
-	losses []loss // in the order of who took them away
+	losses []loss // in the order of the removing commits
 	size   int
-	absent bool // it was not kept when the document was put away: see remember
+	absent bool // the document was restored without it: see extendRollbackLog
 }
 
-// loss is dots that a commit has taken away.
+// loss is the dots that a commit has removed from one spot.
 type loss struct {
 	spot
 	by   int
 	dots []dot
 }
 
-// spot is where dots are.
+// spot is the location of some dots.
 type spot struct {
 	object  *object
-	made    bool   // they made the object, and are not of its content
+	made    bool   // they are in object.made, and not in its content
 	element string // of a set
 }
 
 func (a *rollbackLog) put(l loss) {
 	if l.by < a.since {
-		return // others of this commit were too many
+		return // this commit has already overflowed the log
 	}
 	a.losses = append(a.losses, l)
 	a.size += l.size()
@@ -61,18 +61,19 @@ func (l *loss) size() int {
 	return n
 }
 
-// after is what commits from the first on have taken away.
+// after returns the losses of the commits from first on.
 func (a *rollbackLog) after(first int) []loss {
 	i, _ := slices.BinarySearchFunc(a.losses, first, func(l loss, first int) int { return l.by - first })
 	return a.losses[i:]
 }
 
-// rememberedMax is the number of objects in the commits that remember covers. Consecutive undos then read the history
-// once for that many objects.
+// extensionObjectsMax is the number of objects in the commits that extendRollbackLog covers. Consecutive undos then
+// read the history once for that many objects.
 const rememberedMax = 1 << 14
 
-// remember extends the rollback log of a restored document back to commit first and some way beyond, unless the commits since
-// then are about too many objects. It reads all commits, but applies only the operations on those objects.
+// extendRollbackLog extends the rollback log of a restored document back to commit first and some way beyond, unless
+// the commits since then touch too many objects. It reads all commits, but applies only the operations on those
+// objects.
 func (d *Doc) remember(first int) error {
 	h := d.history
 	f := &rollback{doc: d, touched: new(writeSet), judge: h, version: h.graph.Heads(), from: d.source(nil), root: newRoot()}
@@ -104,7 +105,7 @@ func (d *Doc) remember(first int) error {
 	return nil
 }
 
-// same is the object here that is one of another replica, or one like it if it is gone.
+// same returns this replica's counterpart of another replica's object, or an empty stand-in if it is gone.
 func (d *Doc) same(o *object) *object {
 	if o.parent == nil {
 		return d.root

@@ -8,14 +8,13 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 )
 
-// inserted reads what was ever inserted into a text or list, though it may be gone: in the commits
-// that did it.
+// inserted reads elements of a text or list, including deleted ones, from the commits that inserted them.
 type inserted[E comparable] struct {
 	rollback *rollback
 	object   *object // as it is now
 	names    []name  // that lead to it
 	read     func(o *object, pos, n int) []E
-	split    func(op commit.Op) []E // what an insertion inserts
+	split    func(op commit.Op) []E // returns the elements of an insertion
 
 	// The elements that were read last, which have numbers from first on.
 	first int
@@ -39,7 +38,7 @@ func (f *rollback) values(o *object) *inserted[string] {
 		}}
 }
 
-// names lead to the object.
+// names returns the names that lead to the object.
 func (o *object) names() []name {
 	if o.parent == nil {
 		return nil
@@ -47,7 +46,7 @@ func (o *object) names() []name {
 	return append(o.parent.names(), o.name)
 }
 
-// hunks turn what the text or list is into what it was.
+// hunks returns the differences between the present text or list and its earlier state.
 func (i *inserted[E]) hunks() (list []hunk[E], err error) {
 	pos, open := 0, false
 	for _, p := range i.rollback.compare(i.object) {
@@ -85,7 +84,7 @@ func (i *inserted[E]) append(to []E, first, n int) ([]E, error) {
 	return to, nil
 }
 
-// load reads all that was inserted with an element.
+// load reads all elements that were inserted by the same commit as this one.
 func (i *inserted[E]) load(element int) error {
 	f := i.rollback
 	seq := &i.object.order().seq
@@ -101,7 +100,7 @@ func (i *inserted[E]) load(element int) error {
 	}
 	i.take(ops, math.MaxInt)
 	if len(i.list) != end-first {
-		// Some of it was beyond all that the author can have seen, and has no place: see ordered.do.
+		// Some insertions were beyond the elements that the author can have seen, and were ignored: see ordered.do.
 		i.take(ops, seq.KnownTo(c, h.unseen(h.graph.Prefix(c), h.graph.Parents(nil, c))))
 	}
 	if len(i.list) != end-first {
@@ -110,7 +109,7 @@ func (i *inserted[E]) load(element int) error {
 	return nil
 }
 
-// take lists what a commit has inserted whose author knew so many elements.
+// take lists the elements that a commit has inserted, if its author had seen known elements.
 func (i *inserted[E]) take(ops *commit.Ops, known int) {
 	i.list = nil
 	for op := range ops.All() {
@@ -134,7 +133,7 @@ func (i *inserted[E]) loadBase(n int) error {
 	return nil
 }
 
-// namesOf leads to an object of a commit.
+// namesOf returns the names that lead to an object of a commit.
 func namesOf(objects []commit.Object, i int) []name {
 	if i < 0 {
 		return nil

@@ -10,10 +10,9 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 )
 
-// proven are the waiting commits that can be applied, parents before children: those that are
-// signed, if all that they follow is here, and what they follow. A commit that is vouched for
-// by one that cannot be applied yet waits with it: nobody could commit after it, as nobody
-// has its signature.
+// proven returns the waiting commits that can be applied, parents before children: the signed ones whose ancestors are
+// all present, and those ancestors. An unsigned commit waits as long as the descendant that vouches for it does, since
+// a new commit on top of it would need its signature.
 func (d *Doc) proven(r *Report) []*waiter {
 	var list []*waiter
 	complete := d.waiting.proven()
@@ -94,7 +93,7 @@ func (d *Doc) signedEdges(complete []*waiter) (edges []edge) {
 	return edges
 }
 
-// origin is what a commit's children must know of it to vouch for it.
+// origin holds the fields of a commit that decide whether a child must carry its signature.
 type origin struct {
 	author    commit.Author
 	epoch     commit.Digest
@@ -147,8 +146,8 @@ func (d *Doc) vouches(w *waiter, i int, parent origin) error {
 	return nil
 }
 
-// unproven are the newest commits that only such vouch for as turned out to be invalid. They
-// have to wait for others.
+// unproven returns the applied commits whose only proof was a descendant that turned out to be invalid. They must wait
+// for another signed descendant.
 func (d *Doc) unproven() map[commit.ID]bool {
 	g := &d.history.graph
 	list := make(map[commit.ID]bool)
@@ -159,7 +158,7 @@ func (d *Doc) unproven() map[commit.ID]bool {
 	if !slices.ContainsFunc(g.Heads(), func(n int) bool { return !proven(n) }) {
 		return list
 	}
-	children := make(map[int]int) // that begin a chain and are not on the list
+	children := make(map[int]int) // by commit: its children that begin a chain and are not on the list
 	for _, parents := range g.Runs() {
 		for _, p := range parents {
 			children[int(p)]++
@@ -188,7 +187,7 @@ func (d *Doc) unproven() map[commit.ID]bool {
 	return list
 }
 
-// forget drops the signatures of commits on which no commit will be made.
+// dropSignatures drops the signatures of commits on which no commit will be made.
 func (d *Doc) forget() {
 	heads := d.history.graph.Heads()
 	if d.Locked() > 0 {

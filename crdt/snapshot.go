@@ -11,9 +11,8 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/pack"
 )
 
-// A snapshot is the state of a document and all that must be known to apply more commits,
-// but not the commits. Commits are known by their place in an order on which all replicas
-// agree. In unsigned varints where nothing else is said:
+// A snapshot holds the state of a document and the metadata for applying more commits, but not the commits. It refers
+// to commits by their position in an order on which all replicas agree. Numbers are unsigned varints unless noted:
 //
 //	magic     5 bytes
 //	document  32 bytes
@@ -28,8 +27,10 @@ import (
 //	horizon   0, or 1 more than the commit
 //	proposed  how many horizons, that in effect included; of each: commit that names it, commit, 32 bytes, 64 bytes
 //	undos     how many; of each: commits since the one before it, how many it undoes, those
-//	root      what the map holds: how many objects; of each: length of the key, key, kind, dots
-//	          that made it, content
+//
+// \troot      the map's content: how many objects; of each: length of the key, key, kind, dots
+// \t          that made it, content
+//
 //	checksum  4 bytes: CRC-32C of all before
 //
 //	dots      how many; of each: commit, and of counters the zigzag delta, of registers and
@@ -41,7 +42,7 @@ import (
 // Objects, elements and dots are in ascending order.
 const magic = "crdt\x02"
 
-// checksum is a CRC-32C, which processors compute.
+// checksum is CRC-32C, which processors compute in hardware.
 func checksum(b []byte) uint32 { return crc32.Checksum(b, crc32.MakeTable(crc32.Castagnoli)) }
 
 // Snapshot encodes the document for [Restore]. The same commits give the same bytes in any
@@ -215,7 +216,7 @@ func (w *writer) content(c content) {
 	}
 }
 
-// dots writes dots, and what else, unless that is nil, there is about each.
+// dots writes dots. also, unless it is nil, writes the rest of each.
 func (w *writer) dots(dots []dot, also func(dot)) {
 	w.uint(len(dots))
 	if len(dots) > 1 {

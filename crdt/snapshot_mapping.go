@@ -10,7 +10,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/pack"
 )
 
-// kept reports whether the object must be remembered.
+// kept reports whether the object holds state that a snapshot must keep.
 func (o *object) kept() bool {
 	if m, ok := o.content.(*mapping); ok {
 		return len(o.made) > 0 || slices.ContainsFunc(m.children, (*object).kept)

@@ -9,7 +9,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 )
 
-// objects finds the objects that a commit is about, making those that are not there.
+// objects returns the objects of a commit, and creates the missing ones.
 func (d *Doc) objects(list []commit.Object) []*object {
 	found := make([]*object, len(list))
 	for i, o := range list {
@@ -57,8 +57,8 @@ func (d *Doc) apply(s *step, ops *commit.Ops) {
 	s.prune(objects)
 }
 
-// prune forgets those of a commit's objects of which nothing has to be remembered. Before its
-// end they may be needed again.
+// prune drops those of a commit's objects that hold no state. It runs at the end of the commit, whose later operations
+// may still need them.
 func (s *step) prune(objects []*object) {
 	for _, m := range s.cleared {
 		m.sweep()
@@ -130,8 +130,8 @@ func (s *source) commit(id commit.ID) (*commit.Commit, *commit.Ops, error) {
 	return c, ops, err
 }
 
-// rebuild computes the history from these commits, parents first, which were valid before,
-// and the state. The first is what the history begins with. What is void in the end is void from the beginning.
+// rebuild computes the history and the state from these commits, parents first, which were validated before. The first
+// is the first commit or the base's horizon. A commit that is void at the end is applied as void from the start.
 func (d *Doc) rebuild(ids []commit.ID, from *source) error {
 	h, root, err := d.origin()
 	if err != nil {
@@ -196,7 +196,7 @@ func (d *Doc) readd(h *history, id commit.ID, from *source, decrypted map[int]*c
 	return nil
 }
 
-// parents are the numbers of a commit's parents, ascending. All must be applied.
+// parents returns the numbers of a commit's parents, ascending. All must be applied.
 func (h *history) parents(c *commit.Commit) []int {
 	parents := make([]int, len(c.Parents))
 	for i, p := range c.Parents {
@@ -206,7 +206,7 @@ func (h *history) parents(c *commit.Commit) []int {
 	return parents
 }
 
-// unseen is what is in a version and not among the ancestors of a commit with these parents.
+// unseen returns the commits of a version that are not ancestors of a commit with these parents.
 func (h *history) unseen(version, parents []int) []causal.Span {
 	unseen, _ := h.graph.Diff(version, parents)
 	return unseen
@@ -222,7 +222,7 @@ func (h *history) unseenCommits(version, parents []int) (commits []int) {
 	return commits
 }
 
-// roleOf is what the author of a commit may do in it.
+// roleOf returns the role that a commit's author has in it.
 func (h *history) roleOf(c *commit.Commit, parents []int) commit.Role {
 	if len(parents) == 0 {
 		return commit.Manage // of a document that did not exist before
@@ -233,7 +233,7 @@ func (h *history) roleOf(c *commit.Commit, parents []int) commit.Role {
 	return h.role(c.Author, parents)
 }
 
-// undoes notes what commit n undoes.
+// undoes records the commits that commit n undoes.
 func (h *history) undoes(n int, ops *commit.Ops) {
 	for _, op := range ops.Document {
 		if op.Code == commit.OpUndo {
@@ -242,8 +242,7 @@ func (h *history) undoes(n int, ops *commit.Ops) {
 	}
 }
 
-// grants are those that commit n makes. Operations on roles by others than managers have no
-// effect.
+// grants returns the grants that commit n makes. Only a manager's operations on roles have an effect.
 func grants(c *commit.Commit, n int, role commit.Role, ops *commit.Ops) []grant {
 	var list []grant
 	if c.Gen == 1 {

@@ -14,14 +14,14 @@ func (d *Doc) Since(heads, have []commit.ID) []commit.ID {
 	var list []commit.ID
 	for _, s := range slices.Backward(spans) {
 		if s.First == 0 && d.base != nil {
-			s.First = 1 // what is before it is not here either
+			s.First = 1 // commit 0 stands for the base, and has no block here
 		}
 		list = append(list, d.history.ids[s.First:s.End]...)
 	}
 	return list
 }
 
-// here is the version of those commits that are here.
+// knownNumbers returns the sorted numbers of those commits that are applied.
 func (d *Doc) here(ids []commit.ID) []int {
 	var version []int
 	for _, id := range ids {
@@ -59,7 +59,7 @@ func (d *Doc) Landmarks(most int) []commit.ID {
 	return list
 }
 
-// count is how many commits were applied, the one with which a base begins included.
+// count returns the number of applied commits, including a base's horizon.
 func (d *Doc) count() int {
 	n := d.history.graph.Len()
 	if d.open != nil {
@@ -116,7 +116,7 @@ func (d *Doc) AuthorOf(id commit.ID) (a commit.Author, ok bool) {
 	return d.history.authorOf(n), true
 }
 
-// Members returns the authors who have a role.
+// Members returns the authors that have a role.
 func (d *Doc) Members() map[commit.Author]commit.Role {
 	members := make(map[commit.Author]commit.Role)
 	for _, m := range d.Devices() {

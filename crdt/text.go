@@ -9,15 +9,14 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/sequence"
 )
 
-// ordered is what texts and lists have in common: operations come into a log, and are
-// merged when a reader wants to know.
+// ordered is the common part of texts and lists. Operations go into a log, which is merged before the next read.
 type ordered struct {
 	seq sequence.Sequence
 }
 
-// do notes an operation, and tells the number of the first element that it inserts, if it
-// does. Of what is beyond all that the author can have seen it notes nothing, so that what it
-// notes depends on the author's version and not on what else is here.
+// do logs an operation. For an insertion it returns the number of the first element. Positions beyond all elements that
+// the author can have seen are ignored, so the log depends only on the author's version, and not on the other applied
+// commits.
 func (o *ordered) do(s *step, op commit.Op) (first int, inserted bool) {
 	known := o.seq.Known(s.unseen)
 	if op.Code == commit.OpDelete {
@@ -30,15 +29,15 @@ func (o *ordered) do(s *step, op commit.Op) (first int, inserted bool) {
 	return o.seq.Insert(&s.history.graph, s.commit, op.Pos, op.Count)
 }
 
-// clear deletes all elements that the author saw: whatever else there is, is not at any
-// position yet.
+// clear deletes all elements that the author had seen. Concurrent ones have no position in the author's version, and
+// stay.
 func (o *ordered) clear(s *step) {
 	o.seq.Delete(&s.history.graph, s.commit, 0, o.seq.Known(s.unseen))
 }
 
 func (o *ordered) spent() bool { return o.seq.Elements() == 0 }
 
-// text is a Text.
+// text is the content of a Text.
 type text struct {
 	ordered
 	rope  rope.Rope
@@ -58,7 +57,7 @@ func (t *text) merge(h *history) {
 	t.fresh.clear()
 }
 
-// Insert makes a text a sequence.Sink.
+// Insert implements sequence.Sink.
 func (t *text) Insert(pos, first, n int) {
 	t.rope.Insert(pos, t.fresh.part(first, n))
 	if t.edits != nil {
@@ -66,19 +65,19 @@ func (t *text) Insert(pos, first, n int) {
 	}
 }
 
-// fresh is text that was inserted and is not merged yet. Its elements' numbers follow one another.
+// fresh is inserted text that is not merged yet. Its elements have consecutive numbers.
 type fresh struct {
 	data   []byte
 	places []place // where insertions begin, and where the last one ends
 }
 
-// place is where the code point of an element is in fresh text.
+// place is the byte offset of an element in fresh text.
 type place struct{ element, at int }
 
-// freshKept is up to how many bytes of room are kept for the text that comes next.
+// freshKept is the capacity in bytes up to which the buffer is reused after a merge.
 const freshKept = 256
 
-// add adds n code points, of which the first has a number.
+// add adds n code points, numbered from first on.
 func (f *fresh) add(first, n int, data []byte) {
 	if len(f.places) == 0 {
 		f.places = append(f.places, place{first, 0})
@@ -101,10 +100,10 @@ func (f *fresh) clear() {
 	f.data, f.places = f.data[:0], f.places[:0]
 }
 
-// part is the text of n elements from number first on. It is valid until there is more.
+// part returns the text of n elements from number first on. It is valid until the next add.
 func (f *fresh) part(first, n int) []byte { return f.data[f.offset(first):f.offset(first+n)] }
 
-// offset is where an element is, or the end.
+// offset returns the byte offset of an element, or of the end.
 func (f *fresh) offset(element int) int {
 	i := sort.Search(len(f.places), func(i int) bool { return f.places[i].element > element }) - 1
 	p := f.places[i]
@@ -119,10 +118,10 @@ func (f *fresh) offset(element int) int {
 	return p.at
 }
 
-// isASCII tells whether all code points between two places are of one byte.
+// isASCII reports whether all code points between two places take one byte.
 func isASCII(from, to place) bool { return to.element-from.element == to.at-from.at }
 
-// Delete makes a text a sequence.Sink.
+// Delete implements sequence.Sink.
 func (t *text) Delete(pos, n int) {
 	if t.edits != nil {
 		t.edits.delete(pos, n)
@@ -130,7 +129,7 @@ func (t *text) Delete(pos, n int) {
 	t.rope.Delete(pos, n)
 }
 
-// runes are the n code points from pos on.
+// runes returns n code points from pos on.
 func (t *text) runes(pos, n int) []rune { return []rune(t.rope.Part(pos, n)) }
 
 func (t *text) live() bool { return t.seq.Len() > 0 }
@@ -139,7 +138,7 @@ func (t *text) view(*history) any { return t.rope.String() }
 
 func (t *text) dump(_ *history, b []byte) []byte { return append(b, t.rope.String()...) }
 
-// list is a List.
+// list is the content of a List.
 type list struct {
 	ordered
 	values column
@@ -166,7 +165,7 @@ func (l *list) merge(h *history) {
 	l.fresh = nil
 }
 
-// Insert makes a list a sequence.Sink.
+// Insert implements sequence.Sink.
 func (l *list) Insert(pos, first, n int) {
 	l.values.insert(pos, l.fresh[first-l.first:first-l.first+n])
 	if l.edits != nil {
@@ -174,7 +173,7 @@ func (l *list) Insert(pos, first, n int) {
 	}
 }
 
-// Delete makes a list a sequence.Sink.
+// Delete implements sequence.Sink.
 func (l *list) Delete(pos, n int) {
 	if l.edits != nil {
 		l.edits.delete(pos, n)
@@ -182,7 +181,7 @@ func (l *list) Delete(pos, n int) {
 	l.values.delete(pos, n)
 }
 
-// part are the n values from pos on.
+// part returns n values from pos on.
 func (l *list) part(pos, n int) []string { return l.values.part(pos, n) }
 
 func (l *list) live() bool { return l.seq.Len() > 0 }
@@ -191,7 +190,7 @@ func (l *list) view(*history) any {
 	return values(l.part(0, l.values.n))
 }
 
-// values are what these bytes say.
+// values decodes encoded values.
 func values(list []string) []any {
 	values := make([]any, len(list))
 	for i, v := range list {

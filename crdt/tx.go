@@ -10,11 +10,10 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 )
 
-// opsMax is how many bytes of operations a commit may have: what is left beside parents with
-// signatures, and refs.
+// opsMax limits a commit's operations in bytes. It leaves room for parents with signatures, and for refs.
 const opsMax = commit.SizeMax - 16<<10
 
-// opened is a commit that edits go into.
+// opened is the open commit, which collects edits until Seal.
 type opened struct {
 	number  int
 	parents []int
@@ -59,7 +58,7 @@ func (d *Doc) update(f, take func(*Tx) error) error {
 	return take(tx)
 }
 
-// writable tells why the author can make no edits.
+// writable returns the reason why the author cannot edit, or nil.
 func (d *Doc) writable() error {
 	if d.broken != nil {
 		return d.broken
@@ -110,7 +109,7 @@ func (d *Doc) take(tx *Tx) error {
 		case commit.OpUndo:
 			d.history.undo(o.number, commit.ID(e.op.Data))
 		case commit.OpRole:
-			// It makes nothing void: its author has seen all that is here.
+			// It voids nothing: its author has seen all applied commits.
 			d.history.grant(grant{commit: o.number, index: o.ops, author: commit.Author(e.op.Data), role: commit.Role(e.op.Count)})
 		}
 		o.ops++
@@ -160,7 +159,7 @@ func (d *Doc) encodeOpen(wall uint64) (block.Block, error) {
 	return c.Encode()
 }
 
-// index is the index of an object in the open commit; the object is made if it is not there.
+// index returns the index of an object in the open commit, and creates the object if necessary.
 func (d *Doc) index(p *path) int {
 	if p == nil {
 		return -1

@@ -31,11 +31,10 @@ import (
 // value of a counter, register, set or map, and on the first call after Restore, but applies only
 // the operations on the objects that it needs.
 //
-// An undo consists of ordinary edits, so it can override a concurrent edit until
-// [Doc.CorrectUndos] is called. Concurrent undos merge like edits, and each may
-// restore what the other removes. Reinserted text is a copy, which later undos recognize by its
-// content until it is deleted too: text that was deleted, restored and deleted again may come
-// back with another undo.
+// An undo consists of ordinary edits, so it can override a concurrent edit until [Doc.CorrectUndos] is called.
+// Concurrent undos merge like edits, and each may restore content that the other removes. Reinserted text is a copy,
+// which later undos recognize by its content until it is deleted too: text that was deleted, restored and deleted again
+// may come back with another undo.
 func (d *Doc) Undo() error {
 	h := d.history
 	undone := h.undone()
@@ -76,8 +75,8 @@ func (d *Doc) Redo() error {
 	})
 }
 
-// undo asks of the author's commits, the newest first, which ones are to be undone, until it is told
-// so, or that there are none.
+// undo passes the author's commits to choose, the newest first, until it returns targets or done. It reverts the
+// targets.
 func (d *Doc) undo(choose func(mine []int, i int) (targets []int, done bool, err error)) error {
 	if err := d.checkSealed("undo in"); err != nil {
 		return err
@@ -108,7 +107,7 @@ func (d *Doc) undo(choose func(mine []int, i int) (targets []int, done bool, err
 	return fmt.Errorf("undo in %s: %w", d.id, ErrMissing)
 }
 
-// edited tells whether a commit has edited anything.
+// edited reports whether a commit has any edits.
 func (d *Doc) edited(n int) (bool, error) {
 	_, ops, err := d.source(nil).commit(d.history.ids[n])
 	return err == nil && ops.Edits(), err
@@ -138,12 +137,12 @@ func (d *Doc) revert(targets []int) error {
 	return nil
 }
 
-// touch adds what a commit was about, and the commits that it undoes.
+// touch adds the objects of a commit, and those of the commits that it undoes.
 func (f *rollback) touch(t *writeSet, n int) {
 	f.fail(t.load(f.from, append([]int{n}, f.doc.history.undos[n]...)...))
 }
 
-// reverting is a document that becomes what it was, where something is touched.
+// reverting makes the edits that return the touched objects to their earlier state.
 type reverting struct {
 	*rollback
 	targets []int // the commits that are undone
@@ -154,8 +153,8 @@ type reverting struct {
 func (r *reverting) inverse(undone []int) ([]edit, error) {
 	d, h := r.doc, r.doc.history
 	wanted := h.without(r.first, undone)
-	// An undo of the latest edit restores what was shown. Any other goes back until no old value stems from an undo that
-	// may have overridden an edit; doubling the distance keeps that linear.
+	// An undo of the latest edit restores the state that was shown. Any other goes back until no old value stems from
+	// an undo that may have overridden an edit; doubling the distance keeps that linear.
 	latest := len(undone) > 0 && h.undos[undone[0]] == nil && slices.Equal(r.version, undone[len(undone)-1:])
 	for r.findIn(wanted); r.err == nil && !latest; {
 		u := h.oldestCrossedUndo(r.root)
@@ -183,7 +182,7 @@ func (f *rollback) findIn(wanted *history) {
 	f.fail(f.find())
 }
 
-// keys makes edits of a map. The objects may be nil.
+// keys reverts the touched children of a map. The objects may be nil.
 func (r *reverting) keys(at Keys, t *writeSet, now, then *object) {
 	for _, n := range t.names(now, then) {
 		p := at.child(n.key, n.kind)
@@ -193,12 +192,12 @@ func (r *reverting) keys(at Keys, t *writeSet, now, then *object) {
 	}
 }
 
-// object makes edits of an object, which is in the map at.
+// object reverts an object, which is in the map at.
 func (r *reverting) object(p *path, at Keys, t *writeSet, now, then *object) {
 	tx, is := at.tx, now != nil && now.live()
 	if !r.live(p.name, now, then, t) {
 		if r.transition == nil && p.name.kind == commit.Map {
-			r.keys(at.Map(p.name.key), t, now, then) // a correction names what it clears, so that it can be corrected
+			r.keys(at.Map(p.name.key), t, now, then) // a correction clears each object by name, so that it can be corrected in turn
 		} else if is {
 			tx.clear(p)
 		}
@@ -242,7 +241,7 @@ func (r *reverting) object(p *path, at Keys, t *writeSet, now, then *object) {
 	}
 }
 
-// plain makes edits of a counter, register or set.
+// plain reverts a counter, register or set.
 func (r *reverting) plain(tx *Tx, p *path, t *writeSet, now, then *object) {
 	switch was := then.content.(type) {
 	case *sum:
@@ -265,7 +264,7 @@ func (r *reverting) plain(tx *Tx, p *path, t *writeSet, now, then *object) {
 	}
 }
 
-// sum makes edits of a counter.
+// sum reverts a counter.
 func (r *reverting) sum(tx *Tx, p *path, now, then amount, is bool) {
 	if then.compare(now) < 0 && p.name.kind == commit.GrowCounter {
 		tx.clear(p)
@@ -278,11 +277,11 @@ func (r *reverting) sum(tx *Tx, p *path, now, then amount, is bool) {
 	}
 }
 
-// replace tells what has to be replaced in a text or list, from the front to the back.
+// replace calls its argument for each passage of a text or list that must be replaced, from front to back.
 func replace[E comparable](r *reverting, was *inserted[E], now func(pos, n int) []E, replace func(pos int, old, new []E)) {
 	hunks, err := was.hunks()
 	r.fail(err)
-	by := 0 // how much longer it is before the hunk
+	by := 0 // the change in length before the hunk
 	for _, k := range hunks {
 		old, new := now(k.pos, k.n), k.back
 		from, end := same(old, new)

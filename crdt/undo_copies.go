@@ -6,10 +6,9 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/sequence"
 )
 
-// A deleted element never returns: an undo inserts a copy, before the original's tombstone. The
-// histories of a transition leave such undos out, so they speak of originals where the document holds
-// copies. Matching the two carries the transition's change over to the copies, and leaves alone whatever
-// else people have done to them.
+// A deleted element never returns: an undo inserts a copy, before the original's tombstone. The histories of a
+// transition leave such undos out, so they refer to originals where the document holds copies. Matching the two carries
+// the transition's change over to the copies, and keeps all other edits of them.
 
 // aligning turns contrasts into the parts of a text or list. An anchor is an element that is there
 // both now and before the transition, and needs no matching.
@@ -40,7 +39,7 @@ type absent struct {
 	stays    bool // it is there after the transition
 }
 
-// turned returns how the text or list differs from what it is after the transition.
+// afterTransition returns the differences between the text or list and its state after the transition.
 func (i *inserted[E]) turned() []sequence.Part {
 	h, t := i.rollback.doc.history, i.rollback.transition
 	a := aligning[E]{inserted: i, drop: make(map[int]bool), back: make(map[int][]int), gaps: []gap{{}}}
@@ -102,8 +101,8 @@ func (a *aligning[E]) addCopies(n int) {
 	}
 }
 
-// settle matches the originals and copies from one gap on. An element that comes back goes after the
-// copy of the original before it or, if its gap has none, before the copy of the next.
+// matchFrom matches the originals and copies from one gap on. An element that comes back goes after the copy of the
+// original before it or, if its gap has none, before the copy of the next.
 func (a *aligning[E]) settle(from int) {
 	first := a.gaps[from]
 	matches := match(a.originals[first.originals:], a.copies[first.copies:])

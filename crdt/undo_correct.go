@@ -217,7 +217,7 @@ func (f *rollback) edits(n int) iter.Seq2[[]name, commit.Op] {
 }
 
 // upkeep opens the commits for edits that no user has made. They are written as the undo of an empty commit, because
-// every release leaves an undo out when it works out what an earlier commit has changed.
+// every release leaves an undo out when it computes the changes of an earlier commit.
 func (d *Doc) upkeep(edits []edit) error {
 	if len(edits) == 0 {
 		return nil

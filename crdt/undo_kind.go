@@ -39,7 +39,7 @@ func (r *reverting) editedSince(o *object) bool {
 	return touched.find(o) != nil
 }
 
-// touchHidden adds to what an undo touches the objects that later undos may have left out by wouldHide.
+// touchHidden adds to an undo's touched objects those that later undos may have left out by wouldHide.
 func (f *rollback) touchHidden() error {
 	h := f.doc.history
 	var undone writeSet

@@ -26,7 +26,7 @@ func (h *history) undone() map[int]bool {
 	return undone
 }
 
-// undoneWith returns what undone would after a new commit that undoes the targets.
+// undoneWith returns the result of undone after a new commit that undoes the targets.
 func (h *history) undoneWith(targets []int) map[int]bool {
 	next := *h
 	next.undos = maps.Clone(h.undos)
@@ -41,9 +41,9 @@ func (h *history) skipping(commits []int) *history {
 	return &other
 }
 
-// without returns the history in which the targets are undone, for counters, registers, sets and maps.
-// Every undo since commit first is left out with what it undid, and so on back. An undo of a commit
-// before the base stays, since that commit cannot be left out.
+// without returns the history in which the targets are undone, for counters, registers, sets and maps. Every undo since
+// commit first is left out with the commits that it undid, and so on back. An undo of a commit before the base stays,
+// since that commit cannot be left out.
 func (h *history) without(first int, targets []int) *history {
 	undone := h.undoneWith(targets)
 	var skipped []int
@@ -61,9 +61,9 @@ func (h *history) without(first int, targets []int) *history {
 	return h.skipping(skipped)
 }
 
-// transition is an undo as texts and lists see it: two histories that differ in the undone commits alone.
-// Both leave out the later undos and what those undid. Earlier undos stay, because the undone commits
-// may have edited the copies that they inserted.
+// transition is an undo as texts and lists see it: two histories that differ in the undone commits alone. Both leave
+// out the later undos and the commits that those undid. Earlier undos stay, because the undone commits may have edited
+// the copies that they inserted.
 type transition struct {
 	from, to *history
 	first    int // the oldest commit that either leaves out

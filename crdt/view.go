@@ -30,7 +30,7 @@ func (d *Doc) Get(path ...string) (v any, ok bool) {
 	return o.content.view(d.history), true
 }
 
-// first is what readers see under a key, or nil.
+// first returns the object that readers see under a key, or nil.
 func (m *mapping) first(key string) *object {
 	for k := commit.Map; k <= commit.Set; k++ {
 		if o := m.get(name{key, k}); o != nil && o.live() {
@@ -40,7 +40,7 @@ func (m *mapping) first(key string) *object {
 	return nil
 }
 
-// find is what the object of a kind holds, or nil.
+// find returns the content of the object of a kind at a path, or nil.
 func (d *Doc) find(kind commit.Kind, path []string) content {
 	if o := d.object(kind, path); o != nil {
 		return o.content
@@ -48,7 +48,7 @@ func (d *Doc) find(kind commit.Kind, path []string) content {
 	return nil
 }
 
-// object is the one of a kind at a path on which all others are maps, or nil.
+// object returns the object of a kind at a path of maps, or nil.
 func (d *Doc) object(kind commit.Kind, path []string) *object {
 	o := d.root
 	for i, key := range path {

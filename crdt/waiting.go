@@ -13,11 +13,11 @@ const (
 	// WaitingMax is the size in bytes of the commits kept between calls of Apply. Beyond it the
 	// oldest are dropped, and can be fetched again.
 	WaitingMax = 64 << 20
-	// waiterSize is what a commit takes besides its block, about.
+	// waiterSize is the approximate memory of a waiting commit besides its block.
 	waiterSize = 512 // bytes
 	// MissingMax is the limit of Report.Missing. Parents of the longest-waiting commits come first.
 	MissingMax = 1024
-	// mapsMin is up to how many commits the maps of what waits may have had room for, and keep it.
+	// mapsMin is the number of commits up to which the maps of waiting keep their capacity.
 	mapsMin = 1024
 )
 
@@ -40,10 +40,10 @@ type visit struct {
 	needed  bool // an authentic commit follows it
 }
 
-// complete tells whether all ancestors are applied or here.
+// complete reports whether all ancestors are applied or waiting.
 func (w *waiter) complete() bool { return w.lacks == 0 }
 
-// vouches tells whether the signature of the i-th parent was verified.
+// vouches reports whether the signature of the i-th parent was verified.
 func (w *waiter) vouches(i int) bool { return w.vouched>>i&1 != 0 }
 
 func (w *waiter) vouch(i int) { w.vouched |= 1 << i }
@@ -53,14 +53,14 @@ const _ = uint64(1 << (commit.ParentsMax - 1))
 
 func (w *waiter) size() int { return w.block.Size() + waiterSize }
 
-// waiting is commits that were received and not applied yet. What an Apply costs depends on
-// what becomes complete by it, and not on what else waits.
+// waiting holds the commits that were received and are not applied yet. The cost of an Apply depends on the commits
+// that it completes, and not on the others that wait.
 type waiting struct {
 	applied  func(commit.ID) bool
 	commits  map[commit.ID]*waiter
 	children map[commit.ID][]*waiter // by parent, be it waiting, applied or missing
 	absent   map[commit.ID]bool      // parents that are neither applied nor here
-	order    []*waiter               // as they came; some do not wait any more
+	order    []*waiter               // in order of arrival; some no longer wait
 	ready    []*waiter               // complete and signed; some do not wait any more
 	size     int                     // bytes
 	peak     int                     // how many commits the maps have had
@@ -94,8 +94,7 @@ func (q *waiting) add(w *waiter) {
 	}
 }
 
-// undo makes a commit wait again that was applied a moment ago. To those that wait for it, it has
-// arrived already.
+// requeue returns a commit that was just applied to the waiting ones. Its children have already counted it as arrived.
 func (q *waiting) undo(w *waiter) {
 	q.put(w)
 	if w.complete() && w.signature != nil {
@@ -103,7 +102,7 @@ func (q *waiting) undo(w *waiter) {
 	}
 }
 
-// put notes a commit, and what it lacks.
+// put adds a commit, and counts the parents that it lacks.
 func (q *waiting) put(w *waiter) {
 	q.commits[w.id] = w
 	q.peak = max(q.peak, len(q.commits))
@@ -122,7 +121,7 @@ func (q *waiting) put(w *waiter) {
 	}
 }
 
-// completed notes that a commit has become complete, and who else by that.
+// completed records that a commit has become complete, and propagates that to its descendants.
 func (q *waiting) completed(w *waiter) {
 	for list := []*waiter{w}; len(list) > 0; {
 		w := list[len(list)-1]
@@ -134,7 +133,7 @@ func (q *waiting) completed(w *waiter) {
 	}
 }
 
-// arrived tells who is complete now that a commit is, or is applied without having waited.
+// arrived returns the children that become complete because a commit has, or was applied without waiting.
 func (q *waiting) arrived(id commit.ID) (complete []*waiter) {
 	delete(q.absent, id)
 	for _, child := range q.children[id] {
@@ -154,8 +153,8 @@ func (q *waiting) sign(w *waiter, s *commit.Signature) {
 	}
 }
 
-// proven are the commits that were signed and have become complete since it was asked last,
-// and what they follow, parents before children, and what is in one branch together.
+// proven returns the signed commits that have become complete since the last call, and their waiting ancestors. Parents
+// come before children, and a branch stays together.
 func (q *waiting) proven() []*waiter {
 	var list, stack []*waiter
 	q.walks++
@@ -185,7 +184,7 @@ func (q *waiting) proven() []*waiter {
 	return list
 }
 
-// remove forgets a commit, but not who waits for it. It tells whether it was there.
+// remove removes a commit, and reports whether it was waiting. Its descendants keep waiting.
 func (q *waiting) remove(w *waiter) bool {
 	if q.commits[w.id] != w {
 		return false
@@ -221,8 +220,7 @@ func (q *waiting) remove(w *waiter) bool {
 	return true
 }
 
-// tidy forgets what waits beyond the limit, and in which order those came that do not wait any
-// more.
+// trim drops the oldest commits beyond WaitingMax, and frees the memory of those that no longer wait.
 func (q *waiting) tidy() {
 	for i := 0; q.size > WaitingMax; i++ {
 		q.remove(q.order[i])
@@ -230,20 +228,20 @@ func (q *waiting) tidy() {
 	if len(q.order) > 2*len(q.commits) {
 		q.order = slices.DeleteFunc(q.order, func(w *waiter) bool { return q.commits[w.id] != w })
 	}
-	if q.peak > mapsMin && q.peak > 4*len(q.commits) { // a map never gives room back
+	if q.peak > mapsMin && q.peak > 4*len(q.commits) { // a map never frees its capacity
 		q.commits, q.children, q.absent = again(q.commits), again(q.children), again(q.absent)
 		q.order, q.peak = slices.Clone(q.order), len(q.commits)
 	}
 }
 
-// again is a map with the same in it, and no room for more.
+// shrunk returns a copy of a map without spare capacity.
 func again[K comparable, V any](m map[K]V) map[K]V {
 	small := make(map[K]V, len(m))
 	maps.Copy(small, m)
 	return small
 }
 
-// missing are parents that are neither applied nor here, in order; all, or MissingMax.
+// missing returns up to MissingMax parents that are neither applied nor waiting, sorted.
 func (q *waiting) missing() []commit.ID {
 	found := make(map[commit.ID]bool)
 	for _, w := range q.order {

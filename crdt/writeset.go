@@ -7,17 +7,17 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 )
 
-// writeSet is what some commits were about, of an object and of what is in it.
+// writeSet records the parts of an object and its descendants that some commits have touched.
 type writeSet struct {
-	edited   bool // an operation was about the object itself
-	cleared  bool // one was about all that is in it
+	edited   bool // an operation has targeted the object itself
+	cleared  bool // one has cleared it with its descendants
 	made     bool // one made it stay while it is empty, or ended that
 	hidden   bool // an undo has left it out, so none of it was copied: see addHidden
 	elements map[string]bool
 	below    map[name]*writeSet
 }
 
-// add adds what a commit was about.
+// add adds the objects and elements that a commit touches.
 func (t *writeSet) add(ops *commit.Ops) {
 	list := make([]*writeSet, len(ops.Objects))
 	for i, o := range ops.Objects {
@@ -44,7 +44,7 @@ func (t *writeSet) add(ops *commit.Ops) {
 	}
 }
 
-// at is what they were about of a child, or nil.
+// at returns the entry of a child, or nil if it is untouched.
 func (t *writeSet) at(n name) *writeSet {
 	if t.cleared {
 		return &writeSet{edited: true, cleared: true, made: true, hidden: t.hidden}
@@ -52,7 +52,7 @@ func (t *writeSet) at(n name) *writeSet {
 	return t.below[n]
 }
 
-// find is what they were about of an object, or nil.
+// find returns the entry of an object, or nil if it is untouched.
 func (t *writeSet) find(o *object) *writeSet {
 	if o.parent == nil {
 		return t
@@ -64,7 +64,7 @@ func (t *writeSet) find(o *object) *writeSet {
 	return t
 }
 
-// covers reports whether they were about the object at a path.
+// covers reports whether the object at a path is touched.
 func (t *writeSet) covers(path []name) bool {
 	for _, n := range path {
 		t = t.at(n)
@@ -89,7 +89,7 @@ func (t *writeSet) reach(path []name) *writeSet {
 	return t
 }
 
-// names are the children that they were about, in order, of those that two states of a map have.
+// names returns the touched children in order. For a cleared map these are the children of its two states a and b.
 func (t *writeSet) names(a, b *object) []name {
 	all := maps.Clone(t.below)
 	if t.cleared {
@@ -105,10 +105,10 @@ func (t *writeSet) names(a, b *object) []name {
 	return slices.SortedFunc(maps.Keys(all), name.compare)
 }
 
-// has tells whether they were about an element of a set.
+// has reports whether an element of a set is touched.
 func (t *writeSet) has(element string) bool { return t.cleared || t.elements[element] }
 
-// of are the elements that they were about, in order, of those that two states of a set have.
+// of returns the touched elements in order. For a cleared set these are the elements of its two states a and b.
 func (t *writeSet) of(a, b *object) []string {
 	all := t.elements
 	if t.cleared {
@@ -124,7 +124,7 @@ func (t *writeSet) of(a, b *object) []string {
 	return slices.Sorted(maps.Keys(all))
 }
 
-// onlyOrdered reports whether they were about nothing but the elements of texts and lists.
+// onlyOrdered reports whether only the elements of texts and lists are touched.
 func (t *writeSet) onlyOrdered() bool {
 	for n, o := range t.below {
 		editedUnordered := o.edited && !n.ordered()
@@ -135,7 +135,7 @@ func (t *writeSet) onlyOrdered() bool {
 	return true
 }
 
-// ordered tells whether it names a text or a list.
+// ordered reports whether the name is that of a text or a list.
 func (n name) ordered() bool { return n.kind == commit.Text || n.kind == commit.List }
 
 // load adds the operations of commits, by their numbers.

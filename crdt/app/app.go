@@ -13,8 +13,8 @@
 // # Versions
 //
 // [Doc.Read] returns a value with its [Version]. [Doc.Edit] takes the version that the user was looking at, so
-// positions and deletions mean what the user saw, and edits that have arrived meanwhile stay intact. [Doc.Changes]
-// yields the steps from one version to the next, and [Doc.Watch] just the latest value.
+// positions and deletions refer to the content that the user saw, and edits that have arrived meanwhile stay intact.
+// [Doc.Changes] yields the steps from one version to the next, and [Doc.Watch] just the latest value.
 //
 // # Values
 //
@@ -36,8 +36,23 @@
 // `doc:",was=old"` names an earlier key. The elements of a slice are recognized by their content; a field
 // tagged `doc:",id"` identifies them exactly.
 //
-// Members may run different versions of an app. An edit keeps the fields that its type lacks. A value of the wrong
-// type reads as zero, and stays until the field is set: see [Snapshot.Check]. [Doc.Migrate] moves data.
+// Members may run different versions of an app. An edit keeps the fields that its type lacks. A value of the wrong type
+// reads as zero, and stays until the field is set: see [Snapshot.Check]. [Doc.Migrate] moves data.
+//
+// # How it works
+//
+// This package and the control API share one layer above crdt/replica. Read doc.go first, then codec.go.
+//
+//  1. [replica.Doc.Follow] passes the deltas of each step to internal/doc/mirror, which applies them to an immutable
+//     tree (internal/doc/docvalue). Versions share their unchanged nodes, so up to a thousand stay in memory.
+//     decode.go reads a tree as a Go value.
+//  2. An edit is a changed copy of one version's tree. encode.go makes it from the Go value, as docvalue.Patch does
+//     from the control API's operations. Both reuse every node that they do not change.
+//  3. docvalue.Edit.Write compares the two trees, skipping shared nodes, and writes the difference.
+//     [crdt.Text.SpliceAt] carries positions to the present. The same comparison of consecutive versions gives the
+//     changes.
+//  4. A collection is stored as ordinary maps and registers: each item has a mark of existence, a position and a
+//     value.
 package app
 
 import (

@@ -214,8 +214,8 @@ func (d *Doc[T]) ReadAt(ctx context.Context, v Version) (Snapshot[T], error) {
 	return d.snapshot(s), nil
 }
 
-// Edit calls f with the value at the version base, and writes what f has changed. Edits that have arrived since base
-// merge with it as concurrent ones do. It returns the first version that has the edit, once that is on disk. That
+// Edit calls f with the value at the version base, and writes the changes that f makes. Edits that have arrived since
+// base merge with it as concurrent ones do. It returns the first version that has the edit, once that is on disk. That
 // version includes those other edits, so show it before naming it as the next base.
 //
 // An edit is atomic: after an error nothing has changed, and no member ever sees a part of it. f runs with the

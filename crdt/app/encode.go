@@ -80,7 +80,7 @@ func (e *encoder) hasShape(c *codec) bool {
 	return c.form == formHandle || c.form == formStruct || (c.isArray() && c.cells() <= min(shapeCellsMax, scalarItemsMax-e.items))
 }
 
-// isZero reports whether v equals what an absent node decodes to.
+// isZero reports whether v equals the decoding of an absent node.
 func (c *codec) isZero(v reflect.Value) bool {
 	switch c.form {
 	case formHandle:

@@ -109,9 +109,10 @@ func (d *Doc[T]) SetRole(ctx context.Context, member string, role Role) error {
 	return err
 }
 
-// Remove removes the member with this ID, with all devices. The member keeps what has arrived, and can read no later
-// edit. The member's edits that this device has not received are lost. It needs a higher role than the member's.
-// It first fetches the member's attachments, for up to 30 seconds; [Doc.Revoke] returns those that did not arrive.
+// Remove removes the member with this ID, with all devices. The member keeps the edits that it has received, and can
+// read no later one. The member's edits that this device has not received are lost. It needs a higher role than the
+// member's. It first fetches the member's attachments, for up to 30 seconds; [Doc.Revoke] returns those that did not
+// arrive.
 func (d *Doc[T]) Remove(ctx context.Context, member string) error {
 	_, err := d.Revoke(ctx, member, RevokeOptions{})
 	return err

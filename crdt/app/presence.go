@@ -12,10 +12,10 @@ import (
 	"github.com/p2pnode/p2pnode/internal/doc/docvalue"
 )
 
-// renewal is the time between a session's signs of life. One of them may be lost.
+// renewal is the interval at which a session is refreshed. One refresh may be lost.
 const renewal = replica.PresenceLife / 3
 
-// Session shows a state of type P, such as a name and a cursor, to the members who are online. The state travels as
+// Session shows a state of type P, such as a name and a cursor, to the members that are online. The state travels as
 // JSON of up to 4 KiB, and is never stored. It is safe for concurrent use.
 type Session[P any] struct {
 	doc   *replica.Doc

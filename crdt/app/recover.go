@@ -104,8 +104,8 @@ func (d *Doc[T]) LostWork(ctx context.Context) (LostWork, error) {
 	return lostWorkOf(d.doc.LostWork(ctx))
 }
 
-// Reapply makes the edits and removals of [Doc.LostWork] again, and returns that work. The recovery key may be "" once a
-// writer who has the work has synced.
+// Reapply makes the edits and removals of [Doc.LostWork] again, and returns that work. The recovery key may be "" once
+// a writer that has the work has synced.
 func (d *Doc[T]) Reapply(ctx context.Context, key string) (LostWork, error) {
 	var o replica.ReapplyOptions
 	if key != "" {
