@@ -235,19 +235,19 @@ func (a *applying) grant(g grant) {
 func (a *applying) finish() error {
 	d := a.doc
 	from := &source{doc: d, admitted: a.admitted}
-	d.waiting.tidy()
-	outside, err := d.conclude(from)
+	d.waiting.trim()
+	outside, err := d.enforceHorizons(from)
 	if err != nil {
 		return err
 	}
 	unproven := d.unproven()
-	a.sort(outside, unproven)
+	a.reportOutcomes(outside, unproven)
 	if a.stale() || len(unproven) > 0 {
 		ids := slices.DeleteFunc(slices.Clone(d.history.ids), func(id commit.ID) bool { return unproven[id] })
 		if err := d.rebuild(ids, from); err != nil {
 			return err
 		}
-		if _, err := d.settle(from); err != nil {
+		if _, err := d.settleHorizons(from); err != nil {
 			return err
 		}
 		a.report.Void = slices.DeleteFunc(a.void, func(id commit.ID) bool { return unproven[id] || outside[id] })
@@ -256,21 +256,21 @@ func (a *applying) finish() error {
 		a.reportHidden()
 	}
 	d.merge()
-	d.forget()
+	d.dropSignatures()
 	d.releaseUnopened()
 	return nil
 }
 
 // reportOutcomes reports each admitted commit as applied or rejected, or returns it to the waiting ones. It also
 // reports the older commits that the horizon now excludes.
-func (a *applying) sort(outside, unproven map[commit.ID]bool) {
+func (a *applying) reportOutcomes(outside, unproven map[commit.ID]bool) {
 	for _, w := range a.admitted {
 		switch {
 		case outside[w.id]:
 			a.report.Rejected = append(a.report.Rejected, Rejection{w.id, fmt.Errorf("commit %s: %w", w.id, ErrBeforeHorizon)})
 			delete(outside, w.id)
 		case unproven[w.id]:
-			a.doc.waiting.undo(w)
+			a.doc.waiting.requeue(w)
 		default:
 			a.report.Applied = append(a.report.Applied, w.block)
 		}

@@ -16,7 +16,7 @@ type backlog struct {
 
 // openBacklog opens a commit with as much of the backlog as it can hold. previous is the commit with the preceding
 // edits, or nil.
-func (d *Doc) proceed(previous *commit.ID) error {
+func (d *Doc) openBacklog(previous *commit.ID) error {
 	r := d.backlog
 	if len(r.edits) == 0 && len(r.then) > 0 {
 		return d.upkeep(r.then)
@@ -42,7 +42,7 @@ func (d *Doc) proceed(previous *commit.ID) error {
 		tx.clear(tx.path(nil, name{mark, commit.Register}))
 	}
 	for len(r.edits) > 0 && r.edits[0].mark == mark {
-		target := tx.again(r.edits[0].target)
+		target := tx.importPath(r.edits[0].target)
 		if size, objects := tx.cost(target, r.edits[0].op); tx.size+size > opsMax+tx.room || tx.objects+objects > commit.ObjectsMax {
 			break
 		}
@@ -58,9 +58,9 @@ func (d *Doc) proceed(previous *commit.ID) error {
 }
 
 // importPath returns this Tx's path for a path of another Tx.
-func (tx *Tx) again(p *path) *path {
+func (tx *Tx) importPath(p *path) *path {
 	if p == nil {
 		return nil
 	}
-	return tx.path(tx.again(p.parent), p.name)
+	return tx.path(tx.importPath(p.parent), p.name)
 }

@@ -55,7 +55,7 @@ func (d *Doc) Retire(key ed25519.PrivateKey, wall uint64) ([]block.Block, Head, 
 		if len(heads) > commit.ParentsMax {
 			return nil, Head{}, fmt.Errorf("set horizon of %s: %d heads: %w", d.id, len(heads), ErrHeads)
 		}
-		b, head, err := d.follows(heads, key, wall)
+		b, head, err := d.commitEmpty(heads, key, wall)
 		if err != nil {
 			return nil, Head{}, err
 		}
@@ -137,7 +137,7 @@ func (d *Doc) Agree(key ed25519.PrivateKey, wall uint64) (block.Block, Head, err
 	case len(heads) > commit.ParentsMax:
 		return block.Block{}, Head{}, fmt.Errorf("agree to horizon of %s: %d heads: %w", d.id, len(heads), ErrHeads)
 	}
-	return d.follows(heads, key, wall)
+	return d.commitEmpty(heads, key, wall)
 }
 
 // Horizon returns the horizon in effect, which every other commit precedes or follows. ok is false
@@ -193,7 +193,7 @@ func (d *Doc) Compact() ([]commit.ID, error) {
 		return d.CompactTo(b)
 	}
 	from := d.source(nil)
-	outside, err := d.conclude(from)
+	outside, err := d.enforceHorizons(from)
 	if err != nil {
 		d.broken = err
 		return nil, err
@@ -225,7 +225,7 @@ func (d *Doc) restart(b *base, floor int) error {
 	from := d.source(nil)
 	err := d.rebuild(slices.Clone(d.history.ids[floor:]), from)
 	if err == nil {
-		_, err = d.settle(from)
+		_, err = d.settleHorizons(from)
 	}
 	if err != nil {
 		d.broken = err
@@ -237,7 +237,7 @@ func (d *Doc) restart(b *base, floor int) error {
 		}
 	}
 	d.merge()
-	d.forget()
+	d.dropSignatures()
 	return nil
 }
 

@@ -82,8 +82,8 @@ func (h *history) founder(a commit.Author) bool {
 
 // enforceHorizons calls settleHorizons and, if that excludes commits, recomputes the state without them. It returns
 // those commits.
-func (d *Doc) conclude(from *source) (map[commit.ID]bool, error) {
-	outside, err := d.settle(from)
+func (d *Doc) enforceHorizons(from *source) (map[commit.ID]bool, error) {
+	outside, err := d.settleHorizons(from)
 	if err != nil || len(outside) == 0 {
 		return nil, err
 	}
@@ -106,12 +106,12 @@ func (d *Doc) conclude(from *source) (map[commit.ID]bool, error) {
 	if err := d.rebuild(ids, from); err != nil {
 		return nil, err
 	}
-	_, err = d.settle(from) // which leaves nothing outside any more
+	_, err = d.settleHorizons(from) // which leaves nothing outside any more
 	return outside, err
 }
 
 // settleHorizons puts witnessed horizons into effect, and returns the commits that this excludes.
-func (d *Doc) settle(from *source) (map[commit.ID]bool, error) {
+func (d *Doc) settleHorizons(from *source) (map[commit.ID]bool, error) {
 	numbers, err := d.history.horizons.Settle(func(p horizon.Proposal) (bool, error) { return d.verify(p, from) })
 	if err != nil || len(numbers) == 0 {
 		return nil, err

@@ -54,7 +54,7 @@ func (d *Doc) Deltas() []Delta {
 			deltas = append(deltas, delta)
 		}
 		if o != nil {
-			o.settle()
+			o.stopTracking()
 		}
 	}
 	slices.SortFunc(deltas, Delta.compare)
@@ -67,7 +67,7 @@ func (d Delta) compare(o Delta) int {
 }
 
 // stopTracking stops recording the edits of a text or list.
-func (o *object) settle() {
+func (o *object) stopTracking() {
 	switch c := o.content.(type) {
 	case *text:
 		c.edits = nil
@@ -162,9 +162,9 @@ func (d *Doc) noteAll(o *object) {
 		case *set:
 			n.keep(c, c.sorted()...)
 		case *text:
-			n.text.settle(c.seq.Len())
+			n.text.materialize(c.seq.Len())
 		case *list:
-			n.list.settle(c.seq.Len())
+			n.list.materialize(c.seq.Len())
 		}
 	}
 	if m, ok := o.content.(*mapping); ok {
@@ -200,7 +200,7 @@ func (d *Doc) noteNone(o *object) {
 }
 
 // materialize replaces the edits by a full copy. n is the present length.
-func (w *was[E]) settle(n int) {
+func (w *was[E]) materialize(n int) {
 	if w.edits != nil {
 		w.whole, w.edits = w.edits.whole(n), nil
 	}

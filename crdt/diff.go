@@ -20,7 +20,7 @@ func (d *Doc) Diff(since ...commit.ID) ([]Delta, error) {
 	}
 	first, ok := d.changedFrom(seen)
 	if !ok {
-		return d.repeatedSince(seen)
+		return d.diffByReplay(seen)
 	}
 	f := &rollback{doc: d, touched: new(writeSet), judge: d.history, version: seen, first: first, from: d.source(nil)}
 	unseen := d.history.unseenCommits(d.history.graph.Heads(), seen)
@@ -75,7 +75,7 @@ func (d *Doc) changedFrom(seen []int) (first int, ok bool) {
 }
 
 // diffByReplay returns the changes since a version by replaying it, and then the later commits.
-func (d *Doc) repeatedSince(seen []int) ([]Delta, error) {
+func (d *Doc) diffByReplay(seen []int) ([]Delta, error) {
 	from := d.source(nil)
 	past, err := d.at(seen, from)
 	if err != nil {
@@ -85,7 +85,7 @@ func (d *Doc) repeatedSince(seen []int) ([]Delta, error) {
 	for _, n := range d.sorted(seen) {
 		c, _, err := from.commit(d.history.ids[n])
 		if err == nil {
-			err = past.follow(from, c, d.history.ids[n])
+			err = past.replay(from, c, d.history.ids[n])
 		}
 		if err != nil {
 			return nil, err

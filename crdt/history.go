@@ -239,7 +239,7 @@ func (h *history) undo(n int, id commit.ID) {
 }
 
 // commitsBy returns the commits of an author, the newest last.
-func (h *history) by(author commit.Author) []int {
+func (h *history) commitsBy(author commit.Author) []int {
 	a, ok := h.known[author]
 	if !ok {
 		return nil
@@ -270,7 +270,7 @@ func (h *history) by(author commit.Author) []int {
 }
 
 // mainParent returns the parent on the longest chain, or -1.
-func (h *history) main(parents []int) int {
+func (h *history) mainParent(parents []int) int {
 	best := -1
 	for _, p := range parents {
 		switch {
@@ -285,7 +285,7 @@ func (h *history) main(parents []int) int {
 
 // refs returns the IDs that a commit with these parents must refer to: see commit.Refs.
 func (h *history) refs(parents []int) []commit.ID {
-	at := h.main(parents)
+	at := h.mainParent(parents)
 	if at < 0 {
 		return nil
 	}
@@ -331,7 +331,7 @@ func (h *history) back(n int, gen uint32) (at int, id commit.ID) {
 		panic("crdt: a ref that no commit can have")
 	}
 	for first := h.graph.First(n); h.gens[first] > gen; first = h.graph.First(n) {
-		n = h.main(h.graph.Parents(nil, first))
+		n = h.mainParent(h.graph.Parents(nil, first))
 	}
 	n -= int(h.gens[n] - gen)
 	return n, h.ids[n]

@@ -27,7 +27,7 @@ func (d *Doc) At(heads ...commit.ID) (*Doc, error) {
 	if err != nil {
 		return nil, err
 	}
-	if _, err := past.conclude(from); err != nil {
+	if _, err := past.enforceHorizons(from); err != nil {
 		return nil, err
 	}
 	past.merge()
@@ -116,7 +116,7 @@ func (d *Doc) Log(since ...commit.ID) iter.Seq2[Entry, error] {
 		for _, n := range d.sorted(seen) {
 			e, c, err := d.entry(n, from)
 			if err == nil {
-				err = past.follow(from, c, e.ID)
+				err = past.replay(from, c, e.ID)
 			}
 			e.Deltas = past.Deltas()
 			if !yield(e, err) || err != nil {
@@ -155,7 +155,7 @@ func (d *Doc) entry(n int, from *source) (Entry, *commit.Commit, error) {
 }
 
 // replay applies a commit that was validated before, and whose parents are applied.
-func (d *Doc) follow(from *source, c *commit.Commit, id commit.ID) error {
+func (d *Doc) replay(from *source, c *commit.Commit, id commit.ID) error {
 	a := applying{doc: d, report: new(Report)}
 	if err := a.reapply(from, c, id); err != nil {
 		return err

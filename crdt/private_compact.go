@@ -39,7 +39,7 @@ func (d *Doc) retirePrivate(key ed25519.PrivateKey, wall uint64) (blocks []block
 	at := d.history.suggest(epoch)
 	if err == nil && at == horizon.None {
 		if len(d.history.tips()) > 1 {
-			err = keep(d.follows(d.history.tips(), key, wall))
+			err = keep(d.commitEmpty(d.history.tips(), key, wall))
 		}
 		at = d.history.tips()[0]
 	}

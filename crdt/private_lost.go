@@ -236,5 +236,5 @@ func (d *Doc) copyEdits(e lostEdits) error {
 		}
 	}
 	d.backlog = &backlog{edits: tx.edits, undone: h.named(latest)}
-	return d.proceed(nil)
+	return d.openBacklog(nil)
 }

@@ -24,7 +24,7 @@ func Restore(snapshot []byte, heads []Head, author commit.Author, blocks Blocks)
 	if err != nil {
 		return nil, err
 	}
-	return d, d.hold(heads)
+	return d, d.restoreSignatures(heads)
 }
 
 func restore(snapshot []byte, author commit.Author, blocks Blocks) (*Doc, error) {
@@ -64,7 +64,7 @@ func restore(snapshot []byte, author commit.Author, blocks Blocks) (*Doc, error)
 }
 
 // restoreSignatures keeps the signatures of all heads.
-func (d *Doc) hold(heads []Head) error {
+func (d *Doc) restoreSignatures(heads []Head) error {
 	h := d.history
 	for _, n := range h.graph.Heads() {
 		i := slices.IndexFunc(heads, func(head Head) bool { return head.ID == h.ids[n] })

@@ -33,7 +33,7 @@ func (f *rollback) find() error {
 		return nil
 	}
 	if f.first < d.rollbackLog.since {
-		return f.repeatAll(nil)
+		return f.replayAll(nil)
 	}
 	f.keep(f.root, d.root, f.touched)
 	for _, l := range d.rollbackLog.after(f.first) {
@@ -41,18 +41,18 @@ func (f *rollback) find() error {
 			f.bringBack(l)
 		}
 	}
-	return f.repeat(f.first, nil)
+	return f.replay(f.first, nil)
 }
 
 // replayAll replays all commits of the version on the touched objects. The rollback log may be nil.
-func (f *rollback) repeatAll(lost *rollbackLog) error {
+func (f *rollback) replayAll(lost *rollbackLog) error {
 	h, root, err := f.doc.origin()
 	if err != nil {
 		return err
 	}
 	begun := &rollback{first: h.graph.Len()}
 	begun.keep(f.root, root, f.touched)
-	return f.repeat(begun.first, lost)
+	return f.replay(begun.first, lost)
 }
 
 // keep copies the surviving dots that are older than commit first.
@@ -113,7 +113,7 @@ func (f *rollback) object(o *object) *object {
 }
 
 // replay replays the version's commits from first on. The rollback log may be nil.
-func (f *rollback) repeat(first int, lost *rollbackLog) error {
+func (f *rollback) replay(first int, lost *rollbackLog) error {
 	h := f.doc.history
 	void := f.judge.Void(f.version)
 	heads := h.graph.Prefix(first) // of the commits before n
@@ -222,9 +222,9 @@ func (f *rollback) compare(now *object) []sequence.Part {
 	case f.transition == nil || f.touched.find(now).hidden:
 		parts = now.order().seq.Parts(&h.graph, h, f.judge, f.version, f.first)
 	case now.name.kind == commit.Text:
-		parts = f.letters(now).turned()
+		parts = f.letters(now).afterTransition()
 	default:
-		parts = f.values(now).turned()
+		parts = f.values(now).afterTransition()
 	}
 	if f.parts == nil {
 		f.parts = make(map[*object][]sequence.Part)

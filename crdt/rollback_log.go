@@ -69,16 +69,16 @@ func (a *rollbackLog) after(first int) []loss {
 
 // extensionObjectsMax is the number of objects in the commits that extendRollbackLog covers. Consecutive undos then
 // read the history once for that many objects.
-const rememberedMax = 1 << 14
+const extensionObjectsMax = 1 << 14
 
 // extendRollbackLog extends the rollback log of a restored document back to commit first and some way beyond, unless
 // the commits since then touch too many objects. It reads all commits, but applies only the operations on those
 // objects.
-func (d *Doc) remember(first int) error {
+func (d *Doc) extendRollbackLog(first int) error {
 	h := d.history
 	f := &rollback{doc: d, touched: new(writeSet), judge: h, version: h.graph.Heads(), from: d.source(nil), root: newRoot()}
 	lost := rollbackLog{since: h.graph.Len()}
-	for objects := 0; lost.since > 1 && objects < rememberedMax; lost.since-- {
+	for objects := 0; lost.since > 1 && objects < extensionObjectsMax; lost.since-- {
 		_, ops, err := f.from.commit(h.ids[lost.since-1])
 		if err != nil {
 			return err
@@ -90,7 +90,7 @@ func (d *Doc) remember(first int) error {
 		return nil
 	}
 	since := lost.since
-	if err := f.repeatAll(&lost); err != nil {
+	if err := f.replayAll(&lost); err != nil {
 		return err
 	}
 	for i := range lost.losses {

@@ -188,7 +188,7 @@ func (d *Doc) unproven() map[commit.ID]bool {
 }
 
 // dropSignatures drops the signatures of commits on which no commit will be made.
-func (d *Doc) forget() {
+func (d *Doc) dropSignatures() {
 	heads := d.history.graph.Heads()
 	if d.Locked() > 0 {
 		heads = slices.Concat(heads, d.history.tips())

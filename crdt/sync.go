@@ -10,7 +10,7 @@ import (
 // Since returns the commits in the version heads but not in the version have, parents before
 // children. Unknown commits are ignored.
 func (d *Doc) Since(heads, have []commit.ID) []commit.ID {
-	spans, _ := d.history.graph.Diff(d.here(heads), d.here(have))
+	spans, _ := d.history.graph.Diff(d.knownNumbers(heads), d.knownNumbers(have))
 	var list []commit.ID
 	for _, s := range slices.Backward(spans) {
 		if s.First == 0 && d.base != nil {
@@ -22,7 +22,7 @@ func (d *Doc) Since(heads, have []commit.ID) []commit.ID {
 }
 
 // knownNumbers returns the sorted numbers of those commits that are applied.
-func (d *Doc) here(ids []commit.ID) []int {
+func (d *Doc) knownNumbers(ids []commit.ID) []int {
 	var version []int
 	for _, id := range ids {
 		if n, ok := d.history.number(id); ok {
@@ -87,7 +87,7 @@ func (d *Doc) Gens() iter.Seq2[commit.ID, uint64] {
 func (d *Doc) Without(lacked []commit.ID, most int) []commit.ID {
 	older := make([]bool, d.count()) // than another that is not lacked
 	without := make(map[int]bool, len(lacked))
-	for _, n := range d.here(lacked) {
+	for _, n := range d.knownNumbers(lacked) {
 		without[n] = true
 	}
 	var list []commit.ID

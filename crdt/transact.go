@@ -44,7 +44,7 @@ func (d *Doc) Transact(f func(*Tx) error) error {
 		}
 		sortByMark(edits)
 		d.backlog = &backlog{edits: edits}
-		return d.proceed(nil)
+		return d.openBacklog(nil)
 	})
 }
 
@@ -126,7 +126,7 @@ func (d *Doc) Revert(commits ...commit.ID) error {
 	}
 	h := d.history
 	undone := h.undone()
-	targets := slices.DeleteFunc(d.here(commits), func(n int) bool { return n == 0 || undone[n] || h.isVoid(h.graph.Heads(), n) })
+	targets := slices.DeleteFunc(d.knownNumbers(commits), func(n int) bool { return n == 0 || undone[n] || h.isVoid(h.graph.Heads(), n) })
 	targets = d.withoutMigrations(targets)
 	if len(targets) == 0 {
 		return fmt.Errorf("undo in %s: %w", d.id, ErrMissing)

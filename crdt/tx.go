@@ -132,7 +132,7 @@ func (d *Doc) begin(heads []int) {
 // header returns a commit by the author without its operations. envelope is nil in version 1.
 func (d *Doc) header(parents []int, wall uint64, envelope *commit.Envelope) *commit.Commit {
 	h := d.history
-	c := &commit.Commit{Gen: uint64(h.gens[h.main(parents)]) + 1, Wall: wall, Author: d.author, Refs: h.refs(parents), Envelope: envelope}
+	c := &commit.Commit{Gen: uint64(h.gens[h.mainParent(parents)]) + 1, Wall: wall, Author: d.author, Refs: h.refs(parents), Envelope: envelope}
 	c.Parents = make([]commit.Parent, len(parents))
 	for i, n := range h.byID(parents) {
 		c.Parents[i].ID = h.ids[n]
@@ -197,7 +197,7 @@ func (d *Doc) Seal(key ed25519.PrivateKey, wall uint64) (block.Block, Head, erro
 	h.name(o.number, id)
 	h.trackHorizons(d.id, o.number, o.parents, h.role(d.author, o.parents), &commit.Ops{Document: o.others})
 	// The commit may be the witness of a horizon.
-	if _, err := d.conclude(d.source(nil)); err != nil {
+	if _, err := d.enforceHorizons(d.source(nil)); err != nil {
 		return block.Block{}, Head{}, fmt.Errorf("seal commit of %s: %w", d.id, err)
 	}
 	for _, w := range d.waiting.arrived(id) {
@@ -207,9 +207,9 @@ func (d *Doc) Seal(key ed25519.PrivateKey, wall uint64) (block.Block, Head, erro
 	o.step.prune(o.objects)
 	head := Head{id, commit.Sign(key, d.id, id)}
 	d.signed[id] = head.Signature
-	d.forget()
+	d.dropSignatures()
 	if d.backlog != nil {
-		d.broken = d.proceed(&id)
+		d.broken = d.openBacklog(&id)
 	}
 	return b, head, nil
 }
@@ -232,11 +232,11 @@ func (d *Doc) Merge(key ed25519.PrivateKey, wall uint64) (block.Block, Head, err
 	if d.Role(d.author) < commit.Write {
 		return block.Block{}, Head{}, fmt.Errorf("merge heads of %s: author %s lacks the write role: %w", d.id, d.author, ErrRole)
 	}
-	return d.follows(heads[:commit.ParentsMax], key, wall)
+	return d.commitEmpty(heads[:commit.ParentsMax], key, wall)
 }
 
-// follows makes a commit without edits that follows some heads.
-func (d *Doc) follows(heads []int, key ed25519.PrivateKey, wall uint64) (block.Block, Head, error) {
+// commitEmpty makes a commit without edits that follows some heads.
+func (d *Doc) commitEmpty(heads []int, key ed25519.PrivateKey, wall uint64) (block.Block, Head, error) {
 	if err := cmp.Or(d.broken, d.checkKey(key)); err != nil {
 		return block.Block{}, Head{}, err
 	}

@@ -82,7 +82,7 @@ func (d *Doc) undo(choose func(mine []int, i int) (targets []int, done bool, err
 		return err
 	}
 	h := d.history
-	mine := h.by(d.author)
+	mine := h.commitsBy(d.author)
 	for i, n := range slices.Backward(mine) {
 		if n == 0 {
 			break // nothing before it is here
@@ -130,7 +130,7 @@ func (d *Doc) revert(targets []int) error {
 		return fmt.Errorf("undo in %s: %w", d.id, err)
 	}
 	d.backlog = &backlog{edits: edits, undone: h.named(targets)}
-	if err := d.proceed(nil); err != nil {
+	if err := d.openBacklog(nil); err != nil {
 		d.backlog = nil
 		return err
 	}
@@ -177,7 +177,7 @@ func (f *rollback) findIn(wanted *history) {
 	d := f.doc
 	f.judge, f.first = wanted, wanted.skipped[0]
 	if d.rollbackLog.absent && f.first < d.rollbackLog.since && !f.touched.onlyOrdered() {
-		f.fail(d.remember(f.first))
+		f.fail(d.extendRollbackLog(f.first))
 	}
 	f.fail(f.find())
 }

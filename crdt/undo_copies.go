@@ -40,7 +40,7 @@ type absent struct {
 }
 
 // afterTransition returns the differences between the text or list and its state after the transition.
-func (i *inserted[E]) turned() []sequence.Part {
+func (i *inserted[E]) afterTransition() []sequence.Part {
 	h, t := i.rollback.doc.history, i.rollback.transition
 	a := aligning[E]{inserted: i, drop: make(map[int]bool), back: make(map[int][]int), gaps: []gap{{}}}
 	for _, c := range i.object.order().seq.Contrasts(&h.graph, h, t.from, t.to, t.first) {
@@ -56,7 +56,7 @@ func (i *inserted[E]) turned() []sequence.Part {
 	if i.rollback.err != nil {
 		return nil
 	}
-	a.settle(0)
+	a.matchFrom(0)
 	return a.parts()
 }
 
@@ -74,7 +74,7 @@ func (a *aligning[E]) addAbsent(c sequence.Contrast) {
 	}
 	// Copies that were made inside other copies stand right before their originals.
 	if c.From && slices.Equal(a.copies[g.copies:], a.originals[g.originals:]) {
-		a.settle(len(a.gaps) - 1)
+		a.matchFrom(len(a.gaps) - 1)
 		a.openGap()
 	}
 }
@@ -85,7 +85,7 @@ func (a *aligning[E]) openGap() {
 
 func (a *aligning[E]) addAnchors(c sequence.Contrast) {
 	if len(a.copies) <= len(a.originals) && a.rollback.err == nil { // else more originals are to come
-		a.settle(0)
+		a.matchFrom(0)
 	}
 	a.present = append(a.present, sequence.Part{N: c.N, Was: c.To})
 	a.pos += c.N
@@ -103,7 +103,7 @@ func (a *aligning[E]) addCopies(n int) {
 
 // matchFrom matches the originals and copies from one gap on. An element that comes back goes after the copy of the
 // original before it or, if its gap has none, before the copy of the next.
-func (a *aligning[E]) settle(from int) {
+func (a *aligning[E]) matchFrom(from int) {
 	first := a.gaps[from]
 	matches := match(a.originals[first.originals:], a.copies[first.copies:])
 	copied := func(e absent) bool { return e.original >= 0 && matches[e.original-first.originals] >= 0 }

@@ -34,7 +34,7 @@ func (d *Doc) crossed(applied []block.Block) (late, undos []int) {
 	for i, b := range applied {
 		ids[i], _ = commit.IDOf(b.Cid())
 	}
-	late = d.here(ids)
+	late = d.knownNumbers(ids)
 	return late, h.missedBy(late, func(n int) bool { return len(h.undos[n]) > 0 })
 }
 
@@ -87,7 +87,7 @@ func (d *Doc) CorrectUndos(applied []block.Block) error {
 	}
 	undone = slices.DeleteFunc(undone, func(e edit) bool { return e.target.name.kind != commit.Map && corrected.covers(e.target.names()) })
 	d.backlog = &backlog{edits: migrated, then: undone}
-	return d.proceed(nil)
+	return d.openBacklog(nil)
 }
 
 // correctCrossed returns the corrections of the author's undos among those that the late commits cross.

@@ -100,7 +100,7 @@ func (r *reverting) moveBack(tx *Tx, p *path, now *object, value string) bool {
 	case r.transition == nil || len(r.transition.to.revived) > 0 || r.wasSkipped(now.parent, was.To.Parent): // a correction or a copy is not ours
 		return false
 	}
-	clock := max(is.Clock, uint64(h.gens[h.main(r.version)])<<undoClockShift) + 1
+	clock := max(is.Clock, uint64(h.gens[h.mainParent(r.version)])<<undoClockShift) + 1
 	tx.put(p, commit.OpSet, docitem.Move{Clock: clock, To: was.To, From: &is.To}.Encode())
 	return true
 }

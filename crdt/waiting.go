@@ -95,7 +95,7 @@ func (q *waiting) add(w *waiter) {
 }
 
 // requeue returns a commit that was just applied to the waiting ones. Its children have already counted it as arrived.
-func (q *waiting) undo(w *waiter) {
+func (q *waiting) requeue(w *waiter) {
 	q.put(w)
 	if w.complete() && w.signature != nil {
 		q.ready = append(q.ready, w)
@@ -221,7 +221,7 @@ func (q *waiting) remove(w *waiter) bool {
 }
 
 // trim drops the oldest commits beyond WaitingMax, and frees the memory of those that no longer wait.
-func (q *waiting) tidy() {
+func (q *waiting) trim() {
 	for i := 0; q.size > WaitingMax; i++ {
 		q.remove(q.order[i])
 	}
@@ -229,13 +229,13 @@ func (q *waiting) tidy() {
 		q.order = slices.DeleteFunc(q.order, func(w *waiter) bool { return q.commits[w.id] != w })
 	}
 	if q.peak > mapsMin && q.peak > 4*len(q.commits) { // a map never frees its capacity
-		q.commits, q.children, q.absent = again(q.commits), again(q.children), again(q.absent)
+		q.commits, q.children, q.absent = shrunk(q.commits), shrunk(q.children), shrunk(q.absent)
 		q.order, q.peak = slices.Clone(q.order), len(q.commits)
 	}
 }
 
 // shrunk returns a copy of a map without spare capacity.
-func again[K comparable, V any](m map[K]V) map[K]V {
+func shrunk[K comparable, V any](m map[K]V) map[K]V {
 	small := make(map[K]V, len(m))
 	maps.Copy(small, m)
 	return small
