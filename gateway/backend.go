@@ -158,7 +158,8 @@ func (b *backend) find(ctx context.Context, p path.ImmutablePath, read bool) (ga
 	if read {
 		b.hold(ctx, c)
 	}
-	if len(md.LastSegmentRemainder) > 0 || c.Type() != cid.DagProtobuf && c.Type() != cid.Raw {
+	otherCodec := c.Type() != cid.DagProtobuf && c.Type() != cid.Raw
+	if len(md.LastSegmentRemainder) > 0 || otherCodec {
 		return md, nil, nil
 	}
 	n, err := b.reader.node(ctx, c, pathOf(p))

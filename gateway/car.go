@@ -43,7 +43,7 @@ func (b *backend) GetCAR(ctx context.Context, p path.ImmutablePath, params gatew
 	if err == nil {
 		b.hold(ctx, root)
 	}
-	if err != nil || params.Scope == gateway.DagScopeEntity && root.Type() == cid.DagProtobuf {
+	if err != nil || (params.Scope == gateway.DagScopeEntity && root.Type() == cid.DagProtobuf) {
 		md, r, err := b.BlocksBackend.GetCAR(ctx, p, params)
 		return md, r, blame(err)
 	}
@@ -151,7 +151,8 @@ func (w *carWriter) walk(ctx context.Context, root cid.Cid, at unixfs.Path) erro
 		if err != nil {
 			return err
 		}
-		if slices.Reverse(links); len(stack)+len(links) > max(f.blocksMax, codec.LinksMax) {
+		slices.Reverse(links)
+		if len(stack)+len(links) > max(f.blocksMax, codec.LinksMax) {
 			return errTooLarge
 		}
 		stack = append(stack, links...)
@@ -176,7 +177,8 @@ func (w *carWriter) linksOf(ctx context.Context, b block.Block, at pending) (lis
 	slot := 0 // bytes before the names of a shard
 	// No request can name a longer path.
 	if at.dir != nil && len(at.dir.Segments) < segmentsMax && mayList(b) {
-		if dir = at.dir; at.name != "" {
+		dir = at.dir
+		if at.name != "" {
 			dir = new(below(*at.dir, at.name))
 		}
 		if n, err := codec.Decode(b); err == nil && n.Type == codec.TypeShard {

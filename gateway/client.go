@@ -141,7 +141,10 @@ func (c *client) Unwrap() http.ResponseWriter { return c.ResponseWriter }
 // an answer without a length is whole when the connection ends; so until it is, the end would be a
 // reset, whatever brings it about.
 func (c *client) promise(kept bool) {
-	if c.conn == nil || !kept && c.Header().Get("Content-Length") != "" {
+	if c.conn == nil {
+		return
+	}
+	if !kept && c.Header().Get("Content-Length") != "" {
 		return
 	}
 	linger := 0

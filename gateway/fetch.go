@@ -171,7 +171,8 @@ func (f *fetch) rest() bool {
 // its content. Of a part that has an end that is not worth a round trip. f.mu is held.
 func (f *fetch) stream() {
 	whole := f.ranges == "" || f.ranges == "bytes=0-"
-	if !f.bound.listing || f.streams == nil || !f.descent.file.Defined() || !whole && !strings.HasSuffix(f.ranges, "-") {
+	readsToEnd := whole || strings.HasSuffix(f.ranges, "-")
+	if !f.bound.listing || f.streams == nil || !f.descent.file.Defined() || !readsToEnd {
 		return
 	}
 	f.streams.Stream(f.descent.file, whole)
@@ -211,7 +212,10 @@ func (f *fetch) limit(b bound) {
 func (f *fetch) spend(b block.Block) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if !f.bound.limited || f.bound.listing && !mayList(b) {
+	if !f.bound.limited {
+		return nil
+	}
+	if f.bound.listing && !mayList(b) {
 		return nil
 	}
 	if f.ended {
@@ -275,7 +279,8 @@ func (f *fetch) lost(ctx context.Context, c cid.Cid, err error) error {
 		lost.stalled = f.timeout
 	}
 	var noted *fetchError
-	if f.failed == nil || errors.As(f.failed, &noted) && noted.phase == "" && noted.cid == c {
+	lacksPhase := errors.As(f.failed, &noted) && noted.phase == "" && noted.cid == c
+	if f.failed == nil || lacksPhase {
 		f.failed = lost
 	}
 	return lost

@@ -274,7 +274,9 @@ func (h *handler) forBoxo(r *http.Request) *http.Request {
 func (h *handler) explain(out *response, r *http.Request, from origin) {
 	status, message := out.reason()
 	unlinked := status == http.StatusBadRequest && strings.HasPrefix(message, noDNSLink)
-	if host := askedHost(r); unlinked || status == http.StatusNotFound && h.hosts.sites[host] {
+	host := askedHost(r)
+	missingOnSite := status == http.StatusNotFound && h.hosts.sites[host]
+	if unlinked || missingOnSite {
 		// boxo takes a failed lookup for a missing record. The failure is still cached.
 		if _, err := h.backend.GetDNSLinkRecord(r.Context(), host); errors.Is(err, errResolver) {
 			h.fail(out.client, r, trouble{status: http.StatusServiceUnavailable, message: err.Error()})

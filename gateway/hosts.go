@@ -139,11 +139,14 @@ func (h *hosts) admit(r *http.Request) (origin, bool) {
 func (h *hosts) forwarded(r *http.Request) (name string) {
 	last := r.Host
 	for _, next := range slices.Backward(strings.Split(strings.Join(r.Header.Values("X-Forwarded-Host"), ","), ",")) {
-		if next = h.canonical(strings.TrimSpace(next)); next == "" {
+		next = h.canonical(strings.TrimSpace(next))
+		if next == "" {
 			continue
 		}
 		known := bareName(last)
-		if from, ok := h.match(known); ok && !from.shared || h.sites[known] || loopback(next) && !near(known) {
+		from, ok := h.match(known)
+		ownOrigin := ok && !from.shared
+		if ownOrigin || h.sites[known] || (loopback(next) && !near(known)) {
 			break
 		}
 		name, last = next, next
@@ -202,7 +205,7 @@ func (h *hosts) match(host string) (origin, bool) {
 	if _, domain, ok := cutLast(host, ".ipns."); ok && h.domains[domain] {
 		return origin{}, true
 	}
-	if h.nearby && near(host) || h.anyPath && !h.anySite {
+	if (h.nearby && near(host)) || (h.anyPath && !h.anySite) {
 		return origin{shared: true, content: true}, true
 	}
 	return origin{}, h.anySite && host != "" && net.ParseIP(host) == nil
@@ -211,7 +214,8 @@ func (h *hosts) match(host string) (origin, bool) {
 // near tells whether host is an address, or a name that only somebody on the local network can have
 // given it (RFC 6762, RFC 8375, and the top-level domain that ICANN keeps free).
 func near(host string) bool {
-	if net.ParseIP(host) != nil || host != "" && !strings.Contains(host, ".") {
+	singleLabel := host != "" && !strings.Contains(host, ".")
+	if net.ParseIP(host) != nil || singleLabel {
 		return true
 	}
 	for _, domain := range []string{".local", ".internal", ".home.arpa"} {

@@ -14,7 +14,8 @@ import (
 // for all other requests.
 func (h *handler) open(w http.ResponseWriter, r *http.Request, from origin) bool {
 	at := strings.Trim(r.URL.Path, "/")
-	if !from.shared || at != "" && at != "ipfs" && at != "ipns" || !r.URL.Query().Has("uri") {
+	atTop := at == "" || at == "ipfs" || at == "ipns"
+	if !from.shared || !atTop || !r.URL.Query().Has("uri") {
 		return false
 	}
 	text := strings.TrimSpace(r.URL.Query().Get("uri"))

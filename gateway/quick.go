@@ -84,7 +84,8 @@ func (q *quick) serve(w *client, r *http.Request, from origin) bool {
 
 // plain tells whether nothing in r asks for more than the file.
 func plain(r *http.Request) bool {
-	if r.Method != http.MethodGet && r.Method != http.MethodHead || r.URL.RawQuery != "" {
+	reads := r.Method == http.MethodGet || r.Method == http.MethodHead
+	if !reads || r.URL.RawQuery != "" {
 		return false
 	}
 	for _, name := range []string{
@@ -164,7 +165,8 @@ func (q *quick) find(ctx context.Context, segments []string) (f file, ok bool) {
 		if codec != cid.DagProtobuf {
 			return file{}, false
 		}
-		if c, ok = findLink(b.RawData(), segments[depth+1]); !ok {
+		c, ok = findLink(b.RawData(), segments[depth+1])
+		if !ok {
 			return file{}, false
 		}
 	}

@@ -101,7 +101,7 @@ func (s *screen) hides(ctx context.Context, dir unixfs.Path, l unixfs.Link) bool
 // checkRequest refuses a denied /ipfs/ path before any shortcut, such as a 304, can answer for it.
 func (s *screen) checkRequest(r *http.Request, from origin) error {
 	whole := from.prefix + r.URL.Path
-	if !from.shared && from.prefix == "" || !strings.HasPrefix(whole, "/ipfs/") {
+	if (!from.shared && from.prefix == "") || !strings.HasPrefix(whole, "/ipfs/") {
 		return nil
 	}
 	p, err := unixfs.ParsePath(whole)
@@ -142,10 +142,12 @@ func (b *backend) resolveName(ctx context.Context, p path.Path) (_ path.Immutabl
 			return path.ImmutablePath{}, 0, modified, err
 		}
 		next, err := b.names.Resolve(ctx, p, namesys.ResolveWithDepth(1))
-		if hops = append(hops, hop); err != nil && (!errors.Is(err, namesys.ErrResolveRecursion) || len(hops) == namesys.DefaultDepthLimit) {
+		hops = append(hops, hop)
+		if err != nil && (!errors.Is(err, namesys.ErrResolveRecursion) || len(hops) == namesys.DefaultDepthLimit) {
 			return path.ImmutablePath{}, 0, modified, err
 		}
-		if p, modified = next.Path, next.LastMod; next.TTL > 0 {
+		p, modified = next.Path, next.LastMod
+		if next.TTL > 0 {
 			ttl = min(cmp.Or(ttl, next.TTL), next.TTL)
 		}
 	}

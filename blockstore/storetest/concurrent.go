@@ -82,7 +82,8 @@ func testConcurrentOne(t *testing.T, s blockstore.Store) {
 		go func() {
 			var err error
 			for i := 0; i < rounds && err == nil; i++ {
-				if _, err = s.Get(t.Context(), b.Cid()); errors.Is(err, block.ErrNotFound) {
+				_, err = s.Get(t.Context(), b.Cid())
+				if errors.Is(err, block.ErrNotFound) {
 					err = nil
 				}
 			}

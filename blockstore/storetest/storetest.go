@@ -315,7 +315,8 @@ func testAllBreak(t *testing.T, s blockstore.Store) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if n++; n == 3 {
+		n++
+		if n == 3 {
 			break
 		}
 	}

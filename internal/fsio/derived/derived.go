@@ -119,7 +119,10 @@ func closeDisk(disk *leveldb.DB) error {
 func (db *DB) flush() {
 	db.changes = 0
 	db.version++
-	if db.o.Dir == "" || db.o.Room(spaceMin) != nil || db.disk == nil && db.openDisk() != nil {
+	if db.o.Dir == "" || db.o.Room(spaceMin) != nil {
+		return
+	}
+	if db.disk == nil && db.openDisk() != nil {
 		return
 	}
 	for _, t := range db.tables {

@@ -96,11 +96,14 @@ func (t *Table) Get(key string) (_ string, err error) {
 	if known || !onDisk {
 		return value, nil
 	}
-	var cached shared
 	if cache == nil {
 		value, err = t.read(disk, version, key)
-	} else if cached, err = cache.Get(disk, key); cached != (shared{}) {
-		value = cached.Value()
+	} else {
+		var cached shared
+		cached, err = cache.Get(disk, key)
+		if cached != (shared{}) {
+			value = cached.Value()
+		}
 	}
 	if err != nil {
 		return "", t.db.fail(disk.disk)

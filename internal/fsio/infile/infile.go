@@ -130,7 +130,7 @@ func (r *Reader) Check() error {
 	}
 	untouched := sameVersion(now, r.opened)
 	switch {
-	case untouched && (r.offset > r.Size() || r.Size() <= smallSize && isGenerated(now)):
+	case untouched && (r.offset > r.Size() || (r.Size() <= smallSize && isGenerated(now))):
 		return nil // its size means nothing, and a second read may differ
 	case r.offset < r.Size(), r.offset > r.start && now.Size() < r.offset:
 		return r.changed()

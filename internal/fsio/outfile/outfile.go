@@ -79,7 +79,8 @@ func Create(path string, o Options) (*File, error) {
 		}
 		return f, nil
 	}
-	if root.Close(); info != nil && Refused(err) {
+	root.Close()
+	if info != nil && Refused(err) {
 		return openInPlace(path, o)
 	}
 	return nil, err
@@ -116,7 +117,8 @@ func (f *File) Commit() error {
 	if err == nil && info.Mode().IsRegular() {
 		err = Sync(f.File)
 	}
-	if err = errors.Join(err, f.File.Close()); err != nil || f.root == nil {
+	err = errors.Join(err, f.File.Close())
+	if err != nil || f.root == nil {
 		return err
 	}
 	err = replace(filepath.Join(f.root.Name(), f.name), func() error { return f.root.Rename(f.temp, f.name) })
@@ -216,7 +218,8 @@ func Follow(path string) (string, error) {
 	at := path
 	for range linksMax {
 		info, err := os.Lstat(at)
-		if errors.Is(err, fs.ErrNotExist) || err == nil && info.Mode()&fs.ModeSymlink == 0 {
+		notSymlink := err == nil && info.Mode()&fs.ModeSymlink == 0
+		if errors.Is(err, fs.ErrNotExist) || notSymlink {
 			return at, nil
 		}
 		if err != nil {

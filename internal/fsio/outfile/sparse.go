@@ -26,7 +26,8 @@ type Sparse struct {
 
 // Reset starts a file that will have size bytes. blank says that it reads as zeros so far.
 func (s *Sparse) Reset(f *os.File, size int64, blank bool) {
-	if s.file, s.size, s.blank = f, size, blank; size >= DirectSizeMin {
+	s.file, s.size, s.blank = f, size, blank
+	if size >= DirectSizeMin {
 		s.direct.Reset(f)
 	}
 }
@@ -78,4 +79,9 @@ func (s *Sparse) write(bufs [][]byte, off int64) error {
 }
 
 // IsZero reports whether b holds only zeros.
-func IsZero(b []byte) bool { return len(b) == 0 || b[0] == 0 && bytes.Equal(b[1:], b[:len(b)-1]) }
+func IsZero(b []byte) bool {
+	if len(b) == 0 {
+		return true
+	}
+	return b[0] == 0 && bytes.Equal(b[1:], b[:len(b)-1])
+}

@@ -20,7 +20,10 @@ const chunkSizeMin = 256 << 10
 func (s *Store) Adopt(ctx context.Context, state ds.Batching, own bool, prepare func([]cid.Cid) error) error {
 	var refs []*ref
 	err := s.scan(ctx, state, "", func(r *ref) {
-		if own || r.offset%chunkSizeMin == 0 && (r.size >= chunkSizeMin || r.offset+int64(r.size) == r.file.stamp.Size) {
+		aligned := r.offset%chunkSizeMin == 0
+		endsFile := r.offset+int64(r.size) == r.file.stamp.Size
+		isChunk := aligned && (r.size >= chunkSizeMin || endsFile)
+		if own || isChunk {
 			refs = append(refs, r)
 		}
 	})

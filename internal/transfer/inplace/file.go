@@ -77,8 +77,9 @@ func versionOf(info fs.FileInfo) int64 { return max(1, infile.ChangeTime(info).U
 // numbers, so the owner's file of the same size and time counts too.
 func (s stamp) names(info fs.FileInfo) bool {
 	now := stampOf(info)
-	return info.Mode().IsRegular() && now.Owner == s.Owner &&
-		(now.Device == s.Device && now.Inode == s.Inode || now.Size == s.Size && now.ModTime == s.ModTime)
+	sameInode := now.Device == s.Device && now.Inode == s.Inode
+	sameSizeAndTime := now.Size == s.Size && now.ModTime == s.ModTime
+	return info.Mode().IsRegular() && now.Owner == s.Owner && (sameInode || sameSizeAndTime)
 }
 
 // at returns the test for the files that may be read at path: the stamped one, and one of its owner and size that was
@@ -86,8 +87,10 @@ func (s stamp) names(info fs.FileInfo) bool {
 // served would confirm a guess. For that reason a foreign stamp, which has no inode, accepts no replacement.
 func (s stamp) at(path string) func(fs.FileInfo) bool {
 	return func(info fs.FileInfo) bool {
-		return s.names(info) ||
-			s.Inode != 0 && info.Mode().IsRegular() && identityOf(info).Owner == s.Owner && info.Size() == s.Size && liesAt(path, info)
+		if s.names(info) {
+			return true
+		}
+		return s.Inode != 0 && info.Mode().IsRegular() && identityOf(info).Owner == s.Owner && info.Size() == s.Size && liesAt(path, info)
 	}
 }
 

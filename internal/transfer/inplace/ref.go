@@ -35,7 +35,7 @@ func Payload(b block.Block) (data []byte, ok bool) {
 		return b.RawData(), b.Size() > 0
 	}
 	n, err := codec.Decode(b)
-	if err != nil || len(n.Links) > 0 || n.Type != codec.TypeFile && n.Type != codec.TypeRaw {
+	if err != nil || len(n.Links) > 0 || (n.Type != codec.TypeFile && n.Type != codec.TypeRaw) {
 		return nil, false
 	}
 	return n.Data, len(n.Data) > 0 && b.Size()-len(n.Data) <= codec.WrapSizeMax
@@ -92,7 +92,8 @@ func (r *ref) check() error {
 	if err != nil {
 		return r.file.fail(err)
 	}
-	if now, last := versionOf(info), r.verdict(); last == now || last != -now && stampOf(info) == stamp {
+	now, last := versionOf(info), r.verdict()
+	if last == now || (last != -now && stampOf(info) == stamp) {
 		return nil
 	}
 	_, err = r.read(nil)

@@ -196,7 +196,8 @@ func (s *Set) unlist(doc commit.ID) (roots []cid.Cid) {
 	for root := range s.roots[doc] {
 		scope := labels.AttachmentScope(root)
 		l := s.listings[scope]
-		if l.docs = slices.DeleteFunc(l.docs, func(d commit.ID) bool { return d == doc }); len(l.docs) == 0 {
+		l.docs = slices.DeleteFunc(l.docs, func(d commit.ID) bool { return d == doc })
+		if len(l.docs) == 0 {
 			delete(s.listings, scope)
 		}
 		roots = append(roots, root)

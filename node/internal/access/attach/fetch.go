@@ -51,7 +51,8 @@ func (s *Set) Fetch(ctx context.Context, root cid.Cid, allow func(size int64) er
 		refusal = allow(size)
 	}
 	if err == nil && refusal == nil {
-		if err = s.mark(ctx, root, partial, size); err == nil && !s.Status(ctx, root).Complete {
+		err = s.mark(ctx, root, partial, size)
+		if err == nil && !s.Status(ctx, root).Complete {
 			err = s.o.Keeper.WithRoom(ctx, func() error { return s.fetch(ctx, root, size) })
 		}
 	}
@@ -83,7 +84,8 @@ func (s *Set) declaredSize(ctx context.Context, root cid.Cid) (int64, error) {
 	}
 	size := uint64(b.Size())
 	for _, l := range links {
-		if size += min(l.Tsize, declaredMax); size > declaredMax {
+		size += min(l.Tsize, declaredMax)
+		if size > declaredMax {
 			return 0, fmt.Errorf("%w: its declared size is absurd", ErrMalformed)
 		}
 	}
@@ -101,7 +103,8 @@ func (s *Set) fetch(outer context.Context, root cid.Cid, size int64) error {
 	g := s.NewSession(ctx, root)
 	g.limit(size-stored, cancel)
 	g.FetchDAG(exchange.FetchOptions{})
-	if _, err = unixfs.Fetch(ctx, g, root, unixfs.FetchOptions{}); context.Cause(ctx) == errOverflow {
+	_, err = unixfs.Fetch(ctx, g, root, unixfs.FetchOptions{})
+	if context.Cause(ctx) == errOverflow {
 		err = errOverflow
 	}
 	flushErr := g.flush(outer)
@@ -130,7 +133,8 @@ func (g *Session) limit(bytes int64, cancel context.CancelCauseFunc) {
 		if !seen.Visit(c) {
 			return
 		}
-		if bytes -= int64(size); bytes < 0 {
+		bytes -= int64(size)
+		if bytes < 0 {
 			cancel(errOverflow)
 		}
 	})

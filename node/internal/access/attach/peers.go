@@ -177,7 +177,8 @@ func (s *Set) suspend(doc commit.ID) {
 			if g.doc != doc {
 				continue
 			}
-			if delete(grants, scope); ended[scope] == nil {
+			delete(grants, scope)
+			if ended[scope] == nil {
 				ended[scope] = make(map[peer.ID]flow)
 			}
 			ended[scope][p] = g.flow

@@ -88,7 +88,8 @@ func (s *Set) SetFetchAll(ctx context.Context, doc commit.ID, all bool) (err err
 		return err
 	}
 	s.policy.mu.Lock()
-	if delete(s.policy.all, doc); all {
+	delete(s.policy.all, doc)
+	if all {
 		s.policy.all[doc] = true
 	}
 	s.policy.mu.Unlock()
@@ -130,7 +131,8 @@ func (p *policy) review(doc commit.ID) {
 	case wanted:
 		j.due = time.Now()
 	case j != nil:
-		if delete(p.jobs, doc); j.cancel != nil {
+		delete(p.jobs, doc)
+		if j.cancel != nil {
 			j.cancel()
 		}
 	}

@@ -59,7 +59,8 @@ func (s *Set) update(ctx context.Context, root cid.Cid, change func(*record)) (c
 		return false, err
 	}
 	next := old
-	if change(&next); s.isListed(root) {
+	change(&next)
+	if s.isListed(root) {
 		next.Until = time.Time{}
 	} else if !next.inGrace() {
 		next = record{}
@@ -129,7 +130,8 @@ func (*Set) Kind() string { return "attachment" }
 
 // Roots implements retain.RootSet. It first removes the records that have outlived their root.
 func (s *Set) Roots(ctx context.Context) (roots []retain.Root, _ error) {
-	if s.Load(); s.damage != nil {
+	s.Load()
+	if s.damage != nil {
 		return nil, s.damage
 	}
 	records, err := s.ledger.List(ctx)
@@ -138,12 +140,16 @@ func (s *Set) Roots(ctx context.Context) (roots []retain.Root, _ error) {
 	}
 	recorded := make(map[cid.Cid]bool)
 	for _, r := range records {
-		if listed := s.isListed(r.Cid); listed && !r.Until.IsZero() || !listed && !r.inGrace() {
+		listed := s.isListed(r.Cid)
+		listedSince := listed && !r.Until.IsZero()
+		expired := !listed && !r.inGrace()
+		if listedSince || expired {
 			if s.settle(ctx, r.Cid) == nil && !s.ledger.Has(ctx, r.Cid) {
 				continue
 			}
 		}
-		if recorded[r.Cid] = true; r.State != declined {
+		recorded[r.Cid] = true
+		if r.State != declined {
 			roots = append(roots, r.root())
 		}
 	}
@@ -192,7 +198,8 @@ func (s *Set) adopt(ctx context.Context, saved record) (changed bool, _ error) {
 		return false, s.o.Keeper.Record(ctx, s)
 	}
 	return s.update(ctx, saved.Cid, func(r *record) {
-		if r.State == "" || r.State != complete && saved.State == complete {
+		savedIsBetter := r.State != complete && saved.State == complete
+		if r.State == "" || savedIsBetter {
 			*r = record{Cid: saved.Cid, State: saved.State, Size: saved.Size, Until: time.Now().Add(graceTime).UTC()}
 		}
 	})

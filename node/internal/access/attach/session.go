@@ -145,7 +145,8 @@ func (g *Session) Get(ctx context.Context, c cid.Cid) (b block.Block, err error)
 			return b, fmt.Errorf("%w: %w: %w", ErrUnavailable, replica.ErrOffline, &block.NotFoundError{Cid: c})
 		}
 		before := received
-		if received = g.Progress().Blocks; g.network == nil || received == before {
+		received = g.Progress().Blocks
+		if g.network == nil || received == before {
 			return b, fmt.Errorf("%w: %w", ErrUnavailable, &block.NotFoundError{Cid: c})
 		}
 		g.want(ctx, c)
@@ -219,7 +220,8 @@ type finder struct {
 }
 
 func (f finder) FindProviders(ctx context.Context, key cid.Cid) iter.Seq2[peer.AddrInfo, error] {
-	if f.host == nil || !key.Defined() || key.Type() != searchCodec+cid.Raw && key.Type() != searchCodec+cid.DagProtobuf {
+	isSearch := key.Defined() && (key.Type() == searchCodec+cid.Raw || key.Type() == searchCodec+cid.DagProtobuf)
+	if f.host == nil || !isSearch {
 		return f.next.FindProviders(ctx, key)
 	}
 	root := cid.NewCidV1(key.Type()-searchCodec, key.Hash())

@@ -120,7 +120,9 @@ func (l *Lists) reload() (changed bool, failed map[string]string) {
 	before := *l.loaded.Load()
 	var now []*list
 	for _, source := range slices.Concat([]string{l.o.Folder}, l.o.Paths) {
-		if files, err := filesOf(source); err == nil || source == l.o.Folder && errors.Is(err, fs.ErrNotExist) {
+		files, err := filesOf(source)
+		noDefaultFolder := source == l.o.Folder && errors.Is(err, fs.ErrNotExist)
+		if err == nil || noDefaultFolder {
 			l.files[source] = files
 		} else {
 			failed[source] = err.Error()

@@ -50,7 +50,8 @@ func parse(r io.Reader) (*list, error) {
 	lines.Buffer(nil, lineSizeMax)
 	lines.Split(splitLines)
 	for lines.Scan() {
-		if n++; n > linesMax {
+		n++
+		if n > linesMax {
 			return nil, fmt.Errorf("more than %d lines", linesMax)
 		}
 		item := strings.TrimFunc(lines.Text(), isBlank)
@@ -94,7 +95,8 @@ func Check(r io.Reader) (warnings []string, _ error) {
 }
 
 func (x *list) warn(line int, text string) {
-	if x.warned++; x.warned <= warningsMax {
+	x.warned++
+	if x.warned <= warningsMax {
 		x.warnings = append(x.warnings, fmt.Sprintf("line %d: %s", line, text))
 	}
 }

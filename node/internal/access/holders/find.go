@@ -127,7 +127,8 @@ func (h *Holders) find(ctx context.Context, key cid.Cid, found func(*held, peer.
 	return func(yield func(peer.AddrInfo, error) bool) {
 		for _, t := range tickets {
 			if t.Peer.ID != "" && t.Peer.ID != h.net.Host.ID() {
-				if found(t, t.Peer); !yield(t.Peer, nil) {
+				found(t, t.Peer)
+				if !yield(t.Peer, nil) {
 					return
 				}
 			}

@@ -106,12 +106,14 @@ func (h *Holders) catchUp(ctx context.Context, t *held) error {
 	asked := make(chan struct{})
 	go func() {
 		defer close(asked)
-		if issuerErr = h.pollIssuer(ctx, t, 0, true); issuerErr == nil || h.live(t.scope) == nil {
+		issuerErr = h.pollIssuer(ctx, t, 0, true)
+		if issuerErr == nil || h.live(t.scope) == nil {
 			settle()
 		}
 	}()
 	var answered atomic.Bool
-	if sleep(ctx, asked, verdictTime); ctx.Err() == nil {
+	sleep(ctx, asked, verdictTime)
+	if ctx.Err() == nil {
 		var tasks sync.WaitGroup
 		tasks.Go(func() { h.proveToConnected(ctx, t) })
 		h.lookForOthers(ctx, t)
@@ -121,11 +123,13 @@ func (h *Holders) catchUp(ctx context.Context, t *held) error {
 		for _, p := range append(h.others(t), t.Peer.ID) { // the search may have found the issuer too
 			tasks.Go(func() { answered.CompareAndSwap(false, h.poll(brief, p, t, 0) == nil) })
 		}
-		if tasks.Wait(); answered.Load() {
+		tasks.Wait()
+		if answered.Load() {
 			settle()
 		}
 	}
-	if <-asked; issuerErr != nil && !answered.Load() {
+	<-asked
+	if issuerErr != nil && !answered.Load() {
 		return fmt.Errorf("%w: %v", ErrNoVersion, issuerErr)
 	}
 	return nil
@@ -164,7 +168,8 @@ func (h *Holders) Follow(ctx context.Context, given ticket.Ticket, yield func(Ve
 			return err
 		}
 		if v := h.version(ctx, t); v != last && v.Cid.Defined() {
-			if last = v; !yield(v) {
+			last = v
+			if !yield(v) {
 				return nil
 			}
 		}
@@ -188,7 +193,8 @@ func (h *Holders) listen(ctx context.Context, t *held) {
 	})
 	h.spawn(func(context.Context) {
 		for failures := 0; backoff.Sleep(ctx, backoff.Delay(pollInterval, issuerPauseMax, failures)); {
-			if failures++; h.pollIssuer(ctx, t, headWait, failures%issuerLookupPeriod == 0) == nil {
+			failures++
+			if h.pollIssuer(ctx, t, headWait, failures%issuerLookupPeriod == 0) == nil {
 				failures = 0
 			} else {
 				redial.Probe(ctx, h.net.Host, t.Peer.ID)

@@ -105,7 +105,8 @@ func (h *Holders) explore(ctx context.Context, t *held) {
 	if anew && now.previous.Defined() {
 		err = cmp.Or(err, walker.Walk(ctx, now.previous, visit))
 	}
-	if t.dag.root = root; anew {
+	t.dag.root = root
+	if anew {
 		t.dag.size = marks.Len()
 	}
 	t.dag.blocks.Store(marks)
@@ -162,7 +163,8 @@ func (r *keyring) remove(t *held) {
 	delete(r.byKey, string(t.key.Hash()))
 	r.byHint[t.hint()] = slices.DeleteFunc(r.byHint[t.hint()], is)
 	for _, root := range t.roots() {
-		if r.byRoot[root] = slices.DeleteFunc(r.byRoot[root], is); len(r.byRoot[root]) == 0 {
+		r.byRoot[root] = slices.DeleteFunc(r.byRoot[root], is)
+		if len(r.byRoot[root]) == 0 {
 			delete(r.byRoot, root)
 		}
 	}
@@ -277,7 +279,8 @@ func (h *Holders) above(ctx context.Context, c cid.Cid, fits func(*held) bool) *
 		return list
 	})
 	for _, t := range tickets {
-		if h.explore(ctx, t); t.dag.has(c) {
+		h.explore(ctx, t)
+		if t.dag.has(c) {
 			return t
 		}
 	}

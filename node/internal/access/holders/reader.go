@@ -114,7 +114,7 @@ func (r *Reader) Repair(ctx context.Context, c cid.Cid) {
 	if r.h.o.Labels.Exposed(c) {
 		return
 	}
-	t := r.h.above(ctx, c, func(t *held) bool { return t.issued || !private && !t.Proof })
+	t := r.h.above(ctx, c, func(t *held) bool { return t.issued || (!private && !t.Proof) })
 	if t != nil && !t.Proof {
 		r.Begin(t.Root)
 	} else if t != nil {
@@ -153,7 +153,9 @@ func (r *Reader) Read(ctx context.Context, b block.Block) {
 		if way.private {
 			r.h.o.Labels.Claim(ctx, label, l.Cid)
 		}
-		if own := r.h.route(l.Cid); own.private != way.private || way.private && own.scope != label {
+		own := r.h.route(l.Cid)
+		otherTicket := way.private && own.scope != label
+		if own.private != way.private || otherTicket {
 			r.link(l.Cid, way)
 		}
 	}

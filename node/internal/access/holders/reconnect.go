@@ -61,7 +61,8 @@ func (w *wait) reconnect(ctx context.Context, sources []peer.AddrInfo, blocks in
 	})
 	for p := w.lane.Progress(); !w.moves(p.Blocks, blocks); p = w.lane.Progress() {
 		away := w.away(sources, p)
-		if w.waiting.Store(away); away {
+		w.waiting.Store(away)
+		if away {
 			w.startClock()
 		}
 		if w.waited() >= w.patience.Limit {
@@ -138,7 +139,8 @@ func (w *wait) search(ctx context.Context) {
 	}
 	host, found := w.h.net.Host, 0
 	for p, err := range w.h.Providers(search, key) {
-		if found++; err != nil || found > companyMax {
+		found++
+		if err != nil || found > companyMax {
 			return
 		}
 		if p.ID != host.ID() && !redial.Connected(host, p.ID) {

@@ -82,7 +82,8 @@ func (h *Holders) lookForOthers(ctx context.Context, t *held) {
 		if err != nil || met == companyMax {
 			return
 		}
-		if met++; !h.mayHear(p.ID, t) {
+		met++
+		if !h.mayHear(p.ID, t) {
 			greetings.Go(func() { h.greet(ctx, p, t) })
 		}
 	}
@@ -111,7 +112,7 @@ func (h *Holders) Part(ctx context.Context, root cid.Cid, stays func()) {
 	began, fair := time.Now(), min(time.Since(h.began), stayTime)
 	for told := false; slices.ContainsFunc(h.net.Exchange.Receivers(root), needed); told = true {
 		stayed := time.Since(began)
-		if stayed > stayTimeMax || stayed > fair && h.connected(t.Peer.ID) {
+		if stayed > stayTimeMax || (stayed > fair && h.connected(t.Peer.ID)) {
 			break
 		}
 		if !told && stays != nil {

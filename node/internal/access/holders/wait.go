@@ -97,7 +97,10 @@ func (w *wait) get(ctx context.Context, c cid.Cid) (block.Block, error) {
 
 // explain adds to a timeout what the fetch was waiting for.
 func (w *wait) explain(c cid.Cid, err error, last *exchange.NotFoundError) error {
-	if !errors.Is(err, context.DeadlineExceeded) || last == nil && !w.waiting.Load() {
+	if !errors.Is(err, context.DeadlineExceeded) {
+		return err
+	}
+	if last == nil && !w.waiting.Load() {
 		return err
 	}
 	err = &exchange.TimeoutError{Cid: c, Step: string(redial.PeerAway)}
@@ -131,7 +134,8 @@ func (w *wait) steady(p peer.ID, began time.Time) bool {
 	w.mu.Unlock()
 	return w.proven(p) && slices.ContainsFunc(w.h.net.Host.Network().ConnsToPeer(p), func(c network.Conn) bool {
 		stat := c.Stat()
-		return !stat.Limited && (stat.Opened.Before(fed) || !stat.Opened.After(began) && time.Since(stat.Opened) >= steadyTime)
+		lasted := !stat.Opened.After(began) && time.Since(stat.Opened) >= steadyTime
+		return !stat.Limited && (stat.Opened.Before(fed) || lasted)
 	})
 }
 
@@ -151,7 +155,7 @@ func (w *wait) sources(p exchange.Progress) (list []peer.AddrInfo) {
 	if issuer.ID != "" {
 		list = append(list, issuer)
 	}
-	if p.Blocks > 0 || issuer.ID != "" && w.proven(issuer.ID) && redial.Connected(w.h.net.Host, issuer.ID) {
+	if p.Blocks > 0 || (issuer.ID != "" && w.proven(issuer.ID) && redial.Connected(w.h.net.Host, issuer.ID)) {
 		w.begun.Store(true)
 	}
 	for _, s := range p.Sources[:min(len(p.Sources), awaitedMax)] {
@@ -163,7 +167,8 @@ func (w *wait) sources(p exchange.Progress) (list []peer.AddrInfo) {
 	defer w.mu.Unlock()
 	banned := func(p peer.AddrInfo) bool { return slices.Contains(w.banned, p.ID) }
 	known := len(list) > 0
-	if list = slices.DeleteFunc(list, banned); known && len(list) == 0 {
+	list = slices.DeleteFunc(list, banned)
+	if known && len(list) == 0 {
 		w.begun.Store(false) // no source is left to come back
 	}
 	return list

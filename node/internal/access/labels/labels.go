@@ -105,7 +105,7 @@ func (l *Labels) Private(ctx context.Context, c cid.Cid) bool {
 	for settles := 0; ; settles++ {
 		wasSettled := l.isSettled()
 		_, private := l.Scope(c)
-		if !private || settles == settlesMax || wasSettled && l.isSettled() {
+		if !private || settles == settlesMax || (wasSettled && l.isSettled()) {
 			return private
 		}
 		l.Settle(ctx)
@@ -124,7 +124,9 @@ func (l *Labels) stored(ctx context.Context, c cid.Cid) bool {
 func (l *Labels) Claim(ctx context.Context, s Scope, cids ...cid.Cid) {
 	for _, c := range cids {
 		old, labelled := l.label(c)
-		if labelled && (old == s || old == Scope{} || s.isAttachment() && !old.isAttachment() && old != Withheld()) || l.stored(ctx, c) {
+		takesFromTicket := s.isAttachment() && !old.isAttachment() && old != Withheld()
+		keepsLabel := labelled && (old == s || old == Scope{} || takesFromTicket)
+		if keepsLabel || l.stored(ctx, c) {
 			continue
 		}
 		l.set(s, c)

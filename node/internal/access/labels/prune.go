@@ -23,7 +23,8 @@ func (l *Labels) Use(s Scope) (release func()) {
 	return sync.OnceFunc(func() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		if l.uses[s]--; l.uses[s] == 0 {
+		l.uses[s]--
+		if l.uses[s] == 0 {
 			delete(l.uses, s)
 		}
 	})

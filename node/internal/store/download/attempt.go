@@ -69,7 +69,7 @@ func (a *Attempt) End(how assemble.Outcome) {
 	a.once.Do(func() {
 		a.stop()
 		<-a.stopped
-		if how == assemble.Interrupted || how == assemble.Abandoned && a.resumed {
+		if how == assemble.Interrupted || (how == assemble.Abandoned && a.resumed) {
 			a.record()
 			return
 		}

@@ -92,7 +92,9 @@ func (s *Set) Saved(ctx context.Context, state ds.Batching) (saved []retain.Save
 	list, err := s.ReadSaved(ctx, state)
 	for _, p := range list {
 		saved = append(saved, retain.Saved{Root: p.root(), Adopt: func(ctx context.Context) (bool, error) {
-			if here, err := s.Get(ctx, p.Cid); err == nil && (p.Private || here.Name != "" && !here.Private) {
+			here, err := s.Get(ctx, p.Cid)
+			namedAndPublic := here.Name != "" && !here.Private
+			if err == nil && (p.Private || namedAndPublic) {
 				return false, nil
 			}
 			return true, s.Update(ctx, p.Cid, func(here Pin) Pin {

@@ -124,13 +124,16 @@ func (x *Index) count(ctx context.Context, root reference, change int64) error {
 		}
 		flipped := before.class() ^ e.class()
 		var links []codec.Link
-		if err == nil && (e.shape == unread || e.shape == inner && flipped != 0 || e.shape == missing && change > 0) {
+		descends := e.shape == inner && flipped != 0
+		mayHaveArrived := e.shape == missing && change > 0
+		if err == nil && (e.shape == unread || descends || mayHaveArrived) {
 			e.shape, links, err = x.read(ctx, r.cid)
 		}
 		if err != nil {
 			return nil, err
 		}
-		if before.shape == inner && e.shape != inner || slices.Min(e.counts[:]) < 0 {
+		lostLinks := before.shape == inner && e.shape != inner
+		if lostLinks || slices.Min(e.counts[:]) < 0 {
 			return nil, errMiscounted
 		}
 		if e != before {

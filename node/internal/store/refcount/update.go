@@ -112,7 +112,8 @@ func (x *Index) replace(ctx context.Context, counted *derived.Table, roots []Roo
 			old = Class(record[0])
 			var was cid.Cid
 			was, err = cid.Cast([]byte(record[1:]))
-			if r.Cid = cmp.Or(r.Cid, was); r.Cid != was {
+			r.Cid = cmp.Or(r.Cid, was)
+			if r.Cid != was {
 				losses, old = append(losses, reference{was, old}), 0
 			}
 		}

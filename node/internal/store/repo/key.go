@@ -24,7 +24,7 @@ func (r *Repo) loadKey() (err error) {
 	if err != nil {
 		return err
 	}
-	defer func() { r.Exposed = outfile.IsExposed(path) || !modesKept && outfile.IsExposed(r.dir) }()
+	defer func() { r.Exposed = outfile.IsExposed(path) || (!modesKept && outfile.IsExposed(r.dir)) }()
 	if !modesKept {
 		outfile.Restrict(path)
 		return nil

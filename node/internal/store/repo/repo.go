@@ -86,7 +86,7 @@ func isKubo(dir string) bool {
 		_, err := os.Lstat(filepath.Join(dir, name))
 		return err == nil
 	}
-	return has("datastore_spec") || has("config") && has("datastore")
+	return has("datastore_spec") || (has("config") && has("datastore"))
 }
 
 // checkFolder refuses a folder that cannot become a repo, or is one that this program

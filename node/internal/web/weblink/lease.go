@@ -100,7 +100,8 @@ func (s *Sender) check(ctx context.Context, renewals *sync.WaitGroup) bool {
 func (s *Sender) keep(ctx context.Context, l *lease) {
 	tickets, addr := s.ticketsAt(l.host)
 	steady := slices.Equal(l.conns, s.o.Host.Network().ConnsToPeer(l.host))
-	if slices.Equal(tickets, l.sent) && (len(tickets) == 0 || steady && time.Now().Before(l.due)) {
+	leaseHolds := steady && time.Now().Before(l.due)
+	if slices.Equal(tickets, l.sent) && (len(tickets) == 0 || leaseHolds) {
 		return
 	}
 	if _, err := s.send(ctx, l, cmp.Or(addr, l.addr)); err != nil && ctx.Err() == nil {
@@ -171,7 +172,7 @@ func (s *Sender) ask(ctx context.Context, l *lease) (origin string, err error) {
 		return "", cmp.Or(ctx.Err(), unsent, err)
 	}
 	u, err := url.Parse(answer.Origin)
-	if err != nil || u.Host == "" || u.Scheme != "https" && u.Scheme != "http" {
+	if err != nil || u.Host == "" || (u.Scheme != "https" && u.Scheme != "http") {
 		return "", ErrRefused
 	}
 	return (&url.URL{Scheme: u.Scheme, Host: u.Host}).String(), nil

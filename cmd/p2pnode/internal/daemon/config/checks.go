@@ -177,7 +177,8 @@ func checkCollector(text string) (string, error) {
 	if isOff(text) {
 		return Off, nil
 	}
-	if u, err := url.Parse(text); err != nil || u.Hostname() == "" || u.Scheme != "http" && u.Scheme != "https" {
+	u, err := url.Parse(text)
+	if err != nil || u.Hostname() == "" || (u.Scheme != "http" && u.Scheme != "https") {
 		return "", errors.New("use a URL such as http://127.0.0.1:4318, or off")
 	}
 	return text, nil

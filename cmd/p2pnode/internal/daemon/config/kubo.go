@@ -30,7 +30,9 @@ func checkKuboAPI(text string) (string, error) {
 
 // checkKuboAuth does not quote the text, which is a secret.
 func checkKuboAuth(text string) (string, error) {
-	if path, ok := strings.CutPrefix(text, "file:"); ok && path != "" || text == "" || text == noAuth {
+	path, hasPrefix := strings.CutPrefix(text, "file:")
+	namesFile := hasPrefix && path != ""
+	if namesFile || text == "" || text == noAuth {
 		return checkPath(text)
 	}
 	if checkCredential(text) != nil {
@@ -53,7 +55,7 @@ func checkOrigin(text string) (string, error) {
 		return text, nil
 	}
 	u, err := url.Parse(strings.ToLower(text))
-	if err != nil || u.Scheme == "" || u.Host == "" || u.Path != "" && u.Path != "/" || strings.Contains(u.Host, "*") {
+	if err != nil || u.Scheme == "" || u.Host == "" || (u.Path != "" && u.Path != "/") || strings.Contains(u.Host, "*") {
 		return "", fmt.Errorf("%q is not an origin such as https://app.example.org, or *", text)
 	}
 	return u.Scheme + "://" + u.Host, nil
@@ -74,7 +76,8 @@ func (c *Config) KuboCredentials() (list []string, _ error) {
 		text = string(data)
 	}
 	for i, line := range strings.Split(text, "\n") {
-		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
+		line = strings.TrimSpace(line)
+		if line == "" || line[0] == '#' {
 			continue
 		}
 		if err := checkCredential(line); err != nil {

@@ -98,7 +98,8 @@ func (s Setting) set(v any) error {
 	texts := make([]string, len(members))
 	for i, m := range members {
 		var ok bool
-		if texts[i], ok = m.(string); !ok {
+		texts[i], ok = m.(string)
+		if !ok {
 			return fmt.Errorf("%v is not a string", m)
 		}
 	}
@@ -121,7 +122,8 @@ func spell(v any) (string, error) {
 func (s Setting) setList(members []string) error {
 	var list []string
 	for _, text := range members {
-		if text = unquote(text); text == "" {
+		text = unquote(text)
+		if text == "" {
 			continue
 		}
 		text, err := s.checked(text)

@@ -49,7 +49,8 @@ func isUnlimited(text string) bool {
 // variable, a file or --flag=~/path. A path that exists with the ~ in it stays.
 func ExpandHome(path string) string {
 	rest, ok := strings.CutPrefix(path, "~")
-	if !ok || rest != "" && !os.IsPathSeparator(rest[0]) {
+	namesUser := rest != "" && !os.IsPathSeparator(rest[0])
+	if !ok || namesUser {
 		return path
 	}
 	home, err := os.UserHomeDir()

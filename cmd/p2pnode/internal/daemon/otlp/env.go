@@ -41,7 +41,8 @@ func (e environment) choice(name string, allowed ...string) string {
 func (e environment) number(name string, least int64) (n int64, ok bool) {
 	text := strings.TrimSpace(os.Getenv(name))
 	n, err := strconv.ParseInt(text, 10, 32)
-	if ok = err == nil && n >= least; !ok && text != "" {
+	ok = err == nil && n >= least
+	if !ok && text != "" {
 		e.ignore(name, "a whole number of at least "+strconv.FormatInt(least, 10))
 	}
 	return n, ok
@@ -99,7 +100,8 @@ func (e environment) header() http.Header {
 	for _, member := range e.pairs(name) {
 		key, value, _ := strings.Cut(member, "=")
 		value, _ = url.PathUnescape(strings.TrimSpace(value)) // checked by pairs
-		if key = strings.TrimSpace(key); httpguts.ValidHeaderFieldName(key) && httpguts.ValidHeaderFieldValue(value) {
+		key = strings.TrimSpace(key)
+		if httpguts.ValidHeaderFieldName(key) && httpguts.ValidHeaderFieldValue(value) {
 			header.Set(key, value)
 		} else {
 			e.ignore(name, "HTTP headers")

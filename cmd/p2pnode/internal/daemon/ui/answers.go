@@ -46,7 +46,8 @@ func (a *answers) begin(id string) *answer {
 	kept := &answer{id: id}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.list = append(a.list, kept); len(a.list) > answersMax {
+	a.list = append(a.list, kept)
+	if len(a.list) > answersMax {
 		a.list = a.list[1:]
 	}
 	return kept

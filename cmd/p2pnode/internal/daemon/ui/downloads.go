@@ -161,7 +161,8 @@ func (d *downloads) fetch(ctx context.Context, x *download) error {
 		return err
 	}
 	d.mu.Lock()
-	if x.tree, x.Folder = tree, e.Type == unixfs.TypeDir; !x.Folder {
+	x.tree, x.Folder = tree, e.Type == unixfs.TypeDir
+	if !x.Folder {
 		x.Size = e.Size
 	}
 	d.mu.Unlock()

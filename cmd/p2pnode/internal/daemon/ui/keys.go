@@ -27,7 +27,8 @@ func (k *keys[T]) issue(value T) string {
 	key := rand.Text()
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if k.list = append(k.list, keyed[T]{key, value}); len(k.list) > keysMax {
+	k.list = append(k.list, keyed[T]{key, value})
+	if len(k.list) > keysMax {
 		k.list = k.list[1:]
 	}
 	return key
