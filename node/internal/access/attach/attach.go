@@ -65,7 +65,7 @@ type Set struct {
 	mu       sync.RWMutex // guards the following fields
 	roots    map[commit.ID]map[cid.Cid]struct{}
 	listings map[labels.Scope]*listing
-	changed  chan struct{} // see announce
+	changed  chan struct{} // see wakeSessions
 	grants   map[peer.ID]map[labels.Scope]grant
 	epoch    uint64 // counts changes that may end a grant
 }
@@ -113,20 +113,20 @@ func (s *Set) Follow(docs *replica.Replica) {
 	s.docs = docs
 	s.mu.Unlock()
 	docs.OnAttachments(s.apply)
-	docs.OnOnline(s.switched)
+	docs.OnOnline(s.applyPause)
 }
 
 // paused reports whether the documents are switched offline. Grants stay, so transfers resume without a new greeting.
 func (s *Set) paused() bool { return s.exchange != nil && !s.docs.Online() }
 
-// switched stops or resumes all transfers.
-func (s *Set) switched() {
+// applyPause stops or resumes all transfers.
+func (s *Set) applyPause() {
 	if s.exchange == nil {
 		return
 	}
 	s.exchange.Reconsider()
 	s.mu.Lock()
-	s.announce()
+	s.wakeSessions()
 	docs := slices.Collect(maps.Keys(s.roots))
 	s.mu.Unlock()
 	for _, doc := range docs {
@@ -157,7 +157,7 @@ func (s *Set) apply(c replica.AttachmentChange) {
 	if c.Replace || c.Members {
 		s.suspend(c.Doc)
 	}
-	s.announce()
+	s.wakeSessions()
 	s.mu.Unlock()
 	for _, root := range touched {
 		if err := s.settle(ctx, root); err != nil {
@@ -239,13 +239,13 @@ func (s *Set) docsOf(root cid.Cid) (docs []*replica.Doc) {
 	return docs
 }
 
-// announce has running sessions look for members to greet. mu is held.
-func (s *Set) announce() {
+// wakeSessions has running sessions look for members to greet. mu is held.
+func (s *Set) wakeSessions() {
 	close(s.changed)
 	s.changed = make(chan struct{})
 }
 
-// nextChange returns a channel that the next announce closes.
+// nextChange returns a channel that the next wakeSessions closes.
 func (s *Set) nextChange() <-chan struct{} {
 	s.mu.RLock()
 	defer s.mu.RUnlock()

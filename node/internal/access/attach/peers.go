@@ -145,7 +145,7 @@ func (s *Set) grant(epoch uint64, root cid.Cid, peers map[peer.ID]flow, members 
 			s.grants[p] = make(map[labels.Scope]grant)
 		}
 		if before := s.grants[p][scope].flow; before == inbound && f == outbound {
-			s.announce() // the peer may have lacked the commit when it was greeted, so sessions greet it again
+			s.wakeSessions() // the peer may have lacked the commit when it was greeted, so sessions greet it again
 		} else {
 			f |= before
 		}

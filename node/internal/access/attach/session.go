@@ -60,15 +60,15 @@ func (s *Set) NewSession(ctx context.Context, root cid.Cid) *Session {
 		release := s.o.Labels.Use(g.scope)
 		s.spawn(context.Background(), func(life context.Context) {
 			defer release()
-			g.accompany(life, ctx.Done())
+			g.keepGreeting(life, ctx.Done())
 			backoff.Sleep(life, lateTime)
 		})
 	})
 	return g
 }
 
-// accompany greets the members that are connected, connect or are added, until done is closed.
-func (g *Session) accompany(ctx context.Context, done <-chan struct{}) {
+// keepGreeting greets the members that are connected, connect or are added, until done is closed.
+func (g *Session) keepGreeting(ctx context.Context, done <-chan struct{}) {
 	s := g.set
 	identified, err := s.host.EventBus().Subscribe(new(event.EvtPeerIdentificationCompleted))
 	if err != nil {

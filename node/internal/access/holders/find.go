@@ -29,14 +29,14 @@ type route struct {
 	scope    labels.Scope // of the ticket; zero for a block that was added here
 }
 
-func routeOf(t *held) route { return route{unlisted: true, private: t.Proof, scope: t.scope} }
+func routeOf(t *heldTicket) route { return route{unlisted: true, private: t.Proof, scope: t.scope} }
 
 // route does no I/O.
 func (h *Holders) route(c cid.Cid) route {
 	if !c.Defined() {
 		return route{}
 	}
-	if t := lookup(h, func(r keyring) *held { return r.withRoot(c) }); t != nil && !(t.Proof && h.o.Labels.Exposed(c)) {
+	if t := lookup(h, func(r keyring) *heldTicket { return r.withRoot(c) }); t != nil && !(t.Proof && h.o.Labels.Exposed(c)) {
 		return routeOf(t)
 	}
 	if scope, private := h.o.Labels.Scope(c); private && scope != labels.Withheld() {
@@ -46,13 +46,13 @@ func (h *Holders) route(c cid.Cid) route {
 }
 
 // ticketFor returns the ticket of a route to c, or nil if this node has none.
-func (h *Holders) ticketFor(ctx context.Context, r route, c cid.Cid) *held {
+func (h *Holders) ticketFor(ctx context.Context, r route, c cid.Cid) *heldTicket {
 	if r.private && r.scope == (labels.Scope{}) {
-		return h.above(ctx, c, func(t *held) bool { return t.issued })
+		return h.ticketReaching(ctx, c, func(t *heldTicket) bool { return t.issued })
 	}
-	return lookup(h, func(ring keyring) *held {
+	return lookup(h, func(ring keyring) *heldTicket {
 		t := ring.byScope[r.scope]
-		if t == nil || t.over() == nil {
+		if t == nil || t.ended() == nil {
 			return t
 		}
 		return cmp.Or(ring.withRoot(t.Root), t) // a newer ticket may have replaced it
@@ -73,7 +73,7 @@ func (h *Holders) Unlisted(c cid.Cid) (key cid.Cid, ok bool) {
 	if !r.unlisted {
 		return cid.Undef, false
 	}
-	if t := lookup(h, func(ring keyring) *held { return ring.byScope[r.scope] }); t != nil {
+	if t := lookup(h, func(ring keyring) *heldTicket { return ring.byScope[r.scope] }); t != nil {
 		return t.key, true
 	}
 	return h.decoy(c), true
@@ -85,7 +85,7 @@ func (h *Holders) Providers(ctx context.Context, c cid.Cid) iter.Seq2[peer.AddrI
 	if key, unlisted := h.Unlisted(c); unlisted {
 		c = key
 	}
-	return h.find(ctx, c, func(*held, peer.AddrInfo) {})
+	return h.find(ctx, c, func(*heldTicket, peer.AddrInfo) {})
 }
 
 // PublicProviders is Providers for a stranger, who learns of no holder, and not that there is a ticket.
@@ -104,12 +104,12 @@ func (h *Holders) FindProviders(ctx context.Context, key cid.Cid) iter.Seq2[peer
 		var greetings errgroup.Group
 		greetings.SetLimit(proofsMax)
 		defer greetings.Wait()
-		greeted := make(map[*held]bool) // tickets whose issuer was greeted at the ticket's addresses
-		h.find(ctx, key, func(t *held, p peer.AddrInfo) {
+		greeted := make(map[*heldTicket]bool) // tickets whose issuer was greeted at the ticket's addresses
+		h.find(ctx, key, func(t *heldTicket, p peer.AddrInfo) {
 			greetings.Go(func() error { h.greet(ctx, p, t); return nil })
 			if p.ID == t.Peer.ID {
 				if greeted[t] {
-					greetings.Go(func() error { h.followIssuer(ctx, t); return nil })
+					greetings.Go(func() error { h.findIssuer(ctx, t); return nil })
 				}
 				greeted[t] = true
 			}
@@ -119,8 +119,8 @@ func (h *Holders) FindProviders(ctx context.Context, key cid.Cid) iter.Seq2[peer
 
 // find searches the DHT. For the key of a ticket it begins with the issuer, and passes every holder to found: also
 // the issuer a second time, which may have moved.
-func (h *Holders) find(ctx context.Context, key cid.Cid, found func(*held, peer.AddrInfo)) iter.Seq2[peer.AddrInfo, error] {
-	tickets := lookup(h, func(r keyring) []*held { return r.searched(key) })
+func (h *Holders) find(ctx context.Context, key cid.Cid, found func(*heldTicket, peer.AddrInfo)) iter.Seq2[peer.AddrInfo, error] {
+	tickets := lookup(h, func(r keyring) []*heldTicket { return r.ticketsToSearch(key) })
 	if len(tickets) == 0 {
 		return h.net.Router.FindProviders(ctx, key)
 	}
@@ -132,7 +132,7 @@ func (h *Holders) find(ctx context.Context, key cid.Cid, found func(*held, peer.
 					return
 				}
 			}
-			if t.Proof && t.over() != nil {
+			if t.Proof && t.ended() != nil {
 				continue // no other holder serves it
 			}
 			for p, err := range h.net.Router.FindProviders(ctx, t.key) {
@@ -147,24 +147,24 @@ func (h *Holders) find(ctx context.Context, key cid.Cid, found func(*held, peer.
 	}
 }
 
-// searched returns the tickets whose holders a search for a key asks: for a share, those of all its tickets.
-func (r keyring) searched(key cid.Cid) []*held {
+// ticketsToSearch returns the tickets whose holders a search for a key asks: for a share, those of all its tickets.
+func (r keyring) ticketsToSearch(key cid.Cid) []*heldTicket {
 	t := r.withKey(key)
 	if t == nil {
 		return nil
 	}
-	return slices.DeleteFunc(slices.Clone(r.byRoot[string(t.Root.Hash())]), func(other *held) bool { return other.dag != t.dag })
+	return slices.DeleteFunc(slices.Clone(r.byRoot[string(t.Root.Hash())]), func(other *heldTicket) bool { return other.dag != t.dag })
 }
 
 // greet connects to a holder and exchanges proofs with it.
-func (h *Holders) greet(ctx context.Context, p peer.AddrInfo, t *held) {
+func (h *Holders) greet(ctx context.Context, p peer.AddrInfo, t *heldTicket) {
 	if p.ID == h.net.Host.ID() {
 		return
 	}
 	dial, cancel := context.WithTimeout(ctx, dialTime)
 	defer cancel()
 	err := h.net.Host.Connect(dial, p)
-	if err == nil && t.Proof && t.over() == nil {
+	if err == nil && t.Proof && t.ended() == nil {
 		err = h.prove(ctx, p.ID, t)
 	}
 	if err != nil {
@@ -172,9 +172,9 @@ func (h *Holders) greet(ctx context.Context, p peer.AddrInfo, t *held) {
 	}
 }
 
-// followIssuer looks up an issuer by its ID, since its provider record may be older than its last move. The
+// findIssuer looks up an issuer by its ID, since its provider record may be older than its last move. The
 // issuer of an internet ticket is left out: a lookup would dial it, and so admit it to this node's network.
-func (h *Holders) followIssuer(ctx context.Context, t *held) {
+func (h *Holders) findIssuer(ctx context.Context, t *heldTicket) {
 	if t.Internet || h.connected(t.Peer.ID) {
 		return
 	}
@@ -197,10 +197,10 @@ func (h *Holders) Introduce(ctx context.Context, p peer.ID, c cid.Cid) error {
 	if t == nil {
 		return labels.ErrPrivate
 	}
-	if err := t.over(); err != nil {
+	if err := t.ended(); err != nil {
 		return err
 	}
-	if t.issued && h.mayHear(p, t) {
+	if t.issued && h.mayLearnCIDs(p, t) {
 		return nil
 	}
 	return h.prove(ctx, p, t)

@@ -46,21 +46,21 @@ type Version struct {
 }
 
 // version describes the head of a ticket. It labels the root, which must stay private when the next head replaces it.
-func (h *Holders) version(ctx context.Context, t *held) Version {
+func (h *Holders) version(ctx context.Context, t *heldTicket) Version {
 	v := Version{t.head.Root, t.head.Sequence, SourceNone}
 	if !t.issued && v.Cid.Defined() {
 		h.o.Labels.Claim(ctx, t.scope, v.Cid)
 	}
-	if t.issued || h.mayHear(t.Peer.ID, t) {
+	if t.issued || h.mayLearnCIDs(t.Peer.ID, t) {
 		v.Source = SourcePublisher
-	} else if len(h.others(t)) > 0 {
+	} else if len(h.otherHolders(t)) > 0 {
 		v.Source = SourceFollowers
 	}
 	return v
 }
 
-// others returns up to companyMax random peers that have proven a ticket, but not its issuer.
-func (h *Holders) others(t *held) (peers []peer.ID) {
+// otherHolders returns up to holdersMax random peers that have proven a ticket, but not its issuer.
+func (h *Holders) otherHolders(t *heldTicket) (peers []peer.ID) {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
 	for p, proven := range h.grants {
@@ -69,11 +69,11 @@ func (h *Holders) others(t *held) (peers []peer.ID) {
 		}
 	}
 	rand.Shuffle(len(peers), func(i, j int) { peers[i], peers[j] = peers[j], peers[i] })
-	return peers[:min(len(peers), companyMax)]
+	return peers[:min(len(peers), holdersMax)]
 }
 
 // followed reports whether Follow runs for a received ticket.
-func (h *Holders) followed(t *held) bool {
+func (h *Holders) followed(t *heldTicket) bool {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
 	for l := range h.lanes {
@@ -86,20 +86,20 @@ func (h *Holders) followed(t *held) bool {
 
 // Newest returns the newest version of a live ticket that was issued or received.
 func (h *Holders) Newest(ctx context.Context, given ticket.Ticket) (Version, error) {
-	scope := hold(given, time.Time{}).scope
+	scope := newHeldTicket(given, time.Time{}).scope
 	t, _, err := h.current(scope)
 	if err == nil && !t.issued {
 		err = h.catchUp(ctx, t)
 	}
-	t, _, over := h.current(scope)
-	if err := cmp.Or(over, ctx.Err(), err); err != nil {
+	t, _, ended := h.current(scope)
+	if err := cmp.Or(ended, ctx.Err(), err); err != nil {
 		return Version{}, err
 	}
 	return h.version(ctx, t), nil
 }
 
 // catchUp asks the issuer for its head, and the other holders if the issuer is slow or away.
-func (h *Holders) catchUp(ctx context.Context, t *held) error {
+func (h *Holders) catchUp(ctx context.Context, t *heldTicket) error {
 	ctx, settle := context.WithCancel(ctx)
 	defer settle()
 	var issuerErr error
@@ -107,12 +107,12 @@ func (h *Holders) catchUp(ctx context.Context, t *held) error {
 	go func() {
 		defer close(asked)
 		issuerErr = h.pollIssuer(ctx, t, 0, true)
-		if issuerErr == nil || h.live(t.scope) == nil {
+		if issuerErr == nil || h.validTicket(t.scope) == nil {
 			settle()
 		}
 	}()
 	var answered atomic.Bool
-	sleep(ctx, asked, verdictTime)
+	sleep(ctx, asked, issuerWait)
 	if ctx.Err() == nil {
 		var tasks sync.WaitGroup
 		tasks.Go(func() { h.proveToConnected(ctx, t) })
@@ -120,7 +120,7 @@ func (h *Holders) catchUp(ctx context.Context, t *held) error {
 		tasks.Wait()
 		brief, cancel := context.WithTimeout(ctx, proofTime)
 		defer cancel()
-		for _, p := range append(h.others(t), t.Peer.ID) { // the search may have found the issuer too
+		for _, p := range append(h.otherHolders(t), t.Peer.ID) { // the search may have found the issuer too
 			tasks.Go(func() { answered.CompareAndSwap(false, h.poll(brief, p, t, 0) == nil) })
 		}
 		tasks.Wait()
@@ -136,12 +136,12 @@ func (h *Holders) catchUp(ctx context.Context, t *held) error {
 }
 
 // pollIssuer is poll after a dial, and with search after a lookup if the dial fails. A limited relay is good enough.
-func (h *Holders) pollIssuer(ctx context.Context, t *held, wait time.Duration, search bool) error {
+func (h *Holders) pollIssuer(ctx context.Context, t *heldTicket, wait time.Duration, search bool) error {
 	if !h.connected(t.Peer.ID) {
 		h.meetIssuer(t)
 		err := redial.Dial(ctx, h.net.Host, t.Peer)
 		if err != nil && search {
-			h.followIssuer(ctx, t)
+			h.findIssuer(ctx, t)
 		}
 		if err != nil && !h.connected(t.Peer.ID) {
 			return err
@@ -155,9 +155,9 @@ func (h *Holders) pollIssuer(ctx context.Context, t *held, wait time.Duration, s
 func (h *Holders) Follow(ctx context.Context, given ticket.Ticket, yield func(Version) bool) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	scope := hold(given, time.Time{}).scope
-	if t := h.live(scope); t != nil && !t.issued {
-		h.listen(ctx, t)
+	scope := newHeldTicket(given, time.Time{}).scope
+	if t := h.validTicket(scope); t != nil && !t.issued {
+		h.keepCurrent(ctx, t)
 	}
 	for last := (Version{}); ; {
 		t, news, err := h.current(scope)
@@ -177,8 +177,8 @@ func (h *Holders) Follow(ctx context.Context, given ticket.Ticket, yield func(Ve
 	}
 }
 
-// listen catches up, and then keeps a ticket's head and proofs current until ctx ends, which the node's Close must cause.
-func (h *Holders) listen(ctx context.Context, t *held) {
+// keepCurrent catches up, and then keeps a ticket's head and proofs current until ctx ends, which the node's Close must cause.
+func (h *Holders) keepCurrent(ctx context.Context, t *heldTicket) {
 	l := h.NewReader(ctx, false, nil).laneOf(t) // no other goroutine has that reader
 	_ = h.catchUp(ctx, t)                       // the polls go on trying
 	l.follows.Store(true)
@@ -204,7 +204,7 @@ func (h *Holders) listen(ctx context.Context, t *held) {
 	for i := range gossipPolls {
 		h.spawn(func(context.Context) {
 			for backoff.Sleep(ctx, redial.Pause) {
-				if peers := h.others(t); i < len(peers) && h.poll(ctx, peers[i], t, headWait) != nil {
+				if peers := h.otherHolders(t); i < len(peers) && h.poll(ctx, peers[i], t, headWait) != nil {
 					redial.Probe(ctx, h.net.Host, peers[i])
 				}
 			}

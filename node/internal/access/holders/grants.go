@@ -15,38 +15,38 @@ import (
 // An issued ticket gives the blocks below its root. A received one gives only the blocks that came by it: its issuer
 // chooses the links, and could otherwise reach any private block whose CID it knows.
 func (h *Holders) MayServe(p peer.ID, c cid.Cid) bool {
-	if h.hasProven(p, func(t *held) bool { return t.issued && t.dag.has(c) }) { // first, since it is all in memory
+	if h.hasProven(p, func(t *heldTicket) bool { return t.issued && t.dag.has(c) }) { // first, since it is all in memory
 		return true
 	}
 	label, private := h.o.Labels.Scope(c)
 	if !private && !h.isOutsider(p) {
 		return true
 	}
-	return h.hasProven(p, func(t *held) bool { return t.scope == label })
+	return h.hasProven(p, func(t *heldTicket) bool { return t.scope == label })
 }
 
 // hasProven reports whether a peer has proven a live ticket that fits.
-func (h *Holders) hasProven(p peer.ID, fits func(*held) bool) bool {
+func (h *Holders) hasProven(p peer.ID, fits func(*heldTicket) bool) bool {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
 	for scope := range h.grants[p] {
-		if t := h.ring.byScope[scope]; t != nil && fits(t) && t.over() == nil {
+		if t := h.ring.byScope[scope]; t != nil && fits(t) && t.ended() == nil {
 			return true
 		}
 	}
 	return false
 }
 
-// mayHear reports whether a peer may hear the CIDs of a ticket's DAG: it has proven the ticket, or another one that
+// mayLearnCIDs reports whether a peer may hear the CIDs of a ticket's DAG: it has proven the ticket, or another one that
 // this node has issued for the same root.
-func (h *Holders) mayHear(p peer.ID, t *held) bool {
-	return h.hasProven(p, func(proven *held) bool { return proven.dag == t.dag })
+func (h *Holders) mayLearnCIDs(p peer.ID, t *heldTicket) bool {
+	return h.hasProven(p, func(proven *heldTicket) bool { return proven.dag == t.dag })
 }
 
 // grant records a proof for as long as the peer is connected.
-func (h *Holders) grant(ctx context.Context, p peer.ID, t *held) {
+func (h *Holders) grant(ctx context.Context, p peer.ID, t *heldTicket) {
 	if t.issued {
-		h.explore(ctx, t)
+		h.walkDAG(ctx, t)
 	}
 	h.mu.Lock()
 	if h.grants[p] == nil {
@@ -63,7 +63,7 @@ func (h *Holders) grant(ctx context.Context, p peer.ID, t *held) {
 	h.Reconsider(p)
 }
 
-func (h *Holders) revoke(p peer.ID, t *held) {
+func (h *Holders) revoke(p peer.ID, t *heldTicket) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if _, was := h.grants[p][t.scope]; was {

@@ -41,12 +41,12 @@ func (h *Holders) wakeFollowers() {
 
 // current returns the ticket of a scope, and a channel that is closed when that may have changed. The error says why
 // the ticket is good no more.
-func (h *Holders) current(s labels.Scope) (_ *held, news <-chan struct{}, _ error) {
-	t := lookup(h, func(r keyring) *held { news = h.news; return r.byScope[s] })
+func (h *Holders) current(s labels.Scope) (_ *heldTicket, news <-chan struct{}, _ error) {
+	t := lookup(h, func(r keyring) *heldTicket { news = h.news; return r.byScope[s] })
 	if t == nil {
 		return nil, news, ticket.ErrWithdrawn
 	}
-	return t, news, t.over()
+	return t, news, t.ended()
 }
 
 func (h *Holders) respondHead(ctx context.Context, s network.Stream, request []byte) []byte {
@@ -56,14 +56,14 @@ func (h *Holders) respondHead(ctx context.Context, s network.Stream, request []b
 	answer := make([]byte, headAnswerSize)
 	for {
 		t, news, err := h.current(scope)
-		if err != nil || !h.mayHear(s.Conn().RemotePeer(), t) {
+		if err != nil || !h.mayLearnCIDs(s.Conn().RemotePeer(), t) {
 			return answer
 		}
 		if t.head.Sequence <= known && notify.Wait(wait, news) {
 			continue
 		}
 		if t.issued {
-			h.explore(ctx, t) // the peer asks for the new blocks next
+			h.walkDAG(ctx, t) // the peer asks for the new blocks next
 		}
 		answer[0] = 1
 		binary.BigEndian.PutUint16(answer[1:], uint16(copy(answer[3:], t.head.Record)))
@@ -72,7 +72,7 @@ func (h *Holders) respondHead(ctx context.Context, s network.Stream, request []b
 }
 
 // poll asks a connected peer for a head above this node's, and takes it. It proves the ticket if either side lacks a proof.
-func (h *Holders) poll(ctx context.Context, p peer.ID, t *held, wait time.Duration) error {
+func (h *Holders) poll(ctx context.Context, p peer.ID, t *heldTicket, wait time.Duration) error {
 	return redial.Across(ctx, h.net.Host, p, func() error {
 		if err := h.askHead(ctx, p, t.scope, wait); !errors.Is(err, errUnproven) {
 			return err
@@ -89,7 +89,7 @@ func (h *Holders) askHead(ctx context.Context, p peer.ID, scope labels.Scope, wa
 	if err != nil {
 		return err
 	}
-	if !h.mayHear(p, t) {
+	if !h.mayLearnCIDs(p, t) {
 		return errUnproven
 	}
 	request := append(binary.BigEndian.AppendUint64(scope[:], t.head.Sequence), byte(wait/time.Second))
@@ -113,7 +113,7 @@ func (h *Holders) askHead(ctx context.Context, p peer.ID, scope labels.Scope, wa
 func (h *Holders) advance(ctx context.Context, scope labels.Scope, head namesys.Head) {
 	h.receiving.Lock()
 	defer h.receiving.Unlock()
-	old := h.live(scope)
+	old := h.validTicket(scope)
 	if old == nil || old.issued || head.Sequence <= old.head.Sequence {
 		return
 	}

@@ -28,7 +28,7 @@ func TestHeadsNeedAProofAndASignature(t *testing.T) {
 	must(t, err)
 	id, err := peer.IDFromPrivateKey(key)
 	must(t, err)
-	live := hold(ticket.Ticket{Root: peer.ToCid(id), Secret: ticket.Secret{2}, Live: true, Proof: true}, time.Time{})
+	live := newHeldTicket(ticket.Ticket{Root: peer.ToCid(id), Secret: ticket.Secret{2}, Live: true, Proof: true}, time.Time{})
 	must(t, h.Receive(t.Context(), live.Ticket))
 	h.grant(t.Context(), other.ID(), live)
 	after := func(old namesys.Head, key crypto.PrivKey) namesys.Head {
@@ -56,11 +56,11 @@ func TestHeadsNeedAProofAndASignature(t *testing.T) {
 		other.SetStreamHandler(headProtocolID, h.heads.Handler(func(context.Context, network.Stream, []byte) []byte {
 			return slices.Concat(step.answer, make([]byte, headAnswerSize-len(step.answer)))
 		}))
-		if err := h.askHead(t.Context(), other.ID(), live.scope, 0); h.live(live.scope).head.Sequence != step.want.Sequence {
-			t.Errorf("after a head that is %s: %+v, %v", step.name, h.live(live.scope).head, err)
+		if err := h.askHead(t.Context(), other.ID(), live.scope, 0); h.validTicket(live.scope).head.Sequence != step.want.Sequence {
+			t.Errorf("after a head that is %s: %+v, %v", step.name, h.validTicket(live.scope).head, err)
 		}
 	}
-	h.grant(t.Context(), other.ID(), h.live(content.scope))
+	h.grant(t.Context(), other.ID(), h.validTicket(content.scope))
 	for _, want := range [][]byte{frame(second), make([]byte, headAnswerSize)} {
 		answer, err := h.heads.Ask(t.Context(), other, at.ID(), headProtocolID, slices.Concat(live.scope[:], make([]byte, 9)))
 		if !bytes.HasPrefix(answer, want) {

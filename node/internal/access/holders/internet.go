@@ -25,7 +25,7 @@ func (h *Holders) InternetKeys() (keys []cid.Cid, fetching bool) {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
 	for t := range h.ring.internet {
-		if t.over() == nil {
+		if t.ended() == nil {
 			keys = append(keys, t.key)
 		}
 	}
@@ -43,13 +43,13 @@ func (h *Holders) InternetKeys() (keys []cid.Cid, fetching bool) {
 
 // IsInternetKey reports whether a key is that of an internet ticket.
 func (h *Holders) IsInternetKey(key cid.Cid) bool {
-	t := lookup(h, func(r keyring) *held { return r.withKey(key) })
+	t := lookup(h, func(r keyring) *heldTicket { return r.withKey(key) })
 	return t != nil && t.Internet
 }
 
 // meetIssuer turns the public side on for a fetch by a received internet ticket, as after a restart.
-func (h *Holders) meetIssuer(t *held) {
-	if h.net.Internet != nil && t.Internet && !t.issued && t.over() == nil {
+func (h *Holders) meetIssuer(t *heldTicket) {
+	if h.net.Internet != nil && t.Internet && !t.issued && t.ended() == nil {
 		h.net.Internet.Meet(t.Peer)
 	}
 }

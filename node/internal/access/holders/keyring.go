@@ -21,13 +21,13 @@ import (
 	"github.com/p2pnode/p2pnode/node/internal/routing/namesys"
 )
 
-// held is a ticket that this node has issued or received. It is replaced, never changed.
-type held struct {
+// heldTicket is a ticket that this node has issued or received. It is replaced, never changed.
+type heldTicket struct {
 	ticket.Ticket
 	scope    labels.Scope // identifies it, and labels the blocks that came by it
 	key      cid.Cid      // of its provider records
 	since    time.Time    // issued, or opened last
-	dag      *explored
+	dag      *ticketDAG
 	head     namesys.Head // the newest known, of a live ticket
 	previous cid.Cid      // the version before it, if issued
 	issued   bool
@@ -36,21 +36,21 @@ type held struct {
 	withdrawn bool
 }
 
-func hold(t ticket.Ticket, since time.Time) *held {
+func newHeldTicket(t ticket.Ticket, since time.Time) *heldTicket {
 	id := sha256.Sum256(slices.Concat([]byte("p2pnode ticket scope\x00"), t.Secret[:], t.Root.Bytes()))
-	return &held{Ticket: t, scope: labels.Scope(id[:]), key: t.Secret.Key(), since: since, dag: new(explored)}
+	return &heldTicket{Ticket: t, scope: labels.Scope(id[:]), key: t.Secret.Key(), since: since, dag: new(ticketDAG)}
 }
 
 // content returns the root of the ticket's DAG, or the key of a live ticket without a head.
-func (t *held) content() cid.Cid { return cmp.Or(t.head.Root, t.Root) }
+func (t *heldTicket) content() cid.Cid { return cmp.Or(t.head.Root, t.Root) }
 
 // roots returns the keys of the ticket in keyring.byRoot.
-func (t *held) roots() []string {
+func (t *heldTicket) roots() []string {
 	return slices.Compact([]string{string(t.Root.Hash()), string(t.content().Hash())})
 }
 
-// over returns why the ticket is good no more, or nil.
-func (t *held) over() error {
+// ended returns why the ticket is good no more, or nil.
+func (t *heldTicket) ended() error {
 	switch {
 	case t.Expired(time.Now()):
 		return ticket.ErrExpired
@@ -61,15 +61,15 @@ func (t *held) over() error {
 }
 
 // labelScope is the label of the blocks that are fetched under the ticket.
-func (t *held) labelScope() labels.Scope {
+func (t *heldTicket) labelScope() labels.Scope {
 	if t.issued {
 		return labels.Scope{}
 	}
 	return t.scope
 }
 
-// explored is what is known of the DAG of a ticket. The tickets of one share have it in common.
-type explored struct {
+// ticketDAG is what is known of the DAG of a ticket. The tickets of one share have it in common.
+type ticketDAG struct {
 	walking sync.Mutex // guards the following two fields
 	root    cid.Cid    // of the last walk
 	size    int        // blocks found by the last walk that began without any
@@ -80,10 +80,10 @@ type explored struct {
 	consulted atomic.Pointer[consultation] // the last one, of a received ticket
 }
 
-// explore walks the stored DAG of a ticket, unless that was whole before. A proof waits for it, so it reads no leaf.
+// walkDAG walks the stored DAG of a ticket, unless that was whole before. A proof waits for it, so it reads no leaf.
 //
 // A new version adds its changes to the blocks of the earlier ones, until those have doubled.
-func (h *Holders) explore(ctx context.Context, t *held) {
+func (h *Holders) walkDAG(ctx context.Context, t *heldTicket) {
 	t.dag.walking.Lock()
 	defer t.dag.walking.Unlock()
 	h.mu.RLock()
@@ -114,29 +114,29 @@ func (h *Holders) explore(ctx context.Context, t *held) {
 }
 
 // has reports whether the DAG has a block, as far as it was explored.
-func (d *explored) has(c cid.Cid) bool {
+func (d *ticketDAG) has(c cid.Cid) bool {
 	marks := d.blocks.Load()
 	return marks != nil && marks.Has(c)
 }
 
 // keyring indexes the tickets of a node.
 type keyring struct {
-	byScope map[labels.Scope]*held
-	byKey   map[string]*held   // multihash
-	byRoot  map[string][]*held // multihash
-	byHint  map[byte][]*held   // those that need proof
+	byScope map[labels.Scope]*heldTicket
+	byKey   map[string]*heldTicket   // multihash
+	byRoot  map[string][]*heldTicket // multihash
+	byHint  map[byte][]*heldTicket   // those that need proof
 
-	byAge    []*held            // the received ones, the oldest first
-	internet map[*held]struct{} // the issued internet tickets
+	byAge    []*heldTicket            // the received ones, the oldest first
+	internet map[*heldTicket]struct{} // the issued internet tickets
 }
 
 func newKeyring() keyring {
-	return keyring{byScope: make(map[labels.Scope]*held), byKey: make(map[string]*held), byRoot: make(map[string][]*held),
-		byHint: make(map[byte][]*held), internet: make(map[*held]struct{})}
+	return keyring{byScope: make(map[labels.Scope]*heldTicket), byKey: make(map[string]*heldTicket), byRoot: make(map[string][]*heldTicket),
+		byHint: make(map[byte][]*heldTicket), internet: make(map[*heldTicket]struct{})}
 }
 
 // put adds a ticket, in place of one with the same secret.
-func (r *keyring) put(t *held) {
+func (r *keyring) put(t *heldTicket) {
 	if old := r.withKey(t.key); old != nil {
 		r.remove(old)
 	}
@@ -155,8 +155,8 @@ func (r *keyring) put(t *held) {
 	}
 }
 
-func (r *keyring) remove(t *held) {
-	is := func(other *held) bool { return other == t }
+func (r *keyring) remove(t *heldTicket) {
+	is := func(other *heldTicket) bool { return other == t }
 	r.byAge = slices.DeleteFunc(r.byAge, is)
 	delete(r.internet, t)
 	delete(r.byScope, t.scope)
@@ -170,19 +170,19 @@ func (r *keyring) remove(t *held) {
 	}
 }
 
-func (r keyring) withKey(key cid.Cid) *held { return r.byKey[string(key.Hash())] }
+func (r keyring) withKey(key cid.Cid) *heldTicket { return r.byKey[string(key.Hash())] }
 
 // withRoot returns the ticket by which a root is fetched: the newest live one, or else the newest. It is nil for a
 // public share.
-func (r keyring) withRoot(root cid.Cid) (best *held) {
+func (r keyring) withRoot(root cid.Cid) (best *heldTicket) {
 	for _, t := range r.byRoot[string(root.Hash())] {
-		switch live := t.over() == nil; {
-		case t.listed && live:
+		switch valid := t.ended() == nil; {
+		case t.listed && valid:
 			return nil
 		case best == nil:
 			best = t
-		case live != (best.over() == nil):
-			if live {
+		case valid != (best.ended() == nil):
+			if valid {
 				best = t
 			}
 		case !t.since.Before(best.since):
@@ -193,7 +193,7 @@ func (r keyring) withRoot(root cid.Cid) (best *held) {
 }
 
 // received returns the tickets of other issuers, the oldest first.
-func (r keyring) received() []*held { return slices.Clone(r.byAge) }
+func (r keyring) received() []*heldTicket { return slices.Clone(r.byAge) }
 
 // lookup returns the result of f for the complete keyring.
 func lookup[T any](h *Holders, f func(keyring) T) T {
@@ -239,7 +239,7 @@ func (h *Holders) Issued(s share.Share) {
 
 // replace is Issued with mu held. It reports whether the root had or has an internet ticket.
 func (h *Holders) replace(s share.Share) (internet bool) {
-	blocks := new(explored)
+	blocks := new(ticketDAG)
 	before := slices.Clone(h.ring.byRoot[string(s.Cid.Hash())])
 	for _, t := range before {
 		if t.issued && t.Root == s.Cid {
@@ -248,7 +248,7 @@ func (h *Holders) replace(s share.Share) (internet bool) {
 		}
 	}
 	for _, x := range s.Tickets {
-		t := hold(s.Ticket(x), x.Created)
+		t := newHeldTicket(s.Ticket(x), x.Created)
 		t.dag, t.issued, t.listed = blocks, true, x.Public
 		t.head, t.previous = s.Live.Head, s.Live.Previous
 		h.ring.put(t)
@@ -256,21 +256,21 @@ func (h *Holders) replace(s share.Share) (internet bool) {
 	}
 	for _, t := range before {
 		internet = internet || t.Internet
-		if h.ring.byScope[t.scope] == nil && t.over() == nil {
+		if h.ring.byScope[t.scope] == nil && t.ended() == nil {
 			h.announceWithdrawal(t)
 		}
 	}
 	return internet
 }
 
-// above returns a ticket that fits and whose unlisted DAG has a block, or nil. Unless the block is a root, it
+// ticketReaching returns a ticket that fits and whose unlisted DAG has a block, or nil. Unless the block is a root, it
 // reads the nodes of each such DAG once.
-func (h *Holders) above(ctx context.Context, c cid.Cid, fits func(*held) bool) *held {
-	if t := lookup(h, func(r keyring) *held { return r.withRoot(c) }); t != nil && fits(t) {
-		h.explore(ctx, t)
+func (h *Holders) ticketReaching(ctx context.Context, c cid.Cid, fits func(*heldTicket) bool) *heldTicket {
+	if t := lookup(h, func(r keyring) *heldTicket { return r.withRoot(c) }); t != nil && fits(t) {
+		h.walkDAG(ctx, t)
 		return t
 	}
-	tickets := lookup(h, func(r keyring) (list []*held) {
+	tickets := lookup(h, func(r keyring) (list []*heldTicket) {
 		for hash := range r.byRoot {
 			if t := r.withRoot(cid.NewCidV1(cid.Raw, []byte(hash))); t != nil && fits(t) {
 				list = append(list, t)
@@ -279,7 +279,7 @@ func (h *Holders) above(ctx context.Context, c cid.Cid, fits func(*held) bool) *
 		return list
 	})
 	for _, t := range tickets {
-		h.explore(ctx, t)
+		h.walkDAG(ctx, t)
 		if t.dag.has(c) {
 			return t
 		}
@@ -289,8 +289,8 @@ func (h *Holders) above(ctx context.Context, c cid.Cid, fits func(*held) bool) *
 
 // Advertises reports whether key is that of a valid ticket whose root or head is stored.
 func (h *Holders) Advertises(ctx context.Context, key cid.Cid) (bool, error) {
-	t := lookup(h, func(r keyring) *held { return r.withKey(key) })
-	if t == nil || t.over() != nil {
+	t := lookup(h, func(r keyring) *heldTicket { return r.withKey(key) })
+	if t == nil || t.ended() != nil {
 		return false, nil
 	}
 	if t.Live {

@@ -31,9 +31,9 @@ func TestExploreReadsNoLeaf(t *testing.T) {
 	must(t, err)
 	root, err := tree.Finish(t.Context(), nil)
 	must(t, err)
-	h, given := &Holders{o: Options{Store: store, IsLeaf: leaf.Cid.Equals}}, hold(ticket.Ticket{Root: root.Cid}, time.Time{})
-	h.explore(t.Context(), given)
-	h.explore(t.Context(), given)
+	h, given := &Holders{o: Options{Store: store, IsLeaf: leaf.Cid.Equals}}, newHeldTicket(ticket.Ticket{Root: root.Cid}, time.Time{})
+	h.walkDAG(t.Context(), given)
+	h.walkDAG(t.Context(), given)
 	if !given.dag.has(leaf.Cid) || store.gets != 1 {
 		t.Errorf("%d blocks were read, want the root", store.gets)
 	}

@@ -26,30 +26,30 @@ const lateTime = 10 * time.Second
 // A lane is the exchange session for the blocks of one ticket, or for public blocks.
 type lane struct {
 	*exchange.Session
-	ticket *held // nil for public blocks
-	wait   *wait // nil if the fetch fails when its sources are lost
-	done   <-chan struct{}
-	cancel context.CancelFunc
-	dag    atomic.Pointer[cid.Cid] // root that is fetched as a whole, if any
-	vetted atomic.Bool             // the issuer has answered, or had the time to
-	over   atomic.Pointer[error]   // why the ticket is good no more
+	ticket      *heldTicket // nil for public blocks
+	wait        *wait       // nil if the fetch fails when its sources are lost
+	done        <-chan struct{}
+	cancel      context.CancelFunc
+	dag         atomic.Pointer[cid.Cid] // root that is fetched as a whole, if any
+	issuerAsked atomic.Bool             // the issuer has answered, or had the time to
+	ended       atomic.Pointer[error]   // why the ticket is good no more
 
 	follows atomic.Bool // it fetches nothing, but keeps the proofs for the other lanes of its ticket
 }
 
 // end fails the lane's fetches because its ticket is over.
 func (l *lane) end(why error) {
-	l.over.CompareAndSwap(nil, &why)
+	l.ended.CompareAndSwap(nil, &why)
 	l.cancel()
 }
 
 func (l *lane) get(ctx context.Context, c cid.Cid) (block.Block, error) {
 	get := l.Get
-	if l.wait != nil && l.over.Load() == nil {
+	if l.wait != nil && l.ended.Load() == nil {
 		get = l.wait.get
 	}
 	b, err := get(ctx, c)
-	if why := l.over.Load(); why != nil && err != nil && ctx.Err() == nil {
+	if why := l.ended.Load(); why != nil && err != nil && ctx.Err() == nil {
 		err = &refusal{*why}
 	}
 	return b, err
@@ -69,24 +69,24 @@ func (h *Holders) restrict(l *lane) {
 	release := h.o.Labels.Use(t.labelScope())
 	l.SearchBy(t.key)
 	h.mu.Lock()
-	why := t.over()
+	why := t.ended()
 	if current := h.ring.byScope[t.scope]; current != nil {
-		why = current.over()
+		why = current.ended()
 	}
 	if why == nil {
 		h.lanes[l] = struct{}{}
 	}
 	h.mu.Unlock()
 	if why == nil {
-		l.Restrict(func(p peer.ID) bool { return (p == t.Peer.ID || l.vetted.Load()) && h.mayHear(p, t) })
+		l.Restrict(func(p peer.ID) bool { return (p == t.Peer.ID || l.issuerAsked.Load()) && h.mayLearnCIDs(p, t) })
 	} else {
-		l.over.Store(&why)
+		l.ended.Store(&why)
 		l.Restrict(func(p peer.ID) bool { return p == t.Peer.ID })
 	}
 	h.spawn(func(ctx context.Context) {
 		defer release()
 		if why == nil {
-			h.accompany(ctx, l)
+			h.keepProving(ctx, l)
 		}
 		notify.Wait(ctx, l.done)
 		h.mu.Lock()
@@ -96,9 +96,9 @@ func (h *Holders) restrict(l *lane) {
 	})
 }
 
-// accompany proves the ticket of a lane until that ends or expires: to the issuer, and to every peer of this kind
+// keepProving proves the ticket of a lane until that ends or expires: to the issuer, and to every peer of this kind
 // that is connected or connects. So receivers that know each other swarm at once, and a proof survives a reconnect.
-func (h *Holders) accompany(ctx context.Context, l *lane) {
+func (h *Holders) keepProving(ctx context.Context, l *lane) {
 	t := l.ticket
 	identified, err := h.net.Host.EventBus().Subscribe(new(event.EvtPeerIdentificationCompleted))
 	if err != nil {
@@ -115,7 +115,7 @@ func (h *Holders) accompany(ctx context.Context, l *lane) {
 		if !t.issued && !proven {
 			h.consultIssuer(ctx, t)
 		}
-		l.vetted.Store(true)
+		l.issuerAsked.Store(true)
 		h.Reconsider()
 	})
 	if !proven {
@@ -141,7 +141,7 @@ func (h *Holders) accompany(ctx context.Context, l *lane) {
 	}
 }
 
-func (h *Holders) proveToConnected(ctx context.Context, t *held) {
+func (h *Holders) proveToConnected(ctx context.Context, t *heldTicket) {
 	var proofs errgroup.Group
 	proofs.SetLimit(proofsMax)
 	for _, p := range h.net.Host.Network().Peers() {

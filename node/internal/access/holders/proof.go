@@ -45,9 +45,9 @@ const (
 	withdrawer role = "p2pnode ticket withdrawal"
 )
 
-func (t *held) hint() byte { return t.scope[0] }
+func (t *heldTicket) hint() byte { return t.scope[0] }
 
-func (t *held) tag(r role, from, to peer.ID) []byte {
+func (t *heldTicket) tag(r role, from, to peer.ID) []byte {
 	mac := hmac.New(sha256.New, t.Secret[:])
 	for _, field := range []string{string(r), t.Root.KeyString(), string(from), string(to)} {
 		mac.Write(append(binary.AppendUvarint(nil, uint64(len(field))), field...))
@@ -56,7 +56,7 @@ func (t *held) tag(r role, from, to peer.ID) []byte {
 }
 
 // prove exchanges proofs with a connected peer. The error is ticket.ErrWithdrawn if that is the issuer and fails it.
-func (h *Holders) prove(ctx context.Context, p peer.ID, t *held) error {
+func (h *Holders) prove(ctx context.Context, p peer.ID, t *heldTicket) error {
 	var answer []byte
 	err := redial.Across(ctx, h.net.Host, p, func() (err error) { answer, err = h.ask(ctx, p, t, initiator); return err })
 	switch {
@@ -66,14 +66,14 @@ func (h *Holders) prove(ctx context.Context, p peer.ID, t *held) error {
 		h.grant(ctx, p, t)
 		return nil
 	case p == t.Peer.ID:
-		h.refused(ctx, t.scope)
+		h.markWithdrawn(ctx, t.scope)
 		return ticket.ErrWithdrawn
 	}
 	h.revoke(p, t)
 	return fmt.Errorf("%w, and peer %s has proven none", labels.ErrPrivate, p)
 }
 
-func (h *Holders) ask(ctx context.Context, p peer.ID, t *held, as role) ([]byte, error) {
+func (h *Holders) ask(ctx context.Context, p peer.ID, t *heldTicket, as role) ([]byte, error) {
 	request := append([]byte{t.hint()}, t.tag(as, h.net.Host.ID(), p)...)
 	return h.proofs.Ask(ctx, h.net.Host, p, protocolID, request)
 }
@@ -82,13 +82,13 @@ func (h *Holders) respond(ctx context.Context, s network.Stream, request []byte)
 	p, self := s.Conn().RemotePeer(), h.net.Host.ID()
 	answer := make([]byte, sha256.Size)
 	rand.Read(answer) // it never fails
-	for _, t := range lookup(h, func(r keyring) []*held { return slices.Clone(r.byHint[request[0]]) }) {
+	for _, t := range lookup(h, func(r keyring) []*heldTicket { return slices.Clone(r.byHint[request[0]]) }) {
 		switch {
-		case hmac.Equal(request[1:], t.tag(initiator, p, self)) && h.stillGood(ctx, t):
+		case hmac.Equal(request[1:], t.tag(initiator, p, self)) && h.stillValid(ctx, t):
 			h.grant(ctx, p, t)
 			answer = t.tag(responder, p, self)
 		case p == t.Peer.ID && hmac.Equal(request[1:], t.tag(withdrawer, p, self)):
-			h.refused(ctx, t.scope)
+			h.markWithdrawn(ctx, t.scope)
 		}
 	}
 	return answer

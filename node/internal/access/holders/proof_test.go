@@ -30,7 +30,7 @@ func must(t *testing.T, err error) {
 }
 
 // issuing returns the Holders of a node with one private share, and its ticket.
-func issuing(t *testing.T, at host.Host) (*Holders, *held) {
+func issuing(t *testing.T, at host.Host) (*Holders, *heldTicket) {
 	state, store, life := dssync.MutexWrap(ds.NewMapDatastore()), blockstore.NewMem(), new(lifetime.Lifetime)
 	t.Cleanup(func() { life.Close(errors.New("closed")) })
 	private, err := labels.Open(t.Context(), labels.Options{State: state, Store: store})
@@ -41,7 +41,7 @@ func issuing(t *testing.T, at host.Host) (*Holders, *held) {
 		Shares: func(context.Context) []share.Share { return []share.Share{s} }})
 	must(t, err)
 	t.Cleanup(h.Attach(Network{Host: at}))
-	return h, hold(s.Ticket(s.Newest()), time.Time{})
+	return h, newHeldTicket(s.Ticket(s.Newest()), time.Time{})
 }
 
 // Only the tag of the right secret, root, role and pair of peers is accepted; every other gets fresh random bytes.
@@ -98,7 +98,7 @@ func TestLoadRevivesNoTicket(t *testing.T) {
 		defer h.Issued(share.Share{Cid: issued.Root})
 		return read(ctx)
 	}
-	if h.live(issued.scope) != nil {
+	if h.validTicket(issued.scope) != nil {
 		t.Error("a ticket that was withdrawn during Load is live")
 	}
 }

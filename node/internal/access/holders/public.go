@@ -31,18 +31,20 @@ func (r *Reader) publicName(ctx context.Context, c cid.Cid) cid.Cid {
 	if r.h.Hides(ctx, c) {
 		c = r.h.decoy(c)
 	}
-	r.wary.Do(func() { r.avoidHolders(ctx, c) })
+	r.avoidOnce.Do(func() { r.avoidHolders(ctx, c) })
 	return c
 }
 
 // avoidHolders keeps a stranger's read from the holders of tickets whose DAGs are not known in full. They would
 // serve this node a private block that has no label here yet, and the stranger would get it.
 func (r *Reader) avoidHolders(ctx context.Context, first cid.Cid) {
-	unknown := func(t *held) bool { return t.Proof && !t.issued && t.over() == nil && (t.Live || !t.dag.whole.Load()) }
+	unknown := func(t *heldTicket) bool {
+		return t.Proof && !t.issued && t.ended() == nil && (t.Live || !t.dag.whole.Load())
+	}
 	tickets := lookup(r.h, keyring.received)
 	for _, t := range tickets {
 		if unknown(t) && !t.Live { // whose holders may always have a later version
-			r.h.explore(ctx, t)
+			r.h.walkDAG(ctx, t)
 		}
 	}
 	if !slices.ContainsFunc(tickets, unknown) {
@@ -88,7 +90,7 @@ func renamed(err error, c cid.Cid) error {
 // Secrets returns a test for the stored blocks whose CIDs no stranger may learn: the private ones, and those of
 // legacy tickets, for which the CID is all that a reader needs. Later legacy tickets are not covered.
 func (h *Holders) Secrets(ctx context.Context) func(cid.Cid) bool {
-	legacy := lookup(h, func(r keyring) (list []*held) {
+	legacy := lookup(h, func(r keyring) (list []*heldTicket) {
 		for _, t := range r.byScope {
 			if !t.Proof && r.withRoot(t.Root) != nil {
 				list = append(list, t)
@@ -97,10 +99,10 @@ func (h *Holders) Secrets(ctx context.Context) func(cid.Cid) bool {
 		return list
 	})
 	for _, t := range legacy {
-		h.explore(ctx, t)
+		h.walkDAG(ctx, t)
 	}
 	return func(c cid.Cid) bool {
-		return h.o.Labels.Private(ctx, c) || slices.ContainsFunc(legacy, func(t *held) bool { return t.dag.has(c) })
+		return h.o.Labels.Private(ctx, c) || slices.ContainsFunc(legacy, func(t *heldTicket) bool { return t.dag.has(c) })
 	}
 }
 
@@ -117,7 +119,7 @@ func (r *Reader) routeBelow(ctx context.Context, node cid.Cid) route {
 	if way.private || !own.private {
 		return way
 	}
-	if t := r.h.ticketFor(ctx, own, node); t != nil && t.Proof && t.over() == nil {
+	if t := r.h.ticketFor(ctx, own, node); t != nil && t.Proof && t.ended() == nil {
 		return own
 	}
 	return way

@@ -26,16 +26,16 @@ const endedTicketsMax = 8
 // A Reader is the network part of a fetch. It asks for each block in the way that it was reached: by the ticket of
 // the node that links to it, by its own ticket or label, or in public. It is safe for concurrent use.
 type Reader struct {
-	h       *Holders
-	newLane func(*held) *lane
-	open    *lane // for public blocks, and those of legacy tickets
-	public  bool  // it reads for a stranger
-	wary    sync.Once
-	repairs atomic.Bool             // see Repair
-	first   atomic.Pointer[cid.Cid] // see Begin
+	h         *Holders
+	newLane   func(*heldTicket) *lane
+	open      *lane // for public blocks, and those of legacy tickets
+	public    bool  // it reads for a stranger
+	avoidOnce sync.Once
+	repairs   atomic.Bool             // see Repair
+	first     atomic.Pointer[cid.Cid] // see Begin
 
-	spareOnce sync.Once
-	spare     *lane // see spareFor
+	fallbackOnce sync.Once
+	fallback     *lane // see fallbackFor
 
 	rootAudience chan audience // holds one value, and is empty while the network is asked; see rootIsPublic
 
@@ -52,7 +52,7 @@ func (h *Holders) NewReader(ctx context.Context, public bool, observe func(peer.
 	r := &Reader{h: h, public: public, lanes: make(map[labels.Scope]*lane), linked: make(map[string]route)}
 	r.rootAudience = make(chan audience, 1)
 	r.rootAudience <- audienceUnknown
-	r.newLane = func(t *held) *lane {
+	r.newLane = func(t *heldTicket) *lane {
 		ctx, cancel := ctx, context.CancelFunc(nil)
 		if t != nil {
 			ctx, cancel = context.WithCancel(ctx)
@@ -114,7 +114,7 @@ func (r *Reader) Repair(ctx context.Context, c cid.Cid) {
 	if r.h.o.Labels.Exposed(c) {
 		return
 	}
-	t := r.h.above(ctx, c, func(t *held) bool { return t.issued || (!private && !t.Proof) })
+	t := r.h.ticketReaching(ctx, c, func(t *heldTicket) bool { return t.issued || (!private && !t.Proof) })
 	if t != nil && !t.Proof {
 		r.Begin(t.Root)
 	} else if t != nil {
@@ -137,7 +137,7 @@ func (r *Reader) Read(ctx context.Context, b block.Block) {
 		return
 	}
 	links, _ := codec.Links(b) // the reader reports what cannot be parsed
-	t := lookup(r.h, func(ring keyring) *held { return ring.byScope[way.scope] })
+	t := lookup(r.h, func(ring keyring) *heldTicket { return ring.byScope[way.scope] })
 	label := way.scope
 	if t != nil {
 		label = t.labelScope()
@@ -165,7 +165,7 @@ func (r *Reader) Read(ctx context.Context, b block.Block) {
 func (r *Reader) laneFor(ctx context.Context, c cid.Cid) (*lane, error) {
 	r.h.o.Labels.Private(ctx, c) // settles whether it is pinned
 	way := r.route(c)
-	var t *held
+	var t *heldTicket
 	if way.private {
 		t = r.h.ticketFor(ctx, way, c)
 	}
@@ -196,7 +196,7 @@ func (r *Reader) isWithin() bool {
 }
 
 // laneOf returns the lane of a ticket. It is called with mu held.
-func (r *Reader) laneOf(t *held) *lane {
+func (r *Reader) laneOf(t *heldTicket) *lane {
 	if r.lanes[t.scope] == nil {
 		l := r.newLane(t)
 		r.h.restrict(l)
@@ -219,20 +219,20 @@ func (r *Reader) retire(l *lane) bool {
 	return true
 }
 
-// spareFor returns the lane of a live ticket for a block that a pin has made public here, or nil. The block may be
+// fallbackFor returns the lane of a live ticket for a block that a pin has made public here, or nil. The block may be
 // private everywhere else. Starting the lane proves the ticket, so its holders answer public wants too.
-func (r *Reader) spareFor(ctx context.Context, c cid.Cid) *lane {
+func (r *Reader) fallbackFor(ctx context.Context, c cid.Cid) *lane {
 	if !r.h.o.Labels.Exposed(c) {
 		return nil
 	}
-	r.spareOnce.Do(func() {
-		if t := r.h.above(ctx, c, func(t *held) bool { return t.Proof && t.over() == nil }); t != nil {
+	r.fallbackOnce.Do(func() {
+		if t := r.h.ticketReaching(ctx, c, func(t *heldTicket) bool { return t.Proof && t.ended() == nil }); t != nil {
 			r.mu.Lock()
 			defer r.mu.Unlock()
-			r.spare = r.laneOf(t)
+			r.fallback = r.laneOf(t)
 		}
 	})
-	return r.spare
+	return r.fallback
 }
 
 // Get fetches a block that the store lacks, or that Hides hides.
@@ -244,7 +244,7 @@ func (r *Reader) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
 	if err != nil {
 		return block.Block{}, err
 	}
-	spare := r.spareFor(ctx, c)
+	fallback := r.fallbackFor(ctx, c)
 	b, err := l.get(ctx, c)
 	for i := 0; i < endedTicketsMax && errors.As(err, new(*refusal)) && r.retire(l); i++ {
 		if l, err = r.laneFor(ctx, c); err != nil {
@@ -252,8 +252,8 @@ func (r *Reader) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
 		}
 		b, err = l.get(ctx, c)
 	}
-	if spare != nil && spare != l && errors.Is(err, block.ErrNotFound) {
-		if b, err := spare.get(ctx, c); err == nil { // it also finds holders that are not connected
+	if fallback != nil && fallback != l && errors.Is(err, block.ErrNotFound) {
+		if b, err := fallback.get(ctx, c); err == nil { // it also finds holders that are not connected
 			return b, nil
 		}
 	}
@@ -300,8 +300,8 @@ func (r *Reader) FetchDAG(ctx context.Context, root cid.Cid, o exchange.FetchOpt
 	if way := r.h.route(root); t == nil && way.unlisted && !way.private {
 		t = r.h.ticketFor(ctx, way, root)
 	}
-	if before := l.dag.Swap(&root); t != nil && t.over() == nil && !r.h.followed(t) && (before == nil || *before != root) {
-		r.h.meet(t, l.done)
+	if before := l.dag.Swap(&root); t != nil && t.ended() == nil && !r.h.followed(t) && (before == nil || *before != root) {
+		r.h.startRendezvous(t, l.done)
 	}
 	l.FetchDAG(root, o)
 }

@@ -37,7 +37,7 @@ type receivedRecord struct {
 	Head namesys.Head `json:"head,omitzero"`
 }
 
-func (t *held) recordKey() ds.Key { return ds.NewKey(receivedPrefix).ChildString(t.Secret.ID()) }
+func (t *heldTicket) recordKey() ds.Key { return ds.NewKey(receivedPrefix).ChildString(t.Secret.ID()) }
 
 func (h *Holders) loadReceived(ctx context.Context) error {
 	tickets, err := readReceived(ctx, h.o.State)
@@ -48,7 +48,7 @@ func (h *Holders) loadReceived(ctx context.Context) error {
 }
 
 // readReceived skips a record that it cannot read: the blocks of that ticket stay private.
-func readReceived(ctx context.Context, state ds.Read) (tickets []*held, _ error) {
+func readReceived(ctx context.Context, state ds.Read) (tickets []*heldTicket, _ error) {
 	for e, err := range ds.QueryIter(ctx, state, query.Query{Prefix: receivedPrefix}) {
 		if err != nil {
 			return nil, fmt.Errorf("read received tickets: %w", err)
@@ -58,7 +58,7 @@ func readReceived(ctx context.Context, state ds.Read) (tickets []*held, _ error)
 			continue
 		}
 		if given, err := ticket.Parse(r.Ticket); err == nil {
-			t := hold(given, r.Opened)
+			t := newHeldTicket(given, r.Opened)
 			t.withdrawn, t.head = r.Withdrawn, r.Head
 			tickets = append(tickets, t)
 		}
@@ -77,7 +77,7 @@ func (h *Holders) Restore(ctx context.Context, state ds.Read) error {
 	defer h.receiving.Unlock()
 	defer h.Reconsider()
 	for _, t := range tickets {
-		if lookup(h, func(r keyring) *held { return r.withKey(t.key) }) != nil {
+		if lookup(h, func(r keyring) *heldTicket { return r.withKey(t.key) }) != nil {
 			continue
 		}
 		if err := h.write(ctx, t); err != nil {
@@ -97,8 +97,8 @@ func (h *Holders) Restore(ctx context.Context, state ds.Read) error {
 // Receive takes a ticket, under which its root is fetched from now on. A ticket of this node changes nothing. The
 // error is ticket.ErrWithdrawn if the issuer has refused it before, and does not accept it now.
 func (h *Holders) Receive(ctx context.Context, given ticket.Ticket) error {
-	t := hold(given, time.Now())
-	if old := lookup(h, func(r keyring) *held { return r.byScope[t.scope] }); old != nil && old.withdrawn && !h.reinstated(ctx, t) {
+	t := newHeldTicket(given, time.Now())
+	if old := lookup(h, func(r keyring) *heldTicket { return r.byScope[t.scope] }); old != nil && old.withdrawn && !h.reinstated(ctx, t) {
 		return cmp.Or(ctx.Err(), ticket.ErrWithdrawn)
 	}
 	h.receiving.Lock()
@@ -119,20 +119,20 @@ func (h *Holders) Receive(ctx context.Context, given ticket.Ticket) error {
 		h.save(ctx, t)
 	}
 	if len(all) > receivedMax {
-		h.forget(ctx, all[max(slices.IndexFunc(all, func(t *held) bool { return !h.followed(t) }), 0)])
+		h.forget(ctx, all[max(slices.IndexFunc(all, func(t *heldTicket) bool { return !h.followed(t) }), 0)])
 	}
 	h.Reconsider()
 	return nil
 }
 
 // save writes the record of a ticket. A fetch needs no record, so a full or read-only disk does not stop it.
-func (h *Holders) save(ctx context.Context, t *held) {
+func (h *Holders) save(ctx context.Context, t *heldTicket) {
 	if err := h.write(ctx, t); err != nil {
 		h.o.Logger.Warn("cannot save a ticket; it will be lost at the next start", "err", err)
 	}
 }
 
-func (h *Holders) write(ctx context.Context, t *held) error {
+func (h *Holders) write(ctx context.Context, t *heldTicket) error {
 	value, err := json.Marshal(receivedRecord{Ticket: t.String(), Opened: t.since.UTC(), Withdrawn: t.withdrawn, Head: t.head})
 	if err != nil {
 		return err
@@ -141,7 +141,7 @@ func (h *Holders) write(ctx context.Context, t *held) error {
 }
 
 // forget drops a received ticket. It is called with receiving held.
-func (h *Holders) forget(ctx context.Context, t *held) {
+func (h *Holders) forget(ctx context.Context, t *heldTicket) {
 	h.mu.Lock()
 	h.ring.remove(t)
 	h.mu.Unlock()
@@ -159,14 +159,14 @@ func (h *Holders) Prune(ctx context.Context, final func() bool) error {
 	h.receiving.Lock()
 	for _, t := range lookup(h, keyring.received) {
 		_, err := h.o.Store.Size(ctx, t.content())
-		if errors.Is(err, block.ErrNotFound) && (t.over() != nil || time.Since(t.since) > idleTime) && !h.fetching(t) {
+		if errors.Is(err, block.ErrNotFound) && (t.ended() != nil || time.Since(t.since) > idleTime) && !h.fetching(t) {
 			h.forget(ctx, t)
 		}
 	}
 	h.receiving.Unlock()
-	emptied, err := h.o.Labels.Prune(ctx, final, func(s labels.Scope) bool { return h.live(s) != nil })
+	emptied, err := h.o.Labels.Prune(ctx, final, func(s labels.Scope) bool { return h.validTicket(s) != nil })
 	for _, s := range emptied {
-		if t := h.live(s); t != nil {
+		if t := h.validTicket(s); t != nil {
 			t.dag.whole.Store(false)
 		}
 	}
@@ -186,7 +186,7 @@ func (h *Holders) ReceivedKeys(root cid.Cid) (keys []cid.Cid) {
 }
 
 // fetching reports whether a fetch runs under a ticket.
-func (h *Holders) fetching(t *held) bool {
+func (h *Holders) fetching(t *heldTicket) bool {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
 	for l := range h.lanes {

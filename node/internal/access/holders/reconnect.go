@@ -30,7 +30,7 @@ func (w *wait) watch(ctx context.Context) {
 	for sleep(ctx, w.lane.done, watchInterval) {
 		p := w.lane.Progress()
 		sources := w.sources(p)
-		if w.moves(p.Blocks, blocks) {
+		if w.progressing(p.Blocks, blocks) {
 			blocks, moved = p.Blocks, time.Now()
 			w.noteMoving()
 		} else if time.Since(moved) >= redial.QuietTime && w.begun.Load() {
@@ -39,8 +39,8 @@ func (w *wait) watch(ctx context.Context) {
 	}
 }
 
-// moves reports whether a block has arrived, or the reader wants none.
-func (w *wait) moves(blocks, before int64) bool { return blocks != before || w.gets.Load() == 0 }
+// progressing reports whether a block has arrived, or the reader wants none.
+func (w *wait) progressing(blocks, before int64) bool { return blocks != before || w.gets.Load() == 0 }
 
 // reconnect keeps the sources connected and searches for others, until the fetch moves again or ends.
 func (w *wait) reconnect(ctx context.Context, sources []peer.AddrInfo, blocks int64) {
@@ -59,8 +59,8 @@ func (w *wait) reconnect(ctx context.Context, sources []peer.AddrInfo, blocks in
 			}
 		}
 	})
-	for p := w.lane.Progress(); !w.moves(p.Blocks, blocks); p = w.lane.Progress() {
-		away := w.away(sources, p)
+	for p := w.lane.Progress(); !w.progressing(p.Blocks, blocks); p = w.lane.Progress() {
+		away := w.lacksSource(sources, p)
 		w.waiting.Store(away)
 		if away {
 			w.startClock()
@@ -74,8 +74,8 @@ func (w *wait) reconnect(ctx context.Context, sources []peer.AddrInfo, blocks in
 	}
 }
 
-// away reports whether the fetch lacks a source, as opposed to a block being slow.
-func (w *wait) away(sources []peer.AddrInfo, progress exchange.Progress) bool {
+// lacksSource reports whether the fetch lacks a source, as opposed to a block being slow.
+func (w *wait) lacksSource(sources []peer.AddrInfo, progress exchange.Progress) bool {
 	lost := func(p peer.AddrInfo) bool { return !redial.Connected(w.h.net.Host, p.ID) }
 	switch issuer := w.issuer(); {
 	case issuer.ID != "" && !lost(issuer), len(sources) > 0 && !slices.ContainsFunc(sources, lost):
@@ -114,7 +114,7 @@ func (w *wait) keepConnected(ctx context.Context, p peer.AddrInfo) {
 
 func (w *wait) ban(p peer.ID) {
 	w.mu.Lock()
-	if !slices.Contains(w.banned, p) && len(w.banned) < companyMax {
+	if !slices.Contains(w.banned, p) && len(w.banned) < holdersMax {
 		w.banned = append(w.banned, p)
 	}
 	w.mu.Unlock()
@@ -135,12 +135,12 @@ func (w *wait) search(ctx context.Context) {
 	search, cancel := context.WithTimeout(ctx, searchTime)
 	defer cancel()
 	if w.issuer().ID != "" {
-		dials.Go(func() { w.h.followIssuer(ctx, w.lane.ticket) })
+		dials.Go(func() { w.h.findIssuer(ctx, w.lane.ticket) })
 	}
 	host, found := w.h.net.Host, 0
 	for p, err := range w.h.Providers(search, key) {
 		found++
-		if err != nil || found > companyMax {
+		if err != nil || found > holdersMax {
 			return
 		}
 		if p.ID != host.ID() && !redial.Connected(host, p.ID) {

@@ -23,16 +23,16 @@ const (
 	meetPauseMax = time.Minute
 	// meetTime is how long a search may take.
 	meetTime = 30 * time.Second
-	// companyMax is how many holders one search connects to, and meetingsMax how many fetches search at a time.
-	companyMax  = 16
+	// holdersMax is how many holders one search connects to, and meetingsMax how many fetches search at a time.
+	holdersMax  = 16
 	meetingsMax = 16
 	// pollInterval is how often the progress of a fetch or of other receivers is checked.
 	pollInterval = 200 * time.Millisecond
 )
 
-// meet has the receivers of a ticket find each other until done is closed. They then fetch from one another, and
+// startRendezvous has the receivers of a ticket find each other until done is closed. They then fetch from one another, and
 // the issuer may leave early.
-func (h *Holders) meet(t *held, done <-chan struct{}) {
+func (h *Holders) startRendezvous(t *heldTicket, done <-chan struct{}) {
 	select {
 	case h.meetings <- struct{}{}:
 		h.spawn(func(ctx context.Context) { h.joinOthers(ctx, t, done); <-h.meetings })
@@ -40,7 +40,7 @@ func (h *Holders) meet(t *held, done <-chan struct{}) {
 	}
 }
 
-func (h *Holders) joinOthers(ctx context.Context, t *held, done <-chan struct{}) {
+func (h *Holders) joinOthers(ctx context.Context, t *heldTicket, done <-chan struct{}) {
 	// The first pause outlasts the fetch: a finished receiver is of use to others.
 	if !backoff.Sleep(ctx, meetDelay) || !h.awaitRoot(ctx, t.key, done) {
 		return
@@ -72,18 +72,18 @@ func (h *Holders) awaitRoot(ctx context.Context, key cid.Cid, done <-chan struct
 }
 
 // lookForOthers greets the providers of a ticket's key.
-func (h *Holders) lookForOthers(ctx context.Context, t *held) {
+func (h *Holders) lookForOthers(ctx context.Context, t *heldTicket) {
 	ctx, cancel := context.WithTimeout(ctx, meetTime)
 	defer cancel()
 	var greetings sync.WaitGroup
 	defer greetings.Wait()
 	met := 0
 	for p, err := range h.net.Router.FindProviders(ctx, t.key) {
-		if err != nil || met == companyMax {
+		if err != nil || met == holdersMax {
 			return
 		}
 		met++
-		if !h.mayHear(p.ID, t) {
+		if !h.mayLearnCIDs(p.ID, t) {
 			greetings.Go(func() { h.greet(ctx, p, t) })
 		}
 	}
@@ -101,7 +101,7 @@ const (
 // waits. It gives them as long as the node has run, up to stayTime; or up to stayTimeMax if the issuer has left,
 // since this node may be their only source. In the end it lets its sources note that everything has arrived.
 func (h *Holders) Part(ctx context.Context, root cid.Cid, stays func()) {
-	t := lookup(h, func(r keyring) *held { return r.withRoot(root) })
+	t := lookup(h, func(r keyring) *heldTicket { return r.withRoot(root) })
 	if t == nil || ctx.Err() != nil {
 		return
 	}
@@ -127,7 +127,7 @@ func (h *Holders) Part(ctx context.Context, root cid.Cid, stays func()) {
 	var pings sync.WaitGroup
 	defer pings.Wait()
 	peers := h.net.Host.Network().Peers()
-	for _, p := range peers[:min(len(peers), companyMax)] {
+	for _, p := range peers[:min(len(peers), holdersMax)] {
 		pings.Go(func() { <-ping.Ping(ctx, h.net.Host, p) })
 	}
 }

@@ -39,22 +39,22 @@ type wait struct {
 	patience redial.Patience
 	root     func() cid.Cid // that the fetch began with
 
-	watching sync.Once
-	begun    atomic.Bool   // a block has arrived, or the ticket's issuer was ready to send one
-	waiting  atomic.Bool   // see redial.PeerAway
-	gets     atomic.Int32  // running calls of get
-	parked   atomic.Int32  // of these, those that the exchange has given up
-	scout    chan struct{} // a token for the one parked call that keeps asking
+	watching   sync.Once
+	begun      atomic.Bool   // a block has arrived, or the ticket's issuer was ready to send one
+	waiting    atomic.Bool   // see redial.PeerAway
+	gets       atomic.Int32  // running calls of get
+	parked     atomic.Int32  // of these, those that the exchange has given up
+	retryToken chan struct{} // a token for the one parked call that keeps asking
 
-	mu      sync.Mutex    // guards the following fields
-	changed chan struct{} // closed when parked calls should ask again
-	since   time.Time     // when the waiting began; zero once a block has arrived
-	fed     time.Time     // when the fetch was last seen to move
-	banned  []peer.ID     // sources that are not waited for
+	mu           sync.Mutex    // guards the following fields
+	changed      chan struct{} // closed when parked calls should ask again
+	since        time.Time     // when the waiting began; zero once a block has arrived
+	lastProgress time.Time     // when the fetch was last seen to move
+	banned       []peer.ID     // sources that are not waited for
 }
 
 func (h *Holders) newWait(l *lane, p redial.Patience, root func() cid.Cid) *wait {
-	w := &wait{h: h, lane: l, patience: p, root: root, scout: make(chan struct{}, 1), changed: make(chan struct{})}
+	w := &wait{h: h, lane: l, patience: p, root: root, retryToken: make(chan struct{}, 1), changed: make(chan struct{})}
 	w.begun.Store(p.Resumed)
 	return w
 }
@@ -77,8 +77,8 @@ func (w *wait) get(ctx context.Context, c cid.Cid) (block.Block, error) {
 			return b, fmt.Errorf("waited %s for the sender to come back: %w", waited.Round(time.Second), err)
 		}
 		// A first stall proves nothing: this process may have been the one that slept.
-		if slept := last == nil && missing.Reason.Phase == exchange.PhaseStalled; !w.hopes(missing, began, slept) {
-			if missing.Reason.Phase == exchange.PhaseRefused && w.steady(w.issuer().ID, began) { // receivers that have left are not the cause
+		if slept := last == nil && missing.Reason.Phase == exchange.PhaseStalled; !w.shouldRetry(missing, began, slept) {
+			if missing.Reason.Phase == exchange.PhaseRefused && w.wasReachable(w.issuer().ID, began) { // receivers that have left are not the cause
 				missing.Reason.Providers -= missing.Reason.Undialable
 				missing.Reason.Undialable, missing.Reason.DialErr = 0, nil
 			}
@@ -110,10 +110,10 @@ func (w *wait) explain(c cid.Cid, err error, last *exchange.NotFoundError) error
 	return fmt.Errorf("%w for the sender to come back: %v", err, last)
 }
 
-// hopes reports whether a block is worth another attempt after the one that began at that time.
-func (w *wait) hopes(missing *exchange.NotFoundError, began time.Time, slept bool) bool {
+// shouldRetry reports whether a block is worth another attempt after the one that began at that time.
+func (w *wait) shouldRetry(missing *exchange.NotFoundError, began time.Time, slept bool) bool {
 	sources := w.sources(w.lane.Progress())
-	unsteady := func(p peer.AddrInfo) bool { return !w.steady(p.ID, began) }
+	wasUnreachable := func(p peer.AddrInfo) bool { return !w.wasReachable(p.ID, began) }
 	switch issuer := w.issuer(); {
 	case !w.begun.Load():
 		return false
@@ -122,24 +122,26 @@ func (w *wait) hopes(missing *exchange.NotFoundError, began time.Time, slept boo
 	case len(sources) == 0: // they were forgotten in a restart
 		return missing.Reason.Phase != exchange.PhaseRefused
 	case issuer.ID == sources[0].ID: // other receivers have no more than it
-		return unsteady(issuer)
+		return wasUnreachable(issuer)
 	}
-	return slices.ContainsFunc(sources, unsteady)
+	return slices.ContainsFunc(sources, wasUnreachable)
 }
 
-// steady reports whether a peer could be asked throughout an attempt.
-func (w *wait) steady(p peer.ID, began time.Time) bool {
+// wasReachable reports whether a peer could be asked throughout an attempt.
+func (w *wait) wasReachable(p peer.ID, began time.Time) bool {
 	w.mu.Lock()
-	fed := w.fed
+	lastProgress := w.lastProgress
 	w.mu.Unlock()
 	return w.proven(p) && slices.ContainsFunc(w.h.net.Host.Network().ConnsToPeer(p), func(c network.Conn) bool {
 		stat := c.Stat()
 		lasted := !stat.Opened.After(began) && time.Since(stat.Opened) >= steadyTime
-		return !stat.Limited && (stat.Opened.Before(fed) || lasted)
+		return !stat.Limited && (stat.Opened.Before(lastProgress) || lasted)
 	})
 }
 
-func (w *wait) proven(p peer.ID) bool { return w.lane.ticket == nil || w.h.mayHear(p, w.lane.ticket) }
+func (w *wait) proven(p peer.ID) bool {
+	return w.lane.ticket == nil || w.h.mayLearnCIDs(p, w.lane.ticket)
+}
 
 // issuer returns the peer that has issued the lane's ticket, if that is another node.
 func (w *wait) issuer() peer.AddrInfo {
@@ -181,8 +183,8 @@ func (w *wait) park(ctx context.Context, changed <-chan struct{}) (release func(
 	defer w.parked.Add(-1)
 	w.startClock()
 	select {
-	case w.scout <- struct{}{}:
-		release = func() { <-w.scout }
+	case w.retryToken <- struct{}{}:
+		release = func() { <-w.retryToken }
 		select {
 		case <-time.After(w.searchPause()):
 		case <-changed:
@@ -228,7 +230,7 @@ func (w *wait) startClock() {
 func (w *wait) noteMoving() {
 	w.waiting.Store(false)
 	w.mu.Lock()
-	w.since, w.fed = time.Time{}, time.Now()
+	w.since, w.lastProgress = time.Time{}, time.Now()
 	w.mu.Unlock()
 	w.wake()
 }
@@ -273,7 +275,7 @@ func (r *Reader) askForRoot(ctx context.Context) audience {
 	if _, inline := block.Inline(root); inline || !root.Defined() || r.repairs.Load() {
 		return audiencePrivate // no peer can answer, or no user has named it
 	}
-	if r.h.above(ctx, root, func(t *held) bool { return t.Proof && t.over() == nil }) != nil {
+	if r.h.ticketReaching(ctx, root, func(t *heldTicket) bool { return t.Proof && t.ended() == nil }) != nil {
 		return audiencePrivate // a holder would serve it for that ticket
 	}
 	switch _, err := r.open.Get(ctx, root); {

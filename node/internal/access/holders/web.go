@@ -10,8 +10,8 @@ import (
 )
 
 // withSecret returns a valid ticket, or nil.
-func (h *Holders) withSecret(secret ticket.Secret) *held {
-	if t := lookup(h, func(r keyring) *held { return r.withKey(secret.Key()) }); t != nil && t.over() == nil {
+func (h *Holders) withSecret(secret ticket.Secret) *heldTicket {
+	if t := lookup(h, func(r keyring) *heldTicket { return r.withKey(secret.Key()) }); t != nil && t.ended() == nil {
 		return t
 	}
 	return nil
@@ -32,7 +32,7 @@ func (h *Holders) Gives(ctx context.Context, secret ticket.Secret, c cid.Cid) bo
 		return false
 	}
 	if !t.dag.has(c) {
-		h.explore(ctx, t)
+		h.walkDAG(ctx, t)
 	}
 	return t.dag.has(c)
 }
@@ -46,7 +46,7 @@ func (h *Holders) HasReceived(given ticket.Ticket) bool {
 // CameFrom reports whether a block came by a ticket of an issuer.
 func (h *Holders) CameFrom(issuer peer.ID, c cid.Cid) bool {
 	label, _ := h.o.Labels.Scope(c)
-	t := lookup(h, func(r keyring) *held { return r.byScope[label] })
+	t := lookup(h, func(r keyring) *heldTicket { return r.byScope[label] })
 	return t != nil && t.Peer.ID == issuer
 }
 

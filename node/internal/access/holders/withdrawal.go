@@ -11,32 +11,32 @@ import (
 // Only the issuer knows of a withdrawal. It notifies the receivers that are connected; the others ask it before they
 // fetch or serve, and go on without an answer, so that a swarm outlives its issuer.
 const (
-	// verdictTime is how long a receiver waits for the issuer before it deals with other holders.
-	verdictTime = time.Second
-	// verdictLife is how long a receiver serves other holders before it asks the issuer again.
-	verdictLife = time.Minute
-	// appealTime is how long the issuer may take to answer when a refused ticket is opened again.
-	appealTime = 3 * time.Second
+	// issuerWait is how long a receiver waits for the issuer before it deals with other holders.
+	issuerWait = time.Second
+	// issuerCheckInterval is how long a receiver serves other holders before it asks the issuer again.
+	issuerCheckInterval = time.Minute
+	// reinstateTime is how long the issuer may take to answer when a refused ticket is opened again.
+	reinstateTime = 3 * time.Second
 )
 
-// live returns the ticket of a scope, or nil if that is over or unknown.
-func (h *Holders) live(s labels.Scope) *held {
-	if t := lookup(h, func(r keyring) *held { return r.byScope[s] }); t != nil && t.over() == nil {
+// validTicket returns the ticket of a scope, or nil if that is over or unknown.
+func (h *Holders) validTicket(s labels.Scope) *heldTicket {
+	if t := lookup(h, func(r keyring) *heldTicket { return r.byScope[s] }); t != nil && t.ended() == nil {
 		return t
 	}
 	return nil
 }
 
-// consultIssuer proves a received ticket to its issuer, and waits up to verdictTime for the outcome.
-func (h *Holders) consultIssuer(ctx context.Context, t *held) {
+// consultIssuer proves a received ticket to its issuer, and waits up to issuerWait for the outcome.
+func (h *Holders) consultIssuer(ctx context.Context, t *heldTicket) {
 	now, answered := time.Now(), make(chan struct{})
 	if old := t.dag.consulted.Load(); old != nil && !notify.Closed(old.done) {
-		sleep(ctx, old.done, verdictTime-now.Sub(old.began))
+		sleep(ctx, old.done, issuerWait-now.Sub(old.began))
 		return
 	}
 	t.dag.consulted.Store(&consultation{now, answered})
 	h.spawn(func(ctx context.Context) { h.greet(ctx, t.Peer, t); close(answered) })
-	sleep(ctx, answered, verdictTime)
+	sleep(ctx, answered, issuerWait)
 }
 
 // consultation is a proof to the issuer.
@@ -45,24 +45,24 @@ type consultation struct {
 	done  chan struct{}
 }
 
-// stillGood reports whether a ticket that a peer has proven is live, after asking the issuer if that is due.
-func (h *Holders) stillGood(ctx context.Context, t *held) bool {
+// stillValid reports whether a ticket that a peer has proven is live, after asking the issuer if that is due.
+func (h *Holders) stillValid(ctx context.Context, t *heldTicket) bool {
 	last := t.dag.consulted.Load()
-	if !t.issued && t.over() == nil && (last == nil || !notify.Closed(last.done) || time.Since(last.began) > verdictLife) {
+	if !t.issued && t.ended() == nil && (last == nil || !notify.Closed(last.done) || time.Since(last.began) > issuerCheckInterval) {
 		h.consultIssuer(ctx, t)
 	}
-	return h.live(t.scope) != nil
+	return h.validTicket(t.scope) != nil
 }
 
 // reinstated reports whether the issuer accepts a ticket that it has refused, as it does once a lost repo is restored.
-func (h *Holders) reinstated(ctx context.Context, t *held) bool {
-	ctx, cancel := context.WithTimeout(ctx, appealTime)
+func (h *Holders) reinstated(ctx context.Context, t *heldTicket) bool {
+	ctx, cancel := context.WithTimeout(ctx, reinstateTime)
 	defer cancel()
 	return h.net.Host.Connect(ctx, t.Peer) == nil && h.prove(ctx, t.Peer.ID, t) == nil
 }
 
 // announceWithdrawal notifies the peers that have proven a ticket of this node. It is called with mu held.
-func (h *Holders) announceWithdrawal(t *held) {
+func (h *Holders) announceWithdrawal(t *heldTicket) {
 	for p, proven := range h.grants {
 		if _, ok := proven[t.scope]; ok {
 			delete(proven, t.scope)
@@ -71,8 +71,8 @@ func (h *Holders) announceWithdrawal(t *held) {
 	}
 }
 
-// refused ends a ticket that its issuer has not proven: its fetches fail, and its blocks go to no other holder.
-func (h *Holders) refused(ctx context.Context, scope labels.Scope) {
+// markWithdrawn ends a ticket that its issuer has not proven: its fetches fail, and its blocks go to no other holder.
+func (h *Holders) markWithdrawn(ctx context.Context, scope labels.Scope) {
 	h.receiving.Lock()
 	defer h.receiving.Unlock()
 	h.mu.Lock()
@@ -87,7 +87,7 @@ func (h *Holders) refused(ctx context.Context, scope labels.Scope) {
 	h.wakeFollowers()
 	for l := range h.lanes {
 		if l.ticket.scope == scope {
-			l.end(t.over())
+			l.end(t.ended())
 		}
 	}
 	h.mu.Unlock()

@@ -205,7 +205,7 @@ func (g guarded) Put(ctx context.Context, blocks ...block.Block) error {
 		return err
 	}
 	err := g.Store.Put(ctx, blocks...)
-	if slices.ContainsFunc(blocks, g.labels.repairs) {
+	if slices.ContainsFunc(blocks, g.labels.isLost) {
 		g.labels.Rescan(ctx)
 	}
 	return err

@@ -65,8 +65,8 @@ func (l *Labels) Rescan(ctx context.Context) {
 	}
 }
 
-// repairs reports whether a root has lost a block.
-func (l *Labels) repairs(b block.Block) bool {
+// isLost reports whether a root has lost a block.
+func (l *Labels) isLost(b block.Block) bool {
 	return l.o.Counts.Damaged() != 0 && l.o.Counts.IsLost(b.Cid())
 }
 

@@ -150,7 +150,7 @@ func (r *Repo) Close() error {
 	if !r.ReadOnly && r.lock.Locked() {
 		repodir.DismissOldCommands(r.dir)
 		_ = os.Truncate(r.lock.Path(), 0)
-		giveBack(r.dir)
+		chownToOwner(r.dir)
 	}
 	return r.lock.Unlock()
 }

@@ -11,10 +11,10 @@ import (
 // modesKept tells whether the file system keeps Unix permissions.
 const modesKept = true
 
-// giveBack makes what root has written in somebody else's repo that one's, who could not open
+// chownToOwner makes what root has written in somebody else's repo that one's, who could not open
 // it any more. What root may not change stays as it is: then the error of the next one who
 // opens the repo names it.
-func giveBack(dir string) {
+func chownToOwner(dir string) {
 	if os.Geteuid() != 0 {
 		return
 	}

@@ -12,8 +12,8 @@ import (
 // modesKept tells whether the file system keeps Unix permissions.
 const modesKept = false
 
-// giveBack does nothing: the folder decides who owns what is in it.
-func giveBack(string) {}
+// chownToOwner does nothing: the folder decides who owns what is in it.
+func chownToOwner(string) {}
 
 // RestrictFolder keeps other users out of a repo or backup, whose files inherit the folder's access list. A whole drive,
 // or a folder that holds other files too, stays as it is.

@@ -98,7 +98,7 @@ func (db *DB) write(fill func(*pebble.Batch) error) error {
 	}
 	err = db.instance.apply(b)
 	_ = b.Close() // it only returns the batch to a pool
-	if err != nil && !db.survived(db.last+1) {
+	if err != nil && !db.commitSurvived(db.last+1) {
 		db.inDoubt.Store(true)
 		return writeError(db.o.Dir, err)
 	}
@@ -130,9 +130,9 @@ func writeError(dir string, err error) error {
 	return fmt.Errorf("write database %s: %w", dir, err)
 }
 
-// survived settles a commit whose write or sync has failed, and which may or may not be in the log. A new instance
+// commitSurvived settles a commit whose write or sync has failed, and which may or may not be in the log. A new instance
 // copies all that the log has to a synced table, so a commit that it finds is durable.
-func (db *DB) survived(number uint64) bool {
+func (db *DB) commitSurvived(number uint64) bool {
 	if db.probe() != nil {
 		return false
 	}
