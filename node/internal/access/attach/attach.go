@@ -1,8 +1,9 @@
 // Package attach stores, serves and fetches the attachments of private documents. An attachment is an encrypted file
 // (package agefile) in ordinary UnixFS blocks. This package never sees a key, so keepers run the same code as readers.
+// Read the files in this order:
 //
 //	attach.go   which documents list which roots
-//	records.go  the root set: what is kept, and what is known to be complete
+//	records.go  the root set: which attachments are kept, and which are known to be complete
 //	peers.go    which peers are served, and the protocol that admits them
 //	copies.go   asks members which attachments they have
 //	session.go  reads blocks from the store, or from members
@@ -47,7 +48,7 @@ type Options struct {
 	FetchAll bool // the attachments of all documents are fetched in the background; default: by each one's policy
 }
 
-// Set is the attachments of a node. Its methods are safe for concurrent use, but for Watch and Serve.
+// Set is the attachments of a node. Its methods are safe for concurrent use, except Watch and Serve.
 type Set struct {
 	o        Options
 	requests *reqresp.Protocol // greetings, and questions about copies
@@ -119,7 +120,7 @@ func (s *Set) Follow(docs *replica.Replica) {
 // paused reports whether the documents are switched offline. Grants stay, so transfers resume without a new greeting.
 func (s *Set) paused() bool { return s.exchange != nil && !s.docs.Online() }
 
-// applyPause stops or resumes all transfers.
+// applyPause stops or resumes all transfers when the documents are switched offline or online.
 func (s *Set) applyPause() {
 	if s.exchange == nil {
 		return

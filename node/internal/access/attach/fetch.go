@@ -25,7 +25,8 @@ const (
 	declaredMax = 1 << 53
 	// fetchesMax is how many attachments of one document are fetched at a time.
 	fetchesMax = 4
-	// failuresMax is after how many unavailable attachments in a row the rest of a document's are not tried.
+	// failuresMax is the number of unavailable attachments in a row after which the rest of a document's are
+	// skipped.
 	failuresMax = 32
 )
 
@@ -147,7 +148,7 @@ func (s *Set) FetchAll(ctx context.Context, doc commit.ID) error {
 
 // fetchEach returns the first error, and passes each root with ErrMalformed to malformed, one at a time.
 func (s *Set) fetchEach(ctx context.Context, roots []cid.Cid, malformed func(cid.Cid)) error {
-	rand.Shuffle(len(roots), func(i, j int) { roots[i], roots[j] = roots[j], roots[i] }) // so lost ones starve no other
+	rand.Shuffle(len(roots), func(i, j int) { roots[i], roots[j] = roots[j], roots[i] }) // so that lost attachments starve no others
 	var (
 		fetches           errgroup.Group
 		mu                sync.Mutex // guards the following

@@ -36,7 +36,8 @@ const (
 	greetingsMax = 16
 	// answersPerPeerMax is how many greetings of one peer are answered at a time.
 	answersPerPeerMax = 32
-	// grantsPerPeerMax is for how many attachments a peer is admitted at a time. The oldest makes room.
+	// grantsPerPeerMax limits the attachments to which a peer is admitted at a time. The oldest grant is
+	// dropped first.
 	grantsPerPeerMax = 512
 )
 

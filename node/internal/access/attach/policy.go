@@ -164,7 +164,7 @@ func (s *Set) Run(ctx context.Context) error {
 	}
 }
 
-// arrived makes the jobs due that a peer may help.
+// arrived makes those jobs due that a newly connected peer may help with.
 func (p *policy) arrived(id peer.ID) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -153,7 +153,7 @@ func (g *Session) Get(ctx context.Context, c cid.Cid) (b block.Block, err error)
 		b, err = g.network.Get(ctx, c)
 	}
 	if err == nil && c.Type() != cid.Raw && g.network != nil {
-		links, _ := codec.Links(b) // the reader reports what cannot be parsed
+		links, _ := codec.Links(b) // the reader reports a block that cannot be parsed
 		for _, l := range links {
 			g.set.o.Labels.Claim(ctx, g.scope, l.Cid) // the swarm may fetch it unasked
 		}

@@ -7,6 +7,8 @@
 // It also parses a followed list in the background, so the rules do not yet hold when the list is open.
 //
 // Invariant: a failure never lifts a denial. A list that cannot be read keeps its earlier rules, or fails Open.
+//
+// Read denylist.go first, then parse.go for the format and match.go for the lookups.
 package denylist
 
 import (
@@ -41,7 +43,7 @@ type Options struct {
 	Folder string
 	// Paths are further lists, or folders of them, which must exist at Open. Default: none.
 	Paths []string
-	// Logger is told of loaded lists and of invalid lines. Required.
+	// Logger gets a record for each loaded list and for invalid lines. Required.
 	Logger *slog.Logger
 }
 
@@ -238,7 +240,8 @@ func (l *Lists) Stats() Stats {
 	return s
 }
 
-// Warnings names the lines of the loaded lists that are skipped, or may not deny what they were meant to.
+// Warnings lists the lines of the loaded lists that are skipped, or that may not have their intended
+// effect.
 func (l *Lists) Warnings() (warnings []string) {
 	if l.Empty() {
 		return nil
@@ -284,7 +287,7 @@ func (l *Lists) check(s subject, path string) error {
 			return nil
 		default:
 			l.matches.Add(1)
-			// The rule's place goes to the operator alone: the error may reach a stranger.
+			// The rule's file and line go to the operator alone: the error may reach a stranger.
 			l.o.Logger.Debug("denied content", "list", x.path, "line", r.line())
 			return fmt.Errorf("%s is %w", strings.TrimSuffix(s.String()+"/"+path, "/"), ErrDenied)
 		}

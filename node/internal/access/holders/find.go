@@ -16,9 +16,9 @@ import (
 )
 
 const (
-	// dialTime is how long a holder may take to be reached.
+	// dialTime is the timeout of a dial to a holder.
 	dialTime = 30 * time.Second
-	// proofsMax is how many proofs one search or fetch has under way.
+	// proofsMax limits the concurrent proofs of one search or fetch.
 	proofsMax = 32
 )
 
@@ -31,7 +31,7 @@ type route struct {
 
 func routeOf(t *heldTicket) route { return route{unlisted: true, private: t.Proof, scope: t.scope} }
 
-// route does no I/O.
+// route returns the route of a block, judged by its own ticket or label. It does no I/O.
 func (h *Holders) route(c cid.Cid) route {
 	if !c.Defined() {
 		return route{}
@@ -63,7 +63,7 @@ func (h *Holders) ticketFor(ctx context.Context, r route, c cid.Cid) *heldTicket
 func (h *Holders) decoy(c cid.Cid) cid.Cid {
 	prefix := c.Prefix()
 	prefix.MhType, prefix.MhLength = multihash.SHA2_256, -1
-	d, _ := prefix.Sum([]byte(h.salt + string(c.Hash()))) // SHA-256 is always there
+	d, _ := prefix.Sum([]byte(h.salt + string(c.Hash()))) // SHA-256 is always available
 	return d
 }
 
@@ -81,16 +81,17 @@ func (h *Holders) Unlisted(c cid.Cid) (key cid.Cid, ok bool) {
 
 // Providers yields the peers that may have c. For an unlisted block these are the holders of its ticket.
 func (h *Holders) Providers(ctx context.Context, c cid.Cid) iter.Seq2[peer.AddrInfo, error] {
-	h.o.Labels.Private(ctx, c) // settles whether it is pinned
+	h.o.Labels.Private(ctx, c) // waits until Labels knows whether a pin makes it public
 	if key, unlisted := h.Unlisted(c); unlisted {
 		c = key
 	}
 	return h.find(ctx, c, func(*heldTicket, peer.AddrInfo) {})
 }
 
-// PublicProviders is Providers for a stranger, who learns of no holder, and not that there is a ticket.
+// PublicProviders is Providers on behalf of a stranger. It reveals neither the holders nor that a ticket
+// exists.
 func (h *Holders) PublicProviders(ctx context.Context, c cid.Cid) iter.Seq2[peer.AddrInfo, error] {
-	h.o.Labels.Private(ctx, c) // settles whether it is pinned
+	h.o.Labels.Private(ctx, c) // waits until Labels knows whether a pin makes it public
 	if h.route(c).unlisted {
 		c = h.decoy(c)
 	}
@@ -117,8 +118,8 @@ func (h *Holders) FindProviders(ctx context.Context, key cid.Cid) iter.Seq2[peer
 	}
 }
 
-// find searches the DHT. For the key of a ticket it begins with the issuer, and passes every holder to found: also
-// the issuer a second time, which may have moved.
+// find searches the DHT. For the key of a ticket it yields the issuer first, and passes every holder to found. If
+// the DHT names the issuer too, found gets it a second time, since its address may have changed.
 func (h *Holders) find(ctx context.Context, key cid.Cid, found func(*heldTicket, peer.AddrInfo)) iter.Seq2[peer.AddrInfo, error] {
 	tickets := lookup(h, func(r keyring) []*heldTicket { return r.ticketsToSearch(key) })
 	if len(tickets) == 0 {
@@ -147,7 +148,8 @@ func (h *Holders) find(ctx context.Context, key cid.Cid, found func(*heldTicket,
 	}
 }
 
-// ticketsToSearch returns the tickets whose holders a search for a key asks: for a share, those of all its tickets.
+// ticketsToSearch returns the tickets whose holders a search for key covers. For a share, these are all its
+// tickets.
 func (r keyring) ticketsToSearch(key cid.Cid) []*heldTicket {
 	t := r.withKey(key)
 	if t == nil {
@@ -185,10 +187,11 @@ func (h *Holders) findIssuer(ctx context.Context, t *heldTicket) {
 	}
 }
 
-// Introduce returns nil if a connected peer may hear of c: the block is not private, or the peer has now proven its
-// ticket. The error is ticket.ErrWithdrawn, ticket.ErrExpired, access.ErrPrivate, or that of the connection.
+// Introduce returns nil if a connected peer may learn the CID c: the block is not private, or the peer has now
+// proven its ticket. The error is ticket.ErrWithdrawn, ticket.ErrExpired, labels.ErrPrivate, or that of the
+// connection.
 func (h *Holders) Introduce(ctx context.Context, p peer.ID, c cid.Cid) error {
-	h.o.Labels.Private(ctx, c) // settles whether it is pinned
+	h.o.Labels.Private(ctx, c) // waits until Labels knows whether a pin makes it public
 	r := h.route(c)
 	if !r.private {
 		return nil

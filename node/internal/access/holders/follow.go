@@ -24,7 +24,8 @@ const (
 	gossipPolls = 3
 	// issuerPauseMax is the longest pause between two dials of an issuer that is away.
 	issuerPauseMax = 4 * time.Second
-	// issuerLookupPeriod is after how many failed dials the issuer is looked up, in case it has moved.
+	// issuerLookupPeriod is the number of failed dials after which the issuer is looked up, in case it has
+	// moved.
 	issuerLookupPeriod = 8
 )
 
@@ -135,7 +136,8 @@ func (h *Holders) catchUp(ctx context.Context, t *heldTicket) error {
 	return nil
 }
 
-// pollIssuer is poll after a dial, and with search after a lookup if the dial fails. A limited relay is good enough.
+// pollIssuer dials the issuer and polls it. If the dial fails and search is set, it looks the issuer up in the DHT.
+// A limited relay connection is sufficient.
 func (h *Holders) pollIssuer(ctx context.Context, t *heldTicket, wait time.Duration, search bool) error {
 	if !h.connected(t.Peer.ID) {
 		h.meetIssuer(t)
@@ -173,11 +175,12 @@ func (h *Holders) Follow(ctx context.Context, given ticket.Ticket, yield func(Ve
 				return nil
 			}
 		}
-		sleep(ctx, news, redial.Pause) // Source and expiry make no news
+		sleep(ctx, news, redial.Pause) // a change of Source and an expiry do not close news
 	}
 }
 
-// keepCurrent catches up, and then keeps a ticket's head and proofs current until ctx ends, which the node's Close must cause.
+// keepCurrent catches up, and then keeps a ticket's head and proofs current until ctx ends. The caller must ensure that
+// closing the node ends ctx.
 func (h *Holders) keepCurrent(ctx context.Context, t *heldTicket) {
 	l := h.NewReader(ctx, false, nil).laneOf(t) // no other goroutine has that reader
 	_ = h.catchUp(ctx, t)                       // the polls go on trying

@@ -10,10 +10,12 @@ import (
 	"github.com/p2pnode/p2pnode/node/internal/access/labels"
 )
 
-// MayServe reports whether a peer may have a block. It reads only indexes. To an outsider every block is private.
+// MayServe reports whether a peer may have a block. It reads only indexes. To an outsider, a peer that was met
+// through the public network, every block is private.
 //
-// An issued ticket gives the blocks below its root. A received one gives only the blocks that came by it: its issuer
-// chooses the links, and could otherwise reach any private block whose CID it knows.
+// A ticket that this node has issued grants the blocks below its root. A received ticket grants only the blocks that
+// were fetched under it: its issuer chooses the links, and could otherwise reach any private block whose CID it
+// knows.
 func (h *Holders) MayServe(p peer.ID, c cid.Cid) bool {
 	if h.hasProven(p, func(t *heldTicket) bool { return t.issued && t.dag.has(c) }) { // first, since it is all in memory
 		return true
@@ -25,7 +27,7 @@ func (h *Holders) MayServe(p peer.ID, c cid.Cid) bool {
 	return h.hasProven(p, func(t *heldTicket) bool { return t.scope == label })
 }
 
-// hasProven reports whether a peer has proven a live ticket that fits.
+// hasProven reports whether a peer has proven a valid ticket for which fits returns true.
 func (h *Holders) hasProven(p peer.ID, fits func(*heldTicket) bool) bool {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
@@ -37,8 +39,8 @@ func (h *Holders) hasProven(p peer.ID, fits func(*heldTicket) bool) bool {
 	return false
 }
 
-// mayLearnCIDs reports whether a peer may hear the CIDs of a ticket's DAG: it has proven the ticket, or another one that
-// this node has issued for the same root.
+// mayLearnCIDs reports whether a peer may learn the CIDs of a ticket's DAG: it has proven the ticket, or another one
+// that this node has issued for the same root.
 func (h *Holders) mayLearnCIDs(p peer.ID, t *heldTicket) bool {
 	return h.hasProven(p, func(proven *heldTicket) bool { return proven.dag == t.dag })
 }

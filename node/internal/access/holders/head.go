@@ -40,7 +40,7 @@ func (h *Holders) wakeFollowers() {
 }
 
 // current returns the ticket of a scope, and a channel that is closed when that may have changed. The error says why
-// the ticket is good no more.
+// the ticket is no longer valid.
 func (h *Holders) current(s labels.Scope) (_ *heldTicket, news <-chan struct{}, _ error) {
 	t := lookup(h, func(r keyring) *heldTicket { news = h.news; return r.byScope[s] })
 	if t == nil {
@@ -71,7 +71,8 @@ func (h *Holders) respondHead(ctx context.Context, s network.Stream, request []b
 	}
 }
 
-// poll asks a connected peer for a head above this node's, and takes it. It proves the ticket if either side lacks a proof.
+// poll asks a connected peer for a newer head than this node's, and adopts it. It proves the ticket if either side lacks a
+// proof.
 func (h *Holders) poll(ctx context.Context, p peer.ID, t *heldTicket, wait time.Duration) error {
 	return redial.Across(ctx, h.net.Host, p, func() error {
 		if err := h.askHead(ctx, p, t.scope, wait); !errors.Is(err, errUnproven) {

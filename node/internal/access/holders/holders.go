@@ -1,14 +1,22 @@
-// Package holders implements access control for private blocks: it connects the peers that hold the same ticket and
-// decides what each may read.
+// Package holders controls access to private blocks. Bitswap serves a block to any peer that knows its CID, and a DHT search
+// reveals that CID. This package confines both to the holders of a ticket: the peers that know its secret.
 //
-// It stores the tickets that a node has issued or received, proves them to peers, and finds other holders by provider
-// records under a rendezvous key that reveals nothing to outsiders. It routes each fetch so that only proven peers
-// see a private CID. node/internal/access/labels labels the private blocks, and node/internal/access/share issues the tickets.
+// It stores the tickets that a node has issued or received (keyring.go, received.go), and exchanges proofs of them with peers
+// (proof.go). The exchange asks [Holders.MayServe] for each block and peer. A private block goes only to a peer that has
+// proven a valid ticket of its DAG, unless a root with the audience retain.Everyone reaches the block. Package labels records
+// which blocks are private, and package share issues the tickets. docs/reference/security.md has the threat model.
 //
-// The holders of a live share also pass on its heads: see head.go and follow.go.
+// Read grants.go first, which has the rule for serving, and then reader.go, which fetches. A [Reader] runs one exchange
+// session per ticket, called a lane (lane.go), so that only proven peers see a private CID. Holders find each other by
+// provider records under a rendezvous key that reveals nothing to other peers (find.go, rendezvous.go). A fetch outlasts the
+// loss of its sources (wait.go, reconnect.go), but not the end of its ticket (withdrawal.go).
 //
-// Invariant: a peer receives a private block, or its CID, only while it has proven a live ticket whose DAG contains
-// that block.
+// A valid ticket is one that has neither expired nor been withdrawn. A live ticket is one whose content has versions; its
+// holders pass on the signed head of the newest version (head.go, follow.go). A legacy ticket needs no proof, and only keeps
+// its CIDs from the DHT.
+//
+// Invariant: a peer receives a private block, or its CID, only while it has proven a valid ticket whose DAG contains that
+// block.
 package holders
 
 import (
@@ -52,7 +60,7 @@ type Router interface {
 	ProvideNew(ctx context.Context, keys ...cid.Cid) error
 }
 
-// Network is what an online node adds. All fields are required.
+// Network has the parts that only an online node has. All fields are required.
 type Network struct {
 	Host     host.Host
 	Router   Router
@@ -60,8 +68,8 @@ type Network struct {
 	Internet Internet // may be nil
 }
 
-// Holders knows a node's tickets and the peers that have proven them. Its methods are safe for concurrent use, but
-// for Attach.
+// Holders knows a node's tickets and the peers that have proven them. Its methods are safe for concurrent use,
+// except Attach.
 type Holders struct {
 	o        Options
 	net      Network // zero when offline
@@ -69,7 +77,7 @@ type Holders struct {
 	heads    *reqresp.Protocol
 	began    time.Time
 	salt     string        // of decoys
-	meetings chan struct{} // a token for each that runs
+	meetings chan struct{} // a token for each running rendezvous
 
 	loading   sync.Once
 	receiving sync.Mutex // held while received tickets are written
@@ -129,7 +137,7 @@ func (h *Holders) Reconsider(peers ...peer.ID) {
 	}
 }
 
-// sleep is backoff.Sleep that done cuts short too.
+// sleep is like backoff.Sleep, but also returns false when done is closed.
 func sleep(ctx context.Context, done <-chan struct{}, d time.Duration) bool {
 	select {
 	case <-time.After(d):

@@ -19,8 +19,8 @@ type Internet interface {
 	Outsider(peer.ID) bool
 }
 
-// InternetKeys returns the sorted keys of the live internet tickets that this node has issued or fetches by, and
-// whether such a fetch runs. It does not wait for Load.
+// InternetKeys returns the sorted keys of the valid internet tickets that this node has issued or fetches by,
+// and whether such a fetch runs. It does not wait for Load.
 func (h *Holders) InternetKeys() (keys []cid.Cid, fetching bool) {
 	h.mu.RLock()
 	defer h.mu.RUnlock()

@@ -21,12 +21,12 @@ import (
 	"github.com/p2pnode/p2pnode/node/internal/routing/namesys"
 )
 
-// heldTicket is a ticket that this node has issued or received. It is replaced, never changed.
+// heldTicket is a ticket that this node has issued or received. It is immutable: a change replaces it.
 type heldTicket struct {
 	ticket.Ticket
 	scope    labels.Scope // identifies it, and labels the blocks that came by it
 	key      cid.Cid      // of its provider records
-	since    time.Time    // issued, or opened last
+	since    time.Time    // when it was issued, or last opened
 	dag      *ticketDAG
 	head     namesys.Head // the newest known, of a live ticket
 	previous cid.Cid      // the version before it, if issued
@@ -49,7 +49,7 @@ func (t *heldTicket) roots() []string {
 	return slices.Compact([]string{string(t.Root.Hash()), string(t.content().Hash())})
 }
 
-// ended returns why the ticket is good no more, or nil.
+// ended returns the reason why the ticket is no longer valid, or nil.
 func (t *heldTicket) ended() error {
 	switch {
 	case t.Expired(time.Now()):
@@ -68,7 +68,7 @@ func (t *heldTicket) labelScope() labels.Scope {
 	return t.scope
 }
 
-// ticketDAG is what is known of the DAG of a ticket. The tickets of one share have it in common.
+// ticketDAG holds the known blocks of a ticket's DAG. All tickets of one share point to the same ticketDAG.
 type ticketDAG struct {
 	walking sync.Mutex // guards the following two fields
 	root    cid.Cid    // of the last walk
@@ -80,9 +80,10 @@ type ticketDAG struct {
 	consulted atomic.Pointer[consultation] // the last one, of a received ticket
 }
 
-// walkDAG walks the stored DAG of a ticket, unless that was whole before. A proof waits for it, so it reads no leaf.
+// walkDAG lists the stored blocks of a ticket's DAG, unless an earlier walk found it complete. It reads no leaf,
+// because a proof waits for it.
 //
-// A new version adds its changes to the blocks of the earlier ones, until those have doubled.
+// The walk of a new version adds to the set of the earlier versions. Once that set has doubled, it starts afresh.
 func (h *Holders) walkDAG(ctx context.Context, t *heldTicket) {
 	t.dag.walking.Lock()
 	defer t.dag.walking.Unlock()
@@ -113,7 +114,7 @@ func (h *Holders) walkDAG(ctx context.Context, t *heldTicket) {
 	t.dag.whole.Store(whole && err == nil) // or the next walk finds the rest
 }
 
-// has reports whether the DAG has a block, as far as it was explored.
+// has reports whether the walks so far have found a block in the DAG.
 func (d *ticketDAG) has(c cid.Cid) bool {
 	marks := d.blocks.Load()
 	return marks != nil && marks.Has(c)
@@ -172,8 +173,8 @@ func (r *keyring) remove(t *heldTicket) {
 
 func (r keyring) withKey(key cid.Cid) *heldTicket { return r.byKey[string(key.Hash())] }
 
-// withRoot returns the ticket by which a root is fetched: the newest live one, or else the newest. It is nil for a
-// public share.
+// withRoot returns the ticket by which a root is fetched: the newest valid one, or else the newest. It is nil for
+// a public share.
 func (r keyring) withRoot(root cid.Cid) (best *heldTicket) {
 	for _, t := range r.byRoot[string(root.Hash())] {
 		switch valid := t.ended() == nil; {
@@ -263,8 +264,8 @@ func (h *Holders) replace(s share.Share) (internet bool) {
 	return internet
 }
 
-// ticketReaching returns a ticket that fits and whose unlisted DAG has a block, or nil. Unless the block is a root, it
-// reads the nodes of each such DAG once.
+// ticketReaching returns a ticket that satisfies fits and whose unlisted DAG contains c, or nil. Unless c is a root,
+// it reads the nodes of each such DAG once.
 func (h *Holders) ticketReaching(ctx context.Context, c cid.Cid, fits func(*heldTicket) bool) *heldTicket {
 	if t := lookup(h, func(r keyring) *heldTicket { return r.withRoot(c) }); t != nil && fits(t) {
 		h.walkDAG(ctx, t)

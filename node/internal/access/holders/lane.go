@@ -31,13 +31,13 @@ type lane struct {
 	done        <-chan struct{}
 	cancel      context.CancelFunc
 	dag         atomic.Pointer[cid.Cid] // root that is fetched as a whole, if any
-	issuerAsked atomic.Bool             // the issuer has answered, or had the time to
-	ended       atomic.Pointer[error]   // why the ticket is good no more
+	issuerAsked atomic.Bool             // the issuer has answered, or issuerWait has passed
+	ended       atomic.Pointer[error]   // why the ticket is no longer valid
 
 	follows atomic.Bool // it fetches nothing, but keeps the proofs for the other lanes of its ticket
 }
 
-// end fails the lane's fetches because its ticket is over.
+// end fails the lane's fetches because its ticket has ended.
 func (l *lane) end(why error) {
 	l.ended.CompareAndSwap(nil, &why)
 	l.cancel()
@@ -55,14 +55,14 @@ func (l *lane) get(ctx context.Context, c cid.Cid) (block.Block, error) {
 	return b, err
 }
 
-// refusal is a block that is missing, and that no ticket gives.
+// refusal is the error for a missing block that no valid ticket grants.
 type refusal struct{ why error }
 
 func (r *refusal) Error() string   { return fmt.Sprintf("fetch: %v", r.why) }
 func (r *refusal) Unwrap() []error { return []error{r.why, block.ErrNotFound} }
 
-// restrict has a new lane ask only the peers that prove its ticket. If the ticket is over already, the lane asks
-// only the issuer, which knows the CIDs and may have published the content since.
+// restrict has a new lane ask only the peers that prove its ticket. If the ticket has already ended, the lane
+// asks only the issuer, which knows the CIDs and may have published the content since.
 func (h *Holders) restrict(l *lane) {
 	t := l.ticket
 	h.meetIssuer(t)
@@ -96,8 +96,9 @@ func (h *Holders) restrict(l *lane) {
 	})
 }
 
-// keepProving proves the ticket of a lane until that ends or expires: to the issuer, and to every peer of this kind
-// that is connected or connects. So receivers that know each other swarm at once, and a proof survives a reconnect.
+// keepProving proves the ticket of a lane until the lane ends or the ticket expires. It proves it to the issuer,
+// and to every peer that speaks the protocol and is connected or connects later. Receivers that know each other
+// therefore swarm at once, and a proof survives a reconnect.
 func (h *Holders) keepProving(ctx context.Context, l *lane) {
 	t := l.ticket
 	identified, err := h.net.Host.EventBus().Subscribe(new(event.EvtPeerIdentificationCompleted))

@@ -36,7 +36,7 @@ const (
 	answersPerPeerMax = 32
 )
 
-// A role keeps a tag from being sent back as the answer.
+// A role is part of a tag, so that a peer cannot reflect a request as its answer.
 type role string
 
 const (
@@ -55,7 +55,8 @@ func (t *heldTicket) tag(r role, from, to peer.ID) []byte {
 	return mac.Sum(nil)
 }
 
-// prove exchanges proofs with a connected peer. The error is ticket.ErrWithdrawn if that is the issuer and fails it.
+// prove exchanges proofs with a connected peer. The error is ticket.ErrWithdrawn if the peer is the issuer and its
+// proof fails.
 func (h *Holders) prove(ctx context.Context, p peer.ID, t *heldTicket) error {
 	var answer []byte
 	err := redial.Across(ctx, h.net.Host, p, func() (err error) { answer, err = h.ask(ctx, p, t, initiator); return err })

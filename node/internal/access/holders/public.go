@@ -113,7 +113,7 @@ func (h *Holders) Secrets(ctx context.Context) func(cid.Cid) bool {
 func (h *Holders) Secret(c cid.Cid) bool { return h.route(c).private }
 
 // routeBelow returns the route that the links of a node inherit: the one by which it was reached, unless that is public
-// and the node belongs to a live ticket. After the ticket has ended, only the public can have the rest.
+// and the node belongs to a valid ticket. After the ticket has ended, only a public fetch can get the rest.
 func (r *Reader) routeBelow(ctx context.Context, node cid.Cid) route {
 	way, own := r.route(node), r.h.route(node)
 	if way.private || !own.private {

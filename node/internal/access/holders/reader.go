@@ -19,8 +19,8 @@ import (
 	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
 
-// endedTicketsMax is the number of tickets that the fetch of one block may find to have ended. Each share of the same
-// content may have left one.
+// endedTicketsMax limits the retries of one block after its ticket turns out to have ended. Each share of the same
+// content may have left such a ticket.
 const endedTicketsMax = 8
 
 // A Reader is the network part of a fetch. It asks for each block in the way that it was reached: by the ticket of
@@ -41,13 +41,14 @@ type Reader struct {
 
 	mu     sync.Mutex // guards the following fields
 	lanes  map[labels.Scope]*lane
-	last   *lane            // that was asked
+	last   *lane            // the lane that was asked last
 	linked map[string]route // by multihash, where the route of the linking node differs from the block's own
 	within bool             // a private node was read
 }
 
-// NewReader starts a fetch on an online node, which lives until ctx ends. observe, if not nil, is that of
-// exchange.Session.Observe. A public fetch serves a stranger, for whom private blocks do not exist.
+// NewReader starts a fetch on an online node. The fetch lasts until ctx ends. observe, if not nil, is
+// passed to exchange.Session.Observe. With public set, the fetch acts for a stranger and treats private
+// blocks as missing.
 func (h *Holders) NewReader(ctx context.Context, public bool, observe func(peer.ID, cid.Cid, int)) *Reader {
 	r := &Reader{h: h, public: public, lanes: make(map[labels.Scope]*lane), linked: make(map[string]route)}
 	r.rootAudience = make(chan audience, 1)
@@ -131,12 +132,12 @@ func (r *Reader) Read(ctx context.Context, b block.Block) {
 	if b.Cid().Type() == cid.Raw || r.public {
 		return
 	}
-	r.h.o.Labels.Private(ctx, b.Cid()) // settles whether it is pinned
+	r.h.o.Labels.Private(ctx, b.Cid()) // waits until Labels knows whether a pin makes it public
 	way := r.routeBelow(ctx, b.Cid())
 	if !way.private && r.h.o.Labels.Empty() {
 		return
 	}
-	links, _ := codec.Links(b) // the reader reports what cannot be parsed
+	links, _ := codec.Links(b) // the caller reports a block that cannot be parsed
 	t := lookup(r.h, func(ring keyring) *heldTicket { return ring.byScope[way.scope] })
 	label := way.scope
 	if t != nil {
@@ -163,7 +164,7 @@ func (r *Reader) Read(ctx context.Context, b block.Block) {
 
 // laneFor returns the lane in which a missing block is asked for, after labelling the block if that is private.
 func (r *Reader) laneFor(ctx context.Context, c cid.Cid) (*lane, error) {
-	r.h.o.Labels.Private(ctx, c) // settles whether it is pinned
+	r.h.o.Labels.Private(ctx, c) // waits until Labels knows whether a pin makes it public
 	way := r.route(c)
 	var t *heldTicket
 	if way.private {
@@ -219,8 +220,8 @@ func (r *Reader) retire(l *lane) bool {
 	return true
 }
 
-// fallbackFor returns the lane of a live ticket for a block that a pin has made public here, or nil. The block may be
-// private everywhere else. Starting the lane proves the ticket, so its holders answer public wants too.
+// fallbackFor returns the lane of a valid ticket for a block that a pin has made public here, or nil. The block may
+// be private everywhere else. Starting the lane proves the ticket, so its holders answer public wants too.
 func (r *Reader) fallbackFor(ctx context.Context, c cid.Cid) *lane {
 	if !r.h.o.Labels.Exposed(c) {
 		return nil
@@ -306,7 +307,7 @@ func (r *Reader) FetchDAG(ctx context.Context, root cid.Cid, o exchange.FetchOpt
 	l.FetchDAG(root, o)
 }
 
-// Progress reports how far the lane is that was asked last, and what all lanes have received.
+// Progress returns the progress of the lane that was asked last, with the blocks and bytes of all lanes.
 func (r *Reader) Progress() exchange.Progress {
 	r.mu.Lock()
 	l, lanes := r.last, slices.AppendSeq([]*lane{r.open}, maps.Values(r.lanes))

@@ -22,7 +22,8 @@ import (
 const (
 	// receivedPrefix and a ticket's ID are the key of a receivedRecord.
 	receivedPrefix = "/received"
-	// receivedMax is how many tickets of other issuers a node keeps. The oldest make room; their blocks stay private.
+	// receivedMax is how many tickets of other issuers a node keeps. The oldest are dropped first; their blocks stay
+	// private.
 	receivedMax = 256
 	// idleTime is how long a ticket is kept without its root. After it the CID is a public one again.
 	idleTime = 24 * time.Hour
@@ -153,8 +154,8 @@ func (h *Holders) forget(ctx context.Context, t *heldTicket) {
 	}
 }
 
-// Prune forgets the received tickets that are over or idle and whose root is not stored, and drops the labels of
-// blocks that are gone for good. final is that of access.Labels.Prune.
+// Prune forgets the received tickets that have ended or are idle, and whose root is not stored, and drops the
+// labels of blocks that are gone for good. final is passed to labels.Labels.Prune.
 func (h *Holders) Prune(ctx context.Context, final func() bool) error {
 	h.receiving.Lock()
 	for _, t := range lookup(h, keyring.received) {

@@ -173,7 +173,7 @@ func (h *Holders) Transfers() []exchange.Transfer {
 	return list
 }
 
-// listStalled makes a wait visible to Transfers until unlist is called.
+// listStalled makes a stalled fetch visible to Transfers until unlist is called.
 func (h *Holders) listStalled(w *wait) (unlist func()) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

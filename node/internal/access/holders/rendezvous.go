@@ -30,8 +30,8 @@ const (
 	pollInterval = 200 * time.Millisecond
 )
 
-// startRendezvous has the receivers of a ticket find each other until done is closed. They then fetch from one another, and
-// the issuer may leave early.
+// startRendezvous lets the receivers of a ticket find each other until done is closed. They then fetch from one another,
+// and the issuer may leave early.
 func (h *Holders) startRendezvous(t *heldTicket, done <-chan struct{}) {
 	select {
 	case h.meetings <- struct{}{}:
@@ -90,16 +90,17 @@ func (h *Holders) lookForOthers(ctx context.Context, t *heldTicket) {
 }
 
 const (
-	// partTime is how long peers may take to note that everything has arrived.
+	// partTime is how long Part gives peers to learn that the fetch is complete.
 	partTime = time.Second
 	// stayTime and stayTimeMax are how long a node stays for others: see Part.
 	stayTime    = time.Minute
 	stayTimeMax = 10 * time.Minute
 )
 
-// Part waits, on an online node, until the other receivers of a root have it or are gone, and calls stays before it
-// waits. It gives them as long as the node has run, up to stayTime; or up to stayTimeMax if the issuer has left,
-// since this node may be their only source. In the end it lets its sources note that everything has arrived.
+// Part delays the exit of an online node until the other receivers of a root have all of it or are gone. It calls
+// stays before it waits. It waits for as long as the node has run, up to stayTime. If the issuer has left it waits
+// up to stayTimeMax, since this node may be their only source. Finally it pings its peers, so that its sources
+// learn that everything has arrived.
 func (h *Holders) Part(ctx context.Context, root cid.Cid, stays func()) {
 	t := lookup(h, func(r keyring) *heldTicket { return r.withRoot(root) })
 	if t == nil || ctx.Err() != nil {

@@ -19,25 +19,25 @@ import (
 )
 
 const (
-	// steadyTime is how long a source must have been back before its lack of a block is final: it takes that
-	// to identify it and to exchange proofs.
+	// steadyTime is how long a source must have been reconnected before its lack of a block is final. Identify
+	// and the exchange of proofs take that long.
 	steadyTime = 5 * time.Second
 	// awaitedMax is how many of a fetch's sources, the largest first, are waited for besides the ticket's issuer.
 	awaitedMax = 8
-	// The pause between two searches is a searchShare of the time waited, within these bounds.
+	// The pause between two searches is the time waited divided by searchShare, within these bounds.
 	searchPauseMin = 2 * time.Second
 	searchPauseMax = 30 * time.Second
 	searchShare    = 30
 )
 
-// A wait carries the fetch of one lane through the loss of its sources. A block that the exchange has given up is
-// asked for again when a source is back; reconnect.go gets the sources back. A fetch that has not begun, or whose
-// sources are connected and lack the block, fails as it does without a wait.
+// A wait keeps the fetch of one lane alive while its sources are away. A block that the exchange has given up on
+// is requested again when a source is back; reconnect.go redials the sources. A fetch that has not begun, or
+// whose sources are connected and lack the block, fails as it does without a wait.
 type wait struct {
 	h        *Holders
 	lane     *lane
 	patience redial.Patience
-	root     func() cid.Cid // that the fetch began with
+	root     func() cid.Cid // the CID that the fetch began with
 
 	watching   sync.Once
 	begun      atomic.Bool   // a block has arrived, or the ticket's issuer was ready to send one
@@ -76,7 +76,7 @@ func (w *wait) get(ctx context.Context, c cid.Cid) (block.Block, error) {
 		if waited := w.waited(); waited >= w.patience.Limit {
 			return b, fmt.Errorf("waited %s for the sender to come back: %w", waited.Round(time.Second), err)
 		}
-		// A first stall proves nothing: this process may have been the one that slept.
+		// A first stall proves nothing: this process may itself have been suspended.
 		if slept := last == nil && missing.Reason.Phase == exchange.PhaseStalled; !w.shouldRetry(missing, began, slept) {
 			if missing.Reason.Phase == exchange.PhaseRefused && w.wasReachable(w.issuer().ID, began) { // receivers that have left are not the cause
 				missing.Reason.Providers -= missing.Reason.Undialable
@@ -95,7 +95,7 @@ func (w *wait) get(ctx context.Context, c cid.Cid) (block.Block, error) {
 	}
 }
 
-// explain adds to a timeout what the fetch was waiting for.
+// explain adds to a timeout error that the fetch was waiting for its sender.
 func (w *wait) explain(c cid.Cid, err error, last *exchange.NotFoundError) error {
 	if !errors.Is(err, context.DeadlineExceeded) {
 		return err
@@ -110,7 +110,8 @@ func (w *wait) explain(c cid.Cid, err error, last *exchange.NotFoundError) error
 	return fmt.Errorf("%w for the sender to come back: %v", err, last)
 }
 
-// shouldRetry reports whether a block is worth another attempt after the one that began at that time.
+// shouldRetry reports whether a block is worth another attempt, after the attempt that started at began has
+// failed.
 func (w *wait) shouldRetry(missing *exchange.NotFoundError, began time.Time, slept bool) bool {
 	sources := w.sources(w.lane.Progress())
 	wasUnreachable := func(p peer.AddrInfo) bool { return !w.wasReachable(p.ID, began) }
@@ -121,7 +122,7 @@ func (w *wait) shouldRetry(missing *exchange.NotFoundError, began time.Time, sle
 		return true
 	case len(sources) == 0: // they were forgotten in a restart
 		return missing.Reason.Phase != exchange.PhaseRefused
-	case issuer.ID == sources[0].ID: // other receivers have no more than it
+	case issuer.ID == sources[0].ID: // other receivers have no more than the issuer
 		return wasUnreachable(issuer)
 	}
 	return slices.ContainsFunc(sources, wasUnreachable)
@@ -176,8 +177,8 @@ func (w *wait) sources(p exchange.Progress) (list []peer.AddrInfo) {
 	return list
 }
 
-// park returns when it is time for another attempt, after which release must be called. One call at a time asks
-// again without a reason: any peer that is connected may have got the block.
+// park blocks until it is time for another attempt, after which release must be called. One parked call at a
+// time also retries on a timer, since any connected peer may have got the block meanwhile.
 func (w *wait) park(ctx context.Context, changed <-chan struct{}) (release func(), err error) {
 	w.parked.Add(1)
 	defer w.parked.Add(-1)
@@ -218,7 +219,7 @@ func (w *wait) wake() {
 	w.changed = make(chan struct{})
 }
 
-// startClock begins the time that the patience limits, unless it runs.
+// startClock starts the time that counts against patience.Limit, unless it is already running.
 func (w *wait) startClock() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -245,7 +246,7 @@ func (w *wait) waited() time.Duration {
 	return time.Since(w.since)
 }
 
-// audience is what the network has said about the root of a fetch.
+// audience records whether peers serve the root of a fetch without a ticket.
 type audience int
 
 const (

@@ -25,7 +25,7 @@ func (h *Holders) Own(secret ticket.Secret) (ticket.Ticket, bool) {
 	return ticket.Ticket{}, false
 }
 
-// Gives reports whether a block lies below a valid ticket that this node has issued.
+// Gives reports whether the DAG of a valid ticket that this node has issued contains a block.
 func (h *Holders) Gives(ctx context.Context, secret ticket.Secret, c cid.Cid) bool {
 	t := h.withSecret(secret)
 	if t == nil || !t.issued {
@@ -50,7 +50,8 @@ func (h *Holders) CameFrom(issuer peer.ID, c cid.Cid) bool {
 	return t != nil && t.Peer.ID == issuer
 }
 
-// Under has root fetched by one ticket, even if the node has a newer one for it from another issuer.
+// Under makes the reader fetch root under the ticket with this secret, even if the node has a newer ticket
+// for that root from another issuer.
 func (r *Reader) Under(secret ticket.Secret, root cid.Cid) {
 	if t := r.h.withSecret(secret); t != nil {
 		r.link(root, routeOf(t))

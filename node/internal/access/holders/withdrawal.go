@@ -11,7 +11,7 @@ import (
 // Only the issuer knows of a withdrawal. It notifies the receivers that are connected; the others ask it before they
 // fetch or serve, and go on without an answer, so that a swarm outlives its issuer.
 const (
-	// issuerWait is how long a receiver waits for the issuer before it deals with other holders.
+	// issuerWait is how long a receiver waits for the issuer's answer before it deals with other holders.
 	issuerWait = time.Second
 	// issuerCheckInterval is how long a receiver serves other holders before it asks the issuer again.
 	issuerCheckInterval = time.Minute
@@ -19,7 +19,7 @@ const (
 	reinstateTime = 3 * time.Second
 )
 
-// validTicket returns the ticket of a scope, or nil if that is over or unknown.
+// validTicket returns the ticket of a scope, or nil if that has ended or is unknown.
 func (h *Holders) validTicket(s labels.Scope) *heldTicket {
 	if t := lookup(h, func(r keyring) *heldTicket { return r.byScope[s] }); t != nil && t.ended() == nil {
 		return t
@@ -39,13 +39,14 @@ func (h *Holders) consultIssuer(ctx context.Context, t *heldTicket) {
 	sleep(ctx, answered, issuerWait)
 }
 
-// consultation is a proof to the issuer.
+// consultation is an exchange of proofs with the issuer, which shows whether it has withdrawn the ticket.
 type consultation struct {
 	began time.Time
 	done  chan struct{}
 }
 
-// stillValid reports whether a ticket that a peer has proven is live, after asking the issuer if that is due.
+// stillValid reports whether a ticket that a peer has proven is valid, after asking the issuer if that is
+// due.
 func (h *Holders) stillValid(ctx context.Context, t *heldTicket) bool {
 	last := t.dag.consulted.Load()
 	if !t.issued && t.ended() == nil && (last == nil || !notify.Closed(last.done) || time.Since(last.began) > issuerCheckInterval) {
@@ -71,7 +72,8 @@ func (h *Holders) announceWithdrawal(t *heldTicket) {
 	}
 }
 
-// markWithdrawn ends a ticket that its issuer has not proven: its fetches fail, and its blocks go to no other holder.
+// markWithdrawn ends a ticket whose issuer has failed the proof or announced a withdrawal. Its fetches fail, and its
+// blocks go to no other holder.
 func (h *Holders) markWithdrawn(ctx context.Context, scope labels.Scope) {
 	h.receiving.Lock()
 	defer h.receiving.Unlock()

@@ -57,7 +57,8 @@ func (l *Labels) find(hash string) (Scope, error) {
 	return Scope([]byte(value)), nil
 }
 
-// findAnew is find with mu held for writing. While a lost index cannot be rebuilt, every block is private.
+// findAnew is like find, but rebuilds a lost index, and so needs mu held for writing. While the index
+// cannot be rebuilt, every block is private.
 func (l *Labels) findAnew(hash string) Scope {
 	s, err := l.find(hash)
 	if err != nil && l.openIndex(context.Background()) == nil {
@@ -97,7 +98,7 @@ func (l *Labels) set(s Scope, cids ...cid.Cid) {
 	}
 }
 
-// replace is set for the blocks whose label, or noLabel, is chosen.
+// replace is like set, but only for the blocks whose present label, or noLabel, satisfies chosen.
 func (l *Labels) replace(cids []cid.Cid, s Scope, chosen func(old Scope) bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -1,8 +1,14 @@
-// Package labels labels private blocks, which are stored only for tickets and hidden from other peers.
+// Package labels records which blocks are private: stored only for the holders of a ticket or the members of a
+// document, and hidden from other peers.
 //
 // Reachability cannot decide privacy: no root reaches the blocks of an unfinished add, a withdrawn share or a partly
-// evicted download, and an index rebuild restores deleted blocks. Each private block therefore has a label, which
-// only a public root overrides. Peers and tickets are handled by node/internal/access/holders.
+// evicted download, and an index rebuild restores deleted blocks. Each private block therefore gets a label before
+// it is stored, so a partial or orphaned DAG stays private too. The label is a [Scope], which names the ticket or
+// attachment that the block came by. Only a public root, one with the audience retain.Everyone, overrides it.
+//
+// Read labels.go first: [Labels.Hide] labels the blocks of an add, and [Labels.Claim] those of a fetch. public.go
+// asks package refcount whether a public root reaches a block. pages.go saves labels in the state, index.go looks
+// them up, and prune.go drops those of deleted blocks. Package holders decides which peers get a private block.
 //
 // Invariant: a label is on disk before its block, and stays until the block cannot reappear.
 package labels
@@ -26,7 +32,7 @@ import (
 	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
 
-// ErrPrivate means a block that only tickets hold, in a call that would name it to other peers.
+// ErrPrivate means that a call would reveal the CID of a private block to peers without a ticket.
 var ErrPrivate = errors.New("the content is private and requires a ticket")
 
 // A Scope identifies the ticket by which a block came, or its attachment. The zero Scope is for blocks that were added here.
@@ -48,7 +54,8 @@ type Options struct {
 	Indexes *derived.DB
 	// Counts says which roots reach a block.
 	Counts *refcount.Index
-	// Changed is called after stored blocks have become public, or the hidden ones private.
+	// Changed is called after stored blocks have become public or private. hidden lists those that are now
+	// private.
 	Changed func(ctx context.Context, hidden []cid.Cid)
 }
 
@@ -101,7 +108,7 @@ func (l *Labels) Exposed(c cid.Cid) bool {
 
 // Private reports whether a block is private. Unlike Scope it waits for Settle, if the answer depends on that.
 func (l *Labels) Private(ctx context.Context, c cid.Cid) bool {
-	const settlesMax = 2 // the look after the first may find the counts damaged
+	const settlesMax = 2 // the check after the first Settle may find the counts damaged
 	for settles := 0; ; settles++ {
 		wasSettled := l.isSettled()
 		_, private := l.Scope(c)
@@ -112,15 +119,17 @@ func (l *Labels) Private(ctx context.Context, c cid.Cid) bool {
 	}
 }
 
-// stored reports whether the store has a block. When in doubt it has not, so that the block gets a label.
+// stored reports whether the store has a block. After an error it reports false, so that the block gets a
+// label.
 func (l *Labels) stored(ctx context.Context, c cid.Cid) bool {
 	_, err := l.o.Store.Size(ctx, c)
 	return err == nil
 }
 
-// Claim labels those of the blocks that are not stored, before they are fetched or added. A stored block keeps its
-// label or its lack of one, so a ticket gains nothing by linking to it; no ticket takes over a block that was
-// added here, and no attachment one of a ticket. The labels reach the disk with Save, or when a guarded store gets one of the blocks.
+// Claim labels those of the blocks that are not stored, before they are fetched or added. A stored block keeps its label or its
+// lack of one, so a ticket gains nothing by linking to it. A ticket never takes over a block that was added here, and an
+// attachment never takes over a ticket's block. The labels reach the disk with Save, or when a guarded store gets one of the
+// blocks.
 func (l *Labels) Claim(ctx context.Context, s Scope, cids ...cid.Cid) {
 	for _, c := range cids {
 		old, labelled := l.label(c)
@@ -158,7 +167,7 @@ func (l *Labels) Reveal(cids ...cid.Cid) {
 }
 
 // Publish removes the labels that deleted blocks have left, before the same blocks are added for everyone.
-// A stored block stays private, and so does a lost block of a live share.
+// A stored block stays private, and so does a lost block that a share still reaches.
 func (l *Labels) Publish(ctx context.Context, cids []cid.Cid) error {
 	for _, c := range cids {
 		if _, private := l.Scope(c); !private {

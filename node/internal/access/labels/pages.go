@@ -61,7 +61,7 @@ func (l *Labels) apply(page []byte) error {
 	return nil
 }
 
-// saveFor is Save if one of the blocks needs it.
+// saveFor calls Save if one of the blocks has an unsaved label.
 func (l *Labels) saveFor(ctx context.Context, cids []cid.Cid) error {
 	l.mu.RLock()
 	needed := len(l.unsaved) > 0 && slices.ContainsFunc(cids, func(c cid.Cid) bool {
@@ -98,7 +98,7 @@ func (l *Labels) Save(ctx context.Context) error {
 		}
 	}
 	if len(l.unsaved) == 0 {
-		l.unsaved = make(map[string]Scope) // a map keeps its greatest size, and so would the time to list it
+		l.unsaved = make(map[string]Scope) // a cleared map would keep its peak size, and stay as slow to list
 	}
 	return nil
 }

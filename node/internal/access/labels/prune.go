@@ -30,7 +30,8 @@ func (l *Labels) Use(s Scope) (release func()) {
 	})
 }
 
-// Prune drops the labels of blocks that are neither stored nor part of a live share. It returns the scopes of which no label is left.
+// Prune drops the labels of blocks that are neither stored nor reached by a share. It returns the scopes of which no label is
+// left.
 //
 // final reports whether every deleted block is gone for good; nothing is dropped otherwise. An attachment, and a scope that is
 // resumable, keeps all its labels as long as one of its blocks is stored, since they name the rest of the download.

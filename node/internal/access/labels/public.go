@@ -22,8 +22,9 @@ func (l *Labels) isPublic(c cid.Cid) bool {
 
 func (l *Labels) isSettled() bool { return l.settled.Load() == l.skipped.Load() && l.o.Counts.Built() }
 
-// Settle has public roots override labels, once the counts have all changes that were skipped: those before Open, and
-// those in a repo without labels. After a failure the blocks stay private, and the next call tries again.
+// Settle brings the reference counts up to date, after which public roots override labels. The counts may lack the
+// changes from before Open, and those made while the repo had no labels. After a failure the blocks stay private, and
+// the next call tries again.
 func (l *Labels) Settle(ctx context.Context) {
 	if !l.isSettled() {
 		_ = l.sync(ctx)
@@ -44,9 +45,10 @@ func (l *Labels) sync(ctx context.Context) error {
 	return nil
 }
 
-// Run settles the changes of the roots soon after them until ctx ends, so that no later call pays for that.
+// Run updates the reference counts soon after each change of the roots, so that no later call has to wait
+// for that. It returns when ctx ends.
 func (l *Labels) Run(ctx context.Context) error {
-	const pauseMin, pauseMax = 100 * time.Millisecond, time.Hour // the first gathers the roots of one call
+	const pauseMin, pauseMax = 100 * time.Millisecond, time.Hour // pauseMin batches the roots of one call
 	for failures := 0; ; failures++ {
 		if l.sync(ctx) == nil {
 			failures = 0
@@ -65,7 +67,7 @@ func (l *Labels) Rescan(ctx context.Context) {
 	}
 }
 
-// isLost reports whether a root has lost a block.
+// isLost reports whether b is a node that a whole root has lost.
 func (l *Labels) isLost(b block.Block) bool {
 	return l.o.Counts.Damaged() != 0 && l.o.Counts.IsLost(b.Cid())
 }
@@ -92,7 +94,7 @@ func (l *Labels) unprotected(c cid.Cid) bool {
 	return !labelled || s == Withheld()
 }
 
-// ProtectBlocks is Protect for single blocks. It overwrites their list.
+// ProtectBlocks is Protect for single blocks. It overwrites the slice cids.
 func (l *Labels) ProtectBlocks(ctx context.Context, cids []cid.Cid) error {
 	fresh := slices.DeleteFunc(cids, func(c cid.Cid) bool { return !l.unprotected(c) })
 	if err := l.sync(ctx); err != nil {
@@ -106,7 +108,8 @@ func (l *Labels) ProtectBlocks(ctx context.Context, cids []cid.Cid) error {
 	return nil
 }
 
-// RootChanged applies the change of a root, which the counts have been told. It costs nothing in a repo without labels.
+// RootChanged applies the change of a root, which must already have been reported to the counts. It costs nothing in a
+// repo without labels.
 func (l *Labels) RootChanged(ctx context.Context, root cid.Cid, was refcount.Class) {
 	ctx = context.WithoutCancel(ctx) // the root has changed all the same
 	wasBuilt := l.o.Counts.Built()

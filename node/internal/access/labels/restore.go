@@ -9,8 +9,8 @@ import (
 	"github.com/ipfs/go-datastore/query"
 )
 
-// KeepLabels copies the labels of an older state of a repo into a newer one, for a backup that keeps blocks which
-// the repo has no more. Page numbers only rise, so the newer pages prevail.
+// KeepLabels copies the labels of an older state of a repo into a newer one. A backup needs them for blocks that
+// it keeps and that the repo no longer has. Page numbers only rise, so the newer pages prevail.
 func KeepLabels(ctx context.Context, newer ds.Write, older ds.Read) error {
 	for page, err := range ds.QueryIter(ctx, older, query.Query{Prefix: pagePrefix}) {
 		if err == nil {

@@ -1,6 +1,8 @@
-// Package reqresp exchanges one request and one answer of fixed sizes on a stream to a connected peer.
+// Package reqresp exchanges one request and one answer of fixed sizes on a stream to a connected peer. The
+// protocols for tickets, attachments and web links share its timeout and its limit per peer. Start at [Protocol].
 //
-// Invariant: a request that cannot be looked at gets a reset, so a busy or closing node is never taken to refuse.
+// Invariant: a request that cannot be handled gets a stream reset, so a busy or closing node is never mistaken
+// for one that refuses.
 package reqresp
 
 import (

@@ -5,6 +5,8 @@
 //
 // Invariant: a download is a root only after blocks of it have come from the network, and only until it is
 // complete, is removed, expires or is displaced by CountMax later ones.
+//
+// Read download.go first, which has the records. attempt.go decides when a running download gets one.
 package download
 
 import (

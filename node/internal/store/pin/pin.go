@@ -1,8 +1,8 @@
 // Package pin is the root set of pins: complete DAGs that are kept until they are unpinned, advertised by a provider
 // record for their CID, and served to every peer.
 //
-// It fetches nothing. Set is the smallest retain.RootSet, and the model for a new kind of root. DirectSet pins single
-// blocks.
+// It fetches nothing. Read pin.go first: Set is the smallest retain.RootSet, and the model for a new kind of root.
+// DirectSet pins single blocks, and FollowingSet the newest version of a name or a live ticket.
 //
 // Invariant: a pin is on disk when Put returns.
 package pin

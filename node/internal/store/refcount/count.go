@@ -22,14 +22,14 @@ type reference struct {
 	class Class
 }
 
-// shape is what a block was when its first reference was counted.
+// shape is the kind of a block as of its first counted reference.
 type shape byte
 
 const (
 	unread shape = iota
 	leaf
 	inner   // its links are counted
-	missing // they are not
+	missing // its links are not counted
 )
 
 // An entry has the counts of a block under one codec, since the same bytes have links under one and none under another.
@@ -113,8 +113,9 @@ func (x *Index) classOf(c cid.Cid) (Class, error) {
 	return class, err
 }
 
-// count adds or removes a reference. It descends for the classes of which that is a node's first or last one. A
-// missing node is looked for whenever it gains a reference, even one without a class.
+// count adds or removes a reference. It descends into a node's links only for the classes in which this is the
+// node's first or last reference. A missing node is looked for whenever it gains a reference, even one without
+// a class.
 func (x *Index) count(ctx context.Context, root reference, change int64) error {
 	return dag.DepthFirst(ctx, root, func(r reference) ([]reference, error) {
 		e, others, err := x.load(r.cid)

@@ -1,8 +1,12 @@
-// Package refcount knows which classes of roots reach each block, so that a share, a withdrawal or a gateway's request
-// need not walk the other roots.
+// Package refcount counts the roots that reach each block, by audience. A share, a withdrawal and a request to a
+// gateway for pinned content therefore walk only their own DAG, and never the other roots.
 //
 // Each block has a count for each [Class]: the roots and the counted nodes that link to it. A changed root costs a
-// walk of the blocks that it shares with no other. The counts are derived from the roots, and any doubt rebuilds them.
+// walk of the blocks that it shares with no other. The counts are derived from the roots. Like the other indexes of
+// the state they are tables of internal/fsio/derived, and any doubt rebuilds them.
+//
+// Read refcount.go first, for the queries. update.go applies changed roots, and count.go adds or removes one
+// reference.
 //
 // Invariant: after Sync, the counts reflect every change that was reported before it.
 package refcount

@@ -13,7 +13,8 @@ import (
 	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
 )
 
-// A backup is a repo with these files more, which package backup describes. They go when it is opened for writing.
+// A backup is a repo with these additional files, which package backup describes. They are removed when it is
+// opened for writing.
 const (
 	BackupName    = "backup.json" // makes the folder a backup
 	BackupOrigin  = "backup.origin"
@@ -123,7 +124,7 @@ func LockShared(dir string) (*Repo, error) {
 }
 
 // OpenReadOnly opens an existing repo without changing it; a backup stays one. The key's mode is not checked:
-// a disk that is only read may keep no modes, and cannot be asked.
+// a disk that is only read may keep no modes, and cannot be tested for that.
 func OpenReadOnly(dir string) (*Repo, error) {
 	if err := checkFinished(dir); err != nil {
 		return nil, err

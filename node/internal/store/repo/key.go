@@ -13,8 +13,8 @@ import (
 	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
 )
 
-// loadKey reads the private key, making an Ed25519 key if there is none. Kubernetes opens all
-// files of a volume to their group when a pod starts; for a key that is taken back.
+// loadKey reads the private key, or generates an Ed25519 key if there is none. Kubernetes makes all files
+// of a volume readable by their group when a pod starts; loadKey revokes that access to the key.
 func (r *Repo) loadKey() (err error) {
 	path := filepath.Join(r.dir, "key")
 	r.Key, err = readKey(path)
@@ -44,7 +44,7 @@ func keyModeError(path string, info fs.FileInfo) error {
 	return fmt.Errorf("read key %s with mode %04o (run chmod 600): %w", path, info.Mode().Perm(), ErrKeyMode)
 }
 
-// readKey reads the private key at path, unless everybody can.
+// readKey reads the private key at path. It refuses a file that all users can read.
 func readKey(path string) (crypto.PrivKey, error) {
 	info, err := os.Stat(path)
 	if err != nil {

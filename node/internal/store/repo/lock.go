@@ -26,8 +26,8 @@ func (e *LockedError) Error() string {
 	return fmt.Sprintf("repo locked by pid %d (%s)", e.PID, e.Repo)
 }
 
-// The owner writes its pid a moment after it has the lock. Who comes in between
-// looks again this often, and in the end does without the pid.
+// The owner writes its pid a moment after it takes the lock. A process that arrives in between retries this
+// often, and then reports the lock without a pid.
 const (
 	ownerTries = 20
 	ownerPause = 10 * time.Millisecond
@@ -50,15 +50,13 @@ func (r *Repo) takeLock(flag int) error {
 		}
 		time.Sleep(ownerPause)
 	}
-	// The pid only serves the message above: a full or read-only disk must not
-	// keep a repo shut.
+	// The pid only serves the message above, so a full or read-only disk must not keep the repo from opening.
 	_ = os.WriteFile(path, fmt.Appendf(nil, "%d\n", os.Getpid()), 0o600)
 	return nil
 }
 
-// readOwner returns the pid in a lock file, or 0 if there is none yet: what a
-// former owner left, which was killed, is not the pid of the one that has the
-// lock now.
+// readOwner returns the pid in a lock file, or 0 if there is none yet. It ignores the pid of a dead
+// process, which a killed owner has left behind.
 func readOwner(path string) int {
 	text, err := os.ReadFile(path)
 	line, whole := strings.CutSuffix(string(text), "\n")
@@ -89,7 +87,7 @@ func OwnedBy(dir string, pid int) (bool, error) {
 	}
 	text, err := os.ReadFile(filepath.Join(dir, "lock"))
 	owner := strings.TrimSpace(string(text))
-	// Windows lets nobody read it, and on a full disk there is no pid: then the lock decides.
+	// Windows refuses to read a locked file, and on a full disk there is no pid. Then the lock alone decides.
 	return err != nil || owner == "" || owner == strconv.Itoa(pid), nil
 }
 

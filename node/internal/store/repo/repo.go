@@ -22,7 +22,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/fsio/repodir"
 )
 
-// Errors of a repo that callers decide on.
+// Errors that callers branch on.
 var (
 	// ErrNoRepo means that the folder holds no repo.
 	ErrNoRepo = repodir.ErrNoRepo
@@ -80,7 +80,7 @@ func Check(dir string) error {
 	return nil
 }
 
-// isKubo looks for what every repo of Kubo has, and none of this program.
+// isKubo looks for files that every Kubo repo has, and no repo of this program.
 func isKubo(dir string) bool {
 	has := func(name string) bool {
 		_, err := os.Lstat(filepath.Join(dir, name))
@@ -144,8 +144,8 @@ func Open(dir string) (_ *Repo, err error) {
 	return r, nil
 }
 
-// Close gives the repo up. The lock file stays, empty: removing it would let two
-// processes lock two files of one name.
+// Close releases the repo. The lock file stays, empty: removing it would let two processes lock two files
+// of one name.
 func (r *Repo) Close() error {
 	if !r.ReadOnly && r.lock.Locked() {
 		repodir.DismissOldCommands(r.dir)

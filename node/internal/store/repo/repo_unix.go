@@ -8,12 +8,12 @@ import (
 	"syscall"
 )
 
-// modesKept tells whether the file system keeps Unix permissions.
+// modesKept is true if the system keeps Unix permissions.
 const modesKept = true
 
-// chownToOwner makes what root has written in somebody else's repo that one's, who could not open
-// it any more. What root may not change stays as it is: then the error of the next one who
-// opens the repo names it.
+// chownToOwner hands the files that root has written in another user's repo to that user, who could not
+// open the repo otherwise. A file that root may not change stays as it is, and the error of the next Open
+// names it.
 func chownToOwner(dir string) {
 	if os.Geteuid() != 0 {
 		return
@@ -39,7 +39,7 @@ func chownToOwner(dir string) {
 		if err != nil {
 			return nil
 		}
-		// A file with another name may be root's in some other place.
+		// A file with a second hard link may be one of root's own files elsewhere.
 		if st, ok := info.Sys().(*syscall.Stat_t); ok && st.Uid == 0 && (d.IsDir() || st.Nlink == 1) {
 			_ = root.Lchown(name, int(owner.Uid), int(owner.Gid))
 		}

@@ -9,10 +9,10 @@ import (
 	"github.com/p2pnode/p2pnode/internal/fsio/repodir"
 )
 
-// modesKept tells whether the file system keeps Unix permissions.
+// modesKept is true if the system keeps Unix permissions.
 const modesKept = false
 
-// chownToOwner does nothing: the folder decides who owns what is in it.
+// chownToOwner does nothing: on Windows, files inherit their access from the folder.
 func chownToOwner(string) {}
 
 // RestrictFolder keeps other users out of a repo or backup, whose files inherit the folder's access list. A whole drive,

@@ -11,7 +11,7 @@ import (
 	"github.com/p2pnode/p2pnode/node/internal/store/statedb"
 )
 
-// A layout is what the files in a state's folder amount to.
+// A layout is the format of a state's folder, as its file names show it.
 type layout int
 
 const (

@@ -9,7 +9,7 @@ import (
 	"github.com/ipfs/go-datastore/query"
 )
 
-// A query holds one page in memory, which ends at either limit. A seek for so many entries does not show.
+// A query holds one page in memory, which ends at either limit. One seek per page costs no noticeable time.
 const (
 	pageEntriesMax = 16 << 10
 	pageSizeMax    = 4 << 20 // bytes of keys and values

@@ -27,9 +27,9 @@ import (
 	"github.com/p2pnode/p2pnode/node/internal/store/statedb/failstop"
 )
 
-// Errors that callers decide on. Programs know the first two by their public names.
+// Errors that callers branch on. Programs know the first two by their public names.
 var (
-	// ErrDamaged means that the files are not what the database has written.
+	// ErrDamaged means that the files differ from those that the database has written.
 	ErrDamaged = badgerdb.ErrDamaged
 	// ErrUnsettled means that a commit has reached the disk although it was reported as failed. Its caller's memory
 	// then disagrees with the database, so nothing more is written before the next Open.
@@ -105,7 +105,7 @@ func (db *DB) open() (err error) {
 		db.mark.Raise(db.last)
 	}
 	if db.last == 0 {
-		return db.Commit(nil) // so that the mark tells of the database even while it is empty
+		return db.Commit(nil) // so that the mark records the database even while it is empty
 	}
 	_ = db.withTurn(db.finishErasure) // the next Open or Erase tries again
 	return nil

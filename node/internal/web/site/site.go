@@ -5,7 +5,8 @@
 //	/s/KEY/f/PATH     a file
 //	/s/KEY/zip/PATH   a folder as a zip archive
 //
-// The address of a download may name its bytes with "?version=" (version.go).
+// Read site.go first, which routes a request to page.go or download.go. The address of a download may name its bytes
+// with "?version=" (version.go).
 //
 // Invariant: a request reaches only paths below the root of a valid key, never a CID. Nothing here logs or traces, and
 // no answer quotes an error, which could name a path of this machine.

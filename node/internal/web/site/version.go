@@ -48,8 +48,9 @@ func (e edition) version() string {
 	return hex.EncodeToString(sum[:4])
 }
 
-// ranges returns the ranges that a request may have of the edition; none means all of it. The error is errChanged if the
-// client may hold a part of other bytes. Status 200 would not do: wget then skips what it has, and appends the rest.
+// ranges returns the ranges of the edition that a request may have; none means all of it. The error is errChanged if the
+// client may hold a part of another edition. Status 200 would corrupt its file: wget then skips as many bytes as it has,
+// and appends the rest.
 func (e edition) ranges(r *http.Request, live bool) ([]webfile.Range, error) {
 	ranges, ok := webfile.ParseRanges(r)
 	version, ifMatch, ifRange := r.URL.Query().Get("version"), r.Header.Get("If-Match"), r.Header.Get("If-Range")

@@ -1,10 +1,12 @@
 // Package weblink keeps web links: keys that open a ticket's content to a browser. A Sender records the links of the
-// tickets that its node has issued, and serves those for the local network. A host serves the links of other peers,
-// as a receiver of their tickets. node/internal/web/site answers the requests of both.
+// tickets that its node has issued, and serves those for the local network. A host serves the links of other peers, as
+// a receiver of their tickets. node/internal/web/site answers the requests of both.
 //
 // A host stores no links. Each sender leases them: it sends its whole list whenever that changes, and again before the
 // lease ends. The same message thus adds and withdraws links, restores them after a restart, and keeps a connection
 // open through the sender's NAT.
+//
+// Read sender.go first, then lease.go and host.go for the two sides of a lease.
 //
 // Invariant: no link outlives its ticket by more than leaseTime, even if the ticket was withdrawn offline.
 package weblink

@@ -1,5 +1,7 @@
 // Package zipfile writes a UnixFS folder as an uncompressed zip archive whose size is known before its files are read.
 //
+// Read zipfile.go first, which plans the offsets of all entries. write.go then writes any range of the archive.
+//
 // Invariant: the archive depends only on the folder's CID, its name and the Layout, so a download can resume after a
 // restart or an upgrade. That rules out archive/zip, whose bytes may change with the Go release.
 package zipfile
