@@ -257,7 +257,8 @@ func (c *committer) write(b *batch) error {
 func (c *committer) fitting(blocks []block.Block) int {
 	size := c.end.Offset
 	for i, b := range blocks {
-		if size += int64(b.Size()) + segment.SectionHeaderMax; size > c.s.opts.SegmentSizeMax {
+		size += int64(b.Size()) + segment.SectionHeaderMax
+		if size > c.s.opts.SegmentSizeMax {
 			return i
 		}
 	}

@@ -109,7 +109,8 @@ func (s *Store) victims(tried map[uint32]bool, need int64) []*victim {
 		slices.SortFunc(worth, func(a, b *victim) int { return cmp.Compare(a.size-a.dead, b.size-b.dead) })
 		blocks := int64(0)
 		for i, v := range worth {
-			if blocks += v.blocks; i > 0 && (full || blocks > compactBlocksMax) {
+			blocks += v.blocks
+			if i > 0 && (full || blocks > compactBlocksMax) {
 				worth = worth[:i] // when it is full, one may be enough
 				break
 			}

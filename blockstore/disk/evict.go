@@ -95,7 +95,8 @@ func (s *Store) SizeOf(ctx context.Context, which func(cid.Cid) bool) (sum int64
 // lastNeeded returns the lowest rank up to which there are want bytes, or else the highest.
 func lastNeeded(sizes map[rank]int64, want int64) (last rank) {
 	for _, last = range slices.Sorted(maps.Keys(sizes)) {
-		if want -= sizes[last]; want <= 0 {
+		want -= sizes[last]
+		if want <= 0 {
 			break
 		}
 	}

@@ -70,7 +70,8 @@ func (s *Store) Segments() ([]Segment, error) {
 	for _, n := range slices.Backward(s.segs.Numbers()) {
 		at := Segment{Path: s.segs.Path(n)}
 		var ok bool
-		if at.Size, ok = s.segs.Size(n); !ok {
+		at.Size, ok = s.segs.Size(n)
+		if !ok {
 			continue
 		}
 		info, err := os.Stat(at.Path)

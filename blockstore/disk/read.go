@@ -142,7 +142,8 @@ func (s *Store) All(ctx context.Context) iter.Seq2[cid.Cid, error] {
 		more := true
 		var stopped error
 		err := s.each(ctx, func(e index.Entry) bool {
-			if stopped = ctx.Err(); stopped != nil {
+			stopped = ctx.Err()
+			if stopped != nil {
 				return false
 			}
 			more = yield(e.Cid(), nil)

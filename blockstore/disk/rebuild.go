@@ -226,7 +226,8 @@ func (s *Store) openIndex(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("rebuild index: %w", err)
 	}
-	if s.badBytes = res.BadBytes; res.BadBytes > 0 {
+	s.badBytes = res.BadBytes
+	if res.BadBytes > 0 {
 		s.opts.Logger.Error("index rebuilt; some segment data is corrupt", "blocks", res.Blocks, "bad_bytes", res.BadBytes)
 	}
 	return s.loadIndex(ctx, dir)

@@ -42,16 +42,19 @@ func (s *Store) Verify(ctx context.Context, report func(cid.Cid, error)) (Verify
 	var stopped error
 	var batch []index.Entry
 	err := s.index().Each(func(e index.Entry) bool {
-		if stopped = ctx.Err(); stopped != nil {
+		stopped = ctx.Err()
+		if stopped != nil {
 			return false
 		}
-		if batch = append(batch, e); len(batch) == verifyBatch {
+		batch = append(batch, e)
+		if len(batch) == verifyBatch {
 			s.verifyAll(ctx, batch, &res, report)
 			batch = batch[:0]
 		}
 		return true
 	})
-	if err = cmp.Or(err, stopped); stopped == nil {
+	err = cmp.Or(err, stopped)
+	if stopped == nil {
 		s.verifyAll(ctx, batch, &res, report)
 	}
 	if err != nil {
@@ -76,7 +79,8 @@ func (s *Store) verifyAll(ctx context.Context, entries []index.Entry, res *Verif
 			continue
 		}
 		err := s.repairing(ctx, func() error { return s.verify(e) })
-		if err == nil || errors.Is(err, block.ErrNotFound) && !errors.As(err, new(*CorruptError)) {
+		gone := errors.Is(err, block.ErrNotFound) && !errors.As(err, new(*CorruptError))
+		if err == nil || gone {
 			continue // it was moved or deleted meanwhile
 		}
 		res.Corrupt++

@@ -154,7 +154,8 @@ func removeEmptyLogs(dir string) error {
 			return err
 		}
 		emptyLog := info.Size() == 0 && filepath.Ext(name) != tableExt
-		unused := info.Size() == 0 || isValueLog(name) && info.Size() == logHeaderSize && slices.ContainsFunc(logs[i+1:], isValueLog)
+		spentValueLog := isValueLog(name) && info.Size() == logHeaderSize && slices.ContainsFunc(logs[i+1:], isValueLog)
+		unused := info.Size() == 0 || spentValueLog
 		if !emptyLog && (!unused || runtime.GOOS != "windows") {
 			continue
 		}

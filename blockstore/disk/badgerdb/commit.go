@@ -57,7 +57,8 @@ func Commit(db *badger.DB, txn *badger.Txn) error {
 	if err == nil {
 		w.mark.raise(number)
 	}
-	if err == nil || ended && errors.Is(err, badger.ErrConflict) {
+	conflict := ended && errors.Is(err, badger.ErrConflict)
+	if err == nil || conflict {
 		return err
 	}
 	w.giveUp()

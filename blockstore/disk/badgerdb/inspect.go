@@ -111,7 +111,8 @@ func startsWithRecord(tail []byte) bool {
 	const headerSize = 8
 	var sum uint32
 	for i := headerSize; i < len(tail); i++ {
-		if sum = crc32.Update(sum, y.CastagnoliCrcTable, tail[i:i+1]); sum == binary.BigEndian.Uint32(tail[4:]) {
+		sum = crc32.Update(sum, y.CastagnoliCrcTable, tail[i:i+1])
+		if sum == binary.BigEndian.Uint32(tail[4:]) {
 			return true
 		}
 	}

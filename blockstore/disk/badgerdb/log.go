@@ -114,7 +114,8 @@ func parseEntryHeader(header []byte, left int64) (start, keySize, end int, ok bo
 	start = min(2, len(header))
 	for i := range fields {
 		var n int
-		if fields[i], n = binary.Uvarint(header[start:]); n <= 0 {
+		fields[i], n = binary.Uvarint(header[start:])
+		if n <= 0 {
 			return 0, 0, 0, false
 		}
 		start += n

@@ -218,7 +218,8 @@ func (s *Set) release(n uint32) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	f := s.all[n]
-	if f.refs--; f.refs == 0 && f.doomed {
+	f.refs--
+	if f.refs == 0 && f.doomed {
 		s.drop(f)
 	}
 }

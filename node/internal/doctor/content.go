@@ -160,7 +160,8 @@ func (d *Doctor) findHolders(ctx context.Context, looks *sync.WaitGroup, root, w
 			break
 		}
 		ask(ai, true)
-		if s.named = len(asked); s.first == 0 {
+		s.named = len(asked)
+		if s.first == 0 {
 			s.first = time.Since(began)
 		}
 		if s.named == holdersMax {
@@ -226,7 +227,7 @@ func verdict(s search, all []holder) Finding {
 	why := dialerr.Unknown
 	for _, h := range all {
 		n[h.state]++
-		direct = direct || h.state == holds && h.Path != string(nat.Relayed)
+		direct = direct || (h.state == holds && h.Path != string(nat.Relayed))
 		if h.state == unreached && h.cause != dialerr.Unknown {
 			why = h.cause
 		}

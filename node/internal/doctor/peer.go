@@ -120,7 +120,8 @@ func (d *Doctor) reportMisses(p peer.ID, err error, next func(string, Finding) b
 		}
 	}
 	f := problem("the peer "+c.Words(), do)
-	if f.Cause = string(c); c == dialerr.Unknown {
+	f.Cause = string(c)
+	if c == dialerr.Unknown {
 		f.Found += ": " + err.Error()
 	}
 	next("path", f)

@@ -117,7 +117,8 @@ func (d *Doctor) byTransports() string {
 		names = append(names, transport(a))
 	}
 	slices.Sort(names)
-	if names = slices.Compact(names); len(names) == 0 {
+	names = slices.Compact(names)
+	if len(names) == 0 {
 		return ""
 	}
 	return ", over " + strings.Join(names, " and ")

@@ -45,7 +45,8 @@ func (d *Daemon) openKuboAPI() error {
 	}
 	server.Handler = logs.Refusals(d.log, "Kubo RPC API", server.Handler)
 	d.endpoints = append(d.endpoints, Endpoint{server, l})
-	if d.kuboURL = c.KuboAPI; l.Addr().Network() == "tcp" {
+	d.kuboURL = c.KuboAPI
+	if l.Addr().Network() == "tcp" {
 		d.kuboURL = "http://" + l.Addr().String()
 	}
 	return nil

@@ -228,7 +228,8 @@ func (k *Keeper) sweep(ctx context.Context, listed iter.Seq2[cid.Cid, error], ma
 			res.Kept++
 			continue
 		}
-		if batch = append(batch, c); len(batch) >= sweepBatch {
+		batch = append(batch, c)
+		if len(batch) >= sweepBatch {
 			if err := flush(); err != nil {
 				return res, err
 			}

@@ -70,7 +70,8 @@ func (s *Store) takeGrace(key string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	_, found := s.grace[key]
-	if delete(s.grace, key); found && s.round != nil {
+	delete(s.grace, key)
+	if found && s.round != nil {
 		s.round.noted[key] = struct{}{}
 	}
 	return found

@@ -55,8 +55,11 @@ func (k *Keeper) Inherit(ctx context.Context, state ds.Read, restored []cid.Cid)
 		return err
 	}
 	there := new(dag.Set)
-	if err := readInherited(ctx, state, there); err != nil || m != nil && there.Len() == 0 {
+	if err := readInherited(ctx, state, there); err != nil {
 		return err
+	}
+	if m != nil && there.Len() == 0 {
+		return nil
 	}
 	kept, err := k.mark(ctx, nil)
 	if err != nil {

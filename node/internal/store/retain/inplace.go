@@ -50,7 +50,8 @@ func (k *Keeper) CopyIn(ctx context.Context, g block.Getter, root cid.Cid) error
 	size := 0
 	flush := func() error {
 		full := blocks
-		if blocks, size = nil, 0; len(full) == 0 {
+		blocks, size = nil, 0
+		if len(full) == 0 {
 			return nil
 		}
 		return k.store.PutLeased(ctx, lease, full)

@@ -146,7 +146,7 @@ func (l *Ledger[T]) Only(ctx context.Context, c cid.Cid) (record T, err error) {
 	} else if !errors.Is(err, ds.ErrNotFound) {
 		return record, fmt.Errorf("read %s: %w", l.kind(), err)
 	}
-	if sum != l.sum || err == nil && json.Unmarshal(value, &record) != nil {
+	if sum != l.sum || (err == nil && json.Unmarshal(value, &record) != nil) {
 		return record, fmt.Errorf("read %s: found %d, expected %d: %w", l.kind(), sum.Count, l.sum.Count, ErrDamaged)
 	}
 	return record, nil

@@ -38,7 +38,8 @@ func (k *Keeper) CheckRoom(ctx context.Context, size int64, samples []cid.Cid) e
 	}
 	spare, _ := k.Evictable(ctx) // eviction fails in the same cases
 	st := k.disk.Stats()
-	if spare += st.DeadBytes; spare >= size || k.disk.Shortage(size-spare) == 0 {
+	spare += st.DeadBytes
+	if spare >= size || k.disk.Shortage(size-spare) == 0 {
 		return nil
 	}
 	if left := st.SizeMax - st.TakenBytes; st.SizeMax > 0 && left < st.FreeBytes {

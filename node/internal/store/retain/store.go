@@ -115,7 +115,8 @@ func (s *Store) PutLeased(ctx context.Context, l *Lease, blocks []block.Block) e
 		if none != nil {
 			return fmt.Errorf("%w (%w)", err, none)
 		}
-		if err = s.put(ctx, l, blocks); !errors.Is(err, disk.ErrFull) {
+		err = s.put(ctx, l, blocks)
+		if !errors.Is(err, disk.ErrFull) {
 			break
 		}
 	}
@@ -192,7 +193,8 @@ func (s *Store) Hold(root cid.Cid) (drop func()) {
 	return sync.OnceFunc(func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		if s.roots[root]--; s.roots[root] == 0 {
+		s.roots[root]--
+		if s.roots[root] == 0 {
 			delete(s.roots, root)
 		}
 	})

@@ -43,7 +43,8 @@ func (k *Keeper) Verify(ctx context.Context, refetch func(context.Context, cid.C
 	store, err := k.disk.Verify(ctx, func(c cid.Cid, err error) { damaged = append(damaged, Problem{Cid: c, Err: err}) })
 	res := Verified{Blocks: store.Blocks, Bytes: store.Bytes, Corrupt: store.Corrupt}
 	for _, p := range damaged {
-		if p.Repaired = refetch(ctx, p.Cid); p.Repaired {
+		p.Repaired = refetch(ctx, p.Cid)
+		if p.Repaired {
 			res.Repaired++
 		}
 		report(p)

@@ -21,7 +21,8 @@ func (v *versionFlag) String() string { return string(*v) }
 func (*versionFlag) Type() string { return "version" }
 
 func (v *versionFlag) Set(text string) error {
-	if *v = versionFlag(text); text == "" {
+	*v = versionFlag(text)
+	if text == "" {
 		return env.Usage("use a version from doc get --show-version")
 	}
 	return nil

@@ -35,7 +35,8 @@ func docAttachCommand(a *app) *cobra.Command {
 				}
 				defer f.Close()
 				m.Total.Store(size)
-				if in = f; !cmd.Flags().Changed("name") {
+				in = f
+				if !cmd.Flags().Changed("name") {
 					name = strings.ToValidUTF8(filepath.Base(args[2]), "_")
 				}
 			}

@@ -23,7 +23,7 @@ func docGetCommand(a *app) *cobra.Command {
 			}
 			v, err := b.GetDoc(cmd.Context(), pathOf(args))
 			locked := 0
-			if e := control.Explain(err); e == nil || e.Code == control.CodeNotFound && e.Hint == "" { // the path may have vanished
+			if e := control.Explain(err); e == nil || (e.Code == control.CodeNotFound && e.Hint == "") { // the path may have vanished
 				locked = a.checkRecoverable(cmd.Context(), b, args[0])
 			}
 			if err != nil {

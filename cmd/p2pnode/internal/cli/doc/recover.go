@@ -245,7 +245,8 @@ func docReapplyCommand(a *app) *cobra.Command {
 				return err
 			}
 			a.Note("applied %s and %s again", env.Count(w.Edits, "edit"), env.Count(len(w.Removed), "removal"))
-			if a.noteLostInvitations(args[0], w); !b.Online {
+			a.noteLostInvitations(args[0], w)
+			if !b.Online {
 				a.Note("no daemon is running, so no member was asked or told; start it: p2pnode daemon")
 			}
 			return a.Result(w, func() error { return a.printRemoval(control.Removal{Removed: w.Removed}) })

@@ -87,5 +87,6 @@ func (a *app) servesDoc(ctx context.Context, route env.RouteFlags) bool {
 		return false
 	}
 	c, err := config.Load(dir)
-	return err == nil && c.Internet || route.Internet || len(route.Via) > 0 || route.PortMapping || env.IsTerminal(a.Stdout)
+	internetByDefault := err == nil && c.Internet
+	return internetByDefault || route.Internet || len(route.Via) > 0 || route.PortMapping || env.IsTerminal(a.Stdout)
 }

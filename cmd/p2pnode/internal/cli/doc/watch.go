@@ -24,7 +24,8 @@ func docWatchCommand(a *app) *cobra.Command {
 				}
 				if d.Path == "" && d.Locked != locked {
 					a.noteLocked(args[0], d.Locked)
-					if locked = d.Locked; locked == 0 {
+					locked = d.Locked
+					if locked == 0 {
 						a.Note("the keys have arrived, and %s is complete", args[0])
 					}
 				}

@@ -82,7 +82,8 @@ func (a *app) editAllowed(ctx context.Context, args []string, edit func([]peer.I
 	if err != nil {
 		return err
 	}
-	if saved.Allow = editAll(saved.Allow); !running {
+	saved.Allow = editAll(saved.Allow)
+	if !running {
 		current = saved
 	}
 	if current.Allow == nil {

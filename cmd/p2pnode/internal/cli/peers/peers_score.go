@@ -25,7 +25,8 @@ func peersScoreCommand(a *app) *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			who := ""
 			if len(args) > 0 {
-				if who = args[0]; who == "" {
+				who = args[0]
+				if who == "" {
 					return env.Usage("invalid PEER \"\": use a peer ID or multiaddr")
 				}
 			}

@@ -71,7 +71,8 @@ func pubsubSubCommand(a *app) *cobra.Command {
 				if err := a.printMessage(m); err != nil || left == 0 {
 					return err
 				}
-				if left--; left == 0 {
+				left--
+				if left == 0 {
 					return errCounted
 				}
 				return nil

@@ -30,7 +30,7 @@ func (k *kuboImport) configure(n *node.Node) error {
 	hasDocs := stats.Docs != nil && stats.Docs.Docs > 0
 	// Another network would publish what the repo holds, or cut it off from its peers.
 	fresh := !hasDocs && stats.Pins == 0 && stats.Store.Blocks == 0
-	takes := func(key string) bool { return k.settings || fresh && !c.IsSet(key) }
+	takes := func(key string) bool { return k.settings || (fresh && !c.IsSet(key)) }
 	swarmKey, err := k.newSwarmKey(c, takes("psk_file"))
 	if err != nil {
 		return err
