@@ -197,15 +197,15 @@ func (c *committer) commit(group []*request) error {
 		}
 	}
 	for _, r := range group {
-		if err := c.tidy(r); err != nil {
+		if err := c.discardSegmentData(r); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// tidy does what a request says about whole segments.
-func (c *committer) tidy(r *request) error {
+// discardSegmentData does what a request says about whole segments.
+func (c *committer) discardSegmentData(r *request) error {
 	if r.forget != 0 {
 		return c.indexFailed(c.s.index().Forget(r.forget))
 	}

@@ -52,7 +52,7 @@ func (s *Store) CompactFor(ctx context.Context, need int64) (CompactResult, erro
 		return res, err
 	}
 	defer s.leave()
-	err := s.repairing(ctx, func() error { return s.compactAll(ctx, need, &res) })
+	err := s.withRepair(ctx, func() error { return s.compactAll(ctx, need, &res) })
 	if err != nil {
 		return res, fmt.Errorf("compact: %w", err)
 	}

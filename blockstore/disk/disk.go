@@ -171,7 +171,7 @@ type Store struct {
 
 	corrupt, truncated, recovered atomic.Int64
 	badBytes                      int64        // that Open met while it rebuilt the index
-	proven                        atomic.Int64 // bytes, see prove
+	proven                        atomic.Int64 // bytes, see probeQuota
 }
 
 var _ blockstore.Store = (*Store)(nil)

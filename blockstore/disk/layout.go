@@ -82,16 +82,16 @@ func writeClean(path string, st index.State) error {
 	return err
 }
 
-// closing is what the file clean tells of an index.
-type closing int
+// shutdown is what the file clean tells of an index.
+type shutdown int
 
 const (
-	unchecked closing = iota // the store was killed, or closed by an earlier release
-	clean                    // it was closed with this index
-	outdated                 // it was closed with another, as while the disk of this one was missing
+	unchecked shutdown = iota // the store was killed, or closed by an earlier release
+	clean                     // it was closed with this index
+	outdated                  // it was closed with another, as while the disk of this one was missing
 )
 
-func readClean(path string, st index.State) closing {
+func readClean(path string, st index.State) shutdown {
 	got, err := os.ReadFile(path)
 	rest, same := bytes.CutPrefix(got, st.Encode())
 	switch {

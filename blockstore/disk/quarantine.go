@@ -36,7 +36,7 @@ func (s *Store) quarantine(c cid.Cid, l index.Location, cause error) error {
 	if s.readOnly {
 		return err
 	}
-	if keepErr := s.keepAside(mh, l); keepErr != nil {
+	if keepErr := s.saveCorrupt(mh, l); keepErr != nil {
 		s.opts.Logger.Warn("cannot save a corrupt block in quarantine", "cid", c, "err", keepErr)
 	}
 	s.cache.remove(mh)
@@ -61,7 +61,7 @@ func (s *Store) lost(c cid.Cid, cause error) error {
 	return s.quarantine(c, l, cause)
 }
 
-func (s *Store) keepAside(mh string, l index.Location) error {
+func (s *Store) saveCorrupt(mh string, l index.Location) error {
 	entries, err := os.ReadDir(s.quarantineDir())
 	if err != nil {
 		return err

@@ -33,7 +33,7 @@ func (s *Store) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
 	}
 	defer s.leave()
 	var b block.Block
-	err := s.repairing(ctx, func() (err error) {
+	err := s.withRepair(ctx, func() (err error) {
 		b, err = s.get(c)
 		return err
 	})
@@ -169,7 +169,7 @@ func (s *Store) Put(ctx context.Context, blocks ...block.Block) error {
 		return err
 	}
 	defer s.leave()
-	return s.repairing(ctx, func() error { return s.put(ctx, blocks) })
+	return s.withRepair(ctx, func() error { return s.put(ctx, blocks) })
 }
 
 func (s *Store) put(ctx context.Context, blocks []block.Block) error {
@@ -180,7 +180,7 @@ func (s *Store) put(ctx context.Context, blocks []block.Block) error {
 	if len(missing) == 0 {
 		return nil
 	}
-	return s.committer.submit(ctx, cut(missing)...)
+	return s.committer.submit(ctx, splitRequests(missing)...)
 }
 
 // Delete implements blockstore.Store. Compaction frees the space.
@@ -201,7 +201,7 @@ func (s *Store) Delete(ctx context.Context, cids ...cid.Cid) error {
 	if err := s.roomForIndex(); err != nil {
 		return fmt.Errorf("delete %d blocks: %w", len(cids), err)
 	}
-	err := s.repairing(ctx, func() error { return s.committer.submit(ctx, &request{changes: changes}) })
+	err := s.withRepair(ctx, func() error { return s.committer.submit(ctx, &request{changes: changes}) })
 	if err != nil {
 		return err
 	}
@@ -270,8 +270,8 @@ func (s *Store) dropIfDecayed(b block.Block, buf []byte) bool {
 	return errors.Is(err, block.ErrNotFound) || errors.Is(err, ErrIndex)
 }
 
-// cut makes requests of blocks that stay within the limits of a group.
-func cut(blocks []block.Block) []*request {
+// splitRequests makes requests of blocks that stay within the limits of a group.
+func splitRequests(blocks []block.Block) []*request {
 	var rs []*request
 	r := &request{}
 	from := 0

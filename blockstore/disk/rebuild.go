@@ -188,10 +188,10 @@ func (s *Store) rebuildInto(ctx context.Context) (res RebuildResult, err error) 
 }
 
 func (s *Store) rebuildSegment(ctx context.Context, n uint32) (segment.ScanResult, error) {
-	if err := s.settleSegment(n); err != nil {
+	if err := s.syncSegment(n); err != nil {
 		return segment.ScanResult{}, err
 	}
-	in := intake{s: s, segment: n}
+	in := indexer{s: s, segment: n}
 	res, err := s.segs.Scan(ctx, n, segment.HeaderSize, in.visit)
 	if err != nil {
 		return res, err

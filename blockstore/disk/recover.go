@@ -46,7 +46,7 @@ func (s *Store) recover(ctx context.Context) (appendPoint, error) {
 			}
 		}
 	}
-	if err := s.settle(at.Position); err != nil {
+	if err := s.finishRecovery(at.Position); err != nil {
 		if at.writer != nil {
 			at.writer.Close()
 		}
@@ -140,10 +140,10 @@ func (s *Store) recoverTail(ctx context.Context, t tail) (end int64, whole bool,
 	if size == t.from {
 		return size, true, nil
 	}
-	if err := s.settleSegment(t.number); err != nil {
+	if err := s.syncSegment(t.number); err != nil {
 		return 0, false, err
 	}
-	in := intake{s: s, segment: t.number}
+	in := indexer{s: s, segment: t.number}
 	res, err := s.segs.Scan(ctx, t.number, t.from, in.visit)
 	if err != nil {
 		return 0, false, err
@@ -169,10 +169,10 @@ func (s *Store) recoverTail(ctx context.Context, t tail) (end int64, whole bool,
 	return end, end == res.End, nil
 }
 
-// settleSegment makes durable what is in a segment. After a kill it may be in memory
+// syncSegment makes durable what is in a segment. After a kill it may be in memory
 // alone, and it must be on disk before the index says that it is: an entry without
 // its block would have the block refused as one that is held.
-func (s *Store) settleSegment(n uint32) error {
+func (s *Store) syncSegment(n uint32) error {
 	if s.readOnly {
 		return nil
 	}
@@ -189,8 +189,8 @@ func (s *Store) reportBad(n uint32, res segment.ScanResult) {
 	}
 }
 
-// settle moves the mark to the end, and compares the index with the files.
-func (s *Store) settle(end index.Position) error {
+// finishRecovery moves the mark to the end, and compares the index with the files.
+func (s *Store) finishRecovery(end index.Position) error {
 	if s.index().State().Mark != end {
 		if _, err := s.index().Update(nil, &end); err != nil {
 			return err
@@ -210,15 +210,15 @@ func (s *Store) settle(end index.Position) error {
 	return nil
 }
 
-// intake turns sections of a segment into entries of the index.
-type intake struct {
+// indexer turns sections of a segment into entries of the index.
+type indexer struct {
 	s       *Store
 	segment uint32
 	pending []index.Change
 	added   int64
 }
 
-func (in *intake) visit(sec segment.Section) error {
+func (in *indexer) visit(sec segment.Section) error {
 	mh := string(sec.Cid.Hash())
 	if sec.Cid.Prefix().MhType == multihash.IDENTITY {
 		return nil
@@ -242,7 +242,7 @@ func (in *intake) visit(sec segment.Section) error {
 	return nil
 }
 
-func (in *intake) flush() error {
+func (in *indexer) flush() error {
 	if len(in.pending) == 0 {
 		return nil
 	}

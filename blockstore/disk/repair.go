@@ -24,9 +24,9 @@ type repair struct {
 // index returns the current index. One that a repair has closed fails with ErrIndex.
 func (s *Store) index() *index.Index { return s.current.Load() }
 
-// repairing calls f, and once more after a repair if f finds the index damaged. It is called within an operation, and
+// withRepair calls f, and once more after a repair if f finds the index damaged. It is called within an operation, and
 // without s.compacting.
-func (s *Store) repairing(ctx context.Context, f func() error) error {
+func (s *Store) withRepair(ctx context.Context, f func() error) error {
 	err := f()
 	if !errors.Is(err, ErrIndex) || s.readOnly {
 		return err
@@ -39,7 +39,7 @@ func (s *Store) repairing(ctx context.Context, f func() error) error {
 
 // lookup returns where a block is.
 func (s *Store) lookup(ctx context.Context, mh string) (l index.Location, held bool, err error) {
-	err = s.repairing(ctx, func() error {
+	err = s.withRepair(ctx, func() error {
 		l, held, err = s.index().Lookup(mh)
 		return err
 	})

@@ -43,7 +43,7 @@ func (s *Store) checkSpace(need int64, urgent bool) error {
 	if r.free-need < floor {
 		return fmt.Errorf("%w: %d bytes are free, %d are needed and %d reserved", r.full, r.free, need, floor)
 	}
-	return s.prove(s.segmentsDir(), r.free, need, index.UpdateSpaceMin)
+	return s.probeQuota(s.segmentsDir(), r.free, need, index.UpdateSpaceMin)
 }
 
 // floor returns how many bytes Put leaves free on a file system of a size.
@@ -67,9 +67,9 @@ const (
 	updateCost = 256 << 10
 )
 
-// prove fails with ErrFull unless there is really room for need bytes of those that
+// probeQuota fails with ErrFull unless there is really room for need bytes of those that
 // are said to be free, and others that are kept.
-func (s *Store) prove(dir string, free, need, kept int64) error {
+func (s *Store) probeQuota(dir string, free, need, kept int64) error {
 	if free < provenFreeMin || s.proven.Add(-need) >= 0 {
 		return nil
 	}
@@ -105,7 +105,7 @@ func (s *Store) hasRoom(dir string, need int64) error {
 	if free < need {
 		return fmt.Errorf("%w: %d bytes are free in %s, %d are needed", ErrFull, free, dir, need)
 	}
-	return s.prove(dir, free, updateCost, need)
+	return s.probeQuota(dir, free, updateCost, need)
 }
 
 // CheckIndexDisk returns ErrFull if the index lies on a disk of its own that is full. Removing blocks frees nothing there.

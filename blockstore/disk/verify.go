@@ -78,7 +78,7 @@ func (s *Store) verifyAll(ctx context.Context, entries []index.Entry, res *Verif
 		if errs[i] == nil {
 			continue
 		}
-		err := s.repairing(ctx, func() error { return s.verify(e) })
+		err := s.withRepair(ctx, func() error { return s.verify(e) })
 		gone := errors.Is(err, block.ErrNotFound) && !errors.As(err, new(*CorruptError))
 		if err == nil || gone {
 			continue // it was moved or deleted meanwhile

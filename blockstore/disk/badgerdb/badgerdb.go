@@ -174,15 +174,15 @@ func explain(err error) error {
 	if errors.Is(err, ErrDamaged) || strings.Contains(text, "directory lock") || strings.Contains(text, "lock file") {
 		return err
 	}
-	if caused, ok := outer(err); ok {
+	if caused, ok := externalCause(err); ok {
 		return caused
 	}
 	return fmt.Errorf("%w: %w", ErrDamaged, err)
 }
 
-// outer gives an error of badger's the cause that only its text tells, if that lies
+// externalCause gives an error of badger's the cause that only its text tells, if that lies
 // outside of the database.
-func outer(err error) (error, bool) {
+func externalCause(err error) (error, bool) {
 	if errors.Is(err, volume.ErrFull) {
 		return err, true
 	}

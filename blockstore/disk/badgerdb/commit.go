@@ -62,7 +62,7 @@ func Commit(db *badger.DB, txn *badger.Txn) error {
 		return err
 	}
 	w.giveUp()
-	err, _ = outer(err)
+	err, _ = externalCause(err)
 	return fmt.Errorf("commit: %w", err)
 }
 
@@ -88,7 +88,7 @@ func Close(db *badger.DB) error {
 	go func() { done <- mapped.Guard(db.Close) }()
 	err, ended := w.await(done)
 	if !ended {
-		err, _ = outer(err)
+		err, _ = externalCause(err)
 		return fmt.Errorf("close database %s: %w", db.Opts().Dir, err)
 	}
 	if err == nil && w.settler != nil {
@@ -116,7 +116,7 @@ func watchOf(db *badger.DB) *watch { return db.Opts().Logger.(*watch) }
 
 func newWatch(next badger.Logger, m *mark, tables []*tableFile) *watch {
 	if next == nil {
-		next = silence{}
+		next = nopLogger{}
 	}
 	return &watch{Logger: next, settler: newSettler(), mark: m, tables: tables, failed: make(chan struct{})}
 }
@@ -169,10 +169,10 @@ func (w *watch) unsettled() bool {
 	return w.gaveUp
 }
 
-// silence is a badger.Logger that says nothing.
-type silence struct{}
+// nopLogger is a badger.Logger that says nothing.
+type nopLogger struct{}
 
-func (silence) Errorf(string, ...any)   {}
-func (silence) Warningf(string, ...any) {}
-func (silence) Infof(string, ...any)    {}
-func (silence) Debugf(string, ...any)   {}
+func (nopLogger) Errorf(string, ...any)   {}
+func (nopLogger) Warningf(string, ...any) {}
+func (nopLogger) Infof(string, ...any)    {}
+func (nopLogger) Debugf(string, ...any)   {}

@@ -90,7 +90,7 @@ func maintain(db *badger.DB, op func() error) error {
 	}
 	if err != nil {
 		w.giveUp()
-		err, _ = outer(err)
+		err, _ = externalCause(err)
 		return fmt.Errorf("rewrite tables: %w: %w", err, ErrUnsettled)
 	}
 	return nil

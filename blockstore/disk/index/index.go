@@ -130,11 +130,11 @@ type State struct {
 // Index is the badger database. One goroutine at a time calls Update and
 // Forget; anyone else may read meanwhile.
 type Index struct {
-	db    *badger.DB
-	short atomic.Bool // entries were found missing
-	reads atomic.Int64
-	cache burst.Cache[Location]
-	log   *logSpace // belongs to the writer
+	db         *badger.DB
+	incomplete atomic.Bool // entries were found missing
+	reads      atomic.Int64
+	cache      burst.Cache[Location]
+	log        *logSpace // belongs to the writer
 
 	using  sync.RWMutex // held by readers while they touch badger's maps; guards closed
 	closed bool
@@ -218,7 +218,7 @@ func (x *Index) noteDamage(err error) error {
 		err = fmt.Errorf("%w: %w", ErrDamaged, err)
 	}
 	if errors.Is(err, ErrDamaged) {
-		x.short.Store(true)
+		x.incomplete.Store(true)
 	}
 	return err
 }
@@ -338,7 +338,7 @@ func (x *Index) Accounts() map[uint32]Account {
 
 // Incomplete reports whether entries were found missing or damaged since Open: then the index
 // must be opened and listed again.
-func (x *Index) Incomplete() bool { return x.short.Load() || badgerdb.Damage(x.db) != nil }
+func (x *Index) Incomplete() bool { return x.incomplete.Load() || badgerdb.Damage(x.db) != nil }
 
 func blockKey(mh string) []byte { return append([]byte{blockPrefix}, mh...) }
 

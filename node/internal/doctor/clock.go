@@ -9,13 +9,13 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 )
 
-// clockOff is the smallest clock skew that is reported.
-const clockOff = 5 * time.Minute
+// clockSkewMin is the smallest clock skew that is reported.
+const clockSkewMin = 5 * time.Minute
 
 // checkClock compares the local clock with those of peers. It cannot detect a clock that is ahead.
 func (d *Doctor) checkClock(context.Context) Finding {
 	now := "system time is " + utc(time.Now())
-	if by := d.Clocks.Behind(); by >= clockOff {
+	if by := d.Clocks.Behind(); by >= clockSkewMin {
 		return problem(fmt.Sprintf("%s, behind most peers by %s or more: TLS handshakes can fail, and document edits get wrong timestamps", now, minutes(by)),
 			"set the clock or enable time synchronisation (with systemd: timedatectl set-ntp true)")
 	}
@@ -28,7 +28,7 @@ func (d *Doctor) checkPeerClock(p peer.ID) Finding {
 	switch {
 	case !known:
 		return ok("the peer has not reported its time")
-	case ahead >= clockOff:
+	case ahead >= clockSkewMin:
 		return warning(fmt.Sprintf("the peer's clock is ahead of this machine's by %s or more", minutes(ahead)),
 			"set the clock that is wrong; p2pnode doctor compares this machine's with other peers")
 	}

@@ -49,7 +49,7 @@ func (d *Doctor) Content(ctx context.Context, path unixfs.Path) iter.Seq[Finding
 				return
 			}
 		}
-		here, p := d.checkHere(ctx, path)
+		here, p := d.checkStored(ctx, path)
 		switch {
 		case !yield(here.named("here")), here.State == Problem:
 			return
@@ -121,7 +121,7 @@ func (d *Doctor) asFetcher(ctx context.Context, path unixfs.Path, want cid.Cid, 
 		case holder:
 			all, f = append(all, x), x.Finding
 		case search:
-			s, f = x, d.searched(x).named("search")
+			s, f = x, d.reportSearch(x).named("search")
 		}
 		if !yield(f) {
 			return
@@ -179,8 +179,8 @@ func (d *Doctor) findHolders(ctx context.Context, looks *sync.WaitGroup, root, w
 	}
 }
 
-// searched reports on a provider lookup.
-func (d *Doctor) searched(s search) Finding {
+// reportSearch reports on a provider lookup.
+func (d *Doctor) reportSearch(s search) Finding {
 	took := max(s.took.Round(time.Millisecond), time.Millisecond)
 	switch {
 	case s.named > 0:

@@ -68,7 +68,7 @@ type DHT interface {
 // check is one test of the node. Its function leaves the finding unnamed.
 type check struct {
 	name string
-	look func(context.Context) Finding
+	run  func(context.Context) Finding
 }
 
 // checks lists the checks of the node, causes before their effects.
@@ -105,7 +105,7 @@ func (d *Doctor) Node(ctx context.Context) iter.Seq[Finding] {
 			if ctx.Err() != nil {
 				return
 			}
-			if !yield(c.look(ctx).named(c.name)) {
+			if !yield(c.run(ctx).named(c.name)) {
 				return
 			}
 		}

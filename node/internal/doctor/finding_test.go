@@ -75,7 +75,7 @@ func TestRatings(t *testing.T) {
 	d, private := new(Doctor), &Doctor{Network: Network{Private: true}}
 	relayed := nat.State{Used: true, Relays: []peer.ID{"relay"}}
 	by := func(sort string) ticketaddr.Route { return ticketaddr.Route{By: sort} }
-	symmetric := []sighting{{"udp 1", "a", "ip", "udp 2"}, {"udp 1", "b", "ip", "udp 3"}}
+	symmetric := []observation{{"udp 1", "a", "ip", "udp 2"}, {"udp 1", "b", "ip", "udp 3"}}
 	fine, limited := ok("fine"), warning("limited", "widen")
 	for name, c := range map[string]struct {
 		got  Finding

@@ -16,17 +16,17 @@ func TestUnusual(t *testing.T) {
 
 // TestRouterKind: a router is known by the ports from which two peers see one socket.
 func TestRouterKind(t *testing.T) {
-	at := func(socket, by, port string) sighting { return sighting{socket, by, "192.0.0.141", port} }
+	at := func(socket, by, port string) observation { return observation{socket, by, "192.0.0.141", port} }
 	for _, c := range []struct {
-		seen []sighting
+		seen []observation
 		want string
 	}{
 		{nil, "unknown"},
-		{[]sighting{at("udp 4101", "192.0.0.129", "udp 4101")}, "unknown"},
-		{[]sighting{at("udp 4101", "192.0.0.129", "udp 4101"), at("udp 4101", "192.0.0.129", "udp 5000")}, "unknown"},
-		{[]sighting{at("udp 4101", "192.0.0.129", "udp 4101"), at("tcp 4101", "192.0.0.143", "tcp 5000")}, "unknown"},
-		{[]sighting{at("udp 4101", "192.0.0.129", "udp 5000"), at("udp 4101", "192.0.0.143", "udp 5000")}, "keeps its port"},
-		{[]sighting{at("udp 4101", "192.0.0.129", "udp 4101"), at("udp 4101", "192.0.0.143", "udp 5000")}, "changes its port"},
+		{[]observation{at("udp 4101", "192.0.0.129", "udp 4101")}, "unknown"},
+		{[]observation{at("udp 4101", "192.0.0.129", "udp 4101"), at("udp 4101", "192.0.0.129", "udp 5000")}, "unknown"},
+		{[]observation{at("udp 4101", "192.0.0.129", "udp 4101"), at("tcp 4101", "192.0.0.143", "tcp 5000")}, "unknown"},
+		{[]observation{at("udp 4101", "192.0.0.129", "udp 5000"), at("udp 4101", "192.0.0.143", "udp 5000")}, "keeps its port"},
+		{[]observation{at("udp 4101", "192.0.0.129", "udp 4101"), at("udp 4101", "192.0.0.143", "udp 5000")}, "changes its port"},
 	} {
 		if got := string(kindOf(c.seen)); got != c.want {
 			t.Errorf("%v: got %s, want %s", c.seen, got, c.want)

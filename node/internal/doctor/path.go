@@ -33,8 +33,8 @@ func transport(a ma.Multiaddr) string {
 	return "another transport"
 }
 
-// way describes the path of a connection.
-func (d *Doctor) way(c network.Conn) string {
+// describePath describes the path of a connection.
+func (d *Doctor) describePath(c network.Conn) string {
 	a := c.RemoteMultiaddr()
 	switch d.Paths.Of(c) {
 	case nat.Relayed:

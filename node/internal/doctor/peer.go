@@ -39,7 +39,7 @@ func (d *Doctor) Peer(ctx context.Context, ai peer.AddrInfo) iter.Seq[Finding] {
 			f.Name, f.Peer = name, ai.ID.String()
 			return yield(f)
 		}
-		if !next("standing", d.checkStanding(ai.ID)) {
+		if !next("standing", d.checkScore(ai.ID)) {
 			return
 		}
 		if d.Host == nil {
@@ -74,8 +74,8 @@ func (d *Doctor) Peer(ctx context.Context, ai peer.AddrInfo) iter.Seq[Finding] {
 	}
 }
 
-// checkStanding reports a peer's score and ban.
-func (d *Doctor) checkStanding(p peer.ID) Finding {
+// checkScore reports a peer's score and ban.
+func (d *Doctor) checkScore(p peer.ID) Finding {
 	s := d.Standing.Of(p)
 	faults, allow := "list its faults with p2pnode peers score "+p.String(), "lift the ban with p2pnode peers allow "+p.String()
 	switch {
@@ -136,7 +136,7 @@ func (d *Doctor) connection(c network.Conn, old bool) Finding {
 	if old {
 		direction += fmt.Sprintf(", opened %s ago", time.Since(c.Stat().Opened).Round(time.Second))
 	}
-	f := ok(fmt.Sprintf("connected %s, at %s (%s)", d.way(c), c.RemoteMultiaddr(), direction))
+	f := ok(fmt.Sprintf("connected %s, at %s (%s)", d.describePath(c), c.RemoteMultiaddr(), direction))
 	if d.limited(c.RemotePeer()) {
 		f = problem("the peer "+dialerr.Limited.Words(), dialerr.Limited.DialRemedy())
 		f.Cause = string(dialerr.Limited)

@@ -59,7 +59,7 @@ func (d *Doctor) askHolder(ctx context.Context, ai peer.AddrInfo, root, c cid.Ci
 		h.Cause = string(h.cause)
 	} else {
 		h.state = d.ask(ctx, ai.ID, root, c)
-		h.Finding = h.state.finding(fmt.Sprintf("%s, connected %s,", ai.ID, d.way(conn)))
+		h.Finding = h.state.finding(fmt.Sprintf("%s, connected %s,", ai.ID, d.describePath(conn)))
 		h.Addr, h.Path, h.RTT = conn.RemoteMultiaddr().String(), string(d.Paths.Of(conn)), d.Host.Peerstore().LatencyEWMA(ai.ID)
 	}
 	h.Name, h.Peer = "provider", ai.ID.String()

@@ -19,16 +19,16 @@ import (
 )
 
 const (
-	// seersMax is how many peers are asked for this node's observed address.
-	seersMax = 8
-	// seenTime is how long they get to answer.
-	seenTime = 3 * time.Second
+	// observersMax is how many peers are asked for this node's observed address.
+	observersMax = 8
+	// observeTime is how long they get to answer.
+	observeTime = 3 * time.Second
 	// identitySizeMax is how many bytes an answer may have.
 	identitySizeMax = 8 << 10
 )
 
-// sighting is the address at which a peer observes a socket of this node.
-type sighting struct {
+// observation is the address at which a peer observes a socket of this node.
+type observation struct {
 	socket string // protocol and port
 	by     string // its IP address
 	ip     string
@@ -37,7 +37,7 @@ type sighting struct {
 
 // checkRouter detects the NAT type from the addresses at which peers observe this node.
 func (d *Doctor) checkRouter(ctx context.Context) Finding {
-	seen := d.sightings(ctx)
+	seen := d.observations(ctx)
 	own, _ := d.Host.Network().InterfaceListenAddresses() // without them a public address is taken for a router's
 	for _, s := range seen {
 		if slices.ContainsFunc(own, func(a ma.Multiaddr) bool { ip, err := manet.ToIP(a); return err == nil && ip.String() == s.ip }) {
@@ -48,7 +48,7 @@ func (d *Doctor) checkRouter(ctx context.Context) Finding {
 }
 
 // rateNAT rates the NAT type. Hole punching needs one public port for all destinations; an open port makes it unnecessary.
-func rateNAT(seen []sighting, open bool) Finding {
+func rateNAT(seen []observation, open bool) Finding {
 	if len(seen) == 0 {
 		return ok("NAT type not tested: no peer with a public address is connected directly")
 	}
@@ -75,7 +75,7 @@ const (
 )
 
 // kindOf compares the addresses at which different peers observe the same socket.
-func kindOf(seen []sighting) routerKind {
+func kindOf(seen []observation) routerKind {
 	kind := unknownKind
 	for i, a := range seen {
 		for _, b := range seen[:i] {
@@ -91,22 +91,22 @@ func kindOf(seen []sighting) routerKind {
 	return kind
 }
 
-// sightings collects observed addresses from peers with public addresses.
-func (d *Doctor) sightings(ctx context.Context) []sighting {
-	ctx, cancel := context.WithTimeout(ctx, seenTime)
+// observations collects observed addresses from peers with public addresses.
+func (d *Doctor) observations(ctx context.Context) []observation {
+	ctx, cancel := context.WithTimeout(ctx, observeTime)
 	defer cancel()
 	var mu sync.Mutex // guards list
-	var list []sighting
+	var list []observation
 	var asks sync.WaitGroup
 	asked := 0
 	for _, p := range d.Host.Network().Peers() {
 		c := d.Paths.Best(p)
-		if c == nil || asked == seersMax || d.Paths.Of(c) == nat.Relayed || !manet.IsPublicAddr(c.RemoteMultiaddr()) {
+		if c == nil || asked == observersMax || d.Paths.Of(c) == nat.Relayed || !manet.IsPublicAddr(c.RemoteMultiaddr()) {
 			continue
 		}
 		asked++
 		asks.Go(func() {
-			if s, err := d.seenBy(ctx, p); err == nil { // a silent peer is left out
+			if s, err := d.observedBy(ctx, p); err == nil { // a silent peer is left out
 				mu.Lock()
 				defer mu.Unlock()
 				list = append(list, s)
@@ -117,32 +117,32 @@ func (d *Doctor) sightings(ctx context.Context) []sighting {
 	return list
 }
 
-// seenBy asks a peer for this node's observed address, by the identify protocol.
-func (d *Doctor) seenBy(ctx context.Context, p peer.ID) (sighting, error) {
+// observedBy asks a peer for this node's observed address, by the identify protocol.
+func (d *Doctor) observedBy(ctx context.Context, p peer.ID) (observation, error) {
 	s, err := d.Host.NewStream(network.WithNoDial(ctx, "doctor"), p, identify.ID)
 	if err != nil {
-		return sighting{}, err
+		return observation{}, err
 	}
 	defer s.Reset()
 	defer context.AfterFunc(ctx, func() { _ = s.Reset() })()
 	var answer pb.Identify
 	if err := pbio.NewDelimitedReader(s, identitySizeMax).ReadMsg(&answer); err != nil {
-		return sighting{}, fmt.Errorf("read identify message of %s: %w", p, err)
+		return observation{}, fmt.Errorf("read identify message of %s: %w", p, err)
 	}
 	seen, err := ma.NewMultiaddrBytes(answer.ObservedAddr)
 	if err != nil {
-		return sighting{}, fmt.Errorf("parse address seen by %s: %w", p, err)
+		return observation{}, fmt.Errorf("parse address seen by %s: %w", p, err)
 	}
 	_, local, err := endpoint(s.Conn().LocalMultiaddr())
 	if err != nil {
-		return sighting{}, err
+		return observation{}, err
 	}
 	by, _, err := endpoint(s.Conn().RemoteMultiaddr())
 	if err != nil {
-		return sighting{}, err
+		return observation{}, err
 	}
 	ip, port, err := endpoint(seen)
-	return sighting{socket: local, by: by, ip: ip, port: port}, err
+	return observation{socket: local, by: by, ip: ip, port: port}, err
 }
 
 // endpoint is the IP address of a multiaddr, and its port with the protocol.

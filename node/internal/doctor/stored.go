@@ -15,10 +15,10 @@ import (
 )
 
 const (
-	// hereTime bounds the walk over the local part of a DAG.
-	hereTime = 5 * time.Second
-	// hereMax bounds that walk in blocks.
-	hereMax = 1 << 20
+	// walkTime bounds the walk over the local part of a DAG.
+	walkTime = 5 * time.Second
+	// walkBlocksMax bounds that walk in blocks.
+	walkBlocksMax = 1 << 20
 )
 
 // Sizer returns the size of a local block, or block.ErrNotFound.
@@ -38,9 +38,9 @@ type presence struct {
 // whole reports whether the whole DAG is stored.
 func (p presence) whole() bool { return p.lacking == 0 && !p.cut }
 
-// look walks the local blocks below root.
-func (d *Doctor) look(ctx context.Context, root cid.Cid) (presence, error) {
-	ctx, cancel := context.WithTimeout(ctx, hereTime)
+// walkStored walks the local blocks below root.
+func (d *Doctor) walkStored(ctx context.Context, root cid.Cid) (presence, error) {
+	ctx, cancel := context.WithTimeout(ctx, walkTime)
 	defer cancel()
 	var p presence
 	err := dag.Walker{Blocks: d.Blocks, Size: d.Sizes.Size}.Walk(ctx, root, func(n *dag.Node) error {
@@ -52,7 +52,7 @@ func (d *Doctor) look(ctx context.Context, root cid.Cid) (presence, error) {
 		default:
 			p.blocks, p.bytes = p.blocks+1, p.bytes+int64(n.Size)
 		}
-		if p.blocks == hereMax {
+		if p.blocks == walkBlocksMax {
 			cancel()
 		}
 		return nil
@@ -63,9 +63,9 @@ func (d *Doctor) look(ctx context.Context, root cid.Cid) (presence, error) {
 	return p, err
 }
 
-// checkHere reports how much of a path's content is stored locally, and the first missing block. Missing content needs
+// checkStored reports how much of a path's content is stored locally, and the first missing block. Missing content needs
 // no action yet: the verdict says whether it can be fetched.
-func (d *Doctor) checkHere(ctx context.Context, path unixfs.Path) (Finding, presence) {
+func (d *Doctor) checkStored(ctx context.Context, path unixfs.Path) (Finding, presence) {
 	const absent, verify = "the content is not stored locally", "check the stored blocks with p2pnode verify"
 	lacks := presence{lacking: 1, first: path.Root}
 	root, err := unixfs.Follow(ctx, d.Blocks, path)
@@ -82,7 +82,7 @@ func (d *Doctor) checkHere(ctx context.Context, path unixfs.Path) (Finding, pres
 	case err != nil:
 		return problem(err.Error(), "check the path, or "+verify), presence{}
 	}
-	p, err := d.look(ctx, root)
+	p, err := d.walkStored(ctx, root)
 	amount := size(p.bytes) + " in " + count(p.blocks, "block")
 	switch {
 	case err != nil:

@@ -15,10 +15,10 @@ const (
 	// cacheShare is the part of the disk, one byte in so many, that what nobody has pinned may take
 	// where there is no limit: a laptop's owner wants the disk for other things.
 	cacheShare = 10
-	// cacheLookPause is how often it is looked whether it takes more. It is measured when what is
-	// stored has grown by cacheLookStep of that part, since that means to follow all pins.
-	cacheLookPause = time.Minute
-	cacheLookStep  = 8
+	// trimInterval is how often it is looked whether it takes more. It is measured when what is
+	// stored has grown by trimStep of that part, since that means to follow all pins.
+	trimInterval = time.Minute
+	trimStep     = 8
 )
 
 // Trim makes the cache smaller if it takes more than its share, or more than a limit that was lowered.
@@ -28,7 +28,7 @@ func (k *Keeper) Trim(ctx context.Context) error { return (&evictor{Keeper: k}).
 func (k *evictor) trim(ctx context.Context) error {
 	// A full node is not ready and may get no more writes, so look for room on its behalf.
 	if need := k.store.refused.Load(); need > 0 {
-		if err := k.serve(ctx, need, toCache); err != nil {
+		if err := k.makeRoom(ctx, need, toCache); err != nil {
 			return err
 		}
 		if k.disk.Shortage(need) == 0 {
@@ -37,10 +37,10 @@ func (k *evictor) trim(ctx context.Context) error {
 	}
 	st := k.disk.Stats()
 	if st.SizeMax > 0 {
-		return k.serve(ctx, 0, toCache)
+		return k.makeRoom(ctx, 0, toCache)
 	}
 	share := st.TotalBytes / cacheShare
-	if st.Bytes <= max(share, k.looked+share/cacheLookStep) {
+	if st.Bytes <= max(share, k.lastMeasured+share/trimStep) {
 		return nil
 	}
 	_, err := k.evict(ctx, func(marked *dag.Set) (int64, error) {
@@ -48,11 +48,11 @@ func (k *evictor) trim(ctx context.Context) error {
 		if size <= share {
 			return 0, err
 		}
-		return size - share + share/cacheLookStep, err
+		return size - share + share/trimStep, err
 	})
-	k.looked = k.disk.Stats().Bytes
-	if k.looked < st.Bytes {
-		k.log.Info("unpinned blocks exceeded a tenth of the disk: evicted the least recently used", "bytes_freed", st.Bytes-k.looked)
+	k.lastMeasured = k.disk.Stats().Bytes
+	if k.lastMeasured < st.Bytes {
+		k.log.Info("unpinned blocks exceeded a tenth of the disk: evicted the least recently used", "bytes_freed", st.Bytes-k.lastMeasured)
 	}
 	return err
 }
@@ -96,11 +96,11 @@ func (k *Keeper) evict(ctx context.Context, want func(*dag.Set) (int64, error)) 
 	return max(res.Freed, compacted.Freed), err // compaction also frees what was deleted earlier
 }
 
-// arrived is the store with what has come from peers and is not stored yet: what a
+// withUnsaved is the store with what has come from peers and is not stored yet: what a
 // pin that is being fetched reaches may hang on that.
-type arrived struct{ k *Keeper }
+type withUnsaved struct{ k *Keeper }
 
-func (a arrived) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
+func (a withUnsaved) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
 	if b, ok := a.k.unsaved(c); ok {
 		return b, nil
 	}

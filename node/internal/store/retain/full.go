@@ -34,9 +34,9 @@ var ErrPartialRoots = errors.New("unfinished downloads take part of the space")
 // evictor is the state of the goroutine that answers asks and trims the cache.
 type evictor struct {
 	*Keeper
-	told      bool      // a full disk has been logged
-	notBefore time.Time // of the next search for room
-	looked    int64     // bytes that were stored when the cache was measured last
+	loggedFull   bool      // a full disk has been logged
+	notBefore    time.Time // of the next search for room
+	lastMeasured int64     // bytes that were stored when the cache was measured last
 }
 
 // purpose is why blocks are written. It decides how hard the keeper tries.
@@ -47,8 +47,8 @@ const (
 	toKeep                 // an add or a pin fails without it
 )
 
-// ask is a writer who waits for room.
-type ask struct {
+// roomRequest is a writer who waits for room.
+type roomRequest struct {
 	need int64 // bytes
 	why  purpose
 	done chan error
@@ -67,7 +67,7 @@ func (k *Keeper) Start() (stop func()) {
 // room returns nil when there may be room for so many bytes. None can be made during a backup, so a
 // write toKeep waits for its end.
 func (k *Keeper) room(ctx context.Context, need int64, why purpose) error {
-	err := k.ask(ctx, need, why)
+	err := k.requestRoom(ctx, need, why)
 	if why == toCache || !errors.Is(err, disk.ErrFrozen) {
 		return err
 	}
@@ -98,10 +98,10 @@ func (k *Keeper) WithRoom(ctx context.Context, fetch func() error) error {
 	}
 }
 
-func (k *Keeper) ask(ctx context.Context, need int64, why purpose) error {
-	a := ask{need: need, why: why, done: make(chan error, 1)}
+func (k *Keeper) requestRoom(ctx context.Context, need int64, why purpose) error {
+	a := roomRequest{need: need, why: why, done: make(chan error, 1)}
 	select {
-	case k.asks <- a:
+	case k.roomRequests <- a:
 	case <-k.ended:
 		return disk.ErrClosed
 	case <-ctx.Done():
@@ -117,13 +117,13 @@ func (k *Keeper) ask(ctx context.Context, need int64, why purpose) error {
 
 func (k *evictor) run(ctx context.Context) {
 	defer close(k.ended)
-	look := time.NewTicker(cacheLookPause)
-	defer look.Stop()
+	ticker := time.NewTicker(trimInterval)
+	defer ticker.Stop()
 	for {
 		select {
-		case a := <-k.asks:
-			a.done <- k.serve(ctx, a.need, a.why)
-		case <-look.C:
+		case a := <-k.roomRequests:
+			a.done <- k.makeRoom(ctx, a.need, a.why)
+		case <-ticker.C:
 			if err := k.trim(ctx); err != nil && !errors.Is(err, errNoRoom) && !errors.Is(err, disk.ErrFrozen) {
 				k.log.Warn("cannot shrink the cache", "err", err)
 			}
@@ -133,7 +133,7 @@ func (k *evictor) run(ctx context.Context) {
 	}
 }
 
-func (k *evictor) serve(ctx context.Context, need int64, why purpose) error {
+func (k *evictor) makeRoom(ctx context.Context, need int64, why purpose) error {
 	want := k.disk.Shortage(need)
 	if want == 0 {
 		return nil // somebody else's ask has made it
@@ -153,7 +153,7 @@ func (k *evictor) serve(ctx context.Context, need int64, why purpose) error {
 	if err != nil {
 		k.notBefore = time.Now().Add(roomPauseFactor * time.Since(began))
 	}
-	k.tell(want, freed, err)
+	k.logFull(want, freed, err)
 	return err
 }
 
@@ -166,16 +166,16 @@ func (k *Keeper) explainNoRoom(ctx context.Context) error {
 	return errNoRoom
 }
 
-// tell says once what happens from now on. To be full is usual for who has set a limit.
-func (k *evictor) tell(want, freed int64, err error) {
+// logFull says once what happens from now on. To be full is usual for who has set a limit.
+func (k *evictor) logFull(want, freed int64, err error) {
 	level, what := slog.LevelWarn, "disk is full"
 	if k.disk.Stats().SizeMax > 0 {
 		level, what = slog.LevelInfo, "storage limit is reached"
 	}
-	if k.told {
+	if k.loggedFull {
 		level = slog.LevelDebug
 	}
-	k.told = true
+	k.loggedFull = true
 	if err != nil {
 		k.log.Log(context.Background(), level, what+", and no space can be freed", "bytes_wanted", want, "err", err)
 		return

@@ -42,7 +42,7 @@ func (k *Keeper) GC(ctx context.Context, dry bool) (Collected, error) {
 
 // GCEach is GC, and passes each removed block to removed, unless that is nil.
 func (k *Keeper) GCEach(ctx context.Context, dry bool, removed func(cid.Cid)) (Collected, error) {
-	held, err := k.await(ctx, ofAll)
+	held, err := k.beginCollection(ctx, ofAll)
 	if err != nil {
 		return Collected{}, err
 	}
@@ -64,7 +64,7 @@ func (k *Keeper) GCEach(ctx context.Context, dry bool, removed func(cid.Cid)) (C
 		return res, fmt.Errorf("collect garbage: %w", err)
 	}
 	if !dry {
-		if err := k.disinherit(ctx); err != nil {
+		if err := k.clearInherited(ctx); err != nil {
 			k.log.Warn("cannot clear the list of unpinned blocks from before the upgrade", "err", err)
 		}
 		k.collected(ctx)
@@ -122,7 +122,7 @@ func (k *Keeper) RemoveBlocks(ctx context.Context, cids []cid.Cid, removed func(
 
 // remove is a collection of a few blocks, which asks the reference counts and walks no root.
 func (k *Keeper) remove(ctx context.Context, why collection, cids []cid.Cid, removed func(cid.Cid)) error {
-	held, err := k.await(ctx, why)
+	held, err := k.beginCollection(ctx, why)
 	if err != nil {
 		return err
 	}
@@ -130,7 +130,7 @@ func (k *Keeper) remove(ctx context.Context, why collection, cids []cid.Cid, rem
 	marked := new(dag.Set)
 	unreached, err := k.counts.Unreached(ctx, cids)
 	if err == nil {
-		cids, err = unreached, cmp.Or(k.checkKinds(ctx, k.state), marked.AddPartial(ctx, arrived{k}, held...))
+		cids, err = unreached, cmp.Or(k.checkKinds(ctx, k.state), marked.AddPartial(ctx, withUnsaved{k}, held...))
 	} else {
 		marked, err = k.mark(ctx, held) // which names the damaged root
 	}
@@ -150,8 +150,8 @@ func (k *Keeper) remove(ctx context.Context, why collection, cids []cid.Cid, rem
 	return err
 }
 
-// await begins a collection once no other runs, and returns the roots that are held. A GC does not wait for another GC.
-func (k *Keeper) await(ctx context.Context, why collection) ([]cid.Cid, error) {
+// beginCollection begins a collection once no other runs, and returns the roots that are held. A GC does not wait for another GC.
+func (k *Keeper) beginCollection(ctx context.Context, why collection) ([]cid.Cid, error) {
 	for {
 		held, running := k.store.begin(why)
 		if running == nil {
@@ -183,7 +183,7 @@ func (k *Keeper) mark(ctx context.Context, held []cid.Cid) (*dag.Set, error) {
 			return nil, fmt.Errorf("%s %s is not complete: %w", r.Kind, r.Cid, err)
 		}
 	}
-	return marked, marked.AddPartial(ctx, arrived{k}, held...)
+	return marked, marked.AddPartial(ctx, withUnsaved{k}, held...)
 }
 
 // sweep deletes those of the listed blocks that are not marked, a few at a time. removed may be nil.
@@ -198,14 +198,14 @@ func (k *Keeper) sweep(ctx context.Context, listed iter.Seq2[cid.Cid, error], ma
 	flush := func() error {
 		sizes := make(map[cid.Cid]int, len(batch))
 		for _, c := range batch {
-			if !k.uncopied(ctx, c) { // a user's file stays
+			if !k.onlyInFile(ctx, c) { // a user's file stays
 				sizes[c], _ = k.store.Size(ctx, c) // only counts
 			}
 		}
-		if err := marked.AddPartial(ctx, arrived{k}, k.store.opened()...); err != nil {
+		if err := marked.AddPartial(ctx, withUnsaved{k}, k.store.newlyHeld()...); err != nil {
 			return err
 		}
-		garbage, err := k.store.collect(ctx, batch, marked, arrived{k}, dry)
+		garbage, err := k.store.collect(ctx, batch, marked, withUnsaved{k}, dry)
 		if err != nil {
 			return err
 		}

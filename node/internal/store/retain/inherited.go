@@ -32,7 +32,7 @@ func (k *Keeper) inherit(ctx context.Context) error {
 	if err != nil {
 		marked = new(dag.Set) // damaged roots: any block may be unreferenced
 	}
-	if err := k.disinherit(ctx); err != nil { // the pages of an interrupted attempt
+	if err := k.clearInherited(ctx); err != nil { // the pages of an interrupted attempt
 		return err
 	}
 	var list []byte
@@ -91,8 +91,8 @@ func (k *Keeper) addInherited(ctx context.Context, list []byte) error {
 	return nil
 }
 
-// disinherit empties the list.
-func (k *Keeper) disinherit(ctx context.Context) error {
+// clearInherited empties the list.
+func (k *Keeper) clearInherited(ctx context.Context) error {
 	for page, err := range ds.QueryIter(ctx, k.state, query.Query{Prefix: inheritedPrefix, KeysOnly: true}) {
 		if err == nil {
 			err = k.state.Delete(ctx, ds.RawKey(page.Key))

@@ -31,8 +31,8 @@ func (k *Keeper) RecordInPlace(ctx context.Context) error { return k.Record(ctx,
 // Files returns the store of in-place blocks, or nil.
 func (k *Keeper) Files() *inplace.Store { return k.files }
 
-// uncopied reports whether only a user's file holds c.
-func (k *Keeper) uncopied(ctx context.Context, c cid.Cid) bool {
+// onlyInFile reports whether only a user's file holds c.
+func (k *Keeper) onlyInFile(ctx context.Context, c cid.Cid) bool {
 	return k.files != nil && k.files.Uncopied(ctx, c)
 }
 
@@ -56,7 +56,7 @@ func (k *Keeper) CopyIn(ctx context.Context, g block.Getter, root cid.Cid) error
 		}
 		return k.store.PutLeased(ctx, lease, full)
 	}
-	err := dag.Walker{Blocks: k.store, InPlace: k.uncopied}.Walk(ctx, root, func(n *dag.Node) error {
+	err := dag.Walker{Blocks: k.store, InPlace: k.onlyInFile}.Walk(ctx, root, func(n *dag.Node) error {
 		if n.State != dag.InPlace {
 			return nil
 		}
@@ -86,7 +86,7 @@ func (k *Keeper) FilesBelow(ctx context.Context, roots ...cid.Cid) (v inplace.Su
 		return v, nil
 	}
 	for _, root := range roots {
-		err := dag.Walker{Blocks: k.store, InPlace: k.uncopied}.Walk(ctx, root, func(n *dag.Node) error {
+		err := dag.Walker{Blocks: k.store, InPlace: k.onlyInFile}.Walk(ctx, root, func(n *dag.Node) error {
 			if n.State == dag.InPlace {
 				k.files.Inspect(&v, n.Cid)
 			} else if k.files.Refers(n.Cid) {

@@ -71,8 +71,8 @@ type Keeper struct {
 	recording  sync.Mutex      // held while the manifest is written; guards the following field
 	unrecorded map[string]bool // kinds of optional sets, until Record
 
-	asks  chan ask      // for room
-	ended chan struct{} // closed when asks get no more answers
+	roomRequests chan roomRequest // for room
+	ended        chan struct{}    // closed when asks get no more answers
 }
 
 // New returns a Keeper without root sets.
@@ -91,8 +91,8 @@ func New(o Options) *Keeper {
 	}
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	k := &Keeper{store: newStore(o.Store, o.Settled), files: o.Files, disk: o.Disk, state: o.State, unsaved: o.Unsaved, collected: o.Collected, log: o.Logger,
-		unrecorded: make(map[string]bool), asks: make(chan ask), ended: make(chan struct{})}
-	k.counts = refcount.New(refcount.Options{DB: cmp.Or(o.Indexes, new(derived.DB)), Roots: countedRoots{k}, Blocks: arrived{k},
+		unrecorded: make(map[string]bool), roomRequests: make(chan roomRequest), ended: make(chan struct{})}
+	k.counts = refcount.New(refcount.Options{DB: cmp.Or(o.Indexes, new(derived.DB)), Roots: countedRoots{k}, Blocks: withUnsaved{k},
 		IsLeaf: func(c cid.Cid) bool { return k.files != nil && k.files.IsLeaf(c) }, Life: cmp.Or(o.Life, new(lifetime.Lifetime))})
 	if k.files != nil {
 		k.AddOptional(inPlaceKind{})

@@ -147,7 +147,7 @@ func (k *Keeper) Saved(ctx context.Context, state ds.Batching) (all []Saved, err
 	return all, err
 }
 
-// keeps reports whether c is a root of any set.
-func (k *Keeper) keeps(ctx context.Context, c cid.Cid) bool {
+// isRoot reports whether c is a root of any set.
+func (k *Keeper) isRoot(ctx context.Context, c cid.Cid) bool {
 	return slices.ContainsFunc(k.sets, func(set RootSet) bool { return set.Has(ctx, c) })
 }

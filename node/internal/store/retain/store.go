@@ -229,8 +229,8 @@ func (s *Store) end() {
 	s.round = nil
 }
 
-// opened returns the roots that were held since the collection last looked.
-func (s *Store) opened() []cid.Cid {
+// newlyHeld returns the roots that were held since the collection last looked.
+func (s *Store) newlyHeld() []cid.Cid {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.round.takeFresh()

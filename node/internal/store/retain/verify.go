@@ -56,7 +56,7 @@ func (k *Keeper) Verify(ctx context.Context, refetch func(context.Context, cid.C
 	if err != nil {
 		return res, fmt.Errorf("verify: %w", err)
 	}
-	walker := dag.Walker{Blocks: k.store, Size: k.store.Size, InPlace: k.uncopied, Seen: new(dag.Set)}
+	walker := dag.Walker{Blocks: k.store, Size: k.store.Size, InPlace: k.onlyInFile, Seen: new(dag.Set)}
 	c := rootCheck{keeper: k, walker: walker, refetch: refetch, report: report, files: make(map[string]bool)}
 	// Roots that promise copies come first, since a block is visited once.
 	slices.SortStableFunc(roots, func(a, b Root) int { return cmp.Compare(rank(a), rank(b)) })
@@ -108,7 +108,7 @@ func (p *rootCheck) check(ctx context.Context, r Root, n *dag.Node) (err error) 
 	switch {
 	case n.Err == nil || n.State == dag.Invalid:
 		return n.Err
-	case !p.keeper.keeps(ctx, r.Cid):
+	case !p.keeper.isRoot(ctx, r.Cid):
 		return ErrNotKept
 	}
 	repaired := p.failures < refetchFailuresMax && p.refetch(ctx, n.Cid)
