@@ -7,16 +7,16 @@ import (
 	"github.com/p2pnode/p2pnode/blockstore/disk/index"
 )
 
-// batch is what a group comes to: blocks to append, and changes of the index
-// in the order of the requests.
+// batch is the work of a group commit: the blocks to append, and the changes of the index in the order of the
+// requests.
 type batch struct {
 	blocks  []block.Block
 	changes []index.Change
-	places  []*index.Location // where each block will be; a change's to
+	places  []*index.Location // where each block will be; each is the To of a change
 	urgent  bool              // compaction is among them, which may use the reserve
 }
 
-// dropBlocks leaves what needs no bytes: deletions.
+// dropBlocks keeps only the deletions, which write nothing to a segment.
 func (b *batch) dropBlocks() {
 	kept := b.changes[:0]
 	for _, ch := range b.changes {
@@ -27,10 +27,11 @@ func (b *batch) dropBlocks() {
 	b.changes = kept
 }
 
-// plan leaves out the blocks that are held, or come twice in the group.
+// plan turns a group into a batch. It leaves out blocks that are already stored, or that occur twice in the
+// group.
 func (c *committer) plan(group []*request) (*batch, error) {
 	b := &batch{}
-	now := make(map[string]bool) // held, after what was planned so far
+	now := make(map[string]bool) // whether a block is stored after the changes planned so far
 	for _, r := range group {
 		mhs := make([]string, len(r.blocks))
 		for i, blk := range r.blocks {
@@ -46,7 +47,7 @@ func (c *committer) plan(group []*request) (*batch, error) {
 			}
 			move := r.moves != nil
 			if held[i] != move {
-				continue // a put of what is held, or a move of what was deleted
+				continue // a put of a stored block, or a move of a deleted one
 			}
 			to := new(index.Location) // known when it is written
 			ch := index.Change{Multihash: mhs[i], To: to}
@@ -59,7 +60,7 @@ func (c *committer) plan(group []*request) (*batch, error) {
 		}
 		for _, ch := range r.changes {
 			b.changes = append(b.changes, ch)
-			now[ch.Multihash] = false // or perhaps not, if it has a from; then a put costs bytes for nothing
+			now[ch.Multihash] = false // may be wrong if the change has a From; a later put then only wastes space
 		}
 	}
 	return b, nil

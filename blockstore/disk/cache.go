@@ -7,22 +7,22 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 )
 
-// cacheEntryCost is what an entry costs besides the block, in bytes, roughly.
+// cacheEntryCost is the approximate overhead of an entry in bytes.
 const cacheEntryCost = 256
 
 // streamedSizeMin is the size in bytes from which a block is taken for a chunk of a file, most of which are read once.
 const streamedSizeMin = 256 << 10
 
-// A cacheEntry holds a block, or only its place: a chunk is kept from its second read on, so that streaming a file
-// costs no memory.
+// A cacheEntry holds a block, or only a placeholder: a chunk is kept from its second read on, so that streaming a
+// file costs no memory.
 type cacheEntry struct {
 	mh    string
 	cost  int64
-	block block.Block // zero for a place
+	block block.Block // zero for a placeholder
 }
 
-// cache keeps the verified blocks that were read last, by multihash. It says
-// nothing about what is held: ask the index first.
+// cache keeps the verified blocks that were read last, by multihash. It may have a block that is no longer
+// stored, so ask the index first.
 type cache struct {
 	max int64
 

@@ -18,8 +18,7 @@ import (
 const (
 	groupBytesMax  = 32 << 20
 	groupBlocksMax = 8192
-	// requestsMax is how many callers may wait in line for the committer;
-	// others wait to be let into the line.
+	// requestsMax is the capacity of the committer's queue. Further callers block until it has space.
 	requestsMax = 256
 )
 
@@ -29,7 +28,7 @@ type request struct {
 	moves   []index.Change // of the blocks, one each, if they are copies made by compaction
 	changes []index.Change // of the index alone
 	forget  uint32         // segment that is gone
-	cut     index.Position // from where on a segment, which is not the active one, is not needed
+	cut     index.Position // where to truncate a segment, which is not the active one
 	seal    bool           // begin a new segment
 	bytes   int64          // of the blocks
 	err     error
@@ -59,8 +58,7 @@ func newCommitter(s *Store, at appendPoint) *committer {
 	}
 }
 
-// submit hands r in and waits for its end, or for that of ctx; then the work
-// may be done all the same.
+// submit queues requests and waits for their results. If ctx ends first, the work may still be done.
 func (c *committer) submit(ctx context.Context, rs ...*request) error {
 	for _, r := range rs {
 		r.done = make(chan error, 1)
@@ -82,7 +80,7 @@ func (c *committer) submit(ctx context.Context, rs ...*request) error {
 	return first
 }
 
-// close ends the goroutine. Nobody may submit any more.
+// close ends the goroutine. submit must not be called afterwards.
 func (c *committer) close() error {
 	close(c.stop)
 	<-c.stopped
@@ -102,7 +100,7 @@ func (c *committer) run() {
 		case r := <-c.requests:
 			c.serve(c.gather(r))
 		case <-c.stop:
-			// Callers that gave up waiting may have left work in the line.
+			// Callers that gave up waiting may have left work in the queue.
 			for {
 				select {
 				case r := <-c.requests:
@@ -115,7 +113,7 @@ func (c *committer) run() {
 	}
 }
 
-// gather adds to first what waits in the line, up to the limits of a group.
+// gather returns first and the queued requests, up to the limits of a group.
 func (c *committer) gather(first *request) []*request {
 	group := []*request{first}
 	blocks, size := len(first.blocks), first.bytes
@@ -154,8 +152,8 @@ func (c *committer) serve(group []*request) {
 	}
 }
 
-// commit does the work of a group: segment, sync, index. Its error is that of
-// all; what concerns only some requests is in their err.
+// commit does the work of a group: segment, sync, index. Its error applies to all requests. An error that
+// concerns only some is in their err field.
 func (c *committer) commit(group []*request) error {
 	if c.broken != nil {
 		return c.broken
@@ -204,7 +202,7 @@ func (c *committer) commit(group []*request) error {
 	return nil
 }
 
-// discardSegmentData does what a request says about whole segments.
+// discardSegmentData forgets or truncates the segment that a request names.
 func (c *committer) discardSegmentData(r *request) error {
 	if r.forget != 0 {
 		return c.indexFailed(c.s.index().Forget(r.forget))
@@ -265,8 +263,7 @@ func (c *committer) fitting(blocks []block.Block) int {
 	return len(blocks)
 }
 
-// append writes blocks behind the end of the active segment, durably, and tells
-// where they are.
+// append durably writes blocks at the end of the active segment, and fills in their places.
 func (c *committer) append(blocks []block.Block, places []*index.Location) error {
 	sums := make([]uint32, len(blocks))
 	var summing sync.WaitGroup
@@ -335,7 +332,7 @@ func (c *committer) indexFailed(err error) error {
 	return err
 }
 
-// fail ends all writing: what the disk holds is no longer known.
+// fail ends all writing, because the content of the disk is no longer known.
 func (c *committer) fail(cause error) error {
 	if c.broken == nil {
 		c.broken = fmt.Errorf("%w: %w", ErrBroken, cause)

@@ -26,11 +26,10 @@ const (
 	// compactBytesMax is how many bytes compaction copies at a time: enough to be
 	// worth a sync, and little enough to let writers in between.
 	compactBytesMax = 4 << 20
-	// compactBlocksMax is of how many blocks compaction knows the places at a time,
-	// unless one segment has more.
+	// compactBlocksMax limits the block locations that compaction holds in memory, unless one segment has more.
 	compactBlocksMax = 1 << 16
-	// deadShareMin is the part of a segment, one in so many bytes, that must be dead
-	// for a rewrite when the disk is full.
+	// deadShareMin sets when a full disk makes a segment worth a rewrite: more than 1/deadShareMin of it must be
+	// dead.
 	deadShareMin = 64
 )
 
@@ -86,8 +85,8 @@ type victim struct {
 	live   []index.Entry
 }
 
-// victims returns those to rewrite next: all that are dead altogether, or else some
-// of the others, with the least to copy first. None is returned twice.
+// victims returns the segments to rewrite next: all that are entirely dead, or else some of the others, those
+// with the least to copy first. None is returned twice.
 func (s *Store) victims(tried map[uint32]bool, need int64) []*victim {
 	full := s.checkSpace(need, false) != nil
 	var gone, worth []*victim
@@ -123,7 +122,7 @@ func (s *Store) victims(tried map[uint32]bool, need int64) []*victim {
 	return gone
 }
 
-// compact copies what is alive in the victims, and removes them.
+// compact copies the live blocks of the victims, and removes their files.
 func (s *Store) compact(ctx context.Context, victims []*victim, res *CompactResult) error {
 	if err := s.committer.submit(ctx, &request{seal: s.lastOf(victims)}); err != nil {
 		return err
@@ -154,13 +153,13 @@ func (s *Store) compact(ctx context.Context, victims []*victim, res *CompactResu
 	return s.committer.submit(ctx, gone...)
 }
 
-// lastOf tells whether the last segment, which may be the active one, is a victim.
+// lastOf reports whether the last segment, which may be the active one, is a victim.
 func (s *Store) lastOf(victims []*victim) bool {
 	numbers := s.segs.Numbers()
 	return slices.ContainsFunc(victims, func(v *victim) bool { return v.number == numbers[len(numbers)-1] })
 }
 
-// locate finds what is alive in the victims, the last of each segment first.
+// locate lists the live blocks of each victim, from the end of its segment backwards.
 func (s *Store) locate(ctx context.Context, victims []*victim) error {
 	of := make(map[uint32]*victim, len(victims))
 	for _, v := range victims {
@@ -180,8 +179,8 @@ func (s *Store) locate(ctx context.Context, victims []*victim) error {
 	return errors.Join(err, stopped)
 }
 
-// evacuate copies what is alive in a segment to the active one, from the end on, and
-// cuts off what is not needed any more.
+// evacuate copies the live blocks of a segment to the active one, starting at its end, and truncates it after
+// each step.
 func (s *Store) evacuate(ctx context.Context, v *victim, res *CompactResult) error {
 	for len(v.live) > 0 {
 		end := v.live[0].Offset + v.live[0].SectionSize()
@@ -198,7 +197,7 @@ func (s *Store) evacuate(ctx context.Context, v *victim, res *CompactResult) err
 	return nil
 }
 
-// cutOff ends a segment at an earlier place, if it goes on behind that.
+// cutOff truncates a segment to end, if it is longer.
 func (s *Store) cutOff(ctx context.Context, n uint32, end int64, res *CompactResult) error {
 	size, _ := s.segs.Size(n)
 	if size <= end {
@@ -214,8 +213,8 @@ type amount struct {
 	bytes  int64
 }
 
-// copyLast copies the first of the entries, which stand in the order of the file
-// from its end on: as many as are worth a sync and have room, but one at least.
+// copyLast copies a prefix of live, which is sorted from the end of the file backwards. It copies as many
+// entries as are worth a sync and fit on the disk, but at least one.
 func (s *Store) copyLast(ctx context.Context, live []index.Entry) (amount, error) {
 	room, err := s.roomForCopies()
 	if err != nil {
@@ -241,7 +240,7 @@ func (s *Store) copyLast(ctx context.Context, live []index.Entry) (amount, error
 	if len(r.blocks) == 0 {
 		return amount{blocks: n}, nil
 	}
-	slices.Reverse(r.blocks) // who reads them in a row still does
+	slices.Reverse(r.blocks) // keeps their order, so sequential reads stay sequential
 	slices.Reverse(r.moves)
 	return amount{n, r.bytes}, s.committer.submit(ctx, r)
 }

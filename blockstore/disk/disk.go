@@ -4,10 +4,15 @@
 // frees the space of deleted blocks, [Store.Verify] finds corruption, and [RebuildIndex] repairs the index. Put fails
 // with ErrFull before the disk fills.
 //
+// Read disk.go first. Then follow a Put from read.go to the group commit in commit.go, and an Open after a crash
+// through recover.go.
+//
 // # Layout
 //
-// Blocks are appended to segment files, which are valid CARv1 files, and located by a badger index. Data without a
-// hash, such as pins and settings, belongs elsewhere.
+// Blocks are appended to segment files, and located by a badger index. A segment is a valid CARv1 file, so a torn
+// tail is found by hashing, and any IPFS tool can read it. The index can be rebuilt from the segments (p2pnode verify
+// --rebuild-index). Data that cannot be rebuilt, such as pins and shares, belongs in the node's separate state
+// database.
 //
 //	dir/VERSION             format version
 //	dir/segments/N.car      sections: varint(len) | CID | bytes
@@ -27,9 +32,12 @@
 // section that hashes to its CID, and truncates a torn tail. A rebuild restores deleted blocks that were not yet
 // compacted; the next garbage collection deletes them again.
 //
+// Get hashes a block whenever it reads it from disk. [Store.Copy] is for bytes that are only forwarded to a peer,
+// which hashes them itself. It compares them with the index's checksum instead, and they never become a block.Block.
+//
 // Invariant: bytes that do not hash to their CID are never returned as a block. An acknowledged block is lost only by
-// Delete or by disk corruption, which is reported. Bytes copied for a peer, which hashes them itself, match the
-// checksum taken when they were last hashed here.
+// Delete or by disk corruption, which is reported. Bytes copied for a peer match the checksum taken when they were
+// last hashed here.
 //
 // The design avoids these failure modes: badger's value log loses synced data, its log replay stops at a flipped bit,
 // its iterators end early without an error, and its memory maps turn a full disk into SIGBUS. After a failed fsync
@@ -246,8 +254,8 @@ func (s *Store) open(ctx context.Context) error {
 	return nil
 }
 
-// sizeSegments decides how large segments grow, if nobody has: small ones on a small
-// disk, where much of it would be in one otherwise.
+// sizeSegments chooses the segment size unless Options sets it. A small disk gets small segments, since a single
+// one would otherwise take much of it.
 func (s *Store) sizeSegments() {
 	if s.opts.SegmentSizeMax > 0 {
 		return

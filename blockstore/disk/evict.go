@@ -14,8 +14,8 @@ import (
 	"github.com/p2pnode/p2pnode/blockstore/disk/index"
 )
 
-// Reserve is what Shortage wants to be free beyond what was asked for, in bytes: the
-// sixteenth part of the file system, or of SizeMax, within these.
+// Shortage asks for a reserve beyond the requested bytes: a sixteenth of the file system or of SizeMax, within
+// these bounds in bytes.
 const (
 	reserveMin = 8 << 20
 	reserveMax = 4 << 30
@@ -29,7 +29,7 @@ func (s *Store) Shortage(need int64) int64 {
 	}
 	r, err := s.room()
 	if err != nil {
-		return 0 // nothing that could be helped by deleting
+		return 0 // deleting would not help
 	}
 	reserve := min(max(r.total/16, reserveMin), reserveMax)
 	if s.hasBallast() {

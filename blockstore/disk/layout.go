@@ -17,7 +17,7 @@ import (
 // version is the whole content of the VERSION file.
 const version = "p2pnode blocks 1\n"
 
-// openLayout checks the version and makes what is missing.
+// openLayout checks the version and creates missing folders and files.
 func (s *Store) openLayout() error {
 	if !s.readOnly {
 		err := s.makeLayout()
@@ -72,8 +72,8 @@ func (s *Store) makeLayout() error {
 // lost a table unnoticed.
 const cleanChecked = 1
 
-// writeClean says that the store was closed when its index held st. Until it is opened again, an index that holds
-// anything else has lost something. A full disk only costs the next Open a listing.
+// writeClean records that the store was closed with its index in the state st. If the next Open finds another
+// state, the index has lost something. A full disk only costs the next Open a listing.
 func writeClean(path string, st index.State) error {
 	err := volume.WriteFile(path, append(st.Encode(), cleanChecked))
 	if volume.IsFull(err) {
@@ -82,7 +82,7 @@ func writeClean(path string, st index.State) error {
 	return err
 }
 
-// shutdown is what the file clean tells of an index.
+// shutdown is how the store was last closed, according to the file clean.
 type shutdown int
 
 const (

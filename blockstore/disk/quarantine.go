@@ -15,15 +15,14 @@ import (
 	"github.com/p2pnode/p2pnode/blockstore/disk/segment"
 )
 
-// quarantineFilesMax is how many corrupt sections are kept for whoever wants to
-// know what happened; more are only reported.
+// quarantineFilesMax is how many corrupt sections are kept for diagnosis. Further ones are only reported.
 const quarantineFilesMax = 256
 
-// quarantine gives up the block at l: its bytes are kept aside, the index
-// forgets it, so that it can be put again, and OnCorrupt hears of it. The
-// result is a *CorruptError, or segment.ErrGone if the block is not there any more.
+// quarantine drops the corrupt block at l. It saves the bytes in the quarantine folder, removes the block from
+// the index so that it can be put again, and calls OnCorrupt. The result is a *CorruptError, or segment.ErrGone
+// if the block is no longer at l.
 func (s *Store) quarantine(c cid.Cid, l index.Location, cause error) error {
-	ctx := context.Background() // whoever asked for the block may be gone; it is corrupt all the same
+	ctx := context.Background() // the block is corrupt even if the caller has given up
 	mh := string(c.Hash())
 	now, held, lookupErr := s.index().Lookup(mh)
 	if lookupErr != nil {

@@ -16,8 +16,8 @@ import (
 	"github.com/p2pnode/p2pnode/blockstore/disk/segment"
 )
 
-// readAttemptsMax is how often a read follows a block that compaction moves
-// away under it; a second move of the same block takes minutes.
+// readAttemptsMax limits the retries of a read whose block compaction has just moved. A second move of the same
+// block takes minutes.
 const readAttemptsMax = 4
 
 // Get implements blockstore.Store. A corrupt block is dropped and reported as a *CorruptError.
@@ -270,7 +270,7 @@ func (s *Store) dropIfDecayed(b block.Block, buf []byte) bool {
 	return errors.Is(err, block.ErrNotFound) || errors.Is(err, ErrIndex)
 }
 
-// splitRequests makes requests of blocks that stay within the limits of a group.
+// splitRequests splits blocks into requests that stay within the limits of a group.
 func splitRequests(blocks []block.Block) []*request {
 	var rs []*request
 	r := &request{}

@@ -84,8 +84,8 @@ func (s *Store) replaceIndex(ctx context.Context, dir string) (RebuildResult, er
 	return res, moveIndex(fresh, dir)
 }
 
-// unfinished is where an index is made that will be in dir: inside it, since dir may be a disk of its own. What is there
-// is of use until the store has been opened: then segments grow and go.
+// unfinished returns the folder in which the index for dir is built. It lies inside dir, which may be a disk of its own.
+// A partial index there can be resumed only until the store is opened, because segments then grow and are removed.
 func unfinished(dir string) string { return filepath.Join(dir, "new") }
 
 // moveIndex replaces the index in dir by the closed one in from. Until it has all files, a check finds it damaged.
@@ -125,8 +125,8 @@ func removeIndex(dir string) error {
 	return volume.SyncDir(dir)
 }
 
-// resumeIndex opens the index that an interrupted rebuild has left in dir, or a new one. One that
-// has lost anything, or knows segments that are gone, is not gone on with.
+// resumeIndex opens the index that an interrupted rebuild has left in dir, or a new one. One that has lost
+// anything, or knows segments that are gone, is discarded.
 func (s *Store) resumeIndex(ctx context.Context, dir string) (err error) {
 	// Nothing is acknowledged on the way; Close makes it durable as a whole.
 	if err = s.openIndexIn(dir, true); err == nil {
@@ -179,7 +179,7 @@ func (s *Store) rebuildInto(ctx context.Context) (res RebuildResult, err error) 
 		}
 		size, _ := s.segs.Size(n)
 		res.BadBytes += max(0, size-scanned.End)
-		// What follows in the last one, Open cuts off.
+		// Open truncates any bytes that follow in the last segment.
 		if _, err := s.index().Update(nil, &index.Position{Segment: n, Offset: scanned.End}); err != nil {
 			return res, err
 		}
@@ -200,9 +200,8 @@ func (s *Store) rebuildSegment(ctx context.Context, n uint32) (segment.ScanResul
 	return res, in.flush()
 }
 
-// openIndex opens the index, or a copy of it if the store is read-only, and
-// proves that it is complete. One that is missing, damaged or incomplete is
-// rebuilt: all that it holds is in the segments.
+// openIndex opens the index, or a copy of it if the store is read-only, and proves that it is complete. One that
+// is missing, damaged or incomplete is rebuilt from the segments.
 func (s *Store) openIndex(ctx context.Context) error {
 	dir := s.indexDir()
 	if s.readOnly {
@@ -239,9 +238,8 @@ func (s *Store) copyIndex() (dir string, err error) {
 	return s.scratch, err
 }
 
-// closeIndex closes the index if it is open. Badger then writes a table, through
-// a map: where that could be the end of the process, the index is left as it is,
-// which is as a kill would leave it.
+// closeIndex closes the index if it is open. Badger then writes a table through a memory map. If a full disk
+// could make that crash the process, the index is left open, and its files stay as after a kill.
 func (s *Store) closeIndex() error {
 	if s.index() == nil {
 		return nil

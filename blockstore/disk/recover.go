@@ -12,14 +12,14 @@ import (
 	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
 )
 
-// appendPoint is where the committer goes on. Without a writer it begins the
-// segment after that of the position.
+// appendPoint is where the committer continues. Without a writer, it starts the segment after that of the
+// position.
 type appendPoint struct {
 	writer *segment.Writer
 	index.Position
 }
 
-// recover brings the index up to the segments, and cuts off what was torn.
+// recover indexes the sections after the mark, and truncates a torn tail.
 func (s *Store) recover(ctx context.Context) (appendPoint, error) {
 	mark := s.index().State().Mark
 	numbers := s.segs.Numbers()
@@ -107,7 +107,7 @@ func (s *Store) checkIndex(ctx context.Context) error {
 	return nil
 }
 
-// hasSections tells whether there is anything in the segments.
+// hasSections reports whether any segment has more than its header.
 func (s *Store) hasSections() bool {
 	for _, n := range s.segs.Numbers() {
 		if size, _ := s.segs.Size(n); size > segment.HeaderSize {
@@ -169,9 +169,9 @@ func (s *Store) recoverTail(ctx context.Context, t tail) (end int64, whole bool,
 	return end, end == res.End, nil
 }
 
-// syncSegment makes durable what is in a segment. After a kill it may be in memory
-// alone, and it must be on disk before the index says that it is: an entry without
-// its block would have the block refused as one that is held.
+// syncSegment makes the content of a segment durable. After a kill it may be only in the page cache, and it must
+// be on disk before the index lists it: an entry without its block would make Put skip the block as already
+// stored.
 func (s *Store) syncSegment(n uint32) error {
 	if s.readOnly {
 		return nil

@@ -107,7 +107,7 @@ func (s *Store) beginRepair() (*repair, error) {
 	return r, nil
 }
 
-// reopenIndex does for a damaged index what Open does after a crash: it checks the entries, and rebuilds them if need be.
+// reopenIndex treats a damaged index as Open does after a crash: it checks the entries, and rebuilds them if need be.
 func (s *Store) reopenIndex(ctx context.Context) error {
 	// A compaction must not cut a segment by a listing from before the repair, which brings back deleted blocks.
 	s.compacting.Lock()

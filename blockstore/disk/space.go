@@ -13,8 +13,8 @@ import (
 )
 
 // ballastSize is a reserve in bytes. Badger creates a table as a sparse file and fills it through a map, which is SIGBUS
-// on a full disk. So the store stops well before that (see index.SpaceMin), and keeps a ballast to throw off should
-// others fill the disk.
+// on a full disk. So the store stops well before that (see index.SpaceMin), and keeps a ballast file, which it deletes
+// if other programs fill the disk.
 const ballastSize = 2 * index.UpdateSpaceMin
 
 // SpaceFor returns the most bytes that a Put of the blocks needs.
@@ -25,9 +25,9 @@ func SpaceFor(blocks []block.Block) (need int64) {
 	return need
 }
 
-// checkSpace fails with ErrFull if need bytes more would leave too little on the disk of the segments.
-// Urgent writes free space in the end, and may use the reserve but for what the
-// index needs to note them.
+// checkSpace fails with ErrFull if writing need bytes would leave too little on the disk of the segments. An
+// urgent write frees space in the end, so it may use the reserve, except the part that the index needs to record
+// it.
 func (s *Store) checkSpace(need int64, urgent bool) error {
 	if urgent {
 		return s.makeRoom(s.segmentsDir(), need+index.UpdateSpaceMin)
@@ -55,20 +55,20 @@ func (s *Store) floor(total int64) int64 {
 	return max(floor, index.SpaceMin)
 }
 
-// A quota leaves less than the file system says is free, and is hit without a
-// warning, by badger too. So what is written is proven to have room first: a lot at
-// once, from which it is taken off.
+// A disk quota allows less than the file system reports as free, and is hit without warning, by badger too. So
+// the store probes for space before it writes. It probes a large step at once, and counts later writes against
+// that.
 const (
 	provenStep = 128 << 20 // bytes
-	// provenFreeMin is how many bytes must be free for that: quotas are for users who
-	// share a large disk.
+	// provenFreeMin is how many bytes must be free for the store to probe at all. Quotas are for users that share a
+	// large disk.
 	provenFreeMin = 32 * provenStep
 	// updateCost is more than an update of a database writes as a rule, in bytes.
 	updateCost = 256 << 10
 )
 
-// probeQuota fails with ErrFull unless there is really room for need bytes of those that
-// are said to be free, and others that are kept.
+// probeQuota fails with ErrFull unless the quota allows need bytes, and kept bytes more. free is the free space
+// that the file system reports.
 func (s *Store) probeQuota(dir string, free, need, kept int64) error {
 	if free < provenFreeMin || s.proven.Add(-need) >= 0 {
 		return nil
@@ -128,8 +128,8 @@ func (s *Store) roomForIndex() error {
 	return s.makeRoom(s.indexDir(), index.UpdateSpaceMin)
 }
 
-// adjustBallast lets Open work on a full disk: by the ballast, else read-only. With
-// room enough it takes ballast in again.
+// adjustBallast lets Open work on a full disk: it deletes the ballast file, or else makes the store read-only.
+// If there is enough space, it creates the ballast file again.
 func (s *Store) adjustBallast() {
 	if s.readOnly {
 		return
@@ -154,14 +154,14 @@ func (s *Store) hasBallast() bool {
 // ErrLimit means that the store has reached SizeMax. It matches ErrFull.
 var ErrLimit = fmt.Errorf("storage limit is reached: %w", ErrFull)
 
-// room is what a Put may write.
+// room is the space that is available to Put.
 type room struct {
 	free, total int64
-	full        error // what it means when there is too little: ErrFull or ErrLimit
+	full        error // the error when there is too little: ErrFull or ErrLimit
 }
 
-// room returns what Put has room for. A store with a limit behaves as on a disk of that size. But what frees space in
-// the end, or may not be lost, asks the file system alone.
+// room returns the space that is available to Put. A store with a limit behaves as on a disk of that size. Writes
+// that free space in the end, or that must not be lost, ignore the limit and ask only the file system.
 func (s *Store) room() (room, error) {
 	free, total, err := s.opts.space(s.segmentsDir())
 	if err != nil {

@@ -2,7 +2,8 @@
 //
 // This inner package is public only for compatibility. Use [github.com/p2pnode/p2pnode/blockstore/disk].
 //
-// It returns a plain *badger.DB. Repairing or rebuilding the content is the caller's job.
+// It returns a plain *badger.DB. Repairing or rebuilding the content is the caller's job. Read badgerdb.go first,
+// where [Open] lists the defects of badger that the package works around, and then commit.go.
 //
 // Invariant: OpenMarked returns a database with every commit that was acknowledged under SyncWrites, or it returns an
 // error and removes none of them.
@@ -31,16 +32,14 @@ import (
 	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
 )
 
-// ErrDamaged means that a badger database cannot be opened: its files are not
-// what badger has written.
+// ErrDamaged means that a badger database cannot be opened: its files differ from those that badger has written.
 var ErrDamaged = errors.New("database is damaged")
 
-// Open opens the badger database in o.Dir, which nobody else may have
-// open, whatever a crash has left there; and it names what is wrong if it
-// cannot: volume.ErrFull, a syscall.Errno, or ErrDamaged. It expects one folder for
-// everything, no encryption and no compression.
+// Open opens the badger database in o.Dir, in any state that a crash has left. It must not be open elsewhere. The error
+// names the cause: volume.ErrFull, a syscall.Errno, or ErrDamaged. It expects one folder for everything, no encryption
+// and no compression.
 //
-// It differs from badger.Open in what badger gets wrong:
+// It differs from badger.Open in these defects of badger:
 //
 //   - A log that was being made or removed when the process died has no bytes.
 //     Badger takes it for new and then complains that it is; here it is removed.
@@ -135,10 +134,9 @@ func prepare(o badger.Options) error {
 	return removeEmptyLogs(o.Dir)
 }
 
-// removeEmptyLogs removes the logs that have no bytes. Badger makes a log, then
-// gives it its size, then writes; and when all of a log is in tables, on disk
-// and in the manifest, it cuts the log to nothing and then removes it. So an
-// empty one never holds what was acknowledged.
+// removeEmptyLogs removes the logs that have no bytes. Badger makes a log, then gives it its size, then writes; and
+// when all of a log is in tables, on disk and in the manifest, it cuts the log to nothing and then removes it. So an
+// empty one never holds an acknowledged commit.
 //
 // Badger would remove empty tables and earlier value logs without entries itself, but fails if a scanner has one open.
 // Only Windows has that problem. Elsewhere they stay, so that a refused database is unchanged.
@@ -166,8 +164,7 @@ func removeEmptyLogs(dir string) error {
 	return nil
 }
 
-// explain says what kept a database from being opened: it is damaged, unless the
-// error has another cause.
+// explain classifies the error of a failed open: the database is damaged, unless the error has another cause.
 func explain(err error) error {
 	text := err.Error()
 	// A lock means another process, on Windows in the latter words.
@@ -180,8 +177,8 @@ func explain(err error) error {
 	return fmt.Errorf("%w: %w", ErrDamaged, err)
 }
 
-// externalCause gives an error of badger's the cause that only its text tells, if that lies
-// outside of the database.
+// externalCause recognises an error of badger's whose cause lies outside the database, and makes errors.Is work
+// on it. Badger keeps only the text of a cause.
 func externalCause(err error) (error, bool) {
 	if errors.Is(err, volume.ErrFull) {
 		return err, true
@@ -201,7 +198,7 @@ func externalCause(err error) (error, bool) {
 	return err, false
 }
 
-// causedError is an error whose text already tells the cause.
+// causedError is an error whose text already names the cause.
 type causedError struct{ err, cause error }
 
 func (e *causedError) Error() string   { return e.err.Error() }

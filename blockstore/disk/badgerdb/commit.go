@@ -15,22 +15,20 @@ import (
 	"github.com/p2pnode/p2pnode/blockstore/disk/volume"
 )
 
-// failuresMax is how often badger may fail to write a table, which it tries again
-// every second, before whoever waits for that is told.
+// failuresMax is how often badger may fail to write a table before the waiting call gets the error. Badger
+// retries every second.
 const failuresMax = 2
 
-// flushFailed begins what badger logs when it cannot write a table.
+// flushFailed is the start of the message that badger logs when it cannot write a table.
 const flushFailed = "error flushing memtable"
 
-// ErrUnsettled means that an earlier commit has failed, or may yet come to be:
-// badger ends the process if it is asked to write on, so nothing is written before
-// the database is opened again.
+// ErrUnsettled means that an earlier commit has failed, or may still take effect. Badger would end the process
+// at a further write, so nothing is written until the database is opened again.
 var ErrUnsettled = errors.New("an earlier write failed; reopen the database")
 
-// Commit is txn.Commit for a database that Open has opened, with two differences.
-// What it has acknowledged is durable on every system, if the database syncs its
-// writes. And where badger cannot make its files, and would wait for ever, it
-// returns an error that tells why.
+// Commit is txn.Commit for a database that Open has opened, with two differences. An acknowledged commit is
+// durable on every system, if the database syncs its writes. And where badger cannot make its files, and would
+// wait for ever, it returns an error with the cause.
 //
 // In a database with a mark, transactions must not read: a conflict would leave a gap in their numbers.
 func Commit(db *badger.DB, txn *badger.Txn) error {
@@ -97,7 +95,8 @@ func Close(db *badger.DB) error {
 	return err
 }
 
-// watch is a badger.Logger that hears when badger cannot write a table. It also carries our state of a database.
+// watch is a badger.Logger that notices when badger cannot write a table. It also carries our state of a
+// database.
 type watch struct {
 	badger.Logger              // never nil
 	settler       *settler     // nil where badger needs none
@@ -109,7 +108,7 @@ type watch struct {
 	mu      sync.Mutex // guards the following
 	failure error      // the last one
 	failed  chan struct{}
-	gaveUp  bool // a write has failed, or nobody waits for its end
+	gaveUp  bool // a write has failed, or was abandoned before its end
 }
 
 func watchOf(db *badger.DB) *watch { return db.Opts().Logger.(*watch) }
@@ -139,8 +138,8 @@ func (w *watch) Errorf(format string, args ...any) {
 	w.failed = make(chan struct{})
 }
 
-// await returns what comes from done; or, if badger fails again and again meanwhile,
-// why, and false.
+// await returns the result from done, and true. If badger fails repeatedly to write a table meanwhile, it
+// returns that failure and false.
 func (w *watch) await(done <-chan error) (error, bool) {
 	for range failuresMax {
 		w.mu.Lock()
@@ -169,7 +168,7 @@ func (w *watch) unsettled() bool {
 	return w.gaveUp
 }
 
-// nopLogger is a badger.Logger that says nothing.
+// nopLogger is a badger.Logger that discards all messages.
 type nopLogger struct{}
 
 func (nopLogger) Errorf(string, ...any)   {}

@@ -15,7 +15,8 @@ import (
 	"github.com/p2pnode/p2pnode/blockstore/disk/volume"
 )
 
-// stepBegins begins what Flatten logs before each step, on its caller's goroutine and without a lock.
+// stepBegins is the start of the message that Flatten logs before each step, on its caller's goroutine and
+// without a lock.
 const stepBegins = "Attempting to compact"
 
 // A compactor replaces badger's own, which poll 40 times a second, read unverified tables, ignore a full disk, and

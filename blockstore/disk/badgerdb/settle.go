@@ -5,8 +5,7 @@ import (
 	"sync"
 )
 
-// settler makes durable what badger has written through maps, on systems where its
-// msync does not.
+// settler makes badger's writes through memory maps durable, on systems where its msync does not.
 type settler struct {
 	flush func() error            // hands all that was written through maps to the system
 	sync  func(name string) error // makes a file, or a folder's names, durable
@@ -15,7 +14,7 @@ type settler struct {
 	settled map[string]bool // tables, which never change
 }
 
-// settle makes durable what is in the database in dir. Others may write meanwhile.
+// settle makes the database in dir durable. Other goroutines may write meanwhile.
 func (s *settler) settle(dir string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -43,7 +42,7 @@ func (s *settler) settle(dir string) error {
 	if len(logs) == 0 {
 		return nil
 	}
-	if err := s.sync(logs[len(logs)-1]); err != nil { // the others were, when they were last
+	if err := s.sync(logs[len(logs)-1]); err != nil { // each earlier log was synced while it was the last
 		return fmt.Errorf("sync database %s: %w", dir, err)
 	}
 	return nil

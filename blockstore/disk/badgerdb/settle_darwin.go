@@ -8,7 +8,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
 )
 
-// newSettler returns one, because msync leaves in the drive's cache what it writes.
+// newSettler returns a settler, because msync leaves its data in the drive's cache.
 func newSettler() *settler {
 	return &settler{flush: func() error { return nil }, sync: syncFile}
 }

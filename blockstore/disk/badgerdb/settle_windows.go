@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/windows"
 )
 
-// What VirtualQuery says of a map of a file, or of shared memory.
+// Values that VirtualQuery reports for a map of a file or of shared memory.
 const (
 	memMapped = 0x40000
 	memCommit = 0x1000
@@ -19,8 +19,8 @@ const (
 // newSettler returns one, because badger's msync does nothing here.
 func newSettler() *settler { return &settler{flush: flushViews, sync: syncFile} }
 
-// flushViews hands over all that was written through maps of this process. Badger
-// does not tell where its own are; others lose nothing by it.
+// flushViews flushes all writable memory maps of this process. Badger does not expose its own, and flushing the
+// others is harmless.
 func flushViews() error {
 	var m windows.MemoryBasicInformation
 	for at := uintptr(0); windows.VirtualQuery(at, &m, unsafe.Sizeof(m)) == nil && m.RegionSize > 0; at = m.BaseAddress + m.RegionSize {

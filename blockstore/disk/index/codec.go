@@ -26,8 +26,8 @@ func unseal(key, value []byte) ([]byte, uint32, error) {
 	return nil, 0, fmt.Errorf("read index key %x: checksum mismatch: %w", key, ErrDamaged)
 }
 
-// A location is segment (u32), offset (u64), header (u16), size (u32), as varints
-// the CID's version and codec, and the sum (u32), which entries of old do not have.
+// A location is segment (u32), offset (u64), header (u16), size (u32), as varints the CID's version and codec,
+// and the sum (u32), which old entries lack.
 func appendLocation(key []byte, l Location) ([]byte, uint32) {
 	v := binary.BigEndian.AppendUint32(make([]byte, 0, 40), l.Segment)
 	v = binary.BigEndian.AppendUint64(v, uint64(l.Offset))

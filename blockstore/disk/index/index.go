@@ -2,7 +2,8 @@
 //
 // This inner package is public only for compatibility. Use [github.com/p2pnode/p2pnode/blockstore/disk].
 //
-// It never reads a segment. All its data is derived from the segments, so the caller can rebuild it after ErrDamaged.
+// Read index.go first, then update.go and list.go. The package never reads a segment. All its data is derived from
+// the segments, so the caller can rebuild it after ErrDamaged.
 //
 // Invariant: the index detects lost entries. Every transaction that changes entries rewrites their count and sum, and
 // a listing that does not match them fails with ErrDamaged. The check is needed because badger ends an iteration
@@ -43,15 +44,15 @@ type Options struct {
 	// NoSync leaves updates in memory until Close, or until badger sees fit.
 	// Default: each is on disk when it returns.
 	NoSync bool
-	// Logger hears what badger says. Default: nothing is logged.
+	// Logger gets badger's messages. Default: nothing is logged.
 	Logger *slog.Logger
 }
 
 // The keys of the database are
 //
-//	'b' multihash        where the block is (see Location)
-//	'g' segment (u32)    what is alive in the segment (see Account)
-//	's'                  what the index as a whole holds (see State)
+//	'b' multihash        the block's Location
+//	'g' segment (u32)    the segment's Account
+//	's'                  the index's State
 //
 // Integers are big endian; every value ends in the CRC-32C of key and value.
 const (
@@ -68,16 +69,14 @@ const (
 	valueLogSize = 1 << 20 // the least; nothing is ever written to it
 )
 
-// What must be free on disk, in bytes: badger's maps turn a full disk into a
-// crash.
+// The free disk space that badger needs, in bytes. Its memory maps turn a full disk into a crash.
 const (
-	// SpaceMin is what badger may need before it can be asked how much that is.
+	// SpaceMin is the most that badger may write before the free space can be checked again.
 	SpaceMin = 4 * memTableSize
 	// UpdateSpaceMin is for one update: the record, and the table that badger
 	// may write at that moment.
 	UpdateSpaceMin = memTableSize
-	// CloseSpaceMin is for badger's last table. It is less, so that what could
-	// be opened can be closed.
+	// CloseSpaceMin is for badger's last table. It is smaller, so that an index that could be opened can be closed.
 	CloseSpaceMin = UpdateSpaceMin / 2
 	// flushSpaceMin is for the table of a full memtable.
 	flushSpaceMin = memTableSize * 5 / 8
@@ -100,14 +99,14 @@ type Location struct {
 	Sum     uint32 // Checksum of the data; 0 if unknown
 }
 
-// Checksum returns the CRC-32C of a block's data. It proves nothing to a stranger, but tells
-// whether a disk still holds what it was given, for a tenth of what the hash costs.
+// Checksum returns the CRC-32C of a block's data. It proves nothing to a peer, but detects disk corruption at a
+// tenth of the cost of the hash.
 func Checksum(data []byte) uint32 { return crc32.Checksum(data, crcTable) }
 
 // SectionSize returns the bytes of the section.
 func (l Location) SectionSize() int64 { return int64(l.Header) + int64(l.Size) }
 
-// Account is what is alive in one segment.
+// Account counts the live blocks of one segment.
 type Account struct {
 	Blocks int64
 	Bytes  int64 // of sections
@@ -119,7 +118,7 @@ type Position struct {
 	Offset  int64
 }
 
-// State is what the index holds: enough to notice that something is missing.
+// State summarises the whole index, so that a lost entry is noticed.
 type State struct {
 	Blocks int64
 	Bytes  int64    // of data
@@ -127,8 +126,7 @@ type State struct {
 	Mark   Position // up to which the index knows the segments
 }
 
-// Index is the badger database. One goroutine at a time calls Update and
-// Forget; anyone else may read meanwhile.
+// Index is the badger database. One goroutine at a time calls Update and Forget; others may read meanwhile.
 type Index struct {
 	db         *badger.DB
 	incomplete atomic.Bool // entries were found missing
@@ -144,9 +142,8 @@ type Index struct {
 	accounts map[uint32]Account
 }
 
-// Open opens or creates the index in dir, which nobody else may have open. It
-// does not read it: call Load. The error is ErrDamaged for what only a new index
-// can cure, and else that of package badgerdb.
+// Open opens or creates the index in dir, which must not be open elsewhere. It does not read the index: call
+// Load. The error is ErrDamaged if only a rebuild can help, and otherwise that of package badgerdb.
 func Open(dir string, o Options) (*Index, error) {
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	db, err := badgerdb.OpenLazy(badgerOptions(dir, o), "")
@@ -186,9 +183,8 @@ func Copy(dir string) (scratch string, err error) {
 	return badgerdb.Copy(dir, memTableSize)
 }
 
-// Close closes the index. Badger writes a table then, for which there must be
-// CloseSpaceMin; without that, drop the index as it is, which is what a kill
-// would leave. Readers that are still at work get ErrDamaged.
+// Close closes the index. Badger writes a table then, for which there must be CloseSpaceMin; without that space,
+// skip Close, which leaves the files as a kill would. Readers that are still at work get ErrDamaged.
 func (x *Index) Close() error {
 	x.using.Lock()
 	x.closed = true
@@ -276,7 +272,7 @@ func (x *Index) Lookup(mh string) (l Location, found bool, err error) {
 	return l, found, err
 }
 
-// Held tells which of the multihashes are there.
+// Held reports for each multihash whether the index has it.
 func (x *Index) Held(mhs []string) (held []bool, err error) {
 	held = make([]bool, len(mhs))
 	for i := 0; i < len(mhs) && err == nil; i++ {
@@ -314,14 +310,14 @@ func (x uncached) Scan(visit func(string, Location) bool) error {
 	return x.Each(func(e Entry) bool { return visit(e.Multihash, e.Location) })
 }
 
-// State returns what is held now.
+// State returns the current summary of the index.
 func (x *Index) State() State {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	return x.state
 }
 
-// Account returns what is alive in a segment; false if nothing ever was.
+// Account returns the account of a segment, and false if it never had a live block.
 func (x *Index) Account(segment uint32) (Account, bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -346,8 +342,7 @@ func accountKey(segment uint32) []byte {
 	return binary.BigEndian.AppendUint32([]byte{accountPrefix}, segment)
 }
 
-// badgerLog passes badger's chatter on: what it calls information is for
-// debugging here.
+// badgerLog forwards badger's messages. Its level info becomes debug.
 type badgerLog struct{ log *slog.Logger }
 
 func (l badgerLog) Errorf(f string, a ...any)   { l.log.Error("index: " + fmt.Sprintf(f, a...)) }

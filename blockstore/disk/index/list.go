@@ -27,9 +27,8 @@ func (e Entry) Cid() cid.Cid {
 	return cid.NewCidV1(e.Codec, []byte(e.Multihash))
 }
 
-// Each calls visit with all entries as they are now, until it returns false.
-// When Each returns nil, and visit never returned false, they were all: their
-// number and their checksums agree with the state.
+// Each calls visit with each entry of a snapshot, until visit returns false. If Each returns nil and visit never
+// returned false, the listing was complete: the number of entries and their checksums agree with the state.
 func (x *Index) Each(visit func(Entry) bool) error {
 	var l listing
 	defer x.read(l.close)

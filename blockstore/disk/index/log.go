@@ -14,7 +14,7 @@ import (
 
 // Sizes of badger's log in bytes.
 const (
-	// entryCostMax exceeds what an entry takes besides its key: the value, and 35 for header, version and checksum.
+	// entryCostMax exceeds the size of an entry besides its key: the value, and 35 for header, version and checksum.
 	entryCostMax = 80
 	// fullLogMin is less than the log of a full memtable, which spends up to 100 more bytes on each entry.
 	fullLogMin = memTableSize / 2

@@ -170,7 +170,7 @@ func (d *delta) count(l Location, sum uint32, sign int64) {
 	d.accounts[l.Segment] = a
 }
 
-// write adds what the changes come to.
+// write adds the changed accounts and the new state to the transaction.
 func (d *delta) write(txn *badger.Txn) error {
 	for n, a := range d.accounts {
 		key := accountKey(n)

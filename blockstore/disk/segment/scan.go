@@ -26,17 +26,16 @@ const (
 // Span is a range of bytes in a segment, [From, To).
 type Span struct{ From, To int64 }
 
-// ScanResult is what Scan saw besides the sections that it gave to visit.
+// ScanResult describes the bytes that Scan did not pass to visit.
 type ScanResult struct {
 	End    int64  // of the last good section; where the scan began if there is none
 	Bad    []Span // between there and End: bytes that are no good section
 	GaveUp bool   // too much was hashed in vain: there may be good sections after End
 }
 
-// Scan gives each good section of r between from and size to visit, in order.
-// The section's data is valid during the call only. After bytes that are no
-// good section it goes on at the next good one, wherever that begins. Errors
-// are those of r, ctx and visit; no content is an error.
+// Scan gives each good section of r between from and size to visit, in order. The section's data is valid during
+// the call only. After bytes that are no good section it goes on at the next good one, wherever that begins.
+// Errors are those of r, ctx and visit; damaged content is never an error.
 func Scan(ctx context.Context, r io.ReaderAt, from, size int64, visit func(Section) error) (ScanResult, error) {
 	s := &scanner{r: r, size: size, base: from}
 	res := ScanResult{End: from}
@@ -107,8 +106,7 @@ func (s *Set) Scan(ctx context.Context, n uint32, from int64, visit func(Section
 	return Scan(ctx, f, from, size, visit)
 }
 
-// scanner reads the sections of a segment, and believes none that does not hash
-// to its CID.
+// scanner reads the sections of a segment, and accepts only those that hash to their CID.
 type scanner struct {
 	r    io.ReaderAt
 	size int64

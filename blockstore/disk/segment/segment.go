@@ -6,9 +6,8 @@
 //	N.car   header | section | section | ...
 //	section varint(n) | CID | bytes          n = length of CID and bytes together
 //
-// Package index records which blocks are live and where; package disk does group commit and caching.
-//
-// This inner package is public only for compatibility. Use [github.com/p2pnode/p2pnode/blockstore/disk].
+// Package index records which blocks are live and where; package disk does group commit and caching. Read segment.go
+// first, then writer.go for appends and scan.go for recovery.
 //
 // Invariant: a section's CID serves as its magic number and checksum. Scan accepts only sections that hash to their
 // CID, so a torn tail starts after the last valid section. A caller that reads at an offset must verify the bytes.
@@ -42,9 +41,8 @@ const suffix = ".car"
 // ErrGone means that the segment was removed.
 var ErrGone = errors.New("segment no longer exists")
 
-// Set are the segments of a folder. Each has a number from 1 on, by which it is
-// called. Files are opened when needed and counted, so that one is only removed
-// when nobody reads it (an open file cannot be removed on Windows).
+// Set is the segments of a folder, numbered from 1. Files are opened on demand and their readers are counted, so
+// that a file is removed only after its last reader is done. Windows cannot remove an open file.
 type Set struct {
 	dir string
 
@@ -58,7 +56,7 @@ type Set struct {
 type file struct {
 	number uint32
 	size   int64    // bytes that are written and synced
-	handle *os.File // nil while nobody needs it
+	handle *os.File // nil while the file is closed
 	refs   int      // readers at work
 	used   uint64   // when it was last acquired, in acquisitions
 	doomed bool     // to be removed when the last reader is done
@@ -96,7 +94,7 @@ func List(dir string) (*Set, error) {
 	return s, nil
 }
 
-// Close closes all files; nobody may be reading. Writers close their own.
+// Close closes all files; no read may be running. Writers close their own.
 func (s *Set) Close() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -157,8 +155,8 @@ func (s *Set) ReadAt(n uint32, p []byte, off int64) (int, error) {
 	return f.ReadAt(p, off)
 }
 
-// Remove removes segment n as soon as nobody reads it; nobody can begin to any
-// more. It is not durable before Sync.
+// Remove removes segment n once its running reads have ended; new reads fail at once. The removal is not durable
+// before Sync.
 func (s *Set) Remove(n uint32) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -172,10 +170,10 @@ func (s *Set) Remove(n uint32) {
 	}
 }
 
-// Sync makes it durable which segments there are.
+// Sync makes the creation and removal of segments durable.
 func (s *Set) Sync() error { return volume.SyncDir(s.dir) }
 
-// Trim cuts off what segment n has behind size, and makes the rest durable.
+// Trim truncates segment n to size, and makes the rest durable.
 func (s *Set) Trim(n uint32, size int64) error {
 	f, err := os.OpenFile(s.Path(n), os.O_RDWR, 0)
 	if err != nil {
@@ -213,7 +211,7 @@ func (s *Set) acquire(n uint32) (*os.File, error) {
 	return f.handle, nil
 }
 
-// release ends what acquire began.
+// release ends a read that acquire began.
 func (s *Set) release(n uint32) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

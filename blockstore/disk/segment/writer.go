@@ -16,14 +16,14 @@ import (
 type Writer struct {
 	set     *Set
 	number  uint32
-	end     int64 // of what is written and synced
+	end     int64 // of the bytes that are written and synced
 	file    *os.File
 	direct  *directio.Writer
 	headers []byte // reused by layout
 }
 
-// Create makes segment n with its header, durably. On a full disk the error is
-// volume.ErrFull and nothing has changed, as after volume.IsExhausted; after any other, nobody knows.
+// Create makes segment n with its header, durably. On a full disk the error is volume.ErrFull and nothing has
+// changed, as after volume.IsExhausted; after any other error, the state of the disk is unknown.
 func (s *Set) Create(n uint32) (*Writer, error) {
 	f, err := s.createFile(n)
 	if err != nil {
@@ -75,10 +75,9 @@ func newWriter(s *Set, n uint32, f *os.File, end int64) *Writer {
 // End returns where the next section will begin, in bytes.
 func (w *Writer) End() int64 { return w.end }
 
-// Append writes blocks behind the end by one write, makes them durable by one
-// sync, and returns their sections. On a full disk the error is volume.ErrFull
-// and nothing has changed, as after volume.IsExhausted. After any other nobody knows what is on disk, and
-// nothing more may be written.
+// Append writes blocks behind the end by one write, makes them durable by one sync, and returns their sections.
+// On a full disk the error is volume.ErrFull and nothing has changed, as after volume.IsExhausted. After any
+// other error the state of the disk is unknown, and nothing more may be written.
 func (w *Writer) Append(blocks []block.Block) ([]Section, error) {
 	sections, bufs := w.layout(blocks)
 	if err := w.direct.WriteAt(bufs, w.end); err != nil {
@@ -94,8 +93,7 @@ func (w *Writer) Append(blocks []block.Block) ([]Section, error) {
 	return sections, nil
 }
 
-// layout gives each block its place behind the end, and returns what is to be
-// written there.
+// layout assigns each block its offset after the end, and returns the buffers to write there.
 func (w *Writer) layout(blocks []block.Block) (sections []Section, bufs [][]byte) {
 	sections = make([]Section, 0, len(blocks))
 	bufs = make([][]byte, 0, 2*len(blocks))

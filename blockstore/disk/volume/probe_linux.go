@@ -8,11 +8,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Probe fails with ErrFull if a quota keeps this user from taking size bytes where dir
-// is, whatever the file system says is free: it takes them, and gives them back.
+// Probe fails with ErrFull if a quota keeps this user from allocating size bytes on the file system of dir, even
+// though that reports enough free space. It allocates the bytes and frees them again.
 //
-// Much more must be free, since what is given back can be used again only when the
-// file system has noted that. It returns nil where this cannot be tried cheaply.
+// Much more than size must be free, since freed space can be reused only after the file system has recorded
+// that. Probe returns nil where it cannot try this cheaply.
 func Probe(dir string, size int64) error {
 	var st unix.Statfs_t
 	if unix.Statfs(dir, &st) == nil && st.Type == unix.TMPFS_MAGIC {
@@ -27,5 +27,5 @@ func Probe(dir string, size int64) error {
 	if errors.Is(err, unix.EDQUOT) {
 		return fmt.Errorf("%w: disk quota does not allow %d bytes in %s: %w", ErrFull, size, dir, err)
 	}
-	return nil // what else is wrong, those who write find out
+	return nil // any other fault shows in the next write
 }

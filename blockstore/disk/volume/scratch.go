@@ -7,9 +7,8 @@ import (
 	"slices"
 )
 
-// Scratch makes a folder for temporary files that need so many bytes: where the
-// system has such files, or else anywhere that forgets them. A container may have
-// no folder /tmp, or a small one.
+// Scratch makes a temporary folder with need bytes of free space. It tries the system's temporary folder first,
+// and then other folders for temporary files, since a container may have no /tmp, or a small one.
 func Scratch(pattern string, need int64) (string, error) { return ScratchWithSpare(pattern, need) }
 
 // ScratchWithSpare is Scratch with more folders, which are tried last.

@@ -11,8 +11,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// filesMin is how many more files a file system must take: a database makes a few
-// at a time, and waits for ever for one that it cannot make.
+// filesMin is how many inodes must be free. A database creates a few files at a time, and waits for ever for one
+// that it cannot create.
 const filesMin = 16
 
 // Space returns the bytes that this user may still write to the file system of
@@ -35,7 +35,7 @@ func spaceOf(st *unix.Statfs_t) (free, total int64) {
 	return int64(st.Bavail) * unit, total
 }
 
-// statUnit is what Stat_t.Blocks counts, in bytes, whatever the file system's own unit is.
+// statUnit is the unit of Stat_t.Blocks in bytes. It does not depend on the file system.
 const statUnit = 512
 
 func taken(info fs.FileInfo) int64 {
@@ -45,12 +45,12 @@ func taken(info fs.FileInfo) int64 {
 	return info.Size()
 }
 
-// IsFull tells whether a write failed for lack of space.
+// IsFull reports whether a write failed for lack of space.
 func IsFull(err error) bool {
 	return errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT) || errors.Is(err, unix.EFBIG)
 }
 
-// IsReadOnly tells whether the file system cannot be written to.
+// IsReadOnly reports whether the file system cannot be written to.
 func IsReadOnly(err error) bool { return errors.Is(err, unix.EROFS) }
 
 // OuterCauses are the errors of a system call that say nothing about the file:
@@ -62,7 +62,7 @@ func OuterCauses() []error {
 	}
 }
 
-// otherScratch lists folders beside os.TempDir whose content is not missed.
+// otherScratch lists folders for temporary files other than os.TempDir.
 func otherScratch() []string {
 	list := []string{"/dev/shm", "/var/tmp", "/run"}
 	if own := os.Getenv("XDG_RUNTIME_DIR"); own != "" {

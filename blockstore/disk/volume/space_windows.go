@@ -26,13 +26,13 @@ func Space(dir string) (free, total int64, err error) {
 
 func taken(info fs.FileInfo) int64 { return info.Size() }
 
-// IsFull tells whether a write failed for lack of space.
+// IsFull reports whether a write failed for lack of space.
 func IsFull(err error) bool {
 	return errors.Is(err, windows.ERROR_DISK_FULL) || errors.Is(err, windows.ERROR_HANDLE_DISK_FULL) ||
 		errors.Is(err, windows.ERROR_DISK_QUOTA_EXCEEDED)
 }
 
-// IsReadOnly tells whether the volume cannot be written to.
+// IsReadOnly reports whether the volume cannot be written to.
 func IsReadOnly(err error) bool { return errors.Is(err, windows.ERROR_WRITE_PROTECT) }
 
 // OuterCauses are the errors of a system call that say nothing about the file:
@@ -45,5 +45,5 @@ func OuterCauses() []error {
 	}
 }
 
-// otherScratch lists folders beside os.TempDir whose content is not missed.
+// otherScratch lists folders for temporary files other than os.TempDir.
 func otherScratch() []string { return nil }

@@ -8,8 +8,8 @@ import (
 	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
 )
 
-// SyncData makes what was written to f durable, and its size. On macOS, Sync
-// is F_FULLFSYNC, which flushes the drive's cache too.
+// SyncData makes the data and the size of f durable. On macOS, Sync is F_FULLFSYNC, which flushes the drive's
+// cache too.
 func SyncData(f *os.File) error { return outfile.Sync(f) }
 
 // allocate gives f size bytes of the disk.

@@ -2,8 +2,8 @@ package volume
 
 import "golang.org/x/sys/unix"
 
-// unitOf returns the bytes of what a file system counts its space in: fragments,
-// where it has them. Its block size is then only what it likes to read at once.
+// unitOf returns the unit in which a file system counts its space, in bytes. That is the fragment size if it has
+// one; its block size is then only the preferred size of a read.
 func unitOf(st *unix.Statfs_t) int64 {
 	if st.Frsize > 0 {
 		return int64(st.Frsize)

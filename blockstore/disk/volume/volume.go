@@ -3,7 +3,8 @@
 //
 // This inner package is public only for compatibility. Use [github.com/p2pnode/p2pnode/blockstore/disk].
 //
-// It knows no store format. Package directio handles large writes.
+// It knows no store format. Read volume.go first; the other files have the calls of each system. Package directio
+// handles large writes.
 //
 // Invariant: data that was synced or written whole here survives a power loss, if the drive honours flushes. A failed
 // fsync is never retried, because the state on disk is then unknown (Rebello et al., "Can Applications Recover from
@@ -40,8 +41,8 @@ func CheckSpace(dir string, need int64) error {
 	return nil
 }
 
-// Taken returns how many bytes the files of a folder take on disk, folders in it left out: a file
-// with holes takes less than its size. What is not there takes nothing.
+// Taken returns the disk usage in bytes of the files in a folder, without its subfolders. A sparse file takes
+// less than its size, and a missing file or folder takes nothing.
 func Taken(dir string) (int64, error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -87,8 +88,7 @@ func WriteFile(path string, data []byte) error {
 	return SyncDir(filepath.Dir(path))
 }
 
-// Reserve makes path a file of size bytes that are really taken, so that
-// removing it frees them.
+// Reserve makes path a file of size bytes that are allocated on disk, so that removing it frees them.
 func Reserve(path string, size int64) error {
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {

@@ -20,7 +20,7 @@ import (
 const (
 	// diagnoseTime bounds the diagnosis of one peer, CID or ticket.
 	diagnoseTime = 30 * time.Second
-	// searchTime of that is for the provider lookup; the rest is for dialling the last provider.
+	// searchTime is the part of diagnoseTime for the provider lookup; the rest is for dialling the last provider.
 	searchTime = 18 * time.Second
 	// holdersMax is how many providers are checked.
 	holdersMax = 16
@@ -110,7 +110,7 @@ func (d *Doctor) asFetcher(ctx context.Context, path unixfs.Path, want cid.Cid, 
 	go func() { looks.Wait(); close(found) }()
 	defer func() {
 		cancel()
-		for range found { // until all looks have ended
+		for range found { // until all checks have ended
 		}
 	}()
 	var all []holder

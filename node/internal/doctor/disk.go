@@ -16,7 +16,7 @@ import (
 	"github.com/p2pnode/p2pnode/node/internal/store/retain"
 )
 
-// Disk is what the checks read of a *disk.Store.
+// Disk is the part of a *disk.Store that the checks read.
 type Disk interface {
 	Stats() disk.Stats
 	Writable() error
@@ -24,7 +24,7 @@ type Disk interface {
 	FrozenSince() (time.Time, bool)
 }
 
-// Keeper is what the checks read of a *retain.Keeper.
+// Collector is the part of a *retain.Collector that the checks read.
 type Keeper interface {
 	Roots(context.Context) ([]retain.Root, error)
 	Absent(context.Context) ([]retain.Root, error)
@@ -47,7 +47,7 @@ const (
 	writeMin = 1 << 20
 	// folderSpaceMin is the free space, in bytes, that a database needs for a write.
 	folderSpaceMin = index.UpdateSpaceMin
-	// measureTime bounds each measuring that follows roots.
+	// measureTime bounds each measurement that walks the roots.
 	measureTime = 5 * time.Second
 )
 

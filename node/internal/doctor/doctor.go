@@ -1,7 +1,9 @@
 // Package doctor diagnoses a node, a peer, some content or a ticket: storage, NAT type, relay reservations, the
 // routing table, provider records and peer scores.
 //
-// It repairs nothing: the checks read the node's state, dial peers and query them.
+// It repairs nothing: the checks read the node's state, dial peers and query them. Read doctor.go first, which lists
+// the checks of a node, and finding.go for their results. peer.go, content.go and ticket.go have the other three
+// diagnoses.
 //
 // Invariants: a finding is OK only if it needs no action, and has a remedy otherwise. The CID of a private share is
 // sent to no peer that has not proven its ticket.
@@ -57,7 +59,7 @@ type Network struct {
 	PrefersDefaultPort bool // the host listens on p2phost.DefaultPort unless another program does
 }
 
-// DHT is what the checks read of a *dht.DHT.
+// DHT is the part of a *dht.DHT that the checks read.
 type DHT interface {
 	Health() dht.Health
 	Stats() dht.Stats

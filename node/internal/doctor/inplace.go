@@ -9,7 +9,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/transfer/inplace"
 )
 
-// Files is what the checks read of the user's files that hold blocks.
+// Files describes the user's files that hold blocks in place.
 type Files interface {
 	FilesBelow(context.Context, ...cid.Cid) (inplace.Survey, error)
 }

@@ -17,7 +17,7 @@ import (
 // answerTime is how long a peer gets to say whether it has a block.
 const answerTime = 5 * time.Second
 
-// Asker is what the checks need of an *exchange.Exchange.
+// Asker is the part of an *exchange.Exchange that the checks use.
 type Asker interface {
 	Ask(context.Context, peer.ID, cid.Cid) (has bool, err error)
 }

@@ -21,7 +21,7 @@ import (
 const (
 	// observersMax is how many peers are asked for this node's observed address.
 	observersMax = 8
-	// observeTime is how long they get to answer.
+	// observeTime is how long those peers get to answer.
 	observeTime = 3 * time.Second
 	// identitySizeMax is how many bytes an answer may have.
 	identitySizeMax = 8 << 10

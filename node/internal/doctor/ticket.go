@@ -15,7 +15,7 @@ import (
 	"github.com/p2pnode/p2pnode/unixfs"
 )
 
-// Tickets knows which content is private, and who may hear of it.
+// Tickets knows which content is private, and which peers may learn its CIDs.
 type Tickets interface {
 	// Open makes the content of a ticket known to the other methods.
 	Open(context.Context, ticket.Ticket) (root cid.Cid, otherNetwork bool, err error)

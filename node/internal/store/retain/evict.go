@@ -12,11 +12,11 @@ import (
 )
 
 const (
-	// cacheShare is the part of the disk, one byte in so many, that what nobody has pinned may take
-	// where there is no limit: a laptop's owner wants the disk for other things.
+	// cacheShare limits unpinned blocks to 1/cacheShare of the disk if no storage limit is set. A laptop's owner
+	// needs the disk for other things.
 	cacheShare = 10
-	// trimInterval is how often it is looked whether it takes more. It is measured when what is
-	// stored has grown by trimStep of that part, since that means to follow all pins.
+	// trimInterval is how often the cache is checked against its share. Measuring it walks all pins, so that is done
+	// only once the store has grown by 1/trimStep of the share.
 	trimInterval = time.Minute
 	trimStep     = 8
 )
@@ -57,9 +57,9 @@ func (k *evictor) trim(ctx context.Context) error {
 	return err
 }
 
-// evict removes blocks that no pin reaches and no running call uses, the least recently used
-// first. Given what must stay, want says how many bytes to free; evict returns how many it did.
-// Inherited blocks go only under a storage limit.
+// evict removes blocks that no root reaches and no running call uses, the least recently used first. want gets
+// the blocks that must stay, and returns how many bytes to free; evict returns how many it has freed. Inherited
+// blocks are evicted only under a storage limit.
 func (k *Keeper) evict(ctx context.Context, want func(*dag.Set) (int64, error)) (int64, error) {
 	if k.disk.Frozen() != nil {
 		return 0, disk.ErrFrozen // deleting would empty the cache and free nothing
@@ -93,11 +93,11 @@ func (k *Keeper) evict(ctx context.Context, want func(*dag.Set) (int64, error)) 
 	}
 	compacted, err := k.disk.CompactFor(ctx, bytes)
 	k.collected(ctx)
-	return max(res.Freed, compacted.Freed), err // compaction also frees what was deleted earlier
+	return max(res.Freed, compacted.Freed), err // compaction also frees blocks that were deleted earlier
 }
 
-// withUnsaved is the store with what has come from peers and is not stored yet: what a
-// pin that is being fetched reaches may hang on that.
+// withUnsaved is the store plus the blocks that have arrived from peers and are not stored yet. While a pin is
+// being fetched, its stored blocks may be reachable only through those.
 type withUnsaved struct{ k *Keeper }
 
 func (a withUnsaved) Get(ctx context.Context, c cid.Cid) (block.Block, error) {

@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// roomTriesMax is how often a write asks for room that others then take. It is high enough
-	// for dozens of concurrent writers: a write ends at once when no room can be made.
+	// roomTriesMax limits how often a write retries after other writers have taken the space that was freed for it.
+	// It is high enough for dozens of concurrent writers, and a write fails at once when no space can be freed.
 	roomTriesMax = 100
 	// pinTriesMax is how often a pin fetches blocks that found no room, and pinRoom how many bytes it
 	// asks for in between: one batch of the exchange.
@@ -25,13 +25,13 @@ const (
 	roomPauseFactor = 10
 )
 
-// errNoRoom means that all that is on the disk is pinned, or in use.
+// errNoRoom means that every block on the disk is pinned or in use.
 var errNoRoom = errors.New("all remaining blocks are pinned or in use")
 
 // ErrPartialRoots comes with the error of a full storage, part of which unfinished downloads take.
 var ErrPartialRoots = errors.New("unfinished downloads take part of the space")
 
-// evictor is the state of the goroutine that answers asks and trims the cache.
+// evictor is the state of the goroutine that answers requests for space and trims the cache.
 type evictor struct {
 	*Keeper
 	loggedFull   bool      // a full disk has been logged
@@ -39,7 +39,7 @@ type evictor struct {
 	lastMeasured int64     // bytes that were stored when the cache was measured last
 }
 
-// purpose is why blocks are written. It decides how hard the keeper tries.
+// purpose is the reason for a write. It decides how hard the collector tries to free space for it.
 type purpose int
 
 const (
@@ -47,7 +47,7 @@ const (
 	toKeep                 // an add or a pin fails without it
 )
 
-// roomRequest is a writer who waits for room.
+// A roomRequest comes from a writer that waits for free space.
 type roomRequest struct {
 	need int64 // bytes
 	why  purpose
@@ -136,7 +136,7 @@ func (k *evictor) run(ctx context.Context) {
 func (k *evictor) makeRoom(ctx context.Context, need int64, why purpose) error {
 	want := k.disk.Shortage(need)
 	if want == 0 {
-		return nil // somebody else's ask has made it
+		return nil // an earlier request has freed the space
 	}
 	began := time.Now()
 	if why == toCache && began.Before(k.notBefore) {
@@ -166,7 +166,8 @@ func (k *Keeper) explainNoRoom(ctx context.Context) error {
 	return errNoRoom
 }
 
-// logFull says once what happens from now on. To be full is usual for who has set a limit.
+// logFull logs that the storage is full, and after the first time only at level debug. Reaching a configured
+// limit is normal, so it is no warning.
 func (k *evictor) logFull(want, freed int64, err error) {
 	level, what := slog.LevelWarn, "disk is full"
 	if k.disk.Stats().SizeMax > 0 {

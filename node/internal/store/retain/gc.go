@@ -15,14 +15,13 @@ import (
 	"github.com/p2pnode/p2pnode/internal/content/dag"
 )
 
-// sweepBatch is how many blocks are judged and deleted while users of the
-// store wait.
+// sweepBatch is how many blocks are checked and deleted at a time, while users of the store wait.
 const sweepBatch = 64
 
 // ErrCollecting means that a collection runs already.
 var ErrCollecting = errors.New("garbage collection is already running")
 
-// Collected counts what a collection found.
+// Collected is the result of a collection.
 type Collected struct {
 	Kept    int   // blocks
 	Removed int   // blocks; in a dry run those that would be
@@ -33,7 +32,7 @@ type Collected struct {
 	BackupSince time.Time // when the backup began that keeps them there; zero if none runs
 }
 
-// GC removes the blocks that no root reaches and no running call uses; inherited ones too; a dry run only
+// GC removes the blocks that no root reaches and no running call uses, inherited ones included. A dry run only
 // counts them. It removes nothing if a kind of root is unknown, or if a root set or an inner block of a complete
 // root cannot be read.
 func (k *Keeper) GC(ctx context.Context, dry bool) (Collected, error) {
@@ -72,7 +71,7 @@ func (k *Keeper) GCEach(ctx context.Context, dry bool, removed func(cid.Cid)) (C
 	return res, nil
 }
 
-// reclaim gives the space of removed blocks back to the disk, and adds to res what came of it. During a backup that is left
+// reclaim gives the space of removed blocks back to the disk, and records the outcome in res. During a backup that is left
 // to the next collection.
 func (k *Keeper) reclaim(ctx context.Context, dry bool, res *Collected) error {
 	if k.disk == nil {
@@ -238,7 +237,7 @@ func (k *Keeper) sweep(ctx context.Context, listed iter.Seq2[cid.Cid, error], ma
 	return res, flush()
 }
 
-// noteCollected counts and logs what one collection has removed.
+// noteCollected counts and logs the blocks that one collection has removed.
 func (k *Keeper) noteCollected(res Collected) {
 	if res.Removed > 0 {
 		k.freed.Add(res.Freed)

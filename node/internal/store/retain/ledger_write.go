@@ -16,8 +16,8 @@ import (
 // recordsPerCommit keeps a transaction well below the largest that the state takes, even with the longest names.
 const recordsPerCommit = 256
 
-// Update writes the record that next makes of the present one, which is zero if there is none or
-// it is illegible. The record is on disk when update returns.
+// Update writes the record that next makes of the present one, which is zero if there is none or it is
+// illegible. The record is on disk when Update returns.
 func (l *Ledger[T]) Update(ctx context.Context, c cid.Cid, next func(old T) T) error {
 	return l.UpdateAll(ctx, []cid.Cid{c}, func(_ cid.Cid, old T) T { return next(old) })
 }

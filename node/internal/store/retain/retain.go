@@ -1,12 +1,31 @@
-// Package retain implements garbage collection, LRU eviction and verification of a node's blocks. It owns the single
-// list of root sets (pins, shares, unfinished downloads, attachments), which backup, restore, reproviding and serving
-// also read.
+// Package retain decides which blocks a node keeps. It implements garbage collection, LRU eviction and verification,
+// and none of them stops readers or writers.
 //
-// Each kind of root is a separate package that implements RootSet.
+// A [Collector] has the single list of root sets: pins, direct pins, following pins, shares, the previous versions of
+// live shares, unfinished downloads, attachments and the MFS root. Each [Root] has a CID, an audience and the keys of
+// its provider records. Collection, eviction, verification, backup, restore, reproviding and serving read only that
+// list, and follow links with dag.Walker.
+//
+// Read roots.go first, then gc.go for mark and sweep. store.go explains why a collection is safe while the store is
+// in use: readers and writers note a block first, under the lock that the collector deletes under. full.go and
+// evict.go free space on a full disk. An inplace.Store lies between this package and the disk: a leaf that was added
+// in place is a reference in the state database, and is collected like a block (inplace.go).
 //
 // Invariant: a block is never removed if a root reaches it, or if a running call has written it or is reading it.
-// Nothing is removed unless every kind of root that the repo records has a root set, and each set has proven itself
-// complete.
+// Nothing is removed unless every kind of root that the repo records has a root set (manifest.go), and each set has
+// proven itself complete. A set's [Ledger] carries that proof: a count and a digest that every change rewrites in the
+// same transaction.
+//
+// # Adding a kind of root
+//
+//  1. Write a package that implements [RootSet]; node/internal/store/pin is the model. A set whose roots have an
+//     audience other than [AsCached] must be a [WatchedSet]. Label private content with labels.Labels.Hide before it
+//     is stored.
+//  2. In package node, open the set on n.format2State(), so that builds of format 1 refuse the repo, and pass it to
+//     n.collector.Add during Open. [Collector.AddOptional] names the kind in the repo only when the set calls
+//     [Collector.Record], so earlier builds can collect until then.
+//  3. Give it a row in node/rootsets_test.go, which fails until then, and add its operations to
+//     testground/internal/campaign/model.
 package retain
 
 import (
@@ -50,11 +69,11 @@ type Options struct {
 	Unsaved func(cid.Cid) (block.Block, bool)
 	// Collected is called at the end of a garbage collection or an eviction. Default: nothing.
 	Collected func(context.Context)
-	// Logger gets what an operator may want to know. Default: discarded.
+	// Logger gets events for the operator. Default: discarded.
 	Logger *slog.Logger
 }
 
-// Keeper removes the blocks that no root reaches. Its methods are safe for concurrent use, but for Add.
+// Keeper removes the blocks that no root reaches. Its methods are safe for concurrent use, except Add.
 type Keeper struct {
 	store     *Store
 	files     *inplace.Store
@@ -72,7 +91,7 @@ type Keeper struct {
 	unrecorded map[string]bool // kinds of optional sets, until Record
 
 	roomRequests chan roomRequest // for room
-	ended        chan struct{}    // closed when asks get no more answers
+	ended        chan struct{}    // closed when requests get no more answers
 }
 
 // New returns a Keeper without root sets.

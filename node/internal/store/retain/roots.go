@@ -60,7 +60,7 @@ type Audience int
 const (
 	// AsCached adds no readers: the blocks are served as they would be without the root.
 	AsCached Audience = iota
-	// TicketHolders are the peers that prove a live ticket.
+	// TicketHolders are the peers that prove a valid ticket.
 	TicketHolders
 	// Everyone may read, even blocks that a private root holds too.
 	Everyone

@@ -18,20 +18,19 @@ import (
 	"github.com/p2pnode/p2pnode/internal/content/dag"
 )
 
-// Store is the store as everybody sees it. It lets garbage collection run
-// beside readers and writers without stopping either.
+// Store wraps the block store for all its users. It lets garbage collection run concurrently with readers and
+// writers, without stopping either.
 //
-// The race it closes: a collector decides that block B is garbage; a writer
-// puts B, which costs nothing because B is held; the collector deletes B. So
-// whoever reads or writes B while a collection runs first notes B under mu; the
-// collector looks at the notes and deletes under the same mu. Whichever comes
-// first, B is there at the end, or its reader learns that it is not.
+// It closes this race: the collector decides that block B is garbage; a writer puts B, which does nothing
+// because B is stored; the collector deletes B. So during a collection, every read or write of B first notes B
+// under mu, and the collector checks the notes and deletes under the same mu. In either order, B is stored at
+// the end, or its reader learns that it is not.
 //
-// What was written before the collection began is protected by the lease of
-// the call that wrote it; what is being read, by its root.
+// A block that was written before the collection began is protected by the lease of the call that wrote it. A
+// DAG that is being read is protected by a hold on its root.
 type Store struct {
 	blockstore.Store
-	room    func(ctx context.Context, need int64, why purpose) error // makes some on a full disk; nil: nobody does
+	room    func(ctx context.Context, need int64, why purpose) error // frees space on a full disk; nil before Start
 	settled func() error                                             // Options.Settled
 	refused atomic.Int64                                             // bytes of the last write that needed room, if it found none
 
@@ -46,7 +45,7 @@ type Store struct {
 	gracePruned time.Time
 }
 
-// collection says why blocks go.
+// collection is the reason for which blocks are removed.
 type collection int
 
 const (
@@ -56,7 +55,7 @@ const (
 	ofBlocks                   // RemoveBlocks
 )
 
-// round is what happened since the running collection began.
+// round records the uses of the store since the running collection began.
 type round struct {
 	why   collection
 	noted map[string]struct{}  // multihashes read or put
@@ -64,7 +63,7 @@ type round struct {
 	ended chan struct{}        // closed at the end
 }
 
-// Lease protects what one running call has written until it is released.
+// Lease protects the blocks that one running call has written, until it is released.
 type Lease struct {
 	written map[string]struct{} // multihashes
 }
@@ -165,8 +164,8 @@ func (s *Store) Lease() *Lease {
 	return l
 }
 
-// Release ends a lease. A collection that runs now has marked before the pin
-// that replaces the lease was there, so it keeps what was leased all the same.
+// Release ends a lease. A running collection has marked before the pin that replaces the lease existed, so it
+// still keeps the leased blocks.
 func (s *Store) Release(l *Lease) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -178,8 +177,7 @@ func (s *Store) Release(l *Lease) {
 	}
 }
 
-// Hold protects what can be reached from root in the store until drop is called, which may be
-// done more than once.
+// Hold protects the stored blocks below root until drop is called. drop may be called more than once.
 func (s *Store) Hold(root cid.Cid) (drop func()) {
 	if block.Check(root) != nil {
 		return func() {} // no block has that name, and marking it would fail a collection
@@ -242,10 +240,10 @@ func (r *round) takeFresh() []cid.Cid {
 	return roots
 }
 
-// collect deletes those of cids that are neither marked nor in use, and returns them. It first
-// marks, by way of from, the roots that were held since the caller asked for those opened: doing
-// that under mu is what lets a collection end while new readers keep coming. Users of the store
-// wait while it runs, so cids should be few.
+// collect deletes those of cids that are neither marked nor in use, and returns them. It first marks the roots
+// that were held since the caller's last newlyHeld, reading their nodes through the Getter. Doing that under mu
+// lets a collection end although new readers keep coming. Users of the store wait while it runs, so cids should
+// be few.
 func (s *Store) collect(ctx context.Context, cids []cid.Cid, marked *dag.Set, from block.Getter, dry bool) (garbage []cid.Cid, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -282,7 +280,7 @@ func (s *Store) inUse(key string) bool {
 	if _, ok := s.round.noted[key]; ok {
 		return true
 	}
-	if (s.round.why == forRoom || s.round.why == ofRoot) && s.inGrace(key) { // the others were asked for this block
+	if (s.round.why == forRoom || s.round.why == ofRoot) && s.inGrace(key) { // the other kinds are explicit requests to remove it
 		return true
 	}
 	for l := range s.leases {

@@ -25,7 +25,7 @@ type Problem struct {
 	File     string  // the user's file that should hold it; its other missing blocks are only counted
 }
 
-// Verified counts what Verify found.
+// Verified is the result of Verify.
 type Verified struct {
 	Blocks   int64 // read, damaged ones included
 	Bytes    int64 // of them
@@ -80,8 +80,7 @@ func rank(r Root) int {
 	return 0
 }
 
-// refetchFailuresMax is after how many missing blocks that nobody has, one after the
-// other, peers are not asked for more.
+// refetchFailuresMax is the number of failed refetches in a row after which Verify stops asking peers.
 const refetchFailuresMax = 3
 
 // rootCheck looks for blocks that roots need.
