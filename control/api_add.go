@@ -239,7 +239,8 @@ func (s *server) addTree(ctx context.Context, a *node.Adder, files lentFiles, t 
 // entryName is a name in an archive as a path from its root, "" being the root itself. Like tar,
 // it takes no slash at the beginning for that of the disk.
 func entryName(name string) string {
-	if name = path.Clean(strings.TrimLeft(name, "/")); name == "." {
+	name = path.Clean(strings.TrimLeft(name, "/"))
+	if name == "." {
 		return ""
 	}
 	return name

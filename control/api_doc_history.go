@@ -112,7 +112,7 @@ func kindOf(c *commit.Commit) string {
 // docRebuild computes a document again from its commits.
 func (s *server) docRebuild(ctx context.Context, r *request) (any, error) {
 	d, err := s.openDoc(ctx, r)
-	if d == nil || err != nil && !errors.Is(err, replica.ErrDamaged) {
+	if d == nil || (err != nil && !errors.Is(err, replica.ErrDamaged)) {
 		return nil, err
 	}
 	if err := d.Rebuild(ctx); err != nil {

@@ -113,7 +113,7 @@ func (s *server) docGet(ctx context.Context, _ *request, d *replica.Doc, path []
 	switch {
 	case err != nil:
 		return nil, err
-	case locked > 0 && (!ok || len(path) == 0 && isObject && len(object) == 0):
+	case locked > 0 && (!ok || (len(path) == 0 && isObject && len(object) == 0)):
 		return nil, s.lockedError(ctx, d, locked)
 	case !ok:
 		return nil, &Error{Code: CodeNotFound, Message: fmt.Sprintf("no value at %s", Pointer(path))}
@@ -127,7 +127,8 @@ func update(ctx context.Context, d *replica.Doc, f func(*crdt.Tx) error) (Edited
 	id, err := d.Update(ctx, f)
 	if errors.Is(err, crdt.ErrFull) {
 		var ids []commit.ID
-		if ids, err = d.Transact(ctx, "", func(tx *crdt.Tx, _ []replica.Step) error { return f(tx) }); len(ids) > 0 {
+		ids, err = d.Transact(ctx, "", func(tx *crdt.Tx, _ []replica.Step) error { return f(tx) })
+		if len(ids) > 0 {
 			id = ids[len(ids)-1]
 		}
 	}

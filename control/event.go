@@ -38,7 +38,8 @@ func event(kind string, v any) []byte {
 	fields := []byte("{}")
 	if v != nil {
 		var err error
-		if fields, err = json.Marshal(v); err != nil || fields[0] != '{' {
+		fields, err = json.Marshal(v)
+		if err != nil || fields[0] != '{' {
 			panic(fmt.Sprintf("event of %T is no JSON object: %v", v, err))
 		}
 	}

@@ -203,7 +203,8 @@ func (b *resumingBody) resume(why error) error {
 		b.data = next
 		sum := crc32.New(b.table)
 		_, why = io.CopyN(sum, next, b.delivered)
-		if why == io.EOF || why == nil && sum.Sum32() != b.sum {
+		differs := why == nil && sum.Sum32() != b.sum
+		if why == io.EOF || differs {
 			return &Error{Code: CodeUnreachable, Retryable: true, Hint: "repeat the command",
 				Message: "resume transfer: the restarted daemon returned different data"}
 		}

@@ -90,7 +90,8 @@ func listenPrivate(path string) (net.Listener, error) {
 		return nil, err
 	}
 	_ = os.Chmod(path, 0o600) // some mounts ignore it, so only the result counts
-	if outfile.Restrict(path); outfile.IsExposed(path) {
+	outfile.Restrict(path)
+	if outfile.IsExposed(path) {
 		return nil, errors.Join(fmt.Errorf("other users could connect to %s", path), l.Close())
 	}
 	return l, nil
@@ -196,7 +197,8 @@ func Token(repo string) (string, error) {
 	text, err := os.ReadFile(path)
 	if err == nil && len(strings.TrimSpace(string(text))) == 2*tokenBytes {
 		outfile.Restrict(path)
-		if err = os.Chmod(path, 0o600); outfile.Unsupported(err) { // on exFAT the node warns of the whole repo
+		err = os.Chmod(path, 0o600)
+		if outfile.Unsupported(err) { // on exFAT the node warns of the whole repo
 			err = nil
 		}
 		return strings.TrimSpace(string(text)), err

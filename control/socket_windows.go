@@ -8,7 +8,8 @@ import (
 
 // checkPrivate refuses a folder that cannot be closed to other users.
 func checkPrivate(dir string) error {
-	if outfile.Restrict(dir); outfile.IsExposed(dir) {
+	outfile.Restrict(dir)
+	if outfile.IsExposed(dir) {
 		return fmt.Errorf("%s is not a private folder of this user", dir)
 	}
 	return nil

@@ -73,7 +73,8 @@ func (n *Node) NewAdd(o AddOptions) *Adder {
 		o.Share = new(*o.Share)
 	}
 	a := &Adder{node: n, o: o, build: build.Options{Profile: o.Profile, Progress: o.Progress, BatchSize: handoverBytes}, batch: newBatch(n, o)}
-	if a.put = a.batch; o.OnlyHash {
+	a.put = a.batch
+	if o.OnlyHash {
 		a.put = discard{}
 	} else if o.InPlace {
 		a.put = a.batch.files

@@ -61,7 +61,8 @@ func admitSeq[T any](ctx context.Context, n *Node, list func(context.Context, fu
 		for v, itemErr := range items {
 			more := false
 			err = n.life.Explain(itemErr)
-			if call.Aside(func() { more = yield(v, err) }); !more {
+			call.Aside(func() { more = yield(v, err) })
+			if !more {
 				return
 			}
 			if n.life.Err() != nil {

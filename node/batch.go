@@ -143,7 +143,8 @@ func (b *batch) store(ctx context.Context, blocks []block.Block) (err error) {
 func (b *batch) keep(ctx context.Context, blocks []block.Block) (err error) {
 	if b.files != nil {
 		b.node.store.Protect(b.lease, blocks)
-		if blocks, err = b.files.Place(blocks); err != nil || len(blocks) == 0 {
+		blocks, err = b.files.Place(blocks)
+		if err != nil || len(blocks) == 0 {
 			return err
 		}
 	}

@@ -81,7 +81,8 @@ func checkEntry(lists *denylist.Lists, dir unixfs.Path, below string, c cid.Cid)
 func (n *Node) permitted(dir unixfs.Path, entries iter.Seq2[unixfs.Link, error]) iter.Seq2[unixfs.Link, error] {
 	return func(yield func(unixfs.Link, error) bool) {
 		entries(func(l unixfs.Link, err error) bool {
-			return l.Name != "" && checkEntry(n.denylists, dir, l.Name, l.Cid) != nil || yield(l, err)
+			denied := l.Name != "" && checkEntry(n.denylists, dir, l.Name, l.Cid) != nil
+			return denied || yield(l, err)
 		})
 	}
 }

@@ -60,7 +60,8 @@ func parseLive(ref string) (r liveRef, err error) {
 		return r, err
 	}
 	r.ticket, err = ticket.Parse(ref)
-	if err == nil && !r.ticket.Live || errors.Is(err, ticket.ErrTicket) {
+	ordinaryTicket := err == nil && !r.ticket.Live
+	if ordinaryTicket || errors.Is(err, ticket.ErrTicket) {
 		err = ErrNotLive
 	}
 	return r, err
@@ -155,7 +156,8 @@ func (n *Node) followName(ctx context.Context, name namesys.Path, yield func(Ver
 			v = Version{last.Cid, last.Sequence, SourceNone}
 		}
 		if v != last && v.Cid.Defined() {
-			if last, unchanged = v, 0; !yield(v) {
+			last, unchanged = v, 0
+			if !yield(v) {
 				return nil
 			}
 		}

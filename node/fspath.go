@@ -70,11 +70,13 @@ func lookUp(ctx context.Context, g block.Getter, root cid.Cid, name string, last
 		if err != nil {
 			return unixfs.Link{}, err
 		}
-		if next.Type != unixfs.TypeSymlink || len(rest) == 0 && last == keepLast {
+		keepsLink := len(rest) == 0 && last == keepLast
+		if next.Type != unixfs.TypeSymlink || keepsLink {
 			at, parents = next, append(parents, at)
 			continue
 		}
-		if followed++; followed > symlinksMax {
+		followed++
+		if followed > symlinksMax {
 			return unixfs.Link{}, errSymlinkLoop
 		}
 		target, err := readTarget(ctx, g, next)

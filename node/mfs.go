@@ -56,7 +56,8 @@ func (n adapterAPI) DeferMFS(flush func(context.Context) error) error {
 	case n.readOnly:
 		err = ErrReadOnly
 	default:
-		if n.deferredMFS.flush.Store(&flush); !n.deferredMFS.closing.Load() {
+		n.deferredMFS.flush.Store(&flush)
+		if !n.deferredMFS.closing.Load() {
 			return nil
 		}
 		err = ErrClosed

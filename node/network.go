@@ -53,7 +53,8 @@ type networking struct {
 // openHost makes the host, unless there is one.
 func (n *Node) openHost(key crypto.PrivKey, o Options) error {
 	n.relays, n.border = nat.NewRelays(), internet.NewBorder()
-	if n.host = o.Host; n.host != nil {
+	n.host = o.Host
+	if n.host != nil {
 		return nil
 	}
 	h, err := p2phost.New(key, n.scores, n.relays, p2phost.Options{

@@ -87,7 +87,8 @@ func Open(ctx context.Context, o Options) (_ *Node, err error) {
 	n.adapterHandle = adapter.NewHandle(adapterAPI{n})
 	n.clocks, n.visits = new(p2phost.Clocks), new(ticketaddr.Visits)
 	n.network, n.private, n.joins, n.began = o.Network, len(o.PSK) > 0, len(o.Bootstrap) > 0, time.Now()
-	if n.internetDefault = o.Internet; o.Internet {
+	n.internetDefault = o.Internet
+	if o.Internet {
 		if err := n.checkInternet(); err != nil {
 			return nil, fmt.Errorf("open node with Options.Internet: %w", err)
 		}

@@ -30,7 +30,8 @@ func (n *Node) fetchChanges(ctx context.Context, old, next cid.Cid) error {
 	folders, changes := n.Session(ctx), 0
 	var files []cid.Cid
 	err := dag.Walker{Blocks: n.store, IsLeaf: n.files.IsLeaf}.Changes(ctx, old, next, func(level []cid.Cid) (below []cid.Cid, _ error) {
-		if changes += len(level); changes > changesMax {
+		changes += len(level)
+		if changes > changesMax {
 			return nil, errManyChanges
 		}
 		folders.Prefetch(ctx, level...)
@@ -40,7 +41,7 @@ func (n *Node) fetchChanges(ctx context.Context, old, next cid.Cid) error {
 				return nil, err
 			}
 			node, err := codec.Decode(b)
-			if err != nil || node.Type != codec.TypeDir && node.Type != codec.TypeShard {
+			if err != nil || (node.Type != codec.TypeDir && node.Type != codec.TypeShard) {
 				files = append(files, c)
 				continue
 			}

@@ -193,7 +193,8 @@ func (n *Node) keepMoving(ctx context.Context, key cid.Cid) error {
 }
 
 func (n *Node) move(ctx context.Context, f *pin.Following, to Version) error {
-	if to.Sequence < f.Sequence || to.Sequence == f.Sequence && to.Cid == f.Cid {
+	unchanged := to.Sequence == f.Sequence && to.Cid == f.Cid
+	if to.Sequence < f.Sequence || unchanged {
 		return nil
 	}
 	defer n.store.Hold(to.Cid)()

@@ -84,7 +84,8 @@ func (s *Session) Get(ctx context.Context, c cid.Cid) (_ block.Block, err error)
 		s.trace.Missing(c)
 		s.fetchDAG(ctx)
 		file, inFile := errors.AsType[*inplace.FileError](err)
-		if b, err = s.network.Get(ctx, c); err != nil && inFile {
+		b, err = s.network.Get(ctx, c)
+		if err != nil && inFile {
 			err = fmt.Errorf("%w (%w)", err, file)
 		}
 	}
@@ -102,7 +103,7 @@ func (s *Session) local(ctx context.Context, c cid.Cid) (block.Block, error) {
 	s.begins(c)
 	b, err := s.store.Get(ctx, c)
 	// hides is asked last, since a block gets its label before it is stored. A path must not reach a gateway's client.
-	if s.hides(ctx, c) || (s.public || isPublicOnly(ctx)) && errors.As(err, new(*inplace.FileError)) {
+	if s.hides(ctx, c) || ((s.public || isPublicOnly(ctx)) && errors.As(err, new(*inplace.FileError))) {
 		return block.Block{}, &block.NotFoundError{Cid: c}
 	}
 	return b, err
@@ -119,7 +120,8 @@ func (s *Session) emptyDir(ctx context.Context, b block.Block) (block.Block, err
 
 // hides reports whether a block is kept from this reader: see Node.Public, and BlockWriter.Flush for the exception.
 func (s *Session) hides(ctx context.Context, c cid.Cid) bool {
-	return (s.public || s.network == nil && isPublicOnly(ctx)) && s.holders.Hides(ctx, c) && !s.store.InGrace(c)
+	public := s.public || (s.network == nil && isPublicOnly(ctx))
+	return public && s.holders.Hides(ctx, c) && !s.store.InGrace(c)
 }
 
 // FetchDAG declares that Get will be called for the DAG below root. At the first missing block, the DAG is fetched as

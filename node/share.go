@@ -155,7 +155,7 @@ func (n *Node) share(ctx context.Context, root unixfs.Link, o ShareOptions, inPl
 	} else {
 		s, err = n.shares.Issue(ctx, s, terms)
 	}
-	if err != nil || o.Update && !s.Public() { // whose only key is advertised already
+	if err != nil || (o.Update && !s.Public()) { // whose only key is advertised already
 		return opError("share "+root.Cid.String(), err)
 	}
 	if err := n.provide(ctx, s.Root().Advertise...); err != nil || issued == nil || n.host == nil || o.Update {

@@ -110,7 +110,8 @@ func (n *Node) OpenTicket(ctx context.Context, text string) (_ Share, err error)
 		return Share{}, err
 	}
 	var newest holders.Version
-	if err = n.openTicket(ctx, t); err == nil && t.Live {
+	err = n.openTicket(ctx, t)
+	if err == nil && t.Live {
 		newest, err = n.holders.Newest(ctx, t)
 	}
 	if err != nil {

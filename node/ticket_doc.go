@@ -107,7 +107,8 @@ func (n *Node) redeem(ctx context.Context, docs *replica.Replica, t replica.Tick
 		return fmt.Errorf("join document %s: %w", t.Doc, err)
 	}
 	n.meetMembers(t.Others, t.Internet)
-	if err = join(); err != nil && !holdsDoc(docs, t.Doc) { // a role that is pending still needs the issuer
+	err = join()
+	if err != nil && !holdsDoc(docs, t.Doc) { // a role that is pending still needs the issuer
 		undo()
 	}
 	return err
@@ -137,7 +138,7 @@ func (n *Node) checkDocNetwork(ctx context.Context, t replica.Ticket) error {
 	}
 	dialing, cancel := context.WithTimeout(ctx, foreignDialTime)
 	defer cancel()
-	if p2phost.Connect(dialing, n.host, t.Peer) == nil || t.Secret == nil && len(t.Others) > 0 { // any of those will do
+	if p2phost.Connect(dialing, n.host, t.Peer) == nil || (t.Secret == nil && len(t.Others) > 0) { // any of those will do
 		return nil
 	}
 	return cmp.Or(ctx.Err(), err)

@@ -67,7 +67,8 @@ func (n *Node) AddRoutes(ctx context.Context, o RouteOptions) (_ Route, err erro
 		return Route{}, fmt.Errorf("use relay: %w", err)
 	}
 	for _, r := range relays {
-		if n.scores.Name(r.ID); n.scores.Banned(r.ID) {
+		n.scores.Name(r.ID)
+		if n.scores.Banned(r.ID) {
 			return Route{}, fmt.Errorf("use relay %s: %w", r.ID, ErrBanned)
 		}
 	}

@@ -99,7 +99,8 @@ func (s *Store) verify(e index.Entry) error {
 			return err
 		}
 		var held bool
-		if l, held, err = s.index().Lookup(e.Multihash); err != nil || !held {
+		l, held, err = s.index().Lookup(e.Multihash)
+		if err != nil || !held {
 			return errors.Join(err, &block.NotFoundError{Cid: c})
 		}
 	}

@@ -103,7 +103,7 @@ func (j *Job) entries() (entries []Entry, lost error) {
 
 // wanted reports whether the file's leaves are to be fetched.
 func (f *file) wanted() bool {
-	return len(f.extents) > 0 && (f.part != nil || !f.same && !f.stays) && f.lost.Load() == nil
+	return len(f.extents) > 0 && (f.part != nil || (!f.same && !f.stays)) && f.lost.Load() == nil
 }
 
 // tolerate names the file in the error of a leaf. If the leaf is lost, it gives up the files that need it instead.
@@ -211,7 +211,7 @@ func contentOf(b block.Block) (data []byte, links bool, err error) {
 	case err != nil:
 	case n.Type != codec.TypeFile && n.Type != codec.TypeRaw:
 		err = &codec.FormatError{Cid: b.Cid(), What: fmt.Sprintf("unexpected UnixFS node of type %d", n.Type)}
-	case len(n.Links) == 0 && (len(n.BlockSizes) > 0 || n.HasSize && n.Size != uint64(len(n.Data))):
+	case len(n.Links) == 0 && (len(n.BlockSizes) > 0 || (n.HasSize && n.Size != uint64(len(n.Data)))):
 		err = &codec.FormatError{Cid: b.Cid(), What: fmt.Sprintf("file node declares %d bytes and has %d", n.Size, len(n.Data))}
 	}
 	return n.Data, len(n.Links) > 0, err

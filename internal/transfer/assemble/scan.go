@@ -57,7 +57,7 @@ func (o *opened) sizeAt(e *extent) int64 {
 	if size == wholeFile {
 		size = o.info.Size()
 	}
-	if size > block.SizeMax || e.offset+o.shift < 0 || e.offset+o.shift+size > o.info.Size() || o.shift != 0 && e.counted.Load() {
+	if size > block.SizeMax || e.offset+o.shift < 0 || e.offset+o.shift+size > o.info.Size() || (o.shift != 0 && e.counted.Load()) {
 		return -1
 	}
 	return size

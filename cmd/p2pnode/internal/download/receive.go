@@ -135,7 +135,8 @@ func Receive(ctx context.Context, q Request) (extract.Result, error) {
 func (r *receipt) run(ctx context.Context, resumes bool) (extract.Result, error) {
 	if !r.o.InPlace && !r.o.DryRun && !resumes && !extract.HasOlder(r.out) {
 		done, err := r.stream(ctx, r.fitsTwice)
-		if r.o.InPlace = err == errTwoCopies; !r.o.InPlace && (err == nil || control.Explain(err).Reason != assemble.ReasonLost || !done.IsFolder) {
+		r.o.InPlace = err == errTwoCopies
+		if !r.o.InPlace && (err == nil || control.Explain(err).Reason != assemble.ReasonLost || !done.IsFolder) {
 			return done, err
 		}
 	}
@@ -203,7 +204,7 @@ func Stream(ctx context.Context, c *control.Client, ref control.Ref, m Progress,
 func checkGiven(name string, r extract.Record) error {
 	_, err := os.Lstat(name)
 	resumes := slices.ContainsFunc(extract.StagesIn(name), func(d extract.Unfinished) bool {
-		return d.Ref == r.Ref || d.Made && d.Sender == r.Sender
+		return d.Ref == r.Ref || (d.Made && d.Sender == r.Sender)
 	})
 	what := ""
 	switch {

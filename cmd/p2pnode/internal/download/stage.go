@@ -63,7 +63,8 @@ func StagesOf(repo string) (list []Stage) {
 		if err != nil || json.Unmarshal(text, &s) != nil {
 			continue
 		}
-		if s.Expires = info.ModTime().Add(keptTime); time.Now().After(s.Expires) && s.Remove() == nil {
+		s.Expires = info.ModTime().Add(keptTime)
+		if time.Now().After(s.Expires) && s.Remove() == nil {
 			continue
 		}
 		if _, err := os.Lstat(s.Path); err == nil { // else its disk may come back

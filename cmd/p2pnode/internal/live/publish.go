@@ -126,7 +126,7 @@ func (p *Publisher) Run(ctx context.Context, published func(Published) error) er
 		before := p.last.Cid
 		v, err := p.publishOrRelease(ctx)
 		hints = p.o.Watch.Hints
-		if err != nil || hinted && v.Cid == "" {
+		if err != nil || (hinted && v.Cid == "") {
 			hints = nil // so a busy file that is excluded at most doubles the scans
 		}
 		switch {

@@ -20,7 +20,8 @@ func (s Source) excluding(excluded func(name string), visit fs.WalkDirFunc) fs.W
 	}
 	var open []folder // from the root to the current one
 	return func(name string, d fs.DirEntry, err error) error {
-		if d == nil || err != nil && name == s.Path {
+		rootFailed := err != nil && name == s.Path
+		if d == nil || rootFailed {
 			return visit(name, d, err)
 		}
 		rules := func(string) (ignore.Rules, error) { return ignore.Open(name, s.Ignore) }

@@ -165,7 +165,7 @@ const (
 // omission returns why an entry of a folder is never packed, or "".
 func omission(name string, info fs.FileInfo) string {
 	switch mode := info.Mode(); {
-	case mode.IsDir() && outfile.IsStage(info.Name()) || mode.IsRegular() && outfile.IsTemp(info.Name()):
+	case mode.IsDir() && outfile.IsStage(info.Name()), mode.IsRegular() && outfile.IsTemp(info.Name()):
 		return "it belongs to a running or interrupted get"
 	case mode.IsDir() && isMirrorState(name):
 		return "it holds the trash and the kept edits of a follow"

@@ -30,7 +30,8 @@ func OpenPrivate(dir string) Private {
 // is reports whether what lies at name is a repo, or the key of the one in use or a copy of it.
 func (p Private) is(name string, info fs.FileInfo) bool {
 	if info.IsDir() {
-		return p.repo != nil && os.SameFile(info, p.repo) || repodir.Holds(name)
+		isOwnRepo := p.repo != nil && os.SameFile(info, p.repo)
+		return isOwnRepo || repodir.Holds(name)
 	}
 	if !info.Mode().IsRegular() || len(p.key) == 0 || info.Size() != int64(len(p.key)) {
 		return false
@@ -63,7 +64,7 @@ func (p Private) Enclosing(name string) (string, error) {
 // without returns visit, for walkListed, without what is private; leftOut, unless nil, is told of that.
 func (p Private) without(leftOut func(name string), visit fs.WalkDirFunc) fs.WalkDirFunc {
 	return func(name string, d fs.DirEntry, err error) error {
-		if err != nil || !d.IsDir() && !d.Type().IsRegular() {
+		if err != nil || (!d.IsDir() && !d.Type().IsRegular()) {
 			return visit(name, d, err)
 		}
 		info, err := d.Info()
@@ -83,5 +84,6 @@ func (p Private) without(leftOut func(name string), visit fs.WalkDirFunc) fs.Wal
 // IsSensitive reports whether a file or folder of this name often holds secrets.
 func IsSensitive(name string, folder bool) bool {
 	template := name == ".env.example" || name == ".env.sample" || name == ".env.template"
-	return name == ".git" || !folder && !template && (name == ".env" || strings.HasPrefix(name, ".env."))
+	isEnvFile := !folder && !template && (name == ".env" || strings.HasPrefix(name, ".env."))
+	return name == ".git" || isEnvFile
 }

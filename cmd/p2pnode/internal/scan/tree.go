@@ -62,7 +62,10 @@ func (n *Node) Beyond(other *Node) iter.Seq2[*Node, *Node] {
 }
 
 func (n *Node) beyond(other *Node, yield func(*Node, *Node) bool) bool {
-	return n == nil || n == other || yield(n, other) &&
+	if n == nil || n == other {
+		return true
+	}
+	return yield(n, other) &&
 		!slices.ContainsFunc(n.Entries, func(e *Node) bool { return !e.beyond(other.Find(e.Name), yield) })
 }
 

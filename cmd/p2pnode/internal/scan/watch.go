@@ -95,7 +95,8 @@ func (w *Watch) folder(ctx context.Context, dir string, info fs.FileInfo, last *
 	if w.lacksDisk(n, last, dir == w.Path) {
 		return nil, &fs.PathError{Op: "read", Path: dir, Err: errUnmounted}
 	}
-	if last.Cid != "" && slices.Equal(n.Entries, last.Entries) && (n.Stamp == last.Stamp || !w.Mode && !w.Mtime) {
+	ignoresMetadata := !w.Mode && !w.Mtime
+	if last.Cid != "" && slices.Equal(n.Entries, last.Entries) && (n.Stamp == last.Stamp || ignoresMetadata) {
 		last.Stamp, last.Device = n.Stamp, n.Device
 		return last, nil
 	}
@@ -114,7 +115,7 @@ func isPresent(path string) bool {
 // alone proves nothing, since a disk may get another when it is mounted again.
 func (w *Watch) lacksDisk(n, last *Node, isRoot bool) bool {
 	if last.Device != 0 && n.Device != last.Device && 2*n.Dropped(last) > last.Files() {
-		return !w.AllowDeletes || isRoot && n.Files() == 0
+		return !w.AllowDeletes || (isRoot && n.Files() == 0)
 	}
 	return !w.AllowDeletes && last.Device != 0 && slices.ContainsFunc(last.Entries, func(e *Node) bool {
 		return e.Device != 0 && e.Device != last.Device && n.Find(e.Name) == nil

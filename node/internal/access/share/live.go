@@ -63,9 +63,9 @@ func (s *Set) Publish(ctx context.Context, id string, x Share, t Ticket, update 
 	switch has := old.Newest(); {
 	case isNew:
 		old, err = newLive(id)
-	case err != nil || update && old.Content() == root:
+	case err != nil, update && old.Content() == root:
 		return old, err
-	case !update && (has.Public != t.Public || has.Internet != t.Internet || has.Expires.IsZero() && !t.Expires.IsZero()):
+	case !update && (has.Public != t.Public || has.Internet != t.Internet || (has.Expires.IsZero() && !t.Expires.IsZero())):
 		err = fmt.Errorf("%w %s (public: %t, internet: %t, expires: %t)", ErrLiveTerms, has.Secret.ID(), has.Public, has.Internet, !has.Expires.IsZero())
 	}
 	if err == nil {

@@ -132,7 +132,8 @@ func (s *Set) stored(ctx context.Context, root cid.Cid) (Share, error) {
 // Get returns a share with its live tickets, or ErrNotShared if it has none.
 func (s *Set) Get(ctx context.Context, root cid.Cid) (Share, error) {
 	x, err := s.stored(ctx, root)
-	if x = s.live(x); err == nil && len(x.Tickets) == 0 {
+	x = s.live(x)
+	if err == nil && len(x.Tickets) == 0 {
 		err = ErrNotShared
 	}
 	return x, err
@@ -236,7 +237,8 @@ func (s *Set) merge(ctx context.Context, x Share) (changed bool, err error) {
 	if later := err == nil && x.Live.Head.Sequence > old.Live.Head.Sequence; len(x.Tickets) == 0 && !later {
 		return false, nil
 	}
-	if x.Tickets = append(s.live(old).Tickets, x.Tickets...); len(x.Tickets) > ticketsMax {
+	x.Tickets = append(s.live(old).Tickets, x.Tickets...)
+	if len(x.Tickets) > ticketsMax {
 		return false, fmt.Errorf("the share has reached the limit of %d tickets: withdraw some with p2pnode shares rm", ticketsMax)
 	}
 	if err := s.write(ctx, old, x); err != nil {

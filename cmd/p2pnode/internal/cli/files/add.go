@@ -185,7 +185,8 @@ func (a *app) refusePrivate(name string) error {
 // output of a command: /dev/fd/63. A pipe of another name may have nobody who writes.
 func isOpen(name string) bool {
 	info, err := os.Lstat(name)
-	return err == nil && info.Mode().Type() == fs.ModeSymlink || strings.HasPrefix(filepath.Clean(name), "/dev/")
+	isSymlink := err == nil && info.Mode().Type() == fs.ModeSymlink
+	return isSymlink || strings.HasPrefix(filepath.Clean(name), "/dev/")
 }
 
 // addFile sends the bytes of a file as they are.
@@ -255,7 +256,8 @@ func (a *app) addTree(ctx context.Context, b *env.Backend, sources []scan.Source
 		}
 	}
 	var root control.Item
-	if err = errors.ErrUnsupported; o.InPlace || o.lend {
+	err = errors.ErrUnsupported
+	if o.InPlace || o.lend {
 		root, err = b.AddFiles(ctx, func(t *tar.Writer, lend control.Lend) error { p.Lend = lend; return pack(p, t) }, o.AddOptions,
 			item, func(read control.Progress) { m.Bytes.Store(read.Bytes) })
 	}

@@ -52,7 +52,8 @@ func (a *app) addBundle(ctx context.Context, b *env.Backend, paths []string, o a
 		}
 	}
 	for i, name := range scan.Distinct(names) {
-		if sources[i].Name = name; name != names[i] {
+		sources[i].Name = name
+		if name != names[i] {
 			a.Note("renamed %s to %s in the bundle: another path has the same name", paths[i], name)
 		}
 	}

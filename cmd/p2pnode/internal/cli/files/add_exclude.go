@@ -32,7 +32,8 @@ func (a *app) choose(args []string, o ignore.Options) (chosen, excluded []string
 		return nil, nil, env.Usage("invalid --exclude: %v", err)
 	}
 	o.Report.Warn = func(message string) { a.Warn("%s", message) }
-	if len(args) == 1 || !o.Git && len(o.Exclude) == 0 {
+	excludesNothing := !o.Git && len(o.Exclude) == 0
+	if len(args) == 1 || excludesNothing {
 		return args, nil, nil
 	}
 	for _, arg := range args {

@@ -66,7 +66,7 @@ func (a *app) checkRoom(ctx context.Context, b *env.Backend, sources []scan.Sour
 
 // filesOf returns the files of an in-place root, and warns of those that cannot be served.
 func (a *app) filesOf(ctx context.Context, b *env.Backend, root string, inPlace bool) (*node.InPlaceFiles, error) {
-	if !inPlace || a.Quiet && !a.JSON {
+	if !inPlace || (a.Quiet && !a.JSON) {
 		return nil, nil
 	}
 	files, err := b.InPlace(ctx, root)

@@ -115,7 +115,9 @@ func (a *app) follow(ctx context.Context, arg, dir string, o followOptions) erro
 	if err != nil {
 		return err
 	}
-	if info, err := os.Stat(dir); dir == "" || dir == "-" || err == nil && !info.IsDir() {
+	info, err := os.Stat(dir)
+	isFile := err == nil && !info.IsDir()
+	if dir == "" || dir == "-" || isFile {
 		return env.Usage("follow into %q: not a folder", dir)
 	}
 	if o.mirror.Wants, err = live.Selection(dir, o.only); err != nil {

@@ -60,7 +60,8 @@ func getCommand(a *app) *cobra.Command {
 		Args:        env.TicketArgs(cobra.ExactArgs(1)),
 		Annotations: env.Reads(),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if args = env.JoinTicket(args); isTicket(args[0]) {
+			args = env.JoinTicket(args)
+			if isTicket(args[0]) {
 				return a.getTickets(cmd.Context(), args[0], o)
 			}
 			_, err := unixfs.ParsePath(args[0])
@@ -137,13 +138,15 @@ func (a *app) getStream(ctx context.Context, b *env.Backend, ref, name string, o
 	isTar, m := false, a.StartMeter("get")
 	done, err := download.Stream(ctx, b.Client, control.Ref{Ref: ref, Timeout: o.timeout}, m.For(b), func(tree *control.Tree) (extract.Result, error) {
 		return extract.Stream(a.Stdout, tree, extract.Options{Name: name, Symlinks: o.symlinks, Progress: m}, func() error {
-			if isTar = true; env.IsTerminal(a.Stdout) {
+			isTar = true
+			if env.IsTerminal(a.Stdout) {
 				return env.Usage("%s is a folder: refusing to write a tar archive to a terminal; pipe the output to tar x, or use -o FOLDER", name)
 			}
 			return nil
 		})
 	})
-	if m.End(); err == nil && isTar {
+	m.End()
+	if err == nil && isTar {
 		a.noteSkipped(done, o)
 		a.Note("wrote the folder %s as a tar archive: %s, %s", name, env.Count(done.Files, "file"), env.Size(done.Bytes))
 	}

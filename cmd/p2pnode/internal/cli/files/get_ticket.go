@@ -29,7 +29,8 @@ func (a *app) getTickets(ctx context.Context, arg string, o getOptions) error {
 	if err != nil {
 		return err
 	}
-	if o.several = len(texts) > 1; o.several && o.out == "-" {
+	o.several = len(texts) > 1
+	if o.several && o.out == "-" {
 		return env.Usage("-o - accepts one ticket, got %d", len(texts))
 	}
 	labels := make([]string, len(texts)) // an error must not quote a ticket
@@ -78,7 +79,8 @@ func (a *app) onTicket(ctx context.Context, text string, route *env.RouteFlags, 
 		}
 		if b.Node != nil {
 			st := b.Node.Stats().Store
-			empty = st != nil && st.Blocks == 0 || errors.As(err, new(*extract.SpaceError)) || errors.As(err, new(*extract.ConflictError))
+			noBlocks := st != nil && st.Blocks == 0
+			empty = noBlocks || errors.As(err, new(*extract.SpaceError)) || errors.As(err, new(*extract.ConflictError))
 			empty = empty && len(download.StagesOf(b.Repo)) == 0
 		}
 		return err
@@ -114,7 +116,8 @@ func (a *app) getOpened(ctx context.Context, b *env.Backend, t ticket.Ticket, s 
 		o.dir, o.out = o.out, ""
 	}
 	o.foreign, o.sender, o.repo = o.out == "", t.Peer.ID.String(), download.TempRepo(t)
-	if o.temporary = b.Node != nil && b.Repo == o.repo; !o.temporary {
+	o.temporary = b.Node != nil && b.Repo == o.repo
+	if !o.temporary {
 		if o.repo, err = a.Repo(); err != nil {
 			return err
 		}

@@ -97,8 +97,11 @@ func (a *app) shareAll(ctx context.Context, args []string, o shareOptions) error
 		var err error
 		if o.bundle {
 			err = share(withoutRepeats(paths)...)
-		} else if err = a.Each(ctx, paths, func(path string) error { return share(path) }); err == nil && len(paths) > 1 {
-			a.Note("issued %s, one per path; use --bundle for a single ticket", env.Count(len(paths), "ticket"))
+		} else {
+			err = a.Each(ctx, paths, func(path string) error { return share(path) })
+			if err == nil && len(paths) > 1 {
+				a.Note("issued %s, one per path; use --bundle for a single ticket", env.Count(len(paths), "ticket"))
+			}
 		}
 		if err == nil {
 			a.noteExcluded(excluded, o.ignore)

@@ -60,7 +60,8 @@ func (a *app) shareLive(ctx context.Context, args []string, o shareOptions) erro
 		}
 		return err
 	}
-	if err = a.Serve(ctx, publish); err == nil && stale && o.once {
+	err = a.Serve(ctx, publish)
+	if err == nil && stale && o.once {
 		return env.ErrLeftOut
 	}
 	return err

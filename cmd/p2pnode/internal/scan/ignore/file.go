@@ -23,7 +23,8 @@ func readLines(file string, report *Report) (lines []string, err error) {
 		return nil, fmt.Errorf("read ignore rules: %w", err)
 	}
 	for i, line := range strings.Split(text, "\n") {
-		if line = trimSpaces(strings.TrimSuffix(line, "\r")); line == "" || line[0] == '#' {
+		line = trimSpaces(strings.TrimSuffix(line, "\r"))
+		if line == "" || line[0] == '#' {
 			continue
 		}
 		_, err := compile(line)
@@ -45,7 +46,8 @@ func readLines(file string, report *Report) (lines []string, err error) {
 // readText returns a regular file's text, and "" if there is no such file.
 func readText(file string) (string, error) {
 	info, err := os.Stat(file)
-	if errors.Is(err, fs.ErrNotExist) || err == nil && !info.Mode().IsRegular() {
+	notRegular := err == nil && !info.Mode().IsRegular()
+	if errors.Is(err, fs.ErrNotExist) || notRegular {
 		return "", nil
 	}
 	if err != nil {
@@ -55,7 +57,8 @@ func readText(file string) (string, error) {
 		return "", fmt.Errorf("%s is larger than %d bytes", file, fileSizeMax)
 	}
 	text, err := os.ReadFile(file)
-	if text = textfile.Decode(text); bytes.IndexByte(text, 0) >= 0 {
+	text = textfile.Decode(text)
+	if bytes.IndexByte(text, 0) >= 0 {
 		return "", fmt.Errorf("%s contains NUL bytes, probably from mixed encodings: save it as UTF-8", file)
 	}
 	return string(text), err

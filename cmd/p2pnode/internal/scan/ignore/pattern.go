@@ -46,7 +46,8 @@ func compile(text string) (p pattern, err error) {
 	text, p.negated = strings.CutPrefix(text, "!")
 	text, p.dirOnly = strings.CutSuffix(text, "/")
 	p.anchored = strings.Contains(text, "/")
-	if text = strings.TrimPrefix(text, "/"); text == "" {
+	text = strings.TrimPrefix(text, "/")
+	if text == "" {
 		return p, errEmpty
 	}
 	for more := true; more; {
@@ -69,7 +70,8 @@ func cutPart(text string) (p part, rest string, more bool, err error) {
 	for text != "" && !more {
 		var t token
 		c, escaped := text[0], text[0] == '\\'
-		if text = text[1:]; escaped {
+		text = text[1:]
+		if escaped {
 			if text == "" {
 				return p, "", false, errEscape
 			}
@@ -121,7 +123,8 @@ func cutSet(text string) (t token, rest string, err error) {
 		if isRange {
 			text = text[1:]
 		}
-		if text = strings.TrimPrefix(text, `\`); text == "" {
+		text = strings.TrimPrefix(text, `\`)
+		if text == "" {
 			return t, "", errBracket
 		}
 		if isRange {
