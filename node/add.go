@@ -97,7 +97,7 @@ func (a *Adder) enter(ctx context.Context) (end func(*error), _ error) {
 		a.handle.leave(nil)
 		return nil, context.Cause(ctx)
 	}
-	detach := a.batch.obey(ctx)
+	detach := a.batch.cancelWith(ctx)
 	return func(err *error) { detach(); a.handle.leave(err) }, nil
 }
 

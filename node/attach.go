@@ -71,7 +71,7 @@ func (n *Node) Attach(ctx context.Context, r io.Reader, name string) (commit.Blo
 		return commit.Blob{}, fmt.Errorf("attach file: %w", err)
 	}
 	return admitCall(ctx, n, "attach file", func(ctx context.Context) (commit.Blob, error) {
-		defer a.batch.obey(ctx)()
+		defer a.batch.cancelWith(ctx)()
 		err := a.batch.flush(ctx)
 		if err == nil {
 			err = n.attachments.Added(ctx, link.Cid, int64(link.Tsize))

@@ -62,9 +62,9 @@ func newBatch(n *Node, o AddOptions) *batch {
 	return b
 }
 
-// obey cancels writes if ctx ends before detach is called. A write outlives the call that began
+// cancelWith cancels writes if ctx ends before detach is called. A write outlives the call that began
 // it, so it obeys the context of the call that is running, not its own.
-func (b *batch) obey(ctx context.Context) (detach func()) {
+func (b *batch) cancelWith(ctx context.Context) (detach func()) {
 	writes := b.writes.Load()
 	stop := context.AfterFunc(ctx, func() { writes.Close(context.Cause(ctx)) })
 	return func() {

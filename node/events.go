@@ -34,9 +34,9 @@ type condition struct {
 
 // A watch follows one aspect of the node's state.
 type watch struct {
-	state func() condition
-	said  string // name of the last event
-	next  time.Time
+	state      func() condition
+	lastLogged string // name of the last event
+	next       time.Time
 }
 
 // check logs the state if it has changed.
@@ -44,8 +44,8 @@ func (w *watch) check(ctx context.Context, log *slog.Logger, now time.Time) {
 	if now.Before(w.next) {
 		return
 	}
-	if e := w.state(); e.name != "" && e.name != w.said {
-		w.said, w.next = e.name, now.Add(eventPause)
+	if e := w.state(); e.name != "" && e.name != w.lastLogged {
+		w.lastLogged, w.next = e.name, now.Add(eventPause)
 		log.Log(ctx, e.level, e.message, append([]any{logs.EventKey, e.name}, e.attrs...)...)
 	}
 }
@@ -55,7 +55,7 @@ func (n *Node) logEvents(ctx context.Context) error {
 	if !n.log.Enabled(ctx, slog.LevelWarn) {
 		return nil // a simulation of thousands of nodes needs no timer for each
 	}
-	watches := []*watch{{state: n.membership}, {state: n.reachability}, {state: n.mappingLease}, {state: n.writability, said: "writable"}}
+	watches := []*watch{{state: n.membership}, {state: n.reachability}, {state: n.mappingLease}, {state: n.writability, lastLogged: "writable"}}
 	for now := range notify.Each(ctx, time.Tick(eventPeriod)) {
 		for _, w := range watches {
 			w.check(ctx, n.log, now)

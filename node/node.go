@@ -129,7 +129,7 @@ func Open(ctx context.Context, o Options) (_ *Node, err error) {
 	if err := n.hideStrays(ctx); err != nil {
 		return nil, err
 	}
-	if err := n.startKeeper(ctx); err != nil {
+	if err := n.startCollector(ctx); err != nil {
 		return nil, err
 	}
 	if o.Offline {

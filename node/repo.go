@@ -132,8 +132,8 @@ func (n *Node) stateSettled() error {
 // repo keeps its format.
 func (n *Node) takesWrites() bool { return !n.readOnly && (n.disk == nil || n.disk.Writable() == nil) }
 
-// startKeeper completes the migration and starts eviction, once all root sets are added.
-func (n *Node) startKeeper(ctx context.Context) error {
+// startCollector completes the migration and starts eviction, once all root sets are added.
+func (n *Node) startCollector(ctx context.Context) error {
 	if !n.takesWrites() {
 		return nil
 	}

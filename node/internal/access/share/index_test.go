@@ -66,7 +66,7 @@ func TestWatchReportsEndedTicketsOfUnchangedRecords(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			state, kept := newMeteredState(), new(derived.DB)
 			r := openIndexed(t, state, kept)
-			ended, live := r.issue(share.Ticket{Public: true, Expires: time.Now().Add(time.Hour)}), r.issue(share.Ticket{})
+			ended, valid := r.issue(share.Ticket{Public: true, Expires: time.Now().Add(time.Hour)}), r.issue(share.Ticket{})
 			state.refused = state.batches + 2 // the record, after its tombstone
 			if cause == "expiry" {
 				<-time.After(time.Hour)
@@ -77,7 +77,7 @@ func TestWatchReportsEndedTicketsOfUnchangedRecords(t *testing.T) {
 				var reported []cid.Cid
 				r := openIndexed(t, state, indexes)
 				r.Watch(func(_ context.Context, c cid.Cid) { reported = append(reported, c) })
-				r.expect(cause, live)
+				r.expect(cause, valid)
 				if !slices.Equal(reported, []cid.Cid{r.root}) {
 					t.Errorf("%s: reported %v", cause, reported)
 				}

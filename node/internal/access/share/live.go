@@ -41,7 +41,7 @@ func (s Share) Content() cid.Cid { return cmp.Or(s.Live.Head.Root, s.Cid) }
 // has published last.
 func (s *Set) FindLive(id string) (found Share, _ error) {
 	for _, x := range s.liveShares() {
-		if string(x.Live.ID) == id && x.Live.Head.Sequence > found.Live.Head.Sequence && len(s.live(x).Tickets) > 0 {
+		if string(x.Live.ID) == id && x.Live.Head.Sequence > found.Live.Head.Sequence && len(s.withValidTickets(x).Tickets) > 0 {
 			found = x
 		}
 	}

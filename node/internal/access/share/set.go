@@ -106,8 +106,8 @@ func Open(ctx context.Context, o Options) (_ *Set, err error) {
 	return s, nil
 }
 
-// live returns a share without the tickets that have expired or were withdrawn.
-func (s *Set) live(x Share) Share {
+// withValidTickets returns a share without the tickets that have expired or were withdrawn.
+func (s *Set) withValidTickets(x Share) Share {
 	now := time.Now()
 	return x.without(func(t Ticket) bool { return t.expired(now) || s.Withdrawn(t.Secret) })
 }
@@ -132,7 +132,7 @@ func (s *Set) stored(ctx context.Context, root cid.Cid) (Share, error) {
 // Get returns a share with its live tickets, or ErrNotShared if it has none.
 func (s *Set) Get(ctx context.Context, root cid.Cid) (Share, error) {
 	x, err := s.stored(ctx, root)
-	x = s.live(x)
+	x = s.withValidTickets(x)
 	if err == nil && len(x.Tickets) == 0 {
 		err = ErrNotShared
 	}
@@ -142,8 +142,8 @@ func (s *Set) Get(ctx context.Context, root cid.Cid) (Share, error) {
 // Newest returns a share with its newest live ticket alone. If all have expired a moment ago, it is the newest of those.
 func (s *Set) Newest(ctx context.Context, root cid.Cid) (Share, error) {
 	x, err := s.stored(ctx, root)
-	if live := s.live(x); len(live.Tickets) > 0 {
-		x = live
+	if valid := s.withValidTickets(x); len(valid.Tickets) > 0 {
+		x = valid
 	}
 	if err == nil && s.Withdrawn(x.Newest().Secret) {
 		err = ErrNotShared
@@ -156,7 +156,7 @@ func (s *Set) Newest(ctx context.Context, root cid.Cid) (Share, error) {
 func (s *Set) List(ctx context.Context) (list []Share, err error) {
 	records, err := s.ledger.List(ctx)
 	for _, r := range records {
-		if x := s.live(r.share()); len(x.Tickets) > 0 {
+		if x := s.withValidTickets(r.share()); len(x.Tickets) > 0 {
 			list = append(list, x)
 		}
 	}
@@ -166,7 +166,7 @@ func (s *Set) List(ctx context.Context) (list []Share, err error) {
 // Legible returns the shares that can be read, each with its live tickets. It waits for no change.
 func (s *Set) Legible(ctx context.Context) (list []Share) {
 	for _, r := range s.ledger.Legible(ctx) {
-		list = append(list, s.live(r.share()))
+		list = append(list, s.withValidTickets(r.share()))
 	}
 	return list
 }
@@ -184,7 +184,7 @@ func (s *Set) First(ctx context.Context, limit int) (list []Share, more int, _ e
 		if err := cmp.Or(err, json.Unmarshal(e.Value, &r)); err != nil {
 			return nil, 0, fmt.Errorf("list shares: %w", err)
 		}
-		if x := s.live(r.share()); len(x.Tickets) == 0 {
+		if x := s.withValidTickets(r.share()); len(x.Tickets) == 0 {
 			more--
 		} else if len(list) < limit {
 			list = append(list, x)
@@ -237,7 +237,7 @@ func (s *Set) merge(ctx context.Context, x Share) (changed bool, err error) {
 	if later := err == nil && x.Live.Head.Sequence > old.Live.Head.Sequence; len(x.Tickets) == 0 && !later {
 		return false, nil
 	}
-	x.Tickets = append(s.live(old).Tickets, x.Tickets...)
+	x.Tickets = append(s.withValidTickets(old).Tickets, x.Tickets...)
 	if len(x.Tickets) > ticketsMax {
 		return false, fmt.Errorf("the share has reached the limit of %d tickets: withdraw some with p2pnode shares rm", ticketsMax)
 	}
@@ -297,14 +297,14 @@ func (s *Set) Watch(f func(context.Context, cid.Cid)) {
 // Root implements retain.WatchedSet.
 func (s *Set) Root(ctx context.Context, root cid.Cid) (retain.Root, error) {
 	r, err := s.ledger.Get(ctx, root)
-	return s.live(r.share()).Root(), err
+	return s.withValidTickets(r.share()).Root(), err
 }
 
 // Roots implements retain.RootSet. A share whose tickets are all over is kept for nobody until Run ends it.
 func (s *Set) Roots(ctx context.Context) (roots []retain.Root, err error) {
 	records, err := s.ledger.List(ctx)
 	for _, r := range records {
-		roots = append(roots, s.live(r.share()).Root())
+		roots = append(roots, s.withValidTickets(r.share()).Root())
 	}
 	return roots, err
 }
@@ -324,7 +324,7 @@ func (s *Set) Saved(ctx context.Context, state ds.Batching) (saved []retain.Save
 		if err := s.withdrawn.recall(ctx, r.share().ticketIDs()...); err != nil {
 			return nil, err
 		}
-		x := s.live(r.share()).without(func(t Ticket) bool { _, is := theirs[t.Secret.ID()]; return is })
+		x := s.withValidTickets(r.share()).without(func(t Ticket) bool { _, is := theirs[t.Secret.ID()]; return is })
 		if len(x.Tickets) > 0 {
 			saved = append(saved, retain.Saved{Root: x.Root(), Adopt: func(ctx context.Context) (bool, error) { return s.merge(ctx, x) }})
 		}

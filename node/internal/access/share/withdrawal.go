@@ -30,7 +30,7 @@ func (s *Set) Unshare(ctx context.Context, root cid.Cid) error {
 
 // end withdraws the chosen tickets of a share, clears away those that are over, and with the last one the blocks.
 func (s *Set) end(ctx context.Context, root cid.Cid, chosen func(Ticket) bool) error {
-	before, after, err := s.strike(ctx, root, chosen)
+	before, after, err := s.removeTickets(ctx, root, chosen)
 	if err != nil {
 		return err
 	}
@@ -55,9 +55,9 @@ func (s *Set) end(ctx context.Context, root cid.Cid, chosen func(Ticket) bool) e
 	return err
 }
 
-// strike changes the record. The tombstones are written first and take effect by themselves, so a crash cannot undo
+// removeTickets changes the record. The tombstones are written first and take effect by themselves, so a crash cannot undo
 // a withdrawal.
-func (s *Set) strike(ctx context.Context, root cid.Cid, chosen func(Ticket) bool) (before, after Share, err error) {
+func (s *Set) removeTickets(ctx context.Context, root cid.Cid, chosen func(Ticket) bool) (before, after Share, err error) {
 	s.changing.Lock()
 	defer s.changing.Unlock()
 	if before, err = s.stored(ctx, root); err != nil {
@@ -72,10 +72,10 @@ func (s *Set) strike(ctx context.Context, root cid.Cid, chosen func(Ticket) bool
 			ids[t.Secret.ID()] = time.Now().Unix()
 		}
 	}
-	if _, err := s.bury(ctx, ids); err != nil {
+	if _, err := s.addTombstones(ctx, ids); err != nil {
 		return before, after, err
 	}
-	after = s.live(before)
+	after = s.withValidTickets(before)
 	s.o.Changed(after)
 	return before, after, s.write(ctx, before, after)
 }
@@ -86,7 +86,7 @@ func (s *Set) adoptWithdrawals(ctx context.Context, theirs map[string]int64) (bo
 		return false, disk.ErrReadOnly
 	}
 	s.changing.Lock()
-	added, err := s.bury(ctx, theirs)
+	added, err := s.addTombstones(ctx, theirs)
 	s.changing.Unlock()
 	if err == nil {
 		_, err = s.sweep(ctx)
@@ -94,9 +94,9 @@ func (s *Set) adoptWithdrawals(ctx context.Context, theirs map[string]int64) (bo
 	return added, err
 }
 
-// bury writes tombstones, and reports whether any was new. The records of their tickets are due until they are
+// addTombstones writes tombstones, and reports whether any was new. The records of their tickets are due until they are
 // rewritten. It is called with changing held.
-func (s *Set) bury(ctx context.Context, at map[string]int64) (bool, error) {
+func (s *Set) addTombstones(ctx context.Context, at map[string]int64) (bool, error) {
 	if len(at) == 0 {
 		return false, nil
 	}
