@@ -115,7 +115,7 @@ func (a *Adder) begin(ctx context.Context) (_ context.Context, end func(*error),
 	return ctx, func(err *error) { leave(err); cancel() }, nil
 }
 
-// noteRoot remembers how the addition of path went, if that is the root.
+// noteRoot records the result of adding path, if that is the root.
 func (a *Adder) noteRoot(path string, link *unixfs.Link, err *error) {
 	if path == "" {
 		a.root, a.rootErr = *link, *err

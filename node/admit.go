@@ -7,11 +7,12 @@ import (
 	"iter"
 )
 
-// Every method that uses the repo or the network is an admitted call: Close cancels it and waits for it, and a closed
-// node refuses it. A method calls Admit itself if it needs Call.Aside for a callback, or has both a result and errors
-// with names of their own.
+// Every method that uses the repo or the network runs as a call that Node.life has admitted: Close cancels it and
+// waits for it, and a closed node refuses it. A method calls Admit itself if it needs Call.Aside for a callback, or
+// has both a result and errors with names of their own.
 
-// admit runs f as a call of the node. The operation op names a refusal; f names its own errors.
+// admit runs f as a call of the node. If the node is closed, the error begins with op; f's own errors are
+// returned as they are.
 func (n *Node) admit(ctx context.Context, op string, f func(context.Context) error) (err error) {
 	ctx, call, err := n.life.Admit(ctx)
 	if err != nil {
@@ -21,7 +22,7 @@ func (n *Node) admit(ctx context.Context, op string, f func(context.Context) err
 	return f(ctx)
 }
 
-// do is admit, and puts op before the error of f too.
+// do is like admit, but also puts op before the error of f.
 func (n *Node) do(ctx context.Context, op string, f func(context.Context) error) error {
 	return n.admit(ctx, op, func(ctx context.Context) error { return opError(op, f(ctx)) })
 }

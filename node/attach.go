@@ -117,7 +117,7 @@ func (a *Attachment) open(ctx context.Context, b commit.Blob) error {
 		return err
 	}
 	a.r.onClose(func() { _ = f.Close() }) // it never fails
-	f.LimitReadAhead(0)                   // the header says nothing about what is read next
+	f.LimitReadAhead(0)                   // the header does not predict the next read
 	defer f.LimitReadAhead(f.Size())
 	a.plain, err = agefile.Decrypt(f, b.Key, b.Size)
 	return err

@@ -68,7 +68,8 @@ func (n adapterAPI) BackupAs(ctx context.Context, w io.Writer, have []SavedSegme
 // IsBackup reports whether dir is a backup. Open permanently turns it into a repo, unless Options.ReadOnly is set.
 func IsBackup(dir string) bool { return repo.IsBackup(dir) }
 
-// reportBackupDecay has the next run into a backup repair the bad bytes that opening it has met.
+// reportBackupDecay marks a backup as suspect if opening it has met bad bytes, so that its next run repairs
+// them.
 func (n *Node) reportBackupDecay() {
 	if n.readOnly && repo.IsBackup(n.dir) && n.disk.Stats().BadBytes > 0 {
 		_ = backup.Suspect(n.dir) // on a read-only disk the runs find them in time by themselves

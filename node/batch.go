@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	// batchBytes and batchBlocks are how much an add collects before it hands
-	// blocks to the store, which syncs once for each batch.
+	// batchBytes and batchBlocks limit the batch that an add collects before it hands it to the store, which syncs
+	// once for each batch.
 	batchBytes  = 4 << 20
 	batchBlocks = 1024
 	// batchesInFlight is how many batches are being stored while the next is
@@ -28,13 +28,12 @@ const (
 	handoverBytes = 1 << 20
 )
 
-// batch is the Putter of an add: it collects blocks and stores many at once,
-// beside the reading and hashing of the next. An error of the store is
-// returned by the first call that can.
+// batch is the Putter of an add. It collects blocks and stores many at once, while the next are read and hashed.
+// An error of the store is returned by the next call that can report it.
 type batch struct {
 	node  *Node
 	lease *retain.Lease
-	label func(context.Context, []cid.Cid) error // records who may read blocks, before they are stored
+	label func(context.Context, []cid.Cid) error // records the blocks' audience before they are stored
 	done  func()                                 // lets their labels be pruned
 	files *inplace.Adder                         // nil unless the add is in place
 
@@ -62,8 +61,8 @@ func newBatch(n *Node, o AddOptions) *batch {
 	return b
 }
 
-// cancelWith cancels writes if ctx ends before detach is called. A write outlives the call that began
-// it, so it obeys the context of the call that is running, not its own.
+// cancelWith cancels the writes if ctx ends before detach is called. A write outlives the call that began it, so
+// it follows the context of the call that is running now.
 func (b *batch) cancelWith(ctx context.Context) (detach func()) {
 	writes := b.writes.Load()
 	stop := context.AfterFunc(ctx, func() { writes.Close(context.Cause(ctx)) })
@@ -74,7 +73,7 @@ func (b *batch) cancelWith(ctx context.Context) (detach func()) {
 	}
 }
 
-// release waits for the writes, which must not outlive the lease, and ends that.
+// release waits for the writes, which must not outlive the lease, and then releases the lease.
 func (b *batch) release() {
 	_ = b.storing.Wait() // flush reports it, if it matters
 	if b.files != nil {
@@ -163,7 +162,7 @@ func (b *batch) flush(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// announce tells peers that were waiting for blocks that they are here.
+// announce notifies the peers that were waiting for these blocks.
 func (n *Node) announce(blocks []block.Block) {
 	if n.exchange != nil {
 		n.exchange.Announce(cidsOf(blocks)...)

@@ -41,7 +41,8 @@ func (n *Node) openDenylists(o Options) (err error) {
 	return nil
 }
 
-// DenylistWarnings names the lines of the denylists that are skipped or doubtful, as Options.Logger was told.
+// DenylistWarnings names the lines of the denylists that are skipped or doubtful, as they were logged to
+// Options.Logger.
 func (n *Node) DenylistWarnings() []string { return n.denylists.Warnings() }
 
 // CheckPath returns an error matching ErrDenied if a denylist refuses the path; one without segments stands for a

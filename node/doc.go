@@ -20,7 +20,8 @@
 //   - Serve untrusted clients: [Node.Public].
 //   - Protect data: [Node.Backup], [Node.Restore], [Node.Verify].
 //
-// The package only assembles the protocols; its methods forward to inner packages, which hold the policy.
+// The package only assembles the protocols; its methods forward to inner packages, which hold the policy. To see how
+// the parts are connected, read Open in node.go first, then repo.go for storage and network.go for the protocols.
 //
 // # Contracts
 //

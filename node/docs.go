@@ -119,14 +119,14 @@ func (n *Node) guardedState() ds.Batching {
 	return n.state
 }
 
-// unwritable is a state that takes no documents: it is a copy that is thrown away.
+// unwritable is a state that refuses documents, because it is a copy that will be discarded.
 type unwritable struct{ ds.Batching }
 
 func (unwritable) Put(context.Context, ds.Key, []byte) error { return ErrReadOnly }
 func (unwritable) Delete(context.Context, ds.Key) error      { return ErrReadOnly }
 func (unwritable) Batch(context.Context) (ds.Batch, error)   { return nil, ErrReadOnly }
 
-// served is what the exchange serves.
+// served returns the source of the blocks that the exchange serves.
 func (n *Node) served() blockstore.Store {
 	docs, err := n.Docs()
 	if err != nil {

@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// eventPeriod is how often the node's state is compared with what the log last said.
+	// eventPeriod is how often the node's state is compared with the last logged one.
 	eventPeriod = time.Second
 	// eventPause is the least time between two events of one kind, so that a state that
 	// flaps does not fill the log.

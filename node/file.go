@@ -15,8 +15,8 @@ import (
 	"github.com/p2pnode/p2pnode/unixfs"
 )
 
-// reading is what an open file, tree or directory consists of: a session that lives until the
-// handle or the node is closed, and a hold on the DAG that is read.
+// reading holds the resources of an open file, tree or directory: a session that lives until the handle or the
+// node is closed, and a hold on the DAG that is read.
 type reading struct {
 	handle  *handle
 	session *Session
@@ -33,7 +33,7 @@ func (n *Node) read(ctx context.Context) (context.Context, reading) {
 // hold protects the DAG below root until the reading is closed.
 func (r reading) hold(root cid.Cid) { r.onClose(r.session.Hold(root)) }
 
-// onClose adds f to what closing does, once no call runs.
+// onClose registers f to run when the reading is closed and no call runs any more.
 func (r reading) onClose(f func()) {
 	before := r.handle.release
 	r.handle.release = func() { before(); f() }
@@ -169,7 +169,7 @@ func (n *Node) open(ctx context.Context, path unixfs.Path, o exchange.FetchOptio
 	return f, nil
 }
 
-// file makes the reading that of the file at c.
+// file opens the file at c within the reading.
 func (r reading) file(ctx context.Context, c cid.Cid) (*File, error) {
 	r.hold(c)
 	f, err := unixfs.Open(ctx, r.session, c)

@@ -44,7 +44,8 @@ func (h *handle) enter() error {
 	return nil
 }
 
-// leave ends a call. If err is not nil and the call was cut short, *err says what was closed.
+// leave ends a call. If err is not nil and the call was cut short, *err names the handle or node that was
+// closed.
 func (h *handle) leave(err *error) {
 	if err != nil && *err != io.EOF {
 		*err = h.own.Explain(h.node.Explain(*err))

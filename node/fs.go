@@ -115,7 +115,7 @@ type openDir struct {
 	name    string
 	link    unixfs.Link
 	links   iter.Seq2[unixfs.Link, error] // nil once they have been read into entries
-	entries []fs.DirEntry                 // what ReadDir has yet to return
+	entries []fs.DirEntry                 // those that ReadDir has yet to return
 }
 
 func (d *openDir) Stat() (fs.FileInfo, error) { return info{d.link}, nil }
@@ -167,7 +167,7 @@ func (i info) ModTime() time.Time { return i.link.ModTime }
 func (i info) IsDir() bool        { return i.link.Type == unixfs.TypeDir }
 func (i info) Sys() any           { return i.link }
 
-// Mode gives permissions that read well where the DAG keeps none.
+// Mode returns default permissions if the DAG records none.
 func (i info) Mode() fs.FileMode {
 	perm := i.link.Mode.Perm()
 	switch i.link.Type {

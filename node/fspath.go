@@ -28,7 +28,7 @@ var (
 	errNotDir      = errors.New("not a directory")
 )
 
-// lastLink says what lookUp does if the name itself is that of a symbolic link.
+// lastLink says whether lookUp follows a symbolic link that is the last element of the name.
 type lastLink bool
 
 const (

@@ -14,7 +14,7 @@ import (
 	"github.com/p2pnode/p2pnode/node/internal/host/p2phost"
 )
 
-// Identity is what a peer says of itself. The lists are sorted.
+// Identity is a peer's description of itself. The lists are sorted.
 type Identity struct {
 	PublicKey []byte   // in libp2p's encoding; nil if unknown
 	Addrs     []string // without /p2p/ID

@@ -113,7 +113,7 @@ func (n *Node) openNetwork(ctx context.Context, key crypto.PrivKey, o Options) e
 	if err := o.Limits.Check(); err != nil {
 		return fmt.Errorf("open exchange: %w", err)
 	}
-	// The host may have an identity of its own: who edits is whom peers know.
+	// An injected host may have its own identity. Documents must be signed with the key that peers know.
 	if own := n.host.Peerstore().PrivKey(n.id); own != nil {
 		key = own
 	}

@@ -71,7 +71,7 @@ type adapterHandle = adapter.Handle[adapterAPI]
 type runState struct {
 	tasks    []task // until start
 	stop     context.CancelFunc
-	stopDocs func() // before stop: documents say goodbye
+	stopDocs func() // runs before stop, so that documents can notify their peers
 	running  errgroup.Group
 
 	deferredMFS deferredMFS

@@ -23,7 +23,7 @@ import (
 	"github.com/p2pnode/p2pnode/unixfs"
 )
 
-// connectTimeout bounds a dial that nobody waits for.
+// connectTimeout bounds a dial in the background.
 const connectTimeout = 15 * time.Second
 
 // ErrPortTaken means that a port in Options.Listen is in use.
@@ -163,8 +163,8 @@ func (n *Node) Relays() []string {
 }
 
 // FindProviders yields the peers with a provider record for c, as the DHT and the delegated routers find them; a peer
-// comes again if more addresses turn up. [Node.Public] yields what a stranger may learn: the DHT's providers and
-// this node, and none for a private CID.
+// comes again if more addresses turn up. [Node.Public] yields only the providers that a stranger may learn of: the
+// DHT's providers and this node, and none for a private CID.
 func (n *Node) FindProviders(ctx context.Context, c cid.Cid) iter.Seq2[peer.AddrInfo, error] {
 	return admitSeq(ctx, n, func(ctx context.Context, yield func(peer.AddrInfo, error) bool) {
 		if n.dht == nil {

@@ -88,7 +88,7 @@ func (n *Node) AllowPeer(ctx context.Context, p peer.ID) error {
 	})
 }
 
-// openPeerScores opens what is known of peers.
+// openPeerScores opens the peer scores, with the operator's bans and exemptions.
 func (n *Node) openPeerScores(ctx context.Context) (err error) {
 	n.scores, err = peerscore.Open(ctx, n.guardedState())
 	return err

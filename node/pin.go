@@ -69,7 +69,7 @@ type PinProgress struct {
 	Last bool
 }
 
-// pinProgressInterval is how often a Pin tells how far it is.
+// pinProgressInterval is how often Pin reports its progress.
 const pinProgressInterval = 200 * time.Millisecond
 
 // Pin fetches and pins the DAG below path. On success the blocks and the pin are on disk. An existing pin of that
@@ -138,7 +138,7 @@ func (n *Node) firstNodes(ctx context.Context, root cid.Cid, most int) ([]cid.Ci
 	return list, nil
 }
 
-// pin fetches and keeps what is below path. Some blocks below which all is here may be told.
+// pin fetches and pins the DAG below path. here may list blocks whose DAGs are known to be stored in full.
 func (n *Node) pin(ctx context.Context, call *lifetime.Call, path unixfs.Path, name string, here []cid.Cid, progress func(PinProgress)) (cid.Cid, error) {
 	if err := checkPinName(name); err != nil {
 		return cid.Undef, err
@@ -171,7 +171,7 @@ func (n *Node) fetchAndKeep(ctx context.Context, call *lifetime.Call, path unixf
 		if findErr != nil {
 			return findErr
 		}
-		if !root.Defined() { // held across tries, so that no room is made at its expense
+		if !root.Defined() { // held across tries, so that eviction spares the blocks fetched so far
 			drop, attempt := g.Hold(found), n.beginDownload(outer, g, found, path)
 			root, end = found, func() { attempt.End(outcomeOf(err)); drop() }
 		}

@@ -69,7 +69,7 @@ func (n adapterAPI) FindPin(ctx context.Context, root cid.Cid) (Pin, error) {
 	})
 }
 
-// pinned ends what a new recursive pin of root replaces.
+// pinned removes the download and the direct pin that a new recursive pin of root replaces.
 func (n *Node) pinned(ctx context.Context, root cid.Cid) {
 	_ = n.downloads.Remove(ctx, root) // an add or an import has completed it; usually there is none
 	if n.directPins.Count() > 0 {

@@ -167,7 +167,8 @@ func (n *Node) startMoving(key cid.Cid) {
 }
 
 // keepMoving returns why a pin's ticket or ctx has ended. A running move is finished before the next begins, so a
-// version that never rests starves no pin. A failed one gives way to a newer version, which reuses its blocks.
+// pin still moves if new versions keep coming. A failed one gives way to a newer version, which reuses its
+// blocks.
 func (n *Node) keepMoving(ctx context.Context, key cid.Cid) error {
 	f, err := n.following.pins.Get(ctx, key)
 	if err != nil {

@@ -50,8 +50,8 @@ func (n *Node) ProvideAll(ctx context.Context, cids []cid.Cid) error {
 	})
 }
 
-// provide orders that the network learns who has the roots; the order is on
-// disk when it returns, and is kept for as long as the blocks are. Private roots are left out.
+// provide queues provider records for the roots. The request is on disk when it returns, and is kept for as long
+// as the blocks are. Private roots are left out.
 func (n *Node) provide(ctx context.Context, roots ...cid.Cid) error {
 	if len(roots) == 0 {
 		return nil
@@ -90,9 +90,9 @@ func (n *Node) collected(ctx context.Context) {
 	}
 }
 
-// reconcileProvided has the keys of all roots provided, also those that an earlier release pinned
-// without a network, and nothing that was collected. It is repaired by the next start, and the
-// next collection, if it fails.
+// reconcileProvided makes the provider journal match the roots. It adds the keys of all roots, also those that
+// an earlier release pinned without a network, and removes those of collected blocks. After a failure, the next
+// start or collection repeats it.
 func (n *Node) reconcileProvided(ctx context.Context) {
 	roots, err := n.keeper.Roots(ctx)
 	if err == nil {
@@ -119,8 +119,8 @@ func (n *Node) pruneProvided(ctx context.Context, cids []cid.Cid) {
 	}
 }
 
-// has reports whether a public block is in the store, or c is what others find this node by: in a topic, as a
-// relay, or with a ticket. It keeps nothing from being collected.
+// has reports whether c is a stored public block, or a key by which peers find this node: that of a topic, of
+// the relay or of a ticket. It protects nothing from collection.
 func (n *Node) has(ctx context.Context, c cid.Cid) (bool, error) {
 	_, err := n.files.Known().Size(ctx, c)
 	if !errors.Is(err, block.ErrNotFound) {

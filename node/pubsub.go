@@ -19,7 +19,7 @@ const MessageSizeMax = gossip.PlainSizeMax
 // ErrSubscribers means that the node has 256 subscriptions already.
 var ErrSubscribers = pubsub.ErrSubscribers
 
-// TopicMessage is a message that its author has signed. Anybody can be an author.
+// TopicMessage is a message that its author has signed. Any peer can be an author.
 type TopicMessage struct {
 	From  peer.ID `json:"from"`
 	Seqno uint64  `json:"seqno,string"` // with From, it identifies the message

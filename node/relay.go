@@ -17,7 +17,7 @@ import (
 // ErrNotRelay means that a node was opened without Options.Relay, or offline.
 var ErrNotRelay = errors.New("this node is not a relay")
 
-// RelayPolicy sets which peers a relay serves, and at what rates. Limits also apply to relayed bytes.
+// RelayPolicy sets which peers a relay serves, and at which rates. Limits also apply to relayed bytes.
 type RelayPolicy struct {
 	// Allow lists the peers that may hold a relay reservation. Any peer, of any network, may dial them. With nil, all
 	// members of the node's network may reserve and dial; an empty non-nil list admits none.

@@ -76,17 +76,17 @@ func OwnedBy(dir string, pid int) (bool, error) { return repo.OwnedBy(dir, pid) 
 type storage struct {
 	folder   *repo.Repo     // nil for none
 	dir      string         // of the repo; "" for none
-	readOnly bool           // it takes no writes: what must be kept is refused
+	readOnly bool           // it refuses all writes that must be durable
 	disk     *disk.Store    // nil when the store was injected or is memory
 	files    *inplace.Store // the blocks of disk, and those in users' files
 	state    ds.Batching
 	indexes  *derived.DB // of the state
 	keeper   *retain.Keeper
-	store    *retain.Store // the keeper's; every block goes through it
+	store    *retain.Store // the collector's; every block goes through it
 }
 
-// openRepo opens what is kept: key, blocks, state. Whatever was injected stays
-// the caller's to close.
+// openRepo opens the key, the blocks and the state. The caller remains responsible for closing an injected store
+// or state.
 func (n *Node) openRepo(ctx context.Context, o Options) (crypto.PrivKey, error) {
 	key, err := n.openFolder(o)
 	if err != nil {
@@ -144,7 +144,7 @@ func (n *Node) startCollector(ctx context.Context) error {
 		if ctx.Err() != nil {
 			return err
 		}
-		// The node opens all the same: a full disk is cured by its GC.
+		// The node still opens, so that GC can free the full disk.
 		n.log.Warn("repo upgrade is incomplete and will be retried", "err", err)
 	}
 	if err := n.upgradeForDownloads(); err != nil {

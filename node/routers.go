@@ -93,7 +93,7 @@ func (f finderFunc) FindProviders(ctx context.Context, c cid.Cid) iter.Seq2[peer
 
 // providersOf is the search of FindProviders.
 func (n *Node) providersOf(ctx context.Context, c cid.Cid) iter.Seq2[peer.AddrInfo, error] {
-	n.access.Private(ctx, c) // settles whether it is pinned
+	n.access.Private(ctx, c) // waits until the labels know whether a pin makes it public
 	if !n.isPublic(ctx) {
 		return publicRouter{n, finderFunc(n.holders.Providers), n.routers()}.FindProviders(ctx, c)
 	}

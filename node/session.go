@@ -152,7 +152,7 @@ func (s *Session) Fetch(root cid.Cid, o exchange.Order, stops ...cid.Cid) {
 	s.FetchDAG(root, exchange.FetchOptions{Sequential: o == exchange.Forward, OnDemand: o == exchange.Parts, Stops: stops})
 }
 
-// begins notes that what is asked for may be below c.
+// begins notes that the blocks which are requested next may lie below c.
 func (s *Session) begins(c cid.Cid) {
 	s.trace.Read(c)
 	if s.network != nil {
@@ -216,7 +216,7 @@ func (n *Node) Local() block.Getter {
 	return &Session{life: n.life, store: n.store, holders: n.holders, denied: n.denylists, public: n.public}
 }
 
-// resolve resolves a path and has what it leads to fetched in that order.
+// resolve resolves a path, and announces that the DAG at its end will be fetched in the given order.
 func (s *Session) resolve(ctx context.Context, path unixfs.Path, o exchange.FetchOptions) (unixfs.Link, error) {
 	if err := checkPath(s.denied, path); err != nil {
 		return unixfs.Link{}, err

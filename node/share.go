@@ -26,7 +26,7 @@ var (
 	ErrPrivate = labels.ErrPrivate
 )
 
-// sharing is the part of a Node that issues and opens tickets, and decides who may read.
+// sharing is the part of a Node that issues and opens tickets, and controls access to blocks.
 type sharing struct {
 	access  *labels.Labels
 	shares  *share.Set
@@ -43,7 +43,7 @@ type ShareOptions struct {
 	Expires time.Time
 	// Public advertises the CID and serves it to everyone, as an add does.
 	Public bool
-	// Legacy issues a ticket for older builds, which lack ticket proofs. While it is live, any peer that knows the
+	// Legacy issues a ticket for older builds, which lack ticket proofs. While it is valid, any peer that knows the
 	// CID can fetch the content.
 	Legacy bool
 	// Internet makes the ticket's holders meet through the public IPFS network, which is used only for relays and the
@@ -60,7 +60,7 @@ type ShareOptions struct {
 
 func (o *ShareOptions) private() bool { return o != nil && !o.Public && !o.Legacy }
 
-// Share is content that peers fetch by ticket. It is kept like a pin while one of its tickets is live.
+// Share is content that peers fetch by ticket. It is kept like a pin while one of its tickets is valid.
 type Share struct {
 	Cid     cid.Cid   `json:"cid"`
 	Name    string    `json:"name,omitempty"` // in the newest ticket
@@ -126,7 +126,7 @@ func (n *Node) accessChanged(ctx context.Context, hidden []cid.Cid) {
 	}
 }
 
-// share issues a ticket for what was added. When it returns nil, the ticket is on disk, and so is the order to
+// share issues a ticket for an added DAG. When it returns nil, the ticket is on disk, and so is the request to
 // advertise its key.
 func (n *Node) share(ctx context.Context, root unixfs.Link, o ShareOptions, inPlace bool, issued func(string)) (err error) {
 	ctx, call, err := n.life.Admit(ctx)

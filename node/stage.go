@@ -54,7 +54,7 @@ func (n *Node) dropPrivateGarbage(ctx context.Context, blocks []block.Block) (er
 		case !private:
 		case scope == labels.Withheld(): // public in the repo that it came from
 			n.access.Reveal(b.Cid())
-		case b.Size() > emptyNodeSizeMax: // many shares have empty nodes, which readers know by heart
+		case b.Size() > emptyNodeSizeMax: // many shares have empty nodes, which readers need not fetch
 			_ = n.keeper.Remove(ctx, b.Cid()) // then it stays private
 		}
 	}

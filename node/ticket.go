@@ -25,7 +25,7 @@ var (
 	ErrNetwork = errors.New("the ticket is for another network")
 )
 
-// IssuedTicket describes a live ticket of a share, without its secret.
+// IssuedTicket describes a valid ticket of a share, without its secret.
 type IssuedTicket struct {
 	ID      string    `json:"id"` // for Withdraw
 	Name    string    `json:"name,omitempty"`
@@ -59,7 +59,7 @@ func (n *Node) ticketText(ctx context.Context, s share.Share) string {
 	return t.String()
 }
 
-// Tickets lists a share's live tickets, oldest first. The error is ErrNotShared if there are none.
+// Tickets lists a share's valid tickets, oldest first. The error is ErrNotShared if there are none.
 func (n *Node) Tickets(ctx context.Context, root cid.Cid) ([]IssuedTicket, error) {
 	return admitCall(ctx, n, "list tickets of "+root.String(), func(ctx context.Context) (list []IssuedTicket, err error) {
 		s, err := n.shares.Get(ctx, root)
@@ -134,7 +134,7 @@ func (n *Node) openTicket(ctx context.Context, t ticket.Ticket) error {
 	return n.receive(ctx, t)
 }
 
-// receive has the holders of a ticket met from now on.
+// receive stores a ticket, so that the node looks for its holders from now on.
 func (n *Node) receive(ctx context.Context, t ticket.Ticket) error {
 	if err := n.checkNetwork(t.Network, t.Private, t.Internet); err != nil {
 		return err

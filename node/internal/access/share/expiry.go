@@ -104,7 +104,7 @@ func (s *Set) due(ctx context.Context) (roots []cid.Cid, next string, err error)
 	return roots, next, nil
 }
 
-// sweep clears away the tickets that are over, and returns how long it is until the next sweep.
+// sweep removes the expired and withdrawn tickets, and returns how long it is until the next sweep.
 func (s *Set) sweep(ctx context.Context) (pause time.Duration, err error) {
 	roots, next, err := s.due(ctx)
 	ended := false

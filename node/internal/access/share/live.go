@@ -143,7 +143,8 @@ func (s *Set) loadLive(ctx context.Context) error {
 	})
 }
 
-// liveShares waits for no change, since a change waits for the reference counts, and those for this list.
+// liveShares lists the live shares without taking changing. A change waits for the reference counts, and those
+// wait for this list.
 func (s *Set) liveShares() (list []Share) {
 	for _, x := range s.versions.Range {
 		list = append(list, x.(Share))

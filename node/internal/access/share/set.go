@@ -28,11 +28,11 @@ const (
 	sharesMax = 1 << 16
 	// recordPrefix and a root are the key of its record.
 	recordPrefix = "/shares"
-	// ticketsMax is how many live tickets a share has at most. Each costs a provider record.
+	// ticketsMax is how many valid tickets a share has at most. Each costs a provider record.
 	ticketsMax = 256
 )
 
-// Errors that callers decide on.
+// Errors that callers branch on.
 var (
 	// ErrNotShared means that there is no such share or ticket.
 	ErrNotShared = errors.New("not shared")
@@ -129,7 +129,7 @@ func (s *Set) stored(ctx context.Context, root cid.Cid) (Share, error) {
 	return r.share(), err
 }
 
-// Get returns a share with its live tickets, or ErrNotShared if it has none.
+// Get returns a share with its valid tickets, or ErrNotShared if it has none.
 func (s *Set) Get(ctx context.Context, root cid.Cid) (Share, error) {
 	x, err := s.stored(ctx, root)
 	x = s.withValidTickets(x)
@@ -139,7 +139,8 @@ func (s *Set) Get(ctx context.Context, root cid.Cid) (Share, error) {
 	return x, err
 }
 
-// Newest returns a share with its newest live ticket alone. If all have expired a moment ago, it is the newest of those.
+// Newest returns a share with its newest valid ticket alone. If all have expired a moment ago, it is the newest of
+// those.
 func (s *Set) Newest(ctx context.Context, root cid.Cid) (Share, error) {
 	x, err := s.stored(ctx, root)
 	if valid := s.withValidTickets(x); len(valid.Tickets) > 0 {
@@ -152,7 +153,7 @@ func (s *Set) Newest(ctx context.Context, root cid.Cid) (Share, error) {
 	return x, err
 }
 
-// List returns the shares that have live tickets, in the order of their CIDs.
+// List returns the shares that have valid tickets, in the order of their CIDs.
 func (s *Set) List(ctx context.Context) (list []Share, err error) {
 	records, err := s.ledger.List(ctx)
 	for _, r := range records {
@@ -163,7 +164,7 @@ func (s *Set) List(ctx context.Context) (list []Share, err error) {
 	return list, err
 }
 
-// Legible returns the shares that can be read, each with its live tickets. It waits for no change.
+// Legible returns the shares that can be read, each with its valid tickets. It waits for no change.
 func (s *Set) Legible(ctx context.Context) (list []Share) {
 	for _, r := range s.ledger.Legible(ctx) {
 		list = append(list, s.withValidTickets(r.share()))
@@ -300,7 +301,8 @@ func (s *Set) Root(ctx context.Context, root cid.Cid) (retain.Root, error) {
 	return s.withValidTickets(r.share()).Root(), err
 }
 
-// Roots implements retain.RootSet. A share whose tickets are all over is kept for nobody until Run ends it.
+// Roots implements retain.RootSet. A share without a valid ticket is kept, but served to no peer, until Run ends
+// it.
 func (s *Set) Roots(ctx context.Context) (roots []retain.Root, err error) {
 	records, err := s.ledger.List(ctx)
 	for _, r := range records {

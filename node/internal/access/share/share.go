@@ -1,6 +1,15 @@
-// Package share is the root set of shares: DAGs that are kept while at least one of their tickets is live.
+// Package share is the root set of shares: DAGs that are kept while at least one of their tickets is valid. A share lets
+// a user give content to chosen peers, and take it back.
 //
-// It issues, expires and withdraws (revokes) tickets. node/internal/access/holders handles all communication with peers.
+// A [Set] issues, expires and withdraws (revokes) tickets. Each share is one record in a retain.Ledger, and so one
+// retain.Root. Its audience is the ticket holders, or everyone while it has a public or legacy ticket. Each ticket adds
+// the key of one provider record. Before the first ticket that needs proof is issued, all blocks of the share are
+// labelled private (package labels). Package holders handles all communication with peers.
+//
+// Read share.go first, for the records, and then set.go. withdrawal.go and expiry.go end tickets, and tombstones.go
+// remembers the withdrawn ones. index.go lets each of these read only its own share; it is derived from the records, and
+// any doubt rebuilds it. A live share is one whose content has versions. It is filed under a key, which signs the head
+// of each version (live.go).
 //
 // Invariant: a withdrawn ticket never becomes valid again, even if its content is shared again or restored.
 package share
@@ -74,7 +83,7 @@ func (s Share) Expires() (last time.Time) {
 	return last
 }
 
-// Ticket returns t as its receiver gets it, but for the network and the issuer.
+// Ticket returns t as its receiver gets it, without the network and the issuer.
 func (s Share) Ticket(t Ticket) ticket.Ticket {
 	if s.IsLive() {
 		s.Size = 0 // the ticket stays the same
@@ -83,7 +92,7 @@ func (s Share) Ticket(t Ticket) ticket.Ticket {
 		Proof: t.NeedsProof() || t.Internet || s.IsLive(), Internet: t.Internet, Live: s.IsLive()}
 }
 
-// Root returns what the share keeps, for whom, and under which keys.
+// Root returns the share's DAG, its audience and the keys of its provider records.
 func (s Share) Root() retain.Root {
 	r := retain.Root{Cid: s.Content(), Key: s.Cid, Name: s.Newest().Name, InPlace: s.InPlace, Audience: retain.TicketHolders}
 	for _, t := range s.Tickets {

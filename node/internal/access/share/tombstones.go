@@ -17,7 +17,7 @@ import (
 const (
 	// tombstonePrefix and a ticket's ID are the key of a tombstone; the value is the time in decimal Unix seconds.
 	tombstonePrefix = "/withdrawn"
-	// tombstonesMax is how many withdrawals are remembered. The oldest make room, a batch at a time.
+	// tombstonesMax is how many withdrawals are remembered. The oldest are dropped, a batch at a time.
 	tombstonesMax = 1 << 16
 	// tombstoneBatch is how many are written or deleted in one transaction.
 	tombstoneBatch = 1024

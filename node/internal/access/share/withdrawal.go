@@ -28,7 +28,8 @@ func (s *Set) Unshare(ctx context.Context, root cid.Cid) error {
 	return s.end(ctx, root, func(Ticket) bool { return true })
 }
 
-// end withdraws the chosen tickets of a share, clears away those that are over, and with the last one the blocks.
+// end withdraws the chosen tickets of a share, and removes those that are no longer valid. With the last ticket
+// it removes the blocks.
 func (s *Set) end(ctx context.Context, root cid.Cid, chosen func(Ticket) bool) error {
 	before, after, err := s.removeTickets(ctx, root, chosen)
 	if err != nil {
@@ -55,8 +56,8 @@ func (s *Set) end(ctx context.Context, root cid.Cid, chosen func(Ticket) bool) e
 	return err
 }
 
-// removeTickets changes the record. The tombstones are written first and take effect by themselves, so a crash cannot undo
-// a withdrawal.
+// removeTickets removes the chosen and the invalid tickets from a share's record. The tombstones are written first and
+// take effect by themselves, so a crash cannot undo a withdrawal.
 func (s *Set) removeTickets(ctx context.Context, root cid.Cid, chosen func(Ticket) bool) (before, after Share, err error) {
 	s.changing.Lock()
 	defer s.changing.Unlock()
