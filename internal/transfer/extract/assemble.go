@@ -30,7 +30,7 @@ func Assemble(ctx context.Context, out string, node assemble.Node, round assembl
 	return run(t, round.Root, o, func(u *update) error {
 		a := &assembly{update: u, node: node, isDiscreet: round.Withholds}
 		tree, lost := a.receive(ctx, round)
-		if tree == nil || lost != nil && o.revision != nil {
+		if tree == nil || (lost != nil && o.revision != nil) {
 			return lost
 		}
 		steps, err := u.deliver(tree)
@@ -70,7 +70,8 @@ func (a *assembly) receive(ctx context.Context, round assemble.Round) (tree []as
 		return nil, err
 	}
 	if len(a.lent)+len(a.pending) > 0 || a.o.DryRun {
-		if tree, err = a.preview(ctx); err != nil || a.o.DryRun {
+		tree, err = a.preview(ctx)
+		if err != nil || a.o.DryRun {
 			return tree, err
 		}
 	}
@@ -164,10 +165,10 @@ func (a *assembly) offer(ctx context.Context, files []assemble.Entry) error {
 			}
 			a.survey(&e)
 			switch _, _, old := a.older(&e); {
-			case a.o.DryRun || old != nil && a.o.Existing == Skip:
+			case a.o.DryRun, old != nil && a.o.Existing == Skip:
 			case !e.Guess:
 				a.pending = append(a.pending, e)
-			case a.o.InPlace && (old == nil || !old.IsDir() && (old.Size() > e.Size || old.Size() < e.Size-codec.WrapSizeMax)):
+			case a.o.InPlace && (old == nil || (!old.IsDir() && (old.Size() > e.Size || old.Size() < e.Size-codec.WrapSizeMax))):
 				guesses = append(guesses, e) // any other may be unchanged, and the next round names it again
 			}
 		}
@@ -238,7 +239,8 @@ func (a *assembly) lend(ctx context.Context, files []assemble.Entry) error {
 	var need int64
 	for _, e := range files {
 		var taken int64
-		if a.reclaim(&e); a.stage.resumed {
+		a.reclaim(&e)
+		if a.stage.resumed {
 			if _, info, err := a.stage.find(partOf(e.Path)); err == nil {
 				taken = allocated(info)
 			}

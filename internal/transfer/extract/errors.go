@@ -19,7 +19,8 @@ func (e *ConflictError) add(at, obstacle string) {
 	if obstacle == "" {
 		return
 	}
-	if e.count++; e.count <= conflictsShown {
+	e.count++
+	if e.count <= conflictsShown {
 		e.first = append(e.first, fmt.Sprintf("%s (%s)", at, obstacle))
 	}
 }

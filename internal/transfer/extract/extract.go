@@ -145,19 +145,22 @@ func (u *update) isRefused(failure error) bool {
 	if errno.Is(failure, errno.DiskFull) && u.target.lone != "" && !u.o.InPlace {
 		return !HasOlder(u.target.out)
 	}
-	return errors.As(failure, new(*NameError)) || errors.Is(failure, assemble.ErrUnsuitable) ||
-		len(u.staged) == 0 && (errors.As(failure, new(*SpaceError)) || errors.As(failure, new(*ConflictError)))
+	if errors.As(failure, new(*NameError)) || errors.Is(failure, assemble.ErrUnsuitable) {
+		return true
+	}
+	return len(u.staged) == 0 && (errors.As(failure, new(*SpaceError)) || errors.As(failure, new(*ConflictError)))
 }
 
 // end removes the stage of a download that is complete, or was refused at its first attempt.
 func (u *update) end(failure error) (err error) {
 	complete := failure == nil && len(u.done.Kept) == 0
-	if complete || !u.stage.resumed && u.isRefused(failure) {
-		if err = u.stage.remove(); errno.Is(err, errno.InUse) { // which takes nothing from the download
+	if complete || (!u.stage.resumed && u.isRefused(failure)) {
+		err = u.stage.remove()
+		if errno.Is(err, errno.InUse) { // which takes nothing from the download
 			u.done.Stages, err = append(u.done.Stages, u.stage.Stage), nil
 		}
 	}
-	if u.target.reopened || u.stage.Reopened || complete && u.stage.Made {
+	if u.target.reopened || u.stage.Reopened || (complete && u.stage.Made) {
 		err = errors.Join(err, finishFolder(u.target.top(), &u.root, true))
 	}
 	if failure != nil && u.target.made {

@@ -167,7 +167,7 @@ func (j *journal) lists(at string, p place, buf []byte) bool {
 	info, err := p.lstat()
 	sum := sync.OnceValue(func() uint64 { return checksum(p, info, buf) })
 	return err == nil && slices.ContainsFunc(j.versions[at], func(v version) bool {
-		if v.Sum == 0 || v.Size > rereadSizeMax && v.Changed == infile.ChangeTime(info).UnixNano() {
+		if v.Sum == 0 || (v.Size > rereadSizeMax && v.Changed == infile.ChangeTime(info).UnixNano()) {
 			return v.resembles(info)
 		}
 		return v.Size == info.Size() && v.Sum == sum()

@@ -179,7 +179,7 @@ func (m *Mirror) Scan(ctx context.Context) (done Result, _ error) {
 		switch {
 		case err != nil || info.IsDir() != (e.Type == unixfs.TypeDir):
 			m.doubt(at)
-		case info.IsDir() || e.Version.resembles(info) && e.Version.Changed == infile.ChangeTime(info).UnixNano():
+		case info.IsDir(), e.Version.resembles(info) && e.Version.Changed == infile.ChangeTime(info).UnixNano():
 		default:
 			recent := infile.IsRecent(info)
 			if p, err := c.seek(at); err != nil || checksum(p, info, buf) != e.Version.Sum {

@@ -39,7 +39,8 @@ func (s suggester) Put(ctx context.Context, blocks ...block.Block) error {
 		if _, isLeaf := inplace.Payload(b); !isLeaf {
 			nodes, size = append(nodes, slices.Clone(b.RawData())), size+b.Size()
 		}
-		if size >= suggestionSize || size > 0 && i == len(blocks)-1 {
+		lastBatch := size > 0 && i == len(blocks)-1
+		if size >= suggestionSize || lastBatch {
 			if err := s.node.Suggest(ctx, nodes); err != nil {
 				return err
 			}

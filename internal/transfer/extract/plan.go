@@ -37,7 +37,8 @@ func (s step) isFile() bool { return s.Type == unixfs.TypeFile }
 
 // writes reports whether the step adds a name to its folder.
 func (s step) writes() bool {
-	return s.action == create || s.action == replace || s.action == displace || s.action == keep && !s.isDir()
+	keepsFile := s.action == keep && !s.isDir()
+	return s.action == create || s.action == replace || s.action == displace || keepsFile
 }
 
 // state is the relation of a path on disk to its entry.
@@ -73,7 +74,7 @@ func actionFor(s state, p Policy, lost bool) Action {
 		return missing
 	case s == absent:
 		return create
-	case s == outdated || s == edited && p == shelve:
+	case s == outdated, s == edited && p == shelve:
 		return replace
 	case s == otherType && (p == Replace || p == shelve):
 		return displace
@@ -154,13 +155,14 @@ func (f *plannedFolder) assign(treePath string, t unixfs.Type, d view, notes *Re
 	case isUnfinished(name, t):
 		notes.Parts++
 		return "", nil
-	case f.substitutes[folded] || !isPortable(name) && d.volume(at).fit(name) != name:
+	case f.substitutes[folded], !isPortable(name) && d.volume(at).fit(name) != name:
 		return f.substitute(treePath, notes)
 	case first == "":
 		f.first[folded] = name
 	default:
 		v := d.volume(at)
-		if f.taken[v.key(first)] = true; f.taken[v.key(name)] {
+		f.taken[v.key(first)] = true
+		if f.taken[v.key(name)] {
 			notes.LeftOut = append(notes.LeftOut, treePath)
 			return "", nil
 		}

@@ -175,7 +175,7 @@ func (w *writer) delete(at string) error {
 	switch e := w.o.revision.index.Entries[at]; {
 	case info.IsDir():
 		removeFolder(p) // unless it holds foreign files
-	case e != nil && e.Type != unixfs.TypeDir || w.owns(at, p):
+	case e != nil && e.Type != unixfs.TypeDir, w.owns(at, p):
 		w.done.Deleted++
 		return w.vacate(at, p)
 	}

@@ -58,7 +58,8 @@ func (u *update) owns(at string, p place) bool {
 		return false
 	}
 	sum, e := checksum(p, info, u.buf), u.o.revision.index.Entries[at]
-	return sum != 0 && (e != nil && e.Version.Sum == sum || slices.ContainsFunc(u.stage.versions[at], func(v version) bool { return v.Sum == sum }))
+	indexed := e != nil && e.Version.Sum == sum
+	return sum != 0 && (indexed || slices.ContainsFunc(u.stage.versions[at], func(v version) bool { return v.Sum == sum }))
 }
 
 // shelveSlot moves the former file of a path from the stage to its shelf.

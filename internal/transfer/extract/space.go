@@ -53,7 +53,9 @@ func checkSpace(dir, shown string, need int64) error {
 // FitsTwice reports whether there is space for size bytes in a repo, and again at out. A single block always fits,
 // since it passes through the repo in any case; so does what goes to a device or a pipe.
 func FitsTwice(repo, out string, size int64) bool {
-	if info, err := os.Stat(out); size <= block.SizeMax || err == nil && !info.IsDir() && !info.Mode().IsRegular() {
+	info, err := os.Stat(out)
+	isSpecial := err == nil && !info.IsDir() && !info.Mode().IsRegular()
+	if size <= block.SizeMax || isSpecial {
 		return true
 	}
 	repoFree, repoTotal := spaceAt(repo)

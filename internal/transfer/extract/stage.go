@@ -53,7 +53,7 @@ func (u *update) openStage() (err error) {
 		home = u.o.revision.State("")
 	}
 	own := filepath.Join(home, outfile.StageName(key))
-	found := slices.DeleteFunc(StagesIn(home), func(d Unfinished) bool { return t.absent || d.Ref != "" && string(d.Lone) != t.lone })
+	found := slices.DeleteFunc(StagesIn(home), func(d Unfinished) bool { return t.absent || (d.Ref != "" && string(d.Lone) != t.lone) })
 	if i := slices.IndexFunc(found, func(d Unfinished) bool { return d.Stage == own || d.Ref == u.o.Ref }); i > 0 {
 		found[0], found[i] = found[i], found[0]
 	}
@@ -68,7 +68,8 @@ func (u *update) openStage() (err error) {
 		}
 	}
 	if !s.resumed && !u.o.DryRun {
-		if err = s.make(home, key); err != nil && (u.o.Spare == "" || s.make(u.o.Spare, t.dir+key) != nil) {
+		err = s.make(home, key)
+		if err != nil && (u.o.Spare == "" || s.make(u.o.Spare, t.dir+key) != nil) {
 			return t.failure("", err)
 		}
 	}

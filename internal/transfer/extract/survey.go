@@ -163,7 +163,7 @@ func (u *update) obstacle(s step, parent *assemble.Entry) string {
 	switch {
 	case exists && info.Mode().Type()&^(fs.ModeDir|fs.ModeSymlink|fs.ModeIrregular) != 0:
 		return "it is a device, pipe or socket"
-	case exists && info.IsDir() && (lone || s.action == displace && deviceOf(info) != deviceOf(p.info)):
+	case exists && info.IsDir() && (lone || (s.action == displace && deviceOf(info) != deviceOf(p.info))):
 		return "a folder has that name"
 	case s.action == replace && lone && isWritable(p):
 		return "" // at worst it is overwritten

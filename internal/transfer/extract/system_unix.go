@@ -30,7 +30,10 @@ func allocated(info fs.FileInfo) int64 { return int64(info.Sys().(*syscall.Stat_
 // isPinned reports whether a file in a writable folder can be neither replaced nor overwritten.
 func isPinned(p place, info fs.FileInfo) bool {
 	err := unix.Access(p.path(), unix.W_OK)
-	return err == unix.EPERM || err != nil && p.info.Mode()&fs.ModeSticky != 0 && !isOwn(info) && !isOwn(p.info)
+	if err == unix.EPERM {
+		return true
+	}
+	return err != nil && p.info.Mode()&fs.ModeSticky != 0 && !isOwn(info) && !isOwn(p.info)
 }
 
 // isHeld locks a stage until it is closed, or reports that another get has it. On a volume without locks none has.

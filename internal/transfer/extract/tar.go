@@ -69,7 +69,8 @@ func To(out string, tree Archive, o Options) (Result, error) {
 
 func rootOf(tree Archive) (assemble.Entry, error) {
 	root, err := next(tree)
-	if root.Path = nil; err == io.EOF {
+	root.Path = nil
+	if err == io.EOF {
 		err = errors.New("extract: no entry was received")
 	}
 	return root, err
@@ -80,7 +81,8 @@ func entriesOf(tree Archive, root assemble.Entry) iter.Seq2[assemble.Entry, erro
 	return func(yield func(assemble.Entry, error) bool) {
 		check := newChecker()
 		for e, err := root, error(nil); err != io.EOF && yield(e, err); {
-			if e, err = next(tree); err == nil && root.Type != unixfs.TypeDir {
+			e, err = next(tree)
+			if err == nil && root.Type != unixfs.TypeDir {
 				err = errors.New("extract: more than one file was received")
 			} else if err == nil {
 				err = check.admit(&e)
@@ -126,7 +128,8 @@ func (u *update) receive(e *assemble.Entry, content io.Reader, early *writer) (e
 	content = io.TeeReader(content, u.o.Progress)
 	at, p, info := u.older(e)
 	if info != nil && info.Mode().IsRegular() && info.Size() == e.Size {
-		if equal, beyond, err = u.compare(p, content, e.Size, want); err != nil || equal == e.Size {
+		equal, beyond, err = u.compare(p, content, e.Size, want)
+		if err != nil || equal == e.Size {
 			u.same[string(e.Path)] = versionOf(at, info, 0)
 			return err
 		}
@@ -140,7 +143,9 @@ func (u *update) receive(e *assemble.Entry, content io.Reader, early *writer) (e
 		defer old.Close()
 		content = io.MultiReader(io.TeeReader(io.LimitReader(old, equal), got), content)
 	}
-	if u.survey(e); u.o.DryRun || info != nil && u.o.Existing == Skip {
+	u.survey(e)
+	skipped := info != nil && u.o.Existing == Skip
+	if u.o.DryRun || skipped {
 		return nil
 	}
 	u.reclaim(e)

@@ -35,7 +35,8 @@ func locate(out string, root assemble.Entry, o Options) (*target, error) {
 	t := &target{out: filepath.Clean(out), dir: out, volumes: make(map[uint64]*volume)}
 	info, err := os.Stat(t.out)
 	isDir := err == nil && info.IsDir()
-	wantsDir := root.Type == unixfs.TypeDir || out != "" && os.IsPathSeparator(out[len(out)-1])
+	endsInSeparator := out != "" && os.IsPathSeparator(out[len(out)-1])
+	wantsDir := root.Type == unixfs.TypeDir || endsInSeparator
 	switch {
 	case wantsDir && err == nil && !isDir:
 		return nil, &TargetError{Path: t.out}

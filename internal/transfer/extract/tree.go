@@ -61,7 +61,8 @@ func (c *checker) admit(e *assemble.Entry) error {
 // isUnfinished reports whether an entry is left from a download of the sender's. In any spelling, a stage's name
 // would let the sender write a journal.
 func isUnfinished(name string, t unixfs.Type) bool {
-	return t == unixfs.TypeFile && outfile.IsTemp(name) || outfile.IsStage(Fold(name))
+	isTemp := t == unixfs.TypeFile && outfile.IsTemp(name)
+	return isTemp || outfile.IsStage(Fold(name))
 }
 
 // staysInside reports whether a link at name to target leads to a place below the
@@ -69,7 +70,8 @@ func isUnfinished(name string, t unixfs.Type) bool {
 // only, where it goes up from real folders: behind the name of another link it
 // would go up from wherever that leads.
 func staysInside(name, target string) bool {
-	if target == "" || path.IsAbs(target) || strings.Contains(target, "\x00") || runtime.GOOS == "windows" && strings.ContainsAny(target, `\:`) {
+	windowsSyntax := runtime.GOOS == "windows" && strings.ContainsAny(target, `\:`)
+	if target == "" || path.IsAbs(target) || strings.Contains(target, "\x00") || windowsSyntax {
 		return false
 	}
 	depth := strings.Count(name, "/") // folders above the link

@@ -36,7 +36,7 @@ func volumeAt(dir string) *volume {
 		return made == nil && err == nil
 	}
 	refuses := func(sample string) func() bool {
-		return sync.OnceValue(func() bool { return runtime.GOOS == "windows" || !finds(sample, sample) && finds("", "") })
+		return sync.OnceValue(func() bool { return runtime.GOOS == "windows" || (!finds(sample, sample) && finds("", "")) })
 	}
 	return &volume{likeWindows: refuses(windowsReserved), onlyUTF8: refuses("\xff"),
 		noCase:    sync.OnceValue(func() bool { return finds("a", "A") }),
@@ -46,7 +46,7 @@ func volumeAt(dir string) *volume {
 			defer outfile.Remove(name)
 			made := os.Symlink("target", name)
 			_, err := os.Lstat(name)
-			return outfile.Unsupported(made) || made == nil && err != nil
+			return outfile.Unsupported(made) || (made == nil && err != nil)
 		}),
 		tooLong: func(name string) bool {
 			_, err := os.Lstat(filepath.Join(nearest(dir), name))
@@ -66,7 +66,9 @@ func isPortable(name string) bool {
 // fit returns name, or its substitute. A volume that refuses the characters of Windows gets all of its rules, even if
 // the driver is more lenient: such a stick is read on Windows next.
 func (v *volume) fit(name string) string {
-	if windowsRefuses(name) && v.likeWindows() || !utf8.ValidString(name) && v.onlyUTF8() || len(name) > nameSizeSafe && v.tooLong(name) {
+	if (windowsRefuses(name) && v.likeWindows()) ||
+		(!utf8.ValidString(name) && v.onlyUTF8()) ||
+		(len(name) > nameSizeSafe && v.tooLong(name)) {
 		return Substitute(name, 0)
 	}
 	return name

@@ -97,7 +97,7 @@ func (w *writer) lacksPart(s *step) bool {
 func (w *writer) prepare(s *step) error {
 	switch {
 	case s.isDir():
-		if _, info, err := w.target.find(s.at); s.writes() || err == nil && w.changed[s.at] && mayReopen(info, s.Entry) {
+		if _, info, err := w.target.find(s.at); s.writes() || (err == nil && w.changed[s.at] && mayReopen(info, s.Entry)) {
 			w.stage.list(version{Path: []byte(s.at), Folder: true})
 		}
 		return nil
@@ -256,7 +256,8 @@ func (w *writer) commit(s *step) error {
 	case err != nil:
 		return err
 	case s.action == chmod:
-		if err = to.Chmod(to.name, s.Mode&^w.umask); outfile.Unsupported(err) || errors.Is(err, fs.ErrNotExist) {
+		err = to.Chmod(to.name, s.Mode&^w.umask)
+		if outfile.Unsupported(err) || errors.Is(err, fs.ErrNotExist) {
 			return nil
 		}
 		return err

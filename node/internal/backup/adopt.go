@@ -250,7 +250,8 @@ func (r *restore) pin(ctx context.Context, p pin.Pin) error {
 	}
 	// A pin that is here keeps its audience and its name, and gets no name that was made up.
 	if old, err := r.Pins.Get(ctx, p.Cid); err == nil {
-		if old.Name != "" && old.Name != restoredName || p.Name == restoredName {
+		hasOwnName := old.Name != "" && old.Name != restoredName
+		if hasOwnName || p.Name == restoredName {
 			return nil
 		}
 		p.Private = old.Private
@@ -267,7 +268,8 @@ func (r *restore) pin(ctx context.Context, p pin.Pin) error {
 }
 
 func (r *restore) pinned(p pin.Pin) {
-	if r.res.Pins++; p.Private {
+	r.res.Pins++
+	if p.Private {
 		r.res.Private++
 	}
 	r.o.Pinned(p)

@@ -98,7 +98,8 @@ func (r *restore) readTar(ctx context.Context, in io.Reader) (damaged *oldRepo, 
 	u, first := unpacking{restore: r, byPrefix: make(map[string]*oldRepo)}, len(r.repos)
 	for archive := tar.NewReader(in); err == nil; {
 		var h *tar.Header
-		if h, err = archive.Next(); err == nil && (h.Typeflag == tar.TypeReg || h.Typeflag == tar.TypeGNUSparse) {
+		h, err = archive.Next()
+		if err == nil && (h.Typeflag == tar.TypeReg || h.Typeflag == tar.TypeGNUSparse) {
 			err = u.entry(ctx, path.Clean("/"+h.Name), archive)
 		} else if err != nil && err != io.EOF {
 			err = fmt.Errorf("%w: %w", ErrArchive, err)

@@ -57,7 +57,7 @@ func (f *Folder) scrub(list []Segment) {
 		if all || !known || !c.Modified.Equal(info.ModTime()) || read < scrubSizeMax {
 			read += s.Size
 			sum, err := sumFile(path)
-			if err != nil || known && sum != c.Sum || !known && !isClean(path) {
+			if err != nil || (known && sum != c.Sum) || (!known && !isClean(path)) {
 				continue
 			}
 			c = check{Sum: sum, Modified: info.ModTime(), Checked: time.Now()}

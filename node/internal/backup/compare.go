@@ -29,7 +29,10 @@ func (u *update) compareStates(ctx context.Context) (err error) {
 	if u.report != nil {
 		docs = u.report.Docs
 	}
-	if !exists(u.path("state")) || len(docs) == 0 && !u.doubtful() && len(readJSON[origin](u.path(repo.BackupOrigin)).History) > 0 {
+	if !exists(u.path("state")) {
+		return nil
+	}
+	if len(docs) == 0 && !u.doubtful() && len(readJSON[origin](u.path(repo.BackupOrigin)).History) > 0 {
 		return nil
 	}
 	old, err := repo.ReadState(u.path("state"), u.dir)
@@ -127,5 +130,8 @@ func newRunID() string {
 // follows reports whether h continues an older history. If h is full and the two have nothing in common, that
 // cannot be told any more, and passes.
 func (h history) follows(older history) bool {
-	return len(older) == 0 || slices.Contains(h, older[len(older)-1]) || len(h) >= historyMax && !slices.Contains(older, h[0])
+	if len(older) == 0 || slices.Contains(h, older[len(older)-1]) {
+		return true
+	}
+	return len(h) >= historyMax && !slices.Contains(older, h[0])
 }

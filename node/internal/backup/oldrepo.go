@@ -54,8 +54,10 @@ func (old *oldRepo) close() {
 func anyHasContent(ctx context.Context, repos []*oldRepo, o Options) bool {
 	return slices.ContainsFunc(repos, func(old *oldRepo) bool {
 		return slices.ContainsFunc(old.roots, func(s retain.Saved) bool { return s.Cid.Defined() }) ||
-			old.docs != nil && len(old.docs.Docs())+len(old.docs.Indexes()) > 0 || hasKeys(ctx, old.state) ||
-			o.Key && exists(filepath.Join(old.dir, "key")) || o.Settings && exists(filepath.Join(old.dir, "config.toml"))
+			(old.docs != nil && len(old.docs.Docs())+len(old.docs.Indexes()) > 0) ||
+			hasKeys(ctx, old.state) ||
+			(o.Key && exists(filepath.Join(old.dir, "key"))) ||
+			(o.Settings && exists(filepath.Join(old.dir, "config.toml")))
 	})
 }
 
@@ -179,7 +181,8 @@ func (r *restore) restoreDoc(ctx context.Context, d *replica.Doc, o replica.Rest
 	case err != nil:
 		r.skip("document %s %s (if it is damaged in this repo, p2pnode doc forget it and restore again): %v", d.ID(), d.Name(), err)
 	default:
-		if r.res.Docs++; here.Name() != d.Name() {
+		r.res.Docs++
+		if here.Name() != d.Name() {
 			r.o.Note(fmt.Sprintf("document %s %s is named %q in this repo", d.ID(), d.Name(), here.Name()))
 		}
 	}

@@ -173,7 +173,8 @@ func (c *catalog) scan(ctx context.Context, name string, listed bool) (bad int, 
 		}
 		return nil
 	})
-	if bad = len(res.Bad); res.End < info.Size() {
+	bad = len(res.Bad)
+	if res.End < info.Size() {
 		bad++
 	}
 	return bad, err

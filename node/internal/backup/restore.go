@@ -255,7 +255,8 @@ func (r *restore) salvage(ctx context.Context, path string, found *[]cid.Cid) er
 // withdrawn shares and what came by ticket, and the state that could tell may be unreadable.
 func (r *restore) flush(ctx context.Context) error {
 	batch := r.batch
-	if r.batch, r.batchBytes = nil, 0; len(batch) == 0 {
+	r.batch, r.batchBytes = nil, 0
+	if len(batch) == 0 {
 		return ctx.Err()
 	}
 	var missing []cid.Cid

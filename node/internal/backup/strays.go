@@ -28,7 +28,8 @@ func HideStrays(ctx context.Context, dir string, keeper *retain.Keeper, labels *
 	roots, _ := keeper.Roots(ctx) // without them all blocks get a label
 	var known []cid.Cid
 	for _, r := range roots {
-		if r.Audience != retain.AsCached || r.Mutable && !r.Partial { // the state knew all blocks of a complete folder
+		completeFolder := r.Mutable && !r.Partial
+		if r.Audience != retain.AsCached || completeFolder { // the state knew all blocks of a complete folder
 			known = append(known, r.Cid)
 		}
 	}

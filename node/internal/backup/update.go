@@ -78,7 +78,8 @@ func (u *update) receive(in *tar.Reader) error {
 		return err
 	}
 	for accepted := false; h.Name != "version"; {
-		if h, err = in.Next(); err == io.EOF {
+		h, err = in.Next()
+		if err == io.EOF {
 			err = io.ErrUnexpectedEOF
 		}
 		if err == nil && !accepted && h.Name != "key" && h.Name != repo.BackupOrigin {
@@ -170,7 +171,8 @@ func (u *update) save(r io.Reader, name string, ready func() error) error {
 		return err
 	}
 	defer f.Close()
-	if _, err = io.Copy(f, r); err == nil && ready != nil {
+	_, err = io.Copy(f, r)
+	if err == nil && ready != nil {
 		err = ready()
 	}
 	if err != nil {

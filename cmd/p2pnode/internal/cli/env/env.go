@@ -106,7 +106,9 @@ func (a *Env) DialableRepo() (string, error) {
 // defaultRepo is the repo in the user's data folder. Services often run without $HOME: then
 // it is in the home folder that the system knows of.
 func defaultRepo() (string, error) {
-	if home, err := os.UserHomeDir(); err == nil && home != "" || os.Getenv("XDG_DATA_HOME") != "" {
+	home, err := os.UserHomeDir()
+	hasHome := err == nil && home != ""
+	if hasHome || os.Getenv("XDG_DATA_HOME") != "" {
 		return filepath.Join(xdg.DataHome, "p2pnode"), nil
 	}
 	below, err := filepath.Rel(xdg.Home, xdg.DataHome)

@@ -106,7 +106,8 @@ func mistyped(args []string, e *control.Error) string {
 			arg = value
 		}
 		quoted := strconv.Quote(arg)
-		if arg == "" || !strings.Contains(e.Message, arg) && !strings.Contains(e.Message, quoted[1:len(quoted)-1]) {
+		mentioned := strings.Contains(e.Message, arg) || strings.Contains(e.Message, quoted[1:len(quoted)-1])
+		if arg == "" || !mentioned {
 			continue
 		}
 		runes := []rune(arg) // a dash or an apostrophe inside a name is likely meant
@@ -138,7 +139,8 @@ func (a *Env) Each(ctx context.Context, args []string, f func(arg string) error)
 			return err
 		}
 		fmt.Fprintf(a.Stderr, "p2pnode: %s: %s\n", Display(ticket.Hide(arg)), Display(strings.ReplaceAll(a.asTyped(control.Explain(err)), "\n", "; ")))
-		if failed++; first == nil {
+		failed++
+		if first == nil {
 			first = err
 		}
 	}

@@ -115,7 +115,7 @@ func glob(path string) (paths []string, _ error) {
 		return nil, err
 	}
 	for _, e := range entries {
-		if !matches(pattern, e) || end < len(path) && e.Type().IsRegular() {
+		if !matches(pattern, e) || (end < len(path) && e.Type().IsRegular()) {
 			continue
 		}
 		below, err := glob(dir + e.Name() + path[end:])

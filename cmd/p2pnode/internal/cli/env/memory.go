@@ -53,7 +53,8 @@ func pace(before heapStats, release *time.Timer) {
 	now.peak = streamingPeak(before, now)
 	debug.SetGCPercent(gcPercent(now))
 	due := release != nil && release.Stop()
-	if due || now.live > releasedHeapMin && now.bytes-before.bytes > now.live/2 {
+	busy := now.live > releasedHeapMin && now.bytes-before.bytes > now.live/2
+	if due || busy {
 		release = time.AfterFunc(idleTime, debug.FreeOSMemory)
 	}
 	runtime.AddCleanup(new(heapStats), func(release *time.Timer) { pace(now, release) }, release)

@@ -110,7 +110,8 @@ func (a *Env) serveShares(ctx context.Context, b *Backend) error {
 				if err := a.tellReceiver(s, r, known[key], live); err != nil {
 					return err
 				}
-				if known[key] = r; !r.Done() {
+				known[key] = r
+				if !r.Done() {
 					now = append(now, fmt.Sprintf("%s %d %%", shortPeer(r.Peer), r.Percent()))
 				}
 			}

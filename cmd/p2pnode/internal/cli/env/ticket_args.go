@@ -47,7 +47,8 @@ func (a *Env) Ticket(arg string) (string, error) {
 	if ticket.Is(text) {
 		return text + "\n", nil // a path then ends with its line
 	}
-	if arg = strings.TrimSpace(text); arg == "" {
+	arg = strings.TrimSpace(text)
+	if arg == "" {
 		return "", Usage("read ticket: standard input is empty")
 	}
 	return arg, nil
@@ -66,11 +67,15 @@ func (a *Env) readPasted() (text string, _ error) {
 	a.Note("paste the ticket and press Enter")
 	for lines := bufio.NewReader(limited); ; {
 		line, err := lines.ReadString('\n')
-		if text += line; err == io.EOF {
+		text += line
+		if err == io.EOF {
 			return text, nil
 		}
-		ended := ticket.IsWhole(text) || strings.TrimSpace(line) == "" && ticket.Is(text)
-		if err != nil || ended && lines.Buffered() == 0 && !pasteContinues(tty) {
+		ended := ticket.IsWhole(text) || (strings.TrimSpace(line) == "" && ticket.Is(text))
+		if err != nil {
+			return text, err
+		}
+		if ended && lines.Buffered() == 0 && !pasteContinues(tty) {
 			return text, err
 		}
 	}

@@ -75,7 +75,8 @@ func (a *Env) showState(s redial.State) {
 // printsContent reports whether standard output may carry content, which no event must interrupt.
 func (a *Env) printsContent() bool {
 	out := a.command.Flags().Lookup("output")
-	return a.command.Name() == "cat" || a.command.Name() == "export" || out != nil && (out.Value.String() == "-" || strings.HasPrefix(out.Value.String(), "/dev/"))
+	toDevice := out != nil && (out.Value.String() == "-" || strings.HasPrefix(out.Value.String(), "/dev/"))
+	return a.command.Name() == "cat" || a.command.Name() == "export" || toDevice
 }
 
 // text is what the transfer waits for, or "".
