@@ -30,7 +30,7 @@ var (
 )
 
 func (n *Node) openAttachments(ctx context.Context, fetchAll bool) (err error) {
-	o := attach.Options{State: n.format2State(), Keeper: n.keeper, Labels: n.access, Life: n.life, Logger: n.log, ReadOnly: n.readOnly, FetchAll: fetchAll}
+	o := attach.Options{State: n.format2State(), Collector: n.collector, Labels: n.access, Life: n.life, Logger: n.log, ReadOnly: n.readOnly, FetchAll: fetchAll}
 	n.attachments, err = attach.Open(ctx, o)
 	return err
 }

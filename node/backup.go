@@ -59,7 +59,7 @@ func (n adapterAPI) BackupAs(ctx context.Context, w io.Writer, have []SavedSegme
 		if err != nil {
 			return err
 		}
-		source := backup.Source{Dir: n.dir, ReadOnly: n.readOnly, Disk: n.disk, State: state, Keeper: n.keeper,
+		source := backup.Source{Dir: n.dir, ReadOnly: n.readOnly, Disk: n.disk, State: state, Collector: n.collector,
 			Denylists: denylists, Format: format}
 		return source.Write(ctx, w, segments)
 	})
@@ -81,5 +81,5 @@ func (n *Node) hideStrays(ctx context.Context) error {
 	if n.disk == nil {
 		return nil
 	}
-	return backup.HideStrays(ctx, n.dir, n.keeper, n.access, n.takesWrites())
+	return backup.HideStrays(ctx, n.dir, n.collector, n.access, n.takesWrites())
 }

@@ -106,7 +106,7 @@ func (w *BlockWriter) Pin(ctx context.Context, name string, roots ...cid.Cid) er
 			if _, err := unixfs.Fetch(ctx, n.Local(), root, unixfs.FetchOptions{}); err != nil {
 				return err
 			}
-			if err := n.keeper.CopyIn(ctx, n.Local(), root); err != nil {
+			if err := n.collector.CopyIn(ctx, n.Local(), root); err != nil {
 				return err
 			}
 		}

@@ -52,7 +52,7 @@ func (n adapterAPI) GCEach(ctx context.Context, removed func(cid.Cid)) (_ GCResu
 		return GCResult{}, errors.New("collect garbage: the function is nil")
 	}
 	secret := n.secrets(ctx)
-	res, err := n.keeper.GCEach(ctx, false, func(c cid.Cid) {
+	res, err := n.collector.GCEach(ctx, false, func(c cid.Cid) {
 		if !secret(c) {
 			call.Aside(func() { removed(c) })
 		}
@@ -87,7 +87,7 @@ func (n *Node) RemoveBlocks(ctx context.Context, cids []cid.Cid) ([]error, error
 			}
 		}
 		if len(stored) > 0 {
-			if err := n.keeper.RemoveBlocks(ctx, stored, func(c cid.Cid) { outcome[string(c.Hash())] = nil }); err != nil {
+			if err := n.collector.RemoveBlocks(ctx, stored, func(c cid.Cid) { outcome[string(c.Hash())] = nil }); err != nil {
 				return nil, err
 			}
 			n.pruneProvided(ctx, stored)

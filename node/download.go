@@ -32,7 +32,7 @@ type Download struct {
 
 func (n *Node) openDownloads(ctx context.Context) (err error) {
 	if n.downloads, err = download.Open(ctx, n.life, n.state, n.readOnly); err == nil {
-		n.keeper.Add(n.downloads)
+		n.collector.Add(n.downloads)
 	}
 	return err
 }
@@ -40,7 +40,7 @@ func (n *Node) openDownloads(ctx context.Context) (err error) {
 // Downloads yields the unfinished downloads, oldest first.
 func (n *Node) Downloads(ctx context.Context) iter.Seq2[Download, error] {
 	return admitList(ctx, n, n.downloads.List, func(ctx context.Context, d download.Download) (Download, error) {
-		size, err := n.keeper.StoredBelow(ctx, d.Cid)
+		size, err := n.collector.StoredBelow(ctx, d.Cid)
 		return Download{Cid: d.Cid, Ref: d.Ref, Bytes: size, Expires: d.Expires}, err
 	})
 }

@@ -17,4 +17,4 @@ func (n *Node) KnowsClock(p peer.ID) bool {
 }
 
 // TrimCache is what the node does each minute.
-func (n *Node) TrimCache(ctx context.Context) error { return n.keeper.Trim(ctx) }
+func (n *Node) TrimCache(ctx context.Context) error { return n.collector.Trim(ctx) }

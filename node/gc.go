@@ -47,6 +47,6 @@ func (n *Node) GC(ctx context.Context, o GCOptions) (_ GCResult, err error) {
 		return GCResult{}, fmt.Errorf("collect garbage: %w", err)
 	}
 	defer call.End(&err)
-	res, err := n.keeper.GC(ctx, o.DryRun)
+	res, err := n.collector.GC(ctx, o.DryRun)
 	return GCResult(res), err
 }

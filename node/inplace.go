@@ -31,7 +31,7 @@ func (n *Node) openFiles(ctx context.Context, copies blockstore.Store) (err erro
 			if err := n.upgrade(); err != nil {
 				return err
 			}
-			return n.keeper.RecordInPlace(ctx)
+			return n.collector.RecordInPlace(ctx)
 		}})
 	return err
 }
@@ -91,7 +91,7 @@ func (n *Node) InPlace(ctx context.Context, root cid.Cid) (_ InPlaceFiles, err e
 	if !root.Defined() {
 		return InPlaceFiles{}, fmt.Errorf("check in-place files: %w", block.ErrUndefined)
 	}
-	v, err := n.keeper.FilesBelow(ctx, root)
+	v, err := n.collector.FilesBelow(ctx, root)
 	files := InPlaceFiles{Path: v.Path, Files: v.Files, Bytes: v.Bytes, Copied: v.Copied}
 	for _, p := range v.Problems[:min(len(v.Problems), fileProblemsMax)] {
 		files.Problems = append(files.Problems, FileProblem{Path: p.Path, Error: p.Cause.Error()})
@@ -102,5 +102,5 @@ func (n *Node) InPlace(ctx context.Context, root cid.Cid) (_ InPlaceFiles, err e
 // CheckRoom fails with disk.ErrFull if a copy of size bytes cannot fit into the repo, even after eviction. samples, if
 // any, are blocks spread evenly over those bytes: the share of them that the repo has is taken to need no space.
 func (n *Node) CheckRoom(ctx context.Context, size int64, samples ...cid.Cid) error {
-	return n.do(ctx, "store a copy", func(ctx context.Context) error { return n.keeper.CheckRoom(ctx, size, samples) })
+	return n.do(ctx, "store a copy", func(ctx context.Context) error { return n.collector.CheckRoom(ctx, size, samples) })
 }

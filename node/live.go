@@ -82,7 +82,7 @@ func (n *Node) acceptVersion(ctx context.Context, old, next cid.Cid, private boo
 // removeShared implements share.Options.Remove. Without its key, the name of a public live share expires.
 func (n *Node) removeShared(ctx context.Context, root cid.Cid) error {
 	if root.Type() != cid.Libp2pKey {
-		return n.keeper.Remove(ctx, root)
+		return n.collector.Remove(ctx, root)
 	}
 	if _, err := n.names.Remove(ctx, liveLabel(root)); !errors.Is(err, namesys.ErrNoKey) {
 		return err

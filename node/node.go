@@ -117,7 +117,7 @@ func Open(ctx context.Context, o Options) (_ *Node, err error) {
 	if err := n.openAttachments(ctx, o.FetchAttachments); err != nil {
 		return nil, err
 	}
-	if n.mfs, err = mfsroot.Open(ctx, n.keeper, n.format2State(), n.readOnly); err != nil {
+	if n.mfs, err = mfsroot.Open(ctx, n.collector, n.format2State(), n.readOnly); err != nil {
 		return nil, err
 	}
 	if err := n.openTracer(o); err != nil {

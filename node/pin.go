@@ -51,12 +51,12 @@ func (n *Node) openPins(ctx context.Context) (err error) {
 	if n.pins, err = pin.Open(ctx, n.state, n.readOnly); err != nil {
 		return err
 	}
-	n.keeper.Add(n.pins)
-	if n.directPins, err = pin.OpenDirect(ctx, n.keeper, n.format2State(), n.readOnly); err != nil {
+	n.collector.Add(n.pins)
+	if n.directPins, err = pin.OpenDirect(ctx, n.collector, n.format2State(), n.readOnly); err != nil {
 		return err
 	}
 	n.following = &following{stop: make(map[cid.Cid]context.CancelFunc)}
-	n.following.pins, err = pin.OpenFollowing(ctx, n.keeper, n.format2State(), n.readOnly)
+	n.following.pins, err = pin.OpenFollowing(ctx, n.collector, n.format2State(), n.readOnly)
 	n.background("following pins", n.resumeMoving)
 	return err
 }
@@ -157,7 +157,7 @@ func (n *Node) fetchAndKeep(ctx context.Context, call *lifetime.Call, path unixf
 	end := func() {}
 	defer func() { end() }()
 	outer := ctx
-	err = n.keeper.WithRoom(ctx, func() error {
+	err = n.collector.WithRoom(ctx, func() error {
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
 		g := n.Session(ctx)
@@ -188,7 +188,7 @@ func (n *Node) storeAll(ctx context.Context, g *Session, root cid.Cid, visited f
 	if _, err := unixfs.Fetch(ctx, g, root, unixfs.FetchOptions{Progress: visited}); err != nil {
 		return err
 	}
-	if err := n.keeper.CopyIn(ctx, g, root); err != nil {
+	if err := n.collector.CopyIn(ctx, g, root); err != nil {
 		return err
 	}
 	return g.flush(ctx)

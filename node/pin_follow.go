@@ -201,7 +201,7 @@ func (n *Node) move(ctx context.Context, f *pin.Following, to Version) error {
 	defer n.store.Hold(to.Cid)()
 	next := *f
 	next.Cid, next.Sequence = to.Cid, to.Sequence
-	err := n.keeper.WithRoom(ctx, func() error { return n.readerFor(next).fetchChanges(ctx, f.Cid, to.Cid) })
+	err := n.collector.WithRoom(ctx, func() error { return n.readerFor(next).fetchChanges(ctx, f.Cid, to.Cid) })
 	if err == nil {
 		err = n.putFollowing(ctx, next)
 	}

@@ -94,7 +94,7 @@ func (n *Node) collected(ctx context.Context) {
 // an earlier release pinned without a network, and removes those of collected blocks. After a failure, the next
 // start or collection repeats it.
 func (n *Node) reconcileProvided(ctx context.Context) {
-	roots, err := n.keeper.Roots(ctx)
+	roots, err := n.collector.Roots(ctx)
 	if err == nil {
 		var keys []cid.Cid
 		for _, r := range roots {

@@ -21,6 +21,6 @@ func (n *Node) IsPublished(ctx context.Context, c cid.Cid) (_ bool, err error) {
 	if !c.Defined() {
 		return false, fmt.Errorf("look up block: %w", block.ErrUndefined)
 	}
-	class, err := n.keeper.Counts().Classes(ctx, c)
+	class, err := n.collector.Counts().Classes(ctx, c)
 	return class&refcount.Published != 0, opError("list the pinned blocks", err)
 }

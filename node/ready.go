@@ -35,5 +35,5 @@ func (n *Node) writable() error {
 	if n.readOnly {
 		return fmt.Errorf("write to the repo: %w", ErrReadOnly)
 	}
-	return opError("write to the repo", n.keeper.Writable())
+	return opError("write to the repo", n.collector.Writable())
 }

@@ -74,15 +74,15 @@ func OwnedBy(dir string, pid int) (bool, error) { return repo.OwnedBy(dir, pid) 
 
 // storage is the part of a Node that keeps blocks and state.
 type storage struct {
-	folder   *repo.Repo     // nil for none
-	dir      string         // of the repo; "" for none
-	readOnly bool           // it refuses all writes that must be durable
-	disk     *disk.Store    // nil when the store was injected or is memory
-	files    *inplace.Store // the blocks of disk, and those in users' files
-	state    ds.Batching
-	indexes  *derived.DB // of the state
-	keeper   *retain.Keeper
-	store    *retain.Store // the collector's; every block goes through it
+	folder    *repo.Repo     // nil for none
+	dir       string         // of the repo; "" for none
+	readOnly  bool           // it refuses all writes that must be durable
+	disk      *disk.Store    // nil when the store was injected or is memory
+	files     *inplace.Store // the blocks of disk, and those in users' files
+	state     ds.Batching
+	indexes   *derived.DB // of the state
+	collector *retain.Collector
+	store     *retain.Store // the collector's; every block goes through it
 }
 
 // openRepo opens the key, the blocks and the state. The caller remains responsible for closing an injected store
@@ -113,10 +113,10 @@ func (n *Node) openRepo(ctx context.Context, o Options) (crypto.PrivKey, error) 
 	if err := n.openFiles(ctx, store); err != nil {
 		return nil, err
 	}
-	n.keeper = retain.New(retain.Options{Store: n.files, Files: n.files, Disk: n.disk, State: n.state,
+	n.collector = retain.New(retain.Options{Store: n.files, Files: n.files, Disk: n.disk, State: n.state,
 		Settled: n.stateSettled, Indexes: n.indexes, Life: n.life, Unsaved: n.unsaved, Collected: n.collected, Logger: n.log})
-	n.store = n.keeper.Store()
-	n.closers = append(n.closers, func() error { n.keeper.Counts().Close(); return nil })
+	n.store = n.collector.Store()
+	n.closers = append(n.closers, func() error { n.collector.Counts().Close(); return nil })
 	return key, nil
 }
 
@@ -140,7 +140,7 @@ func (n *Node) startCollector(ctx context.Context) error {
 	if err := n.checkBlocksPresent(ctx); err != nil {
 		return err
 	}
-	if err := n.keeper.Register(ctx); err != nil {
+	if err := n.collector.Register(ctx); err != nil {
 		if ctx.Err() != nil {
 			return err
 		}
@@ -155,7 +155,7 @@ func (n *Node) startCollector(ctx context.Context) error {
 		n.access.Settle(ctx) // costs nothing yet, and each command then counts its own roots
 	}
 	if n.disk != nil {
-		stop := n.keeper.Start()
+		stop := n.collector.Start()
 		n.closers = append(n.closers, func() error { stop(); return nil })
 	}
 	return nil

@@ -19,7 +19,7 @@ func (n *Node) checkBlocksPresent(ctx context.Context) error {
 	if n.disk == nil || !n.disk.Unused() {
 		return nil
 	}
-	absent, _ := n.keeper.Absent(ctx) // verify and gc report damaged roots
+	absent, _ := n.collector.Absent(ctx) // verify and gc report damaged roots
 	if len(absent) == 0 {
 		return ctx.Err()
 	}

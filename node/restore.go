@@ -76,7 +76,7 @@ func (n *Node) Restore(ctx context.Context, paths []string, o RestoreOptions) (_
 		webLinks = append(webLinks, saved...)
 		return cmp.Or(n.holders.Restore(ctx, state), err)
 	}
-	target := backup.Target{Dir: n.dir, State: n.state, Keeper: n.keeper, Labels: n.access, Pins: n.pins, Docs: docs, Names: n.names,
+	target := backup.Target{Dir: n.dir, State: n.state, Collector: n.collector, Labels: n.access, Pins: n.pins, Docs: docs, Names: n.names,
 		Provide: n.provide, Receive: receive}
 	res, err := target.Restore(ctx, paths, backup.Options{
 		Key: o.Key, Settings: o.Settings,

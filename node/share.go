@@ -80,7 +80,7 @@ type Share struct {
 // openShares opens the private blocks' labels and the tickets.
 func (n *Node) openShares(ctx context.Context) (err error) {
 	n.access, err = labels.Open(ctx, labels.Options{State: n.state, Store: n.files.Known(), IsLeaf: n.files.IsLeaf, Indexes: n.indexes,
-		Counts: n.keeper.Counts(), Changed: n.accessChanged})
+		Counts: n.collector.Counts(), Changed: n.accessChanged})
 	if err != nil {
 		return err
 	}
@@ -101,14 +101,14 @@ func (n *Node) openShares(ctx context.Context) (err error) {
 		Logger:    n.log,
 
 		AcceptVersion: n.acceptVersion,
-		RecordLive:    func(ctx context.Context) error { return n.keeper.Record(ctx, share.Previous{}) },
+		RecordLive:    func(ctx context.Context) error { return n.collector.Record(ctx, share.Previous{}) },
 	})
 	if err != nil {
 		return err
 	}
-	n.keeper.Add(n.shares)
-	n.keeper.AddOptional(share.Previous{Shares: n.shares})
-	n.keeper.Watch(n.access.RootChanged)
+	n.collector.Add(n.shares)
+	n.collector.AddOptional(share.Previous{Shares: n.shares})
+	n.collector.Watch(n.access.RootChanged)
 	n.background("keyring", func(context.Context) error { n.holders.Load(); return nil })
 	n.background("shares", n.shares.Run)
 	n.background("access", n.access.Run)

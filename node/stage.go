@@ -55,7 +55,7 @@ func (n *Node) dropPrivateGarbage(ctx context.Context, blocks []block.Block) (er
 		case scope == labels.Withheld(): // public in the repo that it came from
 			n.access.Reveal(b.Cid())
 		case b.Size() > emptyNodeSizeMax: // many shares have empty nodes, which readers need not fetch
-			_ = n.keeper.Remove(ctx, b.Cid()) // then it stays private
+			_ = n.collector.Remove(ctx, b.Cid()) // then it stays private
 		}
 	}
 	return nil
@@ -78,13 +78,13 @@ func (n adapterAPI) CheckPublic(ctx context.Context, cids ...cid.Cid) error {
 func (n adapterAPI) CopyIn(ctx context.Context, root cid.Cid) (bool, error) {
 	return admitCall(ctx, n.Node, "copy in "+root.String(), func(ctx context.Context) (complete bool, err error) {
 		if err = block.Check(root); err == nil {
-			err = n.keeper.CopyIn(ctx, n.store, root)
+			err = n.collector.CopyIn(ctx, n.store, root)
 		}
 		if errors.Is(err, block.ErrNotFound) {
 			return false, nil
 		}
 		if err == nil {
-			_, complete, err = n.keeper.Survey(ctx, root)
+			_, complete, err = n.collector.Survey(ctx, root)
 		}
 		return complete, err
 	})

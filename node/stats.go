@@ -51,7 +51,7 @@ func (n *Node) Stats() Stats {
 	if n.life == nil {
 		return Stats{}
 	}
-	s := Stats{ID: n.id.String(), Pins: n.pins.Count() + n.directPins.Count(), CollectedBytes: n.keeper.Freed()}
+	s := Stats{ID: n.id.String(), Pins: n.pins.Count() + n.directPins.Count(), CollectedBytes: n.collector.Freed()}
 	if n.disk != nil {
 		st := n.disk.Stats()
 		s.Store = &st

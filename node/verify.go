@@ -66,7 +66,7 @@ func (n *Node) Verify(ctx context.Context, o VerifyOptions) (_ VerifyResult, err
 			return VerifyResult{}, fmt.Errorf("verify state: %w", err)
 		}
 	}
-	res, err := n.keeper.Verify(ctx, n.refetch, func(p retain.Problem) {
+	res, err := n.collector.Verify(ctx, n.refetch, func(p retain.Problem) {
 		problem := VerifyProblem{Cid: p.Cid.String(), Error: p.Err.Error(), Repaired: p.Repaired, File: p.File}
 		if p.Root.Defined() {
 			problem.Pin = p.Root.String()

@@ -21,7 +21,7 @@ const restoredName = "restored"
 
 // stored returns the blocks that are stored as copies, and with inPlace also the references.
 func (r *restore) stored(ctx context.Context, inPlace bool) unreliable {
-	files := r.Keeper.Files()
+	files := r.Collector.Files()
 	copies := unreliable{blocks: r.store, has: func(c cid.Cid) bool {
 		if files != nil && files.Uncopied(ctx, c) {
 			return false // Size would look at the user's file
@@ -51,7 +51,7 @@ func (r *restore) countMissing(ctx context.Context, root cid.Cid, inPlace bool) 
 
 // adoptFiles takes over the references of an old repo into the user's files, as private as its other blocks.
 func (r *restore) adoptFiles(ctx context.Context, old *oldRepo) error {
-	files := r.Keeper.Files()
+	files := r.Collector.Files()
 	if files == nil {
 		return nil
 	}
@@ -67,7 +67,7 @@ func (r *restore) adoptFiles(ctx context.Context, old *oldRepo) error {
 
 // noteFiles names the files of an in-place root that are not as they were.
 func (r *restore) noteFiles(ctx context.Context, s retain.Saved) error {
-	v, err := r.Keeper.FilesBelow(ctx, s.Cid)
+	v, err := r.Collector.FilesBelow(ctx, s.Cid)
 	if len(v.Problems) > 0 {
 		r.o.Note(fmt.Sprintf("%s %s %s is in place, and %d of its %d files cannot be served until they are restored: %v",
 			s.Kind, s.Cid, s.Name, len(v.Problems), v.Files, v.Problems[0]))
@@ -151,7 +151,7 @@ func (r *restore) adopt(ctx context.Context, s retain.Saved) error {
 		r.private = append(r.private, s.Cid)
 	}
 	if !s.Partial && !s.InPlace { // an in-place file may have a block whose copy is lost
-		if err := r.Keeper.CopyIn(ctx, r.store, s.Cid); err != nil && !errors.Is(err, block.ErrNotFound) {
+		if err := r.Collector.CopyIn(ctx, r.store, s.Cid); err != nil && !errors.Is(err, block.ErrNotFound) {
 			return err
 		}
 	}
@@ -235,7 +235,7 @@ func (r *restore) pinParts(ctx context.Context, p pin.Pin) error {
 			return err
 		}
 		n.Links = nil // the pin keeps them
-		v, err := r.Keeper.FilesBelow(ctx, n.Cid)
+		v, err := r.Collector.FilesBelow(ctx, n.Cid)
 		if err != nil {
 			return err
 		}

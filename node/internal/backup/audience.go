@@ -73,7 +73,7 @@ func (r *restore) revealMFS(ctx context.Context) error {
 	if err != nil || len(public) == 0 {
 		return err
 	}
-	roots, err := r.Keeper.Roots(ctx)
+	roots, err := r.Collector.Roots(ctx)
 	if err != nil {
 		return err
 	}

@@ -1,7 +1,7 @@
 // Package backup implements backup and restore. Source writes a running repo as a tar, Folder keeps an incremental
 // backup from such tars, and Target restores backups, damaged repos and CAR files into a repo.
 //
-// The roots come from retain.Keeper, whatever their kind.
+// The roots come from retain.Collector, whatever their kind.
 //
 // Invariant: a Folder holds a complete backup at all times. A run removes no block that a root of the source needs,
 // and no root or document that the source has lost rather than deleted.

@@ -83,7 +83,7 @@ func (r *restore) openState(ctx context.Context, old *oldRepo) error {
 		old.state, whole = repo.SalvageState(ctx, dir)
 	}
 	var rootsErr error
-	old.roots, rootsErr = r.Keeper.Saved(ctx, old.state)
+	old.roots, rootsErr = r.Collector.Saved(ctx, old.state)
 	switch newer := repo.Check(old.dir); {
 	case errors.Is(newer, repo.ErrVersion):
 		old.doubtful, old.outdated = true, true
@@ -105,7 +105,7 @@ func (r *restore) openState(ctx context.Context, old *oldRepo) error {
 // finishRepo restores what is not made of blocks.
 func (r *restore) finishRepo(ctx context.Context, old *oldRepo) error {
 	if !old.doubtful { // else pins keep all its blocks
-		if err := r.Keeper.Inherit(ctx, old.state, old.blocks); err != nil {
+		if err := r.Collector.Inherit(ctx, old.state, old.blocks); err != nil {
 			return fmt.Errorf("unpinned blocks: %w", err)
 		}
 	}

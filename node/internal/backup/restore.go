@@ -34,14 +34,14 @@ const (
 
 // Target is the node into which Restore brings content.
 type Target struct {
-	Dir     string // of its repo; "" for none
-	State   ds.Batching
-	Keeper  *retain.Keeper
-	Labels  *labels.Labels
-	Pins    *pin.Set
-	Docs    *replica.Replica // nil if it can have none
-	Names   *namesys.System
-	Provide func(context.Context, ...cid.Cid) error
+	Dir       string // of its repo; "" for none
+	State     ds.Batching
+	Collector *retain.Collector
+	Labels    *labels.Labels
+	Pins      *pin.Set
+	Docs      *replica.Replica // nil if it can have none
+	Names     *namesys.System
+	Provide   func(context.Context, ...cid.Cid) error
 	// Receive adds the received tickets of another state.
 	Receive func(context.Context, ds.Read) error
 }
@@ -99,7 +99,7 @@ func (t Target) Restore(ctx context.Context, paths []string, o Options) (Restore
 	if t.Dir != "" {
 		removeAll(t.Dir, restorePattern)
 	}
-	r := &restore{Target: t, o: o, store: t.Keeper.Store(), linked: new(dag.Set), res: Restored{PinsKnown: true}}
+	r := &restore{Target: t, o: o, store: t.Collector.Store(), linked: new(dag.Set), res: Restored{PinsKnown: true}}
 	r.lease = r.store.Lease()
 	defer r.close()
 	defer r.Labels.Use(labels.Scope{})() // so that no collection drops a label before its block is stored

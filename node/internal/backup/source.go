@@ -27,11 +27,11 @@ import (
 
 // Source is an open repo.
 type Source struct {
-	Dir      string
-	ReadOnly bool
-	Disk     *disk.Store
-	State    *repo.State
-	Keeper   *retain.Keeper
+	Dir       string
+	ReadOnly  bool
+	Disk      *disk.Store
+	State     *repo.State
+	Collector *retain.Collector
 	// Denylists are the paths of the node's denylists, in the order in which they apply.
 	Denylists []string
 	// Format is the latest repo format that the tar's reader knows. Below 3, the state is in badger, and the tar has
@@ -129,7 +129,7 @@ func (r *run) copyState(ctx context.Context) (err error) {
 	if r.origin.History, err = readHistory(ctx, state); err != nil {
 		return err
 	}
-	roots, rootsErr := r.Keeper.Saved(ctx, state)
+	roots, rootsErr := r.Collector.Saved(ctx, state)
 	for _, root := range roots {
 		switch {
 		case !root.Cid.Defined():
@@ -237,7 +237,7 @@ func (r *run) check(ctx context.Context) error {
 	for i, root := range slices.Concat(r.report.Whole, r.inPlace) {
 		from := unreliable{blocks: r.Disk, has: r.blocks.Has}
 		if i >= len(r.report.Whole) {
-			from.files = r.Keeper.Files()
+			from.files = r.Collector.Files()
 		}
 		missing, err := from.countMissing(ctx, seen, root)
 		if err != nil {
@@ -259,7 +259,7 @@ func (r *run) check(ctx context.Context) error {
 		}
 	}
 	// The blocks of a root that was removed meanwhile may have left the index. The segments still have them.
-	now, err := r.Keeper.Roots(ctx)
+	now, err := r.Collector.Roots(ctx)
 	for root, missing := range lacking {
 		if err != nil || slices.ContainsFunc(now, func(x retain.Root) bool { return x.Cid == root }) {
 			r.report.Blocks += missing

@@ -20,12 +20,12 @@ const mixedName = "backup.mixed"
 
 // HideStrays labels the blocks of a mixed backup that no root gives an audience, since its state cannot know which of
 // them are private. It does nothing in any other repo. Unless save is true, the labels are in memory only.
-func HideStrays(ctx context.Context, dir string, keeper *retain.Keeper, labels *labels.Labels, save bool) error {
+func HideStrays(ctx context.Context, dir string, collector *retain.Collector, labels *labels.Labels, save bool) error {
 	marker := filepath.Join(dir, mixedName)
 	if !exists(marker) {
 		return nil
 	}
-	roots, _ := keeper.Roots(ctx) // without them all blocks get a label
+	roots, _ := collector.Roots(ctx) // without them all blocks get a label
 	var known []cid.Cid
 	for _, r := range roots {
 		completeFolder := r.Mutable && !r.Partial
@@ -34,8 +34,8 @@ func HideStrays(ctx context.Context, dir string, keeper *retain.Keeper, labels *
 		}
 	}
 	reached := new(dag.Set)
-	err := reached.AddPartial(ctx, keeper.Store(), known...)
-	for c, listErr := range keeper.Store().All(ctx) {
+	err := reached.AddPartial(ctx, collector.Store(), known...)
+	for c, listErr := range collector.Store().All(ctx) {
 		if err = errors.Join(err, listErr); err != nil {
 			break
 		}

@@ -25,7 +25,7 @@ type Disk interface {
 }
 
 // Collector is the part of a *retain.Collector that the checks read.
-type Keeper interface {
+type Collector interface {
 	Roots(context.Context) ([]retain.Root, error)
 	Absent(context.Context) ([]retain.Root, error)
 	Writable() error
@@ -72,7 +72,7 @@ func (d *Doctor) checkDisk(ctx context.Context) Finding {
 	if err := d.Disk.Writable(); err != nil {
 		return problem("the repo is not writable: "+err.Error(), freeDisk)
 	}
-	err := d.Keeper.Writable()
+	err := d.Collector.Writable()
 	if errors.Is(err, disk.ErrBroken) {
 		return problem("the repo is not writable: "+err.Error(), "check the disk, restart the daemon and run p2pnode verify")
 	}
@@ -96,7 +96,7 @@ func (d *Doctor) fullFolder() string {
 func (d *Doctor) checkRoots(ctx context.Context) Finding {
 	ctx, cancel := context.WithTimeout(ctx, measureTime)
 	defer cancel()
-	absent, _ := d.Keeper.Absent(ctx) // verify reports damaged roots
+	absent, _ := d.Collector.Absent(ctx) // verify reports damaged roots
 	if len(absent) == 0 {
 		return ok("every root is stored")
 	}
@@ -130,7 +130,7 @@ func (d *Doctor) withDownloads(ctx context.Context, f Finding) Finding {
 	}
 	var sum int64
 	for _, x := range list {
-		bytes, _ := d.Keeper.StoredBelow(ctx, x.Cid) // a partial sum is still a hint
+		bytes, _ := d.Collector.StoredBelow(ctx, x.Cid) // a partial sum is still a hint
 		sum += bytes
 	}
 	rate := warning
@@ -193,7 +193,7 @@ func (d *Doctor) level(ctx context.Context, s disk.Stats, limited, refused bool)
 	}
 	ctx, cancel := context.WithTimeout(ctx, measureTime)
 	defer cancel()
-	free, err := d.Keeper.Evictable(ctx)
+	free, err := d.Collector.Evictable(ctx)
 	free += s.DeadBytes
 	switch {
 	case err != nil && refused:

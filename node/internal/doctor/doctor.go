@@ -32,7 +32,7 @@ import (
 type Doctor struct {
 	Blocks    block.Getter // local ones alone
 	Sizes     Sizer
-	Keeper    Keeper
+	Collector Collector
 	Files     Files
 	Downloads Downloads
 	Disk      Disk     // nil if the blocks are not on a disk of the node's

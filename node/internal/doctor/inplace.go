@@ -19,7 +19,7 @@ func (d *Doctor) inPlaceRoots(ctx context.Context) (cids []cid.Cid) {
 	if d.Files == nil {
 		return nil
 	}
-	roots, _ := d.Keeper.Roots(ctx) // verify reports damaged roots
+	roots, _ := d.Collector.Roots(ctx) // verify reports damaged roots
 	for _, r := range roots {
 		if r.InPlace {
 			cids = append(cids, r.Cid)

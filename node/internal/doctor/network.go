@@ -95,7 +95,7 @@ func unusual(crowded, provided int) bool {
 // names lists the first few CIDs in the form of their public roots: the DHT knows only multihashes.
 func (d *Doctor) names(ctx context.Context, list []cid.Cid) string {
 	pinned := make(map[string]string)
-	if roots, err := d.Keeper.Roots(ctx); err == nil { // else the hashes have to do
+	if roots, err := d.Collector.Roots(ctx); err == nil { // else the hashes have to do
 		for _, p := range roots {
 			if p.Audience != retain.Everyone {
 				continue

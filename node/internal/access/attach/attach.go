@@ -38,11 +38,11 @@ import (
 
 // Options says how to open a Set. The fields without a default are required.
 type Options struct {
-	State  ds.Batching // holds the records, and the documents
-	Keeper *retain.Keeper
-	Labels *labels.Labels
-	Life   *lifetime.Lifetime // ends all work in the background, and waits for it
-	Logger *slog.Logger
+	State     ds.Batching // holds the records, and the documents
+	Collector *retain.Collector
+	Labels    *labels.Labels
+	Life      *lifetime.Lifetime // ends all work in the background, and waits for it
+	Logger    *slog.Logger
 
 	ReadOnly bool // nothing is recorded; default false
 	FetchAll bool // the attachments of all documents are fetched in the background; default: by each one's policy
@@ -77,7 +77,7 @@ type listing struct {
 	docs []commit.ID
 }
 
-// Open adds the set to o.Keeper. It reads no list of roots.
+// Open adds the set to o.Collector. It reads no list of roots.
 func Open(ctx context.Context, o Options) (_ *Set, err error) {
 	s := &Set{o: o, roots: make(map[commit.ID]map[cid.Cid]struct{}), listings: make(map[labels.Scope]*listing),
 		changed: make(chan struct{}), grants: make(map[peer.ID]map[labels.Scope]grant)}
@@ -89,7 +89,7 @@ func Open(ctx context.Context, o Options) (_ *Set, err error) {
 	if s.policy, err = openPolicy(ctx, s); err != nil {
 		return nil, err
 	}
-	o.Keeper.AddOptional(s)
+	o.Collector.AddOptional(s)
 	return s, ctx.Err()
 }
 

@@ -107,7 +107,7 @@ func TestFetchAndRepair(t *testing.T) {
 		if err := stranger.Fetch(ctx, f.root, nil); !errors.Is(err, attach.ErrUnavailable) {
 			t.Errorf("a stranger's fetch: %v", err)
 		}
-		must(t, member.o.Keeper.Store().Delete(ctx, f.leaf))
+		must(t, member.o.Collector.Store().Delete(ctx, f.leaf))
 		if ours, err := member.Repair(ctx, f.leaf); !ours || err != nil || !member.has(f.leaf) {
 			t.Errorf("repair: %v, %v", ours, err)
 		}
@@ -129,7 +129,7 @@ func TestFailedFetch(t *testing.T) {
 		withDevices(t, func(t *testing.T, owner, member, _ *device) {
 			ctx, f := t.Context(), owner.list(owner.add(1, c.declared), member)
 			if c.lost {
-				must(t, owner.o.Keeper.Store().Delete(ctx, f.leaf))
+				must(t, owner.o.Collector.Store().Delete(ctx, f.leaf))
 			}
 			err := member.Fetch(ctx, f.root, func(int64) error { return c.refusal })
 			if !errors.Is(err, c.want) || member.Status(ctx, f.root).Complete || c.refusal != nil && member.has(f.leaf) {

@@ -72,9 +72,9 @@ func newState() ds.Batching { return dssync.MutexWrap(ds.NewMapDatastore()) }
 // open returns a device without a network, and with an empty store.
 func open(t *testing.T, state ds.Batching) *device {
 	store := blockstore.NewMem()
-	o := attach.Options{State: state, Keeper: retain.New(retain.Options{Store: store, State: state}),
+	o := attach.Options{State: state, Collector: retain.New(retain.Options{Store: store, State: state}),
 		Life: new(lifetime.Lifetime), Logger: slog.New(slog.DiscardHandler)}
-	o.Labels = ok(labels.Open(t.Context(), labels.Options{State: state, Store: store, Counts: o.Keeper.Counts(), Changed: func(context.Context, []cid.Cid) {}}))
+	o.Labels = ok(labels.Open(t.Context(), labels.Options{State: state, Store: store, Counts: o.Collector.Counts(), Changed: func(context.Context, []cid.Cid) {}}))
 	return &device{Set: ok(attach.Open(t.Context(), o)), t: t, o: o}
 }
 
@@ -82,7 +82,7 @@ func join(t *testing.T, net mocknet.Mocknet, n byte) *device {
 	d, key := open(t, newState()), ed25519.NewKeyFromSeed(bytes.Repeat([]byte{n}, ed25519.SeedSize))
 	d.host = ok(net.AddPeer(ok(crypto.UnmarshalEd25519PrivateKey(key)), ma.StringCast(fmt.Sprint("/ip4/127.0.0.1/tcp/", n))))
 	d.docs = ok(replica.Open(t.Context(), replica.Options{Store: d.o.State, Key: key, Host: d.host}))
-	x := exchange.New(d.host, exchange.Options{Store: d.o.Labels.Guard(d.o.Keeper.Store()), MayServe: d.MayServe, Finder: d.Finder(noDHT{t})})
+	x := exchange.New(d.host, exchange.Options{Store: d.o.Labels.Guard(d.o.Collector.Store()), MayServe: d.MayServe, Finder: d.Finder(noDHT{t})})
 	d.Follow(d.docs)
 	stop := d.Serve(d.host, x)
 	var running sync.WaitGroup
@@ -139,7 +139,7 @@ func (d *device) add(fill byte, declared uint64) file {
 	n := codec.Node{Type: codec.TypeFile, Links: []codec.Link{{Cid: leaf.Cid(), Tsize: declared}}, BlockSizes: []uint64{leafSize}}
 	root := ok(block.New(n.Encode(), block.Prefix{Codec: cid.DagProtobuf}))
 	f := file{root.Cid(), leaf.Cid(), int64(root.Size() + leafSize)}
-	must(d.t, d.o.Keeper.Store().Put(d.t.Context(), root, leaf), d.Added(d.t.Context(), f.root, f.size))
+	must(d.t, d.o.Collector.Store().Put(d.t.Context(), root, leaf), d.Added(d.t.Context(), f.root, f.size))
 	return f
 }
 
@@ -165,12 +165,12 @@ func (d *device) ask(to *device, id protocol.ID, request []byte) string {
 }
 
 func (d *device) has(c cid.Cid) bool {
-	_, err := d.o.Keeper.Store().Size(d.t.Context(), c)
+	_, err := d.o.Collector.Store().Size(d.t.Context(), c)
 	return err == nil
 }
 
 // keeps reports whether a block outlasts a collection.
 func (d *device) keeps(c cid.Cid) bool {
-	ok(d.o.Keeper.GC(d.t.Context(), false))
+	ok(d.o.Collector.GC(d.t.Context(), false))
 	return d.has(c)
 }

@@ -45,7 +45,7 @@ func (s *Set) Fetch(ctx context.Context, root cid.Cid, allow func(size int64) er
 		return err
 	}
 	defer call.End(&err)
-	defer s.o.Keeper.Store().Hold(root)()
+	defer s.o.Collector.Store().Hold(root)()
 	var refusal error
 	size, err := s.declaredSize(ctx, root)
 	if err == nil && allow != nil {
@@ -54,7 +54,7 @@ func (s *Set) Fetch(ctx context.Context, root cid.Cid, allow func(size int64) er
 	if err == nil && refusal == nil {
 		err = s.mark(ctx, root, partial, size)
 		if err == nil && !s.Status(ctx, root).Complete {
-			err = s.o.Keeper.WithRoom(ctx, func() error { return s.fetch(ctx, root, size) })
+			err = s.o.Collector.WithRoom(ctx, func() error { return s.fetch(ctx, root, size) })
 		}
 	}
 	if errors.As(err, new(*codec.FormatError)) || errors.As(err, new(*codec.CodecError)) {
@@ -95,7 +95,7 @@ func (s *Set) declaredSize(ctx context.Context, root cid.Cid) (int64, error) {
 
 // fetch gets the DAG below root, which may have size bytes together with the blocks of earlier attempts.
 func (s *Set) fetch(outer context.Context, root cid.Cid, size int64) error {
-	stored, _, err := s.o.Keeper.Survey(outer, root)
+	stored, _, err := s.o.Collector.Survey(outer, root)
 	if err != nil {
 		return err
 	}
@@ -109,7 +109,7 @@ func (s *Set) fetch(outer context.Context, root cid.Cid, size int64) error {
 		err = errOverflow
 	}
 	flushErr := g.flush(outer)
-	stored, whole, surveyErr := s.o.Keeper.Survey(outer, root)
+	stored, whole, surveyErr := s.o.Collector.Survey(outer, root)
 	switch {
 	case stored > size:
 		return fmt.Errorf("%w: it is larger than the %d bytes that it declares", ErrMalformed, size)

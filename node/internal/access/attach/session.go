@@ -56,7 +56,7 @@ func (s *Set) NewSession(ctx context.Context, root cid.Cid) *Session {
 	g.network.SearchBy(cid.NewCidV1(searchCodec+root.Type(), root.Hash()))
 	g.start = sync.OnceFunc(func() {
 		g.used.Store(true)
-		_ = s.o.Keeper.Record(ctx, s) // a full disk must not stop a read
+		_ = s.o.Collector.Record(ctx, s) // a full disk must not stop a read
 		release := s.o.Labels.Use(g.scope)
 		s.spawn(context.Background(), func(life context.Context) {
 			defer release()
@@ -139,7 +139,7 @@ func (g *Session) Get(ctx context.Context, c cid.Cid) (b block.Block, err error)
 		return b, err
 	}
 	defer call.End(&err)
-	b, err = g.set.o.Keeper.Store().Get(ctx, c)
+	b, err = g.set.o.Collector.Store().Get(ctx, c)
 	for received := int64(-1); errors.Is(err, block.ErrNotFound); {
 		if g.set.paused() {
 			return b, fmt.Errorf("%w: %w: %w", ErrUnavailable, replica.ErrOffline, &block.NotFoundError{Cid: c})
@@ -170,7 +170,7 @@ func (g *Session) Prefetch(ctx context.Context, cids ...cid.Cid) {
 	defer call.End(nil)
 	var missing []cid.Cid
 	for _, c := range cids {
-		if _, err := g.set.o.Keeper.Store().Size(ctx, c); errors.Is(err, block.ErrNotFound) {
+		if _, err := g.set.o.Collector.Store().Size(ctx, c); errors.Is(err, block.ErrNotFound) {
 			missing = append(missing, c)
 		}
 	}
@@ -206,7 +206,7 @@ func (g *Session) Finish() {
 	if g.set.Status(ctx, g.root).Complete || g.flush(ctx) != nil {
 		return
 	}
-	if size, whole, err := g.set.o.Keeper.Survey(ctx, g.root); err == nil && whole {
+	if size, whole, err := g.set.o.Collector.Survey(ctx, g.root); err == nil && whole {
 		_ = g.set.mark(ctx, g.root, complete, size) // a partial root keeps the blocks too
 	}
 }

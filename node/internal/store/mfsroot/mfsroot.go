@@ -52,20 +52,20 @@ func slot() cid.Cid { return cid.NewCidV1(cid.Raw, []byte{0, 0}) }
 
 // Set is the MFS root of a repo.
 type Set struct {
-	keeper *retain.Keeper
-	ledger *retain.Ledger[Record]
+	collector *retain.Collector
+	ledger    *retain.Ledger[Record]
 
 	mu sync.Mutex // held across Swap
 }
 
-// Open reads the record's summary from the state, and adds the set to the keeper.
-func Open(ctx context.Context, keeper *retain.Keeper, state ds.Batching, readOnly bool) (*Set, error) {
+// Open reads the record's summary from the state, and adds the set to the collector.
+func Open(ctx context.Context, collector *retain.Collector, state ds.Batching, readOnly bool) (*Set, error) {
 	l, err := retain.OpenLedger[Record](ctx, state, readOnly, "/mfs", "/mfssummary")
 	if err != nil {
 		return nil, err
 	}
-	s := &Set{keeper: keeper, ledger: l}
-	keeper.AddOptional(s)
+	s := &Set{collector: collector, ledger: l}
+	collector.AddOptional(s)
 	return s, nil
 }
 
@@ -85,7 +85,7 @@ func (s *Set) Swap(ctx context.Context, old, next Record) error {
 	case now.equal(next):
 		return nil
 	}
-	if err := s.keeper.Record(ctx, s); err != nil {
+	if err := s.collector.Record(ctx, s); err != nil {
 		return err
 	}
 	return s.ledger.Update(ctx, slot(), func(Record) Record { return next })
@@ -120,11 +120,11 @@ func (s *Set) Saved(ctx context.Context, state ds.Batching) (saved []retain.Save
 }
 
 func (s *Set) adopt(ctx context.Context, c cid.Cid) (changed bool, _ error) {
-	_, complete, err := s.keeper.Survey(ctx, c)
+	_, complete, err := s.collector.Survey(ctx, c)
 	if err != nil {
 		return false, fmt.Errorf("look for its blocks: %w", err)
 	}
-	_, lost := s.keeper.Store().Size(ctx, c)
+	_, lost := s.collector.Store().Size(ctx, c)
 	for {
 		old, err := s.Get(ctx)
 		if err != nil || old.Cid == c || slices.Contains(old.Restored, c) {

@@ -22,19 +22,19 @@ const DirectKind = "direct pin"
 // collection, verification, backup and access control need not know about direct pins.
 type DirectSet struct {
 	*retain.Ledger[Pin]
-	keeper *retain.Keeper
+	collector *retain.Collector
 }
 
 func asRaw(c cid.Cid) cid.Cid { return cid.NewCidV1(cid.Raw, c.Hash()) }
 
-// OpenDirect reads the direct pins' summary from the state, and adds the set to keeper.
-func OpenDirect(ctx context.Context, keeper *retain.Keeper, state ds.Batching, readOnly bool) (*DirectSet, error) {
+// OpenDirect reads the direct pins' summary from the state, and adds the set to collector.
+func OpenDirect(ctx context.Context, collector *retain.Collector, state ds.Batching, readOnly bool) (*DirectSet, error) {
 	l, err := retain.OpenLedger[Pin](ctx, state, readOnly, "/directpins", "/directpinsummary")
 	if err != nil {
 		return nil, err
 	}
-	s := &DirectSet{l, keeper}
-	keeper.AddOptional(s)
+	s := &DirectSet{l, collector}
+	collector.AddOptional(s)
 	return s, nil
 }
 
@@ -93,7 +93,7 @@ func (s *DirectSet) Saved(ctx context.Context, state ds.Batching) (saved []retai
 
 // write names the kind in the repo before its first record, so that earlier builds collect nothing from then on.
 func (s *DirectSet) write(ctx context.Context, c cid.Cid, next func(old Pin) Pin) error {
-	if err := s.keeper.Record(ctx, s); err != nil {
+	if err := s.collector.Record(ctx, s); err != nil {
 		return err
 	}
 	return s.Update(ctx, c, next)

@@ -38,23 +38,23 @@ func (f Following) root() retain.Root {
 // version with it.
 type FollowingSet struct {
 	*retain.Ledger[Following]
-	keeper *retain.Keeper
+	collector *retain.Collector
 }
 
-// OpenFollowing reads the following pins' summary from the state, and adds the set to keeper.
-func OpenFollowing(ctx context.Context, keeper *retain.Keeper, state ds.Batching, readOnly bool) (*FollowingSet, error) {
+// OpenFollowing reads the following pins' summary from the state, and adds the set to collector.
+func OpenFollowing(ctx context.Context, collector *retain.Collector, state ds.Batching, readOnly bool) (*FollowingSet, error) {
 	l, err := retain.OpenLedger[Following](ctx, state, readOnly, "/followingpins", "/followingpinsummary")
 	if err != nil {
 		return nil, err
 	}
-	s := &FollowingSet{l, keeper}
-	keeper.AddOptional(s)
+	s := &FollowingSet{l, collector}
+	collector.AddOptional(s)
 	return s, nil
 }
 
 // Put writes a record, unless the present one has a later version.
 func (s *FollowingSet) Put(ctx context.Context, f Following) error {
-	if err := s.keeper.Record(ctx, s); err != nil {
+	if err := s.collector.Record(ctx, s); err != nil {
 		return err
 	}
 	return s.Update(ctx, f.Key, func(old Following) Following {

@@ -13,10 +13,10 @@ import (
 )
 
 // Counts returns the index of the roots that reach each block.
-func (k *Keeper) Counts() *refcount.Index { return k.counts }
+func (k *Collector) Counts() *refcount.Index { return k.counts }
 
 // countedRoots is the root sets as a refcount.Source.
-type countedRoots struct{ *Keeper }
+type countedRoots struct{ *Collector }
 
 func recordID(set RootSet, key cid.Cid) string { return set.Kind() + "/" + key.KeyString() }
 

@@ -23,7 +23,7 @@ const (
 
 // Trim makes the cache smaller if it takes more than its share, or more than a limit that was lowered.
 // Start does so every minute.
-func (k *Keeper) Trim(ctx context.Context) error { return (&evictor{Keeper: k}).trim(ctx) }
+func (k *Collector) Trim(ctx context.Context) error { return (&evictor{Collector: k}).trim(ctx) }
 
 func (k *evictor) trim(ctx context.Context) error {
 	// A full node is not ready and may get no more writes, so look for room on its behalf.
@@ -60,7 +60,7 @@ func (k *evictor) trim(ctx context.Context) error {
 // evict removes blocks that no root reaches and no running call uses, the least recently used first. want gets
 // the blocks that must stay, and returns how many bytes to free; evict returns how many it has freed. Inherited
 // blocks are evicted only under a storage limit.
-func (k *Keeper) evict(ctx context.Context, want func(*dag.Set) (int64, error)) (int64, error) {
+func (k *Collector) evict(ctx context.Context, want func(*dag.Set) (int64, error)) (int64, error) {
 	if k.disk.Frozen() != nil {
 		return 0, disk.ErrFrozen // deleting would empty the cache and free nothing
 	}
@@ -98,7 +98,7 @@ func (k *Keeper) evict(ctx context.Context, want func(*dag.Set) (int64, error)) 
 
 // withUnsaved is the store plus the blocks that have arrived from peers and are not stored yet. While a pin is
 // being fetched, its stored blocks may be reachable only through those.
-type withUnsaved struct{ k *Keeper }
+type withUnsaved struct{ k *Collector }
 
 func (a withUnsaved) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
 	if b, ok := a.k.unsaved(c); ok {

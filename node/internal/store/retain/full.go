@@ -33,7 +33,7 @@ var ErrPartialRoots = errors.New("unfinished downloads take part of the space")
 
 // evictor is the state of the goroutine that answers requests for space and trims the cache.
 type evictor struct {
-	*Keeper
+	*Collector
 	loggedFull   bool      // a full disk has been logged
 	notBefore    time.Time // of the next search for room
 	lastMeasured int64     // bytes that were stored when the cache was measured last
@@ -57,16 +57,16 @@ type roomRequest struct {
 // Start makes room whenever the storage is full, and bounds the cache, until stop is called. Blocks that no
 // root reaches must not keep out those that are being added or pinned. It needs a writable disk, and must be
 // called before the store is used.
-func (k *Keeper) Start() (stop func()) {
+func (k *Collector) Start() (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
-	go (&evictor{Keeper: k}).run(ctx)
+	go (&evictor{Collector: k}).run(ctx)
 	k.store.room = k.room
 	return func() { cancel(); <-k.ended }
 }
 
 // room returns nil when there may be room for so many bytes. None can be made during a backup, so a
 // write toKeep waits for its end.
-func (k *Keeper) room(ctx context.Context, need int64, why purpose) error {
+func (k *Collector) room(ctx context.Context, need int64, why purpose) error {
 	err := k.requestRoom(ctx, need, why)
 	if why == toCache || !errors.Is(err, disk.ErrFrozen) {
 		return err
@@ -84,7 +84,7 @@ func (k *Keeper) room(ctx context.Context, need int64, why purpose) error {
 
 // WithRoom calls fetch, and again if room can be made for blocks that it could not store. The
 // exchange writes toCache, because it does not know which blocks are about to be pinned.
-func (k *Keeper) WithRoom(ctx context.Context, fetch func() error) error {
+func (k *Collector) WithRoom(ctx context.Context, fetch func() error) error {
 	for try := 1; ; try++ {
 		err := fetch()
 		if !errors.Is(err, disk.ErrFull) || k.store.room == nil || try == pinTriesMax {
@@ -98,7 +98,7 @@ func (k *Keeper) WithRoom(ctx context.Context, fetch func() error) error {
 	}
 }
 
-func (k *Keeper) requestRoom(ctx context.Context, need int64, why purpose) error {
+func (k *Collector) requestRoom(ctx context.Context, need int64, why purpose) error {
 	a := roomRequest{need: need, why: why, done: make(chan error, 1)}
 	select {
 	case k.roomRequests <- a:
@@ -158,7 +158,7 @@ func (k *evictor) makeRoom(ctx context.Context, need int64, why purpose) error {
 }
 
 // explainNoRoom returns errNoRoom, with ErrPartialRoots if there is one that no running call fetches.
-func (k *Keeper) explainNoRoom(ctx context.Context) error {
+func (k *Collector) explainNoRoom(ctx context.Context) error {
 	roots, _ := k.Roots(ctx) // errNoRoom is right without them, too
 	if slices.ContainsFunc(roots, func(r Root) bool { return r.Partial && !r.OnDemand && !k.store.holds(r.Cid) }) {
 		return fmt.Errorf("%w; %w", errNoRoom, ErrPartialRoots)

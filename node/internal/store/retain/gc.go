@@ -35,12 +35,12 @@ type Collected struct {
 // GC removes the blocks that no root reaches and no running call uses, inherited ones included. A dry run only
 // counts them. It removes nothing if a kind of root is unknown, or if a root set or an inner block of a complete
 // root cannot be read.
-func (k *Keeper) GC(ctx context.Context, dry bool) (Collected, error) {
+func (k *Collector) GC(ctx context.Context, dry bool) (Collected, error) {
 	return k.GCEach(ctx, dry, nil)
 }
 
 // GCEach is GC, and passes each removed block to removed, unless that is nil.
-func (k *Keeper) GCEach(ctx context.Context, dry bool, removed func(cid.Cid)) (Collected, error) {
+func (k *Collector) GCEach(ctx context.Context, dry bool, removed func(cid.Cid)) (Collected, error) {
 	held, err := k.beginCollection(ctx, ofAll)
 	if err != nil {
 		return Collected{}, err
@@ -73,7 +73,7 @@ func (k *Keeper) GCEach(ctx context.Context, dry bool, removed func(cid.Cid)) (C
 
 // reclaim gives the space of removed blocks back to the disk, and records the outcome in res. During a backup that is left
 // to the next collection.
-func (k *Keeper) reclaim(ctx context.Context, dry bool, res *Collected) error {
+func (k *Collector) reclaim(ctx context.Context, dry bool, res *Collected) error {
 	if k.disk == nil {
 		return nil
 	}
@@ -97,7 +97,7 @@ func (k *Keeper) reclaim(ctx context.Context, dry bool, res *Collected) error {
 }
 
 // Remove removes the blocks below root that no other root reaches, no running call uses, and that are not inherited.
-func (k *Keeper) Remove(ctx context.Context, root cid.Cid) error {
+func (k *Collector) Remove(ctx context.Context, root cid.Cid) error {
 	var below []cid.Cid
 	listed := new(dag.Set)
 	err := dag.Walker{Blocks: k.store.Store}.Walk(ctx, root, func(n *dag.Node) error {
@@ -115,12 +115,12 @@ func (k *Keeper) Remove(ctx context.Context, root cid.Cid) error {
 
 // RemoveBlocks removes those of the stored blocks that no root reaches and no running call uses, and passes each to
 // removed. Their links are not followed.
-func (k *Keeper) RemoveBlocks(ctx context.Context, cids []cid.Cid, removed func(cid.Cid)) error {
+func (k *Collector) RemoveBlocks(ctx context.Context, cids []cid.Cid, removed func(cid.Cid)) error {
 	return k.remove(ctx, ofBlocks, cids, removed)
 }
 
 // remove is a collection of a few blocks, which asks the reference counts and walks no root.
-func (k *Keeper) remove(ctx context.Context, why collection, cids []cid.Cid, removed func(cid.Cid)) error {
+func (k *Collector) remove(ctx context.Context, why collection, cids []cid.Cid, removed func(cid.Cid)) error {
 	held, err := k.beginCollection(ctx, why)
 	if err != nil {
 		return err
@@ -150,7 +150,7 @@ func (k *Keeper) remove(ctx context.Context, why collection, cids []cid.Cid, rem
 }
 
 // beginCollection begins a collection once no other runs, and returns the roots that are held. A GC does not wait for another GC.
-func (k *Keeper) beginCollection(ctx context.Context, why collection) ([]cid.Cid, error) {
+func (k *Collector) beginCollection(ctx context.Context, why collection) ([]cid.Cid, error) {
 	for {
 		held, running := k.store.begin(why)
 		if running == nil {
@@ -166,7 +166,7 @@ func (k *Keeper) beginCollection(ctx context.Context, why collection) ([]cid.Cid
 }
 
 // mark marks the blocks below all roots, and those that are here below held ones.
-func (k *Keeper) mark(ctx context.Context, held []cid.Cid) (*dag.Set, error) {
+func (k *Collector) mark(ctx context.Context, held []cid.Cid) (*dag.Set, error) {
 	if err := k.checkKinds(ctx, k.state); err != nil {
 		return nil, err
 	}
@@ -186,7 +186,7 @@ func (k *Keeper) mark(ctx context.Context, held []cid.Cid) (*dag.Set, error) {
 }
 
 // sweep deletes those of the listed blocks that are not marked, a few at a time. removed may be nil.
-func (k *Keeper) sweep(ctx context.Context, listed iter.Seq2[cid.Cid, error], marked *dag.Set, dry bool, removed func(cid.Cid)) (Collected, error) {
+func (k *Collector) sweep(ctx context.Context, listed iter.Seq2[cid.Cid, error], marked *dag.Set, dry bool, removed func(cid.Cid)) (Collected, error) {
 	var (
 		res   Collected
 		batch []cid.Cid
@@ -238,7 +238,7 @@ func (k *Keeper) sweep(ctx context.Context, listed iter.Seq2[cid.Cid, error], ma
 }
 
 // noteCollected counts and logs the blocks that one collection has removed.
-func (k *Keeper) noteCollected(res Collected) {
+func (k *Collector) noteCollected(res Collected) {
 	if res.Removed > 0 {
 		k.freed.Add(res.Freed)
 		k.log.Info("collected unpinned blocks", "blocks", res.Removed, "bytes", res.Freed)

@@ -27,7 +27,7 @@ const (
 )
 
 // inherit lists the blocks that no root reaches.
-func (k *Keeper) inherit(ctx context.Context) error {
+func (k *Collector) inherit(ctx context.Context) error {
 	marked, err := k.mark(ctx, nil)
 	if err != nil {
 		marked = new(dag.Set) // damaged roots: any block may be unreferenced
@@ -49,7 +49,7 @@ func (k *Keeper) inherit(ctx context.Context) error {
 
 // Inherit takes over the inherited blocks of another repo, whose state and restored blocks are given. If that repo is of
 // format 1, these are all that no root reaches. The caller keeps the blocks from eviction until it returns.
-func (k *Keeper) Inherit(ctx context.Context, state ds.Read, restored []cid.Cid) error {
+func (k *Collector) Inherit(ctx context.Context, state ds.Read, restored []cid.Cid) error {
 	m, err := readManifest(ctx, state)
 	if err != nil {
 		return err
@@ -78,7 +78,7 @@ func (k *Keeper) Inherit(ctx context.Context, state ds.Read, restored []cid.Cid)
 }
 
 // addInherited adds keys (dag.Key) to the list. A page is named by its hash, so it replaces no other.
-func (k *Keeper) addInherited(ctx context.Context, list []byte) error {
+func (k *Collector) addInherited(ctx context.Context, list []byte) error {
 	for page := range slices.Chunk(list, pageSize) {
 		name := fmt.Sprintf("%x", sha256.Sum256(page))
 		if err := k.state.Put(ctx, ds.NewKey(inheritedPrefix).ChildString(name), page); err != nil {
@@ -92,7 +92,7 @@ func (k *Keeper) addInherited(ctx context.Context, list []byte) error {
 }
 
 // clearInherited empties the list.
-func (k *Keeper) clearInherited(ctx context.Context) error {
+func (k *Collector) clearInherited(ctx context.Context) error {
 	for page, err := range ds.QueryIter(ctx, k.state, query.Query{Prefix: inheritedPrefix, KeysOnly: true}) {
 		if err == nil {
 			err = k.state.Delete(ctx, ds.RawKey(page.Key))
@@ -105,7 +105,7 @@ func (k *Keeper) clearInherited(ctx context.Context) error {
 }
 
 // markInherited adds the inherited blocks to marked. It is called during a collection.
-func (k *Keeper) markInherited(ctx context.Context, marked *dag.Set) error {
+func (k *Collector) markInherited(ctx context.Context, marked *dag.Set) error {
 	if err := k.Register(ctx); err != nil { // the disk may have been full at the start
 		return err
 	}

@@ -41,7 +41,7 @@ func (s *dyingState) Put(ctx context.Context, key ds.Key, value []byte) error {
 	return s.Datastore.Put(ctx, key, value)
 }
 
-func keeperOf(store blockstore.Store, state ds.Datastore, sets ...RootSet) *Keeper {
+func collectorOf(store blockstore.Store, state ds.Datastore, sets ...RootSet) *Collector {
 	k := New(Options{Store: store, State: state})
 	for _, set := range sets {
 		k.Add(set)
@@ -57,7 +57,7 @@ func must(t *testing.T, err error) {
 }
 
 // survivesRemove removes what is below b, as the withdrawal of a share does, and reports whether b stays.
-func survivesRemove(t *testing.T, k *Keeper, b block.Block) bool {
+func survivesRemove(t *testing.T, k *Collector, b block.Block) bool {
 	t.Helper()
 	must(t, k.Remove(t.Context(), b.Cid()))
 	_, err := k.Store().Size(t.Context(), b.Cid())
@@ -70,11 +70,11 @@ func TestUnreferencedBlocksAreInheritedUntilGC(t *testing.T) {
 	unpinned, pinned, later := blocks[0], blocks[1], blocks[2]
 	must(t, store.Put(ctx, unpinned, pinned))
 	pins := &fixedSet{kind: "pin", roots: []Root{{Cid: pinned.Cid(), Partial: true}}}
-	must(t, keeperOf(store, state, pins).Register(ctx))
+	must(t, collectorOf(store, state, pins).Register(ctx))
 
 	must(t, store.Put(ctx, later))
 	pins.roots = nil
-	k := keeperOf(store, state, pins) // the next start
+	k := collectorOf(store, state, pins) // the next start
 	must(t, k.Register(ctx))
 	_, err := k.GC(ctx, true)
 	must(t, err)
@@ -98,13 +98,13 @@ func TestRegisterIsCompletedAfterDeathAtEveryWrite(t *testing.T) {
 	must(t, store.Put(ctx, storetest.NewBlocks(t, pageSize/keySize+1, 20)...)) // two pages
 	for writes := 0; ; writes++ {
 		state := ds.NewMapDatastore()
-		dying := keeperOf(store, &dyingState{state, writes})
+		dying := collectorOf(store, &dyingState{state, writes})
 		err := dying.Register(ctx)
 		if err != nil && !errors.Is(dying.markInherited(ctx, new(dag.Set)), errDead) {
 			t.Errorf("after %d writes: blocks may be evicted without the list", writes)
 		}
 		marked := new(dag.Set)
-		must(t, keeperOf(store, state).markInherited(ctx, marked))
+		must(t, collectorOf(store, state).markInherited(ctx, marked))
 		if marked.Len() != pageSize/keySize+1 {
 			t.Errorf("after %d writes: %d blocks are inherited", writes, marked.Len())
 		}
@@ -120,12 +120,12 @@ func TestRegisterIsCompletedAfterDeathAtEveryWrite(t *testing.T) {
 func TestUnknownKindStopsCollection(t *testing.T) {
 	ctx, store, state := t.Context(), blockstore.NewMem(), ds.NewMapDatastore()
 	pins := &fixedSet{kind: "pin"}
-	must(t, keeperOf(store, state, pins).Register(ctx))
-	must(t, keeperOf(store, state, pins, &fixedSet{kind: "folder"}).Register(ctx)) // a later build
+	must(t, collectorOf(store, state, pins).Register(ctx))
+	must(t, collectorOf(store, state, pins, &fixedSet{kind: "folder"}).Register(ctx)) // a later build
 	b := storetest.NewBlocks(t, 1, 20)[0]
 	must(t, store.Put(ctx, b))
 
-	k := keeperOf(store, state, pins)
+	k := collectorOf(store, state, pins)
 	must(t, k.Register(ctx))
 	_, gcErr := k.GC(ctx, false)
 	_, markErr := k.mark(ctx, nil) // eviction begins with it
@@ -145,9 +145,9 @@ func TestInheritFromAnotherRepo(t *testing.T) {
 	early, late := blocks[0], blocks[1]
 	format1, migrated, store := ds.NewMapDatastore(), ds.NewMapDatastore(), blockstore.NewMem()
 	must(t, store.Put(ctx, early))
-	must(t, keeperOf(store, migrated).Register(ctx))
+	must(t, collectorOf(store, migrated).Register(ctx))
 	for _, state := range []ds.Datastore{format1, migrated} {
-		k := keeperOf(blockstore.NewMem(), ds.NewMapDatastore())
+		k := collectorOf(blockstore.NewMem(), ds.NewMapDatastore())
 		must(t, k.Register(ctx))
 		must(t, k.Store().Put(ctx, blocks...))
 		must(t, k.Inherit(ctx, state, []cid.Cid{early.Cid(), late.Cid()}))

@@ -26,21 +26,21 @@ func (inPlaceKind) Has(context.Context, cid.Cid) bool                   { return
 func (inPlaceKind) Saved(context.Context, ds.Batching) ([]Saved, error) { return nil, nil }
 
 // RecordInPlace names in-place files in the state. Call it before a reference is saved.
-func (k *Keeper) RecordInPlace(ctx context.Context) error { return k.Record(ctx, inPlaceKind{}) }
+func (k *Collector) RecordInPlace(ctx context.Context) error { return k.Record(ctx, inPlaceKind{}) }
 
 // Files returns the store of in-place blocks, or nil.
-func (k *Keeper) Files() *inplace.Store { return k.files }
+func (k *Collector) Files() *inplace.Store { return k.files }
 
 // onlyInFile reports whether only a user's file holds c.
-func (k *Keeper) onlyInFile(ctx context.Context, c cid.Cid) bool {
+func (k *Collector) onlyInFile(ctx context.Context, c cid.Cid) bool {
 	return k.files != nil && k.files.Uncopied(ctx, c)
 }
 
 // hasFiles reports whether any block lies in a user's file.
-func (k *Keeper) hasFiles() bool { return k.files != nil && !k.files.Empty() }
+func (k *Collector) hasFiles() bool { return k.files != nil && !k.files.Empty() }
 
 // CopyIn stores a copy of each block below root that only a user's file holds, reading it from g. The caller holds root.
-func (k *Keeper) CopyIn(ctx context.Context, g block.Getter, root cid.Cid) error {
+func (k *Collector) CopyIn(ctx context.Context, g block.Getter, root cid.Cid) error {
 	if !k.hasFiles() {
 		return nil
 	}
@@ -81,7 +81,7 @@ func (k *Keeper) CopyIn(ctx context.Context, g block.Getter, root cid.Cid) error
 }
 
 // FilesBelow describes the user's files on which the DAGs below roots depend.
-func (k *Keeper) FilesBelow(ctx context.Context, roots ...cid.Cid) (v inplace.Survey, _ error) {
+func (k *Collector) FilesBelow(ctx context.Context, roots ...cid.Cid) (v inplace.Survey, _ error) {
 	if !k.hasFiles() {
 		return v, nil
 	}

@@ -38,7 +38,7 @@ func readManifest(ctx context.Context, state ds.Read) (*manifest, error) {
 }
 
 // checkKinds returns ErrUnknownKind if the state's manifest names a kind that has no root set here.
-func (k *Keeper) checkKinds(ctx context.Context, state ds.Read) error {
+func (k *Collector) checkKinds(ctx context.Context, state ds.Read) error {
 	m, err := readManifest(ctx, state)
 	if m == nil {
 		return err
@@ -56,15 +56,15 @@ func (k *Keeper) checkKinds(ctx context.Context, state ds.Read) error {
 // its unreferenced blocks become inherited first. The record is written last, so an interrupted call is
 // completed by the next. Call it after the last Add, and before the store is used.
 //
-// The Keeper is safe to use after an error: it evicts nothing that might be inherited.
-func (k *Keeper) Register(ctx context.Context) error {
+// The Collector is safe to use after an error: it evicts nothing that might be inherited.
+func (k *Collector) Register(ctx context.Context) error {
 	k.recording.Lock()
 	defer k.recording.Unlock()
 	return k.register(ctx)
 }
 
 // Record names the kind of an optional set in the state. Call it before the set keeps a block.
-func (k *Keeper) Record(ctx context.Context, set RootSet) error {
+func (k *Collector) Record(ctx context.Context, set RootSet) error {
 	k.recording.Lock()
 	defer k.recording.Unlock()
 	if !k.unrecorded[set.Kind()] {
@@ -78,7 +78,7 @@ func (k *Keeper) Record(ctx context.Context, set RootSet) error {
 	return err
 }
 
-func (k *Keeper) register(ctx context.Context) error {
+func (k *Collector) register(ctx context.Context) error {
 	m, err := readManifest(ctx, k.state)
 	if err != nil {
 		return err

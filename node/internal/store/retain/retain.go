@@ -49,7 +49,7 @@ import (
 	"github.com/p2pnode/p2pnode/node/internal/store/refcount"
 )
 
-// Options says how to build a Keeper. Store is required.
+// Options says how to build a Collector. Store is required.
 type Options struct {
 	// Store holds the blocks.
 	Store blockstore.Store
@@ -73,8 +73,8 @@ type Options struct {
 	Logger *slog.Logger
 }
 
-// Keeper removes the blocks that no root reaches. Its methods are safe for concurrent use, except Add.
-type Keeper struct {
+// Collector removes the blocks that no root reaches. Its methods are safe for concurrent use, except Add.
+type Collector struct {
 	store     *Store
 	files     *inplace.Store
 	disk      *disk.Store
@@ -94,8 +94,8 @@ type Keeper struct {
 	ended        chan struct{}    // closed when requests get no more answers
 }
 
-// New returns a Keeper without root sets.
-func New(o Options) *Keeper {
+// New returns a Collector without root sets.
+func New(o Options) *Collector {
 	if o.State == nil {
 		o.State = dssync.MutexWrap(ds.NewMapDatastore())
 	}
@@ -109,7 +109,7 @@ func New(o Options) *Keeper {
 		o.Collected = func(context.Context) {}
 	}
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
-	k := &Keeper{store: newStore(o.Store, o.Settled), files: o.Files, disk: o.Disk, state: o.State, unsaved: o.Unsaved, collected: o.Collected, log: o.Logger,
+	k := &Collector{store: newStore(o.Store, o.Settled), files: o.Files, disk: o.Disk, state: o.State, unsaved: o.Unsaved, collected: o.Collected, log: o.Logger,
 		unrecorded: make(map[string]bool), roomRequests: make(chan roomRequest), ended: make(chan struct{})}
 	k.counts = refcount.New(refcount.Options{DB: cmp.Or(o.Indexes, new(derived.DB)), Roots: countedRoots{k}, Blocks: withUnsaved{k},
 		IsLeaf: func(c cid.Cid) bool { return k.files != nil && k.files.IsLeaf(c) }, Life: cmp.Or(o.Life, new(lifetime.Lifetime))})
@@ -120,13 +120,13 @@ func New(o Options) *Keeper {
 }
 
 // Store returns the store through which all reads and writes must go.
-func (k *Keeper) Store() *Store { return k.store }
+func (k *Collector) Store() *Store { return k.store }
 
 // Freed returns the bytes of the blocks that were removed since New.
-func (k *Keeper) Freed() int64 { return k.freed.Load() }
+func (k *Collector) Freed() int64 { return k.freed.Load() }
 
 // Writable returns nil if the store takes new blocks, and otherwise disk.ErrBroken or disk.ErrFull.
-func (k *Keeper) Writable() error {
+func (k *Collector) Writable() error {
 	if k.store.broken.Load() {
 		return disk.ErrBroken
 	}

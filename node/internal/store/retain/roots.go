@@ -37,7 +37,7 @@ type WatchedSet interface {
 
 // Root is a DAG that is kept.
 type Root struct {
-	Kind      string // of its set; filled in by the Keeper
+	Kind      string // of its set; filled in by the Collector
 	Cid       cid.Cid
 	Key       cid.Cid // of its record, if that is not Cid
 	Name      string
@@ -74,8 +74,8 @@ type Saved struct {
 	Adopt func(context.Context) (bool, error)
 }
 
-// Add registers a root set. All must be added before the Keeper is used.
-func (k *Keeper) Add(set RootSet) {
+// Add registers a root set. All must be added before the Collector is used.
+func (k *Collector) Add(set RootSet) {
 	k.sets = append(k.sets, set)
 	if watched, ok := set.(WatchedSet); ok {
 		watched.Watch(func(ctx context.Context, key cid.Cid) {
@@ -90,17 +90,17 @@ func (k *Keeper) Add(set RootSet) {
 
 // AddOptional registers a root set that the repo names only after Record. Until then, builds that lack its kind can
 // still collect garbage. They would ignore the audience TicketHolders, so its roots must have another.
-func (k *Keeper) AddOptional(set RootSet) {
+func (k *Collector) AddOptional(set RootSet) {
 	k.Add(set)
 	k.unrecorded[set.Kind()] = true
 }
 
 // Watch has f called after a root of a WatchedSet was added, changed or removed, with the classes that
-// reached it before. It must be set before the Keeper is used.
-func (k *Keeper) Watch(f func(ctx context.Context, root cid.Cid, was refcount.Class)) { k.watch = f }
+// reached it before. It must be set before the Collector is used.
+func (k *Collector) Watch(f func(ctx context.Context, root cid.Cid, was refcount.Class)) { k.watch = f }
 
 // Roots returns the roots of all sets, in the order of Add, or an error if some may be missing.
-func (k *Keeper) Roots(ctx context.Context) (all []Root, err error) {
+func (k *Collector) Roots(ctx context.Context) (all []Root, err error) {
 	for _, set := range k.sets {
 		roots, err := set.Roots(ctx)
 		if err != nil {
@@ -115,7 +115,7 @@ func (k *Keeper) Roots(ctx context.Context) (all []Root, err error) {
 }
 
 // Absent returns the roots that should be complete, but whose first block is missing from the store.
-func (k *Keeper) Absent(ctx context.Context) (absent []Root, err error) {
+func (k *Collector) Absent(ctx context.Context) (absent []Root, err error) {
 	roots, err := k.Roots(ctx)
 	if err != nil {
 		return nil, err
@@ -134,7 +134,7 @@ func (k *Keeper) Absent(ctx context.Context) (absent []Root, err error) {
 
 // Saved returns the roots of all kinds in the state of another repo or of a backup. After an error, such
 // as ErrUnknownKind, those that could be read are returned all the same.
-func (k *Keeper) Saved(ctx context.Context, state ds.Batching) (all []Saved, err error) {
+func (k *Collector) Saved(ctx context.Context, state ds.Batching) (all []Saved, err error) {
 	err = k.checkKinds(ctx, state)
 	for _, set := range k.sets {
 		saved, setErr := set.Saved(ctx, state)
@@ -148,6 +148,6 @@ func (k *Keeper) Saved(ctx context.Context, state ds.Batching) (all []Saved, err
 }
 
 // isRoot reports whether c is a root of any set.
-func (k *Keeper) isRoot(ctx context.Context, c cid.Cid) bool {
+func (k *Collector) isRoot(ctx context.Context, c cid.Cid) bool {
 	return slices.ContainsFunc(k.sets, func(set RootSet) bool { return set.Has(ctx, c) })
 }

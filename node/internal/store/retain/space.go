@@ -16,7 +16,7 @@ const sizeMax = 1 << 60
 
 // CheckRoom returns disk.ErrFull or disk.ErrLimit if size bytes cannot be stored even after eviction. samples are
 // blocks spread evenly over those bytes: the share of them that is stored or repeated is taken to need no space.
-func (k *Keeper) CheckRoom(ctx context.Context, size int64, samples []cid.Cid) error {
+func (k *Collector) CheckRoom(ctx context.Context, size int64, samples []cid.Cid) error {
 	if k.disk == nil {
 		return nil
 	}
@@ -50,7 +50,7 @@ func (k *Keeper) CheckRoom(ctx context.Context, size int64, samples []cid.Cid) e
 
 // Evictable returns the bytes of the blocks that eviction may remove. It follows all roots, and holds
 // up no writer or collection, so the sum is an estimate. It needs a Disk.
-func (k *Keeper) Evictable(ctx context.Context) (int64, error) {
+func (k *Collector) Evictable(ctx context.Context) (int64, error) {
 	marked, err := k.mark(ctx, nil)
 	if err == nil && k.disk.Stats().SizeMax == 0 {
 		err = readInherited(ctx, k.state, marked)
@@ -62,13 +62,13 @@ func (k *Keeper) Evictable(ctx context.Context) (int64, error) {
 }
 
 // StoredBelow returns the bytes of the blocks below root that are in the store.
-func (k *Keeper) StoredBelow(ctx context.Context, root cid.Cid) (bytes int64, err error) {
+func (k *Collector) StoredBelow(ctx context.Context, root cid.Cid) (bytes int64, err error) {
 	bytes, _, err = k.Survey(ctx, root)
 	return bytes, err
 }
 
 // Survey is StoredBelow, and also reports whether the whole DAG is stored and can be followed.
-func (k *Keeper) Survey(ctx context.Context, root cid.Cid) (bytes int64, whole bool, _ error) {
+func (k *Collector) Survey(ctx context.Context, root cid.Cid) (bytes int64, whole bool, _ error) {
 	whole = true
 	err := dag.Walker{Blocks: k.store.Store, Size: k.store.Size}.Walk(ctx, root, func(n *dag.Node) error {
 		bytes, whole = bytes+int64(n.Size), whole && n.Err == nil

@@ -38,7 +38,7 @@ type Verified struct {
 // Verify hashes every block on the disk, and looks for all blocks below complete roots. Damaged and missing ones
 // go to refetch, which reports whether it has stored a good copy, and then to report. It also hashes the blocks that
 // roots need of the user's files, but fetches none of those: their disk may only be unplugged.
-func (k *Keeper) Verify(ctx context.Context, refetch func(context.Context, cid.Cid) bool, report func(Problem)) (Verified, error) {
+func (k *Collector) Verify(ctx context.Context, refetch func(context.Context, cid.Cid) bool, report func(Problem)) (Verified, error) {
 	var damaged []Problem
 	store, err := k.disk.Verify(ctx, func(c cid.Cid, err error) { damaged = append(damaged, Problem{Cid: c, Err: err}) })
 	res := Verified{Blocks: store.Blocks, Bytes: store.Bytes, Corrupt: store.Corrupt}
@@ -57,7 +57,7 @@ func (k *Keeper) Verify(ctx context.Context, refetch func(context.Context, cid.C
 		return res, fmt.Errorf("verify: %w", err)
 	}
 	walker := dag.Walker{Blocks: k.store, Size: k.store.Size, InPlace: k.onlyInFile, Seen: new(dag.Set)}
-	c := rootCheck{keeper: k, walker: walker, refetch: refetch, report: report, files: make(map[string]bool)}
+	c := rootCheck{collector: k, walker: walker, refetch: refetch, report: report, files: make(map[string]bool)}
 	// Roots that promise copies come first, since a block is visited once.
 	slices.SortStableFunc(roots, func(a, b Root) int { return cmp.Compare(rank(a), rank(b)) })
 	for _, r := range roots {
@@ -85,12 +85,12 @@ const refetchFailuresMax = 3
 
 // rootCheck looks for blocks that roots need.
 type rootCheck struct {
-	keeper   *Keeper
-	walker   dag.Walker // reads no leaf: all stored blocks have just been hashed
-	refetch  func(context.Context, cid.Cid) bool
-	report   func(Problem)
-	missing  int64
-	failures int // to fetch, since the last success
+	collector *Collector
+	walker    dag.Walker // reads no leaf: all stored blocks have just been hashed
+	refetch   func(context.Context, cid.Cid) bool
+	report    func(Problem)
+	missing   int64
+	failures  int // to fetch, since the last success
 
 	blocks, bytes int64           // read from the user's files
 	files         map[string]bool // that were reported
@@ -107,7 +107,7 @@ func (p *rootCheck) check(ctx context.Context, r Root, n *dag.Node) (err error) 
 	switch {
 	case n.Err == nil || n.State == dag.Invalid:
 		return n.Err
-	case !p.keeper.isRoot(ctx, r.Cid):
+	case !p.collector.isRoot(ctx, r.Cid):
 		return ErrNotKept
 	}
 	repaired := p.failures < refetchFailuresMax && p.refetch(ctx, n.Cid)
@@ -125,7 +125,7 @@ func (p *rootCheck) check(ctx context.Context, r Root, n *dag.Node) (err error) 
 // checkFile hashes a leaf that only a user's file holds. A root that is not in place has lost its copy, and gets it
 // back; if the file cannot supply that, n.Err says why.
 func (p *rootCheck) checkFile(ctx context.Context, r Root, n *dag.Node) error {
-	b, err := p.keeper.store.Get(ctx, n.Cid)
+	b, err := p.collector.store.Get(ctx, n.Cid)
 	p.blocks, p.bytes = p.blocks+1, p.bytes+int64(b.Size())
 	bad, isFile := errors.AsType[*inplace.FileError](err)
 	switch {
@@ -142,7 +142,7 @@ func (p *rootCheck) checkFile(ctx context.Context, r Root, n *dag.Node) error {
 	case err != nil || r.InPlace:
 		return err
 	}
-	err = p.keeper.store.Put(ctx, b)
+	err = p.collector.store.Put(ctx, b)
 	p.report(Problem{Cid: n.Cid, Err: &block.NotFoundError{Cid: n.Cid}, Repaired: err == nil, Root: r.Cid})
 	n.Links, n.Err = codec.Links(b)
 	return err
