@@ -16,7 +16,7 @@ import (
 	"github.com/p2pnode/p2pnode/node/internal/store/retain"
 )
 
-// restoredName is that of a pin whose own is unknown.
+// restoredName is the name of a restored pin whose own name is unknown.
 const restoredName = "restored"
 
 // stored returns the blocks that are stored as copies, and with inPlace also the references.
@@ -65,7 +65,7 @@ func (r *restore) adoptFiles(ctx context.Context, old *oldRepo) error {
 	})
 }
 
-// noteFiles names the files of an in-place root that are not as they were.
+// noteFiles names the files of an in-place root that have changed.
 func (r *restore) noteFiles(ctx context.Context, s retain.Saved) error {
 	v, err := r.Collector.FilesBelow(ctx, s.Cid)
 	if len(v.Problems) > 0 {
@@ -75,7 +75,8 @@ func (r *restore) noteFiles(ctx context.Context, s retain.Saved) error {
 	return err
 }
 
-// adoptRoots makes roots of what was stored: first the old ones, then pins for content that may have lost its root.
+// adoptRoots makes roots for the restored blocks: first the old roots, then pins for content that may have lost its
+// root.
 func (r *restore) adoptRoots(ctx context.Context) error {
 	var trusted, outdated []retain.Saved
 	orphans := r.loose
@@ -108,8 +109,8 @@ func (r *restore) adoptRoots(ctx context.Context) error {
 	return r.pinBelowDirect(ctx, slices.Concat(trusted, outdated), orphans)
 }
 
-// pinBelowDirect pins what directly pinned blocks link to, if the roots of their repo are in doubt. Such a link keeps
-// nothing, yet makes pinRest pass over its target, whose own pin may be lost.
+// pinBelowDirect pins the link targets of directly pinned blocks, if the roots of their repo are in doubt. Such a
+// link keeps nothing, yet makes pinRest pass over its target, whose own pin may be lost.
 func (r *restore) pinBelowDirect(ctx context.Context, roots []retain.Saved, orphans []cid.Cid) error {
 	direct := new(dag.Set)
 	for _, s := range roots {
@@ -223,7 +224,7 @@ func (r *restore) pinRest(ctx context.Context, outdated []retain.Saved, orphans 
 	return nil
 }
 
-// pinParts pins a DAG if it is whole, and else all that is whole below it.
+// pinParts pins a DAG if it is complete, and otherwise each complete subtree of it.
 func (r *restore) pinParts(ctx context.Context, p pin.Pin) error {
 	root, from := p.Cid, r.stored(ctx, r.inPlace)
 	return from.walker(nil).Walk(ctx, root, func(n *dag.Node) error {

@@ -195,7 +195,7 @@ func isPlainName(name string) bool {
 	return filepath.IsLocal(name) && name[0] != '.' && !strings.ContainsAny(name, `/\:`)
 }
 
-// spoolBlocks has read take the blocks of an entry, also of one that is cut off.
+// spoolBlocks spools an entry and passes it to read, even if the entry is cut off.
 func (u *unpacking) spoolBlocks(in io.Reader, name string, read func(file string) error) error {
 	file, err := u.spool(in, name)
 	if err != nil && !errors.Is(err, ErrArchive) {
@@ -237,7 +237,7 @@ func (r *restore) makeScratch() (err error) {
 	return err
 }
 
-// spool writes a file into the temporary folder. After ErrArchive the file has what could be read.
+// spool writes a file into the temporary folder. After ErrArchive the file has the bytes that could be read.
 func (r *restore) spool(in io.Reader, name string) (file string, err error) {
 	if err := r.makeScratch(); err != nil {
 		return "", err

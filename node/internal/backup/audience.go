@@ -15,7 +15,7 @@ import (
 )
 
 // relabel corrects the labels of the restored blocks, which all count as private and added here so far. A block that
-// only public roots reach loses its label, which saves memory. The others get back what the old states say of them.
+// only public roots reach loses its label, which saves memory. The others get back their labels from the old states.
 func (r *restore) relabel(ctx context.Context) error {
 	public, private := new(dag.Set), new(dag.Set)
 	if err := errors.Join(public.AddPartial(ctx, r.store, r.public...), private.AddPartial(ctx, r.store, r.private...)); err != nil {

@@ -1,7 +1,8 @@
 // Package backup implements backup and restore. Source writes a running repo as a tar, Folder keeps an incremental
 // backup from such tars, and Target restores backups, damaged repos and CAR files into a repo.
 //
-// The roots come from retain.Collector, whatever their kind.
+// The roots come from retain.Collector, so every kind of root is covered. Read source.go first, which writes the tar,
+// then folder.go and update.go, which take it in. A restore starts in restore.go.
 //
 // Invariant: a Folder holds a complete backup at all times. A run removes no block that a root of the source needs,
 // and no root or document that the source has lost rather than deleted.
@@ -36,7 +37,7 @@ import (
 	"github.com/ipfs/go-cid"
 )
 
-// Errors that callers decide on.
+// Errors that callers branch on.
 var (
 	// ErrNoBackup means a folder that holds something else than a backup.
 	ErrNoBackup = errors.New("the folder is not empty, and holds no backup")
@@ -72,7 +73,7 @@ type origin struct {
 	Unreadable string  `json:"unreadable,omitempty"` // why roots or documents may be missing
 }
 
-// report is what the source has found while copying.
+// report lists the roots and the damage that the source has found while copying.
 type report struct {
 	Whole   []cid.Cid `json:"whole"`   // roots
 	Partial []cid.Cid `json:"partial"` // roots that may lack blocks, and damaged blocks

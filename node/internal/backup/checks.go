@@ -14,7 +14,7 @@ import (
 	"github.com/p2pnode/p2pnode/node/internal/store/repo"
 )
 
-// scrubSizeMax is how many bytes of unsuspicious segments a run reads again, about: a few seconds on a hard
+// scrubSizeMax is roughly how many bytes of unsuspicious segments a run reads again: a few seconds on a hard
 // disk, and 180 GiB in a year of daily runs.
 const scrubSizeMax = 512 << 20
 

@@ -28,7 +28,7 @@ type Folder struct {
 	have []Segment  // that are in the folder as the source listed them
 }
 
-// Result counts what a backup has.
+// Result describes a backup after a run.
 type Result struct {
 	Segments   int
 	Bytes      int64 // of them
@@ -58,7 +58,7 @@ func (f *Folder) open() error {
 		return err
 	}
 	if !slices.ContainsFunc(files, func(e fs.DirEntry) bool { return !isLitter(e.Name()) }) {
-		// So that the run after an interrupted one finds a backup here, of nothing.
+		// The run after an interrupted one then finds an empty backup here.
 		return f.writeJSON(repo.BackupName, []Segment(nil))
 	}
 	lock, err := f.lock()
@@ -82,7 +82,7 @@ func (f *Folder) lock() (*repo.Repo, error) {
 		return nil, ErrNoBackup
 	}
 	lock, err := repo.Lock(f.dir)
-	if err == nil && !repo.IsBackup(f.dir) { // a daemon has had it in between
+	if err == nil && !repo.IsBackup(f.dir) { // a daemon has opened it as a repo meanwhile
 		return nil, errors.Join(ErrNoBackup, lock.Close())
 	}
 	return lock, err
@@ -95,8 +95,9 @@ func (f *Folder) Have() []Segment {
 	return slices.Clone(f.have)
 }
 
-// Take reads what Source.Write writes. Whenever it is interrupted, the backup that was there before still is.
-// With ErrDamaged the result is valid, unless it is zero: then the backup was not changed.
+// Take updates the backup from the tar that Source.Write writes. An interruption at any point leaves the
+// previous backup intact. With ErrDamaged the result is valid, unless it is zero: then the backup was not
+// changed.
 func (f *Folder) Take(r io.Reader) (res Result, err error) {
 	f.taking.Lock()
 	defer f.taking.Unlock()

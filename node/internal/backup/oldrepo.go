@@ -102,7 +102,7 @@ func (r *restore) openState(ctx context.Context, old *oldRepo) error {
 	return ctx.Err()
 }
 
-// finishRepo restores what is not made of blocks.
+// finishRepo restores the parts of a repo that are not blocks.
 func (r *restore) finishRepo(ctx context.Context, old *oldRepo) error {
 	if !old.doubtful { // else pins keep all its blocks
 		if err := r.Collector.Inherit(ctx, old.state, old.blocks); err != nil {
@@ -110,7 +110,7 @@ func (r *restore) finishRepo(ctx context.Context, old *oldRepo) error {
 		}
 	}
 	if old.docs != nil {
-		// Tickets belong to the key, and a salvaged state may have lost that one was redeemed.
+		// Tickets belong to the key, and a salvaged state may have lost the record that one was redeemed.
 		o := replica.RestoreOptions{Tickets: !old.outdated && (r.o.Key || old.sameKey), Cloned: r.o.Key && !old.sameKey}
 		for _, d := range old.docs.Docs() {
 			if err := r.restoreDoc(ctx, d, o); err != nil {

@@ -40,7 +40,7 @@ func (f *Folder) unlisted(list []Segment) (names []string, err error) {
 	return names, err
 }
 
-// retire gives a segment a number that neither the folder nor the source uses.
+// retire renames a segment to a number that neither the folder nor the source uses.
 func (u *update) retire(name string) error {
 	names, err := u.unlisted(nil)
 	if err != nil {
@@ -60,7 +60,7 @@ func (u *update) retire(name string) error {
 	return outfile.Rename(u.path(repo.SegmentsFolder, name), u.path(repo.SegmentsFolder, segment.Name(last+1)))
 }
 
-// prune removes the segments that the source does not list, but for those with the only good copy of a block that a
+// prune removes the segments that the source does not list, except those with the only good copy of a block that a
 // root needs. If neither this run nor an earlier one has met damage there are none, and nothing is read.
 func (u *update) prune(ctx context.Context, res *Result) error {
 	unneeded, err := u.unlisted(u.list)
@@ -102,7 +102,7 @@ func (u *update) prune(ctx context.Context, res *Result) error {
 // If roots may be unknown, every block counts as needed.
 func (u *update) survey(ctx context.Context, unlisted []string, res *Result) (needed map[string]bool, err error) {
 	c := catalog{dir: u.path(repo.SegmentsFolder), places: make(map[string]place), needed: make(map[string]bool)}
-	decayed := 0 // stretches of bad bytes in what has just arrived
+	decayed := 0 // ranges of bad bytes in the segments that have just arrived
 	for _, s := range u.list {
 		bad, err := c.scan(ctx, s.Name, true)
 		if err != nil {

@@ -26,7 +26,7 @@ import (
 	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
 
-// How much a restore collects before it stores: the store syncs once for each batch.
+// The limits of a restore's batch. The store syncs once for each batch.
 const (
 	batchSizeMax   = 8 << 20 // bytes
 	batchBlocksMax = 1024
@@ -54,7 +54,7 @@ type Options struct {
 	Settings bool          // replaces its config.toml and the operator's files beside it, and adds banned and allowed peers
 }
 
-// Restored counts what Restore has brought back. Its fields are those of node.RestoreResult.
+// Restored is the result of Restore. Its fields are those of node.RestoreResult.
 type Restored struct {
 	Blocks, Bytes, BadBytes       int64
 	Pins                          int
@@ -153,7 +153,7 @@ func (r *restore) close() {
 	}
 }
 
-// skip reports something that stays behind.
+// skip reports an item that is not restored.
 func (r *restore) skip(format string, args ...any) {
 	r.res.Skipped++
 	r.o.Note("not restored: " + fmt.Sprintf(format, args...))
@@ -252,7 +252,7 @@ func (r *restore) salvage(ctx context.Context, path string, found *[]cid.Cid) er
 }
 
 // flush stores the batch. New blocks are private until a public root turns out to reach them: segments also hold
-// withdrawn shares and what came by ticket, and the state that could tell may be unreadable.
+// withdrawn shares and blocks that came by ticket, and the state that could tell may be unreadable.
 func (r *restore) flush(ctx context.Context) error {
 	batch := r.batch
 	r.batch, r.batchBytes = nil, 0

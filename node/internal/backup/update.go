@@ -203,7 +203,7 @@ func (u *update) receiveSegment(r io.Reader, name string) error {
 	return err
 }
 
-// finish makes what has come the backup.
+// finish makes the received files the current backup.
 func (u *update) finish(ctx context.Context) (Result, error) {
 	res := Result{New: len(u.arrived), KeyExposed: repo.IgnoresModes(u.dir)}
 	next := checks{Key: sumOf(u.files["key"]), Segments: make(map[string]check)}
@@ -261,7 +261,7 @@ func (u *update) verdict(res Result) error {
 }
 
 // replaceState puts the new state and the small files in place. The folder has no mark meanwhile, because the
-// mark of one state would condemn the other.
+// mark of one state would make the other look damaged.
 func (u *update) replaceState() error {
 	const mark = "state" + repo.MarkSuffix
 	// Decay of the settings cannot be told from an edit, so the former ones stay beside the new.
