@@ -1,7 +1,6 @@
 package p2pnode
 
 import (
-	"flag"
 	"go/ast"
 	"go/parser"
 	"go/token"
@@ -9,45 +8,9 @@ import (
 	"testing"
 )
 
-var allStatements = flag.Bool("statements", false, "report dense statements in the exempt folders too")
-
-// denseFolders are exempt from checkStatements until their statements are rewritten. The list only shrinks, and is
-// deleted with its last entry. `go test -run TestHouse . -statements` prints every place.
-var denseFolders = []string{
-	"blockstore",
-	"cmd",
-	"control",
-	"crdt$",
-	"crdt/app",
-	"crdt/archive",
-	"crdt/causal",
-	"crdt/commit",
-	"crdt/crdttest",
-	"crdt/datastore",
-	"crdt/internal",
-	"crdt/reconcile",
-	"crdt/rope",
-	"crdt/sequence",
-	"crdt/wire",
-	"examples",
-	"gateway",
-	"internal/doc",
-	"internal/fsio",
-	"internal/transfer",
-	"node$",
-	"node/internal/access",
-	"node/internal/backup",
-	"node/internal/doctor",
-	"node/internal/store",
-	"node/internal/web",
-}
-
 // checkStatements refuses the two forms that STYLE.md forbids under "Statements".
-func checkStatements(t *testing.T, pkg string, fset *token.FileSet, f *ast.File) {
+func checkStatements(t *testing.T, fset *token.FileSet, f *ast.File) {
 	t.Helper()
-	if within(pkg, denseFolders...) && !*allStatements {
-		return
-	}
 	ast.Inspect(f, func(n ast.Node) bool {
 		if advice := denseForm(n); advice != "" {
 			t.Errorf("%s: %s", fset.Position(n.Pos()), advice)

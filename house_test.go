@@ -112,7 +112,7 @@ func TestHouse(t *testing.T) {
 		if pkg != "." {
 			checkImports(t, path, pkg, f)
 			checkCode(t, path, pkg, fset, f)
-			checkStatements(t, pkg, fset, f)
+			checkStatements(t, fset, f)
 		}
 		return nil
 	})
