@@ -73,7 +73,7 @@ const (
 )
 
 // ValueSizeMax returns the size in bytes of the largest value that can be set or added at path.
-// An Update must fit in one commit.
+// An Update must fit in one commit, so the limit is the same for all documents.
 func ValueSizeMax(path ...string) int {
 	size := opsMax - editSize - valueSize
 	for _, key := range path {

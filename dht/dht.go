@@ -29,7 +29,8 @@
 // routing-table slots, also across restarts (table.go). Against flooding, no peer's records or answers can exhaust
 // the space that others need (provider_store.go, sender.go).
 //
-// Sybils that choose IDs next to a key can hide its records. Three mechanisms get past them:
+// Sybils that choose IDs next to a key can hide its provider records. Three mechanisms get past them. They do not
+// cover FindPeer, GetValue or PutValue, which have only the cross-check.
 //
 //   - The census estimates the network's size, which distinguishes such a cluster from chance (netsize.go).
 //   - A key's region is the part of the key space where its nearest peers should lie. It is crowded if they lie
@@ -98,7 +99,7 @@ type Options struct {
 	// Sync must make writes durable. nil means memory.
 	Store ds.Batching
 	// ReprovideInterval is how often provider records are republished. Zero means 22 h; records
-	// expire after 48 h.
+	// expire after 48 h, so a longer interval leaves gaps.
 	ReprovideInterval time.Duration
 	// SnapshotInterval is how often the routing table is saved when it has
 	// changed. Zero means 30 s.

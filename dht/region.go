@@ -16,9 +16,10 @@ import (
 
 // Sybil defence. An attacker can censor a key by creating identities closer to it than any honest
 // peer, but cannot remove honest peers from the key space. So when the closest peers are far closer
-// than the network's size predicts (the region is "crowded"), provider records go to all peers of
-// the region where the closest should lie, and searches ask them all. This needs no knowledge of
-// which peers are Sybils, and also applies to the one key in a hundred that is crowded by chance.
+// than the network's size predicts (the region is "crowded"), provider records go to up to
+// regionMax peers of the region where the closest should lie, and searches ask as many. This needs no
+// knowledge of which peers are Sybils, and also applies to the one key in a hundred that is crowded by
+// chance.
 
 const (
 	// crowdedShare is the fraction of a region's radius within which the nearest peers must all lie for
@@ -51,7 +52,8 @@ func (r region) crowdedBy(near []peer.ID) bool {
 	return r.size > 0 && farthest(r.key, near) < crowdedShare*r.radius()
 }
 
-// crowdedRegion returns the region of a key, and whether its nearest peers crowd it.
+// crowdedRegion returns the region of a key, and whether its nearest peers crowd it. The census only raises the
+// suspicion, and a fresh estimate from the other half of the key space confirms it.
 func (d *DHT) crowdedRegion(ctx context.Context, c *core, key keyspace.Key, near []peer.ID) (region, bool) {
 	r := region{key, d.networkSize(c)}
 	isNew := len(d.census.list()) < censusMin

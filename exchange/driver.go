@@ -113,6 +113,7 @@ func (d *driver) loop(ctx context.Context) {
 	}
 }
 
+// close ends all streams. The loop's context has ended, so nothing more is sent.
 func (d *driver) close() {
 	for _, r := range d.remotes {
 		d.x.spawn(r.close)

@@ -25,7 +25,9 @@
 //     CID and searches for providers (dispatch.go, find.go), or to providers that speak HTTP (http_providers.go). A
 //     block that arrives one way is not requested the other way.
 //  3. swarm/choose.go picks the peer for a leaf, and swarm/rarest.go the leaf. For both machines,
-//     exchange/internal/source sets each peer's pipeline depth, timeout and backoff.
+//     exchange/internal/source sets each peer's pipeline depth, timeout and backoff. A silent peer loses its requests
+//     in swarm/deadline.go and swap/stall.go. A slow one loses them in each machine's choose.go: swarm waits until
+//     its cancel is confirmed, and swap asks the next peer at once.
 //  4. Requests leave through stream.go. For a swarm's peers that speak only bitswap, bitswap_peer.go translates
 //     them; dialect.go adapts to boxo and Helia.
 //  5. At the other end, exchange/internal/upload schedules the replies of both protocols, and flow/congestion.go

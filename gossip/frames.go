@@ -13,8 +13,9 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// pubsub has one size limit for the frames of all topics, and plain topics need Kubo's megabyte. This file keeps
-// the smaller limit for all other traffic. A frame is a varint length and a protobuf message.
+// pubsub has one size limit for the frames of all topics, and plain topics need Kubo's megabyte. This file reads
+// only small frames until a plain topic is joined. From then on every stream may carry large ones, and validateMessage
+// enforces each topic's limit. A frame is a varint length and a protobuf message.
 
 // frameSizeMax is the largest frame in bytes without a plain topic, and the largest that earlier releases read.
 const frameSizeMax = DataSizeMax + envelopeSizeMax

@@ -55,7 +55,7 @@ type TopicError struct {
 
 func (e *TopicError) Error() string { return fmt.Sprintf("topic %q: %s", e.Name, e.What) }
 
-// SizeError means that a message exceeds DataSizeMax.
+// SizeError means that a message exceeds DataSizeMax. A plain topic returns a TopicError instead.
 type SizeError struct {
 	Size int // bytes
 }
@@ -186,7 +186,8 @@ func (t *Topic) attach() error {
 }
 
 // validateMessage is pubsub's validator. It checks the size first, which is cheap, and then asks the application.
-// pubsub has already verified the signature.
+// pubsub has already verified the signature. Reject penalises the sender, which is fair only for a limit that all
+// peers share.
 func (t *Topic) validateMessage(ctx context.Context, _ peer.ID, m *pubsub.Message) pubsub.ValidationResult {
 	if len(m.Data) > DataSizeMax && !isPlain(t.wire) {
 		return pubsub.ValidationReject

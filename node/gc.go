@@ -38,7 +38,7 @@ type GCResult struct {
 	BackupSince time.Time `json:"backup_since,omitzero"`
 }
 
-// GC removes the blocks that no pin, share or unfinished download reaches and no running call uses. Reads and adds
+// GC removes the blocks that no root, such as a pin or a share, reaches and no running call uses. Reads and adds
 // continue meanwhile. It removes nothing if it cannot prove the pin set complete (ErrPinsDamaged) or cannot read an
 // inner block of a pinned DAG, since garbage is then unknown.
 func (n *Node) GC(ctx context.Context, o GCOptions) (_ GCResult, err error) {

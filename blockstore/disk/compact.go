@@ -28,9 +28,10 @@ const (
 	compactBytesMax = 4 << 20
 	// compactBlocksMax limits the block locations that compaction holds in memory, unless one segment has more.
 	compactBlocksMax = 1 << 16
-	// deadShareMin sets when a full disk makes a segment worth a rewrite: more than 1/deadShareMin of it must be
-	// dead.
-	deadShareMin = 64
+	// A segment is rewritten once more than 1/deadShare of it is dead, so that a rewrite frees more than it copies.
+	deadShare = 2
+	// deadShareWhenFull replaces deadShare on a full disk, where space matters more than the cost of copying.
+	deadShareWhenFull = 64
 )
 
 // Compact rewrites segments that are more than half dead, and others too while the disk is too full for a Put. It
@@ -100,7 +101,7 @@ func (s *Store) victims(tried map[uint32]bool, need int64) []*victim {
 		case v.dead == 0 || tried[n]:
 		case v.blocks == 0:
 			gone = append(gone, v)
-		case 2*v.dead > content, full && deadShareMin*v.dead > content:
+		case deadShare*v.dead > content, full && deadShareWhenFull*v.dead > content:
 			worth = append(worth, v)
 		}
 	}

@@ -10,9 +10,9 @@
 // # Layout
 //
 // Blocks are appended to segment files, and located by a badger index. A segment is a valid CARv1 file, so a torn
-// tail is found by hashing, and any IPFS tool can read it. The index can be rebuilt from the segments (p2pnode verify
-// --rebuild-index). Data that cannot be rebuilt, such as pins and shares, belongs in the node's separate state
-// database.
+// tail is found by hashing, and any IPFS tool can read it. The index can be rebuilt from the segments. An open store
+// does so by itself when it finds damage, and then repeats the operation (repair.go). Data that cannot be rebuilt,
+// such as pins and shares, belongs in the node's separate state database.
 //
 //	dir/VERSION             format version
 //	dir/segments/N.car      sections: varint(len) | CID | bytes

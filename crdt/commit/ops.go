@@ -48,7 +48,7 @@ type Object struct {
 	Key    string
 }
 
-// Code is an operation's type.
+// Code is an operation's type. A new code is a new format, because earlier releases reject a commit that has it.
 type Code byte
 
 // The codes, with the fields of Op that each uses.

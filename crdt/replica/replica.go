@@ -26,8 +26,9 @@
 // guards the state in memory and is released during a write, so that reads and further edits go on.
 //
 // Snapshots shorten loading, and a damaged one is ignored (snapshot.go). [Doc.Compact] replaces the log before a
-// horizon, a commit that all writers have seen, by a base, the state at that commit (compact.go). A panic in a
-// document's code fails that document alone (damage.go).
+// horizon, a commit that all writers have seen, by a base, the state at that commit (compact.go). A replica that has
+// missed a horizon takes a peer's base, and first saves any work of its own that this would drop (rescue.go). A panic
+// in a document's code fails that document alone (damage.go).
 //
 // # Sync
 //

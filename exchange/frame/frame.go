@@ -28,7 +28,8 @@
 //	cid           length, binary CID
 //	ranges        n, n times: first minus the end of the previous range, count-1
 //
-// Frames of unknown types are skipped.
+// The decoder skips frames of unknown types, so earlier releases ignore a new one. A new type needs a case in
+// exchange/swarm/frames.go or exchange/frames.go, or its sender is reported, and a name in testground/internal/wiretap.
 package frame
 
 import (

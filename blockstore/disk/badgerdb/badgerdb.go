@@ -1,4 +1,5 @@
-// Package badgerdb opens badger databases after a crash, and diagnoses those that cannot be opened.
+// Package badgerdb opens badger databases after a crash, and diagnoses those that cannot be opened. It also replaces
+// badger's compactors (compact.go), and checks that no merge loses a table (step.go).
 //
 // This inner package is public only for compatibility. Use [github.com/p2pnode/p2pnode/blockstore/disk].
 //

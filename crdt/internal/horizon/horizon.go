@@ -23,8 +23,9 @@
 // computes digests, and drops the history (crdt/compact.go). Read horizon.go first; tracker.go follows all horizons of
 // a history.
 //
-// Private documents have other rules, in ballot.go: writers vote for a horizon, and it excludes no commit. Nodes
-// compact 30 days later by default, and fetch the earlier history again if a commit needs it. See [Ballot].
+// Private documents have other rules, in ballot.go: writers vote for a horizon, and it excludes no commit. By default a
+// replica may drop the earlier history 30 days later: a keeper does so by itself, a member only when it is asked to
+// compact. It fetches that history again if a commit needs it. See [Ballot].
 //
 // Invariant: whether a commit is a witness depends on its ancestors alone, so all replicas agree on
 // it and no later commit undoes it.

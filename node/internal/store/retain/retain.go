@@ -21,10 +21,11 @@
 //  1. Write a package that implements [RootSet]; node/internal/store/pin is the model. A set whose roots have an
 //     audience other than [AsCached] must be a [WatchedSet]. Label private content with labels.Labels.Hide before it
 //     is stored.
-//  2. In package node, open the set on n.format2State(), so that builds of format 1 refuse the repo, and pass it to
-//     n.collector.Add during Open. [Collector.AddOptional] names the kind in the repo only when the set calls
-//     [Collector.Record], so earlier builds can collect until then.
-//  3. Give it a row in node/rootsets_test.go, which fails until then, and add its operations to
+//  2. In Open (node/node.go), open the set on n.format2State(), so that builds of format 1 refuse the repo, and pass
+//     it to n.collector.Add before startCollector. [Collector.AddOptional] names the kind in the repo only when the
+//     set calls [Collector.Record], so earlier builds can collect until then.
+//  3. Write a root's blocks under a [Lease], or hold the root, until its record is stored.
+//  4. Give it a row in node/rootsets_test.go, which fails until then, and add its operations to
 //     testground/internal/campaign/model.
 package retain
 

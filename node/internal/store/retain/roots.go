@@ -14,7 +14,7 @@ import (
 
 // A RootSet is one kind of root, such as pins or shares. A Ledger does most of the work.
 type RootSet interface {
-	// Kind names the roots in the singular, such as "pin". The repo records it, so it never changes.
+	// Kind names the roots in the singular, such as "pin". The repo records it, so it never changes. It has no slash.
 	Kind() string
 	// Roots returns all roots. An error means that some may be missing, and stops collection.
 	Roots(ctx context.Context) ([]Root, error)
