@@ -19,8 +19,8 @@ func backupCommand(a *app) *cobra.Command {
 		Use:   "backup DIR|-",
 		Short: "Back up the repo, even while the daemon runs",
 		Long: "Copy the repo to the folder DIR, or to standard output as a tar archive. A backup contains\n" +
-			"blocks, pins, documents, settings and the private key, but only the paths of in-place files. Later\n" +
-			"runs copy only new data, and DIR remains a complete backup if a run is interrupted.\n\n" +
+			"blocks, pins, documents, denylists, settings and the private key, but only the paths of in-place files.\n" +
+			"Later runs copy only new data, and DIR remains a complete backup if a run is interrupted.\n\n" +
 			"Each run verifies every block of the repo. If the repo is damaged, DIR keeps its good copies and\n" +
 			"the exit code is 7.\n\n" +
 			"\"p2pnode --repo DIR verify\" checks a backup, and \"p2pnode restore DIR\" restores it. Running a\n" +

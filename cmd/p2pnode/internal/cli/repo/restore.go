@@ -36,8 +36,8 @@ func restoreCommand(a *app) *cobra.Command {
 			return b.Use(func(b *env.Backend) error { return a.restore(cmd.Context(), b.Node, args, o) })
 		},
 	}
-	cmd.Flags().BoolVar(&o.Key, "key", false, "also restore the private key, and with it the peer ID and document roles; not if the old device is lost")
-	cmd.Flags().BoolVar(&o.Settings, "settings", false, "also restore config.toml and the lists of banned and allowed peers")
+	cmd.Flags().BoolVar(&o.Key, "key", false, "also restore the API's token and the private key, and with it the peer ID and document roles; not if the old device is lost")
+	cmd.Flags().BoolVar(&o.Settings, "settings", false, "also restore config.toml, your files beside it, and the lists of banned and allowed peers")
 	return cmd
 }
 
