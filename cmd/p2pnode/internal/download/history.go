@@ -13,6 +13,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
 	"github.com/p2pnode/p2pnode/internal/transfer/extract"
+	"github.com/p2pnode/p2pnode/node"
 )
 
 const (
@@ -28,7 +29,7 @@ type historyFile string
 
 func historyOf(q Request) historyFile {
 	dir := q.Repo
-	if q.Temporary {
+	if q.Temporary || node.IsBackup(dir) { // a download leaves a backup unchanged
 		dir = cacheFolder() + "-history"
 	}
 	out, _ := filepath.Abs(q.Out)
