@@ -21,8 +21,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
 
+	"github.com/p2pnode/p2pnode/internal/base/errno"
 	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
 )
 
@@ -125,5 +125,5 @@ func IsExhausted(err error) bool {
 	if !ok || strings.HasSuffix(call.Op, "sync") {
 		return false
 	}
-	return errors.Is(call, syscall.EMFILE) || errors.Is(call, syscall.ENFILE) || errors.Is(call, syscall.ENOMEM)
+	return errno.Is(call, errno.Exhausted)
 }

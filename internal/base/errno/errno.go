@@ -34,6 +34,7 @@ const (
 	OtherMount                      // a rename cannot cross mounts
 	InUse                           // another program has the file open, which matters only on Windows
 	BadDevice                       // the device cannot read or write, as at a bad sector
+	Exhausted                       // the process or the system has run out of file descriptors or memory
 )
 
 // Is reports whether err, or an error that it wraps, is of kind k. Winsock's numbers are beyond those
@@ -105,6 +106,9 @@ func numbersOf(k Kind) numbers {
 	case BadDevice:
 		return numbers{linux: list{5}, darwin: list{5}, other: list{syscall.EIO},
 			win32: list{23, 1117}} // ERROR_CRC, ERROR_IO_DEVICE
+	case Exhausted:
+		return numbers{linux: list{24, 23, 12}, darwin: list{24, 23, 12}, other: list{syscall.EMFILE, syscall.ENFILE, syscall.ENOMEM},
+			win32: list{4, 8, 14, 1450}} // ERROR_TOO_MANY_OPEN_FILES, _NOT_ENOUGH_MEMORY, _OUTOFMEMORY, _NO_SYSTEM_RESOURCES
 	case NotFolder:
 		return numbers{linux: list{20}, darwin: list{20}, other: list{syscall.ENOTDIR},
 			win32: list{267}} // ERROR_DIRECTORY

@@ -1,11 +1,10 @@
 package env
 
 import (
-	"errors"
 	"fmt"
-	"syscall"
 
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/daemon/config"
+	"github.com/p2pnode/p2pnode/internal/base/errno"
 )
 
 // configOrDefault replaces an invalid configuration, of which StorageMax warns, by the default. A failure of the system
@@ -15,10 +14,8 @@ func configOrDefault(dir string) (*config.Config, error) {
 	if err == nil {
 		return c, nil
 	}
-	for _, failure := range []error{syscall.EIO, syscall.EMFILE, syscall.ENFILE, syscall.ENOMEM} {
-		if errors.Is(err, failure) {
-			return nil, fmt.Errorf("read the configuration: %w", err)
-		}
+	if errno.Is(err, errno.BadDevice) || errno.Is(err, errno.Exhausted) {
+		return nil, fmt.Errorf("read the configuration: %w", err)
 	}
 	return config.Default(), nil
 }
