@@ -70,7 +70,7 @@ func runFetch(ctx context.Context, r *Run) error {
 	costs.drain()
 	costs.measure()
 	asked = r.asked() - asked
-	if asked > 0 { // somebody counts
+	if asked > 0 { // zero if the run counts no wants
 		note("wants_per_block", float64(asked)/float64(len(blocks)))
 		r.Measure.AddBound(measure.Bound{Series: "wants_per_block", Label: "one", Value: 1})
 	}
