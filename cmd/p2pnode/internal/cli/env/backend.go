@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 
 	"github.com/spf13/cobra"
 
@@ -127,17 +126,11 @@ func (a *Env) OnDaemon(f func(ctx context.Context, c *control.Client, args []str
 
 // openDenying is OpenLocal with the daemon's denylists. It prints the warnings that the daemon would log.
 func (a *Env) openDenying(ctx context.Context, o node.Options) (*Backend, error) {
-	c, err := configOrDefault(o.Repo)
+	denylists, err := a.configuredDenylists(o.Repo)
 	if err != nil {
 		return nil, err
 	}
-	for _, path := range c.Denylists {
-		if _, err := os.Stat(path); err != nil { // a backup must open on another machine
-			a.Warn("skipped a denylist: %v", err)
-		} else {
-			o.Denylists = append(o.Denylists, path)
-		}
-	}
+	o.Denylists = append(o.Denylists, denylists...)
 	b, err := OpenLocal(ctx, o)
 	if err != nil {
 		return nil, err

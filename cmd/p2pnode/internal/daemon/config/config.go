@@ -160,23 +160,45 @@ func Load(dir string) (*Config, error) {
 	c := Default()
 	c.repo = dir
 	for _, s := range c.Settings() {
-		if raw, ok := file[s.Key]; ok {
-			if err := s.set(raw); err != nil {
-				return nil, invalid("edit the file, or run: p2pnode config set "+s.Key+" VALUE", "read %s: %s: %v", path, s.Key, err)
-			}
-			c.origins[s.Key] = path
-		}
-	}
-	for _, s := range c.Settings() {
-		if text := unquote(os.Getenv(s.Env())); text != "" {
-			if err := s.parse(text); err != nil {
-				return nil, invalid("correct or unset the variable; "+s.hint(), "read $%s: %v", s.Env(), err)
-			}
-			c.origins[s.Key] = "$" + s.Env()
+		if err := c.load(s, path, file); err != nil {
+			return nil, err
 		}
 	}
 	c.locatePSK()
 	return c, nil
+}
+
+// LoadDenylists returns the setting denylists, even if a mistake in another setting makes Load fail.
+func LoadDenylists(dir string) ([]string, error) {
+	c := Default()
+	s, err := c.Find("denylists")
+	if err != nil {
+		return nil, err
+	}
+	path := filepath.Join(dir, fileName)
+	file, err := readStatement(path, s.Key)
+	if err != nil {
+		return nil, err
+	}
+	err = c.load(s, path, file)
+	return c.Denylists, err
+}
+
+// load sets s from the decoded file at path, and then from the environment.
+func (c *Config) load(s Setting, path string, file map[string]any) error {
+	if raw, ok := file[s.Key]; ok {
+		if err := s.set(raw); err != nil {
+			return invalid("edit the file, or run: p2pnode config set "+s.Key+" VALUE", "read %s: %s: %v", path, s.Key, err)
+		}
+		c.origins[s.Key] = path
+	}
+	if text := unquote(os.Getenv(s.Env())); text != "" {
+		if err := s.parse(text); err != nil {
+			return invalid("correct or unset the variable; "+s.hint(), "read $%s: %v", s.Env(), err)
+		}
+		c.origins[s.Key] = "$" + s.Env()
+	}
+	return nil
 }
 
 // IsSet reports whether a flag, the environment or the file sets key.

@@ -101,6 +101,25 @@ func readFile(path string) (map[string]any, error) {
 	return parseFile(path, data)
 }
 
+// readStatement is readFile for the one statement that sets key. Mistakes in other lines do not matter.
+func readStatement(path, key string) (map[string]any, error) {
+	data, err := readTOML(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	lines := strings.SplitAfter(string(data), "\n")
+	if start, end, found := findStatement(lines, key); found {
+		return parseFile(path, []byte(strings.Join(lines[start:end], "")))
+	}
+	if slices.ContainsFunc(lines, func(line string) bool { return assigns(line, key) }) {
+		return nil, invalid("edit the file", "read %s: the value of %s is not valid TOML", path, key)
+	}
+	return nil, nil
+}
+
 // readTOML reads a TOML file. If only no-break spaces, as pasted from a web page, keep it
 // from parsing, they are replaced by spaces.
 func readTOML(path string) ([]byte, error) {
