@@ -36,6 +36,7 @@ const (
 	Key       Cause = "other key"     // the security handshake failed
 	Stranger  Cause = "other peer"    // another peer answers there
 	Banned    Cause = "banned"
+	Filtered  Cause = "filtered"        // this node dials none of the peer's addresses
 	Nowhere   Cause = "no address"      // no address is known
 	Skipped   Cause = "not tried"       // this node cannot dial such an address, or has just done so
 	NoWay     Cause = "no way"          // no route to the network
@@ -91,8 +92,10 @@ func dials(err error) []*swarm.DialError {
 // Of classifies a dial error.
 func Of(err error) Cause {
 	switch {
-	case errors.Is(err, swarm.ErrGaterDisallowedConnection):
+	case isBan(err):
 		return Banned
+	case isFiltered(err):
+		return Filtered
 	case errors.Is(err, swarm.ErrNoAddresses):
 		return Nowhere
 	case errors.Is(err, ErrNoHole):
@@ -106,6 +109,23 @@ func Of(err error) Cause {
 	}
 	return Unknown
 }
+
+// isBan reports whether the gater has refused the peer itself. libp2p has the same error for one refused address.
+func isBan(err error) bool {
+	all := dials(err)
+	if len(all) == 0 {
+		return isGated(err)
+	}
+	return slices.ContainsFunc(all, func(d *swarm.DialError) bool { return isGated(d.Cause) })
+}
+
+// isFiltered reports whether the gater has left no address to dial.
+func isFiltered(err error) bool {
+	wasTried := func(d *swarm.DialError) bool { return !errors.Is(d.Cause, swarm.ErrNoGoodAddresses) }
+	return isGated(err) && !slices.ContainsFunc(dials(err), wasTried)
+}
+
+func isGated(err error) bool { return errors.Is(err, swarm.ErrGaterDisallowedConnection) }
 
 // telling orders the causes: those first that explain a dial, whatever became of other addresses.
 func telling() []Cause {
@@ -152,7 +172,7 @@ func ofAddr(a ma.Multiaddr, err error) Cause {
 	var stranger sec.ErrPeerIDMismatch
 	switch {
 	case errors.Is(err, swarm.ErrDialBackoff), errors.Is(err, swarm.ErrNoTransport), errors.Is(err, swarm.ErrDialToSelf), errors.Is(err, swarm.ErrDialRefusedBlackHole),
-		errors.Is(err, swarm.ErrGaterDisallowedConnection), errors.Is(err, context.Canceled):
+		isGated(err), errors.Is(err, context.Canceled):
 		return Skipped
 	case maddr.IsRelayed(a):
 		return ofCircuit(err)

@@ -197,9 +197,23 @@ func TestFrom(t *testing.T) {
 }
 
 // TestWords: each cause is told, and what helps is said where something does.
+// A download stops waiting for a banned sender, but must wait for one that is merely offline.
+func TestARefusedAddressIsNoBan(t *testing.T) {
+	refused := swarm.TransportError{Address: ma.StringCast("/ip4/10.0.0.1/tcp/1"), Cause: swarm.ErrGaterDisallowedConnection}
+	silent := swarm.TransportError{Address: ma.StringCast("/ip4/20.0.0.1/tcp/1"), Cause: context.DeadlineExceeded}
+	for want, err := range map[dialerr.Cause]*swarm.DialError{
+		dialerr.Silent:   {Cause: swarm.ErrAllDialsFailed, DialErrors: []swarm.TransportError{refused, silent}},
+		dialerr.Filtered: {Cause: swarm.ErrNoGoodAddresses, DialErrors: []swarm.TransportError{refused}},
+	} {
+		if got := dialerr.Of(err); got != want {
+			t.Errorf("got %q, want %q for %v", got, want, err)
+		}
+	}
+}
+
 func TestWords(t *testing.T) {
 	all := []dialerr.Cause{dialerr.Refused, dialerr.Silent, dialerr.Router, dialerr.Routers, dialerr.Unrelayed, dialerr.Limited, dialerr.Key, dialerr.Stranger, dialerr.Banned, dialerr.Nowhere, dialerr.Skipped, dialerr.NoWay, dialerr.Clock, dialerr.Stalled, dialerr.StalledOrKey,
-		dialerr.Dropped, dialerr.DroppedOrKey, dialerr.RelayFull, dialerr.RelayDenies}
+		dialerr.Dropped, dialerr.DroppedOrKey, dialerr.RelayFull, dialerr.RelayDenies, dialerr.Filtered}
 	var said []string
 	for _, c := range all {
 		if c.Words() == dialerr.Unknown.Words() || slices.Contains(said, c.Words()) || c.Remedy() == "" || c.DialRemedy() == "" || strings.Contains(c.DialRemedy(), "sender") {

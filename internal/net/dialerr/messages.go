@@ -37,6 +37,8 @@ func (c Cause) Words() string {
 		return "is no longer at its address: a different peer ID answers there"
 	case Banned:
 		return "is banned by this node"
+	case Filtered:
+		return "has only addresses in a foreign private network, or in this node's addr_filters"
 	case Nowhere:
 		return "has no known address"
 	case Skipped:
@@ -93,6 +95,8 @@ func (c Cause) DialRemedy() string {
 		return Stalled.DialRemedy() + "; in a private network, compare the psk_file of both nodes"
 	case Banned:
 		return "lift the ban with p2pnode peers allow PEER"
+	case Filtered:
+		return "check p2pnode config get addr_filters; a peer in another private network needs a relay or a forwarded port"
 	case Skipped:
 		return "compare the transports that p2pnode id prints here and there; a node with a psk_file cannot use QUIC"
 	case NoWay:
