@@ -36,8 +36,8 @@ const (
 	connGrace = 10 * time.Second
 	// quicDelay is the head start of TCP over QUIC on private addresses.
 	quicDelay = 150 * time.Millisecond
-	// tcpDelay is the head start of QUIC over TCP on public ones. Two peers behind NAT punch a hole by a transport
-	// that both have used with their relay, so both have to prefer the same.
+	// tcpDelay is the head start of QUIC over TCP on public ones. Kubo and earlier releases punch a hole only by the
+	// transport that they have used with their relay, which is usually QUIC.
 	tcpDelay = 2 * time.Second
 	// dialTime is how long an address may take to become a connection. Lookups and fetches wait that
 	// long for each dead peer.
@@ -69,6 +69,7 @@ func newHost(key crypto.PrivKey, o Options, own ...libp2p.Option) (host.Host, er
 	}
 	opts = append(opts, transports(route))
 	opts = append(opts, own...)
+	opts = append(opts, resolving(route))
 
 	tries := [][]string{o.Listen}
 	if o.Listen == nil {

@@ -15,15 +15,12 @@ import (
 // proxyDelay is the head start of direct dials over one through a proxy, which rules out hole punching.
 const proxyDelay = 500 * time.Millisecond
 
-// dialling ranks dials and resolves names, on the assumption that a proxy, if there is one, may be the only exit.
+// dialling ranks dials, on the assumption that a proxy, if there is one, may be the only exit.
 func dialling(route *proxyws.Route, relayed *circuits) libp2p.Option {
 	return func(c *libp2p.Config) error {
 		rank := rankDials
 		if route.HasProxy() {
 			rank = rankWithProxy
-			if c.MultiaddrResolver == nil {
-				c.MultiaddrResolver = route.Resolver()
-			}
 		}
 		// First, so that a ranker among the caller's options replaces it.
 		c.SwarmOpts = append([]swarm.Option{swarm.WithDialRanker(relayed.ranker(rank))}, c.SwarmOpts...)

@@ -14,8 +14,6 @@ import (
 	"net/url"
 	"strings"
 	"testing"
-	"testing/synctest"
-	"time"
 
 	"github.com/libp2p/go-libp2p"
 	"github.com/libp2p/go-libp2p/core/host"
@@ -26,17 +24,13 @@ import (
 	"golang.org/x/net/http/httpproxy"
 )
 
-// dns resolves every name to one IPv4 address. With none it fails at once, or hangs if silent.
+// dns resolves every name to one IPv4 address. With none it fails.
 type dns struct {
 	network.MultiaddrDNSResolver
-	ip     string
-	silent bool
+	ip string
 }
 
-func (d dns) ResolveDNSComponent(ctx context.Context, a ma.Multiaddr, _ int) ([]ma.Multiaddr, error) {
-	if d.silent {
-		<-ctx.Done()
-	}
+func (d dns) ResolveDNSComponent(_ context.Context, a ma.Multiaddr, _ int) ([]ma.Multiaddr, error) {
 	if d.ip == "" {
 		return nil, errors.New("no such host")
 	}
@@ -91,7 +85,7 @@ func TestLowerCaseVariable(t *testing.T) {
 
 func newHost(t *testing.T, r *Route) host.Host {
 	t.Helper()
-	h, err := libp2p.New(libp2p.Transport(r.NewTransport), libp2p.MultiaddrResolver(r.Resolver()),
+	h, err := libp2p.New(libp2p.Transport(r.NewTransport), libp2p.MultiaddrResolver(r.names),
 		libp2p.ListenAddrStrings("/ip4/127.0.0.1/tcp/0/ws"), libp2p.DisableRelay())
 	if err != nil {
 		t.Fatal(err)
@@ -176,24 +170,4 @@ func TestDial(t *testing.T) {
 			}
 		})
 	}
-}
-
-func TestSilentDNSIsAwaitedOnce(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		names := newRoute(httpproxy.Config{}, dns{silent: true}).Resolver()
-		lookups := func() time.Duration {
-			began := time.Now()
-			for range 3 {
-				if _, err := names.ResolveDNSComponent(t.Context(), ma.StringCast("/dns4/example.com/tcp/1"), 1); err == nil {
-					t.Error("a name was resolved")
-				}
-			}
-			return time.Since(began)
-		}
-		first := lookups()
-		time.Sleep(silentTime)
-		if again := lookups(); first != lookupTime || again != lookupTime {
-			t.Errorf("three lookups took %s, and later %s; want %s each time", first, again, lookupTime)
-		}
-	})
 }

@@ -33,12 +33,14 @@ const (
 	answerSizeMax = 64 << 10
 	// warningPause keeps redials through a failing proxy from filling the log.
 	warningPause = 10 * time.Minute
+	// resolvedMax is how many addresses of a name are looked at.
+	resolvedMax = 16
 )
 
 // Route decides which WebSocket dials go through which proxy.
 type Route struct {
 	proxyOf  func(*url.URL) (*url.URL, error) // nil without a proxy
-	names    *resolver
+	names    network.MultiaddrDNSResolver
 	roots    *x509.CertPool // nil: the system's
 	log      *slog.Logger
 	warnings rate.Sometimes
@@ -53,7 +55,7 @@ func FromEnvironment(log *slog.Logger) *Route {
 }
 
 func newRoute(c httpproxy.Config, dns network.MultiaddrDNSResolver) *Route {
-	r := &Route{names: &resolver{MultiaddrDNSResolver: dns}, log: slog.New(slog.DiscardHandler), warnings: rate.Sometimes{Interval: warningPause}}
+	r := &Route{names: dns, log: slog.New(slog.DiscardHandler), warnings: rate.Sometimes{Interval: warningPause}}
 	// Plain WebSocket needs a CONNECT tunnel too, which is the job of the HTTPS proxy.
 	c.HTTPProxy = cmp.Or(c.HTTPSProxy, c.HTTPProxy)
 	if c.HTTPProxy != "" {
@@ -65,8 +67,8 @@ func newRoute(c httpproxy.Config, dns network.MultiaddrDNSResolver) *Route {
 // HasProxy reports whether a proxy is configured.
 func (r *Route) HasProxy() bool { return r.proxyOf != nil }
 
-// Resolver returns a resolver for a host with a proxy, whose DNS may never answer.
-func (r *Route) Resolver() network.MultiaddrDNSResolver { return r.names }
+// SetResolver replaces the system's DNS by the host's resolver, before the first dial.
+func (r *Route) SetResolver(names network.MultiaddrDNSResolver) { r.names = names }
 
 // resolvesToLAN reports whether local DNS knows the name in a, and only at private addresses.
 func (r *Route) resolvesToLAN(ctx context.Context, a ma.Multiaddr) bool {
