@@ -95,6 +95,8 @@ type Options struct {
 	// Bootstrap lists the bootstrap peers. nil means the public bootstrappers for "ipfs", and none
 	// for other networks.
 	Bootstrap []peer.AddrInfo
+	// NoServer keeps the node a client even when it is reachable: it answers no requests.
+	NoServer bool
 	// Store holds the journal, other peers' records, the routing table and the address book. Its
 	// Sync must make writes durable. nil means memory.
 	Store ds.Batching
@@ -303,6 +305,9 @@ func (d *DHT) start(known []knownPeer) (*core, error) {
 		kad.ProviderDatastore(others), kad.ProviderManagerOpts(others.expiryInterval()),
 		kad.RoutingTablePersistence(0), // saveTable and restoreTable do that
 		kad.OnRequestHook(noteRequest))
+	if d.o.NoServer {
+		opts = append(opts, kad.Mode(kad.ModeClient))
+	}
 	c, err := kad.New(serverHost{d.pacer, d}, opts...)
 	if err == nil {
 		d.restoreTable(c, known)

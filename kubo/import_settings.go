@@ -47,6 +47,7 @@ func translate(c fsrepo.Config, private, identity bool) (t Translation) {
 		t.set("provide", "false")
 		t.note("Kubo did not keep its pins announced (%s); to announce content here: p2pnode config set provide true", t.Unannounced)
 	}
+	t.restrictions(c) // before the network, so that an interrupted import never joins it without them
 	if key := firstSet(c, servesNothing); key != "" {
 		t.set("listen", loopback)
 		t.set("mdns", "false")
@@ -95,6 +96,15 @@ func unannounced(c fsrepo.Config) string {
 		}
 	}
 	return choice
+}
+
+// restrictions keeps Kubo's address filters, such as those of its server profile, and a DHT that is only a client.
+func (t *Translation) restrictions(c fsrepo.Config) {
+	t.set("addr_filters", strings.Fields(c.Text("Swarm.AddrFilters"))...)
+	t.set("no_announce", strings.Fields(c.Text("Addresses.NoAnnounce"))...)
+	if firstSet(c, "Routing.Type=dhtclient Routing.Type=autoclient Routing.Type=delegated") != "" {
+		t.set("dht_server", "false")
+	}
 }
 
 // network joins the public network only if Kubo did, since that publishes the pins.

@@ -32,6 +32,9 @@ func TestTranslate(t *testing.T) {
 			want: "[{kubo_api_add cid-version=1,raw-leaves=true,chunker=size-1048576,max-file-links=1024,hamt-estimation=block} {profile unixfs-v1-2025}]", notes: 2},
 		{config: `{"Bootstrap":["/ip4/192.0.2.1/tcp/4001/ipfs/QmSoLer265NRgSp2LA3dPaeykiS1J6DifTC88f5uVQKNAd"],"Routing":{"Type":"dht"},
 			"Reprovider":{"Interval":"12h","Strategy":"all"},"Swarm":{"ConnMgr":{"HighWater":900}}}`, want: "[{network ipfs} " + old + "]"},
+		{config: `{"Bootstrap":["auto"],"Routing":{"Type":"autoclient"},"Addresses":{"NoAnnounce":["/ip4/192.0.2.1/tcp/1"]},
+			"Swarm":{"AddrFilters":["/ip4/10.0.0.0/ipcidr/8","/ip6/fc00::/ipcidr/7"]}}`,
+			want: "[{addr_filters /ip4/10.0.0.0/ipcidr/8,/ip6/fc00::/ipcidr/7} {no_announce /ip4/192.0.2.1/tcp/1} {dht_server false} {network ipfs} " + old + "]"},
 		{config: `{"Bootstrap":["auto"],"AutoConf":{"URL":"https://own.example"}}`, want: "[" + old + "]", notes: 2},
 		{config: `{"Bootstrap":["auto"],"Bitswap":{"ServerEnabled":false}}`, want: "[{provide false} {listen /ip4/127.0.0.1/tcp/0} {mdns false} " + old + "]", notes: 2},
 	} {

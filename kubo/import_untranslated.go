@@ -14,7 +14,8 @@ const (
 	// translated keys are carried over or explained by Translate.
 	translated = `Identity Bootstrap Peering.Peers AutoConf.Enabled Discovery.MDNS.Enabled Gateway.NoFetch
 		Addresses.Swarm Addresses.Announce Addresses.AppendAnnounce Bitswap.ServerEnabled Bitswap.Libp2pEnabled
-		Provide.Enabled Provider.Enabled Provide.DHT.Interval Reprovider.Interval Experimental.StrategicProviding Routing.Type=none
+		Provide.Enabled Provider.Enabled Provide.DHT.Interval Reprovider.Interval Experimental.StrategicProviding
+		Routing.Type=none|dhtclient|autoclient Addresses.NoAnnounce Swarm.AddrFilters
 		Swarm.RelayClient.Enabled Swarm.Transports.Network.Relay Swarm.DisableRelay Swarm.EnableHolePunching
 		Import.CidVersion Import.UnixFSRawLeaves Import.UnixFSChunker Import.HashFunction Import.UnixFSFileMaxLinks
 		Import.UnixFSHAMTDirectoryMaxFanout Import.UnixFSHAMTDirectorySizeThreshold Import.UnixFSHAMTDirectorySizeEstimation
@@ -43,10 +44,8 @@ const (
 	// advice says, for the keys before a colon, what holds here instead.
 	advice = `Addresses.API API.Authorizations API.HTTPHeaders: the RPC API is off; see the settings kubo_api, kubo_api_auth and kubo_api_origins
 		Addresses.Gateway: see the setting gateway
-		Addresses.NoAnnounce: this node announces all its addresses, private ones too; narrow the setting listen
-		Swarm.AddrFilters: this node dials and accepts these ranges too; use a firewall
 		Provide.Strategy Reprovider.Strategy: with the setting provide, this node announces the root of each pin, of each add and of each file written to MFS
-		Routing.Type: this node uses the DHT, and serves it when reachable
+		Routing.Type: this node uses the DHT; see the setting dht_server
 		Routing.DelegatedRouters Routing.Routers Routing.Methods Ipns.DelegatedPublishers: see the setting routers
 		HTTPRetrieval: see the setting http_retrieval, which has no lists of hosts
 		Gateway.PublicGateways: see the settings gateway_hosts, gateway_subdomains and gateway_sites

@@ -13,6 +13,7 @@ import (
 	"github.com/p2pnode/p2pnode/dht"
 	"github.com/p2pnode/p2pnode/exchange"
 	"github.com/p2pnode/p2pnode/gossip"
+	"github.com/p2pnode/p2pnode/internal/net/addrfilter"
 	"github.com/p2pnode/p2pnode/internal/net/conntrim"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
 	"github.com/p2pnode/p2pnode/node/internal/host/internet"
@@ -34,7 +35,8 @@ type networking struct {
 	clocks    *p2phost.Clocks
 
 	host         host.Host
-	wantsPort    bool // p2phost.DefaultPort, if no other program has it
+	hidden       addrfilter.List // Options.NoAnnounce
+	wantsPort    bool            // p2phost.DefaultPort, if no other program has it
 	relays       *nat.Relays
 	paths        *nat.Paths
 	relayKey     cid.Cid               // by which peers find this node as a relay; undefined if it is none
@@ -55,11 +57,20 @@ func (n *Node) openHost(key crypto.PrivKey, o Options) error {
 	n.relays, n.border = nat.NewRelays(), internet.NewBorder()
 	n.host = o.Host
 	if n.host != nil {
+		if len(o.NoAnnounce) > 0 || len(o.AddrFilters) > 0 {
+			return errors.New("filter the addresses of Options.Host: give that host a gater and an address factory instead")
+		}
 		return nil
 	}
+	hidden, err := addrfilter.Parse(o.NoAnnounce)
+	if err != nil {
+		return fmt.Errorf("read NoAnnounce: %w", err)
+	}
+	n.hidden = hidden
 	h, err := p2phost.New(key, n.scores, n.relays, p2phost.Options{
 		Listen: o.Listen, PreferDefaultPort: o.Repo != "", Announce: o.Announce, Bootstrap: o.Bootstrap, PSK: o.PSK,
 		NoNATTraversal: o.NoNATTraversal, Relay: o.Relay, PortMapping: o.PortMapping, Libp2p: o.Libp2p, Logger: o.Logger, Gater: n.border.Gater,
+		Hidden: hidden, Refused: addrfilter.List{Subnets: o.AddrFilters},
 	})
 	if err != nil {
 		return err
@@ -89,6 +100,7 @@ func (n *Node) openNetwork(ctx context.Context, key crypto.PrivKey, o Options) e
 	n.dht, err = dht.New(n.border.Inside(n.host), dht.Options{
 		Network:   o.Network,
 		Bootstrap: bootstrap,
+		NoServer:  o.NoDHTServer,
 		Store:     n.state,
 		Refuse:    n.scores.Banned,
 		Fault:     p2phost.DHTJudge{Book: n.scores}.Malformed,
@@ -173,7 +185,7 @@ func (n *Node) runNetwork(o Options) {
 	n.background("gossip", n.gossip.Run)
 	if !o.NoMDNS {
 		n.background("mdns", func(ctx context.Context) error {
-			return dht.RunMDNS(ctx, n.host, o.Network, func(ai peer.AddrInfo) { n.greet(ctx, ai) })
+			return dht.RunMDNS(ctx, n.hidden.HideListeners(n.host), o.Network, func(ai peer.AddrInfo) { n.greet(ctx, ai) })
 		})
 	}
 }

@@ -74,6 +74,17 @@ type Options struct {
 	// address of a 1:1 NAT.
 	Announce []string
 
+	// NoAnnounce holds subnets, such as 10.0.0.0/8, and multiaddrs. The node names no such address of its own to any
+	// peer, nor in a ticket. Peers still see the source address of a connection.
+	NoAnnounce []string
+
+	// AddrFilters are subnets in which no peer or HTTP provider is dialled, and from which no peer is accepted.
+	AddrFilters []netip.Prefix
+
+	// NoDHTServer makes the node a client of the DHT even when it is reachable: it answers no lookups and stores no
+	// records for others.
+	NoDHTServer bool
+
 	// PortMapping asks the router to forward a port, by UPnP or NAT-PMP.
 	PortMapping bool
 
@@ -114,7 +125,8 @@ type Options struct {
 	// may be dialled. Otherwise only public addresses are.
 	ProviderSubnets []netip.Prefix
 
-	// Host replaces the host that Open would create; Close leaves it open. Listen, PSK and Libp2p are then ignored.
+	// Host replaces the host that Open would create; Close leaves it open. Listen, PSK and Libp2p are then ignored,
+	// and NoAnnounce and AddrFilters are an error.
 	Host host.Host
 
 	// Libp2p holds extra options for the host that Open creates. An identity, connection manager or resource manager
@@ -171,6 +183,7 @@ func (o Options) withDefaults() Options {
 	o.Listen, o.Bootstrap, o.Announce = slices.Clone(o.Listen), slices.Clone(o.Bootstrap), slices.Clone(o.Announce)
 	o.PSK, o.Libp2p, o.TracePeers = slices.Clone(o.PSK), slices.Clone(o.Libp2p), slices.Clone(o.TracePeers)
 	o.Denylists, o.ProviderSubnets = slices.Clone(o.Denylists), slices.Clone(o.ProviderSubnets)
+	o.AddrFilters = slices.Clone(o.AddrFilters)
 	if o.Network == "" {
 		o.Network = DefaultNetwork
 	}

@@ -28,7 +28,7 @@ func (n *Node) openDelegated(o Options) error {
 	if n.private {
 		return fmt.Errorf("%w: a node with a pre-shared key uses no delegated routers and no HTTP providers", ErrNetwork)
 	}
-	options := delegated.Options{Rules: provideraddr.Rules{Subnets: o.ProviderSubnets}, Withholds: n.withholds, Banned: n.scores.Banned, Logger: n.log}
+	options := delegated.Options{Rules: provideraddr.Rules{Subnets: o.ProviderSubnets, Refused: o.AddrFilters}, Withholds: n.withholds, Banned: n.scores.Banned, Logger: n.log}
 	for _, text := range o.Routers {
 		u, err := provideraddr.ParseRouter(text)
 		if err != nil {

@@ -13,6 +13,8 @@ import (
 
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
+
+	"github.com/p2pnode/p2pnode/internal/net/addrfilter"
 )
 
 // ParseRouter reads the URL of a router, with or without /routing/v1. The error does not quote it, since it may hold a
@@ -29,15 +31,25 @@ func ParseRouter(text string) (*url.URL, error) {
 
 // Rules decide which addresses from a stranger are dialled: public ones, as in the public DHT, and those in Subnets.
 // HTTP without TLS is for Subnets alone.
-type Rules struct{ Subnets []netip.Prefix }
+type Rules struct {
+	Subnets []netip.Prefix
+	Refused []netip.Prefix // never dialled, even if they are public or in Subnets
+}
 
 // Lists reports whether the operator has named an address.
 func (r Rules) Lists(ip netip.Addr) bool {
-	return slices.ContainsFunc(r.Subnets, func(p netip.Prefix) bool { return p.Contains(ip.Unmap()) })
+	return !r.refuses(ip) && slices.ContainsFunc(r.Subnets, func(p netip.Prefix) bool { return p.Contains(ip.Unmap()) })
 }
 
+func (r Rules) refuses(ip netip.Addr) bool { return addrfilter.List{Subnets: r.Refused}.HasIP(ip) }
+
 // PermitsIP reports whether an address may be dialled.
-func (r Rules) PermitsIP(ip netip.Addr) bool { return r.Lists(ip) || isPublic(ip) }
+func (r Rules) PermitsIP(ip netip.Addr) bool {
+	if r.refuses(ip) {
+		return false
+	}
+	return r.Lists(ip) || isPublic(ip)
+}
 
 // isPublic is libp2p's rule, also applied to an IPv4 address inside an IPv6 one.
 func isPublic(ip netip.Addr) bool {

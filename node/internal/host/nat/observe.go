@@ -30,11 +30,12 @@ const (
 	identifySizeMax = 8 << 10
 )
 
-// observer learns the host's current public QUIC address from a relay. A QUIC connection survives a new address
-// of the NAT, and both of its ends keep reporting the old one; only a new handshake shows the new one. A host
-// whose dial to the relay was won by TCP, as at the end of an outage, knows no QUIC address at all.
-// The zero value works.
+// observer learns the host's current public address of one transport from a relay. libp2p knows only that of the
+// transport which has reached the relay, and the other peer of a punch may lack this one. A QUIC connection also survives
+// a new address of the NAT, and both of its ends keep reporting the old one; only a new handshake shows the new one.
 type observer struct {
+	isOwn func(ma.Multiaddr) bool // selects the transport
+
 	mu     sync.Mutex
 	began  time.Time          // of the last observation
 	done   chan struct{}      // closed when that has ended
@@ -44,7 +45,7 @@ type observer struct {
 
 // refresh starts an observation by a relay, unless a recent one exists. It returns a channel that is closed when the result is there.
 func (o *observer) refresh(n network.Network, relay peer.ID) <-chan struct{} {
-	at := observerAddr(n, relay)
+	at := o.relayAddr(n, relay)
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.done != nil && time.Since(o.began) < observedTime {
@@ -61,7 +62,7 @@ func (o *observer) refresh(n network.Network, relay peer.ID) <-chan struct{} {
 		defer close(done)
 		defer cancel()
 		// After an error the punch goes on with the addresses that are known.
-		if a, err := observe(ctx, n, relay, at); err == nil && manet.IsPublicAddr(a) && isPlainQUIC(a) {
+		if a, err := observe(ctx, n, relay, at); err == nil && manet.IsPublicAddr(a) && o.isOwn(a) {
 			o.mu.Lock()
 			defer o.mu.Unlock()
 			o.seen = []ma.Multiaddr{a}
@@ -70,19 +71,21 @@ func (o *observer) refresh(n network.Network, relay peer.ID) <-chan struct{} {
 	return done
 }
 
-// observerAddr returns the QUIC address at which to ask a relay. It is nil if the relay has none on the internet,
+// relayAddr returns the address at which to ask a relay. It is nil if the relay has none on the internet,
 // or if libp2p's own observation is current.
-func observerAddr(n network.Network, relay peer.ID) ma.Multiaddr {
+func (o *observer) relayAddr(n network.Network, relay peer.ID) ma.Multiaddr {
 	for _, c := range directConns(n, relay) {
-		switch at := c.RemoteMultiaddr(); {
+		at := c.RemoteMultiaddr()
+		mayHaveMoved := isPlainQUIC(at) && time.Since(c.Stat().Opened) >= observedTime
+		switch {
 		case !manet.IsPublicAddr(at):
-		case isPlainQUIC(at) && time.Since(c.Stat().Opened) < observedTime:
-			return nil
-		case isPlainQUIC(at):
+		case o.isOwn(at) && mayHaveMoved:
 			return at
+		case o.isOwn(at):
+			return nil
 		default:
 			addrs := n.Peerstore().Addrs(relay)
-			if i := slices.IndexFunc(addrs, func(a ma.Multiaddr) bool { return isPlainQUIC(a) && a[0].Equal(&at[0]) }); i >= 0 {
+			if i := slices.IndexFunc(addrs, func(a ma.Multiaddr) bool { return o.isOwn(a) && a[0].Equal(&at[0]) }); i >= 0 {
 				return addrs[i]
 			}
 		}
@@ -90,6 +93,7 @@ func observerAddr(n network.Network, relay peer.ID) ma.Multiaddr {
 	return nil
 }
 
+func isPlainTCP(a ma.Multiaddr) bool  { return len(a) == 2 && a[1].Code() == ma.P_TCP }
 func isPlainQUIC(a ma.Multiaddr) bool { return len(a) == 3 && maddr.IsQUIC(a) }
 
 // await returns the latest observation. It starts a new one if that is old, and waits for it no longer than timeout.

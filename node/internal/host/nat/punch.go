@@ -12,6 +12,7 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/protocol/holepunch"
 	ma "github.com/multiformats/go-multiaddr"
 
+	"github.com/p2pnode/p2pnode/internal/net/addrfilter"
 	"github.com/p2pnode/p2pnode/internal/net/maddr"
 )
 
@@ -30,18 +31,20 @@ var errPunchFirst = errors.New("no direct connection yet")
 // It implements holepunch.AddrFilter and holepunch.EventTracer.
 type puncher struct {
 	*neighbours
-	host     Host
-	public   func() []ma.Multiaddr
-	observer observer
-	watch    *network.NotifyBundle
-	service  *holepunch.Service
+	host      Host
+	public    func() []ma.Multiaddr
+	hidden    addrfilter.List
+	observers []*observer
+	watch     *network.NotifyBundle
+	service   *holepunch.Service
 
 	mu     sync.Mutex
 	failed map[peer.ID]struct{}
 }
 
-func newPuncher(h Host, public func() []ma.Multiaddr, near *neighbours) *puncher {
-	p := &puncher{neighbours: near, host: h, public: public, failed: make(map[peer.ID]struct{})}
+func newPuncher(h Host, public func() []ma.Multiaddr, near *neighbours, hidden addrfilter.List) *puncher {
+	p := &puncher{neighbours: near, host: h, public: public, hidden: hidden, failed: make(map[peer.ID]struct{})}
+	p.observers = []*observer{{isOwn: isPlainQUIC}, {isOwn: isPlainTCP}}
 	p.watch = &network.NotifyBundle{ConnectedF: p.connected}
 	return p
 }
@@ -61,12 +64,16 @@ func (p *puncher) open() (err error) {
 func (p *puncher) close() {
 	p.host.Network().StopNotify(p.watch)
 	_ = p.service.Close() // it has nothing to report
-	p.observer.close()
+	for _, o := range p.observers {
+		o.close()
+	}
 }
 
 func (p *puncher) connected(n network.Network, c network.Conn) {
 	if isRelayed(c) {
-		p.observer.refresh(n, relayOf(c)) // so that the address is there when the punch begins
+		for _, o := range p.observers {
+			o.refresh(n, relayOf(c)) // so that the address is there when the punch begins
+		}
 		return
 	}
 	p.mu.Lock()
@@ -82,9 +89,13 @@ func (p *puncher) FilterLocal(to peer.ID, _ []ma.Multiaddr) []ma.Multiaddr {
 		if c.Stat().Direction == network.DirOutbound {
 			wait = 0 // the other peer is timing this answer
 		}
-		seen = p.observer.await(p.host.Network(), relayOf(c), wait)
+		deadline := time.Now().Add(wait)
+		for _, o := range p.observers {
+			seen = append(seen, o.await(p.host.Network(), relayOf(c), time.Until(deadline))...)
+		}
 	}
-	return p.neighbours.FilterLocal(to, ma.Unique(slices.DeleteFunc(slices.Concat(p.public(), seen), maddr.IsRelayed)))
+	direct := slices.DeleteFunc(slices.Concat(p.public(), seen), maddr.IsRelayed)
+	return p.hidden.Omit(p.neighbours.FilterLocal(to, ma.Unique(direct)))
 }
 
 // Trace implements holepunch.EventTracer.

@@ -11,6 +11,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/p2pnode/p2pnode/internal/base/notify"
+	"github.com/p2pnode/p2pnode/internal/net/addrfilter"
 	"github.com/p2pnode/p2pnode/internal/net/maddr"
 	"github.com/p2pnode/p2pnode/node/internal/host/nat/portmap"
 )
@@ -24,7 +25,8 @@ type Relays struct {
 	links      *linkChecker
 	ports      *portmap.Mapper // nil unless the host was made with PortMapper
 	blackHoles []*swarm.BlackHoleSuccessCounter
-	stated     []ma.Multiaddr // see Announce
+	stated     []ma.Multiaddr  // see Announce
+	hidden     addrfilter.List // see Hide
 
 	// Set by Attach.
 	host  Host
@@ -50,11 +52,14 @@ func NewRelays() *Relays {
 // Attach turns on relay reservations and hole punching for a host that is being made. The function public returns the
 // host's public addresses, including those that only one peer has observed.
 func (r *Relays) Attach(h Host, public func() []ma.Multiaddr) {
-	r.host, r.punch = h, newPuncher(h, public, r.near)
+	r.host, r.punch = h, newPuncher(h, public, r.near, r.hidden)
 }
 
 // Announce notes the addresses at which the operator says that the host is reached. It comes before Watch.
 func (r *Relays) Announce(addrs []ma.Multiaddr) { r.stated = addrs }
+
+// Hide keeps addresses from all peers, also in hole punches. It comes before Attach.
+func (r *Relays) Hide(addrs addrfilter.List) { r.hidden = addrs }
 
 // State describes how other peers can reach a host.
 type State struct {
@@ -104,7 +109,7 @@ func (r *Relays) Reachability() network.Reachability {
 }
 
 // Complete brings the addresses that libp2p has found up to date: it adds the current ones through relays,
-// and the mapped ones that AutoNAT has not refuted.
+// and the mapped ones that AutoNAT has not refuted. It omits the hidden ones.
 func (r *Relays) Complete(found []ma.Multiaddr) []ma.Multiaddr {
 	if r.host != nil {
 		found = slices.DeleteFunc(slices.Clone(found), maddr.IsRelayed)
@@ -113,7 +118,7 @@ func (r *Relays) Complete(found []ma.Multiaddr) []ma.Multiaddr {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	mapped = slices.DeleteFunc(mapped, func(a ma.Multiaddr) bool { return ma.Contains(r.refuted, a) })
-	return slices.Concat(found, r.circuits, mapped)
+	return r.hidden.Omit(slices.Concat(found, r.circuits, mapped))
 }
 
 // update changes the roster, and wakes Watch to act on it.

@@ -30,7 +30,9 @@ func reachabilityOptions(o Options, relays *nat.Relays) ([]libp2p.Option, error)
 			return nil, fmt.Errorf("announce %s: %w", text, err)
 		}
 	}
+	announce = o.Hidden.Omit(announce)
 	relays.Announce(announce)
+	relays.Hide(o.Hidden)
 	private := slices.ContainsFunc(o.Bootstrap, isPrivate)
 	return []libp2p.Option{throughNAT(relays), mapping(relays, o.PortMapping), advertising(announce, relays, private)}, nil
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/host"
 
+	"github.com/p2pnode/p2pnode/internal/net/addrfilter"
 	"github.com/p2pnode/p2pnode/node/internal/host/nat"
 	"github.com/p2pnode/p2pnode/node/internal/host/peerscore"
 )
@@ -26,6 +27,8 @@ type Options struct {
 	PreferDefaultPort bool
 	// Announce holds multiaddrs to advertise besides those that the host finds itself.
 	Announce []string
+	// Hidden addresses are never advertised, and Refused ones are neither dialled nor accepted.
+	Hidden, Refused addrfilter.List
 	// Bootstrap holds the multiaddrs that the node joins by. If one is private, private addresses are advertised.
 	Bootstrap []string
 	// PSK is the key (32 bytes) of a private network. It restricts the host to TCP.
@@ -51,7 +54,7 @@ func New(key crypto.PrivKey, book *peerscore.Book, relays *nat.Relays, o Options
 	if err != nil {
 		return nil, err
 	}
-	h, err := newHost(key, o, append([]libp2p.Option{gate(book, o.Gater)}, own...)...)
+	h, err := newHost(key, o, append([]libp2p.Option{gate(book, o)}, own...)...)
 	if err != nil {
 		return nil, err
 	}

@@ -9,7 +9,6 @@ import (
 
 	"github.com/ipfs/go-datastore"
 	"github.com/libp2p/go-libp2p"
-	"github.com/libp2p/go-libp2p/core/connmgr"
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/peer"
 
@@ -129,14 +128,18 @@ type DHTJudge struct{ Book *peerscore.Book }
 // Malformed notes that a peer has sent a malformed request or response.
 func (j DHTJudge) Malformed(p peer.ID) { j.Book.Report(p, "dht", "malformed message", weightGarbage) }
 
-// gate makes a host refuse banned peers, and those that its own gater or a further one refuses.
-func gate(b *peerscore.Book, further func(connmgr.ConnectionGater) connmgr.ConnectionGater) libp2p.Option {
-	return func(c *libp2p.Config) (err error) {
-		c.ConnectionGater, err = b.Gater(c.ConnectionGater)
-		if err == nil && further != nil {
-			c.ConnectionGater = further(c.ConnectionGater)
+// gate makes a host refuse banned peers and filtered addresses, besides those that its own gater or o.Gater refuses.
+func gate(b *peerscore.Book, o Options) libp2p.Option {
+	return func(c *libp2p.Config) error {
+		gater, err := b.Gater(c.ConnectionGater)
+		if err != nil {
+			return err
 		}
-		return err
+		if o.Gater != nil {
+			gater = o.Gater(gater)
+		}
+		c.ConnectionGater = o.Refused.Gater(gater)
+		return nil
 	}
 }
 

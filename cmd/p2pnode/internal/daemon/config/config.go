@@ -33,6 +33,9 @@ type Config struct {
 	NATTraversal bool
 	Relay        bool
 	Announce     []string
+	NoAnnounce   []string
+	AddrFilters  []string
+	DHTServer    bool
 	PortMapping  bool
 	Internet     bool
 	PSKFile      string
@@ -110,6 +113,9 @@ func (c *Config) Settings() []Setting {
 		{"relay_rate", &c.RelayRate, "100mbit", "total bandwidth limit of this relay; 0 is unlimited", checkLimit},
 		{"relay_peer_rate", &c.RelayPeerRate, "25mbit", "relay bandwidth limit from and to each peer; 0 is unlimited", checkLimit},
 		{"announce", &c.Announce, []string(nil), "multiaddrs to advertise in addition to the detected ones, such as a forwarded port or a 1:1 NAT address", checkAddr},
+		{"no_announce", &c.NoAnnounce, []string(nil), "subnets, such as 10.0.0.0/8, and multiaddrs; no such address of this node is advertised or put into a ticket", checkSubnetOrAddr},
+		{"addr_filters", &c.AddrFilters, []string(nil), "subnets, such as 10.0.0.0/8, in which no peer is dialled and from which none is accepted", checkSubnet},
+		{"dht_server", &c.DHTServer, true, "answer the DHT requests of other peers while this node is reachable", nil},
 		{"port_mapping", &c.PortMapping, false, "request a port mapping from the router, by UPnP or NAT-PMP", nil},
 		{"internet", &c.Internet, false, "connect to ticket holders through the public IPFS network; incompatible with psk_file", nil},
 		{"internet_bootstrap", &c.InternetBootstrap, []string(nil), "multiaddrs that replace the built-in public bootstrap peers for internet tickets", checkPeerAddr},
@@ -238,6 +244,9 @@ func (c *Config) NodeOptions(dir string, log *slog.Logger) (node.Options, error)
 		Relay:          c.Relay,
 		RelayPolicy:    c.RelayPolicy(),
 		Announce:       c.Announce,
+		NoAnnounce:     c.NoAnnounce,
+		AddrFilters:    parseSubnets(c.AddrFilters),
+		NoDHTServer:    !c.DHTServer,
 		PortMapping:    c.PortMapping,
 		Internet:       c.Internet,
 		PSK:            psk,

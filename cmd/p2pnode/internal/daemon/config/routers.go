@@ -1,7 +1,6 @@
 package config
 
 import (
-	"fmt"
 	"net/netip"
 
 	"github.com/p2pnode/p2pnode/internal/net/provideraddr"
@@ -13,25 +12,8 @@ func checkRouter(text string) (string, error) {
 	return text, err
 }
 
-// checkSubnet takes a single address for the subnet that has no other.
-func checkSubnet(text string) (string, error) {
-	if ip, err := netip.ParseAddr(text); err == nil {
-		text = netip.PrefixFrom(ip.Unmap(), ip.Unmap().BitLen()).String()
-	}
-	subnet, err := netip.ParsePrefix(text)
-	if err != nil {
-		return "", fmt.Errorf("%q is not a subnet, such as 10.0.0.0/8", text)
-	}
-	return subnet.Masked().String(), nil
-}
-
 // Subnets returns ProviderSubnets parsed.
-func (c *Config) Subnets() (subnets []netip.Prefix) {
-	for _, text := range c.ProviderSubnets {
-		subnets = append(subnets, netip.MustParsePrefix(text)) // checked when set
-	}
-	return subnets
-}
+func (c *Config) Subnets() []netip.Prefix { return parseSubnets(c.ProviderSubnets) }
 
 // setRouters copies the settings of delegated routing and HTTP retrieval.
 func (c *Config) setRouters(o *node.Options) error {
