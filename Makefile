@@ -22,7 +22,7 @@ release:
 # All exploratory tests, at full length and with new seeds: several hours on two processors.
 # make -k nightly goes on after a failure.
 nightly: FIRST = $(shell date +%s)000
-nightly: systems windows race model events growth durability faults operate interop broken exact converge fuzz
+nightly: systems windows race model events growth durability faults folders operate interop broken exact converge fuzz
 	$(MAKE) soak MINUTES=60 JOBS=2
 
 # Every protocol against every event, at full size and at later moments of a request; as root, on real sockets too.
@@ -149,6 +149,11 @@ durability:
 # Each call on a file fails in turn, in every operation, on Linux. EARLIER may name the binary of an earlier release.
 faults:
 	$(GO) test -count=1 -timeout 3h ./testground/internal/campaign/faults -run Sweep -v -faults.trials all -faults.earlier "$(EARLIER)"
+
+# Ten remembered folders and three followers under git, sqlite3, a build and logrotate, as root on Linux.
+.PHONY: folders
+folders:
+	$(GO) test -count=1 -timeout 1h -v ./testground/internal/campaign/folders -run Unattended -folders.versions 1000 -folders.kills 20
 
 # The features against each other, from a new seed each night; then with each seeded mistake.
 MODEL_STEPS = 100000

@@ -1,0 +1,7 @@
+// Package folders runs remembered live folders on real processes, under git, sqlite3, a build and logrotate, and kills
+// the publisher and the followers meanwhile. It needs root on Linux; make folders runs it at full size.
+//
+// The tools' work is in testdata/tools.sh, and a follower's check of each version in testdata/inspect.sh.
+//
+// Invariant: after the setup, the only command that changes anything is "p2pnode folders run".
+package folders

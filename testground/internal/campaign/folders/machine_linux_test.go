@@ -1,0 +1,117 @@
+package folders
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/p2pnode/p2pnode/internal/testbed/netns"
+	"github.com/p2pnode/p2pnode/internal/testbed/process"
+)
+
+// diskSize is small, so that old versions reach their default limit, a tenth of the disk, in the first half of a run.
+const diskSize = "768m"
+
+// A machine is a host with a disk of its own, and default settings.
+type machine struct {
+	*campaign
+	name, home string
+	host       *netns.Host
+	runner     *process.Process
+	usages     []usage
+}
+
+func (c *campaign) newMachine(name string, host *netns.Host) *machine {
+	m := &machine{campaign: c, name: name, home: c.TempDir(), host: host}
+	check(c.T, unix.Mount("tmpfs", m.home, "tmpfs", 0, "mode=0700,size="+diskSize))
+	c.Cleanup(func() {
+		if m.runner != nil {
+			m.runner.Kill()
+			if c.Failed() {
+				c.Logf("%s:\n%s", m.name, m.runner.Tail())
+			}
+		}
+		check(c.T, unix.Unmount(m.home, unix.MNT_DETACH))
+	})
+	return m
+}
+
+func (m *machine) path(name string) string { return filepath.Join(m.home, name) }
+
+func (m *machine) command(program string, args ...string) process.Command {
+	env := []string{"HOME=" + m.home, "P2PNODE_REPO=" + m.path("repo"), "XDG_CACHE_HOME=" + m.path("cache"), "SECRET=" + secret, "REPORTS=" + m.reports}
+	return process.Command{Path: program, Args: args, Dir: m.home, Env: env, On: m.host.Do, Tied: true}
+}
+
+func (m *machine) try(program string, args ...string) (string, error) {
+	out, err := process.Run(m.Context(), m.command(program, args...))
+	return strings.TrimSpace(out), err
+}
+
+func (m *machine) run(args ...string) string {
+	m.Helper()
+	out, err := m.try(m.binary, args...)
+	check(m.T, err)
+	return out
+}
+
+func (m *machine) start() {
+	var err error
+	m.runner, err = process.Start(m.Context(), m.command(m.binary, "folders", "run"))
+	check(m.T, err)
+}
+
+func (m *machine) checkRunning() {
+	select {
+	case <-m.runner.Done():
+		m.Fatalf("%s has ended: %v", m.name, m.runner.Wait())
+	default:
+	}
+}
+
+// A status is a line of "folders ls".
+type status struct {
+	Type, Path, State, Version, Problem string
+	Followers                           []struct{ Version string }
+}
+
+// statuses returns the status of each folder, by its name.
+func (m *machine) statuses() map[string]status {
+	all := make(map[string]status)
+	for line := range strings.Lines(m.run("--json", "folders", "ls")) {
+		var s status
+		check(m.T, json.Unmarshal([]byte(line), &s))
+		if s.Type == "item" {
+			all[filepath.Base(s.Path)] = s
+		}
+	}
+	return all
+}
+
+// measure records the present usage of the machine.
+func (m *machine) measure(quarter int) {
+	var disk unix.Statfs_t
+	check(m.T, unix.Statfs(m.home, &disk))
+	memory, err := m.runner.Memory()
+	check(m.T, err)
+	descriptors, err := os.ReadDir(fmt.Sprintf("/proc/%d/fd", m.runner.Pid()))
+	check(m.T, err)
+	m.usages = append(m.usages, usage{
+		quarter:     quarter,
+		diskMB:      int64(disk.Blocks-disk.Bfree) * int64(disk.Bsize) / 1e6,
+		memoryMB:    memory.RSS / 1e6,
+		descriptors: int64(len(descriptors)),
+	})
+}
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
