@@ -1,6 +1,8 @@
 # Everything here is also a plain command; make only saves typing.
 GO ?= go
 FUZZTIME ?= 20s
+# The benchmarks against other programs are a module of their own, which ./... leaves out.
+RIVALS = testground/internal/bench/rivals
 
 .PHONY: check test release race fuzz bench bench-exchange bench-crdt attacks attacks-smoke reach versus interop durability faults soak broken exact converge systems operate model events growth nightly
 
@@ -9,11 +11,15 @@ durability model operate broken exact converge interop nightly: export P2PNODE_L
 
 check: ## required for every commit
 	$(GO) vet ./...
+	$(GO) -C $(RIVALS) vet ./...
 	$(GO) tool staticcheck ./...
+	$(GO) -C $(RIVALS) tool staticcheck ./...
 	$(GO) test ./...
+	$(GO) -C $(RIVALS) test ./...
 
 test:
 	$(GO) test ./...
+	$(GO) -C $(RIVALS) test ./...
 
 # make release VERSION=0.3.0 puts archives, packages for Linux and checksums into dist/.
 release:
@@ -45,6 +51,7 @@ systems:
 		echo "build for $$system"; \
 		GOOS=$${system%/*} GOARCH=$${system#*/} $(GO) build -o /dev/null ./cmd/p2pnode; \
 		GOOS=$${system%/*} GOARCH=$${system#*/} $(GO) vet ./...; \
+		GOOS=$${system%/*} GOARCH=$${system#*/} $(GO) -C $(RIVALS) vet ./...; \
 	done
 
 # The tour of the commands and the quick tests of files and sockets, under Wine. SIZE=-short is the form for CI.
@@ -97,7 +104,7 @@ dist:
 # The rows in network namespaces need root on Linux. SCALE=1 adds a file
 # of 10 GiB, which needs twice that on disk.
 versus:
-	$(GO) run ./testground/internal/bench/versus $(if $(SCALE),-scale) -out dist/versus.md
+	$(GO) -C $(RIVALS) run ./versus $(if $(SCALE),-scale) -out "$(CURDIR)/dist/versus.md"
 
 # The exchange against the bandwidth bound and boxo, in simulated networks.
 bench-exchange:
@@ -123,8 +130,8 @@ reach:
 
 # Documents compared with Yjs, Loro and Automerge, which npm installs and Node.js 20 runs, and go-ds-crdt.
 bench-crdt:
-	$(GO) run ./testground/internal/bench/crdt -out dist/crdt.md
-	$(GO) run ./testground/internal/bench/crdt -private -n 9
+	$(GO) -C $(RIVALS) run ./crdt -out "$(CURDIR)/dist/crdt.md"
+	$(GO) -C $(RIVALS) run ./crdt -private -n 9
 
 # Web links at full size, as root on Linux. It needs 20 GiB of disk, and Debian's chromium, firefox-esr, curl, caddy,
 # unzip, 7zip and python3. Screenshots go to dist/web.

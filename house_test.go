@@ -14,6 +14,9 @@ import (
 
 const module = "github.com/p2pnode/p2pnode/"
 
+// rivalsModule holds the benchmarks against other programs, whose dependencies stay out of the main module.
+const rivalsModule = "testground/internal/bench/rivals"
+
 // layers orders the folders: a package imports only from its own folder and from earlier layers. Within a folder the
 // compiler decides, by its rule for internal.
 var layers = [][]string{
@@ -134,9 +137,9 @@ func TestHouse(t *testing.T) {
 	}
 }
 
-// skip leaves out folders that are no part of this module.
+// skip leaves out folders that are no part of this module or of the benchmarks' module.
 func skip(dir string) error {
-	if dir == "." {
+	if dir == "." || filepath.ToSlash(dir) == rivalsModule {
 		return nil
 	}
 	if _, err := os.Stat(filepath.Join(dir, "go.mod")); err == nil {
@@ -244,28 +247,46 @@ var floors = map[string]string{
 }
 
 func TestVersionFloors(t *testing.T) {
-	text, err := os.ReadFile("go.mod")
-	if err != nil {
-		t.Fatal(err)
-	}
 	found := 0
-	for line := range strings.Lines(string(text)) {
-		words := strings.Fields(line)
-		if len(words) < 2 {
-			continue
-		}
-		floor, ok := floors[words[0]]
+	for name, version := range requirements(t, ".") {
+		floor, ok := floors[name]
 		if !ok {
 			continue
 		}
 		found++
-		if compareVersions(words[1], floor) < 0 {
-			t.Errorf("%s %s is below the floor %s", words[0], words[1], floor)
+		if compareVersions(version, floor) < 0 {
+			t.Errorf("%s %s is below the floor %s", name, version, floor)
 		}
 	}
 	if found < 5 {
 		t.Errorf("found %d of %d modules in go.mod: the check has lost its subject", found, len(floors))
 	}
+}
+
+// The benchmarks must measure p2pnode with the libraries that it is released with.
+func TestRivalsVersions(t *testing.T) {
+	released := requirements(t, ".")
+	for name, version := range requirements(t, rivalsModule) {
+		if want, shared := released[name]; shared && version != want {
+			t.Errorf("the benchmarks use %s %s: run go -C %s get %s@%s", name, version, rivalsModule, name, want)
+		}
+	}
+}
+
+// requirements returns the versions in a folder's go.mod, by module.
+func requirements(t *testing.T, dir string) map[string]string {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join(dir, "go.mod"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	versions := make(map[string]string)
+	for line := range strings.Lines(string(text)) {
+		if words := strings.Fields(line); len(words) >= 2 && strings.HasPrefix(words[1], "v") {
+			versions[words[0]] = words[1]
+		}
+	}
+	return versions
 }
 
 // compareVersions orders v1.2.3 by its numbers; what follows a "-" is ignored.

@@ -110,9 +110,23 @@ func (n *P2PNode) Connect(ctx context.Context, addr string) error {
 // Build builds p2pnode, as it is in the module of the current folder, into a folder, and
 // returns its path.
 func Build(ctx context.Context, dir string) (binary string, err error) {
-	binary = filepath.Join(dir, "p2pnode")
-	_, err = Run(ctx, Command{Path: "go", Args: []string{"build", "-o", binary, daemonPackage}})
+	root, err := ModuleRoot(ctx)
+	if err != nil {
+		return "", err
+	}
+	binary, err = filepath.Abs(filepath.Join(dir, "p2pnode"))
+	if err != nil {
+		return "", err
+	}
+	_, err = Run(ctx, Command{Path: "go", Args: []string{"build", "-o", binary, "./cmd/p2pnode"}, Dir: root})
 	return binary, err
 }
 
-const daemonPackage = "github.com/p2pnode/p2pnode/cmd/p2pnode"
+// ModuleRoot returns the folder of p2pnode's main module. The current folder must be in it, or in a module that requires it.
+func ModuleRoot(ctx context.Context) (string, error) {
+	out, err := Run(ctx, Command{Path: "go", Args: []string{"list", "-m", "-f", "{{.Dir}}", "github.com/p2pnode/p2pnode"}})
+	if err != nil {
+		return "", fmt.Errorf("find the module: %w", err)
+	}
+	return strings.TrimSpace(out), nil
+}

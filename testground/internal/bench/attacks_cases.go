@@ -14,7 +14,7 @@ type attack struct {
 	scenario string
 	peers    int
 	values   map[string]string
-	goals    []row
+	goals    []metric
 	rival    string // other software that is run too, for comparison
 	// median tells that it is the median of the seeds that must reach the goals, not the worst.
 	median bool
@@ -30,15 +30,15 @@ type smaller struct {
 
 // What must hold; the unit is last.
 var (
-	findIt     = row{"successful lookups, %", "found_share", most, 100, true}
-	fetchIt    = row{"successful fetches, %", "got_share", most, 100, true}
-	records    = row{"provider records sent", "records_sent", most, 1, true}
-	keepPlaces = row{"honest peers left in the routing table, %", "table_kept_share", most, 100, true}
-	areGone    = row{"invalid items until the ban", "sent_until_gone", most, 1, true}
-	stayAway   = row{"later reconnections that succeed, %", "back_share", most, 100, true}
-	delivered  = row{"delivered, %", "delivered_share", most, 100, true}
-	inTime     = row{"delivery, p99, s", "delivery_p99_s", most, 1, true}
-	nobodyElse = row{"honest peers banned", "honest_banned", most, 1, true}
+	findIt     = metric{"successful lookups, %", "found_share", most, 100, true}
+	fetchIt    = metric{"successful fetches, %", "got_share", most, 100, true}
+	records    = metric{"provider records sent", "records_sent", most, 1, true}
+	keepPlaces = metric{"honest peers left in the routing table, %", "table_kept_share", most, 100, true}
+	areGone    = metric{"invalid items until the ban", "sent_until_gone", most, 1, true}
+	stayAway   = metric{"later reconnections that succeed, %", "back_share", most, 100, true}
+	delivered  = metric{"delivered, %", "delivered_share", most, 100, true}
+	inTime     = metric{"delivery, p99, s", "delivery_p99_s", most, 1, true}
+	nobodyElse = metric{"honest peers banned", "honest_banned", most, 1, true}
 )
 
 // Other software.
@@ -51,16 +51,16 @@ const (
 func attackList() []attack {
 	list := append(censors(), majorities()...)
 	list = append(list, attack{
-		name: "restart among 200 attackers", scenario: "crowd-out", peers: 60, goals: []row{keepPlaces, findIt}, rival: stockDHT,
+		name: "restart among 200 attackers", scenario: "crowd-out", peers: 60, goals: []metric{keepPlaces, findIt}, rival: stockDHT,
 		small: &smaller{peers: 40, values: map[string]string{"back": "5m"}},
 	})
 	for _, kind := range []string{"block", "bitswap", "swarm", "dht", "gossip", "commit"} {
 		list = append(list, attack{
-			name: "garbage each second: " + kind, scenario: "garbage", peers: 20, values: map[string]string{"kind": kind}, goals: []row{areGone, stayAway},
+			name: "garbage each second: " + kind, scenario: "garbage", peers: 20, values: map[string]string{"kind": kind}, goals: []metric{areGone, stayAway},
 		})
 	}
 	list = append(list, attack{
-		name: "4 attackers to 1 in a topic", scenario: "mute-mesh", peers: 150, goals: []row{delivered, inTime}, rival: stockGossip, median: true,
+		name: "4 attackers to 1 in a topic", scenario: "mute-mesh", peers: 150, goals: []metric{delivered, inTime}, rival: stockGossip, median: true,
 		small: &smaller{peers: 40, values: map[string]string{"dials": "40", "messages": "20"}},
 	})
 	return append(list, honest()...)
@@ -68,11 +68,11 @@ func attackList() []attack {
 
 // censors hide who has a CID.
 func censors() (list []attack) {
-	add := func(name string, peers int, goals []row, values map[string]string, s *smaller) *attack {
+	add := func(name string, peers int, goals []metric, values map[string]string, s *smaller) *attack {
 		list = append(list, attack{name: name, scenario: "censor", peers: peers, values: values, goals: goals, small: s})
 		return &list[len(list)-1]
 	}
-	found, all := []row{findIt}, []row{findIt, fetchIt, records}
+	found, all := []metric{findIt}, []metric{findIt, fetchIt, records}
 	before := map[string]string{"when": "before"}
 	add("45 Sybils next to a CID, provided before the attack", 150, found, before, nil).rival = stockDHT
 	add("the same, provided during the attack", 150, all, nil, nil).rival = stockDHT
@@ -94,7 +94,7 @@ func censors() (list []attack) {
 
 // majorities are three Sybils to each honest peer, all over the key space, from 16 subnets.
 func majorities() []attack {
-	found := []row{findIt}
+	found := []metric{findIt}
 	return []attack{
 		{name: "3 Sybils to 1 from 16 subnets, there first", scenario: "sybil", peers: 60, goals: found, rival: stockDHT, small: &smaller{peers: 25}},
 		{
@@ -118,7 +118,7 @@ func honest() (list []attack) {
 		{"churn", 60, nil}, {"slow-peers", 12, nil}, {"liars", 4, nil}, {"mixed-faults", 30, &smaller{peers: 14}},
 		{"idle", 100, &smaller{peers: 20}},
 	} {
-		a := attack{name: "no attack: " + s.name, scenario: s.name, peers: s.peers, goals: []row{nobodyElse}, small: s.small}
+		a := attack{name: "no attack: " + s.name, scenario: s.name, peers: s.peers, goals: []metric{nobodyElse}, small: s.small}
 		if s.name == "idle" {
 			a.name, a.values = "no attack: an idle hour", map[string]string{"minutes": "60"}
 		}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/p2pnode/p2pnode/testground/internal/bench/score"
 	"github.com/p2pnode/p2pnode/testground/internal/measure"
 	"github.com/p2pnode/p2pnode/testground/internal/report"
 	"github.com/p2pnode/p2pnode/testground/internal/scenario"
@@ -20,10 +21,9 @@ func (s *attackSuite) title() string {
 // result is what came of one criterion.
 type result struct {
 	attack attack
-	goal   row
+	metric metric
 	runs   int // that there should be
-	least  bool
-	bound  float64
+	goal   score.Goal
 	ours   []float64 // the worst last
 	theirs []float64 // the same of the rival, none if there is none
 }
@@ -41,10 +41,11 @@ func (s *attackSuite) results() (list []result) {
 			}
 		}
 		for _, goal := range a.goals {
-			r := result{attack: a, goal: goal, runs: int(s.to - s.from + 1), ours: figures(runs[scenario.Ours], goal), theirs: figures(runs[a.rival], goal)}
+			r := result{attack: a, metric: goal, runs: int(s.to - s.from + 1), ours: figures(runs[scenario.Ours], goal), theirs: figures(runs[a.rival], goal)}
 			b, _ := findBound(goal.series, runs[scenario.Ours]...)
-			r.least, r.bound = b.Label == scenario.AtLeast, b.Value*goal.scale
-			if r.least {
+			r.goal = score.AtMost(b.Value * goal.scale)
+			if b.Label == scenario.AtLeast {
+				r.goal = score.AtLeast(b.Value * goal.scale)
 				slices.Reverse(r.ours)
 				slices.Reverse(r.theirs)
 			}
@@ -63,10 +64,7 @@ func (r result) reached() bool {
 	if r.attack.median {
 		v = median(r.ours)
 	}
-	if r.least {
-		return v >= r.bound
-	}
-	return v <= r.bound
+	return r.goal.Met(v)
 }
 
 // holds tells whether it was run with every seed, and holds.
@@ -91,14 +89,11 @@ func (r result) want() string {
 	if len(r.ours) == 0 {
 		return "–" // which the runs tell
 	}
-	if r.least {
-		return "≥ " + report.Figure(r.bound)
-	}
-	return "≤ " + report.Figure(r.bound)
+	return r.goal.String()
 }
 
 func (r result) String() string {
-	return fmt.Sprintf("%-8s %s: %s, %s, want %s", r.verdict(), r.attack.name, r.goal.title, spread(r.ours), r.want())
+	return fmt.Sprintf("%-8s %s: %s, %s, want %s", r.verdict(), r.attack.name, r.metric.title, spread(r.ours), r.want())
 }
 
 // section is the table in Markdown.
@@ -117,7 +112,7 @@ func (s *attackSuite) section(results []result) string {
 		if len(r.theirs) > 0 {
 			theirs = r.attack.rival + " " + spread(r.theirs)
 		}
-		t.Add(name, r.goal.title, r.want(), spread(r.ours), r.verdict(), theirs)
+		t.Add(name, r.metric.title, r.want(), spread(r.ours), r.verdict(), theirs)
 	}
 	return fmt.Sprintf("%s\n\nMedians of the seeds, and the worst in brackets: `%s`\n%s%s",
 		s.title(), command, t, report.Failures("Failed:", s.failed...))

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/p2pnode/p2pnode/testground/internal/bench/score"
 	"github.com/p2pnode/p2pnode/testground/internal/measure"
 	"github.com/p2pnode/p2pnode/testground/internal/runner"
 	"github.com/p2pnode/p2pnode/testground/internal/runner/runnertest"
@@ -77,16 +78,16 @@ func TestAttackList(t *testing.T) {
 // TestVerdict: a criterion holds if it does with every seed.
 func TestVerdict(t *testing.T) {
 	for want, r := range map[string]result{
-		"holds":                 {runs: 3, least: true, bound: 99, ours: []float64{100, 99.5, 99}},
-		"missed":                {runs: 3, least: true, bound: 99, ours: []float64{100, 99.5, 98}},
-		"holds, in 1 of 3 runs": {runs: 3, bound: 10, ours: []float64{3}},
+		"holds":                 {runs: 3, goal: score.AtLeast(99), ours: []float64{100, 99.5, 99}},
+		"missed":                {runs: 3, goal: score.AtLeast(99), ours: []float64{100, 99.5, 98}},
+		"holds, in 1 of 3 runs": {runs: 3, goal: score.AtMost(10), ours: []float64{3}},
 		"no result":             {runs: 1},
 	} {
 		if got := r.verdict(); got != want || r.holds() != (want == "holds") {
 			t.Errorf("%v: %s, want %s", r.ours, got, want)
 		}
 	}
-	late := result{runs: 3, bound: 1, ours: []float64{0.5, 0.9, 2}, attack: attack{median: true}}
+	late := result{runs: 3, goal: score.AtMost(1), ours: []float64{0.5, 0.9, 2}, attack: attack{median: true}}
 	if !late.holds() {
 		t.Error("the median does not count")
 	}
@@ -94,7 +95,7 @@ func TestVerdict(t *testing.T) {
 
 // TestResults: the worst of the seeds is the last, whichever way is up.
 func TestResults(t *testing.T) {
-	s := &attackSuite{list: []attack{{scenario: "censor", peers: 9, goals: []row{findIt, records}}}, from: 1, to: 3, ran: make(map[string]measure.Run)}
+	s := &attackSuite{list: []attack{{scenario: "censor", peers: 9, goals: []metric{findIt, records}}}, from: 1, to: 3, ran: make(map[string]measure.Run)}
 	for seed, v := range map[uint64]float64{1: 0.5, 2: 1, 3: 0.75} {
 		j, err := s.list[0].job(scenario.Ours, seed, false)
 		if err != nil {
@@ -106,7 +107,7 @@ func TestResults(t *testing.T) {
 		}
 	}
 	results := s.results()
-	if got := results[0]; !slices.Equal(got.ours, []float64{100, 75, 50}) || got.bound != 99 || got.holds() {
+	if got := results[0]; !slices.Equal(got.ours, []float64{100, 75, 50}) || got.goal != score.AtLeast(99) || got.holds() {
 		t.Errorf("%+v", got)
 	}
 	if got := results[1]; !slices.Equal(got.ours, []float64{50, 75, 100}) || !got.holds() {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/p2pnode/p2pnode/testground/internal/bench/score"
 	"github.com/p2pnode/p2pnode/testground/internal/scenario"
 )
 
@@ -15,10 +16,9 @@ type trial struct {
 	scenario string
 	peers    int
 	values   map[string]string
-	series   string  // of times or other figures, the largest of which counts
-	goal     float64 // times the limit
+	series   string     // of times or other figures, the largest of which counts
+	goal     score.Goal // on the figure divided by the limit
 	rivals   []string
-	least    bool   // the goal is what it must be at least
 	net      string // that all talk over, of sim.MediumNames; empty: a model of connections
 	than     *other // of which the limit is; nil: of the bound that the run tells
 }
@@ -36,7 +36,7 @@ type chapter struct {
 	title  string
 	lines  bool // the limit is what the lines allow, in seconds
 	trials []trial
-	more   []row // figures of ours that are shown too
+	more   []metric // figures of ours that are shown too
 }
 
 // Values of trials.
@@ -60,16 +60,16 @@ func withClient(client string, lists ...map[string]string) map[string]string {
 // chapters are the trials of the exchange: what is fetched, by how many, from whom.
 func chapters() []chapter {
 	return []chapter{
-		{title: "Transfers against the bandwidth bound", lines: true, trials: append(fetches(), crowds()...), more: []row{
+		{title: "Transfers against the bandwidth bound", lines: true, trials: append(fetches(), crowds()...), more: []metric{
 			{"duplicates, %", "duplicate_share", most, 100, false},
 			{"sent by the seed, copies", "seed_copies", most, 1, false},
 			{"control, kB per peer", "control_bytes_per_peer", most, 1e-3, false},
 		}},
-		{title: "Bufferbloat", lines: true, trials: queues(), more: []row{{"ping delay, ms", "queue_p95_s", most, 1e3, false}}},
+		{title: "Bufferbloat", lines: true, trials: queues(), more: []metric{{"ping delay, ms", "queue_p95_s", most, 1e3, false}}},
 		{title: "Requests", trials: questions()},
 		{title: "Free riders, mixed swarms and joiners", trials: slices.Concat(freeRiders(), mixedCrowds(), comers())},
-		{title: "Floods", trials: floods(), more: []row{{"heap, MB per flooder", "heap_mb_per_flooder", most, 1, false}}},
-		{title: "Liars", trials: lies(), more: []row{{"liars detected", "liars_reported", most, 1, false}, {"honest peers reported", "honest_reported", most, 1, false}}},
+		{title: "Floods", trials: floods(), more: []metric{{"heap, MB per flooder", "heap_mb_per_flooder", most, 1, false}}},
+		{title: "Liars", trials: lies(), more: []metric{{"liars detected", "liars_reported", most, 1, false}, {"honest peers reported", "honest_reported", most, 1, false}}},
 	}
 }
 
@@ -84,7 +84,7 @@ func fetchOf(name string, peers int, goal float64, values ...map[string]string) 
 	fast := map[string]string{"uplink": "100mbit", "downlink": "1000mbit", "jitter": "0s"}
 	return trial{
 		name: name, scenario: "fetch", peers: peers, values: with(append([]map[string]string{fast}, values...)...),
-		series: "fetch_time_s", goal: goal, rivals: []string{boxo},
+		series: "fetch_time_s", goal: score.AtMost(goal), rivals: []string{boxo},
 	}
 }
 
@@ -133,7 +133,7 @@ func crowds() (list []trial) {
 	of := func(n, mib int, goal float64, rivals ...string) trial {
 		return trial{
 			name: fmt.Sprintf("swarm of %d, %d MiB", n, mib), scenario: "flash-crowd", peers: n + 1,
-			values: crowdValues(mib), series: "completion_time_s", goal: goal, rivals: rivals,
+			values: crowdValues(mib), series: "completion_time_s", goal: score.AtMost(goal), rivals: rivals,
 		}
 	}
 	overQUIC := func(t trial) trial {
@@ -172,7 +172,7 @@ func queues() (list []trial) {
 	}{{"50ms", "20mbit", 50, 256, 1.3}, {"300ms", "20mbit", 50, 256, 1.3}, {"500ms", "20mbit", 50, 256, 1.3}, {"500ms", "20mbit", 50, 1024, 1.5}, {"500ms", "4mbit", 10, 256, 1.5}} {
 		list = append(list, trial{
 			name:     fmt.Sprintf("queue of %s, %s/s up, %d MiB in blocks of %d KiB", c.queue, c.up, c.mib, c.kib),
-			scenario: "flash-crowd", peers: 9, series: "completion_time_s", goal: c.goal, net: quic,
+			scenario: "flash-crowd", peers: 9, series: "completion_time_s", goal: score.AtMost(c.goal), net: quic,
 			values: with(crowdValues(c.mib), map[string]string{"queue": c.queue, "uplink": c.up, "chunk": fmt.Sprint(c.kib << 10), "jitter": "0s"}),
 		})
 	}
@@ -200,7 +200,7 @@ func questions() (list []trial) {
 		alone := with(idle.values, map[string]string{"idle": "0", "conns": "0"})
 		late := idle
 		late.name = strings.Replace(idle.name, "wants per block of 16 MiB", "16 MiB from one seed, 50ms", 1) + ", s"
-		late.series, late.goal, late.than = "fetch_time_s", 1.5, &other{"the same without them", 2, alone, "fetch_time_s"}
+		late.series, late.goal, late.than = "fetch_time_s", score.AtMost(1.5), &other{"the same without them", 2, alone, "fetch_time_s"}
 		list = append(list, idle, late)
 	}
 	return list
@@ -220,7 +220,7 @@ func lies() (list []trial) {
 			}
 			for _, n := range []int{1, 4, 8} {
 				t := trial{
-					name: fmt.Sprintf("%d %s", n, kind), scenario: "liars", peers: 3 + n, values: of(kind, wire, n), series: "fetch_time_s", goal: 1.3,
+					name: fmt.Sprintf("%d %s", n, kind), scenario: "liars", peers: 3 + n, values: of(kind, wire, n), series: "fetch_time_s", goal: score.AtMost(1.3),
 					than: &other{"without liars, s", 3, of("silent", wire, 0), "fetch_time_s"},
 				}
 				if wire == "bitswap" {
@@ -245,11 +245,11 @@ func freeRiders() (list []trial) {
 		without := other{"12 without free riders, s", 13, with(values, map[string]string{"riders": "0"}), "completion_time_s"}
 		givers := trial{
 			name: fmt.Sprintf("12 contributors with 4 free riders of %s/s, %d MiB, QUIC, s", c.gives, c.mib), scenario: "free-riders", peers: 17, values: values,
-			series: "completion_time_s", goal: 1.1, rivals: c.rivals, net: quic, than: &without,
+			series: "completion_time_s", goal: score.AtMost(1.1), rivals: c.rivals, net: quic, than: &without,
 		}
 		riders := givers
 		riders.name = fmt.Sprintf("4 free riders of %s/s, the median, %d MiB, QUIC", c.gives, c.mib)
-		riders.series, riders.goal, riders.least, riders.than = "riders_times_givers", 2, true, nil
+		riders.series, riders.goal, riders.than = "riders_times_givers", score.AtLeast(2), nil
 		list = append(list, givers, riders)
 	}
 	return list
@@ -265,12 +265,12 @@ func mixedCrowds() (list []trial) {
 		}
 		of := trial{
 			name: fmt.Sprintf("8 p2pnode with 8 boxo, from %s, 8 MiB, s", seed), scenario: "flash-crowd", peers: 17,
-			values: with(pure, map[string]string{"from": from, "other": boxo}), series: "completion_time_s", goal: 1.3,
+			values: with(pure, map[string]string{"from": from, "other": boxo}), series: "completion_time_s", goal: score.AtMost(1.3),
 			than: &other{"16 p2pnode, from p2pnode, s", 17, pure, "completion_time_s"},
 		}
 		theirs := of
 		theirs.name = fmt.Sprintf("8 boxo with 8 p2pnode, from %s, 8 MiB, s", seed)
-		theirs.series, theirs.goal = "other_completion_time_s", 1
+		theirs.series, theirs.goal = "other_completion_time_s", score.AtMost(1)
 		theirs.than = &other{"16 boxo, from boxo, s", 17, with(pure, map[string]string{"client": boxo}), "completion_time_s"}
 		list = append(list, of, theirs)
 	}
@@ -283,7 +283,7 @@ func comers() (list []trial) {
 	for _, every := range []string{"3s", "6s"} {
 		list = append(list, trial{
 			name: fmt.Sprintf("16 joiners, one every %s, 8 MiB, the slowest", every), scenario: "joiners", peers: 17,
-			values: with(crowdValues(8), map[string]string{"every": every}), series: "times_its_share", goal: 1.5,
+			values: with(crowdValues(8), map[string]string{"every": every}), series: "times_its_share", goal: score.AtMost(1.5),
 		})
 	}
 	return list
@@ -292,7 +292,7 @@ func comers() (list []trial) {
 // floods are of many who ask one peer for all that they can.
 func floods() []trial {
 	t := trial{
-		name: "64 KiB from a peer with 1,000 flooders, s", scenario: "flood", peers: 1002, series: "served_time_s", goal: 1,
+		name: "64 KiB from a peer with 1,000 flooders, s", scenario: "flood", peers: 1002, series: "served_time_s", goal: score.AtMost(1),
 		values: map[string]string{"rtt": "50ms", "uplink": "100mbit", "downlink": "100mbit", "jitter": "0s", "conns": "1002"},
 	}
 	kept := t

@@ -13,7 +13,7 @@ import (
 const reference = ""
 
 // figures are those of the runs that a row shows, the least first.
-func figures(runs []measure.Run, w row) (list []float64) {
+func figures(runs []measure.Run, w metric) (list []float64) {
 	for _, run := range runs {
 		if v, ok := w.value(run); ok {
 			list = append(list, v)
@@ -48,26 +48,16 @@ func (c chapter) columns() []string {
 
 // line is the row of a trial.
 func (c chapter) line(t trial, runs map[string][]measure.Run) string {
-	of := row{series: t.series, figure: most, scale: 1, bound: true}
+	of := metric{series: t.series, figure: most, scale: 1, bound: true}
 	took := figures(runs[scenario.Ours], of)
-	if t.least {
+	if t.goal.IsMinimum() {
 		slices.Reverse(took) // the worst is the last
 	}
 	label, limit := t.limit(runs)
-	goal, ratio, reached := "≤ "+report.Figure(t.goal), "–", "–"
-	if t.least {
-		goal = "≥ " + report.Figure(t.goal)
-	}
+	goal, ratio, reached := t.goal.String(), "–", "–"
 	if len(took) > 0 && limit > 0 {
 		ratio = report.Figure(median(took)/limit) + " (" + report.Figure(took[len(took)-1]/limit) + ")"
-		reached = "no"
-		met := median(took) <= t.goal*limit
-		if t.least {
-			met = median(took) >= t.goal*limit
-		}
-		if met {
-			reached = "yes"
-		}
+		reached = t.goal.Verdict(median(took) / limit)
 	}
 	rival, factor := "–", "–"
 	for _, client := range t.rivals {
@@ -89,7 +79,7 @@ func (c chapter) line(t trial, runs map[string][]measure.Run) string {
 // limit is what a trial's figure is compared with, and what that is; 0 if there is none.
 func (t trial) limit(runs map[string][]measure.Run) (label string, limit float64) {
 	if t.than != nil {
-		theirs := figures(runs[reference], row{series: t.than.series, figure: most, scale: 1})
+		theirs := figures(runs[reference], metric{series: t.than.series, figure: most, scale: 1})
 		if len(theirs) > 0 {
 			limit = median(theirs)
 		}

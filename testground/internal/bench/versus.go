@@ -138,7 +138,7 @@ func (m *match) section() string {
 		t.Columns = append(t.Columns, client+":")
 		failures = append(failures, fmt.Sprintf("%d of %d", all-len(m.runs[client]), all))
 	}
-	bounded := slices.ContainsFunc(m.rows, func(w row) bool { return w.bound })
+	bounded := slices.ContainsFunc(m.rows, func(w metric) bool { return w.bound })
 	if bounded {
 		t.Columns = append(t.Columns, "bound:")
 	}
@@ -156,7 +156,7 @@ func (m *match) section() string {
 }
 
 // cells returns one row: the figure of each client, the bound, and the ratios.
-func (m *match) cells(w row, bounded bool) []string {
+func (m *match) cells(w metric, bounded bool) []string {
 	cells, bound := []string{w.title}, ""
 	for _, client := range m.clients {
 		cells = append(cells, spread(figures(m.runs[client], w)))

@@ -12,11 +12,11 @@ type comparison struct {
 	scenario  string
 	peers     int
 	values    map[string]string // unless told otherwise
-	rows      []row
+	rows      []metric
 }
 
-// row is a figure of a run that a table shows.
-type row struct {
+// metric is a figure of a run that a table shows.
+type metric struct {
 	title  string // with the unit last
 	series string
 	figure func(measure.Summary) float64
@@ -37,7 +37,7 @@ func comparisons() []comparison {
 		{
 			name: "flash-crowd", doc: "all peers fetch one seed's file at once",
 			scenario: "flash-crowd", peers: 64, values: map[string]string{"uplink": "10mbit"},
-			rows: []row{
+			rows: []metric{
 				{"completion, last peer, s", "completion_time_s", most, 1, true},
 				{"completion, median, s", "completion_time_s", middle, 1, false},
 				{"last peer ÷ bound", "times_the_bound", most, 1, false},
@@ -50,7 +50,7 @@ func comparisons() []comparison {
 		{
 			name: "find", doc: "all peers provide and find",
 			scenario: "bootstrap", peers: 100, values: map[string]string{"join": "warm"},
-			rows: []row{
+			rows: []metric{
 				{"find, p50, ms", "find_time_s", middle, 1e3, false},
 				{"find, p99, ms", "find_time_s", late99, 1e3, false},
 				{"find, max, ms", "find_time_s", most, 1e3, false},
@@ -66,7 +66,7 @@ func comparisons() []comparison {
 		{
 			name: "gossip", doc: "broadcasts from random peers",
 			scenario: "gossip", peers: 100,
-			rows: []row{
+			rows: []metric{
 				{"delivery, p50, ms", "delivery_time_s", middle, 1e3, false},
 				{"delivery, p99, ms", "delivery_time_s", late99, 1e3, true},
 				{"delivery, max, ms", "delivery_time_s", most, 1e3, false},
@@ -80,8 +80,8 @@ func comparisons() []comparison {
 	}
 }
 
-// value is the row's figure of a run, if the run has it.
-func (w row) value(run measure.Run) (float64, bool) {
+// value is the metric's figure of a run, if the run has it.
+func (w metric) value(run measure.Run) (float64, bool) {
 	i := slices.IndexFunc(run.Measures, func(s measure.Summary) bool { return s.Name == w.series && s.Count > 0 })
 	if i < 0 {
 		return 0, false
@@ -89,8 +89,8 @@ func (w row) value(run measure.Run) (float64, bool) {
 	return w.figure(run.Measures[i]) * w.scale, true
 }
 
-// boundOf is what the row's figure cannot be better than, as a run has noted it.
-func (w row) boundOf(runs ...measure.Run) (float64, bool) {
+// boundOf is what the metric's figure cannot be better than, as a run has noted it.
+func (w metric) boundOf(runs ...measure.Run) (float64, bool) {
 	b, found := findBound(w.series, runs...)
 	return b.Value * w.scale, found && w.bound
 }

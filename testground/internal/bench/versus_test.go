@@ -66,7 +66,7 @@ func TestRow(t *testing.T) {
 		Measures: []measure.Summary{{Name: "a_s", Count: 3, P50: 2, Max: 4}},
 		Bounds:   []measure.Bound{{Series: "a_s", Value: 1}},
 	}
-	w := row{"a, ms", "a_s", most, 1e3, true}
+	w := metric{"a, ms", "a_s", most, 1e3, true}
 	if v, ok := w.value(run); v != 4000 || !ok {
 		t.Errorf("got %v, %v", v, ok)
 	}

@@ -32,7 +32,7 @@ type Kubo struct {
 // BuildKubo builds Kubo into a folder, and returns its path. The current folder must be in this module.
 // Kubo is built in a module of its own, with the dependencies that it was released with.
 func BuildKubo(ctx context.Context, dir string) (binary string, err error) {
-	root, err := ModuleRoot(ctx)
+	root, err := process.ModuleRoot(ctx)
 	if err != nil {
 		return "", err
 	}

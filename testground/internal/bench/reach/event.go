@@ -45,7 +45,7 @@ const (
 type play struct {
 	Event
 	machines map[Party]*machine
-	sharer   daemon
+	sharer   external.Daemon
 	receiver user
 	typed    *process.Process // the receiver's one command
 	check    func(context.Context) error

@@ -16,6 +16,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/testbed/netns"
+	"github.com/p2pnode/p2pnode/testground/internal/bench/external"
 )
 
 const (
@@ -68,7 +69,7 @@ func (e Exchange) Run(ctx context.Context, b Bench) (r Result, err error) {
 }
 
 // place returns when a daemon tells others that it is reached by a relay.
-func place(ctx context.Context, d daemon) error {
+func place(ctx context.Context, d external.Daemon) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, placeMax, errors.New("no relay reservation"))
 	defer cancel()
 	for {
@@ -93,7 +94,7 @@ func wait(ctx context.Context, d time.Duration) error {
 }
 
 // fetch has a daemon print a file, and notes when what comes.
-func (r *Result) fetch(ctx context.Context, d daemon, on *netns.Host, cid string, size int, sum []byte) {
+func (r *Result) fetch(ctx context.Context, d external.Daemon, on *netns.Host, cid string, size int, sum []byte) {
 	ctx, cancel := context.WithTimeoutCause(ctx, fetchMax, fmt.Errorf("nothing more after %s", fetchMax))
 	defer cancel()
 	began := time.Now()

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/p2pnode/p2pnode/internal/testbed/netns"
+	"github.com/p2pnode/p2pnode/testground/internal/bench/external"
 )
 
 // Fault is a way in which a path is lost for a while.
@@ -35,8 +36,8 @@ const drainMax = 3 * time.Second
 // machine is a host and the programs on it.
 type machine struct {
 	host   *netns.Host
-	daemon daemon // nil: none
-	client int    // pid of a running command; 0: none
+	daemon external.Daemon // nil: none
+	client int             // pid of a running command; 0: none
 }
 
 // suffer takes the machine away for gap, and returns the time of its return. For a restart that is

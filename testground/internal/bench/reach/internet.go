@@ -52,7 +52,7 @@ func init() {
 // BuildStandIn builds a p2pnode that reads its built-in bootstrappers from $STANDIN, and returns its
 // path in dir. The current folder must be in this module.
 func BuildStandIn(ctx context.Context, dir string) (binary string, err error) {
-	root, err := external.ModuleRoot(ctx)
+	root, err := process.ModuleRoot(ctx)
 	if err != nil {
 		return "", err
 	}
@@ -105,7 +105,7 @@ func (b Bench) OpenInternet(ctx context.Context, trials int) (_ *Internet, err e
 }
 
 // inPublic makes a peer of the public network, with Kubo's usual transports.
-func (k kubo) inPublic(h *netns.Host) daemon {
+func (k kubo) inPublic(h *netns.Host) external.Daemon {
 	d := k.atStreet(h, true).(*external.Kubo)
 	udp := fmt.Sprintf("/ip4/%s/udp/%d", h.Addr(), port)
 	d.Config["Addresses.Swarm"] = append(listen(h.Addr().String()), udp+"/quic-v1/webtransport", udp+"/webrtc-direct")

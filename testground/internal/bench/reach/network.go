@@ -12,6 +12,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/testbed/netns"
 	"github.com/p2pnode/p2pnode/internal/testbed/netns/nat"
 	"github.com/p2pnode/p2pnode/testground/fabric"
+	"github.com/p2pnode/p2pnode/testground/internal/bench/external"
 )
 
 // cast says which programs run where.
@@ -25,7 +26,7 @@ type cast struct {
 
 // member is a running daemon of either program.
 type member struct {
-	daemon
+	external.Daemon
 	software
 }
 
@@ -33,7 +34,7 @@ type member struct {
 type network struct {
 	lab   *netns.Lab
 	dir   string
-	all   []daemon
+	all   []external.Daemon
 	homes []member
 	file  string    // of random bytes
 	sum   []byte    // its hash

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"io"
 	"path/filepath"
 	"strings"
 
@@ -20,30 +19,18 @@ const (
 	Relayed = "relayed"
 )
 
-// daemon is one run of a program.
-type daemon interface {
-	Start(ctx context.Context) error
-	Stop() error
-	Kill()
-	Pid() int
-	Addr() string
-	Tail() string
-	Command(ctx context.Context, args ...string) (string, error)
-	CommandTo(ctx context.Context, w io.Writer, args ...string) error
-}
-
 // software is one of the programs that are compared.
 type software interface {
 	// atStreet makes a daemon for a public address.
-	atStreet(h *netns.Host, relay bool) daemon
+	atStreet(h *netns.Host, relay bool) external.Daemon
 	// atHome makes one that joins by those addresses of the peer on the street.
-	atHome(h *netns.Host, street []string) daemon
+	atHome(h *netns.Host, street []string) external.Daemon
 	// join does what is to be done by hand after the start of one at home.
-	join(ctx context.Context, d daemon, street []string) error
+	join(ctx context.Context, d external.Daemon, street []string) error
 	// add adds a file, and returns when others can find it.
-	add(ctx context.Context, d daemon, path string) (cid string, err error)
+	add(ctx context.Context, d external.Daemon, path string) (cid string, err error)
 	// how says how d is connected to a peer.
-	how(ctx context.Context, d daemon, id string) (string, error)
+	how(ctx context.Context, d external.Daemon, id string) (string, error)
 }
 
 // software returns a program, set up for the network of the one that runs on the street.
@@ -69,7 +56,7 @@ func listen(ip string) []string {
 const anyIP = "0.0.0.0"
 
 // addrs are those of a daemon at a public address, each with its ID.
-func addrs(h *netns.Host, d daemon) []string {
+func addrs(h *netns.Host, d external.Daemon) []string {
 	list := listen(h.Addr().String())
 	for i := range list {
 		list[i] += "/p2p/" + idOf(d)
@@ -78,23 +65,23 @@ func addrs(h *netns.Host, d daemon) []string {
 }
 
 // idOf is the peer ID of a daemon.
-func idOf(d daemon) string { return d.Addr()[strings.LastIndexByte(d.Addr(), '/')+1:] }
+func idOf(d external.Daemon) string { return d.Addr()[strings.LastIndexByte(d.Addr(), '/')+1:] }
 
 func repo(dir string, h *netns.Host) string { return filepath.Join(dir, "repo-"+h.Addr().String()) }
 
 // ours is p2pnode.
 type ours struct{ binary, dir, network string }
 
-func (o ours) daemon(h *netns.Host, ip string, args ...string) daemon {
+func (o ours) daemon(h *netns.Host, ip string, args ...string) external.Daemon {
 	at := listen(ip)
 	return &process.P2PNode{Binary: o.binary, Repo: repo(o.dir, h), On: h.Do, Tied: true, Listen: at[0], Args: append([]string{"--listen", at[1], "--network", o.network}, args...)}
 }
 
-func (o ours) atStreet(h *netns.Host, relay bool) daemon {
+func (o ours) atStreet(h *netns.Host, relay bool) external.Daemon {
 	return o.daemon(h, h.Addr().String(), fmt.Sprintf("--relay=%t", relay))
 }
 
-func (o ours) atHome(h *netns.Host, street []string) daemon {
+func (o ours) atHome(h *netns.Host, street []string) external.Daemon {
 	var args []string
 	for _, a := range street {
 		args = append(args, "--bootstrap", a)
@@ -102,9 +89,9 @@ func (o ours) atHome(h *netns.Host, street []string) daemon {
 	return o.daemon(h, anyIP, args...)
 }
 
-func (o ours) join(context.Context, daemon, []string) error { return nil }
+func (o ours) join(context.Context, external.Daemon, []string) error { return nil }
 
-func (o ours) add(ctx context.Context, d daemon, path string) (string, error) {
+func (o ours) add(ctx context.Context, d external.Daemon, path string) (string, error) {
 	out, err := d.Command(ctx, "add", "-q", path)
 	if err != nil {
 		return "", err
@@ -114,7 +101,7 @@ func (o ours) add(ctx context.Context, d daemon, path string) (string, error) {
 	return cid, err
 }
 
-func (o ours) how(ctx context.Context, d daemon, id string) (string, error) {
+func (o ours) how(ctx context.Context, d external.Daemon, id string) (string, error) {
 	out, err := d.Command(ctx, "peers", "ls", "--json")
 	if err != nil {
 		return "", err
@@ -136,7 +123,7 @@ func (o ours) how(ctx context.Context, d daemon, id string) (string, error) {
 // kubo is Kubo as it has to be set up to get from one home to another: with a relay that it is told of.
 type kubo struct{ binary, dir string }
 
-func (k kubo) daemon(h *netns.Host, ip string, config map[string]any) daemon {
+func (k kubo) daemon(h *netns.Host, ip string, config map[string]any) external.Daemon {
 	for key, value := range map[string]any{
 		"Addresses.Swarm": listen(ip), "Internal.Bitswap.BroadcastControl.Enable": true,
 		"AutoConf.Enabled": false, "DNS.Resolvers": map[string]string{}, "Ipns.DelegatedPublishers": []string{},
@@ -147,14 +134,14 @@ func (k kubo) daemon(h *netns.Host, ip string, config map[string]any) daemon {
 	return &external.Kubo{Binary: k.binary, Repo: repo(k.dir, h), On: h.Do, Tied: true, Config: config}
 }
 
-func (k kubo) atStreet(h *netns.Host, relay bool) daemon {
+func (k kubo) atStreet(h *netns.Host, relay bool) external.Daemon {
 	return k.daemon(h, h.Addr().String(), map[string]any{
 		"Routing.Type": "dhtserver", "Swarm.RelayService.Enabled": relay, "AutoNAT.ServiceMode": "enabled",
 		"Internal.Libp2pForceReachability": "public",
 	})
 }
 
-func (k kubo) atHome(h *netns.Host, street []string) daemon {
+func (k kubo) atHome(h *netns.Host, street []string) external.Daemon {
 	return k.daemon(h, anyIP, map[string]any{
 		"Routing.Type": "dht", "Swarm.RelayClient.Enabled": true, "Swarm.RelayClient.StaticRelays": street[:1], "Swarm.EnableHolePunching": true,
 	})
@@ -162,7 +149,7 @@ func (k kubo) atHome(h *netns.Host, street []string) daemon {
 
 // join connects by hand: a Kubo that is to join at its start dials before it listens in half of its
 // starts, and never punches a hole then.
-func (k kubo) join(ctx context.Context, d daemon, street []string) error {
+func (k kubo) join(ctx context.Context, d external.Daemon, street []string) error {
 	_, err := d.Command(ctx, "swarm", "connect", street[len(street)-1])
 	if err != nil { // where there is no UDP
 		_, err = d.Command(ctx, "swarm", "connect", street[0])
@@ -170,7 +157,7 @@ func (k kubo) join(ctx context.Context, d daemon, street []string) error {
 	return err
 }
 
-func (k kubo) add(ctx context.Context, d daemon, path string) (string, error) {
+func (k kubo) add(ctx context.Context, d external.Daemon, path string) (string, error) {
 	out, err := d.Command(ctx, "add", "-Q", "--cid-version", "1", path)
 	if err != nil {
 		return "", err
@@ -180,7 +167,7 @@ func (k kubo) add(ctx context.Context, d daemon, path string) (string, error) {
 	return cid, err
 }
 
-func (k kubo) how(ctx context.Context, d daemon, id string) (string, error) {
+func (k kubo) how(ctx context.Context, d external.Daemon, id string) (string, error) {
 	out, err := d.Command(ctx, "swarm", "peers")
 	if err != nil {
 		return "", err

@@ -93,7 +93,7 @@ func (s *network) get(ctx context.Context, binary string, h *netns.Host, ticket 
 }
 
 // allOut returns when a daemon reports that the receivers of its share can do without it.
-func allOut(ctx context.Context, d daemon) error {
+func allOut(ctx context.Context, d external.Daemon) error {
 	for {
 		out, err := d.Command(ctx, "shares", "ls", "--json")
 		if err != nil || strings.Contains(out, `"out":true`) {

@@ -1,9 +1,9 @@
 // Command crdt benchmarks p2pnode's documents against other CRDT libraries and prints a Markdown
-// table. The libraries do the same work in turn, with each repetition in its own process.
+// table. The libraries do the same work in turn, with each repetition in its own process. In the parent folder:
 //
-//	go run ./testground/internal/bench/crdt                      all measurements
-//	go run ./testground/internal/bench/crdt -only apply -n 9     those with "apply" in their name, nine times
-//	go run ./testground/internal/bench/crdt -private -n 9        private documents beside version 1
+//	go run ./crdt                      all measurements
+//	go run ./crdt -only apply -n 9     those with "apply" in their name, nine times
+//	go run ./crdt -private -n 9        private documents beside version 1
 //
 // The rivals are go-ds-crdt, and Yjs, Loro and Automerge in Node.js, which npm installs from this
 // folder's lockfile. A wrong text or a missing key fails the row; package crdttest tests merging itself.
@@ -27,7 +27,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/p2pnode/p2pnode/testground/internal/bench/external"
+	"github.com/p2pnode/p2pnode/internal/testbed/process"
 	"github.com/p2pnode/p2pnode/testground/internal/report"
 )
 
@@ -88,12 +88,12 @@ func run(ctx context.Context, args []string) (err error) {
 	if v.n < 1 {
 		return errors.New("-n: at least one repetition")
 	}
-	top, err := external.ModuleRoot(ctx)
+	top, err := process.ModuleRoot(ctx)
 	if err != nil {
 		return err
 	}
 	v.traces = filepath.Join(top, "crdt", "testdata")
-	v.script = filepath.Join(top, "testground", "internal", "bench", "crdt", "rivals.mjs")
+	v.script = filepath.Join(top, "testground", "internal", "bench", "rivals", "crdt", "rivals.mjs")
 	if v.self, err = os.Executable(); err != nil {
 		return err
 	}

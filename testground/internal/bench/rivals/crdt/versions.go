@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/p2pnode/p2pnode/testground/internal/bench/score"
 	"github.com/p2pnode/p2pnode/testground/internal/report"
 )
 
@@ -89,12 +90,8 @@ func (p pairing) compare(pairs int, out io.Writer) (err error) {
 			ratios.Add(took[1] / took[0])
 		}
 	}
-	verdict := "yes"
-	if ratios.Median() > slowdownMax {
-		verdict = "**no**"
-	}
 	fmt.Fprintln(out, report.Row(p.name, report.Figure(times[0].Median()), report.Figure(times[1].Median()),
-		fmt.Sprintf("%.2f×", ratios.Median()), verdict))
+		fmt.Sprintf("%.2f×", ratios.Median()), score.AtMost(slowdownMax).Verdict(ratios.Median())))
 	return nil
 }
 

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -10,88 +11,39 @@ import (
 	"runtime/debug"
 	"strings"
 
+	"github.com/p2pnode/p2pnode/testground/internal/bench/score"
 	"github.com/p2pnode/p2pnode/testground/internal/report"
 	"github.com/p2pnode/p2pnode/testground/internal/sysinfo"
 )
 
-// samples are those of one measure, by who they are of.
-type samples map[string]report.Sample
-
-func (s samples) add(who string, v float64) { s[who] = append(s[who], v) }
-
-func (s samples) show(who string) string { return s[who].Cell(report.Figure) }
-
-// best is the best way of a rival, or "" if nothing was measured.
-func (m *measure) best(of samples, rival string) string {
-	best := ""
-	for _, w := range m.ways {
-		s := of[w.who]
-		if rival == "" || !strings.HasPrefix(w.who, rival) || s == nil {
-			continue
-		}
-		if best == "" {
-			best = w.who
-			continue
-		}
-		if s.Median() != of[best].Median() && (s.Median() > of[best].Median()) == m.more {
-			best = w.who
-		}
+// row returns the row of one target, from all runs or from the first runs.
+func (m *measure) row(t target, samples score.Samples) score.Row {
+	r := score.Row{What: m.what, Unit: m.unit, More: t.goal.IsMinimum(), Goal: t.goal, Ours: *samples.Of(t.ours), Rival: t.rival}
+	if t.label != "" {
+		r.What += ": " + t.label
 	}
-	return best
+	if t.rival != "" && m.err == nil {
+		r.Others = samples
+	}
+	return r
 }
 
-// ratio is that of a goal, or 0 if nothing was measured.
-func (m *measure) ratio(of samples, g goal) float64 {
-	mine, rival := of[g.ours], m.best(of, g.rival)
-	if m.err != nil || mine == nil || rival == "" {
-		return 0
+// line formats the row of one target.
+func (m *measure) line(t target) string {
+	r := m.row(t, m.samples)
+	rival, verdict := r.Best(), r.Verdict()
+	if m.err != nil {
+		verdict = "**failed**"
 	}
-	return mine.Median() / of[rival].Median()
-}
-
-func (m *measure) reached(g goal) string {
-	r := m.ratio(m.samples, g)
-	if mine := m.samples[g.ours]; g.rival == "" && mine != nil {
-		r = mine.Median()
-	}
-	switch {
-	case m.err != nil:
-		return "**failed**"
-	case r == 0:
-		return "not measured"
-	case r == g.bound || (r > g.bound) == m.more:
-		return "yes"
-	}
-	return "**no**"
-}
-
-// line is a row of the table, of one goal.
-func (m *measure) line(g goal) string {
-	what, sign, rival := m.what, "≤", m.best(m.samples, g.rival)
-	if g.label != "" {
-		what += ": " + g.label
-	}
-	if m.more {
-		sign = "≥"
-	}
-	ratio := func(of samples) string {
-		if r := m.ratio(of, g); r > 0 {
-			return report.Figure(r) + "×"
-		}
-		return "–"
-	}
-	var others []string // all that this row is not about
+	cell := func(name string) string { return strings.TrimSpace(name + " " + m.samples.Of(name).String()) }
+	var others []string
 	for _, w := range m.ways {
 		if w.who != rival && !strings.HasPrefix(w.who, ours) {
-			others = append(others, w.who+" "+m.samples.show(w.who))
+			others = append(others, cell(w.who))
 		}
 	}
-	bound := fmt.Sprintf("%g× %s", g.bound, g.rival)
-	if g.rival == "" {
-		bound = fmt.Sprintf("%g %s", g.bound, m.unit)
-	}
-	return report.Row(what, ratio(m.samples), sign+" "+bound, m.reached(g), m.unit, m.samples.show(g.ours),
-		strings.TrimSpace(rival+" "+m.samples.show(rival)), strings.Join(others, "; "), ratio(m.first))
+	return report.Row(r.What, r.Ratio(), r.Goal.String()+" "+cmp.Or(r.Rival, r.Unit), verdict, r.Unit, r.Ours.String(),
+		cell(rival), strings.Join(others, "; "), m.row(t, m.first).Ratio())
 }
 
 // markdown is the whole report.
@@ -99,7 +51,7 @@ func markdown(heading string, list []*measure) string {
 	t := report.NewTable("Measurement", "p2pnode ÷ rival:", "Goal", "Reached", "Unit", "p2pnode:", "Rival:", "Others", "First run, p2pnode ÷ rival:")
 	legend := "\nMedian (minimum–maximum). The ratio is that of the medians; a rival's best variant counts.\n"
 	for _, m := range list {
-		for _, g := range m.goals {
+		for _, g := range m.targets {
 			t.Rows = append(t.Rows, m.line(g))
 		}
 		if m.err != nil {
@@ -111,7 +63,7 @@ func markdown(heading string, list []*measure) string {
 
 // heading says what was measured, where and how.
 func (v *versus) heading(ctx context.Context, only string) string {
-	command := fmt.Sprintf("go run ./testground/internal/bench/crdt -n %d", v.n)
+	command := fmt.Sprintf("go -C testground/internal/bench/rivals run ./crdt -n %d", v.n)
 	if only != "" {
 		command += fmt.Sprintf(" -only %q", only)
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/internal/testbed/process"
 	"github.com/p2pnode/p2pnode/testground/internal/bench/external"
+	"github.com/p2pnode/p2pnode/testground/internal/bench/score"
 )
 
 const (
@@ -69,7 +70,7 @@ func (v *versus) sendLarge(ctx context.Context, on *process.Thread, rivalInPlace
 		return err
 	}
 	defer os.Remove(path)
-	type samples struct{ took, rival, sender, receiver sample }
+	type samples struct{ took, rival, sender, receiver score.Sample }
 	var inPlace, copied samples
 	for range v.n {
 		for _, c := range []struct {
@@ -84,20 +85,20 @@ func (v *versus) sendLarge(ctx context.Context, on *process.Thread, rivalInPlace
 			if err != nil {
 				return err
 			}
-			c.to.rival.add(rival.took.Seconds())
-			c.to.took.add(s.took.Seconds())
-			c.to.sender.add(percent * float64(s.from.disk) / float64(v.size))
-			c.to.receiver.add(percent * float64(s.to.disk-v.size) / float64(v.size))
+			c.to.rival.Add(rival.took.Seconds())
+			c.to.took.Add(s.took.Seconds())
+			c.to.sender.Add(percent * float64(s.from.disk) / float64(v.size))
+			c.to.receiver.Add(percent * float64(s.to.disk-v.size) / float64(v.size))
 		}
 	}
-	add := func(what string, ours samples, time, disk goal) {
+	add := func(what string, ours samples, time, disk score.Goal) {
 		v.table.sends = append(v.table.sends,
-			row{what: what, unit: "s", ours: ours.took, usual: ours.rival, goal: time},
-			row{what: "extra disk, sender", unit: "% of the file", ours: ours.sender, goal: disk},
-			row{what: "extra disk, receiver", unit: "% of the file", ours: ours.receiver, goal: disk})
+			score.Row{What: what, Unit: "s", Ours: ours.took, Others: score.Samples{usualWay: &ours.rival}, Goal: time},
+			score.Row{What: "extra disk, sender", Unit: "% of the file", Ours: ours.sender, Goal: disk},
+			score.Row{What: "extra disk, receiver", Unit: "% of the file", Ours: ours.receiver, Goal: disk})
 	}
-	add("send "+sizeName(v.size)+", `--in-place`", inPlace, goal{bound: inPlaceRatioMax, ratio: true}, goal{bound: extraDiskMax})
-	add("send "+sizeName(v.size)+", with a copy", copied, goal{bound: copyRatioMax, ratio: true}, goal{})
+	add("send "+sizeName(v.size)+", `--in-place`", inPlace, score.AtMost(inPlaceRatioMax).Times(), score.AtMost(extraDiskMax))
+	add("send "+sizeName(v.size)+", with a copy", copied, score.AtMost(copyRatioMax).Times(), score.Goal{})
 	return nil
 }
 
@@ -106,24 +107,24 @@ func (v *versus) sendSmall(ctx context.Context, on *process.Thread, croc sender)
 	if _, err := writeSmall(dir, smallFiles); err != nil {
 		return err
 	}
-	r := row{what: fmt.Sprintf("send %d small files, with a copy", smallFiles), unit: "s"}
+	r := score.Row{What: fmt.Sprintf("send %d small files, with a copy", smallFiles), Unit: "s"}
 	for range v.n {
 		s, err := v.send(ctx, on, sharer(v.ours.binary, false), dir)
 		if err != nil {
 			return err
 		}
-		r.ours.add(s.took.Seconds())
+		r.Ours.Add(s.took.Seconds())
 	}
 	patient, cancel := context.WithTimeout(ctx, v.patience)
 	defer cancel()
 	s, err := v.send(patient, on, croc, dir)
 	if err != nil && patient.Err() != nil && ctx.Err() == nil {
-		s.took, r.usual.over, err = v.patience, true, nil
+		s.took, r.Others.Of(usualWay).TimedOut, err = v.patience, true, nil
 	}
 	if err != nil {
 		return err
 	}
-	r.usual.add(s.took.Seconds())
+	r.Others.Of(usualWay).Add(s.took.Seconds())
 	v.table.sends = append(v.table.sends, r)
 	return nil
 }
@@ -144,13 +145,13 @@ func (v *versus) scale(ctx context.Context) error {
 			}
 			results = append(results, s)
 		}
-		once := func(value float64) sample { return sample{values: []float64{value}} }
+		once := func(value float64) score.Sample { return score.Sample{Values: []float64{value}} }
 		large := results[1]
 		v.table.sends = append(v.table.sends,
-			row{what: "send " + sizeName(scaleFactor*v.size) + ", `--in-place`", unit: "times " + sizeName(v.size),
-				ours: once(large.took.Seconds() / results[0].took.Seconds()), goal: goal{bound: scaleFactor}},
-			row{what: "peak memory, sender", unit: "MB", ours: once(float64(large.from.memory) / mb), goal: goal{bound: scaleMemoryMax}},
-			row{what: "peak memory, receiver", unit: "MB", ours: once(float64(large.to.memory) / mb), goal: goal{bound: scaleMemoryMax}})
+			score.Row{What: "send " + sizeName(scaleFactor*v.size) + ", `--in-place`", Unit: "times " + sizeName(v.size),
+				Ours: once(large.took.Seconds() / results[0].took.Seconds()), Goal: score.AtMost(scaleFactor)},
+			score.Row{What: "peak memory, sender", Unit: "MB", Ours: once(float64(large.from.memory) / mb), Goal: score.AtMost(scaleMemoryMax)},
+			score.Row{What: "peak memory, receiver", Unit: "MB", Ours: once(float64(large.to.memory) / mb), Goal: score.AtMost(scaleMemoryMax)})
 		return nil
 	})
 }
@@ -164,7 +165,7 @@ func (v *versus) changed(ctx context.Context) error {
 		if err := errors.Join(writeFolder(newer, size), writeFolder(older, size), writeFile(filepath.Join(newer, "7"), size, folderFiles)); err != nil {
 			return err
 		}
-		var peers [2]peer
+		var peers [2]external.Daemon
 		for i := range peers {
 			p, done, err2 := v.start(ctx, v.ours, place{on: on.Do})
 			if err2 != nil {
@@ -187,8 +188,8 @@ func (v *versus) changed(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		r := row{what: fmt.Sprintf("get %s onto an older copy, 1 of %d files changed", sizeName(v.size), folderFiles), unit: "% of that file on the wire", goal: goal{bound: changedShareMax}}
-		r.ours.add(percent * float64(moved) / float64(size))
+		r := score.Row{What: fmt.Sprintf("get %s onto an older copy, 1 of %d files changed", sizeName(v.size), folderFiles), Unit: "% of that file on the wire", Goal: score.AtMost(changedShareMax)}
+		r.Ours.Add(percent * float64(moved) / float64(size))
 		v.table.sends = append(v.table.sends, r)
 		return sameTree(older, newer)
 	})

@@ -10,6 +10,8 @@ import (
 
 	"github.com/p2pnode/p2pnode/internal/testbed/netns"
 	"github.com/p2pnode/p2pnode/testground/fabric"
+	"github.com/p2pnode/p2pnode/testground/internal/bench/external"
+	"github.com/p2pnode/p2pnode/testground/internal/bench/score"
 )
 
 const (
@@ -77,10 +79,10 @@ func (v *versus) wanSmall(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	r := row{what: fmt.Sprintf("get %d small files, wide area", wanFiles), unit: "s", goal: goal{bound: wanFilesMax}}
-	r.plain = roundsAtBest*v.wan.rtt.Seconds() + float64(total)*bitsPerByte/(v.wan.mbit*1e6)
+	r := score.Row{What: fmt.Sprintf("get %d small files, wide area", wanFiles), Unit: "s", Goal: score.AtMost(wanFilesMax)}
+	r.Baseline = roundsAtBest*v.wan.rtt.Seconds() + float64(total)*bitsPerByte/(v.wan.mbit*1e6)
 	from, fromKubo := v.wan.place(0, 4001), v.wan.place(0, 4002)
-	err = v.withSources(ctx, dir, from, fromKubo, func(s side, ours bool, source peer, cid string) error {
+	err = v.withSources(ctx, dir, from, fromKubo, func(s side, ours bool, source external.Daemon, cid string) error {
 		return v.timeSmall(&r, ours, pin, func(w way, _ bool) (fetched, error) { return v.wanFetch(ctx, s, source, cid, w, dir) })
 	})
 	v.table.add(r)
@@ -95,25 +97,25 @@ func (v *versus) wanLarge(ctx context.Context, chunks string, plain float64) err
 		return err
 	}
 	defer os.Remove(path)
-	r := row{what: fmt.Sprintf("%s in chunks of %s, wide area", sizeName(wanSize), chunks), unit: "% of the link", more: true,
-		goal: goal{bound: wanShareMin, least: true}, plain: plain}
+	r := score.Row{What: fmt.Sprintf("%s in chunks of %s, wide area", sizeName(wanSize), chunks), Unit: "% of the link", More: true,
+		Goal: score.AtLeast(wanShareMin), Baseline: plain}
 	chunked := *v // the same run with other words for add
 	chunked.ours.add, chunked.kubo.add = v.ours.add256KiB, v.kubo.add256KiB
 	if chunks == "1 MiB" {
 		chunked.ours.add, chunked.kubo.add = v.ours.add1MiB, v.kubo.add1MiB
 	}
 	from, fromKubo := v.wan.place(0, 4001), v.wan.place(0, 4002)
-	err := chunked.withSources(ctx, path, from, fromKubo, func(s side, ours bool, source peer, cid string) error {
-		ways := map[*sample]way{&r.ours: cat}
+	err := chunked.withSources(ctx, path, from, fromKubo, func(s side, ours bool, source external.Daemon, cid string) error {
+		ways := map[*score.Sample]way{&r.Ours: cat}
 		if !ours {
-			ways = map[*sample]way{&r.usual: cat, &r.best: pin}
+			ways = map[*score.Sample]way{r.Others.Of(usualWay): cat, r.Others.Of(bestWay): pin}
 		}
 		for to, w := range ways {
 			f, err := v.wanFetch(ctx, s, source, cid, w, "")
 			if err != nil {
 				return err
 			}
-			to.add(v.wan.share(wanSize, f.took.Seconds()))
+			to.Add(v.wan.share(wanSize, f.took.Seconds()))
 		}
 		return nil
 	})
@@ -123,7 +125,7 @@ func (v *versus) wanLarge(ctx context.Context, chunks string, plain float64) err
 
 // wanFetch fetches from the other end of the line. Running out of patience is an error except for
 // Kubo's get, whose time is then a lower bound.
-func (v *versus) wanFetch(ctx context.Context, s side, source peer, cid string, w way, want string) (fetched, error) {
+func (v *versus) wanFetch(ctx context.Context, s side, source external.Daemon, cid string, w way, want string) (fetched, error) {
 	f, err := v.fetch(ctx, s, v.wan.place(1, 4001), source, cid, w, want, wanPatience)
 	v.logf("  wide area %s %s: %.2f s", s.name, w(cid, "")[0][0], f.took.Seconds())
 	if err == nil && f.over && s.name == v.ours.name {

@@ -14,6 +14,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/testbed/netns"
 	"github.com/p2pnode/p2pnode/testground/fabric"
 	"github.com/p2pnode/p2pnode/testground/internal/bench/external"
+	"github.com/p2pnode/p2pnode/testground/internal/bench/score"
 )
 
 const (
@@ -63,19 +64,19 @@ func (v *versus) crowdBehind(ctx context.Context, queue time.Duration, path stri
 		h.SetLine(fabric.Line{Up: crowdUp, Down: crowdDown})
 	}
 	bound := crowdSize * bitsPerByte / crowdUp
-	r := row{what: fmt.Sprintf("swarm of %d, %s from one seed, last peer, queues of %s", crowdPeers, sizeName(crowdSize), queue), unit: "s", goal: goal{bound: crowdTimeMax * bound}, plain: bound}
-	ping := row{what: "added ping delay meanwhile", unit: "ms", goal: goal{bound: crowdPingMax}}
+	r := score.Row{What: fmt.Sprintf("swarm of %d, %s from one seed, last peer, queues of %s", crowdPeers, sizeName(crowdSize), queue), Unit: "s", Goal: score.AtMost(crowdTimeMax * bound), Baseline: bound}
+	ping := score.Row{What: "added ping delay meanwhile", Unit: "ms", Goal: score.AtMost(crowdPingMax)}
 	for range v.n {
-		err := v.crowdOnce(ctx, lab, v.ours, get, path, &r.ours, &ping.ours)
+		err := v.crowdOnce(ctx, lab, v.ours, get, path, &r.Ours, &ping.Ours)
 		if err == nil && v.table.paired {
-			err = v.crowdOnce(ctx, lab, v.kubo, get, path, &r.usual, &ping.usual)
+			err = v.crowdOnce(ctx, lab, v.kubo, get, path, r.Others.Of(usualWay), ping.Others.Of(usualWay))
 		}
 		if err != nil {
 			return err
 		}
 	}
 	if withKubo {
-		err = errors.Join(v.crowdOnce(ctx, lab, v.kubo, cat, path, &r.usual, &ping.usual), v.crowdOnce(ctx, lab, v.kubo, pin, path, &r.best, &ping.best))
+		err = errors.Join(v.crowdOnce(ctx, lab, v.kubo, cat, path, r.Others.Of(usualWay), ping.Others.Of(usualWay)), v.crowdOnce(ctx, lab, v.kubo, pin, path, r.Others.Of(bestWay), ping.Others.Of(bestWay)))
 	}
 	v.table.add(r, ping)
 	return err
@@ -83,8 +84,8 @@ func (v *versus) crowdBehind(ctx context.Context, queue time.Duration, path stri
 
 // crowdOnce starts a crowd, and adds to took what the last of it needed, and to delay what it cost
 // a ping.
-func (v *versus) crowdOnce(ctx context.Context, lab *netns.Lab, s side, w way, path string, took, delay *sample) (err error) {
-	peers := make([]peer, 0, crowdPeers+1)
+func (v *versus) crowdOnce(ctx context.Context, lab *netns.Lab, s side, w way, path string, took, delay *score.Sample) (err error) {
+	peers := make([]external.Daemon, 0, crowdPeers+1)
 	for _, h := range lab.Hosts()[:crowdPeers+1] {
 		p, done, err2 := v.start(ctx, s, place{on: h.Do, listen: fmt.Sprintf("/ip4/%s/tcp/4001", h.Addr())})
 		if err2 != nil {
@@ -137,8 +138,8 @@ func (v *versus) crowdOnce(ctx context.Context, lab *netns.Lab, s side, w way, p
 	if err := errors.Join(append(errs, err)...); err != nil {
 		return err
 	}
-	delay.add(float64((rtt - crowdRTT).Milliseconds()))
-	took.add(slices.Max(times))
+	delay.Add(float64((rtt - crowdRTT).Milliseconds()))
+	took.Add(slices.Max(times))
 	v.logf("  swarm %s %s: %.1f s, the first after %.1f s, ping %s", s.name, w("", "")[0][0], slices.Max(times), slices.Min(times), rtt.Round(time.Millisecond))
 	return nil
 }

@@ -10,6 +10,9 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/p2pnode/p2pnode/testground/internal/bench/external"
+	"github.com/p2pnode/p2pnode/testground/internal/bench/score"
 )
 
 const (
@@ -27,17 +30,17 @@ func (v *versus) gateway(ctx context.Context) (err error) {
 		return err
 	}
 	defer os.Remove(path)
-	r := row{what: "gateway, a file of 10 KB", unit: "requests/s", more: true, goal: goal{bound: gatewayRatioMin, ratio: true, least: true}}
-	err = v.withSources(ctx, path, place{}, place{}, func(s side, ours bool, source peer, cid string) error {
+	r := score.Row{What: "gateway, a file of 10 KB", Unit: "requests/s", More: true, Goal: score.AtLeast(gatewayRatioMin).Times()}
+	err = v.withSources(ctx, path, place{}, place{}, func(s side, ours bool, source external.Daemon, cid string) error {
 		rate, err := askFor(ctx, strings.TrimPrefix(source.Gateway(), "http://"), "/ipfs/"+cid)
 		v.logf("  gateway %s: %.0f requests/s", s.name, rate)
-		r.of(ours).add(rate)
+		column(&r, ours).Add(rate)
 		return err
 	})
 	if err != nil {
 		return err
 	}
-	if r.plain, err = bareServer(ctx, path); err != nil {
+	if r.Baseline, err = bareServer(ctx, path); err != nil {
 		return err
 	}
 	v.table.add(r)

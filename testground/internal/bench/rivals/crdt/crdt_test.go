@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+
+	"github.com/p2pnode/p2pnode/testground/internal/bench/score"
 )
 
 func TestCheck(t *testing.T) {
@@ -57,55 +59,26 @@ func TestParsePuts(t *testing.T) {
 }
 
 // sampled is a measure with values by who they are of.
-func sampled(more bool, values map[string][]float64, goals ...goal) *measure {
-	m := &measure{name: "name", what: "What", unit: "ms", more: more, goals: goals, samples: make(samples), first: make(samples)}
+func sampled(values map[string][]float64, targets ...target) *measure {
+	m := &measure{name: "name", what: "What", unit: "ms", targets: targets}
 	for _, who := range []string{ours, loro, yjs, yjs2} {
 		m.ways = append(m.ways, way{who: who})
 		for i, v := range values[who] {
-			m.samples.add(who, v)
-			m.first.add(who, 10*v+float64(i))
+			m.samples.Of(who).Add(v)
+			m.first.Of(who).Add(10*v + float64(i))
 		}
 	}
 	return m
 }
 
-func TestRatio(t *testing.T) {
-	tests := []struct {
-		name    string
-		more    bool
-		ours    []float64
-		goal    goal
-		ratio   float64
-		reached string
-	}{
-		{"less than asked", false, []float64{1, 9, 2}, goal{"", ours, loro, 0.25}, 0.2, "yes"},
-		{"just as asked", false, []float64{5}, goal{"", ours, loro, 0.5}, 0.5, "yes"},
-		{"more than asked", false, []float64{6}, goal{"", ours, loro, 0.5}, 0.6, "**no**"},
-		{"against the least", false, []float64{6}, goal{"", ours, yjs, 2}, 3, "**no**"},
-		{"against the most", true, []float64{60}, goal{"", ours, yjs, 2}, 3, "yes"},
-		{"less where more is better", true, []float64{20}, goal{"", ours, yjs, 2}, 1, "**no**"},
-		{"nothing of ours", false, nil, goal{"", ours, loro, 1}, 0, "not measured"},
-		{"no rival", false, []float64{1}, goal{"", ours, automerge, 1}, 0, "not measured"},
-	}
-	for _, tt := range tests {
-		m := sampled(tt.more, map[string][]float64{ours: tt.ours, loro: {10}, yjs: {20}, yjs2: {2}}, tt.goal)
-		if got := m.ratio(m.samples, tt.goal); got != tt.ratio {
-			t.Errorf("%s: ratio %v; want %v", tt.name, got, tt.ratio)
-		}
-		if got := m.reached(tt.goal); got != tt.reached {
-			t.Errorf("%s: %s; want %s", tt.name, got, tt.reached)
-		}
-	}
-}
-
 func TestMarkdown(t *testing.T) {
-	good := sampled(false, map[string][]float64{ours: {1, 3, 2}, loro: {10}, yjs: {20}, yjs2: {4}}, goal{"on disk", ours, yjs, 2})
-	bad := sampled(false, nil, goal{"", ours, loro, 1})
+	good := sampled(map[string][]float64{ours: {1, 3, 2}, loro: {10}, yjs: {20}, yjs2: {4}}, target{"on disk", ours, yjs, score.AtMost(2).Times()})
+	bad := sampled(nil, target{"", ours, loro, score.AtMost(1).Times()})
 	bad.err = errors.New("Loro: no\nmore")
 	got := markdown("# head\n", []*measure{good, bad})
 	for _, want := range []string{
 		"# head\n\n| Measurement |",
-		"| What: on disk | 0.50× | ≤ 2× Yjs | yes | ms | 2.00 (1.00–3.00) | Yjs (V2) 4.00 | Loro 10.0; Yjs 20.0 | 0.55× |",
+		"| What: on disk | 0.50× | ≤ 2× Yjs | pass | ms | 2.00 (1.00–3.00) | Yjs (V2) 4.00 | Loro 10.0; Yjs 20.0 | 0.55× |",
 		"| What | – | ≤ 1× Loro | **failed** | ms | – | – | Loro –; Yjs –; Yjs (V2) – | – |",
 		"**name failed:** Loro: no\n",
 	} {
@@ -117,14 +90,14 @@ func TestMarkdown(t *testing.T) {
 
 // Each goal is about ways that there are, and each measure has a goal.
 func TestMeasures(t *testing.T) {
-	v := &versus{traces: "../../../../crdt/testdata", node: "node", self: "self"}
+	v := &versus{traces: "../../../../../crdt/testdata", node: "node", self: "self"}
 	names := make(map[string]bool)
 	for _, m := range v.measures() {
-		if names[m.name] || len(m.goals) == 0 {
+		if names[m.name] || len(m.targets) == 0 {
 			t.Errorf("%s: is there twice, or has no goal", m.name)
 		}
 		names[m.name] = true
-		for _, g := range m.goals {
+		for _, g := range m.targets {
 			mine := slices.ContainsFunc(m.ways, func(w way) bool { return w.who == g.ours })
 			theirs := slices.ContainsFunc(m.ways, func(w way) bool { return strings.HasPrefix(w.who, g.rival) })
 			if !mine || !theirs {

@@ -13,27 +13,6 @@ import (
 	"github.com/p2pnode/p2pnode/testground/internal/bench/external"
 )
 
-// client is what a user types.
-type client interface {
-	Command(ctx context.Context, args ...string) (string, error)
-	CommandTo(ctx context.Context, w io.Writer, args ...string) error
-	Connect(ctx context.Context, addr string) error
-}
-
-// daemon is what serves.
-type daemon interface {
-	Start(ctx context.Context) error
-	Stop() error
-	Memory() (process.Memory, error)
-	Addr() string
-	Gateway() string
-}
-
-type peer interface {
-	client
-	daemon
-}
-
 // place is where a peer runs; the zero place is this machine's loopback.
 type place struct {
 	on     func(start func() error) error // a host of a lab, nil: this machine
@@ -44,7 +23,7 @@ type place struct {
 type side struct {
 	name   string
 	binary string
-	new    func(repo string, at place) peer
+	new    func(repo string, at place) external.Daemon
 	// add adds a path, the chunks being of 256 KiB or, by default, of 1 MiB for p2pnode and of
 	// 256 KiB for Kubo.
 	add, add256KiB, add1MiB []string
@@ -54,7 +33,7 @@ func p2pnodeSide(binary string) side {
 	return side{
 		name:   "p2pnode",
 		binary: binary,
-		new: func(repo string, at place) peer {
+		new: func(repo string, at place) external.Daemon {
 			return &process.P2PNode{Binary: binary, Repo: repo, On: at.on, Listen: at.listen}
 		},
 		add:       []string{"add", "-q"},
@@ -67,7 +46,7 @@ func kuboSide(binary string) side {
 	return side{
 		name:   "kubo",
 		binary: binary,
-		new: func(repo string, at place) peer {
+		new: func(repo string, at place) external.Daemon {
 			return &external.Kubo{Binary: binary, Repo: repo, On: at.on, Listen: at.listen}
 		},
 		add:       []string{"add", "-Q", "-r"},
@@ -77,7 +56,7 @@ func kuboSide(binary string) side {
 }
 
 // start starts a peer of side s on a new repo. What it returns last stops the peer and empties the repo.
-func (v *versus) start(ctx context.Context, s side, at place) (peer, func() error, error) {
+func (v *versus) start(ctx context.Context, s side, at place) (external.Daemon, func() error, error) {
 	repo, err := os.MkdirTemp(v.dir, s.name)
 	if err != nil {
 		return nil, nil, err
@@ -90,7 +69,7 @@ func (v *versus) start(ctx context.Context, s side, at place) (peer, func() erro
 }
 
 // command runs a client's command under a limit of time.
-func command(ctx context.Context, p client, words []string, more ...string) (string, error) {
+func command(ctx context.Context, p external.Daemon, words []string, more ...string) (string, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, stepMax, fmt.Errorf("%v: not done after %s", words, stepMax))
 	defer cancel()
 	return p.Command(ctx, append(append([]string{}, words...), more...)...)
@@ -113,7 +92,7 @@ type fetched struct {
 
 // fetch starts a peer that knows nothing but source, lets it fetch cid, and checks what arrived
 // against want, unless want is empty.
-func (v *versus) fetch(ctx context.Context, s side, at place, source peer, cid string, w way, want string, limit time.Duration) (f fetched, err error) {
+func (v *versus) fetch(ctx context.Context, s side, at place, source external.Daemon, cid string, w way, want string, limit time.Duration) (f fetched, err error) {
 	p, done, err := v.start(ctx, s, at)
 	if err != nil {
 		return f, err

@@ -1,6 +1,10 @@
 package main
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/p2pnode/p2pnode/testground/internal/bench/score"
+)
 
 // typed are the traces that one person has typed.
 var typed = []string{"rustcode", "sveltecomponent", "friendsforever_flat"}
@@ -48,9 +52,9 @@ func (v *versus) apply(trace string) *measure {
 			{ours, v.own("apply", v.trace(trace)), milliseconds},
 			{oursOnDisk, v.own("persist", v.trace(trace)), milliseconds},
 		}, v.rivals("apply", trace, milliseconds, loro, yjs, automerge)...),
-		goals: []goal{
-			{"in memory", ours, loro, 0.25},
-			{"signed, and on disk", oursOnDisk, loro, 1},
+		targets: []target{
+			{"in memory", ours, loro, score.AtMost(0.25).Times()},
+			{"signed, and on disk", oursOnDisk, loro, score.AtMost(1).Times()},
 		},
 	}
 }
@@ -60,7 +64,7 @@ func (v *versus) load(trace string) *measure {
 		name: "load " + trace, what: "load " + trace + ", to its text", unit: "ms", text: v.trace(trace),
 		ways: append([]way{{ours, v.own("load", v.trace(trace)), milliseconds}},
 			v.rivals("load", trace, milliseconds, loro, yjs, yjs2, automerge)...),
-		goals: []goal{{"", ours, loro, 0.5}},
+		targets: []target{{"", ours, loro, score.AtMost(0.5).Times()}},
 	}
 }
 
@@ -69,7 +73,7 @@ func (v *versus) history(trace string) *measure {
 		name: "history " + trace, what: "import the history of " + trace + " into an empty document", unit: "ms", text: v.trace(trace),
 		ways: append([]way{{ours, v.own("history", v.trace(trace)), milliseconds}},
 			v.rivals("history", trace, milliseconds, loro, yjs, yjs2, automerge)...),
-		goals: []goal{{"", ours, loro, 0.5}},
+		targets: []target{{"", ours, loro, score.AtMost(0.5).Times()}},
 	}
 }
 
@@ -78,7 +82,7 @@ func (v *versus) merge() *measure {
 		name: "merge " + concurrent, what: "merge two authors' concurrent edits", unit: "ms", text: v.trace(concurrent),
 		ways: append([]way{{ours, v.own("history", v.trace(concurrent)), milliseconds}},
 			v.rivals("history", concurrent, milliseconds, loro, yjs, yjs2)...),
-		goals: []goal{{"", ours, yjs, 2}, {"", ours, loro, 1}},
+		targets: []target{{"", ours, yjs, score.AtMost(2).Times()}, {"", ours, loro, score.AtMost(1).Times()}},
 	}
 }
 
@@ -91,10 +95,10 @@ func (v *versus) bytes(trace string) *measure {
 			{oursOnDisk, save, func(r result) float64 { return float64(r.Disk) / 1e3 }},
 			{oursFine, save, func(r result) float64 { return float64(r.Fine) / 1e3 }},
 		}, v.rivals("save", trace, kilobytes, loro, yjs, yjs2, automerge)...),
-		goals: []goal{
-			{"as one bundle", ours, automerge, 1.2},
-			{"in the database", oursOnDisk, automerge, 1.2},
-			{"one commit per edit, as one bundle", oursFine, automerge, 1.2},
+		targets: []target{
+			{"as one bundle", ours, automerge, score.AtMost(1.2).Times()},
+			{"in the database", oursOnDisk, automerge, score.AtMost(1.2).Times()},
+			{"one commit per edit, as one bundle", oursFine, automerge, score.AtMost(1.2).Times()},
 		},
 	}
 }
@@ -106,9 +110,9 @@ func (v *versus) heap(trace string) *measure {
 			{oursAlone, v.own("alone", v.trace(trace)), heap},
 			{ours, v.own("heap", v.trace(trace)), heap},
 		}, v.rivals("heap", trace, heap, yjs, yjs2)...),
-		goals: []goal{
-			{"the document alone", oursAlone, yjs, 0.1},
-			{"with its database", ours, yjs, 0.1},
+		targets: []target{
+			{"the document alone", oursAlone, yjs, score.AtMost(0.1).Times()},
+			{"with its database", ours, yjs, score.AtMost(0.1).Times()},
 		},
 	}
 	m.ways = append(m.ways, v.rivals("heap", trace, rss, loro, automerge)...)
@@ -122,7 +126,7 @@ func (v *versus) catchUp() *measure {
 			{ours, v.own("catchup", ours), seconds},
 			{goDSCRDT, v.own("catchup", goDSCRDT), seconds},
 		},
-		goals: []goal{{"", ours, goDSCRDT, 1.0 / 50}},
+		targets: []target{{"", ours, goDSCRDT, score.AtMost(1.0 / 50).Times()}},
 	}
 }
 
@@ -135,9 +139,9 @@ func (v *versus) put(writers int, durable bool) *measure {
 		return way{name, v.own("put", puts{who, writers, batch, durable}.String()), rate}
 	}
 	m := &measure{
-		name: fmt.Sprintf("%s, %d", how, writers), what: fmt.Sprintf("%s, writers: %d", how, writers), unit: "puts/s", more: true,
-		ways:  []way{of(ours, ours, writers, 1), of(goDSCRDT, goDSCRDT, writers, 1)},
-		goals: []goal{{"", ours, goDSCRDT, 2}},
+		name: fmt.Sprintf("%s, %d", how, writers), what: fmt.Sprintf("%s, writers: %d", how, writers), unit: "puts/s",
+		ways:    []way{of(ours, ours, writers, 1), of(goDSCRDT, goDSCRDT, writers, 1)},
+		targets: []target{{"", ours, goDSCRDT, score.AtLeast(2).Times()}},
 	}
 	if writers > 1 { // who has so many may have them take turns, or collect what they put
 		m.ways = append(m.ways, of(goDSCRDT, goDSCRDT+" (in turn)", 1, 1), of(goDSCRDT, goDSCRDT+" (batches)", 1, writers))

@@ -11,6 +11,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/testground/internal/bench/external"
+	"github.com/p2pnode/p2pnode/testground/internal/bench/score"
 	"github.com/p2pnode/p2pnode/testground/internal/report"
 )
 
@@ -55,34 +56,34 @@ func (v *versus) add(ctx context.Context) error {
 		return err
 	}
 	defer os.Remove(path)
-	took := row{what: "add " + sizeName(v.size) + ", durable", unit: "s", goal: goal{bound: addRatioMax, ratio: true}}
-	peak := row{what: "peak memory while adding it", unit: "MB", goal: goal{bound: busyMemoryMax}}
-	against := row{what: "the same against write and fsync", unit: "times", goal: goal{bound: addPlainMax}, plain: 1}
+	took := score.Row{What: "add " + sizeName(v.size) + ", durable", Unit: "s", Goal: score.AtMost(addRatioMax).Times()}
+	peak := score.Row{What: "peak memory while adding it", Unit: "MB", Goal: score.AtMost(busyMemoryMax)}
+	against := score.Row{What: "the same against write and fsync", Unit: "times", Goal: score.AtMost(addPlainMax), Baseline: 1}
 	data, err := os.ReadFile(path)
 	if err != nil {
 		return err
 	}
-	var synced, written sample
+	var synced, written score.Sample
 	err = v.each(func(s side, ours bool) error {
 		seconds, withSync, peakMB, err := v.addOnce(ctx, s, path)
 		if err != nil {
 			return err
 		}
-		took.of(ours).add(seconds)
-		peak.of(ours).add(peakMB)
+		column(&took, ours).Add(seconds)
+		column(&peak, ours).Add(peakMB)
 		if !ours {
-			synced.add(withSync)
+			synced.Add(withSync)
 			return nil
 		}
 		plain, err := v.plainWrite(data)
-		written.add(plain)
-		against.ours.add(seconds / plain)
+		written.Add(plain)
+		against.Ours.Add(seconds / plain)
 		return err
 	})
 	if err != nil {
 		return err
 	}
-	took.plain = max(slices.Min(written.values), plainHash(data))
+	took.Baseline = max(slices.Min(written.Values), plainHash(data))
 	v.table.add(took, against, peak)
 	v.table.note("`add`: p2pnode has synced the data when the CID is printed. Kubo's default does not sync: followed by a `sync` it takes %s s. Baseline: write and fsync the same bytes, or hash them on all cores, whichever is slower. Write and fsync follows each `add`, and takes %s s.", synced, written)
 	return nil
@@ -120,12 +121,12 @@ func (v *versus) loopback(ctx context.Context) error {
 		return err
 	}
 	defer os.Remove(path)
-	rate := row{what: "get " + sizeName(v.size) + ", loopback", unit: "MB/s", more: true, goal: goal{bound: loopbackRatioMin, ratio: true, least: true}}
-	pinned := row{what: "pin " + sizeName(v.size) + ", loopback", unit: "MB/s", more: true}
-	peak := row{what: "peak memory while fetching it", unit: "MB", goal: goal{bound: busyMemoryMax}}
-	share := row{what: "the same against a libp2p stream", unit: "% of its rate", more: true, goal: goal{bound: streamShareMin, least: true}}
-	pinShare := row{what: "the same against a libp2p stream", unit: "% of its rate", more: true}
-	err := v.withSources(ctx, path, place{}, place{}, func(s side, ours bool, source peer, cid string) error {
+	rate := score.Row{What: "get " + sizeName(v.size) + ", loopback", Unit: "MB/s", More: true, Goal: score.AtLeast(loopbackRatioMin).Times()}
+	pinned := score.Row{What: "pin " + sizeName(v.size) + ", loopback", Unit: "MB/s", More: true}
+	peak := score.Row{What: "peak memory while fetching it", Unit: "MB", Goal: score.AtMost(busyMemoryMax)}
+	share := score.Row{What: "the same against a libp2p stream", Unit: "% of its rate", More: true, Goal: score.AtLeast(streamShareMin)}
+	pinShare := score.Row{What: "the same against a libp2p stream", Unit: "% of its rate", More: true}
+	err := v.withSources(ctx, path, place{}, place{}, func(s side, ours bool, source external.Daemon, cid string) error {
 		got, err := v.fetch(ctx, s, place{}, source, cid, get, path, stepMax)
 		if err != nil {
 			return err
@@ -136,9 +137,9 @@ func (v *versus) loopback(ctx context.Context) error {
 		}
 		mbps := func(f fetched) float64 { return float64(v.size) / mb / f.took.Seconds() }
 		v.logf("  loopback %s: get %.0f MB/s, pin %.0f MB/s, %.0f MB", s.name, mbps(got), mbps(pins), float64(got.peak)/mb)
-		rate.of(ours).add(mbps(got))
-		pinned.of(ours).add(mbps(pins))
-		peak.of(ours).add(float64(got.peak) / mb)
+		column(&rate, ours).Add(mbps(got))
+		column(&pinned, ours).Add(mbps(pins))
+		column(&peak, ours).Add(float64(got.peak) / mb)
 		if !ours {
 			return nil
 		}
@@ -147,17 +148,17 @@ func (v *versus) loopback(ctx context.Context) error {
 			return err
 		}
 		v.logf("  loopback libp2p stream: %.0f MB/s", stream)
-		share.ours.add(percent * mbps(got) / stream)
-		pinShare.ours.add(percent * mbps(pins) / stream)
+		share.Ours.Add(percent * mbps(got) / stream)
+		pinShare.Ours.Add(percent * mbps(pins) / stream)
 		return nil
 	})
 	if err != nil {
 		return err
 	}
-	if rate.plain, err = v.plainCopy(path); err != nil {
+	if rate.Baseline, err = v.plainCopy(path); err != nil {
 		return err
 	}
-	share.plain, pinShare.plain = percent, percent
+	share.Baseline, pinShare.Baseline = percent, percent
 	v.table.add(rate, share, pinned, pinShare, peak)
 	v.table.note("Loopback: into an empty repo and, for `get`, a file. Baseline: the same bytes over a bare TCP connection into a file. The libp2p stream is measured right after both, over TCP between two processes with libp2p's defaults; its data is neither hashed nor stored.")
 	return nil
@@ -170,10 +171,10 @@ func (v *versus) inPlace(ctx context.Context) error {
 		return err
 	}
 	defer os.Remove(path)
-	rate := row{what: "get " + sizeName(v.size) + ", loopback, `--in-place`", unit: "MB/s", more: true, goal: goal{bound: loopbackRatioMin, ratio: true, least: true}}
-	against := row{what: "its time against a stream that is hashed, written and synced", unit: "times", goal: goal{bound: inPlacePlainMax}, plain: 1}
-	var limits sample
-	err := v.withSources(ctx, path, place{}, place{}, func(s side, ours bool, source peer, cid string) error {
+	rate := score.Row{What: "get " + sizeName(v.size) + ", loopback, `--in-place`", Unit: "MB/s", More: true, Goal: score.AtLeast(loopbackRatioMin).Times()}
+	against := score.Row{What: "its time against a stream that is hashed, written and synced", Unit: "times", Goal: score.AtMost(inPlacePlainMax), Baseline: 1}
+	var limits score.Sample
+	err := v.withSources(ctx, path, place{}, place{}, func(s side, ours bool, source external.Daemon, cid string) error {
 		w := way(getInPlace)
 		if !ours && !v.table.paired {
 			w = get
@@ -188,23 +189,23 @@ func (v *versus) inPlace(ctx context.Context) error {
 		}
 		mbps := float64(v.size) / mb / got.took.Seconds()
 		v.logf("  in place %s: %.0f MB/s, limit %.0f MB/s", s.name, mbps, limit)
-		rate.of(ours).add(mbps)
-		against.of(ours).add(limit / mbps)
-		limits.add(limit)
+		column(&rate, ours).Add(mbps)
+		column(&against, ours).Add(limit / mbps)
+		limits.Add(limit)
 		return nil
 	})
 	if err != nil {
 		return err
 	}
-	rate.plain = limits.values.Median()
+	rate.Baseline = limits.Values.Median()
 	v.table.add(rate, against)
 	v.table.note("In place: Kubo runs a plain `get`. Baseline, after each fetch: the file over a libp2p stream with libp2p's defaults, hashed, written past the page cache and synced, at %s MB/s.", limits)
 	return nil
 }
 
 // withSources adds path to a peer of each side, and runs f for both in turn, v.n times.
-func (v *versus) withSources(ctx context.Context, path string, at, atKubo place, f func(s side, ours bool, source peer, cid string) error) (err error) {
-	sources := map[string]peer{}
+func (v *versus) withSources(ctx context.Context, path string, at, atKubo place, f func(s side, ours bool, source external.Daemon, cid string) error) (err error) {
+	sources := map[string]external.Daemon{}
 	cids := map[string]string{}
 	for i, s := range []side{v.ours, v.kubo} {
 		p, done, err2 := v.start(ctx, s, []place{at, atKubo}[i])
@@ -234,10 +235,10 @@ func (v *versus) small(ctx context.Context) error {
 	if err := tool(ctx, "tar", "-cf", archive, "-C", dir, "."); err != nil {
 		return err
 	}
-	against := row{what: "the same against `tar x` and one `syncfs`", unit: "times", goal: goal{bound: smallPlainMax}, plain: 1}
-	var limits sample
-	r := row{what: fmt.Sprintf("get %d small files, loopback", smallFiles), unit: "s", goal: goal{bound: smallTimeMax}}
-	err := v.withSources(ctx, dir, place{}, place{}, func(s side, ours bool, source peer, cid string) error {
+	against := score.Row{What: "the same against `tar x` and one `syncfs`", Unit: "times", Goal: score.AtMost(smallPlainMax), Baseline: 1}
+	var limits score.Sample
+	r := score.Row{What: fmt.Sprintf("get %d small files, loopback", smallFiles), Unit: "s", Goal: score.AtMost(smallTimeMax)}
+	err := v.withSources(ctx, dir, place{}, place{}, func(s side, ours bool, source external.Daemon, cid string) error {
 		return v.timeSmall(&r, ours, pinThenGet, func(w way, usual bool) (fetched, error) {
 			if usual {
 				return v.fetch(ctx, s, place{}, source, cid, w, dir, v.patience)
@@ -248,57 +249,57 @@ func (v *versus) small(ctx context.Context) error {
 			}
 			limit, err := v.plainTree(ctx, archive)
 			v.logf("  small %s: %.2f s, limit %.2f s", s.name, f.took.Seconds(), limit)
-			against.of(ours).add(f.took.Seconds() / limit)
-			limits.add(limit)
+			column(&against, ours).Add(f.took.Seconds() / limit)
+			limits.Add(limit)
 			return f, err
 		})
 	})
 	if err != nil {
 		return err
 	}
-	r.plain = limits.values.Median()
+	r.Baseline = limits.Values.Median()
 	v.table.add(r, against)
 	v.table.note("Small files: %d of 200 B to 8 KB, 100 in a folder. Kubo's usual way is `get`, tried once; its best is `pin add`, then `get`. Baseline, after each fetch: `tar x` of the same files and one `syncfs`, in %s s.", smallFiles, limits)
 	return nil
 }
 
 // timeSmall times one repetition of fetching small files. Kubo's usual way takes minutes, and is tried only once.
-func (v *versus) timeSmall(r *row, ours bool, kuboBest way, fetch func(w way, usual bool) (fetched, error)) error {
-	w, to := way(get), r.of(ours)
+func (v *versus) timeSmall(r *score.Row, ours bool, kuboBest way, fetch func(w way, usual bool) (fetched, error)) error {
+	w, to := way(get), column(r, ours)
 	if !ours && !v.table.paired {
-		w, to = kuboBest, &r.best
+		w, to = kuboBest, r.Others.Of(bestWay)
 	}
 	f, err := fetch(w, false)
 	if err != nil {
 		return err
 	}
-	to.add(f.took.Seconds())
-	if !ours && len(r.usual.values) == 0 {
+	to.Add(f.took.Seconds())
+	if !ours && len(r.Others.Of(usualWay).Values) == 0 {
 		f, err = fetch(get, true)
-		r.usual = sample{report.Sample{f.took.Seconds()}, f.over}
+		*r.Others.Of(usualWay) = score.Sample{Values: report.Sample{f.took.Seconds()}, TimedOut: f.over}
 	}
 	return err
 }
 
 // memory looks at daemons that do nothing, and at the binaries.
 func (v *versus) memory(ctx context.Context) error {
-	idle := row{what: "memory when idle", unit: "MB", goal: goal{bound: idleMemoryMax}}
+	idle := score.Row{What: "memory when idle", Unit: "MB", Goal: score.AtMost(idleMemoryMax)}
 	err := v.each(func(s side, ours bool) error {
 		rss, err := v.idleMemory(ctx, s)
-		idle.of(ours).add(rss)
+		column(&idle, ours).Add(rss)
 		return err
 	})
 	if err != nil {
 		return err
 	}
 	v.table.add(idle)
-	binary := row{what: "binary", unit: "MB", goal: goal{bound: binarySizeMax}}
+	binary := score.Row{What: "binary", Unit: "MB", Goal: score.AtMost(binarySizeMax)}
 	for i, s := range []side{v.ours, v.kubo} {
 		info, err := os.Stat(s.binary)
 		if err != nil {
 			return err
 		}
-		binary.of(i == 0).add(float64(info.Size()) / mb)
+		column(&binary, i == 0).Add(float64(info.Size()) / mb)
 	}
 	v.table.add(binary)
 	v.table.note("Memory is the resident set of the daemon: after %s idle, or its peak. Both binaries come from a plain `go build`.", v.idle)

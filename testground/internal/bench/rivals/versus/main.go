@@ -1,10 +1,10 @@
 // Command versus benchmarks p2pnode against Kubo, croc, Syncthing and rsync, and prints Markdown tables. They do the
-// same work in turn, with new repos each time.
+// same work in turn, with new repos each time. In the parent folder:
 //
-//	go run ./testground/internal/bench/versus                          all that this machine can run
-//	go run ./testground/internal/bench/versus -run add,gateway -n 5    two scenarios, five times
-//	go run ./testground/internal/bench/versus -scale                   also a file of 10 GiB
-//	go run ./testground/internal/bench/versus -before OLD -run add     an older p2pnode in Kubo's and croc's place
+//	go run ./versus                          all that this machine can run
+//	go run ./versus -run add,gateway -n 5    two scenarios, five times
+//	go run ./versus -scale                   also a file of 10 GiB
+//	go run ./versus -before OLD -run add     an older p2pnode in Kubo's and croc's place
 //
 // The wide-area, swarm and live rows use emulated links in network namespaces, and croc runs in a namespace
 // without a route out. These rows need root on Linux.

@@ -18,6 +18,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/internal/testbed/process"
 	"github.com/p2pnode/p2pnode/testground/internal/bench/external"
+	"github.com/p2pnode/p2pnode/testground/internal/bench/score"
 )
 
 // rpcLoad is what one pair of rows adds and reads back.
@@ -39,14 +40,14 @@ func (v *versus) rpc(ctx context.Context) error {
 	defer os.Remove(large)
 	files := fmt.Sprintf("%d small files", count)
 	for _, load := range []rpcLoad{{sizeName(v.size), large, v.size, false}, {files, small, total, false}, {files + ", a call each", small, total, true}} {
-		noSlower := goal{bound: 1, ratio: true}
-		add := row{what: "RPC: add " + load.name + ", and sync", unit: "s", goal: noSlower}
-		cat := row{what: "RPC: cat " + load.name, unit: "s", goal: noSlower}
+		noSlower := score.AtMost(1).Times()
+		add := score.Row{What: "RPC: add " + load.name + ", and sync", Unit: "s", Goal: noSlower}
+		cat := score.Row{What: "RPC: cat " + load.name, Unit: "s", Goal: noSlower}
 		err := v.each(func(s side, ours bool) error {
 			added, read, err := v.rpcOnce(ctx, s, load)
 			v.logf("  rpc %s, %s: add %.2f s, cat %.2f s", s.name, load.name, added, read)
-			add.of(ours).add(added)
-			cat.of(ours).add(read)
+			column(&add, ours).Add(added)
+			column(&cat, ours).Add(read)
 			return err
 		})
 		if err != nil {
@@ -64,7 +65,7 @@ func (v *versus) rpc(ctx context.Context) error {
 // rpcOnce returns the seconds of an add with a sync, and of reading all files back.
 func (v *versus) rpcOnce(ctx context.Context, s side, load rpcLoad) (added, read float64, err error) {
 	plain := s.new
-	s.new = func(repo string, at place) peer {
+	s.new = func(repo string, at place) external.Daemon {
 		p := plain(repo, at)
 		if ours, ok := p.(*process.P2PNode); ok {
 			ours.Args = append(ours.Args, "--kubo-api", "127.0.0.1:0")
@@ -106,7 +107,7 @@ func (v *versus) rpcOnce(ctx context.Context, s side, load rpcLoad) (added, read
 	return added, time.Since(start).Seconds(), nil
 }
 
-func rpcURL(ctx context.Context, p peer) (string, error) {
+func rpcURL(ctx context.Context, p external.Daemon) (string, error) {
 	if ours, ok := p.(*process.P2PNode); ok {
 		line, err := ours.Await(ctx, func(s string) bool { return strings.HasPrefix(s, "kubo-api ") })
 		return strings.TrimPrefix(line, "kubo-api ") + "/api/v0/", err

@@ -5,6 +5,8 @@ import (
 	"strconv"
 
 	"github.com/dustin/go-humanize"
+
+	"github.com/p2pnode/p2pnode/testground/internal/bench/score"
 )
 
 const (
@@ -22,20 +24,20 @@ func (v *versus) scales() (list []*measure) {
 	const paste, used, few = "sveltecomponent", "heap", "100 cards"
 	return append(list, &measure{
 		name: "scale undo", what: "first undo after a restart, among 1,000,000 keys", unit: "ms",
-		ways:  []way{{ours, v.own("undo", million), milliseconds}},
-		goals: []goal{{"", ours, "", 1000}},
+		ways:    []way{{ours, v.own("undo", million), milliseconds}},
+		targets: []target{{"", ours, "", score.AtMost(1000)}},
 	}, &measure{
-		name: "scale budget", what: "memory that the budget counts for 1,000,000 keys", unit: "kB", more: true, once: true,
-		ways:  []way{{ours, v.own("heap", million), kilobytes}, {used, v.own("heap", million), heap}},
-		goals: []goal{{"", ours, used, 0.9}},
+		name: "scale budget", what: "memory that the budget counts for 1,000,000 keys", unit: "kB", once: true,
+		ways:    []way{{ours, v.own("heap", million), kilobytes}, {used, v.own("heap", million), heap}},
+		targets: []target{{"", ours, used, score.AtLeast(0.9).Times()}},
 	}, &measure{
 		name: "app paste", what: "paste 2 MiB into an `app.Text`, on disk", unit: "ms", text: v.trace(paste),
-		ways:  []way{{ours, v.own("paste", v.trace(paste)), milliseconds}},
-		goals: []goal{{"", ours, "", 100}},
+		ways:    []way{{ours, v.own("paste", v.trace(paste)), milliseconds}},
+		targets: []target{{"", ours, "", score.AtMost(100)}},
 	}, &measure{
 		name: "app board", what: "one edit in a board of 10,000 cards, on disk", unit: "ms",
-		ways:  []way{{ours, v.own("board", "10000"), milliseconds}, {few, v.own("board", "100"), milliseconds}},
-		goals: []goal{{"", ours, few, 1.25}},
+		ways:    []way{{ours, v.own("board", "10000"), milliseconds}, {few, v.own("board", "100"), milliseconds}},
+		targets: []target{{"", ours, few, score.AtMost(1.25).Times()}},
 	})
 }
 
@@ -46,7 +48,7 @@ func (v *versus) growth(task, verb string, n int) *measure {
 	what := fmt.Sprintf("%s %s keys", verb, humanize.Comma(int64(n)))
 	return &measure{
 		name: "scale " + what, what: what + ": processor time", unit: "ms",
-		ways:  []way{of(ours, n), of(tenth, n/10)},
-		goals: []goal{{"", ours, tenth, growthMax}},
+		ways:    []way{of(ours, n), of(tenth, n/10)},
+		targets: []target{{"", ours, tenth, score.AtMost(growthMax).Times()}},
 	}
 }

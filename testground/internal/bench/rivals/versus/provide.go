@@ -16,6 +16,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 	"github.com/p2pnode/p2pnode/internal/content/car"
 	"github.com/p2pnode/p2pnode/testground/internal/bench/external"
+	"github.com/p2pnode/p2pnode/testground/internal/bench/score"
 )
 
 const (
@@ -26,7 +27,7 @@ const (
 
 // provider is a daemon with the commands that load an archive and provide CIDs.
 type provider struct {
-	peer
+	external.Daemon
 	load, provide []string
 }
 
@@ -41,7 +42,7 @@ type catalogue struct {
 }
 
 // provideCosts are what providing has cost one program. Times and messages are per CID.
-type provideCosts struct{ micros, records, requests, before, peak sample }
+type provideCosts struct{ micros, records, requests, before, peak score.Sample }
 
 // provide has each program announce many CIDs to a DHT.
 func (v *versus) provide(ctx context.Context) error {
@@ -65,11 +66,11 @@ func (v *versus) provide(ctx context.Context) error {
 			return fmt.Errorf("kubo: %w", err)
 		}
 	}
-	v.table.add(row{what: fmt.Sprintf("provide %d CIDs: time per CID", v.cids), unit: "µs", ours: ours.micros, usual: kubo.micros})
-	v.table.add(row{what: "records sent per CID (20 are needed)", unit: "messages", ours: ours.records, usual: kubo.records})
-	v.table.add(row{what: "lookups and confirmations per CID", unit: "messages", ours: ours.requests, usual: kubo.requests})
-	v.table.add(row{what: "memory before providing", unit: "MB", ours: ours.before, usual: kubo.before})
-	v.table.add(row{what: "memory while providing, peak", unit: "MB", ours: ours.peak, usual: kubo.peak})
+	v.table.add(score.Row{What: fmt.Sprintf("provide %d CIDs: time per CID", v.cids), Unit: "µs", Ours: ours.micros, Others: score.Samples{usualWay: &kubo.micros}})
+	v.table.add(score.Row{What: "records sent per CID (20 are needed)", Unit: "messages", Ours: ours.records, Others: score.Samples{usualWay: &kubo.records}})
+	v.table.add(score.Row{What: "lookups and confirmations per CID", Unit: "messages", Ours: ours.requests, Others: score.Samples{usualWay: &kubo.requests}})
+	v.table.add(score.Row{What: "memory before providing", Unit: "MB", Ours: ours.before, Others: score.Samples{usualWay: &kubo.before}})
+	v.table.add(score.Row{What: "memory while providing, peak", Unit: "MB", Ours: ours.peak, Others: score.Samples{usualWay: &kubo.peak}})
 	v.table.note("Providing: %d DHT servers on loopback, which count records and store none. The clock stops when %d servers have each CID. "+
 		"Kubo uses its sweeping provider (`ipfs provide once`).", provideServers, quorum)
 	return nil
@@ -107,13 +108,13 @@ func (v *versus) provideOnce(ctx context.Context, p provider, c catalogue, seed 
 		return fmt.Errorf("%d CIDs are not provided: %w", servers.missing(), limited.Err())
 	}
 	count := float64(len(c.cids))
-	costs.micros.add(float64(time.Since(began).Microseconds()) / count)
+	costs.micros.Add(float64(time.Since(began).Microseconds()) / count)
 	time.Sleep(v.idle) // the records beyond the quorum count too
 	after, err := p.Memory()
-	costs.records.add(float64(servers.records.Load()) / count)
-	costs.requests.add(float64(servers.requests.Load()) / count)
-	costs.before.add(float64(before.RSS) / 1e6)
-	costs.peak.add(float64(after.Peak) / 1e6)
+	costs.records.Add(float64(servers.records.Load()) / count)
+	costs.requests.Add(float64(servers.requests.Load()) / count)
+	costs.before.Add(float64(before.RSS) / 1e6)
+	costs.peak.Add(float64(after.Peak) / 1e6)
 	return err
 }
 

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/p2pnode/p2pnode/testground/internal/bench/score"
 	"github.com/p2pnode/p2pnode/testground/internal/report"
 )
 
@@ -54,33 +55,31 @@ type way struct {
 	value func(result) float64 // in the measure's unit
 }
 
-// goal is what p2pnode has set itself: how its way compares to the rival's best.
-type goal struct {
-	label string // what is special about our way, or ""
+// target makes a row of a measure: it applies a goal to one of p2pnode's ways.
+type target struct {
+	label string // distinguishes the way from p2pnode's others, or ""
 	ours  string
-	rival string  // the beginning of the names of its ways, or "" if bound is in the measure's unit
-	bound float64 // of ours ÷ rival's
+	rival string // the prefix of its ways' names, or "" if the goal is in the measure's unit
+	goal  score.Goal
 }
 
 // measure is one quantity, of all who can do it.
 type measure struct {
-	name  string // for -only
-	what  string
-	unit  string
-	more  bool   // more is better
-	text  string // file of the trace of which the text must come out, or "" for keys that must be there
-	once  bool   // it comes out the same each time
-	ways  []way
-	goals []goal
+	name    string // for -only
+	what    string
+	unit    string
+	text    string // file of the trace of which the text must come out, or "" for keys that must be there
+	once    bool   // it comes out the same each time
+	ways    []way
+	targets []target
 
-	samples samples
-	first   samples // of the first time in each process; nothing of what is not timed
+	samples score.Samples
+	first   score.Samples // of the first time in each process; nothing of what is not timed
 	err     error
 }
 
 // take runs all ways in turn, so that what else the machine does meets all.
 func (v *versus) take(ctx context.Context, m *measure) error {
-	m.samples, m.first = make(samples), make(samples)
 	want := ""
 	if m.text != "" {
 		t, err := readTrace(m.text)
@@ -102,9 +101,9 @@ func (v *versus) take(ctx context.Context, m *measure) error {
 			if err != nil {
 				return fmt.Errorf("%s: %w", w.who, err)
 			}
-			m.samples.add(w.who, w.value(r))
+			m.samples.Of(w.who).Add(w.value(r))
 			if r.First > 0 {
-				m.first.add(w.who, r.First)
+				m.first.Of(w.who).Add(r.First)
 			}
 			v.logf("  %-28s %s %s", w.who, report.Figure(w.value(r)), m.unit)
 		}

@@ -10,40 +10,14 @@ import (
 	"strings"
 	"testing"
 	"time"
-)
 
-func TestRowVerdict(t *testing.T) {
-	of := func(v ...float64) sample { return sample{values: v} }
-	tests := []struct {
-		name    string
-		row     row
-		ratio   float64
-		verdict string
-	}{
-		{"less time than asked", row{ours: of(5, 7, 6), usual: of(12), goal: goal{bound: 0.6, ratio: true}}, 0.5, "pass"},
-		{"more time than asked", row{ours: of(8), usual: of(10), goal: goal{bound: 0.6, ratio: true}}, 0.8, "**FAIL**"},
-		{"against the better of two times", row{ours: of(4), usual: of(100), best: of(5), goal: goal{bound: 0.6, ratio: true}}, 0.8, "**FAIL**"},
-		{"against the better of two rates", row{more: true, ours: of(40), usual: of(10), best: of(5), goal: goal{bound: 4, ratio: true, least: true}}, 4, "pass"},
-		{"never against what was given up", row{ours: of(4), usual: sample{values: []float64{1}, over: true}, best: of(8), goal: goal{bound: 0.6, ratio: true}}, 0.5, "pass"},
-		{"absolute", row{ours: of(3), usual: of(12), goal: goal{bound: 2.5}}, 0.25, "**FAIL**"},
-		{"zero is a figure", row{ours: of(0), goal: goal{bound: 2}}, 0, "pass"},
-		{"no goal", row{ours: of(1), usual: of(1)}, 1, ""},
-		{"nothing measured", row{usual: of(1), goal: goal{bound: 2.5}}, 0, "not measured"},
-	}
-	for _, tt := range tests {
-		if got := tt.row.ratio(); got != tt.ratio {
-			t.Errorf("%s: ratio %v; want %v", tt.name, got, tt.ratio)
-		}
-		if got := tt.row.verdict(); got != tt.verdict {
-			t.Errorf("%s: %q; want %q", tt.name, got, tt.verdict)
-		}
-	}
-}
+	"github.com/p2pnode/p2pnode/testground/internal/bench/score"
+)
 
 func TestTable(t *testing.T) {
 	var v table
-	v.add(row{what: "get", unit: "s", ours: sample{values: []float64{2, 1, 3}}, usual: sample{values: []float64{240}, over: true}, best: sample{values: []float64{8}}, goal: goal{bound: 2.5}, plain: 0.5})
-	v.sends = []row{{what: "send", unit: "s", ours: sample{values: []float64{9}}, usual: sample{values: []float64{10}}, goal: goal{bound: 0.8, ratio: true}}}
+	v.add(score.Row{What: "get", Unit: "s", Ours: score.Sample{Values: []float64{2, 1, 3}}, Others: score.Samples{usualWay: {Values: []float64{240}, TimedOut: true}, bestWay: {Values: []float64{8}}}, Goal: score.AtMost(2.5), Baseline: 0.5})
+	v.sends = []score.Row{{What: "send", Unit: "s", Ours: score.Sample{Values: []float64{9}}, Others: score.Samples{usualWay: {Values: []float64{10}}}, Goal: score.AtMost(0.8).Times()}}
 	v.note("seen %d times", 3)
 	got := v.markdown("# head\n")
 	for _, want := range []string{"# head", "| get | s | 2.00 (1.00–3.00) | > 240 | 8.00 | 0.25× | ≤ 2.5 | 0.50 | pass |", "| send | s | 9.00 | 10.0 | 0.90× | ≤ 0.8× | **FAIL** |", "- seen 3 times"} {

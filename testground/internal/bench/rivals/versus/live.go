@@ -17,6 +17,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/testbed/netns"
 	"github.com/p2pnode/p2pnode/internal/testbed/process"
 	"github.com/p2pnode/p2pnode/testground/fabric"
+	"github.com/p2pnode/p2pnode/testground/internal/bench/score"
 )
 
 const (
@@ -43,14 +44,18 @@ type spread struct {
 }
 
 // record adds a figure to the syncer's column of a row.
-func (g *group) record(what, unit string, target goal, value float64) {
+func (g *group) record(what, unit string, target score.Goal, value float64) {
 	t := &g.v.table
-	i := slices.IndexFunc(t.lives, func(r row) bool { return r.what == what })
+	i := slices.IndexFunc(t.lives, func(r score.Row) bool { return r.What == what })
 	if i < 0 {
-		i, t.lives = len(t.lives), append(t.lives, row{what: what, unit: unit, goal: target})
+		i, t.lives = len(t.lives), append(t.lives, score.Row{What: what, Unit: unit, Goal: target, Rival: "syncthing"})
 	}
 	r := &t.lives[i]
-	map[string]*sample{"p2pnode": &r.ours, "syncthing": &r.usual, "rsync": &r.rsync}[g.name].add(value)
+	if g.name == g.v.ours.name {
+		r.Ours.Add(value)
+	} else {
+		r.Others.Of(g.name).Add(value)
+	}
 	g.v.logf("  %s, %s: %.2f %s", g.name, what, value, unit)
 }
 
@@ -196,12 +201,12 @@ func (v *versus) liveEdits(ctx context.Context) error {
 			if err := errors.Join(err1, err2, err3); err != nil {
 				return err
 			}
-			g.record("a line appended to one file of 11,000", "kB", goal{bound: 200}, line.both/1e3)
-			g.record("the same: CPU of the publisher", "s", goal{bound: 0.2}, line.cpu[0])
-			g.record("the same: CPU of the follower", "s", goal{bound: 0.2}, line.cpu[1])
-			g.record("the same: delay", "s", goal{bound: 5}, line.seconds)
-			g.record("a file of 100 MB renamed", "kB", goal{bound: 70}, renamed.both/1e3)
-			g.record("one byte inserted at its start", "MB", goal{bound: 2.2}, shifted.both/1e6)
+			g.record("a line appended to one file of 11,000", "kB", score.AtMost(200), line.both/1e3)
+			g.record("the same: CPU of the publisher", "s", score.AtMost(0.2), line.cpu[0])
+			g.record("the same: CPU of the follower", "s", score.AtMost(0.2), line.cpu[1])
+			g.record("the same: delay", "s", score.AtMost(5), line.seconds)
+			g.record("a file of 100 MB renamed", "kB", score.AtMost(70), renamed.both/1e3)
+			g.record("one byte inserted at its start", "MB", score.AtMost(2.2), shifted.both/1e6)
 		}
 		return err
 	})
@@ -217,8 +222,8 @@ func (v *versus) liveCrowd(ctx context.Context) error {
 			if err != nil {
 				return err
 			}
-			g.record("50 MiB to 8 followers, 20 Mbit/s up: sent by the publisher", "copies", goal{bound: 1.3}, c.sent/crowdSize)
-			g.record("the same: last follower", "s", goal{bound: 0.5, ratio: true}, c.seconds)
+			g.record("50 MiB to 8 followers, 20 Mbit/s up: sent by the publisher", "copies", score.AtMost(1.3), c.sent/crowdSize)
+			g.record("the same: last follower", "s", score.AtMost(0.5).Times(), c.seconds)
 		}
 		return nil
 	})
@@ -241,8 +246,8 @@ func (v *versus) liveIdle(ctx context.Context) error {
 		before := g.cpuSince(nil)
 		backoff.Sleep(ctx, liveIdleTime)
 		used := g.cpuSince(before)
-		g.record("nothing changes, 100,000 files: publisher", "% of a core", goal{bound: 1}, 100*used[0]/liveIdleTime.Seconds())
-		g.record("the same: follower", "% of a core", goal{bound: 1}, 100*used[1]/liveIdleTime.Seconds())
+		g.record("nothing changes, 100,000 files: publisher", "% of a core", score.AtMost(1), 100*used[0]/liveIdleTime.Seconds())
+		g.record("the same: follower", "% of a core", score.AtMost(1), 100*used[1]/liveIdleTime.Seconds())
 		return ctx.Err()
 	})
 }

@@ -1,0 +1,120 @@
+package main
+
+import (
+	"context"
+	"debug/buildinfo"
+	"flag"
+	"fmt"
+	"os/exec"
+	"slices"
+	"strings"
+
+	"github.com/klauspost/cpuid/v2"
+
+	"github.com/p2pnode/p2pnode/testground/internal/bench/score"
+	"github.com/p2pnode/p2pnode/testground/internal/report"
+	"github.com/p2pnode/p2pnode/testground/internal/sysinfo"
+)
+
+// Names of a row's other samples. Only Kubo has a second way.
+const (
+	usualWay = "usual"
+	bestWay  = "best"
+)
+
+// column returns the sample of p2pnode, or that of its rival's usual way.
+func column(r *score.Row, isOurs bool) *score.Sample {
+	if isOurs {
+		return &r.Ours
+	}
+	return r.Others.Of(usualWay)
+}
+
+// table is what is printed at the end.
+type table struct {
+	rows   []score.Row
+	sends  []score.Row // beside croc
+	lives  []score.Row // beside Syncthing and rsync
+	notes  []string
+	paired bool // an older p2pnode stands in for Kubo
+}
+
+func (t *table) add(rows ...score.Row) { t.rows = append(t.rows, rows...) }
+
+func (t *table) note(format string, args ...any) {
+	t.notes = append(t.notes, fmt.Sprintf(format, args...))
+}
+
+func (t *table) markdown(heading string) string {
+	rival, sender := "Kubo", "croc"
+	if t.paired {
+		rival, sender = "before", "before"
+	}
+	kubo := report.NewTable("Measurement", "Unit", "p2pnode", rival+", usual way", rival+", best way", "p2pnode ÷ "+rival, "Goal", "Baseline", "")
+	for _, r := range t.rows {
+		plain := "–"
+		if r.Baseline > 0 {
+			plain = report.Figure(r.Baseline)
+		}
+		if t.paired && r.Goal.IsRatio() {
+			r.Goal = score.Goal{}
+		}
+		kubo.Add(r.What, r.Unit, r.Ours.String(), r.Others.Of(usualWay).String(), r.Others.Of(bestWay).String(), r.Ratio(), r.Goal.String(), plain, r.Verdict())
+	}
+	croc := report.NewTable("Measurement", "Unit", "p2pnode", sender, "p2pnode ÷ "+sender, "Goal", "")
+	for _, r := range t.sends {
+		if t.paired && r.Goal.IsRatio() {
+			r.Goal = score.Goal{}
+		}
+		croc.Add(r.What, r.Unit, r.Ours.String(), r.Others.Of(usualWay).String(), r.Ratio(), r.Goal.String(), r.Verdict())
+	}
+	live := report.NewTable("Live folder", "Unit", "p2pnode", "Syncthing", "rsync", "p2pnode ÷ Syncthing", "Goal", "")
+	for _, r := range t.lives {
+		live.Add(r.What, r.Unit, r.Ours.String(), r.Others.Of("syncthing").String(), r.Others.Of("rsync").String(), r.Ratio(), r.Goal.String(), r.Verdict())
+	}
+	legend := "\nMedian (minimum–maximum). The ratio, and a goal marked ×, are against croc, Syncthing or the better of Kubo's ways.\n"
+	if len(t.notes) > 0 {
+		legend += "\n- " + strings.Join(t.notes, "\n- ") + "\n"
+	}
+	return heading + kubo.String() + croc.String() + live.String() + legend
+}
+
+// heading says what was measured, where and how.
+func heading(ctx context.Context, v *versus, flags *flag.FlagSet) string {
+	command := "versus"
+	flags.Visit(func(f *flag.Flag) {
+		if !slices.Contains([]string{"p2pnode", "kubo", "croc", "before", "out"}, f.Name) { // where things lie says nothing
+			command += strings.TrimSuffix(fmt.Sprintf(" -%s %s", f.Name, f.Value), " true")
+		}
+	})
+	first := func(words ...string) string {
+		out, err := exec.CommandContext(ctx, words[0], words[1:]...).Output()
+		line, _, _ := strings.Cut(string(out), "\n")
+		if err != nil {
+			return "?"
+		}
+		return line
+	}
+	return fmt.Sprintf("# p2pnode beside Kubo and croc\n\n%s. %s; %s. %d repetitions: `%s`\n",
+		sysinfo.Describe(hashFeatures()), first(v.ours.binary, "version"), first(v.kubo.binary, "version"), v.n, command)
+}
+
+// hashFeatures names what decides the speed of SHA-256 on this CPU.
+func hashFeatures() string {
+	switch {
+	case cpuid.CPU.Has(cpuid.SHA) || cpuid.CPU.Has(cpuid.SHA2):
+		return "with SHA instructions"
+	case cpuid.CPU.Has(cpuid.AVX512F):
+		return "with AVX-512 and without SHA instructions"
+	}
+	return "without SHA instructions or AVX-512"
+}
+
+// moduleVersion returns the version of a Go program without running it.
+func moduleVersion(binary string) string {
+	info, err := buildinfo.ReadFile(binary)
+	if err != nil {
+		return "of unknown version"
+	}
+	return info.Main.Version
+}
