@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
 
 // boxo reads a file however deep its nodes lie inside each other, and keeps all
@@ -53,7 +54,7 @@ func (d *descent) enter(b block.Block, tree bool) error {
 		return nil
 	}
 	below := level{file: at.file + 1}
-	if n.kind == typeDirectory || n.kind == typeShard {
+	if n.kind == codec.TypeDir || n.kind == codec.TypeShard {
 		below = level{dirs: at.dirs + 1}
 	}
 	if below.file > fileDepthMax || below.dirs > dirDepthMax {
@@ -62,17 +63,17 @@ func (d *descent) enter(b block.Block, tree bool) error {
 	if below.file > 0 && !d.fits(at.file, b.Size()) {
 		return errTooLarge
 	}
-	if n.kind == typeFile && !d.file.Defined() {
+	if n.kind == codec.TypeFile && !d.file.Defined() {
 		d.file = c
 	}
-	if n.kind == typeDirectory && !tree {
+	if n.kind == codec.TypeDir && !tree {
 		return nil
 	}
 	if d.ahead == nil {
 		d.ahead = make(map[cid.Cid]level)
 	}
 	for _, l := range n.links {
-		if n.kind == typeShard && !tree && len(l.name) > shardPrefixMax {
+		if n.kind == codec.TypeShard && !tree && len(l.name) > shardPrefixMax {
 			continue
 		}
 		if c, err := cid.Cast(l.hash); err == nil && c.Type() == cid.DagProtobuf {
@@ -101,7 +102,7 @@ func (d *descent) fits(depth, size int) bool {
 // where it leads. It is that of every node that boxo would take, whatever the
 // order of its fields, and of others.
 type outline struct {
-	kind  uint64
+	kind  codec.Type
 	links []outlineLink
 }
 
@@ -113,7 +114,7 @@ func outlineOf(node []byte) (o outline) {
 		case 1:
 			eachField(value, func(number protowire.Number, _ []byte, v uint64) {
 				if number == 1 {
-					o.kind = v
+					o.kind = codec.Type(v)
 				}
 			})
 		case 2:

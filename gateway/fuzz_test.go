@@ -119,6 +119,8 @@ func FuzzNode(f *testing.F) {
 	f.Add([]byte("\x0a\x05\x08\x02\x12\x01x"))
 	f.Add([]byte("\x0a\x08\x08\x02\x12\x01x\x18\x01"))
 	f.Add([]byte("\x0a\x0a\x08\x02\x12\x01x\x18\x01\x38\x24"))
+	f.Add([]byte(string(link) + "\x12\x04\x0a\x02\x12\x20\x0a\x02\x08\x01")) // beside a link with a truncated CID
+	f.Add([]byte("\x0a\x0b\x08\x02\x12\x01x\x18\x01\x42\x02\x08\x05"))       // with a time
 	local := d.memory()
 	f.Fuzz(func(t *testing.T, data []byte) {
 		b, err := block.New(data, block.Prefix{Codec: cid.DagProtobuf})

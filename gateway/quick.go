@@ -13,6 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
 
 // quick answers the most common request, a small file that is held here and
@@ -145,8 +146,8 @@ func (q *quick) find(ctx context.Context, segments []string) (f file, ok bool) {
 	}
 	f.roots = make([]cid.Cid, 0, len(segments))
 	for depth := 0; ; depth++ {
-		codec := c.Type()
-		if codec != cid.Raw && codec != cid.DagProtobuf {
+		format := c.Type()
+		if format != cid.Raw && format != cid.DagProtobuf {
 			return file{}, false
 		}
 		b, err := q.store.Get(ctx, c)
@@ -156,16 +157,13 @@ func (q *quick) find(ctx context.Context, segments []string) (f file, ok bool) {
 		f.roots = append(f.roots, c)
 		if depth == len(segments)-1 {
 			f.data = b.RawData()
-			if codec == cid.DagProtobuf {
-				f.data, ok = fileData(f.data)
+			if format == cid.DagProtobuf {
+				f.data, ok = fileData(b)
 				return f, ok
 			}
 			return f, true
 		}
-		if codec != cid.DagProtobuf {
-			return file{}, false
-		}
-		c, ok = findLink(b.RawData(), segments[depth+1])
+		c, ok = codec.Lookup(b, segments[depth+1])
 		if !ok {
 			return file{}, false
 		}

@@ -74,43 +74,65 @@ var (
 // decodePB reads a dag-pb block. It allocates in proportion to its length; data
 // shares memory with b.
 func decodePB(b []byte) (links []Link, data []byte, err error) {
-	hasData, linksEnded := false, false
 	if count := countLinks(b); count > LinksMax {
 		return nil, nil, errLinks
 	} else if count > 0 {
 		links = make([]Link, 0, count)
 	}
+	data, err = scanPB(b, func(l rawLink) error {
+		c, err := castCID(l.hash)
+		links = append(links, Link{Name: string(l.name), Cid: c, Tsize: l.tsize})
+		return err
+	})
+	if err != nil {
+		return nil, nil, err
+	}
+	return links, data, nil
+}
+
+// rawLink is a link that shares memory with its block. Its CID is not checked yet.
+type rawLink struct {
+	hash, name []byte
+	tsize      uint64
+}
+
+// scanPB calls visit for each link of a dag-pb block, and returns the block's data. It allocates nothing.
+func scanPB(b []byte, visit func(rawLink) error) (data []byte, err error) {
+	var hasData, hasLinks, linksEnded bool
 	for len(b) > 0 {
 		num, typ, size := protowire.ConsumeTag(b)
 		if size < 0 {
-			return nil, nil, errTruncated
+			return nil, errTruncated
 		}
 		if typ != protowire.BytesType || (num != pbData && num != pbLinks) {
-			return nil, nil, errField
+			return nil, errField
 		}
 		v, vsize := protowire.ConsumeBytes(b[size:])
 		if vsize < 0 {
-			return nil, nil, errTruncated
+			return nil, errTruncated
 		}
 		b = b[size+vsize:]
 		if num == pbData {
 			if hasData {
-				return nil, nil, errOrder
+				return nil, errOrder
 			}
 			data, hasData = v, true
-			linksEnded = len(links) > 0
+			linksEnded = hasLinks
 			continue
 		}
 		if linksEnded {
-			return nil, nil, errOrder
+			return nil, errOrder
 		}
 		l, err := decodeLink(v)
 		if err != nil {
-			return nil, nil, err
+			return nil, err
 		}
-		links = append(links, l)
+		if err := visit(l); err != nil {
+			return nil, err
+		}
+		hasLinks = true
 	}
-	return links, data, nil
+	return data, nil
 }
 
 // countLinks runs over the fields without decoding them.
@@ -129,8 +151,8 @@ func countLinks(b []byte) int {
 	return count
 }
 
-func decodeLink(b []byte) (Link, error) {
-	var l Link
+func decodeLink(b []byte) (rawLink, error) {
+	var l rawLink
 	last := protowire.Number(0)
 	for len(b) > 0 {
 		num, typ, size := protowire.ConsumeTag(b)
@@ -146,21 +168,21 @@ func decodeLink(b []byte) (Link, error) {
 			return l, err
 		}
 	}
-	if !l.Cid.Defined() {
+	if l.hash == nil {
 		return l, errNoHash
 	}
 	return l, nil
 }
 
 // field reads the value of one field of a link and returns what follows it.
-func (l *Link) field(b []byte, num protowire.Number, typ protowire.Type) ([]byte, error) {
+func (l *rawLink) field(b []byte, num protowire.Number, typ protowire.Type) ([]byte, error) {
 	switch {
 	case num == pbTsize && typ == protowire.VarintType:
 		v, size := protowire.ConsumeVarint(b)
 		if size < 0 {
 			return nil, errTruncated
 		}
-		l.Tsize = v
+		l.tsize = v
 		return b[size:], nil
 	case (num == pbHash || num == pbName) && typ == protowire.BytesType:
 		v, size := protowire.ConsumeBytes(b)
@@ -168,14 +190,10 @@ func (l *Link) field(b []byte, num protowire.Number, typ protowire.Type) ([]byte
 			return nil, errTruncated
 		}
 		if num == pbName {
-			l.Name = string(v)
-			return b[size:], nil
+			l.name = v
+		} else {
+			l.hash = v
 		}
-		c, err := castCID(v)
-		if err != nil {
-			return nil, err
-		}
-		l.Cid = c
 		return b[size:], nil
 	default:
 		return nil, errField

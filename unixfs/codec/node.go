@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/ipfs/go-cid"
+	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/p2pnode/p2pnode/block"
 )
@@ -68,7 +69,15 @@ func Decode(b block.Block) (Node, error) {
 func (n *Node) Encode() []byte { return encodePB(n.Links, n.message()) }
 
 // EncodedSize is the number of bytes that Encode returns.
-func (n *Node) EncodedSize() int { return sizePB(n.Links, len(n.message())) }
+func (n *Node) EncodedSize() int {
+	rest := *n
+	rest.Data = nil // counted without a copy
+	size := len(rest.message())
+	if n.Data != nil {
+		size += protowire.SizeTag(fsData) + protowire.SizeBytes(len(n.Data))
+	}
+	return sizePB(n.Links, size)
+}
 
 // Tsize is the bytes of a node, whose block has size of them, and of all that is
 // below it. It is saturated, so that liars cannot make it wrap.
