@@ -132,7 +132,7 @@ func (d *DHT) provideBacklog(ctx context.Context, c *core) {
 		if len(hashes) == 0 {
 			continue
 		}
-		done := d.provideAll(ctx, c, hashes)
+		done := d.provideAll(ctx, c, sortedItems(hashes))
 		if done == len(hashes) && done < backlogPageMax {
 			attempt = 0
 			continue

@@ -11,8 +11,8 @@
 // # Providing
 //
 // Provide writes CIDs to a journal on disk (journal.go). Workers publish the pending entries (backlog.go), with one
-// lookup for each run of neighbouring keys (provide.go). kad-dht's reprovider then renews them, sweeping the key
-// space once per interval (sweep.go). Behind a home router, background dials are paced (dial_pacing.go).
+// lookup for each run of neighbouring keys (provide.go). The sweep renews them in the same way, region by
+// region, once per interval (sweep.go). Behind a home router, background dials are paced (dial_pacing.go).
 //
 // Invariant: once Provide returns nil, the CIDs are durably in the journal and are reprovided until Unprovide.
 // Every queue can be rebuilt from the journal.
@@ -135,7 +135,6 @@ type DHT struct {
 	created   time.Time
 	crowded   crowdedHashes
 	records   ds.Batching // kad-dht's datastore: the records that other peers stored here
-	sweepData ds.Batching // the reprovider's datastore: its schedule
 
 	gate            gate
 	fresh           freshQueue
@@ -150,9 +149,6 @@ type DHT struct {
 	fullAnswers     atomic.Bool           // the network has more servers than an answer names, so some can be hidden
 	running         atomic.Bool
 	counts          counts
-
-	mu      sync.Mutex // guards sweeper
-	sweeper scheduler  // nil unless the reprovider runs
 }
 
 // core is the running kad-dht instance.
@@ -209,7 +205,6 @@ func newDHT(h host.Host, n networkName, o Options) *DHT {
 		journal:    newJournal(o.Store),
 		snapshots:  &snapshots{store: o.Store, key: ds.NewKey("/table").ChildString(string(n))},
 		records:    namespace.Wrap(o.Store, ds.NewKey("/records").ChildString(string(n))),
-		sweepData:  uncancelled{namespace.Wrap(o.Store, ds.NewKey("/sweep").ChildString(string(n)))},
 		gate:       newGate(),
 		fresh:      newFreshQueue(),
 		refreshing: make(chan struct{}, 1),
@@ -272,12 +267,10 @@ func (d *DHT) open(ctx context.Context) (*core, error) {
 
 // serve runs the background tasks until ctx ends, and closes kad-dht.
 func (d *DHT) serve(ctx context.Context, c *core) error {
-	done, _ := d.journal.sizes()
-	sweep := func(ctx context.Context, c *core) { d.sweep(ctx, c, done == 0) }
 	var tasks sync.WaitGroup
 	for _, task := range []func(context.Context, *core){
-		d.join, d.refresh, d.stayFindable, d.watchPeers, d.watchClock, d.saveTable, d.provideFresh, d.provideBacklog, sweep,
-		d.maintainBook, d.probeServers, d.reprovideCrossChecked,
+		d.join, d.refresh, d.stayFindable, d.watchPeers, d.watchClock, d.saveTable, d.provideFresh, d.provideBacklog, d.sweep,
+		d.maintainBook, d.probeServers,
 	} {
 		tasks.Go(func() { task(ctx, c) })
 	}

@@ -142,9 +142,12 @@ func (h *pacer) restEnd() time.Time {
 
 func (h *pacer) connected(p peer.ID) bool { return h.Network().Connectedness(p) == network.Connected }
 
-// rememberAddrs keeps the addresses of peers that will be sent records. The reprovider makes several lookups before
-// it sends, and paced ones outlast the addresses in libp2p's peerstore.
-func (h *pacer) rememberAddrs(peers []peer.ID) {
+// rememberAddrs keeps the addresses of peers that will be sent records, if ctx is paced. Several lookups may come
+// first, and paced ones outlast the addresses in libp2p's peerstore.
+func (h *pacer) rememberAddrs(ctx context.Context, peers []peer.ID) {
+	if !h.paces(ctx) {
+		return
+	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	maps.DeleteFunc(h.results, func(_ peer.ID, p knownPeer) bool { return time.Since(p.Seen) > resultTime })

@@ -7,8 +7,6 @@ import (
 	"time"
 
 	"github.com/ipfs/go-datastore"
-	pb "github.com/libp2p/go-libp2p-kad-dht/pb"
-	"github.com/libp2p/go-libp2p-kad-dht/provider/keystore"
 	"github.com/libp2p/go-libp2p-kad-dht/records"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
@@ -47,8 +45,16 @@ type Journal struct{ *journal }
 // NewJournal opens the journal on a store.
 func NewJournal(s datastore.Batching) Journal { return Journal{newJournal(s)} }
 
-// Keys is the journal as the reprovider sees it.
-func (j Journal) Keys() keystore.Keystore { return journalKeys(j) }
+// Subtree returns the published hashes whose keys' leading bits equal index.
+func (j Journal) Subtree(ctx context.Context, bits, index int) (found []multihash.Multihash, _ error) {
+	for e, err := range j.providedIn(ctx, subtree{bits, index}) {
+		if err != nil {
+			return nil, err
+		}
+		found = append(found, e.hash)
+	}
+	return found, nil
+}
 
 // Add journals hashes as work to do.
 func (j Journal) Add(ctx context.Context, h ...multihash.Multihash) error { return j.add(ctx, h) }
@@ -153,14 +159,4 @@ func (d *DHT) Remember(p peer.AddrInfo) { d.contacts.update([]knownPeer{{p, time
 func (d *DHT) SizeByHearsay(ctx context.Context, key keyspace.Key) int {
 	c, _ := d.gate.peek()
 	return d.sizeByNeighbours(ctx, c, key)
-}
-
-// SendRecord sends a provider record to a peer as the reprovider does.
-func (d *DHT) SendRecord(ctx context.Context, to peer.ID, h multihash.Multihash) error {
-	c, _ := d.gate.peek()
-	m, err := pb.NewProtocolMessenger(c.MessageSender())
-	if err != nil {
-		return err
-	}
-	return m.PutProviderAddrs(ctx, to, h, peer.AddrInfo{ID: d.host.ID(), Addrs: d.host.Addrs()})
 }

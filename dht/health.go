@@ -61,7 +61,7 @@ func (s *crowdedHashes) note(h multihash.Multihash, crowded bool) {
 	}
 }
 
-// list drops the hashes noted more than age ago: the reprovider has found no crowd there since.
+// list drops the hashes noted more than age ago: no renewal has found a crowd there since.
 func (s *crowdedHashes) list(age time.Duration) []cid.Cid {
 	s.mu.Lock()
 	defer s.mu.Unlock()

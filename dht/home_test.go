@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"testing/cryptotest"
 	"time"
 
 	kbucket "github.com/libp2p/go-libp2p-kbucket"
@@ -79,16 +80,17 @@ const settleTime = 4 * time.Minute
 
 // home starts a node behind a router.
 func (l *lab) home(ctx context.Context, by *standIn) (*labNode, *router) {
+	return l.homeWith(ctx, dht.Options{Bootstrap: []peer.AddrInfo{by.info()}, ReprovideInterval: 3 * time.Hour})
+}
+
+func (l *lab) homeWith(ctx context.Context, o dht.Options) (*labNode, *router) {
 	h := l.hostAt(netip.AddrFrom4([4]byte{192, 168, byte(len(l.nodes)), 2}), nil)
 	makeClient(l.t, h)
 	r := &router{closed: make(map[peer.ID]time.Time)}
 	h.Network().Notify(&network.NotifyBundle{ConnectedF: r.open, DisconnectedF: r.close})
 	go conntrim.Run(ctx, h, func() network.Reachability { return network.ReachabilityUnknown })
-	return l.run(h, dht.Options{
-		Bootstrap:         []peer.AddrInfo{by.info()},
-		ReprovideInterval: 3 * time.Hour,
-		BehindRouter:      func() bool { return conntrim.BehindNAT(h, network.ReachabilityUnknown) },
-	}), r
+	o.BehindRouter = func() bool { return conntrim.BehindNAT(h, network.ReachabilityUnknown) }
+	return l.run(h, o), r
 }
 
 // TestStartSparesTheRouter has new homes join 1,000 peers and provide a CID, at once or a little
@@ -129,6 +131,7 @@ func TestHomeSparesItsRouter(t *testing.T) {
 // idleAtHome puts a crowd next to the CID. So many of the nearest peers outside it must be sent the
 // record again.
 func idleAtHome(t *testing.T, crowd, keepers int) {
+	cryptotest.SetGlobalRandom(t, 1)
 	inLab(t, func(t *testing.T, l *lab) {
 		var records sync.Map // the peers that got one
 		c := cidOf(t, "at home")

@@ -26,7 +26,7 @@ import (
 // The hex digits are the multihash's key in the key space, so that neighbours
 // in the network are neighbours on disk; the first four stand alone because a
 // datastore finds prefixes by whole path components. time is eight bytes of
-// Unix seconds, big endian, of the first provide; reach is one byte: how many
+// Unix seconds, big endian, of the last provide; reach is one byte: how many
 // peers took the record.
 //
 // A multihash begins in todo. When its record has been sent it is put into done
@@ -67,21 +67,9 @@ type journal struct {
 	mu         sync.Mutex // guards the following
 	loaded     bool
 	todo, done int
-	used       chan struct{} // closed once the journal has had an entry
-	isUsed     bool
 }
 
-func newJournal(store ds.Batching) *journal {
-	return &journal{store: store, used: make(chan struct{})}
-}
-
-// noteUse closes used at the first entry. mu is held.
-func (j *journal) noteUse() {
-	if j.todo+j.done > 0 && !j.isUsed {
-		j.isUsed = true
-		close(j.used)
-	}
-}
+func newJournal(store ds.Batching) *journal { return &journal{store: store} }
 
 // entry is one multihash of the journal. A zero at means that it is pending.
 type entry struct {
@@ -156,7 +144,6 @@ func (j *journal) load(ctx context.Context) error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.todo, j.done, j.loaded = n[0], n[1], true
-	j.noteUse()
 	return nil
 }
 
@@ -174,43 +161,32 @@ func (j *journal) add(ctx context.Context, hashes []multihash.Multihash) error {
 	})
 }
 
-// finish moves entries whose records were sent from todo to done, unless they were removed meanwhile. It does not
+// finish marks entries whose records were sent or renewed as done, unless they were removed meanwhile. It does not
 // sync: after a crash the records are sent again.
 func (j *journal) finish(ctx context.Context, entries []entry) error {
 	j.change.Lock()
 	defer j.change.Unlock()
-	var kept []entry
-	for _, e := range entries {
-		waits, err := j.store.Has(ctx, todoKey(keyspace.Of(e.hash)))
+	var pending []ds.Key
+	err := j.apply(ctx, len(entries), func(b *change, i int) error {
+		k := keyspace.Of(entries[i].hash)
+		listed, err := j.store.Has(ctx, todoKey(k))
 		if err != nil {
 			return err
 		}
-		if waits {
-			kept = append(kept, e)
+		if listed {
+			pending = append(pending, todoKey(k))
+		} else {
+			listed, err = j.store.Has(ctx, doneKey(k))
 		}
-	}
-	err := j.apply(ctx, len(kept), func(b *change, i int) error {
-		return b.put(ctx, doneKey(keyspace.Of(kept[i].hash)), encodeDone(kept[i]))
+		if err != nil || !listed {
+			return err
+		}
+		return b.put(ctx, doneKey(k), encodeDone(entries[i]))
 	})
 	if err != nil {
 		return err
 	}
-	return j.apply(ctx, len(kept), func(b *change, i int) error {
-		return b.delete(ctx, todoKey(keyspace.Of(kept[i].hash)))
-	})
-}
-
-// renew records that published records were sent again to a whole region. It skips hashes that were removed meanwhile.
-func (j *journal) renew(ctx context.Context, hashes []multihash.Multihash, at time.Time) error {
-	j.change.Lock()
-	defer j.change.Unlock()
-	return j.apply(ctx, len(hashes), func(b *change, i int) error {
-		key := doneKey(keyspace.Of(hashes[i]))
-		if there, err := j.store.Has(ctx, key); err != nil || !there {
-			return err
-		}
-		return b.put(ctx, key, encodeDone(entry{hash: hashes[i], at: at, reach: replicas}))
-	})
+	return j.apply(ctx, len(pending), func(b *change, i int) error { return b.delete(ctx, pending[i]) })
 }
 
 // remove durably forgets the hashes.
@@ -302,7 +278,6 @@ func (j *journal) apply(ctx context.Context, n int, step func(*change, int) erro
 		j.mu.Lock()
 		j.todo += b.todo
 		j.done += b.done
-		j.noteUse()
 		j.mu.Unlock()
 	}
 	return nil

@@ -3,6 +3,7 @@ package dht_test
 import (
 	"bytes"
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"maps"
@@ -14,7 +15,6 @@ import (
 
 	ds "github.com/ipfs/go-datastore"
 	"github.com/ipfs/go-datastore/query"
-	"github.com/ipfs/go-libdht/kad/key/bitstr"
 	"github.com/multiformats/go-multihash"
 
 	"github.com/p2pnode/p2pnode/dht"
@@ -68,8 +68,8 @@ func TestJournalKeepsCount(t *testing.T) {
 	wantSizes(t, again, 3, 5)
 }
 
-// TestKeystoreFindsByPrefix compares the keystore with the definition of it.
-func TestKeystoreFindsByPrefix(t *testing.T) {
+// TestJournalFindsByPrefix compares a subtree's entries with their definition.
+func TestJournalFindsByPrefix(t *testing.T) {
 	ctx := t.Context()
 	j := dht.NewJournal(newStore())
 	h := hashes(t, 300)
@@ -85,7 +85,7 @@ func TestKeystoreFindsByPrefix(t *testing.T) {
 		return b.String()
 	}
 	full := bits(h[7])
-	for _, n := range []int{0, 1, 3, 4, 5, 8, 9, 15, 16, 17, 20, 64, 256} {
+	for _, n := range []int{0, 1, 3, 4, 5, 8, 9, 15, 16} {
 		prefix := full[:n]
 		var want []string
 		for _, x := range h[:250] {
@@ -93,7 +93,8 @@ func TestKeystoreFindsByPrefix(t *testing.T) {
 				want = append(want, string(x))
 			}
 		}
-		found, err := j.Keys().Get(ctx, bitstr.Key(prefix))
+		key := keyspace.Of(h[7])
+		found, err := j.Subtree(ctx, n, int(binary.BigEndian.Uint16(key[:]))>>(16-n))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -106,16 +107,6 @@ func TestKeystoreFindsByPrefix(t *testing.T) {
 		if !slices.Equal(got, want) {
 			t.Errorf("%d bits: %d hashes, want %d", n, len(got), len(want))
 		}
-		count, err := j.Keys().CountKeysUpTo(ctx, bitstr.Key(prefix), 3)
-		if err != nil || count != min(3, len(want)) {
-			t.Errorf("%d bits: counted %d, %v", n, count, err)
-		}
-	}
-	if ok, err := j.Keys().ContainsPrefix(ctx, bitstr.Key(bits(h[299]))); ok || err != nil {
-		t.Errorf("holds what was not provided yet: %v, %v", ok, err)
-	}
-	if _, err := j.Keys().Put(ctx, h[0]); err == nil {
-		t.Error("the reprovider can write")
 	}
 }
 
@@ -129,15 +120,12 @@ func TestLargeJournalIsReadInParts(t *testing.T) {
 		t.Fatal(err)
 	}
 	wantSizes(t, j, len(h), 0)
-	found, err := j.Keys().Get(ctx, "")
+	found, err := j.Subtree(ctx, 0, 0)
 	if err != nil || len(found) != len(h) {
 		t.Errorf("found %d hashes, %v", len(found), err)
 	}
 	if store.most == 0 || store.most > len(h)/8 {
 		t.Errorf("the store was asked for %d entries at once", store.most)
-	}
-	if ok, err := j.Keys().ContainsPrefix(ctx, ""); !ok || err != nil {
-		t.Errorf("a full journal is empty: %v", err)
 	}
 }
 

@@ -141,11 +141,11 @@ func (l *lab) growFrom(keys []crypto.PrivKey) []*labNode {
 
 // answerAll has a host answer every question of the DHT as somebody who is none.
 func answerAll(h host.Host, answer func(*pb.Message) *pb.Message) {
-	serve(h, func() {}, answer)
+	serve(h, func(network.Stream, *pb.Message) {}, answer)
 }
 
 // serve does the same, and tells of each provider record.
-func serve(h host.Host, record func(), answer func(*pb.Message) *pb.Message) {
+func serve(h host.Host, record func(network.Stream, *pb.Message), answer func(*pb.Message) *pb.Message) {
 	h.SetStreamHandler("/p2pnode/kad/1.0.0", func(s network.Stream) {
 		defer s.Close()
 		r, w := pbio.NewDelimitedReader(s, network.MessageSizeMax), pbio.NewDelimitedWriter(s)
@@ -155,7 +155,7 @@ func serve(h host.Host, record func(), answer func(*pb.Message) *pb.Message) {
 				return
 			}
 			if m.GetType() == pb.Message_ADD_PROVIDER {
-				record()
+				record(s, &m)
 				continue
 			}
 			a := answer(&m)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/ipfs/go-cid"
@@ -29,12 +30,14 @@ const (
 	// failuresMax is how many failures in a row make a worker leave the rest for
 	// the next attempt.
 	failuresMax = 4
-	// finishedMax is how many records are sent before the peers confirm them and the journal marks them as done.
-	finishedMax = 128
+	// batchMax is how many records are sent before the journal marks them as done.
+	batchMax = 1024
 
-	provideTimeout = 2 * time.Minute  // one lookup
-	sendTimeout    = 10 * time.Second // one record
+	provideTimeout = 2 * time.Minute // one lookup
 )
+
+// errNoAddrs means that a provider record would be useless, since no peer could dial this node.
+var errNoAddrs = errors.New("this node has no address to advertise")
 
 // errTooFewAccepted means that an attempt to provide has failed and will be retried.
 var errTooFewAccepted = errors.New("fewer than half of the closest peers accepted the provider record")
@@ -93,129 +96,96 @@ func hashesOf(cids []cid.Cid) []multihash.Multihash {
 	return hashes
 }
 
-// provideAll tries every hash once and returns how many succeeded. It sorts them by key, so that one lookup serves
-// many neighbours.
-func (d *DHT) provideAll(ctx context.Context, c *core, hashes []multihash.Multihash) int {
-	work := make([]item, len(hashes))
-	for i, h := range hashes {
-		work[i] = item{h, keyspace.Of(h)}
-	}
-	slices.SortFunc(work, func(a, b item) int { return keyspace.Compare(a.key, b.key) })
-	work = slices.CompactFunc(work, func(a, b item) bool { return a.key == b.key })
-
-	share := max(1, (len(work)+provideWorkers-1)/provideWorkers)
-	var done [provideWorkers]int
-	var tasks sync.WaitGroup
-	for i := 0; i*share < len(work); i++ {
-		part := work[i*share : min(len(work), (i+1)*share)]
-		tasks.Go(func() { done[i] = d.provideSorted(ctx, c, part) })
-	}
-	tasks.Wait()
-	total := len(hashes) - len(work)
-	for _, n := range done {
-		total += n
-	}
-	return total
-}
-
+// item is a multihash with its place in the key space.
 type item struct {
 	hash multihash.Multihash
 	key  keyspace.Key
 }
 
-// provideSorted provides items that are sorted by key, and returns how many succeeded.
-func (d *DHT) provideSorted(ctx context.Context, c *core, items []item) int {
-	r := provideRun{dht: d, core: c}
-	failures := 0
-	for _, it := range items {
-		err := r.provide(ctx, it)
-		if err == nil {
-			failures = 0
-			continue
-		}
+// sortedItems sorts hashes by key, so that one lookup serves many neighbours.
+func sortedItems(hashes []multihash.Multihash) []item {
+	items := make([]item, len(hashes))
+	for i, h := range hashes {
+		items[i] = item{h, keyspace.Of(h)}
+	}
+	slices.SortFunc(items, func(a, b item) int { return keyspace.Compare(a.key, b.key) })
+	return items
+}
+
+// provideAll is provideSorted with several workers.
+func (d *DHT) provideAll(ctx context.Context, c *core, items []item) int {
+	share := max(1, (len(items)+provideWorkers-1)/provideWorkers)
+	var done atomic.Int64
+	var tasks sync.WaitGroup
+	for part := range slices.Chunk(items, share) {
+		tasks.Go(func() { done.Add(int64(d.provideSorted(ctx, c, part))) })
+	}
+	tasks.Wait()
+	return int(done.Load())
+}
+
+// provideSorted tries each item at most once, and returns how many succeeded. It reuses a lookup for as long as that
+// covers the next keys.
+func (d *DHT) provideSorted(ctx context.Context, c *core, items []item) (done int) {
+	var near recipients
+	for failures := 0; len(items) > 0 && failures < failuresMax; {
+		tried, sent, err := d.provideBatch(ctx, c, &near, items)
+		d.finish(ctx, c, sent)
+		done += len(sent)
 		if ctx.Err() != nil {
 			break
 		}
-		d.log.Debug("provide", "hash", it.hash.B58String(), "error", err)
-		d.counts.failed.Add(1)
-		failures++
-		if failures == failuresMax {
-			break
+		if len(sent) > 0 {
+			failures = 0
+		}
+		if err != nil {
+			d.log.Debug("provide", "hash", items[0].hash.B58String(), "count", tried-len(sent), "error", err)
+			d.counts.failed.Add(uint64(tried - len(sent)))
+			failures++
+			near = recipients{}
+		}
+		items = items[tried:]
+	}
+	return done
+}
+
+// provideBatch publishes the first item, with those after it that have the same recipients. It replaces near if
+// necessary. It returns how many items it has tried, and the ones that enough peers have confirmed.
+func (d *DHT) provideBatch(ctx context.Context, c *core, near *recipients, items []item) (tried int, sent []entry, err error) {
+	// The node stores its own records too, for the peers that ask it directly. The first does not wait for the lookup.
+	store := func(it item) error {
+		return c.ProviderStore().AddProvider(ctx, it.hash, peer.AddrInfo{ID: d.host.ID()})
+	}
+	if err := store(items[0]); err != nil {
+		return 1, nil, err
+	}
+	if !near.covers(items[0].key) {
+		if *near, err = d.findRecipients(ctx, c, items[0]); err != nil {
+			return 1, nil, err
 		}
 	}
-	r.flush(ctx)
-	r.near.close()
-	return r.done
-}
-
-// provideRun sends the records of neighbouring keys, and reuses a lookup for as long as it covers them.
-type provideRun struct {
-	dht  *DHT
-	core *core
-	near recipients
-	sent []entry // to the peers of near, and not yet confirmed
-	done int     // records confirmed
-}
-
-// provide sends one record. It counts as provided only after a flush.
-func (r *provideRun) provide(ctx context.Context, it item) (err error) {
-	// The node stores its own record too, for the peers that ask it directly.
-	self := peer.AddrInfo{ID: r.dht.host.ID(), Addrs: r.core.FilteredAddrs()}
-	if err := r.core.ProviderStore().AddProvider(ctx, it.hash, self); err != nil {
-		return err
-	}
-	if !r.near.covers(it.key) {
-		r.flush(ctx)
-		r.near.close()
-		if r.near, err = r.dht.findRecipients(ctx, r.core, it); err != nil {
-			return err
+	for tried = 1; tried < min(len(items), batchMax) && near.covers(items[tried].key); tried++ {
+		if err := store(items[tried]); err != nil {
+			return tried, nil, err
 		}
 	}
-	r.dht.crowded.note(it.hash, r.near.crowded != nil)
-	reach, err := r.near.send(ctx, it, self)
-	if err != nil {
-		return err
+	for _, it := range items[:tried] {
+		d.crowded.note(it.hash, near.crowded != nil)
 	}
-	r.sent = append(r.sent, entry{hash: it.hash, at: time.Now(), reach: reach})
-	if len(r.sent) == finishedMax {
-		r.flush(ctx)
-	}
-	return nil
+	sent, err = d.send(ctx, c, near, items[:tried])
+	return tried, sent, err
 }
 
-// flush has the peers confirm the records sent so far, and notes them in the journal. If too few
-// confirm, the records stay in the backlog.
-func (r *provideRun) flush(ctx context.Context) {
-	d, sent := r.dht, r.sent
-	if len(sent) == 0 {
-		return
-	}
-	r.sent = sent[:0]
-	took := r.near.confirm(ctx, sent[len(sent)-1].hash)
-	if tooFew(took, len(r.near.peers)) {
-		d.log.Debug("provide", "count", len(sent), "error", fmt.Errorf("%w: %d of %d responded", errTooFewAccepted, took, len(r.near.peers)))
-		d.counts.failed.Add(uint64(len(sent)))
-		return
-	}
-	possible := min(r.core.RoutingTable().Size(), replicas)
-	for i := range sent {
-		sent[i].reach = min(sent[i].reach, took)
-		if 2*sent[i].reach <= possible {
-			d.underReplicated.Store(true)
-		}
-	}
-	d.finish(ctx, sent)
-	r.done += len(sent)
-}
-
-func (d *DHT) finish(ctx context.Context, sent []entry) {
-	defer d.counts.provided.Add(uint64(len(sent)))
-	// Sent records are journalled even when the DHT is stopping.
+// finish notes confirmed records in the journal, even when the DHT is stopping.
+func (d *DHT) finish(ctx context.Context, c *core, sent []entry) {
 	if err := d.journal.finish(context.WithoutCancel(ctx), sent); err != nil {
 		d.log.Warn("journal published provider records", "count", len(sent), "error", err)
-		return
 	}
-	d.schedule(sent)
+	possible := min(c.RoutingTable().Size(), replicas)
+	if slices.ContainsFunc(sent, func(e entry) bool { return 2*e.reach <= possible }) {
+		d.underReplicated.Store(true)
+	}
+	d.counts.provided.Add(uint64(len(sent)))
 }
 
 // ProvideNew is like Provide but skips CIDs already in the journal, so calling it at each start

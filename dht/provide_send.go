@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	pb "github.com/libp2p/go-libp2p-kad-dht/pb"
@@ -16,22 +15,22 @@ import (
 	"github.com/p2pnode/p2pnode/dht/keyspace"
 )
 
-// recipients are the peers that a lookup has found for provider records, with the streams to them.
+// recipients are the peers that a lookup has found for provider records.
 type recipients struct {
-	region    keyspace.Region
-	peers     []peer.ID // those of region, then others that a cross-check has chosen
-	crowded   *region   // if not nil, the peers are this whole region, and each gets every record
-	sender    *orderedSender
-	messenger *pb.ProtocolMessenger
+	region  keyspace.Region
+	peers   []peer.ID // those of region, then others that a cross-check has chosen
+	crowded *region   // if not nil, the peers are this whole region, and each gets every record
+	failed  []bool    // by peer: it has left a record unconfirmed, and gets no more
 }
 
 func (d *DHT) findRecipients(ctx context.Context, c *core, it item) (recipients, error) {
-	ctx, cancel := context.WithTimeout(askOnce(ctx), provideTimeout)
+	ctx, cancel := d.pacer.within(askOnce(ctx), provideTimeout)
 	defer cancel()
 	peers, others, err := d.nearest(ctx, c, it.hash)
 	if err != nil {
 		return recipients{}, err
 	}
+	d.pacer.rememberAddrs(ctx, slices.Concat(peers, others))
 	peers, crowded := d.widen(ctx, c, it.hash, peers)
 	if crowded != nil && ctx.Err() != nil {
 		return recipients{}, ctx.Err()
@@ -48,12 +47,7 @@ func (d *DHT) findRecipients(ctx context.Context, c *core, it item) (recipients,
 			peers = append(peers, p)
 		}
 	}
-	sender := newOrderedSender(d.host, d.network.protocol())
-	m, err := pb.NewProtocolMessenger(sender)
-	if err != nil {
-		return recipients{}, err
-	}
-	return recipients{keyspace.NewRegion(it.key, keys, replicas), peers, crowded, sender, m}, nil
+	return recipients{keyspace.NewRegion(it.key, keys, replicas), peers, crowded, make([]bool, len(peers))}, nil
 }
 
 // nearest returns the peers nearest to a hash, and others that a cross-check has chosen. Dead or invented
@@ -66,7 +60,12 @@ func (d *DHT) nearest(ctx context.Context, c *core, hash multihash.Multihash) (n
 	slow := time.AfterFunc(slowLookupTime, func() {
 		if d.crossChecks() {
 			cancel()
-		} else if _, crowded := d.crowdedRegion(lookup, c, key, heard.list()); crowded {
+			return
+		}
+		if d.pacer.paces(ctx) { // every paced lookup is slow
+			return
+		}
+		if _, crowded := d.crowdedRegion(lookup, c, key, heard.list()); crowded {
 			cancel()
 		}
 	})
@@ -90,13 +89,6 @@ func (n *recipients) covers(k keyspace.Key) bool {
 	return len(n.peers) > 0 && n.region.Exact(k) >= min(reuseMin, len(n.peers))
 }
 
-// close closes the streams.
-func (n *recipients) close() {
-	if n.sender != nil {
-		n.sender.close()
-	}
-}
-
 // nearest returns the indices in n.peers of the peers that should store a key's record.
 func (n *recipients) nearest(k keyspace.Key) []int {
 	order := n.region.Nearest(k)
@@ -110,45 +102,56 @@ func (n *recipients) nearest(k keyspace.Key) []int {
 	return order
 }
 
-// send sends one record to the peers nearest to its key, and returns how many writes succeeded.
-func (n *recipients) send(ctx context.Context, it item, self peer.AddrInfo) (reach int, err error) {
-	nearest := n.nearest(it.key)
-	reach = n.each(ctx, nearest, func(ctx context.Context, p peer.ID) error {
-		return n.messenger.PutProviderAddrs(ctx, p, it.hash, self)
-	})
-	if tooFew(reach, len(nearest)) {
-		return reach, fmt.Errorf("%w: %d of %d", errTooFewAccepted, reach, len(nearest))
+// send sends each item's record to the peers nearest to its key, and returns the records that enough of them have
+// confirmed. No peer waits for another, since paced dials are so far apart that the first connection may be closed
+// before the last is open.
+func (d *DHT) send(ctx context.Context, c *core, to *recipients, items []item) (sent []entry, err error) {
+	self := peer.AddrInfo{ID: d.host.ID(), Addrs: c.FilteredAddrs()}
+	if len(self.Addrs) == 0 {
+		return nil, errNoAddrs
 	}
-	return reach, nil
+	provider := pb.RawPeerInfosToPBPeers([]peer.AddrInfo{self})
+	records := make([]*pb.Message, len(items))
+	queues := make([][]*pb.Message, len(to.peers))
+	for i, it := range items {
+		records[i] = pb.NewMessage(pb.Message_ADD_PROVIDER, it.hash, 0)
+		records[i].ProviderPeers = provider
+		for _, p := range to.nearest(it.key) {
+			queues[p] = append(queues[p], records[i])
+		}
+	}
+	began := time.Now()
+	reach := d.deliverAll(ctx, to, queues)
+	for i, record := range records {
+		if tooFew(reach[record], len(to.peers)) {
+			err = fmt.Errorf("%w: %d of %d", errTooFewAccepted, reach[record], len(to.peers))
+			continue
+		}
+		sent = append(sent, entry{hash: items[i].hash, at: began, reach: reach[record]})
+	}
+	return sent, err
 }
 
-// confirm waits until the peers have processed the records sent so far, and returns how many have.
-//
-// ADD_PROVIDER has no answer, and writes to a dead or partitioned peer succeed until the connection times out. But
-// a peer reads a stream's messages in order, so the answer to a later request confirms them. The wait is also
-// backpressure: without it thousands of records would queue in the stream, ahead of fresh CIDs.
-func (n *recipients) confirm(ctx context.Context, last multihash.Multihash) (took int) {
-	return n.each(ctx, n.nearest(keyspace.Of(last)), func(ctx context.Context, p peer.ID) error {
-		_, _, err := n.messenger.GetProviders(ctx, p, last) // any answer proves that it has read the records
-		return err
-	})
-}
-
-// each calls f concurrently for the peers with the given indices, and returns how many calls succeeded.
-func (n *recipients) each(ctx context.Context, which []int, f func(context.Context, peer.ID) error) int {
-	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
-	defer cancel()
-	var succeeded atomic.Int64
+// deliverAll delivers each recipient's queue concurrently, and returns how many peers have confirmed each record.
+func (d *DHT) deliverAll(ctx context.Context, to *recipients, queues [][]*pb.Message) map[*pb.Message]int {
+	confirmed := make([]int, len(queues))
 	var tasks sync.WaitGroup
-	for _, i := range which {
-		tasks.Go(func() {
-			if f(ctx, n.peers[i]) == nil {
-				succeeded.Add(1)
-			}
-		})
+	for p, queue := range queues {
+		if !to.failed[p] {
+			tasks.Go(func() { confirmed[p] = d.deliver(ctx, to.peers[p], queue) })
+		}
 	}
 	tasks.Wait()
-	return int(succeeded.Load())
+	reach := make(map[*pb.Message]int)
+	for p, queue := range queues {
+		if confirmed[p] < len(queue) {
+			to.failed[p] = true
+		}
+		for _, record := range queue[:confirmed[p]] {
+			reach[record]++
+		}
+	}
+	return reach
 }
 
 // tooFew reports whether fewer than half of the intended peers accepted a record.

@@ -15,10 +15,6 @@ import (
 // client must neither wait for an echo nor take one for the answer to its next request. As a
 // server this node sends none, because kad-dht's client would make that mistake.
 
-// echoesMax is how many records go on a stream before its echoes are read. More could fill the
-// stream's window, and a server that cannot write stops reading.
-const echoesMax = finishedMax
-
 // readAnswer reads the answer to a request, skipping the echoes of the records that were written before it.
 func readAnswer(r io.Reader, records int) (*pb.Message, error) {
 	for in := msgio.NewVarintReaderSize(r, network.MessageSizeMax); ; records-- {

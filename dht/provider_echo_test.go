@@ -19,6 +19,7 @@ import (
 func TestServerThatEchoes(t *testing.T) {
 	inLab(t, func(t *testing.T, l *lab) {
 		const count = 6000 // their echoes exceed the window of a stream
+		const interval = 10 * time.Minute
 		h := l.host(nil)
 		defer h.Close()
 		info := peer.AddrInfo{ID: h.ID(), Addrs: h.Addrs()}
@@ -38,7 +39,7 @@ func TestServerThatEchoes(t *testing.T) {
 				}
 			}
 		})
-		n := l.start(nil, dht.Options{Bootstrap: []peer.AddrInfo{info}, Fault: func(peer.ID) { faults.Add(1) }})
+		n := l.start(nil, dht.Options{Bootstrap: []peer.AddrInfo{info}, ReprovideInterval: interval, Fault: func(peer.ID) { faults.Add(1) }})
 		time.Sleep(time.Second)
 		var cids []cid.Cid
 		for i := range count {
@@ -51,10 +52,8 @@ func TestServerThatEchoes(t *testing.T) {
 		if s := n.Stats(); s.Provided != count || s.ProvidesFailed != 0 || records.Load() != count {
 			t.Errorf("%d records have arrived: %+v", records.Load(), s)
 		}
-		for _, c := range cids {
-			if err := n.SendRecord(t.Context(), h.ID(), c.Hash()); err != nil {
-				t.Fatal(err)
-			}
+		for began := time.Now(); n.Stats().ProvidesDone < 2*count && time.Since(began) < 2*interval; {
+			time.Sleep(time.Second)
 		}
 		if !n.finds(t, cidOf(t, "theirs"), h.ID()) {
 			t.Error("an echo was taken for the answer to a lookup")

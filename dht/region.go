@@ -83,7 +83,10 @@ func (d *DHT) widen(ctx context.Context, c *core, hash multihash.Multihash, near
 	if !crowded {
 		return near, nil
 	}
-	peers = slices.DeleteFunc(slices.Clone(near), func(p peer.ID) bool { return !connected(c, p) })
+	peers = slices.Clone(near)
+	if !d.pacer.paces(ctx) { // a paced lookup outlasts its connections
+		peers = slices.DeleteFunc(peers, func(p peer.ID) bool { return !connected(c, p) })
+	}
 	var mu sync.Mutex // guards peers
 	d.survey(ctx, c, r, near, func(p peer.ID) {
 		mu.Lock()

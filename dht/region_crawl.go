@@ -84,16 +84,14 @@ func (s *survey) lookup(ctx context.Context, key peer.ID) []peer.ID {
 	}}
 	w.run(ctx)
 	near := peer.AddrInfosToIDs(w.nearest())
-	if s.dht.pacer.paces(ctx) {
-		s.dht.pacer.rememberAddrs(near)
-	}
+	s.dht.pacer.rememberAddrs(ctx, near)
 	return near
 }
 
 // dialKnown tries the peers of the region that this node remembers. Lookups find none of them if
 // the crowd fills the bucket that leads there, as it can after a long absence.
 func (s *survey) dialKnown(ctx context.Context, known []knownPeer) {
-	ctx, cancel := context.WithTimeout(ctx, slowLookupTime)
+	ctx, cancel := s.dht.pacer.within(ctx, slowLookupTime)
 	defer cancel()
 	known = slices.DeleteFunc(known, func(p knownPeer) bool {
 		return s.reported[p.ID] || keyspace.Distance(s.key, keyspace.Of([]byte(p.ID))) > s.radius()

@@ -176,7 +176,7 @@ func TestCrowdFillsTable(t *testing.T) {
 	})
 }
 
-// With many CIDs the reprovider looks up prefixes, not the CIDs themselves. It must still notice a crowd.
+// With many CIDs the sweep looks up only some of them. It must still notice a crowd.
 func TestCrowdAmongManyRecords(t *testing.T) {
 	testbed.Long(t)
 	inLab(t, func(t *testing.T, l *lab) {

@@ -27,9 +27,6 @@ const (
 	// idleTime is how long a stream is kept for the next request. It costs the server a goroutine, and a new one
 	// costs no round trip.
 	idleTime = 2 * time.Second
-	// recordsIdleTime replaces idleTime after records, which a slow peer may still be reading and echoing. Peers
-	// close a stream after a minute.
-	recordsIdleTime = 45 * time.Second
 	// turnsMax is how many requests to a peer run at once. A peer refuses excess streams, and a refusal removes it
 	// from the routing table.
 	turnsMax = 8
@@ -45,7 +42,7 @@ func truncateAnswer(answer *pb.Message) {
 }
 
 // messageSender sends the DHT's requests, and keeps one idle stream per peer for the next request. It replaces a
-// broken stream with a new one, unlike orderedSender.
+// broken stream with a new one.
 type messageSender struct {
 	host      *pacer
 	protocols []protocol.ID
@@ -62,57 +59,29 @@ type messageSender struct {
 type peerState struct {
 	turns  chan struct{} // holds a token for each running request
 	asking int           // requests that run or wait for a turn
-	idle   *askStream
+	idle   network.Stream
 	expiry *time.Timer // closes idle
-}
-
-// askStream is an outbound stream.
-type askStream struct {
-	network.Stream
-	unread int // records since the last answer, which the peer may have echoed
-}
-
-func (s *askStream) idleTime() time.Duration {
-	if s.unread > 0 {
-		return recordsIdleTime
-	}
-	return idleTime
-}
-
-// request sends a message and reads its answer.
-func (s *askStream) request(m *pb.Message) (*pb.Message, error) {
-	if err := write(s, m); err != nil {
-		return nil, err
-	}
-	records := s.unread
-	s.unread = 0
-	return readAnswer(s, records)
 }
 
 func (d *DHT) newMessageSender(protocols []protocol.ID, ready <-chan struct{}) *messageSender {
 	return &messageSender{host: d.pacer, protocols: protocols, ready: ready, fault: d.o.Fault, onAnswer: d.noteAnswer, peers: make(map[peer.ID]*peerState)}
 }
 
-// SendMessage implements pb.MessageSender.
-func (a *messageSender) SendMessage(ctx context.Context, p peer.ID, m *pb.Message) error {
-	return a.use(ctx, p, func(s *askStream) error {
-		if s.unread == echoesMax { // any answer comes after the last echo
-			if _, err := s.request(findNode(p)); err != nil {
-				return err
-			}
-		}
-		s.unread++
-		return write(s, m)
-	})
+// SendMessage implements pb.MessageSender. kad-dht needs it only to provide, which DHT.deliver does instead.
+func (a *messageSender) SendMessage(context.Context, peer.ID, *pb.Message) error {
+	return errors.ErrUnsupported
 }
 
 // ask sends a request, and returns its truncated answer.
 func (a *messageSender) ask(ctx context.Context, p peer.ID, m *pb.Message) (*pb.Message, error) {
 	var answer *pb.Message
 	var began time.Time
-	err := a.use(ctx, p, func(s *askStream) (err error) {
+	err := a.use(ctx, p, func(s network.Stream) (err error) {
 		began = time.Now() // waiting for a turn is not the peer's latency
-		answer, err = s.request(m)
+		if err := write(s, m); err != nil {
+			return err
+		}
+		answer, err = readAnswer(s, 0)
 		return err
 	})
 	if errors.Is(err, proto.Error) {
@@ -139,7 +108,7 @@ func write(s network.Stream, m *pb.Message) error {
 
 // use waits for a turn and calls f with a stream to the peer. If f fails on a reused stream, it is
 // called again with a new one.
-func (a *messageSender) use(ctx context.Context, p peer.ID, f func(*askStream) error) error {
+func (a *messageSender) use(ctx context.Context, p peer.ID, f func(network.Stream) error) error {
 	if !notify.Wait(ctx, a.ready) {
 		return ctx.Err()
 	}
@@ -165,11 +134,11 @@ func (a *messageSender) use(ctx context.Context, p peer.ID, f func(*askStream) e
 	if err != nil {
 		return err
 	}
-	return a.try(ctx, to, &askStream{Stream: s}, f)
+	return a.try(ctx, to, s, f)
 }
 
 // try calls f with a stream, and keeps the stream for reuse if f succeeds before ctx ends.
-func (a *messageSender) try(ctx context.Context, to *peerState, s *askStream, f func(*askStream) error) error {
+func (a *messageSender) try(ctx context.Context, to *peerState, s network.Stream, f func(network.Stream) error) error {
 	err := useOrReset(ctx, s, func() error { return f(s) })
 	if err == nil {
 		a.keep(to, s)
@@ -214,7 +183,7 @@ func (a *messageSender) leave(p peer.ID, to *peerState) {
 }
 
 // take removes and returns the idle stream, or nil.
-func (a *messageSender) take(to *peerState) *askStream {
+func (a *messageSender) take(to *peerState) network.Stream {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	s := to.idle
@@ -226,11 +195,11 @@ func (a *messageSender) take(to *peerState) *askStream {
 }
 
 // keep makes s the peer's idle stream. It closes s if there is one already or the connection has closed.
-func (a *messageSender) keep(to *peerState, s *askStream) {
+func (a *messageSender) keep(to *peerState, s network.Stream) {
 	a.mu.Lock()
 	kept := to.idle == nil && !s.Conn().IsClosed()
 	if kept {
-		to.idle, to.expiry = s, time.AfterFunc(s.idleTime(), func() { a.closeIdle(s.Conn().RemotePeer()) })
+		to.idle, to.expiry = s, time.AfterFunc(idleTime, func() { a.closeIdle(s.Conn().RemotePeer()) })
 	}
 	a.mu.Unlock()
 	if !kept {

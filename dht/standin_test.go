@@ -68,6 +68,11 @@ func (l *lab) standInAt(addr netip.Addr, key crypto.PrivKey) *standIn {
 // standIns opens a network whose peers answer from full routing tables and never ask. hear gets the
 // keeper of each record that is sent.
 func (l *lab) standIns(keys []crypto.PrivKey, hear func(peer.ID)) []*standIn {
+	return l.standInsWith(keys, func(s network.Stream, _ *pb.Message) { hear(s.Conn().LocalPeer()) })
+}
+
+// standInsWith is standIns with a function that gets each record and its stream.
+func (l *lab) standInsWith(keys []crypto.PrivKey, record func(network.Stream, *pb.Message)) []*standIn {
 	all, infos := make([]*standIn, len(keys)), make(map[peer.ID]peer.AddrInfo)
 	for i, key := range keys {
 		all[i] = l.standIn(key)
@@ -82,7 +87,7 @@ func (l *lab) standIns(keys []crypto.PrivKey, hear func(peer.ID)) []*standIn {
 				table = append(table, p)
 			}
 		}
-		serve(s, func() { hear(s.ID()) }, func(m *pb.Message) *pb.Message {
+		serve(s, record, func(m *pb.Message) *pb.Message {
 			var near []peer.AddrInfo
 			for _, p := range kbucket.SortClosestPeers(table, kbucket.ConvertKey(string(m.Key)))[:min(20, len(table))] {
 				near = append(near, infos[p])

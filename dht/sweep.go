@@ -2,246 +2,189 @@ package dht
 
 import (
 	"context"
+	"errors"
+	"math"
+	"math/bits"
+	"math/rand/v2"
+	"slices"
 	"time"
 
-	ds "github.com/ipfs/go-datastore"
-	"github.com/ipfs/go-datastore/query"
-	pb "github.com/libp2p/go-libp2p-kad-dht/pb"
-	"github.com/libp2p/go-libp2p-kad-dht/provider"
-	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/multiformats/go-multihash"
 
-	"github.com/p2pnode/p2pnode/dht/prompt"
+	"github.com/p2pnode/p2pnode/dht/keyspace"
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
 )
 
-const (
-	// sweepWorkers is how many regions are reprovided at once. The sweep has a whole day, and few
-	// workers keep its memory small.
-	sweepWorkers = 2
-	// sweepDelay is how long the DHT runs before the sweep begins, so that a short-lived process does not begin
-	// one. Nothing is lost: the sweep keeps its schedule on disk.
-	sweepDelay = time.Minute
-	// sweepDelayFirstRun replaces sweepDelay for a node that has nothing to reprovide for hours. The reprovider
-	// begins with lookups to estimate the network's size, and joining comes first.
-	sweepDelayFirstRun = 10 * time.Minute
-	// sweepConnsMax is how many connections one worker may open.
-	sweepConnsMax = 10
-)
-
-// scheduler is the part of the reprovider that the rest of the package uses.
-type scheduler interface {
-	AddToSchedule(hashes ...multihash.Multihash) error
-}
-
-// sweep runs the stock reprovider, which walks the key space once per interval, region by region, and sends all the
-// records of a region together.
+// The sweep renews provider records. It cuts the key space into subtrees of about one region each, and gives each
+// subtree a turn once per reprovide interval. At its turn, a subtree's records are provided as they were the first
+// time, so neighbours share lookups and every Sybil defence applies.
 //
-// Only its schedule is used. It reads the keys from the journal, and does not make the first provide of a key: its
-// queue of new keys lives in memory, is cleared when the node was offline for long, and is saved only by a clean
-// stop, so a crash would leave keys unprovided for a day.
-//
-// firstRun means that nothing was provided before this run. No record is overdue then, so the reprovider skips its
-// initial reprovide of all keys.
-func (d *DHT) sweep(ctx context.Context, c *core, firstRun bool) {
-	wait := sweepDelay
-	if firstRun {
-		wait = sweepDelayFirstRun
-	}
-	if !backoff.Sleep(ctx, min(wait, d.o.ReprovideInterval)) {
-		return
-	}
-	select { // a node that provides nothing has no need to know the network's size
-	case <-ctx.Done():
-		return
-	case <-d.journal.used:
-	}
-	// The reprovider's timers stand still while the machine sleeps. A restarted one reads each region's last
-	// reprovide time, and sends the overdue records.
-	for resume := true; ctx.Err() == nil; firstRun = false {
-		began := time.Now()
-		stop, err := d.startSweeper(c, firstRun, resume)
-		if err != nil {
-			// Searches and new provides continue, but earlier records will expire.
-			d.log.Error("start reprovider", "error", err)
-			return
-		}
-		resume = awaitJump(ctx, began) != setBack // after a step back, the saved times make old records look new
-		stop()
-	}
-}
-
-// startSweeper starts the reprovider, and returns a function that stops it.
-func (d *DHT) startSweeper(c *core, firstRun, resume bool) (stop func(), err error) {
-	paced := d.newPacedSweep(c, firstRun)
-	router := prompt.New(paced)
-	s, err := newSweeper(d, c, router, paced, firstRun, resume)
-	if err != nil {
-		return nil, err
-	}
-	d.setSweeper(s)
-	return func() {
-		d.setSweeper(nil)
-		router.Settle()
-		if err := s.Close(); err != nil {
-			d.log.Warn("stop reprovider", "error", err)
-		}
-	}, nil
-}
-
-// newSweeper is not a method of DHT, or every package that imports this one would compile the generic
-// types inside its result again, which takes a second each.
-func newSweeper(d *DHT, c *core, r *prompt.Router, sender pacedSweep, firstRun, resume bool) (*provider.SweepingProvider, error) {
-	return provider.New(
-		provider.WithHost(d.host),
-		provider.WithRouter(r),
-		provider.WithMessageSender(sender),
-		provider.WithSendProviderRecordTimeout(pacedTimeMax), // the messageSender limits the sending itself
-		provider.WithSelfAddrs(c.FilteredAddrs),
-		provider.WithAddLocalRecord(func(ctx context.Context, h multihash.Multihash) error {
-			return c.ProviderStore().AddProvider(ctx, h, peer.AddrInfo{ID: d.host.ID()})
-		}),
-		provider.WithKeystore(journalKeys{d.journal}),
-		provider.WithDatastore(d.sweepData),
-		provider.WithReprovideInterval(d.o.ReprovideInterval),
-		provider.WithSkipBootstrapReprovide(firstRun),
-		provider.WithResumeCycle(resume),
-		provider.WithReplicationFactor(replicas),
-		provider.WithMaxWorkers(sweepWorkers),
-		provider.WithDedicatedPeriodicWorkers(1),
-		provider.WithDedicatedBurstWorkers(1),
-		provider.WithMaxProvideConnsPerWorker(sweepConnsMax),
-	)
-}
-
-func (d *DHT) setSweeper(s scheduler) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.sweeper = s
-}
-
-// schedule passes the reprovider the keys that the journal has marked as done. The reprovider ignores them until it
-// has estimated the network's size, and then reads the whole journal.
-func (d *DHT) schedule(sent []entry) {
-	d.mu.Lock()
-	s := d.sweeper
-	d.mu.Unlock()
-	if s == nil {
-		return
-	}
-	hashes := make([]multihash.Multihash, len(sent))
-	for i, e := range sent {
-		hashes[i] = e.hash
-	}
-	if err := s.AddToSchedule(hashes...); err != nil {
-		d.log.Warn("schedule reprovide", "count", len(sent), "error", err)
-	}
-}
-
-// uncancelled is a datastore for the reprovider, whose Close cancels its
-// context before it saves its state through it.
-type uncancelled struct{ ds.Batching }
-
-func (u uncancelled) Get(ctx context.Context, k ds.Key) ([]byte, error) {
-	return u.Batching.Get(context.WithoutCancel(ctx), k)
-}
-
-func (u uncancelled) Has(ctx context.Context, k ds.Key) (bool, error) {
-	return u.Batching.Has(context.WithoutCancel(ctx), k)
-}
-
-func (u uncancelled) GetSize(ctx context.Context, k ds.Key) (int, error) {
-	return u.Batching.GetSize(context.WithoutCancel(ctx), k)
-}
-
-func (u uncancelled) Query(ctx context.Context, q query.Query) (query.Results, error) {
-	return u.Batching.Query(context.WithoutCancel(ctx), q)
-}
-
-func (u uncancelled) Put(ctx context.Context, k ds.Key, value []byte) error {
-	return u.Batching.Put(context.WithoutCancel(ctx), k, value)
-}
-
-func (u uncancelled) Delete(ctx context.Context, k ds.Key) error {
-	return u.Batching.Delete(context.WithoutCancel(ctx), k)
-}
-
-func (u uncancelled) Sync(ctx context.Context, k ds.Key) error {
-	return u.Batching.Sync(context.WithoutCancel(ctx), k)
-}
-
-func (u uncancelled) Batch(ctx context.Context) (ds.Batch, error) {
-	b, err := u.Batching.Batch(context.WithoutCancel(ctx))
-	return uncancelledBatch{b}, err
-}
-
-type uncancelledBatch struct{ ds.Batch }
-
-func (u uncancelledBatch) Put(ctx context.Context, k ds.Key, value []byte) error {
-	return u.Batch.Put(context.WithoutCancel(ctx), k, value)
-}
-
-func (u uncancelledBatch) Delete(ctx context.Context, k ds.Key) error {
-	return u.Batch.Delete(context.WithoutCancel(ctx), k)
-}
-
-func (u uncancelledBatch) Commit(ctx context.Context) error {
-	return u.Batch.Commit(context.WithoutCancel(ctx))
-}
+// Turns follow from the wall clock, and the journal has each record's last publication. A restart, a crash or a
+// sleeping machine therefore loses no schedule: a record is due if it is older than its subtree's latest turn.
 
 const (
+	// sweepPeriod is the time before each round of the sweep. A short-lived process runs none.
+	sweepPeriod = time.Minute
+	// subtreeBitsMax bounds the number of subtrees, whatever size the network seems to have.
+	subtreeBitsMax = 12
 	// regionDials is about how many dials the lookups and the records of one region take.
 	regionDials = 100
-	// catchUpTime is how long the reprovider runs unpaced after the node was off or asleep, since records may have
-	// expired meanwhile.
-	catchUpTime = 10 * time.Minute
+	// A record that is younger than the interval divided by graceDivisor skips its turn, so that an import is not
+	// sent twice in a row. By default it is then renewed after 23.4 hours at most, half of its lifetime.
+	graceDivisor = 16
 )
 
-// pacedSweep is the reprovider's router and message sender. It paces lookups and records, unless that
-// would let records expire.
-type pacedSweep struct {
-	pb.MessageSender
-	lookups sweepLookups
-	from    time.Time     // nothing is paced before
-	turn    chan struct{} // holds a token while a paced lookup runs
+// sweeper is the state of the sweep. One goroutine owns it.
+type sweeper struct {
+	dht      *DHT
+	core     *core
+	interval time.Duration
+
+	joined   time.Time   // older records may have gone to another network
+	served   []time.Time // by subtree: the turn for which all its records were renewed
+	caughtUp time.Time   // start of the last round that left no record due
+
+	attacked bool      // whether the last round saw signs of Sybils all over the key space
+	alarm    time.Time // when these signs began
 }
 
-func (d *DHT) newPacedSweep(c *core, firstRun bool) pacedSweep {
-	s := pacedSweep{MessageSender: c.MessageSender(), lookups: sweepLookups{d, c}, turn: make(chan struct{}, 1)}
-	if !firstRun {
-		s.from = time.Now().Add(catchUpTime)
+// sweep renews the journal's published records until ctx ends.
+func (d *DHT) sweep(ctx context.Context, c *core) {
+	s := sweeper{dht: d, core: c, interval: d.o.ReprovideInterval}
+	var err error
+	s.joined, err = d.journal.joinNetwork(ctx, d.network, d.created)
+	if err != nil && ctx.Err() == nil {
+		d.log.Warn("note the network in the provider journal", "error", err)
 	}
-	return s
+	for attempt := 0; backoff.Sleep(ctx, min(sweepPeriod, s.interval)); {
+		if c.RoutingTable().Size() == 0 {
+			continue
+		}
+		if s.round(ctx) {
+			attempt = 0
+			continue
+		}
+		attempt++
+		d.waitRetry(ctx, c, attempt)
+	}
 }
 
-// pace returns an Unhurried context if a paced cycle takes at most half of the reprovide interval.
-func (s pacedSweep) pace(ctx context.Context) context.Context {
-	d := s.lookups.d
-	provided, _ := d.journal.sizes()
-	regions := min(provided, 1+d.networkSize(s.lookups.c)/replicas)
-	if time.Now().Before(s.from) || regions > int(d.o.ReprovideInterval/2/(regionDials*dialGap)) {
-		return ctx
+// round serves the subtrees whose turn has come, and reports whether all succeeded. Their order is random, so that
+// some which always fail cannot hold up the rest.
+func (s *sweeper) round(ctx context.Context) (complete bool) {
+	began := time.Now().Round(0) // the wall clock goes on while the machine sleeps
+	s.noteAttack(began)
+	depth := s.depth()
+	if len(s.served) != 1<<depth {
+		s.served = make([]time.Time, 1<<depth)
 	}
-	return Unhurried(ctx)
+	complete = true
+	failures := 0
+	for _, i := range rand.Perm(len(s.served)) {
+		tree := subtree{bits: depth, index: i}
+		turn := s.latestTurn(tree, began)
+		if turn.Equal(s.served[i]) { // a clock that was set back gives an earlier turn, which counts as new
+			continue
+		}
+		if s.renew(ctx, tree, turn) {
+			s.served[i] = turn
+			failures = 0
+			continue
+		}
+		complete = false
+		failures++
+		if failures == failuresMax || ctx.Err() != nil {
+			break
+		}
+	}
+	if complete {
+		s.caughtUp = began
+	}
+	return complete
 }
 
-// GetClosestPeers runs paced lookups one at a time. Concurrent ones would be so slow that the addresses they learn
-// expire before they are dialled.
-func (s pacedSweep) GetClosestPeers(ctx context.Context, key string) ([]peer.ID, error) {
-	ctx = s.pace(ctx)
-	if !s.lookups.d.pacer.paces(ctx) {
-		return s.lookups.GetClosestPeers(ctx, key)
+// noteAttack has all subtrees read again when an attack begins, but at most once per interval.
+func (s *sweeper) noteAttack(now time.Time) {
+	attacked := s.dht.attacked()
+	if attacked && !s.attacked && now.Sub(s.alarm).Abs() >= s.interval {
+		s.alarm = now
+		clear(s.served)
 	}
-	select {
-	case s.turn <- struct{}{}:
-		defer func() { <-s.turn }()
-	case <-ctx.Done():
-		return nil, ctx.Err()
-	}
-	return s.lookups.GetClosestPeers(ctx, key)
+	s.attacked = attacked
 }
 
-// SendMessage implements pb.MessageSender.
-func (s pacedSweep) SendMessage(ctx context.Context, p peer.ID, m *pb.Message) error {
-	return s.MessageSender.SendMessage(s.pace(ctx), p, m)
+// depth returns the length of the subtrees' prefixes. A subtree holds a region, unless that has more records than
+// should be in memory at once.
+func (s *sweeper) depth() int {
+	provided, _ := s.dht.journal.sizes()
+	byPeers := region{size: s.dht.networkSize(s.core)}.bits()
+	byRecords := bits.Len(uint(provided / scanMax))
+	return min(max(byPeers, byRecords), subtreeBitsMax)
+}
+
+// latestTurn returns a subtree's last turn up to now. The node's ID shifts all turns, so that the providers of a
+// network do not visit the same region together.
+func (s *sweeper) latestTurn(tree subtree, now time.Time) time.Time {
+	shift := keyspace.Distance(keyspace.Key{}, keyspace.Of([]byte(s.dht.host.ID())))
+	offset := time.Duration(math.Mod(shift+tree.start(), 1) * float64(s.interval))
+	return now.Add(-offset).Truncate(s.interval).Add(offset)
+}
+
+// isDue reports whether a record with the given time of publication must be renewed for a turn.
+func (s *sweeper) isDue(published, turn time.Time) bool {
+	switch {
+	case published.Before(turn.Add(-s.interval / graceDivisor)), published.Before(s.joined):
+		return true
+	case published.After(time.Now()): // the clock was set back, so the record's age is unknown
+		return true
+	case published.Before(s.alarm):
+		// Sybils may have captured this run's lookups before the node noticed them. An earlier run's recent
+		// records wait, or each restart during an attack would send them all.
+		inThisRun := published.Unix() >= s.dht.created.Unix()
+		return inThisRun || s.alarm.Sub(published) > s.interval/2
+	}
+	return false
+}
+
+// renew provides the due records of a subtree, and reports whether all succeeded.
+func (s *sweeper) renew(ctx context.Context, tree subtree, turn time.Time) bool {
+	d := s.dht
+	var due []multihash.Multihash
+	for e, err := range d.journal.providedIn(ctx, tree) {
+		if ctx.Err() != nil {
+			return false
+		}
+		if err != nil {
+			d.log.Warn("read provider journal", "error", err)
+			if !errors.As(err, new(*EntryError)) {
+				return false
+			}
+		} else if s.isDue(e.at, turn) {
+			due = append(due, e.hash)
+		}
+	}
+	if len(due) == 0 {
+		return true
+	}
+	items := sortedItems(due)
+	first := rand.IntN(len(items)) // a worker gives up after a few failures, so each attempt starts elsewhere
+	items = slices.Concat(items[first:], items[:first])
+	if !s.mayPace() {
+		return d.provideAll(ctx, s.core, items) == len(items)
+	}
+	// Concurrent paced lookups would outlast the addresses that they learn, so there is one worker.
+	ctx, cancel := context.WithTimeout(Unhurried(ctx), pacedTimeMax)
+	defer cancel()
+	return d.provideSorted(ctx, s.core, items) == len(items)
+}
+
+// mayPace reports whether dials should wait for their turn. They do behind a router, unless records could expire: a
+// paced cycle must fit into half of the interval, and the sweep must not lag by more than that. It may lag after a
+// start, a sleep or an outage, or because Sybils stall its lookups.
+func (s *sweeper) mayPace() bool {
+	provided, _ := s.dht.journal.sizes()
+	regions := min(provided, 1+s.dht.networkSize(s.core)/replicas)
+	fits := regions <= int(s.interval/2/(regionDials*dialGap))
+	onTime := time.Since(s.caughtUp).Abs() < s.interval/2
+	return fits && onTime && s.dht.o.BehindRouter()
 }

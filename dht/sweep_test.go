@@ -22,12 +22,7 @@ func TestRecordsAreSentAgain(t *testing.T) {
 	late := start(t, dht.Options{Bootstrap: []peerInfo{owner.info()}})
 	until(t, "record", func() bool { return late.HasRecord(t.Context(), c.Hash()) })
 
-	// The schedule is saved on stopping, although the reprovider cancels its
-	// context first; and what was provided before is known after a restart.
 	owner.stop()
-	if _, err := store.Get(t.Context(), dsKey("/sweep/p2pnode/avg_prefix_len")); err != nil {
-		t.Errorf("read the saved schedule: %v", err)
-	}
 	again := start(t, dht.Options{ReprovideInterval: interval, Store: store, Bootstrap: []peerInfo{late.info()}})
 	last := start(t, dht.Options{Bootstrap: []peerInfo{late.info()}})
 	until(t, "record after a restart", func() bool { return last.HasRecord(t.Context(), c.Hash()) })
