@@ -31,6 +31,14 @@ func (a *Appetite) Set(limit int64) {
 // Limited reports whether there is a limit.
 func (a *Appetite) Limited() bool { return a.limit > 0 }
 
+// Takes returns how long size bytes need to pass the limit, or 0 if there is none.
+func (a *Appetite) Takes(size int) time.Duration {
+	if a.limit == 0 {
+		return 0
+	}
+	return time.Duration(float64(size) / a.limit * float64(time.Second))
+}
+
 // Credit returns how many bytes a peer may push unrequested: most, or less under a limit.
 func (a *Appetite) Credit(most int) int {
 	if a.limit == 0 {

@@ -135,7 +135,11 @@ func (m *Machine) latest(s *session, r *remote) *want {
 		if w == nil {
 			continue
 		}
-		t, saved := m.arrival(h), 2*r.src.Finish(w.size)+source.SavingMin
+		cost := r.src.Finish(w.size)
+		if !r.src.Near { // its assumed or earlier rate may exceed the download limit
+			cost = max(cost, m.o.Appetite.Takes(w.size))
+		}
+		t, saved := m.arrival(h), 2*cost+source.SavingMin
 		if m.underWay(w) {
 			saved = 2*saved + copyMin
 		}
