@@ -135,10 +135,7 @@ func (m *Machine) latest(s *session, r *remote) *want {
 		if w == nil {
 			continue
 		}
-		cost := r.src.Finish(w.size)
-		if !r.src.Near { // its assumed or earlier rate may exceed the download limit
-			cost = max(cost, m.o.Appetite.Takes(w.size))
-		}
+		cost := max(r.src.Finish(w.size), r.src.TimeAtLimit(w.size)) // its assumed rate may exceed the limit
 		t, saved := m.arrival(h), 2*cost+source.SavingMin
 		if m.underWay(w) {
 			saved = 2*saved + copyMin

@@ -100,7 +100,13 @@ func (r *remote) untilDoubt(now time.Time) time.Duration {
 		if len(l.asks) == 0 || r.src.Partial > l.asks[0].Size/doubtShare {
 			continue
 		}
-		if usual, rtt := l.d.usualLeafTime(); usual > 0 && usual <= doubtUsualMax {
+		usual, rtt := l.d.usualLeafTime()
+		if usual == 0 {
+			continue
+		}
+		// Proven peers can seem faster than the download limit: they may be exempt, or end two leaves together.
+		usual = max(usual, r.src.TimeAtLimit(l.asks[0].Size))
+		if usual <= doubtUsualMax {
 			left = min(left, max(rtt, r.rtt())+max(doubtMin, doubtFactor*usual)-now.Sub(l.asks[0].Since))
 		}
 	}

@@ -147,6 +147,14 @@ func (s *Source) Watch(alarms *alarm.Alarms, now time.Time, owes bool, timeLeft 
 // Finish estimates how long the source needs for its pending bytes and size more.
 func (s *Source) Finish(size int) time.Duration { return s.Window.Finish(s.Pending + size) }
 
+// TimeAtLimit returns the least time in which the download limit lets size bytes of the source pass.
+func (s *Source) TimeAtLimit(size int) time.Duration {
+	if s.Near {
+		return 0
+	}
+	return s.limit.Takes(size)
+}
+
 // Expect starts the clocks of a source that owed nothing until now.
 func (s *Source) Expect(now time.Time) { s.heardAt, s.progressAt = now, now }
 
