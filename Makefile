@@ -43,7 +43,7 @@ events:
 # A daemon beside 100,000 pins, 10,000 shares and a million files in place, on Linux. It needs 10 GB of disk.
 growth:
 	$(GO) test -count=1 -timeout 2h -v ./testground/internal/campaign/growth -run FullRepo -growth.files 1000000
-	$(GO) test -count=1 -timeout 30m -v ./dht -run '^TestSweep$$' -sweep.keys 100000
+	$(GO) test -count=1 -timeout 30m -v ./dht -run UnknownAges/first -sweep.keys 100000
 
 # Cross-compile the command, and vet everything, for each supported system.
 SYSTEMS = darwin/amd64 darwin/arm64 windows/amd64 windows/arm64 linux/arm64 linux/arm

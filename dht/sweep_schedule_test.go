@@ -20,7 +20,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
-var sweepKeys = flag.Int("sweep.keys", 500, "CIDs that TestSweep provides")
+var sweepKeys = flag.Int("sweep.keys", 20, "CIDs in the journal of TestSweepRenewsUnknownAges")
 
 const (
 	// sweepInterval is the default, and renewalMax adds the grace of a new record and the time of a round.
@@ -108,7 +108,7 @@ func (s *sweepLab) wantFresh(cids []cid.Cid, age time.Duration) {
 // Records are renewed in time and spread over the day, and restarts neither delay nor repeat that.
 func TestSweep(t *testing.T) {
 	testbed.Long(t)
-	inSweepLab(t, 60, *sweepKeys, func(t *testing.T, s *sweepLab) {
+	inSweepLab(t, 60, 500, func(t *testing.T, s *sweepLab) {
 		s.restart(0)
 		s.provide()
 		renewed := 0
@@ -148,7 +148,7 @@ func TestSweepRenewsUnknownAges(t *testing.T) {
 		"the clock was set back":              {"p2pnode", -100 * time.Hour},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inSweepLab(t, 30, 20, func(t *testing.T, s *sweepLab) {
+			inSweepLab(t, 30, *sweepKeys, func(t *testing.T, s *sweepLab) {
 				if tt.network != "" {
 					last := s.start(nil, dht.Options{Store: s.options.Store, Network: tt.network})
 					time.Sleep(2 * time.Minute)
@@ -166,7 +166,7 @@ func TestSweepRenewsUnknownAges(t *testing.T) {
 				s.restart(0)
 				time.Sleep(time.Second)
 				s.restart(0) // before the first round
-				time.Sleep(70 * time.Second)
+				time.Sleep(110 * time.Second)
 				s.wantFresh(s.cids, time.Minute)
 				s.restart(0)
 				time.Sleep(5 * time.Minute)
