@@ -135,7 +135,8 @@ func (m *Machine) latest(s *session, r *remote) *want {
 		if w == nil {
 			continue
 		}
-		t, saved := m.arrival(h), 2*r.src.Finish(w.size)+source.SavingMin
+		cost := max(r.src.Finish(w.size), r.src.TimeAtLimit(w.size)) // its assumed rate may exceed the limit
+		t, saved := m.arrival(h), 2*cost+source.SavingMin
 		if m.underWay(w) {
 			saved = 2*saved + copyMin
 		}
