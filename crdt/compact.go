@@ -21,6 +21,7 @@ import (
 //	compact_horizon.go  feeds commits to that package, and acts on its decisions
 //	compact_base.go     bases: making, encoding and verifying them
 //	compact_fold.go     objects without their history
+//	compact_trail.go    the outline of the dropped history, which keeps cursors valid
 //	private_compact.go  the same steps for private documents, whose rules are in horizon.Ballot
 
 // Retire names a horizon: the newest commit that all active writers have built on or, failing

@@ -75,3 +75,11 @@ func (r *register) fold(h *history, horizon int) *register {
 	}
 	return &register{dots: append(old, rest...), multi: r.multi}
 }
+
+// encodeFolded returns a folded root as a snapshot holds it.
+func encodeFolded(root *object) []byte {
+	w := &writer{number: []int32{0}}
+	w.graph.Add()
+	w.mapping(root.content.(*mapping))
+	return w.b
+}

@@ -1,5 +1,7 @@
 package crdt
 
+import "github.com/p2pnode/p2pnode/crdt/commit"
+
 // Room tells how many commits wait, and for how many there is room.
 func (d *Doc) Room() (waits, room int) {
 	return len(d.waiting.commits), max(d.waiting.peak, cap(d.waiting.order))
@@ -17,4 +19,9 @@ func (d *Doc) Probes() (n int) {
 		}
 	}
 	return n
+}
+
+// LeaveShortTrail is LeaveTrail with another number of latest commits.
+func (d *Doc) LeaveShortTrail(horizon commit.ID, latest int) error {
+	return d.leaveTrail(horizon, latest)
 }

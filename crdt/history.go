@@ -29,8 +29,9 @@ type history struct {
 	skipped  []int                         // commits without effect in the end
 	revived  []int                         // void commits with an effect in the end, ascending
 
-	base     *base // the state that commit 0 stands for after compaction, or nil
-	horizons *horizon.Tracker
+	base      *base // the state that commit 0 stands for after compaction, or nil
+	baseTrail trailSearch
+	horizons  *horizon.Tracker
 
 	private *privateHistory // nil in version 1; otherwise it replaces grants, roles and removed
 }

@@ -48,7 +48,7 @@ func sortByMark(edits []edit) {
 	slices.SortStableFunc(edits, func(a, b edit) int { return cmp.Compare(rank(a), rank(b)) })
 }
 
-// markOf returns the mark of a migration or its correction, or "" for any other commit.
+// markOf returns the mark of a migration, a correction or a trail, or "" for any other commit.
 func (f *rollback) markOf(n int) string {
 	h := f.doc.history
 	if n == 0 || (n < len(h.unmarked) && h.unmarked[n]) {
@@ -60,7 +60,7 @@ func (f *rollback) markOf(n int) string {
 		return ""
 	}
 	first := ops.Objects[0]
-	isMark := strings.HasPrefix(first.Key, migrationMark) || first.Key == correctionMark
+	isMark := strings.HasPrefix(first.Key, migrationMark) || first.Key == correctionMark || first.Key == trailMark
 	for op := range ops.All() {
 		if isMark && first.Kind == commit.Register && op.Object == 0 && op.Code == commit.OpClear {
 			return first.Key
@@ -123,7 +123,7 @@ func (f *rollback) migrations(commits []int) (list []*migration) {
 	byLast := make(map[int]*migration)
 	for _, n := range commits {
 		mark := f.markOf(n)
-		if mark == "" || h.isVoid(h.graph.Heads(), n) {
+		if mark == "" || mark == trailMark || h.isVoid(h.graph.Heads(), n) {
 			continue
 		}
 		parents := h.graph.Parents(nil, n)

@@ -80,6 +80,16 @@ func (o *object) key(b []byte) []byte {
 	return append(pack.AppendSized(o.parent.key(b), o.name.key), byte(o.name.kind))
 }
 
+// walk visits the object and all below it, each map before its children.
+func (o *object) walk(visit func(*object)) {
+	visit(o)
+	if m, ok := o.content.(*mapping); ok {
+		for _, child := range m.children {
+			child.walk(visit)
+		}
+	}
+}
+
 func (o *object) live() bool { return len(o.made) > 0 || o.content.live() }
 
 // do applies an operation.

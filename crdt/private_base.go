@@ -92,10 +92,7 @@ func (d *Doc) sealBase(n int, epoch commit.Digest, from *source) ([]byte, error)
 		header = pack.AppendSized(header, root)
 	}
 	header = append(header, epoch[:]...)
-	w := &writer{number: []int32{0}}
-	w.graph.Add()
-	w.mapping(past.root.content.(*mapping))
-	return append(header, key.SealBase(d.id, header, w.b)...), nil
+	return append(header, key.SealBase(d.id, header, encodeFolded(past.root))...), nil
 }
 
 func (d *Doc) appendControls(b []byte) ([]byte, error) {

@@ -1,9 +1,6 @@
 package crdt
 
 import (
-	"fmt"
-	"slices"
-
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/rope"
 )
@@ -68,46 +65,6 @@ func (d *Doc) Convert(pos int, from, to rope.Unit, path ...string) int {
 		return t.rope.Convert(pos, from, to)
 	}
 	return 0
-}
-
-// Cursor is a position in a text or list that is stable under concurrent edits. It is valid on
-// every replica that has its heads.
-type Cursor struct {
-	Heads []commit.ID // the version it was made at
-	Kind  commit.Kind // Text or List
-	Path  []string
-	Pos   int
-	Left  bool // sticks to the preceding element instead of the next
-}
-
-// Cursor returns a cursor at pos. Edits must be sealed.
-func (d *Doc) Cursor(kind commit.Kind, pos int, left bool, path ...string) (Cursor, error) {
-	heads, err := d.Heads()
-	if err != nil {
-		return Cursor{}, err
-	}
-	c := Cursor{Kind: kind, Path: slices.Clone(path), Pos: pos, Left: left}
-	for _, h := range heads {
-		c.Heads = append(c.Heads, h.ID)
-	}
-	return c, nil
-}
-
-// Find returns a cursor's current position, or 0 if its text or list is gone. It fails if the
-// cursor's heads are missing.
-func (d *Doc) Find(c Cursor) (pos int, err error) {
-	version, err := d.version(c.Heads)
-	if err != nil {
-		return 0, fmt.Errorf("find cursor in %s: %w", d.id, err)
-	}
-	o := d.object(c.Kind, c.Path)
-	if o == nil || !o.name.ordered() {
-		return 0, nil
-	}
-	if pos, ok := d.findCopy(o, version, c); ok {
-		return pos, nil
-	}
-	return o.order().seq.Shift(&d.history.graph, d.history, version, c.Pos, c.Left), nil
 }
 
 // Dump encodes the state for tests and comparisons: the same commits give the same bytes. Edits

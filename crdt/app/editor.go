@@ -61,7 +61,8 @@ func (e *Editor[T]) EndGroup() { e.undoer.EndGroup() }
 func (e *Editor[T]) History() (undo, redo int) { return e.undoer.Len() }
 
 // Cursor is a position in a text that keeps its place under edits. It is valid on every device that has its version,
-// so it can be stored, or be part of a presence.
+// so it can be stored, or be part of a presence. A cursor that is stored in its document outlives every compaction.
+// Any other stays valid until compactions have dropped 32,768 later commits.
 type Cursor struct {
 	Version Version  `json:"version"`
 	Path    []string `json:"path"`

@@ -148,6 +148,9 @@ func (c *change) advanceHorizon() error {
 			return err
 		}
 	}
+	if err := c.leaveTrails(); err != nil {
+		return err
+	}
 	b, _, err := core.Agree(c.key, c.now)
 	if err != nil {
 		return err
@@ -271,5 +274,38 @@ func (c *change) retire() error {
 	}
 	blocks, _, err := core.Retire(c.key, c.now)
 	c.add(blocks...)
+	if err != nil {
+		return err
+	}
+	return c.leaveTrails()
+}
+
+// leaveTrails keeps cursors valid beyond the pending horizon and the one in effect. The manager that names a horizon
+// does that, unless it runs release 0.3.0, so the other writers check before they agree and before they compact.
+func (c *change) leaveTrails() error {
+	current, _ := c.state.core.Horizon()
+	if err := c.leaveTrail(current); err != nil {
+		return err
+	}
+	pending, _, _ := c.state.core.Pending()
+	return c.leaveTrail(pending)
+}
+
+func (c *change) leaveTrail(horizon commit.ID) error {
+	core := c.state.core
+	if core.Locked() > 0 || core.Role(commit.AuthorOf(c.key)) < commit.Write {
+		return nil
+	}
+	needed, err := core.NeedsTrail(horizon)
+	if err != nil || !needed {
+		return err
+	}
+	if err := c.prepareEdit(); err != nil {
+		return err
+	}
+	if err := core.LeaveTrail(horizon); err != nil {
+		return err
+	}
+	_, err = c.sealAll()
 	return err
 }

@@ -102,6 +102,9 @@ func (c *change) vote() error {
 	if core := c.state.core; core.Locked() > 0 || core.Role(commit.AuthorOf(c.key)) < commit.Write {
 		return nil
 	}
+	if err := c.leaveTrails(); err != nil {
+		return err
+	}
 	return cmp.Or(c.mergeHeads(), c.repeat(c.state.core.Agree))
 }
 
@@ -165,6 +168,9 @@ func (d *Doc) dropHistory(ctx context.Context, baseOf func(*crdt.Doc) (crdt.Base
 		base, refused = baseOf(core)
 		if refused != nil {
 			return nil // the pending edits of others must still be written
+		}
+		if err := c.leaveTrail(base.At); err != nil {
+			return err
 		}
 		gone, err := core.CompactTo(base)
 		nothingToDrop := err == nil && len(gone) == 0

@@ -237,8 +237,8 @@ func TestKeeperTakesACompactedDocumentAndCompactsByItself(t *testing.T) {
 		}
 		edit(l.t, a, set("due", 1))
 		time.Sleep(time.Minute)
-		if n, _ := k.Len(l.ctx); n != 3 {
-			l.t.Errorf("the keeper has %d commits, want the vote and two edits", n)
+		if n, _ := k.Len(l.ctx); n != 4 {
+			l.t.Errorf("the keeper has %d commits, want the vote, the trail and two edits", n)
 		}
 		for _, e := range storedEntries(l.t, kim.store) {
 			if bytes.Contains(e.Value, []byte("marker")) {

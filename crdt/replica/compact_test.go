@@ -187,15 +187,15 @@ func TestCompactOutside(t *testing.T) {
 		}
 		l.connect(a, reader)
 		within(t, time.Minute, da, db)
-		if n := length(t, db); n != 23 { // one creates it, 20 edit, one removes, one names the horizon
+		if n := length(t, db); n != 24 { // one creates it, 20 edit, one removes, one names the horizon, one has its trail
 			t.Errorf("%d commits", n)
 		}
 		reader = l.reopen(reader, 2)
 		db = reader.open(da.ID().String())
-		if n := length(t, db); n != 23 || !reflect.DeepEqual(view(t, da), view(t, db)) {
+		if n := length(t, db); n != 24 || !reflect.DeepEqual(view(t, da), view(t, db)) {
 			t.Errorf("%d commits after a restart, %v", n, view(t, db))
 		}
-		if c := compact(t, db); c.Forgotten != 22 || length(t, db) != 1 || left(t, reader.store) > keys-60 {
+		if c := compact(t, db); c.Forgotten != 22 || length(t, db) != 2 || left(t, reader.store) > keys-60 {
 			t.Errorf("%+v, %d keys of %d are left", c, left(t, reader.store), keys)
 		}
 		reader = l.reopen(reader, 2)
@@ -203,7 +203,7 @@ func TestCompactOutside(t *testing.T) {
 		db = reader.open(da.ID().String())
 		edit(t, da, set("a", "last"))
 		within(t, time.Minute, da, db, dc)
-		if n := length(t, dc); n != 24 {
+		if n := length(t, dc); n != 25 {
 			t.Errorf("who was removed has %d commits", n)
 		}
 	})

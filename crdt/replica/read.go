@@ -101,8 +101,8 @@ func (d *Doc) Has(ctx context.Context, heads ...commit.ID) (bool, error) {
 // Heads, it gives read-your-writes across nodes. It sends no request: normal sync delivers the
 // commits. The zero ID, which Update returns for no edits, fails at once with [crdt.ErrMissing].
 //
-// The latest 32,768 commits that this node has compacted away count as applied. An older one, or one
-// that was compacted before it reached this node, looks like a commit that has yet to arrive.
+// The latest 32,768 commits that a compaction has dropped count as applied, like the versions that are stored
+// in the document. An older one looks like a commit that has yet to arrive.
 func (d *Doc) Wait(ctx context.Context, heads ...commit.ID) error {
 	if slices.Contains(heads, commit.ID{}) {
 		return fmt.Errorf("wait for commits of %s: the zero ID is not a commit: %w", d.id, cmp.Or(d.alive(), crdt.ErrMissing))
@@ -143,7 +143,15 @@ func (d *Doc) hasOrDropped(ctx context.Context, ids []commit.ID) (bool, error) {
 	if len(absent) == 0 || !compacted {
 		return len(absent) == 0, nil
 	}
-	return d.replica.dropped.Has(ctx, d.id, absent)
+	dropped, err := d.replica.dropped.Has(ctx, d.id, absent)
+	if err != nil || dropped {
+		return dropped, err
+	}
+	err = d.use(ctx, func(s *state) (err error) { // they may have been dropped before they came here
+		dropped, err = s.core.Dropped(absent...)
+		return err
+	})
+	return dropped, err
 }
 
 // Log yields the commits on disk in order of arrival, parents before children.
