@@ -153,6 +153,9 @@ func compileRoot[T any](a *App) (*codec, error) {
 	if err == nil && c.form != formStruct && c.form != formMap && (c.form != formHandle || c.of == docvalue.Text) {
 		err = unsupported(t, "document", "it must be a struct, a map or a collection")
 	}
+	if err == nil {
+		a.warnOfMovedKeys(c)
+	}
 	return c, err
 }
 
