@@ -188,3 +188,23 @@ func (a *applying) reapply(from *source, c *commit.Commit, id commit.ID) (err er
 	}
 	return err
 }
+
+// VoidEdit returns the author's latest edit among some commits and their ancestors that a removal or demotion has
+// voided. ok is false if there is none.
+func (d *Doc) VoidEdit(heads ...commit.ID) (id commit.ID, ok bool, err error) {
+	h, version := d.history, d.knownNumbers(heads)
+	for _, n := range slices.Backward(h.Void(h.graph.Heads())) {
+		if h.authorOf(n) != d.author || !h.graph.Contains(version, n) {
+			continue
+		}
+		edits, err := d.edited(n)
+		if err != nil {
+			return id, false, fmt.Errorf("read void commits of %s: %w", d.id, err)
+		}
+		mark := (&rollback{doc: d, from: d.source(nil)}).markOf(n)
+		if edits && mark != trailMark && !isRepair(mark) {
+			return h.ids[n], true, nil
+		}
+	}
+	return id, false, nil
+}

@@ -96,6 +96,7 @@ func watch[V any](ctx context.Context, a *App, also <-chan struct{}, yield func(
 // Status says how far a document is synced.
 type Status struct {
 	// Delivered means that another device has just confirmed all edits, or that there is no other member or keeper.
+	// It stays false while a demotion leaves an edit of this device void.
 	Delivered bool
 	// Unsent lists the attachments that no other device is known to have in full. Keepers fetch all of them, and members
 	// those that they read, unless they set Options.FetchAttachments.

@@ -26,9 +26,9 @@ import (
 // other member. The zero ID, which Update returns for no edits, is ignored.
 //
 // It fails at once with [crdt.ErrMissing] for a commit that is not here, [crdt.ErrVersion] for a document that is not
-// private, and [ErrOffline] without a host. The error is [crdt.ErrRole] after a removal, and if a demotion has voided one
-// of the commits that this device has made. [Doc.Sync] tries once and pulls from several members; [Doc.WaitKept] waits
-// for a keeper and the attachments.
+// private, and [ErrOffline] without a host. The error is [crdt.ErrRole] after a removal, and if a demotion has voided an
+// edit of this device among the commits or their ancestors. [Doc.Sync] tries once and pulls from several members;
+// [Doc.WaitKept] waits for a keeper and the attachments.
 func (d *Doc) WaitDelivered(ctx context.Context, heads ...commit.ID) error {
 	heads = slices.DeleteFunc(slices.Clone(heads), func(id commit.ID) bool { return id == commit.ID{} })
 	err := d.whileOpen(ctx, func(ctx context.Context) (err error) {
@@ -52,34 +52,28 @@ func (d *Doc) WaitDelivered(ctx context.Context, heads ...commit.ID) error {
 	return nil
 }
 
-// ownCommits returns those of the commits that this device has made.
-func (d *Doc) ownCommits(ctx context.Context, ids []commit.ID) ([]commit.ID, error) {
-	return query(ctx, d, func(s *state) []commit.ID {
-		return slices.DeleteFunc(slices.Clone(ids), func(id commit.ID) bool { return !wrote(s.core, d.replica.author, id) })
-	})
-}
-
-// checkVoided fails if one of the commits is this device's and void. Members store such a commit, but none shows its edits.
-func (d *Doc) checkVoided(ctx context.Context, ids []commit.ID) error {
+// checkVoided fails if the commits or their ancestors include a void edit of this device. Members store such a commit,
+// but none shows its edits. Once a compaction has dropped it, its rescue stands for it.
+func (d *Doc) checkVoided(ctx context.Context, heads []commit.ID) error {
 	role, err := d.Role(ctx, d.replica.author)
-	if err != nil || role >= commit.Write { // a writer's edits are all valid, which spares reading the history
+	if err != nil || role >= commit.Write { // the role makes a device's earlier edits valid again
 		return err
 	}
-	own, err := d.ownCommits(ctx, ids)
-	if err != nil || len(own) == 0 {
+	rescued, err := d.Recoverable(ctx)
+	if err != nil {
 		return err
 	}
-	return d.withCopy(ctx, func(core *crdt.Doc) error {
-		for e, err := range core.Commits() {
-			if err != nil {
-				return err
-			}
-			if e.Void && slices.Contains(own, e.ID) {
-				return fmt.Errorf("%w: commit %s is void, since this device has lost its role; recover its edits: %s",
-					crdt.ErrRole, e.ID, d.forkCommand([]commit.ID{e.ID}))
-			}
+	return d.use(ctx, func(s *state) error {
+		lost := slices.DeleteFunc(slices.Clone(rescued), s.stores)
+		id, void, err := s.core.VoidEdit(heads...)
+		if void {
+			lost = append(lost, []commit.ID{id})
 		}
-		return nil
+		if err != nil || len(lost) == 0 {
+			return err
+		}
+		return fmt.Errorf("%w: some edits are void, since this device has lost its role; recover them: %s",
+			crdt.ErrRole, d.forkCommand(lost[len(lost)-1]))
 	})
 }
 
@@ -143,7 +137,7 @@ func (d *Doc) pushToAny(ctx context.Context, circle *mesh.Circle, heads []commit
 	return failure
 }
 
-// deliverTo pushes commits to a member. If this device has made one of them, it then pulls: the member also confirms
+// deliverTo pushes commits to a member. A writer then pulls: the member also confirms
 // a commit that is void by a demotion of which this device has not heard.
 func (d *Doc) deliverTo(ctx context.Context, to peer.ID, heads []commit.ID) error {
 	for part := range slices.Chunk(heads, wire.LandmarksMax) {
@@ -151,8 +145,8 @@ func (d *Doc) deliverTo(ctx context.Context, to peer.ID, heads []commit.ID) erro
 			return err
 		}
 	}
-	own, err := d.ownCommits(ctx, heads)
-	if err != nil || len(own) == 0 {
+	role, err := d.Role(ctx, d.replica.author)
+	if err != nil || role < commit.Write {
 		return err
 	}
 	err = retry.Do(ctx, stream.IdleTimeout, isBusy, func() error { _, err := d.pull(ctx, to); return err })
