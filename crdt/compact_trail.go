@@ -116,16 +116,7 @@ func (h *history) trailEdits() []trail.Edit {
 	for n := range edits {
 		edits[n] = trail.Edit{By: n, Voided: trail.None, Restored: trail.None}
 	}
-	var changes []int
-	for _, r := range h.removed {
-		changes = append(changes, r.commit)
-	}
-	if h.private != nil {
-		for _, a := range h.private.amendments {
-			changes = append(changes, a.commit)
-		}
-	}
-	for _, change := range slices.Compact(append(changes, h.graph.Len()-1)) {
+	for _, change := range slices.Compact(append(h.membershipChanges(), h.graph.Len()-1)) {
 		void := h.voidGiven(change)
 		for n := range edits {
 			switch e := &edits[n]; {

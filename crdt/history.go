@@ -12,22 +12,25 @@ import (
 // history holds the commits of a document without their operations: the graph, the authors and the roles. It refers to
 // commits and authors by number.
 type history struct {
-	graph    causal.Graph
-	ids      []commit.ID
-	index    map[commit.ID]int // the numbers of the commits that are indexed so far
-	indexed  int               // the number of those commits
-	gens     []uint32
-	author   []int32 // of each commit
-	last     []int   // commit of each author
-	authors  []commit.Author
-	known    map[commit.Author]int32
-	grants   map[commit.Author][]grant
-	roles    map[commit.Author]commit.Role // a cache of the present roles of authors with grants
-	removed  []grant                       // those after which the author may not write
-	undos    map[int][]int                 // the commits that each commit undoes, all by the same author
-	unmarked []bool                        // true for the commits that markOf has found to be no migration
-	skipped  []int                         // commits without effect in the end
-	revived  []int                         // void commits with an effect in the end, ascending
+	graph   causal.Graph
+	ids     []commit.ID
+	index   map[commit.ID]int // the numbers of the commits that are indexed so far
+	indexed int               // the number of those commits
+	gens    []uint32
+	author  []int32 // of each commit
+	last    []int   // commit of each author
+	authors []commit.Author
+	known   map[commit.Author]int32
+	grants  map[commit.Author][]grant
+	roles   map[commit.Author]commit.Role // a cache of the present roles of authors with grants
+	removed []grant                       // those after which the author may not write
+	undos   map[int][]int                 // the commits that each commit undoes, all by the same author
+	skipped []int                         // commits without effect in the end
+	revived []int                         // void commits with an effect in the end, ascending
+
+	commitMarks map[int]string // see markOf
+	markKnown   []bool         // by commit
+	reviewed    int            // the membershipVersion at the last review of all migrations; 0 makes one due
 
 	base      *base // the state that commit 0 stands for after compaction, or nil
 	baseTrail trailSearch
@@ -45,11 +48,12 @@ type grant struct {
 
 func newHistory() *history {
 	h := &history{
-		index:  make(map[commit.ID]int),
-		known:  make(map[commit.Author]int32),
-		grants: make(map[commit.Author][]grant),
-		roles:  make(map[commit.Author]commit.Role),
-		undos:  make(map[int][]int),
+		index:       make(map[commit.ID]int),
+		known:       make(map[commit.Author]int32),
+		grants:      make(map[commit.Author][]grant),
+		roles:       make(map[commit.Author]commit.Role),
+		commitMarks: make(map[int]string),
+		undos:       make(map[int][]int),
 	}
 	h.horizons = horizon.NewTracker(h, horizon.None)
 	return h

@@ -11,16 +11,30 @@ import (
 // A migration is edits that several members may make concurrently, and that must count once. It has commits of its own,
 // which begin by clearing a register in the root that never has a value. Releases that do not know this mark merge them
 // as ordinary edits.
+//
+//	migrate_review.go     which migrations need a look; read this first
+//	migrate_changeset.go  their effects on each object
+//	migrate_correct.go    the member that corrects, and the corrections of registers and counters
+//	migrate_sequence.go   those of texts and lists, whose history is in migrate_elements.go
+//	migrate_carry.go      edits of a register that are concurrent with its conversion
+//	migrate_revive.go     void migrations
 const (
 	migrationMark  = "$migration:" // and the name
-	correctionMark = "$correction" // of the edits that CorrectUndos makes for a migration
+	correctionMark = "$correction" // and ":" and the ID of the first corrected commit
+	carryMark      = "$carry"      // likewise
+	revivalMark    = "$revival"    // likewise
 )
 
+func isRepair(mark string) bool {
+	return strings.HasPrefix(mark, correctionMark) || strings.HasPrefix(mark, carryMark) || strings.HasPrefix(mark, revivalMark)
+}
+
 // Migrate makes the edits of f a migration, in a Tx of [Doc.Transact]. No undo reverts it. Its author corrects it when
-// concurrent commits arrive ([Doc.CorrectUndos]):
+// concurrent commits arrive ([Doc.CorrectUndos]), or another writer after the author's removal:
 //
 //   - Its registers yield to concurrent edits.
 //   - Of concurrent migrations with one name, only one adds to a counter, and equal insertions stay once.
+//   - If it becomes void, the counters and texts that valid edits have changed keep their migrated content.
 //
 // The name "" is for conversions, which replace a value by an equal one of another kind. Conversions are applied first,
 // then named migrations, then the other edits of the Tx, so none may depend on a later one.
@@ -48,118 +62,45 @@ func sortByMark(edits []edit) {
 	slices.SortStableFunc(edits, func(a, b edit) int { return cmp.Compare(rank(a), rank(b)) })
 }
 
-// markOf returns the mark of a migration, a correction or a trail, or "" for any other commit.
-func (f *rollback) markOf(n int) string {
-	h := f.doc.history
-	if n == 0 || (n < len(h.unmarked) && h.unmarked[n]) {
-		return ""
-	}
-	_, ops, err := f.from.commit(h.ids[n])
-	if err != nil || len(ops.Objects) == 0 { // it may be locked
-		f.fail(err)
-		return ""
-	}
-	first := ops.Objects[0]
-	isMark := strings.HasPrefix(first.Key, migrationMark) || first.Key == correctionMark || first.Key == trailMark
-	for op := range ops.All() {
-		if isMark && first.Kind == commit.Register && op.Object == 0 && op.Code == commit.OpClear {
-			return first.Key
-		}
-		if op.Object >= 0 {
-			break
-		}
-	}
-	h.unmarked = append(h.unmarked, make([]bool, max(0, n+1-len(h.unmarked)))...)
-	h.unmarked[n] = true
-	return ""
-}
-
 // withoutMigrations removes the commits that no undo reverts. Those that cannot be read stay, and fail the undo.
 func (d *Doc) withoutMigrations(commits []int) []int {
 	f := &rollback{doc: d, from: d.source(nil)}
 	return slices.DeleteFunc(slices.Clone(commits), func(n int) bool { return f.markOf(n) != "" })
 }
 
-// A migration is the consecutive commits of one author that have one mark.
-type migration struct {
-	mark    string
-	commits []int
-	effects []*effect
-	byPath  map[string]*effect
-}
-
-func (m *migration) last() int { return m.commits[len(m.commits)-1] }
-
-// An effect is a migration's change of one object.
-type effect struct {
-	path     []name
-	cleared  bool
-	set      bool
-	added    amount
-	inserted []string // the data of each insertion
-}
-
-// pathKey identifies an object.
-func pathKey(path []name) string {
-	var key []byte
-	for _, n := range path {
-		key = append(append(key, n.key...), 0xff, byte(n.kind)) // keys are UTF-8
-	}
-	return string(key)
-}
-
-// on returns the effect on an object, which is zero if there is none.
-func (m *migration) on(path []name) effect {
-	if e := m.byPath[pathKey(path)]; e != nil {
-		return *e
-	}
-	return effect{}
-}
-
-// migrations returns the migrations among some commits, without void ones.
-func (f *rollback) migrations(commits []int) (list []*migration) {
+// markOf returns the mark of a migration, a repair or a trail, or "" for any other commit.
+func (f *rollback) markOf(n int) string {
 	h := f.doc.history
-	slices.Sort(commits)
-	byLast := make(map[int]*migration)
-	for _, n := range commits {
-		mark := f.markOf(n)
-		if mark == "" || mark == trailMark || h.isVoid(h.graph.Heads(), n) {
-			continue
-		}
-		parents := h.graph.Parents(nil, n)
-		m := byLast[parents[0]]
-		if m == nil || len(parents) > 1 || m.mark != mark || h.author[m.last()] != h.author[n] {
-			m = &migration{mark: mark, byPath: make(map[string]*effect)}
-			list = append(list, m)
-		}
-		m.commits, byLast[n] = append(m.commits, n), m
-		for path, op := range f.edits(n) {
-			m.add(path, op)
-		}
+	known := n < len(h.markKnown) && h.markKnown[n]
+	if known || n == 0 || h.private.isLocked(n) {
+		return h.commitMarks[n]
 	}
-	return list
+	_, ops, err := f.from.commit(h.ids[n])
+	if err != nil {
+		f.fail(err)
+		return ""
+	}
+	h.noteMark(n, ops)
+	return h.commitMarks[n]
 }
 
-func (m *migration) add(path []name, op commit.Op) {
-	e := m.byPath[pathKey(path)]
-	if e == nil {
-		e = &effect{path: path}
-		m.effects, m.byPath[pathKey(path)] = append(m.effects, e), e
+// noteMark records the mark of a commit, which spares markOf reading it.
+func (h *history) noteMark(n int, ops *commit.Ops) {
+	h.markKnown = append(h.markKnown, make([]bool, max(0, n+1-len(h.markKnown)))...)
+	h.markKnown[n] = true
+	if n == 0 || len(ops.Objects) == 0 || ops.Objects[0].Kind != commit.Register {
+		return
 	}
-	switch op.Code {
-	case commit.OpClear:
-		e.cleared = true
-	case commit.OpSet:
-		e.set = true
-	case commit.OpAdd:
-		e.added.add(op.Delta)
-	case commit.OpInsert:
-		e.inserted = append(e.inserted, string(op.Data))
+	mark := ops.Objects[0].Key
+	if !strings.HasPrefix(mark, migrationMark) && !isRepair(mark) && mark != trailMark {
+		return
 	}
-}
-
-// crossedMigrations returns the author's migrations that any of the late commits had not seen.
-func (f *rollback) crossedMigrations(late []int) []*migration {
-	d := f.doc
-	return f.migrations(d.history.missedBy(late, func(n int) bool { return d.history.authorOf(n) == d.author }))
+	for op := range ops.All() {
+		if op.Object == 0 && op.Code == commit.OpClear {
+			h.commitMarks[n] = mark
+		}
+		if op.Object >= 0 {
+			return
+		}
+	}
 }

@@ -5,7 +5,6 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/sequence"
 	"github.com/p2pnode/p2pnode/internal/base/diff"
 )
@@ -56,56 +55,87 @@ func (t Text) carry(pos int, theirs, edits []sequence.Run, edited []rune) {
 	}
 }
 
-// A passage is a range of the present elements of a text or list.
-type passage struct{ start, end int }
-
-// sequence removes the migration's insertions into a text or list that the winner has made too.
-func (c *correction) sequence(o *object, e effect, winner *migration) {
-	p, theirs := c.tx.pathOf(e.path), winner.on(e.path).inserted
-	if p.edited {
+// sequence removes the migration's insertions into a text or list that a winning rival has made too.
+func (c *correction) sequence() {
+	winner := c.winner()
+	if winner == nil {
 		return
 	}
-	mine := strings.Join(e.inserted, "")
-	same := mine == strings.Join(theirs, "")
-	if t, ok := o.content.(*text); ok && (same || c.own.mark == migrationMark) {
-		if c.hadNothing(o, c.own) && c.hadNothing(o, winner) && c.mergeCopies(o, t, e, winner) {
-			return
+	theirs := winner.on(c.path).inserted
+	same := c.own.on(c.path).text() == winner.on(c.path).text()
+	t, isText := c.target.content.(*text)
+	areCopies := isText && (same || c.own.isConversion()) && c.hadNothing(c.own) && c.hadNothing(winner)
+	if c.withdrawn(c.own) {
+		if areCopies {
+			c.repeatDeletions(winner)
 		}
+		return
 	}
-	for _, at := range slices.Backward(c.insertions(o)) {
+	if isText && c.isRepairedByHand(winner) {
+		return
+	}
+	if areCopies && c.mergeCopies(t, winner) {
+		return
+	}
+	for _, at := range slices.Backward(c.passages(c.own.has)) {
 		var data string
-		if t, ok := o.content.(*text); ok {
-			data = string(t.runes(at.start, at.end-at.start))
+		if isText {
+			data = t.rope.Part(at.start, at.end-at.start)
 		} else {
-			data = strings.Join(o.content.(*list).part(at.start, at.end-at.start), "")
+			data = strings.Join(c.target.content.(*list).part(at.start, at.end-at.start), "")
 		}
 		i := slices.Index(theirs, data)
 		if i >= 0 {
 			theirs = slices.Delete(slices.Clone(theirs), i, i+1)
 		}
 		if same || i >= 0 {
-			c.tx.delete(p, at.start, at.end-at.start)
+			c.tx.delete(c.tx.pathOf(c.path), at.start, at.end-at.start)
 		}
 	}
 }
 
-// mergeCopies carries the edits of the author's copy of a text over to the winner's, and deletes it. It reports false
-// unless the two lie apart.
-func (c *correction) mergeCopies(o *object, t *text, e effect, winner *migration) bool {
-	mine, theirs := c.copyOf(o, c.own), c.copyOf(o, winner)
+// isRepairedByHand reports whether users that saw the text twice have deleted most of it once. A correction would then
+// delete the rest.
+func (c *correction) isRepairedByHand(winner *changeset) bool {
+	deletedAlone := func(e, other element) bool {
+		return slices.ContainsFunc(e.Deleted, func(n int) bool { return c.markOf(n) == "" && c.wasShown(other.stretch, []int{n}) })
+	}
+	twins, repaired := c.twins(winner), 0
+	for _, t := range twins {
+		if deletedAlone(t.mine, t.theirs) || deletedAlone(t.theirs, t.mine) {
+			repaired++
+		}
+	}
+	return repaired > len(twins)/2
+}
+
+// repeatDeletions deletes from the winner's copy the code points that late edits have deleted from the withdrawn one.
+func (c *correction) repeatDeletions(winner *changeset) {
+	isEdit := func(n int) bool { return c.markOf(n) == "" && !c.saw(n, winner) }
+	var deleted []element
+	for _, t := range c.twins(winner) {
+		if slices.ContainsFunc(t.mine.Deleted, isEdit) {
+			deleted = append(deleted, t.theirs)
+		}
+	}
+	c.newSplicer().delete(deleted)
+}
+
+// mergeCopies carries the edits of the migration's copy of a text over to the winner's, and deletes it. It reports
+// false unless the two lie apart.
+func (c *correction) mergeCopies(t *text, winner *changeset) bool {
+	mine, theirs := c.copyOf(c.own), c.copyOf(winner)
 	if mine.start < theirs.end && theirs.start < mine.end {
 		return false
 	}
-	edits, theirEdits := c.editsOf(o, c.own, mine), c.editsOf(o, winner, theirs)
-	edited := t.runes(mine.start, mine.end-mine.start)
-	switch old, theirOld := strings.Join(e.inserted, ""), strings.Join(winner.on(e.path).inserted, ""); {
-	case old == theirOld:
-	case c.hasSetSince(winner, beside(e.path, commit.Register)): // that edit is carried over too
-		edits = runsBetween(theirOld, string(edited))
-	default:
-		theirEdits = runsBetween(old, string(t.runes(theirs.start, theirs.end-theirs.start)))
+	old, _ := c.baseOf(c.own)
+	theirOld, _ := c.baseOf(winner)
+	edits, theirEdits := editsOf(old, mine), editsOf(theirOld, theirs)
+	if dataOf(old) != dataOf(theirOld) {
+		theirEdits = runsBetween(dataOf(old), t.rope.Part(theirs.start, theirs.end-theirs.start))
 	}
-	text := Text{c.tx, c.tx.pathOf(e.path)}
+	edited := t.runes(mine.start, mine.end-mine.start)
+	text := Text{c.tx, c.tx.pathOf(c.path)}
 	text.Delete(mine.start, len(edited))
 	if theirs.start >= mine.end {
 		theirs.start -= len(edited)
@@ -114,90 +144,36 @@ func (c *correction) mergeCopies(o *object, t *text, e effect, winner *migration
 	return true
 }
 
-// editsOf returns the runs that lead from a migration's copy of a text to the passage that it is now.
-func (c *correction) editsOf(o *object, m *migration, at passage) (runs []sequence.Run) {
-	pos := 0
-	for _, r := range c.runs(o, []int{m.last()}) {
-		start := pos
-		if r.Is {
-			pos += r.N
-		}
-		if !r.Was {
-			r.N = max(0, min(pos, at.end)-max(start, at.start))
-		}
-		runs = append(runs, r)
-	}
-	return runs
-}
-
-// hasSetSince reports whether the author's migration follows an edit of a register that a rival had not seen.
-func (c *correction) hasSetSince(rival *migration, path []name) bool {
-	h := c.doc.history
-	var earlier writeSet
-	for _, n := range h.unseenCommits(h.graph.Parents(nil, c.own.commits[0]), rival.commits[:1]) {
-		c.fail(earlier.load(c.from, n))
-	}
-	return earlier.covers(path)
-}
-
-// runs compares a text or list with its state at a version.
-func (c *correction) runs(o *object, version []int) []sequence.Run {
-	runs, err := c.doc.runs(o, c.doc.history.named(version))
-	c.fail(err)
-	return runs
-}
-
-func (c *correction) hadNothing(o *object, m *migration) bool {
-	before := c.runs(o, c.doc.history.graph.Parents(nil, m.commits[0]))
-	return !slices.ContainsFunc(before, func(r sequence.Run) bool { return r.Was })
-}
-
-// survivors reports, for each present element, whether a version had it.
-func (c *correction) survivors(o *object, version []int) (had []bool) {
-	for _, r := range c.runs(o, version) {
-		if r.Is {
-			had = append(had, slices.Repeat([]bool{r.Was}, r.N)...)
-		}
-	}
-	return had
-}
-
-// insertions returns the passages that the author's migration has inserted, in order.
-func (c *correction) insertions(o *object) (list []passage) {
-	before := c.survivors(o, c.doc.history.graph.Parents(nil, c.own.commits[0]))
-	after := c.survivors(o, []int{c.own.last()})
-	for i := range min(len(before), len(after)) {
-		switch last := len(list) - 1; {
-		case before[i] || !after[i]:
-		case last >= 0 && list[last].end == i:
-			list[last].end++
-		default:
-			list = append(list, passage{i, i + 1})
-		}
-	}
-	return list
+// hadNothing reports whether the text was empty before a migration.
+func (c *correction) hadNothing(m *changeset) bool {
+	before := c.doc.history.graph.Parents(nil, m.first())
+	return !slices.ContainsFunc(c.outline(), func(s stretch) bool { return c.wasShown(&s, before) })
 }
 
 // copyOf returns the passage that a migration has made, with the edits of the members that had seen no other copy.
-func (c *correction) copyOf(o *object, m *migration) passage {
-	h, path := c.doc.history, o.names()
-	var others []int
-	for _, other := range append(slices.Clone(c.rivals), c.own) {
-		if other != m && len(other.on(path).inserted) > 0 {
-			others = append(others, other.commits[0])
+func (c *correction) copyOf(m *changeset) passage {
+	runs, carry := append(c.rivals(), c.own), c.markFor(carryMark, m)
+	list := c.passages(func(n int) bool {
+		sawOther := slices.ContainsFunc(runs, func(other *changeset) bool { return other != m && c.saw(n, other) })
+		return m.has(n) || c.markOf(n) == carry || (c.saw(n, m) && !sawOther)
+	})
+	if len(list) == 0 {
+		return passage{}
+	}
+	return passage{list[0].start, list[len(list)-1].end}
+}
+
+// editsOf returns the runs that lead from a migration's copy of a text to the passage that it is now.
+func editsOf(base []element, at passage) (runs []sequence.Run) {
+	pos := at.start
+	for _, group := range adjacent(base) {
+		first := group[0]
+		stays := first.shown() && first.start() >= pos
+		if stays {
+			runs = append(runs, sequence.Run{N: first.start() - pos, Is: true})
+			pos = first.start() + len(group)
 		}
+		runs = append(runs, sequence.Run{N: len(group), Was: true, Is: stays})
 	}
-	version := []int{m.last()}
-	for n := m.last() + 1; n < h.graph.Len(); n++ {
-		saw := func(commit int) bool { return h.graph.Contains([]int{n}, commit) }
-		if !h.private.isLocked(n) && saw(m.last()) && !slices.ContainsFunc(others, saw) {
-			version = h.graph.Reduce(append(version, n))
-		}
-	}
-	had := c.survivors(o, version)
-	at := passage{max(0, slices.Index(had, true)), len(had)}
-	for at.end > at.start && !had[at.end-1] {
-		at.end--
-	}
-	return at
+	return append(runs, sequence.Run{N: at.end - pos, Is: true})
 }

@@ -53,6 +53,7 @@ func restore(snapshot []byte, author commit.Author, blocks Blocks) (*Doc, error)
 	}
 	r.mapping(d.root, 0)
 	r.End()
+	d.history.reviewed = d.history.membershipVersion() // a review would read the commits that the snapshot spares
 	d.rollbackLog = rollbackLog{since: d.history.graph.Len(), absent: true}
 	if err := r.Err(); err != nil {
 		return nil, fmt.Errorf("restore %s: %w: %w", d.id, ErrSnapshot, err)

@@ -48,6 +48,7 @@ func (d *Doc) touchBelow(o *object) {
 
 // apply applies the operations of a commit.
 func (d *Doc) apply(s *step, ops *commit.Ops) {
+	s.history.noteMark(s.commit, ops)
 	objects := d.objects(ops.Objects)
 	for op := range ops.All() {
 		if op.Object >= 0 {
@@ -148,6 +149,7 @@ func (d *Doc) rebuild(ids []commit.ID, from *source) error {
 		d.noteAll(d.root)
 		d.noteNone(root)
 	}
+	h.reviewed = 0
 	d.history = h
 	d.root = root
 	d.touched = nil

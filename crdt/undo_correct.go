@@ -13,11 +13,15 @@ import (
 // copies misses one. The merge rules are fixed. So the undo's author corrects it when such an edit arrives.
 
 // CrossesUndo reports whether any of the commits that Apply has just applied is concurrent with an undo or a migration
-// of the author. Then call CorrectUndos.
+// of the author, or whether a removal or a new key may call for the correction of a migration. Then call CorrectUndos.
 func (d *Doc) CrossesUndo(applied []block.Block) bool {
 	late, undos := d.crossed(applied)
 	f := &rollback{doc: d, from: d.source(nil)}
-	return slices.ContainsFunc(undos, d.isOwnUndo) || len(f.crossedMigrations(late)) > 0
+	if len(f.toReview(late)) > 0 || f.err != nil {
+		return true
+	}
+	d.history.reviewed = d.history.membershipVersion()
+	return slices.ContainsFunc(undos, d.isOwnUndo)
 }
 
 func (d *Doc) isOwnUndo(n int) bool {
@@ -72,12 +76,14 @@ func (d *Doc) CorrectUndos(applied []block.Block) error {
 	}
 	undone, err := d.correctCrossed(late, undos)
 	if err != nil {
+		d.history.reviewed = 0
 		return fmt.Errorf("correct undos in %s: %w", d.id, err)
 	}
 	if len(migrated) == 0 {
 		return d.upkeep(undone)
 	}
 	if err := d.writable(); err != nil {
+		d.history.reviewed = 0
 		return err
 	}
 	// Both were computed from the present state, so only one may edit an object.
@@ -103,10 +109,11 @@ func (d *Doc) correctCrossed(late, undos []int) ([]edit, error) {
 }
 
 // isHollow reports whether a late undo shows an erased item without its content. Its author had seen the erasure, and
-// so corrects nothing. That falls to the author of the last crossed undo of the item.
+// so corrects nothing. That falls to the author of the last crossed undo of the item. Edits of the blank item, such as a
+// move, do not change that.
 func (f *rollback) isHollow(live []name, late, undos []int) bool {
 	d, h, o := f.doc, f.doc.history, f.doc.root.descend(live)
-	if !o.isThere() || o.parent.child(placeName()).isThere() {
+	if !o.isThere() {
 		return false
 	}
 	writes := func(n int, path []name) bool {

@@ -47,7 +47,8 @@ func newBareTeam(t *testing.T, size int) (team []*bareDoc) {
 }
 
 func (d *bareDoc) check(err error) {
-	if d.t.Helper(); err != nil {
+	if err != nil {
+		d.t.Helper()
 		d.t.Fatal(err)
 	}
 }

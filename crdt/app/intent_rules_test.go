@@ -31,9 +31,12 @@ const firstSum = 1 << 44
 type waiver string
 
 const (
-	oneWins     waiver = "a plain number or string has a concurrent edit"
-	thirdDevice waiver = "a text is converted twice among three devices"
+	twoKinds    waiver = "a field gets its first value concurrently in two kinds"
+	thirdDevice waiver = "a third device deletes a letter that a correction moves"
 	wasPacked   waiver = "a packed slice has a concurrent edit"
+
+	releaseMisreads waiver = "release 0.3.0 misreads a collection that another type has edited"
+	releaseRewrites waiver = "release 0.3.0 rewrites a value of another kind beside a concurrent edit"
 )
 
 type intent struct {
@@ -41,7 +44,9 @@ type intent struct {
 	key, member string
 	value       int64
 	letter      string
-	merges      bool // the type is a counter or text
+	sum         int64  // after the edit
+	note        string // likewise
+	merges      bool   // the type is a counter or text
 	number      int
 	seen        uint64 // edits, its own included
 }
@@ -76,11 +81,18 @@ func (h *history) check() error {
 		byKey[in.key] = append(byKey[in.key], in)
 	}
 	readers := []reflect.Type{h.types[0]}
-	for _, d := range h.devices {
-		if !bytes.Equal(d.Dump(), h.devices[0].Dump()) {
+	dump := h.devices[0].Dump()
+	for i, d := range h.devices {
+		if i > 0 && !bytes.Equal(d.Dump(), dump) {
 			return errors.New("the devices differ")
 		}
-		readers = append(readers, d.holder)
+		if !slices.Contains(readers, d.holder) {
+			readers = append(readers, d.holder)
+		}
+	}
+	if w := h.releaseWaiver(); w != "" {
+		h.Waived[w] += len(h.intents) * len(readers)
+		return nil
 	}
 	for _, holder := range readers {
 		c, root, v := h.devices[0].read(docOf(holder))
@@ -169,54 +181,90 @@ func checkSecret(v reflect.Value, all intents) error {
 	return nil
 }
 
-// waiverOf returns the limit that covers one of the edits of a number or text.
-func (h *history) waiverOf(in *intent, all intents) waiver {
-	converted := func(o *intent) bool { return all.any(func(c *intent) bool { return c.merges && c != o && o.saw(c) }) }
-	plain := func(o *intent) bool { return !o.merges && !converted(o) }
-	switch {
-	case plain(in) && all.any(in.crosses), !converted(in) && all.any(func(o *intent) bool { return plain(o) && o.crosses(in) }):
-		return oneWins
-	case in.verb == cuts && len(h.devices) > 2 && all.any(func(a *intent) bool {
-		return !converted(a) && all.any(func(b *intent) bool { return !converted(b) && a.crosses(b) })
-	}):
-		return thirdDevice
+// A mix is the edits of one number or text. Plain edits replace each other, so the result builds on one of the latest.
+// An edit merges if its type does, or if it has seen one that does, and then it must count.
+type mix struct {
+	bases   intents // never empty
+	merging intents
+	limit   waiver // of the plain edits
+}
+
+func mixOf(all intents) mix {
+	merges := func(in *intent) bool { return all.any(func(o *intent) bool { return o.merges && in.saw(o) }) }
+	m, plain := mix{merging: all.where(merges)}, all.where(func(in *intent) bool { return !merges(in) })
+	for i, in := range plain {
+		if !plain[i+1:].any(func(o *intent) bool { return o.saw(in) }) {
+			m.bases = append(m.bases, in)
+		}
 	}
-	return ""
+	if len(plain) == 0 {
+		m.bases = intents{{}}
+	} else if m.merging.any(func(in *intent) bool { return !plain.any(in.saw) }) {
+		m.bases, m.limit = append(plain, &intent{}), twoKinds
+	}
+	return m
+}
+
+// count adds the edits of a mix to the tally.
+func (h *history) count(m mix, all intents) {
+	h.Checked += len(m.merging)
+	for range len(all) - len(m.merging) {
+		h.waives(m.limit)
+	}
 }
 
 func (h *history) checkSum(v reflect.Value, all intents) error {
-	m := memberOf(v, "Sum")
-	if !m.IsValid() {
+	member := memberOf(v, "Sum")
+	if !member.IsValid() {
 		return nil
 	}
-	sum := numberOf(m)
-	for _, in := range all {
-		if !h.waives(h.waiverOf(in, all)) && sum&in.value == 0 {
-			return fmt.Errorf("the sum %#x lacks #%d", numberOf(m), in.number)
-		}
-		sum &^= in.value
+	m, rest := mixOf(all), numberOf(member)
+	h.count(m, all)
+	for _, in := range m.merging {
+		rest -= in.value
 	}
-	if sum != 0 {
-		return fmt.Errorf("the sum %#x has %#x too much", numberOf(m), sum)
+	if !m.bases.any(func(in *intent) bool { return in.sum == rest }) {
+		return fmt.Errorf("the sum %#x builds on %#x, and not on one of %v", numberOf(member), rest, m.bases)
 	}
 	return nil
 }
 
+// isMovedAndCut reports whether a cut may miss its letter, which was typed into one of two copies of a converted text.
+func (h *history) isMovedAndCut(cut *intent, m mix) bool {
+	conversions := m.merging.where(func(in *intent) bool {
+		return !m.merging.any(func(o *intent) bool { return o.number != in.number && in.saw(o) })
+	})
+	return len(h.devices) > 2 && m.merging.of(types).any(func(in *intent) bool {
+		return in.letter == cut.letter && conversions.any(in.crosses)
+	})
+}
+
 func (h *history) checkNote(v reflect.Value, all intents) error {
-	m := memberOf(v, "Note")
-	if !m.IsValid() {
+	member := memberOf(v, "Note")
+	if !member.IsValid() {
 		return nil
 	}
-	for _, in := range all {
-		got, want := strings.Count(textOf(m), in.letter), 1
-		if in.verb == cuts {
-			want = 0
-		} else if all.any(func(o *intent) bool { return o.verb == cuts && o.letter == in.letter }) {
-			want = got
+	m, got, typed, cut := mixOf(all), textOf(member), "", ""
+	h.count(m, all)
+	for _, in := range m.merging {
+		if in.verb == types {
+			typed += in.letter
+			continue
 		}
-		if got > 1 || !h.waives(h.waiverOf(in, all)) && got != want {
-			return fmt.Errorf("%s of #%d is %d times in %q", in.letter, in.number, got, textOf(m))
+		if h.isMovedAndCut(in, m) {
+			h.Checked--
+			h.waives(thirdDevice)
+			got = strings.Replace(got, in.letter, "", 1)
 		}
+		cut += in.letter
+	}
+	letters := func(s, without string) string {
+		list := slices.DeleteFunc([]rune(s), func(r rune) bool { return strings.ContainsRune(without, r) })
+		slices.Sort(list)
+		return string(list)
+	}
+	if !m.bases.any(func(in *intent) bool { return letters(in.note+typed, cut) == letters(got, "") }) {
+		return fmt.Errorf("%q is not the result of one of %v with %q and without %q", textOf(member), m.bases, typed, cut)
 	}
 	return nil
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"reflect"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"testing"
@@ -23,9 +24,12 @@ var (
 // sometimes replaces. In the end every type must read what their intents allow: see intent_rules_test.go.
 func TestIntentAcrossVersions(t *testing.T) {
 	all, sum := families(), &tally{Waived: make(map[waiver]int)}
+	old := startRelease(t)
+	defer debug.SetGCPercent(debug.SetGCPercent(1000)) // the heap is tiny, and would be collected all the time
 	for seed := *historyFirst; seed < *historyFirst+*historyCount; seed++ {
 		cryptotest.SetGlobalRandom(t, seed)
-		h := &history{tally: sum, rng: rand.New(rand.NewPCG(seed, 1)), seed: seed}
+		h := &history{tally: sum, source: rand.NewPCG(seed, 1), seed: seed, release: old, layouts: make(map[string]bool)}
+		h.rng = rand.New(h.source)
 		h.family = pick(h.rng, all)
 		h.play(t)
 		if err := h.check(); err != nil {
@@ -48,12 +52,18 @@ type history struct {
 	family
 	seed    uint64
 	rng     *rand.Rand
+	source  *rand.PCG // of rng
+	release *release  // or nil
 	devices []*versioned
 	intents []*intent
 	clock   int // numbers the edits
 	serial  int // makes names and letters unique
 	packed  bool
 	story   []string
+
+	layouts  map[string]bool // see layoutOf
+	misled   bool            // the release has edited a value that it has misread
+	rewrites uint64          // its edits that have replaced a value by one of another kind
 }
 
 // versioned is a device with its version of the app.
@@ -74,8 +84,18 @@ func (h *history) note(d *versioned, format string, args ...any) {
 	h.story = append(h.story, fmt.Sprint(d.number, " ", fmt.Sprintf(format, args...)))
 }
 
+// runsRelease reports whether a device runs release 0.3.0. That one creates the value, and never upgrades.
+func (h *history) runsRelease(d *versioned) bool { return h.release != nil && d.number == 0 }
+
 func (h *history) upgrade(d *versioned) {
+	if d.holder != nil && h.runsRelease(d) {
+		return
+	}
 	d.holder = pick(h.rng, h.types)
+	for h.runsRelease(d) && strings.Contains(d.holder.String(), "rowRenamed") { // it lacks the tag
+		d.holder = pick(h.rng, h.types)
+	}
+	h.layouts[layoutOf(d.holder)] = true
 	h.note(d, "runs %s", strings.ReplaceAll(d.holder.String(), reflect.TypeFor[Text]().PkgPath(), ""))
 }
 
@@ -90,7 +110,7 @@ func (h *history) play(t *testing.T) {
 	for range 3 + h.rng.IntN(12) {
 		switch d, x := pick(h.rng, h.devices), h.rng.IntN(12); {
 		case x < 8:
-			h.edit(d, h.change)
+			h.edit(d)
 		case x < 11:
 			h.pull(d, pick(h.rng, h.devices))
 		default:
@@ -98,6 +118,9 @@ func (h *history) play(t *testing.T) {
 		}
 	}
 	h.heal()
+	if h.release != nil {
+		h.askRelease(h.devices[0], false)
+	}
 }
 
 func (h *history) pull(d, from *versioned) bool {
@@ -128,10 +151,19 @@ type editing struct {
 	holder reflect.Value
 }
 
-func (h *history) edit(d *versioned, f func(editing)) {
+func (h *history) edit(d *versioned) {
+	f := h.change
+	if h.clock == 0 {
+		f = h.fill
+	}
 	h.clock++
 	d.seen |= 1 << h.clock
-	d.edit(docOf(d.holder), func(v reflect.Value) { f(editing{h, d, through(v.Field(0))}) })
+	change := func(v reflect.Value) { f(editing{h, d, through(v.Field(0))}) }
+	if h.runsRelease(d) {
+		h.editInRelease(d, change)
+	} else {
+		d.edit(docOf(d.holder), change)
+	}
 }
 
 func (e editing) intend(in intent) {
@@ -154,17 +186,20 @@ func (h *history) size() int {
 	return scalarItemsMax + h.rng.IntN(2)
 }
 
+// fill makes the first edit.
+func (h *history) fill(e editing) {
+	for _, key := range h.keys {
+		e.insert(key)
+	}
+	if h.keys == nil {
+		for range h.size() {
+			e.insert("")
+		}
+	}
+}
+
 func (h *history) furnish(d *versioned) {
-	h.edit(d, func(e editing) {
-		for _, key := range h.keys {
-			e.insert(key)
-		}
-		if h.keys == nil {
-			for range h.size() {
-				e.insert("")
-			}
-		}
-	})
+	h.edit(d)
 	_, root, _ := d.read(docOf(d.holder))
 	flat := root.Get("V").Flat()
 	if flat.Type() == docvalue.Array && flat.Len() > 0 && h.keys != nil == (flat.Len() == len(h.keys)) && h.rng.IntN(3) == 0 {
@@ -292,7 +327,7 @@ func (e editing) changeElement(key string, v reflect.Value) {
 func (e editing) add(key string, v reflect.Value, n int64) {
 	if m := memberOf(v, "Sum"); m.IsValid() {
 		setNumber(m, numberOf(m)+n)
-		e.intend(intent{verb: adds, key: key, member: "Sum", value: n, merges: merges(v)})
+		e.intend(intent{verb: adds, key: key, member: "Sum", value: n, sum: numberOf(m), merges: merges(v)})
 	}
 }
 
@@ -307,7 +342,7 @@ func (e editing) typeIn(key string, v reflect.Value) {
 	if m := memberOf(v, "Note"); m.IsValid() {
 		text, letter := []rune(textOf(m)), e.letter()
 		setText(m, string(slices.Insert(text, e.rng.IntN(len(text)+1), []rune(letter)...)))
-		e.intend(intent{verb: types, key: key, member: "Note", letter: letter, merges: merges(v)})
+		e.intend(intent{verb: types, key: key, member: "Note", letter: letter, note: textOf(m), merges: merges(v)})
 	}
 }
 
@@ -315,6 +350,6 @@ func (e editing) cut(key string, v reflect.Value) {
 	if m := memberOf(v, "Note"); m.IsValid() && textOf(m) != "" {
 		letter := string(pick(e.rng, []rune(textOf(m))))
 		setText(m, strings.ReplaceAll(textOf(m), letter, ""))
-		e.intend(intent{verb: cuts, key: key, member: "Note", letter: letter, merges: merges(v)})
+		e.intend(intent{verb: cuts, key: key, member: "Note", letter: letter, note: textOf(m), merges: merges(v)})
 	}
 }

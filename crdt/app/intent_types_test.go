@@ -274,3 +274,9 @@ func merges(element reflect.Value) bool {
 	}
 	return false
 }
+
+// Stamped has an embedded field, which reflect.StructOf cannot generate.
+type Stamped struct {
+	time.Time
+	N int
+}

@@ -18,12 +18,6 @@ type model struct {
 	members []*model
 }
 
-// Stamped has an embedded field, which reflect.StructOf cannot generate.
-type Stamped struct {
-	time.Time
-	N int
-}
-
 func generate(r *rand.Rand, depth int) *model {
 	oneOf := func(members []*model, values ...any) *model {
 		pick := func() reflect.Type { return reflect.TypeOf(values[r.IntN(len(values))]) }

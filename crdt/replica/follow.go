@@ -121,7 +121,7 @@ func (s *state) recordOwn(origin string, author commit.Author) {
 	}
 }
 
-// recordRest records the step that the change's operation has made, and takes all queued ones.
+// recordRest records the step that the change's operation has made.
 func (c *change) recordRest() {
 	s := c.state
 	if s.recorded == nil {
@@ -140,5 +140,4 @@ func (c *change) recordRest() {
 		}
 	}
 	s.record(step)
-	c.steps, s.steps = s.steps, nil
 }

@@ -40,12 +40,9 @@ func (d *Doc) integrate(ctx context.Context, from peer.ID, blocks []block.Block,
 	c, err := d.writeInTurn(ctx, func(c *change) error { return c.apply(blocks, heads) })
 	report := c.report
 	if d.private && err == nil && len(report.Applied) > 0 {
-		d.mesh.Spread(from, report.Applied, c.heads)
+		d.mesh.Spread(from, report.Applied, c.appliedHeads)
 		d.reportLostWork(ctx, report.Applied)
 		d.followRecovery(report.Applied)
-	}
-	if err == nil && len(report.Applied) > 0 {
-		d.correctUndos(ctx, report.Applied)
 	}
 	report.Rejected = invalid(report)
 	r := d.replica
@@ -107,22 +104,5 @@ func (d *Doc) reportForks(list []crdt.Fork) {
 		}
 		r.log.Warn("author has two histories", "doc", d.id, "author", f.Author, "commit", f.ID1, "other", f.ID2)
 		r.o.Judge.Report(roster.Peer(f.Author), FaultForked)
-	}
-}
-
-// correctUndos restores the edits among received commits that an undo of this node has overridden. A failure is only
-// logged, since the commits are stored. The caller holds the turn.
-func (d *Doc) correctUndos(ctx context.Context, applied []block.Block) {
-	ctx = context.WithoutCancel(ctx) // the commits do not arrive again
-	crossed := false
-	err := d.useInTurn(ctx, func(s *state) error {
-		crossed = s.core.CrossesUndo(applied) && s.core.Role(d.replica.author) >= commit.Write
-		return nil
-	})
-	if crossed {
-		_, err = d.commitEdit(ctx, nil, func(core *crdt.Doc) error { return core.CorrectUndos(applied) })
-	}
-	if err != nil {
-		d.replica.log.Warn("restore edits that are concurrent with an undo", "doc", d.id, "err", err)
 	}
 }

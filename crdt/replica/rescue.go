@@ -63,10 +63,10 @@ func (d *Doc) rescueFromCommits(ctx context.Context, c *change) error {
 		return err
 	}
 	core, me := before.core, d.replica.author
-	if n := len(c.own); n > 0 { // edits that are written together with the change
+	if n := c.early; n > 0 { // edits that are written together with the change
 		last, _ := commit.IDOf(c.own[n-1].Cid())
 		before.blocks.keep(c.own...)
-		if _, err := core.Apply(c.own, []crdt.Head{{ID: last, Signature: commit.Sign(c.key, d.id, last)}}); err != nil {
+		if _, err := core.Apply(c.own[:n], []crdt.Head{{ID: last, Signature: commit.Sign(c.key, d.id, last)}}); err != nil {
 			return err
 		}
 	}

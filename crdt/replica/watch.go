@@ -150,11 +150,14 @@ func (d *Doc) deltas(ctx context.Context, c *change) []Delta {
 
 // deltasOfChange returns one delta for each object that each commit of a change touches.
 func (d *Doc) deltasOfChange(ctx context.Context, c *change) (list []Delta) {
-	for _, b := range c.own {
+	for _, b := range c.own[:c.early] {
 		list = d.appendDeltas(list, c.state.core, b, Delta{Local: true})
 	}
 	for _, b := range c.report.Applied {
 		list = d.appendDeltas(list, c.state.core, b, Delta{})
+	}
+	for _, b := range c.own[c.early:] {
+		list = d.appendDeltas(list, c.state.core, b, Delta{Local: true})
 	}
 	if len(c.report.Restored) > 0 || c.lockedChanged {
 		return []Delta{{}} // usually commits wait for their keys, or have just received them

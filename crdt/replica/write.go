@@ -3,6 +3,7 @@ package replica
 import (
 	"context"
 	"crypto/ed25519"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -66,7 +67,10 @@ func (d *Doc) prepare(ctx context.Context, n attempt, c *change, op operation) (
 	defer d.mu.Unlock()
 	*c = change{state: s, group: s.group, key: d.replica.o.Key, now: uint64(time.Now().UnixMilli())}
 	s.group = nil
-	crashed, err = d.guard(ctx, s, n, func() error { return c.run(op) })
+	crashed, err = d.guard(ctx, s, n, func() error { return c.run(op, n) })
+	if c.uncorrected != nil {
+		d.replica.log.Warn("correct an undo or a migration after concurrent edits", "doc", d.id, "err", c.uncorrected)
+	}
 	if err != nil {
 		c.group.end(d.unwritten(err))
 		d.drop(err)
@@ -164,7 +168,10 @@ type change struct {
 
 	group         *group        // the pending edits, or nil
 	own           []block.Block // commits made here
+	early         int           // how many of them precede the applied ones; the others are corrections
+	uncorrected   error         // why a correction was not made
 	report        crdt.Report   // the result of applying commits made elsewhere
+	appliedHeads  []crdt.Head   // before the corrections
 	heads         []crdt.Head
 	steps         []Step // for followers
 	lockedChanged bool   // the number of locked commits has changed
@@ -178,7 +185,7 @@ type change struct {
 
 // run seals the pending edits and runs op. It takes the heads and, if one is due, a snapshot at
 // once, because others may edit again before the change is written.
-func (c *change) run(op operation) (err error) {
+func (c *change) run(op operation, n attempt) (err error) {
 	if err := c.sealGroup(); err != nil {
 		return err
 	}
@@ -189,10 +196,17 @@ func (c *change) run(op operation) (err error) {
 		return err
 	}
 	c.lockedChanged = s.core.Locked() != locked
+	c.recordRest()
+	c.early = len(c.own)
+	if n == firstTry { // a correction that panics must not keep commits out
+		if err := c.correct(); err != nil {
+			return err
+		}
+	}
+	c.steps, s.steps = s.steps, nil
 	if c.heads, err = s.core.Heads(); err != nil {
 		return err
 	}
-	c.recordRest()
 	if c.base != nil || s.saved.outgrownBy(s.tip.Size+store.SizeOf(c.commits())) {
 		c.snapshot, err = s.core.Snapshot()
 	}
@@ -207,7 +221,7 @@ func (c *change) add(blocks ...block.Block) {
 
 // commits returns all new commits, parents first.
 func (c *change) commits() []block.Block {
-	return append(slices.Clip(c.own), c.report.Applied...)
+	return slices.Concat(c.own[:c.early], c.report.Applied, c.own[c.early:])
 }
 
 // sealGroup takes over the commits of the pending edits, and seals the one that is still open.
@@ -259,5 +273,27 @@ func (c *change) apply(blocks []block.Block, heads []crdt.Head) (err error) {
 		return err
 	}
 	c.state.blocks.keep(c.report.Applied...)
+	c.appliedHeads, err = c.state.core.Heads()
+	return err
+}
+
+// correct adds the corrections of undos and migrations that the change calls for. They reach the disk with their cause,
+// so no crash can come between the two. A correction that cannot be made does not fail the change.
+func (c *change) correct() error {
+	core, author, applied := c.state.core, commit.AuthorOf(c.key), c.report.Applied
+	if len(c.own)+len(applied) == 0 || !core.CrossesUndo(applied) || core.Role(author) < commit.Write {
+		return nil
+	}
+	c.uncorrected = core.CorrectUndos(applied)
+	if errors.Is(c.uncorrected, crdt.ErrHeads) || errors.Is(c.uncorrected, crdt.ErrEpoch) {
+		c.uncorrected = c.prepareEdit()
+		if c.uncorrected == nil {
+			c.uncorrected = core.CorrectUndos(applied)
+		}
+	}
+	if _, err := c.sealAll(); err != nil {
+		return err
+	}
+	c.state.recordOwn("", author)
 	return nil
 }

@@ -4,7 +4,7 @@ import "github.com/p2pnode/p2pnode/crdt/causal"
 
 // Lifetime is a run of adjacent elements that the same commits have inserted and deleted.
 type Lifetime struct {
-	N        int
+	First, N int   // their numbers
 	Inserted int   // -1 if the elements are older than the log
 	Deleted  []int // void commits too
 }
@@ -20,7 +20,7 @@ func (s *Sequence) Lifetimes(g *causal.Graph, judge Judge) (list []Lifetime) {
 		element, _ := w.number(&w.items[i])
 		for end := element + int(w.items[i].n); element < end; {
 			c, _, next := s.Made(element)
-			list = append(list, Lifetime{min(next, end) - element, c, deleted[i]})
+			list = append(list, Lifetime{element, min(next, end) - element, c, deleted[i]})
 			element = next
 		}
 	}

@@ -26,6 +26,9 @@ const (
 	ValueKey = "value"
 )
 
+// StartPrefix and a key name the map that records the conversions of that key's integer to a counter.
+const StartPrefix = "$start:"
+
 // DigitMax bounds clocks, and digits in both directions, so that no difference overflows.
 const DigitMax = 1 << 60
 

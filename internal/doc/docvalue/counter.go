@@ -4,14 +4,15 @@ import (
 	"strings"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/internal/base/docitem"
 )
 
 // Each member who converts an integer to a counter adds the integer to it. Beside a struct's field an object records
 // that, so that readers of all releases count it once, even before the conversions are corrected.
 const (
-	startPrefix = "$start:" // and the field's key
-	startAdded  = "added"   // a counter: the sum that the conversions have added
-	startOnce   = "once"    // a register: the sum after one of them
+	startPrefix = docitem.StartPrefix // and the field's key
+	startAdded  = "added"             // a counter: the sum that the conversions have added
+	startOnce   = "once"              // a register: the sum after one of them
 )
 
 // WithCount returns a counter with the sum v, in place of n.

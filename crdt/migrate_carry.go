@@ -1,0 +1,124 @@
+package crdt
+
+import (
+	"math"
+	"slices"
+	"unicode/utf8"
+
+	"github.com/p2pnode/p2pnode/crdt/commit"
+)
+
+// An old version of an app may set a register while a new one converts it, and the counter or text then hides that
+// edit. A carry changes the winning conversion's part, as if it had converted the register's final value.
+
+// contentOf returns a register's value as the content of a counter or text. ok is false if that kind cannot hold it.
+func contentOf(value string, kind commit.Kind) (content effect, ok bool) {
+	switch v := commit.Value([]byte(value)).(type) {
+	case int64:
+		content.added.add(v)
+		return content, kind == commit.Counter
+	case float64:
+		content.added.add(int64(v))
+		return content, kind == commit.Counter && v == math.Trunc(v) && math.Abs(v) < math.MaxInt64
+	case string:
+		return effect{inserted: []string{v}}, kind == commit.Text
+	case []byte:
+		return effect{inserted: []string{string(v)}}, kind == commit.Text && utf8.Valid(v)
+	}
+	return content, false
+}
+
+// plainEdits returns the edits that have set the converted register without knowing of a conversion.
+func (c *correction) plainEdits() []*changeset {
+	at, runs := beside(c.path, commit.Register), append(c.rivals(), c.own)
+	return c.all.changing(at, func(s *changeset) bool {
+		return s.mark == "" && s.on(at).set && !slices.ContainsFunc(runs, func(m *changeset) bool { return c.saw(s.first(), m) })
+	})
+}
+
+// finalContent returns the content that a conversion would have written after the plain edits of a version.
+func (c *correction) finalContent(m *changeset, edits []*changeset, version []int) effect {
+	h := c.doc.history
+	final := c.best(slices.DeleteFunc(slices.Clone(edits), func(s *changeset) bool {
+		return !h.graph.Contains(version, s.first()) || h.isVoid(version, s.first())
+	}))
+	if final != nil && !c.saw(m.first(), final) {
+		if content, ok := contentOf(final.on(beside(c.path, commit.Register)).value, c.target.name.kind); ok {
+			return content
+		}
+	}
+	return m.on(c.path)
+}
+
+// carry brings a conversion that stands up to date with the edits of its register.
+func (c *correction) carry() {
+	edits := c.plainEdits()
+	if len(edits) == 0 {
+		return
+	}
+	wanted := c.finalContent(c.own, edits, c.doc.history.tips())
+	switch content := c.target.content.(type) {
+	case *sum:
+		if slices.ContainsFunc(content.dots, c.isOwn) {
+			c.settle(wanted.added, append(c.repairs(carryMark, c.own), c.own))
+		}
+	case *text:
+		if base, ok := c.baseOf(c.own); ok && slices.ContainsFunc(c.target.made, c.isOwn) {
+			c.rewrite(base, wanted.text())
+		}
+	}
+}
+
+// baseOf returns the code points of a migration's copy of a text after its carries, without other edits. It repeats
+// each carry's comparison, since the text does not keep the order of new elements and deleted ones. ok is false if a
+// carry has done something else, as when two were concurrent.
+func (c *correction) baseOf(m *changeset) (base []element, ok bool) {
+	base, edits := c.elementsOf(m), c.plainEdits()
+	for _, carry := range c.repairs(carryMark, m) {
+		var next []element
+		old, added, wanted := base, c.elementsOf(carry), c.finalContent(m, edits, carry.commits[:1]).text()
+		for _, r := range runsBetween(dataOf(old), wanted) {
+			from := &added
+			if r.Was {
+				from = &old
+			}
+			n := min(r.N, len(*from))
+			if r.Is {
+				next = append(next, (*from)[:n]...)
+			}
+			*from = (*from)[n:]
+		}
+		if len(added) > 0 || dataOf(next) != wanted {
+			return base, false
+		}
+		base = next
+	}
+	return base, true
+}
+
+// rewrite edits some code points of the text so that they spell another string. The edits of them stay.
+func (c *correction) rewrite(old []element, to string) {
+	w, wanted, pos := c.newSplicer(), []rune(to), 0
+	if len(old) > 0 {
+		pos = slices.MinFunc(old, func(a, b element) int { return a.start() - b.start() }).start()
+	}
+	for _, r := range runsBetween(dataOf(old), to) {
+		switch {
+		case !r.Was:
+			w.insert(pos, r.N, string(wanted[:r.N]))
+		case r.Is:
+			w.restore(old[:r.N])
+		default:
+			w.delete(old[:r.N])
+		}
+		for i := 0; i < r.N && r.Was; i++ {
+			if len(old[0].Deleted) == 0 {
+				pos = old[0].end()
+			}
+			old = old[1:]
+		}
+		if r.Is {
+			wanted = wanted[r.N:]
+		}
+	}
+}

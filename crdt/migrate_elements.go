@@ -1,0 +1,189 @@
+package crdt
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/sequence"
+)
+
+// A stretch is adjacent elements of the corrected text or list. Its Deleted holds only valid commits.
+type stretch struct {
+	sequence.Lifetime
+	void bool // its insertion
+	pos  int  // the number of shown elements before it
+}
+
+func (s *stretch) shown() bool { return !s.void && len(s.Deleted) == 0 }
+
+// outline returns all elements that the text or list has ever had, in order.
+func (c *correction) outline() []stretch {
+	if c.stretches != nil {
+		return c.stretches
+	}
+	h, pos := c.doc.history, 0
+	void := h.Void(h.graph.Heads())
+	for _, l := range c.target.order().seq.Lifetimes(&h.graph, h) {
+		l.Inserted = max(l.Inserted, 0)
+		l.Deleted = slices.DeleteFunc(slices.Clone(l.Deleted), func(n int) bool { return sortedHas(void, n) })
+		s := stretch{l, sortedHas(void, l.Inserted), pos}
+		c.stretches = append(c.stretches, s)
+		pos += s.width()
+	}
+	return c.stretches
+}
+
+// wasShown reports whether the valid commits of a version show a stretch.
+func (c *correction) wasShown(s *stretch, version []int) bool {
+	has := func(n int) bool { return c.doc.history.graph.Contains(version, n) }
+	return !s.void && has(s.Inserted) && !slices.ContainsFunc(s.Deleted, has)
+}
+
+// A passage is a range of the present elements of a text or list.
+type passage struct{ start, end int }
+
+// passages returns the shown elements that the wanted commits have inserted, in order.
+func (c *correction) passages(wanted func(n int) bool) (list []passage) {
+	for _, s := range c.outline() {
+		switch last := len(list) - 1; {
+		case !s.shown() || !wanted(s.Inserted):
+		case last >= 0 && list[last].end == s.pos:
+			list[last].end += s.N
+		default:
+			list = append(list, passage{s.pos, s.pos + s.N})
+		}
+	}
+	return list
+}
+
+// An element is a code point or value that a changeset has inserted. It may be deleted.
+type element struct {
+	*stretch
+	offset    int    // in the stretch
+	data      string // as in an operation
+	insertion int    // its index in effect.inserted
+}
+
+// elementsOf returns the elements that a changeset has inserted, in the order of the text or list. It returns none if
+// an insertion had an invalid position.
+func (c *correction) elementsOf(m *changeset) (list []element) {
+	var written []element
+	for i, data := range m.on(c.path).inserted {
+		for _, one := range splitElements(c.target.name.kind, data) {
+			written = append(written, element{data: one, insertion: i})
+		}
+	}
+	var numbers []int
+	for i, s := range c.outline() {
+		for offset := 0; offset < s.N && m.has(s.Inserted); offset++ {
+			list = append(list, element{stretch: &c.stretches[i], offset: offset})
+			numbers = append(numbers, s.First+offset)
+		}
+	}
+	if len(list) != len(written) {
+		return nil
+	}
+	slices.Sort(numbers)
+	for i, e := range list {
+		k, _ := slices.BinarySearch(numbers, e.First+e.offset)
+		list[i].data, list[i].insertion = written[k].data, written[k].insertion
+	}
+	return list
+}
+
+// splitElements returns the data of each element of an insertion.
+func splitElements(kind commit.Kind, data string) (list []string) {
+	if kind == commit.Text {
+		return strings.Split(data, "")
+	}
+	for _, v := range commit.Values([]byte(data)) {
+		list = append(list, string(v))
+	}
+	return list
+}
+
+func dataOf(elements []element) string {
+	var data strings.Builder
+	for _, e := range elements {
+		data.WriteString(e.data)
+	}
+	return data.String()
+}
+
+// A twin is one code point in the copies of a text that two migrations have made.
+type twin struct{ mine, theirs element }
+
+// twins pairs the code points of the migration's copy with those of a rival's.
+func (c *correction) twins(rival *changeset) (list []twin) {
+	mine, _ := c.baseOf(c.own)
+	theirs, _ := c.baseOf(rival)
+	for _, r := range runsBetween(dataOf(mine), dataOf(theirs)) {
+		for i := 0; i < r.N && r.Was && r.Is; i++ {
+			list = append(list, twin{mine[i], theirs[i]})
+		}
+		if r.Was {
+			mine = mine[r.N:]
+		}
+		if r.Is {
+			theirs = theirs[r.N:]
+		}
+	}
+	return list
+}
+
+// start and end return the present positions before and after the element. They are equal unless it is shown.
+func (e element) start() int { return e.pos + min(e.offset, e.width()) }
+func (e element) end() int   { return e.pos + min(e.offset+1, e.width()) }
+
+func (s *stretch) width() int {
+	if s.shown() {
+		return s.N
+	}
+	return 0
+}
+
+// adjacent splits elements into groups of neighbours in one stretch.
+func adjacent(elements []element) (groups [][]element) {
+	for len(elements) > 0 {
+		first, n := elements[0], 1
+		for n < len(elements) && elements[n].stretch == first.stretch && elements[n].offset == first.offset+n {
+			n++
+		}
+		groups, elements = append(groups, elements[:n]), elements[n:]
+	}
+	return groups
+}
+
+// A splicer edits the text or list from front to back, by the positions that it had before.
+type splicer struct {
+	tx    *Tx
+	at    *path
+	shift int
+}
+
+func (c *correction) newSplicer() *splicer { return &splicer{tx: c.tx, at: c.tx.pathOf(c.path)} }
+
+func (w *splicer) insert(pos, n int, data string) {
+	w.tx.insert(w.at, pos+w.shift, n, []byte(data))
+	w.shift += n
+}
+
+// delete deletes the shown ones of some elements.
+func (w *splicer) delete(elements []element) {
+	for _, group := range adjacent(elements) {
+		if group[0].shown() {
+			w.tx.delete(w.at, group[0].start()+w.shift, len(group))
+			w.shift -= len(group)
+		}
+	}
+}
+
+// restore inserts copies of the void ones of some elements, unless a valid edit has deleted them.
+func (w *splicer) restore(elements []element) {
+	for _, group := range adjacent(elements) {
+		if first := group[0]; first.void && len(first.Deleted) == 0 {
+			w.insert(first.start(), len(group), dataOf(group))
+		}
+	}
+}

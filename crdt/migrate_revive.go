@@ -1,0 +1,126 @@
+package crdt
+
+import (
+	"slices"
+
+	"github.com/p2pnode/p2pnode/crdt/commit"
+)
+
+// A removal can void a migration on which valid edits build, among them the corrections that have withdrawn its rivals.
+// Those edits would then be all that is left of a counter or text. A revival writes the migration's part again. It
+// takes the content from a valid source, so it brings back nothing that only the removed member has written.
+
+// buildsOnVoid reports whether a valid changeset has seen a void one in effect.
+func (c *correction) buildsOnVoid(s, void *changeset) bool {
+	return void.void && !s.void && c.saw(s.first(), void) && !c.doc.history.isVoid(s.commits[:1], void.first())
+}
+
+// isMissed reports whether valid edits of the object build on a void migration, and have not removed the object.
+func (c *correction) isMissed(m *changeset) bool {
+	builds := func(s *changeset) bool { return c.buildsOnVoid(s, m) }
+	return m.void && len(c.all.changing(c.path, builds)) > 0 && !c.all.removes(c.path, builds)
+}
+
+// revive writes the migration's part of the object if that is missed, and takes back revivals that are not needed.
+func (c *correction) revive() {
+	e, kind := c.own.on(c.path), c.path[len(c.path)-1].kind
+	switch {
+	case !c.own.isMigration():
+	case kind == commit.Register:
+		if e.set && c.own.void && !c.target.isThere() && c.doc.root.descend(c.path[:len(c.path)-1]).isThere() {
+			c.moveOrigin()
+		}
+	case c.target == nil || !e.adds():
+	case kind == commit.Counter:
+		c.settle(c.source().added, c.repairs(revivalMark, c.own))
+	case c.target.name.ordered():
+		c.reviveSequence()
+	}
+}
+
+// source returns the content that the migration's revival must have, which is zero if it needs none. That is the
+// content of a withdrawn rival, or else the value of the converted register.
+func (c *correction) source() effect {
+	if !c.isMissed(c.own) || c.wasRemovedSince() {
+		return effect{}
+	}
+	withdrawn, missed := []*changeset(nil), []*changeset{c.own}
+	for _, m := range c.all.changing(c.path, c.repeats) {
+		switch {
+		case c.saw(c.own.first(), m):
+		case m.mark != "" && c.isMissed(m):
+			missed = append(missed, m)
+		case m.void:
+		case c.withdrawn(m):
+			withdrawn = append(withdrawn, m)
+		default:
+			return effect{} // it stands in for the void one
+		}
+	}
+	if c.best(missed) != c.own {
+		return effect{}
+	}
+	if rival := c.best(withdrawn); rival != nil {
+		return rival.on(c.path)
+	}
+	if o := c.doc.root.descend(beside(c.path, commit.Register)); c.own.isConversion() && o.isThere() {
+		if content, ok := contentOf(o.content.(*register).winner(c.doc.history), c.target.name.kind); ok {
+			return content
+		}
+	}
+	return effect{}
+}
+
+// wasRemovedSince reports whether an edit has cleared the counter after the removal, so that nothing in it builds on
+// the migration any more. A text keeps the tombstones of its revival instead.
+func (c *correction) wasRemovedSince() bool {
+	counter, ok := c.target.content.(*sum)
+	return ok && !slices.ContainsFunc(counter.dots, func(d dot) bool {
+		s := c.all.byCommit[d.commit]
+		return s != nil && c.buildsOnVoid(s, c.own)
+	})
+}
+
+// reviveSequence leaves one revival of a text or list if it needs one, and otherwise none.
+func (c *correction) reviveSequence() {
+	source := c.source()
+	standing := c.standingRevivals()
+	if len(standing) == 0 && len(source.inserted) > 0 {
+		c.reinsert(source)
+	}
+	if len(standing) == 0 {
+		return
+	}
+	var kept *changeset
+	if len(source.inserted) > 0 {
+		kept = c.best(standing)
+	}
+	isSurplus := func(n int) bool { return c.all.byCommit[n] != kept && slices.Contains(standing, c.all.byCommit[n]) }
+	for _, at := range slices.Backward(c.passages(isSurplus)) {
+		c.tx.delete(c.tx.pathOf(c.path), at.start, at.end-at.start)
+	}
+}
+
+// standingRevivals returns the revivals that have inserted elements, and that no later one has taken back.
+func (c *correction) standingRevivals() []*changeset {
+	return slices.DeleteFunc(c.repairs(revivalMark, c.own), func(r *changeset) bool {
+		takesBack := func(n int) bool { return c.markOf(n) == r.mark }
+		isTakenBack := func(s stretch) bool { return r.has(s.Inserted) && slices.ContainsFunc(s.Deleted, takesBack) }
+		return !r.on(c.path).adds() || slices.ContainsFunc(c.outline(), isTakenBack)
+	})
+}
+
+// reinsert inserts the source's content in the places of the void elements. Of a named migration, a rival has withdrawn
+// only the insertions that both have made.
+func (c *correction) reinsert(source effect) {
+	void := c.elementsOf(c.own)
+	if c.own.isConversion() && c.target.name.kind == commit.Text {
+		c.rewrite(void, source.text())
+		return
+	}
+	var shared []bool
+	for _, data := range c.own.on(c.path).inserted {
+		shared = append(shared, slices.Contains(source.inserted, data))
+	}
+	c.newSplicer().restore(slices.DeleteFunc(void, func(e element) bool { return !shared[e.insertion] }))
+}
