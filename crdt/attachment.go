@@ -51,27 +51,6 @@ func countBlobs(target *path, op commit.Op) (n int) {
 // such as the loser of two concurrent writes: an undo can bring those back.
 func (d *Doc) blobRoots() [][]byte {
 	var found roots
-	found.addObject(d.root)
+	d.root.content.addBlobs(&found)
 	return found.sorted()
-}
-
-func (r *roots) addObject(o *object) {
-	switch c := o.content.(type) {
-	case *mapping:
-		for _, child := range c.children {
-			r.addObject(child)
-		}
-	case *register:
-		for _, d := range c.dots {
-			r.add([]byte(d.value))
-		}
-	case *set:
-		for element := range c.elements {
-			r.add([]byte(element))
-		}
-	case *list:
-		for value := range c.values.all() {
-			r.add([]byte(value))
-		}
-	}
 }

@@ -99,45 +99,20 @@ func (f *rollback) deltas(list []Delta, path []string, t *writeSet, now, then *o
 	for _, n := range t.names(now, then) {
 		path := append(slices.Clip(path), n.key)
 		is, was, t := now.child(n), then.child(n), t.at(n)
-		before := &note{path: path, kind: n.kind, live: f.live(n, is, was, t)}
-		if err := f.note(before, t, is, was); err != nil {
+		v, live := newRevision(n, is, was, t), f.live(n, is, was, t)
+		former, err := v.now.content.recall(f, v, live)
+		if err != nil {
 			return nil, err
 		}
+		before := &note{path: path, kind: n.kind, live: live, tracker: former}
 		if delta, ok := before.delta(f.doc.history, is); ok {
 			list = append(list, delta)
 		}
 		if n.kind == commit.Map {
-			var err error
 			if list, err = f.deltas(list, path, t, is, was); err != nil {
 				return nil, err
 			}
 		}
 	}
 	return list, nil
-}
-
-// note fills in an object's former state.
-func (f *rollback) note(n *note, t *writeSet, is, was *object) (err error) {
-	n.text.edits, n.list.edits = new(edits[rune]), new(edits[string])
-	n.elements = make(map[string]bool)
-	switch n.kind {
-	case commit.Text:
-		if is != nil {
-			n.text.edits.list, err = f.letters(is).hunks()
-		}
-	case commit.List:
-		if is != nil {
-			n.list.edits.list, err = f.values(is).hunks()
-		}
-	case commit.Set:
-		for _, e := range t.of(is, was) {
-			n.elements[e] = was != nil && len(was.content.(*set).elements[e]) > 0
-		}
-	case commit.Map:
-	default:
-		if n.live {
-			n.old = was.content.view(f.doc.history)
-		}
-	}
-	return err
 }

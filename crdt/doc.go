@@ -30,7 +30,7 @@
 //     that covers it (apply.go, waiting.go, signatures.go).
 //  3. Counters, registers, sets and maps hold dots: values tagged with the commit that wrote them (dot.go, object.go).
 //     Texts and lists keep a log of positions. Package sequence applies sequential operations directly and replays
-//     concurrent ones (text.go).
+//     concurrent ones (kind_sequence.go). Each kind is one type, whose methods kind.go lists.
 //
 // Read doc.go first, and then those files in that order.
 //
@@ -126,18 +126,16 @@ type Doc struct {
 	signed      map[commit.ID]*commit.Signature // of heads
 	waiting     waiting
 	unopened    unopened
-	touched     []merger         // texts and lists that are not up to date
-	open        *opened          // the commit that edits go into, or nil
-	broken      error            // why the state could not be computed
-	base        *base            // the state that a compacted history begins with, or nil
-	judged      map[claim]bool   // whether each horizon's digest is right
-	rollbackLog rollbackLog      // the dots that recent commits have removed
-	backlog     *backlog         // of an Undo that needs more commits than the open one, or nil
-	notes       map[string]*note // the objects as of the last call of Deltas, by key; nil before the first
+	touched     []sequenceContent // texts and lists that are not up to date
+	open        *opened           // the commit that edits go into, or nil
+	broken      error             // why the state could not be computed
+	base        *base             // the state that a compacted history begins with, or nil
+	judged      map[claim]bool    // whether each horizon's digest is right
+	rollbackLog rollbackLog       // the dots that recent commits have removed
+	backlog     *backlog          // of an Undo that needs more commits than the open one, or nil
+	notes       map[string]*note  // the objects as of the last call of Deltas, by key; nil before the first
+	noteKey     []byte            // a buffer for such a key
 }
-
-// merger is a text or a list.
-type merger interface{ merge(*history) }
 
 // New returns an empty replica of the document id, whose edits are made by author.
 func New(id commit.ID, author commit.Author, blocks Blocks) *Doc {

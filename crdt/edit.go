@@ -111,11 +111,8 @@ func (tx *Tx) path(parent *path, n name) *path {
 	if len(n.key) > commit.KeyMax || !utf8.ValidString(n.key) || p.depth > commit.DepthMax {
 		tx.fail("key of %d bytes at depth %d is too long, too deep or not UTF-8: %w", len(n.key), p.depth, commit.ErrLimit)
 	}
-	switch c := tx.have(p).(type) {
-	case *text:
-		p.length = c.seq.Len()
-	case *list:
-		p.length = c.seq.Len()
+	if c, ok := tx.have(p).(sequenceContent); ok {
+		p.length = c.order().seq.Len()
 	}
 	if *siblings == nil {
 		*siblings = make(map[name]*path)
@@ -237,4 +234,17 @@ func (p *path) clear() {
 	for _, below := range p.children {
 		below.clear()
 	}
+}
+
+// ops returns the Tx's operations on an object since the Tx last cleared it. Reads within a Tx include
+// them, and add nothing to the commit.
+func (tx *Tx) ops(p *path) []commit.Op {
+	if tx.detached() {
+		return nil
+	}
+	ops := make([]commit.Op, len(p.edits))
+	for i, e := range p.edits {
+		ops[i] = tx.edits[e].op
+	}
+	return ops
 }

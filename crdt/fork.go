@@ -5,8 +5,6 @@ import (
 	"crypto/ed25519"
 	"errors"
 	"fmt"
-	"slices"
-	"unicode/utf8"
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt/commit"
@@ -141,43 +139,5 @@ func (c *copying) object(names []name, o *object) {
 	if len(o.made) > 0 {
 		c.add(names, commit.Op{Code: commit.OpMake})
 	}
-	switch v := o.content.(type) {
-	case *mapping:
-		for _, child := range v.sorted() {
-			if !c.history.isDeleted(child) {
-				c.object(append(slices.Clone(names), child.name), child)
-			}
-		}
-	case *sum:
-		for _, n := range v.total().parts() {
-			c.add(names, commit.Op{Code: commit.OpAdd, Delta: n})
-		}
-	case *register:
-		for _, d := range v.sorted(c.history)[:min(1, len(v.dots))] {
-			c.add(names, commit.Op{Code: commit.OpSet, Data: []byte(d.value)})
-		}
-	case *set:
-		for _, e := range v.sorted() {
-			c.add(names, commit.Op{Code: commit.OpAdd, Data: []byte(e)})
-		}
-	case *text:
-		for pos, n := 0, v.seq.Len(); pos < n; pos += pieceMax / utf8.UTFMax {
-			k := min(n-pos, pieceMax/utf8.UTFMax)
-			c.edit(names, func(tx *Tx, p *path) { tx.insert(p, pos, k, v.rope.Append(nil, pos, k)) })
-		}
-	case *list:
-		var data []byte
-		pos, n := 0, 0
-		flush := func() {
-			c.edit(names, func(tx *Tx, p *path) { tx.insert(p, pos, n, data) })
-			pos, n, data = pos+n, 0, nil
-		}
-		for e := range v.values.all() {
-			if n > 0 && len(data)+len(e) > pieceMax {
-				flush()
-			}
-			data, n = append(data, e...), n+1
-		}
-		flush()
-	}
+	o.content.fork(c, names)
 }

@@ -1,118 +1,145 @@
 package crdt
 
-import (
-	"slices"
+import "github.com/p2pnode/p2pnode/crdt/commit"
 
-	"github.com/p2pnode/p2pnode/crdt/commit"
-)
+// Each kind of value is one type that implements content, in a file kind_*.go with its editor. A new kind needs such a
+// file, a case in newObject, and its number and operations in package commit.
 
-// Objects of different kinds under one key are separate, and readers see only the first kind. That is
-// a merge rule, for concurrent writers. A local write must be visible, so it first clears the others.
+// lastKind is the greatest commit.Kind.
+const lastKind = commit.Set
 
-// Kind returns the kind that readers would see under a key after the edits so far. ok is false if
-// they would see nothing.
-func (m Keys) Kind(key string) (kind commit.Kind, ok bool) {
-	if m.tx.detached() {
-		return 0, false
+func newObject(parent *object, n name) *object {
+	if n.kind == commit.Register || n.kind == commit.MultiRegister {
+		return newRegister(parent, n)
 	}
-	for k := commit.Map; k <= commit.Set; k++ {
-		if m.tx.holds(m.at, name{key, k}) {
-			return k, true
-		}
-	}
-	return 0, false
-}
-
-// replace clears the other kinds under an object's key and under the keys that lead to it. Only a
-// register that the object hides is left, because Doc.Field still reads it. The object then stays
-// while it is empty, so that the old value does not show again.
-func (tx *Tx) replace(p *path) {
-	if tx.detached() {
-		return
-	}
-	for ; p != nil; p = p.parent {
-		if tx.onlyChild(p) {
-			continue
-		}
-		for k := commit.Map; k <= commit.Set; k++ {
-			other := name{p.name.key, k}
-			switch {
-			case k == p.name.kind || !tx.holds(p.parent, other):
-			case k != commit.Register || p.name.kind > commit.Register:
-				tx.clear(tx.path(p.parent, other))
-			case !tx.holds(p.parent, p.name):
-				tx.add(p, commit.Op{Code: commit.OpMake})
-			}
-		}
-	}
-}
-
-// onlyChild reports whether nothing else is in an object's map. It spares replace its look-ups in the
-// common case of typing into one text.
-func (tx *Tx) onlyChild(p *path) bool {
-	if len(*tx.below(p.parent)) > 1 {
-		return false
-	}
-	m, ok := tx.have(p.parent).(*mapping)
-	if !ok || len(m.children) == 0 {
-		return true
-	}
-	return len(m.children) == 1 && m.get(p.name) != nil
-}
-
-// holds reports whether a map has a live child after the edits so far.
-func (tx *Tx) holds(parent *path, n name) bool {
-	if p := (*tx.below(parent))[n]; p != nil && p.edited {
-		return tx.live(p)
-	}
-	m, ok := tx.have(parent).(*mapping)
-	return ok && m.get(n).isThere()
-}
-
-// live is object.live after the edits so far.
-func (tx *Tx) live(p *path) bool {
-	if tx.made(p) {
-		return true
-	}
-	switch before := tx.have(p); p.name.kind {
-	case commit.Text, commit.List:
-		return p.length > 0
-	case commit.Set:
-		return len(Set{tx, p}.Values()) > 0
+	o := &object{name: n, parent: parent}
+	switch n.kind {
 	case commit.Map:
-		for n := range p.children {
-			if tx.holds(p, n) {
-				return true
-			}
-		}
-		if m, ok := before.(*mapping); ok {
-			for i := range m.children {
-				if tx.holds(p, m.children[(m.alive+i)%len(m.children)].name) {
-					return true
-				}
-			}
-		}
-		return false
+		o.content = new(mapping)
+	case commit.Text:
+		o.content = new(text)
+	case commit.List:
+		o.content = new(list)
+	case commit.Counter, commit.GrowCounter:
+		o.content = new(sum)
+	case commit.Set:
+		o.content = &set{elements: make(map[string][]dot)}
 	default:
-		if len(p.edits) > 0 {
-			return true
-		}
-		return before != nil && before.live()
+		panic("crdt: an object of no kind") // ParseOps lets none pass
 	}
+	return o
 }
 
-// made reports whether an object stays in the document while it is empty.
-func (tx *Tx) made(p *path) bool {
-	if o := tx.find(p); o != nil && !p.cleared && len(o.made) > 0 {
-		return true
-	}
-	return slices.ContainsFunc(p.edits, func(i int) bool { return tx.edits[i].op.Code == commit.OpMake })
+// content is the value of an object.
+type content interface {
+	mergeable
+	readable
+	storable
+	revertible
+	trackable
 }
 
-// keep makes an object stay while it is empty, unless it does already.
-func (tx *Tx) keep(p *path) {
-	tx.replace(p)
-	if !tx.detached() && !tx.made(p) {
-		tx.add(p, commit.Op{Code: commit.OpMake})
+// mergeable applies operations.
+type mergeable interface {
+	// do applies an operation of the kind.
+	do(*step, commit.Op)
+	// clear removes the content that the author had seen.
+	clear(*step)
+	// spent reports whether the object can be dropped without losing state that a merge needs.
+	spent() bool
+	// overhead returns the bytes that the content adds to objectWeight, without any children.
+	overhead() int
+}
+
+// readable shows the content.
+type readable interface {
+	// live reports whether readers see any content.
+	live() bool
+	// liveAfter is live after the edits that a Tx has made so far.
+	liveAfter(*Tx, *path) bool
+	// view returns the content as plain Go values.
+	view(*history) any
+	// dump appends all that replicas must agree on.
+	dump(*history, []byte) []byte
+	// addBlobs adds the attachments among the values, hidden ones too.
+	addBlobs(*roots)
+}
+
+// storable writes snapshots, bases and forks.
+type storable interface {
+	// encode writes the content into a snapshot.
+	encode(*writer)
+	// decode reads the content of a new object, whose map has this depth.
+	decode(r *restorer, o *object, depth int)
+	// foldInto fills a new object with the content, attributed to commit 0. The newest commit is the horizon.
+	foldInto(*object, *history)
+	// fork makes the edits that give the content to the object with these names in a new document.
+	fork(*copying, []name)
+}
+
+// revertible computes an earlier state, and returns to it. The receiver is the content of the revision's now.
+type revertible interface {
+	// keepOlder copies to then the touched dots that precede the rollback.
+	keepOlder(*rollback, revision)
+	// bringBack adds dots that a commit has removed. Its receiver is the earlier state.
+	bringBack(loss)
+	// wasLive is live for the earlier state.
+	wasLive(*rollback, revision) bool
+	// revert makes the edits that return to the earlier state, which is live.
+	revert(*reverting, *Tx, *path, revision)
+}
+
+// trackable reports changes as deltas.
+type trackable interface {
+	// describe completes the delta that makes the content from nothing.
+	describe(*history, *Delta)
+	// track returns a tracker that starts at the present content. live is that of the object.
+	track(h *history, live bool) tracker
+	// recall returns a tracker that starts at an earlier state. live is that of the object then.
+	recall(f *rollback, v revision, live bool) (tracker, error)
+}
+
+// A tracker remembers as much of an object's former content as its delta needs. The object may be replaced meanwhile,
+// when it is pruned or the state is computed again.
+type tracker interface {
+	// watch precedes each operation.
+	watch(*object, commit.Op)
+	// detach precedes a replay, which discards the object.
+	detach(*object)
+	// adopt passes the object with which that replay begins.
+	adopt(*object)
+	// report adds the differences to a delta.
+	report(*history, *object, *Delta)
+	// release ends the tracking.
+	release(*object)
+}
+
+// untracked is the tracker that remembers nothing. Others embed it for the calls that they ignore.
+type untracked struct{}
+
+func (untracked) watch(*object, commit.Op)         {}
+func (untracked) detach(*object)                   {}
+func (untracked) adopt(*object)                    {}
+func (untracked) report(*history, *object, *Delta) {}
+func (untracked) release(*object)                  {}
+
+// valueTracker is the tracker of a kind whose delta holds the whole value.
+type valueTracker struct {
+	untracked
+	old any
+}
+
+func trackValue(h *history, c content, live bool) tracker {
+	t := new(valueTracker)
+	if live {
+		t.old = c.view(h)
+	}
+	return t
+}
+
+func (t *valueTracker) report(h *history, o *object, d *Delta) {
+	d.Old = t.old
+	if o.live() {
+		d.New = o.content.view(h)
 	}
 }

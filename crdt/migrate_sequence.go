@@ -134,7 +134,7 @@ func (c *correction) mergeCopies(t *text, winner *changeset) bool {
 	if dataOf(old) != dataOf(theirOld) {
 		theirEdits = runsBetween(dataOf(old), t.rope.Part(theirs.start, theirs.end-theirs.start))
 	}
-	edited := t.runes(mine.start, mine.end-mine.start)
+	edited := t.part(mine.start, mine.end-mine.start)
 	text := Text{c.tx, c.tx.pathOf(c.path)}
 	text.Delete(mine.start, len(edited))
 	if theirs.start >= mine.end {

@@ -13,17 +13,7 @@ const (
 func (d *Doc) Overhead() int { return d.root.content.(*mapping).weight }
 
 // weight returns the overhead of the object without its children.
-func (o *object) weight() int {
-	switch c := o.content.(type) {
-	case *set:
-		return objectWeight + elementWeight*len(c.elements)
-	case *list:
-		return objectWeight + sequenceWeight + valueWeight*c.seq.Elements()
-	case *text:
-		return objectWeight + sequenceWeight
-	}
-	return objectWeight
-}
+func (o *object) weight() int { return objectWeight + o.content.overhead() }
 
 // weigh adds to the overhead of the object's document.
 func (o *object) weigh(bytes int) {

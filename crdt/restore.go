@@ -9,7 +9,6 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/horizon"
 	"github.com/p2pnode/p2pnode/crdt/pack"
-	"github.com/p2pnode/p2pnode/crdt/rope"
 )
 
 // Restore returns a replica with the state of a snapshot, without replaying commits. heads are
@@ -219,7 +218,7 @@ func (r *restorer) mapping(parent *object, depth int) {
 	m.children = make([]*object, 0, min(count, r.Len()>>depth)) // nested counts must not claim the same bytes
 	last := name{}
 	for range count {
-		n := name{string(r.Sized()), commit.Kind(r.UpTo(int(commit.Set)))}
+		n := name{string(r.Sized()), commit.Kind(r.UpTo(int(lastKind)))}
 		if n.kind == 0 || n.compare(last) <= 0 || !utf8.ValidString(n.key) {
 			r.Fail("object %q of kind %s", n.key, n.kind)
 		}
@@ -229,52 +228,9 @@ func (r *restorer) mapping(parent *object, depth int) {
 		last = n
 		o := newObject(parent, n)
 		o.made = r.dots(nil, nil)
-		r.content(o, depth)
+		o.content.decode(r, o, depth)
 		m.children = append(m.children, o)
 		o.weigh(o.weight())
-	}
-}
-
-func (r *restorer) content(o *object, depth int) {
-	value := func(d *dot) { d.value = r.value() }
-	switch c := o.content.(type) {
-	case *mapping:
-		r.mapping(o, depth+1)
-	case *sum:
-		c.dots = r.dots(nil, func(d *dot) { d.delta = r.Signed() })
-	case *register:
-		c.dots = r.dots(c.dots, value)
-	case *set:
-		last := ""
-		for range r.Count(3) {
-			e := r.value()
-			dots := r.dots(nil, nil)
-			if e <= last || len(dots) == 0 {
-				r.Fail("element %q", e)
-				return
-			}
-			c.elements[e], last = dots, e
-		}
-	case *text:
-		r.sequence(&c.ordered)
-		s := r.Sized()
-		if utf8.Valid(s) {
-			c.rope.Insert(0, s)
-		}
-		if c.rope.Len(rope.Bytes) != len(s) || c.rope.Len(rope.Runes) != c.seq.Len() {
-			r.Fail("text length mismatch")
-		}
-	case *list:
-		r.sequence(&c.ordered)
-		var values []string
-		for range r.Count(2) {
-			values = append(values, r.value())
-		}
-		if len(values) != c.seq.Len() {
-			r.Fail("list length mismatch")
-			return
-		}
-		c.values.insert(0, values)
 	}
 }
 

@@ -25,6 +25,16 @@ type rollback struct {
 	base  *object                     // the state that the history begins with, once it was needed
 }
 
+// A revision is a touched object in the present and in the earlier state. Neither is nil.
+type revision struct {
+	now, then *object
+	touched   *writeSet
+}
+
+func newRevision(n name, now, then *object, t *writeSet) revision {
+	return revision{now.orEmpty(n), then.orEmpty(n), t}
+}
+
 // find computes the earlier state into root. If the rollback log does not reach back far enough, it reads all commits.
 func (f *rollback) find() error {
 	d := f.doc
@@ -57,49 +67,25 @@ func (f *rollback) replayAll(lost *rollbackLog) error {
 
 // keep copies the surviving dots that are older than commit first.
 func (f *rollback) keep(to, now *object, t *writeSet) {
-	older := func(dots []dot) []dot {
-		return slices.DeleteFunc(slices.Clone(dots), func(d dot) bool { return d.commit >= f.first })
-	}
-	for _, n := range t.names(now, nil) {
-		o := now.content.(*mapping).get(n)
-		if o == nil {
-			continue
-		}
-		was, t := to.content.(*mapping).child(to, n), t.at(n)
-		was.made = older(o.made)
-		switch c := o.content.(type) {
-		case *mapping:
-			f.keep(was, o, t)
-		case *sum:
-			was.content.(*sum).dots = older(c.dots)
-		case *register:
-			was.content.(*register).dots = older(c.dots)
-		case *set:
-			for _, e := range t.of(o, nil) {
-				was.content.(*set).put(e, older(c.elements[e]))
-			}
-		}
-	}
+	to.made = f.older(now.made)
+	now.content.keepOlder(f, revision{now, to, t})
+}
+
+// older returns the dots that are older than commit first.
+func (f *rollback) older(dots []dot) []dot {
+	return slices.DeleteFunc(slices.Clone(dots), func(d dot) bool { return d.commit >= f.first })
 }
 
 // bringBack restores the removed dots that are older than commit first.
 func (f *rollback) bringBack(l loss) {
-	dots := slices.DeleteFunc(slices.Clone(l.dots), func(d dot) bool { return d.commit >= f.first })
-	if len(dots) == 0 {
+	l.dots = f.older(l.dots)
+	if len(l.dots) == 0 {
 		return
 	}
-	o := f.object(l.object)
-	if l.made {
-		o.made = append(o.made, dots...)
-		return
-	}
-	switch c := o.content.(type) {
-	case *sum:
-		c.dots = append(c.dots, dots...)
-	case *register:
-		c.dots = append(c.dots, dots...)
-	case *set:
-		c.elements[l.element] = append(c.elements[l.element], dots...)
+	if o := f.object(l.object); l.made {
+		o.made = append(o.made, l.dots...)
+	} else {
+		o.content.bringBack(l)
 	}
 }
 
@@ -168,32 +154,8 @@ func (f *rollback) live(n name, now, then *object, t *writeSet) bool {
 	if made != nil && len(made.made) > 0 {
 		return true
 	}
-	if n.ordered() {
-		return now != nil && f.length(now) > 0
-	}
-	if n.kind == commit.Set && now != nil {
-		for e := range now.content.(*set).elements {
-			if !t.has(e) {
-				return true
-			}
-		}
-	}
-	if n.kind != commit.Map {
-		return then != nil && then.live()
-	}
-	for _, n := range t.names(now, then) {
-		if f.live(n, now.child(n), then.child(n), t.at(n)) {
-			return true
-		}
-	}
-	if now != nil && !t.cleared {
-		for _, o := range now.content.(*mapping).children {
-			if t.at(o.name) == nil && o.live() {
-				return true
-			}
-		}
-	}
-	return false
+	v := newRevision(n, now, then, t)
+	return v.now.content.wasLive(f, v)
 }
 
 // child returns a map's child with this name, or nil. The map may be nil.
@@ -218,13 +180,10 @@ func (f *rollback) compare(now *object) []sequence.Part {
 	if ok {
 		return parts
 	}
-	switch h := f.doc.history; {
-	case f.transition == nil || f.touched.find(now).hidden:
+	if h := f.doc.history; f.transition == nil || f.touched.find(now).hidden {
 		parts = now.order().seq.Parts(&h.graph, h, f.judge, f.version, f.first)
-	case now.name.kind == commit.Text:
-		parts = f.letters(now).afterTransition()
-	default:
-		parts = f.values(now).afterTransition()
+	} else {
+		parts = now.content.(sequenceContent).afterTransition(f, now)
 	}
 	if f.parts == nil {
 		f.parts = make(map[*object][]sequence.Part)
@@ -246,12 +205,4 @@ func (f *rollback) length(now *object) int {
 		}
 	}
 	return n
-}
-
-// order returns the part that texts and lists have in common.
-func (o *object) order() *ordered {
-	if t, ok := o.content.(*text); ok {
-		return &t.ordered
-	}
-	return &o.content.(*list).ordered
 }

@@ -21,23 +21,6 @@ type inserted[E comparable] struct {
 	list  []E
 }
 
-func (f *rollback) letters(o *object) *inserted[rune] {
-	return &inserted[rune]{rollback: f, object: o, names: o.names(),
-		read:  func(o *object, pos, n int) []rune { return o.content.(*text).runes(pos, n) },
-		split: func(op commit.Op) []rune { return []rune(string(op.Data)) }}
-}
-
-func (f *rollback) values(o *object) *inserted[string] {
-	return &inserted[string]{rollback: f, object: o, names: o.names(),
-		read: func(o *object, pos, n int) []string { return o.content.(*list).part(pos, n) },
-		split: func(op commit.Op) (list []string) {
-			for _, v := range commit.Values(op.Data) {
-				list = append(list, string(v))
-			}
-			return list
-		}}
-}
-
 // names returns the names that lead to the object.
 func (o *object) names() []name {
 	if o.parent == nil {

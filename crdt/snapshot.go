@@ -189,33 +189,6 @@ func (w *writer) undos() {
 	}
 }
 
-func (w *writer) content(c content) {
-	value := func(d dot) { w.b = pack.AppendSized(w.b, d.value) }
-	switch c := c.(type) {
-	case *mapping:
-		w.mapping(c)
-	case *sum:
-		w.dots(c.dots, func(d dot) { w.b = binary.AppendVarint(w.b, d.delta) })
-	case *register:
-		w.dots(c.dots, value)
-	case *set:
-		w.uint(len(c.elements))
-		for _, e := range c.sorted() {
-			w.b = pack.AppendSized(w.b, e)
-			w.dots(c.elements[e], nil)
-		}
-	case *text:
-		w.b = c.seq.Append(w.b, &w.graph, w.number)
-		w.b = pack.AppendSized(w.b, c.rope.String())
-	case *list:
-		w.b = c.seq.Append(w.b, &w.graph, w.number)
-		w.uint(c.values.n)
-		for v := range c.values.all() {
-			w.b = pack.AppendSized(w.b, v)
-		}
-	}
-}
-
 // dots writes dots. also, unless it is nil, writes the rest of each.
 func (w *writer) dots(dots []dot, also func(dot)) {
 	w.uint(len(dots))

@@ -21,7 +21,7 @@ func (o *object) kept() bool {
 func (w *writer) object(o *object) {
 	w.b = append(pack.AppendSized(w.b, o.name.key), byte(o.name.kind))
 	w.dots(o.made, nil)
-	w.content(o.content)
+	o.content.encode(w)
 }
 
 // largeMin is the number of children from which a map is sorted as bytes.

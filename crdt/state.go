@@ -30,13 +30,13 @@ func (d *Doc) do(s *step, o *object, op commit.Op) {
 	if m, ok := o.content.(*mapping); ok && op.Code == commit.OpClear {
 		s.cleared = append(s.cleared, m)
 		d.touchBelow(o)
-	} else if m, ok := o.content.(merger); ok && (len(d.touched) == 0 || d.touched[len(d.touched)-1] != m) {
+	} else if m, ok := o.content.(sequenceContent); ok && (len(d.touched) == 0 || d.touched[len(d.touched)-1] != m) {
 		d.touched = append(d.touched, m)
 	}
 }
 
 func (d *Doc) touchBelow(o *object) {
-	if m, ok := o.content.(merger); ok {
+	if m, ok := o.content.(sequenceContent); ok {
 		d.touched = append(d.touched, m)
 	}
 	if m, ok := o.content.(*mapping); ok {
@@ -146,8 +146,7 @@ func (d *Doc) rebuild(ids []commit.ID, from *source) error {
 		}
 	}
 	if d.notes != nil {
-		d.noteAll(d.root)
-		d.noteNone(root)
+		d.noteReplay(root)
 	}
 	h.reviewed = 0
 	d.history = h

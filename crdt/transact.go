@@ -3,7 +3,6 @@ package crdt
 import (
 	"fmt"
 	"slices"
-	"unicode/utf8"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
 )
@@ -69,30 +68,11 @@ func appendPieces(edits []edit, e edit) []edit {
 	if e.op.Code != commit.OpInsert || len(e.op.Data) <= pieceMax {
 		return append(edits, e)
 	}
-	pos, data := e.op.Pos, e.op.Data
-	cut := func(size, count int) {
-		edits = append(edits, edit{e.target, commit.Op{Code: commit.OpInsert, Pos: pos, Count: count, Data: data[:size]}, e.mark})
-		pos, data = pos+count, data[size:]
+	pos := e.op.Pos
+	for piece, n := range newObject(nil, e.target.name).content.(sequenceContent).pieces(e.op.Data) {
+		edits = append(edits, edit{e.target, commit.Op{Code: commit.OpInsert, Pos: pos, Count: n, Data: piece}, e.mark})
+		pos += n
 	}
-	if e.target.name.kind == commit.Text {
-		for len(data) > 0 {
-			size := min(len(data), pieceMax)
-			for size < len(data) && !utf8.RuneStart(data[size]) {
-				size--
-			}
-			cut(size, utf8.RuneCount(data[:size]))
-		}
-		return edits
-	}
-	size, count := 0, 0
-	for _, v := range commit.Values(data) {
-		if count > 0 && size+len(v) > pieceMax {
-			cut(size, count)
-			size, count = 0, 0
-		}
-		size, count = size+len(v), count+1
-	}
-	cut(size, count)
 	return edits
 }
 

@@ -3,10 +3,7 @@ package crdt
 import (
 	"cmp"
 	"fmt"
-	"reflect"
 	"slices"
-	"strings"
-	"unicode/utf8"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
 )
@@ -203,78 +200,11 @@ func (r *reverting) object(p *path, at Keys, t *writeSet, now, then *object) {
 		}
 		return
 	}
-	if now == nil {
-		now = newObject(nil, p.name)
-	}
-	if then == nil {
-		then = newObject(nil, p.name)
-	}
-	if t.made && len(then.made) > 0 && len(now.made) == 0 {
+	v := newRevision(p.name, now, then, t)
+	if t.made && len(v.then.made) > 0 && len(v.now.made) == 0 {
 		tx.add(p, commit.Op{Code: commit.OpMake})
 	}
-	switch is := now.content.(type) {
-	case *mapping:
-		r.keys(at.Map(p.name.key), t, now, then)
-	case *text:
-		replace(r, r.letters(now), is.runes, func(pos int, old, new []rune) {
-			tx.delete(p, pos, len(old))
-			for part := range slices.Chunk(new, pieceMax/utf8.UTFMax) {
-				tx.insert(p, pos, len(part), []byte(string(part)))
-				pos += len(part)
-			}
-		})
-	case *list:
-		replace(r, r.values(now), is.part, func(pos int, old, new []string) {
-			tx.delete(p, pos, len(old))
-			for len(new) > 0 {
-				n, size := 1, len(new[0])
-				for n < len(new) && size+len(new[n]) <= pieceMax {
-					size += len(new[n])
-					n++
-				}
-				tx.insert(p, pos, n, []byte(strings.Join(new[:n], "")))
-				pos, new = pos+n, new[n:]
-			}
-		})
-	default:
-		r.plain(tx, p, t, now, then)
-	}
-}
-
-// plain reverts a counter, register or set.
-func (r *reverting) plain(tx *Tx, p *path, t *writeSet, now, then *object) {
-	switch was := then.content.(type) {
-	case *sum:
-		r.sum(tx, p, now.content.(*sum).total(), was.total(), now.live())
-	case *register:
-		if h := r.doc.history; !was.live() {
-			tx.clear(p)
-		} else if value := was.winner(h); !reflect.DeepEqual(now.content.view(h), was.view(h)) && !r.moveBack(tx, p, now, value) {
-			tx.add(p, commit.Op{Code: commit.OpSet, Data: []byte(value)})
-		}
-	case *set:
-		has := now.content.(*set)
-		for _, e := range t.of(now, then) {
-			if has.elements[e] == nil && was.elements[e] != nil {
-				tx.add(p, commit.Op{Code: commit.OpAdd, Data: []byte(e)})
-			} else if has.elements[e] != nil && was.elements[e] == nil {
-				tx.add(p, commit.Op{Code: commit.OpRemove, Data: []byte(e)})
-			}
-		}
-	}
-}
-
-// sum reverts a counter.
-func (r *reverting) sum(tx *Tx, p *path, now, then amount, is bool) {
-	if then.compare(now) < 0 && p.name.kind == commit.GrowCounter {
-		tx.clear(p)
-		now, is = amount{}, false
-	}
-	if now != then || !is {
-		for _, n := range then.minus(now).parts() {
-			tx.add(p, commit.Op{Code: commit.OpAdd, Delta: n})
-		}
-	}
+	v.now.content.revert(r, tx, p, v)
 }
 
 // replace calls its argument for each passage of a text or list that must be replaced, from front to back.

@@ -15,13 +15,10 @@ func (d *Doc) findCopy(o *object, version []int, c Cursor) (pos int, ok bool) {
 	}
 	first, ok := d.changedFrom(version)
 	f := &rollback{doc: d, judge: d.history, version: version, first: first, from: d.source(nil)}
-	switch {
-	case !ok || !f.copiedInto(o):
+	if !ok || !f.copiedInto(o) {
 		return 0, false
-	case o.name.kind == commit.Text:
-		return findCopyIn(f.letters(o), c)
 	}
-	return findCopyIn(f.values(o), c)
+	return o.content.(sequenceContent).findCopy(f, o, c)
 }
 
 // copiedInto reports whether an undo has inserted into a text or list since the version.

@@ -15,7 +15,7 @@ func (r *reverting) wouldHide(p *path, t *writeSet, now, then *object) bool {
 	if o := now.child(p.name); o != nil && o.live() {
 		return false
 	}
-	for k := p.name.kind + 1; k <= commit.Set; k++ {
+	for k := p.name.kind + 1; k <= lastKind; k++ {
 		n := name{p.name.key, k}
 		if o := now.child(n); o != nil && o.live() && r.live(n, o, then.child(n), t.at(n)) && r.editedSince(o) {
 			return true
@@ -66,7 +66,7 @@ func (t *writeSet) addHidden(undone *writeSet, now *object) {
 			}
 			continue
 		}
-		for k := n.kind + 1; k <= commit.Set; k++ {
+		for k := n.kind + 1; k <= lastKind; k++ {
 			if u.cleared && t.below[name{n.key, k}] != nil && (o == nil || !o.live()) {
 				t.below[n] = &writeSet{edited: true, cleared: true, made: true, hidden: true}
 			}

@@ -25,17 +25,9 @@ func (d *Doc) Content() []Delta {
 	add = func(o *object, path []string) {
 		for _, child := range o.content.(*mapping).sorted() {
 			x := Delta{Path: append(slices.Clip(path), child.name.key), Kind: child.name.kind, Change: Made}
-			switch c := child.content.(type) {
-			case *mapping:
+			child.content.describe(d.history, &x)
+			if child.name.kind == commit.Map {
 				add(child, x.Path)
-			case *text:
-				x.Splices = []Splice{{New: c.rope.String()}}
-			case *list:
-				x.Splices = []Splice{{NewValues: c.view(d.history).([]any)}}
-			case *set:
-				x.Added = c.view(d.history).([]any)
-			default:
-				x.New = c.view(d.history)
 			}
 			deltas = append(deltas, x)
 		}

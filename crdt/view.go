@@ -27,16 +27,6 @@ func (d *Doc) Get(path ...string) (v any, ok bool) {
 	return o.content.view(d.history), true
 }
 
-// first returns the object that readers see under a key, or nil.
-func (m *mapping) first(key string) *object {
-	for k := commit.Map; k <= commit.Set; k++ {
-		if o := m.get(name{key, k}); o != nil && o.live() {
-			return o
-		}
-	}
-	return nil
-}
-
 // find returns the content of the object of a kind at a path, or nil.
 func (d *Doc) find(kind commit.Kind, path []string) content {
 	if o := d.object(kind, path); o != nil {

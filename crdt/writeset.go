@@ -35,7 +35,7 @@ func (t *writeSet) add(ops *commit.Ops) {
 		o.edited = true
 		o.cleared = o.cleared || op.Code == commit.OpClear
 		o.made = o.made || o.cleared || op.Code == commit.OpMake
-		if ops.Objects[op.Object].Kind == commit.Set && (op.Code == commit.OpAdd || op.Code == commit.OpRemove) {
+		if len(op.Data) > 0 && (op.Code == commit.OpAdd || op.Code == commit.OpRemove) { // a counter's has no data
 			if o.elements == nil {
 				o.elements = make(map[string]bool)
 			}
@@ -108,22 +108,6 @@ func (t *writeSet) names(a, b *object) []name {
 // has reports whether an element of a set is touched.
 func (t *writeSet) has(element string) bool { return t.cleared || t.elements[element] }
 
-// of returns the touched elements in order. For a cleared set these are the elements of its two states a and b.
-func (t *writeSet) of(a, b *object) []string {
-	all := t.elements
-	if t.cleared {
-		all = make(map[string]bool)
-		for _, o := range []*object{a, b} {
-			if o != nil {
-				for e := range o.content.(*set).elements {
-					all[e] = true
-				}
-			}
-		}
-	}
-	return slices.Sorted(maps.Keys(all))
-}
-
 // onlyOrdered reports whether only the elements of texts and lists are touched.
 func (t *writeSet) onlyOrdered() bool {
 	for n, o := range t.below {
@@ -134,9 +118,6 @@ func (t *writeSet) onlyOrdered() bool {
 	}
 	return true
 }
-
-// ordered reports whether the name is that of a text or a list.
-func (n name) ordered() bool { return n.kind == commit.Text || n.kind == commit.List }
 
 // load adds the operations of commits, by their numbers.
 func (t *writeSet) load(from *source, commits ...int) error {

@@ -75,7 +75,7 @@ var mistakes = []broken.Bug{{
 }, {
 	Name:  "clear-shallow",
 	Doc:   "removing a map leaves what is in the maps in it",
-	Edits: []broken.Edit{{File: "crdt/object.go", Anchor: "	for _, o := range m.children {\n		o.clear(s)\n	}\n", With: "	for _, o := range m.children {\n		if o.name.kind != commit.Map {\n			o.clear(s)\n		}\n	}\n"}},
+	Edits: []broken.Edit{{File: "crdt/kind_map.go", Anchor: "	for _, o := range m.children {\n		o.clear(s)\n	}\n", With: "	for _, o := range m.children {\n		if o.name.kind != commit.Map {\n			o.clear(s)\n		}\n	}\n"}},
 }}
 
 // Each mistake is found by schedules that pass without it.
