@@ -204,6 +204,14 @@ converge:
 	$(GO) test -count=1 -timeout 3h -v -run '^TestScatteredEdits$$' ./crdt/rope -rope.first $(FIRST) -rope.edits 10000000
 	$(GO) test -count=1 -timeout 3h -v ./crdt/crdttest -converge.first $(FIRST) -converge.schedules 100000 -converge.long 100000 -converge.intent 100000 -converge.values 2000 -converge.broken
 
+# Several versions of an app share a document. In the second run one device is release 0.3.0, built from the git history.
+.PHONY: evolve
+evolve:
+	$(GO) test -count=1 -timeout 3h -v -run '^TestIntent' ./crdt/app -histories.first $(FIRST) -histories 100000
+	mkdir -p dist/_0.3.0 && git archive 2597e2ca | tar -x -C dist/_0.3.0
+	$(GO) test -count=1 -timeout 3h -v -run '^TestIntentAcrossVersions$$' ./crdt/app -histories.first $(FIRST) -histories 2000 -histories.release $(CURDIR)/dist/_0.3.0
+	rm -r dist/_0.3.0
+
 # Builds with a mistake each, which a simulation must find.
 broken:
 	$(GO) run ./testground broken

@@ -116,7 +116,8 @@ func (h *history) trailEdits() []trail.Edit {
 	for n := range edits {
 		edits[n] = trail.Edit{By: n, Voided: trail.None, Restored: trail.None}
 	}
-	for _, change := range slices.Compact(append(h.membershipChanges(), h.graph.Len()-1)) {
+	changes := append(h.membershipChanges(), h.graph.Len()-1)
+	for _, change := range changes {
 		void := h.voidGiven(change)
 		for n := range edits {
 			switch e := &edits[n]; {
@@ -160,7 +161,8 @@ func (d *Doc) baseTrail() (*trail.Trail, error) {
 
 // searchTrail continues a search through the sealed commits. It returns nil if they hold no trail.
 func (d *Doc) searchTrail(s *trailSearch) (*trail.Trail, error) {
-	h, f := d.history, &rollback{doc: d, from: d.source(nil)}
+	h := d.history
+	f := &rollback{doc: d, from: d.source(nil)}
 	for n := s.horizon + 1 + s.read; s.found == nil && n < d.count(); n++ {
 		if f.markOf(n) == trailMark && !h.isVoid(h.graph.Heads(), n) {
 			for _, op := range f.edits(n) {

@@ -98,8 +98,11 @@ func (d *Doc) diffByReplay(seen []int) ([]Delta, error) {
 func (f *rollback) deltas(list []Delta, path []string, t *writeSet, now, then *object) ([]Delta, error) {
 	for _, n := range t.names(now, then) {
 		path := append(slices.Clip(path), n.key)
-		is, was, t := now.child(n), then.child(n), t.at(n)
-		v, live := newRevision(n, is, was, t), f.live(n, is, was, t)
+		is := now.child(n)
+		was := then.child(n)
+		t := t.at(n)
+		v := newRevision(n, is, was, t)
+		live := f.live(n, is, was, t)
 		former, err := v.now.content.recall(f, v, live)
 		if err != nil {
 			return nil, err

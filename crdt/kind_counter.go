@@ -109,10 +109,13 @@ func (c *sum) fork(to *copying, names []name) {
 }
 
 func (c *sum) revert(_ *reverting, tx *Tx, p *path, v revision) {
-	now, then, is := c.total(), v.then.content.(*sum).total(), v.now.live()
+	now := c.total()
+	then := v.then.content.(*sum).total()
+	is := v.now.live()
 	if then.compare(now) < 0 && p.name.kind == commit.GrowCounter {
 		tx.clear(p)
-		now, is = amount{}, false
+		now = amount{}
+		is = false
 	}
 	if now != then || !is {
 		for _, n := range then.minus(now).parts() {

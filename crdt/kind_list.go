@@ -167,8 +167,10 @@ func (l *list) fork(to *copying, names []name) { to.appendPieces(l, names, l.dum
 
 func (l *list) pieces(data []byte) iter.Seq2[[]byte, int] {
 	return func(yield func([]byte, int) bool) {
-		for values := commit.Values(data); len(values) > 0; {
-			n, size := 1, len(values[0])
+		values := commit.Values(data)
+		for len(values) > 0 {
+			n := 1
+			size := len(values[0])
 			for n < len(values) && size+len(values[n]) <= pieceMax {
 				size += len(values[n])
 				n++
@@ -176,7 +178,8 @@ func (l *list) pieces(data []byte) iter.Seq2[[]byte, int] {
 			if !yield(data[:size], n) {
 				return
 			}
-			data, values = data[size:], values[n:]
+			data = data[size:]
+			values = values[n:]
 		}
 	}
 }

@@ -80,7 +80,8 @@ func (r *register) do(s *step, op commit.Op) {
 func (r *register) clear(s *step) {
 	if len(r.dots) == 1 && s.saw(r.dots[0].commit) {
 		s.unseenDots([]dot{r.dots[0]})
-		r.dots[0], r.dots = dot{}, r.dots[:0]
+		r.dots[0] = dot{}
+		r.dots = r.dots[:0]
 	}
 	r.dots = s.unseenDots(r.dots)
 }
@@ -171,7 +172,8 @@ func (r *register) fork(to *copying, names []name) {
 }
 
 func (r *register) revert(undo *reverting, tx *Tx, p *path, v revision) {
-	h, was := undo.doc.history, v.then.content.(*register)
+	h := undo.doc.history
+	was := v.then.content.(*register)
 	if !was.live() {
 		tx.clear(p)
 		return

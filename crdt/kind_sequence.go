@@ -120,7 +120,8 @@ func (t *sequenceTracker[E]) watch(o *object, _ commit.Op) {
 func (t *sequenceTracker[E]) detach(o *object) {
 	if t.edits != nil {
 		t.edits.read = o.content.(recorder[E]).part
-		t.whole, t.edits = t.edits.whole(o.order().seq.Len()), nil
+		t.whole = t.edits.whole(o.order().seq.Len())
+		t.edits = nil
 	}
 }
 

@@ -131,7 +131,8 @@ func (e *set) decode(r *restorer, _ *object, _ int) {
 			r.Fail("element %q", element)
 			return
 		}
-		e.elements[element], last = dots, element
+		e.elements[element] = dots
+		last = element
 	}
 }
 

@@ -222,7 +222,8 @@ func (f *fresh) clear() {
 	if cap(f.data) > freshKept {
 		*f = fresh{}
 	}
-	f.data, f.places = f.data[:0], f.places[:0]
+	f.data = f.data[:0]
+	f.places = f.places[:0]
 }
 
 // part returns the text of n elements from number first on. It is valid until the next add.

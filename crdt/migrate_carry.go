@@ -30,7 +30,8 @@ func contentOf(value string, kind commit.Kind) (content effect, ok bool) {
 
 // plainEdits returns the edits that have set the converted register without knowing of a conversion.
 func (c *correction) plainEdits() []*changeset {
-	at, runs := beside(c.path, commit.Register), append(c.rivals(), c.own)
+	at := beside(c.path, commit.Register)
+	runs := append(c.rivals(), c.own)
 	return c.all.changing(at, func(s *changeset) bool {
 		return s.mark == "" && s.on(at).set && !slices.ContainsFunc(runs, func(m *changeset) bool { return c.saw(s.first(), m) })
 	})
@@ -73,10 +74,13 @@ func (c *correction) carry() {
 // each carry's comparison, since the text does not keep the order of new elements and deleted ones. ok is false if a
 // carry has done something else, as when two were concurrent.
 func (c *correction) baseOf(m *changeset) (base []element, ok bool) {
-	base, edits := c.elementsOf(m), c.plainEdits()
+	base = c.elementsOf(m)
+	edits := c.plainEdits()
 	for _, carry := range c.repairs(carryMark, m) {
 		var next []element
-		old, added, wanted := base, c.elementsOf(carry), c.finalContent(m, edits, carry.commits[:1]).text()
+		old := base
+		added := c.elementsOf(carry)
+		wanted := c.finalContent(m, edits, carry.commits[:1]).text()
 		for _, r := range runsBetween(dataOf(old), wanted) {
 			from := &added
 			if r.Was {
@@ -98,7 +102,9 @@ func (c *correction) baseOf(m *changeset) (base []element, ok bool) {
 
 // rewrite edits some code points of the text so that they spell another string. The edits of them stay.
 func (c *correction) rewrite(old []element, to string) {
-	w, wanted, pos := c.newSplicer(), []rune(to), 0
+	w := c.newSplicer()
+	wanted := []rune(to)
+	pos := 0
 	if len(old) > 0 {
 		pos = slices.MinFunc(old, func(a, b element) int { return a.start() - b.start() }).start()
 	}

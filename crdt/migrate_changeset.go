@@ -82,7 +82,8 @@ type changesets struct {
 // load adds a commit, after the earlier ones of its transaction. Of ordinary edits it keeps only removals, and the
 // operations on objects that a loaded changeset has changed.
 func (all changesets) load(f *rollback, n int) {
-	h, mark := f.doc.history, f.markOf(n)
+	h := f.doc.history
+	mark := f.markOf(n)
 	_, ops, err := f.from.commit(h.ids[n])
 	if err != nil {
 		f.fail(err)
@@ -119,7 +120,8 @@ func (e *effect) add(op commit.Op) {
 	case commit.OpMake:
 		e.made = true
 	case commit.OpSet:
-		e.set, e.value = true, string(op.Data)
+		e.set = true
+		e.value = string(op.Data)
 	case commit.OpAdd:
 		e.counted = true
 		e.added.add(op.Delta)

@@ -28,7 +28,8 @@ func (tx *Tx) pathOf(names []name) (p *path) {
 }
 
 func (c *correction) correct() {
-	e, kind := c.own.on(c.path), c.path[len(c.path)-1].kind
+	e := c.own.on(c.path)
+	kind := c.path[len(c.path)-1].kind
 	c.repairAs(revivalMark, c.revive)
 	if c.own.void || !c.target.isThere() {
 		return
@@ -40,6 +41,7 @@ func (c *correction) correct() {
 	case e.cleared && !e.adds():
 		c.repairAs(correctionMark, c.remnant)
 	case !c.own.isMigration():
+		c.repairAs(correctionMark, c.orphan)
 	case c.own.isConversion() && c.winner() == nil && !c.withdrawn(c.own):
 		c.repairAs(carryMark, c.carry)
 	case kind == commit.Counter:
@@ -190,7 +192,8 @@ func (c *correction) edited(o *object) (value string, ok bool) {
 		case mark == "":
 			return d.value, true
 		case strings.HasPrefix(mark, correctionMark) && c.own.isMigration() && !ok:
-			value, ok = d.value, true
+			value = d.value
+			ok = true
 		}
 	}
 	return value, ok
@@ -198,7 +201,8 @@ func (c *correction) edited(o *object) (value string, ok bool) {
 
 // register makes a value of the migration yield to concurrent edits, as if they had followed it.
 func (c *correction) register() {
-	r, p := c.target.content.(*register), c.tx.pathOf(c.path)
+	r := c.target.content.(*register)
+	p := c.tx.pathOf(c.path)
 	if !slices.ContainsFunc(r.dots, c.isOwn) {
 		return
 	}
@@ -260,4 +264,22 @@ func (c *correction) remnant() {
 	}
 	c.tx.clear(c.tx.pathOf(c.path))
 	c.tx.put(c.tx.pathOf(at), commit.OpSet, v)
+}
+
+// orphan clears a counter or text of which a concurrent removal has left only repairs. They would bring the key back,
+// or hide the register that has replaced it.
+func (c *correction) orphan() {
+	if len(c.target.made) > 0 || !c.all.removes(c.path, c.crosses) {
+		return
+	}
+	isEdit := func(n int) bool { return !isRepair(c.markOf(n)) }
+	var hasEdits bool
+	if counter, ok := c.target.content.(*sum); ok {
+		hasEdits = slices.ContainsFunc(counter.dots, func(d dot) bool { return isEdit(d.commit) })
+	} else {
+		hasEdits = len(c.passages(isEdit)) > 0
+	}
+	if !hasEdits {
+		c.tx.clear(c.tx.pathOf(c.path))
+	}
 }

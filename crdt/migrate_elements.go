@@ -22,7 +22,8 @@ func (c *correction) outline() []stretch {
 	if c.stretches != nil {
 		return c.stretches
 	}
-	h, pos := c.doc.history, 0
+	h := c.doc.history
+	pos := 0
 	void := h.Void(h.graph.Heads())
 	for _, l := range c.target.order().seq.Lifetimes(&h.graph, h) {
 		l.Inserted = max(l.Inserted, 0)
@@ -87,7 +88,8 @@ func (c *correction) elementsOf(m *changeset) (list []element) {
 	slices.Sort(numbers)
 	for i, e := range list {
 		k, _ := slices.BinarySearch(numbers, e.First+e.offset)
-		list[i].data, list[i].insertion = written[k].data, written[k].insertion
+		list[i].data = written[k].data
+		list[i].insertion = written[k].insertion
 	}
 	return list
 }
@@ -146,11 +148,13 @@ func (s *stretch) width() int {
 // adjacent splits elements into groups of neighbours in one stretch.
 func adjacent(elements []element) (groups [][]element) {
 	for len(elements) > 0 {
-		first, n := elements[0], 1
+		first := elements[0]
+		n := 1
 		for n < len(elements) && elements[n].stretch == first.stretch && elements[n].offset == first.offset+n {
 			n++
 		}
-		groups, elements = append(groups, elements[:n]), elements[n:]
+		groups = append(groups, elements[:n])
+		elements = elements[n:]
 	}
 	return groups
 }

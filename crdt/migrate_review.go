@@ -44,7 +44,8 @@ func (h *history) mayCorrect(a commit.Author) bool {
 // membership, a replay as when keys arrive, or a rival's carry, it considers all. Otherwise it considers those that the
 // late commits hold, cross or build on.
 func (f *rollback) toReview(late []int) (marked []int) {
-	d, h := f.doc, f.doc.history
+	d := f.doc
+	h := f.doc.history
 	if !h.mayCorrect(d.author) {
 		return nil
 	}
@@ -110,7 +111,9 @@ func (f *rollback) changesetsAround(marked []int) changesets {
 
 // correctMigrations returns the corrections that this replica owes after the late commits have arrived.
 func (d *Doc) correctMigrations(late []int) (edits []edit, err error) {
-	h, f, tx := d.history, &rollback{doc: d, from: d.source(nil)}, newTx(d)
+	h := d.history
+	f := &rollback{doc: d, from: d.source(nil)}
+	tx := newTx(d)
 	marked := f.toReview(late)
 	h.reviewed = h.membershipVersion()
 	var all changesets

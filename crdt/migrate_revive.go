@@ -23,7 +23,8 @@ func (c *correction) isMissed(m *changeset) bool {
 
 // revive writes the migration's part of the object if that is missed, and takes back revivals that are not needed.
 func (c *correction) revive() {
-	e, kind := c.own.on(c.path), c.path[len(c.path)-1].kind
+	e := c.own.on(c.path)
+	kind := c.path[len(c.path)-1].kind
 	switch {
 	case !c.own.isMigration():
 	case kind == commit.Register:
@@ -44,7 +45,8 @@ func (c *correction) source() effect {
 	if !c.isMissed(c.own) || c.wasRemovedSince() {
 		return effect{}
 	}
-	withdrawn, missed := []*changeset(nil), []*changeset{c.own}
+	var withdrawn []*changeset
+	missed := []*changeset{c.own}
 	for _, m := range c.all.changing(c.path, c.repeats) {
 		switch {
 		case c.saw(c.own.first(), m):

@@ -17,7 +17,8 @@ func (t Text) Rebase(old, new string) {
 
 // runsBetween guesses the edits that have turned one string into another.
 func runsBetween(old, new string) (runs []sequence.Run) {
-	size, end := utf8.RuneCountInString, 0
+	size := utf8.RuneCountInString
+	end := 0
 	for _, h := range diff.Text(old, new) {
 		runs = append(runs, sequence.Run{N: size(old[end:h.Start]), Is: true, Was: true},
 			sequence.Run{N: size(old[h.Start:h.End]), Was: true}, sequence.Run{N: size(new[h.ReplStart:h.ReplEnd]), Is: true})
@@ -39,7 +40,8 @@ func (t Text) carry(pos int, theirs, edits []sequence.Run, edited []rune) {
 		}
 	}
 	for len(edits) > 0 {
-		old, new := 0, 0
+		old := 0
+		new := 0
 		for ; len(edits) > 0 && edits[0].Is != edits[0].Was; edits = edits[1:] {
 			if edits[0].Is {
 				new += edits[0].N
@@ -49,9 +51,11 @@ func (t Text) carry(pos int, theirs, edits []sequence.Run, edited []rune) {
 		}
 		r.replace(pos, old, new, func(at int) { t.Insert(at, string(edited[:new])) })
 		if len(edits) > 0 {
-			new, edits = new+edits[0].N, edits[1:]
+			new = new + edits[0].N
+			edits = edits[1:]
 		}
-		pos, edited = pos+new, edited[new:]
+		pos = pos + new
+		edited = edited[new:]
 	}
 }
 
@@ -100,7 +104,8 @@ func (c *correction) isRepairedByHand(winner *changeset) bool {
 	deletedAlone := func(e, other element) bool {
 		return slices.ContainsFunc(e.Deleted, func(n int) bool { return c.markOf(n) == "" && c.wasShown(other.stretch, []int{n}) })
 	}
-	twins, repaired := c.twins(winner), 0
+	twins := c.twins(winner)
+	repaired := 0
 	for _, t := range twins {
 		if deletedAlone(t.mine, t.theirs) || deletedAlone(t.theirs, t.mine) {
 			repaired++
@@ -124,13 +129,15 @@ func (c *correction) repeatDeletions(winner *changeset) {
 // mergeCopies carries the edits of the migration's copy of a text over to the winner's, and deletes it. It reports
 // false unless the two lie apart.
 func (c *correction) mergeCopies(t *text, winner *changeset) bool {
-	mine, theirs := c.copyOf(c.own), c.copyOf(winner)
+	mine := c.copyOf(c.own)
+	theirs := c.copyOf(winner)
 	if mine.start < theirs.end && theirs.start < mine.end {
 		return false
 	}
 	old, _ := c.baseOf(c.own)
 	theirOld, _ := c.baseOf(winner)
-	edits, theirEdits := editsOf(old, mine), editsOf(theirOld, theirs)
+	edits := editsOf(old, mine)
+	theirEdits := editsOf(theirOld, theirs)
 	if dataOf(old) != dataOf(theirOld) {
 		theirEdits = runsBetween(dataOf(old), t.rope.Part(theirs.start, theirs.end-theirs.start))
 	}
@@ -152,7 +159,8 @@ func (c *correction) hadNothing(m *changeset) bool {
 
 // copyOf returns the passage that a migration has made, with the edits of the members that had seen no other copy.
 func (c *correction) copyOf(m *changeset) passage {
-	runs, carry := append(c.rivals(), c.own), c.markFor(carryMark, m)
+	runs := append(c.rivals(), c.own)
+	carry := c.markFor(carryMark, m)
 	list := c.passages(func(n int) bool {
 		sawOther := slices.ContainsFunc(runs, func(other *changeset) bool { return other != m && c.saw(n, other) })
 		return m.has(n) || c.markOf(n) == carry || (c.saw(n, m) && !sawOther)

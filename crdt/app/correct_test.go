@@ -193,3 +193,19 @@ func TestARestoredItemGetsItsContentAlthoughItWasMovedWhileBlank(t *testing.T) {
 		}
 	})
 }
+
+func TestACarryDoesNotHideAReplacedValue(t *testing.T) {
+	_, current, old := newPoll(t)
+	current.vote(1, "Leave at nine. Ann")
+	editAs(old, func(v *plainPoll) { *v = plainPoll{"Leave at six.", 110, map[string]int{"a": 110}} })
+	old.pull(current)
+	current.pull(old)
+	old.transact(func(tx *crdt.Tx) error {
+		tx.Set("Note", "Stay.")
+		tx.Set("Total", 7)
+		tx.Map("Votes").Set("a", 7)
+		return nil
+	})
+	current.meet(old)
+	old.shows(7, "Stay.")
+}

@@ -150,13 +150,14 @@ func (a *App) rejoin(ctx context.Context, doc *replica.Doc, t replica.Ticket) er
 func compileRoot[T any](a *App) (*codec, error) {
 	t, author := reflect.TypeFor[T](), a.docs.Author()
 	c, err := compile(t, docvalue.TagOf(author))
-	if err == nil && c.form != formStruct && c.form != formMap && (c.form != formHandle || c.of == docvalue.Text) {
-		err = unsupported(t, "document", "it must be a struct, a map or a collection")
+	if err != nil {
+		return nil, err
 	}
-	if err == nil {
-		a.warnOfMovedKeys(c)
+	if c.form != formStruct && c.form != formMap && (c.form != formHandle || c.of == docvalue.Text) {
+		return nil, unsupported(t, "document", "it must be a struct, a map or a collection")
 	}
-	return c, err
+	a.warnOfMovedKeys(c)
+	return c, nil
 }
 
 func open[T any](ctx context.Context, a *App, doc *replica.Doc, c *codec) (*Doc[T], error) {

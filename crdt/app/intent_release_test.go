@@ -128,21 +128,39 @@ func (h *history) editInRelease(d *versioned, f func(reflect.Value)) {
 	d.receive(d.store(result.Blocks), result.Heads)
 	deltas, err := d.Diff(before...)
 	d.check(err)
-	changes := make(map[string]int)
-	for _, x := range deltas {
-		path := strings.ReplaceAll(strings.Join(x.Path, "/"), "$tree", "$list")
-		changes[strings.NewReplacer("/$map", "", "/value", "").Replace(path)] |= 1 << x.Change
+	if slices.ContainsFunc(deltas, func(x crdt.Delta) bool { return x.Change == crdt.Changed && x.Path[len(x.Path)-1] == "Name" }) {
+		h.misled = true // no edit renames a row, so it has taken one for another
 	}
-	for _, seen := range changes {
-		if both := 1<<crdt.Made | 1<<crdt.Removed; seen&both == both {
-			h.rewrites |= 1 << h.clock
+	if hidesOtherKinds(deltas) {
+		h.rewrites |= 1 << h.clock
+	}
+}
+
+// hidesOtherKinds reports whether an edit has replaced a value by one of another kind, or has made an empty counter or
+// text, which hides a plain value.
+func hidesOtherKinds(deltas []crdt.Delta) bool {
+	removed, written := make(map[string]bool), make(map[string]bool)
+	for _, x := range deltas {
+		path := strings.NewReplacer("$tree", "$list", "/$map", "", "/value", "").Replace(strings.Join(x.Path, "/"))
+		if x.Change == crdt.Removed {
+			removed[path] = true
+		} else if x.Change == crdt.Made || x.Kind == commit.Register {
+			written[path] = true
+		}
+		empty := (x.Kind == commit.Counter && x.New == int64(0)) || (x.Kind == commit.Text && len(x.Splices) == 0)
+		if (removed[path] && written[path]) || (empty && x.Change == crdt.Made) {
+			return true
 		}
 	}
+	return false
 }
 
 // layoutOf names the holders that release 0.3.0 stores alike.
 func layoutOf(holder reflect.Type) string {
 	name, _, _ := strings.Cut(strings.TrimPrefix(holder.String(), "*"), "[")
+	if name == "map" && merges(reflect.Zero(holder.Elem())) {
+		return "app.Map"
+	}
 	if slices.Contains([]string{"app.Tree", "app.Map", "app.keyed", "map"}, name) {
 		return name
 	}

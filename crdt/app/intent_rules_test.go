@@ -35,8 +35,8 @@ const (
 	thirdDevice waiver = "a third device deletes a letter that a correction moves"
 	wasPacked   waiver = "a packed slice has a concurrent edit"
 
-	releaseMisreads waiver = "release 0.3.0 misreads a collection that another type has edited"
-	releaseRewrites waiver = "release 0.3.0 rewrites a value of another kind beside a concurrent edit"
+	releaseMisreads waiver = "release 0.3.0 misreads a collection that another type has edited, or confuses rows"
+	releaseRewrites waiver = "release 0.3.0 rewrites or hides a value of another kind beside a concurrent edit"
 )
 
 type intent struct {
@@ -80,6 +80,7 @@ func (h *history) check() error {
 	for _, in := range h.intents {
 		byKey[in.key] = append(byKey[in.key], in)
 	}
+	h.edits = slices.CompactFunc(slices.Clone(h.intents), func(a, b *intent) bool { return a.number == b.number })
 	readers := []reflect.Type{h.types[0]}
 	dump := h.devices[0].Dump()
 	for i, d := range h.devices {
@@ -118,7 +119,7 @@ func (h *history) waives(w waiver) bool {
 }
 
 func (h *history) packedWaiver(list intents) waiver {
-	if h.packed && list.any(func(in *intent) bool { return intents(h.intents).any(in.crosses) }) {
+	if h.packed && list.any(func(in *intent) bool { return h.edits.any(in.crosses) }) {
 		return wasPacked
 	}
 	return ""
@@ -136,7 +137,7 @@ func (h *history) checkElements(list []entry, byKey map[string]intents) error {
 		}
 		limit := h.packedWaiver(all)
 		if h.keys != nil { // the elements are known by their places, which any edit can shift
-			limit = h.packedWaiver(h.intents)
+			limit = h.packedWaiver(h.edits)
 		}
 		if h.waives(limit) {
 			continue

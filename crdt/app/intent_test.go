@@ -31,6 +31,9 @@ func TestIntentAcrossVersions(t *testing.T) {
 		h := &history{tally: sum, source: rand.NewPCG(seed, 1), seed: seed, release: old, layouts: make(map[string]bool)}
 		h.rng = rand.New(h.source)
 		h.family = pick(h.rng, all)
+		if len(h.types) == 1 && h.rng.IntN(8) > 0 { // the long arrays have one version, and would take half of the time
+			h.family = pick(h.rng, all)
+		}
 		h.play(t)
 		if err := h.check(); err != nil {
 			t.Errorf("seed %d, %s: %v\n%s", seed, h.name, err, strings.Join(h.story, "\n"))
@@ -56,8 +59,9 @@ type history struct {
 	release *release  // or nil
 	devices []*versioned
 	intents []*intent
-	clock   int // numbers the edits
-	serial  int // makes names and letters unique
+	edits   intents // one intent of each edit, for the final check
+	clock   int     // numbers the edits
+	serial  int     // makes names and letters unique
 	packed  bool
 	story   []string
 

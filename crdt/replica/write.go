@@ -128,7 +128,8 @@ func (d *Doc) persist(ctx context.Context, c *change) (err error) {
 
 // acknowledge notifies editors, followers, watchers and peers of a change that is on disk, where the log now ends at t.
 func (d *Doc) acknowledge(ctx context.Context, c *change, t store.Tip) {
-	s, deltas := c.state, d.deltas(ctx, c)
+	s := c.state
+	deltas := d.deltas(ctx, c)
 	d.publish(c.steps...)
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -203,7 +204,8 @@ func (c *change) run(op operation, n attempt) (err error) {
 			return err
 		}
 	}
-	c.steps, s.steps = s.steps, nil
+	c.steps = s.steps
+	s.steps = nil
 	if c.heads, err = s.core.Heads(); err != nil {
 		return err
 	}
@@ -280,20 +282,28 @@ func (c *change) apply(blocks []block.Block, heads []crdt.Head) (err error) {
 // correct adds the corrections of undos and migrations that the change calls for. They reach the disk with their cause,
 // so no crash can come between the two. A correction that cannot be made does not fail the change.
 func (c *change) correct() error {
-	core, author, applied := c.state.core, commit.AuthorOf(c.key), c.report.Applied
+	core := c.state.core
+	author := commit.AuthorOf(c.key)
+	applied := c.report.Applied
 	if len(c.own)+len(applied) == 0 || !core.CrossesUndo(applied) || core.Role(author) < commit.Write {
 		return nil
 	}
-	c.uncorrected = core.CorrectUndos(applied)
-	if errors.Is(c.uncorrected, crdt.ErrHeads) || errors.Is(c.uncorrected, crdt.ErrEpoch) {
-		c.uncorrected = c.prepareEdit()
-		if c.uncorrected == nil {
-			c.uncorrected = core.CorrectUndos(applied)
-		}
-	}
+	c.uncorrected = c.openCorrections()
 	if _, err := c.sealAll(); err != nil {
 		return err
 	}
 	c.state.recordOwn("", author)
 	return nil
+}
+
+// openCorrections makes their edits. It merges heads or starts an epoch only if there are any.
+func (c *change) openCorrections() error {
+	err := c.state.core.CorrectUndos(c.report.Applied)
+	if !errors.Is(err, crdt.ErrHeads) && !errors.Is(err, crdt.ErrEpoch) {
+		return err
+	}
+	if err := c.prepareEdit(); err != nil {
+		return err
+	}
+	return c.state.core.CorrectUndos(c.report.Applied)
 }

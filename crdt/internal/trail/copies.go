@@ -38,7 +38,8 @@ func LinkCopies(runs []Run, undoneBy map[int]int) {
 			continue
 		}
 		for _, i := range originals[undo] {
-			runs[i].Copies, positions = positions[:runs[i].N], positions[runs[i].N:]
+			runs[i].Copies = positions[:runs[i].N]
+			positions = positions[runs[i].N:]
 		}
 	}
 }

@@ -39,7 +39,8 @@ func joinRuns(earlier, later []Run, seam int) (runs []Run) {
 			}
 			part := Run{N: min(old.N, r.N), Insert: old.Insert, Deletes: slices.Concat(old.Deletes, r.Deletes)}
 			if r.Copies != nil {
-				part.Copies, r.Copies = r.Copies[:part.N], r.Copies[part.N:]
+				part.Copies = r.Copies[:part.N]
+				r.Copies = r.Copies[part.N:]
 			}
 			runs = append(runs, part)
 			r.N -= part.N
