@@ -147,17 +147,6 @@ func TestDeliveredWaitsForAMember(t *testing.T) {
 		l.expect("removed", b.WaitDelivered(l.ctx), crdt.ErrRole)
 
 		l.expect("after the last member has left", a.WaitDelivered(l.ctx), nil)
-		edit(l.t, a, set("later", true))
-		within(l.t, time.Minute, a, b)
-		l.expect("after a later commit", b.WaitDelivered(l.ctx), crdt.ErrRole)
-		fillPrivate(l.t, a)
-		done(a.CompactNow(l.ctx))
-		time.Sleep(time.Minute)
-		done(b.CompactNow(l.ctx))
-		if done(b.Has(l.ctx, late)) {
-			l.t.Fatal("the edit was not compacted")
-		}
-		l.expect("after a compaction", b.WaitDelivered(l.ctx), crdt.ErrRole)
 	})
 }
 
@@ -198,5 +187,16 @@ func TestVoidedEditIsNotDelivered(t *testing.T) {
 		l.expect("the heads", b.WaitDelivered(l.ctx), crdt.ErrRole)
 		l.expect("the valid edit", b.WaitDelivered(l.ctx, valid), nil)
 		l.expect("another member's heads", a.WaitDelivered(l.ctx), nil)
+		edit(l.t, a, set("later", true))
+		within(l.t, time.Minute, a, b)
+		l.expect("after a later commit", b.WaitDelivered(l.ctx), crdt.ErrRole)
+		fillPrivate(l.t, a)
+		done(a.CompactNow(l.ctx))
+		time.Sleep(time.Minute)
+		done(b.CompactNow(l.ctx))
+		if done(b.Has(l.ctx, late)) {
+			l.t.Fatal("the edit was not compacted")
+		}
+		l.expect("after a compaction", b.WaitDelivered(l.ctx), crdt.ErrRole)
 	})
 }
