@@ -248,3 +248,11 @@ func (tx *Tx) ops(p *path) []commit.Op {
 	}
 	return ops
 }
+
+// pathOf returns the Tx's path of an object.
+func (tx *Tx) pathOf(names []name) (p *path) {
+	for _, n := range names {
+		p = tx.path(p, n)
+	}
+	return p
+}

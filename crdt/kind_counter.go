@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/exact"
 )
 
 // Counter edits a counter.
@@ -30,14 +31,14 @@ func (c Counter) Add(n int64) {
 
 // Value returns the sum of all additions, or the nearest int64.
 func (c Counter) Value() int64 {
-	var n amount
+	var n exact.Sum
 	if before, ok := c.tx.have(c.at).(*sum); ok {
 		n = before.total()
 	}
 	for _, op := range c.tx.ops(c.at) {
-		n.add(op.Delta)
+		n.Add(op.Delta)
 	}
-	return n.int64()
+	return n.Int64()
 }
 
 // sum is the content of a Counter or GrowCounter: the sum of its dots. The sum is exact, and only readers round it to
@@ -46,10 +47,10 @@ type sum struct{ dots []dot }
 
 func (c *sum) do(s *step, op commit.Op) {
 	if k := len(c.dots) - 1; k >= 0 && c.dots[k].commit == s.commit {
-		var both amount
-		both.add(c.dots[k].delta)
-		both.add(op.Delta)
-		if both.fits() {
+		var both exact.Sum
+		both.Add(c.dots[k].delta)
+		both.Add(op.Delta)
+		if both.Fits() {
 			c.dots[k].delta += op.Delta
 			return
 		}
@@ -61,12 +62,12 @@ func (c *sum) clear(s *step) { c.dots = s.unseenDots(c.dots) }
 func (c *sum) live() bool    { return len(c.dots) > 0 }
 func (c *sum) spent() bool   { return !c.live() }
 
-func (c *sum) view(*history) any { return c.total().int64() }
+func (c *sum) view(*history) any { return c.total().Int64() }
 
-func (c *sum) total() amount {
-	var a amount
+func (c *sum) total() exact.Sum {
+	var a exact.Sum
 	for _, d := range c.dots {
-		a.add(d.delta)
+		a.Add(d.delta)
 	}
 	return a
 }
@@ -82,7 +83,7 @@ func (c *sum) fold(_ *history, horizon int) *sum {
 		return c
 	}
 	var dots []dot
-	for _, n := range (&sum{dots: old}).total().parts() {
+	for _, n := range (&sum{dots: old}).total().Parts() {
 		dots = append(dots, dot{commit: horizon, delta: n})
 	}
 	return &sum{dots: append(dots, rest...)}
@@ -103,7 +104,7 @@ func (c *sum) decode(r *restorer, _ *object, _ int) {
 }
 
 func (c *sum) fork(to *copying, names []name) {
-	for _, n := range c.total().parts() {
+	for _, n := range c.total().Parts() {
 		to.add(names, commit.Op{Code: commit.OpAdd, Delta: n})
 	}
 }
@@ -112,13 +113,13 @@ func (c *sum) revert(_ *reverting, tx *Tx, p *path, v revision) {
 	now := c.total()
 	then := v.then.content.(*sum).total()
 	is := v.now.live()
-	if then.compare(now) < 0 && p.name.kind == commit.GrowCounter {
+	if then.Compare(now) < 0 && p.name.kind == commit.GrowCounter {
 		tx.clear(p)
-		now = amount{}
+		now = exact.Sum{}
 		is = false
 	}
 	if now != then || !is {
-		for _, n := range then.minus(now).parts() {
+		for _, n := range then.Minus(now).Parts() {
 			tx.add(p, commit.Op{Code: commit.OpAdd, Delta: n})
 		}
 	}

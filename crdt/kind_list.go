@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/column"
 	"github.com/p2pnode/p2pnode/crdt/pack"
 	"github.com/p2pnode/p2pnode/crdt/sequence"
 )
@@ -48,7 +49,7 @@ func (l List) Delete(pos, n int) { l.tx.delete(l.at, pos, n) }
 func (l List) Values() []any {
 	var all []string
 	if before, ok := l.tx.have(l.at).(*list); ok {
-		all = before.part(0, before.values.n)
+		all = before.part(0, before.values.Len())
 	}
 	for _, op := range l.tx.ops(l.at) {
 		if op.Code == commit.OpDelete {
@@ -65,7 +66,7 @@ func (l List) Values() []any {
 // list is the content of a List.
 type list struct {
 	ordered
-	values column
+	values column.Column
 	fresh  []string // those of elements from first on, which are not merged yet
 	first  int
 	edits  *edits[string] // since Deltas was called, if it changed
@@ -91,7 +92,7 @@ func (l *list) merge(h *history) {
 
 // Insert implements sequence.Sink.
 func (l *list) Insert(pos, first, n int) {
-	l.values.insert(pos, l.fresh[first-l.first:first-l.first+n])
+	l.values.Insert(pos, l.fresh[first-l.first:first-l.first+n])
 	if l.edits != nil {
 		l.edits.insert(pos, n)
 	}
@@ -102,18 +103,18 @@ func (l *list) Delete(pos, n int) {
 	if l.edits != nil {
 		l.edits.delete(pos, n)
 	}
-	l.values.delete(pos, n)
+	l.values.Delete(pos, n)
 }
 
 // part returns n values from pos on.
-func (l *list) part(pos, n int) []string { return l.values.part(pos, n) }
+func (l *list) part(pos, n int) []string { return l.values.Part(pos, n) }
 
 func (l *list) view(*history) any {
-	return values(l.part(0, l.values.n))
+	return values(l.part(0, l.values.Len()))
 }
 
 func (l *list) dump(_ *history, b []byte) []byte {
-	for v := range l.values.all() {
+	for v := range l.values.All() {
 		b = append(b, v...)
 	}
 	return b
@@ -131,15 +132,15 @@ func values(list []string) []any {
 func (l *list) overhead() int { return sequenceWeight + valueWeight*l.seq.Elements() }
 
 func (l *list) addBlobs(found *roots) {
-	for value := range l.values.all() {
+	for value := range l.values.All() {
 		found.add([]byte(value))
 	}
 }
 
 func (l *list) encode(w *writer) {
 	w.b = l.seq.Append(w.b, &w.graph, w.number)
-	w.uint(l.values.n)
-	for v := range l.values.all() {
+	w.uint(l.values.Len())
+	for v := range l.values.All() {
 		w.b = pack.AppendSized(w.b, v)
 	}
 }
@@ -154,13 +155,13 @@ func (l *list) decode(r *restorer, _ *object, _ int) {
 		r.Fail("list length mismatch")
 		return
 	}
-	l.values.insert(0, values)
+	l.values.Insert(0, values)
 }
 
 func (l *list) foldInto(to *object, _ *history) {
 	folded := to.content.(*list)
 	folded.seq.Begin(l.seq.Len())
-	folded.values.insert(0, l.part(0, l.values.n))
+	folded.values.Insert(0, l.part(0, l.values.Len()))
 }
 
 func (l *list) fork(to *copying, names []name) { to.appendPieces(l, names, l.dump(nil, nil)) }

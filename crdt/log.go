@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/repair"
 )
 
 // At returns an immutable view of the document at a version: heads and their ancestors. It
@@ -202,7 +203,7 @@ func (d *Doc) VoidEdit(heads ...commit.ID) (id commit.ID, ok bool, err error) {
 			return id, false, fmt.Errorf("read void commits of %s: %w", d.id, err)
 		}
 		mark := (&rollback{doc: d, from: d.source(nil)}).markOf(n)
-		if edits && mark != trailMark && !isRepair(mark) {
+		if edits && mark != trailMark && !repair.IsRepair(mark) {
 			return h.ids[n], true, nil
 		}
 	}

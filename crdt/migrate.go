@@ -6,28 +6,14 @@ import (
 	"strings"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/repair"
 )
 
 // A migration is edits that several members may make concurrently, and that must count once. It has commits of its own,
 // which begin by clearing a register in the root that never has a value. Releases that do not know this mark merge them
 // as ordinary edits.
-//
-//	migrate_review.go     which migrations need a look; read this first
-//	migrate_changeset.go  their effects on each object
-//	migrate_correct.go    the member that corrects, and the corrections of registers and counters
-//	migrate_sequence.go   those of texts and lists, whose history is in migrate_elements.go
-//	migrate_carry.go      edits of a register that are concurrent with its conversion
-//	migrate_revive.go     void migrations
-const (
-	migrationMark  = "$migration:" // and the name
-	correctionMark = "$correction" // and ":" and the ID of the first corrected commit
-	carryMark      = "$carry"      // likewise
-	revivalMark    = "$revival"    // likewise
-)
-
-func isRepair(mark string) bool {
-	return strings.HasPrefix(mark, correctionMark) || strings.HasPrefix(mark, carryMark) || strings.HasPrefix(mark, revivalMark)
-}
+// Package repair computes their corrections, and migrate_review.go decides when.
+const migrationMark = repair.MigrationMark
 
 // Migrate makes the edits of f a migration, in a Tx of [Doc.Transact]. No undo reverts it. Its author corrects it when
 // concurrent commits arrive ([Doc.CorrectUndos]), or another writer after the author's removal:
@@ -92,7 +78,7 @@ func (h *history) noteMark(n int, ops *commit.Ops) {
 		return
 	}
 	mark := ops.Objects[0].Key
-	if !strings.HasPrefix(mark, migrationMark) && !isRepair(mark) && mark != trailMark {
+	if !strings.HasPrefix(mark, migrationMark) && !repair.IsRepair(mark) && mark != trailMark {
 		return
 	}
 	for op := range ops.All() {

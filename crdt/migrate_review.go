@@ -4,9 +4,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ipfs/go-cid"
-
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/repair"
+	"github.com/p2pnode/p2pnode/crdt/sequence"
 )
 
 // A review finds the corrections that migrations lack. They follow from the commits alone, earlier corrections
@@ -50,7 +50,7 @@ func (f *rollback) toReview(late []int) (marked []int) {
 		return nil
 	}
 	suspects := slices.Concat(late, h.missedBy(late, func(int) bool { return true }))
-	isCarry := func(n int) bool { return strings.HasPrefix(h.commitMarks[n], carryMark) }
+	isCarry := func(n int) bool { return strings.HasPrefix(h.commitMarks[n], repair.CarryMark) }
 	switch {
 	case h.reviewed != h.membershipVersion(), slices.ContainsFunc(late, isCarry):
 		suspects = h.unseenCommits(h.tips(), nil)
@@ -68,45 +68,15 @@ func (f *rollback) toReview(late []int) (marked []int) {
 		if concerns(n) && f.markOf(n) != "" && f.markOf(n) != trailMark {
 			marked = append(marked, n)
 		}
-		if target, ok := h.targetOf(h.commitMarks[n]); ok && concerns(target) && f.markOf(target) != "" {
+		if !repair.IsRepair(h.commitMarks[n]) {
+			continue
+		}
+		if target, ok := h.number(repair.TargetOf(h.commitMarks[n])); ok && concerns(target) && f.markOf(target) != "" {
 			marked = append(marked, target)
 		}
 	}
 	slices.Sort(marked)
 	return slices.Compact(marked)
-}
-
-// targetOf returns the first commit of the changeset that a repair names in its mark.
-func (h *history) targetOf(mark string) (n int, ok bool) {
-	if !isRepair(mark) {
-		return 0, false
-	}
-	_, text, _ := strings.Cut(mark, ":")
-	c, _ := cid.Decode(text) // any other text gives the zero ID
-	id, _ := commit.IDOf(c)
-	return h.number(id)
-}
-
-// changesetsAround loads all commits between the critical ones around each marked commit, and all later marked ones.
-func (f *rollback) changesetsAround(marked []int) changesets {
-	h := f.doc.history
-	all := changesets{make(map[int]*changeset), make(map[string][]*changeset)}
-	oldest, _ := h.graph.Base(marked[0])
-	for n := oldest + 1; n < h.graph.Len(); n++ {
-		if mark := f.markOf(n); mark != "" && mark != trailMark {
-			all.load(f, n)
-		}
-	}
-	next := 1
-	for _, n := range marked {
-		before, after := h.graph.Base(n)
-		for next = max(next, before+1); next < after; next++ {
-			if f.markOf(next) == "" {
-				all.load(f, next)
-			}
-		}
-	}
-	return all
 }
 
 // correctMigrations returns the corrections that this replica owes after the late commits have arrived.
@@ -116,19 +86,22 @@ func (d *Doc) correctMigrations(late []int) (edits []edit, err error) {
 	tx := newTx(d)
 	marked := f.toReview(late)
 	h.reviewed = h.membershipVersion()
-	var all changesets
-	if len(marked) > 0 {
-		all = f.changesetsAround(marked)
+	if len(marked) == 0 && f.err == nil {
+		return nil, nil
 	}
-	for _, n := range marked {
-		own := all.byCommit[n]
-		if own == nil || own.first() != n {
-			continue
-		}
-		for _, e := range own.effects {
-			c := &correction{rollback: f, all: all, tx: tx, own: own, path: e.path, target: d.root.descend(e.path)}
-			c.correct()
-		}
+	r := repairing{f, tx}
+	complete := repair.Run(&repair.Doc{
+		History: r,
+		State:   r,
+		Editor:  r,
+		Graph:   &h.graph,
+		IDs:     h.ids,
+		Tips:    h.tips(),
+		Author:  d.author,
+		Writers: slices.DeleteFunc(slices.Clone(h.authors), func(a commit.Author) bool { return !h.mayCorrect(a) }),
+	}, marked)
+	if !complete {
+		h.reviewed = 0
 	}
 	if f.err != nil {
 		h.reviewed = 0
@@ -138,4 +111,93 @@ func (d *Doc) correctMigrations(late []int) (edits []edit, err error) {
 		edits = appendPieces(edits, e)
 	}
 	return edits, tx.err
+}
+
+// repairing gives package repair its access to a document.
+type repairing struct {
+	*rollback
+	tx *Tx
+}
+
+func (r repairing) AuthorOf(n int) commit.Author     { return r.doc.history.authorOf(n) }
+func (r repairing) Beats(a, b int) bool              { return r.doc.history.beats(a, b) }
+func (r repairing) IsVoid(version []int, n int) bool { return r.doc.history.isVoid(version, n) }
+func (r repairing) MarkOf(n int) string              { return r.markOf(n) }
+
+func (r repairing) Ops(n int) *commit.Ops {
+	_, ops, err := r.from.commit(r.doc.history.ids[n])
+	if err != nil {
+		r.fail(err)
+		return new(commit.Ops)
+	}
+	return ops
+}
+
+func namesIn(path []repair.Name) (names []name) {
+	for _, n := range path {
+		names = append(names, name{n.Key, n.Kind})
+	}
+	return names
+}
+
+// pathKey identifies an object.
+func pathKey(names []name) string {
+	var path []repair.Name
+	for _, n := range names {
+		path = append(path, repair.Name{Key: n.key, Kind: n.kind})
+	}
+	return repair.PathKey(path)
+}
+
+func (r repairing) Object(path []repair.Name) *repair.Object {
+	o := r.doc.root.descend(namesIn(path))
+	if o == nil {
+		return nil
+	}
+	export := func(dots []dot) (list []repair.Dot) {
+		for _, d := range dots {
+			list = append(list, repair.Dot{Commit: d.commit, Value: d.value, Delta: d.delta})
+		}
+		return list
+	}
+	found := &repair.Object{Kind: o.name.kind, Live: o.live(), Made: export(o.made)}
+	switch c := o.content.(type) {
+	case *sum:
+		found.Dots = export(c.dots)
+	case *register:
+		found.Dots = export(c.sorted(r.doc.history))
+	case *text:
+		found.Part = c.rope.Part
+	case *list:
+		found.Part = func(pos, n int) string { return strings.Join(c.part(pos, n), "") }
+	}
+	return found
+}
+
+func (r repairing) Lifetimes(path []repair.Name) []sequence.Lifetime {
+	h := r.doc.history
+	return r.doc.root.descend(namesIn(path)).order().seq.Lifetimes(&h.graph, h)
+}
+
+func (r repairing) Begin(path []repair.Name, mark string) bool {
+	r.tx.mark = mark
+	p := r.tx.pathOf(namesIn(path))
+	return len(p.edits) == 0 && !p.cleared
+}
+
+func (r repairing) Add(path []repair.Name, op commit.Op) {
+	switch p := r.tx.pathOf(namesIn(path)); op.Code {
+	case commit.OpInsert:
+		r.tx.insert(p, op.Pos, op.Count, op.Data)
+	case commit.OpDelete:
+		r.tx.delete(p, op.Pos, op.Count)
+	case commit.OpClear:
+		r.tx.clear(p)
+	default:
+		r.tx.add(p, op)
+	}
+}
+
+func (r repairing) Rebase(path []repair.Name, pos int, theirs, edits []sequence.Run, edited []rune) {
+	Text{r.tx, r.tx.pathOf(namesIn(path))}.carry(pos, theirs, edits, edited)
 }

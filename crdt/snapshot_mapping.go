@@ -1,12 +1,10 @@
 package crdt
 
 import (
-	"bytes"
-	"cmp"
-	"encoding/binary"
 	"hash/crc32"
 	"slices"
 
+	"github.com/p2pnode/p2pnode/crdt/internal/namesort"
 	"github.com/p2pnode/p2pnode/crdt/pack"
 )
 
@@ -45,7 +43,7 @@ func (w *writer) mapping(m *mapping) {
 func (w *writer) largeMapping(m *mapping) {
 	before, shared := w.b, ""
 	w.b = make([]byte, 0, m.sizeHint())
-	records := make([]record, 0, len(m.children))
+	records := make([]namesort.Record, 0, len(m.children))
 	for _, o := range m.children {
 		if !o.kept() {
 			continue
@@ -56,18 +54,12 @@ func (w *writer) largeMapping(m *mapping) {
 		shared = sharedPrefix(shared, o.name.key)
 		first := len(w.b)
 		w.object(o)
-		records = append(records, record{first: first, end: len(w.b)})
+		records = append(records, namesort.Record{First: first, End: len(w.b)})
 	}
 	encoded := w.b
-	for i := range records {
-		var rank [8]byte
-		key, _ := records[i].name(encoded)
-		copy(rank[:], key[len(shared):])
-		records[i].rank = binary.BigEndian.Uint64(rank[:])
-	}
 	w.b = slices.Grow(pack.AppendUint(before, len(records)), len(encoded)+crc32.Size)
-	for _, r := range sortRecords(records, encoded) {
-		w.b = append(w.b, encoded[r.first:r.end]...)
+	for _, r := range namesort.Sort(records, encoded, shared) {
+		w.b = append(w.b, encoded[r.First:r.End]...)
 	}
 }
 
@@ -89,58 +81,4 @@ func sharedPrefix(a, b string) string {
 		n++
 	}
 	return a[:n]
-}
-
-// record is the place of an encoded object.
-type record struct {
-	rank       uint64 // the first bytes of its key that differ within the map
-	first, end int
-}
-
-func (r record) name(encoded []byte) (key []byte, kind byte) {
-	size, n := binary.Uvarint(encoded[r.first:])
-	end := r.first + n + int(size)
-	return encoded[r.first+n : end], encoded[end]
-}
-
-// sortRecords returns the records by key and kind. It may reuse their memory.
-func sortRecords(records []record, encoded []byte) []record {
-	compare := func(a, b record) int {
-		x, k := a.name(encoded)
-		y, l := b.name(encoded)
-		return cmp.Or(bytes.Compare(x, y), cmp.Compare(k, l))
-	}
-	records = sortByRank(records)
-	for first, end := 0, 0; first < len(records); first = end {
-		for end < len(records) && records[end].rank == records[first].rank {
-			end++
-		}
-		slices.SortFunc(records[first:end], compare)
-	}
-	return records
-}
-
-// sortByRank is a radix sort, from the lowest byte up.
-func sortByRank(from []record) []record {
-	to := make([]record, len(from))
-	for shift := 0; shift < 64; shift += 8 {
-		var next [256]int
-		for _, r := range from {
-			next[byte(r.rank>>shift)]++
-		}
-		if slices.Contains(next[:], len(from)) {
-			continue
-		}
-		sum := 0
-		for digit, count := range next {
-			next[digit], sum = sum, sum+count
-		}
-		for _, r := range from {
-			digit := byte(r.rank >> shift)
-			to[next[digit]] = r
-			next[digit]++
-		}
-		from, to = to, from
-	}
-	return from
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/repair"
 )
 
 // TransactionSizeMax is the maximum size of the edits of [Doc.Transact] in bytes. Each edit counts about 40 bytes
@@ -83,16 +84,11 @@ func (d *Doc) firstOfTransaction(mine []int, i int) (int, error) {
 		if err != nil {
 			return 0, err
 		}
-		if !continues(ops, d.history.ids[mine[i-1]]) {
+		if !repair.Continues(ops, d.history.ids[mine[i-1]]) {
 			break
 		}
 	}
 	return i, nil
-}
-
-// continues reports whether a commit belongs to the transaction of the previous one.
-func continues(ops *commit.Ops, previous commit.ID) bool {
-	return slices.ContainsFunc(ops.Document, func(op commit.Op) bool { return op.Code == commit.OpFrom && commit.ID(op.Data) == previous })
 }
 
 // RevertMax is the maximum number of commits that [Doc.Revert] takes: one commit must list them all.

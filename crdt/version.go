@@ -6,6 +6,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/repair"
 	"github.com/p2pnode/p2pnode/crdt/sequence"
 )
 
@@ -218,5 +219,43 @@ func (r *rebase) count(run sequence.Run, n int) {
 	}
 	if run.Is {
 		r.is += n
+	}
+}
+
+// Rebase applies the differences between two strings to the text, which has evolved from old. It is [Text.SpliceAt] for
+// content that no version had as a text, and must be the text's first edit in the Tx.
+func (t Text) Rebase(old, new string) {
+	t.carry(0, repair.RunsBetween(old, t.Before()), repair.RunsBetween(old, new), []rune(new))
+}
+
+// carry applies edits to the passage at pos. Both lists of runs start from one text: theirs lead to the passage, and
+// edits to the content edited.
+func (t Text) carry(pos int, theirs, edits []sequence.Run, edited []rune) {
+	r := &rebase{tx: t.tx, at: t.at}
+	for _, run := range slices.Backward(append([]sequence.Run{{N: pos, Is: true, Was: true}}, theirs...)) {
+		if run.N > 0 {
+			r.after = append(r.after, run)
+		}
+		if run.Was {
+			r.length += run.N
+		}
+	}
+	for len(edits) > 0 {
+		old := 0
+		new := 0
+		for ; len(edits) > 0 && edits[0].Is != edits[0].Was; edits = edits[1:] {
+			if edits[0].Is {
+				new += edits[0].N
+			} else {
+				old += edits[0].N
+			}
+		}
+		r.replace(pos, old, new, func(at int) { t.Insert(at, string(edited[:new])) })
+		if len(edits) > 0 {
+			new = new + edits[0].N
+			edits = edits[1:]
+		}
+		pos = pos + new
+		edited = edited[new:]
 	}
 }

@@ -1,4 +1,4 @@
-package crdt
+package repair
 
 import (
 	"slices"
@@ -22,13 +22,12 @@ func (c *correction) outline() []stretch {
 	if c.stretches != nil {
 		return c.stretches
 	}
-	h := c.doc.history
 	pos := 0
-	void := h.Void(h.graph.Heads())
-	for _, l := range c.target.order().seq.Lifetimes(&h.graph, h) {
+	isVoid := func(n int) bool { return c.IsVoid(c.Graph.Heads(), n) }
+	for _, l := range c.Lifetimes(c.path) {
 		l.Inserted = max(l.Inserted, 0)
-		l.Deleted = slices.DeleteFunc(slices.Clone(l.Deleted), func(n int) bool { return sortedHas(void, n) })
-		s := stretch{l, sortedHas(void, l.Inserted), pos}
+		l.Deleted = slices.DeleteFunc(slices.Clone(l.Deleted), isVoid)
+		s := stretch{l, isVoid(l.Inserted), pos}
 		c.stretches = append(c.stretches, s)
 		pos += s.width()
 	}
@@ -37,7 +36,7 @@ func (c *correction) outline() []stretch {
 
 // wasShown reports whether the valid commits of a version show a stretch.
 func (c *correction) wasShown(s *stretch, version []int) bool {
-	has := func(n int) bool { return c.doc.history.graph.Contains(version, n) }
+	has := func(n int) bool { return c.Graph.Contains(version, n) }
 	return !s.void && has(s.Inserted) && !slices.ContainsFunc(s.Deleted, has)
 }
 
@@ -71,7 +70,7 @@ type element struct {
 func (c *correction) elementsOf(m *changeset) (list []element) {
 	var written []element
 	for i, data := range m.on(c.path).inserted {
-		for _, one := range splitElements(c.target.name.kind, data) {
+		for _, one := range splitElements(c.target.Kind, data) {
 			written = append(written, element{data: one, insertion: i})
 		}
 	}
@@ -120,7 +119,7 @@ type twin struct{ mine, theirs element }
 func (c *correction) twins(rival *changeset) (list []twin) {
 	mine, _ := c.baseOf(c.own)
 	theirs, _ := c.baseOf(rival)
-	for _, r := range runsBetween(dataOf(mine), dataOf(theirs)) {
+	for _, r := range RunsBetween(dataOf(mine), dataOf(theirs)) {
 		for i := 0; i < r.N && r.Was && r.Is; i++ {
 			list = append(list, twin{mine[i], theirs[i]})
 		}
@@ -161,15 +160,15 @@ func adjacent(elements []element) (groups [][]element) {
 
 // A splicer edits the text or list from front to back, by the positions that it had before.
 type splicer struct {
-	tx    *Tx
-	at    *path
+	doc   *Doc
+	at    []Name
 	shift int
 }
 
-func (c *correction) newSplicer() *splicer { return &splicer{tx: c.tx, at: c.tx.pathOf(c.path)} }
+func (c *correction) newSplicer() *splicer { return &splicer{doc: c.Doc, at: c.path} }
 
 func (w *splicer) insert(pos, n int, data string) {
-	w.tx.insert(w.at, pos+w.shift, n, []byte(data))
+	w.doc.Add(w.at, commit.Op{Code: commit.OpInsert, Pos: pos + w.shift, Count: n, Data: []byte(data)})
 	w.shift += n
 }
 
@@ -177,7 +176,7 @@ func (w *splicer) insert(pos, n int, data string) {
 func (w *splicer) delete(elements []element) {
 	for _, group := range adjacent(elements) {
 		if group[0].shown() {
-			w.tx.delete(w.at, group[0].start()+w.shift, len(group))
+			w.doc.delete(w.at, group[0].start()+w.shift, len(group))
 			w.shift -= len(group)
 		}
 	}

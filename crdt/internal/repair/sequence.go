@@ -1,22 +1,16 @@
-package crdt
+package repair
 
 import (
 	"slices"
-	"strings"
 	"unicode/utf8"
 
+	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/sequence"
 	"github.com/p2pnode/p2pnode/internal/base/diff"
 )
 
-// Rebase applies the differences between two strings to the text, which has evolved from old. It is [Text.SpliceAt] for
-// content that no version had as a text, and must be the text's first edit in the Tx.
-func (t Text) Rebase(old, new string) {
-	t.carry(0, runsBetween(old, t.Before()), runsBetween(old, new), []rune(new))
-}
-
-// runsBetween guesses the edits that have turned one string into another.
-func runsBetween(old, new string) (runs []sequence.Run) {
+// RunsBetween guesses the edits that have turned one string into another.
+func RunsBetween(old, new string) (runs []sequence.Run) {
 	size := utf8.RuneCountInString
 	end := 0
 	for _, h := range diff.Text(old, new) {
@@ -27,38 +21,6 @@ func runsBetween(old, new string) (runs []sequence.Run) {
 	return append(runs, sequence.Run{N: size(old[end:]), Is: true, Was: true})
 }
 
-// carry applies edits to the passage at pos. Both lists of runs start from one text: theirs lead to the passage, and
-// edits to the content edited.
-func (t Text) carry(pos int, theirs, edits []sequence.Run, edited []rune) {
-	r := &rebase{tx: t.tx, at: t.at}
-	for _, run := range slices.Backward(append([]sequence.Run{{N: pos, Is: true, Was: true}}, theirs...)) {
-		if run.N > 0 {
-			r.after = append(r.after, run)
-		}
-		if run.Was {
-			r.length += run.N
-		}
-	}
-	for len(edits) > 0 {
-		old := 0
-		new := 0
-		for ; len(edits) > 0 && edits[0].Is != edits[0].Was; edits = edits[1:] {
-			if edits[0].Is {
-				new += edits[0].N
-			} else {
-				old += edits[0].N
-			}
-		}
-		r.replace(pos, old, new, func(at int) { t.Insert(at, string(edited[:new])) })
-		if len(edits) > 0 {
-			new = new + edits[0].N
-			edits = edits[1:]
-		}
-		pos = pos + new
-		edited = edited[new:]
-	}
-}
-
 // sequence removes the migration's insertions into a text or list that a winning rival has made too.
 func (c *correction) sequence() {
 	winner := c.winner()
@@ -67,7 +29,7 @@ func (c *correction) sequence() {
 	}
 	theirs := winner.on(c.path).inserted
 	same := c.own.on(c.path).text() == winner.on(c.path).text()
-	t, isText := c.target.content.(*text)
+	isText := c.target.Kind == commit.Text
 	areCopies := isText && (same || c.own.isConversion()) && c.hadNothing(c.own) && c.hadNothing(winner)
 	if c.withdrawn(c.own) {
 		if areCopies {
@@ -78,22 +40,17 @@ func (c *correction) sequence() {
 	if isText && c.isRepairedByHand(winner) {
 		return
 	}
-	if areCopies && c.mergeCopies(t, winner) {
+	if areCopies && c.mergeCopies(winner) {
 		return
 	}
 	for _, at := range slices.Backward(c.passages(c.own.has)) {
-		var data string
-		if isText {
-			data = t.rope.Part(at.start, at.end-at.start)
-		} else {
-			data = strings.Join(c.target.content.(*list).part(at.start, at.end-at.start), "")
-		}
+		data := c.target.Part(at.start, at.end-at.start)
 		i := slices.Index(theirs, data)
 		if i >= 0 {
 			theirs = slices.Delete(slices.Clone(theirs), i, i+1)
 		}
 		if same || i >= 0 {
-			c.tx.delete(c.tx.pathOf(c.path), at.start, at.end-at.start)
+			c.delete(c.path, at.start, at.end-at.start)
 		}
 	}
 }
@@ -102,7 +59,7 @@ func (c *correction) sequence() {
 // delete the rest.
 func (c *correction) isRepairedByHand(winner *changeset) bool {
 	deletedAlone := func(e, other element) bool {
-		return slices.ContainsFunc(e.Deleted, func(n int) bool { return c.markOf(n) == "" && c.wasShown(other.stretch, []int{n}) })
+		return slices.ContainsFunc(e.Deleted, func(n int) bool { return c.MarkOf(n) == "" && c.wasShown(other.stretch, []int{n}) })
 	}
 	twins := c.twins(winner)
 	repaired := 0
@@ -116,7 +73,7 @@ func (c *correction) isRepairedByHand(winner *changeset) bool {
 
 // repeatDeletions deletes from the winner's copy the code points that late edits have deleted from the withdrawn one.
 func (c *correction) repeatDeletions(winner *changeset) {
-	isEdit := func(n int) bool { return c.markOf(n) == "" && !c.saw(n, winner) }
+	isEdit := func(n int) bool { return c.MarkOf(n) == "" && !c.saw(n, winner) }
 	var deleted []element
 	for _, t := range c.twins(winner) {
 		if slices.ContainsFunc(t.mine.Deleted, isEdit) {
@@ -128,7 +85,7 @@ func (c *correction) repeatDeletions(winner *changeset) {
 
 // mergeCopies carries the edits of the migration's copy of a text over to the winner's, and deletes it. It reports
 // false unless the two lie apart.
-func (c *correction) mergeCopies(t *text, winner *changeset) bool {
+func (c *correction) mergeCopies(winner *changeset) bool {
 	mine := c.copyOf(c.own)
 	theirs := c.copyOf(winner)
 	if mine.start < theirs.end && theirs.start < mine.end {
@@ -139,31 +96,30 @@ func (c *correction) mergeCopies(t *text, winner *changeset) bool {
 	edits := editsOf(old, mine)
 	theirEdits := editsOf(theirOld, theirs)
 	if dataOf(old) != dataOf(theirOld) {
-		theirEdits = runsBetween(dataOf(old), t.rope.Part(theirs.start, theirs.end-theirs.start))
+		theirEdits = RunsBetween(dataOf(old), c.target.Part(theirs.start, theirs.end-theirs.start))
 	}
-	edited := t.part(mine.start, mine.end-mine.start)
-	text := Text{c.tx, c.tx.pathOf(c.path)}
-	text.Delete(mine.start, len(edited))
+	edited := []rune(c.target.Part(mine.start, mine.end-mine.start))
+	c.delete(c.path, mine.start, len(edited))
 	if theirs.start >= mine.end {
 		theirs.start -= len(edited)
 	}
-	text.carry(theirs.start, theirEdits, edits, edited)
+	c.Rebase(c.path, theirs.start, theirEdits, edits, edited)
 	return true
 }
 
 // hadNothing reports whether the text was empty before a migration.
 func (c *correction) hadNothing(m *changeset) bool {
-	before := c.doc.history.graph.Parents(nil, m.first())
+	before := c.Graph.Parents(nil, m.first())
 	return !slices.ContainsFunc(c.outline(), func(s stretch) bool { return c.wasShown(&s, before) })
 }
 
 // copyOf returns the passage that a migration has made, with the edits of the members that had seen no other copy.
 func (c *correction) copyOf(m *changeset) passage {
 	runs := append(c.rivals(), c.own)
-	carry := c.markFor(carryMark, m)
+	carry := c.markFor(CarryMark, m)
 	list := c.passages(func(n int) bool {
 		sawOther := slices.ContainsFunc(runs, func(other *changeset) bool { return other != m && c.saw(n, other) })
-		return m.has(n) || c.markOf(n) == carry || (c.saw(n, m) && !sawOther)
+		return m.has(n) || c.MarkOf(n) == carry || (c.saw(n, m) && !sawOther)
 	})
 	if len(list) == 0 {
 		return passage{}

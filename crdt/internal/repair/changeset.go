@@ -1,10 +1,11 @@
-package crdt
+package repair
 
 import (
 	"slices"
 	"strings"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/exact"
 	"github.com/p2pnode/p2pnode/internal/base/docitem"
 )
 
@@ -19,18 +20,18 @@ type changeset struct {
 
 func (s *changeset) first() int         { return s.commits[0] }
 func (s *changeset) last() int          { return s.commits[len(s.commits)-1] }
-func (s *changeset) has(n int) bool     { return sortedHas(s.commits, n) }
-func (s *changeset) isMigration() bool  { return strings.HasPrefix(s.mark, migrationMark) }
-func (s *changeset) isConversion() bool { return s.mark == migrationMark }
+func (s *changeset) has(n int) bool     { return slices.Contains(s.commits, n) }
+func (s *changeset) isMigration() bool  { return strings.HasPrefix(s.mark, MigrationMark) }
+func (s *changeset) isConversion() bool { return s.mark == MigrationMark }
 
 // An effect is a changeset's change of one object.
 type effect struct {
-	path     []name
+	path     []Name
 	cleared  bool
 	made     bool
 	set      bool
 	value    string // the last that it has set
-	added    amount
+	added    exact.Sum
 	counted  bool     // it has added to a counter, if only 0
 	inserted []string // the data of each insertion
 }
@@ -40,34 +41,34 @@ func (e effect) adds() bool { return e.counted || e.made || len(e.inserted) > 0 
 
 func (e effect) text() string { return strings.Join(e.inserted, "") }
 
-// pathKey identifies an object.
-func pathKey(path []name) string {
+// PathKey identifies an object.
+func PathKey(path []Name) string {
 	var key []byte
 	for _, n := range path {
-		key = append(append(key, n.key...), 0xff, byte(n.kind)) // keys are UTF-8
+		key = append(append(key, n.Key...), 0xff, byte(n.Kind)) // keys are UTF-8
 	}
 	return string(key)
 }
 
 // beside returns the path of another kind under the same key.
-func beside(path []name, kind commit.Kind) []name {
+func beside(path []Name, kind commit.Kind) []Name {
 	last := len(path) - 1
-	return append(slices.Clone(path[:last]), name{path[last].key, kind})
+	return append(slices.Clone(path[:last]), Name{path[last].Key, kind})
 }
 
 // on returns the effect on an object, which is zero if there is none.
-func (s *changeset) on(path []name) effect {
-	if e := s.byPath[pathKey(path)]; e != nil {
+func (s *changeset) on(path []Name) effect {
+	if e := s.byPath[PathKey(path)]; e != nil {
 		return *e
 	}
 	return effect{}
 }
 
 // replacesRegister reports whether the changeset has cleared the register whose value the object at a path takes over.
-func (s *changeset) replacesRegister(path []name) bool {
+func (s *changeset) replacesRegister(path []Name) bool {
 	if above := len(path) - 2; above >= 0 {
-		if key, isRecord := strings.CutPrefix(path[above].key, docitem.StartPrefix); isRecord {
-			path = append(slices.Clone(path[:above]), name{key: key})
+		if key, isRecord := strings.CutPrefix(path[above].Key, docitem.StartPrefix); isRecord {
+			path = append(slices.Clone(path[:above]), Name{Key: key})
 		}
 	}
 	return s.on(beside(path, commit.Register)).cleared
@@ -81,17 +82,12 @@ type changesets struct {
 
 // load adds a commit, after the earlier ones of its transaction. Of ordinary edits it keeps only removals, and the
 // operations on objects that a loaded changeset has changed.
-func (all changesets) load(f *rollback, n int) {
-	h := f.doc.history
-	mark := f.markOf(n)
-	_, ops, err := f.from.commit(h.ids[n])
-	if err != nil {
-		f.fail(err)
-		return
-	}
-	s := all.byCommit[h.graph.Parents(nil, n)[0]]
-	if s == nil || s.mark != mark || !continues(ops, h.ids[s.last()]) {
-		s = &changeset{mark: mark, void: h.isVoid(h.graph.Heads(), n), byPath: make(map[string]*effect)}
+func (all changesets) load(d *Doc, n int) {
+	mark := d.MarkOf(n)
+	ops := d.Ops(n)
+	s := all.byCommit[d.Graph.Parents(nil, n)[0]]
+	if s == nil || s.mark != mark || !Continues(ops, d.IDs[s.last()]) {
+		s = &changeset{mark: mark, void: d.IsVoid(d.Graph.Heads(), n), byPath: make(map[string]*effect)}
 	}
 	s.commits = append(s.commits, n)
 	all.byCommit[n] = s
@@ -100,7 +96,7 @@ func (all changesets) load(f *rollback, n int) {
 			continue
 		}
 		path := namesOf(ops.Objects, op.Object)
-		key := pathKey(path)
+		key := PathKey(path)
 		if mark == "" && op.Code != commit.OpClear && all.byPath[key] == nil {
 			continue
 		}
@@ -124,15 +120,15 @@ func (e *effect) add(op commit.Op) {
 		e.value = string(op.Data)
 	case commit.OpAdd:
 		e.counted = true
-		e.added.add(op.Delta)
+		e.added.Add(op.Delta)
 	case commit.OpInsert:
 		e.inserted = append(e.inserted, string(op.Data))
 	}
 }
 
 // changing returns the wanted ones among the changesets that have changed an object.
-func (all changesets) changing(path []name, wanted func(*changeset) bool) (list []*changeset) {
-	for _, s := range all.byPath[pathKey(path)] {
+func (all changesets) changing(path []Name, wanted func(*changeset) bool) (list []*changeset) {
+	for _, s := range all.byPath[PathKey(path)] {
 		if wanted(s) {
 			list = append(list, s)
 		}
@@ -141,11 +137,45 @@ func (all changesets) changing(path []name, wanted func(*changeset) bool) (list 
 }
 
 // removes reports whether a wanted changeset has cleared an object, or a map above it.
-func (all changesets) removes(path []name, wanted func(*changeset) bool) bool {
+func (all changesets) removes(path []Name, wanted func(*changeset) bool) bool {
 	for ; len(path) > 0; path = path[:len(path)-1] {
 		if len(all.changing(path, func(s *changeset) bool { return s.on(path).cleared && wanted(s) })) > 0 {
 			return true
 		}
 	}
 	return false
+}
+
+// changesetsAround loads all commits between the critical ones around each marked commit, and all later marked ones.
+func (d *Doc) changesetsAround(marked []int) changesets {
+	all := changesets{make(map[int]*changeset), make(map[string][]*changeset)}
+	oldest, _ := d.Graph.Base(marked[0])
+	for n := oldest + 1; n < d.Graph.Len(); n++ {
+		if mark := d.MarkOf(n); strings.HasPrefix(mark, MigrationMark) || IsRepair(mark) {
+			all.load(d, n)
+		}
+	}
+	next := 1
+	for _, n := range marked {
+		before, after := d.Graph.Base(n)
+		for next = max(next, before+1); next < after; next++ {
+			if d.MarkOf(next) == "" {
+				all.load(d, next)
+			}
+		}
+	}
+	return all
+}
+
+// Continues reports whether a commit belongs to the transaction of the previous one.
+func Continues(ops *commit.Ops, previous commit.ID) bool {
+	return slices.ContainsFunc(ops.Document, func(op commit.Op) bool { return op.Code == commit.OpFrom && commit.ID(op.Data) == previous })
+}
+
+// namesOf returns the names that lead to an object of a commit.
+func namesOf(objects []commit.Object, i int) []Name {
+	if i < 0 {
+		return nil
+	}
+	return append(namesOf(objects, objects[i].Parent), Name{objects[i].Key, objects[i].Kind})
 }

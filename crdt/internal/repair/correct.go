@@ -1,35 +1,28 @@
-package crdt
+package repair
 
 import (
 	"slices"
 	"strings"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/exact"
 )
 
 // A correction makes the edits that one object needs because of one marked changeset.
 type correction struct {
-	*rollback
+	*Doc
 	all    changesets
-	tx     *Tx
 	own    *changeset
-	path   []name
-	target *object // at path, or nil
+	path   []Name
+	target *Object // at path, or nil
 
 	stretches []stretch // of a text or list, once they were needed
-}
-
-// pathOf returns the Tx's path of an object.
-func (tx *Tx) pathOf(names []name) (p *path) {
-	for _, n := range names {
-		p = tx.path(p, n)
-	}
-	return p
+	deferred  bool      // it waits for the next Run
 }
 
 func (c *correction) correct() {
 	e := c.own.on(c.path)
-	kind := c.path[len(c.path)-1].kind
+	kind := c.path[len(c.path)-1].Kind
 	c.repairAs(revivalMark, c.revive)
 	if c.own.void || !c.target.isThere() {
 		return
@@ -37,13 +30,13 @@ func (c *correction) correct() {
 	switch {
 	case kind == commit.Register && e.set:
 		c.repairAs(correctionMark, c.register)
-	case kind != commit.Counter && !c.target.name.ordered():
+	case kind != commit.Counter && !c.target.ordered():
 	case e.cleared && !e.adds():
 		c.repairAs(correctionMark, c.remnant)
 	case !c.own.isMigration():
 		c.repairAs(correctionMark, c.orphan)
 	case c.own.isConversion() && c.winner() == nil && !c.withdrawn(c.own):
-		c.repairAs(carryMark, c.carry)
+		c.repairAs(CarryMark, c.carry)
 	case kind == commit.Counter:
 		c.repairAs(correctionMark, c.counter)
 	default:
@@ -51,44 +44,37 @@ func (c *correction) correct() {
 	}
 }
 
-// repairAs marks the edits of repair, which it calls if they fall to this replica. Repairs read the state before the
-// Tx, so an object that it has edited waits for the next review.
+// repairAs marks the edits of repair, which it calls if they fall to this replica. Repairs read the state before all
+// edits, so an object that has one already waits for the next Run.
 func (c *correction) repairAs(mark string, repair func()) {
-	h := c.doc.history
-	switch {
-	case c.steward() != c.doc.author:
-	case len(c.tx.pathOf(c.path).edits) > 0 || c.tx.pathOf(c.path).cleared:
-		h.reviewed = 0
-	default:
-		c.tx.mark = c.markFor(mark, c.own)
-		repair()
+	if c.steward() != c.Author {
+		return
 	}
+	ready := c.Begin(c.path, c.markFor(mark, c.own))
+	if !ready {
+		c.deferred = true
+		return
+	}
+	repair()
 }
 
 // steward returns the one member that corrects the object, since two corrections would add up. It is the changeset's
 // author or, once that may not write, the writer with the best concurrent or dependent edit, or else the least writer.
 func (c *correction) steward() commit.Author {
-	h := c.doc.history
-	if author := h.authorOf(c.own.first()); h.mayCorrect(author) {
+	if author := c.AuthorOf(c.own.first()); c.mayCorrect(author) {
 		return author
 	}
 	involved := c.all.changing(c.path, func(s *changeset) bool {
-		return h.mayCorrect(h.authorOf(s.first())) && (c.concurrent(s, c.own) || c.buildsOnVoid(s, c.own))
+		return c.mayCorrect(c.AuthorOf(s.first())) && (c.concurrent(s, c.own) || c.buildsOnVoid(s, c.own))
 	})
 	if best := c.best(involved); best != nil {
-		return h.authorOf(best.first())
+		return c.AuthorOf(best.first())
 	}
-	least := c.doc.author
-	for _, a := range h.authors {
-		if h.mayCorrect(a) && slices.Compare(a[:], least[:]) < 0 {
-			least = a
-		}
-	}
-	return least
+	return slices.MinFunc(c.Writers, func(a, b commit.Author) int { return slices.Compare(a[:], b[:]) })
 }
 
 func (c *correction) markFor(mark string, s *changeset) string {
-	return mark + ":" + c.doc.history.ids[s.first()].String()
+	return mark + ":" + c.IDs[s.first()].String()
 }
 
 // repairs returns the valid corrections, carries or revivals of a changeset that have changed the object.
@@ -101,7 +87,7 @@ func (c *correction) repairs(mark string, of *changeset) []*changeset {
 func (c *correction) withdrawn(m *changeset) bool { return len(c.repairs(correctionMark, m)) > 0 }
 
 func (c *correction) saw(n int, s *changeset) bool {
-	return c.doc.history.graph.Contains([]int{n}, s.first())
+	return c.Graph.Contains([]int{n}, s.first())
 }
 
 func (c *correction) concurrent(a, b *changeset) bool {
@@ -122,7 +108,7 @@ func (c *correction) repeats(s *changeset) bool {
 	case c.own.isConversion():
 		return s.isConversion() || (s.mark == "" && s.replacesRegister(c.path))
 	default:
-		return s.mark == c.own.mark && (e.added != amount{} || len(e.inserted) > 0)
+		return s.mark == c.own.mark && (e.added != exact.Sum{} || len(e.inserted) > 0)
 	}
 }
 
@@ -139,7 +125,7 @@ func (c *correction) best(list []*changeset) (best *changeset) {
 		case best == nil, s.mark == "" && best.mark != "":
 			best = s
 		case s.mark != "" && best.mark == "":
-		case c.doc.history.beats(s.first(), best.first()):
+		case c.Beats(s.first(), best.first()):
 			best = s
 		}
 	}
@@ -154,45 +140,45 @@ func (c *correction) winner() *changeset {
 	return nil
 }
 
-func (c *correction) isOwn(d dot) bool { return c.own.has(d.commit) }
+func (c *correction) isOwn(d Dot) bool { return c.own.has(d.Commit) }
 
 // counter takes back the migration's amount if a rival wins.
 func (c *correction) counter() {
 	corrections := c.repairs(correctionMark, c.own)
 	loses := len(corrections) > 0 || c.winner() != nil
-	if loses && slices.ContainsFunc(c.target.content.(*sum).dots, c.isOwn) {
-		c.settle(amount{}, slices.Concat(corrections, c.repairs(carryMark, c.own), []*changeset{c.own}))
+	if loses && slices.ContainsFunc(c.target.Dots, c.isOwn) {
+		c.settle(exact.Sum{}, slices.Concat(corrections, c.repairs(CarryMark, c.own), []*changeset{c.own}))
 	}
 }
 
 // settle adds to the counter, so that these changesets and the addition contribute the wanted amount.
-func (c *correction) settle(wanted amount, contributors []*changeset) {
-	var has amount
-	for _, d := range c.target.content.(*sum).dots {
-		if slices.Contains(contributors, c.all.byCommit[d.commit]) {
-			has.add(d.delta)
+func (c *correction) settle(wanted exact.Sum, contributors []*changeset) {
+	var has exact.Sum
+	for _, d := range c.target.Dots {
+		if slices.Contains(contributors, c.all.byCommit[d.Commit]) {
+			has.Add(d.Delta)
 		}
 	}
 	if has == wanted {
 		return
 	}
-	for _, n := range wanted.minus(has).parts() {
-		c.tx.add(c.tx.pathOf(c.path), commit.Op{Code: commit.OpAdd, Delta: n})
+	for _, n := range wanted.Minus(has).Parts() {
+		c.Add(c.path, commit.Op{Code: commit.OpAdd, Delta: n})
 	}
 }
 
 // edited returns the best value of a register, which may be nil, that stems from an ordinary edit. Another member's
 // correction holds such a value too, but one correction does not yield to another.
-func (c *correction) edited(o *object) (value string, ok bool) {
+func (c *correction) edited(o *Object) (value string, ok bool) {
 	if o == nil {
 		return "", false
 	}
-	for _, d := range o.content.(*register).sorted(c.doc.history) {
-		switch mark := c.markOf(d.commit); {
+	for _, d := range o.Dots {
+		switch mark := c.MarkOf(d.Commit); {
 		case mark == "":
-			return d.value, true
+			return d.Value, true
 		case strings.HasPrefix(mark, correctionMark) && c.own.isMigration() && !ok:
-			value = d.value
+			value = d.Value
 			ok = true
 		}
 	}
@@ -201,9 +187,7 @@ func (c *correction) edited(o *object) (value string, ok bool) {
 
 // register makes a value of the migration yield to concurrent edits, as if they had followed it.
 func (c *correction) register() {
-	r := c.target.content.(*register)
-	p := c.tx.pathOf(c.path)
-	if !slices.ContainsFunc(r.dots, c.isOwn) {
+	if !slices.ContainsFunc(c.target.Dots, c.isOwn) {
 		return
 	}
 	value, edited := c.edited(c.target)
@@ -211,10 +195,10 @@ func (c *correction) register() {
 		return
 	}
 	switch {
-	case edited && value != r.winner(c.doc.history):
-		c.tx.add(p, commit.Op{Code: commit.OpSet, Data: []byte(value)})
+	case edited && value != c.target.winner():
+		c.Add(c.path, commit.Op{Code: commit.OpSet, Data: []byte(value)})
 	case !edited && c.all.removes(c.path, c.crosses):
-		c.tx.clear(p)
+		c.clear(c.path)
 	}
 }
 
@@ -229,10 +213,10 @@ func (c *correction) moveOrigin() bool {
 	if !c.own.on(origin).cleared {
 		return false
 	}
-	value, ok := c.edited(c.doc.root.descend(origin))
+	value, ok := c.edited(c.Object(origin))
 	if ok {
-		c.tx.clear(c.tx.pathOf(origin))
-		c.tx.add(c.tx.pathOf(c.path), commit.Op{Code: commit.OpSet, Data: []byte(value)})
+		c.clear(origin)
+		c.Add(c.path, commit.Op{Code: commit.OpSet, Data: []byte(value)})
 	}
 	return ok
 }
@@ -241,45 +225,46 @@ func (c *correction) moveOrigin() bool {
 // would hide. Those of a counter are added to the register.
 func (c *correction) remnant() {
 	at := beside(c.path, commit.Register)
-	value := c.doc.root.descend(at)
+	value := c.Object(at)
 	isUncleared := func(edit *changeset) bool {
 		return c.crosses(edit) && !c.all.removes(c.path, func(s *changeset) bool { return !s.void && c.saw(s.first(), edit) })
 	}
-	if !c.own.on(at).set || !value.isThere() || len(c.all.changing(c.path, isUncleared)) == 0 {
+	if !c.own.on(at).set || !value.hasValue() || len(c.all.changing(c.path, isUncleared)) == 0 {
 		return
 	}
-	v := value.content.view(c.doc.history)
-	if counter, ok := c.target.content.(*sum); ok {
-		if slices.ContainsFunc(counter.dots, func(d dot) bool { return c.markOf(d.commit) != "" }) {
+	v := commit.Value([]byte(value.winner()))
+	if c.target.Kind == commit.Counter {
+		if slices.ContainsFunc(c.target.Dots, func(d Dot) bool { return c.MarkOf(d.Commit) != "" }) {
 			return // a conversion has written the whole sum
 		}
 		switch n := v.(type) {
 		case int64:
-			v = n + counter.total().int64()
+			v = n + c.target.total().Int64()
 		case float64:
-			v = n + float64(counter.total().int64())
+			v = n + float64(c.target.total().Int64())
 		}
-	} else if slices.ContainsFunc(c.target.made, func(d dot) bool { return c.saw(d.commit, c.own) && c.markOf(d.commit) != "" }) {
+	} else if slices.ContainsFunc(c.target.Made, func(d Dot) bool { return c.saw(d.Commit, c.own) && c.MarkOf(d.Commit) != "" }) {
 		return // it has been converted back
 	}
-	c.tx.clear(c.tx.pathOf(c.path))
-	c.tx.put(c.tx.pathOf(at), commit.OpSet, v)
+	c.clear(c.path)
+	data, _ := commit.AppendValue(nil, v) // it has the type of a stored value
+	c.Add(at, commit.Op{Code: commit.OpSet, Data: data})
 }
 
 // orphan clears a counter or text of which a concurrent removal has left only repairs. They would bring the key back,
 // or hide the register that has replaced it.
 func (c *correction) orphan() {
-	if len(c.target.made) > 0 || !c.all.removes(c.path, c.crosses) {
+	if len(c.target.Made) > 0 || !c.all.removes(c.path, c.crosses) {
 		return
 	}
-	isEdit := func(n int) bool { return !isRepair(c.markOf(n)) }
+	isEdit := func(n int) bool { return !IsRepair(c.MarkOf(n)) }
 	var hasEdits bool
-	if counter, ok := c.target.content.(*sum); ok {
-		hasEdits = slices.ContainsFunc(counter.dots, func(d dot) bool { return isEdit(d.commit) })
+	if c.target.Kind == commit.Counter {
+		hasEdits = slices.ContainsFunc(c.target.Dots, func(d Dot) bool { return isEdit(d.Commit) })
 	} else {
 		hasEdits = len(c.passages(isEdit)) > 0
 	}
 	if !hasEdits {
-		c.tx.clear(c.tx.pathOf(c.path))
+		c.clear(c.path)
 	}
 }

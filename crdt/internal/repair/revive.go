@@ -1,4 +1,4 @@
-package crdt
+package repair
 
 import (
 	"slices"
@@ -12,7 +12,7 @@ import (
 
 // buildsOnVoid reports whether a valid changeset has seen a void one in effect.
 func (c *correction) buildsOnVoid(s, void *changeset) bool {
-	return void.void && !s.void && c.saw(s.first(), void) && !c.doc.history.isVoid(s.commits[:1], void.first())
+	return void.void && !s.void && c.saw(s.first(), void) && !c.IsVoid(s.commits[:1], void.first())
 }
 
 // isMissed reports whether valid edits of the object build on a void migration, and have not removed the object.
@@ -24,17 +24,17 @@ func (c *correction) isMissed(m *changeset) bool {
 // revive writes the migration's part of the object if that is missed, and takes back revivals that are not needed.
 func (c *correction) revive() {
 	e := c.own.on(c.path)
-	kind := c.path[len(c.path)-1].kind
+	kind := c.path[len(c.path)-1].Kind
 	switch {
 	case !c.own.isMigration():
 	case kind == commit.Register:
-		if e.set && c.own.void && !c.target.isThere() && c.doc.root.descend(c.path[:len(c.path)-1]).isThere() {
+		if e.set && c.own.void && !c.target.isThere() && c.Object(c.path[:len(c.path)-1]).isThere() {
 			c.moveOrigin()
 		}
 	case c.target == nil || !e.adds():
 	case kind == commit.Counter:
 		c.settle(c.source().added, c.repairs(revivalMark, c.own))
-	case c.target.name.ordered():
+	case c.target.ordered():
 		c.reviveSequence()
 	}
 }
@@ -65,8 +65,8 @@ func (c *correction) source() effect {
 	if rival := c.best(withdrawn); rival != nil {
 		return rival.on(c.path)
 	}
-	if o := c.doc.root.descend(beside(c.path, commit.Register)); c.own.isConversion() && o.isThere() {
-		if content, ok := contentOf(o.content.(*register).winner(c.doc.history), c.target.name.kind); ok {
+	if o := c.Object(beside(c.path, commit.Register)); c.own.isConversion() && o.hasValue() {
+		if content, ok := contentOf(o.winner(), c.target.Kind); ok {
 			return content
 		}
 	}
@@ -76,9 +76,8 @@ func (c *correction) source() effect {
 // wasRemovedSince reports whether an edit has cleared the counter after the removal, so that nothing in it builds on
 // the migration any more. A text keeps the tombstones of its revival instead.
 func (c *correction) wasRemovedSince() bool {
-	counter, ok := c.target.content.(*sum)
-	return ok && !slices.ContainsFunc(counter.dots, func(d dot) bool {
-		s := c.all.byCommit[d.commit]
+	return c.target.Kind == commit.Counter && !slices.ContainsFunc(c.target.Dots, func(d Dot) bool {
+		s := c.all.byCommit[d.Commit]
 		return s != nil && c.buildsOnVoid(s, c.own)
 	})
 }
@@ -99,14 +98,14 @@ func (c *correction) reviveSequence() {
 	}
 	isSurplus := func(n int) bool { return c.all.byCommit[n] != kept && slices.Contains(standing, c.all.byCommit[n]) }
 	for _, at := range slices.Backward(c.passages(isSurplus)) {
-		c.tx.delete(c.tx.pathOf(c.path), at.start, at.end-at.start)
+		c.delete(c.path, at.start, at.end-at.start)
 	}
 }
 
 // standingRevivals returns the revivals that have inserted elements, and that no later one has taken back.
 func (c *correction) standingRevivals() []*changeset {
 	return slices.DeleteFunc(c.repairs(revivalMark, c.own), func(r *changeset) bool {
-		takesBack := func(n int) bool { return c.markOf(n) == r.mark }
+		takesBack := func(n int) bool { return c.MarkOf(n) == r.mark }
 		isTakenBack := func(s stretch) bool { return r.has(s.Inserted) && slices.ContainsFunc(s.Deleted, takesBack) }
 		return !r.on(c.path).adds() || slices.ContainsFunc(c.outline(), isTakenBack)
 	})
@@ -116,7 +115,7 @@ func (c *correction) standingRevivals() []*changeset {
 // only the insertions that both have made.
 func (c *correction) reinsert(source effect) {
 	void := c.elementsOf(c.own)
-	if c.own.isConversion() && c.target.name.kind == commit.Text {
+	if c.own.isConversion() && c.target.Kind == commit.Text {
 		c.rewrite(void, source.text())
 		return
 	}

@@ -1,4 +1,4 @@
-package crdt
+package repair
 
 import (
 	"math"
@@ -15,10 +15,10 @@ import (
 func contentOf(value string, kind commit.Kind) (content effect, ok bool) {
 	switch v := commit.Value([]byte(value)).(type) {
 	case int64:
-		content.added.add(v)
+		content.added.Add(v)
 		return content, kind == commit.Counter
 	case float64:
-		content.added.add(int64(v))
+		content.added.Add(int64(v))
 		return content, kind == commit.Counter && v == math.Trunc(v) && math.Abs(v) < math.MaxInt64
 	case string:
 		return effect{inserted: []string{v}}, kind == commit.Text
@@ -39,12 +39,11 @@ func (c *correction) plainEdits() []*changeset {
 
 // finalContent returns the content that a conversion would have written after the plain edits of a version.
 func (c *correction) finalContent(m *changeset, edits []*changeset, version []int) effect {
-	h := c.doc.history
 	final := c.best(slices.DeleteFunc(slices.Clone(edits), func(s *changeset) bool {
-		return !h.graph.Contains(version, s.first()) || h.isVoid(version, s.first())
+		return !c.Graph.Contains(version, s.first()) || c.IsVoid(version, s.first())
 	}))
 	if final != nil && !c.saw(m.first(), final) {
-		if content, ok := contentOf(final.on(beside(c.path, commit.Register)).value, c.target.name.kind); ok {
+		if content, ok := contentOf(final.on(beside(c.path, commit.Register)).value, c.target.Kind); ok {
 			return content
 		}
 	}
@@ -57,14 +56,14 @@ func (c *correction) carry() {
 	if len(edits) == 0 {
 		return
 	}
-	wanted := c.finalContent(c.own, edits, c.doc.history.tips())
-	switch content := c.target.content.(type) {
-	case *sum:
-		if slices.ContainsFunc(content.dots, c.isOwn) {
-			c.settle(wanted.added, append(c.repairs(carryMark, c.own), c.own))
+	wanted := c.finalContent(c.own, edits, c.Tips)
+	switch c.target.Kind {
+	case commit.Counter:
+		if slices.ContainsFunc(c.target.Dots, c.isOwn) {
+			c.settle(wanted.added, append(c.repairs(CarryMark, c.own), c.own))
 		}
-	case *text:
-		if base, ok := c.baseOf(c.own); ok && slices.ContainsFunc(c.target.made, c.isOwn) {
+	case commit.Text:
+		if base, ok := c.baseOf(c.own); ok && slices.ContainsFunc(c.target.Made, c.isOwn) {
 			c.rewrite(base, wanted.text())
 		}
 	}
@@ -76,12 +75,12 @@ func (c *correction) carry() {
 func (c *correction) baseOf(m *changeset) (base []element, ok bool) {
 	base = c.elementsOf(m)
 	edits := c.plainEdits()
-	for _, carry := range c.repairs(carryMark, m) {
+	for _, carry := range c.repairs(CarryMark, m) {
 		var next []element
 		old := base
 		added := c.elementsOf(carry)
 		wanted := c.finalContent(m, edits, carry.commits[:1]).text()
-		for _, r := range runsBetween(dataOf(old), wanted) {
+		for _, r := range RunsBetween(dataOf(old), wanted) {
 			from := &added
 			if r.Was {
 				from = &old
@@ -108,7 +107,7 @@ func (c *correction) rewrite(old []element, to string) {
 	if len(old) > 0 {
 		pos = slices.MinFunc(old, func(a, b element) int { return a.start() - b.start() }).start()
 	}
-	for _, r := range runsBetween(dataOf(old), to) {
+	for _, r := range RunsBetween(dataOf(old), to) {
 		switch {
 		case !r.Was:
 			w.insert(pos, r.N, string(wanted[:r.N]))

@@ -1,4 +1,5 @@
-package crdt
+// Package column stores the values of a list, as package rope stores a text.
+package column
 
 import (
 	"iter"
@@ -8,24 +9,25 @@ import (
 // chunkMax is the maximum number of values in a chunk of a column.
 const chunkMax = 512
 
-// column holds the values of a list in chunks, so that an insertion or deletion in a long list moves only one chunk's
+// Column holds the values of a list in chunks, so that an insertion or deletion in a long list moves only one chunk's
 // values.
 //
 // Invariant: no chunk is empty.
-type column struct {
+type Column struct {
 	chunks [][]string
 	n      int
 }
 
 // find returns the chunk that holds the value at pos, or else the last chunk, and the offset in it.
-func (c *column) find(pos int) (chunk, at int) {
+func (c *Column) find(pos int) (chunk, at int) {
 	for ; chunk < len(c.chunks)-1 && pos >= len(c.chunks[chunk]); chunk++ {
 		pos -= len(c.chunks[chunk])
 	}
 	return chunk, pos
 }
 
-func (c *column) insert(pos int, values []string) {
+// Insert inserts values at pos.
+func (c *Column) Insert(pos int, values []string) {
 	if len(values) == 0 {
 		return
 	}
@@ -45,7 +47,8 @@ func (c *column) insert(pos int, values []string) {
 	}
 }
 
-func (c *column) delete(pos, n int) {
+// Delete deletes n values from pos on.
+func (c *Column) Delete(pos, n int) {
 	c.n -= n
 	for n > 0 {
 		i, at := c.find(pos)
@@ -61,8 +64,8 @@ func (c *column) delete(pos, n int) {
 	}
 }
 
-// part returns n values from pos on.
-func (c *column) part(pos, n int) []string {
+// Part returns n values from pos on.
+func (c *Column) Part(pos, n int) []string {
 	part := make([]string, 0, n)
 	i, at := c.find(pos)
 	for ; len(part) < n; i, at = i+1, 0 {
@@ -72,7 +75,8 @@ func (c *column) part(pos, n int) []string {
 	return part
 }
 
-func (c *column) all() iter.Seq[string] {
+// All yields the values in order.
+func (c *Column) All() iter.Seq[string] {
 	return func(yield func(string) bool) {
 		for _, chunk := range c.chunks {
 			for _, v := range chunk {
@@ -83,3 +87,6 @@ func (c *column) all() iter.Seq[string] {
 		}
 	}
 }
+
+// Len returns the number of values.
+func (c *Column) Len() int { return c.n }

@@ -1,0 +1,70 @@
+// Package namesort sorts the encoded objects of a large map by name, with few cache misses. Each object begins with
+// the length of its key, the key, and its kind.
+package namesort
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/binary"
+	"slices"
+)
+
+// Record is the place of an encoded object.
+type Record struct {
+	rank       uint64 // the first bytes of its key that differ within the map
+	First, End int
+}
+
+func (r Record) name(encoded []byte) (key []byte, kind byte) {
+	size, n := binary.Uvarint(encoded[r.First:])
+	end := r.First + n + int(size)
+	return encoded[r.First+n : end], encoded[end]
+}
+
+// Sort returns the records by key and kind. All keys begin with shared. It may reuse their memory.
+func Sort(records []Record, encoded []byte, shared string) []Record {
+	for i := range records {
+		var rank [8]byte
+		key, _ := records[i].name(encoded)
+		copy(rank[:], key[len(shared):])
+		records[i].rank = binary.BigEndian.Uint64(rank[:])
+	}
+	compare := func(a, b Record) int {
+		x, k := a.name(encoded)
+		y, l := b.name(encoded)
+		return cmp.Or(bytes.Compare(x, y), cmp.Compare(k, l))
+	}
+	records = sortByRank(records)
+	for first, end := 0, 0; first < len(records); first = end {
+		for end < len(records) && records[end].rank == records[first].rank {
+			end++
+		}
+		slices.SortFunc(records[first:end], compare)
+	}
+	return records
+}
+
+// sortByRank is a radix sort, from the lowest byte up.
+func sortByRank(from []Record) []Record {
+	to := make([]Record, len(from))
+	for shift := 0; shift < 64; shift += 8 {
+		var next [256]int
+		for _, r := range from {
+			next[byte(r.rank>>shift)]++
+		}
+		if slices.Contains(next[:], len(from)) {
+			continue
+		}
+		sum := 0
+		for digit, count := range next {
+			next[digit], sum = sum, sum+count
+		}
+		for _, r := range from {
+			digit := byte(r.rank >> shift)
+			to[next[digit]] = r
+			next[digit]++
+		}
+		from, to = to, from
+	}
+	return from
+}

@@ -1,0 +1,149 @@
+// Package repair computes the edits that make a migration count once.
+//
+// A migration merges as ordinary edits, since the merge rules are fixed. Two concurrent runs therefore add up, and a
+// conversion hides a concurrent edit of its register. One member then writes a repair: ordinary edits too, whose mark
+// names the migration. The commits alone thus show which repairs are missing.
+//
+// Read repair.go first, then changeset.go and correct.go. sequence.go corrects texts and lists, carry.go handles the
+// edits of a converted register, and revive.go void migrations.
+//
+// Invariant: among replicas with the same commits only one repairs an object for a migration, and it does so once.
+package repair
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/ipfs/go-cid"
+
+	"github.com/p2pnode/p2pnode/crdt/causal"
+	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/exact"
+	"github.com/p2pnode/p2pnode/crdt/sequence"
+)
+
+// The marks of commits. That of a repair goes on with ":" and the ID of the first repaired commit.
+const (
+	MigrationMark  = "$migration:" // and the name, which is "" for a conversion
+	CarryMark      = "$carry"
+	correctionMark = "$correction"
+	revivalMark    = "$revival"
+)
+
+// IsRepair reports whether a mark is that of a repair.
+func IsRepair(mark string) bool {
+	return strings.HasPrefix(mark, correctionMark) || strings.HasPrefix(mark, CarryMark) || strings.HasPrefix(mark, revivalMark)
+}
+
+// TargetOf returns the commit that a repair's mark names, or the zero ID.
+func TargetOf(mark string) commit.ID {
+	_, text, _ := strings.Cut(mark, ":")
+	c, _ := cid.Decode(text)
+	id, _ := commit.IDOf(c)
+	return id
+}
+
+// Doc is a replica. It refers to commits by their numbers in Graph.
+type Doc struct {
+	History
+	State
+	Editor
+	Graph   *causal.Graph
+	IDs     []commit.ID
+	Tips    []int // the version that the state shows
+	Author  commit.Author
+	Writers []commit.Author // the members that make repairs, Author among them
+}
+
+// History reads commits. If one cannot be read it appears empty, and the caller of Run discards the edits.
+type History interface {
+	AuthorOf(n int) commit.Author
+	// Beats ranks commits like the values of a register.
+	Beats(a, b int) bool
+	IsVoid(version []int, n int) bool
+	// MarkOf returns "" for ordinary edits.
+	MarkOf(n int) string
+	Ops(n int) *commit.Ops
+}
+
+// State reads the objects, without the edits of the Editor.
+type State interface {
+	// Object returns nil if there is none.
+	Object(path []Name) *Object
+	Lifetimes(path []Name) []sequence.Lifetime
+}
+
+// Editor collects the repairs.
+type Editor interface {
+	// Begin sets the mark of the next edits, and reports whether an object has none yet.
+	Begin(path []Name, mark string) bool
+	Add(path []Name, op commit.Op)
+	// Rebase applies edits to the passage of a text at pos. Both lists of runs start from one content: theirs lead to
+	// the passage, and edits to edited.
+	Rebase(path []Name, pos int, theirs, edits []sequence.Run, edited []rune)
+}
+
+// Name identifies an object in its map.
+type Name struct {
+	Key  string
+	Kind commit.Kind
+}
+
+// Object is the state of an object.
+type Object struct {
+	Kind commit.Kind
+	Live bool
+	Made []Dot // of the operations that keep it while it is empty
+	Dots []Dot // of a counter, or of a register with the winner first
+	// Part returns elements of a text or list, as an insertion holds them.
+	Part func(pos, n int) string
+}
+
+// Dot is a value or an addition that no later commit has removed.
+type Dot struct {
+	Commit int
+	Value  string
+	Delta  int64
+}
+
+func (o *Object) isThere() bool  { return o != nil && o.Live }
+func (o *Object) hasValue() bool { return o != nil && len(o.Dots) > 0 }
+func (o *Object) winner() string { return o.Dots[0].Value }
+func (o *Object) ordered() bool  { return o.Part != nil }
+
+func (o *Object) total() (sum exact.Sum) {
+	for _, d := range o.Dots {
+		sum.Add(d.Delta)
+	}
+	return sum
+}
+
+func (d *Doc) mayCorrect(a commit.Author) bool { return slices.Contains(d.Writers, a) }
+
+func (d *Doc) clear(path []Name) { d.Add(path, commit.Op{Code: commit.OpClear}) }
+
+func (d *Doc) delete(path []Name, pos, n int) {
+	d.Add(path, commit.Op{Code: commit.OpDelete, Pos: pos, Count: n})
+}
+
+// Run makes the repairs that the author owes for some marked commits, given in ascending order. It reports false if some
+// must wait until these edits are applied.
+func Run(d *Doc, marked []int) (complete bool) {
+	if len(marked) == 0 {
+		return true
+	}
+	all := d.changesetsAround(marked)
+	complete = true
+	for _, n := range marked {
+		own := all.byCommit[n]
+		if own == nil || own.first() != n {
+			continue
+		}
+		for _, e := range own.effects {
+			c := &correction{Doc: d, all: all, own: own, path: e.path, target: d.Object(e.path)}
+			c.correct()
+			complete = complete && !c.deferred
+		}
+	}
+	return complete
+}
