@@ -43,10 +43,11 @@ func (d *Doc) openBacklog(previous *commit.ID) error {
 	}
 	for len(r.edits) > 0 && r.edits[0].mark == mark {
 		target := tx.importPath(r.edits[0].target)
-		if size, objects := tx.cost(target, r.edits[0].op); tx.size+size > opsMax+tx.room || tx.objects+objects > commit.ObjectsMax {
+		op, ready := tx.stamped(r.edits[0])
+		if size, objects := tx.cost(target, op); !ready || tx.size+size > opsMax+tx.room || tx.objects+objects > commit.ObjectsMax {
 			break
 		}
-		tx.add(target, r.edits[0].op)
+		tx.add(target, op)
 		r.edits = r.edits[1:]
 	}
 	if len(r.edits)+len(r.then) == 0 {

@@ -21,6 +21,8 @@ type Delta struct {
 	Splices []Splice
 	// Added and Gone are elements of a set, sorted by their encoding.
 	Added, Gone []any
+	// Marks are all those of a text after the change. Only MarkedDeltas and MarkedContent set them.
+	Marks Marks
 }
 
 // Change is the type of a [Delta].

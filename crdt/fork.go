@@ -56,6 +56,7 @@ func (d *Doc) copyTo(first block.Block, head Head, key ed25519.PrivateKey, wall 
 	c.take(c.doc.Rekey(key, wall))
 	c.object(nil, d.root)
 	c.seal()
+	c.marks(d)
 	if c.err != nil {
 		return nil, Head{}, fmt.Errorf("fork %s: %w", d.id, c.err)
 	}
@@ -95,6 +96,8 @@ type copying struct {
 	blocks  []block.Block
 	head    Head
 	err     error // the first
+
+	marked []*object // the maps of marks, which are copied last
 }
 
 // seal ends a commit.
@@ -138,6 +141,10 @@ func (c *copying) add(names []name, op commit.Op) {
 
 // object copies an object. A map gets an operation of its own only if it was made explicitly.
 func (c *copying) object(names []name, o *object) {
+	if o.name.holdsMarks() {
+		c.marked = append(c.marked, o)
+		return
+	}
 	if len(o.made) > 0 {
 		c.add(names, commit.Op{Code: commit.OpMake})
 	}

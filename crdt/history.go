@@ -34,6 +34,8 @@ type history struct {
 	horizons  *horizon.Tracker
 
 	private *privateHistory // nil in version 1; otherwise it replaces grants, roles and removed
+
+	marks markIndexes
 }
 
 // grant says that an author has a role from a commit on.

@@ -226,6 +226,7 @@ func (d *Doc) copyEdits(e lostEdits) error {
 	}
 	r, tx := reverting{rollback: f, targets: e.pending}, newTx(d)
 	r.keys(tx.Keys, f.touched, d.root, f.root)
+	r.revertMarks(tx)
 	if f.fail(tx.err); f.err != nil {
 		return f.err
 	}

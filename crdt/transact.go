@@ -22,7 +22,7 @@ func (d *Doc) Transact(f func(*Tx) error) error {
 		return fmt.Errorf("edit %s: %w", d.id, ErrOpen)
 	}
 	return d.update(f, func(tx *Tx) error {
-		if !tx.Full() && !slices.ContainsFunc(tx.edits, edit.isMarked) {
+		if !tx.Full() && !slices.ContainsFunc(tx.edits, edit.isMarked) && !slices.ContainsFunc(tx.edits, edit.isDraft) {
 			return d.take(tx)
 		}
 		if tx.size > TransactionSizeMax {
@@ -30,7 +30,7 @@ func (d *Doc) Transact(f func(*Tx) error) error {
 				d.id, tx.size, TransactionSizeMax, ErrFull)
 		}
 		var edits []edit
-		for _, e := range tx.edits {
+		for _, e := range draftsLast(tx.edits) {
 			edits = appendPieces(edits, e)
 		}
 		for _, e := range edits {

@@ -169,6 +169,7 @@ func (r *reverting) inverse(undone []int) ([]edit, error) {
 	r.judge, r.first = wanted, wanted.skipped[0] // texts keep the copies of earlier undos
 	tx := newTx(d)
 	r.keys(tx.Keys, r.touched, d.root, r.root)
+	r.revertMarks(tx)
 	return tx.edits, cmp.Or(tx.err, r.err)
 }
 

@@ -164,6 +164,9 @@ func (f *rollback) touchCrossed(late, undos, skipped []int) {
 	for _, u := range undos {
 		own, upkeep := d.isOwnUndo(u), d.isUpkeep(u)
 		for path, op := range f.edits(u) {
+			if own && op.Code == commit.OpInsert {
+				f.touchMarksOf(path, &theirs)
+			}
 			switch {
 			case !theirs.covers(path):
 			case d.showsOwnUndo(path), own && upkeep && path[len(path)-1].kind == commit.Register: // a correction may have cleared it

@@ -60,6 +60,8 @@ func (d *Doc) erase(at Keys, m *object) {
 	for _, o := range m.content.(*mapping).sorted() {
 		if d.history.isDeleted(o) {
 			at.tx.clear(at.child(o.name.key, commit.Map))
+		} else if o.name.holdsMarks() {
+			d.eraseMarks(at, o)
 		} else if o.name.kind == commit.Map {
 			d.erase(at.Map(o.name.key), o)
 		}

@@ -88,7 +88,7 @@ func (d *bareDoc) seal() (ids []commit.ID) {
 	for {
 		b, head, err := d.Seal(d.key, 0)
 		if d.check(err); b.Size() == 0 {
-			d.root = docvalue.Apply(d.root, d.Deltas())
+			d.root = docvalue.Apply(d.root, d.MarkedDeltas())
 			return ids
 		}
 		d.blocks[head.ID], d.applied, ids = b, append(d.applied, head.ID), append(ids, head.ID)

@@ -98,7 +98,7 @@ func (s *state) track() Step {
 	s.core.Deltas()
 	version, _ := s.core.Version()
 	s.recorded = &Step{Version: version, Locked: s.core.Locked()}
-	return Step{Version: version, Locked: s.core.Locked(), Deltas: s.core.Content(), Whole: true}
+	return Step{Version: version, Locked: s.core.Locked(), Deltas: s.core.MarkedContent(), Whole: true}
 }
 
 // record completes a step with the changes since the previous one, and queues it unless there are none. Edits must be
@@ -108,7 +108,7 @@ func (s *state) record(step Step) {
 		return
 	}
 	step.Version, _ = s.core.Version()
-	step.Locked, step.Deltas = s.core.Locked(), s.core.Deltas()
+	step.Locked, step.Deltas = s.core.Locked(), s.core.MarkedDeltas()
 	if len(step.Deltas) > 0 || step.Locked != s.recorded.Locked || !slices.Equal(step.Version, s.recorded.Version) {
 		s.steps = append(s.steps, step)
 		s.recorded = &Step{Version: step.Version, Locked: step.Locked}

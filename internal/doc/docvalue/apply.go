@@ -70,6 +70,9 @@ func (n *Node) apply(of Type, deltas []crdt.Delta, depth int) *Node {
 
 // applyKey appends the new children under one key, by kind. The key's own deltas precede those below it.
 func (n *Node) applyKey(changes []ranked.Difference[name, *Node], key string, deltas []crdt.Delta, depth int) []ranked.Difference[name, *Node] {
+	if isMarksKey(key) {
+		return changes
+	}
 	end := 0
 	for end < len(deltas) && len(deltas[end].Path) == depth+1 {
 		end++
@@ -108,6 +111,7 @@ func (n *Node) applyLeaf(d crdt.Delta) *Node {
 			r, _ = r.splice(s.Pos, s.Pos+utf8.RuneCountInString(s.Old), s.New)
 		}
 		leaf.value, leaf.lineage = r, n.succeededBy(d.Splices)
+		leaf.marks = new(d.Marks)
 	case commit.List:
 		values := slices.Clone(n.Values())
 		for _, s := range d.Splices {

@@ -28,6 +28,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/internal/base/marks"
 	"github.com/p2pnode/p2pnode/internal/base/ranked"
 )
 
@@ -75,6 +76,8 @@ type Node struct {
 	index    *index   // of the map that holds a collection's items
 	union    *Node    // of a map with the items of a list and of a tree: both together
 	lineage  *lineage // of a text or array
+
+	marks *marks.Set // of a text: see marks.go
 }
 
 // name identifies a child. As in package crdt, a key can hold several kinds, of which readers see the first.
@@ -329,7 +332,7 @@ func Equal(a, b *Node) bool {
 	case a == nil || b == nil || a.kind != b.kind || a.kind == 0:
 		return false
 	case a.kind == commit.Text:
-		return a.Len() == b.Len() && a.String() == b.String()
+		return a.Len() == b.Len() && a.String() == b.String() && sameFormats(a, b)
 	case a.Type() == Array:
 		return slices.EqualFunc(a.Values(), b.Values(), equalScalars)
 	}

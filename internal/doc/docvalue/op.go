@@ -113,6 +113,9 @@ func (d *differ) text(path []string, old, new *Node) {
 			r, _ = r.splice(s.Pos, s.Pos+op.Len.Runes, s.New)
 		}
 	}
+	if isReformatted(old, new, list) {
+		d.add(Op{Action: Format, Path: path})
+	}
 }
 
 // places adds the insertions, moves and deletions of a list or tree. Parents arrive before their children, and

@@ -156,7 +156,9 @@ func PlainView(view any) any {
 		}
 		m := make(members, len(v))
 		for key, member := range v {
-			m[key] = PlainView(member)
+			if !isMarksKey(key) {
+				m[key] = PlainView(member)
+			}
 		}
 		return m
 	}

@@ -180,6 +180,9 @@ func (w writer) write(key string, base, draft, now *Node) error {
 		}
 		return below.children(base, draft, now)
 	case commit.Text:
+		if editsMarks(base, draft) {
+			return w.markedText(key, base, draft, now)
+		}
 		if base != now && base != nil && base.lineage.self == nil { // the base had it as a string
 			w.keys.Text(key).Rebase(base.String(), draft.String())
 		} else {
@@ -206,6 +209,8 @@ func (w writer) check(key string, draft *Node) error {
 		return err
 	case len(key) > commit.KeyMax || !utf8.ValidString(key):
 		return fmt.Errorf("%w: a key must be UTF-8 of at most %d bytes", limitError{}, commit.KeyMax)
+	case isMarksKey(key):
+		return fmt.Errorf("%w: the key is reserved for the formats of a text", ErrValue)
 	case len(w.path) >= commit.DepthMax:
 		return fmt.Errorf("%w: values nest at most %d levels deep, and a list, tree or map of items counts as three", ErrValue, commit.DepthMax)
 	}

@@ -204,7 +204,7 @@ func (d *Doc) find(ctx context.Context, version string) (s State, number int, er
 	if err != nil {
 		return s, 0, explain(err)
 	}
-	s = State{Version: version, Root: docvalue.Apply(nil, past.Content()), heads: heads}
+	s = State{Version: version, Root: docvalue.Apply(nil, past.MarkedContent()), heads: heads}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.past = s

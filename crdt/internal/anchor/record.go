@@ -1,0 +1,160 @@
+// Package anchor stores the marks of a text in ordinary registers, and finds them in its present state.
+//
+// Characters have no IDs, so a record names them as a cursor does: by their positions in a version. An [Index] replays
+// the text's log once to identify them, and then moves the marks with each change. After a compaction the trail
+// stands in for the dropped versions.
+//
+// Read record.go first, then index.go. undo.go moves marks to the copies that an undo inserts.
+//
+// Invariant: the marks depend only on the commits, not on their order of arrival or on where the history begins.
+package anchor
+
+import (
+	"crypto/sha256"
+	"encoding/base64"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/pack"
+	"github.com/p2pnode/p2pnode/crdt/sequence"
+	"github.com/p2pnode/p2pnode/internal/base/marks"
+)
+
+// A record is the bytes in the register of a mark's ID. Numbers are unsigned varints.
+//
+//	layout, growth, clock, start, end
+//	name, value    each with its length
+//	heads          32 bytes each: the version in which start and end count
+type record struct {
+	marks.Mark
+	heads []commit.ID
+}
+
+// The layouts. Readers pass over any but layoutStamped.
+const (
+	layoutDraft   = 0 // it lacks its heads: a commit cannot name itself, so the text's edits must be sealed first
+	layoutStamped = 1
+)
+
+// Write is an operation on the register of a mark.
+type Write struct {
+	ID string
+	Op commit.Op
+}
+
+func set(id string, value []byte) Write { return Write{id, commit.Op{Code: commit.OpSet, Data: value}} }
+
+// Clear returns the write that removes a mark.
+func Clear(id string) Write { return Write{id, commit.Op{Code: commit.OpClear}} }
+
+// Draft returns the write of a mark, which needs [Stamp] before it enters a commit.
+func Draft(id string, m marks.Mark) Write {
+	var b []byte
+	for _, n := range []int{layoutDraft, int(m.Growth), m.Clock, m.Start.Pos, m.End.Pos} {
+		b = pack.AppendUint(b, n)
+	}
+	b = pack.AppendSized(b, m.Name)
+	b = pack.AppendSized(b, m.Value)
+	value, _ := commit.AppendValue(nil, b) // any bytes are valid
+	return set(id, value)
+}
+
+// IsDraft reports whether an operation on a mark's register stems from [Draft].
+func IsDraft(op commit.Op) bool {
+	if op.Code != commit.OpSet {
+		return false
+	}
+	b, _ := commit.Value(op.Data).([]byte)
+	return len(b) > 0 && b[0] == layoutDraft
+}
+
+// Stamp completes a draft with the version of its positions.
+func Stamp(op commit.Op, heads []commit.ID) commit.Op {
+	b := append([]byte{layoutStamped}, commit.Value(op.Data).([]byte)[1:]...)
+	for _, id := range heads {
+		b = append(b, id[:]...)
+	}
+	op.Data, _ = commit.AppendValue(nil, b)
+	return op
+}
+
+// decode reads a register's encoded value, which any writer may have made up.
+func decode(id, value string) (rec record, ok bool) {
+	b, _ := commit.Value([]byte(value)).([]byte)
+	r := pack.NewReader(b)
+	layout := r.UpTo(layoutStamped)
+	style := &marks.Style{ID: id}
+	style.Growth = marks.Growth(r.UpTo(int(marks.AtBothEnds)))
+	style.Clock = r.UpTo(marks.ClockMax)
+	start := r.UpTo(math.MaxInt32)
+	end := r.UpTo(math.MaxInt32)
+	style.Name = string(r.Sized())
+	style.Value = string(r.Sized())
+	rec.heads = make([]commit.ID, min(r.Len()/len(commit.ID{}), commit.ParentsMax))
+	for i := range rec.heads {
+		copy(rec.heads[i][:], r.Bytes(len(commit.ID{})))
+	}
+	r.End()
+	rec.Mark = marks.New(style, start, end)
+	isWhole := r.Err() == nil && layout == layoutStamped && len(rec.heads) > 0
+	return rec, isWhole && id != "" && start < end && style.Check() == nil
+}
+
+// Edit is a change of a text's marks.
+type Edit struct {
+	Old, New marks.Set      // of the text that the author has edited, after the author's splices
+	Runs     []sequence.Run // compare that text with the resulting one, which has the edits that have arrived meanwhile
+	Author   commit.Author
+	Heads    []commit.ID // that the edit follows
+	Exists   func(id string) bool
+}
+
+// The bytes of a mark's ID. Its author comes first, so that one author wins all ties of two concurrent edits.
+const (
+	idAuthorSize = 3
+	idHashSize   = 9
+)
+
+// Writes returns the writes of the edit. It shortens only the author's own marks: the record of another's would then
+// outlast that member's undo or removal.
+func (e Edit) Writes() (writes []Write) {
+	removed, added := marks.Difference(e.Old, e.New)
+	own := base64.RawURLEncoding.EncodeToString(e.Author[:idAuthorSize])
+	shortened := make(map[string]bool)
+	for i, m := range marks.Of(added).Moved(splicesOf(e.Runs)...).All() {
+		shortened[m.ID] = true
+		switch {
+		case m.IsEmpty():
+		case m.ID == "":
+			hash := sha256.Sum256(Stamp(Draft("", m).Op, e.Heads).Data)
+			hash = sha256.Sum256(pack.AppendUint(hash[:], i))
+			writes = append(writes, Draft(own+base64.RawURLEncoding.EncodeToString(hash[:idHashSize]), m))
+		case strings.HasPrefix(m.ID, own) && e.Exists(m.ID):
+			writes = append(writes, Draft(m.ID, m))
+		}
+	}
+	for _, m := range removed {
+		if !shortened[m.ID] && e.Exists(m.ID) {
+			writes = append(writes, Clear(m.ID))
+		}
+	}
+	return writes
+}
+
+// splicesOf returns the insertions of runs before their deletions, so an anchor keeps its order with both.
+func splicesOf(runs []sequence.Run) []marks.Splice {
+	var insertions, deletions []marks.Splice
+	pos := 0
+	for _, r := range runs {
+		if !r.Was {
+			insertions = append(insertions, marks.Splice{Pos: pos, New: r.N})
+		} else if !r.Is {
+			deletions = append(deletions, marks.Splice{Pos: pos, Old: r.N})
+		}
+		pos += r.N
+	}
+	slices.Reverse(deletions)
+	return append(insertions, deletions...)
+}

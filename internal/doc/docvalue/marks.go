@@ -1,0 +1,112 @@
+package docvalue
+
+import (
+	"fmt"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/p2pnode/p2pnode/crdt"
+	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/internal/base/marks"
+)
+
+// A text that follows the document has its marks. An edit of its characters alone gives a node that says nothing of
+// them, and so leaves the stored ones as they are. The maps that store marks are no part of the tree.
+
+// Format is the action of an [Op] that only reports that formats of the text at Path have changed.
+const Format Action = "format"
+
+func isMarksKey(key string) bool { return strings.HasPrefix(key, marks.KeyPrefix) }
+
+// Marks returns a text's marks.
+func (n *Node) Marks() marks.Set {
+	if n == nil || n.marks == nil {
+		return marks.Set{}
+	}
+	return *n.marks
+}
+
+// WithMarks returns a text with other marks. Any other type counts as an empty text.
+func (n *Node) WithMarks(set marks.Set) *Node {
+	if n.Type() != Text {
+		n = New(Text)
+	}
+	l := n.lineage
+	if l.self != nil {
+		l = &lineage{from: l.self}
+	}
+	return &Node{kind: commit.Text, value: n.value, lineage: l, marks: &set}
+}
+
+// Part returns a text's code points from start to end-1, which must be in range.
+func (n *Node) Part(start, end int) string {
+	if start == end {
+		return ""
+	}
+	r := n.rope()
+	_, first, from := r.seek(start, Runes)
+	_, last, to := r.seek(end, Runes)
+	touched := r[first : last+1].String()
+	return touched[from : len(touched)-len(r[last].text)+to]
+}
+
+// TextSplices returns the splices that turn one text into another, from front to back. They are exact for consecutive
+// versions. Any other type counts as an empty text.
+func TextSplices(old, new *Node) []crdt.Splice {
+	if old == new {
+		return nil
+	}
+	if old.Type() != Text {
+		old = nil
+	}
+	if new.Type() != Text || new.lineage.self == nil { // an edited copy has its splices in any order
+		new = New(Text).WithText(new.String())
+	}
+	return splices(old, new)
+}
+
+// MovedMarks returns a text's marks after splices.
+func (n *Node) MovedMarks(list []crdt.Splice) marks.Set {
+	if n.Marks().IsZero() {
+		return marks.Set{}
+	}
+	moves := make([]marks.Splice, len(list))
+	for i, s := range list {
+		moves[i] = marks.Splice{Pos: s.Pos, Old: utf8.RuneCountInString(s.Old), New: utf8.RuneCountInString(s.New)}
+	}
+	return n.Marks().Moved(moves...)
+}
+
+// isReformatted reports whether a text has other formats than splices of the old one would give it.
+func isReformatted(old, new *Node, list []crdt.Splice) bool {
+	return old.marks != nil && new.marks != nil && len(marks.Changes(old.MovedMarks(list), new.Marks())) > 0
+}
+
+// sameFormats compares the formats of two texts with the same characters.
+func sameFormats(a, b *Node) bool { return len(marks.Changes(a.Marks(), b.Marks())) == 0 }
+
+// editsMarks reports whether writing a text must consider marks.
+func editsMarks(base, draft *Node) bool {
+	return draft.marks != nil && (!draft.marks.IsZero() || !base.Marks().IsZero())
+}
+
+// markedText writes a text's characters and marks.
+func (w writer) markedText(key string, base, draft, now *Node) error {
+	version := w.version
+	if base == now {
+		version = nil
+	} else if base != nil && base.lineage.self == nil {
+		return fmt.Errorf("%s is formatted as a string that has become a text since: %w", describe(w.below(key).path), crdt.ErrMissing)
+	}
+	list := splices(base, draft)
+	old, new := base.MovedMarks(list), draft.Marks()
+	if base == nil || draft.lineage.self != nil || draft.lineage.from == nil || draft.lineage.from != base.lineage.self {
+		new = old.Like(new) // the draft's marks belong to another text or version
+	}
+	text := w.keys.Text(key)
+	if base == nil || len(list) > 0 {
+		text.Make()
+	}
+	text.FormatAt(version, old, new, list...)
+	return nil
+}

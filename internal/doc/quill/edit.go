@@ -1,0 +1,194 @@
+package quill
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/p2pnode/p2pnode/crdt"
+	"github.com/p2pnode/p2pnode/internal/base/marks"
+	"github.com/p2pnode/p2pnode/internal/doc/docvalue"
+)
+
+// A draft is a text that is being edited. Its positions count code points.
+type draft struct {
+	text  *docvalue.Node
+	marks marks.Set
+}
+
+// edit returns a text after the edits of f, or unchanged with an error.
+func edit(text *docvalue.Node, f func(*draft) error) (*docvalue.Node, error) {
+	d := draft{text, text.Marks()}
+	if err := f(&d); err != nil {
+		return text, err
+	}
+	return d.text.WithMarks(d.marks), nil
+}
+
+// Apply returns a text after a delta. An insertion has exactly the attributes that it names.
+func Apply(text *docvalue.Node, delta Delta) (*docvalue.Node, error) {
+	return edit(text, func(d *draft) (err error) {
+		// All characters come first. A mark would otherwise grow over the next insertion, which would need one more.
+		spans := make([]marks.Span, len(delta))
+		pos := 0
+		for i, op := range delta {
+			if spans[i], err = d.step(pos, op); err != nil {
+				return fmt.Errorf("operation %d: %w", i, err)
+			}
+			pos = spans[i].End
+		}
+		for i, op := range delta {
+			if op.Retain > 0 {
+				err = d.format(spans[i])
+			} else {
+				err = d.assign(spans[i])
+			}
+			if err != nil {
+				return fmt.Errorf("operation %d: %w", i, err)
+			}
+		}
+		return nil
+	})
+}
+
+// step makes an operation's change of the characters, and returns the span that its attributes are for.
+func (d *draft) step(pos int, op Op) (span marks.Span, err error) {
+	if err := op.check(); err != nil {
+		return span, err
+	}
+	at, _ := d.text.Offset(pos, docvalue.Runes) // the preceding operation has ended there
+	if span, err = d.span(docvalue.UTF16, at.UTF16, op.Retain+op.Delete); err != nil {
+		return span, err
+	}
+	span.Attributes, err = op.stored()
+	if err != nil || op.Retain > 0 {
+		return span, err
+	}
+	if op.Embed != nil {
+		return d.splice(span, embedText)
+	}
+	return d.splice(span, op.Insert)
+}
+
+// Splice returns a text in which s replaces count units from pos on, with the formats that typing would give it.
+func Splice(text *docvalue.Node, u docvalue.Unit, pos, count int, s string) (*docvalue.Node, error) {
+	return edit(text, func(d *draft) error {
+		span, err := d.span(u, pos, count)
+		if err != nil {
+			return err
+		}
+		if count == 0 && d.beginsParagraph(span.Start) {
+			span.Attributes = d.marks.Leading(span.Start)
+		} else {
+			span.Attributes = d.marks.Inherited(span.Start, span.End)
+		}
+		span.Attributes = slices.DeleteFunc(span.Attributes, func(a marks.Attribute) bool { return a.Name == embedName })
+		if span, err = d.splice(span, s); err != nil {
+			return err
+		}
+		return d.assign(span)
+	})
+}
+
+func (d *draft) beginsParagraph(pos int) bool {
+	return pos < d.text.Len() && (pos == 0 || d.text.Part(pos-1, pos) == "\n")
+}
+
+// Set returns a text with the characters of s. Those that it has already keep their formats.
+func Set(text *docvalue.Node, s string) (*docvalue.Node, error) {
+	want := text.WithText(s)
+	if err := want.Err(); err != nil {
+		return text, err
+	}
+	result := text
+	for _, splice := range docvalue.TextSplices(text, want) {
+		var err error
+		if result, err = Splice(result, docvalue.Runes, splice.Pos, utf8.RuneCountInString(splice.Old), splice.New); err != nil {
+			return text, err
+		}
+	}
+	return result, nil
+}
+
+// Format returns a text in which count units from pos on have an attribute. A line format applies to all lines that
+// they touch, and ends the last line if it lacks its "\n".
+func Format(text *docvalue.Node, u docvalue.Unit, pos, count int, name string, value any) (*docvalue.Node, error) {
+	return edit(text, func(d *draft) error {
+		span, err := d.span(u, pos, count)
+		if err != nil {
+			return err
+		}
+		if span.Attributes, err = (Op{Attributes: Attributes{name: value}}).stored(); err != nil {
+			return err
+		}
+		if a := span.Attributes[0]; a.IsLineFormat() {
+			last := max(span.Start, span.End-1)
+			rest, _, ended := strings.Cut(d.text.Part(last, d.text.Len()), "\n")
+			end := last + utf8.RuneCountInString(rest)
+			if !ended && a.Value != "" {
+				_, _ = d.splice(marks.Span{Start: end, End: end}, "\n") // the end is a valid position
+			}
+			span.End = min(end+1, d.text.Len())
+		}
+		return d.format(span)
+	})
+}
+
+// span converts a range to code points.
+func (d *draft) span(u docvalue.Unit, pos, count int) (marks.Span, error) {
+	if count < 0 {
+		return marks.Span{}, fmt.Errorf("%w: the length %d is negative", crdt.ErrPosition, count)
+	}
+	start, err := d.text.Offset(pos, u)
+	end := start
+	if err == nil && count > 0 {
+		end, err = d.text.Offset(pos+count, u)
+	}
+	return marks.Span{Start: start.Runes, End: end.Runes}, err
+}
+
+// splice replaces the characters of a span, and returns it with its new end.
+func (d *draft) splice(span marks.Span, s string) (_ marks.Span, err error) {
+	move := marks.Splice{Pos: span.Start, Old: span.End - span.Start, New: utf8.RuneCountInString(s)}
+	d.text, err = d.text.Splice(move.Pos, move.Old, docvalue.Runes, s)
+	d.marks = d.marks.Moved(move)
+	span.End = span.Start + move.New
+	return span, err
+}
+
+// assign gives new characters exactly the attributes of their span.
+func (d *draft) assign(span marks.Span) (err error) {
+	inline := slices.DeleteFunc(slices.Clone(span.Attributes), marks.Attribute.IsLineFormat)
+	if d.marks, err = d.marks.Assign(span.Start, span.End, inline); err != nil {
+		return fmt.Errorf("%w: %w", docvalue.ErrValue, err)
+	}
+	span.Attributes = slices.DeleteFunc(span.Attributes, func(a marks.Attribute) bool { return !a.IsLineFormat() })
+	return d.format(span)
+}
+
+// format changes the attributes that a span names.
+func (d *draft) format(span marks.Span) (err error) {
+	for _, a := range span.Attributes {
+		for _, part := range d.partsFor(span, a) {
+			if d.marks, err = d.marks.Format(part.Start, part.End, a); err != nil {
+				return fmt.Errorf("%w: %w", docvalue.ErrValue, err)
+			}
+		}
+	}
+	return nil
+}
+
+// partsFor returns the parts of a span that take an attribute. A line format gets a mark on each "\n", so that it
+// reaches no text that is typed between two of them.
+func (d *draft) partsFor(span marks.Span, a marks.Attribute) (parts []marks.Span) {
+	if !a.IsLineFormat() {
+		return []marks.Span{span}
+	}
+	for i, c := range []rune(d.text.Part(span.Start, span.End)) {
+		if c == '\n' {
+			parts = append(parts, marks.Span{Start: span.Start + i, End: span.Start + i + 1})
+		}
+	}
+	return parts
+}
