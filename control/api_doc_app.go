@@ -10,6 +10,7 @@ import (
 	"iter"
 	"math"
 	"net/url"
+	"slices"
 	"strconv"
 	"time"
 
@@ -179,23 +180,53 @@ func (s *server) docRead(ctx context.Context, r *request, d *mirrorcache.Doc) (a
 	return Snapshot{Value: data, Version: state.Version, Locked: locked}, err
 }
 
+// An editRequest is an edit whose Func is yet to be made from its body.
+type editRequest struct {
+	mirror.Edit
+	body     []byte
+	newGroup bool
+}
+
+func readEdit(r *request) (e editRequest, err error) {
+	e.Edit = mirror.Edit{Base: r.version("base"), Origin: r.origin()}
+	e.newGroup = r.flag("new-group")
+	if r.err != nil {
+		return e, r.err
+	}
+	if e.body, err = io.ReadAll(io.LimitReader(r.http.Body, opsBytesMax+1)); err != nil {
+		return e, &Error{Code: CodeUsage, Message: fmt.Sprintf("read operations: %v", err), cause: err}
+	}
+	if len(e.body) > opsBytesMax {
+		return e, fmt.Errorf("read operations: the JSON exceeds the limit of %d bytes: %w", opsBytesMax, crdt.ErrFull)
+	}
+	return e, nil
+}
+
+// run makes the edit, and adds the version and the undo history to its result.
+func (e editRequest) run(ctx context.Context, d *mirrorcache.Doc, applied *Applied) (err error) {
+	if e.Origin != "" {
+		e.Undoer = d.Undoer(e.Origin)
+		if e.newGroup {
+			e.Undoer.EndGroup()
+		}
+	}
+	applied.Version, err = d.Edit(ctx, e.Edit)
+	if e.Undoer != nil {
+		applied.Undo, applied.Redo = e.Undoer.Len()
+	}
+	return err
+}
+
 // docEdit applies the operations in the body to a base version.
 func docEdit(ctx context.Context, r *request, d *mirrorcache.Doc) (any, error) {
-	e := mirror.Edit{Base: r.version("base"), Origin: r.origin()}
-	unit, newGroup := r.unit(), r.flag("new-group")
-	if r.err != nil {
-		return nil, r.err
-	}
-	body, err := io.ReadAll(io.LimitReader(r.http.Body, opsBytesMax+1))
+	unit := r.unit()
+	e, err := readEdit(r)
 	if err != nil {
-		return nil, &Error{Code: CodeUsage, Message: fmt.Sprintf("read operations: %v", err), cause: err}
-	}
-	if len(body) > opsBytesMax {
-		return nil, fmt.Errorf("read operations: the JSON exceeds the limit of %d bytes: %w", opsBytesMax, crdt.ErrFull)
+		return nil, err
 	}
 	finder := attachmentFinder{doc: d, base: e.Base}
 	find := func(root, version string) (commit.Blob, error) { return finder.find(ctx, root, version) }
-	script, err := docvalue.Decoder{Tag: d.Tag(), Unit: unit, Attachment: find}.Script(body)
+	script, err := docvalue.Decoder{Tag: d.Tag(), Unit: unit, Attachment: find}.Script(e.body)
 	if err != nil {
 		return nil, err
 	}
@@ -205,16 +236,7 @@ func docEdit(ctx context.Context, r *request, d *mirrorcache.Doc) (any, error) {
 		applied.Changed, applied.Replaced = !docvalue.Equal(base, draft), script.Replaced(base, draft)
 		return draft, err
 	}
-	if e.Origin != "" {
-		e.Undoer = d.Undoer(e.Origin)
-		if newGroup {
-			e.Undoer.EndGroup()
-		}
-	}
-	applied.Version, err = d.Edit(ctx, e)
-	if e.Undoer != nil {
-		applied.Undo, applied.Redo = e.Undoer.Len()
-	}
+	err = e.run(ctx, d, &applied)
 	return applied, err
 }
 
@@ -235,42 +257,51 @@ func revert(f func(*mirror.Undoer, context.Context) (string, error)) handlerOf[*
 	}
 }
 
-// docChanges streams the changes after a version. Without one, the first change sets the whole document.
 func docChanges(ctx context.Context, r *request, d *mirrorcache.Doc) (any, error) {
-	after, unit := r.version("after"), r.unit()
+	unit := r.unit()
+	return nil, streamChanges(ctx, r, d, func(_ *docvalue.Node, c mirror.Change) (any, error) {
+		ops := slices.DeleteFunc(c.Ops, func(op docvalue.Op) bool { return op.Action == docvalue.Format })
+		return convert(ops, func(op docvalue.Op) any { return op.JSON(unit) }), nil
+	})
+}
+
+// streamChanges streams the changes after a version. Without one, the first change sets the whole document. opsOf
+// returns a change's operations for JSON, given the root before it.
+func streamChanges(ctx context.Context, r *request, d *mirrorcache.Doc, opsOf func(*docvalue.Node, mirror.Change) (any, error)) error {
+	after := r.version("after")
 	if r.err != nil {
-		return nil, r.err
+		return r.err
 	}
-	send := func(c mirror.Change) error {
-		change, err := changeOf(c, unit)
+	send := func(before *docvalue.Node, c mirror.Change) error {
+		ops, err := opsOf(before, c)
 		if err != nil {
 			return err
 		}
-		return r.out.item(change)
+		data, err := json.Marshal(ops)
+		if err != nil {
+			return err
+		}
+		return r.out.item(Change{From: c.From, To: c.To.Version, Ops: data, Authors: stringsOf(c.To.Authors), Local: c.To.Local, Origin: c.To.Origin})
 	}
-	first, err := d.At(ctx, after)
+	last, err := d.At(ctx, after)
 	if err == nil && after == "" {
-		err = send(mirror.Change{To: mirror.State{Version: first.Version}, Ops: docvalue.Diff(nil, first.Root)})
+		err = send(nil, mirror.Change{To: mirror.State{Version: last.Version, Root: last.Root}, Ops: docvalue.Diff(nil, last.Root)})
 	} else if err == nil {
 		err = r.out.progress(nil) // the client learns that its version is accepted
 	}
 	if err != nil {
-		return nil, err
+		return err
 	}
-	for c, err := range d.Changes(ctx, first.Version) {
+	for c, err := range d.Changes(ctx, last.Version) {
 		if err == nil {
-			err = send(c)
+			err = send(last.Root, c)
 		}
 		if err != nil {
-			return nil, err
+			return err
 		}
+		last = c.To
 	}
-	return nil, ctx.Err()
-}
-
-func changeOf(c mirror.Change, unit docvalue.Unit) (Change, error) {
-	ops, err := json.Marshal(convert(c.Ops, func(op docvalue.Op) any { return op.JSON(unit) }))
-	return Change{From: c.From, To: c.To.Version, Ops: ops, Authors: stringsOf(c.To.Authors), Local: c.To.Local, Origin: c.To.Origin}, err
+	return ctx.Err()
 }
 
 func docCursor(ctx context.Context, r *request, d *mirrorcache.Doc) (any, error) {

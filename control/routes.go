@@ -160,6 +160,9 @@ func (s *server) docRoutes() []route {
 		{"GET", "doc/locate", s.events(s.onMirror(docLocate))},
 		{"POST", "doc/wait", s.events(s.onMirror(docWait))},
 		{"POST", "doc/edit", s.upload(s.onMirror(docEdit))},
+		{"GET", "doc/delta", s.events(s.onMirror(s.docReadDelta))},
+		{"POST", "doc/delta", s.upload(s.onMirror(docEditDelta))},
+		{"GET", "doc/deltas", s.events(endless(s.onMirror(docDeltas)))},
 		// api_doc_presence.go
 		{"POST", "doc/presence", s.events(s.docSetPresence)},
 		{"GET", "doc/presences", s.events(endless(s.onDoc(s.docPresences)))},

@@ -1,0 +1,114 @@
+package control
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"iter"
+	"strconv"
+
+	"github.com/p2pnode/p2pnode/internal/doc/docvalue"
+	"github.com/p2pnode/p2pnode/internal/doc/mirror"
+	"github.com/p2pnode/p2pnode/internal/doc/mirrorcache"
+	"github.com/p2pnode/p2pnode/internal/doc/quill"
+)
+
+// These routes see one text with its formats, as deltas of the Quill editor. All other routes see only its characters.
+
+// ReadRichText returns a text at a version, or at the latest for "", as an array of Quill's insertions. A key without
+// a value reads as an empty text.
+func (c *Client) ReadRichText(ctx context.Context, at DocPath, version string) (Snapshot, error) {
+	q := at.query()
+	q.Set("version", version)
+	return get[Snapshot](ctx, c, "doc/delta", q)
+}
+
+// EditRichText is EditDoc for the JSON of a Quill delta. Its lengths count UTF-16 code units, regardless of o.Unit.
+func (c *Client) EditRichText(ctx context.Context, at DocPath, delta io.Reader, o EditOptions) (Applied, error) {
+	q := at.query()
+	q.Set("base", o.Base)
+	q.Set("origin", o.Origin)
+	q.Set("new-group", strconv.FormatBool(o.NewGroup))
+	return postBody[Applied](ctx, c, "doc/delta", q, delta, "application/json")
+}
+
+// RichTextChanges is DocChanges for one text. The Ops of each change are a Quill delta, which is empty if only other
+// values have changed.
+func (c *Client) RichTextChanges(ctx context.Context, at DocPath, after string) iter.Seq2[Change, error] {
+	q := at.query()
+	q.Set("after", after)
+	return items[Change](ctx, c, "doc/deltas", q)
+}
+
+// richTextAt returns the text or string at a path as a text, or nil if there is no value.
+func richTextAt(root *docvalue.Node, path []string) (*docvalue.Node, error) {
+	v, _ := root.Find(path...)
+	if s, ok := v.Scalar().(string); ok {
+		return v.WithText(s), nil
+	}
+	if v != nil && v.Type() != docvalue.Text {
+		return nil, fmt.Errorf("text %s: %w: the value has type %s", docvalue.Describe(path), docvalue.ErrNotFound, v.Type())
+	}
+	return v, nil
+}
+
+func (s *server) docReadDelta(ctx context.Context, r *request, d *mirrorcache.Doc) (any, error) {
+	path, version := r.place(), r.version("version")
+	if r.err != nil {
+		return nil, r.err
+	}
+	state, err := d.At(ctx, version)
+	if err != nil {
+		return nil, err
+	}
+	locked, err := d.Replica.Locked(ctx)
+	if err != nil {
+		return nil, err
+	}
+	text, err := richTextAt(state.Root, path)
+	if err != nil {
+		return nil, err
+	}
+	if text == nil && locked > 0 {
+		return nil, s.lockedError(ctx, d.Replica, locked)
+	}
+	data, err := json.Marshal(quill.Content(text))
+	return Snapshot{Value: data, Version: state.Version, Locked: locked}, err
+}
+
+func docEditDelta(ctx context.Context, r *request, d *mirrorcache.Doc) (any, error) {
+	path := r.place()
+	e, err := readEdit(r)
+	if err != nil {
+		return nil, err
+	}
+	var delta quill.Delta
+	if err := json.Unmarshal(e.body, &delta); err != nil {
+		return nil, &Error{Code: CodeUsage, Message: fmt.Sprintf("read delta: %v", err), cause: err}
+	}
+	var applied Applied
+	e.Func = func(base *docvalue.Node) (*docvalue.Node, error) {
+		old, err := richTextAt(base, path)
+		if err != nil {
+			return nil, err
+		}
+		text, err := quill.Apply(old, delta)
+		if err != nil {
+			return nil, fmt.Errorf("edit %s: %w", docvalue.Describe(path), err)
+		}
+		applied.Changed = !docvalue.Equal(old, text)
+		return docvalue.Patch(base, []docvalue.Op{{Action: docvalue.Set, Path: path, Value: text}}, d.Tag())
+	}
+	err = e.run(ctx, d, &applied)
+	return applied, err
+}
+
+func docDeltas(ctx context.Context, r *request, d *mirrorcache.Doc) (any, error) {
+	path := r.place()
+	return nil, streamChanges(ctx, r, d, func(before *docvalue.Node, c mirror.Change) (any, error) {
+		old, _ := richTextAt(before, path) // another type counts as empty
+		text, err := richTextAt(c.To.Root, path)
+		return quill.Diff(old, text), err
+	})
+}
