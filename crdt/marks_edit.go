@@ -117,7 +117,7 @@ func (r *reverting) marksAfter(tx *Tx, p *path) []anchor.Write {
 	return x.Undo(anchor.Undo{
 		Text: t.rope.String(), Registers: h.marksIn(o.marks()), Ops: ops,
 		Version: r.version, Ideal: r.judge, IdealText: string(idealText), IdealRegisters: h.marksIn(ideal.root.descend(at)),
-		IsUndo: func(n int) bool { return len(h.undos[n]) > 0 },
+		IsUndo: func(n int) bool { return n >= r.first && len(h.undos[n]) > 0 },
 	})
 }
 

@@ -2,6 +2,7 @@ package anchor
 
 import (
 	"cmp"
+	"encoding/base64"
 	"slices"
 
 	"github.com/p2pnode/p2pnode/crdt/causal"
@@ -114,12 +115,26 @@ type lookup struct {
 	compacted bool // the numbers are the trail's
 }
 
-// newest orders lookups, so that each moves the replay only a little. Compacted ones come first.
-func (l lookup) newest(t *trail.Trail) int {
-	if l.compacted {
-		return slices.Max(l.version) - len(t.Nodes)
+// passesMax limits the passes through the history that one search makes.
+const passesMax = 32
+
+// sortLookups orders lookups so that each moves the replay only a little. The versions of one author follow each other,
+// while those of two may alternate between long branches, so each author gets a pass.
+func sortLookups(list []lookup) {
+	passes := make(map[string]int)
+	pass := func(l lookup) int {
+		author := l.ID[:min(len(l.ID), base64.RawURLEncoding.EncodedLen(idAuthorSize))]
+		if passes[author] == 0 {
+			passes[author] = 1 + len(passes)%passesMax
+		}
+		if l.compacted {
+			return -passes[author]
+		}
+		return passes[author]
 	}
-	return slices.Max(l.version)
+	slices.SortFunc(list, func(a, b lookup) int {
+		return cmp.Or(cmp.Compare(pass(a), pass(b)), cmp.Compare(slices.Max(a.version), slices.Max(b.version)))
+	})
 }
 
 func (x *Index) pin(registers []Register) (list []*pinned) {
@@ -132,7 +147,7 @@ func (x *Index) pin(registers []Register) (list []*pinned) {
 			lookups = append(lookups, l)
 		}
 	}
-	slices.SortFunc(lookups, func(a, b lookup) int { return cmp.Compare(a.newest(x.text.Trail), b.newest(x.text.Trail)) })
+	sortLookups(lookups)
 	for _, l := range lookups {
 		list = append(list, &pinned{l.Register, l.mark.Style, x.pinOf(l, l.mark.Start), x.pinOf(l, l.mark.End)})
 	}

@@ -24,7 +24,7 @@ type Undo struct {
 	Ideal          sequence.Judge
 	IdealText      string
 	IdealRegisters []Register
-	IsUndo         func(commit int) bool
+	IsUndo         func(commit int) bool // that the ideal history leaves out
 }
 
 // Undo returns the writes that give the text the marks of the ideal history.
