@@ -84,8 +84,8 @@ func docEditDelta(ctx context.Context, r *request, d *mirrorcache.Doc) (any, err
 		return nil, err
 	}
 	var delta quill.Delta
-	if err := json.Unmarshal(e.body, &delta); err != nil {
-		return nil, &Error{Code: CodeUsage, Message: fmt.Sprintf("read delta: %v", err), cause: err}
+	if err := delta.UnmarshalJSON(e.body); err != nil {
+		return nil, fmt.Errorf("read delta: %w", err)
 	}
 	var applied Applied
 	e.Func = func(base *docvalue.Node) (*docvalue.Node, error) {

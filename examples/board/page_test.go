@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/p2pnode/p2pnode/internal/testbed"
+
+	"github.com/p2pnode/p2pnode/internal/testbed/chromium"
 )
 
 // A user is a window on the page of a process.
@@ -20,9 +22,9 @@ type user struct {
 	process *process
 }
 
-func newUser(b *browser, name, scheme string) *user {
-	u := &user{b.newWindow(), start(b.t, b.t.TempDir())}
-	u.resize(1280, scheme)
+func newUser(t *testing.T, b *chromium.Browser, name, scheme string) *user {
+	u := &user{window{b.NewWindow(), t}, start(t, t.TempDir())}
+	u.Resize(1280, scheme)
 	u.load("Page.navigate", object{"url": u.process.url.String()})
 	u.enter(`$("#name")`, name)
 	u.status("alone")
@@ -31,22 +33,22 @@ func newUser(b *browser, name, scheme string) *user {
 
 func (u *user) status(state string) {
 	u.t.Helper()
-	u.see(`$("#status").dataset.state`, state)
+	u.See(`$("#status").dataset.state`, state)
 }
 
 // mark selects the first occurrence of a passage in the notes, and behind puts the caret behind it.
 func (u *user) mark(passage string) {
-	u.eval(`{ const s = $1, i = notes.value.indexOf(s); notes.focus(); notes.setSelectionRange(i, i + s.length) }`, passage)
+	u.Eval(`{ const s = $1, i = notes.value.indexOf(s); notes.focus(); notes.setSelectionRange(i, i + s.length) }`, passage)
 }
 
 func (u *user) behind(passage string) {
 	u.mark(passage)
-	u.eval(`notes.selectionStart = notes.selectionEnd`)
+	u.Eval(`notes.selectionStart = notes.selectionEnd`)
 }
 
 // intercept runs JavaScript in place of the request for the next typing. Its function send sends the request.
 func (u *user) intercept(code string) {
-	u.eval(`{
+	u.Eval(`{
 		const real = fetch;
 		window.fetch = async (url, options) => {
 			const send = () => real(url, options);
@@ -64,23 +66,23 @@ type pair struct {
 
 func (p pair) see(expression string, want any) {
 	p.t.Helper()
-	p.ann.see(expression, want)
-	p.bob.see(expression, want)
+	p.ann.See(expression, want)
+	p.bob.See(expression, want)
 }
 
 // reset replaces the notes.
 func (p pair) reset(text string) {
 	p.t.Helper()
-	p.ann.eval(`notes.focus(); notes.select()`)
-	p.ann.write(text)
-	p.see("notes.value", text)
+	p.ann.Eval(`notes.focus(); notes.select()`)
+	p.ann.Write(text)
+	p.See("notes.value", text)
 }
 
 // TestTwoPeople is one story, since a browser is slow to start.
 func TestTwoPeople(t *testing.T) {
 	testbed.Long(t)
-	b := newBrowser(t)
-	p := pair{t, newUser(b, "Ann", "light"), newUser(b, "Bob", "dark")}
+	b := chromium.Start(t)
+	p := pair{t, newUser(t, b, "Ann", "light"), newUser(t, b, "Bob", "dark")}
 	for _, step := range []struct {
 		name string
 		run  func()
@@ -93,32 +95,32 @@ func TestTwoPeople(t *testing.T) {
 		step.run()
 		t.Logf("%s: %.1f s", step.name, time.Since(began).Seconds())
 	}
-	p.see(`$("#toast").matches(".error:not([hidden])") && $("#toast").innerText`, false)
-	p.bob.call("Page.close", object{})
-	p.ann.see(`all("#others .avatar").length`, 0)
+	p.See(`$("#toast").matches(".error:not([hidden])") && $("#toast").innerText`, false)
+	p.bob.Call("Page.close", object{})
+	p.ann.See(`all("#others .avatar").length`, 0)
 }
 
 func (p pair) invite() {
 	ann, bob := p.ann, p.bob
 	ann.click(`$("#invite")`)
-	ann.see(`$("#invite-dialog").open`, true)
-	ticket := ann.eval(`$("#ticket").value`).(string)
-	ann.look("invite")
-	ann.press("Escape")
+	ann.See(`$("#invite-dialog").open`, true)
+	ticket := ann.Eval(`$("#ticket").value`).(string)
+	ann.Look("invite")
+	ann.Press("Escape")
 
 	bob.click(`$("#boards")`)
-	bob.write("junk")
+	bob.Write("junk")
 	bob.click(`$("#join")`)
-	bob.see(`$("#join-error").innerText.includes("ticket")`, true)
-	bob.look("join")
-	bob.eval(`$("#pasted").value = $1`, ticket)
+	bob.See(`$("#join-error").innerText.includes("ticket")`, true)
+	bob.Look("join")
+	bob.Eval(`$("#pasted").value = $1`, ticket)
 	bob.load("Runtime.evaluate", object{"expression": `$("#join").click()`})
-	ann.see(`all("#others .avatar").map((e) => e.title)`, []string{"Bob"})
-	bob.see(`all("#others .avatar").map((e) => e.title)`, []string{"Ann"})
-	ann.eval(`$("#title").select()`)
-	ann.write("Weekend in Lisbon")
-	ann.press("Enter")
-	p.see("document.title", "Weekend in Lisbon")
+	ann.See(`all("#others .avatar").map((e) => e.title)`, []string{"Bob"})
+	bob.See(`all("#others .avatar").map((e) => e.title)`, []string{"Ann"})
+	ann.Eval(`$("#title").select()`)
+	ann.Write("Weekend in Lisbon")
+	ann.Press("Enter")
+	p.See("document.title", "Weekend in Lisbon")
 }
 
 func (p pair) cards() {
@@ -127,26 +129,26 @@ func (p pair) cards() {
 		ann.enter(`column("To do").querySelector("input")`, title)
 	}
 	ann.drag(`card("Book flights")`, `column("Done")`)
-	p.see("layout()", "To do,Rent a car,Find a flat,Buy tram passes,Pack|Doing|Done,Book flights")
+	p.See("layout()", "To do,Rent a car,Find a flat,Buy tram passes,Pack|Doing|Done,Book flights")
 	ann.drag(`card("Pack")`, `card("Rent a car")`)
-	p.see("layout()", "To do,Pack,Rent a car,Find a flat,Buy tram passes|Doing|Done,Book flights")
-	bob.eval(`card("Pack").focus()`)
-	bob.press("Shift+ArrowDown", "Shift+ArrowDown")
-	p.see("layout()", "To do,Rent a car,Find a flat,Pack,Buy tram passes|Doing|Done,Book flights")
-	bob.press("ArrowUp", "Shift+ArrowRight")
-	p.see("layout()", "To do,Rent a car,Pack,Buy tram passes|Doing,Find a flat|Done,Book flights")
-	ann.see(`card("Find a flat").dataset.person`, "Bob")
+	p.See("layout()", "To do,Pack,Rent a car,Find a flat,Buy tram passes|Doing|Done,Book flights")
+	bob.Eval(`card("Pack").focus()`)
+	bob.Press("Shift+ArrowDown", "Shift+ArrowDown")
+	p.See("layout()", "To do,Rent a car,Find a flat,Pack,Buy tram passes|Doing|Done,Book flights")
+	bob.Press("ArrowUp", "Shift+ArrowRight")
+	p.See("layout()", "To do,Rent a car,Pack,Buy tram passes|Doing,Find a flat|Done,Book flights")
+	ann.See(`card("Find a flat").dataset.person`, "Bob")
 
-	bob.press("Enter") // renaming survives a move of the card
-	bob.write("Find a flat in Alfama, ")
+	bob.Press("Enter") // renaming survives a move of the card
+	bob.Write("Find a flat in Alfama, ")
 	ann.drag(`card("Find a flat")`, `card("Book flights")`)
-	bob.see(`column("Done").contains(card("Find a flat"))`, true)
-	bob.write("with a view")
-	bob.press("Enter", "Shift+ArrowLeft")
+	bob.See(`column("Done").contains(card("Find a flat"))`, true)
+	bob.Write("with a view")
+	bob.Press("Enter", "Shift+ArrowLeft")
 	ann.enter(`$("#new-column input")`, "Maybe")
-	p.see("layout()", "To do,Rent a car,Pack,Buy tram passes|Doing,Find a flat in Alfama, with a view|Done,Book flights|Maybe")
+	p.See("layout()", "To do,Rent a car,Pack,Buy tram passes|Doing,Find a flat in Alfama, with a view|Done,Book flights|Maybe")
 	ann.drag(`column("Maybe").firstElementChild`, `column("Done").querySelector("h2")`)
-	p.see(`layout().endsWith("Maybe|Done,Book flights")`, true)
+	p.See(`layout().endsWith("Maybe|Done,Book flights")`, true)
 }
 
 func (p pair) partition() {
@@ -158,39 +160,39 @@ func (p pair) partition() {
 	ann.status("synced")
 	bob.click(`$("#online")`)
 	bob.status("offline")
-	p.see(`all("#others .avatar, .caret").length`, 0)
+	p.See(`all("#others .avatar, .caret").length`, 0)
 
 	ann.drag(`card("Rent a car")`, `column("Done")`)
 	bob.click(`card("Rent a car").querySelector("[data-action=delete]")`)
-	ann.see(`column("Done").contains(card("Rent a car"))`, true)
-	bob.see(`!!card("Rent a car")`, false)
+	ann.See(`column("Done").contains(card("Rent a car"))`, true)
+	bob.See(`!!card("Rent a car")`, false)
 	ann.drag(`card("Buy tram passes")`, `column("Doing")`)
 	bob.drag(`card("Buy tram passes")`, `column("Done")`)
 	ann.enter(`column("Maybe").querySelector("input")`, "Day trip to Sintra")
 	bob.click(`column("Maybe").querySelector("[data-action=delete]")`)
 	bob.drop(file, `card("Book flights")`)
-	bob.see(`all(".download .name").length`, 1)
+	bob.See(`all(".download .name").length`, 1)
 	ann.behind("14:10.")
-	ann.write(" Metro to the flat 🚇")
+	ann.Write(" Metro to the flat 🚇")
 	bob.behind("queues.")
-	bob.write("\nPastéis in Belém 🥧, then fado in the evening.")
+	bob.Write("\nPastéis in Belém 🥧, then fado in the evening.")
 	ann.status("waiting")
 	bob.status("offline")
-	bob.look("offline")
+	bob.Look("offline")
 
 	bob.click(`$("#online")`)
-	p.see("notes.value", "Friday\nLand at 14:10. Metro to the flat 🚇\n\nSaturday\nTram 28 to the castle, before the queues.\nPastéis in Belém 🥧, then fado in the evening.")
-	p.see(`all(".card .title").map((e) => e.textContent.split(" ")[0]).sort().join()`, "Book,Buy,Day,Find,Pack")
-	p.see(`layout().startsWith("No column,Day trip to Sintra|")`, true)
-	p.see(`$("#status").dataset.state`, "synced")
-	bob.see("layout()", ann.eval("layout()"))
-	ann.look("stray")
+	p.See("notes.value", "Friday\nLand at 14:10. Metro to the flat 🚇\n\nSaturday\nTram 28 to the castle, before the queues.\nPastéis in Belém 🥧, then fado in the evening.")
+	p.See(`all(".card .title").map((e) => e.textContent.split(" ")[0]).sort().join()`, "Book,Buy,Day,Find,Pack")
+	p.See(`layout().startsWith("No column,Day trip to Sintra|")`, true)
+	p.See(`$("#status").dataset.state`, "synced")
+	bob.See("layout()", ann.Eval("layout()"))
+	ann.Look("stray")
 	ann.drag(`card("Day trip to Sintra")`, `column("To do")`)
-	p.see(`$("#strays").hidden`, true)
+	p.See(`$("#strays").hidden`, true)
 
-	ann.call("Browser.setDownloadBehavior", object{"behavior": "allow", "downloadPath": folder, "eventsEnabled": true})
-	ann.send("Runtime.evaluate", object{"expression": `$(".download").click()`})
-	for m := ann.next(); m.Method != "Browser.downloadProgress" || m.Params["state"] != "completed"; m = ann.next() {
+	ann.Call("Browser.setDownloadBehavior", object{"behavior": "allow", "downloadPath": folder, "eventsEnabled": true})
+	ann.Send("Runtime.evaluate", object{"expression": `$(".download").click()`})
+	for m := ann.Next(); m.Method != "Browser.downloadProgress" || m.Params["state"] != "completed"; m = ann.Next() {
 	}
 	if got, err := os.ReadFile(filepath.Join(folder, "tickets.pdf")); !bytes.Equal(got, content) {
 		p.t.Errorf("the download has %d bytes of %d: %v", len(got), len(content), err)
@@ -198,29 +200,29 @@ func (p pair) partition() {
 
 	ann.behind("🚇")
 	bob.mark("fado in the evening")
-	ann.see(`[$(".caret")?.dataset.name, $(".layer mark")?.textContent]`, []string{"Bob", "fado in the evening"})
-	ann.write(", dinner at 8")
-	bob.see(`$(".layer")?.firstChild.data.endsWith("dinner at 8")`, true)
-	bob.see("notes.value.slice(notes.selectionStart, notes.selectionEnd)", "fado in the evening")
-	ann.see(`$(".layer mark")?.textContent`, "fado in the evening")
-	ann.look("wide-light")
-	bob.look("wide-dark")
-	ann.resize(390, "light")
-	ann.look("narrow-light")
-	ann.resize(1280, "light")
+	ann.See(`[$(".caret")?.dataset.name, $(".layer mark")?.textContent]`, []string{"Bob", "fado in the evening"})
+	ann.Write(", dinner at 8")
+	bob.See(`$(".layer")?.firstChild.data.endsWith("dinner at 8")`, true)
+	bob.See("notes.value.slice(notes.selectionStart, notes.selectionEnd)", "fado in the evening")
+	ann.See(`$(".layer mark")?.textContent`, "fado in the evening")
+	ann.Look("wide-light")
+	bob.Look("wide-dark")
+	ann.Resize(390, "light")
+	ann.Look("narrow-light")
+	ann.Resize(1280, "light")
 }
 
 func (p pair) markup() {
 	const markup = `<img src=x onerror=alert(1)>`
 	p.bob.enter(`column("Done").querySelector("input")`, markup)
 	p.reset(markup)
-	p.bob.see(`$(".layer")?.firstChild.data`, markup)
-	p.see(`[!!card("`+markup+`"), all("main img").length]`, []any{true, 0})
+	p.bob.See(`$(".layer")?.firstChild.data`, markup)
+	p.See(`[!!card("`+markup+`"), all("main img").length]`, []any{true, 0})
 }
 
 // deltas checks the laws of delta.js on random edits.
 func (p pair) deltas() {
-	p.ann.eval(`import("./delta.js").then(({ apply, compose, diff, realign, splice, splices, transform }) => {
+	p.ann.Eval(`import("./delta.js").then(({ apply, compose, diff, realign, splice, splices, transform }) => {
 		let seed = 1;
 		const random = (n) => (seed = (seed * 48271) % 2147483647) % n;
 		const word = (n) => Array.from({ length: random(n) }, () => ["a", "b", "c", "🙂", "🙃"][random(5)]).join("");
@@ -240,21 +242,21 @@ func (p pair) deltas() {
 // typing has both type and correct at full speed, with neighbouring carets.
 func (p pair) typing() {
 	p.reset("<|>")
-	p.ann.eval(`notes.setSelectionRange(0, 0)`)
-	p.ann.press("Backspace") // has no effect, nor on the next edit
+	p.ann.Eval(`notes.setSelectionRange(0, 0)`)
+	p.ann.Press("Backspace") // has no effect, nor on the next edit
 	p.ann.behind("<")
 	p.bob.behind("|")
 	var hers, his string
 	for i := range 12 {
 		a, b := fmt.Sprint(i, "🙂"), fmt.Sprint("é", i)
 		hers, his = hers+a, his+b
-		p.ann.write(a + "🙂")
-		p.bob.write(b)
-		p.ann.press("Backspace")
+		p.ann.Write(a + "🙂")
+		p.bob.Write(b)
+		p.ann.Press("Backspace")
 	}
-	p.see("notes.value", "<"+hers+"|"+his+">")
-	p.ann.see("notes.value[notes.selectionStart]", "|")
-	p.bob.see("notes.value[notes.selectionStart]", ">")
+	p.See("notes.value", "<"+hers+"|"+his+">")
+	p.ann.See("notes.value[notes.selectionStart]", "|")
+	p.bob.See("notes.value[notes.selectionStart]", ">")
 }
 
 // inFlight lets Bob's edit overtake the first of Ann's keystrokes, at the same place.
@@ -271,47 +273,47 @@ func (p pair) inFlight() {
 				u.mark(replaced)
 			}
 		}
-		p.ann.write("M")
-		p.ann.write("N")
-		p.bob.write("B")
-		p.ann.see("notes.value", c.between)
-		p.ann.eval("release()")
-		p.bob.see(`notes.value.includes("N")`, true)
-		p.ann.write("O")
-		p.see("notes.value", c.want)
+		p.ann.Write("M")
+		p.ann.Write("N")
+		p.bob.Write("B")
+		p.ann.See("notes.value", c.between)
+		p.ann.Eval("release()")
+		p.bob.See(`notes.value.includes("N")`, true)
+		p.ann.Write("O")
+		p.See("notes.value", c.want)
 	}
 }
 
 func (p pair) compose() {
 	p.reset("one two")
 	p.ann.behind("two")
-	p.ann.call("Input.imeSetComposition", object{"text": "に", "selectionStart": 1, "selectionEnd": 1})
+	p.ann.Call("Input.imeSetComposition", object{"text": "に", "selectionStart": 1, "selectionEnd": 1})
 	p.bob.mark("one")
-	p.bob.write("eleven")
+	p.bob.Write("eleven")
 	p.bob.enter(`column("Done").querySelector("input")`, "Later")
-	p.ann.see(`!!card("Later")`, true) // so the text has arrived too
-	p.ann.call("Input.imeSetComposition", object{"text": "にほん", "selectionStart": 3, "selectionEnd": 3})
-	p.ann.write("日本")
-	p.ann.write("!")
-	p.see("notes.value", "eleven two日本!")
+	p.ann.See(`!!card("Later")`, true) // so the text has arrived too
+	p.ann.Call("Input.imeSetComposition", object{"text": "にほん", "selectionStart": 3, "selectionEnd": 3})
+	p.ann.Write("日本")
+	p.ann.Write("!")
+	p.See("notes.value", "eleven two日本!")
 }
 
 func (p pair) undo() {
 	p.reset("a b")
-	p.bob.eval(`card("Later").focus()`)
-	p.bob.press("Delete")
-	p.see(`!!card("Later")`, false)
+	p.bob.Eval(`card("Later").focus()`)
+	p.bob.Press("Delete")
+	p.See(`!!card("Later")`, false)
 	p.bob.behind("b")
-	p.bob.write(" Bob")
+	p.bob.Write(" Bob")
 	p.ann.behind("a")
-	p.ann.write(" Ann")
-	p.see("notes.value", "a Ann b Bob")
-	p.bob.press("Ctrl+z")
-	p.see("notes.value", "a Ann b")
+	p.ann.Write(" Ann")
+	p.See("notes.value", "a Ann b Bob")
+	p.bob.Press("Ctrl+z")
+	p.See("notes.value", "a Ann b")
 	p.bob.click(`$("#undo")`)
-	p.see(`column("Done").contains(card("Later") ?? null)`, true)
-	p.bob.press("Ctrl+Shift+Z", "Ctrl+y")
-	p.see(`[notes.value, !!card("Later")]`, []any{"a Ann b Bob", false})
+	p.See(`column("Done").contains(card("Later") ?? null)`, true)
+	p.bob.Press("Ctrl+Shift+Z", "Ctrl+y")
+	p.See(`[notes.value, !!card("Later")]`, []any{"a Ann b Bob", false})
 }
 
 // failures loses a request, loses an answer, and refuses an edit.
@@ -319,14 +321,14 @@ func (p pair) failures() {
 	p.reset("0")
 	for i, code := range []string{`throw new TypeError()`, `await send(); throw new TypeError()`} {
 		p.ann.intercept(code)
-		p.ann.write(fmt.Sprint(i + 1))
-		p.ann.write("-")
-		p.see("notes.value", "01-2-"[:3+2*i])
+		p.ann.Write(fmt.Sprint(i + 1))
+		p.ann.Write("-")
+		p.See("notes.value", "01-2-"[:3+2*i])
 		p.ann.status("synced")
 	}
 	p.ann.intercept(`return new Response("disk full", {status: 400})`)
-	p.ann.write("3")
-	p.ann.see(`[notes.value, $("#toast span").innerText]`, []string{"01-2-", "The edit was not saved: disk full"})
+	p.ann.Write("3")
+	p.ann.See(`[notes.value, $("#toast span").innerText]`, []string{"01-2-", "The edit was not saved: disk full"})
 	p.ann.click(`$("#toast button")`)
 }
 
@@ -334,61 +336,61 @@ func (p pair) kill() {
 	ann, bob := p.ann, p.bob
 	p.reset("first line\nthe middle of it all\nlast line")
 	bob.behind("middle")
-	ann.see(`all(".caret").length`, 1)
+	ann.See(`all(".caret").length`, 1)
 	bob.process.kill()
 	bob.status("lost")
-	bob.write(" (typed meanwhile)")
-	bob.look("lost")
+	bob.Write(" (typed meanwhile)")
+	bob.Look("lost")
 	ann.mark("first")
-	ann.write("top")
+	ann.Write("top")
 	ann.mark("last")
-	ann.write("bottom")
-	ann.see(`all("#others .avatar, .caret").length`, 0)
+	ann.Write("bottom")
+	ann.See(`all("#others .avatar, .caret").length`, 0)
 	ann.status("waiting")
 	bob.process = start(p.t, bob.process.dir, "-port", bob.process.url.Port())
-	p.see("notes.value", "top line\nthe middle (typed meanwhile) of it all\nbottom line")
-	bob.see("notes.value.slice(notes.selectionStart, notes.selectionStart + 6)", " of it")
-	p.see(`[$("#status").dataset.state, all("#others .avatar").length]`, []any{"synced", 1})
+	p.See("notes.value", "top line\nthe middle (typed meanwhile) of it all\nbottom line")
+	bob.See("notes.value.slice(notes.selectionStart, notes.selectionStart + 6)", " of it")
+	p.See(`[$("#status").dataset.state, all("#others .avatar").length]`, []any{"synced", 1})
 }
 
 func (p pair) members() {
 	ann, bob := p.ann, p.bob
 	const names = `all("#member-list span").map((e) => e.textContent).sort()`
 	ann.click(`$("#members")`)
-	ann.see(names, []string{"Ann (you)", "Bob"})
-	bob.see(`all("#member-list button").length`, 0)
-	ann.look("members")
-	ann.eval(`void (window.confirm = () => true)`)
+	ann.See(names, []string{"Ann (you)", "Bob"})
+	bob.See(`all("#member-list button").length`, 0)
+	ann.Look("members")
+	ann.Eval(`void (window.confirm = () => true)`)
 	ann.click(`$("#member-list button")`)
-	ann.see(names, []string{"Ann (you)"})
+	ann.See(names, []string{"Ann (you)"})
 	bob.status("removed")
 	bob.load("Page.reload", object{})
 	bob.status("removed")
-	bob.see(`$("#removed").hidden`, false)
-	bob.look("removed")
+	bob.See(`$("#removed").hidden`, false)
+	bob.Look("removed")
 
 	tab, _, _ := ann.process.open("")
 	ticket, err := io.ReadAll(ann.process.request("POST", tab+"/invite", "{}").Body)
 	check(p.t, err)
 	tab, _, _ = bob.process.open("")
 	bob.process.request("POST", tab+"/join", `{"text": `+string(ticket)+`}`)
-	bob.see(names, []string{"Ann", "Bob (you)"})
-	bob.see(`$("#removed").hidden`, true)
-	p.see(`all("#others .avatar").length`, 1)
+	bob.See(names, []string{"Ann", "Bob (you)"})
+	bob.See(`$("#removed").hidden`, true)
+	p.See(`all("#others .avatar").length`, 1)
 }
 
 func (p pair) paste() {
 	p.reset("[]")
 	for _, u := range []*user{p.ann, p.bob} {
-		u.eval(`window.paste = ("and so on ".repeat(100) + "\n").repeat(2000); notes.focus()`)
+		u.Eval(`window.paste = ("and so on ".repeat(100) + "\n").repeat(2000); notes.focus()`)
 	}
-	p.ann.eval(`notes.setRangeText(paste, 1, 1, "end"); notes.dispatchEvent(new InputEvent("input"))`)
-	p.bob.see("notes.textLength > 2e6", true)
-	p.bob.eval("notes.setSelectionRange(0, 1)")
-	p.ann.write("A")
-	p.bob.write("B")
-	p.see(`[notes.value[0], notes.value.slice(-2)]`, []string{"B", "A]"})
-	p.see(`notes.value.slice(1, -2) === paste`, true)
-	p.ann.see("notes.textLength - notes.selectionStart", 1)
-	p.bob.see("notes.selectionStart", 1)
+	p.ann.Eval(`notes.setRangeText(paste, 1, 1, "end"); notes.dispatchEvent(new InputEvent("input"))`)
+	p.bob.See("notes.textLength > 2e6", true)
+	p.bob.Eval("notes.setSelectionRange(0, 1)")
+	p.ann.Write("A")
+	p.bob.Write("B")
+	p.See(`[notes.value[0], notes.value.slice(-2)]`, []string{"B", "A]"})
+	p.See(`notes.value.slice(1, -2) === paste`, true)
+	p.ann.See("notes.textLength - notes.selectionStart", 1)
+	p.bob.See("notes.selectionStart", 1)
 }

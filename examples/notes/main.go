@@ -1,121 +1,126 @@
-// Command notes shows two people who edit one text offline, reconnect and converge.
+// Notes is a shared rich-text editor with the other members' carets. Each person runs it on their own machine and opens
+// it in a browser; there is no server between them.
 //
-// Each person runs a node with its own folder. There is no lock and no server: replicas with the same
-// edits have the same text, and concurrent runs of typing are not interleaved.
+//	go run ./examples/notes               # create or reopen the note, and press Invite
+//	go run ./examples/notes -join TICKET  # on the other machine
+//
+// Read tab.go for the use of package app, and page/sync.js for its connection to the Quill editor.
 package main
 
 import (
 	"context"
+	"embed"
 	"errors"
+	"flag"
 	"fmt"
-	"io"
-	"log"
+	"io/fs"
+	"net"
+	"net/http"
 	"os"
 	"os/signal"
 	"path/filepath"
-	"strings"
 	"time"
+
+	"github.com/gorilla/websocket"
 
 	"github.com/p2pnode/p2pnode/crdt/app"
 )
 
-// Note is the shared document.
-type Note struct{ Text app.Text }
+//go:embed page
+var page embed.FS
 
 func main() {
+	if err := run(); err != nil {
+		fmt.Fprintln(os.Stderr, "notes:", err)
+		os.Exit(1)
+	}
+}
+
+func run() error {
+	var o app.Options
+	config, _ := os.UserConfigDir() // or else the current folder
+	dir := flag.String("dir", filepath.Join(config, "p2pnode-notes"), "`folder` for this device's key and note")
+	port := flag.String("port", "8430", "`port` of the page, on 127.0.0.1")
+	ticket := flag.String("join", "", "join the note of this `ticket`")
+	flag.BoolVar(&o.Internet, "internet", false, "meet members behind NAT through the public IPFS network")
+	flag.Parse()
+	if flag.NArg() > 0 {
+		return errors.New("unexpected argument; pass a ticket with -join")
+	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
-	dir, err := os.MkdirTemp("", "p2pnode-notes-")
+
+	listener, err := net.Listen("tcp", "127.0.0.1:"+*port)
 	if err != nil {
-		log.Fatal(err)
+		return fmt.Errorf("%w; choose another -port", err)
 	}
-	_, err = run(ctx, dir, os.Stdout)
-	if err := errors.Join(err, os.RemoveAll(dir)); err != nil {
-		log.Fatal(err)
+	defer listener.Close()
+	a, err := app.Open(ctx, *dir, o)
+	if err != nil {
+		return err
 	}
+	defer a.Close()
+	doc, err := openNote(ctx, a, *ticket)
+	if errors.Is(err, app.ErrName) {
+		return fmt.Errorf("join: %s has another note; choose another -dir", *dir)
+	}
+	if err != nil {
+		return err
+	}
+	if key := doc.RecoveryKey(); key != "" {
+		fmt.Printf("The recovery key replaces this device if it is lost. Keep it offline; it is shown only once:\n%s\n\n", key)
+	}
+	fmt.Printf("Open http://%s/\n", listener.Addr())
+	web := &http.Server{Handler: handler(a, doc)}
+	context.AfterFunc(ctx, func() { web.Close() })
+	if err := web.Serve(listener); ctx.Err() == nil {
+		return err
+	}
+	return nil
 }
 
-// run plays the scenario with folders in dir, and returns Ann's and Bob's final texts.
-func run(ctx context.Context, dir string, out io.Writer) (seen []string, err error) {
-	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+// openNote joins the note of a ticket. Without one it opens this device's note, or creates it.
+func openNote(ctx context.Context, a *app.App, ticket string) (*app.Doc[Note], error) {
+	const name = "note"
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute) // enough to find a relay
 	defer cancel()
-	o := app.Options{Network: "notes", Listen: []string{"/ip4/127.0.0.1/tcp/0"}, NoMDNS: true}
-	ann, err := app.Open(ctx, filepath.Join(dir, "ann"), o)
-	if err != nil {
+	if ticket != "" {
+		return app.Join[Note](ctx, a, ticket, name)
+	}
+	doc, err := app.Load[Note](ctx, a, name)
+	if !errors.Is(err, app.ErrUnknown) {
+		return doc, err
+	}
+	if doc, err = app.Create[Note](ctx, a, name); err != nil {
 		return nil, err
 	}
-	defer func() { err = errors.Join(err, ann.Close()) }()
-	bob, err := app.Open(ctx, filepath.Join(dir, "bob"), o)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { err = errors.Join(err, bob.Close()) }()
-
-	hers, his, err := begin(ctx, ann, bob)
-	if err != nil {
-		return nil, err
-	}
-	fmt.Fprintln(out, "Ann has started a note, and Bob has a copy. Both go offline.")
-	ann.SetOnline(false)
-	bob.SetOnline(false)
-	err = errors.Join(
-		edit(ctx, hers, func(n *Note) error { return n.Text.Append("- apples\n- a blanket\n") }),
-		edit(ctx, his, func(n *Note) error { return n.Text.Append("- bread\n- cheese\n") }),
-		edit(ctx, his, func(n *Note) error { return n.Text.Insert(len("Picnic"), " on Sunday") }),
-	)
-	if err != nil {
-		return nil, err
-	}
-	alone, err := hers.Read(ctx)
-	if err != nil {
-		return nil, err
-	}
-	fmt.Fprintf(out, "\nAnn, offline, sees:\n%s\nThey reconnect.\n", alone.Value.Text)
-
-	ann.SetOnline(true)
-	bob.SetOnline(true)
-	// Edits arrive in causal order, so waiting for a word of the last one is enough.
-	byAnn, err := waitFor(ctx, hers, "Sunday")
-	if err != nil {
-		return nil, err
-	}
-	byBob, err := waitFor(ctx, his, "apples")
-	if err != nil {
-		return nil, err
-	}
-	fmt.Fprintf(out, "\nAnn sees:\n%s\nBob sees:\n%s", byAnn, byBob)
-	return []string{byAnn, byBob}, nil
+	_, err = doc.Update(ctx, func(n *Note) error { return n.Body.Append("\n") }) // Quill's empty document
+	return doc, err
 }
 
-// begin has Ann write the first line, and Bob join with a ticket, which people would send by mail.
-func begin(ctx context.Context, ann, bob *app.App) (hers, his *app.Doc[Note], err error) {
-	// A real program has the user store hers.RecoveryKey() offline.
-	if hers, err = app.Create[Note](ctx, ann, "picnic"); err != nil {
-		return nil, nil, err
-	}
-	if err := edit(ctx, hers, func(n *Note) error { return n.Text.Append("Picnic\n") }); err != nil {
-		return nil, nil, err
-	}
-	ticket, err := hers.Invite(ctx, app.Write)
-	if err != nil {
-		return nil, nil, err
-	}
-	his, err = app.Join[Note](ctx, bob, ticket, "picnic")
-	return hers, his, err
-}
-
-// edit changes the latest version. An editor calls Doc.Edit with the version on its screen instead.
-func edit(ctx context.Context, note *app.Doc[Note], f func(*Note) error) error {
-	_, err := note.Update(ctx, f)
-	return err
-}
-
-// waitFor waits until a word is in the text, and returns the text.
-func waitFor(ctx context.Context, note *app.Doc[Note], word string) (string, error) {
-	for s, err := range note.Watch(ctx) {
-		if text := s.Value.Text.String(); err != nil || strings.Contains(text, word) {
-			return text, err
+func handler(a *app.App, doc *app.Doc[Note]) http.Handler {
+	files, _ := fs.Sub(page, "page") // the name is valid
+	mux := http.NewServeMux()
+	mux.Handle("GET /", http.FileServerFS(files))
+	mux.HandleFunc("GET /socket", func(w http.ResponseWriter, r *http.Request) {
+		socket, err := new(websocket.Upgrader).Upgrade(w, r, nil) // it refuses the pages of other sites
+		if err != nil {
+			return
 		}
-	}
-	return "", ctx.Err()
+		defer socket.Close()
+		socket.SetReadLimit(app.EditSizeMax)
+		t := &tab{app: a, doc: doc, socket: socket, editor: doc.Editor(app.EditorOptions{})}
+		if err := t.run(r.Context()); err != nil {
+			_ = socket.WriteJSON(event{Error: err.Error()}) // the page may be gone
+		}
+	})
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if host, _, _ := net.SplitHostPort(r.Host); host != "127.0.0.1" && host != "localhost" { // DNS rebinding
+			http.Error(w, "open the note at the address that it has printed", http.StatusForbidden)
+			return
+		}
+		w.Header().Set("Content-Security-Policy", "default-src 'self'; frame-ancestors 'none'")
+		w.Header().Set("X-Content-Type-Options", "nosniff")
+		mux.ServeHTTP(w, r)
+	})
 }

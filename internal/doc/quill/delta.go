@@ -60,9 +60,12 @@ func (d Delta) MarshalJSON() ([]byte, error) {
 
 // UnmarshalJSON reads an array of Quill's operations, or an object that has it under "ops".
 func (d *Delta) UnmarshalJSON(data []byte) error {
+	if _, err := docvalue.ParseUntyped(data); err != nil { // it limits the values, and refuses half of a surrogate pair
+		return err
+	}
 	var wrapped struct{ Ops []opJSON }
 	var into any = &wrapped.Ops
-	if bytes.HasPrefix(data, []byte("{")) {
+	if bytes.HasPrefix(bytes.TrimSpace(data), []byte("{")) {
 		into = &wrapped
 	}
 	decoder := json.NewDecoder(bytes.NewReader(data))

@@ -1,0 +1,70 @@
+import { FORMATS } from "./formats.js";
+import { Sync } from "./sync.js";
+
+const $ = (id) => document.getElementById(id);
+
+const quill = new Quill($("editor"), {
+  theme: "snow",
+  formats: FORMATS,
+  readOnly: true, // until the note has arrived
+  modules: {
+    toolbar: [["bold", "italic", "underline", "link"], [{ header: 1 }, { header: 2 }], [{ list: "bullet" }, { list: "ordered" }], ["clean"]],
+    history: { maxStack: 0 },
+    keyboard: { bindings: { "list autofill": { key: " ", prefix: /^(1\.|-|\*)$/ } } }, // no check boxes
+  },
+});
+const layer = quill.addContainer("carets");
+let carets = [];
+
+const sync = new Sync(quill, (event) => {
+  if (event.version) {
+    quill.enable();
+    carets = event.carets ?? [];
+    $("online").checked = event.online;
+  }
+  if (event.error) $("error").textContent = event.error;
+  if (event.ticket) {
+    $("command").textContent = `go run ./examples/notes -join ${event.ticket}`;
+    $("invitation").hidden = false;
+  }
+  $("status").textContent = status();
+  drawCarets();
+});
+
+function status() {
+  if (sync.state === "connecting") return "Connecting";
+  return sync.unsaved.ops.length > 0 ? "Saving" : "Saved";
+}
+
+function drawCarets() {
+  layer.replaceChildren();
+  for (const { name, pos } of carets) {
+    const { left, top, height } = quill.getBounds(sync.unsaved.transformPosition(pos, true));
+    const hue = [...name].reduce((sum, letter) => (sum * 31 + letter.codePointAt(0)) % 360, 0);
+    const caret = layer.appendChild(document.createElement("div"));
+    caret.className = "caret";
+    caret.appendChild(document.createElement("span")).textContent = name.slice(0, 30) || "Guest";
+    Object.assign(caret.style, { left: `${left}px`, top: `${top}px`, height: `${height}px`, background: `hsl(${hue} 70% 35%)` });
+  }
+}
+
+function ownCaret() {
+  const { index, length } = quill.selection.savedRange;
+  return { action: "caret", name: $("name").value, caret: Math.min(index + length, quill.getLength() - 1) };
+}
+
+quill.on("editor-change", () => sync.request(ownCaret));
+quill.root.addEventListener("input", () => ($("error").textContent = ""));
+// The document's history takes the place of Quill's, and so gets its keys.
+for (const action of ["undo", "redo"]) quill.history[action] = $(action).onclick = () => sync.request(() => ({ action }));
+$("invite").onclick = () => sync.request(() => ({ action: "invite" }));
+$("online").onchange = ({ target: { checked } }) => sync.request(() => ({ action: "online", online: checked }));
+$("name").value = localStorage.name ?? "";
+$("name").oninput = () => {
+  localStorage.name = $("name").value;
+  sync.request(ownCaret);
+};
+addEventListener("resize", drawCarets);
+addEventListener("beforeunload", (event) => {
+  if (sync.unsaved.ops.length > 0) event.preventDefault();
+});

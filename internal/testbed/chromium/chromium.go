@@ -1,0 +1,196 @@
+// Package chromium drives the pages of tests in a headless Chromium, which resolves no name.
+package chromium
+
+import (
+	"bufio"
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"testing"
+	"time"
+)
+
+// patience bounds one wait, on a busy machine too.
+const patience = time.Minute
+
+type object = map[string]any
+
+// Browser drives Chromium by the DevTools protocol: JSON messages on two pipes, each ended by a zero byte.
+type Browser struct {
+	t    *testing.T
+	pipe *os.File
+	in   *bufio.Reader
+	out  io.Writer
+	id   int
+}
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// Start starts a browser that ends with the test, or skips the test if there is none.
+func Start(t *testing.T) *Browser {
+	program, err := exec.LookPath("chromium")
+	if err != nil || runtime.GOOS == "windows" {
+		t.Skip("needs chromium on the PATH of a Unix system")
+	}
+	// Not t.TempDir, which fails the test if a child of the browser is still writing there.
+	profile, err := os.MkdirTemp("", "chromium")
+	check(t, err)
+	t.Cleanup(func() { os.RemoveAll(profile) })
+	cmd := exec.CommandContext(t.Context(), program, "--headless", "--remote-debugging-pipe", "--user-data-dir="+profile,
+		"--disable-gpu", "--no-first-run", "--disable-background-networking", "--disable-component-update",
+		"--blink-settings=primaryHoverType=2,availableHoverTypes=2", // as with a mouse
+		"--no-proxy-server", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1", "about:blank")
+	if os.Geteuid() == 0 {
+		cmd.Args = append(cmd.Args, "--no-sandbox")
+	}
+	commands, out, err := os.Pipe()
+	check(t, err)
+	defer commands.Close()
+	in, answers, err := os.Pipe()
+	check(t, err)
+	defer answers.Close()
+	cmd.ExtraFiles = []*os.File{commands, answers}
+	cmd.Cancel, cmd.WaitDelay = out.Close, 10*time.Second // it quits when the pipe closes
+	check(t, cmd.Start())
+	t.Cleanup(func() { cmd.Wait(); in.Close() })
+	return &Browser{t: t, pipe: in, in: bufio.NewReader(in), out: out}
+}
+
+// Message is a command, its answer or an event.
+type Message struct {
+	ID      int    `json:"id"`
+	Session string `json:"sessionId,omitempty"`
+	Method  string `json:"method"`
+	Params  object `json:"params"`
+	Result  object `json:"result,omitempty"`
+	Error   object `json:"error,omitempty"`
+}
+
+// A Window is one page of the browser.
+type Window struct {
+	*Browser
+	session string
+}
+
+// NewWindow opens an empty window, which always has the focus.
+func (b *Browser) NewWindow() Window {
+	w := Window{Browser: b}
+	target := w.Call("Target.createTarget", object{"url": "about:blank", "newWindow": true})
+	w.session = w.Call("Target.attachToTarget", object{"targetId": target["targetId"], "flatten": true})["sessionId"].(string)
+	w.Call("Page.enable", object{})
+	w.Call("Runtime.enable", object{})
+	w.Call("Emulation.setFocusEmulationEnabled", object{"enabled": true})
+	return w
+}
+
+// Send sends a command, and returns its ID.
+func (w Window) Send(method string, params object) int {
+	w.id++
+	data, err := json.Marshal(Message{ID: w.id, Session: w.session, Method: method, Params: params})
+	check(w.t, err)
+	_, err = w.out.Write(append(data, 0))
+	check(w.t, err)
+	return w.id
+}
+
+// Next reads a message. Errors of any page fail the test.
+func (b *Browser) Next() (m Message) {
+	b.t.Helper()
+	check(b.t, b.pipe.SetReadDeadline(time.Now().Add(2*patience)))
+	data, err := b.in.ReadBytes(0)
+	check(b.t, err)
+	check(b.t, json.Unmarshal(data[:len(data)-1], &m))
+	if m.Error != nil || m.Result["exceptionDetails"] != nil || m.Method == "Runtime.exceptionThrown" || m.Method == "Page.javascriptDialogOpening" {
+		b.t.Fatalf("browser: %.2500s", data[:len(data)-1])
+	}
+	return m
+}
+
+// Call sends a command, and waits for its result.
+func (w Window) Call(method string, params object) object {
+	w.t.Helper()
+	for id := w.Send(method, params); ; {
+		if m := w.Next(); m.ID == id {
+			return m.Result
+		}
+	}
+}
+
+// Load calls a method that loads a page, and waits for the page.
+func (w Window) Load(method string, params object) {
+	w.t.Helper()
+	w.Send(method, params)
+	for m := w.Next(); m.Method != "Page.loadEventFired" || m.Session != w.session; m = w.Next() {
+	}
+}
+
+// Eval evaluates JavaScript, in which $1, $2 and so on stand for the arguments.
+func (w Window) Eval(code string, args ...any) any {
+	w.t.Helper()
+	for i, arg := range args {
+		data, err := json.Marshal(arg)
+		check(w.t, err)
+		code = strings.Replace(code, fmt.Sprint("$", i+1), string(data), 1)
+	}
+	r := w.Call("Runtime.evaluate", object{"expression": code, "awaitPromise": true, "returnByValue": true})
+	return r["result"].(object)["value"]
+}
+
+// See waits until an expression has a value.
+func (w Window) See(expression string, want any) {
+	w.t.Helper()
+	w.Eval(`new Promise((done, failed) => {
+		const [want, get] = [JSON.stringify($1), () => JSON.stringify(`+expression+`)];
+		const look = () => get() === want ? done(clearTimeout(timer)) : setTimeout(look, 20); // a field's value changes without an event
+		const timer = setTimeout(() => failed("got " + get()?.slice(0, 400) + ", want " + want.slice(0, 400) + " in " + document.body.innerText.slice(0, 400)), $2);
+		look();
+	})`, want, patience.Milliseconds())
+}
+
+// Press presses keys such as "Enter" and "Shift+ArrowUp".
+func (w Window) Press(keys ...string) {
+	w.t.Helper()
+	for _, key := range keys {
+		names := strings.Split(key, "+")
+		key, modifiers := names[len(names)-1], 0
+		for _, name := range names {
+			modifiers |= map[string]int{"Ctrl": 2, "Shift": 8}[name]
+		}
+		event := object{"key": key, "modifiers": modifiers, "windowsVirtualKeyCode": map[string]int{"Backspace": 8, "Enter": 13, "Escape": 27}[key]}
+		if key == "Enter" {
+			event["text"] = "\r"
+		}
+		for _, event["type"] = range []string{"keyDown", "keyUp"} {
+			w.Call("Input.dispatchKeyEvent", event)
+		}
+	}
+}
+
+// Write inserts text at the caret.
+func (w Window) Write(text string) { w.Call("Input.insertText", object{"text": text}) }
+
+// Resize sets the width in pixels, and the color scheme.
+func (w Window) Resize(width int, scheme string) {
+	w.Call("Emulation.setDeviceMetricsOverride", object{"width": width, "height": 760, "deviceScaleFactor": 1, "mobile": false})
+	w.Call("Emulation.setEmulatedMedia", object{"features": []object{{"name": "prefers-color-scheme", "value": scheme}}})
+}
+
+// Look checks that nothing is wider than the window, and takes a screenshot, which go test -artifacts keeps.
+func (w Window) Look(name string) {
+	w.t.Helper()
+	w.See("document.documentElement.scrollWidth <= innerWidth", true)
+	png, err := base64.StdEncoding.DecodeString(w.Call("Page.captureScreenshot", object{})["data"].(string))
+	check(w.t, err)
+	check(w.t, os.WriteFile(filepath.Join(w.t.ArtifactDir(), name+".png"), png, 0o644))
+}
