@@ -33,6 +33,11 @@ func withApp(ctx context.Context, parent string, f func(*app.App) error) error {
 		return err
 	}
 	defer os.RemoveAll(repo)
+	return withRepo(ctx, repo, f)
+}
+
+// withRepo is withApp for a given repo, or for one in memory if that is "".
+func withRepo(ctx context.Context, repo string, f func(*app.App) error) error {
 	n, err := node.Open(ctx, node.Options{Repo: repo, Offline: true})
 	if err != nil {
 		return err

@@ -36,6 +36,8 @@ func child(t *testing.T, args []string, out io.Writer) error {
 		r, err = keying(t.Context(), task, count, dir)
 	case task == "board":
 		r, err = editBoard(t.Context(), about, dir)
+	case task == "rich":
+		r, err = richTask(t.Context(), about, dir)
 	case task == "catchup":
 		r, err = catchUpInBubble(t, about)
 	case task == "put":

@@ -29,4 +29,6 @@ const notes = `- Each repetition runs in its own process, with the libraries in 
   Catching up includes the serving peer. The undo reverts one commit.
 - The paste and the board are private documents of package ` + "`crdt/app`" + ` on an offline node with default settings. The clock
   stops when the edit is in the synced database. A board's edit types one character into a card's notes.
+- In the rich text, each mark and each keystroke is an edit of its own, and keystrokes jump around. p2pnode encrypts, signs
+  and stores each in a node in memory; the rivals only encode it for peers. A wrong number of formatted runs fails the row.
 `

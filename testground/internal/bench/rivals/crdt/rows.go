@@ -32,6 +32,7 @@ func (v *versus) measures() []*measure {
 			list = append(list, v.put(writers, durable))
 		}
 	}
+	list = append(list, v.richTexts()...)
 	return append(list, v.scales()...)
 }
 
