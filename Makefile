@@ -134,6 +134,13 @@ bench-crdt:
 	$(GO) -C $(RIVALS) run ./crdt -out "$(CURDIR)/dist/crdt.md"
 	$(GO) -C $(RIVALS) run ./crdt -private -n 9
 
+# Rich text in 10,000 random histories, compared with Loro, and its costs. OLD may name the program of release 0.3.0.
+.PHONY: rich-text
+rich-text:
+	cd $(RIVALS)/crdt && npm ci --no-audit --no-fund
+	$(GO) test -count=1 -timeout 1h -v ./crdt/app -run RichText -bench RichText -rich.histories 10000 \
+		-rich.loro "$(CURDIR)/$(RIVALS)/crdt" -rich.release "$(OLD)"
+
 # Web links at full size, as root on Linux. It needs 20 GiB of disk, and Debian's chromium, firefox-esr, curl, caddy,
 # unzip, 7zip and python3. Screenshots go to dist/web.
 .PHONY: web

@@ -155,3 +155,12 @@ func (c *copying) marks(original *Doc) {
 	}
 	c.seal()
 }
+
+// carryMarks moves the marks of a migration's copy of a text, which the correction has deleted, to the copy that stays.
+func (c *correction) carryMarks(t Text, from passage) {
+	if m := c.target.marks(); m != nil {
+		found, err := c.doc.findMarks(m)
+		c.fail(err)
+		c.tx.writeMarks(t.at.parent, m.name, anchor.Carry(found, t.Before(), from.start, from.end, c.tx.ops(t.at))...)
+	}
+}

@@ -189,3 +189,17 @@ func (d *bareDoc) reloaded() RichText {
 	d.check(err)
 	return RichText{docvalue.Apply(nil, past.MarkedContent()).Get("Body")}
 }
+
+func TestRichTextFromAStringOnTwoDevices(t *testing.T) {
+	for first := range 2 {
+		team := newBareTeam(t, 2)
+		ann, bob := team[first], team[1-first]
+		ann.edit(reflect.TypeFor[struct{ Body string }](), func(v reflect.Value) { v.Field(0).SetString(fox) })
+		bob.pull(ann)
+		ann.write(bolding("The"), typing("red ", "fox"))
+		bob.write(formatting("jumped.", "italic", true))
+		ann.meet(bob)
+		ann.shows("[bold|The] red fox [italic|jumped.]")
+		bob.shows(Markup(ann.body()))
+	}
+}

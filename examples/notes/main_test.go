@@ -60,7 +60,7 @@ func (u *user) open(b *chromium.Browser, name string) *user {
 
 const html = `quill.getSemanticHTML().replaceAll("&nbsp;", " ").replace(/ (rel|target)="[^"]*"/g, "")`
 
-func (u *user) saved()                { u.See(`$("#status").textContent`, "Saved") }
+func (u *user) saved()                { u.See(`$("#status").textContent.slice(0, 5)`, "Saved") }
 func (u *user) click(selector string) { u.Eval(`$($1).click()`, selector) }
 
 func (u *user) choose(words string) {
@@ -93,6 +93,7 @@ func TestTwoPeople(t *testing.T) {
 
 	t.Log("offline")
 	bob.click("#online")
+	bob.See(`$("#status").textContent`, "Saved offline")
 	bob.goBehind("the ")
 	bob.Write("blue ")
 	bob.saved()

@@ -119,3 +119,21 @@ func compare(a, b string) (splices []marks.Splice) {
 	}
 	return splices
 }
+
+// Carry returns the writes that keep the marks of a passage, given operations that delete it and merge its content into
+// another copy of it. The passage has the code points from start to end-1.
+func Carry(found []marks.Mark, text string, start, end int, ops []commit.Op) (writes []Write) {
+	var inside []marks.Mark
+	for _, m := range found {
+		if start <= m.Start.Pos && m.Start.Pos < end {
+			inside = append(inside, marks.New(m.Style, m.Start.Pos-start, min(m.End.Pos, end)-start))
+		}
+	}
+	_, result := apply(text, ops)
+	for _, m := range marks.Of(inside).Moved(compare(string([]rune(text)[start:end]), result)...).All() {
+		if !m.IsEmpty() {
+			writes = append(writes, Draft(m.ID, m))
+		}
+	}
+	return writes
+}

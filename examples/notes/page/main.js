@@ -3,6 +3,18 @@ import { Sync } from "./sync.js";
 
 const $ = (id) => document.getElementById(id);
 
+// The document's undo history takes the place of Quill's, and so gets its keys.
+class DocumentHistory extends Quill.import("modules/history") {
+  undo() {
+    sync.request(() => ({ action: "undo" }));
+  }
+
+  redo() {
+    sync.request(() => ({ action: "redo" }));
+  }
+}
+Quill.register("modules/history", DocumentHistory, true);
+
 const quill = new Quill($("editor"), {
   theme: "snow",
   formats: FORMATS,
@@ -15,12 +27,13 @@ const quill = new Quill($("editor"), {
 });
 const layer = quill.addContainer("carets");
 let carets = [];
+let online = true;
 
 const sync = new Sync(quill, (event) => {
   if (event.version) {
     quill.enable();
     carets = event.carets ?? [];
-    $("online").checked = event.online;
+    $("online").checked = online = event.online;
   }
   if (event.error) $("error").textContent = event.error;
   if (event.ticket) {
@@ -33,7 +46,8 @@ const sync = new Sync(quill, (event) => {
 
 function status() {
   if (sync.state === "connecting") return "Connecting";
-  return sync.unsaved.ops.length > 0 ? "Saving" : "Saved";
+  if (sync.unsaved.ops.length > 0) return "Saving";
+  return online ? "Saved" : "Saved offline";
 }
 
 function drawCarets() {
@@ -55,8 +69,8 @@ function ownCaret() {
 
 quill.on("editor-change", () => sync.request(ownCaret));
 quill.root.addEventListener("input", () => ($("error").textContent = ""));
-// The document's history takes the place of Quill's, and so gets its keys.
-for (const action of ["undo", "redo"]) quill.history[action] = $(action).onclick = () => sync.request(() => ({ action }));
+$("undo").onclick = () => quill.history.undo();
+$("redo").onclick = () => quill.history.redo();
 $("invite").onclick = () => sync.request(() => ({ action: "invite" }));
 $("online").onchange = ({ target: { checked } }) => sync.request(() => ({ action: "online", online: checked }));
 $("name").value = localStorage.name ?? "";

@@ -2,6 +2,7 @@ package model
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
@@ -72,6 +73,9 @@ func (w *world) checkEdits(n *node.Node, edits map[string]string, i invariant, w
 	for key, value := range edits {
 		if view[key] != value {
 			violate(i, "%s has %.80v for %s of the document, want %.80q", who, view[key], key, value)
+		}
+		if strings.HasPrefix(key, pastePrefix) {
+			w.checkFormats(n, d.ID(), key, value, i, who)
 		}
 	}
 }
