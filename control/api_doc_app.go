@@ -281,22 +281,32 @@ func streamChanges(ctx context.Context, r *request, d *mirrorcache.Doc, opsOf fu
 		if err != nil {
 			return err
 		}
-		return r.out.item(Change{From: c.From, To: c.To.Version, Ops: data, Authors: stringsOf(c.To.Authors), Local: c.To.Local, Origin: c.To.Origin})
+		return r.out.item(Change{
+			From:    c.From,
+			To:      c.To.Version,
+			Ops:     data,
+			Authors: stringsOf(c.To.Authors),
+			Local:   c.To.Local,
+			Origin:  c.To.Origin,
+		})
 	}
 	last, err := d.At(ctx, after)
-	if err == nil && after == "" {
+	if err != nil {
+		return err
+	}
+	if after == "" {
 		err = send(nil, mirror.Change{To: mirror.State{Version: last.Version, Root: last.Root}, Ops: docvalue.Diff(nil, last.Root)})
-	} else if err == nil {
+	} else {
 		err = r.out.progress(nil) // the client learns that its version is accepted
 	}
 	if err != nil {
 		return err
 	}
 	for c, err := range d.Changes(ctx, last.Version) {
-		if err == nil {
-			err = send(last.Root, c)
-		}
 		if err != nil {
+			return err
+		}
+		if err := send(last.Root, c); err != nil {
 			return err
 		}
 		last = c.To

@@ -54,7 +54,8 @@ func richTextAt(root *docvalue.Node, path []string) (*docvalue.Node, error) {
 }
 
 func (s *server) docReadDelta(ctx context.Context, r *request, d *mirrorcache.Doc) (any, error) {
-	path, version := r.place(), r.version("version")
+	path := r.place()
+	version := r.version("version")
 	if r.err != nil {
 		return nil, r.err
 	}

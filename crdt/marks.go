@@ -63,7 +63,8 @@ func (d *Doc) checkMarksTrail() error {
 		for text := range cache.byText {
 			cache.stale = append(cache.stale, text)
 		}
-		cache.trail, cache.byText = t, make(map[*object]*anchor.Index)
+		cache.trail = t
+		cache.byText = make(map[*object]*anchor.Index)
 	}
 	return err
 }
@@ -73,7 +74,14 @@ func (d *Doc) markIndex(o *object) (*anchor.Index, error) {
 	h := d.history
 	err := d.checkMarksTrail()
 	if h.marks.byText[o] == nil {
-		h.marks.byText[o] = anchor.NewIndex(anchor.Text{Sequence: &o.order().seq, Graph: &h.graph, Judge: h, Numbers: h.numbered, Trail: h.marks.trail, Path: pathKey(o.names())})
+		h.marks.byText[o] = anchor.NewIndex(anchor.Text{
+			Sequence: &o.order().seq,
+			Graph:    &h.graph,
+			Judge:    h,
+			Numbers:  h.numbered,
+			Trail:    h.marks.trail,
+			Path:     pathKey(o.names()),
+		})
 	}
 	return h.marks.byText[o], err
 }
@@ -99,11 +107,13 @@ func (d *Doc) MarkedDeltas() []Delta {
 	}
 	cache.stale = nil
 	for _, n := range d.notes {
-		if at := len(n.path) - 2; at >= 0 && n.kind == commit.Register {
-			if text, ok := (name{n.path[at], commit.Map}).markedText(); ok {
-				o := d.object(commit.Map, n.path[:at]).child(text)
-				written[o] = append(written[o], n.path[at+1])
-			}
+		at := len(n.path) - 2
+		if at < 0 || n.kind != commit.Register {
+			continue
+		}
+		if text, ok := (name{n.path[at], commit.Map}).markedText(); ok {
+			o := d.object(commit.Map, n.path[:at]).child(text)
+			written[o] = append(written[o], n.path[at+1])
 		}
 	}
 	delete(written, nil)
@@ -120,7 +130,8 @@ func (d *Doc) withMarks(deltas []Delta, written map[*object][]string) []Delta {
 		}
 	}
 	for o, ids := range written {
-		if set := d.nextMarks(o, nil, ids); o.live() {
+		set := d.nextMarks(o, nil, ids)
+		if o.live() {
 			deltas = append(deltas, Delta{Path: o.path(), Kind: commit.Text, Change: Changed, Marks: set})
 		}
 	}

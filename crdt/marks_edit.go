@@ -3,7 +3,6 @@ package crdt
 import (
 	"maps"
 	"slices"
-	"unicode/utf8"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/anchor"
@@ -12,16 +11,20 @@ import (
 // FormatAt is SpliceAt, and also writes the difference between two sets of marks of the version after the splices. It
 // must be the text's last edit in a Tx of [Doc.Transact].
 func (t Text) FormatAt(version []commit.ID, old, new Marks, splices ...Splice) {
-	r := t.tx.rebase(t.at, version)
-	for _, s := range splices {
-		r.replace(s.Pos, utf8.RuneCountInString(s.Old), utf8.RuneCountInString(s.New), func(pos int) { t.Insert(pos, s.New) })
-	}
+	r := t.spliceAt(version, splices)
 	if t.tx.detached() {
 		return
 	}
-	h, at := t.tx.doc.history, marksName(t.at.name.key)
+	h := t.tx.doc.history
+	at := marksName(t.at.name.key)
 	slices.Reverse(r.after)
-	e := anchor.Edit{Old: old, New: new, Runs: append(r.before, r.after...), Author: t.tx.doc.author, Heads: h.named(h.tips())}
+	e := anchor.Edit{
+		Old:    old,
+		New:    new,
+		Runs:   append(r.before, r.after...),
+		Author: t.tx.doc.author,
+		Heads:  h.named(h.tips()),
+	}
 	e.Exists = func(id string) bool { return t.tx.holds(t.tx.path(t.at.parent, at), name{id, commit.Register}) }
 	t.tx.writeMarks(t.at.parent, at, e.Writes()...)
 }
@@ -80,7 +83,8 @@ func (r *reverting) revertMarksBelow(tx, fixed *Tx, parent *path) {
 	for _, n := range slices.SortedFunc(maps.Keys(children), name.compare) {
 		text, marked := n.markedText()
 		if n.kind == commit.Text && children[marksName(n.key)] == nil {
-			text, marked = n, r.hadMarks(tx.find(children[n]))
+			text = n
+			marked = r.hadMarks(tx.find(children[n]))
 		}
 		if marked {
 			fixed.writeMarks(fixed.importPath(parent), marksName(text.key), r.marksAfter(tx, tx.path(parent, text))...)
@@ -96,7 +100,9 @@ func (r *reverting) hadMarks(o *object) bool {
 }
 
 func (r *reverting) marksAfter(tx *Tx, p *path) []anchor.Write {
-	d, h, o := r.doc, r.doc.history, tx.find(p)
+	d := r.doc
+	h := r.doc.history
+	o := tx.find(p)
 	if o == nil {
 		return nil
 	}
@@ -113,11 +119,16 @@ func (r *reverting) marksAfter(tx *Tx, p *path) []anchor.Write {
 	if p.cleared {
 		ops = slices.Insert(ops, 0, commit.Op{Code: commit.OpDelete, Count: t.seq.Len()})
 	}
-	idealText := (&edits[rune]{list: hunks, read: t.runes}).whole(t.seq.Len())
+	idealText := (&edits[rune]{list: hunks, read: t.part}).whole(t.seq.Len())
 	return x.Undo(anchor.Undo{
-		Text: t.rope.String(), Registers: h.marksIn(o.marks()), Ops: ops,
-		Version: r.version, Ideal: r.judge, IdealText: string(idealText), IdealRegisters: h.marksIn(ideal.root.descend(at)),
-		IsUndo: func(n int) bool { return n >= r.first && len(h.undos[n]) > 0 },
+		Text:           t.rope.String(),
+		Registers:      h.marksIn(o.marks()),
+		Ops:            ops,
+		Version:        r.version,
+		Ideal:          r.judge,
+		IdealText:      string(idealText),
+		IdealRegisters: h.marksIn(ideal.root.descend(at)),
+		IsUndo:         func(n int) bool { return n >= r.first && len(h.undos[n]) > 0 },
 	})
 }
 
@@ -149,7 +160,8 @@ func (c *copying) marks(original *Doc) {
 		}
 		for _, mark := range found {
 			if !mark.IsEmpty() {
-				c.add(append(m.names(), name{mark.ID, commit.Register}), anchor.Stamp(anchor.Draft(mark.ID, mark).Op, version))
+				op := anchor.Stamp(anchor.Draft(mark.ID, mark).Op, version)
+				c.add(append(m.names(), name{mark.ID, commit.Register}), op)
 			}
 		}
 	}

@@ -141,6 +141,7 @@ func (c *correction) mergeCopies(t *text, winner *changeset) bool {
 		theirs.start -= len(edited)
 	}
 	text.carry(theirs.start, theirEdits, edits, edited)
+	c.carryMarks(text, mine)
 	return true
 }
 

@@ -35,8 +35,8 @@ func (d *bareDoc) revertRich(ids []commit.ID) []commit.ID {
 	return d.seal()
 }
 
-// shows checks that the text is one of some, in the notation of Markup.
-func (d *bareDoc) shows(want ...string) {
+// showsMarkup checks that the text is one of some, in the notation of Markup.
+func (d *bareDoc) showsMarkup(want ...string) {
 	d.t.Helper()
 	if got := Markup(d.body()); !slices.Contains(want, got) {
 		d.t.Fatalf("got  %q\nwant %q", got, want)
@@ -140,8 +140,8 @@ func TestRichTextMerges(t *testing.T) {
 					}
 				}
 				ann.meet(bob)
-				ann.shows(strings.Split(c.want, " or ")...)
-				bob.shows(Markup(ann.body()))
+				ann.showsMarkup(strings.Split(c.want, " or ")...)
+				bob.showsMarkup(Markup(ann.body()))
 			}
 		})
 	}
@@ -156,12 +156,12 @@ func TestRichTextUndoKeepsTheFormatsOfOthers(t *testing.T) {
 	bob.write(formatting("fox", "link", "x"), formatting("x", "bold", nil))
 	ann.pull(bob)
 	ann.revertRich(ann.write(replacing(fox, "")))
-	ann.shows("[bold|The ][bold,link=x|fo][link=x|x] jumped.")
+	ann.showsMarkup("[bold|The ][bold,link=x|fo][link=x|x] jumped.")
 	bob.write(formatting("jumped", "italic", true)) // on the originals
 	ann.meet(bob)
-	bob.shows("[bold|The ][bold,link=x|fo][link=x|x] [italic|jumped].")
+	bob.showsMarkup("[bold|The ][bold,link=x|fo][link=x|x] [italic|jumped].")
 	ann.revertRich(bold)
-	ann.shows("The [link=x|fox] [italic|jumped].")
+	ann.showsMarkup("The [link=x|fox] [italic|jumped].")
 }
 
 func TestRichTextMarksDoNotPileUp(t *testing.T) {
@@ -199,7 +199,7 @@ func TestRichTextFromAStringOnTwoDevices(t *testing.T) {
 		ann.write(bolding("The"), typing("red ", "fox"))
 		bob.write(formatting("jumped.", "italic", true))
 		ann.meet(bob)
-		ann.shows("[bold|The] red fox [italic|jumped.]")
-		bob.shows(Markup(ann.body()))
+		ann.showsMarkup("[bold|The] red fox [italic|jumped.]")
+		bob.showsMarkup(Markup(ann.body()))
 	}
 }

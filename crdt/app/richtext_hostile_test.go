@@ -41,9 +41,9 @@ func TestRichTextPassesOverInvalidMarks(t *testing.T) {
 		markRecord(0, 0, 3, "a", `"`+strings.Repeat("x", marks.ValueSizeMax)+`"`), nil,
 		markRecord(marks.ClockMax, 8, 1<<30, "bold", "true"),
 	)
-	d.shows("The fox [bold|jumped.]")
+	d.showsMarkup("The fox [bold|jumped.]")
 	d.write(formatting("jumped", "bold", nil))
-	d.shows(fox)
+	d.showsMarkup(fox)
 }
 
 func TestRichTextLimitsOverlappingMarks(t *testing.T) {
@@ -103,8 +103,8 @@ func FuzzRichText(f *testing.F) {
 		ann.write(func(t *RichText) error { _ = applying(delta)(t); return nil })
 		ann.revertRich(deletion)
 		ann.meet(eve)
-		ann.shows(Markup(eve.body()))
-		ann.shows(Markup(ann.reloaded()))
+		ann.showsMarkup(Markup(eve.body()))
+		ann.showsMarkup(Markup(ann.reloaded()))
 		_, err := json.Marshal(ann.body().Since(before))
 		ann.check(err)
 		_, _, err = ann.Fork(ann.key, crdt.Genesis{})

@@ -70,10 +70,10 @@ func (y *typist) run(t *testing.T) *richRun {
 		}
 		do(s)
 	}
-	meetAll(team)
+	meetAll(team...)
 	r.final = team[0].body()
-	team[1].shows(Markup(r.final))
-	team[2].shows(Markup(r.final))
+	team[1].showsMarkup(Markup(r.final))
+	team[2].showsMarkup(Markup(r.final))
 	return r
 }
 

@@ -88,15 +88,6 @@ func (y *typist) edit(t *RichText) (err error) {
 	return err
 }
 
-func meetAll(team []*bareDoc) {
-	for news := true; news; {
-		news = false
-		for i, d := range team {
-			news = d.pull(team[(i+1)%len(team)]) || news
-		}
-	}
-}
-
 func TestRichTextUndoAndRedoAreExact(t *testing.T) {
 	eachRichHistory(t, '😀', func(y *typist) {
 		type entry struct {
@@ -111,16 +102,16 @@ func TestRichTextUndoAndRedoAreExact(t *testing.T) {
 			switch kind := y.IntN(10); {
 			case kind < 3 && done < len(stack):
 				d.revertRich(stack[done].undo)
-				d.shows(stack[done].after)
+				d.showsMarkup(stack[done].after)
 				done++
 			case kind > 5 && done > 0:
 				done--
 				stack[done].undo = d.revertRich(stack[done].edits)
-				d.shows(stack[done].before)
+				d.showsMarkup(stack[done].before)
 			default:
 				e := entry{before: Markup(d.body())}
 				e.edits = d.write(y.edit, func(t *RichText) error { e.after = Markup(*t); return nil })
-				d.shows(e.after)
+				d.showsMarkup(e.after)
 				if e.edits != nil {
 					stack = append(stack[:done], e)
 					done++
@@ -135,24 +126,24 @@ func TestRichTextIsAFunctionOfTheCommits(t *testing.T) {
 	eachRichHistory(t, '😀', func(y *typist) {
 		team := newBareTeam(t, 3)
 		team[0].write(typing(y.word(12), ""))
-		meetAll(team)
+		meetAll(team...)
 		y.roughEdits(team, 20)
 		if y.IntN(2) == 0 {
 			team[0].transact(func(tx *crdt.Tx) error { tx.Grant(commit.AuthorOf(team[2].key), commit.None); return nil })
 			team[0].pull(team[2])
 			team = team[:2]
 		}
-		meetAll(team)
+		meetAll(team...)
 		want := Markup(team[0].body())
 		compactFirst(team)
 		for _, d := range team {
-			d.shows(want)
+			d.showsMarkup(want)
 		}
 		y.roughEdits(team, 10)
-		meetAll(team)
+		meetAll(team...)
 		for _, d := range team {
-			d.shows(Markup(team[0].body()))
-			d.shows(Markup(d.reloaded()))
+			d.showsMarkup(Markup(team[0].body()))
+			d.showsMarkup(Markup(d.reloaded()))
 		}
 	})
 }
@@ -184,10 +175,10 @@ func (y *typist) roughEdits(team []*bareDoc, n int) {
 		default:
 			var want string
 			d.write(y.edit, func(t *RichText) error { want = Markup(*t); return nil })
-			d.shows(want)
+			d.showsMarkup(want)
 		}
 		d.check(copied.Apply(d.body().Since(copied)))
-		d.shows(Markup(copied))
+		d.showsMarkup(Markup(copied))
 	}
 }
 
@@ -211,12 +202,12 @@ func compactFirst(team []*bareDoc) {
 	first.check(first.LeaveTrail(horizon))
 	first.seal()
 	for _, d := range team[1:] {
-		meetAll(team)
+		meetAll(team...)
 		b, _, err := d.Agree(d.key, 0)
 		d.check(err)
 		keep(d, b)
 	}
-	meetAll(team)
+	meetAll(team...)
 	gone, err := first.Compact()
 	if err != nil || len(gone) == 0 {
 		first.check(fmt.Errorf("nothing was compacted: %w", err))

@@ -50,10 +50,12 @@ func (t Tracker) Present(e Element) (pos int, ok bool) {
 // Visited is Present for the visited version.
 func (t Tracker) Visited(e Element) (pos int, ok bool) {
 	i := t.w.itemOf(int32(e))
-	for kid, at := i, t.w.tree.home[i]; at != none; kid, at = at, t.w.tree.nodes[at].parent {
+	kid := i
+	for at := t.w.tree.home[i]; at != none; at = t.w.tree.nodes[at].parent {
 		n := &t.w.tree.nodes[at]
 		seen, _ := n.sums(n.slot(kid))
 		pos += int(seen)
+		kid = at
 	}
 	if it := &t.w.items[i]; it.state == present {
 		return pos + int(e) - int(it.first), true

@@ -75,7 +75,7 @@ func (p pair) reset(text string) {
 	p.t.Helper()
 	p.ann.Eval(`notes.focus(); notes.select()`)
 	p.ann.Write(text)
-	p.See("notes.value", text)
+	p.see("notes.value", text)
 }
 
 // TestTwoPeople is one story, since a browser is slow to start.
@@ -95,7 +95,7 @@ func TestTwoPeople(t *testing.T) {
 		step.run()
 		t.Logf("%s: %.1f s", step.name, time.Since(began).Seconds())
 	}
-	p.See(`$("#toast").matches(".error:not([hidden])") && $("#toast").innerText`, false)
+	p.see(`$("#toast").matches(".error:not([hidden])") && $("#toast").innerText`, false)
 	p.bob.Call("Page.close", object{})
 	p.ann.See(`all("#others .avatar").length`, 0)
 }
@@ -120,7 +120,7 @@ func (p pair) invite() {
 	ann.Eval(`$("#title").select()`)
 	ann.Write("Weekend in Lisbon")
 	ann.Press("Enter")
-	p.See("document.title", "Weekend in Lisbon")
+	p.see("document.title", "Weekend in Lisbon")
 }
 
 func (p pair) cards() {
@@ -129,14 +129,14 @@ func (p pair) cards() {
 		ann.enter(`column("To do").querySelector("input")`, title)
 	}
 	ann.drag(`card("Book flights")`, `column("Done")`)
-	p.See("layout()", "To do,Rent a car,Find a flat,Buy tram passes,Pack|Doing|Done,Book flights")
+	p.see("layout()", "To do,Rent a car,Find a flat,Buy tram passes,Pack|Doing|Done,Book flights")
 	ann.drag(`card("Pack")`, `card("Rent a car")`)
-	p.See("layout()", "To do,Pack,Rent a car,Find a flat,Buy tram passes|Doing|Done,Book flights")
+	p.see("layout()", "To do,Pack,Rent a car,Find a flat,Buy tram passes|Doing|Done,Book flights")
 	bob.Eval(`card("Pack").focus()`)
 	bob.Press("Shift+ArrowDown", "Shift+ArrowDown")
-	p.See("layout()", "To do,Rent a car,Find a flat,Pack,Buy tram passes|Doing|Done,Book flights")
+	p.see("layout()", "To do,Rent a car,Find a flat,Pack,Buy tram passes|Doing|Done,Book flights")
 	bob.Press("ArrowUp", "Shift+ArrowRight")
-	p.See("layout()", "To do,Rent a car,Pack,Buy tram passes|Doing,Find a flat|Done,Book flights")
+	p.see("layout()", "To do,Rent a car,Pack,Buy tram passes|Doing,Find a flat|Done,Book flights")
 	ann.See(`card("Find a flat").dataset.person`, "Bob")
 
 	bob.Press("Enter") // renaming survives a move of the card
@@ -146,9 +146,9 @@ func (p pair) cards() {
 	bob.Write("with a view")
 	bob.Press("Enter", "Shift+ArrowLeft")
 	ann.enter(`$("#new-column input")`, "Maybe")
-	p.See("layout()", "To do,Rent a car,Pack,Buy tram passes|Doing,Find a flat in Alfama, with a view|Done,Book flights|Maybe")
+	p.see("layout()", "To do,Rent a car,Pack,Buy tram passes|Doing,Find a flat in Alfama, with a view|Done,Book flights|Maybe")
 	ann.drag(`column("Maybe").firstElementChild`, `column("Done").querySelector("h2")`)
-	p.See(`layout().endsWith("Maybe|Done,Book flights")`, true)
+	p.see(`layout().endsWith("Maybe|Done,Book flights")`, true)
 }
 
 func (p pair) partition() {
@@ -160,7 +160,7 @@ func (p pair) partition() {
 	ann.status("synced")
 	bob.click(`$("#online")`)
 	bob.status("offline")
-	p.See(`all("#others .avatar, .caret").length`, 0)
+	p.see(`all("#others .avatar, .caret").length`, 0)
 
 	ann.drag(`card("Rent a car")`, `column("Done")`)
 	bob.click(`card("Rent a car").querySelector("[data-action=delete]")`)
@@ -181,14 +181,14 @@ func (p pair) partition() {
 	bob.Look("offline")
 
 	bob.click(`$("#online")`)
-	p.See("notes.value", "Friday\nLand at 14:10. Metro to the flat 🚇\n\nSaturday\nTram 28 to the castle, before the queues.\nPastéis in Belém 🥧, then fado in the evening.")
-	p.See(`all(".card .title").map((e) => e.textContent.split(" ")[0]).sort().join()`, "Book,Buy,Day,Find,Pack")
-	p.See(`layout().startsWith("No column,Day trip to Sintra|")`, true)
-	p.See(`$("#status").dataset.state`, "synced")
+	p.see("notes.value", "Friday\nLand at 14:10. Metro to the flat 🚇\n\nSaturday\nTram 28 to the castle, before the queues.\nPastéis in Belém 🥧, then fado in the evening.")
+	p.see(`all(".card .title").map((e) => e.textContent.split(" ")[0]).sort().join()`, "Book,Buy,Day,Find,Pack")
+	p.see(`layout().startsWith("No column,Day trip to Sintra|")`, true)
+	p.see(`$("#status").dataset.state`, "synced")
 	bob.See("layout()", ann.Eval("layout()"))
 	ann.Look("stray")
 	ann.drag(`card("Day trip to Sintra")`, `column("To do")`)
-	p.See(`$("#strays").hidden`, true)
+	p.see(`$("#strays").hidden`, true)
 
 	ann.Call("Browser.setDownloadBehavior", object{"behavior": "allow", "downloadPath": folder, "eventsEnabled": true})
 	ann.Send("Runtime.evaluate", object{"expression": `$(".download").click()`})
@@ -217,7 +217,7 @@ func (p pair) markup() {
 	p.bob.enter(`column("Done").querySelector("input")`, markup)
 	p.reset(markup)
 	p.bob.See(`$(".layer")?.firstChild.data`, markup)
-	p.See(`[!!card("`+markup+`"), all("main img").length]`, []any{true, 0})
+	p.see(`[!!card("`+markup+`"), all("main img").length]`, []any{true, 0})
 }
 
 // deltas checks the laws of delta.js on random edits.
@@ -254,7 +254,7 @@ func (p pair) typing() {
 		p.bob.Write(b)
 		p.ann.Press("Backspace")
 	}
-	p.See("notes.value", "<"+hers+"|"+his+">")
+	p.see("notes.value", "<"+hers+"|"+his+">")
 	p.ann.See("notes.value[notes.selectionStart]", "|")
 	p.bob.See("notes.value[notes.selectionStart]", ">")
 }
@@ -280,7 +280,7 @@ func (p pair) inFlight() {
 		p.ann.Eval("release()")
 		p.bob.See(`notes.value.includes("N")`, true)
 		p.ann.Write("O")
-		p.See("notes.value", c.want)
+		p.see("notes.value", c.want)
 	}
 }
 
@@ -295,25 +295,25 @@ func (p pair) compose() {
 	p.ann.Call("Input.imeSetComposition", object{"text": "にほん", "selectionStart": 3, "selectionEnd": 3})
 	p.ann.Write("日本")
 	p.ann.Write("!")
-	p.See("notes.value", "eleven two日本!")
+	p.see("notes.value", "eleven two日本!")
 }
 
 func (p pair) undo() {
 	p.reset("a b")
 	p.bob.Eval(`card("Later").focus()`)
 	p.bob.Press("Delete")
-	p.See(`!!card("Later")`, false)
+	p.see(`!!card("Later")`, false)
 	p.bob.behind("b")
 	p.bob.Write(" Bob")
 	p.ann.behind("a")
 	p.ann.Write(" Ann")
-	p.See("notes.value", "a Ann b Bob")
+	p.see("notes.value", "a Ann b Bob")
 	p.bob.Press("Ctrl+z")
-	p.See("notes.value", "a Ann b")
+	p.see("notes.value", "a Ann b")
 	p.bob.click(`$("#undo")`)
-	p.See(`column("Done").contains(card("Later") ?? null)`, true)
+	p.see(`column("Done").contains(card("Later") ?? null)`, true)
 	p.bob.Press("Ctrl+Shift+Z", "Ctrl+y")
-	p.See(`[notes.value, !!card("Later")]`, []any{"a Ann b Bob", false})
+	p.see(`[notes.value, !!card("Later")]`, []any{"a Ann b Bob", false})
 }
 
 // failures loses a request, loses an answer, and refuses an edit.
@@ -323,7 +323,7 @@ func (p pair) failures() {
 		p.ann.intercept(code)
 		p.ann.Write(fmt.Sprint(i + 1))
 		p.ann.Write("-")
-		p.See("notes.value", "01-2-"[:3+2*i])
+		p.see("notes.value", "01-2-"[:3+2*i])
 		p.ann.status("synced")
 	}
 	p.ann.intercept(`return new Response("disk full", {status: 400})`)
@@ -348,9 +348,9 @@ func (p pair) kill() {
 	ann.See(`all("#others .avatar, .caret").length`, 0)
 	ann.status("waiting")
 	bob.process = start(p.t, bob.process.dir, "-port", bob.process.url.Port())
-	p.See("notes.value", "top line\nthe middle (typed meanwhile) of it all\nbottom line")
+	p.see("notes.value", "top line\nthe middle (typed meanwhile) of it all\nbottom line")
 	bob.See("notes.value.slice(notes.selectionStart, notes.selectionStart + 6)", " of it")
-	p.See(`[$("#status").dataset.state, all("#others .avatar").length]`, []any{"synced", 1})
+	p.see(`[$("#status").dataset.state, all("#others .avatar").length]`, []any{"synced", 1})
 }
 
 func (p pair) members() {
@@ -376,7 +376,7 @@ func (p pair) members() {
 	bob.process.request("POST", tab+"/join", `{"text": `+string(ticket)+`}`)
 	bob.See(names, []string{"Ann", "Bob (you)"})
 	bob.See(`$("#removed").hidden`, true)
-	p.See(`all("#others .avatar").length`, 1)
+	p.see(`all("#others .avatar").length`, 1)
 }
 
 func (p pair) paste() {
@@ -389,8 +389,8 @@ func (p pair) paste() {
 	p.bob.Eval("notes.setSelectionRange(0, 1)")
 	p.ann.Write("A")
 	p.bob.Write("B")
-	p.See(`[notes.value[0], notes.value.slice(-2)]`, []string{"B", "A]"})
-	p.See(`notes.value.slice(1, -2) === paste`, true)
+	p.see(`[notes.value[0], notes.value.slice(-2)]`, []string{"B", "A]"})
+	p.see(`notes.value.slice(1, -2) === paste`, true)
 	p.ann.See("notes.textLength - notes.selectionStart", 1)
 	p.bob.See("notes.selectionStart", 1)
 }

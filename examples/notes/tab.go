@@ -122,7 +122,8 @@ func (t *tab) send(ctx context.Context, e event) error {
 	if err != nil {
 		return err
 	}
-	e.Version, e.Online = now.Version, t.app.Online()
+	e.Version = now.Version
+	e.Online = t.app.Online()
 	e.Delta = now.Value.Body.Since(t.shown)
 	t.shown = now.Value.Body
 	for _, p := range t.people {

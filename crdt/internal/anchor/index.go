@@ -174,7 +174,8 @@ func (x *Index) lookupOf(r Register) (lookup, bool) {
 }
 
 func (x *Index) pinOf(l lookup, a marks.Anchor) pin {
-	character, version := a.Pos, l.version
+	character := a.Pos
+	version := l.version
 	if a.Side == marks.After {
 		character--
 	}

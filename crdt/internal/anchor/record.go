@@ -123,14 +123,13 @@ func (e Edit) Writes() (writes []Write) {
 	removed, added := marks.Difference(e.Old, e.New)
 	own := base64.RawURLEncoding.EncodeToString(e.Author[:idAuthorSize])
 	shortened := make(map[string]bool)
-	for i, m := range marks.Of(added).Moved(splicesOf(e.Runs)...).All() {
+	rebased := marks.Of(added).Moved(splicesOf(e.Runs)...)
+	for i, m := range rebased.All() {
 		shortened[m.ID] = true
 		switch {
 		case m.IsEmpty():
 		case m.ID == "":
-			hash := sha256.Sum256(Stamp(Draft("", m).Op, e.Heads).Data)
-			hash = sha256.Sum256(pack.AppendUint(hash[:], i))
-			writes = append(writes, Draft(own+base64.RawURLEncoding.EncodeToString(hash[:idHashSize]), m))
+			writes = append(writes, Draft(own+e.hash(m, i), m))
 		case strings.HasPrefix(m.ID, own) && e.Exists(m.ID):
 			writes = append(writes, Draft(m.ID, m))
 		}
@@ -141,6 +140,13 @@ func (e Edit) Writes() (writes []Write) {
 		}
 	}
 	return writes
+}
+
+// hash returns the part of an ID that differs between the marks of one author.
+func (e Edit) hash(m marks.Mark, number int) string {
+	stamped := Stamp(Draft("", m).Op, e.Heads)
+	sum := sha256.Sum256(pack.AppendUint(stamped.Data, number))
+	return base64.RawURLEncoding.EncodeToString(sum[:idHashSize])
 }
 
 // splicesOf returns the insertions of runs before their deletions, so an anchor keeps its order with both.

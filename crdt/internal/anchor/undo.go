@@ -111,7 +111,8 @@ func apply(text string, ops []commit.Op) (splices []marks.Splice, result string)
 
 // compare returns the splices that turn a into b. The two differ only where a member has edited a copy.
 func compare(a, b string) (splices []marks.Splice) {
-	pos, at := 0, 0
+	pos := 0
+	at := 0
 	for _, h := range diff.Text(a, b) {
 		pos += utf8.RuneCountInString(b[at:h.ReplStart])
 		at = h.ReplStart
@@ -130,7 +131,9 @@ func Carry(found []marks.Mark, text string, start, end int, ops []commit.Op) (wr
 		}
 	}
 	_, result := apply(text, ops)
-	for _, m := range marks.Of(inside).Moved(compare(string([]rune(text)[start:end]), result)...).All() {
+	passage := string([]rune(text)[start:end])
+	carried := marks.Of(inside).Moved(compare(passage, result)...)
+	for _, m := range carried.All() {
 		if !m.IsEmpty() {
 			writes = append(writes, Draft(m.ID, m))
 		}

@@ -72,7 +72,8 @@ func (s Set) Like(want Set) Set {
 		}
 	}
 	for _, run := range runs {
-		a, size := run.Attributes[0], run.End-run.Start
+		a := run.Attributes[0]
+		size := run.End - run.Start
 		if a.IsLineFormat() {
 			size = 1 // text that is typed into an empty line must not take it
 		}

@@ -144,14 +144,18 @@ func (s Set) replaceWithin(start, end int, removed map[*Style]bool, added []Mark
 
 // Difference returns the marks that only one of two sets has. It skips the groups that they share at either end.
 func Difference(a, b Set) (onlyA, onlyB []Mark) {
-	x, y := a.groups, b.groups
+	x := a.groups
+	y := b.groups
 	for len(x) > 0 && len(y) > 0 && x[0].equal(y[0]) {
-		x, y = x[1:], y[1:]
+		x = x[1:]
+		y = y[1:]
 	}
 	for len(x) > 0 && len(y) > 0 && x[len(x)-1].equal(y[len(y)-1]) {
-		x, y = x[:len(x)-1], y[:len(y)-1]
+		x = x[:len(x)-1]
+		y = y[:len(y)-1]
 	}
-	onlyA, onlyB = Set{x}.All(), Set{y}.All()
+	onlyA = Set{x}.All()
+	onlyB = Set{y}.All()
 	count := make(map[Mark]int, len(onlyA))
 	for _, m := range slices.Concat(onlyA, onlyB) {
 		count[m]++

@@ -42,8 +42,9 @@ func (s Set) Spans(start, end int) (spans []Span) {
 	slices.SortFunc(edges, func(a, b edge) int { return cmp.Compare(a.pos, b.pos) })
 	var w sweep
 	for start < end {
-		for ; len(edges) > 0 && edges[0].pos <= start; edges = edges[1:] {
+		for len(edges) > 0 && edges[0].pos <= start {
 			w.cross(edges[0])
+			edges = edges[1:]
 		}
 		next := end
 		if len(edges) > 0 {
@@ -126,14 +127,17 @@ func (w *sweep) span(start, end int) Span {
 // with their new values.
 func Changes(old, new Set) (changes []Span) {
 	removed, added := Difference(old, new)
-	start, end := math.MaxInt, 0
+	start := math.MaxInt
+	end := 0
 	for _, m := range slices.Concat(removed, added) {
-		start, end = min(start, m.Start.Pos), max(end, m.End.Pos)
+		start = min(start, m.Start.Pos)
+		end = max(end, m.End.Pos)
 	}
 	if start >= end {
 		return nil
 	}
-	was, is := old.Spans(start, end), new.Spans(start, end)
+	was := old.Spans(start, end)
+	is := new.Spans(start, end)
 	for start < end {
 		next := min(was[0].End, is[0].End)
 		if changed := was[0].changesTo(is[0].Attributes); changed != nil {

@@ -90,6 +90,12 @@ func editsMarks(base, draft *Node) bool {
 	return draft.marks != nil && (!draft.marks.IsZero() || !base.Marks().IsZero())
 }
 
+// isEditedCopyOf reports whether a text was made by edits of a stored one, which may be nil.
+func (n *Node) isEditedCopyOf(stored *Node) bool {
+	isCopy := n.lineage.self == nil && n.lineage.from != nil
+	return isCopy && stored != nil && n.lineage.from == stored.lineage.self
+}
+
 // markedText writes a text's characters and marks.
 func (w writer) markedText(key string, base, draft, now *Node) error {
 	version := w.version
@@ -99,8 +105,9 @@ func (w writer) markedText(key string, base, draft, now *Node) error {
 		return fmt.Errorf("%s is formatted as a string that has become a text since: %w", describe(w.below(key).path), crdt.ErrMissing)
 	}
 	list := splices(base, draft)
-	old, new := base.MovedMarks(list), draft.Marks()
-	if base == nil || draft.lineage.self != nil || draft.lineage.from == nil || draft.lineage.from != base.lineage.self {
+	old := base.MovedMarks(list)
+	new := draft.Marks()
+	if !draft.isEditedCopyOf(base) {
 		new = old.Like(new) // the draft's marks belong to another text or version
 	}
 	text := w.keys.Text(key)

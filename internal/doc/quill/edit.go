@@ -141,10 +141,10 @@ func (d *draft) span(u docvalue.Unit, pos, count int) (marks.Span, error) {
 		return marks.Span{}, fmt.Errorf("%w: the length %d is negative", crdt.ErrPosition, count)
 	}
 	start, err := d.text.Offset(pos, u)
-	end := start
-	if err == nil && count > 0 {
-		end, err = d.text.Offset(pos+count, u)
+	if err != nil {
+		return marks.Span{}, err
 	}
+	end, err := d.text.Offset(pos+count, u)
 	return marks.Span{Start: start.Runes, End: end.Runes}, err
 }
 

@@ -80,7 +80,8 @@ func (r *reader) replace(old, new string) {
 			size += n
 		}
 		r.insert(new[:size], span.Attributes)
-		new, r.pos = new[size:], span.End
+		new = new[size:]
+		r.pos = span.End
 	}
 	if old != "" {
 		r.delta = append(r.delta, Op{Delete: len(utf16.Encode([]rune(old)))})

@@ -35,12 +35,17 @@ func (v *versus) richTexts() []*measure {
 	}
 	rivals := []target{{"", ours, loro, score.AtMost(1).Times()}, {"", ours, yjs, score.AtMost(1).Times()}}
 	return []*measure{{
-		name: "rich type", what: "1,000 keystrokes in 100,000 characters with 5,000 marks", unit: "ms",
+		name:    "rich type",
+		what:    "1,000 keystrokes in 100,000 characters with 5,000 marks",
+		unit:    "ms",
 		ways:    append(ways("type"), way{plain, v.own("rich", "type plain"), milliseconds}),
 		targets: append([]target{{"", ours, plain, score.AtMost(2).Times()}}, rivals...),
 	}, {
-		name: "rich open", what: "load 100,000 characters with 5,000 marks, to a delta", unit: "ms",
-		ways: ways("open"), targets: rivals,
+		name:    "rich open",
+		what:    "load 100,000 characters with 5,000 marks, to a delta",
+		unit:    "ms",
+		ways:    ways("open"),
+		targets: rivals,
 	}}
 }
 
@@ -78,13 +83,19 @@ func newRichPage(ctx context.Context, a *app.App) (*app.Doc[richPage], error) {
 		return nil, err
 	}
 	_, err = d.Update(ctx, func(p *richPage) error { return p.Body.Append(strings.Repeat(richPhrase, richMarks)) })
-	for i := 0; i < richMarks && err == nil; i++ {
+	if err != nil {
+		return nil, err
+	}
+	for i := range richMarks {
 		name := []string{"bold", "italic", "link"}[i%3]
 		_, err = d.Update(ctx, func(p *richPage) error {
 			return p.Body.Format(app.Runes, i*len(richPhrase)+richPlain, len(richPhrase)-richPlain, name, true)
 		})
+		if err != nil {
+			return nil, err
+		}
 	}
-	return d, err
+	return d, nil
 }
 
 func typePlain(ctx context.Context, a *app.App) (result, error) {
