@@ -81,6 +81,8 @@ type Editor interface {
 	// Rebase applies edits to the passage of a text at pos. Both lists of runs start from one content: theirs lead to
 	// the passage, and edits to edited.
 	Rebase(path []Name, pos int, theirs, edits []sequence.Run, edited []rune)
+	// MoveMarks moves the formats of a deleted copy of a text, by its former positions, to the copy that stays.
+	MoveMarks(path []Name, start, end int)
 }
 
 // Name identifies an object in its map.

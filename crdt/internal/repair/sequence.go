@@ -104,6 +104,7 @@ func (c *correction) mergeCopies(winner *changeset) bool {
 		theirs.start -= len(edited)
 	}
 	c.Rebase(c.path, theirs.start, theirEdits, edits, edited)
+	c.MoveMarks(c.path, mine.start, mine.end)
 	return true
 }
 
