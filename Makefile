@@ -134,6 +134,13 @@ bench-crdt:
 	$(GO) -C $(RIVALS) run ./crdt -out "$(CURDIR)/dist/crdt.md"
 	$(GO) -C $(RIVALS) run ./crdt -private -n 9
 
+# Rich text in 10,000 random histories, compared with Loro, and its costs. OLD may name the program of release 0.3.0.
+.PHONY: rich-text
+rich-text:
+	cd $(RIVALS)/crdt && npm ci --no-audit --no-fund
+	$(GO) test -count=1 -timeout 1h -v ./crdt/app -run RichText -bench RichText -rich.histories 10000 \
+		-rich.loro "$(CURDIR)/$(RIVALS)/crdt" -rich.release "$(OLD)"
+
 # Web links at full size, as root on Linux. It needs 20 GiB of disk, and Debian's chromium, firefox-esr, curl, caddy,
 # unzip, 7zip and python3. Screenshots go to dist/web.
 .PHONY: web
@@ -216,6 +223,14 @@ converge:
 	$(GO) test -count=1 -timeout 3h -v -run '^TestAuthorsApart$$' ./crdt -authors.first $(FIRST) -authors.edits 1000000
 	$(GO) test -count=1 -timeout 3h -v -run '^TestScatteredEdits$$' ./crdt/rope -rope.first $(FIRST) -rope.edits 10000000
 	$(GO) test -count=1 -timeout 3h -v ./crdt/crdttest -converge.first $(FIRST) -converge.schedules 100000 -converge.long 100000 -converge.intent 100000 -converge.values 2000 -converge.broken
+
+# Several versions of an app share a document. In the second run one device is release 0.3.0, built from the git history.
+.PHONY: evolve
+evolve:
+	$(GO) test -count=1 -timeout 3h -v -run '^TestIntent' ./crdt/app -histories.first $(FIRST) -histories 100000
+	mkdir -p dist/_0.3.0 && git archive 2597e2ca | tar -x -C dist/_0.3.0
+	$(GO) test -count=1 -timeout 3h -v -run '^TestIntentAcrossVersions$$' ./crdt/app -histories.first $(FIRST) -histories 2000 -histories.release $(CURDIR)/dist/_0.3.0
+	rm -r dist/_0.3.0
 
 # Builds with a mistake each, which a simulation must find.
 broken:

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/repair"
 )
 
 // At returns an immutable view of the document at a version: heads and their ancestors. It
@@ -187,4 +188,24 @@ func (a *applying) reapply(from *source, c *commit.Commit, id commit.ID) (err er
 		a.applyPrivate(w, parents, control)
 	}
 	return err
+}
+
+// VoidEdit returns the author's latest edit among some commits and their ancestors that a removal or demotion has
+// voided. ok is false if there is none.
+func (d *Doc) VoidEdit(heads ...commit.ID) (id commit.ID, ok bool, err error) {
+	h, version := d.history, d.knownNumbers(heads)
+	for _, n := range slices.Backward(h.Void(h.graph.Heads())) {
+		if h.authorOf(n) != d.author || !h.graph.Contains(version, n) {
+			continue
+		}
+		edits, err := d.edited(n)
+		if err != nil {
+			return id, false, fmt.Errorf("read void commits of %s: %w", d.id, err)
+		}
+		mark := (&rollback{doc: d, from: d.source(nil)}).markOf(n)
+		if edits && mark != trailMark && !repair.IsRepair(mark) {
+			return h.ids[n], true, nil
+		}
+	}
+	return id, false, nil
 }

@@ -1,0 +1,270 @@
+package repair
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/exact"
+)
+
+// A correction makes the edits that one object needs because of one marked changeset.
+type correction struct {
+	*Doc
+	all    changesets
+	own    *changeset
+	path   []Name
+	target *Object // at path, or nil
+
+	stretches []stretch // of a text or list, once they were needed
+	deferred  bool      // it waits for the next Run
+}
+
+func (c *correction) correct() {
+	e := c.own.on(c.path)
+	kind := c.path[len(c.path)-1].Kind
+	c.repairAs(revivalMark, c.revive)
+	if c.own.void || !c.target.isThere() {
+		return
+	}
+	switch {
+	case kind == commit.Register && e.set:
+		c.repairAs(correctionMark, c.register)
+	case kind != commit.Counter && !c.target.ordered():
+	case e.cleared && !e.adds():
+		c.repairAs(correctionMark, c.remnant)
+	case !c.own.isMigration():
+		c.repairAs(correctionMark, c.orphan)
+	case c.own.isConversion() && c.winner() == nil && !c.withdrawn(c.own):
+		c.repairAs(CarryMark, c.carry)
+	case kind == commit.Counter:
+		c.repairAs(correctionMark, c.counter)
+	default:
+		c.repairAs(correctionMark, c.sequence)
+	}
+}
+
+// repairAs marks the edits of repair, which it calls if they fall to this replica. Repairs read the state before all
+// edits, so an object that has one already waits for the next Run.
+func (c *correction) repairAs(mark string, repair func()) {
+	if c.steward() != c.Author {
+		return
+	}
+	ready := c.Begin(c.path, c.markFor(mark, c.own))
+	if !ready {
+		c.deferred = true
+		return
+	}
+	repair()
+}
+
+// steward returns the one member that corrects the object, since two corrections would add up. It is the changeset's
+// author or, once that may not write, the writer with the best concurrent or dependent edit, or else the least writer.
+func (c *correction) steward() commit.Author {
+	if author := c.AuthorOf(c.own.first()); c.mayCorrect(author) {
+		return author
+	}
+	involved := c.all.changing(c.path, func(s *changeset) bool {
+		return c.mayCorrect(c.AuthorOf(s.first())) && (c.concurrent(s, c.own) || c.buildsOnVoid(s, c.own))
+	})
+	if best := c.best(involved); best != nil {
+		return c.AuthorOf(best.first())
+	}
+	return slices.MinFunc(c.Writers, func(a, b commit.Author) int { return slices.Compare(a[:], b[:]) })
+}
+
+func (c *correction) markFor(mark string, s *changeset) string {
+	return mark + ":" + c.IDs[s.first()].String()
+}
+
+// repairs returns the valid corrections, carries or revivals of a changeset that have changed the object.
+func (c *correction) repairs(mark string, of *changeset) []*changeset {
+	mark = c.markFor(mark, of)
+	return c.all.changing(c.path, func(s *changeset) bool { return !s.void && s.mark == mark })
+}
+
+// withdrawn reports whether a correction has taken back a migration's additions to the object.
+func (c *correction) withdrawn(m *changeset) bool { return len(c.repairs(correctionMark, m)) > 0 }
+
+func (c *correction) saw(n int, s *changeset) bool {
+	return c.Graph.Contains([]int{n}, s.first())
+}
+
+func (c *correction) concurrent(a, b *changeset) bool {
+	return !c.saw(a.first(), b) && !c.saw(b.first(), a)
+}
+
+// crosses reports whether a changeset has valid ordinary edits that are concurrent with the corrected one.
+func (c *correction) crosses(s *changeset) bool {
+	return s.mark == "" && !s.void && c.concurrent(s, c.own)
+}
+
+// repeats reports whether a changeset is another run of the migration that has added to the object. Release 0.3.0
+// converts a value without a mark.
+func (c *correction) repeats(s *changeset) bool {
+	switch e := s.on(c.path); {
+	case s == c.own || !e.adds():
+		return false
+	case c.own.isConversion():
+		return s.isConversion() || (s.mark == "" && s.replacesRegister(c.path))
+	default:
+		return s.mark == c.own.mark && (e.added != exact.Sum{} || len(e.inserted) > 0)
+	}
+}
+
+// rivals returns the valid concurrent runs of the migration.
+func (c *correction) rivals() []*changeset {
+	return c.all.changing(c.path, func(s *changeset) bool { return !s.void && c.repeats(s) && c.concurrent(s, c.own) })
+}
+
+// best ranks changesets like the values of a register, after those without a mark, which no member withdraws. It
+// returns nil for none.
+func (c *correction) best(list []*changeset) (best *changeset) {
+	for _, s := range list {
+		switch {
+		case best == nil, s.mark == "" && best.mark != "":
+			best = s
+		case s.mark != "" && best.mark == "":
+		case c.Beats(s.first(), best.first()):
+			best = s
+		}
+	}
+	return best
+}
+
+// winner returns the best rival if it beats the migration, or else nil.
+func (c *correction) winner() *changeset {
+	if best := c.best(append(c.rivals(), c.own)); best != c.own {
+		return best
+	}
+	return nil
+}
+
+func (c *correction) isOwn(d Dot) bool { return c.own.has(d.Commit) }
+
+// counter takes back the migration's amount if a rival wins.
+func (c *correction) counter() {
+	corrections := c.repairs(correctionMark, c.own)
+	loses := len(corrections) > 0 || c.winner() != nil
+	if loses && slices.ContainsFunc(c.target.Dots, c.isOwn) {
+		c.settle(exact.Sum{}, slices.Concat(corrections, c.repairs(CarryMark, c.own), []*changeset{c.own}))
+	}
+}
+
+// settle adds to the counter, so that these changesets and the addition contribute the wanted amount.
+func (c *correction) settle(wanted exact.Sum, contributors []*changeset) {
+	var has exact.Sum
+	for _, d := range c.target.Dots {
+		if slices.Contains(contributors, c.all.byCommit[d.Commit]) {
+			has.Add(d.Delta)
+		}
+	}
+	if has == wanted {
+		return
+	}
+	for _, n := range wanted.Minus(has).Parts() {
+		c.Add(c.path, commit.Op{Code: commit.OpAdd, Delta: n})
+	}
+}
+
+// edited returns the best value of a register, which may be nil, that stems from an ordinary edit. Another member's
+// correction holds such a value too, but one correction does not yield to another.
+func (c *correction) edited(o *Object) (value string, ok bool) {
+	if o == nil {
+		return "", false
+	}
+	for _, d := range o.Dots {
+		switch mark := c.MarkOf(d.Commit); {
+		case mark == "":
+			return d.Value, true
+		case strings.HasPrefix(mark, correctionMark) && c.own.isMigration() && !ok:
+			value = d.Value
+			ok = true
+		}
+	}
+	return value, ok
+}
+
+// register makes a value of the migration yield to concurrent edits, as if they had followed it.
+func (c *correction) register() {
+	if !slices.ContainsFunc(c.target.Dots, c.isOwn) {
+		return
+	}
+	value, edited := c.edited(c.target)
+	if !edited && c.moveOrigin() {
+		return
+	}
+	switch {
+	case edited && value != c.target.winner():
+		c.Add(c.path, commit.Op{Code: commit.OpSet, Data: []byte(value)})
+	case !edited && c.all.removes(c.path, c.crosses):
+		c.clear(c.path)
+	}
+}
+
+// moveOrigin handles a register that a conversion has moved into a map. If its old place has a value, it moves that
+// too, and reports true.
+func (c *correction) moveOrigin() bool {
+	isNamed := c.own.isMigration() && !c.own.isConversion()
+	if len(c.path) < 2 || isNamed {
+		return false
+	}
+	origin := beside(c.path[:len(c.path)-1], commit.Register)
+	if !c.own.on(origin).cleared {
+		return false
+	}
+	value, ok := c.edited(c.Object(origin))
+	if ok {
+		c.clear(origin)
+		c.Add(c.path, commit.Op{Code: commit.OpSet, Data: []byte(value)})
+	}
+	return ok
+}
+
+// remnant removes the concurrent edits of a counter or text that the migration has replaced by a register, which they
+// would hide. Those of a counter are added to the register.
+func (c *correction) remnant() {
+	at := beside(c.path, commit.Register)
+	value := c.Object(at)
+	isUncleared := func(edit *changeset) bool {
+		return c.crosses(edit) && !c.all.removes(c.path, func(s *changeset) bool { return !s.void && c.saw(s.first(), edit) })
+	}
+	if !c.own.on(at).set || !value.hasValue() || len(c.all.changing(c.path, isUncleared)) == 0 {
+		return
+	}
+	v := commit.Value([]byte(value.winner()))
+	if c.target.Kind == commit.Counter {
+		if slices.ContainsFunc(c.target.Dots, func(d Dot) bool { return c.MarkOf(d.Commit) != "" }) {
+			return // a conversion has written the whole sum
+		}
+		switch n := v.(type) {
+		case int64:
+			v = n + c.target.total().Int64()
+		case float64:
+			v = n + float64(c.target.total().Int64())
+		}
+	} else if slices.ContainsFunc(c.target.Made, func(d Dot) bool { return c.saw(d.Commit, c.own) && c.MarkOf(d.Commit) != "" }) {
+		return // it has been converted back
+	}
+	c.clear(c.path)
+	data, _ := commit.AppendValue(nil, v) // it has the type of a stored value
+	c.Add(at, commit.Op{Code: commit.OpSet, Data: data})
+}
+
+// orphan clears a counter or text of which a concurrent removal has left only repairs. They would bring the key back,
+// or hide the register that has replaced it.
+func (c *correction) orphan() {
+	if len(c.target.Made) > 0 || !c.all.removes(c.path, c.crosses) {
+		return
+	}
+	isEdit := func(n int) bool { return !IsRepair(c.MarkOf(n)) }
+	var hasEdits bool
+	if c.target.Kind == commit.Counter {
+		hasEdits = slices.ContainsFunc(c.target.Dots, func(d Dot) bool { return isEdit(d.Commit) })
+	} else {
+		hasEdits = len(c.passages(isEdit)) > 0
+	}
+	if !hasEdits {
+		c.clear(c.path)
+	}
+}
