@@ -21,11 +21,13 @@ func startOldDaemon(t *testing.T) func(input string, args ...string) string {
 		t.Skip("needs -rich.release")
 	}
 	ctx, repo := patient(t), "--repo="+t.TempDir()
-	daemon := exec.CommandContext(ctx, *richRelease, repo, "daemon", "--json", "--no-mdns", "--gateway=off", "--listen=/ip4/127.0.0.1/tcp/0")
-	out := bufio.NewReader(must(daemon.StdoutPipe()))
+	daemon := exec.CommandContext(ctx, *richRelease, repo, "daemon", "--no-mdns", "--gateway=off", "--listen=/ip4/127.0.0.1/tcp/0")
+	out := bufio.NewReader(must(daemon.StderrPipe()))
 	check(daemon.Start())
 	t.Cleanup(func() { daemon.Process.Kill(); daemon.Wait() })
-	must(out.ReadString('\n'))
+	for line := ""; line != "ready\n"; {
+		line = must(out.ReadString('\n'))
+	}
 	go io.Copy(io.Discard, out)
 	return func(input string, args ...string) string {
 		cmd := exec.CommandContext(ctx, *richRelease, append([]string{repo, "-q", "doc"}, args...)...)
