@@ -72,6 +72,9 @@ type Options struct {
 	// LocalLink returns the web link of a ticket for the local network, and serves it. Nil: only hosts make links.
 	LocalLink func(ctx context.Context, ticket string) (string, error)
 
+	// LinkOrigins returns the schemes and hosts that those links have now, the best first. Nil: they are listed as paths.
+	LinkOrigins func() []string
+
 	// Token, if not empty, must be in the Authorization header of every request,
 	// as "Bearer TOKEN".
 	Token string

@@ -117,6 +117,7 @@ func (s *server) fileRoutes() []route {
 		{"POST", "live/unpin", s.events(checked(s.unpinNewest))},
 		// api_web.go
 		{"POST", "tickets/web", s.events(checked(s.webLink))},
+		{"GET", "links/ls", s.events(listed(s.links))},
 	}
 }
 

@@ -21,7 +21,7 @@ var ErrWebRefused = weblink.ErrRefused
 
 func (n *Node) webOptions() weblink.Options {
 	return weblink.Options{State: n.state, Local: n.Local(), Holders: n.holders, Life: n.life, Logger: n.log, Host: n.host,
-		Connect: n.Connect, Open: n.webContent}
+		ID: n.id, Connect: n.Connect, Open: n.webContent}
 }
 
 func (n *Node) openWebLinks(ctx context.Context) (err error) {
@@ -95,6 +95,9 @@ func (n adapterAPI) LocalLinks() http.Handler { return n.webLinks.LocalHandler()
 
 // LocalLinkPort returns the port of the newest of those links, or 0 if none is left.
 func (n adapterAPI) LocalLinkPort() int { return n.webLinks.LocalPort() }
+
+// Links returns the valid links of the node's shares, with their visits.
+func (n adapterAPI) Links() []weblink.Link { return n.webLinks.Links() }
 
 // IsLinkHost reports whether a peer hosts a web link of a share.
 func (n adapterAPI) IsLinkHost(p peer.ID, share cid.Cid) bool { return n.webLinks.IsHost(p, share) }

@@ -107,6 +107,7 @@ func (d *Daemon) open() error {
 	d.links = &localLinks{node: d.node, listen: d.config.Listen, log: d.log}
 	o := control.Options{
 		LocalLink:      d.links.add,
+		LinkOrigins:    d.links.origins,
 		Profile:        d.config.AddProfile(),
 		Stop:           d.stop,
 		Logger:         d.log,
@@ -180,7 +181,7 @@ func (d *Daemon) Announce(w io.Writer, records *slog.Logger) {
 
 // Client returns a client that calls the node within this process.
 func (d *Daemon) Client() *control.Client {
-	return control.Local(control.New(d.node, control.Options{Profile: d.config.AddProfile(), LocalLink: d.links.add}))
+	return control.Local(control.New(d.node, control.Options{Profile: d.config.AddProfile(), LocalLink: d.links.add, LinkOrigins: d.links.origins}))
 }
 
 // Run serves until ctx ends, then lets what runs come to its end.

@@ -32,6 +32,8 @@ type Content struct {
 	Name   string // untrusted
 	// Check returns the denial of an entry, given by its path below dir, or of dir itself.
 	Check func(dir unixfs.Path, below string, c cid.Cid) error
+	// Thumbnail returns a small JPEG of a file, or no bytes if the file has none.
+	Thumbnail func(ctx context.Context, file cid.Cid) ([]byte, error)
 
 	Date     time.Time // of archive entries that record none
 	FileSize uint64    // of the root, if that is known to be a file; else 0

@@ -1,17 +1,26 @@
 package site
 
 import (
+	"context"
 	"net/http"
 	"slices"
 	"time"
 
+	"golang.org/x/sync/semaphore"
 	"golang.org/x/time/rate"
 )
 
 // Limits count by link and not by address, since all visitors of a host come from its proxy.
 const (
-	// requestsMax is how many requests of a link run at a time. Each may hold readAhead.
-	requestsMax = 16
+	// downloadsMax is how many downloads of a link run at a time: enough for a class that watches a video.
+	downloadsMax = 48
+	// pagesMax is the same for pages, and again for thumbnails.
+	pagesMax = 16
+	// admittedMax is how many requests of a link run or wait. Only further ones are refused, since a browser does not
+	// repeat a request.
+	admittedMax = 4096
+	// crowd is the number of downloads beyond which a new one does not read ahead, to save memory.
+	crowd = 16
 	// A link may get requestBurst requests at once, and requestsPerSec from then on.
 	requestBurst, requestsPerSec = 200, 20
 	// linksAtFullUse is the limit of all links together, as a multiple of one link's.
@@ -20,32 +29,65 @@ const (
 	stallMax = 2 * time.Minute
 )
 
+// A lane is a kind of request with a queue of its own, so that a page never waits for long downloads.
+type lane int
+
+const (
+	downloadLane lane = iota
+	pageLane
+	thumbnailLane
+	lanes
+)
+
 // A Quota limits the requests of a link.
 type Quota struct {
-	running  chan struct{}
+	admitted *semaphore.Weighted
 	arrivals *rate.Limiter
+	running  [lanes]chan struct{}
 }
 
 // NewQuota returns the quota of one link.
 func NewQuota() *Quota { return newQuota(1) }
 
 func newQuota(links int) *Quota {
-	return &Quota{make(chan struct{}, links*requestsMax), rate.NewLimiter(rate.Limit(links*requestsPerSec), links*requestBurst)}
+	q := &Quota{
+		admitted: semaphore.NewWeighted(int64(links * admittedMax)),
+		arrivals: rate.NewLimiter(rate.Limit(links*requestsPerSec), links*requestBurst),
+	}
+	for l, limit := range [lanes]int{downloadLane: downloadsMax, pageLane: pagesMax, thumbnailLane: pagesMax} {
+		q.running[l] = make(chan struct{}, links*limit)
+	}
+	return q
 }
 
-func (q *Quota) enter() bool {
-	if !q.arrivals.Allow() {
-		return false
+// enter waits for a request's turn. Unless it fails, leave must follow.
+func (q *Quota) enter(ctx context.Context, l lane) error {
+	if !q.admitted.TryAcquire(1) {
+		return errBusy
 	}
-	select {
-	case q.running <- struct{}{}:
-		return true
-	default:
-		return false
+	if l == thumbnailLane || q.arrivals.Wait(ctx) == nil { // one page has dozens of thumbnails
+		select {
+		case q.running[l] <- struct{}{}:
+			return nil
+		case <-ctx.Done():
+		}
 	}
+	q.admitted.Release(1)
+	return errBusy
 }
 
-func (q *Quota) leave() { <-q.running }
+func (q *Quota) leave(l lane) {
+	<-q.running[l]
+	q.admitted.Release(1)
+}
+
+// readAhead returns the bytes that a new download may hold beyond its current block.
+func (q *Quota) readAhead() int64 {
+	if len(q.running[downloadLane]) > crowd {
+		return writeSize
+	}
+	return readAheadMax
+}
 
 // paced asks for permission before each write of up to writeSize bytes.
 type paced struct {

@@ -6,7 +6,6 @@ import (
 	_ "embed" // for the page
 	"errors"
 	"fmt"
-	"html/template"
 	"net/http"
 	"path"
 	"slices"
@@ -18,6 +17,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/internal/content/webfile"
+	"github.com/p2pnode/p2pnode/internal/content/webpage"
 	"github.com/p2pnode/p2pnode/internal/transfer/archive"
 	"github.com/p2pnode/p2pnode/node/internal/access/denylist"
 	"github.com/p2pnode/p2pnode/node/internal/web/zipfile"
@@ -31,16 +31,6 @@ const rowsMax = 1000
 //go:embed page.html
 var pageText string
 
-type pages struct{ *template.Template }
-
-func newPages() pages { return pages{template.Must(template.New("").Parse(pageText))} }
-
-func (p pages) send(w http.ResponseWriter, status int, name string, data any) {
-	w.Header().Set("Content-Type", "text/html; charset=utf-8")
-	w.WriteHeader(status)
-	_ = p.ExecuteTemplate(w, name, data) // the client has left
-}
-
 type page struct {
 	Link
 	key                string
@@ -49,9 +39,15 @@ type page struct {
 	Folder, Plain      bool
 	Rows               []row
 	Truncated          bool
+	Gallery            []row  // the photos of this page
+	Viewer             viewer // of a file
+	Pager              pager
 }
 
-type row struct{ Name, Size, URL string }
+type row struct {
+	Name, Size, URL string
+	Open, Thumbnail string // addresses, if the file has them
+}
 
 func (h *handler) servePage(w http.ResponseWriter, r *http.Request, key string, link Link, c Content) error {
 	t, err := c.describe(r.Context())
@@ -66,18 +62,22 @@ func (h *handler) servePage(w http.ResponseWriter, r *http.Request, key string, 
 		p.Up = p.address("d", names[:len(names)-1])
 	}
 	file, route, version := c.Name, "f", c.newest(root).version()
-	p.Download = p.fileAddress(names, root)
+	p.Download = p.fileAddress("f", names, root)
 	if p.Folder {
 		file, route = file+".zip", "zip"
 		p.Download = p.address(route, names) + "?version=" + version
 		if err := p.list(r.Context(), c, t); err != nil {
 			return err
 		}
+		p.addGallery(names, r.URL.Query().Get("page"))
+	} else if err := p.addViewer(r, c, root); err != nil {
+		return err
 	}
 	// curl appends to any file of the given name, and does not say which version that has. So the name and the URL do.
 	// The prefix also rules out hidden files and options.
 	p.Curl = fmt.Sprintf(`curl -f -C - -o %s-%s "%s?version=%[1]s"`, version, shellWord(file, ".-"), origin+p.address(route, names))
-	h.pages.send(w, http.StatusOK, "share", p)
+	webpage.Protect(w.Header(), pagePolicy)
+	h.pages.Send(w, http.StatusOK, "share", p)
 	return nil
 }
 
@@ -163,8 +163,14 @@ func (p *page) row(ctx context.Context, c Content, dir trail, entry unixfs.Link)
 	names := append(slices.Clone(c.Path.Segments), entry.Name)
 	if l.Type == unixfs.TypeDir {
 		r.Name, r.URL = r.Name+"/", p.address("d", names)
-	} else {
-		r.URL = p.fileAddress(names, l)
+		return r, nil
+	}
+	r.URL = p.fileAddress("f", names, l)
+	if inlineType(entry.Name) != "" {
+		r.Open = p.address("d", names)
+	}
+	if hasThumbnail(entry.Name) && l.Cid == entry.Cid { // a symlink would show its photo twice
+		r.Thumbnail = p.fileAddress("t", names, l)
 	}
 	return r, nil
 }
@@ -175,11 +181,11 @@ func (p *page) address(route string, names []string) string {
 }
 
 // fileAddress names the file's version, unless the key does so because its content never changes.
-func (p *page) fileAddress(names []string, file unixfs.Link) string {
+func (p *page) fileAddress(route string, names []string, file unixfs.Link) string {
 	if !p.Live {
-		return p.address("f", names)
+		return p.address(route, names)
 	}
-	return p.address("f", names) + "?version=" + edition{root: file}.version()
+	return p.address(route, names) + "?version=" + edition{root: file}.version()
 }
 
 // shellWord replaces all but letters, digits and the allowed signs, since no way of quoting works in every shell.

@@ -1,12 +1,14 @@
 // Package site answers the HTTP requests of web links, on their sender and on a host alike.
 //
 //	/s/KEY/           a page without scripts
-//	/s/KEY/d/PATH     the page of a subfolder
+//	/s/KEY/d/PATH     the page of a subfolder or file
 //	/s/KEY/f/PATH     a file
 //	/s/KEY/zip/PATH   a folder as a zip archive
+//	/s/KEY/v/PATH     an image, audio, video or text, to be shown in place
+//	/s/KEY/t/PATH     the thumbnail of a photo
 //
-// Read site.go first, which routes a request to page.go or download.go. The address of a download may name its bytes
-// with "?version=" (version.go).
+// Read site.go first, which routes a request to page.go, download.go or thumbnails.go. The address of a download may
+// name its bytes with "?version=" (version.go).
 //
 // Invariant: a request reaches only paths below the root of a valid key, never a CID. Nothing here logs or traces, and
 // no answer quotes an error, which could name a path of this machine.
@@ -17,12 +19,12 @@ import (
 	"context"
 	"errors"
 	"net/http"
-	"slices"
 	"strings"
 	"time"
 
 	"golang.org/x/time/rate"
 
+	"github.com/p2pnode/p2pnode/internal/content/webpage"
 	"github.com/p2pnode/p2pnode/node/internal/access/denylist"
 	"github.com/p2pnode/p2pnode/node/internal/web/zipfile"
 	"github.com/p2pnode/p2pnode/unixfs"
@@ -60,6 +62,7 @@ var (
 // A Link is the share that a key opens.
 type Link struct {
 	Quota   *Quota
+	Visits  *Visits
 	Expires time.Time // zero: never
 	Date    time.Time // when it was first made; zero if that is not known
 	Live    bool      // its root changes
@@ -79,35 +82,42 @@ type Options struct {
 
 type handler struct {
 	Options
-	pages     pages
-	all       *Quota
-	bandwidth *rate.Limiter
-	checksums checksums
+	pages      webpage.Pages
+	all        *Quota
+	bandwidth  *rate.Limiter
+	checksums  checksums
+	thumbnails thumbnails
 }
 
 // New returns the handler of some links.
 func New(o Options) http.Handler {
 	bandwidth := rate.NewLimiter(cmp.Or(rate.Limit(o.BytesPerSec), rate.Inf), writeSize)
-	return &handler{Options: o, pages: newPages(), all: newQuota(linksAtFullUse), bandwidth: bandwidth}
+	return &handler{Options: o, pages: webpage.New(pageText), all: newQuota(linksAtFullUse), bandwidth: bandwidth}
 }
 
 // Path returns the path of a key's page.
 func Path(key string) string { return "/s/" + key + "/" }
 
-// protect keeps content from running in this origin, and the key from other sites, caches and search engines.
-func protect(h http.Header) {
-	h.Set("Content-Security-Policy", "sandbox allow-downloads; default-src 'none'; style-src 'unsafe-inline'; frame-ancestors 'none'")
-	h.Set("X-Content-Type-Options", "nosniff")
-	h.Set("Referrer-Policy", "no-referrer")
-	h.Set("Cache-Control", "no-store, no-transform")
-	h.Set("X-Robots-Tag", "noindex, nofollow")
-	h.Set("X-Accel-Buffering", "no") // or nginx spools a download to its disk, where no withdrawal reaches it
+// Neither policy lets a script run. Shared content does not even get the link's origin.
+const (
+	contentPolicy = "sandbox allow-downloads"
+	pagePolicy    = "sandbox allow-downloads allow-same-origin; img-src 'self'; media-src 'self'; frame-src 'self'"
+)
+
+func laneOf(route string) (_ lane, known bool) {
+	switch route {
+	case "", "d":
+		return pageLane, true
+	case "f", "zip", "v":
+		return downloadLane, true
+	}
+	return thumbnailLane, route == "t"
 }
 
 func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
-	protect(w.Header())
+	webpage.Protect(w.Header(), contentPolicy)
 	err := h.serve(w, r.WithContext(ctx))
 	if err == nil {
 		return
@@ -120,7 +130,7 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Allow", "GET, HEAD")
 	}
 	extendDeadline(w)
-	h.pages.send(w, why.status, "refusal", why)
+	h.pages.Send(w, why.status, "refusal", why)
 }
 
 func (h *handler) serve(w http.ResponseWriter, r *http.Request) error {
@@ -135,14 +145,18 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request) error {
 		return cmp.Or[error](err, ErrGone)
 	}
 	names, err := unixfs.SplitPath(path)
-	if err != nil || !slices.Contains([]string{"", "d", "f", "zip"}, route) {
+	lane, known := laneOf(route)
+	if err != nil || !known {
 		return errNoEntry
 	}
 	for _, q := range []*Quota{link.Quota, h.all} {
-		if !q.enter() {
-			return errBusy
+		if err := q.enter(r.Context(), lane); err != nil {
+			return err
 		}
-		defer q.leave()
+		defer q.leave(lane)
+	}
+	if _, err := h.Find(key); err != nil { // it may have ended during the wait
+		return err
 	}
 	c, err := link.Open(r.Context())
 	if err != nil {
@@ -157,18 +171,23 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request) error {
 		_, err := h.Find(key)
 		return err
 	}}
-	if route == "" || route == "d" {
+	switch lane {
+	case pageLane:
 		return h.servePage(w, r, key, link, c)
+	case thumbnailLane:
+		return h.serveThumbnail(w, r, key, c)
 	}
 	t, err := c.resolve(r.Context())
 	if err != nil {
 		return err
 	}
-	if route == "f" && len(names) > 0 && t.end().Type == unixfs.TypeDir && fromBrowser(r) { // see looksLikeFile
+	if route == "f" && len(names) > 0 && t.end().Type == unixfs.TypeDir && webpage.FromBrowser(r) { // see looksLikeFile
 		return h.servePage(w, r, key, link, c)
 	}
 	c.Path = t.path()
-	return c.download(w, r, t.end(), link.Live, linkChecksums{&h.checksums, key})
+	inline := route == "v" && t.end().Type == unixfs.TypeFile && inlineType(c.Name) != ""
+	return c.download(w, r, t.end(), delivery{live: link.Live, inline: inline, readAhead: h.all.readAhead(),
+		sums: linkChecksums{&h.checksums, key}, visits: link.Visits})
 }
 
 func explain(err error) *refusal {

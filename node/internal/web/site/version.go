@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/p2pnode/p2pnode/internal/content/webfile"
+	"github.com/p2pnode/p2pnode/internal/content/webpage"
 	"github.com/p2pnode/p2pnode/node/internal/web/zipfile"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
@@ -63,7 +64,7 @@ func (e edition) ranges(r *http.Request, live bool) ([]webfile.Range, error) {
 		return nil, errBadRange
 	case ifRange == e.tag(), strings.Contains(ifMatch, e.tag()), version == e.version():
 		return ranges, nil
-	case len(ranges) == 0 && fromBrowser(r): // its page is old, but it resumes only with the tag
+	case len(ranges) == 0 && webpage.FromBrowser(r): // its page is old, but it resumes only with the tag
 		return nil, nil
 	case version != "":
 		return nil, errChanged
@@ -74,6 +75,3 @@ func (e edition) ranges(r *http.Request, live bool) ([]webfile.Range, error) {
 	}
 	return nil, nil
 }
-
-// fromBrowser reports whether a person has followed a link. curl, wget and aria2 accept "*/*".
-func fromBrowser(r *http.Request) bool { return strings.Contains(r.Header.Get("Accept"), "text/html") }

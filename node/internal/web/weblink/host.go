@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ipfs/go-cid"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"golang.org/x/sync/semaphore"
@@ -37,8 +38,9 @@ type guest struct {
 
 type hosted struct {
 	ticket.Ticket
-	quota *site.Quota
-	date  time.Time
+	quota    *site.Quota
+	reporter *reporter
+	date     time.Time
 }
 
 // Host accepts the links of some senders from now on, and returns their handler, which visitors reach at origin.
@@ -84,7 +86,7 @@ func (s *server) lease(from peer.ID, request leaseRequest) error {
 		}
 		// These fields are unsigned. They could make the host dial any address, or join the public network.
 		t.Peer, t.Internet = peer.AddrInfo{ID: from}, false
-		links[keyOf(t.Secret, from)] = hosted{t, site.NewQuota(), time.Unix(request.Dates[t.Secret.ID()], 0)}
+		links[keyOf(t.Secret, from)] = hosted{t, site.NewQuota(), newReporter(s.o, t), time.Unix(request.Dates[t.Secret.ID()], 0)}
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -93,6 +95,7 @@ func (s *server) lease(from peer.ID, request leaseRequest) error {
 		if l, stays := links[key]; stays {
 			old.date = l.date // an upgraded sender brings it
 			links[key] = old
+			old.reporter.schedule()
 		}
 	}
 	g.links, g.until = links, time.Now().Add(leaseTime)
@@ -112,7 +115,7 @@ func (s *server) find(key string) (site.Link, error) {
 			return site.Link{}, site.ErrAway
 		default:
 			open := func(ctx context.Context) (site.Content, error) { return s.open(ctx, l.Ticket) }
-			return site.Link{Quota: l.quota, Expires: l.Expires, Date: l.date, Live: l.Live, Open: open}, nil
+			return site.Link{Quota: l.quota, Visits: &l.reporter.visits, Expires: l.Expires, Date: l.date, Live: l.Live, Open: open}, nil
 		}
 	}
 	return site.Link{}, unknown
@@ -125,5 +128,6 @@ func (s *server) open(ctx context.Context, t ticket.Ticket) (site.Content, error
 	}
 	c, err := s.o.Open(redial.WithPatience(ctx, redial.Patience{Limit: leaseTime, Resumed: true}), t)
 	c.Blocks, c.Remote = confined{c.Blocks, s, t}, true
+	c.Thumbnail = func(ctx context.Context, file cid.Cid) ([]byte, error) { return s.askThumbnail(ctx, t, file) }
 	return c, err
 }

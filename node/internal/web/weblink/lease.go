@@ -45,13 +45,14 @@ func newLease(host peer.ID) *lease { return &lease{host: host, turn: semaphore.N
 
 // AddHosted makes a link at a host, and returns its URL.
 func (s *Sender) AddHosted(ctx context.Context, secret ticket.Secret, host peer.ID, addr string) (string, error) {
-	if _, err := s.Renew(ctx, host, addr); err != nil { // a peer that refuses gets no ticket
-		return "", err
-	}
-	if err := s.Add(ctx, Record{Secret: secret, Created: time.Now(), Host: host, Addr: addr}); err != nil {
-		return "", err
-	}
 	origin, err := s.Renew(ctx, host, addr)
+	if err != nil { // a peer that refuses gets no ticket
+		return "", err
+	}
+	if err := s.Add(ctx, Record{Secret: secret, Created: time.Now(), Host: host, Addr: addr, Origin: origin}); err != nil {
+		return "", err
+	}
+	_, err = s.Renew(ctx, host, addr)
 	return origin + site.Path(keyOf(secret, s.o.Host.ID())), err
 }
 
@@ -154,7 +155,20 @@ func (s *Sender) send(ctx context.Context, l *lease, addr string) (origin string
 		return "", err
 	}
 	l.due, l.failures = time.Now().Add(renewInterval), 0
+	s.setOrigin(l.host, origin)
 	return origin, nil
+}
+
+// setOrigin keeps the listed links right when a host changes its name.
+func (s *Sender) setOrigin(host peer.ID, origin string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for name, r := range s.records {
+		if r.Host == host {
+			r.Origin = origin
+			s.records[name] = r
+		}
+	}
 }
 
 func (s *Sender) ask(ctx context.Context, l *lease) (origin string, err error) {

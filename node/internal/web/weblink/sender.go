@@ -20,6 +20,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
 	"github.com/p2pnode/p2pnode/node/internal/access/share"
 	"github.com/p2pnode/p2pnode/node/internal/web/site"
+	"github.com/p2pnode/p2pnode/node/internal/web/thumbnail"
 )
 
 // recordPrefix and a Record's name are its key in the state.
@@ -29,12 +30,15 @@ const recordPrefix = "/weblinks"
 type Record struct {
 	Secret  ticket.Secret `json:"secret"`
 	Created time.Time     `json:"created"`
-	First   time.Time     `json:"first,omitzero"` // if it was made again, the Created of the first time
-	Port    int           `json:"port,omitempty"` // of a link for the local network
-	Host    peer.ID       `json:"host,omitempty"` // of any other
-	Addr    string        `json:"addr,omitempty"` // of Host
+	First   time.Time     `json:"first,omitzero"`   // if it was made again, the Created of the first time
+	Port    int           `json:"port,omitempty"`   // of a link for the local network
+	Host    peer.ID       `json:"host,omitempty"`   // of any other
+	Addr    string        `json:"addr,omitempty"`   // of Host
+	Origin  string        `json:"origin,omitempty"` // at Host; release 0.3.0 stored none
 
-	quota *site.Quota
+	quota    *site.Quota
+	visits   *site.Visits // on the local network
+	reported []site.Visit // by Host
 }
 
 // name differs for each host of a ticket. For a local link it is the key.
@@ -49,9 +53,10 @@ func (r Record) stateKey() ds.Key {
 
 // Sender has the links of a node's own tickets. Its methods are safe for concurrent use.
 type Sender struct {
-	o       Options
-	added   chan struct{} // a token for Run
-	writing sync.Mutex    // held while a record is written
+	o          Options
+	added      chan struct{} // a token for Run
+	thumbnails *thumbnail.Maker
+	writing    sync.Mutex // held while a record is written
 
 	mu      sync.Mutex         // guards the following fields
 	records map[string]Record  // by name
@@ -61,12 +66,15 @@ type Sender struct {
 // OpenSender reads the links from the state.
 func OpenSender(ctx context.Context, o Options) (*Sender, error) {
 	s := &Sender{o: o, added: make(chan struct{}, 1), records: make(map[string]Record), leases: make(map[peer.ID]*lease)}
+	s.thumbnails = thumbnail.NewMaker()
 	records, err := Read(ctx, o.State)
 	for _, r := range records {
 		s.remember(r)
 	}
 	if o.Host != nil {
 		o.Host.SetStreamHandler(possessionProtocol, possession(o).Handler(s.provePossession))
+		o.Host.SetStreamHandler(reportProtocol, forHosts(s, s.takeReport))
+		o.Host.SetStreamHandler(thumbnailProtocol, forHosts(s, s.giveThumbnail))
 	}
 	return s, err
 }
@@ -110,7 +118,10 @@ func (s *Sender) Add(ctx context.Context, r Record) error {
 func (s *Sender) remember(r Record) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	r.quota = site.NewQuota()
+	old := s.records[r.name()]
+	r.quota = cmp.Or(old.quota, site.NewQuota())
+	r.visits = cmp.Or(old.visits, new(site.Visits))
+	r.reported = old.reported
 	s.records[r.name()] = r
 	if r.Host != "" && s.leases[r.Host] == nil {
 		s.leases[r.Host] = newLease(r.Host)
@@ -176,7 +187,11 @@ func (s *Sender) LocalHandler() http.Handler {
 		if !known || !valid || r.Host != "" {
 			return site.Link{}, site.ErrGone
 		}
-		open := func(ctx context.Context) (site.Content, error) { return s.o.Open(ctx, t) }
-		return site.Link{Quota: r.quota, Expires: t.Expires, Date: r.date(), Live: t.Live, Open: open}, nil
+		open := func(ctx context.Context) (site.Content, error) {
+			c, err := s.o.Open(ctx, t)
+			c.Thumbnail = s.makeThumbnail
+			return c, err
+		}
+		return site.Link{Quota: r.quota, Visits: r.visits, Expires: t.Expires, Date: r.date(), Live: t.Live, Open: open}, nil
 	}})
 }

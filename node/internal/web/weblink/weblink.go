@@ -57,6 +57,7 @@ const (
 
 // Options connect links to their node. All fields are required.
 type Options struct {
+	ID      peer.ID
 	State   ds.Datastore
 	Local   block.Getter // the stored blocks
 	Holders *holders.Holders
@@ -81,4 +82,6 @@ func keyOf(secret ticket.Secret, sender peer.ID) string {
 func Detach(h host.Host) {
 	h.RemoveStreamHandler(possessionProtocol)
 	h.RemoveStreamHandler(leaseProtocol)
+	h.RemoveStreamHandler(reportProtocol)
+	h.RemoveStreamHandler(thumbnailProtocol)
 }

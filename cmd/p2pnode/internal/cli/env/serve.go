@@ -90,8 +90,9 @@ func (a *Env) serveShares(ctx context.Context, b *Backend) error {
 	known := make(map[received]control.Receiver) // of each its state that was told last
 	out := make(map[string]bool)                 // CIDs that others could go on with alone
 	line := ""                                   // that is shown
+	links := linkWatch{Env: a, live: live}
 	for {
-		var now []string
+		now := links.look(ctx, b)
 		for s, err := range b.ServedShares(ctx) {
 			if ctx.Err() != nil {
 				return nil
@@ -111,7 +112,7 @@ func (a *Env) serveShares(ctx context.Context, b *Backend) error {
 					return err
 				}
 				known[key] = r
-				if !r.Done() {
+				if !r.Done() && !r.WebHost {
 					now = append(now, fmt.Sprintf("%s %d %%", shortPeer(r.Peer), r.Percent()))
 				}
 			}

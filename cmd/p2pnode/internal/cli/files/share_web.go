@@ -3,13 +3,17 @@ package files
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"net"
 	"net/url"
+	"slices"
+	"strings"
 
 	"github.com/spf13/pflag"
 
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/cli/env"
 	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/node"
 )
 
 // webFlags ask for a web link besides the ticket.
@@ -40,21 +44,36 @@ func (a *app) printTicket(ctx context.Context, b *env.Backend, result any, root 
 		return err
 	}
 	a.PrintQR(cmp.Or(root.Web, root.Ticket))
-	u, err := url.Parse(root.Web)
-	if root.Web == "" || err != nil {
-		return err
+	if root.Web == "" {
+		return nil
 	}
 	if !a.JSON { // also with --quiet, since the link is a result
 		a.Warn("to get it in a browser: %s", root.Web)
 	}
-	readers := "anyone who has it, and anyone who can watch this network's traffic,"
+	links, err := b.Links(ctx)
+	if err != nil {
+		return err
+	}
+	if i := slices.IndexFunc(links, func(l control.Link) bool { return l.URL == root.Web }); i >= 0 {
+		a.NoteAddresses(links[i].Others)
+	}
+	return a.noteReach(root.Web, w, "anyone who has the link, and to ")
+}
+
+// noteReach tells where a link works, and who can see its content. holders begins that list.
+func (a *app) noteReach(link string, w webFlags, holders string) error {
+	u, err := url.Parse(link)
+	if err != nil {
+		return err
+	}
+	readers := "anyone who can watch this network's traffic"
 	switch {
 	case w.via != "" && u.Scheme == "https":
-		readers = "anyone who has it, and the operator of " + u.Hostname() + ","
+		readers = "the operator of " + u.Hostname()
 	case w.via != "":
-		readers = "anyone who has it, the operator of " + u.Hostname() + ", and every network between there and the browser"
+		readers = "the operator of " + u.Hostname() + " and every network between there and the browser"
 	}
-	a.Note("the link is not end-to-end encrypted: %s can see the content", readers)
+	a.Note("the link is not end-to-end encrypted: the content is visible to %s", holders+readers)
 	switch {
 	case w.via != "":
 		a.Note("the link works while this node is online")
@@ -64,4 +83,40 @@ func (a *app) printTicket(ctx context.Context, b *env.Backend, result any, root 
 		a.Note("the link works on the local network only; if it does not open, allow TCP port %s in this machine's firewall", u.Port())
 	}
 	return nil
+}
+
+// linkKey returns the key in the address of a web link, or of a file below it. It is "" for any other text.
+func linkKey(text string) string {
+	_, rest, _ := strings.Cut(strings.ToLower(text), "/s/")
+	key, _, _ := strings.Cut(rest, "/")
+	if !strings.Contains(text, "://") && !strings.HasPrefix(text, "/s/") {
+		return ""
+	}
+	return key
+}
+
+// withdrawLink ends the ticket of a link, which may have any of its present or past addresses.
+func (a *app) withdrawLink(ctx context.Context, b *env.Backend, key string) error {
+	links, err := b.Links(ctx)
+	if err != nil {
+		return err
+	}
+	for _, l := range links {
+		if linkKey(l.URL) == key {
+			return a.withdraw(ctx, b, l.Ticket)
+		}
+	}
+	return fmt.Errorf("withdraw web link: %w", node.ErrNotShared)
+}
+
+// linkLines returns the fields with which shares ls shows a link.
+func linkLines(l control.Link) [][]string {
+	lines := [][]string{{" ", "link", l.URL}}
+	for _, other := range l.Others {
+		lines = append(lines, []string{"   ", "or", other})
+	}
+	for _, v := range l.Visits {
+		lines = append(lines, []string{"   ", env.DescribeVisit(v)})
+	}
+	return lines
 }

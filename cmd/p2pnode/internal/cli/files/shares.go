@@ -19,15 +19,20 @@ import (
 func sharesCommand(a *app) *cobra.Command {
 	ls := &cobra.Command{
 		Use:   "ls",
-		Short: "List shares, their tickets and their downloaders",
-		Long: "List shares. Each share is followed by its tickets, if it has several, and by its downloaders. A\n" +
-			"share marked legacy or public is served to any peer that knows its CID. A live share is listed\n" +
-			"by its key, followed by the CID of its newest version.",
+		Short: "List shares, their tickets, web links and downloaders",
+		Long: "List shares. Each share is followed by its tickets, if it has several, its web links and its\n" +
+			"downloaders. A share marked legacy or public is served to any peer that knows its CID. A live\n" +
+			"share is listed by its key, followed by the CID of its newest version.",
 		Args:        cobra.NoArgs,
 		Annotations: env.Reads(),
 		RunE: a.OnNode(func(ctx context.Context, b *env.Backend, _ []string) error {
+			links, err := b.Links(ctx)
+			if err != nil {
+				return err
+			}
 			return env.PrintEach(a.Env, b.Shares(ctx), func(s control.Share) error {
-				return a.printShare(ctx, b, s)
+				own := slices.DeleteFunc(slices.Clone(links), func(l control.Link) bool { return l.Cid != s.Cid })
+				return a.printShare(ctx, b, s, own)
 			})
 		}),
 	}
@@ -37,11 +42,11 @@ func sharesCommand(a *app) *cobra.Command {
 func sharesRmCommand(a *app) *cobra.Command {
 	var all bool
 	cmd := &cobra.Command{
-		Use:   "rm NAME|CID|TICKET… | --all",
+		Use:   "rm NAME|CID|TICKET|LINK… | --all",
 		Short: "Withdraw one ticket, or all tickets of a name or CID",
 		Long: "Withdraw tickets permanently. TICKET is a ticket, its ID from \"p2pnode shares ls\", or - to read\n" +
 			"tickets from standard input. Withdrawing the last ticket removes the content from this node,\n" +
-			"unless it is pinned. Receivers keep their copies.",
+			"unless it is pinned. Receivers keep their copies. A web LINK is withdrawn together with its ticket.",
 		Args:        cobra.ArbitraryArgs,
 		Annotations: env.Writes(),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -73,7 +78,7 @@ func sharesRmCommand(a *app) *cobra.Command {
 	return cmd
 }
 
-func (a *app) printShare(ctx context.Context, b *env.Backend, s control.Share) error {
+func (a *app) printShare(ctx context.Context, b *env.Backend, s control.Share, links []control.Link) error {
 	files, err := a.filesOf(ctx, b, cmp.Or(s.Version, s.Cid), s.InPlace)
 	if err != nil {
 		return err
@@ -81,8 +86,12 @@ func (a *app) printShare(ctx context.Context, b *env.Backend, s control.Share) e
 	item := struct {
 		control.Share
 		Files *node.InPlaceFiles `json:"files,omitempty"`
-	}{s, files}
+		Links []control.Link     `json:"links,omitempty"`
+	}{s, files, links}
 	fields := slices.Concat([]string{s.Cid, s.Name}, terms(s.Expires, s.Public, s.Legacy), placeField(files))
+	if len(links) > 0 {
+		fields = append(fields, "web")
+	}
 	if s.Version != "" {
 		fields = append(fields, "live at "+s.Version)
 	}
@@ -94,6 +103,9 @@ func (a *app) printShare(ctx context.Context, b *env.Backend, s control.Share) e
 		if len(s.Tickets) > 1 {
 			lines = append(lines, append([]string{" ", "ticket", t.ID, "from " + t.Created.Local().Format(time.DateTime)}, terms(t.Expires, t.Public, t.Legacy)...))
 		}
+	}
+	for _, l := range links {
+		lines = append(lines, linkLines(l)...)
 	}
 	for _, r := range s.Receivers {
 		fields := []string{" ", r.Peer, fmt.Sprintf("%d %%", r.Percent())}
@@ -145,8 +157,11 @@ func (a *app) shareRefs(args []string) (refs []string, err error) {
 	return refs, nil
 }
 
-// withdraw ends the ticket with an ID, all tickets of a CID, or failing that the tickets of a name.
+// withdraw ends the ticket with an ID or link, all tickets of a CID, or failing that the tickets of a name.
 func (a *app) withdraw(ctx context.Context, b *env.Backend, ref string) error {
+	if key := linkKey(ref); key != "" {
+		return a.withdrawLink(ctx, b, key)
+	}
 	end := b.Unshare
 	if ticket.IsID(ref) {
 		end = b.Withdraw
