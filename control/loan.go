@@ -9,6 +9,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/url"
 	"sync"
 	"time"
 
@@ -114,36 +115,42 @@ func (c *Client) lend(ctx context.Context) (files *fdpass.Conn, id string, err e
 		return nil, "", unreachable(ctx, routeLoan, err)
 	}
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
+	var header http.Header
 	if files, err = fdpass.New(conn); err != nil {
 		err = errNoLoan()
 	} else {
-		id, err = c.askForLoan(ctx, conn)
+		header, err = c.switchProtocols(ctx, conn, bufio.NewReader(conn), routeLoan, nil) // the daemon sends no more until it has a file
 	}
 	if err != nil {
 		conn.Close()
 		return nil, "", err
 	}
-	return files, id, nil
+	return files, header.Get(loanHeader), nil
 }
 
-func (c *Client) askForLoan(ctx context.Context, conn net.Conn) (id string, _ error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, c.base+pathPrefix+routeLoan, nil)
-	if err == nil {
-		err = req.Write(conn)
-	}
-	var resp *http.Response
-	if err == nil {
-		resp, err = http.ReadResponse(bufio.NewReader(conn), req) // the daemon sends no more until it has a file
-	}
+// switchProtocols calls a route that takes over its connection, and returns the answer's header.
+func (c *Client) switchProtocols(ctx context.Context, w io.Writer, r *bufio.Reader, route string, query url.Values) (http.Header, error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, c.base+pathPrefix+route, nil)
 	if err != nil {
-		return "", unreachable(ctx, routeLoan, err)
+		return nil, unreachable(ctx, route, err)
+	}
+	req.URL.RawQuery = query.Encode()
+	if c.token != "" {
+		req.Header.Set("Authorization", "Bearer "+c.token)
+	}
+	if err := req.Write(w); err != nil {
+		return nil, unreachable(ctx, route, err)
+	}
+	resp, err := http.ReadResponse(r, req)
+	if err != nil {
+		return nil, unreachable(ctx, route, err)
 	}
 	defer resp.Body.Close()
 	switch {
 	case resp.StatusCode == http.StatusSwitchingProtocols:
-		return resp.Header.Get(loanHeader), nil
+		return resp.Header, nil
 	case resp.Header.Get("Content-Type") == typeEvents:
-		return "", readEvents(resp.Body, nil, nil)
+		return nil, readEvents(resp.Body, nil, nil)
 	}
-	return "", foreignAnswer(routeLoan, resp)
+	return nil, foreignAnswer(route, resp)
 }

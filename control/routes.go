@@ -118,6 +118,8 @@ func (s *server) fileRoutes() []route {
 		// api_web.go
 		{"POST", "tickets/web", s.events(checked(s.webLink))},
 		{"GET", "links/ls", s.events(listed(s.links))},
+		// api_tunnel.go
+		{"POST", "links/tunnel", s.tunnel},
 	}
 }
 

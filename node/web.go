@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
 
 	"github.com/ipfs/go-cid"
@@ -106,23 +107,45 @@ func (n adapterAPI) IsLinkHost(p peer.ID, share cid.Cid) bool { return n.webLink
 // checks that the host serves this node, and returns its origin.
 func (n adapterAPI) AddHostedLink(ctx context.Context, text, addr string) (string, error) {
 	return admitCall(ctx, n.Node, "make web link", func(ctx context.Context) (string, error) {
-		host, err := p2phost.ParseAddr(addr)
-		switch {
-		case err != nil:
+		host, err := n.linkHost(addr)
+		if err != nil {
 			return "", err
-		case n.host == nil:
-			return "", ErrOffline
-		case host.ID == n.id:
-			return "", errors.New("a daemon cannot host its own links: share from a second repo, with --repo")
-		case text == "":
-			return n.webLinks.Renew(ctx, host.ID, addr)
+		}
+		if text == "" {
+			return n.webLinks.Renew(ctx, host, addr)
 		}
 		t, err := ticket.Parse(text)
 		if err != nil {
 			return "", err
 		}
-		return n.webLinks.AddHosted(ctx, t.Secret, host.ID, addr)
+		return n.webLinks.AddHosted(ctx, t.Secret, host, addr)
 	})
+}
+
+// linkHost returns the peer of a multiaddr, if this node can ask it to host links.
+func (n *Node) linkHost(addr string) (peer.ID, error) {
+	host, err := p2phost.ParseAddr(addr)
+	switch {
+	case err != nil:
+		return "", err
+	case n.host == nil:
+		return "", ErrOffline
+	case host.ID == n.id:
+		return "", errors.New("a daemon cannot host its own links: use a second repo, with --repo")
+	}
+	return host.ID, nil
+}
+
+// OpenTunnel has the host at a multiaddr serve a link for uploads, until the tunnel or the node is closed.
+func (n adapterAPI) OpenTunnel(ctx context.Context, key, addr string) (tunnel net.Conn, link string, err error) {
+	err = n.admit(ctx, "make web link", func(ctx context.Context) error {
+		host, err := n.linkHost(addr)
+		if err == nil {
+			tunnel, link, err = n.webLinks.OpenTunnel(ctx, key, host, addr)
+		}
+		return err
+	})
+	return tunnel, link, err
 }
 
 // HostLinks makes an online node the host of some senders' web links, and returns their handler, which visitors reach

@@ -5,7 +5,8 @@
 //  2. Plan. The tree and the disk give one action for each entry, or a conflict.
 //  3. Write. The staged files and the journal are synced, and then the files are renamed.
 //
-// A [Mirror] takes these steps for each version of a tree, and also deletes.
+// A [Mirror] takes these steps for each version of a tree, and also deletes. An [Inbox] takes single files from
+// strangers, and only creates.
 //
 // Invariants: no name or symbolic link, in the tree or on disk, causes a write outside the target. A file gets its
 // final name only when it is complete and synced. A file is replaced only if the journal lists its version.

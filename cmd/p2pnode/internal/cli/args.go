@@ -24,7 +24,7 @@ func unknownCommand(cmd *cobra.Command, name string) error {
 // synonyms maps the command names of other programs to the ones that do the same here.
 func synonyms() map[string]string {
 	return map[string]string{
-		"send": "share", "upload": "share", "receive": "get", "download": "get", "fetch": "get",
+		"send": "share", "upload": "share", "download": "get", "fetch": "get",
 		"start": "daemon", "run": "daemon", "serve": "daemon", "shutdown": "stop",
 		"list": "ls", "ls": "list", "show": "get", "remove": "rm", "delete": "rm", "new": "create", "join": "open",
 	}

@@ -94,7 +94,7 @@ func addCommands(root *cobra.Command, a *env.Env) {
 			}
 		}
 	}
-	section("send", "Send and receive files:", "share", "get", "follow")
+	section("send", "Send and receive files:", "share", "get", "receive", "follow")
 	section("transfers", "Manage transfers:", "shares", "downloads", "limit", "ui")
 	section("content", "Publish and read content:", "add", "cat", "ls", "pin", "car", "name", "key")
 	section("documents", "Edit documents together:", "doc", "card", "device", "keeper")

@@ -119,7 +119,7 @@ func (d *Daemon) open() error {
 			Gateway: d.gatewayURL,
 		},
 	}
-	d.page = &page{node: d.node, options: o}
+	d.page = &page{node: d.node, options: o, listen: d.config.Listen}
 	o.Page = d.page.open
 	l, err := control.Listen(d.dir)
 	if err != nil {

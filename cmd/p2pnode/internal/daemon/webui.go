@@ -4,7 +4,10 @@ import (
 	"crypto/rand"
 	"net"
 	"net/http"
+	"path/filepath"
 	"sync"
+
+	"github.com/adrg/xdg"
 
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/daemon/ui"
 	"github.com/p2pnode/p2pnode/control"
@@ -15,6 +18,7 @@ import (
 type page struct {
 	node    *node.Node
 	options control.Options
+	listen  []string // the node's setting
 
 	mu      sync.Mutex // guards the following
 	server  *http.Server
@@ -31,7 +35,8 @@ func (p *page) open() (string, error) {
 	}
 	o := p.options
 	o.Token = rand.Text()
-	h, err := ui.New(p.node, control.New(p.node, o), o.Token)
+	inbox := filepath.Join(xdg.UserDirs.Download, "p2pnode")
+	h, err := ui.New(p.node, control.New(p.node, o), ui.Options{Token: o.Token, Inbox: inbox, Listen: p.listen})
 	if err != nil {
 		return "", err
 	}

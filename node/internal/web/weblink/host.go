@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"strings"
 	"sync"
 	"time"
 
@@ -16,14 +17,16 @@ import (
 
 	"github.com/p2pnode/p2pnode/internal/net/redial"
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
+	"github.com/p2pnode/p2pnode/internal/transfer/webupload"
 	"github.com/p2pnode/p2pnode/node/internal/web/site"
 )
 
 // server is a host's side of the leases.
 type server struct {
-	o      Options
-	origin string
-	began  time.Time
+	o       Options
+	origin  string
+	began   time.Time
+	uploads *webupload.Host
 
 	mu     sync.RWMutex       // guards the guests' links and leases
 	guests map[peer.ID]*guest // fixed
@@ -31,9 +34,10 @@ type server struct {
 
 // guest is a sender that the operator has listed.
 type guest struct {
-	proofs *semaphore.Weighted // see possession.go
-	links  map[string]hosted   // by key; nil before the first lease
-	until  time.Time           // the end of the lease
+	proofs  *semaphore.Weighted // see possession.go
+	tunnels *semaphore.Weighted // see tunnel.go
+	links   map[string]hosted   // by key; nil before the first lease
+	until   time.Time           // the end of the lease
 }
 
 type hosted struct {
@@ -45,16 +49,24 @@ type hosted struct {
 
 // Host accepts the links of some senders from now on, and returns their handler, which visitors reach at origin.
 func Host(o Options, origin string, senders []peer.ID, bytesPerSec int64) http.Handler {
-	s := &server{o: o, origin: origin, began: time.Now(), guests: make(map[peer.ID]*guest)}
+	s := &server{o: o, origin: origin, began: time.Now(), uploads: webupload.NewHost(), guests: make(map[peer.ID]*guest)}
 	for _, id := range senders {
-		s.guests[id] = &guest{proofs: semaphore.NewWeighted(proofsMax)}
+		s.guests[id] = &guest{proofs: semaphore.NewWeighted(proofsMax), tunnels: semaphore.NewWeighted(tunnelsMax)}
 	}
 	o.Host.SetStreamHandler(leaseProtocol, func(stream network.Stream) {
 		if err := s.answer(stream); err != nil {
 			_ = stream.Reset()
 		}
 	})
-	return site.New(site.Options{Find: s.find, Origin: origin, BytesPerSec: bytesPerSec})
+	o.Host.SetStreamHandler(tunnelProtocol, s.carry)
+	downloads := site.New(site.Options{Find: s.find, Origin: origin, BytesPerSec: bytesPerSec})
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if strings.HasPrefix(r.URL.Path, webupload.Prefix) {
+			s.uploads.ServeHTTP(w, r)
+			return
+		}
+		downloads.ServeHTTP(w, r)
+	})
 }
 
 func (s *server) answer(stream network.Stream) error {

@@ -6,7 +6,8 @@
 // lease ends. The same message thus adds and withdraws links, restores them after a restart, and keeps a connection
 // open through the sender's NAT.
 //
-// Read sender.go first, then lease.go and host.go for the two sides of a lease.
+// Read sender.go first, then lease.go and host.go for the two sides of a lease. A host also reports visits (report.go),
+// asks for thumbnails (thumbnail.go), and carries links for uploads (tunnel.go).
 //
 // Invariant: no link outlives its ticket by more than leaseTime, even if the ticket was withdrawn offline.
 package weblink
@@ -83,5 +84,6 @@ func Detach(h host.Host) {
 	h.RemoveStreamHandler(possessionProtocol)
 	h.RemoveStreamHandler(leaseProtocol)
 	h.RemoveStreamHandler(reportProtocol)
+	h.RemoveStreamHandler(tunnelProtocol)
 	h.RemoveStreamHandler(thumbnailProtocol)
 }

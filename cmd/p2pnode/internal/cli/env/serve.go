@@ -86,10 +86,9 @@ type received struct {
 func (a *Env) serveShares(ctx context.Context, b *Backend) error {
 	tick := time.NewTicker(receiversInterval)
 	defer tick.Stop()
-	live := !a.Quiet && !a.JSON && a.progress == "auto" && a.canDraw()
+	live := a.showsLine()
 	known := make(map[received]control.Receiver) // of each its state that was told last
 	out := make(map[string]bool)                 // CIDs that others could go on with alone
-	line := ""                                   // that is shown
 	links := linkWatch{Env: a, live: live}
 	for {
 		now := links.look(ctx, b)
@@ -117,11 +116,7 @@ func (a *Env) serveShares(ctx context.Context, b *Backend) error {
 				}
 			}
 		}
-		if next := strings.Join(now[:min(len(now), sourcesShown)], ", "); live && next != line {
-			line = next
-			a.clear(live)
-			fmt.Fprint(a.Stderr, line)
-		}
+		a.ShowLine(now)
 		if _, left, err := b.FirstShares(ctx, 0); err == nil && left == 0 {
 			a.Note("no shares are left")
 			return nil
@@ -155,6 +150,18 @@ func (a *Env) tellReceiver(s control.Share, r, before control.Receiver, live boo
 		a.Note("%s fetches %s", shortPeer(r.Peer), ShareName(s))
 	}
 	return nil
+}
+
+func (a *Env) showsLine() bool { return !a.Quiet && !a.JSON && a.progress == "auto" && a.canDraw() }
+
+// ShowLine replaces a terminal's line of running transfers. Without any, it makes room for a note.
+func (a *Env) ShowLine(transfers []string) {
+	if !a.showsLine() {
+		return
+	}
+	const widthMax = 79 // a line that wraps cannot be cleared
+	a.clear(true)
+	fmt.Fprintf(a.Stderr, "%.*s", widthMax, strings.Join(transfers[:min(len(transfers), sourcesShown)], ", "))
 }
 
 // clear makes room for a note where a line is live.

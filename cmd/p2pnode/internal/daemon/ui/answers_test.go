@@ -27,7 +27,7 @@ func fullPage(t *testing.T) *ui.Page {
 	n, err := node.Open(t.Context(), node.Options{Offline: true, Store: fullStore{blockstore.NewMem()}})
 	must(t, err)
 	t.Cleanup(func() { n.Close() })
-	page, err := ui.New(n, control.New(n, control.Options{Token: "token"}), "token")
+	page, err := ui.New(n, control.New(n, control.Options{Token: "token"}), ui.Options{Token: "token"})
 	must(t, err)
 	return page
 }

@@ -9,11 +9,15 @@
 package ui
 
 import (
+	"context"
 	"embed"
 	"io"
 	"io/fs"
+	"net"
 	"net/http"
 
+	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/uploadlink"
+	"github.com/p2pnode/p2pnode/internal/adapter"
 	"github.com/p2pnode/p2pnode/internal/doc/mirrorcache"
 	"github.com/p2pnode/p2pnode/node"
 )
@@ -32,16 +36,29 @@ type Page struct {
 	tokens    keys[string]
 	token     string
 	downloads *downloads
+	inbox     *inbox
 }
 
-// New makes the page of a node whose control API demands token. Close must be called.
-func New(n *node.Node, api http.Handler, token string) (*Page, error) {
+// Options configure a page.
+type Options struct {
+	Token  string   // that the control API demands
+	Inbox  string   // the folder for uploads from other browsers
+	Listen []string // the node's setting
+}
+
+// New makes the page of a node and its control API. Close must be called.
+func New(n *node.Node, api http.Handler, o Options) (*Page, error) {
 	page, err := fs.Sub(files, "page")
 	if err != nil {
 		return nil, err
 	}
+	token := o.Token
+	in := &inbox{state: inboxState{Folder: o.Inbox}, options: uploadlink.Options{Dir: o.Inbox, Listen: o.Listen}}
+	in.options.Tunnel = func(ctx context.Context, key, via string) (net.Conn, string, error) {
+		return adapter.Of(n).OpenTunnel(ctx, key, via)
+	}
 	mux := http.NewServeMux()
-	p := &Page{Handler: mux, token: token, downloads: &downloads{node: n}}
+	p := &Page{Handler: mux, token: token, downloads: &downloads{node: n}, inbox: in}
 	uploads, saves, docs := &answers{token: token}, &saves{node: n}, documents{n, new(mirrorcache.Cache)}
 	mux.Handle("/api/", uploads.record(api))
 	mux.HandleFunc("GET /answer/{id}", uploads.serve)
@@ -55,6 +72,9 @@ func New(n *node.Node, api http.Handler, token string) (*Page, error) {
 	mux.Handle("POST /ui/downloads/ls", route(token, p.downloads.list))
 	mux.Handle("POST /ui/downloads/rm", route(token, p.downloads.remove))
 	mux.Handle("POST /ui/downloads/retry", route(token, p.downloads.retry))
+	mux.Handle("POST /ui/inbox/start", route(token, in.start))
+	mux.Handle("POST /ui/inbox/state", route(token, in.read))
+	mux.Handle("POST /ui/inbox/end", route(token, in.end))
 	mux.Handle("POST /ui/doc/outline", route(token, docs.outline))
 	mux.Handle("POST /ui/doc/sync", route(token, docs.sync))
 	static := http.FileServerFS(page)
@@ -72,8 +92,11 @@ func New(n *node.Node, api http.Handler, token string) (*Page, error) {
 // Link returns a path, with a new key, that opens the page once.
 func (p *Page) Link() string { return "/#" + p.tokens.issue(p.token) }
 
-// Close ends the page's downloads and waits for them.
-func (p *Page) Close() { p.downloads.close() }
+// Close ends the page's downloads and its link for uploads, and waits for them.
+func (p *Page) Close() {
+	p.downloads.close()
+	p.inbox.close()
+}
 
 func (p *Page) redeem(w http.ResponseWriter, r *http.Request) {
 	token, ok := p.tokens.use(bearer(r))

@@ -15,7 +15,7 @@ import (
 // below /api/ is the API's.
 func TestHandler(t *testing.T) {
 	api := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { io.WriteString(w, "api "+r.URL.Path) })
-	h, err := ui.New(nil, api, "token")
+	h, err := ui.New(nil, api, ui.Options{Token: "token"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -38,7 +38,7 @@ func TestHandler(t *testing.T) {
 }
 
 func TestRoutesNeedTokenOrKey(t *testing.T) {
-	page, err := ui.New(nil, http.NotFoundHandler(), "token")
+	page, err := ui.New(nil, http.NotFoundHandler(), ui.Options{Token: "token"})
 	must(t, err)
 	for _, route := range []string{"POST /ui/save", "POST /ui/describe", "POST /ui/qr", "POST /ui/sensitive", "POST /ui/downloads/add", "POST /ui/downloads/ls",
 		"POST /ui/downloads/rm", "POST /ui/downloads/retry", "POST /ui/doc/outline", "POST /ui/doc/sync", "GET /save/KEY"} {
@@ -52,7 +52,7 @@ func TestRoutesNeedTokenOrKey(t *testing.T) {
 }
 
 func TestKeyWorksOnce(t *testing.T) {
-	page, err := ui.New(nil, http.NotFoundHandler(), "secret")
+	page, err := ui.New(nil, http.NotFoundHandler(), ui.Options{Token: "secret"})
 	must(t, err)
 	opens := func(link string) bool {
 		w, r := httptest.NewRecorder(), httptest.NewRequest("POST", "/token", nil)

@@ -6,7 +6,7 @@ import { percent } from "./format.js";
 import { refreshHealth } from "./node.js";
 import { refreshPins } from "./pins.js";
 import { refreshShares, showShare } from "./shares.js";
-import { chosen, dropped } from "./sources.js";
+import { bundle, chosen, dropped } from "./sources.js";
 import { upload } from "./upload.js";
 import { go, view } from "./views.js";
 
@@ -47,7 +47,7 @@ async function warningOf(paths, zone) {
   return names && `Includes ${names}, which may contain secrets. ${zone.undo} if that is a mistake.`;
 }
 
-async function perform(job, terms, alone) {
+async function perform(job, terms) {
   const { name } = job.source;
   try {
     const content = await job.source.read();
@@ -58,7 +58,7 @@ async function perform(job, terms, alone) {
     job.note = `${warning} ${without}`.trim();
     if (!job.note) jobs.delete(job);
     draw();
-    if (added.ticket && alone && !job.note && idle()) await showShare(added.cid, added);
+    if (added.ticket && !job.note && idle()) await showShare(added.cid, added);
   } catch (e) {
     job.error = e;
     draw();
@@ -67,10 +67,11 @@ async function perform(job, terms, alone) {
 
 function add(zone, sources) {
   const terms = zone.terms(); // read once: a later click must not change the terms of files that still wait
-  for (const source of sources) {
+  const together = zone === sending && sources.length > 1;
+  for (const source of together ? [bundle(sources)] : sources) {
     const job = { id: crypto.randomUUID(), zone, source, stop: new AbortController() };
     jobs.add(job);
-    queue = queue.then(() => perform(job, terms, sources.length === 1));
+    queue = queue.then(() => perform(job, terms));
   }
   queue.then(refreshHealth);
   draw();

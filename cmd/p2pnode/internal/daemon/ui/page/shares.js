@@ -9,6 +9,7 @@ import { poll } from "./poll.js";
 import { showTicket } from "./ticket.js";
 
 export let shares = [];
+export let links = [];
 
 async function withdraw(t, name) {
   const rest = t.share.tickets.length > 1 ? "The other tickets for this content keep working." : "This node deletes its copy unless it is pinned.";
@@ -26,11 +27,12 @@ function ticketRow(t) {
     newest && button("Show", name, async () => showShare(cid, await get("shares/ticket", { ref: cid }))),
     button("Withdraw", name, () => withdraw(t, name)),
   ), more(folder && "Folder", t.share.version && "live", size(t.share.size), t.expires ? `expires ${when(t.expires)}` : "never expires", t.internet && "internet",
-    (t.public || t.legacy) && "readable by CID", tickets.length > 1 && `issued ${when(t.created)}`));
+    links.some((l) => l.ticket_id === t.id) && "web link", (t.public || t.legacy) && "readable by CID", tickets.length > 1 && `issued ${when(t.created)}`));
 }
 
 export const refreshShares = poll("shares", 2, async () => {
   ({ items: shares } = await get("shares/ls"));
+  ({ items: links } = await get("links/ls"));
   const tickets = shares.flatMap((share) => (share.tickets ?? []).map((t) => ({ ...t, share }))).sort(newestFirst);
   list("shares", tickets, ticketRow, "Tickets for what you send appear here.");
 });

@@ -2,11 +2,12 @@
 import { Failure } from "./api.js";
 import { tar } from "./tar.js";
 
-const fileSource = (file) => ({ name: file.name, read: async () => ({ body: file, paths: [file.name] }) });
+const fileSource = (file) => ({ name: file.name, file, read: async () => ({ body: file, paths: [file.name] }) });
 
 // folderSource leaves out repos, as p2pnode add does, since each holds a node's private key.
 const folderSource = (name, list) => ({
   name,
+  list,
   async read() {
     const entries = await list();
     const paths = new Set(entries.map((e) => e.path));
@@ -16,6 +17,20 @@ const folderSource = (name, list) => ({
     const kept = entries.filter((e) => !repos.some((dir) => `${e.path}/`.startsWith(dir)));
     return { body: tar([{ path: "." }, ...kept]), folder: true, repos, paths: kept.filter((e) => e.file).map((e) => `${name}/${e.path}`) };
   },
+});
+
+// bundle is one folder of several sources. A name that repeats gets a number.
+export const bundle = (sources) => folderSource(`${sources[0].name} and ${sources.length - 1} more`, async () => {
+  const taken = new Set();
+  const entries = [];
+  for (const { name, file, list } of sources) {
+    let path = name;
+    for (let number = 2; taken.has(path); number++) path = name.replace(/(\.[^.]*)?$/, ` (${number})$1`);
+    taken.add(path);
+    entries.push({ path, file });
+    for (const e of file ? [] : await list()) entries.push({ path: `${path}/${e.path}`, file: e.file });
+  }
+  return entries;
 });
 
 async function walk(directory, prefix, entries) {

@@ -1,5 +1,5 @@
 // The dialog that shows a ticket or its web link: its QR code, its text, and where it works.
-import { ask, post } from "./api.js";
+import { ask, get, post } from "./api.js";
 import { at, facts, h, patch } from "./dom.js";
 import { copy, onSubmit, showError } from "./feedback.js";
 
@@ -29,12 +29,13 @@ async function show(kind, text, list) {
 async function showLink(ticket, expires) {
   const via = at("web-host").value.trim();
   const { url } = await post("tickets/web", { ticket, via });
+  const others = (await get("links/ls")).items.find((l) => l.url === url)?.others;
   if (at("ticket-text").value !== ticket) return; // the dialog shows another ticket by now
   const { hostname, port, protocol } = new URL(url);
   const local = ["127.0.0.1", "[::1]"].includes(hostname) ? reach.loopback : `In this local network only. The firewall must allow TCP port ${port}.`;
   const readers = ["Anyone who has the link", via && `the operator of ${hostname}`, protocol === "http:" && "anyone who can watch the network's traffic"];
   await show("Link", url, {
-    Works: via ? "Anywhere, while this node is online." : local, Expires: expires,
+    Works: via ? "Anywhere, while this node is online." : local, "Other networks": others?.join(" "), Expires: expires,
     Privacy: `Not end-to-end encrypted. ${readers.filter(Boolean).join(", and ")}, can see the content.`,
   });
   at("web-link").hidden = true;
@@ -51,6 +52,13 @@ export async function showTicket({ ticket, route = {}, name, expires, grants, co
   at("web-link").hidden = !linkable;
   showError(at("web-link"));
   onSubmit("web-link", () => showLink(ticket, expires));
+  if (!dialog.open) dialog.showModal();
+}
+
+export async function showUploadLink(name, { web, others }, terms) {
+  await show("Link", web, { ...terms, "Other networks": others?.join(" "), Privacy: "Not end-to-end encrypted. The link cannot read or list any file." });
+  at("ticket-title").textContent = name;
+  at("web-link").hidden = true;
   if (!dialog.open) dialog.showModal();
 }
 

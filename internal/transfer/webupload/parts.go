@@ -1,0 +1,225 @@
+package webupload
+
+import (
+	"bufio"
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/http"
+	"os"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/dustin/go-humanize"
+
+	"github.com/p2pnode/p2pnode/internal/content/webpage"
+	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
+	"github.com/p2pnode/p2pnode/internal/transfer/extract"
+)
+
+// An upload has two files in the stage: its part, and a note of how many bytes of it were synced. After a crash it
+// continues at that length. A note without a part means that the file was delivered, so no file arrives twice.
+const (
+	partSuffix = ".part"
+	noteSuffix = ".length"
+)
+
+const (
+	// idleMax is how long an interrupted upload waits for its sender.
+	idleMax = time.Hour
+	// writeSize is how many bytes go to the disk at once.
+	writeSize = 128 << 10
+)
+
+// Progress is the state of an unfinished upload.
+type Progress struct {
+	Visitor  string `json:"visitor"`
+	Path     string `json:"path"`
+	Size     int64  `json:"size"`     // bytes; -1 if unknown
+	Received int64  `json:"received"` // bytes
+}
+
+// An upload is changed only by the request that holds it, which may therefore read it without the lock.
+type upload struct {
+	Progress
+	name      string
+	delivered bool
+	used      time.Time
+
+	interrupt func()        // of its holder; nil without one
+	released  chan struct{} // closed when the holder leaves
+}
+
+// parts keeps the uploads of a link within its limits.
+type parts struct {
+	o     Options
+	inbox *extract.Inbox
+
+	mu      sync.Mutex         // guards the following fields, and the uploads
+	uploads map[string]*upload // by name, with the delivered ones
+	size    int64              // bytes of all
+}
+
+func openParts(inbox *extract.Inbox, o Options) (*parts, error) {
+	s := &parts{o: o, inbox: inbox, uploads: make(map[string]*upload)}
+	entries, err := fs.ReadDir(inbox.Stage.FS(), ".")
+	for _, e := range entries {
+		suffix := path.Ext(e.Name())
+		u := &upload{name: strings.TrimSuffix(e.Name(), suffix), used: time.Now()}
+		if (suffix != partSuffix && suffix != noteSuffix) || s.uploads[u.name] != nil {
+			continue
+		}
+		note, _ := inbox.Stage.ReadFile(u.name + noteSuffix)
+		u.Received, _ = strconv.ParseInt(string(note), 10, 64) // a lost note costs only a new start
+		_, missing := inbox.Stage.Lstat(u.name + partSuffix)
+		u.delivered = errors.Is(missing, fs.ErrNotExist)
+		s.uploads[u.name] = u
+		s.size += u.Received
+	}
+	return s, err
+}
+
+// acquire makes a request the holder of a piece's upload, until release. It interrupts an earlier holder, whose
+// connection has probably died without a sign.
+func (s *parts) acquire(r request, p piece) (*upload, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	u := s.uploads[p.Part]
+	for u != nil && u.interrupt != nil {
+		u.interrupt()
+		released := u.released
+		s.mu.Unlock()
+		<-released
+		s.mu.Lock()
+		u = s.uploads[p.Part]
+	}
+	if u == nil && len(s.uploads) >= s.o.FilesMax {
+		return nil, say(http.StatusRequestEntityTooLarge, "This link takes no more than %d files.", s.o.FilesMax)
+	}
+	if u == nil {
+		u = &upload{name: p.Part}
+		s.uploads[u.name] = u
+	}
+	u.Visitor, u.Path, u.Size = webpage.Visitor(r.Request), p.shortPath(), p.size
+	u.interrupt, u.released = r.body.interrupt, make(chan struct{})
+	return u, nil
+}
+
+func (s *parts) release(u *upload) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	u.interrupt, u.used = nil, time.Now()
+	close(u.released)
+}
+
+func (s *parts) finish(u *upload) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	u.delivered = true
+}
+
+// discard deletes a held upload, unless it was delivered. A file that resists goes with the stage.
+func (s *parts) discard(u *upload) {
+	if u.delivered {
+		return
+	}
+	if err := s.inbox.Stage.Remove(u.name + noteSuffix); err == nil || errors.Is(err, fs.ErrNotExist) {
+		_ = s.inbox.Stage.Remove(u.name + partSuffix)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.size -= u.Received
+	delete(s.uploads, u.name)
+}
+
+// write appends a piece to a held upload. The bytes that came before errStalled are kept too.
+func (s *parts) write(u *upload, p piece) error {
+	if err := s.grow(u, 0); err != nil {
+		return err
+	}
+	flag := os.O_WRONLY | outfile.LargeFile
+	if u.Received == 0 { // a part that the user has deleted must not come back as zeros
+		flag |= os.O_CREATE | os.O_TRUNC
+	}
+	f, err := s.inbox.Stage.OpenFile(u.name+partSuffix, flag, 0o600)
+	if err != nil {
+		return err
+	}
+	buffer := bufio.NewWriterSize(appender{s, u, f}, writeSize)
+	_, unread := buffer.ReadFrom(p.content)
+	if err := cmp.Or(buffer.Flush(), outfile.Sync(f), f.Close()); err != nil {
+		return err
+	}
+	return cmp.Or(s.writeNote(u), unread)
+}
+
+// writeNote overwrites in place, since a crash between truncating and writing would lose the whole upload.
+func (s *parts) writeNote(u *upload) error {
+	f, err := s.inbox.Stage.OpenFile(u.name+noteSuffix, os.O_WRONLY|os.O_CREATE, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = fmt.Fprintf(f, "%019d", u.Received)
+	return cmp.Or(err, f.Close())
+}
+
+// grow counts more bytes of an upload, if they and its announced rest fit. An announcement reserves nothing, since it
+// costs a stranger nothing.
+func (s *parts) grow(u *upload, size int64) error {
+	need := max(size, u.Size-u.Received)
+	hasRoom := s.inbox.HasRoom(need)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch {
+	case u.Size != unknownSize && u.Received+size > u.Size:
+		return errMalformed
+	case need > s.o.SizeMax-s.size:
+		return say(http.StatusRequestEntityTooLarge, "This link takes no more than %s in all.", humanize.Bytes(uint64(s.o.SizeMax)))
+	case !hasRoom:
+		return errFull
+	}
+	u.Received += size
+	s.size += size
+	return nil
+}
+
+type appender struct {
+	parts  *parts
+	upload *upload
+	file   *os.File
+}
+
+func (a appender) Write(p []byte) (int, error) {
+	offset := a.upload.Received
+	if err := a.parts.grow(a.upload, int64(len(p))); err != nil {
+		return 0, err
+	}
+	return a.file.WriteAt(p, offset)
+}
+
+func (s *parts) sweep() (unfinished []Progress) {
+	var abandoned []*upload
+	s.mu.Lock()
+	for _, u := range s.uploads {
+		switch {
+		case u.delivered:
+		case u.interrupt == nil && time.Since(u.used) > idleMax:
+			u.interrupt, u.released = func() {}, make(chan struct{})
+			abandoned = append(abandoned, u)
+		case u.Path != "": // after a crash, the path is known only when its sender returns
+			unfinished = append(unfinished, u.Progress)
+		}
+	}
+	s.mu.Unlock()
+	for _, u := range abandoned {
+		s.discard(u)
+		s.release(u)
+	}
+	slices.SortFunc(unfinished, func(a, b Progress) int { return cmp.Compare(a.Path, b.Path) })
+	return unfinished
+}

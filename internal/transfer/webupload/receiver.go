@@ -1,0 +1,184 @@
+package webupload
+
+import (
+	"cmp"
+	"crypto/subtle"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/dustin/go-humanize"
+
+	"github.com/p2pnode/p2pnode/internal/content/webpage"
+	"github.com/p2pnode/p2pnode/internal/transfer/extract"
+)
+
+// textShownMax is how many bytes of a text an Event has. Its file has all.
+const textShownMax = 4 << 10
+
+// Options are the terms of a link. All fields are required.
+type Options struct {
+	Key      string // in lower case
+	Expires  time.Time
+	SizeMax  int64 // bytes of all files together
+	FilesMax int
+	// Report is called for each file that has arrived or was refused, from several goroutines.
+	Report func(Event)
+}
+
+// An Event is the end of an upload.
+type Event struct {
+	Visitor string `json:"visitor"`
+	Path    string `json:"path"` // below the folder; after an error, as the visitor has named it
+	Size    int64  `json:"size"` // bytes
+	Text    string `json:"text,omitempty"`
+	Error   string `json:"error,omitempty"`
+}
+
+// A Receiver serves one link, and writes its uploads to an inbox.
+type Receiver struct {
+	http.Handler
+	o     Options
+	inbox *extract.Inbox
+	parts *parts
+}
+
+// NewReceiver continues with the uploads in the inbox's stage.
+func NewReceiver(inbox *extract.Inbox, o Options) (_ *Receiver, err error) {
+	rc := &Receiver{o: o, inbox: inbox}
+	rc.Handler = newHandler(rc.respond)
+	rc.parts, err = openParts(inbox, o)
+	return rc, err
+}
+
+func (rc *Receiver) respond(r request) answer {
+	if subtle.ConstantTimeCompare([]byte(r.key), []byte(rc.o.Key)) != 1 || time.Now().After(rc.o.Expires) {
+		return errGone
+	}
+	switch {
+	case r.Method == http.MethodPut, r.Method == http.MethodDelete:
+		return rc.respondToPiece(r)
+	case r.path != "":
+		return errMethod
+	case r.Method == http.MethodPost:
+		return rc.respondToForm(r)
+	case r.Method == http.MethodGet, r.Method == http.MethodHead:
+		return say(http.StatusOK, "This link takes up to %s until %s.",
+			humanize.Bytes(uint64(rc.o.SizeMax)), rc.o.Expires.UTC().Format("2 January 2006, 15:04 UTC"))
+	}
+	return errMethod
+}
+
+func (rc *Receiver) respondToPiece(r request) answer {
+	p, err := parsePiece(r)
+	if err != nil {
+		return explain(err)
+	}
+	if r.Method == http.MethodPut {
+		return rc.take(r, p)
+	}
+	u, err := rc.parts.acquire(r, p)
+	if err != nil {
+		return explain(err)
+	}
+	rc.parts.discard(u)
+	rc.parts.release(u)
+	return say(http.StatusOK, "The upload is cancelled.")
+}
+
+func (rc *Receiver) respondToForm(r request) answer {
+	files := 0
+	err := readForm(r, func(p piece) error {
+		if a := rc.take(r, p); a.status != http.StatusCreated {
+			return a
+		}
+		files++
+		return nil
+	})
+	switch {
+	case files == 0:
+		return explain(cmp.Or[error](err, errEmpty))
+	case err != nil:
+		refusal := explain(err)
+		return say(refusal.status, "%s Files that arrived before: %d.", refusal.text, files)
+	case files == 1:
+		return say(http.StatusOK, "Your file has arrived.")
+	}
+	return say(http.StatusOK, "All %d files have arrived.", files)
+}
+
+// take stores a piece, and reports a refusal to the owner.
+func (rc *Receiver) take(r request, p piece) answer {
+	a, err := rc.store(r, p)
+	if err != nil {
+		a = explain(err)
+		if a != errDisk { // whose cause only the owner may read
+			err = a
+		}
+		rc.o.Report(Event{Visitor: webpage.Visitor(r.Request), Path: p.shortPath(), Error: err.Error()})
+	}
+	return a
+}
+
+// store appends a piece, and delivers its file if that is then whole. After an error nothing of the file is left.
+func (rc *Receiver) store(r request, p piece) (answer, error) {
+	if err := extract.CheckArrival(p.Path); err != nil {
+		return answer{}, err
+	}
+	u, err := rc.parts.acquire(r, p)
+	if err != nil {
+		return answer{}, err
+	}
+	defer rc.parts.release(u)
+	arrived := answer{http.StatusCreated, "The file has arrived.", max(p.size, 0)}
+	switch {
+	case u.delivered: // the first answer was lost
+		return arrived, nil
+	case p.offset != u.Received:
+		return answer{http.StatusConflict, "Continue at another offset.", u.Received}, nil
+	}
+	err = rc.parts.write(u, p)
+	switch {
+	case errors.Is(err, errStalled) && p.resumable:
+		return errStalled, nil
+	case err == nil && u.Received < p.size:
+		return answer{http.StatusAccepted, "Send the next piece.", u.Received}, nil
+	case err == nil:
+		err = rc.deliver(u, p)
+	}
+	if err != nil {
+		rc.parts.discard(u)
+	}
+	return arrived, err
+}
+
+func (rc *Receiver) deliver(u *upload, p piece) (err error) {
+	e := Event{Visitor: u.Visitor, Size: u.Received}
+	p.Part += partSuffix
+	if p.isText {
+		e.Text = rc.readText(p.Part)
+	}
+	if e.Path, err = rc.inbox.Deliver(p.Arrival); err != nil {
+		return err
+	}
+	rc.parts.finish(u)
+	rc.o.Report(e)
+	return nil
+}
+
+// readText returns the beginning of a part. Deliver reports one that cannot be read.
+func (rc *Receiver) readText(part string) string {
+	f, err := rc.inbox.Stage.Open(part)
+	if err != nil {
+		return ""
+	}
+	defer f.Close()
+	text, _ := io.ReadAll(io.LimitReader(f, textShownMax))
+	return strings.ToValidUTF8(string(text), "")
+}
+
+// Sweep deletes the uploads that their senders have abandoned, and returns the progress of the others, by path.
+func (rc *Receiver) Sweep() []Progress { return rc.parts.sweep() }
