@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"crypto/subtle"
 	"errors"
-	"fmt"
 	"io"
 	"net/http"
 	"strings"
