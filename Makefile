@@ -127,7 +127,7 @@ bench-crdt:
 	$(GO) run ./testground/internal/bench/crdt -private -n 9
 
 # Web links at full size, as root on Linux. It needs 20 GiB of disk, and Debian's chromium, firefox-esr, curl, caddy,
-# unzip, 7zip and python3. Screenshots go to dist/web.
+# nginx, wget, aria2, ffmpeg, unzip, 7zip and python3. Screenshots go to dist/web.
 .PHONY: web
 web:
 	$(GO) build -o dist/web/ ./cmd/p2pnode

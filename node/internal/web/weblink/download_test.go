@@ -124,7 +124,7 @@ func TestTypesNamesAndOrder(t *testing.T) {
 		if got := m.get(200, link+"f/Ü%201").Header().Get("Content-Disposition"); got != `attachment; filename="_ 1"; filename*=UTF-8''%C3%9C%201` {
 			w.Error(got)
 		}
-		page := m.get(200, link).Body.String()
+		_, page, _ := strings.Cut(m.get(200, link).Body.String(), `class="card rows"`) // the gallery comes before
 		if strings.Index(page, "a.js") > strings.Index(page, "Part 2") || strings.Index(page, "Part 2") > strings.Index(page, "Part 10") {
 			w.Errorf("wrong order in %s", page)
 		}

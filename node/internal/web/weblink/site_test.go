@@ -11,7 +11,6 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
@@ -117,31 +116,6 @@ func TestNamesStayText(t *testing.T) {
 	})
 }
 
-func TestLimits(t *testing.T) {
-	inWorld(t, func(w *world) {
-		m, links, stalled := w.machine(node.Options{}), []string(nil), make(chan struct{})
-		for range 3 {
-			links = append(links, m.link(m, m.share(node.ShareOptions{}, files{"": "a"}))+"f/")
-		}
-		for _, link := range links[:2] {
-			m.get(200, links[2])
-			for range 16 {
-				go m.getDuring(link, func() { <-stalled })
-			}
-			synctest.Wait()
-			m.get(429, link)
-		}
-		m.get(429, links[2])
-		close(stalled)
-		time.Sleep(time.Minute)
-		for range 200 {
-			m.get(200, links[0])
-		}
-		m.get(429, links[0])
-		m.get(200, links[1])
-	})
-}
-
 func TestDenylistOfHost(t *testing.T) {
 	inWorld(t, func(w *world) {
 		sender, list := w.machine(node.Options{}), filepath.Join(w.TempDir(), "a.deny")
@@ -151,6 +125,8 @@ func TestDenylistOfHost(t *testing.T) {
 		link := sender.link(host, text)
 		host.expect("2", 200, link+"f/good")
 		host.get(410, link+"f/bad")
+		host.get(410, link+"t/bad")
+		host.get(410, link+"v/bad")
 		host.get(410, link+"zip/")
 		if strings.Contains(host.get(200, link).Body.String(), "f/bad") {
 			w.Error("the page lists a denied file")

@@ -53,6 +53,9 @@ var rows = []row{
 	{name: "head", prefixes: []string{"/p2pnode/head/"}, begin: followHead},
 	{name: "web", prefixes: []string{"/p2pnode/web/"}, begin: hostLink},
 	{name: "web block", prefixes: []string{"/p2pnode/web-block/"}, begin: visitCachedLink},
+	{name: "web visits", prefixes: []string{"/p2pnode/web-visits/"}, begin: reportVisit},
+	{name: "web thumbnail", prefixes: []string{"/p2pnode/web-thumbnail/"}, begin: askThumbnail},
+	{name: "web upload", prefixes: []string{"/p2pnode/web-upload/"}, begin: openTunnel},
 	{name: "gossip", prefixes: []string{"/meshsub/", "/floodsub/", "/p2pnode/internet/meshsub/"}, begin: publish},
 	{name: "document", prefixes: []string{"/p2pnode/crdt/sync/1", "/p2pnode/crdt/hello/"}, begin: func(w *world) func() request {
 		return edit(w, must(w.server.docs.Create(w.ctx, "notes")))

@@ -79,11 +79,22 @@ func (w *world) downloadLink(h http.Handler, link string, f *file, begun func())
 	})
 }
 
+func (w *world) statusOf(h http.Handler, url string) int {
+	answer := httptest.NewRecorder()
+	h.ServeHTTP(answer, httptest.NewRequestWithContext(w.ctx(), http.MethodGet, url, nil))
+	return answer.Code
+}
+
 // checkLink leaves damaged blocks unread.
 func (w *world) checkLink(h http.Handler, link string, t *ticket) {
 	dead := w.dead(t)
 	if !dead && (!w.usable(t) || w.owner.damaged.touches(t.file)) {
 		return
+	}
+	for _, route := range []string{"v/", "t/"} {
+		if dead && w.statusOf(h, link+route) != http.StatusNotFound {
+			violate(deadTicketFails, "the link %s of %s still shows %s", link, t.file, route)
+		}
 	}
 	switch status, equal := w.downloadLink(h, link, t.file, func() {}); {
 	case dead && status != http.StatusNotFound:

@@ -23,6 +23,11 @@ type browser struct {
 	session any    // of Chromium's tab
 	folder  string // of its downloads
 	press   func() // the download button, by Tab and Enter
+
+	visit    func(url string)
+	eval     func(expression string) object // the remote object
+	setFiles func(input object, paths []string)
+	capture  func() object
 }
 
 func (l lab) newBrowser() *browser {
@@ -56,10 +61,34 @@ func (b *browser) call(method string, params object) object {
 	}
 }
 
-func (b *browser) screenshot(method string, params object) {
+func (b *browser) await(condition string) {
+	b.Helper()
+	b.until(condition, func() bool { return b.eval(condition)["value"] == true })
+}
+
+func (b *browser) see(text string) {
+	b.Helper()
+	b.await(fmt.Sprintf("document.body.innerText.includes(%q)", text))
+}
+
+// choose gives files of the lab to an input.
+func (b *browser) choose(selector string, names ...string) {
+	var paths []string
+	for _, name := range names {
+		paths = append(paths, filepath.Join(b.dir, name))
+	}
+	b.setFiles(b.eval(fmt.Sprintf("document.querySelector(%q)", selector)), paths)
+}
+
+// look checks that the page fits the screen, and takes a screenshot.
+func (b *browser) look(moment string) {
+	if b.eval("document.documentElement.scrollWidth <= 360")["value"] != true {
+		b.Errorf("%s: the page is wider than the screen", moment)
+	}
+	picture := b.capture() // in any case, since keys are lost before the first frame
 	if *screenshots != "" {
-		name := regexp.MustCompile(`\W`).ReplaceAllString(b.Name(), "-") + ".png"
-		must(0, os.WriteFile(filepath.Join(*screenshots, name), must(base64.StdEncoding.DecodeString(b.call(method, params)["data"].(string))), 0o600))
+		name := regexp.MustCompile(`\W`).ReplaceAllString(b.Name()+"-"+moment, "-") + ".png"
+		must(0, os.WriteFile(filepath.Join(*screenshots, name), must(base64.StdEncoding.DecodeString(picture["data"].(string))), 0o600))
 	}
 }
 
@@ -71,13 +100,20 @@ func (l lab) chromium(link string) *browser {
 	tab := b.call("Target.createTarget", object{"url": "about:blank"})["targetId"]
 	b.session = b.call("Target.attachToTarget", object{"targetId": tab, "flatten": true})["sessionId"]
 	b.call("Emulation.setDeviceMetricsOverride", object{"width": 360, "height": 740, "deviceScaleFactor": 1, "mobile": true})
-	b.call("Page.navigate", object{"url": link})
-	l.until("page that fits the screen", func() bool {
-		const fits = `document.readyState == "complete" && !!document.querySelector(".button") && document.documentElement.scrollWidth <= 360`
-		return b.call("Runtime.evaluate", object{"expression": fits})["result"].(object)["value"] == true
-	})
-	b.call("Page.captureScreenshot", object{}) // keys are lost before the first frame
-	b.screenshot("Page.captureScreenshot", object{})
+	b.eval = func(expression string) object {
+		return b.call("Runtime.evaluate", object{"expression": expression})["result"].(object)
+	}
+	b.visit = func(url string) {
+		b.eval("window.isOld = true")
+		b.call("Page.navigate", object{"url": url})
+		b.await(`!window.isOld && document.readyState == "complete"`)
+	}
+	b.setFiles = func(input object, paths []string) {
+		b.call("DOM.setFileInputFiles", object{"objectId": input["objectId"], "files": paths})
+	}
+	b.capture = func() object { return b.call("Page.captureScreenshot", object{}) }
+	b.visit(link)
+	b.look("start")
 	b.press = func() {
 		b.call("Input.dispatchKeyEvent", object{"type": "keyDown", "key": "Tab", "windowsVirtualKeyCode": 9})
 		b.call("Input.dispatchKeyEvent", object{"type": "keyDown", "key": "Enter", "windowsVirtualKeyCode": 13, "text": "\r"})
@@ -94,8 +130,19 @@ func (l lab) firefox(link string) *browser {
 	b.call("session.new", object{"capabilities": object{"alwaysMatch": object{"acceptInsecureCerts": true}}})
 	tab := b.call("browsingContext.create", object{"type": "tab"})["context"]
 	b.call("browsingContext.setViewport", object{"context": tab, "viewport": object{"width": 360, "height": 740}})
-	b.call("browsingContext.navigate", object{"context": tab, "url": link, "wait": "complete"})
-	b.screenshot("browsingContext.captureScreenshot", object{"context": tab})
+	b.eval = func(expression string) object {
+		result, _ := b.call("script.evaluate", object{"expression": expression, "target": object{"context": tab}, "awaitPromise": false})["result"].(object)
+		return result
+	}
+	b.visit = func(url string) {
+		b.call("browsingContext.navigate", object{"context": tab, "url": url, "wait": "complete"})
+	}
+	b.setFiles = func(input object, paths []string) {
+		b.call("input.setFiles", object{"context": tab, "element": object{"sharedId": input["sharedId"]}, "files": paths})
+	}
+	b.capture = func() object { return b.call("browsingContext.captureScreenshot", object{"context": tab}) }
+	b.visit(link)
+	b.look("start")
 	b.press = func() {
 		keys := []object{{"type": "keyDown", "value": "\ue004"}, {"type": "keyDown", "value": "\ue006"}}
 		b.call("input.performActions", object{"context": tab, "actions": []object{{"type": "key", "id": "keys", "actions": keys}}})

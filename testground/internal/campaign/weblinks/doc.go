@@ -1,5 +1,5 @@
-// Package weblinks tests web links at full size with real programs: Chromium, Firefox ESR, curl, Caddy and three
-// unpackers. It runs with make web, as root on Linux.
+// Package weblinks tests web links at full size with real programs: Chromium, Firefox ESR, curl, wget, aria2, Caddy,
+// nginx and three unpackers. It runs with make web, as root on Linux.
 //
 // Invariant: every program that uses the network runs in a namespace without a way out.
 package weblinks

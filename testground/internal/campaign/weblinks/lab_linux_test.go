@@ -23,7 +23,13 @@ import (
 var (
 	binary      = flag.String("web.binary", "", "absolute path of the p2pnode to test; without it the tests are skipped")
 	largeSize   = flag.Int64("web.size", 5<<30, "bytes of the large file; the disk needs four times that")
+	photos      = flag.Int("web.photos", 1000, "number of photos")
 	screenshots = flag.String("web.screenshots", "", "folder for screenshots")
+)
+
+const (
+	photoSize = 5_000_000 // bytes
+	guidePath = "../../../../docs/guides/send-to-a-browser.md"
 )
 
 // patience bounds every wait.
@@ -67,6 +73,11 @@ func (l lab) cable(h *netns.Host) {
 	l.sh(l.visitor, "ip addr add 10.9.0.3/24 dev lan && ip link set lan up")
 }
 
+// lanBytes returns how much a machine has sent on that network.
+func (l lab) lanBytes(h *netns.Host) float64 {
+	return number(l.sh(h, `awk '/lan:/ { print $10 }' /proc/net/dev`))
+}
+
 func (l lab) command(h *netns.Host, format string, args ...any) process.Command {
 	return process.Command{Path: "env", Dir: l.dir, On: h.Do, Tied: true, Args: []string{"-i", "HOME=" + l.dir, "LC_ALL=C.UTF-8",
 		"PATH=" + filepath.Dir(*binary) + ":" + os.Getenv("PATH"), "sh", "-ec", fmt.Sprintf(format, args...)}}
@@ -107,7 +118,7 @@ func (l lab) daemon(h *netns.Host, repo string) *process.Process {
 	return p
 }
 
-var linkPattern = regexp.MustCompile(`https?://[\d.:]+/s/([a-z2-7]{26})/`)
+var linkPattern = regexp.MustCompile(`https?://[\d.:]+/[sr]/([a-z2-7]{26})/`)
 
 // share returns a link, and checks in the end that no log has its key.
 func (l lab) share(h *netns.Host, args string) string {

@@ -12,10 +12,13 @@ import (
 	"github.com/p2pnode/p2pnode/testground/fabric"
 )
 
+func (l lab) eachBrowser(f func(l lab, open func(lab, string) *browser)) {
+	l.run("chromium", func(l lab) { f(l, lab.chromium) })
+	l.run("firefox", func(l lab) { f(l, lab.firefox) })
+}
+
 func (l lab) inBrowsers(link, name, original string) {
-	for browser, open := range map[string]func(lab, string) *browser{"chromium": lab.chromium, "firefox": lab.firefox} {
-		l.run(browser, func(l lab) { b := open(l, link); b.press(); b.expect(name, original) })
-	}
+	l.eachBrowser(func(l lab, open func(lab, string) *browser) { b := open(l, link); b.press(); b.expect(name, original) })
 }
 
 // unpack compares a folder with its archive, as three programs read it.
@@ -55,9 +58,8 @@ func TestLargeFile(t *testing.T) {
 	folder, file := l.share(l.sender, "--web large"), l.share(l.sender, "--web large/été.bin")
 	l.Logf("%d MB of memory before any download", must(daemon.Memory()).Peak/1e6)
 	l.inBrowsers(file, "été.bin", "large/été.bin")
-	sent := func() float64 { return number(l.sh(l.sender, `awk '/lan:/ { print $10 }' /proc/net/dev`)) }
 	resume := func(url, name string) {
-		before := sent()
+		before := l.lanBytes(l.sender)
 		for cut := range int64(11) {
 			curl := l.start(l.visitor, "curl -fsS --limit-rate %d -C - -o %s %s", *largeSize/12, name, url)
 			l.until("progress", func() bool { return l.size(name) > *largeSize*(cut+1)/14 })
@@ -73,7 +75,7 @@ func TestLargeFile(t *testing.T) {
 			}
 		}
 		l.sh(l.visitor, "curl -fsS -C - -o %s %s", name, url)
-		l.atMost("copies sent of "+name+", with ten cuts and a kill", (sent()-before)/float64(l.size(name)), 1.05)
+		l.atMost("copies sent of "+name+", with ten cuts and a kill", (l.lanBytes(l.sender)-before)/float64(l.size(name)), 1.05)
 	}
 	resume(file+"f/", "file")
 	l.sh(l.visitor, "cmp file large/été.bin; rm file")
@@ -99,7 +101,7 @@ func TestCPU(t *testing.T) {
 // followGuide configures the host and starts Caddy. Only the name differs, and the certificate comes from Caddy's own authority.
 func (l lab) followGuide(sender string) {
 	guide := strings.NewReplacer("files.example.org", "10.9.0.2", "PEER", sender, "p2pnode config", "p2pnode --repo host config",
-		"\tlog {", "\tlocal_certs\n\tskip_install_trust\n\tlog {").Replace(string(must(os.ReadFile("../../../../docs/guides/send-to-a-browser.md"))))
+		"\tlog {", "\tlocal_certs\n\tskip_install_trust\n\tlog {").Replace(string(must(os.ReadFile(guidePath))))
 	l.sh(l.host, "p2pnode --repo host init\n%s", regexp.MustCompile(`(p2pnode --repo host config .*\n)+`).FindString(guide))
 	must(0, os.WriteFile(filepath.Join(l.dir, "Caddyfile"), []byte(regexp.MustCompile("```caddyfile\n([^`]*)").FindStringSubmatch(guide)[1]), 0o600))
 	l.start(l.host, "caddy run >caddy.log 2>&1")

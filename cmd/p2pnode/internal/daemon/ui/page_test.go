@@ -47,7 +47,8 @@ func newUser(t *testing.T, width int, scheme string) user {
 		path, err := adapter.Of(u.node).AddLocalLink(ctx, ticket, 1)
 		return links.URL + path, err
 	}
-	page, err := ui.New(u.node, control.New(u.node, control.Options{LocalLink: link, Token: "token", Status: control.Status{Network: "test"}}), ui.Options{Token: "token"})
+	page, err := ui.New(u.node, control.New(u.node, control.Options{LocalLink: link, Token: "token", Status: control.Status{Network: "test"}}),
+		ui.Options{Token: "token", Inbox: u.folder, Listen: []string{"/ip4/127.0.0.1/tcp/0"}})
 	must(t, err)
 	t.Cleanup(page.Close)
 	u.faults = &faults{page: page, abandoned: make(chan struct{})}

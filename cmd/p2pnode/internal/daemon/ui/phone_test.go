@@ -1,0 +1,44 @@
+package ui_test
+
+import (
+	"net/http"
+	"testing"
+
+	"github.com/p2pnode/p2pnode/internal/testbed"
+)
+
+func TestPageExchangesFilesWithAPhone(t *testing.T) {
+	testbed.Long(t)
+	u := newUser(t, 360, "light")
+	u.drop(file(t, "a.txt", []byte("1")), file(t, "a.txt", []byte("2")))
+	u.enter("#web-link button", "")
+	u.see("#ticket-facts", "can see the content")
+	answer, err := http.Get(u.ticket() + "f/a (2).txt")
+	must(t, err)
+	answer.Body.Close()
+	u.see("#shares li:only-child", "web link")
+	u.see("#transfers", "a (2).txt")
+
+	u.enter("#inbox button", "")
+	u.see("#ticket-facts", "Saves to")
+	link := u.copy("#copy-ticket")
+	u.press("Escape")
+	u.see("#arrivals", "Link for uploads")
+
+	phone := newBrowser(t)
+	phone.open(link)
+	phone.see("#send", "Send the text")
+	phone.drop(file(t, "photo.jpg", []byte("photo")))
+	phone.see("#state", "has arrived")
+	if got := string(u.saved("photo.jpg")); got != "photo" {
+		t.Errorf("received %q", got)
+	}
+	u.see("#arrivals", "photo.jpg")
+	u.look("inbox")
+	u.enter("#arrivals [data-key=End]", "")
+	u.see("#inbox button", "")
+	if answer, err := http.Get(link); err == nil {
+		answer.Body.Close()
+		t.Error("the link outlasts its end")
+	}
+}
