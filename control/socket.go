@@ -3,7 +3,6 @@ package control
 import (
 	"context"
 	"crypto/rand"
-	"crypto/sha256"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -11,24 +10,17 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
 
 	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
 	"github.com/p2pnode/p2pnode/internal/fsio/repodir"
+	"github.com/p2pnode/p2pnode/internal/fsio/sockfile"
 	"github.com/p2pnode/p2pnode/node"
 )
 
 const (
-	socketName = "api.sock"
-	// pointerName is the file in the repo that names the socket where it could
-	// not be in the repo itself.
-	pointerName = "api.path"
-	tokenName   = repodir.TokenName
-	// socketPathMax is what fits into sockaddr_un on every system that has it:
-	// 104 bytes on darwin, 108 on Linux, with a zero at the end.
-	socketPathMax = 103
-	tokenBytes    = 32
+	tokenName  = repodir.TokenName
+	tokenBytes = 32
 	// socketBuffer is the kernel's buffer on both ends, in bytes. With the
 	// default of 208 KiB a block of 1 MiB takes ten switches between processes.
 	socketBuffer = 1 << 20
@@ -40,7 +32,7 @@ var ErrNoDaemon = errors.New("no daemon is running")
 // Listen listens on the control socket of repo, which only this user can connect to. The caller must hold the
 // repo's lock, because Listen replaces an existing socket.
 func Listen(repo string) (net.Listener, error) {
-	l, err := listen(repo)
+	l, err := sockfile.Listen(repo)
 	if err != nil {
 		return nil, fmt.Errorf("listen on the control socket: %w", err)
 	}
@@ -48,81 +40,12 @@ func Listen(repo string) (net.Listener, error) {
 	return buffered{l}, nil
 }
 
-// listen puts the socket in the repo if it can. The path may be too long, and exFAT and many network mounts hold no
-// sockets, or no private ones. The repo then points to a socket elsewhere.
-func listen(repo string) (net.Listener, error) {
-	repo, err := filepath.Abs(repo)
-	if err != nil {
-		return nil, err
-	}
-	pointer := filepath.Join(repo, pointerName)
-	if err := outfile.Remove(pointer); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, err
-	}
-	l, inRepo := listenPrivate(filepath.Join(repo, socketName))
-	if inRepo == nil {
-		return l, nil
-	}
-	path, err := sparePath(repo)
-	if err == nil {
-		err = outfile.Write(pointer, []byte(path+"\n"), outfile.Options{Mode: 0o600})
-	}
-	if err == nil {
-		l, err = listenPrivate(path)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("%w; and outside the repo: %w", inRepo, err)
-	}
-	return l, nil
-}
-
-// listenPrivate makes a socket that no other user can connect to.
-func listenPrivate(path string) (net.Listener, error) {
-	if len(path) > socketPathMax {
-		return nil, fmt.Errorf("socket path %s has %d bytes (limit %d)", path, len(path), socketPathMax)
-	}
-	if err := outfile.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, err
-	}
-	l, err := net.Listen("unix", path)
-	if err != nil {
-		_ = os.Remove(path) // FUSE leaves a regular file
-		return nil, err
-	}
-	_ = os.Chmod(path, 0o600) // some mounts ignore it, so only the result counts
-	outfile.Restrict(path)
-	if outfile.IsExposed(path) {
-		return nil, errors.Join(fmt.Errorf("other users could connect to %s", path), l.Close())
-	}
-	return l, nil
-}
-
-// sparePath returns a path for the socket of repo in a private temporary folder.
-func sparePath(repo string) (string, error) {
-	dir := os.Getenv("XDG_RUNTIME_DIR")
-	if dir == "" {
-		dir = os.TempDir()
-	}
-	dir = filepath.Join(dir, "p2pnode-"+strconv.Itoa(os.Getuid()))
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return "", err
-	}
-	if err := checkPrivate(dir); err != nil { // somebody else may have made it first
-		return "", err
-	}
-	sum := sha256.Sum256([]byte(repo))
-	return filepath.Join(dir, hex.EncodeToString(sum[:8])+".sock"), nil
-}
-
 // Dial returns a client of the daemon that serves repo, or ErrNoDaemon.
 func Dial(ctx context.Context, repo string) (*Client, error) {
-	text, err := os.ReadFile(filepath.Join(repo, pointerName))
-	if err != nil {
-		return dialSocket(ctx, repo, filepath.Join(repo, socketName))
-	}
-	c, err := dialSocket(ctx, repo, strings.TrimSpace(string(text)))
-	if err != nil {
-		return nil, err
+	path, elsewhere := sockfile.Path(repo)
+	c, err := dialSocket(ctx, repo, path)
+	if err != nil || !elsewhere {
+		return c, err
 	}
 	if err := checkOwner(ctx, c, repo); err != nil {
 		return nil, errors.Join(err, c.Close())
@@ -148,7 +71,7 @@ func checkOwner(ctx context.Context, c *Client, repo string) error {
 }
 
 func dialSocket(ctx context.Context, repo, path string) (*Client, error) {
-	if len(path) > socketPathMax { // a relative repo may still be short enough
+	if len(path) > sockfile.PathMax { // a relative repo may still be short enough
 		return nil, fmt.Errorf("dial daemon of %s: %w", repo, ErrNoDaemon)
 	}
 	dial := func(ctx context.Context) (net.Conn, error) {

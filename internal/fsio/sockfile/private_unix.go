@@ -1,6 +1,6 @@
 //go:build !windows
 
-package control
+package sockfile
 
 import (
 	"fmt"
