@@ -37,6 +37,9 @@ type Status struct {
 	Limits node.Limits  `json:"limits"`
 	Relay  *RelayStatus `json:"relay,omitempty"` // nil if this node is no relay
 
+	// StandIn means a publisher of live folders that serves the repo only until a daemon starts.
+	StandIn bool `json:"stand_in,omitempty"`
+
 	// Features names what the daemon supports beyond the first release. Early daemons send no list.
 	Features []string `json:"features"`
 }

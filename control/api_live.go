@@ -18,6 +18,15 @@ type Version struct {
 	Source   string `json:"source"`
 }
 
+// Follower is a connected peer that follows a live share.
+type Follower struct {
+	Peer string `json:"peer"`
+	// Version is the root that the peer says it has in full. It is empty before its first, and for a peer of release 0.3.
+	Version  string `json:"version,omitempty"`
+	Sequence uint64 `json:"sequence,omitempty"`
+	Current  bool   `json:"current"` // that version is the newest
+}
+
 // exclusionsBytesMax bounds the form of SetExclusions, in which a byte of text may take three.
 const exclusionsBytesMax = 4 << 20
 
@@ -44,6 +53,17 @@ func (c *Client) Exclusions(ctx context.Context, live string) (string, error) {
 // SetExclusions stores a publisher's record of its exclusions with a live share. The daemon does not apply them.
 func (c *Client) SetExclusions(ctx context.Context, live, text string) error {
 	_, err := postForm[exclusions](ctx, c, "live/exclusions", url.Values{"live": {live}, "text": {text}})
+	return err
+}
+
+// Followers yields the connected followers of the share with that ShareOptions.Live.
+func (c *Client) Followers(ctx context.Context, live string) iter.Seq2[Follower, error] {
+	return items[Follower](ctx, c, "live/followers", url.Values{"live": {live}})
+}
+
+// MoveLive gives a live share another ShareOptions.Live. Its ticket, versions and exclusions stay.
+func (c *Client) MoveLive(ctx context.Context, live, to string) error {
+	_, err := postForm[struct{}](ctx, c, "live/move", url.Values{"live": {live}, "to": {to}})
 	return err
 }
 
@@ -95,6 +115,27 @@ func (s *server) exclusions(ctx context.Context, r *request) (any, error) {
 
 func (s *server) setExclusions(ctx context.Context, r *request) (any, error) {
 	return nil, adapter.Of(s.node).SetExclusions(ctx, r.text("live"), r.text("text"))
+}
+
+func (s *server) followers(ctx context.Context, r *request) (any, error) {
+	x, err := adapter.Of(s.node).FindLive(ctx, r.text("live"))
+	if err != nil {
+		return nil, err
+	}
+	for _, f := range adapter.Of(s.node).Followers(x.Cid) {
+		item := Follower{Peer: f.Peer.String(), Sequence: f.Sequence, Current: f.Cid == x.Version}
+		if f.Cid.Defined() {
+			item.Version = f.Cid.String()
+		}
+		if err := r.out.item(item); err != nil {
+			return nil, err
+		}
+	}
+	return nil, nil
+}
+
+func (s *server) moveLive(ctx context.Context, r *request) (any, error) {
+	return nil, adapter.Of(s.node).MoveLive(ctx, r.text("live"), r.text("to"))
 }
 
 func (s *server) newest(ctx context.Context, r *request) (any, error) {

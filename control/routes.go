@@ -111,6 +111,8 @@ func (s *server) fileRoutes() []route {
 		// api_live.go
 		{"GET", "live/exclusions", s.events(checked(s.exclusions))},
 		{"POST", "live/exclusions", s.eventsUpTo(exclusionsBytesMax, checked(s.setExclusions))},
+		{"GET", "live/followers", s.events(checked(s.followers))},
+		{"POST", "live/move", s.events(checked(s.moveLive))},
 		{"POST", "live/newest", s.events(checked(s.newest))},
 		{"POST", "live/follow", s.events(endless(checked(s.follow)))},
 		{"POST", "live/pin", s.events(checked(s.pinNewest))},

@@ -33,7 +33,7 @@ func inPebble(repo string) bool { return len(matches(repo, "state/MANIFEST-*")) 
 
 func TestBackupHasEveryFileThatIsNotDerived(t *testing.T) {
 	b := newBackedUp(t)
-	for _, name := range []string{"config.toml", "config.toml.old-1", "key.old-1", "api.token", "api.token.old-1", "denylists/a.deny", "swarm.key", "live-index-1"} {
+	for _, name := range []string{"config.toml", "config.toml.old-1", "key.old-1", "api.token", "api.token.old-1", "denylists/a.deny", "folders.json", "swarm.key", "live-index-1"} {
 		writeIn(t, b.repo, name, "# "+name)
 	}
 	b.run(t, nil)

@@ -33,8 +33,8 @@ var (
 
 // The values of Version.Source.
 const (
-	SourcePublisher = holders.SourcePublisher // the publisher is connected, or is this node
-	SourceFollowers = holders.SourceFollowers // only other holders of the ticket are
+	SourcePublisher = holders.SourcePublisher // the publisher answers, or is this node
+	SourceFollowers = holders.SourceFollowers // only other holders of the ticket are connected
 	SourceName      = "name"                  // the name resolves
 	SourceNone      = holders.SourceNone      // a new version would go unnoticed
 )
@@ -164,3 +164,23 @@ func (n *Node) followName(ctx context.Context, name namesys.Path, yield func(Ver
 		backoff.Sleep(ctx, backoff.Delay(namePauseMin, namePauseMax, unchanged))
 	}
 }
+
+// Applied lets the publisher of a followed ticket know that the caller has all of a version. A name has no receipts.
+func (n adapterAPI) Applied(ref string, v Version) {
+	if t, err := ticket.Parse(ref); err == nil {
+		n.holders.Applied(t, holders.Receipt{Cid: v.Cid, Sequence: v.Sequence})
+	}
+}
+
+// Contact returns when the publisher of a followed ticket last named its newest version. It is zero if the publisher has
+// not done so since Open, and for a name.
+func (n adapterAPI) Contact(ref string) time.Time {
+	t, err := ticket.Parse(ref)
+	if err != nil {
+		return time.Time{}
+	}
+	return n.holders.Contact(t)
+}
+
+// Followers lists the connected followers of the live share with a key.
+func (n adapterAPI) Followers(key cid.Cid) []holders.Follower { return n.holders.Followers(key) }

@@ -116,3 +116,13 @@ func (n adapterAPI) SetExclusions(ctx context.Context, live, text string) error 
 		return n.shares.SetExclusions(ctx, live, text)
 	})
 }
+
+// MoveLive gives a live share another ShareOptions.Live. Its ticket, versions and exclusions stay.
+func (n adapterAPI) MoveLive(ctx context.Context, live, to string) error {
+	return n.admit(ctx, "move live share", func(ctx context.Context) error {
+		if to == "" || len(to) > liveSizeMax {
+			return fmt.Errorf("%w: its share has an identity of 1 to %d bytes", ErrLiveTerms, liveSizeMax)
+		}
+		return n.shares.Move(ctx, live, to)
+	})
+}

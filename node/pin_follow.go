@@ -178,6 +178,7 @@ func (n *Node) keepMoving(ctx context.Context, key cid.Cid) error {
 	return opError("follow "+label, n.follow(ctx, f.Ref, func(v Version) bool {
 		for pause := range backoff.Delays(movePauseMin, movePauseMax) {
 			err := n.move(ctx, &f, v)
+			adapterAPI{n}.Applied(f.Ref, Version{Cid: f.Cid, Sequence: f.Sequence})
 			if err == nil || ctx.Err() != nil {
 				break
 			}

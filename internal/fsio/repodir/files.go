@@ -30,6 +30,9 @@ type Entry struct {
 const (
 	TokenName       = "api.token"
 	DenylistsFolder = "denylists"
+	StandInName     = "stand-in.lock"
+	FoldersName     = "folders.json"
+	FoldersFolder   = "folders"
 )
 
 // Files lists every file that p2pnode keeps in a repo. Tests fail on a file that is missing here, and on a backup that
@@ -44,6 +47,7 @@ func Files() []Entry {
 		{TokenName, BackedUp},          // the secret of the TCP API
 		{TokenName + ".old-*", BackedUp},
 		{DenylistsFolder, BackedUp},
+		{FoldersName, BackedUp},       // the remembered live folders, with their tickets
 		{"state", BackedUp},           // roots, documents, IPNS keys, the provider journal, peers
 		{"state.mark", BackedUp},      // the number of the state's last durable commit
 		{"blocks/VERSION", BackedUp},  // the store's format, then the Fence
@@ -56,9 +60,11 @@ func Files() []Entry {
 		{"blocks/probe-*", Derived},     // a test whether the disk takes writes
 		{"derived", Derived},            // indexes of the state
 		{"lock", Derived},               // held by the repo's owner, whose process ID it contains
+		{StandInName, Derived},          // held by an owner that gives way to a daemon
 		{"api.sock", Derived},           // the control socket of a running daemon
 		{"api.path", Derived},           // the socket's path, if that is elsewhere
 		{"live-index-*", Derived},       // the hashes of a published folder's files
+		{FoldersFolder, Derived},        // the consent to run each remembered folder, and their states
 		{"download-history-*", Derived}, // the files that downloads have written on this machine
 		{"unfinished-*", Derived},       // the places of this machine's interrupted downloads
 		{"backup.*", Derived},           // a backup's own records, which each run writes anew

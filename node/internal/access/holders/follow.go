@@ -14,6 +14,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
 )
@@ -52,7 +53,7 @@ func (h *Holders) version(ctx context.Context, t *heldTicket) Version {
 	if !t.issued && v.Cid.Defined() {
 		h.o.Labels.Claim(ctx, t.scope, v.Cid)
 	}
-	if t.issued || h.mayLearnCIDs(t.Peer.ID, t) {
+	if t.issued || h.issuerAnswers(t) {
 		v.Source = SourcePublisher
 	} else if len(h.otherHolders(t)) > 0 {
 		v.Source = SourceFollowers
@@ -107,7 +108,7 @@ func (h *Holders) catchUp(ctx context.Context, t *heldTicket) error {
 	asked := make(chan struct{})
 	go func() {
 		defer close(asked)
-		issuerErr = h.pollIssuer(ctx, t, 0, true)
+		issuerErr = h.askIssuer(ctx, t)
 		if issuerErr == nil || h.validTicket(t.scope) == nil {
 			settle()
 		}
@@ -134,6 +135,20 @@ func (h *Holders) catchUp(ctx context.Context, t *heldTicket) error {
 		return fmt.Errorf("%w: %v", ErrNoVersion, issuerErr)
 	}
 	return nil
+}
+
+// askIssuer asks the issuer for its head, and again after a quick failure. Over TCP, a dial that collides with the
+// issuer's own fails on both sides, and an issuer on the local network dials each new node that it discovers.
+func (h *Holders) askIssuer(ctx context.Context, t *heldTicket) error {
+	for began := time.Now(); ; {
+		err := h.pollIssuer(ctx, t, 0, true)
+		if err == nil || h.validTicket(t.scope) == nil || time.Since(began) > issuerWait {
+			return err
+		}
+		if !backoff.Sleep(ctx, pollInterval+rand.N(pollInterval)) {
+			return err
+		}
+	}
 }
 
 // pollIssuer dials the issuer and polls it. If the dial fails and search is set, it looks the issuer up in the DHT.
@@ -175,7 +190,11 @@ func (h *Holders) Follow(ctx context.Context, given ticket.Ticket, yield func(Ve
 				return nil
 			}
 		}
-		sleep(ctx, news, redial.Pause) // a change of Source and an expiry do not close news
+		pause := headWait // an expiry does not close news, and the clock may jump
+		if !given.Expires.IsZero() {
+			pause = min(pause, max(time.Until(given.Expires), redial.Pause))
+		}
+		sleep(ctx, news, pause)
 	}
 }
 
@@ -204,10 +223,14 @@ func (h *Holders) keepCurrent(ctx context.Context, t *heldTicket) {
 			}
 		}
 	})
+	h.spawn(func(context.Context) { h.sendReceipts(ctx, t) })
 	for i := range gossipPolls {
 		h.spawn(func(context.Context) {
 			for backoff.Sleep(ctx, redial.Pause) {
-				if peers := h.otherHolders(t); i < len(peers) && h.poll(ctx, peers[i], t, headWait) != nil {
+				_, news, _ := h.current(t.scope)
+				if peers := h.otherHolders(t); i >= len(peers) {
+					notify.Wait(ctx, news)
+				} else if h.poll(ctx, peers[i], t, headWait) != nil {
 					redial.Probe(ctx, h.net.Host, peers[i])
 				}
 			}

@@ -1,6 +1,7 @@
 package holders
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/ipfs/go-cid"
@@ -9,6 +10,22 @@ import (
 
 	"github.com/p2pnode/p2pnode/node/internal/access/labels"
 )
+
+// A holder is a connected peer that has proven a ticket. Its fields concern live tickets, and Holders.mu guards them.
+type holder struct {
+	follows bool    // it has waited here for a head
+	answers bool    // it is the issuer, and has answered the last request for the head
+	receipt Receipt // the last that it has sent here or, if it is the issuer, was sent
+}
+
+// withHolder calls f with mu held, if a peer has proven a ticket.
+func (h *Holders) withHolder(p peer.ID, s labels.Scope, f func(*holder)) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if found := h.grants[p][s]; found != nil {
+		f(found)
+	}
+}
 
 // MayServe reports whether a peer may have a block. It reads only indexes. To an outsider, a peer that was met
 // through the public network, every block is private.
@@ -52,14 +69,18 @@ func (h *Holders) grant(ctx context.Context, p peer.ID, t *heldTicket) {
 	}
 	h.mu.Lock()
 	if h.grants[p] == nil {
-		h.grants[p] = make(map[labels.Scope]struct{})
+		h.grants[p] = make(map[labels.Scope]*holder)
 	}
 	for scope := range h.grants[p] {
 		if h.ring.byScope[scope] == nil {
 			delete(h.grants[p], scope)
 		}
 	}
-	h.grants[p][t.scope] = struct{}{}
+	h.grants[p][t.scope] = cmp.Or(h.grants[p][t.scope], new(holder))
+	if t.Live && !t.issued {
+		h.grants[p][t.scope].receipt = Receipt{} // an issuer that needs a new proof has forgotten it
+		h.wakeFollowers()
+	}
 	h.mu.Unlock()
 	h.revokeIfGone(p)
 	h.Reconsider(p)
@@ -70,6 +91,7 @@ func (h *Holders) revoke(p peer.ID, t *heldTicket) {
 	defer h.mu.Unlock()
 	if _, was := h.grants[p][t.scope]; was {
 		delete(h.grants[p], t.scope)
+		h.wakeFollowers()
 		h.Reconsider(p)
 	}
 }
@@ -79,6 +101,7 @@ func (h *Holders) revokeIfGone(p peer.ID) {
 	defer h.mu.Unlock()
 	if h.grants[p] != nil && !h.connected(p) {
 		delete(h.grants, p)
+		h.wakeFollowers()
 	}
 }
 

@@ -53,6 +53,9 @@ func (h *Holders) respondHead(ctx context.Context, s network.Stream, request []b
 	scope, known := labels.Scope(request), binary.BigEndian.Uint64(request[len(labels.Scope{}):])
 	wait, cancel := context.WithTimeout(ctx, min(time.Duration(request[headRequestSize-1])*time.Second, headWait))
 	defer cancel()
+	if request[headRequestSize-1] > 0 {
+		h.withHolder(s.Conn().RemotePeer(), scope, func(x *holder) { x.follows = true })
+	}
 	answer := make([]byte, headAnswerSize)
 	for {
 		t, news, err := h.current(scope)
@@ -74,7 +77,7 @@ func (h *Holders) respondHead(ctx context.Context, s network.Stream, request []b
 // poll asks a connected peer for a newer head than this node's, and adopts it. It proves the ticket if either side lacks a
 // proof.
 func (h *Holders) poll(ctx context.Context, p peer.ID, t *heldTicket, wait time.Duration) error {
-	return redial.Across(ctx, h.net.Host, p, func() error {
+	err := redial.Across(ctx, h.net.Host, p, func() error {
 		if err := h.askHead(ctx, p, t.scope, wait); !errors.Is(err, errUnproven) {
 			return err
 		}
@@ -83,6 +86,29 @@ func (h *Holders) poll(ctx context.Context, p peer.ID, t *heldTicket, wait time.
 		}
 		return h.askHead(ctx, p, t.scope, wait)
 	})
+	if p == t.Peer.ID && (err == nil || ctx.Err() == nil) {
+		h.noteIssuer(t, err == nil)
+	}
+	return err
+}
+
+// noteIssuer records whether the issuer has answered a request for the head.
+func (h *Holders) noteIssuer(t *heldTicket, answers bool) {
+	if answers {
+		t.dag.heard.Store(new(time.Now()))
+	}
+	h.withHolder(t.Peer.ID, t.scope, func(x *holder) {
+		if x.answers != answers {
+			x.answers = answers
+			h.wakeFollowers()
+		}
+	})
+}
+
+// issuerAnswers reports whether a new head would arrive from the issuer. A connection alone does not show that.
+func (h *Holders) issuerAnswers(t *heldTicket) (answers bool) {
+	h.withHolder(t.Peer.ID, t.scope, func(x *holder) { answers = x.answers })
+	return answers
 }
 
 func (h *Holders) askHead(ctx context.Context, p peer.ID, scope labels.Scope, wait time.Duration) error {
@@ -92,6 +118,9 @@ func (h *Holders) askHead(ctx context.Context, p peer.ID, scope labels.Scope, wa
 	}
 	if !h.mayLearnCIDs(p, t) {
 		return errUnproven
+	}
+	if p == t.Peer.ID && !h.issuerAnswers(t) {
+		wait = 0 // the first answer shows that this node is up to date
 	}
 	request := append(binary.BigEndian.AppendUint64(scope[:], t.head.Sequence), byte(wait/time.Second))
 	answer, err := h.heads.Ask(ctx, h.net.Host, p, headProtocolID, request)

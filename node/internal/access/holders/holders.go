@@ -12,8 +12,8 @@
 // loss of its sources (wait.go, reconnect.go), but not the end of its ticket (withdrawal.go).
 //
 // A valid ticket is one that has neither expired nor been withdrawn. A live ticket is one whose content has versions; its
-// holders pass on the signed head of the newest version (head.go, follow.go). A legacy ticket needs no proof, and only keeps
-// its CIDs from the DHT.
+// holders pass on the signed head of the newest version (head.go, follow.go), and tell the issuer which one they have
+// (receipt.go). A legacy ticket needs no proof, and only keeps its CIDs from the DHT.
 //
 // Invariant: a peer receives a private block, or its CID, only while it has proven a valid ticket whose DAG contains that
 // block.
@@ -75,6 +75,7 @@ type Holders struct {
 	net      Network // zero when offline
 	proofs   *reqresp.Protocol
 	heads    *reqresp.Protocol
+	receipts *reqresp.Protocol
 	began    time.Time
 	salt     string        // of decoys
 	meetings chan struct{} // a token for each running rendezvous
@@ -84,22 +85,23 @@ type Holders struct {
 
 	mu      sync.RWMutex // guards the following fields
 	ring    keyring
-	newer   map[cid.Cid]bool                      // during Load, the roots that Issued has changed
-	grants  map[peer.ID]map[labels.Scope]struct{} // the tickets that connected peers have proven
-	lanes   map[*lane]struct{}                    // running fetches by ticket
-	stalled map[*wait]struct{}                    // fetches that are reconnecting to their sources
-	news    chan struct{}                         // closed and replaced when a ticket ends or gets a head
+	newer   map[cid.Cid]bool                     // during Load, the roots that Issued has changed
+	grants  map[peer.ID]map[labels.Scope]*holder // the tickets that connected peers have proven
+	lanes   map[*lane]struct{}                   // running fetches by ticket
+	stalled map[*wait]struct{}                   // fetches that are reconnecting to their sources
+	news    chan struct{}                        // closed and replaced when a ticket ends, or its head or sources change
 }
 
 // Open reads the received tickets from the state.
 func Open(ctx context.Context, o Options) (*Holders, error) {
 	h := &Holders{o: o, began: time.Now(), salt: rand.Text(), meetings: make(chan struct{}, meetingsMax), ring: newKeyring(),
-		grants: make(map[peer.ID]map[labels.Scope]struct{}), lanes: make(map[*lane]struct{}),
+		grants: make(map[peer.ID]map[labels.Scope]*holder), lanes: make(map[*lane]struct{}),
 		stalled: make(map[*wait]struct{}), news: make(chan struct{})}
 	h.proofs = &reqresp.Protocol{Life: o.Life, RequestSize: 1 + sha256.Size, AnswerSize: sha256.Size,
 		Timeout: proofTime, AnswersPerPeerMax: answersPerPeerMax}
 	h.heads = &reqresp.Protocol{Life: o.Life, RequestSize: headRequestSize, AnswerSize: headAnswerSize,
 		Timeout: headWait + proofTime, AnswersPerPeerMax: receivedMax}
+	h.receipts = &reqresp.Protocol{Life: o.Life, RequestSize: receiptSize, AnswerSize: 1, Timeout: proofTime, AnswersPerPeerMax: receivedMax}
 	if err := h.loadReceived(ctx); err != nil {
 		return nil, err
 	}
@@ -113,7 +115,9 @@ func (h *Holders) Attach(net Network) (detach func()) {
 	net.Host.Network().Notify(gone)
 	net.Host.SetStreamHandler(protocolID, h.proofs.Handler(h.respond))
 	net.Host.SetStreamHandler(headProtocolID, h.heads.Handler(h.respondHead))
+	net.Host.SetStreamHandler(receiptProtocolID, h.receipts.Handler(h.respondReceipt))
 	return func() {
+		net.Host.RemoveStreamHandler(receiptProtocolID)
 		net.Host.RemoveStreamHandler(headProtocolID)
 		net.Host.RemoveStreamHandler(protocolID)
 		net.Host.Network().StopNotify(gone)

@@ -78,6 +78,8 @@ type ticketDAG struct {
 	blocks atomic.Pointer[dag.Set] // found by that walk
 
 	consulted atomic.Pointer[consultation] // the last one, of a received ticket
+	heard     atomic.Pointer[time.Time]    // when the issuer of a received live ticket last gave its head
+	applied   atomic.Pointer[Receipt]      // see Holders.Applied
 }
 
 // walkDAG lists the stored blocks of a ticket's DAG, unless an earlier walk found it complete. It reads no leaf,

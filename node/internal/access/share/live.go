@@ -94,6 +94,21 @@ func (s *Set) Publish(ctx context.Context, id string, x Share, t Ticket, update 
 func (s *Set) SetExclusions(ctx context.Context, id, text string) error {
 	s.publishing.Lock()
 	defer s.publishing.Unlock()
+	return s.editLive(ctx, id, func(l *Live) { l.Exclusions = text })
+}
+
+// Move gives the live share with an ID another, which no share may have.
+func (s *Set) Move(ctx context.Context, id, to string) error {
+	s.publishing.Lock()
+	defer s.publishing.Unlock()
+	if other, err := s.FindLive(to); err == nil {
+		return fmt.Errorf("%s has a live ticket already; withdraw it first: p2pnode shares rm %s", to, other.Cid)
+	}
+	return s.editLive(ctx, id, func(l *Live) { l.ID = []byte(to) })
+}
+
+// editLive is called with publishing held.
+func (s *Set) editLive(ctx context.Context, id string, edit func(*Live)) error {
 	found, err := s.FindLive(id)
 	if err != nil {
 		return err
@@ -105,7 +120,7 @@ func (s *Set) SetExclusions(ctx context.Context, id, text string) error {
 		return err
 	}
 	x := old
-	x.Live.Exclusions = text
+	edit(&x.Live)
 	return s.write(ctx, old, x)
 }
 
