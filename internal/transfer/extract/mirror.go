@@ -11,6 +11,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"strings"
 
 	"github.com/gofrs/flock"
 	"github.com/ipfs/go-cid"
@@ -43,6 +44,8 @@ type MirrorOptions struct {
 	TrashMax int64
 	// Nested records the user's consent to a mirror inside a published folder; see Subscription.
 	Nested bool
+	// Moved accepts a State that has belonged to another path.
+	Moved bool
 	// SeedExisting is that of Options.
 	SeedExisting bool
 
@@ -97,7 +100,7 @@ func OpenMirror(dir string, o MirrorOptions) (_ *Mirror, err error) {
 	if gob.NewDecoder(bytes.NewReader(text)).Decode(&m.index) != nil || m.index.Source != o.Source || m.index.Entries["."] == nil {
 		m.index = index{Source: o.Source, Entries: map[string]*indexed{".": {Type: unixfs.TypeDir}}}
 	}
-	if m.isApart() && m.index.Folder != "" && m.index.Folder != m.dir {
+	if m.isApart() && m.index.Folder != "" && m.index.Folder != m.dir && !o.Moved {
 		m.Close()
 		return nil, fmt.Errorf("%s %w: it belongs to %s; name another folder, or delete its index", o.State, ErrBadState, m.index.Folder)
 	}
@@ -128,6 +131,18 @@ func (m *Mirror) Close() error { return m.lock.Close() }
 
 // State returns the path of a name in the mirror's own folder.
 func (m *Mirror) State(name string) string { return filepath.Join(m.state, name) }
+
+// Dir returns the mirror's path, without links.
+func (m *Mirror) Dir() string { return m.dir }
+
+// Len returns the number of files and folders that the mirror has written.
+func (m *Mirror) Len() int { return len(m.index.Entries) }
+
+// Root returns the version that the mirror Holds, or cid.Undef.
+func (m *Mirror) Root() cid.Cid {
+	root, _ := cid.Cast([]byte(m.index.Entries["."].Cid))
+	return root
+}
 
 // Sequence returns the number that came with the last applied version.
 func (m *Mirror) Sequence() uint64 { return m.index.Sequence }
@@ -164,15 +179,26 @@ func (m *Mirror) check() error {
 }
 
 // Scan notes local edits and deletions, and empties old trash. It reads only files whose times prove nothing.
-func (m *Mirror) Scan(ctx context.Context) (done Result, _ error) {
+func (m *Mirror) Scan(ctx context.Context) (Result, error) {
+	return m.ScanIn(ctx, func(string) bool { return true })
+}
+
+// ScanIn is Scan for the entries of some folders. It asks mayDiffer about each folder's path before it looks inside.
+func (m *Mirror) ScanIn(ctx context.Context, mayDiffer func(dir string) bool) (done Result, _ error) {
 	var c cursor
 	defer c.close()
 	if err := cmp.Or(m.check(), c.start(m.dir)); err != nil {
 		return done, err
 	}
+	chosen := make(map[string]bool) // by the folder that path.Split returns
+	for at, e := range m.index.Entries {
+		if e.Type == unixfs.TypeDir && mayDiffer(filepath.Join(m.dir, at)) {
+			chosen[strings.TrimPrefix(at+"/", "./")] = true
+		}
+	}
 	buf, settled := make([]byte, compareSize), 0
 	for at, e := range m.index.Entries {
-		if e.Cid == "" || ctx.Err() != nil {
+		if dir, _ := path.Split(at); !chosen[dir] || e.Cid == "" || ctx.Err() != nil {
 			continue
 		}
 		info, err := os.Lstat(m.dir + string(filepath.Separator) + at)

@@ -28,6 +28,7 @@ func parsedOnly() map[string]string {
 		"p2pnode name resolve example.org":    "asks the DNS",
 		"p2pnode share --live photos":         "never ends",
 		"p2pnode follow TICKET maps":          "never ends",
+		"p2pnode folders run":                 "never ends",
 		"p2pnode demo":                        "never ends",
 	}
 }

@@ -95,7 +95,7 @@ func addCommands(root *cobra.Command, a *env.Env) {
 		}
 	}
 	section("send", "Send and receive files:", "share", "get", "follow")
-	section("transfers", "Manage transfers:", "shares", "downloads", "limit", "ui")
+	section("transfers", "Manage transfers:", "shares", "folders", "downloads", "limit", "ui")
 	section("content", "Publish and read content:", "add", "cat", "ls", "pin", "car", "name", "key")
 	section("documents", "Edit documents together:", "doc", "card", "device", "keeper")
 	section("node", "Run a node:", "init", "daemon", "stop", "status", "id", "config", "relay")

@@ -15,14 +15,19 @@ const (
 	lockPause   = 200 * time.Millisecond
 )
 
-// openWhenFree is node.Open, except that a container's first process waits for a locked repo. A command that is run
-// just as the container starts can take the lock first, and the daemon's exit would kill it with the container.
+// openWhenFree is node.Open, except that it takes the repo over from a stand-in, and that a container's first process
+// waits for a locked repo. A command that is run just as the container starts can take the lock first,
+// and the daemon's exit would kill it with the container.
 func openWhenFree(ctx context.Context, o node.Options) (*node.Node, error) {
 	for began := time.Now(); ; time.Sleep(lockPause) {
+		waits := dismissStandIn(ctx, o.Repo) || os.Getpid() == 1
 		n, err := node.Open(ctx, o)
 		_, locked := errors.AsType[*node.LockedError](err)
-		if !locked || os.Getpid() != 1 || ctx.Err() != nil || time.Since(began) > lockWaitMax {
+		if !locked || ctx.Err() != nil || time.Since(began) > lockWaitMax {
 			return n, err
+		}
+		if !waits && !dismissStandIn(ctx, o.Repo) { // one may have begun meanwhile
+			return nil, err
 		}
 	}
 }

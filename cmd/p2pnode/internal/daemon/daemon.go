@@ -12,6 +12,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/gofrs/flock"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/daemon/config"
@@ -28,36 +29,41 @@ const DrainMax = 30 * time.Second
 
 // Open opens the node that the configuration describes, and its endpoints. stop ends it.
 func Open(ctx context.Context, stop func(), dir string, c *config.Config, log *slog.Logger) (*Daemon, error) {
-	o, err := c.NodeOptions(dir, log)
-	if err != nil {
+	d := &Daemon{dir: dir, config: c, log: log, stop: stop}
+	if err := d.start(ctx, openTold); err != nil {
 		return nil, err
 	}
-	m := newMetrics(c)
-	if m != nil {
-		o.Libp2p = append(o.Libp2p, m.Host)
+	return d, nil
+}
+
+func (d *Daemon) start(ctx context.Context, openNode func(context.Context, node.Options) (*node.Node, error)) error {
+	o, err := d.config.NodeOptions(d.dir, d.log)
+	if err != nil {
+		return err
 	}
-	var traces *otlp.Exporter
-	if c.Traces != config.Off {
-		if traces, err = otlp.New(ctx, c.Traces, version.Current().Version, log); err != nil {
-			return nil, err
+	d.metrics = newMetrics(d.config, d.dir)
+	if d.metrics != nil {
+		o.Libp2p = append(o.Libp2p, d.metrics.Host)
+	}
+	if d.config.Traces != config.Off {
+		if d.traces, err = otlp.New(ctx, d.config.Traces, version.Current().Version, d.log); err != nil {
+			return err
 		}
 	}
-	o.TracerProvider = traces.Provider()
-	n, err := openTold(ctx, o)
-	if err != nil {
-		traces.Close()
-		return nil, err
+	o.TracerProvider = d.traces.Provider()
+	if d.node, err = openNode(ctx, o); err != nil {
+		d.traces.Close()
+		return err
 	}
-	if traces != nil {
-		traces.SetInstance(n.ID().String())
+	if d.traces != nil {
+		d.traces.SetInstance(d.node.ID().String())
 	}
-	d := &Daemon{node: n, dir: dir, config: c, log: log, stop: stop, metrics: m, traces: traces}
 	if err := d.open(); err != nil {
-		traces.Close()
-		return nil, errors.Join(err, d.drop(), n.Close())
+		d.traces.Close()
+		return errors.Join(err, d.drop(), d.node.Close())
 	}
 	d.links.resume()
-	return d, nil
+	return nil
 }
 
 // Daemon is a node with its endpoints.
@@ -67,6 +73,8 @@ type Daemon struct {
 	config *config.Config
 	log    *slog.Logger
 	stop   func() // asks it to end
+
+	standIn *flock.Flock // nil unless it is one
 
 	gatewayURL string // for programs
 	browseURL  string // the same for browsers
@@ -116,6 +124,7 @@ func (d *Daemon) open() error {
 			Repo:    d.dir,
 			Network: d.config.Network,
 			Gateway: d.gatewayURL,
+			StandIn: d.standIn != nil,
 		},
 	}
 	d.page = &page{node: d.node, options: o}
@@ -225,6 +234,9 @@ func (d *Daemon) drop() (err error) {
 
 // Close closes the node, and says so when it does not come to an end.
 func (d *Daemon) Close() error {
+	if d.standIn != nil {
+		defer d.standIn.Close()
+	}
 	defer d.traces.Close()
 	d.links.closeIf(func() bool { return true })
 	if err := d.page.close(); err != nil {

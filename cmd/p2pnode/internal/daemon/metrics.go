@@ -6,6 +6,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/daemon/config"
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/daemon/metrics"
+	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/folders"
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/version"
 )
 
@@ -24,9 +25,11 @@ func (d *Daemon) openMetrics() error {
 }
 
 // newMetrics returns nil when the configuration wants none.
-func newMetrics(c *config.Config) *metrics.Metrics {
+func newMetrics(c *config.Config, repo string) *metrics.Metrics {
 	if c.Metrics == config.Off {
 		return nil
 	}
-	return metrics.New(version.Current().Version)
+	m := metrics.New(version.Current().Version)
+	m.Folders(folders.List{Repo: repo}.Reports)
+	return m
 }

@@ -1,6 +1,7 @@
 package live
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +15,8 @@ import (
 
 // pathsShown is how many paths an error names.
 const pathsShown = 5
+
+var errUnrecorded = errors.New("the repo has no record of them; repeat share --live --remember with all its flags")
 
 // exclusions are a publisher's side of the record that the node stores with the share.
 type exclusions struct {
@@ -30,6 +33,9 @@ func (p *Publisher) recallExclusions(ctx context.Context) error {
 	x.isOlderDaemon = errors.Is(err, errors.ErrUnsupported)
 	if err != nil && !x.isOlderDaemon && p.share.Version != "" {
 		return err
+	}
+	if p.o.Ticket != "" && x.recorded == "" {
+		return fmt.Errorf("read the exclusions of %s: %w", p.share.Live, cmp.Or(err, errUnrecorded))
 	}
 	x.Standing = new(ignore.Standing)
 	if !p.o.ResetExcludes {

@@ -9,21 +9,15 @@ import (
 	"testing"
 	"time"
 
-	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/download"
 	"github.com/p2pnode/p2pnode/internal/transfer/extract"
 	"github.com/p2pnode/p2pnode/node"
 )
-
-type noMeter struct{ download.Progress }
-
-func (noMeter) Show(_, _ int64) {}
-func (noMeter) End()            {}
 
 func newFollower(t *testing.T, ticket string) (_ *Follower, dir string) {
 	dir = t.TempDir()
 	m := ok(extract.OpenMirror(dir, extract.MirrorOptions{}))
 	t.Cleanup(func() { m.Close() })
-	return &Follower{Node: openNode(t), Mirror: m, Ref: ticket, StartMeter: func() download.Progress { return noMeter{} },
+	return &Follower{Node: openNode(t), Mirror: m, Ref: ticket, Board: new(Board), Note: t.Logf,
 		OnUpdate: func(node.Version, extract.Result, bool) {}, OnState: func(_ node.Version, problem string) { t.Log(problem) }}, dir
 }
 

@@ -34,13 +34,18 @@ func (p *Publisher) checkLoss(next *scan.Node) error {
 	}
 	return &control.Error{Code: control.CodeAuth,
 		Message: fmt.Sprintf("share %s: the new version would delete %d of %d files", p.o.Add.Share.Live, next.Dropped(p.last), p.last.Files()),
-		Hint:    "check that its disk is mounted; to publish the deletions, repeat the command with --allow-deletes, even while this one runs"}
+		Hint:    "check that its disk is mounted; to publish the deletions, run share --live --allow-deletes on the folder, even while it is being published"}
+}
+
+func (p *Publisher) isReleaseAsked() bool {
+	info, err := os.Stat(p.indexFile + releaseSuffix)
+	return err == nil && info.Size() == 0
 }
 
 // publishOrRelease is Publish, which accepts deletions if another process has asked for that.
 func (p *Publisher) publishOrRelease(ctx context.Context) (Published, error) {
 	request := p.indexFile + releaseSuffix
-	if info, err := os.Stat(request); err != nil || info.Size() > 0 {
+	if !p.isReleaseAsked() {
 		return p.Publish(ctx)
 	}
 	p.o.Watch.AllowDeletes = true

@@ -28,6 +28,7 @@ const (
 type Hook struct {
 	Command string
 	Dir     string // the followed folder; absolute
+	WorkDir string // of the command; absolute, or "" for that of this process
 	Basis   string // another one makes the hook due, as another version does
 	Output  io.Writer
 }
@@ -38,8 +39,11 @@ func (h Hook) Check() error {
 	if len(words) == 0 {
 		return nil
 	}
-	paths := []string{"."}
+	paths := []string{h.WorkDir}
 	if program := strings.Trim(words[0], `"'`); filepath.Base(program) != program {
+		if !filepath.IsAbs(program) {
+			program = filepath.Join(h.WorkDir, program)
+		}
 		paths = append(paths, program)
 	}
 	folder, _ := os.Stat(h.Dir)
@@ -76,7 +80,8 @@ func (h Hook) run(ctx context.Context, m *extract.Mirror, v node.Version) error 
 		return nil
 	}
 	cmd := shell(ctx, h.Command)
-	cmd.Env = append(os.Environ(), "FOLLOW_DIR="+h.Dir, "FOLLOW_CID="+v.Cid.String(), fmt.Sprint("FOLLOW_SEQUENCE=", v.Sequence))
+	cmd.Dir = h.WorkDir
+	cmd.Env = append(cmd.Environ(), "FOLLOW_DIR="+h.Dir, "FOLLOW_CID="+v.Cid.String(), fmt.Sprint("FOLLOW_SEQUENCE=", v.Sequence))
 	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = h.Output, h.Output, outputWait
 	if err := cmd.Run(); err != nil && !errors.Is(err, exec.ErrWaitDelay) {
 		return fmt.Errorf("run %s: %w", h.Command, err)

@@ -95,6 +95,7 @@ func (p *Publisher) doubtUnserved(ctx context.Context) {
 		}
 		if n != nil {
 			n.Stamp.Changed = 0
+			p.o.Watch.Events.Forget()
 		}
 	}
 }

@@ -2,7 +2,7 @@
 // [Follower] applies each version to a folder.
 //
 // It decides when to work and when to try again. Package scan reads the publisher's folder, extract.Mirror writes the
-// follower's, and the node passes the versions on.
+// follower's, package watch tells both where to look, and the node passes the versions on.
 //
 // Invariant: without the user's consent, no version has a path that the share has excluded, or shrinks the folder to
 // less than half. No follower goes back.
@@ -14,6 +14,7 @@ import (
 )
 
 const (
+	// pollPauseMin is also the period of the checks that no event prompts.
 	pollPauseMin = 2 * time.Second
 	// pollShare is the ratio of a pause to a scan. It leaves the node a third of 1% of a core.
 	pollShare = 150
@@ -31,13 +32,24 @@ type pace struct {
 	scans int
 }
 
-// note records a scan that began at that cpuTime.
-func (p *pace) note(began time.Duration) {
-	p.took[p.scans%len(p.took)] = cpuTime() - began
-	p.scans++
+// measure records a scan that lasts until end is called. The process may also work on other folders meanwhile.
+func (p *pace) measure() (end func()) {
+	began, used := time.Now(), cpuTime()
+	return func() {
+		p.took[p.scans%len(p.took)] = min(cpuTime()-used, time.Since(began))
+		p.scans++
+	}
 }
 
+// cost returns the processor time of a scan.
+func (p *pace) cost() time.Duration { return slices.Min(p.took[:]) }
+
 func (p *pace) pause() time.Duration {
-	pause := max(pollPauseMin, pollShare*slices.Min(p.took[:]))
+	pause := max(pollPauseMin, pollShare*p.cost())
 	return pause + max(0, pause-promptPauseMax)
+}
+
+// nextCheck fires at a multiple of pollPauseMin, so that all folders of a process share one wakeup.
+func nextCheck() <-chan time.Time {
+	return time.After(time.Until(time.Now().Truncate(pollPauseMin).Add(pollPauseMin)))
 }

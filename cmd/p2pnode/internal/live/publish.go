@@ -2,6 +2,7 @@ package live
 
 import (
 	"archive/tar"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -14,36 +15,38 @@ import (
 	"github.com/gofrs/flock"
 
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/scan"
+	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/watch"
 	"github.com/p2pnode/p2pnode/control"
-	"github.com/p2pnode/p2pnode/internal/base/backoff"
+	"github.com/p2pnode/p2pnode/internal/net/ticket"
 )
 
-const (
-	// surveyPeriod is the number of polls between two checks of in-place files, each of which costs several scans.
-	surveyPeriod = 64
-	// hintGainMax is the factor by which hints may shorten a pause. It bounds the cost of a folder that keeps changing.
-	hintGainMax = 10
-	// warningsMax bounds the warnings that are remembered so as not to be repeated.
-	warningsMax = 1000
-)
+// warningsMax bounds the warnings that are remembered so as not to be repeated.
+const warningsMax = 1000
 
 // ErrEnded means that the ticket of a running publisher was withdrawn or has expired.
 var ErrEnded = errors.New("the ticket was withdrawn or has expired")
 
 // ErrRunning means that another process publishes the folder.
-var ErrRunning = errors.New("another share --live is publishing it")
+var ErrRunning = errors.New("another share --live or folders run is publishing it")
 
-// PublishOptions configure a Publisher. All are required.
+// PublishOptions configure a Publisher. Those without a default are required.
 type PublishOptions struct {
 	Client *control.Client
 	Repo   string             // the folder for the index
 	Add    control.AddOptions // with Share.Live
-	Watch  scan.Watch         // its AllowDeletes holds for the first version alone
+	Watch  scan.Watch         // its AllowDeletes holds for the first version alone. With Ticket, its Path may be empty.
 	// Once says that no later version follows, so a busy file is worth waiting for.
 	Once bool
 	// ResetExcludes makes Watch.Ignore replace the share's exclusions, to which it is otherwise added.
 	ResetExcludes bool
-	Warn, Note    func(format string, args ...any)
+	// Ticket is that of a share which the publisher continues, with the recorded exclusions. Default: the first version
+	// finds the share, or makes it.
+	Ticket string
+	// Reconnect replaces Client when Run has lost the node that serves a ticket. Default: Client stays.
+	Reconnect func(ctx context.Context, ticketText string) (*control.Client, error)
+	// Board shows the status of Run. Default: none.
+	Board      *Board
+	Warn, Note func(format string, args ...any)
 }
 
 // Published describes a version.
@@ -69,6 +72,8 @@ type Publisher struct {
 	pace       pace
 	patience   time.Duration // settleTimeMax outside tests
 	stale      int           // restless groups, since the last scan began
+	held       []string      // their paths
+	announced  bool          // this publisher has made a head
 	unread     []string      // the paths that the last scan could not read
 	busy       groups        // those that were restless in this attempt, or at the end of the one before
 	warned     map[string]bool
@@ -82,6 +87,7 @@ func indexFileOf(o PublishOptions) string {
 // OpenPublisher may fail with ErrRunning.
 func OpenPublisher(o PublishOptions) (*Publisher, error) {
 	o.Add.Share = new(*o.Add.Share)
+	o.Add.Share.Update, o.Board = o.Ticket != "", cmp.Or(o.Board, new(Board))
 	p := &Publisher{o: o, indexFile: indexFileOf(o), patience: settleTimeMax, warned: make(map[string]bool)}
 	p.o.Watch.OnLeftOut = func(name, why string) { p.warn("left out %s: %s", name, why) }
 	p.o.Watch.OnUnreadable = func(name string, err error) {
@@ -95,13 +101,13 @@ func OpenPublisher(o PublishOptions) (*Publisher, error) {
 		return nil, fmt.Errorf("share %s: %w; stop that one first", o.Add.Share.Live, ErrRunning)
 	}
 	_ = os.Remove(p.indexFile + releaseSuffix) // it was meant for an earlier publisher
-	p.o.Watch.Hints = scan.OpenHints()
+	p.o.Watch.Events = watch.New()
 	return p, nil
 }
 
 // Close ends the publishing. The share stays.
 func (p *Publisher) Close() error {
-	p.o.Watch.Hints.Close()
+	p.o.Watch.Events.Close()
 	return p.lock.Close()
 }
 
@@ -110,52 +116,6 @@ func (p *Publisher) warn(format string, args ...any) {
 		p.warned[text] = true
 		p.o.Warn("%s", text)
 	}
-}
-
-// Run publishes each change after a first Publish, until ctx or the ticket ends. It outlasts other failures.
-func (p *Publisher) Run(ctx context.Context, published func(Published) error) error {
-	reported, hints := "", p.o.Watch.Hints
-	for polls := 1; ; polls++ {
-		hinted := rest(ctx, max(p.pace.pause(), backoff.Delay(pollPauseMin, retryPauseMax, p.failedAdds)), hints)
-		if ctx.Err() != nil {
-			return nil
-		}
-		if p.o.Add.InPlace && polls%surveyPeriod == 0 {
-			p.doubtUnserved(ctx)
-		}
-		before := p.last.Cid
-		v, err := p.publishOrRelease(ctx)
-		hints = p.o.Watch.Hints
-		if err != nil || (hinted && v.Cid == "") {
-			hints = nil // so a busy file that is excluded at most doubles the scans
-		}
-		switch {
-		case errors.Is(err, ErrEnded):
-			return err
-		case err == nil:
-			p.failedAdds, reported = 0, ""
-		case ctx.Err() == nil && err.Error() != reported:
-			p.o.Warn("followers keep the last version: %s", describe(err))
-			reported = err.Error()
-		}
-		if v.Cid != "" && v.Cid != before {
-			if err := published(v); err != nil {
-				return err
-			}
-		}
-	}
-}
-
-// rest waits for a pause, and reports whether a hint has ended it early.
-func rest(ctx context.Context, pause time.Duration, hints *scan.Hints) bool {
-	step := max(pollPauseMin, pause/hintGainMax)
-	for ; pause > step && backoff.Sleep(ctx, step); pause -= step {
-		if hints.Take() {
-			return true
-		}
-	}
-	backoff.Sleep(ctx, pause)
-	return false
 }
 
 // describe returns an error with its remedy.
@@ -191,21 +151,43 @@ func (p *Publisher) catchUp(ctx context.Context) error {
 	p.share = s
 	switch {
 	case err != nil:
-	case s.Version == "" && p.o.Add.Share.Update:
+	case p.o.Ticket != "" && s.Cid != keyOf(p.o.Ticket):
 		_ = os.Remove(p.indexFile) // a new share replaces it
 		return ErrEnded
 	case s.Version != "" && (p.last == nil || p.last.Cid != s.Version):
+		if err := p.resolve(); err != nil { // the index is valid for one path
+			return err
+		}
 		var last *scan.Node
 		if last, err = p.load(ctx, s.Version); err == nil {
 			p.last = last
+			p.o.Watch.Events.Forget()
+			p.o.Watch.Events.SetFiles(last.Files())
 		}
 	}
 	return err
 }
 
+// keyOf returns the CID by which the share of a live ticket is listed.
+func keyOf(text string) string {
+	t, _ := ticket.Parse(text) // the result for an invalid one is that of no share
+	return t.Root.String()
+}
+
+// scan reads the folder. New patterns in an ignore file apply to its calm parts too.
 func (p *Publisher) scan(ctx context.Context) (*scan.Node, error) {
-	defer p.pace.note(cpuTime())
-	p.stale, p.unread = 0, nil
+	patterns := p.exclusions.Text()
+	now, err := p.scanOnce(ctx)
+	if p.last == nil || p.exclusions.Text() == patterns {
+		return now, err
+	}
+	p.o.Watch.Events.Forget()
+	return p.scanOnce(ctx)
+}
+
+func (p *Publisher) scanOnce(ctx context.Context) (*scan.Node, error) {
+	defer p.pace.measure()()
+	p.stale, p.held, p.unread = 0, nil, nil
 	if err := p.resolve(); err != nil {
 		return nil, err
 	}
@@ -225,7 +207,9 @@ func (p *Publisher) resolve() error {
 	if repo != "" {
 		return fmt.Errorf("share %s: it now leads into %s, which contains a private key", p.o.Add.Share.Live, repo)
 	}
-	p.o.Note("%s now leads to %s", p.o.Add.Share.Live, dir)
+	if p.o.Watch.Path != "" {
+		p.o.Note("%s now leads to %s", p.o.Add.Share.Live, dir)
+	}
 	p.o.Watch.Path = dir
 	doubt(p.last, p.o.Add.InPlace) // the node finds in-place files by their paths
 	return nil
@@ -269,8 +253,11 @@ func (p *Publisher) add(ctx context.Context, next scan.Node) (v Published, err e
 			v.Hashed++
 		}
 	}
+	p.announced = p.announced || !p.o.Add.Share.Update || next.Cid != p.last.Cid
+	p.o.Ticket = cmp.Or(p.o.Ticket, v.Ticket)
 	p.last, p.o.Add.Share.Update, p.o.Watch.AllowDeletes = &next, true, false
 	p.save()
 	v.Name, v.Files, v.Stale, v.Left = p.o.Add.Name, next.Files(), p.stale+len(p.unread), packer.LeftOut()
+	p.o.Watch.Events.SetFiles(v.Files)
 	return v, p.recordExclusions(ctx)
 }

@@ -1,12 +1,9 @@
 package live
 
 import (
-	"fmt"
 	"os"
 	"syscall"
 	"testing"
-	"testing/synctest"
-	"time"
 )
 
 func TestEditOfTheSameSizeAndTime(t *testing.T) {
@@ -41,26 +38,4 @@ func TestUnmountedDiskDeletesNothing(t *testing.T) {
 	s.options.Watch.AllowDeletes = true
 	s.restart()
 	s.wantRefusal("not to be mounted")
-}
-
-func TestAChangeEndsALongPause(t *testing.T) {
-	s := newSource(t, "a", "d/e/b")
-	s.want(2, 2, 0)
-	s.restart() // its index spares no folder a watch
-	s.want(2, 0, 0)
-	wantRest := func(want time.Duration) {
-		synctest.Test(t, func(t *testing.T) {
-			began := time.Now()
-			if rest(t.Context(), time.Minute, s.o.Watch.Hints); time.Since(began) != want {
-				t.Errorf("the pause took %s, want %s", time.Since(began), want)
-			}
-		})
-	}
-	for i, at := range []string{"d/e/b", "d/new/c", "d/new/c"} {
-		wantRest(time.Minute)
-		s.write(at, fmt.Sprint(i))
-		wantRest(time.Minute / hintGainMax)
-		s.write(at, fmt.Sprint("again", i)) // the scan takes this hint
-		ok(s.Publish(t.Context()))
-	}
 }

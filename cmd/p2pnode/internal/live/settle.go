@@ -34,6 +34,9 @@ func (p *Publisher) Publish(ctx context.Context) (Published, error) {
 		p.busy = nil
 		return Published{}, nil
 	}
+	if len(p.busy) == 0 {
+		p.o.Board.showUpdating()
+	}
 	began, failedReads := time.Now(), 0
 	for round := 0; backoff.Sleep(ctx, backoff.Delay(settlePause, p.pace.pause(), round)); round++ {
 		now, err := p.scan(ctx)
@@ -102,6 +105,7 @@ func (p *Publisher) hold(now *scan.Node, restless groups) *scan.Node {
 		for _, at := range now.Group(unread, p.last) {
 			held[at] = true
 			if at != unread {
+				p.held = append(p.held, at)
 				p.warn("not updating %s, which belongs together with %s", p.shown(at), p.shown(unread))
 			}
 		}
@@ -111,6 +115,7 @@ func (p *Publisher) hold(now *scan.Node, restless groups) *scan.Node {
 
 func (p *Publisher) noteRestless(group ...string) {
 	p.stale++
+	p.held = append(p.held, group...)
 	if len(group) == 1 {
 		p.warn("not updating %s until it stops changing", p.shown(group[0]))
 		return

@@ -11,6 +11,7 @@ import (
 	"sync"
 
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/scan/ignore"
+	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/watch"
 	"github.com/p2pnode/p2pnode/internal/transfer/extract"
 )
 
@@ -19,10 +20,11 @@ const relistPeriod = 16
 
 var (
 	errMoved     = errors.New("the folder was moved or replaced, or its disk is not mounted")
-	errUnmounted = errors.New("its disk seems not to be mounted; if its files are gone for good, repeat the command with --allow-deletes")
+	errUnmounted = errors.New("its disk seems not to be mounted; if its files are gone for good, run share --live --allow-deletes on the shared folder")
 )
 
-// A Watch finds the changes of a folder by polling. Only "not found" deletes an entry: after any other error it stays.
+// A Watch finds the changes of a folder by their sizes and times. Only "not found" deletes an entry: after any other
+// error it stays.
 type Watch struct {
 	Source
 	Options
@@ -32,17 +34,19 @@ type Watch struct {
 	CheckFollowed func(extract.Subscription) error
 	// AllowDeletes accepts the loss of a disk below the folder.
 	AllowDeletes bool
-	// Hints, if not nil, cover the scanned folders.
-	Hints *Hints
+	// Events spare a scan the calm folders. They must forget all when a scan gets a last version that none has led to.
+	Events *watch.Tree
 
-	scans, folders int // count toward relistPeriod
+	scans, folders int  // count toward relistPeriod
+	relists        bool // this scan lists every folder
+	stores         int  // those that the scan is inside
 }
 
 type lazyRules func() (ignore.Rules, error)
 
 // Scan returns the tree as it is now, or last itself if nothing has changed. last may be nil. It reads no content.
 func (w *Watch) Scan(ctx context.Context, last *Node) (*Node, error) {
-	w.Hints.Take() // this scan finds those changes
+	w.relists = w.Events.Begin(w.Path)
 	w.scans++
 	w.folders = w.scans
 	before, err := os.Stat(w.Path)
@@ -56,7 +60,25 @@ func (w *Watch) Scan(ctx context.Context, last *Node) (*Node, error) {
 	return n, cmp.Or(context.Cause(ctx), err)
 }
 
+// folder skips a calm folder, which equals its last version. A store is read whole or not at all, since events may lag
+// behind, and two scans must agree on all its files.
 func (w *Watch) folder(ctx context.Context, dir string, info fs.FileInfo, last *Node, rules lazyRules) (*Node, error) {
+	mayDiffer := w.Events.Enter(dir) || dir == w.Path || w.stores > 0
+	if !mayDiffer && last != nil && last.IsDir && last.Stamp.matches(stampOf(info)) {
+		return last, nil
+	}
+	if last.isStore() {
+		w.stores++
+		defer func() { w.stores-- }()
+	}
+	n, err := w.read(ctx, dir, info, last, rules)
+	if err != nil || n != last {
+		w.Events.Revisit(dir)
+	}
+	return n, err
+}
+
+func (w *Watch) read(ctx context.Context, dir string, info fs.FileInfo, last *Node, rules lazyRules) (*Node, error) {
 	n := &Node{Name: info.Name(), IsDir: true, Stamp: stampOf(info)}
 	n.Device, _ = identityOf(info)
 	if last == nil || !last.IsDir {
@@ -65,8 +87,7 @@ func (w *Watch) folder(ctx context.Context, dir string, info fs.FileInfo, last *
 	rules = sync.OnceValues(rules)
 	names, err := last.names(), context.Cause(ctx)
 	w.folders++
-	if err == nil && (w.scans == 1 || !n.Stamp.matches(last.Stamp) || n.Stamp.isCoarse() || w.Ignore.Git || w.folders%relistPeriod == 0) {
-		w.Hints.watch(dir)
+	if err == nil && (w.relists || !n.Stamp.matches(last.Stamp) || n.Stamp.isCoarse() || w.Ignore.Git || w.folders%relistPeriod == 0) {
 		names, err = w.list(dir, rules)
 	}
 	if err != nil {
@@ -87,6 +108,7 @@ func (w *Watch) folder(ctx context.Context, dir string, info fs.FileInfo, last *
 		}
 		if err != nil && ctx.Err() == nil {
 			w.OnUnreadable(path, err)
+			w.Events.Revisit(dir)
 			n.add(was)
 		} else if e != nil {
 			n.add(e)

@@ -12,6 +12,7 @@ import (
 	"os"
 	"os/user"
 	"path/filepath"
+	"sync"
 	"time"
 
 	"github.com/adrg/xdg"
@@ -41,6 +42,7 @@ type Env struct {
 	Quiet    bool
 	progress string // auto, plain or none
 
+	logOnce sync.Once
 	log     *logs.Handler // nil until a node needs one
 	Notices *slog.Logger  // takes the place of plain lines on stderr; nil unless a daemon logs JSON
 

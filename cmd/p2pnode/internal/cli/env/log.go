@@ -17,17 +17,18 @@ import (
 	"github.com/p2pnode/p2pnode/internal/base/terminal"
 )
 
-// Logger returns the logger that c describes.
+// Logger returns the logger of the process, which the first call's configuration describes. It is safe for concurrent use.
 func (a *Env) Logger(c *config.Config) *slog.Logger {
-	o := &slog.HandlerOptions{Level: c.Level()}
-	if c.LogFormat == config.JSON {
-		a.log = logs.NewHandler(slog.NewJSONHandler(a.Stderr, o))
-	} else {
-		a.log = logs.NewHandler(slog.NewTextHandler(a.Stderr, o))
-	}
-	logger := slog.New(a.log)
-	divertMDNSLog(logger)
-	return logger
+	a.logOnce.Do(func() {
+		o := &slog.HandlerOptions{Level: c.Level()}
+		if c.LogFormat == config.JSON {
+			a.log = logs.NewHandler(slog.NewJSONHandler(a.Stderr, o))
+		} else {
+			a.log = logs.NewHandler(slog.NewTextHandler(a.Stderr, o))
+		}
+		divertMDNSLog(slog.New(a.log))
+	})
+	return slog.New(a.log)
 }
 
 // divertMDNSLog turns the output of the mDNS library into debug records. The library has no logger

@@ -51,7 +51,7 @@ func (a *Env) ServeUntil(ctx context.Context, f, wait func(context.Context, *Bac
 	if err != nil {
 		return err
 	}
-	c.Gateway, c.API, c.KuboAPI, c.Metrics, c.Web = config.Off, config.Off, config.Off, config.Off, config.Off
+	c.DisableServers()
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	d, err := daemon.Open(ctx, stop, dir, c, a.Logger(c))

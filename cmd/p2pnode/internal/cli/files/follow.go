@@ -8,11 +8,13 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/cli/env"
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/download"
+	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/folders"
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/live"
 	"github.com/p2pnode/p2pnode/control"
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
@@ -22,11 +24,17 @@ import (
 
 // followOptions are the flags of follow.
 type followOptions struct {
-	mirror extract.MirrorOptions
-	hook   live.Hook
-	only   []string
-	once   bool
-	route  env.RouteFlags
+	folders.Follow
+	once, remember bool
+	route          env.RouteFlags
+}
+
+// A following is a follow whose arguments are checked.
+type following struct {
+	ref, dir string
+	ticket   ticket.Ticket // zero for a name
+	mirror   extract.MirrorOptions
+	hook     live.Hook
 }
 
 // followState is the JSON form of a follower's state.
@@ -57,21 +65,22 @@ func followCommand(a *app) *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			args = env.JoinTicket(args)
 			if cmd.Flags().Changed("trash-max") {
-				o.mirror.TrashMax = max(o.mirror.TrashMax, 1) // 0 is the default there
+				o.TrashMax = max(o.TrashMax, 1) // 0 is the default there
 			}
 			return withFollowHint(a.follow(cmd.Context(), args[0], args[1], o))
 		},
 	}
 	f := cmd.Flags()
 	f.BoolVar(&o.once, "once", false, "update DIR once, and exit")
-	f.StringArrayVar(&o.only, "only", nil, "follow only paths that match a .gitignore-style `pattern`, such as '*.pdf'; repeatable")
-	f.BoolVar(&o.mirror.NoDelete, "no-delete", false, "keep the files that the publisher deletes")
-	f.BoolVar(&o.mirror.Symlinks, "symlinks", false, "create symbolic links that stay inside DIR (default: skip all links)")
-	f.StringVar(&o.mirror.State, "state", "", "keep the index, the trash and your kept edits in this `folder` (default: DIR/.p2pnode)")
-	f.Var((*env.SizeFlag)(&o.mirror.TrashMax), "trash-max", "limit of the trash, such as 2GB; 0 keeps none (default: a tenth of the disk)")
-	f.BoolVar(&o.mirror.Nested, "allow-nested", false, "begin although DIR overlaps a published or followed folder")
-	f.StringVar(&o.hook.Command, "exec", "", "run this shell `command` after each new version, until it succeeds")
-	seedExistingFlag(f, &o.mirror.SeedExisting)
+	f.BoolVar(&o.remember, "remember", false, "record the folder and these flags for p2pnode folders run, and exit")
+	f.StringArrayVar(&o.Only, "only", nil, "follow only paths that match a .gitignore-style `pattern`, such as '*.pdf'; repeatable")
+	f.BoolVar(&o.NoDelete, "no-delete", false, "keep the files that the publisher deletes")
+	f.BoolVar(&o.Symlinks, "symlinks", false, "create symbolic links that stay inside DIR (default: skip all links)")
+	f.StringVar(&o.State, "state", "", "keep the index, the trash and your kept edits in this `folder` (default: DIR/.p2pnode)")
+	f.Var((*env.SizeFlag)(&o.TrashMax), "trash-max", "limit of the trash, such as 2GB; 0 keeps none (default: a tenth of the disk)")
+	f.BoolVar(&o.Nested, "allow-nested", false, "begin although DIR overlaps a published or followed folder")
+	f.StringVar(&o.Exec, "exec", "", "run this shell `command` after each new version, until it succeeds")
+	seedExistingFlag(f, &o.SeedExisting)
 	o.route.RegisterPortMapping(f)
 	return cmd
 }
@@ -110,33 +119,52 @@ func (a *app) liveRef(arg string) (ref string, t ticket.Ticket, err error) {
 	return t.String(), t, err
 }
 
-func (a *app) follow(ctx context.Context, arg, dir string, o followOptions) error {
-	ref, t, err := a.liveRef(arg)
-	if err != nil {
-		return err
+// following checks the arguments of a follow. It makes nothing.
+func (a *app) following(arg, dir string, o folders.Follow) (f following, err error) {
+	if f.ref, f.ticket, err = a.liveRef(arg); err != nil {
+		return f, err
 	}
 	info, err := os.Stat(dir)
 	isFile := err == nil && !info.IsDir()
 	if dir == "" || dir == "-" || isFile {
-		return env.Usage("follow into %q: not a folder", dir)
+		return f, env.Usage("follow into %q: not a folder", dir)
 	}
-	if o.mirror.Wants, err = live.Selection(dir, o.only); err != nil {
-		return env.Usage("invalid --only: %v", err)
+	f.dir = dir
+	f.hook = live.Hook{Command: o.Exec, WorkDir: o.WorkDir, Basis: fmt.Sprintf("%q", o.Only), Output: a.Stderr}
+	f.mirror = extract.MirrorOptions{Source: path.Clean(f.ref), Basis: f.hook.Basis, NoDelete: o.NoDelete, Symlinks: o.Symlinks,
+		State: o.State, TrashMax: o.TrashMax, Nested: o.Nested, SeedExisting: o.SeedExisting}
+	if f.ticket.Live {
+		f.mirror.Source = f.ticket.Root.String()
 	}
-	if o.hook.Dir, err = filepath.Abs(dir); err != nil {
+	if f.mirror.Wants, err = live.Selection(dir, o.Only); err != nil {
+		return f, env.Usage("invalid --only: %v", err)
+	}
+	if f.hook.Dir, err = filepath.Abs(dir); err != nil {
+		return f, err
+	}
+	if err := f.hook.Check(); err != nil {
+		return f, env.Usage("invalid --exec: %v", err)
+	}
+	return f, nil
+}
+
+func (a *app) follow(ctx context.Context, arg, dir string, o followOptions) error {
+	if o.once && o.remember {
+		return env.Usage("--remember keeps a folder up to date, so it does not go with --once")
+	}
+	f, err := a.following(arg, dir, o.Follow)
+	if err != nil {
 		return err
 	}
-	if err := o.hook.Check(); err != nil {
-		return env.Usage("invalid --exec: %v", err)
+	if !o.Nested && !f.mirror.HasBegun(dir) {
+		if err := a.checkNesting(ctx, dir); err != nil {
+			return err
+		}
 	}
-	o.mirror.Source, o.hook.Basis, o.hook.Output = path.Clean(ref), fmt.Sprintf("%q", o.only), a.Stderr
-	if t.Live {
-		o.mirror.Source = t.Root.String()
+	if o.remember {
+		return a.rememberFollow(ctx, f, o)
 	}
-	if err := a.checkNesting(ctx, dir, o.mirror); err != nil {
-		return err
-	}
-	b, err := a.OpenApart(ctx, download.FollowerRepo(o.mirror.Source, o.hook.Dir), t)
+	b, err := a.OpenApart(ctx, download.FollowerRepo(f.mirror.Source, f.hook.Dir), f.ticket)
 	if errors.As(err, new(*node.LockedError)) {
 		return fmt.Errorf("lock %s: %w", dir, extract.ErrMirrorBusy)
 	} else if err != nil {
@@ -146,25 +174,39 @@ func (a *app) follow(ctx context.Context, arg, dir string, o followOptions) erro
 		if err := a.MapPort(ctx, b, o.route); err != nil {
 			return err
 		}
-		o.mirror.Basis = o.hook.Basis + b.Node.ID().String()
-		mirror, err := extract.OpenMirror(dir, o.mirror)
+		follower, err := a.openFollower(f, b.Node, new(live.Board))
 		if err != nil {
 			return err
 		}
-		defer mirror.Close()
-		if kept, _ := os.ReadDir(mirror.State(extract.KeptName)); len(kept) > 0 {
-			a.Note("earlier edits of yours are in %s", filepath.Join(cmp.Or(o.mirror.State, filepath.Join(dir, extract.StateName)), extract.KeptName))
-		}
-		return a.runFollower(ctx, dir, o, &live.Follower{Node: b.Node, Mirror: mirror, Ref: ref, Hook: o.hook,
-			StartMeter: func() download.Progress { return a.StartMeter("follow").For(b) }})
+		defer follower.Mirror.Close()
+		follower.StartMeter = func() download.Progress { return a.StartMeter("follow").For(b) }
+		return a.runFollower(ctx, dir, o.once, follower)
 	})
 }
 
-// checkNesting keeps a follow from beginning in a folder that overlaps a published or followed one.
-func (a *app) checkNesting(ctx context.Context, dir string, o extract.MirrorOptions) error {
-	if o.Nested || o.HasBegun(dir) {
-		return nil
+// openFollower returns a follower that prints its progress. The caller closes its mirror.
+func (a *app) openFollower(f following, n *node.Node, board *live.Board) (*live.Follower, error) {
+	f.mirror.Basis += n.ID().String()
+	mirror, err := extract.OpenMirror(f.dir, f.mirror)
+	if err != nil {
+		return nil, err
 	}
+	follower := &live.Follower{Node: n, Mirror: mirror, Ref: f.ref, Hook: f.hook, Board: board, Note: about(f.dir, a.Note),
+		OnUpdate: func(v node.Version, done extract.Result, whole bool) { a.printUpdate(f, v, done, whole) },
+		OnState:  func(v node.Version, problem string) { a.printState(f, v, problem, board.Read().Contact) }}
+	if follower.Kept() != "" {
+		a.Note("earlier edits of yours are in %s", filepath.Join(cmp.Or(f.mirror.State, filepath.Join(f.dir, extract.StateName)), extract.KeptName))
+	}
+	return follower, nil
+}
+
+// about returns a printer whose messages begin with a folder's path.
+func about(dir string, printf func(string, ...any)) func(string, ...any) {
+	return func(format string, args ...any) { printf("%s: %s", dir, fmt.Sprintf(format, args...)) }
+}
+
+// checkNesting keeps a follow from beginning in a folder that overlaps a published or followed one.
+func (a *app) checkNesting(ctx context.Context, dir string) error {
 	dir, err := extract.Resolve(dir)
 	if err != nil {
 		return err
@@ -179,14 +221,13 @@ func (a *app) checkNesting(ctx context.Context, dir string, o extract.MirrorOpti
 	return refusal
 }
 
-func (a *app) runFollower(ctx context.Context, dir string, o followOptions, f *live.Follower) error {
-	partial := false
+func (a *app) runFollower(ctx context.Context, dir string, once bool, f *live.Follower) error {
+	partial, printUpdate := false, f.OnUpdate
 	f.OnUpdate = func(v node.Version, done extract.Result, whole bool) {
 		partial = partial || len(done.LeftOut) > 0
-		a.printUpdate(dir, v, done, whole, o)
+		printUpdate(v, done, whole)
 	}
-	f.OnState = func(v node.Version, problem string) { a.printState(dir, v, problem) }
-	if !o.once {
+	if !once {
 		a.Note("%s: looking for the newest version; following until Ctrl-C", dir)
 		if err := f.Run(ctx); ctx.Err() == nil {
 			return err
@@ -205,15 +246,16 @@ func (a *app) runFollower(ctx context.Context, dir string, o followOptions, f *l
 	return env.ErrLeftOut
 }
 
-func (a *app) printUpdate(dir string, v node.Version, done extract.Result, whole bool, o followOptions) {
+func (a *app) printUpdate(f following, v node.Version, done extract.Result, whole bool) {
 	if a.JSON && (whole || len(done.Moved) > 0) {
 		_ = a.Emit("item", struct { // a reader that has gone does not stop the updates
 			followState
 			extract.Result
-		}{stateOf(v, ""), done})
+			Folder string `json:"folder"`
+		}{stateOf(v, ""), done, f.hook.Dir})
 	}
 	for _, m := range done.Moved {
-		a.Warn("kept your %s as %s", m.From, filepath.Join(dir, m.To))
+		a.Warn("kept your %s as %s", m.From, filepath.Join(f.dir, m.To))
 	}
 	if !whole {
 		return
@@ -222,23 +264,34 @@ func (a *app) printUpdate(dir string, v node.Version, done extract.Result, whole
 		a.Warn("left out %s: follow needs that name", name)
 	}
 	done.Moved, done.Kept, done.Missing = nil, nil, nil // the next pass takes the last two
-	a.noteEntries(done, getOptions{symlinks: o.mirror.Symlinks})
-	a.Note("%s: %d new, %d replaced, %d deleted", dir, done.New, done.Replaced, done.Deleted)
+	a.noteEntries(done, getOptions{symlinks: f.mirror.Symlinks})
+	a.Note("%s: %d new, %d replaced, %d deleted", f.dir, done.New, done.Replaced, done.Deleted)
 }
 
 // printState prints the status line.
-func (a *app) printState(dir string, v node.Version, problem string) {
+func (a *app) printState(f following, v node.Version, problem string, contact time.Time) {
 	if a.JSON {
-		_ = a.Emit("progress", stateOf(v, problem)) // see printUpdate
+		_ = a.Emit("progress", struct { // see printUpdate
+			followState
+			Contact time.Time `json:"contact,omitzero"`
+			Folder  string    `json:"folder"`
+		}{stateOf(v, problem), contact, f.hook.Dir})
 	}
 	switch {
 	case problem != "":
-		a.Warn("%s: will try again: %s", dir, problem)
+		a.Warn("%s: will try again: %s", f.dir, problem)
 	case v.Source == node.SourceNone:
-		a.Note("%s: at %s; no source is reachable, so there may be a newer version", dir, v.Cid)
+		a.Note("%s: at %s; no source is reachable, and %s", f.dir, v.Cid, describeSilence(contact))
 	case v.Source == node.SourceFollowers:
-		a.Note("%s: up to date with other followers at %s; the publisher is away", dir, v.Cid)
+		a.Note("%s: at %s, as other followers are; %s", f.dir, v.Cid, describeSilence(contact))
 	default:
-		a.Note("%s: up to date at %s", dir, v.Cid)
+		a.Note("%s: up to date at %s", f.dir, v.Cid)
 	}
+}
+
+func describeSilence(contact time.Time) string {
+	if contact.IsZero() {
+		return "the publisher has not answered, so there may be a newer version"
+	}
+	return "the publisher has not answered since " + contact.Local().Format(time.DateTime) + ", so there may be a newer version"
 }

@@ -22,7 +22,7 @@ type shareOptions struct {
 	bundle  bool
 	inPlace bool
 
-	live, once, allowDeletes, resetExcludes bool
+	live, once, remember, allowDeletes, resetExcludes bool
 }
 
 func shareCommand(a *app) *cobra.Command {
@@ -51,7 +51,7 @@ func shareCommand(a *app) *cobra.Command {
 				o.mtime = o.mtime || !cmd.Flags().Changed("preserve-mtime")
 			}
 			o.Internet = o.route.Internet
-			if o.live || o.once || o.allowDeletes || o.resetExcludes {
+			if o.live || o.once || o.remember || o.allowDeletes || o.resetExcludes {
 				return a.shareLive(cmd.Context(), args, o)
 			}
 			return a.shareAll(cmd.Context(), args, o)
@@ -65,6 +65,7 @@ func shareCommand(a *app) *cobra.Command {
 	f.StringVar(&o.name, "name", "", "name shown to receivers (default: the last component of PATH)")
 	f.BoolVar(&o.live, "live", false, "publish each change of a folder under one ticket")
 	f.BoolVar(&o.once, "once", false, "with --live: publish one version, and do not watch the folder")
+	f.BoolVar(&o.remember, "remember", false, "with --live: publish one version, record the folder for p2pnode folders run, and exit")
 	f.BoolVar(&o.allowDeletes, "allow-deletes", false, "with --live: let the next version delete over half of the files, also in a running share")
 	f.BoolVar(&o.resetExcludes, "reset-excludes", false, "with --live: drop the exclusions of earlier runs, and apply only those of this one")
 	o.contentFlags.register(f)

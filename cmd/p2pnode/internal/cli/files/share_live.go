@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"path/filepath"
 
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/cli/env"
@@ -18,53 +19,87 @@ func (a *app) shareLive(ctx context.Context, args []string, o shareOptions) erro
 	if err != nil {
 		return err
 	}
+	standIn := a.StandIn(options.Repo)
+	if o.remember {
+		return a.rememberShare(ctx, standIn, options, o)
+	}
+	options.Reconnect = a.withRoutes(standIn.Reconnect, o.route)
 	stale := false
-	publish := func(ctx context.Context, b *env.Backend) error {
-		if err := o.route.Apply(ctx, b); err != nil {
-			return err
-		}
-		if _, err := o.web.link(ctx, b, ""); err != nil {
-			return err
-		}
-		m := a.StartMeter("add " + options.Add.Name)
-		defer m.End()
-		options.Client, options.Watch.OnRead = b.Client, func(n int) { m.Bytes.Add(int64(n)) }
-		p, err := live.OpenPublisher(options)
+	err = a.Serve(ctx, func(ctx context.Context, b *env.Backend) error {
+		err := a.publishFirst(ctx, b, options, o, func(p *live.Publisher, v live.Published) error {
+			stale = v.Stale > 0
+			if err := a.printLiveTicket(ctx, b, v, o); err != nil || o.once {
+				return err
+			}
+			return a.publishChanges(ctx, p, o)
+		})
 		if errors.Is(err, live.ErrRunning) && o.allowDeletes {
-			m.End()
+			options.Client = b.Client
 			return a.release(ctx, options)
 		}
-		if err != nil {
-			return err
-		}
-		defer p.Close()
-		v, err := p.Publish(ctx)
-		m.End()
-		if err == nil {
-			stale, err = v.Stale > 0, a.printLiveTicket(ctx, b, v, o)
-		}
-		if err != nil || o.once {
-			return err
-		}
-		a.Note("publishing changes until Ctrl-C")
-		err = p.Run(ctx, func(v live.Published) error {
-			a.notePublished(v, o)
-			if a.JSON {
-				return a.Emit("item", v)
-			}
-			return nil
-		})
-		if errors.Is(err, live.ErrEnded) {
-			a.Note("%v", err)
-			return nil
-		}
+		return err
+	})
+	if err == nil && stale && o.once {
+		err = env.ErrLeftOut
+	}
+	return cmp.Or(err, standIn.Close())
+}
+
+// publishFirst publishes the first version of a run, and passes it on with its publisher.
+func (a *app) publishFirst(ctx context.Context, b *env.Backend, options live.PublishOptions, o shareOptions, then func(*live.Publisher, live.Published) error) error {
+	if err := o.route.Apply(ctx, b); err != nil {
 		return err
 	}
-	err = a.Serve(ctx, publish)
-	if err == nil && stale && o.once {
-		return env.ErrLeftOut
+	if _, err := o.web.link(ctx, b, ""); err != nil {
+		return err
+	}
+	m := a.StartMeter("add " + options.Add.Name)
+	defer m.End()
+	options.Client, options.Watch.OnRead = b.Client, func(n int) { m.Bytes.Add(int64(n)) }
+	p, err := live.OpenPublisher(options)
+	if err != nil {
+		return err
+	}
+	defer p.Close()
+	v, err := p.Publish(ctx)
+	m.End()
+	if err != nil {
+		return err
+	}
+	return then(p, v)
+}
+
+func (a *app) publishChanges(ctx context.Context, p *live.Publisher, o shareOptions) error {
+	a.Note("publishing changes until Ctrl-C")
+	err := p.Run(ctx, func(v live.Published) error {
+		a.notePublished(v, o)
+		if a.JSON {
+			return a.Emit("item", v)
+		}
+		return nil
+	})
+	if errors.Is(err, live.ErrEnded) {
+		a.Note("%v", err)
+		return nil
 	}
 	return err
+}
+
+// A connector returns a client of the node that serves a ticket.
+type connector = func(ctx context.Context, ticket string) (*control.Client, error)
+
+// withRoutes applies the route flags after each connection, since a node forgets them when it stops.
+func (a *app) withRoutes(connect connector, route env.RouteFlags) connector {
+	return func(ctx context.Context, ticket string) (*control.Client, error) {
+		c, err := connect(ctx, ticket)
+		if err != nil {
+			return nil, err
+		}
+		if err := route.Apply(ctx, &env.Backend{Client: c}); err != nil {
+			a.Warn("%v", err) // the followers on the local network need no route
+		}
+		return c, nil
+	}
 }
 
 // release passes --allow-deletes on to the folder's running publisher.
@@ -81,7 +116,7 @@ func (a *app) release(ctx context.Context, o live.PublishOptions) error {
 func (a *app) publishOptions(args []string, o shareOptions) (p live.PublishOptions, _ error) {
 	switch {
 	case !o.live:
-		return p, env.Usage("--once, --allow-deletes and --reset-excludes need --live")
+		return p, env.Usage("--once, --remember, --allow-deletes and --reset-excludes need --live")
 	case len(args) > 1 || args[0] == "-" || o.bundle || o.Legacy:
 		return p, env.Usage("--live takes one folder, and neither --bundle nor --legacy-ticket")
 	}
@@ -125,6 +160,10 @@ func (a *app) printLiveTicket(ctx context.Context, b *env.Backend, v live.Publis
 }
 
 func (a *app) notePublished(v live.Published, o shareOptions) {
-	a.Note("published %s: %s (%d hashed, %d deleted)", v.Cid, env.Count(v.Files, "file"), v.Hashed, v.Deleted)
+	a.Note("%s", describeVersion(v))
 	a.noteContent(v.Left, o.ignore)
+}
+
+func describeVersion(v live.Published) string {
+	return fmt.Sprintf("published %s: %s (%d hashed, %d deleted)", v.Cid, env.Count(v.Files, "file"), v.Hashed, v.Deleted)
 }

@@ -50,6 +50,9 @@ func (a *app) printStatus(st control.Status) error {
 	add("gateway", cmp.Or(st.Gateway, "off"))
 	add("repo", st.Repo)
 	add("pid", strconv.Itoa(st.PID))
+	if st.StandIn {
+		add("daemon", "none; that process publishes live folders, and serves the repo until a daemon starts")
+	}
 	add("up", time.Duration(st.UpNS).Round(time.Second).String())
 	add("version", st.Version)
 	add("limits", limitsText(st.Limits))

@@ -12,6 +12,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/cli/env"
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/daemon"
+	"github.com/p2pnode/p2pnode/control"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -31,6 +32,11 @@ func stopCommand(a *app) *cobra.Command {
 			st, err := c.Status(ctx)
 			if err != nil {
 				return err
+			}
+			if st.StandIn { // it would serve again at once
+				return &control.Error{Code: control.CodeUnreachable,
+					Message: fmt.Sprintf("no daemon is running on %s; process %d serves it for its live folders", st.Repo, st.PID),
+					Hint:    "a daemon can start all the same; to free the repo, end that folders run or share --live, or its service"}
 			}
 			if err := c.Stop(ctx); err != nil {
 				return err

@@ -245,3 +245,8 @@ func (e *Error) Error() string { return e.Message }
 func invalid(hint, format string, args ...any) error {
 	return &Error{Message: fmt.Sprintf(format, args...), Hint: hint}
 }
+
+// DisableServers turns off every server but the control socket, for a command that serves the repo itself.
+func (c *Config) DisableServers() {
+	c.Gateway, c.API, c.KuboAPI, c.Metrics, c.Web = Off, Off, Off, Off, Off
+}

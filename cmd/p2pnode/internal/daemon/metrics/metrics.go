@@ -79,12 +79,7 @@ func (m *Metrics) Gateway(h http.Handler) http.Handler {
 
 // condition returns a gauge that is 1 while holds returns true.
 func condition(name, help string, holds func() bool) prometheus.Collector {
-	return prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, func() float64 {
-		if holds() {
-			return 1
-		}
-		return 0
-	})
+	return prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, func() float64 { return float64(oneIf(holds())) })
 }
 
 // Server serves /metrics, /healthz and /readyz of a node.
@@ -96,8 +91,6 @@ func (m *Metrics) Server(n *node.Node) *http.Server {
 			return err == nil || errors.Is(err, node.ErrAlone)
 		}))
 	mux := http.NewServeMux()
-	mux.Handle("GET /metrics", promhttp.HandlerFor(m.registry, promhttp.HandlerOpts{MaxRequestsInFlight: scrapesMax}))
-	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "ok\n") })
 	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, _ *http.Request) {
 		if err := n.Ready(); err != nil {
 			http.Error(w, err.Error(), http.StatusServiceUnavailable)
@@ -105,6 +98,15 @@ func (m *Metrics) Server(n *node.Node) *http.Server {
 		}
 		io.WriteString(w, "ready\n")
 	})
+	return m.server(mux)
+}
+
+// ProcessServer serves /metrics and /healthz of a process that has no node of its own.
+func (m *Metrics) ProcessServer() *http.Server { return m.server(http.NewServeMux()) }
+
+func (m *Metrics) server(mux *http.ServeMux) *http.Server {
+	mux.Handle("GET /metrics", promhttp.HandlerFor(m.registry, promhttp.HandlerOpts{MaxRequestsInFlight: scrapesMax}))
+	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "ok\n") })
 	return &http.Server{Handler: mux, ReadHeaderTimeout: clientTimeout, WriteTimeout: clientTimeout, MaxHeaderBytes: headerSizeMax}
 }
 

@@ -2,6 +2,7 @@ package metrics_test
 
 import (
 	"bytes"
+	"context"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -9,11 +10,15 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/libp2p/go-libp2p"
 	"github.com/prometheus/client_golang/prometheus/testutil/promlint"
 
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/daemon/metrics"
+	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/folders"
+	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/live"
+	"github.com/p2pnode/p2pnode/control"
 	"github.com/p2pnode/p2pnode/internal/testbed/doctable"
 	"github.com/p2pnode/p2pnode/node"
 )
@@ -22,6 +27,12 @@ import (
 func open(t *testing.T) *httptest.Server {
 	t.Helper()
 	m := metrics.New("v1")
+	m.Folders(func(context.Context) ([]folders.Report, error) {
+		return []folders.Report{
+			{Path: "/a", Role: folders.RoleFollow, Status: live.Status{State: live.Unknown, Contact: time.Unix(7, 0)}},
+			{Path: "/a", Role: folders.RolePublish, Followers: []control.Follower{{Current: true}, {}, {}}},
+		}, nil
+	})
 	n, err := node.Open(t.Context(), node.Options{Listen: []string{"/ip4/127.0.0.1/tcp/0"}, NoMDNS: true, Network: "metrics", Libp2p: []libp2p.Option{m.Host}})
 	if err != nil {
 		t.Fatal(err)
@@ -72,6 +83,7 @@ func TestMetrics(t *testing.T) {
 	}
 	for _, line := range []string{
 		"p2pnode_ready 0\n", "p2pnode_store_writable 1\n", "p2pnode_gateway_aborted_total 1\n",
+		`p2pnode_folder_contact_timestamp_seconds{folder="/a",role="follow"} 7`, `p2pnode_folder_followers_behind{folder="/a",role="publish"} 2`,
 		"p2pnode_pins 1\n", `p2pnode_build_info{version="v1"} 1`, `p2pnode_gateway_request_seconds_count{code="404",method="get"} 1`,
 		`p2pnode_exchange_sent_bytes_total{protocol="swarm"} 0`, "\nlibp2p_", "\ngo_goroutines ", "\nprocess_open_fds ",
 	} {

@@ -64,6 +64,14 @@ func (o Options) readings(typed string) []string {
 	return withPlainBrackets(readings)
 }
 
+// Readings returns patterns that mean the same as Exclude, however the root is typed and wherever it moves.
+func (o Options) Readings() (patterns []string) {
+	for _, typed := range o.Exclude {
+		patterns = append(patterns, o.readings(typed)...)
+	}
+	return patterns
+}
+
 // compile returns the standing patterns, and the readings of Exclude.
 func (o Options) compile() (patterns []pattern, _ error) {
 	if o.standing != nil {

@@ -3,6 +3,7 @@ package ignore
 import (
 	"fmt"
 	"maps"
+	"path/filepath"
 	"slices"
 	"strings"
 )
@@ -83,11 +84,9 @@ func (s *Standing) Flags() string {
 // Extend adds the flags of a run, which take precedence. It returns options that apply s, and add to it the ignore
 // files that they read.
 func (s *Standing) Extend(o Options) Options {
-	for _, typed := range o.Exclude {
-		for _, text := range o.readings(typed) {
-			others := slices.DeleteFunc(s.exclude, func(earlier string) bool { return earlier == text })
-			s.exclude = append(others, text)
-		}
+	for _, text := range o.Readings() {
+		others := slices.DeleteFunc(s.exclude, func(earlier string) bool { return earlier == text })
+		s.exclude = append(others, text)
 	}
 	s.git, s.text = s.git || o.Git, ""
 	o.Git, o.standing = s.git, s
@@ -137,4 +136,31 @@ func (s *Standing) merge(file string, lines []string, report *Report) []string {
 		s.files[file], s.text = lines, ""
 	}
 	return lines
+}
+
+// LostByMove returns a pattern from above the root that may match less once the root has another path, or "".
+func (s *Standing) LostByMove(from, to string) string {
+	before, after := strings.Split(filepath.ToSlash(from), "/"), strings.Split(filepath.ToSlash(to), "/")
+	for _, file := range slices.Sorted(maps.Keys(s.files)) {
+		levels := min(strings.Count(file, "../"), len(before))
+		names := before[len(before)-levels:]
+		if levels < len(after) && slices.Equal(names, after[len(after)-levels:]) {
+			continue
+		}
+		for _, line := range s.files[file] {
+			if levels >= len(after) || leadsThrough(line, names) {
+				return line
+			}
+		}
+	}
+	return ""
+}
+
+// leadsThrough reports whether a folder in a pattern matches one of some names.
+func leadsThrough(line string, names []string) bool {
+	parts := strings.Split(strings.Trim(line, "/"), "/")
+	folders := slices.DeleteFunc(parts[:len(parts)-1], func(part string) bool { return part == "**" })
+	return slices.ContainsFunc(compileValid(folders), func(p pattern) bool {
+		return slices.ContainsFunc(names, func(name string) bool { return p.matches([]string{name}, true) })
+	})
 }

@@ -1,0 +1,123 @@
+package live
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/watch"
+	"github.com/p2pnode/p2pnode/internal/adapter"
+	"github.com/p2pnode/p2pnode/internal/base/backoff"
+	"github.com/p2pnode/p2pnode/internal/transfer/extract"
+	"github.com/p2pnode/p2pnode/node"
+)
+
+// Run follows until ctx or the ticket ends, or the folder is gone. It finishes a running update, and then skips to the
+// newest version. It outlasts other failures.
+func (f *Follower) Run(ctx context.Context) error {
+	f.events = watch.New()
+	defer func() { f.events.Close(); f.events = nil }()
+	var receiving sync.WaitGroup
+	defer receiving.Wait()
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	f.Board.Update(func(s *Status) {
+		if s.State != Ended {
+			s.State, s.Problem = Unknown, ""
+		}
+	})
+	newest := make(chan node.Version, 1)
+	receiving.Go(func() { cancel(f.receive(ctx, newest)) })
+	var (
+		v, shown node.Version
+		failures int
+		poll     <-chan time.Time // nil while events suffice
+	)
+	for {
+		scans := true
+		select {
+		case v = <-newest:
+			scans = !shown.Cid.Defined() || failures > 0
+		case <-poll:
+		case <-nextCheck(): // not at the event itself, since the user's program may be amid its work
+			untouched := len(f.events.Changed()) == 0 && !f.events.Expired(f.Mirror.Dir())
+			if untouched || poll != nil || !v.Cid.Defined() {
+				continue
+			}
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+		before := f.Mirror.Root()
+		err := f.sync(ctx, v, scans)
+		if ctx.Err() != nil || errors.Is(err, extract.ErrMirrorGone) {
+			return cmp.Or(context.Cause(ctx), err)
+		}
+		if scans {
+			poll = nil
+		}
+		if err != nil {
+			poll = time.After(backoff.Delay(pollPauseMin, retryPauseMax, failures))
+			failures++
+		} else {
+			poll, failures = cmp.Or(poll, f.nextScan(before != v.Cid)), 0
+		}
+		f.show(v, v != shown, err)
+		shown = v
+	}
+}
+
+// nextScan returns nil if an event will prompt the next scan. An update may have brought folders that need watches.
+func (f *Follower) nextScan(updated bool) <-chan time.Time {
+	switch {
+	case f.events.Polling() != "":
+		return time.After(f.pace.pause())
+	case updated:
+		return time.After(pollPauseMin)
+	}
+	return nil
+}
+
+// show puts the result of a sync on the board, and passes a change on to OnState.
+func (f *Follower) show(v node.Version, isNew bool, err error) {
+	kept := f.Kept()
+	f.Board.Update(func(s *Status) { s.Kept = kept })
+	if err != nil {
+		if f.Board.Fail(err) || isNew {
+			f.OnState(v, describe(err))
+		}
+		return
+	}
+	f.Board.Update(func(s *Status) {
+		isNew = isNew || s.Problem != ""
+		s.State, s.Problem = Unknown, ""
+		if v.Source == node.SourcePublisher || v.Source == node.SourceName {
+			s.State = UpToDate
+		}
+	})
+	if isNew {
+		f.OnState(v, "")
+	}
+}
+
+// receive keeps the newest version in a channel with room for one.
+func (f *Follower) receive(ctx context.Context, newest chan node.Version) error {
+	defer f.Board.setContact(nil)
+	for v, err := range f.Node.Follow(ctx, f.Ref) {
+		if err != nil {
+			return err
+		}
+		if v.Source == node.SourceName {
+			f.Board.setContact(time.Now) // the first lookup that fails changes the source
+		} else {
+			f.Board.setContact(func() time.Time { return adapter.Of(f.Node).Contact(f.Ref) })
+		}
+		select {
+		case <-newest:
+		default:
+		}
+		newest <- v
+	}
+	return nil
+}

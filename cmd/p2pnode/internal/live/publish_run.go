@@ -1,0 +1,164 @@
+package live
+
+import (
+	"context"
+	"errors"
+	"os"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/p2pnode/p2pnode/internal/base/backoff"
+	"github.com/p2pnode/p2pnode/internal/base/notify"
+)
+
+const (
+	// burstPause follows the first event, so that one save makes one version.
+	burstPause = 100 * time.Millisecond
+	// Events start no attempt within restMin of the last, nor within the time of restShare scans. That bounds the cost
+	// of a folder that keeps changing.
+	restMin   = 500 * time.Millisecond
+	restShare = 15
+)
+
+// Run publishes each change until ctx or the ticket ends. It outlasts other failures, and the node too. It needs
+// PublishOptions.Ticket, or a first Publish.
+func (p *Publisher) Run(ctx context.Context, published func(Published) error) error {
+	var watching sync.WaitGroup
+	defer watching.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	lost := p.watchNode(ctx, &watching)
+	for {
+		var v Published
+		var err error
+		if notify.Closed(lost) {
+			if err = p.reconnect(ctx); err == nil {
+				lost = p.watchNode(ctx, &watching)
+			}
+		}
+		if err == nil {
+			v, err = p.attempt(ctx)
+		}
+		if ctx.Err() != nil {
+			return nil
+		}
+		if errors.Is(err, ErrEnded) {
+			return err
+		}
+		p.show(err)
+		if v.Cid != "" && v.Cid != p.share.Version {
+			if err := published(v); err != nil {
+				return err
+			}
+		}
+		p.rest(ctx, lost, err != nil)
+	}
+}
+
+// watchNode returns a channel that is closed when the node or the ticket ends.
+func (p *Publisher) watchNode(ctx context.Context, watching *sync.WaitGroup) <-chan struct{} {
+	lost, versions := make(chan struct{}), p.o.Client.Follow(ctx, p.o.Ticket)
+	watching.Go(func() {
+		defer close(lost)
+		for range versions {
+		}
+	})
+	return lost
+}
+
+func (p *Publisher) reconnect(ctx context.Context) error {
+	if p.o.Reconnect == nil || ctx.Err() != nil {
+		return nil
+	}
+	p.o.Board.showUpdating()
+	c, err := p.o.Reconnect(ctx, p.o.Ticket)
+	if err == nil {
+		p.o.Client = c
+	}
+	return err
+}
+
+// attempt publishes the changes, if there are any.
+func (p *Publisher) attempt(ctx context.Context) (Published, error) {
+	if p.o.Add.InPlace && p.last != nil && p.o.Watch.Events.Expired(p.o.Add.Share.Live) && isFolder(p.o.Watch.Path) {
+		p.doubtUnserved(ctx)
+	}
+	v, err := p.publishOrRelease(ctx)
+	if err == nil && !p.announced {
+		err = p.announce(ctx)
+	}
+	if err == nil {
+		p.failedAdds = 0
+	}
+	return v, err
+}
+
+func isFolder(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && info.IsDir()
+}
+
+// announce gives the last version a new head, since followers may have a later one than a restored repo knows.
+func (p *Publisher) announce(ctx context.Context) error {
+	if err := p.catchUp(ctx); err != nil { // this add would make a withdrawn share anew
+		return err
+	}
+	p.o.Add.Share.Update = false
+	_, err := p.add(ctx, *p.last)
+	p.o.Add.Share.Update = true
+	return err
+}
+
+// show puts the result of an attempt on the board.
+func (p *Publisher) show(err error) {
+	held := slices.Concat(p.held, p.unread)
+	slices.Sort(held)
+	held = slices.Compact(held)
+	p.o.Board.Update(func(s *Status) {
+		s.Held, s.HeldCount = held[:min(len(held), heldShownMax)], len(held)
+		if p.last != nil {
+			s.Version = p.last.Cid
+		}
+		switch {
+		case err != nil:
+		case len(held) > 0:
+			s.State, s.Problem = Held, ""
+		default:
+			s.State, s.Problem = UpToDate, ""
+		}
+	})
+	if err == nil {
+		p.o.Board.showPolling(p.o.Watch.Events.Polling(), p.o.Note)
+	} else if p.o.Board.Fail(err) {
+		p.o.Warn("followers keep the last version: %s", describe(err))
+	}
+}
+
+// rest returns when the next attempt is due, or ctx has ended.
+func (p *Publisher) rest(ctx context.Context, lost <-chan struct{}, failed bool) {
+	events, began := p.o.Watch.Events, time.Now()
+	changed := events.Changed()
+	var poll <-chan time.Time
+	switch {
+	case p.failedAdds > 0: // an event must not repeat a long read
+		changed, poll = nil, time.After(backoff.Delay(pollPauseMin, retryPauseMax, p.failedAdds-1))
+	case p.stale > 0: // the last write to a busy file may lie before the last scan
+		poll = time.After(max(pollPauseMin, restShare*p.pace.cost()))
+	case failed || len(p.unread) > 0 || events.Polling() != "":
+		poll = time.After(p.pace.pause())
+	}
+	for {
+		select {
+		case <-nextCheck():
+			if !notify.Closed(lost) && !p.isReleaseAsked() && !events.Expired(p.o.Add.Share.Live) {
+				continue
+			}
+		case <-changed:
+			backoff.Sleep(ctx, max(burstPause, max(restMin, restShare*p.pace.cost())-time.Since(began)))
+		case <-poll:
+		case <-ctx.Done():
+		}
+		return
+	}
+}
