@@ -107,6 +107,7 @@ async function perform(job) {
   } catch (e) {
     job.state = "failed";
     job.error = e.message;
+    if (job.isText) at("text").value ||= await job.file.text(); // it exists nowhere else
   }
   addRow(job);
   advance();
@@ -137,7 +138,7 @@ function summary() {
   const count = `${sent} of ${jobs.length} sent.`;
   if (inState("sending").some((job) => job.isCut)) return `${count} Waiting for the receiver…`;
   if (inState("sending").length) return `${count} Keep this page open.`;
-  if (sent < jobs.length) return `Only ${count}`;
+  if (sent < jobs.length) return `Only ${count} ${inState("failed")[0]?.error ?? ""}`;
   return sent === 1 ? "Your file has arrived." : `All ${sent} files have arrived.`;
 }
 

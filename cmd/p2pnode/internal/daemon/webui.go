@@ -36,7 +36,7 @@ func (p *page) open() (string, error) {
 	o := p.options
 	o.Token = rand.Text()
 	inbox := filepath.Join(xdg.UserDirs.Download, "p2pnode")
-	h, err := ui.New(p.node, control.New(p.node, o), ui.Options{Token: o.Token, Inbox: inbox, Listen: p.listen})
+	h, err := ui.New(p.node, control.New(p.node, o), ui.Options{Token: o.Token, Repo: o.Status.Repo, Inbox: inbox, Listen: p.listen})
 	if err != nil {
 		return "", err
 	}

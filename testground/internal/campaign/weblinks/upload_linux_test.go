@@ -54,6 +54,7 @@ func (l lab) cutter(every int64, cut func()) {
 }
 
 // uploadWithCuts has a browser send files of a total size to the folder "in", with ten cuts and a kill of the receiver.
+// Each cut loses the megabytes in the sockets, so a total below about 2 GB misses the limit of copies.
 func (l lab) uploadWithCuts(open func(lab, string) *browser, size int64, names ...string) {
 	receiver, link := l.receive(l.sender, "--web in")
 	first, killed := receiver, make(chan int64, 1)

@@ -3,8 +3,10 @@ package env
 import (
 	"context"
 	"fmt"
+	"sync"
 
 	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/internal/base/backoff"
 )
 
 // NoteAddresses offers the other addresses of a web link.
@@ -26,6 +28,22 @@ type linkWatch struct {
 	live   bool                     // a line of progress is shown
 	urls   map[string]string        // of the local links, by ticket
 	visits map[string]control.Visit // as last told, by ID
+}
+
+// WatchLinks tells of the visitors of web links in the background, until stop is called.
+func (a *Env) WatchLinks(ctx context.Context, b *Backend) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var watching sync.WaitGroup
+	watching.Go(func() {
+		w := linkWatch{Env: a}
+		for backoff.Sleep(ctx, receiversInterval) {
+			w.look(ctx, b)
+		}
+	})
+	return func() {
+		cancel()
+		watching.Wait()
+	}
 }
 
 // look tells the news since the last look, and returns the progress of the running downloads.

@@ -31,6 +31,9 @@ func (a *app) shareLive(ctx context.Context, args []string, o shareOptions) erro
 			if err := a.printLiveTicket(ctx, b, v, o); err != nil || o.once {
 				return err
 			}
+			if o.web != (webFlags{}) {
+				defer a.WatchLinks(ctx, b)()
+			}
 			return a.publishChanges(ctx, p, o)
 		})
 		if errors.Is(err, live.ErrRunning) && o.allowDeletes {

@@ -30,6 +30,7 @@ type user struct {
 	faults *faults
 	width  int
 	folder string
+	repo   string // of the live folders
 }
 
 func newNode(t *testing.T) *node.Node {
@@ -40,7 +41,7 @@ func newNode(t *testing.T) *node.Node {
 }
 
 func newUser(t *testing.T, width int, scheme string) user {
-	u := user{browser: newBrowser(t), width: width, folder: t.TempDir(), node: newNode(t)}
+	u := user{browser: newBrowser(t), width: width, folder: t.TempDir(), repo: t.TempDir(), node: newNode(t)}
 	links := httptest.NewServer(adapter.Of(u.node).LocalLinks())
 	t.Cleanup(links.Close)
 	link := func(ctx context.Context, ticket string) (string, error) {
@@ -48,7 +49,7 @@ func newUser(t *testing.T, width int, scheme string) user {
 		return links.URL + path, err
 	}
 	page, err := ui.New(u.node, control.New(u.node, control.Options{LocalLink: link, Token: "token", Status: control.Status{Network: "test"}}),
-		ui.Options{Token: "token", Inbox: u.folder, Listen: []string{"/ip4/127.0.0.1/tcp/0"}})
+		ui.Options{Token: "token", Repo: u.repo, Inbox: u.folder, Listen: []string{"/ip4/127.0.0.1/tcp/0"}})
 	must(t, err)
 	t.Cleanup(page.Close)
 	u.faults = &faults{page: page, abandoned: make(chan struct{})}

@@ -2,14 +2,19 @@ package ui_test
 
 import (
 	"net/http"
+	"path/filepath"
 	"testing"
 
+	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/folders"
 	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
-func TestPageExchangesFilesWithAPhone(t *testing.T) {
+func TestPageShowsFoldersAndLinks(t *testing.T) {
 	testbed.Long(t)
 	u := newUser(t, 360, "light")
+	must(t, folders.List{Repo: u.repo}.Put(t.Context(), folders.Folder{ID: "1", Path: filepath.Join(u.folder, "maps"), Follow: new(folders.Follow)}))
+	u.see("#folders", "start it with p2pnode folders run")
+
 	u.drop(file(t, "a.txt", []byte("1")), file(t, "a.txt", []byte("2")))
 	u.enter("#web-link button", "")
 	u.see("#ticket-facts", "can see the content")

@@ -42,6 +42,7 @@ type Page struct {
 // Options configure a page.
 type Options struct {
 	Token  string   // that the control API demands
+	Repo   string   // the node's folder
 	Inbox  string   // the folder for uploads from other browsers
 	Listen []string // the node's setting
 }
@@ -75,6 +76,7 @@ func New(n *node.Node, api http.Handler, o Options) (*Page, error) {
 	mux.Handle("POST /ui/inbox/start", route(token, in.start))
 	mux.Handle("POST /ui/inbox/state", route(token, in.read))
 	mux.Handle("POST /ui/inbox/end", route(token, in.end))
+	mux.Handle("POST /ui/folders", route(token, liveFolders{o.Repo}.list))
 	mux.Handle("POST /ui/doc/outline", route(token, docs.outline))
 	mux.Handle("POST /ui/doc/sync", route(token, docs.sync))
 	static := http.FileServerFS(page)

@@ -42,7 +42,7 @@ func TestRoutesNeedTokenOrKey(t *testing.T) {
 	must(t, err)
 	for _, route := range []string{"POST /ui/save", "POST /ui/describe", "POST /ui/qr", "POST /ui/sensitive", "POST /ui/downloads/add", "POST /ui/downloads/ls",
 		"POST /ui/downloads/rm", "POST /ui/downloads/retry", "POST /ui/doc/outline", "POST /ui/doc/sync", "GET /save/KEY",
-		"POST /ui/inbox/start", "POST /ui/inbox/state", "POST /ui/inbox/end"} {
+		"POST /ui/inbox/start", "POST /ui/inbox/state", "POST /ui/inbox/end", "POST /ui/folders"} {
 		method, path, _ := strings.Cut(route, " ")
 		w := httptest.NewRecorder()
 		page.ServeHTTP(w, httptest.NewRequest(method, path, strings.NewReader("{}")))

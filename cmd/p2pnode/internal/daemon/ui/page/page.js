@@ -3,7 +3,7 @@ import { token } from "./api.js";
 import { at } from "./dom.js";
 
 if (token) {
-  const [{ showView }] = await Promise.all(["views", "receive", "inbox", "send", "activity", "rates", "documents"].map((name) => import(`./${name}.js`)));
+  const [{ showView }] = await Promise.all(["views", "receive", "inbox", "send", "folders", "activity", "rates", "documents"].map((name) => import(`./${name}.js`)));
   showView();
   for (const b of document.querySelectorAll("[data-closes]")) b.onclick = () => b.closest("dialog").close();
 } else {
