@@ -126,7 +126,7 @@ func (d *Doc) ticket(secret *[32]byte) (Ticket, error) {
 	if h == nil {
 		return Ticket{}, fmt.Errorf("share %s: %w", d.id, ErrOffline)
 	}
-	addrs := ticket.Choose(h.Addrs(), ticket.Preference{Default: ticket.DefaultIPs()})
+	addrs := ticket.Choose(h.Addrs(), ticket.Preference{Default: ticket.DefaultIPs(), Local: ticket.LocalIPs()})
 	return Ticket{Doc: d.id, Peer: peer.AddrInfo{ID: h.ID(), Addrs: addrs}, Secret: secret}.clone(), nil
 }
 

@@ -82,7 +82,7 @@ func (d *Doc) privateTicket(ctx context.Context, invitee commit.Author, secret *
 	t = Ticket{Doc: d.id, Secret: secret, Encrypted: true, Link: d.isIndex()}
 	t.Peer.ID = roster.Peer(r.author)
 	if h := r.o.Host; h != nil {
-		t.Peer.Addrs = ticket.Choose(h.Addrs(), ticket.Preference{Default: ticket.DefaultIPs()})
+		t.Peer.Addrs = ticket.Choose(h.Addrs(), ticket.Preference{Default: ticket.DefaultIPs(), Local: ticket.LocalIPs()})
 	}
 	if t.Heads, err = query(ctx, d, func(s *state) []commit.ID { return s.core.LatestAmendments() }); err != nil {
 		return Ticket{}, err

@@ -19,6 +19,7 @@ type Preference struct {
 	Open    []ma.Multiaddr // addresses that accept connections from outside
 	Relays  []peer.ID      // relays to name before others, the best first
 	Default []net.IP       // the source addresses of the default routes
+	Local   []net.IP       // see LocalIPs
 }
 
 // DefaultIPs reads from the routing table which addresses this machine uses on its default routes.
@@ -120,7 +121,7 @@ func Choose(addrs []ma.Multiaddr, p Preference) (chosen []ma.Multiaddr) {
 	addrs = slices.Clone(addrs)
 	slices.SortStableFunc(addrs, func(a, b ma.Multiaddr) int {
 		return cmp.Or(cmp.Compare(p.slotOf(a).rank, p.slotOf(b).rank), cmp.Compare(distance(b), distance(a)),
-			cmp.Compare(proxyFit(b), proxyFit(a)))
+			cmp.Compare(proxyFit(b), proxyFit(a)), cmp.Compare(p.localOrder(a), p.localOrder(b)))
 	})
 	relays := p.bestRelays(addrs)
 	taken := make(map[slot]int)
@@ -149,6 +150,15 @@ func Choose(addrs []ma.Multiaddr, p Preference) (chosen []ma.Multiaddr) {
 	}
 	slices.SortStableFunc(chosen, func(a, b ma.Multiaddr) int { return cmp.Compare(group(a), group(b)) })
 	return chosen
+}
+
+// localOrder is smaller for an address that a neighbour more probably reaches, so that VPNs do not crowd out the Wi-Fi.
+func (p Preference) localOrder(a ma.Multiaddr) int {
+	ip, _ := manet.ToIP(a) // nil for a name
+	if i := slices.IndexFunc(p.Local, ip.Equal); i >= 0 {
+		return i
+	}
+	return len(p.Local)
 }
 
 // distance is larger for an address that is reached from further away.

@@ -39,6 +39,8 @@ func TestChoose(t *testing.T) {
 		p                ticket.Preference
 	}{
 		{name: "loopback alone", have: lo + "/ip6/fe80::1/tcp/1 /ip4/0.0.0.0/tcp/1", want: lo},
+		{name: "Wi-Fi among VPNs", have: "/ip4/10.8.0.6/tcp/1 /ip4/10.9.0.6/tcp/1 /ip4/192.168.1.5/tcp/1", want: "/ip4/192.168.1.5/tcp/1 /ip4/10.8.0.6/tcp/1",
+			p: ticket.Preference{Local: []net.IP{net.ParseIP("192.168.1.5")}}},
 		{name: "default route first", have: lo + bridge + bridge2 + vpn + lan, want: lan + vpn + bridge, p: ticket.Preference{Default: []net.IP{net.ParseIP("192.168.7.2")}}},
 		{name: "no default route", have: lo + bridge + bridge2 + lan, want: lan + bridge},
 		{name: "both families", have: lan + both("/ip6/2600::9", "") + both("/ip6/2600::a", ""), want: both("/ip6/2600::9", "") + lan},

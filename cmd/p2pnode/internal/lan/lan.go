@@ -15,11 +15,14 @@ import (
 	"golang.org/x/net/netutil"
 
 	"github.com/p2pnode/p2pnode/gateway"
+	"github.com/p2pnode/p2pnode/internal/net/ticket"
 )
 
 const (
 	// connsMax bounds the connections of a server of links. A browser opens up to six.
 	connsMax = 1024
+	// offeredMax bounds the addresses of a link, since a machine with containers may have dozens.
+	offeredMax = 5
 	// idleMax frees the connections that browsers keep open.
 	idleMax = 10 * time.Second
 )
@@ -51,8 +54,8 @@ func bindIP(nodeAddrs []string) net.IP {
 	if len(nodeAddrs) == 0 || slices.ContainsFunc(allowed, net.IP.IsUnspecified) {
 		return net.IPv4zero
 	}
-	for _, ip := range slices.Concat(ownIPs(), allowed) {
-		if isPrivate(ip) && slices.ContainsFunc(allowed, ip.Equal) {
+	for _, ip := range slices.Concat(ticket.LocalIPs(), allowed) {
+		if ticket.IsPrivateIP(ip) && slices.ContainsFunc(allowed, ip.Equal) {
 			return ip
 		}
 	}
@@ -63,7 +66,7 @@ func bindIP(nodeAddrs []string) net.IP {
 func (l Listener) Accept() (net.Conn, error) {
 	for {
 		c, err := l.Listener.Accept()
-		if err != nil || isPrivate(c.RemoteAddr().(*net.TCPAddr).IP) {
+		if err != nil || ticket.IsPrivateIP(c.RemoteAddr().(*net.TCPAddr).IP) {
 			return c, err
 		}
 		_ = c.Close()
@@ -77,20 +80,15 @@ func (l Listener) Port() int { return l.Addr().(*net.TCPAddr).Port }
 func (l Listener) URLs(path string) (urls []string) {
 	ips := []net.IP{l.Addr().(*net.TCPAddr).IP}
 	if ips[0].IsUnspecified() {
-		ips = ownIPs()
+		ips = ticket.LocalIPs()
 	}
 	if len(ips) == 0 {
 		ips = append(ips, loopback())
 	}
-	for _, ip := range ips {
+	for _, ip := range ips[:min(len(ips), offeredMax)] {
 		urls = append(urls, "http://"+net.JoinHostPort(ip.String(), strconv.Itoa(l.Port()))+path)
 	}
 	return urls
 }
 
 func loopback() net.IP { return net.IPv4(127, 0, 0, 1) }
-
-func isPrivate(ip net.IP) bool {
-	a, err := manet.FromIP(ip)
-	return err == nil && manet.IsPrivateAddr(a)
-}

@@ -155,7 +155,12 @@ func (p *Planner) Addrs(internet bool) []ma.Multiaddr {
 	if len(f.mapped) > 0 { // few routers let a neighbour in by the mapped port
 		addrs = ma.Unique(slices.Concat(addrs, p.o.Relays.Local()))
 	}
-	return ticket.Choose(addrs, ticket.Preference{Open: slices.Concat(f.mapped, f.open), Relays: p.o.Relays.State().Relays, Default: p.o.DefaultIPs()})
+	return ticket.Choose(addrs, ticket.Preference{
+		Open:    slices.Concat(f.mapped, f.open),
+		Relays:  p.o.Relays.State().Relays,
+		Default: p.o.DefaultIPs(),
+		Local:   ticket.LocalIPs(),
+	})
 }
 
 // Judge says from where the addresses of one of this host's tickets work. public says that the ticket was meant to

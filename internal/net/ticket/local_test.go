@@ -1,4 +1,4 @@
-package lan
+package ticket
 
 import (
 	"fmt"
@@ -7,13 +7,13 @@ import (
 )
 
 func TestPhoneGetsTheNearestAddress(t *testing.T) {
-	on := func(name, cidr string, flags net.Flags) address {
+	on := func(name, cidr string, flags net.Flags) localAddr {
 		ip, subnet, _ := net.ParseCIDR(cidr)
-		return address{net.Interface{Name: name, Flags: flags, HardwareAddr: make([]byte, 6)}, net.IPNet{IP: ip, Mask: subnet.Mask}}
+		return localAddr{net.Interface{Name: name, Flags: flags, HardwareAddr: make([]byte, 6)}, net.IPNet{IP: ip, Mask: subnet.Mask}}
 	}
 	const up = net.FlagUp | net.FlagRunning
 	for _, c := range []struct {
-		other     address
+		other     localAddr
 		isDefault bool
 		want      string
 	}{
@@ -33,7 +33,7 @@ func TestPhoneGetsTheNearestAddress(t *testing.T) {
 		if c.isDefault {
 			defaults = append(defaults, c.other.IP)
 		}
-		if got := fmt.Sprint(choose([]address{c.other, on("wlan0", "192.168.1.20/24", up)}, defaults)); got != c.want {
+		if got := fmt.Sprint(sortLocal([]localAddr{c.other, on("wlan0", "192.168.1.20/24", up)}, defaults)); got != c.want {
 			t.Errorf("with %s at %s: %s, want %s", c.other.Name, c.other.IP, got, c.want)
 		}
 	}
