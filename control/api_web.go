@@ -82,7 +82,8 @@ func (s *server) links(context.Context, *request) (links []Link, _ error) {
 		link := Link{URL: l.URL, Cid: l.Root.String(), Ticket: l.Ticket, Host: l.Host.String()}
 		if l.Host == "" && len(origins) > 0 {
 			urls := convert(origins, func(origin string) string { return origin + l.URL })
-			link.URL, link.Others = urls[0], urls[1:]
+			link.URL = urls[0]
+			link.Others = urls[1:]
 		}
 		for _, v := range l.Visits {
 			link.Visits = append(link.Visits, Visit(v))

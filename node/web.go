@@ -140,16 +140,17 @@ func (n *Node) linkHost(addr string) (peer.ID, error) {
 func (n adapterAPI) OpenTunnel(ctx context.Context, key, addr string) (tunnel net.Conn, link string, err error) {
 	err = n.admit(ctx, "make web link", func(ctx context.Context) error {
 		host, err := n.linkHost(addr)
-		if err == nil {
-			tunnel, link, err = n.webLinks.OpenTunnel(ctx, key, host, addr)
+		if err != nil {
+			return err
 		}
+		tunnel, link, err = n.webLinks.OpenTunnel(ctx, key, host, addr)
 		return err
 	})
 	return tunnel, link, err
 }
 
 // HostLinks makes an online node the host of some senders' web links, and returns their handler, which visitors reach
-// at origin. bytesPerSec limits all downloads together; 0 is unlimited.
+// at origin. bytesPerSec limits all downloads and uploads together; 0 is unlimited.
 func (n adapterAPI) HostLinks(origin string, senders []peer.ID, bytesPerSec int64) http.Handler {
 	for _, id := range senders {
 		n.border.Admit(id)

@@ -1,7 +1,6 @@
 package extract
 
 import (
-	"cmp"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -151,13 +150,19 @@ func (in *Inbox) prepare(part, to place, modified time.Time) error {
 	if err != nil {
 		return err
 	}
+	defer f.Close() // Sync reports any failure to write
 	protection := outfile.Inherited(to.abs, to.info, part.info, in.umask)
 	protection.Mode &= 0o666
-	_, err = protection.Apply(f)
-	if err == nil && !modified.IsZero() {
-		err = setTime(part, &assemble.Entry{Time: &[2]int64{modified.Unix(), int64(modified.Nanosecond())}})
+	if _, err := protection.Apply(f); err != nil {
+		return err
 	}
-	return cmp.Or(err, outfile.Sync(f), f.Close())
+	if !modified.IsZero() {
+		entry := &assemble.Entry{Time: &[2]int64{modified.Unix(), int64(modified.Nanosecond())}}
+		if err := setTime(part, entry); err != nil {
+			return err
+		}
+	}
+	return outfile.Sync(f)
 }
 
 // makeParents returns the place that an arrival asks for.
@@ -170,10 +175,10 @@ func (in *Inbox) makeParents(a Arrival) (_ place, err error) {
 		}
 	}
 	for _, name := range names[1:] {
-		if err = makeFolder(p); err == nil {
-			err = outfile.SyncFolder(p.file)
+		if err := makeFolder(p); err != nil && !errors.Is(err, fs.ErrExist) {
+			return p, err
 		}
-		if err != nil && !errors.Is(err, fs.ErrExist) {
+		if err := outfile.SyncFolder(p.file); err != nil {
 			return p, err
 		}
 		if p, err = in.target.seek(p.prefix + p.name + "/" + in.volume.fit(name)); err != nil {

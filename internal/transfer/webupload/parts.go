@@ -105,15 +105,19 @@ func (s *parts) acquire(r request, p piece) (*upload, error) {
 		u = &upload{name: p.Part}
 		s.uploads[u.name] = u
 	}
-	u.Visitor, u.Path, u.Size = webpage.Visitor(r.Request), p.shortPath(), p.size
-	u.interrupt, u.released = r.body.interrupt, make(chan struct{})
+	u.Visitor = webpage.Visitor(r.Request)
+	u.Path = p.shortPath()
+	u.Size = p.size
+	u.interrupt = r.body.interrupt
+	u.released = make(chan struct{})
 	return u, nil
 }
 
 func (s *parts) release(u *upload) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	u.interrupt, u.used = nil, time.Now()
+	u.interrupt = nil
+	u.used = time.Now()
 	close(u.released)
 }
 
@@ -150,12 +154,19 @@ func (s *parts) write(u *upload, p piece) error {
 	if err != nil {
 		return err
 	}
+	defer f.Close() // Sync reports any failure to write
 	buffer := bufio.NewWriterSize(appender{s, u, f}, writeSize)
 	_, unread := buffer.ReadFrom(p.content)
-	if err := cmp.Or(buffer.Flush(), outfile.Sync(f), f.Close()); err != nil {
+	if err := buffer.Flush(); err != nil {
 		return err
 	}
-	return cmp.Or(s.writeNote(u), unread)
+	if err := outfile.Sync(f); err != nil {
+		return err
+	}
+	if err := s.writeNote(u); err != nil {
+		return err
+	}
+	return unread
 }
 
 // writeNote overwrites in place, since a crash between truncating and writing would lose the whole upload.
@@ -165,7 +176,7 @@ func (s *parts) writeNote(u *upload) error {
 		return err
 	}
 	_, err = fmt.Fprintf(f, "%019d", u.Received)
-	return cmp.Or(err, f.Close())
+	return errors.Join(err, f.Close())
 }
 
 // grow counts more bytes of an upload, if they and its announced rest fit. An announcement reserves nothing, since it
@@ -209,7 +220,8 @@ func (s *parts) sweep() (unfinished []Progress) {
 		switch {
 		case u.delivered:
 		case u.interrupt == nil && time.Since(u.used) > idleMax:
-			u.interrupt, u.released = func() {}, make(chan struct{})
+			u.interrupt = func() {}
+			u.released = make(chan struct{})
 			abandoned = append(abandoned, u)
 		case u.Path != "": // after a crash, the path is known only when its sender returns
 			unfinished = append(unfinished, u.Progress)

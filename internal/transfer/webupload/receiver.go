@@ -143,15 +143,17 @@ func (rc *Receiver) store(r request, p piece) (answer, error) {
 	switch {
 	case errors.Is(err, errStalled) && p.resumable:
 		return errStalled, nil
-	case err == nil && u.Received < p.size:
-		return answer{http.StatusAccepted, "Send the next piece.", u.Received}, nil
-	case err == nil:
-		err = rc.deliver(u, p)
-	}
-	if err != nil {
+	case err != nil:
 		rc.parts.discard(u)
+		return answer{}, err
+	case u.Received < p.size:
+		return answer{http.StatusAccepted, "Send the next piece.", u.Received}, nil
 	}
-	return arrived, err
+	if err := rc.deliver(u, p); err != nil {
+		rc.parts.discard(u)
+		return answer{}, err
+	}
+	return arrived, nil
 }
 
 func (rc *Receiver) deliver(u *upload, p piece) (err error) {

@@ -47,8 +47,13 @@ func (p piece) shortPath() string { return fmt.Sprintf("%.200s", p.Path) }
 //	text      present if the receiver should show the file
 func parsePiece(r request) (piece, error) {
 	query := r.URL.Query()
-	p := piece{Arrival: extract.Arrival{Part: rand.Text(), Path: r.path, Sender: query.Get("sender")},
-		size: r.ContentLength, resumable: query.Has("id"), isText: query.Has("text"), content: r.body}
+	p := piece{
+		Arrival:   extract.Arrival{Part: rand.Text(), Path: r.path, Sender: query.Get("sender")},
+		size:      r.ContentLength,
+		resumable: query.Has("id"),
+		isText:    query.Has("text"),
+		content:   r.body,
+	}
 	if millis, err := strconv.ParseInt(query.Get("modified"), 10, 64); err == nil && millis > 0 {
 		p.Modified = time.UnixMilli(min(millis, time.Now().UnixMilli()))
 	}
@@ -63,7 +68,8 @@ func parsePiece(r request) (piece, error) {
 	if sizeErr != nil || offsetErr != nil || offset > size {
 		return p, errMalformed
 	}
-	p.size, p.offset = int64(size), int64(offset)
+	p.size = int64(size)
+	p.offset = int64(offset)
 	p.Part = fmt.Sprintf("%x", sha256.Sum256(fmt.Appendf(nil, "%q %q %d", query.Get("id"), p.Path, size)))
 	return p, nil
 }
@@ -72,7 +78,8 @@ func parsePiece(r request) (piece, error) {
 func readForm(r request, take func(piece) error) error {
 	_, params, _ := mime.ParseMediaType(r.Header.Get("Content-Type")) // without a boundary, the first part fails
 	source := &io.LimitedReader{R: r.body, N: framingMax}
-	form, sender := multipart.NewReader(source, params["boundary"]), rand.Text()
+	form := multipart.NewReader(source, params["boundary"])
+	sender := rand.Text()
 	for {
 		part, err := form.NextRawPart()
 		if err == io.EOF && source.N > 0 {

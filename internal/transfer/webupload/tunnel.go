@@ -34,8 +34,10 @@ const (
 
 func tunnelConfig(incoming uint32) *yamux.Config {
 	c := yamux.DefaultConfig()
-	c.MaxIncomingStreams, c.MaxStreamWindowSize = incoming, windowMax
-	c.KeepAliveInterval, c.ConnectionWriteTimeout = keepAliveInterval, stallMax
+	c.MaxIncomingStreams = incoming
+	c.MaxStreamWindowSize = windowMax
+	c.KeepAliveInterval = keepAliveInterval
+	c.ConnectionWriteTimeout = stallMax
 	c.LogOutput = io.Discard
 	return c
 }
@@ -97,7 +99,8 @@ func NewHost() *Host {
 func (h *Host) Carry(key string, conn net.Conn) {
 	h.mu.Lock()                                            // first, since the receiver announces its link as soon as the session answers
 	session, _ := yamux.Client(conn, tunnelConfig(0), nil) // only an invalid configuration fails
-	old, t := h.tunnels[key], &tunnel{session, semaphore.NewWeighted(requestsMax)}
+	old := h.tunnels[key]
+	t := &tunnel{session, semaphore.NewWeighted(requestsMax)}
 	h.tunnels[key] = t
 	h.mu.Unlock()
 	if old != nil {
@@ -139,8 +142,12 @@ func (h *Host) respond(r request) answer {
 
 // forwarded returns a visitor's request as it goes through a tunnel: without the key, and asking for a text.
 func forwarded(r request) *http.Request {
-	out := &http.Request{Method: r.Method, Host: "receiver", URL: &url.URL{Path: "/" + r.path, RawQuery: r.URL.RawQuery},
-		Header: http.Header{"Accept": {"text/plain"}, "X-Forwarded-For": {webpage.ClientIP(r.Request).String()}}}
+	out := &http.Request{
+		Method: r.Method,
+		Host:   "receiver",
+		URL:    &url.URL{Path: "/" + r.path, RawQuery: r.URL.RawQuery},
+		Header: http.Header{"Accept": {"text/plain"}, "X-Forwarded-For": {webpage.ClientIP(r.Request).String()}},
+	}
 	for _, name := range []string{"Content-Type", "Content-Range", "User-Agent"} {
 		out.Header[name] = r.Header[name]
 	}
@@ -148,7 +155,8 @@ func forwarded(r request) *http.Request {
 		out.Method = http.MethodGet
 	}
 	if r.ContentLength != 0 {
-		out.Body, out.ContentLength = io.NopCloser(r.body), r.ContentLength
+		out.Body = io.NopCloser(r.body)
+		out.ContentLength = r.ContentLength
 	}
 	return out
 }

@@ -113,8 +113,13 @@ func newHandler(respond func(request) answer) http.Handler {
 		}
 		opensPage := r.Method == http.MethodGet && r.Header.Get("Accept") != "text/plain"
 		if opensPage || webpage.FromBrowser(r) {
-			pages.Send(w, a.status, "upload", map[string]any{"Path": Path(key), "Text": a.text, "Script": template.JS(script),
-				"Refused": a.status >= http.StatusBadRequest, "Posted": r.Method == http.MethodPost})
+			pages.Send(w, a.status, "upload", map[string]any{
+				"Path":    Path(key),
+				"Text":    a.text,
+				"Script":  template.JS(script),
+				"Refused": a.status >= http.StatusBadRequest,
+				"Posted":  r.Method == http.MethodPost,
+			})
 			return
 		}
 		w.Header().Set("Content-Type", "text/plain; charset=utf-8")

@@ -90,7 +90,8 @@ func (l *localLinks) open(port int) error {
 		return err
 	}
 	server, limited := lan.Server(adapter.Of(l.node).LocalLinks(), listener)
-	l.server, l.listener = server, listener
+	l.server = server
+	l.listener = listener
 	go server.Serve(limited) // until closeIf
 	go func() {
 		for !l.closeIf(func() bool { return adapter.Of(l.node).LocalLinkPort() == 0 }) {

@@ -82,21 +82,26 @@ type link struct {
 
 // Run serves a link until ctx ends or the link expires, and then deletes its unfinished uploads. After a crash or an
 // error, the next run in that folder has the same link, and resumes them.
-func Run(ctx context.Context, o Options) (err error) {
+func Run(ctx context.Context, o Options) error {
 	l := &link{Options: o, events: make(chan webupload.Event)}
-	resumed, err := l.open()
-	if err == nil {
-		err = l.serve(ctx)
-		if err != nil && resumed {
-			l.inbox.Close()
-		} else {
-			err = cmp.Or(err, l.inbox.Remove())
-		}
-	}
-	if err != nil {
+	if err := l.run(ctx); err != nil {
 		return fmt.Errorf("receive into %s: %w", o.Dir, err)
 	}
 	return nil
+}
+
+func (l *link) run(ctx context.Context) error {
+	resumed, err := l.open()
+	if err != nil {
+		return err
+	}
+	err = l.serve(ctx)
+	if err != nil && resumed {
+		l.inbox.Close()
+		return err
+	}
+	unremoved := l.inbox.Remove()
+	return cmp.Or(err, unremoved)
 }
 
 // open continues the link that the folder's stage records, unless that has expired.
@@ -129,8 +134,13 @@ func (l *link) serve(ctx context.Context) (err error) {
 		case <-ctx.Done():
 		}
 	}
-	l.receiver, err = webupload.NewReceiver(l.inbox, webupload.Options{Key: l.Key, Expires: l.Expires, Report: report,
-		SizeMax: cmp.Or(l.SizeMax, SizeDefault), FilesMax: cmp.Or(l.FilesMax, FilesDefault)})
+	l.receiver, err = webupload.NewReceiver(l.inbox, webupload.Options{
+		Key:      l.Key,
+		Expires:  l.Expires,
+		Report:   report,
+		SizeMax:  cmp.Or(l.SizeMax, SizeDefault),
+		FilesMax: cmp.Or(l.FilesMax, FilesDefault),
+	})
 	if err != nil {
 		return err
 	}
@@ -154,7 +164,8 @@ func (l *link) serve(ctx context.Context) (err error) {
 func (l *link) watch(ctx context.Context, address func() State) {
 	show := func() {
 		s := address()
-		s.Expires, s.Uploads = l.Expires, l.receiver.Sweep()
+		s.Expires = l.Expires
+		s.Uploads = l.receiver.Sweep()
 		l.Show(s)
 	}
 	show()
@@ -193,15 +204,12 @@ func (l *link) startHosted(ctx context.Context, serving *sync.WaitGroup) (func()
 	first := make(chan error, 1)
 	serving.Go(func() {
 		for failures := 0; ctx.Err() == nil; failures++ {
-			conn, address, err := l.Tunnel(ctx, l.Key, l.Via)
-			if err == nil {
-				err = l.receiver.ServeTunnel(ctx, conn, func() {
-					failures = 0
-					if state.Swap(&State{URL: address}) == nil {
-						first <- nil
-					}
-				})
-			}
+			err := l.serveTunnel(ctx, func(address string) {
+				failures = 0
+				if state.Swap(&State{URL: address}) == nil {
+					first <- nil
+				}
+			})
 			if state.Load() == nil {
 				first <- err
 				return
@@ -216,4 +224,13 @@ func (l *link) startHosted(ctx context.Context, serving *sync.WaitGroup) (func()
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
+}
+
+// serveTunnel opens one tunnel, and returns when it has ended.
+func (l *link) serveTunnel(ctx context.Context, ready func(address string)) error {
+	conn, address, err := l.Tunnel(ctx, l.Key, l.Via)
+	if err != nil {
+		return err
+	}
+	return l.receiver.ServeTunnel(ctx, conn, func() { ready(address) })
 }

@@ -76,23 +76,29 @@ type Options struct {
 	Find func(key string) (Link, error)
 	// Origin is the scheme and host at which visitors arrive. Default: http, and the host of each request.
 	Origin string
-	// BytesPerSec limits all answers together. 0 is unlimited.
-	BytesPerSec int64
+	// Bandwidth limits all answers together. Default: no limit.
+	Bandwidth *rate.Limiter
 }
 
 type handler struct {
 	Options
 	pages      webpage.Pages
 	all        *Quota
-	bandwidth  *rate.Limiter
 	checksums  checksums
 	thumbnails thumbnails
 }
 
+// NewBandwidth returns a limiter whose tokens are bytes. 0 is unlimited.
+func NewBandwidth(bytesPerSec int64) *rate.Limiter {
+	return rate.NewLimiter(cmp.Or(rate.Limit(bytesPerSec), rate.Inf), writeSize)
+}
+
 // New returns the handler of some links.
 func New(o Options) http.Handler {
-	bandwidth := rate.NewLimiter(cmp.Or(rate.Limit(o.BytesPerSec), rate.Inf), writeSize)
-	return &handler{Options: o, pages: webpage.New(pageText), all: newQuota(linksAtFullUse), bandwidth: bandwidth}
+	if o.Bandwidth == nil {
+		o.Bandwidth = NewBandwidth(0)
+	}
+	return &handler{Options: o, pages: webpage.New(pageText), all: newQuota(linksAtFullUse)}
 }
 
 // Path returns the path of a key's page.
@@ -165,7 +171,7 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request) error {
 	c.Date = link.Date
 	c.Name, c.Path.Segments = cmp.Or(path[strings.LastIndex(path, "/")+1:], c.Name, "download"), names
 	w = &paced{w, func(size int) error {
-		if err := h.bandwidth.WaitN(r.Context(), size); err != nil {
+		if err := h.Bandwidth.WaitN(r.Context(), size); err != nil {
 			return err
 		}
 		_, err := h.Find(key)
@@ -186,8 +192,13 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request) error {
 	}
 	c.Path = t.path()
 	inline := route == "v" && t.end().Type == unixfs.TypeFile && inlineType(c.Name) != ""
-	return c.download(w, r, t.end(), delivery{live: link.Live, inline: inline, readAhead: h.all.readAhead(),
-		sums: linkChecksums{&h.checksums, key}, visits: link.Visits})
+	return c.download(w, r, t.end(), delivery{
+		live:      link.Live,
+		inline:    inline,
+		readAhead: h.all.readAhead(),
+		sums:      linkChecksums{&h.checksums, key},
+		visits:    link.Visits,
+	})
 }
 
 func explain(err error) *refusal {

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"slices"
 	"sync"
+	"unicode/utf8"
 
 	"github.com/p2pnode/p2pnode/internal/content/webpage"
 )
@@ -36,6 +37,15 @@ type Visit struct {
 	Size    int64  `json:"size"`              // bytes
 	Sent    int64  `json:"sent"`              // bytes, of which none counts twice
 	State   string `json:"state"`
+}
+
+// IsMalformed reports whether a visit that a host has reported is out of bounds. Its texts must be escaped in any case.
+func (v Visit) IsMalformed() bool {
+	isLong := func(text string) bool { return utf8.RuneCountInString(text) > nameLengthMax }
+	if isLong(v.ID) || isLong(v.Visitor) || isLong(v.Name) {
+		return true
+	}
+	return v.Sent < 0 || v.Sent > v.Size || !slices.Contains([]string{Running, Stopped, Complete}, v.State)
 }
 
 // Visits are the latest downloads of a link. The zero value is ready, and safe for concurrent use.
@@ -86,8 +96,14 @@ func (vs *Visits) change(f func()) {
 
 // count returns a writer that counts the answer to a request, which begins at an offset of a body. The caller ends it.
 func (vs *Visits) count(w io.Writer, r *http.Request, b body, from int64) *counter {
-	next := &visit{tag: b.tag, Visit: Visit{ID: rand.Text(), Visitor: webpage.Visitor(r),
-		Name: fmt.Sprintf("%.*s", nameLengthMax, b.name), Viewing: b.inline, Size: b.size}}
+	next := &visit{tag: b.tag}
+	next.Visit = Visit{
+		ID:      rand.Text(),
+		Visitor: webpage.Visitor(r),
+		Name:    fmt.Sprintf("%.*s", nameLengthMax, b.name),
+		Viewing: b.inline,
+		Size:    b.size,
+	}
 	if r.Header.Get("If-Range") != "" && !b.inline { // a browser resumes, perhaps after a restart of the server
 		next.cover(span{0, from})
 	}

@@ -46,7 +46,8 @@ func (m *Maker) Make(ctx context.Context, file io.Reader) ([]byte, error) {
 		return nil, source.err
 	}
 	traits := readTraits(header.Bytes())
-	pixels, depth := int64(info.Width)*int64(info.Height), bytesPerPixel(format, traits)
+	pixels := int64(info.Width) * int64(info.Height)
+	depth := bytesPerPixel(format, traits)
 	if pixels == 0 || pixels > memoryMax/depth {
 		return nil, nil
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"golang.org/x/sync/semaphore"
+	"golang.org/x/time/rate"
 
 	"github.com/p2pnode/p2pnode/internal/net/redial"
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
@@ -23,10 +24,11 @@ import (
 
 // server is a host's side of the leases.
 type server struct {
-	o       Options
-	origin  string
-	began   time.Time
-	uploads *webupload.Host
+	o         Options
+	origin    string
+	began     time.Time
+	uploads   *webupload.Host
+	bandwidth *rate.Limiter // of downloads and uploads together
 
 	mu     sync.RWMutex       // guards the guests' links and leases
 	guests map[peer.ID]*guest // fixed
@@ -50,6 +52,7 @@ type hosted struct {
 // Host accepts the links of some senders from now on, and returns their handler, which visitors reach at origin.
 func Host(o Options, origin string, senders []peer.ID, bytesPerSec int64) http.Handler {
 	s := &server{o: o, origin: origin, began: time.Now(), uploads: webupload.NewHost(), guests: make(map[peer.ID]*guest)}
+	s.bandwidth = site.NewBandwidth(bytesPerSec)
 	for _, id := range senders {
 		s.guests[id] = &guest{proofs: semaphore.NewWeighted(proofsMax), tunnels: semaphore.NewWeighted(tunnelsMax)}
 	}
@@ -59,7 +62,7 @@ func Host(o Options, origin string, senders []peer.ID, bytesPerSec int64) http.H
 		}
 	})
 	o.Host.SetStreamHandler(tunnelProtocol, s.carry)
-	downloads := site.New(site.Options{Find: s.find, Origin: origin, BytesPerSec: bytesPerSec})
+	downloads := site.New(site.Options{Find: s.find, Origin: origin, Bandwidth: s.bandwidth})
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if strings.HasPrefix(r.URL.Path, webupload.Prefix) {
 			s.uploads.ServeHTTP(w, r)

@@ -2,6 +2,7 @@ package weblink
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -80,8 +81,11 @@ func (s *Sender) takeReport(_ context.Context, from peer.ID, news report) ([]byt
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	r, known := s.records[keyOf(news.Secret, from)]
-	if !known || len(news.Visits) > site.VisitsMax {
+	if !known {
 		return nil, errNotHosted
+	}
+	if len(news.Visits) > site.VisitsMax || slices.ContainsFunc(news.Visits, site.Visit.IsMalformed) {
+		return nil, errors.New("malformed report")
 	}
 	r.reported = news.Visits
 	s.records[r.name()] = r
@@ -106,7 +110,8 @@ func (s *Sender) Links() (links []Link) {
 		}
 		l := Link{Root: t.Root, Ticket: r.Secret.ID(), Host: r.Host, URL: site.Path(r.name()), Visits: r.visits.List()}
 		if r.Host != "" {
-			l.URL, l.Visits = r.Origin+site.Path(keyOf(r.Secret, s.o.ID)), s.visitsAtHost(r)
+			l.URL = r.Origin + site.Path(keyOf(r.Secret, s.o.ID))
+			l.Visits = s.visitsAtHost(r)
 		}
 		links = append(links, l)
 	}

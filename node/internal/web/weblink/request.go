@@ -50,9 +50,10 @@ func forHosts[Request any](s *Sender, respond func(context.Context, peer.ID, Req
 			return err
 		}
 		answer, err := respond(ctx, stream.Conn().RemotePeer(), request)
-		if err == nil {
-			_, err = stream.Write(answer)
+		if err != nil {
+			return err
 		}
+		_, err = stream.Write(answer)
 		return err
 	}
 	return func(stream network.Stream) {

@@ -60,10 +60,27 @@ func (s *server) carry(stream network.Stream) {
 	defer conn.Close()
 	var secret ticket.Secret
 	_ = conn.SetReadDeadline(time.Now().Add(streamTime)) // a read reports a lost stream
-	if _, err := io.ReadFull(conn, secret[:]); err == nil {
-		_ = conn.SetReadDeadline(time.Time{})
-		s.uploads.Carry(keyOf(secret, from), conn)
+	if _, err := io.ReadFull(conn, secret[:]); err != nil {
+		return
 	}
+	_ = conn.SetReadDeadline(time.Time{})
+	ctx, cancel := s.o.Life.Bind(context.Background())
+	defer cancel()
+	permit := func(size int) error { return s.bandwidth.WaitN(ctx, size) } // a frame of yamux is smaller than the burst
+	s.uploads.Carry(keyOf(secret, from), pacedConn{conn, permit})
+}
+
+// pacedConn asks for permission before each write.
+type pacedConn struct {
+	net.Conn
+	permit func(size int) error
+}
+
+func (c pacedConn) Write(p []byte) (int, error) {
+	if err := c.permit(len(p)); err != nil {
+		return 0, err
+	}
+	return c.Conn.Write(p)
 }
 
 // A tunnelConn is a stream as a net.Conn. Its connection is not trimmed until Close.
@@ -73,7 +90,8 @@ type tunnelConn struct {
 }
 
 func (o Options) tunnelOn(stream network.Stream) tunnelConn {
-	other, tag := stream.Conn().RemotePeer(), "web upload "+stream.ID()
+	other := stream.Conn().RemotePeer()
+	tag := "web upload " + stream.ID()
 	o.Host.ConnManager().Protect(other, tag)
 	return tunnelConn{stream, func() { o.Host.ConnManager().Unprotect(other, tag) }}
 }

@@ -18,11 +18,15 @@ import (
 	"time"
 
 	"github.com/ipfs/go-cid"
+	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
 
 	"github.com/p2pnode/p2pnode/internal/adapter"
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
+	"github.com/p2pnode/p2pnode/internal/transfer/extract"
+	"github.com/p2pnode/p2pnode/internal/transfer/webupload"
 	"github.com/p2pnode/p2pnode/node"
+	"github.com/p2pnode/p2pnode/node/internal/web/site"
 )
 
 // expectVisits compares the state and the bytes of each visit of the first link.
@@ -172,6 +176,39 @@ func TestStrangerGetsNoTunnelOrThumbnail(t *testing.T) {
 		if answers(host, sender, thumbnails, other.Root) || answers(stranger, sender, thumbnails, linked.Root) ||
 			answers(stranger, sender, visits, linked.Root) || answers(stranger, host, uploads, cid.Undef) {
 			w.Error("a forbidden request is answered")
+		}
+	})
+}
+
+func TestMalformedReportIsDropped(t *testing.T) {
+	inWorld(t, func(w *world) {
+		sender := w.machine(node.Options{})
+		host := w.machine(node.Options{}).hostFor(sender.ID())
+		text := sender.share(node.ShareOptions{}, files{"": "a"})
+		sender.link(host, text)
+		for _, v := range []site.Visit{{State: site.Stopped}, {State: "other"}, {State: site.Running, Size: -1}, {State: site.Running, Name: strings.Repeat("a", 101)}} {
+			s := must(host.host.NewStream(w.Context(), sender.ID(), "/p2pnode/web-visits/1"))
+			json.NewEncoder(s).Encode(map[string]any{"secret": must(ticket.Parse(text)).Secret, "visits": []site.Visit{v}})
+			sender.expectVisits("stopped 0")
+			s.Close()
+		}
+	})
+}
+
+func TestUploadObeysTheHostsRate(t *testing.T) {
+	inWorld(t, func(w *world) {
+		owner, host := w.machine(node.Options{}), w.machine(node.Options{})
+		host.handler = adapter.Of(host.Node).HostLinks(origin, []peer.ID{owner.ID()}, 100e3)
+		inbox := must(extract.OpenInbox(w.TempDir()))
+		defer inbox.Close()
+		terms := webupload.Options{Key: "key", Expires: time.Now().Add(time.Hour), SizeMax: 1e6, FilesMax: 1, Report: func(webupload.Event) {}}
+		conn, link, err := adapter.Of(owner.Node).OpenTunnel(w.Context(), "key", host.Addrs()[0])
+		ready := make(chan time.Time)
+		go must(webupload.NewReceiver(inbox, terms)).ServeTunnel(w.Context(), must(conn, err), func() { ready <- time.Now() })
+		began := <-ready
+		answer := must(host.do(httptest.NewRequest("PUT", link+"a", strings.NewReader(noise(1e6)))))
+		if took := time.Since(began); answer.StatusCode != 201 || took < 8*time.Second {
+			w.Errorf("status %d after %v", answer.StatusCode, took)
 		}
 	})
 }

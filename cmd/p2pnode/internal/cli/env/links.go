@@ -52,7 +52,8 @@ func (w *linkWatch) look(ctx context.Context, b *Backend) (running []string) {
 	if err != nil {
 		return nil // the command's own requests report a lost node
 	}
-	urls, visits := make(map[string]string), make(map[string]control.Visit)
+	urls := make(map[string]string)
+	visits := make(map[string]control.Visit)
 	for _, l := range links {
 		if l.Host == "" {
 			urls[l.Ticket] = l.URL
@@ -69,7 +70,8 @@ func (w *linkWatch) look(ctx context.Context, b *Backend) (running []string) {
 			}
 		}
 	}
-	w.urls, w.visits = urls, visits
+	w.urls = urls
+	w.visits = visits
 	return running
 }
 

@@ -23,3 +23,14 @@ func TestHostIsNoDownloader(t *testing.T) {
 		}
 	}
 }
+
+func TestVisitIsToldOnceAndEscaped(t *testing.T) {
+	var said strings.Builder
+	w := linkWatch{Env: &Env{Stderr: &said}}
+	v := control.Visit{ID: "1", Visitor: "\x1b[2J", Name: "a\nb", State: control.VisitComplete}
+	w.tell(control.Link{}, v, control.Visit{})
+	w.tell(control.Link{}, v, v)
+	if strings.Count(said.String(), "\n") != 1 || strings.Contains(said.String(), "\x1b") {
+		t.Errorf("%q", &said)
+	}
+}

@@ -41,9 +41,11 @@ func receiveCommand(a *app) *cobra.Command {
 					return env.Usage("invalid --%s: use a value above zero", name)
 				}
 			}
-			o.Dir, o.Via = config.ExpandHome(args[0]), web.via
+			o.Dir = config.ExpandHome(args[0])
+			o.Via = web.via
 			out := &reception{app: a, dir: o.Dir, web: web}
-			o.Show, o.Report = out.show, out.report
+			o.Show = out.show
+			o.Report = out.report
 			return out.run(cmd.Context(), o)
 		},
 	}

@@ -36,9 +36,11 @@ func (in *inbox) start(ctx context.Context, request struct{ Via string }) (inbox
 	if in.stop != nil {
 		in.stop()
 	}
-	ready, ended := make(chan struct{}, 1), make(chan error, 1)
+	ready := make(chan struct{}, 1)
+	ended := make(chan error, 1)
 	o := in.options
-	o.Via, o.Report = request.Via, in.add
+	o.Via = request.Via
+	o.Report = in.add
 	o.Show = func(s uploadlink.State) {
 		in.setLink(s)
 		notify.Send(ready)

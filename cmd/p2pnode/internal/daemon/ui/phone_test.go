@@ -1,6 +1,7 @@
 package ui_test
 
 import (
+	"io"
 	"net/http"
 	"path/filepath"
 	"testing"
@@ -15,12 +16,17 @@ func TestPageShowsFoldersAndLinks(t *testing.T) {
 	must(t, folders.List{Repo: u.repo}.Put(t.Context(), folders.Folder{ID: "1", Path: filepath.Join(u.folder, "maps"), Follow: new(folders.Follow)}))
 	u.see("#folders", "start it with p2pnode folders run")
 
-	u.drop(file(t, "a.txt", []byte("1")), file(t, "a.txt", []byte("2")))
+	input := u.call("Runtime.evaluate", object{"expression": `document.querySelector("#files")`})["result"].(object)
+	u.call("DOM.setFileInputFiles", object{"objectId": input["objectId"], "files": []string{file(t, "a.txt", []byte("1")), file(t, "a.txt", []byte("2"))}})
 	u.enter("#web-link button", "")
 	u.see("#ticket-facts", "can see the content")
 	answer, err := http.Get(u.ticket() + "f/a (2).txt")
 	must(t, err)
+	got, _ := io.ReadAll(answer.Body)
 	answer.Body.Close()
+	if string(got) != "2" {
+		t.Fatalf("the second file of the name gives status %d", answer.StatusCode)
+	}
 	u.see("#shares li:only-child", "web link")
 	u.see("#transfers", "a (2).txt")
 
