@@ -142,7 +142,7 @@ rich-text:
 		-rich.loro "$(CURDIR)/$(RIVALS)/crdt" -rich.release "$(OLD)"
 
 # Web links at full size, as root on Linux. It needs 20 GiB of disk, and Debian's chromium, firefox-esr, curl, caddy,
-# unzip, 7zip and python3. Screenshots go to dist/web.
+# nginx, wget, aria2, ffmpeg, unzip, 7zip and python3. Screenshots go to dist/web.
 .PHONY: web
 web:
 	$(GO) build -o dist/web/ ./cmd/p2pnode

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
 
 	"github.com/ipfs/go-cid"
@@ -21,7 +22,7 @@ var ErrWebRefused = weblink.ErrRefused
 
 func (n *Node) webOptions() weblink.Options {
 	return weblink.Options{State: n.state, Local: n.Local(), Holders: n.holders, Life: n.life, Logger: n.log, Host: n.host,
-		Connect: n.Connect, Open: n.webContent}
+		ID: n.id, Connect: n.Connect, Open: n.webContent}
 }
 
 func (n *Node) openWebLinks(ctx context.Context) (err error) {
@@ -96,6 +97,9 @@ func (n adapterAPI) LocalLinks() http.Handler { return n.webLinks.LocalHandler()
 // LocalLinkPort returns the port of the newest of those links, or 0 if none is left.
 func (n adapterAPI) LocalLinkPort() int { return n.webLinks.LocalPort() }
 
+// Links returns the valid links of the node's shares, with their visits.
+func (n adapterAPI) Links() []weblink.Link { return n.webLinks.Links() }
+
 // IsLinkHost reports whether a peer hosts a web link of a share.
 func (n adapterAPI) IsLinkHost(p peer.ID, share cid.Cid) bool { return n.webLinks.IsHost(p, share) }
 
@@ -103,27 +107,50 @@ func (n adapterAPI) IsLinkHost(p peer.ID, share cid.Cid) bool { return n.webLink
 // checks that the host serves this node, and returns its origin.
 func (n adapterAPI) AddHostedLink(ctx context.Context, text, addr string) (string, error) {
 	return admitCall(ctx, n.Node, "make web link", func(ctx context.Context) (string, error) {
-		host, err := p2phost.ParseAddr(addr)
-		switch {
-		case err != nil:
+		host, err := n.linkHost(addr)
+		if err != nil {
 			return "", err
-		case n.host == nil:
-			return "", ErrOffline
-		case host.ID == n.id:
-			return "", errors.New("a daemon cannot host its own links: share from a second repo, with --repo")
-		case text == "":
-			return n.webLinks.Renew(ctx, host.ID, addr)
+		}
+		if text == "" {
+			return n.webLinks.Renew(ctx, host, addr)
 		}
 		t, err := ticket.Parse(text)
 		if err != nil {
 			return "", err
 		}
-		return n.webLinks.AddHosted(ctx, t.Secret, host.ID, addr)
+		return n.webLinks.AddHosted(ctx, t.Secret, host, addr)
 	})
 }
 
+// linkHost returns the peer of a multiaddr, if this node can ask it to host links.
+func (n *Node) linkHost(addr string) (peer.ID, error) {
+	host, err := p2phost.ParseAddr(addr)
+	switch {
+	case err != nil:
+		return "", err
+	case n.host == nil:
+		return "", ErrOffline
+	case host.ID == n.id:
+		return "", errors.New("a daemon cannot host its own links: use a second repo, with --repo")
+	}
+	return host.ID, nil
+}
+
+// OpenTunnel has the host at a multiaddr serve a link for uploads, until the tunnel or the node is closed.
+func (n adapterAPI) OpenTunnel(ctx context.Context, key, addr string) (tunnel net.Conn, link string, err error) {
+	err = n.admit(ctx, "make web link", func(ctx context.Context) error {
+		host, err := n.linkHost(addr)
+		if err != nil {
+			return err
+		}
+		tunnel, link, err = n.webLinks.OpenTunnel(ctx, key, host, addr)
+		return err
+	})
+	return tunnel, link, err
+}
+
 // HostLinks makes an online node the host of some senders' web links, and returns their handler, which visitors reach
-// at origin. bytesPerSec limits all downloads together; 0 is unlimited.
+// at origin. bytesPerSec limits all downloads and uploads together; 0 is unlimited.
 func (n adapterAPI) HostLinks(origin string, senders []peer.ID, bytesPerSec int64) http.Handler {
 	for _, id := range senders {
 		n.border.Admit(id)

@@ -6,23 +6,29 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"strings"
 	"sync"
 	"time"
 
+	"github.com/ipfs/go-cid"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"golang.org/x/sync/semaphore"
+	"golang.org/x/time/rate"
 
 	"github.com/p2pnode/p2pnode/internal/net/redial"
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
+	"github.com/p2pnode/p2pnode/internal/transfer/webupload"
 	"github.com/p2pnode/p2pnode/node/internal/web/site"
 )
 
 // server is a host's side of the leases.
 type server struct {
-	o      Options
-	origin string
-	began  time.Time
+	o         Options
+	origin    string
+	began     time.Time
+	uploads   *webupload.Host
+	bandwidth *rate.Limiter // of downloads and uploads together
 
 	mu     sync.RWMutex       // guards the guests' links and leases
 	guests map[peer.ID]*guest // fixed
@@ -30,29 +36,40 @@ type server struct {
 
 // guest is a sender that the operator has listed.
 type guest struct {
-	proofs *semaphore.Weighted // see possession.go
-	links  map[string]hosted   // by key; nil before the first lease
-	until  time.Time           // the end of the lease
+	proofs  *semaphore.Weighted // see possession.go
+	tunnels *semaphore.Weighted // see tunnel.go
+	links   map[string]hosted   // by key; nil before the first lease
+	until   time.Time           // the end of the lease
 }
 
 type hosted struct {
 	ticket.Ticket
-	quota *site.Quota
-	date  time.Time
+	quota    *site.Quota
+	reporter *reporter
+	date     time.Time
 }
 
 // Host accepts the links of some senders from now on, and returns their handler, which visitors reach at origin.
 func Host(o Options, origin string, senders []peer.ID, bytesPerSec int64) http.Handler {
-	s := &server{o: o, origin: origin, began: time.Now(), guests: make(map[peer.ID]*guest)}
+	s := &server{o: o, origin: origin, began: time.Now(), uploads: webupload.NewHost(), guests: make(map[peer.ID]*guest)}
+	s.bandwidth = site.NewBandwidth(bytesPerSec)
 	for _, id := range senders {
-		s.guests[id] = &guest{proofs: semaphore.NewWeighted(proofsMax)}
+		s.guests[id] = &guest{proofs: semaphore.NewWeighted(proofsMax), tunnels: semaphore.NewWeighted(tunnelsMax)}
 	}
 	o.Host.SetStreamHandler(leaseProtocol, func(stream network.Stream) {
 		if err := s.answer(stream); err != nil {
 			_ = stream.Reset()
 		}
 	})
-	return site.New(site.Options{Find: s.find, Origin: origin, BytesPerSec: bytesPerSec})
+	o.Host.SetStreamHandler(tunnelProtocol, s.carry)
+	downloads := site.New(site.Options{Find: s.find, Origin: origin, Bandwidth: s.bandwidth})
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if strings.HasPrefix(r.URL.Path, webupload.Prefix) {
+			s.uploads.ServeHTTP(w, r)
+			return
+		}
+		downloads.ServeHTTP(w, r)
+	})
 }
 
 func (s *server) answer(stream network.Stream) error {
@@ -84,7 +101,7 @@ func (s *server) lease(from peer.ID, request leaseRequest) error {
 		}
 		// These fields are unsigned. They could make the host dial any address, or join the public network.
 		t.Peer, t.Internet = peer.AddrInfo{ID: from}, false
-		links[keyOf(t.Secret, from)] = hosted{t, site.NewQuota(), time.Unix(request.Dates[t.Secret.ID()], 0)}
+		links[keyOf(t.Secret, from)] = hosted{t, site.NewQuota(), newReporter(s.o, t), time.Unix(request.Dates[t.Secret.ID()], 0)}
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -93,6 +110,7 @@ func (s *server) lease(from peer.ID, request leaseRequest) error {
 		if l, stays := links[key]; stays {
 			old.date = l.date // an upgraded sender brings it
 			links[key] = old
+			old.reporter.schedule()
 		}
 	}
 	g.links, g.until = links, time.Now().Add(leaseTime)
@@ -112,7 +130,7 @@ func (s *server) find(key string) (site.Link, error) {
 			return site.Link{}, site.ErrAway
 		default:
 			open := func(ctx context.Context) (site.Content, error) { return s.open(ctx, l.Ticket) }
-			return site.Link{Quota: l.quota, Expires: l.Expires, Date: l.date, Live: l.Live, Open: open}, nil
+			return site.Link{Quota: l.quota, Visits: &l.reporter.visits, Expires: l.Expires, Date: l.date, Live: l.Live, Open: open}, nil
 		}
 	}
 	return site.Link{}, unknown
@@ -125,5 +143,6 @@ func (s *server) open(ctx context.Context, t ticket.Ticket) (site.Content, error
 	}
 	c, err := s.o.Open(redial.WithPatience(ctx, redial.Patience{Limit: leaseTime, Resumed: true}), t)
 	c.Blocks, c.Remote = confined{c.Blocks, s, t}, true
+	c.Thumbnail = func(ctx context.Context, file cid.Cid) ([]byte, error) { return s.askThumbnail(ctx, t, file) }
 	return c, err
 }

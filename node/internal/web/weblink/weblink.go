@@ -6,7 +6,8 @@
 // lease ends. The same message thus adds and withdraws links, restores them after a restart, and keeps a connection
 // open through the sender's NAT.
 //
-// Read sender.go first, then lease.go and host.go for the two sides of a lease.
+// Read sender.go first, then lease.go and host.go for the two sides of a lease. A host also reports visits (report.go),
+// asks for thumbnails (thumbnail.go), and carries links for uploads (tunnel.go).
 //
 // Invariant: no link outlives its ticket by more than leaseTime, even if the ticket was withdrawn offline.
 package weblink
@@ -57,6 +58,7 @@ const (
 
 // Options connect links to their node. All fields are required.
 type Options struct {
+	ID      peer.ID
 	State   ds.Datastore
 	Local   block.Getter // the stored blocks
 	Holders *holders.Holders
@@ -81,4 +83,7 @@ func keyOf(secret ticket.Secret, sender peer.ID) string {
 func Detach(h host.Host) {
 	h.RemoveStreamHandler(possessionProtocol)
 	h.RemoveStreamHandler(leaseProtocol)
+	h.RemoveStreamHandler(reportProtocol)
+	h.RemoveStreamHandler(tunnelProtocol)
+	h.RemoveStreamHandler(thumbnailProtocol)
 }
