@@ -21,9 +21,7 @@ import (
 )
 
 const (
-	liveFileSize  = 100e6 // bytes of the file that is renamed
-	liveIdleFiles = 100_000
-	liveIdleTime  = 3 * time.Minute // several polls of so many files
+	liveFileSize = 100e6 // bytes of the file that is renamed
 	// A group is calm when no site uses more than calmCPU seconds within calmTime.
 	calmTime = 6 * time.Second
 	calmCPU  = 0.15
@@ -60,7 +58,7 @@ func (g *group) record(what, unit string, target score.Goal, value float64) {
 }
 
 // eachSyncer runs f for each installed syncer, on hosts that begin with equal copies of tree. "" is Go's src.
-func (v *versus) eachSyncer(ctx context.Context, tree string, hosts int, f func(*group) error) error {
+func (v *versus) eachSyncer(ctx context.Context, syncers []syncer, tree string, hosts int, f func(*group) error) error {
 	if tree == "" {
 		root, err := process.Run(ctx, process.Command{Path: "go", Args: []string{"env", "GOROOT"}})
 		if err != nil {
@@ -68,7 +66,7 @@ func (v *versus) eachSyncer(ctx context.Context, tree string, hosts int, f func(
 		}
 		tree = filepath.Join(strings.TrimSpace(root), "src")
 	}
-	for i, s := range v.syncers() {
+	for i, s := range syncers {
 		if _, err := exec.LookPath(s.name); i > 0 && err != nil {
 			v.table.note("A column of the live folders is missing: %s is not installed.", s.name)
 			continue
@@ -191,7 +189,7 @@ func surround(before, after string) func(path string) error {
 
 func (v *versus) liveEdits(ctx context.Context) error {
 	v.table.note("Live folders: Go's `src`, in network namespaces with %s round trip. Bytes are those of the publisher's IP packets. Syncthing has its default delay of 10 s; `rsync -a --delete` starts at the moment of the change.", crowdRTT)
-	return v.eachSyncer(ctx, "", 2, func(g *group) error {
+	return v.eachSyncer(ctx, v.syncers(), "", 2, func(g *group) error {
 		_, err := g.add(ctx, "large0", liveFileSize, 1)
 		for i := 0; i < v.n && err == nil; i++ {
 			old, name := g.sites[0].path(fmt.Sprint("large", i)), fmt.Sprint("large", i+1)
@@ -204,7 +202,7 @@ func (v *versus) liveEdits(ctx context.Context) error {
 			g.record("a line appended to one file of 11,000", "kB", score.AtMost(200), line.both/1e3)
 			g.record("the same: CPU of the publisher", "s", score.AtMost(0.2), line.cpu[0])
 			g.record("the same: CPU of the follower", "s", score.AtMost(0.2), line.cpu[1])
-			g.record("the same: delay", "s", score.AtMost(5), line.seconds)
+			g.record("the same: delay", "s", score.AtMost(2), line.seconds)
 			g.record("a file of 100 MB renamed", "kB", score.AtMost(70), renamed.both/1e3)
 			g.record("one byte inserted at its start", "MB", score.AtMost(2.2), shifted.both/1e6)
 		}
@@ -213,7 +211,7 @@ func (v *versus) liveEdits(ctx context.Context) error {
 }
 
 func (v *versus) liveCrowd(ctx context.Context) error {
-	return v.eachSyncer(ctx, "", 1+crowdPeers, func(g *group) error {
+	return v.eachSyncer(ctx, v.syncers(), "", 1+crowdPeers, func(g *group) error {
 		for _, s := range g.sites {
 			s.SetLine(fabric.Line{Up: crowdUp, Down: crowdDown})
 		}
@@ -226,28 +224,5 @@ func (v *versus) liveCrowd(ctx context.Context) error {
 			g.record("the same: last follower", "s", score.AtMost(0.5).Times(), c.seconds)
 		}
 		return nil
-	})
-}
-
-func (v *versus) liveIdle(ctx context.Context) error {
-	tree := filepath.Join(v.dir, "idle")
-	defer os.RemoveAll(tree)
-	for i := range liveIdleFiles {
-		path := filepath.Join(tree, fmt.Sprintf("%d/%d/%d", i/1000, i/20, i))
-		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, fmt.Append(nil, i), 0o644)); err != nil {
-			return err
-		}
-	}
-	return v.eachSyncer(ctx, tree, 2, func(g *group) error {
-		if g.pull != nil {
-			return nil
-		}
-		g.calm(ctx)
-		before := g.cpuSince(nil)
-		backoff.Sleep(ctx, liveIdleTime)
-		used := g.cpuSince(before)
-		g.record("nothing changes, 100,000 files: publisher", "% of a core", score.AtMost(1), 100*used[0]/liveIdleTime.Seconds())
-		g.record("the same: follower", "% of a core", score.AtMost(1), 100*used[1]/liveIdleTime.Seconds())
-		return ctx.Err()
 	})
 }

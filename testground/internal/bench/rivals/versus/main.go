@@ -69,6 +69,7 @@ var scenarios = []scenario{
 	{"live", (*versus).liveEdits},
 	{"livecrowd", (*versus).liveCrowd},
 	{"liveidle", (*versus).liveIdle},
+	{"livemany", (*versus).liveMany},
 	{"gateway", (*versus).gateway},
 	{"rpc", (*versus).rpc},
 	{"memory", (*versus).memory},
@@ -98,7 +99,7 @@ func run(ctx context.Context, args []string) error {
 	kuboBinary := flags.String("kubo", "", "Kubo binary (default: build it)")
 	flags.StringVar(&v.croc, "croc", "", "croc binary (default: build it)")
 	before := flags.String("before", "", "an older p2pnode `binary` that takes Kubo's and croc's place")
-	only := flags.String("run", "", "scenarios to run, of add,loopback,inplace,small,files,changed,wan,crowd,live,livecrowd,liveidle,gateway,rpc,memory,provide (default: all)")
+	only := flags.String("run", "", "scenarios to run, of add,loopback,inplace,small,files,changed,wan,crowd,live,livecrowd,liveidle,livemany,gateway,rpc,memory,provide (default: all)")
 	out := flags.String("out", "", "also write the table to this Markdown `file`, whose \"## \" sections are kept")
 	scale := flags.Bool("scale", false, "also send a file of ten times the size")
 	sizeMiB := flags.Int64("size", 1024, "size of the large file in MiB")
