@@ -75,7 +75,7 @@ func (c *Client) Newest(ctx context.Context, ref string) (Version, error) {
 // Follow yields the Newest version, and again whenever one of its fields changes, until an error. Unlike
 // node.Node.Follow it queues the versions that the loop is too slow for.
 func (c *Client) Follow(ctx context.Context, ref string) iter.Seq2[Version, error] {
-	return itemsBy[Version](ctx, c, http.MethodPost, "live/follow", url.Values{"of": {ref}})
+	return itemsBy[Version](ctx, c.unbuffered(), http.MethodPost, "live/follow", url.Values{"of": {ref}})
 }
 
 // PinNewest pins the Newest version of r, and has the daemon move the pin to each later one.

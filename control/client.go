@@ -47,6 +47,14 @@ func newClient(base, token string, dial func(context.Context) (net.Conn, error))
 	return c
 }
 
+// unbuffered returns a client for streams that last long and carry little. It needs no Close.
+func (c *Client) unbuffered() *Client {
+	light := newClient(c.base, c.token, c.dial)
+	t := light.http.Transport.(*http.Transport)
+	t.ReadBufferSize, t.WriteBufferSize, t.DisableKeepAlives = 0, 0, true
+	return light
+}
+
 // Close closes the client's connections and, after Local, the server.
 func (c *Client) Close() error {
 	c.http.CloseIdleConnections()

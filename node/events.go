@@ -9,8 +9,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 
 	"github.com/p2pnode/p2pnode/blockstore/disk"
+	"github.com/p2pnode/p2pnode/internal/base/beat"
 	"github.com/p2pnode/p2pnode/internal/base/logs"
-	"github.com/p2pnode/p2pnode/internal/base/notify"
 	"github.com/p2pnode/p2pnode/node/internal/host/nat"
 )
 
@@ -56,9 +56,9 @@ func (n *Node) logEvents(ctx context.Context) error {
 		return nil // a simulation of thousands of nodes needs no timer for each
 	}
 	watches := []*watch{{state: n.membership}, {state: n.reachability}, {state: n.mappingLease}, {state: n.writability, lastLogged: "writable"}}
-	for now := range notify.Each(ctx, time.Tick(eventPeriod)) {
+	for beat.Wait(ctx, eventPeriod) {
 		for _, w := range watches {
-			w.check(ctx, n.log, now)
+			w.check(ctx, n.log, time.Now())
 		}
 	}
 	return nil

@@ -2,7 +2,6 @@ package extract
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/gob"
 	"errors"
@@ -11,12 +10,10 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"strings"
 
 	"github.com/gofrs/flock"
 	"github.com/ipfs/go-cid"
 
-	"github.com/p2pnode/p2pnode/internal/fsio/infile"
 	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
 	"github.com/p2pnode/p2pnode/internal/transfer/assemble"
 	"github.com/p2pnode/p2pnode/unixfs"
@@ -138,12 +135,6 @@ func (m *Mirror) Dir() string { return m.dir }
 // Len returns the number of files and folders that the mirror has written.
 func (m *Mirror) Len() int { return len(m.index.Entries) }
 
-// Root returns the version that the mirror Holds, or cid.Undef.
-func (m *Mirror) Root() cid.Cid {
-	root, _ := cid.Cast([]byte(m.index.Entries["."].Cid))
-	return root
-}
-
 // Sequence returns the number that came with the last applied version.
 func (m *Mirror) Sequence() uint64 { return m.index.Sequence }
 
@@ -176,51 +167,6 @@ func (m *Mirror) check() error {
 		return fmt.Errorf("update %s: %w", m.dir, ErrMirrorGone)
 	}
 	return nil
-}
-
-// Scan notes local edits and deletions, and empties old trash. It reads only files whose times prove nothing.
-func (m *Mirror) Scan(ctx context.Context) (Result, error) {
-	return m.ScanIn(ctx, func(string) bool { return true })
-}
-
-// ScanIn is Scan for the entries of some folders. It asks mayDiffer about each folder's path before it looks inside.
-func (m *Mirror) ScanIn(ctx context.Context, mayDiffer func(dir string) bool) (done Result, _ error) {
-	var c cursor
-	defer c.close()
-	if err := cmp.Or(m.check(), c.start(m.dir)); err != nil {
-		return done, err
-	}
-	chosen := make(map[string]bool) // by the folder that path.Split returns
-	for at, e := range m.index.Entries {
-		if e.Type == unixfs.TypeDir && mayDiffer(filepath.Join(m.dir, at)) {
-			chosen[strings.TrimPrefix(at+"/", "./")] = true
-		}
-	}
-	buf, settled := make([]byte, compareSize), 0
-	for at, e := range m.index.Entries {
-		if dir, _ := path.Split(at); !chosen[dir] || e.Cid == "" || ctx.Err() != nil {
-			continue
-		}
-		info, err := os.Lstat(m.dir + string(filepath.Separator) + at)
-		switch {
-		case err != nil || info.IsDir() != (e.Type == unixfs.TypeDir):
-			m.doubt(at)
-		case info.IsDir(), e.Version.resembles(info) && e.Version.Changed == infile.ChangeTime(info).UnixNano():
-		default:
-			recent := infile.IsRecent(info)
-			if p, err := c.seek(at); err != nil || checksum(p, info, buf) != e.Version.Sum {
-				m.doubt(at)
-			} else if !recent {
-				e.Version, settled = versionOf("", info, e.Version.Sum), settled+int(min(info.Size(), rereadSizeMax))+clusterSize
-			}
-		}
-	}
-	if settled > rereadSizeMax {
-		_ = m.save() // else the next start reads those files again
-	}
-	m.expire(&done)
-	m.trim(&done)
-	return done, context.Cause(ctx)
 }
 
 // Apply brings the folder to the version of the job that open starts. Nothing changes before all files have arrived.

@@ -93,7 +93,7 @@ func (h *history) tryVersion(f *follower) {
 		f.limit = f.received + 1 + h.IntN(6*chunk)
 	}
 	if h.IntN(2) == 0 {
-		ok(f.Scan(h.Context()))
+		ok(f.Scan(h.Context(), Scope{}))
 	}
 	done, err := f.apply(h.tree)
 	h.Logf("%v; moved %v", err, done.Moved)

@@ -76,7 +76,7 @@ func (f *follower) applyRoot(root cid.Cid) (Result, error) {
 func (f *follower) sync(tree map[string][]byte) (done Result) {
 	f.t.Helper()
 	root := f.layout.add(f.t, f.sender, tree)
-	ok(f.Scan(f.t.Context()))
+	ok(f.Scan(f.t.Context(), Scope{}))
 	for pass := 0; !f.Holds(root); pass++ {
 		var err error
 		if done, err = f.applyRoot(root); err != nil || pass == 2 {
@@ -258,7 +258,7 @@ func TestMirrorTrash(t *testing.T) {
 			ok(0, os.Chtimes(name, dayOf(day), dayOf(day)))
 		}
 	}
-	ok(f.Scan(t.Context()))
+	ok(f.Scan(t.Context(), Scope{}))
 	f.want("a=2 trash:a=1 trash:recent=X kept:written=X")
 }
 

@@ -123,8 +123,8 @@ func (w *writer) listDropped(steps []step) {
 	}
 	for at := range r.index.Entries {
 		above := at
-		for planned[above].Entry == nil && above != path.Dir(above) {
-			above = path.Dir(above)
+		for planned[above].Entry == nil && above != "." {
+			above = folderOf(above)
 		}
 		if s := planned[above]; above != at && s.Entry != nil && !s.Held {
 			r.dropped = append(r.dropped, at)

@@ -34,7 +34,7 @@ func TestStateMovesOutOfTheMirror(t *testing.T) {
 	}
 	f.restart()
 	ok(0, errors.Join(os.Rename(f.out, f.out+"-away"), os.Mkdir(f.out, 0o777)))
-	if _, err := f.Scan(t.Context()); !errors.Is(err, ErrMirrorGone) {
+	if _, err := f.Scan(t.Context(), Scope{}); !errors.Is(err, ErrMirrorGone) {
 		t.Errorf("a replaced folder: %v", err)
 	}
 }

@@ -24,7 +24,9 @@ import (
 
 const (
 	// passesMax bounds the updates in a row that the user's own changes may leave incomplete.
-	passesMax   = 3
+	passesMax = 3
+	// scanTimeMin is the time that a scan gets although versions keep coming.
+	scanTimeMin = 250 * time.Millisecond
 	meterPeriod = 100 * time.Millisecond
 )
 
@@ -46,8 +48,10 @@ type Follower struct {
 	// OnState gets the state between updates, if it has changed. problem is "" if the folder has v.
 	OnState func(v node.Version, problem string)
 
-	pace   pace
-	events *watch.Tree // nil outside Run
+	pace      pace
+	events    *watch.Tree       // nil outside Run
+	newest    chan node.Version // holds the next version of Run
+	unscanned bool              // a scan is due without an event: the last was cut short, or new folders need their watches
 }
 
 // Selection returns extract.MirrorOptions.Wants for .gitignore-style patterns: a path is wanted if it or a folder
@@ -114,6 +118,7 @@ func (f *Follower) sync(ctx context.Context, v node.Version, scans bool) error {
 			return fmt.Errorf("follow %s: another program keeps changing the folder's files", v.Cid)
 		}
 		f.Board.showUpdating()
+		f.unscanned = true
 		f.Hook.expect(f.Mirror, v)
 		done, err := f.applyWithRoom(ctx, v)
 		f.OnUpdate(v, done, err == nil)
@@ -127,14 +132,25 @@ func (f *Follower) sync(ctx context.Context, v node.Version, scans bool) error {
 	return f.Hook.run(ctx, f.Mirror, v)
 }
 
+// scan looks for local changes. In Run, a long one gives way to a new version.
 func (f *Follower) scan(ctx context.Context) (extract.Result, error) {
 	if f.events == nil {
-		return f.Mirror.Scan(ctx)
+		return f.Mirror.Scan(ctx, extract.Scope{})
 	}
-	defer f.pace.measure()()
 	f.events.SetFiles(f.Mirror.Len())
 	f.events.Begin(f.Mirror.Dir())
-	done, err := f.Mirror.ScanIn(ctx, f.events.Enter)
+	f.unscanned = false
+	began, measured := time.Now(), f.pace.measure()
+	done, err := f.Mirror.Scan(ctx, extract.Scope{MayDiffer: f.events.Enter, Postpones: func(dir string) bool {
+		if len(f.newest) > 0 && time.Since(began) > scanTimeMin {
+			f.events.Revisit(dir)
+			f.unscanned = true
+		}
+		return f.unscanned
+	}})
+	if !f.unscanned {
+		measured()
+	}
 	f.Board.showPolling(f.events.Polling(), f.Note)
 	return done, err
 }

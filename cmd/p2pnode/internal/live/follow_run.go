@@ -10,6 +10,7 @@ import (
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/watch"
 	"github.com/p2pnode/p2pnode/internal/adapter"
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
+	"github.com/p2pnode/p2pnode/internal/base/beat"
 	"github.com/p2pnode/p2pnode/internal/transfer/extract"
 	"github.com/p2pnode/p2pnode/node"
 )
@@ -28,8 +29,8 @@ func (f *Follower) Run(ctx context.Context) error {
 			s.State, s.Problem = Unknown, ""
 		}
 	})
-	newest := make(chan node.Version, 1)
-	receiving.Go(func() { cancel(f.receive(ctx, newest)) })
+	f.newest = make(chan node.Version, 1)
+	receiving.Go(func() { cancel(f.receive(ctx)) })
 	var (
 		v, shown node.Version
 		failures int
@@ -38,45 +39,33 @@ func (f *Follower) Run(ctx context.Context) error {
 	for {
 		scans := true
 		select {
-		case v = <-newest:
+		case v = <-f.newest:
 			scans = !shown.Cid.Defined() || failures > 0
 		case <-poll:
-		case <-nextCheck(): // not at the event itself, since the user's program may be amid its work
-			untouched := len(f.events.Changed()) == 0 && !f.events.Expired(f.Mirror.Dir())
+		case <-beat.Next(pollPauseMin): // not at the event itself, since the user's program may be amid its work
+			untouched := !f.unscanned && len(f.events.Changed()) == 0 && !f.events.Expired(f.Mirror.Dir())
 			if untouched || poll != nil || !v.Cid.Defined() {
 				continue
 			}
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		}
-		before := f.Mirror.Root()
 		err := f.sync(ctx, v, scans)
 		if ctx.Err() != nil || errors.Is(err, extract.ErrMirrorGone) {
 			return cmp.Or(context.Cause(ctx), err)
 		}
-		if scans {
-			poll = nil
-		}
-		if err != nil {
+		switch {
+		case err != nil:
 			poll = time.After(backoff.Delay(pollPauseMin, retryPauseMax, failures))
 			failures++
-		} else {
-			poll, failures = cmp.Or(poll, f.nextScan(before != v.Cid)), 0
+		case f.events.Polling() == "":
+			poll, failures = nil, 0
+		case scans:
+			poll, failures = time.After(f.pace.pause()), 0
 		}
 		f.show(v, v != shown, err)
 		shown = v
 	}
-}
-
-// nextScan returns nil if an event will prompt the next scan. An update may have brought folders that need watches.
-func (f *Follower) nextScan(updated bool) <-chan time.Time {
-	switch {
-	case f.events.Polling() != "":
-		return time.After(f.pace.pause())
-	case updated:
-		return time.After(pollPauseMin)
-	}
-	return nil
 }
 
 // show puts the result of a sync on the board, and passes a change on to OnState.
@@ -101,8 +90,8 @@ func (f *Follower) show(v node.Version, isNew bool, err error) {
 	}
 }
 
-// receive keeps the newest version in a channel with room for one.
-func (f *Follower) receive(ctx context.Context, newest chan node.Version) error {
+// receive keeps only the newest version in its channel.
+func (f *Follower) receive(ctx context.Context) error {
 	defer f.Board.setContact(nil)
 	for v, err := range f.Node.Follow(ctx, f.Ref) {
 		if err != nil {
@@ -114,10 +103,10 @@ func (f *Follower) receive(ctx context.Context, newest chan node.Version) error 
 			f.Board.setContact(func() time.Time { return adapter.Of(f.Node).Contact(f.Ref) })
 		}
 		select {
-		case <-newest:
+		case <-f.newest:
 		default:
 		}
-		newest <- v
+		f.newest <- v
 	}
 	return nil
 }

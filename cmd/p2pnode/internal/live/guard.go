@@ -42,11 +42,11 @@ func (p *Publisher) isReleaseAsked() bool {
 	return err == nil && info.Size() == 0
 }
 
-// publishOrRelease is Publish, which accepts deletions if another process has asked for that.
+// publishOrRelease accepts deletions if another process has asked for that.
 func (p *Publisher) publishOrRelease(ctx context.Context) (Published, error) {
 	request := p.indexFile + releaseSuffix
 	if !p.isReleaseAsked() {
-		return p.Publish(ctx)
+		return p.publishNoticed(ctx)
 	}
 	p.o.Watch.AllowDeletes = true
 	v, err := p.Publish(ctx)

@@ -48,8 +48,3 @@ func (p *pace) pause() time.Duration {
 	pause := max(pollPauseMin, pollShare*p.cost())
 	return pause + max(0, pause-promptPauseMax)
 }
-
-// nextCheck fires at a multiple of pollPauseMin, so that all folders of a process share one wakeup.
-func nextCheck() <-chan time.Time {
-	return time.After(time.Until(time.Now().Truncate(pollPauseMin).Add(pollPauseMin)))
-}

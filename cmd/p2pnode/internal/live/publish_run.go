@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
+	"github.com/p2pnode/p2pnode/internal/base/beat"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
@@ -143,14 +144,14 @@ func (p *Publisher) rest(ctx context.Context, lost <-chan struct{}, failed bool)
 	switch {
 	case p.failedAdds > 0: // an event must not repeat a long read
 		changed, poll = nil, time.After(backoff.Delay(pollPauseMin, retryPauseMax, p.failedAdds-1))
-	case p.stale > 0: // the last write to a busy file may lie before the last scan
+	case p.stale > 0 && events.Polling() == "": // the last write to a busy file may lie before the last scan
 		poll = time.After(max(pollPauseMin, restShare*p.pace.cost()))
 	case failed || len(p.unread) > 0 || events.Polling() != "":
 		poll = time.After(p.pace.pause())
 	}
 	for {
 		select {
-		case <-nextCheck():
+		case <-beat.Next(pollPauseMin):
 			if !notify.Closed(lost) && !p.isReleaseAsked() && !events.Expired(p.o.Add.Share.Live) {
 				continue
 			}

@@ -26,6 +26,12 @@ type groups map[string][]string
 // Publish adds the folder once two scans agree, apart from the files that are known to be busy. After the first time, it
 // returns no version if nothing else has changed.
 func (p *Publisher) Publish(ctx context.Context) (Published, error) {
+	p.o.Watch.Events.Forget() // the event of a change may still be on its way
+	return p.publishNoticed(ctx)
+}
+
+// publishNoticed is Publish for the changes that events have shown so far.
+func (p *Publisher) publishNoticed(ctx context.Context) (Published, error) {
 	earlier, err := p.begin(ctx)
 	if err != nil {
 		return Published{}, err

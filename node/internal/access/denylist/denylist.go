@@ -27,7 +27,7 @@ import (
 
 	"github.com/ipfs/go-cid"
 
-	"github.com/p2pnode/p2pnode/internal/base/notify"
+	"github.com/p2pnode/p2pnode/internal/base/beat"
 )
 
 // pollPeriod is how often the files are compared with the loaded lists. Polling also works on network file systems,
@@ -93,7 +93,7 @@ func (l *Lists) Run(ctx context.Context, changed func(context.Context)) error {
 	if l.o.Folder == "" && len(l.o.Paths) == 0 {
 		return nil
 	}
-	for range notify.Each(ctx, time.Tick(pollPeriod)) {
+	for beat.Wait(ctx, pollPeriod) {
 		if l.Reload() {
 			changed(ctx)
 		}

@@ -29,6 +29,9 @@ const (
 	relayMemory   = 64 << 20 // bytes of a relay's buffers
 )
 
+// A follower keeps a stream of package holders' head protocol open for each live ticket, of which it may hold so many.
+const headProtocol, headStreams = "/p2pnode/head/1", 256
+
 const (
 	// nodeConns is the minimum limit of inbound connections. More than connsHigh exist only for moments, until the
 	// least useful are closed.
@@ -75,6 +78,9 @@ func limitsFor(conns int) rcmgr.ConcreteLimitConfig {
 		limits.AddProtocolLimit(id, all, limits.ProtocolLimitIncrease)
 		limits.AddProtocolPeerLimit(id, each, limits.ProtocolPeerLimitIncrease)
 	}
+	each = limits.ProtocolPeerBaseLimit
+	raise(&each, headStreams, 0)
+	limits.AddProtocolPeerLimit(headProtocol, each, limits.ProtocolPeerLimitIncrease)
 	// Twice the needs of a relay's circuits, so that its own limits come first: only they evict and name the cause.
 	all, each = rcmgr.BaseLimit{StreamsOutbound: 2 * relayservice.CircuitsMax}, rcmgr.BaseLimit{StreamsOutbound: 2 * relayservice.CircuitsPerPeer}
 	raise(&all, 2*relayservice.CircuitsMax, relayMemory)

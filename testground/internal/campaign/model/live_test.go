@@ -31,8 +31,10 @@ func shareLive(life time.Duration) func(*member, *file) {
 		if life > 0 {
 			t.expires = time.Now().Add(life).Truncate(time.Second)
 		}
-		m.publishDraft(node.ShareOptions{Live: t.live, Name: f.name(), Expires: t.expires})
-		must(adapter.Of(m.node).SetExclusions(m.ctx(), t.live, t.exclusions()), "record exclusions")
+		first := t.live + "-before-its-move"
+		m.publishDraft(node.ShareOptions{Live: first, Name: f.name(), Expires: t.expires})
+		must(adapter.Of(m.node).SetExclusions(m.ctx(), first, t.exclusions()), "record exclusions")
+		must(adapter.Of(m.node).MoveLive(m.ctx(), first, t.live), "move the live share")
 		m.secrets = append(m.secrets, secret{"the exclusions of a live share", []byte(t.exclusions())})
 		m.addFile(f, node.AddOptions{Share: &node.ShareOptions{Live: t.live, Update: true}})
 		s, err := adapter.Of(m.node).FindLive(m.ctx(), t.live)
@@ -83,6 +85,7 @@ func follow(m *member, f *file) {
 			violate(sequenceRises, "the holder got head %d after %d", v.Sequence, m.sequences[t.live])
 		}
 		m.sequences[t.live] = v.Sequence
+		adapter.Of(m.node).Applied(t.text, v) // a receipt names a private CID
 	}
 	update := node.ShareOptions{Live: t.live, Update: true}
 	draft := m.owner.publishDraft(update)

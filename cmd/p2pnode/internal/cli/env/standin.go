@@ -85,7 +85,8 @@ func (s *StandIn) connect(ctx context.Context, text string, vacancy time.Duratio
 	}
 	for began, taken := time.Now(), time.Now(); ctx.Err() == nil; backoff.Sleep(ctx, dialPause) {
 		var err error
-		if s.client, err = control.Dial(ctx, s.repo); !errors.Is(err, control.ErrNoDaemon) {
+		s.client, err = control.Dial(ctx, s.repo)
+		if !errors.Is(err, control.ErrNoDaemon) {
 			return s.client, err
 		}
 		if locked, _ := node.Locked(s.repo); locked { // serve reports a failure

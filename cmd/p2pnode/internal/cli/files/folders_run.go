@@ -73,6 +73,7 @@ func (a *app) runFolders(ctx context.Context, metricsAddress string) error {
 		a.Note("running %s until Ctrl-C", env.Count(len(all), "folder"))
 		return nil
 	}
+	defer env.CollectSparingly()()
 	err = folders.Run(ctx, n.list, folders.RunOptions{Begin: begin, Folder: n.run, Warn: a.Warn, Note: a.Note})
 	for _, b := range n.followers {
 		err = cmp.Or(err, b.Close())

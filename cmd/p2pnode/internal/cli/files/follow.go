@@ -229,6 +229,7 @@ func (a *app) runFollower(ctx context.Context, dir string, once bool, f *live.Fo
 	}
 	if !once {
 		a.Note("%s: looking for the newest version; following until Ctrl-C", dir)
+		defer env.CollectSparingly()()
 		if err := f.Run(ctx); ctx.Err() == nil {
 			return err
 		}

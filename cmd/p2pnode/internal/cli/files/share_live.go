@@ -71,6 +71,7 @@ func (a *app) publishFirst(ctx context.Context, b *env.Backend, options live.Pub
 
 func (a *app) publishChanges(ctx context.Context, p *live.Publisher, o shareOptions) error {
 	a.Note("publishing changes until Ctrl-C")
+	defer env.CollectSparingly()()
 	err := p.Run(ctx, func(v live.Published) error {
 		a.notePublished(v, o)
 		if a.JSON {

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/cli/env"
+	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/folders"
 	"github.com/p2pnode/p2pnode/control"
 	"github.com/p2pnode/p2pnode/node"
 )
@@ -93,6 +94,12 @@ func (a *app) noteRestored(r node.RestoreResult, o node.RestoreOptions) {
 		a.Note("if the old device is lost or stolen, restore without --key, and remove it from each private document: p2pnode doc recover NAME --key-file FILE")
 	}
 	if !o.Settings {
-		a.Note("not restored: settings (use --settings)")
+		a.Note("not restored: settings (use --settings), with any remembered folders")
+		return
+	}
+	dir, _ := a.Repo()                              // it is open
+	remembered, _ := folders.List{Repo: dir}.Read() // folders ls reports a failure
+	if slices.ContainsFunc(remembered, func(f folders.Folder) bool { return f.Paused }) {
+		a.Note("the restored live folders are paused; check them with p2pnode folders ls, and then use p2pnode folders resume DIR")
 	}
 }

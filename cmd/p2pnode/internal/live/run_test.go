@@ -1,0 +1,173 @@
+package live
+
+import (
+	"archive/tar"
+	"context"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/ipfs/go-cid"
+
+	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/scan"
+	"github.com/p2pnode/p2pnode/control"
+)
+
+func await(t *testing.T, what string, holds func() bool) {
+	t.Helper()
+	for end := time.Now().Add(50 * time.Second); !holds(); time.Sleep(20 * time.Millisecond) { // before a safety scan
+		if time.Now().After(end) {
+			t.Fatal("still waiting for", what)
+		}
+	}
+}
+
+// during runs f until the test ends.
+func during(t *testing.T, f func(context.Context) error) {
+	var running sync.WaitGroup
+	running.Go(func() { t.Log(f(t.Context())) })
+	t.Cleanup(running.Wait)
+}
+
+func (s *source) run(ctx context.Context) error {
+	return s.Run(ctx, func(Published) error { return nil })
+}
+
+func TestAnOldWordIsNotUpToDate(t *testing.T) {
+	b := Board{status: Status{State: UpToDate}}
+	for age, want := range map[time.Duration]State{0: UpToDate, time.Minute: Unknown} {
+		b.setContact(func() time.Time { return time.Now().Add(-age) })
+		if got := b.Read().State; got != want {
+			t.Errorf("after %s the state is %s", age, got)
+		}
+	}
+}
+
+func TestBothEndsNoticeChangesAndShowThem(t *testing.T) {
+	s := newSource(t, "a", "b", "d/e/c", "calm/x.log")
+	s.options.Watch.Ignore.Git = true
+	s.restart()
+	f, dir := newFollower(t, s.want(4, 4, 0).Ticket)
+	during(t, s.run)
+	during(t, f.Run)
+	arrives := func(at, text string) {
+		t.Helper()
+		await(t, at, func() bool { got, _ := os.ReadFile(filepath.Join(dir, at)); return string(got) == text })
+	}
+	arrives("calm/x.log", "calm/x.log")
+	s.write("d/e/c", "edited")
+	arrives("d/e/c", "edited")
+	s.write(".gitignore", "*.log")
+	arrives("calm/x.log", "")
+	ok(0, os.Remove(filepath.Join(dir, "d/e/c")))
+	arrives("d/e/c", "edited")
+	await(t, "the receipt", func() (current bool) {
+		for peer := range s.options.Client.Followers(t.Context(), s.dir) {
+			current = peer.Current && peer.Version == f.Board.Read().Version
+		}
+		return current && f.Board.Read().State == UpToDate
+	})
+	s.write("d/.gitignore", "no text\x00")
+	await(t, "the held folder", func() bool { return slices.Equal(s.o.Board.Read().Held, []string{"d"}) })
+}
+
+func TestAResumedPublisherMakesAHeadButNoShare(t *testing.T) {
+	s := newSource(t, "a")
+	s.options.Ticket = s.want(1, 1, 0).Ticket
+	before := ok(s.o.Client.Newest(t.Context(), s.options.Ticket))
+	s.restart()
+	ok(s.attempt(t.Context()))
+	if now := ok(s.o.Client.Newest(t.Context(), s.options.Ticket)); now.Cid != before.Cid || now.Sequence <= before.Sequence {
+		t.Errorf("%+v follows %+v", now, before)
+	}
+	ok(0, s.o.Client.SetExclusions(t.Context(), s.dir, ""))
+	s.restart()
+	s.wantRefusal("no record")
+	ok(s.o.Client.Withdraw(t.Context(), s.options.Ticket))
+	s.restart()
+	s.wantRefusal(ErrEnded.Error())
+}
+
+func TestAMoveWidensNoShare(t *testing.T) {
+	for pattern, refused := range map[string]bool{"/maps/secret": true, "**/ma*/secret": true, "secret\n/other/x": false} {
+		t.Run("", func(t *testing.T) {
+			s := newSource(t, "a", "secret", "../.git/HEAD")
+			s.write("../.gitignore", pattern)
+			s.options.Watch.Ignore.Git = true
+			s.restart()
+			s.options.Ticket = s.want(1, 1, 0).Ticket
+			s.Close()
+			to := filepath.Join(ok(filepath.EvalSymlinks(t.TempDir())), "atlas")
+			if err := Move(t.Context(), s.options, to, func() error { return os.Rename(s.dir, to) }); (err != nil) != refused {
+				t.Fatalf("with %q: %v", pattern, err)
+			}
+			if !refused {
+				s.options.Add.Share.Live = to
+				s.restart()
+				s.want(1, 1, 0)
+			}
+		})
+	}
+}
+
+// A publisher that knows the CID of a file in another folder gets nothing from the node that follows both.
+func TestFoldersOfOneNodeStayApart(t *testing.T) {
+	s := newSource(t, "secret")
+	f, _ := newFollower(t, s.want(1, 1, 0).Ticket)
+	first := ok(f.Once(t.Context()))
+
+	other := &source{t: t, dir: ok(filepath.EvalSymlinks(t.TempDir())), options: s.options}
+	other.options.Client = control.Local(control.New(openNode(t), control.Options{}))
+	defer other.options.Client.Close()
+	other.options.Add = control.AddOptions{InPlace: true, Share: &control.ShareOptions{Live: other.dir}}
+	other.write("guess", "secret")
+	other.Publisher = ok(OpenPublisher(other.options))
+	defer other.Close()
+	g, _ := newFollower(t, other.want(1, 1, 0).Ticket)
+	ok(0, os.Remove(other.path("guess")))
+	g.Node = f.Node
+	g.Collector = &Collector{Mark: f.Mirror.State("collected"), Versions: func(context.Context) ([]cid.Cid, error) { return []cid.Cid{first.Cid}, nil }}
+	ok(0, os.Chtimes(g.Collector.Mark, time.Time{}, time.Now().Add(-2*collectPeriod)))
+	second := ok(g.Once(t.Context()))
+	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
+	defer cancel()
+	if r, err := other.o.Client.Cat(ctx, control.Ref{Ref: second.Cid.String() + "/guess"}, 0, -1, ""); err == nil {
+		defer r.Close()
+		if text, _ := io.ReadAll(r); len(text) > 0 {
+			t.Errorf("the other publisher has got %q", text)
+		}
+	}
+	if _, err := f.Node.Local().Get(t.Context(), first.Cid); err != nil {
+		t.Error("the collection has taken the first folder's version:", err)
+	}
+}
+
+func TestEventsLoseNoChange(t *testing.T) {
+	s, r := newSource(t), rand.New(rand.NewPCG(2, 0))
+	for i := range 30 { // so that no round is a mass deletion
+		s.write(fmt.Sprint("keep/", i), "")
+	}
+	s.want(30, 30, 0)
+	during(t, s.run)
+	anyPath := func() string { return s.path(fmt.Sprintf("%d/%d/%d", r.IntN(3), r.IntN(3), r.IntN(3))[:1+2*r.IntN(3)]) }
+	pack := func(w *tar.Writer) error {
+		return scan.New(scan.Options{}).PackSource(t.Context(), w, s.options.Watch.Source)
+	}
+	for i := range 6 {
+		for j := range 12 { // many of these fail
+			name := anyPath()
+			_ = os.MkdirAll(name, 0o777)
+			_ = os.WriteFile(filepath.Join(name, "file"), fmt.Append(nil, i, j), 0o644)
+			_ = os.Rename(anyPath(), anyPath())
+		}
+		_ = os.RemoveAll(anyPath())
+		fresh := ok(s.options.Client.AddTree(t.Context(), pack, control.AddOptions{OnlyHash: true}, nil))
+		await(t, fmt.Sprint("round ", i), func() bool { return s.o.Board.Read().Version == fresh.Cid })
+	}
+}

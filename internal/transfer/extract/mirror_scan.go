@@ -1,0 +1,91 @@
+package extract
+
+import (
+	"cmp"
+	"context"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/p2pnode/p2pnode/internal/fsio/infile"
+	"github.com/p2pnode/p2pnode/unixfs"
+)
+
+// A Scope limits a scan to some folders, which it is given by their absolute paths. The zero Scope has all.
+type Scope struct {
+	// MayDiffer is asked about every folder, before the scan looks into any.
+	MayDiffer func(dir string) bool
+	// Postpones is asked when the turn of a folder has come, and may leave it to a later scan.
+	Postpones func(dir string) bool
+}
+
+// Scan notes local edits and deletions, and empties old trash. It reads only files whose times prove nothing.
+func (m *Mirror) Scan(ctx context.Context, scope Scope) (done Result, _ error) {
+	var c cursor
+	defer c.close()
+	if err := cmp.Or(m.check(), c.start(m.dir)); err != nil {
+		return done, err
+	}
+	buf, settled, whole := make([]byte, compareSize), int64(0), true
+	for dir, paths := range m.pathsIn(scope) {
+		if scope.Postpones != nil && scope.Postpones(filepath.Join(m.dir, dir)) {
+			whole = false
+			continue
+		}
+		for _, at := range paths {
+			if ctx.Err() == nil {
+				settled += m.compare(&c, at, buf)
+			}
+		}
+	}
+	if whole && settled > rereadSizeMax {
+		_ = m.save() // else the next start reads those files again
+	}
+	m.expire(&done)
+	m.trim(&done)
+	return done, context.Cause(ctx)
+}
+
+// pathsIn returns the indexed paths that a scan covers, by their folders.
+func (m *Mirror) pathsIn(scope Scope) map[string][]string {
+	chosen := make(map[string][]string)
+	for at, e := range m.index.Entries {
+		if e.Type == unixfs.TypeDir && (scope.MayDiffer == nil || scope.MayDiffer(filepath.Join(m.dir, at))) {
+			chosen[at] = nil
+		}
+	}
+	for at, e := range m.index.Entries {
+		if paths, ok := chosen[folderOf(at)]; ok && e.Cid != "" {
+			chosen[folderOf(at)] = append(paths, at)
+		}
+	}
+	return chosen
+}
+
+// folderOf is path.Dir for a clean relative path, and fast enough for a loop over the whole index.
+func folderOf(at string) string {
+	if i := strings.LastIndexByte(at, '/'); i > 0 {
+		return at[:i]
+	}
+	return "."
+}
+
+// compare doubts a path that differs from its entry. It returns the cost, in bytes, of a read that later scans are spared.
+func (m *Mirror) compare(c *cursor, at string, buf []byte) (settled int64) {
+	e := m.index.Entries[at]
+	info, err := os.Lstat(m.dir + string(filepath.Separator) + at)
+	switch {
+	case err != nil || info.IsDir() != (e.Type == unixfs.TypeDir):
+		m.doubt(at)
+	case info.IsDir(), e.Version.resembles(info) && e.Version.Changed == infile.ChangeTime(info).UnixNano():
+	default:
+		recent := infile.IsRecent(info)
+		if p, err := c.seek(at); err != nil || checksum(p, info, buf) != e.Version.Sum {
+			m.doubt(at)
+		} else if !recent {
+			e.Version = versionOf("", info, e.Version.Sum)
+			return min(info.Size(), rereadSizeMax) + clusterSize
+		}
+	}
+	return 0
+}

@@ -1,0 +1,76 @@
+package node_test
+
+import (
+	"io"
+	"net"
+	"testing"
+
+	"github.com/ipfs/go-cid"
+	ma "github.com/multiformats/go-multiaddr"
+	manet "github.com/multiformats/go-multiaddr/net"
+
+	"github.com/p2pnode/p2pnode/internal/adapter"
+	"github.com/p2pnode/p2pnode/node"
+)
+
+// flakyWay forwards TCP to an address, but resets the first connection, as a collision of two dials does.
+func flakyWay(t *testing.T, to ma.Multiaddr) ma.Multiaddr {
+	l := ok(net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)}))
+	t.Cleanup(func() { l.Close() })
+	go func() {
+		if first, err := l.AcceptTCP(); err == nil {
+			_ = first.SetLinger(0)
+			first.Close()
+		}
+		in, err := l.Accept()
+		if err != nil {
+			return
+		}
+		defer in.Close()
+		if out, err := manet.Dial(to); err == nil {
+			defer out.Close()
+			go io.Copy(out, in)
+			io.Copy(in, out)
+		}
+	}()
+	return ok(manet.FromNetAddr(l.Addr()))
+}
+
+func TestNewestOutlastsAResetConnection(t *testing.T) {
+	t.Parallel()
+	publisher := unrelayed(t, node.Options{Listen: []string{"/ip4/127.0.0.1/tcp/0"}})
+	given := parsed(t, publishText(t, publisher, "one", node.ShareOptions{}))
+	given.Peer.Addrs = []ma.Multiaddr{flakyWay(t, given.Peer.Addrs[0])}
+	if v, err := unrelayed(t, node.Options{}).Newest(t.Context(), given.String()); v.Source != node.SourcePublisher {
+		t.Errorf("got %+v: %v", v, err)
+	}
+}
+
+func TestAPublisherLearnsItsFollowersVersions(t *testing.T) {
+	t.Parallel()
+	o := node.Options{Repo: t.TempDir()}
+	publisher := unrelayed(t, o)
+	text := publishText(t, publisher, "one", node.ShareOptions{})
+	f := startFollowing(t, unrelayed(t, node.Options{}), text)
+	awaitReceipt := func(want cid.Cid) {
+		t.Helper()
+		until(t, "the receipt", func() bool {
+			list := adapter.Of(publisher).Followers(parsed(t, text).Root)
+			return len(list) == 1 && list[0].Peer == f.ID() && list[0].Cid == want
+		})
+	}
+	one := f.await("one")
+	awaitReceipt(cid.Undef)
+	adapter.Of(f.Node).Applied(text, one)
+	publishText(t, publisher, "two", node.ShareOptions{})
+	f.await("two")
+	awaitReceipt(one.Cid)
+
+	succeed(t, publisher.Close())
+	if v := f.await("two"); v.Source != node.SourceNone || adapter.Of(f.Node).Contact(text).IsZero() {
+		t.Errorf("without the publisher: %+v, last heard at %s", v, adapter.Of(f.Node).Contact(text))
+	}
+	publisher = unrelayed(t, o)
+	succeed(t, publisher.Connect(t.Context(), f.Addrs()[0]))
+	awaitReceipt(one.Cid)
+}
