@@ -14,6 +14,7 @@ description: |
 contents:
   - {src: "${PROGRAM}", dst: /usr/bin/p2pnode, file_info: {mode: 0755}}
   - {src: "${SOURCE}/deploy/systemd/p2pnode.service", dst: /usr/lib/systemd/system/p2pnode.service, file_info: {mode: 0644}}
+  - {src: "${SOURCE}/deploy/systemd/p2pnode-folders.service", dst: /usr/lib/systemd/user/p2pnode-folders.service, file_info: {mode: 0644}}
   - {src: "${MADE}/man/*.1", dst: /usr/share/man/man1/, file_info: {mode: 0644}}
   - {src: "${MADE}/completions/bash", dst: /usr/share/bash-completion/completions/p2pnode, file_info: {mode: 0644}}
   - {src: "${MADE}/completions/zsh", dst: /usr/share/zsh/vendor-completions/_p2pnode, file_info: {mode: 0644}, packager: deb}
