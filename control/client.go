@@ -51,7 +51,9 @@ func newClient(base, token string, dial func(context.Context) (net.Conn, error))
 func (c *Client) unbuffered() *Client {
 	light := newClient(c.base, c.token, c.dial)
 	t := light.http.Transport.(*http.Transport)
-	t.ReadBufferSize, t.WriteBufferSize, t.DisableKeepAlives = 0, 0, true
+	t.ReadBufferSize = 0
+	t.WriteBufferSize = 0
+	t.DisableKeepAlives = true
 	return light
 }
 

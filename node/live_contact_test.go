@@ -73,4 +73,10 @@ func TestAPublisherLearnsItsFollowersVersions(t *testing.T) {
 	publisher = unrelayed(t, o)
 	succeed(t, publisher.Connect(t.Context(), f.Addrs()[0]))
 	awaitReceipt(one.Cid)
+
+	before := ok(publisher.Newest(t.Context(), text))
+	publishText(t, publisher, "two", node.ShareOptions{Update: true})
+	if now := ok(publisher.Newest(t.Context(), text)); now.Sequence <= before.Sequence {
+		t.Error("the first update after a start has not renewed the head")
+	}
 }

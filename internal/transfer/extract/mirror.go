@@ -10,6 +10,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"sync"
 
 	"github.com/gofrs/flock"
 	"github.com/ipfs/go-cid"
@@ -50,7 +51,8 @@ type MirrorOptions struct {
 	volume *volume
 }
 
-// A Mirror is a folder that is kept equal to the versions of a tree. It is not safe for concurrent use.
+// A Mirror is a folder that is kept equal to the versions of a tree. It is not safe for concurrent use, except as a
+// neighbour in MakeRoom.
 //
 // Invariant: it destroys only bytes whose checksum it has recorded as those of a version.
 type Mirror struct {
@@ -61,7 +63,8 @@ type Mirror struct {
 	lock   *flock.Flock
 	index  index
 
-	trashRoom int64 // bytes that the trash may gain before it must be listed again
+	shelving  sync.Mutex // held by a call that may change the trash
+	trashRoom int64      // bytes that the trash may gain before it must be listed again
 }
 
 // index lists the entries that a mirror has written. It is a cache: without it, all is compared and nothing deleted.
@@ -172,6 +175,8 @@ func (m *Mirror) check() error {
 // Apply brings the folder to the version of the job that open starts. Nothing changes before all files have arrived.
 // If the user changes a file meanwhile, it may succeed although the mirror does not hold the version.
 func (m *Mirror) Apply(ctx context.Context, sequence uint64, open func(assemble.Options) (assemble.Node, error)) (Result, error) {
+	m.shelving.Lock()
+	defer m.shelving.Unlock()
 	if err := m.check(); err != nil {
 		return Result{}, err
 	}

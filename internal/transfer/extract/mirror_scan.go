@@ -21,12 +21,16 @@ type Scope struct {
 
 // Scan notes local edits and deletions, and empties old trash. It reads only files whose times prove nothing.
 func (m *Mirror) Scan(ctx context.Context, scope Scope) (done Result, _ error) {
+	m.shelving.Lock()
+	defer m.shelving.Unlock()
 	var c cursor
 	defer c.close()
 	if err := cmp.Or(m.check(), c.start(m.dir)); err != nil {
 		return done, err
 	}
-	buf, settled, whole := make([]byte, compareSize), int64(0), true
+	buf := make([]byte, compareSize)
+	whole := true
+	var settled int64
 	for dir, paths := range m.pathsIn(scope) {
 		if scope.Postpones != nil && scope.Postpones(filepath.Join(m.dir, dir)) {
 			whole = false

@@ -126,12 +126,23 @@ func (m *Mirror) trim(notes *Result) {
 }
 
 // MakeRoom destroys the oldest trash if Apply has failed for want of space, and reports whether that has freed some.
-// The trash stays if all of it would not be enough. The kept files always stay.
-func (m *Mirror) MakeRoom(failure error) (done Result, freed bool) {
+// After its own it takes that of the neighbours on its disk that are not at work. The trash stays if all of it would not
+// be enough. The kept files always stay.
+func (m *Mirror) MakeRoom(failure error, neighbours ...*Mirror) (done Result, freed bool) {
 	if !errors.Is(failure, disk.ErrFull) && !errno.Is(failure, errno.DiskFull) {
 		return done, false
 	}
-	files, total := m.listTrash()
+	var givers []*Mirror
+	var total int64
+	for _, giver := range slices.Insert(neighbours, 0, m) {
+		sameDisk := deviceOf(giver.folder) == deviceOf(m.folder)
+		if sameDisk && giver.shelving.TryLock() { // which also skips a repeat
+			defer giver.shelving.Unlock()
+			_, size := giver.listTrash()
+			total += size
+			givers = append(givers, giver)
+		}
+	}
 	need := total / 2 // a failed write does not tell
 	if e, ok := errors.AsType[*SpaceError](failure); ok {
 		free, _ := spaceAt(m.state)
@@ -140,7 +151,15 @@ func (m *Mirror) MakeRoom(failure error) (done Result, freed bool) {
 	if need <= 0 || need > total {
 		return done, false
 	}
-	m.discard(files, need, &done)
-	_, left := m.listTrash()
-	return done, left < total
+	for _, giver := range givers {
+		notes := &done
+		if giver != m {
+			notes = new(Result) // its paths mean nothing here
+		}
+		files, before := giver.listTrash()
+		need -= giver.discard(files, need, notes)
+		_, left := giver.listTrash()
+		freed = freed || left < before
+	}
+	return done, freed
 }

@@ -64,3 +64,13 @@ func TestTrashGivesWayAndKeptFilesDoNot(t *testing.T) {
 	}
 	f.want("kept:written=mine")
 }
+
+func TestANeighboursTrashGivesWayLast(t *testing.T) {
+	f, neighbour := newFollower(t), newFollower(t)
+	f.fillTrash("own")
+	neighbour.fillTrash("a", "b", "c")
+	_, freed := f.MakeRoom(disk.ErrFull, neighbour.Mirror, f.Mirror)
+	if !freed || f.trashNames() != "" || neighbour.trashNames() != "a b" {
+		t.Errorf("the trashes have %q and %q", f.trashNames(), neighbour.trashNames())
+	}
+}

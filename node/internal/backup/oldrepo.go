@@ -20,6 +20,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/replica"
 	"github.com/p2pnode/p2pnode/internal/base/errno"
 	"github.com/p2pnode/p2pnode/internal/fsio/keyfile"
+	"github.com/p2pnode/p2pnode/internal/fsio/repodir"
 	"github.com/p2pnode/p2pnode/node/internal/store/repo"
 	"github.com/p2pnode/p2pnode/node/internal/store/retain"
 	"github.com/p2pnode/p2pnode/node/internal/store/statedb"
@@ -57,6 +58,7 @@ func anyHasContent(ctx context.Context, repos []*oldRepo, o Options) bool {
 			(old.docs != nil && len(old.docs.Docs())+len(old.docs.Indexes()) > 0) ||
 			hasKeys(ctx, old.state) ||
 			(o.Key && exists(filepath.Join(old.dir, "key"))) ||
+			(o.Settings && exists(filepath.Join(old.dir, repodir.FoldersName))) ||
 			(o.Settings && exists(filepath.Join(old.dir, "config.toml")))
 	})
 }

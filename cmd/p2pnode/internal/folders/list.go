@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -99,18 +100,47 @@ func (l List) Put(ctx context.Context, f Folder) error {
 // Remove forgets a folder. A runner has let go of it when Remove returns.
 func (l List) Remove(ctx context.Context, f Folder) error { return l.replace(ctx, f, nil) }
 
+// Remember stores a folder once prepare has completed it. An earlier record of it does not run meanwhile.
+func (l List) Remember(ctx context.Context, f Folder, prepare func(*Folder) error) error {
+	if err := f.Check(); err != nil {
+		return err
+	}
+	if err := l.checkOwner(); err != nil {
+		return err
+	}
+	all, err := l.Read()
+	if err != nil {
+		return err
+	}
+	f.ID = rand.Text()
+	if i := slices.IndexFunc(all, f.Displaces); i >= 0 {
+		return l.Change(ctx, all[i], func() (Folder, error) {
+			err := prepare(&f)
+			if f.Ref == all[i].Ref {
+				f.ID = all[i].ID
+			}
+			return f, err
+		})
+	}
+	if err := prepare(&f); err != nil {
+		return err
+	}
+	return l.Put(ctx, f)
+}
+
 // Change stops a folder, and stores the result of change in its place. After a failure the folder continues as it was.
 func (l List) Change(ctx context.Context, old Folder, change func() (Folder, error)) error {
-	f := old
-	f.Paused = true
-	err := l.Put(ctx, f)
-	if err == nil {
-		f, err = change()
+	paused := old
+	paused.Paused = true
+	if err := l.Put(ctx, paused); err != nil {
+		return err
 	}
+	ctx = context.WithoutCancel(ctx)
+	changed, err := change()
 	if err != nil {
-		f = old
+		return errors.Join(err, l.Put(ctx, old))
 	}
-	return cmp.Or(err, l.Put(context.WithoutCancel(ctx), f))
+	return l.Put(ctx, changed)
 }
 
 func (l List) replace(ctx context.Context, old Folder, with []Folder) error {
@@ -118,13 +148,16 @@ func (l List) replace(ctx context.Context, old Folder, with []Folder) error {
 	if err != nil {
 		return err
 	}
+	defer lock.Close()
 	all, err := l.Read()
-	if err == nil {
-		err = l.write(append(slices.DeleteFunc(all, old.Displaces), with...))
-	}
-	if err := errors.Join(err, lock.Close()); err != nil {
+	if err != nil {
 		return err
 	}
+	others := slices.DeleteFunc(all, old.Displaces)
+	if err := l.write(append(others, with...)); err != nil {
+		return err
+	}
+	lock.Close() // other commands need not wait for this folder
 	return l.awaitRunner(ctx, old)
 }
 
@@ -144,7 +177,9 @@ func (l List) write(all []Folder) error {
 		consent := consentPrefix + f.digest()
 		if i := slices.Index(stale, consent); i >= 0 {
 			stale = slices.Delete(stale, i, i+1)
-		} else if err := outfile.Write(l.State(consent), nil, private); err != nil {
+			continue
+		}
+		if err := outfile.Write(l.State(consent), nil, private); err != nil {
 			return err
 		}
 	}
@@ -172,7 +207,7 @@ func (l List) revoke(consents []string) error {
 
 // lock waits for one of the list's locks.
 func (l List) lock(ctx context.Context, name string) (*flock.Flock, error) {
-	if err := l.CheckOwner(); err != nil {
+	if err := l.checkOwner(); err != nil {
 		return nil, err
 	}
 	if err := os.MkdirAll(l.State(""), 0o700); err != nil {
@@ -183,13 +218,16 @@ func (l List) lock(ctx context.Context, name string) (*flock.Flock, error) {
 	return lock, err
 }
 
-// CheckOwner refuses another user's repo. That user, or their daemon, could choose the files that this one publishes
+// checkOwner refuses another user's repo. That user, or their daemon, could choose the files that this one publishes
 // and the commands that this one runs.
-func (l List) CheckOwner() error {
+func (l List) checkOwner() error {
 	info, err := os.Stat(l.Repo)
 	if err == nil && isForeign(info) {
-		return &control.Error{Code: control.CodeAuth, Message: fmt.Sprintf("use the remembered folders of %s: it belongs to another user", l.Repo),
-			Hint: "run the command as that user, or use a repo of your own"}
+		return &control.Error{
+			Code:    control.CodeAuth,
+			Message: fmt.Sprintf("use the remembered folders of %s: it belongs to another user", l.Repo),
+			Hint:    "run the command as that user, or use a repo of your own",
+		}
 	}
 	return err
 }

@@ -115,7 +115,8 @@ func (l List) Reports(ctx context.Context) (reports []Report, _ error) {
 		case errors.Is(silence, errNoRunner):
 			r.State = live.Stopped
 		case silence != nil:
-			r.State, r.Problem = live.Failing, silence.Error()
+			r.State = live.Failing
+			r.Problem = silence.Error()
 		}
 		if f.Follow != nil {
 			r.Exec = f.Follow.Exec

@@ -21,7 +21,8 @@ import (
 
 const (
 	// The pause before a failed folder starts again doubles between these. It may be waiting for its disk.
-	restartPauseMin, restartPauseMax = time.Second, 10 * time.Second
+	restartPauseMin = time.Second
+	restartPauseMax = 10 * time.Second
 	// endedPause is that pause after the end of a ticket, which only a restore brings back.
 	endedPause = 10 * time.Minute
 	// reviewPeriod is how often the runner reads the list unasked, and saves new versions.
@@ -72,8 +73,11 @@ func Run(ctx context.Context, l List, o RunOptions) error {
 	defer cancel()
 	lock, err := l.lock(brief, runLockName)
 	if errors.Is(err, context.DeadlineExceeded) {
-		return &control.Error{Code: control.CodeLocked, Message: fmt.Sprintf("run the folders of %s: another folders run is running", l.Repo),
-			Hint: "it runs newly remembered folders too; to list them: p2pnode folders ls"}
+		return &control.Error{
+			Code:    control.CodeLocked,
+			Message: fmt.Sprintf("run the folders of %s: another folders run is running", l.Repo),
+			Hint:    "it runs newly remembered folders too; to list them: p2pnode folders ls",
+		}
 	} else if err != nil {
 		return err
 	}
@@ -116,7 +120,8 @@ func accept(ctx context.Context, socket net.Listener, askers chan<- net.Conn) {
 
 func (r *runner) loop(ctx context.Context, askers <-chan net.Conn) {
 	r.obey(ctx)
-	for review := time.Tick(reviewPeriod); ; {
+	review := time.Tick(reviewPeriod)
+	for {
 		select {
 		case conn := <-askers:
 			r.obey(ctx)

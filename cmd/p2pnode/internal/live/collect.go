@@ -2,7 +2,10 @@ package live
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"os"
+	"strconv"
 	"time"
 
 	"github.com/ipfs/go-cid"
@@ -11,12 +14,17 @@ import (
 	"github.com/p2pnode/p2pnode/node"
 )
 
-// collectPeriod is the least time between two collections, each of which walks the trees.
-const collectPeriod = time.Hour
+// A collection walks the trees, so it is due only after collectPeriod, or once the node has doubled and grown by
+// growthMin bytes. A reference to a file counts as referenceSize bytes.
+const (
+	collectPeriod = time.Hour
+	growthMin     = 2 << 20
+	referenceSize = 512
+)
 
 // A Collector removes the inner nodes and references of old versions from a node of followers.
 type Collector struct {
-	// Mark is a file whose time is that of the last collection.
+	// Mark is a file whose time is that of the last collection, and whose text is the size that it has left.
 	Mark string
 	// Versions, unless nil, returns those of all the node's folders. A paused folder needs its own again.
 	Versions func(context.Context) ([]cid.Cid, error)
@@ -25,22 +33,45 @@ type Collector struct {
 // collect keeps one more version, and does nothing unless it is due. A failure only costs space.
 func (c *Collector) collect(ctx context.Context, n *node.Node, newest cid.Cid) {
 	info, err := os.Lstat(c.Mark)
-	if err == nil && time.Since(info.ModTime()).Abs() < collectPeriod {
-		return
-	}
-	_ = outfile.Write(c.Mark, nil, outfile.Options{Mode: 0o600})
-	var versions []cid.Cid
-	if err == nil && c.Versions != nil {
-		versions, err = c.Versions(ctx)
-	}
 	if err != nil {
+		c.mark(n)
 		return
+	}
+	text, _ := os.ReadFile(c.Mark)
+	left, _ := strconv.ParseInt(string(text), 10, 64) // release 0.3 has left it empty
+	if time.Since(info.ModTime()).Abs() < collectPeriod && sizeOf(n) < 2*left+growthMin {
+		return
+	}
+	var versions []cid.Cid
+	if c.Versions != nil {
+		versions, err = c.Versions(ctx)
+		if err != nil {
+			return
+		}
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	session := n.Session(ctx)
 	for _, root := range append(versions, newest) {
-		defer session.Hold(root)()
+		release := session.Hold(root)
+		defer release()
 	}
-	_, _ = n.GC(ctx, node.GCOptions{})
+	if _, err := n.GC(ctx, node.GCOptions{}); !errors.Is(err, node.ErrCollecting) {
+		c.mark(n)
+	}
+}
+
+func (c *Collector) mark(n *node.Node) {
+	_ = outfile.Write(c.Mark, fmt.Append(nil, sizeOf(n)), outfile.Options{Mode: 0o600})
+}
+
+func sizeOf(n *node.Node) (size int64) {
+	stats := n.Stats()
+	if stats.Store != nil {
+		size += stats.Store.Bytes
+	}
+	if stats.InPlace != nil {
+		size += referenceSize * int64(stats.InPlace.Files)
+	}
+	return size
 }

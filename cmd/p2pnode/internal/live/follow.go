@@ -26,9 +26,12 @@ const (
 	// passesMax bounds the updates in a row that the user's own changes may leave incomplete.
 	passesMax = 3
 	// scanTimeMin is the time that a scan gets although versions keep coming.
-	scanTimeMin = 250 * time.Millisecond
-	meterPeriod = 100 * time.Millisecond
+	scanTimeMin  = 250 * time.Millisecond
+	stallTimeMin = time.Second // see supervise
+	meterPeriod  = 100 * time.Millisecond
 )
+
+var errSuperseded = errors.New("a newer version has replaced it")
 
 // A Follower keeps a mirror at the newest version. Its node serves only followers, since they collect its garbage.
 type Follower struct {
@@ -41,6 +44,8 @@ type Follower struct {
 	Collector *Collector
 	Board     *Board
 	Note      func(format string, args ...any)
+	// Neighbours, unless nil, returns the mirrors whose trash gives way too.
+	Neighbours func() []*extract.Mirror
 	// StartMeter may be nil.
 	StartMeter func() download.Progress
 	// OnUpdate gets the changes to the folder. whole is false unless they complete an update.
@@ -49,8 +54,9 @@ type Follower struct {
 	OnState func(v node.Version, problem string)
 
 	pace      pace
-	events    *watch.Tree       // nil outside Run
+	events    *watch.Tree       // nil without Run
 	newest    chan node.Version // holds the next version of Run
+	skipped   int               // updates in a row that have ended with errSuperseded
 	unscanned bool              // a scan is due without an event: the last was cut short, or new folders need their watches
 }
 
@@ -125,7 +131,8 @@ func (f *Follower) sync(ctx context.Context, v node.Version, scans bool) error {
 		if err != nil {
 			return err
 		}
-		cmp.Or(f.Collector, &Collector{Mark: f.Mirror.State("collected")}).collect(ctx, f.Node, v.Cid)
+		collector := cmp.Or(f.Collector, &Collector{Mark: f.Mirror.State("collected")})
+		collector.collect(ctx, f.Node, v.Cid)
 	}
 	f.Board.Update(func(s *Status) { s.Version, s.Sequence = v.Cid.String(), v.Sequence })
 	adapter.Of(f.Node).Applied(f.Ref, v)
@@ -140,7 +147,8 @@ func (f *Follower) scan(ctx context.Context) (extract.Result, error) {
 	f.events.SetFiles(f.Mirror.Len())
 	f.events.Begin(f.Mirror.Dir())
 	f.unscanned = false
-	began, measured := time.Now(), f.pace.measure()
+	began := time.Now()
+	measured := f.pace.measure()
 	done, err := f.Mirror.Scan(ctx, extract.Scope{MayDiffer: f.events.Enter, Postpones: func(dir string) bool {
 		if len(f.newest) > 0 && time.Since(began) > scanTimeMin {
 			f.events.Revisit(dir)
@@ -159,7 +167,11 @@ func (f *Follower) scan(ctx context.Context) (extract.Result, error) {
 func (f *Follower) applyWithRoom(ctx context.Context, v node.Version) (extract.Result, error) {
 	for {
 		done, err := f.apply(ctx, v)
-		emptied, freed := f.Mirror.MakeRoom(err)
+		var neighbours []*extract.Mirror
+		if f.Neighbours != nil {
+			neighbours = f.Neighbours()
+		}
+		emptied, freed := f.Mirror.MakeRoom(err, neighbours...)
 		done.Moved = append(done.Moved, emptied.Moved...)
 		if !freed {
 			return done, err
@@ -177,19 +189,42 @@ func (f *Follower) apply(ctx context.Context, v node.Version) (extract.Result, e
 	}
 	var running sync.WaitGroup
 	defer running.Wait()
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	return f.Mirror.Apply(ctx, v.Sequence, func(o assemble.Options) (assemble.Node, error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	done, err := f.Mirror.Apply(ctx, v.Sequence, func(o assemble.Options) (assemble.Node, error) {
 		job, err := adapter.Of(f.Node).AssembleOnto(ctx, unixfs.Path{Root: v.Cid}, o)
 		if err != nil {
 			return nil, err
 		}
 		running.Go(func() {
 			defer job.Close()
-			for more := true; more; show(job.Progress()) {
-				more = backoff.Sleep(ctx, meterPeriod)
-			}
+			cancel(f.supervise(ctx, job, show))
 		})
 		return job, nil
 	})
+	if err != nil && errors.Is(context.Cause(ctx), errSuperseded) {
+		return done, errSuperseded
+	}
+	return done, err
+}
+
+// supervise shows the progress of a job until ctx ends. It returns errSuperseded if no peer offers the missing blocks
+// while a newer version waits. Its patience doubles each time, so that a slow network still completes a version.
+func (f *Follower) supervise(ctx context.Context, job *assemble.Job, show func(done, total int64)) error {
+	patience := backoff.Delay(stallTimeMin, retryPauseMax, f.skipped)
+	moved := time.Now()
+	var blocks int64
+	for backoff.Sleep(ctx, meterPeriod) {
+		show(job.Progress())
+		now := job.Transfer()
+		if now.Blocks != blocks || now.Wants == 0 || now.Phase == "fetching" {
+			moved = time.Now()
+		}
+		blocks = now.Blocks
+		if len(f.newest) > 0 && time.Since(moved) > patience {
+			return errSuperseded
+		}
+	}
+	show(job.Progress())
+	return nil
 }

@@ -19,14 +19,15 @@ import (
 // newest version. It outlasts other failures.
 func (f *Follower) Run(ctx context.Context) error {
 	f.events = watch.New()
-	defer func() { f.events.Close(); f.events = nil }()
+	defer f.events.Close()
 	var receiving sync.WaitGroup
 	defer receiving.Wait()
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	f.Board.Update(func(s *Status) {
 		if s.State != Ended {
-			s.State, s.Problem = Unknown, ""
+			s.State = Unknown
+			s.Problem = ""
 		}
 	})
 	f.newest = make(chan node.Version, 1)
@@ -54,14 +55,22 @@ func (f *Follower) Run(ctx context.Context) error {
 		if ctx.Err() != nil || errors.Is(err, extract.ErrMirrorGone) {
 			return cmp.Or(context.Cause(ctx), err)
 		}
+		if errors.Is(err, errSuperseded) {
+			f.skipped++
+			poll = nil
+			continue
+		}
+		f.skipped = 0
 		switch {
 		case err != nil:
 			poll = time.After(backoff.Delay(pollPauseMin, retryPauseMax, failures))
 			failures++
 		case f.events.Polling() == "":
-			poll, failures = nil, 0
-		case scans:
-			poll, failures = time.After(f.pace.pause()), 0
+			poll = nil
+			failures = 0
+		case scans || poll == nil:
+			poll = time.After(f.pace.pause())
+			failures = 0
 		}
 		f.show(v, v != shown, err)
 		shown = v
@@ -80,7 +89,8 @@ func (f *Follower) show(v node.Version, isNew bool, err error) {
 	}
 	f.Board.Update(func(s *Status) {
 		isNew = isNew || s.Problem != ""
-		s.State, s.Problem = Unknown, ""
+		s.State = Unknown
+		s.Problem = ""
 		if v.Source == node.SourcePublisher || v.Source == node.SourceName {
 			s.State = UpToDate
 		}

@@ -29,7 +29,7 @@ const (
 // checkLoss refuses a version that has less than half of the files of the last one.
 func (p *Publisher) checkLoss(next *scan.Node) error {
 	loss := next.Loss(p.last)
-	if loss <= 0 || p.o.Watch.AllowDeletes || 2*loss <= p.last.Files() {
+	if loss <= 0 || p.o.Watch.AllowDeletes || 2*loss <= p.last.Weight() {
 		return nil
 	}
 	return &control.Error{Code: control.CodeAuth,

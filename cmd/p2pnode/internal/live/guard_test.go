@@ -82,3 +82,19 @@ func TestLoopsAndNestedCopiesAreRefused(t *testing.T) {
 	follow(".", extract.MirrorOptions{Source: "other"})
 	s.wantRefusal("loop")
 }
+
+func TestJournalsAreNoLoss(t *testing.T) {
+	s := newSource(t, "app.db", "app.db-wal", "app.db-shm")
+	s.want(3, 3, 0)
+	ok(0, errors.Join(os.Remove(s.path("app.db-wal")), os.Remove(s.path("app.db-shm"))))
+	s.want(1, 0, 2)
+}
+
+func TestFilesThatVanishDuringTheReadMakeUpForNothing(t *testing.T) {
+	s := newSource(t, "a", "old/1", "old/2", "old/3")
+	s.want(4, 4, 0)
+	s.write("a", "read first")
+	ok(0, os.Rename(s.path("old"), s.path("new")))
+	s.o.Watch.OnRead = func(int) { _ = os.RemoveAll(s.path("new")) }
+	s.wantRefusal("delete 3 of 4")
+}

@@ -34,7 +34,8 @@ type pace struct {
 
 // measure records a scan that lasts until end is called. The process may also work on other folders meanwhile.
 func (p *pace) measure() (end func()) {
-	began, used := time.Now(), cpuTime()
+	began := time.Now()
+	used := cpuTime()
 	return func() {
 		p.took[p.scans%len(p.took)] = min(cpuTime()-used, time.Since(began))
 		p.scans++

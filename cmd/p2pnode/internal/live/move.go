@@ -35,9 +35,11 @@ func Move(ctx context.Context, o PublishOptions, to string, arrive func() error)
 		return err
 	}
 	if pattern := p.exclusions.LostByMove(cmp.Or(before, from), after); pattern != "" {
-		return &control.Error{Code: control.CodeAuth,
+		return &control.Error{
+			Code:    control.CodeAuth,
 			Message: fmt.Sprintf("move %s: the pattern %q of an ignore file above it would no longer apply", from, pattern),
-			Hint:    "at the old path, move the pattern into the folder's own .gitignore, and share it with --remember --gitignore --reset-excludes"}
+			Hint:    "at the old path, move the pattern into the folder's own .gitignore, and share it with --remember --gitignore --reset-excludes",
+		}
 	}
 	if err := arrive(); err != nil {
 		return err

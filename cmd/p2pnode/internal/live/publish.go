@@ -17,6 +17,7 @@ import (
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/scan"
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/watch"
 	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/internal/fsio/infile"
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
 )
 
@@ -73,7 +74,7 @@ type Publisher struct {
 	patience   time.Duration // settleTimeMax outside tests
 	stale      int           // restless groups, since the last scan began
 	held       []string      // their paths
-	announced  bool          // this publisher has made a head
+	announced  bool          // an add has reached the node since it was connected, and so renewed the head of a restored repo
 	unread     []string      // the paths that the last scan could not read
 	busy       groups        // those that were restless in this attempt, or at the end of the one before
 	warned     map[string]bool
@@ -87,7 +88,8 @@ func indexFileOf(o PublishOptions) string {
 // OpenPublisher may fail with ErrRunning.
 func OpenPublisher(o PublishOptions) (*Publisher, error) {
 	o.Add.Share = new(*o.Add.Share)
-	o.Add.Share.Update, o.Board = o.Ticket != "", cmp.Or(o.Board, new(Board))
+	o.Add.Share.Update = o.Ticket != ""
+	o.Board = cmp.Or(o.Board, new(Board))
 	p := &Publisher{o: o, indexFile: indexFileOf(o), patience: settleTimeMax, warned: make(map[string]bool)}
 	p.o.Watch.OnLeftOut = func(name, why string) { p.warn("left out %s: %s", name, why) }
 	p.o.Watch.OnUnreadable = func(name string, err error) {
@@ -187,7 +189,9 @@ func (p *Publisher) scan(ctx context.Context) (*scan.Node, error) {
 
 func (p *Publisher) scanOnce(ctx context.Context) (*scan.Node, error) {
 	defer p.pace.measure()()
-	p.stale, p.held, p.unread = 0, nil, nil
+	p.stale = 0
+	p.held = nil
+	p.unread = nil
 	if err := p.resolve(); err != nil {
 		return nil, err
 	}
@@ -231,6 +235,9 @@ func (p *Publisher) add(ctx context.Context, next scan.Node) (v Published, err e
 		}
 		defer packing.Unlock()
 		built, err = packer.PackChanges(t, p.o.Watch.Path, &next, p.last, func(at string) { p.noteRestless(at) })
+		if err == nil && p.checkLoss(&next) != nil { // the new files that made up for the loss have vanished meanwhile
+			return infile.ErrChanged
+		}
 		return err
 	}
 	if p.o.Add.InPlace {
@@ -253,7 +260,7 @@ func (p *Publisher) add(ctx context.Context, next scan.Node) (v Published, err e
 			v.Hashed++
 		}
 	}
-	p.announced = p.announced || !p.o.Add.Share.Update || next.Cid != p.last.Cid
+	p.announced = true
 	p.o.Ticket = cmp.Or(p.o.Ticket, v.Ticket)
 	p.last, p.o.Add.Share.Update, p.o.Watch.AllowDeletes = &next, true, false
 	p.save()

@@ -31,16 +31,13 @@ func (p *Publisher) Run(ctx context.Context, published func(Published) error) er
 	defer cancel()
 	lost := p.watchNode(ctx, &watching)
 	for {
-		var v Published
-		var err error
 		if notify.Closed(lost) {
-			if err = p.reconnect(ctx); err == nil {
-				lost = p.watchNode(ctx, &watching)
+			if !p.reconnect(ctx) {
+				return nil
 			}
+			lost = p.watchNode(ctx, &watching)
 		}
-		if err == nil {
-			v, err = p.attempt(ctx)
-		}
+		v, err := p.attempt(ctx)
 		if ctx.Err() != nil {
 			return nil
 		}
@@ -59,7 +56,8 @@ func (p *Publisher) Run(ctx context.Context, published func(Published) error) er
 
 // watchNode returns a channel that is closed when the node or the ticket ends.
 func (p *Publisher) watchNode(ctx context.Context, watching *sync.WaitGroup) <-chan struct{} {
-	lost, versions := make(chan struct{}), p.o.Client.Follow(ctx, p.o.Ticket)
+	lost := make(chan struct{})
+	versions := p.o.Client.Follow(ctx, p.o.Ticket)
 	watching.Go(func() {
 		defer close(lost)
 		for range versions {
@@ -68,16 +66,25 @@ func (p *Publisher) watchNode(ctx context.Context, watching *sync.WaitGroup) <-c
 	return lost
 }
 
-func (p *Publisher) reconnect(ctx context.Context) error {
-	if p.o.Reconnect == nil || ctx.Err() != nil {
-		return nil
+// reconnect waits for a node, and reports whether ctx has lasted.
+func (p *Publisher) reconnect(ctx context.Context) bool {
+	if p.o.Reconnect == nil {
+		return true
 	}
 	p.o.Board.showUpdating()
-	c, err := p.o.Reconnect(ctx, p.o.Ticket)
-	if err == nil {
-		p.o.Client = c
+	for {
+		c, err := p.o.Reconnect(ctx, p.o.Ticket)
+		if ctx.Err() != nil {
+			return false
+		}
+		if err == nil {
+			p.o.Client = c
+			p.announced = false
+			return true
+		}
+		p.show(err)
+		backoff.Sleep(ctx, pollPauseMin)
 	}
-	return err
 }
 
 // attempt publishes the changes, if there are any.
@@ -86,9 +93,6 @@ func (p *Publisher) attempt(ctx context.Context) (Published, error) {
 		p.doubtUnserved(ctx)
 	}
 	v, err := p.publishOrRelease(ctx)
-	if err == nil && !p.announced {
-		err = p.announce(ctx)
-	}
 	if err == nil {
 		p.failedAdds = 0
 	}
@@ -100,33 +104,25 @@ func isFolder(path string) bool {
 	return err == nil && info.IsDir()
 }
 
-// announce gives the last version a new head, since followers may have a later one than a restored repo knows.
-func (p *Publisher) announce(ctx context.Context) error {
-	if err := p.catchUp(ctx); err != nil { // this add would make a withdrawn share anew
-		return err
-	}
-	p.o.Add.Share.Update = false
-	_, err := p.add(ctx, *p.last)
-	p.o.Add.Share.Update = true
-	return err
-}
-
 // show puts the result of an attempt on the board.
 func (p *Publisher) show(err error) {
 	held := slices.Concat(p.held, p.unread)
 	slices.Sort(held)
 	held = slices.Compact(held)
 	p.o.Board.Update(func(s *Status) {
-		s.Held, s.HeldCount = held[:min(len(held), heldShownMax)], len(held)
+		s.Held = held[:min(len(held), heldShownMax)]
+		s.HeldCount = len(held)
 		if p.last != nil {
 			s.Version = p.last.Cid
 		}
 		switch {
 		case err != nil:
 		case len(held) > 0:
-			s.State, s.Problem = Held, ""
+			s.State = Held
+			s.Problem = ""
 		default:
-			s.State, s.Problem = UpToDate, ""
+			s.State = UpToDate
+			s.Problem = ""
 		}
 	})
 	if err == nil {
@@ -138,12 +134,14 @@ func (p *Publisher) show(err error) {
 
 // rest returns when the next attempt is due, or ctx has ended.
 func (p *Publisher) rest(ctx context.Context, lost <-chan struct{}, failed bool) {
-	events, began := p.o.Watch.Events, time.Now()
+	events := p.o.Watch.Events
+	began := time.Now()
 	changed := events.Changed()
 	var poll <-chan time.Time
 	switch {
 	case p.failedAdds > 0: // an event must not repeat a long read
-		changed, poll = nil, time.After(backoff.Delay(pollPauseMin, retryPauseMax, p.failedAdds-1))
+		changed = nil
+		poll = time.After(backoff.Delay(pollPauseMin, retryPauseMax, p.failedAdds-1))
 	case p.stale > 0 && events.Polling() == "": // the last write to a busy file may lie before the last scan
 		poll = time.After(max(pollPauseMin, restShare*p.pace.cost()))
 	case failed || len(p.unread) > 0 || events.Polling() != "":

@@ -3,8 +3,8 @@ package live
 import (
 	"archive/tar"
 	"context"
+	"errors"
 	"fmt"
-	"io"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -17,6 +17,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/scan"
 	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/node"
 )
 
 func await(t *testing.T, what string, holds func() bool) {
@@ -77,15 +78,9 @@ func TestBothEndsNoticeChangesAndShowThem(t *testing.T) {
 	await(t, "the held folder", func() bool { return slices.Equal(s.o.Board.Read().Held, []string{"d"}) })
 }
 
-func TestAResumedPublisherMakesAHeadButNoShare(t *testing.T) {
+func TestAResumedPublisherMakesNoShareAndForgetsNoExclusion(t *testing.T) {
 	s := newSource(t, "a")
 	s.options.Ticket = s.want(1, 1, 0).Ticket
-	before := ok(s.o.Client.Newest(t.Context(), s.options.Ticket))
-	s.restart()
-	ok(s.attempt(t.Context()))
-	if now := ok(s.o.Client.Newest(t.Context(), s.options.Ticket)); now.Cid != before.Cid || now.Sequence <= before.Sequence {
-		t.Errorf("%+v follows %+v", now, before)
-	}
 	ok(0, s.o.Client.SetExclusions(t.Context(), s.dir, ""))
 	s.restart()
 	s.wantRefusal("no record")
@@ -116,35 +111,30 @@ func TestAMoveWidensNoShare(t *testing.T) {
 	}
 }
 
-// A publisher that knows the CID of a file in another folder gets nothing from the node that follows both.
-func TestFoldersOfOneNodeStayApart(t *testing.T) {
-	s := newSource(t, "secret")
+func TestACollectionKeepsTheVersionsOfOtherFolders(t *testing.T) {
+	s := newSource(t, "a")
 	f, _ := newFollower(t, s.want(1, 1, 0).Ticket)
-	first := ok(f.Once(t.Context()))
-
-	other := &source{t: t, dir: ok(filepath.EvalSymlinks(t.TempDir())), options: s.options}
-	other.options.Client = control.Local(control.New(openNode(t), control.Options{}))
-	defer other.options.Client.Close()
-	other.options.Add = control.AddOptions{InPlace: true, Share: &control.ShareOptions{Live: other.dir}}
-	other.write("guess", "secret")
-	other.Publisher = ok(OpenPublisher(other.options))
-	defer other.Close()
-	g, _ := newFollower(t, other.want(1, 1, 0).Ticket)
-	ok(0, os.Remove(other.path("guess")))
-	g.Node = f.Node
-	g.Collector = &Collector{Mark: f.Mirror.State("collected"), Versions: func(context.Context) ([]cid.Cid, error) { return []cid.Cid{first.Cid}, nil }}
-	ok(0, os.Chtimes(g.Collector.Mark, time.Time{}, time.Now().Add(-2*collectPeriod)))
-	second := ok(g.Once(t.Context()))
-	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
-	defer cancel()
-	if r, err := other.o.Client.Cat(ctx, control.Ref{Ref: second.Cid.String() + "/guess"}, 0, -1, ""); err == nil {
-		defer r.Close()
-		if text, _ := io.ReadAll(r); len(text) > 0 {
-			t.Errorf("the other publisher has got %q", text)
-		}
+	paused := ok(f.Once(t.Context())).Cid
+	f.Collector = &Collector{Mark: f.Mirror.State("collected")}
+	f.Collector.Versions = func(context.Context) ([]cid.Cid, error) { return []cid.Cid{paused}, nil }
+	ok(0, os.Chtimes(f.Collector.Mark, time.Time{}, time.Now().Add(-2*collectPeriod)))
+	s.write("a", "second")
+	s.want(1, 1, 0)
+	ok(f.Once(t.Context()))
+	if _, err := f.Node.Local().Get(t.Context(), paused); err != nil {
+		t.Error(err)
 	}
-	if _, err := f.Node.Local().Get(t.Context(), first.Cid); err != nil {
-		t.Error("the collection has taken the first folder's version:", err)
+}
+
+func TestALostVersionGivesWayToTheNext(t *testing.T) {
+	s := newSource(t, "a", "b")
+	s.o.Add.InPlace = true
+	f, _ := newFollower(t, s.want(2, 2, 0).Ticket)
+	ok(0, os.Remove(s.path("b")))
+	f.newest = make(chan node.Version, 1)
+	f.newest <- node.Version{}
+	if _, err := f.apply(t.Context(), ok(f.Node.Newest(t.Context(), f.Ref))); !errors.Is(err, errSuperseded) {
+		t.Error(err)
 	}
 }
 

@@ -69,7 +69,7 @@ func (p *Publisher) publishNoticed(ctx context.Context) (Published, error) {
 	return Published{}, context.Cause(ctx)
 }
 
-func (p *Publisher) isPublished(tree *scan.Node) bool { return tree == p.last && p.o.Add.Share.Update }
+func (p *Publisher) isPublished(tree *scan.Node) bool { return tree == p.last && p.announced }
 
 // isChanged reports infile.ErrChanged, of which only the text comes from a daemon.
 func isChanged(err error) bool {

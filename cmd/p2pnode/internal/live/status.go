@@ -79,7 +79,8 @@ func (b *Board) Read() Status {
 func (b *Board) Fail(err error) (isNew bool) {
 	b.Update(func(s *Status) {
 		isNew = s.Problem != describe(err)
-		s.State, s.Problem = Failing, describe(err)
+		s.State = Failing
+		s.Problem = describe(err)
 		if errors.Is(err, ErrEnded) || errors.Is(err, node.ErrWithdrawn) || errors.Is(err, node.ErrExpired) {
 			s.State = Ended
 		}

@@ -42,6 +42,14 @@ func companions(name string, n, last *Node) (names []string) {
 	return names
 }
 
+// isJournal reports whether the folder n has a file of that name, beside its database.
+func (n *Node) isJournal(name string) bool {
+	return slices.ContainsFunc(journalSuffixes(), func(suffix string) bool {
+		database, ok := strings.CutSuffix(name, suffix)
+		return ok && n.Find(database) != nil && n.Find(name) != nil && !n.Find(name).IsDir
+	})
+}
+
 // isDatabase reports whether a file has companions, or may get some at any moment.
 func isDatabase(name string, n, last *Node) bool {
 	return slices.Contains([]string{".db", ".sqlite", ".sqlite3"}, path.Ext(name)) || len(companions(name, n, last)) > 1

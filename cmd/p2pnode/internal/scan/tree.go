@@ -129,17 +129,32 @@ func (n *Node) Dropped(last *Node) (count int) {
 	return count
 }
 
-// Loss returns by how many files n is smaller than last, so new files make up for deleted ones. A store that is in both
+// Weight is Files without the journals of databases, which come and go.
+func (n *Node) Weight() (count int) {
+	if n == nil || !n.IsDir {
+		return n.Files()
+	}
+	for _, e := range n.Entries {
+		if !n.isJournal(e.Name) {
+			count += e.Weight()
+		}
+	}
+	return count
+}
+
+// Loss returns by how much n weighs less than last, so new files make up for deleted ones. A store that is in both
 // counts as unchanged, since it packs its own files.
 func (n *Node) Loss(last *Node) (count int) {
 	switch {
 	case n == last || (n.isStore() && last.isStore()):
 		return 0
 	case n == nil || last == nil || !n.IsDir || !last.IsDir:
-		return last.Files() - n.Files()
+		return last.Weight() - n.Weight()
 	}
 	for _, name := range namesOf(n, last) {
-		count += n.Find(name).Loss(last.Find(name))
+		if !n.isJournal(name) && !last.isJournal(name) {
+			count += n.Find(name).Loss(last.Find(name))
+		}
 	}
 	return count
 }

@@ -114,7 +114,8 @@ func (s *session) names(path string) []string {
 
 // touch ends the calm of a path and of the folders above it. It returns the folder at the path, or nil.
 func (s *session) touch(path string) *folder {
-	f, names := &s.top, s.names(path)
+	f := &s.top
+	names := s.names(path)
 	for f != nil {
 		if f.state == calm {
 			f.state = touched
@@ -122,7 +123,8 @@ func (s *session) touch(path string) *folder {
 		if len(names) == 0 {
 			break
 		}
-		f, names = f.below[names[0]], names[1:]
+		f = f.below[names[0]]
+		names = names[1:]
 	}
 	return f
 }

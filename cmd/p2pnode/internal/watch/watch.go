@@ -19,8 +19,9 @@ import (
 
 const (
 	// The safety period grows with the tree, so that its scans take about 0.02% of a core.
-	periodPerFile        = 36 * time.Millisecond
-	periodMin, periodMax = time.Minute, time.Hour
+	periodPerFile = 36 * time.Millisecond
+	periodMin     = time.Minute
+	periodMax     = time.Hour
 	// repeatPause follows a repeated event. Meanwhile the kernel merges further repeats, as from a busy log.
 	repeatPause = 20 * time.Millisecond
 )
@@ -88,7 +89,8 @@ func (t *Tree) Begin(root string) (anew bool) {
 	anew = root != t.root || t.Expired(root)
 	if anew {
 		t.Forget()
-		t.root, t.began = root, time.Now()
+		t.root = root
+		t.began = time.Now()
 		t.info, _ = os.Stat(root) // the scan reports a failure
 		t.session = openSession(root, t.mounts.below(root), t.changed)
 	}

@@ -21,6 +21,9 @@ import (
 	"github.com/p2pnode/p2pnode/node/internal/routing/namesys"
 )
 
+// earlierBlocksMin is the least room for the blocks of earlier versions, which slow followers are still fetching.
+const earlierBlocksMin = 4096
+
 // heldTicket is a ticket that this node has issued or received. It is immutable: a change replaces it.
 type heldTicket struct {
 	ticket.Ticket
@@ -95,7 +98,7 @@ func (h *Holders) walkDAG(ctx context.Context, t *heldTicket) {
 	root, marks, whole := now.content(), new(dag.Set), true
 	if known := t.dag.blocks.Load(); t.dag.whole.Load() && t.dag.root == root {
 		return
-	} else if t.dag.whole.Load() && known.Len() <= 2*t.dag.size {
+	} else if t.dag.whole.Load() && known.Len() <= 2*t.dag.size+earlierBlocksMin {
 		marks = known.Clone()
 	}
 	anew := marks.Len() == 0

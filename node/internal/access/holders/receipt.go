@@ -92,7 +92,8 @@ func (h *Holders) sendReceipts(ctx context.Context, t *heldTicket) {
 
 // sendReceipt sends the last receipt, if the issuer is there and lacks it.
 func (h *Holders) sendReceipt(ctx context.Context, t *heldTicket) error {
-	r, due := t.dag.applied.Load(), false
+	r := t.dag.applied.Load()
+	due := false
 	h.withHolder(t.Peer.ID, t.scope, func(x *holder) {
 		due = r != nil && x.answers && x.receipt != *r
 		if due {

@@ -52,8 +52,8 @@ func (s *Set) FindLive(id string) (found Share, _ error) {
 }
 
 // Publish makes the stored DAG that x describes the newest version of the live share with an ID. Unless this is an
-// update, a missing share is made with the terms of t, and an unchanged root gets a new head too: followers may have
-// a later version than a restored publisher knows.
+// update, a missing share is made with the terms of t, and an unchanged root gets a new head too. So it does in the
+// first update since Open: followers may have a later version than a restored publisher knows.
 func (s *Set) Publish(ctx context.Context, id string, x Share, t Ticket, update bool) (Share, error) {
 	s.publishing.Lock()
 	defer s.publishing.Unlock()
@@ -63,7 +63,7 @@ func (s *Set) Publish(ctx context.Context, id string, x Share, t Ticket, update 
 	switch has := old.Newest(); {
 	case isNew:
 		old, err = newLive(id)
-	case err != nil, update && old.Content() == root:
+	case err != nil, update && old.Content() == root && old.Live.Head.Sequence >= s.opened:
 		return old, err
 	case !update && (has.Public != t.Public || has.Internet != t.Internet || (has.Expires.IsZero() && !t.Expires.IsZero())):
 		err = fmt.Errorf("%w %s (public: %t, internet: %t, expires: %t)", ErrLiveTerms, has.Secret.ID(), has.Public, has.Internet, !has.Expires.IsZero())

@@ -64,6 +64,7 @@ type Options struct {
 
 // Set is the shares of a repo. Its methods are safe for concurrent use.
 type Set struct {
+	opened    uint64 // in Unix milliseconds, as the sequence of a head
 	ledger    *retain.Ledger[record]
 	withdrawn *tombstones
 	o         Options
@@ -80,7 +81,7 @@ type Set struct {
 
 // Open reads only the live shares and those of which a ticket has ended, unless the index is lost.
 func Open(ctx context.Context, o Options) (_ *Set, err error) {
-	s := &Set{o: o, issued: make(chan struct{}, 1), index: o.Indexes.Table("shares"),
+	s := &Set{opened: uint64(time.Now().UnixMilli()), o: o, issued: make(chan struct{}, 1), index: o.Indexes.Table("shares"),
 		withdrawn: &tombstones{state: o.State, known: make(map[string]bool)}}
 	s.ledger, err = retain.OpenLedger[record](ctx, o.State, o.ReadOnly, recordPrefix, "/sharesummary")
 	if err != nil {

@@ -112,7 +112,11 @@ func (c *campaign) remember() {
 	for _, folder := range folderNames() {
 		check(c.T, os.Mkdir(c.publisher.path(folder), 0o755))
 		check(c.T, c.publisher.work(folder, 0))
-		ticket := c.publisher.run("share", "-q", "--live", "--remember", "--gitignore", "--exclude", "*.key", folder)
+		exclusion := "--gitignore"
+		if toolOf(folder) == "git" { // whose .git must arrive
+			exclusion = "--exclude=.env"
+		}
+		ticket := c.publisher.run("share", "-q", "--live", "--remember", exclusion, "--exclude", "*.key", folder)
 		for _, m := range c.followers {
 			m.run("follow", "--remember", "--trash-max", "8MB", "--exec", hook, ticket, folder)
 		}

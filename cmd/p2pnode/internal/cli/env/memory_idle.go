@@ -49,8 +49,10 @@ func collectSparingly(ctx context.Context) {
 		before, live := read()
 		debug.SetMemoryLimit(min(limit, 2*int64(live)+burstBytes))
 		percent := debug.SetGCPercent(-1)
-		for now := before; now-before < max(idleGarbageMin, live/idleGarbagePart) && beat.Wait(ctx, checkPeriod); {
-			now, _ = read()
+		for beat.Wait(ctx, checkPeriod) {
+			if now, _ := read(); now-before >= max(idleGarbageMin, live/idleGarbagePart) {
+				break
+			}
 		}
 		debug.SetGCPercent(percent)
 		debug.SetMemoryLimit(limit)

@@ -45,16 +45,19 @@ func (a *Env) StandIn(repo string) *StandIn {
 	return &StandIn{env: a, repo: repo, turn: make(chan struct{}, 1)}
 }
 
-// Close gives the repo up. No other call may be running.
-func (s *StandIn) Close() (err error) {
+// Close gives the repo up, and warns of a failure. No other call may be running.
+func (s *StandIn) Close() {
 	if s.own != nil {
 		s.own.stop()
-		err, s.own = <-s.own.closed, nil
+		if err := <-s.own.closed; err != nil {
+			s.env.Warn("%v", err)
+		}
+		s.own = nil
 	}
 	if s.client != nil {
-		err, s.client = errors.Join(err, s.client.Close()), nil
+		s.client.Close()
+		s.client = nil
 	}
-	return err
 }
 
 // Connect returns a client of the repo's owner, which the caller does not close. text is the ticket to be served, or "".
@@ -80,10 +83,10 @@ func (s *StandIn) connect(ctx context.Context, text string, vacancy time.Duratio
 	if s.client != nil {
 		vacancy = vacancyTime
 	}
-	if err := s.Close(); err != nil {
-		s.env.Warn("%v", err)
-	}
-	for began, taken := time.Now(), time.Now(); ctx.Err() == nil; backoff.Sleep(ctx, dialPause) {
+	s.Close()
+	began := time.Now()
+	taken := began
+	for ctx.Err() == nil {
 		var err error
 		s.client, err = control.Dial(ctx, s.repo)
 		if !errors.Is(err, control.ErrNoDaemon) {
@@ -93,12 +96,13 @@ func (s *StandIn) connect(ctx context.Context, text string, vacancy time.Duratio
 			taken = time.Now()
 		}
 		isLate := time.Since(began) > lockedTime
-		if time.Since(taken) < vacancy && !isLate {
-			continue
+		if time.Since(taken) >= vacancy || isLate {
+			err := s.serve(ctx, text)
+			if isLate || !errors.As(err, new(*node.LockedError)) {
+				return s.client, err
+			}
 		}
-		if err := s.serve(ctx, text); isLate || !errors.As(err, new(*node.LockedError)) {
-			return s.client, err
-		}
+		backoff.Sleep(ctx, dialPause)
 	}
 	return nil, context.Cause(ctx)
 }
@@ -121,7 +125,11 @@ func (s *StandIn) serve(ctx context.Context, text string) error {
 		return err
 	}
 	own := &ownDaemon{stop: stop, stopping: life.Done(), closed: make(chan error, 1)}
-	go func() { own.closed <- errors.Join(d.Run(life, func() {}), d.Close()) }()
-	s.own, s.client = own, d.Client()
+	go func() {
+		err := d.Run(life, func() {})
+		own.closed <- errors.Join(err, d.Close())
+	}()
+	s.own = own
+	s.client = d.Client()
 	return nil
 }

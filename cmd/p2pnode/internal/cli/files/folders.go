@@ -26,8 +26,13 @@ func foldersCommand(a *app) *cobra.Command {
 		RunE:        func(cmd *cobra.Command, _ []string) error { return a.listFolders(cmd.Context()) },
 	}
 	each := func(name, short string, change folderChange) *cobra.Command {
-		return &cobra.Command{Use: name + " DIR…", Short: short, Args: cobra.MinimumNArgs(1), Annotations: env.Writes(),
-			RunE: func(cmd *cobra.Command, args []string) error { return a.eachFolder(cmd.Context(), args, change) }}
+		return &cobra.Command{
+			Use:         name + " DIR…",
+			Short:       short,
+			Args:        cobra.MinimumNArgs(1),
+			Annotations: env.Writes(),
+			RunE:        func(cmd *cobra.Command, args []string) error { return a.eachFolder(cmd.Context(), args, change) },
+		}
 	}
 	return env.Group("folders", "Run the live folders that --remember has recorded", foldersRunCommand(a), ls,
 		each("pause", "Stop publishing or following a folder until it is resumed", a.pauseFolder),
@@ -123,7 +128,8 @@ func (a *app) listFolders(ctx context.Context) error {
 }
 
 func folderLines(r folders.Report) []string {
-	state, contact := strings.ReplaceAll(string(r.State), "-", " "), ""
+	state := strings.ReplaceAll(string(r.State), "-", " ")
+	contact := ""
 	if !r.Contact.IsZero() {
 		contact = r.Contact.Local().Format(time.DateTime)
 	}

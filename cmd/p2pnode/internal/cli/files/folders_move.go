@@ -1,7 +1,6 @@
 package files
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -40,8 +39,14 @@ func foldersMoveCommand(a *app) *cobra.Command {
 func (a *app) moveFolder(ctx context.Context, list folders.List, f folders.Folder, to string) error {
 	moved := f
 	moved.Path = to
+	if err := moved.Check(); err != nil {
+		return err
+	}
+	if err := checkTarget(f, to); err != nil {
+		return err
+	}
 	all, err := list.Read()
-	if err := cmp.Or(err, moved.Check(), checkTarget(f, to)); err != nil {
+	if err != nil {
 		return err
 	}
 	if slices.ContainsFunc(all, func(other folders.Folder) bool { return other.ID != f.ID && moved.Displaces(other) }) {
@@ -54,10 +59,11 @@ func (a *app) moveFolder(ctx context.Context, list folders.List, f folders.Folde
 		moved.Follow = new(*f.Follow)
 		return moved, a.moveFollowed(ctx, list.Repo, f.Path, moved)
 	})
-	if err == nil {
-		a.Note("%s continues at %s", f.Path, to)
+	if err != nil {
+		return err
 	}
-	return err
+	a.Note("%s continues at %s", f.Path, to)
+	return nil
 }
 
 // checkTarget refuses a move while both paths hold files. The user may mean "into", as with mv, and the ticket would
@@ -101,7 +107,10 @@ func (a *app) movePublished(ctx context.Context, repo string, f folders.Folder, 
 
 func (a *app) moveFollowed(ctx context.Context, repo, from string, moved folders.Folder) error {
 	job, err := a.following(moved.Ref, moved.Path, *moved.Follow)
-	if err := cmp.Or(err, checkApart(moved.Path, repo)); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := checkApart(moved.Path, repo); err != nil {
 		return err
 	}
 	if !job.mirror.Nested && from != moved.Path {

@@ -3,12 +3,10 @@ package files
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/cli/env"
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/folders"
@@ -19,25 +17,9 @@ import (
 	"github.com/p2pnode/p2pnode/internal/transfer/extract"
 )
 
-// remember records the folder that prepare completes. An earlier record of it does not run meanwhile.
+// remember records the folder that prepare completes, and says so.
 func (a *app) remember(ctx context.Context, list folders.List, f folders.Folder, prepare func(*folders.Folder) error) error {
-	all, err := list.Read()
-	if err := cmp.Or(err, f.Check(), list.CheckOwner()); err != nil {
-		return err
-	}
-	f.ID = rand.Text()
-	if i := slices.IndexFunc(all, f.Displaces); i >= 0 {
-		err = list.Change(ctx, all[i], func() (folders.Folder, error) {
-			err := prepare(&f)
-			if f.Ref == all[i].Ref {
-				f.ID = all[i].ID
-			}
-			return f, err
-		})
-	} else if err = prepare(&f); err == nil {
-		err = list.Put(ctx, f)
-	}
-	if err != nil {
+	if err := list.Remember(ctx, f, prepare); err != nil {
 		return err
 	}
 	if list.IsRunning(ctx) {
@@ -48,38 +30,54 @@ func (a *app) remember(ctx context.Context, list folders.List, f folders.Folder,
 	return a.End()
 }
 
-// rememberShare publishes one version, which makes the ticket and records the exclusions. It closes standIn.
-func (a *app) rememberShare(ctx context.Context, standIn *env.StandIn, options live.PublishOptions, o shareOptions) error {
-	f := folders.Folder{Path: options.Add.Share.Live, PortMapping: o.route.PortMapping, Publish: &folders.Publish{Name: options.Add.Name,
-		Public: o.Public, Internet: o.Internet, InPlace: o.inPlace, Mode: o.mode, Mtime: o.mtime, Via: o.route.Via}}
+// rememberShare publishes one version, which makes the ticket and records the exclusions.
+func (a *app) rememberShare(ctx context.Context, options live.PublishOptions, o shareOptions) error {
+	f := folders.Folder{Path: options.Add.Share.Live, PortMapping: o.route.PortMapping}
+	f.Publish = &folders.Publish{
+		Name:     options.Add.Name,
+		Public:   o.Public,
+		Internet: o.Internet,
+		InPlace:  o.inPlace,
+		Mode:     o.mode,
+		Mtime:    o.mtime,
+		Via:      o.route.Via,
+	}
 	return a.remember(ctx, folders.List{Repo: options.Repo}, f, func(f *folders.Folder) error {
+		standIn := a.StandIn(options.Repo)
+		defer standIn.Close()
 		c, err := standIn.Connect(ctx, "")
 		if err != nil {
 			return err
 		}
 		if _, err := c.Exclusions(ctx, f.Path); errors.Is(err, errors.ErrUnsupported) { // an older daemon would forget them
-			return cmp.Or(err, standIn.Close())
+			return err
 		}
 		b := &env.Backend{Client: c, Online: true}
-		err = a.publishFirst(ctx, b, options, o, func(_ *live.Publisher, v live.Published) error {
+		return a.publishFirst(ctx, b, options, o, func(_ *live.Publisher, v live.Published) error {
 			f.Ref = v.Ticket
 			return a.printLiveTicket(ctx, b, v, o)
 		})
-		return cmp.Or(err, standIn.Close())
 	})
 }
 
 // rememberFollow makes the flags independent of the working folder.
 func (a *app) rememberFollow(ctx context.Context, job following, o followOptions) error {
 	repo, err := a.Made()
-	if err == nil && o.State != "" {
-		o.State, err = filepath.Abs(o.State)
-	}
-	if err == nil && o.Exec != "" {
-		o.WorkDir, err = os.Getwd()
-	}
-	if err := cmp.Or(err, checkApart(job.dir, repo)); err != nil {
+	if err != nil {
 		return err
+	}
+	if err := checkApart(job.dir, repo); err != nil {
+		return err
+	}
+	if o.State != "" {
+		if o.State, err = filepath.Abs(o.State); err != nil {
+			return err
+		}
+	}
+	if o.Exec != "" {
+		if o.WorkDir, err = os.Getwd(); err != nil {
+			return err
+		}
 	}
 	o.Only = ignore.Options{Exclude: o.Only}.Rooted(job.dir).Readings()
 	f := folders.Folder{Path: job.hook.Dir, Ref: job.ref, PortMapping: o.route.PortMapping, Follow: &o.Follow}
@@ -94,8 +92,11 @@ func checkApart(dir, repo string) error {
 		return err
 	}
 	if extract.Within(realRepo, realDir) || extract.Within(realDir, realRepo) {
-		return &control.Error{Code: control.CodeAuth, Hint: "choose another folder",
-			Message: fmt.Sprintf("follow into %s: its publisher could write to the repo %s", dir, repo)}
+		return &control.Error{
+			Code:    control.CodeAuth,
+			Hint:    "choose another folder",
+			Message: fmt.Sprintf("follow into %s: its publisher could write to the repo %s", dir, repo),
+		}
 	}
 	return nil
 }

@@ -1,8 +1,8 @@
 package files
 
 import (
-	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -22,6 +22,7 @@ import (
 	"github.com/p2pnode/p2pnode/control"
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
 	"github.com/p2pnode/p2pnode/internal/transfer/extract"
+	"github.com/p2pnode/p2pnode/node"
 )
 
 func foldersRunCommand(a *app) *cobra.Command {
@@ -46,9 +47,10 @@ type folderNodes struct {
 	*app
 	list    folders.List
 	standIn *env.StandIn // for the published ones
+	mirrors sync.Map     // the set of those that are open
 
 	mu        sync.Mutex              // guards the following field; held while a node opens, which its folders need anyway
-	followers map[string]*env.Backend // by their repos
+	followers map[string]*env.Backend // see followerNode
 }
 
 func (a *app) runFolders(ctx context.Context, metricsAddress string) error {
@@ -75,10 +77,7 @@ func (a *app) runFolders(ctx context.Context, metricsAddress string) error {
 	}
 	defer env.CollectSparingly()()
 	err = folders.Run(ctx, n.list, folders.RunOptions{Begin: begin, Folder: n.run, Warn: a.Warn, Note: a.Note})
-	for _, b := range n.followers {
-		err = cmp.Or(err, b.Close())
-	}
-	if err := cmp.Or(err, n.standIn.Close()); err != nil {
+	if err := errors.Join(err, n.close()); err != nil {
 		return err
 	}
 	return a.End()
@@ -95,19 +94,29 @@ func (n *folderNodes) run(ctx context.Context, f folders.Folder, board *live.Boa
 
 // resumeOptions returns the options that continue a remembered share, without a client.
 func (a *app) resumeOptions(repo string, f folders.Folder) live.PublishOptions {
-	flags, warn := f.Publish, about(f.Path, a.Warn)
+	flags := f.Publish
+	warn := about(f.Path, a.Warn)
 	report := &ignore.Report{Warn: func(message string) { warn("%s", message) }}
-	return live.PublishOptions{Repo: repo, Ticket: f.Ref, Warn: warn, Note: about(f.Path, a.Note),
-		Add: control.AddOptions{Name: flags.Name, InPlace: flags.InPlace,
-			Share: &control.ShareOptions{Live: f.Path, Public: flags.Public, Internet: flags.Internet}},
-		Watch: scan.Watch{Source: scan.Source{Ignore: ignore.Options{Report: report}},
-			Options: scan.Options{Private: scan.OpenPrivate(repo), Mode: flags.Mode, Mtime: flags.Mtime}}}
+	share := &control.ShareOptions{Live: f.Path, Public: flags.Public, Internet: flags.Internet}
+	return live.PublishOptions{
+		Repo:   repo,
+		Ticket: f.Ref,
+		Warn:   warn,
+		Note:   about(f.Path, a.Note),
+		Add:    control.AddOptions{Name: flags.Name, InPlace: flags.InPlace, Share: share},
+		Watch: scan.Watch{
+			Source:  scan.Source{Ignore: ignore.Options{Report: report}},
+			Options: scan.Options{Private: scan.OpenPrivate(repo), Mode: flags.Mode, Mtime: flags.Mtime},
+		},
+	}
 }
 
 func (n *folderNodes) runPublished(ctx context.Context, f folders.Folder, route env.RouteFlags, board *live.Board) (err error) {
 	o := n.resumeOptions(n.list.Repo, f)
-	o.Board, o.Reconnect = board, n.withRoutes(n.standIn.Reconnect, route)
-	if o.Client, err = n.withRoutes(n.standIn.Connect, route)(ctx, f.Ref); err != nil {
+	o.Board = board
+	o.Reconnect = n.withRoutes(n.standIn.Reconnect, route)
+	connect := n.withRoutes(n.standIn.Connect, route)
+	if o.Client, err = connect(ctx, f.Ref); err != nil {
 		return err
 	}
 	p, err := live.OpenPublisher(o)
@@ -142,7 +151,11 @@ func (n *folderNodes) runFollowed(ctx context.Context, f folders.Folder, route e
 	if err := checkApart(f.Path, n.list.Repo); err != nil {
 		return err
 	}
-	b, err := n.followerNode(ctx, job.ticket)
+	b, err := n.followerNode(ctx, f, job.ticket, board)
+	if errors.Is(err, node.ErrNoVersion) {
+		board.Update(func(s *live.Status) { s.State, s.Problem = live.Unknown, "" })
+		return nil // the runner starts it again
+	}
 	if err != nil {
 		return err
 	}
@@ -157,21 +170,52 @@ func (n *folderNodes) runFollowed(ctx context.Context, f folders.Folder, route e
 	}
 	defer follower.Mirror.Close()
 	follower.Collector = &live.Collector{Mark: n.list.State("collected-" + filepath.Base(b.Repo)), Versions: n.list.Versions}
+	follower.Neighbours = n.openMirrors
+	n.mirrors.Store(follower.Mirror, nil)
+	defer n.mirrors.Delete(follower.Mirror)
 	return follower.Run(ctx)
 }
 
-// followerNode returns the node that the followed folders of a ticket's network share. Names, whose content is public,
-// have one of their own.
-func (n *folderNodes) followerNode(ctx context.Context, t ticket.Ticket) (*env.Backend, error) {
-	repo := download.FollowerRepo(fmt.Sprint(t.Live, t.Private, t.Internet, t.Network), n.list.Repo)
+// followerNode returns the node of a followed folder. A version can name any block in its node, so only folders of the
+// same publisher share one. Any ticket can name that publisher, who must therefore have accepted it once. Names, whose
+// content is public, all share a node.
+func (n *folderNodes) followerNode(ctx context.Context, f folders.Folder, t ticket.Ticket, board *live.Board) (*env.Backend, error) {
+	shared, err := n.openNode(ctx, fmt.Sprint(t.Peer.ID, t.Private, t.Internet, t.Network), t)
+	if err != nil || !t.Live || !board.Read().Contact.IsZero() {
+		return shared, err
+	}
+	v, err := shared.Node.Newest(ctx, f.Ref)
+	if err != nil || v.Source == node.SourcePublisher {
+		return shared, err
+	}
+	return n.openNode(ctx, f.ID, t)
+}
+
+// openNode returns the node with a key, which stays open until the process ends.
+func (n *folderNodes) openNode(ctx context.Context, key string, t ticket.Ticket) (*env.Backend, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.followers[repo] == nil {
-		b, err := n.OpenApart(ctx, repo, t)
+	if n.followers[key] == nil {
+		b, err := n.OpenApart(ctx, download.FollowerRepo(key, n.list.Repo), t)
 		if err != nil {
 			return nil, err
 		}
-		n.followers[repo] = b
+		n.followers[key] = b
 	}
-	return n.followers[repo], nil
+	return n.followers[key], nil
+}
+
+func (n *folderNodes) openMirrors() (all []*extract.Mirror) {
+	for mirror := range n.mirrors.Range {
+		all = append(all, mirror.(*extract.Mirror))
+	}
+	return all
+}
+
+func (n *folderNodes) close() (err error) {
+	n.standIn.Close()
+	for _, b := range n.followers {
+		err = errors.Join(err, b.Close())
+	}
+	return err
 }

@@ -131,8 +131,16 @@ func (a *app) following(arg, dir string, o folders.Follow) (f following, err err
 	}
 	f.dir = dir
 	f.hook = live.Hook{Command: o.Exec, WorkDir: o.WorkDir, Basis: fmt.Sprintf("%q", o.Only), Output: a.Stderr}
-	f.mirror = extract.MirrorOptions{Source: path.Clean(f.ref), Basis: f.hook.Basis, NoDelete: o.NoDelete, Symlinks: o.Symlinks,
-		State: o.State, TrashMax: o.TrashMax, Nested: o.Nested, SeedExisting: o.SeedExisting}
+	f.mirror = extract.MirrorOptions{
+		Source:       path.Clean(f.ref),
+		Basis:        f.hook.Basis,
+		NoDelete:     o.NoDelete,
+		Symlinks:     o.Symlinks,
+		State:        o.State,
+		TrashMax:     o.TrashMax,
+		Nested:       o.Nested,
+		SeedExisting: o.SeedExisting,
+	}
 	if f.ticket.Live {
 		f.mirror.Source = f.ticket.Root.String()
 	}
@@ -191,9 +199,16 @@ func (a *app) openFollower(f following, n *node.Node, board *live.Board) (*live.
 	if err != nil {
 		return nil, err
 	}
-	follower := &live.Follower{Node: n, Mirror: mirror, Ref: f.ref, Hook: f.hook, Board: board, Note: about(f.dir, a.Note),
+	follower := &live.Follower{
+		Node:     n,
+		Mirror:   mirror,
+		Ref:      f.ref,
+		Hook:     f.hook,
+		Board:    board,
+		Note:     about(f.dir, a.Note),
 		OnUpdate: func(v node.Version, done extract.Result, whole bool) { a.printUpdate(f, v, done, whole) },
-		OnState:  func(v node.Version, problem string) { a.printState(f, v, problem, board.Read().Contact) }}
+		OnState:  func(v node.Version, problem string) { a.printState(f, v, problem, board.Read().Contact) },
+	}
 	if follower.Kept() != "" {
 		a.Note("earlier edits of yours are in %s", filepath.Join(cmp.Or(f.mirror.State, filepath.Join(f.dir, extract.StateName)), extract.KeptName))
 	}
@@ -222,7 +237,8 @@ func (a *app) checkNesting(ctx context.Context, dir string) error {
 }
 
 func (a *app) runFollower(ctx context.Context, dir string, once bool, f *live.Follower) error {
-	partial, printUpdate := false, f.OnUpdate
+	partial := false
+	printUpdate := f.OnUpdate
 	f.OnUpdate = func(v node.Version, done extract.Result, whole bool) {
 		partial = partial || len(done.LeftOut) > 0
 		printUpdate(v, done, whole)

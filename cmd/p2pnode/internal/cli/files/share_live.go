@@ -19,10 +19,11 @@ func (a *app) shareLive(ctx context.Context, args []string, o shareOptions) erro
 	if err != nil {
 		return err
 	}
-	standIn := a.StandIn(options.Repo)
 	if o.remember {
-		return a.rememberShare(ctx, standIn, options, o)
+		return a.rememberShare(ctx, options, o)
 	}
+	standIn := a.StandIn(options.Repo)
+	defer standIn.Close()
 	options.Reconnect = a.withRoutes(standIn.Reconnect, o.route)
 	stale := false
 	err = a.Serve(ctx, func(ctx context.Context, b *env.Backend) error {
@@ -40,9 +41,9 @@ func (a *app) shareLive(ctx context.Context, args []string, o shareOptions) erro
 		return err
 	})
 	if err == nil && stale && o.once {
-		err = env.ErrLeftOut
+		return env.ErrLeftOut
 	}
-	return cmp.Or(err, standIn.Close())
+	return err
 }
 
 // publishFirst publishes the first version of a run, and passes it on with its publisher.

@@ -34,9 +34,11 @@ func stopCommand(a *app) *cobra.Command {
 				return err
 			}
 			if st.StandIn { // it would serve again at once
-				return &control.Error{Code: control.CodeUnreachable,
+				return &control.Error{
+					Code:    control.CodeUnreachable,
 					Message: fmt.Sprintf("no daemon is running on %s; process %d serves it for its live folders", st.Repo, st.PID),
-					Hint:    "a daemon can start all the same; to free the repo, end that folders run or share --live, or its service"}
+					Hint:    "a daemon can start all the same; to free the repo, end that folders run or share --live, or its service",
+				}
 			}
 			if err := c.Stop(ctx); err != nil {
 				return err

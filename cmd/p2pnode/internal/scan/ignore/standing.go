@@ -140,7 +140,8 @@ func (s *Standing) merge(file string, lines []string, report *Report) []string {
 
 // LostByMove returns a pattern from above the root that may match less once the root has another path, or "".
 func (s *Standing) LostByMove(from, to string) string {
-	before, after := strings.Split(filepath.ToSlash(from), "/"), strings.Split(filepath.ToSlash(to), "/")
+	before := strings.Split(filepath.ToSlash(from), "/")
+	after := strings.Split(filepath.ToSlash(to), "/")
 	for _, file := range slices.Sorted(maps.Keys(s.files)) {
 		levels := min(strings.Count(file, "../"), len(before))
 		names := before[len(before)-levels:]
