@@ -71,12 +71,12 @@ type Publisher struct {
 	failedAdds int           // in a row. Only they lengthen the pause, since a refused version costs no more than a scan.
 	exclusions exclusions
 	pace       pace
-	patience   time.Duration // settleTimeMax outside tests
-	stale      int           // restless groups, since the last scan began
-	held       []string      // their paths
-	announced  bool          // an add has reached the node since it was connected, and so renewed the head of a restored repo
-	unread     []string      // the paths that the last scan could not read
-	busy       groups        // those that were restless in this attempt, or at the end of the one before
+	patience   time.Duration  // settleTimeMax outside tests
+	stale      int            // restless groups, since the last scan began
+	held       []string       // their paths
+	announced  bool           // an add has reached the node since it was connected, and so renewed the head of a restored repo
+	unread     []string       // the paths that the last scan could not read
+	busy       map[string]int // the rounds in which each group was restless, in this attempt and at the end of the one before
 	warned     map[string]bool
 }
 

@@ -2,6 +2,7 @@ package live
 
 import (
 	"context"
+	"maps"
 	"path/filepath"
 	"strings"
 	"time"
@@ -16,6 +17,8 @@ const (
 	settlePause = 250 * time.Millisecond
 	// settleTimeMax is how long a program that keeps changing further files may hold back the others.
 	settleTimeMax = 30 * time.Second
+	// roundsPerWrite is how often a single write can make a file restless: times that are too recent match no later scan.
+	roundsPerWrite = 2
 	// failedReadsMax bounds the attempts in a row that a change during a read may end.
 	failedReadsMax = 8
 )
@@ -55,7 +58,7 @@ func (p *Publisher) publishNoticed(ctx context.Context) (Published, error) {
 		if (spreads || (p.o.Once && len(restless) > 0)) && time.Since(began) < p.patience {
 			continue
 		}
-		p.busy = restless
+		maps.DeleteFunc(p.busy, func(first string, _ int) bool { return restless[first] == nil })
 		next := p.hold(now, restless)
 		if p.isPublished(next) {
 			return Published{}, nil
@@ -89,11 +92,11 @@ func (p *Publisher) groupsOf(now *scan.Node, paths []string) groups {
 // worth waiting for; a log does not.
 func (p *Publisher) noteBusy(restless groups) (isNew bool) {
 	if p.busy == nil {
-		p.busy = make(groups)
+		p.busy = make(map[string]int)
 	}
-	for first, group := range restless {
-		isNew = isNew || p.busy[first] == nil
-		p.busy[first] = group
+	for first := range restless {
+		isNew = isNew || p.busy[first] < roundsPerWrite
+		p.busy[first] = min(p.busy[first]+1, roundsPerWrite)
 	}
 	return isNew
 }

@@ -123,3 +123,18 @@ func TestARepointedLinkIsFollowed(t *testing.T) {
 	turn("repo")
 	s.wantRefusal("private key")
 }
+
+func TestAFileThatAScanMeetsAtItsWriteIsAwaited(t *testing.T) {
+	s := newSource(t, "a")
+	s.want(1, 1, 0)
+	s.write("a", "the start of a build")
+	s.write("z/first", "")
+	scans := 0
+	s.atEachScan(func() {
+		scans++
+		if scans == 2 {
+			s.write("z/last", "its end")
+		}
+	})
+	s.want(3, 3, 0)
+}
