@@ -29,7 +29,7 @@ const (
 // checkLoss refuses a version that has less than half of the files of the last one.
 func (p *Publisher) checkLoss(next *scan.Node) error {
 	loss := next.Loss(p.last)
-	if loss <= 0 || p.o.Watch.AllowDeletes || 2*loss <= p.last.Files() {
+	if loss <= 0 || p.o.Watch.AllowDeletes || 2*loss <= p.last.Weight() {
 		return nil
 	}
 	return &control.Error{Code: control.CodeAuth,
@@ -42,11 +42,11 @@ func (p *Publisher) isReleaseAsked() bool {
 	return err == nil && info.Size() == 0
 }
 
-// publishOrRelease is Publish, which accepts deletions if another process has asked for that.
+// publishOrRelease accepts deletions if another process has asked for that.
 func (p *Publisher) publishOrRelease(ctx context.Context) (Published, error) {
 	request := p.indexFile + releaseSuffix
 	if !p.isReleaseAsked() {
-		return p.Publish(ctx)
+		return p.publishNoticed(ctx)
 	}
 	p.o.Watch.AllowDeletes = true
 	v, err := p.Publish(ctx)

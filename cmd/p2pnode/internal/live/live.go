@@ -34,7 +34,8 @@ type pace struct {
 
 // measure records a scan that lasts until end is called. The process may also work on other folders meanwhile.
 func (p *pace) measure() (end func()) {
-	began, used := time.Now(), cpuTime()
+	began := time.Now()
+	used := cpuTime()
 	return func() {
 		p.took[p.scans%len(p.took)] = min(cpuTime()-used, time.Since(began))
 		p.scans++
@@ -47,9 +48,4 @@ func (p *pace) cost() time.Duration { return slices.Min(p.took[:]) }
 func (p *pace) pause() time.Duration {
 	pause := max(pollPauseMin, pollShare*p.cost())
 	return pause + max(0, pause-promptPauseMax)
-}
-
-// nextCheck fires at a multiple of pollPauseMin, so that all folders of a process share one wakeup.
-func nextCheck() <-chan time.Time {
-	return time.After(time.Until(time.Now().Truncate(pollPauseMin).Add(pollPauseMin)))
 }
