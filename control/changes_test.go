@@ -38,6 +38,16 @@ func randomOp(r *rand.Rand) string {
 	)
 }
 
+// isUnsuitable reports whether a random operation was rightly refused: it does not fit the document, or it would turn
+// an array into a list on an old version, and so erase the array's later edits.
+func isUnsuitable(err error) bool {
+	code := codeOf(err)
+	if code == control.CodeStale {
+		return strings.Contains(err.Error(), "converted between an array and a list")
+	}
+	return code == control.CodeUsage || code == control.CodeNotFound
+}
+
 // editAtRandom has two devices edit, against old versions too and through partitions. Both end at the version that it
 // returns.
 func editAtRandom(t *testing.T, ann, bob *device) string {
@@ -61,7 +71,7 @@ func editAtRandom(t *testing.T, ann, bob *device) string {
 			}
 			if err == nil {
 				made, bases[d] = made+1, append(bases[d], "", applied.Version)
-			} else if code := codeOf(err); code != control.CodeUsage && code != control.CodeNotFound {
+			} else if !isUnsuitable(err) {
 				t.Fatal(err)
 			}
 		}
