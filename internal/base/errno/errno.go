@@ -35,6 +35,7 @@ const (
 	InUse                           // another program has the file open, which matters only on Windows
 	BadDevice                       // the device cannot read or write, as at a bad sector
 	Exhausted                       // the process or the system has run out of file descriptors or memory
+	Invalid                         // the call refuses an argument
 )
 
 // Is reports whether err, or an error that it wraps, is of kind k. Winsock's numbers are beyond those
@@ -109,6 +110,9 @@ func numbersOf(k Kind) numbers {
 	case Exhausted:
 		return numbers{linux: list{24, 23, 12}, darwin: list{24, 23, 12}, other: list{syscall.EMFILE, syscall.ENFILE, syscall.ENOMEM},
 			win32: list{4, 8, 14, 1450}} // ERROR_TOO_MANY_OPEN_FILES, _NOT_ENOUGH_MEMORY, _OUTOFMEMORY, _NO_SYSTEM_RESOURCES
+	case Invalid:
+		return numbers{linux: list{22}, darwin: list{22}, other: list{syscall.EINVAL},
+			win32: list{87}} // ERROR_INVALID_PARAMETER
 	case NotFolder:
 		return numbers{linux: list{20}, darwin: list{20}, other: list{syscall.ENOTDIR},
 			win32: list{267}} // ERROR_DIRECTORY

@@ -2,16 +2,15 @@ package watch
 
 import (
 	"cmp"
-	"errors"
 	"path/filepath"
 	"strings"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/fsnotify/fsnotify"
 
+	"github.com/p2pnode/p2pnode/internal/base/errno"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
@@ -78,7 +77,7 @@ func (s *session) fail(err error) {
 // readErrors never takes mu: fsnotify may send an error while it holds the lock that Add and Remove need.
 func (s *session) readErrors() {
 	for err := range s.events.Errors {
-		if !errors.Is(err, syscall.EINVAL) { // a moved folder was deleted before its watch was removed
+		if !errno.Is(err, errno.Invalid) { // a moved folder was deleted before its watch was removed
 			s.fail(err)
 		}
 	}
@@ -179,7 +178,7 @@ func (s *session) enter(dir string) (mayDiffer bool) {
 // add watches a folder, and returns its state.
 func (s *session) add(dir string) state {
 	if err := s.events.Add(dir); err != nil {
-		if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.ENOMEM) { // the scan meets the other errors itself
+		if errno.Is(err, errno.DiskFull) || errno.Is(err, errno.Exhausted) { // the scan meets the other errors itself
 			s.fail(err)
 		}
 		return unwatched

@@ -11,10 +11,11 @@ import (
 	"errors"
 	"io/fs"
 	"os"
-	"syscall"
 	"time"
 
 	"github.com/fsnotify/fsnotify"
+
+	"github.com/p2pnode/p2pnode/internal/base/errno"
 )
 
 const (
@@ -122,9 +123,9 @@ func (t *Tree) Polling() string {
 		return "folders are watched only on Linux"
 	case errors.Is(f.err, fsnotify.ErrEventOverflow):
 		return "the queue of change events has overflowed; if that recurs, raise the sysctl fs.inotify.max_queued_events"
-	case errors.Is(f.err, syscall.ENOSPC):
+	case errno.Is(f.err, errno.DiskFull): // inotify's error for too many watches
 		return "the system has too few watches; raise the sysctl fs.inotify.max_user_watches"
-	case errors.Is(f.err, syscall.EMFILE):
+	case errno.Is(f.err, errno.Exhausted):
 		return "the system has too few watchers; raise the sysctl fs.inotify.max_user_instances"
 	}
 	return f.err.Error()
