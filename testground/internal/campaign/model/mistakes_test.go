@@ -50,7 +50,8 @@ func mistakes() []mistake {
 		{"versions-drop-the-exclusions", exclusionsStay, edit("node/internal/access/share/live.go",
 			"l.Previous = l.Head.Root\n", "l.Previous, l.Exclusions = l.Head.Root, \"\"\n")},
 		{"tickets-open-nothing", operationsSucceed, edit("node/internal/access/holders/grants.go",
-			"h.grants[p][t.scope] = struct{}{}", "delete(h.grants[p], t.scope)")},
+			"h.grants[p][t.scope] = cmp.Or(h.grants[p][t.scope], new(holder))",
+			"h.grants[p][t.scope] = cmp.Or(h.grants[p][t.scope], new(holder)); defer delete(h.grants[p], t.scope)")},
 	}
 }
 
