@@ -89,6 +89,9 @@ func (r *Replica) run(ctx context.Context) {
 		r.startTopic(d)
 	}
 	r.mu.Unlock()
+	listening := make(chan struct{})
+	docs.Go(func() { r.keeperServer.Run(ctx, listening) })
+	<-listening // a member takes a missing protocol for a refusal
 	if r.o.OnServing != nil {
 		r.o.OnServing()
 	}
@@ -99,7 +102,6 @@ func (r *Replica) run(ctx context.Context) {
 	})
 	docs.Go(func() { recoverylist.Serve(ctx, r.o.Host, r.calls, view[recoverylist.Doc]{r}.List) })
 	docs.Go(func() { r.links.Run(ctx) })
-	docs.Go(func() { r.keeperServer.Run(ctx) })
 	docs.Go(func() { r.keeperClient.Run(ctx) })
 	<-ctx.Done()
 	r.mu.Lock()

@@ -82,8 +82,8 @@ func OpenServer(ctx context.Context, o Options, p keep.Policy, docs Library, log
 	return k, ctx.Err()
 }
 
-// Run answers members and tends kept documents until ctx ends.
-func (k *Server) Run(ctx context.Context) {
+// Run answers members and tends kept documents until ctx ends. It closes listening once members can call.
+func (k *Server) Run(ctx context.Context, listening chan<- struct{}) {
 	h := k.o.Host
 	var tasks sync.WaitGroup
 	defer tasks.Wait()
@@ -96,6 +96,7 @@ func (k *Server) Run(ctx context.Context) {
 		}
 	})
 	defer h.RemoveStreamHandler(keep.Protocol)
+	close(listening)
 	defer onArrival(h, k.noteArrival)()
 	tasks.Go(func() { k.tendAll(ctx, &tasks) })
 	for s := range notify.Each(ctx, streams) {
