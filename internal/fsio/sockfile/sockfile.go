@@ -96,7 +96,7 @@ func sparePath(folder string) (string, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return "", err
 	}
-	if err := checkPrivate(dir); err != nil { // somebody else may have made it first
+	if err := checkPrivate(dir); err != nil { // another user may have created it first
 		return "", err
 	}
 	sum := sha256.Sum256([]byte(folder))

@@ -40,7 +40,7 @@ const (
 // ErrUnknown means that a path is no remembered folder.
 var ErrUnknown = errors.New("it is not a remembered folder")
 
-// A List holds the remembered folders of a repo. Any number of processes may use it, whoever has the repo open.
+// A List holds the remembered folders of a repo. Any number of processes may use it without the repo lock.
 type List struct{ Repo string }
 
 // State returns the path of a derived file of the list.
