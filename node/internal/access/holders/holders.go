@@ -9,7 +9,8 @@
 // Read grants.go first, which has the rule for serving, and then reader.go, which fetches. A [Reader] runs one exchange
 // session per ticket, called a lane (lane.go), so that only proven peers see a private CID. Holders find each other by
 // provider records under a rendezvous key that reveals nothing to other peers (find.go, rendezvous.go). A fetch outlasts the
-// loss of its sources (wait.go, reconnect.go), but not the end of its ticket (withdrawal.go).
+// loss of its sources (wait.go, reconnect.go), but not the end of its ticket (withdrawal.go). A read for a stranger takes
+// from holders only the blocks that they call public (public.go, vouch.go).
 //
 // A valid ticket is one that has neither expired nor been withdrawn. A live ticket is one whose content has versions; its
 // holders pass on the signed head of the newest version (head.go, follow.go), and tell the issuer which one they have
@@ -33,6 +34,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
+	"golang.org/x/sync/semaphore"
 
 	"github.com/p2pnode/p2pnode/blockstore"
 	"github.com/p2pnode/p2pnode/exchange"
@@ -76,6 +78,8 @@ type Holders struct {
 	proofs   *reqresp.Protocol
 	heads    *reqresp.Protocol
 	receipts *reqresp.Protocol
+	vouches  *reqresp.Protocol
+	vouching *semaphore.Weighted // the running requests of vouches
 	began    time.Time
 	salt     string        // of decoys
 	meetings chan struct{} // a token for each running rendezvous
@@ -102,6 +106,9 @@ func Open(ctx context.Context, o Options) (*Holders, error) {
 	h.heads = &reqresp.Protocol{Life: o.Life, RequestSize: headRequestSize, AnswerSize: headAnswerSize,
 		Timeout: headWait + proofTime, AnswersPerPeerMax: receivedMax}
 	h.receipts = &reqresp.Protocol{Life: o.Life, RequestSize: receiptSize, AnswerSize: 1, Timeout: proofTime, AnswersPerPeerMax: receivedMax}
+	h.vouches = &reqresp.Protocol{Life: o.Life, RequestSize: vouchBatch * paddedCIDSize, AnswerSize: vouchBatch,
+		Timeout: proofTime, AnswersPerPeerMax: 2 * vouchesMax} // cancelled requests count until their resets arrive
+	h.vouching = semaphore.NewWeighted(vouchesMax)
 	if err := h.loadReceived(ctx); err != nil {
 		return nil, err
 	}
@@ -116,7 +123,9 @@ func (h *Holders) Attach(net Network) (detach func()) {
 	net.Host.SetStreamHandler(protocolID, h.proofs.Handler(h.respond))
 	net.Host.SetStreamHandler(headProtocolID, h.heads.Handler(h.respondHead))
 	net.Host.SetStreamHandler(receiptProtocolID, h.receipts.Handler(h.respondReceipt))
+	net.Host.SetStreamHandler(vouchProtocolID, h.vouches.Handler(h.respondVouch))
 	return func() {
+		net.Host.RemoveStreamHandler(vouchProtocolID)
 		net.Host.RemoveStreamHandler(receiptProtocolID)
 		net.Host.RemoveStreamHandler(headProtocolID)
 		net.Host.RemoveStreamHandler(protocolID)

@@ -36,30 +36,38 @@ func (r *Reader) publicName(ctx context.Context, c cid.Cid) cid.Cid {
 }
 
 // avoidHolders keeps a stranger's read from the holders of tickets whose DAGs are not known in full. They would
-// serve this node a private block that has no label here yet, and the stranger would get it.
+// serve this node a private block that has no label here yet, and the stranger would get it. Their public blocks come
+// through a vouchedFetch.
 func (r *Reader) avoidHolders(ctx context.Context, first cid.Cid) {
-	unknown := func(t *heldTicket) bool {
-		return t.Proof && !t.issued && t.ended() == nil && (t.Live || !t.dag.whole.Load())
-	}
 	tickets := lookup(r.h, keyring.received)
 	for _, t := range tickets {
-		if unknown(t) && !t.Live { // whose holders may always have a later version
+		if mayHaveUnknownBlocks(t) && !t.Live { // whose holders may always have a later version
 			r.h.walkDAG(ctx, t)
 		}
 	}
-	if !slices.ContainsFunc(tickets, unknown) {
+	if !slices.ContainsFunc(tickets, mayHaveUnknownBlocks) {
 		return
 	}
-	r.open.Restrict(func(p peer.ID) bool { return !r.h.isOutsider(p) && !r.h.hasProven(p, unknown) })
+	r.open.Restrict(func(p peer.ID) bool { return !r.h.isOutsider(p) && !r.h.hasProven(p, mayHaveUnknownBlocks) })
+	r.vouched = newVouchedFetch(r)
 	if key, unlisted := r.h.Unlisted(first); unlisted {
 		first = key
 	}
 	r.open.SearchBy(first) // a restricted session has no other search
 }
 
+// mayHaveUnknownBlocks reports whether a ticket's holders may serve this node private blocks that it has not heard of.
+func mayHaveUnknownBlocks(t *heldTicket) bool {
+	return t.Proof && !t.issued && t.ended() == nil && (t.Live || !t.dag.whole.Load())
+}
+
 func (r *Reader) getPublic(ctx context.Context, c cid.Cid) (block.Block, error) {
 	name := r.publicName(ctx, c)
-	b, err := r.open.Get(ctx, name)
+	get := r.open.Get
+	if r.vouched != nil {
+		get = r.vouched.get
+	}
+	b, err := get(ctx, name)
 	if err == nil && (name != c || r.h.o.Labels.Private(ctx, c)) { // it has come by a ticket meanwhile
 		return block.Block{}, &block.NotFoundError{Cid: c}
 	}

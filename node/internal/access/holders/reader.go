@@ -31,6 +31,7 @@ type Reader struct {
 	open      *lane // for public blocks, and those of legacy tickets
 	public    bool  // it reads for a stranger
 	avoidOnce sync.Once
+	vouched   *vouchedFetch           // set by avoidOnce, if there are holders to avoid
 	repairs   atomic.Bool             // see Repair
 	first     atomic.Pointer[cid.Cid] // see Begin
 
@@ -284,6 +285,9 @@ func (r *Reader) Prefetch(ctx context.Context, cids ...cid.Cid) {
 	}
 	for l, cids := range byLane {
 		l.Prefetch(ctx, cids...)
+		if r.vouched != nil {
+			r.vouched.prefetch(ctx, cids)
+		}
 	}
 }
 

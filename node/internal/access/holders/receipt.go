@@ -28,8 +28,9 @@ const receiptProtocolID = "/p2pnode/receipt/1"
 
 const (
 	receiptRootOffset = 16 + 8
-	// receiptSize has room for a CID with a hash of 512 bits.
-	receiptSize = receiptRootOffset + 72
+	receiptSize       = receiptRootOffset + paddedCIDSize
+	// paddedCIDSize has room for a CID with a hash of 512 bits.
+	paddedCIDSize = 72
 )
 
 // A Receipt names the version that a follower has in full. It is the follower's own claim, and decides nothing.

@@ -17,6 +17,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore"
+	"github.com/p2pnode/p2pnode/internal/adapter"
 	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/node"
 )
@@ -53,6 +54,45 @@ func followHead(w *world) func() request {
 			return errors.Join(late, err)
 		}
 	})(w)
+}
+
+// sendReceipt waits until the publisher knows that its follower has the new version.
+func sendReceipt(w *world) func() request {
+	prepare := followHead(w)
+	var share node.Share
+	confirmed := func() bool {
+		list := adapter.Of(w.server.Node).Followers(share.Cid)
+		return len(list) == 1 && list[0].Cid == share.Version
+	}
+	return func() request {
+		follow := prepare()
+		return func(ctx context.Context) error {
+			if err := follow(ctx); err != nil {
+				return err
+			}
+			for s, err := range w.server.Shares(ctx) {
+				if err != nil {
+					return err
+				}
+				share = s
+			}
+			return until(ctx, "receipt", confirmed)
+		}
+	}
+}
+
+// readForStranger has a follower fetch a public block of its publisher, as its public gateway would.
+func readForStranger(w *world) func() request {
+	followHead(w)
+	return func() request {
+		c := w.server.add(10e3, node.AddOptions{})
+		return func(ctx context.Context) error {
+			ctx, cancel := context.WithCancel(ctx)
+			defer cancel()
+			_, err := w.client.Public().Session(ctx).Get(ctx, c)
+			return err
+		}
+	}
 }
 
 // internedStore keeps the bytes of a block in memory once for all followers.

@@ -51,6 +51,8 @@ var rows = []row{
 	{name: "swarm", prefixes: []string{"/p2pnode/swarm/"}, begin: each(fetchFile), lead: 10 * latency},
 	{name: "ticket", prefixes: []string{"/p2pnode/ticket/"}, begin: each(fetchTicket)},
 	{name: "head", prefixes: []string{"/p2pnode/head/"}, begin: followHead},
+	{name: "receipt", prefixes: []string{"/p2pnode/receipt/"}, begin: sendReceipt},
+	{name: "vouch", prefixes: []string{"/p2pnode/vouch/"}, begin: readForStranger},
 	{name: "web", prefixes: []string{"/p2pnode/web/"}, begin: hostLink},
 	{name: "web block", prefixes: []string{"/p2pnode/web-block/"}, begin: visitCachedLink},
 	{name: "web visits", prefixes: []string{"/p2pnode/web-visits/"}, begin: reportVisit},
@@ -73,9 +75,8 @@ var rows = []row{
 // exempt are the protocols that need no row.
 var exempt = row{prefixes: []string{
 	"/ipfs/id/", "/ipfs/ping/", "/libp2p/autonat/", "/libp2p/circuit/", "/libp2p/dcutr", // they make the connections
-	"/p2pnode/member/",  // a label, which carries nothing
-	"/p2pnode/trace/",   // each receipt has a stream of its own, and may be lost
-	"/p2pnode/receipt/", // decides nothing, has a stream of its own, and is sent again after a failure
+	"/p2pnode/member/", // a label, which carries nothing
+	"/p2pnode/trace/",  // each receipt has a stream of its own, and may be lost
 }}
 
 func TestEveryProtocolHasARow(t *testing.T) {
