@@ -89,6 +89,7 @@ func (r *Replica) run(ctx context.Context) {
 		r.startTopic(d)
 	}
 	r.mu.Unlock()
+	stopRecovery := recoverylist.Serve(ctx, r.o.Host, r.calls, view[recoverylist.Doc]{r}.List)
 	listening := make(chan struct{})
 	docs.Go(func() { r.keeperServer.Run(ctx, listening) })
 	<-listening // a member takes a missing protocol for a refusal
@@ -100,10 +101,10 @@ func (r *Replica) run(ctx context.Context) {
 		r.resumeLoaded(ctx)
 		r.mesh.ReadUnread(ctx)
 	})
-	docs.Go(func() { recoverylist.Serve(ctx, r.o.Host, r.calls, view[recoverylist.Doc]{r}.List) })
 	docs.Go(func() { r.links.Run(ctx) })
 	docs.Go(func() { r.keeperClient.Run(ctx) })
 	<-ctx.Done()
+	stopRecovery()
 	r.mu.Lock()
 	r.start = nil
 	r.mu.Unlock()

@@ -76,8 +76,8 @@ type server struct {
 	keys map[commit.ID]commit.Author
 }
 
-// Serve answers requests about docs, each as one of calls, until ctx ends.
-func Serve(ctx context.Context, h host.Host, calls *lifetime.Lifetime, docs func() []Doc) {
+// Serve answers requests about docs, each as one of calls, until stop is called. ctx ends the answers.
+func Serve(ctx context.Context, h host.Host, calls *lifetime.Lifetime, docs func() []Doc) (stop func()) {
 	x := &server{docs: docs, turn: lock.New()}
 	h.SetStreamHandler(recoveryProtocol, func(s network.Stream) {
 		ctx, admitted, err := calls.Admit(ctx)
@@ -89,8 +89,7 @@ func Serve(ctx context.Context, h host.Host, calls *lifetime.Lifetime, docs func
 			_ = s.Reset() // it fails only if the peer has reset the stream already
 		}
 	})
-	<-ctx.Done()
-	h.RemoveStreamHandler(recoveryProtocol)
+	return func() { h.RemoveStreamHandler(recoveryProtocol) }
 }
 
 func (x *server) serve(ctx context.Context, s network.Stream) error {
