@@ -23,10 +23,23 @@ var (
 // TestIntentAcrossVersions has two or three devices edit one value apart, each with a type of its own, which an upgrade
 // sometimes replaces. In the end every type must read what their intents allow: see intent_rules_test.go.
 func TestIntentAcrossVersions(t *testing.T) {
+	playHistories(t, *historyFirst, *historyCount)
+}
+
+// TestPastHistories repeats the seeds that have found a fault.
+func TestPastHistories(t *testing.T) {
+	for name, seed := range map[string]uint64{
+		"the winning plain edit keeps a deleted letter": 8032,
+	} {
+		t.Run(name, func(t *testing.T) { playHistories(t, seed, 1) })
+	}
+}
+
+func playHistories(t *testing.T, first, count uint64) {
 	all, sum := families(), &tally{Waived: make(map[waiver]int)}
 	old := startRelease(t)
 	defer debug.SetGCPercent(debug.SetGCPercent(1000)) // the heap is tiny, and would be collected all the time
-	for seed := *historyFirst; seed < *historyFirst+*historyCount; seed++ {
+	for seed := first; seed < first+count; seed++ {
 		cryptotest.SetGlobalRandom(t, seed)
 		h := &history{tally: sum, source: rand.NewPCG(seed, 1), seed: seed, release: old, layouts: make(map[string]bool)}
 		h.rng = rand.New(h.source)

@@ -1,6 +1,7 @@
 package repair
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"unicode/utf8"
@@ -37,11 +38,15 @@ func (c *correction) plainEdits() []*changeset {
 	})
 }
 
-// finalContent returns the content that a conversion would have written after the plain edits of a version.
-func (c *correction) finalContent(m *changeset, edits []*changeset, version []int) effect {
-	final := c.best(slices.DeleteFunc(slices.Clone(edits), func(s *changeset) bool {
+// finalEdit returns the plain edit that wins in a version, or nil.
+func (c *correction) finalEdit(edits []*changeset, version []int) *changeset {
+	return c.best(slices.DeleteFunc(slices.Clone(edits), func(s *changeset) bool {
 		return !c.Graph.Contains(version, s.first()) || c.IsVoid(version, s.first())
 	}))
+}
+
+// contentAfter returns the content that a conversion would have written after a plain edit, which may be nil.
+func (c *correction) contentAfter(m, final *changeset) effect {
 	if final != nil && !c.saw(m.first(), final) {
 		if content, ok := contentOf(final.on(beside(c.path, commit.Register)).value, c.target.Kind); ok {
 			return content
@@ -56,47 +61,77 @@ func (c *correction) carry() {
 	if len(edits) == 0 {
 		return
 	}
-	wanted := c.finalContent(c.own, edits, c.Tips)
+	final := c.finalEdit(edits, c.Tips)
+	wanted := c.contentAfter(c.own, final)
 	switch c.target.Kind {
 	case commit.Counter:
 		if slices.ContainsFunc(c.target.Dots, c.isOwn) {
 			c.settle(wanted.added, append(c.repairs(CarryMark, c.own), c.own))
 		}
 	case commit.Text:
-		if base, ok := c.baseOf(c.own); ok && slices.ContainsFunc(c.target.Made, c.isOwn) {
-			c.rewrite(base, wanted.text())
+		if all, ok := c.replayCarries(c.own); ok && slices.ContainsFunc(c.target.Made, c.isOwn) {
+			c.rewrite(c.comparedWith(final, all, c.Tips), wanted.text())
 		}
 	}
 }
 
-// baseOf returns the code points of a migration's copy of a text after its carries, without other edits. It repeats
-// each carry's comparison, since the text does not keep the order of new elements and deleted ones. ok is false if a
-// carry has done something else, as when two were concurrent.
-func (c *correction) baseOf(m *changeset) (base []element, ok bool) {
-	base = c.elementsOf(m)
+// baseOf returns the code points of a migration's copy of a text after its carries, without other edits.
+func (c *correction) baseOf(m *changeset) []element {
+	all, _ := c.replayCarries(m)
+	return withoutDropped(all)
+}
+
+func withoutDropped(all []element) []element {
+	return slices.DeleteFunc(slices.Clone(all), func(e element) bool { return e.droppedBy != nil })
+}
+
+// comparedWith returns the code points that a carry compares with the value of a plain edit. If that edit beats a
+// concurrent one, it brings back the code points that the loser has dropped. Those that a user has deleted too stay in
+// the comparison, so that the carry does not insert them as new.
+func (c *correction) comparedWith(final *changeset, all []element, version []int) []element {
+	isEdit := func(n int) bool { return c.MarkOf(n) == "" && c.Graph.Contains(version, n) }
+	return slices.DeleteFunc(slices.Clone(all), func(e element) bool {
+		if e.droppedBy == nil {
+			return false
+		}
+		return final == nil || c.saw(final.first(), e.droppedBy) || !slices.ContainsFunc(e.Deleted, isEdit)
+	})
+}
+
+// replayCarries is baseOf with the code points that the last carry has dropped. It repeats each carry's comparison,
+// since the text does not keep the order of new elements and deleted ones. ok is false if a carry has done something
+// else, as when two were concurrent.
+func (c *correction) replayCarries(m *changeset) (all []element, ok bool) {
+	all = c.elementsOf(m)
 	edits := c.plainEdits()
 	for _, carry := range c.repairs(CarryMark, m) {
 		var next []element
-		old := base
+		version := carry.commits[:1]
+		final := c.finalEdit(edits, version)
+		old := c.comparedWith(final, all, version)
 		added := c.elementsOf(carry)
-		wanted := c.finalContent(m, edits, carry.commits[:1]).text()
+		wanted := c.contentAfter(m, final).text()
 		for _, r := range RunsBetween(dataOf(old), wanted) {
 			from := &added
 			if r.Was {
 				from = &old
 			}
 			n := min(r.N, len(*from))
-			if r.Is {
-				next = append(next, (*from)[:n]...)
+			for _, e := range (*from)[:n] {
+				e.droppedBy = nil
+				if !r.Is {
+					e.droppedBy = cmp.Or(final, carry)
+				}
+				next = append(next, e)
 			}
 			*from = (*from)[n:]
 		}
-		if len(added) > 0 || dataOf(next) != wanted {
-			return base, false
+		if len(added) > 0 || dataOf(withoutDropped(next)) != wanted {
+			return all, false
 		}
-		base = next
+		all = next
 	}
-	return base, true
+	return all, true
 }
 
 // rewrite edits some code points of the text so that they spell another string. The edits of them stay.

@@ -60,9 +60,10 @@ func (c *correction) passages(wanted func(n int) bool) (list []passage) {
 // An element is a code point or value that a changeset has inserted. It may be deleted.
 type element struct {
 	*stretch
-	offset    int    // in the stretch
-	data      string // as in an operation
-	insertion int    // its index in effect.inserted
+	offset    int        // in the stretch
+	data      string     // as in an operation
+	insertion int        // its index in effect.inserted
+	droppedBy *changeset // the plain edit for which a carry has removed it, or nil
 }
 
 // elementsOf returns the elements that a changeset has inserted, in the order of the text or list. It returns none if
@@ -117,8 +118,8 @@ type twin struct{ mine, theirs element }
 
 // twins pairs the code points of the migration's copy with those of a rival's.
 func (c *correction) twins(rival *changeset) (list []twin) {
-	mine, _ := c.baseOf(c.own)
-	theirs, _ := c.baseOf(rival)
+	mine := c.baseOf(c.own)
+	theirs := c.baseOf(rival)
 	for _, r := range RunsBetween(dataOf(mine), dataOf(theirs)) {
 		for i := 0; i < r.N && r.Was && r.Is; i++ {
 			list = append(list, twin{mine[i], theirs[i]})

@@ -91,8 +91,8 @@ func (c *correction) mergeCopies(winner *changeset) bool {
 	if mine.start < theirs.end && theirs.start < mine.end {
 		return false
 	}
-	old, _ := c.baseOf(c.own)
-	theirOld, _ := c.baseOf(winner)
+	old := c.baseOf(c.own)
+	theirOld := c.baseOf(winner)
 	edits := editsOf(old, mine)
 	theirEdits := editsOf(theirOld, theirs)
 	if dataOf(old) != dataOf(theirOld) {
