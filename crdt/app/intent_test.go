@@ -30,6 +30,7 @@ func TestIntentAcrossVersions(t *testing.T) {
 func TestPastHistories(t *testing.T) {
 	for name, seed := range map[string]uint64{
 		"the winning plain edit keeps a deleted letter": 8032,
+		"a deletion crosses the move of its letter":     70486,
 	} {
 		t.Run(name, func(t *testing.T) { playHistories(t, seed, 1) })
 	}
@@ -185,7 +186,8 @@ func (h *history) edit(d *versioned) {
 
 func (e editing) intend(in intent) {
 	in.number, in.seen = e.clock, e.device.seen
-	if e.intents = append(e.intents, &in); len(e.story) < 100 {
+	e.intents = append(e.intents, &in)
+	if e.clock > 1 || len(e.story) < 20 { // the first edit may insert thousands
 		e.note(e.device, "%v", &in)
 	}
 }
@@ -219,7 +221,8 @@ func (h *history) furnish(d *versioned) {
 	h.edit(d)
 	_, root, _ := d.read(docOf(d.holder))
 	flat := root.Get("V").Flat()
-	if flat.Type() == docvalue.Array && flat.Len() > 0 && h.keys != nil == (flat.Len() == len(h.keys)) && h.rng.IntN(3) == 0 {
+	isPacked := root.Get("V").Type() == docvalue.Array // by its length
+	if flat.Type() == docvalue.Array && flat.Len() > 0 && h.keys != nil == (flat.Len() == len(h.keys)) && h.rng.IntN(3) == 0 && !isPacked {
 		d.transact(func(tx *crdt.Tx) error { tx.List("V").Insert(0, flat.Values()...); return nil })
 		h.note(d, "packs it")
 	}

@@ -80,7 +80,36 @@ func (c *correction) repeatDeletions(winner *changeset) {
 			deleted = append(deleted, t.theirs)
 		}
 	}
+	for _, t := range c.moved() {
+		if slices.ContainsFunc(t.mine.Deleted, func(n int) bool { return c.MarkOf(n) == "" }) {
+			deleted = append(deleted, t.theirs)
+		}
+	}
+	slices.SortStableFunc(deleted, func(a, b element) int { return a.start() - b.start() })
 	c.newSplicer().delete(deleted)
+}
+
+// moved pairs the code points that users had typed into the withdrawn copy with their copies in the winner's.
+func (c *correction) moved() (list []twin) {
+	for _, withdrawal := range c.repairs(correctionMark, c.own) {
+		var typed []element
+		for i, s := range c.outline() {
+			if !slices.ContainsFunc(s.Deleted, withdrawal.has) || c.MarkOf(s.Inserted) != "" {
+				continue
+			}
+			for offset := range s.N {
+				typed = append(typed, element{stretch: &c.stretches[i], offset: offset})
+			}
+		}
+		copies := c.elementsOf(withdrawal)
+		if len(copies) != len(typed) { // it has done more than move them
+			continue
+		}
+		for i := range typed {
+			list = append(list, twin{typed[i], copies[i]})
+		}
+	}
+	return list
 }
 
 // mergeCopies carries the edits of the migration's copy of a text over to the winner's, and deletes it. It reports
