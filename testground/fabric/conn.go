@@ -1,8 +1,10 @@
 package fabric
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"io"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -197,6 +199,9 @@ func (c *conn) OpenStream(ctx context.Context) (network.MuxedStream, error) {
 		return nil, c.ended
 	}
 	s := c.newStream(c.next)
+	if tap := c.remote.nic.tap; tap != nil {
+		s.tap = io.MultiWriter(cmp.Or(s.tap, io.Discard), tap())
+	}
 	c.next += 2
 	c.push(frame{kind: frameOpen, stream: s.id})
 	return s, nil

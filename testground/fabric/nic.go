@@ -2,6 +2,7 @@ package fabric
 
 import (
 	"fmt"
+	"io"
 	"math"
 	"net/netip"
 	"time"
@@ -77,6 +78,14 @@ type NIC struct {
 	sending   bool
 	downFree  time.Time
 	traffic   Traffic
+	tap       func() io.Writer // see TapInbound
+}
+
+// TapInbound is like Options.Tap, for the openers' ends of the streams that other peers open to this one.
+func (n *NIC) TapInbound(tap func() io.Writer) {
+	n.f.mu.Lock()
+	defer n.f.mu.Unlock()
+	n.tap = tap
 }
 
 // NIC returns the network interface of an address, made when it is asked for

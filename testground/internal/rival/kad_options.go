@@ -14,9 +14,10 @@ import (
 
 // KadOptions select among kad-dht's own features. The zero value is a server with its defaults.
 type KadOptions struct {
-	Diverse bool        // the IP diversity filter, at Amino's limits
-	Client  bool        // it answers no requests, as behind NAT
-	State   ds.Batching // keeps its records and routing table across restarts; nil keeps nothing
+	Diverse    bool        // the IP diversity filter, at Amino's limits
+	Client     bool        // it answers no requests, as behind NAT
+	Optimistic bool        // it provides as Kubo's add does
+	State      ds.Batching // keeps its records and routing table across restarts; nil keeps nothing
 }
 
 // Open seats a DHT that joins by its bootstrap peers and its State, not by the seat's Table.
@@ -32,6 +33,9 @@ func (o KadOptions) Open(ctx context.Context, s sim.Seat) (sim.Guest, error) {
 	}
 	if o.Client {
 		opts = append(opts, kad.Mode(kad.ModeClient))
+	}
+	if o.Optimistic {
+		opts = append(opts, kad.EnableOptimisticProvide())
 	}
 	if o.State != nil {
 		opts = append(opts, kad.Datastore(o.State))

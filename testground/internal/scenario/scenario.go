@@ -77,7 +77,7 @@ var (
 // All lists the scenarios.
 func All() []Scenario {
 	return []Scenario{
-		bootstrap, churn, editors, fetchDAG, flashCrowd, flood, freeRide, gossip, idle, joiners, liars, mixedFaults, nat, pairs, partition, region, restart, slow,
+		bootstrap, churn, editors, fetchDAG, flashCrowd, flood, freeRide, gossip, idle, internet, joiners, liars, mixedFaults, nat, pairs, partition, region, restart, slow,
 		censor, comebackExchange, comebackGossip, crowdOut, garbage, muteMesh, sybil,
 	}
 }

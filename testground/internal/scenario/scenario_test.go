@@ -15,6 +15,7 @@ import (
 var fewAttackers = map[string]map[string]string{
 	"censor": {"attackers": "8", "bits": "5"}, "crowd-out": {"attackers": "20", "back": "2m"}, "mute-mesh": {"ratio": "1", "messages": "10"},
 	"comeback-exchange": {"ratio": "1", "size": "1000000"}, "comeback-gossip": {"ratio": "1", "duration": "5s"},
+	"internet": {"age": "1m", "servers": "100", "owners": "1"},
 }
 
 // TestSmall runs every scenario with few peers.

@@ -39,11 +39,13 @@ type sybilRun struct {
 	gates       []*sim.Peer // the honest bootstrap peers
 	bootstrap   []*sim.Peer // those and the hostile ones
 	natted      map[*sim.Peer]bool
+	load        dhtLoad
 	sentEarlier atomic.Int64 // DHT messages that restarts have taken off the peers' counters
 }
 
 func runSybil(ctx context.Context, r *Run) (err error) {
 	s := &sybilRun{Run: r, sybilSettings: readSybilSettings(r), natted: make(map[*sim.Peer]bool)}
+	s.load.requests = make(map[*sim.Peer]map[string]int)
 	if err := cmp.Or(r.Check(), s.checkTogether(r)); err != nil {
 		return err
 	}
@@ -186,6 +188,7 @@ func (s *sybilRun) provideAndFind(ctx context.Context, g *goals) error {
 	})
 	r.perCall("find", before, finds*len(peers))
 	r.Measure.Add("dht_messages_per_peer", r.Net.Age(), -1, float64(r.sent(isDHT).Writes+s.sentEarlier.Load())/float64(len(peers)))
+	s.measureLoad(provided)
 	r.Logf("%d of %d lookups find the provider", found.Load(), finds*len(peers))
 	r.Measure.Add("ceiling_share", r.Net.Age(), -1, share(int(findable.Load()), finds*len(peers)))
 	g.atLeast("found_share", share(int(found.Load()), finds*len(peers)), foundMin)

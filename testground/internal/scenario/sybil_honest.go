@@ -72,6 +72,7 @@ func (s *sybilRun) startHonest(ctx context.Context, p *sim.Peer) error {
 	if !s.natted[p] {
 		s.botnet.expect(p, slices.Contains(s.gates, p))
 	}
+	defer s.load.watch(p)
 	if s.isKad() {
 		return p.StartGuest(ctx, rival.KadOptions{Diverse: s.client == kadDiverse, Client: s.natted[p], State: p.State()}.Open)
 	}

@@ -16,6 +16,9 @@ import (
 	"github.com/libp2p/go-libp2p/core/protocol"
 	"github.com/libp2p/go-libp2p/p2p/net/connmgr"
 	ma "github.com/multiformats/go-multiaddr"
+
+	"github.com/p2pnode/p2pnode/testground/fabric"
+	"github.com/p2pnode/p2pnode/testground/internal/publicnet"
 )
 
 // Guest is software other than a node that runs as a peer: under its identity, at its
@@ -72,8 +75,11 @@ func (p *Peer) StartGuest(ctx context.Context, open func(context.Context, Seat) 
 	p.nic = p.net.fabric.NIC(p.addr, p.o.Line)
 	p.traffic = new(Traffic)
 	s := Seat{
-		Options: append(p.hostOptions(), noLimits, libp2p.ListenAddrStrings(p.listen())), Key: p.key, At: p.addr, Listen: p.listen(),
+		Options: append(p.hostOptions(), noLimits, libp2p.ListenAddrStrings(p.listenAddrs()...)), Key: p.key, At: p.addr, Listen: p.listen(),
 		DHT: "/p2pnode/" + networkName, Bootstrap: infos(p.o.Bootstrap), Table: infos(p.o.Table),
+	}
+	if p.access != nil {
+		s.DHT, s.Bootstrap = publicnet.Prefix, p.access.Bootstrap()
 	}
 	var g Guest
 	var err error
@@ -87,6 +93,9 @@ func (p *Peer) StartGuest(ctx context.Context, open func(context.Context, Seat) 
 
 // hostOptions are those that make a libp2p host the peer's.
 func (p *Peer) hostOptions() []libp2p.Option {
+	if p.access != nil {
+		return []libp2p.Option{p.access.Option(p.nic.(*fabric.NIC)), libp2p.Identity(p.key), libp2p.BandwidthReporter(p.traffic), p.connections}
+	}
 	return []libp2p.Option{
 		p.nic.Transport(), libp2p.Identity(p.key),
 		libp2p.BandwidthReporter(p.traffic),

@@ -22,6 +22,7 @@ import (
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/testground/fabric"
 	"github.com/p2pnode/p2pnode/testground/internal/det"
+	"github.com/p2pnode/p2pnode/testground/internal/publicnet"
 )
 
 const (
@@ -73,6 +74,7 @@ type Peer struct {
 	state   ds.Batching
 	traffic *Traffic
 	change  func(*node.Options)
+	access  *publicnet.Access // nil without JoinInternet
 }
 
 // Add makes a peer that does not run yet.
@@ -161,16 +163,22 @@ func (p *Peer) Start(ctx context.Context) error {
 	p.nic = p.net.fabric.NIC(p.addr, p.o.Line)
 	p.traffic = new(Traffic)
 	o := node.Options{
-		Network: networkName, Listen: []string{p.listen()}, NoMDNS: true, NoNATTraversal: true, NoSwarm: p.o.NoSwarm,
+		Network: networkName, Listen: p.listenAddrs(), NoMDNS: true, NoNATTraversal: p.access == nil, NoSwarm: p.o.NoSwarm,
 		Store: p.store, State: p.state,
 		Logger: p.net.config.Logger.With("peer", p.number),
 		Libp2p: p.hostOptions(),
+	}
+	if p.access != nil { // strangers on the internet do not know each other
+		p.o.Bootstrap, p.o.Table = nil, nil
 	}
 	for _, b := range p.o.Bootstrap {
 		o.Bootstrap = append(o.Bootstrap, b.Addr())
 	}
 	if p.change != nil {
 		p.change(&o)
+	}
+	if p.access != nil {
+		p.useInternet(&o)
 	}
 	var n *node.Node
 	var err error

@@ -24,6 +24,7 @@ import (
 	"time"
 
 	"github.com/p2pnode/p2pnode/testground/fabric"
+	"github.com/p2pnode/p2pnode/testground/internal/publicnet"
 	"github.com/p2pnode/p2pnode/testground/internal/wiretap"
 )
 
@@ -62,6 +63,8 @@ type Network struct {
 	rng    *rand.Rand
 	began  time.Time
 
+	internet *publicnet.Network // nil without OpenInternet
+
 	mu     sync.Mutex // guards the following
 	peers  []*Peer
 	byAddr map[netip.Addr]*Peer
@@ -89,9 +92,17 @@ func (n *Network) latency(a, b netip.Addr) time.Duration {
 		n.config.Pulse()
 	}
 	n.mu.Lock()
-	p, q := n.byAddr[a], n.byAddr[b]
+	p, q := n.peerAt(a), n.peerAt(b)
 	n.mu.Unlock()
 	return n.config.Latency(p, q)
+}
+
+// peerAt returns the peer at an address. For a server of the public network it returns a stand-in with only a region.
+func (n *Network) peerAt(a netip.Addr) *Peer {
+	if p := n.byAddr[a]; p != nil || n.internet == nil {
+		return p
+	}
+	return &Peer{region: int(a.As4()[1])}
 }
 
 // SetLatency says how long packets take from now on; see Config. It is called before the
@@ -149,6 +160,9 @@ func Each(ctx context.Context, peers []*Peer, f func(context.Context, *Peer) err
 // Close stops all peers, then the network.
 func (n *Network) Close() error {
 	err := Each(context.Background(), n.Up(), func(_ context.Context, p *Peer) error { return p.Stop() })
+	if n.internet != nil {
+		n.internet.Close()
+	}
 	n.fabric.Close()
 	return err
 }
