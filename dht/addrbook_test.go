@@ -2,6 +2,7 @@ package dht_test
 
 import (
 	"fmt"
+	"net/netip"
 	"slices"
 	"sync/atomic"
 	"testing"
@@ -135,8 +136,9 @@ func TestVanishedServersLeaveTheAnswers(t *testing.T) {
 	})
 }
 
-// An established node spares its bootstrap peer, until the other servers begin to hide some peers.
-func TestCrossChecksFollowSuspicion(t *testing.T) {
+// An established node spares its bootstrap peer, until the other servers begin to hide some peers. Even then
+// that peer sees few keys.
+func TestAnchorsFollowSuspicion(t *testing.T) {
 	inLab(t, func(t *testing.T, l *lab) {
 		var all []*standIn
 		infos := make(map[peer.ID]peer.AddrInfo)
@@ -146,15 +148,18 @@ func TestCrossChecksFollowSuspicion(t *testing.T) {
 		}
 		const honest, searches = 60, 30
 		var defected atomic.Bool
-		var asked atomic.Int64
+		var asked, keysSeen atomic.Int64
 		for i, s := range all {
 			answerAll(s, func(m *pb.Message) *pb.Message {
 				known := all
 				if i >= honest && defected.Load() {
 					known = all[honest:]
 				}
-				if i == 0 && m.GetType() == pb.Message_GET_PROVIDERS {
+				if i == 0 {
 					asked.Add(1)
+				}
+				if i == 0 && m.GetType() == pb.Message_GET_PROVIDERS {
+					keysSeen.Add(1)
 				}
 				var near []peer.AddrInfo
 				for _, p := range kbucket.SortClosestPeers(idsOf(known), kbucket.ConvertKey(string(m.Key)))[:20] {
@@ -165,13 +170,15 @@ func TestCrossChecksFollowSuspicion(t *testing.T) {
 		}
 		n := l.start(nil, dht.Options{Bootstrap: []peer.AddrInfo{all[0].info()}})
 		search := func() int64 {
+			asked.Store(0)
+			keysSeen.Store(0)
 			for i := range searches {
 				n.finds(t, cidOf(t, fmt.Sprint(i)), "")
 			}
-			return asked.Swap(0)
+			return asked.Load()
 		}
 		time.Sleep(2 * time.Hour)
-		if got := search(); n.Attacked() || got == searches {
+		if got := search(); n.Attacked() || got >= searches {
 			t.Errorf("no attack: suspected %t, and %d of %d searches asked the bootstrap peer", n.Attacked(), got, searches)
 		}
 		defected.Store(true)
@@ -179,9 +186,46 @@ func TestCrossChecksFollowSuspicion(t *testing.T) {
 		if got := search(); !n.Attacked() || got < searches {
 			t.Errorf("attack: suspected %t, and %d of %d searches asked the bootstrap peer", n.Attacked(), got, searches)
 		}
+		if got := keysSeen.Load(); got > searches/3 { // it is among the nearest peers of a tenth
+			t.Errorf("the bootstrap peer has seen %d of %d keys", got, searches)
+		}
 		defected.Store(false)
 		if time.Sleep(4 * time.Hour); n.Attacked() {
 			t.Error("the suspicion outlasts the attack")
+		}
+	})
+}
+
+func TestSharedSubnetsAreNoAttack(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		var all []*standIn
+		infos := make(map[peer.ID]peer.AddrInfo)
+		for i, key := range l.evenKeys(200) {
+			s := l.standInAt(netip.AddrFrom4([4]byte{30, byte(i % 4), byte(i), 1}), key)
+			all, infos[s.ID()] = append(all, s), s.info()
+		}
+		var asked atomic.Int64
+		for i, s := range all {
+			answerAll(s, func(m *pb.Message) *pb.Message {
+				if i == 0 {
+					asked.Add(1)
+				}
+				var near []peer.AddrInfo
+				for _, p := range kbucket.SortClosestPeers(idsOf(all), kbucket.ConvertKey(string(m.Key)))[:20] {
+					near = append(near, infos[p])
+				}
+				return &pb.Message{CloserPeers: pb.RawPeerInfosToPBPeers(near)}
+			})
+		}
+		n := l.start(nil, dht.Options{Bootstrap: []peer.AddrInfo{all[0].info()}})
+		time.Sleep(2 * time.Hour)
+		asked.Store(0)
+		const searches = 40
+		for i := range searches {
+			n.finds(t, cidOf(t, fmt.Sprint(i)), "")
+		}
+		if n.Attacked() || asked.Load() > searches/2 {
+			t.Errorf("suspected %t, and %d searches asked the bootstrap peer %d times", n.Attacked(), searches, asked.Load())
 		}
 	})
 }

@@ -5,40 +5,74 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
+	"golang.org/x/time/rate"
 
 	"github.com/p2pnode/p2pnode/dht/internal/addrbook"
 	"github.com/p2pnode/p2pnode/dht/keyspace"
 )
 
-// Anchors are peers that an attacker cannot become by choosing IDs: the bootstrap peers, which every
-// joiner has contacted, and the servers known longest. They are asked whatever their distance from a key.
+// Anchors are peers that an attacker cannot become by choosing IDs: the servers known longest, the servers that others
+// hide, and the bootstrap peers, which every joiner has contacted. They are asked whatever their distance from a key.
 // Their answers only add candidates, so one honest anchor is enough.
 
 const (
-	// anchorsMax is how many bootstrap peers one lookup asks.
+	// anchorsMax is how many anchors of each kind a lookup asks under attack, or when it joins.
 	anchorsMax = 3
+	// hiddenMax is how many of the most omitted servers are candidates.
+	hiddenMax = 64
 	// introductionsMax is how many hidden servers of a bucket one refresh contacts.
 	introductionsMax = replicas / 2
+
+	// All nodes share the same few bootstrap peers, so a node has a budget for asking them as anchors. The burst covers
+	// its first refresh and lookups, during which an attack shows. After that, 100,000 idle nodes send them 14 requests
+	// a second.
+	bootstrapBurst = 24
+	bootstrapGap   = 2 * time.Hour
+	// Under attack, a node has this budget on top.
+	attackBurst = 64
+	attackGap   = 10 * time.Second
 )
 
-// anchors returns up to count random bootstrap peers and one long-known server. Further long-known
-// servers stand in for unreachable bootstrap peers.
-func (d *DHT) anchors(count int) (anchors []peer.AddrInfo) {
+// bootstrapBudget limits the requests to bootstrap peers as anchors.
+type bootstrapBudget struct{ usual, underAttack *rate.Limiter }
+
+func newBootstrapBudget() bootstrapBudget {
+	return bootstrapBudget{rate.NewLimiter(rate.Every(bootstrapGap), bootstrapBurst), rate.NewLimiter(rate.Every(attackGap), attackBurst)}
+}
+
+// anchors draws the anchors for one lookup, and charges the bootstrap peers among them to the budget. Without
+// evidence of an attack it draws count of each kind.
+func (d *DHT) anchors(key keyspace.Key, count int) (anchors []peer.AddrInfo) {
 	if d.network.ipfs() {
 		return nil
 	}
+	budget := d.budget.usual
+	if d.suspicion.active() {
+		count, budget = anchorsMax, d.budget.underAttack
+	}
 	for _, p := range shuffled(d.bootstrap) {
-		if len(anchors) < count && d.knowsAlive(p.ID) {
+		if len(anchors) < count && d.knowsAlive(p.ID) && budget.Allow() {
 			anchors = append(anchors, p)
 		}
 	}
-	for _, s := range shuffled(d.book.Oldest(replicas)) {
-		if len(anchors) <= count && !containsPeer(d.bootstrap, s.ID) {
-			anchors = append(anchors, infoOf(s))
+	draw := func(from []addrbook.Server, count int) {
+		for _, s := range shuffled(from) {
+			if count > 0 && !containsPeer(d.bootstrap, s.ID) && !containsPeer(anchors, s.ID) {
+				anchors = append(anchors, infoOf(s))
+				count--
+			}
 		}
 	}
+	draw(d.book.Oldest(replicas), 1+count-len(anchors)) // further ones stand in for the bootstrap peers
+	hidden := d.book.MostOmitted(hiddenMax)
+	draw(hidden[:min(len(hidden), 2*anchorsMax)], anchorsMax)
+	slices.SortFunc(hidden, func(a, b addrbook.Server) int {
+		return keyspace.CompareDistance(key, keyspace.Of([]byte(a.ID)), keyspace.Of([]byte(b.ID)))
+	})
+	draw(hidden[:min(len(hidden), anchorsMax)], anchorsMax) // these know most about the key's surroundings
 	return anchors
 }
 
@@ -55,15 +89,13 @@ func (d *DHT) retryAnchors(ctx context.Context, c *core) {
 // there are hardly any. Under attack, honest peers come to know each other in every bucket, even one that is full
 // of Sybils, so lookups keep working after the bootstrap peers have gone.
 func (d *DHT) meetHidden(ctx context.Context, c *core, key peer.ID) {
-	anchors, target := 1, keyspace.Of([]byte(key))
-	if d.suspicion.active() {
-		anchors = anchorsMax
-	}
+	target := keyspace.Of([]byte(key))
 	nearer := func(a, b peer.AddrInfo) int {
 		return keyspace.CompareDistance(target, keyspace.Of([]byte(a.ID)), keyspace.Of([]byte(b.ID)))
 	}
 	var named, neighbours, hidden []peer.AddrInfo
-	for _, answer := range d.askAll(ctx, c, d.anchors(anchors), key) {
+	const count = 2 // one may be hostile
+	for _, answer := range d.askAll(ctx, c, d.anchors(target, count), key) {
 		if p := slices.MinFunc(answer, nearer); !containsPeer(neighbours, p.ID) {
 			neighbours = append(neighbours, p)
 		}
@@ -77,12 +109,16 @@ func (d *DHT) meetHidden(ctx context.Context, c *core, key peer.ID) {
 			}
 		}
 	}
-	d.askAll(ctx, c, shuffled(hidden)[:min(len(hidden), introductionsMax)], key)
+	hidden = shuffled(hidden)[:min(len(hidden), introductionsMax)]
+	d.askAll(ctx, c, hidden, key)
+	for _, p := range hidden {
+		d.book.NoteOmission("", p.ID) // only those that have answered are in the book
+	}
 }
 
 // askAll sends FIND_NODE for a key to all peers at once, and returns the answers that are not empty.
 func (d *DHT) askAll(ctx context.Context, c *core, peers []peer.AddrInfo, key peer.ID) [][]peer.AddrInfo {
-	ctx, cancel := d.pacer.within(ctx, refreshLookupTimeMax)
+	ctx, cancel := d.pacer.within(ctx, searchTime)
 	defer cancel()
 	answers := make([][]peer.AddrInfo, len(peers))
 	var tasks sync.WaitGroup

@@ -13,6 +13,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peerstore"
 	ma "github.com/multiformats/go-multiaddr"
 
+	"github.com/p2pnode/p2pnode/dht/keyspace"
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
@@ -56,8 +57,8 @@ func (d *DHT) visitWhenDue(ctx context.Context, c *core, moved <-chan struct{}) 
 		began = time.Now()
 		if !d.serves() {
 			d.visitNeighbours(Unhurried(ctx), c)
-			if d.crossChecks() { // those few may all be Sybils
-				d.askAll(Unhurried(ctx), c, d.anchors(anchorsMax), d.host.ID())
+			if d.isWary() { // those few may all be Sybils
+				d.askAll(Unhurried(ctx), c, d.anchors(keyspace.Of([]byte(d.host.ID())), anchorsMax), d.host.ID())
 			}
 		}
 	}

@@ -4,9 +4,15 @@
 // Call [New] and [DHT.Run]. [DHT.Provide] publishes provider records and [DHT.FindProviders] looks them up;
 // [RunMDNS] finds peers on the LAN.
 //
-// go-libp2p-kad-dht supplies the routing table, the ordinary lookup and the server, and only this package imports
-// it. Read dht.go first: DHT.serve lists the background tasks. Then follow a search through lookup.go, and a
-// provider record through provide.go.
+// go-libp2p-kad-dht supplies the routing table and the server, and only this package imports it. Read dht.go first:
+// DHT.serve lists the background tasks. Then follow a search through findproviders.go, and a provider record through
+// provide.go.
+//
+// # Lookups
+//
+// Every operation uses one lookup, the walk (walk.go). A quarter of a public network's servers are dead, so a walk has
+// its result long before its last dial has failed. Each operation therefore acts on answers as they come, and
+// returns once it has its own (findpeer.go, values.go).
 //
 // # Providing
 //
@@ -30,7 +36,7 @@
 // the space that others need (provider_store.go, sender.go).
 //
 // Sybils that choose IDs next to a key can hide its provider records. Three mechanisms get past them. They do not
-// cover FindPeer, GetValue or PutValue, which have only the cross-check.
+// cover FindPeer, GetValue or PutValue.
 //
 //   - The census estimates the network's size, which distinguishes such a cluster from chance (netsize.go).
 //   - A key's region is the part of the key space where its nearest peers should lie. It is crowded if they lie
@@ -42,14 +48,12 @@
 //
 //   - The address book also holds the servers for which the routing table has no slot, and answers name them.
 //     Sampled probes keep dead ones out (addrbook.go, handler_closer.go).
-//   - Anchors are the bootstrap peers and long-known servers, which an attacker cannot become. Refreshes ask them
-//     for the peers that Sybils hide (anchor.go).
-//   - A cross-check is a lookup's second path, from the anchors and the address book. A node takes it while it is
-//     new or sees signs of an attack (crosscheck.go).
-//   - Subnet weights make a whole subnet count about as much as one peer, in the address book and in cross-checks
+//   - Anchors are long-known servers and, within a budget, the bootstrap peers. Refreshes ask them for the peers that
+//     Sybils hide (anchor.go).
+//   - A node that is new or has evidence of an attack starts its walks from the anchors too (suspicion.go). They see
+//     only the first bits of the key (walk_cover.go).
+//   - Subnet weights make a whole subnet count about as much as one peer, in the address book and in walks
 //     (internal/addrbook, walk_front.go).
-//
-// Refreshes, cross-checks and surveys share one lookup of this package's own, the walk (walk.go).
 //
 // Sources: the libp2p kad-dht specification; IPIP-337 and Kubo's reprovide sweep.
 package dht
@@ -75,6 +79,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
 	"golang.org/x/sync/errgroup"
+	"golang.org/x/sync/semaphore"
 
 	"github.com/p2pnode/p2pnode/dht/internal/addrbook"
 )
@@ -134,9 +139,12 @@ type DHT struct {
 	census    census
 	book      *addrbook.Book
 	suspicion suspicion
+	budget    bootstrapBudget
 	created   time.Time
 	crowded   crowdedHashes
 	records   ds.Batching // kad-dht's datastore: the records that other peers stored here
+
+	addrSearches, pacedAddrSearches *semaphore.Weighted // see provider_addrs.go
 
 	gate            gate
 	fresh           freshQueue
@@ -212,6 +220,10 @@ func newDHT(h host.Host, n networkName, o Options) *DHT {
 		refreshing: make(chan struct{}, 1),
 		probing:    make(chan struct{}, 1),
 		rejoining:  make(chan struct{}, 1),
+		budget:     newBootstrapBudget(),
+
+		addrSearches:      semaphore.NewWeighted(addrSearchesRunning),
+		pacedAddrSearches: semaphore.NewWeighted(1),
 	}
 }
 

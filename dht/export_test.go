@@ -114,7 +114,7 @@ func (d *DHT) HasRecordOf(ctx context.Context, h multihash.Multihash, provider p
 }
 
 // Attacked reports whether the node sees signs of Sybils all over the key space.
-func (d *DHT) Attacked() bool { return d.attacked() }
+func (d *DHT) Attacked() bool { return d.suspicion.active() }
 
 // Survey returns the peers that a survey of a key's region finds besides the crowd.
 func (d *DHT) Survey(ctx context.Context, key keyspace.Key, size int, crowd []peer.ID) (found []peer.ID) {

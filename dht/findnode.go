@@ -26,10 +26,6 @@ func (d *DHT) askNearest(ctx context.Context, c *core, p peer.AddrInfo, key peer
 // ask sends a peer a request. A peer that answers enters the routing table if its bucket has a free slot, and one
 // that fails is removed.
 func (d *DHT) ask(ctx context.Context, c *core, p peer.AddrInfo, request *pb.Message) (answer *pb.Message, err error) {
-	answer = answered(ctx, p.ID, request)
-	if answer != nil {
-		return answer, nil
-	}
 	if !connected(c, p.ID) {
 		err = d.pacer.Connect(network.WithDialPeerTimeout(ctx, dialTimeout), p)
 	}
@@ -53,14 +49,20 @@ func (d *DHT) ask(ctx context.Context, c *core, p peer.AddrInfo, request *pb.Mes
 // namedIn returns the closer peers of an answer that a lookup may ask.
 func (d *DHT) namedIn(c *core, answer *pb.Message) (named []peer.AddrInfo) {
 	for _, o := range pb.PBPeersToPeerInfos(answer.GetCloserPeers()) {
-		if d.network.public() {
-			o.Addrs = ma.FilterAddrs(o.Addrs, manet.IsPublicAddr)
-		}
+		o.Addrs = d.usable(o.Addrs)
 		if o.ID.Validate() == nil && d.mayAsk(c, *o) {
 			named = append(named, *o)
 		}
 	}
 	return named
+}
+
+// usable returns those of a peer's addresses in an answer that the node takes.
+func (d *DHT) usable(addrs []ma.Multiaddr) []ma.Multiaddr {
+	if d.network.public() {
+		addrs = ma.FilterAddrs(addrs, manet.IsPublicAddr)
+	}
+	return addrs[:min(len(addrs), candidateAddrsMax)]
 }
 
 // fill adds peers to a bucket until it is full, and dials no more of them than necessary.
@@ -78,7 +80,7 @@ func (d *DHT) fill(ctx context.Context, c *core, bucket uint, peers []peer.AddrI
 // meet connects to peers, so that each side can add the other to its routing table, and returns how many it
 // reached. kad-dht itself queries a newly identified peer, and admits it if it answers.
 func (d *DHT) meet(ctx context.Context, c *core, peers []peer.AddrInfo) (met int) {
-	ctx, cancel := d.pacer.within(ctx, refreshLookupTimeMax)
+	ctx, cancel := d.pacer.within(ctx, searchTime)
 	defer cancel()
 	table, results := c.RoutingTable(), make(chan error)
 	for _, p := range peers {

@@ -8,13 +8,12 @@ import (
 
 	pb "github.com/libp2p/go-libp2p-kad-dht/pb"
 	"github.com/libp2p/go-libp2p/core/peer"
-	"github.com/multiformats/go-multihash"
 
 	"github.com/p2pnode/p2pnode/dht/keyspace"
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
 )
 
-// A lookup begins with ten requests to peers of the routing table, and dials them if necessary. But in a network of
+// A lookup begins with several requests to peers of the routing table, and dials them if necessary. But in a network of
 // up to a few thousand peers a node is often connected to a peer that holds the key's records, or holds them
 // itself. That peer gets a head start, and a search that ends with its answer costs one request. A search that
 // continues makes the whole lookup, so a false answer hides nothing.
@@ -29,38 +28,38 @@ const (
 	headStartSlack = 20 * time.Millisecond
 )
 
-// headStart yields the providers that this node or one connected peer knows, and reports whether the
-// search is to go on. ctx is from askOnce, so that the peer's providers count once.
-func (d *DHT) headStart(ctx context.Context, c *core, hash multihash.Multihash, yield func(peer.AddrInfo) bool) bool {
-	known, _ := c.ProviderStore().GetProviders(ctx, hash) // on an error, the lookup reads them again
+// headStart passes on the providers that this node or one connected peer knows. It returns that peer's answer, so
+// that the walk does not ask it again.
+func (d *DHT) headStart(ctx context.Context, c *core, request *pb.Message, found func(peer.AddrInfo)) map[peer.ID]*pb.Message {
+	answers := make(map[peer.ID]*pb.Message)
+	known, _ := c.ProviderStore().GetProviders(ctx, request.Key) // after an error, the peers' records count alone
 	known = slices.DeleteFunc(slices.Clone(known), func(p peer.AddrInfo) bool { return p.ID == d.host.ID() })
 	if len(known) == 0 {
-		known = d.askLikelyHolder(ctx, c, hash)
+		holder, answer := d.askLikelyHolder(ctx, c, request)
+		answers[holder] = answer
+		for _, p := range pb.PBPeersToPeerInfos(answer.GetProviderPeers()) {
+			known = append(known, *p)
+		}
 	}
 	for _, p := range known {
-		if !yield(p) {
-			return false
-		}
+		found(p)
 	}
 	if len(known) > 0 {
 		backoff.Sleep(ctx, headStartSlack)
 	}
-	return ctx.Err() == nil
+	return answers
 }
 
-// askLikelyHolder returns the providers that the quickest connected peer near a hash knows.
-func (d *DHT) askLikelyHolder(ctx context.Context, c *core, hash multihash.Multihash) (providers []peer.AddrInfo) {
-	holder, rtt := d.likelyHolder(c, keyspace.Of(hash))
+// askLikelyHolder sends a request to the quickest connected peer near its key. The answer is nil if none comes in time.
+func (d *DHT) askLikelyHolder(ctx context.Context, c *core, request *pb.Message) (peer.ID, *pb.Message) {
+	holder, rtt := d.likelyHolder(c, keyspace.Of(request.Key))
 	if holder == "" {
-		return nil
+		return "", nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, min(2*rtt+headStartSlack, headStartMax))
 	defer cancel()
-	answer, _ := c.MessageSender().SendRequest(ctx, holder, pb.NewMessage(pb.Message_GET_PROVIDERS, hash, 0)) // after a timeout, the lookup asks again
-	for _, p := range pb.PBPeersToPeerInfos(answer.GetProviderPeers()) {
-		providers = append(providers, *p)
-	}
-	return providers
+	answer, _ := c.MessageSender().SendRequest(ctx, holder, request) // after a timeout, the walk asks again
+	return holder, answer
 }
 
 // likelyHolder returns the quickest connected server that is near enough to key to hold its records,
@@ -72,6 +71,9 @@ func (d *DHT) likelyHolder(c *core, key keyspace.Key) (holder peer.ID, rtt time.
 	rtt = headStartMax
 	for _, p := range d.host.Network().Peers() {
 		if keyspace.Distance(key, keyspace.Of([]byte(p))) > radius {
+			continue
+		}
+		if d.fullAnswers.Load() && containsPeer(d.bootstrap, p) { // a new node takes the network for small
 			continue
 		}
 		latency := cmp.Or(known.LatencyEWMA(p), headStartMax/2) // a peer that was never asked has no measurement

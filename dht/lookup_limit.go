@@ -7,7 +7,6 @@ import (
 )
 
 // lookupsMax is how many lookups run at once; further callers wait for a slot.
-// A lookup keeps up to ten requests in flight.
 const lookupsMax = 128
 
 // gate admits lookups while the DHT runs. Closing it cancels the running lookups and waits for them, so that

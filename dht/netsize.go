@@ -125,12 +125,12 @@ func (d *DHT) sampleNetworkSize(ctx context.Context, c *core, bucket uint) int {
 		d.log.Error("draw a random key", "error", err) // cannot happen: kbucket has a key for each prefix
 		return 0
 	}
-	near, err := d.refreshLookup(ctx, c, key)
+	near, err := d.walkTo(ctx, c, key)
 	if err != nil {
 		d.log.Debug("estimate the size of the network", "error", err)
 		return 0
 	}
-	return d.census.note(keyspace.Of([]byte(key)), near)
+	return d.census.note(keyspace.Of([]byte(key)), peer.AddrInfosToIDs(near))
 }
 
 const (

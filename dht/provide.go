@@ -160,7 +160,7 @@ func (d *DHT) provideBatch(ctx context.Context, c *core, near *recipients, items
 		return 1, nil, err
 	}
 	if !near.covers(items[0].key) {
-		if *near, err = d.findRecipients(ctx, c, items[0]); err != nil {
+		if *near, err = d.findRecipients(ctx, c, items); err != nil {
 			return 1, nil, err
 		}
 	}

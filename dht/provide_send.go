@@ -9,8 +9,6 @@ import (
 
 	pb "github.com/libp2p/go-libp2p-kad-dht/pb"
 	"github.com/libp2p/go-libp2p/core/peer"
-	"github.com/libp2p/go-libp2p/core/routing"
-	"github.com/multiformats/go-multihash"
 
 	"github.com/p2pnode/p2pnode/dht/keyspace"
 )
@@ -18,19 +16,32 @@ import (
 // recipients are the peers that a lookup has found for provider records.
 type recipients struct {
 	region  keyspace.Region
-	peers   []peer.ID // those of region, then others that a cross-check has chosen
+	peers   []peer.ID // those of region, then others that the ranking by subnet has chosen
 	crowded *region   // if not nil, the peers are this whole region, and each gets every record
 	failed  []bool    // by peer: it has left a record unconfirmed, and gets no more
+	served  []peer.ID // these have confirmed the only record during the walk
 }
 
-func (d *DHT) findRecipients(ctx context.Context, c *core, it item) (recipients, error) {
-	ctx, cancel := d.pacer.within(askOnce(ctx), provideTimeout)
+// findRecipients looks up the first item. If that is the only one, its record is delivered on the way.
+func (d *DHT) findRecipients(ctx context.Context, c *core, items []item) (recipients, error) {
+	ctx, cancel := d.pacer.within(ctx, provideTimeout)
 	defer cancel()
-	peers, others, err := d.nearest(ctx, c, it.hash)
-	if err != nil {
-		return recipients{}, err
+	it := items[0]
+	w := d.newSearch(c, findNode(it.hash))
+	var served []peer.ID
+	// A node that has just started may get its first address during the walk.
+	if records, err := d.providerRecords(c, items[:1]); err == nil && len(items) == 1 {
+		served = d.walkAndDeliver(ctx, w, records[0])
+	} else {
+		w.run(ctx)
 	}
-	d.pacer.rememberAddrs(ctx, slices.Concat(peers, others))
+	if ctx.Err() != nil {
+		return recipients{}, ctx.Err()
+	}
+	reached := w.reached()
+	peers := slices.Clip(reached[:min(len(reached), replicas)])
+	others := reached[len(peers):]
+	d.pacer.rememberAddrs(ctx, reached)
 	peers, crowded := d.widen(ctx, c, it.hash, peers)
 	if crowded != nil && ctx.Err() != nil {
 		return recipients{}, ctx.Err()
@@ -47,38 +58,41 @@ func (d *DHT) findRecipients(ctx context.Context, c *core, it item) (recipients,
 			peers = append(peers, p)
 		}
 	}
-	return recipients{keyspace.NewRegion(it.key, keys, replicas), peers, crowded, make([]bool, len(peers))}, nil
+	return recipients{keyspace.NewRegion(it.key, keys, replicas), peers, crowded, make([]bool, len(peers)), served}, nil
 }
 
-// nearest returns the peers nearest to a hash, and others that a cross-check has chosen. Dead or invented
-// peers can hold up kad-dht's lookup for minutes, so it is cut short if a cross-check or a survey takes over.
-func (d *DHT) nearest(ctx context.Context, c *core, hash multihash.Multihash) (near, others []peer.ID, err error) {
-	key := keyspace.Of(hash)
-	lookup, cancel := context.WithCancel(ctx)
-	defer cancel()
-	lookup, heard := watchLookup(lookup, key)
-	slow := time.AfterFunc(slowLookupTime, func() {
-		if d.crossChecks() {
-			cancel()
-			return
-		}
-		if d.pacer.paces(ctx) { // every paced lookup is slow
-			return
-		}
-		if _, crowded := d.crowdedRegion(lookup, c, key, heard.list()); crowded {
-			cancel()
-		}
-	})
-	near, err = c.GetClosestPeers(lookup, string(hash))
-	slow.Stop()
-	if err != nil && lookup.Err() == nil {
-		return nil, nil, err
+// walkAndDeliver runs a walk, and delivers a record to each of its key's neighbours as soon as the walk meets it. So the
+// record can be found long before the last dead peer has timed out. It returns the peers that have confirmed it.
+func (d *DHT) walkAndDeliver(ctx context.Context, w *walk, record *pb.Message) (confirmed []peer.ID) {
+	var tasks sync.WaitGroup
+	var mu sync.Mutex // guards confirmed
+	w.onNeighbour = func(p peer.ID) {
+		tasks.Go(func() {
+			if d.deliver(ctx, p, []*pb.Message{record}) > 0 {
+				mu.Lock()
+				defer mu.Unlock()
+				confirmed = append(confirmed, p)
+			}
+		})
 	}
-	others = d.crossCheck(ctx, c, findNode(hash), nil)
-	if len(others) >= replicas { // these have all answered, unlike kad-dht's results
-		near, others = others[:replicas:replicas], others[replicas:]
+	w.run(ctx)
+	tasks.Wait()
+	return confirmed
+}
+
+// providerRecords returns this node's record for each item.
+func (d *DHT) providerRecords(c *core, items []item) ([]*pb.Message, error) {
+	self := peer.AddrInfo{ID: d.host.ID(), Addrs: c.FilteredAddrs()}
+	if len(self.Addrs) == 0 {
+		return nil, errNoAddrs
 	}
-	return near, others, ctx.Err()
+	provider := pb.RawPeerInfosToPBPeers([]peer.AddrInfo{self})
+	records := make([]*pb.Message, len(items))
+	for i, it := range items {
+		records[i] = pb.NewMessage(pb.Message_ADD_PROVIDER, it.hash, 0)
+		records[i].ProviderPeers = provider
+	}
+	return records, nil
 }
 
 // covers reports whether the recipients include the nearest peers of a key.
@@ -106,16 +120,12 @@ func (n *recipients) nearest(k keyspace.Key) []int {
 // confirmed. No peer waits for another, since paced dials are so far apart that the first connection may be closed
 // before the last is open.
 func (d *DHT) send(ctx context.Context, c *core, to *recipients, items []item) (sent []entry, err error) {
-	self := peer.AddrInfo{ID: d.host.ID(), Addrs: c.FilteredAddrs()}
-	if len(self.Addrs) == 0 {
-		return nil, errNoAddrs
+	records, err := d.providerRecords(c, items)
+	if err != nil {
+		return nil, err
 	}
-	provider := pb.RawPeerInfosToPBPeers([]peer.AddrInfo{self})
-	records := make([]*pb.Message, len(items))
 	queues := make([][]*pb.Message, len(to.peers))
 	for i, it := range items {
-		records[i] = pb.NewMessage(pb.Message_ADD_PROVIDER, it.hash, 0)
-		records[i].ProviderPeers = provider
 		for _, p := range to.nearest(it.key) {
 			queues[p] = append(queues[p], records[i])
 		}
@@ -137,7 +147,9 @@ func (d *DHT) deliverAll(ctx context.Context, to *recipients, queues [][]*pb.Mes
 	confirmed := make([]int, len(queues))
 	var tasks sync.WaitGroup
 	for p, queue := range queues {
-		if !to.failed[p] {
+		if slices.Contains(to.served, to.peers[p]) {
+			confirmed[p] = len(queue)
+		} else if !to.failed[p] {
 			tasks.Go(func() { confirmed[p] = d.deliver(ctx, to.peers[p], queue) })
 		}
 	}
@@ -156,44 +168,3 @@ func (d *DHT) deliverAll(ctx context.Context, to *recipients, queues [][]*pb.Mes
 
 // tooFew reports whether fewer than half of the intended peers accepted a record.
 func tooFew(took, of int) bool { return took == 0 || 2*took < min(of, replicas) }
-
-// lookupProgress holds the nearest peers that a running lookup has heard of so far.
-type lookupProgress struct {
-	key keyspace.Key
-
-	mu    sync.Mutex // guards peers
-	peers []peer.ID
-}
-
-// watchLookup returns a context for a kad-dht lookup, and that lookup's progress. The caller must cancel ctx.
-func watchLookup(ctx context.Context, key keyspace.Key) (context.Context, *lookupProgress) {
-	ctx, events := routing.RegisterForQueryEvents(ctx)
-	h := &lookupProgress{key: key}
-	go func() {
-		for e := range events {
-			for _, p := range e.Responses {
-				h.add(p.ID)
-			}
-		}
-	}()
-	return ctx, h
-}
-
-func (h *lookupProgress) add(p peer.ID) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	key := keyspace.Of([]byte(p))
-	i, known := slices.BinarySearchFunc(h.peers, key, func(o peer.ID, k keyspace.Key) int {
-		return keyspace.CompareDistance(h.key, keyspace.Of([]byte(o)), k)
-	})
-	if !known && i < replicas {
-		h.peers = slices.Insert(h.peers, i, p)
-		h.peers = h.peers[:min(len(h.peers), replicas)]
-	}
-}
-
-func (h *lookupProgress) list() []peer.ID {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return slices.Clone(h.peers)
-}

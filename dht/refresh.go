@@ -2,7 +2,6 @@ package dht
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -40,8 +39,6 @@ const (
 	// clientPause replaces bucketPause for a node that others cannot dial. A home router remembers each connection
 	// for minutes, and its table is small.
 	clientPause = 2 * time.Minute
-	// refreshLookupTimeMax is the timeout of one lookup.
-	refreshLookupTimeMax = 30 * time.Second
 	// silenceMax is how long a peer in the table may be silent before it is queried, as in kad-dht.
 	silenceMax = 43 * time.Minute
 )
@@ -139,7 +136,7 @@ func (d *DHT) refreshBucket(ctx context.Context, c *core, bucket uint) error {
 				return err
 			}
 		}
-		near, err := d.walkTo(Unhurried(ctx), c, key, nil)
+		near, err := d.walkTo(Unhurried(ctx), c, key)
 		if err != nil {
 			return err
 		}
@@ -193,12 +190,20 @@ func (d *DHT) pause() time.Duration {
 // refreshNeighbours connects to the peers that are nearest to the node. A bucket that can hold no other peers is
 // marked as refreshed, and needs no lookup of its own.
 func (d *DHT) refreshNeighbours(ctx context.Context, c *core) error {
-	if c.RoutingTable().Size() >= tableLow { // else the node is still joining
+	joined := c.RoutingTable().Size() >= tableLow
+	if _, pending := d.journal.sizes(); pending > 0 && d.network.public() && d.fullAnswers.Load() {
+		joined = true // that record's walk fills the table
+	}
+	if joined {
 		ctx = Unhurried(ctx)
 	}
-	near, err := d.walkTo(ctx, c, d.host.ID(), d.anchors(anchorsMax))
+	near, err := d.walkTo(ctx, c, d.host.ID())
 	if err != nil {
 		return fmt.Errorf("refresh neighbours: %w", err)
+	}
+	// No peer waits to add a client to its table. But outside the public network, these answers reveal Sybils.
+	if d.network.public() && !d.serves() && len(near) >= replicas {
+		ctx = Unhurried(ctx)
 	}
 	d.meet(ctx, c, near)
 	known := 0 // the first bucket all of whose peers are among near
@@ -218,18 +223,6 @@ func (d *DHT) refreshNeighbours(ctx context.Context, c *core) error {
 		table.ResetCplRefreshedAtForID(kbucket.ConvertPeerID(key), time.Now())
 	}
 	return nil
-}
-
-// refreshLookup fills the table with peers around key, and returns the nearest. A timeout is no error, as the peers
-// that have answered are in the table.
-func (d *DHT) refreshLookup(ctx context.Context, c *core, key peer.ID) ([]peer.ID, error) {
-	ctx, cancel := d.pacer.within(askOnce(ctx), refreshLookupTimeMax)
-	defer cancel()
-	near, err := c.GetClosestPeers(ctx, string(key))
-	if c.RoutingTable().Size() > 0 && errors.Is(err, context.DeadlineExceeded) {
-		return near, nil
-	}
-	return near, err
 }
 
 // watchPeers requests a refresh when a small routing table meets a new peer, and a rejoin when the last connection

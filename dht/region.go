@@ -8,6 +8,7 @@ import (
 	"time"
 
 	pb "github.com/libp2p/go-libp2p-kad-dht/pb"
+	kbucket "github.com/libp2p/go-libp2p-kbucket"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/multiformats/go-multihash"
 
@@ -27,8 +28,8 @@ const (
 	crowdedShare = 0.5
 	// regionMax is how many peers of a crowded region get a record.
 	regionMax = 100
-	// slowLookupTime is how long a lookup may run before its region is checked for a crowd or a cross-check begins. It
-	// is also the timeout of a survey's lookups. Referrals to invented peers can make any lookup last for minutes.
+	// slowLookupTime is how long a lookup may run before its region is checked for a crowd. It
+	// is also the timeout of a survey's lookups.
 	slowLookupTime = 5 * time.Second
 )
 
@@ -97,57 +98,62 @@ func (d *DHT) widen(ctx context.Context, c *core, hash multihash.Multihash, near
 	return peers, &r
 }
 
-// regionProviders streams the providers known to the peers of a crowded region. They are asked when the ordinary
-// lookup has ended, or after slowLookupTime.
-func (d *DHT) regionProviders(ctx context.Context, c *core, hash multihash.Multihash, heard *lookupProgress, ended <-chan struct{}) <-chan peer.AddrInfo {
-	providers := make(chan peer.AddrInfo)
-	found := func(p peer.AddrInfo) {
-		select {
-		case providers <- p:
-		case <-ctx.Done():
+// askRegionInTime calls askRegion when a walk has ended, and before that if it takes slowLookupTime.
+func (d *DHT) askRegionInTime(ctx context.Context, c *core, request *pb.Message, heard *lookupProgress, ended <-chan struct{}, answers chan<- *pb.Message) {
+	select {
+	case <-ended:
+	case <-time.After(slowLookupTime):
+		if d.askRegion(ctx, c, request, heard.list(), answers) {
+			return
 		}
 	}
-	go func() {
-		defer close(providers)
-		slow := time.NewTimer(slowLookupTime)
-		defer slow.Stop()
-		select {
-		case <-ended:
-		case <-slow.C:
-			if d.askRegion(ctx, c, hash, heard.list(), found) {
-				return
-			}
-		case <-ctx.Done():
-		}
-		select {
-		case <-ended:
-			d.askRegion(ctx, c, hash, heard.list(), found)
-		case <-ctx.Done():
-		}
-	}()
-	return providers
+	<-ended
+	d.askRegion(ctx, c, request, heard.list(), answers)
 }
 
-// askRegion reports whether the region of a hash is crowded, and if so asks its peers for providers. It skips the
-// peers in near, which the lookup has asked.
-func (d *DHT) askRegion(ctx context.Context, c *core, hash multihash.Multihash, near []peer.ID, found func(peer.AddrInfo)) bool {
-	r, crowded := d.crowdedRegion(ctx, c, keyspace.Of(hash), near)
+// askRegion reports whether the region of a request's key is crowded, and if so sends the request to its peers. It skips
+// the peers in near, which the walk has asked.
+func (d *DHT) askRegion(ctx context.Context, c *core, request *pb.Message, near []peer.ID, answers chan<- *pb.Message) bool {
+	r, crowded := d.crowdedRegion(ctx, c, keyspace.Of(request.Key), near)
 	if !crowded {
 		return false
-	}
-	m, err := pb.NewProtocolMessenger(c.MessageSender())
-	if err != nil {
-		return false // cannot happen without options
 	}
 	var tasks sync.WaitGroup
 	d.survey(ctx, c, r, near, func(p peer.ID) {
 		tasks.Go(func() {
-			providers, _, _ := m.GetProviders(ctx, p, hash) // a peer that fails adds no providers
-			for _, o := range providers {
-				found(*o)
+			if answer, err := c.MessageSender().SendRequest(ctx, p, request); err == nil {
+				answers <- answer
 			}
 		})
 	})
 	tasks.Wait()
 	return true
+}
+
+// lookupProgress holds the nearest peers that a running walk has heard of so far.
+type lookupProgress struct {
+	key keyspace.Key
+
+	mu    sync.Mutex // guards peers
+	peers []peer.ID
+}
+
+func (h *lookupProgress) add(answer *pb.Message) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	before := len(h.peers)
+	for _, p := range answer.CloserPeers {
+		if !slices.Contains(h.peers, peer.ID(p.Id)) {
+			h.peers = append(h.peers, peer.ID(p.Id))
+		}
+	}
+	if len(h.peers) > before {
+		h.peers = kbucket.SortClosestPeers(h.peers, h.key[:])[:min(len(h.peers), replicas)]
+	}
+}
+
+func (h *lookupProgress) list() []peer.ID {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return slices.Clone(h.peers)
 }

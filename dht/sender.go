@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"time"
 
@@ -34,10 +35,11 @@ const (
 
 // truncateAnswer limits the peers in an answer, so that one peer cannot exhaust a search by naming many.
 func truncateAnswer(answer *pb.Message) {
-	if p := answer.ProviderPeers; len(p) > answerProvidersMax {
-		rand.Shuffle(len(p), func(i, j int) { p[i], p[j] = p[j], p[i] })
-		answer.ProviderPeers = p[:answerProvidersMax]
-	}
+	p := answer.ProviderPeers
+	rand.Shuffle(len(p), func(i, j int) { p[i], p[j] = p[j], p[i] })
+	// Providers with addresses go first: they were online a moment ago.
+	slices.SortStableFunc(p, func(a, b *pb.Message_Peer) int { return min(len(b.Addrs), 1) - min(len(a.Addrs), 1) })
+	answer.ProviderPeers = p[:min(len(p), answerProvidersMax)]
 	answer.CloserPeers = answer.CloserPeers[:min(len(answer.CloserPeers), replicas)]
 }
 

@@ -105,7 +105,7 @@ func (s *sweeper) round(ctx context.Context) (complete bool) {
 
 // noteAttack has all subtrees read again when an attack begins, but at most once per interval.
 func (s *sweeper) noteAttack(now time.Time) {
-	attacked := s.dht.attacked()
+	attacked := s.dht.suspicion.active()
 	if attacked && !s.attacked && now.Sub(s.alarm).Abs() >= s.interval {
 		s.alarm = now
 		clear(s.served)

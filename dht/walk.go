@@ -20,36 +20,51 @@ const (
 	// refreshWidth is the width of a refresh's walks. kad-dht's lookup ends at the same width, but asks
 	// ten peers at a time and finally all twenty: four times the requests and dials.
 	refreshWidth = amino.DefaultResiliency
-	// walkRunning is how many requests run at once, besides stalled ones.
-	walkRunning = amino.DefaultConcurrency
+	// walkRunning is how many requests run at once on the way to a key, besides stalled ones. Only the quickest answer
+	// of each hop counts, and each request costs a dial. The key's neighbours are asked all at once.
+	walkRunning = 6
+	// searchTime is the timeout of a walk. Referrals to invented peers could make it last for minutes.
+	searchTime = 30 * time.Second
 	// stallTime is how long a walk waits for an answer before it asks a further peer: a dial to a dead peer takes
 	// seconds to fail.
 	stallTime = time.Second
 	// stallTimeMax is how long a walk that has enough answers waits for a nearer peer.
 	stallTimeMax = 3 * time.Second
 	// requestsPerWidth limits a walk's requests, in case peers keep naming nearer ones.
-	requestsPerWidth = 20
+	requestsPerWidth  = 20
+	searchRequestsMax = requestsPerWidth * replicas
+	// quorum is how many of the nearest peers settle a search. Any two such groups overlap.
+	quorum = replicas * 3 / 5
 	// missesMax is how many of a peer's referrals may fail before its remaining ones are tried last.
 	missesMax = 4
 	// candidateAddrsMax bounds the addresses that answers can pile on one candidate.
 	candidateAddrsMax = 4 * snapshotAddrsMax
 )
 
-// walk is a Kademlia lookup for refreshes, cross-checks and surveys. Unlike kad-dht's it does not depend
-// on the routing table's nearest peers, which may all be Sybils. The caller sets the first group of fields.
+// walk is the Kademlia lookup behind every operation. Unlike kad-dht's, it goes on past dead peers without waiting for
+// their dials, and does not depend on the routing table's nearest peers, which may all be Sybils. The caller sets the
+// first two groups of fields.
 type walk struct {
-	dht      *DHT
-	core     *core
-	request  *pb.Message
-	width    int                     // how many of the nearest peers must answer
-	bySubnet bool                    // as many must also answer from different subnets, by addrbook.BySubnet
-	anchors  []peer.AddrInfo         // these must answer too
-	avoid    func(keyspace.Key) bool // if not nil, reports the peers that must not be asked
-	onAnswer func(*pb.Message)       // if not nil, gets each answer
+	dht         *DHT
+	core        *core
+	request     *pb.Message
+	width       int                     // how many of the nearest peers must answer
+	bySubnet    bool                    // as many must also answer from different subnets, by addrbook.BySubnet
+	anchorCount int                     // anchors that must answer too: see DHT.anchors
+	private     bool                    // the key is a user's: see walk_cover.go
+	avoid       func(keyspace.Key) bool // if not nil, reports the peers that must not be asked
+	earlier     map[peer.ID]*pb.Message // answers to the request that the caller has already
 
-	key  keyspace.Key
-	near []*candidate // the nearest first
-	byID map[peer.ID]*candidate
+	// Each of these may be nil. They are called by the goroutine of run, and must not block.
+	onAnswer    func(peer.ID, *pb.Message)
+	onNeighbour func(peer.ID) // once for each peer that has answered and is among the nearest at that time
+	onSettled   func()        // see isSettled
+
+	key          keyspace.Key
+	near         []*candidate // the nearest first
+	byID         map[peer.ID]*candidate
+	anchors      []*candidate
+	hasNeighbour bool // the walk has reached the key
 }
 
 // candidate is a peer that a walk has heard of.
@@ -59,6 +74,8 @@ type candidate struct {
 	step          step
 	asked         time.Time
 	hasNewAddrs   bool            // it was named with new addresses since it was asked
+	pointedTheWay bool            // it has answered for a cover key
+	isNeighbour   bool            // see walk.onNeighbour
 	namedBy       *candidate      // nil if this node knew it
 	misses        int             // its referrals that stalled or failed
 	subnet        addrbook.Subnet // of its connection, if there was one
@@ -78,16 +95,18 @@ const (
 
 // reply is the outcome of one request. The answer is nil if that failed.
 type reply struct {
-	from   *candidate
-	answer *pb.Message
+	from    *candidate
+	request *pb.Message
+	answer  *pb.Message
 }
 
 // walkTo returns the peers nearest to key for a refresh, as far as they are known when the walk ends.
-func (d *DHT) walkTo(ctx context.Context, c *core, key peer.ID, anchors []peer.AddrInfo) ([]peer.AddrInfo, error) {
-	limited, cancel := d.pacer.within(ctx, refreshLookupTimeMax)
-	defer cancel()
-	w := walk{dht: d, core: c, request: findNode(key), width: refreshWidth, anchors: anchors}
-	w.run(limited)
+func (d *DHT) walkTo(ctx context.Context, c *core, key peer.ID) ([]peer.AddrInfo, error) {
+	w := walk{dht: d, core: c, request: findNode(key), width: refreshWidth}
+	if key == d.host.ID() {
+		w.anchorCount = anchorsMax
+	}
+	w.run(ctx)
 	near := w.nearest()
 	if len(near) == 0 {
 		return nil, ErrNoPeers
@@ -95,36 +114,50 @@ func (d *DHT) walkTo(ctx context.Context, c *core, key peer.ID, anchors []peer.A
 	return near, ctx.Err()
 }
 
+// newSearch returns a walk to all the peers that keep a key's records.
+func (d *DHT) newSearch(c *core, request *pb.Message) *walk {
+	w := &walk{dht: d, core: c, request: request, width: replicas, private: true, bySubnet: d.concentrated()}
+	if d.isWary() {
+		w.anchorCount = 1
+	}
+	return w
+}
+
 // run asks peers until the walk or ctx ends.
 func (w *walk) run(ctx context.Context) {
-	ctx, cancel := context.WithCancel(ctx)
+	ctx, cancel := w.dht.pacer.within(ctx, searchTime)
 	var tasks sync.WaitGroup
 	defer tasks.Wait()
 	defer cancel()
-	tick := time.NewTicker(stallTime / 2)
+	tick := time.NewTicker(stallTime / 4)
 	defer tick.Stop()
-	if w.dht.pacer.paces(ctx) { // its dials are slow on purpose
+	paced := w.dht.pacer.paces(ctx)
+	if paced { // its dials are slow on purpose
 		tick.Stop()
 	}
-	anchors, left := w.seed(), requestsPerWidth*w.width
+	left := requestsPerWidth * w.width
 	replies := make(chan reply, left)
+	w.seed()
 	for ctx.Err() == nil {
-		wanted, running := slices.Concat(anchors, w.front(stepStalled)), w.count(stepAsked)
+		front := w.front(stepStalled)
+		w.noteNeighbours(front)
+		wanted := slices.Concat(w.anchors, front)
+		free := w.runningMax(paced) - w.count(stepAsked)
 		for _, to := range wanted {
-			askable := to.step == stepNamed || (to.step == stepStalled && to.hasNewAddrs)
-			if askable && left > 0 && running < walkRunning {
-				left, running = left-1, running+1
-				to.step, to.asked, to.hasNewAddrs = stepAsked, time.Now(), false
-				info := to.AddrInfo
-				tasks.Go(func() {
-					answer, _ := w.dht.ask(ctx, w.core, info, w.request) // other peers take its place
-					replies <- reply{to, answer}
-				})
+			if to.askable() && left > 0 && free > 0 {
+				left--
+				free--
+				ask := w.begin(to)
+				tasks.Go(func() { replies <- ask(ctx) })
 			}
 		}
-		pending := func(p *candidate) bool { return (p.step == stepNamed && left > 0) || w.awaits(p) }
-		if !slices.ContainsFunc(wanted, pending) {
+		isDue := func(p *candidate) bool { return (p.step == stepNamed && left > 0) || p.step == stepAsked }
+		due := slices.ContainsFunc(wanted, isDue)
+		if !due && !slices.ContainsFunc(wanted, w.awaits) {
 			return
+		}
+		if w.onSettled != nil && w.isSettled(front, due) {
+			w.onSettled()
 		}
 		select {
 		case r := <-replies:
@@ -136,8 +169,54 @@ func (w *walk) run(ctx context.Context) {
 	}
 }
 
-// seed adds the peers that the node knows, and returns the anchors among them.
-func (w *walk) seed() (anchors []*candidate) {
+// runningMax returns how many requests may run, besides stalled ones.
+func (w *walk) runningMax(paced bool) int {
+	switch {
+	case paced: // further dials would only queue, and be outdated at their turn
+		return refreshWidth
+	case w.width < replicas && w.dht.fullAnswers.Load(): // a narrow walk is meant to be cheap
+		return w.width + len(w.anchors)
+	case w.hasNeighbour || !w.dht.fullAnswers.Load():
+		return walkRunning + w.width
+	}
+	return walkRunning + len(w.anchors)
+}
+
+func (p *candidate) askable() bool {
+	return p.step == stepNamed || (p.step == stepStalled && p.hasNewAddrs)
+}
+
+// begin marks a candidate as asked, and returns a function that asks it from any goroutine.
+func (w *walk) begin(to *candidate) func(context.Context) reply {
+	info := to.AddrInfo
+	request := w.requestFor(to)
+	to.step, to.asked, to.hasNewAddrs = stepAsked, time.Now(), false
+	return func(ctx context.Context) reply {
+		if answer := w.earlier[info.ID]; answer != nil {
+			return reply{to, w.request, answer}
+		}
+		answer, _ := w.dht.ask(ctx, w.core, info, request) // other peers take its place
+		return reply{to, request, answer}
+	}
+}
+
+// noteNeighbours reports the peers that are still in front after their own answers. A distant peer is not, since it has
+// named enough nearer ones.
+func (w *walk) noteNeighbours(front []*candidate) {
+	for _, p := range front {
+		if p.step != stepAnswered || p.isNeighbour {
+			continue
+		}
+		p.isNeighbour = true
+		w.hasNeighbour = true
+		if w.onNeighbour != nil {
+			w.onNeighbour(p.ID)
+		}
+	}
+}
+
+// seed adds the peers that the node knows.
+func (w *walk) seed() {
 	w.key, w.byID = keyspace.Of(w.request.GetKey()), make(map[peer.ID]*candidate)
 	table := w.core.RoutingTable()
 	for _, p := range table.NearestPeers(w.key[:], max(1, table.Size())) { // the nearest may all be avoided, or dead
@@ -152,12 +231,15 @@ func (w *walk) seed() (anchors []*candidate) {
 	for _, s := range known {
 		w.add(infoOf(s), nil)
 	}
-	for _, p := range w.anchors {
+	if w.anchorCount == 0 {
+		return
+	}
+	for _, p := range w.dht.anchors(w.key, w.anchorCount) {
 		if anchor := w.add(p, nil); anchor != nil {
-			anchors, anchor.misses = append(anchors, anchor), -replicas // all of an anchor's referrals are tried
+			anchor.misses = -replicas // all of an anchor's referrals are tried
+			w.anchors = append(w.anchors, anchor)
 		}
 	}
-	return anchors
 }
 
 // add notes a peer, and returns nil if it must not be asked.
@@ -182,7 +264,6 @@ func (w *walk) add(p peer.AddrInfo, namedBy *candidate) *candidate {
 	if c.namedBy != nil && namedBy != nil && namedBy.misses < c.namedBy.misses {
 		c.namedBy = namedBy
 	}
-	p.Addrs = p.Addrs[:min(len(p.Addrs), candidateAddrsMax)]
 	if w.bySubnet && c.claimedWeight != 1 {
 		weight := w.dht.book.ClaimedWeight(p.Addrs)
 		c.claimedWeight = min(weight, cmp.Or(c.claimedWeight, weight))
@@ -217,8 +298,11 @@ func (w *walk) take(r reply) {
 		for _, o := range w.dht.namedIn(w.core, r.answer) {
 			w.add(o, p)
 		}
-		if w.onAnswer != nil {
-			w.onAnswer(r.answer)
+		w.anchors = slices.DeleteFunc(w.anchors, func(anchor *candidate) bool { return anchor == p })
+		if r.request != w.request {
+			p.step, p.pointedTheWay = stepNamed, true
+		} else if w.onAnswer != nil {
+			w.onAnswer(p.ID, r.answer)
 		}
 	}
 }
@@ -242,7 +326,7 @@ func (p *candidate) miss(next step) {
 // awaits reports whether a peer's answer is worth waiting for. On a slow link all requests stall.
 func (w *walk) awaits(p *candidate) bool {
 	if p.step == stepStalled {
-		return time.Since(p.asked) < stallTimeMax || w.count(stepAnswered) < refreshWidth
+		return time.Since(p.asked) < stallTimeMax || w.count(stepAnswered) < w.width
 	}
 	return p.step == stepAsked
 }

@@ -70,3 +70,26 @@ func (w *walk) nearest() (near []peer.AddrInfo) {
 	}
 	return near
 }
+
+// reached returns the nearest peers that have answered, and then those that the ranking by subnet adds.
+func (w *walk) reached() (peers []peer.ID) {
+	for _, p := range w.front(stepAnswered) {
+		peers = append(peers, p.ID)
+	}
+	return peers
+}
+
+// isSettled reports whether the answers so far are enough for a result. due says that further ones are expected soon. A wary
+// node waits for those, since the quickest peers may all be Sybils.
+func (w *walk) isSettled(front []*candidate, due bool) bool {
+	answered := 0
+	for _, p := range front {
+		if p.step == stepAnswered {
+			answered++
+		}
+	}
+	if due {
+		return answered >= quorum && w.anchorCount == 0 && !w.bySubnet && w.dht.fullAnswers.Load()
+	}
+	return answered >= w.width || 2*answered > len(front)
+}

@@ -23,9 +23,9 @@ const (
 	// addrsMax and addrBytesMax bound the addresses of a server, and so a full book to about 4 MiB.
 	addrsMax     = 8
 	addrBytesMax = 768
-	// silenceMax is how long a server is kept without contact. Servers ask the bootstrap peers about
-	// once an hour at least.
-	silenceMax = 3 * time.Hour
+	// silenceMax is how long a server is kept without contact. An idle server asks each bootstrap peer
+	// a few times a day.
+	silenceMax = 24 * time.Hour
 	// probation is how long a server must have been known to keep its entry after it disconnects.
 	probation = time.Minute
 )
@@ -54,6 +54,7 @@ type entry struct {
 	key       keyspace.Key
 	inSubnet  *int // the number of entries in its subnet
 	confirmed bool // by a probe of this round
+	omitted   int  // how often answers have lacked it, less how often its own have lacked others
 	Server
 }
 
@@ -170,7 +171,7 @@ func (b *Book) Remove(p peer.ID) {
 	}
 }
 
-// Expire forgets the servers that have been silent for hours.
+// Expire forgets the servers that have been silent for a day.
 func (b *Book) Expire(now time.Time) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -1,0 +1,122 @@
+package dht
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"slices"
+	"sync"
+
+	"github.com/ipfs/go-cid"
+	pb "github.com/libp2p/go-libp2p-kad-dht/pb"
+	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/multiformats/go-multihash"
+
+	"github.com/p2pnode/p2pnode/dht/keyspace"
+)
+
+// FindProviders yields each provider of c once, as soon as it is found, and never this node.
+// Breaking out of the loop cancels the lookup.
+//
+// Provider records outlive their addresses. Missing addresses are looked up, and a provider is
+// yielded without any only if none is found. An error comes last: [ErrNoPeers] or the
+// context's.
+func (d *DHT) FindProviders(ctx context.Context, c cid.Cid) iter.Seq2[peer.AddrInfo, error] {
+	return func(yield func(peer.AddrInfo, error) bool) {
+		lookup, cancel := context.WithCancel(ctx)
+		found := make(chan peer.AddrInfo)
+		var err error
+		go func() {
+			defer close(found)
+			err = d.findProvidersInAll(lookup, c, found)
+		}()
+		defer func() {
+			cancel()
+			for range found { // until the lookup has ended
+			}
+		}()
+		seen := make(map[peer.ID]bool) // a provider may be in both DHTs
+		for p := range found {
+			if !seen[p.ID] && !yield(p, nil) {
+				return
+			}
+			seen[p.ID] = true
+		}
+		if err == nil {
+			err = ctx.Err()
+		}
+		if err != nil {
+			yield(peer.AddrInfo{}, fmt.Errorf("find providers of %s: %w", c, err))
+		}
+	}
+}
+
+// findProvidersInAll searches the public and the LAN DHT at once. It fails if all searches do.
+func (d *DHT) findProvidersInAll(ctx context.Context, c cid.Cid, found chan<- peer.AddrInfo) error {
+	searched := d.searched(ctx)
+	errs := make([]error, len(searched))
+	var searches sync.WaitGroup
+	for i, d := range searched {
+		searches.Go(func() { errs[i] = d.findProviders(ctx, c, found) })
+	}
+	searches.Wait()
+	if slices.Contains(errs, nil) {
+		return nil
+	}
+	return errs[0]
+}
+
+// findProviders sends providers to found until the lookup and the lookups for
+// missing addresses are over.
+func (d *DHT) findProviders(ctx context.Context, c cid.Cid, found chan<- peer.AddrInfo) error {
+	if !c.Defined() {
+		return errors.New("undefined CID")
+	}
+	return d.admit(ctx, func(ctx context.Context, k *core) error {
+		alone := k.RoutingTable().Size() == 0
+		feed := d.newProviderFeed(k, found)
+		d.providers(ctx, k, c.Hash(), func(p peer.AddrInfo) {
+			if p.ID != d.host.ID() {
+				alone = false
+				feed.add(ctx, p)
+			}
+		})
+		feed.finish(ctx)
+		if alone {
+			return d.noPeers()
+		}
+		return nil
+	})
+}
+
+// providers passes on the providers known to the peers nearest to a hash, with repetitions. If the region is crowded,
+// it also asks further peers.
+func (d *DHT) providers(ctx context.Context, c *core, hash multihash.Multihash, found func(peer.AddrInfo)) {
+	w := d.newSearch(c, pb.NewMessage(pb.Message_GET_PROVIDERS, hash, 0))
+	w.earlier = d.headStart(ctx, c, w.request, found)
+	if ctx.Err() != nil {
+		return
+	}
+	answers := make(chan *pb.Message, searchRequestsMax+regionMax) // so that a slow caller stalls no walk
+	heard := &lookupProgress{key: keyspace.Of(hash)}
+	w.onAnswer = func(_ peer.ID, answer *pb.Message) {
+		heard.add(answer)
+		answers <- answer
+	}
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		w.run(ctx)
+	}()
+	go func() {
+		defer close(answers)
+		d.askRegionInTime(ctx, c, w.request, heard, ended, answers)
+		<-ended
+	}()
+	for answer := range answers {
+		for _, p := range pb.PBPeersToPeerInfos(answer.ProviderPeers) {
+			found(*p)
+		}
+	}
+}
