@@ -151,7 +151,7 @@ type Options struct {
 	// ServingSizeMax limits the bytes of replies in flight. A write that has timed out counts only
 	// against peers that have lost a reply. Default 64 MiB.
 	ServingSizeMax int
-	// DialsMax limits concurrent dials to providers. Default 8.
+	// DialsMax limits concurrent dials to providers. Default 64, so that providers which have left delay no live one.
 	DialsMax int
 	// Limits are the initial bandwidth limits: see SetLimits. Default: unlimited.
 	Limits Limits
@@ -215,7 +215,7 @@ func New(h host.Host, o Options) *Exchange {
 	}
 	o.UnsavedSizeMax = max(o.UnsavedSizeMax, 2*wire.MessageSizeMax)
 	if o.DialsMax <= 0 {
-		o.DialsMax = 8
+		o.DialsMax = 64
 	}
 	return &Exchange{
 		host:         h,

@@ -23,7 +23,7 @@ const (
 	// are slow, and the caller is owed an answer.
 	lookupsTime  = 30 * time.Second
 	providersMax = membersMax / 2 // members with which a session stops searching
-	dialsMax     = 64             // dials under way or waiting
+	dialsMax     = 256            // dials under way or waiting
 )
 
 // waiters are the wants and sessions that wait for a Find or a Dial.

@@ -12,12 +12,15 @@ import (
 	"github.com/multiformats/go-multihash"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/node/internal/access/labels"
 )
 
 const (
 	// dialTime is the timeout of a dial to a holder.
 	dialTime = 30 * time.Second
+	// ticketHeadStart is about the time of a dial through a relay.
+	ticketHeadStart = 1500 * time.Millisecond
 	// proofsMax limits the concurrent proofs of one search or fetch.
 	proofsMax = 32
 )
@@ -109,8 +112,11 @@ func (h *Holders) FindProviders(ctx context.Context, key cid.Cid) iter.Seq2[peer
 		h.find(ctx, key, func(t *heldTicket, p peer.AddrInfo) {
 			greetings.Go(func() error { h.greet(ctx, p, t); return nil })
 			if p.ID == t.Peer.ID {
-				if greeted[t] {
+				if greeted[t] && !t.Internet {
 					greetings.Go(func() error { h.findIssuer(ctx, t); return nil })
+				}
+				if !greeted[t] && t.Internet {
+					greetings.Go(func() error { h.findIssuerSoon(ctx, t); return nil })
 				}
 				greeted[t] = true
 			}
@@ -174,15 +180,27 @@ func (h *Holders) greet(ctx context.Context, p peer.AddrInfo, t *heldTicket) {
 	}
 }
 
-// findIssuer looks up an issuer by its ID, since its provider record may be older than its last move. The
-// issuer of an internet ticket is left out: a lookup would dial it, and so admit it to this node's network.
+// findIssuerSoon is findIssuer after a head start for the ticket's own addresses.
+func (h *Holders) findIssuerSoon(ctx context.Context, t *heldTicket) {
+	if !h.connected(t.Peer.ID) && backoff.Sleep(ctx, ticketHeadStart) {
+		h.findIssuer(ctx, t)
+	}
+}
+
+// findIssuer looks up an issuer by its ID, since its provider record may be older than its last move, or have
+// left with its servers. The issuer of an internet ticket is looked up in the public network alone: a lookup dials it,
+// and so would admit it to this node's network.
 func (h *Holders) findIssuer(ctx context.Context, t *heldTicket) {
-	if t.Internet || h.connected(t.Peer.ID) {
+	if h.connected(t.Peer.ID) {
 		return
+	}
+	findPeer := h.net.Router.FindPeer
+	if t.Internet && h.net.Internet != nil {
+		findPeer = h.net.Internet.FindPeer
 	}
 	lookup, cancel := context.WithTimeout(ctx, searchTime)
 	defer cancel()
-	if p, err := h.net.Router.FindPeer(lookup, t.Peer.ID); err == nil && h.connected(p.ID) {
+	if p, err := findPeer(lookup, t.Peer.ID); err == nil && h.connected(p.ID) {
 		h.greet(ctx, p, t)
 	}
 }

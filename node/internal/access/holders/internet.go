@@ -1,6 +1,7 @@
 package holders
 
 import (
+	"context"
 	"slices"
 	"strings"
 	"time"
@@ -15,6 +16,8 @@ type Internet interface {
 	Review()
 	// Meet prepares for a dial to the issuer of a received ticket.
 	Meet(issuer peer.AddrInfo)
+	// FindPeer looks up and dials such an issuer in the public network.
+	FindPeer(context.Context, peer.ID) (peer.AddrInfo, error)
 	// Outsider reports whether a peer may have nothing but the content of the tickets that it proves.
 	Outsider(peer.ID) bool
 }

@@ -33,7 +33,7 @@ func (w *wait) watch(ctx context.Context) {
 		if w.progressing(p.Blocks, blocks) {
 			blocks, moved = p.Blocks, time.Now()
 			w.noteMoving()
-		} else if time.Since(moved) >= redial.QuietTime && w.begun.Load() {
+		} else if time.Since(moved) >= redial.QuietTime && (w.begun.Load() || w.parked.Load() > 0) {
 			w.reconnect(ctx, sources, blocks)
 		}
 	}

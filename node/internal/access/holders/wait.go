@@ -15,6 +15,8 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/exchange"
+	"github.com/p2pnode/p2pnode/internal/net/dialerr"
+	"github.com/p2pnode/p2pnode/internal/net/maddr"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
 )
 
@@ -22,6 +24,9 @@ const (
 	// steadyTime is how long a source must have been reconnected before its lack of a block is final. Identify
 	// and the exchange of proofs take that long.
 	steadyTime = 5 * time.Second
+	// firstContactTime is how long a fetch that has not begun keeps trying a peer behind strangers' relays. That
+	// peer may be replacing a lost relay, and a hole punch may need several attempts.
+	firstContactTime = 30 * time.Second
 	// awaitedMax is how many of a fetch's sources, the largest first, are waited for besides the ticket's issuer.
 	awaitedMax = 8
 	// The pause between two searches is the time waited divided by searchShare, within these bounds.
@@ -32,12 +37,13 @@ const (
 
 // A wait keeps the fetch of one lane alive while its sources are away. A block that the exchange has given up on
 // is requested again when a source is back; reconnect.go redials the sources. A fetch that has not begun, or
-// whose sources are connected and lack the block, fails as it does without a wait.
+// whose sources are connected and lack the block, fails as it does without a wait; see firstContactTime for the exception.
 type wait struct {
 	h        *Holders
 	lane     *lane
 	patience redial.Patience
 	root     func() cid.Cid // the CID that the fetch began with
+	created  time.Time
 
 	watching   sync.Once
 	begun      atomic.Bool   // a block has arrived, or the ticket's issuer was ready to send one
@@ -54,7 +60,7 @@ type wait struct {
 }
 
 func (h *Holders) newWait(l *lane, p redial.Patience, root func() cid.Cid) *wait {
-	w := &wait{h: h, lane: l, patience: p, root: root, retryToken: make(chan struct{}, 1), changed: make(chan struct{})}
+	w := &wait{h: h, lane: l, patience: p, root: root, created: time.Now(), retryToken: make(chan struct{}, 1), changed: make(chan struct{})}
 	w.begun.Store(p.Resumed)
 	return w
 }
@@ -117,7 +123,7 @@ func (w *wait) shouldRetry(missing *exchange.NotFoundError, began time.Time, sle
 	wasUnreachable := func(p peer.AddrInfo) bool { return !w.wasReachable(p.ID, began) }
 	switch issuer := w.issuer(); {
 	case !w.begun.Load():
-		return false
+		return w.seeksFirstContact(missing)
 	case slept:
 		return true
 	case len(sources) == 0: // they were forgotten in a restart
@@ -126,6 +132,19 @@ func (w *wait) shouldRetry(missing *exchange.NotFoundError, began time.Time, sle
 		return wasUnreachable(issuer)
 	}
 	return slices.ContainsFunc(sources, wasUnreachable)
+}
+
+// seeksFirstContact reports whether a fetch that has not begun goes on trying: see firstContactTime.
+func (w *wait) seeksFirstContact(missing *exchange.NotFoundError) bool {
+	if time.Since(w.created) >= min(firstContactTime, w.patience.Limit) {
+		return false
+	}
+	if w.issuer().ID != "" {
+		return w.lane.ticket.Internet
+	}
+	err := missing.Reason.DialErr
+	isRelayed := func(m dialerr.Miss) bool { return maddr.IsRelayed(m.Addr) }
+	return errors.Is(err, dialerr.ErrNoHole) || slices.ContainsFunc(dialerr.Misses(err), isRelayed)
 }
 
 // wasReachable reports whether a peer could be asked throughout an attempt.

@@ -79,10 +79,20 @@ func forward(providers iter.Seq2[peer.AddrInfo, error], to chan<- peer.AddrInfo)
 	return nil
 }
 
-// findProviders searches the public DHT, which Run may be about to start.
 func (s *Side) findProviders(ctx context.Context, key cid.Cid) iter.Seq2[peer.AddrInfo, error] {
+	s.awaitStart(ctx)
+	return s.dht.FindProviders(ctx, key)
+}
+
+// FindPeer looks up and dials a peer in the public network.
+func (s *Side) FindPeer(ctx context.Context, p peer.ID) (peer.AddrInfo, error) {
+	s.awaitStart(ctx)
+	return s.dht.FindPeer(ctx, p)
+}
+
+// awaitStart waits for the public DHT if Run is about to start it.
+func (s *Side) awaitStart(ctx context.Context) {
 	for s.dht.Stats().Mode == "stopped" && s.o.Border.isOpen() && ctx.Err() == nil {
 		time.Sleep(startPoll)
 	}
-	return s.dht.FindProviders(ctx, key)
 }

@@ -122,7 +122,7 @@ func (r roster) covered(least rank) bool {
 	n := 0
 	for _, e := range r {
 		firstRequest := e.phase == candidate && e.asking
-		if e.rank() <= least && (e.phase == held || firstRequest) {
+		if (e.phase == held || firstRequest) && e.rank() <= least {
 			n++
 		}
 	}

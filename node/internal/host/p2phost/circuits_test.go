@@ -1,42 +1,53 @@
 package p2phost
 
 import (
+	"context"
+	"fmt"
+	"log/slog"
 	"net"
 	"testing"
 
 	"github.com/libp2p/go-libp2p"
 	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/test"
-	"github.com/libp2p/go-libp2p/p2p/net/swarm"
+	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/client"
+	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/relay"
 	ma "github.com/multiformats/go-multiaddr"
-	manet "github.com/multiformats/go-multiaddr/net"
+
+	"github.com/p2pnode/p2pnode/node/internal/host/proxyws"
 )
 
-func TestARelayThatAnswersComesFirst(t *testing.T) {
-	open := func() host.Host {
-		h, err := libp2p.New(libp2p.ListenAddrStrings("/ip4/127.0.0.1/tcp/0"))
+func TestDeadRelaysDelayNoLiveOne(t *testing.T) {
+	check := func(_ any, err error) {
+		t.Helper()
 		if err != nil {
 			t.Fatal(err)
 		}
+	}
+	open := func(options ...libp2p.Option) host.Host {
+		h, err := libp2p.New(append(options, libp2p.ListenAddrStrings("/ip4/127.0.0.1/tcp/0"))...)
+		check(h, err)
 		t.Cleanup(func() { h.Close() })
 		return h
 	}
-	silent, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
+	dialer, live, home := open(dialling(proxyws.FromEnvironment(slog.Default()))), open(), open()
+	service, err := relay.New(live)
+	check(service, err)
+	defer service.Close()
+	check(client.Reserve(t.Context(), home, *host.InfoFromHost(live)))
+
+	to := peer.AddrInfo{ID: home.ID(), Addrs: []ma.Multiaddr{ma.StringCast(fmt.Sprint(live.Addrs()[0], "/p2p/", live.ID(), "/p2p-circuit"))}}
+	for range 6 {
+		gone := test.RandPeerIDFatal(t)
+		for range 4 {
+			silent, err := net.Listen("tcp", "127.0.0.1:0")
+			check(silent, err)
+			defer silent.Close()
+			to.Addrs = append(to.Addrs, ma.StringCast(fmt.Sprint("/ip4/127.0.0.1/tcp/", silent.Addr().(*net.TCPAddr).Port, "/p2p/", gone, "/p2p-circuit")))
+		}
 	}
-	defer silent.Close()
-	at, err := manet.FromNetAddr(silent.Addr())
-	if err != nil {
-		t.Fatal(err)
-	}
-	dialer, relay := open(), open()
-	gone := ma.StringCast(at.String() + "/p2p/" + test.RandPeerIDFatal(t).String() + "/p2p-circuit")
-	live := ma.StringCast(relay.Addrs()[0].String() + "/p2p/" + relay.ID().String() + "/p2p-circuit")
-	var c circuits
-	c.host.Store(&dialer)
-	ranked := c.ranker(swarm.NoDelayDialRanker)([]ma.Multiaddr{gone, live})
-	if len(ranked) != 2 || !ranked[0].Addr.Equal(live) || ranked[0].Delay >= ranked[1].Delay {
-		t.Errorf("got %v", ranked)
-	}
+	ctx, cancel := context.WithTimeout(t.Context(), client.DialRelayTimeout) // before any dead relay has failed
+	defer cancel()
+	check(nil, dialer.Connect(ctx, to))
 }

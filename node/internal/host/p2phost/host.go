@@ -62,14 +62,14 @@ func newHost(key crypto.PrivKey, o Options, own ...libp2p.Option) (host.Host, er
 	if o.NoNATTraversal {
 		opts = append(opts, libp2p.DisableRelay())
 	}
-	route, relayed := proxyws.FromEnvironment(o.Logger), new(circuits)
-	opts = append(opts, resources(extraConns(o)), connections(extraConns(o)), identity(key), security, dialling(route, relayed))
+	route := proxyws.FromEnvironment(o.Logger)
+	opts = append(opts, resources(extraConns(o)), connections(extraConns(o)), identity(key), security)
 	if len(o.PSK) > 0 {
 		opts = append(opts, privateTransports(route))
 	}
 	opts = append(opts, transports(route))
 	opts = append(opts, own...)
-	opts = append(opts, resolving(route))
+	opts = append(opts, dialling(route), resolving(route))
 
 	tries := [][]string{o.Listen}
 	if o.Listen == nil {
@@ -86,7 +86,6 @@ func newHost(key crypto.PrivKey, o Options, own ...libp2p.Option) (host.Host, er
 		}
 		h, err = listen(addrs, opts)
 		if err == nil {
-			relayed.host.Store(&h)
 			return h, nil
 		}
 	}

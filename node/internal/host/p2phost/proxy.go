@@ -8,36 +8,39 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/net/swarm"
 	ma "github.com/multiformats/go-multiaddr"
 
-	"github.com/p2pnode/p2pnode/internal/net/maddr"
 	"github.com/p2pnode/p2pnode/node/internal/host/proxyws"
 )
 
 // proxyDelay is the head start of direct dials over one through a proxy, which rules out hole punching.
 const proxyDelay = 500 * time.Millisecond
 
-// dialling ranks dials, on the assumption that a proxy, if there is one, may be the only exit.
-func dialling(route *proxyws.Route, relayed *circuits) libp2p.Option {
+// dialling ranks dials, on the assumption that a proxy, if there is one, may be the only exit. It follows the
+// options that turn relays on or off.
+func dialling(route *proxyws.Route) libp2p.Option {
 	return func(c *libp2p.Config) error {
 		rank := rankDials
 		if route.HasProxy() {
 			rank = rankWithProxy
 		}
+		usesRelays := c.Relay || !c.RelayCustom
+		if usesRelays && !c.EnableAutoRelay { // AutoRelay insists on libp2p's own transport
+			rank = oneCircuitPerRelay(rank)
+			if err := useCircuits(c); err != nil {
+				return err
+			}
+		}
 		// First, so that a ranker among the caller's options replaces it.
-		c.SwarmOpts = append([]swarm.Option{swarm.WithDialRanker(relayed.ranker(rank))}, c.SwarmOpts...)
+		c.SwarmOpts = append([]swarm.Option{swarm.WithDialRanker(rank)}, c.SwarmOpts...)
 		return nil
 	}
 }
 
-// rankWithProxy is rankDials with WebSocket addresses early. Among circuit addresses they come first,
-// since libp2p tries those one at a time, each until it times out.
+// rankWithProxy is rankDials with WebSocket addresses early.
 func rankWithProxy(addrs []ma.Multiaddr) []network.AddrDelay {
 	ranked := rankDials(addrs)
 	for i, d := range ranked {
-		switch {
-		case proxyws.IsWebSocket(d.Addr):
+		if proxyws.IsWebSocket(d.Addr) {
 			ranked[i].Delay = min(d.Delay, proxyDelay)
-		case maddr.IsRelayed(d.Addr):
-			ranked[i].Delay += 2 * proxyDelay
 		}
 	}
 	return ranked
