@@ -122,6 +122,16 @@ attacks:
 attacks-smoke:
 	$(GO) run ./testground attacks -short -jobs 2
 
+# Tickets and lookups in the model of the public network, with their goals, for five seeds.
+.PHONY: internet
+INTERNET = $(GO) run ./testground run internet -seeds 1..5 -jobs 2
+internet:
+	$(INTERNET) -set strict=true -peers 100
+	$(INTERNET) -set strict=true -peers 100 -set age=24h -set owners=1
+	$(INTERNET) -set strict=true -set use=lookups
+	$(INTERNET) -set client=kad-dht -set use=lookups
+	$(INTERNET) -set strict=true -set use=provider -set age=30m
+
 # NAT traversal, compared with Kubo; as root on an idle Linux machine. KEEP caches runs; ONLY selects rows by
 # a regular expression, and needs a single table in TABLES.
 TABLES ?= newcomers events exchanges

@@ -35,8 +35,8 @@ func attackBugs() []Bug {
 			Name: "region-unasked", Doc: "a lookup asks only the nearest peers, despite a Sybil cluster",
 			Edits: []Edit{{
 				"dht/region.go",
-				"\tif !crowded {\n\t\treturn false\n\t}\n\tm, err",
-				"\tif !crowded || len(near) >= 0 {\n\t\treturn false\n\t}\n\tm, err",
+				"\tif !crowded {\n\t\treturn false\n\t}\n\tvar tasks",
+				"\tif !crowded || len(near) >= 0 {\n\t\treturn false\n\t}\n\tvar tasks",
 			}},
 			Scenario: "censor", Peers: 80, Seed: 1, Set: strict("attackers", "60"),
 			Shows: "found_share",
