@@ -31,9 +31,8 @@ const firstSum = 1 << 44
 type waiver string
 
 const (
-	twoKinds    waiver = "a field gets its first value concurrently in two kinds"
-	thirdDevice waiver = "a third device deletes a letter that a correction moves"
-	wasPacked   waiver = "a packed slice has a concurrent edit"
+	twoKinds  waiver = "a field gets its first value concurrently in two kinds"
+	wasPacked waiver = "a packed slice has a concurrent edit"
 
 	releaseMisreads waiver = "release 0.3.0 misreads a collection that another type has edited, or confuses rows"
 	releaseRewrites waiver = "release 0.3.0 rewrites or hides a value of another kind beside a concurrent edit"
@@ -230,16 +229,6 @@ func (h *history) checkSum(v reflect.Value, all intents) error {
 	return nil
 }
 
-// isMovedAndCut reports whether a cut may miss its letter, which was typed into one of two copies of a converted text.
-func (h *history) isMovedAndCut(cut *intent, m mix) bool {
-	conversions := m.merging.where(func(in *intent) bool {
-		return !m.merging.any(func(o *intent) bool { return o.number != in.number && in.saw(o) })
-	})
-	return len(h.devices) > 2 && m.merging.of(types).any(func(in *intent) bool {
-		return in.letter == cut.letter && conversions.any(in.crosses)
-	})
-}
-
 func (h *history) checkNote(v reflect.Value, all intents) error {
 	member := memberOf(v, "Note")
 	if !member.IsValid() {
@@ -251,11 +240,6 @@ func (h *history) checkNote(v reflect.Value, all intents) error {
 		if in.verb == types {
 			typed += in.letter
 			continue
-		}
-		if h.isMovedAndCut(in, m) {
-			h.Checked--
-			h.waives(thirdDevice)
-			got = strings.Replace(got, in.letter, "", 1)
 		}
 		cut += in.letter
 	}
