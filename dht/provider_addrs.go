@@ -2,6 +2,7 @@ package dht
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -82,7 +83,7 @@ func (f *providerFeed) search(ctx context.Context, id peer.ID, nth int) {
 	}
 	defer slots.Release(1)
 	sent := f.sentSoFar()
-	hasSource := slices.ContainsFunc(sent, func(p peer.ID) bool { return connected(f.core, p) })
+	hasSource := slices.ContainsFunc(sent, func(p peer.ID) bool { return len(f.dht.host.Network().ConnsToPeer(p)) > 0 })
 	if slices.Contains(sent, id) || (hasSource && nth > addrSearchesEnough) {
 		return
 	}
@@ -100,13 +101,10 @@ func (f *providerFeed) search(ctx context.Context, id peer.ID, nth int) {
 	w.run(searching)
 }
 
-func (f *providerFeed) sentSoFar() (sent []peer.ID) {
+func (f *providerFeed) sentSoFar() []peer.ID {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	for p := range f.sent {
-		sent = append(sent, p)
-	}
-	return sent
+	return slices.Collect(maps.Keys(f.sent))
 }
 
 func (f *providerFeed) send(ctx context.Context, p peer.AddrInfo) {

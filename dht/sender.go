@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"math/rand/v2"
-	"slices"
 	"sync"
 	"time"
 
@@ -37,8 +36,14 @@ const (
 func truncateAnswer(answer *pb.Message) {
 	p := answer.ProviderPeers
 	rand.Shuffle(len(p), func(i, j int) { p[i], p[j] = p[j], p[i] })
-	// Providers with addresses go first: they were online a moment ago.
-	slices.SortStableFunc(p, func(a, b *pb.Message_Peer) int { return min(len(b.Addrs), 1) - min(len(a.Addrs), 1) })
+	// Providers with addresses were online a moment ago. They may have left since, so they get only half of the places first.
+	preferred := 0
+	for i := range p {
+		if len(p[i].Addrs) > 0 && preferred < answerProvidersMax/2 {
+			p[preferred], p[i] = p[i], p[preferred]
+			preferred++
+		}
+	}
 	answer.ProviderPeers = p[:min(len(p), answerProvidersMax)]
 	answer.CloserPeers = answer.CloserPeers[:min(len(answer.CloserPeers), replicas)]
 }

@@ -28,6 +28,14 @@ func TestInternet(t *testing.T) {
 	}
 }
 
+func TestProvidersThatHaveJustLeftHideNoLiveOne(t *testing.T) {
+	testbed.Long(t)
+	r, err := play(t, "internet", 2, map[string]string{"use": "provider", "age": "20m", "owners": "1", "former_addrs": "1", "failed_punches": "0"})
+	if got := r.Measure.Summarize("arrived_share").Min; err != nil || got < 1 {
+		t.Errorf("a share of %v arrives: %v", got, err)
+	}
+}
+
 func TestInternetRefusesBadSettings(t *testing.T) {
 	for name, value := range map[string]string{"use": "none", "servers": "3", "dead": "2", "half_life": "1ms", "owners": "0", "udp": "some", "client": "kad-dht"} {
 		if _, err := play(t, "internet", 2, map[string]string{name: value}); err == nil {

@@ -142,6 +142,9 @@ func (w *wait) seeksFirstContact(missing *exchange.NotFoundError) bool {
 	if w.issuer().ID != "" {
 		return w.lane.ticket.Internet
 	}
+	if missing.Reason.Phase == exchange.PhaseUndialable && missing.Reason.Undialable > 1 {
+		return true // the error is that of one provider, and another may be behind relays
+	}
 	err := missing.Reason.DialErr
 	isRelayed := func(m dialerr.Miss) bool { return maddr.IsRelayed(m.Addr) }
 	return errors.Is(err, dialerr.ErrNoHole) || slices.ContainsFunc(dialerr.Misses(err), isRelayed)
