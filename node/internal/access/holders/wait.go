@@ -142,6 +142,9 @@ func (w *wait) seeksFirstContact(missing *exchange.NotFoundError) bool {
 	if w.issuer().ID != "" {
 		return w.lane.ticket.Internet
 	}
+	if w.waited() > 0 {
+		return true // a retry may have joined the end of a running search, and so have seen no provider
+	}
 	if missing.Reason.Phase == exchange.PhaseUndialable && missing.Reason.Undialable > 1 {
 		return true // the error is that of one provider, and another may be behind relays
 	}
