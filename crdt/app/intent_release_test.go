@@ -175,8 +175,20 @@ func (h *history) releaseWaiver() waiver {
 		return releaseMisreads
 	case all.any(func(in *intent) bool { return h.rewrites>>in.number&1 == 1 && all.any(in.crosses) }):
 		return releaseRewrites
+	case all.any(h.rewritesHiddenEdit):
+		return releaseOvertakes
 	}
 	return ""
+}
+
+// rewritesHiddenEdit reports whether the release has rewritten a value in which a conversion had hidden a plain edit.
+func (h *history) rewritesHiddenEdit(in *intent) bool {
+	if h.rewrites>>in.number&1 == 0 {
+		return false
+	}
+	seen := intents(h.intents).where(func(o *intent) bool { return o.key == in.key && o.member == in.member && in.saw(o) })
+	plain := seen.where(func(o *intent) bool { return !o.merges })
+	return seen.any(func(o *intent) bool { return o.merges && plain.any(o.crosses) })
 }
 
 // shownOn describes the elements that a device shows.

@@ -34,8 +34,9 @@ const (
 	twoKinds  waiver = "a field gets its first value concurrently in two kinds"
 	wasPacked waiver = "a packed slice has a concurrent edit"
 
-	releaseMisreads waiver = "release 0.3.0 misreads a collection that another type has edited, or confuses rows"
-	releaseRewrites waiver = "release 0.3.0 rewrites or hides a value of another kind beside a concurrent edit"
+	releaseMisreads  waiver = "release 0.3.0 misreads a collection that another type has edited, or confuses rows"
+	releaseRewrites  waiver = "release 0.3.0 rewrites or hides a value of another kind beside a concurrent edit"
+	releaseOvertakes waiver = "release 0.3.0 rewrites a converted value whose correction may still be on its way"
 )
 
 type intent struct {
