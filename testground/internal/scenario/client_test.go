@@ -19,8 +19,12 @@ func TestClients(t *testing.T) {
 			ran++
 			t.Run(s.Name+" "+client, func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
+					values := map[string]string{"client": client}
+					if s.Name == "internet" {
+						values["use"], values["age"] = "lookups", "1m"
+					}
 					n := sim.New(sim.Config{Seed: 1})
-					r, err := scenario.NewRun(s, n, 6, map[string]string{"client": client})
+					r, err := scenario.NewRun(s, n, 6, values)
 					if err != nil {
 						t.Fatal(err)
 					}
