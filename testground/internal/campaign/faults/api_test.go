@@ -12,6 +12,7 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/p2pnode/p2pnode/internal/fsio/sockfile"
 	"github.com/p2pnode/p2pnode/internal/testbed/process"
 )
 
@@ -35,7 +36,8 @@ func (m machine) connect(daemon *process.Process, repo string) *api {
 	ctx, cancel := limited(m.T)
 	defer cancel()
 	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
-		return new(net.Dialer).DialContext(ctx, "unix", m.path(repo+"/api.sock"))
+		path, _ := sockfile.Path(m.path(repo)) // after a fault, the socket may lie outside the repo
+		return new(net.Dialer).DialContext(ctx, "unix", path)
 	}
 	a := &api{
 		socket: &http.Client{Timeout: *timeoutFlag, Transport: &http.Transport{DialContext: dial, DisableKeepAlives: true}},
