@@ -184,14 +184,17 @@ func TestInternetBootstrapIsNeededOnlyOnce(t *testing.T) {
 	sharer := unrelayed(t, o)
 	share := func(text string) {
 		key := parsed(t, shared(t, sharer, []byte(text), node.ShareOptions{Internet: true})).Secret.Key()
-		until(t, "provider record", func() bool { return seesPeer(sharer, other.ID()) && hasProvider(t, other, key) })
+		until(t, text+" provider record", func() bool { return seesPeer(sharer, other.ID()) && hasProvider(t, other, key) })
 	}
 	share("first")
 	pin := addText(t, sharer, "pinned", node.AddOptions{})
-	succeed(t, errors.Join(sharer.Close(), entrance.Close()))
+	succeed(t, entrance.Close())
 	unrelayed(t, node.Options{Network: "ipfs", Bootstrap: other.Addrs()}) // a lookup needs a peer
-	sharer = unrelayed(t, o)
+	// The entrance had the first record before the other peer was in the routing table. This one proves that it is.
 	share("second")
+	succeed(t, sharer.Close())
+	sharer = unrelayed(t, o)
+	share("third")
 	if sharer.Stats().DHT.TableSize > 0 || fetchesSoon(t, other, pin) {
 		t.Error("a remembered peer is no outsider")
 	}
