@@ -143,6 +143,24 @@ func (l *lab) connect(people ...*person) {
 }
 
 func (l *lab) disconnect(people ...*person) {
+	// A request that was under way dials again, so one round is not always enough.
+	for again := true; again; again = anyConnected(people) {
+		l.closeConns(people)
+	}
+}
+
+func anyConnected(people []*person) bool {
+	for _, a := range people {
+		for _, b := range people {
+			if len(a.host.Network().ConnsToPeer(b.host.ID())) > 0 {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+func (l *lab) closeConns(people []*person) {
 	for i, a := range people {
 		for _, b := range people[i+1:] {
 			if err := a.host.Network().ClosePeer(b.host.ID()); err != nil {
