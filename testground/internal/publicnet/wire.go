@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/netip"
+	"os"
 	"slices"
 	"syscall"
 	"time"
@@ -55,7 +56,7 @@ func (w *wire) CanDial(a ma.Multiaddr) bool { return isQUIC(a) || isTCP(a) }
 func (w *wire) Dial(ctx context.Context, to ma.Multiaddr, p peer.ID) (transport.CapableConn, error) {
 	ip, err := netip.ParseAddr(to[0].Value())
 	if err != nil || !ip.Is4() {
-		return nil, syscall.ENETUNREACH
+		return nil, &os.SyscallError{Syscall: "connect", Err: syscall.ENETUNREACH}
 	}
 	if isQUIC(to) {
 		var cancel context.CancelFunc
