@@ -81,6 +81,7 @@ func (c *changed) take() (peers []peer.ID, ok bool) {
 func (d *driver) reconsider(ctx context.Context) {
 	if peers, ok := d.x.changed.take(); ok {
 		d.stepSwarm(ctx, swarm.Reconsider{Peers: peers})
+		d.runDeferred() // swap must not ask for leaves that the swarm has just recalled
 		d.stepSwap(ctx, swap.Reconsider{Peers: peers})
 	}
 }

@@ -28,6 +28,7 @@ const (
 // shortage tracks the needed leaves that no peer offers.
 type shortage struct {
 	handedOver leaves    // reported in a Lack
+	recalled   bool      // see recall
 	active     bool      // the last scan found some that are not handed over
 	since      time.Time // when it became active
 	scannedAt  time.Time
@@ -159,6 +160,19 @@ func (m *Machine) reclaim(l *link, i int) {
 	for k, w := range l.has {
 		f.shortage.handedOver[k] &^= w
 	}
+	m.do(Settled{IDs: f.ids})
+}
+
+// recall takes back all leaves if they were handed over only because the sender was not there yet, as in a resumed
+// download. It would get each request in both protocols. That happens once, so a liar costs one round trip.
+func (m *Machine) recall(d *dag, r *remote) {
+	f, s := d.fetch, &d.fetch.shortage
+	isSender := !r.bitswap && (len(f.may) == len(f.ids) || f.isProvider(r.id))
+	if s.recalled || !isSender || s.handedOver.count() != f.left {
+		return
+	}
+	clear(s.handedOver)
+	s.recalled, s.active = true, false
 	m.do(Settled{IDs: f.ids})
 }
 

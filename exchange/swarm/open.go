@@ -143,6 +143,7 @@ func (m *Machine) seekLeaves(d *dag) {
 			continue
 		}
 		m.openMine(m.link(r, d), false)
+		m.recall(d, r)
 		room--
 		if r.bitswap {
 			bitswapRoom--
