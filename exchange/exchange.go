@@ -31,7 +31,7 @@
 //  4. Requests leave through stream.go. For a swarm's peers that speak only bitswap, bitswap_peer.go translates
 //     them; dialect.go adapts to boxo and Helia.
 //  5. At the other end, exchange/internal/upload schedules the replies of both protocols, and flow/congestion.go
-//     keeps the bottleneck's queue short. outgoing.go reads and sends the blocks.
+//     keeps the bottleneck's queue short. outgoing.go reads and sends the blocks, on the connection that paths.go names.
 //  6. Arriving messages are decoded under limits (inbound.go, frames.go) and hashed (hash.go). Waiting Gets return
 //     at once, while a bounded queue of writes stores the blocks (save.go).
 //
@@ -135,6 +135,8 @@ type Options struct {
 	// IsLeaf reports whether a stored block is known to have no links. It saves reading a whole file before its first
 	// leaf is served. Default: every block that is not raw is read.
 	IsLeaf func(cid.Cid) bool
+	// Paths chooses the connections that carry blocks. Default: libp2p chooses.
+	Paths Paths
 	// Judge receives faults. Default: none.
 	Judge Judge
 	// Ban is called for a peer that sent data that no honest peer sends, and decides whether to disconnect and ban

@@ -134,7 +134,8 @@ func (x *Exchange) serveLeaves(ctx context.Context, m *member, a swarm.Serve) sw
 		}
 	}
 	if len(frames) > 0 {
-		e.Size, e.Failed = out.size, m.data.sendFrames(ctx, out.size, frames...) != nil
+		err := x.writeData(ctx, m, out.size, func(s *outStream) error { return s.sendFrames(ctx, out.size, frames...) })
+		e.Size, e.Failed = out.size, err != nil
 	}
 	return e
 }

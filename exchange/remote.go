@@ -23,8 +23,8 @@ type remote struct {
 	tagged        bool // in the connection manager
 }
 
-func (x *Exchange) newRemote(p peer.ID, protocols []protocol.ID) *remote {
-	r := &remote{id: p, control: x.newStreamPool(p, protocols, 1), data: x.newStreamPool(p, protocols, dataStreamsMax)}
+func (x *Exchange) newRemote(p peer.ID, protocols []protocol.ID, dataStreams int64) *remote {
+	r := &remote{id: p, control: x.newStreamPool(p, protocols, 1), data: x.newStreamPool(p, protocols, dataStreams)}
 	r.data.paced = true
 	return r
 }
@@ -68,7 +68,7 @@ func (d *driver) refresh(ctx context.Context, p peer.ID) {
 		x.forgetInbound(p)
 	} else {
 		if d.remotes[p] == nil {
-			d.remotes[p] = x.newRemote(p, protocols)
+			d.remotes[p] = x.newRemote(p, protocols, dataStreamsMax)
 		}
 		e := swap.PeerUp{Peer: p, RTT: x.host.Peerstore().LatencyEWMA(p), Near: x.allConns(p, near)}
 		e.Caps = swap.Caps{BlocksOnly: version != wire.Protocol120, AsksOnce: x.asksOnce(p)}
@@ -98,6 +98,7 @@ func (d *driver) connClosed(ctx context.Context, c network.Conn) {
 	if r.control.uses(c) {
 		d.stepSwap(ctx, swap.Tell{Peer: p, Full: true})
 	}
+	d.resendLost(ctx, c)
 	d.refresh(ctx, p) // it may be near now
 }
 

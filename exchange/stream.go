@@ -2,7 +2,9 @@ package exchange
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -15,9 +17,10 @@ import (
 	"github.com/p2pnode/p2pnode/exchange/frame"
 	"github.com/p2pnode/p2pnode/exchange/internal/upload"
 	"github.com/p2pnode/p2pnode/exchange/wire"
+	"github.com/p2pnode/p2pnode/internal/net/connstream"
 )
 
-// dataStreamsMax is how many streams carry blocks to one peer. On a long path one is
+// dataStreamsMax is how many streams carry blocks to a bitswap peer. On a long path one is
 // not enough: yamux loses half of a stream's window as it grows (the credit that
 // was due is left out of the update that announces the growth), so that the
 // sender stands still for a round trip after each window.
@@ -72,34 +75,54 @@ func (p *streamPool) uses(c network.Conn) bool {
 	return false
 }
 
-// use waits for free slots and lends a stream to f. It prefers the most recently used one, whose
-// window has grown.
-func (p *streamPool) use(ctx context.Context, slots int64, f func(*outStream) error) error {
+// usedSince reports whether c was chosen for a stream that has been in use after t.
+func (p *streamPool) usedSince(c network.Conn, t time.Time) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for s := range p.open {
+		if s.conn == c && (s.lent || s.usedAt.After(t)) {
+			return true
+		}
+	}
+	return false
+}
+
+// use waits for free slots and lends f a stream on a connection, or on that of libp2p's choice if on is nil.
+// It prefers the most recently used stream, whose window has grown.
+func (p *streamPool) use(ctx context.Context, slots int64, on network.Conn, f func(*outStream) error) error {
 	if err := p.slots.Acquire(ctx, slots); err != nil {
 		return err
 	}
 	defer p.slots.Release(slots)
-	s := p.take()
+	s := p.take(on)
 	err := f(s)
 	if err != nil {
 		p.x.log.Debug("send", "peer", p.peer, "protocol", p.protocols[0], "err", err)
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	s.lent, s.usedAt = false, time.Now()
 	p.idle = append(p.idle, s)
 	return err
 }
 
-func (p *streamPool) take() *outStream {
+func (p *streamPool) take(on network.Conn) *outStream {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	last := len(p.idle) - 1
-	if last < 0 {
-		return &outStream{pool: p}
+	for i, s := range slices.Backward(p.idle) {
+		// The stream of a closed connection is reused, once usedSince has no more need of it.
+		spent := s.conn != nil && s.conn.IsClosed() && time.Since(s.usedAt) > drainTime
+		if s.conn != on && !spent {
+			continue
+		}
+		if spent {
+			s.drop()
+		}
+		p.idle = slices.Delete(p.idle, i, i+1)
+		s.conn, s.lent = on, true
+		return s
 	}
-	s := p.idle[last]
-	p.idle = p.idle[:last]
-	return s
+	return &outStream{pool: p, conn: on, lent: true}
 }
 
 // sendMessage writes a bitswap message of about size bytes. See outStream.send.
@@ -111,7 +134,7 @@ func (p *streamPool) sendMessage(ctx context.Context, size int, m *wire.Message)
 	if !p.x.keepsStreams(p.peer) {
 		slots = min(max(1, int64(size)/upload.Quantum), p.size)
 	}
-	err = p.use(ctx, slots, func(s *outStream) (err error) {
+	err = p.use(ctx, slots, nil, func(s *outStream) (err error) {
 		broken, err = s.send(ctx, size, func() error { return s.messages.Write(m) })
 		if err == nil && !p.x.keepsStreams(p.peer) { // opening the stream has awaited the peer's identification
 			s.finish()
@@ -123,7 +146,7 @@ func (p *streamPool) sendMessage(ctx context.Context, size int, m *wire.Message)
 
 // sendFrames writes frames of about size bytes.
 func (p *streamPool) sendFrames(ctx context.Context, size int, frames ...frame.Frame) error {
-	return p.use(ctx, 1, func(s *outStream) error { return s.sendFrames(ctx, size, frames...) })
+	return p.use(ctx, 1, nil, func(s *outStream) error { return s.sendFrames(ctx, size, frames...) })
 }
 
 // outStream is one stream of a pool. Only its borrower touches it.
@@ -133,8 +156,15 @@ type outStream struct {
 	messages *wire.Writer   // this or frames, by the protocol
 	frames   *frame.Writer
 
+	// Written under the pool's lock.
+	conn   network.Conn // chosen for it, or nil
+	lent   bool
+	usedAt time.Time // when it was last returned
+
 	pacers []*pacer  // of the current message
 	due    time.Time // its deadline
+	route  Route
+	left   int // bytes of it that can be overtaken
 }
 
 func (s *outStream) sendFrames(ctx context.Context, size int, frames ...frame.Frame) error {
@@ -148,7 +178,7 @@ func (s *outStream) send(ctx context.Context, size int, put func() error) (broke
 	if s.stream != nil {
 		err := s.attempt(size, put)
 		broken = err != nil
-		if !broken || s.pool.ordered || ctx.Err() != nil {
+		if !broken || s.pool.ordered || errors.Is(err, errOvertaken) || ctx.Err() != nil {
 			return broken, err
 		}
 	}
@@ -162,7 +192,7 @@ func (s *outStream) open(ctx context.Context) error {
 	p := s.pool
 	ctx, cancel := context.WithTimeout(network.WithNoDial(ctx, "exchange"), answerTime)
 	defer cancel()
-	stream, err := p.x.host.NewStream(ctx, p.peer, p.protocols...)
+	stream, err := s.newStream(ctx)
 	if err != nil {
 		return err
 	}
@@ -181,22 +211,45 @@ func (s *outStream) open(ctx context.Context) error {
 	return nil
 }
 
+func (s *outStream) newStream(ctx context.Context) (network.Stream, error) {
+	p := s.pool
+	if s.conn == nil || s.conn.IsClosed() {
+		return p.x.host.NewStream(ctx, p.peer, p.protocols...)
+	}
+	return connstream.Open(ctx, s.conn, p.protocols[0])
+}
+
+// drop resets the stream, if there is one.
+func (s *outStream) drop() {
+	if s.stream != nil {
+		s.stream.Reset()
+		s.stream = nil
+	}
+}
+
 // attempt runs put under a deadline, and gives the stream up if it fails.
 func (s *outStream) attempt(size int, put func() error) error {
 	if s.pool.paced {
 		s.pacers = s.pool.x.pacers(s.stream.Conn())
 	}
+	if paths := s.pool.x.o.Paths; paths != nil && s.pool.paced && s.conn == nil {
+		paths.Watch(s.stream.Conn())
+	}
 	s.due = time.Now().Add(timeFor(size))
 	s.stream.SetWriteDeadline(s.due)
-	if err := put(); err != nil {
-		s.stream.Reset()
-		s.stream = nil
+	err := put()
+	if errors.Is(err, errOvertaken) {
+		s.finish() // a reset would also discard the earlier messages that the peer has not read yet
+		return err
+	}
+	if err != nil {
+		s.drop()
 		return fmt.Errorf("write to %s: %w", s.pool.peer, err)
 	}
 	return nil
 }
 
-// finish closes the stream after its only message. That waits until the peer has confirmed the
+// finish closes the stream after its last message. That waits until the peer has confirmed the
 // protocol, so the next message neither overtakes this one nor piles up behind many in a buffer.
 func (s *outStream) finish() {
 	s.stream.CloseWrite()
@@ -207,6 +260,9 @@ func (s *outStream) finish() {
 // Write writes in pieces, each of which may have to wait for the pacers.
 func (s *outStream) Write(p []byte) (n int, err error) {
 	for n < len(p) && err == nil {
+		if s.left > 0 && s.route.Overtaken(s.left) {
+			return n, errOvertaken
+		}
 		piece := p[n:min(len(p), n+pieceSize)]
 		for _, pacer := range s.pacers {
 			if pacer.get() > 0 {
@@ -219,6 +275,7 @@ func (s *outStream) Write(p []byte) (n int, err error) {
 		var m int
 		m, err = s.stream.Write(piece)
 		n += m
+		s.left = max(0, s.left-m)
 	}
 	return n, err
 }

@@ -2,6 +2,7 @@ package exchange
 
 import (
 	"context"
+	"sync/atomic"
 
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -9,6 +10,7 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/protocol/ping"
 
 	"github.com/p2pnode/p2pnode/exchange/frame"
+	"github.com/p2pnode/p2pnode/exchange/internal/upload"
 	"github.com/p2pnode/p2pnode/exchange/swarm"
 	"github.com/p2pnode/p2pnode/internal/net/maddr"
 )
@@ -16,12 +18,14 @@ import (
 // swarmProtocols are the versions of the swarm protocol.
 var swarmProtocols = []protocol.ID{frame.Protocol}
 
-// member is a peer that speaks the swarm protocol. Outside the loop only its streams are used.
+// member is a peer that speaks the swarm protocol. Outside the loop only its streams and atomics are used.
 type member struct {
 	*remote
 	// inControl is the peer's inbound control stream, nil before its first frame. When it ends, neither side knows
 	// which frames the other has received.
 	inControl network.Stream
+	main      atomic.Pointer[network.Conn] // of inControl
+	depth     atomic.Int64                 // of the last swarm.PathDepth
 	pinged    bool
 	relayed   bool // it had only relayed connections when it was added
 }
@@ -36,12 +40,13 @@ func (d *driver) addMember(ctx context.Context, p peer.ID) *member {
 	}
 	m := d.members[p]
 	if m == nil {
-		m = &member{remote: x.newRemote(p, swarmProtocols), relayed: x.allConns(p, maddr.IsRelayed)}
+		m = &member{remote: x.newRemote(p, swarmProtocols, upload.PathDepthMax), relayed: x.allConns(p, maddr.IsRelayed)}
 		m.control.ordered = true
 		d.members[p] = m
 		d.dropBitswapPeer(ctx, p)
 	}
-	d.stepSwarm(ctx, swarm.PeerUp{Peer: p, RTT: x.host.Peerstore().LatencyEWMA(p), Near: x.allConns(p, near)})
+	conns := len(x.host.Network().ConnsToPeer(p))
+	d.stepSwarm(ctx, swarm.PeerUp{Peer: p, Conns: conns, RTT: x.host.Peerstore().LatencyEWMA(p), Near: x.allConns(p, near)})
 	return m
 }
 
@@ -92,6 +97,9 @@ func (d *driver) receiveControl(ctx context.Context, p peer.ID, s network.Stream
 	if m == nil {
 		d.x.spawn(func() { s.Reset() })
 		return
+	}
+	if m.inControl == nil {
+		m.main.Store(new(s.Conn()))
 	}
 	m.inControl = s
 	switch f := f.(type) {

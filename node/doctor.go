@@ -53,7 +53,7 @@ func (n *Node) doctor() *doctor.Doctor {
 		d.Folders = []string{n.dir, repo.StateDir(n.dir), filepath.Join(n.dir, "blocks", "index")}
 	}
 	if n.host != nil {
-		d.Network = doctor.Network{Host: n.host, Relays: n.relays, Paths: n.paths, DHT: n.dht, Exchange: n.exchange,
+		d.Network = doctor.Network{Host: n.host, Relays: n.relays, Paths: n.paths, Multipath: n.multipath, DHT: n.dht, Exchange: n.exchange,
 			Routes: n.routes, Visits: n.visits, Bootstrap: n.bootstrap, Private: n.private, PrefersDefaultPort: n.wantsPort}
 	}
 	return d

@@ -30,6 +30,9 @@ func (n *Node) openExchange(ctx context.Context, o Options) error {
 	if o.HTTPRetrieval {
 		x.Web = n.delegated
 	}
+	if n.multipath != nil {
+		x.Paths = n.multipath
+	}
 	if o.NoSwarm {
 		x.Links = nil
 	}

@@ -12,11 +12,13 @@ import (
 
 	"github.com/p2pnode/p2pnode/dht"
 	"github.com/p2pnode/p2pnode/exchange"
+	"github.com/p2pnode/p2pnode/exchange/frame"
 	"github.com/p2pnode/p2pnode/gossip"
 	"github.com/p2pnode/p2pnode/internal/net/addrfilter"
 	"github.com/p2pnode/p2pnode/internal/net/conntrim"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
 	"github.com/p2pnode/p2pnode/node/internal/host/internet"
+	"github.com/p2pnode/p2pnode/node/internal/host/multipath"
 	"github.com/p2pnode/p2pnode/node/internal/host/nat"
 	"github.com/p2pnode/p2pnode/node/internal/host/p2phost"
 	"github.com/p2pnode/p2pnode/node/internal/host/peerscore"
@@ -39,6 +41,7 @@ type networking struct {
 	wantsPort    bool            // p2phost.DefaultPort, if no other program has it
 	relays       *nat.Relays
 	paths        *nat.Paths
+	multipath    *multipath.Service    // nil if it is turned off, or the host has other transports
 	relayKey     cid.Cid               // by which peers find this node as a relay; undefined if it is none
 	relayService *relayservice.Service // nil if it is no relay
 	exchange     *exchange.Exchange
@@ -67,16 +70,24 @@ func (n *Node) openHost(key crypto.PrivKey, o Options) error {
 		return fmt.Errorf("read NoAnnounce: %w", err)
 	}
 	n.hidden = hidden
+	var paths *multipath.Service
+	if !o.NoMultipath {
+		paths = multipath.New(n.log, frame.Protocol)
+	}
 	h, err := p2phost.New(key, n.scores, n.relays, p2phost.Options{
 		Listen: o.Listen, PreferDefaultPort: o.Repo != "", Announce: o.Announce, Bootstrap: o.Bootstrap, PSK: o.PSK,
 		NoNATTraversal: o.NoNATTraversal, Relay: o.Relay, PortMapping: o.PortMapping, Libp2p: o.Libp2p, Logger: o.Logger, Gater: n.border.Gater,
-		Hidden: hidden, Refused: addrfilter.List{Subnets: o.AddrFilters},
+		Hidden: hidden, Refused: addrfilter.List{Subnets: o.AddrFilters}, Multipath: paths,
 	})
 	if err != nil {
 		return err
 	}
 	n.closers = append(n.closers, h.Close)
 	n.host, n.wantsPort = h, o.Listen == nil && o.Repo != ""
+	if paths != nil && paths.InUse() {
+		n.multipath = paths
+		n.background("multipath", func(ctx context.Context) error { paths.Run(ctx, h); return nil })
+	}
 	return nil
 }
 

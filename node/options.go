@@ -85,6 +85,10 @@ type Options struct {
 	// records for others.
 	NoDHTServer bool
 
+	// NoMultipath makes the node send over one connection to each peer, with the system's congestion control. By
+	// default it asks for BBR, and opens further connections on a path that loses packets.
+	NoMultipath bool
+
 	// PortMapping asks the router to forward a port, by UPnP or NAT-PMP.
 	PortMapping bool
 

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/ipfs/go-cid"
-	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	ma "github.com/multiformats/go-multiaddr"
 
@@ -18,6 +17,7 @@ import (
 	"github.com/p2pnode/p2pnode/gossip"
 	"github.com/p2pnode/p2pnode/internal/net/dialerr"
 	"github.com/p2pnode/p2pnode/internal/net/handshake"
+	"github.com/p2pnode/p2pnode/node/internal/host/multipath"
 	"github.com/p2pnode/p2pnode/node/internal/host/nat"
 	"github.com/p2pnode/p2pnode/node/internal/host/p2phost"
 	"github.com/p2pnode/p2pnode/unixfs"
@@ -115,7 +115,7 @@ func (n *Node) Peers() []PeerInfo {
 			continue
 		}
 		p := PeerInfo{ID: id.String(), Addr: c.RemoteMultiaddr().String(), Direction: "outbound", Path: string(n.paths.Of(c))}
-		if c.Stat().Direction == network.DirInbound {
+		if multipath.Inbound(c) {
 			p.Direction = "inbound"
 		}
 		p.RTT = n.host.Peerstore().LatencyEWMA(id)

@@ -140,7 +140,9 @@ func (l *link) hasRoom() bool {
 	case r.bitswap:
 		return r.asked < depthBitswap || r.src.Pending < window.Size
 	case alone:
-		return window.Fits(r.asked, r.src.Pending)
+		// Each connection needs a reply of its own, and the next ones must be requested by the time that it ends.
+		feedsConns := r.conns > 1 && r.src.Pending < min(r.grant.size, 2*r.conns*max(upload.Quantum, l.d.fetch.leafSize))
+		return feedsConns || window.Fits(r.asked, r.src.Pending)
 	}
 	return r.asked < source.DepthMin || r.src.Pending < window.Size
 }

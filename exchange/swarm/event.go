@@ -44,15 +44,21 @@ const (
 
 // Events of the network.
 type (
-	// PeerUp means that a peer is connected and speaks the protocol. It may be repeated when Near has changed, or
+	// PeerUp means that a peer is connected and speaks the protocol. It may be repeated when Near or Conns has changed, or
 	// the round trip time is known.
 	PeerUp struct {
-		Peer peer.ID
-		RTT  time.Duration // 0 if unknown
-		Near bool          // exempt from the bandwidth limits
+		Peer  peer.ID
+		RTT   time.Duration // 0 if unknown
+		Near  bool          // exempt from the bandwidth limits
+		Conns int           // connections to it
 		// Bitswap means that it speaks only bitswap, and the driver translates. It is asked
 		// for leaves, but not for nodes, and swap serves it.
 		Bitswap bool
+	}
+	// PathDepth says how many replies must be written at a time to fill the path to a peer, or 0 if that is unknown.
+	PathDepth struct {
+		Peer  peer.ID
+		Depth int
 	}
 	// PeerDown means that a peer is gone. The requests in both directions are void.
 	PeerDown struct{ Peer peer.ID }
@@ -168,6 +174,7 @@ type (
 
 func (e PeerUp) apply(m *Machine)     { m.peerUp(e) }
 func (e PeerDown) apply(m *Machine)   { m.peerDown(e.Peer) }
+func (e PathDepth) apply(m *Machine)  { machine.From(m.peers[e.Peer], e, m.setPathDepth) }
 func (e Provider) apply(m *Machine)   { m.provider(e) }
 func (e Frames) apply(m *Machine)     { machine.From(m.peers[e.Peer], e, m.frames) }
 func (e Receiving) apply(m *Machine)  { machine.From(m.peers[e.Peer], e, m.receiving) }

@@ -23,6 +23,7 @@ type remote struct {
 	// Fetching from it.
 	src    source.Source
 	asked  int // leaves
+	conns  int // over which it may spread them
 	grant  grant
 	timing timing
 	record record
@@ -77,6 +78,9 @@ func policy(bitswap bool) source.Policy {
 
 func (m *Machine) peerUp(e PeerUp) {
 	if r := m.peers[e.Peer]; r != nil {
+		if e.Conns > max(1, r.conns) {
+			m.touchLinks(r)
+		}
 		r.locate(e)
 		return
 	}
@@ -96,6 +100,7 @@ func (m *Machine) peerUp(e PeerUp) {
 // locate records how far away the peer is.
 func (r *remote) locate(e PeerUp) {
 	r.src.Near, r.up.Near = e.Near, e.Near
+	r.conns = e.Conns
 	r.src.Window.RoundTrip(e.RTT)
 }
 

@@ -91,6 +91,9 @@ func (s *Scheduler) Remove(p *Peer) {
 // State returns the peer's state.
 func (p *Peer) State() PeerState { return p.state }
 
+// SetPathDepth sets how many replies are written at a time. With 0, the duration of the writes decides.
+func (p *Peer) SetPathDepth(depth int) { p.pipeline.path = depth }
+
 // IsReceiving reports whether a reply is on its way to the peer.
 func (p *Peer) IsReceiving() bool {
 	return slices.ContainsFunc(p.replies, func(r *Reply) bool { return r.state != Lost })

@@ -1,6 +1,9 @@
 package upload
 
-import "time"
+import (
+	"cmp"
+	"time"
+)
 
 const (
 	// Quantum is the size in bytes of a reply of several blocks. A larger one would save little,
@@ -13,6 +16,8 @@ const (
 
 	// DepthMax is how many replies to one peer may be written at a time, each on its own stream.
 	DepthMax = 4
+	// PathDepthMax replaces it on a path that is known to need more. A receiver reads no more at a time.
+	PathDepthMax = 8
 	// A peer is quick once it has taken quickSize bytes in a row within quickTime per quantum.
 	// Fewer bytes would only measure the socket's buffer.
 	quickTime = 10 * time.Millisecond
@@ -24,11 +29,12 @@ const (
 // has depth one.
 type pipeline struct {
 	extra int // depth beyond one
+	path  int // the depth that the transport needs, or 0 if that is unknown
 	quick int // bytes taken quickly in a row
 }
 
 // depth returns how many replies may be written at a time.
-func (p *pipeline) depth() int { return 1 + p.extra }
+func (p *pipeline) depth() int { return cmp.Or(p.path, 1+p.extra) }
 
 // wrote deepens the pipeline after a fast write, and halves it after a slow one.
 func (p *pipeline) wrote(slow bool) {

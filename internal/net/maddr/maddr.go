@@ -16,6 +16,12 @@ func Has(a ma.Multiaddr, code int) bool {
 // IsQUIC reports whether an address uses QUIC.
 func IsQUIC(a ma.Multiaddr) bool { return Has(a, ma.P_QUIC_V1) }
 
+// IsPlainTCP reports whether an address is a host and a TCP port, with no protocol on top.
+func IsPlainTCP(a ma.Multiaddr) bool { return len(a) == 2 && a[1].Code() == ma.P_TCP }
+
+// IsPlainQUIC is IsPlainTCP for QUIC.
+func IsPlainQUIC(a ma.Multiaddr) bool { return len(a) == 3 && IsQUIC(a) }
+
 // IsRelayed reports whether an address leads through a relay.
 func IsRelayed(a ma.Multiaddr) bool { return Has(a, ma.P_CIRCUIT) }
 

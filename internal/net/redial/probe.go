@@ -10,6 +10,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/p2pnode/p2pnode/internal/net/connstats"
 	"github.com/p2pnode/p2pnode/internal/net/maddr"
 )
 
@@ -95,13 +96,22 @@ func Probe(ctx context.Context, h host.Host, p peer.ID) {
 // closeIfDead closes a connection that is silent for limit after a probe. A refused stream is a sign of life too.
 func closeIfDead(ctx context.Context, h host.Host, c network.Conn, limit time.Duration) {
 	began := time.Now()
+	before, _ := connstats.Of(c)
 	probe, cancel := context.WithTimeout(ctx, limit+probeTrips*h.Peerstore().LatencyEWMA(c.RemotePeer()))
 	defer cancel()
 	if greet(probe, c) == nil {
 		Heard(h, c)
-	} else if probe.Err() != nil && ctx.Err() == nil && !heardSince(h, c, began) {
+	} else if probe.Err() != nil && ctx.Err() == nil && !heardSince(h, c, began) && !movedSince(c, before) {
 		_ = c.Close() // the peer cannot be told
 	}
+}
+
+// movedSince reports whether a connection's transport has carried data that a probe may be queued behind. A dead one
+// receives nothing, and can send only its congestion window.
+func movedSince(c network.Conn, before connstats.Stats) bool {
+	const packetSize = 1200 // bytes; the kernel of a stopped process still acknowledges the probe itself
+	now, ok := connstats.Of(c)
+	return ok && (now.Received-before.Received > packetSize || now.Sent-before.Sent > before.Window+16*packetSize)
 }
 
 func greet(ctx context.Context, c network.Conn) error {

@@ -15,3 +15,5 @@ func enter(netip.Prefix, int) (*os.File, error) {
 func follow(*Host) error { return errors.ErrUnsupported }
 
 func configure(netip.Prefix, int) error { return errors.ErrUnsupported }
+
+func routeWithCubic(netip.Addr, bool) error { return errors.ErrUnsupported }

@@ -43,7 +43,7 @@ func (l Lateness) Mean() time.Duration { return l.Sum / time.Duration(max(1, l.P
 // user, can have none.
 func Open(o Options) (*Lab, error) {
 	l := &Lab{
-		net:  link.New(link.Options{Latency: o.Latency, Queue: o.Queue, Seed: o.Seed}),
+		net:  link.New(link.Options{Latency: o.Latency, Queue: o.Queue, Seed: o.Seed, Burst: o.Burst}),
 		poke: make(chan struct{}, 1), done: make(chan struct{}),
 	}
 	if o.Hosts > HostsMax {
@@ -58,9 +58,9 @@ func Open(o Options) (*Lab, error) {
 	}
 	for i := range o.Hosts {
 		t := process.NewThread()
-		l.hosts = append(l.hosts, &Host{lab: l, number: i, mtu: o.MTU, thread: t})
-		l.net.Add(hostAddr(i))
-		own := netip.PrefixFrom(hostAddr(i), hostBits)
+		l.hosts = append(l.hosts, &Host{lab: l, number: i, first: o.hostAddr(i), mtu: o.MTU, thread: t})
+		l.net.Add(o.hostAddr(i))
+		own := netip.PrefixFrom(o.hostAddr(i), hostBits)
 		if o.Routers != nil && len(o.Routers(i)) > 0 {
 			own = netip.PrefixFrom(homeAddr(i), homeBits)
 			l.net.SetRouters(i, o.Routers(i)...)

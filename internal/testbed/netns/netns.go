@@ -35,6 +35,10 @@ type Options struct {
 	Queue time.Duration
 	// Seed decides jitter and loss.
 	Seed uint64
+	// Burst is how many packets in a row a line with loss loses. 0: one.
+	Burst int
+	// Private gives the hosts addresses in 10.0.0.0/8 instead of public-looking ones.
+	Private bool
 	// MTU of the hosts' devices, in bytes. 0: 1500.
 	MTU int
 	// Routers are those between a host and its line, the nearest first. Nil, or none: the host has
@@ -57,7 +61,12 @@ func (e *UnavailableError) Unwrap() error { return e.Cause }
 
 // hostAddr is the address of a host. Each has a /16 of its own, as package sim has it, so
 // that nobody takes them for one operator; to the hosts, all of them are neighbours.
-func hostAddr(i int) netip.Addr { return netip.AddrFrom4([4]byte{20, byte(i), 0, 7}) }
+func (o Options) hostAddr(i int) netip.Addr {
+	if o.Private {
+		return netip.AddrFrom4([4]byte{10, byte(i), 0, 7})
+	}
+	return netip.AddrFrom4([4]byte{20, byte(i), 0, 7})
+}
 
 // homeAddr is the one that a host has behind its router.
 func homeAddr(i int) netip.Addr { return netip.AddrFrom4([4]byte{192, 168, byte(i), 2}) }
@@ -71,6 +80,7 @@ const (
 type Host struct {
 	lab    *Lab
 	number int
+	first  netip.Addr
 	mtu    int
 	thread *process.Thread
 	moved  atomic.Pointer[netip.Addr] // see Renumber; not under the lab's lock, since Options.Latency may call Addr
@@ -81,7 +91,7 @@ func (h *Host) Addr() netip.Addr {
 	if addr := h.moved.Load(); addr != nil {
 		return *addr
 	}
-	return hostAddr(h.number)
+	return h.first
 }
 
 // Reboot makes the host's routers forget their connections.
@@ -101,6 +111,12 @@ func (h *Host) Renumber() {
 func (h *Host) Move() error {
 	h.Renumber()
 	return h.Do(func() error { return configure(netip.PrefixFrom(h.Addr(), hostBits), h.mtu) })
+}
+
+// UseCubic makes cubic the congestion control of the host's TCP to an address, as on most machines, whatever this
+// kernel's default is. If it is locked, no socket may ask for another.
+func (h *Host) UseCubic(to netip.Addr, locked bool) error {
+	return h.Do(func() error { return routeWithCubic(to, locked) })
 }
 
 // SetRouters replaces the routers of a host that was opened with at least one.

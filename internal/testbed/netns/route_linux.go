@@ -5,22 +5,48 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 
 	"golang.org/x/sys/unix"
 )
 
 // routeAll makes the device the calling thread's way to everywhere.
-func routeAll() error {
+func routeAll() error { return addRoute(netip.PrefixFrom(netip.IPv4Unspecified(), 0)) }
+
+func routeWithCubic(to netip.Addr, locked bool) error {
+	metrics := struct {
+		LockHead unix.RtAttr
+		Locks    uint32
+		NameHead unix.RtAttr
+		Name     [8]byte
+	}{LockHead: attribute(unix.RTAX_LOCK, 4), NameHead: attribute(unix.RTAX_CC_ALGO, 8)}
+	copy(metrics.Name[:], "cubic")
+	if locked {
+		metrics.Locks = 1 << unix.RTAX_CC_ALGO
+	}
+	return addRoute(netip.PrefixFrom(to, to.BitLen()), attribute(unix.RTA_METRICS, binary.Size(metrics)), metrics)
+}
+
+// addRoute routes a subnet by the device. more are further attributes of the route.
+func addRoute(to netip.Prefix, more ...any) error {
 	device, err := net.InterfaceByName(deviceName)
 	if err == nil {
-		err = request(unix.RTM_NEWROUTE, unix.NLM_F_CREATE,
-			unix.RtMsg{Family: unix.AF_INET, Table: unix.RT_TABLE_MAIN, Protocol: unix.RTPROT_BOOT, Scope: unix.RT_SCOPE_LINK, Type: unix.RTN_UNICAST},
-			unix.RtAttr{Len: unix.SizeofRtAttr + 4, Type: unix.RTA_OIF}, uint32(device.Index))
+		parts := []any{
+			unix.RtMsg{Family: unix.AF_INET, Dst_len: uint8(to.Bits()), Table: unix.RT_TABLE_MAIN, Protocol: unix.RTPROT_BOOT, Scope: unix.RT_SCOPE_LINK, Type: unix.RTN_UNICAST},
+			attribute(unix.RTA_DST, 4), to.Addr().As4(),
+			attribute(unix.RTA_OIF, 4), uint32(device.Index),
+		}
+		err = request(unix.RTM_NEWROUTE, unix.NLM_F_CREATE, append(parts, more...)...)
 	}
 	if err != nil {
-		return fmt.Errorf("route all by %s: %w", deviceName, err)
+		return fmt.Errorf("route %s by %s: %w", to, deviceName, err)
 	}
 	return nil
+}
+
+// attribute returns the header of an attribute of size bytes.
+func attribute(kind uint16, size int) unix.RtAttr {
+	return unix.RtAttr{Len: uint16(unix.SizeofRtAttr + size), Type: kind}
 }
 
 // request asks the kernel for something about its network, rtnetlink(7), and returns its answer.

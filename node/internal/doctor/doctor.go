@@ -18,6 +18,8 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/dht"
+	"github.com/p2pnode/p2pnode/internal/net/connstats"
+	"github.com/p2pnode/p2pnode/node/internal/host/multipath"
 	"github.com/p2pnode/p2pnode/node/internal/host/nat"
 	"github.com/p2pnode/p2pnode/node/internal/host/ticketaddr"
 
@@ -52,6 +54,7 @@ type Network struct {
 	Routes             *ticketaddr.Planner
 	Visits             *ticketaddr.Visits
 	Paths              *nat.Paths
+	Multipath          *multipath.Service // nil if it is turned off
 	DHT                DHT
 	Exchange           Asker
 	Bootstrap          []peer.AddrInfo
@@ -90,6 +93,11 @@ func (d *Doctor) checks(ctx context.Context) []check {
 	}
 	if d.Host == nil {
 		return append(list, check{"network", func(context.Context) Finding { return offline() }}, check{"banned", d.checkBanned})
+	}
+	if d.Multipath != nil {
+		if loss, ok := d.Multipath.LastLoss(); ok {
+			list = append(list, check{"loss", func(context.Context) Finding { return lossFinding(loss, connstats.BBRAllowed()) }})
+		}
 	}
 	return append(list, check{"ports", d.checkPorts}, check{"peers", d.checkPeers}, check{"reach", d.checkReach},
 		check{"router", d.checkRouter}, check{"relay", d.checkRelays},

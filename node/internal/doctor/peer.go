@@ -19,6 +19,7 @@ import (
 	"github.com/p2pnode/p2pnode/dht"
 	"github.com/p2pnode/p2pnode/exchange"
 	"github.com/p2pnode/p2pnode/internal/net/dialerr"
+	"github.com/p2pnode/p2pnode/node/internal/host/multipath"
 	"github.com/p2pnode/p2pnode/node/internal/host/nat"
 	"github.com/p2pnode/p2pnode/node/internal/host/peerscore"
 )
@@ -130,7 +131,7 @@ func (d *Doctor) reportMisses(p peer.ID, err error, next func(string, Finding) b
 // connection describes one connection. old means that it predates the check.
 func (d *Doctor) connection(c network.Conn, old bool) Finding {
 	direction := "outbound"
-	if c.Stat().Direction == network.DirInbound {
+	if multipath.Inbound(c) {
 		direction = "inbound"
 	}
 	if old {

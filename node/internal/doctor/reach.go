@@ -10,13 +10,13 @@ import (
 	"sync"
 	"time"
 
-	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/p2p/protocol/ping"
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
 
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
+	"github.com/p2pnode/p2pnode/node/internal/host/multipath"
 	"github.com/p2pnode/p2pnode/node/internal/host/nat"
 	"github.com/p2pnode/p2pnode/node/internal/host/p2phost"
 	"github.com/p2pnode/p2pnode/node/internal/host/ticketaddr"
@@ -108,7 +108,7 @@ func (d *Doctor) byTransports() string {
 		addrs, _, _ = h.ConfirmedAddrs()
 	}
 	for _, c := range d.Host.Network().Conns() {
-		if c.Stat().Direction == network.DirInbound && d.Paths.Of(c) == nat.Direct && manet.IsPublicAddr(c.RemoteMultiaddr()) {
+		if multipath.Inbound(c) && d.Paths.Of(c) == nat.Direct && manet.IsPublicAddr(c.RemoteMultiaddr()) {
 			addrs = append(addrs, c.LocalMultiaddr())
 		}
 	}

@@ -39,6 +39,8 @@ type Options struct {
 	Queue time.Duration
 	// Seed decides jitter and loss.
 	Seed uint64
+	// Burst is how many packets in a row a line with loss loses; its share of lost packets stays. 0: one.
+	Burst int
 }
 
 // Traffic counts what went over a host's line, in bytes and packets with their headers.
@@ -75,6 +77,7 @@ type host struct {
 	silent           bool
 	upFree, downFree time.Time // when all that waits has left
 	traffic          Traffic
+	burst            int          // packets that it is still to lose
 	routers          []*nat.Table // between the host and its line, the nearest first
 }
 
@@ -213,7 +216,12 @@ func airtime(size, bits int) time.Duration {
 
 func (n *Net) lost(a, b *host) bool {
 	p := a.line.LossTo(b.line)
-	return p > 0 && n.rng.Float64() < p
+	if burst := max(1, n.o.Burst); p > 0 && a.burst == 0 && n.rng.Float64() < p/float64(burst) {
+		a.burst = burst
+	}
+	lost := a.burst > 0
+	a.burst = max(0, a.burst-1)
+	return lost
 }
 
 func (n *Net) delay(from, to int) time.Duration {

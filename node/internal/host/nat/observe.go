@@ -76,7 +76,7 @@ func (o *observer) refresh(n network.Network, relay peer.ID) <-chan struct{} {
 func (o *observer) relayAddr(n network.Network, relay peer.ID) ma.Multiaddr {
 	for _, c := range directConns(n, relay) {
 		at := c.RemoteMultiaddr()
-		mayHaveMoved := isPlainQUIC(at) && time.Since(c.Stat().Opened) >= observedTime
+		mayHaveMoved := maddr.IsPlainQUIC(at) && time.Since(c.Stat().Opened) >= observedTime
 		switch {
 		case !manet.IsPublicAddr(at):
 		case o.isOwn(at) && mayHaveMoved:
@@ -92,9 +92,6 @@ func (o *observer) relayAddr(n network.Network, relay peer.ID) ma.Multiaddr {
 	}
 	return nil
 }
-
-func isPlainTCP(a ma.Multiaddr) bool  { return len(a) == 2 && a[1].Code() == ma.P_TCP }
-func isPlainQUIC(a ma.Multiaddr) bool { return len(a) == 3 && maddr.IsQUIC(a) }
 
 // await returns the latest observation. It starts a new one if that is old, and waits for it no longer than timeout.
 func (o *observer) await(n network.Network, relay peer.ID, timeout time.Duration) []ma.Multiaddr {

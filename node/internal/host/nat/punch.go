@@ -44,7 +44,7 @@ type puncher struct {
 
 func newPuncher(h Host, public func() []ma.Multiaddr, near *neighbours, hidden addrfilter.List) *puncher {
 	p := &puncher{neighbours: near, host: h, public: public, hidden: hidden, failed: make(map[peer.ID]struct{})}
-	p.observers = []*observer{{isOwn: isPlainQUIC}, {isOwn: isPlainTCP}}
+	p.observers = []*observer{{isOwn: maddr.IsPlainQUIC}, {isOwn: maddr.IsPlainTCP}}
 	p.watch = &network.NotifyBundle{ConnectedF: p.connected}
 	return p
 }

@@ -64,10 +64,14 @@ func newHost(key crypto.PrivKey, o Options, own ...libp2p.Option) (host.Host, er
 	}
 	route := proxyws.FromEnvironment(o.Logger)
 	opts = append(opts, resources(extraConns(o)), connections(extraConns(o)), identity(key), security)
-	if len(o.PSK) > 0 {
-		opts = append(opts, privateTransports(route))
+	overTCP, overQUIC := libp2p.Transport(tcp.NewTCPTransport), libp2p.Transport(libp2pquic.NewTransport, handshake.QUIC())
+	if o.Multipath != nil {
+		overTCP, overQUIC = libp2p.Transport(o.Multipath.TCP), libp2p.Transport(o.Multipath.QUIC, handshake.QUIC())
 	}
-	opts = append(opts, transports(route))
+	if len(o.PSK) > 0 {
+		opts = append(opts, privateTransports(overTCP, route))
+	}
+	opts = append(opts, transports(overTCP, overQUIC, route))
 	opts = append(opts, own...)
 	opts = append(opts, dialling(route), resolving(route))
 
@@ -113,14 +117,14 @@ func security(c *libp2p.Config) error {
 }
 
 // transports selects libp2p's transports, adapted to clock skew and proxies.
-func transports(route *proxyws.Route) libp2p.Option {
+func transports(overTCP, overQUIC libp2p.Option, route *proxyws.Route) libp2p.Option {
 	return func(c *libp2p.Config) error {
 		if c.Transports != nil || c.PSK != nil {
 			return nil
 		}
 		return c.Apply(
-			libp2p.Transport(tcp.NewTCPTransport),
-			libp2p.Transport(libp2pquic.NewTransport, handshake.QUIC()),
+			overTCP,
+			overQUIC,
 			libp2p.Transport(route.NewTransport),
 			libp2p.Transport(webtransport.New),
 			libp2p.Transport(webrtc.New),
@@ -129,12 +133,12 @@ func transports(route *proxyws.Route) libp2p.Option {
 }
 
 // privateTransports are those that can carry a pre-shared key. TCP is added even to transports of the caller's.
-func privateTransports(route *proxyws.Route) libp2p.Option {
+func privateTransports(overTCP libp2p.Option, route *proxyws.Route) libp2p.Option {
 	return func(c *libp2p.Config) error {
 		if c.Transports != nil {
-			return c.Apply(libp2p.Transport(tcp.NewTCPTransport))
+			return c.Apply(overTCP)
 		}
-		return c.Apply(libp2p.Transport(tcp.NewTCPTransport), libp2p.Transport(route.NewTransport))
+		return c.Apply(overTCP, libp2p.Transport(route.NewTransport))
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/host"
 
 	"github.com/p2pnode/p2pnode/internal/net/addrfilter"
+	"github.com/p2pnode/p2pnode/node/internal/host/multipath"
 	"github.com/p2pnode/p2pnode/node/internal/host/nat"
 	"github.com/p2pnode/p2pnode/node/internal/host/peerscore"
 )
@@ -39,6 +40,8 @@ type Options struct {
 	Relay bool
 	// PortMapping asks the router to forward a port, by UPnP or NAT-PMP.
 	PortMapping bool
+	// Multipath supplies the transports for TCP and QUIC. Default: libp2p's own.
+	Multipath *multipath.Service
 	// Gater adds to the host's connection gater. Default: nothing.
 	Gater func(next connmgr.ConnectionGater) connmgr.ConnectionGater
 	// Logger gets warnings about a proxy. Default: none.

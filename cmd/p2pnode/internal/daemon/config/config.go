@@ -36,6 +36,7 @@ type Config struct {
 	NoAnnounce   []string
 	AddrFilters  []string
 	DHTServer    bool
+	Multipath    bool
 	PortMapping  bool
 	Internet     bool
 	PSKFile      string
@@ -116,6 +117,7 @@ func (c *Config) Settings() []Setting {
 		{"no_announce", &c.NoAnnounce, []string(nil), "subnets, such as 10.0.0.0/8, and multiaddrs; no such address of this node is advertised or put into a ticket", checkSubnetOrAddr},
 		{"addr_filters", &c.AddrFilters, []string(nil), "subnets, such as 10.0.0.0/8, in which no peer is dialled and from which none is accepted", checkSubnet},
 		{"dht_server", &c.DHTServer, true, "answer the DHT requests of other peers while this node is reachable", nil},
+		{"multipath", &c.Multipath, true, "send with BBR, or over several connections, to fill a link that loses packets", nil},
 		{"port_mapping", &c.PortMapping, false, "request a port mapping from the router, by UPnP or NAT-PMP", nil},
 		{"internet", &c.Internet, false, "connect to ticket holders through the public IPFS network; incompatible with psk_file", nil},
 		{"internet_bootstrap", &c.InternetBootstrap, []string(nil), "multiaddrs that replace the built-in public bootstrap peers for internet tickets", checkPeerAddr},
@@ -247,6 +249,7 @@ func (c *Config) NodeOptions(dir string, log *slog.Logger) (node.Options, error)
 		NoAnnounce:     c.NoAnnounce,
 		AddrFilters:    parseSubnets(c.AddrFilters),
 		NoDHTServer:    !c.DHTServer,
+		NoMultipath:    !c.Multipath,
 		PortMapping:    c.PortMapping,
 		Internet:       c.Internet,
 		PSK:            psk,

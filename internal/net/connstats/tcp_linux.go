@@ -1,0 +1,20 @@
+package connstats
+
+import (
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+func tcpStats(fd uintptr) (Stats, error) {
+	info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO)
+	if err != nil {
+		return Stats{}, err
+	}
+	segment := int64(info.Snd_mss)
+	return Stats{
+		RTT: time.Duration(info.Rtt) * time.Microsecond, Window: int64(info.Snd_cwnd) * segment,
+		Sent: int64(info.Bytes_acked), Lost: int64(info.Bytes_retrans), Received: int64(info.Bytes_received),
+		Timeouts: int(info.Retransmits),
+	}, nil
+}

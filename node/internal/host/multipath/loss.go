@@ -1,0 +1,102 @@
+package multipath
+
+import "time"
+
+const (
+	// queueMin is the least added delay that counts as a queue. The shallowest queues of routers hold 5 ms.
+	queueMin = 4 * time.Millisecond
+	// lossyTime is how long a path stays lossy. Once it is filled, the sender's own queue hides most random losses.
+	lossyTime = 5 * time.Second
+	// drainedTrips is how many round trips a deep queue must stay empty to show that the link is idle.
+	drainedTrips = 3
+	// meanSamples is how many samples even out the jitter of Wi-Fi.
+	meanSamples = 2 * samplesPerTrip
+	// baseTime is how long the least round trip is remembered, at least, and half as long as at most. Routes change.
+	baseTime = time.Minute
+)
+
+// gauge derives a queue from the round trips of one transport. Networks may route TCP and UDP differently.
+type gauge struct {
+	mean      time.Duration    // of about meanSamples
+	least     [2]time.Duration // mean since rotatedAt, and in the period before
+	rotatedAt time.Time
+
+	observedAt time.Time
+	queueAt    time.Time     // when a queue was last seen
+	queue      time.Duration // its length then
+	overflowAt time.Time     // of the last loss in a deep queue
+
+	randomAt   time.Time     // of the last loss without congestion
+	randomBase time.Duration // the base then
+}
+
+// base returns the round trip without a queue. It is the least of means, so it includes the usual jitter.
+func (g *gauge) base() time.Duration { return min(g.least[0], g.least[1]) }
+
+func (g *gauge) observe(now time.Time, rtt time.Duration) {
+	g.mean += (rtt - g.mean) / meanSamples
+	if now.Sub(g.rotatedAt) > baseTime {
+		g.least, g.rotatedAt = [2]time.Duration{g.mean, g.least[0]}, now
+	}
+	g.least[0] = min(g.least[0], g.mean)
+	if g.base()+2*queueMin <= g.randomBase { // other traffic had kept a queue standing all along
+		g.randomAt = time.Time{}
+	}
+	if rtt >= g.base()+queueMin {
+		g.queueAt, g.queue = now, rtt-g.base()
+	}
+
+	if now.Sub(g.observedAt) > rtt { // any queue drains while the sender pauses
+		g.overflowAt = time.Time{}
+	}
+	g.observedAt = now
+	// Backing off never empties a deep queue, unless it overflowed only because the link's rate dipped, as on a radio.
+	if now.Sub(g.overflowAt) < lossyTime && now.Sub(g.queueAt) > drainedTrips*g.base() {
+		g.randomAt, g.randomBase = now, g.base()
+	}
+}
+
+// classifier tells random loss from congestion, by the round trip before each loss.
+type classifier struct {
+	gauges       map[kind]*gauge
+	congestionAt time.Time // of the last loss with a queue
+}
+
+func newClassifier() classifier { return classifier{gauges: make(map[kind]*gauge)} }
+
+// observe takes the smoothed round trip of a connection that is new or has just sent data.
+func (c *classifier) observe(now time.Time, k kind, rtt time.Duration) {
+	if c.gauges[k] == nil {
+		c.gauges[k] = &gauge{mean: rtt, least: [2]time.Duration{rtt, rtt}, rotatedAt: now}
+	}
+	c.gauges[k].observe(now, rtt)
+}
+
+// lost records a loss on a connection of a kind. Call observe first.
+func (c *classifier) lost(now time.Time, k kind) {
+	g := c.gauges[k]
+	// QUIC counts a loss when the next packets are acknowledged, and TCP only once it may send the data again.
+	delay := g.base() / 2
+	if k == overTCP {
+		delay = 2 * g.base()
+	}
+	if now.Sub(g.queueAt) > delay {
+		g.randomAt, g.randomBase = now, g.base()
+		return
+	}
+	c.congestionAt = now
+	if g.queue >= g.base() {
+		g.overflowAt = now
+	}
+}
+
+// isLossy reports whether the path loses packets although it has room. That ends after lossyTime in which all
+// losses came with a queue.
+func (c *classifier) isLossy() bool {
+	for _, g := range c.gauges {
+		if !g.randomAt.IsZero() && c.congestionAt.Sub(g.randomAt) <= lossyTime {
+			return true
+		}
+	}
+	return false
+}

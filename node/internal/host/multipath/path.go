@@ -1,0 +1,241 @@
+package multipath
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/network"
+
+	"github.com/p2pnode/p2pnode/internal/base/backoff"
+	"github.com/p2pnode/p2pnode/internal/net/connstats"
+)
+
+const (
+	// samplesPerTrip is how often the counters are read: a shallow queue fills and drains within a round trip.
+	samplesPerTrip = 8
+	// quietTime is how long a path is watched without traffic.
+	quietTime = 5 * time.Second
+	// bulkSize is how many bytes of blocks make a transfer worth a lane's handshake.
+	bulkSize = 256 << 10
+	// tcpTrips is how many round trips a TCP lane takes from its request, with one to spare.
+	tcpTrips = 6
+	// askPause is how long it takes until missing lanes are asked for again.
+	askPause = 30 * time.Second
+	// timeoutsMax is how many retransmissions in a row a lane may lose, as in a black hole for large packets.
+	timeoutsMax = 4
+)
+
+// path is the way to one peer, while blocks are sent on it.
+type path struct {
+	main network.Conn
+
+	mu         sync.Mutex // guards the following fields
+	flows      []*flow    // oldest first
+	classifier classifier
+	plan       plan
+	size       int64 // bytes of blocks so far
+	setDepth   func(int)
+	activeAt   time.Time
+	tcp, more  asked // for a lane with BBR, and for lanes like the main connection
+}
+
+// asked is the state of a path's requests for lanes of one purpose.
+type asked struct {
+	at    time.Time
+	kind  kind
+	slots int64 // of Service.askBudget
+}
+
+func newPath(main network.Conn, stats connstats.Stats) *path {
+	now := time.Now()
+	p := &path{main: main, setDepth: func(int) {}, activeAt: now, classifier: newClassifier()}
+	p.tcp.kind, p.more.kind = overTCP, kindOf(main.RemoteMultiaddr())
+	p.add(now, main, stats)
+	p.plan = plan{use: slices.Clone(p.flows)}
+	p.setCongestionControl()
+	return p
+}
+
+func (p *path) add(now time.Time, c network.Conn, stats connstats.Stats) {
+	socket := connstats.SocketOf(c)
+	f := &flow{conn: c, kind: kindOf(c.RemoteMultiaddr()), hasBBR: socket != nil && socket.UseBBR()}
+	f.update(now, stats)
+	p.classifier.observe(now, f.kind, stats.RTT)
+	p.flows = append(p.flows, f)
+}
+
+// rtt returns the round trip of the main connection without a queue.
+func (p *path) rtt() time.Duration { return p.classifier.gauges[p.flows[0].kind].base() }
+
+func (p *path) choose(size int, setDepth func(int)) route {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.size += int64(size)
+	p.setDepth = setDepth
+	p.activeAt = time.Now()
+	f := p.plan.next()
+	f.writes++
+	return route{p, f}
+}
+
+// route implements exchange.Route.
+type route struct {
+	path *path
+	flow *flow
+}
+
+func (r route) Conn() network.Conn { return r.flow.conn }
+
+func (r route) Overtaken(left int) bool {
+	r.path.mu.Lock()
+	defer r.path.mu.Unlock()
+	return r.path.plan.overtakes(time.Now(), r.flow, left)
+}
+
+func (r route) Done() {
+	r.path.mu.Lock()
+	defer r.path.mu.Unlock()
+	r.flow.writes--
+}
+
+// run watches the path until it is quiet or closed.
+func (p *path) run(ctx context.Context, l *lanes) {
+	defer p.end(l)
+	for !p.main.IsClosed() {
+		p.mu.Lock()
+		now := time.Now()
+		p.step(ctx, l, now)
+		depth, setDepth := p.plan.depth, p.setDepth
+		quiet := now.Sub(p.activeAt)
+		pause := max(rttMin, p.rtt()/samplesPerTrip, quiet/samplesPerTrip)
+		p.mu.Unlock()
+
+		setDepth(depth)
+		if quiet > quietTime || !backoff.Sleep(ctx, pause) {
+			return
+		}
+	}
+}
+
+func (p *path) end(l *lanes) {
+	p.mu.Lock()
+	setDepth := p.setDepth
+	for _, a := range []asked{p.tcp, p.more} {
+		if a.slots > 0 {
+			l.askBudget[a.kind].Release(a.slots)
+		}
+	}
+	p.mu.Unlock()
+	setDepth(0)
+	l.forget(p)
+}
+
+// step measures the path, makes a plan, and carries it out.
+func (p *path) step(ctx context.Context, l *lanes, now time.Time) {
+	mayHaveLanes := p.size >= bulkSize && p.more.kind != 0 && l.offered(p.main)
+	if mayHaveLanes {
+		p.findLanes(now, l.host.Network().ConnsToPeer(p.main.RemotePeer()))
+	}
+	for _, f := range p.flows {
+		p.measure(now, f)
+		if f.conn != p.main && f.stats.Timeouts >= timeoutsMax {
+			l.tasks.Go(func() { _ = f.conn.Close() }) // its blocks are then sent again
+		}
+	}
+	wasLossy := p.plan.lossy
+	p.plan = makePlan(now, p.classifier.isLossy(), p.flows)
+	if p.plan.lossy != wasLossy {
+		l.log.Debug("path changed", "peer", p.main.RemotePeer(), "lossy", p.plan.lossy, "rtt", p.rtt())
+		p.setCongestionControl()
+	}
+	if mayHaveLanes {
+		p.askForLanes(ctx, l, now)
+	}
+	if p.plan.lossy {
+		l.noteLoss(p.loss(now))
+	}
+}
+
+// findLanes adds the connections that run beside the main one, and removes the closed ones. Older connections may be
+// left from before the peer's restart.
+func (p *path) findLanes(now time.Time, conns []network.Conn) {
+	p.flows = slices.DeleteFunc(p.flows, func(f *flow) bool { return f.conn != p.main && f.conn.IsClosed() })
+	ip := p.main.RemoteMultiaddr()[0]
+	for _, c := range conns[slices.Index(conns, p.main)+1:] {
+		known := slices.ContainsFunc(p.flows, func(f *flow) bool { return f.conn == c })
+		if known || c.IsClosed() || !c.RemoteMultiaddr()[0].Equal(&ip) {
+			continue
+		}
+		if stats, ok := connstats.Of(c); ok {
+			p.add(now, c, stats)
+		}
+	}
+}
+
+func (p *path) measure(now time.Time, f *flow) {
+	const packetSize = 1200 // bytes; less is a keepalive or an acknowledgement, which measures no round trip
+	stats, ok := connstats.Of(f.conn)
+	if !ok {
+		return
+	}
+	sent, lost := stats.Sent-f.stats.Sent, stats.Lost-f.stats.Lost
+	if sent+lost >= packetSize {
+		p.activeAt = now
+		p.classifier.observe(now, f.kind, stats.RTT)
+	}
+	if lost >= packetSize {
+		p.classifier.lost(now, f.kind)
+	}
+	f.update(now, stats)
+}
+
+// setCongestionControl gives the main connection BBR only on a lossy path. A lane carries nothing on any other.
+func (p *path) setCongestionControl() {
+	switch {
+	case !p.flows[0].hasBBR:
+	case p.plan.lossy:
+		connstats.SocketOf(p.main).UseBBR()
+	default:
+		connstats.SocketOf(p.main).UseDefault()
+	}
+}
+
+// askForLanes asks for TCP as soon as a transfer begins, because the first loss would leave no time for its handshake.
+// Further connections are the second choice.
+func (p *path) askForLanes(ctx context.Context, l *lanes, now time.Time) {
+	hasTCP := slices.ContainsFunc(p.flows, func(f *flow) bool { return f.kind == overTCP })
+	if !hasTCP && (p.tcp.slots == 0 || p.plan.lossy) && l.bbrAllowed() {
+		p.ask(ctx, l, now, &p.tcp, 1)
+	}
+	awaitsTCP := !hasTCP && now.Sub(p.tcp.at) < tcpTrips*p.rtt()
+	if p.plan.conns > len(p.flows) && !awaitsTCP {
+		p.ask(ctx, l, now, &p.more, connsMax-len(p.flows))
+	}
+}
+
+func (p *path) ask(ctx context.Context, l *lanes, now time.Time, a *asked, count int) {
+	if now.Sub(a.at) < askPause {
+		return
+	}
+	for a.slots < int64(count) && l.askBudget[a.kind].TryAcquire(1) {
+		a.slots++
+	}
+	if a.slots > 0 {
+		a.at = now
+		l.ask(ctx, request{p.main, a.kind, min(count, int(a.slots))})
+	}
+}
+
+func (p *path) loss(now time.Time) Loss {
+	var sent, lost int64
+	for _, f := range p.flows {
+		sent += f.stats.Sent
+		lost += f.stats.Lost
+	}
+	return Loss{
+		Peer: p.main.RemotePeer(), At: now, Share: float64(lost) / float64(max(1, sent+lost)), RTT: p.rtt(),
+		BBR: p.plan.use[0].hasBBR, Conns: len(p.plan.use),
+	}
+}

@@ -1,0 +1,133 @@
+package multipath
+
+import (
+	"slices"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/network"
+
+	"github.com/p2pnode/p2pnode/internal/net/connstats"
+)
+
+const (
+	// sampleTime is how long a connection must be busy for a sample of its rate, and rateTime how long that is believed.
+	sampleTime = 3 * time.Second
+	rateTime   = 10 * time.Second
+	// slowStartTrips is about how many round trips a new connection needs to show its rate.
+	slowStartTrips = 20
+	// clearLead is how many times as fast a connection must be to replace another. Rates vary by less.
+	clearLead = 3
+	// stragglerTime is how long the rest of a write must take to be worth sending its start twice.
+	stragglerTime = 1500 * time.Millisecond
+	// writeRateMin is the rate in bytes/s that a path must carry for each further write. A receiver gives up on a block
+	// that arrives at less than half of that.
+	writeRateMin = 32 << 10
+	// streamWindow is how many bytes a new yamux stream can send in a round trip.
+	streamWindow = 256 << 10
+)
+
+// flow is the sender's view of one connection of a path.
+type flow struct {
+	conn   network.Conn
+	kind   kind
+	hasBBR bool // the system allows it
+	stats  connstats.Stats
+	writes int // under way
+
+	rate   float64 // bytes/s while it was last busy
+	rateAt time.Time
+	busy   struct { // the sample that is being taken
+		since time.Time
+		sent  int64
+	}
+}
+
+// update takes new counters.
+func (f *flow) update(now time.Time, stats connstats.Stats) {
+	f.stats = stats
+	span := now.Sub(f.busy.since)
+	if f.writes > 0 && span < max(sampleTime, slowStartTrips*stats.RTT) {
+		return
+	}
+	if f.writes > 0 {
+		f.rate = float64(stats.Sent-f.busy.sent) / span.Seconds()
+		f.rateAt = now
+	}
+	f.busy.since, f.busy.sent = now, stats.Sent
+}
+
+func (f *flow) isMeasured(now time.Time) bool { return now.Sub(f.rateAt) < rateTime }
+
+// speed returns the measured rate in bytes/s, or else the rate that the congestion window allows.
+func (f *flow) speed(now time.Time) float64 {
+	if f.isMeasured(now) {
+		return f.rate
+	}
+	return float64(f.stats.Window) / max(f.stats.RTT, rttMin).Seconds()
+}
+
+// depth returns how many concurrent writes keep the connection busy. yamux returns credit only for half a window at a
+// time, and loses some as the window grows, so over TCP the streams' windows must far exceed the congestion window.
+func (f *flow) depth() int {
+	if f.kind == overQUIC {
+		return 1 + int(f.stats.Window/(2*streamWindow))
+	}
+	return 1 + int(4*f.stats.Window/streamWindow)
+}
+
+// keepsUp reports whether a lane of another transport delivers about as fast as the main connection. Some networks
+// throttle TCP.
+func (f *flow) keepsUp(now time.Time, main *flow) bool {
+	return f.kind == main.kind || !f.isMeasured(now) || clearLead*f.rate >= main.speed(now)
+}
+
+// plan says how a path is used.
+type plan struct {
+	use   []*flow // for new blocks, the best first
+	lossy bool    // so sockets ask for BBR
+	conns int     // that would be of use
+	depth int     // concurrent writes on all connections
+}
+
+// makePlan decides for a path's flows, of which the first is the main connection.
+func makePlan(now time.Time, lossy bool, flows []*flow) plan {
+	var total float64
+	for _, f := range flows {
+		total += f.speed(now)
+	}
+	writesMax := 1 + int(total/writeRateMin)
+
+	main := flows[0]
+	usable := slices.DeleteFunc(slices.Clone(flows), func(f *flow) bool { return !f.keepsUp(now, main) })
+	p := plan{lossy: lossy, conns: 1}
+	switch i := slices.IndexFunc(usable, func(f *flow) bool { return f.hasBBR }); {
+	case !lossy:
+		p.use = []*flow{main}
+	case i >= 0:
+		p.use = []*flow{usable[i]}
+	default:
+		p.conns = min(connsMax, writesMax)
+		p.use = usable[:min(len(usable), p.conns)]
+	}
+
+	for _, f := range flows {
+		if slices.Contains(p.use, f) {
+			p.depth += f.depth()
+		} else {
+			p.depth += f.writes // they must not hold up the better connection
+		}
+	}
+	p.depth = min(p.depth, writesMax)
+	return p
+}
+
+// next returns the flow for the next write: the one with the smallest share of its depth in use.
+func (p plan) next() *flow {
+	return slices.MinFunc(p.use, func(a, b *flow) int { return a.writes*b.depth() - b.writes*a.depth() })
+}
+
+// overtakes reports whether a write that has left bytes to go on f should begin again on a better connection.
+func (p plan) overtakes(now time.Time, f *flow, left int) bool {
+	slow := float64(left) > stragglerTime.Seconds()*f.speed(now)
+	return slow && !slices.Contains(p.use, f) && p.use[0].speed(now) > clearLead*f.speed(now)
+}

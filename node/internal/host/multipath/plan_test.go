@@ -1,0 +1,47 @@
+package multipath
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/p2pnode/p2pnode/internal/net/connstats"
+)
+
+// measured returns a flow that has just delivered rate bytes/s.
+func measured(k kind, hasBBR bool, rate float64) *flow {
+	return &flow{kind: k, hasBBR: hasBBR, rate: rate, rateAt: time.Now(), stats: connstats.Stats{RTT: 100 * ms, Window: int64(rate / 10)}}
+}
+
+func TestPlan(t *testing.T) {
+	main, lane, slow := measured(overQUIC, false, 500e3), measured(overQUIC, false, 500e3), measured(overQUIC, false, 10e3)
+	bbr, throttled := measured(overTCP, true, 10e6), measured(overTCP, true, 50e3)
+	for _, c := range []struct {
+		name       string
+		lossy      bool
+		flows, use []*flow
+		conns      int
+	}{
+		{"no loss", false, []*flow{main, bbr, lane}, []*flow{main}, 1},
+		{"BBR", true, []*flow{main, lane, bbr}, []*flow{bbr}, 1},
+		{"no BBR", true, []*flow{main, lane}, []*flow{main, lane}, connsMax},
+		{"TCP is throttled", true, []*flow{main, throttled, lane}, []*flow{main, lane}, connsMax},
+		{"too slow for two blocks at a time", true, []*flow{slow}, []*flow{slow}, 1},
+	} {
+		p := makePlan(time.Now(), c.lossy, c.flows)
+		if !slices.Equal(p.use, c.use) || p.conns != c.conns || p.depth < len(c.use) {
+			t.Errorf("%s: %+v, want %v of %d", c.name, p, c.use, c.conns)
+		}
+	}
+	if p := makePlan(time.Now().Add(rateTime), true, []*flow{main, throttled}); p.next() != throttled {
+		t.Error("TCP gets no second chance")
+	}
+}
+
+func TestOnlyALongWriteIsOvertaken(t *testing.T) {
+	main, bbr, now := measured(overQUIC, false, 100e3), measured(overTCP, true, 10e6), time.Now()
+	p := makePlan(now, true, []*flow{main, bbr})
+	if !p.overtakes(now, main, 1e6) || p.overtakes(now, main, 100e3) || p.overtakes(now, bbr, 1e9) {
+		t.Error("want only the write that would take ten seconds on the old connection to move")
+	}
+}
