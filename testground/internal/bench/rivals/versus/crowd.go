@@ -116,7 +116,7 @@ func (v *versus) crowdOnce(ctx context.Context, lab *netns.Lab, s side, w way, p
 	if err != nil {
 		return err
 	}
-	began := time.Now()
+	began, before := time.Now(), lab.Hosts()[0].Traffic()
 	var all sync.WaitGroup
 	for i, p := range peers[1:] {
 		all.Go(func() {
@@ -139,7 +139,8 @@ func (v *versus) crowdOnce(ctx context.Context, lab *netns.Lab, s side, w way, p
 		return err
 	}
 	delay.Add(float64((rtt - crowdRTT).Milliseconds()))
+	copies := float64(lab.Hosts()[0].Traffic().BytesOut-before.BytesOut) / crowdSize
 	took.Add(slices.Max(times))
-	v.logf("  swarm %s %s: %.1f s, the first after %.1f s, ping %s", s.name, w("", "")[0][0], slices.Max(times), slices.Min(times), rtt.Round(time.Millisecond))
+	v.logf("  swarm %s %s: %.1f s, the first after %.1f s, ping %s; the seed sent %.2f copies in packets", s.name, w("", "")[0][0], slices.Max(times), slices.Min(times), rtt.Round(time.Millisecond), copies)
 	return nil
 }

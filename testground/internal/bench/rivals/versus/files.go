@@ -43,22 +43,12 @@ func (v *versus) files(ctx context.Context) error {
 			copier := sharer(v.kubo.binary, false)
 			return errors.Join(v.sendLarge(ctx, on, sharer(v.kubo.binary, true), copier), v.sendSmall(ctx, on, copier))
 		}
-		if v.croc == "" {
-			if v.croc, err = buildCroc(ctx, v.dir); err != nil {
-				return err
-			}
-		}
-		croc, host := crocSender(v.croc), person{home: v.dir}
-		relay, err := process.Start(ctx, host.command(croc, on, []string{"relay"}))
+		relay, err := v.startCrocRelay(ctx, on.Do)
 		if err != nil {
 			return err
 		}
 		defer relay.Kill()
-		starting, cancel := context.WithTimeout(ctx, process.ReadyMax)
-		defer cancel()
-		if _, err := relay.Await(starting, func(line string) bool { return strings.Contains(line, ":9009") }); err != nil {
-			return err
-		}
+		croc := crocSender(v.croc, "127.0.0.1")
 		v.table.note("Sending: on loopback, without daemons, from the sender's command until `sync` returns at the receiver. In place is `share --in-place` to a receiver without a repo; with a copy is `share` to a receiver with one. croc %s runs with `--no-compress` and its own relay. Extra disk is the peak beyond the sent and the received file.", moduleVersion(v.croc))
 		return errors.Join(v.sendLarge(ctx, on, croc, croc), v.sendSmall(ctx, on, croc))
 	})

@@ -95,12 +95,7 @@ func (g *group) run(ctx context.Context, tree string, hosts int, f func(*group) 
 		if s.home, err = os.MkdirTemp(g.v.dir, g.name); err != nil {
 			return err
 		}
-		defer func() {
-			if s.process != nil {
-				s.process.Kill()
-			}
-			os.RemoveAll(s.home)
-		}()
+		defer s.remove()
 		if _, err := process.Run(ctx, s.command("cp", "-rL", "--preserve=timestamps", "--no-preserve=mode", tree, "folder")); err != nil {
 			return err
 		}

@@ -35,6 +35,13 @@ func (s *site) start(ctx context.Context, binary string, args ...string) (err er
 	return err
 }
 
+func (s *site) remove() {
+	if s.process != nil {
+		s.process.Kill()
+	}
+	os.RemoveAll(s.home)
+}
+
 // cpu returns the seconds that the site's programs and their ended children have used.
 func (s *site) cpu() (seconds float64) {
 	if s.process == nil {

@@ -17,7 +17,6 @@ import (
 const (
 	crocModule  = "github.com/schollz/croc/v10"
 	crocVersion = "v10.7.0"
-	crocRelay   = "127.0.0.1"
 	watchPeriod = 100 * time.Millisecond // between samples of memory and disk
 )
 
@@ -31,13 +30,14 @@ func buildCroc(ctx context.Context, dir string) (string, error) {
 
 // sender is a way to hand a path to another person, without a daemon on either side.
 type sender struct {
-	name    string
-	binary  string
-	env     []string
-	prepare []string // the receiver's command before the clock starts, if any
-	send    func(path string) []string
-	isCode  func(line string) bool          // finds the line after which the receiver can start
-	receive func(code, out string) []string // out has the name of the sent path
+	name     string
+	binary   string
+	env      []string
+	prepare  []string // the receiver's command before the clock starts, if any
+	send     func(path string) []string
+	isCode   func(line string) bool          // finds the line after which the receiver can start
+	receive  func(code, out string) []string // out has the name of the sent path
+	received func()                          // is called when the receiver has ended, unless nil
 }
 
 // sharer shares in place to a receiver without a repo, or else with a copy in both repos.
@@ -55,9 +55,9 @@ func sharer(binary string, inPlace bool) sender {
 	return s
 }
 
-func crocSender(binary string) sender {
+func crocSender(binary, relay string) sender {
 	flags := func(more ...string) []string {
-		return append([]string{"--relay", crocRelay, "--no-compress", "--yes", "--ignore-stdin", "--disable-clipboard"}, more...)
+		return append([]string{"--relay", relay, "--no-compress", "--yes", "--ignore-stdin", "--disable-clipboard"}, more...)
 	}
 	return sender{
 		name: "croc", binary: binary, env: []string{"CROC_SECRET=versus-side-by-side"},
@@ -72,8 +72,9 @@ type usage struct{ disk, memory int64 }
 
 // sent is what a transfer took.
 type sent struct {
-	took     time.Duration
-	from, to usage
+	took      time.Duration
+	receiving time.Duration // the receiver's command alone
+	from, to  usage
 }
 
 // person is one side of a transfer. Everything that the program writes is below home.
@@ -83,9 +84,12 @@ type person struct {
 	usage   usage
 }
 
-func (p *person) command(s sender, on *process.Thread, args []string) process.Command {
+// starter starts a program in a network namespace.
+type starter = func(start func() error) error
+
+func (p *person) command(s sender, on starter, args []string) process.Command {
 	env := []string{"HOME=" + p.home, "TMPDIR=" + p.home, "XDG_DATA_HOME=", "XDG_CONFIG_HOME=", "XDG_CACHE_HOME=", "P2PNODE_REPO="}
-	return process.Command{Path: s.binary, Args: args, Env: append(env, s.env...), Dir: p.home, On: on.Do, Tied: true}
+	return process.Command{Path: s.binary, Args: args, Env: append(env, s.env...), Dir: p.home, On: on, Tied: true}
 }
 
 // watch samples the memory, and the disk if withDisk is set.
@@ -112,7 +116,12 @@ func diskUsage(root string) (size int64) {
 }
 
 // send times a transfer from the sender's command to the synced copy, and checks that copy.
-func (v *versus) send(ctx context.Context, on *process.Thread, s sender, path string) (result sent, err error) {
+func (v *versus) send(ctx context.Context, on *process.Thread, s sender, path string) (sent, error) {
+	return v.sendBetween(ctx, on.Do, on.Do, s, path)
+}
+
+// sendBetween is send from one host to another.
+func (v *versus) sendBetween(ctx context.Context, there, here starter, s sender, path string) (result sent, err error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, stepMax, fmt.Errorf("%s: not done after %s", s.name, stepMax))
 	defer cancel()
 	dir, err := os.MkdirTemp(v.dir, "send")
@@ -125,14 +134,14 @@ func (v *versus) send(ctx context.Context, on *process.Thread, s sender, path st
 	info, err := os.Stat(path)
 	err = errors.Join(err, os.Mkdir(from.home, 0o700), os.MkdirAll(filepath.Dir(out), 0o700))
 	if err == nil && s.prepare != nil {
-		_, err = process.Run(ctx, to.command(s, on, s.prepare))
+		_, err = process.Run(ctx, to.command(s, here, s.prepare))
 	}
 	if err := errors.Join(err, settle(ctx)); err != nil {
 		return result, err
 	}
 
 	start := time.Now()
-	if from.process, err = process.Start(ctx, from.command(s, on, s.send(path))); err != nil {
+	if from.process, err = process.Start(ctx, from.command(s, there, s.send(path))); err != nil {
 		return result, err
 	}
 	defer from.process.Kill()
@@ -140,7 +149,8 @@ func (v *versus) send(ctx context.Context, on *process.Thread, s sender, path st
 	if err != nil {
 		return result, err
 	}
-	if to.process, err = process.Start(ctx, to.command(s, on, s.receive(code, out))); err != nil {
+	asked := time.Now()
+	if to.process, err = process.Start(ctx, to.command(s, here, s.receive(code, out))); err != nil {
 		return result, err
 	}
 	tick := time.NewTicker(watchPeriod)
@@ -154,10 +164,14 @@ func (v *versus) send(ctx context.Context, on *process.Thread, s sender, path st
 		from.watch(!info.IsDir()) // walking thousands of files would slow the transfer
 		to.watch(!info.IsDir())
 	}
+	receiving := time.Since(asked)
+	if s.received != nil {
+		s.received()
+	}
 	if err := errors.Join(to.process.Wait(), settle(ctx)); err != nil {
 		return result, err
 	}
-	result = sent{time.Since(start), from.usage, to.usage}
+	result = sent{time.Since(start), receiving, from.usage, to.usage}
 	v.logf("  %s %s: %.2f s; %.0f and %.0f MB of memory", s.name, info.Name(), result.took.Seconds(), float64(from.usage.memory)/mb, float64(to.usage.memory)/mb)
 	return result, sameTree(out, path)
 }

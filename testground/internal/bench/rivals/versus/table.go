@@ -35,6 +35,7 @@ type table struct {
 	rows   []score.Row
 	sends  []score.Row // beside croc
 	lives  []score.Row // beside Syncthing and rsync
+	links  []score.Row // beside plain TCP and all rivals
 	notes  []string
 	paired bool // an older p2pnode stands in for Kubo
 }
@@ -72,11 +73,16 @@ func (t *table) markdown(heading string) string {
 	for _, r := range t.lives {
 		live.Add(r.What, r.Unit, r.Ours.String(), r.Others.Of("syncthing").String(), r.Others.Of("rsync").String(), r.Ratio(), r.Goal.String(), r.Verdict())
 	}
+	links := report.NewTable("Link", "Unit", "p2pnode", "TCP with BBR", "croc", "Syncthing", rival, "p2pnode ÷ croc", "Goal", "")
+	for _, r := range t.links {
+		of := func(name string) string { return r.Others.Of(name).String() }
+		links.Add(r.What, r.Unit, r.Ours.String(), of("bbr"), of("croc"), of("syncthing"), of("kubo"), r.Ratio(), r.Goal.String(), r.Verdict())
+	}
 	legend := "\nMedian (minimum–maximum). The ratio, and a goal marked ×, are against croc, Syncthing or the better of Kubo's ways.\n"
 	if len(t.notes) > 0 {
 		legend += "\n- " + strings.Join(t.notes, "\n- ") + "\n"
 	}
-	return heading + kubo.String() + croc.String() + live.String() + legend
+	return heading + kubo.String() + croc.String() + live.String() + links.String() + legend
 }
 
 // heading says what was measured, where and how.
