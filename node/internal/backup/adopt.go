@@ -19,20 +19,27 @@ import (
 // restoredName is the name of a restored pin whose own name is unknown.
 const restoredName = "restored"
 
-// stored returns the blocks that are stored as copies, and with inPlace also the references.
-func (r *restore) stored(ctx context.Context, inPlace bool) unreliable {
+// stored returns a walker of the blocks that are stored as copies, and with inPlace also of the references. A failed
+// read is an error: a root that seemed incomplete would lose its name and its tickets.
+func (r *restore) stored(inPlace bool) dag.Walker {
 	files := r.Collector.Files()
-	copies := unreliable{blocks: r.store, has: func(c cid.Cid) bool {
-		if files != nil && files.Uncopied(ctx, c) {
-			return false // Size would look at the user's file
+	onlyInFile := func(ctx context.Context, c cid.Cid) bool { return files != nil && files.Uncopied(ctx, c) }
+	w := dag.Walker{Blocks: r.store, Size: func(ctx context.Context, c cid.Cid) (int, error) {
+		if onlyInFile(ctx, c) {
+			return 0, block.ErrNotFound // Size would look at the user's file
 		}
-		_, err := r.store.Size(ctx, c)
-		return err == nil
+		return r.store.Size(ctx, c)
 	}}
 	if inPlace {
-		copies.files = files
+		w.InPlace = onlyInFile
 	}
-	return copies
+	return w
+}
+
+// lacksCopy reports whether a block is known to have no copy here. After a failed read, the walk that follows decides.
+func (r *restore) lacksCopy(ctx context.Context, c cid.Cid) bool {
+	_, err := r.stored(false).Size(ctx, c)
+	return errors.Is(err, block.ErrNotFound) || block.Check(c) != nil
 }
 
 // countMissing counts the missing blocks below a root. It skips the DAGs that it has found whole, so that a version
@@ -42,7 +49,7 @@ func (r *restore) countMissing(ctx context.Context, root cid.Cid, inPlace bool) 
 	if inPlace {
 		whole = &r.wholeInPlace
 	}
-	missing, err := r.stored(ctx, inPlace).countMissing(ctx, whole, root)
+	missing, err := countMissing(ctx, r.stored(inPlace), whole, root)
 	if missing > 0 || err != nil {
 		*whole = dag.Set{} // the walk has added nodes that are not whole
 	}
@@ -118,17 +125,17 @@ func (r *restore) pinBelowDirect(ctx context.Context, roots []retain.Saved, orph
 			direct.Visit(s.Cid)
 		}
 	}
-	from := r.stored(ctx, r.inPlace)
+	from := r.stored(r.inPlace)
 	for _, c := range orphans {
 		if !direct.Has(c) {
 			continue
 		}
-		n, err := from.walker(nil).Load(ctx, c)
+		n, err := from.Load(ctx, c)
 		if err != nil {
 			return err
 		}
 		for _, l := range n.Links {
-			if !from.has(l.Cid) {
+			if r.lacksCopy(ctx, l.Cid) {
 				continue
 			}
 			if err := r.pinParts(ctx, pin.Pin{Cid: l.Cid, Name: restoredName, Private: true}); err != nil {
@@ -195,7 +202,7 @@ func (r *restore) adopt(ctx context.Context, s retain.Saved) error {
 func (r *restore) pinRest(ctx context.Context, outdated []retain.Saved, orphans []cid.Cid) error {
 	var pins []pin.Pin
 	for _, c := range r.named {
-		if r.stored(ctx, false).has(c) {
+		if !r.lacksCopy(ctx, c) {
 			pins = append(pins, pin.Pin{Cid: c, Name: restoredName})
 			r.public = append(r.public, c)
 			r.linked.Visit(c)
@@ -205,7 +212,11 @@ func (r *restore) pinRest(ctx context.Context, outdated []retain.Saved, orphans 
 		if !s.Cid.Defined() || s.Partial {
 			continue
 		}
-		if n, _ := r.stored(ctx, s.InPlace).walker(nil).Load(ctx, s.Cid); !n.Absent() {
+		n, err := r.stored(s.InPlace).Load(ctx, s.Cid)
+		if err != nil {
+			return err
+		}
+		if !n.Absent() {
 			pins = append(pins, pin.Pin{Cid: s.Cid, Name: cmp.Or(s.Name, restoredName), Private: true})
 			r.linked.Visit(s.Cid)
 		}
@@ -226,8 +237,8 @@ func (r *restore) pinRest(ctx context.Context, outdated []retain.Saved, orphans 
 
 // pinParts pins a DAG if it is complete, and otherwise each complete subtree of it.
 func (r *restore) pinParts(ctx context.Context, p pin.Pin) error {
-	root, from := p.Cid, r.stored(ctx, r.inPlace)
-	return from.walker(nil).Walk(ctx, root, func(n *dag.Node) error {
+	root, from := p.Cid, r.stored(r.inPlace)
+	return from.Walk(ctx, root, func(n *dag.Node) error {
 		missing, err := r.countMissing(ctx, n.Cid, r.inPlace)
 		if missing > 0 && n.Cid == root {
 			r.res.Incomplete++

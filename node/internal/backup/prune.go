@@ -125,7 +125,7 @@ func (u *update) survey(ctx context.Context, unlisted []string, res *Result) (ne
 	}
 	seen, from := new(dag.Set), unreliable{blocks: &c, has: c.Has}
 	for _, root := range u.report.Whole {
-		missing, err := from.countMissing(ctx, seen, root)
+		missing, err := countMissing(ctx, from.walker(), seen, root)
 		if err != nil {
 			return nil, err
 		}
@@ -133,7 +133,7 @@ func (u *update) survey(ctx context.Context, unlisted []string, res *Result) (ne
 	}
 	res.Damaged = max(u.report.Blocks, res.Lost+c.rescued)
 	for _, root := range u.report.Partial {
-		if _, err := from.countMissing(ctx, seen, root); err != nil {
+		if _, err := countMissing(ctx, from.walker(), seen, root); err != nil {
 			return nil, err
 		}
 	}

@@ -3,14 +3,19 @@ package backup_test
 import (
 	"bytes"
 	"compress/gzip"
+	"context"
 	"errors"
 	"maps"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 
+	"github.com/ipfs/go-cid"
+
+	"github.com/p2pnode/p2pnode/blockstore"
 	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/node/internal/backup"
@@ -114,5 +119,36 @@ func TestRestoreOfUnreadableKey(t *testing.T) {
 	res := ok(s.Restore(t.Context(), []string{dir}, node.RestoreOptions{}))
 	if res.Skipped != 1 {
 		t.Errorf("got %+v, want one thing skipped", res)
+	}
+}
+
+// stumbling is a store that fails the nth lookup.
+type stumbling struct {
+	blockstore.Store
+	nth atomic.Int64
+}
+
+func (s *stumbling) Size(ctx context.Context, c cid.Cid) (int, error) {
+	if s.nth.Add(-1) == 0 {
+		return 0, errors.New("too many open files")
+	}
+	return s.Store.Size(ctx, c)
+}
+
+func TestRestoreTakesNoFailedReadForAMissingBlock(t *testing.T) {
+	s := newSource(t)
+	s.pin("photos")
+	paths := []string{fileWith(t, s.stream().tar())}
+	for nth, failed := int64(1), true; failed; nth++ {
+		store := &stumbling{Store: blockstore.NewMem()}
+		n := ok(node.Open(t.Context(), node.Options{Store: store, Offline: true}))
+		store.nth.Store(nth)
+		var notes []string
+		_, err := n.Restore(t.Context(), paths, node.RestoreOptions{Note: func(note string) { notes = append(notes, note) }})
+		if err == nil && strings.Contains(strings.Join(notes, "\n"), "incomplete") {
+			t.Errorf("lookup %d: the restore succeeds with %q", nth, notes)
+		}
+		failed = store.nth.Load() <= 0
+		must(t, n.Close())
 	}
 }

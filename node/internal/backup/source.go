@@ -239,7 +239,7 @@ func (r *run) check(ctx context.Context) error {
 		if i >= len(r.report.Whole) {
 			from.files = r.Collector.Files()
 		}
-		missing, err := from.countMissing(ctx, seen, root)
+		missing, err := countMissing(ctx, from.walker(), seen, root)
 		if err != nil {
 			return err
 		}

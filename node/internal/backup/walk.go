@@ -26,11 +26,9 @@ func (u unreliable) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
 	return b, err
 }
 
-// walker returns a walker that skips the blocks in seen, which may be nil.
-func (u unreliable) walker(seen *dag.Set) dag.Walker {
+func (u unreliable) walker() dag.Walker {
 	return dag.Walker{
 		Blocks:  u,
-		Seen:    seen,
 		InPlace: func(_ context.Context, c cid.Cid) bool { return u.files != nil && u.files.Refers(c) && !u.has(c) },
 		Size: func(ctx context.Context, c cid.Cid) (int, error) {
 			if !u.has(c) {
@@ -42,8 +40,9 @@ func (u unreliable) walker(seen *dag.Set) dag.Walker {
 }
 
 // countMissing counts the missing blocks below root, except those in seen.
-func (u unreliable) countMissing(ctx context.Context, seen *dag.Set, root cid.Cid) (missing int, _ error) {
-	err := u.walker(seen).Walk(ctx, root, func(n *dag.Node) error {
+func countMissing(ctx context.Context, w dag.Walker, seen *dag.Set, root cid.Cid) (missing int, _ error) {
+	w.Seen = seen
+	err := w.Walk(ctx, root, func(n *dag.Node) error {
 		if n.Absent() {
 			missing++
 		}
