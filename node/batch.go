@@ -142,7 +142,7 @@ func (b *batch) store(ctx context.Context, blocks []block.Block) (err error) {
 func (b *batch) keep(ctx context.Context, blocks []block.Block) (err error) {
 	if b.files != nil {
 		b.node.store.Protect(b.lease, blocks)
-		blocks, err = b.files.Place(blocks)
+		blocks, err = b.files.Place(ctx, blocks)
 		if err != nil || len(blocks) == 0 {
 			return err
 		}

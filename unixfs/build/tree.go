@@ -33,13 +33,13 @@ type Tree struct {
 
 // dir is a directory that is being filled.
 type dir struct {
-	links   map[string]unixfs.Link
+	links   map[string]*unixfs.Link // pointers, because up to half of a map's slots are empty
 	dirs    map[string]*dir
 	mode    fs.FileMode
 	modTime time.Time
 }
 
-func newDir() *dir { return &dir{links: map[string]unixfs.Link{}, dirs: map[string]*dir{}} }
+func newDir() *dir { return &dir{links: map[string]*unixfs.Link{}, dirs: map[string]*dir{}} }
 
 // errExists means a name that is taken.
 var errExists = errors.New("an entry with this name already exists")
@@ -82,10 +82,10 @@ func (t *Tree) Find(path string) (l unixfs.Link, found bool) {
 	d, name := t.above(path)
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if d != nil {
-		l, found = d.links[name]
+	if d == nil || d.links[name] == nil {
+		return unixfs.Link{}, false
 	}
-	return l, found
+	return *d.links[name], true
 }
 
 // Remove removes the file or symlink at path, if any.
@@ -148,11 +148,11 @@ func (t *Tree) hang(path string, l unixfs.Link) (unixfs.Link, error) {
 	if err != nil {
 		return unixfs.Link{}, fmt.Errorf("build %s: %w", path, err)
 	}
-	l.Name = names[last]
+	l.Name = strings.Clone(names[last]) // or it would keep the whole path in memory
 	if _, taken := d.links[l.Name]; taken || d.dirs[l.Name] != nil {
 		return unixfs.Link{}, fmt.Errorf("build %s: %w", path, errExists)
 	}
-	d.links[l.Name] = l
+	d.links[l.Name] = &l
 	return l, nil
 }
 

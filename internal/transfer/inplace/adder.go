@@ -4,8 +4,10 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 
 	"github.com/ipfs/go-cid"
@@ -14,16 +16,21 @@ import (
 	"github.com/p2pnode/p2pnode/internal/fsio/infile"
 )
 
+// placedMax is how many complete files an add keeps in memory, at about 1 kB each, before it saves them.
+const placedMax = 16 << 10
+
 // Adder remembers where the leaves of an add lie while they pass through its batches, which label them first.
 type Adder struct {
-	store *Store
+	store     *Store
+	placedMax int
 
 	putting sync.Mutex // held during next.Put, which takes one call at a time
 	next    block.Putter
 
 	mu      sync.Mutex // guards the following fields
 	pending map[cid.Cid][]position
-	files   []*File // until Commit
+	open    map[*File]int // counts the leaves that await Place, and one more while the file is read
+	placed  []*File       // complete, and not saved yet
 }
 
 type position struct {
@@ -33,7 +40,7 @@ type position struct {
 
 // NewAdder starts an add whose blocks go to next, and from there to Place.
 func (s *Store) NewAdder(next block.Putter) *Adder {
-	return &Adder{store: s, next: next, pending: make(map[cid.Cid][]position)}
+	return &Adder{store: s, placedMax: placedMax, next: next, open: make(map[*File]int), pending: make(map[cid.Cid][]position)}
 }
 
 // Put takes blocks that lie in no file, such as directories.
@@ -62,8 +69,9 @@ func (a *Adder) File(f *os.File, build func(block.Putter, io.Reader) error) erro
 		return err
 	}
 	a.mu.Lock()
-	a.files = append(a.files, file)
+	a.open[file]++
 	a.mu.Unlock()
+	defer a.release(file)
 	start := to.next.offset
 	if err := build(to, r); err != nil {
 		return err
@@ -86,6 +94,7 @@ func (l *leaves) Put(ctx context.Context, blocks ...block.Block) error {
 	for _, b := range blocks {
 		if data, ok := Payload(b); ok {
 			a.pending[b.Cid()] = append(a.pending[b.Cid()], l.next)
+			a.open[l.next.file]++
 			l.next.offset += int64(len(data))
 		}
 	}
@@ -94,15 +103,40 @@ func (l *leaves) Put(ctx context.Context, blocks ...block.Block) error {
 }
 
 // Place makes references of the leaves among blocks, and returns the rest, which must be stored as copies.
-func (a *Adder) Place(blocks []block.Block) (rest []block.Block, _ error) {
+func (a *Adder) Place(ctx context.Context, blocks []block.Block) (rest []block.Block, _ error) {
 	for _, b := range blocks {
-		if at, ok := a.take(b.Cid()); !ok {
+		at, ok := a.take(b.Cid())
+		if !ok {
 			rest = append(rest, b)
-		} else if err := at.file.Add(b, at.offset); err != nil {
+			continue
+		}
+		if err := at.file.Add(b, at.offset); err != nil {
 			return nil, err
 		}
+		a.release(at.file)
 	}
-	return rest, nil
+	return rest, a.store.Save(ctx, a.takeSurplus()...)
+}
+
+// release lowers a file's count in open.
+func (a *Adder) release(f *File) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.open[f]--
+	if a.open[f] <= 0 {
+		delete(a.open, f)
+		a.placed = append(a.placed, f)
+	}
+}
+
+// takeSurplus takes the complete files, if there are too many.
+func (a *Adder) takeSurplus() (files []*File) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if len(a.placed) >= a.placedMax {
+		files, a.placed = a.placed, nil
+	}
+	return files
 }
 
 func (a *Adder) take(c cid.Cid) (position, bool) {
@@ -122,7 +156,8 @@ func (a *Adder) take(c cid.Cid) (position, bool) {
 // Commit makes the references durable. After an error, some may stay until they are collected.
 func (a *Adder) Commit(ctx context.Context) error { return a.store.Save(ctx, a.takeFiles()...) }
 
-// Abort drops the references, unless Commit was called. No Place may be running.
+// Abort drops the unsaved references. Those that a large add has saved stay until they are collected, as copies do.
+// No Place may be running.
 func (a *Adder) Abort() {
 	_ = a.store.Forget(context.Background(), a.takeFiles()...) // unsaved references cannot fail to go
 }
@@ -130,6 +165,8 @@ func (a *Adder) Abort() {
 func (a *Adder) takeFiles() (files []*File) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	files, a.files = a.files, nil
+	files = slices.AppendSeq(a.placed, maps.Keys(a.open))
+	a.placed = nil
+	clear(a.open)
 	return files
 }

@@ -194,7 +194,9 @@ func (s *Store) All(ctx context.Context) iter.Seq2[cid.Cid, error] {
 			}
 			delete(left, hashOf(c))
 		}
-		for _, c := range left {
+		// In the order of the index, so that each of its pages is read once.
+		for _, hash := range slices.Sorted(maps.Keys(left)) {
+			c := left[hash]
 			if err := ctx.Err(); err != nil {
 				yield(cid.Undef, err)
 				return

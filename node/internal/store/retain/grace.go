@@ -27,7 +27,7 @@ func (s *Store) Grace(l *Lease) {
 	defer s.mu.Unlock()
 	now := time.Now()
 	if now.Sub(s.gracePruned) > GraceTime/60 {
-		maps.DeleteFunc(s.grace, func(_ string, end time.Time) bool { return now.After(end) })
+		maps.DeleteFunc(s.grace, func(_ dag.Key, end time.Time) bool { return now.After(end) })
 		s.gracePruned = now
 	}
 	for key := range l.written {
@@ -41,11 +41,11 @@ func (s *Store) Grace(l *Lease) {
 func (s *Store) InGrace(c cid.Cid) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.inGrace(string(c.Hash()))
+	return s.inGrace(dag.KeyOf(c))
 }
 
 // inGrace is called with mu held.
-func (s *Store) inGrace(key string) bool {
+func (s *Store) inGrace(key dag.Key) bool {
 	end, found := s.grace[key]
 	return found && time.Now().Before(end)
 }
@@ -56,7 +56,7 @@ func (s *Store) EndGrace(ctx context.Context, root cid.Cid) {
 	w := dag.Walker{Blocks: s.Store}
 	// After an error, the time of the remaining blocks runs out.
 	_ = dag.DepthFirst(ctx, codec.Link{Cid: root}, func(l codec.Link) ([]codec.Link, error) {
-		if !s.takeGrace(string(l.Cid.Hash())) {
+		if !s.takeGrace(dag.KeyOf(l.Cid)) {
 			return nil, nil
 		}
 		n, err := w.Load(ctx, l.Cid)
@@ -66,7 +66,7 @@ func (s *Store) EndGrace(ctx context.Context, root cid.Cid) {
 
 // takeGrace ends the grace period of one block, and reports whether it had one. A running collection may have marked
 // before the pin was there, so it keeps the block.
-func (s *Store) takeGrace(key string) bool {
+func (s *Store) takeGrace(key dag.Key) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	_, found := s.grace[key]

@@ -41,7 +41,7 @@ type Store struct {
 	roots  map[cid.Cid]int     // of running reads and pins, counted
 	round  *round              // nil when no collection runs
 
-	grace       map[string]time.Time // its end, by multihash: see Grace
+	grace       map[dag.Key]time.Time // its end: see Grace
 	gracePruned time.Time
 }
 
@@ -58,14 +58,14 @@ const (
 // round records the uses of the store since the running collection began.
 type round struct {
 	why   collection
-	noted map[string]struct{}  // multihashes read or put
+	noted map[dag.Key]struct{} // blocks read or put
 	fresh map[cid.Cid]struct{} // roots opened, not yet marked
 	ended chan struct{}        // closed at the end
 }
 
 // Lease protects the blocks that one running call has written, until it is released.
 type Lease struct {
-	written map[string]struct{} // multihashes
+	written map[dag.Key]struct{}
 }
 
 func newStore(inner blockstore.Store, settled func() error) *Store {
@@ -74,7 +74,7 @@ func newStore(inner blockstore.Store, settled func() error) *Store {
 		settled: settled,
 		leases:  make(map[*Lease]struct{}),
 		roots:   make(map[cid.Cid]int),
-		grace:   make(map[string]time.Time),
+		grace:   make(map[dag.Key]time.Time),
 	}
 }
 
@@ -82,7 +82,7 @@ func newStore(inner blockstore.Store, settled func() error) *Store {
 func (s *Store) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
 	s.mu.Lock()
 	if s.round != nil {
-		s.round.noted[string(c.Hash())] = struct{}{}
+		s.round.noted[dag.KeyOf(c)] = struct{}{}
 	}
 	s.mu.Unlock()
 	return s.Store.Get(ctx, c)
@@ -136,7 +136,7 @@ func (s *Store) ProtectCids(l *Lease, cids []cid.Cid) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, c := range cids {
-		key := string(c.Hash())
+		key := dag.KeyOf(c)
 		if l != nil {
 			l.written[key] = struct{}{}
 		}
@@ -157,7 +157,7 @@ func (s *Store) put(ctx context.Context, l *Lease, blocks []block.Block) error {
 
 // Lease starts a lease, which must be released.
 func (s *Store) Lease() *Lease {
-	l := &Lease{written: make(map[string]struct{})}
+	l := &Lease{written: make(map[dag.Key]struct{})}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.leases[l] = struct{}{}
@@ -213,7 +213,7 @@ func (s *Store) begin(why collection) (held []cid.Cid, running *round) {
 	if s.round != nil {
 		return nil, s.round
 	}
-	s.round = &round{why: why, noted: make(map[string]struct{}), fresh: make(map[cid.Cid]struct{}), ended: make(chan struct{})}
+	s.round = &round{why: why, noted: make(map[dag.Key]struct{}), fresh: make(map[cid.Cid]struct{}), ended: make(chan struct{})}
 	for c := range s.roots {
 		held = append(held, c)
 	}
@@ -251,7 +251,7 @@ func (s *Store) collect(ctx context.Context, cids []cid.Cid, marked *dag.Set, fr
 		return nil, err
 	}
 	for _, c := range cids {
-		if !marked.Has(c) && !s.inUse(string(c.Hash())) {
+		if !marked.Has(c) && !s.inUse(dag.KeyOf(c)) {
 			garbage = append(garbage, c)
 		}
 	}
@@ -263,7 +263,7 @@ func (s *Store) collect(ctx context.Context, cids []cid.Cid, marked *dag.Set, fr
 		return nil, fmt.Errorf("a failed write may have recorded a root, so no block is removed before a restart: %w", err)
 	}
 	for _, c := range garbage {
-		delete(s.grace, string(c.Hash()))
+		delete(s.grace, dag.KeyOf(c))
 	}
 	return garbage, s.Store.Delete(ctx, garbage...)
 }
@@ -272,11 +272,11 @@ func (s *Store) collect(ctx context.Context, cids []cid.Cid, marked *dag.Set, fr
 func (s *Store) uses(c cid.Cid) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.inUse(string(c.Hash()))
+	return s.inUse(dag.KeyOf(c))
 }
 
 // inUse is called with mu held.
-func (s *Store) inUse(key string) bool {
+func (s *Store) inUse(key dag.Key) bool {
 	if _, ok := s.round.noted[key]; ok {
 		return true
 	}
