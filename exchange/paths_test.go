@@ -16,10 +16,10 @@ import (
 
 const largeLeaf = 1 << 20
 
-// largeFile stores a file of eight large leaves.
-func largeFile(t *testing.T, store blockstore.Store) (root block.Block, leaves []cid.Cid) {
+// fileOf stores a file of n leaves.
+func fileOf(t *testing.T, store blockstore.Store, n, leafSize int) (root block.Block, leaves []cid.Cid) {
 	t.Helper()
-	root, err := store.Get(t.Context(), file(t, store, 7, 8*largeLeaf, largeLeaf))
+	root, err := store.Get(t.Context(), file(t, store, 7, n*leafSize, leafSize))
 	if err == nil {
 		leaves, err = linksOf(root)
 	}
@@ -57,7 +57,7 @@ func (r restlessRoute) Overtaken(left int) bool {
 func TestAnOvertakenWriteArrivesOnceAndIsNoFault(t *testing.T) {
 	inWorld(t, 20*time.Millisecond, func(w *world) {
 		store, paths, j := blockstore.NewMem(), new(restless), &judge{told: make(chan exchange.Fault, 100)}
-		root, leaves := largeFile(t, store)
+		root, leaves := fileOf(t, store, 8, largeLeaf)
 		seed, h := w.host(100*mbit, 100*mbit), w.host(100*mbit, 100*mbit)
 		w.run(seed, exchange.Options{Store: store, Links: linksOf, Paths: paths})
 		x := w.run(h, exchange.Options{Links: linksOf, Judge: j})
@@ -72,11 +72,36 @@ func TestAnOvertakenWriteArrivesOnceAndIsNoFault(t *testing.T) {
 	})
 }
 
+// wandering is a Paths that seems to choose a new connection for each write.
+type wandering struct{ restless }
+
+func (p *wandering) Choose(main network.Conn, _ int, _ func(int)) exchange.Route {
+	return restlessRoute{&p.restless, &struct{ network.Conn }{main}}
+}
+
+func TestStreamsOnFormerRoutesDoNotPileUp(t *testing.T) {
+	inWorld(t, 20*time.Millisecond, func(w *world) {
+		store := blockstore.NewMem()
+		root, leaves := fileOf(t, store, 48, 256<<10)
+		seed, h := w.host(100*mbit, 100*mbit), w.host(100*mbit, 100*mbit)
+		w.run(seed, exchange.Options{Store: store, Links: linksOf, Paths: new(wandering)})
+		x := w.run(h, exchange.Options{Links: linksOf})
+		connect(t, h, seed)
+		time.Sleep(time.Second) // of virtual time, in which both become members
+		s := x.Session(w.ctx)
+		s.FetchDAG(root.Cid(), exchange.FetchOptions{})
+		getAll(w.ctx, t, s, leaves)
+		if streams := len(h.Network().ConnsToPeer(seed.ID())[0].GetStreams()); streams > 24 {
+			t.Errorf("%d streams are open", streams)
+		}
+	})
+}
+
 // A resumed download has its nodes, and so wants its leaves before the sender has proven the ticket.
 func TestAResumedDownloadUsesOneProtocol(t *testing.T) {
 	inWorld(t, 20*time.Millisecond, func(w *world) {
 		store, begun := blockstore.NewMem(), blockstore.NewMem()
-		root, leaves := largeFile(t, store)
+		root, leaves := fileOf(t, store, 8, largeLeaf)
 		if err := begun.Put(w.ctx, root); err != nil {
 			t.Fatal(err)
 		}

@@ -26,6 +26,10 @@ import (
 // sender stands still for a round trip after each window.
 const dataStreamsMax = 4
 
+// idleStreamsMax limits the streams that wait on connections which are no longer chosen. Each takes one of the
+// peer's readersMax slots.
+const idleStreamsMax = 12
+
 // streamPool holds outbound streams to one peer. They are opened on demand, and again after they
 // break.
 type streamPool struct {
@@ -94,7 +98,10 @@ func (p *streamPool) use(ctx context.Context, slots int64, on network.Conn, f fu
 		return err
 	}
 	defer p.slots.Release(slots)
-	s := p.take(on)
+	s, moved := p.take(on)
+	if moved && s.stream != nil {
+		s.finish()
+	}
 	err := f(s)
 	if err != nil {
 		p.x.log.Debug("send", "peer", p.peer, "protocol", p.protocols[0], "err", err)
@@ -106,23 +113,23 @@ func (p *streamPool) use(ctx context.Context, slots int64, on network.Conn, f fu
 	return err
 }
 
-func (p *streamPool) take(on network.Conn) *outStream {
+// take returns a stream for a connection. moved means that it was another connection's, and must be closed first.
+func (p *streamPool) take(on network.Conn) (_ *outStream, moved bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for i, s := range slices.Backward(p.idle) {
-		// The stream of a closed connection is reused, once usedSince has no more need of it.
-		spent := s.conn != nil && s.conn.IsClosed() && time.Since(s.usedAt) > drainTime
-		if s.conn != on && !spent {
-			continue
-		}
-		if spent {
-			s.drop()
-		}
-		p.idle = slices.Delete(p.idle, i, i+1)
-		s.conn, s.lent = on, true
-		return s
+	i := len(p.idle) - 1
+	for i >= 0 && p.idle[i].conn != on {
+		i--
 	}
-	return &outStream{pool: p, conn: on, lent: true}
+	if i < 0 && len(p.idle) < idleStreamsMax {
+		return &outStream{pool: p, conn: on, lent: true}, false
+	}
+	moved = i < 0
+	i = max(i, 0)
+	s := p.idle[i]
+	p.idle = slices.Delete(p.idle, i, i+1)
+	s.conn, s.lent = on, true
+	return s, moved
 }
 
 // sendMessage writes a bitswap message of about size bytes. See outStream.send.
@@ -219,14 +226,6 @@ func (s *outStream) newStream(ctx context.Context) (network.Stream, error) {
 	return connstream.Open(ctx, s.conn, p.protocols[0])
 }
 
-// drop resets the stream, if there is one.
-func (s *outStream) drop() {
-	if s.stream != nil {
-		s.stream.Reset()
-		s.stream = nil
-	}
-}
-
 // attempt runs put under a deadline, and gives the stream up if it fails.
 func (s *outStream) attempt(size int, put func() error) error {
 	if s.pool.paced {
@@ -243,7 +242,8 @@ func (s *outStream) attempt(size int, put func() error) error {
 		return err
 	}
 	if err != nil {
-		s.drop()
+		s.stream.Reset()
+		s.stream = nil
 		return fmt.Errorf("write to %s: %w", s.pool.peer, err)
 	}
 	return nil

@@ -132,6 +132,9 @@ func (l *lanes) open(ctx context.Context, r request) {
 	}
 	slots := l.dialBudget[r.kind]
 	room := connsMax - len(l.host.Network().ConnsToPeer(r.main.RemotePeer()))
+	if r.kind != kindOf(r.main.RemoteMultiaddr()) {
+		room++ // it is to replace the others
+	}
 	for range min(r.count, room) {
 		if !l.dials.Allow() || !slots.TryAcquire(1) {
 			return

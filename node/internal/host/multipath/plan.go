@@ -22,6 +22,8 @@ const (
 	// writeRateMin is the rate in bytes/s that a path must carry for each further write. A receiver gives up on a block
 	// that arrives at less than half of that.
 	writeRateMin = 32 << 10
+	// provenSize is how many bytes a connection must have sent to count for that. Its first window says nothing of the link.
+	provenSize = 64 << 10
 	// streamWindow is how many bytes a new yamux stream can send in a round trip.
 	streamWindow = 256 << 10
 )
@@ -93,7 +95,9 @@ type plan struct {
 func makePlan(now time.Time, lossy bool, flows []*flow) plan {
 	var total float64
 	for _, f := range flows {
-		total += f.speed(now)
+		if f.stats.Sent >= provenSize {
+			total += f.speed(now)
+		}
 	}
 	writesMax := 1 + int(total/writeRateMin)
 

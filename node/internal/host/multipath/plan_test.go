@@ -10,12 +10,13 @@ import (
 
 // measured returns a flow that has just delivered rate bytes/s.
 func measured(k kind, hasBBR bool, rate float64) *flow {
-	return &flow{kind: k, hasBBR: hasBBR, rate: rate, rateAt: time.Now(), stats: connstats.Stats{RTT: 100 * ms, Window: int64(rate / 10)}}
+	return &flow{kind: k, hasBBR: hasBBR, rate: rate, rateAt: time.Now(), stats: connstats.Stats{RTT: 100 * ms, Window: int64(rate / 10), Sent: 1 << 20}}
 }
 
 func TestPlan(t *testing.T) {
 	main, lane, slow := measured(overQUIC, false, 500e3), measured(overQUIC, false, 500e3), measured(overQUIC, false, 10e3)
 	bbr, throttled := measured(overTCP, true, 10e6), measured(overTCP, true, 50e3)
+	fresh := &flow{kind: overQUIC, stats: connstats.Stats{RTT: 100 * ms, Window: 40 << 10}}
 	for _, c := range []struct {
 		name       string
 		lossy      bool
@@ -26,7 +27,7 @@ func TestPlan(t *testing.T) {
 		{"BBR", true, []*flow{main, lane, bbr}, []*flow{bbr}, 1},
 		{"no BBR", true, []*flow{main, lane}, []*flow{main, lane}, connsMax},
 		{"TCP is throttled", true, []*flow{main, throttled, lane}, []*flow{main, lane}, connsMax},
-		{"too slow for two blocks at a time", true, []*flow{slow}, []*flow{slow}, 1},
+		{"too slow for two blocks at a time", true, []*flow{slow, fresh}, []*flow{slow}, 1},
 	} {
 		p := makePlan(time.Now(), c.lossy, c.flows)
 		if !slices.Equal(p.use, c.use) || p.conns != c.conns || p.depth < len(c.use) {
