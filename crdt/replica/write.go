@@ -133,7 +133,7 @@ func (d *Doc) acknowledge(ctx context.Context, c *change, t store.Tip) {
 	d.publish(c.steps...)
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	c.group.end(nil)
+	defer c.group.end(nil) // last: an editor that stops the replica at once must find its announcement pending
 	s.blocks.written(c.commits())
 	s.tip = t
 	d.noteState(s)
