@@ -72,7 +72,10 @@ func getBait(m *member, _ *file) {
 			violate(operationsSucceed, "get %d of the bait has written %+v: %v", attempt, done, err)
 		}
 	}
-	must(m.owner.node.Unshare(m.ctx(), root), "unshare the bait")
+	err = m.owner.node.Unshare(m.ctx(), root)
+	if !m.owner.mayBeStuck() {
+		must(err, "unshare the bait")
+	}
 	if err := m.node.RemoveDownload(m.ctx(), root); !errors.Is(err, node.ErrNoDownload) {
 		must(err, "abandon the bait")
 	}

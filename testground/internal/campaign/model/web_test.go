@@ -147,5 +147,7 @@ func shareLiveWeb(m *member, _ *file) {
 		}
 	}
 	_, err := m.node.Withdraw(m.ctx(), text)
-	must(err, "withdraw a live ticket")
+	if !m.mayBeStuck() {
+		must(err, "withdraw a live ticket")
+	}
 }
