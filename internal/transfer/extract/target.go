@@ -152,9 +152,24 @@ func (t *target) failure(at string, err error) error {
 		if t.lone != "" {
 			at = ""
 		}
-		return &fs.PathError{Op: writeOp, Path: filepath.Join(t.out, at), Err: e.Err}
+		cause := e.Err
+		if IsFailedSync(e) {
+			cause = syncError{cause}
+		}
+		return &fs.PathError{Op: writeOp, Path: filepath.Join(t.out, at), Err: cause}
 	}
 	return err
+}
+
+// syncError is the cause of a failed sync, which is reported as a failed write.
+type syncError struct{ error }
+
+func (e syncError) Unwrap() error { return e.error }
+
+// IsFailedSync reports whether err is that of a sync.
+func IsFailedSync(err error) bool {
+	e, ok := errors.AsType[*fs.PathError](err)
+	return ok && (e.Op == "sync" || errors.As(e, new(syncError)))
 }
 
 // HasOlder reports whether out may hold an older copy of a download: it is a file, or a folder, that is not

@@ -173,7 +173,7 @@ func (f *Follower) applyWithRoom(ctx context.Context, v node.Version) (extract.R
 		}
 		emptied, freed := f.Mirror.MakeRoom(err, neighbours...)
 		done.Moved = append(done.Moved, emptied.Moved...)
-		if !freed {
+		if !freed || extract.IsFailedSync(err) { // a repeat would hide that data may not be on the disk
 			return done, err
 		}
 		f.OnUpdate(v, done, false)
