@@ -8,7 +8,7 @@ import (
 )
 
 // BatchSize returns how many blocks [NewAll] and [VerifyAll] hash at once: 16 on a CPU with AVX-512 and without SHA
-// instructions, otherwise 1. Callers pass the blocks that they have at hand, and never wait for more.
+// instructions, otherwise 1.
 func BatchSize() int {
 	if lanes.Native() == nil {
 		return 1

@@ -17,7 +17,7 @@ func (d *driver) deliver(b block.Block, from peer.ID, sessions []uint64) {
 	if d.x.failIfDenied(b.Cid()) {
 		return
 	}
-	d.kept += d.x.deliver(b, from, sessions)
+	d.kept += d.x.deliver(received{b, d.buffer}, from, sessions)
 	if r := d.remotes[from]; r != nil && !r.tagged {
 		r.tagged = true
 		d.x.host.ConnManager().TagPeer(from, connTag, connValue)

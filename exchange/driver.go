@@ -15,6 +15,7 @@ import (
 	"github.com/p2pnode/p2pnode/exchange/swap"
 	"github.com/p2pnode/p2pnode/exchange/swarm"
 	"github.com/p2pnode/p2pnode/exchange/wire"
+	"github.com/p2pnode/p2pnode/internal/base/recycle"
 )
 
 // protocols are the versions of bitswap, the best first.
@@ -28,8 +29,9 @@ type refresh struct{ peer peer.ID }
 
 // arrival is an event that brings blocks. size bytes of Exchange.unsaved are held for them.
 type arrival struct {
-	event any
-	size  int64
+	event  any
+	size   int64
+	buffer *recycle.Buffer // of a leaf, which the swarm machine delivers at once or never
 }
 
 // walked are verified nodes of a DAG.
@@ -55,8 +57,9 @@ type driver struct {
 	members      map[peer.ID]*member
 	bitswapPeers map[peer.ID]*bitswapPeer
 	inquiries    map[*inquiry]chan<- bool
-	kept         int64    // bytes of the current arrival that were queued for the store
-	after        []func() // see later
+	kept         int64           // bytes of the current arrival that were queued for the store
+	buffer       *recycle.Buffer // of the current arrival
+	after        []func()        // see later
 }
 
 func newDriver(x *Exchange) *driver {
@@ -153,8 +156,10 @@ func (d *driver) handle(ctx context.Context, in any) {
 	case refresh:
 		d.refresh(ctx, in.peer)
 	case arrival:
-		d.kept = 0
+		d.kept, d.buffer = 0, in.buffer
 		d.handle(ctx, in.event)
+		d.buffer = nil
+		in.buffer.Release()
 		d.x.unsaved.Release(in.size - d.kept)
 	case walked:
 		for _, b := range in.nodes {

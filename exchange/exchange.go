@@ -70,6 +70,7 @@ import (
 	"github.com/p2pnode/p2pnode/exchange/swarm"
 	"github.com/p2pnode/p2pnode/exchange/wire"
 	"github.com/p2pnode/p2pnode/internal/base/memsize"
+	"github.com/p2pnode/p2pnode/internal/base/recycle"
 )
 
 // Finder searches for a block's providers. The sequence ends with the search; an error comes
@@ -105,6 +106,9 @@ const (
 type Options struct {
 	// Store holds the blocks to serve and receives fetched ones.
 	Store blockstore.Store
+	// StoreCopies promises that Store keeps no reference to a block's bytes after a successful Put. The exchange then
+	// reuses the memory of leaves that it has returned to no caller. Default: each block has its own.
+	StoreCopies bool
 	// Copier reads blocks for serving without hashing them. Default: Store.Get.
 	Copier Copier
 	// MayServe reports whether a peer may have a block. If not, the node answers as if it lacked
@@ -172,17 +176,19 @@ type Exchange struct {
 	stopped         chan struct{} // closed when the loop has ended
 	unsaved         *semaphore.Weighted
 	dials           *semaphore.Weighted
-	hashes          chan hashJob // buffers a batch less one job
-	up              *pacer       // paces sent blocks to the upload limit
-	brake           *pacer       // paces sent blocks while they queue up in the router
-	down            *pacer       // paces received blocks to the download limit
+	hashes          chan hashJob        // buffers a batch less one job
+	gathering       *semaphore.Weighted // held by the hasher that receives from hashes
+	up              *pacer              // paces sent blocks to the upload limit
+	brake           *pacer              // paces sent blocks while they queue up in the router
+	down            *pacer              // paces received blocks to the download limit
 	missGate        *missGate
 	wantedHashes    wantedHashes
 	saves           chan struct{} // holds a token when queue may not be empty
 	offers          offers
 	publicProviders publicProviders
 	changed         changed
-	idle            sync.Pool // of *outgoing
+	idle            sync.Pool    // of *outgoing
+	buffers         recycle.Pool // of inbound messages
 	nextID          atomic.Uint64
 	findErr         atomic.Pointer[error] // of the last search that failed
 	served          connmgr.DecayingTag   // nil if the host has no such tags; set before the loop begins
@@ -191,8 +197,8 @@ type Exchange struct {
 	mu         sync.Mutex // guards the following fields
 	closing    bool
 	waiting    map[cid.Cid][]*waiter
-	pending    map[cid.Cid]block.Block // delivered, not stored yet
-	queue      []block.Block           // the pending blocks for which no Put has begun
+	pending    map[cid.Cid]received // delivered, not stored yet
+	queue      []block.Block        // the pending blocks for which no Put has begun
 	saved      recentlySaved
 	sessions   map[uint64]*Session
 	inbound    map[peer.ID]*inbound
@@ -228,13 +234,14 @@ func New(h host.Host, o Options) *Exchange {
 		stopped:      make(chan struct{}),
 		unsaved:      semaphore.NewWeighted(o.UnsavedSizeMax),
 		dials:        semaphore.NewWeighted(int64(o.DialsMax)),
+		gathering:    semaphore.NewWeighted(1),
 		hashes:       make(chan hashJob, block.BatchSize()-1),
 		missGate:     newMissGate(),
 		wantedHashes: newWantedHashes(),
 		saves:        make(chan struct{}, 1),
 		changed:      changed{ready: make(chan struct{}, 1), peers: make(map[peer.ID]bool)},
 		waiting:      make(map[cid.Cid][]*waiter),
-		pending:      make(map[cid.Cid]block.Block),
+		pending:      make(map[cid.Cid]received),
 		saved:        recentlySaved{has: make(map[cid.Cid]bool)},
 		sessions:     make(map[uint64]*Session),
 		inbound:      make(map[peer.ID]*inbound),

@@ -13,6 +13,7 @@ import (
 	"github.com/p2pnode/p2pnode/exchange/frame"
 	"github.com/p2pnode/p2pnode/exchange/skeleton"
 	"github.com/p2pnode/p2pnode/exchange/swarm"
+	"github.com/p2pnode/p2pnode/internal/base/recycle"
 )
 
 // takeFrame passes a frame on: nodes and leaves once they are verified, control frames at the
@@ -28,7 +29,7 @@ func (r *inStream) takeFrame(ctx context.Context, buf []byte) (blocks bool, err 
 	case frame.Index:
 		return false, x.takeIndex(ctx, p, f)
 	case frame.Block:
-		return true, x.takeLeaf(ctx, p, f)
+		return true, x.takeLeaf(ctx, p, f, r.buffer)
 	}
 	if err := r.leaves.WaitN(ctx, leavesOf(f)); err != nil {
 		return false, err
@@ -146,7 +147,7 @@ func (x *Exchange) takeNodes(ctx context.Context, p peer.ID, f frame.Nodes) erro
 	if err := x.unsaved.Acquire(ctx, size); err != nil {
 		return err
 	}
-	return x.post(ctx, arrival{walked{swarm.Walked{Peer: p, Channel: f.Channel}, nodes}, size})
+	return x.post(ctx, arrival{event: walked{swarm.Walked{Peer: p, Channel: f.Channel}, nodes}, size: size})
 }
 
 // verify checks items against the next steps of the walk, and returns the nodes among them, or none if no walk is
@@ -211,7 +212,7 @@ func (x *Exchange) takeIndex(ctx context.Context, p peer.ID, f frame.Index) erro
 		return err
 	}
 	for _, b := range r.setLeaves(e.Leaves) {
-		if err := x.takeLeaf(ctx, p, b); err != nil {
+		if err := x.takeLeaf(ctx, p, b, nil); err != nil {
 			return err
 		}
 	}
@@ -249,8 +250,8 @@ func (r *reception) setLeaves(leaves []cid.Cid) (early []frame.Block) {
 	return early
 }
 
-// takeLeaf queues a leaf for verification. A leaf without a known CID is not hashed.
-func (x *Exchange) takeLeaf(ctx context.Context, p peer.ID, f frame.Block) error {
+// takeLeaf queues a leaf for verification, and takes over its buffer. A leaf without a known CID is not hashed.
+func (x *Exchange) takeLeaf(ctx context.Context, p peer.ID, f frame.Block, buffer *recycle.Buffer) error {
 	r := x.receptionOf(p, f.Channel)
 	if r == nil {
 		return nil
@@ -259,7 +260,7 @@ func (x *Exchange) takeLeaf(ctx context.Context, p peer.ID, f frame.Block) error
 	if !c.Defined() {
 		return nil
 	}
-	return x.hash(ctx, hashJob{size: int64(len(f.Data)), leaf: unverified{f, p, c}})
+	return x.hash(ctx, hashJob{size: int64(len(f.Data)), leaf: unverified{f, p, c, buffer}})
 }
 
 // leafCid returns a leaf's CID, or cid.Undef if that is unknown. A leaf that has overtaken the nodes is kept until

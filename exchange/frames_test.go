@@ -44,7 +44,7 @@ func TestLeafBesideIndex(t *testing.T) {
 			return x.takeIndex(ctx, "p", frame.Index{Channel: 1, Nodes: 1, Leaves: 2, Pushed: 1})
 		})
 		read(func(ctx context.Context) error {
-			return x.takeLeaf(ctx, "p", frame.Block{Channel: 1, Number: 0, Data: dag.blocks[0].RawData()})
+			return x.takeLeaf(ctx, "p", frame.Block{Channel: 1, Number: 0, Data: dag.blocks[0].RawData()}, nil)
 		})
 		select {
 		case <-x.hashes:

@@ -12,7 +12,7 @@ import (
 	"github.com/p2pnode/p2pnode/exchange/frame"
 	"github.com/p2pnode/p2pnode/exchange/swap"
 	"github.com/p2pnode/p2pnode/exchange/swarm"
-	"github.com/p2pnode/p2pnode/internal/base/notify"
+	"github.com/p2pnode/p2pnode/internal/base/recycle"
 )
 
 // hashJob is size bytes of blocks to verify: either one leaf, or the bitswap payloads that identify hashes.
@@ -25,8 +25,9 @@ type hashJob struct {
 // unverified is a leaf as a peer has sent it.
 type unverified struct {
 	frame.Block
-	from peer.ID
-	cid  cid.Cid
+	from   peer.ID
+	cid    cid.Cid
+	buffer *recycle.Buffer
 }
 
 // hash reserves the job's bytes in Exchange.unsaved, and hands it to the hashers.
@@ -43,23 +44,41 @@ func (x *Exchange) hash(ctx context.Context, job hashJob) error {
 	}
 }
 
-// runHasher verifies blocks until ctx ends. It takes as many queued jobs as the CPU hashes at once, and
-// never waits for more.
+// runHasher verifies blocks until ctx ends. Hashers take turns to gather their batches, or none would fill.
 func (x *Exchange) runHasher(ctx context.Context) {
-	for job := range notify.Each(ctx, x.hashes) {
-		for _, a := range runJobs(x.gatherJobs(job)) {
+	var took time.Duration
+	for x.gathering.Acquire(ctx, 1) == nil {
+		jobs := x.gatherJobs(ctx, min(2*took, batchGapMax))
+		x.gathering.Release(1)
+		began := time.Now()
+		arrivals := runJobs(jobs)
+		took = time.Since(began)
+		for _, a := range arrivals {
 			x.post(ctx, a)
 		}
 	}
 }
 
-// gatherJobs returns first and the queued jobs, up to a batch.
-func (x *Exchange) gatherJobs(first hashJob) []hashJob {
-	jobs := []hashJob{first}
+// gatherJobs waits for a job, and adds others up to as many as the CPU hashes at once. It waits for further leaves only
+// while they arrive within gap of each other. With about the time of a hash as gap, a slow link is never delayed.
+func (x *Exchange) gatherJobs(ctx context.Context, gap time.Duration) (jobs []hashJob) {
+	began := time.Now()
+	var paused <-chan time.Time
 	for len(jobs) <= cap(x.hashes) {
 		select {
 		case job := <-x.hashes:
 			jobs = append(jobs, job)
+		case <-paused:
+			return jobs
+		case <-ctx.Done():
+			return jobs
+		}
+		streams := jobs[0].identify == nil && time.Since(began) < gap*time.Duration(len(jobs))
+		switch {
+		case len(x.hashes) > 0:
+			paused = nil
+		case streams:
+			paused = time.After(gap)
 		default:
 			return jobs
 		}
@@ -74,14 +93,14 @@ func runJobs(jobs []hashJob) (arrivals []arrival) {
 	var data [][]byte
 	for _, job := range jobs {
 		if job.identify != nil {
-			arrivals = append(arrivals, arrival{job.identify(), job.size})
+			arrivals = append(arrivals, arrival{event: job.identify(), size: job.size})
 			continue
 		}
 		leaves, cids, data = append(leaves, job.leaf), append(cids, job.leaf.cid), append(data, job.leaf.Data)
 	}
 	blocks, errs := block.VerifyAll(cids, data)
 	for i, l := range leaves {
-		a := arrival{swarm.Leaf{Peer: l.from, Channel: l.Channel, Number: l.Number, Block: blocks[i]}, int64(len(l.Data))}
+		a := arrival{swarm.Leaf{Peer: l.from, Channel: l.Channel, Number: l.Number, Block: blocks[i]}, int64(len(l.Data)), l.buffer}
 		if errs[i] != nil {
 			a.event = swarm.Corrupt{Peer: l.from, Channel: l.Channel, Number: l.Number, Size: len(l.Data)}
 		}

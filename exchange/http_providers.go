@@ -207,7 +207,7 @@ func (x *Exchange) fetchWeb(run context.Context, s *Session, urls []string, c ci
 		size := got.block.Size()
 		x.down.pass(size, ctx.Done(), func() {})
 		if x.unsaved.Acquire(ctx, int64(size)) == nil {
-			return arrival{answered, int64(size)}
+			return arrival{event: answered, size: int64(size)}
 		}
 		got = webAnswer{state: webFailed}
 	}

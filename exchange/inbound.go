@@ -19,6 +19,7 @@ import (
 	"github.com/p2pnode/p2pnode/exchange/swap"
 	"github.com/p2pnode/p2pnode/exchange/swarm"
 	"github.com/p2pnode/p2pnode/exchange/wire"
+	"github.com/p2pnode/p2pnode/internal/base/recycle"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
 )
 
@@ -182,6 +183,13 @@ type inStream struct {
 	peer   peer.ID
 	stream network.Stream
 	reader *wire.Reader
+	buffer *recycle.Buffer // of the message that is being read; only a leaf's is ever released
+}
+
+// allocate returns the memory for a message, or for its beginning.
+func (r *inStream) allocate(size int) (data []byte) {
+	data, r.buffer = r.x.buffers.Get(size)
+	return data
 }
 
 // endRead closes or resets a stream that cannot be read further, and reports the peer if err is its fault.
@@ -240,7 +248,8 @@ func (r *inStream) read(ctx context.Context, take func(context.Context, []byte) 
 		}
 		paid = have
 	}
-	buf, err := r.reader.Bytes(length, func(have, size int) error {
+	defer func() { r.buffer = nil }()
+	buf, err := r.reader.BytesIn(r.allocate, length, func(have, size int) error {
 		if size > reserved {
 			if err := s.Scope().ReserveMemory(size-reserved, network.ReservationPriorityMedium); err != nil {
 				return err

@@ -20,7 +20,9 @@ const (
 	smallMax   = 16 << 10 // bytes up to which a message is not large
 	hashersMin = 2        // hashing goroutines, however few cores there are
 	hashersMax = 8        // hashing goroutines, however many cores there are
-	waitersMax = 1 << 17
+	// batchGapMax is the longest wait for the next leaf of a batch. Leaves of 1 MiB come that fast from 70 MB/s.
+	batchGapMax = 15 * time.Millisecond
+	waitersMax  = 1 << 17
 
 	// answerTime is how long a connected peer may take to react: to a new stream, to a ping, and
 	// within a message. Beyond that, a message must move at messageRateMin.

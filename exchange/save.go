@@ -3,6 +3,7 @@ package exchange
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/ipfs/go-cid"
@@ -11,7 +12,20 @@ import (
 	"github.com/p2pnode/p2pnode/exchange/swap"
 	"github.com/p2pnode/p2pnode/exchange/swarm"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
+	"github.com/p2pnode/p2pnode/internal/base/recycle"
 )
+
+// received is a block whose memory is reused once it is stored, unless a caller has got it.
+type received struct {
+	block.Block
+	buffer *recycle.Buffer
+}
+
+// handOut returns the block for a caller, who may keep it for ever.
+func (r received) handOut() block.Block {
+	r.buffer.Retain()
+	return r.Block
+}
 
 // runSaver stores delivered blocks, in batches of as many as are queued by then. When ctx ends it
 // empties the queue and returns.
@@ -33,7 +47,8 @@ func (x *Exchange) takeBatch() []block.Block {
 		size += x.queue[n].Size()
 		n++
 	}
-	batch := x.queue[:n:n]
+	batch := slices.Clone(x.queue[:n])
+	clear(x.queue[:n]) // or the queue would keep stored blocks in memory
 	x.queue = x.queue[n:]
 	return batch
 }
@@ -54,6 +69,9 @@ func (x *Exchange) save(ctx context.Context, batch []block.Block) {
 	for i, b := range batch {
 		held.Blocks[i] = swap.Sized{Cid: b.Cid(), Size: b.Size()}
 		size += int64(b.Size())
+		if err == nil && x.o.StoreCopies { // an abandoned Put may still be writing
+			x.pending[b.Cid()].buffer.Release()
+		}
 		delete(x.pending, b.Cid())
 		if err == nil {
 			x.saved.add(b.Cid())
@@ -96,7 +114,7 @@ func (x *Exchange) Unsaved(c cid.Cid) (block.Block, bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	b, ok := x.pending[c]
-	return b, ok
+	return b.handOut(), ok
 }
 
 // Flush waits until every block returned so far is stored or has failed to be. Reading from

@@ -14,6 +14,7 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/exchange/swap"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
+	"github.com/p2pnode/p2pnode/internal/base/recycle"
 )
 
 // Session fetches related blocks, such as one DAG's: peers that had some are asked for the
@@ -48,9 +49,27 @@ var (
 
 // waiter is a Get, or a Prefetch, for which ch is nil.
 type waiter struct {
-	s  *Session
-	ch chan result // buffers one result
+	s        *Session
+	ch       chan result // buffers one result
+	discards bool        // see recycle.Discarding
 }
+
+// take returns the waiter's view of a block: the zero Block if it only waits for the arrival.
+func (w *waiter) take(b received) block.Block {
+	if w.ch == nil || w.discards {
+		return block.Block{}
+	}
+	return b.handOut()
+}
+
+// whereabouts say how far a wanted block has come.
+type whereabouts int
+
+const (
+	blockMissing whereabouts = iota
+	blockUnsaved             // it has arrived, and is not stored yet
+	blockSaved               // it was stored a moment ago
+)
 
 // wake ends the wait.
 func (w *waiter) wake(r result) {
@@ -99,12 +118,12 @@ func (s *Session) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
 		return block.Block{}, fmt.Errorf("fetch: %w", err)
 	}
 	x := s.x
-	w := &waiter{s: s, ch: make(chan result, 1)}
-	b, saved, err := x.await(c, w)
-	if err != nil || b.Cid().Defined() {
+	w := &waiter{s: s, ch: make(chan result, 1), discards: recycle.Discards(ctx, c)}
+	b, where, err := x.await(c, w)
+	if err != nil || where == blockUnsaved {
 		return b, err
 	}
-	if saved {
+	if where == blockSaved {
 		if b, err := x.o.Store.Get(ctx, c); err == nil {
 			x.abandon(c, w)
 			return b, nil
@@ -158,7 +177,8 @@ func (s *Session) Prefetch(ctx context.Context, cids ...cid.Cid) {
 		if _, err := x.o.Store.Size(ctx, c); err == nil {
 			continue
 		}
-		if b, saved, err := x.await(c, &waiter{s: s}); err == nil && !saved && !b.Cid().Defined() {
+		_, where, err := x.await(c, &waiter{s: s})
+		if err == nil && where == blockMissing {
 			want = append(want, c)
 		}
 	}
@@ -167,23 +187,25 @@ func (s *Session) Prefetch(ctx context.Context, cids ...cid.Cid) {
 	}
 }
 
-// await registers w as a waiter for c, unless the block has arrived and is not stored yet. saved means that it was
-// stored a moment ago.
-func (x *Exchange) await(c cid.Cid, w *waiter) (b block.Block, saved bool, err error) {
+// await registers w as a waiter for c, unless the block has arrived and is not stored yet.
+func (x *Exchange) await(c cid.Cid, w *waiter) (block.Block, whereabouts, error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if b, ok := x.pending[c]; ok {
-		return b, false, nil
+		return w.take(b), blockUnsaved, nil
 	}
 	if w.ch == nil && x.sessions[w.s.id] == nil { // nothing would end the wait
-		return block.Block{}, false, w.s.ended()
+		return block.Block{}, blockMissing, w.s.ended()
 	}
 	if len(x.waiting) >= waitersMax {
-		return block.Block{}, false, fmt.Errorf("fetch %s: the limit of %d concurrent wants is reached", c, waitersMax)
+		return block.Block{}, blockMissing, fmt.Errorf("fetch %s: the limit of %d concurrent wants is reached", c, waitersMax)
 	}
 	x.waiting[c] = append(x.waiting[c], w)
 	w.s.prefetches = w.s.prefetches || w.ch == nil
-	return block.Block{}, x.saved.has[c], nil
+	if x.saved.has[c] {
+		return block.Block{}, blockSaved, nil
+	}
+	return block.Block{}, blockMissing, nil
 }
 
 // abandon removes the waiter w. It reports whether that was its session's last waiter for c.
@@ -235,14 +257,15 @@ func (s *Session) SearchBy(root cid.Cid) {
 
 // deliver hands a block to its waiters and queues it for the store. It also counts the block for the given sessions,
 // which fetch it whether or not they wait. It returns the bytes that stay reserved in unsaved until the Put ends.
-func (x *Exchange) deliver(b block.Block, from peer.ID, sessions []uint64) int64 {
+func (x *Exchange) deliver(b received, from peer.ID, sessions []uint64) int64 {
 	x.mu.Lock()
 	list := x.waiting[b.Cid()]
 	delete(x.waiting, b.Cid())
 	_, twice := x.pending[b.Cid()]
 	if !twice {
+		b.buffer.Retain()
 		x.pending[b.Cid()] = b
-		x.queue = append(x.queue, b)
+		x.queue = append(x.queue, b.Block)
 	}
 	for _, id := range sessions {
 		if s := x.sessions[id]; s != nil {
@@ -258,7 +281,7 @@ func (x *Exchange) deliver(b block.Block, from peer.ID, sessions []uint64) int64
 	}
 	x.mu.Unlock()
 	for _, w := range list {
-		w.wake(result{b: b})
+		w.wake(result{b: w.take(b)})
 	}
 	if twice {
 		return 0
@@ -268,7 +291,7 @@ func (x *Exchange) deliver(b block.Block, from peer.ID, sessions []uint64) int64
 }
 
 // count notes that a block was received. Exchange.mu is held.
-func (s *Session) count(b block.Block, from peer.ID) {
+func (s *Session) count(b received, from peer.ID) {
 	if s.observer != nil {
 		s.observer(from, b.Cid(), b.Size())
 	}

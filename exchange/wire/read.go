@@ -13,6 +13,8 @@ const (
 	// arrived, unless the one before it on the stream was larger; it then
 	// doubles each time it is full.
 	bufferMin = 16 << 10
+	// headerSlack is how many bytes the headers of equally large blocks may differ by.
+	headerSlack = 64
 	// readAhead is the size in bytes of the buffer under the Reader: most small
 	// messages cost one read of the stream.
 	readAhead = 4 << 10
@@ -64,6 +66,11 @@ func (r *Reader) Body(length int, gate Gate) (Message, error) {
 
 // Bytes reads the length bytes of a message of any protocol into memory that nothing else uses. gate may be nil.
 func (r *Reader) Bytes(length int, gate Gate) ([]byte, error) {
+	return r.BytesIn(func(size int) []byte { return make([]byte, size) }, length, gate)
+}
+
+// BytesIn is Bytes with memory from alloc, which is asked for more as the message arrives. It returns the last buffer.
+func (r *Reader) BytesIn(alloc func(size int) []byte, length int, gate Gate) ([]byte, error) {
 	if gate == nil {
 		gate = func(_, _ int) error { return nil }
 	}
@@ -71,13 +78,13 @@ func (r *Reader) Bytes(length int, gate Gate) ([]byte, error) {
 	for have := 0; have < length; {
 		size := len(buf)
 		if have == size {
-			size = min(length, max(bufferMin, r.last, 2*have))
+			size = min(length, max(bufferMin, r.last+headerSlack, 2*have))
 		}
 		if err := gate(have, size); err != nil {
 			return nil, fmt.Errorf("read message: %w", err)
 		}
 		if size > len(buf) {
-			grown := newBuffer(size)
+			grown := alloc(size)
 			copy(grown, buf)
 			buf = grown
 		}
@@ -92,15 +99,4 @@ func (r *Reader) Bytes(length int, gate Gate) ([]byte, error) {
 	}
 	r.last = length
 	return buf, nil
-}
-
-// newBuffer returns size bytes. A large buffer ends at a page boundary, so that a block of whole pages
-// at its end is aligned, and a direct write needs no copy of it.
-func newBuffer(size int) []byte {
-	const page, large = 4 << 10, 64 << 10 // Go allocates whole pages beyond 32 KiB
-	if size < large {
-		return make([]byte, size)
-	}
-	skip := -size & (page - 1)
-	return make([]byte, skip+size)[skip:]
 }
