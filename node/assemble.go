@@ -2,9 +2,11 @@ package node
 
 import (
 	"context"
+	"os"
 
 	"github.com/ipfs/go-cid"
 
+	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/exchange"
 	"github.com/p2pnode/p2pnode/internal/transfer/assemble"
 	"github.com/p2pnode/p2pnode/unixfs"
@@ -36,6 +38,10 @@ func (n adapterAPI) AssembleOnto(ctx context.Context, path unixfs.Path, o assemb
 	r.hold(link.Cid)
 	return n.assemblies.Open(link.Cid, assemble.Source{
 		Options: o, Life: n.life, Files: n.files, Store: n.access.Guard(n.store), Session: s, Flush: s.flush, Transfer: s.Progress,
+		Await: s.await,
+		Clone: func(dst *os.File, offset int64, b block.Block) bool {
+			return n.disk != nil && n.disk.Clone(dst, offset, b)
+		},
 		FetchNodes: func() { s.FetchDAG(link.Cid, exchange.FetchOptions{OnDemand: true}) },
 		FetchAll:   func() { s.FetchDAG(link.Cid, exchange.FetchOptions{}) },
 		Announce: func(ctx context.Context, cids ...cid.Cid) {

@@ -14,6 +14,7 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/exchange"
 	"github.com/p2pnode/p2pnode/internal/base/lifetime"
+	"github.com/p2pnode/p2pnode/internal/base/recycle"
 	"github.com/p2pnode/p2pnode/internal/base/tracing"
 	"github.com/p2pnode/p2pnode/internal/transfer/inplace"
 	"github.com/p2pnode/p2pnode/node/internal/access/denylist"
@@ -89,10 +90,19 @@ func (s *Session) Get(ctx context.Context, c cid.Cid) (_ block.Block, err error)
 			err = fmt.Errorf("%w (%w)", err, file)
 		}
 	}
-	if err == nil {
+	if err == nil && c.Type() != cid.Raw {
 		s.network.Read(ctx, b)
 	}
 	return b, err
+}
+
+// await is Get for a caller that needs no bytes, which lets the exchange reuse their memory.
+func (s *Session) await(ctx context.Context, c cid.Cid) error {
+	if c.Type() == cid.Raw && !s.public { // otherwise Get itself reads them
+		ctx = recycle.Discarding(ctx, c)
+	}
+	_, err := s.Get(ctx, c)
+	return err
 }
 
 // local returns a block without asking the network.

@@ -169,7 +169,7 @@ const sectionSizeMax = SectionHeaderMax + block.SizeMax // bytes
 type Section struct {
 	Cid    cid.Cid
 	Offset int64 // of its first byte in the segment
-	Header int   // bytes before the data: varint and CID
+	Header int   // bytes before the data: varint and CID, after any filler that Append has written
 	Data   []byte
 }
 

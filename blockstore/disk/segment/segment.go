@@ -28,6 +28,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/blockstore/disk/volume"
 	"github.com/p2pnode/p2pnode/internal/content/car"
+	"github.com/p2pnode/p2pnode/internal/fsio/reflink"
 )
 
 // HeaderSize is where the first section of a segment begins, in bytes.
@@ -44,7 +45,8 @@ var ErrGone = errors.New("segment no longer exists")
 // Set is the segments of a folder, numbered from 1. Files are opened on demand and their readers are counted, so
 // that a file is removed only after its last reader is done. Windows cannot remove an open file.
 type Set struct {
-	dir string
+	dir    string
+	clones func() bool // asked late, since the folder may not exist at first
 
 	mu    sync.Mutex // guards the following, and every file's fields
 	all   map[uint32]*file
@@ -80,6 +82,7 @@ func List(dir string) (*Set, error) {
 		return nil, fmt.Errorf("list segments: %w", err)
 	}
 	s := &Set{dir: dir, all: make(map[uint32]*file)}
+	s.clones = sync.OnceValue(func() bool { return reflink.Likely(dir) })
 	for _, e := range entries {
 		n, ok := Number(e.Name())
 		if !ok {

@@ -106,6 +106,9 @@ func (w *Writer) layout(blocks []block.Block) (sections []Section, bufs [][]byte
 		from := len(w.headers)
 		w.headers = car.AppendSectionHeader(w.headers, b)
 		header := w.headers[from:len(w.headers):len(w.headers)]
+		if w.set.Clones() {
+			header = append(fillerFor(b, end+int64(len(header))), header...)
+		}
 		bufs = append(bufs, header)
 		if b.Size() > 0 {
 			bufs = append(bufs, b.RawData())

@@ -74,6 +74,8 @@ type Round struct {
 	Shallow bool `json:"shallow,omitempty"`
 	// Withholds: the job obeys Offer.Private, which an older daemon ignores.
 	Withholds bool `json:"withholds,omitempty"`
+	// Copies: the job obeys Offer.ToRepo, which an older daemon ignores.
+	Copies bool `json:"copies,omitempty"`
 }
 
 // Offer is a client's file for the entry with that ID.
@@ -87,6 +89,8 @@ type Offer struct {
 	Elsewhere bool `json:"elsewhere,omitempty"`
 	// Private, for Reuse and Into: the bytes that the file has now may go into parts, but to no peer.
 	Private bool `json:"private,omitempty"`
+	// ToRepo, for Into: the leaves that arrive for the file are stored in the repo too, as far as it has room.
+	ToRepo bool `json:"to_repo,omitempty"`
 }
 
 // Node is a Job as its client sees it, which may be in another process. The calls may close the offered files.
@@ -112,6 +116,10 @@ type Source struct {
 	Store blockstore.Store
 	// Session gets a block from the store or the network, and fetches no other.
 	Session block.Getter
+	// Await is Session.Get without the bytes.
+	Await func(context.Context, cid.Cid) error
+	// Clone is that of the node's disk.Store.
+	Clone func(dst *os.File, offset int64, b block.Block) bool
 	// FetchNodes makes the Session of an Update fetch all inner nodes, and ask the swarm for the leaves.
 	FetchNodes func()
 	// FetchAll makes Session fetch every missing block, in the order that suits the swarm.
@@ -192,9 +200,9 @@ type diverted struct {
 
 func (d diverted) Put(ctx context.Context, blocks ...block.Block) error {
 	for _, j := range d.jobs.running() {
-		blocks = j.take(blocks)
+		blocks = j.take(ctx, blocks, d.Store)
 		if len(blocks) == 0 {
-			return nil
+			return ctx.Err() // the store may still be copying them then
 		}
 	}
 	return d.Store.Put(ctx, blocks...)

@@ -164,7 +164,7 @@ func (j *Job) await(ctx context.Context, e *extent) error {
 	case e.written.Load():
 		return nil
 	case !j.has(ctx, e.cid):
-		if _, err := j.src.Session.Get(ctx, e.cid); err != nil || e.file.part != nil {
+		if err := j.src.Await(ctx, e.cid); err != nil || e.file.part != nil {
 			return err
 		}
 	case e.file.part != nil:
@@ -195,7 +195,7 @@ func (j *Job) fill(ctx context.Context, e *extent) error {
 		case e.size != wholeFile && e.size != int64(len(data)):
 			err = &codec.FormatError{Cid: e.cid, What: fmt.Sprintf("leaf of %d bytes where %d are declared", len(data), e.size)}
 		default:
-			err = j.writeFile([]write{{e, b, data, private}})
+			err = j.writeFile([]write{{at: e, block: b, data: data, private: private, stored: !private}})
 		}
 	}
 	return err

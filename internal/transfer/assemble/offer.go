@@ -188,6 +188,7 @@ func (j *Job) attach(o *opened, offer Offer, probe bool) error {
 		return err
 	}
 	p := newPart(tracked, o, cmp.Or(offer.Name, string(offer.Path)))
+	p.toRepo = offer.ToRepo
 	if probe && !p.isWritable() {
 		return fmt.Errorf("%w: the daemon cannot write %s", ErrUnsuitable, offer.Path)
 	}

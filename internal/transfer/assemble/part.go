@@ -18,6 +18,7 @@ type part struct {
 	tracked *inplace.File
 	name    string      // see Offer.Name
 	info    fs.FileInfo // when it was offered
+	toRepo  bool        // see Offer.ToRepo
 	// folder is set where a closed file may get another inode number. The name in that folder, which the client
 	// keeps open, identifies the file then.
 	folder fs.FileInfo

@@ -87,7 +87,7 @@ func (j *Job) Plan(ctx context.Context) (r Round, err error) {
 		}
 		return err
 	})
-	r.Withholds = true
+	r.Withholds, r.Copies = true, true
 	return r, err
 }
 

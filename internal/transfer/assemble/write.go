@@ -2,6 +2,7 @@ package assemble
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"os"
 	"slices"
@@ -20,6 +21,7 @@ type write struct {
 	block   block.Block
 	data    []byte
 	private bool // the bytes are from a private offer
+	stored  bool // the repo's copy of the block, if any, was just verified
 }
 
 // awaits reports whether e is still to be written, and size bytes fit it. writing is held.
@@ -29,7 +31,7 @@ func (e *extent) awaits(size int) bool {
 
 // take writes the blocks that the job waits for, and returns the others. A repeated leaf goes to one extent, and Fetch
 // copies it to the rest: it could fill a disk, while the exchange waits.
-func (j *Job) take(blocks []block.Block) (rest []block.Block) {
+func (j *Job) take(ctx context.Context, blocks []block.Block, repo block.Putter) (rest []block.Block) {
 	j.writing.RLock()
 	defer j.writing.RUnlock()
 	if j.sealed {
@@ -49,9 +51,39 @@ func (j *Job) take(blocks []block.Block) (rest []block.Block) {
 			rest = append(rest, b)
 		}
 	}
+	copyToRepo(ctx, writes, repo)
 	if err := j.writeAll(writes); err != nil {
 		j.fail(err)
 		return blocks // other sessions may wait for them
+	}
+	return rest
+}
+
+// copyToRepo stores the blocks of the parts that ask for it. A full repo does not stop a download.
+func copyToRepo(ctx context.Context, writes []write, repo block.Putter) {
+	var blocks []block.Block
+	for _, w := range writes {
+		if w.at.file.part.toRepo {
+			blocks = append(blocks, w.block)
+		}
+	}
+	if len(blocks) == 0 {
+		return
+	}
+	err := repo.Put(ctx, blocks...)
+	for i, w := range writes {
+		writes[i].stored = err == nil && w.at.file.part.toRepo
+	}
+}
+
+// clone lets f share leaves with the repo where the file system can, and returns the writes that remain.
+func (j *Job) clone(f *os.File, writes []write) (rest []write) {
+	for _, w := range writes {
+		isPlain := len(w.data) == w.block.Size() && !outfile.IsZero(w.data) // zeros become a hole
+		cloned := w.stored && isPlain && j.src.Clone(f, w.at.offset, w.block)
+		if !cloned {
+			rest = append(rest, w)
+		}
 	}
 	return rest
 }
@@ -82,7 +114,7 @@ func (j *Job) writeFile(writes []write) error {
 	if err != nil {
 		return p.failure(err)
 	}
-	err = j.writeRuns(f, writes)
+	err = j.writeRuns(f, j.clone(f, writes))
 	if err == nil && first.at.size == wholeFile {
 		err = endWhole(f, p, first)
 	}
@@ -101,6 +133,9 @@ func (j *Job) writeFile(writes []write) error {
 
 // writeRuns writes adjacent leaves together.
 func (j *Job) writeRuns(f *os.File, writes []write) error {
+	if len(writes) == 0 {
+		return nil
+	}
 	out, ok := j.writers.Get().(*outfile.Sparse)
 	if !ok {
 		out = new(outfile.Sparse)

@@ -52,6 +52,7 @@ type assembly struct {
 	pending []assemble.Entry // they need a part
 
 	isDiscreet bool // see assemble.Round.Withholds
+	writesBoth bool // each leaf goes to the repo and to its part as it arrives
 }
 
 // receive returns the tree when its files are staged. It may come with the error of Node.Fetch for missing files.
@@ -83,7 +84,9 @@ func (a *assembly) receive(ctx context.Context, round assemble.Round) (tree []as
 	if a.stage.resumed {
 		a.stage.prune(slices.Concat(a.lent, a.pending))
 	}
-	if !a.o.InPlace && len(a.pending) > 0 { // without parts, the leaves go to the repo
+	// The leaves that a resumed part has would never reach the repo.
+	a.writesBoth = !a.o.InPlace && round.Copies && !a.stage.resumed
+	if !a.o.InPlace && !a.writesBoth && len(a.pending) > 0 { // without parts, the leaves go to the repo
 		tree, err = checked(a.node.Fetch(ctx))
 		if tree == nil {
 			return nil, err
@@ -270,7 +273,7 @@ func (a *assembly) into(ctx context.Context, files []assemble.Entry) error {
 		}
 		defer f.Close()
 		parts = append(parts, assemble.Offer{ID: e.ID, Path: []byte(p.path()), File: f, Name: filepath.Join(a.target.out, string(e.Path)),
-			Private: a.stage.tainted})
+			Private: a.stage.tainted, ToRepo: a.writesBoth})
 	}
 	return a.node.Into(ctx, parts)
 }

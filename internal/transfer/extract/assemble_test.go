@@ -79,6 +79,8 @@ func (r *receiver) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
 
 func (r *receiver) start(root cid.Cid, o assemble.Options) *assemble.Job {
 	return r.jobs.Open(root, assemble.Source{Options: o, Life: new(lifetime.Lifetime), Files: r.files, Store: r.files, Session: r, FetchNodes: func() {},
+		Await:    func(ctx context.Context, c cid.Cid) error { _, err := r.Get(ctx, c); return err },
+		Clone:    func(*os.File, int64, block.Block) bool { return false },
 		FetchAll: func() {}, Flush: func(context.Context) error { return nil }, Announce: func(context.Context, ...cid.Cid) {}, End: func(assemble.Outcome) {}})
 }
 

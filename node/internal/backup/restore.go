@@ -13,6 +13,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore/disk"
+	"github.com/p2pnode/p2pnode/blockstore/disk/segment"
 	"github.com/p2pnode/p2pnode/crdt/replica"
 	"github.com/p2pnode/p2pnode/internal/base/errno"
 	"github.com/p2pnode/p2pnode/internal/content/car"
@@ -181,8 +182,8 @@ func (r *restore) read(ctx context.Context, path string) error {
 	}
 	old := &oldRepo{dir: path, lock: lock}
 	r.repos = append(r.repos, old)
-	for _, segment := range segments {
-		if err := r.salvage(ctx, segment, &old.blocks); err != nil {
+	for _, file := range segments {
+		if err := r.salvage(ctx, file, &old.blocks); err != nil {
 			return err
 		}
 	}
@@ -240,6 +241,9 @@ func (r *restore) salvage(ctx context.Context, path string, found *[]cid.Cid) er
 		links, _ := codec.Links(b) // an opaque block has none
 		for _, l := range links {
 			r.linked.Visit(l.Cid)
+		}
+		if segment.IsFiller(b) {
+			r.linked.Visit(b.Cid()) // it has lost no pin
 		}
 		r.batch, r.batchBytes = append(r.batch, b), r.batchBytes+b.Size()
 		if r.batchBytes < batchSizeMax && len(r.batch) < batchBlocksMax {

@@ -24,6 +24,13 @@ import (
 // errTwoCopies ends a stream whose content does not fit into both the repo and the target.
 var errTwoCopies = errors.New("no space for two copies")
 
+// errLargeFile ends the stream of a file that is better assembled.
+var errLargeFile = errors.New("a large file")
+
+// largeFileMin is the size in bytes from which the node writes a file itself. That saves the copies through the control
+// socket and lets the file system clone, but wastes the stream's first blocks.
+const largeFileMin = 256 << 20
+
 // Request is a download to a path.
 type Request struct {
 	Client *control.Client
@@ -134,9 +141,10 @@ func Receive(ctx context.Context, q Request) (extract.Result, error) {
 // run asks the node for a plan only where it may need one, since that takes longer than the start of a stream.
 func (r *receipt) run(ctx context.Context, resumes bool) (extract.Result, error) {
 	if !r.o.InPlace && !r.o.DryRun && !resumes && !extract.HasOlder(r.out) {
-		done, err := r.stream(ctx, r.fitsTwice)
+		done, err := r.stream(ctx, r.checkStream)
 		r.o.InPlace = err == errTwoCopies
-		if !r.o.InPlace && (err == nil || control.Explain(err).Reason != assemble.ReasonLost || !done.IsFolder) {
+		lacksFiles := err != nil && control.Explain(err).Reason == assemble.ReasonLost && done.IsFolder
+		if err != errTwoCopies && err != errLargeFile && !lacksFiles {
 			return done, err
 		}
 	}
@@ -146,14 +154,25 @@ func (r *receipt) run(ctx context.Context, resumes bool) (extract.Result, error)
 	}
 	r.cause, r.o.InPlace = err, false
 	r.meter.Show(0, 0)
-	return r.stream(ctx, func(int64) bool { return true })
+	return r.stream(ctx, func(*control.Tree) error { return nil })
 }
 
-// stream writes the content from the repo. The error is errTwoCopies if fits refuses its size.
-func (r *receipt) stream(ctx context.Context, fits func(size int64) bool) (extract.Result, error) {
+// checkStream returns the reason to assemble a tree instead, or nil.
+func (r *receipt) checkStream(tree *control.Tree) error {
+	switch {
+	case !r.fitsTwice(tree.Total()):
+		return errTwoCopies
+	case tree.Data.Size >= largeFileMin:
+		return errLargeFile
+	}
+	return nil
+}
+
+// stream writes the content from the repo, unless check refuses it.
+func (r *receipt) stream(ctx context.Context, check func(*control.Tree) error) (extract.Result, error) {
 	return Stream(ctx, r.client, r.ref, r.meter, func(tree *control.Tree) (extract.Result, error) {
-		if !fits(tree.Total()) {
-			return extract.Result{}, errTwoCopies
+		if err := check(tree); err != nil {
+			return extract.Result{}, err
 		}
 		r.o.Progress, r.o.Cid = r.meter, cmp.Or(tree.Cid(), r.o.Cid)
 		return extract.To(r.out, tree, r.o)

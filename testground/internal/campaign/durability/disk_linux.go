@@ -19,14 +19,19 @@ const (
 	unmountPause = 50 * time.Millisecond // for processes that were killed to let go
 )
 
-// Disk is an ext4 file system in a file, whose power can be cut. It needs root and loop devices.
+// Disk is a file system in a file, whose power can be cut. It needs root and loop devices.
 type Disk struct {
 	Dir   string // where it is mounted
 	image string
 }
 
-// NewDisk makes a file system of the given size, in bytes, in dir, and mounts it.
+// NewDisk makes an ext4 file system of the given size, in bytes, in dir, and mounts it.
 func NewDisk(ctx context.Context, dir string, size int64) (*Disk, error) {
+	return NewDiskOf(ctx, "ext4", dir, size)
+}
+
+// NewDiskOf is NewDisk for another kind of file system.
+func NewDiskOf(ctx context.Context, kind, dir string, size int64) (*Disk, error) {
 	d := &Disk{Dir: filepath.Join(dir, "disk"), image: filepath.Join(dir, "disk.img")}
 	f, err := os.Create(d.image)
 	if err != nil {
@@ -39,7 +44,7 @@ func NewDisk(ctx context.Context, dir string, size int64) (*Disk, error) {
 	if err := os.Mkdir(d.Dir, 0o700); err != nil {
 		return nil, err
 	}
-	if err := run(ctx, "mkfs.ext4", "-q", "-F", d.image); err != nil {
+	if err := run(ctx, "mkfs."+kind, "-q", d.image); err != nil {
 		return nil, err
 	}
 	return d, d.Mount(ctx)
