@@ -7,6 +7,7 @@ import (
 	"io"
 	"maps"
 	"os"
+	"strings"
 	"testing/iotest"
 
 	"github.com/p2pnode/p2pnode/node"
@@ -17,6 +18,7 @@ type backup struct {
 	holdings
 	path   string
 	intact pieces // the kept blocks that it must hold
+	split  bool   // it has a document that the repo could not merge
 }
 
 // form is how a backup is given to Restore.
@@ -71,6 +73,10 @@ func backUp(m *member, f *file) {
 	if errors.Is(err, node.ErrBackupAhead) && m.rolledBack {
 		restore(asFolder)(m, f) // as the error advises
 		m.classify()
+		err = m.take(path, "")
+	}
+	if errors.Is(err, node.ErrBackupAhead) && m.folder.split { // the refusal keeps the only copy of that history
+		path, old = m.newPath("backup"), pieces{}
 		err = m.take(path, "")
 	}
 	m.checkVerdict(err)
@@ -164,7 +170,8 @@ func restore(how form) func(*member, *file) {
 	return func(m *member, _ *file) {
 		b := m.backupAs(how)
 		before := m.kept()
-		_, err := m.node.Restore(m.ctx(), []string{b.pathAs(how)}, node.RestoreOptions{})
+		note := func(text string) { b.split = b.split || strings.Contains(text, "split before a compaction") }
+		_, err := m.node.Restore(m.ctx(), []string{b.pathAs(how)}, node.RestoreOptions{Note: note})
 		require(err, backupIsComplete, "restore into the %s", m.name)
 		maps.Copy(m.pins, b.pins)
 		maps.Copy(m.edits, b.edits)
