@@ -114,6 +114,7 @@ func (x *Exchange) dialKnown(ctx context.Context, p peer.ID) error {
 		return err
 	}
 	defer x.dials.Release(1)
+	redial.DropUnpunched(x.host, p)
 	began := time.Now()
 	err := x.connect(ctx, p)
 	// Retry a dial that failed at once. The peer may have dialled too, and closed one connection or given its dial

@@ -45,11 +45,7 @@ func Dial(ctx context.Context, h host.Host, p peer.AddrInfo) error {
 	if Connected(h, p.ID) {
 		return nil
 	}
-	for _, c := range h.Network().ConnsToPeer(p.ID) {
-		if c.Stat().Limited && time.Since(c.Stat().Opened) > punchTime {
-			_ = c.Close() // it is of no use either way
-		}
-	}
+	DropUnpunched(h, p.ID)
 	for _, relay := range relaysOf(slices.Concat(p.Addrs, h.Peerstore().Addrs(p.ID))) {
 		clearBackoff(h, relay)
 	}
@@ -60,6 +56,15 @@ func Dial(ctx context.Context, h host.Host, p peer.AddrInfo) error {
 		return err
 	}
 	return dialerr.ErrNoHole
+}
+
+// DropUnpunched closes the limited connections to a peer whose hole punch has failed, so that the next dial starts another.
+func DropUnpunched(h host.Host, p peer.ID) {
+	for _, c := range h.Network().ConnsToPeer(p) {
+		if c.Stat().Limited && time.Since(c.Stat().Opened) > punchTime {
+			_ = c.Close() // it is of no use either way
+		}
+	}
 }
 
 // clearBackoff lets the next dial try every address. A forced dial would do so too, but use no relay.

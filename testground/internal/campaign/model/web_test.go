@@ -147,7 +147,5 @@ func shareLiveWeb(m *member, _ *file) {
 		}
 	}
 	_, err := m.node.Withdraw(m.ctx(), text)
-	if !m.mayBeStuck() {
-		must(err, "withdraw a live ticket")
-	}
+	must(err, "withdraw a live ticket")
 }
