@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/ipfs/go-cid"
 
@@ -15,6 +16,9 @@ import (
 
 // verifyBatch is how many blocks Verify hashes together. It is at least block.BatchSize on any CPU.
 const verifyBatch = 16
+
+// verifyPassMax is how many blocks Verify reads in one pass over the disk: 256 GiB of leaves, listed in 30 MB.
+const verifyPassMax = 1 << 18
 
 // VerifyResult is the result of Verify.
 type VerifyResult struct {
@@ -39,28 +43,34 @@ func (s *Store) Verify(ctx context.Context, report func(cid.Cid, error)) (Verify
 	if err := s.index().VerifyTables(); err != nil {
 		return res, fmt.Errorf("verify index: %w", err)
 	}
-	var stopped error
-	var batch []index.Entry
+	var listed []index.Entry
 	err := s.index().Each(func(e index.Entry) bool {
-		stopped = ctx.Err()
-		if stopped != nil {
-			return false
+		listed = append(listed, e)
+		if len(listed) == verifyPassMax {
+			s.verifyPass(ctx, listed, &res, report)
+			listed = listed[:0]
 		}
-		batch = append(batch, e)
-		if len(batch) == verifyBatch {
-			s.verifyAll(ctx, batch, &res, report)
-			batch = batch[:0]
-		}
-		return true
+		return ctx.Err() == nil
 	})
-	err = cmp.Or(err, stopped)
-	if stopped == nil {
-		s.verifyAll(ctx, batch, &res, report)
-	}
+	s.verifyPass(ctx, listed, &res, report)
+	err = cmp.Or(err, ctx.Err())
 	if err != nil {
 		return res, fmt.Errorf("verify store: %w", err)
 	}
 	return res, nil
+}
+
+// verifyPass reads blocks in the disk's order. The index lists them by hash, which would cost a seek for each.
+func (s *Store) verifyPass(ctx context.Context, entries []index.Entry, res *VerifyResult, report func(cid.Cid, error)) {
+	slices.SortFunc(entries, func(a, b index.Entry) int {
+		return cmp.Or(cmp.Compare(a.Segment, b.Segment), cmp.Compare(a.Offset, b.Offset))
+	})
+	for batch := range slices.Chunk(entries, verifyBatch) {
+		if ctx.Err() != nil {
+			return
+		}
+		s.verifyAll(ctx, batch, res, report)
+	}
 }
 
 // verifyAll hashes the blocks of entries together, and counts them. One that fails is examined alone.

@@ -33,13 +33,13 @@ type Tree struct {
 
 // dir is a directory that is being filled.
 type dir struct {
-	links   map[string]*unixfs.Link // pointers, because up to half of a map's slots are empty
+	links   map[string]entry
 	dirs    map[string]*dir
 	mode    fs.FileMode
 	modTime time.Time
 }
 
-func newDir() *dir { return &dir{links: map[string]*unixfs.Link{}, dirs: map[string]*dir{}} }
+func newDir() *dir { return &dir{links: map[string]entry{}, dirs: map[string]*dir{}} }
 
 // errExists means a name that is taken.
 var errExists = errors.New("an entry with this name already exists")
@@ -82,10 +82,10 @@ func (t *Tree) Find(path string) (l unixfs.Link, found bool) {
 	d, name := t.above(path)
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if d == nil || d.links[name] == nil {
+	if d == nil || d.links[name] == (entry{}) {
 		return unixfs.Link{}, false
 	}
-	return *d.links[name], true
+	return d.links[name].link(name), true
 }
 
 // Remove removes the file or symlink at path, if any.
@@ -140,7 +140,7 @@ func (t *Tree) hang(path string, l unixfs.Link) (unixfs.Link, error) {
 		if t.alone != nil || len(t.root.links)+len(t.root.dirs) > 0 {
 			return unixfs.Link{}, fmt.Errorf("build root: %w", errExists)
 		}
-		t.alone = &l
+		t.alone = new(l)
 		return l, nil
 	}
 	last := len(names) - 1
@@ -152,7 +152,7 @@ func (t *Tree) hang(path string, l unixfs.Link) (unixfs.Link, error) {
 	if _, taken := d.links[l.Name]; taken || d.dirs[l.Name] != nil {
 		return unixfs.Link{}, fmt.Errorf("build %s: %w", path, errExists)
 	}
-	d.links[l.Name] = &l
+	d.links[l.Name] = newEntry(l)
 	return l, nil
 }
 
@@ -208,7 +208,8 @@ func (t *Tree) Abort() { t.out.drop() }
 func (t *Tree) finish(ctx context.Context, d *dir, path string, visit func(string, unixfs.Link)) (unixfs.Link, error) {
 	b := dirBuilder{out: t.out, profile: t.o.Profile.orDefault(), mode: d.mode, modTime: d.modTime}
 	b.links = make([]codec.Link, 0, len(d.links)+len(d.dirs))
-	for name, l := range d.links {
+	for name, e := range d.links {
+		l := e.link(name)
 		b.links = append(b.links, codec.Link{Name: name, Cid: l.Cid, Tsize: l.Tsize})
 	}
 	for _, name := range slices.Sorted(maps.Keys(d.dirs)) {

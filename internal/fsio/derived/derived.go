@@ -49,6 +49,7 @@ type DB struct {
 	mu      sync.RWMutex // guards the following fields and the tables; held across I/O
 	tables  map[string]*Table
 	disk    *leveldb.DB // nil until it is needed
+	written *bloom      // nil unless this process has created the disk
 	changes int         // since the last flush
 	version uint64      // of the disk; it rises with each flush
 }
@@ -122,8 +123,11 @@ func (db *DB) flush() {
 	if db.o.Dir == "" || db.o.Room(spaceMin) != nil {
 		return
 	}
-	if db.disk == nil && db.openDisk() != nil {
-		return
+	if db.disk == nil {
+		if db.openDisk() != nil {
+			return
+		}
+		db.written = newBloom()
 	}
 	for _, t := range db.tables {
 		var b leveldb.Batch
@@ -132,6 +136,7 @@ func (db *DB) flush() {
 				b.Delete([]byte(t.prefix + key))
 			} else {
 				b.Put([]byte(t.prefix+key), []byte(value))
+				db.written.add(key)
 			}
 		}
 		t.onDisk = t.onDisk || b.Len() > 0
@@ -165,7 +170,7 @@ func (db *DB) discard() {
 	if db.o.Dir != "" && outfile.RemoveAll(db.o.Dir) != nil {
 		db.o.Dir = "" // old entries must not come back
 	}
-	db.disk, db.changes = nil, 0
+	db.disk, db.written, db.changes = nil, nil, 0
 	for _, t := range db.tables {
 		t.state, t.recent, t.onDisk = lost, nil, false
 		if t.cache != nil {

@@ -89,6 +89,7 @@ func (t *Table) Get(key string) (_ string, err error) {
 	value, known := t.recent[key]
 	state, onDisk, disk, cache := t.state, t.onDisk, stored{t.db.disk, t.prefix}, t.cache
 	version := t.db.version
+	onDisk = onDisk && t.db.written.mayHave(key)
 	t.db.mu.RUnlock()
 	if state == lost {
 		return "", ErrLost

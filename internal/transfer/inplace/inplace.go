@@ -28,6 +28,7 @@ import (
 	"github.com/ipfs/go-cid"
 	ds "github.com/ipfs/go-datastore"
 
+	"github.com/p2pnode/p2pnode/internal/content/dag"
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore"
 	"github.com/p2pnode/p2pnode/directio"
@@ -172,40 +173,48 @@ func (s *Store) Delete(ctx context.Context, cids ...cid.Cid) error {
 // All implements blockstore.Store. It also lists blocks whose file cannot be read now.
 func (s *Store) All(ctx context.Context) iter.Seq2[cid.Cid, error] {
 	return func(yield func(cid.Cid, error) bool) {
-		left := make(map[string]cid.Cid)
-		err := s.view(func() error {
-			for hash, refs := range s.refs {
-				left[hash] = refs[0].cid
-			}
-			return s.index.Scan(blockTag, func(key, value string) bool {
-				_, last, _ := strings.Cut(value, "/")
-				c := indexedRef(key[len(blockTag):], decodeMember(last)).cid
-				left[hashOf(c)] = c
-				return true
-			})
-		})
+		referred, err := s.listReferred()
 		if err != nil {
 			yield(cid.Undef, err)
 			return
 		}
+		var copied dag.Set
 		for c, err := range s.o.Copies.All(ctx) {
 			if !yield(c, err) || err != nil {
 				return
 			}
-			delete(left, hashOf(c))
+			if len(referred) > 0 {
+				copied.Add(dag.KeyOf(c))
+			}
 		}
-		// In the order of the index, so that each of its pages is read once.
-		for _, hash := range slices.Sorted(maps.Keys(left)) {
-			c := left[hash]
+		for _, c := range referred {
 			if err := ctx.Err(); err != nil {
 				yield(cid.Undef, err)
 				return
 			}
-			if s.Refers(c) && !yield(c, nil) {
+			if !copied.Has(c) && !yield(c, nil) {
 				return
 			}
 		}
 	}
+}
+
+// listReferred returns the blocks that have a reference, mostly in the order of the index.
+func (s *Store) listReferred() (cids []cid.Cid, _ error) {
+	err := s.view(func() error {
+		cids = nil
+		for _, refs := range s.refs {
+			cids = append(cids, refs[0].cid)
+		}
+		return s.index.Scan(blockTag, func(key, value string) bool {
+			if hash := key[len(blockTag):]; len(s.refs[hash]) == 0 {
+				_, last, _ := strings.Cut(value, "/")
+				cids = append(cids, indexedRef(hash, decodeMember(last)).cid)
+			}
+			return true
+		})
+	})
+	return cids, err
 }
 
 // Refers reports whether c has a reference, even if its file cannot be read now. While the state cannot be read, every

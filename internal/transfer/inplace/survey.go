@@ -34,9 +34,11 @@ func (s *Store) totals() (t totals, _ error) {
 
 // Uncopied reports whether c has a reference and no copy.
 func (s *Store) Uncopied(ctx context.Context, c cid.Cid) bool {
-	if !s.Refers(c) {
-		return false
-	}
+	return s.Refers(c) && s.LacksCopy(ctx, c)
+}
+
+// LacksCopy reports whether c is known to have no copy.
+func (s *Store) LacksCopy(ctx context.Context, c cid.Cid) bool {
 	_, err := s.o.Copies.Size(ctx, c)
 	return errors.Is(err, block.ErrNotFound)
 }

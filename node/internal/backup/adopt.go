@@ -12,6 +12,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/internal/content/dag"
+	"github.com/p2pnode/p2pnode/internal/transfer/inplace"
 	"github.com/p2pnode/p2pnode/node/internal/store/pin"
 	"github.com/p2pnode/p2pnode/node/internal/store/retain"
 )
@@ -31,7 +32,7 @@ func (r *restore) stored(inPlace bool) dag.Walker {
 		return r.store.Size(ctx, c)
 	}}
 	if inPlace {
-		w.InPlace = onlyInFile
+		w.InPlace = func(ctx context.Context, c cid.Cid) bool { return r.intact.Has(c) || onlyInFile(ctx, c) }
 	}
 	return w
 }
@@ -72,6 +73,18 @@ func (r *restore) adoptFiles(ctx context.Context, old *oldRepo) error {
 	})
 }
 
+// findIntact checks the files of all in-place roots at once.
+func (r *restore) findIntact(ctx context.Context, roots []retain.Saved) (err error) {
+	var inPlace []cid.Cid
+	for _, s := range roots {
+		if s.InPlace && !s.Partial && s.Cid.Defined() {
+			inPlace = append(inPlace, s.Cid)
+		}
+	}
+	r.intact, err = r.Collector.FindIntact(ctx, inplace.Attributes, inPlace)
+	return err
+}
+
 // noteFiles names the files of an in-place root that have changed.
 func (r *restore) noteFiles(ctx context.Context, s retain.Saved) error {
 	v, err := r.Collector.FilesBelow(ctx, s.Cid)
@@ -104,6 +117,9 @@ func (r *restore) adoptRoots(ctx context.Context) error {
 				return fmt.Errorf("%ss: %w", s.Kind, err)
 			}
 		}
+	}
+	if err := r.findIntact(ctx, trusted); err != nil {
+		return err
 	}
 	for _, s := range trusted {
 		if err := r.adopt(ctx, s); err != nil {
@@ -165,7 +181,7 @@ func (r *restore) adopt(ctx context.Context, s retain.Saved) error {
 	}
 	if !s.Partial {
 		missing, err := r.countMissing(ctx, s.Cid, s.InPlace)
-		if err == nil && s.InPlace {
+		if err == nil && s.InPlace && !r.intact.Complete() {
 			err = r.noteFiles(ctx, s)
 		}
 		if err != nil {

@@ -81,6 +81,7 @@ type restore struct {
 	batchBytes int
 
 	whole, wholeInPlace dag.Set // see countMissing
+	intact              retain.Intact
 
 	hidden          []cid.Cid // blocks that had no label until this restore
 	public, private []cid.Cid // roots that were restored, by audience

@@ -106,6 +106,7 @@ func (l *Labels) Save(ctx context.Context) error {
 // write appends pages. It is called with saving held.
 func (l *Labels) write(ctx context.Context, labels map[Scope][]string) error {
 	for s, hashes := range labels {
+		slices.Sort(hashes) // so that the index is read and written in its own order
 		for chunk := range slices.Chunk(hashes, pageLabelsMax) {
 			page := slices.Clone(s[:])
 			for _, hash := range chunk {

@@ -56,8 +56,19 @@ func (k *Collector) Verify(ctx context.Context, refetch func(context.Context, ci
 	if err != nil {
 		return res, fmt.Errorf("verify: %w", err)
 	}
-	walker := dag.Walker{Blocks: k.store, Size: k.store.Size, InPlace: k.onlyInFile, Seen: new(dag.Set)}
-	c := rootCheck{collector: k, walker: walker, refetch: refetch, report: report, files: make(map[string]bool)}
+	var inPlace []cid.Cid
+	for _, r := range roots {
+		if r.InPlace && !r.Partial {
+			inPlace = append(inPlace, r.Cid)
+		}
+	}
+	intact, err := k.FindIntact(ctx, inplace.Content, inPlace)
+	if err != nil {
+		return res, fmt.Errorf("verify: %w", err)
+	}
+	onlyInFile := func(ctx context.Context, c cid.Cid) bool { return intact.Has(c) || k.onlyInFile(ctx, c) }
+	walker := dag.Walker{Blocks: k.store, Size: k.store.Size, InPlace: onlyInFile, Seen: new(dag.Set)}
+	c := rootCheck{collector: k, walker: walker, intact: intact, refetch: refetch, report: report, files: make(map[string]bool)}
 	// Roots that promise copies come first, since a block is visited once.
 	slices.SortStableFunc(roots, func(a, b Root) int { return cmp.Compare(rank(a), rank(b)) })
 	for _, r := range roots {
@@ -87,6 +98,7 @@ const refetchFailuresMax = 3
 type rootCheck struct {
 	collector *Collector
 	walker    dag.Walker // reads no leaf: all stored blocks have just been hashed
+	intact    Intact     // these have been hashed too
 	refetch   func(context.Context, cid.Cid) bool
 	report    func(Problem)
 	missing   int64
@@ -125,6 +137,10 @@ func (p *rootCheck) check(ctx context.Context, r Root, n *dag.Node) (err error) 
 // checkFile hashes a leaf that only a user's file holds. A root that is not in place has lost its copy, and gets it
 // back; if the file cannot supply that, n.Err says why.
 func (p *rootCheck) checkFile(ctx context.Context, r Root, n *dag.Node) error {
+	if size, ok := p.intact.Size(n.Cid); ok && r.InPlace {
+		p.blocks, p.bytes = p.blocks+1, p.bytes+int64(size)
+		return nil
+	}
 	b, err := p.collector.store.Get(ctx, n.Cid)
 	p.blocks, p.bytes = p.blocks+1, p.bytes+int64(b.Size())
 	bad, isFile := errors.AsType[*inplace.FileError](err)

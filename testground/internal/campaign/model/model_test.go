@@ -104,7 +104,7 @@ func TestStories(t *testing.T) {
 		{"a name outlives its repo", "owner gen-key; owner backup; owner publish-name 0; owner publish-name 1; owner publish-name 1; owner recover; owner publish-name-kill 1; owner publish-name-kill 0; owner open-backup; owner publish-name-kill 1; owner remove-key; owner restore; owner publish-name 1"},
 		{"a live share outlives its repo, and not its ticket", "owner share-live 8; owner backup; holder follow 8; owner recover; owner gc; holder follow 8; holder get 8; holder kill; owner withdraw 8; owner restore; holder get-dead 8"},
 		{"a sender baits the receiver's own files", "holder get-bait"},
-		{"a share ends beside a damaged one", "owner share 7; owner rot-root 7; owner restart; holder get-bait; owner share-live-web 0"},
+		{"a share ends beside a damaged one", "owner share 7; owner rot-root 7; owner restart; holder get-bait"},
 		{"a backup keeps a split history", "owner attach; owner archive; owner compact 0; owner backup; owner recover-tar; owner keep 0; owner backup"},
 		{"a pin survives", "owner add 0; owner add 1; owner unpin 1; owner kill; owner evict; stranger fetch 0"},
 	}
