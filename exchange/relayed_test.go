@@ -148,6 +148,12 @@ func TestLimitedRelay(t *testing.T) {
 		if took := time.Since(began); took > 10*time.Second {
 			t.Errorf("the error took %v", took)
 		}
+		spent := h.Network().ConnsToPeer(seed.ID())[0]
+		time.Sleep(5 * time.Second)
+		_, _ = x.Session(w.ctx).Get(w.ctx, root)
+		if !spent.IsClosed() || h.Network().Connectedness(seed.ID()) != network.Limited {
+			t.Error("the next attempt makes no new connection, which alone would start another hole punch")
+		}
 	})
 }
 

@@ -2,6 +2,7 @@ package assemble_test
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -204,5 +205,30 @@ func TestDryRunAndCallsOutOfOrder(t *testing.T) {
 	}
 	if err := d.fetch(); !errors.Is(err, fs.ErrClosed) {
 		t.Errorf("after Close: %v", err)
+	}
+}
+
+type fullRepo struct{ blockstore.Store }
+
+func (fullRepo) Put(context.Context, ...block.Block) error { return errors.New("the disk is full") }
+
+func TestALeafGoesToItsPartAndTheRepo(t *testing.T) {
+	for _, full := range []bool{false, true} {
+		data := randomBytes(1, 2*leafSize)
+		d := downloadTree(t, build.RawLeaves, tree{"a": data})
+		part := d.offer(d.plan()["a"], nil, os.O_RDWR)
+		part.ToRepo = true
+		must(t, d.Into(t.Context(), []assemble.Offer{part}))
+		var repo blockstore.Store = d.files
+		if full {
+			repo = fullRepo{repo}
+		}
+		first := newBlock(t, cid.Raw, data[:leafSize])
+		must(t, d.jobs.Divert(repo).Put(t.Context(), first), d.fetch(), d.Close())
+		wantFile(t, string(part.Path), data)
+		_, err := d.repo.Get(t.Context(), first.Cid())
+		if (err != nil) != full || d.fetched.Load() != 1 {
+			t.Errorf("full %v: %d further leaves were fetched, and the repo answers %v", full, d.fetched.Load(), err)
+		}
 	}
 }

@@ -78,6 +78,8 @@ func downloadRoot(t *testing.T, remote blockstore.Store, root cid.Cid) *download
 	d := &download{t: t, dir: t.TempDir(), remote: remote, repo: repo, files: files}
 	d.Job = d.jobs.Open(root, assemble.Source{
 		Life: new(lifetime.Lifetime), Files: files, Store: files, Session: d,
+		Await:    func(ctx context.Context, c cid.Cid) error { _, err := d.Get(ctx, c); return err },
+		Clone:    func(*os.File, int64, block.Block) bool { return false },
 		FetchAll: func() {},
 		Flush:    func(context.Context) error { return nil },
 		Announce: func(context.Context, ...cid.Cid) {},

@@ -22,7 +22,12 @@ import (
 
 // getInPlace downloads f into files, over an older copy that has its first leaf. The node then serves the other
 // leaves from there, so the stranger probes them. Later steps find that the user has deleted the files.
-func getInPlace(m *member, f *file) {
+func getInPlace(m *member, f *file) { getOntoCopy(m, f, extract.Record{Ref: f.root.String(), InPlace: true}) }
+
+// getToBoth is getInPlace with each leaf going to the repo too.
+func getToBoth(m *member, f *file) { getOntoCopy(m, f, extract.Record{Ref: f.root.String()}) }
+
+func getOntoCopy(m *member, f *file, record extract.Record) {
 	m.prepareGet(f)
 	ctx, cancel := m.within(patience)
 	defer cancel()
@@ -34,7 +39,7 @@ func getInPlace(m *member, f *file) {
 	out := filepath.Join(m.newPath("get"), f.name())
 	must(os.MkdirAll(filepath.Dir(filepath.Join(out, f.entries[0].path)), 0o777), "make a folder")
 	must(os.WriteFile(filepath.Join(out, f.entries[0].path), f.entries[0].data[:chunkSize+1], 0o666), "write an older copy")
-	_, err = extract.Assemble(ctx, out, job, round, extract.Options{Record: extract.Record{Ref: f.root.String(), InPlace: true}})
+	_, err = extract.Assemble(ctx, out, job, round, extract.Options{Record: record})
 	must(err, "get %s in place", f)
 	for _, e := range f.entries {
 		if got, err := os.ReadFile(filepath.Join(out, e.path)); !bytes.Equal(got, e.data) {

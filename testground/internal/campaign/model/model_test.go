@@ -106,6 +106,7 @@ func TestStories(t *testing.T) {
 		{"a sender baits the receiver's own files", "holder get-bait"},
 		{"a share ends beside a damaged one", "owner share 7; owner rot-root 7; owner restart; holder get-bait"},
 		{"a backup keeps a split history", "owner attach; owner archive; owner compact 0; owner backup; owner recover-tar; owner keep 0; owner backup"},
+		{"a download to files and repo stays private", "owner share 9; holder get-to-both 9; holder backup; holder recover; holder evict; holder get-to-both 9; holder gc"},
 		{"a pin survives", "owner add 0; owner add 1; owner unpin 1; owner kill; owner evict; stranger fetch 0"},
 	}
 	ran := 0

@@ -47,6 +47,7 @@ func operations() []operation {
 		{"wait", 2, issuer, nil, wait},
 		{"get", 5, receiver, offered, get},
 		{"get-in-place", 2, receiver, offered, getInPlace},
+		{"get-to-both", 2, receiver, offered, getToBoth},
 		{"get-bait", 1, receiver, nil, getBait},
 		{"get-dead", 4, receiver, revoked, getDead},
 		{"get-foreign", 2, receiver, foreign, getForeign},
