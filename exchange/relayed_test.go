@@ -148,11 +148,10 @@ func TestLimitedRelay(t *testing.T) {
 		if took := time.Since(began); took > 10*time.Second {
 			t.Errorf("the error took %v", took)
 		}
-		spent := h.Network().ConnsToPeer(seed.ID())[0]
+		// The peers know each other's addresses by now, and only a new dial tries them, or starts a hole punch.
 		time.Sleep(5 * time.Second)
-		_, _ = x.Session(w.ctx).Get(w.ctx, root)
-		if !spent.IsClosed() || h.Network().Connectedness(seed.ID()) != network.Limited {
-			t.Error("the next attempt makes no new connection, which alone would start another hole punch")
+		if _, err := x.Session(w.ctx).Get(w.ctx, root); err != nil {
+			t.Errorf("the next attempt stays on the limited connection: %v", err)
 		}
 	})
 }
