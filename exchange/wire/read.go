@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+
+	"github.com/p2pnode/p2pnode/internal/base/recycle"
 )
 
 const (
@@ -66,7 +68,11 @@ func (r *Reader) Body(length int, gate Gate) (Message, error) {
 
 // Bytes reads the length bytes of a message of any protocol into memory that nothing else uses. gate may be nil.
 func (r *Reader) Bytes(length int, gate Gate) ([]byte, error) {
-	return r.BytesIn(func(size int) []byte { return make([]byte, size) }, length, gate)
+	alloc := func(size int) []byte {
+		data, _ := new(recycle.Pool).Get(size) // for its alignment
+		return data
+	}
+	return r.BytesIn(alloc, length, gate)
 }
 
 // BytesIn is Bytes with memory from alloc, which is asked for more as the message arrives. It returns the last buffer.
