@@ -89,6 +89,12 @@ func (p *puncher) FilterLocal(to peer.ID, _ []ma.Multiaddr) []ma.Multiaddr {
 		if c.Stat().Direction == network.DirOutbound {
 			wait = 0 // the other peer is timing this answer
 		}
+		overQUIC := func(c network.Conn) bool { return maddr.IsPlainQUIC(c.RemoteMultiaddr()) }
+		overTCP := func(c network.Conn) bool { return maddr.IsPlainTCP(c.RemoteMultiaddr()) }
+		toRelay := directConns(p.host.Network(), relayOf(c))
+		if slices.ContainsFunc(toRelay, overTCP) && !slices.ContainsFunc(toRelay, overQUIC) {
+			wait = 0 // UDP is probably blocked, and a late punch would queue behind relayed blocks
+		}
 		deadline := time.Now().Add(wait)
 		for _, o := range p.observers {
 			seen = append(seen, o.await(p.host.Network(), relayOf(c), time.Until(deadline))...)
