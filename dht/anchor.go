@@ -23,10 +23,8 @@ const (
 	anchorsMax = 3
 	// hiddenMax is how many of the most omitted servers are candidates.
 	hiddenMax = 64
-	// mostHiddenMax is how many of them every lookup asks. Without bootstrap peers, each knows only some honest servers.
-	mostHiddenMax = 9
 	// introductionsMax is how many hidden servers of a bucket one refresh contacts.
-	introductionsMax = replicas
+	introductionsMax = replicas / 2
 
 	// All nodes share the same few bootstrap peers, so a node has a budget for asking them as anchors. The burst covers
 	// its first refresh and lookups, during which an attack shows. After that, 100,000 idle nodes send them 14 requests
@@ -70,7 +68,7 @@ func (d *DHT) anchors(key keyspace.Key, count int) (anchors []peer.AddrInfo) {
 	}
 	draw(d.book.Oldest(replicas), 1+count-len(anchors)) // further ones stand in for the bootstrap peers
 	hidden := d.book.MostOmitted(hiddenMax)
-	draw(hidden[:min(len(hidden), mostHiddenMax)], mostHiddenMax)
+	draw(hidden[:min(len(hidden), 2*anchorsMax)], anchorsMax)
 	slices.SortFunc(hidden, func(a, b addrbook.Server) int {
 		return keyspace.CompareDistance(key, keyspace.Of([]byte(a.ID)), keyspace.Of([]byte(b.ID)))
 	})
