@@ -28,10 +28,10 @@ import (
 	"github.com/ipfs/go-cid"
 	ds "github.com/ipfs/go-datastore"
 
-	"github.com/p2pnode/p2pnode/internal/content/dag"
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore"
 	"github.com/p2pnode/p2pnode/directio"
+	"github.com/p2pnode/p2pnode/internal/content/dag"
 	"github.com/p2pnode/p2pnode/internal/fsio/derived"
 )
 

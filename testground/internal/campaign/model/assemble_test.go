@@ -22,7 +22,9 @@ import (
 
 // getInPlace downloads f into files, over an older copy that has its first leaf. The node then serves the other
 // leaves from there, so the stranger probes them. Later steps find that the user has deleted the files.
-func getInPlace(m *member, f *file) { getOntoCopy(m, f, extract.Record{Ref: f.root.String(), InPlace: true}) }
+func getInPlace(m *member, f *file) {
+	getOntoCopy(m, f, extract.Record{Ref: f.root.String(), InPlace: true})
+}
 
 // getToBoth is getInPlace with each leaf going to the repo too.
 func getToBoth(m *member, f *file) { getOntoCopy(m, f, extract.Record{Ref: f.root.String()}) }
