@@ -73,7 +73,7 @@ func (x *Exchange) gatherJobs(ctx context.Context, gap time.Duration) (jobs []ha
 		case <-ctx.Done():
 			return jobs
 		}
-		streams := jobs[0].identify == nil && time.Since(began) < gap*time.Duration(len(jobs))
+		streams := len(jobs[0].leaf.Data) >= batchLeafMin && time.Since(began) < gap*time.Duration(len(jobs))
 		switch {
 		case len(x.hashes) > 0:
 			paused = nil

@@ -22,7 +22,9 @@ const (
 	hashersMax = 8        // hashing goroutines, however many cores there are
 	// batchGapMax is the longest wait for the next leaf of a batch. Leaves of 1 MiB come that fast from 70 MB/s.
 	batchGapMax = 15 * time.Millisecond
-	waitersMax  = 1 << 17
+	// batchLeafMin is the smallest leaf in bytes that waits for others. A timer would outlast the hash of a smaller one.
+	batchLeafMin = 256 << 10
+	waitersMax   = 1 << 17
 
 	// answerTime is how long a connected peer may take to react: to a new stream, to a ping, and
 	// within a message. Beyond that, a message must move at messageRateMin.
