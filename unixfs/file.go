@@ -33,7 +33,8 @@ type File struct {
 	window int64
 	ahead  int64  // the largest that window may be
 	since  int64  // bytes read since the window last grew
-	buf    []byte // of the current block, not yet read
+	data   []byte // of the current block
+	buf    []byte // the unread end of data
 	offset int64
 	err    error
 }
@@ -156,7 +157,7 @@ func (f *File) more() error {
 		f.w, f.stop = f.start(uint64(f.offset), f.link.Size, f.window)
 	}
 	for len(f.buf) == 0 {
-		f.buf = nil // even empty, it would keep the last block alive while the next is awaited
+		f.data, f.buf = nil, nil // they would keep the last block alive while the next is awaited
 		it, err := f.w.next()
 		if err == nil {
 			err = it.err
@@ -168,7 +169,8 @@ func (f *File) more() error {
 			f.err = fmt.Errorf("read file: %w", err)
 			return f.err
 		}
-		f.buf = it.grown.data
+		f.data = it.grown.data
+		f.buf = f.data
 	}
 	return nil
 }
@@ -192,8 +194,10 @@ func (f *File) Seek(offset int64, whence int) (int64, error) {
 		f.leave()
 		f.err = nil
 	}
-	if ahead := offset - f.offset; ahead >= 0 && ahead <= int64(len(f.buf)) {
-		f.buf = f.buf[ahead:]
+	blockEnd := f.offset + int64(len(f.buf))
+	blockStart := blockEnd - int64(len(f.data))
+	if blockStart <= offset && offset <= blockEnd {
+		f.buf = f.data[offset-blockStart:]
 	} else {
 		f.leave()
 	}
@@ -213,7 +217,7 @@ func (f *File) leave() {
 	}
 	w := f.w
 	f.stop()
-	f.w, f.buf = nil, nil
+	f.w, f.data, f.buf = nil, nil, nil
 	f.wg.Go(w.wg.Wait)
 }
 

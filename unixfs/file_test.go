@@ -105,6 +105,27 @@ func TestFileSeekFetchesLittle(t *testing.T) {
 	}
 }
 
+// Readers of headers, such as age and http.ServeContent, go back to bytes that they have just read.
+func TestFileSeeksWithinItsBlock(t *testing.T) {
+	m := newMemory()
+	want := must[[]byte](t)(io.ReadAll(content(3 << 20)))
+	l := must[unixfs.Link](t)(build.File(t.Context(), m, bytes.NewReader(want), build.Options{}))
+	s := &slow{g: m, latency: fixed(0)}
+	f := must[*unixfs.File](t)(unixfs.Open(t.Context(), s, l.Cid))
+	defer f.Close()
+	got := make([]byte, 512)
+	for _, offset := range []int64{0, 0, 100, 1<<20 - 512, 7, 1 << 20, 1<<20 + 1} {
+		must[int64](t)(f.Seek(offset, io.SeekStart))
+		must[int](t)(io.ReadFull(f, got))
+		if !bytes.HasPrefix(want[offset:], got) {
+			t.Errorf("wrong bytes at %d", offset)
+		}
+	}
+	if asked, _ := s.counts(); asked > 4 {
+		t.Errorf("got %d blocks of a file that has 4", asked)
+	}
+}
+
 // The window of a reader that goes on grows.
 func TestFileReadsAhead(t *testing.T) {
 	m := newMemory()
