@@ -35,7 +35,7 @@ const (
 	Prefix = "/r/"
 	// offsetHeader says how many bytes of a file the receiver has.
 	offsetHeader = "Upload-Offset"
-	// drainTime is how long a refused form is read on. A browser shows no answer if the server hangs up while it sends.
+	// drainTime is how long a refused body is read on. A browser or proxy loses the answer if the server hangs up while it sends.
 	drainTime = 5 * time.Second
 )
 
@@ -133,7 +133,8 @@ func newHandler(respond func(request) answer) http.Handler {
 func drain(r *http.Request, conn *http.ResponseController) {
 	_ = conn.Flush()
 	_ = conn.SetReadDeadline(time.Now().Add(drainTime))
-	if r.Method == http.MethodPost {
-		_, _ = io.Copy(io.Discard, r.Body)
+	if r.URL.Query().Has("id") {
+		return // the sender of a piece asks again, without a body
 	}
+	_, _ = io.Copy(io.Discard, r.Body)
 }

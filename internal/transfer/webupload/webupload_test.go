@@ -1,6 +1,10 @@
 package webupload
 
 import (
+	"bufio"
+	"bytes"
+	"net"
+	"net/http"
 	"net/http/httptest"
 	"net/url"
 	"os"
@@ -145,6 +149,24 @@ func TestOtherKeyOpensNothing(t *testing.T) {
 		}
 	}
 	w.expect(nil, 0)
+}
+
+// A client or proxy that fails to send its body reports that failure instead of the refusal.
+func TestRefusalReachesAClientThatStillSends(t *testing.T) {
+	server := httptest.NewServer(newWorld(t, nil).receiver)
+	defer server.Close()
+	content := make([]byte, 16<<20) // more than the sockets buffer
+	for _, method := range []string{"PUT", "POST"} {
+		conn := must(net.Dial("tcp", server.Listener.Addr().String()))
+		defer conn.Close()
+		r := must(http.NewRequest(method, server.URL+Path("ended")+"a", bytes.NewReader(content)))
+		if err := r.Write(conn); err != nil {
+			t.Fatalf("%s: %v", method, err)
+		}
+		if answer := must(http.ReadResponse(bufio.NewReader(conn), r)); answer.StatusCode != 404 {
+			t.Errorf("%s: status %d", method, answer.StatusCode)
+		}
+	}
 }
 
 func FuzzUpload(f *testing.F) {
