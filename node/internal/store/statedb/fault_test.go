@@ -123,6 +123,37 @@ func TestEachCallFails(t *testing.T) {
 	}
 }
 
+// TestCloseFlushesALongLog fails each call of that flush and all later ones, and at last none.
+func TestCloseFlushesALongLog(t *testing.T) {
+	for n := int64(1); ; n++ {
+		root, l := t.TempDir(), make(ledger)
+		var closing atomic.Bool
+		var calls atomic.Int64
+		o := at(root)
+		o.inject = func(op, path string) error {
+			if closing.Load() && calls.Add(1) >= n {
+				return &fs.PathError{Op: op, Path: path, Err: syscall.EIO}
+			}
+			return nil
+		}
+		db := open(t, o)
+		check(t, l.put(db, "/large", strings.Repeat("x", replaySizeMax)), l.put(db, "/last", "the last value"))
+		closing.Store(true)
+		check(t, db.Close())
+		holders := filesWith(t, root, "the last value")
+
+		db = open(t, at(root))
+		check(t, l.check(db), db.Verify(), db.Close())
+		if calls.Load() >= n {
+			continue
+		}
+		if !slices.ContainsFunc(holders, func(name string) bool { return strings.HasSuffix(name, ".sst") }) {
+			t.Errorf("the last commit is only in %v", holders)
+		}
+		return
+	}
+}
+
 // A commit that was reported as failed and turns up later ends all writing: its caller's counts would be wrong.
 func TestFailedCommitThatTurnsUp(t *testing.T) {
 	for failing, want := range map[string]error{"write": nil, "sync": ErrUnsettled} {

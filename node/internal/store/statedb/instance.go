@@ -25,6 +25,8 @@ const (
 	// baseLevelSize bounds the level that each compaction of level 0 rewrites. Every process that writes leaves a
 	// table there, so short commands compact often.
 	baseLevelSize = 1 << 20
+	// replaySizeMax bounds the log that Close leaves to the next start. A shorter one is not worth the syncs of a flush.
+	replaySizeMax = 512 << 10
 )
 
 // pebbleOptions returns the options of every instance. background gets the errors of flushes and compactions.
@@ -86,6 +88,13 @@ func (in *instance) close() error {
 		return errors.Join(err, cause)
 	}
 	return err
+}
+
+// flushLongLog spares the next instance a long replay.
+func (in *instance) flushLongLog() {
+	if in.fs.Err() == nil && in.pebble.Metrics().WAL.Size > replaySizeMax {
+		_ = in.pebble.Flush() // after a failure the log is replayed
+	}
 }
 
 // apply writes a batch and syncs it. Only then do readers see it.

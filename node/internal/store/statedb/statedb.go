@@ -186,6 +186,9 @@ func (db *DB) Close() error {
 			return nil
 		}
 		db.closed, db.refusal = true, ErrClosed
+		if db.instance != nil {
+			db.instance.flushLongLog()
+		}
 		db.closeInstance()
 		db.mark.Close()
 		return db.damaged()
