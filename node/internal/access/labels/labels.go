@@ -176,7 +176,7 @@ func (l *Labels) Publish(ctx context.Context, cids []cid.Cid) error {
 		if _, err := l.o.Store.Size(ctx, c); !errors.Is(err, block.ErrNotFound) {
 			continue
 		}
-		shared, err := l.mayBeShared(ctx, c)
+		shared, err := l.mayBeReached(ctx, c, refcount.Ticketed)
 		if err != nil {
 			return fmt.Errorf("list the blocks of shares: %w", err)
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/multiformats/go-multihash"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/node/internal/store/refcount"
 )
 
 // Use keeps the labels of a scope from Prune until release is called. An add or a fetch holds it from before its
@@ -30,8 +31,8 @@ func (l *Labels) Use(s Scope) (release func()) {
 	})
 }
 
-// Prune drops the labels of blocks that are neither stored nor reached by a share. It returns the scopes of which no label is
-// left.
+// Prune drops the labels of blocks that are neither stored nor reached by a share or pin. It returns the scopes of which no
+// label is left.
 //
 // final reports whether every deleted block is gone for good; nothing is dropped otherwise. An attachment, and a scope that is
 // resumable, keeps all its labels as long as one of its blocks is stored, since they name the rest of the download.
@@ -63,11 +64,11 @@ func (l *Labels) Prune(ctx context.Context, final func() bool, resumable func(Sc
 		}
 		gone = append(gone, missing...)
 	}
-	gone = slices.DeleteFunc(gone, func(hash string) (shared bool) {
+	gone = slices.DeleteFunc(gone, func(hash string) (reached bool) {
 		if err == nil {
-			shared, err = l.mayBeShared(ctx, cid.NewCidV1(cid.Raw, multihash.Multihash(hash)))
+			reached, err = l.mayBeReached(ctx, cid.NewCidV1(cid.Raw, multihash.Multihash(hash)), refcount.Ticketed|refcount.Public)
 		}
-		return shared
+		return reached
 	})
 	if err != nil {
 		return nil, fmt.Errorf("drop labels of deleted blocks: %w", err)

@@ -72,11 +72,11 @@ func (l *Labels) isLost(b block.Block) bool {
 	return l.o.Counts.Damaged() != 0 && l.o.Counts.IsLost(b.Cid())
 }
 
-// mayBeShared reports whether a root holds a block for ticket holders. A lost one keeps its label: it may come back
-// under a pin, and must be private again when the pin ends.
-func (l *Labels) mayBeShared(ctx context.Context, c cid.Cid) (bool, error) {
+// mayBeReached reports whether a root of one of the classes reaches a block. A lost one keeps its label: a ticket may
+// bring it back under a pin, and it must be private again when the pin ends.
+func (l *Labels) mayBeReached(ctx context.Context, c cid.Cid, by refcount.Class) (bool, error) {
 	class, err := l.o.Counts.Classes(ctx, c)
-	return (class|l.o.Counts.Damaged())&refcount.Ticketed != 0, err
+	return (class|l.o.Counts.Damaged())&by != 0, err
 }
 
 // Protect labels all of the stored DAG below root, also the blocks that were here before. Those that a public root

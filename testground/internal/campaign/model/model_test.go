@@ -107,6 +107,8 @@ func TestStories(t *testing.T) {
 		{"a share ends beside a damaged one", "owner share 7; owner rot-root 7; owner restart; holder get-bait"},
 		{"a backup keeps a split history", "owner attach; owner archive; owner compact 0; owner backup; owner recover-tar; owner keep 0; owner backup"},
 		{"a download to files and repo stays private", "owner share 9; holder get-to-both 9; holder backup; holder recover; holder evict; holder get-to-both 9; holder gc"},
+		{"a new ticket brings a pin's lost leaf", "owner share-briefly 1; holder get 1; holder pin 1; owner wait; holder rot-leaf 1; holder backup; holder evict; owner share 1; holder get 1; holder unpin 1"},
+		{"a new ticket brings a pin's lost node", "owner share-briefly 1; holder get 1; holder pin 1; owner wait; holder rot-node 1; holder backup; holder evict; holder restart; owner share 1; holder get-to-both 1"},
 		{"a pin survives", "owner add 0; owner add 1; owner unpin 1; owner kill; owner evict; stranger fetch 0"},
 	}
 	ran := 0
