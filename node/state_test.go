@@ -61,6 +61,9 @@ func filesWith(t *testing.T, repo, text string) (names []string) {
 			return err
 		}
 		data, err := fs.ReadFile(state, name)
+		if errors.Is(err, fs.ErrNotExist) {
+			return nil // Pebble removes a replayed log in the background
+		}
 		if bytes.Contains(data, []byte(text)) {
 			names = append(names, name)
 		}
