@@ -228,8 +228,14 @@ func TestNginx(t *testing.T) {
 	l.daemon(l.host, "host")
 	via := "--web-via " + l.sh(l.host, "p2pnode --repo host id | grep '%s/tcp' | head -1", l.host.Addr())
 	l.write("file", 8<<20)
-	_, inbox := l.receive(l.home, via+" in")
+	_, inbox := l.receive(l.home, via+" --max-size 10MB in")
 	l.sh(l.visitor, "curl -fsS -F file=@file %s; cmp file in/file", inbox)
+	for _, upload := range []string{"-T file", "-F file=@file"} {
+		statuses := l.sh(l.visitor, `for i in $(seq 20); do curl -s -o /dev/null -w '%%{http_code}\n' %s %s; done | sort -u`, upload, inbox)
+		if statuses != "413" {
+			l.Errorf("curl %s beyond the link's size: statuses %q, want 413", upload, statuses)
+		}
+	}
 	link := l.share(l.home, via+" file")
 	l.sh(l.visitor, "aria2c -q -x8 -s8 -k1M -o parts %sf/; cmp file parts; seq 40 | xargs -P40 -I{} sh -c 'wget -qO- %[1]sf/ | cmp - file'", link)
 	l.until("report of all visitors", func() bool {
