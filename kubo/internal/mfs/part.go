@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 
 	"github.com/ipfs/go-cid"
 	"github.com/multiformats/go-multihash"
@@ -64,33 +63,4 @@ func newBlock(data []byte, f cid.Prefix) (block.Block, error) {
 		return block.Verify(c, data)
 	}
 	return block.New(data, block.Prefix{Codec: f.Codec, Hash: f.MhType, V0: f.Version == 0 && f.Codec == cid.DagProtobuf})
-}
-
-// recentLinksMin is the size from which a folder costs more to decode than to read.
-const recentLinksMin = 64
-
-// recent keeps the last few large folders decoded. It does not show that their blocks are still stored, public
-// and not denied, so a reader gets the block first.
-type recent struct {
-	mu    sync.Mutex // guards the following fields
-	cids  [8]cid.Cid
-	parts [8]part
-	next  int
-}
-
-func (r *recent) put(c cid.Cid, p part) {
-	if p.isFolder() && len(p.Links) >= recentLinksMin {
-		r.mu.Lock()
-		defer r.mu.Unlock()
-		r.cids[r.next], r.parts[r.next], r.next = c, p, (r.next+1)%len(r.cids)
-	}
-}
-
-func (r *recent) get(c cid.Cid) (part, bool) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if i := slices.Index(r.cids[:], c); i >= 0 {
-		return r.parts[i], true
-	}
-	return part{}, false
 }
