@@ -14,7 +14,7 @@ import (
 )
 
 var (
-	mfsCopies = flag.Int("mfs.copies", 3000, "number of copies in TestMFSCopiesBesideKubo")
+	mfsCopies = flag.Int("mfs.copies", 3000, "number of copies in the tests of MFSCopies")
 	mfsPath   = flag.String("mfs.path", "/folder/file-%d.txt", "their paths")
 )
 
@@ -38,78 +38,95 @@ func (p *peer) written(t *testing.T) (size int64) {
 	return size
 }
 
-// copyCost is the CPU time of all copies with the last flush, and the mean of one around a tenth and at the end.
-type copyCost struct {
-	all, early, late time.Duration
-	root             string
+// A copier copies one file to new paths in the MFS of a daemon.
+type copier struct {
+	t      *testing.T
+	daemon *peer
+	addr   string
+	flush  bool
+	source string // a CID
+	copies int
 }
 
-func measureCopies(t *testing.T, daemon *peer, addr string, flush bool) (cost copyCost) {
-	call := func(format string, args ...any) string {
-		answer := callFiles(t, addr, fmt.Sprintf(format, args...), []byte("content"))
-		if answer == "refused" {
-			t.Fatalf("%s refuses %s", daemon.name, fmt.Sprintf(format, args...))
-		}
-		return answer
-	}
-	call("mkdir?parents=true&arg=%s", filepath.Dir(*mfsPath))
-	call("write?create=true&arg=/source")
+func newCopier(t *testing.T, daemon *peer, addr string, flush bool) *copier {
+	c := &copier{t: t, daemon: daemon, addr: addr, flush: flush}
+	c.call("mkdir?parents=true&arg=" + filepath.Dir(*mfsPath))
+	c.call("write?create=true&arg=/source")
 	var source struct{ Hash string }
-	if err := json.Unmarshal([]byte(call("stat?arg=/source")), &source); err != nil {
+	if err := json.Unmarshal([]byte(c.call("stat?arg=/source")), &source); err != nil {
 		t.Fatal(err)
 	}
-	n, written, after := *mfsCopies, daemon.written(t), []time.Duration{daemon.cpu(t)}
-	for i := range n {
-		call("cp?flush=%t&arg=/ipfs/%s&arg=%s", flush, source.Hash, fmt.Sprintf(*mfsPath, i))
-		after = append(after, daemon.cpu(t))
-	}
-	cost.root = call("flush")
-	cost.all = daemon.cpu(t) - after[0]
-	half := n / 30
-	cost.early, cost.late = (after[n/10+half]-after[n/10-half])/time.Duration(2*half), (after[n]-after[n-2*half])/time.Duration(2*half)
-	t.Logf("%-7s flush=%-5t %6.2f s of CPU, %6.1f MiB written; copy %d: %d µs, copy %d: %d µs", daemon.name, flush, cost.all.Seconds(),
-		float64(daemon.written(t)-written)/(1<<20), n/10, cost.early.Microseconds(), n, cost.late.Microseconds())
-	return cost
+	c.source = source.Hash
+	return c
 }
 
-// copyRoundsMax bounds the repetitions of a measurement. Other programs slow a processor down by up to a half, and
-// never speed it up, so a figure that seems too high is measured again and the lowest counts.
-const copyRoundsMax = 3
+func newOurCopier(t *testing.T, flush bool) *copier {
+	ours := &peer{name: "p2pnode", binary: *ourBinary, args: []string{"--repo", filepath.Join(t.TempDir(), "repo")}}
+	return newCopier(t, ours, filesClient(t, ours).addr, flush)
+}
+
+func (c *copier) call(query string) string {
+	answer := callFiles(c.t, c.addr, query, []byte("content"))
+	if answer == "refused" {
+		c.t.Fatalf("%s refuses %s", c.daemon.name, query)
+	}
+	return answer
+}
+
+func (c *copier) copy(count int) {
+	for range count {
+		path := fmt.Sprintf(*mfsPath, c.copies)
+		c.call(fmt.Sprintf("cp?flush=%t&arg=/ipfs/%s&arg=%s", c.flush, c.source, path))
+		c.copies++
+	}
+}
+
+// compareCopies lets both daemons make count copies and flush them, and returns their CPU times. Other programs
+// change a processor's speed by up to a half within seconds, so the two take short turns.
+func compareCopies(t *testing.T, count int, a, b *copier) (costA, costB time.Duration) {
+	const turn = 10 // copies; all but the first find the processor's caches warm
+	finish := func(c *copier, cpu time.Duration, written int64) time.Duration {
+		c.call("flush")
+		cost := c.daemon.cpu(t) - cpu
+		mib := float64(c.daemon.written(t)-written) / (1 << 20)
+		t.Logf("%-7s copies %4d to %4d: %6.2f s of CPU, %6.1f MiB written", c.daemon.name, c.copies-count, c.copies, cost.Seconds(), mib)
+		return cost
+	}
+	cpuA, writtenA := a.daemon.cpu(t), a.daemon.written(t)
+	cpuB, writtenB := b.daemon.cpu(t), b.daemon.written(t)
+	for left := count; left > 0; left -= turn {
+		a.copy(min(turn, left))
+		b.copy(min(turn, left))
+	}
+	return finish(a, cpuA, writtenA), finish(b, cpuB, writtenB)
+}
 
 func TestMFSCopiesBesideKubo(t *testing.T) {
 	for _, flush := range []bool{false, true} {
 		t.Run(fmt.Sprint("flush=", flush), func(t *testing.T) {
-			kubo := startKubo(t, "kubo", "test", [2]string{"Internal.MFSNoFlushLimit", "0"}) // or it refuses the 257th
-			want := measureCopies(t, kubo, filesAddr(t, kubo), flush)
-			got := measureOurCopies(t, flush)
-			if got.root != want.root {
-				t.Errorf("the root is %s, and Kubo's %s", got.root, want.root)
+			daemon := startKubo(t, "kubo", "test", [2]string{"Internal.MFSNoFlushLimit", "0"}) // or it refuses the 257th
+			kubo := newCopier(t, daemon, filesAddr(t, daemon), flush)
+			ours := newOurCopier(t, flush)
+			ourCost, kuboCost := compareCopies(t, *mfsCopies, ours, kubo)
+			if ourCost > kuboCost {
+				t.Error("the copies cost more than in Kubo")
 			}
-			for round := 1; round < copyRoundsMax && got.excess(want, flush) != ""; round++ {
-				again := measureOurCopies(t, flush)
-				got.all = min(got.all, again.all)
-				got.early = min(got.early, again.early)
-				got.late = min(got.late, again.late)
-			}
-			if excess := got.excess(want, flush); excess != "" {
-				t.Error(excess)
+			if got, want := ours.call("flush"), kubo.call("flush"); got != want {
+				t.Errorf("the root is %s, and Kubo's %s", got, want)
 			}
 		})
 	}
 }
 
-func measureOurCopies(t *testing.T, flush bool) copyCost {
-	ours := &peer{name: "p2pnode", binary: *ourBinary, args: []string{"--repo", filepath.Join(t.TempDir(), "repo")}}
-	return measureCopies(t, ours, filesClient(t, ours).addr, flush)
-}
-
-// excess says which goal a cost misses, or returns "".
-func (c copyCost) excess(kubo copyCost, flush bool) string {
-	switch {
-	case c.all > kubo.all:
-		return "the copies cost more than in Kubo"
-	case flush && c.late > 2*c.early:
-		return "a late copy costs more than twice an early one"
+// The last copies are compared with those around a tenth of the way.
+func TestMFSCopiesStayCheap(t *testing.T) {
+	sample := *mfsCopies / 15
+	late := newOurCopier(t, true)
+	late.copy(*mfsCopies - sample)
+	early := newOurCopier(t, true)
+	early.copy(*mfsCopies/10 - sample/2)
+	earlyCost, lateCost := compareCopies(t, sample, early, late)
+	if lateCost > 2*earlyCost {
+		t.Error("a late copy costs more than twice an early one")
 	}
-	return ""
 }
