@@ -165,6 +165,7 @@ type Store struct {
 
 	segs    *segment.Set
 	current atomic.Pointer[index.Index]
+	repairs atomic.Int64 // replacements of current
 	cache   *cache
 	reads   reads
 

@@ -24,6 +24,9 @@ type repair struct {
 // index returns the current index. One that a repair has closed fails with ErrIndex.
 func (s *Store) index() *index.Index { return s.current.Load() }
 
+// Repairs counts the repairs of the index since Open. Each may bring back deleted blocks that were not yet compacted.
+func (s *Store) Repairs() int64 { return s.repairs.Load() }
+
 // withRepair calls f, and once more after a repair if f finds the index damaged. It is called within an operation, and
 // without s.compacting.
 func (s *Store) withRepair(ctx context.Context, f func() error) error {
@@ -135,6 +138,7 @@ func (s *Store) reopenIndex(ctx context.Context) error {
 	if at.writer != nil {
 		at.writer.Close() // the committer begins a new segment
 	}
+	s.repairs.Add(1) // first, so that it is counted for every user of the new index
 	s.current.Store(next.index())
 	s.opts.Logger.Info("index is repaired", "dir", s.dir, "blocks", s.index().State().Blocks)
 	return nil

@@ -18,6 +18,9 @@ import (
 // sweepBatch is how many blocks are checked and deleted at a time, while users of the store wait.
 const sweepBatch = 64
 
+// passesMax allows for one pass that finds the index damaged, one that repairs it, and an undisturbed one.
+const passesMax = 3
+
 // ErrCollecting means that a collection runs already.
 var ErrCollecting = errors.New("garbage collection is already running")
 
@@ -51,15 +54,8 @@ func (k *Collector) GCEach(ctx context.Context, dry bool, removed func(cid.Cid))
 		return Collected{}, fmt.Errorf("collect garbage: %w", err)
 	}
 	k.counts.Release(ctx)
-	res, err := k.sweep(ctx, k.store.All(ctx), marked, dry, removed)
-	if errors.Is(err, disk.ErrIndex) && !dry {
-		// The next listing repairs the index first, which brings back the blocks that this one has removed.
-		res, err = k.sweep(ctx, k.store.All(ctx), marked, dry, removed)
-	}
+	res, err := k.removeUnmarked(ctx, marked, dry, removed)
 	if err != nil {
-		return res, fmt.Errorf("collect garbage: %w", err)
-	}
-	if err := k.reclaim(ctx, dry, &res); err != nil {
 		return res, fmt.Errorf("collect garbage: %w", err)
 	}
 	if !dry {
@@ -69,6 +65,38 @@ func (k *Collector) GCEach(ctx context.Context, dry bool, removed func(cid.Cid))
 		k.collected(ctx)
 	}
 	return res, nil
+}
+
+// removeUnmarked sweeps the whole store and reclaims the space. A repair of the index may bring the removed blocks
+// back, so it makes another pass after one.
+func (k *Collector) removeUnmarked(ctx context.Context, marked *dag.Set, dry bool, removed func(cid.Cid)) (Collected, error) {
+	var earlier Collected
+	for pass := 1; ; pass++ {
+		repairs := k.indexRepairs()
+		res, err := k.sweep(ctx, k.store.All(ctx), marked, dry, removed)
+		res.Removed = max(res.Removed, earlier.Removed) // a sum would count a returned block twice
+		res.Freed = max(res.Freed, earlier.Freed)
+		if err == nil {
+			err = k.reclaim(ctx, dry, &res)
+		}
+		res.Reclaimed += earlier.Reclaimed
+		damaged := errors.Is(err, disk.ErrIndex) // the next listing repairs it first
+		repaired := err == nil && k.indexRepairs() != repairs
+		if dry || !(damaged || repaired) {
+			return res, err
+		}
+		if pass == passesMax {
+			return res, cmp.Or(err, disk.ErrIndex)
+		}
+		earlier = res
+	}
+}
+
+func (k *Collector) indexRepairs() int64 {
+	if k.disk == nil {
+		return 0
+	}
+	return k.disk.Repairs()
 }
 
 // reclaim gives the space of removed blocks back to the disk, and records the outcome in res. During a backup that is left

@@ -1,0 +1,58 @@
+package retain
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"runtime"
+	"testing"
+
+	"github.com/ipfs/go-cid"
+
+	"github.com/p2pnode/p2pnode/blockstore/disk"
+	"github.com/p2pnode/p2pnode/blockstore/storetest"
+)
+
+// The sweep's deletion starts a merge that loses the index's tables. The compaction then rebuilds the index from the
+// segments, which still have the deleted blocks.
+func TestGCRemovesBlocksThatARepairBringsBack(t *testing.T) {
+	const tables = 6 // each Close adds one, and the next write merges so many
+	ctx := t.Context()
+	dir := t.TempDir()
+	table := func(n int) string { return filepath.Join(dir, "index", fmt.Sprintf("%06d.sst", n)) }
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	blocks := storetest.NewBlocks(t, tables, 100)
+	for _, b := range blocks {
+		store, err := disk.Open(dir, disk.Options{})
+		must(err)
+		must(errors.Join(store.Put(ctx, b), store.Close()))
+	}
+	store, err := disk.Open(dir, disk.Options{})
+	must(err)
+	defer store.Close()
+	must(os.WriteFile(table(tables+1), nil, 0o600)) // so the merge cannot create it
+	k := New(Options{Store: store, Disk: store})
+	must(k.Register(ctx))
+	kept, garbage := blocks[0], blocks[1:]
+	defer k.store.Hold(kept.Cid())()
+
+	awaitMerge := func(cid.Cid) {
+		for _, err := os.Stat(table(tables)); err == nil; _, err = os.Stat(table(tables)) {
+			runtime.Gosched()
+		}
+	}
+	res, err := k.GCEach(ctx, false, awaitMerge)
+	must(err)
+	if store.Repairs() != 1 {
+		t.Errorf("%d repairs, want 1", store.Repairs())
+	}
+	if left := store.Stats().Blocks; left != 1 || res.Removed != len(garbage) {
+		t.Errorf("%d of %d blocks count as removed, and %d are left; want 1", res.Removed, len(garbage), left)
+	}
+}
