@@ -5,7 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"runtime"
+	"io/fs"
 	"slices"
 
 	"github.com/p2pnode/p2pnode/block"
@@ -35,8 +35,7 @@ const (
 )
 
 // Compact rewrites segments that are more than half dead, and others too while the disk is too full for a Put. It
-// appends their live blocks to the last segment, and removes each old file when its last reader is done. Reads and
-// writes continue meanwhile.
+// appends their live blocks to the last segment, and removes the old files. Reads and writes continue meanwhile.
 //
 // Entirely dead segments go first. The others are copied from the end in small steps and truncated after each, so
 // compaction needs space for only one step. It may use the free-space reserve, except the index's part. It discards a
@@ -140,9 +139,13 @@ func (s *Store) compact(ctx context.Context, victims []*victim, res *CompactResu
 			continue // a block that could not be read just now
 		}
 		size, _ := s.segs.Size(v.number)
-		s.segs.Remove(v.number)
-		if runtime.GOOS == "windows" && errno.Is(outfile.Remove(s.segs.Path(v.number)), errno.InUse) {
-			continue // its account stays with the file, which a compaction removes after the next Open
+		// A file that stays keeps its account, and a compaction removes it after the next Open.
+		err := s.removeSegment(v.number)
+		if errno.Is(err, errno.InUse) {
+			continue
+		}
+		if err != nil {
+			return fmt.Errorf("%w; its space can be freed after a restart", err)
 		}
 		res.Segments, res.Freed = res.Segments+1, res.Freed+size
 		gone = append(gone, &request{forget: v.number})
@@ -152,6 +155,16 @@ func (s *Store) compact(ctx context.Context, victims []*victim, res *CompactResu
 		return err
 	}
 	return s.committer.submit(ctx, gone...)
+}
+
+// removeSegment returns nil only if the file is gone. The set alone may put the removal off, and reports no failure.
+func (s *Store) removeSegment(n uint32) error {
+	s.segs.Remove(n)
+	err := outfile.Remove(s.segs.Path(n))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return err
 }
 
 // lastOf reports whether the last segment, which may be the active one, is a victim.

@@ -352,3 +352,39 @@ func TestCompactMakesRoom(t *testing.T) {
 		})
 	}
 }
+
+// A segment that stays on the disk must not count as freed, nor bring its blocks back at the next Open.
+func TestCompactCannotRemoveASegment(t *testing.T) {
+	dir := t.TempDir()
+	o := disk.Options{SegmentSizeMax: 20_000}
+	bs := storetest.NewBlocks(t, 60, 1000)
+	s := open(t, dir, o)
+	put(t, s, bs...)
+	deleteAll(t, s, bs[:30]...)
+
+	// A folder with an entry resists removal even by root.
+	first := filepath.Join(dir, "segments", "00000001.car")
+	aside := filepath.Join(dir, "aside")
+	if err := errors.Join(os.Rename(first, aside), os.MkdirAll(filepath.Join(first, "entry"), 0o700)); err != nil {
+		t.Fatal(err)
+	}
+	if res, err := s.Compact(t.Context()); err == nil || res.Segments != 0 {
+		t.Errorf("Compact: %+v, %v; want an error", res, err)
+	}
+	mustClose(t, s)
+	if err := errors.Join(os.RemoveAll(first), os.Rename(aside, first)); err != nil {
+		t.Fatal(err)
+	}
+
+	s = open(t, dir, o)
+	if has(t, s, bs[0]) {
+		t.Error("a deleted block is back")
+	}
+	if _, err := s.Compact(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := os.Stat(first); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("the segment is still there: %v", err)
+	}
+	mustHave(t, s, bs[30:]...)
+}
