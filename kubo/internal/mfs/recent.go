@@ -12,7 +12,7 @@ const (
 	recentLinksMin = 64
 	// recentPutsMax is the number of folders after which recent forgets them all. Each edit allocates its entry
 	// elsewhere in the heap, so encoding a much edited folder misses the processor's caches once per entry.
-	// Decoding it anew brings the entries together, and costs about as much as one edit.
+	// Decoding it anew brings the entries together.
 	recentPutsMax = 128
 )
 

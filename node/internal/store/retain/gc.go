@@ -42,7 +42,8 @@ func (k *Collector) GC(ctx context.Context, dry bool) (Collected, error) {
 	return k.GCEach(ctx, dry, nil)
 }
 
-// GCEach is GC, and passes each removed block to removed, unless that is nil.
+// GCEach is GC, and passes each removed block to removed, unless that is nil. A block that a repair of the index
+// brings back is passed again.
 func (k *Collector) GCEach(ctx context.Context, dry bool, removed func(cid.Cid)) (Collected, error) {
 	held, err := k.beginCollection(ctx, ofAll)
 	if err != nil {
