@@ -19,6 +19,10 @@ import (
 // others may ask that peer for the same leaves.
 const depthBitswap = 2 * source.DepthMin
 
+// refillShare is the share of a peer's open requests that must have room before more are sent. Thousands of small leaves
+// would otherwise be replaced one by one, and their frames cost the peer more than the leaves do.
+const refillShare = 64
+
 // Limits on stealing, which moves a request to a peer that would answer it sooner.
 const (
 	stealsMax = 4 // at a time for one peer
@@ -123,10 +127,15 @@ func (l *link) yields() bool { return !l.d.fetch.isRead() && l.r.feedsReader() }
 
 // hasRoom reports whether the peer can be asked for another leaf now.
 func (l *link) hasRoom() bool {
-	if !l.serves() || l.yields() || l.isPaused() || len(l.asks) >= frame.RequestedMax { // it would refuse more
+	if !l.serves() || l.yields() || l.isPaused() {
+		return false
+	}
+	further := l.batchSize() - 1                   // leaves that must fit after this one
+	if len(l.asks)+further >= frame.RequestedMax { // it would refuse more
 		return false
 	}
 	r, window, alone := l.r, l.r.src.Window, l.d.hasOnePeer()
+	asked, pending := r.asked+further, r.src.Pending+further*l.d.fetch.leafSize
 	switch {
 	case !alone: // with others to choose from, a peer has to earn its window
 		window.Size = min(window.Size, window.Measured())
@@ -138,13 +147,21 @@ func (l *link) hasRoom() bool {
 	window.Size = min(window.Size, r.grant.size) // window is a copy
 	switch {
 	case r.bitswap:
-		return r.asked < depthBitswap || r.src.Pending < window.Size
+		return asked < depthBitswap || pending < window.Size
 	case alone:
 		// Each connection needs a reply of its own, and the next ones must be requested by the time that it ends.
-		feedsConns := r.conns > 1 && r.src.Pending < min(r.grant.size, 2*r.conns*max(upload.Quantum, l.d.fetch.leafSize))
-		return feedsConns || window.Fits(r.asked, r.src.Pending)
+		feedsConns := r.conns > 1 && pending < min(r.grant.size, 2*r.conns*max(upload.Quantum, l.d.fetch.leafSize))
+		return feedsConns || window.Fits(asked, pending)
 	}
-	return r.asked < source.DepthMin || r.src.Pending < window.Size
+	return asked < source.DepthMin || pending < window.Size
+}
+
+// batchSize returns how many leaves are worth a Request. Any leaf may join one that has not been sent yet.
+func (l *link) batchSize() int {
+	if len(l.asking) > 0 {
+		return 1
+	}
+	return max(1, len(l.asks)/refillShare)
 }
 
 // hasOnePeer reports whether exactly one peer takes part in the DAG.

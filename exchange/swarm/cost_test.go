@@ -152,3 +152,29 @@ func TestRequestsFitThePeersQueue(t *testing.T) {
 		t.Errorf("up to %d leaves are requested, want %d", most, frame.RequestedMax)
 	}
 }
+
+// A frame for each small leaf would cost the sender more than the leaf does. The peer's queue bounds the requests for
+// the tiny leaves, and its allowance those for the others.
+func TestSmallLeavesAreRequestedInBatches(t *testing.T) {
+	const leaves, framesMax = 40_000, 40_000 / 20
+	for _, allowance := range []int{16 << 20, 256 << 10} {
+		b, sent := newBigDAG(t, -1, func(s *sim) swarm.Event { return swarm.Fetch{ID: 1, Root: s.root} })
+		channel := sent[0].(frame.Open).Channel
+		b.feed(says(frame.Allow{Size: allowance}, frame.Have{Channel: channel, Ranges: span(0, len(b.Leaves))}))
+		frames := 0
+		for i, l := range b.Leaves[:leaves] {
+			now := b.Now().Add(50*time.Millisecond + time.Duration(i)*10*time.Microsecond)
+			for _, e := range []swarm.Event{swarm.Leaf{Peer: "p", Channel: channel, Number: i, Block: l}, swarm.Sent{Peer: "p"}} {
+				for _, a := range b.m.Step(now, e) {
+					if s, ok := a.(swarm.Send); ok {
+						frames += len(s.Frames)
+					}
+				}
+			}
+		}
+		t.Logf("allowance %d: %d frames", allowance, frames)
+		if frames == 0 || frames > framesMax {
+			t.Errorf("allowance %d: %d frames for %d leaves, want up to %d", allowance, frames, leaves, framesMax)
+		}
+	}
+}
