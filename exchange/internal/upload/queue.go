@@ -88,7 +88,8 @@ func (q *Queue) release(leaf int) {
 	q.peer.queued -= int64(q.stock.Size(leaf))
 }
 
-// InFlight returns the matching leaves that have left the queue and are not acknowledged yet.
+// InFlight returns the matching leaves that have left the queue and are not acknowledged yet. It may include some that
+// were acknowledged out of order.
 func (q *Queue) InFlight(match func(leaf int) bool) (leaves []int) {
 	for _, r := range q.peer.replies {
 		for _, leaf := range r.unacked {

@@ -46,9 +46,9 @@ type Reply struct {
 	state      ReplyState
 	writeEnded bool // its memory is free again, which Arrived and Lost do not imply
 	begun      time.Time
-	size       int // bytes of leaves
-	stuck      int // the same, if it timed out unwritten
-	unacked    []int
+	size       int         // bytes of leaves
+	stuck      int         // the same, if it timed out unwritten
+	unacked    []int       // once the write has ended, updated only when the first of them is acknowledged
 	share      *flow.Reply // of the uplink; nil if it bypasses that
 	timeout    alarm.Alarm
 }
@@ -144,7 +144,7 @@ func (s *Scheduler) Acknowledge(q *Queue, has func(leaf int) bool, rtt time.Dura
 		if r.queue != q || len(r.unacked) == 0 {
 			continue
 		}
-		r.unacked = slices.DeleteFunc(r.unacked, has)
+		r.dropAcknowledged(has)
 		if len(r.unacked) == 0 {
 			q.peer.acked = true
 			s.becomeArrived(r, rtt)
@@ -152,6 +152,18 @@ func (s *Scheduler) Acknowledge(q *Queue, has func(leaf int) bool, rtt time.Dura
 	}
 	if s.isIdle() && s.now.Sub(s.rotatedAt) >= idleTime {
 		s.Rotate() // the unchoked peers want nothing
+	}
+}
+
+// dropAcknowledged updates r.unacked. After the write only the reply's completion matters, so it stops at the first leaf
+// that the peer lacks. A look at every leaf in flight would make each acknowledgement of a few small ones expensive.
+func (r *Reply) dropAcknowledged(has func(leaf int) bool) {
+	if !r.writeEnded {
+		r.unacked = slices.DeleteFunc(r.unacked, has)
+		return
+	}
+	for len(r.unacked) > 0 && has(r.unacked[0]) {
+		r.unacked = r.unacked[1:]
 	}
 }
 

@@ -93,6 +93,37 @@ func TestReplyStates(t *testing.T) {
 	}
 }
 
+// A receiver with a fast disk acknowledges a few small leaves at a time. That must not cost a look at all leaves in flight.
+func TestCostOfAcknowledgement(t *testing.T) {
+	const leaves = 4096
+	b := newBed(t, 0)
+	b.stock = upload.NewStock(leaves)
+	c := b.client()
+	c.Near = true
+	for i := range leaves {
+		b.stock.Put(i, 100)
+		c.queue.Add(i)
+	}
+	var replies []*upload.Reply
+	for c.queue.Len() > 0 {
+		r, _ := b.Begin(c.queue)
+		b.Written(r, nil, false)
+		replies = append(replies, r)
+	}
+	looks := 0
+	for got := 1; got <= leaves; got++ {
+		b.Acknowledge(c.queue, func(leaf int) bool { looks++; return leaf < got }, 0)
+	}
+	if looks > leaves*(len(replies)+2) {
+		t.Errorf("%d looks for %d leaves in %d replies", looks, leaves, len(replies))
+	}
+	for k, r := range replies {
+		if r.State() != upload.Arrived {
+			t.Errorf("reply %d has state %d", k, r.State())
+		}
+	}
+}
+
 // TestPeerStates follows a peer that arrives when all places are taken.
 func TestPeerStates(t *testing.T) {
 	b := newBed(t, 7)
