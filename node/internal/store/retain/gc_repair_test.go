@@ -1,8 +1,10 @@
 package retain
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -10,6 +12,7 @@ import (
 
 	"github.com/ipfs/go-cid"
 
+	"github.com/p2pnode/p2pnode/blockstore"
 	"github.com/p2pnode/p2pnode/blockstore/disk"
 	"github.com/p2pnode/p2pnode/blockstore/storetest"
 )
@@ -54,5 +57,35 @@ func TestGCRemovesBlocksThatARepairBringsBack(t *testing.T) {
 	}
 	if left := store.Stats().Blocks; left != 1 || res.Removed != len(garbage) {
 		t.Errorf("%d of %d blocks count as removed, and %d are left; want 1", res.Removed, len(garbage), left)
+	}
+}
+
+// damagedIndex is a store whose first listings fail.
+type damagedIndex struct {
+	blockstore.Store
+	failures int // still to come
+}
+
+func (s *damagedIndex) All(ctx context.Context) iter.Seq2[cid.Cid, error] {
+	if s.failures == 0 {
+		return s.Store.All(ctx)
+	}
+	s.failures--
+	return func(yield func(cid.Cid, error) bool) { yield(cid.Undef, disk.ErrIndex) }
+}
+
+func TestGCGivesUpOnAnIndexThatStaysDamaged(t *testing.T) {
+	ctx := t.Context()
+	store := &damagedIndex{Store: blockstore.NewMem()}
+	k := New(Options{Store: store})
+	if err := errors.Join(k.Register(ctx), store.Put(ctx, storetest.NewBlock(t, 1, 100))); err != nil {
+		t.Fatal(err)
+	}
+	store.failures = 2*passesMax - 1
+	if _, err := k.GCEach(ctx, false, func(cid.Cid) {}); !errors.Is(err, disk.ErrIndex) || store.failures != passesMax-1 {
+		t.Fatalf("gc returned %v with %d failures left, want ErrIndex after %d passes", err, store.failures, passesMax)
+	}
+	if res, err := k.GCEach(ctx, false, func(cid.Cid) {}); err != nil || res.Removed != 1 {
+		t.Errorf("gc whose last pass is undisturbed removed %d blocks, with the error %v; want 1", res.Removed, err)
 	}
 }
