@@ -21,6 +21,17 @@ func (l lab) inBrowsers(link, name, original string) {
 	l.eachBrowser(func(l lab, open func(lab, string) *browser) { b := open(l, link); b.press(); b.expect(name, original) })
 }
 
+// zipAddress returns the address of the zip that a link's page offers. It names the version,
+// without which the zip has the layout of release 0.3.0.
+func (l lab) zipAddress(link string) string {
+	page := l.sh(l.visitor, "curl -fsS %s", link)
+	query := regexp.MustCompile(`\?version=\w+`).FindString(page)
+	if query == "" {
+		l.Fatalf("the page names no version:\n%s", page)
+	}
+	return link + "zip/" + query
+}
+
 // unpack compares a folder with its archive, as three programs read it.
 func (l lab) unpack(folder string) {
 	for _, command := range []string{"unzip -q %s.zip -d out", "7zz x -oout %s.zip", "python3 -m zipfile -e %s.zip out"} {
@@ -37,10 +48,10 @@ func TestManyFiles(t *testing.T) {
 	for i := range 10_000 {
 		l.write(fmt.Sprintf("holiday/Tag %d/été 日本 %d", i%3, i), int64(i))
 	}
-	l.write("holiday/<b>"+strings.Repeat("long", 20)+".html", 3<<20)
+	l.write("holiday/&amp;"+strings.Repeat("long", 20)+".html", 3<<20) // a zip would rename < and >, which Windows refuses
 	link := l.share(l.sender, "--web --expires 7d holiday")
 	l.Logf("%d MB of memory before any download", must(daemon.Memory()).Peak/1e6)
-	l.sh(l.visitor, "curl -fsS -o holiday.zip %szip/", link)
+	l.sh(l.visitor, "curl -fsS -o holiday.zip %s", l.zipAddress(link))
 	l.unpack("holiday")
 	l.inBrowsers(link, "holiday.zip", "holiday.zip")
 	l.atMost("MB of memory", float64(must(daemon.Memory()).Peak)/1e6, 200)
@@ -79,7 +90,7 @@ func TestLargeFile(t *testing.T) {
 	}
 	resume(file+"f/", "file")
 	l.sh(l.visitor, "cmp file large/été.bin; rm file")
-	resume(folder+"zip/", "large.zip")
+	resume(l.zipAddress(folder), "large.zip")
 	l.unpack("large")
 	l.atMost("MB of memory", float64(max(peak, must(daemon.Memory()).Peak))/1e6, 200)
 }
@@ -136,7 +147,7 @@ func TestHost(t *testing.T) {
 			l.write(fmt.Sprint("album/", i), int64(i*i*i/10))
 		}
 		link, before := l.share(l.home, via+" --preserve-mtime album"), l.home.Traffic().BytesOut
-		l.sh(l.visitor, "seq 10 | xargs -P10 -I{} curl -fsS -o {}.zip %szip/; seq 10 | xargs -I{} cmp 1.zip {}.zip; mv 1.zip album.zip", link)
+		l.sh(l.visitor, "seq 10 | xargs -P10 -I{} curl -fsS -o {}.zip %s; seq 10 | xargs -I{} cmp 1.zip {}.zip; mv 1.zip album.zip", l.zipAddress(link))
 		l.atMost("copies that the sender uploads", float64(l.home.Traffic().BytesOut-before)/float64(l.size("album.zip")), 1.1)
 		l.unpack("album")
 	})
