@@ -116,7 +116,7 @@ func (m machine) command(t *testing.T, script string) *exec.Cmd {
 		}
 	}
 	cmd.Env = append(cmd.Env, "GOBIN="+m.bin, "PATH="+m.bin+":"+os.Getenv("PATH"), "no_proxy=127.0.0.1",
-		"P2PNODE_REPO="+m.repo, "P2PNODE_LISTEN=/ip4/127.0.0.1/tcp/0", "P2PNODE_NO_MDNS=true", "P2PNODE_GATEWAY=127.0.0.1:0")
+		"P2PNODE_REPO="+m.repo, "P2PNODE_LISTEN=/ip4/127.0.0.1/tcp/0", "P2PNODE_MDNS=false", "P2PNODE_GATEWAY=127.0.0.1:0")
 	cmd.Dir = m.folder
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGINT) }
