@@ -9,10 +9,10 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
-	"github.com/libp2p/go-libp2p/p2p/net/swarm"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/p2pnode/p2pnode/internal/base/notify"
+	"github.com/p2pnode/p2pnode/internal/net/redial"
 )
 
 const (
@@ -167,9 +167,7 @@ func (d *DHT) dial(ctx context.Context, peers []peer.AddrInfo, enough int) int {
 		tasks.Go(func() error {
 			// The caller has its own backoff. libp2p's on top of it would keep the node disconnected for minutes
 			// after an outage.
-			if s, ok := d.host.Network().(*swarm.Swarm); ok {
-				s.Backoff().Clear(p.ID)
-			}
+			redial.ClearBackoff(d.host, p.ID)
 			ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 			defer cancel()
 			if err := d.host.Connect(ctx, p); err != nil {

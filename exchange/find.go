@@ -10,7 +10,6 @@ import (
 	"github.com/ipfs/go-cid"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
-	libp2pswarm "github.com/libp2p/go-libp2p/p2p/net/swarm"
 
 	"github.com/p2pnode/p2pnode/exchange/swap"
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
@@ -128,9 +127,7 @@ func (x *Exchange) dialKnown(ctx context.Context, p peer.ID) error {
 	}
 	if retry && backoff.Sleep(ctx, dialAgainDelay) {
 		first := err
-		if s, ok := x.host.Network().(*libp2pswarm.Swarm); ok {
-			s.Backoff().Clear(p) // a forced dial would skip it too, but use no relay
-		}
+		redial.ClearBackoff(x.host, p)
 		if err = x.connect(ctx, p); err != nil {
 			err = errors.Join(first, err) // either may name the cause
 		}

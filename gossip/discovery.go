@@ -15,12 +15,12 @@ import (
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
-	"github.com/libp2p/go-libp2p/p2p/net/swarm"
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
 
 	"github.com/p2pnode/p2pnode/gossip/internal/discovery"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
+	"github.com/p2pnode/p2pnode/internal/net/redial"
 )
 
 const (
@@ -173,10 +173,7 @@ func (m *discoverer) beginDials(ctx context.Context, start func(func())) {
 
 // dial connects to a peer, and reports whether that succeeded.
 func (m *discoverer) dial(ctx context.Context, p peer.ID) bool {
-	// libp2p's own backoff would come on top of ours. A forced dial skips it too, but uses no relay.
-	if s, ok := m.host.Network().(*swarm.Swarm); ok {
-		s.Backoff().Clear(p)
-	}
+	redial.ClearBackoff(m.host, p) // libp2p's own backoff would come on top of ours
 	ctx, cancel := context.WithTimeout(ctx, dialTime)
 	defer cancel()
 	err := m.host.Connect(ctx, peer.AddrInfo{ID: p})

@@ -11,7 +11,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/protocol"
 	ma "github.com/multiformats/go-multiaddr"
 
-	"github.com/p2pnode/p2pnode/node/internal/host/p2phost"
+	"github.com/p2pnode/p2pnode/internal/net/redial"
 )
 
 // Identity is a peer's description of itself. The lists are sorted.
@@ -68,7 +68,7 @@ func (n *Node) reachPeer(ctx context.Context, p peer.ID) error {
 	if err != nil {
 		return err
 	}
-	return p2phost.Connect(ctx, n.host, found)
+	return redial.Connect(ctx, n.host, found)
 }
 
 func sortedAddrs(addrs []ma.Multiaddr) (list []string) {

@@ -1,40 +1,14 @@
 package node_test
 
 import (
-	"io"
-	"net"
 	"testing"
 
 	"github.com/ipfs/go-cid"
 	ma "github.com/multiformats/go-multiaddr"
-	manet "github.com/multiformats/go-multiaddr/net"
 
 	"github.com/p2pnode/p2pnode/internal/adapter"
 	"github.com/p2pnode/p2pnode/node"
 )
-
-// flakyWay forwards TCP to an address, but resets the first connection, as a collision of two dials does.
-func flakyWay(t *testing.T, to ma.Multiaddr) ma.Multiaddr {
-	l := ok(net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)}))
-	t.Cleanup(func() { l.Close() })
-	go func() {
-		if first, err := l.AcceptTCP(); err == nil {
-			_ = first.SetLinger(0)
-			first.Close()
-		}
-		in, err := l.Accept()
-		if err != nil {
-			return
-		}
-		defer in.Close()
-		if out, err := manet.Dial(to); err == nil {
-			defer out.Close()
-			go io.Copy(out, in)
-			io.Copy(in, out)
-		}
-	}()
-	return ok(manet.FromNetAddr(l.Addr()))
-}
 
 func TestNewestOutlastsAResetConnection(t *testing.T) {
 	t.Parallel()

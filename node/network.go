@@ -201,12 +201,12 @@ func (n *Node) runNetwork(o Options) {
 	}
 }
 
-// greet connects to a peer that was found nearby.
+// greet connects to a peer that mDNS has found. That peer often dials this node at the same moment.
 func (n *Node) greet(ctx context.Context, ai peer.AddrInfo) {
 	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
 	defer cancel()
 	n.border.Admit(ai.ID)
-	if err := n.host.Connect(ctx, ai); err != nil {
+	if err := redial.Connect(ctx, n.host, ai); err != nil {
 		n.log.Debug("cannot connect to a local peer", "peer", ai.ID, "err", err)
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/p2pnode/p2pnode/gossip"
 	"github.com/p2pnode/p2pnode/internal/net/dialerr"
 	"github.com/p2pnode/p2pnode/internal/net/handshake"
+	"github.com/p2pnode/p2pnode/internal/net/redial"
 	"github.com/p2pnode/p2pnode/node/internal/host/multipath"
 	"github.com/p2pnode/p2pnode/node/internal/host/nat"
 	"github.com/p2pnode/p2pnode/node/internal/host/p2phost"
@@ -71,7 +72,7 @@ func (n *Node) Connect(ctx context.Context, addr string) error {
 		if n.scores.Banned(ai.ID) {
 			return fmt.Errorf("connect to %s: %w", addr, ErrBanned)
 		}
-		err = p2phost.Connect(ctx, n.host, ai)
+		err = redial.Connect(ctx, n.host, ai)
 		if handshake.IsClock(err) {
 			return fmt.Errorf("connect to %s: the clock of this machine is behind the peer's; correct it (it shows %s): %w",
 				addr, time.Now().UTC().Format(time.DateTime), err)

@@ -11,7 +11,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
-	"github.com/p2pnode/p2pnode/node/internal/host/p2phost"
+	"github.com/p2pnode/p2pnode/internal/net/redial"
 )
 
 // DocShareOptions are the terms of a document's ticket. The zero value grants read access.
@@ -138,7 +138,7 @@ func (n *Node) checkDocNetwork(ctx context.Context, t replica.Ticket) error {
 	}
 	dialing, cancel := context.WithTimeout(ctx, foreignDialTime)
 	defer cancel()
-	if p2phost.Connect(dialing, n.host, t.Peer) == nil || (t.Secret == nil && len(t.Others) > 0) { // any of those will do
+	if redial.Connect(dialing, n.host, t.Peer) == nil || (t.Secret == nil && len(t.Others) > 0) { // any of those will do
 		return nil
 	}
 	return cmp.Or(ctx.Err(), err)

@@ -15,6 +15,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
+	"github.com/p2pnode/p2pnode/internal/net/redial"
 )
 
 // supplierDialTime is how long a member other than the ticket's issuer gets to accept a connection.
@@ -112,7 +113,7 @@ func (r *Replica) withPeer(ctx context.Context, p peer.AddrInfo, request func() 
 func (r *Replica) dial(ctx context.Context, p peer.AddrInfo) error {
 	ctx, cancel := context.WithTimeout(ctx, supplierDialTime)
 	defer cancel()
-	return r.o.Host.Connect(ctx, p)
+	return redial.Connect(ctx, r.o.Host, p)
 }
 
 // checkHeads refuses a base that was made on an older membership than the issuer's. A complete history proves itself.

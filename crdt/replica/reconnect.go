@@ -23,7 +23,7 @@ var errGaveUp = fmt.Errorf("the rest of the document is %w", block.ErrNotFound)
 // connect connects to a ticket's issuer. A resumed Join waits for an issuer that is away.
 func (d *Doc) connect(ctx context.Context, issuer peer.AddrInfo) error {
 	h, patience, began := d.replica.o.Host, redial.PatienceOf(ctx), time.Now()
-	err := h.Connect(ctx, issuer)
+	err := redial.Connect(ctx, h, issuer)
 	if err == nil {
 		err = redial.Direct(ctx, h, issuer.ID)
 	}

@@ -14,7 +14,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
-	"github.com/libp2p/go-libp2p/p2p/net/swarm"
 	ma "github.com/multiformats/go-multiaddr"
 	"github.com/multiformats/go-multistream"
 
@@ -30,7 +29,7 @@ const (
 	dialTime = 5 * time.Second
 	// punchTime is how long a limited connection is left for hole punching. Only a new one starts another punch.
 	punchTime = 10 * time.Second
-	// relaysMax is how many relays of one peer are probed: the peer chooses its addresses.
+	// relaysMax is how many relays of one peer are probed or redialled: the peer chooses its addresses.
 	relaysMax = 4
 )
 
@@ -46,13 +45,9 @@ func Dial(ctx context.Context, h host.Host, p peer.AddrInfo) error {
 		return nil
 	}
 	DropUnpunched(h, p.ID)
-	for _, relay := range relaysOf(slices.Concat(p.Addrs, h.Peerstore().Addrs(p.ID))) {
-		clearBackoff(h, relay)
-	}
-	clearBackoff(h, p.ID)
 	dial, cancel := context.WithTimeout(ctx, dialTime)
 	defer cancel()
-	if err := h.Connect(network.WithAllowLimitedConn(dial, "redial"), p); err != nil || Connected(h, p.ID) {
+	if err := Now(network.WithAllowLimitedConn(dial, "redial"), h, p); err != nil || Connected(h, p.ID) {
 		return err
 	}
 	return dialerr.ErrNoHole
@@ -67,13 +62,6 @@ func DropUnpunched(h host.Host, p peer.ID) {
 	}
 }
 
-// clearBackoff lets the next dial try every address. A forced dial would do so too, but use no relay.
-func clearBackoff(h host.Host, p peer.ID) {
-	if s, ok := h.Network().(*swarm.Swarm); ok {
-		s.Backoff().Clear(p)
-	}
-}
-
 func relaysOf(addrs []ma.Multiaddr) (relays []peer.ID) {
 	for _, a := range addrs {
 		if id := maddr.RelayID(a); id != "" && len(relays) < relaysMax && !slices.Contains(relays, id) {
@@ -81,20 +69,6 @@ func relaysOf(addrs []ma.Multiaddr) (relays []peer.ID) {
 		}
 	}
 	return relays
-}
-
-// StaleRetryTime bounds the dial after a stale refusal: a pause, QUIC's head start of 2 s, and a handshake.
-const StaleRetryTime = 4 * time.Second
-
-// MayBeStale reports whether a dial's error is a refusal by a recently connected peer. The dial may then
-// have joined one that was refused during an outage and still waited for other addresses: libp2p tries
-// no address twice while a dial runs.
-func MayBeStale(h host.Host, p peer.ID, err error) bool {
-	if dialerr.Of(err) != dialerr.Refused {
-		return false
-	}
-	protocols, _ := h.Peerstore().GetProtocols(p) // known for a minute or two after a connection; none on an error
-	return len(protocols) > 0
 }
 
 // Unsupported reports whether a stream has failed because the peer lacks its protocol, so a retry is pointless.

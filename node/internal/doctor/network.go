@@ -13,6 +13,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/p2pnode/p2pnode/internal/net/dialerr"
+	"github.com/p2pnode/p2pnode/internal/net/redial"
 	"github.com/p2pnode/p2pnode/node/internal/host/p2phost"
 	"github.com/p2pnode/p2pnode/node/internal/host/peerscore"
 	"github.com/p2pnode/p2pnode/node/internal/store/retain"
@@ -157,7 +158,7 @@ func (d *Doctor) checkPeers(ctx context.Context) Finding {
 	var dials sync.WaitGroup
 	for i, ai := range joins {
 		dials.Go(func() {
-			if err := p2phost.Dial(ctx, d.Host, ai); err != nil {
+			if err := redial.Now(ctx, d.Host, ai); err != nil {
 				why[i] = d.causeOf(ai.ID, err)
 			}
 		})

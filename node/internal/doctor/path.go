@@ -10,8 +10,8 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/p2pnode/p2pnode/internal/base/notify"
+	"github.com/p2pnode/p2pnode/internal/net/redial"
 	"github.com/p2pnode/p2pnode/node/internal/host/nat"
-	"github.com/p2pnode/p2pnode/node/internal/host/p2phost"
 )
 
 // punchTime is how long two peers that have met through a relay get to punch a hole.
@@ -59,7 +59,7 @@ func (d *Doctor) meet(ctx context.Context, ai peer.AddrInfo) (network.Conn, erro
 	if c := d.Paths.Best(ai.ID); c != nil {
 		return c, nil
 	}
-	if err := p2phost.Dial(ctx, d.Host, ai); err != nil {
+	if err := redial.Now(ctx, d.Host, ai); err != nil {
 		return nil, err
 	}
 	c := d.Paths.Best(ai.ID)

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/p2pnode/p2pnode/internal/base/notify"
+	"github.com/p2pnode/p2pnode/internal/net/redial"
 	"github.com/p2pnode/p2pnode/node/internal/access/labels"
 )
 
@@ -59,7 +60,7 @@ func (h *Holders) stillValid(ctx context.Context, t *heldTicket) bool {
 func (h *Holders) reinstated(ctx context.Context, t *heldTicket) bool {
 	ctx, cancel := context.WithTimeout(ctx, reinstateTime)
 	defer cancel()
-	return h.net.Host.Connect(ctx, t.Peer) == nil && h.prove(ctx, t.Peer.ID, t) == nil
+	return redial.Connect(ctx, h.net.Host, t.Peer) == nil && h.prove(ctx, t.Peer.ID, t) == nil
 }
 
 // announceWithdrawal notifies the peers that have proven a ticket of this node. It is called with mu held.

@@ -12,7 +12,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
-	"github.com/libp2p/go-libp2p/p2p/net/swarm"
 	pb "github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/pb"
 	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/proto"
 	"github.com/libp2p/go-msgio/pbio"
@@ -21,6 +20,7 @@ import (
 	"github.com/multiformats/go-multistream"
 
 	"github.com/p2pnode/p2pnode/internal/net/maddr"
+	"github.com/p2pnode/p2pnode/internal/net/redial"
 )
 
 // Reasons for the lack of a relay reservation.
@@ -86,9 +86,7 @@ func (r *Relays) Via(ctx context.Context, at peer.AddrInfo) (err error) {
 func reserve(ctx context.Context, h host.Host, e relay) (grant, error) {
 	ctx, cancel := context.WithTimeout(ctx, reserveTime)
 	defer cancel()
-	if s, ok := h.Network().(*swarm.Swarm); ok {
-		s.Backoff().Clear(e.ID)
-	}
+	redial.ClearBackoff(h, e.ID)
 	if err := h.Connect(network.WithForceDirectDial(ctx, "relay reservation"), e.AddrInfo); err != nil {
 		return grant{}, err
 	}

@@ -21,8 +21,8 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/p2pnode/p2pnode/internal/net/maddr"
+	"github.com/p2pnode/p2pnode/internal/net/redial"
 	"github.com/p2pnode/p2pnode/node/internal/host/nat"
-	"github.com/p2pnode/p2pnode/node/internal/host/p2phost"
 )
 
 // uses fails the test unless a host's state and addresses name exactly these relays.
@@ -48,7 +48,7 @@ func (m *machine) reaches(to, by *machine) bool {
 	ctx, cancel := context.WithTimeout(network.WithAllowLimitedConn(m.in.t.Context(), "test"), time.Second)
 	defer cancel()
 	circuit := by.Addrs()[0].Encapsulate(ma.StringCast("/p2p/" + by.ID().String() + "/p2p-circuit"))
-	return p2phost.Dial(ctx, m.Host, peer.AddrInfo{ID: to.ID(), Addrs: []ma.Multiaddr{circuit}}) == nil
+	return redial.Now(ctx, m.Host, peer.AddrInfo{ID: to.ID(), Addrs: []ma.Multiaddr{circuit}}) == nil
 }
 
 func TestRelayRestarts(t *testing.T) {

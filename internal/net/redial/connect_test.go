@@ -1,4 +1,4 @@
-package p2phost_test
+package redial_test
 
 import (
 	"context"
@@ -16,7 +16,7 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/net/swarm"
 	ma "github.com/multiformats/go-multiaddr"
 
-	"github.com/p2pnode/p2pnode/node/internal/host/p2phost"
+	"github.com/p2pnode/p2pnode/internal/net/redial"
 )
 
 // slowFailure is a host whose first dial fails after 4 s. Later ones succeed, or hang if the peer is gone.
@@ -46,6 +46,8 @@ type protocolBook struct {
 	met bool
 }
 
+func (protocolBook) Addrs(peer.ID) []ma.Multiaddr { return nil }
+
 func (b protocolBook) GetProtocols(peer.ID) ([]protocol.ID, error) {
 	if b.met {
 		return []protocol.ID{"/ipfs/id/1.0.0"}, nil
@@ -74,7 +76,7 @@ func TestConnectAfterAStaleRefusal(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			began := time.Now()
-			err := p2phost.Connect(t.Context(), &c.host, peer.AddrInfo{ID: "peer"})
+			err := redial.Connect(t.Context(), &c.host, peer.AddrInfo{ID: "peer"})
 			if (err == nil) != c.ok || c.host.dials != c.dials || time.Since(began) > 8*time.Second {
 				t.Errorf("%s: %v, after %d dials and %v", c.name, err, c.host.dials, time.Since(began))
 			}
