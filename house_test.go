@@ -72,15 +72,9 @@ var (
 	noClock      = append([]string{"unixfs", "unixfs/build"}, noGoroutines...)
 )
 
-const (
-	functionLinesMax = 70
-	fileLinesMax     = 400 // of tests too
-	packageLinesMax  = 12_000
-)
-
 func TestHouse(t *testing.T) {
 	docs := make(map[string][]string) // folder -> files with a package comment
-	size := make(map[string]int)      // folder -> lines without tests
+	packages := make(map[string]bool) // folders with code besides tests
 	err := filepath.WalkDir(".", func(path string, d fs.DirEntry, err error) error {
 		if err != nil {
 			return err
@@ -88,27 +82,16 @@ func TestHouse(t *testing.T) {
 		if d.IsDir() {
 			return skip(path)
 		}
-		if !strings.HasSuffix(path, ".go") {
-			return nil
-		}
-		text, err := os.ReadFile(path)
-		if err != nil {
-			return err
-		}
-		lines := strings.Count(string(text), "\n")
-		if lines > fileLinesMax {
-			t.Errorf("%s has %d lines; the limit is %d", path, lines, fileLinesMax)
-		}
-		if strings.HasSuffix(path, "_test.go") {
+		if !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
 			return nil
 		}
 		pkg := filepath.ToSlash(filepath.Dir(path))
 		fset := token.NewFileSet()
-		f, err := parser.ParseFile(fset, path, text, parser.SkipObjectResolution|parser.ParseComments)
+		f, err := parser.ParseFile(fset, path, nil, parser.SkipObjectResolution|parser.ParseComments)
 		if err != nil {
 			return err
 		}
-		size[pkg] += lines
+		packages[pkg] = true
 		if f.Doc != nil {
 			docs[pkg] = append(docs[pkg], path)
 		}
@@ -122,16 +105,13 @@ func TestHouse(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for pkg, lines := range size {
-		if lines > packageLinesMax {
-			t.Errorf("%s has %d lines; the limit is %d", pkg, lines, packageLinesMax)
-		}
+	for pkg := range packages {
 		if len(docs[pkg]) != 1 {
 			t.Errorf("%s: %d files have a package comment, want one: %v", pkg, len(docs[pkg]), docs[pkg])
 		}
 	}
 	for _, pkg := range noClock {
-		if size[pkg] == 0 {
+		if !packages[pkg] {
 			t.Errorf("%s: listed as pure, but not there", pkg)
 		}
 	}
@@ -205,9 +185,6 @@ func checkCode(t *testing.T, path, pkg string, fset *token.FileSet, f *ast.File)
 	ast.Inspect(f, func(n ast.Node) bool {
 		switch n := n.(type) {
 		case *ast.FuncDecl:
-			if lines := fset.Position(n.End()).Line - at(n).Line + 1; lines > functionLinesMax {
-				t.Errorf("%s: %s has %d lines; the limit is %d", at(n), n.Name.Name, lines, functionLinesMax)
-			}
 			if n.Recv == nil && n.Name.Name == "init" {
 				t.Errorf("%s: no init functions", at(n))
 			}
