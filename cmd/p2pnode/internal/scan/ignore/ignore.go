@@ -1,8 +1,10 @@
 // Package ignore matches paths against gitignore(5) patterns.
 //
 // It reads .gitignore and .git/info/exclude, but not git's index or configuration: a tracked file that matches is
-// excluded too, and their matching is always case-sensitive. Unlike git, it follows a .gitignore that is a symbolic link,
-// and accepts UTF-16.
+// excluded too. Unlike git, it follows a .gitignore that is a symbolic link, and accepts UTF-16.
+//
+// Git compares bytes. Here a pattern also excludes the names that look like a match, by the rule of package filename. A
+// "!" pattern includes only its exact matches, so that rule never adds a file to what git would include.
 //
 // The gitignore package of go-git (v5.19) would publish files that git excludes: it matches with filepath.Match,
 // which lacks [!a] and [[:digit:]], tries only the first match after "**", and skips unreadable pattern files.
@@ -16,9 +18,15 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
+
+	"github.com/p2pnode/p2pnode/internal/fsio/filename"
 )
 
-const gitName = ".git"
+const (
+	gitName       = ".git"
+	gitignoreName = ".gitignore"
+)
 
 // Options say what to leave out. The zero value leaves out nothing.
 type Options struct {
@@ -28,9 +36,27 @@ type Options struct {
 	Git bool
 	// Report is told of doubtful lines and of matches. Default: none.
 	Report *Report
+	// Selects says that the matches are wanted. A "!" pattern then keeps files back, and so takes look-alikes too.
+	Selects bool
+	// IgnoresCase reports whether a folder ignores letter case. Default: filename.IgnoresCase.
+	IgnoresCase func(dir string) bool
 
+	root     string    // absolute; "" unless Rooted
 	prefixes []string  // spellings of the root
 	standing *Standing // or nil
+}
+
+// IsEmpty reports whether o leaves out nothing.
+func (o Options) IsEmpty() bool {
+	hasStanding := o.standing != nil && len(o.standing.exclude) > 0
+	return !o.Git && len(o.Exclude) == 0 && !hasStanding
+}
+
+func (o Options) ignoresCase(dir string) bool {
+	if o.IgnoresCase != nil {
+		return o.IgnoresCase(dir)
+	}
+	return filename.IgnoresCase(dir)
 }
 
 // Check returns an error for the first malformed pattern.
@@ -44,6 +70,7 @@ func (o Options) Check() error {
 func (o Options) Rooted(path string) Options {
 	o.prefixes = []string{".", filepath.Clean(path), "./" + filepath.Clean(path)}
 	if abs, err := filepath.Abs(path); err == nil {
+		o.root = abs
 		o.prefixes = append(o.prefixes, abs)
 		if onWindows {
 			return o.rootedOnWindows(abs)
@@ -55,13 +82,29 @@ func (o Options) Rooted(path string) Options {
 // readings returns a pattern of Exclude, followed by its readings without a prefix.
 func (o Options) readings(typed string) []string {
 	whole := fold(unquoted(typed))
-	readings, body := []string{whole}, strings.TrimPrefix(whole, "!")
+	body, negated := strings.CutPrefix(whole, "!")
+	readings := []string{whole}
 	for _, prefix := range o.prefixes {
-		if rest, ok := strings.CutPrefix(body, strings.TrimSuffix(fold(prefix), "/")+"/"); ok && rest != "" {
+		prefix = strings.TrimSuffix(fold(prefix), "/") + "/"
+		names := strings.SplitAfterN(body, "/", strings.Count(prefix, "/")+1)
+		rest := names[len(names)-1]
+		head := strings.TrimSuffix(body, rest)
+
+		takesLookalikes := !negated || o.Selects
+		isRoot := head == prefix || (takesLookalikes && o.looksLikeRoot(head, prefix))
+		if isRoot && rest != "" {
 			readings = append(readings, strings.TrimSuffix(whole, body)+"/"+rest)
 		}
 	}
 	return withPlainBrackets(readings)
+}
+
+// looksLikeRoot compares the beginning of a pattern with a spelling of the root.
+func (o Options) looksLikeRoot(head, root string) bool {
+	if filename.Key(head) == filename.Key(root) {
+		return true
+	}
+	return filename.Fold(head) == filename.Fold(root) && o.ignoresCase(filepath.Dir(o.root))
 }
 
 // Readings returns patterns that mean the same as Exclude, however the root is typed and wherever it moves.
@@ -106,43 +149,37 @@ type list struct {
 	patterns []pattern
 }
 
-// decide reports whether a pattern matches, and whether the last one that does excludes the path.
-func (l list) decide(names []string, dir bool) (excluded, matched bool) {
-	for i := len(l.patterns) - 1; i >= 0; i-- {
-		if p := &l.patterns[i]; p.matches(names[l.depth:], dir) {
-			return !p.negated, true
-		}
-	}
-	return false, false
-}
-
 // Rules are the patterns in force in one folder. The zero value leaves out nothing.
 type Rules struct {
-	git     bool
+	o       Options
+	root    string // without links; only with Options.Git
 	dir     string
-	names   []string // the path of dir, from the top of the repository or else from the root
-	report  *Report
+	names   []name // the path of dir, from the top of the repository or else from the root
 	exclude list
-	files   []list // in rising precedence
+	git     pattern // matches gitName
+	files   []list  // in rising precedence
 
-	standing *Standing // or nil
-	root     string    // without links; only with git
+	// ignoresCase reports whether dir or a folder on its path does. It asks each disk once, and only if that matters.
+	ignoresCase func() bool
 }
 
 // Open returns the rules for the entries of the folder root. Within a repository, the
 // files of its parents apply too. The root itself is never excluded.
 func Open(root string, o Options) (r Rules, err error) {
-	r = Rules{git: o.Git, dir: root, report: o.Report, standing: o.standing}
+	top := root
+	r = Rules{o: o, dir: top, ignoresCase: sync.OnceValue(func() bool { return o.ignoresCase(top) })}
 	if o.Git {
 		if root, err = realPath(root); err != nil {
 			return r, err
 		}
+		r.git, _ = compile(gitName) // it is valid
 		var below []string
 		r.root = root
 		r.dir, below = repositoryOf(root)
 		for len(below) < o.standing.height() && r.dir != filepath.Dir(r.dir) { // the repository has lost its .git
 			r.dir, below = filepath.Dir(r.dir), slices.Insert(below, 0, filepath.Base(r.dir))
 		}
+		top = r.dir
 		if r, err = r.load(); err != nil {
 			return r, err
 		}
@@ -183,8 +220,13 @@ func repositoryOf(dir string) (top string, below []string) {
 
 // Enter returns the rules for the entries of the subfolder name.
 func (r Rules) Enter(name string) (Rules, error) {
-	r.dir, r.names = filepath.Join(r.dir, name), append(slices.Clip(r.names), name)
-	if !r.git {
+	r.dir = filepath.Join(r.dir, name)
+	r.names = r.pathTo(name)
+	if above, o, dir := r.ignoresCase, r.o, r.dir; above != nil {
+		r.ignoresCase = sync.OnceValue(func() bool { return above() || o.ignoresCase(dir) })
+	}
+
+	if !r.o.Git {
 		return r, nil
 	}
 	return r.load()
@@ -201,18 +243,18 @@ func (r Rules) load() (Rules, error) {
 	if err != nil {
 		return r, err
 	}
-	return r.loadFile(".gitignore", filepath.Join(r.dir, ".gitignore"))
+	return r.loadFile(gitignoreName, filepath.Join(r.dir, gitignoreName))
 }
 
 // loadFile adds the file that r's folder knows by a name.
 func (r Rules) loadFile(name, file string) (Rules, error) {
-	lines, err := readLines(file, r.report)
+	lines, err := readLines(file, r.o.Report)
 	if err != nil {
 		return r, err
 	}
-	if r.standing != nil {
+	if r.o.standing != nil {
 		at, _ := filepath.Rel(r.root, filepath.Join(r.dir, name)) // both are absolute
-		lines = r.standing.merge(filepath.ToSlash(at), lines, r.report)
+		lines = r.o.standing.merge(filepath.ToSlash(at), lines, r.o.Report)
 	}
 	if len(lines) > 0 {
 		r.files = append(slices.Clip(r.files), list{len(r.names), compileValid(lines)})
@@ -220,18 +262,59 @@ func (r Rules) loadFile(name, file string) (Rules, error) {
 	return r, nil
 }
 
+func (r Rules) pathTo(entry string) []name { return append(slices.Clip(r.names), spell(entry)) }
+
 // Excludes reports whether the entry name is left out, with all that is below it. A symbolic link is no dir.
-func (r Rules) Excludes(name string, dir bool) bool {
-	names := append(slices.Clip(r.names), name)
-	if excluded, matched := r.exclude.decide(names, dir); matched {
-		r.report.match(r.exclude, names, dir)
+func (r Rules) Excludes(name string, dir bool) bool { return r.excludes(name, dir, alike) }
+
+// ExcludesExactly is Excludes for patterns that are compared byte by byte, as by git. It reads no disk.
+func (r Rules) ExcludesExactly(name string, dir bool) bool { return r.excludes(name, dir, exact) }
+
+// DependOn reports whether a change of the entry name may change the rules.
+func (r Rules) DependOn(name string) bool {
+	folded := filename.Fold(name)
+	return r.o.Git && (folded == gitName || folded == gitignoreName)
+}
+
+// A comparison says which names a pattern matches.
+type comparison int
+
+const (
+	exact comparison = iota
+	alike            // as people see them
+)
+
+// excludes lets the last match decide.
+func (r Rules) excludes(entry string, dir bool, how comparison) bool {
+	if r.o.IsEmpty() {
+		return false
+	}
+	path := r.pathTo(entry)
+	matches := func(p *pattern, depth int) bool {
+		widens := p.negated && !r.o.Selects
+		if how == exact || widens {
+			return p.matchesExactly(path[depth:], dir)
+		}
+		return p.matchesAlike(path[depth:], dir, r.ignoresCase)
+	}
+	decide := func(l list) (excluded, matched bool) {
+		for i := len(l.patterns) - 1; i >= 0; i-- {
+			if p := &l.patterns[i]; matches(p, l.depth) {
+				return !p.negated, true
+			}
+		}
+		return false, false
+	}
+
+	if excluded, matched := decide(r.exclude); matched {
+		r.o.Report.match(r.exclude.patterns, func(p *pattern) bool { return matches(p, r.exclude.depth) })
 		return excluded
 	}
-	if r.git && name == gitName {
+	if r.o.Git && matches(&r.git, len(r.names)) {
 		return true
 	}
 	for _, l := range slices.Backward(r.files) {
-		if excluded, matched := l.decide(names, dir); matched {
+		if excluded, matched := decide(l); matched {
 			return excluded
 		}
 	}

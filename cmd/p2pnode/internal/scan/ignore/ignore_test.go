@@ -27,7 +27,12 @@ func write(t *testing.T, dir string, files map[string]string) {
 }
 
 // included lists the files below root that o does not exclude.
-func included(t *testing.T, root string, o Options) (files []string) {
+func included(t *testing.T, root string, o Options) []string {
+	t.Helper()
+	return includedBy(t, root, o, Rules.Excludes)
+}
+
+func includedBy(t *testing.T, root string, o Options, excludes func(Rules, string, bool) bool) (files []string) {
 	t.Helper()
 	var walk func(rel string, r Rules, err error)
 	walk = func(rel string, r Rules, err error) {
@@ -37,7 +42,7 @@ func included(t *testing.T, root string, o Options) (files []string) {
 		}
 		for _, e := range entries {
 			switch {
-			case r.Excludes(e.Name(), e.IsDir()):
+			case excludes(r, e.Name(), e.IsDir()):
 			case e.IsDir():
 				inside, err := r.Enter(e.Name())
 				walk(path.Join(rel, e.Name()), inside, err)
@@ -160,7 +165,14 @@ func TestAgreesWithGit(t *testing.T) {
 	write(t, dir, files)
 	for _, root := range []string{dir, dir + "/t1", dir + "/t2"} {
 		want := strings.FieldsFunc(git(root, "ls-files", "-z", "--others", "--exclude-standard"), func(r rune) bool { return r == 0 })
-		got := included(t, root, Options{Git: true})
+		got := includedBy(t, root, Options{Git: true}, Rules.ExcludesExactly)
+		alike := included(t, root, Options{Git: true})
+		for _, name := range slices.Concat(alike, want) {
+			mayBeKeptBack := strings.Contains(name, "é") // "?" matches its two bytes as one character
+			if !slices.Contains(want, name) || (!slices.Contains(alike, name) && !mayBeKeptBack) {
+				t.Fatalf("%q in %s: the rule for look-alikes differs from git", name, root)
+			}
+		}
 		for _, name := range slices.Concat(got, want) {
 			if slices.Contains(got, name) != slices.Contains(want, name) {
 				for at := path.Dir(name); at != "."; at = path.Dir(at) {
@@ -172,12 +184,68 @@ func TestAgreesWithGit(t *testing.T) {
 	}
 }
 
+func spellAll(at string) (path []name) {
+	for text := range strings.SplitSeq(at, "/") {
+		path = append(path, spell(text))
+	}
+	return path
+}
+
+func TestLookalikes(t *testing.T) {
+	const composed, decomposed = "Vertr\u00e4ge", "Vertra\u0308ge"
+	for _, c := range []struct {
+		patterns, path string
+		ignoresCase    bool
+		want           bool
+	}{
+		{patterns: composed, path: decomposed + "/pay", want: true},
+		{patterns: "/" + decomposed + "/pay", path: composed + "/pay", want: true},
+		{patterns: "Vertr?ge", path: decomposed, want: true},
+		{patterns: "Vertr??ge", path: decomposed, want: true},
+		{patterns: "Vertr[\u00e4\u00f6]ge", path: decomposed, want: true},
+		{patterns: "Vertrage", path: decomposed},
+		{patterns: "*.key", path: "a.key\u200f", want: true},
+		{patterns: "\u202asecret/\u200e", path: "a/secret/b", want: true},
+		{patterns: "\u200f", path: "a"},
+		{patterns: "*.jpg", path: "A.JPG", want: false},
+		{patterns: "*.jpg", path: "A.JPG", ignoresCase: true, want: true},
+		{patterns: "/VERTR\u00c4GE/[A-Z]ay", path: decomposed + "/pay", ignoresCase: true, want: true},
+		{patterns: "Vertr* !" + composed, path: composed},
+		{patterns: "Vertr* !" + composed, path: decomposed, want: true},
+		{patterns: "*.log !keep.log", path: "Keep.log", ignoresCase: true, want: true},
+		{patterns: "*.log \u200f!a.log", path: "a.log", want: true},
+	} {
+		patterns := strings.Fields(c.patterns)
+		dir := t.TempDir()
+		write(t, dir, map[string]string{c.path: "", ".git/info/exclude": strings.Join(patterns, "\n")})
+		for _, o := range []Options{{Git: true}, {Exclude: patterns}} {
+			if onWindows && !o.Git {
+				continue // there it ignores case anyway
+			}
+			o.IgnoresCase = func(string) bool { return c.ignoresCase }
+			if got := !slices.Contains(included(t, dir, o), c.path); got != c.want {
+				t.Errorf("%+q exclude %+q: %v (from a file: %v)", patterns, c.path, got, o.Git)
+			}
+		}
+	}
+}
+
+func TestTheRootMayBeSpelledOtherwise(t *testing.T) {
+	t.Chdir(t.TempDir())
+	const root = "Bu\u0308ro"
+	write(t, root, map[string]string{"a": "", "pay": "", "x.log": ""})
+	o := Options{Exclude: []string{"./B\u00fcro/pay", "*.log", "!B\u00fcro/x.log"}}
+	if got := included(t, root, o.Rooted(root)); !slices.Equal(got, []string{"a"}) {
+		t.Errorf("included %q", got)
+	}
+}
+
 // A name with its special characters escaped matches itself, and no pattern panics.
 func FuzzPattern(f *testing.F) {
 	f.Add("a/**/[!b-]*[[:digit:]]", "a/x/c1")
 	f.Fuzz(func(t *testing.T, text, name string) {
 		if p, err := compile(text); err == nil {
-			p.matches(strings.Split(name, "/"), true)
+			p.matchesAlike(spellAll(name), true, func() bool { return true })
 		}
 		if name == "" || strings.Contains(name, "/") {
 			return
@@ -186,7 +254,7 @@ func FuzzPattern(f *testing.F) {
 		for _, b := range []byte(name) {
 			escaped = append(escaped, '\\', b)
 		}
-		if p, err := compile(string(escaped)); err != nil || !p.matches([]string{name}, false) {
+		if p, err := compile(string(escaped)); err != nil || !p.matchesExactly(spellAll(name), false) {
 			t.Errorf("%q does not match itself: %v", name, err)
 		}
 	})

@@ -23,9 +23,9 @@ func (r *Report) warn(message string) {
 }
 
 // match records each pattern that matches a path, not only the one that decides.
-func (r *Report) match(l list, names []string, dir bool) {
-	for _, p := range l.patterns {
-		if r != nil && p.matches(names[l.depth:], dir) {
+func (r *Report) match(patterns []pattern, matches func(*pattern) bool) {
+	for i := range patterns {
+		if p := &patterns[i]; r != nil && matches(p) {
 			r.matched.LoadOrStore(p.typed, nil)
 		}
 	}

@@ -162,6 +162,8 @@ func leadsThrough(line string, names []string) bool {
 	parts := strings.Split(strings.Trim(line, "/"), "/")
 	folders := slices.DeleteFunc(parts[:len(parts)-1], func(part string) bool { return part == "**" })
 	return slices.ContainsFunc(compileValid(folders), func(p pattern) bool {
-		return slices.ContainsFunc(names, func(name string) bool { return p.matches([]string{name}, true) })
+		return slices.ContainsFunc(names, func(folder string) bool {
+			return p.matchesAlike([]name{spell(folder)}, true, func() bool { return true })
+		})
 	})
 }
