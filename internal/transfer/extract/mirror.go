@@ -11,10 +11,12 @@ import (
 	"path"
 	"path/filepath"
 	"sync"
+	"time"
 
 	"github.com/gofrs/flock"
 	"github.com/ipfs/go-cid"
 
+	"github.com/p2pnode/p2pnode/internal/fsio/filename"
 	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
 	"github.com/p2pnode/p2pnode/internal/transfer/assemble"
 	"github.com/p2pnode/p2pnode/unixfs"
@@ -38,8 +40,10 @@ type MirrorOptions struct {
 	Symlinks bool
 	// State is a folder outside the mirror that takes the place of StateName; or "".
 	State string
-	// TrashMax limits the trash in bytes. Default: a tenth of its volume.
+	// TrashMax limits the trash in bytes. Default: its part of a tenth of the volume.
 	TrashMax int64
+	// TrashNotes is a folder through which mirrors share that tenth. Default: the mirror has all of it.
+	TrashNotes string
 	// Nested records the user's consent to a mirror inside a published folder; see Subscription.
 	Nested bool
 	// Moved accepts a State that has belonged to another path.
@@ -63,8 +67,9 @@ type Mirror struct {
 	lock   *flock.Flock
 	index  index
 
-	shelving  sync.Mutex // held by a call that may change the trash
-	trashRoom int64      // bytes that the trash may gain before it must be listed again
+	shelving    sync.Mutex // held by a call that may change the trash
+	trashSize   int64      // bytes, counted on from the last listing
+	trashListed time.Time
 }
 
 // index lists the entries that a mirror has written. It is a cache: without it, all is compared and nothing deleted.
@@ -211,7 +216,7 @@ func (m *Mirror) Apply(ctx context.Context, sequence uint64, open func(assemble.
 // isState reports whether a path in the tree names a mirror's own folder, also by an alias such as P2PNOD~1.
 func (m *Mirror) isState(treePath string, state fs.FileInfo) bool {
 	dir, name := path.Split(treePath)
-	if Fold(name) == StateName {
+	if filename.Fold(name) == StateName {
 		return true
 	}
 	if dir != "" || windowsRefuses(name) {

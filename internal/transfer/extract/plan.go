@@ -5,6 +5,7 @@ import (
 	"path"
 	"strings"
 
+	"github.com/p2pnode/p2pnode/internal/fsio/filename"
 	"github.com/p2pnode/p2pnode/internal/transfer/assemble"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
@@ -150,7 +151,7 @@ func (f *plannedFolder) assign(treePath string, t unixfs.Type, d view, notes *Re
 		f.first, f.taken, f.substitutes = make(map[string]string), make(map[string]bool), make(map[string]bool)
 	}
 	name := path.Base(treePath)
-	at, folded := path.Join(f.at, name), Fold(name)
+	at, folded := path.Join(f.at, name), filename.Fold(name)
 	switch first := f.first[folded]; {
 	case isUnfinished(name, t):
 		notes.Parts++
@@ -174,7 +175,7 @@ func (f *plannedFolder) assign(treePath string, t unixfs.Type, d view, notes *Re
 func (f *plannedFolder) substitute(treePath string, notes *Result) (string, error) {
 	for attempt := range attemptsMax {
 		name := Substitute(path.Base(treePath), attempt)
-		if folded := Fold(name); f.first[folded] == "" {
+		if folded := filename.Fold(name); f.first[folded] == "" {
 			f.first[folded], f.substitutes[folded] = name, true
 			notes.Renamed = append(notes.Renamed, Renamed{From: treePath, To: path.Join(f.at, name)})
 			return path.Join(f.at, name), nil

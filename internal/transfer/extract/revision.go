@@ -12,6 +12,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 	"github.com/ipfs/go-cid"
 
+	"github.com/p2pnode/p2pnode/internal/fsio/filename"
 	"github.com/p2pnode/p2pnode/internal/transfer/assemble"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
@@ -84,10 +85,10 @@ func (r *revision) isRespelled(at string) bool {
 	if r.folds == nil {
 		r.folds = make(map[string]bool)
 		for at := range r.index.Entries {
-			r.folds[Fold(at)] = true
+			r.folds[filename.Fold(at)] = true
 		}
 	}
-	return r.folds[Fold(at)]
+	return r.folds[filename.Fold(at)]
 }
 
 // narrow returns the wanted entries of a checked tree and the folders above them, and gives the held ones their type.

@@ -75,7 +75,7 @@ func (u *update) shelveSlot(at string, slot place, info fs.FileInfo) error {
 	if info.Mode().IsRegular() {
 		_ = slot.Chtimes(slot.name, dayOf(today), dayOf(today)) // else it ends among the kept files
 	}
-	m.trashRoom -= trashedSize(info)
+	m.trashSize += trashedSize(info)
 	_, err := m.put(slot, path.Join(trashName, today), at)
 	return err
 }

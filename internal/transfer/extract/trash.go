@@ -18,10 +18,6 @@ import (
 const (
 	// trashTime counts from the start of the day, so that a file stays for seven whole days.
 	trashTime = 8 * 24 * time.Hour
-	// trashShare is the ratio of a volume's size to the default limit of its trash.
-	trashShare = 10
-	// trashMaxUnknown is that limit in bytes on a volume that does not tell its size.
-	trashMaxUnknown = 1 << 30
 	// trashSlack is the ratio of the limit to the room that a trim leaves, so that few updates must list the trash.
 	trashSlack = 10
 )
@@ -40,12 +36,18 @@ func (m *Mirror) destroy(day, at string, notes *Result) {
 		return
 	}
 	defer c.close()
-	switch p, info, err := c.find(path.Join(trashName, day, at)); {
-	case err != nil:
-	case info.Mode().IsRegular() && !info.ModTime().Equal(dayOf(day)):
-		_ = m.keep(p, at, notes)
-	default:
-		_ = p.Remove(p.name)
+
+	p, info, err := c.find(path.Join(trashName, day, at))
+	if err != nil {
+		return
+	}
+	if info.Mode().IsRegular() && !info.ModTime().Equal(dayOf(day)) {
+		err = m.keep(p, at, notes)
+	} else {
+		err = p.Remove(p.name)
+	}
+	if err == nil && !info.IsDir() {
+		m.trashSize -= trashedSize(info)
 	}
 }
 
@@ -110,19 +112,21 @@ func (m *Mirror) discard(files []trashed, size int64, notes *Result) (discarded 
 
 // trim keeps the trash within its limit. A file that exceeds the limit alone goes first, and so displaces no other.
 func (m *Mirror) trim(notes *Result) {
-	if m.trashRoom > 0 {
+	defer m.noteTrash()
+	limit := m.trashLimit()
+	if time.Since(m.trashListed) < trashNotePeriod && m.trashSize <= limit {
 		return
 	}
-	_, volume := spaceAt(m.state)
-	limit := cmp.Or(m.o.TrashMax, volume/trashShare, trashMaxUnknown)
-	files, total := m.listTrash()
+
+	var files []trashed
+	files, m.trashSize = m.listTrash()
+	m.trashListed = time.Now()
 	large := slices.DeleteFunc(slices.Clone(files), func(f trashed) bool { return f.size <= limit })
-	total -= m.discard(large, total, notes)
-	if total > limit {
+	m.discard(large, m.trashSize, notes)
+	if m.trashSize > limit {
 		rest := slices.DeleteFunc(files, func(f trashed) bool { return f.size > limit })
-		total -= m.discard(rest, total-limit+limit/trashSlack, notes)
+		m.discard(rest, m.trashSize-limit+limit/trashSlack, notes)
 	}
-	m.trashRoom = limit - total
 }
 
 // MakeRoom destroys the oldest trash if Apply has failed for want of space, and reports whether that has freed some.

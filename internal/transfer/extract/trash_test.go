@@ -74,3 +74,33 @@ func TestANeighboursTrashGivesWayLast(t *testing.T) {
 		t.Errorf("the trashes have %q and %q", f.trashNames(), neighbour.trashNames())
 	}
 }
+
+func TestMirrorsShareTheDefaultLimit(t *testing.T) {
+	f, neighbour := newFollower(t), newFollower(t)
+	whole, notes := f.trashLimit(), t.TempDir()
+	f.Mirror.o.TrashNotes, neighbour.Mirror.o.TrashNotes = notes, notes
+	want := func(when string, limit int64) {
+		t.Helper()
+		if got := f.trashLimit(); got != limit {
+			t.Errorf("%s: the limit is %d of %d, want %d", when, got, whole, limit)
+		}
+	}
+
+	neighbour.fillTrash("a")
+	neighbour.trashListed = time.Time{}
+	neighbour.trim(new(Result))
+	_, size := neighbour.listTrash()
+	want("beside a small trash", whole-size)
+
+	neighbour.trashSize = whole
+	neighbour.noteTrash()
+	want("beside a full trash", whole/2)
+
+	ok(0, os.Chtimes(neighbour.trashNote(), time.Time{}, time.Now().Add(-trashTime-time.Hour)))
+	want("long after the neighbour's end", whole)
+
+	neighbour.noteTrash()
+	neighbour.Mirror.o.TrashMax = whole
+	neighbour.noteTrash()
+	want("beside a trash with a limit of its own", whole)
+}

@@ -6,6 +6,7 @@ import (
 	"runtime"
 	"strings"
 
+	"github.com/p2pnode/p2pnode/internal/fsio/filename"
 	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
 	"github.com/p2pnode/p2pnode/internal/transfer/assemble"
 	"github.com/p2pnode/p2pnode/unixfs"
@@ -62,7 +63,7 @@ func (c *checker) admit(e *assemble.Entry) error {
 // would let the sender write a journal.
 func isUnfinished(name string, t unixfs.Type) bool {
 	isTemp := t == unixfs.TypeFile && outfile.IsTemp(name)
-	return isTemp || outfile.IsStage(Fold(name))
+	return isTemp || outfile.IsStage(filename.Fold(name))
 }
 
 // staysInside reports whether a link at name to target leads to a place below the

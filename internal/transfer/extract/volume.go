@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/text/unicode/norm"
 
+	"github.com/p2pnode/p2pnode/internal/fsio/filename"
 	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
 )
 
@@ -21,6 +22,7 @@ import (
 type volume struct {
 	likeWindows, onlyUTF8 func() bool // it refuses names
 	noCase, noAccents     func() bool // it takes "A" for "a"; "é" in one rune for "é" in two
+	noMarks               func() bool // it ignores direction marks, as HFS+ does
 	noLinks               func() bool
 	tooLong               func(name string) bool
 }
@@ -41,6 +43,7 @@ func volumeAt(dir string) *volume {
 	return &volume{likeWindows: refuses(windowsReserved), onlyUTF8: refuses("\xff"),
 		noCase:    sync.OnceValue(func() bool { return finds("a", "A") }),
 		noAccents: sync.OnceValue(func() bool { return finds("\u00e9", "e\u0301") }),
+		noMarks:   sync.OnceValue(func() bool { return finds("a\u200e", "a") }),
 		noLinks: sync.OnceValue(func() bool {
 			name := filepath.Join(nearest(dir), outfile.TempPrefix+rand.Text())
 			defer outfile.Remove(name)
@@ -74,16 +77,19 @@ func (v *volume) fit(name string) string {
 	return name
 }
 
-// key is the same for names that the volume takes for one. A nil volume ignores all that any volume does.
+// IgnoresCase reports whether the folder dir, which may be yet to be made, ignores letter case.
+func IgnoresCase(dir string) bool { return volumeAt(dir).noCase() }
+
+// key is the same for names that the volume takes for one. They all have one filename.Fold.
 func (v *volume) key(name string) string {
-	if v == nil || v.noAccents() {
+	if v.noMarks() {
+		name = filename.Key(name)
+	}
+	if v.noAccents() {
 		name = norm.NFD.String(name)
 	}
-	if v == nil || v.noCase() {
+	if v.noCase() {
 		name = strings.ToLower(strings.ToUpper(name))
 	}
 	return name
 }
-
-// Fold returns a key that is equal for names which differ only in case or Unicode normalization.
-func Fold(name string) string { return (*volume)(nil).key(name) }

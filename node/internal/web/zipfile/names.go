@@ -4,6 +4,7 @@ import (
 	"io/fs"
 	"strings"
 
+	"github.com/p2pnode/p2pnode/internal/fsio/filename"
 	"github.com/p2pnode/p2pnode/internal/transfer/extract"
 )
 
@@ -46,7 +47,7 @@ func nameKey(name string) string {
 			return '_'
 		}
 		return r
-	}, extract.Fold(strings.TrimRight(name, ". ")))
+	}, filename.Fold(strings.TrimRight(name, ". ")))
 }
 
 // PlainName turns a name that a stranger chose into one path element on every system.
