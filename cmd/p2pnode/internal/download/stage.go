@@ -117,3 +117,6 @@ func formerRecord(repo, ref, out string) (file string, began time.Time) {
 	}
 	return file, r.Since.Add(time.Nanosecond)
 }
+
+// TrashNotes returns extract.MirrorOptions.TrashNotes for the followers of this user.
+func TrashNotes() string { return cacheFolder() }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/scan"
@@ -81,11 +82,23 @@ func (p *Publisher) checkUnrecorded(now *scan.Node) error {
 	if len(paths) == 0 {
 		return nil
 	}
+	return &control.Error{Code: control.CodeAuth,
+		Message: fmt.Sprintf("share %s: its exclusions were not recorded, and the last version has left out %s", p.share.Live, firstFew(paths)),
+		Hint:    "repeat the earlier --exclude and --gitignore once; to publish those paths, use --reset-excludes"}
+}
+
+// noteLookalike implements scan.Watch.OnLookalike. The next version lacks the files, so they are named once.
+func (p *Publisher) noteLookalike(name string, last *scan.Node) {
+	if paths := slices.Collect(last.Paths(p.treePath(name))); len(paths) > 0 {
+		p.warn("no longer sharing %s: an exclusion matches the name in another Unicode form or letter case; "+
+			"earlier versions had it, so followers may keep a copy", firstFew(paths))
+	}
+}
+
+func firstFew(paths []string) string {
 	list := strings.Join(paths[:min(len(paths), pathsShown)], ", ")
 	if more := len(paths) - pathsShown; more > 0 {
 		list += fmt.Sprintf(" and %d more", more)
 	}
-	return &control.Error{Code: control.CodeAuth,
-		Message: fmt.Sprintf("share %s: its exclusions were not recorded, and the last version has left out %s", p.share.Live, list),
-		Hint:    "repeat the earlier --exclude and --gitignore once; to publish those paths, use --reset-excludes"}
+	return list
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/download"
+	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/scan"
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/scan/ignore"
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/watch"
 	"github.com/p2pnode/p2pnode/internal/adapter"
@@ -42,8 +43,10 @@ type Follower struct {
 
 	// Collector is shared by the followers of one node. Default: the follower is alone.
 	Collector *Collector
-	Board     *Board
-	Note      func(format string, args ...any)
+	// Events is shared by the folders of a process. Default: the follower is alone.
+	Events *watch.Queue
+	Board  *Board
+	Note   func(format string, args ...any)
 	// Neighbours, unless nil, returns the mirrors whose trash gives way too.
 	Neighbours func() []*extract.Mirror
 	// StartMeter may be nil.
@@ -61,13 +64,16 @@ type Follower struct {
 }
 
 // Selection returns extract.MirrorOptions.Wants for .gitignore-style patterns: a path is wanted if it or a folder
-// above it matches.
+// above it matches. The journals of a wanted database are wanted too, since it may be corrupt without them.
 func Selection(dir string, patterns []string) (func(path string, dir bool) bool, error) {
-	top, err := ignore.Open(dir, ignore.Options{Exclude: patterns}.Rooted(dir))
+	ignoresCase := sync.OnceValue(func() bool { return extract.IgnoresCase(dir) })
+	o := ignore.Options{Exclude: patterns, Selects: true, IgnoresCase: func(string) bool { return ignoresCase() }}
+	top, err := ignore.Open(dir, o.Rooted(dir))
 	if err != nil || len(patterns) == 0 {
 		return nil, err
 	}
-	return func(path string, dir bool) bool {
+
+	matches := func(path string, dir bool) bool {
 		rules, names := top, strings.Split(path, "/")
 		for i, name := range names {
 			if rules.Excludes(name, dir || i < len(names)-1) {
@@ -76,6 +82,10 @@ func Selection(dir string, patterns []string) (func(path string, dir bool) bool,
 			rules, _ = rules.Enter(name) // it reads no file
 		}
 		return false
+	}
+	return func(path string, dir bool) bool {
+		database, isJournal := scan.DatabaseOf(path)
+		return matches(path, dir) || (isJournal && !dir && matches(database, false))
 	}, nil
 }
 

@@ -18,7 +18,7 @@ import (
 // Run follows until ctx or the ticket ends, or the folder is gone. It finishes a running update, and then skips to the
 // newest version. It outlasts other failures.
 func (f *Follower) Run(ctx context.Context) error {
-	f.events = watch.New()
+	f.events = watch.New(f.Events)
 	defer f.events.Close()
 	var receiving sync.WaitGroup
 	defer receiving.Wait()

@@ -25,8 +25,11 @@ type index struct {
 	Tree  *scan.Node
 }
 
+// stampRule rises when the stamps of earlier releases can no longer be trusted. Those before 2 may hide a write through mmap.
+const stampRule = 2
+
 func (p *Publisher) basis() string {
-	return fmt.Sprint(p.o.Watch.Mode, p.o.Watch.Mtime, p.o.Add.InPlace, p.o.Watch.Path)
+	return fmt.Sprint(stampRule, p.o.Watch.Mode, p.o.Watch.Mtime, p.o.Add.InPlace, p.o.Watch.Path)
 }
 
 func (p *Publisher) save() {

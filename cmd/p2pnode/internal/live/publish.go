@@ -45,6 +45,8 @@ type PublishOptions struct {
 	Ticket string
 	// Reconnect replaces Client when Run has lost the node that serves a ticket. Default: Client stays.
 	Reconnect func(ctx context.Context, ticketText string) (*control.Client, error)
+	// Events is shared by the folders of a process. Default: the publisher is alone.
+	Events *watch.Queue
 	// Board shows the status of Run. Default: none.
 	Board      *Board
 	Warn, Note func(format string, args ...any)
@@ -71,11 +73,14 @@ type Publisher struct {
 	failedAdds int           // in a row. Only they lengthen the pause, since a refused version costs no more than a scan.
 	exclusions exclusions
 	pace       pace
-	patience   time.Duration  // settleTimeMax outside tests
-	stale      int            // restless groups, since the last scan began
-	held       []string       // their paths
-	announced  bool           // an add has reached the node since it was connected, and so renewed the head of a restored repo
-	unread     []string       // the paths that the last scan could not read
+	patience   time.Duration // settleTimeMax outside tests
+	stale      int           // restless groups, since the last scan began
+	held       []string      // their paths
+	announced  bool          // an add has reached the node since it was connected, and so renewed the head of a restored repo
+	unread     []string      // the paths that the last scan could not read
+	incomplete []string      // the databases and stores that it has held back for an excluded file
+	cooling    cooling
+	deadTicket error          // why no follower can reach this node by the ticket; or nil
 	busy       map[string]int // the rounds in which each group was restless, in this attempt and at the end of the one before
 	warned     map[string]bool
 }
@@ -93,17 +98,21 @@ func OpenPublisher(o PublishOptions) (*Publisher, error) {
 	p := &Publisher{o: o, indexFile: indexFileOf(o), patience: settleTimeMax, warned: make(map[string]bool)}
 	p.o.Watch.OnLeftOut = func(name, why string) { p.warn("left out %s: %s", name, why) }
 	p.o.Watch.OnUnreadable = func(name string, err error) {
-		at, _ := filepath.Rel(p.o.Watch.Path, name) // it begins with that path
-		p.unread = append(p.unread, filepath.ToSlash(at))
+		p.unread = append(p.unread, p.treePath(name))
 		p.warn("not updating %s: %v", name, err)
 	}
+	p.o.Watch.OnIncomplete = func(name string, err error) {
+		p.incomplete = append(p.incomplete, p.treePath(name))
+		p.warn("not updating %s: %v", name, err)
+	}
+	p.o.Watch.OnLookalike = p.noteLookalike
 	p.o.Watch.CheckFollowed = p.checkFollowed
 	p.lock = flock.New(p.indexFile + lockSuffix)
 	if locked, err := p.lock.TryLock(); !locked && err == nil { // another user's repo has no room for a lock
 		return nil, fmt.Errorf("share %s: %w; stop that one first", o.Add.Share.Live, ErrRunning)
 	}
 	_ = os.Remove(p.indexFile + releaseSuffix) // it was meant for an earlier publisher
-	p.o.Watch.Events = watch.New()
+	p.o.Watch.Events = watch.New(o.Events)
 	return p, nil
 }
 
@@ -120,6 +129,12 @@ func (p *Publisher) warn(format string, args ...any) {
 	}
 }
 
+// treePath returns the path in the tree of a file that a scan has named.
+func (p *Publisher) treePath(name string) string {
+	at, _ := filepath.Rel(p.o.Watch.Path, name) // it begins with that path
+	return filepath.ToSlash(at)
+}
+
 // describe returns an error with its remedy.
 func describe(err error) string {
 	if hint := control.Explain(err).Hint; hint != "" {
@@ -131,6 +146,9 @@ func describe(err error) string {
 // begin returns the first scan of an attempt.
 func (p *Publisher) begin(ctx context.Context) (*scan.Node, error) {
 	err := p.catchUp(ctx)
+	if err == nil && p.o.Ticket != "" && !p.announced {
+		err = p.checkIssuer(ctx)
+	}
 	if err == nil && p.exclusions.Standing == nil {
 		err = p.recallExclusions(ctx)
 	}
@@ -170,6 +188,25 @@ func (p *Publisher) catchUp(ctx context.Context) error {
 	return err
 }
 
+// checkIssuer notes whether the ticket names another peer, as after a restore without the key. The versions are
+// published all the same, for the holders of a newer ticket.
+func (p *Publisher) checkIssuer(ctx context.Context) error {
+	self, err := p.o.Client.ID(ctx)
+	if err != nil {
+		return err
+	}
+
+	p.deadTicket = nil
+	if t, err := ticket.Parse(p.o.Ticket); err == nil && t.Peer.ID.String() != self.ID {
+		p.deadTicket = &control.Error{
+			Code:    control.CodeAuth,
+			Message: fmt.Sprintf("share %s: its ticket names the node %s, and this repo has another key", p.o.Add.Share.Live, t.Peer.ID),
+			Hint:    "restore the backup with --key; or run share --live --remember on the folder again, and send the followers the ticket that it prints",
+		}
+	}
+	return nil
+}
+
 // keyOf returns the CID by which the share of a live ticket is listed.
 func keyOf(text string) string {
 	t, _ := ticket.Parse(text) // the result for an invalid one is that of no share
@@ -192,10 +229,16 @@ func (p *Publisher) scanOnce(ctx context.Context) (*scan.Node, error) {
 	p.stale = 0
 	p.held = nil
 	p.unread = nil
+	p.incomplete = nil
 	if err := p.resolve(); err != nil {
 		return nil, err
 	}
-	return p.o.Watch.Scan(ctx, p.last)
+
+	now, err := p.o.Watch.Scan(ctx, p.last)
+	if err != nil {
+		return nil, err
+	}
+	return p.postpone(now), nil
 }
 
 // resolve follows the links in the share's path, which a deployment may have turned to the next release.
@@ -234,7 +277,7 @@ func (p *Publisher) add(ctx context.Context, next scan.Node) (v Published, err e
 			return context.Canceled
 		}
 		defer packing.Unlock()
-		built, err = packer.PackChanges(t, p.o.Watch.Path, &next, p.last, func(at string) { p.noteRestless(at) })
+		built, err = packer.PackChanges(ctx, t, p.o.Watch.Path, &next, p.last, func(at string) { p.noteRestless(at) })
 		if err == nil && p.checkLoss(&next) != nil { // the new files that made up for the loss have vanished meanwhile
 			return infile.ErrChanged
 		}
@@ -260,11 +303,12 @@ func (p *Publisher) add(ctx context.Context, next scan.Node) (v Published, err e
 			v.Hashed++
 		}
 	}
+	p.cooling.noteAdded(time.Now(), costsOf(&next, p.last))
 	p.announced = true
 	p.o.Ticket = cmp.Or(p.o.Ticket, v.Ticket)
 	p.last, p.o.Add.Share.Update, p.o.Watch.AllowDeletes = &next, true, false
 	p.save()
-	v.Name, v.Files, v.Stale, v.Left = p.o.Add.Name, next.Files(), p.stale+len(p.unread), packer.LeftOut()
+	v.Name, v.Files, v.Stale, v.Left = p.o.Add.Name, next.Files(), p.stale+len(p.unread)+len(p.incomplete), packer.LeftOut()
 	p.o.Watch.Events.SetFiles(v.Files)
 	return v, p.recordExclusions(ctx)
 }

@@ -4,6 +4,8 @@ import (
 	"os"
 	"syscall"
 	"testing"
+
+	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/scan/ignore"
 )
 
 func TestEditOfTheSameSizeAndTime(t *testing.T) {
@@ -38,4 +40,49 @@ func TestUnmountedDiskDeletesNothing(t *testing.T) {
 	s.options.Watch.AllowDeletes = true
 	s.restart()
 	s.wantRefusal("not to be mounted")
+}
+
+func TestEveryWriteThroughAMappingIsPublished(t *testing.T) {
+	for _, system := range []string{"that of the test", "tmpfs", "overlay"} {
+		t.Run(system, func(t *testing.T) {
+			s := newSource(t)
+			ok(0, os.Mkdir(s.dir, 0o777))
+			if system != "that of the test" {
+				options := map[string]string{"overlay": "lowerdir=" + t.TempDir() + ",upperdir=" + t.TempDir() + ",workdir=" + t.TempDir()}
+				if err := syscall.Mount(system, s.dir, system, 0, options[system]); err != nil {
+					t.Skip("cannot mount:", err)
+				}
+				defer syscall.Unmount(s.dir, syscall.MNT_DETACH)
+			}
+
+			s.write("readings", "-----")
+			f := ok(os.OpenFile(s.path("readings"), os.O_RDWR, 0))
+			defer f.Close()
+			mapped := ok(syscall.Mmap(int(f.Fd()), 0, 5, syscall.PROT_WRITE, syscall.MAP_SHARED))
+			defer syscall.Munmap(mapped)
+			for _, text := range []string{"first", "later", "final"} {
+				copy(mapped, text)
+				s.want(1, 1, 0)
+				s.wantFiles("readings=" + text)
+			}
+			s.want(0, 0, 0)
+		})
+	}
+}
+
+func TestChangesOfExcludedFilesStartNoScan(t *testing.T) {
+	s := newSource(t, "busy/x.log", "busy/a", "end/mark")
+	s.write(".gitignore", "*.log")
+	s.rerun(ignore.Options{Git: true}, false)
+	s.want(3, 3, 0)
+	s.want(0, 0, 0)
+
+	s.write("busy/x.log", "a line")
+	s.write("busy/y.log", "a line")
+	s.write("end/mark", "changed")
+	events := s.o.Watch.Events
+	await(t, "the last event", func() bool { return events.Enter(s.path("end")) })
+	if events.Enter(s.path("busy")) {
+		t.Error("the folder of the logs is no longer calm")
+	}
 }

@@ -1,6 +1,7 @@
 package live
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"os"
@@ -44,7 +45,7 @@ func (p *Publisher) Run(ctx context.Context, published func(Published) error) er
 		if errors.Is(err, ErrEnded) {
 			return err
 		}
-		p.show(err)
+		p.show(cmp.Or(err, p.deadTicket))
 		if v.Cid != "" && v.Cid != p.share.Version {
 			if err := published(v); err != nil {
 				return err
@@ -106,7 +107,7 @@ func isFolder(path string) bool {
 
 // show puts the result of an attempt on the board.
 func (p *Publisher) show(err error) {
-	held := slices.Concat(p.held, p.unread)
+	held := slices.Concat(p.held, p.unread, p.incomplete)
 	slices.Sort(held)
 	held = slices.Compact(held)
 	p.o.Board.Update(func(s *Status) {
@@ -142,7 +143,7 @@ func (p *Publisher) rest(ctx context.Context, lost <-chan struct{}, failed bool)
 	case p.failedAdds > 0: // an event must not repeat a long read
 		changed = nil
 		poll = time.After(backoff.Delay(pollPauseMin, retryPauseMax, p.failedAdds-1))
-	case p.stale > 0 && events.Polling() == "": // the last write to a busy file may lie before the last scan
+	case p.stale+len(p.incomplete) > 0 && events.Polling() == "": // no event tells that a file rests, or that an excluded one is gone
 		poll = time.After(max(pollPauseMin, restShare*p.pace.cost()))
 	case failed || len(p.unread) > 0 || events.Polling() != "":
 		poll = time.After(p.pace.pause())

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -17,6 +18,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/scan"
 	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/internal/net/ticket"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -87,6 +89,19 @@ func TestAResumedPublisherMakesNoShareAndForgetsNoExclusion(t *testing.T) {
 	ok(s.o.Client.Withdraw(t.Context(), s.options.Ticket))
 	s.restart()
 	s.wantRefusal(ErrEnded.Error())
+}
+
+func TestATicketOfAnotherKeyIsNotUpToDate(t *testing.T) {
+	s := newSource(t, "a")
+	old := ok(ticket.Parse(s.want(1, 1, 0).Ticket))
+	old.Peer.ID = openNode(t).ID()
+	s.options.Ticket = old.String()
+	s.restart()
+	during(t, s.run)
+	await(t, "the failure", func() bool { return strings.Contains(s.o.Board.Read().Problem, "another key") })
+	if got := s.o.Board.Read().State; got != Failing {
+		t.Errorf("the state is %s", got)
+	}
 }
 
 func TestAMoveWidensNoShare(t *testing.T) {

@@ -30,6 +30,7 @@ type groups map[string][]string
 // returns no version if nothing else has changed.
 func (p *Publisher) Publish(ctx context.Context) (Published, error) {
 	p.o.Watch.Events.Forget() // the event of a change may still be on its way
+	p.cooling = nil
 	return p.publishNoticed(ctx)
 }
 

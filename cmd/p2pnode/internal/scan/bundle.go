@@ -11,6 +11,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/scan/ignore"
 	"github.com/p2pnode/p2pnode/internal/base/ctxio"
+	"github.com/p2pnode/p2pnode/internal/fsio/filename"
 )
 
 // Source is a file, folder or stream that the user has named.
@@ -60,27 +61,27 @@ func (p *Packer) stream(ctx context.Context, t *tar.Writer, s Source) error {
 }
 
 // Distinct numbers the repeated ones among names, as in "notes (2).txt". Names that differ only in case
-// count as repeated, since many receivers cannot keep both. A name that occurs once never changes.
+// or Unicode form count as repeated, since many receivers cannot keep both. A name that occurs once never changes.
 func Distinct(names []string) []string {
 	taken := make(map[string]bool, len(names))
 	for _, name := range names {
-		taken[strings.ToLower(name)] = true
+		taken[filename.Fold(name)] = true
 	}
 	last := make(map[string]int, len(names)) // the highest number given to each name
 	distinct := make([]string, len(names))
 	for i, name := range names {
-		key := strings.ToLower(name)
+		key := filename.Fold(name)
 		distinct[i] = name
 		if last[key] == 0 {
 			last[key] = 1
 			continue
 		}
 		stem, ext := SplitName(name)
-		for taken[strings.ToLower(distinct[i])] {
+		for taken[filename.Fold(distinct[i])] {
 			last[key]++
 			distinct[i] = fmt.Sprintf("%s (%d)%s", stem, last[key], ext)
 		}
-		taken[strings.ToLower(distinct[i])] = true
+		taken[filename.Fold(distinct[i])] = true
 	}
 	return distinct
 }

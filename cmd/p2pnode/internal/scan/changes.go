@@ -2,6 +2,7 @@ package scan
 
 import (
 	"archive/tar"
+	"context"
 	"io/fs"
 	"os"
 	"path"
@@ -16,9 +17,9 @@ import (
 // PackChanges writes the tree n of the folder root, and reads only the nodes that lack a CID. It returns them in the
 // order in which an add reports them. A node that has changed since its scan gives way to that of the last version, and
 // restless gets its path. If it belongs together with others, the error is infile.ErrChanged instead.
-func (p *Packer) PackChanges(t *tar.Writer, root string, n, last *Node, restless func(at string)) ([]*Node, error) {
+func (p *Packer) PackChanges(ctx context.Context, t *tar.Writer, root string, n, last *Node, restless func(at string)) ([]*Node, error) {
 	c := changes{Packer: p, out: t, root: root, restless: restless}
-	_, err := c.pack(".", n, last, false)
+	_, err := c.pack(ctx, ".", n, last, false)
 	return append(c.files, c.folders...), err
 }
 
@@ -32,7 +33,7 @@ type changes struct {
 }
 
 // pack returns the node that it has written, or nil. A bound node belongs to a database or a store.
-func (c *changes) pack(at string, n, last *Node, bound bool) (*Node, error) {
+func (c *changes) pack(ctx context.Context, at string, n, last *Node, bound bool) (*Node, error) {
 	if n == nil {
 		return nil, nil
 	}
@@ -49,12 +50,15 @@ func (c *changes) pack(at string, n, last *Node, bound bool) (*Node, error) {
 		return nil, &fs.PathError{Op: "read", Path: name, Err: infile.ErrChanged}
 	default:
 		c.restless(at)
-		return c.pack(at, last, nil, false)
+		return c.pack(ctx, at, last, nil, false)
 	}
 	if n.IsDir {
-		return n, c.folder(at, info, n, last, bound || n.isStore() || last.isStore())
+		return n, c.folder(ctx, at, info, n, last, bound || n.isStore() || last.isStore())
 	}
 	c.files = append(c.files, n)
+	if n.InMemory {
+		n.Sum = checksum(ctx, name)
+	}
 	if !bound {
 		return n, c.entry(c.out, name, at, fs.FileInfoToDirEntry(info), nil)
 	}
@@ -66,7 +70,7 @@ func (c *changes) pack(at string, n, last *Node, bound bool) (*Node, error) {
 	return n, err
 }
 
-func (c *changes) folder(at string, info fs.FileInfo, n, last *Node, bound bool) error {
+func (c *changes) folder(ctx context.Context, at string, info fs.FileInfo, n, last *Node, bound bool) error {
 	if err := c.entry(c.out, filepath.Join(c.root, at), at, fs.FileInfoToDirEntry(info), nil); err != nil {
 		return err
 	}
@@ -74,7 +78,7 @@ func (c *changes) folder(at string, info fs.FileInfo, n, last *Node, bound bool)
 	n.Entries = nil
 	for _, e := range scanned.Entries {
 		isBound := bound || (e.Cid == "" && !e.IsDir && isDatabase(e.Name, &scanned, last))
-		packed, err := c.pack(path.Join(at, e.Name), e, last.Find(e.Name), isBound)
+		packed, err := c.pack(ctx, path.Join(at, e.Name), e, last.Find(e.Name), isBound)
 		if err != nil {
 			return err
 		}

@@ -11,7 +11,7 @@ import (
 // excluding returns visit without the entries that the rules of s exclude; excluded is called with each.
 // An excluded folder is not read. The walk must be depth first.
 func (s Source) excluding(excluded func(name string), visit fs.WalkDirFunc) fs.WalkDirFunc {
-	if !s.Ignore.Git && len(s.Ignore.Exclude) == 0 {
+	if s.Ignore.IsEmpty() {
 		return visit
 	}
 	type folder struct {

@@ -1,6 +1,7 @@
 package scan
 
 import (
+	"iter"
 	"path"
 	"slices"
 	"strings"
@@ -9,51 +10,6 @@ import (
 // If two scans agree on a set of files, there was an instant between them at which all were as scanned. A copy from such
 // an instant is what a power loss leaves, and databases recover from that. So files that belong together are taken from
 // one pair of scans, or all keep their last version.
-
-// journalSuffixes name the files that SQLite and DuckDB keep beside a database.
-func journalSuffixes() []string { return []string{"-wal", "-shm", "-journal", ".wal"} }
-
-// isStore reports whether n is a folder whose files all belong together. n may be nil.
-func (n *Node) isStore() bool {
-	lacks := func(name string) bool { return n.Find(name) == nil }
-	return slices.ContainsFunc([][]string{
-		{"HEAD", "objects", "refs"}, // git
-		{"CURRENT", "LOCK"},         // LevelDB, RocksDB and Pebble
-		{"MANIFEST", "KEYREGISTRY"}, // Badger
-		{"PG_VERSION"},              // PostgreSQL
-		{"ibdata1"},                 // MySQL and MariaDB
-		{"WiredTiger"},              // MongoDB
-	}, func(names []string) bool { return !slices.ContainsFunc(names, lacks) })
-}
-
-// companions returns the names in either version of a folder that belong together with a name, the database first.
-func companions(name string, n, last *Node) (names []string) {
-	database := name
-	for _, suffix := range journalSuffixes() {
-		if stem, ok := strings.CutSuffix(name, suffix); ok {
-			database = stem
-		}
-	}
-	for _, suffix := range slices.Insert(journalSuffixes(), 0, "") {
-		if other := database + suffix; other == name || n.Find(other) != nil || last.Find(other) != nil {
-			names = append(names, other)
-		}
-	}
-	return names
-}
-
-// isJournal reports whether the folder n has a file of that name, beside its database.
-func (n *Node) isJournal(name string) bool {
-	return slices.ContainsFunc(journalSuffixes(), func(suffix string) bool {
-		database, ok := strings.CutSuffix(name, suffix)
-		return ok && n.Find(database) != nil && n.Find(name) != nil && !n.Find(name).IsDir
-	})
-}
-
-// isDatabase reports whether a file has companions, or may get some at any moment.
-func isDatabase(name string, n, last *Node) bool {
-	return slices.Contains([]string{".db", ".sqlite", ".sqlite3"}, path.Ext(name)) || len(companions(name, n, last)) > 1
-}
 
 // Group returns the paths that belong together with a path of the scan n: the store that holds it, or it and its
 // companions. The root is ".".
@@ -71,6 +27,24 @@ func (n *Node) Group(at string, last *Node) (paths []string) {
 		n, last = n.Find(name), last.Find(name)
 	}
 	return []string{dir}
+}
+
+// Rewritten yields the path and the node of each file of the scan n that replaces one of the last version.
+func (n *Node) Rewritten(last *Node) iter.Seq2[string, *Node] {
+	return func(yield func(string, *Node) bool) { rewritten(".", n, last, yield) }
+}
+
+func rewritten(at string, n, last *Node, yield func(string, *Node) bool) bool {
+	switch {
+	case n == last || last == nil || n.IsDir != last.IsDir:
+		return true
+	case !n.IsDir:
+		return yield(at, n)
+	}
+	return !slices.ContainsFunc(n.Entries, func(e *Node) bool {
+		was := last.Find(e.Name)
+		return e != was && !rewritten(path.Join(at, e.Name), e, was, yield)
+	})
 }
 
 // Restless returns the paths at which the scan n differs both from an earlier scan and from the last version.

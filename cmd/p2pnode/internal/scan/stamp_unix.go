@@ -14,6 +14,8 @@ func identityOf(info fs.FileInfo) (device, inode uint64) {
 	return uint64(s.Dev), uint64(s.Ino)
 }
 
+func isLinked(info fs.FileInfo) bool { return info.Sys().(*syscall.Stat_t).Nlink > 1 }
+
 // untouched marks the files of n that still have their stamps. It is the inner loop of polling, so it resolves the
 // folder's path once. A file that it does not mark gets a closer look.
 func untouched(dir string, n *Node) []bool {

@@ -20,6 +20,14 @@ type Node struct {
 	Entries []*Node // by name
 	Cid     string  // "" until it is added
 	Tsize   uint64
+
+	// Hidden are the sorted names of a folder's excluded entries by which a database or a store is recognized.
+	Hidden []string
+	// Linked says that a file has further hard links.
+	Linked bool
+	// InMemory says that the stamp of a file may hide a write. Sum is then its checksum from just before its add.
+	InMemory bool
+	Sum      uint64
 }
 
 // A Stamp changes with every write to a file or folder. The zero Stamp matches none.
@@ -50,10 +58,22 @@ func (n *Node) Find(name string) *Node {
 	if n == nil {
 		return nil
 	}
-	if i, ok := slices.BinarySearchFunc(n.Entries, name, func(e *Node, name string) int { return strings.Compare(e.Name, name) }); ok {
+	if i, ok := n.search(name); ok {
 		return n.Entries[i]
 	}
 	return nil
+}
+
+func (n *Node) search(name string) (i int, found bool) {
+	return slices.BinarySearchFunc(n.Entries, name, func(e *Node, name string) int { return strings.Compare(e.Name, name) })
+}
+
+// has reports whether a folder has an entry or a hidden name. n may be nil.
+func (n *Node) has(name string) bool { return n != nil && (n.Find(name) != nil || n.hides(name)) }
+
+func (n *Node) hides(name string) bool {
+	_, found := slices.BinarySearch(n.Hidden, name)
+	return found
 }
 
 // Beyond yields the nodes from n down that other does not share, each with other's node at its path or nil.
@@ -166,6 +186,33 @@ func (n *Node) add(e *Node) {
 	} else {
 		n.Entries = append(n.Entries, e)
 	}
+}
+
+// set replaces, adds or, if e is nil, removes an entry. With other names, the folder must be listed again.
+func (n *Node) set(name string, e *Node) {
+	i, found := n.search(name)
+	switch {
+	case found && e != nil:
+		n.Entries[i] = e
+	case found:
+		n.Entries = slices.Delete(n.Entries, i, i+1)
+		n.Stamp = Stamp{}
+	case e != nil:
+		n.Entries = slices.Insert(n.Entries, i, e)
+		n.Stamp = Stamp{}
+	}
+}
+
+// Paths yields the paths of the files and links from n down, if n lies at a path.
+func (n *Node) Paths(at string) iter.Seq[string] {
+	return func(yield func(string) bool) { n.paths(at, yield) }
+}
+
+func (n *Node) paths(at string, yield func(string) bool) bool {
+	if !n.IsDir {
+		return yield(at)
+	}
+	return !slices.ContainsFunc(n.Entries, func(e *Node) bool { return !e.paths(path.Join(at, e.Name), yield) })
 }
 
 func (n *Node) names() []string {

@@ -30,6 +30,10 @@ type Watch struct {
 	Options
 	// OnUnreadable is called in each scan for a path that keeps its last version.
 	OnUnreadable func(name string, err error)
+	// OnIncomplete is called in each scan for a database or a store that is held back, since it needs an excluded file.
+	OnIncomplete func(name string, err error)
+	// OnLookalike is called for a path of the last version that only looks like a match of a pattern, and is left out.
+	OnLookalike func(name string, last *Node)
 	// CheckFollowed, unless nil, may refuse a folder that a follower writes. The folder then counts as unreadable.
 	CheckFollowed func(extract.Subscription) error
 	// AllowDeletes accepts the loss of a disk below the folder.
@@ -37,14 +41,26 @@ type Watch struct {
 	// Events spare a scan the calm folders. They must forget all when a scan gets a last version that none has led to.
 	Events *watch.Tree
 
-	scans, folders int  // count toward relistPeriod
-	relists        bool // this scan lists every folder
-	stores         int  // those that the scan is inside
+	scans, folders int         // count toward relistPeriod
+	relists        bool        // this scan lists every folder
+	stores         []openStore // the outermost first
+	lacking        string      // an excluded file that the open stores need
 }
 
+// lazyRules are those for the entries of one folder.
 type lazyRules func() (ignore.Rules, error)
 
-// Scan returns the tree as it is now, or last itself if nothing has changed. last may be nil. It reads no content.
+func (above lazyRules) enter(name string) lazyRules {
+	return sync.OnceValues(func() (ignore.Rules, error) {
+		r, err := above()
+		if err != nil {
+			return r, err
+		}
+		return r.Enter(name)
+	})
+}
+
+// Scan returns the tree as it is now, or last itself if nothing has changed. last may be nil.
 func (w *Watch) Scan(ctx context.Context, last *Node) (*Node, error) {
 	w.relists = w.Events.Begin(w.Path)
 	w.scans++
@@ -53,7 +69,12 @@ func (w *Watch) Scan(ctx context.Context, last *Node) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	n, err := w.folder(ctx, w.Path, before, last, func() (ignore.Rules, error) { return ignore.Open(w.Path, w.Ignore) })
+	if w.relists && last != nil {
+		last.doubtRewritten(ctx, w.Path)
+	}
+
+	rules := sync.OnceValues(func() (ignore.Rules, error) { return ignore.Open(w.Path, w.Ignore) })
+	n, err := w.folder(ctx, w.Path, before, last, rules)
 	if after, _ := os.Stat(w.Path); err == nil && !os.SameFile(before, after) {
 		err = &fs.PathError{Op: "read", Path: w.Path, Err: errMoved}
 	}
@@ -63,13 +84,9 @@ func (w *Watch) Scan(ctx context.Context, last *Node) (*Node, error) {
 // folder skips a calm folder, which equals its last version. A store is read whole or not at all, since events may lag
 // behind, and two scans must agree on all its files.
 func (w *Watch) folder(ctx context.Context, dir string, info fs.FileInfo, last *Node, rules lazyRules) (*Node, error) {
-	mayDiffer := w.Events.Enter(dir) || dir == w.Path || w.stores > 0
+	mayDiffer := w.Events.Enter(dir) || dir == w.Path || len(w.stores) > 0
 	if !mayDiffer && last != nil && last.IsDir && last.Stamp.matches(stampOf(info)) {
 		return last, nil
-	}
-	if last.isStore() {
-		w.stores++
-		defer func() { w.stores-- }()
 	}
 	n, err := w.read(ctx, dir, info, last, rules)
 	if err != nil || n != last {
@@ -84,48 +101,108 @@ func (w *Watch) read(ctx context.Context, dir string, info fs.FileInfo, last *No
 	if last == nil || !last.IsDir {
 		last = new(Node)
 	}
-	rules = sync.OnceValues(rules)
-	names, err := last.names(), context.Cause(ctx)
-	w.folders++
-	if err == nil && (w.relists || !n.Stamp.matches(last.Stamp) || n.Stamp.isCoarse() || w.Ignore.Git || w.folders%relistPeriod == 0) {
-		names, err = w.list(dir, rules)
+
+	names, excluded, err := last.names(), last.Hidden, context.Cause(ctx)
+	if err == nil && w.mustList(n, last) {
+		names, excluded, err = w.list(dir, last, rules)
 	}
 	if err != nil {
 		last.Stamp = Stamp{} // the next scan must list it too
 		return nil, err
 	}
-	n.Entries = make([]*Node, 0, len(names))
-	same := untouched(dir, last)
-	for i, name := range names {
-		if i < len(same) && same[i] && last.Entries[i].Name == name {
-			n.add(last.Entries[i])
-			continue
-		}
-		was, path := last.Find(name), dir+string(filepath.Separator)+name
-		e, err := w.entry(ctx, path, was, rules)
-		if errors.Is(err, fs.ErrNotExist) && !isPresent(path) {
-			continue
-		}
-		if err != nil && ctx.Err() == nil {
-			w.OnUnreadable(path, err)
-			w.Events.Revisit(dir)
-			n.add(was)
-		} else if e != nil {
-			n.add(e)
+	for _, name := range excluded {
+		if revealsGroup(name) {
+			n.Hidden = append(n.Hidden, name)
 		}
 	}
+
+	kind, isStore := storeKindOf(func(name string) bool { return slices.Contains(names, name) || n.hides(name) || last.has(name) })
+	if isStore {
+		w.stores = append(w.stores, openStore{kind, dir})
+	}
+	w.lacking = cmp.Or(w.lacking, w.neededByStore(dir, excluded))
+	w.readEntries(ctx, dir, names, n, last, rules)
+	w.holdDatabases(dir, n, last, rules)
+	if isStore {
+		if err := w.leaveStore(n); err != nil {
+			return nil, err
+		}
+	}
+
 	if w.lacksDisk(n, last, dir == w.Path) {
 		return nil, &fs.PathError{Op: "read", Path: dir, Err: errUnmounted}
 	}
 	ignoresMetadata := !w.Mode && !w.Mtime
 	if last.Cid != "" && slices.Equal(n.Entries, last.Entries) && (n.Stamp == last.Stamp || ignoresMetadata) {
-		last.Stamp, last.Device = n.Stamp, n.Device
+		last.Stamp, last.Device, last.Hidden = n.Stamp, n.Device, n.Hidden
 		return last, nil
 	}
 	if !slices.Equal(names, last.names()) {
 		last.Stamp = Stamp{} // the next scan must list it too
 	}
 	return n, nil
+}
+
+// mustList reports whether the names in a folder's last version may be out of date. Those of a store must come with all
+// the excluded ones.
+func (w *Watch) mustList(n, last *Node) bool {
+	w.folders++
+	if w.relists || !n.Stamp.matches(last.Stamp) || n.Stamp.isCoarse() || w.Ignore.Git || w.folders%relistPeriod == 0 {
+		return true
+	}
+	return !w.Ignore.IsEmpty() && (len(w.stores) > 0 || last.isStore())
+}
+
+// readEntries gives the folder n its entries.
+func (w *Watch) readEntries(ctx context.Context, dir string, names []string, n, last *Node, rules lazyRules) {
+	n.Entries = make([]*Node, 0, len(names))
+	for _, e := range last.Entries {
+		if e.Linked {
+			w.Events.WatchFile(filepath.Join(dir, e.Name))
+		}
+	}
+
+	same := untouched(dir, last)
+	for i, name := range names {
+		if i < len(same) && same[i] && last.Entries[i].Name == name {
+			n.add(last.Entries[i])
+			continue
+		}
+
+		was, path := last.Find(name), dir+string(filepath.Separator)+name
+		e, err := w.entry(ctx, path, was, rules)
+		switch {
+		case err == nil && e != nil:
+			n.add(e)
+		case err == nil || ctx.Err() != nil:
+		case errors.Is(err, fs.ErrNotExist) && !isPresent(path):
+		case errors.As(err, new(*incompleteError)):
+			w.OnIncomplete(path, err)
+			if hasExcluded(was, rules) {
+				was = nil
+			}
+			n.add(was)
+		default:
+			w.OnUnreadable(path, err)
+			w.Events.Revisit(dir)
+			n.add(was)
+		}
+	}
+}
+
+// leaveStore fails for the outermost store n if it lacks a member. Without any file it is no copy that could mislead.
+func (w *Watch) leaveStore(n *Node) error {
+	w.stores = w.stores[:len(w.stores)-1]
+	if len(w.stores) > 0 {
+		return nil
+	}
+
+	member := w.lacking
+	w.lacking = ""
+	if member == "" || n.Files() == 0 {
+		return nil
+	}
+	return &incompleteError{member}
 }
 
 func isPresent(path string) bool {
@@ -144,21 +221,33 @@ func (w *Watch) lacksDisk(n, last *Node, isRoot bool) bool {
 	})
 }
 
-// list returns the sorted names in a folder that are not excluded.
-func (w *Watch) list(dir string, rules lazyRules) (names []string, _ error) {
+// list returns the sorted names in a folder. From then on, changes of the excluded ones start no scan.
+func (w *Watch) list(dir string, last *Node, rules lazyRules) (names, excluded []string, _ error) {
 	r, err := rules()
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
+	if !w.Ignore.IsEmpty() {
+		w.Events.Disregard(dir, func(name string, isDir bool) bool {
+			return r.ExcludesExactly(name, isDir) && !r.DependOn(name) && name != extract.StateName
+		})
+	}
+
 	entries, err := os.ReadDir(dir)
 	for _, e := range entries {
-		if e.Name() == extract.StateName {
+		switch name := e.Name(); {
+		case name == extract.StateName:
 			err = cmp.Or(err, w.checkFollowed(dir))
-		} else if !r.Excludes(e.Name(), e.IsDir()) {
-			names = append(names, e.Name())
+		case r.Excludes(name, e.IsDir()):
+			excluded = append(excluded, name)
+			if was := last.Find(name); was != nil && !r.ExcludesExactly(name, e.IsDir()) {
+				w.OnLookalike(filepath.Join(dir, name), was)
+			}
+		default:
+			names = append(names, name)
 		}
 	}
-	return names, err
+	return names, excluded, err
 }
 
 func (w *Watch) checkFollowed(dir string) error {
@@ -189,20 +278,24 @@ func (w *Watch) entry(ctx context.Context, path string, last *Node, above lazyRu
 		return last, nil
 	}
 	if info.IsDir() {
-		return w.folder(ctx, path, info, last, func() (ignore.Rules, error) {
-			r, err := above()
-			if err != nil {
-				return r, err
-			}
-			return r.Enter(info.Name())
-		})
+		return w.folder(ctx, path, info, last, above.enter(info.Name()))
 	}
-	if info.Mode().IsRegular() {
-		f, err := os.Open(path)
-		if err != nil {
-			return nil, err
-		}
-		f.Close()
+
+	n := &Node{Name: info.Name(), Stamp: stamp}
+	if !info.Mode().IsRegular() {
+		return n, nil
 	}
-	return &Node{Name: info.Name(), Stamp: stamp}, nil
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	if stamp != (Stamp{}) { // else no scan agrees with this one anyway
+		n.InMemory = cleanPages(f)
+	}
+	if isLinked(info) {
+		n.Linked = true
+		w.Events.WatchFile(path)
+	}
+	return n, nil
 }

@@ -2,31 +2,29 @@ package watch
 
 import (
 	"cmp"
+	"errors"
 	"path/filepath"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/fsnotify/fsnotify"
-
-	"github.com/p2pnode/p2pnode/internal/base/errno"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
+// fileWatchesMax bounds the watches of single files in a session. Backups and package stores consist of hard links.
+const fileWatchesMax = 1000
+
 // A session is the set of watches between two safety scans. After a failure it has none, so that other programs get them.
 type session struct {
+	queue   *Queue
 	root    string
 	mounts  string // see mountTable.below
 	remote  string // the first entered folder on a network mount
 	changed chan<- struct{}
-	events  *fsnotify.Watcher // nil if the session has failed from the start
 	failure atomic.Pointer[failure]
-	reading sync.WaitGroup
 
-	mu      sync.Mutex // guards the following fields; held while a watch is added or removed
-	top     folder
-	watches int
+	top         *place
+	fileWatches int
 }
 
 type failure struct {
@@ -34,165 +32,162 @@ type failure struct {
 	at  time.Time
 }
 
-type folder struct {
-	state state
-	below map[string]*folder
+// A place is a folder of the tree, or a file with a watch of its own. Queue.mu guards it.
+type place struct {
+	session   *session
+	above     *place
+	below     map[string]*place
+	state     state
+	watch     watchID // or 0
+	isIgnored func(name string, isDir bool) bool
 }
 
 type state uint8
 
 const (
 	unwatched state = iota
+	adding          // its watch is being added
 	calm
 	touched
 	remote // watched, but other machines change it without events
 )
 
-func openSession(root, mounts string, changed chan<- struct{}) *session {
-	s := &session{root: root, mounts: mounts, changed: changed}
-	var err error
-	if s.events, err = newWatcher(); err != nil {
-		s.fail(err)
-		return s
+func openSession(q *Queue, root, mounts string, changed chan<- struct{}) *session {
+	s := &session{queue: q, root: root, mounts: mounts, changed: changed}
+	s.top = &place{session: s}
+	if err := q.join(s); err != nil {
+		s.failure.Store(&failure{err, time.Now()})
 	}
-	s.reading.Go(s.readEvents)
-	s.reading.Go(s.readErrors)
 	return s
 }
 
-func (s *session) close() {
-	if s.events != nil {
-		_ = s.events.Close() // nothing was written
-	}
-	s.reading.Wait()
-}
+func (s *session) close() { s.queue.leave(s) }
 
+// fail is called with Queue.mu held.
 func (s *session) fail(err error) {
-	if s.failure.CompareAndSwap(nil, &failure{err, time.Now()}) && s.events != nil {
-		s.reading.Go(func() { _ = s.events.Close() })
+	if s.failure.CompareAndSwap(nil, &failure{err, time.Now()}) {
+		s.top.unwatch()
 		notify.Send(s.changed)
 	}
 }
 
-// readErrors never takes mu: fsnotify may send an error while it holds the lock that Add and Remove need.
-func (s *session) readErrors() {
-	for err := range s.events.Errors {
-		if !errno.Is(err, errno.Invalid) { // a moved folder was deleted before its watch was removed
-			s.fail(err)
+// at calls f with the place of a path and with Queue.mu held, unless the session has failed.
+func (s *session) at(path string, f func(*place)) {
+	s.queue.mu.Lock()
+	defer s.queue.mu.Unlock()
+	if s.failure.Load() != nil {
+		return
+	}
+
+	p := s.top
+	for name := range strings.FieldsFuncSeq(strings.TrimPrefix(path, s.root), func(r rune) bool { return r == filepath.Separator }) {
+		if p.below == nil {
+			p.below = make(map[string]*place)
 		}
-	}
-}
-
-func (s *session) readEvents() {
-	var last fsnotify.Event
-	for e := range s.events.Events {
-		s.apply(e)
-		notify.Send(s.changed)
-		if e == last && e.Op == fsnotify.Write {
-			time.Sleep(repeatPause)
+		if p.below[name] == nil {
+			p.below[name] = &place{session: s, above: p}
 		}
-		last = e
+		p = p.below[name]
 	}
+	f(p)
 }
 
-func (s *session) apply(e fsnotify.Event) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if f := s.touch(e.Name); f != nil && e.Has(fsnotify.Create|fsnotify.Remove|fsnotify.Rename) {
-		s.unwatch(e.Name, f) // a watch follows its folder, and the path now means another
-		if above := s.touch(filepath.Dir(e.Name)); f != &s.top {
-			delete(above.below, filepath.Base(e.Name))
-		}
-	}
-}
+func (s *session) revisit(dir string) { s.at(dir, (*place).touch) }
 
-// names returns the names that lead from the root to a path.
-func (s *session) names(path string) []string {
-	return strings.FieldsFunc(strings.TrimPrefix(path, s.root), func(r rune) bool { return r == filepath.Separator })
-}
-
-// touch ends the calm of a path and of the folders above it. It returns the folder at the path, or nil.
-func (s *session) touch(path string) *folder {
-	f := &s.top
-	names := s.names(path)
-	for f != nil {
-		if f.state == calm {
-			f.state = touched
-		}
-		if len(names) == 0 {
-			break
-		}
-		f = f.below[names[0]]
-		names = names[1:]
-	}
-	return f
-}
-
-func (s *session) unwatch(dir string, f *folder) {
-	for name, below := range f.below {
-		s.unwatch(filepath.Join(dir, name), below)
-	}
-	if f.state != unwatched {
-		_ = s.events.Remove(dir) // the kernel may have removed it
-		s.watches--
-	}
-	*f = folder{}
-}
-
-func (s *session) revisit(dir string) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.touch(dir)
+func (s *session) disregard(dir string, isIgnored func(name string, isDir bool) bool) {
+	s.at(dir, func(p *place) { p.isIgnored = isIgnored })
 }
 
 func (s *session) enter(dir string) (mayDiffer bool) {
-	if s.failure.Load() != nil {
-		return true
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	f := &s.top
-	for _, name := range s.names(dir) {
-		if f.below == nil {
-			f.below = make(map[string]*folder)
+	var before, after state
+	s.at(dir, func(p *place) {
+		before = p.state
+		switch p.state {
+		case touched:
+			p.state = calm
+		case unwatched:
+			s.add(dir, p)
 		}
-		if f.below[name] == nil {
-			f.below[name] = new(folder)
+		if p.state != calm {
+			p.touch() // the next scan must get here too
 		}
-		f = f.below[name]
-	}
-	switch f.state {
-	case calm:
-		return false
-	case touched:
-		f.state = calm
-	case unwatched:
-		f.state = s.add(dir)
-	}
-	if f.state != calm {
-		s.touch(dir) // the next scan must get here too
-	}
-	return true
-}
+		after = p.state
+	})
 
-// add watches a folder, and returns its state.
-func (s *session) add(dir string) state {
-	if err := s.events.Add(dir); err != nil {
-		if errno.Is(err, errno.DiskFull) || errno.Is(err, errno.Exhausted) { // the scan meets the other errors itself
-			s.fail(err)
-		}
-		return unwatched
-	}
-	s.watches++
-	if isRemote(dir) {
+	if before == unwatched && after == calm && isRemote(dir) {
 		s.remote = cmp.Or(s.remote, dir)
-		return remote
+		s.at(dir, func(p *place) {
+			p.touch()
+			p.state = remote
+		})
 	}
-	return calm
+	return before != calm
 }
 
-func (s *session) hasLostWatches() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.failure.Load() == nil && len(s.events.WatchList()) < s.watches
+func (s *session) watchFile(path string) {
+	if s.fileWatches == fileWatchesMax {
+		return
+	}
+	s.at(path, func(p *place) {
+		if p.state == unwatched {
+			s.fileWatches++
+			s.add(path, p)
+		}
+	})
+}
+
+// add watches a path, and makes its place calm. The scan meets most errors itself.
+func (s *session) add(path string, p *place) {
+	p.state = adding
+	err := s.queue.watch(path, p)
+	if err == nil && p.state == adding {
+		p.state = calm
+		return
+	}
+
+	p.unwatch() // without an error, the path was replaced meanwhile
+	if errors.Is(err, errTooFewWatches) {
+		s.fail(err)
+	}
+	s.queue.removeUnused()
+}
+
+// apply ends the calm that an event of p's watch has disturbed.
+func (p *place) apply(e event) {
+	if e.name != "" && p.isIgnored != nil && p.isIgnored(e.name, e.isDir) {
+		return
+	}
+	p.touch()
+	notify.Send(p.session.changed)
+
+	// A watch follows its inode, so a replaced path needs another.
+	switch entry := p.below[e.name]; {
+	case e.name == "" && e.kind == replaced:
+		p.unwatch()
+	case entry != nil && e.kind == replaced:
+		entry.unwatch()
+		delete(p.below, e.name)
+	case entry != nil:
+		entry.touch()
+	}
+}
+
+// touch ends the calm of p and of the folders above it.
+func (p *place) touch() {
+	for ; p != nil; p = p.above {
+		if p.state == calm {
+			p.state = touched
+		}
+	}
+}
+
+// unwatch forgets all from p down.
+func (p *place) unwatch() {
+	for _, below := range p.below {
+		below.unwatch()
+	}
+	if p.watch != 0 {
+		p.session.queue.unwatch(p)
+	}
+	*p = place{session: p.session, above: p.above}
 }

@@ -4,13 +4,10 @@ import (
 	"os"
 	"strings"
 
-	"github.com/fsnotify/fsnotify"
 	"golang.org/x/sys/unix"
 )
 
 const mountsPath = "/proc/self/mountinfo"
-
-func newWatcher() (*fsnotify.Watcher, error) { return fsnotify.NewWatcher() }
 
 // isRemote reports whether a folder may change without this kernel's knowledge.
 func isRemote(dir string) bool {

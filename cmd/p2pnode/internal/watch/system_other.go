@@ -2,15 +2,18 @@
 
 package watch
 
-import (
-	"errors"
+import "errors"
 
-	"github.com/fsnotify/fsnotify"
-)
-
-// newWatcher refuses, since fsnotify does not scale here. On macOS and BSD it opens every file, and on Windows a watched
+// inotify has no counterpart here that scales. On macOS and BSD a watcher opens every file, and on Windows a watched
 // folder keeps the user from renaming those above it.
-func newWatcher() (*fsnotify.Watcher, error) { return nil, errors.ErrUnsupported }
+type inotify struct{}
+
+func openInotify() (*inotify, error) { return nil, errors.New("folders are watched only on Linux") }
+
+func (*inotify) close()                             {}
+func (*inotify) add(string) (watchID, error)        { return 0, errors.ErrUnsupported }
+func (*inotify) remove(watchID)                     {}
+func (*inotify) read() (_ []event, _ bool, _ error) { return nil, false, errors.ErrUnsupported }
 
 func isRemote(string) bool { return false }
 

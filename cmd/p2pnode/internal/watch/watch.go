@@ -4,18 +4,15 @@
 // from it or from below it. Events are only hints: the scan still finds each change by comparing sizes and times.
 //
 // Invariant: a folder that cannot be watched is never calm, and no folder stays calm beyond the safety period. That
-// period bounds the delay of changes without events, such as a write through mmap or through another hard link.
+// period bounds the delay of changes without events, such as a write through mmap to a file that stays open.
 package watch
 
 import (
+	"cmp"
 	"errors"
 	"io/fs"
 	"os"
 	"time"
-
-	"github.com/fsnotify/fsnotify"
-
-	"github.com/p2pnode/p2pnode/internal/base/errno"
 )
 
 const (
@@ -23,12 +20,11 @@ const (
 	periodPerFile = 36 * time.Millisecond
 	periodMin     = time.Minute
 	periodMax     = time.Hour
-	// repeatPause follows a repeated event. Meanwhile the kernel merges further repeats, as from a busy log.
-	repeatPause = 20 * time.Millisecond
 )
 
 // A Tree watches the folders below one root. It is not safe for concurrent use.
 type Tree struct {
+	queue   *Queue
 	changed chan struct{}
 	mounts  mountTable
 	files   int
@@ -39,8 +35,10 @@ type Tree struct {
 	session *session // nil before Begin and after Forget
 }
 
-// New returns a Tree that watches nothing yet. The caller closes it.
-func New() *Tree { return &Tree{changed: make(chan struct{}, 1), mounts: openMountTable()} }
+// New returns a Tree that watches nothing yet. With a nil queue it has one of its own. The caller closes it.
+func New(q *Queue) *Tree {
+	return &Tree{queue: cmp.Or(q, new(Queue)), changed: make(chan struct{}, 1), mounts: openMountTable()}
+}
 
 // Close removes the watches. It may be repeated.
 func (t *Tree) Close() {
@@ -70,7 +68,7 @@ func (t *Tree) Expired(root string) bool {
 	}
 	period := min(max(time.Duration(t.files)*periodPerFile, periodMin), periodMax)
 	end := t.began.Add(period)
-	if f := t.session.failure.Load(); f != nil && errors.Is(f.err, fsnotify.ErrEventOverflow) {
+	if f := t.session.failure.Load(); f != nil && errors.Is(f.err, errOverflow) {
 		end = f.at.Add(periodMin) // the burst has probably ended
 	}
 	info, _ := os.Stat(root)
@@ -80,9 +78,9 @@ func (t *Tree) Expired(root string) bool {
 	return t.session == nil
 }
 
-// isRemounted also counts the watches, since a disk that is mounted again may look the same, and has lost them.
+// isRemounted misses a disk that is mounted again and looks the same, but its unmounting has sent events.
 func (t *Tree) isRemounted() bool {
-	return t.mounts.changed() && (t.mounts.below(t.root) != t.session.mounts || t.session.hasLostWatches())
+	return t.mounts.changed() && t.mounts.below(t.root) != t.session.mounts
 }
 
 // Begin starts a scan of root, which is absolute and has no links. It reports whether all earlier scans are forgotten.
@@ -93,7 +91,7 @@ func (t *Tree) Begin(root string) (anew bool) {
 		t.root = root
 		t.began = time.Now()
 		t.info, _ = os.Stat(root) // the scan reports a failure
-		t.session = openSession(root, t.mounts.below(root), t.changed)
+		t.session = openSession(t.queue, root, t.mounts.below(root), t.changed)
 	}
 	select {
 	case <-t.changed:
@@ -105,6 +103,15 @@ func (t *Tree) Begin(root string) (anew bool) {
 // Enter watches a folder, and makes it calm. It returns false if the folder was calm already.
 func (t *Tree) Enter(dir string) (mayDiffer bool) { return t.session.enter(dir) }
 
+// WatchFile watches a file in an entered folder by itself, so that a write through another hard link is noticed.
+func (t *Tree) WatchFile(path string) { t.session.watchFile(path) }
+
+// Disregard keeps the events of some entries of an entered folder from ending its calm. Another goroutine calls
+// isIgnored, which must not block.
+func (t *Tree) Disregard(dir string, isIgnored func(name string, isDir bool) bool) {
+	t.session.disregard(dir, isIgnored)
+}
+
 // Revisit has the next scan read a folder and those above it.
 func (t *Tree) Revisit(dir string) { t.session.revisit(dir) }
 
@@ -113,20 +120,11 @@ func (t *Tree) Polling() string {
 	if t.session == nil {
 		return ""
 	}
-	f := t.session.failure.Load()
-	switch {
-	case f == nil && t.session.remote == "":
-		return ""
-	case f == nil:
-		return t.session.remote + " is on a network or FUSE mount, which does not report all changes"
-	case errors.Is(f.err, errors.ErrUnsupported):
-		return "folders are watched only on Linux"
-	case errors.Is(f.err, fsnotify.ErrEventOverflow):
-		return "the queue of change events has overflowed; if that recurs, raise the sysctl fs.inotify.max_queued_events"
-	case errno.Is(f.err, errno.DiskFull): // inotify's error for too many watches
-		return "the system has too few watches; raise the sysctl fs.inotify.max_user_watches"
-	case errno.Is(f.err, errno.Exhausted):
-		return "the system has too few watchers; raise the sysctl fs.inotify.max_user_instances"
+	if f := t.session.failure.Load(); f != nil {
+		return f.err.Error()
 	}
-	return f.err.Error()
+	if t.session.remote != "" {
+		return t.session.remote + " is on a network or FUSE mount, which does not report all changes"
+	}
+	return ""
 }

@@ -1,6 +1,7 @@
 package watch
 
 import (
+	"fmt"
 	"io/fs"
 	"os"
 	"os/exec"
@@ -22,7 +23,7 @@ type tree struct {
 
 func newTree(t *testing.T, script string) *tree {
 	dir, _ := filepath.EvalSymlinks(t.TempDir())
-	w := &tree{New(), t, dir}
+	w := &tree{New(nil), t, dir}
 	t.Cleanup(w.Close)
 	w.sh(script)
 	w.scan()
@@ -87,8 +88,87 @@ func TestOnlyChangedFoldersAreRead(t *testing.T) {
 	w.want("rm -r a; mkdir -p a/b", ". a a/b end")
 	w.want("touch a/b/file", ". a a/b end")
 	w.want("mv a gone; rm -r gone c", ". end")
-	if left := w.session.events.WatchList(); len(left) != 2 || w.Polling() != "" {
-		t.Errorf("it watches %q, and polls because %q", left, w.Polling())
+	if left := w.watches(); left != 2 || w.Polling() != "" {
+		t.Errorf("it has %d watches, and polls because %q", left, w.Polling())
+	}
+}
+
+// watches returns the kernel's count for the tree's queue.
+func (w *tree) watches() int {
+	text, _ := os.ReadFile(fmt.Sprint("/proc/self/fdinfo/", w.queue.kernel.fd))
+	return strings.Count(string(text), "inotify wd:")
+}
+
+func TestDisregardedEntriesLeaveAFolderCalm(t *testing.T) {
+	w := newTree(t, "mkdir a end; touch end/mark")
+	w.Disregard(filepath.Join(w.dir, "a"), func(name string, isDir bool) bool { return name == "log" && !isDir })
+	w.want("echo 1 >a/log; echo 2 >>a/log; rm a/log", ". end")
+	w.want("mkdir a/log", ". a a/log end")
+}
+
+func TestAWriteThroughAHardLinkIsNoticed(t *testing.T) {
+	outside := filepath.Join(t.TempDir(), "link")
+	w := newTree(t, "mkdir a b end; touch end/mark a/file; ln a/file b/file; ln a/file "+outside)
+	w.WatchFile(filepath.Join(w.dir, "a/file"))
+	w.WatchFile(filepath.Join(w.dir, "b/file"))
+	w.want("echo 1 >>"+outside, ". a b end")
+}
+
+func TestAFolderThatIsBoundTwiceChangesInBothPlaces(t *testing.T) {
+	w := newTree(t, "mkdir -p a/sub b end; touch end/mark")
+	if err := syscall.Mount(filepath.Join(w.dir, "a"), filepath.Join(w.dir, "b"), "", syscall.MS_BIND, ""); err != nil {
+		t.Skip("cannot mount:", err)
+	}
+	defer syscall.Unmount(filepath.Join(w.dir, "b"), syscall.MNT_DETACH)
+	w.scan()
+	w.want("touch a/sub/file", ". a a/sub b b/sub end")
+}
+
+func TestTreesShareAQueueAndItsWatches(t *testing.T) {
+	w := newTree(t, "mkdir a end; touch end/mark")
+	other := &tree{New(w.queue), t, w.dir}
+	other.scan()
+	other.want("touch a/1", ". a end")
+	if got := w.watches(); got != 3 {
+		t.Errorf("two trees of three folders have %d watches", got)
+	}
+
+	other.Close()
+	w.scan()
+	w.want("touch a/2", ". a end")
+}
+
+// The removal of each watch is an event, and the other trees must not lose theirs to it.
+func TestTheEndOfALargeTreeRemovesAllItsWatches(t *testing.T) {
+	w := newTree(t, "true")
+	large := &tree{New(w.queue), t, t.TempDir()}
+	large.sh(fmt.Sprintf("seq %d | xargs mkdir", 2*removalsMax+1))
+	large.scan()
+	large.Close()
+	for end := time.Now().Add(periodMin / 2); w.watches() > 1; time.Sleep(readPause) { // the kernel tells of no removal
+		if time.Now().After(end) {
+			t.Fatalf("%d watches are left", w.watches())
+		}
+	}
+}
+
+// The test runs itself in another process, whose limit it may lower.
+func TestTooManyOpenFilesAreNotBlamedOnInotify(t *testing.T) {
+	const limited = "P2PNODE_TEST_FEW_FILES"
+	if os.Getenv(limited) == "" {
+		t.Setenv(limited, "1")
+		if out, err := exec.Command(os.Args[0], "-test.run", t.Name()).CombinedOutput(); err != nil {
+			t.Errorf("%v: %s", err, out)
+		}
+		return
+	}
+	w := New(nil)
+	if err := syscall.Setrlimit(syscall.RLIMIT_NOFILE, new(syscall.Rlimit)); err != nil {
+		t.Fatal(err)
+	}
+	w.Begin("/")
+	if !strings.Contains(w.Polling(), "ulimit -n") {
+		t.Errorf("it polls because %q", w.Polling())
 	}
 }
 
@@ -110,11 +190,11 @@ func TestAnOverflowFallsBackToPolling(t *testing.T) {
 		t.Skipf("the queue holds %q events", text)
 	}
 	w := newTree(t, "mkdir a; touch 0 1")
-	w.session.mu.Lock() // the reader falls behind
+	w.queue.mu.Lock() // the reader falls behind
 	for i := range queued + 5000 {
 		_ = os.Chmod(filepath.Join(w.dir, strconv.Itoa(i%2)), 0o600)
 	}
-	w.session.mu.Unlock()
+	w.queue.mu.Unlock()
 	for !strings.Contains(w.Polling(), "overflowed") {
 		w.awaitEvent()
 	}

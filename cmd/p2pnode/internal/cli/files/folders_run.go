@@ -19,6 +19,7 @@ import (
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/scan"
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/scan/ignore"
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/version"
+	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/watch"
 	"github.com/p2pnode/p2pnode/control"
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
 	"github.com/p2pnode/p2pnode/internal/transfer/extract"
@@ -47,7 +48,8 @@ type folderNodes struct {
 	*app
 	list    folders.List
 	standIn *env.StandIn // for the published ones
-	mirrors sync.Map     // the set of those that are open
+	events  watch.Queue
+	mirrors sync.Map // the set of those that are open
 
 	mu        sync.Mutex              // guards the following field; held while a node opens, which its folders need anyway
 	followers map[string]*env.Backend // see followerNode
@@ -114,6 +116,7 @@ func (a *app) resumeOptions(repo string, f folders.Folder) live.PublishOptions {
 func (n *folderNodes) runPublished(ctx context.Context, f folders.Folder, route env.RouteFlags, board *live.Board) (err error) {
 	o := n.resumeOptions(n.list.Repo, f)
 	o.Board = board
+	o.Events = &n.events
 	o.Reconnect = n.withRoutes(n.standIn.Reconnect, route)
 	connect := n.withRoutes(n.standIn.Connect, route)
 	if o.Client, err = connect(ctx, f.Ref); err != nil {
@@ -170,6 +173,7 @@ func (n *folderNodes) runFollowed(ctx context.Context, f folders.Folder, route e
 	}
 	defer follower.Mirror.Close()
 	follower.Collector = &live.Collector{Mark: n.list.State("collected-" + filepath.Base(b.Repo)), Versions: n.list.Versions}
+	follower.Events = &n.events
 	follower.Neighbours = n.openMirrors
 	n.mirrors.Store(follower.Mirror, nil)
 	defer n.mirrors.Delete(follower.Mirror)

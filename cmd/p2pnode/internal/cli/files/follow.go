@@ -77,7 +77,7 @@ func followCommand(a *app) *cobra.Command {
 	f.BoolVar(&o.NoDelete, "no-delete", false, "keep the files that the publisher deletes")
 	f.BoolVar(&o.Symlinks, "symlinks", false, "create symbolic links that stay inside DIR (default: skip all links)")
 	f.StringVar(&o.State, "state", "", "keep the index, the trash and your kept edits in this `folder` (default: DIR/.p2pnode)")
-	f.Var((*env.SizeFlag)(&o.TrashMax), "trash-max", "limit of the trash, such as 2GB; 0 keeps none (default: a tenth of the disk)")
+	f.Var((*env.SizeFlag)(&o.TrashMax), "trash-max", "limit of the trash, such as 2GB; 0 keeps none (default: the folders of a disk share a tenth of it)")
 	f.BoolVar(&o.Nested, "allow-nested", false, "begin although DIR overlaps a published or followed folder")
 	f.StringVar(&o.Exec, "exec", "", "run this shell `command` after each new version, until it succeeds")
 	seedExistingFlag(f, &o.SeedExisting)
@@ -138,8 +138,12 @@ func (a *app) following(arg, dir string, o folders.Follow) (f following, err err
 		Symlinks:     o.Symlinks,
 		State:        o.State,
 		TrashMax:     o.TrashMax,
+		TrashNotes:   download.TrashNotes(),
 		Nested:       o.Nested,
 		SeedExisting: o.SeedExisting,
+	}
+	if len(o.Only) > 0 {
+		f.mirror.Basis += " alike" // up to release 0.4 the same patterns selected fewer files
 	}
 	if f.ticket.Live {
 		f.mirror.Source = f.ticket.Root.String()

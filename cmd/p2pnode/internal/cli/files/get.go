@@ -99,8 +99,24 @@ func seedExistingFlag(f *pflag.FlagSet, seed *bool) {
 	f.BoolVar(seed, "seed-existing", false, "also serve the blocks that come from your own files at the destination")
 }
 
-// get fetches what ref leads to, which is called name.
+// get fetches what ref leads to, which is called name. A keyboard may spell a name in it otherwise than the sender's disk.
 func (a *app) get(ctx context.Context, b *env.Backend, ref, name string, o getOptions) error {
+	err := a.getExactly(ctx, b, ref, name, o)
+	if err == nil {
+		return nil
+	}
+	if e := control.Explain(err); e.Code != control.CodeNotFound || e.Retryable {
+		return err
+	}
+
+	spelled, differs := download.Respell(ctx, b.Client, control.Ref{Ref: ref, Timeout: o.timeout})
+	if !differs {
+		return err
+	}
+	return a.getExactly(ctx, b, spelled, refName(spelled), o)
+}
+
+func (a *app) getExactly(ctx context.Context, b *env.Backend, ref, name string, o getOptions) error {
 	if o.out == "-" && (o.inPlace || o.dryRun) {
 		return env.Usage("--in-place and --dry-run need a file or folder as the destination: remove the flag, or -o -")
 	}

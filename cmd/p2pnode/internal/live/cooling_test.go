@@ -1,0 +1,63 @@
+package live
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+// publishTimes returns the seconds at which a file is published that changes at the given seconds.
+func publishTimes(size int64, changes []int, end int) (times []int) {
+	var c cooling
+	var stamp, published int64
+	for second := range end {
+		if slices.Contains(changes, second) {
+			stamp++
+		}
+		now, pending := time.Unix(int64(second), 0), cost{[]string{"log"}, size, stamp}
+		if stamp != published && !c.postpones(now, pending) {
+			c.noteAdded(now, map[string]cost{"log": pending})
+			published = stamp
+			times = append(times, second)
+		}
+	}
+	return times
+}
+
+func TestAFileCoolsDownInProportionToItsSize(t *testing.T) {
+	var everyOther []int
+	for second := 0; second < 200; second += 2 {
+		everyOther = append(everyOther, second)
+	}
+	for name, c := range map[string]struct {
+		size          int64
+		changes, want []int
+	}{
+		"a small log":      {100 << 10, everyOther, everyOther},
+		"a large log":      {48 << 20, everyOther, []int{0, 12, 36, 84, 132, 180, 210}},
+		"a correction":     {480 << 20, []int{0, 5}, []int{0, 35}},
+		"occasional saves": {48 << 20, []int{0, 60, 120}, []int{0, 60, 120}},
+	} {
+		if got := publishTimes(c.size, c.changes, 300); !slices.Equal(got, c.want) {
+			t.Errorf("%s is published at %v, want %v", name, got, c.want)
+		}
+	}
+}
+
+func TestACoolingFileDelaysNoOther(t *testing.T) {
+	s, large := newSource(t, "log", "notes"), strings.Repeat("x", costMin)
+	s.want(2, 2, 0)
+	s.write("log", large+"1")
+	s.want(2, 1, 0)
+	s.cooling["log"].doublings = 20 // however slow the machine is
+
+	s.write("log", large+"2")
+	s.write("notes", "new")
+	before := s.last.Find("log")
+	await(t, "the small file", func() bool { return ok(s.publishNoticed(t.Context())).Hashed > 0 })
+	if s.last.Find("log") != before || !slices.Equal(s.held, []string{"log"}) {
+		t.Errorf("the large file was published, or is not among %q", s.held)
+	}
+	s.want(2, 1, 0) // as --once asks for it
+}
