@@ -43,7 +43,7 @@ func (l Lateness) Mean() time.Duration { return l.Sum / time.Duration(max(1, l.P
 // user, can have none.
 func Open(o Options) (*Lab, error) {
 	l := &Lab{
-		net:  link.New(link.Options{Latency: o.Latency, Queue: o.Queue, Seed: o.Seed, Burst: o.Burst}),
+		net:  link.New(link.Options{Latency: o.Latency, Queue: o.Queue, Seed: o.Seed, Burst: o.Burst, Bucket: o.Bucket}),
 		poke: make(chan struct{}, 1), done: make(chan struct{}),
 	}
 	if o.Hosts > HostsMax {

@@ -37,6 +37,9 @@ type Options struct {
 	Seed uint64
 	// Burst is how many packets in a row a line with loss loses. 0: one.
 	Burst int
+	// Bucket gives each line a policer instead of a queue: so many bytes pass at once, and what exceeds its rate is
+	// dropped. 0: a queue.
+	Bucket int
 	// Private gives the hosts addresses in 10.0.0.0/8 instead of public-looking ones.
 	Private bool
 	// MTU of the hosts' devices, in bytes. 0: 1500.

@@ -41,6 +41,9 @@ type Options struct {
 	Seed uint64
 	// Burst is how many packets in a row a line with loss loses; its share of lost packets stays. 0: one.
 	Burst int
+	// Bucket gives each line a policer instead of a queue: so many bytes pass at once, and what exceeds its rate is
+	// dropped. 0: a queue.
+	Bucket int
 }
 
 // Traffic counts what went over a host's line, in bytes and packets with their headers.
@@ -201,11 +204,18 @@ func (n *Net) wait(free *time.Time, now time.Time, size, bits int) (left time.Ti
 	if free.After(now) {
 		start = *free
 	}
+	polices := n.o.Bucket > 0
 	most := max(n.o.Queue, airtime(queueMin, bits))
+	if polices {
+		most = airtime(n.o.Bucket-size, bits)
+	}
 	if start.Sub(now) > most {
 		return time.Time{}, false
 	}
 	*free = start.Add(airtime(size, bits))
+	if polices {
+		return now, true
+	}
 	return *free, true
 }
 

@@ -67,6 +67,20 @@ func (w *world) run() {
 
 func (w *world) at(i int) time.Duration { return w.out[i].Due.Sub(began) }
 
+func TestAPolicerDropsWithoutDelay(t *testing.T) {
+	w := newWorld(2, link.Options{Bucket: 3000})
+	w.SetLine(0, fabric.Line{Up: 8_000_000}) // 1 byte a microsecond
+	for _, at := range []time.Duration{0, time.Millisecond} {
+		for range 5 {
+			w.Send(began.Add(at), 0, packet(0, 1, 1000, udp))
+		}
+	}
+	w.run()
+	if len(w.out) != 4 || w.at(2) != 0 || w.at(3) != time.Millisecond {
+		t.Errorf("%d packets arrived, want the bucket's three at once, and one after a millisecond", len(w.out))
+	}
+}
+
 func TestLatencyAndRates(t *testing.T) {
 	w := newWorld(3, link.Options{Latency: func(a, b int) time.Duration { return time.Duration(a+b) * 10 * time.Millisecond }})
 	w.SetLine(0, fabric.Line{Up: 8_000_000}) // 1 byte a microsecond
