@@ -14,6 +14,10 @@ type Stats struct {
 	RTT    time.Duration // smoothed
 	Window int64         // the congestion window
 
+	// MinRTT is the least round trip of any packet, and Jitter the mean deviation of round trips from RTT. Both are 0 for
+	// TCP on other systems than Linux.
+	MinRTT, Jitter time.Duration
+
 	Sent     int64 // excludes Lost
 	Lost     int64
 	Received int64
@@ -34,6 +38,7 @@ func Of(c network.Conn) (_ Stats, ok bool) {
 	s := q.ConnectionStats()
 	return Stats{
 		RTT: s.SmoothedRTT, Window: int64(s.CongestionWindow),
+		MinRTT: s.MinRTT, Jitter: s.MeanDeviation,
 		Sent: int64(s.BytesSent - s.BytesLost), Lost: int64(s.BytesLost), Received: int64(s.BytesReceived),
 	}, true
 }

@@ -42,6 +42,9 @@ func (s *Socket) Stats() (stats Stats, ok bool) {
 // UseBBR asks for BBR, and reports whether the system allows it.
 func (s *Socket) UseBBR() bool { return s.use("bbr") }
 
+// DefaultsToBBR reports whether the system itself chose BBR for the socket.
+func (s *Socket) DefaultsToBBR() bool { return s.usual == "bbr" }
+
 // UseDefault returns to the congestion control that the system chose. The congestion window stays.
 func (s *Socket) UseDefault() { s.use(s.usual) }
 

@@ -14,6 +14,7 @@ func tcpStats(fd uintptr) (Stats, error) {
 	segment := int64(info.Snd_mss)
 	return Stats{
 		RTT: time.Duration(info.Rtt) * time.Microsecond, Window: int64(info.Snd_cwnd) * segment,
+		MinRTT: time.Duration(info.Min_rtt) * time.Microsecond, Jitter: time.Duration(info.Rttvar) * time.Microsecond,
 		Sent: int64(info.Bytes_acked), Lost: int64(info.Bytes_retrans), Received: int64(info.Bytes_received),
 		Timeouts: int(info.Retransmits),
 	}, nil

@@ -1,16 +1,24 @@
 package multipath
 
-import "time"
+import (
+	"time"
+
+	"github.com/p2pnode/p2pnode/internal/net/connstats"
+)
 
 const (
 	// queueMin is the least added delay that counts as a queue. The shallowest queues of routers hold 5 ms.
 	queueMin = 4 * time.Millisecond
+	// deepMin is the least added delay that counts as a deep queue, if it is also half the base.
+	deepMin = 20 * time.Millisecond
 	// lossyTime is how long a path stays lossy. Once it is filled, the sender's own queue hides most random losses.
 	lossyTime = 5 * time.Second
 	// drainedTrips is how many round trips a deep queue must stay empty to show that the link is idle.
 	drainedTrips = 3
 	// meanSamples is how many samples even out the jitter of Wi-Fi.
 	meanSamples = 2 * samplesPerTrip
+	// jitterSpread is how many mean deviations the mean of jittery round trips lies above their minimum, with one to spare.
+	jitterSpread = 3
 	// baseTime is how long the least round trip is remembered, at least, and half as long as at most. Routes change.
 	baseTime = time.Minute
 )
@@ -18,12 +26,15 @@ const (
 // gauge derives a queue from the round trips of one transport. Networks may route TCP and UDP differently.
 type gauge struct {
 	mean      time.Duration    // of about meanSamples
-	least     [2]time.Duration // mean since rotatedAt, and in the period before
+	floor     time.Duration    // the same mean of the transport's true minimum plus its jitter
+	least     [2]time.Duration // of those two since rotatedAt, and in the period before
 	rotatedAt time.Time
+	beganAt   time.Time
 
 	observedAt time.Time
 	queueAt    time.Time     // when a queue was last seen
 	queue      time.Duration // its length then
+	deepAt     time.Time     // when a deep queue was last seen
 	overflowAt time.Time     // of the last loss in a deep queue
 
 	randomAt   time.Time     // of the last loss without congestion
@@ -33,17 +44,28 @@ type gauge struct {
 // base returns the round trip without a queue. It is the least of means, so it includes the usual jitter.
 func (g *gauge) base() time.Duration { return min(g.least[0], g.least[1]) }
 
-func (g *gauge) observe(now time.Time, rtt time.Duration) {
+func (g *gauge) observe(now time.Time, stats connstats.Stats) {
+	rtt := stats.RTT
 	g.mean += (rtt - g.mean) / meanSamples
 	if now.Sub(g.rotatedAt) > baseTime {
 		g.least, g.rotatedAt = [2]time.Duration{g.mean, g.least[0]}, now
 	}
 	g.least[0] = min(g.least[0], g.mean)
+
+	// The true minimum reveals a queue that has stood since the transfer began. QUIC never forgets it, so it counts only at first.
+	if stats.MinRTT > 0 && now.Sub(g.beganAt) < baseTime {
+		g.floor += (stats.MinRTT + jitterSpread*stats.Jitter - g.floor) / meanSamples
+		g.least[0] = min(g.least[0], g.floor)
+	}
+
 	if g.base()+2*queueMin <= g.randomBase { // other traffic had kept a queue standing all along
 		g.randomAt = time.Time{}
 	}
 	if rtt >= g.base()+queueMin {
 		g.queueAt, g.queue = now, rtt-g.base()
+	}
+	if rtt >= g.base()+max(deepMin, g.base()/2) {
+		g.deepAt = now
 	}
 
 	if now.Sub(g.observedAt) > rtt { // any queue drains while the sender pauses
@@ -64,12 +86,13 @@ type classifier struct {
 
 func newClassifier() classifier { return classifier{gauges: make(map[kind]*gauge)} }
 
-// observe takes the smoothed round trip of a connection that is new or has just sent data.
-func (c *classifier) observe(now time.Time, k kind, rtt time.Duration) {
+// observe takes the round trips of a connection that is new or has just sent data.
+func (c *classifier) observe(now time.Time, k kind, stats connstats.Stats) {
 	if c.gauges[k] == nil {
-		c.gauges[k] = &gauge{mean: rtt, least: [2]time.Duration{rtt, rtt}, rotatedAt: now}
+		rtt := stats.RTT
+		c.gauges[k] = &gauge{mean: rtt, floor: rtt, least: [2]time.Duration{rtt, rtt}, rotatedAt: now, beganAt: now}
 	}
-	c.gauges[k].observe(now, rtt)
+	c.gauges[k].observe(now, stats)
 }
 
 // lost records a loss on a connection of a kind. Call observe first.
@@ -90,7 +113,13 @@ func (c *classifier) lost(now time.Time, k kind) {
 	}
 }
 
-// isLossy reports whether the path loses packets although it has room. That ends after lossyTime in which all
+// hasDeepQueue reports whether a deep queue explains the losses that a connection of a kind counts now.
+func (c *classifier) hasDeepQueue(now time.Time, k kind) bool {
+	g := c.gauges[k]
+	return now.Sub(g.deepAt) <= drainedTrips*g.base()
+}
+
+// isLossy reports whether the path loses packets without a queue. That ends after lossyTime in which all
 // losses came with a queue.
 func (c *classifier) isLossy() bool {
 	for _, g := range c.gauges {

@@ -4,6 +4,8 @@ import (
 	"math/rand/v2"
 	"testing"
 	"time"
+
+	"github.com/p2pnode/p2pnode/internal/net/connstats"
 )
 
 const ms = time.Millisecond
@@ -40,7 +42,7 @@ func TestLossIsToldFromCongestion(t *testing.T) {
 		for _, p := range c.phases {
 			for end := now.Add(p.lasts); now.Before(end); now = now.Add(10 * ms) {
 				if p.rtt > 0 {
-					k.observe(now, overQUIC, p.rtt)
+					k.observe(now, overQUIC, connstats.Stats{RTT: p.rtt})
 				}
 			}
 			if p.loss {
@@ -53,20 +55,51 @@ func TestLossIsToldFromCongestion(t *testing.T) {
 	}
 }
 
+func TestTheTrueMinimumRevealsAStandingQueue(t *testing.T) {
+	now, k := time.Now(), newClassifier()
+	lossyAfter := func(lasts time.Duration) bool {
+		for end := now.Add(lasts); now.Before(end); now = now.Add(10 * ms) {
+			k.observe(now, overQUIC, connstats.Stats{RTT: 46 * ms, MinRTT: 40 * ms, Jitter: ms / 4})
+		}
+		k.lost(now, overQUIC)
+		return k.isLossy()
+	}
+
+	if lossyAfter(time.Second) {
+		t.Error("a loss in a queue of 6 ms counts as random")
+	}
+	if !lossyAfter(3 * baseTime) {
+		t.Error("the minimum of an earlier route is never forgotten")
+	}
+}
+
+func TestOnlyADeepQueueExplainsLoss(t *testing.T) {
+	for queue, deep := range map[time.Duration]bool{0: false, 10 * ms: false, 30 * ms: false, 100 * ms: true} {
+		now, k := time.Now(), newClassifier()
+		k.observe(now, overTCP, connstats.Stats{RTT: 80 * ms})
+		k.observe(now, overTCP, connstats.Stats{RTT: 80*ms + queue})
+		if k.hasDeepQueue(now.Add(100*ms), overTCP) != deep || k.hasDeepQueue(now.Add(time.Second), overTCP) {
+			t.Errorf("a queue of %s: want deep to be %t, and only for a few round trips", queue, deep)
+		}
+	}
+}
+
 // Wi-Fi delays each packet differently, which must not pass for a queue.
 func TestJitterHidesNoLoss(t *testing.T) {
 	for seed := range uint64(20) {
 		rng := rand.New(rand.NewPCG(seed, 0))
-		now, smoothed := time.Now(), 90*ms
+		now, stats := time.Now(), connstats.Stats{RTT: 90 * ms, MinRTT: 80 * ms, Jitter: 45 * ms}
 		k := newClassifier()
 		lossy := 0
 		const steps = 6000
 		for range steps {
 			now = now.Add(10 * ms)
 			for range 3 { // acknowledgements
-				smoothed += (80*ms + time.Duration(rng.Int64N(int64(20*ms))) - smoothed) / 8
+				deviation := 80*ms + time.Duration(rng.Int64N(int64(20*ms))) - stats.RTT
+				stats.Jitter += (deviation.Abs() - stats.Jitter) / 4
+				stats.RTT += deviation / 8
 			}
-			k.observe(now, overQUIC, smoothed)
+			k.observe(now, overQUIC, stats)
 			if rng.IntN(20) == 0 {
 				k.lost(now, overQUIC)
 			}

@@ -4,18 +4,20 @@
 //
 // A sender watches the path to each peer that it sends blocks to. Beside the main connection it may ask for lanes:
 // further libp2p connections between the same two addresses. While the path loses packets without a queue (loss.go),
-// blocks go over TCP with BBR, or else over up to connsMax connections.
+// blocks go over TCP with BBR, or else over up to connsMax connections. That remedy stays only while it raises the
+// rate without raising the loss, which it does not behind a policer or a shallow queue.
 //
-// Read plan.go first, which decides; path.go measures and acts. lanes.go opens and closes lanes, and transports.go
-// hands them to the host.
+// Read trial.go and plan.go first, which decide; path.go measures and acts.
+// lanes.go opens and closes lanes, and transports.go hands them to the host.
 //
-// Invariant: on any other watched path, new blocks take the main connection with its usual congestion control. BBR
+// Invariant: on any other path, new blocks take one connection with its usual congestion control. BBR
 // would leave a download beside ours a tenth of a link with a shallow queue.
 package multipath
 
 import (
 	"context"
 	"log/slog"
+	"maps"
 	"sync"
 	"time"
 
@@ -35,6 +37,8 @@ const (
 	pathsMax = 32
 	// rttMin is the round trip below which any congestion control recovers from a loss in time.
 	rttMin = 10 * time.Millisecond
+	// restsMax is how many peers' failed trials are remembered between transfers.
+	restsMax = 256
 	// reportTime is how long LastLoss remembers a lossy path.
 	reportTime = time.Hour
 )
@@ -55,6 +59,7 @@ type Service struct {
 	mu        sync.Mutex // guards the following fields
 	listening bool
 	paths     map[network.Conn]*path // by main connection
+	rests     map[peer.ID]trial      // of quiet paths, so that the next transfer does not try the remedy at once
 	lastLoss  Loss
 }
 
@@ -70,6 +75,7 @@ func New(log *slog.Logger, bulk ...protocol.ID) *Service {
 		dialBudget: newBudget(),
 		askBudget:  newBudget(),
 		paths:      make(map[network.Conn]*path),
+		rests:      make(map[peer.ID]trial),
 	}
 }
 
@@ -110,7 +116,7 @@ func (s *Service) Choose(main network.Conn, size int, setDepth func(int)) exchan
 
 // Watch implements exchange.Paths.
 func (s *Service) Watch(c network.Conn) {
-	if connstats.SocketOf(c) != nil { // only BBR must be told of congestion
+	if connstats.SocketOf(c) != nil { // without lanes, BBR is the only remedy
 		s.pathOf(c)
 	}
 }
@@ -129,19 +135,27 @@ func (s *Service) pathOf(main network.Conn) *path {
 	if !ok || stats.RTT < rttMin {
 		return nil
 	}
-	p := newPath(main, stats)
+	p := newPath(main, stats, s.rests[main.RemotePeer()])
+	delete(s.rests, main.RemotePeer())
 	s.paths[main] = p
 	s.newPaths <- p // it has room for all paths
 	return p
 }
 
-func (s *Service) forget(p *path) {
+// forget ends the watch of a path, whose trial was t.
+func (s *Service) forget(p *path, t trial) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.paths, p.main)
+
+	maps.DeleteFunc(s.rests, func(_ peer.ID, old trial) bool { return time.Since(old.until) > holdMax })
+	failed := t.stage == checking || t.stage == resting
+	if failed && len(s.rests) < restsMax {
+		s.rests[p.main.RemotePeer()] = t
+	}
 }
 
-// Loss describes a path that lost packets without being congested.
+// Loss describes a path that lost packets without a queue.
 type Loss struct {
 	Peer  peer.ID
 	At    time.Time
@@ -149,6 +163,11 @@ type Loss struct {
 	RTT   time.Duration
 	BBR   bool // blocks went over TCP with BBR
 	Conns int  // that carried blocks
+
+	// Set if BBR or further lanes have been given up:
+	Verdict     Verdict
+	RemedyShare float64 // of their bytes that were lost, 0 to 1
+	RemedyRate  float64 // bytes/s that they delivered
 }
 
 // LastLoss returns the latest lossy path on which this host has sent blocks, if there was one within an hour.

@@ -25,6 +25,10 @@ const (
 	askPause = 30 * time.Second
 	// timeoutsMax is how many retransmissions in a row a lane may lose, as in a black hole for large packets.
 	timeoutsMax = 4
+	// drainTime is how long unused flows may take to send their last blocks. Later traffic on them is another protocol's.
+	drainTime = 8 * time.Second
+	// packetSize is the bytes of a full packet. Less is a keepalive or an acknowledgement, which measures no round trip.
+	packetSize = 1200
 )
 
 // path is the way to one peer, while blocks are sent on it.
@@ -34,11 +38,14 @@ type path struct {
 	mu         sync.Mutex // guards the following fields
 	flows      []*flow    // oldest first
 	classifier classifier
+	trial      trial
 	plan       plan
-	size       int64 // bytes of blocks so far
+	remedyAt   time.Time // when the plan last had the remedy
+	size       int64     // bytes of blocks so far
 	setDepth   func(int)
-	activeAt   time.Time
-	tcp, more  asked // for a lane with BBR, and for lanes like the main connection
+	activeAt   time.Time // of the last write or traffic
+	sampledAt  time.Time // of the last traffic
+	tcp, more  asked     // for a lane with BBR, and for lanes like the main connection
 }
 
 // asked is the state of a path's requests for lanes of one purpose.
@@ -48,22 +55,23 @@ type asked struct {
 	slots int64 // of Service.askBudget
 }
 
-func newPath(main network.Conn, stats connstats.Stats) *path {
+func newPath(main network.Conn, stats connstats.Stats, t trial) *path {
 	now := time.Now()
-	p := &path{main: main, setDepth: func(int) {}, activeAt: now, classifier: newClassifier()}
+	p := &path{main: main, setDepth: func(int) {}, activeAt: now, sampledAt: now, classifier: newClassifier(), trial: t}
 	p.tcp.kind, p.more.kind = overTCP, kindOf(main.RemoteMultiaddr())
 	p.add(now, main, stats)
 	p.plan = plan{use: slices.Clone(p.flows)}
-	p.setCongestionControl()
 	return p
 }
 
 func (p *path) add(now time.Time, c network.Conn, stats connstats.Stats) {
 	socket := connstats.SocketOf(c)
 	f := &flow{conn: c, kind: kindOf(c.RemoteMultiaddr()), hasBBR: socket != nil && socket.UseBBR()}
+	f.onlyBBR = f.hasBBR && socket.DefaultsToBBR()
 	f.update(now, stats)
-	p.classifier.observe(now, f.kind, stats.RTT)
+	p.classifier.observe(now, f.kind, stats)
 	p.flows = append(p.flows, f)
+	p.setCongestionControl(f)
 }
 
 // rtt returns the round trip of the main connection without a queue.
@@ -121,7 +129,12 @@ func (p *path) run(ctx context.Context, l *lanes) {
 
 func (p *path) end(l *lanes) {
 	p.mu.Lock()
-	setDepth := p.setDepth
+	setDepth, t := p.setDepth, p.trial
+	for _, f := range p.flows {
+		if f.hasBBR {
+			connstats.SocketOf(f.conn).UseDefault() // nobody watches it any more
+		}
+	}
 	for _, a := range []asked{p.tcp, p.more} {
 		if a.slots > 0 {
 			l.askBudget[a.kind].Release(a.slots)
@@ -129,7 +142,7 @@ func (p *path) end(l *lanes) {
 	}
 	p.mu.Unlock()
 	setDepth(0)
-	l.forget(p)
+	l.forget(p, t)
 }
 
 // step measures the path, makes a plan, and carries it out.
@@ -138,22 +151,31 @@ func (p *path) step(ctx context.Context, l *lanes, now time.Time) {
 	if mayHaveLanes {
 		p.findLanes(now, l.host.Network().ConnsToPeer(p.main.RemotePeer()))
 	}
+
+	before := p.trial.stage
+	p.trial.step(now, p.sample(now))
+	if t := p.trial; t.stage != before {
+		l.log.Debug("path changed", "peer", p.main.RemotePeer(), "stage", t.stage.String(), "verdict", t.verdict, "rtt", p.rtt(),
+			"plain_rate", int(t.plain.rate()), "plain_loss", t.plain.loss(), "remedy_rate", int(t.remedy.rate()), "remedy_loss", t.remedy.loss())
+	}
+
+	hadRemedy := p.plan.remedy
+	p.plan = makePlan(now, p.trial.stage, p.flows)
+	if p.plan.remedy {
+		p.remedyAt = now
+	}
 	for _, f := range p.flows {
-		p.measure(now, f)
+		if p.plan.remedy != hadRemedy {
+			p.setCongestionControl(f)
+		}
 		if f.conn != p.main && f.stats.Timeouts >= timeoutsMax {
 			l.tasks.Go(func() { _ = f.conn.Close() }) // its blocks are then sent again
 		}
 	}
-	wasLossy := p.plan.lossy
-	p.plan = makePlan(now, p.classifier.isLossy(), p.flows)
-	if p.plan.lossy != wasLossy {
-		l.log.Debug("path changed", "peer", p.main.RemotePeer(), "lossy", p.plan.lossy, "rtt", p.rtt())
-		p.setCongestionControl()
-	}
 	if mayHaveLanes {
 		p.askForLanes(ctx, l, now)
 	}
-	if p.plan.lossy {
+	if p.trial.stage == trying || p.trial.stage == resting {
 		l.noteLoss(p.loss(now))
 	}
 }
@@ -174,31 +196,57 @@ func (p *path) findLanes(now time.Time, conns []network.Conn) {
 	}
 }
 
-func (p *path) measure(now time.Time, f *flow) {
-	const packetSize = 1200 // bytes; less is a keepalive or an acknowledgement, which measures no round trip
+// sample measures all flows.
+func (p *path) sample(now time.Time) sample {
+	draining := !p.plan.remedy && now.Sub(p.remedyAt) < drainTime
+	s := sample{mixed: p.plan.remedy && p.plan.isPlain()}
+	for _, f := range p.flows {
+		moved := p.measure(now, f)
+		s.tally = s.plus(moved)
+		if draining && f != p.plan.use[0] && moved.sent >= packetSize {
+			s.mixed = true
+		}
+	}
+	s.rtt, s.lossy = p.rtt(), p.classifier.isLossy()
+
+	if s.sent+s.lost >= packetSize {
+		s.span = min(now.Sub(p.sampledAt), 2*s.rtt) // a longer pause says nothing of the path
+		p.activeAt, p.sampledAt = now, now
+	}
+	return s
+}
+
+// measure returns the bytes that a flow has moved since the last call.
+func (p *path) measure(now time.Time, f *flow) tally {
 	stats, ok := connstats.Of(f.conn)
 	if !ok {
-		return
+		return tally{}
 	}
-	sent, lost := stats.Sent-f.stats.Sent, stats.Lost-f.stats.Lost
-	if sent+lost >= packetSize {
-		p.activeAt = now
-		p.classifier.observe(now, f.kind, stats.RTT)
+
+	moved := tally{sent: stats.Sent - f.stats.Sent, lost: stats.Lost - f.stats.Lost}
+	if moved.sent+moved.lost >= packetSize {
+		p.classifier.observe(now, f.kind, stats)
 	}
-	if lost >= packetSize {
+	if moved.lost >= packetSize {
 		p.classifier.lost(now, f.kind)
 	}
 	f.update(now, stats)
+
+	// BBR's start overflows even a deep queue, which must not fail its trial. If that goes on, the path stops being lossy.
+	if p.plan.remedy && p.classifier.hasDeepQueue(now, f.kind) {
+		moved.lost = 0
+	}
+	return moved
 }
 
-// setCongestionControl gives the main connection BBR only on a lossy path. A lane carries nothing on any other.
-func (p *path) setCongestionControl() {
+// setCongestionControl gives a flow BBR only as the remedy.
+func (p *path) setCongestionControl(f *flow) {
 	switch {
-	case !p.flows[0].hasBBR:
-	case p.plan.lossy:
-		connstats.SocketOf(p.main).UseBBR()
+	case !f.hasBBR:
+	case p.plan.remedy:
+		connstats.SocketOf(f.conn).UseBBR()
 	default:
-		connstats.SocketOf(p.main).UseDefault()
+		connstats.SocketOf(f.conn).UseDefault()
 	}
 }
 
@@ -206,7 +254,7 @@ func (p *path) setCongestionControl() {
 // Further connections are the second choice.
 func (p *path) askForLanes(ctx context.Context, l *lanes, now time.Time) {
 	hasTCP := slices.ContainsFunc(p.flows, func(f *flow) bool { return f.kind == overTCP })
-	if !hasTCP && (p.tcp.slots == 0 || p.plan.lossy) && l.bbrAllowed() {
+	if !hasTCP && (p.tcp.slots == 0 || p.plan.remedy) && l.bbrAllowed() {
 		p.ask(ctx, l, now, &p.tcp, 1)
 	}
 	awaitsTCP := !hasTCP && now.Sub(p.tcp.at) < tcpTrips*p.rtt()
@@ -234,8 +282,13 @@ func (p *path) loss(now time.Time) Loss {
 		sent += f.stats.Sent
 		lost += f.stats.Lost
 	}
-	return Loss{
+
+	l := Loss{
 		Peer: p.main.RemotePeer(), At: now, Share: float64(lost) / float64(max(1, sent+lost)), RTT: p.rtt(),
-		BBR: p.plan.use[0].hasBBR, Conns: len(p.plan.use),
+		BBR: p.plan.usesBBR(), Conns: len(p.plan.use),
 	}
+	if t := p.trial; t.stage == resting {
+		l.Verdict, l.RemedyShare, l.RemedyRate = t.verdict, t.remedy.loss(), t.remedy.rate()
+	}
+	return l
 }

@@ -30,11 +30,12 @@ const (
 
 // flow is the sender's view of one connection of a path.
 type flow struct {
-	conn   network.Conn
-	kind   kind
-	hasBBR bool // the system allows it
-	stats  connstats.Stats
-	writes int // under way
+	conn    network.Conn
+	kind    kind
+	hasBBR  bool // the system allows it
+	onlyBBR bool // it is also the default
+	stats   connstats.Stats
+	writes  int // under way
 
 	rate   float64 // bytes/s while it was last busy
 	rateAt time.Time
@@ -85,14 +86,14 @@ func (f *flow) keepsUp(now time.Time, main *flow) bool {
 
 // plan says how a path is used.
 type plan struct {
-	use   []*flow // for new blocks, the best first
-	lossy bool    // so sockets ask for BBR
-	conns int     // that would be of use
-	depth int     // concurrent writes on all connections
+	use    []*flow // for new blocks, the best first
+	remedy bool    // so sockets ask for BBR
+	conns  int     // that would be of use
+	depth  int     // concurrent writes on all connections
 }
 
 // makePlan decides for a path's flows, of which the first is the main connection.
-func makePlan(now time.Time, lossy bool, flows []*flow) plan {
+func makePlan(now time.Time, s stage, flows []*flow) plan {
 	var total float64
 	for _, f := range flows {
 		if f.stats.Sent >= provenSize {
@@ -103,12 +104,15 @@ func makePlan(now time.Time, lossy bool, flows []*flow) plan {
 
 	main := flows[0]
 	usable := slices.DeleteFunc(slices.Clone(flows), func(f *flow) bool { return !f.keepsUp(now, main) })
-	p := plan{lossy: lossy, conns: 1}
+	p := plan{remedy: s == trying, conns: 1}
 	switch i := slices.IndexFunc(usable, func(f *flow) bool { return f.hasBBR }); {
-	case !lossy:
+	case s == waiting:
 		p.use = []*flow{main}
-	case i >= 0:
+	case i >= 0 && (p.remedy || !usable[i].onlyBBR):
+		// Blocks stay on this connection when it gives up BBR. Beside the main one, its backlog would take a second share.
 		p.use = []*flow{usable[i]}
+	case !p.remedy:
+		p.use = []*flow{main}
 	default:
 		p.conns = min(connsMax, writesMax)
 		p.use = usable[:min(len(usable), p.conns)]
@@ -124,6 +128,11 @@ func makePlan(now time.Time, lossy bool, flows []*flow) plan {
 	p.depth = min(p.depth, writesMax)
 	return p
 }
+
+// isPlain reports whether blocks take one connection without BBR, as they also do while a remedy waits for its lanes.
+func (p plan) isPlain() bool { return len(p.use) == 1 && !p.usesBBR() }
+
+func (p plan) usesBBR() bool { return p.remedy && p.use[0].hasBBR }
 
 // next returns the flow for the next write: the one with the smallest share of its depth in use.
 func (p plan) next() *flow {

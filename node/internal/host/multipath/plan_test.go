@@ -16,32 +16,37 @@ func measured(k kind, hasBBR bool, rate float64) *flow {
 func TestPlan(t *testing.T) {
 	main, lane, slow := measured(overQUIC, false, 500e3), measured(overQUIC, false, 500e3), measured(overQUIC, false, 10e3)
 	bbr, throttled := measured(overTCP, true, 10e6), measured(overTCP, true, 50e3)
+	onlyBBR := measured(overTCP, true, 10e6)
+	onlyBBR.onlyBBR = true
 	fresh := &flow{kind: overQUIC, stats: connstats.Stats{RTT: 100 * ms, Window: 40 << 10}}
 	for _, c := range []struct {
 		name       string
-		lossy      bool
+		stage      stage
 		flows, use []*flow
 		conns      int
 	}{
-		{"no loss", false, []*flow{main, bbr, lane}, []*flow{main}, 1},
-		{"BBR", true, []*flow{main, lane, bbr}, []*flow{bbr}, 1},
-		{"no BBR", true, []*flow{main, lane}, []*flow{main, lane}, connsMax},
-		{"TCP is throttled", true, []*flow{main, throttled, lane}, []*flow{main, lane}, connsMax},
-		{"too slow for two blocks at a time", true, []*flow{slow, fresh}, []*flow{slow}, 1},
+		{"no loss", waiting, []*flow{main, bbr, lane}, []*flow{main}, 1},
+		{"BBR", trying, []*flow{main, lane, bbr}, []*flow{bbr}, 1},
+		{"BBR has failed", resting, []*flow{main, bbr}, []*flow{bbr}, 1},
+		{"BBR has failed, and is the default", resting, []*flow{main, onlyBBR}, []*flow{main}, 1},
+		{"lanes have failed", resting, []*flow{main, lane}, []*flow{main}, 1},
+		{"no BBR", trying, []*flow{main, lane}, []*flow{main, lane}, connsMax},
+		{"TCP is throttled", trying, []*flow{main, throttled, lane}, []*flow{main, lane}, connsMax},
+		{"too slow for two blocks at a time", trying, []*flow{slow, fresh}, []*flow{slow}, 1},
 	} {
-		p := makePlan(time.Now(), c.lossy, c.flows)
+		p := makePlan(time.Now(), c.stage, c.flows)
 		if !slices.Equal(p.use, c.use) || p.conns != c.conns || p.depth < len(c.use) {
 			t.Errorf("%s: %+v, want %v of %d", c.name, p, c.use, c.conns)
 		}
 	}
-	if p := makePlan(time.Now().Add(rateTime), true, []*flow{main, throttled}); p.next() != throttled {
+	if p := makePlan(time.Now().Add(rateTime), trying, []*flow{main, throttled}); p.next() != throttled {
 		t.Error("TCP gets no second chance")
 	}
 }
 
 func TestOnlyALongWriteIsOvertaken(t *testing.T) {
 	main, bbr, now := measured(overQUIC, false, 100e3), measured(overTCP, true, 10e6), time.Now()
-	p := makePlan(now, true, []*flow{main, bbr})
+	p := makePlan(now, trying, []*flow{main, bbr})
 	if !p.overtakes(now, main, 1e6) || p.overtakes(now, main, 100e3) || p.overtakes(now, bbr, 1e9) {
 		t.Error("want only the write that would take ten seconds on the old connection to move")
 	}

@@ -21,7 +21,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/net/connstats"
 )
 
-// TCP constructs libp2p's TCP transport. Its sockets ask for BBR, and connstats can read them.
+// TCP constructs libp2p's TCP transport. connstats can read its sockets, and set their congestion control.
 func (s *Service) TCP(u transport.Upgrader, resources network.ResourceManager, shared *tcpreuse.ConnMgr) (*tcp.TcpTransport, error) {
 	return tcp.NewTCPTransport(upgrader{u, s}, resources, shared)
 }
@@ -64,7 +64,7 @@ type upgrader struct {
 
 func (u upgrader) Upgrade(ctx context.Context, t transport.Transport, raw manet.Conn, dir network.Direction, p peer.ID,
 	scope network.ConnManagementScope) (transport.CapableConn, error) {
-	socket := prepareSocket(raw)
+	socket := connstats.NewSocket(raw)
 	c, err := u.Upgrader.Upgrade(ctx, t, raw, dir, p, scope)
 	if err != nil {
 		return nil, err
@@ -75,15 +75,6 @@ func (u upgrader) Upgrade(ctx context.Context, t transport.Transport, raw manet.
 func (u upgrader) UpgradeGatedMaListener(t transport.Transport, l transport.GatedMaListener) transport.Listener {
 	raw := &rawListener{GatedMaListener: l}
 	return u.service.withLanes(tcpListener{u.Upgrader.UpgradeGatedMaListener(t, raw), raw})
-}
-
-// prepareSocket asks for BBR, except on loopback, where its pacing would only cost CPU time.
-func prepareSocket(raw manet.Conn) *connstats.Socket {
-	socket := connstats.NewSocket(raw)
-	if socket != nil && !isLoopback(raw) {
-		socket.UseBBR()
-	}
-	return socket
 }
 
 func isLoopback(c network.ConnMultiaddrs) bool { return manet.IsIPLoopback(c.RemoteMultiaddr()) }
@@ -117,7 +108,7 @@ func (l *rawListener) Accept() (manet.Conn, network.ConnManagementScope, error) 
 	if err != nil {
 		return nil, nil, err
 	}
-	ends, socket := endsOf(raw), prepareSocket(raw)
+	ends, socket := endsOf(raw), connstats.NewSocket(raw)
 	l.sockets.Store(ends, socket)
 	return &rawConn{raw, func() { l.sockets.CompareAndDelete(ends, socket) }}, scope, nil
 }
