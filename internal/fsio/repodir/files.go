@@ -33,6 +33,7 @@ const (
 	StandInName     = "stand-in.lock"
 	FoldersName     = "folders.json"
 	FoldersFolder   = "folders"
+	UploadsFolder   = "upload-links"
 )
 
 // Files lists every file that p2pnode keeps in a repo. Tests fail on a file that is missing here, and on a backup that
@@ -67,6 +68,7 @@ func Files() []Entry {
 		{FoldersFolder, Derived},        // the consent to run each remembered folder, and their states
 		{"download-history-*", Derived}, // the files that downloads have written on this machine
 		{"unfinished-*", Derived},       // the places of this machine's interrupted downloads
+		{UploadsFolder, Derived},        // the keys and receipts of the links for uploads
 		{"backup.*", Derived},           // a backup's own records, which each run writes anew
 		{"state.new*", Derived},         // a backup's next state, while it arrives
 		{"state.old", Derived},          // and its last, while it is replaced

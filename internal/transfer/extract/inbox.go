@@ -1,96 +1,220 @@
 package extract
 
 import (
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
-	"strings"
 	"sync"
-	"time"
-	"unicode"
-	"unicode/utf8"
 
 	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
 	"github.com/p2pnode/p2pnode/internal/transfer/assemble"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
 
-const (
-	// inboxDepthMax bounds the folders above a file, and so those that one upload can create.
-	inboxDepthMax = 32
-	// reserveMax is the free space that an inbox leaves, in bytes. A small volume keeps a twentieth of its size.
-	reserveMax = 1 << 30
-	// numbersMax bounds the names that are tried for a file. Some phones call every photo image.jpg.
-	numbersMax = 100_000
-)
+// PartSuffix ends the name of an unfinished file in the stage of an inbox.
+const PartSuffix = ".part"
 
-// An Inbox is a folder to which strangers add files, one at a time and in any order. It has the stage, the names and
-// the renames of a download, but only ever creates: a file or folder whose name is taken gets a number, and no folder
-// that the user had is entered. Its methods are safe for concurrent use.
+// reserveMax is the free space that an inbox leaves, in bytes. A small volume keeps a twentieth of its size.
+const reserveMax = 1 << 30
+
+var errInboxTaken = errors.New("another command receives into this folder: stop it, or choose another folder")
+
+// An Inbox is a folder to which strangers add files, one at a time and in any order. It has the names and the renames
+// of a download, but only ever creates: a file or folder whose name is taken gets a number, and no folder with the
+// user's files is entered. Its methods are safe for concurrent use.
+//
+// The user may empty, move or replace the folder at any time. An inbox therefore finds it by its path for each step,
+// and makes it again if it is gone. The folder has a stage only while a file is unfinished, and the stage has nothing
+// but the parts. All that must last, or stay secret, is in the notes.
 type Inbox struct {
-	// Stage holds the caller's parts and notes, and outlasts a crash. Names that end in ".folder" are reserved.
-	Stage *os.Root
+	// Notes is a private folder elsewhere, which outlasts a crash. The names "journal" and "receipts" are reserved.
+	Notes *os.Root
 
-	dir   string
-	umask fs.FileMode
+	dir       string      // absolute, but with its links, which the user may change too
+	mode      fs.FileMode // of the folder, should it have to be made again
+	umask     fs.FileMode
+	stageName string
 
-	mu     sync.Mutex // held during a delivery; guards the following fields
-	target target
-	stage  stage
-	volume *volume
+	mu       sync.Mutex // held during a delivery; guards the following fields
+	notes    stage      // its lock is that of the inbox
+	target   target     // open during a step
+	stage    stage      // open while it exists
+	receipts receipts
 }
 
-// An Arrival is a complete file in the stage of an inbox.
-type Arrival struct {
-	Part     string    // its name there
-	Path     string    // as its sender names it
-	Sender   string    // the folders of different senders are not merged
-	Modified time.Time // zero: now
-}
+// OpenInbox opens or makes a folder, with the parts and notes that an earlier process may have left. The notes lie below
+// home, where a folder has one inbox at a time. RemoveStage deletes those of an inbox that is not open.
+func OpenInbox(dir, home string) (*Inbox, error) {
+	if !filepath.IsAbs(dir) {
+		here, err := realPath(".")
+		if err != nil {
+			return nil, err
+		}
+		dir = filepath.Join(here, dir)
+	}
 
-// OpenInbox opens or makes a folder, with the stage that an earlier process may have left. A folder has one inbox at a time.
-func OpenInbox(dir string) (*Inbox, error) {
-	in := &Inbox{target: target{dir: dir}, umask: outfile.Umask(), volume: volumeAt(dir)}
-	if err := in.open(); err != nil {
+	in := &Inbox{dir: dir, umask: outfile.Umask()}
+	if err := in.open(home); err != nil {
 		in.Close()
 		return nil, err
 	}
 	return in, nil
 }
 
-func (in *Inbox) open() (err error) {
-	if err := in.target.open(assemble.Entry{Type: unixfs.TypeDir}, false); err != nil {
+func (in *Inbox) open(home string) (err error) {
+	defer in.leave()
+	if err := in.openTarget(); err != nil {
 		return err
 	}
-	in.dir = in.target.dir
-	s := &in.stage
-	s.Stage = filepath.Join(in.dir, outfile.StageName("inbox"))
-	if err := os.Mkdir(s.Stage, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
+	in.mode = in.target.top().info.Mode().Perm() | 0o700
+
+	notes := filepath.Join(home, outfile.StageName(in.target.dir))
+	if err := os.MkdirAll(notes, 0o700); err != nil {
 		return err
 	}
-	if s.open(s.Stage) != nil {
-		return errors.New("another command or user receives into this folder: stop it, or choose another folder")
+	if in.notes.open(notes) != nil {
+		return errInboxTaken
 	}
-	in.Stage = s.top().Root
-	s.file, err = openOwn(place{s.top(), journalName}, os.O_CREATE) // the lock, on Windows
-	return err
+	in.notes.Stage = notes
+	in.Notes = in.notes.top().Root
+	in.notes.file, err = openOwn(place{in.notes.top(), journalName}, os.O_CREATE) // the lock, on Windows
+	if err != nil {
+		return err
+	}
+
+	in.stageName = outfile.StageName(notes) // so the inboxes of two homes do not meet
+	if err := in.adoptOldStage(); err != nil {
+		return err
+	}
+	if err := in.receipts.open(in.Notes); err != nil {
+		return err
+	}
+	return in.openStage() // a folder that takes no files fails now
 }
 
-// Close keeps the stage.
-func (in *Inbox) Close() {
+// adoptOldStage takes over from a crashed release 0.4.0, which kept its notes among its parts.
+func (in *Inbox) adoptOldStage() error {
+	path := filepath.Join(in.target.dir, outfile.StageName("inbox"))
+	var old stage
+	if old.open(path) != nil {
+		return nil // there is none, or it is in use
+	}
+	defer old.close()
+
+	for _, name := range namesIn(path, 0) {
+		if filepath.Ext(name) == PartSuffix {
+			continue
+		}
+		note, err := old.top().ReadFile(name)
+		if err == nil && name != journalName {
+			err = in.Notes.WriteFile(name, note, 0o600)
+		}
+		if err == nil {
+			err = old.top().Remove(name)
+		}
+		if err != nil {
+			return err
+		}
+	}
+
+	old.close() // first, for Windows
+	renamed := filepath.Join(in.target.dir, in.stageName)
+	if err := outfile.RemoveAll(renamed); err != nil {
+		return err
+	}
+	return outfile.Rename(path, renamed)
+}
+
+// enter opens the folder and the stage that are at the inbox's path now. leave must follow, even after an error.
+func (in *Inbox) enter() error {
+	if in.isClosed() {
+		return fs.ErrClosed
+	}
+	if err := in.openTarget(); err != nil {
+		return err
+	}
+	return in.openStage()
+}
+
+func (in *Inbox) isClosed() bool { return len(in.notes.stack) == 0 }
+
+func (in *Inbox) openTarget() error {
+	in.target = target{dir: in.dir}
+	return in.target.open(assemble.Entry{Type: unixfs.TypeDir, Mode: in.mode}, false)
+}
+
+func (in *Inbox) openStage() error {
+	path := filepath.Join(in.target.dir, in.stageName)
+	if len(in.stage.stack) > 0 {
+		if in.stage.top().isAt(path) {
+			return nil
+		}
+		in.dropParts() // the user has moved them away by accident
+	}
+
+	if err := os.Mkdir(path, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
+		return err
+	}
+	in.stage.Stage = path
+	return in.stage.open(path)
+}
+
+// dropParts empties and closes the stage, wherever it is now. A part that resists is left to the user.
+func (in *Inbox) dropParts() {
+	parts, _ := fs.ReadDir(in.stage.top().FS(), ".")
+	for _, part := range parts {
+		_ = in.stage.top().Remove(part.Name())
+	}
+	in.stage.close()
+}
+
+// leave closes the folder, and removes a stage without parts.
+func (in *Inbox) leave() {
+	in.target.close()
+	if len(in.stage.stack) > 0 && in.stage.top().isAt(in.stage.Stage) && len(namesIn(in.stage.Stage, 1)) == 0 {
+		in.stage.close()
+		_ = outfile.Remove(in.stage.Stage) // the next step tries again
+	}
+}
+
+// isAt reports whether a path still leads to an open folder.
+func (f *folder) isAt(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && os.SameFile(info, f.info)
+}
+
+// OpenPart opens an unfinished file for reading and writing. flag may add os.O_CREATE and os.O_TRUNC.
+func (in *Inbox) OpenPart(name string, flag int) (*os.File, error) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	in.stage.close()
-	in.target.close()
+	defer in.leave()
+
+	if err := in.enter(); err != nil {
+		return nil, err
+	}
+	return openOwn(place{in.stage.top(), name + PartSuffix}, flag)
 }
 
-// Remove closes the inbox and deletes its stage.
-func (in *Inbox) Remove() error {
-	in.Close()
-	return outfile.RemoveAll(in.stage.Stage)
+// PartSize returns the length of an unfinished file, and whether it is in the folder.
+func (in *Inbox) PartSize(name string) (size int64, found bool) {
+	info, err := os.Lstat(filepath.Join(in.dir, in.stageName, name+PartSuffix))
+	if err != nil {
+		return 0, false
+	}
+	return info.Size(), true
+}
+
+// RemovePart deletes an unfinished file. One that resists goes with the inbox.
+func (in *Inbox) RemovePart(name string) {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	defer in.leave()
+
+	if len(in.stage.stack) > 0 {
+		_ = in.stage.top().Remove(name + PartSuffix)
+	}
 }
 
 // HasRoom reports whether the volume keeps its reserve after it takes more bytes.
@@ -99,120 +223,28 @@ func (in *Inbox) HasRoom(size int64) bool {
 	return total == 0 || size <= free-min(reserveMax, total/20)
 }
 
-// CheckArrival returns a NameError unless an inbox takes a path. It is stricter than a download, whose sender cannot be
-// asked for another name.
-func CheckArrival(at string) error {
-	if strings.Count(at, "/") > inboxDepthMax {
-		return &NameError{at, fmt.Sprintf("name is below more than %d folders", inboxDepthMax)}
-	}
-	isControl := func(r rune) bool { return unicode.In(r, unicode.Cc, unicode.Bidi_Control) }
-	for name := range strings.SplitSeq(at, "/") {
-		switch err := CheckName(name); {
-		case err != nil:
-			return &NameError{at, err.Error()}
-		case !utf8.ValidString(name), strings.ContainsFunc(name, isControl), strings.Contains(name, `\`):
-			return &NameError{at, "name contains a control character, a backslash or invalid UTF-8"}
-		case isDevice(name):
-			return &NameError{at, "name is that of a device on Windows"}
-		}
-	}
-	return nil
-}
-
-// Deliver moves a file out of the stage, and returns its path below the folder. The file is then durable, and not executable.
-func (in *Inbox) Deliver(a Arrival) (string, error) {
-	if err := CheckArrival(a.Path); err != nil {
-		return "", err
-	}
-	if a.Path[0] == '.' { // it would be hidden, and a shell or Git may obey it
-		a.Path = "_" + a.Path
-	}
+// Close keeps the parts and the notes.
+func (in *Inbox) Close() {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	if len(in.target.stack) == 0 {
-		return "", fs.ErrClosed
-	}
-	defer in.target.seek("") // the user may move a folder before the next file
-	to, err := in.makeParents(a)
-	if err != nil {
-		return "", err
-	}
-	part := place{in.stage.top(), a.Part}
-	if err := in.prepare(part, to, a.Modified); err != nil {
-		return "", err
-	}
-	return createNumbered(to, func(p place) error { return renameNew(part, p) })
+
+	in.stage.close()
+	in.receipts.close()
+	in.notes.close()
 }
 
-// prepare gives a part its time and the protection of a new file at a place, and syncs it.
-func (in *Inbox) prepare(part, to place, modified time.Time) error {
-	f, err := openOwn(part, 0)
-	if err != nil {
-		return err
+// Remove closes the inbox, and deletes its parts and notes.
+func (in *Inbox) Remove() error {
+	in.mu.Lock()
+	if len(in.stage.stack) > 0 {
+		in.dropParts()
 	}
-	defer f.Close() // Sync reports any failure to write
-	protection := outfile.Inherited(to.abs, to.info, part.info, in.umask)
-	protection.Mode &= 0o666
-	if _, err := protection.Apply(f); err != nil {
-		return err
-	}
-	if !modified.IsZero() {
-		entry := &assemble.Entry{Time: &[2]int64{modified.Unix(), int64(modified.Nanosecond())}}
-		if err := setTime(part, entry); err != nil {
-			return err
-		}
-	}
-	return outfile.Sync(f)
-}
+	in.mu.Unlock()
 
-// makeParents returns the place that an arrival asks for.
-func (in *Inbox) makeParents(a Arrival) (_ place, err error) {
-	names := strings.Split(a.Path, "/")
-	p := place{in.target.top(), in.volume.fit(names[0])}
-	if len(names) > 1 {
-		if p.name, err = in.ownFolder(p, a.Sender); err != nil {
-			return p, err
-		}
+	stageErr := outfile.RemoveAll(filepath.Join(in.dir, in.stageName))
+	in.Close()
+	if err := errors.Join(stageErr, outfile.RemoveAll(in.notes.Stage)); err != nil {
+		return fmt.Errorf("delete unfinished uploads: %w", err)
 	}
-	for _, name := range names[1:] {
-		if err := makeFolder(p); err != nil && !errors.Is(err, fs.ErrExist) {
-			return p, err
-		}
-		if err := outfile.SyncFolder(p.file); err != nil {
-			return p, err
-		}
-		if p, err = in.target.seek(p.prefix + p.name + "/" + in.volume.fit(name)); err != nil {
-			return p, &NameError{a.Path, "name of its folder belongs to a file"}
-		}
-	}
-	return p, nil
-}
-
-// ownFolder returns the name of the new folder that stands for a sender's top folder.
-func (in *Inbox) ownFolder(p place, sender string) (string, error) {
-	note := fmt.Sprintf("%x.folder", sha256.Sum256([]byte(p.name+"/"+sender)))
-	if name, _ := in.Stage.ReadFile(note); len(name) > 0 {
-		return string(name), nil
-	}
-	name, err := createNumbered(p, makeFolder)
-	if err != nil {
-		return "", err
-	}
-	return name, in.Stage.WriteFile(note, []byte(name), 0o600)
-}
-
-func makeFolder(p place) error { return p.Mkdir(p.name, fs.ModePerm) }
-
-// createNumbered creates "a.jpg", or else "a (2).jpg" and so on. It syncs the folder, and returns the path.
-func createNumbered(p place, create func(place) error) (string, error) {
-	wanted := p.name
-	err := create(p)
-	for number := 2; errors.Is(err, fs.ErrExist) && number <= numbersMax; number++ {
-		p.name = tagged(wanted, fmt.Sprintf(" (%d)", number))
-		err = create(p)
-	}
-	if err != nil {
-		return "", err
-	}
-	return p.prefix + p.name, outfile.SyncFolder(p.file)
+	return nil
 }

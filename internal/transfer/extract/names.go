@@ -90,12 +90,16 @@ func Substitute(name string, attempt int) string {
 	return tagged(plain, fmt.Sprintf("_%x", sum[:3]))
 }
 
-// tagged puts a tag before a name's extension, and shortens the name to make room.
+// tagged puts a tag before a name's last extension.
 func tagged(name, tag string) string {
 	ext := path.Ext(name)
-	if len(ext) > extSizeMax || ext == name {
-		ext = ""
+	return joinTagged(strings.TrimSuffix(name, ext), tag, ext)
+}
+
+// joinTagged puts a tag between the parts of a name, and shortens the stem to make room.
+func joinTagged(stem, tag, ext string) string {
+	if len(ext) > extSizeMax || stem == "" {
+		stem, ext = stem+ext, ""
 	}
-	stem := strings.TrimSuffix(name, ext)
 	return strings.ToValidUTF8(stem[:min(len(stem), nameSizeSafe-len(tag+ext))], "") + tag + ext
 }

@@ -1,6 +1,8 @@
 // Sends the form's files in pieces, and resumes after a cut. The browser reads each piece from its disk as it sends.
 const workersMax = 3;
-const smallSize = 1 << 16; // bytes; a larger file first asks whether it is welcome
+const tinySize = 1 << 12; // bytes; a larger file first asks whether it is welcome, or has arrived already
+const smallSize = 1 << 16; // bytes of the smallest piece
+const readSize = 1 << 22; // bytes that a fingerprint reads at once
 const pieceSizeMax = 1 << 24; // bytes; a crash of the receiver loses at most one piece
 const silenceMax = 30e3; // milliseconds without progress, after which a request is repeated
 const pauseMax = 5e3; // milliseconds between two attempts
@@ -14,6 +16,16 @@ let pieceSize = pieceSizeMax;
 let jobs = []; // of the current batch; each is waiting, sending, sent, failed or cancelled
 const inState = (...states) => jobs.filter((job) => states.includes(job.state));
 
+// hash mixes numbers into a sum of 32 bits. A page over plain HTTP has no WebCrypto.
+function hash(numbers, start = 0) {
+  let sum = start;
+  for (let i = 0; i < numbers.length; i++) {
+    sum = Math.imul(sum ^ numbers[i], 0x9e3779b1);
+    sum ^= sum >>> 15;
+  }
+  return sum;
+}
+
 // stored keeps an ID across a reload, unless the browser forbids that.
 function stored(key) {
   try {
@@ -23,19 +35,19 @@ function stored(key) {
   }
 }
 
-function forget(key) {
-  try {
-    localStorage.removeItem(key);
-  } catch { /* nothing was stored */ }
-}
+// Each link has its own sender, since the links of a host share an origin.
+const sender = stored(`sender ${hash(new TextEncoder().encode(at("form").action.toLowerCase()))}`);
 
-const sender = stored("sender");
-
-// fingerprint recognises a file that is chosen again. It covers both ends of the content, since names and times repeat.
-async function fingerprint({ file, path }) {
-  const sample = await new Blob([path, file.slice(0, smallSize), file.slice(-smallSize)]).arrayBuffer();
-  const hash = new Uint8Array(sample).reduce((sum, byte) => Math.imul(sum ^ byte, 16777619), 1);
-  return `${hash} ${file.size} ${file.lastModified}`;
+// fingerprint recognises a file that is chosen again, which then resumes or is not sent at all. It covers all content,
+// since names and sizes repeat, and some programs change a file but not its time.
+async function fingerprint(job) {
+  let sum = 0;
+  for (let start = 0; start < job.file.size && job.state === "sending"; start += readSize) {
+    const bytes = await job.file.slice(start, start + readSize).arrayBuffer();
+    const words = new Int32Array(bytes, 0, bytes.byteLength >> 2);
+    sum = hash(new Uint8Array(bytes, words.byteLength), hash(words, sum));
+  }
+  return `${sum} ${job.file.lastModified}`;
 }
 
 // request sends bytes from the job's offset on. Its answer has no offset if it is a proxy's, or if the connection failed.
@@ -64,7 +76,7 @@ function request(job, method, length) {
 // send repeats requests until the file has arrived. An empty piece asks for the offset, and for a refusal, which a
 // browser does not read while it sends.
 async function send(job) {
-  let length = job.file.size > smallSize ? 0 : smallSize;
+  let length = job.file.size > tinySize ? 0 : tinySize;
   while (job.state === "sending") {
     const answer = await request(job, "PUT", length);
     const isOurs = answer.offset !== null;
@@ -100,10 +112,8 @@ async function pause(job) {
 async function perform(job) {
   job.state = "sending";
   try {
-    const key = job.file.size > pieceSizeMax && await fingerprint(job);
-    job.id = key ? stored(key) : randomID();
+    job.id = job.isText ? randomID() : `${sender} ${await fingerprint(job)}`;
     job.state = await send(job);
-    if (key) forget(key);
   } catch (e) {
     job.state = "failed";
     job.error = e.message;
@@ -117,7 +127,10 @@ function advance() {
   inState("waiting").slice(0, workersMax - inState("sending").length).forEach(perform);
 }
 
-function add(files) {
+function add(entries) {
+  const files = entries.filter((entry) => entry.file);
+  for (const { path } of entries.filter((entry) => !entry.file)) addRow({ path, error: "An empty folder is not sent." });
+  if (!files.length) return;
   if (!inState("waiting", "sending").length) jobs = [];
   for (const file of files) jobs.push({ ...file, state: "waiting", offset: 0, sent: 0, failures: 0 });
   advance();
@@ -128,7 +141,7 @@ function add(files) {
 function addRow({ path, state, error }) {
   const element = (tag, properties) => Object.assign(document.createElement(tag), properties);
   const row = element("li");
-  row.append(element("bdi", { textContent: path }), element("span", { textContent: error ?? state, className: error ? "note error" : "note" }));
+  row.append(element("bdi", { textContent: path.replace(/[\u202d\u202e]/g, "\ufffd") }), element("span", { textContent: error ?? state, className: error ? "note error" : "note" }));
   if (error) at("rows").prepend(row);
   else at("rows").append(row);
 }
@@ -150,14 +163,14 @@ function draw() {
   if (at("state").textContent !== summary()) at("state").textContent = summary(); // or a screen reader repeats it
 }
 
-// filesOf lists a dropped file or folder.
+// filesOf lists a dropped file or folder. An empty folder gives an entry without a file.
 async function filesOf(entry) {
   if (entry.isFile) return [{ file: await new Promise(entry.file.bind(entry)), path: entry.fullPath.slice(1) }];
   const reader = entry.createReader();
   const files = [];
   for (;;) {
     const batch = await new Promise(reader.readEntries.bind(reader));
-    if (!batch.length) return files.flat();
+    if (!batch.length) return files.length ? files.flat() : [{ path: entry.fullPath.slice(1) }];
     files.push(...await Promise.all(batch.map(filesOf)));
   }
 }
@@ -165,7 +178,8 @@ async function filesOf(entry) {
 for (const input of [at("files"), at("folder")]) {
   input.parentNode.className = input.multiple ? "button primary" : "button";
   input.onchange = () => {
-    add([...input.files].map((file) => ({ file, path: file.webkitRelativePath || file.name })));
+    const files = [...input.files].map((file) => ({ file, path: file.webkitRelativePath || file.name }));
+    add(files.length || input.multiple ? files : [{ path: "The folder" }]);
     input.value = "";
   };
 }

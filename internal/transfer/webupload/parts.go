@@ -5,10 +5,10 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"net/http"
 	"os"
-	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -22,12 +22,9 @@ import (
 	"github.com/p2pnode/p2pnode/internal/transfer/extract"
 )
 
-// An upload has two files in the stage: its part, and a note of how many bytes of it were synced. After a crash it
-// continues at that length. A note without a part means that the file was delivered, so no file arrives twice.
-const (
-	partSuffix = ".part"
-	noteSuffix = ".length"
-)
+// noteSuffix ends the name of an upload's note, which says how many bytes of its part were synced. After a crash the
+// upload continues at that length. The note outlasts the part, so a delivered file still counts towards the limits.
+const noteSuffix = ".length"
 
 const (
 	// idleMax is how long an interrupted upload waits for its sender.
@@ -67,18 +64,18 @@ type parts struct {
 
 func openParts(inbox *extract.Inbox, o Options) (*parts, error) {
 	s := &parts{o: o, inbox: inbox, uploads: make(map[string]*upload)}
-	entries, err := fs.ReadDir(inbox.Stage.FS(), ".")
+	entries, err := fs.ReadDir(inbox.Notes.FS(), ".")
 	for _, e := range entries {
-		suffix := path.Ext(e.Name())
-		u := &upload{name: strings.TrimSuffix(e.Name(), suffix), used: time.Now()}
-		if (suffix != partSuffix && suffix != noteSuffix) || s.uploads[u.name] != nil {
+		name, isNote := strings.CutSuffix(e.Name(), noteSuffix)
+		if !isNote {
 			continue
 		}
-		note, _ := inbox.Stage.ReadFile(u.name + noteSuffix)
+
+		note, _ := inbox.Notes.ReadFile(e.Name())
+		_, unfinished := inbox.PartSize(name)
+		u := &upload{name: name, delivered: !unfinished, used: time.Now()}
 		u.Received, _ = strconv.ParseInt(string(note), 10, 64) // a lost note costs only a new start
-		_, missing := inbox.Stage.Lstat(u.name + partSuffix)
-		u.delivered = errors.Is(missing, fs.ErrNotExist)
-		s.uploads[u.name] = u
+		s.uploads[name] = u
 		s.size += u.Received
 	}
 	return s, err
@@ -127,14 +124,29 @@ func (s *parts) finish(u *upload) {
 	u.delivered = true
 }
 
-// discard deletes a held upload, unless it was delivered. A file that resists goes with the stage.
+// verify brings a held upload in line with the folder. It starts anew if the user has removed its bytes, be they a part
+// or the delivered file.
+func (s *parts) verify(u *upload) {
+	size, unfinished := s.inbox.PartSize(u.name)
+	delivered := !unfinished && s.inbox.Holds(u.name)
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	u.delivered = delivered
+	if !delivered && size < u.Received {
+		s.size -= u.Received
+		u.Received = 0
+	}
+}
+
+// discard deletes a held upload, unless it was delivered. A note that resists goes with the inbox.
 func (s *parts) discard(u *upload) {
 	if u.delivered {
 		return
 	}
-	if err := s.inbox.Stage.Remove(u.name + noteSuffix); err == nil || errors.Is(err, fs.ErrNotExist) {
-		_ = s.inbox.Stage.Remove(u.name + partSuffix)
-	}
+	_ = s.inbox.Notes.Remove(u.name + noteSuffix)
+	s.inbox.RemovePart(u.name)
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.size -= u.Received
@@ -146,21 +158,29 @@ func (s *parts) write(u *upload, p piece) error {
 	if err := s.grow(u, 0); err != nil {
 		return err
 	}
-	flag := os.O_WRONLY | outfile.LargeFile
-	if u.Received == 0 { // a part that the user has deleted must not come back as zeros
-		flag |= os.O_CREATE | os.O_TRUNC
+	if p.isQuestion {
+		return nil
 	}
-	f, err := s.inbox.Stage.OpenFile(u.name+partSuffix, flag, 0o600)
+
+	flag := 0
+	if u.Received == 0 { // a part that the user has deleted must not come back as zeros
+		flag = os.O_CREATE | os.O_TRUNC
+		if err := s.writeNote(u); err != nil { // so that sweep finds the part after a crash
+			return err
+		}
+	}
+	f, err := s.inbox.OpenPart(u.name, flag)
 	if err != nil {
 		return err
 	}
-	defer f.Close() // Sync reports any failure to write
+	defer f.Close() // settle reports any failure to write
+
 	buffer := bufio.NewWriterSize(appender{s, u, f}, writeSize)
 	_, unread := buffer.ReadFrom(p.content)
 	if err := buffer.Flush(); err != nil {
 		return err
 	}
-	if err := outfile.Sync(f); err != nil {
+	if err := s.settle(u, f); err != nil {
 		return err
 	}
 	if err := s.writeNote(u); err != nil {
@@ -169,9 +189,39 @@ func (s *parts) write(u *upload, p piece) error {
 	return unread
 }
 
+// settle makes the bytes of a written file durable as an upload's part. If the user has moved or emptied the folder
+// during the request, the open file still has them, and they are copied back.
+func (s *parts) settle(u *upload, written *os.File) error {
+	part, err := s.inbox.OpenPart(u.name, os.O_CREATE)
+	if err != nil {
+		return err
+	}
+	defer part.Close() // Sync reports any failure to write
+
+	info, err := part.Stat()
+	if err != nil {
+		return err
+	}
+	writtenInfo, err := written.Stat()
+	if err != nil {
+		return err
+	}
+	if os.SameFile(info, writtenInfo) {
+		return outfile.Sync(written)
+	}
+
+	if !s.inbox.HasRoom(u.Received) {
+		return errFull
+	}
+	if _, err := io.CopyN(part, written, u.Received); err != nil { // from its start, since WriteAt has not moved the offset
+		return err
+	}
+	return outfile.Sync(part)
+}
+
 // writeNote overwrites in place, since a crash between truncating and writing would lose the whole upload.
 func (s *parts) writeNote(u *upload) error {
-	f, err := s.inbox.Stage.OpenFile(u.name+noteSuffix, os.O_WRONLY|os.O_CREATE, 0o600)
+	f, err := s.inbox.Notes.OpenFile(u.name+noteSuffix, os.O_WRONLY|os.O_CREATE, 0o600)
 	if err != nil {
 		return err
 	}

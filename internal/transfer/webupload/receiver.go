@@ -1,7 +1,6 @@
 package webupload
 
 import (
-	"cmp"
 	"crypto/subtle"
 	"errors"
 	"io"
@@ -45,7 +44,7 @@ type Receiver struct {
 	parts *parts
 }
 
-// NewReceiver continues with the uploads in the inbox's stage.
+// NewReceiver continues with the uploads in the inbox's notes.
 func NewReceiver(inbox *extract.Inbox, o Options) (_ *Receiver, err error) {
 	rc := &Receiver{o: o, inbox: inbox}
 	rc.Handler = newHandler(rc.respond)
@@ -88,25 +87,24 @@ func (rc *Receiver) respondToPiece(r request) answer {
 	return say(http.StatusOK, "The upload is cancelled.")
 }
 
+// respondToForm goes on after a refused file, since a browser without scripts cannot send the others by themselves.
 func (rc *Receiver) respondToForm(r request) answer {
-	files := 0
-	err := readForm(r, func(p piece) error {
-		if a := rc.take(r, p); a.status != http.StatusCreated {
+	var t tally
+	err := readForm(r, rc.o.SizeMax, func(p piece) error {
+		a := rc.take(r, p)
+		switch {
+		case a.status == http.StatusCreated:
+			t.arrived++
+		case a == errStalled, a == errMalformed:
 			return a
+		case t.refused == rc.o.FilesMax:
+			return errSkipped
+		default:
+			t.refuse(p.Path, a)
 		}
-		files++
 		return nil
 	})
-	switch {
-	case files == 0:
-		return explain(cmp.Or[error](err, errEmpty))
-	case err != nil:
-		refusal := explain(err)
-		return say(refusal.status, "%s Files that arrived before: %d.", refusal.text, files)
-	case files == 1:
-		return say(http.StatusOK, "Your file has arrived.")
-	}
-	return say(http.StatusOK, "All %d files have arrived.", files)
+	return t.answer(err)
 }
 
 // take stores a piece, and reports a refusal to the owner.
@@ -114,7 +112,7 @@ func (rc *Receiver) take(r request, p piece) answer {
 	a, err := rc.store(r, p)
 	if err != nil {
 		a = explain(err)
-		if a != errDisk { // whose cause only the owner may read
+		if a != errDisk && a != errMoved { // whose cause only the owner may read
 			err = a
 		}
 		rc.o.Report(Event{Visitor: webpage.Visitor(r.Request), Path: p.shortPath(), Error: err.Error()})
@@ -132,9 +130,11 @@ func (rc *Receiver) store(r request, p piece) (answer, error) {
 		return answer{}, err
 	}
 	defer rc.parts.release(u)
+	rc.parts.verify(u)
+
 	arrived := answer{http.StatusCreated, "The file has arrived.", max(p.size, 0)}
 	switch {
-	case u.delivered: // the first answer was lost
+	case u.delivered: // the first answer was lost, or the file was chosen again
 		return arrived, nil
 	case p.offset != u.Received:
 		return answer{http.StatusConflict, "Continue at another offset.", u.Received}, nil
@@ -149,6 +149,11 @@ func (rc *Receiver) store(r request, p piece) (answer, error) {
 	case u.Received < p.size:
 		return answer{http.StatusAccepted, "Send the next piece.", u.Received}, nil
 	}
+
+	if !p.isText && rc.inbox.AcceptRepeat(p.Arrival) {
+		rc.parts.discard(u)
+		return arrived, nil
+	}
 	if err := rc.deliver(u, p); err != nil {
 		rc.parts.discard(u)
 		return answer{}, err
@@ -158,7 +163,6 @@ func (rc *Receiver) store(r request, p piece) (answer, error) {
 
 func (rc *Receiver) deliver(u *upload, p piece) (err error) {
 	e := Event{Visitor: u.Visitor, Size: u.Received}
-	p.Part += partSuffix
 	if p.isText {
 		e.Text = rc.readText(p.Part)
 	}
@@ -172,7 +176,7 @@ func (rc *Receiver) deliver(u *upload, p piece) (err error) {
 
 // readText returns the beginning of a part. Deliver reports one that cannot be read.
 func (rc *Receiver) readText(part string) string {
-	f, err := rc.inbox.Stage.Open(part)
+	f, err := rc.inbox.OpenPart(part, 0)
 	if err != nil {
 		return ""
 	}

@@ -2,6 +2,7 @@ package webupload
 
 import (
 	"bufio"
+	"cmp"
 	"crypto/rand"
 	"crypto/sha256"
 	"errors"
@@ -11,6 +12,7 @@ import (
 	"mime"
 	"mime/multipart"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/p2pnode/p2pnode/internal/transfer/extract"
@@ -30,6 +32,7 @@ type piece struct {
 	extract.Arrival
 	offset, size int64 // size is that of the file
 	resumable    bool
+	isQuestion   bool // it has no bytes, and only asks for the offset
 	isText       bool
 	content      io.Reader
 }
@@ -39,7 +42,7 @@ func (p piece) shortPath() string { return fmt.Sprintf("%.200s", p.Path) }
 
 // parsePiece reads the parameters of a PUT. Without "id", the body is the whole file.
 //
-//	id        random, and the same for all pieces of a file
+//	id        not to be guessed, and the same for all pieces of a file
 //	size      of the file, in bytes
 //	offset    of the body in the file
 //	modified  in Unix milliseconds; optional
@@ -57,6 +60,9 @@ func parsePiece(r request) (piece, error) {
 	if millis, err := strconv.ParseInt(query.Get("modified"), 10, 64); err == nil && millis > 0 {
 		p.Modified = time.UnixMilli(min(millis, time.Now().UnixMilli()))
 	}
+	if p.Path == "" {
+		return p, errUnnamed
+	}
 	if r.Header.Get("Content-Range") != "" { // the rest of a file must not pass for all of it
 		return p, errMalformed
 	}
@@ -70,12 +76,14 @@ func parsePiece(r request) (piece, error) {
 	}
 	p.size = int64(size)
 	p.offset = int64(offset)
+	p.isQuestion = r.ContentLength == 0 && offset < size
 	p.Part = fmt.Sprintf("%x", sha256.Sum256(fmt.Appendf(nil, "%q %q %d", query.Get("id"), p.Path, size)))
 	return p, nil
 }
 
-// readForm calls take for each file and text of a multipart form, as it streams in.
-func readForm(r request, take func(piece) error) error {
+// readForm calls take for each file and text of a multipart form, as it streams in. It skips the bytes that take
+// leaves, up to skipMax in all.
+func readForm(r request, skipMax int64, take func(piece) error) error {
 	_, params, _ := mime.ParseMediaType(r.Header.Get("Content-Type")) // without a boundary, the first part fails
 	source := &io.LimitedReader{R: r.body, N: framingMax}
 	form := multipart.NewReader(source, params["boundary"])
@@ -97,14 +105,22 @@ func readForm(r request, take func(piece) error) error {
 		if _, err := content.Peek(1); err == io.EOF && name == "" { // a field that was left empty
 			continue
 		}
+		name = strings.ReplaceAll(name, "%22", `"`) // as HTML encodes a form; an encoded line break is better left so
 		if !isFile {
 			name = textName
 		}
+
 		source.N = math.MaxInt64 // take has the limit
 		arrival := extract.Arrival{Part: rand.Text(), Path: name, Sender: sender}
 		if err := take(piece{Arrival: arrival, size: unknownSize, isText: !isFile, content: content}); err != nil {
 			return err
 		}
+
+		skipped, err := io.CopyN(io.Discard, content, skipMax)
+		if err != io.EOF {
+			return cmp.Or[error](err, errSkipped)
+		}
+		skipMax = max(skipMax-skipped, 1)
 		source.N = framingMax
 	}
 }

@@ -9,7 +9,7 @@
 // stores nothing. Both put it into their own page, so a receiver cannot run anything in a host's origin. Read this file
 // first, then request.go and receiver.go.
 //
-// Invariant: no answer tells anything about the files in the folder, or quotes an error of this machine.
+// Invariant: no answer tells a sender about other files than its own, or quotes an error of this machine.
 package webupload
 
 import (
@@ -21,6 +21,7 @@ import (
 	"fmt"
 	"html/template"
 	"io"
+	"io/fs"
 	"net/http"
 	"strings"
 	"time"
@@ -64,6 +65,10 @@ var (
 	errAway      = say(http.StatusServiceUnavailable, "The receiver is offline, or this link has ended.")
 	errMethod    = say(http.StatusMethodNotAllowed, "This link only takes uploads.")
 	errMalformed = say(http.StatusBadRequest, "The upload is malformed.")
+	errUnnamed   = say(http.StatusUnprocessableEntity, "The address names no file. For curl -T, end the link with a slash.")
+	errEncoded   = say(http.StatusUnsupportedMediaType, "Send the file as it is, without a Content-Encoding.")
+	errSkipped   = say(http.StatusRequestEntityTooLarge, "The rest of the form was not read.")
+	errMoved     = say(http.StatusServiceUnavailable, "The receiver's folder has just changed. Send the file again.")
 	errEmpty     = say(http.StatusBadRequest, "Choose a file or write a text first.")
 	errStalled   = say(http.StatusRequestTimeout, "The upload has stalled or was interrupted. Send it again.")
 	errFull      = say(http.StatusInsufficientStorage, "The receiver's disk has no room for this file.")
@@ -77,6 +82,9 @@ func explain(err error) answer {
 	}
 	if errno.Is(err, errno.DiskFull) {
 		return errFull
+	}
+	if errors.Is(err, fs.ErrNotExist) {
+		return errMoved
 	}
 	refusal, _ := errors.AsType[answer](err)
 	return cmp.Or(refusal, errDisk)
@@ -102,11 +110,15 @@ func newHandler(respond func(request) answer) http.Handler {
 		_ = conn.EnableFullDuplex() // or net/http reads a refused body before it answers
 		key, path, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, Prefix), "/")
 		b := newBody(r, conn)
-		a := respond(request{r, strings.ToLower(key), path, b})
+		a := errEncoded
+		if coding := r.Header.Get("Content-Encoding"); coding == "" || strings.EqualFold(coding, "identity") {
+			a = respond(request{r, strings.ToLower(key), path, b})
+		}
 
 		_ = conn.SetWriteDeadline(time.Now().Add(stallMax))
 		webpage.Protect(w.Header(), policy)
 		w.Header().Set(offsetHeader, fmt.Sprint(a.offset))
+		advise(w.Header(), a.status, path)
 		if !b.isComplete() {
 			w.Header().Set("Connection", "close")
 			defer drain(r, conn)
@@ -127,6 +139,18 @@ func newHandler(respond func(request) answer) http.Handler {
 		w.WriteHeader(a.status)
 		fmt.Fprintln(w, a.text)
 	})
+}
+
+// advise adds the header that names the alternatives to a refused request (RFC 9110, 15.5.6 and 15.5.16).
+func advise(h http.Header, status int, path string) {
+	switch {
+	case status == http.StatusUnsupportedMediaType:
+		h.Set("Accept-Encoding", "identity")
+	case status == http.StatusMethodNotAllowed && path == "":
+		h.Set("Allow", "GET, HEAD, POST")
+	case status == http.StatusMethodNotAllowed:
+		h.Set("Allow", "PUT, DELETE")
+	}
 }
 
 // drain ends a request whose body was not read. Its errors mean that the client has left.

@@ -32,7 +32,7 @@ func TestUploadResumesAndArrivesOnce(t *testing.T) {
 		w.expect(nil, 1)
 		synctest.Wait()
 		w.crash()
-		part := must(filepath.Glob(filepath.Join(w.dir, "*", "*"+partSuffix)))[0]
+		part := must(filepath.Glob(filepath.Join(w.dir, "*", "*"+extract.PartSuffix)))[0]
 		must(0, os.Truncate(part, 9)) // a loss of power may leave zeros
 		w.start()
 		w.put(201, at+"6", "6789")
@@ -88,6 +88,62 @@ func TestForm(t *testing.T) {
 		w.do(400, "POST", "", strings.NewReader(formFile("", "")+formEnd))
 		w.expect(files{"trip/é": large, "trip/empty": "", "message.txt": "hello", "whole": "1"}, 0)
 	})
+}
+
+func TestFormGoesOnAfterARefusal(t *testing.T) {
+	bothWays(t, func(w *world) {
+		form := formFile("a", "1") + formFile("NUL", strings.Repeat("x", 1e5)) + formFile("large", strings.Repeat("x", sizeMax+1)) + formFile("5%22 disk", "2")
+		text, _ := w.do(422, "POST", "", strings.NewReader(form+formEnd))
+		if !strings.Contains(text, `Refused: "NUL", "large". Files that arrived: 2.`) {
+			w.Errorf("the answer is %s", text)
+		}
+		disk := extract.Fit(w.dir, `5" disk`)
+		w.expect(files{"a": "1", disk: "2"}, 0)
+
+		w.do(422, "POST", "", repeating("", formFile("NUL", ""), time.Millisecond))
+		w.do(422, "POST", "", repeating(formFile("NUL", ""), strings.Repeat("x", 1e4), time.Millisecond))
+	})
+}
+
+func TestNamesAreTakenAsTheyLook(t *testing.T) {
+	w := newWorld(t, nil)
+	want := make(files)
+	for _, name := range [][2]string{
+		{"\u200f\u200fא.docx", "א.docx"}, {"\u2068א\u2069.docx", "א (2).docx"}, {"\u200e.bashrc", "_.bashrc"},
+		{"\u00e9", "\u00e9"}, {"e\u0301", "e\u0301 (2)"},
+		{"a.tar.gz", "a.tar.gz"}, {"a.tar.gz", "a (2).tar.gz"}, {"a.tar.gz", "a (3).tar.gz"}, {"a.tar.gz", "a (4).tar.gz"}, {"a.tar.gz", "a (5).tar.gz"},
+	} {
+		w.put(201, url.PathEscape(name[0]), name[1])
+		want[name[1]] = name[1]
+	}
+	for _, name := range []string{"\u200f", ".\u200f./a", "N\u200fUL"} {
+		w.put(422, url.PathEscape(name), "x")
+	}
+	w.expect(want, 0)
+}
+
+func TestRefusalNamesTheAlternative(t *testing.T) {
+	w := newWorld(t, nil)
+	for _, c := range []struct {
+		method, path, coding string
+		status               int
+		header, value        string
+	}{
+		{"PATCH", "", "", 405, "Allow", "GET, HEAD, POST"},
+		{"POST", "a", "", 405, "Allow", "PUT, DELETE"},
+		{"PUT", "a", "gzip", 415, "Accept-Encoding", "identity"},
+	} {
+		r, answer := httptest.NewRequest(c.method, Path("key")+c.path, strings.NewReader("x")), httptest.NewRecorder()
+		r.Header.Set("Content-Encoding", c.coding)
+		w.receiver.ServeHTTP(answer, r)
+		if answer.Code != c.status || answer.Header().Get(c.header) != c.value {
+			t.Errorf("%s: status %d, %v", c.method, answer.Code, answer.Header())
+		}
+	}
+	if text, _ := w.do(422, "PUT", "", nil); !strings.Contains(text, "slash") {
+		t.Errorf("a PUT without a name gets %s", text)
+	}
+	w.expect(nil, 0)
 }
 
 func TestRefusalsLeaveNothing(t *testing.T) {

@@ -35,20 +35,21 @@ const (
 type world struct {
 	*testing.T
 	dir      string
+	home     string // of the notes
 	receiver *Receiver
 	host     *Host
 	crash    func()
 }
 
 func newWorld(t *testing.T, host *Host) *world {
-	w := &world{T: t, dir: filepath.Join(t.TempDir(), "in"), host: host}
+	w := &world{T: t, dir: filepath.Join(t.TempDir(), "in"), home: t.TempDir(), host: host}
 	w.start()
 	t.Cleanup(func() { w.crash() })
 	return w
 }
 
 func (w *world) start() {
-	inbox := must(extract.OpenInbox(w.dir))
+	inbox := must(extract.OpenInbox(w.dir, w.home))
 	w.receiver = must(NewReceiver(inbox, Options{Key: "key", Expires: time.Now().Add(24 * time.Hour), SizeMax: sizeMax, FilesMax: filesMax, Report: func(Event) {}}))
 	near, far := net.Pipe()
 	w.crash = func() { near.Close(); inbox.Close() }
@@ -122,7 +123,7 @@ func (w *world) read() (found files, parts int) {
 		switch {
 		case err != nil || !info.Mode().IsRegular():
 		case outfile.IsStage(filepath.Base(filepath.Dir(at))):
-			parts += strings.Count(info.Name(), partSuffix)
+			parts += strings.Count(info.Name(), extract.PartSuffix)
 		case info.Mode()&0o111 != 0:
 			w.Errorf("%s is executable", at)
 		default:

@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path"
-	"strings"
 
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/scan/ignore"
 	"github.com/p2pnode/p2pnode/internal/base/ctxio"
@@ -76,7 +74,7 @@ func Distinct(names []string) []string {
 			last[key] = 1
 			continue
 		}
-		stem, ext := SplitName(name)
+		stem, ext := filename.Split(name)
 		for taken[filename.Fold(distinct[i])] {
 			last[key]++
 			distinct[i] = fmt.Sprintf("%s (%d)%s", stem, last[key], ext)
@@ -84,13 +82,4 @@ func Distinct(names []string) []string {
 		taken[filename.Fold(distinct[i])] = true
 	}
 	return distinct
-}
-
-// SplitName cuts a name before its extension. A leading dot starts none, and ".tar.gz" is one.
-func SplitName(name string) (stem, ext string) {
-	stem = strings.TrimSuffix(strings.TrimSuffix(name, path.Ext(name)), ".tar")
-	if stem == "" {
-		return name, ""
-	}
-	return stem, name[len(stem):]
 }

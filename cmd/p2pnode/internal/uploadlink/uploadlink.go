@@ -10,6 +10,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"net"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -18,6 +20,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/lan"
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
+	"github.com/p2pnode/p2pnode/internal/fsio/repodir"
 	"github.com/p2pnode/p2pnode/internal/transfer/extract"
 	"github.com/p2pnode/p2pnode/internal/transfer/webupload"
 )
@@ -32,7 +35,7 @@ const (
 const (
 	// portDefault, or the next free port, serves a link for the local network. It follows that of shares.
 	portDefault = 4182
-	// recordName is the file in the stage with which a link outlasts a crash.
+	// recordName is the file in the inbox's notes with which a link outlasts a crash.
 	recordName = "link.json"
 	// lookInterval is how often the progress and the machine's addresses are read.
 	lookInterval = time.Second
@@ -43,6 +46,7 @@ const (
 // Options configure a link. Its functions are called one at a time, and not after Run has returned.
 type Options struct {
 	Dir      string
+	Repo     string        // keeps the link's key and receipts; it need not exist
 	Lifetime time.Duration // default: LifetimeDefault
 	SizeMax  int64         // bytes of all files together; default: SizeDefault
 	FilesMax int           // default: FilesDefault
@@ -91,10 +95,22 @@ func Run(ctx context.Context, o Options) error {
 }
 
 func (l *link) run(ctx context.Context) error {
-	resumed, err := l.open()
+	home := filepath.Join(l.Repo, repodir.UploadsFolder)
+	if !isWritable(home) { // the link works all the same, but does not outlast a crash
+		temporary, err := os.MkdirTemp("", "p2pnode-")
+		if err != nil {
+			return err
+		}
+		defer os.RemoveAll(temporary)
+		home = temporary
+	}
+
+	resumed, err := l.open(home)
 	if err != nil {
 		return err
 	}
+	forgetExpired(home)
+
 	err = l.serve(ctx)
 	if err != nil && resumed {
 		l.inbox.Close()
@@ -104,13 +120,34 @@ func (l *link) run(ctx context.Context) error {
 	return cmp.Or(err, unremoved)
 }
 
-// open continues the link that the folder's stage records, unless that has expired.
-func (l *link) open() (resumed bool, err error) {
-	if l.inbox, err = extract.OpenInbox(l.Dir); err != nil {
+// isWritable makes a folder, and reports whether it takes files.
+func isWritable(dir string) bool {
+	if os.MkdirAll(dir, 0o700) != nil {
+		return false
+	}
+	probe, err := os.MkdirTemp(dir, "probe")
+	return err == nil && os.Remove(probe) == nil
+}
+
+// forgetExpired deletes the notes of links that have crashed and were not continued in time. A later run repeats a failure.
+func forgetExpired(home string) {
+	entries, _ := os.ReadDir(home)
+	for _, e := range entries {
+		var r record
+		text, _ := os.ReadFile(filepath.Join(home, e.Name(), recordName))
+		if json.Unmarshal(text, &r) == nil && time.Now().After(r.Expires) {
+			_ = extract.RemoveStage(filepath.Join(home, e.Name()))
+		}
+	}
+}
+
+// open continues the link that the folder's notes record, unless that has expired.
+func (l *link) open(home string) (resumed bool, err error) {
+	if l.inbox, err = extract.OpenInbox(l.Dir, home); err != nil {
 		return false, err
 	}
 	expires := time.Now().Add(cmp.Or(l.Lifetime, LifetimeDefault)).Round(0) // by the wall clock, which runs while a laptop sleeps
-	text, _ := l.inbox.Stage.ReadFile(recordName)
+	text, _ := l.inbox.Notes.ReadFile(recordName)
 	if json.Unmarshal(text, &l.record) == nil && l.Key != "" && time.Now().Before(l.Expires) {
 		l.Expires = slices.MinFunc([]time.Time{l.Expires, expires}, time.Time.Compare)
 		return true, nil
@@ -119,7 +156,7 @@ func (l *link) open() (resumed bool, err error) {
 	if err := l.inbox.Remove(); err != nil {
 		return false, err
 	}
-	l.inbox, err = extract.OpenInbox(l.Dir)
+	l.inbox, err = extract.OpenInbox(l.Dir, home)
 	return false, err
 }
 
@@ -153,7 +190,7 @@ func (l *link) serve(ctx context.Context) (err error) {
 		return err
 	}
 	text, _ := json.Marshal(l.record) // its fields always encode
-	if err := l.inbox.Stage.WriteFile(recordName, text, 0o600); err != nil {
+	if err := l.inbox.Notes.WriteFile(recordName, text, 0o600); err != nil {
 		return err
 	}
 	l.watch(ctx, address)

@@ -199,7 +199,7 @@ func TestUploadObeysTheHostsRate(t *testing.T) {
 	inWorld(t, func(w *world) {
 		owner, host := w.machine(node.Options{}), w.machine(node.Options{})
 		host.handler = adapter.Of(host.Node).HostLinks(origin, []peer.ID{owner.ID()}, 100e3)
-		inbox := must(extract.OpenInbox(w.TempDir()))
+		inbox := must(extract.OpenInbox(w.TempDir(), w.TempDir()))
 		defer inbox.Close()
 		terms := webupload.Options{Key: "key", Expires: time.Now().Add(time.Hour), SizeMax: 1e6, FilesMax: 1, Report: func(webupload.Event) {}}
 		conn, link, err := adapter.Of(owner.Node).OpenTunnel(w.Context(), "key", host.Addrs()[0])

@@ -125,6 +125,13 @@ func TestUploadFolderAndText(t *testing.T) {
 	b := l.chromium(link)
 	b.choose("#folder", "trip")
 	b.see("All 2 files have arrived")
+
+	before := l.lanBytes(l.visitor)
+	b.visit(link)
+	b.choose("#folder", "trip")
+	b.see("All 2 files have arrived")
+	l.atMost("kB for a folder that is chosen again", (l.lanBytes(l.visitor)-before)/1e3, 100)
+
 	b.eval(`document.querySelector("#text").value = "the door code"; document.querySelector("#send").click()`)
 	must(receiver.Await(l.Context(), func(line string) bool { return strings.HasSuffix(line, "writes: the door code") }))
 	b.choose("#files", "aux.txt")

@@ -12,6 +12,7 @@ import (
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/cli/env"
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/scan"
 	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/internal/fsio/filename"
 )
 
 const (
@@ -84,7 +85,7 @@ func withoutRepeats(paths []string) (once []string) {
 
 // bundleName is the default name of a bundle, such as IMG_1-and-2-more. It is never hidden, which get refuses.
 func bundleName(paths []string) string {
-	stem, _ := scan.SplitName(shareName(paths[0]))
+	stem, _ := filename.Split(shareName(paths[0]))
 	stem = cmp.Or(strings.TrimLeft(strings.ToValidUTF8(stem[:min(len(stem), stemSizeMax)], ""), `.-/\`), "files")
 	if len(paths) == 1 {
 		return stem + "-bundle"

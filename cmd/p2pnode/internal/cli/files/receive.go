@@ -69,11 +69,13 @@ type reception struct {
 
 // run needs a node only to reach a host.
 func (r *reception) run(ctx context.Context, o uploadlink.Options) error {
+	repo, err := r.Repo()
+	if err != nil {
+		return err
+	}
+	o.Repo = repo
+
 	if o.Via == "" {
-		repo, err := r.Repo()
-		if err != nil {
-			return err
-		}
 		settings, err := config.Load(repo)
 		if err != nil {
 			return err

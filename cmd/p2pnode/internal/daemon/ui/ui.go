@@ -54,7 +54,7 @@ func New(n *node.Node, api http.Handler, o Options) (*Page, error) {
 		return nil, err
 	}
 	token := o.Token
-	in := &inbox{state: inboxState{Folder: o.Inbox}, options: uploadlink.Options{Dir: o.Inbox, Listen: o.Listen}}
+	in := &inbox{state: inboxState{Folder: o.Inbox}, options: uploadlink.Options{Dir: o.Inbox, Repo: o.Repo, Listen: o.Listen}}
 	in.options.Tunnel = func(ctx context.Context, key, via string) (net.Conn, string, error) {
 		return adapter.Of(n).OpenTunnel(ctx, key, via)
 	}
