@@ -1,10 +1,12 @@
-// Package thumbnail makes small square JPEGs of JPEG, PNG and GIF images.
+// Package thumbnail makes small square JPEGs of JPEG, PNG, GIF and WebP images.
 //
 // Invariant: an image is decoded only after the memory that its header asks for has been granted.
 package thumbnail
 
 import (
+	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"image"
 	"image/color"
@@ -12,7 +14,10 @@ import (
 	"image/jpeg"
 	_ "image/png" // likewise
 	"io"
+	"runtime"
+	"slices"
 
+	_ "golang.org/x/image/webp" // likewise
 	"golang.org/x/sync/semaphore"
 )
 
@@ -23,11 +28,11 @@ const (
 	side = 320
 	// samples is how many points of the image, in each direction, are averaged for one pixel.
 	samples = 3
-	// headerSizeMax bounds the metadata before an image's pixels, in bytes.
+	// headerSizeMax bounds the bytes before an image's pixels that are kept for its decoder.
 	headerSizeMax = 1 << 20
-	// memoryShared, in bytes, lets two photos of 12 megapixels be decoded at a time. A larger one is decoded alone.
+	// memoryShared, in bytes, lets four photos of 12 megapixels be decoded at a time. A larger one is decoded alone.
 	memoryShared = 80 << 20
-	// memoryMax, in bytes, admits a photo of 64 megapixels.
+	// memoryMax, in bytes, admits a usual photo of 134 megapixels, or a progressive one of 26.
 	memoryMax = 192 << 20
 )
 
@@ -37,31 +42,77 @@ type Maker struct{ memory *semaphore.Weighted }
 // NewMaker returns a Maker.
 func NewMaker() *Maker { return &Maker{semaphore.NewWeighted(memoryShared)} }
 
-// Make returns the thumbnail of a file, or no bytes if it is too large, malformed, or of another format.
+// Make returns the thumbnail of a file, or no bytes if it is too large, malformed, or of another format. The preview
+// that a camera has embedded stands in for a photo that cannot be decoded, and if it is sharp, for a costly one.
 func (m *Maker) Make(ctx context.Context, file io.Reader) ([]byte, error) {
 	source := &reader{Reader: file}
-	var header bytes.Buffer
-	info, format, err := image.DecodeConfig(io.TeeReader(io.LimitReader(source, headerSizeMax), &header))
-	if err != nil {
-		return nil, source.err
+	photo := open(source)
+	preview := open(bytes.NewReader(photo.preview))
+	preview.orientation = photo.orientation
+
+	candidates := []picture{photo, preview}
+	if photo.memory > memoryShared && preview.length >= side/2 {
+		slices.Reverse(candidates)
 	}
-	traits := readTraits(header.Bytes())
-	pixels := int64(info.Width) * int64(info.Height)
-	depth := bytesPerPixel(format, traits)
-	if pixels == 0 || pixels > memoryMax/depth {
+	for _, p := range candidates {
+		small, err := m.make(ctx, p)
+		if small != nil || err != nil || source.err != nil {
+			return small, cmp.Or(err, source.err)
+		}
+	}
+	return nil, nil
+}
+
+// A picture is an image file whose header was read.
+type picture struct {
+	exif
+	content io.Reader
+	length  int   // of its shorter side, in pixels; 0 if it is no image
+	memory  int64 // bytes that its decoder needs
+}
+
+// open goes by the content, since many a file named .jpg is something else.
+func open(file io.Reader) (p picture) {
+	buffered := bufio.NewReader(file)
+	p.content = buffered
+	bytesPerPixel := 8.0 // four channels of 16 bits
+	if start, _ := buffered.Peek(len(startOfImage)); string(start) == startOfImage {
+		var t traits
+		t, p.content = openJPEG(buffered)
+		p.exif, bytesPerPixel = t.exif, t.bytesPerPixel()
+	}
+
+	var header bytes.Buffer
+	info, _, err := image.DecodeConfig(io.TeeReader(io.LimitReader(p.content, headerSizeMax), &header))
+	if err != nil {
+		return p
+	}
+	p.content = io.MultiReader(&header, p.content)
+	p.length = min(info.Width, info.Height)
+	p.memory = int64(min(float64(info.Width)*float64(info.Height)*bytesPerPixel, memoryMax+1))
+	return p
+}
+
+// make returns no bytes if the picture cannot be decoded.
+func (m *Maker) make(ctx context.Context, p picture) ([]byte, error) {
+	if p.length == 0 || p.memory > memoryMax {
 		return nil, nil
 	}
-	need := min(pixels*depth, memoryShared)
-	if err := m.memory.Acquire(ctx, need); err != nil {
+	granted := min(p.memory, memoryShared)
+	if err := m.memory.Acquire(ctx, granted); err != nil {
 		return nil, err
 	}
-	defer m.memory.Release(need)
-	full, _, err := image.Decode(io.MultiReader(&header, source))
+	defer m.memory.Release(granted)
+	if p.memory > memoryShared {
+		defer runtime.GC() // or the next large photo would lie beside the garbage of this one
+	}
+
+	full, _, err := image.Decode(p.content)
 	readable, ok := full.(image.RGBA64Image)
 	if err != nil || !ok {
-		return nil, source.err
+		return nil, nil
 	}
-	return encode(shrink(readable, traits.orientation))
+	return encode(shrink(readable, p.orientation))
 }
 
 // reader tells a failed read, which may succeed later, from a malformed image.
@@ -76,17 +127,6 @@ func (r *reader) Read(p []byte) (int, error) {
 		r.err = err
 	}
 	return n, err
-}
-
-// bytesPerPixel estimates the memory of a decoder.
-func bytesPerPixel(format string, t traits) int64 {
-	switch {
-	case format != "jpeg":
-		return 8 // four channels of 16 bits
-	case t.progressive:
-		return 15 // three channels, each with a coefficient of 32 bits
-	}
-	return 3
 }
 
 // shrink scales the central square of an image, turns it upright, and puts it on white.
