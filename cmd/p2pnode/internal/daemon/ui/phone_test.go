@@ -4,6 +4,7 @@ import (
 	"io"
 	"net/http"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/folders"
@@ -45,6 +46,17 @@ func TestPageShowsFoldersAndLinks(t *testing.T) {
 		t.Errorf("received %q", got)
 	}
 	u.see("#arrivals", "photo.jpg")
+	for name, text := range map[string]string{"a%E2%80%AEgpj.exe": "", "message.txt?text": "two\nlines"} {
+		upload, err := http.NewRequest(http.MethodPut, link+name, strings.NewReader(text))
+		must(t, err)
+		answer, err := http.DefaultClient.Do(upload)
+		must(t, err)
+		answer.Body.Close()
+	}
+	u.see("#arrivals", "a\ufffdgpj.exe")
+	u.see("#arrivals", "two\nlines")
+	phone.drop(t.TempDir())
+	phone.see("#rows", "An empty folder is not sent.")
 	u.look("inbox")
 	u.enter("#arrivals [data-key=End]", "")
 	u.see("#inbox button", "")

@@ -14,7 +14,12 @@ export function h(tag, { onclick, ...attributes } = {}, ...children) {
 
 export const bar = (value, label) => h("progress", { max: 1, value, "aria-label": label });
 export const more = (...parts) => h("span", { class: "more" }, parts.filter(Boolean).join(" · "));
-export const nameOf = (text) => h("bdi", { class: "name", title: text }, text);
+
+// plain replaces direction overrides, with which "gpj.exe" would read "exe.jpg".
+const plain = (text) => String(text ?? "").replace(/[\u202d\u202e]/g, "\ufffd");
+export const nameOf = (text) => h("bdi", { class: "name", title: plain(text) }, plain(text));
+export const linesOf = (text) => h("span", { class: "more lines", dir: "auto" }, plain(text));
+
 export const actions = (...buttons) => h("span", { class: "actions" }, ...buttons);
 export const row = (key, ...children) => h("li", { "data-key": key }, ...children);
 

@@ -1,6 +1,6 @@
 // A link with which a phone sends files to this machine.
 import { ask } from "./api.js";
-import { actions, at, bar, list, more, nameOf, row, setText } from "./dom.js";
+import { actions, at, bar, linesOf, list, more, nameOf, row, setText } from "./dom.js";
 import { button, copy, errorOf, onSubmit } from "./feedback.js";
 import { size, when } from "./format.js";
 import { poll } from "./poll.js";
@@ -17,7 +17,7 @@ const linkRow = (state) => row("link", nameOf(name), actions(
 const uploadRow = (u) => row(`upload ${u.path}`, nameOf(u.path), actions(size(u.received)), bar(u.size > 0 ? u.received / u.size : 0, u.path), more(`from ${u.visitor}`));
 
 const arrivalRow = (e) => row(`file ${e.path}`, nameOf(e.path), actions(e.text && button("Copy", e.path, () => copy(e.text, "Text"))),
-  more(!e.error && size(e.size), `from ${e.visitor}`, e.text), e.error && errorOf({ message: e.error }));
+  more(!e.error && size(e.size), `from ${e.visitor}`), e.text && linesOf(e.text), e.error && errorOf({ message: e.error }));
 
 const refresh = poll("arrivals", 1, async () => {
   const state = await ask("inbox/state");

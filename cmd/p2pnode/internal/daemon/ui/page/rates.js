@@ -44,8 +44,8 @@ function draw(now) {
 }
 
 poll("chart", 1, async () => {
-  const { exchange: x } = await get("stat");
-  const now = { time: Date.now(), down: x ? x.bytes_in + x.swarm.bytes_in : 0, up: x ? x.bytes_out + x.swarm.bytes_out : 0 };
+  const { exchange: x, web_sent_bytes: web } = await get("stat");
+  const now = { time: Date.now(), down: x ? x.bytes_in + x.swarm.bytes_in : 0, up: x ? x.bytes_out + x.swarm.bytes_out + web : 0 };
   samples = [...samples.filter((s) => s.time < now.time && now.time - s.time <= spans.at(-1)), now];
   draw(now);
 }, { always: true });

@@ -25,7 +25,7 @@ export const bundle = (sources) => folderSource(`${sources[0].name} and ${source
   const entries = [];
   for (const { name, file, list } of sources) {
     let path = name;
-    for (let number = 2; taken.has(path); number++) path = name.replace(/(\.[^.]*)?$/, ` (${number})$1`);
+    for (let number = 2; taken.has(path); number++) path = name.replace(/((\.tar)?\.[^.]*)?$/, ` (${number})$1`);
     taken.add(path);
     entries.push({ path, file });
     for (const e of file ? [] : await list()) entries.push({ path: `${path}/${e.path}`, file: e.file });
