@@ -33,6 +33,7 @@ type Stat struct {
 	Denylists      *node.DenylistStats  `json:"denylists,omitempty"`
 	Delegated      *node.DelegatedStats `json:"delegated,omitempty"`
 	CollectedBytes int64                `json:"collected_bytes"` // size of the blocks removed by gc or eviction
+	WebSentBytes   int64                `json:"web_sent_bytes"`  // bytes that web links have sent to browsers
 }
 
 // StandingStat counts the misbehaviour of peers.
@@ -118,7 +119,7 @@ func (c *Client) Stat(ctx context.Context) (node.Stats, error) {
 
 func statOf(s node.Stats) Stat {
 	st := Stat{
-		ID: s.ID, Peers: s.Peers, Pins: s.Pins, CollectedBytes: s.CollectedBytes,
+		ID: s.ID, Peers: s.Peers, Pins: s.Pins, CollectedBytes: s.CollectedBytes, WebSentBytes: s.WebSentBytes,
 		Store: s.Store, InPlace: s.InPlace, DHT: s.DHT, Gossip: s.Gossip, Docs: s.Docs, Relay: s.Relay, Keeper: s.Keeper,
 		Denylists: s.Denylists, Delegated: s.Delegated,
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -55,6 +56,7 @@ type Node struct {
 	denylists   *denylist.Lists
 	provider    provider
 	webLinks    *weblink.Sender
+	webSent     atomic.Int64 // bytes
 	names       *namesys.System
 	docs        *documents
 

@@ -35,6 +35,8 @@ type Stats struct {
 
 	// CollectedBytes counts the bytes of unpinned blocks removed since Open, by GC or eviction.
 	CollectedBytes int64 `json:"collected_bytes"`
+	// WebSentBytes counts the bytes that web links have sent to browsers since Open, as their sender or their host.
+	WebSentBytes int64 `json:"web_sent_bytes"`
 }
 
 // InPlaceStats count the user's files that hold blocks, until those are collected.
@@ -52,6 +54,7 @@ func (n *Node) Stats() Stats {
 		return Stats{}
 	}
 	s := Stats{ID: n.id.String(), Pins: n.pins.Count() + n.directPins.Count(), CollectedBytes: n.collector.Freed()}
+	s.WebSentBytes = n.webSent.Load()
 	if n.disk != nil {
 		st := n.disk.Stats()
 		s.Store = &st

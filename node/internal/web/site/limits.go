@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/semaphore"
@@ -89,9 +90,10 @@ func (q *Quota) readAhead() int64 {
 	return readAheadMax
 }
 
-// paced asks for permission before each write of up to writeSize bytes.
+// paced asks for permission before each write of up to writeSize bytes, and counts them.
 type paced struct {
 	http.ResponseWriter
+	sent   *atomic.Int64
 	permit func(size int) error
 }
 
@@ -102,7 +104,9 @@ func (p *paced) Write(b []byte) (total int, _ error) {
 		}
 		extendDeadline(p.ResponseWriter)
 		n, err := p.ResponseWriter.Write(part)
-		if total += n; err != nil {
+		p.sent.Add(int64(n))
+		total += n
+		if err != nil {
 			return total, err
 		}
 	}

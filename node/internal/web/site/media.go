@@ -1,28 +1,23 @@
 package site
 
 import (
+	"context"
 	"fmt"
 	"net/http"
 	"path"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/p2pnode/p2pnode/unixfs"
 )
 
-const (
-	// galleryMax is how many photos a page shows. Without scripts a browser loads all images at once, so this number
-	// times thumbnail.SizeMax is the cost of a page.
-	galleryMax = 60
-	// textSizeMax is the largest text that a page embeds, in bytes. A phone's browser hangs on a long log.
-	textSizeMax = 2 << 20
-)
+// textSizeMax is the largest text that a page embeds, in bytes. A phone's browser hangs on a long log.
+const textSizeMax = 2 << 20
 
 // inlineType returns the media type under which a browser may show a file, or "". No browser runs any of these types.
 // The system's table is not used, since it differs between machines.
 func inlineType(name string) string {
-	switch ext := strings.TrimPrefix(strings.ToLower(path.Ext(name)), "."); ext {
+	switch ext := extension(name); ext {
 	case "jpg", "jpeg":
 		return "image/jpeg"
 	case "png", "gif", "webp", "avif", "bmp":
@@ -47,8 +42,17 @@ func inlineType(name string) string {
 	return ""
 }
 
-func hasThumbnail(name string) bool {
-	return slices.Contains([]string{"image/jpeg", "image/png", "image/gif"}, inlineType(name))
+// isPhoto reports whether a file gets a tile in the gallery. Most browsers cannot show HEIC, so its tile is a download.
+func isPhoto(name string) bool {
+	return strings.HasPrefix(inlineType(name), "image/") || slices.Contains([]string{"heic", "heif", "hif"}, extension(name))
+}
+
+// extension is in lower case, without its dot. A Mac's "._a.jpg" has none, since it holds only the attributes of "a.jpg".
+func extension(name string) string {
+	if strings.HasPrefix(name, "._") {
+		return ""
+	}
+	return strings.TrimPrefix(strings.ToLower(path.Ext(name)), ".")
 }
 
 // A viewer shows a file on its page.
@@ -61,30 +65,12 @@ type viewer struct {
 // A pager leads through the pages of a gallery, or the files of a folder.
 type pager struct{ Previous, Position, Next string }
 
-func newPager(index, count int, address func(index int) string) (p pager) {
-	if index > 0 {
-		p.Previous = address(index - 1)
+// position is empty where there is nothing to page through.
+func position(index, count int) string {
+	if count < 2 {
+		return ""
 	}
-	if index+1 < count {
-		p.Next = address(index + 1)
-	}
-	if count > 1 {
-		p.Position = fmt.Sprintf("%d of %d", index+1, count)
-	}
-	return p
-}
-
-// addGallery shows one page of the listed photos.
-func (p *page) addGallery(names []string, number string) {
-	photos := slices.DeleteFunc(slices.Clone(p.Rows), func(r row) bool { return r.Thumbnail == "" })
-	pages := slices.Collect(slices.Chunk(photos, galleryMax))
-	if len(pages) == 0 {
-		return
-	}
-	asked, _ := strconv.Atoi(number) // by default the first
-	index := min(max(asked, 1), len(pages)) - 1
-	p.Gallery = pages[index]
-	p.Pager = newPager(index, len(pages), func(i int) string { return fmt.Sprint(p.address("d", names), "?page=", i+1) })
+	return fmt.Sprintf("%d of %d", index+1, count)
 }
 
 // addViewer embeds a file, and leads to its neighbours.
@@ -99,26 +85,48 @@ func (p *page) addViewer(r *http.Request, c Content, file unixfs.Link) error {
 		p.Viewer.Kind = "closed"
 	case c.Remote && len(names) == 0 && !r.URL.Query().Has("open"): // a look at the link must not cost the sender the file
 		p.Viewer = viewer{Kind: "closed", URL: Path(p.key) + "?open"}
-		if hasThumbnail(c.Name) {
-			p.Viewer.Thumbnail = p.fileAddress("t", names, file)
+		if isPhoto(c.Name) {
+			p.Viewer.Thumbnail = p.thumbnailAddress(names, file)
 		}
 	}
 	if len(names) == 0 {
 		return nil
 	}
-	parent, _ := c.parent()
-	dir, err := parent.resolve(r.Context())
+	return p.addNeighbours(r.Context(), c)
+}
+
+// addNeighbours leads from a file to the nearest ones that open in place, and back to its own page of the folder.
+func (p *page) addNeighbours(ctx context.Context, c Content) error {
+	parent, name := c.parent()
+	dir, err := parent.resolve(ctx)
 	if err != nil {
 		return err
 	}
-	folder := page{Link: p.Link, key: p.key}
-	if err := folder.list(r.Context(), parent, dir); err != nil {
+	folder, err := parent.list(ctx, dir)
+	if err != nil {
 		return err
 	}
-	files := slices.DeleteFunc(folder.Rows, func(r row) bool { return r.Open == "" })
-	own := p.address("d", names)
-	if index := slices.IndexFunc(files, func(r row) bool { return r.Open == own }); index >= 0 {
-		p.Pager = newPager(index, len(files), func(i int) string { return files[i].Open })
+
+	isOwn := func(l unixfs.Link) bool { return l.Name == name }
+	for i, entries := range folder.pages() {
+		if i > 0 && slices.ContainsFunc(entries, isOwn) {
+			p.Up = p.pageAddress(parent.Path.Segments, i)
+		}
 	}
+
+	files := slices.DeleteFunc(folder.entries, func(l unixfs.Link) bool { return inlineType(l.Name) == "" })
+	own := slices.IndexFunc(files, isOwn)
+	if own < 0 {
+		return nil
+	}
+	nearest := func(step int) string {
+		for i := own + step; i >= 0 && i < len(files); i += step {
+			if r := p.rows(ctx, folder, files[i:i+1])[0]; r.Open != "" {
+				return r.Open
+			}
+		}
+		return ""
+	}
+	p.Pager = pager{Previous: nearest(-1), Position: position(own, len(files)), Next: nearest(1)}
 	return nil
 }

@@ -4,29 +4,18 @@ import (
 	"cmp"
 	"context"
 	_ "embed" // for the page
-	"errors"
 	"fmt"
 	"net/http"
-	"path"
-	"slices"
 	"strings"
 	"unicode"
 
 	"github.com/dustin/go-humanize"
 	"github.com/ipfs/go-cid"
 
-	"github.com/p2pnode/p2pnode/block"
-	"github.com/p2pnode/p2pnode/internal/content/webfile"
 	"github.com/p2pnode/p2pnode/internal/content/webpage"
-	"github.com/p2pnode/p2pnode/internal/transfer/archive"
-	"github.com/p2pnode/p2pnode/node/internal/access/denylist"
 	"github.com/p2pnode/p2pnode/node/internal/web/zipfile"
 	"github.com/p2pnode/p2pnode/unixfs"
-	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
-
-// rowsMax is how many entries a page lists. The archive has all.
-const rowsMax = 1000
 
 //go:embed page.html
 var pageText string
@@ -37,16 +26,12 @@ type page struct {
 	Title, Size        string
 	Download, Up, Curl string
 	Folder, Plain      bool
-	Rows               []row
-	Truncated          bool
 	Gallery            []row  // the photos of this page
+	Rows               []row  // its other entries
+	Truncated          bool   // no page has the remaining entries
 	Viewer             viewer // of a file
 	Pager              pager
-}
-
-type row struct {
-	Name, Size, URL string
-	Open, Thumbnail string // addresses, if the file has them
+	Pages              map[int]string // the addresses of a long folder's pages, by number
 }
 
 func (h *handler) servePage(w http.ResponseWriter, r *http.Request, key string, link Link, c Content) error {
@@ -63,13 +48,15 @@ func (h *handler) servePage(w http.ResponseWriter, r *http.Request, key string, 
 	}
 	file, route, version := c.Name, "f", c.newest(root).version()
 	p.Download = p.fileAddress("f", names, root)
+	if len(names) == 0 {
+		p.Download = p.fileAddress("f", []string{c.loneName()}, root)
+	}
 	if p.Folder {
 		file, route = file+".zip", "zip"
 		p.Download = p.address(route, names) + "?version=" + version
-		if err := p.list(r.Context(), c, t); err != nil {
+		if err := p.addEntries(r.Context(), c, t, r.URL.Query().Get("page")); err != nil {
 			return err
 		}
-		p.addGallery(names, r.URL.Query().Get("page"))
 	} else if err := p.addViewer(r, c, root); err != nil {
 		return err
 	}
@@ -94,87 +81,6 @@ func (c Content) describe(ctx context.Context) (trail, error) {
 	return t, err
 }
 
-// list adds the entries of the folder at the end of a trail, and its approximate size.
-func (p *page) list(ctx context.Context, c Content, dir trail) error {
-	p.Size = humanize.Bytes(dir.end().Tsize)
-	var entries []unixfs.Link
-	var unknown []cid.Cid
-	for l, err := range unixfs.Names(ctx, c.Blocks, dir.end().Cid) {
-		if err != nil {
-			return err
-		}
-		if c.checkBoth(c.Path, l.Name, append(dir, l)) != nil {
-			continue
-		}
-		if len(entries) == rowsMax {
-			p.Truncated = true
-			break
-		}
-		if c.looksLikeFile(l) {
-			l.Type, l.Size = unixfs.TypeFile, l.Tsize
-		} else {
-			unknown = append(unknown, l.Cid)
-		}
-		entries = append(entries, l)
-	}
-	c.Blocks.Prefetch(ctx, unknown...)
-	webfile.Sort(entries)
-	for _, l := range entries {
-		r, err := p.row(ctx, c, dir, l)
-		if err != nil {
-			return err
-		}
-		p.Rows = append(p.Rows, r)
-	}
-	return nil
-}
-
-// looksLikeFile reports whether an entry is listed as a file without reading it. A file of one block that records its mode or
-// time has its content in that block, and only the block tells it from a small folder. A host therefore goes by the
-// name. A wrong guess is harmless: a folder at the address of a file gives its page or its archive.
-func (c Content) looksLikeFile(l unixfs.Link) bool {
-	if l.Cid.Type() != cid.DagProtobuf {
-		return true
-	}
-	const symlinkSizeMax = archive.TargetSizeMax + codec.WrapSizeMax
-	return c.Remote && l.Tsize > symlinkSizeMax && l.Tsize <= block.SizeMax && strings.ContainsFunc(path.Ext(l.Name), unicode.IsLetter)
-}
-
-func (p *page) row(ctx context.Context, c Content, dir trail, entry unixfs.Link) (_ row, err error) {
-	r, l := row{Name: displayName(entry.Name), Size: humanize.Bytes(entry.Tsize)}, entry
-	if l.Type == unixfs.TypeUnknown {
-		l, err = unixfs.Stat(ctx, c.Blocks, l.Cid)
-	}
-	if err != nil {
-		return row{}, err
-	}
-	switch l.Type {
-	case unixfs.TypeFile:
-		r.Size = humanize.Bytes(l.Size)
-	case unixfs.TypeSymlink:
-		t, err := c.follow(ctx, dir, []string{entry.Name})
-		if errors.Is(err, errSymlink) || errors.Is(err, denylist.ErrDenied) {
-			return row{Name: r.Name, Size: "symlink, not shared"}, nil
-		} else if err != nil {
-			return row{}, err
-		}
-		l, r.Size = t.end(), "symlink"
-	}
-	names := append(slices.Clone(c.Path.Segments), entry.Name)
-	if l.Type == unixfs.TypeDir {
-		r.Name, r.URL = r.Name+"/", p.address("d", names)
-		return r, nil
-	}
-	r.URL = p.fileAddress("f", names, l)
-	if inlineType(entry.Name) != "" {
-		r.Open = p.address("d", names)
-	}
-	if hasThumbnail(entry.Name) && l.Cid == entry.Cid { // a symlink would show its photo twice
-		r.Thumbnail = p.fileAddress("t", names, l)
-	}
-	return r, nil
-}
-
 // address returns the path of a route.
 func (p *page) address(route string, names []string) string {
 	return Path(p.key) + route + "/" + strings.ReplaceAll(escape(strings.Join(names, "/")), "%2F", "/")
@@ -186,6 +92,18 @@ func (p *page) fileAddress(route string, names []string, file unixfs.Link) strin
 		return p.address(route, names)
 	}
 	return p.address(route, names) + "?version=" + edition{root: file}.version()
+}
+
+// loneName ends the address of a share that is a single file. wget and players name a file after its address.
+func (c Content) loneName() string { return displayName(cmp.Or(c.Name, defaultName)) }
+
+// isLoneFile reports whether a path is the loneName of a single file.
+func (c Content) isLoneFile(ctx context.Context, path string) (bool, error) {
+	if path != c.loneName() {
+		return false, nil
+	}
+	root, err := c.stat(ctx, c.Path.Root)
+	return root.Type == unixfs.TypeFile, err
 }
 
 // shellWord replaces all but letters, digits and the allowed signs, since no way of quoting works in every shell.

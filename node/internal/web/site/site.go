@@ -2,7 +2,7 @@
 //
 //	/s/KEY/           a page without scripts
 //	/s/KEY/d/PATH     the page of a subfolder or file
-//	/s/KEY/f/PATH     a file
+//	/s/KEY/f/PATH     a file; a single one has its name as PATH, or none
 //	/s/KEY/zip/PATH   a folder as a zip archive
 //	/s/KEY/v/PATH     an image, audio, video or text, to be shown in place
 //	/s/KEY/t/PATH     the thumbnail of a photo
@@ -20,6 +20,7 @@ import (
 	"errors"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/time/rate"
@@ -29,6 +30,9 @@ import (
 	"github.com/p2pnode/p2pnode/node/internal/web/zipfile"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
+
+// defaultName is that of content without one.
+const defaultName = "download"
 
 // A refusal is an error that a visitor may read.
 type refusal struct {
@@ -78,6 +82,8 @@ type Options struct {
 	Origin string
 	// Bandwidth limits all answers together. Default: no limit.
 	Bandwidth *rate.Limiter
+	// Sent counts the bytes of all pages, files and thumbnails. It is required.
+	Sent *atomic.Int64
 }
 
 type handler struct {
@@ -169,8 +175,16 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	c.Date = link.Date
-	c.Name, c.Path.Segments = cmp.Or(path[strings.LastIndex(path, "/")+1:], c.Name, "download"), names
-	w = &paced{w, func(size int) error {
+	lone, err := c.isLoneFile(r.Context(), path)
+	if err != nil {
+		return err
+	}
+	if lone {
+		path, names = "", nil
+	}
+	c.Name, c.Path.Segments = cmp.Or(path[strings.LastIndex(path, "/")+1:], c.Name, defaultName), names
+
+	w = &paced{w, h.Sent, func(size int) error {
 		if err := h.Bandwidth.WaitN(r.Context(), size); err != nil {
 			return err
 		}

@@ -4,7 +4,10 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"image"
+	"image/png"
 	"net/http"
+	"strings"
 	"sync"
 
 	"github.com/ipfs/go-cid"
@@ -15,6 +18,18 @@ import (
 
 // thumbnailsMax bounds the remembered thumbnails to about 20 MB.
 const thumbnailsMax = 1024
+
+// blankParameter asks for a transparent image instead of an error. A page cannot know which files have a thumbnail, and
+// a browser would draw a broken image over the name on the tile.
+const blankParameter = "or-blank"
+
+func (p *page) thumbnailAddress(names []string, file unixfs.Link) string {
+	address := p.fileAddress("t", names, file)
+	if strings.Contains(address, "?") {
+		return address + "&" + blankParameter
+	}
+	return address + "?" + blankParameter
+}
 
 // thumbnails are kept by link, for the same reason as checksums.
 type thumbnails struct {
@@ -59,9 +74,15 @@ func (h *handler) serveThumbnail(w http.ResponseWriter, r *http.Request, key str
 		return err
 	}
 	picture, err := h.thumbnails.get(r.Context(), c, linkFile{key, file})
-	if err != nil || len(picture) == 0 {
+	switch {
+	case len(picture) == 0 && r.URL.Query().Has(blankParameter):
+		w.Header().Set("Content-Type", "image/png")
+		_ = png.Encode(w, image.NewNRGBA(image.Rect(0, 0, 1, 1))) // the client has left
+		return nil
+	case err != nil || len(picture) == 0:
 		return cmp.Or[error](err, errNoEntry)
 	}
+
 	w.Header().Set("Content-Type", "image/jpeg")
 	w.Header().Set("Content-Length", fmt.Sprint(len(picture)))
 	w.Header().Set("Cache-Control", "private, max-age=600") // a visitor returns to the gallery after each photo

@@ -114,7 +114,7 @@ func TestTypesNamesAndOrder(t *testing.T) {
 	inWorld(t, func(w *world) {
 		m := w.machine(node.Options{})
 		const opaque = "application/octet-stream"
-		types := files{"Part 10.JPG": "image/jpeg", "Part 2.pdf": "application/pdf", "a.html": opaque, "a.js": opaque, "a.svg": opaque, "a.xhtml": opaque, "Ü 1": opaque}
+		types := files{"a.JPG": "image/jpeg", "Part 10.pdf": "application/pdf", "Part 2.pdf": "application/pdf", "a.html": opaque, "a.js": opaque, "a.svg": opaque, "a.xhtml": opaque, "Ü 1": opaque}
 		link := m.link(m, m.share(node.ShareOptions{}, types))
 		for name, want := range types {
 			if got := m.get(200, link+"f/"+strings.ReplaceAll(name, " ", "%20")).Header().Get("Content-Type"); got != want {

@@ -62,7 +62,7 @@ func Host(o Options, origin string, senders []peer.ID, bytesPerSec int64) http.H
 		}
 	})
 	o.Host.SetStreamHandler(tunnelProtocol, s.carry)
-	downloads := site.New(site.Options{Find: s.find, Origin: origin, Bandwidth: s.bandwidth})
+	downloads := site.New(site.Options{Find: s.find, Origin: origin, Bandwidth: s.bandwidth, Sent: o.Sent})
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if strings.HasPrefix(r.URL.Path, webupload.Prefix) {
 			s.uploads.ServeHTTP(w, r)

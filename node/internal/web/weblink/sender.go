@@ -181,7 +181,7 @@ func (s *Sender) IsHost(p peer.ID, root cid.Cid) bool {
 
 // LocalHandler returns a handler of the links for the local network.
 func (s *Sender) LocalHandler() http.Handler {
-	return site.New(site.Options{Find: func(key string) (site.Link, error) {
+	return site.New(site.Options{Sent: s.o.Sent, Find: func(key string) (site.Link, error) {
 		r, known := s.record(key)
 		t, valid := s.o.Holders.Own(r.Secret)
 		if !known || !valid || r.Host != "" {

@@ -19,6 +19,7 @@ import (
 	"encoding/base32"
 	"log/slog"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	ds "github.com/ipfs/go-datastore"
@@ -64,7 +65,8 @@ type Options struct {
 	Holders *holders.Holders
 	Life    *lifetime.Lifetime
 	Logger  *slog.Logger
-	Host    host.Host // nil on an offline node, which can only restore links
+	Sent    *atomic.Int64 // counts the bytes that go to visitors
+	Host    host.Host     // nil on an offline node, which can only restore links
 	// Connect dials a multiaddr with a peer ID.
 	Connect func(ctx context.Context, addr string) error
 	// Open returns the newest content of a ticket of Holders, for as long as ctx lasts.

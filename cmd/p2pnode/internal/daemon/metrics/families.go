@@ -22,6 +22,7 @@ func ofNode() []family {
 	return []family{
 		{"peers", "Connected peers.", gauge, "", one(func(s node.Stats) int { return s.Peers })},
 		{"pins", "Pinned roots.", gauge, "", one(func(s node.Stats) int { return s.Pins })},
+		{"web_sent_bytes_total", "Bytes that web links have sent to browsers.", counter, "", one(func(s node.Stats) int64 { return s.WebSentBytes })},
 		{"peer_faults_total", "Faults that lowered a peer score.", counter, "", one(func(s node.Stats) uint64 { return s.Standing.Faults })},
 		{"peer_bans_total", "Peers banned for a low peer score.", counter, "", one(func(s node.Stats) uint64 { return s.Standing.Bans })},
 	}
