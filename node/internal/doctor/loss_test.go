@@ -16,6 +16,7 @@ func TestLossFinding(t *testing.T) {
 		{multipath.Loss{Share: 0.1, BBR: true}, warning("loses 10 %", "")},
 		{multipath.Loss{Share: 0.01, Conns: 6}, warning("6 connections", "")},
 		{multipath.Loss{Share: 0.01, Verdict: multipath.NoFaster}, ok("no faster")},
+		{multipath.Loss{Share: 0.1, Verdict: multipath.NoFaster}, warning("policer", "")},
 		{multipath.Loss{Share: 0.01, Verdict: multipath.Policed}, warning("policer", "")},
 	} {
 		got := lossFinding(c.loss, true)

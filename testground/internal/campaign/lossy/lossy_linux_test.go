@@ -31,6 +31,7 @@ type trial struct {
 	dial        string
 	bbr         bool
 	senderDials bool
+	policed     bool     // a policer causes all loss
 	setting     []string // of the sender
 	finding     string   // of its doctor, as a regexp; "" for none
 	timeMin     time.Duration
@@ -45,6 +46,7 @@ func TestLossyLink(t *testing.T) {
 		{name: "several QUIC connections", dial: quic, senderDials: true, finding: spread},
 		{name: "several TCP connections", dial: tcp, finding: spread},
 		{name: "the limit covers all", dial: quic, setting: []string{"limit_up", "8mbit"}, finding: spread, timeMin: 8 * time.Second},
+		{name: "a policer ends BBR", dial: tcp, bbr: true, policed: true, finding: "points to a policer"},
 		{name: "turned off", dial: quic, setting: []string{"multipath", "false"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -90,14 +92,20 @@ func (c trial) openLink(t *testing.T) []*netns.Host {
 	if c.bbr && !connstats.BBRAllowed() {
 		t.Skip("this kernel has no BBR")
 	}
-	lab, err := netns.Open(netns.Options{Hosts: 2, Parallel: true, Latency: func(_, _ int) time.Duration { return 15 * time.Millisecond }})
+	o := netns.Options{Hosts: 2, Parallel: true, Latency: func(_, _ int) time.Duration { return 15 * time.Millisecond }}
+	line := fabric.Line{Up: 100e6, Down: 100e6, Loss: 0.01}
+	if c.policed {
+		o.Bucket, line = 50e3, fabric.Line{Up: 5e6}
+	}
+
+	lab, err := netns.Open(o)
 	if _, none := errors.AsType[*netns.UnavailableError](err); none {
 		t.Skip(err)
 	}
 	must(t, err)
 	t.Cleanup(func() { lab.Close() })
 	hosts := lab.Hosts()
-	hosts[0].SetLine(fabric.Line{Up: 100e6, Down: 100e6, Loss: 0.01})
+	hosts[0].SetLine(line)
 	must(t, hosts[0].UseCubic(hosts[1].Addr(), !c.bbr))
 	return hosts
 }
