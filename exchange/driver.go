@@ -2,6 +2,7 @@ package exchange
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"time"
 
@@ -243,6 +244,14 @@ func (d *driver) applyLimits(ctx context.Context) {
 	d.upLimit.Set(l.UpBytesPerSec)
 	d.downLimit.Set(l.DownBytesPerSec)
 	d.wake(ctx)
+}
+
+// changeLimits applies new limits, under which other peers may be near.
+func (d *driver) changeLimits(ctx context.Context) {
+	for _, p := range slices.Sorted(maps.Keys(d.remotes)) {
+		d.refresh(ctx, p)
+	}
+	d.applyLimits(ctx)
 }
 
 // stepSwap feeds the swap machine an event and carries out its actions.

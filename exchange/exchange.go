@@ -42,7 +42,7 @@
 //   - In a DAG, a node is an inner block, and a leaf is a block without links.
 //   - A member is a connected peer that speaks the swarm protocol.
 //   - A channel is one peer's fetch of one DAG from another, numbered within their control stream.
-//   - A near peer has a loopback or private address, and is exempt from the bandwidth limits.
+//   - A near peer has a loopback or private address and a LAN's round trip, and is exempt from the bandwidth limits (near.go).
 package exchange
 
 import (
@@ -61,6 +61,7 @@ import (
 	"github.com/ipfs/go-cid"
 	"github.com/libp2p/go-libp2p/core/connmgr"
 	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"golang.org/x/sync/semaphore"
 
@@ -161,6 +162,8 @@ type Options struct {
 	DialsMax int
 	// Limits are the initial bandwidth limits: see SetLimits. Default: unlimited.
 	Limits Limits
+	// LimitLAN applies the limits to near peers too. Default: they are exempt.
+	LimitLAN bool
 }
 
 // Exchange fetches and serves blocks while Run runs.
@@ -181,6 +184,7 @@ type Exchange struct {
 	up              *pacer              // paces sent blocks to the upload limit
 	brake           *pacer              // paces sent blocks while they queue up in the router
 	down            *pacer              // paces received blocks to the download limit
+	lan             lanConns
 	missGate        *missGate
 	wantedHashes    wantedHashes
 	saves           chan struct{} // holds a token when queue may not be empty
@@ -229,6 +233,7 @@ func New(h host.Host, o Options) *Exchange {
 		host:         h,
 		o:            o,
 		log:          o.Logger.With("part", "exchange"),
+		lan:          lanConns{onLAN: make(map[network.Conn]bool)},
 		newSeed:      rand.Uint64,
 		inputs:       make(chan any, inputsMax),
 		stopped:      make(chan struct{}),

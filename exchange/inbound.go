@@ -242,7 +242,7 @@ func (r *inStream) read(ctx context.Context, take func(context.Context, []byte) 
 	told, counted := begun, 0
 	paid := 0
 	pay := func(have int) {
-		if x.down.get() > 0 && !near(s.Conn().RemoteMultiaddr()) {
+		if x.down.get() > 0 && !x.isNear(s.Conn()) {
 			// Time spent at our limit counts against neither the peer's deadline nor its idle timeout.
 			begun = begun.Add(x.down.pass(have-paid, ctx.Done(), func() { r.receiving(ctx, 0, length-have) }))
 		}

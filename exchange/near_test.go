@@ -6,12 +6,14 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 )
 
-func TestNear(t *testing.T) {
+func TestIsPrivate(t *testing.T) {
 	for addr, want := range map[string]bool{
 		"/ip4/127.0.0.1/tcp/4101":               true,
 		"/ip4/10.1.2.3/udp/4101/quic-v1":        true,
 		"/ip4/172.31.0.1/tcp/4101":              true,
-		"/ip4/192.168.1.7/tcp/4101/ws":          true,
+		"/ip4/192.168.1.7/tcp/4101/ws":          false, // it may be a reverse proxy
+		"/ip4/127.0.0.1/tcp/4101/tls/ws":        false,
+		"/ip4/127.0.0.1/tcp/4101/wss":           false,
 		"/ip4/169.254.3.4/tcp/4101":             true,
 		"/ip6/::1/tcp/4101":                     true,
 		"/ip6/fd12::1/tcp/4101":                 true,
@@ -29,7 +31,7 @@ func TestNear(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := near(a); got != want {
+		if got := isPrivate(a); got != want {
 			t.Errorf("%s: %v", addr, got)
 		}
 	}

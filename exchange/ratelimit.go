@@ -11,8 +11,6 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
-	ma "github.com/multiformats/go-multiaddr"
-	manet "github.com/multiformats/go-multiaddr/net"
 	"golang.org/x/time/rate"
 
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
@@ -20,7 +18,7 @@ import (
 )
 
 // Limits are bandwidth limits for block data in bytes per second, summed over all peers; 0 is
-// unlimited. LAN and loopback peers and control messages are exempt.
+// unlimited. Control messages are exempt, and so are near peers unless Options.LimitLAN is set.
 type Limits struct {
 	UpBytesPerSec   int64 `json:"up_bytes_per_sec"`   // upload limit; 0 is unlimited
 	DownBytesPerSec int64 `json:"down_bytes_per_sec"` // download limit; 0 is unlimited
@@ -50,7 +48,7 @@ func (x *Exchange) SetLimits(l Limits) error {
 	x.up.set(l.UpBytesPerSec)
 	x.down.set(l.DownBytesPerSec)
 	if x.started.Load() {
-		x.spawn(func() { x.post(context.Background(), func(ctx context.Context, d *driver) { d.applyLimits(ctx) }) })
+		x.spawn(func() { x.post(context.Background(), func(ctx context.Context, d *driver) { d.changeLimits(ctx) }) })
 	}
 	return nil
 }
@@ -121,21 +119,13 @@ func (p *pacer) pass(size int, done <-chan struct{}, waiting func()) time.Durati
 	return time.Since(began)
 }
 
-// allConns reports whether a peer is connected, and only at addresses that match.
-func (x *Exchange) allConns(p peer.ID, match func(ma.Multiaddr) bool) bool {
+// allConns reports whether a peer is connected, and only by connections that match.
+func (x *Exchange) allConns(p peer.ID, match func(network.Conn) bool) bool {
 	conns := x.host.Network().ConnsToPeer(p)
-	return len(conns) > 0 && !slices.ContainsFunc(conns, func(c network.Conn) bool { return !match(c.RemoteMultiaddr()) })
+	return len(conns) > 0 && !slices.ContainsFunc(conns, func(c network.Conn) bool { return !match(c) })
 }
 
-// near reports whether the peer is on the same machine or network, as far as an address can
-// tell. One that is reached through a relay is not, wherever the relay is.
-func near(addr ma.Multiaddr) bool {
-	if maddr.IsRelayed(addr) {
-		return false
-	}
-	ip, err := manet.ToIP(addr)
-	return err == nil && (ip.IsLoopback() || ip.IsPrivate() || ip.IsLinkLocalUnicast())
-}
+func isRelayed(c network.Conn) bool { return maddr.IsRelayed(c.RemoteMultiaddr()) }
 
 // Charge counts size bytes that the host forwards for other peers against both limits, which they
 // share with blocks. It blocks until they may pass, or done is closed.

@@ -224,6 +224,49 @@ func TestSimLimitsNear(t *testing.T) {
 	})
 }
 
+// TestSimLimitsPrivate: a private address alone exempts no peer, whichever side has the limit, and whenever it is set.
+func TestSimLimitsPrivate(t *testing.T) {
+	const size, limit = 2 << 20, 125_000
+	up, down := exchange.Limits{UpBytesPerSec: limit}, exchange.Limits{DownBytesPerSec: limit}
+	for name, c := range map[string]struct {
+		rtt           time.Duration
+		seed, leecher exchange.Options
+		later         exchange.Limits // of the seed, once it is connected
+		exempt        bool
+	}{
+		"up through a tunnel":   {rtt: 30 * time.Millisecond, seed: exchange.Options{Limits: up}},
+		"down through a tunnel": {rtt: 30 * time.Millisecond, leecher: exchange.Options{Limits: down}},
+		"set later in a tunnel": {rtt: 30 * time.Millisecond, later: up},
+		"set later on a LAN":    {rtt: 2 * time.Millisecond, later: up, exempt: true},
+		"up with LimitLAN":      {rtt: 2 * time.Millisecond, seed: exchange.Options{Limits: up, LimitLAN: true}},
+		"down with LimitLAN":    {rtt: 2 * time.Millisecond, leecher: exchange.Options{Limits: down, LimitLAN: true}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, c.rtt, func(w *world) {
+				c.seed.Store, c.leecher.Store = blockstore.NewMem(), blockstore.NewMem()
+				c.seed.Links, c.leecher.Links = linksOf, linksOf
+				root := file(t, c.seed.Store, 1, size, size/8)
+				seed, h := w.hostAt(net.IPv4(10, 8, 0, 1), 100*mbit, 100*mbit), w.hostAt(net.IPv4(10, 8, 0, 2), 100*mbit, 100*mbit)
+				a, b := w.run(seed, c.seed), w.run(h, c.leecher)
+				connect(t, h, seed)
+				synctest.Wait()
+				if c.later == up {
+					if err := a.SetLimits(up); err != nil {
+						t.Fatal(err)
+					}
+				}
+
+				began := time.Now()
+				fetch(w.ctx, t, b, c.leecher.Store, root)
+				took, bound := time.Since(began), size/limit*time.Second
+				if (c.exempt && took > time.Second) || (!c.exempt && took < bound*9/10) {
+					t.Errorf("took %v; the limit allows it in %v", took, bound)
+				}
+			})
+		})
+	}
+}
+
 // TestSimLimitsEnd: who waits for a limit waits no longer than the peer is there, nor than
 // Run runs.
 func TestSimLimitsEnd(t *testing.T) {

@@ -12,7 +12,6 @@ import (
 	"github.com/p2pnode/p2pnode/exchange/swap"
 	"github.com/p2pnode/p2pnode/exchange/wire"
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
-	"github.com/p2pnode/p2pnode/internal/net/maddr"
 )
 
 // remote holds the outbound streams to a peer, in one protocol. Requests and answers have a stream of their own, so
@@ -70,7 +69,7 @@ func (d *driver) refresh(ctx context.Context, p peer.ID) {
 		if d.remotes[p] == nil {
 			d.remotes[p] = x.newRemote(p, protocols, dataStreamsMax)
 		}
-		e := swap.PeerUp{Peer: p, RTT: x.host.Peerstore().LatencyEWMA(p), Near: x.allConns(p, near)}
+		e := swap.PeerUp{Peer: p, RTT: x.host.Peerstore().LatencyEWMA(p), Near: x.allConns(p, x.isNear)}
 		e.Caps = swap.Caps{BlocksOnly: version != wire.Protocol120, AsksOnce: x.asksOnce(p)}
 		if x.o.Judge != nil {
 			e.Score = x.o.Judge.Score(p)
@@ -92,7 +91,7 @@ func (d *driver) connClosed(ctx context.Context, c network.Conn) {
 		return
 	}
 	// The end of a hole punch is no restart, and boxo would take 30 s to repeat its wants.
-	if !maddr.IsRelayed(c.RemoteMultiaddr()) || d.x.allConns(p, maddr.IsRelayed) {
+	if !isRelayed(c) || d.x.allConns(p, isRelayed) {
 		d.stepSwap(ctx, swap.ConnDown{Peer: p, Conn: c.ID()})
 	}
 	if r.control.uses(c) {

@@ -168,10 +168,9 @@ type outStream struct {
 	lent   bool
 	usedAt time.Time // when it was last returned
 
-	pacers []*pacer  // of the current message
-	due    time.Time // its deadline
-	route  Route
-	left   int // bytes of it that can be overtaken
+	due   time.Time // its deadline
+	route Route
+	left  int // bytes of it that can be overtaken
 }
 
 func (s *outStream) sendFrames(ctx context.Context, size int, frames ...frame.Frame) error {
@@ -228,9 +227,6 @@ func (s *outStream) newStream(ctx context.Context) (network.Stream, error) {
 
 // attempt runs put under a deadline, and gives the stream up if it fails.
 func (s *outStream) attempt(size int, put func() error) error {
-	if s.pool.paced {
-		s.pacers = s.pool.x.pacers(s.stream.Conn())
-	}
 	if paths := s.pool.x.o.Paths; paths != nil && s.pool.paced && s.conn == nil {
 		paths.Watch(s.stream.Conn())
 	}
@@ -264,8 +260,8 @@ func (s *outStream) Write(p []byte) (n int, err error) {
 			return n, errOvertaken
 		}
 		piece := p[n:min(len(p), n+pieceSize)]
-		for _, pacer := range s.pacers {
-			if pacer.get() > 0 {
+		if s.pool.paced {
+			for _, pacer := range s.pool.x.pacers(s.stream.Conn()) {
 				piece = piece[:min(len(piece), paceSize)]
 				// Our own delay does not count against the peer.
 				s.due = s.due.Add(pacer.pass(len(piece), s.pool.gone, func() {}))
@@ -280,13 +276,13 @@ func (s *outStream) Write(p []byte) (n int, err error) {
 	return n, err
 }
 
-// pacers returns the pacers that apply to blocks sent on a connection.
-func (x *Exchange) pacers(c network.Conn) []*pacer {
-	switch private := near(c.RemoteMultiaddr()); {
-	case flow.OnLAN(private, x.host.Peerstore().LatencyEWMA(c.RemotePeer())):
-		return nil
-	case private:
-		return []*pacer{x.brake}
+// pacers returns the pacers that now apply to blocks sent on a connection.
+func (x *Exchange) pacers(c network.Conn) (pacers []*pacer) {
+	if x.up.get() > 0 && !x.isNear(c) {
+		pacers = append(pacers, x.up)
 	}
-	return []*pacer{x.up, x.brake}
+	if x.brake.get() > 0 && !flow.OnLAN(isPrivate(c.RemoteMultiaddr()), x.host.Peerstore().LatencyEWMA(c.RemotePeer())) {
+		pacers = append(pacers, x.brake)
+	}
+	return pacers
 }

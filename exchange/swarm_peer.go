@@ -12,7 +12,6 @@ import (
 	"github.com/p2pnode/p2pnode/exchange/frame"
 	"github.com/p2pnode/p2pnode/exchange/internal/upload"
 	"github.com/p2pnode/p2pnode/exchange/swarm"
-	"github.com/p2pnode/p2pnode/internal/net/maddr"
 )
 
 // swarmProtocols are the versions of the swarm protocol.
@@ -40,13 +39,13 @@ func (d *driver) addMember(ctx context.Context, p peer.ID) *member {
 	}
 	m := d.members[p]
 	if m == nil {
-		m = &member{remote: x.newRemote(p, swarmProtocols, upload.PathDepthMax), relayed: x.allConns(p, maddr.IsRelayed)}
+		m = &member{remote: x.newRemote(p, swarmProtocols, upload.PathDepthMax), relayed: x.allConns(p, isRelayed)}
 		m.control.ordered = true
 		d.members[p] = m
 		d.dropBitswapPeer(ctx, p)
 	}
 	conns := len(x.host.Network().ConnsToPeer(p))
-	d.stepSwarm(ctx, swarm.PeerUp{Peer: p, Conns: conns, RTT: x.host.Peerstore().LatencyEWMA(p), Near: x.allConns(p, near)})
+	d.stepSwarm(ctx, swarm.PeerUp{Peer: p, Conns: conns, RTT: x.host.Peerstore().LatencyEWMA(p), Near: x.allConns(p, x.isNear)})
 	return m
 }
 
@@ -78,7 +77,7 @@ func (d *driver) restartMember(ctx context.Context, m *member) {
 		return
 	}
 	d.dropMember(ctx, m.id)
-	if m.relayed && !d.x.allConns(m.id, maddr.IsRelayed) {
+	if m.relayed && !d.x.allConns(m.id, isRelayed) {
 		d.later(func() { d.refresh(ctx, m.id) })
 	} else {
 		d.refreshSoon(ctx, m.id)

@@ -111,6 +111,9 @@ type Options struct {
 	// Limits cap the bandwidth of blocks to and from peers outside the local network, including relayed traffic. The
 	// zero value is unlimited. SetLimits changes them.
 	Limits Limits
+	// LimitLAN applies Limits to peers on this machine and in the local network too. A container's NAT can make remote
+	// peers look like those.
+	LimitLAN bool
 
 	// Denylists are files in the compact denylist format (IPIP-383), or folders of *.deny files. They follow those in
 	// the repo's folder denylists, and the last matching rule decides. Reads and adds of denied content fail with

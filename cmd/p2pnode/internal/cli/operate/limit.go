@@ -25,8 +25,8 @@ func limitCommand(a *app) *cobra.Command {
 		Use:   "limit",
 		Short: "Show or change the daemon's bandwidth limits",
 		Long: "Show the daemon's upload and download limits for blocks, or change them immediately. Peers on\n" +
-			"the same machine or local network are exempt. On a relay, forwarded bytes count against both\n" +
-			"limits.\n\n" +
+			"the same machine or local network are exempt, unless limit_lan is set. On a relay, forwarded\n" +
+			"bytes count against both limits.\n\n" +
 			"A rate is a number and a unit, per second: kbit, mbit, gbit (or Mbps), kB, MB, GB, KiB, MiB or\n" +
 			"GiB. 0 is unlimited, and the minimum is " + bitrate.FromBytes(node.LimitMin).String() + ".\n\n" +
 			"A change lasts until the daemon stops. --save also writes limit_up and limit_down to\n" +

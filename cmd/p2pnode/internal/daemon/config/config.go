@@ -78,6 +78,7 @@ type Config struct {
 
 	LimitUp    string
 	LimitDown  string
+	LimitLAN   bool
 	StorageMax string
 	Profile    string
 
@@ -145,6 +146,7 @@ func (c *Config) Settings() []Setting {
 		{"metrics", &c.Metrics, Off, "host:port for Prometheus /metrics, /healthz and /readyz, or off", checkListen},
 		{"limit_up", &c.LimitUp, "0", "upload limit outside the local network, including relayed traffic, such as 2mbit or 1MB; 0 is unlimited", checkLimit},
 		{"limit_down", &c.LimitDown, "0", "download limit outside the local network, including relayed traffic; 0 is unlimited", checkLimit},
+		{"limit_lan", &c.LimitLAN, false, "apply limit_up and limit_down to peers on this machine and in the local network too", nil},
 		{"storage_max", &c.StorageMax, "", "disk space limit for blocks, such as 50GB; unpinned blocks are evicted to stay below it; if empty, unpinned blocks may use a tenth of the disk and pins are unlimited", checkStorage},
 		{"profile", &c.Profile, "unixfs-v1-2025", "chunking and CID profile of add and share: unixfs-v1-2025, or unixfs-v0-2015 for the CIDs of Kubo's defaults", checkProfile},
 		{"fetch_attachments", &c.FetchAttachments, false, "fetch all attachments of documents in the background, instead of on demand", nil},
@@ -254,6 +256,7 @@ func (c *Config) NodeOptions(dir string, log *slog.Logger) (node.Options, error)
 		Internet:       c.Internet,
 		PSK:            psk,
 		Limits:         node.Limits{UpBytesPerSec: up, DownBytesPerSec: down},
+		LimitLAN:       c.LimitLAN,
 		StorageMax:     c.StorageBytes(),
 		TracePeers:     c.TracePeers,
 		Logger:         log,
