@@ -175,7 +175,7 @@ durability:
 faults:
 	$(GO) test -count=1 -timeout 3h ./testground/internal/campaign/faults -run Sweep -v -faults.trials all -faults.earlier "$(EARLIER)"
 
-# Ten remembered folders and three followers under git, sqlite3, a build and logrotate, as root on Linux.
+# Ten remembered folders and three followers under git, sqlite3, a build, logrotate and mmap, as root on Linux.
 .PHONY: folders
 folders:
 	$(GO) test -count=1 -timeout 1h -v ./testground/internal/campaign/folders -run Unattended -folders.versions 1000 -folders.kills 20

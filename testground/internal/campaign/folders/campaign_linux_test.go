@@ -112,15 +112,26 @@ func (c *campaign) remember() {
 	for _, folder := range folderNames() {
 		check(c.T, os.Mkdir(c.publisher.path(folder), 0o755))
 		check(c.T, c.publisher.work(folder, 0))
-		exclusion := "--gitignore"
-		if toolOf(folder) == "git" { // whose .git must arrive
-			exclusion = "--exclude=.env"
-		}
-		ticket := c.publisher.run("share", "-q", "--live", "--remember", exclusion, "--exclude", "*.key", folder)
+		share := append([]string{"share", "-q", "--live", "--remember", folder}, c.exclude(folder)...)
+		ticket := c.publisher.run(share...)
 		for _, m := range c.followers {
 			m.run("follow", "--remember", "--trash-max", "8MB", "--exec", hook, ticket, folder)
 		}
 	}
+}
+
+// exclude returns the flags for a folder's exclusions, and writes those of its ignore file.
+func (c *campaign) exclude(folder string) (flags []string) {
+	flags = []string{"--exclude=*.key"}
+	patterns := append(ignoredIn(folder), ".env")
+	if toolOf(folder) != "git" {
+		check(c.T, os.WriteFile(c.publisher.path(folder+"/.gitignore"), []byte(strings.Join(patterns, "\n")), 0o644))
+		return append(flags, "--gitignore")
+	}
+	for _, pattern := range patterns { // its .git must arrive
+		flags = append(flags, "--exclude="+pattern)
+	}
+	return flags
 }
 
 // publishVersions judges the followers' reports until enough versions have arrived, and kills processes meanwhile.
@@ -191,7 +202,11 @@ func (c *campaign) compare() error {
 			if !agree(published[folder], followed[folder]) {
 				return fmt.Errorf("the publisher says %+v, and %s says %+v", published[folder], m.name, followed[folder])
 			}
-			out, err := m.try("diff", "-rq", "-x", ".p2pnode", "-x", "*.key", "-x", ".env", c.publisher.path(folder), folder)
+			args := []string{"-rq", c.publisher.path(folder), folder}
+			for _, pattern := range append(ignoredIn(folder), ".p2pnode", "*.key", ".env") {
+				args = append(args, "-x", pattern)
+			}
+			out, err := m.try("diff", args...)
 			if err != nil {
 				return fmt.Errorf("%s: %w%s", m.name, err, out)
 			}

@@ -14,7 +14,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/testbed/process"
 )
 
-// diskSize is small, so that old versions reach their default limit, a tenth of the disk, in the first half of a run.
+// diskSize is small, so that a run would fill it if old versions stayed.
 const diskSize = "768m"
 
 // A machine is a host with a disk of its own, and default settings.
@@ -24,6 +24,7 @@ type machine struct {
 	host       *netns.Host
 	runner     *process.Process
 	usages     []usage
+	mapped     []byte // see writeMapped
 }
 
 func (c *campaign) newMachine(name string, host *netns.Host) *machine {

@@ -53,13 +53,13 @@ use_sqlite() { # JOURNAL_MODE
 
 # As a site generator does: the output is deleted, and written again under new names.
 use_build() {
-	if [ "$round" = 0 ]; then echo .env >.gitignore; fi
 	rm -rf dist
 	mkdir -p dist/assets
 	echo "$SECRET $round" >dist/deploy.key
 	echo "$SECRET $round" >dist/.env
 	noise 400000 | split -b 10000 - "dist/assets/$round-"
 	ls dist/assets >dist/index.html
+	echo "built $round" >>build.log
 }
 
 use_logrotate() { # create or copytruncate
