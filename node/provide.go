@@ -83,9 +83,7 @@ func (n *Node) withdrawContent(ctx context.Context) error {
 // collected drops the provider records and labels of blocks that were removed.
 func (n *Node) collected(ctx context.Context) {
 	n.reconcileProvided(ctx)
-	// An index rebuild brings back deleted blocks that were not compacted away.
-	final := func() bool { return n.disk == nil || n.disk.Stats().DeadBytes == 0 }
-	if err := n.holders.Prune(ctx, final); err != nil && ctx.Err() == nil {
+	if err := n.holders.Prune(ctx, n.collector.Gone); err != nil && ctx.Err() == nil {
 		n.log.Warn("cannot drop the labels of removed blocks", "err", err)
 	}
 }

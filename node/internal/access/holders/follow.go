@@ -202,6 +202,7 @@ func (h *Holders) Follow(ctx context.Context, given ticket.Ticket, yield func(Ve
 // closing the node ends ctx.
 func (h *Holders) keepCurrent(ctx context.Context, t *heldTicket) {
 	l := h.NewReader(ctx, false, nil).laneOf(t) // no other goroutine has that reader
+	l.releaseLabels()                           // it fetches no block
 	_ = h.catchUp(ctx, t)                       // the polls go on trying
 	l.follows.Store(true)
 	h.spawn(func(context.Context) {

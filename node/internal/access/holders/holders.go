@@ -27,6 +27,7 @@ import (
 	"iter"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/ipfs/go-cid"
@@ -85,7 +86,8 @@ type Holders struct {
 	meetings chan struct{} // a token for each running rendezvous
 
 	loading   sync.Once
-	receiving sync.Mutex // held while received tickets are written
+	receiving sync.Mutex  // held while received tickets are written
+	repruning atomic.Bool // a second pruning of the labels is due
 
 	mu      sync.RWMutex // guards the following fields
 	ring    keyring

@@ -34,6 +34,8 @@ type lane struct {
 	issuerAsked atomic.Bool             // the issuer has answered, or issuerWait has passed
 	ended       atomic.Pointer[error]   // why the ticket is no longer valid
 
+	releaseLabels func() // ends its labels.Labels.Use; it may be repeated
+
 	follows atomic.Bool // it fetches nothing, but keeps the proofs for the other lanes of its ticket
 }
 
@@ -66,7 +68,7 @@ func (r *refusal) Unwrap() []error { return []error{r.why, block.ErrNotFound} }
 func (h *Holders) restrict(l *lane) {
 	t := l.ticket
 	h.meetIssuer(t)
-	release := h.o.Labels.Use(t.labelScope())
+	l.releaseLabels = h.o.Labels.Use(t.labelScope())
 	l.SearchBy(t.key)
 	h.mu.Lock()
 	why := t.ended()
@@ -84,7 +86,7 @@ func (h *Holders) restrict(l *lane) {
 		l.Restrict(func(p peer.ID) bool { return p == t.Peer.ID })
 	}
 	h.spawn(func(ctx context.Context) {
-		defer release()
+		defer l.releaseLabels()
 		if why == nil {
 			h.keepProving(ctx, l)
 		}

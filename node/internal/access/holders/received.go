@@ -14,6 +14,7 @@ import (
 	"github.com/ipfs/go-datastore/query"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
 	"github.com/p2pnode/p2pnode/node/internal/access/labels"
 	"github.com/p2pnode/p2pnode/node/internal/routing/namesys"
@@ -155,8 +156,8 @@ func (h *Holders) forget(ctx context.Context, t *heldTicket) {
 }
 
 // Prune forgets the received tickets that have ended or are idle, and whose root is not stored, and drops the
-// labels of blocks that are gone for good. final is passed to labels.Labels.Prune.
-func (h *Holders) Prune(ctx context.Context, final func() bool) error {
+// labels of blocks that are gone for good. gone is that of labels.PruneOptions.
+func (h *Holders) Prune(ctx context.Context, gone func(context.Context, []cid.Cid) []cid.Cid) error {
 	h.receiving.Lock()
 	for _, t := range lookup(h, keyring.received) {
 		_, err := h.o.Store.Size(ctx, t.content())
@@ -165,13 +166,37 @@ func (h *Holders) Prune(ctx context.Context, final func() bool) error {
 		}
 	}
 	h.receiving.Unlock()
-	emptied, err := h.o.Labels.Prune(ctx, final, func(s labels.Scope) bool { return h.validTicket(s) != nil })
-	for _, s := range emptied {
+
+	o := labels.PruneOptions{Gone: gone, Resumable: h.resumable}
+	waiting, err := h.pruneLabels(ctx, o)
+	if waiting && h.repruning.CompareAndSwap(false, true) {
+		h.spawn(func(ctx context.Context) {
+			defer h.repruning.Store(false)
+			if backoff.Sleep(ctx, lateTime+time.Second) { // a follower collects just after a fetch, which lasts for lateTime
+				_, _ = h.pruneLabels(ctx, o) // the next collection reports a failure
+			}
+		})
+	}
+	return err
+}
+
+func (h *Holders) pruneLabels(ctx context.Context, o labels.PruneOptions) (waiting bool, _ error) {
+	done, err := h.o.Labels.Prune(ctx, o)
+	for _, s := range done.Emptied {
 		if t := h.validTicket(s); t != nil {
 			t.dag.whole.Store(false)
 		}
 	}
-	return err
+	return done.Waiting, err
+}
+
+// resumable implements labels.PruneOptions.Resumable.
+func (h *Holders) resumable(s labels.Scope) (newest cid.Cid, resumable bool) {
+	t := h.validTicket(s)
+	if t == nil {
+		return cid.Undef, false
+	}
+	return t.head.Root, true
 }
 
 // ReceivedKeys returns the keys of the received tickets for a root.

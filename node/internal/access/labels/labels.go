@@ -63,7 +63,8 @@ type Options struct {
 type Labels struct {
 	o Options
 
-	saving sync.Mutex // held while pages are written
+	saving  sync.Mutex // held while pages are written
+	pruning sync.Mutex // held across Prune
 
 	// Public roots override labels only while these are equal: see Settle.
 	skipped, settled atomic.Uint64
@@ -72,14 +73,16 @@ type Labels struct {
 	index   *derived.Table // of the pages: see index.go
 	summary summary
 	unsaved map[string]Scope // changes that no page has yet
-	uses    map[Scope]int    // see Use
-	begun   uint64           // calls of Use so far
+
+	begun     uint64            // calls of Use so far
+	uses      map[uint64]Scope  // the running ones, by their numbers
+	condemned map[string]uint64 // by multihash, begun at that time; see prune.go
 }
 
 // Open reads no page unless their index is lost. Until the first Settle, labelled blocks count as private even if they
 // are pinned.
 func Open(ctx context.Context, o Options) (*Labels, error) {
-	l := &Labels{o: o, index: cmp.Or(o.Indexes, new(derived.DB)).Table("labels").Cached(), unsaved: make(map[string]Scope), uses: make(map[Scope]int)}
+	l := &Labels{o: o, index: cmp.Or(o.Indexes, new(derived.DB)).Table("labels").Cached(), unsaved: make(map[string]Scope), uses: make(map[uint64]Scope)}
 	l.skipped.Store(1)
 	if err := l.openIndex(ctx); err != nil {
 		return nil, err
@@ -131,6 +134,7 @@ func (l *Labels) stored(ctx context.Context, c cid.Cid) bool {
 // attachment never takes over a ticket's block. The labels reach the disk with Save, or when a guarded store gets one of the
 // blocks.
 func (l *Labels) Claim(ctx context.Context, s Scope, cids ...cid.Cid) {
+	l.pardon(cids)
 	for _, c := range cids {
 		old, labelled := l.label(c)
 		takesFromTicket := s.isAttachment() && !old.isAttachment() && old != Withheld()
@@ -148,6 +152,7 @@ func (l *Labels) Inherit(ctx context.Context, node cid.Cid, links []cid.Cid) {
 	if !private || s == Withheld() {
 		return
 	}
+	l.pardon(links)
 	for _, c := range links {
 		if _, labelled := l.label(c); !labelled {
 			l.Claim(ctx, s, c)

@@ -137,6 +137,8 @@ func TestALostIndexExposesNothing(t *testing.T) {
 	}
 }
 
+func allGone(_ context.Context, deleted []cid.Cid) []cid.Cid { return deleted }
+
 func TestPrune(t *testing.T) {
 	ctx, r := t.Context(), newRepo(t)
 	l, download := r.open(), labels.Scope{1}
@@ -146,7 +148,14 @@ func TestPrune(t *testing.T) {
 	r.must(r.store.Put(ctx, kept, arrived))
 	prune := func(when string, final, resumable bool, want map[cid.Cid]bool) {
 		t.Helper()
-		_, err := l.Prune(ctx, func() bool { return final }, func(s labels.Scope) bool { return resumable && s == download })
+		o := labels.PruneOptions{
+			Gone:      func(context.Context, []cid.Cid) []cid.Cid { return nil },
+			Resumable: func(s labels.Scope) (cid.Cid, bool) { return cid.Undef, resumable && s == download },
+		}
+		if final {
+			o.Gone = allGone
+		}
+		_, err := l.Prune(ctx, o)
 		r.must(err)
 		want[kept.Cid()], want[arrived.Cid()] = true, true
 		for c, private := range want {
@@ -161,6 +170,34 @@ func TestPrune(t *testing.T) {
 	release()
 	prune("ticket lives", true, true, map[cid.Cid]bool{deleted.Cid(): false, expected.Cid(): true})
 	prune("ticket is over", true, false, map[cid.Cid]bool{expected.Cid(): false})
+}
+
+func TestOverlappingFetchesKeepOnlyTheLabelsThatTheyNeed(t *testing.T) {
+	ctx, r := t.Context(), newRepo(t)
+	l, followed := r.open(), labels.Scope{2}
+	stored, newest, old, late, again := r.leaf("stored"), r.leaf("newest"), r.leaf("old"), r.leaf("late"), r.leaf("again")
+	o := labels.PruneOptions{Gone: allGone, Resumable: func(labels.Scope) (cid.Cid, bool) { return newest.Cid(), true }}
+
+	endFirst := l.Use(followed)
+	l.Claim(ctx, followed, stored.Cid(), newest.Cid(), old.Cid(), late.Cid(), again.Cid())
+	r.must(r.store.Put(ctx, stored))
+	done, err := l.Prune(ctx, o)
+	if err != nil || !done.Waiting || !l.Private(ctx, old.Cid()) {
+		t.Fatalf("during the first fetch: %+v, %v", done, err)
+	}
+
+	r.must(r.store.Put(ctx, late))
+	defer l.Use(followed)()
+	l.Claim(ctx, followed, again.Cid())
+	endFirst()
+	_, err = l.Prune(ctx, o)
+	r.must(err)
+	reopened := r.open()
+	for _, b := range []block.Block{stored, newest, old, late, again} {
+		if got := reopened.Private(ctx, b.Cid()); got == (b.Cid() == old.Cid()) {
+			t.Errorf("%q is private: %t", b.RawData(), got)
+		}
+	}
 }
 
 // FuzzPage opens labels from arbitrary bytes, which gives labels or an error.

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 
 	"github.com/ipfs/go-cid"
 	"github.com/multiformats/go-multihash"
@@ -14,83 +13,103 @@ import (
 	"github.com/p2pnode/p2pnode/node/internal/store/refcount"
 )
 
+// The label of a missing block may be waiting for that block: an add or a fetch claims it first. Some add or fetch may be
+// running at any time, so a label is dropped in two steps. Prune condemns it, and any later Claim pardons it. An earlier
+// Claim matters only until its Use ends, and then the label goes.
+
 // Use keeps the labels of a scope from Prune until release is called. An add or a fetch holds it from before its
 // first Claim until its blocks are stored.
 func (l *Labels) Use(s Scope) (release func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.uses[s]++
 	l.begun++
-	return sync.OnceFunc(func() {
+	number := l.begun
+	l.uses[number] = s
+	return func() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		l.uses[s]--
-		if l.uses[s] == 0 {
-			delete(l.uses, s)
-		}
-	})
+		delete(l.uses, number)
+	}
 }
 
-// Prune drops the labels of blocks that are neither stored nor reached by a share or pin. It returns the scopes of which no
-// label is left.
+// PruneOptions say which labels of missing blocks are still needed. All fields are required.
+type PruneOptions struct {
+	// Gone returns those of some deleted blocks that cannot reappear.
+	Gone func(ctx context.Context, deleted []cid.Cid) []cid.Cid
+	// Resumable reports whether the download of a scope may continue. If the scope has versions, it names the newest.
+	Resumable func(Scope) (newest cid.Cid, resumable bool)
+}
+
+// Pruned is the result of Prune.
+type Pruned struct {
+	Emptied []Scope // none of their blocks is stored
+	Waiting bool    // a later call can drop further labels, once the running adds and fetches have ended
+}
+
+// Prune drops the labels of blocks that are neither stored nor reached by a share or pin.
 //
-// final reports whether every deleted block is gone for good; nothing is dropped otherwise. An attachment, and a scope that is
-// resumable, keeps all its labels as long as one of its blocks is stored, since they name the rest of the download.
-func (l *Labels) Prune(ctx context.Context, final func() bool, resumable func(Scope) bool) (emptied []Scope, err error) {
-	if l.Empty() || !final() {
-		return nil, nil
+// An attachment, and a scope that is resumable, keeps the labels of missing blocks as long as one of its blocks is
+// stored, since they name the rest of the download. Of a scope with versions, that is the rest of the newest.
+func (l *Labels) Prune(ctx context.Context, o PruneOptions) (Pruned, error) {
+	l.pruning.Lock()
+	defer l.pruning.Unlock()
+	if l.Empty() {
+		return Pruned{}, nil
 	}
-	l.mu.RLock()
-	begun := l.begun
-	l.mu.RUnlock()
+
+	done, err := l.prune(ctx, o)
+	if err != nil {
+		return done, fmt.Errorf("drop labels of deleted blocks: %w", err)
+	}
+	return done, nil
+}
+
+func (l *Labels) prune(ctx context.Context, o PruneOptions) (done Pruned, _ error) {
 	saveErr := l.Save(ctx)
 	all, err := l.byScope(ctx)
 	if err := errors.Join(saveErr, err); err != nil {
-		return nil, fmt.Errorf("drop labels of deleted blocks: %w", err)
+		return done, err
 	}
-	var gone []string
+
+	needless := make(map[string]Scope)
 	for s, hashes := range all {
-		if l.inUse(s) {
-			continue
-		}
 		missing, err := l.missing(ctx, hashes)
+		if err == nil && len(missing) < len(hashes) {
+			missing, err = l.withoutResumable(ctx, s, missing, o)
+		} else if err == nil {
+			done.Emptied = append(done.Emptied, s)
+		}
 		if err != nil {
-			return nil, fmt.Errorf("drop labels of deleted blocks: %w", err)
+			return done, err
 		}
-		if len(missing) == len(hashes) {
-			emptied = append(emptied, s)
-		} else if s.isAttachment() || resumable(s) {
-			continue
+		for _, hash := range missing {
+			reached, err := l.mayBeReached(ctx, cidOf(hash), refcount.Ticketed|refcount.Public)
+			if err != nil {
+				return done, err
+			}
+			if !reached {
+				needless[hash] = s
+			}
 		}
-		gone = append(gone, missing...)
 	}
-	gone = slices.DeleteFunc(gone, func(hash string) (reached bool) {
-		if err == nil {
-			reached, err = l.mayBeReached(ctx, cid.NewCidV1(cid.Raw, multihash.Multihash(hash)), refcount.Ticketed|refcount.Public)
-		}
-		return reached
-	})
+
+	due := l.condemn(needless)
+	done.Waiting = len(due) < len(needless)
+	due, err = l.missing(ctx, due) // a Use that has just ended may have stored some
 	if err != nil {
-		return nil, fmt.Errorf("drop labels of deleted blocks: %w", err)
+		return done, err
 	}
-	if len(gone) == 0 || !final() || !l.drop(gone, begun) {
-		return nil, nil
+	if !l.drop(ctx, due, needless, o) {
+		return done, nil
 	}
-	if err := l.rewrite(ctx); err != nil {
-		return nil, fmt.Errorf("drop labels of deleted blocks: %w", err)
-	}
-	return emptied, nil
+	return done, l.rewrite(ctx)
 }
 
-func (l *Labels) inUse(s Scope) bool {
-	l.mu.RLock()
-	defer l.mu.RUnlock()
-	return l.uses[s] > 0
-}
+func cidOf(hash string) cid.Cid { return cid.NewCidV1(cid.Raw, multihash.Multihash(hash)) }
 
 func (l *Labels) missing(ctx context.Context, hashes []string) (missing []string, err error) {
 	for _, hash := range hashes {
-		c := cid.NewCidV1(cid.Raw, multihash.Multihash(hash))
+		c := cidOf(hash)
 		if _, err := l.o.Store.Size(ctx, c); errors.Is(err, block.ErrNotFound) || block.Check(c) != nil {
 			missing = append(missing, hash)
 		} else if err != nil {
@@ -100,13 +119,97 @@ func (l *Labels) missing(ctx context.Context, hashes []string) (missing []string
 	return missing, nil
 }
 
-// drop removes labels from the index, unless an add or a fetch has begun meanwhile, which may bring their blocks back.
-func (l *Labels) drop(hashes []string, begun uint64) bool {
+// withoutResumable removes from the missing blocks of a scope those that its download may still fetch.
+func (l *Labels) withoutResumable(ctx context.Context, s Scope, missing []string, o PruneOptions) ([]string, error) {
+	if s.isAttachment() || len(missing) == 0 {
+		return nil, nil
+	}
+	newest, resumable := o.Resumable(s)
+	if !resumable {
+		return missing, nil
+	}
+	if !newest.Defined() {
+		return nil, nil
+	}
+
+	reached, err := l.below(ctx, newest, func(cid.Cid) bool { return true })
+	needed := make(map[string]bool, len(reached))
+	for _, c := range reached {
+		needed[string(c.Hash())] = true
+	}
+	return slices.DeleteFunc(missing, func(hash string) bool { return needed[hash] }), err
+}
+
+// condemn makes some labels the condemned ones, and returns those for which no earlier Use of their scope still runs.
+func (l *Labels) condemn(labels map[string]Scope) (due []string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.begun != begun {
+	oldest := make(map[Scope]uint64)
+	for number, s := range l.uses {
+		if oldest[s] == 0 || number < oldest[s] {
+			oldest[s] = number
+		}
+	}
+
+	condemned := make(map[string]uint64, len(labels))
+	for hash, s := range labels {
+		since, was := l.condemned[hash]
+		if !was {
+			since = l.begun
+		}
+		condemned[hash] = since
+		if oldest[s] == 0 || oldest[s] > since {
+			due = append(due, hash)
+		}
+	}
+	l.condemned = condemned
+	return due
+}
+
+// pardon keeps the labels of blocks that are about to be stored.
+func (l *Labels) pardon(cids []cid.Cid) {
+	l.mu.RLock()
+	none := len(l.condemned) == 0
+	l.mu.RUnlock()
+	if none {
+		return
+	}
+
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, c := range cids {
+		delete(l.condemned, string(c.Hash()))
+	}
+}
+
+// drop removes the due labels of blocks that are gone for good from the index, unless they were pardoned or have got
+// another scope meanwhile. It reports whether there were any.
+func (l *Labels) drop(ctx context.Context, due []string, scopes map[string]Scope, o PruneOptions) bool {
+	if len(due) == 0 {
 		return false
 	}
-	l.indexAll(noLabel(), hashes)
-	return true
+	deleted := make([]cid.Cid, len(due))
+	for i, hash := range due {
+		deleted[i] = cidOf(hash)
+	}
+	gone := o.Gone(ctx, deleted)
+
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	var dropped []string
+	for _, c := range gone {
+		hash := string(c.Hash())
+		_, isCondemned := l.condemned[hash]
+		if s, err := l.find(hash); isCondemned && err == nil && s == scopes[hash] {
+			dropped = append(dropped, hash)
+		}
+	}
+	for _, hash := range due { // the others may linger on disk for long, and are condemned anew
+		delete(l.condemned, hash)
+	}
+	if len(l.condemned) == 0 {
+		l.condemned = nil // an emptied map keeps its peak size
+	}
+	l.indexAll(noLabel(), dropped)
+	return len(dropped) > 0
 }

@@ -148,6 +148,15 @@ func (k *Collector) RemoveBlocks(ctx context.Context, cids []cid.Cid, removed fu
 	return k.remove(ctx, ofBlocks, cids, removed)
 }
 
+// Discard is Remove for some blocks, whose links are not followed. It also gives their space back, as far as that is
+// worth a rewrite.
+func (k *Collector) Discard(ctx context.Context, cids []cid.Cid) error {
+	if err := k.remove(ctx, ofRoot, cids, nil); err != nil {
+		return err
+	}
+	return k.reclaim(ctx, false, new(Collected))
+}
+
 // remove is a collection of a few blocks, which asks the reference counts and walks no root.
 func (k *Collector) remove(ctx context.Context, why collection, cids []cid.Cid, removed func(cid.Cid)) error {
 	held, err := k.beginCollection(ctx, why)
