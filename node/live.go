@@ -32,6 +32,7 @@ func (n *Node) publish(ctx context.Context, s share.Share, terms share.Ticket, o
 	if o.Legacy || o.Live == "" || len(o.Live) > liveSizeMax {
 		return s, fmt.Errorf("%w: it is no legacy ticket, and its share has an identity of 1 to %d bytes", ErrLiveTerms, liveSizeMax)
 	}
+	defer n.versionAdded(ctx)
 	defer n.store.Hold(s.Cid)() // the add protects only the blocks that it has written
 	s, err := n.shares.Publish(ctx, o.Live, s, terms, o.Update)
 	if err != nil || !s.Public() {
@@ -55,17 +56,33 @@ func (n *Node) publish(ctx context.Context, s share.Share, terms share.Ticket, o
 func liveLabel(key cid.Cid) string { return "live-" + key.String() }
 
 // acceptVersion implements share.Options.AcceptVersion. An add may link to blocks that it has not written.
-func (n *Node) acceptVersion(ctx context.Context, old, next cid.Cid, private bool) error {
+func (n *Node) acceptVersion(ctx context.Context, old, next cid.Cid, private bool) (size uint64, _ error) {
 	var added []cid.Cid
+	err := n.walkChanges(ctx, old, next, func(node dag.Node) error {
+		if node.Absent() {
+			return node.Err
+		}
+		added = append(added, node.Cid)
+		size += uint64(node.Size)
+		return nil
+	})
+	if err != nil || !private {
+		return size, err
+	}
+	return size, n.access.ProtectBlocks(ctx, added)
+}
+
+// walkChanges visits the blocks below root that the version other lacks, and perhaps some more. It reads only the store.
+func (n *Node) walkChanges(ctx context.Context, other, root cid.Cid, visit func(dag.Node) error) error {
 	stored := dag.Walker{Blocks: n.files.Known(), Size: n.files.Known().Size, IsLeaf: n.files.IsLeaf}
-	err := stored.Changes(ctx, old, next, func(level []cid.Cid) (links []cid.Cid, _ error) {
+	return stored.Changes(ctx, other, root, func(level []cid.Cid) (links []cid.Cid, _ error) {
 		for _, c := range level {
 			node, err := stored.Load(ctx, c)
-			if err != nil || node.Absent() {
-				return nil, node.Err
+			if err == nil && node.State != dag.Inline {
+				err = visit(node)
 			}
-			if node.State != dag.Inline {
-				added = append(added, c)
+			if err != nil {
+				return nil, err
 			}
 			for _, l := range node.Links {
 				links = append(links, l.Cid)
@@ -73,10 +90,6 @@ func (n *Node) acceptVersion(ctx context.Context, old, next cid.Cid, private boo
 		}
 		return links, nil
 	})
-	if err != nil || !private {
-		return err
-	}
-	return n.access.ProtectBlocks(ctx, added)
 }
 
 // removeShared implements share.Options.Remove. Without its key, the name of a public live share expires.

@@ -111,6 +111,37 @@ func TestLiveShareIsPrivateAndOutlivesItsPublisher(t *testing.T) {
 	}
 }
 
+func TestOldVersionsAreBoundedByTheSizeOfTheShare(t *testing.T) {
+	t.Parallel()
+	o := node.Options{Repo: t.TempDir()}
+	publisher := unrelayed(t, o)
+	version := func(number int) string { return strings.Repeat(fmt.Sprint(number), 400_000) }
+	pinned := addText(t, publisher, version(1), node.AddOptions{})
+	var text string
+	for number := range 4 {
+		text = publishText(t, publisher, version(number), node.ShareOptions{})
+	}
+	first := cidOfText(t, publisher, version(0))
+	if !here(t, publisher, first) {
+		t.Fatal("a version within the limits was removed")
+	}
+
+	succeed(t, publisher.Close())
+	publisher = unrelayed(t, o)
+	publishText(t, publisher, version(4), node.ShareOptions{})
+	until(t, "removal of the first version", func() bool { return !here(t, publisher, first) })
+	for _, c := range []cid.Cid{pinned, cidOfText(t, publisher, version(3)), cidOfText(t, publisher, version(4))} {
+		if !here(t, publisher, c) {
+			t.Errorf("%s was removed", c)
+		}
+	}
+
+	ok(publisher.Withdraw(t.Context(), text))
+	if here(t, publisher, cidOfText(t, publisher, version(2))) {
+		t.Error("an old version has outlasted its share")
+	}
+}
+
 func TestLiveTermsAndWithdrawal(t *testing.T) {
 	t.Parallel()
 	publisher := unrelayed(t, node.Options{})

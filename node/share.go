@@ -28,9 +28,10 @@ var (
 
 // sharing is the part of a Node that issues and opens tickets, and controls access to blocks.
 type sharing struct {
-	access  *labels.Labels
-	shares  *share.Set
-	holders *holders.Holders
+	access    *labels.Labels
+	shares    *share.Set
+	holders   *holders.Holders
+	outdating outdating
 	routing
 }
 
@@ -112,6 +113,8 @@ func (n *Node) openShares(ctx context.Context) (err error) {
 	n.background("keyring", func(context.Context) error { n.holders.Load(); return nil })
 	n.background("shares", n.shares.Run)
 	n.background("access", n.access.Run)
+	n.outdating.published = make(chan struct{}, 1)
+	n.background("old versions", n.runOutdating)
 	return nil
 }
 

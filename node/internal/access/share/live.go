@@ -27,6 +27,8 @@ type Live struct {
 	Key      []byte       `json:"key"` // signs the heads
 	Head     namesys.Head `json:"head"`
 	Previous cid.Cid      `json:"previous,omitzero"` // the root before Head's, which followers may still be fetching
+	// Replaced lists the earlier versions that may be stored, oldest first and up to Previous; see replaced.go.
+	Replaced []Replaced `json:"replaced,omitempty"`
 	// Exclusions is the publisher's record of the paths that no version may have. Shares of release 0.3 have none.
 	Exclusions string `json:"exclusions,omitempty"`
 }
@@ -68,8 +70,9 @@ func (s *Set) Publish(ctx context.Context, id string, x Share, t Ticket, update 
 	case !update && (has.Public != t.Public || has.Internet != t.Internet || (has.Expires.IsZero() && !t.Expires.IsZero())):
 		err = fmt.Errorf("%w %s (public: %t, internet: %t, expires: %t)", ErrLiveTerms, has.Secret.ID(), has.Public, has.Internet, !has.Expires.IsZero())
 	}
+	var added uint64
 	if err == nil {
-		err = s.o.AcceptVersion(ctx, old.Live.Head.Root, root, !cmp.Or(old.Newest(), t).Public)
+		added, err = s.o.AcceptVersion(ctx, old.Live.Head.Root, root, !cmp.Or(old.Newest(), t).Public)
 	}
 	if err != nil {
 		return Share{}, err
@@ -80,6 +83,9 @@ func (s *Set) Publish(ctx context.Context, id string, x Share, t Ticket, update 
 	}
 	if isNew {
 		return s.Issue(ctx, x, t)
+	}
+	if root != old.Live.Head.Root {
+		x.Live.Replaced = old.withReplaced(x, added)
 	}
 	s.changing.Lock()
 	defer s.changing.Unlock()
@@ -113,9 +119,14 @@ func (s *Set) editLive(ctx context.Context, id string, edit func(*Live)) error {
 	if err != nil {
 		return err
 	}
+	return s.editLiveAt(ctx, found.Cid, edit)
+}
+
+// editLiveAt is editLive for the share with a key.
+func (s *Set) editLiveAt(ctx context.Context, key cid.Cid, edit func(*Live)) error {
 	s.changing.Lock()
 	defer s.changing.Unlock()
-	old, err := s.Get(ctx, found.Cid)
+	old, err := s.Get(ctx, key)
 	if err != nil {
 		return err
 	}

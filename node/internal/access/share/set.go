@@ -49,8 +49,9 @@ type Options struct {
 	Upgrade func() error
 	// Protect makes the stored blocks below a root private, before it gets a ticket that needs proof.
 	Protect func(ctx context.Context, root cid.Cid) error
-	// AcceptVersion checks that a new version is stored, and protects a private one, at the cost of its changes.
-	AcceptVersion func(ctx context.Context, old, next cid.Cid, private bool) error
+	// AcceptVersion checks that a new version is stored, and protects a private one, at the cost of its changes. It
+	// returns their size in bytes.
+	AcceptVersion func(ctx context.Context, old, next cid.Cid, private bool) (added uint64, _ error)
 	// RecordLive names the kind of Previous in the repo, before a live share is written.
 	RecordLive func(context.Context) error
 	// Changed gets a share whenever its tickets or its head change. An ended share has none. It must not block.

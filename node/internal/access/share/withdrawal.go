@@ -48,7 +48,11 @@ func (s *Set) end(ctx context.Context, root cid.Cid, chosen func(Ticket) bool) e
 	if err := s.o.Unprovide(ctx, keys...); err != nil || len(after.Tickets) > 0 {
 		return err
 	}
-	for _, c := range []cid.Cid{root, before.Live.Head.Root, before.Live.Previous} {
+	roots := []cid.Cid{root, before.Live.Head.Root, before.Live.Previous}
+	for _, r := range slices.Backward(before.Live.Replaced) {
+		roots = append(roots, r.Root)
+	}
+	for _, c := range slices.Compact(roots) {
 		if c.Defined() {
 			err = cmp.Or(err, s.o.Remove(ctx, c))
 		}
