@@ -180,6 +180,11 @@ faults:
 folders:
 	$(GO) test -count=1 -timeout 1h -v ./testground/internal/campaign/folders -run Unattended -folders.versions 1000 -folders.kills 20
 
+# 50,000 versions of ten live folders: disk and heap of both sides must level off.
+.PHONY: levels
+levels:
+	TMPDIR=$(or $(wildcard /dev/shm),$(TMPDIR)) $(GO) test -count=1 -timeout 2h -v ./cmd/p2pnode/internal/live -run UsageLevelsOff -live.versions 50000
+
 # The features against each other, from a new seed each night; then with each seeded mistake.
 MODEL_STEPS = 100000
 model:
