@@ -30,23 +30,26 @@ type Collector struct {
 	Versions func(context.Context) ([]cid.Cid, error)
 }
 
-// collect keeps one more version, and does nothing unless it is due. A failure only costs space.
-func (c *Collector) collect(ctx context.Context, n *node.Node, newest cid.Cid) {
+// collect keeps one more version, and does nothing unless it is due, which it reports. A failure only costs space.
+// replaced counts the files that have got new content since the caller's last collection: the node counts a path only once.
+func (c *Collector) collect(ctx context.Context, n *node.Node, newest cid.Cid, replaced int) (wasDue bool) {
 	info, err := os.Lstat(c.Mark)
 	if err != nil {
 		c.mark(n)
-		return
+		return false
 	}
 	text, _ := os.ReadFile(c.Mark)
 	left, _ := strconv.ParseInt(string(text), 10, 64) // release 0.3 has left it empty
-	if time.Since(info.ModTime()).Abs() < collectPeriod && sizeOf(n) < 2*left+growthMin {
-		return
+	size := sizeOf(n) + referenceSize*int64(replaced)
+	if time.Since(info.ModTime()).Abs() < collectPeriod && size < 2*left+growthMin {
+		return false
 	}
+
 	var versions []cid.Cid
 	if c.Versions != nil {
 		versions, err = c.Versions(ctx)
 		if err != nil {
-			return
+			return false
 		}
 	}
 	ctx, cancel := context.WithCancel(ctx)
@@ -59,6 +62,7 @@ func (c *Collector) collect(ctx context.Context, n *node.Node, newest cid.Cid) {
 	if _, err := n.GC(ctx, node.GCOptions{}); !errors.Is(err, node.ErrCollecting) {
 		c.mark(n)
 	}
+	return true
 }
 
 func (c *Collector) mark(n *node.Node) {

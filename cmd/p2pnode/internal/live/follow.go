@@ -60,6 +60,7 @@ type Follower struct {
 	events    *watch.Tree       // nil without Run
 	newest    chan node.Version // holds the next version of Run
 	skipped   int               // updates in a row that have ended with errSuperseded
+	replaced  int               // files, since the last collection
 	unscanned bool              // a scan is due without an event: the last was cut short, or new folders need their watches
 }
 
@@ -142,7 +143,10 @@ func (f *Follower) sync(ctx context.Context, v node.Version, scans bool) error {
 			return err
 		}
 		collector := cmp.Or(f.Collector, &Collector{Mark: f.Mirror.State("collected")})
-		collector.collect(ctx, f.Node, v.Cid)
+		f.replaced += done.Replaced
+		if collector.collect(ctx, f.Node, v.Cid, f.replaced) {
+			f.replaced = 0
+		}
 	}
 	f.Board.Update(func(s *Status) { s.Version, s.Sequence = v.Cid.String(), v.Sequence })
 	adapter.Of(f.Node).Applied(f.Ref, v)

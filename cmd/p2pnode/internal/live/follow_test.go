@@ -61,3 +61,23 @@ func TestFollowerCollectsAndNeverGoesBack(t *testing.T) {
 		t.Errorf("going back: %v", err)
 	}
 }
+
+func TestReplacedFilesBringACollection(t *testing.T) {
+	s := newSource(t, "a", "b")
+	f, _ := newFollower(t, s.want(2, 2, 0).Ticket)
+	first := ok(f.Once(t.Context()))
+	s.write("a", "second")
+	s.want(2, 1, 0)
+	ok(f.Once(t.Context()))
+	if _, err := f.Node.Local().Get(t.Context(), first.Cid); err != nil || f.replaced != 1 {
+		t.Fatalf("after %d replaced files: %v", f.replaced, err)
+	}
+
+	f.replaced = 2 * growthMin / referenceSize
+	s.write("a", "third")
+	s.want(2, 1, 0)
+	ok(f.Once(t.Context()))
+	if _, err := f.Node.Local().Get(t.Context(), first.Cid); err == nil || f.replaced != 0 {
+		t.Errorf("the first root is still stored, or %d replaced files still count", f.replaced)
+	}
+}
