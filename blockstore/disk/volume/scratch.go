@@ -14,7 +14,7 @@ func Scratch(pattern string, need int64) (string, error) { return ScratchWithSpa
 // ScratchWithSpare is Scratch with more folders, which are tried last.
 func ScratchWithSpare(pattern string, need int64, spare ...string) (string, error) {
 	var tried []error
-	for _, parent := range slices.Concat([]string{os.TempDir()}, otherScratch(), spare) {
+	for _, parent := range slices.Concat(ScratchParents(), spare) {
 		err := CheckSpace(parent, need)
 		if err == nil {
 			var dir string
@@ -26,3 +26,6 @@ func ScratchWithSpare(pattern string, need int64, spare ...string) (string, erro
 	}
 	return "", fmt.Errorf("make temporary folder for %d bytes (set TMPDIR to a folder with enough free space): %w", need, errors.Join(tried...))
 }
+
+// ScratchParents returns the folders in which Scratch tries to make one, in order.
+func ScratchParents() []string { return append([]string{os.TempDir()}, otherScratch()...) }

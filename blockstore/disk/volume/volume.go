@@ -64,6 +64,12 @@ func Taken(dir string) (int64, error) {
 	return sum, nil
 }
 
+// SyncData makes the data and the size of f durable.
+func SyncData(f *os.File) error { return outfile.SyncData(f) }
+
+// SyncDir makes the names in dir durable. Windows cannot sync a folder, and NTFS journals its names.
+func SyncDir(dir string) error { return outfile.SyncDir(dir) }
+
 // WriteFile makes the file durable, whole or not at all.
 func WriteFile(path string, data []byte) error {
 	tmp := path + ".new"
@@ -102,6 +108,12 @@ func Reserve(path string, size int64) error {
 		outfile.Remove(path)
 	}
 	return err
+}
+
+// IsHollow reports whether a file takes much less space than its size. A copy of a reserved file often does.
+func IsHollow(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && taken(info) < info.Size()/2
 }
 
 // writeZeros is allocate where the system offers nothing better. It does not fill the disk in vain.

@@ -1,4 +1,4 @@
-package volume
+package outfile
 
 // SyncDir does nothing: Windows cannot sync a directory, and NTFS journals the
 // names in it.

@@ -1,12 +1,10 @@
 //go:build !windows
 
-package volume
+package outfile
 
 import (
 	"cmp"
 	"os"
-
-	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
 )
 
 // SyncDir makes the names in dir durable.
@@ -15,5 +13,5 @@ func SyncDir(dir string) error {
 	if err != nil {
 		return err
 	}
-	return cmp.Or(outfile.SyncFolder(d), d.Close())
+	return cmp.Or(SyncFolder(d), d.Close())
 }
