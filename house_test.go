@@ -51,7 +51,7 @@ var wrappers = map[string][]string{
 	"github.com/minio/sha256-simd":        {"block/internal/lanes"},
 	"github.com/ipfs/boxo":                {"gateway", "node/internal/routing/namesys", "kubo", "cmd/p2pnode/internal/daemon/routingapi"},
 	"github.com/dgraph-io/badger":         {"blockstore/disk/badgerdb", "blockstore/disk/index", "node/internal/store/repo"},
-	"github.com/cockroachdb/pebble":       {"node/internal/store/statedb"},
+	"github.com/cockroachdb/pebble":       {"node/internal/store/statedb", "internal/fsio/failstop", "internal/fsio/derived"},
 	"github.com/libp2p/go-libp2p$":        {"node/internal/host/p2phost", "node$"}, // libp2p.New, and the type of its options
 	"github.com/libp2p/go-libp2p-kad-dht": {"dht"},
 	"github.com/libp2p/go-libp2p-pubsub":  {"gossip"},
@@ -60,7 +60,7 @@ var wrappers = map[string][]string{
 	"github.com/aymanbagabas/go-udiff":    {"internal/base/diff"},
 	"github.com/huin/goupnp":              {"node/internal/host/nat/portmap"},
 	"github.com/jackpal/go-nat-pmp":       {"node/internal/host/nat/portmap"},
-	"github.com/syndtr/goleveldb":         {"kubo/internal/fsrepo", "internal/fsio/derived"},
+	"github.com/syndtr/goleveldb":         {"kubo/internal/fsrepo"},
 	"github.com/spf13/cobra":              {"cmd/p2pnode/internal/cli"},
 }
 

@@ -76,10 +76,10 @@ func (n *Node) reportBackupDecay() {
 	}
 }
 
-// hideStrays keeps an interrupted backup that was opened as a repo from serving private blocks.
+// hideStrays keeps an interrupted backup, or a repo that was copied over another, from serving private blocks.
 func (n *Node) hideStrays(ctx context.Context) error {
 	if n.disk == nil {
 		return nil
 	}
-	return backup.HideStrays(ctx, n.dir, n.collector, n.access, n.takesWrites())
+	return backup.HideStrays(ctx, n.folder, n.collector, n.access, n.takesWrites())
 }

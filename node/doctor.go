@@ -50,6 +50,7 @@ func (n *Node) doctor() *doctor.Doctor {
 		Standing: n.scores, Clocks: n.clocks, Tickets: doctorTickets{n}, Keeping: n.doctorKeeping()}
 	if n.disk != nil {
 		d.Disk = n.disk
+		d.Stalled = n.stalled
 		d.Folders = []string{n.dir, repo.StateDir(n.dir), filepath.Join(n.dir, "blocks", "index")}
 	}
 	if n.host != nil {

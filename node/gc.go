@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/p2pnode/p2pnode/node/internal/store/repo"
 	"github.com/p2pnode/p2pnode/node/internal/store/retain"
 )
 
@@ -47,6 +48,10 @@ func (n *Node) GC(ctx context.Context, o GCOptions) (_ GCResult, err error) {
 		return GCResult{}, fmt.Errorf("collect garbage: %w", err)
 	}
 	defer call.End(&err)
+
+	if s, onDisk := n.state.(*repo.State); onDisk && !o.DryRun {
+		s.RemoveCopies()
+	}
 	res, err := n.collector.GC(ctx, o.DryRun)
 	return GCResult(res), err
 }

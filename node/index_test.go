@@ -29,7 +29,7 @@ func TestADecayedIndexLeaksAndLosesNothing(t *testing.T) {
 	}
 	decay := func() {
 		noError(t, n.Close())
-		tables := ok(filepath.Glob(filepath.Join(o.Repo, "derived", "tables", "*.ldb")))
+		tables := ok(filepath.Glob(filepath.Join(o.Repo, "derived", "pebble", "*.sst")))
 		for _, name := range tables {
 			data, info := ok(os.ReadFile(name)), ok(os.Stat(name))
 			data[len(data)/4]++

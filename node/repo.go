@@ -31,14 +31,17 @@ var (
 	ErrRepoVersion = repo.ErrVersion
 	// ErrKubo means that the folder is a Kubo repo.
 	ErrKubo = repo.ErrKubo
+	// ErrSharedFolder means that a folder of the repo is a link to one that another repo uses.
+	ErrSharedFolder = repo.ErrSharedFolder
 	// ErrKeyMode means a private key that others can read.
 	ErrKeyMode = repo.ErrKeyMode
 )
 
 // LockedError means that another process owns the repo.
 type LockedError struct {
-	Repo string
-	PID  int // 0 if unknown, or on another machine
+	Repo   string
+	PID    int    // 0 if unknown, or on another machine
+	Folder string // set if only this folder is locked, through another repo that links or mounts it
 }
 
 func (e *LockedError) Error() string { return (*repo.LockedError)(e).Error() }
@@ -110,6 +113,11 @@ func (n *Node) openRepo(ctx context.Context, o Options) (crypto.PrivKey, error) 
 	if err := n.openState(ctx, o); err != nil {
 		return nil, err
 	}
+	if n.folder != nil {
+		if err := n.folder.Settle(); err != nil {
+			return nil, exportLocked(err)
+		}
+	}
 	if err := n.openFiles(ctx, store); err != nil {
 		return nil, err
 	}
@@ -175,6 +183,8 @@ func (n *Node) openDisk(ctx context.Context, o Options) error {
 	}
 	dir := filepath.Join(o.Repo, "blocks")
 	opts := disk.Options{SizeMax: o.StorageMax, CacheSizeMax: o.CacheSizeMax, ReadOnly: o.ReadOnly, Logger: o.Logger}
+	opts.DistrustIndex = n.folder.HasForeignIndex()
+	n.folder.ReleaseIndex()
 	if o.RebuildIndex && !o.ReadOnly {
 		if _, err := disk.RebuildIndex(ctx, dir, opts); err != nil {
 			return fmt.Errorf("rebuild index: %w", err)
@@ -236,46 +246,56 @@ func (n *Node) openState(ctx context.Context, o Options) error {
 	if n.readOnly {
 		return n.readState(ErrReadOnly)
 	}
-	err := n.folder.Migrate(ctx)
+
+	options := repo.StateOptions{MakeRoom: n.makeRoom, Logger: n.log}
+	err := n.folder.Prepare(ctx, options)
 	if errors.Is(err, volume.ErrFull) || volume.IsFull(err) {
 		// The node opens all the same, so that gc can make room.
-		n.log.Warn("the disk is too full to migrate the repo, which takes no changes until a start with more free space", "err", err)
+		n.log.Warn("the disk is too full to finish the repo's migration, and it takes no changes until a start with more free space", "err", err)
 		return n.readState(fmt.Errorf("%w: %w", volume.ErrFull, err))
 	}
 	if err != nil {
 		return err
 	}
-	dir := repo.StateDir(n.dir)
+
 	if n.disk != nil {
-		n.indexes = derived.Open(derivedOptions(o.Repo, dir))
+		n.indexes = derived.Open(derivedOptions(o.Repo, repo.StateDir(n.dir)))
 		n.closers = append(n.closers, func() error { n.indexes.Close(); return nil })
 	}
-	s, err := repo.OpenState(dir)
+	s, err := n.folder.OpenState(options)
 	if err != nil {
 		return err
 	}
-	s.Room = func(need int64) error { return n.roomForState(dir, need) }
 	n.useState(s)
 	return nil
 }
 
-// roomForState returns ErrFull unless the state's disk has need bytes free. The store's ballast may lie on the same one.
-func (n *Node) roomForState(dir string, need int64) error {
-	err := volume.CheckSpace(dir, need)
-	if errors.Is(err, volume.ErrFull) && n.disk != nil && n.disk.MakeRoom(need) == nil {
-		return volume.CheckSpace(dir, need)
+// makeRoom gives up the block store's ballast, unless need bytes are free beside it.
+func (n *Node) makeRoom(need int64) error {
+	if n.disk == nil {
+		return volume.ErrFull
 	}
-	return err
+	return n.disk.MakeRoom(need)
 }
 
 // readState opens the repo's database without changing it. Writes fail with the refusal.
 func (n *Node) readState(refusal error) error {
-	s, err := repo.ReadState(repo.StateDir(n.dir), filepath.Dir(n.dir))
+	s, err := n.folder.ReadState(refusal)
 	if err != nil {
 		return err
 	}
-	s.Room = func(int64) error { return refusal }
 	n.useState(s)
+	return nil
+}
+
+// stalled returns ErrStalled while a write to the repo hangs. It never waits for the disk.
+func (n *Node) stalled() error {
+	if s, onDisk := n.state.(*repo.State); onDisk && s.Stalled() != nil {
+		return s.Stalled()
+	}
+	if n.disk != nil {
+		return n.disk.Stalled()
+	}
 	return nil
 }
 

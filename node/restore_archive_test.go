@@ -136,7 +136,9 @@ func TestRestoreWithoutAudience(t *testing.T) {
 	stream, ends := streamOf(t, b.repo)
 	expect(fileWith(t, stream[:ends[3]]), node.ErrArchiveDamaged, "restored", true) // after the segment
 
-	noError(t, os.WriteFile(filepath.Join(b.repo, "state", "MANIFEST"), []byte("rust and more rust"), 0o600))
+	for _, manifest := range ok(filepath.Glob(filepath.Join(b.repo, "state", "MANIFEST-*"))) {
+		noError(t, os.WriteFile(manifest, []byte("rust and more rust"), 0o600))
+	}
 	expect(b.repo, nil, "photos", false) // the mark proves that the tables hold all
 	noError(t, os.Remove(filepath.Join(b.repo, "state.mark")))
 	expect(b.repo, nil, "photos", true)

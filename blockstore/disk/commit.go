@@ -142,7 +142,9 @@ func (c *committer) serve(group []*request) {
 		}
 		return
 	}
+	end := c.s.writes.Begin(c.s.dir)
 	err := c.commit(group)
+	end()
 	c.groups.Add(1)
 	for _, r := range group {
 		if r.err == nil {

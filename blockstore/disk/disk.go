@@ -63,6 +63,7 @@ import (
 	"github.com/p2pnode/p2pnode/blockstore/disk/segment"
 	"github.com/p2pnode/p2pnode/blockstore/disk/volume"
 	"github.com/p2pnode/p2pnode/internal/base/memsize"
+	"github.com/p2pnode/p2pnode/internal/base/stall"
 	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
 )
 
@@ -87,6 +88,8 @@ type Options struct {
 	Logger *slog.Logger
 	// ReadOnly rejects all writes and changes no file. It is implied on a read-only file system.
 	ReadOnly bool
+	// DistrustIndex builds the index anew from the segments, because it may be another store's.
+	DistrustIndex bool
 
 	// space stands in for the statfs of a directory in tests.
 	space func(dir string) (free, total int64, err error)
@@ -130,6 +133,8 @@ var (
 	ErrVersion = errors.New("unknown block store format")
 	// ErrReadOnly means a write to a store that was opened read-only.
 	ErrReadOnly = errors.New("store is read-only")
+	// ErrStalled means that a write has not returned for 30 seconds.
+	ErrStalled = stall.ErrStalled
 	// ErrClosed means that the store was closed.
 	ErrClosed = errors.New("store is closed")
 )
@@ -168,6 +173,7 @@ type Store struct {
 	repairs atomic.Int64 // replacements of current
 	cache   *cache
 	reads   reads
+	writes  *stall.Watch
 
 	committer  *committer             // nil if read-only
 	compacting sync.Mutex             // held by the one compaction at a time
@@ -214,6 +220,7 @@ func Open(dir string, o Options) (*Store, error) { return OpenContext(context.Ba
 func OpenContext(ctx context.Context, dir string, o Options) (*Store, error) {
 	s := &Store{dir: dir, opts: o.withDefaults(), readOnly: o.ReadOnly}
 	s.cache = newCache(s.opts.CacheSizeMax)
+	s.writes = stall.New(s.opts.Logger)
 	if err := s.open(ctx); err != nil {
 		err = errors.Join(err, s.closeIndex())
 		if s.segs != nil {
@@ -341,6 +348,9 @@ func (s *Store) Stats() Stats {
 	}
 	return out
 }
+
+// Stalled returns ErrStalled while a write hangs. Unlike the other methods, it never waits for the disk.
+func (s *Store) Stalled() error { return s.writes.Err() }
 
 // dead returns the bytes of a segment that no block needs.
 func (s *Store) dead(n uint32) int64 {

@@ -210,7 +210,10 @@ func (s *Store) openIndex(ctx context.Context) error {
 			return err
 		}
 	}
-	err := s.loadIndex(ctx, dir)
+	err := fmt.Errorf("load index: it may be that of another store: %w", ErrIndex)
+	if !s.opts.DistrustIndex || len(s.segs.Numbers()) == 0 {
+		err = s.loadIndex(ctx, dir, foundIndex)
+	}
 	if err == nil && !s.readOnly {
 		err = errors.Join(outfile.RemoveAll(unfinished(dir)), outfile.RemoveAll(dir+".new")) // as of earlier releases
 	}
@@ -229,7 +232,7 @@ func (s *Store) openIndex(ctx context.Context) error {
 	if res.BadBytes > 0 {
 		s.opts.Logger.Error("index rebuilt; some segment data is corrupt", "blocks", res.Blocks, "bad_bytes", res.BadBytes)
 	}
-	return s.loadIndex(ctx, dir)
+	return s.loadIndex(ctx, dir, rebuiltIndex)
 }
 
 // copyIndex makes a temporary copy of the index, which badger can write to.

@@ -3,6 +3,8 @@ package disk
 import (
 	"context"
 	"fmt"
+	"io/fs"
+	"os"
 
 	"github.com/multiformats/go-multihash"
 
@@ -55,9 +57,18 @@ func (s *Store) recover(ctx context.Context) (appendPoint, error) {
 	return at, nil
 }
 
+// An origin says where an index comes from.
+type origin int
+
+const (
+	foundIndex   origin = iota // an earlier run has left it
+	rebuiltIndex               // this one has made it from the segments
+)
+
 // loadIndex opens the index in dir, reads its state and, unless the store was
 // closed properly, makes sure that no entry is missing.
-func (s *Store) loadIndex(ctx context.Context, dir string) error {
+func (s *Store) loadIndex(ctx context.Context, dir string, from origin) error {
+	logs, _ := fs.Glob(os.DirFS(dir), "*.mem") // an unreadable folder fails below
 	if err := s.openIndexIn(dir, s.readOnly); err != nil {
 		return err
 	}
@@ -72,14 +83,19 @@ func (s *Store) loadIndex(ctx context.Context, dir string) error {
 		_, err := s.index().Update(nil, &index.Position{})
 		return err
 	}
+
+	if err := s.checkSegments(); err != nil && len(s.segs.Numbers()) == 0 {
+		return err // before anything changes, since their disk may come back
+	}
+
+	// An index that was closed in order has no log. One that is there all the same may come from another copy of the
+	// store, over which this one was copied.
 	closed := readClean(s.cleanPath(), s.index().State())
-	if err := s.checkSegments(); err != nil {
-		if len(s.segs.Numbers()) == 0 {
-			return err // before anything changes, since their disk may come back
-		}
-		if closed == outdated {
-			return fmt.Errorf("load index: it is older than the segments: %w", ErrIndex)
-		}
+	if closed == clean && len(logs) > 0 {
+		closed = unchecked
+	}
+	if closed == outdated && from == foundIndex {
+		return fmt.Errorf("load index: the store was last closed with another: %w", ErrIndex)
 	}
 	if !s.readOnly {
 		if err := outfile.Remove(s.cleanPath()); err == nil {

@@ -139,7 +139,8 @@ func (s *Store) adjustBallast() {
 		s.readOnly, s.refusal = true, err
 		return
 	}
-	if !s.hasBallast() && s.checkSpace(ballastSize, false) == nil {
+	isMissing := !s.hasBallast() || volume.IsHollow(s.ballastPath())
+	if isMissing && s.checkSpace(ballastSize, false) == nil {
 		if err := volume.Reserve(s.ballastPath(), ballastSize); err != nil {
 			s.opts.Logger.Warn("cannot create the ballast file", "dir", s.dir, "err", err)
 		}

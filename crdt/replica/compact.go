@@ -9,6 +9,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/store"
 )
 
 // horizonMin is how many commits must follow a horizon before the next one is named. Each horizon costs two commits,
@@ -227,6 +228,11 @@ func (d *Doc) sweep() error {
 		}
 		if err := d.replica.store.Sweep(ctx, d.id, n, t, d.alive); err != nil {
 			return err
+		}
+		if r, ok := d.replica.o.Store.(store.Reclaimer); ok {
+			if err := store.Reclaim(ctx, r, d.id); err != nil {
+				return err
+			}
 		}
 		if done, err := d.finishCut(ctx, t.First); done || err != nil {
 			return err

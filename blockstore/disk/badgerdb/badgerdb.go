@@ -50,6 +50,7 @@ var ErrDamaged = errors.New("database is damaged")
 //     leftovers, removes them and reports success; here it is ErrDamaged, and nothing is touched.
 //   - It writes through maps of sparse files, to which a full disk is SIGBUS; here
 //     half a memtable must be free, or it is volume.ErrFull.
+//   - It calls log.Fatal if it cannot open one of its files; here that is an error.
 //   - Of the cause of an error badger keeps only the text; here errors.Is works.
 //   - With 32-bit words badger corrupts large tables; here their sizes are adapted, and only Commit starts compactions.
 //
@@ -116,7 +117,7 @@ func openUnguarded(o badger.Options, m *mark, verifiedSizeMax int64) (db *badger
 		err = prepare(o)
 	}
 	if err == nil {
-		db, err = badger.Open(o.WithLogger(w))
+		db, err = openBadger(o.WithLogger(w))
 	}
 	if err == nil && m != nil {
 		m.start(found.last)

@@ -26,7 +26,7 @@ func CopyWithSpare(dir string, memTableSize int64, spare ...string) (scratch str
 	if err != nil {
 		return "", fmt.Errorf("copy database %s: %w", dir, err)
 	}
-	scratch, err = volume.ScratchWithSpare("p2pnode-*", size+memTableSize, spare...)
+	scratch, err = volume.ScratchWithSpare("p2pnode-index-*", size+memTableSize, spare...)
 	if err != nil {
 		return "", fmt.Errorf("copy database %s: %w", dir, err)
 	}

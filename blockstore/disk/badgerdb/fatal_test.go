@@ -10,17 +10,8 @@ import (
 	"github.com/p2pnode/p2pnode/blockstore/disk/badgerdb"
 )
 
-type abortingLog struct{}
-
-func (abortingLog) Write(message []byte) (int, error) {
-	badgerdb.AbortOpen(message)
-	return len(message), nil
-}
-
-func TestAbortOpen(t *testing.T) {
-	defer log.SetOutput(log.Writer())
-	log.SetOutput(abortingLog{})
-	log.Print("another message")
+func TestFatalLogIsAnError(t *testing.T) {
+	output := log.Writer()
 	dir, err := os.MkdirTemp("", "badgerdb-*")
 	if err != nil {
 		t.Fatal(err)
@@ -31,5 +22,8 @@ func TestAbortOpen(t *testing.T) {
 	}
 	if _, err := badgerdb.Open(badgerOptions(dir)); err == nil || !strings.Contains(err.Error(), "DISCARD") {
 		t.Errorf("Open: %v", err)
+	}
+	if log.Writer() != output {
+		t.Error("Open has left its own output in the standard logger")
 	}
 }

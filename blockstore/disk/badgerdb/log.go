@@ -36,48 +36,56 @@ func readLogs(dir string) (numbers []uint64, err error) {
 		return nil, err
 	}
 	for _, name := range logs {
-		more, err := readLog(name)
+		err := replay(name, func(txn []record) {
+			for _, r := range txn {
+				if string(r.key) == numberKey && len(r.value) == numberSize {
+					numbers = append(numbers, binary.BigEndian.Uint64(r.value))
+				}
+			}
+		})
 		if err != nil {
 			return nil, fmt.Errorf("check log %s: %w", filepath.Base(name), err)
 		}
-		numbers = append(numbers, more...)
 	}
 	return numbers, nil
 }
 
-func readLog(name string) (numbers []uint64, err error) {
+// replay visits the whole transactions of a log. Of a value log it only checks the header.
+func replay(name string, visit func(txn []record)) error {
 	f, err := os.Open(name)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer f.Close()
-	info, err := f.Stat()
-	if err != nil || info.Size() < logHeaderSize {
-		return nil, err
+	r, err := newLogReader(f, 0)
+	if err != nil || r.left < logHeaderSize {
+		return err
 	}
-	r := logReader{in: bufio.NewReader(f), left: info.Size()}
+
 	header, err := r.next(logHeaderSize)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	if binary.BigEndian.Uint64(header) != 0 { // badger would notice only after it has changed other files
-		return nil, fmt.Errorf("log header names an encryption key: %w", ErrDamaged)
+		return fmt.Errorf("log header names an encryption key: %w", ErrDamaged)
 	}
 	if filepath.Ext(name) == valueLogExt {
-		return nil, nil
+		return nil
 	}
-	var pending uint64 // the number of the transaction that has not ended yet
+
+	var txn []record
 	for {
-		meta, key, value, err := r.entry()
+		e, err := r.entry()
 		switch {
 		case errors.Is(err, errLogEnds):
-			return numbers, nil
+			return nil
 		case err != nil:
-			return nil, err
-		case string(key) == numberKey && len(value) == numberSize:
-			pending = binary.BigEndian.Uint64(value)
-		case meta&metaEndsTxn != 0 && pending != 0:
-			numbers, pending = append(numbers, pending), 0
+			return err
+		case e.meta&metaEndsTxn != 0:
+			visit(txn)
+			txn = txn[:0]
+		default:
+			txn = append(txn, e)
 		}
 	}
 }
@@ -87,24 +95,34 @@ type logReader struct {
 	left int64 // bytes
 }
 
-// entry reads the next entry, and returns its key without the version.
-func (r *logReader) entry() (meta byte, key, value []byte, err error) {
+func newLogReader(f *os.File, offset int64) (*logReader, error) {
+	info, err := f.Stat()
+	if err != nil {
+		return nil, err
+	}
+	left := max(0, info.Size()-offset)
+	return &logReader{in: bufio.NewReader(io.NewSectionReader(f, offset, left)), left: left}, nil
+}
+
+// entry reads the next entry.
+func (r *logReader) entry() (record, error) {
 	header, err := r.in.Peek(entryHeaderSizeMax)
 	if err != nil && err != io.EOF {
-		return 0, nil, nil, err
+		return record{}, err
 	}
 	at, keySize, end, ok := parseEntryHeader(header, r.left)
 	if !ok {
-		return 0, nil, nil, errLogEnds
+		return record{}, errLogEnds
 	}
 	e, err := r.next(end + crc32.Size)
 	if err != nil {
-		return 0, nil, nil, err
+		return record{}, err
 	}
 	if crc32.Checksum(e[:end], y.CastagnoliCrcTable) != binary.BigEndian.Uint32(e[end:]) {
-		return 0, nil, nil, errLogEnds
+		return record{}, errLogEnds
 	}
-	return e[0], e[at:][:keySize-versionSize], e[at:end][keySize:], nil
+	key := e[at:][:keySize]
+	return record{y.ParseKey(key), version{y.ParseTs(key), e[0], e[at:end][keySize:]}}, nil
 }
 
 // parseEntryHeader returns where an entry's key starts, its size, and where the value ends. left is the number

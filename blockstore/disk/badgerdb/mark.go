@@ -29,12 +29,12 @@ type mark struct {
 
 // check returns ErrDamaged if the database lacks an acknowledged transaction.
 func (m *mark) check(found contents) error {
-	number, ok, err := markfile.Read(m.path)
-	if !ok {
+	marked, err := markfile.Read(m.path)
+	if !marked.Found {
 		return err
 	}
 	// A transaction is synced before the next is written, so a later one vouches for it like the mark.
-	if want := max(number, found.last); found.unbroken < want {
+	if want := max(marked.Number, found.last); found.unbroken < want {
 		return fmt.Errorf("transaction %d of %d is unreadable or missing (high-water mark %s): %w", found.unbroken+1, want, m.path, ErrDamaged)
 	}
 	return nil
@@ -44,6 +44,7 @@ func (m *mark) check(found contents) error {
 func (m *mark) start(last uint64) {
 	m.sent = last
 	m.file.Open(m.path, last)
+	_ = m.file.SetNote("") // earlier releases read only a mark without one
 }
 
 // send numbers a transaction and queues it. After an error, done is not called.

@@ -32,7 +32,7 @@ func Salvage(dir, markPath string) (values map[string][]byte, whole bool) {
 	for _, name := range logs {
 		s.readLog(name)
 	}
-	mark, marked, _ := markfile.Read(markPath)
+	mark, _ := markfile.Read(markPath)
 	last := s.newest[numberKey].value
 	values = make(map[string][]byte)
 	for key, v := range s.newest {
@@ -40,7 +40,7 @@ func Salvage(dir, markPath string) (values map[string][]byte, whole bool) {
 			values[key] = v.value
 		}
 	}
-	return values, s.intact && marked && len(last) == numberSize && binary.BigEndian.Uint64(last) == mark
+	return values, s.intact && mark.Found && len(last) == numberSize && binary.BigEndian.Uint64(last) == mark.Number
 }
 
 type salvage struct {

@@ -225,6 +225,11 @@ func (s span) blocks(f *os.File, buf *[]byte) ([][]byte, error) {
 
 // entries visits the span's keys, without versions, and their encoded values. Each key overwrites the one before.
 func (s span) entries(f *os.File, visit func(key, value []byte)) error {
+	return s.versions(f, func(key, value []byte) { visit(y.ParseKey(key), value) })
+}
+
+// versions is entries for keys that end in their versions.
+func (s span) versions(f *os.File, visit func(key, value []byte)) error {
 	blocks, err := s.blocks(f, new([]byte))
 	var key []byte
 	for _, block := range blocks {
@@ -237,7 +242,7 @@ func (s span) entries(f *os.File, visit func(key, value []byte)) error {
 			e := data[binary.NativeEndian.Uint32(offsets):end]
 			shared, own := binary.NativeEndian.Uint16(e), binary.NativeEndian.Uint16(e[2:])
 			key = append(append(key[:0], data[4:][:shared]...), e[4:][:own]...)
-			visit(y.ParseKey(key), e[4:][own:])
+			visit(key, e[4:][own:])
 		}
 	}
 	return err

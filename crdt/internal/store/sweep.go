@@ -38,6 +38,21 @@ func (s *Store) Sweep(ctx context.Context, doc commit.ID, from uint64, t Tip, pr
 	return s.removeOld(ctx, doc, t)
 }
 
+// A Reclaimer is a datastore in which deleted values keep their space for a while.
+type Reclaimer interface {
+	// Reclaim gives back the space of the deleted keys that begin with one of the prefixes.
+	Reclaim(ctx context.Context, prefixes []string) error
+}
+
+// Reclaim gives back the space that Sweep has freed.
+func Reclaim(ctx context.Context, r Reclaimer, doc commit.ID) error {
+	var prefixes []string
+	for _, p := range []string{logPrefix, basesPrefix, snapshotsPrefix} {
+		prefixes = append(prefixes, key(p, doc.String()).String())
+	}
+	return r.Reclaim(ctx, prefixes)
+}
+
 // FinishCut records that a log is swept up to entry first. It returns false if the log has been cut
 // again since. The caller must be the log's writer.
 func (s *Store) FinishCut(ctx context.Context, doc commit.ID, first uint64) (done bool, err error) {

@@ -8,8 +8,8 @@ const (
 	bloomProbes = 3
 )
 
-// bloom is a filter of all keys that were written to a new LevelDB. While an index is built, nearly every lookup is of
-// a missing key, for which LevelDB would ask a filter on each of its levels. A nil filter may have any key.
+// bloom is a filter of all keys that were written to a new database. While an index is built, nearly every lookup is of
+// a missing key, for which Pebble would ask a filter on each of its levels. A nil filter may have any key.
 type bloom struct {
 	seed maphash.Seed
 	bits [bloomBits / 8]byte

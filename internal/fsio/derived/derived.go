@@ -1,6 +1,6 @@
 // Package derived keeps indexes that can be rebuilt from a source, the repo's state, so that a start need not read it.
 //
-// A [Table] is a map of strings. Recent changes stay in memory, and the others are in a LevelDB that a small repo never
+// A [Table] is a map of strings. Recent changes stay in memory, and the others are in a Pebble database that a small repo never
 // creates. Nothing is synced. Instead Close writes a seal, which fingerprints the source's files and its own. A kill, a
 // power loss, damage, or a change of the source by another build breaks the seal, and all tables are then lost.
 //
@@ -9,27 +9,21 @@ package derived
 
 import (
 	"errors"
-	"os"
 	"path/filepath"
 	"sync"
 
-	"github.com/syndtr/goleveldb/leveldb"
-	"github.com/syndtr/goleveldb/leveldb/filter"
-	"github.com/syndtr/goleveldb/leveldb/opt"
-
-	"github.com/p2pnode/p2pnode/internal/base/memsize"
 	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
 )
 
 const (
 	// recentMax bounds the changes in memory, to about 4 MB. Most downloads read their entries before they leave.
 	recentMax = 32 << 10
-	// sealedMax is how many changes the seal itself carries, which spares a short command the LevelDB's compactions.
+	// sealedMax is how many changes the seal itself carries, which spares a short command the database's compactions.
 	sealedMax = 1000
 	// spaceMin is the free space in bytes that a write needs, since a compaction may follow.
 	spaceMin = 64 << 20
-	// cacheSize is in bytes. It holds the Bloom filters and block indexes of four million entries.
-	cacheSize = 12 << 20
+	// compactionSpaceMin is the free space in bytes at which a compaction is given up.
+	compactionSpaceMin = spaceMin / 2
 )
 
 // ErrLost means that a table must be rebuilt.
@@ -48,10 +42,10 @@ type DB struct {
 
 	mu      sync.RWMutex // guards the following fields and the tables; held across I/O
 	tables  map[string]*Table
-	disk    *leveldb.DB // nil until it is needed
-	written *bloom      // nil unless this process has created the disk
-	changes int         // since the last flush
-	version uint64      // of the disk; it rises with each flush
+	disk    *disk  // nil until it is needed
+	written *bloom // nil unless this process has created the disk
+	changes int    // since the last flush
+	version uint64 // of the disk; it rises with each flush
 }
 
 // Open returns the sealed tables, or none if the seal is broken.
@@ -84,36 +78,21 @@ func (db *DB) Close() {
 	if db.changes > sealedMax {
 		db.flush()
 	}
-	if db.o.Dir != "" && (db.disk == nil || closeDisk(db.disk) == nil) {
+	whole := db.disk == nil || db.disk.close() == nil
+	if whole && db.o.Dir != "" {
 		_ = db.seal()
 	}
 	db.o.Dir, db.disk = "", nil
 	db.discard()
 }
 
-func (db *DB) diskDir() string { return filepath.Join(db.o.Dir, "tables") }
+// diskDir differs from the folder of the LevelDB that release 0.4.0 kept here, so each breaks the other's seal.
+func (db *DB) diskDir() string { return filepath.Join(db.o.Dir, "pebble") }
 
 func (db *DB) openDisk() (err error) {
-	if err := os.MkdirAll(db.diskDir(), 0o700); err != nil {
-		return err
-	}
-	db.disk, err = leveldb.OpenFile(db.diskDir(), &opt.Options{
-		NoSync: true, Strict: opt.StrictAll, Compression: opt.NoCompression, Filter: filter.NewBloomFilter(10),
-		BlockCacheCapacity: int(memsize.Fit(cacheSize)), DisableSeeksCompaction: true, DisableLargeBatchTransaction: true,
-	})
+	room := db.o.Room
+	db.disk, err = openDisk(db.diskDir(), func() error { return room(compactionSpaceMin) })
 	return err
-}
-
-// closeDisk first opens an empty transaction. That leaves no log to replay, and puts a buffer into LevelDB's pool, for
-// which one of its goroutines would otherwise wait a second beyond Close.
-func closeDisk(disk *leveldb.DB) error {
-	tx, err := disk.OpenTransaction()
-	if err != nil {
-		go disk.Close() // which may wait for ever: the failed call keeps the write lock
-		return err
-	}
-	tx.Discard()
-	return disk.Close()
 }
 
 // flush moves the recent changes to the disk, if that takes them.
@@ -130,27 +109,26 @@ func (db *DB) flush() {
 		db.written = newBloom()
 	}
 	for _, t := range db.tables {
-		var b leveldb.Batch
+		if len(t.recent) == 0 {
+			continue
+		}
 		for key, value := range t.recent {
-			if value == "" {
-				b.Delete([]byte(t.prefix + key))
-			} else {
-				b.Put([]byte(t.prefix+key), []byte(value))
+			if value != "" {
 				db.written.add(key)
 			}
 		}
-		t.onDisk = t.onDisk || b.Len() > 0
-		if t.write(&b) == nil {
+		t.onDisk = true
+		if t.write() == nil {
 			t.recent = make(map[string]string)
 		}
 	}
 }
 
-// fail discards all tables after a failed read of disk, unless another reader has.
-func (db *DB) fail(disk *leveldb.DB) error {
+// fail discards all tables after a failed read of d, unless another reader has.
+func (db *DB) fail(d *disk) error {
 	db.mu.Lock()
 	defer db.mu.Unlock()
-	if db.disk == disk {
+	if db.disk == d {
 		db.discard()
 	}
 	return ErrLost
@@ -165,7 +143,7 @@ func (db *DB) Discard() {
 
 func (db *DB) discard() {
 	if db.disk != nil {
-		_ = closeDisk(db.disk) // its files go
+		db.disk.abandon()
 	}
 	if db.o.Dir != "" && outfile.RemoveAll(db.o.Dir) != nil {
 		db.o.Dir = "" // old entries must not come back

@@ -122,7 +122,9 @@ func TestDamageNeverChangesAnAnswer(t *testing.T) {
 			l.change(rng, keyCount)
 		}
 		l.db.Close()
-		files, _ := filepath.Glob(filepath.Join(l.o.Dir, "tables", "[^L]*"))
+		tables, _ := filepath.Glob(filepath.Join(l.o.Dir, "pebble", "*.sst"))
+		manifests, _ := filepath.Glob(filepath.Join(l.o.Dir, "pebble", "MANIFEST-*"))
+		files := append(tables, manifests...)
 		name := append(files, filepath.Join(l.o.Dir, "seal"))[rng.IntN(len(files)+1)]
 		info, err := os.Stat(name)
 		l.must(err)

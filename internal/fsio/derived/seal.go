@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
 )
@@ -64,8 +65,8 @@ func (db *DB) unseal() error {
 	return nil
 }
 
-// fingerprint hashes the seal's body, and the name, size and time of each file in the source and the LevelDB. Checksums
-// guard the content of the LevelDB's files.
+// fingerprint hashes the seal's body, and the name, size and time of each file in the source and the database. Checksums
+// guard the database's tables. Its manifest is hashed too, since Pebble takes a damaged end for a torn write.
 func (db *DB) fingerprint(body []byte) ([]byte, error) {
 	h := sha256.New()
 	h.Write(body)
@@ -75,11 +76,22 @@ func (db *DB) fingerprint(body []byte) ([]byte, error) {
 			return nil, err
 		}
 		for _, e := range entries {
+			if e.Name() == "LOCK" { // each run makes it anew on Windows
+				continue
+			}
 			info, err := e.Info()
 			if err != nil {
 				return nil, err
 			}
 			fmt.Fprintln(h, e.Name(), info.Size(), info.ModTime().UnixNano())
+
+			if dir == db.diskDir() && strings.HasPrefix(e.Name(), "MANIFEST") {
+				manifest, err := os.ReadFile(filepath.Join(dir, e.Name()))
+				if err != nil {
+					return nil, err
+				}
+				h.Write(manifest)
+			}
 		}
 	}
 	return h.Sum(nil), nil

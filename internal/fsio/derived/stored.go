@@ -1,11 +1,7 @@
 package derived
 
 import (
-	"errors"
 	"unique"
-
-	"github.com/syndtr/goleveldb/leveldb"
-	"github.com/syndtr/goleveldb/leveldb/util"
 )
 
 // entrySize is about the bytes on disk of an entry of a cached table.
@@ -23,32 +19,24 @@ func share(value string) (s shared) {
 
 // stored is the part of a table that is on the disk. It implements burst.Disk.
 type stored struct {
-	disk   *leveldb.DB
+	disk   *disk
 	prefix string
 }
 
-func (s stored) read(key string) (string, error) {
-	value, err := s.disk.Get([]byte(s.prefix+key), nil)
-	if errors.Is(err, leveldb.ErrNotFound) {
-		err = nil
-	}
-	return string(value), err
-}
+func (s stored) read(key string) (string, error) { return s.disk.get(s.prefix + key) }
 
 func (s stored) Get(key string) (shared, error) {
 	value, err := s.read(key)
 	return share(value), err
 }
 
-func (s stored) Len() int {
-	sizes, _ := s.disk.SizeOf([]util.Range{*util.BytesPrefix([]byte(s.prefix))}) // Scan fails too
-	return int(sizes.Sum() / entrySize)
-}
+func (s stored) Len() int { return int(s.disk.size(s.prefix) / entrySize) }
 
 func (s stored) Scan(visit func(string, shared) bool) error {
-	it := s.disk.NewIterator(util.BytesPrefix([]byte(s.prefix)), nil)
-	defer it.Release()
-	for it.Next() && visit(string(it.Key()[len(s.prefix):]), share(string(it.Value()))) {
+	it, err := s.disk.snapshot(s.prefix)
+	if err != nil {
+		return err
 	}
-	return it.Error()
+	defer it.Close()
+	return s.disk.visitAll(it, func(key, value string) bool { return visit(key[len(s.prefix):], share(value)) })
 }

@@ -4,9 +4,7 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"github.com/syndtr/goleveldb/leveldb"
-	"github.com/syndtr/goleveldb/leveldb/iterator"
-	"github.com/syndtr/goleveldb/leveldb/util"
+	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/p2pnode/p2pnode/internal/base/burst"
 )
@@ -89,14 +87,20 @@ func (t *Table) Get(key string) (_ string, err error) {
 	value, known := t.recent[key]
 	state, onDisk, disk, cache := t.state, t.onDisk, stored{t.db.disk, t.prefix}, t.cache
 	version := t.db.version
-	onDisk = onDisk && t.db.written.mayHave(key)
+	onDisk = onDisk && !known && t.db.written.mayHave(key)
+	if onDisk {
+		disk.disk.acquire()
+		defer disk.disk.release()
+	}
 	t.db.mu.RUnlock()
+
 	if state == lost {
 		return "", ErrLost
 	}
-	if known || !onDisk {
+	if !onDisk {
 		return value, nil
 	}
+
 	if cache == nil {
 		value, err = t.read(disk, version, key)
 	} else {
@@ -124,9 +128,9 @@ func (t *Table) read(disk stored, version uint64, key string) (string, error) {
 	return value, err
 }
 
-// write commits a batch of the recent changes. mu is held.
-func (t *Table) write(b *leveldb.Batch) error {
-	commit := func() error { return t.db.disk.Write(b, nil) }
+// write commits the recent changes. mu is held.
+func (t *Table) write() error {
+	commit := func() error { return t.db.disk.write(t.prefix, t.recent) }
 	if t.cache == nil {
 		return commit()
 	}
@@ -158,8 +162,10 @@ func (t *Table) Set(key, value string) {
 
 // Scan visits a snapshot of the entries whose keys have a prefix, in no order, while visit returns true. It looks at all
 // recent changes of the table, so it suits whole lists. The only error is ErrLost.
-func (t *Table) Scan(prefix string, visit func(key, value string) bool) error {
-	recent, stored := make(map[string]string), iterator.NewEmptyIterator(nil)
+func (t *Table) Scan(prefix string, visit func(key, value string) bool) (err error) {
+	// The recent changes and the disk are taken at one moment, since a flush moves entries from one to the other.
+	recent := make(map[string]string)
+	var stored *pebble.Iterator
 	t.db.mu.RLock()
 	for key, value := range t.recent {
 		if strings.HasPrefix(key, prefix) {
@@ -168,25 +174,36 @@ func (t *Table) Scan(prefix string, visit func(key, value string) bool) error {
 	}
 	state, disk := t.state, t.db.disk
 	if t.onDisk {
-		stored = disk.NewIterator(util.BytesPrefix([]byte(t.prefix+prefix)), nil)
+		disk.acquire()
+		defer disk.release()
+		stored, err = disk.snapshot(t.prefix + prefix)
 	}
 	t.db.mu.RUnlock()
-	defer stored.Release()
+	if err != nil {
+		return t.db.fail(disk)
+	}
+	if stored != nil {
+		defer stored.Close()
+	}
 	if state == lost {
 		return ErrLost
 	}
+
 	for key, value := range recent {
 		if value != "" && !visit(key, value) {
 			return nil
 		}
 	}
-	for stored.Next() {
-		key := string(stored.Key()[len(t.prefix):])
-		if _, changed := recent[key]; !changed && !visit(key, string(stored.Value())) {
-			return nil
-		}
+	if stored == nil {
+		return nil
 	}
-	if stored.Error() != nil {
+
+	err = disk.visitAll(stored, func(key, value string) bool {
+		key = key[len(t.prefix):]
+		_, changed := recent[key]
+		return changed || visit(key, value)
+	})
+	if err != nil {
 		return t.db.fail(disk)
 	}
 	return nil

@@ -34,12 +34,19 @@ const (
 	FoldersName     = "folders.json"
 	FoldersFolder   = "folders"
 	UploadsFolder   = "upload-links"
+	ClaimName       = "used-by"
 )
 
 // Files lists every file that p2pnode keeps in a repo. Tests fail on a file that is missing here, and on a backup that
 // lacks one that is BackedUp.
 func Files() []Entry {
 	return []Entry{
+		// These lie in folders that are backed up, so they come first.
+		{"state/ballast", Derived},                // space to release if the state's own disk is full
+		{"state/" + ClaimName, Derived},           // the repo that a linked folder belongs to
+		{"blocks/" + ClaimName, Derived},          // likewise
+		{"blocks/segments/" + ClaimName, Derived}, // likewise
+
 		{"version", BackedUp},          // the format's number, as text
 		{"key", BackedUp},              // the private key, in libp2p's protobuf encoding
 		{"key.old-*", BackedUp},        // a key that restore has replaced
@@ -50,7 +57,7 @@ func Files() []Entry {
 		{DenylistsFolder, BackedUp},
 		{FoldersName, BackedUp},       // the remembered live folders, with their tickets
 		{"state", BackedUp},           // roots, documents, IPNS keys, the provider journal, peers
-		{"state.mark", BackedUp},      // the number of the state's last durable commit
+		{"state.mark", BackedUp},      // the state's engine and generation, and its last durable commit
 		{"blocks/VERSION", BackedUp},  // the store's format, then the Fence
 		{"blocks/segments", BackedUp}, // the blocks, as CAR files
 

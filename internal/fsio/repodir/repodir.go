@@ -44,6 +44,19 @@ func ReadVersion(dir string) (int, error) {
 	return v, nil
 }
 
+// ReadFormat returns the format of the repo in dir, by its version file and its fence. A missing file counts for nothing.
+func ReadFormat(dir string) (int, error) {
+	version, err := ReadVersion(dir)
+	if err != nil && !errors.Is(err, ErrNoRepo) {
+		return 0, err
+	}
+	fence, err := ReadFence(dir)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return 0, err
+	}
+	return max(version, fence.Format()), nil
+}
+
 // WriteVersion replaces the version file.
 func WriteVersion(dir string, v int) error {
 	return outfile.Write(versionPath(dir), fmt.Appendf(nil, "%d\n", v), outfile.Options{NewMode: 0o600})

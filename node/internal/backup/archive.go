@@ -179,7 +179,7 @@ func (u *unpacking) locate(name string) (prefix, known string, ok bool) {
 	if !isPlainName(base) {
 		return "", "", false
 	}
-	for _, known := range []string{"key", "config.toml", "version", "blocks/VERSION", "state" + repo.MarkSuffix, repo.BackupName, mixedName,
+	for _, known := range []string{"key", "config.toml", "version", "blocks/VERSION", "state" + repo.MarkSuffix, repo.BackupName, repo.MixedName,
 		"state/" + base, "state/" + repo.MigratedFolder + "/" + base, repo.OldState + "/" + base} {
 		if prefix, found := strings.CutSuffix(name, "/"+known); found {
 			return prefix, known, true
@@ -217,7 +217,7 @@ func (u *unpacking) repoAt(prefix string) (*oldRepo, error) {
 	if err := u.makeScratch(); err != nil {
 		return nil, err
 	}
-	dir, err := os.MkdirTemp(u.scratch, "repo-*")
+	dir, err := os.MkdirTemp(u.scratch.Dir, "repo-*")
 	if err != nil {
 		return nil, err
 	}
@@ -226,13 +226,10 @@ func (u *unpacking) repoAt(prefix string) (*oldRepo, error) {
 	return old, nil
 }
 
-// restorePattern names the temporary folder of a restore.
-const restorePattern = "p2pnode-restore-*"
-
 // makeScratch makes the temporary folder in the target's repo, which must have room for the content anyway.
 func (r *restore) makeScratch() (err error) {
-	if r.scratch == "" {
-		r.scratch, err = os.MkdirTemp(r.Dir, restorePattern)
+	if r.scratch == nil {
+		r.scratch, err = repo.NewScratch(r.Dir, 0)
 	}
 	return err
 }
@@ -242,7 +239,7 @@ func (r *restore) spool(in io.Reader, name string) (file string, err error) {
 	if err := r.makeScratch(); err != nil {
 		return "", err
 	}
-	file = filepath.Join(r.scratch, filepath.FromSlash(name))
+	file = filepath.Join(r.scratch.Dir, filepath.FromSlash(name))
 	if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
 		return "", err
 	}
@@ -251,7 +248,7 @@ func (r *restore) spool(in io.Reader, name string) (file string, err error) {
 		return "", err
 	}
 	for err == nil {
-		if err = volume.CheckSpace(r.scratch, spaceMin+spoolStep); err == nil {
+		if err = volume.CheckSpace(r.scratch.Dir, spaceMin+spoolStep); err == nil {
 			_, err = io.CopyN(f, archiveReader{in}, spoolStep)
 		}
 	}

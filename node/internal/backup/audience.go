@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path/filepath"
 	"slices"
 
 	"github.com/ipfs/go-cid"
@@ -53,7 +52,7 @@ func (r *restore) adoptTickets(ctx context.Context, old *oldRepo, secret *dag.Se
 	if err != nil {
 		r.o.Note(fmt.Sprintf("the tickets of unfinished downloads were not restored; repeat those downloads with their tickets: %v", err))
 	}
-	unknown := err != nil || old.doubtful || exists(filepath.Join(old.dir, mixedName))
+	unknown := err != nil || old.doubtful || old.mixed
 	for _, c := range old.blocks {
 		if unknown || saved.Secret(c) {
 			secret.Visit(c)
@@ -99,7 +98,7 @@ func (r *restore) revealMFS(ctx context.Context) error {
 // can tell that only for a complete folder: an incomplete one may link to private blocks that arrived later.
 func (r *restore) publicInMFS(ctx context.Context) (public []cid.Cid, _ error) {
 	for _, old := range r.repos {
-		reached, mixed := new(dag.Set), exists(filepath.Join(old.dir, mixedName))
+		reached, mixed := new(dag.Set), old.mixed
 		for _, s := range old.roots {
 			if s.Mutable && !(mixed && s.Partial) {
 				if err := reached.AddPartial(ctx, r.store, s.Cid); err != nil {

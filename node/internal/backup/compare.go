@@ -35,7 +35,7 @@ func (u *update) compareStates(ctx context.Context) (err error) {
 	if len(docs) == 0 && !u.doubtful() && len(readJSON[origin](u.path(repo.BackupOrigin)).History) > 0 {
 		return nil
 	}
-	old, err := repo.ReadState(u.path("state"), u.dir)
+	old, err := repo.ReadState(u.path("state"))
 	if errors.Is(err, statedb.ErrDamaged) {
 		return nil // the new one can only be better
 	}
@@ -88,7 +88,7 @@ func checkDescent(ctx context.Context, fresh, old ds.Read, now history) error {
 }
 
 const (
-	historyKey = "/backups"
+	historyKey = repo.BackupHistoryKey
 	runIDSize  = 6 // bytes
 	// historyMax is how many runs a state remembers: eleven years of daily ones.
 	historyMax = 4096

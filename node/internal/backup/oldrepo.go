@@ -36,6 +36,7 @@ type oldRepo struct {
 	docs   *replica.Replica // nil if they cannot be listed
 
 	sameKey  bool // the target had its key before the restore
+	mixed    bool // it has blocks of another time than its state
 	doubtful bool // it may have had more roots
 	outdated bool // its roots may have been removed or withdrawn since, so only their names are used
 }
@@ -66,15 +67,13 @@ func anyHasContent(ctx context.Context, repos []*oldRepo, o Options) bool {
 // openState reads an old state, or salvages it, and lists its roots and documents.
 func (r *restore) openState(ctx context.Context, old *oldRepo) error {
 	dir := repo.StateDir(old.dir)
+	old.mixed = exists(filepath.Join(old.dir, repo.MixedName)) || (old.lock != nil && old.lock.Mixed())
 	err := repo.CheckState(dir) // a missing one would pass for an empty one
 	if err == nil {
-		var spare []string
-		if r.Dir != "" && r.makeScratch() == nil {
-			spare = append(spare, r.scratch)
-		}
 		var state *repo.State
-		if state, err = repo.ReadState(dir, spare...); err == nil {
+		if state, err = repo.ReadState(dir); err == nil {
 			old.state = state
+			old.mixed = old.mixed || state.Mixed()
 		}
 	}
 	if err != nil && !errors.Is(err, statedb.ErrDamaged) && !errno.Is(err, errno.BadDevice) {
@@ -84,6 +83,11 @@ func (r *restore) openState(ctx context.Context, old *oldRepo) error {
 	if salvaged {
 		old.state, whole = repo.SalvageState(ctx, dir)
 	}
+	if salvaged && repo.HasSeveralStates(dir) {
+		whole = false
+		r.skip("the certain state of %s, which holds several copies of it: check the documents for abandoned edits, or restore a copy that was made into an empty folder", old.dir)
+	}
+
 	var rootsErr error
 	old.roots, rootsErr = r.Collector.Saved(ctx, old.state)
 	switch newer := repo.Check(old.dir); {

@@ -88,7 +88,7 @@ func (u *update) prune(ctx context.Context, res *Result) error {
 		if err := volume.SyncDir(u.path(repo.SegmentsFolder)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
-		if err := outfile.RemoveAll(u.path(mixedName)); err != nil {
+		if err := outfile.RemoveAll(u.path(repo.MixedName)); err != nil {
 			return err
 		}
 	}

@@ -18,7 +18,6 @@ import (
 	"github.com/p2pnode/p2pnode/internal/base/errno"
 	"github.com/p2pnode/p2pnode/internal/content/car"
 	"github.com/p2pnode/p2pnode/internal/content/dag"
-	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
 	"github.com/p2pnode/p2pnode/node/internal/access/labels"
 	"github.com/p2pnode/p2pnode/node/internal/routing/namesys"
 	"github.com/p2pnode/p2pnode/node/internal/store/pin"
@@ -75,7 +74,7 @@ type restore struct {
 	res     Restored
 	store   *retain.Store
 	lease   *retain.Lease
-	scratch string // temporary folder; "" until one is needed
+	scratch *repo.Scratch // nil until one is needed
 
 	batch      []block.Block
 	batchBytes int
@@ -97,9 +96,6 @@ type restore struct {
 func (t Target) Restore(ctx context.Context, paths []string, o Options) (Restored, error) {
 	if (o.Key || o.Settings) && t.Dir == "" {
 		return Restored{}, errors.New("cannot restore a key or settings: the node has no repo folder")
-	}
-	if t.Dir != "" {
-		removeAll(t.Dir, restorePattern)
 	}
 	r := &restore{Target: t, o: o, store: t.Collector.Store(), linked: new(dag.Set), res: Restored{PinsKnown: true}}
 	r.lease = r.store.Lease()
@@ -150,8 +146,8 @@ func (r *restore) close() {
 	for _, old := range r.repos {
 		old.close()
 	}
-	if r.scratch != "" {
-		_ = outfile.RemoveAll(r.scratch)
+	if r.scratch != nil {
+		r.scratch.Remove()
 	}
 }
 

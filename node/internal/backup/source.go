@@ -19,10 +19,10 @@ import (
 	"github.com/p2pnode/p2pnode/blockstore/disk/volume"
 	"github.com/p2pnode/p2pnode/internal/base/ctxio"
 	"github.com/p2pnode/p2pnode/internal/content/dag"
-	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
 	"github.com/p2pnode/p2pnode/internal/fsio/repodir"
 	"github.com/p2pnode/p2pnode/node/internal/store/repo"
 	"github.com/p2pnode/p2pnode/node/internal/store/retain"
+	"github.com/p2pnode/p2pnode/node/internal/store/statedb"
 )
 
 // Source is an open repo.
@@ -50,13 +50,20 @@ func (s Source) Write(ctx context.Context, w io.Writer, have []Segment) error {
 		if err != nil {
 			return err
 		}
+
+		s.State.RemoveCopies()
+		home := s.Dir
+		if s.ReadOnly {
+			home = ""
+		}
 		// Twice, as the copy is compacted while it is written.
-		scratch, err := newScratch(s.Dir, s.ReadOnly, 2*size+2*repo.StateSpaceMin)
+		scratch, err := repo.NewScratch(home, 2*size+statedb.SpaceReserve)
 		if err != nil {
 			return err
 		}
-		defer outfile.RemoveAll(scratch)
-		r := run{Source: s, out: tar.NewWriter(ctxio.Writer(ctx, w)), state: filepath.Join(scratch, "state")}
+		defer scratch.Remove()
+
+		r := run{Source: s, out: tar.NewWriter(ctxio.Writer(ctx, w)), state: filepath.Join(scratch.Dir, "state")}
 		if err := r.copyState(ctx); err != nil {
 			return err
 		}
@@ -71,27 +78,6 @@ func (s Source) Write(ctx context.Context, w io.Writer, have []Segment) error {
 	})
 }
 
-// scratchPattern names temporary folders.
-const scratchPattern = "p2pnode-backup-*"
-
-// newScratch makes a temporary folder, in the repo if the system has no room, as in a pod. It removes those
-// that a killed process has left in the repo.
-func newScratch(dir string, readOnly bool, need int64) (string, error) {
-	if readOnly {
-		return volume.Scratch(scratchPattern, need)
-	}
-	removeAll(dir, scratchPattern)
-	return volume.ScratchWithSpare(scratchPattern, need, dir)
-}
-
-// removeAll removes leftovers. One that stays only costs space.
-func removeAll(dir, pattern string) {
-	names, _ := fs.Glob(os.DirFS(dir), pattern)
-	for _, name := range names {
-		_ = outfile.RemoveAll(filepath.Join(dir, filepath.FromSlash(name)))
-	}
-}
-
 // run is a Write under way.
 type run struct {
 	Source
@@ -103,14 +89,6 @@ type run struct {
 	inPlace []cid.Cid // whole roots whose leaves stay in the user's files
 }
 
-// openCopy opens the copy of the state. Badger has no way to read without writing, and ReadState would copy it again.
-func (r *run) openCopy() (*repo.State, error) {
-	if r.Format < repodir.Format {
-		return repo.OpenState(r.state)
-	}
-	return repo.ReadState(r.state)
-}
-
 // copyState copies the state, and reads its roots and documents.
 func (r *run) copyState(ctx context.Context) (err error) {
 	if !r.ReadOnly {
@@ -120,7 +98,7 @@ func (r *run) copyState(ctx context.Context) (err error) {
 	if err := r.State.CopyTo(ctx, r.state, r.Format); err != nil {
 		return err
 	}
-	state, err := r.openCopy()
+	state, err := repo.ReadState(r.state)
 	if err != nil {
 		return err
 	}

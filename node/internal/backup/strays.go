@@ -4,25 +4,19 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path/filepath"
 
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/internal/content/dag"
-	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
 	"github.com/p2pnode/p2pnode/node/internal/access/labels"
+	"github.com/p2pnode/p2pnode/node/internal/store/repo"
 	"github.com/p2pnode/p2pnode/node/internal/store/retain"
 )
 
-// mixedName marks a backup whose segments are not all of its state's time: a run is under way or was interrupted,
-// or older segments were kept. The file outlasts the opening of the backup as a repo, until HideStrays has ended.
-const mixedName = "backup.mixed"
-
-// HideStrays labels the blocks of a mixed backup that no root gives an audience, since its state cannot know which of
+// HideStrays labels the blocks of a mixed repo or backup that no root gives an audience, since its state cannot know which of
 // them are private. It does nothing in any other repo. Unless save is true, the labels are in memory only.
-func HideStrays(ctx context.Context, dir string, collector *retain.Collector, labels *labels.Labels, save bool) error {
-	marker := filepath.Join(dir, mixedName)
-	if !exists(marker) {
+func HideStrays(ctx context.Context, folder *repo.Repo, collector *retain.Collector, labels *labels.Labels, save bool) error {
+	if !folder.Mixed() {
 		return nil
 	}
 	roots, _ := collector.Roots(ctx) // without them all blocks get a label
@@ -45,11 +39,11 @@ func HideStrays(ctx context.Context, dir string, collector *retain.Collector, la
 	}
 	if err == nil && save {
 		if err = labels.Save(ctx); err == nil {
-			err = outfile.Remove(marker)
+			err = folder.ForgetMixed()
 		}
 	}
 	if err != nil {
-		return fmt.Errorf("label the blocks of an interrupted backup: %w", err)
+		return fmt.Errorf("label the blocks that are newer or older than the state: %w", err)
 	}
 	return nil
 }

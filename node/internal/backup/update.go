@@ -129,7 +129,7 @@ func (u *update) accept() error {
 	case u.origin.Unreadable != "" && exists(u.path("state")):
 		return fmt.Errorf("nothing was changed: %w", damage(u.origin, 0, 0))
 	}
-	if err := u.writeFile(mixedName, nil); err != nil {
+	if err := u.writeFile(repo.MixedName, nil); err != nil {
 		return err
 	}
 	return u.writeFile("key", key)

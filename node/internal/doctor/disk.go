@@ -58,6 +58,17 @@ const (
 	raiseLimit   = unpin + ", or run p2pnode config set storage_max SIZE and restart the daemon"
 )
 
+// checkStall reports a write that hangs.
+func (d *Doctor) checkStall() Finding {
+	if d.Stalled == nil {
+		return ok("the node has no block store on disk")
+	}
+	if err := d.Stalled(); err != nil {
+		return problem(err.Error(), "check the disk, its mount and the kernel's log; the node continues by itself once the disk responds")
+	}
+	return ok("no write is stalled")
+}
+
 // checkDisk reports whether the repo accepts new blocks, and whether the disk or storage_max limits it.
 func (d *Doctor) checkDisk(ctx context.Context) Finding {
 	if d.Disk == nil {

@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"slices"
 	"context"
 	"strings"
 	"testing"
@@ -81,5 +82,14 @@ func TestCheckDisk(t *testing.T) {
 		if f := d.checkDisk(t.Context()); f.State != c.state || !strings.Contains(f.Found, c.found) || !strings.Contains(f.Do, c.do) {
 			t.Errorf("%s: got %+v, want %s with %q and %q", name, f, c.state, c.found, c.do)
 		}
+	}
+}
+
+// The doctor has none of the other parts here, so any further check would panic, as it would hang on a real disk.
+func TestAStallIsTheOnlyFinding(t *testing.T) {
+	d := Doctor{Stalled: func() error { return disk.ErrStalled }}
+	got := slices.Collect(d.Node(t.Context()))
+	if len(got) != 1 || got[0].Name != "disk" || got[0].State != Problem || !strings.Contains(got[0].Found, disk.ErrStalled.Error()) {
+		t.Errorf("got %+v, want one problem of the disk", got)
 	}
 }

@@ -30,16 +30,17 @@ import (
 	"github.com/p2pnode/p2pnode/node/internal/host/peerscore"
 )
 
-// Doctor holds the parts of a node that the checks read. All but Disk, Folders, Files, Keeping and Network are required.
+// Doctor holds the parts of a node that the checks read. All but Disk, Stalled, Folders, Files, Keeping and Network are required.
 type Doctor struct {
 	Blocks    block.Getter // local ones alone
 	Sizes     Sizer
 	Collector Collector
 	Files     Files
 	Downloads Downloads
-	Disk      Disk     // nil if the blocks are not on a disk of the node's
-	Folders   []string // of the repo beside the segments, which may be on other disks
-	ReadOnly  bool     // the repo is on a read-only file system
+	Disk      Disk         // nil if the blocks are not on a disk of the node's
+	Stalled   func() error // returns an error while a write hangs
+	Folders   []string     // of the repo beside the segments, which may be on other disks
+	ReadOnly  bool         // the repo is on a read-only file system
 	Standing  *peerscore.Book
 	Clocks    *p2phost.Clocks
 	Tickets   Tickets
@@ -78,6 +79,10 @@ type check struct {
 
 // checks lists the checks of the node, causes before their effects.
 func (d *Doctor) checks(ctx context.Context) []check {
+	if f := d.checkStall(); f.State != OK {
+		return []check{{"disk", func(context.Context) Finding { return f }}} // the others could hang on that disk too
+	}
+
 	list := []check{{"disk", d.checkDisk}, {"files", checkFiles}, {"clock", d.checkClock}}
 	if f := d.checkRoots(ctx); f.State != OK {
 		list = append(list, check{"blocks", func(context.Context) Finding { return f }})

@@ -10,6 +10,7 @@ import (
 	"github.com/gofrs/flock"
 
 	"github.com/p2pnode/p2pnode/blockstore/disk/volume"
+	"github.com/p2pnode/p2pnode/internal/fsio/dirlock"
 	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
 )
 
@@ -24,6 +25,31 @@ const (
 	// The state of a backup is replaced as a whole: the new one is written beside it, then the two are renamed.
 	NewState, OldState = "state.new", "state.old"
 )
+
+// MixedName marks a repo or backup whose segments are not all of its state's time, so that the state cannot know which
+// of their blocks are private. A backup has it while a run is unfinished, and a repo after it was copied over another.
+const MixedName = "backup.mixed"
+
+// Mixed reports whether the repo has blocks of another time than its state.
+func (r *Repo) Mixed() bool { return r.mixed || exists(filepath.Join(r.dir, MixedName)) }
+
+// noteMixed makes Mixed true, durably, before the evidence is removed.
+func (r *Repo) noteMixed() error {
+	r.mixed = true
+	return volume.WriteFile(filepath.Join(r.dir, MixedName), nil)
+}
+
+// ForgetMixed ends Mixed, once the node has durably hidden the doubtful blocks.
+func (r *Repo) ForgetMixed() error {
+	r.mixed = false
+	return outfile.RemoveAll(filepath.Join(r.dir, MixedName))
+}
+
+// hasIndex reports whether dir has a block index. A backup has one only if it was copied over a repo.
+func hasIndex(dir string) bool { return exists(filepath.Join(dir, indexFolder, badgerManifest)) }
+
+// HasForeignIndex reports whether the block index is that of a repo over which a backup was copied.
+func (r *Repo) HasForeignIndex() bool { return (IsBackup(r.dir) || r.WasBackup()) && hasIndex(r.dir) }
 
 // SegmentsFolder is the path of the block files in a repo, with slashes.
 const SegmentsFolder = "blocks/segments"
@@ -77,7 +103,8 @@ func checkFinished(dir string) error {
 }
 
 // leaveBackup makes a repo of a backup that is about to be opened for writing: from then on the two differ.
-func leaveBackup(dir string) error {
+func (r *Repo) leaveBackup() error {
+	dir := r.dir
 	if !IsBackup(dir) {
 		return nil
 	}
@@ -85,6 +112,9 @@ func leaveBackup(dir string) error {
 		return err
 	}
 	err := SettleBackup(dir)
+	if err == nil && hasIndex(dir) {
+		err = r.noteMixed()
+	}
 	if err == nil {
 		err = outfile.Rename(filepath.Join(dir, BackupName), filepath.Join(dir, backupLeft))
 	}
@@ -120,6 +150,10 @@ func LockShared(dir string) (*Repo, error) {
 	if free, err := r.lock.TryRLock(); err == nil && !free {
 		return nil, &LockedError{Repo: dir, PID: readOwner(path)}
 	}
+	if err := r.lockFolders(dirlock.Shared); err != nil {
+		return nil, errors.Join(err, r.Close())
+	}
+	r.mixed = r.HasForeignIndex()
 	return r, nil
 }
 

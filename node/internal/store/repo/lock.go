@@ -15,11 +15,15 @@ import (
 
 // LockedError means that another process owns the repo.
 type LockedError struct {
-	Repo string
-	PID  int // 0 when the owner left none, or is not of this machine
+	Repo   string
+	PID    int    // 0 when the owner left none, or is not of this machine
+	Folder string // the one folder that the process has locked, through another repo; "" for the repo itself
 }
 
 func (e *LockedError) Error() string {
+	if e.Folder != "" {
+		return fmt.Sprintf("repo locked by another process (%s): a second repo that links or mounts its folder %s is in use", e.Repo, e.Folder)
+	}
 	if e.PID == 0 {
 		return fmt.Sprintf("repo locked by another process (%s)", e.Repo)
 	}

@@ -1,6 +1,8 @@
 package repo_test
 
 import (
+	"log/slog"
+	"io/fs"
 	"bytes"
 	"errors"
 	"os"
@@ -57,12 +59,16 @@ func TestMigrationContinuesAfterEachStep(t *testing.T) {
 		check(t, from.CopyTo(t.Context(), to, repodir.Format))
 		check(t, os.Remove(to+repo.MarkSuffix))
 	}
+	renamed := func(t *testing.T, state string) {
+		check(t, repodir.RequireFormat3(filepath.Dir(state)))
+		converted(t, state, repo.MigratedFolder)
+	}
 	for name, interrupt := range map[string]func(t *testing.T, state string){
 		"not begun": func(*testing.T, string) {},
 		"converted": func(t *testing.T, state string) { converted(t, state, "scratch/state") },
-		"renamed":   func(t *testing.T, state string) { converted(t, state, repo.MigratedFolder) },
+		"renamed":   renamed,
 		"half installed": func(t *testing.T, state string) {
-			converted(t, state, repo.MigratedFolder)
+			renamed(t, state)
 			check(t, os.Remove(filepath.Join(state, "MANIFEST")))
 			check(t, os.WriteFile(filepath.Join(state, "000004.sst"), []byte("half a copy"), 0o600))
 		},
@@ -123,4 +129,51 @@ func TestRollbackAcrossTheMigrationIsNoticed(t *testing.T) {
 	if err := r.Migrate(t.Context()); !errors.Is(err, statedb.ErrDamaged) {
 		t.Errorf("got %v, want ErrDamaged", err)
 	}
+}
+
+// A copy deletes nothing, so the folder has both engines' files. The source counts, whichever is newer.
+func TestACopyAcrossTheMigrationShowsTheSource(t *testing.T) {
+	r, state := oldRepo(t, open(t, filled(t)))
+	dir := filepath.Dir(state)
+	before, after := t.TempDir(), t.TempDir()
+	copyOver(t, dir, before)
+	check(t, r.Migrate(t.Context()))
+	s := open(t, state)
+	later := ds.NewKey("/later")
+	check(t, errors.Join(s.Put(t.Context(), later, nil), s.Close(), r.Close()))
+	copyOver(t, dir, after)
+
+	for source, target := range map[string]string{before: after, after: before} {
+		mixed := t.TempDir()
+		copyOver(t, target, mixed)
+		copyOver(t, source, mixed)
+		r, err := repo.Open(mixed)
+		check(t, err)
+		o := repo.StateOptions{MakeRoom: func(int64) error { return nil }, Logger: slog.New(slog.DiscardHandler)}
+		check(t, r.Prepare(t.Context(), o))
+		s, err := r.OpenState(o)
+		check(t, err)
+
+		has, err := s.Has(t.Context(), later)
+		if err != nil || has != (source == after) || !r.Mixed() {
+			t.Errorf("the newer copy is the source: %v; has its key: %v, %v; mixed: %v", source == after, has, err, r.Mixed())
+		}
+		check(t, s.Delete(t.Context(), later))
+		wantRecords(t, s)
+		check(t, errors.Join(s.Close(), r.Close()))
+	}
+}
+
+func copyOver(t *testing.T, from, to string) {
+	t.Helper()
+	check(t, fs.WalkDir(os.DirFS(from), ".", func(name string, d fs.DirEntry, err error) error {
+		if err != nil || name == "lock" { // which Windows does not let others read
+			return err
+		}
+		if d.IsDir() {
+			return os.MkdirAll(filepath.Join(to, name), 0o700)
+		}
+		data, err := os.ReadFile(filepath.Join(from, name))
+		return errors.Join(err, os.WriteFile(filepath.Join(to, name), data, 0o600))
+	}))
 }

@@ -2,7 +2,8 @@
 // everything that cannot be rebuilt from blocks.
 //
 // It neither opens the block store nor interprets the state's keys. Read repo.go first, then state.go, which makes a
-// datastore of package statedb, and migrate.go for repos of earlier releases.
+// datastore of package statedb. state_layout.go finds the state among the files of several copies, migrate.go converts
+// that of an earlier release, and folders.go guards the folders that may lie outside the repo.
 //
 // Invariant: one process at a time has a repo open, and a folder with a version file is complete.
 package repo
@@ -10,6 +11,7 @@ package repo
 import (
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -19,6 +21,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/crypto"
 
 	"github.com/p2pnode/p2pnode/internal/base/errno"
+	"github.com/p2pnode/p2pnode/internal/fsio/dirlock"
 	"github.com/p2pnode/p2pnode/internal/fsio/repodir"
 )
 
@@ -41,8 +44,11 @@ type Repo struct {
 	KeyWasOpen bool // the group of the key's file could read it until now
 	Exposed    bool // other users can still read the key, or on Windows the folder
 
-	dir  string
-	lock *flock.Flock
+	dir         string
+	lock        *flock.Flock
+	folderLocks map[string]io.Closer // by the folder's name
+	mixed       bool                 // see Mixed
+	leftovers   bool                 // an earlier release may have left copies of the state
 
 	upgrading sync.Mutex // held across Upgrade; guards upgraded
 	upgraded  bool
@@ -124,11 +130,16 @@ func Open(dir string) (_ *Repo, err error) {
 			r.Close()
 		}
 	}()
-	if !r.ReadOnly {
-		if err := leaveBackup(dir); err != nil {
-			return nil, err
-		}
+
+	if r.ReadOnly {
+		err = r.lockFolders(dirlock.Shared)
+	} else {
+		err = r.takeOver()
 	}
+	if err != nil {
+		return nil, err
+	}
+
 	if err := r.loadKey(); err != nil {
 		return nil, err
 	}
@@ -144,6 +155,17 @@ func Open(dir string) (_ *Repo, err error) {
 	return r, nil
 }
 
+// takeOver makes the repo's folders this process's to write.
+func (r *Repo) takeOver() error {
+	if err := r.lockFolders(dirlock.Exclusive); err != nil {
+		return err
+	}
+	if err := r.claimFolders(); err != nil {
+		return err
+	}
+	return r.leaveBackup()
+}
+
 // Close releases the repo. The lock file stays, empty: removing it would let two processes lock two files
 // of one name.
 func (r *Repo) Close() error {
@@ -152,6 +174,7 @@ func (r *Repo) Close() error {
 		_ = os.Truncate(r.lock.Path(), 0)
 		chownToOwner(r.dir)
 	}
+	r.unlockFolders()
 	return r.lock.Unlock()
 }
 

@@ -18,7 +18,27 @@ func chownToOwner(dir string) {
 	if os.Geteuid() != 0 {
 		return
 	}
-	root, err := os.OpenRoot(dir) // a link that leads outside is not followed
+	info, err := os.Stat(dir)
+	if err != nil {
+		return
+	}
+	owner, ok := info.Sys().(*syscall.Stat_t)
+	if !ok || owner.Uid == 0 {
+		return
+	}
+
+	chownBelow(dir, owner)
+	for _, f := range folders() {
+		if isLink(f.in(dir)) {
+			chownBelow(f.in(dir), owner)
+		}
+	}
+}
+
+// chownBelow gives root's files below dir to the owner of dir. The user chooses where a link leads, so a folder that is
+// not that user's already stays as it is.
+func chownBelow(dir string, owner *syscall.Stat_t) {
+	root, err := os.OpenRoot(dir) // a link below it that leads outside is not followed
 	if err != nil {
 		return
 	}
@@ -27,10 +47,10 @@ func chownToOwner(dir string) {
 	if err != nil {
 		return
 	}
-	owner, ok := info.Sys().(*syscall.Stat_t)
-	if !ok || owner.Uid == 0 {
+	if st, ok := info.Sys().(*syscall.Stat_t); !ok || st.Uid != owner.Uid {
 		return
 	}
+
 	_ = fs.WalkDir(root.FS(), ".", func(name string, d fs.DirEntry, err error) error {
 		if err != nil {
 			return nil

@@ -8,12 +8,10 @@ import (
 
 	ds "github.com/ipfs/go-datastore"
 
+	"github.com/p2pnode/p2pnode/blockstore/disk/volume"
+	"github.com/p2pnode/p2pnode/internal/base/stall"
 	"github.com/p2pnode/p2pnode/node/internal/store/statedb"
 )
-
-// StateSpaceMin is the free space in bytes that a write asks for: a log and the table that is made of it. A write then
-// fails before it has touched the disk, which leaves nothing in doubt.
-const StateSpaceMin = 2 * statedb.MemTableSize
 
 // MarkSuffix turns the name of the state's folder into that of its high-water mark. The mark lies beside
 // the folder, so that a lost or replaced folder is noticed too.
@@ -24,6 +22,7 @@ type database interface {
 	Get(key []byte) ([]byte, error)
 	Scan(prefix, from []byte, visit statedb.Visitor) error
 	Commit([]statedb.Change) error
+	Erase(prefixes []string) error
 	Verify() error
 	Close() error
 }
@@ -34,56 +33,17 @@ type State struct {
 	// Room, if set before the first write, refuses writes that the disk could not take.
 	Room func(need int64) error
 
-	db       database
+	db            database
+	repo          *Repo        // nil for a copy, and if it is only read
+	watch         *stall.Watch // nil likewise
+	besideForeign bool         // its folder holds a database of another engine too
+
+	claimed  atomic.Int64 // bytes that the running commits have asked for
 	doubtful atomic.Bool
 	reads    atomic.Int64
 }
 
 var _ ds.Batching = (*State)(nil)
-
-// OpenState opens the state in dir for writing, in the format that it has, or creates one. In a large state,
-// statedb.ErrDamaged may come only from the first read of the damaged part; all writes fail from then on.
-func OpenState(dir string) (*State, error) {
-	l, err := readLayout(dir)
-	switch {
-	case err != nil:
-		return nil, err
-	case l == layoutBadger:
-		return newState(openBadger(dir, dir+MarkSuffix))
-	case l == layoutMigrating:
-		return nil, fmt.Errorf("open state %s: its migration is unfinished; run any command on the repo", dir)
-	}
-	return newState(statedb.Open(statedb.Options{Dir: dir, Mark: dir + MarkSuffix}))
-}
-
-// ReadState opens the state in dir without changing a file, and verifies all of it. A state from before format 3 is
-// copied to a temporary folder first; for spare, see volume.ScratchWithSpare.
-func ReadState(dir string, spare ...string) (s *State, err error) {
-	l, err := readLayout(dir)
-	if err != nil {
-		return nil, err
-	}
-	if l == layoutBadger {
-		s, err = newState(openBadgerCopy(dir, spare...))
-	} else {
-		s, err = newState(statedb.Open(statedb.Options{Dir: l.database(dir), Mark: dir + MarkSuffix, ReadOnly: true}))
-	}
-	if err != nil {
-		return nil, err
-	}
-	if err := s.Verify(); err != nil {
-		_ = s.Close() // it would repeat the error
-		return nil, fmt.Errorf("open state %s: %w", dir, err)
-	}
-	return s, nil
-}
-
-func newState[DB database](db DB, err error) (*State, error) {
-	if err != nil {
-		return nil, fmt.Errorf("open state: %w", err)
-	}
-	return &State{db: db}, nil
-}
 
 // Reads counts the keys that were looked up or listed.
 func (s *State) Reads() int64 { return s.reads.Load() }
@@ -125,18 +85,23 @@ func (s *State) Delete(_ context.Context, key ds.Key) error {
 }
 
 func (s *State) commit(changes ...statedb.Change) error {
-	return s.write(func() error { return s.db.Commit(changes) })
+	own, reserve := spaceFor(changes)
+	claimed := s.claimed.Add(own)
+	defer s.claimed.Add(-own)
+	return s.write(claimed+reserve, func() error { return s.db.Commit(changes) })
 }
 
-// write runs an operation that changes the database, if there is room.
-func (s *State) write(change func() error) error {
+// write runs an operation that changes the database, if need bytes are free.
+func (s *State) write(need int64, change func() error) error {
 	if s.Room != nil {
-		if err := s.Room(StateSpaceMin); err != nil {
+		if err := s.Room(need); err != nil {
 			return fmt.Errorf("write state: %w", err)
 		}
 	}
 	if err := change(); err != nil {
-		s.doubtful.Store(true)
+		if !errors.Is(err, errNoRoom) {
+			s.doubtful.Store(true)
+		}
 		return fmt.Errorf("write state: %w", err)
 	}
 	return nil
@@ -150,16 +115,39 @@ func (s *State) Settled() error {
 	if db, ok := s.db.(*statedb.DB); ok {
 		return db.Settled()
 	}
-	return nil // no node writes to an older state
+	if s.Doubtful() {
+		return statedb.ErrUnsettled // badger cannot tell
+	}
+	return nil
 }
 
 // Erase removes all keys that begin with one of the prefixes, and their values from the disk. Other writes wait
 // meanwhile. If it is interrupted, either the keys are still there or the next Open completes it.
 func (s *State) Erase(_ context.Context, prefixes []string) error {
-	if old, ok := s.db.(*badgerState); ok {
-		return s.write(func() error { return old.erase(prefixes) })
+	s.RemoveCopies()
+	return s.write(statedb.SpaceMin, func() error { return s.db.Erase(prefixes) })
+}
+
+// Reclaim gives back the space of the deleted keys that begin with one of the prefixes, if the disk has the room for
+// that. Other writes wait meanwhile.
+func (s *State) Reclaim(_ context.Context, prefixes []string) error {
+	db, ok := s.db.(*statedb.DB)
+	if !ok {
+		return nil // the migration does that
 	}
-	return s.write(func() error { return s.db.(*statedb.DB).Erase(prefixes) })
+	if err := db.Reclaim(prefixes); err != nil && !errors.Is(err, volume.ErrFull) {
+		return fmt.Errorf("shrink state: %w", err)
+	}
+	return nil
+}
+
+// Stalled returns stall.ErrStalled while a write hangs. It never waits for the disk.
+func (s *State) Stalled() error { return s.watch.Err() }
+
+// Mixed reports whether the state was copied over another, whose blocks may lie among its own.
+func (s *State) Mixed() bool {
+	db, ok := s.db.(*statedb.DB)
+	return s.besideForeign || (ok && db.Overwritten())
 }
 
 // Sync has nothing to do: every write is synced when it returns.

@@ -1,11 +1,10 @@
 package repo
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
-	"io/fs"
-	"os"
-	"path/filepath"
+	"math"
 	"slices"
 	"sync"
 
@@ -14,19 +13,21 @@ import (
 
 	"github.com/p2pnode/p2pnode/blockstore/disk/badgerdb"
 	"github.com/p2pnode/p2pnode/blockstore/disk/volume"
-	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
 	"github.com/p2pnode/p2pnode/node/internal/store/statedb"
 )
 
 // badgerTableSize is the size of a memtable in bytes, as earlier releases set it.
 const badgerTableSize = 8 << 20
 
-// badgerState is the state of a repo before format 3. No node writes to one. It is read for a migration or a restore,
-// and written only as a part of a backup that an earlier release sends or asks for.
-type badgerState struct {
-	scratch string // a folder to remove at Close; "" for none
+// errNoRoom marks a write that was refused before it began.
+var errNoRoom = errors.New("nothing was written")
 
-	mu sync.RWMutex // held across I/O: shared by transactions, and exclusively by erase and Close
+// badgerState is the state of a repo before format 3, open for writing. A node writes to one only while its disk is too
+// full for the migration. Backups that an earlier release sends or asks for have one too.
+type badgerState struct {
+	room func(need int64) error // nil: the disk's free space decides
+
+	mu sync.RWMutex // held across I/O: shared by transactions, and exclusively by Erase and Close
 	db *badger.DB   // nil after Close
 }
 
@@ -44,44 +45,17 @@ func badgerOptions(dir string) badger.Options {
 		WithNumVersionsToKeep(1).
 		WithMetricsEnabled(false).
 		WithVerifyValueChecksum(true).
+		WithBypassLockGuard(true). // the repo has taken the same lock
 		WithLogger(nil)
 }
 
-func openBadger(dir, mark string) (*badgerState, error) {
-	db, err := badgerdb.OpenLazy(badgerOptions(dir), mark)
+func openBadger(dir, mark string, room func(need int64) error) (*badgerState, error) {
+	// Badger can lose the tables of a merge that fails, as it may on a full disk. So it merges none.
+	db, err := badgerdb.OpenLazy(badgerOptions(dir).WithNumLevelZeroTables(math.MaxInt32-1), mark)
 	if err != nil {
 		return nil, err
 	}
-	return &badgerState{db: db}, nil
-}
-
-// openBadgerCopy opens a temporary copy of the database in dir, because badger writes even to replay its log.
-func openBadgerCopy(dir string, spare ...string) (*badgerState, error) {
-	scratch, err := badgerdb.CopyWithSpare(dir, badgerTableSize, spare...)
-	if err != nil {
-		return nil, err
-	}
-	mark := filepath.Join(scratch, filepath.Base(dir)+MarkSuffix)
-	if err := copyMark(mark, dir+MarkSuffix); err != nil {
-		return nil, errors.Join(err, outfile.RemoveAll(scratch))
-	}
-	s, err := openBadger(scratch, mark)
-	if err != nil {
-		return nil, errors.Join(fmt.Errorf("open a copy of %s: %w", dir, err), outfile.RemoveAll(scratch))
-	}
-	s.scratch = scratch
-	return s, nil
-}
-
-func copyMark(to, from string) error {
-	mark, err := os.ReadFile(from)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	return os.WriteFile(to, mark, 0o600)
+	return &badgerState{db: db, room: room}, nil
 }
 
 // createBadger makes a database of the entries that scan visits.
@@ -137,7 +111,7 @@ func (s *badgerState) Scan(prefix, from []byte, visit statedb.Visitor) error {
 		var value []byte
 		for it.Seek(from); it.Valid(); it.Next() {
 			key := it.Item().Key()
-			if key[0] == '!' || badgerdb.IsPlaceholder(key) {
+			if isBadgersKey(key) {
 				continue
 			}
 			value, err = it.Item().ValueCopy(value)
@@ -154,7 +128,17 @@ func (s *badgerState) Verify() error {
 }
 
 // checkRoom must precede each write: badger writes through maps of sparse files, so a full disk would end the process.
-func (s *badgerState) checkRoom(need int64) error { return volume.CheckSpace(s.db.Opts().Dir, need) }
+func (s *badgerState) checkRoom(need int64) (err error) {
+	if s.room == nil {
+		err = volume.CheckSpace(s.db.Opts().Dir, need)
+	} else {
+		err = s.room(need)
+	}
+	if err != nil {
+		return fmt.Errorf("%w: %w", errNoRoom, err)
+	}
+	return nil
+}
 
 func (s *badgerState) Commit(changes []statedb.Change) error {
 	return s.view(func(*badger.Txn) error {
@@ -179,7 +163,7 @@ func addChange(tx *badger.Txn, c statedb.Change) error {
 	return tx.Set(c.Key, c.Value)
 }
 
-func (s *badgerState) erase(prefixes []string) error {
+func (s *badgerState) Erase(prefixes []string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.db == nil {
@@ -200,8 +184,37 @@ func (s *badgerState) Close() error {
 	}
 	err := errors.Join(badgerdb.Close(s.db), badgerdb.Damage(s.db))
 	s.db = nil
-	if s.scratch != "" {
-		return outfile.RemoveAll(s.scratch) // nothing depends on the copy's last table
-	}
 	return err
 }
+
+// isBadgersKey reports whether a key is no entry of the state, but one of badger's or of package badgerdb's.
+func isBadgersKey(key []byte) bool { return key[0] == '!' || badgerdb.IsPlaceholder(key) }
+
+// badgerFiles is the state of a repo before format 3, read from its files without changing or copying them.
+type badgerFiles struct{ *badgerdb.Reader }
+
+func readBadger(dir string) (badgerFiles, error) {
+	r, err := badgerdb.OpenReader(badgerOptions(dir), dir+MarkSuffix)
+	return badgerFiles{r}, err
+}
+
+func (b badgerFiles) Get(key []byte) (value []byte, err error) {
+	found := false
+	err = b.Reader.Scan(key, nil, func(first, v []byte) bool {
+		found = bytes.Equal(first, key)
+		value = slices.Clone(v)
+		return false
+	})
+	if err == nil && !found {
+		return nil, statedb.ErrNotFound
+	}
+	return value, err
+}
+
+func (b badgerFiles) Scan(prefix, from []byte, visit statedb.Visitor) error {
+	return b.Reader.Scan(prefix, from, func(key, value []byte) bool { return isBadgersKey(key) || visit(key, value) })
+}
+
+func (badgerFiles) Commit([]statedb.Change) error { return statedb.ErrReadOnly }
+func (badgerFiles) Erase([]string) error          { return statedb.ErrReadOnly }
+func (badgerFiles) Close() error                  { return nil }

@@ -3,19 +3,15 @@ package repo
 import (
 	"bytes"
 	"context"
-	"crypto/sha256"
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash"
-	"os"
+	"slices"
 	"strings"
 
 	ds "github.com/ipfs/go-datastore"
 	dssync "github.com/ipfs/go-datastore/sync"
 
 	"github.com/p2pnode/p2pnode/blockstore/disk/badgerdb"
-	"github.com/p2pnode/p2pnode/internal/fsio/markfile"
 	"github.com/p2pnode/p2pnode/internal/fsio/repodir"
 	"github.com/p2pnode/p2pnode/node/internal/store/statedb"
 )
@@ -34,10 +30,11 @@ func (s *State) copyTo(ctx context.Context, dir string, format int, number uint6
 	if err := s.Verify(); err != nil {
 		return err
 	}
-	written := newDigest()
+
+	written := statedb.NewDigest()
 	scan := func(visit statedb.Visitor) error {
 		err := s.db.Scan(nil, nil, func(key, value []byte) bool {
-			written.add(key, value)
+			written.Add(key, value)
 			return ctx.Err() == nil && visit(key, value)
 		})
 		return errors.Join(err, ctx.Err())
@@ -52,56 +49,59 @@ func (s *State) copyTo(ctx context.Context, dir string, format int, number uint6
 	if err != nil {
 		return err
 	}
-	read := newDigest()
-	if err := errors.Join(copied.Scan(nil, nil, read.add), copied.Close()); err != nil {
-		return err
-	}
-	if !bytes.Equal(read.Sum(nil), written.Sum(nil)) {
+	return checkCopy(copied, dir, written.Sum())
+}
+
+// checkCopy compares the entries of a database with a digest, and closes it.
+func checkCopy(copied database, dir string, want []byte) error {
+	got, err := digestOf(copied)
+	if err == nil && !bytes.Equal(got, want) {
 		return fmt.Errorf("the copy in %s differs from the original; check the disk and the memory", dir)
 	}
-	return nil
+	return err
+}
+
+// digestOf returns the digest of a database's entries, and closes it.
+func digestOf(db database) ([]byte, error) {
+	digest := statedb.NewDigest()
+	err := errors.Join(db.Scan(nil, nil, digest.Add), db.Close())
+	return digest.Sum(), err
 }
 
 func copyToBadger(dir string, scan func(statedb.Visitor) error) (database, error) {
 	if err := createBadger(dir, scan); err != nil {
 		return nil, err
 	}
-	return openBadger(dir, dir+MarkSuffix)
+	return openBadger(dir, dir+MarkSuffix, nil)
 }
 
 func copyToStateDB(dir string, number uint64, scan func(statedb.Visitor) error) (database, error) {
 	if err := statedb.Create(dir, number, scan); err != nil {
 		return nil, err
 	}
-	if err := os.WriteFile(dir+MarkSuffix, markfile.Encode(number), 0o600); err != nil {
+	if err := statedb.WriteMark(dir+MarkSuffix, dir, number); err != nil {
 		return nil, err
 	}
 	return statedb.Open(statedb.Options{Dir: dir, Mark: dir + MarkSuffix, ReadOnly: true})
 }
 
-// A digest hashes a sequence of entries.
-type digest struct{ hash.Hash }
-
-func newDigest() digest { return digest{sha256.New()} }
-
-func (d digest) add(key, value []byte) bool {
-	var sizes [8]byte
-	binary.BigEndian.PutUint32(sizes[:], uint32(len(key)))
-	binary.BigEndian.PutUint32(sizes[4:], uint32(len(value)))
-	d.Write(sizes[:])
-	d.Write(key)
-	d.Write(value)
-	return true
-}
-
 // SalvageState reads the readable part of a state that does not open, into memory. whole means that nothing is missing.
 func SalvageState(ctx context.Context, dir string) (_ ds.Batching, whole bool) {
-	// A stray file can make a state look like one of the other engine, whose salvage finds nothing in it.
 	l, _ := readLayout(dir)
-	values, whole := statedb.Salvage(l.database(dir), dir+MarkSuffix)
-	if len(values) == 0 && l != layoutMigrating && l != layoutCurrent {
-		values, whole = badgerdb.Salvage(dir, dir+MarkSuffix)
+	engines := []func(dir, mark string) (map[string][]byte, bool){statedb.Salvage, badgerdb.Salvage}
+	if l == layoutBadger {
+		slices.Reverse(engines)
 	}
+
+	// Damage can make a state look like one of the other engine, whose salvage finds nothing in it.
+	var values map[string][]byte
+	for _, salvage := range engines {
+		values, whole = salvage(l.database(dir), dir+MarkSuffix)
+		if len(values) > 0 || whole {
+			break
+		}
+	}
+
 	state := ds.NewMapDatastore()
 	for key, value := range values {
 		if strings.HasPrefix(key, "/") && !strings.HasSuffix(key, "/") { // RawKey panics at a garbled one

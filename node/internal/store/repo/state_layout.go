@@ -8,10 +8,12 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/p2pnode/p2pnode/internal/fsio/markfile"
+	"github.com/p2pnode/p2pnode/internal/fsio/repodir"
 	"github.com/p2pnode/p2pnode/node/internal/store/statedb"
 )
 
-// A layout is the format of a state's folder, as its file names show it.
+// A layout says which database of a state's folder is the state.
 type layout int
 
 const (
@@ -21,20 +23,82 @@ const (
 	layoutCurrent                 // a state of format 3
 )
 
-// readLayout looks at the names of a folder's files, so a damaged database has a layout too.
-func readLayout(dir string) (layout, error) {
+// contents says of which databases a folder has files. A damaged database counts too.
+type contents struct {
+	badger   bool
+	migrated bool
+	pebble   bool
+}
+
+func listContents(dir string) (contents, error) {
 	entries, err := os.ReadDir(dir)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return contents{}, fmt.Errorf("open state: %w", err)
+	}
+	return contents{
+		badger:   slices.ContainsFunc(entries, isUsedBadgerFile),
+		migrated: slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() == MigratedFolder }),
+		pebble:   slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return statedb.IsOwnFile(e.Name()) }),
+	}, nil
+}
+
+// readLayout finds the state in its folder.
+//
+// The names of files cannot decide that, because copying one repo over another leaves the databases of both. Only files
+// with fixed names are always those of the copy's source. The mark is one, and its note names the engine. Earlier
+// releases write no note, and for their repos the format decides.
+func readLayout(dir string) (layout, error) {
+	found, err := listContents(dir)
 	switch {
-	case err != nil && !errors.Is(err, fs.ErrNotExist):
-		return layoutEmpty, fmt.Errorf("open state: %w", err)
-	case slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() == MigratedFolder }):
-		return layoutMigrating, nil
-	case slices.ContainsFunc(entries, isUsedBadgerFile):
+	case err != nil:
+		return layoutEmpty, err
+	case found == contents{}:
+		return layoutEmpty, nil
+	case found == contents{badger: true}:
 		return layoutBadger, nil
-	case slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return statedb.IsOwnFile(e.Name()) }):
+	case found == contents{pebble: true}:
 		return layoutCurrent, nil
 	}
-	return layoutEmpty, nil
+
+	mark, err := markfile.Read(dir + MarkSuffix)
+	if err != nil {
+		return layoutEmpty, err
+	}
+	described, err := statedb.Describes(mark.Note, dir)
+	if err != nil || described {
+		return layoutCurrent, err
+	}
+
+	format, err := repodir.ReadFormat(filepath.Dir(dir))
+	switch {
+	case err != nil:
+		return layoutEmpty, err
+	case format < 3 && exists(filepath.Join(dir, badgerManifest)):
+		return layoutBadger, nil
+	case !found.migrated:
+		return layoutCurrent, nil
+	case !found.pebble:
+		return layoutMigrating, nil
+	}
+	return readMigrated(dir, mark)
+}
+
+// readMigrated tells a migration that has installed some files from the leftover of one in an older copy. Only the
+// former continues the mark.
+func readMigrated(dir string, mark markfile.Mark) (layout, error) {
+	db, err := statedb.Open(statedb.Options{Dir: layoutMigrating.database(dir), Mark: dir + MarkSuffix, ReadOnly: true})
+	if errors.Is(err, statedb.ErrDamaged) {
+		return layoutCurrent, nil
+	}
+	if err != nil {
+		return layoutEmpty, err
+	}
+	defer db.Close()
+
+	if mark.Found && db.LastCommit() != firstCommitAfter(mark) {
+		return layoutCurrent, nil
+	}
+	return layoutMigrating, nil
 }
 
 // database returns the folder that has the database of a state in dir.
@@ -45,9 +109,27 @@ func (l layout) database(dir string) string {
 	return dir
 }
 
+// hasForeignDatabase reports whether a folder has another database than its state, and no migration explains that.
+func (c contents) hasForeignDatabase(l layout) bool {
+	switch l {
+	case layoutBadger:
+		return c.pebble || c.migrated
+	case layoutCurrent:
+		return c.badger || c.migrated
+	}
+	return false
+}
+
+// Names of badger's files.
+const (
+	badgerManifest = "MANIFEST"
+	badgerLock     = "LOCK"
+	tableExt       = ".sst"
+)
+
 // isBadgerFile reports whether only badger gives a file this name. Its tables are named like Pebble's.
 func isBadgerFile(name string) bool {
-	return slices.Contains([]string{"MANIFEST", "KEYREGISTRY", "DISCARD"}, name) ||
+	return slices.Contains([]string{badgerManifest, "KEYREGISTRY", "DISCARD"}, name) ||
 		slices.Contains([]string{".mem", ".vlog"}, filepath.Ext(name))
 }
 
@@ -62,9 +144,15 @@ func isUsedBadgerFile(e fs.DirEntry) bool {
 
 // CheckState returns statedb.ErrDamaged if dir holds no state of any format, not even a damaged one.
 func CheckState(dir string) error {
-	l, err := readLayout(dir)
-	if err == nil && l == layoutEmpty {
+	found, err := listContents(dir)
+	if err == nil && found == (contents{}) {
 		return fmt.Errorf("state database is missing: %w", statedb.ErrDamaged)
 	}
 	return err
+}
+
+// HasSeveralStates reports whether dir holds databases of several copies of a repo, which a salvage may merge.
+func HasSeveralStates(dir string) bool {
+	found, _ := listContents(dir) // a salvage finds nothing either
+	return (found.badger && found.pebble && !found.migrated) || statedb.IsMixed(dir)
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 
 	"github.com/cockroachdb/pebble/v2"
 
@@ -16,6 +17,18 @@ type Change struct {
 	Key, Value []byte
 	Delete     bool
 }
+
+// Size returns the bytes of the changes' keys and values.
+func Size(changes []Change) (size int64) {
+	for _, c := range changes {
+		size += int64(len(c.Key) + len(c.Value))
+	}
+	return size
+}
+
+// groupSizeMax is the size in bytes at which no further request joins a commit. Pebble panics at a batch of 2 GiB, and
+// keeps a large one in memory until it is a table.
+const groupSizeMax = 64 << 20
 
 // A request is a Commit that waits for its sync.
 type request struct {
@@ -33,14 +46,17 @@ func (db *DB) Commit(changes []Change) error {
 	db.queueMu.Lock()
 	db.queue = append(db.queue, r)
 	db.queueMu.Unlock()
-	select {
-	case err := <-r.done: // another writer has taken it along
-		return err
-	case db.turn <- struct{}{}:
-		db.writeQueue()
-		<-db.turn
-		return <-r.done
+
+	for len(r.done) == 0 {
+		select {
+		case err := <-r.done: // another writer has taken it along
+			return err
+		case db.turn <- struct{}{}:
+			db.writeGroup()
+			<-db.turn
+		}
 	}
+	return <-r.done
 }
 
 // withTurn runs f while no other writer is at work.
@@ -50,12 +66,24 @@ func (db *DB) withTurn(f func() error) error {
 	return f()
 }
 
-// writeQueue writes all waiting requests as one commit. The caller has the turn.
-func (db *DB) writeQueue() {
+// takeGroup removes the oldest requests from the queue.
+func (db *DB) takeGroup() []*request {
 	db.queueMu.Lock()
-	group := db.queue
-	db.queue = nil
-	db.queueMu.Unlock()
+	defer db.queueMu.Unlock()
+
+	count, size := 0, int64(0)
+	for count < len(db.queue) && size < groupSizeMax {
+		size += Size(db.queue[count].changes)
+		count++
+	}
+	group := db.queue[:count]
+	db.queue = slices.Clone(db.queue[count:])
+	return group
+}
+
+// writeGroup writes waiting requests as one commit. The caller has the turn.
+func (db *DB) writeGroup() {
+	group := db.takeGroup()
 	if len(group) == 0 {
 		return
 	}
@@ -98,6 +126,12 @@ func (db *DB) write(fill func(*pebble.Batch) error) error {
 	}
 	err = db.instance.apply(b)
 	_ = b.Close() // it only returns the batch to a pool
+	if err == nil {
+		err = db.secureNote()
+	}
+	if err == nil {
+		err = db.instance.publish()
+	}
 	if err != nil && !db.commitSurvived(db.last+1) {
 		db.inDoubt.Store(true)
 		return writeError(db.o.Dir, err)
@@ -210,6 +244,9 @@ func (db *DB) reopen() (last uint64, err error) {
 	defer db.mu.Unlock()
 	db.closeInstance()
 	db.instance, last, err = db.openChecked(db.last)
+	if err == nil {
+		_ = db.describe() // a failure stops the instance
+	}
 	return last, err
 }
 
@@ -221,5 +258,6 @@ func (db *DB) probe() error {
 			return err
 		}
 	}
+	defer db.o.Watch.Begin(path)()
 	return errors.Join(volume.WriteFile(path, []byte("probe")), outfile.RemoveAll(path))
 }

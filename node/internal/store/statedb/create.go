@@ -5,7 +5,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
-	"github.com/p2pnode/p2pnode/node/internal/store/statedb/failstop"
+	"github.com/p2pnode/p2pnode/internal/fsio/failstop"
 )
 
 // createBatchSize is the size in bytes at which Create passes a batch to Pebble. It is well below a memtable's.
@@ -15,7 +15,7 @@ const createBatchSize = 512 << 10
 // with the given number, at least 1, so it can continue another database's mark. It is durable if Create returns nil.
 // After an error or a crash the folder must be removed.
 func Create(dir string, number uint64, scan func(Visitor) error) error {
-	files := failstop.New(nil)
+	files := failstop.New(failstop.Options{})
 	o := pebbleOptions(files, files.Stop)
 	o.DisableWAL = true
 	o.L0CompactionFileThreshold = 1 // sorted entries give disjoint tables, which move down without being rewritten

@@ -3,13 +3,13 @@ package statedb
 import (
 	"context"
 	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/p2pnode/p2pnode/internal/fsio/failstop"
 	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
 )
 
@@ -26,7 +26,7 @@ func (db *DB) Erase(prefixes []string) error {
 		err := db.write(func(b *pebble.Batch) error {
 			for _, p := range prefixes {
 				start := []byte(p)
-				if err := errors.Join(b.DeleteRange(start, prefixEnd(start), nil), b.Set([]byte(erasePrefix+p), nil, nil)); err != nil {
+				if err := errors.Join(b.DeleteRange(start, failstop.PrefixEnd(start), nil), b.Set([]byte(erasePrefix+p), nil, nil)); err != nil {
 					return err
 				}
 			}
@@ -54,7 +54,7 @@ func (db *DB) finishErasure() error {
 	}
 	// The keys below erasePrefix name the erased documents, so they are erased in turn.
 	own := []byte(erasePrefix)
-	if err := db.write(func(b *pebble.Batch) error { return b.DeleteRange(own, prefixEnd(own), nil) }); err != nil {
+	if err := db.write(func(b *pebble.Batch) error { return b.DeleteRange(own, failstop.PrefixEnd(own), nil) }); err != nil {
 		return err
 	}
 	if err := db.rewrite([][]byte{own}); err != nil {
@@ -63,12 +63,19 @@ func (db *DB) finishErasure() error {
 	return removeOldManifests(db.o.Dir)
 }
 
-// rewrite removes the deleted entries with one of the prefixes from the tables, and opens a new instance. That removes
-// the old logs, which Pebble would keep for reuse. They are gone once the new instance is closed.
+// rewrite removes the deleted entries with one of the prefixes from the tables. It does so in an instance of its own,
+// since Pebble runs its automatic compactions first, and they may need more room than the disk has. Replacing the instance
+// also removes the old logs, which Pebble would keep for reuse.
 func (db *DB) rewrite(prefixes [][]byte) error {
-	err := db.instance.compact(prefixes)
+	db.compactions = onRequest
+	_, err := db.reopen()
 	if err == nil {
-		_, err = db.reopen()
+		err = db.instance.compact(prefixes)
+	}
+
+	db.compactions = automatic
+	if _, reopenErr := db.reopen(); err == nil {
+		err = reopenErr
 	}
 	if err == nil {
 		err = db.instance.fs.Err()
@@ -95,7 +102,8 @@ func removeOldManifests(dir string) error {
 	return err
 }
 
-// compact merges the tables that overlap each prefix into one level, where no deleted value remains.
+// compact merges the tables that overlap each prefix into one level, where no deleted value remains. No automatic
+// compaction may move them meanwhile.
 func (in *instance) compact(prefixes [][]byte) error {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
@@ -106,35 +114,15 @@ func (in *instance) compact(prefixes [][]byte) error {
 		case <-ctx.Done():
 		}
 	}()
+
 	err := in.pebble.Flush()
 	for _, prefix := range prefixes {
 		if err == nil {
-			err = in.compactRange(ctx, prefix, prefixEnd(prefix))
+			err = in.pebble.Compact(ctx, prefix, failstop.PrefixEnd(prefix), false)
 		}
 	}
 	if cause := in.fs.Err(); cause != nil {
 		return cause
 	}
 	return err
-}
-
-func (in *instance) compactRange(ctx context.Context, start, end []byte) error {
-	// One call is enough unless a compaction in the background moves a table further down meanwhile.
-	for range len(in.options.Levels) {
-		if err := in.pebble.Compact(ctx, start, end, false); err != nil {
-			return err
-		}
-		levels, err := in.pebble.SSTables(pebble.WithKeyRangeFilter(start, end))
-		if err != nil {
-			return err
-		}
-		used := 0
-		for _, tables := range levels {
-			used += min(len(tables), 1)
-		}
-		if used <= 1 {
-			return nil
-		}
-	}
-	return fmt.Errorf("compact %q: its tables stay on several levels", start)
 }

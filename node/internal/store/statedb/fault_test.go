@@ -123,8 +123,8 @@ func TestEachCallFails(t *testing.T) {
 	}
 }
 
-// TestCloseFlushesALongLog fails each call of that flush and all later ones, and at last none.
-func TestCloseFlushesALongLog(t *testing.T) {
+// TestCloseFlushesTheLog fails each call of that flush and all later ones, and at last none.
+func TestCloseFlushesTheLog(t *testing.T) {
 	for n := int64(1); ; n++ {
 		root, l := t.TempDir(), make(ledger)
 		var closing atomic.Bool
@@ -137,7 +137,7 @@ func TestCloseFlushesALongLog(t *testing.T) {
 			return nil
 		}
 		db := open(t, o)
-		check(t, l.put(db, "/large", strings.Repeat("x", replaySizeMax)), l.put(db, "/last", "the last value"))
+		check(t, l.put(db, "/large", strings.Repeat("x", 100<<10)), l.put(db, "/last", "the last value"))
 		closing.Store(true)
 		check(t, db.Close())
 		holders := filesWith(t, root, "the last value")

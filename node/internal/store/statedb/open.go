@@ -9,26 +9,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/p2pnode/p2pnode/node/internal/store/statedb/failstop"
+	"github.com/p2pnode/p2pnode/internal/fsio/failstop"
 )
-
-// Names of Pebble's files.
-const (
-	tableExt        = ".sst"
-	logExt          = ".log"
-	manifestPattern = "MANIFEST-[0-9]*"
-)
-
-// IsOwnFile reports whether a file's name tells that its folder holds a database of this package. That of a table does
-// not, since badger names its tables alike.
-func IsOwnFile(name string) bool {
-	return isManifest(name) || filepath.Ext(name) == logExt
-}
-
-func isManifest(name string) bool {
-	ok, _ := filepath.Match(manifestPattern, name) // the pattern is valid
-	return ok
-}
 
 // openChecked opens an instance, unless the database lacks a commit up to the number want. It returns the number of the
 // last commit.
@@ -45,11 +27,13 @@ func (db *DB) openChecked(want uint64) (*instance, uint64, error) {
 	case !used:
 		return db.openWritable(want)
 	}
+
 	// Opening for writing would remove the evidence of damage, so a read-only instance looks first.
 	in, last, err := db.openReadOnly(want)
 	if err != nil || db.o.ReadOnly {
 		return in, last, err
 	}
+	in.removeUnfinishedTables()
 	if err := in.close(); err != nil {
 		return nil, 0, err
 	}
@@ -64,7 +48,7 @@ func holdsCommits(dir string) (bool, error) {
 		return false, err
 	}
 	for _, e := range entries {
-		if ext := filepath.Ext(e.Name()); ext != tableExt && ext != logExt {
+		if filepath.Ext(e.Name()) != tableExt && !isLog(e.Name()) {
 			continue
 		}
 		info, err := e.Info()
@@ -76,8 +60,13 @@ func holdsCommits(dir string) (bool, error) {
 }
 
 func (db *DB) openWritable(want uint64) (*instance, uint64, error) {
-	files := failstop.New(db.o.inject)
+	mode := db.compactions
+	room := func() error { return db.roomToCompact(mode) }
+	files := failstop.New(failstop.Options{Hidden: db.foreign, Room: room, Watch: db.o.Watch, Inject: db.o.inject})
+	db.removeForeign(files)
+
 	o := pebbleOptions(files, func(err error) { files.Stop(db.noteDamage(err)) })
+	o.DisableAutomaticCompactions = mode == onRequest
 	in, err := openInstance(db.o.Dir, o)
 	if err != nil && files.Err() != nil {
 		return nil, 0, writeError(db.o.Dir, files.Err())
@@ -93,11 +82,9 @@ func (db *DB) openWritable(want uint64) (*instance, uint64, error) {
 }
 
 func (db *DB) openReadOnly(want uint64) (*instance, uint64, error) {
-	o := pebbleOptions(readOnlyFS(), func(error) {})
-	o.ReadOnly = true
-	in, err := openInstance(db.o.Dir, o)
+	in, err := openForReading(db.o.Dir, db.foreign)
 	if err != nil {
-		return nil, 0, explainOpen(err)
+		return nil, 0, err
 	}
 	last, err := db.checkCommits(in, want)
 	if err == nil {
@@ -109,9 +96,20 @@ func (db *DB) openReadOnly(want uint64) (*instance, uint64, error) {
 	return in, last, nil
 }
 
+// openForReading opens an instance that changes no file, and does not see the hidden ones.
+func openForReading(dir string, hidden []string) (*instance, error) {
+	o := pebbleOptions(readOnlyFS(hidden), func(error) {})
+	o.ReadOnly = true
+	in, err := openInstance(dir, o)
+	if err != nil {
+		return nil, explainOpen(err)
+	}
+	return in, nil
+}
+
 // openEmpty stands in for a database that was never created and must not be. It lies in memory.
 func openEmpty(dir string) (*instance, error) {
-	files := readOnlyFS()
+	files := readOnlyFS(nil)
 	files.FS = vfs.NewMem()
 	if err := files.FS.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
@@ -119,8 +117,8 @@ func openEmpty(dir string) (*instance, error) {
 	return openInstance(dir, pebbleOptions(files, func(error) {}))
 }
 
-func readOnlyFS() *failstop.FS {
-	files := failstop.New(nil)
+func readOnlyFS(hidden []string) *failstop.FS {
+	files := failstop.New(failstop.Options{Hidden: hidden})
 	files.Stop(ErrReadOnly)
 	return files
 }
@@ -136,6 +134,9 @@ func (db *DB) checkCommits(in *instance, want uint64) (uint64, error) {
 
 // explainOpen says why Pebble could not open a file: the database is damaged, unless a system call has failed.
 func explainOpen(err error) error {
+	if errors.Is(err, ErrDamaged) {
+		return err
+	}
 	_, failedCall := errors.AsType[*fs.PathError](err)
 	if failedCall && !errors.Is(err, fs.ErrNotExist) {
 		return err

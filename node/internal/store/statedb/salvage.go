@@ -13,8 +13,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/sstable"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/p2pnode/p2pnode/internal/fsio/failstop"
 	"github.com/p2pnode/p2pnode/internal/fsio/markfile"
-	"github.com/p2pnode/p2pnode/node/internal/store/statedb/failstop"
 )
 
 // Salvage returns the newest readable value of each key in a database that does not open. It ignores the manifest and
@@ -22,7 +22,7 @@ import (
 // is intact and that all commits up to the mark are there.
 func Salvage(dir, markPath string) (values map[string][]byte, whole bool) {
 	s := salvage{newest: make(map[string]version)}
-	o := pebbleOptions(failstop.New(nil), func(error) {})
+	o := pebbleOptions(failstop.New(failstop.Options{}), func(error) {})
 	entries, err := os.ReadDir(dir)
 	intact := err == nil
 	for _, e := range entries {
@@ -48,8 +48,14 @@ func Salvage(dir, markPath string) (values map[string][]byte, whole bool) {
 	}
 	_, hasFirst := s.newest[firstKey]
 	last, historyErr := checkHistory(hasFirst, commitKeys)
-	marked, hasMark, _ := markfile.Read(markPath)
-	return values, intact && historyErr == nil && hasMark && last == marked
+	mark, _ := markfile.Read(markPath)
+	return values, intact && historyErr == nil && mark.Found && last == mark.Number
+}
+
+// IsMixed reports whether a folder holds several generations of a database, which Salvage cannot tell apart.
+func IsMixed(dir string) bool {
+	l, _ := list(dir) // Salvage finds nothing either
+	return len(l.markers) > 1
 }
 
 type salvage struct {

@@ -1,12 +1,17 @@
 // Package statedb is the key-value store for the part of a repo that cannot be rebuilt: pins, shares, documents, keys.
 //
-// It runs Pebble, which checksums every byte that it stores, and adds three promises:
+// It runs Pebble, which checksums every byte that it stores, and adds these promises:
 //
 //   - A failed system call is an error, never the end of the process. Pebble runs on package failstop, and is opened
 //     again by the next write (commit.go).
 //   - A lost commit is noticed. Commits are numbered, and a markfile outside the folder holds the last number
 //     (history.go). Damage is ErrDamaged, and a database that Open refuses is unchanged.
+//   - Files of another copy of the database are never read. The mark names the files that belong (generation.go), and
+//     Open hides and removes the others (foreign.go).
+//   - After Close, all commits are in tables, and no unfinished table takes space (space.go).
 //   - Erase removes the bytes of deleted values from the files (erase.go).
+//
+// The package takes no lock: its caller keeps other processes out of the folder.
 //
 // Read this file first, then commit.go.
 //
@@ -23,8 +28,9 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/p2pnode/p2pnode/blockstore/disk/badgerdb"
+	"github.com/p2pnode/p2pnode/internal/base/stall"
+	"github.com/p2pnode/p2pnode/internal/fsio/failstop"
 	"github.com/p2pnode/p2pnode/internal/fsio/markfile"
-	"github.com/p2pnode/p2pnode/node/internal/store/statedb/failstop"
 )
 
 // Errors that callers branch on. Programs know the first two by their public names.
@@ -48,6 +54,13 @@ type Options struct {
 	Mark     string // the path of its high-water mark, outside Dir; required
 	ReadOnly bool   // change no file
 
+	// Room refuses a table of Erase or Reclaim unless need bytes are free. Default: there is room.
+	Room func(need int64) error
+	// Overwritten is called before the files of another copy are removed, and an error keeps them. Default: none.
+	Overwritten func() error
+	// Watch times the writes. Default: none.
+	Watch *stall.Watch
+
 	inject failstop.Injector // for tests
 }
 
@@ -58,14 +71,20 @@ type DB struct {
 	mark   markfile.Writer
 	damage atomic.Pointer[error] // the first ErrDamaged; all writes fail with it
 
+	overwritten bool // Open has found the files of another copy
+
 	inDoubt atomic.Bool // a commit has failed, and Settled has not ruled out that it is in the log
 
 	queueMu sync.Mutex // guards queue
 	queue   []*request // commits that wait for the next sync
 
-	turn    chan struct{} // holds a token while a writer is at work; guards the following
-	last    uint64        // the number of the last acknowledged commit
-	refusal error         // why nothing is written any more; nil if writes are accepted
+	turn         chan struct{}  // holds a token while a writer is at work; guards the following
+	last         uint64         // the number of the last acknowledged commit
+	foreign      []string       // the files of other generations that are still in the folder
+	note         string         // the last one that was read from the mark, or written to it
+	noteOutdated bool           // the disk may still have an earlier note that omits a log
+	compactions  compactionMode // of the next instance
+	refusal      error          // why nothing is written any more; nil if writes are accepted
 
 	// mu is held across I/O: shared by readers, and exclusively to replace the instance. A writer that has the turn
 	// may use the instance without it.
@@ -88,11 +107,18 @@ func Open(o Options) (*DB, error) {
 }
 
 func (db *DB) open() (err error) {
-	marked, _, err := markfile.Read(db.o.Mark)
+	mark, err := markfile.Read(db.o.Mark)
 	if err != nil {
 		return err
 	}
-	db.instance, db.last, err = db.openChecked(marked)
+	if db.foreign, err = db.findForeign(mark); err != nil {
+		return err
+	}
+	if db.overwritten, err = isOverwritten(db.o.Dir, db.foreign); err != nil {
+		return err
+	}
+
+	db.instance, db.last, err = db.openChecked(mark.Number)
 	if err != nil {
 		return err
 	}
@@ -100,15 +126,30 @@ func (db *DB) open() (err error) {
 		db.refusal = ErrReadOnly
 		return nil
 	}
-	db.mark.Open(db.o.Mark, marked)
+
+	db.mark.Open(db.o.Mark, mark.Number)
+	db.note = mark.Note
 	if db.instance.fs.Err() == nil { // Pebble has copied the log to a synced table
 		db.mark.Raise(db.last)
 	}
+	_ = db.describe() // a failure stops the instance
 	if db.last == 0 {
 		return db.Commit(nil) // so that the mark records the database even while it is empty
 	}
 	_ = db.withTurn(db.finishErasure) // the next Open or Erase tries again
 	return nil
+}
+
+// Overwritten reports whether Open has found files of another copy of the database.
+func (db *DB) Overwritten() bool { return db.overwritten }
+
+// LastCommit returns the number of the last acknowledged commit.
+func (db *DB) LastCommit() (last uint64) {
+	_ = db.withTurn(func() error {
+		last = db.last
+		return nil
+	})
+	return last
 }
 
 // read calls f with the state after the last acknowledged commit.
@@ -186,13 +227,40 @@ func (db *DB) Close() error {
 			return nil
 		}
 		db.closed, db.refusal = true, ErrClosed
-		if db.instance != nil {
-			db.instance.flushLongLog()
+		if db.instance != nil && !db.o.ReadOnly {
+			db.closeInOrder()
 		}
 		db.closeInstance()
 		db.mark.Close()
 		return db.damaged()
 	})
+}
+
+// closeInOrder closes a writable instance, and leaves a folder that needs no log. If the disk refuses that, it leaves
+// the logs, and gives back the space of the attempt. mu is held.
+func (db *DB) closeInOrder() {
+	in := db.instance
+	db.instance = nil
+
+	var flushErr error
+	if in.hasCommits && in.fs.Err() == nil {
+		flushErr = in.pebble.Flush()
+	}
+	if err := errors.Join(flushErr, in.close()); err == nil {
+		removeLogs(db.o.Dir)
+		if l, err := list(db.o.Dir); err == nil {
+			_ = db.writeNote(l) // an earlier note hides nothing, since no log is needed
+		}
+		return
+	}
+
+	if db.damaged() != nil {
+		return // its files are evidence
+	}
+	if left, _, err := db.openReadOnly(db.last); err == nil {
+		left.removeUnfinishedTables()
+		_ = left.close() // it was only read
+	}
 }
 
 // closeInstance closes Pebble. mu is held.

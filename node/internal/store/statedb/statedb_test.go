@@ -229,7 +229,7 @@ func TestCreateContinuesAMark(t *testing.T) {
 		t.Errorf("the copy has %d of %d entries: %v", len(got), len(want), err)
 	}
 	check(t, put(db, "/next", ""))
-	if marked, _, _ := markfile.Read(o.Mark); marked != 78 {
-		t.Errorf("the mark is %d, want 78", marked)
+	if mark, _ := markfile.Read(o.Mark); mark.Number != 78 {
+		t.Errorf("the mark is %d, want 78", mark.Number)
 	}
 }

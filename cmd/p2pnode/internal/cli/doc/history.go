@@ -72,7 +72,18 @@ func (a *app) exportDoc(ctx context.Context, b *env.Backend, doc, name string) e
 func docForgetCommand(a *app) *cobra.Command {
 	return a.docAt(env.Writes(), "forget NAME", "Remove a document from this node, including unsynced local edits", cobra.ExactArgs(1),
 		func(cmd *cobra.Command, b *env.Backend, args []string) error {
-			return b.ForgetDoc(cmd.Context(), args[0])
+			err := b.ForgetDoc(cmd.Context(), args[0])
+			if e := control.Explain(err); e == nil || e.Code != control.CodeFull {
+				return err
+			}
+
+			// The disk may have room to remove the document, but not to rewrite the tables that held it.
+			_, readErr := b.ReadDoc(cmd.Context(), control.DocPath{Doc: args[0]}, control.ReadOptions{})
+			if e := control.Explain(readErr); e == nil || e.Code != control.CodeNotFound {
+				return err
+			}
+			a.Warn("the document is forgotten, but the disk is too full to erase its bytes; the next start with more free space does that")
+			return nil
 		})
 }
 

@@ -11,7 +11,6 @@ import (
 	"github.com/libp2p/go-libp2p/gologshim"
 	"go.uber.org/zap"
 
-	"github.com/p2pnode/p2pnode/blockstore/disk/badgerdb"
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/daemon/config"
 	"github.com/p2pnode/p2pnode/internal/base/logs"
 	"github.com/p2pnode/p2pnode/internal/base/terminal"
@@ -60,7 +59,7 @@ func (m mdnsLog) Write(message []byte) (int, error) {
 // EscapeLibraryLogs escapes control characters in the global loggers of libraries, which quote peers.
 func EscapeLibraryLogs(to io.Writer) {
 	stderr := terminal.NewWriter(to)
-	log.SetOutput(fatalLog{stderr})
+	log.SetOutput(stderr)
 	c := golog.GetConfig()
 	open := func(*url.URL) (zap.Sink, error) { return logSink{stderr}, nil }
 	if !c.Stderr || c.URL != "" || zap.RegisterSink("escaped", open) != nil {
@@ -73,14 +72,6 @@ func EscapeLibraryLogs(to io.Writer) {
 	golog.SetupLogging(c)
 }
 
-// fatalLog is an output of the standard logger that keeps badger from ending the process with log.Fatal.
-type fatalLog struct{ rest io.Writer }
-
-func (f fatalLog) Write(message []byte) (int, error) {
-	badgerdb.AbortOpen(message)
-	return f.rest.Write(message)
-}
-
 // logSink is a writer as go-log takes it.
 type logSink struct{ *terminal.Writer }
 
@@ -91,7 +82,6 @@ func (logSink) Sync() error { return nil }
 func (a *Env) UseJSONStderr() {
 	a.Notices = slog.New(slog.NewJSONHandler(a.Stderr, nil))
 	slog.SetDefault(a.Notices)
-	log.SetOutput(fatalLog{log.Writer()})
 	c := golog.GetConfig()
 	c.Format = golog.JSONOutput
 	golog.SetupLogging(c)

@@ -6,7 +6,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/p2pnode/p2pnode/blockstore/disk/volume"
+	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
 )
 
 const tableExt = ".sst"
@@ -41,7 +41,10 @@ func (f *file) Write(p []byte) (int, error) {
 }
 
 func (f *file) Sync() error {
-	return f.change("sync", func() error { return volume.SyncData(f.disk) })
+	if f.fs.o.NoSync {
+		return nil
+	}
+	return f.change("sync", func() error { return outfile.SyncData(f.disk) })
 }
 
 func (f *file) SyncData() error { return f.Sync() }

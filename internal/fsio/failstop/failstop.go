@@ -6,6 +6,8 @@
 // handle. Its later files go to memory, and its owner, which must ask [FS.Err] before it acknowledges a write, opens
 // the database again.
 //
+// A compaction can wait, so it is given up before it fills the disk (compaction.go).
+//
 // Invariant: the files on disk are always those that a kill at some moment would have left.
 package failstop
 
@@ -19,9 +21,10 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/p2pnode/p2pnode/blockstore/disk/volume"
+	"github.com/p2pnode/p2pnode/internal/base/stall"
 	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
 )
 
@@ -30,9 +33,12 @@ import (
 type FS struct {
 	vfs.FS            // the disk, for reading
 	memory *vfs.MemFS // the files created since the stop, by base name
-	inject Injector
+	o      Options
 
-	listing atomic.Pointer[[]string] // the result of the last List
+	listing   atomic.Pointer[[]string] // the result of the last List
+	created   atomic.Uint64            // see Created
+	scheduler pebble.CompactionScheduler
+	paused    atomic.Bool // a compaction has lacked room a short while ago
 
 	stopOnce sync.Once
 	stopped  chan struct{}
@@ -42,10 +48,29 @@ type FS struct {
 // An Injector lets a test fail a call. It is asked about each listing, and before each operation that would change the disk.
 type Injector func(op, path string) error
 
-// New returns a file system that writes to the disk. inject may be nil.
-func New(inject Injector) *FS {
-	return &FS{FS: vfs.Default, memory: vfs.NewMem(), inject: inject, stopped: make(chan struct{})}
+// Options of a file system. The zero value works.
+type Options struct {
+	// Hidden names the files of the folder that Pebble must not find. Default: none.
+	Hidden []string
+	// Room is asked before a compaction writes a table; an error postpones the compaction. Default: there is room.
+	Room func() error
+	// Watch times each change of the disk. Default: none.
+	Watch *stall.Watch
+	// NoSync skips all syncs, for a database that need not survive a power loss.
+	NoSync bool
+	// Inject is for tests.
+	Inject Injector
 }
+
+// New returns a file system that writes to the disk.
+func New(o Options) *FS {
+	f := &FS{FS: vfs.Default, memory: vfs.NewMem(), o: o, stopped: make(chan struct{})}
+	f.scheduler = newScheduler(f)
+	return f
+}
+
+// Created counts the logs, manifests and other files besides tables that Pebble has created.
+func (f *FS) Created() uint64 { return f.created.Load() }
 
 // Stop ends all writing to the disk. Only the first cause is kept.
 func (f *FS) Stop(cause error) {
@@ -70,9 +95,12 @@ func (f *FS) Err() error {
 
 // change runs an operation that changes the disk, unless the file system has stopped. A failure stops it.
 func (f *FS) change(op, path string, run func() error) error {
+	end := f.o.Watch.Begin(path)
+	defer end()
+
 	err := f.Err()
-	if err == nil && f.inject != nil {
-		err = f.inject(op, path)
+	if err == nil && f.o.Inject != nil {
+		err = f.o.Inject(op, path)
 	}
 	if err == nil {
 		err = run()
@@ -85,6 +113,11 @@ func (f *FS) change(op, path string, run func() error) error {
 
 // Create implements vfs.FS.
 func (f *FS) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
+	if category == compactionCategory {
+		if err := f.admitTable(); err != nil {
+			return nil, err
+		}
+	}
 	return f.openForWriting(name, os.O_TRUNC, category)
 }
 
@@ -104,6 +137,9 @@ func (f *FS) openForWriting(name string, flag int, category vfs.DiskWriteCategor
 	})
 	if err != nil {
 		return f.memory.Create(filepath.Base(name), category)
+	}
+	if filepath.Ext(name) != tableExt {
+		f.created.Add(1)
 	}
 	return &file{File: vfs.NewMemFile(nil), fs: f, path: name, disk: opened}, nil
 }
@@ -133,10 +169,11 @@ func (f *FS) inMemory(name string) bool {
 // close its caches under that one. So only the first listing can fail. The stop makes an outdated one harmless.
 func (f *FS) List(dir string) ([]string, error) {
 	names, err := f.FS.List(dir)
-	if err == nil && f.inject != nil {
-		err = f.inject("list", dir)
+	if err == nil && f.o.Inject != nil {
+		err = f.o.Inject("list", dir)
 	}
 	if err == nil {
+		names = slices.DeleteFunc(names, func(name string) bool { return slices.Contains(f.o.Hidden, name) })
 		f.listing.Store(new(slices.Clone(names)))
 		return names, nil
 	}
@@ -202,7 +239,9 @@ type folder struct {
 }
 
 func (d folder) Sync() error {
-	_ = d.fs.change("sync", d.path, func() error { return volume.SyncDir(d.path) })
+	if !d.fs.o.NoSync {
+		_ = d.fs.change("sync", d.path, func() error { return outfile.SyncDir(d.path) })
+	}
 	return nil
 }
 

@@ -1,0 +1,167 @@
+package node_test
+
+import (
+	"bytes"
+	"errors"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/fsio/dirlock"
+	"github.com/p2pnode/p2pnode/node"
+	"github.com/p2pnode/p2pnode/node/internal/store/repo"
+)
+
+// copyOver copies one folder's files over another's, with links as links.
+func copyOver(t *testing.T, from, to string) {
+	t.Helper()
+	if out, err := exec.Command("cp", "-a", from+"/.", to).CombinedOutput(); err != nil {
+		t.Fatalf("cp: %v: %s", err, out)
+	}
+}
+
+func TestALinkedFolderBelongsToOneRepo(t *testing.T) {
+	for _, folder := range []string{"state", "blocks", "blocks/segments", "blocks/index"} {
+		dir, root, content := repoWithPin(t)
+		link, elsewhere := filepath.Join(dir, folder), filepath.Join(t.TempDir(), "elsewhere")
+		if err := errors.Join(os.Rename(link, elsewhere), os.Symlink(elsewhere, link)); err != nil {
+			t.Fatal(err)
+		}
+		if err := mustOpen(t, dir).Close(); err != nil {
+			t.Fatal(err)
+		}
+		second := t.TempDir()
+		copyOver(t, dir, second)
+		openSecond := func() error {
+			n, err := node.Open(t.Context(), node.Options{Repo: second, Offline: true})
+			if err == nil {
+				n.Close()
+			}
+			return err
+		}
+
+		original := mustOpen(t, dir)
+		if locked, ok := errors.AsType[*node.LockedError](openSecond()); !ok || !strings.Contains(locked.Folder, "elsewhere") {
+			t.Errorf("%s, beside the running original: got %v, want a LockedError with the folder", folder, locked)
+		}
+		if err := original.Close(); err != nil {
+			t.Fatal(err)
+		}
+		if err := openSecond(); !errors.Is(err, node.ErrSharedFolder) {
+			t.Errorf("%s, beside the stopped original: got %v, want ErrSharedFolder", folder, err)
+		}
+
+		if err := os.RemoveAll(dir); err != nil {
+			t.Fatal(err)
+		}
+		if got := read(t, t.Context(), mustOpen(t, second), root); !bytes.Equal(got, content) {
+			t.Errorf("%s, without the original: got other bytes", folder)
+		}
+	}
+}
+
+// Release 0.4.0 takes no lock on its state, but has its log open.
+func TestAWriterWithoutALockIsNoticed(t *testing.T) {
+	dir, _, _ := repoWithPin(t)
+	link, elsewhere := filepath.Join(dir, "state"), filepath.Join(t.TempDir(), "elsewhere")
+	if err := errors.Join(os.Rename(link, elsewhere), os.Symlink(elsewhere, link)); err != nil {
+		t.Fatal(err)
+	}
+	log, err := os.Create(filepath.Join(elsewhere, "000099.log"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer log.Close()
+	if !dirlock.HasWriter(log.Name()) {
+		t.Skip("this file system has no leases")
+	}
+
+	_, err = node.Open(t.Context(), node.Options{Repo: dir, Offline: true})
+	if _, ok := errors.AsType[*node.LockedError](err); !ok {
+		t.Errorf("got %v, want a LockedError", err)
+	}
+}
+
+// The older copy has no label for the private blocks that the newer one leaves in further segments.
+func TestARollbackPublishesNoPrivateBlock(t *testing.T) {
+	dir, _, _ := repoWithPin(t)
+	older := t.TempDir()
+	copyOver(t, dir, older)
+
+	n := mustOpen(t, dir)
+	secret, err := n.Add(t.Context(), strings.NewReader("a later secret"), node.AddOptions{})
+	if err := errors.Join(err, n.Close()); err != nil {
+		t.Fatal(err)
+	}
+	segments, _ := filepath.Glob(filepath.Join(dir, repo.SegmentsFolder, "*.car"))
+	last := slices.Max(segments)
+	if err := os.Rename(last, strings.TrimSuffix(last, "1.car")+"2.car"); err != nil {
+		t.Fatal(err)
+	}
+	copyOver(t, older, dir)
+
+	for range 2 {
+		n = mustOpen(t, dir)
+		if _, err := n.Local().Get(t.Context(), secret.Cid); err != nil {
+			t.Fatalf("the later block is not in the store: %v", err)
+		}
+		if pins := countPins(t, n); pins != 1 {
+			t.Errorf("got %d pins, want the older copy's one", pins)
+		}
+		if _, err := n.Public().Local().Get(t.Context(), secret.Cid); !errors.Is(err, block.ErrNotFound) {
+			t.Errorf("a stranger's read of the later block: got %v, want ErrNotFound", err)
+		}
+		if err := n.Close(); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+func TestAbandonedCopiesOfAStateAreRemoved(t *testing.T) {
+	dir, _, _ := repoWithPin(t)
+	temp := t.TempDir()
+	t.Setenv("TMPDIR", temp)
+	place := func(folder string, names ...string) string {
+		folder = filepath.Join(temp, folder)
+		err := os.Mkdir(folder, 0o700)
+		for _, name := range names {
+			err = errors.Join(err, os.WriteFile(filepath.Join(folder, name), []byte("x"), 0o600))
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		return folder
+	}
+	hourAgo := time.Now().Add(-time.Hour)
+	inUse, err := repo.NewScratch("", 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer inUse.Remove()
+
+	stays := map[string]bool{
+		place("p2pnode-scratch-1", "000001.sst"):                   false,
+		place("p2pnode-2", "000001.sst", "MANIFEST", "state.mark"): false,
+		place("p2pnode-3", "000001.sst"):                           false, // abandoned an hour ago
+		place("p2pnode-4", "000001.sst"):                           true,  // still being written
+		place("p2pnode-5", "state.mark", "notes.txt"):              true,  // a user's
+		inUse.Dir: true,
+	}
+	if err := os.Chtimes(filepath.Join(temp, "p2pnode-3"), hourAgo, hourAgo); err != nil {
+		t.Fatal(err)
+	}
+
+	if _, err := mustOpen(t, dir).GC(t.Context(), node.GCOptions{}); err != nil {
+		t.Fatal(err)
+	}
+	for path, want := range stays {
+		if _, err := os.Stat(path); (err == nil) != want {
+			t.Errorf("%s: got %v, want it to stay: %v", filepath.Base(path), err, want)
+		}
+	}
+}
