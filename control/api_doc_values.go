@@ -236,13 +236,18 @@ func (s *server) docAt(ctx context.Context, r *request) (any, error) {
 	return Value{Value: docvalue.PlainView(v)}, nil
 }
 
-// textBytesMax is the longest text in bytes that is put at once.
-const textBytesMax = 16 << 20
+// textBytesMax is the longest text in bytes that is put at once: as much as an edit holds.
+const textBytesMax = 32 << 20
 
 // docText replaces a text with the body, by changing what differs.
 func (s *server) docText(ctx context.Context, r *request) (any, error) {
 	var body bytes.Buffer
-	if _, err := body.ReadFrom(http.MaxBytesReader(nil, r.http.Body, textBytesMax)); err != nil {
+	_, err := body.ReadFrom(http.MaxBytesReader(nil, r.http.Body, textBytesMax))
+	if _, tooLarge := errors.AsType[*http.MaxBytesError](err); tooLarge {
+		return nil, &Error{Code: CodeUsage, Message: fmt.Sprintf("read text: it exceeds %d MiB", textBytesMax>>20),
+			Hint: "store a file with p2pnode doc attach", cause: err}
+	}
+	if err != nil {
 		return nil, &Error{Code: CodeUsage, Message: fmt.Sprintf("read text: %v", err), cause: err}
 	}
 	if !utf8.Valid(body.Bytes()) {

@@ -29,6 +29,7 @@ func membersCommands(a *app) []*cobra.Command {
 			}
 			return a.Result(c, func() error { return a.Println(c.Card) })
 		})
+	cmd.Annotations = env.Reads()
 	cmd.Long = "Print this device's contact card: its public keys and its person. A manager of a private document\n" +
 		"passes it to \"p2pnode doc invite\". The card holds no secret, but it must reach the manager unchanged.\n" +
 		"Linking the device to another changes its person, and so its card."
