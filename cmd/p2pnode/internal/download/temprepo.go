@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
+	"github.com/p2pnode/p2pnode/internal/fsio/repodir"
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
 	"github.com/p2pnode/p2pnode/node"
 )
@@ -62,12 +63,28 @@ func RemoveIdle(dir string) {
 
 // TempRepo returns the folder that holds a ticket's blocks until all have arrived, so an interrupted get resumes.
 func TempRepo(t ticket.Ticket) string {
-	return filepath.Join(cacheFolder(), keptPrefix+t.Secret.Key().String()[10:30])
+	return cachedRepo(t.Secret.Key().String()[10:30])
 }
 
 // FollowerRepo returns the folder that holds the inner nodes, peers and ticket of a follower. It is not inside the
 // followed folder, which a web server may expose. It expires like a TempRepo.
 func FollowerRepo(source, dir string) string {
 	sum := sha256.Sum256([]byte(source + "\x00" + dir))
-	return filepath.Join(cacheFolder(), fmt.Sprintf("%slive-%x", keptPrefix, sum[:10]))
+	return cachedRepo(fmt.Sprintf("live-%x", sum[:10]))
+}
+
+// cachedRepo returns the folder of a disposable repo. Its name ends in the repo format, so that an earlier release, which
+// would refuse the repo, makes one of its own. One that such a release has left moves there, with its key and progress.
+func cachedRepo(name string) string {
+	earlier := filepath.Join(cacheFolder(), keptPrefix+name)
+	current := fmt.Sprintf("%s-f%d", earlier, repodir.Format)
+	if node.CheckRepo(earlier) != nil {
+		return current
+	}
+
+	if locked, err := node.Locked(earlier); err == nil && locked {
+		return earlier // the same download is running, which the lock reports
+	}
+	_ = os.Rename(earlier, current) // if both exist, the earlier one expires
+	return current
 }
