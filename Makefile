@@ -28,7 +28,7 @@ release:
 # All exploratory tests, at full length and with new seeds: several hours on two processors.
 # make -k nightly goes on after a failure.
 nightly: FIRST = $(shell date +%s)000
-nightly: systems windows race model events growth durability faults folders operate interop broken exact converge fuzz
+nightly: systems windows race model events growth durability faults habits folders operate interop broken exact converge fuzz
 	$(MAKE) soak MINUTES=60 JOBS=2
 
 # Every protocol against every event, at full size and at later moments of a request; as root, on real sockets too.
@@ -233,6 +233,23 @@ soak:
 
 # CRDT convergence: millions of scattered edits in long texts, 100,000 schedules, and seeded mistakes.
 FIRST ?= 0
+# Copies, links, full disks and changes of release; as root on Linux. A clone without the releases' commits does without them.
+.PHONY: habits
+habits: RUNS = 2000
+habits: FIRST = $(shell date +%s)000
+habits: dist/p2pnode-0.3.0 dist/p2pnode-0.4.0
+	$(GO) test -count=1 -timeout 3h ./testground/internal/campaign/habits -run Habits -v -habits.first $(FIRST) -habits.runs $(RUNS) \
+		-habits.0.3.0 "$(realpath dist/p2pnode-0.3.0)" -habits.0.4.0 "$(realpath dist/p2pnode-0.4.0)" >dist/habits.log; \
+		status=$$?; grep -vE '^ *(===|--- PASS)' dist/habits.log; exit $$status
+
+COMMIT_0.3.0 = 2597e2ca
+COMMIT_0.4.0 = 68f11c2f
+dist/p2pnode-0.%: | dist
+	if git cat-file -e $(COMMIT_0.$*) 2>/dev/null; then \
+		mkdir -p dist/_build-0.$* && git archive $(COMMIT_0.$*) | tar -x -C dist/_build-0.$* && \
+		$(GO) -C dist/_build-0.$* build -o ../p2pnode-0.$* ./cmd/p2pnode && rm -r dist/_build-0.$*; \
+	fi
+
 converge:
 	$(GO) test -count=1 -timeout 3h -v -run '^TestScattered$$' ./crdt/sequence -scattered.first $(FIRST) -scattered.edits 10000000
 	$(GO) test -count=1 -timeout 3h -v -run '^TestAuthorsApart$$' ./crdt -authors.first $(FIRST) -authors.edits 1000000

@@ -13,7 +13,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [test, lint, race, interop, windows, arm, sim]
+        part: [test, lint, race, habits, interop, windows, arm, sim]
     runs-on: ubuntu-latest
     container:
       # The script installs Debian's packages by name. Tests of power loss and NAT mount disks and make namespaces.

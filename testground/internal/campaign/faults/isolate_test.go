@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"syscall"
 	"testing"
 
@@ -45,7 +46,15 @@ func runIsolated(m *testing.M) (int, error) {
 			return 1, err
 		}
 	}
-	inside := exec.Command(os.Args[0], append(os.Args[1:], "-faults.binary", binary)...)
+	host := *hostFlag
+	if host == "" {
+		host = filepath.Join(dir, "host")
+		if _, err := process.Run(context.Background(), process.Command{Path: "go", Args: []string{"build", "-o", host, "./host"}}); err != nil {
+			return 1, err
+		}
+	}
+
+	inside := exec.Command(os.Args[0], append(os.Args[1:], "-faults.binary", binary, "-faults.host", host)...)
 	inside.Env = append(os.Environ(), isolatedVariable+"=1")
 	inside.Stdout, inside.Stderr = os.Stdout, os.Stderr
 	inside.SysProcAttr = newNetwork()

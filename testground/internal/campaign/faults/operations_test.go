@@ -26,6 +26,8 @@ type operation struct {
 	drive func(*trial)
 	// migrates starts from the repo of an earlier release instead.
 	migrates bool
+	// embeds runs the program in ./host instead of the command.
+	embeds bool
 }
 
 func operations() []operation {
@@ -46,6 +48,8 @@ func operations() []operation {
 		{name: "restore", prepare: prepareRestore, places: repo, changes: "repo pin", gradual: "repo doc", repeats: true},
 		{name: "migration", prepare: prepareAdd, places: repo, changes: "repo pin", receipt: "baf", migrates: true},
 		{name: "daemon", prepare: command("daemon"), places: repo, changes: "repo pin", drive: (*trial).useDaemon},
+		{name: "library", prepare: command("repo"), places: repo, changes: "repo pin", receipt: "baf", embeds: true},
+		{name: "library-migration", prepare: command("repo"), places: repo, changes: "repo pin", receipt: "baf", embeds: true, migrates: true},
 	}
 }
 

@@ -115,8 +115,12 @@ func (s *script) play(tt *testing.T, fault inject.Fault) *trial {
 	t := &trial{script: s, machine: s.home, fault: fault, found: make(map[harm]string)}
 	t.T = tt
 	t.load(s.start)
+	command := t.command(s.args...)
+	if s.embeds {
+		command.Path = *hostFlag
+	}
 	var err error
-	t.process, err = inject.Start(t.Context(), t.command(s.args...), t.dir, fault)
+	t.process, err = inject.Start(t.Context(), command, t.dir, fault)
 	check(tt, err)
 	if s.drive == nil {
 		t.awaitAcknowledgement()
@@ -174,6 +178,9 @@ func (t *trial) awaitEnd() {
 		return false
 	})
 	crashed := process.Code(t.exit) < 0 || slices.ContainsFunc(t.output, crashLine.MatchString)
+	if t.embeds && !slices.Contains(t.output, "returned") {
+		crashed = true
+	}
 	if crashed && t.found[hang] == "" {
 		t.report(crash, "exit %d", process.Code(t.exit))
 	}
