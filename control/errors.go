@@ -138,7 +138,7 @@ func baseClasses() []class {
 		{CodeInterrupted, "", true, is(context.Canceled)},
 		{CodeUnreachable, "the daemon is stopping", true, is(node.ErrClosed)},
 		{CodeLocked, "", false, is(node.ErrSharedFolder)},
-		{CodeLocked, "stop the process on the other repo, or give each repo a folder of its own; cp -aL copies a repo with its linked folders", true, folderLocked},
+		{CodeLocked, "end that process, or give each repo a folder of its own; cp -aL copies a repo with its linked folders", true, folderLocked},
 		{CodeLocked, "wait for that process to finish; if it is the daemon, stop it: p2pnode stop", true, as[*node.LockedError]},
 		{CodeNoRepo, "run p2pnode init, or choose another repo with --repo", false, is(node.ErrNoRepo)},
 		{CodeGeneral, "choose another folder with --repo; to copy Kubo's content there: p2pnode import-kubo --repo FOLDER KUBO_FOLDER", false, is(node.ErrKubo)},

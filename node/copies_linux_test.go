@@ -65,6 +65,27 @@ func TestALinkedFolderBelongsToOneRepo(t *testing.T) {
 	}
 }
 
+func TestACopyByHardLinksLeavesTheOriginalAlone(t *testing.T) {
+	dir, root, content := repoWithPin(t)
+	second := filepath.Join(t.TempDir(), "second")
+	if out, err := exec.Command("cp", "-al", dir, second).CombinedOutput(); err != nil {
+		t.Fatalf("cp: %v: %s", err, out)
+	}
+	n := mustOpen(t, second)
+	later, err := n.Add(t.Context(), strings.NewReader("only in the copy"), node.AddOptions{})
+	if err := errors.Join(err, n.Close()); err != nil {
+		t.Fatal(err)
+	}
+
+	n = mustOpen(t, dir)
+	if got := read(t, t.Context(), n, root); !bytes.Equal(got, content) || countPins(t, n) != 1 {
+		t.Error("the original's pins have changed")
+	}
+	if _, err := n.Local().Get(t.Context(), later.Cid); !errors.Is(err, block.ErrNotFound) {
+		t.Errorf("the copy's block in the original: got %v, want ErrNotFound", err)
+	}
+}
+
 // Release 0.4.0 takes no lock on its state, but has its log open.
 func TestAWriterWithoutALockIsNoticed(t *testing.T) {
 	dir, _, _ := repoWithPin(t)

@@ -211,10 +211,10 @@ func (s *Store) evacuate(ctx context.Context, v *victim, res *CompactResult) err
 	return nil
 }
 
-// cutOff truncates a segment to end, if it is longer.
+// cutOff truncates a segment to end, if it is longer and the store's alone.
 func (s *Store) cutOff(ctx context.Context, n uint32, end int64, res *CompactResult) error {
 	size, _ := s.segs.Size(n)
-	if size <= end {
+	if size <= end || s.isShared(n) {
 		return nil
 	}
 	res.Freed += size - end

@@ -42,7 +42,8 @@ func (s *Store) recover(ctx context.Context) (appendPoint, error) {
 			continue
 		}
 		at = appendPoint{Position: index.Position{Segment: n, Offset: end}}
-		if tail.last && whole && !s.readOnly && end < s.opts.SegmentSizeMax {
+		hasRoom := tail.last && whole && end < s.opts.SegmentSizeMax
+		if hasRoom && !s.readOnly && !s.isShared(n) {
 			if at.writer, err = s.segs.Resume(n); err != nil {
 				return appendPoint{}, err
 			}
@@ -55,6 +56,13 @@ func (s *Store) recover(ctx context.Context) (appendPoint, error) {
 		return appendPoint{}, err
 	}
 	return at, nil
+}
+
+// isShared reports whether a segment's file also belongs to a copy that was made by hard links. It must then be neither
+// extended nor cut.
+func (s *Store) isShared(n uint32) bool {
+	info, err := os.Stat(s.segs.Path(n))
+	return err == nil && outfile.Names(info) > 1
 }
 
 // An origin says where an index comes from.

@@ -37,6 +37,7 @@ type FS struct {
 
 	listing   atomic.Pointer[[]string] // the result of the last List
 	created   atomic.Uint64            // see Created
+	lostLog   atomic.Bool              // see TakeLostLog
 	scheduler pebble.CompactionScheduler
 	paused    atomic.Bool // a compaction has lacked room a short while ago
 
@@ -71,6 +72,9 @@ func New(o Options) *FS {
 
 // Created counts the logs, manifests and other files besides tables that Pebble has created.
 func (f *FS) Created() uint64 { return f.created.Load() }
+
+// TakeLostLog reports whether Pebble has synced a log that another program has deleted, since the last call.
+func (f *FS) TakeLostLog() bool { return f.lostLog.Swap(false) }
 
 // Stop ends all writing to the disk. Only the first cause is kept.
 func (f *FS) Stop(cause error) {

@@ -9,7 +9,10 @@ import (
 	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
 )
 
-const tableExt = ".sst"
+const (
+	tableExt = ".sst"
+	logExt   = ".log"
+)
 
 // file is a file on disk that Pebble writes from start to end.
 type file struct {
@@ -44,7 +47,11 @@ func (f *file) Sync() error {
 	if f.fs.o.NoSync {
 		return nil
 	}
-	return f.change("sync", func() error { return outfile.SyncData(f.disk) })
+	err := f.change("sync", func() error { return outfile.SyncData(f.disk) })
+	if info, statErr := f.disk.Stat(); statErr == nil && outfile.Names(info) == 0 && filepath.Ext(f.path) == logExt {
+		f.fs.lostLog.Store(true)
+	}
+	return err
 }
 
 func (f *file) SyncData() error { return f.Sync() }

@@ -24,6 +24,7 @@ import (
 	"hash/crc32"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -101,11 +102,34 @@ func (w *Writer) openFile() (err error) {
 	if w.path == "" {
 		return os.ErrClosed
 	}
+	if err := unshare(w.path); err != nil {
+		return err
+	}
 	if w.file, err = os.OpenFile(w.path, os.O_WRONLY|os.O_CREATE, 0o600); err != nil {
 		return err
 	}
 	w.write(w.number)
 	return nil
+}
+
+// unshare gives a mark a file of its own. A copy of the repo by hard links would otherwise have this one's number.
+func unshare(path string) error {
+	if info, err := os.Stat(path); err != nil || outfile.Names(info) <= 1 {
+		return nil // opening it reports any fault
+	}
+	data, err := os.ReadFile(path)
+	if err != nil {
+		return err
+	}
+
+	own := filepath.Join(filepath.Dir(path), outfile.TempPrefix+"mark")
+	if err := os.WriteFile(own, data, 0o600); err != nil {
+		return err
+	}
+	if err := outfile.Rename(own, path); err != nil {
+		return err
+	}
+	return outfile.SyncDir(filepath.Dir(path)) // a later Sync must not be undone by a power loss
 }
 
 // Raise records that the commit with this number is durable.

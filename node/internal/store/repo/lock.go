@@ -22,7 +22,7 @@ type LockedError struct {
 
 func (e *LockedError) Error() string {
 	if e.Folder != "" {
-		return fmt.Sprintf("repo locked by another process (%s): a second repo that links or mounts its folder %s is in use", e.Repo, e.Folder)
+		return fmt.Sprintf("repo locked by another process (%s): its folder %s is in use, perhaps through a second repo that links or mounts it", e.Repo, e.Folder)
 	}
 	if e.PID == 0 {
 		return fmt.Sprintf("repo locked by another process (%s)", e.Repo)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -161,5 +162,24 @@ func TestAClosedDatabaseHasNoLog(t *testing.T) {
 	value, err := open(t, at(restore(t, all))).Get([]byte("/key"))
 	if err != nil || !bytes.Equal(value, []byte("value")) {
 		t.Errorf("got %q, %v; want the value", value, err)
+	}
+}
+
+func TestADeletedLogLosesNoCommit(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("an open file cannot be deleted")
+	}
+	root := t.TempDir()
+	db := open(t, at(root))
+	want := make(map[string]string)
+	for i := range 3 {
+		removeLogs(db.o.Dir)
+		for _, key := range []string{fmt.Sprint("/first/", i), fmt.Sprint("/second/", i)} {
+			check(t, put(db, key, "value"))
+			want[key] = "value"
+		}
+	}
+	if refused, err := intactOrRefused(t, files(t, root), want); refused || err != nil {
+		t.Errorf("after a kill: refused %v, %v; want all commits", refused, err)
 	}
 }

@@ -74,7 +74,13 @@ func (in *instance) close() error {
 // apply writes a batch and syncs it. Readers see it only after publish.
 func (in *instance) apply(b *pebble.Batch) error {
 	in.hasCommits = true
-	return errors.Join(b.Commit(pebble.Sync), in.fs.Err())
+	err := b.Commit(pebble.Sync)
+
+	// Programs that tidy up logs of messages delete this one too. Its commits are still in memory, and a table saves them.
+	if err == nil && in.fs.TakeLostLog() {
+		err = in.pebble.Flush()
+	}
+	return errors.Join(err, in.fs.Err())
 }
 
 // publish shows all commits to readers.

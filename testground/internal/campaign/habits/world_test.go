@@ -161,7 +161,9 @@ func (w *world) run(a actor, dir, input string, args ...string) (string, error) 
 
 // shell runs a script as root, with the arguments $1 and on.
 func (w *world) shell(script string, args ...string) error {
-	out, err := exec.Command("bash", append([]string{"-euo", "pipefail", "-c", script, "bash"}, args...)...).CombinedOutput()
+	c := exec.Command("bash", append([]string{"-euo", "pipefail", "-c", script, "bash"}, args...)...)
+	c.Dir = w.aside
+	out, err := c.CombinedOutput()
 	if err != nil {
 		return fmt.Errorf("%s: %w: %s", script, err, out)
 	}
