@@ -42,6 +42,8 @@ type Inbox struct {
 	target   target     // open during a step
 	stage    stage      // open while it exists
 	receipts receipts
+
+	mountPoint string // of the disk that last held the folder
 }
 
 // OpenInbox opens or makes a folder, with the parts and notes that an earlier process may have left. The notes lie below
@@ -141,8 +143,16 @@ func (in *Inbox) enter() error {
 func (in *Inbox) isClosed() bool { return len(in.notes.stack) == 0 }
 
 func (in *Inbox) openTarget() error {
+	if err := in.checkMounted(); err != nil {
+		return err
+	}
+
 	in.target = target{dir: in.dir}
-	return in.target.open(assemble.Entry{Type: unixfs.TypeDir, Mode: in.mode}, false)
+	if err := in.target.open(assemble.Entry{Type: unixfs.TypeDir, Mode: in.mode}, false); err != nil {
+		return err
+	}
+	in.mountPoint = mountPointOf(in.target.dir)
+	return nil
 }
 
 func (in *Inbox) openStage() error {

@@ -1,0 +1,44 @@
+package extract
+
+import (
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+)
+
+// checkMounted fails while the disk that last held the folder is unmounted. The folder would be made again below the mount
+// point, and the disk would hide its files when it is back.
+func (in *Inbox) checkMounted() error {
+	if in.mountPoint == "" || mountPointOf(in.mountPoint) == in.mountPoint {
+		return nil
+	}
+
+	// The user may have pointed a link to another disk. Some systems remove a mount point with its disk.
+	existing, err := realPath(nearest(in.dir))
+	if err == nil && !isWithin(existing, in.mountPoint) && !isWithin(in.mountPoint, existing) {
+		return nil
+	}
+	return fmt.Errorf("open %s: the disk at %s is not mounted (mount it, or start the link again): %w", in.dir, in.mountPoint, fs.ErrNotExist)
+}
+
+// mountPointOf returns the top of the disk that has a folder, whose path has no links. It is "" for the system's root, and
+// if that cannot be told.
+func mountPointOf(dir string) string {
+	info, err := os.Stat(dir)
+	for err == nil && filepath.Dir(dir) != dir {
+		var above fs.FileInfo
+		above, err = os.Stat(filepath.Dir(dir))
+		if err == nil && deviceOf(above) != deviceOf(info) {
+			return dir
+		}
+		dir = filepath.Dir(dir)
+	}
+	return ""
+}
+
+func isWithin(path, dir string) bool {
+	const separator = string(filepath.Separator)
+	return strings.HasPrefix(path+separator, strings.TrimSuffix(dir, separator)+separator)
+}
