@@ -22,6 +22,7 @@ type Reader struct {
 	dir    string
 	tables []*tableFile
 	logged []record // the logs' entries, in the order of compareRecords
+	last   uint64
 }
 
 // A record is one version of a key.
@@ -53,7 +54,7 @@ func openReader(o badger.Options, markPath string) (*Reader, error) {
 		return nil, err
 	}
 
-	r := &Reader{dir: o.Dir, tables: found.tables}
+	r := &Reader{dir: o.Dir, tables: found.tables, last: found.last}
 	logs, err := filesOf(o.Dir, logExt)
 	if err != nil {
 		return nil, err
@@ -66,6 +67,9 @@ func openReader(o badger.Options, markPath string) (*Reader, error) {
 	slices.SortFunc(r.logged, compareRecords)
 	return r, nil
 }
+
+// Last returns the number of the last transaction.
+func (r *Reader) Last() uint64 { return r.last }
 
 // Scan visits the entries whose keys have a prefix and are not below from, in order, while visit returns true.
 func (r *Reader) Scan(prefix, from []byte, visit func(key, value []byte) bool) error {

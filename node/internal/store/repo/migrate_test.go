@@ -1,14 +1,15 @@
 package repo_test
 
 import (
-	"log/slog"
-	"io/fs"
 	"bytes"
 	"errors"
+	"io/fs"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
 	"testing"
+	"testing/fstest"
 
 	ds "github.com/ipfs/go-datastore"
 	"github.com/ipfs/go-datastore/query"
@@ -161,6 +162,24 @@ func TestACopyAcrossTheMigrationShowsTheSource(t *testing.T) {
 		check(t, s.Delete(t.Context(), later))
 		wantRecords(t, s)
 		check(t, errors.Join(s.Close(), r.Close()))
+	}
+}
+
+func TestTheLogOfAKilledCopyIsNotReplayed(t *testing.T) {
+	r, state := oldRepo(t, open(t, filled(t)))
+	dir := filepath.Dir(state)
+	closed, mixed := t.TempDir(), t.TempDir()
+	copyOver(t, dir, closed)
+	check(t, os.CopyFS(closed, fstest.MapFS{"blocks/clean": {}}))
+
+	s := open(t, state)
+	check(t, s.Put(t.Context(), ds.NewKey("/later"), nil))
+	copyOver(t, dir, mixed)
+	check(t, errors.Join(s.Close(), r.Close()))
+	copyOver(t, closed, mixed)
+
+	if _, err := repo.Open(mixed); !errors.Is(err, statedb.ErrMixed) {
+		t.Errorf("got %v, want ErrMixed", err)
 	}
 }
 

@@ -163,6 +163,9 @@ func (r *Repo) takeOver() error {
 	if err := r.claimFolders(); err != nil {
 		return err
 	}
+	if err := checkBadgerLogs(StateDir(r.dir)); err != nil {
+		return err
+	}
 	return r.leaveBackup()
 }
 

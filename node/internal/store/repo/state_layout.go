@@ -154,5 +154,25 @@ func CheckState(dir string) error {
 // HasSeveralStates reports whether dir holds databases of several copies of a repo, which a salvage may merge.
 func HasSeveralStates(dir string) bool {
 	found, _ := listContents(dir) // a salvage finds nothing either
-	return (found.badger && found.pebble && !found.migrated) || statedb.IsMixed(dir)
+	return (found.badger && found.pebble && !found.migrated) || statedb.IsMixed(dir) || checkBadgerLogs(dir) != nil
+}
+
+// checkBadgerLogs returns statedb.ErrMixed if a repo before format 3 that was closed in order lies over one that was
+// killed. Badger would replay the latter's log, whose pins lack their blocks. The sign is a transaction beyond the mark,
+// although the block store was closed. So this must precede opening that store.
+func checkBadgerLogs(dir string) error {
+	logs, _ := fs.Glob(os.DirFS(dir), "*.mem") // opening the state reports every other fault
+	if len(logs) == 0 || !exists(filepath.Join(filepath.Dir(dir), "blocks", "clean")) {
+		return nil
+	}
+	if l, _ := readLayout(dir); l != layoutBadger {
+		return nil
+	}
+
+	mark, _ := markfile.Read(dir + MarkSuffix)
+	files, err := readBadger(dir)
+	if err == nil && mark.Found && files.Last() > mark.Number {
+		return fmt.Errorf("open state %s: %w", dir, statedb.ErrMixed)
+	}
+	return nil
 }

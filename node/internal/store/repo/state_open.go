@@ -106,7 +106,7 @@ func ReadState(dir string) (s *State, err error) {
 		return nil, err
 	}
 	found, err := listContents(dir)
-	if err != nil {
+	if err := errors.Join(err, checkBadgerLogs(dir)); err != nil {
 		return nil, err
 	}
 

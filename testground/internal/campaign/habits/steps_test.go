@@ -268,7 +268,7 @@ func (w *world) copyOver(from, to *repo) {
 	// The steps follow each other within a second, which rsync would take for no change.
 	const rsync = `rsync -aLS --modify-window=-1 "$1"/ "$2"/`
 	const tar = `mkdir -p "$2" && tar -C "$1" -chS . | tar -C "$2" -x --keep-directory-symlink`
-	script := pick(w, `cp -aL "$1"/. "$2"`, rsync, tar)
+	script := pick(w, `rm -f "$2"/api.sock && cp -aL "$1"/. "$2"`, rsync, tar)
 	if len(to.outside) > 0 {
 		script = tar // the others cannot write through a link
 	}
