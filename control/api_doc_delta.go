@@ -99,7 +99,11 @@ func docEditDelta(ctx context.Context, r *request, d *mirrorcache.Doc) (any, err
 			return nil, fmt.Errorf("edit %s: %w", docvalue.Describe(path), err)
 		}
 		applied.Changed = !docvalue.Equal(old, text)
-		return docvalue.Patch(base, []docvalue.Op{{Action: docvalue.Set, Path: path, Value: text}}, d.Tag())
+		draft, err := docvalue.Patch(base, []docvalue.Op{{Action: docvalue.Set, Path: path, Value: text}}, d.Tag())
+		if err != nil {
+			return nil, err
+		}
+		return docvalue.WithKeys(base, draft)
 	}
 	err = e.run(ctx, d, &applied)
 	return applied, err

@@ -249,7 +249,11 @@ func edited[T any](c *codec, root *docvalue.Node, f func(*T) error) (*docvalue.N
 	if err := f(v.Addr().Interface().(*T)); err != nil {
 		return nil, err
 	}
-	return withNames(encode(c, shown, v), root)
+	draft, err := docvalue.WithKeys(shown, encode(c, shown, v))
+	if err != nil {
+		return nil, err
+	}
+	return withNames(draft, root)
 }
 
 // Wait waits until this device has received a version, such as one that another member has sent along with a message.
@@ -291,7 +295,10 @@ func (d *Doc[T]) Synced(ctx context.Context, v Version) error { return d.WaitDel
 // Deprecated: Use [Doc.WaitKept].
 func (d *Doc[T]) Kept(ctx context.Context, v Version) error { return d.WaitKept(ctx, v) }
 
-// Blob refers to an attachment, and has its Name and Size. The zero value is none. JSON omits its key.
+// Blob refers to an attachment, and has its Name and Size. The zero value is none.
+//
+// JSON omits its key. An edit gives an unmarshaled Blob the key of the attachment with the same root in its base version,
+// or else fails with [ErrValue].
 type Blob = commit.Blob
 
 // Attach encrypts and stores a file. Put the Blob into the document within a day: members can then fetch it, and it is
@@ -300,11 +307,31 @@ func (d *Doc[T]) Attach(ctx context.Context, r io.Reader, name string) (Blob, er
 	return d.app.node.Attach(ctx, r, name)
 }
 
-// OpenAttachment opens an attachment. It fetches the parts that are read from members and keepers.
-func (d *Doc[T]) OpenAttachment(ctx context.Context, b Blob) (io.ReadSeekCloser, error) {
+// OpenAttachment opens an attachment. It fetches the parts that are read from members and keepers. A Blob that
+// stems from JSON or from an embed must be stored in the latest version, or the error is [ErrNotFound].
+func (d *Doc[T]) OpenAttachment(ctx context.Context, b Blob) (_ io.ReadSeekCloser, err error) {
+	if docvalue.LacksKey(b) {
+		if b, err = d.storedAttachment(ctx, b); err != nil {
+			return nil, fmt.Errorf("open attachment %s: %w", b.Root, err)
+		}
+	}
 	f, err := d.app.node.OpenAttachment(ctx, b)
 	if err != nil {
 		return nil, err
 	}
 	return f, nil
+}
+
+// storedAttachment returns the attachment of the latest version that has the root of b.
+func (d *Doc[T]) storedAttachment(ctx context.Context, b Blob) (Blob, error) {
+	latest, err := d.mirror.At(ctx, "")
+	if err != nil {
+		return b, err
+	}
+	for stored := range latest.Root.Attachments() {
+		if stored.Root == b.Root {
+			return stored, nil
+		}
+	}
+	return b, fmt.Errorf("%w in the document, and the Blob lacks its key", ErrNotFound)
 }

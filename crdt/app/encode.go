@@ -3,6 +3,7 @@ package app
 import (
 	"cmp"
 	"encoding"
+	"encoding/base64"
 	"fmt"
 	"math"
 	"reflect"
@@ -237,8 +238,11 @@ func (e *encoder) encodeIndirect(c *codec, base *docvalue.Node, v reflect.Value,
 		return nil
 	case c.form == formPointer:
 		return e.encode(c.elem, base, v.Elem(), writeZero)
-	case base != nil && reflect.DeepEqual(base.Plain(), v.Interface()):
+	case base != nil && reflect.DeepEqual(base.Plain(), v.Interface()), isJSONOf(base.Scalar(), v.Interface()):
 		return base
+	}
+	if b, ok := docvalue.AttachmentIn(v.Interface()); ok && base.Type() != docvalue.Object {
+		return docvalue.NewScalar(b)
 	}
 	dynamic, err := compile(v.Elem().Type(), c.tag)
 	if err != nil {
@@ -248,6 +252,17 @@ func (e *encoder) encodeIndirect(c *codec, base *docvalue.Node, v reflect.Value,
 		base = nil
 	}
 	return e.encode(dynamic, base, v.Elem(), writeZero)
+}
+
+// isJSONOf reports whether encoding/json has turned a stored scalar into v, which has another type.
+func isJSONOf(stored, v any) bool {
+	switch stored := stored.(type) {
+	case int64:
+		return v == any(float64(stored))
+	case []byte:
+		return v == any(base64.StdEncoding.EncodeToString(stored))
+	}
+	return false
 }
 
 func (e *encoder) encodeMap(c *codec, base *docvalue.Node, v reflect.Value) *docvalue.Node {

@@ -49,6 +49,41 @@ func (b Blob) MarshalJSON() ([]byte, error) {
 	return json.Marshal(map[string]any{"attachment": b.Root.String(), "name": b.Name, "size": b.Size})
 }
 
+// UnmarshalJSON reads the output of MarshalJSON, or null for no attachment. The key is zero afterwards, unless b had the
+// same root before. An edit of package crdt/app finds the key again in its base version.
+func (b *Blob) UnmarshalJSON(data []byte) error {
+	var shown *struct {
+		Attachment *string
+		Name       string
+		Size       int64
+	}
+	if err := json.Unmarshal(data, &shown); err != nil {
+		return fmt.Errorf("read attachment: %w", err)
+	}
+	if shown == nil {
+		*b = Blob{}
+		return nil
+	}
+	if shown.Attachment == nil {
+		return fmt.Errorf(`read attachment: the object lacks its root, under the key "attachment": %w`, ErrMalformed)
+	}
+
+	read := Blob{Size: shown.Size, Name: shown.Name}
+	if text := *shown.Attachment; text != "" && text != cid.Undef.String() {
+		root, err := cid.Decode(text)
+		if err != nil || !isBlobRoot(root.Bytes()) {
+			return fmt.Errorf("read attachment: %.80q is not the root of one: %w", text, ErrMalformed)
+		}
+		read.Root = root
+	}
+
+	if read.Root == b.Root {
+		read.Key = b.Key
+	}
+	*b = read
+	return nil
+}
+
 // BlobRoot decodes the root of an attachment: a CIDv1 with SHA-256, of a raw or dag-pb block.
 func BlobRoot(data []byte) (_ cid.Cid, ok bool) {
 	if !isBlobRoot(data) {

@@ -5,7 +5,6 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
-	"iter"
 	"maps"
 	"math"
 	"slices"
@@ -162,28 +161,6 @@ func (d Decoder) attachment(content any) (*Node, error) {
 	}
 	n := NewScalar(b)
 	return n, n.Err()
-}
-
-// Attachments yields all attachments in a value.
-func (n *Node) Attachments() iter.Seq[commit.Blob] {
-	return func(yield func(commit.Blob) bool) { n.eachAttachment(yield) }
-}
-
-func (n *Node) eachAttachment(yield func(commit.Blob) bool) bool {
-	if b, ok := n.Scalar().(commit.Blob); ok {
-		return yield(b)
-	}
-	for _, v := range n.Values() {
-		if b, ok := v.(commit.Blob); ok && !yield(b) {
-			return false
-		}
-	}
-	for _, child := range n.All() {
-		if !child.eachAttachment(yield) {
-			return false
-		}
-	}
-	return true
 }
 
 // integerOf reads an int64 from a number or a string.

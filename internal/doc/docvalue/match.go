@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/internal/base/diff"
 )
 
@@ -98,6 +99,10 @@ func (n *Node) appendTraits(list []trait, field string) []trait {
 		}
 	default:
 		v := n.Plain()
+		if b, ok := v.(commit.Blob); ok {
+			b.Key = commit.BlobKey{} // JSON omits it
+			v = b
+		}
 		if _, isText := v.(string); v != "" && v != int64(0) {
 			list = append(list, trait{field, encodeScalar(v), isText})
 		}
