@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/repair"
 )
 
 // backlog is the edits of an Undo or Transact that are in no commit yet.
@@ -40,6 +41,10 @@ func (d *Doc) openBacklog(previous *commit.ID) error {
 	if left > 0 && r.edits[0].isMarked() {
 		mark = r.edits[0].mark
 		tx.clear(tx.path(nil, name{mark, commit.Register}))
+	}
+	if repair.IsNamed(mark) {
+		tx.clear(tx.path(nil, name{repair.RankedKey, commit.Register}))
+		tx.room += editSize + objectSize + len(repair.RankedKey)
 	}
 	for len(r.edits) > 0 && r.edits[0].mark == mark {
 		target := tx.importPath(r.edits[0].target)

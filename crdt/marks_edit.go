@@ -170,11 +170,13 @@ func (c *copying) marks(original *Doc) {
 }
 
 // MoveMarks implements repair.Editor.
-func (r repairing) MoveMarks(path []repair.Name, start, end int) {
-	t := Text{r.tx, r.tx.pathOf(namesIn(path))}
-	if m := r.tx.find(t.at).marks(); m != nil {
-		found, err := r.doc.findMarks(m)
-		r.fail(err)
-		r.tx.writeMarks(t.at.parent, m.name, anchor.Carry(found, t.Before(), start, end, r.tx.ops(t.at))...)
+func (r repairing) MoveMarks(path []repair.Name, to map[int]anchor.Place) {
+	p := r.tx.pathOf(namesIn(path))
+	o := r.tx.find(p)
+	if o.marks() == nil {
+		return
 	}
+	x, err := r.doc.markIndex(o)
+	r.fail(err)
+	r.tx.writeMarks(p.parent, o.marks().name, x.Carry(r.doc.history.marksIn(o.marks()), r.tx.ops(p), to)...)
 }

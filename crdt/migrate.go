@@ -20,6 +20,7 @@ const migrationMark = repair.MigrationMark
 //
 //   - Its registers yield to concurrent edits.
 //   - Of concurrent migrations with one name, only one adds to a counter, and equal insertions stay once.
+//   - Where one of them has read newer content than the others, its result stands.
 //   - If it becomes void, the counters and texts that valid edits have changed keep their migrated content.
 //
 // The name "" is for conversions, which replace a value by an equal one of another kind. Conversions are applied first,

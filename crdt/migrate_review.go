@@ -64,6 +64,7 @@ func (f *rollback) toReview(late []int) (marked []int) {
 		_, critical := h.graph.Critical(n)
 		return !critical && (h.authorOf(n) == d.author || !h.mayCorrect(h.authorOf(n)))
 	}
+	repaired := make(map[string]bool) // the marks of named migrations
 	for _, n := range suspects {
 		if concerns(n) && f.markOf(n) != "" && f.markOf(n) != trailMark {
 			marked = append(marked, n)
@@ -71,8 +72,19 @@ func (f *rollback) toReview(late []int) (marked []int) {
 		if !repair.IsRepair(h.commitMarks[n]) {
 			continue
 		}
-		if target, ok := h.number(repair.TargetOf(h.commitMarks[n])); ok && concerns(target) && f.markOf(target) != "" {
+		target, ok := h.number(repair.TargetOf(h.commitMarks[n]))
+		if ok && concerns(target) && f.markOf(target) != "" {
 			marked = append(marked, target)
+		}
+		if ok && repair.IsNamed(f.markOf(target)) {
+			repaired[f.markOf(target)] = true
+		}
+	}
+
+	// The repair of one run may call for an update by the steward of another.
+	for n, mark := range h.commitMarks {
+		if repaired[mark] && mark != repair.LineEndMark && concerns(n) {
+			marked = append(marked, n)
 		}
 	}
 	slices.Sort(marked)
@@ -150,7 +162,33 @@ func pathKey(names []name) string {
 }
 
 func (r repairing) Object(path []repair.Name) *repair.Object {
-	o := r.doc.root.descend(namesIn(path))
+	return r.doc.history.export(r.doc.root.descend(namesIn(path)))
+}
+
+func (r repairing) Content(version []int) (leaves []repair.Leaf) {
+	past, err := r.doc.at(version, r.from)
+	if err != nil {
+		r.fail(err)
+		return nil
+	}
+
+	var add func(m *object, path []repair.Name)
+	add = func(m *object, path []repair.Name) {
+		for _, o := range m.content.(*mapping).sorted() {
+			at := append(slices.Clip(path), repair.Name{Key: o.name.key, Kind: o.name.kind})
+			if o.name.kind != commit.Map {
+				leaves = append(leaves, past.history.export(o).Leaf(at))
+			} else if !past.history.isDeleted(o) {
+				add(o, at)
+			}
+		}
+	}
+	add(past.root, nil)
+	return leaves
+}
+
+// export describes an object, which may be nil.
+func (h *history) export(o *object) *repair.Object {
 	if o == nil {
 		return nil
 	}
@@ -165,11 +203,13 @@ func (r repairing) Object(path []repair.Name) *repair.Object {
 	case *sum:
 		found.Dots = export(c.dots)
 	case *register:
-		found.Dots = export(c.sorted(r.doc.history))
+		found.Dots = export(c.sorted(h))
 	case *text:
 		found.Part = c.rope.Part
+		found.Len = c.seq.Len()
 	case *list:
 		found.Part = func(pos, n int) string { return strings.Join(c.part(pos, n), "") }
+		found.Len = c.seq.Len()
 	}
 	return found
 }
@@ -198,6 +238,6 @@ func (r repairing) Add(path []repair.Name, op commit.Op) {
 	}
 }
 
-func (r repairing) Rebase(path []repair.Name, pos int, theirs, edits []sequence.Run, edited []rune) {
-	Text{r.tx, r.tx.pathOf(namesIn(path))}.carry(pos, theirs, edits, edited)
+func (r repairing) Rebase(path []repair.Name, theirs, edits []sequence.Run, edited []rune) {
+	Text{r.tx, r.tx.pathOf(namesIn(path))}.carry(theirs, edits, edited)
 }

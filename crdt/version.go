@@ -228,14 +228,14 @@ func (r *rebase) count(run sequence.Run, n int) {
 // Rebase applies the differences between two strings to the text, which has evolved from old. It is [Text.SpliceAt] for
 // content that no version had as a text, and must be the text's first edit in the Tx.
 func (t Text) Rebase(old, new string) {
-	t.carry(0, repair.RunsBetween(old, t.Before()), repair.RunsBetween(old, new), []rune(new))
+	t.carry(repair.RunsBetween(old, t.Before()), repair.RunsBetween(old, new), []rune(new))
 }
 
-// carry applies edits to the passage at pos. Both lists of runs start from one text: theirs lead to the passage, and
-// edits to the content edited.
-func (t Text) carry(pos int, theirs, edits []sequence.Run, edited []rune) {
+// carry applies edits to the text. Both lists of runs start from one content: theirs lead to the text, and edits to
+// the content edited.
+func (t Text) carry(theirs, edits []sequence.Run, edited []rune) {
 	r := &rebase{tx: t.tx, at: t.at}
-	for _, run := range slices.Backward(append([]sequence.Run{{N: pos, Is: true, Was: true}}, theirs...)) {
+	for _, run := range slices.Backward(theirs) {
 		if run.N > 0 {
 			r.after = append(r.after, run)
 		}
@@ -243,6 +243,7 @@ func (t Text) carry(pos int, theirs, edits []sequence.Run, edited []rune) {
 			r.length += run.N
 		}
 	}
+	pos := 0
 	for len(edits) > 0 {
 		old := 0
 		new := 0

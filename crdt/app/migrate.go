@@ -2,6 +2,7 @@ package app
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"unicode/utf8"
 
@@ -18,10 +19,11 @@ const (
 )
 
 // Migrate is [Doc.Update] for an edit that the document needs once, such as moving data to a new field. It does nothing
-// if a migration with this name has run here, or has arrived from another device. So call it whenever the app opens the
-// document.
+// if a migration with this name has run here, or has arrived from another device, or if this device may not write. So
+// call it whenever the app opens the document.
 //
 // Devices that run it while they are out of touch end with the effect of one run, if f depends on nothing but the value.
+// That is the run which has read the newer content, and the users' edits of either result are kept.
 // New items get their IDs when f has returned; those that f has stored in the document are replaced too. Concurrent
 // edits win over the migration, and are not migrated. No undo reverts it.
 func (d *Doc[T]) Migrate(ctx context.Context, name string, f func(*T) error) (Version, error) {
@@ -35,12 +37,18 @@ func (d *Doc[T]) Migrate(ctx context.Context, name string, f func(*T) error) (Ve
 	if err != nil {
 		return "", fmt.Errorf("migrate %s: %w", d.doc.ID(), err)
 	}
-	if hasMigrated(latest.Root, name) { // a reader may ask too
+	if hasMigrated(latest.Root, name) {
 		return Version(latest.Version), nil
 	}
+
+	mayWrite := false
 	v, err := d.mirror.Edit(ctx, mirror.Edit{Migration: name, Func: func(root *docvalue.Node) (*docvalue.Node, error) {
+		mayWrite = true
 		return migrated(d.codec, root, name, f)
 	}})
+	if errors.Is(err, ErrRole) && !mayWrite {
+		return Version(latest.Version), nil // a writer's run will arrive
+	}
 	return Version(v), err
 }
 

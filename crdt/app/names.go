@@ -8,12 +8,13 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/internal/base/docitem"
 	"github.com/p2pnode/p2pnode/internal/doc/docvalue"
 )
 
 // namesKey is a map in the document's root, from the keys of persons to their names. As content it is encrypted, synced
 // and backed up. Go values and changes omit it.
-const namesKey = docvalue.ReservedPrefix + "names"
+const namesKey = docitem.NamesKey
 
 // SetName sets the name under which all members see one, given by its ID or a device's, such as [App.Device]. A name is
 // a label of up to 255 bytes, and proves nothing: every writer can set every name, and so name the readers.

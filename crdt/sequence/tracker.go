@@ -70,3 +70,10 @@ func (t Tracker) Commit(e Element) int {
 	}
 	return t.w.commit(int32(e))
 }
+
+// Number returns the number by which a [Lifetime] knows an element.
+func (t Tracker) Number(e Element) int {
+	it := &t.w.items[t.w.itemOf(int32(e))]
+	first, _ := t.w.number(it)
+	return first + int(e) - int(it.first)
+}

@@ -29,7 +29,8 @@ type Undo struct {
 
 // Undo returns the writes that give the text the marks of the ideal history.
 func (x *Index) Undo(u Undo) (writes []Write) {
-	splices, result := apply(u.Text, u.Ops)
+	splices := splicesIn(u.Ops)
+	result := apply(u.Text, u.Ops)
 	untouched := moved(x.Find(u.Registers), splices)
 	list := x.pin(u.IdealRegisters)
 	restored := moved(x.present(list), splices)
@@ -93,20 +94,30 @@ func moved(list []marks.Mark, splices []marks.Splice) map[string]marks.Mark {
 	return byID
 }
 
-func apply(text string, ops []commit.Op) (splices []marks.Splice, result string) {
+func splicesIn(ops []commit.Op) (splices []marks.Splice) {
+	for _, op := range ops {
+		switch op.Code {
+		case commit.OpInsert:
+			splices = append(splices, marks.Splice{Pos: op.Pos, New: op.Count})
+		case commit.OpDelete:
+			splices = append(splices, marks.Splice{Pos: op.Pos, Old: op.Count})
+		}
+	}
+	return splices
+}
+
+func apply(text string, ops []commit.Op) string {
 	var r rope.Rope
 	r.Insert(0, []byte(text))
 	for _, op := range ops {
 		switch op.Code {
 		case commit.OpInsert:
 			r.Insert(op.Pos, op.Data)
-			splices = append(splices, marks.Splice{Pos: op.Pos, New: op.Count})
 		case commit.OpDelete:
 			r.Delete(op.Pos, op.Count)
-			splices = append(splices, marks.Splice{Pos: op.Pos, Old: op.Count})
 		}
 	}
-	return splices, r.String()
+	return r.String()
 }
 
 // compare returns the splices that turn a into b. The two differ only where a member has edited a copy.
@@ -121,22 +132,42 @@ func compare(a, b string) (splices []marks.Splice) {
 	return splices
 }
 
-// Carry returns the writes that keep the marks of a passage, given operations that delete it and merge its content into
-// another copy of it. The passage has the code points from start to end-1.
-func Carry(found []marks.Mark, text string, start, end int, ops []commit.Op) (writes []Write) {
-	var inside []marks.Mark
-	for _, m := range found {
-		if start <= m.Start.Pos && m.Start.Pos < end {
-			inside = append(inside, marks.New(m.Style, m.Start.Pos-start, min(m.End.Pos, end)-start))
+// Place is a character of a text, or the gap before it.
+type Place struct {
+	Pos   int
+	IsGap bool
+}
+
+// Carry returns the writes that move the ends of marks from some characters, by their numbers, to places in the text
+// after some operations.
+func (x *Index) Carry(registers []Register, ops []commit.Op, to map[int]Place) (writes []Write) {
+	list := x.pin(registers)
+	unmoved := moved(x.present(list), splicesIn(ops))
+	carry := func(p pin, a marks.Anchor) marks.Anchor {
+		if p.atEdge {
+			return a
+		}
+		place, ok := to[x.tracker.Number(p.element)]
+		switch {
+		case !ok:
+			return a
+		case p.side == marks.After && !place.IsGap:
+			return marks.Anchor{Pos: place.Pos + 1, Side: p.side}
+		}
+		return marks.Anchor{Pos: place.Pos, Side: p.side}
+	}
+
+	for _, p := range list {
+		have := unmoved[p.ID]
+		want := marks.Mark{Style: have.Style, Start: carry(p.start, have.Start), End: carry(p.end, have.End)}
+		switch {
+		case want == have, want.IsEmpty() && have.IsEmpty():
+		case want.IsEmpty():
+			writes = append(writes, Clear(p.ID))
+		default:
+			writes = append(writes, Draft(p.ID, want))
 		}
 	}
-	_, result := apply(text, ops)
-	passage := string([]rune(text)[start:end])
-	carried := marks.Of(inside).Moved(compare(passage, result)...)
-	for _, m := range carried.All() {
-		if !m.IsEmpty() {
-			writes = append(writes, Draft(m.ID, m))
-		}
-	}
+	slices.SortFunc(writes, func(a, b Write) int { return cmp.Compare(a.ID, b.ID) })
 	return writes
 }

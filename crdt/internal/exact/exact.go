@@ -19,6 +19,9 @@ func (a *Sum) Add(n int64) {
 	a.low &= lowMask
 }
 
+// Plus returns a+b.
+func (a Sum) Plus(b Sum) Sum { return a.Minus(Sum{}.Minus(b)) }
+
 // Minus returns a - b.
 func (a Sum) Minus(b Sum) Sum {
 	low := a.low - b.low

@@ -1,6 +1,7 @@
 package repair
 
 import (
+	"maps"
 	"slices"
 	"strings"
 
@@ -14,8 +15,10 @@ type changeset struct {
 	mark    string
 	commits []int
 	void    bool
-	effects []*effect
-	byPath  map[string]*effect
+	// isRanked means that it is a run of a named migration, and that its author's release writes updates.
+	isRanked bool
+	effects  []*effect
+	byPath   map[string]*effect
 }
 
 func (s *changeset) first() int         { return s.commits[0] }
@@ -23,6 +26,17 @@ func (s *changeset) last() int          { return s.commits[len(s.commits)-1] }
 func (s *changeset) has(n int) bool     { return slices.Contains(s.commits, n) }
 func (s *changeset) isMigration() bool  { return strings.HasPrefix(s.mark, MigrationMark) }
 func (s *changeset) isConversion() bool { return s.mark == MigrationMark }
+func (s *changeset) endsLine() bool     { return s.mark == LineEndMark }
+
+// removes reports whether the changeset has cleared an object, or a map above it.
+func (s *changeset) removes(path []Name) bool {
+	for ; len(path) > 0; path = path[:len(path)-1] {
+		if s.on(path).cleared {
+			return true
+		}
+	}
+	return false
+}
 
 // An effect is a changeset's change of one object.
 type effect struct {
@@ -34,27 +48,18 @@ type effect struct {
 	added    exact.Sum
 	counted  bool     // it has added to a counter, if only 0
 	inserted []string // the data of each insertion
+	deleted  bool     // elements
 }
 
 // adds reports whether the effect gives a counter, text or list its content, which may be empty.
 func (e effect) adds() bool { return e.counted || e.made || len(e.inserted) > 0 }
 
+// changes reports whether the effect does more than keep an empty object.
+func (e effect) changes() bool {
+	return e.cleared || e.set || e.deleted || len(e.inserted) > 0 || e.added != exact.Sum{}
+}
+
 func (e effect) text() string { return strings.Join(e.inserted, "") }
-
-// PathKey identifies an object.
-func PathKey(path []Name) string {
-	var key []byte
-	for _, n := range path {
-		key = append(append(key, n.Key...), 0xff, byte(n.Kind)) // keys are UTF-8
-	}
-	return string(key)
-}
-
-// beside returns the path of another kind under the same key.
-func beside(path []Name, kind commit.Kind) []Name {
-	last := len(path) - 1
-	return append(slices.Clone(path[:last]), Name{path[last].Key, kind})
-}
 
 // on returns the effect on an object, which is zero if there is none.
 func (s *changeset) on(path []Name) effect {
@@ -78,16 +83,49 @@ func (s *changeset) replacesRegister(path []Name) bool {
 type changesets struct {
 	byCommit map[int]*changeset
 	byPath   map[string][]*changeset
+	runs     map[string][]*changeset // of named migrations, by their mark
+}
+
+// list returns the changesets in the order of their commits.
+func (all changesets) list() []*changeset {
+	var list []*changeset
+	for _, n := range slices.Sorted(maps.Keys(all.byCommit)) {
+		if s := all.byCommit[n]; s.first() == n {
+			list = append(list, s)
+		}
+	}
+	return list
+}
+
+// runsBeside returns a run with the valid ones that are concurrent with it.
+func (all changesets) runsBeside(d *Doc, run *changeset) []*changeset {
+	return where(all.runs[run.mark], func(s *changeset) bool { return s == run || (!s.void && d.concurrent(s, run)) })
+}
+
+// writersOf returns those of some runs that have a say in an object. In a new item, only its makers have.
+func (all changesets) writersOf(runs []*changeset, path []Name) []*changeset {
+	for _, item := range itemsAbove(path) {
+		live := liveKeyOf(item)
+		makers := where(runs, func(s *changeset) bool { return s.on(live).set })
+		wasThere := len(all.changing(live, func(s *changeset) bool { return isEdit(s) && s.on(live).set })) > 0
+		if len(makers) > 0 && !wasThere {
+			runs = makers
+		}
+	}
+	return runs
 }
 
 // load adds a commit, after the earlier ones of its transaction. Of ordinary edits it keeps only removals, and the
-// operations on objects that a loaded changeset has changed.
+// operations on objects and items that a loaded changeset has changed.
 func (all changesets) load(d *Doc, n int) {
 	mark := d.MarkOf(n)
 	ops := d.Ops(n)
 	s := all.byCommit[d.Graph.Parents(nil, n)[0]]
 	if s == nil || s.mark != mark || !Continues(ops, d.IDs[s.last()]) {
 		s = &changeset{mark: mark, void: d.IsVoid(d.Graph.Heads(), n), byPath: make(map[string]*effect)}
+		if IsNamed(mark) {
+			all.runs[mark] = append(all.runs[mark], s)
+		}
 	}
 	s.commits = append(s.commits, n)
 	all.byCommit[n] = s
@@ -97,7 +135,10 @@ func (all changesets) load(d *Doc, n int) {
 		}
 		path := namesOf(ops.Objects, op.Object)
 		key := PathKey(path)
-		if mark == "" && op.Code != commit.OpClear && all.byPath[key] == nil {
+		if len(path) == 1 && path[0].Key == RankedKey {
+			s.isRanked = true
+		}
+		if mark == "" && op.Code != commit.OpClear && all.byPath[key] == nil && !all.concernsItem(path) {
 			continue
 		}
 		if s.byPath[key] == nil {
@@ -107,6 +148,12 @@ func (all changesets) load(d *Doc, n int) {
 		}
 		s.byPath[key].add(op)
 	}
+}
+
+// concernsItem reports whether an object is the place of an item, or lies in an item that a loaded changeset has made.
+func (all changesets) concernsItem(path []Name) bool {
+	isMade := func(item []Name) bool { return all.byPath[PathKey(liveKeyOf(item))] != nil }
+	return len(all.runs) > 0 && (slices.Equal(path, placeOf(recordOf(path))) || slices.ContainsFunc(itemsAbove(path), isMade))
 }
 
 func (e *effect) add(op commit.Op) {
@@ -121,6 +168,8 @@ func (e *effect) add(op commit.Op) {
 	case commit.OpAdd:
 		e.counted = true
 		e.added.Add(op.Delta)
+	case commit.OpDelete:
+		e.deleted = true
 	case commit.OpInsert:
 		e.inserted = append(e.inserted, string(op.Data))
 	}
@@ -147,8 +196,9 @@ func (all changesets) removes(path []Name, wanted func(*changeset) bool) bool {
 }
 
 // changesetsAround loads all commits between the critical ones around each marked commit, and all later marked ones.
+// After concurrent runs of a named migration it loads all later edits too, since those may keep an item from being hidden.
 func (d *Doc) changesetsAround(marked []int) changesets {
-	all := changesets{make(map[int]*changeset), make(map[string][]*changeset)}
+	all := changesets{make(map[int]*changeset), make(map[string][]*changeset), make(map[string][]*changeset)}
 	oldest, _ := d.Graph.Base(marked[0])
 	for n := oldest + 1; n < d.Graph.Len(); n++ {
 		if mark := d.MarkOf(n); strings.HasPrefix(mark, MigrationMark) || IsRepair(mark) {
@@ -158,6 +208,9 @@ func (d *Doc) changesetsAround(marked []int) changesets {
 	next := 1
 	for _, n := range marked {
 		before, after := d.Graph.Base(n)
+		if mark := d.MarkOf(n); len(all.runs[mark]) > 1 && mark != LineEndMark {
+			after = d.Graph.Len()
+		}
 		for next = max(next, before+1); next < after; next++ {
 			if d.MarkOf(next) == "" {
 				all.load(d, next)
@@ -170,12 +223,4 @@ func (d *Doc) changesetsAround(marked []int) changesets {
 // Continues reports whether a commit belongs to the transaction of the previous one.
 func Continues(ops *commit.Ops, previous commit.ID) bool {
 	return slices.ContainsFunc(ops.Document, func(op commit.Op) bool { return op.Code == commit.OpFrom && commit.ID(op.Data) == previous })
-}
-
-// namesOf returns the names that lead to an object of a commit.
-func namesOf(objects []commit.Object, i int) []Name {
-	if i < 0 {
-		return nil
-	}
-	return append(namesOf(objects, objects[i].Parent), Name{objects[i].Key, objects[i].Kind})
 }

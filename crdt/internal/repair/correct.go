@@ -10,13 +10,14 @@ import (
 
 // A correction makes the edits that one object needs because of one marked changeset.
 type correction struct {
-	*Doc
+	*ranking
 	all    changesets
 	own    *changeset
 	path   []Name
 	target *Object // at path, or nil
 
 	stretches []stretch // of a text or list, once they were needed
+	isHelping bool      // another member is the steward, and runs an earlier release
 	deferred  bool      // it waits for the next Run
 }
 
@@ -47,9 +48,12 @@ func (c *correction) correct() {
 // repairAs marks the edits of repair, which it calls if they fall to this replica. Repairs read the state before all
 // edits, so an object that has one already waits for the next Run.
 func (c *correction) repairAs(mark string, repair func()) {
-	if c.steward() != c.Author {
-		return
+	if c.steward() == c.Author {
+		c.repair(mark, repair)
 	}
+}
+
+func (c *correction) repair(mark string, repair func()) {
 	ready := c.Begin(c.path, c.markFor(mark, c.own))
 	if !ready {
 		c.deferred = true
@@ -70,11 +74,15 @@ func (c *correction) steward() commit.Author {
 	if best := c.best(involved); best != nil {
 		return c.AuthorOf(best.first())
 	}
-	return slices.MinFunc(c.Writers, func(a, b commit.Author) int { return slices.Compare(a[:], b[:]) })
+	return c.leastWriter()
 }
 
-func (c *correction) markFor(mark string, s *changeset) string {
-	return mark + ":" + c.IDs[s.first()].String()
+func (d *Doc) leastWriter() commit.Author {
+	return slices.MinFunc(d.Writers, func(a, b commit.Author) int { return slices.Compare(a[:], b[:]) })
+}
+
+func (d *Doc) markFor(mark string, s *changeset) string {
+	return mark + ":" + d.IDs[s.first()].String()
 }
 
 // repairs returns the valid corrections, carries or revivals of a changeset that have changed the object.
@@ -86,12 +94,12 @@ func (c *correction) repairs(mark string, of *changeset) []*changeset {
 // withdrawn reports whether a correction has taken back a migration's additions to the object.
 func (c *correction) withdrawn(m *changeset) bool { return len(c.repairs(correctionMark, m)) > 0 }
 
-func (c *correction) saw(n int, s *changeset) bool {
-	return c.Graph.Contains([]int{n}, s.first())
+func (d *Doc) saw(n int, s *changeset) bool {
+	return d.Graph.Contains([]int{n}, s.first())
 }
 
-func (c *correction) concurrent(a, b *changeset) bool {
-	return !c.saw(a.first(), b) && !c.saw(b.first(), a)
+func (d *Doc) concurrent(a, b *changeset) bool {
+	return !d.saw(a.first(), b) && !d.saw(b.first(), a)
 }
 
 // crosses reports whether a changeset has valid ordinary edits that are concurrent with the corrected one.
@@ -119,13 +127,13 @@ func (c *correction) rivals() []*changeset {
 
 // best ranks changesets like the values of a register, after those without a mark, which no member withdraws. It
 // returns nil for none.
-func (c *correction) best(list []*changeset) (best *changeset) {
+func (d *Doc) best(list []*changeset) (best *changeset) {
 	for _, s := range list {
 		switch {
 		case best == nil, s.mark == "" && best.mark != "":
 			best = s
 		case s.mark != "" && best.mark == "":
-		case c.Beats(s.first(), best.first()):
+		case d.Beats(s.first(), best.first()):
 			best = s
 		}
 	}
@@ -197,9 +205,15 @@ func (c *correction) register() {
 	switch {
 	case edited && value != c.target.winner():
 		c.Add(c.path, commit.Op{Code: commit.OpSet, Data: []byte(value)})
-	case !edited && c.all.removes(c.path, c.crosses):
+	case !edited && c.all.removes(c.path, c.isUnanswered):
 		c.clear(c.path)
 	}
+}
+
+// isUnanswered reports whether a removal crosses the migration, and no other run has set the register after it.
+func (c *correction) isUnanswered(removal *changeset) bool {
+	answers := func(run *changeset) bool { return !run.void && run.on(c.path).set && c.saw(run.first(), removal) }
+	return c.crosses(removal) && !slices.ContainsFunc(c.all.runs[c.own.mark], answers)
 }
 
 // moveOrigin handles a register that a conversion has moved into a map. If its old place has a value, it moves that

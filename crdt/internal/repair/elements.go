@@ -11,8 +11,9 @@ import (
 // A stretch is adjacent elements of the corrected text or list. Its Deleted holds only valid commits.
 type stretch struct {
 	sequence.Lifetime
-	void bool // its insertion
-	pos  int  // the number of shown elements before it
+	void  bool // its insertion
+	pos   int  // the number of shown elements before it
+	index int  // in the outline
 }
 
 func (s *stretch) shown() bool { return !s.void && len(s.Deleted) == 0 }
@@ -27,7 +28,7 @@ func (c *correction) outline() []stretch {
 	for _, l := range c.Lifetimes(c.path) {
 		l.Inserted = max(l.Inserted, 0)
 		l.Deleted = slices.DeleteFunc(slices.Clone(l.Deleted), isVoid)
-		s := stretch{l, isVoid(l.Inserted), pos}
+		s := stretch{l, isVoid(l.Inserted), pos, len(c.stretches)}
 		c.stretches = append(c.stretches, s)
 		pos += s.width()
 	}
@@ -113,26 +114,7 @@ func dataOf(elements []element) string {
 	return data.String()
 }
 
-// A twin is one code point in the copies of a text that two migrations have made.
-type twin struct{ mine, theirs element }
-
-// twins pairs the code points of the migration's copy with those of a rival's.
-func (c *correction) twins(rival *changeset) (list []twin) {
-	mine := c.baseOf(c.own)
-	theirs := c.baseOf(rival)
-	for _, r := range RunsBetween(dataOf(mine), dataOf(theirs)) {
-		for i := 0; i < r.N && r.Was && r.Is; i++ {
-			list = append(list, twin{mine[i], theirs[i]})
-		}
-		if r.Was {
-			mine = mine[r.N:]
-		}
-		if r.Is {
-			theirs = theirs[r.N:]
-		}
-	}
-	return list
-}
+func (e element) number() int { return e.First + e.offset }
 
 // start and end return the present positions before and after the element. They are equal unless it is shown.
 func (e element) start() int { return e.pos + min(e.offset, e.width()) }

@@ -4,10 +4,11 @@
 // conversion hides a concurrent edit of its register. One member then writes a repair: ordinary edits too, whose mark
 // names the migration. The commits alone thus show which repairs are missing.
 //
-// Read repair.go first, then changeset.go and correct.go. sequence.go corrects texts and lists, carry.go handles the
-// edits of a converted register, and revive.go void migrations.
+// Read repair.go first, then changeset.go and correct.go. sequence.go and merge.go correct texts and lists, carry.go
+// handles the edits of a converted register, and revive.go void migrations. reading.go finds the run that has read the
+// newer content; update.go and items.go give the document its result.
 //
-// Invariant: among replicas with the same commits only one repairs an object for a migration, and it does so once.
+// Invariant: among replicas with the same commits only one adds to an object for a migration, and it does so once.
 package repair
 
 import (
@@ -18,6 +19,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt/causal"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/anchor"
 	"github.com/p2pnode/p2pnode/crdt/internal/exact"
 	"github.com/p2pnode/p2pnode/crdt/sequence"
 )
@@ -28,7 +30,22 @@ const (
 	CarryMark      = "$carry"
 	correctionMark = "$correction"
 	revivalMark    = "$revival"
+	// These begin like CarryMark, so that earlier releases take them for repairs.
+	updateMark  = CarryMark + ".update"
+	restoreMark = CarryMark + ".restore"
 )
+
+const (
+	// LineEndMark is the mark of the "\n" that a text's last line gets with its first format. It must count once too.
+	LineEndMark = MigrationMark + "$p2pnode.line-end"
+	// RankedKey is a register in the root that each commit of a named migration clears, since release 0.5.0.
+	RankedKey = "$p2pnode.ranked"
+)
+
+// IsNamed reports whether a mark is that of a migration other than a conversion.
+func IsNamed(mark string) bool {
+	return strings.HasPrefix(mark, MigrationMark) && mark != MigrationMark
+}
 
 // IsRepair reports whether a mark is that of a repair.
 func IsRepair(mark string) bool {
@@ -53,6 +70,8 @@ type Doc struct {
 	Tips    []int // the version that the state shows
 	Author  commit.Author
 	Writers []commit.Author // the members that make repairs, Author among them
+
+	plans map[string]*plan // that were applied, by PathKey
 }
 
 // History reads commits. If one cannot be read it appears empty, and the caller of Run discards the edits.
@@ -71,6 +90,8 @@ type State interface {
 	// Object returns nil if there is none.
 	Object(path []Name) *Object
 	Lifetimes(path []Name) []sequence.Lifetime
+	// Content returns the values of a version, without those of deleted items.
+	Content(version []int) []Leaf
 }
 
 // Editor collects the repairs.
@@ -78,11 +99,18 @@ type Editor interface {
 	// Begin sets the mark of the next edits, and reports whether an object has none yet.
 	Begin(path []Name, mark string) bool
 	Add(path []Name, op commit.Op)
-	// Rebase applies edits to the passage of a text at pos. Both lists of runs start from one content: theirs lead to
-	// the passage, and edits to edited.
-	Rebase(path []Name, pos int, theirs, edits []sequence.Run, edited []rune)
-	// MoveMarks moves the formats of a deleted copy of a text, by its former positions, to the copy that stays.
-	MoveMarks(path []Name, start, end int)
+	// Rebase applies edits to a text. Both lists of runs start from one content: theirs lead to the text, and edits to
+	// edited.
+	Rebase(path []Name, theirs, edits []sequence.Run, edited []rune)
+	// MoveMarks moves the ends of formats from some code points, by their numbers, to places in the edited text.
+	MoveMarks(path []Name, to map[int]anchor.Place)
+}
+
+// Leaf is a register, counter, text or list in some version.
+type Leaf struct {
+	Path   []Name
+	Data   string // as in an operation
+	Amount exact.Sum
 }
 
 // Name identifies an object in its map.
@@ -99,6 +127,7 @@ type Object struct {
 	Dots []Dot // of a counter, or of a register with the winner first
 	// Part returns elements of a text or list, as an insertion holds them.
 	Part func(pos, n int) string
+	Len  int
 }
 
 // Dot is a value or an addition that no later commit has removed.
@@ -112,6 +141,25 @@ func (o *Object) isThere() bool  { return o != nil && o.Live }
 func (o *Object) hasValue() bool { return o != nil && len(o.Dots) > 0 }
 func (o *Object) winner() string { return o.Dots[0].Value }
 func (o *Object) ordered() bool  { return o.Part != nil }
+
+// content returns all elements of a text or list, which may be nil.
+func (o *Object) content() string {
+	if o == nil {
+		return ""
+	}
+	return o.Part(0, o.Len)
+}
+
+// Leaf returns the value of an object that is no map.
+func (o *Object) Leaf(path []Name) Leaf {
+	switch {
+	case o.ordered():
+		return Leaf{Path: path, Data: o.content()}
+	case o.Kind == commit.Register && o.hasValue():
+		return Leaf{Path: path, Data: o.winner()}
+	}
+	return Leaf{Path: path, Amount: o.total()}
+}
 
 func (o *Object) total() (sum exact.Sum) {
 	for _, d := range o.Dots {
@@ -134,18 +182,30 @@ func Run(d *Doc, marked []int) (complete bool) {
 	if len(marked) == 0 {
 		return true
 	}
+	d.plans = make(map[string]*plan)
 	all := d.changesetsAround(marked)
+	r := newRanking(d)
 	complete = true
+
+	var updates []*update
 	for _, n := range marked {
 		own := all.byCommit[n]
 		if own == nil || own.first() != n {
 			continue
 		}
 		for _, e := range own.effects {
-			c := &correction{Doc: d, all: all, own: own, path: e.path, target: d.Object(e.path)}
+			c := &correction{ranking: r, all: all, own: own, path: e.path, target: d.Object(e.path)}
 			c.correct()
 			complete = complete && !c.deferred
 		}
+		if u := r.newUpdate(all, own); u != nil {
+			updates = append(updates, u)
+		}
+	}
+
+	for _, u := range updates {
+		u.run()
+		complete = complete && !u.deferred
 	}
 	return complete
 }

@@ -111,11 +111,12 @@ func (c *correction) standingRevivals() []*changeset {
 	})
 }
 
-// reinsert inserts the source's content in the places of the void elements. Of a named migration, a rival has withdrawn
-// only the insertions that both have made.
+// reinsert inserts the source's content in the places of the void elements. Of several insertions of a named migration,
+// a rival has withdrawn those that both have made.
 func (c *correction) reinsert(source effect) {
 	void := c.elementsOf(c.own)
-	if c.own.isConversion() && c.target.Kind == commit.Text {
+	isOneValue := len(source.inserted) == 1 && len(c.own.on(c.path).inserted) == 1
+	if c.target.Kind == commit.Text && (c.own.isConversion() || isOneValue) {
 		c.rewrite(void, source.text())
 		return
 	}

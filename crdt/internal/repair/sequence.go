@@ -21,153 +21,202 @@ func RunsBetween(old, new string) (runs []sequence.Run) {
 	return append(runs, sequence.Run{N: size(old[end:]), Is: true, Was: true})
 }
 
-// sequence removes the migration's insertions into a text or list that a winning rival has made too.
+// An insertion is the elements that a run has put at one place of a text or list.
+type insertion struct {
+	run      *changeset
+	elements []element
+	data     string
+	isCopy   bool // it is the whole value that a conversion has written
+}
+
+// sequence withdraws the migration's insertions into a text or list for which another run's stand.
 func (c *correction) sequence() {
-	winner := c.winner()
-	if winner == nil {
+	rivals := c.rivals()
+	if IsNamed(c.own.mark) {
+		runs := c.all.writersOf(c.all.runsBeside(c.Doc, c.own), c.path)
+		rivals = where(runs, func(s *changeset) bool { return s != c.own })
+	}
+	if len(rivals) == 0 {
 		return
 	}
-	theirs := winner.on(c.path).inserted
-	same := c.own.on(c.path).text() == winner.on(c.path).text()
-	isText := c.target.Kind == commit.Text
-	areCopies := isText && (same || c.own.isConversion()) && c.hadNothing(c.own) && c.hadNothing(winner)
-	if c.withdrawn(c.own) {
-		if areCopies {
-			c.repeatDeletions(winner)
-		}
-		return
+
+	contest := &contest{
+		correction: c,
+		runs:       append(rivals, c.own),
+		insertions: make(map[*changeset][]*insertion),
+		partners:   make(map[[2]*changeset]map[*insertion]*insertion),
 	}
-	if isText && c.isRepairedByHand(winner) {
-		return
+	for _, run := range contest.runs {
+		contest.insertions[run] = c.insertionsOf(run)
 	}
-	if areCopies && c.mergeCopies(winner) {
-		return
-	}
-	for _, at := range slices.Backward(c.passages(c.own.has)) {
-		data := c.target.Part(at.start, at.end-at.start)
-		i := slices.Index(theirs, data)
-		if i >= 0 {
-			theirs = slices.Delete(slices.Clone(theirs), i, i+1)
-		}
-		if same || i >= 0 {
-			c.delete(c.path, at.start, at.end-at.start)
+
+	var merges []merge
+	for _, mine := range contest.insertions[c.own] {
+		if theirs, loses := contest.survivorOf(mine); loses {
+			merges = append(merges, merge{mine, theirs})
 		}
 	}
+	c.withdraw(merges)
 }
 
-// isRepairedByHand reports whether users that saw the text twice have deleted most of it once. A correction would then
-// delete the rest.
-func (c *correction) isRepairedByHand(winner *changeset) bool {
-	deletedAlone := func(e, other element) bool {
-		return slices.ContainsFunc(e.Deleted, func(n int) bool { return c.MarkOf(n) == "" && c.wasShown(other.stretch, []int{n}) })
+// insertionsOf returns a run's insertions, in the order of the text or list.
+func (c *correction) insertionsOf(run *changeset) (list []*insertion) {
+	if c.own.isConversion() && c.target.Kind == commit.Text && c.hadNothing(run) {
+		base := c.baseOf(run)
+		return []*insertion{{run: run, elements: base, data: dataOf(base), isCopy: true}}
 	}
-	twins := c.twins(winner)
-	repaired := 0
-	for _, t := range twins {
-		if deletedAlone(t.mine, t.theirs) || deletedAlone(t.theirs, t.mine) {
-			repaired++
-		}
-	}
-	return repaired > len(twins)/2
-}
 
-// repeatDeletions deletes from the winner's copy the code points that late edits have deleted from the withdrawn one.
-func (c *correction) repeatDeletions(winner *changeset) {
-	isEdit := func(n int) bool { return c.MarkOf(n) == "" && !c.saw(n, winner) }
-	var deleted []element
-	for _, t := range c.twins(winner) {
-		if slices.ContainsFunc(t.mine.Deleted, isEdit) {
-			deleted = append(deleted, t.theirs)
-		}
-	}
-	for _, t := range c.moved() {
-		if slices.ContainsFunc(t.mine.Deleted, func(n int) bool { return c.MarkOf(n) == "" }) {
-			deleted = append(deleted, t.theirs)
-		}
-	}
-	slices.SortStableFunc(deleted, func(a, b element) int { return a.start() - b.start() })
-	c.newSplicer().delete(deleted)
-}
-
-// moved pairs the code points that users had typed into the withdrawn copy with their copies in the winner's.
-func (c *correction) moved() (list []twin) {
-	for _, withdrawal := range c.repairs(correctionMark, c.own) {
-		var typed []element
-		for i, s := range c.outline() {
-			if !slices.ContainsFunc(s.Deleted, withdrawal.has) || c.MarkOf(s.Inserted) != "" {
+	before := c.before(run)
+	wasShown := func(s stretch) bool { return c.wasShown(&s, before) }
+	elements := c.elementsOf(run)
+	for start, end := 0, 1; end <= len(elements); end++ {
+		if end < len(elements) {
+			previous, next := elements[end-1].index, elements[end].index
+			if previous == next || !slices.ContainsFunc(c.stretches[previous+1:next], wasShown) {
 				continue
 			}
-			for offset := range s.N {
-				typed = append(typed, element{stretch: &c.stretches[i], offset: offset})
-			}
 		}
-		copies := c.elementsOf(withdrawal)
-		if len(copies) != len(typed) { // it has done more than move them
-			continue
-		}
-		for i := range typed {
-			list = append(list, twin{typed[i], copies[i]})
-		}
+		list = append(list, &insertion{run: run, elements: elements[start:end], data: dataOf(elements[start:end])})
+		start = end
 	}
 	return list
 }
 
-// mergeCopies carries the edits of the migration's copy of a text over to the winner's, and deletes it. It reports
-// false unless the two lie apart.
-func (c *correction) mergeCopies(winner *changeset) bool {
-	mine := c.copyOf(c.own)
-	theirs := c.copyOf(winner)
-	if mine.start < theirs.end && theirs.start < mine.end {
-		return false
-	}
-	old := c.baseOf(c.own)
-	theirOld := c.baseOf(winner)
-	edits := editsOf(old, mine)
-	theirEdits := editsOf(theirOld, theirs)
-	if dataOf(old) != dataOf(theirOld) {
-		theirEdits = RunsBetween(dataOf(old), c.target.Part(theirs.start, theirs.end-theirs.start))
-	}
-	edited := []rune(c.target.Part(mine.start, mine.end-mine.start))
-	c.delete(c.path, mine.start, len(edited))
-	if theirs.start >= mine.end {
-		theirs.start -= len(edited)
-	}
-	c.Rebase(c.path, theirs.start, theirEdits, edits, edited)
-	c.MoveMarks(c.path, mine.start, mine.end)
-	return true
-}
-
 // hadNothing reports whether the text was empty before a migration.
 func (c *correction) hadNothing(m *changeset) bool {
-	before := c.Graph.Parents(nil, m.first())
+	before := c.before(m)
 	return !slices.ContainsFunc(c.outline(), func(s stretch) bool { return c.wasShown(&s, before) })
 }
 
-// copyOf returns the passage that a migration has made, with the edits of the members that had seen no other copy.
-func (c *correction) copyOf(m *changeset) passage {
-	runs := append(c.rivals(), c.own)
-	carry := c.markFor(CarryMark, m)
-	list := c.passages(func(n int) bool {
-		sawOther := slices.ContainsFunc(runs, func(other *changeset) bool { return other != m && c.saw(n, other) })
-		return m.has(n) || c.MarkOf(n) == carry || (c.saw(n, m) && !sawOther)
-	})
-	if len(list) == 0 {
-		return passage{}
-	}
-	return passage{list[0].start, list[len(list)-1].end}
+// A contest finds the insertions that stand among those of concurrent runs.
+type contest struct {
+	*correction
+	runs       []*changeset
+	insertions map[*changeset][]*insertion
+	partners   map[[2]*changeset]map[*insertion]*insertion
 }
 
-// editsOf returns the runs that lead from a migration's copy of a text to the passage that it is now.
-func editsOf(base []element, at passage) (runs []sequence.Run) {
-	pos := at.start
-	for _, group := range adjacent(base) {
-		first := group[0]
-		stays := first.shown() && first.start() >= pos
-		if stays {
-			runs = append(runs, sequence.Run{N: first.start() - pos, Is: true})
-			pos = first.start() + len(group)
+// survivorOf reports whether an insertion is withdrawn, and returns the one that stands for it, or nil.
+func (k *contest) survivorOf(mine *insertion) (survivor *insertion, loses bool) {
+	survivor = mine
+	for range k.runs {
+		next, beaten := k.conquerorOf(survivor)
+		if !beaten {
+			return survivor, survivor != mine
 		}
-		runs = append(runs, sequence.Run{N: len(group), Was: true, Is: stays})
+		if next == nil {
+			return nil, true
+		}
+		survivor = next
 	}
-	return append(runs, sequence.Run{N: at.end - pos, Is: true})
+	return nil, false // the evidence goes round in a circle
+}
+
+// conquerorOf reports whether another run outdates an insertion, or has an equal one that ranks higher. It returns that
+// run's insertion, or nil if it has none there.
+func (k *contest) conquerorOf(mine *insertion) (theirs *insertion, beaten bool) {
+	equals := []*changeset{mine.run}
+	var others []*changeset
+	for _, run := range k.runs {
+		switch partner := k.partnerOf(mine, run); {
+		case run == mine.run:
+		case partner != nil && (partner.data == mine.data || (partner.isCopy && mine.isCopy)):
+			equals = append(equals, run)
+		default:
+			others = append(others, run)
+		}
+	}
+	if k.own.endsLine() {
+		return k.laterLineEnd(mine, equals)
+	}
+
+	outdatesAll := func(rival *changeset) bool {
+		var ofRival words
+		if partner := k.partnerOf(mine, rival); partner != nil {
+			ofRival = wordsOfContent(k.target.Kind, partner.data)
+		}
+		ofMine := wordsOfContent(k.target.Kind, mine.data)
+		return !slices.ContainsFunc(equals, func(run *changeset) bool { return !k.isNewer(rival, run, k.path, ofRival, ofMine) })
+	}
+	winner := k.best(where(others, outdatesAll))
+	if winner == nil {
+		winner = k.best(equals)
+	}
+	return k.partnerOf(mine, winner), winner != mine.run
+}
+
+// laterLineEnd is conquerorOf for the ends of one line. The last stands, since the line may have grown between them.
+// One that an undo has deleted takes no part.
+func (k *contest) laterLineEnd(mine *insertion, equals []*changeset) (last *insertion, beaten bool) {
+	isUndone := func(in *insertion) bool { return slices.ContainsFunc(in.elements[0].Deleted, k.isByUser) }
+	last = mine
+	for _, run := range equals[1:] {
+		if theirs := k.partnerOf(mine, run); theirs.elements[0].index > last.elements[0].index && !isUndone(theirs) {
+			last = theirs
+		}
+	}
+	return last, last != mine && !isUndone(mine)
+}
+
+func (c *correction) isByUser(n int) bool { return c.MarkOf(n) == "" }
+
+// partnerOf returns the insertion of another run that corresponds to one, or nil.
+func (k *contest) partnerOf(mine *insertion, run *changeset) *insertion {
+	if run == mine.run {
+		return mine
+	}
+	pair := [2]*changeset{mine.run, run}
+	if k.partners[pair] == nil {
+		k.partners[pair] = k.match(mine.run, run)
+	}
+	return k.partners[pair][mine]
+}
+
+// match pairs the insertions of two runs. Its result depends only on the runs, so both stewards find the same.
+func (k *contest) match(a, b *changeset) map[*insertion]*insertion {
+	// A place is the number of preceding elements that both runs have read.
+	places := make([]int, len(k.outline())+1)
+	beforeA, beforeB := k.before(a), k.before(b)
+	for i := range k.stretches {
+		places[i+1] = places[i]
+		if s := &k.stretches[i]; k.wasShown(s, beforeA) && k.wasShown(s, beforeB) {
+			places[i+1] += s.N
+		}
+	}
+	type key struct {
+		place int
+		data  string
+	}
+	byPlace := func(in *insertion) key {
+		if len(in.elements) == 0 {
+			return key{}
+		}
+		return key{place: places[in.elements[0].index]}
+	}
+	byBoth := func(in *insertion) key { return key{byPlace(in).place, in.data} }
+	byData := func(in *insertion) key { return key{data: in.data} }
+
+	// Equal data at two places counts once too, unless the newer run decides the place. An earlier release knows no places.
+	passes := []func(*insertion) key{byBoth, byData, byPlace}
+	if a.endsLine() || (a.isRanked && b.isRanked && k.compare(a, b).isDecided()) {
+		passes = slices.Delete(passes, 1, 2)
+	}
+
+	partners := make(map[*insertion]*insertion)
+	for _, keyOf := range passes {
+		free := make(map[key][]*insertion)
+		for _, theirs := range k.insertions[b] {
+			if partners[theirs] == nil {
+				free[keyOf(theirs)] = append(free[keyOf(theirs)], theirs)
+			}
+		}
+		for _, mine := range k.insertions[a] {
+			if list := free[keyOf(mine)]; partners[mine] == nil && len(list) > 0 {
+				partners[mine] = list[0]
+				partners[list[0]] = mine
+				free[keyOf(mine)] = list[1:]
+			}
+		}
+	}
+	return partners
 }

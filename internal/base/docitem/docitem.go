@@ -12,11 +12,18 @@ import (
 	"github.com/p2pnode/p2pnode/internal/base/binread"
 )
 
-// A list or tree is a map that holds one map per item, by ID, under one of these keys.
+// A collection is a map that holds one map per item, by ID, under one of these keys.
 const (
 	ListKey = "$list"
 	TreeKey = "$tree"
+	MapKey  = "$map"
 )
+
+// HoldsItems reports whether a key is one of those.
+func HoldsItems(key string) bool { return key == ListKey || key == TreeKey || key == MapKey }
+
+// NamesKey is the map in a document's root that has the members' names and lists the migrations. It is no content.
+const NamesKey = "$p2pnode.names"
 
 // The keys of an item.
 const (

@@ -1,0 +1,344 @@
+package repair
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/exact"
+)
+
+// Of two runs that have written the same, every release withdraws the one that loses as a register's value would. An
+// update leaves that rule alone, so one run survives whichever releases meet. It adds the difference between that
+// run's result and the result of the run with the newer content.
+//
+// Only the stewards of ranked runs write updates, also for the runs of earlier releases. A write that may be repeated
+// falls to each of them. An addition or insertion falls to one, and the others take theirs back.
+
+// An update makes the edits that the steward of one ranked run owes.
+type update struct {
+	*ranking
+	all  changesets
+	own  *changeset
+	runs []*changeset // the valid ones that are concurrent with own, and own
+
+	parents  map[string]bool         // see hasAdoptedChildren
+	sorted   map[*changeset][]string // the keys of each reading
+	deferred bool                    // an object waits for the next Run
+}
+
+// newUpdate returns nil unless the run has rivals, and falls to this replica.
+func (r *ranking) newUpdate(all changesets, own *changeset) *update {
+	steward := r.AuthorOf(own.first())
+	if !r.mayCorrect(steward) {
+		steward = r.leastWriter()
+	}
+	if !own.isRanked || own.void || own.endsLine() || steward != r.Author || len(all.runs[own.mark]) < 2 {
+		return nil
+	}
+	return &update{ranking: r, all: all, own: own, runs: all.runsBeside(r.Doc, own), sorted: make(map[*changeset][]string)}
+}
+
+// on returns the correction of one object for a run.
+func (u *update) on(run *changeset, path []Name) *correction {
+	return &correction{ranking: u.ranking, all: u.all, own: run, path: path, target: u.Object(path)}
+}
+
+func (u *update) run() {
+	seen := make(map[string]bool)
+	var items, registers [][]Name
+	for _, run := range u.runs {
+		for _, e := range run.effects {
+			kind := e.path[len(e.path)-1].Kind
+			if !run.isRanked && (kind == commit.Text || kind == commit.List) {
+				u.complete(run, e.path)
+			}
+			if seen[PathKey(e.path)] {
+				continue
+			}
+			seen[PathKey(e.path)] = true
+
+			switch {
+			case isLiveKey(e.path) && e.set:
+				items = append(items, e.path[:len(e.path)-1])
+			case kind == commit.Register && e.set:
+				registers = append(registers, e.path)
+			case kind == commit.Counter && e.counted:
+				u.counter(e.path)
+			}
+		}
+	}
+
+	for _, path := range registers { // after the texts, whose withdrawal moves marks
+		u.register(path)
+	}
+	u.items(items)
+	u.removals()
+}
+
+// complete does the part of an earlier release's withdrawal that it leaves undone.
+func (u *update) complete(run *changeset, path []Name) {
+	c := u.on(run, path)
+	if !c.target.isThere() {
+		return
+	}
+	// That release merges an equal copy itself, and would take deletions in it for a user's.
+	if winner := c.winner(); winner != nil && !c.withdrawn(run) && run.on(path).text() == winner.on(path).text() {
+		return
+	}
+	c.isHelping = true
+	c.repair(correctionMark, c.sequence)
+	u.deferred = u.deferred || c.deferred
+}
+
+// write adds an edit that does not depend on the other edits of its object.
+func (u *update) write(mark string, path []Name, op commit.Op) {
+	u.Begin(path, u.markFor(mark, u.own))
+	u.Add(path, op)
+}
+
+// isUpdated reports whether an update for any of the runs has changed an object.
+func (u *update) isUpdated(path []Name) bool {
+	return len(u.all.changing(path, u.isUpdate)) > 0
+}
+
+func (u *update) isUpdate(s *changeset) bool {
+	return !s.void && slices.ContainsFunc(u.runs, func(run *changeset) bool { return s.mark == u.markFor(updateMark, run) })
+}
+
+// isEdit reports whether a changeset has valid edits of a user.
+func isEdit(s *changeset) bool { return s.mark == "" && !s.void }
+
+// current returns the runs whose outcome for an object stands, and the others. outcome identifies that of a run.
+func (u *update) current(runs []*changeset, path []Name, outcome func(*changeset) any) (current, outdated []*changeset) {
+	for _, run := range runs {
+		isOutdatedBy := func(rival *changeset) bool {
+			for _, like := range runs {
+				if outcome(like) == outcome(run) && !u.isNewer(rival, like, path, rival.on(path).words(), like.on(path).words()) {
+					return false
+				}
+			}
+			return true
+		}
+		if slices.ContainsFunc(runs, func(rival *changeset) bool { return outcome(rival) != outcome(run) && isOutdatedBy(rival) }) {
+			outdated = append(outdated, run)
+		} else {
+			current = append(current, run)
+		}
+	}
+	if len(current) == 0 { // the evidence goes round in a circle
+		return runs, nil
+	}
+	return current, outdated
+}
+
+// actor returns the run whose steward makes an edit that must count once. An outdated run comes first: its device has
+// just come online, while the other may be away.
+func (u *update) actor(outdated []*changeset) *changeset {
+	isRanked := func(s *changeset) bool { return s.isRanked }
+	if run := u.best(where(outdated, isRanked)); run != nil {
+		return run
+	}
+	return u.best(where(u.runs, isRanked))
+}
+
+// register gives a register the value that the current runs have left in it, unless a user has edited it.
+func (u *update) register(path []Name) {
+	runs := u.all.writersOf(u.runs, path)
+	current, outdated := u.current(runs, path, func(s *changeset) any { return s.on(path).value })
+	if len(outdated) == 0 && !u.isUpdated(path) {
+		return
+	}
+
+	leader := u.best(where(current, func(s *changeset) bool { return s.on(path).set }))
+	if leader == nil {
+		leader = u.best(current)
+	}
+	c := u.on(leader, path)
+	_, edited := c.edited(c.target)
+	isLater := func(s *changeset) bool { return isEdit(s) && !u.saw(leader.first(), s) }
+	if edited || u.all.removes(path, isLater) {
+		return
+	}
+
+	wanted := leader.on(path).value
+	if wanted == "" && !leader.removes(path) {
+		wanted = u.reading(leader)[PathKey(path)].Data
+	}
+	u.setRegister(updateMark, path, wanted)
+}
+
+// setRegister gives a register a value, or none for "", unless it has that.
+func (u *update) setRegister(mark string, path []Name, value string) {
+	o := u.Object(path)
+	switch {
+	case value == "" && o.hasValue():
+		u.write(mark, path, commit.Op{Code: commit.OpClear})
+	case value != "" && (!o.hasValue() || o.winner() != value):
+		u.write(mark, path, commit.Op{Code: commit.OpSet, Data: []byte(value)})
+	}
+}
+
+// counter adds the difference between the amounts of the current run and of the one that is not withdrawn.
+func (u *update) counter(path []Name) {
+	adds := func(s *changeset) bool { return s.on(path).added != exact.Sum{} }
+	runs := u.all.writersOf(u.runs, path)
+	standing := u.best(where(runs, adds))
+	c := u.on(u.own, path)
+	if standing == nil || !c.target.isThere() || !slices.ContainsFunc(c.target.Dots, func(d Dot) bool { return standing.has(d.Commit) }) {
+		return // nothing was added, or a user has removed it
+	}
+
+	var wanted exact.Sum
+	current, outdated := u.current(runs, path, func(s *changeset) any { return s.on(path).added })
+	if u.actor(outdated) == u.own {
+		if leader := u.best(where(current, adds)); leader != nil {
+			wanted = leader.on(path).added
+		}
+		wanted = wanted.Minus(standing.on(path).added)
+	}
+	u.settle(updateMark, path, wanted)
+}
+
+// settle makes the steward's repairs with one mark contribute an amount to a counter.
+func (u *update) settle(mark string, path []Name, wanted exact.Sum) {
+	c := u.on(u.own, path)
+	if c.target == nil {
+		c.target = &Object{Kind: commit.Counter}
+	}
+	u.Begin(path, u.markFor(mark, u.own))
+	c.settle(wanted, c.repairs(mark, u.own))
+}
+
+// removals restores the content that only outdated runs have removed.
+func (u *update) removals() {
+	seen := make(map[string]bool)
+	for _, run := range u.runs {
+		for _, e := range run.effects {
+			isRemoval := e.deleted || (e.cleared && !e.set && !e.adds())
+			if key := PathKey(e.path); isRemoval && !seen[key] {
+				seen[key] = true
+				u.restore(run, *e)
+			}
+		}
+	}
+}
+
+// restore handles one removal of an object, or of elements in it.
+func (u *update) restore(remover *changeset, e effect) {
+	if !e.cleared {
+		u.restoreElements(e.path)
+		return
+	}
+
+	current, outdated := u.current(u.runs, e.path, func(s *changeset) any { return s.removes(e.path) })
+	isUnseenEdit := func(s *changeset) bool { return isEdit(s) && !u.saw(remover.first(), s) }
+	if !slices.Contains(outdated, remover) || u.all.removes(e.path, isUnseenEdit) {
+		return
+	}
+
+	leader := u.best(current)
+	for _, leaf := range u.leavesBelow(remover, e.path) {
+		_, wasKept := u.reading(leader)[PathKey(leaf.Path)]
+		if !wasKept || leader.removes(leaf.Path) || u.all.removes(leaf.Path, isUnseenEdit) {
+			continue
+		}
+		switch leaf.Path[len(leaf.Path)-1].Kind {
+		case commit.Register:
+			if !u.Object(leaf.Path).hasValue() {
+				u.setRegister(updateMark, leaf.Path, leaf.Data)
+			}
+		case commit.Counter:
+			if u.actor(outdated) != u.own {
+				leaf.Amount = exact.Sum{}
+			}
+			u.settle(restoreMark, leaf.Path, leaf.Amount)
+		default:
+			u.restoreElements(leaf.Path)
+		}
+	}
+}
+
+// leavesBelow returns the values at and below a path that a run has read, in a fixed order.
+func (u *update) leavesBelow(run *changeset, path []Name) []Leaf {
+	if u.sorted[run] == nil {
+		u.sorted[run] = slices.Sorted(maps.Keys(u.reading(run)))
+	}
+	prefix := PathKey(path)
+	first, _ := slices.BinarySearch(u.sorted[run], prefix)
+
+	var leaves []Leaf
+	for _, key := range u.sorted[run][first:] {
+		if !strings.HasPrefix(key, prefix) {
+			break
+		}
+		leaves = append(leaves, u.reading(run)[key])
+	}
+	return leaves
+}
+
+// restoreElements inserts copies of the elements of a text or list that only outdated runs have deleted.
+func (u *update) restoreElements(path []Name) {
+	c := u.on(u.own, path)
+	if c.target == nil {
+		return
+	}
+	missed, deleters := u.missedElements(c)
+	earlier := c.repairs(restoreMark, u.own)
+	isActor := len(missed) > 0 && u.actor(deleters) == u.own
+	if isActor == (len(earlier)%2 == 1) { // restorations and their withdrawals alternate
+		return
+	}
+
+	u.Begin(path, u.markFor(restoreMark, u.own))
+	shift := u.shiftOf(path)
+	if !isActor {
+		isEarlier := func(n int) bool { return slices.Contains(earlier, u.all.byCommit[n]) }
+		for _, at := range slices.Backward(c.passages(isEarlier)) {
+			u.delete(path, shift(at.start), at.end-at.start)
+		}
+		return
+	}
+	for _, group := range slices.Backward(adjacent(missed)) {
+		u.Add(path, commit.Op{Code: commit.OpInsert, Pos: shift(group[0].start()), Count: len(group), Data: []byte(dataOf(group))})
+	}
+}
+
+// missedElements returns the elements that a current run has kept and only outdated ones have deleted, and those runs.
+func (u *update) missedElements(c *correction) (missed []element, deleters []*changeset) {
+	offsets := make(map[*changeset]int) // in the text that each run has read
+	contents := make(map[*changeset][]string)
+	for i := range c.outline() {
+		s := &c.stretches[i]
+		readers := where(u.runs, func(run *changeset) bool { return c.wasShown(s, u.before(run)) })
+		if by := u.outdatedDeleters(c, s, readers); len(by) > 0 {
+			run := by[0]
+			if contents[run] == nil {
+				contents[run] = splitElements(c.target.Kind, u.reading(run)[PathKey(c.path)].Data)
+			}
+			for k := 0; k < s.N && offsets[run]+k < len(contents[run]); k++ {
+				missed = append(missed, element{stretch: s, offset: k, data: contents[run][offsets[run]+k]})
+			}
+			deleters = append(deleters, by...)
+		}
+		for _, run := range readers {
+			offsets[run] += s.N
+		}
+	}
+	return missed, deleters
+}
+
+// outdatedDeleters returns the runs that have deleted a stretch, if all are outdated and nothing else has deleted it.
+func (u *update) outdatedDeleters(c *correction, s *stretch, readers []*changeset) []*changeset {
+	if len(s.Deleted) == 0 || slices.ContainsFunc(s.Deleted, func(n int) bool { return !slices.Contains(readers, u.all.byCommit[n]) }) {
+		return nil
+	}
+	deletes := func(run *changeset) bool { return slices.ContainsFunc(s.Deleted, run.has) }
+	_, outdated := u.current(readers, c.path, func(run *changeset) any { return deletes(run) })
+	return where(outdated, deletes)
+}
+
+func where[T any](list []T, wanted func(T) bool) []T {
+	return slices.DeleteFunc(slices.Clone(list), func(v T) bool { return !wanted(v) })
+}
