@@ -13,6 +13,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/internal/testbed/traces"
 )
 
 func snapshot(t testing.TB, r *replica) []byte {
@@ -176,15 +177,17 @@ func BenchmarkRestore(b *testing.B) {
 			b.ReportMetric(float64(deflated(b, blocks(r)...)), "history-deflated")
 		})
 	}
-	for _, name := range sequential {
+	for _, tr := range traces.Sequential(b) {
 		r := group(b, 1)[0]
-		typeIn(b, r, load(b, name), 100)
-		open(name, r)
+		typeIn(b, r, tr, 100)
+		open(tr.Name, r)
 	}
-	id, blocks, heads := history(b, load(b, "friendsforever.concurrent"))
-	r := join(b, key(9), id)
-	r.receive(blocks, heads...)
-	open("friendsforever.concurrent", r)
+	for _, tr := range traces.Concurrent(b) {
+		id, blocks, heads := history(b, tr)
+		r := join(b, key(9), id)
+		r.receive(blocks, heads...)
+		open(tr.Name, r)
+	}
 }
 
 func blocks(r *replica) [][]byte {
@@ -214,10 +217,10 @@ func deflated(b *testing.B, parts ...[]byte) int {
 
 // BenchmarkSnapshot is saving.
 func BenchmarkSnapshot(b *testing.B) {
-	for _, name := range sequential {
+	for _, tr := range traces.Sequential(b) {
 		r := group(b, 1)[0]
-		typeIn(b, r, load(b, name), 100)
-		b.Run(name, func(b *testing.B) {
+		typeIn(b, r, tr, 100)
+		b.Run(tr.Name, func(b *testing.B) {
 			for b.Loop() {
 				if _, err := r.Snapshot(); err != nil {
 					b.Fatal(err)

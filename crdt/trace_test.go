@@ -1,11 +1,8 @@
 package crdt_test
 
 import (
-	"compress/gzip"
 	"crypto/ed25519"
-	"encoding/json"
 	"errors"
-	"os"
 	"runtime"
 	"slices"
 	"testing"
@@ -14,48 +11,11 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/internal/testbed/traces"
 )
 
-// patch is [position, deleted, inserted].
-type patch struct {
-	pos, deleted int
-	inserted     string
-}
-
-func (p *patch) UnmarshalJSON(data []byte) error {
-	return json.Unmarshal(data, &[]any{&p.pos, &p.deleted, &p.inserted})
-}
-
-type trace struct {
-	EndContent string
-	NumAgents  int
-	Txns       []struct {
-		Parents []int
-		Agent   int
-		Patches []patch
-	}
-}
-
-func load(t testing.TB, name string) *trace {
-	t.Helper()
-	f, err := os.Open("testdata/" + name + ".json.gz")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer f.Close()
-	z, err := gzip.NewReader(f)
-	if err != nil {
-		t.Fatal(err)
-	}
-	tr := new(trace)
-	if err := json.NewDecoder(z).Decode(tr); err != nil {
-		t.Fatal(err)
-	}
-	return tr
-}
-
 // typeIn makes each transaction of a trace an Update, and a commit of every so many.
-func typeIn(t testing.TB, r *replica, tr *trace, every int) {
+func typeIn(t testing.TB, r *replica, tr *traces.Trace, every int) {
 	t.Helper()
 	seal := func() {
 		b, _, err := r.Seal(r.key, 0)
@@ -68,8 +28,8 @@ func typeIn(t testing.TB, r *replica, tr *trace, every int) {
 		f := func(tx *crdt.Tx) error {
 			text := tx.Text("t")
 			for _, p := range txn.Patches {
-				text.Delete(p.pos, p.deleted)
-				text.Insert(p.pos, p.inserted)
+				text.Delete(p.Pos, p.Deleted)
+				text.Insert(p.Pos, p.Inserted)
 			}
 			return nil
 		}
@@ -90,18 +50,15 @@ func typeIn(t testing.TB, r *replica, tr *trace, every int) {
 	}
 }
 
-var sequential = []string{"rustcode", "sveltecomponent", "friendsforever_flat", "json-crdt-patch"}
-
 func TestTraces(t *testing.T) {
-	for _, name := range sequential {
-		tr := load(t, name)
+	for _, tr := range traces.Sequential(t) {
 		r := group(t, 1)[0]
 		typeIn(t, r, tr, 100)
 		late := join(t, key(9), r.ID())
 		late.pull(r)
 		for how, d := range map[string]*replica{"typed": r, "pulled": late} {
 			if got, _ := d.Get("t"); got != tr.EndContent {
-				t.Errorf("%s, %s: got %d bytes, want %d", name, how, len(got.(string)), len(tr.EndContent))
+				t.Errorf("%s, %s: got %d bytes, want %d", tr.Name, how, len(got.(string)), len(tr.EndContent))
 			}
 		}
 	}
@@ -109,7 +66,7 @@ func TestTraces(t *testing.T) {
 
 // history makes commits of a concurrent trace: what one agent does between merges and forks
 // is one.
-func history(t testing.TB, tr *trace) (id commit.ID, blocks []block.Block, heads []crdt.Head) {
+func history(t testing.TB, tr *traces.Trace) (id commit.ID, blocks []block.Block, heads []crdt.Head) {
 	t.Helper()
 	keys := []ed25519.PrivateKey{key(1), key(2)}
 	first, root, err := crdt.Create(keys[0], crdt.Genesis{Members: map[commit.Author]commit.Role{author(2): commit.Write}})
@@ -165,7 +122,7 @@ type made struct {
 }
 
 // begin makes the commit of transaction i, all but what it does.
-func begin(tr *trace, all []made, i int, root crdt.Head) made {
+func begin(tr *traces.Trace, all []made, i int, root crdt.Head) made {
 	txn := tr.Txns[i]
 	m := made{commit: commit.Commit{Gen: 2}, agent: txn.Agent}
 	if len(txn.Parents) == 0 {
@@ -199,17 +156,22 @@ func begin(tr *trace, all []made, i int, root crdt.Head) made {
 	return m
 }
 
-func write(w *commit.Writer, text int, p patch) {
-	if p.deleted > 0 {
-		w.Add(commit.Op{Code: commit.OpDelete, Object: text, Pos: p.pos, Count: p.deleted})
+func write(w *commit.Writer, text int, p traces.Patch) {
+	if p.Deleted > 0 {
+		w.Add(commit.Op{Code: commit.OpDelete, Object: text, Pos: p.Pos, Count: p.Deleted})
 	}
-	if p.inserted != "" {
-		w.Add(commit.Op{Code: commit.OpInsert, Object: text, Pos: p.pos, Count: utf8.RuneCountInString(p.inserted), Data: []byte(p.inserted)})
+	if p.Inserted != "" {
+		w.Add(commit.Op{Code: commit.OpInsert, Object: text, Pos: p.Pos, Count: utf8.RuneCountInString(p.Inserted), Data: []byte(p.Inserted)})
 	}
 }
 
 func TestConcurrentTrace(t *testing.T) {
-	tr := load(t, "friendsforever.concurrent")
+	for _, tr := range traces.Concurrent(t) {
+		t.Run(tr.Name, func(t *testing.T) { checkConcurrent(t, tr) })
+	}
+}
+
+func checkConcurrent(t *testing.T, tr *traces.Trace) {
 	id, blocks, heads := history(t, tr)
 	atOnce, oneByOne := join(t, key(9), id), join(t, key(9), id)
 	if report := atOnce.receive(blocks, heads...); len(report.Applied) != len(blocks) {
@@ -235,10 +197,9 @@ func TestConcurrentTrace(t *testing.T) {
 
 // BenchmarkType is each transaction of a trace as an Update, with a commit of every 100.
 func BenchmarkType(b *testing.B) {
-	for _, name := range sequential {
-		tr := load(b, name)
+	for _, tr := range traces.Sequential(b) {
 		for how, every := range map[string]int{"": 1 << 30, "Signed": 100} {
-			b.Run(name+how, func(b *testing.B) {
+			b.Run(tr.Name+how, func(b *testing.B) {
 				b.ReportAllocs()
 				size := 0
 				for b.Loop() {
@@ -278,11 +239,13 @@ func BenchmarkPull(b *testing.B) {
 			runtime.KeepAlive(r)
 		})
 	}
-	for _, name := range sequential {
+	for _, tr := range traces.Sequential(b) {
 		r := group(b, 1)[0]
-		typeIn(b, r, load(b, name), 100)
-		pull(name, r.ID(), r.order, r.heads())
+		typeIn(b, r, tr, 100)
+		pull(tr.Name, r.ID(), r.order, r.heads())
 	}
-	id, blocks, heads := history(b, load(b, "friendsforever.concurrent"))
-	pull("friendsforever.concurrent", id, blocks, heads)
+	for _, tr := range traces.Concurrent(b) {
+		id, blocks, heads := history(b, tr)
+		pull(tr.Name, id, blocks, heads)
+	}
 }

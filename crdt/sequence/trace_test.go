@@ -2,52 +2,24 @@ package sequence_test
 
 import (
 	"cmp"
-	"compress/gzip"
-	"encoding/json"
-	"os"
 	"slices"
 	"testing"
 
 	"github.com/p2pnode/p2pnode/crdt/causal"
 	"github.com/p2pnode/p2pnode/crdt/sequence"
+	"github.com/p2pnode/p2pnode/internal/testbed/traces"
 )
 
-// patch is [position, deleted, inserted].
 type patch struct {
 	pos, deleted int
 	inserted     string
 }
 
-func (p *patch) UnmarshalJSON(data []byte) error {
-	return json.Unmarshal(data, &[]any{&p.pos, &p.deleted, &p.inserted})
-}
-
-// trace is a file of testdata, and one history of the conformance tests.
-type trace struct {
-	EndContent string
-	Txns       []struct {
-		Parents  []int
-		Agent    any
-		SeqStart int
-		Patches  []patch // of traces
-		Ops      []patch // of the conformance tests
+func patchesOf(list []traces.Patch) (patches []patch) {
+	for _, p := range list {
+		patches = append(patches, patch{p.Pos, p.Deleted, p.Inserted})
 	}
-}
-
-func load(t testing.TB, name string, v any) {
-	t.Helper()
-	f, err := os.Open("../testdata/" + name + ".json.gz")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer f.Close()
-	z, err := gzip.NewReader(f)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := json.NewDecoder(z).Decode(v); err != nil {
-		t.Fatal(err)
-	}
+	return patches
 }
 
 // paper is a text that a Sink writes on, and all characters that were ever in it.
@@ -176,8 +148,18 @@ func single(patches []patch) []patch {
 // The order is that of the reference implementation, whether commits are merged one by one
 // or all at once, and whether each operation is a commit of its own.
 func TestConformance(t *testing.T) {
-	var histories []trace
-	load(t, "egwalker-conformance-600", &histories)
+	var histories []struct {
+		EndContent string
+		Txns       []struct {
+			Parents  []int // numbers of operations
+			Agent    string
+			SeqStart int
+			Ops      []traces.Patch
+		}
+	}
+	if !traces.Read(t, "egwalker-conformance-600", &histories) {
+		t.Skipf("needs $%s; TestRandomHistories checks the order against a model", traces.Variable)
+	}
 	if len(histories) != 600 {
 		t.Fatalf("%d histories, want 600", len(histories))
 	}
@@ -185,8 +167,8 @@ func TestConformance(t *testing.T) {
 		var oneByOne, atOnce doc
 		for _, txn := range h.Txns {
 			parents := txn.Parents
-			for k, op := range single(txn.Ops) {
-				n := name{txn.Agent.(string), txn.SeqStart + k}
+			for k, op := range single(patchesOf(txn.Ops)) {
+				n := name{txn.Agent, txn.SeqStart + k}
 				atOnce.commit(n, parents, op)
 				parents = []int{oneByOne.commit(n, parents, op)}
 				oneByOne.merge()
@@ -202,30 +184,27 @@ func TestConformance(t *testing.T) {
 }
 
 func TestTraces(t *testing.T) {
-	for _, name := range []string{"rustcode", "sveltecomponent", "friendsforever_flat", "json-crdt-patch", "friendsforever.concurrent"} {
-		var tr trace
-		load(t, name, &tr)
+	for _, tr := range append(traces.Sequential(t), traces.Concurrent(t)...) {
 		for _, every := range []int{1, 1000, len(tr.Txns)} {
-			d := replay(&tr, every)
+			d := replay(tr, every)
 			if got := string(d.text); got != tr.EndContent {
-				t.Errorf("%s, merged every %d: got %d characters, want %d", name, every, len(d.text), len(tr.EndContent))
+				t.Errorf("%s, merged every %d: got %d characters, want %d", tr.Name, every, len(d.text), len(tr.EndContent))
 			}
 			if d.seq.Len() != len(d.text) {
-				t.Errorf("%s: length %d, want %d", name, d.seq.Len(), len(d.text))
+				t.Errorf("%s: length %d, want %d", tr.Name, d.seq.Len(), len(d.text))
 			}
 		}
 	}
 }
 
-func replay(tr *trace, every int) *doc {
+func replay(tr *traces.Trace, every int) *doc {
 	d := new(doc)
 	for i, txn := range tr.Txns {
-		agent, concurrent := txn.Agent.(float64)
 		parents := txn.Parents
-		if !concurrent && i > 0 {
+		if len(parents) == 0 && i > 0 {
 			parents = []int{i - 1}
 		}
-		d.commit(name{string(rune('a' + int(agent))), i}, parents, txn.Patches...)
+		d.commit(name{string(rune('a' + txn.Agent)), i}, parents, patchesOf(txn.Patches)...)
 		if i%every == 0 {
 			d.merge()
 		}

@@ -90,7 +90,7 @@ func TestMarkdown(t *testing.T) {
 
 // Each goal is about ways that there are, and each measure has a goal.
 func TestMeasures(t *testing.T) {
-	v := &versus{traces: "../../../../../crdt/testdata", node: "node", self: "self"}
+	v := &versus{traces: "traces", node: "node", self: "self"}
 	names := make(map[string]bool)
 	for _, m := range v.measures() {
 		if names[m.name] || len(m.targets) == 0 {

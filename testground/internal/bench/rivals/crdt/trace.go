@@ -22,7 +22,7 @@ func (p *patch) UnmarshalJSON(data []byte) error {
 	return json.Unmarshal(data, &[]any{&p.pos, &p.deleted, &p.inserted})
 }
 
-// trace is who typed what: see the README of crdt/testdata.
+// trace is who typed what: see internal/testbed/traces.
 type trace struct {
 	EndContent string
 	NumAgents  int // 0: one, who needs no parents
