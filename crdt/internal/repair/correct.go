@@ -11,7 +11,6 @@ import (
 // A correction makes the edits that one object needs because of one marked changeset.
 type correction struct {
 	*ranking
-	all    changesets
 	own    *changeset
 	path   []Name
 	target *Object // at path, or nil

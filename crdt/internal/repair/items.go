@@ -231,12 +231,12 @@ func (u *update) carry(x *item, e edit, edits []edit, to []Name) {
 			u.setRegister(correctionMark, to, e.value)
 		}
 	case kind == commit.Text && u.AuthorOf(e.by.first()) == u.AuthorOf(u.own.first()):
-		u.carryText(e.path, c)
+		u.carryText(e, c)
 	}
 }
 
-// carryText applies the users' edits of a text to the successor's.
-func (u *update) carryText(from []Name, to *correction) {
+// carryText applies the edits of a text, up to the last, to the successor's.
+func (u *update) carryText(last edit, to *correction) {
 	if len(to.repairs(correctionMark, u.own)) > 0 {
 		return
 	}
@@ -245,11 +245,12 @@ func (u *update) carryText(from []Name, to *correction) {
 		return
 	}
 
-	source := u.on(u.own, from)
-	var edited string
-	for _, at := range source.passages(func(n int) bool { return u.own.has(n) || u.MarkOf(n) == "" }) {
-		edited += source.target.Part(at.start, at.end-at.start)
+	var edited string // as its author has last seen it
+	for _, leaf := range u.Content([]int{last.by.last()}) {
+		if slices.Equal(leaf.Path, last.path) {
+			edited = leaf.Data
+		}
 	}
-	base := u.own.on(from).text()
+	base := u.own.on(last.path).text()
 	u.Rebase(to.path, RunsBetween(base, to.target.content()), RunsBetween(base, edited), []rune(edited))
 }

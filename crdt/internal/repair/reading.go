@@ -109,14 +109,16 @@ func (c comparison) isDecided() bool { return c.isAhead || c.isBehind }
 // A ranking compares the runs of one migration.
 type ranking struct {
 	*Doc
+	all         changesets
 	readings    map[*changeset]map[string]Leaf
 	comparisons map[[2]*changeset]comparison
 	revised     map[[2]*changeset][]revision
 }
 
-func newRanking(d *Doc) *ranking {
+func newRanking(d *Doc, all changesets) *ranking {
 	return &ranking{
 		Doc:         d,
+		all:         all,
 		readings:    make(map[*changeset]map[string]Leaf),
 		comparisons: make(map[[2]*changeset]comparison),
 		revised:     make(map[[2]*changeset][]revision),
@@ -183,7 +185,7 @@ func (r *ranking) compare(a, b *changeset) comparison {
 	c.isAhead = len(onlyA) > 0 && len(onlyB) == 0
 	c.isBehind = len(onlyB) > 0 && len(onlyA) == 0
 	if len(onlyA) > 0 && len(onlyB) > 0 {
-		c = compareRevisions(a, b, r.revisionsBetween(a, b), r.revisionsBetween(b, a))
+		c = r.compareRevisions(a, b)
 	}
 
 	r.comparisons[[2]*changeset{a, b}] = c
@@ -264,9 +266,55 @@ func (l Leaf) words() words {
 	return wordsOfContent(kind, l.Data)
 }
 
-// compareRevisions compares two runs that have both seen revisions. One is ahead if only its revisions lie in
-// fields that the migration has read.
-func compareRevisions(a, b *changeset, ahead, behind []revision) comparison {
+// compareRevisions compares two runs that have both seen revisions. One is ahead if only its revisions lie in the fields
+// that the migration has read. If none does, the earlier migrations decide, and then the fields that it has written.
+func (r *ranking) compareRevisions(a, b *changeset) comparison {
+	c := comparison{ahead: r.revisionsBetween(a, b), behind: r.revisionsBetween(b, a)}
+	decideBy := func(fields map[string]bool) (found bool) {
+		isIn := func(v revision) bool { return hasPrefixIn(v.path, fields) }
+		byA := slices.ContainsFunc(c.ahead, isIn)
+		byB := slices.ContainsFunc(c.behind, isIn)
+		c.isAhead = byA && !byB
+		c.isBehind = byB && !byA
+		return byA || byB
+	}
+	if decideBy(fieldsRead(a, b, c)) {
+		return c
+	}
+
+	if earlier := r.compareEarlier(a, b); earlier.isDecided() {
+		c.isAhead, c.isBehind = earlier.isAhead, earlier.isBehind
+		return c
+	}
+
+	written := make(map[string]bool)
+	for _, e := range slices.Concat(a.effects, b.effects) {
+		written[PathKey(fieldOf(e.path))] = true
+	}
+	decideBy(written)
+	return c
+}
+
+// compareEarlier compares the runs of the migrations that two devices have made before these, if those agree.
+func (r *ranking) compareEarlier(a, b *changeset) (c comparison) {
+	seenOnlyBy := func(run, other *changeset, runs []*changeset) *changeset {
+		return r.best(where(runs, func(s *changeset) bool { return s != run && r.saw(run.first(), s) && !r.saw(other.first(), s) }))
+	}
+	for mark, runs := range r.all.runs {
+		x, y := seenOnlyBy(a, b, runs), seenOnlyBy(b, a, runs)
+		if mark != LineEndMark && x != nil && y != nil {
+			c.isAhead = c.isAhead || r.compare(x, y).isAhead
+			c.isBehind = c.isBehind || r.compare(x, y).isBehind
+		}
+	}
+	if c.isAhead && c.isBehind {
+		return comparison{}
+	}
+	return c
+}
+
+// fieldsRead returns the fields, by PathKey, that two runs have removed or quoted.
+func fieldsRead(a, b *changeset, c comparison) map[string]bool {
 	read := make(map[string]bool)
 	for _, e := range slices.Concat(a.effects, b.effects) {
 		if e.cleared {
@@ -285,13 +333,9 @@ func compareRevisions(a, b *changeset, ahead, behind []revision) comparison {
 			}
 		}
 	}
-	noteQuoted(ahead, onlyA, onlyB)
-	noteQuoted(behind, onlyB, onlyA)
-
-	isRead := func(v revision) bool { return hasPrefixIn(v.path, read) }
-	readByA := slices.ContainsFunc(ahead, isRead)
-	readByB := slices.ContainsFunc(behind, isRead)
-	return comparison{readByA && !readByB, readByB && !readByA, ahead, behind}
+	noteQuoted(c.ahead, onlyA, onlyB)
+	noteQuoted(c.behind, onlyB, onlyA)
+	return read
 }
 
 func (s *changeset) words() words {

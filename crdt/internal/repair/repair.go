@@ -184,7 +184,7 @@ func Run(d *Doc, marked []int) (complete bool) {
 	}
 	d.plans = make(map[string]*plan)
 	all := d.changesetsAround(marked)
-	r := newRanking(d)
+	r := newRanking(d, all)
 	complete = true
 
 	var updates []*update
@@ -194,11 +194,11 @@ func Run(d *Doc, marked []int) (complete bool) {
 			continue
 		}
 		for _, e := range own.effects {
-			c := &correction{ranking: r, all: all, own: own, path: e.path, target: d.Object(e.path)}
+			c := &correction{ranking: r, own: own, path: e.path, target: d.Object(e.path)}
 			c.correct()
 			complete = complete && !c.deferred
 		}
-		if u := r.newUpdate(all, own); u != nil {
+		if u := r.newUpdate(own); u != nil {
 			updates = append(updates, u)
 		}
 	}

@@ -198,7 +198,7 @@ func (k *contest) match(a, b *changeset) map[*insertion]*insertion {
 
 	// Equal data at two places counts once too, unless the newer run decides the place. An earlier release knows no places.
 	passes := []func(*insertion) key{byBoth, byData, byPlace}
-	if a.endsLine() || (a.isRanked && b.isRanked && k.compare(a, b).isDecided()) {
+	if a.endsLine() || (a.isRanked && b.isRanked && (k.isNewer(a, b, k.path, nil, nil) || k.isNewer(b, a, k.path, nil, nil))) {
 		passes = slices.Delete(passes, 1, 2)
 	}
 

@@ -19,7 +19,6 @@ import (
 // An update makes the edits that the steward of one ranked run owes.
 type update struct {
 	*ranking
-	all  changesets
 	own  *changeset
 	runs []*changeset // the valid ones that are concurrent with own, and own
 
@@ -29,20 +28,20 @@ type update struct {
 }
 
 // newUpdate returns nil unless the run has rivals, and falls to this replica.
-func (r *ranking) newUpdate(all changesets, own *changeset) *update {
+func (r *ranking) newUpdate(own *changeset) *update {
 	steward := r.AuthorOf(own.first())
 	if !r.mayCorrect(steward) {
 		steward = r.leastWriter()
 	}
-	if !own.isRanked || own.void || own.endsLine() || steward != r.Author || len(all.runs[own.mark]) < 2 {
+	if !own.isRanked || own.void || own.endsLine() || steward != r.Author || len(r.all.runs[own.mark]) < 2 {
 		return nil
 	}
-	return &update{ranking: r, all: all, own: own, runs: all.runsBeside(r.Doc, own), sorted: make(map[*changeset][]string)}
+	return &update{ranking: r, own: own, runs: r.all.runsBeside(r.Doc, own), sorted: make(map[*changeset][]string)}
 }
 
 // on returns the correction of one object for a run.
 func (u *update) on(run *changeset, path []Name) *correction {
-	return &correction{ranking: u.ranking, all: u.all, own: run, path: path, target: u.Object(path)}
+	return &correction{ranking: u.ranking, own: run, path: path, target: u.Object(path)}
 }
 
 func (u *update) run() {
