@@ -44,6 +44,9 @@ type EditOptions struct {
 	Origin   string // labels the change, and names the undo history
 	Unit     string // of positions in texts: "runes" (the default), "utf16" or "bytes"
 	NewGroup bool   // start a new group of undo, however soon the edit follows the previous one
+	// Formats declares the scopes of an app's own formats for [Client.EditRichText], as "NAME=SCOPE,...". A scope is
+	// "growing", "fixed" or "line".
+	Formats string
 }
 
 // Applied is the result of an edit, an undo or a redo.

@@ -7,7 +7,9 @@ import (
 	"io"
 	"iter"
 	"strconv"
+	"strings"
 
+	"github.com/p2pnode/p2pnode/internal/base/marks"
 	"github.com/p2pnode/p2pnode/internal/doc/docvalue"
 	"github.com/p2pnode/p2pnode/internal/doc/mirror"
 	"github.com/p2pnode/p2pnode/internal/doc/mirrorcache"
@@ -30,6 +32,7 @@ func (c *Client) EditRichText(ctx context.Context, at DocPath, delta io.Reader, 
 	q.Set("base", o.Base)
 	q.Set("origin", o.Origin)
 	q.Set("new-group", strconv.FormatBool(o.NewGroup))
+	q.Set("formats", o.Formats)
 	return postBody[Applied](ctx, c, "doc/delta", q, delta, "application/json")
 }
 
@@ -84,6 +87,10 @@ func docEditDelta(ctx context.Context, r *request, d *mirrorcache.Doc) (any, err
 	if err != nil {
 		return nil, err
 	}
+	formats, err := parseFormats(r.query.Get("formats"))
+	if err != nil {
+		return nil, err
+	}
 	var delta quill.Delta
 	if err := delta.UnmarshalJSON(e.body); err != nil {
 		return nil, fmt.Errorf("read delta: %w", err)
@@ -94,7 +101,7 @@ func docEditDelta(ctx context.Context, r *request, d *mirrorcache.Doc) (any, err
 		if err != nil {
 			return nil, err
 		}
-		text, err := quill.Apply(old, delta)
+		text, err := quill.Editor{Formats: formats}.Apply(old, delta)
 		if err != nil {
 			return nil, fmt.Errorf("edit %s: %w", docvalue.Describe(path), err)
 		}
@@ -107,6 +114,18 @@ func docEditDelta(ctx context.Context, r *request, d *mirrorcache.Doc) (any, err
 	}
 	err = e.run(ctx, d, &applied)
 	return applied, err
+}
+
+func parseFormats(list string) (marks.Formats, error) {
+	formats := make(marks.Formats)
+	for entry := range strings.FieldsFuncSeq(list, func(c rune) bool { return c == ',' }) {
+		name, scope, _ := strings.Cut(entry, "=")
+		formats[name] = marks.Scope(scope)
+	}
+	if err := formats.Check(); err != nil {
+		return nil, fmt.Errorf("read formats: %w: %w", docvalue.ErrValue, err)
+	}
+	return formats, nil
 }
 
 func docDeltas(ctx context.Context, r *request, d *mirrorcache.Doc) (any, error) {

@@ -51,6 +51,12 @@ func TestRichText(t *testing.T) {
 	check(t, err)
 	expect(s.Value, `[{"insert":"😀 red foxes"}]`)
 
+	edit(control.EditOptions{Formats: "line-height=line"}, `[{"insert":"a\n","attributes":{"line-height":2}},{"delete":12}]`)
+	s, err = ann.ReadRichText(ctx, at, "")
+	check(t, err)
+	expect(s.Value, `[{"insert":"a"},{"insert":"\n","attributes":{"line-height":2}}]`)
+	edit(control.EditOptions{}, `[{"insert":"😀"}]`)
+
 	for _, c := range [][3]string{
 		{"/notes", `[{"retain":1},{"delete":1}]`, "position"},
 		{"/notes", `[{"insert":"a","attributes":{"<":1}}]`, "value"},

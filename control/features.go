@@ -34,6 +34,7 @@ func features() []feature {
 		{name: "live-shares", route: "shares/ls", param: "live"},
 		{name: "doc-match", route: "doc/ls", param: "match"},
 		{name: "compact-now", route: "doc/compact", param: "now"},
+		{name: "doc-formats", route: "doc/delta", param: "formats"},
 		{name: featureLongValues, probe: "transfers"},
 	}
 }

@@ -23,6 +23,7 @@ type Tx struct {
 	room     int    // bytes by which size may exceed opsMax
 	err      error  // the first
 	mark     string // of the next edits: see Migrate
+	editor   string // see SetEditor
 
 	grants map[commit.Author]commit.Role // the last role that it gives to each author
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/anchor"
 	"github.com/p2pnode/p2pnode/crdt/internal/column"
 	"github.com/p2pnode/p2pnode/crdt/pack"
 	"github.com/p2pnode/p2pnode/crdt/sequence"
@@ -204,7 +205,7 @@ func (l *list) revert(r *reverting, tx *Tx, p *path, v revision) {
 }
 
 func (l *list) afterTransition(f *rollback, o *object) []sequence.Part {
-	return f.values(o).afterTransition()
+	return f.values(o).afterTransition(func(value string, _ anchor.Locus) string { return value })
 }
 
 func (l *list) findCopy(f *rollback, o *object, c Cursor) (int, bool) {

@@ -169,7 +169,7 @@ func (t *text) revert(r *reverting, tx *Tx, p *path, v revision) {
 }
 
 func (t *text) afterTransition(f *rollback, o *object) []sequence.Part {
-	return f.letters(o).afterTransition()
+	return f.letters(o).afterTransition(f.embedNames(o))
 }
 
 func (t *text) findCopy(f *rollback, o *object, c Cursor) (int, bool) {

@@ -3,7 +3,6 @@ package crdt
 import (
 	"slices"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/anchor"
@@ -50,6 +49,21 @@ func (h *history) marksIn(m *object) (list []anchor.Register) {
 	for _, o := range m.content.(*mapping).sorted() {
 		if o.name.kind == commit.Register {
 			list = append(list, h.markIn(m, o.name.key))
+		}
+	}
+	return list
+}
+
+// losersIn returns the values in a map of marks, which may be nil, that concurrent ones hide.
+func (h *history) losersIn(m *object) (list []anchor.Register) {
+	if m == nil {
+		return nil
+	}
+	for _, o := range m.content.(*mapping).sorted() {
+		if r, ok := o.content.(*register); ok && len(r.dots) > 1 {
+			for _, d := range r.sorted(h)[1:] {
+				list = append(list, anchor.Register{ID: o.name.key, Value: d.value, Commit: d.commit})
+			}
 		}
 	}
 	return list
@@ -155,11 +169,7 @@ func (d *Doc) nextMarks(o *object, splices []Splice, written []string) Marks {
 	for _, id := range slices.Sorted(slices.Values(written)) {
 		registers = append(registers, h.markIn(o.marks(), id))
 	}
-	moves := make([]marks.Splice, len(splices))
-	for i, s := range splices {
-		moves[i] = marks.Splice{Pos: s.Pos, Old: utf8.RuneCountInString(s.Old), New: utf8.RuneCountInString(s.New)}
-	}
-	return x.Update(moves, registers)
+	return x.Update(movesOf(splices), registers)
 }
 
 // findMarks returns the present marks that a map stores.

@@ -52,7 +52,20 @@ func sortByMark(edits []edit) {
 // withoutMigrations removes the commits that no undo reverts. Those that cannot be read stay, and fail the undo.
 func (d *Doc) withoutMigrations(commits []int) []int {
 	f := &rollback{doc: d, from: d.source(nil)}
-	return slices.DeleteFunc(slices.Clone(commits), func(n int) bool { return f.markOf(n) != "" })
+	return slices.DeleteFunc(slices.Clone(commits), func(n int) bool { return f.markOf(n) != "" && !d.history.isLoneLineEnd(n) })
+}
+
+// isLoneLineEnd reports whether a commit has ended a line that no other has, so that it holds only its author's formats.
+func (h *history) isLoneLineEnd(n int) bool {
+	if h.commitMarks[n] != repair.LineEndMark {
+		return false
+	}
+	for other, mark := range h.commitMarks {
+		if mark == repair.LineEndMark && !h.graph.Contains([]int{max(n, other)}, min(n, other)) {
+			return false
+		}
+	}
+	return true
 }
 
 // markOf returns the mark of a migration, a repair or a trail, or "" for any other commit.

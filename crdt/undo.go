@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/internal/base/marks"
 )
 
 // Undo reverts the author's latest commit that is not yet undone, in a new open commit that the
@@ -215,8 +216,31 @@ func replace[E comparable](r *reverting, was *inserted[E], now func(pos, n int) 
 	by := 0 // the change in length before the hunk
 	for _, k := range hunks {
 		old, new := now(k.pos, k.n), k.back
-		from, end := same(old, new)
+		from, end := kept(r, old, new)
 		replace(k.pos+by+from, old[from:len(old)-end], new[from:len(new)-end])
 		by += len(new) - len(old)
 	}
 }
+
+// kept returns how many elements at either end of a replaced passage can stay. All embeds are the same character, so one
+// stays only where a correction finds copies of the same ones.
+func kept[E comparable](r *reverting, old, new []E) (front, back int) {
+	front, back = same(old, new)
+	count := func(list []E) int { return len(slices.DeleteFunc(slices.Clone(list), isNoEmbed)) }
+	if !slices.ContainsFunc(old, isEmbed) || (r.transition == nil && count(old) == count(new)) {
+		return front, back
+	}
+
+	if i := slices.IndexFunc(old[:front], isEmbed); i >= 0 {
+		front = i
+	}
+	for i := range back {
+		if isEmbed(old[len(old)-1-i]) {
+			return front, i
+		}
+	}
+	return front, back
+}
+
+func isEmbed[E comparable](e E) bool   { return any(e) == any(marks.EmbedRune) }
+func isNoEmbed[E comparable](e E) bool { return !isEmbed(e) }

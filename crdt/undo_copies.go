@@ -3,6 +3,7 @@ package crdt
 import (
 	"slices"
 
+	"github.com/p2pnode/p2pnode/crdt/internal/anchor"
 	"github.com/p2pnode/p2pnode/crdt/sequence"
 )
 
@@ -14,10 +15,11 @@ import (
 // both now and before the transition, and needs no matching.
 type aligning[E comparable] struct {
 	*inserted[E]
-	pos     int             // present elements so far
-	present []sequence.Part // runs of anchors, and each copy by itself
-	drop    map[int]bool    // positions of the copies that the transition deletes
-	back    map[int][]int   // by position, the numbers of the elements that come back there
+	name    func(e E, at anchor.Locus) E // returns the value by which an element is matched
+	pos     int                          // present elements so far
+	present []sequence.Part              // runs of anchors, and each copy by itself
+	drop    map[int]bool                 // positions of the copies that the transition deletes
+	back    map[int][]int                // by position, the numbers of the elements that come back there
 
 	// These wait to be matched.
 	copies    []E
@@ -40,11 +42,17 @@ type absent struct {
 }
 
 // afterTransition returns the differences between the text or list and its state after the transition.
-func (i *inserted[E]) afterTransition() []sequence.Part {
+func (i *inserted[E]) afterTransition(name func(e E, at anchor.Locus) E) []sequence.Part {
 	h, t := i.rollback.doc.history, i.rollback.transition
-	a := aligning[E]{inserted: i, drop: make(map[int]bool), back: make(map[int][]int), gaps: []gap{{}}}
+	a := aligning[E]{inserted: i, name: name, drop: make(map[int]bool), back: make(map[int][]int), gaps: []gap{{}}}
 	for _, c := range i.object.order().seq.Contrasts(&h.graph, h, t.from, t.to, t.first) {
 		switch {
+		case !c.Is && t.isCopied != nil:
+			for number := c.First; number < c.First+c.N; number++ {
+				if t.isCopied[number] {
+					a.addAbsent(sequence.Contrast{N: 1, From: c.From, To: c.To, First: number})
+				}
+			}
 		case !c.Is:
 			a.addAbsent(c)
 		case c.From || c.To:
@@ -72,6 +80,9 @@ func (a *aligning[E]) addAbsent(c sequence.Contrast) {
 	if c.From && a.rollback.err == nil {
 		a.originals, a.rollback.err = a.append(a.originals, c.First, c.N)
 	}
+	if c.From && a.rollback.err == nil {
+		a.nameLast(a.originals, c.N, anchor.Locus{At: c.First, IsDeleted: true})
+	}
 	// Copies that were made inside other copies stand right before their originals.
 	if c.From && slices.Equal(a.copies[g.copies:], a.originals[g.originals:]) {
 		a.matchFrom(len(a.gaps) - 1)
@@ -84,7 +95,7 @@ func (a *aligning[E]) openGap() {
 }
 
 func (a *aligning[E]) addAnchors(c sequence.Contrast) {
-	if len(a.copies) <= len(a.originals) && a.rollback.err == nil { // else more originals are to come
+	if len(a.copies) <= len(a.originals) && a.rollback.err == nil && !a.awaitsOriginals() { // else more originals are to come
 		a.matchFrom(0)
 	}
 	a.present = append(a.present, sequence.Part{N: c.N, Was: c.To})
@@ -92,8 +103,26 @@ func (a *aligning[E]) addAnchors(c sequence.Contrast) {
 	a.openGap()
 }
 
+// awaitsOriginals reports whether a copy has no original yet, although all originals in the comparison have been copied.
+func (a *aligning[E]) awaitsOriginals() bool {
+	if a.rollback.transition.isCopied == nil {
+		return false
+	}
+	matched := slices.DeleteFunc(match(a.originals, a.copies), func(i int) bool { return i < 0 })
+	return len(matched) < len(a.copies)
+}
+
+// nameLast replaces the last n elements of a list, which lie from a locus on, by their names.
+func (a *aligning[E]) nameLast(list []E, n int, at anchor.Locus) {
+	for i := len(list) - n; i < len(list); i++ {
+		list[i] = a.name(list[i], at)
+		at.At++
+	}
+}
+
 func (a *aligning[E]) addCopies(n int) {
 	a.copies = append(a.copies, a.read(a.object, a.pos, n)...)
+	a.nameLast(a.copies, n, anchor.Locus{At: a.pos})
 	for range n {
 		a.positions = append(a.positions, a.pos)
 		a.present = append(a.present, sequence.Part{N: 1, Was: true})

@@ -3,10 +3,12 @@ package crdt
 import (
 	"fmt"
 	"iter"
+	"maps"
 	"slices"
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/sequence"
 )
 
 // An undo merges as ordinary edits, so the old value that it writes can win over a concurrent edit, and the text that it
@@ -62,8 +64,8 @@ func (h *history) missedBy(late []int, wanted func(n int) bool) (missed []int) {
 }
 
 // CorrectUndos makes the edits that the author's undos would have made, had the applied commits arrived before them.
-// It corrects registers, erased items, and restored texts and lists that have not been edited since. It corrects the
-// author's migrations too: see [Tx.Migrate]. If all is right, it does nothing. Seal as for Undo; Undo and Redo pass over
+// It corrects registers, erased items, and restored texts and lists that have not been edited since; in the others it
+// repeats deletions. It corrects the author's migrations too: see [Tx.Migrate]. If all is right, it does nothing. Seal as for Undo; Undo and Redo pass over
 // these commits.
 func (d *Doc) CorrectUndos(applied []block.Block) error {
 	if d.open != nil {
@@ -183,18 +185,54 @@ func (f *rollback) touchCrossed(late, undos, skipped []int) {
 			}
 		}
 	}
+	edited := slices.Collect(maps.Keys(copied))
 	f.touchCopies(copied, skipped)
+	for _, o := range edited {
+		if _, isReplaced := copied[o]; o != nil && !isReplaced {
+			f.repeatDeletions(o, late, skipped)
+		}
+	}
+}
+
+// repeatDeletions makes the correction delete the copies of the elements that the late commits have deleted. It is for a
+// text or list whose copies were edited, and so must stay.
+func (f *rollback) repeatDeletions(o *object, late, skipped []int) {
+	h := f.doc.history
+	t := &transition{from: h.skipping(slices.Concat(skipped, late)), to: h.skipping(skipped)}
+	t.first = t.from.skipped[0]
+
+	// Only the elements that the undone commits had deleted have copies.
+	t.isCopied = make(map[int]bool)
+	for _, c := range o.order().seq.Contrasts(&h.graph, h, h.skipping(late), t.from, t.first) {
+		for k := 0; k < c.N && !c.Is && !c.From; k++ {
+			t.isCopied[c.First+k] = true
+		}
+	}
+
+	arrival := &rollback{doc: f.doc, version: f.version, from: f.from, transition: t}
+	parts := o.content.(sequenceContent).afterTransition(arrival, o)
+	f.fail(arrival.err)
+
+	parts = slices.DeleteFunc(parts, func(p sequence.Part) bool { return !p.Is })
+	if !slices.ContainsFunc(parts, func(p sequence.Part) bool { return !p.Was }) {
+		return
+	}
+	if f.parts == nil {
+		f.parts = make(map[*object][]sequence.Part)
+	}
+	f.parts[o] = parts
+	f.touched.reach(o.names()).edited = true
 }
 
 // touchCopies touches those of some texts and lists whose copies can be replaced: only the author has made any, and no
-// edit that stays has seen them. The map collects the undos that have made them.
+// edit or format that stays has seen them. The map collects the undos that have made them.
 func (f *rollback) touchCopies(copied map[*object][]int, skipped []int) {
 	d, h := f.doc, f.doc.history
 	delete(copied, nil)
 	for n := skipped[0]; n < h.graph.Len() && len(copied) > 0; n++ {
 		isSkipped := sortedHas(skipped, n)
 		for path, op := range f.edits(n) {
-			o := d.root.descend(path)
+			o := d.root.descend(formattedText(path))
 			copiers, ok := copied[o]
 			switch copies := len(h.undos[n]) > 0 && op.Code == commit.OpInsert; {
 			case !ok:
@@ -208,6 +246,16 @@ func (f *rollback) touchCopies(copied map[*object][]int, skipped []int) {
 	for o := range copied {
 		f.touched.reach(o.names()).edited = true
 	}
+}
+
+// formattedText returns the path of the text that a mark belongs to, and any other path unchanged.
+func formattedText(path []name) []name {
+	if at := len(path) - 2; at >= 0 {
+		if text, ok := path[at].markedText(); ok {
+			return append(path[:at:at], text)
+		}
+	}
+	return path
 }
 
 // edits yields a commit's operations on objects, with their paths.

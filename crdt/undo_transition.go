@@ -67,6 +67,8 @@ func (h *history) without(first int, targets []int) *history {
 type transition struct {
 	from, to *history
 	first    int // the oldest commit that either leaves out
+
+	isCopied map[int]bool // by number, the only deleted elements to consider; nil for all
 }
 
 // transition returns the transition that undoes the targets.

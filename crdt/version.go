@@ -44,14 +44,14 @@ func (d *Doc) Content() []Delta {
 //
 // With heads, it must be the text's first edit in the Tx, and earlier edits of the document must be sealed. The Tx
 // fails with [ErrMissing] if the version is unknown, compacted, or partly void by now.
-func (t Text) SpliceAt(version []commit.ID, splices ...Splice) { t.spliceAt(version, splices) }
+func (t Text) SpliceAt(version []commit.ID, splices ...Splice) {
+	t.splice(t.tx.rebase(t.at, version), splices)
+}
 
-func (t Text) spliceAt(version []commit.ID, splices []Splice) *rebase {
-	r := t.tx.rebase(t.at, version)
+func (t Text) splice(r *rebase, splices []Splice) {
 	for _, s := range splices {
 		r.replace(s.Pos, utf8.RuneCountInString(s.Old), utf8.RuneCountInString(s.New), func(pos int) { t.Insert(pos, s.New) })
 	}
-	return r
 }
 
 // SpliceAt is [Text.SpliceAt] for a list.

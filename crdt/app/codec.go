@@ -15,6 +15,7 @@ type codec struct {
 	t         reflect.Type
 	form      form
 	tag       docvalue.Tag
+	formats   *Formats      // that the app has declared, or nil
 	of        docvalue.Type // of a handle
 	elem      *codec        // of a pointer, slice, map or collection
 	key       *codec        // of a map
@@ -47,7 +48,7 @@ type handle interface {
 }
 
 type binder interface {
-	bind(n *docvalue.Node, items *codec)
+	bind(n *docvalue.Node, own *codec)
 }
 
 // compile returns the codec of a type, or an error that names the part which a document cannot hold.
@@ -61,6 +62,18 @@ func compile(t reflect.Type, tag docvalue.Tag) (*codec, error) {
 		part.embed()
 	}
 	return c, nil
+}
+
+// declare gives the app's formats to the codec and its parts.
+func (c *codec) declare(formats *Formats) {
+	if c == nil || c.formats == formats {
+		return
+	}
+	c.formats = formats
+	c.elem.declare(formats)
+	for _, f := range c.fields {
+		f.codec.declare(formats)
+	}
 }
 
 type compiler struct {

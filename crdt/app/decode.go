@@ -66,7 +66,7 @@ func (c *codec) decode(n *docvalue.Node, v reflect.Value) {
 	case formCounter:
 		v.SetInt(n.Scalar().(int64))
 	case formHandle:
-		v.Addr().Interface().(binder).bind(n, c.elem)
+		v.Addr().Interface().(binder).bind(n, c)
 	case formStruct:
 		_ = c.marshaler.unmarshal(n, v) // check reports it
 		for _, f := range c.fields {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"reflect"
 	"time"
 
@@ -157,6 +158,14 @@ func compileRoot[T any](a *App) (*codec, error) {
 		return nil, unsupported(t, "document", "it must be a struct, a map or a collection")
 	}
 	a.warnOfMovedKeys(c)
+
+	if declarer, ok := any(new(T)).(interface{ Formats() Formats }); ok {
+		formats := maps.Clone(declarer.Formats())
+		if err := formats.Check(); err != nil {
+			return nil, unsupported(t, "Formats", err.Error())
+		}
+		c.declare(&formats)
+	}
 	return c, nil
 }
 
@@ -237,6 +246,7 @@ func (d *Doc[T]) edit(ctx context.Context, e mirror.Edit, f func(*T) error) (Ver
 	if f == nil {
 		return "", fmt.Errorf("edit %s: the function is nil", d.doc.ID())
 	}
+	e.Formats = declared(d.codec.formats)
 	e.Func = func(root *docvalue.Node) (*docvalue.Node, error) { return edited(d.codec, root, f) }
 	v, err := d.mirror.Edit(ctx, e)
 	return Version(v), err

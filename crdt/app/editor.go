@@ -54,6 +54,24 @@ func (e *Editor[T]) Redo(ctx context.Context) (Version, error) {
 	return Version(v), err
 }
 
+// Select records the user's selection, as any number of cursors. Call it before each edit, Undo and Redo.
+func (e *Editor[T]) Select(cursors ...Cursor) {
+	var list []mirror.Cursor
+	for _, c := range cursors {
+		list = append(list, c.stored())
+	}
+	e.undoer.Select(list)
+}
+
+// Selection returns the cursors of the latest Select. Undo replaces them by those from before the group that it reverts,
+// and Redo by those from before that Undo.
+func (e *Editor[T]) Selection() (cursors []Cursor) {
+	for _, c := range e.undoer.Selection() {
+		cursors = append(cursors, cursorOf(c))
+	}
+	return cursors
+}
+
 // EndGroup makes the next edit start a new group, however soon it comes.
 func (e *Editor[T]) EndGroup() { e.undoer.EndGroup() }
 
@@ -72,6 +90,14 @@ type Cursor struct {
 	Left bool `json:"left,omitempty"`
 }
 
+func cursorOf(c mirror.Cursor) Cursor {
+	return Cursor{Version: Version(c.Version), Path: c.Path, Pos: c.Pos, Left: c.Left}
+}
+
+func (c Cursor) stored() mirror.Cursor {
+	return mirror.Cursor{Version: string(c.Version), Path: c.Path, Pos: c.Pos, Left: c.Left}
+}
+
 // Cursor returns a cursor at a position of a text in a version. The path holds the keys and item IDs that lead to the
 // text.
 func (d *Doc[T]) Cursor(ctx context.Context, v Version, u Unit, pos int, path ...string) (Cursor, error) {
@@ -83,13 +109,13 @@ func (d *Doc[T]) Cursor(ctx context.Context, v Version, u Unit, pos int, path ..
 	if err != nil {
 		return Cursor{}, fmt.Errorf("make cursor: %w", err)
 	}
-	return Cursor{Version: Version(c.Version), Path: c.Path, Pos: c.Pos}, nil
+	return cursorOf(c), nil
 }
 
 // Locate returns a cursor's position in a version. The error is [ErrVersion] until the cursor's own version has
 // arrived, and [ErrNotFound] if its text is gone.
 func (d *Doc[T]) Locate(ctx context.Context, c Cursor, v Version) (Offset, error) {
-	at, err := d.mirror.Locate(ctx, mirror.Cursor{Version: string(c.Version), Path: c.Path, Pos: c.Pos, Left: c.Left}, string(v))
+	at, err := d.mirror.Locate(ctx, c.stored(), string(v))
 	if err != nil {
 		return Offset{}, fmt.Errorf("locate cursor: %w", err)
 	}

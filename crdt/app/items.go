@@ -26,7 +26,9 @@ type items[T any] struct {
 
 func (c items[T]) stored() (*docvalue.Node, bool) { return c.node, c.isRead }
 
-func (c *items[T]) bind(n *docvalue.Node, elem *codec) { c.node, c.codec, c.isRead = n, elem, n != nil }
+func (c *items[T]) bind(n *docvalue.Node, own *codec) {
+	c.node, c.codec, c.isRead = n, own.elem, n != nil
+}
 
 func (c items[T]) decode(n *docvalue.Node) (v T) {
 	if c.codec != nil && n != nil {

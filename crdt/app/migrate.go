@@ -42,7 +42,7 @@ func (d *Doc[T]) Migrate(ctx context.Context, name string, f func(*T) error) (Ve
 	}
 
 	mayWrite := false
-	v, err := d.mirror.Edit(ctx, mirror.Edit{Migration: name, Func: func(root *docvalue.Node) (*docvalue.Node, error) {
+	v, err := d.mirror.Edit(ctx, mirror.Edit{Migration: name, Formats: declared(d.codec.formats), Func: func(root *docvalue.Node) (*docvalue.Node, error) {
 		mayWrite = true
 		return migrated(d.codec, root, name, f)
 	}})

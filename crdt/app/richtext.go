@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"reflect"
 
+	"github.com/p2pnode/p2pnode/internal/base/marks"
 	"github.com/p2pnode/p2pnode/internal/doc/docvalue"
 	"github.com/p2pnode/p2pnode/internal/doc/quill"
 )
@@ -31,19 +32,56 @@ type Attributes = map[string]any
 // Format is the action of an [Op] that reports changed formats in the text at Path. [RichText.Since] returns them.
 const Format Action = Action(docvalue.Format)
 
-// RichText is a [Text] with formats, which merge by the rules of Peritext. The name of a format decides how it behaves:
+// Scope says which characters a format applies to.
+type Scope = marks.Scope
+
+// The scopes.
+const (
+	// Growing applies to a range, and extends to text that is typed at its end.
+	Growing Scope = marks.Growing
+	// Fixed applies to a range, and does not extend.
+	Fixed Scope = marks.Fixed
+	// Line applies to a whole line, and is stored on its final "\n". As the scope of an embed's type, it makes the embed
+	// a line of its own.
+	Line Scope = marks.Line
+)
+
+// Formats is a map from the names of formats to their [Scope]. A document's type declares them with a method:
 //
-//   - "link", "comment" and any name with a colon do not extend to text that is typed at their ends. Names such as
-//     "comment:ID" let comments overlap.
-//   - "header", "list", "blockquote", "code-block", "align", "indent", "direction" and "table" format a line, and are
-//     stored on its final "\n".
-//   - Any other, such as "bold" or "color", extends to text that is typed at its end.
+//	func (Note) Formats() app.Formats { return app.Formats{"line-height": app.Line, "mention": app.Fixed} }
+//
+// A name also stands for the names that continue it after a colon, such as "comment:ID". Formats that are not declared are as in Quill:
+//
+//   - "link", "comment", "alt", "width", "height" and any name with a colon are Fixed.
+//   - "header", "list", "blockquote", "code-block", "align", "indent", "direction", "table" and the embed "video" are Line.
+//   - Any other, such as "bold" or "color", is Growing.
+//
+// A declaration affects only the edits of this app. Stored formats stay as they are, and read the same for all members.
+type Formats = marks.Formats
+
+// RichText is a [Text] with formats, which merge by the rules of Peritext. A text that was read from a document is edited
+// by the app's [Formats]. Any other is edited by Quill's, and gets the app's when it is stored.
+//
+// An embed, such as a picture, is one character with an identity and attributes of its own. It can name an attachment by
+// holding its [Blob], which a field of the document must hold too.
 //
 // A Text field can become a RichText: members with either type edit the same characters, and the formats move with them.
 //
 // The zero value is empty, and a copy is independent of its original. A method that fails changes nothing, and returns
 // [ErrPosition] or [ErrValue].
-type RichText struct{ node *docvalue.Node }
+type RichText struct {
+	node    *docvalue.Node
+	formats *Formats // or nil; a pointer keeps the type comparable
+}
+
+func (t RichText) editor() quill.Editor { return quill.Editor{Formats: declared(t.formats)} }
+
+func declared(formats *Formats) Formats {
+	if formats == nil {
+		return nil
+	}
+	return *formats
+}
 
 // NewRichText returns a text with the content of a delta of insertions. Assigning it to a field writes only the
 // differences.
@@ -56,7 +94,7 @@ func NewRichText(content Delta) (RichText, error) {
 func (RichText) describe() (docvalue.Type, reflect.Type) { return docvalue.Text, nil }
 func (t RichText) stored() (*docvalue.Node, bool)        { return t.node, true }
 
-func (t *RichText) bind(n *docvalue.Node, _ *codec) { t.node = n }
+func (t *RichText) bind(n *docvalue.Node, c *codec) { *t = RichText{n, c.formats} }
 
 // String returns the characters. An embed is U+FFFC.
 func (t RichText) String() string { return t.node.String() }
@@ -86,23 +124,24 @@ func (t RichText) Attributes(u Unit, pos int) (Attributes, error) {
 	return quill.AttributesAt(t.node, at.Runes), nil
 }
 
-// Apply makes the edits of a delta. An insertion has exactly the attributes that it names.
+// Apply makes the edits of a delta. An insertion has exactly the attributes that it names. Operations may split surrogate
+// pairs, as Quill's do, if the result is well-formed.
 func (t *RichText) Apply(change Delta) (err error) {
-	t.node, err = quill.Apply(t.node, change)
+	t.node, err = t.editor().Apply(t.node, change)
 	return err
 }
 
 // Format sets a format on count units from pos on, or removes it if the value is nil. A line format applies to every
 // line that the range touches, and adds the last line's "\n" if that is missing.
 func (t *RichText) Format(u Unit, pos, count int, name string, value any) (err error) {
-	t.node, err = quill.Format(t.node, docvalue.Unit(u), pos, count, name, value)
+	t.node, err = t.editor().Format(t.node, docvalue.Unit(u), pos, count, name, value)
 	return err
 }
 
 // Splice replaces count units from pos on by s. The new text takes the formats of the first character that it replaces,
 // or else of the preceding one. At the start of a paragraph it takes those of the next.
 func (t *RichText) Splice(u Unit, pos, count int, s string) (err error) {
-	t.node, err = quill.Splice(t.node, docvalue.Unit(u), pos, count, s)
+	t.node, err = t.editor().Splice(t.node, docvalue.Unit(u), pos, count, s)
 	return err
 }
 
@@ -117,7 +156,7 @@ func (t *RichText) Append(s string) error { return t.Insert(t.Len(), s) }
 
 // Set replaces the characters. Only the differences are edited, so the others keep their formats.
 func (t *RichText) Set(s string) (err error) {
-	t.node, err = quill.Set(t.node, s)
+	t.node, err = t.editor().Set(t.node, s)
 	return err
 }
 
@@ -134,8 +173,8 @@ func (t *RichText) UnmarshalJSON(data []byte) error {
 	if err := json.Unmarshal(data, &content); err != nil {
 		return fmt.Errorf("read rich text: %w", err)
 	}
-	next, err := NewRichText(content)
-	if err != nil {
+	next := RichText{formats: t.formats}
+	if err := next.Apply(content); err != nil {
 		return fmt.Errorf("read rich text: %w", err)
 	}
 	*t = next

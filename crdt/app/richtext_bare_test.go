@@ -17,7 +17,7 @@ type richNote struct{ Body RichText }
 
 type richEdit func(*RichText) error
 
-func (d *bareDoc) body() RichText { return RichText{d.root.Get("Body")} }
+func (d *bareDoc) body() RichText { return RichText{node: d.root.Get("Body")} }
 
 // write makes one edit of the text.
 func (d *bareDoc) write(edits ...richEdit) []commit.ID {
@@ -187,7 +187,7 @@ func (d *bareDoc) reloaded() RichText {
 	d.check(err)
 	past, err := d.At(version...)
 	d.check(err)
-	return RichText{docvalue.Apply(nil, past.MarkedContent()).Get("Body")}
+	return RichText{node: docvalue.Apply(nil, past.MarkedContent()).Get("Body")}
 }
 
 func TestRichTextFromAStringOnTwoDevices(t *testing.T) {

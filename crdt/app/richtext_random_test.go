@@ -168,7 +168,7 @@ func (y *typist) roughEdits(team []*bareDoc, n int) {
 			s := y.step(d.body())
 			d.write(func(t *RichText) error { return (*Text)(t).Splice(Runes, s.Pos, s.Count, s.Insert) })
 		case kind == 5 && e.Base != nil:
-			old := RichText{e.Base.Get("Body")}
+			old := RichText{node: e.Base.Get("Body")}
 			d.check(y.edit(&old))
 			e.Draft, e.Now = e.Base.With("Body", old.node), d.root
 			d.transact(e.Write)

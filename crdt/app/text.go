@@ -34,7 +34,10 @@ type Offset struct {
 //
 // A method that fails changes nothing. The error is [ErrPosition] for a position that is out of range or inside a code
 // point, and [ErrValue] for a string that is not UTF-8.
-type Text struct{ node *docvalue.Node }
+type Text struct {
+	node    *docvalue.Node
+	formats *Formats // see RichText, to which a Text converts
+}
 
 // NewText returns a text with the content s.
 func NewText(s string) (t Text) {
@@ -45,7 +48,7 @@ func NewText(s string) (t Text) {
 func (Text) describe() (docvalue.Type, reflect.Type) { return docvalue.Text, nil }
 func (t Text) stored() (*docvalue.Node, bool)        { return t.node, true }
 
-func (t *Text) bind(n *docvalue.Node, _ *codec) { t.node = n }
+func (t *Text) bind(n *docvalue.Node, c *codec) { *t = Text{n, c.formats} }
 
 // String returns the content.
 func (t Text) String() string { return t.node.String() }

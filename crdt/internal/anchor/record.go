@@ -4,7 +4,7 @@
 // the text's log once to identify them, and then moves the marks with each change. After a compaction the trail
 // stands in for the dropped versions.
 //
-// Read record.go first, then index.go. undo.go moves marks to the copies that an undo inserts.
+// Read record.go first, then index.go. undo.go moves marks to the copies that an undo inserts, which copies.go finds.
 //
 // Invariant: the marks depend only on the commits, not on their order of arrival or on where the history begins.
 package anchor
@@ -106,30 +106,95 @@ func decode(id, value string) (rec record, ok bool) {
 type Edit struct {
 	Old, New marks.Set      // of the text that the author has edited, after the author's splices
 	Runs     []sequence.Run // compare that text with the resulting one, which has the edits that have arrived meanwhile
+	Splices  []marks.Splice // the author's
 	Author   commit.Author
+	Editor   string
 	Heads    []commit.ID // that the edit follows
 	Exists   func(id string) bool
 }
 
-// The bytes of a mark's ID. Its author comes first, so that one author wins all ties of two concurrent edits.
+// A mark's ID has these bytes in base 64, and then the name of its editor. Its author comes first, so that one author wins
+// all ties of two concurrent edits.
 const (
 	idAuthorSize = 3
 	idHashSize   = 9
 )
 
+// echoPrefix begins the ID of an echo, and makes it lose every tie.
+const echoPrefix = "~"
+
+func (e Edit) authorPrefix() string {
+	return base64.RawURLEncoding.EncodeToString(e.Author[:idAuthorSize])
+}
+
+// isOwn reports whether the editor has made a mark, or is making it.
+func (e Edit) isOwn(m marks.Mark) bool {
+	id := strings.TrimPrefix(m.ID, echoPrefix)
+	editor := id[min(len(id), base64.RawURLEncoding.EncodedLen(idAuthorSize+idHashSize)):]
+	return id == "" || (strings.HasPrefix(id, e.authorPrefix()) && editor == e.Editor)
+}
+
+// echoes returns marks for the typed text that has a format only through the mark of another editor, whose undo would
+// take it away. An echo has the clock of that mark, so it yields to whatever outranks the mark.
+func (e Edit) echoes() (list []marks.Mark) {
+	if e.New.IsZero() {
+		return nil
+	}
+	var typed marks.Set
+	for _, s := range e.Splices {
+		typed = typed.Moved(s).Replace(nil, []marks.Mark{marks.New(new(marks.Style), s.Pos, s.Pos+s.New)})
+	}
+
+	for _, t := range typed.All() {
+		for _, span := range e.New.Spans(t.Start.Pos, t.End.Pos) {
+			for _, m := range e.winnersOn(span) {
+				if !e.isOwn(m) && m.Name != marks.EmbedName {
+					list = append(list, echoOf(m, span))
+				}
+			}
+		}
+	}
+	return list
+}
+
+// winnersOn returns, for each name, the best mark that gives a span its value. The editor's own wins a tie.
+func (e Edit) winnersOn(span marks.Span) (list []marks.Mark) {
+	for _, m := range e.New.Touching(span.Start+1, span.End-1) {
+		if m.IsEmpty() || m.Value != span.Value(m.Name) {
+			continue
+		}
+		switch i := slices.IndexFunc(list, func(best marks.Mark) bool { return best.Name == m.Name }); {
+		case i < 0 && m.Value == "" && len(list) >= marks.AttributesMax: // a writer can pile up removals without limit
+		case i < 0:
+			list = append(list, m)
+		case m.Clock > list[i].Clock, m.Clock == list[i].Clock && e.isOwn(m):
+			list[i] = m
+		}
+	}
+	return list
+}
+
+func echoOf(m marks.Mark, span marks.Span) marks.Mark {
+	style := &marks.Style{Attribute: m.Attribute, Clock: m.Clock, ID: echoPrefix}
+	if m.Growth != marks.Nowhere || m.End.Pos > span.End {
+		style.Growth = marks.AtEnd // the next letter then needs none
+	}
+	return marks.New(style, max(span.Start, m.Start.Pos), min(span.End, m.End.Pos))
+}
+
 // Writes returns the writes of the edit. It shortens only the author's own marks: the record of another's would then
 // outlast that member's undo or removal.
 func (e Edit) Writes() (writes []Write) {
 	removed, added := marks.Difference(e.Old, e.New)
-	own := base64.RawURLEncoding.EncodeToString(e.Author[:idAuthorSize])
+	own := e.authorPrefix()
 	shortened := make(map[string]bool)
-	rebased := marks.Of(added).Moved(splicesOf(e.Runs)...)
+	rebased := marks.Of(append(added, e.echoes()...)).Moved(splicesOf(e.Runs)...)
 	for i, m := range rebased.All() {
 		shortened[m.ID] = true
 		switch {
 		case m.IsEmpty():
-		case m.ID == "":
-			writes = append(writes, Draft(own+e.hash(m, i), m))
+		case m.ID == "", m.ID == echoPrefix:
+			writes = append(writes, Draft(m.ID+own+e.hash(m, i)+e.Editor, m))
 		case strings.HasPrefix(m.ID, own) && e.Exists(m.ID):
 			writes = append(writes, Draft(m.ID, m))
 		}

@@ -2,13 +2,12 @@ package anchor
 
 import (
 	"cmp"
+	"maps"
 	"slices"
-	"unicode/utf8"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/rope"
 	"github.com/p2pnode/p2pnode/crdt/sequence"
-	"github.com/p2pnode/p2pnode/internal/base/diff"
 	"github.com/p2pnode/p2pnode/internal/base/marks"
 )
 
@@ -18,62 +17,125 @@ import (
 type Undo struct {
 	Text      string // before the undo
 	Registers []Register
+	Losers    []Register  // the values that concurrent writes of a register hide
 	Ops       []commit.Op // of the undo, on the text
 
 	Version        []int
 	Ideal          sequence.Judge
 	IdealText      string
+	Runs           []sequence.Run // lead from IdealText to Text
 	IdealRegisters []Register
 	IsUndo         func(commit int) bool // that the ideal history leaves out
+	SawUndo        func(commit int) bool // it follows one of those
 }
 
 // Undo returns the writes that give the text the marks of the ideal history.
-func (x *Index) Undo(u Undo) (writes []Write) {
+func (x *Index) Undo(u Undo) []Write {
 	splices := splicesIn(u.Ops)
-	result := apply(u.Text, u.Ops)
-	untouched := moved(x.Find(u.Registers), splices)
+	have := moved(x.Find(u.Registers), splices)
 	list := x.pin(u.IdealRegisters)
 	restored := moved(x.present(list), splices)
+	var embeds []marks.Mark
+	for _, r := range u.Losers {
+		embeds = slices.AppendSeq(embeds, maps.Values(moved(x.Find([]Register{r}), splices)))
+	}
+	embeds = slices.AppendSeq(embeds, maps.Values(have))
+
+	wanted := x.wantedMarks(u, list, embedsAmong(embeds), have, restored)
+	keepEmbeds(wanted, embeds)
+
+	values := make(map[string]string)
+	for _, p := range list {
+		values[p.ID] = p.Value
+	}
+	var writes []Write
+	for id, want := range wanted {
+		had, exists := have[id]
+		switch {
+		case exists && serves(had, want):
+		case values[id] != "" && serves(restored[id], want):
+			writes = append(writes, set(id, []byte(values[id])))
+		case want.IsEmpty():
+			writes = append(writes, Clear(id))
+		default:
+			writes = append(writes, Draft(id, want))
+		}
+	}
+	for id := range have {
+		if _, ok := wanted[id]; !ok {
+			writes = append(writes, Clear(id))
+		}
+	}
+	slices.SortFunc(writes, func(a, b Write) int { return cmp.Compare(a.ID, b.ID) })
+	return writes
+}
+
+// wantedMarks returns the marks of the ideal history in the real text, by ID. have has the present marks, and restored
+// the ideal ones with their ends at the same characters.
+func (x *Index) wantedMarks(u Undo, list []*pinned, realEmbeds map[int]string, have, restored map[string]marks.Mark) map[string]marks.Mark {
 	ideal := view{x.tracker.Visited, x.tracker.Visit(u.Version, u.Ideal)}
 	var idealMarks []marks.Mark
 	for _, p := range list {
 		idealMarks = append(idealMarks, ideal.mark(p))
 	}
-	carried := moved(idealMarks, compare(u.IdealText, result))
+	a := align(u, apply(u.Text, u.Ops), embedsAmong(idealMarks), realEmbeds)
+	a.forgetTypedAmongCopies(func(pos int) bool { return u.SawUndo(max(0, x.tracker.Commit(x.tracker.At(pos)))) })
 
-	choose := func(p pin, restored, untouched, carried marks.Anchor) marks.Anchor {
-		if restored.Side != marks.Gone || p.atEdge {
-			return restored
-		}
-		if _, ok := ideal.find(p.element); !ok && u.IsUndo(x.tracker.Commit(p.element)) {
-			return untouched // the mark was made on a copy, of which the ideal history knows nothing
-		}
-		return carried
-	}
-	for _, p := range list {
-		have, exists := untouched[p.ID]
+	wanted := make(map[string]marks.Mark)
+	for i, p := range list {
 		want := restored[p.ID]
+		had, exists := have[p.ID]
 		if !exists {
-			have = want
+			had = want
 		}
-		want.Start = choose(p.start, want.Start, have.Start, carried[p.ID].Start)
-		want.End = choose(p.end, want.End, have.End, carried[p.ID].End)
-		switch {
-		case exists && serves(have, want):
-		case serves(restored[p.ID], want):
-			writes = append(writes, set(p.ID, []byte(p.Value)))
-		case want.IsEmpty():
-			writes = append(writes, Clear(p.ID))
-		default:
-			writes = append(writes, Draft(p.ID, want))
+		carried := a.carry(idealMarks[i])
+
+		choose := func(end pin, restored, had, carried marks.Anchor) marks.Anchor {
+			if restored.Side != marks.Gone || end.atEdge {
+				return restored
+			}
+			if _, ok := ideal.find(end.element); !ok && u.IsUndo(x.tracker.Commit(end.element)) {
+				return had // the mark was made on a copy, of which the ideal history knows nothing
+			}
+			return carried
 		}
-		delete(untouched, p.ID)
+		want.Start = choose(p.start, want.Start, had.Start, carried.Start)
+		want.End = choose(p.end, want.End, had.End, carried.End)
+		if idealMarks[i].IsEmpty() || u.SawUndo(p.Commit) { // its author has seen the real order
+			wanted[p.ID] = want
+			continue
+		}
+
+		want, spare := a.fit(idealMarks[i], want)
+		wanted[p.ID] = want
+		if !spare.IsEmpty() {
+			wanted[p.ID+spareMark] = spare
+		}
 	}
-	for id := range untouched {
-		writes = append(writes, Clear(id))
+	for _, m := range a.secondCopies(idealMarks) {
+		wanted[m.ID+spareMark] = m
 	}
-	slices.SortFunc(writes, func(a, b Write) int { return cmp.Compare(a.ID, b.ID) })
-	return writes
+	return wanted
+}
+
+// keepEmbeds adds marks for the embeds that the ideal history lacks, such as the second copy that concurrent undos make.
+// Each would otherwise stay as a bare character.
+func keepEmbeds(wanted map[string]marks.Mark, present []marks.Mark) {
+	covered := embedsAmong(slices.Collect(maps.Values(wanted)))
+	slices.SortFunc(present, func(a, b marks.Mark) int {
+		return cmp.Or(cmp.Compare(a.ID, b.ID), cmp.Compare(a.Start.Pos, b.Start.Pos))
+	})
+	for _, m := range present {
+		if !isEmbed(m) || covered[m.Start.Pos] != "" {
+			continue
+		}
+		id := m.ID
+		for isEmbed(wanted[id]) {
+			id += spareMark
+		}
+		wanted[id] = m
+		covered[m.Start.Pos] = id
+	}
 }
 
 // serves reports whether a mark has the characters of another, and grows like it.
@@ -82,7 +144,8 @@ func serves(have, want marks.Mark) bool {
 		return true
 	}
 	matches := func(a, b marks.Anchor) bool { return a == b || (a.Pos == b.Pos && b.Side == marks.Gone) }
-	return *have.Style == *want.Style && matches(have.Start, want.Start) && matches(have.End, want.End)
+	isAlike := have.Attribute == want.Attribute && have.Growth == want.Growth && have.Clock == want.Clock
+	return isAlike && matches(have.Start, want.Start) && matches(have.End, want.End)
 }
 
 // moved returns marks after splices, by ID.
@@ -118,18 +181,6 @@ func apply(text string, ops []commit.Op) string {
 		}
 	}
 	return r.String()
-}
-
-// compare returns the splices that turn a into b. The two differ only where a member has edited a copy.
-func compare(a, b string) (splices []marks.Splice) {
-	pos := 0
-	at := 0
-	for _, h := range diff.Text(a, b) {
-		pos += utf8.RuneCountInString(b[at:h.ReplStart])
-		at = h.ReplStart
-		splices = append(splices, marks.Splice{Pos: pos, Old: utf8.RuneCountInString(a[h.Start:h.End]), New: utf8.RuneCountInString(b[at:h.ReplEnd])})
-	}
-	return splices
 }
 
 // Place is a character of a text, or the gap before it.

@@ -99,16 +99,24 @@ func tokenize(text string, cut cutter, ids symbols) (tokens []rune, offsets []ui
 }
 
 // areFiller reports whether lines, such as blank ones, say nothing about which paragraphs correspond.
-func areFiller(lines string, _, _ Hunk) bool { return !strings.ContainsFunc(lines, isAlphanumeric) }
+func areFiller(lines string, _, _ Hunk) bool {
+	return !strings.ContainsFunc(lines, isAlphanumeric) && !hasObject(lines)
+}
+
+// hasObject reports whether a text has a character of private use. It stands for an object, and never recurs by chance.
+func hasObject(text string) bool {
+	return strings.ContainsFunc(text, func(r rune) bool { return r >= utf8.RuneSelf && unicode.Is(unicode.Co, r) })
+}
 
 // areChanceWords never rejects a line end, since concurrent edits between the lines need it.
 func areChanceWords(words string, left, right Hunk) bool {
 	beside := min(left.removed(), left.inserted(), right.removed(), right.inserted())
-	return len(words) <= min(chanceWordsMax, beside/chanceRatio) && !strings.Contains(words, "\n")
+	return len(words) <= min(chanceWordsMax, beside/chanceRatio) && !strings.Contains(words, "\n") && !hasObject(words)
 }
 
 func areChanceLetters(letters string, left, right Hunk) bool {
-	return len(letters) <= min(left.size(), right.size()) && utf8.RuneCountInString(letters) <= chanceLettersMax && !strings.Contains(letters, "\n")
+	areFew := len(letters) <= min(left.size(), right.size()) && utf8.RuneCountInString(letters) <= chanceLettersMax
+	return areFew && !strings.Contains(letters, "\n") && !hasObject(letters)
 }
 
 // characters refines changed words if more than two thirds of the shorter side stay, as with a typo
@@ -119,7 +127,8 @@ func (t *texts) characters(h Hunk) []Hunk {
 		h.ReplEnd--
 	}
 	fine := t.refine(h, cutRune, areChanceLetters)
-	if kept := (h.size() - distance(fine)) / 2; !h.replaces() || 3*kept > 2*min(h.removed(), h.inserted()) {
+	kept := (h.size() - distance(fine)) / 2
+	if !h.replaces() || 3*kept > 2*min(h.removed(), h.inserted()) || hasObject(t.a[h.Start:h.End]) {
 		return fine
 	}
 	return []Hunk{h}

@@ -6,50 +6,74 @@ import (
 	"strings"
 )
 
-// IsLineFormat reports whether an attribute formats a whole line. As in Quill, it is set on the line's final "\n".
-func (a Attribute) IsLineFormat() bool {
-	switch a.Name {
-	case "header", "list", "blockquote", "code-block", "align", "indent", "direction", "table":
-		return true
-	}
-	return false
-}
-
-// Growth returns the growth of a new mark. The removal of a link grows, so that the remaining parts do not.
-func (a Attribute) Growth() Growth {
-	isFixed := a.Name == "link" || a.Name == "comment" || strings.Contains(a.Name, ":")
-	switch {
-	case a.IsLineFormat():
-		return Nowhere
-	case !isFixed:
-		return AtEnd
-	case a.Value == "":
-		return AtBothEnds
-	}
-	return Nowhere
+// A Pen writes the marks of one text.
+type Pen struct {
+	Formats Formats
+	// Part returns the text's characters from start to end-1.
+	Part func(start, end int) string
 }
 
 // Format returns a set in which the characters from start to end-1 have an attribute. It adds no mark if they have it
-// already.
-func (s Set) Format(start, end int, a Attribute) (Set, error) {
+// already. A line format goes to the ends of lines among them, if there are any.
+func (p Pen) Format(s Set, start, end int, a Attribute) (Set, error) {
 	if err := a.Check(); err != nil {
 		return s, err
 	}
-	if !slices.ContainsFunc(s.Spans(start, end), func(span Span) bool { return span.Value(a.Name) != a.Value }) {
-		return s, nil
+
+	lacks := func(span Span) bool { return span.Value(a.Name) != a.Value }
+	isCrowded := func(span Span) bool { return span.crowded }
+	for _, m := range p.marksFor(s, start, end, a) {
+		if !slices.ContainsFunc(s.Spans(m.Start.Pos, m.End.Pos), lacks) {
+			continue
+		}
+		s = s.with(m)
+		if a.Value != "" && slices.ContainsFunc(s.Spans(m.Start.Pos, m.End.Pos), isCrowded) {
+			return s, fmt.Errorf("attribute %q: a character has at most %d attributes of %d bytes in all; remove another", a.Name, AttributesMax, AttributesSizeMax)
+		}
 	}
-	next := s.with(start, end, a)
-	if a.Value != "" && slices.ContainsFunc(next.Spans(start, end), func(span Span) bool { return span.crowded }) {
-		return s, fmt.Errorf("attribute %q: a character has at most %d attributes of %d bytes in all; remove another", a.Name, AttributesMax, AttributesSizeMax)
+	return s, nil
+}
+
+// marksFor returns the marks that give a range an attribute. A line's end and an embed get marks of their own, which
+// reach nothing that is inserted beside them.
+func (p Pen) marksFor(s Set, start, end int, a Attribute) []Mark {
+	if start == end {
+		return nil
 	}
-	return next, nil
+	text := p.Part(start, end)
+
+	switch {
+	case a.Name == EmbedName:
+		return marksOnEach(text, start, a, func(_ int, c rune) bool { return c == EmbedRune })
+	case strings.Trim(text, EmbedText) == "":
+		return marksOnEach(text, start, a, func(int, rune) bool { return true })
+	case p.Formats.ScopeOf(a.Name) != Line:
+		return []Mark{New(&Style{Attribute: a, Growth: p.Formats.growthOf(a)}, start, end)}
+	}
+
+	list := marksOnEach(text, start, a, func(pos int, c rune) bool {
+		return c == '\n' || (c == EmbedRune && p.Formats.ScopeOf(embedType(s.Spans(pos, pos+1)[0].Value(EmbedName))) == Line)
+	})
+	if len(list) == 0 || a.Value == "" {
+		list = append(list, New(&Style{Attribute: a}, start, end)) // it has no effect in Quill, but is not dropped
+	}
+	return list
+}
+
+func marksOnEach(text string, start int, a Attribute, wanted func(pos int, c rune) bool) (list []Mark) {
+	for i, c := range []rune(text) {
+		if wanted(start+i, c) {
+			list = append(list, New(&Style{Attribute: a}, start+i, start+i+1))
+		}
+	}
+	return list
 }
 
 // Assign returns a set in which the characters from start to end-1 have these attributes and no others.
-func (s Set) Assign(start, end int, attributes []Attribute) (_ Set, err error) {
+func (p Pen) Assign(s Set, start, end int, attributes []Attribute) (_ Set, err error) {
 	for _, span := range s.Spans(start, end) {
 		for _, a := range span.changesTo(attributes) {
-			if s, err = s.Format(span.Start, span.End, a); err != nil {
+			if s, err = p.Format(s, span.Start, span.End, a); err != nil {
 				return s, err
 			}
 		}
@@ -58,7 +82,7 @@ func (s Set) Assign(start, end int, attributes []Attribute) (_ Set, err error) {
 }
 
 // Like returns a set that reads like another of the same text, and has new marks only where the two differ.
-func (s Set) Like(want Set) Set {
+func (p Pen) Like(s, want Set) Set {
 	var runs []Span // of one attribute each, which a change of another does not interrupt
 	latest := make(map[Attribute]int)
 	for _, change := range Changes(s, want) {
@@ -71,14 +95,15 @@ func (s Set) Like(want Set) Set {
 			runs = append(runs, Span{Start: change.Start, End: change.End, Attributes: []Attribute{a}})
 		}
 	}
+
 	for _, run := range runs {
 		a := run.Attributes[0]
-		size := run.End - run.Start
-		if a.IsLineFormat() {
-			size = 1 // text that is typed into an empty line must not take it
+		list := p.marksFor(want, run.Start, run.End, a)
+		if p.Formats.ScopeOf(a.Name) == Line {
+			list = marksOnEach(p.Part(run.Start, run.End), run.Start, a, func(int, rune) bool { return true })
 		}
-		for pos := run.Start; pos < run.End; pos += size {
-			s = s.with(pos, pos+size, a)
+		for _, m := range list {
+			s = s.with(m)
 		}
 	}
 	return s
@@ -86,12 +111,12 @@ func (s Set) Like(want Set) Set {
 
 // with adds a mark that outranks those it touches. It drops the marks that it hides, and cuts off a hidden end, so
 // marks do not pile up where a format is toggled. Neither changes the attributes of any concurrent insertion.
-func (s Set) with(start, end int, a Attribute) Set {
-	m := New(&Style{Attribute: a, Growth: a.Growth()}, start, end)
+func (s Set) with(m Mark) Set {
+	start, end := m.Start.Pos, m.End.Pos
 	removed := make(map[*Style]bool)
 	added := []Mark{m}
 	for _, old := range s.Touching(start, end) {
-		if old.Name != a.Name {
+		if old.Name != m.Name {
 			continue
 		}
 		if old.Clock == ClockMax { // no mark could outrank it
@@ -109,27 +134,4 @@ func (s Set) with(start, end int, a Attribute) Set {
 		}
 	}
 	return s.replaceWithin(start, end, removed, added)
-}
-
-// Inherited returns the attributes that text takes when it replaces the characters from start to end-1, as in a word
-// processor: those of the first replaced character, or else those that grow there.
-func (s Set) Inherited(start, end int) []Attribute {
-	next := s.Spans(start, start+1)[0]
-	if start < end {
-		last := s.Spans(end-1, end)[0]
-		return next.growingTowards(last)
-	}
-	return s.Spans(start-1, start)[0].growingTowards(next)
-}
-
-// Leading returns the attributes that text takes at the start of a paragraph, where it follows the next character.
-func (s Set) Leading(pos int) []Attribute {
-	return s.Spans(pos, pos+1)[0].growingTowards(s.Spans(pos-1, pos)[0])
-}
-
-// growingTowards returns the span's attributes for text between it and another: a link only if both have it.
-func (s Span) growingTowards(other Span) []Attribute {
-	return slices.DeleteFunc(s.Attributes, func(a Attribute) bool {
-		return a.IsLineFormat() || (a.Growth() == Nowhere && other.Value(a.Name) != a.Value)
-	})
 }

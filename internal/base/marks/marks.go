@@ -2,7 +2,8 @@
 // Hardenberg, CSCW 2022). A mark gives an attribute a value between two anchors, each of which sticks to a character.
 // Where marks of one attribute overlap, the one with the highest clock shows. Positions count code points.
 //
-// Read marks.go first. set.go moves marks with their text, spans.go reads them, and format.go makes new ones.
+// Read marks.go first. set.go moves marks with their text, spans.go reads them, and format.go makes new ones,
+// by the rules of scope.go.
 //
 // Invariant: a Set never changes, and a splice keeps the attributes of every character that it does not delete.
 package marks

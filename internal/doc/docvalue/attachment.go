@@ -162,7 +162,15 @@ func (k keyring) completeArray(path []string, draft *Node) (_ *Node, err error) 
 
 // checkMarks refuses the new embeds and formats that name an attachment which is stored nowhere.
 func (k keyring) checkMarks(path []string, base, draft *Node) error {
-	old, added := marks.Difference(base.Marks(), draft.Marks())
+	if draft.Marks().IsZero() {
+		return nil
+	}
+	before := base.Marks()
+	if draft.isEditedCopyOf(base) {
+		before = base.MovedMarks(splices(base, draft)) // the two then share all marks that the edit has not touched
+	}
+
+	old, added := marks.Difference(before, draft.Marks())
 	for _, m := range added {
 		if m.ID != "" || !strings.Contains(m.Value, `"attachment"`) {
 			continue

@@ -60,9 +60,55 @@ func TextSplices(old, new *Node) []crdt.Splice {
 		old = nil
 	}
 	if new.Type() != Text || new.lineage.self == nil { // an edited copy has its splices in any order
-		new = New(Text).WithText(new.String())
+		new = &Node{kind: commit.Text, value: new.rope(), lineage: &lineage{}, marks: new.marksOrNil()}
 	}
 	return splices(old, new)
+}
+
+func (n *Node) marksOrNil() *marks.Set {
+	if n == nil {
+		return nil
+	}
+	return n.marks
+}
+
+// distinguished returns the characters a and b of two texts for a comparison that tells their embeds apart. An embed is
+// known by its content. Among equal ones, those whose attributes are equal too are the same.
+func distinguished(a, b string, old, new *Node) (string, string) {
+	if new.marks == nil || !strings.Contains(a, marks.EmbedText) || !strings.Contains(b, marks.EmbedText) {
+		return a, b
+	}
+	inOld := old.embeds(a)
+	inNew := new.embeds(b)
+	return marks.Distinguish(a, b, identify(inOld, inNew), identify(inNew, inOld))
+}
+
+// An embed is the JSON of one, alone and with its attributes.
+type embed struct{ content, whole string }
+
+// embeds returns the embeds among a text's characters, by position.
+func (n *Node) embeds(text string) map[int]embed {
+	byPos := make(map[int]embed)
+	for _, pos := range marks.EmbedsIn(text) {
+		span := n.Marks().Spans(pos, pos+1)[0]
+		byPos[pos] = embed{span.Value(marks.EmbedName), fmt.Sprintf("%q", span.Attributes)}
+	}
+	return byPos
+}
+
+func identify(embeds, others map[int]embed) map[int]string {
+	unchanged := make(map[embed]bool)
+	for _, e := range others {
+		unchanged[e] = true
+	}
+	identities := make(map[int]string)
+	for pos, e := range embeds {
+		identities[pos] = e.content
+		if unchanged[e] {
+			identities[pos] = e.whole
+		}
+	}
+	return identities
 }
 
 // MovedMarks returns a text's marks after splices.
@@ -108,7 +154,7 @@ func (w writer) markedText(key string, base, draft, now *Node) error {
 	old := base.MovedMarks(list)
 	new := draft.Marks()
 	if !draft.isEditedCopyOf(base) {
-		new = old.Like(new) // the draft's marks belong to another text or version
+		new = marks.Pen{Formats: w.formats, Part: draft.Part}.Like(old, new) // the draft's marks belong to another text or version
 	}
 	text := w.keys.Text(key)
 	if base == nil || len(list) > 0 {

@@ -57,7 +57,7 @@ func splices(old, new *Node) (list []crdt.Splice) {
 		return []crdt.Splice{{New: b}}
 	}
 	pos, at := 0, 0
-	for _, h := range diff.Text(a, b) {
+	for _, h := range diff.Text(distinguished(a, b, old, new)) {
 		pos, at = pos+utf8.RuneCountInString(b[at:h.ReplStart]), h.ReplStart
 		list = append(list, crdt.Splice{Pos: pos, Old: a[h.Start:h.End], New: b[h.ReplStart:h.ReplEnd]})
 	}

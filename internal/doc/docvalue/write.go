@@ -8,6 +8,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/internal/base/marks"
 	"github.com/p2pnode/p2pnode/internal/base/ranked"
 )
 
@@ -23,12 +24,14 @@ type Edit struct {
 	Undoable bool
 	// Migration, unless it is "", names the migration that the edit is: see [crdt.Tx.Migrate].
 	Migration string
+	// Formats declares the formats of the texts that are assigned as a whole.
+	Formats marks.Formats
 }
 
 // Write makes the edits that turn Base into Draft. Whatever has arrived since Version is treated as concurrent with
 // them, and so is neither erased nor misplaced.
 func (e Edit) Write(tx *crdt.Tx) (err error) {
-	w := writer{tx: tx, version: e.Version, keys: tx.Keys, undoable: e.Undoable}
+	w := writer{tx: tx, version: e.Version, keys: tx.Keys, undoable: e.Undoable, formats: e.Formats}
 	if e.Migration == "" {
 		return w.root(e.Base, e.Draft, e.Now)
 	}
@@ -42,6 +45,7 @@ type writer struct {
 	version  []commit.ID
 	keys     crdt.Keys
 	path     []string
+	formats  marks.Formats
 	undoable bool
 	replaces bool // a value of another kind is replaced, and not converted first: see convert
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/internal/base/marks"
 	"github.com/p2pnode/p2pnode/internal/doc/docvalue"
 )
 
@@ -21,6 +22,8 @@ type Edit struct {
 	Undoer *Undoer
 	// Migration, unless it is "", names the migration that the edit is: see [crdt.Tx.Migrate].
 	Migration string
+	// Formats declares the formats of the texts that are assigned as a whole.
+	Formats marks.Formats
 	// Func returns the edited copy of the root at Base. It runs with the document locked, and may run more than once.
 	Func func(root *docvalue.Node) (*docvalue.Node, error)
 }
@@ -48,7 +51,18 @@ func (d *Doc) Edit(ctx context.Context, e Edit) (version string, err error) {
 		if err != nil {
 			return err
 		}
-		return docvalue.Edit{Version: base.heads, Base: base.Root, Draft: draft, Now: now.Root, Undoable: e.Undoer != nil, Migration: e.Migration}.Write(tx)
+		if e.Undoer != nil {
+			tx.SetEditor(e.Undoer.name)
+		}
+		return docvalue.Edit{
+			Version:   base.heads,
+			Base:      base.Root,
+			Draft:     draft,
+			Now:       now.Root,
+			Undoable:  e.Undoer != nil,
+			Migration: e.Migration,
+			Formats:   e.Formats,
+		}.Write(tx)
 	})
 	if err != nil {
 		return "", explain(err)

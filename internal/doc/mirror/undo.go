@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"slices"
 	"sync"
@@ -17,6 +18,8 @@ var ErrNoUndo = errors.New("nothing to undo or redo")
 const (
 	// UndoPause is the default pause that ends a group of edits, as in Yjs.
 	UndoPause = 500 * time.Millisecond
+	// nameSize is the length of an editor's name, which each of its marks stores. It has 20 random bits.
+	nameSize = 4
 	// groupsMax is how many groups an Undoer remembers.
 	groupsMax = 1000
 	// groupCommitsMax ends a group, and leaves room for one more transaction of the largest size.
@@ -27,22 +30,26 @@ const (
 type Undoer struct {
 	doc    *Doc
 	origin string
+	name   string // tells its formats from those of the device's other editors
 	pause  time.Duration
 
 	mu         sync.Mutex
 	undo, redo []*group
 	last       time.Time // of the latest edit, while its group is open
+	selection  []Cursor
 }
 
 // A group is edits that are undone together.
 type group struct {
 	edits []commit.ID
 	undo  []commit.ID // the commits that have undone them
+	// selection is the user's before the edits or, while they are undone, before the undo.
+	selection []Cursor
 }
 
 // NewUndoer returns an empty history. Edits that follow each other within pause are undone together.
 func (d *Doc) NewUndoer(origin string, pause time.Duration) *Undoer {
-	return &Undoer{doc: d, origin: origin, pause: pause}
+	return &Undoer{doc: d, origin: origin, name: rand.Text()[:nameSize], pause: pause}
 }
 
 func (u *Undoer) record(ids []commit.ID) {
@@ -55,7 +62,7 @@ func (u *Undoer) record(ids []commit.ID) {
 	if top >= 0 && now.Sub(u.last) < u.pause && len(u.undo[top].edits) < groupCommitsMax {
 		u.undo[top].edits = append(u.undo[top].edits, ids...)
 	} else {
-		u.undo = append(slices.Delete(u.undo, 0, max(0, len(u.undo)+1-groupsMax)), &group{edits: ids})
+		u.undo = append(slices.Delete(u.undo, 0, max(0, len(u.undo)+1-groupsMax)), &group{edits: ids, selection: u.selection})
 	}
 	u.redo, u.last = nil, now
 }
@@ -65,6 +72,23 @@ func (u *Undoer) EndGroup() {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.last = time.Time{}
+}
+
+// Select records the user's selection, which the next group or undo remembers.
+func (u *Undoer) Select(cursors []Cursor) { u.swapSelection(cursors) }
+
+// Selection returns the cursors of the latest Select, or those that an undo or redo has restored since.
+func (u *Undoer) Selection() []Cursor {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return u.selection
+}
+
+func (u *Undoer) swapSelection(cursors []Cursor) (old []Cursor) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	old, u.selection = u.selection, cursors
+	return old
 }
 
 // Len returns the numbers of groups that can be undone and redone.
@@ -99,6 +123,7 @@ func (u *Undoer) revert(ctx context.Context, from, to *[]*group, commits func(*g
 			return "", err
 		}
 		g.undo = ids
+		g.selection = u.swapSelection(g.selection)
 		u.push(to, g)
 		return u.doc.versionOf(ids), nil
 	}

@@ -15,12 +15,6 @@ import (
 	"github.com/p2pnode/p2pnode/internal/doc/docvalue"
 )
 
-// An embed is stored as Unicode's object replacement character, with its JSON in an attribute that deltas do not show.
-const (
-	embedText = "\uFFFC"
-	embedName = "Embed:"
-)
-
 // Attributes are formats by name. A value is anything that marshals as JSON, and reads as encoding/json decodes it into
 // an interface. Nil and false remove a format.
 type Attributes = map[string]any
@@ -52,7 +46,7 @@ func (d Delta) MarshalJSON() ([]byte, error) {
 		if op.Embed != nil {
 			ops[i].Insert = op.Embed
 		} else if op.Insert != "" {
-			ops[i].Insert = op.Insert
+			ops[i].Insert = quoted(op.Insert)
 		}
 	}
 	return json.Marshal(ops)
@@ -60,9 +54,11 @@ func (d Delta) MarshalJSON() ([]byte, error) {
 
 // UnmarshalJSON reads an array of Quill's operations, or an object that has it under "ops".
 func (d *Delta) UnmarshalJSON(data []byte) error {
-	if _, err := docvalue.ParseUntyped(data); err != nil { // it limits the values, and refuses half of a surrogate pair
+	data, halves := hideHalves(data)
+	if _, err := docvalue.ParseUntyped(data); err != nil { // it limits the values
 		return err
 	}
+
 	var wrapped struct{ Ops []opJSON }
 	var into any = &wrapped.Ops
 	if bytes.HasPrefix(bytes.TrimSpace(data), []byte("{")) {
@@ -73,18 +69,22 @@ func (d *Delta) UnmarshalJSON(data []byte) error {
 	if err := decoder.Decode(into); err != nil {
 		return fmt.Errorf("%w: not a Quill delta: %w", docvalue.ErrValue, err)
 	}
+
 	ops := make(Delta, len(wrapped.Ops))
 	for i, op := range wrapped.Ops {
 		ops[i] = Op{Retain: op.Retain, Delete: op.Delete, Attributes: op.Attributes}
 		switch insert := op.Insert.(type) {
 		case nil:
 		case string:
-			ops[i].Insert = insert
+			ops[i].Insert = halves.restore(insert)
 		case map[string]any:
 			ops[i].Embed = insert
 		default:
 			return fmt.Errorf("operation %d: %w: insert must be a string or an object", i, docvalue.ErrValue)
 		}
+	}
+	if halves.left > 0 {
+		return fmt.Errorf("%w: an attribute or embed has half of a surrogate pair", docvalue.ErrValue)
 	}
 	*d = ops
 	return nil
@@ -104,15 +104,15 @@ func (op Op) check() error {
 // stored returns the attributes of an operation as marks have them.
 func (op Op) stored() (list []marks.Attribute, err error) {
 	all := op.Attributes
-	if _, ok := all[embedName]; ok {
-		return nil, fmt.Errorf("%w: the attribute %q is reserved", docvalue.ErrValue, embedName)
+	if _, ok := all[marks.EmbedName]; ok {
+		return nil, fmt.Errorf("%w: the attribute %q is reserved", docvalue.ErrValue, marks.EmbedName)
 	}
 	if op.Embed != nil {
-		all = Attributes{embedName: op.Embed}
+		all = Attributes{marks.EmbedName: op.Embed}
 		maps.Copy(all, op.Attributes)
 	}
 	for _, name := range slices.Sorted(maps.Keys(all)) {
-		value, err := json.Marshal(all[name])
+		value, err := canonical(all[name])
 		if err != nil {
 			return nil, fmt.Errorf("%w: attribute %.80q: %w", docvalue.ErrValue, name, err)
 		}
@@ -124,12 +124,25 @@ func (op Op) stored() (list []marks.Attribute, err error) {
 	return list, nil
 }
 
+// canonical returns the JSON that a value has once it is read back, so that a round trip changes no format.
+func canonical(v any) ([]byte, error) {
+	data, err := json.Marshal(v)
+	if err != nil {
+		return nil, err
+	}
+	var read any
+	if err := json.Unmarshal(data, &read); err != nil {
+		return nil, err
+	}
+	return json.Marshal(read)
+}
+
 // decoded returns the attributes that a delta shows, and the embed among them, if any.
 func decoded(list []marks.Attribute) (attributes Attributes, embed map[string]any) {
 	for _, a := range list {
 		var v any
 		_ = json.Unmarshal([]byte(a.Value), &v) // only "" fails, which means nil
-		if a.Name == embedName {
+		if a.Name == marks.EmbedName {
 			embed, _ = v.(map[string]any)
 			continue
 		}

@@ -11,15 +11,21 @@ import (
 	"github.com/p2pnode/p2pnode/internal/doc/docvalue"
 )
 
+// Editor edits texts by an app's declaration of its formats. The zero value has those of Quill.
+type Editor struct{ Formats marks.Formats }
+
 // A draft is a text that is being edited. Its positions count code points.
 type draft struct {
-	text  *docvalue.Node
-	marks marks.Set
+	text    *docvalue.Node
+	marks   marks.Set
+	formats marks.Formats
 }
 
+func (d *draft) pen() marks.Pen { return marks.Pen{Formats: d.formats, Part: d.text.Part} }
+
 // edit returns a text after the edits of f, or unchanged with an error.
-func edit(text *docvalue.Node, f func(*draft) error) (*docvalue.Node, error) {
-	d := draft{text, text.Marks()}
+func (e Editor) edit(text *docvalue.Node, f func(*draft) error) (*docvalue.Node, error) {
+	d := draft{text, text.Marks(), e.Formats}
 	if err := f(&d); err != nil {
 		return text, err
 	}
@@ -27,8 +33,12 @@ func edit(text *docvalue.Node, f func(*draft) error) (*docvalue.Node, error) {
 }
 
 // Apply returns a text after a delta. An insertion has exactly the attributes that it names.
-func Apply(text *docvalue.Node, delta Delta) (*docvalue.Node, error) {
-	return edit(text, func(d *draft) (err error) {
+func (e Editor) Apply(text *docvalue.Node, delta Delta) (*docvalue.Node, error) {
+	return e.edit(text, func(d *draft) (err error) {
+		if delta, err = wholeCharacters(text, delta); err != nil {
+			return err
+		}
+
 		// All characters come first. A mark would otherwise grow over the next insertion, which would need one more.
 		spans := make([]marks.Span, len(delta))
 		pos := 0
@@ -38,6 +48,7 @@ func Apply(text *docvalue.Node, delta Delta) (*docvalue.Node, error) {
 			}
 			pos = spans[i].End
 		}
+
 		for i, op := range delta {
 			if op.Retain > 0 {
 				err = d.format(spans[i])
@@ -66,24 +77,23 @@ func (d *draft) step(pos int, op Op) (span marks.Span, err error) {
 		return span, err
 	}
 	if op.Embed != nil {
-		return d.splice(span, embedText)
+		return d.splice(span, marks.EmbedText)
 	}
 	return d.splice(span, op.Insert)
 }
 
 // Splice returns a text in which s replaces count units from pos on, with the formats that typing would give it.
-func Splice(text *docvalue.Node, u docvalue.Unit, pos, count int, s string) (*docvalue.Node, error) {
-	return edit(text, func(d *draft) error {
+func (e Editor) Splice(text *docvalue.Node, u docvalue.Unit, pos, count int, s string) (*docvalue.Node, error) {
+	return e.edit(text, func(d *draft) error {
 		span, err := d.span(u, pos, count)
 		if err != nil {
 			return err
 		}
 		if count == 0 && d.beginsParagraph(span.Start) {
-			span.Attributes = d.marks.Leading(span.Start)
+			span.Attributes = d.formats.Leading(d.marks, span.Start)
 		} else {
-			span.Attributes = d.marks.Inherited(span.Start, span.End)
+			span.Attributes = d.formats.Inherited(d.marks, span.Start, span.End)
 		}
-		span.Attributes = slices.DeleteFunc(span.Attributes, func(a marks.Attribute) bool { return a.Name == embedName })
 		if span, err = d.splice(span, s); err != nil {
 			return err
 		}
@@ -96,7 +106,7 @@ func (d *draft) beginsParagraph(pos int) bool {
 }
 
 // Set returns a text with the characters of s. Those that it has already keep their formats.
-func Set(text *docvalue.Node, s string) (*docvalue.Node, error) {
+func (e Editor) Set(text *docvalue.Node, s string) (*docvalue.Node, error) {
 	want := text.WithText(s)
 	if err := want.Err(); err != nil {
 		return text, err
@@ -104,7 +114,7 @@ func Set(text *docvalue.Node, s string) (*docvalue.Node, error) {
 	result := text
 	for _, splice := range docvalue.TextSplices(text, want) {
 		var err error
-		if result, err = Splice(result, docvalue.Runes, splice.Pos, utf8.RuneCountInString(splice.Old), splice.New); err != nil {
+		if result, err = e.Splice(result, docvalue.Runes, splice.Pos, utf8.RuneCountInString(splice.Old), splice.New); err != nil {
 			return text, err
 		}
 	}
@@ -113,8 +123,8 @@ func Set(text *docvalue.Node, s string) (*docvalue.Node, error) {
 
 // Format returns a text in which count units from pos on have an attribute. A line format applies to all lines that
 // they touch, and ends the last line if it lacks its "\n".
-func Format(text *docvalue.Node, u docvalue.Unit, pos, count int, name string, value any) (*docvalue.Node, error) {
-	return edit(text, func(d *draft) error {
+func (e Editor) Format(text *docvalue.Node, u docvalue.Unit, pos, count int, name string, value any) (*docvalue.Node, error) {
+	return e.edit(text, func(d *draft) error {
 		span, err := d.span(u, pos, count)
 		if err != nil {
 			return err
@@ -122,7 +132,7 @@ func Format(text *docvalue.Node, u docvalue.Unit, pos, count int, name string, v
 		if span.Attributes, err = (Op{Attributes: Attributes{name: value}}).stored(); err != nil {
 			return err
 		}
-		if a := span.Attributes[0]; a.IsLineFormat() {
+		if a := span.Attributes[0]; d.isLineFormat(a) && !d.isLineEmbed(span) {
 			last := max(span.Start, span.End-1)
 			rest, _, ended := strings.Cut(d.text.Part(last, d.text.Len()), "\n")
 			end := last + utf8.RuneCountInString(rest)
@@ -130,9 +140,23 @@ func Format(text *docvalue.Node, u docvalue.Unit, pos, count int, name string, v
 				_, _ = d.splice(marks.Span{Start: end, End: end}, "\n") // the end is a valid position
 			}
 			span.End = min(end+1, d.text.Len())
+		} else if d.isLineFormat(a) {
+			span.End = max(span.End, span.Start+1)
 		}
 		return d.format(span)
 	})
+}
+
+func (d *draft) isLineFormat(a marks.Attribute) bool { return d.formats.ScopeOf(a.Name) == marks.Line }
+
+// isLineEmbed reports whether a span ends at an embed that is a line of its own, such as a video.
+func (d *draft) isLineEmbed(span marks.Span) bool {
+	last := max(span.Start, span.End-1)
+	_, embed := decoded(d.marks.Spans(last, last+1)[0].Attributes)
+	for name := range embed {
+		return d.formats.ScopeOf(name) == marks.Line
+	}
+	return false
 }
 
 // span converts a range to code points.
@@ -159,36 +183,20 @@ func (d *draft) splice(span marks.Span, s string) (_ marks.Span, err error) {
 
 // assign gives new characters exactly the attributes of their span.
 func (d *draft) assign(span marks.Span) (err error) {
-	inline := slices.DeleteFunc(slices.Clone(span.Attributes), marks.Attribute.IsLineFormat)
-	if d.marks, err = d.marks.Assign(span.Start, span.End, inline); err != nil {
+	inline := slices.DeleteFunc(slices.Clone(span.Attributes), d.isLineFormat)
+	if d.marks, err = d.pen().Assign(d.marks, span.Start, span.End, inline); err != nil {
 		return fmt.Errorf("%w: %w", docvalue.ErrValue, err)
 	}
-	span.Attributes = slices.DeleteFunc(span.Attributes, func(a marks.Attribute) bool { return !a.IsLineFormat() })
+	span.Attributes = slices.DeleteFunc(span.Attributes, func(a marks.Attribute) bool { return !d.isLineFormat(a) })
 	return d.format(span)
 }
 
 // format changes the attributes that a span names.
 func (d *draft) format(span marks.Span) (err error) {
 	for _, a := range span.Attributes {
-		for _, part := range d.partsFor(span, a) {
-			if d.marks, err = d.marks.Format(part.Start, part.End, a); err != nil {
-				return fmt.Errorf("%w: %w", docvalue.ErrValue, err)
-			}
+		if d.marks, err = d.pen().Format(d.marks, span.Start, span.End, a); err != nil {
+			return fmt.Errorf("%w: %w", docvalue.ErrValue, err)
 		}
 	}
 	return nil
-}
-
-// partsFor returns the parts of a span that take an attribute. A line format gets a mark on each "\n", so that it
-// reaches no text that is typed between two of them.
-func (d *draft) partsFor(span marks.Span, a marks.Attribute) (parts []marks.Span) {
-	if !a.IsLineFormat() {
-		return []marks.Span{span}
-	}
-	for i, c := range []rune(d.text.Part(span.Start, span.End)) {
-		if c == '\n' {
-			parts = append(parts, marks.Span{Start: span.Start + i, End: span.Start + i + 1})
-		}
-	}
-	return parts
 }

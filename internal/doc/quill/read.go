@@ -46,7 +46,7 @@ type reader struct {
 
 // keep describes the characters up to end, which the old text has too.
 func (r *reader) keep(end int) {
-	isEmbed := func(a marks.Attribute) bool { return a.Name == embedName }
+	isEmbed := func(a marks.Attribute) bool { return a.Name == marks.EmbedName }
 	for r.pos < end {
 		switch {
 		case len(r.changes) == 0:
@@ -95,7 +95,7 @@ func (r *reader) insert(s string, list []marks.Attribute) {
 		r.delta = append(r.delta, Op{Insert: s, Attributes: attributes})
 		return
 	}
-	for i, part := range strings.Split(s, embedText) {
+	for i, part := range strings.Split(s, marks.EmbedText) {
 		if i > 0 {
 			r.delta = append(r.delta, Op{Embed: embed, Attributes: attributes})
 		}
