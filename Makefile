@@ -140,6 +140,7 @@ reach:
 	for t in $(TABLES); do $(GO) run ./testground reach -table $$t -keep "$(KEEP)" -only "$(ONLY)" -out dist/reach.md || exit; done
 
 # Documents compared with Yjs, Loro and Automerge, which npm installs and Node.js 20 runs, and go-ds-crdt.
+# P2PNODE_TRACES must name the folder of the public editing traces, by its absolute path.
 bench-crdt:
 	$(GO) -C $(RIVALS) run ./crdt -out "$(CURDIR)/dist/crdt.md"
 	$(GO) -C $(RIVALS) run ./crdt -private -n 9
@@ -256,13 +257,15 @@ converge:
 	$(GO) test -count=1 -timeout 3h -v -run '^TestScatteredEdits$$' ./crdt/rope -rope.first $(FIRST) -rope.edits 10000000
 	$(GO) test -count=1 -timeout 3h -v ./crdt/crdttest -converge.first $(FIRST) -converge.schedules 100000 -converge.long 100000 -converge.intent 100000 -converge.values 2000 -converge.broken
 
-# Several versions of an app share a document. In the second run one device is release 0.3.0, built from the git history.
+# Several versions of an app share a document. In the later runs one device is release 0.3.0 or 0.4.0, built from the git history.
 .PHONY: evolve
 evolve:
 	$(GO) test -count=1 -timeout 3h -v -run '^TestIntent' ./crdt/app -histories.first $(FIRST) -histories 100000
 	mkdir -p dist/_0.3.0 && git archive 2597e2ca | tar -x -C dist/_0.3.0
 	$(GO) test -count=1 -timeout 3h -v -run '^TestIntentAcrossVersions$$' ./crdt/app -histories.first $(FIRST) -histories 2000 -histories.release $(CURDIR)/dist/_0.3.0
-	rm -r dist/_0.3.0
+	mkdir -p dist/_0.4.0 && git archive 68f11c2f | tar -x -C dist/_0.4.0
+	$(GO) test -count=1 -timeout 3h -v -run '^TestIntentOfEdits$$' ./crdt/app -histories.first $(FIRST) -histories 5000 -histories.member $(CURDIR)/dist/_0.4.0
+	rm -r dist/_0.3.0 dist/_0.4.0
 
 # Builds with a mistake each, which a simulation must find.
 broken:

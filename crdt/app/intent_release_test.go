@@ -54,23 +54,32 @@ type release struct {
 
 // startRelease returns nil without -histories.release.
 func startRelease(t *testing.T) *release {
-	if *releaseSource == "" {
+	return startReleaseAs(t, *releaseSource, "TestServeAsRelease")
+}
+
+// startReleaseAs compiles the shared files of these tests and some more into a release, and has it run one test. It
+// returns nil if there is no source.
+func startReleaseAs(t *testing.T, source, test string, more ...string) *release {
+	if source == "" {
 		return nil
 	}
 	check := (&bareDoc{t: t}).check
-	dir, pkg := t.TempDir(), filepath.Join(*releaseSource, "crdt", "app")
+	dir, pkg := t.TempDir(), filepath.Join(source, "crdt", "app")
 	replace := make(map[string]string)
 	theirs, err := filepath.Glob(filepath.Join(pkg, "*_test.go"))
 	check(err)
 	for _, path := range theirs {
 		replace[path] = ""
 	}
-	for _, name := range []string{"bare", "intent", "intent_types", "intent_rules", "intent_release"} {
+	for _, name := range append(more, "bare", "intent", "intent_types", "intent_rules", "intent_release") {
 		name += "_test.go"
 		text, err := os.ReadFile(name)
 		check(err)
 		replace[filepath.Join(pkg, name)] = filepath.Join(dir, name)
-		check(os.WriteFile(filepath.Join(dir, name), bytes.ReplaceAll(text, []byte("d.MarkedDeltas"), []byte("d.Deltas")), 0o600))
+		if _, err := os.Stat(filepath.Join(pkg, "richtext.go")); err != nil {
+			text = bytes.ReplaceAll(text, []byte("d.MarkedDeltas"), []byte("d.Deltas"))
+		}
+		check(os.WriteFile(filepath.Join(dir, name), text, 0o600))
 	}
 	overlay, err := json.Marshal(map[string]any{"Replace": replace})
 	check(err)
@@ -80,7 +89,7 @@ func startRelease(t *testing.T) *release {
 	build.Stderr = os.Stderr
 	check(build.Run())
 
-	cmd := exec.Command(binary, "-test.run=^TestServeAsRelease$", "-histories.serve")
+	cmd := exec.Command(binary, "-test.run=^"+test+"$", "-histories.serve")
 	cmd.Stderr = os.Stderr
 	in, err := cmd.StdinPipe()
 	check(err)

@@ -1,0 +1,263 @@
+package app
+
+import (
+	"cmp"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+)
+
+const (
+	restoredTwice   waiver = "two members that are out of touch both undo edits of one passage, so it may come back twice"
+	typedBesideCopy waiver = "text that is typed into a passage while another member restores it lies behind it, in the formats of that place"
+	sharedLineEnd   waiver = "two members make the last line a heading, and one undoes that meanwhile"
+	releaseEdits    waiver = "release 0.4.0 has saved, undone or formatted, with the faults that it has"
+)
+
+// A notebookPlot types, formats and undoes in a note with pictures. No letter or picture comes twice.
+type notebookPlot struct {
+	*story
+	undone    map[int]bool // by the number of a deed
+	histories map[*user]*undoHistory
+}
+
+// An undoHistory has edits, and the deeds that have last undone or redone them.
+type undoHistory struct{ done, undone [][2]*deed }
+
+// A glyph is a letter or a picture.
+type glyph struct {
+	name       string
+	attributes Attributes
+}
+
+func (g glyph) isPicture() bool { return strings.HasSuffix(g.name, ".png") }
+
+func (g glyph) op() DeltaOp {
+	if g.isPicture() {
+		return DeltaOp{Embed: map[string]any{"image": g.name}, Attributes: g.attributes}
+	}
+	return DeltaOp{Insert: g.name, Attributes: g.attributes}
+}
+
+func glyphsOf(content Delta) (list []glyph) {
+	for _, op := range content {
+		if op.Embed != nil {
+			list = append(list, glyph{op.Embed["image"].(string), op.Attributes})
+		}
+		for _, c := range op.Insert {
+			list = append(list, glyph{string(c), op.Attributes})
+		}
+	}
+	return list
+}
+
+func (p *notebookPlot) shown(o outcome) []glyph {
+	var page struct{ Body Delta }
+	p.unmarshal(o.Value, &page)
+	return glyphsOf(page.Body)
+}
+
+func (p *notebookPlot) begin(u *user) {
+	var delta Delta
+	var intents []deed
+	for range 3 + p.IntN(4) {
+		g := p.newGlyph(nil)
+		delta = append(delta, g.op())
+		intents = append(intents, deed{verb: "inserts", subject: g.name, value: g.attributes["bold"]})
+	}
+	p.act(u, job{Do: "apply", JSON: p.marshal(delta)}, intents...)
+}
+
+// newGlyph draws a picture, or a letter that is mostly as bold as its neighbour.
+func (p *notebookPlot) newGlyph(neighbour Attributes) glyph {
+	if p.IntN(3) == 0 {
+		return glyph{name: p.unique("p") + ".png"}
+	}
+	g := glyph{name: p.letter()}
+	if (neighbour["bold"] != nil) == (p.IntN(4) > 0) {
+		g.attributes = Attributes{"bold": true}
+	}
+	return g
+}
+
+func (p *notebookPlot) edit(u *user) {
+	h := cmp.Or(p.histories[u], new(undoHistory))
+	p.histories[u] = h
+	glyphs := p.shown(u.shows)
+
+	var d *deed
+	switch x := p.IntN(20); {
+	case x < 5 && len(h.done) > 0:
+		p.revert(u, "undoes", &h.done, &h.undone)
+	case x < 7 && len(h.undone) > 0:
+		p.revert(u, "redoes", &h.undone, &h.done)
+	case x == 19 && len(glyphs) > 0 && !slices.ContainsFunc(glyphs, func(g glyph) bool { return g.name == "\n" }):
+		d = p.act(u, job{Do: "head"})
+	default:
+		d = p.change(u, glyphs)
+	}
+	if d != nil && len(d.commits) > 0 {
+		h.done = append(h.done, [2]*deed{d, d})
+		h.undone = nil
+	}
+}
+
+func (p *notebookPlot) revert(u *user, verb string, from, to *[][2]*deed) {
+	entry := (*from)[len(*from)-1]
+	*from = (*from)[:len(*from)-1]
+	p.undone[entry[0].number] = verb == "undoes"
+	entry[1] = p.act(u, job{Do: "revert", Commits: entry[1].commits}, deed{verb: verb, value: entry[0].number})
+	*to = append(*to, entry)
+}
+
+// change makes an edit, which the page sends as a delta or as the whole note.
+func (p *notebookPlot) change(u *user, glyphs []glyph) *deed {
+	length := len(glyphs)
+	if i := slices.IndexFunc(glyphs, func(g glyph) bool { return g.name == "\n" }); i >= 0 {
+		length = i
+	}
+	pos := p.IntN(length + 1)
+	end := min(length, pos+1+p.IntN(3))
+	delta := Delta{{Retain: pos}}
+	var intents []deed
+
+	switch x := p.IntN(10); {
+	case x < 4 || pos == end:
+		var neighbour Attributes
+		if pos > 0 {
+			neighbour = glyphs[pos-1].attributes
+		}
+		g := p.newGlyph(neighbour)
+		delta = append(delta, g.op())
+		glyphs = slices.Insert(glyphs, pos, g)
+		intents = append(intents, deed{verb: "inserts", subject: g.name, value: g.attributes["bold"]})
+	case x < 7:
+		for _, g := range glyphs[pos:end] {
+			intents = append(intents, deed{verb: "deletes", subject: g.name})
+		}
+		delta = append(delta, DeltaOp{Delete: end - pos})
+		glyphs = slices.Delete(glyphs, pos, end)
+		if x == 4 {
+			g := p.newGlyph(nil)
+			delta = append(delta, g.op())
+			glyphs = slices.Insert(glyphs, pos, g)
+			intents = append(intents, deed{verb: "inserts", subject: g.name, value: g.attributes["bold"]})
+		}
+	case glyphs[pos].isPicture():
+		width := p.unique("w")
+		delta = append(delta, DeltaOp{Retain: 1, Attributes: Attributes{"width": width}})
+		glyphs[pos].attributes = withAttribute(glyphs[pos].attributes, "width", width)
+		intents = append(intents, deed{verb: "width", subject: glyphs[pos].name, value: width})
+	default:
+		var bold any
+		if glyphs[pos].attributes["bold"] == nil {
+			bold = true
+		}
+		delta = append(delta, DeltaOp{Retain: end - pos, Attributes: Attributes{"bold": bold}})
+		for i := pos; i < end; i++ {
+			verb := map[bool]string{true: "leaves bold", false: "bold"}[glyphs[i].attributes["bold"] == bold]
+			intents = append(intents, deed{verb: verb, subject: glyphs[i].name, value: bold})
+			glyphs[i].attributes = withAttribute(glyphs[i].attributes, "bold", bold)
+		}
+	}
+
+	if p.IntN(3) > 0 {
+		return p.act(u, job{Do: "apply", JSON: p.marshal(delta)}, intents...)
+	}
+	content := Delta{}
+	for _, g := range glyphs {
+		content = append(content, g.op())
+	}
+	j := job{Do: pick(p.Rand, []string{"post", "post afresh"}), JSON: p.marshal(map[string]Delta{"Body": content})}
+	return p.act(u, j, append(intents, deed{verb: "saves"})...)
+}
+
+func withAttribute(old Attributes, name string, value any) Attributes {
+	next := Attributes{}
+	maps.Copy(next, old)
+	next[name] = value
+	return next
+}
+
+func (p *notebookPlot) check(result outcome) error {
+	v := &verdict{tally: p.tally}
+	all := deeds(p.deeds)
+	standing := all.where(func(d *deed) bool { return !p.undone[d.number] })
+	found := make(map[string][]glyph)
+	for _, g := range p.shown(result) {
+		found[g.name] = append(found[g.name], g)
+	}
+	byRelease := when(all.any(func(d *deed) bool { return d.by.isOld && d.verb != "inserts" && d.verb != "deletes" }), releaseEdits)
+
+	for _, insertion := range all.of("inserts") {
+		name := insertion.subject
+		want := 0
+		if len(standing.on(name).of("inserts")) > 0 && len(standing.on(name).of("deletes")) == 0 {
+			want = 1
+		}
+		limit := cmp.Or(p.undoLimit(name), byRelease)
+		v.expect(len(found[name]) == want, limit, "%s is there %d times instead of %d", name, len(found[name]), want)
+		for _, g := range found[name] {
+			p.checkFormats(v, g, insertion, standing, limit)
+		}
+	}
+
+	v.expect(len(found["\ufffc"]) == 0, byRelease, "a picture has become a box")
+	p.checkHeading(v, found["\n"], standing, byRelease)
+	return errors.Join(v.errs...)
+}
+
+// undoLimit returns the limit of undo that the edits of a glyph have met, or "".
+func (p *notebookPlot) undoLimit(name string) waiver {
+	all := deeds(p.deeds)
+	reverts := all.of("undoes", "redoes").where(func(r *deed) bool {
+		return all.on(name).any(func(d *deed) bool { return d.number == r.value })
+	})
+	edits := all.on(name).where(func(d *deed) bool { return reverts.any(func(r *deed) bool { return d.number == r.value }) })
+	overlaps := func(r *deed) bool { return reverts.any(r.crosses) || edits.any(r.crosses) }
+	return when(reverts.any(overlaps), restoredTwice)
+}
+
+func (p *notebookPlot) checkFormats(v *verdict, g glyph, insertion *deed, standing deeds, limit waiver) {
+	has := func(name string) func(*deed) bool { return func(d *deed) bool { return d.value == g.attributes[name] } }
+	widths := standing.on(g.name).of("width").latest()
+	v.expect(widths.any(has("width")) || (len(widths) == 0 && g.attributes["width"] == nil), limit, "%s has the width %v", g.name, g.attributes["width"])
+
+	// A format also reaches text that is inserted into its range or at its end, by a member that has not seen it.
+	// So it does text that is restored there.
+	definite := append(standing.on(g.name).of("bold"), insertion).latest()
+	deletions := deeds(p.deeds).on(g.name).of("deletes")
+	reaching := standing.of("bold", "inserts").where(func(d *deed) bool { return definite.any(d.crosses) || deletions.any(d.saw) })
+	redone := standing.of("bold", "inserts").where(func(d *deed) bool {
+		return standing.of("redoes").any(func(r *deed) bool { return r.value == d.number && definite.any(r.crosses) })
+	})
+	possible := slices.Concat(definite, standing.on(g.name).of("leaves bold"), reaching, redone)
+	mayBePlain := len(reaching) > 0 && g.attributes["bold"] == nil
+	limit = cmp.Or(limit, when(insertion.number > 0 && p.isRestoredByAnother(insertion.by), typedBesideCopy))
+	v.expect(possible.any(has("bold")) || mayBePlain, limit, "%s has bold=%v", g.name, g.attributes["bold"])
+}
+
+// isRestoredByAnother reports whether a member other than this one has brought deleted text back.
+func (p *notebookPlot) isRestoredByAnother(u *user) bool {
+	all := deeds(p.deeds)
+	return all.of("undoes", "redoes").any(func(r *deed) bool {
+		restored := map[string]string{"undoes": "deletes", "redoes": "inserts"}[r.verb]
+		return r.by != u && all.of(restored).any(func(d *deed) bool { return d.number == r.value })
+	})
+}
+
+func (p *notebookPlot) checkHeading(v *verdict, ends []glyph, standing deeds, limit waiver) {
+	headings := 0
+	for _, g := range ends {
+		if g.attributes["header"] != nil {
+			headings++
+		}
+	}
+	want := min(1, len(standing.of("head")))
+	reverts := deeds(p.deeds).of("undoes", "redoes").where(func(r *deed) bool {
+		return deeds(p.deeds).of("head").any(func(d *deed) bool { return d.number == r.value })
+	})
+	limit = cmp.Or(limit, when(len(deeds(p.deeds).of("head")) > 1 && len(reverts) > 0, sharedLineEnd))
+	v.expect(headings == want && len(ends) <= 1, limit, "%d headings on %d ends of lines", headings, len(ends))
+}
