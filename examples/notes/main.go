@@ -1,6 +1,7 @@
 // Notes is a shared rich-text editor with the other members' carets. Each person runs it on their own machine and opens
 // it in a browser; there is no server between them.
 //
+//	npm ci --prefix examples/notes/page   # once, for the Quill editor
 //	go run ./examples/notes               # create or reopen the note, and press Invite
 //	go run ./examples/notes -join TICKET  # on the other machine
 //
@@ -26,8 +27,18 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/app"
 )
 
+// page includes the files that npm has installed in it.
+//
 //go:embed page
 var page embed.FS
+
+// checkQuill returns an error if the program was built without Quill.
+func checkQuill() error {
+	if _, err := fs.Stat(page, "page/node_modules/quill/dist/quill.js"); err != nil {
+		return errors.New(`the Quill editor is missing; run "npm ci --prefix examples/notes/page", and build again`)
+	}
+	return nil
+}
 
 func main() {
 	if err := run(); err != nil {
@@ -37,8 +48,8 @@ func main() {
 }
 
 func run() error {
-	var o app.Options
-	config, _ := os.UserConfigDir() // or else the current folder
+	o := app.Options{FetchAttachments: true} // pictures then show while their authors are away
+	config, _ := os.UserConfigDir()          // or else the current folder
 	dir := flag.String("dir", filepath.Join(config, "p2pnode-notes"), "`folder` for this device's key and note")
 	port := flag.String("port", "8430", "`port` of the page, on 127.0.0.1")
 	ticket := flag.String("join", "", "join the note of this `ticket`")
@@ -46,6 +57,9 @@ func run() error {
 	flag.Parse()
 	if flag.NArg() > 0 {
 		return errors.New("unexpected argument; pass a ticket with -join")
+	}
+	if err := checkQuill(); err != nil {
+		return err
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
@@ -102,6 +116,8 @@ func handler(a *app.App, doc *app.Doc[Note]) http.Handler {
 	files, _ := fs.Sub(page, "page") // the name is valid
 	mux := http.NewServeMux()
 	mux.Handle("GET /", http.FileServerFS(files))
+	mux.HandleFunc("GET /pictures/{root}", pictures{doc}.serve)
+	mux.Handle("POST /pictures", http.NewCrossOriginProtection().Handler(http.HandlerFunc(pictures{doc}.add)))
 	mux.HandleFunc("GET /socket", func(w http.ResponseWriter, r *http.Request) {
 		socket, err := new(websocket.Upgrader).Upgrade(w, r, nil) // it refuses the pages of other sites
 		if err != nil {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"encoding/json"
 	"fmt"
 	"net"
 	"net/http"
@@ -71,9 +72,16 @@ func (u *user) goBehind(words string) {
 	u.Eval(`quill.setSelection(quill.getText().indexOf($1) + $2, 0, "user")`, words, len(words))
 }
 
+func startBrowser(t *testing.T) *chromium.Browser {
+	if err := checkQuill(); err != nil {
+		t.Skip(err)
+	}
+	return chromium.Start(t)
+}
+
 // TestTwoPeople is one story, since a browser is slow to start.
 func TestTwoPeople(t *testing.T) {
-	b := chromium.Start(t)
+	b := startBrowser(t)
 	ann := newUser(t, "").open(b, "Ann")
 	ann.goBehind("")
 	ann.Write("Picnic")
@@ -141,8 +149,10 @@ func TestTwoPeople(t *testing.T) {
 	ann.choose("Meet at the blue")
 	ann.Press("Backspace")
 	bob.See(`quill.getText().includes("blue")`, false)
+	ann.goBehind("apples")
 	ann.Press("Ctrl+z")
 	both(want)
+	ann.See(`quill.getText(quill.getSelection())`, "Meet at the blue")
 
 	t.Log("hostile formats")
 	const markup = `<img src=x onerror=alert(1)>`
@@ -163,6 +173,124 @@ func TestTwoPeople(t *testing.T) {
 	ann.Write("!")
 	both("<p>a\ufffc </p><p>&lt;b&gt;!</p>")
 	ann.See(`[$("#editor :is(img, iframe, [onclick])"), $("#error").textContent]`, []any{nil, ""})
+}
+
+// compose shows the state of an input method, which Write ends.
+func (u *user) compose(text string) {
+	u.Call("Input.imeSetComposition", map[string]any{"text": text, "selectionStart": len([]rune(text)), "selectionEnd": len([]rune(text))})
+}
+
+// paste pastes what the JavaScript puts into the DataTransfer "data".
+func (u *user) paste(fill string, args ...any) {
+	u.Eval(`(async () => {
+		const data = new DataTransfer();
+		`+fill+`;
+		quill.root.dispatchEvent(new ClipboardEvent("paste", {clipboardData: data, bubbles: true, cancelable: true}));
+	})()`, args...)
+}
+
+// pastePicture pastes a picture that is known by its width.
+func (u *user) pastePicture(width int) {
+	u.paste(`const canvas = new OffscreenCanvas($1, 8);
+		canvas.getContext("2d");
+		data.items.add(new File([await canvas.convertToBlob()], "picture.png", {type: "image/png"}))`, width)
+}
+
+// content is the note with each picture as its width, once that has loaded.
+const content = `quill.getContents().map(({insert}) => insert.picture ? "[" + $("[src$='" + insert.picture.attachment + "']").naturalWidth + "]" : insert).join("")`
+
+// awaitText waits until a user's node has some text, which its page may not show yet.
+func (u *user) awaitText(t *testing.T, text string) {
+	for note, err := range u.doc.Watch(t.Context()) {
+		check(t, err)
+		if strings.Contains(note.Value.Body.String(), text) {
+			return
+		}
+	}
+}
+
+func TestInputMethodsAndPictures(t *testing.T) {
+	b := startBrowser(t)
+	ann := newUser(t, "").open(b, "Ann")
+	ann.Eval(`quill.setText("one\ntwo\n", "user")`)
+	ann.saved()
+	ticket, err := ann.doc.Invite(t.Context(), app.Write)
+	check(t, err)
+	bob := newUser(t, ticket).open(b, "Bob")
+	both := func(want string) {
+		t.Helper()
+		ann.See(content, want)
+		bob.See(content, want)
+	}
+	both("one\ntwo\n")
+
+	t.Log("online: each composes while the other's word arrives")
+	ann.goBehind("two")
+	bob.goBehind("one")
+	ann.compose("にほ")
+	bob.compose("ㅎ")
+	bob.compose("한")
+	bob.Write("한")
+	bob.compose("그")
+	ann.awaitText(t, "한")
+	ann.compose("にほん")
+	ann.Write("日本")
+	bob.awaitText(t, "日本")
+	bob.compose("글")
+	bob.Write("글")
+	both("one한글\ntwo日本\n")
+	ann.pastePicture(11)
+	both("one한글\ntwo日本[11]\n")
+
+	t.Log("offline")
+	bob.click("#online")
+	bob.See(`$("#status").textContent`, "Saved offline")
+	bob.goBehind("one")
+	bob.pastePicture(22)
+	bob.See(content, "one[22]한글\ntwo日本[11]\n")
+	ann.Press("Backspace")
+	ann.pastePicture(33)
+	ann.See(content, "one한글\ntwo日本[33]\n")
+	ann.compose("ご")
+	bob.compose("말")
+	bob.Write("말")
+	bob.saved()
+	bob.click("#online")
+	ann.awaitText(t, "말")
+	ann.Write("語")
+	both("one[22]말한글\ntwo日本[33]語\n")
+
+	t.Log("a paste with one oversized link")
+	ann.paste(`data.setData("text/html", $1)`, `<a href="https://example.org/?`+strings.Repeat("a&amp;", 1000)+`">long</a><a href="https://example.org/">short</a>`)
+	both("one[22]말한글\ntwo日本[33]語longshort\n")
+	for _, u := range []*user{ann, bob} {
+		u.See(`[...quill.root.querySelectorAll("a")].map((a) => a.textContent)`, []string{"short"})
+	}
+	ann.See(`$("#error").textContent.slice(0, 19)`, "A link was too long")
+}
+
+func TestOnlyPicturesAreServed(t *testing.T) {
+	u := newUser(t, "")
+	send := func(method, path, site, body string) *http.Response {
+		r, err := http.NewRequestWithContext(t.Context(), method, u.url+path, strings.NewReader(body))
+		check(t, err)
+		r.Header.Set("Sec-Fetch-Site", site)
+		response, err := http.DefaultClient.Do(r)
+		check(t, err)
+		t.Cleanup(func() { response.Body.Close() })
+		return response
+	}
+	if got := send("POST", "/pictures", "cross-site", "GIF89a").StatusCode; got != http.StatusForbidden {
+		t.Errorf("another site adds a picture: %d", got)
+	}
+
+	for body, want := range map[string]int{"GIF89a": http.StatusOK, "<script>alert(1)</script>": http.StatusUnsupportedMediaType} {
+		var blob app.Blob
+		check(t, json.NewDecoder(send("POST", "/pictures", "same-origin", body).Body).Decode(&blob))
+		if got := send("GET", "/pictures/"+blob.Root.String(), "same-origin", "").StatusCode; got != want {
+			t.Errorf("%s: got %d, want %d", body, got, want)
+		}
+	}
 }
 
 func TestOtherSitesAreRefused(t *testing.T) {

@@ -12,7 +12,10 @@ import (
 )
 
 // Note is the shared document.
-type Note struct{ Body app.RichText }
+type Note struct {
+	Body     app.RichText
+	Pictures app.Map[app.Blob] // by their roots: see pictures.go
+}
 
 // Person is the presence of one page.
 type Person struct {
@@ -28,6 +31,14 @@ type request struct {
 	Name   string
 	Caret  int
 	Online bool
+	// Selection is the user's before an edit, an undo or a redo.
+	Selection *selection
+}
+
+// A selection is a range of the note, in UTF-16 units.
+type selection struct {
+	Index  int `json:"index"`
+	Length int `json:"length"`
 }
 
 // An event brings the page to the latest version.
@@ -39,6 +50,10 @@ type event struct {
 	Answer  bool        `json:"answer"` // the request is done, and Delta has its edit
 	Ticket  string      `json:"ticket,omitempty"`
 	Error   string      `json:"error,omitempty"`
+	// Selection is the one that an undo or redo has restored.
+	Selection *selection `json:"selection,omitempty"`
+
+	restored []app.Cursor // its ends
 }
 
 type caret struct {
@@ -85,6 +100,10 @@ func (t *tab) run(ctx context.Context) (err error) {
 
 func (t *tab) answer(ctx context.Context, q request) event {
 	e := event{Answer: true}
+	if q.Selection != nil {
+		t.editor.Select(t.cursorsOf(ctx, q.Base, *q.Selection)...)
+	}
+
 	var err error
 	switch q.Action {
 	case "edit":
@@ -102,10 +121,39 @@ func (t *tab) answer(ctx context.Context, q request) event {
 	default:
 		err = fmt.Errorf("unknown action %q", q.Action)
 	}
+
 	if err != nil && !errors.Is(err, app.ErrNoUndo) {
 		e.Error = err.Error()
 	}
+	if err == nil && (q.Action == "undo" || q.Action == "redo") {
+		e.restored = t.editor.Selection()
+	}
 	return e
+}
+
+// cursorsOf returns the ends of a selection, which stick to the selected text, or nil if the note lacks that range.
+func (t *tab) cursorsOf(ctx context.Context, v app.Version, s selection) []app.Cursor {
+	start, startErr := t.doc.Cursor(ctx, v, app.UTF16, s.Index, "Body")
+	end, endErr := t.doc.Cursor(ctx, v, app.UTF16, s.Index+s.Length, "Body")
+	if startErr != nil || endErr != nil {
+		return nil
+	}
+	start.Left = s.Length == 0
+	end.Left = true
+	return []app.Cursor{start, end}
+}
+
+// selectionOf is the reverse of cursorsOf.
+func (t *tab) selectionOf(ctx context.Context, v app.Version, ends []app.Cursor) *selection {
+	if len(ends) == 0 {
+		return nil
+	}
+	start, startErr := t.doc.Locate(ctx, ends[0], v)
+	end, endErr := t.doc.Locate(ctx, ends[1], v)
+	if startErr != nil || endErr != nil {
+		return nil
+	}
+	return &selection{start.UTF16, max(0, end.UTF16-start.UTF16)}
 }
 
 func (t *tab) setCaret(ctx context.Context, q request) error {
@@ -125,7 +173,9 @@ func (t *tab) send(ctx context.Context, e event) error {
 	e.Version = now.Version
 	e.Online = t.app.Online()
 	e.Delta = now.Value.Body.Since(t.shown)
+	e.Selection = t.selectionOf(ctx, now.Version, e.restored)
 	t.shown = now.Value.Body
+
 	for _, p := range t.people {
 		if p.Session == t.session.ID() || p.State.Caret == nil {
 			continue

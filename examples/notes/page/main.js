@@ -1,16 +1,18 @@
 import { FORMATS } from "./formats.js";
+import { uploader } from "./pictures.js";
 import { Sync } from "./sync.js";
 
 const $ = (id) => document.getElementById(id);
+const showError = (text) => ($("error").textContent = text);
 
 // The document's undo history takes the place of Quill's, and so gets its keys.
 class DocumentHistory extends Quill.import("modules/history") {
   undo() {
-    sync.request(() => ({ action: "undo" }));
+    sync.request(() => ({ action: "undo", selection: sync.selection }));
   }
 
   redo() {
-    sync.request(() => ({ action: "redo" }));
+    sync.request(() => ({ action: "redo", selection: sync.selection }));
   }
 }
 Quill.register("modules/history", DocumentHistory, true);
@@ -22,6 +24,7 @@ const quill = new Quill($("editor"), {
   modules: {
     toolbar: [["bold", "italic", "underline", "link"], [{ header: 1 }, { header: 2 }], [{ list: "bullet" }, { list: "ordered" }], ["clean"]],
     history: { maxStack: 0 },
+    uploader: uploader(showError),
     keyboard: { bindings: { "list autofill": { key: " ", prefix: /^(1\.|-|\*)$/ } } }, // no check boxes
   },
 });
@@ -35,7 +38,7 @@ const sync = new Sync(quill, (event) => {
     carets = event.carets ?? [];
     $("online").checked = online = event.online;
   }
-  if (event.error) $("error").textContent = event.error;
+  if (event.error) showError(event.error);
   if (event.ticket) {
     $("command").textContent = `go run ./examples/notes -join ${event.ticket}`;
     $("invitation").hidden = false;
@@ -68,7 +71,7 @@ function ownCaret() {
 }
 
 quill.on("editor-change", () => sync.request(ownCaret));
-quill.root.addEventListener("input", () => ($("error").textContent = ""));
+quill.root.addEventListener("input", () => showError(""));
 $("undo").onclick = () => quill.history.undo();
 $("redo").onclick = () => quill.history.redo();
 $("invite").onclick = () => sync.request(() => ({ action: "invite" }));
