@@ -10,7 +10,7 @@ import (
 
 const (
 	restoredTwice   waiver = "two members that are out of touch both undo edits of one passage, so it may come back twice"
-	typedBesideCopy waiver = "text that is typed into a passage while another member restores it lies behind it, in the formats of that place"
+	typedBesideCopy waiver = "text that is typed into a restored passage before its correction has arrived takes a format of that place"
 	sharedLineEnd   waiver = "two members make the last line a heading, and one undoes that meanwhile"
 	releaseEdits    waiver = "release 0.4.0 has saved, undone or formatted, with the faults that it has"
 )
@@ -234,16 +234,16 @@ func (p *notebookPlot) checkFormats(v *verdict, g glyph, insertion *deed, standi
 	})
 	possible := slices.Concat(definite, standing.on(g.name).of("leaves bold"), reaching, redone)
 	mayBePlain := len(reaching) > 0 && g.attributes["bold"] == nil
-	limit = cmp.Or(limit, when(insertion.number > 0 && p.isRestoredByAnother(insertion.by), typedBesideCopy))
+	limit = cmp.Or(limit, when(insertion.number > 0 && g.attributes["bold"] != nil && p.hasRestored(), typedBesideCopy))
 	v.expect(possible.any(has("bold")) || mayBePlain, limit, "%s has bold=%v", g.name, g.attributes["bold"])
 }
 
-// isRestoredByAnother reports whether a member other than this one has brought deleted text back.
-func (p *notebookPlot) isRestoredByAnother(u *user) bool {
+// hasRestored reports whether any member has brought deleted text back.
+func (p *notebookPlot) hasRestored() bool {
 	all := deeds(p.deeds)
 	return all.of("undoes", "redoes").any(func(r *deed) bool {
 		restored := map[string]string{"undoes": "deletes", "redoes": "inserts"}[r.verb]
-		return r.by != u && all.of(restored).any(func(d *deed) bool { return d.number == r.value })
+		return all.of(restored).any(func(d *deed) bool { return d.number == r.value })
 	})
 }
 

@@ -67,6 +67,18 @@ func (s Set) IsZero() bool { return len(s.groups) == 0 }
 // All returns the marks.
 func (s Set) All() []Mark { return s.Touching(0, math.MaxInt) }
 
+// Unstored returns the attributes of the marks that no document stores yet.
+func (s Set) Unstored() (list []Attribute) {
+	for _, g := range s.groups {
+		for _, m := range g.marks {
+			if m.ID == "" {
+				list = append(list, m.Attribute)
+			}
+		}
+	}
+	return list
+}
+
 // Touching returns the marks that reach any position from start to end, inclusive.
 func (s Set) Touching(start, end int) (list []Mark) {
 	for _, g := range s.groups {

@@ -162,23 +162,14 @@ func (k keyring) completeArray(path []string, draft *Node) (_ *Node, err error) 
 
 // checkMarks refuses the new embeds and formats that name an attachment which is stored nowhere.
 func (k keyring) checkMarks(path []string, base, draft *Node) error {
-	if draft.Marks().IsZero() {
-		return nil
-	}
-	before := base.Marks()
-	if draft.isEditedCopyOf(base) {
-		before = base.MovedMarks(splices(base, draft)) // the two then share all marks that the edit has not touched
-	}
-
-	old, added := marks.Difference(before, draft.Marks())
-	for _, m := range added {
-		if m.ID != "" || !strings.Contains(m.Value, `"attachment"`) {
+	for _, a := range draft.Marks().Unstored() {
+		if !strings.Contains(a.Value, `"attachment"`) {
 			continue
 		}
 		var v any
-		_ = json.Unmarshal([]byte(m.Value), &v) // a mark holds JSON
-		wasThere := slices.ContainsFunc(old, func(o marks.Mark) bool { return o.Value == m.Value })
-		if b, ok := k.unknownIn(v); ok && !wasThere {
+		_ = json.Unmarshal([]byte(a.Value), &v) // a mark holds JSON
+		isSame := func(old marks.Mark) bool { return old.Value == a.Value }
+		if b, ok := k.unknownIn(v); ok && !slices.ContainsFunc(base.Marks().All(), isSame) {
 			return fmt.Errorf("%s: %w: an embed or format names attachment %.80q, which the document does not hold; store the Blob in a field too",
 				describe(path), ErrValue, b.Name)
 		}
