@@ -121,6 +121,9 @@ func (w *world) act(r *repo, a actor, do func() error) bool {
 		return false
 	}
 
+	if _, err := os.Stat(filepath.Join(r.dir, "backup.json")); err == nil && !a.isEarlier() {
+		return true // it is a backup still, so it was only read
+	}
 	r.writer = a.release
 	r.format = max(r.format, a.format)
 	if !a.isEarlier() {
