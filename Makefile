@@ -140,7 +140,7 @@ reach:
 	for t in $(TABLES); do $(GO) run ./testground reach -table $$t -keep "$(KEEP)" -only "$(ONLY)" -out dist/reach.md || exit; done
 
 # Documents compared with Yjs, Loro and Automerge, which npm installs and Node.js 20 runs, and go-ds-crdt.
-# P2PNODE_TRACES must name the folder of the public editing traces, by its absolute path.
+# EDITING_TRACES must name the folder of the public editing traces, by its absolute path.
 bench-crdt:
 	$(GO) -C $(RIVALS) run ./crdt -out "$(CURDIR)/dist/crdt.md"
 	$(GO) -C $(RIVALS) run ./crdt -private -n 9

@@ -1,5 +1,5 @@
 // Package traces supplies tests with long histories of typing. It generates them from a seed, and reads the public ones
-// that docs/develop/testing.md names from the folder in $P2PNODE_TRACES.
+// that docs/develop/testing.md names from the folder in $EDITING_TRACES.
 package traces
 
 import (
@@ -13,7 +13,7 @@ import (
 )
 
 // Variable names the folder of the public traces.
-const Variable = "P2PNODE_TRACES"
+const Variable = "EDITING_TRACES"
 
 // Patch replaces Deleted code points at Pos. Its JSON is an array of its fields.
 type Patch struct {

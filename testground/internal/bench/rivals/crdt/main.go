@@ -92,9 +92,9 @@ func run(ctx context.Context, args []string) (err error) {
 	if err != nil {
 		return err
 	}
-	v.traces = os.Getenv("P2PNODE_TRACES")
+	v.traces = os.Getenv("EDITING_TRACES")
 	if v.traces == "" {
-		return errors.New("set P2PNODE_TRACES to the folder of the public editing traces; docs/develop/testing.md says where to get them")
+		return errors.New("set EDITING_TRACES to the folder of the public editing traces; docs/develop/testing.md says where to get them")
 	}
 	v.script = filepath.Join(top, "testground", "internal", "bench", "rivals", "crdt", "rivals.mjs")
 	if v.self, err = os.Executable(); err != nil {
