@@ -1,8 +1,8 @@
 package doctor
 
 import (
-	"slices"
 	"context"
+	"slices"
 	"strings"
 	"testing"
 
