@@ -51,7 +51,7 @@ func (n *Node) runOutdating(ctx context.Context) error {
 }
 
 func (n *Node) removeOutdated(ctx context.Context) {
-	o := &n.outdating
+	o := n.outdating
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	err := n.shares.RemoveOutdated(ctx, func(ctx context.Context, versions []cid.Cid) error {

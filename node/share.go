@@ -31,7 +31,7 @@ type sharing struct {
 	access    *labels.Labels
 	shares    *share.Set
 	holders   *holders.Holders
-	outdating outdating
+	outdating *outdating // shared with the views of Public
 	routing
 }
 
@@ -113,7 +113,7 @@ func (n *Node) openShares(ctx context.Context) (err error) {
 	n.background("keyring", func(context.Context) error { n.holders.Load(); return nil })
 	n.background("shares", n.shares.Run)
 	n.background("access", n.access.Run)
-	n.outdating.published = make(chan struct{}, 1)
+	n.outdating = &outdating{published: make(chan struct{}, 1)}
 	n.background("old versions", n.runOutdating)
 	return nil
 }
