@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
 
 	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
@@ -15,6 +16,9 @@ import (
 
 // PartSuffix ends the name of an unfinished file in the stage of an inbox.
 const PartSuffix = ".part"
+
+// oldDeliverySuffix ends the name of a note that stands for a receipt: release 0.4.0 has delivered that part.
+const oldDeliverySuffix = ".delivered"
 
 // reserveMax is the free space that an inbox leaves, in bytes. A small volume keeps a twentieth of its size.
 const reserveMax = 1 << 30
@@ -112,6 +116,10 @@ func (in *Inbox) adoptOldStage() error {
 		note, err := old.top().ReadFile(name)
 		if err == nil && name != journalName {
 			err = in.Notes.WriteFile(name, note, 0o600)
+		}
+		part := strings.TrimSuffix(name, filepath.Ext(name))
+		if _, noPart := old.top().Lstat(part + PartSuffix); err == nil && noPart != nil && name != journalName {
+			err = in.Notes.WriteFile(part+oldDeliverySuffix, nil, 0o600)
 		}
 		if err == nil {
 			err = old.top().Remove(name)

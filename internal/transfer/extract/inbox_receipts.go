@@ -149,7 +149,11 @@ func (in *Inbox) Holds(part string) bool {
 	r, found := in.receipts.byPart[part]
 	in.mu.Unlock()
 
-	return found && in.holds(r)
+	if found {
+		return in.holds(r)
+	}
+	_, err := in.Notes.Lstat(part + oldDeliverySuffix) // its path is unknown, and only a lost answer is asked for again
+	return err == nil
 }
 
 // AcceptRepeat reports whether the folder holds the bytes of an arrival, as its sender's last delivery of that path.
