@@ -56,7 +56,7 @@ type Node struct {
 	denylists   *denylist.Lists
 	provider    provider
 	webLinks    *weblink.Sender
-	webSent     atomic.Int64 // bytes
+	webSent     *atomic.Int64 // bytes
 	names       *namesys.System
 	docs        *documents
 
@@ -87,6 +87,7 @@ func Open(ctx context.Context, o Options) (_ *Node, err error) {
 	o = o.withDefaults()
 	n := &Node{life: new(lifetime.Lifetime), log: o.Logger, assemblies: new(assemble.Jobs), runState: new(runState)}
 	n.adapterHandle = adapter.NewHandle(adapterAPI{n})
+	n.webSent = new(atomic.Int64)
 	n.clocks, n.visits = new(p2phost.Clocks), new(ticketaddr.Visits)
 	n.network, n.private, n.joins, n.began = o.Network, len(o.PSK) > 0, len(o.Bootstrap) > 0, time.Now()
 	n.internetDefault = o.Internet

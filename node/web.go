@@ -22,7 +22,7 @@ var ErrWebRefused = weblink.ErrRefused
 
 func (n *Node) webOptions() weblink.Options {
 	return weblink.Options{State: n.state, Local: n.Local(), Holders: n.holders, Life: n.life, Logger: n.log, Host: n.host,
-		ID: n.id, Connect: n.Connect, Open: n.webContent, Sent: &n.webSent}
+		ID: n.id, Connect: n.Connect, Open: n.webContent, Sent: n.webSent}
 }
 
 func (n *Node) openWebLinks(ctx context.Context) (err error) {
