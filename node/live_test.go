@@ -1,6 +1,7 @@
 package node_test
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -111,14 +112,24 @@ func TestLiveShareIsPrivateAndOutlivesItsPublisher(t *testing.T) {
 	}
 }
 
+// isListed is like here, but reads no block: a removal would spare that one.
+func isListed(t *testing.T, n *node.Node, c cid.Cid) bool {
+	for stored, err := range n.Blocks(t.Context()) {
+		if bytes.Equal(ok(stored, err).Hash(), c.Hash()) {
+			return true
+		}
+	}
+	return false
+}
+
 func TestOldVersionsAreBoundedByTheSizeOfTheShare(t *testing.T) {
 	t.Parallel()
 	o := node.Options{Repo: t.TempDir()}
 	publisher := unrelayed(t, o)
-	version := func(number int) string { return strings.Repeat(fmt.Sprint(number), 400_000) }
-	pinned := addText(t, publisher, version(1), node.AddOptions{})
+	version := func(number int) string { return strings.Repeat(fmt.Sprint(number), 300_000) }
+	pinned := addText(t, publisher, version(2), node.AddOptions{})
 	var text string
-	for number := range 4 {
+	for number := range 5 {
 		text = publishText(t, publisher, version(number), node.ShareOptions{})
 	}
 	first := cidOfText(t, publisher, version(0))
@@ -128,16 +139,23 @@ func TestOldVersionsAreBoundedByTheSizeOfTheShare(t *testing.T) {
 
 	succeed(t, publisher.Close())
 	publisher = unrelayed(t, o)
-	publishText(t, publisher, version(4), node.ShareOptions{})
-	until(t, "removal of the first version", func() bool { return !here(t, publisher, first) })
-	for _, c := range []cid.Cid{pinned, cidOfText(t, publisher, version(3)), cidOfText(t, publisher, version(4))} {
+	second := cidOfText(t, publisher, version(1))
+	release := publisher.Session(t.Context()).Hold(first) // as a slow download does
+	publishText(t, publisher, version(5), node.ShareOptions{})
+	until(t, "removal of the second version", func() bool { return !isListed(t, publisher, second) })
+	if !here(t, publisher, first) {
+		t.Fatal("a version in use was removed")
+	}
+	release()
+	until(t, "removal of the first version", func() bool { return !isListed(t, publisher, first) })
+	for _, c := range []cid.Cid{pinned, cidOfText(t, publisher, version(4)), cidOfText(t, publisher, version(5))} {
 		if !here(t, publisher, c) {
 			t.Errorf("%s was removed", c)
 		}
 	}
 
 	ok(publisher.Withdraw(t.Context(), text))
-	if here(t, publisher, cidOfText(t, publisher, version(2))) {
+	if here(t, publisher, cidOfText(t, publisher, version(3))) {
 		t.Error("an old version has outlasted its share")
 	}
 }

@@ -162,10 +162,8 @@ func (n *Node) startCollector(ctx context.Context) error {
 	if n.disk != nil && n.disk.Stats().Blocks == 0 {
 		n.access.Settle(ctx) // costs nothing yet, and each command then counts its own roots
 	}
-	if n.disk != nil {
-		stop := n.collector.Start()
-		n.closers = append(n.closers, func() error { stop(); return nil })
-	}
+	stop := n.collector.Start()
+	n.closers = append(n.closers, func() error { stop(); return nil })
 	return nil
 }
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/p2pnode/p2pnode/blockstore/disk"
@@ -54,14 +55,18 @@ type roomRequest struct {
 	done chan error
 }
 
-// Start makes room whenever the storage is full, and bounds the cache, until stop is called. Blocks that no
-// root reaches must not keep out those that are being added or pinned. It needs a writable disk, and must be
-// called before the store is used.
+// Start repeats the removal of spared blocks until stop is called. On a disk it also bounds the cache, and makes room
+// whenever the storage is full: blocks that no root reaches must not keep out those that are being added or pinned.
+// It needs a writable store, and must be called before that is used.
 func (k *Collector) Start() (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
-	go (&evictor{Collector: k}).run(ctx)
-	k.store.room = k.room
-	return func() { cancel(); <-k.ended }
+	var running sync.WaitGroup
+	running.Go(func() { k.removeSpared(ctx) })
+	if k.disk != nil {
+		running.Go(func() { (&evictor{Collector: k}).run(ctx) })
+		k.store.room = k.room
+	}
+	return func() { cancel(); running.Wait() }
 }
 
 // room returns nil when there may be room for so many bytes. None can be made during a backup, so a

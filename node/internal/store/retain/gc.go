@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"slices"
 	"time"
 
 	"github.com/ipfs/go-cid"
@@ -125,7 +126,8 @@ func (k *Collector) reclaim(ctx context.Context, dry bool, res *Collected) error
 	return nil
 }
 
-// Remove removes the blocks below root that no other root reaches, no running call uses, and that are not inherited.
+// Remove removes the blocks below root that no other root reaches and that are not inherited. One that a running
+// call uses is removed after that call.
 func (k *Collector) Remove(ctx context.Context, root cid.Cid) error {
 	var below []cid.Cid
 	listed := new(dag.Set)
@@ -139,52 +141,74 @@ func (k *Collector) Remove(ctx context.Context, root cid.Cid) error {
 	if err != nil {
 		return err
 	}
-	return k.remove(ctx, ofRoot, below, nil)
+	return k.removeNowOrLater(ctx, below)
 }
 
 // RemoveBlocks removes those of the stored blocks that no root reaches and no running call uses, and passes each to
 // removed. Their links are not followed.
 func (k *Collector) RemoveBlocks(ctx context.Context, cids []cid.Cid, removed func(cid.Cid)) error {
-	return k.remove(ctx, ofBlocks, cids, removed)
+	_, err := k.remove(ctx, ofBlocks, cids, removed)
+	return err
 }
 
 // Discard is Remove for some blocks, whose links are not followed. It also gives their space back, as far as that is
 // worth a rewrite.
 func (k *Collector) Discard(ctx context.Context, cids []cid.Cid) error {
-	if err := k.remove(ctx, ofRoot, cids, nil); err != nil {
+	if err := k.removeNowOrLater(ctx, cids); err != nil {
 		return err
 	}
 	return k.reclaim(ctx, false, new(Collected))
 }
 
-// remove is a collection of a few blocks, which asks the reference counts and walks no root.
-func (k *Collector) remove(ctx context.Context, why collection, cids []cid.Cid, removed func(cid.Cid)) error {
+// remove is a collection of a few blocks, which asks the reference counts and walks no root. It returns those that
+// were garbage, including the ones that it has spared for a running call.
+func (k *Collector) remove(ctx context.Context, why collection, cids []cid.Cid, removed func(cid.Cid)) (garbage []cid.Cid, _ error) {
 	held, err := k.beginCollection(ctx, why)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer k.store.end()
-	marked := new(dag.Set)
-	unreached, err := k.counts.Unreached(ctx, cids)
-	if err == nil {
-		cids, err = unreached, cmp.Or(k.checkKinds(ctx, k.state), marked.AddPartial(ctx, withUnsaved{k}, held...))
-	} else {
-		marked, err = k.mark(ctx, held) // which names the damaged root
-	}
+
+	cids, err = k.unreached(ctx, cids)
 	if err == nil && why == ofRoot {
-		err = k.markInherited(ctx, marked)
+		cids, err = k.withoutInherited(ctx, cids)
+	}
+	marked := new(dag.Set)
+	if err == nil {
+		err = marked.AddPartial(ctx, withUnsaved{k}, held...)
 	}
 	if err != nil {
-		return fmt.Errorf("find the pinned blocks: %w", err)
+		return nil, fmt.Errorf("find the pinned blocks: %w", err)
 	}
-	_, err = k.sweep(ctx, func(yield func(cid.Cid, error) bool) {
+
+	listed := func(yield func(cid.Cid, error) bool) {
 		for _, c := range cids {
 			if !yield(c, nil) {
 				return
 			}
 		}
-	}, marked, false, removed)
-	return err
+	}
+	_, err = k.sweep(ctx, listed, marked, false, removed)
+	return cids, err
+}
+
+// unreached returns those of the blocks that no root reaches.
+func (k *Collector) unreached(ctx context.Context, cids []cid.Cid) ([]cid.Cid, error) {
+	if unreached, err := k.counts.Unreached(ctx, cids); err == nil {
+		return unreached, k.checkKinds(ctx, k.state)
+	}
+	reached, err := k.mark(ctx, nil) // which names the damaged root
+	if err != nil {
+		return nil, err
+	}
+	return slices.DeleteFunc(slices.Clone(cids), reached.Has), nil
+}
+
+// withoutInherited overwrites the slice.
+func (k *Collector) withoutInherited(ctx context.Context, cids []cid.Cid) ([]cid.Cid, error) {
+	inherited := new(dag.Set)
+	err := k.markInherited(ctx, inherited)
+	return slices.DeleteFunc(cids, inherited.Has), err
 }
 
 // beginCollection begins a collection once no other runs, and returns the roots that are held. A GC does not wait for another GC.

@@ -43,6 +43,9 @@ type Store struct {
 
 	grace       map[dag.Key]time.Time // its end: see Grace
 	gracePruned time.Time
+
+	spared  map[dag.Key]cid.Cid // see spared.go
+	sparing chan struct{}       // a token after each new entry
 }
 
 // collection is the reason for which blocks are removed.
@@ -75,6 +78,8 @@ func newStore(inner blockstore.Store, settled func() error) *Store {
 		leases:  make(map[*Lease]struct{}),
 		roots:   make(map[cid.Cid]int),
 		grace:   make(map[dag.Key]time.Time),
+		spared:  make(map[dag.Key]cid.Cid),
+		sparing: make(chan struct{}, 1),
 	}
 }
 
@@ -137,6 +142,7 @@ func (s *Store) ProtectCids(l *Lease, cids []cid.Cid) {
 	defer s.mu.Unlock()
 	for _, c := range cids {
 		key := dag.KeyOf(c)
+		delete(s.spared, key)
 		if l != nil {
 			l.written[key] = struct{}{}
 		}
