@@ -19,6 +19,9 @@ import (
 // without a lock.
 const stepBegins = "Attempting to compact"
 
+// levelZeroTablesMax is badger's default for the tables of level 0, each of which a lookup may have to read.
+const levelZeroTablesMax = 5
+
 // A compactor replaces badger's own, which poll 40 times a second, read unverified tables, ignore a full disk, and
 // start too late for a short process. It runs only when a commit finds level 0 full.
 //
@@ -26,6 +29,8 @@ const stepBegins = "Attempting to compact"
 // The compactor ends it early, from the logger.
 type compactor struct {
 	writes sync.RWMutex // held to make commits wait
+
+	levelZeroSizeMax atomic.Int64 // bytes; 0 is no limit
 
 	step atomic.Pointer[step]  // the merge that is running or being checked
 	loss atomic.Pointer[error] // set once a merge has lost a table
@@ -39,6 +44,19 @@ type compactor struct {
 // slows writers itself.
 func compactOnCommit(o badger.Options) badger.Options {
 	return o.WithNumCompactors(0).WithNumLevelZeroTablesStall(math.MaxInt32)
+}
+
+// LimitLevelZero has Commit start a compaction once the tables of level 0 exceed a size in bytes, however few they are.
+// Deleted keys stay in them until then. The database needs OpenLazy and a NumLevelZeroTables of 0, since badger merges
+// no fewer tables than that option says.
+func LimitLevelZero(db *badger.DB, size int64) { watchOf(db).compactor.levelZeroSizeMax.Store(size) }
+
+// isFull reports whether level 0 is due for a compaction.
+func (c *compactor) isFull(db *badger.DB, zero badger.LevelInfo) bool {
+	if sizeMax := c.levelZeroSizeMax.Load(); sizeMax > 0 && zero.Size > sizeMax {
+		return true
+	}
+	return zero.NumTables > cmp.Or(db.Opts().NumLevelZeroTables, levelZeroTablesMax)
 }
 
 // Infof implements badger.Logger.
@@ -56,7 +74,7 @@ func (c *compactor) admit(db *badger.DB) {
 	if db.Opts().NumCompactors > 0 || db.IsClosed() || !c.running.TryLock() {
 		return
 	}
-	if db.Levels()[0].NumTables <= max(db.Opts().NumLevelZeroTables, c.failedAt) {
+	if zero := db.Levels()[0]; zero.NumTables <= c.failedAt || !c.isFull(db, zero) {
 		c.running.Unlock()
 		return
 	}
@@ -78,7 +96,7 @@ func (c *compactor) compact(db *badger.DB) (err error) {
 			return false
 		}
 		levels := db.Levels()
-		if !slices.ContainsFunc(levels, func(l badger.LevelInfo) bool { return l.Score >= 1 }) {
+		if !c.isFull(db, levels[0]) && !slices.ContainsFunc(levels[1:], func(l badger.LevelInfo) bool { return l.Score >= 1 }) {
 			return false
 		}
 		// Flatten prefers level 0, so steady writes would starve the levels below.

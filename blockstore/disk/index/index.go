@@ -166,6 +166,7 @@ func badgerOptions(dir string, o Options) badger.Options {
 		WithSyncWrites(!o.NoSync).
 		WithMemTableSize(memTableSize).
 		WithNumMemtables(3).
+		WithNumLevelZeroTables(0). // see limitDeleted
 		WithBaseTableSize(tableSize).
 		WithValueThreshold(valueSizeMax).
 		WithValueLogFileSize(valueLogSize).

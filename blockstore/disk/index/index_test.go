@@ -123,6 +123,42 @@ func TestUpdate(t *testing.T) {
 
 // TestReopen: state and accounts are what they were, also after many
 // transactions and deletions, and a listing agrees with them.
+// Each Close leaves a table.
+func TestDeletedEntriesLeaveTheTables(t *testing.T) {
+	const kept, replaced = 10, 12_000
+	dir := t.TempDir()
+	x := open(t, dir)
+	putAll(t, x, 0, kept)
+	for round := range 2 {
+		var puts, deletes []index.Change
+		for i := range replaced {
+			mh := hash(t, kept+round*replaced+i)
+			puts = append(puts, index.Change{Multihash: mh, To: place(0)})
+			deletes = append(deletes, index.Change{Multihash: mh})
+		}
+		if _, err := x.Update(append(puts, deletes...), nil); err != nil {
+			t.Fatal(err)
+		}
+		x = reopen(t, x, dir)
+	}
+	putAll(t, x, kept, kept+1)
+	x = reopen(t, x, dir) // which awaits the compaction
+	defer closed(t, x)
+
+	var size int64
+	tables, _ := filepath.Glob(filepath.Join(dir, "*.sst"))
+	for _, name := range tables {
+		info, err := os.Stat(name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		size += info.Size()
+	}
+	if err := x.Each(func(index.Entry) bool { return true }); err != nil || size > 64<<10 {
+		t.Errorf("%d entries take %d bytes: %v", x.State().Blocks, size, err)
+	}
+}
+
 func TestReopen(t *testing.T) {
 	const count = index.ChangesMax + 500
 	dir := t.TempDir()

@@ -96,6 +96,7 @@ func (x *Index) commit(txn *badger.Txn, size int64) error {
 	if err := x.log.reserve(size); err != nil {
 		return err
 	}
+	x.limitDeleted()
 	err := x.noteDamage(badgerdb.Commit(x.db, txn))
 	if err == nil || errors.Is(err, ErrDamaged) {
 		return err
@@ -105,6 +106,13 @@ func (x *Index) commit(txn *badger.Txn, size int64) error {
 		return fmt.Errorf("%w: %w", ErrDamaged, err)
 	}
 	return fmt.Errorf("%w: %w", ErrUnsettled, err)
+}
+
+// limitDeleted has the newest tables merged once they are mostly deleted entries. Their number alone would let an index
+// of a few blocks that keep being replaced grow to some 40 MB.
+func (x *Index) limitDeleted() {
+	const entrySizeMax = 128 // bytes in a table
+	badgerdb.LimitLevelZero(x.db, tableSize+2*entrySizeMax*x.State().Blocks)
 }
 
 // Forget removes the account of a segment that is gone.
