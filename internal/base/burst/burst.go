@@ -118,6 +118,10 @@ func (c *Cache[V]) scan(disk Disk[V], size int) {
 }
 
 func (c *Cache[V]) set(key string, value V) {
+	if c.state == complete && value == *new(V) { // else a long burst would keep every key that was ever deleted
+		delete(c.entries, c.hash(key))
+		return
+	}
 	if len(c.entries) >= c.limit {
 		c.state = scattered
 		clear(c.entries)

@@ -63,6 +63,21 @@ func TestScansOnlyWhenItPays(t *testing.T) {
 	})
 }
 
+func TestDeletedKeysTakeNoMemory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d, c := newDisk(10), new(Cache[int])
+		defer c.Drop()
+		for i := range 2 * getsMin {
+			key := strconv.Itoa(-1 - i)
+			c.Get(d, key)
+			c.Write(map[string]int{key: 0}, func() error { return nil })
+		}
+		if len(c.entries) != d.Len() {
+			t.Errorf("the cache of %d entries has %d", d.Len(), len(c.entries))
+		}
+	})
+}
+
 // Reads overlap writes in both orders, and writes and scans fail.
 func TestAgreesWithDisk(t *testing.T) {
 	for seed := range uint64(8) {
