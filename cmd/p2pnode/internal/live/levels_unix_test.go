@@ -17,7 +17,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/ipfs/go-cid"
 
@@ -94,12 +93,15 @@ func TestUsageLevelsOff(t *testing.T) {
 	home := ok(filepath.EvalSymlinks(t.TempDir()))
 	publishers, tickets := openPublishers(t, home)
 	update := startFollowerProcess(t)
+	writeAll := func(round int) { inEachFolder(func(i int) { writeRound(publishers[i].o.Watch.Path, round) }) }
+	writeAll(1)
 	update(order{Tickets: tickets})
 
 	var samples [2][]usage // of the publisher and the follower
 	rounds := *versionsFlag / levelFolders
 	for round := 1; round <= rounds; round++ {
 		inEachFolder(func(i int) { publishRound(t.Context(), publishers[i], round) })
+		writeAll(round + 1) // these files settle while the follower works
 		measure := round%(rounds/levelSamples) == 0
 		followed := update(order{Measure: measure})
 		if measure {
@@ -165,12 +167,12 @@ func writeRound(dir string, round int) {
 	_ = os.Remove(filepath.Join(dir, fmt.Sprint(round-levelFiles))) // the first rounds find none
 }
 
-// publishRound publishes a change after one scan, as soon as its files have stamps.
+// publishRound publishes a change after one scan. If its files are too recent for that, Publish awaits them.
 func publishRound(ctx context.Context, p *Publisher, round int) {
-	writeRound(p.o.Watch.Path, round)
-	for p.last.Find(fmt.Sprint(round)) == nil {
-		time.Sleep(25 * time.Millisecond)
-		ok(p.add(ctx, *ok(p.begin(ctx))))
+	if now := ok(p.begin(ctx)); now.Find(fmt.Sprint(round)).Stamp != (scan.Stamp{}) {
+		ok(p.add(ctx, *now))
+	} else {
+		ok(p.Publish(ctx))
 	}
 }
 
