@@ -232,25 +232,27 @@ RUNS ?= 0
 soak:
 	$(GO) run ./testground soak -det -minutes $(MINUTES) -runs $(RUNS) -jobs $(JOBS) $(if $(SEED),-seed $(SEED))
 
-# CRDT convergence: millions of scattered edits in long texts, 100,000 schedules, and seeded mistakes.
-FIRST ?= 0
+# Earlier releases never change, and take minutes to build. So all checkouts share them.
+RELEASES ?= $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/p2pnode/releases
 # Copies, links, full disks and changes of release; as root on Linux. A clone without the releases' commits does without them.
 .PHONY: habits
 habits: RUNS = 2000
 habits: FIRST = $(shell date +%s)000
-habits: dist/p2pnode-0.3.0 dist/p2pnode-0.4.0
+habits: $(RELEASES)/p2pnode-0.3.0 $(RELEASES)/p2pnode-0.4.0 | dist
 	$(GO) test -count=1 -timeout 3h ./testground/internal/campaign/habits -run Habits -v -habits.first $(FIRST) -habits.runs $(RUNS) \
-		-habits.0.3.0 "$(realpath dist/p2pnode-0.3.0)" -habits.0.4.0 "$(realpath dist/p2pnode-0.4.0)" >dist/habits.log; \
+		-habits.0.3.0 "$(realpath $(RELEASES)/p2pnode-0.3.0)" -habits.0.4.0 "$(realpath $(RELEASES)/p2pnode-0.4.0)" >dist/habits.log; \
 		status=$$?; grep -vE '^ *(===|--- PASS)' dist/habits.log; exit $$status
 
 COMMIT_0.3.0 = 2597e2ca
 COMMIT_0.4.0 = 68f11c2f
-dist/p2pnode-0.%: | dist
+$(RELEASES)/p2pnode-0.%: | dist
 	if git cat-file -e $(COMMIT_0.$*) 2>/dev/null; then \
 		mkdir -p dist/_build-0.$* && git archive $(COMMIT_0.$*) | tar -x -C dist/_build-0.$* && \
-		$(GO) -C dist/_build-0.$* build -o ../p2pnode-0.$* ./cmd/p2pnode && rm -r dist/_build-0.$*; \
+		$(GO) -C dist/_build-0.$* build -o "$@" ./cmd/p2pnode && rm -r dist/_build-0.$*; \
 	fi
 
+# CRDT convergence: millions of scattered edits in long texts, 100,000 schedules, and seeded mistakes.
+FIRST ?= 0
 converge:
 	$(GO) test -count=1 -timeout 3h -v -run '^TestScattered$$' ./crdt/sequence -scattered.first $(FIRST) -scattered.edits 10000000
 	$(GO) test -count=1 -timeout 3h -v -run '^TestAuthorsApart$$' ./crdt -authors.first $(FIRST) -authors.edits 1000000
