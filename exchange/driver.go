@@ -104,6 +104,9 @@ func (d *driver) loop(ctx context.Context) {
 			d.handle(ctx, in)
 		case <-d.x.changed.ready:
 			d.reconsider(ctx)
+		case p := <-d.x.o.LossyPaths:
+			d.stepSwarm(ctx, swarm.PathLossy{Peer: p})
+			d.stepSwap(ctx, swap.PathLossy{Peer: p})
 		case <-timer.C:
 			d.wake(ctx)
 		}

@@ -142,6 +142,9 @@ type Options struct {
 	IsLeaf func(cid.Cid) bool
 	// Paths chooses the connections that carry blocks. Default: libp2p chooses.
 	Paths Paths
+	// LossyPaths names, once a second, each peer whose path loses packets without a queue. Such a peer is served beside
+	// the others instead of in turn. The channel must not be closed. Default: no path is known to.
+	LossyPaths <-chan peer.ID
 	// Judge receives faults. Default: none.
 	Judge Judge
 	// Ban is called for a peer that sent data that no honest peer sends, and decides whether to disconnect and ban

@@ -33,6 +33,7 @@ func (n *Node) openExchange(ctx context.Context, o Options) error {
 	}
 	if n.multipath != nil {
 		x.Paths = n.multipath
+		x.LossyPaths = n.multipath.Lossy()
 	}
 	if o.NoSwarm {
 		x.Links = nil

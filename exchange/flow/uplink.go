@@ -7,10 +7,8 @@ import (
 
 // Limits of an uplink.
 const (
-	// depthStart is how many replies may be under way before a rate is known, and
-	// depthMax how many there may ever be.
-	depthStart = 1
-	depthMax   = 256
+	// depthMax is how many replies may ever share the link.
+	depthMax = 256
 	// rateTime is how long the highest rate is remembered, at least; at most it is twice that.
 	rateTime = 5 * time.Second
 	// A link is underused below lowShare of its rate, and full above fullShare. Between trials the depth of an underused
@@ -60,7 +58,7 @@ type Uplink struct {
 	Bulk bool
 
 	inFlight  []*Reply  // unacknowledged replies, oldest first
-	out       int       // their bytes
+	out       int       // their bytes, without the detached ones
 	size      int       // bytes of the latest reply; the next is assumed to be as large
 	free      time.Time // when the link is expected to have sent them all
 	inTransit int       // the part of out that had probably left the link at the last acknowledgement
@@ -82,6 +80,8 @@ type Reply struct {
 	size  int
 	begun time.Time
 	alone bool // no other reply was in flight when it began
+
+	detached bool // see Uplink.Detach
 
 	// The Uplink's fields when the reply began.
 	arrived int
@@ -111,8 +111,25 @@ func (u *Uplink) Begin(now time.Time, size int) *Reply {
 	return r
 }
 
+// Detach keeps a reply from delaying the next, because its own path is much slower than the link. Its arrival still
+// counts towards the link's rate.
+func (u *Uplink) Detach(now time.Time, r *Reply) {
+	if r.detached || !slices.Contains(u.inFlight, r) {
+		return
+	}
+	r.detached = true
+	u.out -= r.size
+	u.free = u.free.Add(-u.sendTime(r.size))
+	if u.out == 0 {
+		u.free = now
+	}
+}
+
 // queue advances free by the time that a reply takes after the earlier ones.
 func (u *Uplink) queue(r *Reply) {
+	if r.detached {
+		return
+	}
 	if r.begun.After(u.free) {
 		u.free = r.begun
 	}
@@ -190,7 +207,9 @@ func (u *Uplink) Lost(now time.Time, r *Reply) {
 		return
 	}
 	u.inFlight = slices.Delete(u.inFlight, k, k+1)
-	u.out -= r.size
+	if !r.detached {
+		u.out -= r.size
+	}
 	if u.out == 0 {
 		u.free = now
 	}
@@ -202,10 +221,10 @@ func (u *Uplink) Rate() float64 { return max(u.rates[0], u.rates[1]) }
 // IsFull reports whether the next reply has to wait for an acknowledgement.
 func (u *Uplink) IsFull() bool {
 	switch {
-	case len(u.inFlight) == 0:
+	case u.out == 0:
 		return false
 	case u.Rate() == 0:
-		return len(u.inFlight) >= depthStart
+		return true // one reply at a time, until a rate is known
 	}
 	return float64(u.out) >= float64(u.inTransit)+(max(u.depth, 1)+excessMax)*float64(u.size)
 }

@@ -49,6 +49,8 @@ type (
 		Score float64       // the Judge's peer score; below 0 is bad
 		Near  bool          // exempt from the bandwidth limits
 	}
+	// PathLossy means that the path to a peer loses packets without a queue. It is repeated each second.
+	PathLossy struct{ Peer peer.ID }
 	// PeerDown means that a peer is gone. The wants in both directions are void.
 	PeerDown struct{ Peer peer.ID }
 	// ConnDown means that one connection to a peer has ended. The wants that last came on it
@@ -155,6 +157,7 @@ type (
 
 func (e PeerUp) apply(m *Machine)       { m.peerUp(e) }
 func (e PeerDown) apply(m *Machine)     { m.peerDown(e.Peer) }
+func (e PathLossy) apply(m *Machine)    { machine.From(m.peers[e.Peer], e, m.noteLoss) }
 func (e ConnDown) apply(m *Machine)     { machine.From(m.peers[e.Peer], e, m.connDown) }
 func (e Received) apply(m *Machine)     { machine.From(m.peers[e.Peer], e, m.received) }
 func (e Receiving) apply(m *Machine)    { machine.From(m.peers[e.Peer], e, m.receiving) }

@@ -56,6 +56,8 @@ type record struct {
 	struck  time.Time // when strikes were last forgiven
 }
 
+func (m *Machine) noteLoss(r *remote, _ PathLossy) { m.uploads.NoteLoss(r.ledger.up) }
+
 func (m *Machine) peerUp(e PeerUp) {
 	if r := m.peers[e.Peer]; r != nil {
 		r.src.Near, r.ledger.up.Near, r.caps.AsksOnce = e.Near, e.Near, e.Caps.AsksOnce

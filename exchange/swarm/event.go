@@ -60,6 +60,8 @@ type (
 		Peer  peer.ID
 		Depth int
 	}
+	// PathLossy means that the path to a peer loses packets without a queue. It is repeated each second.
+	PathLossy struct{ Peer peer.ID }
 	// PeerDown means that a peer is gone. The requests in both directions are void.
 	PeerDown struct{ Peer peer.ID }
 	// Provider means that a peer, which need not be connected, probably has a DAG: a search has found it, or it has
@@ -174,6 +176,7 @@ type (
 
 func (e PeerUp) apply(m *Machine)     { m.peerUp(e) }
 func (e PeerDown) apply(m *Machine)   { m.peerDown(e.Peer) }
+func (e PathLossy) apply(m *Machine)  { machine.From(m.peers[e.Peer], e, m.noteLoss) }
 func (e PathDepth) apply(m *Machine)  { machine.From(m.peers[e.Peer], e, m.setPathDepth) }
 func (e Provider) apply(m *Machine)   { m.provider(e) }
 func (e Frames) apply(m *Machine)     { machine.From(m.peers[e.Peer], e, m.frames) }

@@ -125,6 +125,8 @@ func (m *Machine) announced(l *link, list []frame.Range) bool {
 	return true
 }
 
+func (m *Machine) noteLoss(r *remote, _ PathLossy) { m.uploads.NoteLoss(r.up) }
+
 func (m *Machine) setPathDepth(r *remote, e PathDepth) { r.up.SetPathDepth(e.Depth) }
 
 func (m *Machine) served(r *remote, e Served) {

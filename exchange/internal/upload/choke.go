@@ -10,6 +10,7 @@ import (
 const (
 	AllowStart = 1 << 20   // until it is told otherwise
 	allowCrowd = 512 << 10 // when several peers are interested
+	allowLossy = 4 << 20   // the same on a lossy path, whose connections must all be kept busy
 	allowAlone = 16 << 20
 )
 
@@ -64,12 +65,17 @@ func (s *Scheduler) Rotate() {
 		s.elect(filter(interested, func(p *Peer) bool { return !p.Near }), chosen, turns)
 		s.elect(filter(interested, func(p *Peer) bool { return p.Near }), chosen, len(chosen)+s.unchokeCount)
 	} else {
-		s.elect(interested, chosen, s.unchokeCount)
+		for _, p := range filter(interested, s.isLossy) {
+			chosen[p] = true
+		}
+		s.elect(filter(interested, func(p *Peer) bool { return !chosen[p] }), chosen, len(chosen)+s.unchokeCount)
 	}
 	for _, p := range interested {
 		switch {
 		case !chosen[p]:
 			s.allow(p, 0)
+		case len(interested) > 1 && s.isLossy(p):
+			s.allow(p, allowLossy)
 		case len(interested) > 1:
 			s.allow(p, allowCrowd)
 		default:

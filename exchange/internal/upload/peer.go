@@ -52,6 +52,8 @@ type Peer struct {
 	lastTurn  time.Time
 	acked     bool // it has acknowledged a reply
 	lostInRow int  // replies
+
+	lossyUntil time.Time // see Scheduler.NoteLoss
 }
 
 // choke is the result of the rotations for one peer.

@@ -127,6 +127,9 @@ func (s *Scheduler) Begin(q *Queue) (r *Reply, elsewhere []int) {
 	if !small && !s.bypassesUplink(p) {
 		s.uplink.Bulk = p.protocol == Swarm && q.stock.isBulk()
 		r.share = s.uplink.Begin(s.now, size)
+		if s.isLossy(p) {
+			s.uplink.Detach(s.now, r.share)
+		}
 	}
 	return r, elsewhere
 }

@@ -76,6 +76,8 @@ type Scheduler struct {
 	stuck     int // the part of those that has timed out
 	lostInRow int // replies lost since one arrived
 
+	lossFoundAt time.Time // when a path last became lossy
+
 	unchokeCount int // slots in the last rotation
 	rotatedAt    time.Time
 	invitedAt    time.Time
@@ -173,6 +175,9 @@ func (s *Scheduler) mayReply(p *Peer) bool {
 		return false
 	}
 	if p.wantsLittle() || s.bypassesUplink(p) || s.isAlone(p) {
+		return true
+	}
+	if s.isLossy(p) || s.mayBeLossy(p) {
 		return true
 	}
 	at := s.uplink.Ready(s.now)

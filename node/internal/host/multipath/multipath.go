@@ -50,6 +50,7 @@ type Service struct {
 	log        *slog.Logger
 	dialled    chan transport.CapableConn // lanes on their way to a listener
 	newPaths   chan *path
+	lossy      chan peer.ID
 	dials      *rate.Limiter
 	bbrAllowed func() bool
 
@@ -70,6 +71,7 @@ func New(log *slog.Logger, bulk ...protocol.ID) *Service {
 		log:        log,
 		dialled:    make(chan transport.CapableConn),
 		newPaths:   make(chan *path, pathsMax),
+		lossy:      make(chan peer.ID, pathsMax),
 		dials:      rate.NewLimiter(dialRateMax, quicLanesMax),
 		bbrAllowed: sync.OnceValue(connstats.BBRAllowed),
 		dialBudget: newBudget(),
@@ -120,6 +122,9 @@ func (s *Service) Watch(c network.Conn) {
 		s.pathOf(c)
 	}
 }
+
+// Lossy returns the channel for exchange.Options.LossyPaths.
+func (s *Service) Lossy() <-chan peer.ID { return s.lossy }
 
 // pathOf returns the path of a connection, and begins to watch it. It returns nil if that is not worthwhile.
 func (s *Service) pathOf(main network.Conn) *path {

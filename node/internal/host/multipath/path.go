@@ -27,6 +27,8 @@ const (
 	timeoutsMax = 4
 	// drainTime is how long unused flows may take to send their last blocks. Later traffic on them is another protocol's.
 	drainTime = 8 * time.Second
+	// tellPause is how often the exchange hears that a path is still lossy.
+	tellPause = time.Second
 	// packetSize is the bytes of a full packet. Less is a keepalive or an acknowledgement, which measures no round trip.
 	packetSize = 1200
 )
@@ -45,6 +47,7 @@ type path struct {
 	setDepth   func(int)
 	activeAt   time.Time // of the last write or traffic
 	sampledAt  time.Time // of the last traffic
+	toldAt     time.Time // when the exchange last heard of its loss
 	tcp, more  asked     // for a lane with BBR, and for lanes like the main connection
 }
 
@@ -177,6 +180,20 @@ func (p *path) step(ctx context.Context, l *lanes, now time.Time) {
 	}
 	if p.trial.stage == trying || p.trial.stage == resting {
 		l.noteLoss(p.loss(now))
+	}
+	p.tellExchange(l, now)
+}
+
+// tellExchange reports a lossy path. Behind a policer, which ends the trial, the loss means that the link is full.
+func (p *path) tellExchange(l *lanes, now time.Time) {
+	lossy := p.trial.stage == trying || p.trial.stage == checking
+	if !lossy || now.Sub(p.toldAt) < tellPause {
+		return
+	}
+	select {
+	case l.lossy <- p.main.RemotePeer():
+		p.toldAt = now
+	default:
 	}
 }
 
