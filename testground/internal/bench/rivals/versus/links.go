@@ -22,12 +22,13 @@ const (
 
 // link is a wide-area link between a sender, the first host, and a receiver.
 type link struct {
-	name  string
-	rtt   time.Duration
-	queue time.Duration // 0: the lab's 100 ms
-	loss  float64
-	burst int       // packets that are lost in a row
-	rates []float64 // shares of linkRate, in turn; nil: all of it
+	name   string
+	rtt    time.Duration
+	queue  time.Duration // 0: the lab's 100 ms
+	bucket int           // bytes that a policer lets pass at once; 0: a queue instead
+	loss   float64
+	burst  int       // packets that are lost in a row
+	rates  []float64 // shares of linkRate, in turn; nil: all of it
 }
 
 func links() []link {
@@ -52,7 +53,7 @@ type setup struct {
 // onLink runs f in a new lab. The seed decides which packets are lost, and a varying link's first rate.
 func onLink(ctx context.Context, l link, s setup, seed int, f func(from, to *netns.Host) error) (err error) {
 	lab, err := netns.Open(netns.Options{
-		Hosts: 2, Private: s.private, Queue: l.queue, Burst: l.burst, Seed: uint64(seed),
+		Hosts: 2, Private: s.private, Queue: l.queue, Bucket: l.bucket, Burst: l.burst, Seed: uint64(seed),
 		Latency: func(_, _ int) time.Duration { return l.rtt / 2 },
 	})
 	if err != nil {

@@ -23,9 +23,11 @@ const (
 	connectTime   = 1 // seconds
 	crocFactorMin = 1.5
 
-	neighbourSize     = 150 << 20 // bytes of our transfer beside a neighbour's
-	neighbourLead     = 3 * time.Second
-	neighbourShareMin = 33.3 // percent of the link
+	neighbourSize = 150 << 20 // bytes of our transfer beside a neighbour's
+	neighbourLead = 3 * time.Second
+	// neighbourKeptMin is the least part of its share beside one plain connection that a neighbour must keep.
+	neighbourKeptMin = 0.75
+	policerBucket    = 1 << 20 // bytes
 )
 
 // overLinks sends a file over each kind of link.
@@ -98,37 +100,62 @@ func (v *versus) timeOnLink(ctx context.Context, l link, s setup, c carrier, pat
 	return nil
 }
 
-// neighbour measures the share of a clean link that a download with cubic keeps during a transfer of ours.
+// neighbour measures the share of a clean link that a download with cubic keeps during a transfer of ours, with
+// multipath on and off.
 func (v *versus) neighbour(ctx context.Context) error {
 	path := filepath.Join(v.dir, "film")
 	if err := writeFile(path, neighbourSize, 7); err != nil {
 		return err
 	}
 	defer os.Remove(path)
-	for _, queue := range []time.Duration{10 * time.Millisecond, 200 * time.Millisecond} {
+
+	bottlenecks := []link{{name: "policer", rtt: linkRTT, bucket: policerBucket}}
+	for _, queue := range []time.Duration{6 * time.Millisecond, 10 * time.Millisecond, 200 * time.Millisecond} {
+		bottlenecks = append(bottlenecks, link{name: fmt.Sprintf("queue of %s", queue), rtt: linkRTT, queue: queue})
+	}
+	for _, l := range bottlenecks {
 		for _, s := range []setup{{name: "BBR allowed"}, {name: "no BBR", noBBR: true}} {
-			l := link{name: fmt.Sprintf("a cubic download beside ours, queue of %s, %s", queue, s.name), rtt: linkRTT, queue: queue}
-			if !v.rows.MatchString(l.name) {
-				continue
+			err := v.neighbourRow(ctx, l, s, path)
+			if _, none := errors.AsType[*netns.UnavailableError](err); none {
+				v.table.note("The neighbour's rows are missing: %v.", err)
+				return nil
 			}
-			r := score.Row{What: l.name, Unit: "% of the link", More: true, Goal: score.AtLeast(neighbourShareMin)}
-			for seed := range v.n {
-				err := onLink(ctx, l, s, seed, func(from, to *netns.Host) error { return v.besideCubic(ctx, from, to, path, &r) })
-				if _, none := errors.AsType[*netns.UnavailableError](err); none {
-					v.table.note("The neighbour's rows are missing: %v.", err)
-					return nil
-				}
-				if err != nil {
-					return err
-				}
+			if err != nil {
+				return err
 			}
-			v.table.add(r)
 		}
 	}
+	v.table.note("A cubic download beside ours: the other column is p2pnode with multipath off.")
 	return nil
 }
 
-func (v *versus) besideCubic(ctx context.Context, from, to *netns.Host, path string, r *score.Row) error {
+func (v *versus) neighbourRow(ctx context.Context, l link, s setup, path string) error {
+	r := score.Row{
+		What: fmt.Sprintf("a cubic download beside ours, %s, %s", l.name, s.name),
+		Unit: "% of the link", More: true, Goal: score.AtLeast(neighbourKeptMin).Times(),
+	}
+	if !v.rows.MatchString(r.What) {
+		return nil
+	}
+	for seed := range v.n {
+		for _, multipath := range []bool{true, false} {
+			err := onLink(ctx, l, s, seed, func(from, to *netns.Host) error {
+				share, err := v.besideCubic(ctx, from, to, path, multipath)
+				v.logf("  %s, multipath %t: %.0f %%", r.What, multipath, share)
+				column(&r, multipath).Add(share)
+				return err
+			})
+			if err != nil {
+				return err
+			}
+		}
+	}
+	v.table.add(r)
+	return nil
+}
+
+// besideCubic returns the neighbour's share of the link, in percent.
+func (v *versus) besideCubic(ctx context.Context, from, to *netns.Host, path string, multipath bool) (share float64, _ error) {
 	ctx, stop := context.WithCancel(ctx)
 	var neighbour plainTCP
 	var downloading sync.WaitGroup
@@ -139,6 +166,7 @@ func (v *versus) besideCubic(ctx context.Context, from, to *netns.Host, path str
 	backoff.Sleep(ctx, neighbourLead)
 
 	s := sharer(v.ours.binary, false)
+	s.env = append(s.env, fmt.Sprintf("P2PNODE_MULTIPATH=%t", multipath))
 	receive := s.receive
 	var began time.Time
 	s.receive = func(code, out string) []string {
@@ -146,15 +174,12 @@ func (v *versus) besideCubic(ctx context.Context, from, to *netns.Host, path str
 		neighbour.received.Store(0)
 		return receive(code, out)
 	}
-	var share float64
 	s.received = func() {
 		share = percent * float64(neighbour.received.Load()) * bitsPerByte / linkRate / time.Since(began).Seconds()
 	}
-	ours, err := v.sendBetween(ctx, from.Do, to.Do, s, path)
+	_, err := v.sendBetween(ctx, from.Do, to.Do, s, path)
 	if len(failed) > 0 {
-		return fmt.Errorf("the neighbour's download: %w", <-failed)
+		return 0, fmt.Errorf("the neighbour's download: %w", <-failed)
 	}
-	r.Ours.Add(share)
-	v.logf("  %s: %.0f %%, and ours %.0f %%", r.What, share, percent*neighbourSize*bitsPerByte/linkRate/ours.receiving.Seconds())
-	return err
+	return share, err
 }

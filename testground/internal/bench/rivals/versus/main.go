@@ -49,7 +49,7 @@ type versus struct {
 	idle       time.Duration // before a daemon counts as idle
 	wan        wide
 	queues     string        // of the routers in a swarm
-	rows       regexp.Regexp // selects among those of links and neighbour
+	rows       regexp.Regexp // selects among those of links, neighbour and gateway
 	rivals     string        // on links
 	linkMiB    int64
 	table      table
@@ -71,6 +71,7 @@ var scenarios = []scenario{
 	{"wan", (*versus).overWAN},
 	{"links", (*versus).overLinks},
 	{"neighbour", (*versus).neighbour},
+	{"paths", (*versus).lossyPaths},
 	{"crowd", (*versus).crowd},
 	{"live", (*versus).liveEdits},
 	{"livecrowd", (*versus).liveCrowd},
@@ -102,7 +103,7 @@ func run(ctx context.Context, args []string) error {
 	kuboBinary := flags.String("kubo", "", "Kubo binary (default: build it)")
 	flags.StringVar(&v.croc, "croc", "", "croc binary (default: build it)")
 	before := flags.String("before", "", "an older p2pnode `binary` that takes Kubo's and croc's place")
-	only := flags.String("run", "", "scenarios to run, of add,loopback,inplace,small,files,changed,wan,links,neighbour,crowd,live,livecrowd,liveidle,livemany,gateway,rpc,memory,provide (default: all)")
+	only := flags.String("run", "", "scenarios to run, of add,loopback,inplace,small,files,changed,wan,links,neighbour,paths,crowd,live,livecrowd,liveidle,livemany,gateway,rpc,memory,provide (default: all)")
 	out := flags.String("out", "", "also write the table to this Markdown `file`, whose \"## \" sections are kept")
 	scale := flags.Bool("scale", false, "also send a file of ten times the size")
 	sizeMiB := flags.Int64("size", 1024, "size of the large file in MiB")
@@ -114,7 +115,7 @@ func run(ctx context.Context, args []string) error {
 	flags.Float64Var(&v.wan.mbit, "wan-mbit", 100, "rate of the wide area in Mbit/s")
 	flags.StringVar(&v.queues, "queues", "100ms,50ms,300ms,500ms", "lengths of the routers' queues in a swarm; Kubo, which needs minutes, gets only the first")
 	flags.Int64Var(&v.linkMiB, "link-size", 20, "size in MiB of the file that is sent over links")
-	flags.TextVar(&v.rows, "rows", regexp.MustCompile(""), "`regexp` that selects the rows of links and neighbour")
+	flags.TextVar(&v.rows, "rows", regexp.MustCompile(""), "`regexp` that selects the rows of links, neighbour and gateway")
 	flags.StringVar(&v.rivals, "rivals", "bbr,croc,kubo,syncthing", "rivals on links")
 	if err := flags.Parse(args); err != nil {
 		return err

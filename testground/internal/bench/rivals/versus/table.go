@@ -36,6 +36,7 @@ type table struct {
 	sends  []score.Row // beside croc
 	lives  []score.Row // beside Syncthing and rsync
 	links  []score.Row // beside plain TCP and all rivals
+	serves []score.Row // beside Kubo and nginx
 	notes  []string
 	paired bool // an older p2pnode stands in for Kubo
 }
@@ -78,11 +79,21 @@ func (t *table) markdown(heading string) string {
 		of := func(name string) string { return r.Others.Of(name).String() }
 		links.Add(r.What, r.Unit, r.Ours.String(), of("bbr"), of("croc"), of("syncthing"), of("kubo"), r.Ratio(), r.Goal.String(), r.Verdict())
 	}
+	gateway := report.NewTable("Gateway, requests/s", "p2pnode", rival, "nginx", "p2pnode ÷ "+rival, "p2pnode ÷ nginx", "Goal", "")
+	for _, r := range t.serves {
+		byKubo, byNginx := r, r
+		byKubo.Rival, byNginx.Rival = usualWay, nginxName
+		goal := r.Goal.String()
+		if r.Rival == nginxName {
+			goal += " nginx"
+		}
+		gateway.Add(r.What, r.Ours.String(), r.Others.Of(usualWay).String(), r.Others.Of(nginxName).String(), byKubo.Ratio(), byNginx.Ratio(), goal, r.Verdict())
+	}
 	legend := "\nMedian (minimum–maximum). The ratio, and a goal marked ×, are against croc, Syncthing or the better of Kubo's ways.\n"
 	if len(t.notes) > 0 {
 		legend += "\n- " + strings.Join(t.notes, "\n- ") + "\n"
 	}
-	return heading + kubo.String() + croc.String() + live.String() + links.String() + legend
+	return heading + kubo.String() + croc.String() + live.String() + links.String() + gateway.String() + legend
 }
 
 // heading says what was measured, where and how.

@@ -2,7 +2,6 @@ package main
 
 import (
 	"bytes"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -28,22 +27,29 @@ func TestTable(t *testing.T) {
 }
 
 func TestLoad(t *testing.T) {
-	body := bytes.Repeat([]byte("x"), gatewaySize)
+	body := bytes.Repeat([]byte("x"), pageSize)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path != "/page" {
+		switch r.URL.Path {
+		case "/page":
+			http.ServeContent(w, r, "page", time.Time{}, bytes.NewReader(body))
+		case "/stream":
+			w.Write(body)
+		default:
 			http.NotFound(w, r)
-			return
 		}
-		http.ServeContent(w, r, "page", time.Time{}, bytes.NewReader(body))
 	}))
 	defer server.Close()
-	addr := server.Listener.Addr().(*net.TCPAddr).String()
-	l := load{addr: addr, path: "/page", conns: 2, size: gatewaySize}
-	if rate, err := l.run(t.Context(), 50*time.Millisecond); err != nil || rate < 1 {
-		t.Errorf("%v requests/s, %v", rate, err)
+	repeat := func(r request) load {
+		return load{addr: server.Listener.Addr().String(), conns: 2, request: func(int) request { return r }}
 	}
-	for _, bad := range []load{{addr: addr, path: "/other", conns: 1, size: gatewaySize}, {addr: addr, path: "/page", conns: 1, size: 1}} {
-		if _, err := bad.run(t.Context(), 50*time.Millisecond); err == nil {
+
+	for _, good := range []request{{path: "/page", size: pageSize}, {path: "/page", size: 9, from: 5, ranged: true}, {path: "/stream", size: pageSize - 1}} {
+		if rate, err := repeat(good).run(t.Context(), 5, time.Minute); err != nil || rate <= 0 {
+			t.Errorf("%+v: %v requests/s, %v", good, rate, err)
+		}
+	}
+	for _, bad := range []request{{path: "/other", size: pageSize}, {path: "/page", size: 1}, {path: "/stream", size: pageSize + 1}} {
+		if _, err := repeat(bad).run(t.Context(), 5, time.Minute); err == nil {
 			t.Errorf("%+v: no error for a wrong answer", bad)
 		}
 	}
