@@ -211,6 +211,7 @@ func (s *server) cat(ctx context.Context, r *request, w *dataWriter) error {
 		_, err = f.WriteTo(w)
 		return err
 	}
+	f.ReadAheadUntil(offset + rest)
 	_, err = io.CopyBuffer(struct{ io.Writer }{w}, io.LimitReader(f, rest), make([]byte, min(rest, bufferSize)))
 	return err
 }

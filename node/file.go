@@ -20,6 +20,7 @@ import (
 type reading struct {
 	handle  *handle
 	session *Session
+	files   unixfs.FileOptions
 	writer  func(io.Writer) io.Writer // makes a writer obey the session's context
 }
 
@@ -27,7 +28,7 @@ type reading struct {
 func (n *Node) read(ctx context.Context) (context.Context, reading) {
 	h := &handle{node: n.life}
 	ctx, h.release = h.bind(ctx)
-	return ctx, reading{h, n.Session(ctx), func(w io.Writer) io.Writer { return ctxio.Writer(ctx, w) }}
+	return ctx, reading{h, n.Session(ctx), n.fileOptions(), func(w io.Writer) io.Writer { return ctxio.Writer(ctx, w) }}
 }
 
 // hold protects the DAG below root until the reading is closed.
@@ -172,7 +173,7 @@ func (n *Node) open(ctx context.Context, path unixfs.Path, o exchange.FetchOptio
 // file opens the file at c within the reading.
 func (r reading) file(ctx context.Context, c cid.Cid) (*File, error) {
 	r.hold(c)
-	f, err := unixfs.Open(ctx, r.session, c)
+	f, err := unixfs.OpenWith(ctx, r.session, c, r.files)
 	if err != nil {
 		return nil, err
 	}
@@ -204,6 +205,15 @@ func (f *File) LimitReadAhead(bytes int64) {
 	if f.r.handle.enter() == nil {
 		defer f.r.handle.leave(nil)
 		f.File.LimitReadAhead(bytes)
+	}
+}
+
+// ReadAheadUntil announces that reading will stop at an offset, so that no block beyond it is fetched. Call it before
+// the first Read of a part.
+func (f *File) ReadAheadUntil(offset int64) {
+	if f.r.handle.enter() == nil {
+		defer f.r.handle.leave(nil)
+		f.File.ReadAheadUntil(offset)
 	}
 }
 

@@ -16,6 +16,8 @@ import (
 	"github.com/p2pnode/p2pnode/blockstore"
 	"github.com/p2pnode/p2pnode/blockstore/disk"
 	"github.com/p2pnode/p2pnode/blockstore/disk/volume"
+	"github.com/p2pnode/p2pnode/internal/base/recycle"
+	"github.com/p2pnode/p2pnode/internal/content/nodecache"
 	"github.com/p2pnode/p2pnode/internal/fsio/derived"
 	"github.com/p2pnode/p2pnode/internal/fsio/repodir"
 	"github.com/p2pnode/p2pnode/internal/transfer/inplace"
@@ -86,11 +88,15 @@ type storage struct {
 	indexes   *derived.DB // of the state
 	collector *retain.Collector
 	store     *retain.Store // the collector's; every block goes through it
+
+	buffers *recycle.Pool    // of lent blocks
+	nodes   *nodecache.Cache // of the files that are read
 }
 
 // openRepo opens the key, the blocks and the state. The caller remains responsible for closing an injected store
 // or state.
 func (n *Node) openRepo(ctx context.Context, o Options) (crypto.PrivKey, error) {
+	n.buffers, n.nodes = new(recycle.Pool), nodecache.New()
 	key, err := n.openFolder(o)
 	if err != nil {
 		return nil, err

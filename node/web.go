@@ -51,16 +51,16 @@ func (n *Node) webContent(ctx context.Context, t ticket.Ticket) (site.Content, e
 		s = n.Session(ctx)
 		s.network.Under(t.Secret, root)
 	}
-	c := s.content(unixfs.Path{Root: root}, t.Name)
+	c := n.siteContent(s, unixfs.Path{Root: root}, t.Name)
 	if !t.Folder {
 		c.FileSize = t.Size
 	}
 	return c, nil
 }
 
-func (s *Session) content(path unixfs.Path, name string) site.Content {
+func (n *Node) siteContent(s *Session, path unixfs.Path, name string) site.Content {
 	check := func(dir unixfs.Path, below string, c cid.Cid) error { return checkEntry(s.denied, dir, below, c) }
-	return site.Content{Blocks: s, Path: path, Name: name, Check: check}
+	return site.Content{Blocks: s, Files: n.fileOptions(), Path: path, Name: name, Check: check}
 }
 
 // restoreWebLinks adds the links of those restored tickets that are valid.
@@ -77,7 +77,7 @@ func (n *Node) restoreWebLinks(ctx context.Context, saved []weblink.Record) erro
 func (n adapterAPI) ServeDownload(w http.ResponseWriter, r *http.Request, path unixfs.Path, name string) error {
 	s := n.Session(r.Context())
 	defer s.Hold(path.Root)()
-	return site.Download(w, r, s.content(path, name))
+	return site.Download(w, r, n.siteContent(s, path, name))
 }
 
 // AddLocalLink has LocalLinks serve a ticket of this node, and returns the link's path. port is kept for LocalLinkPort.

@@ -14,11 +14,14 @@ import (
 
 // growUnixFS makes sense of a block of a file or directory, given its place. It
 // holds no state: the walk calls it from many goroutines.
-func growUnixFS(p place, b block.Block) (grown, error) {
+func growUnixFS(p place, b block.Block) (grown, error) { return growDecoded(p, b, codec.Decode) }
+
+// growDecoded is growUnixFS with a given decoder.
+func growDecoded(p place, b block.Block, decode func(block.Block) (codec.Node, error)) (grown, error) {
 	if b.Cid().Type() == cid.Raw {
 		return growRaw(p, b)
 	}
-	n, err := codec.Decode(b)
+	n, err := decode(b)
 	if err != nil {
 		return grown{}, err
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/internal/base/memsize"
+	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
 
 // Read-ahead of a File in bytes: a reader that has shown that it goes on is
@@ -18,6 +19,8 @@ import (
 const (
 	readAheadMin = 2 << 20
 	readAheadMax = 32 << 20
+	// readAheadLent keeps a local disk busy. More would only push the leaves out of the processor's cache.
+	readAheadLent = 4 << 20
 )
 
 // File reads one file, sequentially or at arbitrary offsets. Sequential reads prefetch blocks. Only ReadAt is safe
@@ -28,41 +31,58 @@ type File struct {
 	cancel context.CancelFunc
 	wg     sync.WaitGroup // walks that have been left behind
 
-	w      *walk // from the current offset on; nil before the first Read
-	stop   context.CancelFunc
-	window int64
-	ahead  int64  // the largest that window may be
-	since  int64  // bytes read since the window last grew
-	data   []byte // of the current block
-	buf    []byte // the unread end of data
-	offset int64
-	err    error
+	w       *walk // from the current offset on; nil before the first Read
+	stop    context.CancelFunc
+	walkEnd int64 // the offset at which w ends
+	until   int64 // see ReadAheadUntil
+	window  int64
+	ahead   int64 // the largest that window may be
+	since   int64 // bytes read since the window last grew
+
+	data    []byte // of the current block
+	release func() // gives data back to the Lender; nil unless it is borrowed
+	buf     []byte // the unread end of data
+	offset  int64
+	err     error
 }
 
 // Open opens the file at c and gets its first block. It fails with a *NotFileError if c is not a file. The file is
 // usable until Close or the end of ctx.
 func Open(ctx context.Context, g block.Getter, c cid.Cid) (*File, error) {
+	return OpenWith(ctx, g, c, FileOptions{})
+}
+
+// OpenWith is Open with options.
+func OpenWith(ctx context.Context, g block.Getter, c cid.Cid, o FileOptions) (*File, error) {
+	if o.Decode == nil {
+		o.Decode = codec.Decode
+	}
+	grow := func(p place, b block.Block) (grown, error) { return growDecoded(p, b, o.Decode) }
+
 	root := rootPlace(c, kindEntry)
 	b, err := getBlock(ctx, g, root)
 	if err != nil {
 		return nil, err
 	}
-	n, err := growUnixFS(root, b)
+	n, err := grow(root, b)
 	if err != nil {
 		return nil, fmt.Errorf("open: %w", err)
 	}
 	if n.link.Type != TypeFile {
 		return nil, &NotFileError{Cid: c, Type: n.link.Type}
 	}
+
 	fileCtx, cancel := context.WithCancel(ctx)
 	f := &File{link: n.link, cancel: cancel, ahead: memsize.Fit(readAheadMax)}
 	first := held{b, g}
 	f.start = func(from, to uint64, window int64) (*walk, context.CancelFunc) {
 		walkCtx, stop := context.WithCancel(fileCtx)
-		o := WalkOptions{WindowBytes: window}.walk()
+		options := WalkOptions{WindowBytes: window}.walk()
+		options.grow = grow
+		options.lend = o.Lend
 		p := root
 		p.from, p.to = from, to
-		return newWalk(walkCtx, first, p, o), stop
+		return newWalk(walkCtx, first, p, options), stop
 	}
 	return f, nil
 }
@@ -103,6 +123,10 @@ func (f *File) LimitReadAhead(bytes int64) {
 	}
 }
 
+// ReadAheadUntil announces that reading will stop at an offset, so that no block beyond it is prefetched. It takes
+// effect at the first Read after Open, or after a Seek to another block. Reading further is still possible.
+func (f *File) ReadAheadUntil(offset int64) { f.until = offset }
+
 // Read reads from the current offset.
 func (f *File) Read(p []byte) (int, error) {
 	if len(p) == 0 {
@@ -129,6 +153,7 @@ func (f *File) WriteTo(dst io.Writer) (int64, error) {
 		f.advance(n)
 		total += int64(n)
 		if err != nil {
+			f.release = nil // a write that was abandoned may still read the bytes
 			return total, err
 		}
 	}
@@ -138,8 +163,14 @@ func (f *File) advance(n int) {
 	f.buf = f.buf[n:]
 	f.offset += int64(n)
 	f.since += int64(n)
-	if f.since >= f.window && f.window < f.ahead {
-		f.since, f.window = 0, min(max(2*f.window, readAheadMin), f.ahead)
+
+	limit := f.ahead
+	if f.release != nil {
+		limit = min(limit, readAheadLent)
+	}
+	if f.since >= f.window && f.window < limit {
+		f.since = 0
+		f.window = min(max(2*f.window, readAheadMin), limit)
 		f.w.setWindow(f.window)
 	}
 }
@@ -152,12 +183,12 @@ func (f *File) more() error {
 	if f.offset >= f.Size() {
 		return io.EOF
 	}
-	if f.w == nil {
-		f.window, f.since = min(readAheadMin, f.ahead), 0
-		f.w, f.stop = f.start(uint64(f.offset), f.link.Size, f.window)
+	if f.w == nil || f.offset >= f.walkEnd {
+		f.restart()
 	}
+
 	for len(f.buf) == 0 {
-		f.data, f.buf = nil, nil // they would keep the last block alive while the next is awaited
+		f.dropBlock() // it would stay in memory while the next is awaited
 		it, err := f.w.next()
 		if err == nil {
 			err = it.err
@@ -169,10 +200,30 @@ func (f *File) more() error {
 			f.err = fmt.Errorf("read file: %w", err)
 			return f.err
 		}
-		f.data = it.grown.data
+		f.data, f.release = it.grown.data, it.grown.release
 		f.buf = f.data
 	}
 	return nil
+}
+
+// restart begins a walk at the current offset.
+func (f *File) restart() {
+	f.leave()
+	f.walkEnd = f.Size()
+	if f.offset < f.until {
+		f.walkEnd = min(f.until, f.Size())
+	}
+	f.since = 0
+	f.window = min(readAheadMin, f.ahead)
+	f.w, f.stop = f.start(uint64(f.offset), uint64(f.walkEnd), f.window)
+}
+
+// dropBlock forgets the current block.
+func (f *File) dropBlock() {
+	if f.release != nil {
+		f.release()
+	}
+	f.data, f.buf, f.release = nil, nil, nil
 }
 
 // Seek sets the offset of the next Read. Only nodes on the path to it are fetched. After a failed Read, the
@@ -217,7 +268,8 @@ func (f *File) leave() {
 	}
 	w := f.w
 	f.stop()
-	f.w, f.data, f.buf = nil, nil, nil
+	f.w = nil
+	f.dropBlock()
 	f.wg.Go(w.wg.Wait)
 }
 
@@ -244,6 +296,9 @@ func (f *File) ReadAt(p []byte, offset int64) (int, error) {
 			return n, fmt.Errorf("read file: %w", err)
 		}
 		n += copy(p[n:], it.grown.data)
+		if it.grown.release != nil {
+			it.grown.release()
+		}
 	}
 	if n < len(p) {
 		return n, io.EOF

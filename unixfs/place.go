@@ -43,6 +43,8 @@ type grown struct {
 	kind  kind                  // of the children
 	links int                   // children that next gives
 	next  func() (place, error) // the children in order; an error stands for one of them
+
+	release func() // gives data back to its Lender; nil unless it is borrowed
 }
 
 // Estimates of blocks that are not here yet, in bytes.

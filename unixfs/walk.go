@@ -42,14 +42,30 @@ type walkOptions struct {
 	windowBytes  int64
 	linksMax     uint64
 	grow         func(place, block.Block) (grown, error)
+	lend         Lender           // optional
 	discard      bool             // nobody wants the blocks: only errors come out
 	eager        bool             // wake the consumer for every block
 	admit        func(place) bool // optional; called in order: whether to visit
 }
 
+// load returns the content of the block at p, and the block's size.
+func (o walkOptions) load(ctx context.Context, getter block.Getter, p place) (g grown, size int, err error) {
+	if o.lend != nil {
+		if g, size, ok := o.lend.borrow(ctx, p); ok {
+			return g, size, nil
+		}
+	}
+	b, err := getBlock(ctx, getter, p)
+	if err != nil {
+		return grown{}, 0, err
+	}
+	g, err = o.grow(p, b)
+	return g, b.Size(), err
+}
+
 // walk is the state of one walk.
 type walk struct {
-	get   func(place) (block.Block, error)
+	load  func(place) (g grown, size int, err error)
 	hurry func(place) // nothing goes on without it
 	o     walkOptions
 	done  <-chan struct{}
@@ -73,7 +89,7 @@ type walk struct {
 // w.wg.Wait.
 func newWalk(ctx context.Context, g block.Getter, root place, o walkOptions) *walk {
 	w := &walk{
-		get:    func(p place) (block.Block, error) { return getBlock(ctx, g, p) },
+		load:   func(p place) (grown, int, error) { return o.load(ctx, g, p) },
 		hurry:  func(place) {},
 		o:      o,
 		done:   ctx.Done(),
@@ -278,13 +294,9 @@ func (w *walk) advance(m *item) {
 // run gets one block and makes sense of it.
 func (w *walk) run(it *item) {
 	defer w.wg.Done()
-	b, err := w.get(it.place)
-	var g grown
-	if err == nil {
-		g, err = w.o.grow(it.place, b)
-	}
+	g, size, err := w.load(it.place)
 	w.mu.Lock()
-	w.settle(it, b.Size(), g, err)
+	w.settle(it, size, g, err)
 	w.fill()
 	first := w.f.first()
 	news := first == nil || first.state == ready || w.o.eager

@@ -63,6 +63,22 @@ func Decode(b block.Block) (Node, error) {
 	return n, nil
 }
 
+// LeafData returns the bytes of a file that the encoded block c holds. ok is false unless the block is raw, or a
+// well-formed node of a file without links.
+func LeafData(c cid.Cid, encoded []byte) (data []byte, ok bool) {
+	if c.Type() != cid.DagProtobuf {
+		return encoded, c.Type() == cid.Raw
+	}
+	message, err := scanPB(encoded, func(rawLink) error { return errLinks })
+	if err != nil {
+		return nil, false
+	}
+	n, err := decodeMessage(message)
+	isFile := n.Type == TypeFile || n.Type == TypeRaw
+	sizesAgree := len(n.BlockSizes) == 0 && (!n.HasSize || n.Size == uint64(len(n.Data)))
+	return n.Data, err == nil && isFile && sizesAgree
+}
+
 // Encode returns the bytes of the dag-pb block. It sorts n.Links by name, as
 // the canonical form demands; links of the same name, such as the nameless ones
 // of a file, keep their order.

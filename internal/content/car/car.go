@@ -31,18 +31,25 @@ const SectionHeaderMax = binary.MaxVarintLen64 + block.CIDSizeMax
 const sectionMax = block.CIDSizeMax + block.SizeMax
 
 // WriteBlock writes b as a section.
-func WriteBlock(w io.Writer, b block.Block) error {
-	if _, err := w.Write(AppendSectionHeader(nil, b)); err != nil {
+func WriteBlock(w io.Writer, b block.Block) error { return WriteSection(w, b.Cid(), b.RawData()) }
+
+// WriteSection writes the bytes of block c, for which the caller vouches.
+func WriteSection(w io.Writer, c cid.Cid, data []byte) error {
+	if _, err := w.Write(appendHeader(nil, c, len(data))); err != nil {
 		return err
 	}
-	_, err := w.Write(b.RawData())
+	_, err := w.Write(data)
 	return err
 }
 
 // AppendSectionHeader appends the length and CID that precede the data of b.
 func AppendSectionHeader(dst []byte, b block.Block) []byte {
-	name := b.Cid().KeyString()
-	dst = binary.AppendUvarint(dst, uint64(len(name)+b.Size()))
+	return appendHeader(dst, b.Cid(), b.Size())
+}
+
+func appendHeader(dst []byte, c cid.Cid, size int) []byte {
+	name := c.KeyString()
+	dst = binary.AppendUvarint(dst, uint64(len(name)+size))
 	return append(dst, name...)
 }
 

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/adapter"
 	"github.com/p2pnode/p2pnode/internal/transfer/archive"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/unixfs"
@@ -76,14 +77,14 @@ func (s *server) cat(ctx context.Context, c *call) error {
 	}
 	w := c.stream("text/plain", total)
 	for _, part := range spans {
-		if err := part.copy(ctx, g, w); err != nil {
+		if err := part.copy(ctx, g, adapter.Of(s.node).FileOptions(), w); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (s span) copy(ctx context.Context, g block.Getter, w io.Writer) error {
+func (s span) copy(ctx context.Context, g block.Getter, o unixfs.FileOptions, w io.Writer) error {
 	if s.length == 0 {
 		return nil
 	}
@@ -94,7 +95,7 @@ func (s span) copy(ctx context.Context, g block.Getter, w io.Writer) error {
 		}
 		return err
 	}
-	f, err := unixfs.Open(ctx, g, s.file.Cid)
+	f, err := unixfs.OpenWith(ctx, g, s.file.Cid, o)
 	if err != nil {
 		return err
 	}
@@ -106,7 +107,7 @@ func (s span) copy(ctx context.Context, g block.Getter, w io.Writer) error {
 		_, err = f.WriteTo(w) // hands over whole blocks
 		return err
 	}
-	f.LimitReadAhead(s.length)
+	f.ReadAheadUntil(s.offset + s.length)
 	_, err = io.CopyN(w, f, s.length)
 	return err
 }

@@ -28,6 +28,7 @@ type Blocks interface {
 // Content is a file or folder.
 type Content struct {
 	Blocks Blocks
+	Files  unixfs.FileOptions // faster ways to the same blocks
 	Path   unixfs.Path
 	Name   string // untrusted
 	// Check returns the denial of an entry, given by its path below dir, or of dir itself.

@@ -78,13 +78,14 @@ func (c Content) download(w http.ResponseWriter, r *http.Request, root unixfs.Li
 		}
 		return b.send(w, r, ranges)
 	}
-	f, err := unixfs.Open(r.Context(), c.Blocks, root.Cid)
+	f, err := unixfs.OpenWith(r.Context(), c.Blocks, root.Cid, c.Files)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
 	write := func(w io.Writer, from, to int64) error {
-		f.LimitReadAhead(min(d.readAhead, to-from))
+		f.LimitReadAhead(d.readAhead)
+		f.ReadAheadUntil(to)
 		if _, err := f.Seek(from, io.SeekStart); err != nil {
 			return err
 		}
@@ -107,7 +108,7 @@ func (c Content) archive(ctx context.Context, e edition, d delivery) (body, erro
 		return unixfs.Stat(ctx, c.Blocks, t.end().Cid)
 	}
 	name := displayName(c.Name)
-	plan, err := zipfile.New(ctx, zipfile.Folder{Blocks: c.Blocks, Root: e.root.Cid, Name: name, Check: check, Follow: follow}, e.layout)
+	plan, err := zipfile.New(ctx, zipfile.Folder{Blocks: c.Blocks, Files: c.Files, Root: e.root.Cid, Name: name, Check: check, Follow: follow}, e.layout)
 	if err != nil {
 		return body{}, err
 	}

@@ -143,6 +143,7 @@ func (s *server) open(ctx context.Context, t ticket.Ticket) (site.Content, error
 	}
 	c, err := s.o.Open(redial.WithPatience(ctx, redial.Patience{Limit: leaseTime, Resumed: true}), t)
 	c.Blocks, c.Remote = confined{c.Blocks, s, t}, true
+	c.Files.Lend = nil // it would give blocks that the sender lacks
 	c.Thumbnail = func(ctx context.Context, file cid.Cid) ([]byte, error) { return s.askThumbnail(ctx, t, file) }
 	return c, err
 }

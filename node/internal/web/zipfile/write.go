@@ -100,7 +100,7 @@ func (p *Plan) writeBatch(ctx context.Context, out *window, batch []*entry, part
 	if err != nil {
 		return err
 	}
-	files, err := unixfs.Open(ctx, joined{p.blocks, root}, root.Cid())
+	files, err := unixfs.OpenWith(ctx, joined{p.blocks, root}, root.Cid(), p.files)
 	if err != nil {
 		return err
 	}

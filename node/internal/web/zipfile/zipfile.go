@@ -45,6 +45,7 @@ func (l Layout) fit(name string) string {
 // A Folder is the source of an archive.
 type Folder struct {
 	Blocks block.Getter
+	Files  unixfs.FileOptions // faster ways to the same blocks
 	Root   cid.Cid
 	Name   string // of the archive's top folder
 	// Check may refuse an entry, and with it the archive.
@@ -57,6 +58,7 @@ type Folder struct {
 // A Plan lists the entries of an archive with their offsets. It is not safe for concurrent use.
 type Plan struct {
 	blocks        block.Getter
+	files         unixfs.FileOptions
 	entries       []*entry
 	contentSize   uint64 // bytes before the central directory
 	directorySize uint64
@@ -64,7 +66,7 @@ type Plan struct {
 
 // New plans the archive of a folder. It reads no raw leaf whose size its folder declares.
 func New(ctx context.Context, f Folder, layout Layout) (*Plan, error) {
-	p, names := &Plan{blocks: f.Blocks}, newZipNames(layout.fit(PlainName(f.Name)))
+	p, names := &Plan{blocks: f.Blocks, files: f.Files}, newZipNames(layout.fit(PlainName(f.Name)))
 	for piece, err := range unixfs.Outline(ctx, f.Blocks, f.Root, func(unixfs.Entry) bool { return false }) {
 		if err != nil {
 			return nil, err

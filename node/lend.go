@@ -1,0 +1,47 @@
+package node
+
+import (
+	"context"
+
+	"github.com/ipfs/go-cid"
+
+	"github.com/p2pnode/p2pnode/unixfs"
+)
+
+// Lend returns the bytes of a block on the node's disk, for a reader that passes them on. They are compared with the
+// checksum that was taken when the block was verified, which detects damage at a tenth of the cost of a hash. Their
+// memory is reused after release.
+//
+// ok is false if the block is missing, damaged, denied or hidden from this view; a Get then fetches it or says why.
+// Lend is a [unixfs.Lender], and [File] uses it.
+func (n *Node) Lend(ctx context.Context, c cid.Cid) (data []byte, release func(), ok bool) {
+	ctx, call, err := n.life.Admit(ctx)
+	if err != nil {
+		return nil, nil, false
+	}
+	defer call.End(nil)
+	if !c.Defined() || n.denylists.CheckPath(c, "") != nil {
+		return nil, nil, false
+	}
+
+	size, err := n.files.Size(ctx, c)
+	if err != nil {
+		return nil, nil, false
+	}
+	room, buffer := n.buffers.Get(size)
+	data, ok = n.files.Copy(room[:0], c)
+
+	// The label is read last, since a block gets it before it is stored.
+	if !ok || (n.isPublic(ctx) && n.holders.Hides(ctx, c)) {
+		buffer.Release()
+		return nil, nil, false
+	}
+	return data, buffer.Release, true
+}
+
+// FileOptions returns the node's fast ways to read a file, for a getter that is one of its sessions.
+func (n adapterAPI) FileOptions() unixfs.FileOptions { return n.fileOptions() }
+
+func (n *Node) fileOptions() unixfs.FileOptions {
+	return unixfs.FileOptions{Lend: n.Lend, Decode: n.nodes.Decode}
+}

@@ -1,0 +1,42 @@
+package unixfs
+
+import (
+	"context"
+
+	"github.com/ipfs/go-cid"
+
+	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/unixfs/codec"
+)
+
+// A Lender returns the bytes of a block that is stored locally, in a buffer that it reuses after release. It vouches
+// for them, so they need no hash. If ok is false, the block is requested from the getter, which explains any failure.
+// node.Node.Lend is one.
+type Lender func(ctx context.Context, c cid.Cid) (data []byte, release func(), ok bool)
+
+// FileOptions make a File cheaper to read. With the zero value it gets every block from the getter, and decodes it.
+type FileOptions struct {
+	// Lend is asked for each leaf before the getter, so it must apply the getter's rules of access. Default: none.
+	Lend Lender
+	// Decode may remember the nodes that it returns, since a File does not modify them. Default: codec.Decode.
+	Decode func(block.Block) (codec.Node, error)
+}
+
+// borrow returns the leaf at p and the size of its block, if the lender has it and it is what its parent declares.
+// Anything else is left to the getter and to growUnixFS, which names the fault.
+func (lend Lender) borrow(ctx context.Context, p place) (g grown, size int, ok bool) {
+	if p.kind != kindPart || p.mayBranch() {
+		return grown{}, 0, false
+	}
+	encoded, release, ok := lend(ctx, p.cid)
+	if !ok {
+		return grown{}, 0, false
+	}
+
+	data, isLeaf := codec.LeafData(p.cid, encoded)
+	if !isLeaf || uint64(len(data)) != p.size {
+		release()
+		return grown{}, 0, false
+	}
+	return grown{data: cut(data, p.from, p.to), release: release}, len(encoded), true
+}
