@@ -23,6 +23,7 @@ import (
 	mh "github.com/multiformats/go-multihash/core"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/base/recycle"
 )
 
 // backend is boxo's, with a reader of files and directories that keeps little in memory, and with
@@ -34,6 +35,7 @@ type backend struct {
 	service blockservice.BlockService
 	screen  *screen
 	names   namesys.NameSystem
+	buffers recycle.Pool // of responses
 	// over makes a backend that reads from a store alone.
 	over func(blockstore.Blockstore) (*gateway.BlocksBackend, error)
 }
@@ -119,12 +121,12 @@ func (b *backend) Get(ctx context.Context, p path.ImmutablePath, ranges ...gatew
 			return md, rules, blame(err)
 		}
 		if err == nil && len(ranges) > 0 {
-			err = n.startAt(firstByte(ranges[0], size))
+			err = n.narrow(ranges[0])
 		}
 		if err != nil {
 			return md, nil, blame(errors.Join(err, n.Close()))
 		}
-		return md, gateway.NewGetResponseFromReader(n, size), nil
+		return md, gateway.NewGetResponseFromReader(fileBody{n, fetchOf(ctx).out}, size), nil
 	}
 	return md, nil, blame(fmt.Errorf("read %s: unsupported node type %T", p, n))
 }
@@ -133,15 +135,6 @@ func (b *backend) Get(ctx context.Context, p path.ImmutablePath, ranges ...gatew
 func httpTime(t time.Time) time.Time {
 	last := time.Date(9999, 12, 31, 23, 59, 59, 0, time.UTC)
 	return time.Unix(min(max(t.Unix(), time.Time{}.Unix()), last.Unix()), 0)
-}
-
-// firstByte is where a range begins. Of the last n bytes of a shorter file it is the whole file
-// (RFC 9110, 14.1.2).
-func firstByte(r gateway.ByteRange, size int64) int64 {
-	if r.From < 0 {
-		return max(size+r.From, 0)
-	}
-	return r.From
 }
 
 // find returns the UnixFS node that p leads to, or nil where it leads to other data, which is left
@@ -215,7 +208,10 @@ func (b *backend) resolve(ctx context.Context, p path.ImmutablePath) (md gateway
 	if err := b.screen.checkPath(ctx, pathOf(p)); err != nil {
 		return md, err
 	}
-	if md, err = b.BlocksBackend.ResolvePath(ctx, p); err != nil {
+	if roots, ok := followStored(ctx, b.screen, pathOf(p)); ok {
+		last := len(roots) - 1
+		md.PathSegmentRoots, md.LastSegment = roots[:last], path.FromCid(roots[last])
+	} else if md, err = b.BlocksBackend.ResolvePath(ctx, p); err != nil {
 		if f := fetchOf(ctx); f != nil {
 			f.missed.Store(true)
 		}

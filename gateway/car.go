@@ -45,7 +45,10 @@ func (b *backend) GetCAR(ctx context.Context, p path.ImmutablePath, params gatew
 	}
 	if err != nil || (params.Scope == gateway.DagScopeEntity && root.Type() == cid.DagProtobuf) {
 		md, r, err := b.BlocksBackend.GetCAR(ctx, p, params)
-		return md, r, blame(err)
+		if err != nil {
+			return md, nil, blame(err)
+		}
+		return md, carBody{r, &b.buffers}, nil
 	}
 	r, out := io.Pipe()
 	w := &carWriter{store: store{local: nothing{}}, source: blockservice.NewSession(ctx, b.service), screen: b.screen,
@@ -60,7 +63,7 @@ func (b *backend) GetCAR(ctx context.Context, p path.ImmutablePath, params gatew
 		}
 		out.CloseWithError(err)
 	}()
-	return md, r, nil
+	return md, carBody{r, &b.buffers}, nil
 }
 
 // followByLinks resolves a path through blocks that boxo cannot decode, and makes sure of the block at its end.
@@ -143,11 +146,7 @@ func (w *carWriter) walk(ctx context.Context, root cid.Cid, at unixfs.Path) erro
 		if !w.params.Duplicates.Bool() && !w.walked.Visit(next.cid) {
 			continue
 		}
-		b, err := w.send(ctx, next.cid, !w.onPath.Has(next.cid))
-		if err != nil || w.params.Scope != gateway.DagScopeAll {
-			return err
-		}
-		links, err := w.linksOf(ctx, b, next)
+		links, err := w.visit(ctx, next)
 		if err != nil {
 			return err
 		}
@@ -167,6 +166,23 @@ func (w *carWriter) walk(ctx context.Context, root cid.Cid, at unixfs.Path) erro
 	return nil
 }
 
+// visit writes a block unless it was written as part of the path, and returns the links to follow.
+func (w *carWriter) visit(ctx context.Context, p pending) ([]pending, error) {
+	wanted := !w.onPath.Has(p.cid)
+	if _, inline := block.Inline(p.cid); wanted && !inline {
+		if data, release, ok := w.screen.lendLeaf(ctx, p.cid); ok {
+			defer release() // a pipe keeps nothing
+			return nil, car.WriteSection(w.out, p.cid, data)
+		}
+	}
+
+	b, err := w.send(ctx, p.cid, wanted)
+	if err != nil || w.params.Scope != gateway.DagScopeAll {
+		return nil, err
+	}
+	return w.linksOf(ctx, b, p)
+}
+
 // linksOf returns the links of a block that need writing, and fails if one of them is a denied entry of a directory.
 func (w *carWriter) linksOf(ctx context.Context, b block.Block, at pending) (list []pending, err error) {
 	links, err := codec.Links(b)
@@ -176,7 +192,7 @@ func (w *carWriter) linksOf(ctx context.Context, b block.Block, at pending) (lis
 	var dir *unixfs.Path
 	slot := 0 // bytes before the names of a shard
 	// No request can name a longer path.
-	if at.dir != nil && len(at.dir.Segments) < segmentsMax && mayList(b) {
+	if at.dir != nil && len(at.dir.Segments) < segmentsMax && mayList(b, fetchOf(ctx).nodes) {
 		dir = at.dir
 		if at.name != "" {
 			dir = new(below(*at.dir, at.name))

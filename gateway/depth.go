@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/content/nodecache"
 	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
 
@@ -42,19 +43,22 @@ type descent struct {
 
 // enter takes in a node that is read. tree says that directories are gone into,
 // not only listed.
-func (d *descent) enter(b block.Block, tree bool) error {
+func (d *descent) enter(b block.Block, nodes *nodecache.Cache, tree bool) error {
 	c := b.Cid()
 	if c.Type() != cid.DagProtobuf {
 		return nil
 	}
-	n := outlineOf(b.RawData())
+	n, err := nodes.Decode(b)
+	if err != nil {
+		n = outlineOf(b.RawData())
+	}
 	at := d.ahead[c]
 	delete(d.ahead, c)
-	if len(n.links) == 0 {
+	if len(n.Links) == 0 {
 		return nil
 	}
 	below := level{file: at.file + 1}
-	if n.kind == codec.TypeDir || n.kind == codec.TypeShard {
+	if n.Type == codec.TypeDir || n.Type == codec.TypeShard {
 		below = level{dirs: at.dirs + 1}
 	}
 	if below.file > fileDepthMax || below.dirs > dirDepthMax {
@@ -63,22 +67,22 @@ func (d *descent) enter(b block.Block, tree bool) error {
 	if below.file > 0 && !d.fits(at.file, b.Size()) {
 		return errTooLarge
 	}
-	if n.kind == codec.TypeFile && !d.file.Defined() {
+	if n.Type == codec.TypeFile && !d.file.Defined() {
 		d.file = c
 	}
-	if n.kind == codec.TypeDir && !tree {
+	if n.Type == codec.TypeDir && !tree {
 		return nil
 	}
 	if d.ahead == nil {
 		d.ahead = make(map[cid.Cid]level)
 	}
-	for _, l := range n.links {
-		if n.kind == codec.TypeShard && !tree && len(l.name) > shardPrefixMax {
+	for _, l := range n.Links {
+		if n.Type == codec.TypeShard && !tree && len(l.Name) > shardPrefixMax {
 			continue
 		}
-		if c, err := cid.Cast(l.hash); err == nil && c.Type() == cid.DagProtobuf {
-			was := d.ahead[c]
-			d.ahead[c] = level{file: max(was.file, below.file), dirs: max(was.dirs, below.dirs)}
+		if l.Cid.Defined() && l.Cid.Type() == cid.DagProtobuf {
+			was := d.ahead[l.Cid]
+			d.ahead[l.Cid] = level{file: max(was.file, below.file), dirs: max(was.dirs, below.dirs)}
 		}
 	}
 	return nil
@@ -98,36 +102,28 @@ func (d *descent) fits(depth, size int) bool {
 	return sum <= nodesSizeMax
 }
 
-// outline is what there is to know of a node to find the way: what it is, and
-// where it leads. It is that of every node that boxo would take, whatever the
-// order of its fields, and of others.
-type outline struct {
-	kind  codec.Type
-	links []outlineLink
-}
-
-type outlineLink struct{ hash, name []byte }
-
-func outlineOf(node []byte) (o outline) {
+// outlineOf returns the type and the links of a node that our codec refuses. boxo may still follow them, since it
+// takes fields in any order.
+func outlineOf(node []byte) (o codec.Node) {
 	eachField(node, func(number protowire.Number, value []byte, _ uint64) {
 		switch number {
 		case 1:
 			eachField(value, func(number protowire.Number, _ []byte, v uint64) {
 				if number == 1 {
-					o.kind = codec.Type(v)
+					o.Type = codec.Type(v)
 				}
 			})
 		case 2:
-			var l outlineLink
+			var l codec.Link
 			eachField(value, func(number protowire.Number, value []byte, _ uint64) {
 				switch number {
 				case 1:
-					l.hash = value
+					l.Cid, _ = cid.Cast(value) // an invalid one leads nowhere
 				case 2:
-					l.name = value
+					l.Name = string(value)
 				}
 			})
-			o.links = append(o.links, l)
+			o.Links = append(o.Links, l)
 		}
 	})
 	return o

@@ -14,6 +14,7 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/content/nodecache"
 )
 
 // errStalled is the cause of a context that ended because a request went
@@ -36,11 +37,13 @@ type fetch struct {
 	timeout time.Duration // without progress
 	cancel  context.CancelCauseFunc
 	timer   *time.Timer
+	out     *response   // set before boxo gets the request; nil if only its header is wanted
 	missed  atomic.Bool // a path was not found, and _redirects has not been read since
 
 	blocksMax int           // blocks that a stream may carry
 	sizeMax   int64         // bytes that a stream may carry
 	listings  *atomic.Int64 // bytes of directory blocks, of all requests
+	nodes     *nodecache.Cache
 
 	mu      sync.Mutex // guards the following fields
 	bound   bound
@@ -77,7 +80,8 @@ type bound struct {
 
 type fetchKey struct{}
 
-func newFetch(r *http.Request, o Options, listings *atomic.Int64) (*fetch, context.Context) {
+func (h *handler) newFetch(r *http.Request) (*fetch, context.Context) {
+	o := &h.options
 	ctx, cancel := context.WithCancelCause(r.Context())
 	f := &fetch{
 		offline:   r.Header.Get("Cache-Control") == "only-if-cached",
@@ -86,7 +90,8 @@ func newFetch(r *http.Request, o Options, listings *atomic.Int64) (*fetch, conte
 		cancel:    cancel,
 		blocksMax: o.StreamBlocksMax,
 		sizeMax:   o.StreamSizeMax,
-		listings:  listings,
+		listings:  &h.listed,
+		nodes:     h.backend.reader.nodes,
 	}
 	f.timer = time.AfterFunc(f.timeout, f.stall)
 	return f, context.WithValue(ctx, fetchKey{}, f)
@@ -212,23 +217,36 @@ func (f *fetch) limit(b bound) {
 func (f *fetch) spend(b block.Block) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if !f.bound.limited {
+	if !f.bound.limited || (f.bound.listing && !mayList(b, f.nodes)) {
 		return nil
 	}
-	if f.bound.listing && !mayList(b) {
+	return f.charge(int64(b.Size()))
+}
+
+// spendLeaf is spend and descend for a leaf that is borrowed.
+func (f *fetch) spendLeaf(c cid.Cid, size int) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	delete(f.descent.ahead, c)
+	if !f.bound.limited || f.bound.listing {
 		return nil
 	}
+	return f.charge(int64(size))
+}
+
+// charge counts a block of some bytes against the bound. f.mu is held.
+func (f *fetch) charge(size int64) error {
 	if f.ended {
 		return context.Canceled
 	}
 	f.bound.blocks--
-	f.bound.sizeBytes -= int64(b.Size())
+	f.bound.sizeBytes -= size
 	var err error
 	if f.bound.blocks < 0 || f.bound.sizeBytes < 0 {
 		err = errTooLarge
 	} else if f.bound.listing {
-		f.listed += int64(b.Size())
-		if f.listings.Add(int64(b.Size())) > listingsSizeMax {
+		f.listed += size
+		if f.listings.Add(size) > listingsSizeMax {
 			err = errBusy
 		}
 	}
@@ -245,7 +263,7 @@ func (f *fetch) descend(b block.Block) error {
 	if f.bound.archive {
 		return nil
 	}
-	err := f.descent.enter(b, f.bound.limited && !f.bound.listing)
+	err := f.descent.enter(b, f.nodes, f.bound.limited && !f.bound.listing)
 	if err == nil {
 		f.stream()
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/ipfs/boxo/blockservice"
 	"github.com/ipfs/boxo/files"
+	"github.com/ipfs/boxo/gateway"
 	"github.com/ipfs/boxo/ipld/merkledag"
 	ufile "github.com/ipfs/boxo/ipld/unixfs/file"
 	uio "github.com/ipfs/boxo/ipld/unixfs/io"
@@ -18,12 +19,17 @@ import (
 	ipld "github.com/ipfs/go-ipld-format"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/content/nodecache"
 	"github.com/p2pnode/p2pnode/unixfs"
+	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
 
 // readAheadSum is the bytes that all downloads together may have fetched ahead of their
 // clients. Each may have the block that it sends besides.
 const readAheadSum = 32 << 20
+
+// sniffSize covers the bytes at the start of a file that boxo reads to find its type.
+const sniffSize = 4 << 10
 
 // reader reads files and directories for boxo, whose own reader of files would hold more than
 // ten blocks of each.
@@ -31,11 +37,12 @@ type reader struct {
 	service blockservice.BlockService
 	dag     ipld.DAGService
 	screen  *screen
+	nodes   *nodecache.Cache
 	open    atomic.Int64 // downloads that share readAheadSum
 }
 
 func newReader(service blockservice.BlockService, s *screen) *reader {
-	return &reader{service: service, dag: merkledag.NewDAGService(service), screen: s}
+	return &reader{service: service, dag: merkledag.NewDAGService(service), screen: s, nodes: nodecache.New()}
 }
 
 // Get implements block.Getter: from here, or over the session of the request.
@@ -63,6 +70,14 @@ func (r *reader) node(ctx context.Context, c cid.Cid, at unixfs.Path) (files.Nod
 	if err != nil {
 		return nil, err
 	}
+
+	// A file with links is recognised without boxo, which would decode each of them for every request.
+	if n, err := r.nodes.Decode(b); err == nil && n.Type == codec.TypeFile && n.HasSize && len(n.Links) > 0 {
+		d := r.download(ctx, b)
+		d.size, d.mode, d.modified = int64(n.Size), n.Mode, n.ModTime
+		return d, nil
+	}
+
 	var root ipld.Node
 	if c.Type() == cid.DagProtobuf {
 		root, err = merkledag.DecodeProtobufBlock(b)
@@ -163,14 +178,16 @@ type download struct {
 	root   block.Block // of the file; none once it was opened
 	file   *unixfs.File
 	offset int64
+	until  int64  // the end of the requested range; 0 for none
 	first  []byte // read already
 }
 
 func (r *reader) download(ctx context.Context, root block.Block) *download {
 	c := root.Cid()
+	o := unixfs.FileOptions{Lend: r.screen.lendLeaf, Decode: r.nodes.Decode}
 	d := &download{
 		root:  root,
-		open:  func(root block.Block) (*unixfs.File, error) { return unixfs.Open(ctx, rooted{r, root}, c) },
+		open:  func(root block.Block) (*unixfs.File, error) { return unixfs.OpenWith(ctx, rooted{r, root}, c, o) },
 		share: func() int64 { return readAheadSum / max(r.open.Load(), 1) },
 		begin: func() { r.open.Add(1) },
 		end:   func() { r.open.Add(-1) },
@@ -201,13 +218,23 @@ func (r rooted) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
 // look limits what is read ahead to what is read: somebody only wants to know what this is.
 func (d *download) look() { d.share = func() int64 { return 0 } }
 
-// startAt makes the file begin at offset, whose first bytes are read at once: if they cannot be
-// had, that can still be said.
-func (d *download) startAt(offset int64) error {
-	d.offset = offset
-	if offset >= d.size {
+// narrow makes the download that of a range. Its first bytes are read at once, while the status can still say that
+// they are unavailable.
+func (d *download) narrow(r gateway.ByteRange) error {
+	d.offset = r.From
+	if r.From < 0 { // the last bytes, or all of a shorter file (RFC 9110, 14.1.2)
+		d.offset = max(d.size+r.From, 0)
+	}
+	if d.offset >= d.size {
 		return nil
 	}
+	if r.To != nil && *r.To < d.size {
+		d.until = *r.To + 1
+		if d.offset == 0 {
+			d.until = max(d.until, sniffSize)
+		}
+	}
+
 	first := make([]byte, 512)
 	n, err := d.Read(first)
 	d.first = first[:n]
@@ -229,6 +256,7 @@ func (d *download) Read(p []byte) (int, error) {
 		}
 		d.root, d.file = block.Block{}, f
 		d.begin()
+		f.ReadAheadUntil(d.until)
 		if _, err := f.Seek(d.offset, io.SeekStart); err != nil {
 			return 0, err
 		}

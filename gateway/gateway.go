@@ -10,7 +10,7 @@
 //
 // The HTTP semantics are those of boxo's gateway, tested with the public conformance suite. This package adds
 // protection from DNS rebinding and forged requests (hosts.go, origin.go), time and block limits per request
-// (fetch.go), bounded read-ahead (files.go), idle timeouts for slow clients (client.go), RFC 9110 ranges (ranges.go),
+// (fetch.go), bounded read-ahead (files.go), large writes (body.go), idle timeouts for slow clients (client.go), RFC 9110 ranges (ranges.go),
 // denylists and restricted modes (screen.go), CARs of any DAG (car.go),
 // HTML pages (pages.go, listing.go), and a fast path for the most common request (quick.go).
 //
@@ -74,7 +74,7 @@ func New(source func(ctx context.Context) block.Getter, local block.Getter, o Op
 	if o.NoFetch || o.Serves != nil {
 		source = nil
 	}
-	screened := &screen{local: local, lists: o.Denylist, serves: o.Serves}
+	screened := &screen{local: local, lists: o.Denylist, serves: o.Serves, lender: o.Lend}
 	b, err := newBackend(source, screened, o)
 	if err != nil {
 		return nil, fmt.Errorf("make gateway: %w", err)
@@ -202,11 +202,12 @@ func (h *handler) boxo(from origin) http.Handler {
 func (h *handler) serve(c *client, r *http.Request, from origin) {
 	before := c.Header().Clone()
 	ask := h.narrow(r, from)
-	f, ctx := newFetch(ask, h.options, &h.listed)
+	f, ctx := h.newFetch(ask)
 	defer f.end()
 	ctx = h.backend.WrapContextForRequest(ctx) // one session for all that is read
 	c.restsBy(f.rest)
-	out := &response{client: c, fetch: f, inPlace: from.inPlace, pages: h.pages.hash}
+	out := &response{client: c, fetch: f, inPlace: from.inPlace, pages: h.pages.hash, buffers: &h.backend.buffers}
+	f.out = out
 	h.boxo(from).ServeHTTP(out, h.forBoxo(ask.WithContext(ctx)))
 	if out.status == 0 {
 		out.retag()

@@ -162,7 +162,7 @@ func (h *handler) folder(ctx context.Context, c cid.Cid) bool {
 		return false
 	}
 	b, err := h.local.Get(ctx, c)
-	return err == nil && mayList(b)
+	return err == nil && mayList(b, h.backend.reader.nodes)
 }
 
 func escape(p string) string { return (&url.URL{Path: p}).String() }

@@ -9,6 +9,8 @@ import (
 
 	"github.com/ipfs/go-cid"
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/p2pnode/p2pnode/unixfs"
 )
 
 // Names looks up IPNS records. *dht.DHT implements it.
@@ -55,6 +57,10 @@ type Options struct {
 	// Denylist refuses blocks, paths and names with status 410. Listings leave them out, and an archive is aborted at
 	// the first of them. Default: none.
 	Denylist Denylist
+
+	// Lend reads the leaves of the local getter without hashing or allocating, such as node.Node.Lend. It must hide
+	// the blocks that the getter hides. Default: all blocks come from the getter.
+	Lend unixfs.Lender
 
 	// Routing answers the paths below /routing/v1/, except at sites and subdomains. Default: they are not served.
 	Routing http.Handler

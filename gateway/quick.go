@@ -13,7 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/p2pnode/p2pnode/block"
-	"github.com/p2pnode/p2pnode/unixfs/codec"
+	"github.com/p2pnode/p2pnode/unixfs"
 )
 
 // quick answers the most common request, a small file that is held here and
@@ -140,34 +140,28 @@ type file struct {
 
 // find walks from the root to the file, through what is held here.
 func (q *quick) find(ctx context.Context, segments []string) (f file, ok bool) {
-	c, err := cid.Decode(segments[0])
+	root, err := cid.Decode(segments[0])
 	if err != nil {
 		return file{}, false
 	}
-	f.roots = make([]cid.Cid, 0, len(segments))
-	for depth := 0; ; depth++ {
-		format := c.Type()
-		if format != cid.Raw && format != cid.DagProtobuf {
-			return file{}, false
-		}
-		b, err := q.store.Get(ctx, c)
-		if err != nil {
-			return file{}, false
-		}
-		f.roots = append(f.roots, c)
-		if depth == len(segments)-1 {
-			f.data = b.RawData()
-			if format == cid.DagProtobuf {
-				f.data, ok = fileData(b)
-				return f, ok
-			}
-			return f, true
-		}
-		c, ok = codec.Lookup(b, segments[depth+1])
-		if !ok {
-			return file{}, false
-		}
+	f.roots, ok = followStored(ctx, q.store, unixfs.Path{Root: root, Segments: segments[1:]})
+	if !ok {
+		return file{}, false
 	}
+
+	c := f.roots[len(f.roots)-1]
+	if c.Type() != cid.Raw && c.Type() != cid.DagProtobuf {
+		return file{}, false
+	}
+	b, err := q.store.Get(ctx, c)
+	if err != nil {
+		return file{}, false
+	}
+	f.data = b.RawData()
+	if c.Type() == cid.DagProtobuf {
+		f.data, ok = fileData(b)
+	}
+	return f, ok
 }
 
 func (f file) header(h http.Header, whole string, segments []string) {

@@ -60,7 +60,7 @@ func (h *handler) whole(r *http.Request, from origin) http.Header {
 	for _, name := range []string{"Range", "If-Match", "If-None-Match", "If-Modified-Since", "If-Unmodified-Since"} {
 		ask.Header.Del(name)
 	}
-	f, ctx := newFetch(ask, h.options, &h.listed)
+	f, ctx := h.newFetch(ask)
 	defer f.end()
 	seen := &headers{header: http.Header{}}
 	h.boxo(from).ServeHTTP(seen, ask.WithContext(ctx))

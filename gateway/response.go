@@ -2,11 +2,12 @@ package gateway
 
 import (
 	"errors"
-	"io"
 	"net/http"
 	"strings"
 
 	"github.com/ipfs/boxo/gateway/assets"
+
+	"github.com/p2pnode/p2pnode/internal/base/recycle"
 )
 
 // streamError is the header in which boxo reports a stream that failed when its
@@ -15,9 +16,6 @@ const streamError = "X-Stream-Error"
 
 // saidMax is the most of boxo's own words in bytes that are kept.
 const saidMax = 8 << 10
-
-// copySize is the bytes of a file that are written at once.
-const copySize = 128 << 10
 
 // faults begin the 500s of boxo that are the content's fault: its first bytes
 // cannot be read, or it claims a size that no file has. What remains is a
@@ -40,12 +38,14 @@ const (
 type response struct {
 	*client
 	fetch   *fetch
+	buffers *recycle.Pool
 	inPlace bool   // web pages are not to be answered here
 	pages   string // the hash of this package's pages, which boxo's ETags of listings get
 
 	status  int
 	outcome outcome
 	said    strings.Builder
+	written int64 // bytes of the body
 }
 
 // WriteHeader sends the status, or sees what is to be said instead.
@@ -138,12 +138,8 @@ func (w *response) Write(p []byte) (int, error) {
 	w.fetch.timer.Stop() // from here the client is waited for
 	n, err := w.client.Write(p)
 	w.fetch.timer.Reset(w.fetch.timeout)
+	w.written += int64(n)
 	return n, err
-}
-
-// ReadFrom makes of a file few writes.
-func (w *response) ReadFrom(r io.Reader) (int64, error) {
-	return io.CopyBuffer(struct{ io.Writer }{w}, r, make([]byte, copySize))
 }
 
 // Flush sends what is buffered.

@@ -16,6 +16,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/unixfs"
+	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
 
 // Denylist names the content that a gateway refuses with status 410. *node.Node implements it.
@@ -51,6 +52,7 @@ type screen struct {
 	local  block.Getter
 	lists  Denylist
 	serves func(context.Context, cid.Cid) (bool, error) // nil: all blocks
+	lender unixfs.Lender                                // nil: none
 }
 
 func (s *screen) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
@@ -70,6 +72,30 @@ func (s *screen) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
 		return b, nil
 	}
 	return s.local.Get(ctx, c)
+}
+
+// lendLeaf is a unixfs.Lender for the leaves that Get would return, and counts them against the request's limits. It
+// leaves every refusal to Get, which explains it.
+func (s *screen) lendLeaf(ctx context.Context, c cid.Cid) (data []byte, release func(), ok bool) {
+	if s.lender == nil || s.lists.CheckPath(unixfs.Path{Root: c}) != nil {
+		return nil, nil, false
+	}
+	if s.serves != nil {
+		if served, err := s.serves(ctx, c); err != nil || !served {
+			return nil, nil, false
+		}
+	}
+	data, release, ok = s.lender(ctx, c)
+	if !ok {
+		return nil, nil, false
+	}
+
+	_, isLeaf := codec.LeafData(c, data)
+	if !isLeaf || fetchOf(ctx).spendLeaf(c, len(data)) != nil {
+		release()
+		return nil, nil, false
+	}
+	return data, release, true
 }
 
 // checkBlock returns the denial of a block, and records it as the reason why the request fails.

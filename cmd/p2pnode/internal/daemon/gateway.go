@@ -36,6 +36,7 @@ func newGateway(n *node.Node, l net.Listener, o gateway.Options) (Endpoint, erro
 	o.LocalNetwork = !l.Addr().(*net.TCPAddr).IP.IsLoopback()
 	views := gatewayViews{owner: n, public: n.Public()}
 	source := func(ctx context.Context) block.Getter { return session{views.of(ctx).Session(ctx)} }
+	o.Lend = views.lend
 	h, err := gateway.New(source, views, o)
 	if err != nil {
 		return Endpoint{}, errors.Join(err, l.Close())
@@ -145,6 +146,10 @@ func (v gatewayViews) of(ctx context.Context) *node.Node {
 
 func (v gatewayViews) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
 	return v.of(ctx).Local().Get(ctx, c)
+}
+
+func (v gatewayViews) lend(ctx context.Context, c cid.Cid) (data []byte, release func(), ok bool) {
+	return v.of(ctx).Lend(ctx, c)
 }
 
 // Hold keeps a DAG from collection while a response is sent.
