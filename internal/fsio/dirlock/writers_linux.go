@@ -31,9 +31,3 @@ func HasWriter(path string) bool {
 	}
 	return errors.Is(err, unix.EAGAIN)
 }
-
-// IsMountPoint reports whether a disk or another folder is known to be mounted at dir.
-func IsMountPoint(dir string) bool {
-	var st unix.Statx_t
-	return unix.Statx(unix.AT_FDCWD, dir, 0, 0, &st) == nil && st.Attributes&unix.STATX_ATTR_MOUNT_ROOT != 0
-}

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/p2pnode/p2pnode/internal/fsio/mount"
 	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
 	"github.com/p2pnode/p2pnode/internal/transfer/assemble"
 	"github.com/p2pnode/p2pnode/unixfs"
@@ -159,7 +160,7 @@ func (in *Inbox) openTarget() error {
 	if err := in.target.open(assemble.Entry{Type: unixfs.TypeDir, Mode: in.mode}, false); err != nil {
 		return err
 	}
-	in.mountPoint = mountPointOf(in.target.dir)
+	in.mountPoint = mount.PointOf(in.target.dir)
 	return nil
 }
 
@@ -169,7 +170,7 @@ func (in *Inbox) openStage() error {
 		if in.stage.top().isAt(path) {
 			return nil
 		}
-		in.dropParts() // the user has moved them away by accident
+		in.dropStage() // the user has moved them away by accident
 	}
 
 	if err := os.Mkdir(path, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
@@ -179,22 +180,33 @@ func (in *Inbox) openStage() error {
 	return in.stage.open(path)
 }
 
-// dropParts empties and closes the stage, wherever it is now. A part that resists is left to the user.
-func (in *Inbox) dropParts() {
-	parts, _ := fs.ReadDir(in.stage.top().FS(), ".")
+// dropStage removes the open stage, wherever it is now. A part that resists is left to the user.
+func (in *Inbox) dropStage() {
+	top := in.stage.top()
+	parts, _ := fs.ReadDir(top.FS(), ".")
 	for _, part := range parts {
-		_ = in.stage.top().Remove(part.Name())
+		_ = top.Remove(part.Name())
 	}
+
+	if top.isAt(in.stage.Stage) {
+		in.stage.close()                   // first, for Windows
+		_ = outfile.Remove(in.stage.Stage) // the next step tries again
+		return
+	}
+	removeFolder(place{top, filepath.Join("..", in.stageName)}) // only the open folder knows where it has gone
 	in.stage.close()
 }
 
-// leave closes the folder, and removes a stage without parts.
+// leave closes the folder, and removes a stage that has no parts or was moved away.
 func (in *Inbox) leave() {
 	in.target.close()
-	if len(in.stage.stack) > 0 && in.stage.top().isAt(in.stage.Stage) && len(namesIn(in.stage.Stage, 1)) == 0 {
-		in.stage.close()
-		_ = outfile.Remove(in.stage.Stage) // the next step tries again
+	if len(in.stage.stack) > 0 && !in.holdsParts() {
+		in.dropStage()
 	}
+}
+
+func (in *Inbox) holdsParts() bool {
+	return in.stage.top().isAt(in.stage.Stage) && len(namesIn(in.stage.Stage, 1)) > 0
 }
 
 // isAt reports whether a path still leads to an open folder.
@@ -241,11 +253,12 @@ func (in *Inbox) HasRoom(size int64) bool {
 	return total == 0 || size <= free-min(reserveMax, total/20)
 }
 
-// Close keeps the parts and the notes.
+// Close keeps the notes, and the parts that are still in the folder.
 func (in *Inbox) Close() {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 
+	in.leave()
 	in.stage.close()
 	in.receipts.close()
 	in.notes.close()
@@ -255,7 +268,7 @@ func (in *Inbox) Close() {
 func (in *Inbox) Remove() error {
 	in.mu.Lock()
 	if len(in.stage.stack) > 0 {
-		in.dropParts()
+		in.dropStage()
 	}
 	in.mu.Unlock()
 

@@ -3,15 +3,16 @@ package extract
 import (
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"strings"
+
+	"github.com/p2pnode/p2pnode/internal/fsio/mount"
 )
 
 // checkMounted fails while the disk that last held the folder is unmounted. The folder would be made again below the mount
 // point, and the disk would hide its files when it is back.
 func (in *Inbox) checkMounted() error {
-	if in.mountPoint == "" || mountPointOf(in.mountPoint) == in.mountPoint {
+	if in.mountPoint == "" || mount.IsPoint(in.mountPoint) {
 		return nil
 	}
 
@@ -21,21 +22,6 @@ func (in *Inbox) checkMounted() error {
 		return nil
 	}
 	return fmt.Errorf("open %s: the disk at %s is not mounted (mount it, or start the link again): %w", in.dir, in.mountPoint, fs.ErrNotExist)
-}
-
-// mountPointOf returns the top of the disk that has a folder, whose path has no links. It is "" for the system's root, and
-// if that cannot be told.
-func mountPointOf(dir string) string {
-	info, err := os.Stat(dir)
-	for err == nil && filepath.Dir(dir) != dir {
-		var above fs.FileInfo
-		above, err = os.Stat(filepath.Dir(dir))
-		if err == nil && deviceOf(above) != deviceOf(info) {
-			return dir
-		}
-		dir = filepath.Dir(dir)
-	}
-	return ""
 }
 
 func isWithin(path, dir string) bool {

@@ -37,8 +37,10 @@ func eachTidying(t *testing.T, f func(w *world, tidy func())) {
 			w, away := newWorld(t, nil), t.TempDir()
 			f(w, func() { tidy(w.dir, away) })
 
-			if _, parts := (&world{T: t, dir: filepath.Join(away, "in")}).read(); parts > 0 {
-				t.Error("a part has stayed with the moved files")
+			for _, moved := range []string{away, filepath.Join(away, "in")} {
+				if stages := extract.StagesIn(moved); len(stages) > 0 {
+					t.Errorf("%s has stayed with the moved files", stages[0].Stage)
+				}
 			}
 		})
 	}

@@ -33,15 +33,3 @@ func BaseName(abs string) string {
 	}
 	return filepath.Base(abs)
 }
-
-// IsMountPoint reports whether a folder is known to be on another device than the one above it.
-func IsMountPoint(dir string) bool {
-	info, err := os.Stat(dir)
-	above, aboveErr := os.Stat(dir + string(filepath.Separator) + "..") // Join would not follow a link
-	if err != nil || aboveErr != nil {
-		return false
-	}
-	device, _ := identityOf(info)
-	other, _ := identityOf(above)
-	return device != other
-}

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/p2pnode/p2pnode/internal/fsio/dirlock"
+	"github.com/p2pnode/p2pnode/internal/fsio/mount"
 	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
 	"github.com/p2pnode/p2pnode/internal/fsio/repodir"
 )
@@ -77,7 +78,7 @@ func (r *Repo) lockFolders(mode dirlock.Mode) error {
 // hasUnlockedWriter looks for a node of an earlier release in a linked or mounted folder. None of them locks the segments,
 // and 0.4.0 does not lock its state.
 func (f folder) hasUnlockedWriter(path string) bool {
-	if f.growing == "" || !(isLink(path) || dirlock.IsMountPoint(path)) {
+	if f.growing == "" || !(isLink(path) || mount.IsPoint(path)) {
 		return false
 	}
 	names, _ := fs.Glob(os.DirFS(path), "[0-9]*"+f.growing) // the database reports an unreadable folder

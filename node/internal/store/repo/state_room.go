@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/p2pnode/p2pnode/blockstore/disk/volume"
-	"github.com/p2pnode/p2pnode/internal/fsio/dirlock"
+	"github.com/p2pnode/p2pnode/internal/fsio/mount"
 	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
 	"github.com/p2pnode/p2pnode/node/internal/store/statedb"
 )
@@ -60,7 +60,7 @@ func (r *room) check(need int64) error {
 // keepBallast reserves space if the state lies elsewhere than the block store, whose own ballast is then of no use.
 func (r *room) keepBallast(blocks string) {
 	path := filepath.Join(r.dir, ballastName)
-	isApart := isLink(r.dir) || dirlock.IsMountPoint(r.dir) || isLink(blocks) || dirlock.IsMountPoint(blocks)
+	isApart := isLink(r.dir) || mount.IsPoint(r.dir) || isLink(blocks) || mount.IsPoint(blocks)
 	isMissing := !exists(path) || volume.IsHollow(path)
 	if isApart && isMissing && volume.CheckSpace(r.dir, 2*ballastSize) == nil {
 		_ = volume.Reserve(path, ballastSize) // the next start tries again

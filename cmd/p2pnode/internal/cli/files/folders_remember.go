@@ -11,9 +11,9 @@ import (
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/cli/env"
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/folders"
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/live"
-	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/scan"
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/scan/ignore"
 	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/internal/fsio/mount"
 	"github.com/p2pnode/p2pnode/internal/transfer/extract"
 )
 
@@ -107,6 +107,6 @@ func beginMirror(job following, flags *folders.Follow) error {
 	if err != nil {
 		return err
 	}
-	flags.MountPoint = scan.IsMountPoint(job.dir)
+	flags.MountPoint = mount.IsPoint(job.dir)
 	return mirror.Close()
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/version"
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/watch"
 	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/internal/fsio/mount"
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
 	"github.com/p2pnode/p2pnode/internal/transfer/extract"
 	"github.com/p2pnode/p2pnode/node"
@@ -147,7 +148,7 @@ func (n *folderNodes) runFollowed(ctx context.Context, f folders.Folder, route e
 		return err
 	}
 	_, missing := os.Stat(f.Path)
-	lacksDisk := f.Follow.MountPoint && f.Follow.State != "" && !scan.IsMountPoint(f.Path) // a state inside shows it by itself
+	lacksDisk := f.Follow.MountPoint && f.Follow.State != "" && !mount.IsPoint(f.Path) // a state inside shows it by itself
 	if missing != nil || lacksDisk || !job.mirror.HasBegun(f.Path) {
 		return fmt.Errorf("%w; to continue elsewhere, or anew at the same path: p2pnode folders move OLD NEW", extract.ErrMirrorGone)
 	}

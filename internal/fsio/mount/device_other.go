@@ -1,0 +1,5 @@
+//go:build !unix
+
+package mount
+
+func beginsDevice(string) bool { return false }
