@@ -283,7 +283,8 @@ func (a *assembly) keep(ctx context.Context, steps []step) {
 	for batch := range slices.Chunk(steps, assemble.OffersMax) {
 		var moved []assemble.Offer
 		for _, s := range batch {
-			if s.ID != 0 && a.staged[string(s.Path)] {
+			_, isCopy := a.same[string(s.Path)] // the node has not written the part of a twin
+			if s.ID != 0 && a.staged[string(s.Path)] && !isCopy {
 				moved = append(moved, assemble.Offer{ID: s.ID, Path: []byte(filepath.Join(a.target.dir, s.at))})
 			}
 		}

@@ -109,6 +109,8 @@ type update struct {
 	group  *outfile.Group
 	done   Result
 
+	spellings map[string]spellings // by the folder's path on disk
+
 	// By path in the tree:
 	same     map[string]version // older copies that have the entry's bytes
 	staged   map[string]bool    // complete files in the stage
@@ -125,7 +127,7 @@ func run(t *target, root assemble.Entry, o Options, f func(*update) error) (Resu
 	}
 	u := &update{o: o, root: root, target: t, stage: new(stage), umask: outfile.Umask(), buf: make([]byte, 2*compareSize),
 		done: Result{Out: t.out, IsFolder: t.lone == "", Renamed: t.renamed}, same: make(map[string]version), sums: make(map[string]uint64), staged: make(map[string]bool),
-		group: outfile.NewGroup(), prepared: make(map[string]string)}
+		group: outfile.NewGroup(), prepared: make(map[string]string), spellings: make(map[string]spellings)}
 	defer t.close()
 	defer u.stage.close()
 	if err := t.open(root, o.DryRun); err != nil {

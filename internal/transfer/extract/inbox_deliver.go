@@ -12,8 +12,6 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"golang.org/x/text/unicode/norm"
-
 	"github.com/p2pnode/p2pnode/internal/fsio/filename"
 	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
 	"github.com/p2pnode/p2pnode/internal/transfer/assemble"
@@ -224,8 +222,7 @@ func firstFree(p place) place {
 
 // isTaken also looks for the other Unicode form of a name, since two files must not seem to have the same.
 func isTaken(p place) bool {
-	forms := slices.Compact([]string{filename.Key(p.name), p.name, norm.NFD.String(p.name)})
-	return slices.ContainsFunc(forms, func(name string) bool {
+	return slices.ContainsFunc(forms(p.name), func(name string) bool {
 		_, err := p.Lstat(name)
 		return err == nil
 	})

@@ -60,6 +60,8 @@ type view interface {
 	// obstacle returns the reason why a step cannot be written, or "". parent is the entry of its folder.
 	obstacle(s step, parent *assemble.Entry) string
 	volume(at string) *volume
+	// spelled returns the last name of a path in the tree as the folder dir spells it.
+	spelled(dir, treePath string) string
 }
 
 // actionFor is the rule of all downloads.
@@ -91,6 +93,7 @@ func plan(tree []assemble.Entry, lone string, d view, o Options, notes *Result) 
 		tree = tree[1:]
 	}
 	steps, conflicts := make([]step, 0, len(tree)), new(ConflictError)
+	twins := twinsOf(tree)
 	for i := range tree {
 		s, treePath := step{Entry: &tree[i], at: lone}, cmp.Or(lone, string(tree[i].Path))
 		depth := strings.Count(treePath, "/")
@@ -102,6 +105,10 @@ func plan(tree []assemble.Entry, lone string, d view, o Options, notes *Result) 
 		var err error
 		if lone == "" {
 			s.at, err = parent.assign(treePath, s.Type, d, notes)
+		}
+		keepsName := lone == "" && s.at != "" && path.Base(s.at) == path.Base(treePath)
+		if keepsName && parent.action == unchanged && !twins[treePath] {
+			s.at = path.Join(parent.at, d.spelled(parent.at, treePath))
 		}
 		switch {
 		case s.at == "" || s.Type != unixfs.TypeSymlink:

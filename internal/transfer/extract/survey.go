@@ -22,12 +22,16 @@ const compareSize = 256 << 10
 func (u *update) older(e *assemble.Entry) (at string, p place, info fs.FileInfo) {
 	at = u.target.lone
 	if at == "" {
+		var treePath string
 		for name := range strings.SplitSeq(string(e.Path), "/") {
 			if checkEntry(name) != nil {
 				return "", p, nil // the checker reports it
 			}
-			if !isPortable(name) {
-				name = u.volume(path.Join(at, name)).fit(name)
+			treePath = path.Join(treePath, name)
+			if !isPortable(name) && u.volume(path.Join(at, name)).fit(name) != name {
+				name = Substitute(name, 0)
+			} else {
+				name = u.spelled(at, treePath)
 			}
 			at = path.Join(at, name)
 		}

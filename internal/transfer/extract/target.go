@@ -51,6 +51,7 @@ func locate(out string, root assemble.Entry, o Options) (*target, error) {
 		if t.lone != o.Name {
 			t.renamed = []Renamed{{From: o.Name, To: t.lone}}
 		}
+		t.lone = spelledIn(out, t.lone)
 		t.out = filepath.Join(out, t.lone)
 	case root.Type == unixfs.TypeSymlink:
 		t.dir, t.lone = filepath.Dir(t.out), filepath.Base(t.out)
@@ -63,7 +64,7 @@ func locate(out string, root assemble.Entry, o Options) (*target, error) {
 		}
 		t.dir, t.lone = filepath.Dir(real), filepath.Base(real)
 	}
-	if name := filepath.Base(out); err != nil && Fit(filepath.Dir(filepath.Clean(out)), name) != name {
+	if name := filepath.Base(out); err != nil && volumeAt(filepath.Dir(filepath.Clean(out))).fit(name) != name {
 		return nil, fmt.Errorf("write %s: the file system does not allow that name; choose another", out)
 	}
 	return t, nil

@@ -58,8 +58,9 @@ func volumeAt(dir string) *volume {
 	}
 }
 
-// Fit returns the name under which the folder dir can hold name, which CheckName has accepted.
-func Fit(dir, name string) string { return volumeAt(dir).fit(name) }
+// Fit returns the name under which the folder dir can hold name, which CheckName has accepted, or holds
+// its look-alike.
+func Fit(dir, name string) string { return spelledIn(dir, volumeAt(dir).fit(name)) }
 
 // isPortable reports whether every volume takes a name.
 func isPortable(name string) bool {

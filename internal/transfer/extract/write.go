@@ -95,6 +95,12 @@ func (w *writer) lacksPart(s *step) bool {
 
 // prepare completes a step's part, and lists it in the journal. It does not change the target.
 func (w *writer) prepare(s *step) error {
+	if s.writes() && w.lacksPart(s) {
+		if err := w.recoverTwin(s); err != nil {
+			return err
+		}
+	}
+
 	switch {
 	case s.isDir():
 		if _, info, err := w.target.find(s.at); s.writes() || (err == nil && w.changed[s.at] && mayReopen(info, s.Entry)) {
