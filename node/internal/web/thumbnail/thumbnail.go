@@ -14,7 +14,7 @@ import (
 	"image/jpeg"
 	_ "image/png" // likewise
 	"io"
-	"runtime"
+	"runtime/debug"
 	"slices"
 
 	_ "golang.org/x/image/webp" // likewise
@@ -30,8 +30,8 @@ const (
 	samples = 3
 	// headerSizeMax bounds the bytes before an image's pixels that are kept for its decoder.
 	headerSizeMax = 1 << 20
-	// memoryShared, in bytes, lets four photos of 12 megapixels be decoded at a time. A larger one is decoded alone.
-	memoryShared = 80 << 20
+	// memoryShared, in bytes, lets two photos of 12 megapixels be decoded at a time. A larger one is decoded alone.
+	memoryShared = 40 << 20
 	// memoryMax, in bytes, admits a usual photo of 134 megapixels, or a progressive one of 26.
 	memoryMax = 192 << 20
 )
@@ -76,10 +76,13 @@ func open(file io.Reader) (p picture) {
 	buffered := bufio.NewReader(file)
 	p.content = buffered
 	bytesPerPixel := 8.0 // four channels of 16 bits
-	if start, _ := buffered.Peek(len(startOfImage)); string(start) == startOfImage {
+	switch start, _ := buffered.Peek(len(pngSignature)); {
+	case bytes.HasPrefix(start, []byte(startOfImage)):
 		var t traits
 		t, p.content = openJPEG(buffered)
 		p.exif, bytesPerPixel = t.exif, t.bytesPerPixel()
+	case string(start) == pngSignature:
+		p.exif, p.content = openPNG(buffered)
 	}
 
 	var header bytes.Buffer
@@ -104,7 +107,9 @@ func (m *Maker) make(ctx context.Context, p picture) ([]byte, error) {
 	}
 	defer m.memory.Release(granted)
 	if p.memory > memoryShared {
-		defer runtime.GC() // or the next large photo would lie beside the garbage of this one
+		// A large photo must lie neither beside the garbage of earlier ones, nor as garbage beside later ones.
+		debug.FreeOSMemory()
+		defer debug.FreeOSMemory()
 	}
 
 	full, _, err := image.Decode(p.content)

@@ -3,9 +3,11 @@ package thumbnail
 import (
 	"bytes"
 	"encoding/binary"
+	"hash/crc32"
 	"image"
 	"image/color"
 	"image/jpeg"
+	"image/png"
 	"io"
 	"slices"
 	"strings"
@@ -25,15 +27,33 @@ func photo(orientation byte) []byte {
 	return slices.Concat([]byte(exif), []byte{orientation, 0, 0, 0}, plain.Bytes()[2:])
 }
 
+func chunk(kind string, content []byte) []byte {
+	named := append([]byte(kind), content...)
+	sized := append(binary.BigEndian.AppendUint32(nil, uint32(len(content))), named...)
+	return binary.BigEndian.AppendUint32(sized, crc32.ChecksumIEEE(named))
+}
+
+// photoAsPNG has a text of some size before its Exif data.
+func photoAsPNG(orientation byte, textSize int) []byte {
+	const headerEnd, tiffStart, tiffEnd = 33, 12, 34
+	file := photo(orientation)
+	picture, _ := jpeg.Decode(bytes.NewReader(file))
+	var plain bytes.Buffer
+	png.Encode(&plain, picture)
+	return slices.Concat(plain.Next(headerEnd), chunk("tEXt", make([]byte, textSize)), chunk("eXIf", file[tiffStart:tiffEnd]), plain.Bytes())
+}
+
 func TestPhotosStandUpright(t *testing.T) {
 	for orientation, white := range map[byte][2]int{1: {9, 9}, 3: {300, 300}, 6: {300, 9}, 8: {9, 300}} {
-		small, _ := NewMaker().Make(t.Context(), bytes.NewReader(photo(orientation)))
-		picture, err := jpeg.Decode(bytes.NewReader(small))
-		if err != nil {
-			t.Fatal(err)
-		}
-		if red, _, _, _ := picture.At(white[0], white[1]).RGBA(); red < 0xf000 {
-			t.Errorf("orientation %d: %v is dark", orientation, white)
+		for format, file := range map[string][]byte{"JPEG": photo(orientation), "PNG": photoAsPNG(orientation, 2*headerSizeMax)} {
+			small, _ := NewMaker().Make(t.Context(), bytes.NewReader(file))
+			picture, err := jpeg.Decode(bytes.NewReader(small))
+			if err != nil {
+				t.Fatal(format, err)
+			}
+			if red, _, _, _ := picture.At(white[0], white[1]).RGBA(); red < 0xf000 {
+				t.Errorf("%s with orientation %d: %v is dark", format, orientation, white)
+			}
 		}
 	}
 }
@@ -105,6 +125,7 @@ func FuzzMake(f *testing.F) {
 	f.Add(photo(6)[:30])
 	f.Add(withPreview(frame(baselineFrame, 0xffff, 0xffff, 0x22), photo(1)))
 	f.Add([]byte(webP))
+	f.Add(photoAsPNG(6, 1))
 	f.Fuzz(func(t *testing.T, file []byte) {
 		if small, err := NewMaker().Make(t.Context(), bytes.NewReader(file)); err != nil || len(small) > SizeMax {
 			t.Errorf("%d bytes, %v", len(small), err)
