@@ -26,6 +26,7 @@ type heat struct {
 	added     time.Time
 	doublings int // versions in a row, less one
 	size      int64
+	postponed bool // a change since then had to wait
 
 	stamp   int64     // cost.stamp, as the last scan found it
 	changed time.Time // when that was new, by this machine's clock
@@ -83,18 +84,30 @@ func (c cooling) postpones(now time.Time, pending cost) bool {
 	}
 
 	pause := pauseFor(pending.size, h.doublings)
-	return pending.size >= costMin && now.Sub(h.added) < pause && now.Sub(h.changed) < pause/restFraction
+	waits := pending.size >= costMin && now.Sub(h.added) < pause && now.Sub(h.changed) < pause/restFraction
+	h.postponed = h.postponed || waits
+	return waits
 }
 
-// postpone returns a scan in which the groups that are cooling down have their last version.
+// hasPostponed reports whether the group with a first path had to wait since its last version.
+func (c cooling) hasPostponed(first string) bool { return c[first] != nil && c[first].postponed }
+
+// postpone returns a scan in which the groups that are cooling down or being read have their last version.
 func (p *Publisher) postpone(now *scan.Node) *scan.Node {
-	if len(p.cooling) == 0 {
+	return p.postponing(now, func(pending cost) bool {
+		return p.readings[pending.group[0]] != nil || p.cooling.postpones(time.Now(), pending)
+	})
+}
+
+// postponing returns a scan in which the rewritten groups that must wait have their last version.
+func (p *Publisher) postponing(now *scan.Node, mustWait func(cost) bool) *scan.Node {
+	if len(p.cooling)+len(p.readings) == 0 {
 		return now
 	}
 
 	held := make(map[string]bool)
 	for first, pending := range costsOf(now, p.last) {
-		if !p.cooling.postpones(time.Now(), pending) {
+		if !mustWait(pending) {
 			continue
 		}
 		p.stale++

@@ -6,7 +6,6 @@ import (
 	"encoding/gob"
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -91,12 +90,7 @@ func (p *Publisher) list(ctx context.Context, it control.Item) (*scan.Node, erro
 func (p *Publisher) doubtUnserved(ctx context.Context) {
 	files, _ := p.o.Client.InPlace(ctx, p.last.Cid) // the next check tries again
 	for _, problem := range files.Problems {
-		n := p.last
-		rel, _ := filepath.Rel(p.o.Watch.Path, problem.Path)
-		for name := range strings.SplitSeq(filepath.ToSlash(rel), "/") {
-			n = n.Find(name)
-		}
-		if n != nil {
+		if n := p.last.At(p.treePath(problem.Path)); n != nil {
 			n.Stamp.Changed = 0
 			p.o.Watch.Events.Forget()
 		}

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"sync"
 	"time"
 
 	"github.com/gofrs/flock"
@@ -83,6 +82,9 @@ type Publisher struct {
 	deadTicket error          // why no follower can reach this node by the ticket; or nil
 	busy       map[string]int // the rounds in which each group was restless, in this attempt and at the end of the one before
 	warned     map[string]bool
+
+	readings     map[string]*reading // by the first paths of their groups
+	readingReady chan struct{}       // a token once one is ready
 }
 
 func indexFileOf(o PublishOptions) string {
@@ -96,6 +98,8 @@ func OpenPublisher(o PublishOptions) (*Publisher, error) {
 	o.Add.Share.Update = o.Ticket != ""
 	o.Board = cmp.Or(o.Board, new(Board))
 	p := &Publisher{o: o, indexFile: indexFileOf(o), patience: settleTimeMax, warned: make(map[string]bool)}
+	p.readings = make(map[string]*reading)
+	p.readingReady = make(chan struct{}, 1)
 	p.o.Watch.OnLeftOut = func(name, why string) { p.warn("left out %s: %s", name, why) }
 	p.o.Watch.OnUnreadable = func(name string, err error) {
 		p.unread = append(p.unread, p.treePath(name))
@@ -118,6 +122,7 @@ func OpenPublisher(o PublishOptions) (*Publisher, error) {
 
 // Close ends the publishing. The share stays.
 func (p *Publisher) Close() error {
+	p.abandonReadings()
 	p.o.Watch.Events.Close()
 	return p.lock.Close()
 }
@@ -263,37 +268,36 @@ func (p *Publisher) resolve() error {
 }
 
 // add publishes a tree, whose root it always builds anew.
-func (p *Publisher) add(ctx context.Context, next scan.Node) (v Published, err error) {
-	v.Deleted, next.Cid = next.Dropped(p.last), ""
+func (p *Publisher) add(ctx context.Context, next scan.Node) (Published, error) {
 	if err := p.checkLoss(&next); err != nil {
 		return Published{}, err
 	}
+
+	costs := costsOf(&next, p.last)
+	v, err := p.finish(ctx, p.startUpload(ctx, p.o.Watch.Options, nil, func() {}), next)
+	if isChanged(err) && !p.o.Once { // a futile read costs as much
+		p.cooling.noteAdded(time.Now(), costs)
+	}
+	return v, err
+}
+
+// finish is add, for an upload that has begun.
+func (p *Publisher) finish(ctx context.Context, u *upload, next scan.Node) (v Published, _ error) {
+	v.Deleted, next.Cid = next.Dropped(p.last), ""
 	var built []*scan.Node
-	var items []control.Item
-	packer, item := scan.New(p.o.Watch.Options), func(it control.Item) { items = append(items, it) }
-	var packing sync.Mutex // the body of a failed request may outlive it
-	pack := func(t *tar.Writer) (err error) {
-		if !packing.TryLock() {
-			return context.Canceled
-		}
-		defer packing.Unlock()
-		built, err = packer.PackChanges(ctx, t, p.o.Watch.Path, &next, p.last, func(at string) { p.noteRestless(at) })
+	items, err := u.finish(func(t *tar.Writer) (err error) {
+		built, err = u.packer.PackChanges(ctx, t, p.o.Watch.Path, &next, p.last, func(at string) { p.noteRestless(at) })
 		if err == nil && p.checkLoss(&next) != nil { // the new files that made up for the loss have vanished meanwhile
 			return infile.ErrChanged
 		}
 		return err
-	}
-	if p.o.Add.InPlace {
-		v.Item, err = p.o.Client.AddFiles(ctx, func(t *tar.Writer, lend control.Lend) error { packer.Lend = lend; return pack(t) }, p.o.Add, item, nil)
-	} else {
-		v.Item, err = p.o.Client.AddTree(ctx, pack, p.o.Add, item)
-	}
-	packing.Lock()
+	})
 	if err != nil {
 		p.failedAdds++
 		return Published{}, err
 	}
-	items = append(items, v.Item)
+
+	v.Item = items[len(items)-1]
 	if len(items) != len(built) {
 		return Published{}, fmt.Errorf("share %s: the daemon has reported %d of %d entries", p.o.Add.Share.Live, len(items), len(built))
 	}
@@ -308,7 +312,7 @@ func (p *Publisher) add(ctx context.Context, next scan.Node) (v Published, err e
 	p.o.Ticket = cmp.Or(p.o.Ticket, v.Ticket)
 	p.last, p.o.Add.Share.Update, p.o.Watch.AllowDeletes = &next, true, false
 	p.save()
-	v.Name, v.Files, v.Stale, v.Left = p.o.Add.Name, next.Files(), p.stale+len(p.unread)+len(p.incomplete), packer.LeftOut()
+	v.Name, v.Files, v.Stale, v.Left = p.o.Add.Name, next.Files(), p.stale+len(p.unread)+len(p.incomplete), u.packer.LeftOut()
 	p.o.Watch.Events.SetFiles(v.Files)
 	return v, p.recordExclusions(ctx)
 }

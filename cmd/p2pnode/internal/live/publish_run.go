@@ -79,6 +79,7 @@ func (p *Publisher) reconnect(ctx context.Context) bool {
 			return false
 		}
 		if err == nil {
+			p.abandonReadings()
 			p.o.Client = c
 			p.announced = false
 			return true
@@ -89,11 +90,16 @@ func (p *Publisher) reconnect(ctx context.Context) bool {
 }
 
 // attempt publishes the changes, if there are any.
-func (p *Publisher) attempt(ctx context.Context) (Published, error) {
+func (p *Publisher) attempt(ctx context.Context) (v Published, err error) {
 	if p.o.Add.InPlace && p.last != nil && p.o.Watch.Events.Expired(p.o.Add.Share.Live) && isFolder(p.o.Watch.Path) {
 		p.doubtUnserved(ctx)
 	}
-	v, err := p.publishOrRelease(ctx)
+
+	if r := p.takeReading(); r != nil {
+		v, err = p.publishReading(ctx, r)
+	} else {
+		v, err = p.publishOrRelease(ctx)
+	}
 	if err == nil {
 		p.failedAdds = 0
 	}
@@ -137,11 +143,11 @@ func (p *Publisher) show(err error) {
 func (p *Publisher) rest(ctx context.Context, lost <-chan struct{}, failed bool) {
 	events := p.o.Watch.Events
 	began := time.Now()
-	changed := events.Changed()
+	changed, read := events.Changed(), p.readingReady
 	var poll <-chan time.Time
 	switch {
 	case p.failedAdds > 0: // an event must not repeat a long read
-		changed = nil
+		changed, read = nil, nil
 		poll = time.After(backoff.Delay(pollPauseMin, retryPauseMax, p.failedAdds-1))
 	case p.stale+len(p.incomplete) > 0 && events.Polling() == "": // no event tells that a file rests, or that an excluded one is gone
 		poll = time.After(max(pollPauseMin, restShare*p.pace.cost()))
@@ -156,6 +162,7 @@ func (p *Publisher) rest(ctx context.Context, lost <-chan struct{}, failed bool)
 			}
 		case <-changed:
 			backoff.Sleep(ctx, max(burstPause, max(restMin, restShare*p.pace.cost())-time.Since(began)))
+		case <-read:
 		case <-poll:
 		case <-ctx.Done():
 		}

@@ -31,6 +31,7 @@ type groups map[string][]string
 func (p *Publisher) Publish(ctx context.Context) (Published, error) {
 	p.o.Watch.Events.Forget() // the event of a change may still be on its way
 	p.cooling = nil
+	p.abandonReadings()
 	return p.publishNoticed(ctx)
 }
 
@@ -60,7 +61,7 @@ func (p *Publisher) publishNoticed(ctx context.Context) (Published, error) {
 			continue
 		}
 		maps.DeleteFunc(p.busy, func(first string, _ int) bool { return restless[first] == nil })
-		next := p.hold(now, restless)
+		next := p.readAside(ctx, p.hold(now, restless))
 		if p.isPublished(next) {
 			return Published{}, nil
 		}

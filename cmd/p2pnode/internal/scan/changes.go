@@ -2,11 +2,13 @@ package scan
 
 import (
 	"archive/tar"
+	"cmp"
 	"context"
 	"io/fs"
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
 	"strconv"
 
 	"github.com/p2pnode/p2pnode/control"
@@ -18,9 +20,26 @@ import (
 // order in which an add reports them. A node that has changed since its scan gives way to that of the last version, and
 // restless gets its path. If it belongs together with others, the error is infile.ErrChanged instead.
 func (p *Packer) PackChanges(ctx context.Context, t *tar.Writer, root string, n, last *Node, restless func(at string)) ([]*Node, error) {
-	c := changes{Packer: p, out: t, root: root, restless: restless}
+	c := changes{Packer: p, out: t, root: root, restless: restless, written: make(map[*Node]bool)}
+	for _, file := range p.ahead {
+		c.written[file] = true
+	}
 	_, err := c.pack(ctx, ".", n, last, false)
-	return append(c.files, c.folders...), err
+	return slices.Concat(p.ahead, c.files, c.folders), err
+}
+
+// PackAhead writes a [Node.Part], which may be nil. PackChanges must follow in the same tar, with a tree that has the
+// part's files, and does not read them again. The error is infile.ErrChanged if one has changed since its scan.
+func (p *Packer) PackAhead(ctx context.Context, t *tar.Writer, root string, part *Node) error {
+	var changed error
+	c := changes{Packer: p, out: t, root: root}
+	c.restless = func(at string) {
+		changed = &fs.PathError{Op: "read", Path: filepath.Join(root, at), Err: infile.ErrChanged}
+	}
+
+	_, err := c.pack(ctx, ".", part, nil, false)
+	p.ahead = c.files
+	return cmp.Or(err, changed)
 }
 
 // changes is one call of PackChanges.
@@ -29,13 +48,14 @@ type changes struct {
 	out            *tar.Writer
 	root           string
 	restless       func(at string)
+	written        map[*Node]bool // by PackAhead
 	files, folders []*Node
 }
 
 // pack returns the node that it has written, or nil. A bound node belongs to a database or a store.
 func (c *changes) pack(ctx context.Context, at string, n, last *Node, bound bool) (*Node, error) {
-	if n == nil {
-		return nil, nil
+	if n == nil || c.written[n] {
+		return n, nil
 	}
 	if n.Cid != "" {
 		return n, c.out.WriteHeader(control.StoredHeader(control.Item{Name: at, Cid: n.Cid, Tsize: n.Tsize}))

@@ -60,6 +60,8 @@ type Packer struct {
 
 	o   Options
 	buf []byte
+	// ahead are the files that PackAhead has written.
+	ahead []*Node
 
 	mu   sync.Mutex // guards left: a tree is packed while its answer is read
 	left LeftOut
