@@ -125,14 +125,15 @@ func (t RichText) Attributes(u Unit, pos int) (Attributes, error) {
 }
 
 // Apply makes the edits of a delta. An insertion has exactly the attributes that it names. Operations may split surrogate
-// pairs, as Quill's do, if the result is well-formed.
+// pairs, as Quill's do, if the result is well-formed. A delta that formats Quill's own final "\n" adds it to the text.
 func (t *RichText) Apply(change Delta) (err error) {
 	t.node, err = t.editor().Apply(t.node, change)
 	return err
 }
 
 // Format sets a format on count units from pos on, or removes it if the value is nil. A line format applies to every
-// line that the range touches, and adds the last line's "\n" if that is missing.
+// line that the range touches, and adds the last line's "\n" if that is missing. As in Quill, "header", "list",
+// "blockquote" and "code-block" replace each other, unless they are declared in [Formats].
 func (t *RichText) Format(u Unit, pos, count int, name string, value any) (err error) {
 	t.node, err = t.editor().Format(t.node, docvalue.Unit(u), pos, count, name, value)
 	return err

@@ -2,7 +2,13 @@ package marks
 
 import "strings"
 
-// These methods of Set are public through crdt.Marks. They follow Quill's formats, and do without the text.
+// These methods are public through crdt.Marks. They follow Quill's formats, and do without the text.
+
+// IsLineFormat reports whether an attribute formats a whole line. As in Quill, it is set on the line's final "\n".
+func (a Attribute) IsLineFormat() bool { return Formats(nil).ScopeOf(a.Name) == Line }
+
+// Growth returns the growth of a new mark on text.
+func (a Attribute) Growth() Growth { return Formats(nil).growthOf(a) }
 
 // Format returns a set in which the characters from start to end-1 have an attribute. It adds no mark if they have it
 // already.

@@ -22,16 +22,17 @@ func (p Pen) Format(s Set, start, end int, a Attribute) (Set, error) {
 
 	lacks := func(span Span) bool { return span.Value(a.Name) != a.Value }
 	isCrowded := func(span Span) bool { return span.crowded }
+	next := s
 	for _, m := range p.marksFor(s, start, end, a) {
-		if !slices.ContainsFunc(s.Spans(m.Start.Pos, m.End.Pos), lacks) {
+		if !slices.ContainsFunc(next.Spans(m.Start.Pos, m.End.Pos), lacks) {
 			continue
 		}
-		s = s.with(m)
-		if a.Value != "" && slices.ContainsFunc(s.Spans(m.Start.Pos, m.End.Pos), isCrowded) {
+		next = next.with(m)
+		if a.Value != "" && slices.ContainsFunc(next.Spans(m.Start.Pos, m.End.Pos), isCrowded) {
 			return s, fmt.Errorf("attribute %q: a character has at most %d attributes of %d bytes in all; remove another", a.Name, AttributesMax, AttributesSizeMax)
 		}
 	}
-	return s, nil
+	return next, nil
 }
 
 // marksFor returns the marks that give a range an attribute. A line's end and an embed get marks of their own, which
@@ -107,6 +108,27 @@ func (p Pen) Like(s, want Set) Set {
 		}
 	}
 	return s
+}
+
+// Exclusive returns an edited set in which each line that has got a kind, such as a heading, also rules out the kinds
+// that it lacks. No attribute changes, but of concurrent edits one then wins. isShared reports whether another member
+// may be formatting the character at a position.
+func (p Pen) Exclusive(old, edited Set, isShared func(pos int) bool) Set {
+	_, added := Difference(old, edited)
+	for _, m := range added {
+		others := p.Formats.ExcludedBy(m.Attribute)
+		pos := m.Start.Pos
+		if len(others) == 0 || m.ID != "" || m.End.Pos != pos+1 || !isShared(pos) {
+			continue
+		}
+		line := edited.Spans(pos, pos+1)[0]
+		for _, name := range others {
+			if line.Value(name) == "" {
+				edited = edited.with(New(&Style{Attribute: Attribute{Name: name}}, pos, pos+1))
+			}
+		}
+	}
+	return edited
 }
 
 // with adds a mark that outranks those it touches. It drops the marks that it hides, and cuts off a hidden end, so

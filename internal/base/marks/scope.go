@@ -2,6 +2,7 @@ package marks
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -55,6 +56,17 @@ func (f Formats) ScopeOf(name string) Scope {
 		return Fixed
 	}
 	return Growing
+}
+
+// ExcludedBy returns the formats that a line cannot have beside an attribute. As in Quill, a line is of one kind: a
+// heading, a list item, a quotation or code. A declared format combines with any other.
+func (f Formats) ExcludedBy(a Attribute) []string {
+	kinds := slices.DeleteFunc([]string{"header", "list", "blockquote", "code-block"}, func(name string) bool { return f[name] != "" })
+	i := slices.Index(kinds, a.Name)
+	if i < 0 || a.Value == "" {
+		return nil
+	}
+	return slices.Delete(kinds, i, i+1)
 }
 
 // growthOf returns the growth of a new mark on text. The removal of a link grows, so that the remaining parts do not.

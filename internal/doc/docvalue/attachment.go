@@ -170,7 +170,7 @@ func (k keyring) checkMarks(path []string, base, draft *Node) error {
 		_ = json.Unmarshal([]byte(a.Value), &v) // a mark holds JSON
 		isSame := func(old marks.Mark) bool { return old.Value == a.Value }
 		if b, ok := k.unknownIn(v); ok && !slices.ContainsFunc(base.Marks().All(), isSame) {
-			return fmt.Errorf("%s: %w: an embed or format names attachment %.80q, which the document does not hold; store the Blob in a field too",
+			return fmt.Errorf("%s: %w: an embed or format names attachment %.80q, whose key the document does not hold; store the Blob that Attach has returned in a field too",
 				describe(path), ErrValue, b.Name)
 		}
 	}

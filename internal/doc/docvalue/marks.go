@@ -2,6 +2,7 @@ package docvalue
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -116,11 +117,15 @@ func (n *Node) MovedMarks(list []crdt.Splice) marks.Set {
 	if n.Marks().IsZero() {
 		return marks.Set{}
 	}
+	return n.Marks().Moved(movesOf(list)...)
+}
+
+func movesOf(list []crdt.Splice) []marks.Splice {
 	moves := make([]marks.Splice, len(list))
 	for i, s := range list {
 		moves[i] = marks.Splice{Pos: s.Pos, Old: utf8.RuneCountInString(s.Old), New: utf8.RuneCountInString(s.New)}
 	}
-	return n.Marks().Moved(moves...)
+	return moves
 }
 
 // isReformatted reports whether a text has other formats than splices of the old one would give it.
@@ -142,6 +147,18 @@ func (n *Node) isEditedCopyOf(stored *Node) bool {
 	return isCopy && stored != nil && n.lineage.from == stored.lineage.self
 }
 
+// isInserted reports whether splices have inserted the character at a position of their result.
+func isInserted(pos int, moves []marks.Splice) bool {
+	for _, s := range slices.Backward(moves) {
+		if pos >= s.Pos+s.New {
+			pos += s.Old - s.New
+		} else if pos >= s.Pos {
+			return true
+		}
+	}
+	return false
+}
+
 // markedText writes a text's characters and marks.
 func (w writer) markedText(key string, base, draft, now *Node) error {
 	version := w.version
@@ -153,9 +170,15 @@ func (w writer) markedText(key string, base, draft, now *Node) error {
 	list := splices(base, draft)
 	old := base.MovedMarks(list)
 	new := draft.Marks()
+	pen := marks.Pen{Formats: w.formats, Part: draft.Part}
 	if !draft.isEditedCopyOf(base) {
-		new = marks.Pen{Formats: w.formats, Part: draft.Part}.Like(old, new) // the draft's marks belong to another text or version
+		new = pen.Like(old, new) // the draft's marks belong to another text or version
 	}
+
+	// Members that end the last line concurrently get one "\n" for all.
+	moves := movesOf(list)
+	new = pen.Exclusive(old, new, func(pos int) bool { return pos == draft.Len()-1 || !isInserted(pos, moves) })
+
 	text := w.keys.Text(key)
 	if base == nil || len(list) > 0 {
 		text.Make()

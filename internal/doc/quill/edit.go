@@ -35,7 +35,10 @@ func (e Editor) edit(text *docvalue.Node, f func(*draft) error) (*docvalue.Node,
 // Apply returns a text after a delta. An insertion has exactly the attributes that it names.
 func (e Editor) Apply(text *docvalue.Node, delta Delta) (*docvalue.Node, error) {
 	return e.edit(text, func(d *draft) (err error) {
-		if delta, err = wholeCharacters(text, delta); err != nil {
+		if d.retainsImplicitLineEnd(delta) {
+			d.endLine()
+		}
+		if delta, err = wholeCharacters(d.text, delta); err != nil {
 			return err
 		}
 
@@ -61,6 +64,36 @@ func (e Editor) Apply(text *docvalue.Node, delta Delta) (*docvalue.Node, error) 
 		}
 		return nil
 	})
+}
+
+// retainsImplicitLineEnd reports whether a delta needs the "\n" that Quill adds to its content by itself, and never reports.
+// The delta then retains one character beyond the text, to format that line or to add lines behind it.
+func (d *draft) retainsImplicitLineEnd(delta Delta) bool {
+	end, _ := d.text.Offset(d.text.Len(), docvalue.Runes) // the end is a valid position
+	covered := 0
+	var last Op // that covers any characters
+	for _, op := range delta {
+		if op.Retain+op.Delete > 0 {
+			covered += op.Retain + op.Delete
+			last = op
+		}
+	}
+	if covered != end.UTF16+1 || last.Retain == 0 {
+		return false
+	}
+
+	for name := range last.Attributes {
+		if d.formats.ScopeOf(name) == marks.Line {
+			return true
+		}
+	}
+	return strings.HasSuffix(delta[len(delta)-1].Insert, "\n")
+}
+
+// endLine appends a "\n".
+func (d *draft) endLine() {
+	end := d.text.Len()
+	_, _ = d.splice(marks.Span{Start: end, End: end}, "\n") // the end is a valid position
 }
 
 // step makes an operation's change of the characters, and returns the span that its attributes are for.
@@ -122,7 +155,7 @@ func (e Editor) Set(text *docvalue.Node, s string) (*docvalue.Node, error) {
 }
 
 // Format returns a text in which count units from pos on have an attribute. A line format applies to all lines that
-// they touch, and ends the last line if it lacks its "\n".
+// they touch, replaces the formats that it excludes, and ends the last line if it lacks its "\n".
 func (e Editor) Format(text *docvalue.Node, u docvalue.Unit, pos, count int, name string, value any) (*docvalue.Node, error) {
 	return e.edit(text, func(d *draft) error {
 		span, err := d.span(u, pos, count)
@@ -137,9 +170,12 @@ func (e Editor) Format(text *docvalue.Node, u docvalue.Unit, pos, count int, nam
 			rest, _, ended := strings.Cut(d.text.Part(last, d.text.Len()), "\n")
 			end := last + utf8.RuneCountInString(rest)
 			if !ended && a.Value != "" {
-				_, _ = d.splice(marks.Span{Start: end, End: end}, "\n") // the end is a valid position
+				d.endLine()
 			}
 			span.End = min(end+1, d.text.Len())
+			for _, other := range d.formats.ExcludedBy(a) {
+				span.Attributes = append(span.Attributes, marks.Attribute{Name: other})
+			}
 		} else if d.isLineFormat(a) {
 			span.End = max(span.End, span.Start+1)
 		}
