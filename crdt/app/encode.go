@@ -34,6 +34,7 @@ type encoder struct {
 	items    int          // the scalars that have become items: see scalarItemsMax
 	shared   bool         // another member may be creating the same struct, as a field of an existing one
 	adopting bool         // the value stems from a collection that the app has built: see adopt
+	matching bool         // the nodes are only compared, and must not differ by a passage through JSON
 	cyclic   reflect.Type // where nestingMax was reached; the rest is then skipped
 }
 
@@ -135,6 +136,9 @@ func (e *encoder) encodeForm(c *codec, base *docvalue.Node, v reflect.Value, z z
 	x, err := c.scalar(v)
 	if err != nil {
 		return docvalue.NewInvalid(err)
+	}
+	if b, ok := x.(Blob); ok && e.matching {
+		x = Blob{Root: b.Root, Size: b.Size, Name: b.Name}
 	}
 	if base != nil {
 		if was, _ := c.scalar(c.value(base)); reflect.DeepEqual(was, x) {
@@ -241,6 +245,12 @@ func (e *encoder) encodeIndirect(c *codec, base *docvalue.Node, v reflect.Value,
 	case base != nil && reflect.DeepEqual(base.Plain(), v.Interface()), isJSONOf(base.Scalar(), v.Interface()):
 		return base
 	}
+	if e.matching {
+		x, differs := throughJSON(v.Interface())
+		if n := docvalue.NewScalar(x); differs && n.Err() == nil {
+			return n
+		}
+	}
 	if b, ok := docvalue.AttachmentIn(v.Interface()); ok && base.Type() != docvalue.Object {
 		return docvalue.NewScalar(b)
 	}
@@ -256,13 +266,21 @@ func (e *encoder) encodeIndirect(c *codec, base *docvalue.Node, v reflect.Value,
 
 // isJSONOf reports whether encoding/json has turned a stored scalar into v, which has another type.
 func isJSONOf(stored, v any) bool {
-	switch stored := stored.(type) {
+	x, differs := throughJSON(stored)
+	return differs && v == x
+}
+
+// throughJSON returns a scalar as encoding/json decodes it into an interface, if that changes its type.
+func throughJSON(scalar any) (_ any, differs bool) {
+	switch scalar := scalar.(type) {
+	case int:
+		return float64(scalar), true
 	case int64:
-		return v == any(float64(stored))
+		return float64(scalar), true
 	case []byte:
-		return v == any(base64.StdEncoding.EncodeToString(stored))
+		return base64.StdEncoding.EncodeToString(scalar), true
 	}
-	return false
+	return nil, false
 }
 
 func (e *encoder) encodeMap(c *codec, base *docvalue.Node, v reflect.Value) *docvalue.Node {

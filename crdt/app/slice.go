@@ -51,8 +51,9 @@ func (e *encoder) match(c *codec, old []docvalue.Item, v reflect.Value) []int {
 		}
 		return matches
 	}
-	defer func(items int) { e.items = items }(e.items)
+	defer func(items int, matching bool) { e.items, e.matching = items, matching }(e.items, e.matching)
 	e.items = scalarItemsMax // these nodes are only compared, and packed ones cost less
+	e.matching = true
 	read, items := make([]docvalue.Item, len(old)), make([]docvalue.Item, v.Len())
 	for i, it := range old {
 		read[i].Value = e.encode(c.elem, nil, c.elem.value(it.Value), writeZero) // as the app has seen it
