@@ -52,17 +52,34 @@ func sortByMark(edits []edit) {
 // withoutMigrations removes the commits that no undo reverts. Those that cannot be read stay, and fail the undo.
 func (d *Doc) withoutMigrations(commits []int) []int {
 	f := &rollback{doc: d, from: d.source(nil)}
-	return slices.DeleteFunc(slices.Clone(commits), func(n int) bool { return f.markOf(n) != "" && !d.history.isLoneLineEnd(n) })
+	return slices.DeleteFunc(slices.Clone(commits), func(n int) bool { return f.markOf(n) != "" && !f.isLoneLineEnd(n) })
 }
 
-// isLoneLineEnd reports whether a commit has ended a line that no other has, so that it holds only its author's formats.
-func (h *history) isLoneLineEnd(n int) bool {
-	if h.commitMarks[n] != repair.LineEndMark {
+// isLoneLineEnd reports whether a commit has ended a line that no other has. An undo may remove such a "\n", while one
+// with a rival may hold the formats of both.
+func (f *rollback) isLoneLineEnd(n int) bool {
+	if f.markOf(n) != repair.LineEndMark {
 		return false
 	}
-	for other, mark := range h.commitMarks {
-		if mark == repair.LineEndMark && !h.graph.Contains([]int{max(n, other)}, min(n, other)) {
-			return false
+
+	var ended writeSet
+	for path, op := range f.edits(n) {
+		if op.Code == commit.OpInsert {
+			ended.reach(path)
+		}
+	}
+
+	h := f.doc.history
+	before, after := h.graph.Base(n)
+	for other := before + 1; other < after; other++ {
+		isConcurrent := !h.graph.Contains([]int{max(n, other)}, min(n, other))
+		if !isConcurrent || f.markOf(other) != repair.LineEndMark {
+			continue
+		}
+		for path, op := range f.edits(other) {
+			if op.Code == commit.OpInsert && ended.covers(path) {
+				return false
+			}
 		}
 	}
 	return true
@@ -75,6 +92,7 @@ func (f *rollback) markOf(n int) string {
 	if known || n == 0 || h.private.isLocked(n) {
 		return h.commitMarks[n]
 	}
+
 	_, ops, err := f.from.commit(h.ids[n])
 	if err != nil {
 		f.fail(err)
@@ -84,10 +102,12 @@ func (f *rollback) markOf(n int) string {
 	return h.commitMarks[n]
 }
 
-// noteMark records the mark of a commit, which spares markOf reading it.
+// noteMark records the mark of a commit, which spares markOf reading it. A mark counts only if the commit's first operation
+// on any object clears it.
 func (h *history) noteMark(n int, ops *commit.Ops) {
 	h.markKnown = append(h.markKnown, make([]bool, max(0, n+1-len(h.markKnown)))...)
 	h.markKnown[n] = true
+
 	if n == 0 || len(ops.Objects) == 0 || ops.Objects[0].Kind != commit.Register {
 		return
 	}
@@ -95,6 +115,7 @@ func (h *history) noteMark(n int, ops *commit.Ops) {
 	if !strings.HasPrefix(mark, migrationMark) && !repair.IsRepair(mark) && mark != trailMark {
 		return
 	}
+
 	for op := range ops.All() {
 		if op.Object == 0 && op.Code == commit.OpClear {
 			h.commitMarks[n] = mark

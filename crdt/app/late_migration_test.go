@@ -178,3 +178,33 @@ func TestAnOutdatedRunStandsInForAVoidOne(t *testing.T) {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}
 }
+
+// The first and the last run write the same, so rank decides between them, while the middle one outdates the first.
+func TestOneOfThreeRunsSurvives(t *testing.T) {
+	title := func(v *agenda) { _ = v.Text.Insert(0, v.Street+": ") }
+	for _, order := range [][3]int{{0, 1, 2}, {0, 2, 1}, {1, 0, 2}, {1, 2, 0}, {2, 0, 1}, {2, 1, 0}} {
+		for jotter := range 3 {
+			team := newBareTeam(t, 3)
+			for i, street := range []string{"Old Lane", "New Road", "Old Lane"} {
+				editAs(team[i], func(v *agenda) { v.Street = street; v.Text.Set("plan") })
+				if i < 2 {
+					team[i+1].pull(team[i])
+				}
+			}
+			for range 5 { // a longer history ranks higher
+				editAs(team[jotter], func(v *agenda) { _ = v.Diary.Append("rain ") })
+			}
+			for _, d := range team {
+				migrateAs(d, "title", title)
+			}
+
+			want := shownAgenda(team[2])
+			team[order[0]].meet(team[order[1]])
+			team[order[2]].meet(team[order[1]])
+			meetAll(team...)
+			if got := shownAgenda(team[0]); got != want {
+				t.Errorf("order %v, the longest history at %d:\ngot  %s\nwant %s", order, jotter, got, want)
+			}
+		}
+	}
+}

@@ -120,6 +120,7 @@ func (all changesets) writersOf(runs []*changeset, path []Name) []*changeset {
 func (all changesets) load(d *Doc, n int) {
 	mark := d.MarkOf(n)
 	ops := d.Ops(n)
+
 	s := all.byCommit[d.Graph.Parents(nil, n)[0]]
 	if s == nil || s.mark != mark || !Continues(ops, d.IDs[s.last()]) {
 		s = &changeset{mark: mark, void: d.IsVoid(d.Graph.Heads(), n), byPath: make(map[string]*effect)}
@@ -129,6 +130,7 @@ func (all changesets) load(d *Doc, n int) {
 	}
 	s.commits = append(s.commits, n)
 	all.byCommit[n] = s
+
 	for op := range ops.All() {
 		if op.Object < 0 {
 			continue
@@ -141,6 +143,7 @@ func (all changesets) load(d *Doc, n int) {
 		if mark == "" && op.Code != commit.OpClear && all.byPath[key] == nil && !all.concernsItem(path) {
 			continue
 		}
+
 		if s.byPath[key] == nil {
 			s.byPath[key] = &effect{path: path}
 			s.effects = append(s.effects, s.byPath[key])
@@ -199,12 +202,15 @@ func (all changesets) removes(path []Name, wanted func(*changeset) bool) bool {
 // After concurrent runs of a named migration it loads all later edits too, since those may keep an item from being hidden.
 func (d *Doc) changesetsAround(marked []int) changesets {
 	all := changesets{make(map[int]*changeset), make(map[string][]*changeset), make(map[string][]*changeset)}
+
+	// The marked commits come first, because they decide which operations of the others are kept.
 	oldest, _ := d.Graph.Base(marked[0])
 	for n := oldest + 1; n < d.Graph.Len(); n++ {
 		if mark := d.MarkOf(n); strings.HasPrefix(mark, MigrationMark) || IsRepair(mark) {
 			all.load(d, n)
 		}
 	}
+
 	next := 1
 	for _, n := range marked {
 		before, after := d.Graph.Base(n)

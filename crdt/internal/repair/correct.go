@@ -20,6 +20,7 @@ type correction struct {
 	deferred  bool      // it waits for the next Run
 }
 
+// correct chooses the repair by the object's kind, and by what the changeset has done to it.
 func (c *correction) correct() {
 	e := c.own.on(c.path)
 	kind := c.path[len(c.path)-1].Kind
@@ -27,6 +28,7 @@ func (c *correction) correct() {
 	if c.own.void || !c.target.isThere() {
 		return
 	}
+
 	switch {
 	case kind == commit.Register && e.set:
 		c.repairAs(correctionMark, c.register)
@@ -67,6 +69,7 @@ func (c *correction) steward() commit.Author {
 	if author := c.AuthorOf(c.own.first()); c.mayCorrect(author) {
 		return author
 	}
+
 	involved := c.all.changing(c.path, func(s *changeset) bool {
 		return c.mayCorrect(c.AuthorOf(s.first())) && (c.concurrent(s, c.own) || c.buildsOnVoid(s, c.own))
 	})
@@ -197,10 +200,12 @@ func (c *correction) register() {
 	if !slices.ContainsFunc(c.target.Dots, c.isOwn) {
 		return
 	}
+
 	value, edited := c.edited(c.target)
 	if !edited && c.moveOrigin() {
 		return
 	}
+
 	switch {
 	case edited && value != c.target.winner():
 		c.Add(c.path, commit.Op{Code: commit.OpSet, Data: []byte(value)})
@@ -226,6 +231,7 @@ func (c *correction) moveOrigin() bool {
 	if !c.own.on(origin).cleared {
 		return false
 	}
+
 	value, ok := c.edited(c.Object(origin))
 	if ok {
 		c.clear(origin)
@@ -245,6 +251,7 @@ func (c *correction) remnant() {
 	if !c.own.on(at).set || !value.hasValue() || len(c.all.changing(c.path, isUncleared)) == 0 {
 		return
 	}
+
 	v := commit.Value([]byte(value.winner()))
 	if c.target.Kind == commit.Counter {
 		if slices.ContainsFunc(c.target.Dots, func(d Dot) bool { return c.MarkOf(d.Commit) != "" }) {
@@ -259,6 +266,7 @@ func (c *correction) remnant() {
 	} else if slices.ContainsFunc(c.target.Made, func(d Dot) bool { return c.saw(d.Commit, c.own) && c.MarkOf(d.Commit) != "" }) {
 		return // it has been converted back
 	}
+
 	c.clear(c.path)
 	data, _ := commit.AppendValue(nil, v) // it has the type of a stored value
 	c.Add(at, commit.Op{Code: commit.OpSet, Data: data})
@@ -270,6 +278,7 @@ func (c *correction) orphan() {
 	if len(c.target.Made) > 0 || !c.all.removes(c.path, c.crosses) {
 		return
 	}
+
 	isEdit := func(n int) bool { return !IsRepair(c.MarkOf(n)) }
 	var hasEdits bool
 	if c.target.Kind == commit.Counter {

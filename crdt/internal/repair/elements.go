@@ -76,6 +76,8 @@ func (c *correction) elementsOf(m *changeset) (list []element) {
 			written = append(written, element{data: one, insertion: i})
 		}
 	}
+
+	// Elements are numbered in the order of their operations, so the numbers pair them with their data.
 	var numbers []int
 	for i, s := range c.outline() {
 		for offset := 0; offset < s.N && m.has(s.Inserted); offset++ {
@@ -86,6 +88,7 @@ func (c *correction) elementsOf(m *changeset) (list []element) {
 	if len(list) != len(written) {
 		return nil
 	}
+
 	slices.Sort(numbers)
 	for i, e := range list {
 		k, _ := slices.BinarySearch(numbers, e.First+e.offset)

@@ -29,7 +29,8 @@ type edit struct {
 	by *changeset
 }
 
-// items updates the items that the runs have made.
+// items hides the outdated items that the runs have made, and carries their edits. Several edits may add to one counter, and
+// each addition must count once however often this runs. So counters are settled last, by their sums.
 func (u *update) items(paths [][]Name) {
 	made := u.describe(paths)
 	sums := make(map[string]exact.Sum) // that are carried to each counter
@@ -127,12 +128,14 @@ func (u *update) successorOf(x *item, leader *changeset, made []*item, edits []e
 	if len(edits) == 0 || x.path[len(x.path)-2].Key == docitem.MapKey { // a key is an identity of its own
 		return nil
 	}
+
 	revisions := u.revisionsBetween(leader, x.makers[0])
 	for _, y := range made {
 		isCandidate := slices.Contains(y.makers, leader) && !slices.Contains(y.makers, x.makers[0])
 		if !isCandidate || !isBelow(y.path, x.path[:len(x.path)-1]) || len(y.path) != len(x.path) {
 			continue
 		}
+
 		lost := x.words.without(y.words)
 		gained := y.words.without(x.words)
 		explains := func(v revision) bool {
@@ -141,8 +144,9 @@ func (u *update) successorOf(x *item, leader *changeset, made []*item, edits []e
 		if len(lost)+len(gained) > 0 && !slices.ContainsFunc(revisions, explains) {
 			continue
 		}
+
 		if successor != nil {
-			return nil
+			return nil // a wrong guess would put the edits into another row
 		}
 		successor = y
 	}

@@ -68,7 +68,8 @@ func (c *correction) isDeletedAlone(e, other element) bool {
 	return slices.ContainsFunc(e.Deleted, func(n int) bool { return c.isByUser(n) && c.wasShown(other.stretch, []int{n}) })
 }
 
-// planMerge passes over an insertion with the text that was typed into it. moved has the copies of earlier merges.
+// planMerge plans one withdrawal. Typed text has no twin that says where it belongs, so the pass over the insertion puts it
+// behind the counterpart of the last element that had one. moved has the copies of earlier merges.
 func (c *correction) planMerge(p *plan, m merge, twins []twin, moved map[int]element) {
 	counterparts := make(map[int]element, len(twins))
 	for _, t := range twins {
@@ -161,7 +162,8 @@ func (c *correction) surroundings(m merge) (list []element) {
 	return list
 }
 
-// movedBefore returns the copies that earlier withdrawals have made of typed text, by the numbers of the originals.
+// movedBefore returns the copies that earlier withdrawals have made of typed text, by the numbers of the originals. A late
+// deletion or format of an original must reach its copy. No commit records the pairs, but a withdrawal keeps their order.
 func (c *correction) movedBefore(merges []merge) map[int]element {
 	var typed []element
 	for _, m := range merges {
@@ -193,7 +195,7 @@ type plan struct {
 	deletions []int // sorted, once the plan is applied
 }
 
-// A move inserts the copy of one code point.
+// A move inserts the copy of one element.
 type move struct {
 	to     int
 	data   string
@@ -227,7 +229,10 @@ func (p *plan) linkToGap(e element, pos int) { p.links[e.number()] = link{pos, t
 
 // apply makes the edits from back to front, so that the positions hold.
 func (p *plan) apply(c *correction) {
-	c.plans[PathKey(c.path)] = p
+	if len(p.deleted)+len(p.moves) == 0 {
+		return
+	}
+	c.plans[PathKey(c.path)] = append(c.plans[PathKey(c.path)], p)
 	p.deletions = slices.Sorted(maps.Keys(p.deleted))
 	slices.SortStableFunc(p.moves, func(a, b move) int { return cmp.Compare(a.to, b.to) })
 
@@ -265,9 +270,12 @@ func (p *plan) shift(pos int) int {
 	return pos + inserted - sort.SearchInts(p.deletions, pos)
 }
 
-// shiftOf returns the shift of the plan that a text or list has had in this Run, if any.
-func (d *Doc) shiftOf(path []Name) func(pos int) int {
-	return cmp.Or(d.plans[PathKey(path)], new(plan)).shift
+// shifted returns the position of an element after the plans that its text or list has had in this Run.
+func (c *correction) shifted(pos int) int {
+	for _, p := range c.plans[PathKey(c.path)] {
+		pos = p.shift(pos)
+	}
+	return pos
 }
 
 // places returns the place of each withdrawn element after the plan, by its number.

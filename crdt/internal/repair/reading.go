@@ -174,6 +174,7 @@ func (r *ranking) decide(a, b *changeset, path []Name, forA, forB func(revision)
 	return slices.ContainsFunc(c.ahead, holdsIt) && !slices.ContainsFunc(c.behind, holdsIt)
 }
 
+// compare finds which of two runs is ahead. The commits decide if they can, because reading the content replays the history.
 func (r *ranking) compare(a, b *changeset) comparison {
 	c, known := r.comparisons[[2]*changeset{a, b}]
 	if known || a == b || (!a.isRanked && !b.isRanked) { // users may have put up with the result of two older runs
@@ -218,7 +219,8 @@ func (r *ranking) editsOnlySeenBy(run, other *changeset) map[string]bool {
 	return edited
 }
 
-// revisionsBetween returns the edited values that a run has read differently from another.
+// revisionsBetween returns the edited values that a run has read differently from another. A migration usually quotes an
+// item as a whole, so the revision of one has the words of all its values.
 func (r *ranking) revisionsBetween(run, other *changeset) []revision {
 	if list, known := r.revised[[2]*changeset{run, other}]; known {
 		return list

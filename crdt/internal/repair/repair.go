@@ -4,9 +4,21 @@
 // conversion hides a concurrent edit of its register. One member then writes a repair: ordinary edits too, whose mark
 // names the migration. The commits alone thus show which repairs are missing.
 //
+// For example, a migration turns each line into a task, and adds their number to a counter. Ann deletes "book" from the
+// lines "pack" and "book", and migrates. Bob's laptop was off, and migrates both lines. The merged runs show both tasks
+// and a count of 1 + 2 = 3. Suppose that Bob's run ranks higher, as a register's value would. Two repairs follow:
+//
+//  1. Ann's correction withdraws her run, and so subtracts 1. Rank alone decides that, as in release 0.4.0, because
+//     members of both releases must agree on who withdraws.
+//  2. Ann's run has seen an edit that Bob's has not, so his is outdated. His update adds the difference between their
+//     results: it subtracts 1, and hides the task "book".
+//
+// The document then has the task "pack" and a count of 1, in whichever order the repairs are written. If Bob ran 0.4.0,
+// which writes no updates, Ann would write that one too.
+//
 // Read repair.go first, then changeset.go and correct.go. sequence.go and merge.go correct texts and lists, carry.go
 // handles the edits of a converted register, and revive.go void migrations. reading.go finds the run that has read the
-// newer content; update.go and items.go give the document its result.
+// newer content; update.go, items.go and restore.go give the document its result.
 //
 // Invariant: among replicas with the same commits only one adds to an object for a migration, and it does so once.
 package repair
@@ -31,8 +43,9 @@ const (
 	correctionMark = "$correction"
 	revivalMark    = "$revival"
 	// These begin like CarryMark, so that earlier releases take them for repairs.
-	updateMark  = CarryMark + ".update"
-	restoreMark = CarryMark + ".restore"
+	updateMark    = CarryMark + ".update"
+	restoreMark   = CarryMark + ".restore"
+	reinstateMark = CarryMark + ".reinstate"
 )
 
 const (
@@ -71,7 +84,7 @@ type Doc struct {
 	Author  commit.Author
 	Writers []commit.Author // the members that make repairs, Author among them
 
-	plans map[string]*plan // that were applied, by PathKey
+	plans map[string][]*plan // that were applied in this Run, by PathKey
 }
 
 // History reads commits. If one cannot be read it appears empty, and the caller of Run discards the edits.
@@ -182,11 +195,13 @@ func Run(d *Doc, marked []int) (complete bool) {
 	if len(marked) == 0 {
 		return true
 	}
-	d.plans = make(map[string]*plan)
+
+	d.plans = make(map[string][]*plan)
 	all := d.changesetsAround(marked)
 	r := newRanking(d, all)
 	complete = true
 
+	// All corrections come first, since an update edits the texts that they have left.
 	var updates []*update
 	for _, n := range marked {
 		own := all.byCommit[n]

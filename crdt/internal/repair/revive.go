@@ -45,6 +45,7 @@ func (c *correction) source() effect {
 	if !c.isMissed(c.own) || c.wasRemovedSince() {
 		return effect{}
 	}
+
 	var withdrawn []*changeset
 	missed := []*changeset{c.own}
 	for _, m := range c.all.changing(c.path, c.repeats) {
@@ -62,6 +63,7 @@ func (c *correction) source() effect {
 	if c.best(missed) != c.own {
 		return effect{}
 	}
+
 	if rival := c.best(withdrawn); rival != nil {
 		return rival.on(c.path)
 	}
@@ -92,6 +94,7 @@ func (c *correction) reviveSequence() {
 	if len(standing) == 0 {
 		return
 	}
+
 	var kept *changeset
 	if len(source.inserted) > 0 {
 		kept = c.best(standing)

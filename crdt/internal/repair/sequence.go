@@ -31,35 +31,46 @@ type insertion struct {
 
 // sequence withdraws the migration's insertions into a text or list for which another run's stand.
 func (c *correction) sequence() {
-	rivals := c.rivals()
-	if IsNamed(c.own.mark) {
-		runs := c.all.writersOf(c.all.runsBeside(c.Doc, c.own), c.path)
-		rivals = where(runs, func(s *changeset) bool { return s != c.own })
-	}
-	if len(rivals) == 0 {
+	k := c.newContest()
+	if k == nil {
 		return
 	}
 
-	contest := &contest{
-		correction: c,
-		runs:       append(rivals, c.own),
-		insertions: make(map[*changeset][]*insertion),
-		partners:   make(map[[2]*changeset]map[*insertion]*insertion),
-	}
-	for _, run := range contest.runs {
-		contest.insertions[run] = c.insertionsOf(run)
-	}
-
 	var merges []merge
-	for _, mine := range contest.insertions[c.own] {
-		if theirs, loses := contest.survivorOf(mine); loses {
+	for _, mine := range k.insertions[c.own] {
+		if theirs := k.survivorOf(mine); theirs != mine {
 			merges = append(merges, merge{mine, theirs})
 		}
 	}
 	c.withdraw(merges)
 }
 
-// insertionsOf returns a run's insertions, in the order of the text or list.
+// newContest returns nil if the migration has no rival. A run of a named one counts even if it has inserted nothing here,
+// since it may have read that there is nothing to insert.
+func (c *correction) newContest() *contest {
+	rivals := c.rivals()
+	if IsNamed(c.own.mark) {
+		runs := c.all.writersOf(c.all.runsBeside(c.Doc, c.own), c.path)
+		rivals = where(runs, func(s *changeset) bool { return s != c.own })
+	}
+	if len(rivals) == 0 {
+		return nil
+	}
+
+	k := &contest{
+		correction: c,
+		runs:       append(rivals, c.own),
+		insertions: make(map[*changeset][]*insertion),
+		partners:   make(map[[2]*changeset]map[*insertion]*insertion),
+	}
+	for _, run := range k.runs {
+		k.insertions[run] = c.insertionsOf(run)
+	}
+	return k
+}
+
+// insertionsOf returns a run's insertions, in the order of the text or list. Later edits may have split one, so only
+// elements that the run has read lie between two.
 func (c *correction) insertionsOf(run *changeset) (list []*insertion) {
 	if c.own.isConversion() && c.target.Kind == commit.Text && c.hadNothing(run) {
 		base := c.baseOf(run)
@@ -96,20 +107,31 @@ type contest struct {
 	partners   map[[2]*changeset]map[*insertion]*insertion
 }
 
-// survivorOf reports whether an insertion is withdrawn, and returns the one that stands for it, or nil.
-func (k *contest) survivorOf(mine *insertion) (survivor *insertion, loses bool) {
-	survivor = mine
-	for range k.runs {
-		next, beaten := k.conquerorOf(survivor)
+// survivorOf returns the insertion that stands for one: itself, another run's, or nil if the run that stands has none.
+//
+// Rank and age can disagree, so the conquerors of three runs can form a circle. Rank then decides, as in every release.
+func (k *contest) survivorOf(mine *insertion) *insertion {
+	var chain []*insertion
+	next := mine
+	for !slices.Contains(chain, next) {
+		chain = append(chain, next)
+		conqueror, beaten := k.conquerorOf(next)
 		if !beaten {
-			return survivor, survivor != mine
+			return next
 		}
-		if next == nil {
-			return nil, true
+		if conqueror == nil {
+			return nil
 		}
-		survivor = next
+		next = conqueror
 	}
-	return nil, false // the evidence goes round in a circle
+
+	survivor := next
+	for _, in := range chain[slices.Index(chain, next):] {
+		if k.Beats(in.run.first(), survivor.run.first()) {
+			survivor = in
+		}
+	}
+	return survivor
 }
 
 // conquerorOf reports whether another run outdates an insertion, or has an equal one that ranks higher. It returns that
@@ -130,6 +152,7 @@ func (k *contest) conquerorOf(mine *insertion) (theirs *insertion, beaten bool) 
 		return k.laterLineEnd(mine, equals)
 	}
 
+	// The result is current if any run that has written it is.
 	outdatesAll := func(rival *changeset) bool {
 		var ofRival words
 		if partner := k.partnerOf(mine, rival); partner != nil {
@@ -183,6 +206,7 @@ func (k *contest) match(a, b *changeset) map[*insertion]*insertion {
 			places[i+1] += s.N
 		}
 	}
+
 	type key struct {
 		place int
 		data  string
@@ -198,7 +222,8 @@ func (k *contest) match(a, b *changeset) map[*insertion]*insertion {
 
 	// Equal data at two places counts once too, unless the newer run decides the place. An earlier release knows no places.
 	passes := []func(*insertion) key{byBoth, byData, byPlace}
-	if a.endsLine() || (a.isRanked && b.isRanked && (k.isNewer(a, b, k.path, nil, nil) || k.isNewer(b, a, k.path, nil, nil))) {
+	isOneNewer := func() bool { return k.isNewer(a, b, k.path, nil, nil) || k.isNewer(b, a, k.path, nil, nil) }
+	if a.endsLine() || (a.isRanked && b.isRanked && isOneNewer()) {
 		passes = slices.Delete(passes, 1, 2)
 	}
 

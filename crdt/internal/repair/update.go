@@ -1,9 +1,7 @@
 package repair
 
 import (
-	"maps"
 	"slices"
-	"strings"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/exact"
@@ -24,6 +22,7 @@ type update struct {
 
 	parents  map[string]bool         // see hasAdoptedChildren
 	sorted   map[*changeset][]string // the keys of each reading
+	restored map[string]bool         // the texts and lists that restoreElements has handled, by PathKey
 	deferred bool                    // an object waits for the next Run
 }
 
@@ -36,7 +35,14 @@ func (r *ranking) newUpdate(own *changeset) *update {
 	if !own.isRanked || own.void || own.endsLine() || steward != r.Author || len(r.all.runs[own.mark]) < 2 {
 		return nil
 	}
-	return &update{ranking: r, own: own, runs: r.all.runsBeside(r.Doc, own), sorted: make(map[*changeset][]string)}
+
+	return &update{
+		ranking:  r,
+		own:      own,
+		runs:     r.all.runsBeside(r.Doc, own),
+		sorted:   make(map[*changeset][]string),
+		restored: make(map[string]bool),
+	}
 }
 
 // on returns the correction of one object for a run.
@@ -44,13 +50,15 @@ func (u *update) on(run *changeset, path []Name) *correction {
 	return &correction{ranking: u.ranking, own: run, path: path, target: u.Object(path)}
 }
 
+// run updates each object that any of the runs has changed.
 func (u *update) run() {
 	seen := make(map[string]bool)
-	var items, registers [][]Name
+	var items, registers, sequences [][]Name
 	for _, run := range u.runs {
 		for _, e := range run.effects {
 			kind := e.path[len(e.path)-1].Kind
-			if !run.isRanked && (kind == commit.Text || kind == commit.List) {
+			isSequence := kind == commit.Text || kind == commit.List
+			if isSequence && !run.isRanked {
 				u.complete(run, e.path)
 			}
 			if seen[PathKey(e.path)] {
@@ -65,6 +73,8 @@ func (u *update) run() {
 				registers = append(registers, e.path)
 			case kind == commit.Counter && e.counted:
 				u.counter(e.path)
+			case isSequence:
+				sequences = append(sequences, e.path)
 			}
 		}
 	}
@@ -74,6 +84,9 @@ func (u *update) run() {
 	}
 	u.items(items)
 	u.removals()
+	for _, path := range sequences {
+		u.reinstate(path)
+	}
 }
 
 // complete does the part of an earlier release's withdrawal that it leaves undone.
@@ -82,10 +95,12 @@ func (u *update) complete(run *changeset, path []Name) {
 	if !c.target.isThere() {
 		return
 	}
+
 	// That release merges an equal copy itself, and would take deletions in it for a user's.
 	if winner := c.winner(); winner != nil && !c.withdrawn(run) && run.on(path).text() == winner.on(path).text() {
 		return
 	}
+
 	c.isHelping = true
 	c.repair(correctionMark, c.sequence)
 	u.deferred = u.deferred || c.deferred
@@ -109,7 +124,8 @@ func (u *update) isUpdate(s *changeset) bool {
 // isEdit reports whether a changeset has valid edits of a user.
 func isEdit(s *changeset) bool { return s.mark == "" && !s.void }
 
-// current returns the runs whose outcome for an object stands, and the others. outcome identifies that of a run.
+// current returns the runs whose outcome for an object stands, and the others. outcome identifies that of a run. Runs with
+// one outcome stand or fall together, so a rival must be newer than all of them.
 func (u *update) current(runs []*changeset, path []Name, outcome func(*changeset) any) (current, outdated []*changeset) {
 	for _, run := range runs {
 		isOutdatedBy := func(rival *changeset) bool {
@@ -179,7 +195,8 @@ func (u *update) setRegister(mark string, path []Name, value string) {
 	}
 }
 
-// counter adds the difference between the amounts of the current run and of the one that is not withdrawn.
+// counter makes a counter show the current run's amount. Corrections leave that of the run with the best rank, so one
+// steward adds the difference, and any other takes back what it has added.
 func (u *update) counter(path []Name) {
 	adds := func(s *changeset) bool { return s.on(path).added != exact.Sum{} }
 	runs := u.all.writersOf(u.runs, path)
@@ -208,134 +225,6 @@ func (u *update) settle(mark string, path []Name, wanted exact.Sum) {
 	}
 	u.Begin(path, u.markFor(mark, u.own))
 	c.settle(wanted, c.repairs(mark, u.own))
-}
-
-// removals restores the content that only outdated runs have removed.
-func (u *update) removals() {
-	seen := make(map[string]bool)
-	for _, run := range u.runs {
-		for _, e := range run.effects {
-			isRemoval := e.deleted || (e.cleared && !e.set && !e.adds())
-			if key := PathKey(e.path); isRemoval && !seen[key] {
-				seen[key] = true
-				u.restore(run, *e)
-			}
-		}
-	}
-}
-
-// restore handles one removal of an object, or of elements in it.
-func (u *update) restore(remover *changeset, e effect) {
-	if !e.cleared {
-		u.restoreElements(e.path)
-		return
-	}
-
-	current, outdated := u.current(u.runs, e.path, func(s *changeset) any { return s.removes(e.path) })
-	isUnseenEdit := func(s *changeset) bool { return isEdit(s) && !u.saw(remover.first(), s) }
-	if !slices.Contains(outdated, remover) || u.all.removes(e.path, isUnseenEdit) {
-		return
-	}
-
-	leader := u.best(current)
-	for _, leaf := range u.leavesBelow(remover, e.path) {
-		_, wasKept := u.reading(leader)[PathKey(leaf.Path)]
-		if !wasKept || leader.removes(leaf.Path) || u.all.removes(leaf.Path, isUnseenEdit) {
-			continue
-		}
-		switch leaf.Path[len(leaf.Path)-1].Kind {
-		case commit.Register:
-			if !u.Object(leaf.Path).hasValue() {
-				u.setRegister(updateMark, leaf.Path, leaf.Data)
-			}
-		case commit.Counter:
-			if u.actor(outdated) != u.own {
-				leaf.Amount = exact.Sum{}
-			}
-			u.settle(restoreMark, leaf.Path, leaf.Amount)
-		default:
-			u.restoreElements(leaf.Path)
-		}
-	}
-}
-
-// leavesBelow returns the values at and below a path that a run has read, in a fixed order.
-func (u *update) leavesBelow(run *changeset, path []Name) []Leaf {
-	if u.sorted[run] == nil {
-		u.sorted[run] = slices.Sorted(maps.Keys(u.reading(run)))
-	}
-	prefix := PathKey(path)
-	first, _ := slices.BinarySearch(u.sorted[run], prefix)
-
-	var leaves []Leaf
-	for _, key := range u.sorted[run][first:] {
-		if !strings.HasPrefix(key, prefix) {
-			break
-		}
-		leaves = append(leaves, u.reading(run)[key])
-	}
-	return leaves
-}
-
-// restoreElements inserts copies of the elements of a text or list that only outdated runs have deleted.
-func (u *update) restoreElements(path []Name) {
-	c := u.on(u.own, path)
-	if c.target == nil {
-		return
-	}
-	missed, deleters := u.missedElements(c)
-	earlier := c.repairs(restoreMark, u.own)
-	isActor := len(missed) > 0 && u.actor(deleters) == u.own
-	if isActor == (len(earlier)%2 == 1) { // restorations and their withdrawals alternate
-		return
-	}
-
-	u.Begin(path, u.markFor(restoreMark, u.own))
-	shift := u.shiftOf(path)
-	if !isActor {
-		isEarlier := func(n int) bool { return slices.Contains(earlier, u.all.byCommit[n]) }
-		for _, at := range slices.Backward(c.passages(isEarlier)) {
-			u.delete(path, shift(at.start), at.end-at.start)
-		}
-		return
-	}
-	for _, group := range slices.Backward(adjacent(missed)) {
-		u.Add(path, commit.Op{Code: commit.OpInsert, Pos: shift(group[0].start()), Count: len(group), Data: []byte(dataOf(group))})
-	}
-}
-
-// missedElements returns the elements that a current run has kept and only outdated ones have deleted, and those runs.
-func (u *update) missedElements(c *correction) (missed []element, deleters []*changeset) {
-	offsets := make(map[*changeset]int) // in the text that each run has read
-	contents := make(map[*changeset][]string)
-	for i := range c.outline() {
-		s := &c.stretches[i]
-		readers := where(u.runs, func(run *changeset) bool { return c.wasShown(s, u.before(run)) })
-		if by := u.outdatedDeleters(c, s, readers); len(by) > 0 {
-			run := by[0]
-			if contents[run] == nil {
-				contents[run] = splitElements(c.target.Kind, u.reading(run)[PathKey(c.path)].Data)
-			}
-			for k := 0; k < s.N && offsets[run]+k < len(contents[run]); k++ {
-				missed = append(missed, element{stretch: s, offset: k, data: contents[run][offsets[run]+k]})
-			}
-			deleters = append(deleters, by...)
-		}
-		for _, run := range readers {
-			offsets[run] += s.N
-		}
-	}
-	return missed, deleters
-}
-
-// outdatedDeleters returns the runs that have deleted a stretch, if all are outdated and nothing else has deleted it.
-func (u *update) outdatedDeleters(c *correction, s *stretch, readers []*changeset) []*changeset {
-	if len(s.Deleted) == 0 || slices.ContainsFunc(s.Deleted, func(n int) bool { return !slices.Contains(readers, u.all.byCommit[n]) }) {
-		return nil
-	}
-	deletes := func(run *changeset) bool { return slices.ContainsFunc(s.Deleted, run.has) }
-	_, outdated := u.current(readers, c.path, func(run *changeset) any { return deletes(run) })
-	return where(outdated, deletes)
 }
 
 func where[T any](list []T, wanted func(T) bool) []T {
