@@ -132,6 +132,7 @@ type Doc struct {
 	base        *base             // the state that a compacted history begins with, or nil
 	judged      map[claim]bool    // whether each horizon's digest is right
 	rollbackLog rollbackLog       // the dots that recent commits have removed
+	postponed   []commit.ID       // arrivals whose corrections of undos wait for those of migrations
 	backlog     *backlog          // of an Undo that needs more commits than the open one, or nil
 	notes       map[string]*note  // the objects as of the last call of Deltas, by key; nil before the first
 	noteKey     []byte            // a buffer for such a key

@@ -28,7 +28,8 @@ func (t Text) FormatAt(version []commit.ID, old, new Marks, splices ...Splice) {
 		return
 	}
 	r := t.tx.rebase(t.at, version)
-	t.splice(r, t.endLine(r, splices, new))
+	typed := t.endLine(r, splices, new)
+	t.splice(r, typed)
 
 	h := t.tx.doc.history
 	at := marksName(t.at.name.key)
@@ -37,7 +38,7 @@ func (t Text) FormatAt(version []commit.ID, old, new Marks, splices ...Splice) {
 		Old:     old,
 		New:     new,
 		Runs:    append(r.before, r.after...),
-		Splices: movesOf(splices),
+		Splices: movesOf(typed),
 		Author:  t.tx.doc.author,
 		Editor:  t.tx.editor,
 		Heads:   h.named(h.tips()),
@@ -216,7 +217,8 @@ func (r *reverting) marksAfter(tx *Tx, p *path) []anchor.Write {
 		SawUndo: func(n int) bool {
 			return slices.ContainsFunc(undos, func(u int) bool { return h.graph.Contains([]int{n}, u) })
 		},
-		IsUndo: func(n int) bool { return n >= r.first && len(h.undos[n]) > 0 },
+		IsUndo:       func(n int) bool { return n >= r.first && len(h.undos[n]) > 0 },
+		IsCorrection: d.isUpkeep,
 	})
 }
 

@@ -16,6 +16,7 @@ import (
 
 // CrossesUndo reports whether any of the commits that Apply has just applied is concurrent with an undo or a migration
 // of the author, or whether a removal or a new key may call for the correction of a migration. Then call CorrectUndos.
+// Some corrections wait for others, so after sealing them ask again, without commits.
 func (d *Doc) CrossesUndo(applied []block.Block) bool {
 	late, undos := d.crossed(applied)
 	f := &rollback{doc: d, from: d.source(nil)}
@@ -23,14 +24,15 @@ func (d *Doc) CrossesUndo(applied []block.Block) bool {
 		return true
 	}
 	d.history.reviewed = d.history.membershipVersion()
-	return slices.ContainsFunc(undos, d.isOwnUndo)
+	return len(d.postponed) > 0 || slices.ContainsFunc(undos, d.isOwnUndo)
 }
 
 func (d *Doc) isOwnUndo(n int) bool {
 	return len(d.history.undos[n]) > 0 && d.history.authorOf(n) == d.author
 }
 
-// crossed returns the numbers of the applied commits, and the earlier undos that any of them had not seen, ascending.
+// crossed returns the numbers of the applied and the postponed commits, and the earlier undos that any of them had not
+// seen, ascending.
 func (d *Doc) crossed(applied []block.Block) (late, undos []int) {
 	h := d.history
 	if _, hasEdited := h.known[d.author]; !hasEdited {
@@ -40,8 +42,14 @@ func (d *Doc) crossed(applied []block.Block) (late, undos []int) {
 	for i, b := range applied {
 		ids[i], _ = commit.IDOf(b.Cid())
 	}
-	late = d.knownNumbers(ids)
-	return late, h.missedBy(late, func(n int) bool { return len(h.undos[n]) > 0 })
+
+	for _, arrival := range [][]commit.ID{d.postponed, ids} {
+		numbers := d.knownNumbers(arrival)
+		late = append(late, numbers...)
+		undos = append(undos, h.missedBy(numbers, func(n int) bool { return len(h.undos[n]) > 0 })...)
+	}
+	slices.Sort(undos)
+	return late, slices.Compact(undos)
 }
 
 // missedBy returns the wanted ones among the earlier commits that any of the late ones had not seen, ascending.
@@ -79,23 +87,37 @@ func (d *Doc) CorrectUndos(applied []block.Block) error {
 	undone, err := d.correctCrossed(late, undos)
 	if err != nil {
 		d.history.reviewed = 0
+		d.postponed = nil
 		return fmt.Errorf("correct undos in %s: %w", d.id, err)
 	}
 	if len(migrated) == 0 {
+		d.postponed = nil
 		return d.upkeep(undone)
 	}
 	if err := d.writable(); err != nil {
 		d.history.reviewed = 0
 		return err
 	}
+
 	// Both were computed from the present state, so only one may edit an object.
-	var corrected writeSet
-	for _, e := range migrated {
-		corrected.reach(e.target.names())
+	d.postponed = nil
+	if shareAnObject(migrated, undone) {
+		d.postponed = d.history.named(late)
+		undone = nil
 	}
-	undone = slices.DeleteFunc(undone, func(e edit) bool { return e.target.name.kind != commit.Map && corrected.covers(e.target.names()) })
 	d.backlog = &backlog{edits: migrated, then: undone}
 	return d.openBacklog(nil)
+}
+
+// shareAnObject reports whether two lists of edits change one object. Marks count as their text, whose positions they name.
+func shareAnObject(a, b []edit) bool {
+	var changed writeSet
+	for _, e := range a {
+		changed.reach(formattedText(e.target.names()))
+	}
+	return slices.ContainsFunc(b, func(e edit) bool {
+		return e.target.name.kind != commit.Map && changed.covers(formattedText(e.target.names()))
+	})
 }
 
 // correctCrossed returns the corrections of the author's undos among those that the late commits cross.

@@ -62,8 +62,11 @@ func (d *bareDoc) receive(ids []commit.ID, heads []crdt.Head) {
 	report, err := d.Apply(blocks, heads)
 	d.check(err)
 	d.applied = append(d.applied, ids...)
-	if d.CrossesUndo(report.Applied) {
-		d.check(d.CorrectUndos(report.Applied))
+	applied := report.Applied
+	for round := 0; round < 3 && d.CrossesUndo(applied); round++ {
+		d.check(d.CorrectUndos(applied))
+		d.seal()
+		applied = nil
 	}
 	d.seal()
 }

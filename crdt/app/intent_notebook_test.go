@@ -10,7 +10,7 @@ import (
 
 const (
 	restoredTwice   waiver = "two members that are out of touch both undo edits of one passage, so it may come back twice"
-	typedBesideCopy waiver = "text that is typed into a restored passage before its correction has arrived takes a format of that place"
+	typedBesideCopy waiver = "text that is typed into a passage while another member restores it lies behind it, in the formats of that place"
 	sharedLineEnd   waiver = "two members make the last line a heading, and one undoes that meanwhile"
 	releaseEdits    waiver = "release 0.4.0 has saved, undone or formatted, with the faults that it has"
 )
@@ -222,28 +222,37 @@ func (p *notebookPlot) undoLimit(name string) waiver {
 func (p *notebookPlot) checkFormats(v *verdict, g glyph, insertion *deed, standing deeds, limit waiver) {
 	has := func(name string) func(*deed) bool { return func(d *deed) bool { return d.value == g.attributes[name] } }
 	widths := standing.on(g.name).of("width").latest()
+	widths = append(widths, redoneAcross(standing.on(g.name).of("width"), widths, standing)...)
 	v.expect(widths.any(has("width")) || (len(widths) == 0 && g.attributes["width"] == nil), limit, "%s has the width %v", g.name, g.attributes["width"])
 
 	// A format also reaches text that is inserted into its range or at its end, by a member that has not seen it.
 	// So it does text that is restored there.
 	definite := append(standing.on(g.name).of("bold"), insertion).latest()
 	deletions := deeds(p.deeds).on(g.name).of("deletes")
-	reaching := standing.of("bold", "inserts").where(func(d *deed) bool { return definite.any(d.crosses) || deletions.any(d.saw) })
-	redone := standing.of("bold", "inserts").where(func(d *deed) bool {
-		return standing.of("redoes").any(func(r *deed) bool { return r.value == d.number && definite.any(r.crosses) })
+	reinsertions := standing.of("redoes").where(func(r *deed) bool { return r.value == insertion.number })
+	reaching := standing.of("bold", "inserts").where(func(d *deed) bool {
+		return definite.any(d.crosses) || deletions.any(d.saw) || reinsertions.any(d.crosses)
 	})
+	redone := redoneAcross(standing.of("bold", "inserts"), definite, standing)
 	possible := slices.Concat(definite, standing.on(g.name).of("leaves bold"), reaching, redone)
 	mayBePlain := len(reaching) > 0 && g.attributes["bold"] == nil
-	limit = cmp.Or(limit, when(insertion.number > 0 && g.attributes["bold"] != nil && p.hasRestored(), typedBesideCopy))
+	limit = cmp.Or(limit, when(insertion.number > 0 && g.attributes["bold"] != nil && p.isRestoredByAnother(insertion.by), typedBesideCopy))
 	v.expect(possible.any(has("bold")) || mayBePlain, limit, "%s has bold=%v", g.name, g.attributes["bold"])
 }
 
-// hasRestored reports whether any member has brought deleted text back.
-func (p *notebookPlot) hasRestored() bool {
+// redoneAcross returns the formats that a member has redone without knowing of a later one. That is a concurrent edit.
+func redoneAcross(formats, later, standing deeds) deeds {
+	return formats.where(func(d *deed) bool {
+		return standing.of("redoes").any(func(r *deed) bool { return r.value == d.number && later.any(r.crosses) })
+	})
+}
+
+// isRestoredByAnother reports whether a member other than this one has brought deleted text back.
+func (p *notebookPlot) isRestoredByAnother(u *user) bool {
 	all := deeds(p.deeds)
 	return all.of("undoes", "redoes").any(func(r *deed) bool {
 		restored := map[string]string{"undoes": "deletes", "redoes": "inserts"}[r.verb]
-		return all.of(restored).any(func(d *deed) bool { return d.number == r.value })
+		return r.by != u && all.of(restored).any(func(d *deed) bool { return d.number == r.value })
 	})
 }
 

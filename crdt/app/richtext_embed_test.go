@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"strings"
 	"testing"
 	"unicode/utf16"
 
@@ -37,9 +38,13 @@ func TestRichTextEmbedsAndLineEnds(t *testing.T) {
 			func(t *RichText) error { return t.Append("!") }, applying(`[]`), "[caption=x|map[image:a]]!"},
 		"a video is aligned": {`[{"insert":{"video":"v"}},{"insert":"a\n"}]`, applying(`[{"retain":3,"attributes":{"align":"right"}}]`),
 			applying(`[]`), "[align=right|map[video:v]]a[align=right|\n]"},
-		"one heading":                {`[{"insert":"Picnic"}]`, heading, heading, "Picnic[header=1|\n]"},
-		"one heading, from a delta":  {`[{"insert":"Picnic"}]`, heading, applying(`[{"retain":6},{"insert":"\n","attributes":{"header":1}}]`), "Picnic[header=1|\n]"},
-		"one line with both formats": {`[{"insert":"Picnic"}]`, heading, func(t *RichText) error { return errors.Join(t.Append("!"), t.Format(Runes, 0, 0, "align", "center")) }, "Picnic![align=center,header=1|\n]"},
+		"one heading":                 {`[{"insert":"Picnic"}]`, heading, heading, "Picnic[header=1|\n]"},
+		"one heading, from a delta":   {`[{"insert":"Picnic"}]`, heading, applying(`[{"retain":6},{"insert":"\n","attributes":{"header":1}}]`), "Picnic[header=1|\n]"},
+		"a heading replaces a list":   {`[{"insert":"Picnic"},{"insert":"\n","attributes":{"list":"bullet"}}]`, heading, applying(`[]`), "Picnic[header=1|\n]"},
+		"Quill's own end of the line": {`[{"insert":"Picnic"}]`, heading, applying(`[{"retain":6},{"retain":1,"attributes":{"header":1}}]`), "Picnic[header=1|\n]"},
+		"a heading in an empty Quill": {`[]`, applying(`[{"retain":1,"attributes":{"header":1}}]`), applying(`[]`), "[header=1|\n]"},
+		"a line behind Quill's own":   {`[{"insert":"a"}]`, applying(`[{"retain":2},{"insert":"b\n"}]`), applying(`[]`), "a\nb\n"},
+		"one line with both formats":  {`[{"insert":"Picnic"}]`, heading, func(t *RichText) error { return errors.Join(t.Append("!"), t.Format(Runes, 0, 0, "align", "center")) }, "Picnic![align=center,header=1|\n]"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			for first := range 2 {
@@ -54,6 +59,149 @@ func TestRichTextEmbedsAndLineEnds(t *testing.T) {
 				bob.showsMarkup(c.want)
 			}
 		})
+	}
+}
+
+func TestRichTextLineIsOfOneKind(t *testing.T) {
+	for _, first := range []string{`[{"insert":"Line\n"}]`, `[{"insert":"Line"}]`} {
+		for _, list := range []richEdit{
+			formatting("L", "list", "bullet"),
+			applying(`[{"retain":4},{"retain":1,"attributes":{"list":"bullet"}}]`),
+			saving(`[{"insert":"Line"},{"insert":"\n","attributes":{"list":"bullet"}}]`),
+		} {
+			team := newBareTeam(t, 2)
+			ann, bob := team[0], team[1]
+			ann.write(applying(first))
+			bob.pull(ann)
+			ann.write(formatting("L", "header", 1))
+			bob.write(list)
+			ann.meet(bob)
+			ann.showsMarkup("Line[header=1|\n]", "Line[list=bullet|\n]")
+		}
+	}
+}
+
+func TestRichTextUndoOfAHeadingIgnoresOtherTexts(t *testing.T) {
+	type page struct{ Body, Margin RichText }
+	team := newBareTeam(t, 2)
+	ann, bob := team[0], team[1]
+	editAs(ann, func(p *page) { ann.check(errors.Join(p.Body.Append("Picnic"), p.Margin.Append("Bread"))) })
+	bob.pull(ann)
+
+	heading := ann.write(formatting("P", "header", 1))
+	editAs(bob, func(p *page) { bob.check(p.Margin.Format(Runes, 0, 0, "header", 1)) })
+	ann.meet(bob)
+	ann.revertRich(heading)
+	ann.showsMarkup("Picnic")
+}
+
+func TestRichTextTypedBehindARestoredPassageKeepsItsFormat(t *testing.T) {
+	for typed, want := range map[string]string{
+		`[{"retain":3},{"insert":"x"}]`:                            "a[bold|b]xd",
+		`[{"retain":2},{"insert":"x","attributes":{"bold":true}}]`: "a[bold|bx]d",
+	} {
+		for first := range 2 {
+			team := newBareTeam(t, 2)
+			ann, bob := team[first], team[1-first]
+			ann.write(applying(`[{"insert":"a"},{"insert":"b","attributes":{"bold":true}},{"insert":"c"}]`))
+			bob.pull(ann)
+
+			ann.write(applying(`[{"retain":2},{"delete":1},{"insert":"d"}]`))
+			bob.revertRich(bob.write(applying(`[{"retain":1},{"delete":2}]`)))
+			bob.write(applying(typed))
+			ann.meet(bob)
+			ann.showsMarkup(want)
+		}
+	}
+}
+
+func TestRichTextTypedBehindCopiesThatGoStaysPlain(t *testing.T) {
+	team := newBareTeam(t, 2)
+	ann, bob := team[0], team[1]
+	ann.write(applying(`[{"insert":"a","attributes":{"bold":true}},{"insert":"bc"}]`))
+	bob.pull(ann)
+
+	bob.write(applying(`[{"retain":1},{"delete":2}]`))
+	ann.revertRich(ann.write(applying(`[{"retain":1},{"delete":2}]`)))
+	ann.write(applying(`[{"retain":3},{"insert":"x"}]`))
+	ann.meet(bob)
+	ann.showsMarkup("[bold|a]x")
+}
+
+func TestRichTextASecondCorrectionKeepsTheFormatsOfTheFirst(t *testing.T) {
+	team := newBareTeam(t, 3)
+	ann, bob, eve := team[0], team[1], team[2]
+	ann.write(applying(`[{"insert":"abc"}]`))
+	meetAll(team...)
+
+	bob.write(bolding("b"))
+	ann.revertRich(ann.write(applying(`[{"retain":1},{"delete":1}]`)))
+	eve.pull(ann)
+	eve.write(formatting("c", "italic", true))
+	ann.pull(bob)
+	ann.pull(eve)
+	ann.showsMarkup("a[bold|b][italic|c]")
+}
+
+func TestRichTextUndoAndLineEndAreBothCorrected(t *testing.T) {
+	for first := range 2 {
+		team := newBareTeam(t, 2)
+		ann, bob := team[first], team[1-first]
+		ann.write(applying(`[{"insert":"abc"}]`))
+		bob.pull(ann)
+
+		for _, d := range team {
+			d.write(formatting("a", "header", 1))
+		}
+		bob.write(applying(`[{"retain":1},{"delete":1}]`))
+		ann.revertRich(ann.write(applying(`[{"delete":2}]`)))
+		ann.meet(bob)
+		ann.showsMarkup("ac[header=1|\n]")
+	}
+}
+
+func TestRichTextALineEndPassesOnNoFormat(t *testing.T) {
+	team := newBareTeam(t, 2)
+	ann, bob := team[0], team[1]
+	ann.write(applying(`[{"insert":"a","attributes":{"bold":true}},{"insert":"b"}]`))
+	bob.pull(ann)
+
+	ann.write(applying(`[{"retain":2},{"insert":"x"}]`))
+	bob.write(applying(`[{"retain":1},{"delete":1}]`))
+	bob.write(formatting("a", "header", 1))
+	ann.meet(bob)
+	ann.showsMarkup("[bold|a][bold,header=1|\n]x")
+}
+
+func TestRichTextCopiesThatChangePlacesKeepTheirFormats(t *testing.T) {
+	team := newBareTeam(t, 3)
+	ann, bob, eve := team[0], team[1], team[2]
+	ann.write(applying(`[{"insert":"abcd"}]`))
+	meetAll(team...)
+
+	bob.write(bolding("ab"))
+	eve.revertRich(eve.revertRich(eve.write(typing("x", "c"))))
+	ann.revertRich(ann.write(applying(`[{"retain":1},{"delete":2}]`)))
+	eve.pull(bob)
+	ann.meet(eve)
+	ann.showsMarkup("[bold|ab]c[bold|x]d", "[bold|abx]cd")
+}
+
+func TestRichTextTypedBesideASecondCopyKeepsItsFormat(t *testing.T) {
+	for first := range 2 {
+		team := newBareTeam(t, 2)
+		ann, bob := team[first], team[1-first]
+		ann.write(applying(`[{"insert":"a"},{"insert":"b","attributes":{"bold":true}},{"insert":"cd"}]`))
+		bob.pull(ann)
+
+		ann.revertRich(ann.write(applying(`[{"retain":2},{"delete":2}]`)))
+		ann.write(applying(`[{"retain":2},{"insert":"x","attributes":{"bold":true}}]`))
+		bob.revertRich(bob.write(applying(`[{"delete":3}]`)))
+		bob.revertRich(bob.write(formatting("b", "bold", nil)))
+		ann.meet(bob)
+		if got := Markup(ann.body()); !strings.Contains(got, "x]") {
+			t.Errorf("x is not bold in %q", got)
+		}
 	}
 }
 

@@ -288,22 +288,33 @@ func (c *change) correct() error {
 	if len(c.own)+len(applied) == 0 || !core.CrossesUndo(applied) || core.Role(author) < commit.Write {
 		return nil
 	}
-	c.uncorrected = c.openCorrections()
-	if _, err := c.sealAll(); err != nil {
-		return err
+
+	for range correctionRoundsMax {
+		c.uncorrected = c.openCorrections(applied)
+		if _, err := c.sealAll(); err != nil {
+			return err
+		}
+		applied = nil
+		if c.uncorrected != nil || !core.CrossesUndo(applied) {
+			break
+		}
 	}
 	c.state.recordOwn("", author)
 	return nil
 }
 
+// correctionRoundsMax has room for the repairs of one text that wait for each other: a withdrawal, a carried edit, and the
+// correction of an undo. Any further ones wait for the next change.
+const correctionRoundsMax = 3
+
 // openCorrections makes their edits. It merges heads or starts an epoch only if there are any.
-func (c *change) openCorrections() error {
-	err := c.state.core.CorrectUndos(c.report.Applied)
+func (c *change) openCorrections(applied []block.Block) error {
+	err := c.state.core.CorrectUndos(applied)
 	if !errors.Is(err, crdt.ErrHeads) && !errors.Is(err, crdt.ErrEpoch) {
 		return err
 	}
 	if err := c.prepareEdit(); err != nil {
 		return err
 	}
-	return c.state.core.CorrectUndos(c.report.Applied)
+	return c.state.core.CorrectUndos(applied)
 }

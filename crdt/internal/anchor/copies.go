@@ -19,6 +19,7 @@ type alignment struct {
 	isCopied  []bool // likewise: the real text lacks the character itself
 	nextCopy  []int  // likewise, and for the end: the real position of the first copied character from there on
 	bare      []int  // the real positions of the embeds that the undo inserts, and that have no original left
+	typed     []int  // the real positions of the characters that were typed after an undo, ascending
 	realCount int
 }
 
@@ -137,13 +138,20 @@ func match(a, b []string) []int {
 	return matches
 }
 
-// forgetTypedAmongCopies drops the characters that were typed behind a copy. The ideal text has them before its original,
-// where marks reach them that their author never saw there.
-func (a alignment) forgetTypedAmongCopies(sawUndo func(pos int) bool) {
+// behindCopies returns the ideal positions of the characters that precede an original, but follow its copy.
+func (a alignment) behindCopies() (positions []int) {
 	for pos, real := range a.real {
-		if next := a.nextCopy[pos]; !a.isCopied[pos] && next != unmatched && next < real && sawUndo(pos) {
-			a.real[pos] = unmatched
+		if next := a.nextCopy[pos]; !a.isCopied[pos] && next != unmatched && next < real {
+			positions = append(positions, pos)
 		}
+	}
+	return positions
+}
+
+// forget leaves the characters at some ideal positions unmatched.
+func (a alignment) forget(positions []int) {
+	for _, pos := range positions {
+		a.real[pos] = unmatched
 	}
 }
 
@@ -173,7 +181,8 @@ func (a alignment) carry(m marks.Mark) marks.Mark {
 
 // fit adjusts a carried mark to text that was typed among the originals, and so lies behind all their copies. The mark
 // keeps the copies that it has in the ideal text, and gets no others. spare has the typed text that it then lacks.
-func (a alignment) fit(ideal, m marks.Mark) (fitted, spare marks.Mark) {
+// onCopies has the mark as earlier undos have written it.
+func (a alignment) fit(ideal, m marks.Mark, onCopies []marks.Mark) (fitted, spare marks.Mark) {
 	first, last := a.realCount, -1 // of its copies
 	for pos := ideal.Start.Pos; pos < ideal.End.Pos; pos++ {
 		if a.isCopied[pos] && a.real[pos] != unmatched {
@@ -184,18 +193,49 @@ func (a alignment) fit(ideal, m marks.Mark) (fitted, spare marks.Mark) {
 	if last >= 0 && first < m.Start.Pos {
 		m.Start = marks.Anchor{Pos: first, Side: marks.Gone}
 	}
-	if next := a.nextCopy[ideal.End.Pos]; last < next && m.Start.Pos <= next && next < m.End.Pos {
+
+	// Concurrent undos may have put the next copy, which is not the mark's, before some that are.
+	next := a.nextCopy[ideal.End.Pos]
+	splitsCopies := m.Start.Pos < next && next < min(last, m.End.Pos)
+	if splitsCopies || (last < next && m.Start.Pos <= next && next < m.End.Pos) {
 		m.End = marks.Anchor{Pos: next, Side: marks.Gone}
 	}
+	m.End = a.endAmongTyped(m, last, onCopies)
 
 	start, end := a.realCount, 0
 	for pos := ideal.Start.Pos; pos < ideal.End.Pos; pos++ {
-		if !a.isCopied[pos] && a.real[pos] >= m.End.Pos {
+		isCutOff := a.real[pos] >= m.End.Pos && (splitsCopies || !a.isCopied[pos])
+		if isCutOff && !a.isTypedBehind(a.real[pos], onCopies) {
 			start = min(start, a.real[pos])
 			end = max(end, a.real[pos]+1)
 		}
 	}
 	return m, marks.New(m.Style, start, end)
+}
+
+// endAmongTyped moves the end of a mark so that the text which was typed behind its last copy keeps its format. The ideal
+// history has that text before the originals, so only the marks on the copies show which format it had.
+func (a alignment) endAmongTyped(m marks.Mark, lastCopy int, onCopies []marks.Mark) marks.Anchor {
+	first, _ := slices.BinarySearch(a.typed, max(lastCopy, m.Start.Pos))
+	for _, pos := range a.typed[first:] {
+		isCovered := slices.ContainsFunc(onCopies, func(o marks.Mark) bool { return o.Start.Pos <= pos && pos < o.End.Pos })
+		switch {
+		case pos < m.End.Pos && a.isTypedBehind(pos, onCopies):
+			return marks.Anchor{Pos: pos, Side: marks.Gone}
+		case pos == m.End.Pos && isCovered:
+			m.End = marks.Anchor{Pos: pos + 1, Side: marks.Gone}
+		case pos >= m.End.Pos:
+			return m.End
+		}
+	}
+	return m.End
+}
+
+// isTypedBehind reports whether the character at a real position was typed behind a mark that an undo had written.
+func (a alignment) isTypedBehind(pos int, onCopies []marks.Mark) bool {
+	_, isTyped := slices.BinarySearch(a.typed, pos)
+	reaches := func(m marks.Mark) bool { return pos < m.End.Pos }
+	return isTyped && len(onCopies) > 0 && !slices.ContainsFunc(onCopies, reaches)
 }
 
 // secondCopies returns marks for the embeds that an undo restores although another's copies of them are there. They lie

@@ -27,6 +27,7 @@ type Undo struct {
 	IdealRegisters []Register
 	IsUndo         func(commit int) bool // that the ideal history leaves out
 	SawUndo        func(commit int) bool // it follows one of those
+	IsCorrection   func(commit int) bool // of an undo
 }
 
 // Undo returns the writes that give the text the marks of the ideal history.
@@ -41,7 +42,13 @@ func (x *Index) Undo(u Undo) []Write {
 	}
 	embeds = slices.AppendSeq(embeds, maps.Values(have))
 
-	wanted := x.wantedMarks(u, list, embedsAmong(embeds), have, restored)
+	onCopies := make(map[string][]marks.Mark)
+	byUndos := slices.DeleteFunc(slices.Concat(u.Registers, u.Losers), func(r Register) bool { return !u.IsUndo(r.Commit) })
+	for _, m := range marks.Of(x.Find(byUndos)).Moved(splices...).All() {
+		onCopies[m.ID] = append(onCopies[m.ID], m)
+	}
+
+	wanted := x.wantedMarks(u, list, placements{have, restored, onCopies, embedsAmong(embeds)})
 	keepEmbeds(wanted, embeds)
 
 	values := make(map[string]string)
@@ -70,21 +77,36 @@ func (x *Index) Undo(u Undo) []Write {
 	return writes
 }
 
-// wantedMarks returns the marks of the ideal history in the real text, by ID. have has the present marks, and restored
-// the ideal ones with their ends at the same characters.
-func (x *Index) wantedMarks(u Undo, list []*pinned, realEmbeds map[int]string, have, restored map[string]marks.Mark) map[string]marks.Mark {
+// placements holds marks by their IDs, in the real text after the undo.
+type placements struct {
+	have     map[string]marks.Mark   // the present ones
+	restored map[string]marks.Mark   // the ideal ones, with their ends at the same characters
+	onCopies map[string][]marks.Mark // as earlier undos have written them
+	embeds   map[int]string          // the IDs of embeds, by position
+}
+
+// wantedMarks returns the marks of the ideal history in the real text, by ID.
+func (x *Index) wantedMarks(u Undo, list []*pinned, real placements) map[string]marks.Mark {
 	ideal := view{x.tracker.Visited, x.tracker.Visit(u.Version, u.Ideal)}
 	var idealMarks []marks.Mark
 	for _, p := range list {
 		idealMarks = append(idealMarks, ideal.mark(p))
 	}
-	a := align(u, apply(u.Text, u.Ops), embedsAmong(idealMarks), realEmbeds)
-	a.forgetTypedAmongCopies(func(pos int) bool { return u.SawUndo(max(0, x.tracker.Commit(x.tracker.At(pos)))) })
+	a := align(u, apply(u.Text, u.Ops), embedsAmong(idealMarks), real.embeds)
+	if len(real.onCopies) > 0 {
+		a.typed = x.typedAfterUndos(u, a)
+	}
+	a.forget(x.typedAmongCopies(u, a))
+
+	writers := make(map[string]int)
+	for _, r := range u.Registers {
+		writers[r.ID] = r.Commit
+	}
 
 	wanted := make(map[string]marks.Mark)
 	for i, p := range list {
-		want := restored[p.ID]
-		had, exists := have[p.ID]
+		want := real.restored[p.ID]
+		had, exists := real.have[p.ID]
 		if !exists {
 			had = want
 		}
@@ -94,8 +116,14 @@ func (x *Index) wantedMarks(u Undo, list []*pinned, realEmbeds map[int]string, h
 			if restored.Side != marks.Gone || end.atEdge {
 				return restored
 			}
-			if _, ok := ideal.find(end.element); !ok && u.IsUndo(x.tracker.Commit(end.element)) {
+			_, isThere := ideal.find(end.element)
+			switch writer := writers[p.ID]; {
+			case isThere:
+				return carried
+			case u.IsUndo(x.tracker.Commit(end.element)):
 				return had // the mark was made on a copy, of which the ideal history knows nothing
+			case had.Side != marks.Gone && u.IsUndo(writer) && u.IsCorrection(writer):
+				return had // the ideal history has the undo that made a copy, but not the correction that moved the mark there
 			}
 			return carried
 		}
@@ -106,7 +134,7 @@ func (x *Index) wantedMarks(u Undo, list []*pinned, realEmbeds map[int]string, h
 			continue
 		}
 
-		want, spare := a.fit(idealMarks[i], want)
+		want, spare := a.fit(idealMarks[i], want, real.onCopies[p.ID])
 		wanted[p.ID] = want
 		if !spare.IsEmpty() {
 			wanted[p.ID+spareMark] = spare
@@ -116,6 +144,54 @@ func (x *Index) wantedMarks(u Undo, list []*pinned, realEmbeds map[int]string, h
 		wanted[m.ID+spareMark] = m
 	}
 	return wanted
+}
+
+// typedAfterUndos returns the real positions of the characters whose authors had seen an undo, ascending. The tracker must
+// be visiting the ideal history.
+func (x *Index) typedAfterUndos(u Undo, a alignment) (positions []int) {
+	sawUndo := make(map[int]bool)
+	for pos, real := range a.real {
+		if a.isCopied[pos] {
+			continue
+		}
+		n := max(0, x.tracker.Commit(x.tracker.At(pos)))
+		if _, isKnown := sawUndo[n]; !isKnown {
+			sawUndo[n] = u.SawUndo(n)
+		}
+		if sawUndo[n] {
+			positions = append(positions, real)
+		}
+	}
+	return positions
+}
+
+// typedAmongCopies returns the ideal positions of the characters that were typed behind a copy. The ideal text has them
+// before its original, where marks reach them that their author never saw there. A copy that was made concurrently does
+// not count. The tracker must be visiting the ideal history, and returns to it.
+func (x *Index) typedAmongCopies(u Undo, a alignment) (positions []int) {
+	commitAt := func(pos int) int { return max(0, x.tracker.Commit(x.tracker.At(pos))) }
+	typedIn := make(map[int]int)
+	for _, pos := range a.behindCopies() {
+		if n := commitAt(pos); u.SawUndo(n) {
+			positions = append(positions, pos)
+			typedIn[pos] = n
+		}
+	}
+	if len(positions) == 0 {
+		return nil
+	}
+
+	length := x.tracker.Visit(u.Version, x.text.Judge)
+	defer x.tracker.Visit(u.Version, u.Ideal)
+	origins := originsAfter([]sequence.Run{{N: length, Is: true, Was: true}}, u.Ops)
+	return slices.DeleteFunc(positions, func(pos int) bool {
+		origin := origins[a.nextCopy[pos]]
+		if origin == unmatched { // this undo inserts the copy
+			return false
+		}
+		copied, typed := commitAt(origin), typedIn[pos]
+		return !x.text.Graph.Contains([]int{max(copied, typed)}, min(copied, typed))
+	})
 }
 
 // keepEmbeds adds marks for the embeds that the ideal history lacks, such as the second copy that concurrent undos make.
