@@ -287,10 +287,13 @@ func (r *reverting) withoutMovedMarks(at []name, registers []anchor.Register) []
 	return slices.DeleteFunc(registers, func(m anchor.Register) bool { return isMoved(m) && undone[m.ID] })
 }
 
-// touchMarksOf makes a correction move the marks that late commits have set in a text, if any, to an undo's copies.
+// touchMarksOf makes a correction look at the marks of a text that late commits have edited. Their marks must move to an
+// undo's copies, and the text that they have typed among the originals must keep its marks.
 func (f *rollback) touchMarksOf(text []name, late *writeSet) {
 	last := len(text) - 1
-	if at := append(slices.Clone(text[:last]), marksName(text[last].key)); late.covers(at) && f.doc.root.descend(at) != nil {
+	at := append(slices.Clone(text[:last]), marksName(text[last].key))
+	isEdited := late.covers(at) || late.covers(text)
+	if isEdited && f.doc.root.descend(at) != nil {
 		f.touched.reach(at)
 	}
 }

@@ -11,6 +11,7 @@ import (
 const (
 	restoredTwice   waiver = "two members that are out of touch both undo edits of one passage, so it may come back twice"
 	typedBesideCopy waiver = "text that is typed into a passage while another member restores it lies behind it, in the formats of that place"
+	redoneElsewhere waiver = "a redo finds the restored passage around its text replaced by a correction, and puts the text before it, in the formats of that place"
 	sharedLineEnd   waiver = "two members make the last line a heading, and one undoes that meanwhile"
 	releaseEdits    waiver = "release 0.4.0 has saved, undone or formatted, with the faults that it has"
 )
@@ -236,7 +237,16 @@ func (p *notebookPlot) checkFormats(v *verdict, g glyph, insertion *deed, standi
 	redone := redoneAcross(standing.of("bold", "inserts"), definite, standing)
 	possible := slices.Concat(definite, standing.on(g.name).of("leaves bold"), reaching, redone)
 	mayBePlain := len(reaching) > 0 && g.attributes["bold"] == nil
-	limit = cmp.Or(limit, when(insertion.number > 0 && g.attributes["bold"] != nil && p.isRestoredByAnother(insertion.by), typedBesideCopy))
+	if insertion.number > 0 && g.attributes["bold"] != nil { // no waiver covers a lost format
+		restorations := p.restorations()
+		isByAnother := func(r *deed) bool { return r.by != insertion.by }
+		isCorrectedMeanwhile := func(r *deed) bool {
+			return insertion.saw(r) && deeds(p.deeds).any(func(d *deed) bool {
+				return d.crosses(r) && !insertion.saw(d) && reinsertions.any(func(redo *deed) bool { return redo.saw(d) })
+			})
+		}
+		limit = cmp.Or(limit, when(restorations.any(isByAnother), typedBesideCopy), when(restorations.any(isCorrectedMeanwhile), redoneElsewhere))
+	}
 	v.expect(possible.any(has("bold")) || mayBePlain, limit, "%s has bold=%v", g.name, g.attributes["bold"])
 }
 
@@ -247,12 +257,12 @@ func redoneAcross(formats, later, standing deeds) deeds {
 	})
 }
 
-// isRestoredByAnother reports whether a member other than this one has brought deleted text back.
-func (p *notebookPlot) isRestoredByAnother(u *user) bool {
+// restorations returns the undos and redos that have brought deleted text back.
+func (p *notebookPlot) restorations() deeds {
 	all := deeds(p.deeds)
-	return all.of("undoes", "redoes").any(func(r *deed) bool {
+	return all.of("undoes", "redoes").where(func(r *deed) bool {
 		restored := map[string]string{"undoes": "deletes", "redoes": "inserts"}[r.verb]
-		return r.by != u && all.of(restored).any(func(d *deed) bool { return d.number == r.value })
+		return all.of(restored).any(func(d *deed) bool { return d.number == r.value })
 	})
 }
 

@@ -293,3 +293,18 @@ func TestRichTextDeltasMaySplitSurrogatePairs(t *testing.T) {
 		}
 	}
 }
+
+func TestRichTextTypedWhileAnotherRestoresKeepsItsFormat(t *testing.T) {
+	for first := range 2 {
+		team := newBareTeam(t, 2)
+		ann, bob := team[first], team[1-first]
+		ann.write(applying(`[{"insert":"a","attributes":{"bold":true}},{"insert":"bc"}]`))
+		bob.pull(ann)
+
+		ann.write(typing("x", "b"))
+		bob.revertRich(bob.write(replacing("b", "")))
+		bob.write(formatting("c", "italic", true))
+		ann.meet(bob)
+		ann.showsMarkup("[bold|ax]b[italic|c]", "[bold|a]b[bold|x][italic|c]")
+	}
+}
