@@ -18,6 +18,7 @@ import (
 	"github.com/p2pnode/p2pnode/dht/internal/addrbook"
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
+	"github.com/p2pnode/p2pnode/internal/net/maddr"
 )
 
 // Sybils that arrive first fill the buckets of the bootstrap peers, which then cannot refer one honest joiner to
@@ -77,7 +78,7 @@ func (d *DHT) remoteAddr(p peer.ID) ma.Multiaddr {
 }
 
 // likeliestFirst encodes a peer's addresses, of which the book keeps the first few: those on the IP
-// address of its connection, then public ones.
+// address of its connection, then public ones, and browser addresses after all others.
 func likeliestFirst(addrs []ma.Multiaddr, remote ma.Multiaddr) [][]byte {
 	rank := func(a ma.Multiaddr) int {
 		switch {
@@ -94,7 +95,7 @@ func likeliestFirst(addrs []ma.Multiaddr, remote ma.Multiaddr) [][]byte {
 
 func encodeAddrs(addrs []ma.Multiaddr) [][]byte {
 	encoded := make([][]byte, len(addrs))
-	for i, a := range addrs {
+	for i, a := range maddr.BrowsersLast(addrs) {
 		encoded[i] = a.Bytes()
 	}
 	return encoded

@@ -15,6 +15,7 @@ import (
 	manet "github.com/multiformats/go-multiaddr/net"
 
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
+	"github.com/p2pnode/p2pnode/internal/net/maddr"
 )
 
 const (
@@ -97,7 +98,7 @@ func (h *pacer) dialInTurn(ctx context.Context, p peer.AddrInfo) error {
 		return nil
 	}
 	p.Addrs = ma.Unique(slices.Concat(p.Addrs, h.addrs(p.ID)))
-	public := len(ma.FilterAddrs(p.Addrs, manet.IsPublicAddr))
+	public := len(ma.FilterAddrs(maddr.WithoutTwins(p.Addrs), manet.IsPublicAddr))
 	if public == 0 { // private addresses do not pass the router
 		return nil
 	}

@@ -10,6 +10,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
+
+	"github.com/p2pnode/p2pnode/internal/net/maddr"
 )
 
 // findNode returns a request for the peers nearest to a key.
@@ -62,7 +64,10 @@ func (d *DHT) usable(addrs []ma.Multiaddr) []ma.Multiaddr {
 	if d.network.public() {
 		addrs = ma.FilterAddrs(addrs, manet.IsPublicAddr)
 	}
-	return addrs[:min(len(addrs), candidateAddrsMax)]
+	if len(addrs) <= candidateAddrsMax {
+		return addrs
+	}
+	return maddr.BrowsersLast(addrs)[:candidateAddrsMax]
 }
 
 // fill adds peers to a bucket until it is full, and dials no more of them than necessary.

@@ -12,6 +12,8 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/discovery/mdns"
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
+
+	"github.com/p2pnode/p2pnode/internal/net/maddr"
 )
 
 const (
@@ -80,7 +82,7 @@ func (h currentAddrHost) Network() network.Network { return currentAddrNetwork{h
 type currentAddrNetwork struct{ network.Network }
 
 func (n currentAddrNetwork) InterfaceListenAddresses() ([]ma.Multiaddr, error) {
-	listen := n.ListenAddresses()
+	listen := maddr.WithoutTwins(n.ListenAddresses()) // browsers do not hear mDNS
 	if len(listen) == 0 {
 		return nil, nil
 	}

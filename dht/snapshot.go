@@ -12,6 +12,8 @@ import (
 	ds "github.com/ipfs/go-datastore"
 	"github.com/libp2p/go-libp2p/core/peer"
 	ma "github.com/multiformats/go-multiaddr"
+
+	"github.com/p2pnode/p2pnode/internal/net/maddr"
 )
 
 const (
@@ -76,7 +78,7 @@ type knownPeerJSON struct {
 
 func addrStrings(addrs []ma.Multiaddr) []string {
 	s := make([]string, 0, min(len(addrs), snapshotAddrsMax))
-	for _, a := range addrs[:min(len(addrs), snapshotAddrsMax)] {
+	for _, a := range maddr.BrowsersLast(addrs)[:min(len(addrs), snapshotAddrsMax)] {
 		s = append(s, a.String())
 	}
 	return s

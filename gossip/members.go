@@ -18,6 +18,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	ma "github.com/multiformats/go-multiaddr"
 	"github.com/multiformats/go-multihash"
+
+	"github.com/p2pnode/p2pnode/internal/net/maddr"
 )
 
 const (
@@ -161,7 +163,7 @@ func (b *book) cachedMembers(ctx context.Context, topic string) ([]member, error
 
 // note durably records m as a member of the topics. connected decides which member a full page evicts.
 func (b *book) note(ctx context.Context, topics []string, m member, connected func(peer.ID) bool) error {
-	m.Addrs = m.Addrs[:min(len(m.Addrs), memberAddrsMax)]
+	m.Addrs = maddr.BrowsersLast(m.Addrs)[:min(len(m.Addrs), memberAddrsMax)]
 	if len(m.Addrs) == 0 {
 		return nil
 	}

@@ -24,6 +24,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/lock"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
 	"github.com/p2pnode/p2pnode/crdt/wire"
+	"github.com/p2pnode/p2pnode/internal/net/maddr"
 )
 
 // addressesMax is the number of members whose addresses are remembered. Others are searched for.
@@ -80,7 +81,7 @@ func (b *Book) Remember(ctx context.Context, who peer.AddrInfo) error {
 	if len(addrs) == 0 {
 		return nil
 	}
-	return b.put(ctx, a, wire.AppendAddrs(nil, addrs))
+	return b.put(ctx, a, wire.AppendAddrs(nil, maddr.WithoutTwins(addrs)))
 }
 
 // put writes an entry if it has changed. Nil deletes it.

@@ -21,6 +21,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
+	"github.com/p2pnode/p2pnode/internal/net/maddr"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
 )
 
@@ -101,7 +102,7 @@ func (cl *Client) AddLater(ctx context.Context, d Original, keeper peer.AddrInfo
 	}
 	x := keep.Notice{Doc: d.ID(), Kind: keep.Inquire, Since: time.Now()}
 	x.Keeper, _ = roster.Device(keeper.ID) // it is checked
-	for _, a := range keeper.Addrs {
+	for _, a := range maddr.WithoutTwins(keeper.Addrs) {
 		x.Addrs += a.String() + " "
 	}
 	defer notify.Send(cl.wake)

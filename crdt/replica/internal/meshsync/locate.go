@@ -20,6 +20,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/wire"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 	"github.com/p2pnode/p2pnode/internal/net/dialerr"
+	"github.com/p2pnode/p2pnode/internal/net/maddr"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
 )
 
@@ -192,7 +193,7 @@ func (m *Mesh) AnswerLocate(st *stream.Stream, from peer.ID, request []byte) err
 		if withTable(m, func(t *mesh.Table) bool { return t.Together(asker, a) }) {
 			addrs = m.o.Addresses.Current(a)
 		}
-		answer = wire.AppendAddrs(answer, addrs)
+		answer = wire.AppendAddrs(answer, maddr.WithoutTwins(addrs))
 	}
 	_, err = st.Write(answer)
 	return err

@@ -49,7 +49,7 @@ func (j Judge) Verdict(own []ma.Multiaddr) network.Reachability {
 // OpenToIPv4 reports whether a peer without IPv6 can dial the host. Only such a host needs no relay.
 func (j Judge) OpenToIPv4(own []ma.Multiaddr) bool {
 	open := func(a ma.Multiaddr) bool { return maddr.IsPublicIP4(a) && !ma.Contains(j.Refuted, a) }
-	return slices.ContainsFunc(slices.Concat(j.Stated, j.Confirmed), OverIPv4) || slices.ContainsFunc(own, open)
+	return slices.ContainsFunc(slices.Concat(j.Stated, j.Confirmed), OverIPv4) || slices.ContainsFunc(maddr.WithoutTwins(own), open)
 }
 
 // OverIPv4 reports whether an address can be dialled without IPv6. A name that states no family is taken to have both.

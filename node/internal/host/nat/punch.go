@@ -101,7 +101,12 @@ func (p *puncher) FilterLocal(to peer.ID, _ []ma.Multiaddr) []ma.Multiaddr {
 		}
 	}
 	direct := slices.DeleteFunc(slices.Concat(p.public(), seen), maddr.IsRelayed)
-	return p.hidden.Omit(p.neighbours.FilterLocal(to, ma.Unique(direct)))
+	return maddr.WithoutTwins(p.hidden.Omit(p.neighbours.FilterLocal(to, ma.Unique(direct))))
+}
+
+// FilterRemote implements holepunch.AddrFilter. A punch dials all addresses at once, whatever their rank.
+func (p *puncher) FilterRemote(from peer.ID, theirs []ma.Multiaddr) []ma.Multiaddr {
+	return maddr.WithoutTwins(p.neighbours.FilterRemote(from, theirs))
 }
 
 // Trace implements holepunch.EventTracer.

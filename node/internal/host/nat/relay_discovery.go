@@ -146,7 +146,7 @@ func (r *Relays) offer(p peer.AddrInfo) {
 	c := relay{AddrInfo: p, public: publicAddrs(p.Addrs)}
 	c.Addrs = c.public
 	if len(c.public) == 0 {
-		c.Addrs = p.Addrs[:min(len(p.Addrs), relayAddrsMax)]
+		c.Addrs = maddr.BrowsersLast(p.Addrs)[:min(len(p.Addrs), relayAddrsMax)]
 	}
 	speaks, _ := r.host.Peerstore().GetProtocols(p.ID) // none for an unknown peer
 	c.limited = !slices.ContainsFunc(speaks, func(id protocol.ID) bool { return strings.HasPrefix(string(id), string(Member(""))) })

@@ -105,10 +105,16 @@ func reserve(ctx context.Context, h host.Host, e relay) (grant, error) {
 		conns:   conns,
 	}
 	if e.named { // the user's addresses count even if they are private, or unknown to the relay
-		g.public = ma.Unique(slices.Concat(e.public, g.public))
+		earlier := slices.DeleteFunc(slices.Clone(e.public), func(a ma.Multiaddr) bool { return isRotated(a, g.public) })
+		g.public = maddr.BrowsersLast(ma.Unique(slices.Concat(earlier, g.public)))
 		g.public = g.public[:min(len(g.public), 2*relayAddrsMax)]
 	}
 	return g, nil
+}
+
+// isRotated reports whether current has an address with other certificates.
+func isRotated(a ma.Multiaddr, current []ma.Multiaddr) bool {
+	return slices.ContainsFunc(current, func(b ma.Multiaddr) bool { return !b.Equal(a) && maddr.WithoutCerts(b).Equal(maddr.WithoutCerts(a)) })
 }
 
 // request asks a connected relay for a reservation. libp2p's client.Reserve rejects one whose end has passed by this
