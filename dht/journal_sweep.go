@@ -43,17 +43,29 @@ func (j *journal) providedIn(ctx context.Context, t subtree) entries {
 // time is eight bytes of Unix seconds, big endian. Releases up to 0.3.0 did not write this key, nor the times of renewals.
 const journalNetwork = "/journal/network"
 
-// joinNetwork returns since when records have been published in a network. That is now if the last run was in another
-// or an unknown one, and also after an error. It does not sync: after a crash the records are sent again.
+// journalCerts has the same form, with the hashes of the node's certificates for a name.
+const journalCerts = "/journal/certificates"
+
+// joinNetwork returns since when records have been published in a network.
 func (j *journal) joinNetwork(ctx context.Context, name networkName, now time.Time) (since time.Time, err error) {
+	return j.since(ctx, ds.RawKey(journalNetwork), string(name), now)
+}
+
+// useCerts returns since when records have been published with some certificates.
+func (j *journal) useCerts(ctx context.Context, hashes string, now time.Time) (since time.Time, err error) {
+	return j.since(ctx, ds.RawKey(journalCerts), hashes, now)
+}
+
+// since returns since when a key has had a name. That is now if it had another or none, and also after an error. It does
+// not sync: after a crash the records are sent again.
+func (j *journal) since(ctx context.Context, key ds.Key, name string, now time.Time) (since time.Time, err error) {
 	const timeSize = 8
-	key := ds.RawKey(journalNetwork)
 	now = now.Truncate(time.Second)
 	value, err := j.store.Get(ctx, key)
 	if err != nil && !errors.Is(err, ds.ErrNotFound) {
 		return now, err
 	}
-	if len(value) >= timeSize && networkName(value[timeSize:]) == name {
+	if len(value) >= timeSize && string(value[timeSize:]) == name {
 		since = time.Unix(int64(binary.BigEndian.Uint64(value)), 0)
 		if !since.After(now) {
 			return since, nil

@@ -7,8 +7,10 @@ import (
 	"math/bits"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"time"
 
+	ma "github.com/multiformats/go-multiaddr"
 	"github.com/multiformats/go-multihash"
 
 	"github.com/p2pnode/p2pnode/dht/keyspace"
@@ -41,6 +43,8 @@ type sweeper struct {
 	interval time.Duration
 
 	joined   time.Time   // older records may have gone to another network
+	certs    string      // the hashes in the node's browser addresses
+	rotated  time.Time   // older records have other hashes
 	served   []time.Time // by subtree: the turn for which all its records were renewed
 	caughtUp time.Time   // start of the last round that left no record due
 
@@ -56,6 +60,7 @@ func (d *DHT) sweep(ctx context.Context, c *core) {
 	if err != nil && ctx.Err() == nil {
 		d.log.Warn("note the network in the provider journal", "error", err)
 	}
+	s.noteCerts(ctx, d.created)
 	for attempt := 0; backoff.Sleep(ctx, min(sweepPeriod, s.interval)); {
 		if c.RoutingTable().Size() == 0 {
 			continue
@@ -74,6 +79,7 @@ func (d *DHT) sweep(ctx context.Context, c *core) {
 func (s *sweeper) round(ctx context.Context) (complete bool) {
 	began := time.Now().Round(0) // the wall clock goes on while the machine sleeps
 	s.noteAttack(began)
+	s.noteCerts(ctx, began)
 	depth := s.depth()
 	if len(s.served) != 1<<depth {
 		s.served = make([]time.Time, 1<<depth)
@@ -113,6 +119,29 @@ func (s *sweeper) noteAttack(now time.Time) {
 	s.attacked = attacked
 }
 
+// noteCerts makes all records due when the certificates in the node's addresses have changed, also between two runs.
+// A browser cannot connect by a record with an outdated hash.
+func (s *sweeper) noteCerts(ctx context.Context, now time.Time) {
+	var hashes []string
+	for _, c := range slices.Concat(s.dht.host.Network().ListenAddresses()...) {
+		if c.Code() == ma.P_CERTHASH {
+			hashes = append(hashes, c.Value())
+		}
+	}
+	slices.Sort(hashes)
+	certs := strings.Join(slices.Compact(hashes), " ")
+	if certs == s.certs {
+		return
+	}
+
+	rotated, err := s.dht.journal.useCerts(ctx, certs, now)
+	if err != nil && ctx.Err() == nil {
+		s.dht.log.Warn("note the certificates in the provider journal", "error", err)
+	}
+	s.certs, s.rotated = certs, rotated
+	clear(s.served)
+}
+
 // depth returns the length of the subtrees' prefixes. A subtree holds a region, unless that has more records than
 // should be in memory at once.
 func (s *sweeper) depth() int {
@@ -133,7 +162,7 @@ func (s *sweeper) latestTurn(tree subtree, now time.Time) time.Time {
 // isDue reports whether a record with the given time of publication must be renewed for a turn.
 func (s *sweeper) isDue(published, turn time.Time) bool {
 	switch {
-	case published.Before(turn.Add(-s.interval / graceDivisor)), published.Before(s.joined):
+	case published.Before(turn.Add(-s.interval / graceDivisor)), published.Before(s.joined), published.Before(s.rotated):
 		return true
 	case published.After(time.Now()): // the clock was set back, so the record's age is unknown
 		return true
