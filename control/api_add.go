@@ -34,6 +34,8 @@ type Item struct {
 	Ticket  string    `json:"ticket,omitempty"` // of the root of an add that shares, on an online node
 	Route   Route     `json:"route,omitzero"`   // where that ticket works
 	Web     string    `json:"web,omitempty"`    // that ticket's web link, which the share command adds
+
+	Browser BrowserRoute `json:"browser,omitzero"` // that ticket's way for browsers, which the share command adds too
 }
 
 // AddOptions configures an add. The zero value pins the content and uses the default profile.

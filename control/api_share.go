@@ -22,6 +22,19 @@ type Ticket struct {
 	Route  Route  `json:"route,omitzero"` // where it works
 }
 
+// BrowserTicket is a ticket with an address for browsers.
+type BrowserTicket struct {
+	Ticket string `json:"ticket"`
+	BrowserRoute
+}
+
+// BrowserRoute says until when and from where browsers can open a ticket.
+type BrowserRoute struct {
+	Expires time.Time `json:"expires,omitzero"`
+	Route   Route     `json:"route,omitzero"`
+	Relay   string    `json:"relay,omitempty"` // the ID of a relay that they may go through
+}
+
 // ShareOptions configures a share.
 type ShareOptions struct {
 	Expires time.Duration // lifetime of the ticket; 0: no expiry
@@ -157,6 +170,11 @@ func (c *Client) Ticket(ctx context.Context, ref string) (Ticket, error) {
 	return get[Ticket](ctx, c, "shares/ticket", url.Values{"ref": {ref}})
 }
 
+// BrowserTicket adds an address for browsers to a ticket of the node. Without a ticket it only checks that there is one.
+func (c *Client) BrowserTicket(ctx context.Context, ticket string) (BrowserTicket, error) {
+	return post[BrowserTicket](ctx, c, "tickets/browser", url.Values{"ticket": {ticket}})
+}
+
 // OpenTicket registers a ticket with the node and describes its content, which Get can then fetch by CID.
 func (c *Client) OpenTicket(ctx context.Context, ticket string) (Share, error) {
 	return post[Share](ctx, c, "tickets/open", url.Values{"ticket": {ticket}})
@@ -288,6 +306,11 @@ func (s *server) withdraw(ctx context.Context, r *request) (any, error) {
 func (s *server) ticket(ctx context.Context, _ *request, root cid.Cid) (any, error) {
 	text, err := s.node.Ticket(ctx, root)
 	return s.ticketOf(text), err
+}
+
+func (s *server) browserTicket(ctx context.Context, r *request) (any, error) {
+	t, err := s.node.BrowserTicket(ctx, r.text("ticket"))
+	return BrowserTicket{t.Ticket, BrowserRoute{t.Expires, Route(t.Route), t.Relay}}, err
 }
 
 // openTicket has what a ticket is for found from now on.

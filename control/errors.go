@@ -149,6 +149,7 @@ func baseClasses() []class {
 		{CodeGeneral, "no blocks were removed; use the newer p2pnode version that wrote to this repo", false, is(node.ErrUnknownRoots)},
 		{CodeNotFound, "to list unfinished downloads: p2pnode downloads ls", false, is(node.ErrNoDownload)},
 		{CodeGeneral, "the repo is on a read-only file system: remount it writable, or use a copy with --repo", false, is(node.ErrReadOnly)},
+		{CodeGeneral, "set browsers to true and listen on QUIC, which a psk_file rules out; or use --via with a relay that does", true, is(node.ErrNoBrowsers)},
 		{CodeGeneral, "stop the program that uses the port, or choose another with the listen setting or the daemon's --listen; port 0 picks a free one", true, is(node.ErrPortTaken)},
 		{CodeCorrupt, "the file is truncated or is not a document archive; ask for a new one from p2pnode doc export", false, is(archive.ErrMalformed, archive.ErrIncomplete)},
 		{CodeUsage, "", false, is(archive.ErrLimit)},

@@ -106,6 +106,7 @@ func (s *server) fileRoutes() []route {
 		{"POST", "shares/rm", s.events(with((*params).cid, s.unshare))},
 		{"POST", "tickets/withdraw", s.events(s.withdraw)},
 		{"GET", "shares/ticket", s.events(with((*params).cid, s.ticket))},
+		{"POST", "tickets/browser", s.events(s.browserTicket)},
 		{"POST", "tickets/open", s.events(s.openTicket)},
 		{"POST", "routes/add", s.events(with(flag("port-mapping"), s.addRoutes))},
 		// api_live.go

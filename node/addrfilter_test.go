@@ -22,7 +22,9 @@ func TestAddrFilters(t *testing.T) {
 				t.Errorf("dial %s: got %v, want an error that names the setting", addr, err)
 			}
 		}
-		_ = other.Connect(t.Context(), strict.Addrs()[0]) // a QUIC handshake ends before the refusal
+		if err := other.Connect(t.Context(), strict.Addrs()[0]); err == nil {
+			t.Errorf("connected to %s", strict.Addrs()[0])
+		}
 		if peers := strict.Peers(); len(peers) > 0 {
 			t.Errorf("accepted %v", peers)
 		}

@@ -128,6 +128,7 @@ var baseMethods = []method{
 	{"node.Node.Unpin", 0, func(f *fixture) []any { return []any{f.add(node.AddOptions{})} }},
 	{"node.Node.Unshare", 0, func(f *fixture) []any { return []any{f.add(node.AddOptions{Share: &node.ShareOptions{}})} }},
 	{"node.Node.TicketRoute", 0, func(f *fixture) []any { return []any{f.ticket} }},
+	{"node.Node.BrowserTicket", mayFail, func(f *fixture) []any { return []any{f.ticket} }},
 	{"node.Node.AddRoutes", 0, with(node.RouteOptions{})},
 	{"node.Node.ShareDoc", 0, func(f *fixture) []any { return []any{f.doc.ID().String(), node.DocShareOptions{}} }},
 	{"node.Node.JoinDoc", 0, func(f *fixture) []any { return []any{f.docTicket(), rand.Text()} }},

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/ipfs/go-cid"
 	"github.com/libp2p/go-libp2p/core/crypto"
@@ -16,6 +17,7 @@ import (
 	"github.com/p2pnode/p2pnode/gossip"
 	"github.com/p2pnode/p2pnode/internal/net/addrfilter"
 	"github.com/p2pnode/p2pnode/internal/net/conntrim"
+	"github.com/p2pnode/p2pnode/internal/net/maddr"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
 	"github.com/p2pnode/p2pnode/node/internal/host/internet"
 	"github.com/p2pnode/p2pnode/node/internal/host/multipath"
@@ -38,6 +40,7 @@ type networking struct {
 
 	host         host.Host
 	hidden       addrfilter.List // Options.NoAnnounce
+	refused      addrfilter.List // Options.AddrFilters
 	wantsPort    bool            // p2phost.DefaultPort, if no other program has it
 	relays       *nat.Relays
 	paths        *nat.Paths
@@ -69,7 +72,8 @@ func (n *Node) openHost(key crypto.PrivKey, o Options) error {
 	if err != nil {
 		return fmt.Errorf("read NoAnnounce: %w", err)
 	}
-	n.hidden = hidden
+	n.hidden, n.refused = hidden, addrfilter.List{Subnets: o.AddrFilters}
+	certClock := p2phost.NewCertClock()
 	var paths *multipath.Service
 	if !o.NoMultipath {
 		paths = multipath.New(n.log, frame.Protocol)
@@ -77,13 +81,20 @@ func (n *Node) openHost(key crypto.PrivKey, o Options) error {
 	h, err := p2phost.New(key, n.scores, n.relays, p2phost.Options{
 		Listen: o.Listen, PreferDefaultPort: o.Repo != "", Announce: o.Announce, Bootstrap: o.Bootstrap, PSK: o.PSK,
 		NoNATTraversal: o.NoNATTraversal, Relay: o.Relay, PortMapping: o.PortMapping, Libp2p: o.Libp2p, Logger: o.Logger, Gater: n.border.Gater,
-		Hidden: hidden, Refused: addrfilter.List{Subnets: o.AddrFilters}, Multipath: paths,
+		Hidden: hidden, Refused: n.refused, Multipath: paths, NoBrowsers: o.NoBrowsers, CertClock: certClock,
 	})
 	if err != nil {
 		return err
 	}
 	n.closers = append(n.closers, h.Close)
 	n.host, n.wantsPort = h, o.Listen == nil && o.Repo != ""
+	listeners := h.Network().ListenAddresses()
+	for _, c := range n.refused.Conflicts(listeners) {
+		n.log.Warn(c.String() + "; " + addrfilter.ConflictRemedy)
+	}
+	if slices.ContainsFunc(listeners, maddr.IsBrowser) {
+		n.background("certificates", func(ctx context.Context) error { certClock.Run(ctx); return nil })
+	}
 	if paths != nil && paths.InUse() {
 		n.multipath = paths
 		n.background("multipath", func(ctx context.Context) error { paths.Run(ctx, h); return nil })

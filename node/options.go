@@ -48,6 +48,9 @@ type Options struct {
 	// a port is in use.
 	Listen []string
 
+	// NoBrowsers keeps the node from adding WebTransport and WebRTC-direct to each QUIC listener. Those in Listen still open.
+	NoBrowsers bool
+
 	// Bootstrap holds the multiaddrs, with /p2p/ID, of bootstrap peers.
 	Bootstrap []string
 

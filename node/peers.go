@@ -17,6 +17,7 @@ import (
 	"github.com/p2pnode/p2pnode/gossip"
 	"github.com/p2pnode/p2pnode/internal/net/dialerr"
 	"github.com/p2pnode/p2pnode/internal/net/handshake"
+	"github.com/p2pnode/p2pnode/internal/net/maddr"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
 	"github.com/p2pnode/p2pnode/node/internal/host/multipath"
 	"github.com/p2pnode/p2pnode/node/internal/host/nat"
@@ -43,13 +44,13 @@ type PeerInfo struct {
 	Agent     string        `json:"agent,omitempty"`
 }
 
-// Addrs returns the node's advertised and private-network addresses, each with /p2p/ID.
+// Addrs returns the node's advertised and private-network addresses, each with /p2p/ID. Those for browsers come last.
 func (n *Node) Addrs() []string {
 	if n.host == nil {
 		return nil
 	}
 	var addrs []string
-	for _, a := range ma.Unique(slices.Concat(n.host.Addrs(), n.relays.Local())) {
+	for _, a := range maddr.BrowsersLast(ma.Unique(slices.Concat(n.host.Addrs(), n.relays.Local()))) {
 		addrs = append(addrs, fmt.Sprintf("%s/p2p/%s", a, n.id))
 	}
 	return addrs
@@ -77,8 +78,14 @@ func (n *Node) Connect(ctx context.Context, addr string) error {
 			return fmt.Errorf("connect to %s: the clock of this machine is behind the peer's; correct it (it shows %s): %w",
 				addr, time.Now().UTC().Format(time.DateTime), err)
 		}
+		if err != nil && slices.ContainsFunc(ai.Addrs, n.refused.Has) { // whatever became of the peer's other addresses
+			return &UnreachedError{Addr: addr, cause: dialerr.OwnFilter, err: err}
+		}
 		if err != nil {
 			return &UnreachedError{Addr: addr, cause: dialerr.Of(err), err: err}
+		}
+		if err := p2phost.Rejection(ctx, n.host, ai.ID); err != nil {
+			return &UnreachedError{Addr: addr, cause: dialerr.Rejected, err: err}
 		}
 		return nil
 	})

@@ -33,7 +33,7 @@ func Parse(entries []string) (List, error) {
 			return List{}, fmt.Errorf("%q is neither a subnet, such as 10.0.0.0/8, nor a multiaddr", text)
 		}
 		transport, _ := ma.SplitFunc(a, func(c ma.Component) bool { return c.Code() == ma.P_P2P })
-		l.Addrs = append(l.Addrs, transport) // "p2pnode id" prints addresses with the peer ID
+		l.Addrs = append(l.Addrs, maddr.WithoutCerts(transport)) // "p2pnode id" prints addresses with the peer ID
 	}
 	return l, nil
 }
@@ -61,14 +61,15 @@ func (l List) HasIP(ip netip.Addr) bool {
 }
 
 // Has reports whether an address is listed, or lies in one of the subnets. A relayed address never does: its IP
-// address is that of the relay, whose own connection is filtered.
+// address is that of the relay, whose own connection is filtered. A browser address is also listed by QUIC on its port,
+// and whatever its certificates.
 func (l List) Has(a ma.Multiaddr) bool {
 	if l.IsEmpty() || maddr.IsRelayed(a) {
 		return false
 	}
 	raw, _ := manet.ToIP(a) // nil for a name
 	ip, _ := netip.AddrFromSlice(raw)
-	return l.HasIP(ip) || ma.Contains(l.Addrs, a)
+	return l.HasIP(ip) || ma.Contains(l.Addrs, maddr.WithoutCerts(a)) || (maddr.IsBrowser(a) && ma.Contains(l.Addrs, maddr.Twin(a)))
 }
 
 // Omit returns the addresses that the list does not have.

@@ -27,6 +27,11 @@ func (g gater) InterceptAccept(c network.ConnMultiaddrs) bool {
 	return !g.refused.Has(c.RemoteMultiaddr()) && g.ConnectionGater.InterceptAccept(c)
 }
 
+// InterceptSecured implements connmgr.ConnectionGater. WebRTC may settle on another address than the one that was accepted.
+func (g gater) InterceptSecured(d network.Direction, p peer.ID, c network.ConnMultiaddrs) bool {
+	return (d != network.DirInbound || !g.refused.Has(c.RemoteMultiaddr())) && g.ConnectionGater.InterceptSecured(d, p, c)
+}
+
 // HideListeners returns a host that seems not to listen on the list's addresses. It is for mDNS, which announces
 // the listeners instead of the host's advertised addresses.
 func (l List) HideListeners(h host.Host) host.Host {

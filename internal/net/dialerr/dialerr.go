@@ -47,6 +47,9 @@ const (
 	Dropped      Cause = "handshake cut"
 	DroppedOrKey Cause = "handshake cut or other key" // the side that notices a wrong key first hangs up
 
+	OwnFilter Cause = "own filter" // the address that the user has named is in this node's filters
+	Rejected  Cause = "rejected"   // the peer closed the connection just after the handshake
+
 	RelayFull   Cause = "relay full"   // the relay has no free circuit
 	RelayDenies Cause = "relay denies" // the relay's policy excludes one of the two peers
 )

@@ -39,6 +39,10 @@ func (c Cause) Words() string {
 		return "is banned by this node"
 	case Filtered:
 		return "has only addresses in a foreign private network, or in this node's addr_filters"
+	case OwnFilter:
+		return "is at an address that this node's addr_filters refuse"
+	case Rejected:
+		return "closes the connection just after the handshake: it filters or bans this node, or is stopping"
 	case Nowhere:
 		return "has no known address"
 	case Skipped:
@@ -97,6 +101,10 @@ func (c Cause) DialRemedy() string {
 		return "lift the ban with p2pnode peers allow PEER"
 	case Filtered:
 		return "check p2pnode config get addr_filters; a peer in another private network needs a relay or a forwarded port"
+	case OwnFilter:
+		return "remove its subnet from the setting addr_filters, which p2pnode config get addr_filters prints, and restart the daemon"
+	case Rejected:
+		return "ask its operator to check p2pnode config get addr_filters and p2pnode doctor there"
 	case Skipped:
 		return "compare the transports that p2pnode id prints here and there; a node with a psk_file cannot use QUIC"
 	case NoWay:

@@ -18,6 +18,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/dht"
+	"github.com/p2pnode/p2pnode/internal/net/addrfilter"
 	"github.com/p2pnode/p2pnode/internal/net/connstats"
 	"github.com/p2pnode/p2pnode/node/internal/host/multipath"
 	"github.com/p2pnode/p2pnode/node/internal/host/nat"
@@ -58,6 +59,7 @@ type Network struct {
 	Multipath          *multipath.Service // nil if it is turned off
 	DHT                DHT
 	Exchange           Asker
+	Filters            addrfilter.List // the refused subnets
 	Bootstrap          []peer.AddrInfo
 	Private            bool // the network has a pre-shared key, which rules out the public IPFS network
 	PrefersDefaultPort bool // the host listens on p2phost.DefaultPort unless another program does
@@ -103,6 +105,9 @@ func (d *Doctor) checks(ctx context.Context) []check {
 		if loss, ok := d.Multipath.LastLoss(); ok {
 			list = append(list, check{"loss", func(context.Context) Finding { return lossFinding(loss, connstats.BBRAllowed()) }})
 		}
+	}
+	if !d.Filters.IsEmpty() {
+		list = append(list, check{"filters", d.checkFilters})
 	}
 	return append(list, check{"ports", d.checkPorts}, check{"peers", d.checkPeers}, check{"reach", d.checkReach},
 		check{"router", d.checkRouter}, check{"relay", d.checkRelays},

@@ -3,6 +3,7 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -60,7 +61,7 @@ func (d *Daemon) start(ctx context.Context, openNode func(context.Context, node.
 	}
 	if err := d.open(); err != nil {
 		d.traces.Close()
-		return errors.Join(err, d.drop(), d.node.Close())
+		return errors.Join(cmp.Or(d.ownClash(), err), d.drop(), d.node.Close())
 	}
 	d.links.resume()
 	return nil

@@ -16,7 +16,6 @@ import (
 	libp2pquic "github.com/libp2p/go-libp2p/p2p/transport/quic"
 	"github.com/libp2p/go-libp2p/p2p/transport/tcp"
 	webrtc "github.com/libp2p/go-libp2p/p2p/transport/webrtc"
-	webtransport "github.com/libp2p/go-libp2p/p2p/transport/webtransport"
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
 
@@ -36,6 +35,8 @@ const (
 	connGrace = 10 * time.Second
 	// quicDelay is the head start of TCP over QUIC on private addresses.
 	quicDelay = 150 * time.Millisecond
+	// browserDelay is the head start of both over WebTransport and WebRTC there.
+	browserDelay = time.Second
 	// tcpDelay is the head start of QUIC over TCP on public ones. Kubo and earlier releases punch a hole only by the
 	// transport that they have used with their relay, which is usually QUIC.
 	tcpDelay = 2 * time.Second
@@ -71,7 +72,7 @@ func newHost(key crypto.PrivKey, o Options, own ...libp2p.Option) (host.Host, er
 	if len(o.PSK) > 0 {
 		opts = append(opts, privateTransports(overTCP, route))
 	}
-	opts = append(opts, transports(overTCP, overQUIC, route))
+	opts = append(opts, transports(overTCP, overQUIC, o.CertClock.transport(), route))
 	opts = append(opts, own...)
 	opts = append(opts, dialling(route), resolving(route))
 
@@ -88,7 +89,7 @@ func newHost(key crypto.PrivKey, o Options, own ...libp2p.Option) (host.Host, er
 		if len(o.PSK) > 0 && o.Listen == nil {
 			addrs = withoutQUIC(addrs)
 		}
-		h, err = listen(addrs, opts)
+		h, err = listen(addrs, o, opts)
 		if err == nil {
 			return h, nil
 		}
@@ -117,7 +118,7 @@ func security(c *libp2p.Config) error {
 }
 
 // transports selects libp2p's transports, adapted to clock skew and proxies.
-func transports(overTCP, overQUIC libp2p.Option, route *proxyws.Route) libp2p.Option {
+func transports(overTCP, overQUIC, overWebTransport libp2p.Option, route *proxyws.Route) libp2p.Option {
 	return func(c *libp2p.Config) error {
 		if c.Transports != nil || c.PSK != nil {
 			return nil
@@ -126,7 +127,7 @@ func transports(overTCP, overQUIC libp2p.Option, route *proxyws.Route) libp2p.Op
 			overTCP,
 			overQUIC,
 			libp2p.Transport(route.NewTransport),
-			libp2p.Transport(webtransport.New),
+			overWebTransport,
 			libp2p.Transport(webrtc.New),
 		)
 	}
@@ -173,13 +174,15 @@ func withoutQUIC(addrs []string) []string {
 // rankDials prefers TCP to QUIC on loopback and private addresses, where
 // kernel TCP carries three times the bytes per processor second; elsewhere
 // libp2p's own ranking holds (QUIC first: one round trip less, better through NATs).
+// A browser address is not dialled beside QUIC on its port, and else comes last.
 func rankDials(addrs []ma.Multiaddr) []network.AddrDelay {
+	addrs = maddr.WithoutTwins(addrs)
 	var private, public []ma.Multiaddr
 	tcpFirst := false
 	for _, a := range addrs {
 		if manet.IsPrivateAddr(a) {
 			private = append(private, a)
-			tcpFirst = tcpFirst || !maddr.IsQUIC(a)
+			tcpFirst = tcpFirst || (!maddr.IsQUIC(a) && !maddr.IsBrowser(a))
 		} else {
 			public = append(public, a)
 		}
@@ -192,7 +195,10 @@ func rankDials(addrs []ma.Multiaddr) []network.AddrDelay {
 	}
 	for _, a := range private {
 		d := network.AddrDelay{Addr: a}
-		if maddr.IsQUIC(a) && tcpFirst {
+		switch {
+		case maddr.IsBrowser(a) && len(ma.FilterAddrs(private, maddr.IsBrowser)) < len(private):
+			d.Delay = browserDelay
+		case maddr.IsQUIC(a) && tcpFirst:
 			d.Delay = quicDelay
 		}
 		ranked = append(ranked, d)

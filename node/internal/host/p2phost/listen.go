@@ -14,6 +14,7 @@ import (
 	manet "github.com/multiformats/go-multiaddr/net"
 
 	"github.com/p2pnode/p2pnode/internal/base/errno"
+	"github.com/p2pnode/p2pnode/node/internal/host/proxyws"
 )
 
 // ErrPortTaken means that another program listens on a port that the node was configured to use.
@@ -39,19 +40,30 @@ var (
 
 // listen makes a host that listens on every one of addrs, or none: a port that
 // is taken must not silently cost a transport.
-func listen(addrs []string, opts []libp2p.Option) (host.Host, error) {
-	list := make([]ma.Multiaddr, len(addrs))
-	for i, text := range addrs {
-		var err error
-		if list[i], err = ma.NewMultiaddr(text); err != nil {
-			return nil, fmt.Errorf("listen on %s: %w", text, err)
-		}
+func listen(addrs []string, o Options, opts []libp2p.Option) (host.Host, error) {
+	list, err := parseListen(addrs)
+	if err != nil {
+		return nil, err
 	}
-	h, err := libp2p.New(append([]libp2p.Option{listenLater}, opts...)...)
+	shareTCP, err := planPorts(list, len(o.PSK) > 0)
+	if err != nil {
+		return nil, err
+	}
+
+	first := []libp2p.Option{listenLater}
+	if shareTCP {
+		first = append(first, libp2p.ShareTCPListener())
+	}
+	h, err := libp2p.New(append(first, opts...)...)
 	if err != nil {
 		return nil, fmt.Errorf("create libp2p host: %w", err)
 	}
-	if err := listenAll(h, list); err != nil {
+
+	err = listenAll(h, list, shareTCP)
+	if err == nil && !o.NoBrowsers {
+		err = listenForBrowsers(h)
+	}
+	if err != nil {
 		h.Close()
 		return nil, err
 	}
@@ -65,8 +77,8 @@ func listenLater(c *libp2p.Config) error {
 	return err
 }
 
-func listenAll(h host.Host, addrs []ma.Multiaddr) error {
-	claims, err := claimAll(h, addrs)
+func listenAll(h host.Host, addrs []ma.Multiaddr, shareTCP bool) error {
+	claims, err := claimAll(h, addrs, shareTCP)
 	defer claims.release()
 	if err != nil {
 		return err
@@ -115,8 +127,13 @@ func optional(addr ma.Multiaddr) bool {
 type claims []net.Listener
 
 // claimAll claims the ports of addrs that h will share, until it has them.
-func claimAll(h host.Host, addrs []ma.Multiaddr) (claims, error) {
+func claimAll(h host.Host, addrs []ma.Multiaddr, shareTCP bool) (claims, error) {
 	addrs = slices.Clone(addrs)
+	for i, a := range addrs {
+		if shareTCP && proxyws.IsWebSocket(a) { // the shared listener opens every port as TCP does
+			addrs[i] = a[:min(len(a), 2)]
+		}
+	}
 	// A claim on the unspecified address covers all others of its port.
 	slices.SortStableFunc(addrs, func(a, b ma.Multiaddr) int { return rank(a) - rank(b) })
 	var held claims

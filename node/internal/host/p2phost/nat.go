@@ -34,7 +34,7 @@ func reachabilityOptions(o Options, relays *nat.Relays) ([]libp2p.Option, error)
 	relays.Announce(announce)
 	relays.Hide(o.Hidden)
 	private := slices.ContainsFunc(o.Bootstrap, isPrivate)
-	return []libp2p.Option{throughNAT(relays), mapping(relays, o.PortMapping), advertising(announce, relays, private)}, nil
+	return []libp2p.Option{throughNAT(relays), mapping(relays, o.PortMapping), advertising(announce, o, relays, private)}, nil
 }
 
 // mapping lets a host map its ports: from the start if now is set, else on request.
@@ -86,10 +86,11 @@ func throughNAT(relays *nat.Relays) libp2p.Option {
 
 // advertising selects the advertised addresses: those in announce, and those that the host finds itself. Private
 // ones are included only if the host has no other way to be reached, or joins its network at a private address.
-func advertising(announce []ma.Multiaddr, relays *nat.Relays, private bool) libp2p.Option {
+func advertising(announce []ma.Multiaddr, o Options, relays *nat.Relays, private bool) libp2p.Option {
 	return func(c *libp2p.Config) error {
 		found := c.AddrsFactory
 		c.AddrsFactory = func(own []ma.Multiaddr) []ma.Multiaddr {
+			implied := o.Hidden.Omit(announcedToBrowsers(announce, own))
 			own = relays.Complete(own)
 			if found != nil {
 				own = found(own)
@@ -97,7 +98,7 @@ func advertising(announce []ma.Multiaddr, relays *nat.Relays, private bool) libp
 			if !private {
 				own = relays.Told(own)
 			}
-			return ma.Unique(slices.Concat(own, announce))
+			return withoutLureToWebRTC(ma.Unique(slices.Concat(own, announce, implied)))
 		}
 		return nil
 	}

@@ -26,6 +26,10 @@ type Options struct {
 	Listen []string
 	// PreferDefaultPort has a nil Listen try DefaultPort before any free port.
 	PreferDefaultPort bool
+	// NoBrowsers keeps the host from adding WebTransport and WebRTC-direct to its QUIC listeners.
+	NoBrowsers bool
+	// CertClock rotates the certificates of WebTransport. Default: libp2p's timer.
+	CertClock *CertClock
 	// Announce holds multiaddrs to advertise besides those that the host finds itself.
 	Announce []string
 	// Hidden addresses are never advertised, and Refused ones are neither dialled nor accepted.
@@ -51,7 +55,7 @@ type Options struct {
 }
 
 // New makes a host that refuses the peers that book bans, and is reached through relays while it is behind NAT.
-// The error is ErrPortTaken if another program has one of its ports.
+// The error is ErrPortTaken if another program has one of its ports, and ErrClash if two of its own listeners need the same.
 func New(key crypto.PrivKey, book *peerscore.Book, relays *nat.Relays, o Options) (host.Host, error) {
 	own, err := reachabilityOptions(o, relays)
 	if err != nil {

@@ -14,6 +14,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
 
+	"github.com/p2pnode/p2pnode/internal/net/maddr"
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
 	"github.com/p2pnode/p2pnode/node/internal/host/nat"
 )
@@ -33,7 +34,7 @@ type facts struct {
 
 // judge returns the widest route among the addresses of a ticket. IPv4 decides, since many receivers have no IPv6.
 func (f facts) judge(addrs []ma.Multiaddr) Route {
-	public := ma.FilterAddrs(addrs, manet.IsPublicAddr)
+	public := ma.FilterAddrs(maddr.WithoutTwins(addrs), manet.IsPublicAddr)
 	switch over4 := f.fromOutside(ma.FilterAddrs(public, nat.OverIPv4)); {
 	case over4.Works != "":
 		return over4

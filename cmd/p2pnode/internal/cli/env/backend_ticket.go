@@ -71,6 +71,7 @@ func temporary(o node.Options, repo string, t ticket.Ticket) node.Options {
 		o.PSK = nil
 		o.Listen = append(o.Listen, "/ip4/0.0.0.0/udp/0/quic-v1", "/ip6/::/udp/0/quic-v1")
 	}
+	o.NoBrowsers = true // they dial only a ticket's issuer
 	o.Repo, o.Network, o.Relay, o.ReadOnly = repo, t.Network, false, false
 	return o
 }

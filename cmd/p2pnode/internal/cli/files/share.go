@@ -72,6 +72,7 @@ func shareCommand(a *app) *cobra.Command {
 	inPlaceFlag(f, &o.inPlace)
 	o.route.Register(f)
 	o.web.register(f)
+	f.BoolVar(&o.web.browser, "browser", false, "add an address to the ticket by which a web page can fetch it, end-to-end encrypted, for two to four weeks")
 	return cmd
 }
 
@@ -87,6 +88,9 @@ func (a *app) shareAll(ctx context.Context, args []string, o shareOptions) error
 			return err
 		}
 		if _, err := o.web.link(ctx, b, ""); err != nil {
+			return err
+		}
+		if err := o.web.checkBrowser(ctx, b); err != nil {
 			return err
 		}
 		a.NoteShares(ctx, b, "also serving earlier shares")

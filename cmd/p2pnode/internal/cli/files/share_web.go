@@ -16,10 +16,11 @@ import (
 	"github.com/p2pnode/p2pnode/node"
 )
 
-// webFlags ask for a web link besides the ticket.
+// webFlags ask for ways into a browser: a web link besides the ticket, or a browser address in it.
 type webFlags struct {
-	local bool
-	via   string
+	local   bool
+	via     string
+	browser bool
 }
 
 func (w *webFlags) register(f *pflag.FlagSet) {
@@ -29,7 +30,7 @@ func (w *webFlags) register(f *pflag.FlagSet) {
 
 // link returns the link of a ticket, or "" if none is wanted. Without a ticket it finds a refusal before a long add.
 func (w webFlags) link(ctx context.Context, b *env.Backend, ticket string) (string, error) {
-	if w == (webFlags{}) {
+	if !w.local && w.via == "" {
 		return "", nil
 	}
 	link, err := b.WebLink(ctx, ticket, w.via)
@@ -39,11 +40,13 @@ func (w webFlags) link(ctx context.Context, b *env.Backend, ticket string) (stri
 // printTicket prints a new ticket, its link if one is wanted, and one QR code. The ticket is valid even if the link fails.
 // result is root, or points to the JSON that contains it.
 func (a *app) printTicket(ctx context.Context, b *env.Backend, result any, root *control.Item, w webFlags) (err error) {
+	browserErr := w.addBrowser(ctx, b, root)
 	root.Web, err = w.link(ctx, b, root.Ticket)
-	if err := cmp.Or(a.Item(result, root.Ticket), err); err != nil {
+	if err := cmp.Or(a.Item(result, root.Ticket), browserErr, err); err != nil {
 		return err
 	}
 	a.PrintQR(cmp.Or(root.Web, root.Ticket))
+	a.noteBrowser(root.Browser)
 	if root.Web == "" {
 		return nil
 	}

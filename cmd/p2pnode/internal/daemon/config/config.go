@@ -27,6 +27,7 @@ const JSON = "json"
 type Config struct {
 	Network      string
 	Listen       []string
+	Browsers     bool
 	Bootstrap    []string
 	MDNS         bool
 	Provide      bool
@@ -106,6 +107,7 @@ func (c *Config) Settings() []Setting {
 	return []Setting{
 		{"network", &c.Network, "p2pnode", "name of the network to join; ipfs is the public IPFS network", checkNetwork},
 		{"listen", &c.Listen, []string(nil), "multiaddrs to listen on; if empty, TCP and QUIC on port 4101, or on a free port if that is in use", checkAddr},
+		{"browsers", &c.Browsers, true, "accept browsers as peers, by WebTransport and WebRTC-direct on each QUIC port", nil},
 		{"bootstrap", &c.Bootstrap, []string(nil), "multiaddrs of bootstrap peers, each ending in /p2p/ID", checkPeerAddr},
 		{"mdns", &c.MDNS, true, "discover peers on the local network by mDNS", nil},
 		{"provide", &c.Provide, true, "announce public content in the DHT", nil},
@@ -242,6 +244,7 @@ func (c *Config) NodeOptions(dir string, log *slog.Logger) (node.Options, error)
 		Repo:           dir,
 		Network:        c.Network,
 		Bootstrap:      c.Bootstrap,
+		NoBrowsers:     !c.Browsers,
 		NoMDNS:         !c.MDNS,
 		NoProvide:      !c.Provide,
 		NoNATTraversal: !c.NATTraversal,

@@ -1,0 +1,69 @@
+package p2phost
+
+import (
+	"slices"
+
+	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/p2p/net/swarm"
+	ma "github.com/multiformats/go-multiaddr"
+	manet "github.com/multiformats/go-multiaddr/net"
+
+	"github.com/p2pnode/p2pnode/internal/net/maddr"
+)
+
+// listenForBrowsers adds WebTransport and WebRTC-direct to each QUIC listener. They use its socket, so they open after
+// it, when its port is known.
+func listenForBrowsers(h host.Host) error {
+	s, ok := h.Network().(*swarm.Swarm)
+	if !ok {
+		return nil
+	}
+
+	for _, a := range browserAddrs(s.ListenAddresses()) {
+		if s.TransportForListening(a) == nil { // the caller has chosen the transports
+			continue
+		}
+		if err := s.AddListenAddr(a); err != nil {
+			return listenError(a, err)
+		}
+	}
+	return nil
+}
+
+// browserAddrs returns the browser addresses on the QUIC ports among addrs. It omits a transport that addrs already
+// have for the same host, since the operator has then chosen its port.
+func browserAddrs(addrs []ma.Multiaddr) (added []ma.Multiaddr) {
+	for _, quic := range ma.FilterAddrs(addrs, maddr.IsPlainQUIC) {
+		lacks := func(transport int) bool {
+			return !slices.ContainsFunc(addrs, func(a ma.Multiaddr) bool { return maddr.Has(a, transport) && a[0].Equal(&quic[0]) })
+		}
+		if lacks(ma.P_WEBTRANSPORT) {
+			added = append(added, slices.Concat(quic, ma.StringCast("/webtransport")))
+		}
+		if manet.IsThinWaist(quic) && lacks(ma.P_WEBRTC_DIRECT) { // WebRTC takes no names
+			added = append(added, slices.Concat(quic[:2], ma.StringCast("/webrtc-direct")))
+		}
+	}
+	return added
+}
+
+// announcedToBrowsers returns the browser addresses that the operator implies by announcing QUIC: a forwarded port leads to
+// all listeners on its socket. own are the addresses that the host has found. libp2p adds the certificate hashes.
+func announcedToBrowsers(announce, own []ma.Multiaddr) []ma.Multiaddr {
+	return ma.FilterAddrs(browserAddrs(announce), func(implied ma.Multiaddr) bool {
+		transport := implied[len(implied)-1].Code()
+		return slices.ContainsFunc(own, func(a ma.Multiaddr) bool { return maddr.Has(a, transport) && ma.Contains(own, maddr.Twin(a)) })
+	})
+}
+
+// withoutLureToWebRTC drops the private WebRTC addresses of a host that has only QUIC beside them. Releases up to 0.4.0
+// would prefer WebRTC there, which is many times slower.
+func withoutLureToWebRTC(addrs []ma.Multiaddr) []ma.Multiaddr {
+	return slices.DeleteFunc(slices.Clone(addrs), func(a ma.Multiaddr) bool {
+		if !maddr.Has(a, ma.P_WEBRTC_DIRECT) || !manet.IsPrivateAddr(a) {
+			return false
+		}
+		hasTCP := slices.ContainsFunc(addrs, func(b ma.Multiaddr) bool { return maddr.IsPlainTCP(b) && b[0].Equal(&a[0]) })
+		return !hasTCP && ma.Contains(addrs, maddr.Twin(a))
+	})
+}
