@@ -159,6 +159,19 @@ web:
 	$(GO) build -o dist/web/ ./cmd/p2pnode
 	$(GO) test -count=1 -timeout 1h -v ./testground/internal/campaign/weblinks -web.binary $(CURDIR)/dist/web/p2pnode -web.screenshots $(CURDIR)/dist/web
 
+# Browsers as peers: examples/browser, and Helia beside Kubo; as root on Linux. It needs 5 GiB of disk, npm, and Debian's chromium,
+# firefox-esr, curl and python3. Screenshots go to dist/browsers.
+.PHONY: browsers
+browsers: OUT = $(CURDIR)/dist/browsers
+browsers:
+	$(GO) build -o $(OUT)/ ./cmd/p2pnode
+	$(GO) -C testground/internal/campaign/interop build -o $(OUT)/ github.com/ipfs/kubo/cmd/ipfs
+	set -e; for page in examples/browser testground/internal/campaign/weblinks/testdata/helia; do \
+		npm ci --prefix $$page --ignore-scripts --no-audit --no-fund; npm run --prefix $$page build -- --outdir=$(OUT)/pages; \
+	done
+	$(GO) test -count=1 -timeout 1h -v ./testground/internal/campaign/weblinks -run '^TestPeer' -web.binary $(OUT)/p2pnode \
+		-web.screenshots $(OUT) -peers.pages $(OUT)/pages -peers.kubo $(OUT)/ipfs
+
 # Real Kubo peers, built by Go from a module of their own.
 SIZE = # -short: smaller files, and fewer
 interop:

@@ -1,5 +1,6 @@
 // Package weblinks tests web links at full size with real programs: Chromium, Firefox ESR, curl, wget, aria2, Caddy,
-// nginx and three unpackers. It runs with make web, as root on Linux.
+// nginx and three unpackers. It runs with make web, as root on Linux. The tests of browsers as peers use the same
+// browsers, with examples/browser, Helia and Kubo; they run with make browsers.
 //
 // Invariant: every program that uses the network runs in a namespace without a way out.
 package weblinks
