@@ -34,6 +34,8 @@ type Status struct {
 
 	Reservations []node.Reservation `json:"reservations"` // held at those relays, and refused by others
 
+	Peering []node.PeeringInfo `json:"peering,omitempty"` // the peers that are kept connected
+
 	Limits node.Limits  `json:"limits"`
 	Relay  *RelayStatus `json:"relay,omitempty"` // nil if this node is no relay
 
@@ -101,6 +103,7 @@ func (s *server) status(context.Context, *request) (any, error) {
 	st.Peers, st.Paths = len(peers), node.PathsOf(peers)
 	st.Relays = append([]string{}, s.node.Relays()...)
 	st.Reservations = append([]node.Reservation{}, s.node.Reservations()...)
+	st.Peering = s.node.Peering()
 	st.Features = featureNames()
 	st.UpNS = int64(time.Since(s.started))
 	st.Limits, _ = s.node.Limits() // offline there are none

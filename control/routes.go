@@ -40,6 +40,10 @@ func (s *server) nodeRoutes() []route {
 		{"GET", "peers/score", s.events(s.scores)},
 		{"POST", "peers/ban", s.events(with((*params).peer, s.ban))},
 		{"POST", "peers/allow", s.events(with((*params).peer, s.allow))},
+		// api_peering.go
+		{"GET", "peering", s.events(s.peering)},
+		{"POST", "peering/add", s.events(s.addPeering)},
+		{"POST", "peering/rm", s.events(with((*params).peer, s.removePeering))},
 		// api_relay.go
 		{"GET", "relay", s.events(s.relay)},
 		{"POST", "relay", s.events(s.setRelay)},

@@ -169,7 +169,7 @@ func (bp *bitswapPeer) leaf(b block.Block, x leafIndex) (channel uint32, number 
 
 // addBitswapPeer introduces a peer that speaks only bitswap to the swarm machine.
 func (d *driver) addBitswapPeer(ctx context.Context, p peer.ID) {
-	e := swarm.PeerUp{Peer: p, Near: d.x.allConns(p, d.x.isNear), Bitswap: true}
+	e := swarm.PeerUp{Peer: p, Near: d.x.allConns(p, d.x.isNear), Preferred: d.x.prefers(p), Bitswap: true}
 	if d.bitswapPeers[p] == nil {
 		d.bitswapPeers[p] = newBitswapPeer(p, d.x.newSeed())
 		e.RTT = d.x.host.Peerstore().LatencyEWMA(p)

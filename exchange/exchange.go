@@ -211,6 +211,7 @@ type Exchange struct {
 	inbound    map[peer.ID]*inbound
 	receptions map[channelID]*reception // written only by the loop, which reads it without mu
 	banned     map[peer.ID]time.Time
+	preferred  map[peer.ID]bool
 }
 
 // ErrStopped is returned by Get after Run has ended.
@@ -255,6 +256,7 @@ func New(h host.Host, o Options) *Exchange {
 		inbound:      make(map[peer.ID]*inbound),
 		receptions:   make(map[channelID]*reception),
 		banned:       make(map[peer.ID]time.Time),
+		preferred:    make(map[peer.ID]bool),
 		up:           newPacer(o.Limits.UpBytesPerSec, paceBurst),
 		brake:        newPacer(0, brakeBurst),
 		down:         newPacer(o.Limits.DownBytesPerSec, paceBurst),

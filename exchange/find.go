@@ -2,7 +2,6 @@ package exchange
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -12,7 +11,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/exchange/swap"
-	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/net/dialerr"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
 )
@@ -99,40 +97,18 @@ func (x *Exchange) notePublicProvider(ctx context.Context, a swap.Find, info *pe
 
 // dial connects to a provider, if need be at addresses newer than those of its record.
 func (x *Exchange) dial(ctx context.Context, p peer.ID) swap.DialFailed {
-	err := x.dialKnown(ctx, p)
+	err := x.dials.Acquire(ctx, 1)
+	if err == nil {
+		redial.DropUnpunched(x.host, p)
+		err = redial.Twice(ctx, x.host, p, func(ctx context.Context) error { return x.connect(ctx, p) })
+		x.dials.Release(1)
+	}
+
 	if err != nil && !x.relocate(ctx, p) {
 		x.log.Debug("dial provider", "peer", p, "err", err)
 	}
 	x.post(ctx, refresh{p})
 	return swap.DialFailed{Peer: p, Err: err} // of no effect if refresh found it up
-}
-
-// dialKnown connects to a provider at the addresses in the peerstore.
-func (x *Exchange) dialKnown(ctx context.Context, p peer.ID) error {
-	if err := x.dials.Acquire(ctx, 1); err != nil {
-		return err
-	}
-	defer x.dials.Release(1)
-	redial.DropUnpunched(x.host, p)
-	began := time.Now()
-	err := x.connect(ctx, p)
-	// Retry a dial that failed at once. The peer may have dialled too, and closed one connection or given its dial
-	// up; or libp2p is backing off after another caller's attempt.
-	retry := err != nil && time.Since(began) <= dialAgainDelay && len(x.host.Peerstore().Addrs(p)) > 0
-	if !retry && redial.MayBeStale(x.host, p, err) {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, redial.StaleRetryTime)
-		defer cancel()
-		retry = true
-	}
-	if retry && backoff.Sleep(ctx, dialAgainDelay) {
-		first := err
-		redial.ClearBackoff(x.host, p)
-		if err = x.connect(ctx, p); err != nil {
-			err = errors.Join(first, err) // either may name the cause
-		}
-	}
-	return err
 }
 
 // connect connects to a peer and finds out which version of bitswap it speaks.

@@ -52,8 +52,6 @@ const (
 	expectTime = 10 * time.Minute
 
 	dialTime = 15 * time.Second
-	// dialAgainDelay is how soon a dial that was refused at once is tried again.
-	dialAgainDelay = 500 * time.Millisecond
 	findTime       = 45 * time.Second // for one search for providers
 	flushTime      = 10 * time.Second // for storing the queued blocks when Run ends
 

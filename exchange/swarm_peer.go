@@ -45,7 +45,8 @@ func (d *driver) addMember(ctx context.Context, p peer.ID) *member {
 		d.dropBitswapPeer(ctx, p)
 	}
 	conns := len(x.host.Network().ConnsToPeer(p))
-	d.stepSwarm(ctx, swarm.PeerUp{Peer: p, Conns: conns, RTT: x.host.Peerstore().LatencyEWMA(p), Near: x.allConns(p, x.isNear)})
+	rtt := x.host.Peerstore().LatencyEWMA(p)
+	d.stepSwarm(ctx, swarm.PeerUp{Peer: p, Conns: conns, RTT: rtt, Near: x.allConns(p, x.isNear), Preferred: x.prefers(p)})
 	return m
 }
 

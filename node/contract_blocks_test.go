@@ -11,6 +11,9 @@ func blocksMethods() []method {
 	leaf := func() block.Block { return ok(block.New([]byte("a leaf"), block.Prefix{Codec: cid.Raw})) }
 	return []method{
 		{"node.Node.Blocks", varies, nil},
+		{"node.Node.AddPeering", 0, func(f *fixture) []any { return []any{f.peer.Addrs()} }},
+		{"node.Node.Peering", varies, nil},
+		{"node.Node.RemovePeering", 0, func(f *fixture) []any { return []any{f.stranger} }},
 		{"node.Node.Disconnect", 0, func(f *fixture) []any { return []any{f.stranger} }},
 		{"node.Node.FindPin", 0, ofDir},
 		{"node.Node.GCEach", varies, with(func(cid.Cid) {})},

@@ -55,7 +55,7 @@ func (n *Node) doctor() *doctor.Doctor {
 	}
 	if n.host != nil {
 		d.Network = doctor.Network{Host: n.host, Relays: n.relays, Paths: n.paths, Multipath: n.multipath, DHT: n.dht, Exchange: n.exchange,
-			Routes: n.routes, Visits: n.visits, Bootstrap: n.bootstrap, Private: n.private, PrefersDefaultPort: n.wantsPort}
+			Routes: n.routes, Visits: n.visits, Peering: n.peering, Bootstrap: n.bootstrap, Private: n.private, PrefersDefaultPort: n.wantsPort}
 		d.Filters = n.refused
 	}
 	return d

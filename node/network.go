@@ -23,6 +23,7 @@ import (
 	"github.com/p2pnode/p2pnode/node/internal/host/multipath"
 	"github.com/p2pnode/p2pnode/node/internal/host/nat"
 	"github.com/p2pnode/p2pnode/node/internal/host/p2phost"
+	"github.com/p2pnode/p2pnode/node/internal/host/peering"
 	"github.com/p2pnode/p2pnode/node/internal/host/peerscore"
 	"github.com/p2pnode/p2pnode/node/internal/host/relayservice"
 	"github.com/p2pnode/p2pnode/node/internal/routing/delegated"
@@ -43,6 +44,7 @@ type networking struct {
 	refused      addrfilter.List // Options.AddrFilters
 	wantsPort    bool            // p2phost.DefaultPort, if no other program has it
 	relays       *nat.Relays
+	peering      *peering.Set
 	paths        *nat.Paths
 	multipath    *multipath.Service    // nil if it is turned off, or the host has other transports
 	relayKey     cid.Cid               // by which peers find this node as a relay; undefined if it is none
@@ -156,6 +158,9 @@ func (n *Node) openNetwork(ctx context.Context, key crypto.PrivKey, o Options) e
 		return err
 	}
 	if err := n.openExchange(ctx, o); err != nil {
+		return err
+	}
+	if err := n.openPeering(o.Peering); err != nil {
 		return err
 	}
 	if n.shares.MayUseInternet() {

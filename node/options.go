@@ -54,6 +54,10 @@ type Options struct {
 	// Bootstrap holds the multiaddrs, with /p2p/ID, of bootstrap peers.
 	Bootstrap []string
 
+	// Peering holds the multiaddrs, with /p2p/ID, of peers to stay connected to: see [Node.AddPeering]. The node's own
+	// ID is skipped, so that a group of nodes can share one list.
+	Peering []string
+
 	// NoMDNS disables peer discovery on the local network.
 	NoMDNS bool
 

@@ -6,11 +6,13 @@ import (
 	"iter"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/ipfs/go-cid"
 	"github.com/libp2p/go-libp2p/core/peer"
 	ma "github.com/multiformats/go-multiaddr"
+	madns "github.com/multiformats/go-multiaddr-dns"
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/exchange"
@@ -57,38 +59,60 @@ func (n *Node) Addrs() []string {
 }
 
 // Connect connects to the peer at addr, a multiaddr with /p2p/ID. The peer is then trusted until Close: faults do not
-// ban it. The error is ErrBanned if BanPeer banned it.
+// ban it. The error is ErrBanned if BanPeer banned it. A /dnsaddr/NAME needs no ID: the peers that its records name are
+// all dialled, and one must answer.
 func (n *Node) Connect(ctx context.Context, addr string) error {
 	return n.admit(ctx, "connect to "+addr, func(ctx context.Context) error {
 		if n.host == nil {
 			return fmt.Errorf("connect to %s: %w", addr, ErrOffline)
 		}
-		ai, err := p2phost.ParseAddr(addr)
+		peers, err := p2phost.ResolveAddr(ctx, madns.DefaultResolver, addr)
 		if err != nil {
 			return err
 		}
-		n.scores.Name(ai.ID)
-		n.relays.Name(ai.ID)
-		n.border.Admit(ai.ID)
-		if n.scores.Banned(ai.ID) {
-			return fmt.Errorf("connect to %s: %w", addr, ErrBanned)
+
+		failures := make([]error, len(peers))
+		var dials sync.WaitGroup
+		for i, ai := range peers {
+			dials.Go(func() { failures[i] = n.connectNamed(ctx, addr, ai) })
 		}
-		err = redial.Connect(ctx, n.host, ai)
-		if handshake.IsClock(err) {
-			return fmt.Errorf("connect to %s: the clock of this machine is behind the peer's; correct it (it shows %s): %w",
-				addr, time.Now().UTC().Format(time.DateTime), err)
+		dials.Wait()
+		if slices.Contains(failures, nil) {
+			return nil
 		}
-		if err != nil && slices.ContainsFunc(ai.Addrs, n.refused.Has) { // whatever became of the peer's other addresses
-			return &UnreachedError{Addr: addr, cause: dialerr.OwnFilter, err: err}
-		}
-		if err != nil {
-			return &UnreachedError{Addr: addr, cause: dialerr.Of(err), err: err}
-		}
-		if err := p2phost.Rejection(ctx, n.host, ai.ID); err != nil {
-			return &UnreachedError{Addr: addr, cause: dialerr.Rejected, err: err}
-		}
-		return nil
+		return failures[0]
 	})
+}
+
+// connectNamed connects to a peer that the operator has named by addr.
+func (n *Node) connectNamed(ctx context.Context, addr string, ai peer.AddrInfo) error {
+	n.trust(ai.ID)
+	if n.scores.Banned(ai.ID) {
+		return fmt.Errorf("connect to %s: %w", addr, ErrBanned)
+	}
+	err := redial.Connect(ctx, n.host, ai)
+	if handshake.IsClock(err) {
+		return fmt.Errorf("connect to %s: the clock of this machine is behind the peer's; correct it (it shows %s): %w",
+			addr, time.Now().UTC().Format(time.DateTime), err)
+	}
+	if err != nil && slices.ContainsFunc(ai.Addrs, n.refused.Has) { // whatever became of the peer's other addresses
+		return &UnreachedError{Addr: addr, cause: dialerr.OwnFilter, err: err}
+	}
+	if err != nil {
+		return &UnreachedError{Addr: addr, cause: dialerr.Of(err), err: err}
+	}
+	if err := p2phost.Rejection(ctx, n.host, ai.ID); err != nil {
+		return &UnreachedError{Addr: addr, cause: dialerr.Rejected, err: err}
+	}
+	return nil
+}
+
+// trust treats a peer as named by the operator: faults do not ban it, its private addresses are dialled, and it
+// belongs to the node's own network.
+func (n *Node) trust(p peer.ID) {
+	n.scores.Name(p)
+	n.relays.Name(p)
+	n.border.Admit(p)
 }
 
 // UnreachedError explains a failed connection to a peer.

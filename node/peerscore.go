@@ -84,7 +84,13 @@ func (n *Node) AllowPeer(ctx context.Context, p peer.ID) error {
 		if err := p.Validate(); err != nil {
 			return fmt.Errorf("allow peer: %w", err)
 		}
-		return n.scores.Allow(ctx, p)
+		if err := n.scores.Allow(ctx, p); err != nil {
+			return err
+		}
+		if n.peering != nil {
+			n.peering.Retry(p)
+		}
+		return nil
 	})
 }
 

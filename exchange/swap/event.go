@@ -40,7 +40,7 @@ type Caps struct {
 
 // Events of the network.
 type (
-	// PeerUp means that a peer is connected and speaks bitswap. It may be repeated when Near or
+	// PeerUp means that a peer is connected and speaks bitswap. It may be repeated when Near, Preferred or
 	// Caps.AsksOnce has changed.
 	PeerUp struct {
 		Peer  peer.ID
@@ -48,6 +48,8 @@ type (
 		RTT   time.Duration // 0 if unknown
 		Score float64       // the Judge's peer score; below 0 is bad
 		Near  bool          // exempt from the bandwidth limits
+		// Preferred means that a search asks it before other peers.
+		Preferred bool
 	}
 	// PathLossy means that the path to a peer loses packets without a queue. It is repeated each second.
 	PathLossy struct{ Peer peer.ID }

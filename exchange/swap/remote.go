@@ -29,6 +29,7 @@ const (
 // remote is a connected peer.
 type remote struct {
 	outsider bool // see Options.Outsider
+	preferred bool // see PeerUp
 
 	id     peer.ID
 	caps   Caps
@@ -62,9 +63,10 @@ func (m *Machine) peerUp(e PeerUp) {
 	if r := m.peers[e.Peer]; r != nil {
 		r.src.Near, r.ledger.up.Near, r.caps.AsksOnce = e.Near, e.Near, e.Caps.AsksOnce
 		r.src.Window.RoundTrip(e.RTT)
+		r.preferred = e.Preferred
 		return
 	}
-	r := &remote{id: e.Peer, caps: e.Caps, record: record{score: e.Score}, asked: make(map[*want]struct{})}
+	r := &remote{id: e.Peer, caps: e.Caps, preferred: e.Preferred, record: record{score: e.Score}, asked: make(map[*want]struct{})}
 	r.ledger, r.outsider = m.newLedger(r), m.isOutsider(r)
 	r.src = source.Make(policy(), m.o.Appetite)
 	r.src.Near, r.ledger.up.Near, r.src.Window.RTT = e.Near, e.Near, e.RTT
@@ -132,13 +134,15 @@ func (r *remote) doubtful() bool { return r.record.credit <= creditMin || r.reco
 // writtenOff reports whether the peer has broken many promises and has never delivered a block.
 func (r *remote) writtenOff() bool { return r.record.credit <= creditWrittenOff && r.src.Blocks() == 0 }
 
-// rank orders peers that might be asked: proven, unknown, doubtful.
+// rank orders peers that might be asked: preferred, proven, unknown, doubtful.
 func (r *remote) rank() int {
 	switch {
 	case r.doubtful():
-		return 2
-	case r.src.Blocks() == 0:
+		return 3
+	case r.preferred:
+		return 0
+	case r.src.Blocks() > 0:
 		return 1
 	}
-	return 0
+	return 2
 }

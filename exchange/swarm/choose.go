@@ -36,18 +36,18 @@ const (
 func (m *Machine) nearest() []*remote {
 	list := slices.DeleteFunc(slices.Clone(m.order), func(r *remote) bool { return r.src.IsStalled() })
 	slices.SortStableFunc(list, func(a, b *remote) int {
-		return cmp.Or(cmp.Compare(a.record.faults, b.record.faults), cmp.Compare(a.rtt(), b.rtt()))
+		return cmp.Or(cmp.Compare(a.record.faults, b.record.faults), trueFirst(a.preferred, b.preferred), cmp.Compare(a.rtt(), b.rtt()))
 	})
 	return list
 }
 
-// partners lists the peers to fetch leaves from, by faults and then the local network first. Ties
+// partners lists the peers to fetch leaves from, by faults, then preferred and near ones first. Ties
 // are broken at random, or a whole crowd would pick the same few.
 func (m *Machine) partners() []*remote {
 	list := m.nearest()
 	m.rng.Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] })
 	slices.SortStableFunc(list, func(a, b *remote) int {
-		return cmp.Or(cmp.Compare(a.record.faults, b.record.faults), trueFirst(a.src.Near, b.src.Near))
+		return cmp.Or(cmp.Compare(a.record.faults, b.record.faults), trueFirst(a.preferred, b.preferred), trueFirst(a.src.Near, b.src.Near))
 	})
 	return list
 }

@@ -44,13 +44,15 @@ const (
 
 // Events of the network.
 type (
-	// PeerUp means that a peer is connected and speaks the protocol. It may be repeated when Near or Conns has changed, or
-	// the round trip time is known.
+	// PeerUp means that a peer is connected and speaks the protocol. It may be repeated when Near, Preferred or Conns
+	// has changed, or the round trip time is known.
 	PeerUp struct {
 		Peer  peer.ID
 		RTT   time.Duration // 0 if unknown
 		Near  bool          // exempt from the bandwidth limits
 		Conns int           // connections to it
+		// Preferred means that it is asked about a DAG before other peers.
+		Preferred bool
 		// Bitswap means that it speaks only bitswap, and the driver translates. It is asked
 		// for leaves, but not for nodes, and swap serves it.
 		Bitswap bool

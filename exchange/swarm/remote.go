@@ -15,6 +15,7 @@ import (
 type remote struct {
 	id          peer.ID
 	bitswap     bool    // the driver translates for it; it has no nodes to give
+	preferred bool // see PeerUp
 	links       []*link // one for each DAG
 	lastChannel uint32
 	outbox      outbox
@@ -100,7 +101,7 @@ func (m *Machine) peerUp(e PeerUp) {
 // locate records how far away the peer is.
 func (r *remote) locate(e PeerUp) {
 	r.src.Near, r.up.Near = e.Near, e.Near
-	r.conns = e.Conns
+	r.conns, r.preferred = e.Conns, e.Preferred
 	r.src.Window.RoundTrip(e.RTT)
 }
 

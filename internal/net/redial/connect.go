@@ -2,6 +2,7 @@ package redial
 
 import (
 	"context"
+	"errors"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -21,27 +22,36 @@ const (
 	retryPause = 300 * time.Millisecond
 )
 
-// Connect is the dial for a request that has no retries of its own, such as a user's command. It is Now, and Now again
-// after a pause if that fails at once, or if a recently connected peer refuses.
+// Connect is the dial for a request that has no retries of its own, such as a user's command: Now, under Twice.
 func Connect(ctx context.Context, h host.Host, p peer.AddrInfo) error {
+	return Twice(ctx, h, p.ID, func(ctx context.Context) error { return Now(ctx, h, p) })
+}
+
+// Twice calls dial, and once more after a pause if the failure may say nothing about the peer.
+func Twice(ctx context.Context, h host.Host, p peer.ID, dial func(context.Context) error) error {
 	began := time.Now()
-	err := Now(ctx, h, p)
+	err := dial(ctx)
 	switch {
-	case err == nil:
-		return nil
+	case err == nil, errors.Is(err, swarm.ErrNoAddresses):
+		return err
 	case time.Since(began) < collisionTime:
-		// It may have collided with the peer's own dial, which fails both over TCP.
-		if pause(ctx) {
-			return Now(ctx, h, p)
-		}
-	case MayBeStale(h, p.ID, err):
-		ctx, cancel := context.WithTimeout(ctx, StaleRetryTime)
+		// It may have collided with the peer's own dial, which fails both over TCP, or met libp2p's backoff.
+	case mayBeStale(h, p, err):
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, staleRetryTime)
 		defer cancel()
-		if pause(ctx) && Now(ctx, h, p) == nil {
-			return nil
-		}
+	default:
+		return err
 	}
-	return err
+
+	if !pause(ctx) {
+		return err
+	}
+	ClearBackoff(h, p)
+	if again := dial(ctx); again == nil || ctx.Err() == nil {
+		return again
+	}
+	return err // the second dial was cut short, and names no cause
 }
 
 // pause waits about retryPause, and reports whether ctx has lasted.
@@ -65,13 +75,13 @@ func ClearBackoff(h host.Host, p peer.ID) {
 	}
 }
 
-// StaleRetryTime bounds the dial after a stale refusal: a pause, QUIC's head start of 2 s, and a handshake.
-const StaleRetryTime = 4 * time.Second
+// staleRetryTime bounds the dial after a stale refusal: a pause, QUIC's head start of 2 s, and a handshake.
+const staleRetryTime = 4 * time.Second
 
-// MayBeStale reports whether a dial's error is a refusal by a recently connected peer. The dial may then
+// mayBeStale reports whether a dial's error is a refusal by a recently connected peer. The dial may then
 // have joined one that was refused during an outage and still waited for other addresses: libp2p tries
 // no address twice while a dial runs.
-func MayBeStale(h host.Host, p peer.ID, err error) bool {
+func mayBeStale(h host.Host, p peer.ID, err error) bool {
 	if dialerr.Of(err) != dialerr.Refused {
 		return false
 	}

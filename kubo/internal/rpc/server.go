@@ -75,6 +75,7 @@ func NewServer(n *node.Node, addr net.Addr, o Options) *http.Server {
 		s.pinCommands(),
 		s.nodeCommands(),
 		s.swarmCommands(),
+		s.peeringCommands(),
 		s.routingCommands(),
 		s.filesCommands(),
 		s.nameCommands(),

@@ -22,6 +22,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/net/connstats"
 	"github.com/p2pnode/p2pnode/node/internal/host/multipath"
 	"github.com/p2pnode/p2pnode/node/internal/host/nat"
+	"github.com/p2pnode/p2pnode/node/internal/host/peering"
 	"github.com/p2pnode/p2pnode/node/internal/host/ticketaddr"
 
 	"github.com/ipfs/go-cid"
@@ -56,6 +57,7 @@ type Network struct {
 	Routes             *ticketaddr.Planner
 	Visits             *ticketaddr.Visits
 	Paths              *nat.Paths
+	Peering *peering.Set // may be nil
 	Multipath          *multipath.Service // nil if it is turned off
 	DHT                DHT
 	Exchange           Asker
@@ -109,6 +111,7 @@ func (d *Doctor) checks(ctx context.Context) []check {
 	if !d.Filters.IsEmpty() {
 		list = append(list, check{"filters", d.checkFilters})
 	}
+	list = append(list, d.peeringChecks()...)
 	return append(list, check{"ports", d.checkPorts}, check{"peers", d.checkPeers}, check{"reach", d.checkReach},
 		check{"router", d.checkRouter}, check{"relay", d.checkRelays},
 		check{"dht", d.checkTable}, check{"crowded", d.checkCrowded}, check{"banned", d.checkBanned})

@@ -60,6 +60,8 @@ func exampleSetup(command string) []string {
 		return []string{`P2PNODE_REPO=echo ../repo`}
 	case "verify", "config set", "relay allow", "relay limit", "doc create":
 		return []string{noDaemon}
+	case "peering rm":
+		return []string{`p2pnode peering add PEER`}
 	case "relay deny":
 		return []string{noDaemon, `p2pnode relay allow PEER`}
 	case "restore":

@@ -99,7 +99,7 @@ func addCommands(root *cobra.Command, a *env.Env) {
 	section("content", "Publish and read content:", "add", "cat", "ls", "pin", "car", "name", "key")
 	section("documents", "Edit documents together:", "doc", "card", "device", "keeper")
 	section("node", "Run a node:", "init", "daemon", "stop", "status", "id", "config", "relay")
-	section("network", "Find peers and content:", "peers", "find", "provide", "offer", "offers", "pubsub")
+	section("network", "Find peers and content:", "peers", "peering", "find", "provide", "offer", "offers", "pubsub")
 	section("repo", "Maintain the repo:", "gc", "verify", "backup", "restore", "import-kubo")
 	section("diagnose", "Troubleshoot:", "doctor", "stat")
 }

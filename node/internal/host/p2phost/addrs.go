@@ -1,11 +1,15 @@
 package p2phost
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/p2p/net/swarm"
+	ma "github.com/multiformats/go-multiaddr"
+	madns "github.com/multiformats/go-multiaddr-dns"
 )
 
 // ErrAddress means an address without a peer ID, or one that is no multiaddr.
@@ -36,4 +40,35 @@ func ParseAddrs(texts []string) ([]peer.AddrInfo, error) {
 		}
 	}
 	return list, nil
+}
+
+// Limits of the answer to a /dnsaddr: libp2p's depth of names that refer to names, and addresses.
+const dnsaddrDepthMax, dnsaddrAddrsMax = 4, 100
+
+// ResolveAddr is ParseAddr for an address that may also be a /dnsaddr without a peer ID, which stands for the peers in
+// its TXT records. It returns at least one peer.
+func ResolveAddr(ctx context.Context, dns *madns.Resolver, text string) ([]peer.AddrInfo, error) {
+	ai, parseErr := ParseAddr(text)
+	if parseErr == nil {
+		return []peer.AddrInfo{ai}, nil
+	}
+	name, err := ma.NewMultiaddr(text)
+	if err != nil || len(name) == 0 || name[0].Code() != ma.P_DNSADDR {
+		return nil, parseErr
+	}
+
+	addrs, err := swarm.ResolverFromMaDNS{Resolver: dns}.ResolveDNSAddr(ctx, "", name, dnsaddrDepthMax, dnsaddrAddrsMax)
+	if err != nil {
+		return nil, fmt.Errorf("resolve %s: %w", text, err)
+	}
+	var texts []string
+	for _, a := range addrs {
+		if _, id := peer.SplitAddr(a); id != "" {
+			texts = append(texts, a.String())
+		}
+	}
+	if len(texts) == 0 {
+		return nil, fmt.Errorf("resolve %s: no TXT record of _dnsaddr.%s names a peer", text, name[0].Value())
+	}
+	return ParseAddrs(texts)
 }

@@ -44,6 +44,7 @@ func (a *app) printStatus(st control.Status) error {
 	add("network", st.Network)
 	add("peers", strconv.Itoa(st.Peers))
 	add("paths", pathsText(st.Paths))
+	add("peering", peeringLines(st.Peering)...)
 	add("relays", st.Relays...)
 	add("refused", refusalLines(st)...)
 	lines = append(lines, relayLines(st.Relay)...)

@@ -29,6 +29,7 @@ type Config struct {
 	Listen       []string
 	Browsers     bool
 	Bootstrap    []string
+	Peering      []string
 	MDNS         bool
 	Provide      bool
 	NATTraversal bool
@@ -109,6 +110,7 @@ func (c *Config) Settings() []Setting {
 		{"listen", &c.Listen, []string(nil), "multiaddrs to listen on; if empty, TCP and QUIC on port 4101, or on a free port if that is in use", checkAddr},
 		{"browsers", &c.Browsers, true, "accept browsers as peers, by WebTransport and WebRTC-direct on each QUIC port", nil},
 		{"bootstrap", &c.Bootstrap, []string(nil), "multiaddrs of bootstrap peers, each ending in /p2p/ID", checkPeerAddr},
+		{"peering", &c.Peering, []string(nil), "multiaddrs, each ending in /p2p/ID, or IDs of peers that are kept connected and asked for blocks first", CheckPeering},
 		{"mdns", &c.MDNS, true, "discover peers on the local network by mDNS", nil},
 		{"provide", &c.Provide, true, "announce public content in the DHT", nil},
 		{"nat_traversal", &c.NATTraversal, true, "use relays and hole punching to stay reachable behind NAT", nil},
@@ -245,6 +247,7 @@ func (c *Config) NodeOptions(dir string, log *slog.Logger) (node.Options, error)
 		Network:        c.Network,
 		Bootstrap:      c.Bootstrap,
 		NoBrowsers:     !c.Browsers,
+		Peering:        c.Peering,
 		NoMDNS:         !c.MDNS,
 		NoProvide:      !c.Provide,
 		NoNATTraversal: !c.NATTraversal,
