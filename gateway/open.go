@@ -44,6 +44,8 @@ func destination(text string) (to url.URL, status int) {
 	case (u.Scheme == "ipfs" || u.Scheme == "ipns") && u.Host != "":
 		to = url.URL{Path: "/" + u.Scheme + "/" + u.Host + u.Path, RawQuery: u.RawQuery, Fragment: u.Fragment}
 		return to, http.StatusMovedPermanently
+	case (u.Scheme == "ipfs" || u.Scheme == "ipns") && u.Opaque != "":
+		return destination(u.Scheme + "://" + text[len("ipfs:"):])
 	case u.Scheme == "http" || u.Scheme == "https":
 		text, to = u.Path, url.URL{RawQuery: u.RawQuery, Fragment: u.Fragment}
 		for _, space := range []string{"ipfs", "ipns"} {

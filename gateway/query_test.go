@@ -45,7 +45,9 @@ func TestEveryRedirectKeepsTheQuery(t *testing.T) {
 		}
 		s.get("/search/?"+query, "Host: "+own).want(t, 200).wantText(t, "search")
 		rest := root + "/a%20b/?" + query + "#top"
-		s.get("/ipfs/?uri="+url.QueryEscape("ipfs://"+rest)).want(t, 301, "Location: /ipfs/"+rest)
+		for _, scheme := range []string{"ipfs://", "IPFS://", "ipfs:"} {
+			s.get("/ipfs/?uri="+url.QueryEscape(scheme+rest)).want(t, 301, "Location: /ipfs/"+rest)
+		}
 		s.get("/ipfs/?uri="+url.QueryEscape("https://gw.example/ipfs/"+rest)).want(t, 303, "Location: /ipfs/"+rest)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/base/uri"
 )
 
 // Path is a root CID and a sequence of entry names below it.
@@ -16,14 +17,14 @@ type Path struct {
 	Segments []string
 }
 
-// ParsePath parses CID, /ipfs/CID/a/b, CID/a/b and ipfs://CID/a/b. Names are percent-encoded only in the last form.
-// Repeated and trailing slashes and "." are ignored; ".." removes the preceding name, as in URLs. It fails with a
-// *PathError.
+// ParsePath parses CID, /ipfs/CID/a/b, CID/a/b and ipfs://CID/a/b. Names are percent-encoded only in the last form,
+// whose scheme may have any case and lack the slashes. Repeated and trailing slashes and "." are ignored; ".." removes
+// the preceding name, as in URLs. It fails with a *PathError.
 func ParsePath(s string) (Path, error) {
 	if len(s) > PathSizeMax {
 		return Path{}, &PathError{Path: s[:64] + "…", What: fmt.Sprintf("longer than %d bytes", PathSizeMax)}
 	}
-	rest, isURL := strings.CutPrefix(s, "ipfs://")
+	rest, isURL := uri.Cut(s, "ipfs")
 	if !isURL {
 		var absolute bool
 		rest, absolute = strings.CutPrefix(s, "/ipfs/")

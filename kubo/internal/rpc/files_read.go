@@ -10,6 +10,7 @@ import (
 
 	"github.com/ipfs/go-cid"
 
+	"github.com/p2pnode/p2pnode/internal/base/uri"
 	"github.com/p2pnode/p2pnode/kubo/internal/mfs"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
@@ -18,8 +19,8 @@ import (
 // As in Kubo, /ipfs/notes is such a path, since it has no CID.
 func (s *server) filesSource(ctx context.Context, arg string) (cid.Cid, error) {
 	namePath := strings.HasPrefix(arg, "/ipns/") && arg != "/ipns/"
-	named := namePath || strings.HasPrefix(arg, "ipns://")
-	if !named && !strings.HasPrefix(arg, "/ipfs/") && !strings.HasPrefix(arg, "/ipld/") && !strings.HasPrefix(arg, "ipfs://") {
+	named := namePath || uri.Has(arg, "ipns")
+	if !named && !strings.HasPrefix(arg, "/ipfs/") && !strings.HasPrefix(arg, "/ipld/") && !uri.Has(arg, "ipfs") {
 		return cid.Undef, nil
 	}
 	p, err := s.parsePath(ctx, arg)

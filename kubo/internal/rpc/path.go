@@ -10,12 +10,13 @@ import (
 	cidlink "github.com/ipld/go-ipld-prime/linking/cid"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
 
 // parsePath reads an argument that names content: CID/a/b, /ipfs/CID/a/b, /ipld/CID/a/b or /ipns/NAME/a/b.
 func (s *server) parsePath(ctx context.Context, text string) (p unixfs.Path, err error) {
-	if strings.HasPrefix(text, "/ipns/") || strings.HasPrefix(text, "ipns://") {
+	if node.IsName(text) {
 		p, err = s.node.ResolvePath(ctx, text)
 	} else {
 		p, err = unixfs.ParsePath(strings.TrimPrefix(text, "/ipld/"))

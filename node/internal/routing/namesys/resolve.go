@@ -15,6 +15,8 @@ import (
 	"github.com/ipfs/boxo/path"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"golang.org/x/net/idna"
+
+	"github.com/p2pnode/p2pnode/internal/base/uri"
 )
 
 const (
@@ -31,7 +33,7 @@ const (
 
 // IsPath reports whether a reference begins with a name: /ipns/NAME or ipns://NAME.
 func IsPath(ref string) bool {
-	return strings.HasPrefix(ref, prefix) || strings.HasPrefix(ref, "ipns://")
+	return strings.HasPrefix(ref, prefix) || uri.Has(ref, "ipns")
 }
 
 // Path is a name, and a path below the content that it points to.
@@ -45,7 +47,7 @@ func (p Path) String() string { return prefix + p.Name + p.Rest }
 
 // ParsePath reads NAME/path, /ipns/NAME/path or ipns://NAME/path.
 func ParsePath(ref string) (p Path, err error) {
-	text, isURL := strings.CutPrefix(ref, "ipns://")
+	text, isURL := uri.Cut(ref, "ipns")
 	if isURL {
 		text, _, _ = strings.Cut(text, "#")
 		text, _, _ = strings.Cut(text, "?")
