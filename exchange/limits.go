@@ -51,9 +51,9 @@ const (
 	// late block from junk.
 	expectTime = 10 * time.Minute
 
-	dialTime = 15 * time.Second
-	findTime       = 45 * time.Second // for one search for providers
-	flushTime      = 10 * time.Second // for storing the queued blocks when Run ends
+	dialTime  = 15 * time.Second
+	findTime  = 45 * time.Second // for one search for providers
+	flushTime = 10 * time.Second // for storing the queued blocks when Run ends
 
 	putsMax       = 4       // Puts under way
 	putSizeMax    = 8 << 20 // bytes in one Put

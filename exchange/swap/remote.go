@@ -28,7 +28,7 @@ const (
 
 // remote is a connected peer.
 type remote struct {
-	outsider bool // see Options.Outsider
+	outsider  bool // see Options.Outsider
 	preferred bool // see PeerUp
 
 	id     peer.ID

@@ -25,7 +25,7 @@ var rewrite = flag.Bool("rewrite", false, "rewrite the scripts in testdata")
 // machine does about it stands indented below. Commands:
 //
 //	search                      the machine may search (first line only)
-//	up PEER [rtt=TIME] [old] [once]    old peers know no HAVE; once is Caps.AsksOnce
+//	up PEER [rtt=TIME] [old] [once] [preferred]    old peers know no HAVE; once is Caps.AsksOnce
 //	down PEER
 //	want SESSION BLOCK...       drop SESSION BLOCK...       close SESSION
 //	recv PEER ITEM...           where ITEM is BLOCK:x have:x dont:x junk:SIZE
@@ -97,6 +97,7 @@ func (p *player) command(w []string) {
 				e.RTT, _ = time.ParseDuration(d)
 			}
 			e.Caps.BlocksOnly = e.Caps.BlocksOnly || o == "old"
+			e.Preferred = e.Preferred || o == "preferred"
 			e.Caps.AsksOnce = e.Caps.AsksOnce || o == "once"
 		}
 		p.step(e)

@@ -32,7 +32,7 @@ const (
 	idleTime = 300 * time.Millisecond
 )
 
-// nearest lists the peers that are not stalled, by faults and then by round trip.
+// nearest lists the peers that are not stalled, by faults, then preferred ones first, then by round trip.
 func (m *Machine) nearest() []*remote {
 	list := slices.DeleteFunc(slices.Clone(m.order), func(r *remote) bool { return r.src.IsStalled() })
 	slices.SortStableFunc(list, func(a, b *remote) int {

@@ -15,7 +15,7 @@ import (
 type remote struct {
 	id          peer.ID
 	bitswap     bool    // the driver translates for it; it has no nodes to give
-	preferred bool // see PeerUp
+	preferred   bool    // see PeerUp
 	links       []*link // one for each DAG
 	lastChannel uint32
 	outbox      outbox

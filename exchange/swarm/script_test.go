@@ -23,7 +23,7 @@ var rewrite = flag.Bool("rewrite", false, "rewrite the scripts in testdata; be a
 //
 //	store all|none COUNT    what the store holds of the DAG, and how many leaves that has
 //	limit BYTES             the upload limit per second
-//	up PEER...              down PEER          fetch          wait TIME
+//	up PEER...              down PEER          fetch          wait TIME          prefer PEER
 //	written PEER            the oldest write to the peer ends
 //	PEER VERB [NUMBER...]   the peer sends something:
 //	                        open, request, cancel, got    on its own channel
@@ -71,6 +71,8 @@ func (p *player) command(verb string, args []string) {
 		for _, id := range args {
 			p.step(swarm.PeerUp{Peer: peer.ID(id), RTT: 50 * ms})
 		}
+	case "prefer":
+		p.step(swarm.PeerUp{Peer: peer.ID(args[0]), RTT: 50 * ms, Preferred: true})
 	case "down":
 		p.step(swarm.PeerDown{Peer: peer.ID(args[0])})
 	case "fetch":

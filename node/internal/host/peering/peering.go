@@ -67,7 +67,7 @@ type member struct {
 	changed chan struct{} // holds a token when a connection to it has opened or closed
 
 	stop  context.CancelFunc // ends its loop; nil until that starts
-	lost  time.Time // or else added
+	lost  time.Time          // or else added
 	cause dialerr.Cause
 }
 

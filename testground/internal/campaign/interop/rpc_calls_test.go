@@ -224,6 +224,13 @@ swarm/addrs/local
 swarm/addrs/listen
 stats/bw
 swarm/connect?arg=nonsense fails
+swarm/peering/ls
+swarm/peering/add?arg=$other
+swarm/peering/add?arg=/p2p/12D3KooWDpJ7As7BWAwRMfu1VU2WCqNjvq387JEYKDBj4kx6nXTN
+swarm/peering/rm?arg=12D3KooWDpJ7As7BWAwRMfu1VU2WCqNjvq387JEYKDBj4kx6nXTN
+swarm/peering/ls
+swarm/peering/add?arg=/ip4/127.0.0.1/tcp/1 fails
+swarm/peering/rm?arg=nonsense fails
 # The two share one connection, which only the first could close.
 swarm/disconnect?arg=/p2p/12D3KooWDpJ7As7BWAwRMfu1VU2WCqNjvq387JEYKDBj4kx6nXTN
 `
