@@ -84,11 +84,11 @@ func New(source func(ctx context.Context) block.Getter, local block.Getter, o Op
 		return nil, fmt.Errorf("make gateway: %w", err)
 	}
 	c := gateway.Config{
-		DeserializedResponses: true,
+		DeserializedResponses: !o.Trustless,
 		DeprecatedXIpfsPath:   true,
 		DisableHTMLErrors:     true, // fail writes them
 		NoDNSLink:             len(o.Sites) == 0,
-		PublicGateways:        hosts.gateways(),
+		PublicGateways:        hosts.gateways(!o.Trustless),
 		MaxRequestDuration:    o.RequestDurationMax,
 		MetricsRegistry:       o.Metrics,
 	}
@@ -182,7 +182,7 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer c.leave()
-	if !h.quick.serve(c, r, from) {
+	if h.options.Trustless || !h.quick.serve(c, r, from) {
 		h.serve(c, r, from)
 	}
 }
@@ -227,7 +227,7 @@ func (h *handler) serve(c *client, r *http.Request, from origin) {
 	case listed:
 		h.list(out, r.WithContext(ctx), r.URL.Path)
 	case failed:
-		if !from.inPlace || out.status != http.StatusNotFound || !h.hasRules(ctx, r.URL.Path) {
+		if !from.inPlace || h.options.Trustless || out.status != http.StatusNotFound || !h.hasRules(ctx, r.URL.Path) {
 			h.explain(out, r, from)
 			return
 		}

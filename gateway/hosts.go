@@ -91,18 +91,18 @@ func asRequested(name string) (host string, err error) {
 	return strings.TrimSuffix(host, "."), err
 }
 
-// gateways describes the hosts to boxo.
-func (h *hosts) gateways() map[string]*gateway.PublicGateway {
+// gateways describes the hosts to boxo. deserialized says that they serve files too.
+func (h *hosts) gateways(deserialized bool) map[string]*gateway.PublicGateway {
 	paths := []string{"/ipfs", "/ipns"}
 	m := map[string]*gateway.PublicGateway{}
 	for name := range h.domains {
 		m[name] = &gateway.PublicGateway{
-			Paths: paths, UseSubdomains: true, InlineDNSLink: true, DeserializedResponses: true,
+			Paths: paths, UseSubdomains: true, InlineDNSLink: true, DeserializedResponses: deserialized,
 			NoDNSLink: name == "localhost", // it has no DNS of its own
 		}
 	}
 	for name := range h.paths {
-		g := &gateway.PublicGateway{Paths: paths, DeserializedResponses: true, NoDNSLink: !h.sites[name]}
+		g := &gateway.PublicGateway{Paths: paths, DeserializedResponses: deserialized, NoDNSLink: !h.sites[name]}
 		m[name] = g
 		if strings.Contains(name, ":") {
 			m["["+name+"]"] = g // a Host without port keeps the brackets

@@ -25,6 +25,9 @@ type Resolver interface {
 	LookupTXT(ctx context.Context, name string) ([]string, error)
 }
 
+// ConcurrencyDefault is the default of Options.ConcurrencyMax.
+const ConcurrencyDefault = 128
+
 // Options configure a gateway. The zero value serves localhost and loopback addresses, and resolves no IPNS names.
 type Options struct {
 	// Hosts lists the gateway's additional host names, without port. A domain serves {cid}.ipfs.HOST and redirects
@@ -49,6 +52,10 @@ type Options struct {
 
 	// NoFetch serves only the blocks that the local getter has, and answers 404 for others. Names are still resolved.
 	NoFetch bool
+
+	// Trustless serves only what clients can verify: blocks, CARs and IPNS records. Requests for files, listings, sites
+	// and other formats get status 406, under every host name.
+	Trustless bool
 
 	// Serves reports whether a block may be served, such as node.Node.IsPublished. Other blocks count as missing,
 	// inline ones too. It implies NoFetch. Default: all may.
@@ -82,7 +89,7 @@ type Options struct {
 	RequestDurationMax time.Duration
 
 	// ConcurrencyMax limits concurrent requests; further ones get status 429. Requests of paused clients do not
-	// count. Default 128.
+	// count. Default: ConcurrencyDefault.
 	ConcurrencyMax int
 
 	// StreamBlocksMax and StreamSizeMax limit the blocks and bytes of one CAR or TAR response, counting repeated
@@ -111,7 +118,7 @@ func (o Options) withDefaults() Options {
 		o.RetrievalTimeout = 30 * time.Second
 	}
 	if o.ConcurrencyMax <= 0 {
-		o.ConcurrencyMax = 128
+		o.ConcurrencyMax = ConcurrencyDefault
 	}
 	if o.StreamBlocksMax <= 0 {
 		o.StreamBlocksMax = 1 << 18

@@ -114,6 +114,8 @@ func (t trouble) page(r *http.Request) errorPage {
 		return errorPage{Title: "This gateway does not know the name " + t.host,
 			Text:    "If the name is yours, run this command on the gateway's machine and restart the daemon. Separate several names with commas.",
 			Command: hostCommand(t.host)}
+	case http.StatusNotAcceptable:
+		return errorPage{Title: "Format not available", Text: "This gateway cannot serve the content in that form. Ask for ?format=raw or ?format=car."}
 	case http.StatusGone:
 		return errorPage{Title: "Content blocked", Text: "The operator of this gateway has blocked this content."}
 	case http.StatusNotFound:

@@ -201,3 +201,29 @@ func TestCodecs(t *testing.T) {
 	s.get("/ipfs/"+cb.String(), "Accept: application/vnd.ipld.dag-cbor").want(t, 200, "Content-Type: application/vnd.ipld.dag-cbor").wantBody(t, []byte{0xa1, 0x61, 'a', 0x01})
 	s.get("/ipfs/"+js.String()+"/", "Accept: text/html").want(t, 200, "Content-Type: text/html")
 }
+
+func TestTrustlessServesOnlyWhatCanBeVerified(t *testing.T) {
+	d := newDAG(t)
+	small := d.file([]byte("<html>secret"), 1000, true)
+	dir := d.directory(map[string]ipld.Node{"index.html": small, "_redirects": d.file([]byte("/* /index.html 200\n"), 1000, true)})
+	s := newSite(t, always(missing("no peers")), d.memory(), gateway.Options{
+		Trustless: true, LocalhostInPlace: true, Hosts: []string{"sub.example"}, PathHosts: []string{"paths.example"}, LocalNetwork: true,
+	})
+	file, root := "/ipfs/"+small.Cid().String(), "/ipfs/"+dir.Cid().String()
+	for _, host := range []string{"127.0.0.1", "localhost", "localhost:8080", "paths.example", "nas.local"} {
+		host = "Host: " + host
+		for _, target := range []string{file, root + "/", root + "/index.html", root + "/gone", root + "?format=tar", root + "?format=dag-json", "/ipns/example.org"} {
+			s.get(target, host).want(t, 406)
+			s.do(http.MethodHead, target, host, "Range: bytes=0-1").want(t, 406)
+		}
+		s.get(file+"?format=raw", host).want(t, 200).wantBody(t, small.RawData())
+		s.get("/ipfs/bafkqaaa", host, "Accept: application/vnd.ipld.raw").want(t, 200)
+		s.get(root+"/gone?format=car", host).want(t, 404)
+		if _, blocks, err := readCAR(t, s.get(root+"/index.html?format=car", host).want(t, 200).body); err != nil || len(blocks) != 2 {
+			t.Errorf("%s: a CAR of %d blocks, %v", host, len(blocks), err)
+		}
+	}
+	subdomain := "Host: " + cid.NewCidV1(dir.Cid().Type(), dir.Cid().Hash()).String() + ".ipfs.sub.example"
+	s.get("/", subdomain).want(t, 406)
+	s.get("/?format=raw", subdomain).want(t, 200).wantBody(t, dir.RawData())
+}

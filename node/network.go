@@ -84,6 +84,7 @@ func (n *Node) openHost(key crypto.PrivKey, o Options) error {
 		Listen: o.Listen, PreferDefaultPort: o.Repo != "", Announce: o.Announce, Bootstrap: o.Bootstrap, PSK: o.PSK,
 		NoNATTraversal: o.NoNATTraversal, Relay: o.Relay, PortMapping: o.PortMapping, Libp2p: o.Libp2p, Logger: o.Logger, Gater: n.border.Gater,
 		Hidden: hidden, Refused: n.refused, Multipath: paths, NoBrowsers: o.NoBrowsers, CertClock: certClock,
+		Watermarks: p2phost.Watermarks{Low: o.ConnectionsLow, High: o.ConnectionsHigh},
 	})
 	if err != nil {
 		return err
@@ -198,7 +199,7 @@ func (n *Node) runNetwork(o Options) {
 	n.background("clocks", func(ctx context.Context) error { return n.clocks.Watch(ctx, n.host) })
 	n.background("dht", n.dht.Run)
 	n.background("reach", func(ctx context.Context) error { return n.relays.Watch(ctx, n.host, len(o.Announce) > 0) })
-	if o.Host == nil {
+	if o.Host == nil && o.ConnectionsLow == 0 && o.ConnectionsHigh == 0 {
 		n.background("router", func(ctx context.Context) error { conntrim.Run(ctx, n.host, n.relays.Reachability); return nil })
 	}
 	if n.relayKey.Defined() {

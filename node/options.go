@@ -88,6 +88,11 @@ type Options struct {
 	// AddrFilters are subnets in which no peer or HTTP provider is dialled, and from which no peer is accepted.
 	AddrFilters []netip.Prefix
 
+	// ConnectionsHigh is the number of connections above which the least useful ones are closed, until ConnectionsLow
+	// are left. Peering peers and a relay's reservations come on top. The defaults are 96 and a third of
+	// ConnectionsHigh; unless one is set, a node behind a NAT router keeps even fewer.
+	ConnectionsLow, ConnectionsHigh int
+
 	// NoDHTServer makes the node a client of the DHT even when it is reachable: it answers no lookups and stores no
 	// records for others.
 	NoDHTServer bool

@@ -8,6 +8,8 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/bloom"
 	"github.com/cockroachdb/pebble/v2/sstable"
+
+	"github.com/p2pnode/p2pnode/internal/base/openfiles"
 )
 
 // PebbleOptions returns options under which Pebble runs on this file system, and neither ends the process nor waits for
@@ -20,7 +22,7 @@ func (f *FS) PebbleOptions(background func(error)) *pebble.Options {
 		FormatMajorVersion:    pebble.FormatTableFormatV6,
 		L0StopWritesThreshold: math.MaxInt32, // after a stop no compaction would end the stall
 		BytesPerSync:          math.MaxInt32, // tables are small, and synced once
-		MaxOpenFiles:          256,
+		MaxOpenFiles:          min(256, openfiles.Tables()),
 		DisableTableStats:     true, // each start would read all tables
 		EventListener: &pebble.EventListener{
 			BackgroundError: func(err error) {

@@ -10,6 +10,8 @@ import (
 	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/p2pnode/p2pnode/internal/base/openfiles"
 )
 
 func idsOf(info fs.FileInfo) (uid, gid int) {
@@ -69,16 +71,8 @@ func Unsupported(err error) bool {
 
 // groupSize returns how many open files may wait for a Group. More make a round cheaper for each.
 func groupSize() int {
-	const (
-		enough = 2048
-		// share leaves descriptors for the running round and the rest of the process.
-		share = 8
-	)
-	var limit unix.Rlimit
-	if unix.Getrlimit(unix.RLIMIT_NOFILE, &limit) != nil {
-		return fsyncsMax
-	}
-	return int(max(fsyncsMax/2, min(limit.Cur/share, enough)))
+	const enough = 2048
+	return max(fsyncsMax/2, min(openfiles.Unsynced(), enough))
 }
 
 // deviceOf returns the device of f.

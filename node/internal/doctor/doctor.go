@@ -57,7 +57,7 @@ type Network struct {
 	Routes             *ticketaddr.Planner
 	Visits             *ticketaddr.Visits
 	Paths              *nat.Paths
-	Peering *peering.Set // may be nil
+	Peering            *peering.Set       // may be nil
 	Multipath          *multipath.Service // nil if it is turned off
 	DHT                DHT
 	Exchange           Asker

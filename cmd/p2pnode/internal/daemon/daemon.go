@@ -22,6 +22,7 @@ import (
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/version"
 	"github.com/p2pnode/p2pnode/control"
 	"github.com/p2pnode/p2pnode/internal/base/logs"
+	"github.com/p2pnode/p2pnode/internal/net/connlimit"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -42,6 +43,8 @@ func (d *Daemon) start(ctx context.Context, openNode func(context.Context, node.
 	if err != nil {
 		return err
 	}
+	d.clients = connlimit.New(0)
+	d.checkWatermarks(o.ConnectionsHigh)
 	d.metrics = newMetrics(d.config, d.dir)
 	if d.metrics != nil {
 		o.Libp2p = append(o.Libp2p, d.metrics.Host)
@@ -86,6 +89,7 @@ type Daemon struct {
 	metrics    *metrics.Metrics // nil: nobody wants them
 	traces     *otlp.Exporter   // nil when off
 	endpoints  []Endpoint
+	clients    *connlimit.Budget // of all HTTP servers
 	page       *page
 	links      *localLinks
 }
@@ -113,7 +117,7 @@ func (d *Daemon) open() error {
 	if err := d.openWebHost(); err != nil {
 		return err
 	}
-	d.links = &localLinks{node: d.node, listen: d.config.Listen, log: d.log}
+	d.links = &localLinks{node: d.node, listen: d.config.Listen, clients: d.clients, log: d.log}
 	o := control.Options{
 		LocalLink:      d.links.add,
 		LinkOrigins:    d.links.origins,
@@ -129,7 +133,7 @@ func (d *Daemon) open() error {
 			StandIn: d.standIn != nil,
 		},
 	}
-	d.page = &page{node: d.node, options: o, listen: d.config.Listen}
+	d.page = &page{node: d.node, options: o, listen: d.config.Listen, clients: d.clients}
 	o.Page = d.page.open
 	l, err := control.Listen(d.dir)
 	if err != nil {
@@ -152,7 +156,7 @@ func (d *Daemon) openAPI(addr string, o control.Options) error {
 	if err != nil {
 		return err
 	}
-	d.endpoints = append(d.endpoints, Endpoint{control.Server(logs.Refusals(d.log, "control API", control.New(d.node, o))), l})
+	d.addEndpoint(control.Server(logs.Refusals(d.log, "control API", control.New(d.node, o))), l)
 	d.apiURL = "http://" + l.Addr().String()
 	return nil
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/base/errno"
 	"github.com/p2pnode/p2pnode/internal/base/logs"
 	"github.com/p2pnode/p2pnode/internal/base/tracing"
+	"github.com/p2pnode/p2pnode/internal/net/connlimit"
 	"github.com/p2pnode/p2pnode/internal/net/provideraddr"
 	"github.com/p2pnode/p2pnode/node"
 )
@@ -27,7 +28,11 @@ func OpenGateway(n *node.Node, addr string, log *slog.Logger) (Endpoint, error) 
 	if err != nil {
 		return Endpoint{}, err
 	}
-	return newGateway(n, l, gateway.Options{Logger: log, LocalhostInPlace: true})
+	f, err := newGateway(n, l, gateway.Options{Logger: log, LocalhostInPlace: true})
+	if err == nil {
+		f.Listener = connlimit.New(0).Limit(f.Server, l)
+	}
+	return f, err
 }
 
 func newGateway(n *node.Node, l net.Listener, o gateway.Options) (Endpoint, error) {
@@ -67,21 +72,22 @@ func (d *Daemon) openGateway() error {
 	if d.metrics != nil {
 		f.Server.Handler = d.metrics.Gateway(f.Server.Handler)
 	}
-	d.endpoints = append(d.endpoints, f)
+	d.addEndpoint(f.Server, l)
 	d.gatewayURL = "http://" + l.Addr().String()
 	d.browseURL = d.gatewayURL
 	if other, ok := localhost(l.Addr().(*net.TCPAddr)); ok {
 		_, port, _ := net.SplitHostPort(l.Addr().String()) // it has one
 		d.browseURL = "http://localhost:" + port
 		if other != nil {
-			d.endpoints = append(d.endpoints, Endpoint{f.Server, other})
+			d.addEndpoint(f.Server, other)
 		}
 	}
 	return nil
 }
 
-// withPolicy adds the settings that say what a gateway serves.
+// withPolicy adds the settings that say what a gateway serves, and how much at once.
 func (d *Daemon) withPolicy(o gateway.Options) gateway.Options {
+	o.Trustless, o.ConcurrencyMax = d.config.GatewayTrustless, d.gatewayConcurrency()
 	switch d.config.GatewayMode {
 	case config.GatewayNoFetch:
 		o.NoFetch = true

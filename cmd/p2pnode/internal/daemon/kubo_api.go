@@ -44,7 +44,7 @@ func (d *Daemon) openKuboAPI() error {
 		return errors.Join(err, l.Close())
 	}
 	server.Handler = logs.Refusals(d.log, "Kubo RPC API", server.Handler)
-	d.endpoints = append(d.endpoints, Endpoint{server, l})
+	d.addEndpoint(server, l)
 	d.kuboURL = c.KuboAPI
 	if l.Addr().Network() == "tcp" {
 		d.kuboURL = "http://" + l.Addr().String()

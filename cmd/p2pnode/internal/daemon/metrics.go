@@ -19,7 +19,7 @@ func (d *Daemon) openMetrics() error {
 	if err != nil {
 		return fmt.Errorf("serve metrics: %w", err)
 	}
-	d.endpoints = append(d.endpoints, Endpoint{d.metrics.Server(d.node), l})
+	d.addEndpoint(d.metrics.Server(d.node), l)
 	d.metricsURL = "http://" + l.Addr().String() + "/metrics"
 	return nil
 }

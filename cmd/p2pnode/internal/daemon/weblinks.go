@@ -12,6 +12,7 @@ import (
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/lan"
 	"github.com/p2pnode/p2pnode/gateway"
 	"github.com/p2pnode/p2pnode/internal/adapter"
+	"github.com/p2pnode/p2pnode/internal/net/connlimit"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -32,17 +33,17 @@ func (d *Daemon) openWebHost() error {
 		return settingError("choose another address with --web HOST:PORT, or stop the program that uses it", "host web links: %v", err)
 	}
 	rate, _ := config.ParseLimit(c.WebRate) // checked when set
-	server, limited := lan.Server(adapter.Of(d.node).HostLinks(c.WebURL, c.WebSenders(), rate), l)
-	d.endpoints = append(d.endpoints, Endpoint{server, limited})
+	d.addEndpoint(lan.Server(adapter.Of(d.node).HostLinks(c.WebURL, c.WebSenders(), rate)), l)
 	d.webURL = "http://" + l.Addr().String()
 	return nil
 }
 
 // localLinks serves the web links for the local network. It listens only while there is one.
 type localLinks struct {
-	node   *node.Node
-	listen []string // the node's setting
-	log    *slog.Logger
+	node    *node.Node
+	listen  []string // the node's setting
+	clients *connlimit.Budget
+	log     *slog.Logger
 
 	mu       sync.Mutex // guards the following fields
 	server   *http.Server
@@ -89,10 +90,10 @@ func (l *localLinks) open(port int) error {
 	if err != nil {
 		return err
 	}
-	server, limited := lan.Server(adapter.Of(l.node).LocalLinks(), listener)
+	server := lan.Server(adapter.Of(l.node).LocalLinks())
 	l.server = server
 	l.listener = listener
-	go server.Serve(limited) // until closeIf
+	go server.Serve(l.clients.Limit(server, listener)) // until closeIf
 	go func() {
 		for !l.closeIf(func() bool { return adapter.Of(l.node).LocalLinkPort() == 0 }) {
 			time.Sleep(time.Second)

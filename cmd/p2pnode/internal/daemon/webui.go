@@ -11,6 +11,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/daemon/ui"
 	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/internal/net/connlimit"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -19,6 +20,7 @@ type page struct {
 	node    *node.Node
 	options control.Options
 	listen  []string // the node's setting
+	clients *connlimit.Budget
 
 	mu      sync.Mutex // guards the following
 	server  *http.Server
@@ -36,7 +38,7 @@ func (p *page) open() (string, error) {
 	o := p.options
 	o.Token = rand.Text()
 	inbox := filepath.Join(xdg.UserDirs.Download, "p2pnode")
-	h, err := ui.New(p.node, control.New(p.node, o), ui.Options{Token: o.Token, Repo: o.Status.Repo, Inbox: inbox, Listen: p.listen})
+	h, err := ui.New(p.node, control.New(p.node, o), ui.Options{Token: o.Token, Repo: o.Status.Repo, Inbox: inbox, Listen: p.listen, Clients: p.clients})
 	if err != nil {
 		return "", err
 	}
@@ -45,7 +47,7 @@ func (p *page) open() (string, error) {
 		return "", err
 	}
 	p.server, p.handler, p.url = control.Server(h), h, "http://"+l.Addr().String()
-	go p.server.Serve(l) // until close
+	go p.server.Serve(p.clients.Limit(p.server, l)) // until close
 	return p.url + p.handler.Link(), nil
 }
 

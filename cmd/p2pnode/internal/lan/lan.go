@@ -12,26 +12,23 @@ import (
 
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
-	"golang.org/x/net/netutil"
 
 	"github.com/p2pnode/p2pnode/gateway"
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
 )
 
 const (
-	// connsMax bounds the connections of a server of links. A browser opens up to six.
-	connsMax = 1024
 	// offeredMax bounds the addresses of a link, since a machine with containers may have dozens.
 	offeredMax = 5
 	// idleMax frees the connections that browsers keep open.
 	idleMax = 10 * time.Second
 )
 
-// Server returns a server of web links, and the listener that it must use in place of l.
-func Server(h http.Handler, l net.Listener) (*http.Server, net.Listener) {
+// Server returns a server of web links.
+func Server(h http.Handler) *http.Server {
 	server := gateway.Server(h)
 	server.IdleTimeout = idleMax
-	return server, netutil.LimitListener(l, connsMax)
+	return server
 }
 
 // A Listener drops clients with public addresses.

@@ -21,6 +21,7 @@ import (
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/lan"
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/fsio/repodir"
+	"github.com/p2pnode/p2pnode/internal/net/connlimit"
 	"github.com/p2pnode/p2pnode/internal/transfer/extract"
 	"github.com/p2pnode/p2pnode/internal/transfer/webupload"
 )
@@ -52,6 +53,9 @@ type Options struct {
 	FilesMax int           // default: FilesDefault
 	Listen   []string      // the node's setting, which a link for the local network obeys
 	Via      string        // the multiaddr of a host; default: the local network
+
+	// Clients limits the connections of a link for the local network. Default: a budget of its own.
+	Clients *connlimit.Budget
 
 	// Tunnel opens the tunnel to Via, and returns the link.
 	Tunnel func(ctx context.Context, key, via string) (net.Conn, string, error)
@@ -226,7 +230,8 @@ func (l *link) startLocal(ctx context.Context, serving *sync.WaitGroup) (func() 
 		return nil, err
 	}
 	l.Port = listener.Port()
-	server, limited := lan.Server(l.receiver, listener)
+	server := lan.Server(l.receiver)
+	limited := cmp.Or(l.Clients, connlimit.New(0)).Limit(server, listener)
 	context.AfterFunc(ctx, func() { _ = server.Close() })
 	serving.Go(func() { _ = server.Serve(limited) })
 	return func() State {

@@ -9,7 +9,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/pnet"
-	"github.com/libp2p/go-libp2p/p2p/net/connmgr"
 	"github.com/libp2p/go-libp2p/p2p/net/swarm"
 	"github.com/libp2p/go-libp2p/p2p/security/noise"
 	libp2ptls "github.com/libp2p/go-libp2p/p2p/security/tls"
@@ -22,17 +21,9 @@ import (
 	"github.com/p2pnode/p2pnode/internal/net/handshake"
 	"github.com/p2pnode/p2pnode/internal/net/maddr"
 	"github.com/p2pnode/p2pnode/node/internal/host/proxyws"
-	"github.com/p2pnode/p2pnode/node/internal/host/relayservice"
 )
 
 const (
-	// connsLow and connsHigh are the connections kept when too many are open,
-	// and how many are too many. Home routers track a few hundred at best.
-	connsLow  = 32
-	connsHigh = 96
-	// connGrace is how long a new connection is safe from being trimmed. That is long enough for a protocol that
-	// uses it to tag it, so the untagged ones are the leftovers of lookups.
-	connGrace = 10 * time.Second
 	// quicDelay is the head start of TCP over QUIC on private addresses.
 	quicDelay = 150 * time.Millisecond
 	// browserDelay is the head start of both over WebTransport and WebRTC there.
@@ -64,7 +55,7 @@ func newHost(key crypto.PrivKey, o Options, own ...libp2p.Option) (host.Host, er
 		opts = append(opts, libp2p.DisableRelay())
 	}
 	route := proxyws.FromEnvironment(o.Logger)
-	opts = append(opts, resources(extraConns(o)), connections(extraConns(o)), identity(key), security)
+	opts = append(opts, connections(o), identity(key), security)
 	overTCP, overQUIC := libp2p.Transport(tcp.NewTCPTransport), libp2p.Transport(libp2pquic.NewTransport, handshake.QUIC())
 	if o.Multipath != nil {
 		overTCP, overQUIC = libp2p.Transport(o.Multipath.TCP), libp2p.Transport(o.Multipath.QUIC, handshake.QUIC())
@@ -141,23 +132,6 @@ func privateTransports(overTCP libp2p.Option, route *proxyws.Route) libp2p.Optio
 		}
 		return c.Apply(overTCP, libp2p.Transport(route.NewTransport))
 	}
-}
-
-func connections(extra int) libp2p.Option {
-	return func(c *libp2p.Config) (err error) {
-		if c.ConnManager == nil {
-			c.ConnManager, err = connmgr.NewConnManager(connsLow+extra, connsHigh+extra, connmgr.WithGracePeriod(connGrace))
-		}
-		return err
-	}
-}
-
-// extraConns returns the connections that a node may have beyond the usual limits: a relay has one for each reservation.
-func extraConns(o Options) int {
-	if o.Relay {
-		return relayservice.ReservationsMax
-	}
-	return 0
 }
 
 func withoutQUIC(addrs []string) []string {

@@ -44,6 +44,8 @@ type Options struct {
 	Relay bool
 	// PortMapping asks the router to forward a port, by UPnP or NAT-PMP.
 	PortMapping bool
+	// Watermarks bound the connections.
+	Watermarks Watermarks
 	// Multipath supplies the transports for TCP and QUIC. Default: libp2p's own.
 	Multipath *multipath.Service
 	// Gater adds to the host's connection gater. Default: nothing.

@@ -10,6 +10,7 @@ import (
 	"github.com/libp2p/go-libp2p/x/rate"
 
 	"github.com/p2pnode/p2pnode/exchange"
+	"github.com/p2pnode/p2pnode/internal/base/openfiles"
 	"github.com/p2pnode/p2pnode/node/internal/host/relayservice"
 )
 
@@ -56,13 +57,16 @@ func resources(extra int) libp2p.Option {
 		if c.DisableMetrics {
 			opts = append(opts, rcmgr.WithMetricsDisabled())
 		}
-		c.ResourceManager, err = rcmgr.NewResourceManager(rcmgr.NewFixedLimiter(limitsFor(nodeConns+extra)), opts...)
+		c.ResourceManager, err = rcmgr.NewResourceManager(rcmgr.NewFixedLimiter(limitsFor(extra, openfiles.Peers())), opts...)
 		return err
 	}
 }
 
-func limitsFor(conns int) rcmgr.ConcreteLimitConfig {
+// limitsFor returns the limits of a host with extra connections, whose TCP connections may take so many descriptors.
+func limitsFor(extra, descriptors int) rcmgr.ConcreteLimitConfig {
+	conns := nodeConns + extra
 	limits := rcmgr.DefaultLimits
+	limits.SystemBaseLimit.ConnsOutbound += extra
 	libp2p.SetDefaultServiceLimits(&limits)
 	raise(&limits.SystemBaseLimit, nodeStreams, nodeMemory)
 	raise(&limits.TransientBaseLimit, peerStreams, 0) // streams whose protocol is not known yet
@@ -87,7 +91,16 @@ func limitsFor(conns int) rcmgr.ConcreteLimitConfig {
 	raise(&each, 2*relayservice.CircuitsPerPeer, relayMemory)
 	limits.AddServiceLimit(relay.ServiceName, all, rcmgr.BaseLimitIncrease{})
 	limits.AddServicePeerLimit(relay.ServiceName, each, rcmgr.BaseLimitIncrease{})
-	return limits.AutoScale()
+	return withDescriptors(limits.AutoScale(), descriptors, conns)
+}
+
+// withDescriptors bounds the descriptors of a host. Inbound connections beyond the needed ones, which libp2p grants
+// for the machine's memory, must leave a third of them for dials.
+func withDescriptors(limits rcmgr.ConcreteLimitConfig, descriptors, inboundMin int) rcmgr.ConcreteLimitConfig {
+	granted := int(limits.ToPartialLimitConfig().System.ConnsInbound)
+	inbound := max(inboundMin, min(granted, descriptors/3*2))
+	system := rcmgr.ResourceLimits{FD: rcmgr.LimitVal(descriptors), ConnsInbound: rcmgr.LimitVal(inbound)}
+	return rcmgr.PartialLimitConfig{System: system}.Build(limits)
 }
 
 // perAddress bounds the connections with one address. This machine itself has no limit.

@@ -12,7 +12,7 @@ import (
 // A peer that often restarts on new ports leaves dead QUIC addresses behind, and each dial of one counts as a
 // connection until it times out.
 func TestDialsDoNotLockOutTheirPeer(t *testing.T) {
-	resources, err := rcmgr.NewResourceManager(rcmgr.NewFixedLimiter(limitsFor(nodeConns)), rcmgr.WithMetricsDisabled())
+	resources, err := rcmgr.NewResourceManager(rcmgr.NewFixedLimiter(limitsFor(0, 384)), rcmgr.WithMetricsDisabled())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -22,6 +22,7 @@ import (
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/watch"
 	"github.com/p2pnode/p2pnode/control"
 	"github.com/p2pnode/p2pnode/internal/fsio/mount"
+	"github.com/p2pnode/p2pnode/internal/net/connlimit"
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
 	"github.com/p2pnode/p2pnode/internal/transfer/extract"
 	"github.com/p2pnode/p2pnode/node"
@@ -72,7 +73,7 @@ func (a *app) runFolders(ctx context.Context, metricsAddress string) error {
 			if err != nil {
 				return fmt.Errorf("serve metrics: %w", err)
 			}
-			go server.Serve(l)
+			go server.Serve(connlimit.New(0).Limit(server, l))
 			a.Note("metrics http://%s/metrics", l.Addr())
 		}
 		a.Note("running %s until Ctrl-C", env.Count(len(all), "folder"))

@@ -43,6 +43,9 @@ type Config struct {
 	Internet     bool
 	PSKFile      string
 
+	ConnectionsLow  string
+	ConnectionsHigh string
+
 	RelayAllow    []string
 	RelayRate     string
 	RelayPeerRate string
@@ -65,6 +68,9 @@ type Config struct {
 	GatewayMode       string
 	GatewayRouting    bool
 	API               string
+
+	GatewayTrustless   bool
+	GatewayConcurrency string
 
 	KuboAPI        string
 	KuboAPIAuth    string
@@ -121,6 +127,8 @@ func (c *Config) Settings() []Setting {
 		{"announce", &c.Announce, []string(nil), "multiaddrs to advertise in addition to the detected ones, such as a forwarded port or a 1:1 NAT address", checkAddr},
 		{"no_announce", &c.NoAnnounce, []string(nil), "subnets, such as 10.0.0.0/8, and multiaddrs; no such address of this node is advertised or put into a ticket", checkSubnetOrAddr},
 		{"addr_filters", &c.AddrFilters, []string(nil), "subnets, such as 10.0.0.0/8, in which no peer is dialled and from which none is accepted", checkSubnet},
+		{"connections_high", &c.ConnectionsHigh, "", "number of connections to peers above which the least useful are closed; if empty, 96 or three times connections_low, and fewer behind NAT", checkCount},
+		{"connections_low", &c.ConnectionsLow, "", "number of connections to peers that are then kept; if empty, a third of connections_high", checkCount},
 		{"dht_server", &c.DHTServer, true, "answer the DHT requests of other peers while this node is reachable", nil},
 		{"multipath", &c.Multipath, true, "send with BBR, or over several connections, to fill a link that loses packets", nil},
 		{"port_mapping", &c.PortMapping, false, "request a port mapping from the router, by UPnP or NAT-PMP", nil},
@@ -133,6 +141,8 @@ func (c *Config) Settings() []Setting {
 		{"gateway_subdomains", &c.GatewaySubdomains, []string(nil), "domains with wildcard DNS for a subdomain gateway, which gives each site its own origin: CID.ipfs.example.org", checkGatewayDomain},
 		{"gateway_sites", &c.GatewaySites, []string(nil), "domains whose DNSLink the gateway serves as a website; * for all", checkGatewayHost},
 		{"gateway_mode", &c.GatewayMode, GatewayFetch, "what the gateway serves: fetch for any content, no-fetch for blocks in the repo, pinned for pins and public shares", checkGatewayMode},
+		{"gateway_trustless", &c.GatewayTrustless, false, "serve only responses that clients can verify: blocks, CARs and IPNS records, but no files or sites", nil},
+		{"gateway_concurrency", &c.GatewayConcurrency, "", "number of requests that the gateway runs at once, beyond which clients get 429; if empty, 128", checkCount},
 		{"gateway_routing", &c.GatewayRouting, false, "serve delegated routing (/routing/v1) on the gateway's port", nil},
 		{"web", &c.Web, Off, "host:port on which this daemon hosts the web links of other peers, behind a reverse proxy, or off", checkListen},
 		{"web_url", &c.WebURL, "", "URL at which browsers reach those links, such as https://files.example.org", checkWebURL},
@@ -269,7 +279,7 @@ func (c *Config) NodeOptions(dir string, log *slog.Logger) (node.Options, error)
 	}
 	o.FetchAttachments, o.Denylists = c.FetchAttachments, c.Denylists
 	o.InternetBootstrap = c.InternetBootstrap
-	err = cmp.Or(err, c.setRouters(&o))
+	err = cmp.Or(err, c.setRouters(&o), c.setWatermarks(&o))
 	c.SetKeeper(&o)
 	if len(c.Listen) > 0 { // to a node, an empty list means listening on nothing
 		o.Listen = c.Listen

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"errors"
 	"fmt"
 	"path/filepath"
 	"strings"
@@ -17,6 +18,8 @@ func checkGatewayMode(text string) (string, error) {
 	switch mode := strings.ReplaceAll(strings.ToLower(text), "_", "-"); mode {
 	case GatewayFetch, GatewayNoFetch, GatewayPinned:
 		return mode, nil
+	case "trustless":
+		return "", errors.New("trustless is a setting of its own, gateway_trustless, which combines with every mode")
 	}
 	return "", fmt.Errorf("%q is not fetch, no-fetch or pinned", text)
 }

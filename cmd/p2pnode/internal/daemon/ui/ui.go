@@ -19,6 +19,7 @@ import (
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/uploadlink"
 	"github.com/p2pnode/p2pnode/internal/adapter"
 	"github.com/p2pnode/p2pnode/internal/doc/mirrorcache"
+	"github.com/p2pnode/p2pnode/internal/net/connlimit"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -45,6 +46,8 @@ type Options struct {
 	Repo   string   // the node's folder
 	Inbox  string   // the folder for uploads from other browsers
 	Listen []string // the node's setting
+
+	Clients *connlimit.Budget // for upload links; default: each has its own
 }
 
 // New makes the page of a node and its control API. Close must be called.
@@ -54,7 +57,7 @@ func New(n *node.Node, api http.Handler, o Options) (*Page, error) {
 		return nil, err
 	}
 	token := o.Token
-	in := &inbox{state: inboxState{Folder: o.Inbox}, options: uploadlink.Options{Dir: o.Inbox, Repo: o.Repo, Listen: o.Listen}}
+	in := &inbox{state: inboxState{Folder: o.Inbox}, options: uploadlink.Options{Dir: o.Inbox, Repo: o.Repo, Listen: o.Listen, Clients: o.Clients}}
 	in.options.Tunnel = func(ctx context.Context, key, via string) (net.Conn, string, error) {
 		return adapter.Of(n).OpenTunnel(ctx, key, via)
 	}
