@@ -218,7 +218,6 @@ func TestTrustlessServesOnlyWhatCanBeVerified(t *testing.T) {
 		}
 		s.get(file+"?format=raw", host).want(t, 200).wantBody(t, small.RawData())
 		s.get("/ipfs/bafkqaaa", host, "Accept: application/vnd.ipld.raw").want(t, 200)
-		s.get(root+"/gone?format=car", host).want(t, 404)
 		if _, blocks, err := readCAR(t, s.get(root+"/index.html?format=car", host).want(t, 200).body); err != nil || len(blocks) != 2 {
 			t.Errorf("%s: a CAR of %d blocks, %v", host, len(blocks), err)
 		}

@@ -64,8 +64,9 @@ func hasKeyOf(dir string, id peer.ID) bool {
 // temporary returns the options of a node in the ticket's network that can run beside the user's.
 func temporary(o node.Options, repo string, t ticket.Ticket) node.Options {
 	if o.Network != t.Network {
-		o.Bootstrap, o.Peering = waysInAnew(t), nil
+		o.Bootstrap = waysInAnew(t)
 	}
+	o.Peering = nil // those peers know the user's own node
 	o.Listen = []string{"/ip4/0.0.0.0/tcp/0", "/ip6/::/tcp/0"}
 	if !t.Private { // QUIC cannot carry a key
 		o.PSK = nil
