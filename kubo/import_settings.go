@@ -3,9 +3,9 @@ package kubo
 import (
 	"cmp"
 	"fmt"
-	"path"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -51,11 +51,14 @@ func translate(c fsrepo.Config, private, identity bool) (t Translation) {
 	if key := firstSet(c, servesNothing); key != "" {
 		t.set("listen", loopback)
 		t.set("mdns", "false")
-		t.note("Kubo served no blocks (%s), but this node serves every connected peer, so it stays alone; see the settings network, listen and mdns", key)
+		t.note("Kubo served no blocks (%s), but this node serves every connected peer, so it stays alone, without Bootstrap, Peering, "+
+			"Addresses and Discovery; see the settings network, peering, listen and mdns", key)
 	} else {
 		t.network(c, private)
 		t.addresses(c, private, identity)
+		t.discovery(c)
 	}
+	t.watermarks(c)
 	t.profile(c)
 	t.gateway(c)
 	t.others(c)
@@ -116,13 +119,8 @@ func (t *Translation) network(c fsrepo.Config, private bool) {
 	noPeers := !public && len(peers) == 0
 	alone := noPeers || firstSet(c, "Routing.Type=none Routing.Type=custom") != "" ||
 		strings.Contains(c.Text("Swarm.AddrFilters"), "/ip4/0.0.0.0/ipcidr/0")
-	for _, p := range c.Peering.Peers {
-		if len(p.Addrs) == 0 {
-			t.note("not imported: the peer %s of Peering.Peers, which has no address", p.ID)
-		}
-		for _, addr := range p.Addrs {
-			peers = append(peers, strings.TrimSuffix(addr, "/p2p/"+p.ID)+"/p2p/"+p.ID)
-		}
+	if peering := t.peering(c); private && len(peers) == 0 {
+		peers = peering // an empty setting would mean the public bootstrap peers
 	}
 	switch {
 	case alone && !private:
@@ -136,44 +134,29 @@ func (t *Translation) network(c fsrepo.Config, private bool) {
 		return
 	}
 	if len(peers) > 0 {
-		t.note("not imported from Bootstrap and Peering.Peers, since the setting bootstrap would replace the public bootstrap peers: %s", strings.Join(peers, " "))
+		t.note("not imported from Bootstrap, since the setting bootstrap would replace the public bootstrap peers: %s", strings.Join(peers, " "))
 	}
 }
 
-// addresses keeps the node to the interfaces, and the ways of being found, that Kubo had.
-func (t *Translation) addresses(c fsrepo.Config, private, identity bool) {
-	unspoken := func(addr string) bool {
-		if strings.HasSuffix(addr, "/quic-v1") { // QUIC has no pre-shared keys
-			return private || c.Text("Swarm.Transports.Network.QUIC") == "false"
+// peering keeps Peering.Peers, and returns those of its multiaddrs that have more than an ID.
+func (t *Translation) peering(c fsrepo.Config) (located []string) {
+	var all []string
+	for _, p := range c.Peering.Peers {
+		id := "/p2p/" + p.ID
+		if len(p.Addrs) == 0 {
+			all = append(all, id)
 		}
-		return path.Base(path.Dir(addr)) != "tcp" || c.Text("Swarm.Transports.Network.TCP") == "false"
-	}
-	swarm, found := c.Lookup("Addresses.Swarm")
-	listen := slices.DeleteFunc(strings.Fields(swarm), unspoken)
-	switch spoken := strings.Join(listen, ","); {
-	case !found:
-	case identity:
-		t.set("listen", cmp.Or(spoken, loopback))
-	case !strings.Contains(spoken, "/0.0.0.0/") || !strings.Contains(spoken, "/::/"): // free ports, since Kubo may run again
-		t.set("listen", cmp.Or(regexp.MustCompile(`/(tcp|udp)/\d+`).ReplaceAllString(spoken, "/$1/0"), loopback))
-	}
-	announce := strings.Fields(c.Text("Addresses.Announce") + " " + c.Text("Addresses.AppendAnnounce"))
-	if identity {
-		t.set("announce", slices.DeleteFunc(slices.Clone(announce), unspoken)...)
-	}
-	if c.Text("Addresses.Announce") != "" {
-		t.note("Kubo announced only Addresses.Announce, but this node also announces the addresses that it detects")
-	}
-	usual := regexp.MustCompile(`^/ip./(0\.0\.0\.0|::)/(tcp/4001$|udp/4001/)`)
-	left := slices.DeleteFunc(append(strings.Fields(swarm), announce...), func(addr string) bool {
-		if usual.MatchString(addr) {
-			return true
+		for _, addr := range p.Addrs {
+			addr = strings.TrimSuffix(strings.TrimSuffix(addr, "/ipfs/"+p.ID), id) + id
+			all, located = append(all, addr), append(located, addr)
 		}
-		return identity && !unspoken(addr)
-	})
-	if len(left) > 0 {
-		t.note("not imported from Addresses.Swarm, Announce and AppendAnnounce (--identity takes the ports of TCP and QUIC): %s", strings.Join(left, " "))
 	}
+	t.set("peering", all...)
+	return located
+}
+
+// discovery keeps the ways of being found and reached that Kubo had turned off.
+func (t *Translation) discovery(c fsrepo.Config) {
 	if c.Text("Discovery.MDNS.Enabled") == "false" {
 		t.set("mdns", "false")
 	}
@@ -182,14 +165,46 @@ func (t *Translation) addresses(c fsrepo.Config, private, identity bool) {
 	}
 }
 
+// watermarks keeps the limits of Kubo's connection manager.
+func (t *Translation) watermarks(c fsrepo.Config) {
+	low, _ := strconv.Atoi(c.Text("Swarm.ConnMgr.LowWater")) // 0 if it is not set
+	high, _ := strconv.Atoi(c.Text("Swarm.ConnMgr.HighWater"))
+	if firstSet(c, "Swarm.ConnMgr.Type=none Swarm.ConnMgr.LowWater=0 Swarm.ConnMgr.HighWater=0") != "" || (high > 0 && low > high) {
+		t.note("not imported: Swarm.ConnMgr, which sets no range of connections; see the settings connections_low and connections_high")
+		return
+	}
+	t.count(c, "Swarm.ConnMgr.HighWater", "connections_high")
+	t.count(c, "Swarm.ConnMgr.LowWater", "connections_low")
+}
+
+// count keeps a limit, unless its value stands for none.
+func (t *Translation) count(c fsrepo.Config, key, setting string) {
+	const countMax = 1_000_000 // of the settings
+	text := c.Text(key)
+	if n, _ := strconv.Atoi(text); n > 0 && n <= countMax {
+		t.set(setting, text)
+	} else if text != "" {
+		t.note("not imported: %s=%s, since this node always has a limit; see the setting %s", key, text, setting)
+	}
+}
+
 func (t *Translation) gateway(c fsrepo.Config) {
 	if c.Text("Gateway.NoFetch") == "true" {
 		t.set("gateway_mode", "no-fetch")
 	}
-	addrs, found := c.Lookup("Addresses.Gateway")
-	noTCP := found && !strings.Contains(addrs, "/tcp/")
-	if noTCP || c.Text("Gateway.DeserializedResponses") == "false" {
+	if c.Text("Gateway.DeserializedResponses") == "false" {
+		t.set("gateway_trustless", "true")
+	}
+	t.count(c, "Gateway.MaxConcurrentRequests", "gateway_concurrency")
+	if addrs, found := c.Lookup("Addresses.Gateway"); found && !strings.Contains(addrs, "/tcp/") {
 		t.set("gateway", "off")
+	}
+
+	for _, key := range c.Keys() {
+		host := regexp.MustCompile(`(?i)^Gateway\.PublicGateways\.(.+)\.DeserializedResponses$`).FindStringSubmatch(key)
+		if host != nil && c.Text(key) == "false" && c.Text("Gateway.DeserializedResponses") != "false" {
+			t.note("Kubo served only trustless responses at %s; here that takes the setting gateway_trustless, which applies to all host names", host[1])
+		}
 	}
 }
 

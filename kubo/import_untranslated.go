@@ -8,38 +8,43 @@ import (
 	"github.com/p2pnode/p2pnode/kubo/internal/fsrepo"
 )
 
-// Lists of Kubo's keys. A key includes those below it, and KEY=A|B stands only for these values. Every key with a
-// value that is in none of them is named, so a key of a future version is too.
+// Lists of Kubo's keys. A key includes those below it, and KEY=A|B stands only for these values. The notes name every
+// key with a value that is neither translated nor alike, and so a key of a future version too.
 const (
 	// translated keys are carried over or explained by Translate.
-	translated = `Identity Bootstrap Peering.Peers AutoConf.Enabled Discovery.MDNS.Enabled Gateway.NoFetch
+	translated = `Identity Bootstrap Peering.Peers AutoConf.Enabled Discovery.MDNS.Enabled
+		Gateway.NoFetch Gateway.DeserializedResponses Gateway.MaxConcurrentRequests
 		Addresses.Swarm Addresses.Announce Addresses.AppendAnnounce Bitswap.ServerEnabled Bitswap.Libp2pEnabled
-		Provide.Enabled Provider.Enabled Provide.DHT.Interval Reprovider.Interval Experimental.StrategicProviding
+		Provide.Enabled Provider.Enabled Provide.DHT.Interval=0|0s Reprovider.Interval=0|0s Experimental.StrategicProviding
 		Routing.Type=none|dhtclient|autoclient Addresses.NoAnnounce Swarm.AddrFilters
+		Swarm.ConnMgr.Type=basic|none Swarm.ConnMgr.LowWater Swarm.ConnMgr.HighWater
 		Swarm.RelayClient.Enabled Swarm.Transports.Network.Relay Swarm.DisableRelay Swarm.EnableHolePunching
 		Import.CidVersion Import.UnixFSRawLeaves Import.UnixFSChunker Import.HashFunction Import.UnixFSFileMaxLinks
 		Import.UnixFSHAMTDirectoryMaxFanout Import.UnixFSHAMTDirectorySizeThreshold Import.UnixFSHAMTDirectorySizeEstimation
 		Import.UnixFSDirectoryMaxLinks Import.UnixFSDAGLayout Internal.UnixFSShardingSizeThreshold Experimental.ShardingEnabled`
 
-	// harmless keys tune Kubo's own machinery, or turn off something that is off here.
-	harmless = `Datastore.Spec Datastore.Type Datastore.Path Datastore.Params Datastore.NoSync Datastore.HashOnRead
-		Datastore.BloomFilterSize Datastore.BlockKeyCacheSize Datastore.WriteThrough Datastore.GCPeriod Datastore.StorageGCWatermark
-		Provide.DHT Provide.BloomFPRate Provider.WorkerCount Provider.Strategy Import.BatchMaxNodes Import.BatchMaxSize
-		Experimental.OptimisticProvide Experimental.OptimisticProvideJobsPoolSize Experimental.QUIC Migration Tour SupernodeRouting
-		Ipns.ResolveCacheSize Discovery.MDNS.Interval AutoConf.RefreshInterval HTTPRetrieval.NumWorkers Pubsub.Enabled
-		Swarm.DisableBandwidthMetrics Swarm.DisableNatPortMap Swarm.EnableAutoRelay Swarm.EnableAutoNATService Gateway.NoDNSLink
-		Version.SwarmCheckEnabled Version.SwarmCheckPercentThreshold Plugins.Plugins.telemetry
-		Experimental=false AutoTLS=false HTTPRetrieval=false Swarm.RelayService.Enabled=false Gateway.ExposeRoutingAPI=false
-		Ipns.UsePubsub=false Routing.AcceleratedDHTClient=false`
-
-	// defaults are the values that ipfs init has written in some version.
-	defaults = `Addresses.API=/ip4/127.0.0.1/tcp/5001 Addresses.Gateway=/ip4/127.0.0.1/tcp/8080 Datastore.StorageMax=10GB
-		Mounts=/ipfs|/ipns|/mfs|false DNS.Resolvers=auto Routing.DelegatedRouters=auto Ipns.DelegatedPublishers=auto
-		Routing.Type=auto|dht Routing.LoopbackAddressesOnLanDHT=false Provide.Strategy=all|flat Reprovider.Strategy=all|flat
-		Pubsub=false|gossipsub Swarm.EnableRelayHop=false Swarm.ConnMgr.Type=basic Swarm.ConnMgr.LowWater=600
-		Swarm.ConnMgr.HighWater=900 Swarm.ConnMgr.GracePeriod=20s Gateway.Writable=false Gateway.DeserializedResponses=true
+	// alike are the values that ask for what this node does without a setting.
+	alike = `Addresses.Gateway=/ip4/127.0.0.1/tcp/8080 Routing.Type=auto|dht Provide.Strategy=all|flat Reprovider.Strategy=all|flat
+		Experimental=false AutoTLS=false HTTPRetrieval=false Ipns.UsePubsub=false Routing.AcceleratedDHTClient=false
+		Routing.LoopbackAddressesOnLanDHT=false Pubsub.Enabled=true Pubsub.Router=gossipsub Pubsub.DisableSigning=false
+		Swarm.RelayService.Enabled=false Swarm.EnableRelayHop=false Swarm.DisableNatPortMap=true Swarm.Transports.Network=true
+		Gateway.ExposeRoutingAPI=false Gateway.NoDNSLink=true Gateway.Writable=false
 		Gateway.HTTPHeaders.Access-Control-Allow-Origin=* Gateway.HTTPHeaders.Access-Control-Allow-Methods=GET
 		Gateway.HTTPHeaders.Access-Control-Allow-Headers=X-Requested-With|Range|User-Agent AutoConf.URL=` + publicAutoConf
+
+	// tuning keys concern Kubo's own machinery. They share one note.
+	tuning = `Datastore.Spec Datastore.Type Datastore.Path Datastore.Params Datastore.NoSync Datastore.HashOnRead
+		Datastore.BloomFilterSize Datastore.BlockKeyCacheSize Datastore.WriteThrough Datastore.GCPeriod Datastore.StorageGCWatermark
+		Provide.DHT Provide.BloomFPRate Provider.WorkerCount Provider.Strategy Reprovider.Interval Import.BatchMaxNodes Import.BatchMaxSize
+		Experimental.OptimisticProvide Experimental.OptimisticProvideJobsPoolSize Experimental.QUIC Migration Tour SupernodeRouting
+		Ipns.ResolveCacheSize Discovery.MDNS.Interval AutoConf.RefreshInterval HTTPRetrieval.NumWorkers Mounts
+		Swarm.DisableBandwidthMetrics Swarm.EnableAutoRelay Swarm.EnableAutoNATService Swarm.ConnMgr.GracePeriod Swarm.ConnMgr.SilencePeriod
+		Version.SwarmCheckEnabled Version.SwarmCheckPercentThreshold Plugins.Plugins.telemetry`
+
+	// unwritten are the defaults that Kubo applies to keys without a value, and that do not hold here, each with the
+	// nearest setting. They share one note.
+	unwritten = `AutoTLS.Enabled:announce HTTPRetrieval.Enabled:http_retrieval Swarm.RelayService.Enabled:relay
+		Gateway.ExposeRoutingAPI:gateway_routing Gateway.MaxConcurrentRequests:gateway_concurrency`
 
 	// advice says, for the keys before a colon, what holds here instead.
 	advice = `Addresses.API API.Authorizations API.HTTPHeaders: the RPC API is off; see the settings kubo_api, kubo_api_auth and kubo_api_origins
@@ -49,7 +54,10 @@ const (
 		Routing.DelegatedRouters Routing.Routers Routing.Methods Ipns.DelegatedPublishers: see the setting routers
 		HTTPRetrieval: see the setting http_retrieval, which has no lists of hosts
 		Gateway.PublicGateways: see the settings gateway_hosts, gateway_subdomains and gateway_sites
-		Gateway.DeserializedResponses: this gateway also serves files and sites, unless the setting gateway is off
+		Gateway.NoDNSLink: this gateway serves the DNSLink of only the domains in the setting gateway_sites
+		Swarm.DisableNatPortMap: this node asks the router for a port only with the setting port_mapping
+		Swarm.Transports.Network: this node does not listen on a transport that was off, but dials by all
+		Swarm.ResourceMgr: the limits follow the setting connections_high and the limit of open files
 		Gateway.ExposeRoutingAPI: see the setting gateway_routing
 		Gateway.HTTPHeaders Gateway.RootRedirect: use a reverse proxy
 		Datastore.StorageMax: see the setting storage_max, which also limits pins
@@ -73,23 +81,44 @@ func isDefaultPeer(addr string) bool {
 	return slices.Contains(strings.Fields(defaultPeers), path.Base(addr))
 }
 
-// others names the operator's choices that are not carried over. It prints no value, since some are secrets.
+// others names the keys that are not carried over. It prints no value, since some are secrets.
 func (t *Translation) others(c fsrepo.Config) {
+	var tuned []string
 	for _, key := range c.Keys() {
-		if value := c.Text(key); value == "" || listed(translated+" "+harmless+" "+defaults, key, value) != "" {
+		value := c.Text(key)
+		if value == "" || listed(translated+" "+alike, key, value) != "" {
 			continue
 		}
-		note := "not imported: " + key
-		for line := range strings.SplitSeq(advice, "\n") {
-			keys, text, _ := strings.Cut(line, ":")
-			if group := listed(keys, key, ""); group != "" {
-				note = "not imported: " + group + ":" + text
-			}
-		}
-		if !slices.Contains(t.Notes, note) {
+		if group := listed(tuning, key, value); group != "" {
+			tuned = append(tuned, group)
+		} else if note := noteOn(key); !slices.Contains(t.Notes, note) {
 			t.Notes = append(t.Notes, note)
 		}
 	}
+
+	var defaults []string
+	for entry := range strings.FieldsSeq(unwritten) {
+		if key, setting, _ := strings.Cut(entry, ":"); c.Text(key) == "" {
+			defaults = append(defaults, key+" (see "+setting+")")
+		}
+	}
+	if len(defaults) > 0 {
+		t.note("not imported: Kubo's defaults for %s", strings.Join(defaults, ", "))
+	}
+	if len(tuned) > 0 {
+		t.note("not imported, and of use only to Kubo: %s", strings.Join(slices.Compact(tuned), ", "))
+	}
+}
+
+// noteOn returns the note on a key that is not carried over, with advice if there is some.
+func noteOn(key string) string {
+	for line := range strings.SplitSeq(advice, "\n") {
+		keys, text, _ := strings.Cut(line, ":")
+		if group := listed(keys, key, ""); group != "" {
+			return "not imported: " + group + ":" + text
+		}
+	}
+	return "not imported: " + key
 }
 
 // listed returns the key of a list that includes key with all the members of its value, or "".

@@ -152,7 +152,6 @@ func (k *kuboImport) finish() error {
 	err := k.Result(k.done, func() error {
 		k.Note("copied %s (%s), made %s (%d were here already), and took %s and %s", env.Count(r.Blocks, "block"), env.Size(r.Bytes),
 			env.Count(r.Pins, "pin"), r.PinsPresent, env.Count(r.Keys, "key"), env.Count(r.Names, "IPNS record"))
-		k.Note("on by default in Kubo but not here: the settings kubo_api, routers, http_retrieval, gateway_routing, gateway_sites, port_mapping and relay")
 		if r.MFS != nil {
 			k.Note("Kubo's MFS is at %s in this node's MFS", r.MFS.Path)
 		}
