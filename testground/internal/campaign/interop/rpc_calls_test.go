@@ -225,7 +225,7 @@ swarm/addrs/listen
 stats/bw
 swarm/connect?arg=nonsense fails
 swarm/peering/ls
-swarm/peering/add?arg=$other
+swarm/peering/add?arg=/ip4/127.0.0.1/tcp/1/p2p/12D3KooWFiEnixs9a1UuZ4cZKqtzcZtMLWfgnxFD9AqoPfW3wZMe
 swarm/peering/add?arg=/p2p/12D3KooWDpJ7As7BWAwRMfu1VU2WCqNjvq387JEYKDBj4kx6nXTN
 swarm/peering/rm?arg=12D3KooWDpJ7As7BWAwRMfu1VU2WCqNjvq387JEYKDBj4kx6nXTN
 swarm/peering/ls
