@@ -78,15 +78,37 @@ func (d *Doc) transition(targets []int) *transition {
 	later := h.undoneAfter(targets[0], undone, targets)
 	from, to := later, slices.Concat(later, targets)
 	outdates := func(n int) bool { return n < targets[0] || d.isUpkeep(n) }
-	if redone := h.undos[targets[0]]; len(redone) > 0 && slices.ContainsFunc(later, outdates) {
-		// The undo that is redone has reckoned with a commit that was undone since, or was corrected, so its
-		// edits are outdated. The commit that it undid is turned on again instead.
-		to = h.undoneAfter(slices.Min(redone), undone, nil)
-		from = slices.Concat(to, redone)
+	if len(h.undos[targets[0]]) > 0 && slices.ContainsFunc(later, outdates) {
+		// The undo or redo has reckoned with a commit that was undone since, or was corrected, so its edits are
+		// outdated. The user's edit behind it is turned on or off instead.
+		edit, wasUndone := h.editBehind(targets[0])
+		if wasUndone {
+			to = h.undoneAfter(edit[0], undone, nil)
+			from = slices.Concat(to, edit)
+		} else {
+			from = h.undoneAfter(edit[0], undone, edit)
+			to = slices.Concat(from, edit)
+		}
 	}
 	t := &transition{from: h.skipping(from), to: h.skipping(to)}
 	t.first = slices.Min(slices.Concat(from, to))
 	return t
+}
+
+// editBehind follows an undo through any redos to the commits of the user's edit, which it returns in ascending order. It
+// reports whether the undo has turned them off.
+func (h *history) editBehind(undo int) (edit []int, isUndone bool) {
+	edit = []int{undo}
+	for len(h.undos[edit[0]]) > 0 {
+		var earlier []int
+		for _, n := range edit {
+			earlier = append(earlier, h.undos[n]...)
+		}
+		slices.Sort(earlier)
+		edit = slices.Compact(earlier)
+		isUndone = !isUndone
+	}
+	return edit, isUndone
 }
 
 // undoneAfter returns the undos that commit c had not seen, but for some, and the commits that they undid.

@@ -308,3 +308,16 @@ func TestRichTextTypedWhileAnotherRestoresKeepsItsFormat(t *testing.T) {
 		ann.showsMarkup("[bold|ax]b[italic|c]", "[bold|a]b[bold|x][italic|c]")
 	}
 }
+
+func TestRichTextUndoOfACorrectedRedo(t *testing.T) {
+	team := newBareTeam(t, 2)
+	ann, bob := team[0], team[1]
+	ann.write(applying(`[{"insert":"abc"}]`))
+	bob.pull(ann)
+
+	bob.write(replacing("bc", "y"))
+	redo := ann.revertRich(ann.revertRich(ann.write(replacing("bc", "x"))))
+	ann.pull(bob)
+	ann.revertRich(redo)
+	ann.showsMarkup("ay")
+}
