@@ -202,6 +202,9 @@ func (n *Node) runNetwork(o Options) {
 	if o.Host == nil && o.ConnectionsLow == 0 && o.ConnectionsHigh == 0 {
 		n.background("router", func(ctx context.Context) error { conntrim.Run(ctx, n.host, n.relays.Reachability); return nil })
 	}
+	if o.Host == nil && o.ConnectionsHigh > 0 {
+		n.background("watermark", func(ctx context.Context) error { conntrim.HoldWatermark(ctx, n.host, o.ConnectionsHigh); return nil })
+	}
 	if n.relayKey.Defined() {
 		n.background("relay", n.runRelay)
 	}

@@ -1,4 +1,5 @@
-// Package conntrim keeps a host behind NAT from filling the connection table of a home router.
+// Package conntrim keeps a host behind NAT from filling the connection table of a home router, and the DHT's
+// table from defeating an operator's watermark.
 package conntrim
 
 import (
