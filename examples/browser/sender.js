@@ -116,11 +116,10 @@ async function ask(connection, protocol, request, size) {
     const stream = await connection.newStream(protocol, { signal });
     const bytes = byteStream(stream);
     await bytes.write(request, { signal });
-    const answer = await bytes.read({ bytes: size, signal });
-    await stream.close({ signal });
-    return answer.subarray();
+    await stream.close({ signal }); // for writing
+    return (await bytes.read({ bytes: size, signal })).subarray();
   } catch (cause) {
     connection.abort(cause);
-    throw new Unreachable("The sender does not answer.", { cause });
+    throw new Unreachable(`The sender does not answer: ${cause.message}`, { cause });
   }
 }

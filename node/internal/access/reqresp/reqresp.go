@@ -18,6 +18,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/protocol"
 
 	"github.com/p2pnode/p2pnode/internal/base/lifetime"
+	"github.com/p2pnode/p2pnode/internal/net/maddr"
 )
 
 // Protocol holds the bounds of an exchange. All fields are required. It is safe for concurrent use.
@@ -81,8 +82,15 @@ func (p *Protocol) answer(s network.Stream, respond Responder) error {
 	if _, err := io.ReadFull(s, request); err != nil {
 		return err
 	}
-	_, err = s.Write(respond(ctx, s, request))
-	return err
+	if _, err := s.Write(respond(ctx, s, request)); err != nil {
+		return err
+	}
+
+	// Close would send STOP_SENDING to a peer whose end is not read yet, and Firefox then discards the answer.
+	if maddr.IsBrowser(s.Conn().RemoteMultiaddr()) && s.CloseWrite() == nil {
+		_, _ = s.Read(request[:1]) // until that end, or the timeout
+	}
+	return nil
 }
 
 func (p *Protocol) count(from peer.ID, change int) int {

@@ -47,13 +47,45 @@ func browserAddrs(addrs []ma.Multiaddr) (added []ma.Multiaddr) {
 	return added
 }
 
-// announcedToBrowsers returns the browser addresses that the operator implies by announcing QUIC: a forwarded port leads to
-// all listeners on its socket. own are the addresses that the host has found. libp2p adds the certificate hashes.
-func announcedToBrowsers(announce, own []ma.Multiaddr) []ma.Multiaddr {
-	return ma.FilterAddrs(browserAddrs(announce), func(implied ma.Multiaddr) bool {
-		transport := implied[len(implied)-1].Code()
-		return slices.ContainsFunc(own, func(a ma.Multiaddr) bool { return maddr.Has(a, transport) && ma.Contains(own, maddr.Twin(a)) })
-	})
+// announced returns the operator's announcements as the host can honour them; own are the addresses that it has found.
+// A forwarded QUIC port leads to all listeners on its socket, so it implies their addresses. A browser address needs a
+// listener, and loses its certificate hashes, since libp2p adds the current ones.
+func announced(announce, own []ma.Multiaddr) (addrs []ma.Multiaddr) {
+	for _, a := range announce {
+		switch {
+		case !isOwnBrowser(a):
+			addrs = append(addrs, a)
+		case slices.ContainsFunc(own, sameTransport(a)):
+			addrs = append(addrs, maddr.WithoutCerts(a))
+		}
+	}
+
+	onQUICPort := ma.FilterAddrs(own, func(a ma.Multiaddr) bool { return ma.Contains(own, maddr.Twin(a)) })
+	for _, a := range browserAddrs(announce) {
+		if slices.ContainsFunc(onQUICPort, sameTransport(a)) {
+			addrs = append(addrs, a)
+		}
+	}
+	return addrs
+}
+
+// warnOfUnheard logs the announced browser addresses that have no listener.
+func warnOfUnheard(h host.Host, o Options) {
+	for _, text := range o.Announce {
+		a, err := ma.NewMultiaddr(text)
+		if err == nil && o.Logger != nil && isOwnBrowser(a) && !slices.ContainsFunc(h.Network().ListenAddresses(), sameTransport(a)) {
+			o.Logger.Warn("an address in announce is not advertised, since its transport has no listener; set browsers to true and listen on QUIC", "addr", a)
+		}
+	}
+}
+
+func isOwnBrowser(a ma.Multiaddr) bool { return maddr.IsBrowser(a) && !maddr.IsRelayed(a) }
+
+// sameTransport returns a test for direct addresses with the transport of a browser address.
+func sameTransport(browser ma.Multiaddr) func(ma.Multiaddr) bool {
+	return func(a ma.Multiaddr) bool {
+		return isOwnBrowser(a) && maddr.Has(a, ma.P_WEBTRANSPORT) == maddr.Has(browser, ma.P_WEBTRANSPORT)
+	}
 }
 
 // withoutLureToWebRTC drops the private WebRTC addresses of a host that has only QUIC beside them. Releases up to 0.4.0

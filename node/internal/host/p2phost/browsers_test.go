@@ -131,6 +131,29 @@ func TestOwnClash(t *testing.T) {
 	}
 }
 
+func TestImpossibleListeners(t *testing.T) {
+	for want, o := range map[string]Options{
+		"psk_file":      {Listen: []string{anyTCP, anyQUIC}, PSK: make([]byte, 32)},
+		"reverse proxy": {Listen: []string{anyTCP + "/tls/ws"}},
+	} {
+		if _, err := open(t, newKey(), o); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%v: %v", o.Listen, err)
+		}
+	}
+}
+
+func TestAnnouncedCertsAreCurrent(t *testing.T) {
+	const stale = "/certhash/uEiAkH5a4DPGKUuOBjYw0CgwjvcJCJMD2K_1aluKR_tpevQ"
+	announce := []string{"/ip4/8.8.8.8/udp/7/quic-v1/webtransport" + stale, "/ip4/8.8.8.8/udp/7/webrtc-direct" + stale}
+	for noBrowsers, want := range map[bool]int{false: 2, true: 0} {
+		h := must(open(t, newKey(), Options{Listen: []string{anyQUIC}, Announce: announce, NoBrowsers: noBrowsers}))
+		public := fmt.Sprint(ma.FilterAddrs(h.Addrs(), manet.IsPublicAddr))
+		if strings.Count(public, "/ip4/") != want || strings.Count(public, "/certhash/") < want || strings.Contains(public, stale) {
+			t.Errorf("with NoBrowsers %t: %s", noBrowsers, public)
+		}
+	}
+}
+
 func TestBrowserAddrs(t *testing.T) {
 	const quic = "/ip4/8.8.8.8/udp/7/quic-v1"
 	for name, c := range map[string]struct {

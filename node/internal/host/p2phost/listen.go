@@ -1,6 +1,7 @@
 package p2phost
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -65,7 +66,7 @@ func listen(addrs []string, o Options, opts []libp2p.Option) (host.Host, error) 
 	}
 	if err != nil {
 		h.Close()
-		return nil, err
+		return nil, cmp.Or(checkTransports(list, len(o.PSK) > 0), err)
 	}
 	return h, nil
 }

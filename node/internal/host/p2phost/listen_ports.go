@@ -37,6 +37,19 @@ func planPorts(addrs []ma.Multiaddr, hasPSK bool) (shareTCP bool, _ error) {
 	return shareTCP, nil
 }
 
+// checkTransports explains a failure by a listener that the default transports cannot open. libp2p's own errors name no remedy.
+func checkTransports(addrs []ma.Multiaddr, hasPSK bool) error {
+	for _, a := range addrs {
+		switch {
+		case hasPSK && maddr.Has(a, ma.P_UDP):
+			return fmt.Errorf("listen on %s: only TCP and WebSocket work with a pre-shared key; remove this address, or psk_file", a)
+		case proxyws.IsWebSocket(a) && (maddr.Has(a, ma.P_TLS) || maddr.Has(a, ma.P_WSS)):
+			return fmt.Errorf("listen on %s: the node has no certificate for TLS; listen on /ws behind a reverse proxy, and put this address in announce", a)
+		}
+	}
+	return nil
+}
+
 // samePort reports whether two listen addresses name the same port of some interface.
 func samePort(a, b ma.Multiaddr) bool {
 	if len(a) < 2 || len(b) < 2 || a[0].Code() != b[0].Code() || !a[1].Equal(&b[1]) || a[1].Value() == "0" {

@@ -90,7 +90,7 @@ func advertising(announce []ma.Multiaddr, o Options, relays *nat.Relays, private
 	return func(c *libp2p.Config) error {
 		found := c.AddrsFactory
 		c.AddrsFactory = func(own []ma.Multiaddr) []ma.Multiaddr {
-			implied := o.Hidden.Omit(announcedToBrowsers(announce, own))
+			stated := o.Hidden.Omit(announced(announce, own))
 			own = relays.Complete(own)
 			if found != nil {
 				own = found(own)
@@ -98,7 +98,7 @@ func advertising(announce []ma.Multiaddr, o Options, relays *nat.Relays, private
 			if !private {
 				own = relays.Told(own)
 			}
-			return withoutLureToWebRTC(ma.Unique(slices.Concat(own, announce, implied)))
+			return withoutLureToWebRTC(ma.Unique(slices.Concat(own, stated)))
 		}
 		return nil
 	}

@@ -50,7 +50,7 @@ type Options struct {
 	Multipath *multipath.Service
 	// Gater adds to the host's connection gater. Default: nothing.
 	Gater func(next connmgr.ConnectionGater) connmgr.ConnectionGater
-	// Logger gets warnings about a proxy. Default: none.
+	// Logger gets warnings about a proxy and Announce. Default: none.
 	Logger *slog.Logger
 	// Libp2p holds further options. They replace the defaults for identity, transports and limits.
 	Libp2p []libp2p.Option
@@ -68,5 +68,6 @@ func New(key crypto.PrivKey, book *peerscore.Book, relays *nat.Relays, o Options
 		return nil, err
 	}
 	serveAutoNAT(h, o.Relay)
+	warnOfUnheard(h, o)
 	return h, nil
 }

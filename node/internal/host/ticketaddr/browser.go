@@ -15,7 +15,7 @@ import (
 )
 
 // ErrNoBrowsers means that neither a host nor a relay that carries its content has a WebTransport address.
-var ErrNoBrowsers = errors.New("neither this node nor its relay listens for browsers")
+var ErrNoBrowsers = errors.New("neither this node nor its relay listens for browsers by WebTransport")
 
 // BrowserRoute is a ticket's way for browsers.
 type BrowserRoute struct {
