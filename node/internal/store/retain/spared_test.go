@@ -3,6 +3,7 @@ package retain
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -28,8 +29,13 @@ func (s *sweptStore) Size(ctx context.Context, c cid.Cid) (int, error) {
 func TestABlockInUseIsRemovedAfterItsUse(t *testing.T) {
 	b := storetest.NewBlocks(t, 1, 100)[0]
 	read := func(k *Collector, inner *sweptStore) (end func()) {
-		inner.reached = func() { _, _ = k.store.Get(t.Context(), b.Cid()) }
-		return func() { inner.reached = func() {} }
+		var ended atomic.Bool
+		inner.reached = func() {
+			if !ended.Load() {
+				_, _ = k.store.Get(t.Context(), b.Cid())
+			}
+		}
+		return func() { ended.Store(true) }
 	}
 	hold := func(k *Collector, _ *sweptStore) (end func()) { return k.store.Hold(b.Cid()) }
 	lease := func(k *Collector, _ *sweptStore) (end func()) {
