@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"net"
@@ -8,12 +9,16 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/gorilla/websocket"
 
 	"github.com/p2pnode/p2pnode/crdt/app"
 	"github.com/p2pnode/p2pnode/internal/testbed/chromium"
 )
+
+// patience bounds one wait, on a busy machine too.
+const patience = time.Minute
 
 func check(t *testing.T, err error) {
 	t.Helper()
@@ -57,6 +62,18 @@ func (u *user) open(b *chromium.Browser, name string) *user {
 	u.Write(name)
 	u.saved()
 	return u
+}
+
+// socket waits for the page's next connection.
+func (u *user) socket(t *testing.T) net.Conn {
+	t.Helper()
+	select {
+	case c := <-u.sockets:
+		return c
+	case <-time.After(patience):
+		t.Fatal("the page has not connected")
+		return nil
+	}
 }
 
 const html = `quill.getSemanticHTML().replaceAll("&nbsp;", " ").replace(/ (rel|target)="[^"]*"/g, "")`
@@ -133,7 +150,7 @@ func TestTwoPeople(t *testing.T) {
 		ann.Write(string(hers[i]))
 		bob.Write(string(his[i]))
 		if i == 8 {
-			(<-bob.sockets).Close()
+			bob.socket(t).Close()
 		}
 	}
 	want := fmt.Sprintf(page, string(hers), string(his))
@@ -144,8 +161,8 @@ func TestTwoPeople(t *testing.T) {
 	bob.Look("bob")
 
 	t.Log("undo, in a new history")
-	(<-ann.sockets).Close()
-	<-ann.sockets
+	ann.socket(t).Close()
+	ann.socket(t)
 	ann.choose("Meet at the blue")
 	ann.Press("Backspace")
 	bob.See(`quill.getText().includes("blue")`, false)
@@ -201,12 +218,32 @@ const content = `quill.getContents().map(({insert}) => insert.picture ? "[" + $(
 
 // awaitText waits until a user's node has some text, which its page may not show yet.
 func (u *user) awaitText(t *testing.T, text string) {
-	for note, err := range u.doc.Watch(t.Context()) {
-		check(t, err)
-		if strings.Contains(note.Value.Body.String(), text) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+
+	var body string
+	for note, err := range u.doc.Watch(ctx) {
+		if err != nil {
+			break
+		}
+		body = note.Value.Body.String()
+		if strings.Contains(body, text) {
 			return
 		}
 	}
+	t.Fatalf("the node has %q, want %q in it", body, text)
+}
+
+// stall holds back the page's requests, like a busy process, until resume is called.
+func (u *user) stall() (resume func()) {
+	u.Eval(`{
+		const {send} = WebSocket.prototype;
+		const held = [];
+		WebSocket.prototype.send = function (message) { held.push(() => send.call(this, message)) };
+		window.resume = () => { WebSocket.prototype.send = send; held.forEach((deliver) => deliver()) };
+	}`)
+	return func() { u.Eval(`resume()`) }
 }
 
 func TestInputMethodsAndPictures(t *testing.T) {
@@ -226,12 +263,14 @@ func TestInputMethodsAndPictures(t *testing.T) {
 
 	t.Log("online: each composes while the other's word arrives")
 	ann.goBehind("two")
+	resume := bob.stall()
 	bob.goBehind("one")
 	ann.compose("にほ")
 	bob.compose("ㅎ")
 	bob.compose("한")
 	bob.Write("한")
 	bob.compose("그")
+	resume() // the finished syllable is saved, although the next has begun
 	ann.awaitText(t, "한")
 	ann.compose("にほん")
 	ann.Write("日本")

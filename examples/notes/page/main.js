@@ -44,7 +44,7 @@ const sync = new Sync(quill, (event) => {
     $("invitation").hidden = false;
   }
   $("status").textContent = status();
-  drawCarets();
+  if (!sync.composing) drawCarets();
 });
 
 function status() {

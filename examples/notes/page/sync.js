@@ -1,7 +1,8 @@
 // Keeps a Quill editor and the document equal. The editor shows three deltas, one after the other: the saved document,
 // the edit in flight, and the typing since then.
 //
-// While an input method composes a word, Quill reports no changes and must not be changed. Events wait until it is done.
+// While an input method composes a word, Quill reports no changes and must not be changed. The others' changes
+// then stay hidden until it is done. Saving goes on, since in Korean each syllable ends only as the next begins.
 
 import { displayed, finalNewline, storable, unformatted } from "./formats.js";
 
@@ -25,9 +26,9 @@ export class Sync {
   #saved = new Delta();
   #sent = new Delta();
   #unsent = new Delta();
+  #hidden = new Delta(); // the part of those three that the screen lacks during a composition
   #selectionBefore; // the unsent typing, which an undo restores
   #requests = [];
-  #arrivals = []; // functions that handle the socket's events
 
   // onEvent gets each event of the process, and an empty one when the state changes.
   constructor(quill, onEvent) {
@@ -38,7 +39,7 @@ export class Sync {
       if (source === "user") this.#type(change);
       this.selection = moved(this.selection, change);
     });
-    quill.on("composition-end", () => queueMicrotask(() => this.#handleArrivals()));
+    quill.on("composition-end", () => queueMicrotask(() => this.#handle({})));
     this.#connect();
   }
 
@@ -47,7 +48,11 @@ export class Sync {
     return this.#sent.compose(this.#unsent);
   }
 
-  // request queues a function that returns a request. It is called once all typing is saved.
+  get composing() {
+    return this.#quill.composition.isComposing;
+  }
+
+  // request queues a function that returns a request. It is called once all typing is composed and saved.
   request(make) {
     if (!this.#requests.includes(make)) this.#requests.push(make);
     queueMicrotask(() => this.#send()); // Quill reports a moved caret before the edit that moved it
@@ -58,37 +63,29 @@ export class Sync {
   }
 
   #type(change) {
-    if (this.#unsent.ops.length === 0) this.#selectionBefore = this.selection;
+    if (this.#unsent.ops.length === 0) this.#selectionBefore = moved(this.selection, this.#hidden);
     const kept = storable(change, (error) => this.#onEvent({ error }));
-    this.#unsent = this.#unsent.compose(finalNewline(this.#content())).compose(kept);
+    const afterHidden = this.#hidden.transform(kept, false);
+    this.#hidden = kept.transform(this.#hidden, true);
+    this.#unsent = this.#unsent.compose(finalNewline(this.#content())).compose(afterHidden);
     this.#send();
   }
 
   #connect() {
     this.#socket = new WebSocket(`ws://${location.host}/socket`);
-    this.#socket.onmessage = (message) =>
-      this.#arrive(() => {
-        const event = JSON.parse(message.data);
-        if (event.version) this.#receive(event);
-        this.#onEvent(event);
-      });
-    this.#socket.onclose = () =>
-      this.#arrive(() => {
-        this.state = "connecting";
-        this.#onEvent({});
-        setTimeout(() => this.#connect(), RETRY);
-      });
+    this.#socket.onmessage = (message) => this.#handle(JSON.parse(message.data));
+    this.#socket.onclose = () => {
+      this.state = "connecting";
+      this.#onEvent({});
+      setTimeout(() => this.#connect(), RETRY);
+    };
   }
 
-  #arrive(handle) {
-    this.#arrivals.push(handle);
-    this.#handleArrivals();
-  }
-
-  #handleArrivals() {
-    if (this.#quill.composition.isComposing) return;
-    this.#quill.update(); // reports the typing that Quill has not noticed yet
-    for (const handle of this.#arrivals.splice(0)) handle();
+  #handle(event) {
+    if (!this.composing) this.#quill.update(); // reports the typing that Quill has not noticed yet
+    if (event.version) this.#receive(event);
+    if (!this.composing) this.#draw(event.selection);
+    this.#onEvent(event);
     this.#send();
   }
 
@@ -96,6 +93,7 @@ export class Sync {
     if (this.state !== "idle") return;
     [this.#sent, this.#unsent] = [this.#unsent, new Delta()];
     const edit = { action: "edit", delta: this.#sent, selection: this.#selectionBefore };
+    if (this.#sent.ops.length === 0 && this.composing) return; // a request has positions on the screen
     const request = this.#sent.ops.length > 0 ? edit : this.#requests.shift()?.();
     if (!request) return;
     this.#socket.send(JSON.stringify({ ...request, base: this.#version }));
@@ -110,7 +108,6 @@ export class Sync {
     else if (event.answer && this.#sent.ops.length > 0) this.#settle(this.#saved.compose(change));
     else this.#merge(change);
     if (this.state === "connecting" || event.answer) this.state = "idle";
-    if (event.selection && this.#unsent.ops.length === 0) this.#quill.setSelection(event.selection);
   }
 
   // merge takes a change that is concurrent with the edit in flight.
@@ -118,7 +115,7 @@ export class Sync {
     const afterSent = this.#sent.transform(change, true);
     this.#saved = this.#saved.compose(change);
     this.#sent = change.transform(this.#sent, false);
-    if (afterSent.ops.length > 0) this.#show(afterSent);
+    this.#apply(afterSent);
   }
 
   // settle takes the document after the edit in flight, which may have merged differently there than on the screen.
@@ -126,7 +123,7 @@ export class Sync {
     const correction = this.#saved.compose(this.#sent).diff(content);
     this.#saved = content;
     this.#sent = new Delta();
-    this.#show(correction);
+    this.#apply(correction);
   }
 
   // resume takes the document of a new connection. An edit without an answer is sent again if the document lacks it.
@@ -139,14 +136,21 @@ export class Sync {
     this.#settle(content);
   }
 
-  // show applies a change that is concurrent with the unsent typing. Its characters go first, so that the caret moves
-  // exactly. Formats reach the editor only through displayed.
-  #show(change) {
-    const onScreen = this.#unsent.transform(change, true);
+  // apply takes a change that is concurrent with the unsent typing.
+  #apply(change) {
+    this.#hidden = this.#hidden.compose(this.#unsent.transform(change, true));
     this.#unsent = change.transform(this.#unsent, false);
     this.#selectionBefore &&= moved(this.#selectionBefore, change);
-    this.#update(unformatted(onScreen));
+  }
+
+  // draw shows the hidden changes, and the selection that an undo has restored. Characters go first, so that the caret
+  // moves exactly. Formats reach the editor only through displayed.
+  #draw(restored) {
+    const change = this.#hidden;
+    this.#hidden = new Delta();
+    this.#update(unformatted(change));
     this.#update(this.#quill.getContents().diff(displayed(this.#content())));
+    if (restored && this.#unsent.ops.length === 0) this.#quill.setSelection(restored);
   }
 
   #update(change) {
