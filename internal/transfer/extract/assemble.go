@@ -16,8 +16,8 @@ import (
 	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
 
-// Assemble is To without a stream: the node writes the leaves into the stage, and takes those that it can from older
-// copies. round is the first of the node's plan. If the sources lack some files, the others are written, and the
+// Assemble is To without a stream: the node writes the leaves into the stage, and takes as many as it can from older
+// copies. round is the first round of the node's plan. If the sources lack some files, the others are written, and the
 // error matches block.ErrNotFound. An error that matches assemble.ErrUnsuitable has left the target as it was.
 func Assemble(ctx context.Context, out string, node assemble.Node, round assemble.Round, o Options) (Result, error) {
 	t, err := locate(out, round.Root, o)
@@ -27,12 +27,15 @@ func Assemble(ctx context.Context, out string, node assemble.Node, round assembl
 	if t.device {
 		return Result{}, fmt.Errorf("%w: %s is not a regular file", assemble.ErrUnsuitable, t.out)
 	}
+
 	return run(t, round.Root, o, func(u *update) error {
 		a := &assembly{update: u, node: node, isDiscreet: round.Withholds}
 		tree, lost := a.receive(ctx, round)
+		// A download delivers the files that have arrived, but a mirror takes a version whole or not at all.
 		if tree == nil || (lost != nil && o.revision != nil) {
 			return lost
 		}
+
 		steps, err := u.deliver(tree)
 		if u.o.InPlace && !o.DryRun {
 			a.keep(ctx, steps)
@@ -48,20 +51,30 @@ func Assemble(ctx context.Context, out string, node assemble.Node, round assembl
 type assembly struct {
 	*update
 	node    assemble.Node
-	lent    []assemble.Entry // the node has their parts
-	pending []assemble.Entry // they need a part
+	lent    []assemble.Entry // files whose parts the node has been given to write
+	pending []assemble.Entry // files that differ from their older copies, and need a part
 
-	isDiscreet bool // see assemble.Round.Withholds
+	isDiscreet bool // the node keeps private offers from its peers; see assemble.Round.Withholds
 	writesBoth bool // each leaf goes to the repo and to its part as it arrives
 }
 
-// receive returns the tree when its files are staged. It may come with the error of Node.Fetch for missing files.
+// receive stages the files that differ from their older copies, and returns the tree. If the sources lack some files,
+// it returns both the tree and the error of Node.Fetch. A dry run stops before the leaves are fetched.
+//
+// The leaves reach the parts in one of three ways:
+//   - In place, they go only to the parts.
+//   - With writesBoth, they go to the repo and to the parts as they arrive.
+//   - Otherwise a first Fetch brings them into the repo, and a second one copies them to the parts.
 func (a *assembly) receive(ctx context.Context, round assemble.Round) (tree []assemble.Entry, err error) {
-	searches := round.Shallow // an older daemon lacks both searches
+	// A shallow round names only the root's entries, for suggest. It also shows that the node can take leaves from
+	// renamed files. An older daemon supports neither search.
+	searches := round.Shallow
 	if searches {
 		a.suggest(ctx, round)
 		round.Files = nil
 	}
+
+	// Each round names further files, which the node compares with their older copies.
 	for err = a.offer(ctx, round.Files); err == nil && !round.Final; {
 		if round, err = a.node.Plan(ctx); err == nil {
 			err = a.offer(ctx, round.Files)
@@ -70,13 +83,16 @@ func (a *assembly) receive(ctx context.Context, round assemble.Round) (tree []as
 	if err != nil {
 		return nil, err
 	}
+
 	if len(a.lent)+len(a.pending) > 0 || a.o.DryRun {
 		tree, err = a.preview(ctx)
 		if err != nil || a.o.DryRun {
 			return tree, err
 		}
 	}
-	if (searches || a.o.revision.hasPrivate()) && len(a.pending) > 0 { // the node knows a mirror's other files
+
+	// A renamed file saves a fetch too. The node already knows the files of a mirror, except for the private ones.
+	if (searches || a.o.revision.hasPrivate()) && len(a.pending) > 0 {
 		if err := a.offerRenamed(ctx, tree); err != nil {
 			return nil, err
 		}
@@ -84,7 +100,8 @@ func (a *assembly) receive(ctx context.Context, round assemble.Round) (tree []as
 	if a.stage.resumed {
 		a.stage.prune(slices.Concat(a.lent, a.pending))
 	}
-	// The leaves that a resumed part has would never reach the repo.
+
+	// A resumed download goes through the repo first, since the leaves that its parts hold would never reach it.
 	a.writesBoth = !a.o.InPlace && round.Copies && !a.stage.resumed
 	if !a.o.InPlace && !a.writesBoth && len(a.pending) > 0 { // without parts, the leaves go to the repo
 		tree, err = checked(a.node.Fetch(ctx))
@@ -92,6 +109,7 @@ func (a *assembly) receive(ctx context.Context, round assemble.Round) (tree []as
 			return nil, err
 		}
 	}
+
 	if err := a.lend(ctx, a.pending); err != nil {
 		return nil, err
 	}
@@ -99,6 +117,8 @@ func (a *assembly) receive(ctx context.Context, round assemble.Round) (tree []as
 	if tree == nil {
 		return nil, err
 	}
+
+	// The parts are complete now, except for those of missing files.
 	lent := make(map[int]bool, len(a.lent))
 	for _, e := range a.lent {
 		lent[e.ID] = true
@@ -114,7 +134,8 @@ func (a *assembly) receive(ctx context.Context, round assemble.Round) (tree []as
 	return tree, err
 }
 
-// preview finds conflicts before the leaves are fetched.
+// preview returns the tree, and reports its conflicts before any leaf is fetched. It returns no tree for a target that
+// this attempt has made, since that has no files to conflict with.
 func (a *assembly) preview(ctx context.Context) ([]assemble.Entry, error) {
 	if a.target.made {
 		return nil, nil
@@ -132,7 +153,8 @@ func (a *assembly) preview(ctx context.Context) ([]assemble.Entry, error) {
 	return tree, nil
 }
 
-// surveyRest ends the survey with the empty files and links, which no round names.
+// surveyRest lists the older copies of the entries that no round names, such as empty files and links, and ends the
+// listing.
 func (a *assembly) surveyRest(tree []assemble.Entry) error {
 	for i := range tree {
 		if tree[i].ID == 0 {
@@ -142,11 +164,13 @@ func (a *assembly) surveyRest(tree []assemble.Entry) error {
 	return a.endSurvey()
 }
 
-// checked passes on a tree that is whole and valid, and has some file to deliver despite err.
+// checked filters a result of Node.Tree or Node.Fetch. It returns the tree only if all its names are valid, and if
+// either err is nil or some files are missing while at least one has arrived.
 func checked(tree []assemble.Entry, err error) ([]assemble.Entry, error) {
 	if err != nil && (!errors.Is(err, block.ErrNotFound) || !slices.ContainsFunc(tree, func(e assemble.Entry) bool { return e.ID != 0 && !e.Missing })) {
 		return nil, err
 	}
+
 	for i, check := 1, newChecker(); i < len(tree); i++ {
 		if err := check.admit(&tree[i]); err != nil {
 			return nil, err
@@ -157,24 +181,29 @@ func checked(tree []assemble.Entry, err error) ([]assemble.Entry, error) {
 
 // offer has the node compare a round's files with their older copies, and notes those that need a part.
 func (a *assembly) offer(ctx context.Context, files []assemble.Entry) error {
+	// A guess is a small entry that the node has not read yet, since reading it would put its block into the repo. An
+	// in-place download avoids that by giving it a part before the next round, if its older copy cannot be the same:
+	// the guessed size is that of the block, which exceeds the file's by at most WrapSizeMax.
 	var guesses []assemble.Entry
 	for batch := range slices.Chunk(files, assemble.OffersMax) {
 		if err := a.reuse(ctx, batch); err != nil {
 			return err
 		}
+
 		for _, e := range batch {
 			if _, same := a.same[string(e.Path)]; same {
 				continue
 			}
 			a.survey(&e)
 			switch _, _, old := a.older(&e); {
-			case a.o.DryRun, old != nil && a.o.Existing == Skip:
+			case a.o.DryRun, old != nil && a.o.Existing == Skip: // it is not downloaded
 			case !e.Guess:
 				a.pending = append(a.pending, e)
 			case a.o.InPlace && (old == nil || (!old.IsDir() && (old.Size() > e.Size || old.Size() < e.Size-codec.WrapSizeMax))):
-				guesses = append(guesses, e) // any other may be unchanged, and the next round names it again
+				guesses = append(guesses, e) // the next round names the other guesses again, unless they are unchanged
 			}
 		}
+
 		if err := a.stage.out.Flush(); err != nil {
 			return a.target.failure("", err)
 		}
@@ -182,10 +211,11 @@ func (a *assembly) offer(ctx context.Context, files []assemble.Entry) error {
 	return a.lend(ctx, guesses)
 }
 
+// reuse offers the older copies of files to the node, and notes in a.same those that have their entry's bytes.
 func (a *assembly) reuse(ctx context.Context, files []assemble.Entry) error {
 	var (
 		offers   []assemble.Offer
-		paths    []string
+		paths    []string // in the tree, for each offer
 		versions []version
 	)
 	for _, e := range files {
@@ -194,18 +224,22 @@ func (a *assembly) reuse(ctx context.Context, files []assemble.Entry) error {
 			continue
 		}
 		v, origin := a.inspect(at, p, info)
+		// An older daemon would serve a private file to its peers, so it is not shown one.
 		if a.withholds(origin) && !a.isDiscreet {
 			continue
 		}
+
 		if f, err := p.read(); err == nil {
 			defer f.Close()
 			if v.Sum == 0 && a.needsSum(e, info) {
-				v.Sum = checksum(p, info, a.buf) // before the node reads it, so that a later edit cannot pass for the entry
+				// Take the sum before the node reads the file, so that a later edit cannot pass for the entry.
+				v.Sum = checksum(p, info, a.buf)
 			}
 			offers = append(offers, assemble.Offer{ID: e.ID, Path: []byte(p.path()), File: f, Stays: a.o.Existing == Skip, Private: a.withholds(origin)})
 			paths, versions = append(paths, string(e.Path)), append(versions, v)
 		}
 	}
+
 	same, err := a.supply(ctx, offers)
 	for i := range same {
 		if same[i] {
@@ -223,7 +257,8 @@ func (a *assembly) needsSum(e assemble.Entry, info fs.FileInfo) bool {
 	return a.o.History != nil && info.Size() <= rereadSizeMax
 }
 
-// supply passes older copies to the node. A resumed download must know if its parts may have private bytes.
+// supply passes older copies to the node. Before the first private one it notes durably in the journal that the parts
+// may get private bytes, which a resumed download must know.
 func (a *assembly) supply(ctx context.Context, offers []assemble.Offer) (same []bool, _ error) {
 	if len(offers) == 0 {
 		return nil, nil
@@ -237,11 +272,11 @@ func (a *assembly) supply(ctx context.Context, offers []assemble.Offer) (same []
 	return a.node.Reuse(ctx, offers, !a.o.InPlace && !a.o.DryRun)
 }
 
-// lend gives the node a part for each file, if all fit.
+// lend gives the node a part to write for each file, unless the stage's volume lacks the space for all of them.
 func (a *assembly) lend(ctx context.Context, files []assemble.Entry) error {
 	var need int64
 	for _, e := range files {
-		var taken int64
+		var taken int64 // by the part of an earlier attempt
 		a.reclaim(&e)
 		if a.stage.resumed {
 			if _, info, err := a.stage.find(partOf(e.Path)); err == nil {
@@ -251,6 +286,7 @@ func (a *assembly) lend(ctx context.Context, files []assemble.Entry) error {
 		need += spaceFor(&e, taken)
 	}
 	err := checkSpace(a.stage.Stage, a.target.out, need)
+
 	for batch := range slices.Chunk(files, assemble.OffersMax) {
 		if err == nil {
 			err = a.into(ctx, batch)
@@ -260,9 +296,11 @@ func (a *assembly) lend(ctx context.Context, files []assemble.Entry) error {
 	return err
 }
 
+// into opens the parts of at most OffersMax files, and passes them to the node.
 func (a *assembly) into(ctx context.Context, files []assemble.Entry) error {
 	var parts []assemble.Offer
 	for _, e := range files {
+		// The node reuses the bytes that a part has. An older daemon would also serve them, even if they are private.
 		flag := os.O_CREATE
 		if a.stage.tainted && !a.isDiscreet {
 			flag |= os.O_TRUNC
@@ -278,7 +316,7 @@ func (a *assembly) into(ctx context.Context, files []assemble.Entry) error {
 	return a.node.Into(ctx, parts)
 }
 
-// keep tells the node where it can serve the files from.
+// keep tells the node the final paths of the parts, so that it can go on serving their leaves.
 func (a *assembly) keep(ctx context.Context, steps []step) {
 	for batch := range slices.Chunk(steps, assemble.OffersMax) {
 		var moved []assemble.Offer
@@ -289,7 +327,7 @@ func (a *assembly) keep(ctx context.Context, steps []step) {
 			}
 		}
 		if len(moved) > 0 {
-			_ = a.node.Keep(ctx, moved) // the download is complete, whether or not it is passed on
+			_ = a.node.Keep(ctx, moved) // the download is complete even if the node cannot serve it
 		}
 	}
 }

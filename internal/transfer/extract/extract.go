@@ -72,7 +72,7 @@ type Result struct {
 	Parts     int    `json:"skipped_parts,omitempty"` // files that another get had not finished
 	Exposed   int    `json:"exposed,omitempty"`       // private files that the file system opens to others
 
-	LeftOut     []string  `json:"left_out,omitempty"`          // the volume takes their names for those of other entries
+	LeftOut     []string  `json:"left_out,omitempty"`          // the volume cannot tell their names from other entries'
 	Reserved    []string  `json:"reserved,omitempty"`          // a Mirror has left them out; see StateName
 	Kept        []string  `json:"kept,omitempty"`              // the user's version has stayed
 	Beside      []Renamed `json:"beside,omitempty"`            // the downloaded versions of kept files
@@ -128,11 +128,13 @@ func run(t *target, root assemble.Entry, o Options, f func(*update) error) (Resu
 	u := &update{o: o, root: root, target: t, stage: new(stage), umask: outfile.Umask(), buf: make([]byte, 2*compareSize),
 		done: Result{Out: t.out, IsFolder: t.lone == "", Renamed: t.renamed}, same: make(map[string]version), sums: make(map[string]uint64), staged: make(map[string]bool),
 		group: outfile.NewGroup(), prepared: make(map[string]string), spellings: make(map[string]spellings)}
+
 	defer t.close()
 	defer u.stage.close()
 	if err := t.open(root, o.DryRun); err != nil {
 		return u.done, err
 	}
+
 	err := u.openStage()
 	if err == nil {
 		err = cmp.Or(f(u), u.group.Flush()) // a failure may leave parts open
@@ -143,11 +145,15 @@ func run(t *target, root assemble.Entry, o Options, f func(*update) error) (Resu
 	return u.done, err
 }
 
-// isRefused reports whether a first attempt leaves nothing that a repeat needs: no data, and no file to protect.
+// isRefused reports whether a first attempt that failed in this way has left nothing that a retry needs: no data, and
+// no file to protect.
 func (u *update) isRefused(failure error) bool {
+	// A single file that goes through the repo can resume from there, so its part only takes space. The journal still
+	// matters if it guards an older copy.
 	if errno.Is(failure, errno.DiskFull) && u.target.lone != "" && !u.o.InPlace {
 		return !HasOlder(u.target.out)
 	}
+
 	if errors.As(failure, new(*NameError)) || errors.Is(failure, assemble.ErrUnsuitable) {
 		return true
 	}
@@ -156,16 +162,20 @@ func (u *update) isRefused(failure error) bool {
 
 // end removes the stage of a download that is complete, or was refused at its first attempt.
 func (u *update) end(failure error) (err error) {
+	// The journal must outlive a download that has kept a file of the user's, or a retry would replace that file.
 	complete := failure == nil && len(u.done.Kept) == 0
 	if complete || (!u.stage.resumed && u.isRefused(failure)) {
 		err = u.stage.remove()
-		if errno.Is(err, errno.InUse) { // which takes nothing from the download
+		if errno.Is(err, errno.InUse) { // another program holds the stage open: report it, but do not fail
 			u.done.Stages, err = append(u.done.Stages, u.stage.Stage), nil
 		}
 	}
+
+	// The top folder gets its final mode and time last, since the stage may have been inside it.
 	if u.target.reopened || u.stage.Reopened || (complete && u.stage.Made) {
 		err = errors.Join(err, finishFolder(u.target.top(), &u.root, true))
 	}
+
 	if failure != nil && u.target.made {
 		u.target.close()
 		_ = outfile.Remove(u.target.dir) // only if it is empty
@@ -182,6 +192,7 @@ func (u *update) deliver(tree []assemble.Entry) ([]step, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	for _, s := range steps {
 		u.done.count(s, u.target.shown(s.at), u.o.DryRun)
 	}
@@ -191,6 +202,7 @@ func (u *update) deliver(tree []assemble.Entry) ([]step, error) {
 	return steps, nil
 }
 
+// count adds a step to the result. With list, a step that changes something also goes into Plan.
 func (r *Result) count(s step, path string, list bool) {
 	var files *int
 	switch s.action {
@@ -210,12 +222,14 @@ func (r *Result) count(s step, path string, list bool) {
 	case missing:
 		r.Missing = append(r.Missing, path)
 	}
+
 	if files != nil && s.isFile() {
 		*files, r.Files, r.Bytes = *files+1, r.Files+1, r.Bytes+s.Size
 	}
 	if s.exposed {
 		r.Exposed++
 	}
+
 	if s.isDir() {
 		path += "/"
 	}

@@ -75,6 +75,7 @@ func (c *cursor) close() {
 func (c *cursor) seek(at string) (place, error) {
 	prefix, name := path.Split(at)
 	for {
+		// Close the folders that are not above the path, and then open the missing ones, one in each turn.
 		f := c.stack[len(c.stack)-1]
 		rest, below := strings.CutPrefix(prefix, f.prefix)
 		if !below {
@@ -84,6 +85,7 @@ func (c *cursor) seek(at string) (place, error) {
 		if rest == "" {
 			return place{f, name}, nil
 		}
+
 		next, _, _ := strings.Cut(rest, "/")
 		if info, err := f.Lstat(next); err != nil || !info.IsDir() {
 			return place{folder: f}, cmp.Or[error](err, &fs.PathError{Op: "open", Path: next, Err: fs.ErrNotExist})
@@ -98,7 +100,8 @@ func (c *cursor) seek(at string) (place, error) {
 	}
 }
 
-// place is seek, which makes the missing folders private. The error matches fs.ErrExist if a file is in the way.
+// place is seek, but makes the missing folders, with a private mode. The error matches fs.ErrExist if a file is in the
+// way.
 func (c *cursor) place(at string) (place, error) {
 	p, err := c.seek(at)
 	for left := strings.Count(at, "/"); left > 0 && errors.Is(err, fs.ErrNotExist); left-- {
@@ -126,7 +129,7 @@ func mayReopen(info fs.FileInfo, e *assemble.Entry) bool {
 	return e.Type == unixfs.TypeDir && e.Mode != 0 && (e.Mode|info.Mode())&0o200 == 0 && isOwn(info)
 }
 
-// reopen makes such a folder writable until finishFolder, and reports whether it did.
+// reopen makes a folder writable until finishFolder, if mayReopen allows it, and reports whether it did.
 func (f *folder) reopen(e *assemble.Entry) bool {
 	return mayReopen(f.info, e) && f.Chmod(".", f.info.Mode()|0o200) == nil
 }

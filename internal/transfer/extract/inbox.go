@@ -110,6 +110,7 @@ func (in *Inbox) adoptOldStage() error {
 	}
 	defer old.close()
 
+	// Move the notes out of the stage. A note without a part belongs to a file that was delivered.
 	for _, name := range namesIn(path, 0) {
 		if filepath.Ext(name) == PartSuffix {
 			continue
@@ -130,6 +131,7 @@ func (in *Inbox) adoptOldStage() error {
 		}
 	}
 
+	// The parts that remain become this inbox's stage.
 	old.close() // first, for Windows
 	renamed := filepath.Join(in.target.dir, in.stageName)
 	if err := outfile.RemoveAll(renamed); err != nil {

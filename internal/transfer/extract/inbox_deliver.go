@@ -121,7 +121,7 @@ func (in *Inbox) prepare(part, to place, modified time.Time) error {
 	return outfile.Sync(f)
 }
 
-// makeParents returns the place that an arrival asks for.
+// makeParents makes the folders above an arrival, and returns its place in the last of them.
 func (in *Inbox) makeParents(a Arrival) (_ place, err error) {
 	names := arrivalNames(a.Path)
 	if names[0][0] == '.' { // it would be hidden, and a shell or Git may obey it
@@ -153,7 +153,8 @@ func (in *Inbox) makeParents(a Arrival) (_ place, err error) {
 	return p, nil
 }
 
-// ownFolder returns the name of the folder that stands for an arrival's top folder, which asks for a place.
+// ownFolder returns the name on disk of an arrival's top folder, and makes that folder if needed. p is the place that
+// the arrival asks for.
 //
 // The user may have removed the sender's earlier folder, and its name may be another's by now. It is still the sender's
 // if it has one of the sender's files, or no file at all.

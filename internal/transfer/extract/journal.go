@@ -44,7 +44,7 @@ type Unfinished struct {
 	Made     bool   `json:"made,omitempty"`     // the download has created the target
 	Reopened bool   `json:"reopened,omitempty"` // see folder.reopen
 	Empty    bool   `json:"empty,omitempty"`    // the target had no files at first
-	Surveyed bool   `json:"surveyed,omitempty"` // see endSurvey
+	Surveyed bool   `json:"surveyed,omitempty"` // the replaceable files are all listed; see endSurvey
 	Private  bool   `json:"private,omitempty"`  // the parts may have bytes of the user's own files
 	Stage    string `json:"-"`                  // the path
 }
@@ -64,6 +64,7 @@ func versionOf(at string, info fs.FileInfo, sum uint64) version {
 	return version{Path: []byte(at), Size: info.Size(), ModTime: info.ModTime().UnixNano(), Changed: infile.ChangeTime(info).UnixNano(), Sum: sum}
 }
 
+// resembles reports whether a file has the version's size and modification time.
 func (v version) resembles(info fs.FileInfo) bool {
 	return !v.Folder && !info.IsDir() && v.Size == info.Size() && v.ModTime == info.ModTime().UnixNano()
 }
@@ -89,7 +90,7 @@ func checksum(p place, info fs.FileInfo, buf []byte) uint64 {
 }
 
 // A journal is the only state of an unfinished download: lines of JSON, appended to a file in the stage. A lost line
-// never costs a file, since unlisted versions are kept.
+// never costs a file, since a version that the journal does not list is kept.
 type journal struct {
 	Unfinished
 	versions map[string][]version // by path
@@ -113,12 +114,13 @@ func readJournal(stage string) journal {
 	if info, err := os.Lstat(stage); err == nil {
 		j.Began = info.ModTime()
 	}
+
 	if f, err := openClaimed(filepath.Join(stage, journalName)); err == nil {
 		defer f.Close()
 		lines := bufio.NewScanner(f)
 		for lines.Buffer(nil, lineSizeMax); lines.Scan(); {
 			switch l := (line{}); {
-			case json.Unmarshal(lines.Bytes(), &l) != nil: // it is torn
+			case json.Unmarshal(lines.Bytes(), &l) != nil: // a crash has torn the line
 			case l.Download != nil:
 				j.Unfinished = *l.Download
 			case l.Version != nil:
@@ -130,7 +132,7 @@ func readJournal(stage string) journal {
 	return j
 }
 
-// appendTo continues the journal in f.
+// appendTo continues the journal in f. The time that the write gives f shows the skew of the volume's clock.
 func (j *journal) appendTo(f *os.File) error {
 	j.file, j.out = f, bufio.NewWriter(f)
 	before := time.Now()
@@ -144,14 +146,14 @@ func (j *journal) appendTo(f *os.File) error {
 	return err
 }
 
-// write starts with the line break, which ends a torn line. save reports its errors.
+// write buffers a line. It puts the line break first, which ends a torn line. save reports its errors.
 func (j *journal) write(l line) {
 	text, _ := json.Marshal(l)
 	j.out.WriteByte('\n')
 	j.out.Write(text)
 }
 
-// save passes the record and the listed versions to the system.
+// save flushes the record and the listed versions to the file. It does not sync.
 func (j *journal) save() error {
 	j.write(line{Download: &j.Unfinished})
 	return j.out.Flush()
@@ -167,6 +169,7 @@ func (j *journal) lists(at string, p place, buf []byte) bool {
 	info, err := p.lstat()
 	sum := sync.OnceValue(func() uint64 { return checksum(p, info, buf) })
 	return err == nil && slices.ContainsFunc(j.versions[at], func(v version) bool {
+		// Size and time must do if the sum is unknown. They also spare the read of a large file that nothing has touched.
 		if v.Sum == 0 || (v.Size > rereadSizeMax && v.Changed == infile.ChangeTime(info).UnixNano()) {
 			return v.resembles(info)
 		}

@@ -90,7 +90,8 @@ func (u *update) spelled(dir, treePath string) string {
 	})
 }
 
-// twinsOf returns the paths in a tree that some disk takes for another of its paths, unless all of these are ASCII.
+// twinsOf returns the paths of a tree that some volume cannot tell from another of its paths. It ignores groups of
+// paths that are all ASCII.
 func twinsOf(tree []assemble.Entry) map[string]bool {
 	byFold := make(map[string][]string)
 	for _, e := range tree {
@@ -102,6 +103,8 @@ func twinsOf(tree []assemble.Entry) map[string]bool {
 	if len(byFold) == 0 {
 		return nil
 	}
+
+	// An ASCII path matters only as the twin of one of those.
 	for _, e := range tree {
 		if at := string(e.Path); filename.IsASCII(at) && byFold[filename.Fold(at)] != nil {
 			byFold[filename.Fold(at)] = append(byFold[filename.Fold(at)], at)
@@ -136,6 +139,7 @@ func (w *writer) recoverTwin(s *step) error {
 		return nil
 	}
 
+	// The look-alike has this entry's bytes, so copy it to the part. The copy counts only if the file has not changed.
 	from, err := older.read()
 	if err != nil {
 		return err

@@ -68,7 +68,7 @@ type Mirror struct {
 	index  index
 
 	shelving    sync.Mutex // held by a call that may change the trash
-	trashSize   int64      // bytes, counted on from the last listing
+	trashSize   int64      // bytes at the last listing, adjusted by each change since
 	trashListed time.Time
 }
 
@@ -97,6 +97,8 @@ func OpenMirror(dir string, o MirrorOptions) (_ *Mirror, err error) {
 	if m.lock, err = lockState(m.state); err != nil {
 		return nil, fmt.Errorf("lock %s: %w", dir, err)
 	}
+
+	// Load the index. A missing or damaged one, or that of another source, is started afresh.
 	text, err := os.ReadFile(m.State(indexName))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) { // an empty index would replace the good one
 		m.Close()
@@ -109,11 +111,14 @@ func OpenMirror(dir string, o MirrorOptions) (_ *Mirror, err error) {
 		m.Close()
 		return nil, fmt.Errorf("%s %w: it belongs to %s; name another folder, or delete its index", o.State, ErrBadState, m.index.Folder)
 	}
+
 	_ = m.subscribe() // a full disk must not keep the mirror from emptying its trash
 	m.index.Folder = ""
 	if m.isApart() {
 		m.index.Folder = m.dir
 	}
+
+	// Clear the CIDs of the entries that the next update must not skip. Other options affect all of them.
 	if basis := fmt.Sprint(o.Basis, o.NoDelete, o.Symlinks); m.index.Basis != basis {
 		m.index.Basis = basis
 		for _, e := range m.index.Entries {
@@ -125,7 +130,7 @@ func OpenMirror(dir string, o MirrorOptions) (_ *Mirror, err error) {
 			m.doubt(at) // so that the node reads it again
 		}
 	}
-	if len(StagesIn(m.State(""))) > 0 {
+	if len(StagesIn(m.State(""))) > 0 { // an update was interrupted
 		m.doubt(".")
 	}
 	return m, nil
@@ -157,7 +162,7 @@ func (m *Mirror) save() error {
 	return outfile.Write(m.State(indexName), text.Bytes(), outfile.Options{Mode: 0o600})
 }
 
-// doubt has the next update look at a path.
+// doubt makes the next update compare a path with the disk. It clears the CIDs of the path and of the folders above it.
 func (m *Mirror) doubt(at string) {
 	for last := ""; at != last; at, last = path.Dir(at), at {
 		if e := m.index.Entries[at]; e != nil {
@@ -166,7 +171,7 @@ func (m *Mirror) doubt(at string) {
 	}
 }
 
-// check fails if the folder is gone, so that the disk below a mount point is not filled instead.
+// check fails if the folder is gone. Otherwise an update could fill the disk below an unmounted mount point.
 func (m *Mirror) check() error {
 	locked, _ := m.lock.Stat()
 	lock, _ := os.Lstat(m.lock.Path())
@@ -185,12 +190,15 @@ func (m *Mirror) Apply(ctx context.Context, sequence uint64, open func(assemble.
 	if err := m.check(); err != nil {
 		return Result{}, err
 	}
+
 	m.doubt(".")
 	for _, d := range StagesIn(m.State("")) { // the index lacks the changes of an interrupted attempt
 		for at := range readJournal(d.Stage).versions {
 			m.doubt(at)
 		}
 	}
+
+	// The job skips the entries whose CIDs the index still has.
 	r := newRevision(m)
 	node, err := open(r.jobOptions())
 	if err != nil {
@@ -203,6 +211,7 @@ func (m *Mirror) Apply(ctx context.Context, sequence uint64, open func(assemble.
 	if round.Root.Type != unixfs.TypeDir {
 		return Result{}, fmt.Errorf("follow %s: it is a %s, not a folder; use p2pnode get", round.Cid, round.Root.Type)
 	}
+
 	r.root, r.sequence = round.Cid, sequence
 	done, err := Assemble(ctx, m.dir, node, round, Options{Record: Record{Ref: StateName, InPlace: true},
 		Symlinks: m.o.Symlinks, SeedExisting: m.o.SeedExisting, Existing: shelve, revision: r, fault: m.o.fault, volume: m.o.volume})

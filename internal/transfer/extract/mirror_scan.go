@@ -19,7 +19,8 @@ type Scope struct {
 	Postpones func(dir string) bool
 }
 
-// Scan notes local edits and deletions, and empties old trash. It reads only files whose times prove nothing.
+// Scan notes local edits and deletions, and empties old trash. It reads a file only if its times do not show that it
+// is unchanged.
 func (m *Mirror) Scan(ctx context.Context, scope Scope) (done Result, _ error) {
 	m.shelving.Lock()
 	defer m.shelving.Unlock()
@@ -28,9 +29,10 @@ func (m *Mirror) Scan(ctx context.Context, scope Scope) (done Result, _ error) {
 	if err := cmp.Or(m.check(), c.start(m.dir)); err != nil {
 		return done, err
 	}
+
 	buf := make([]byte, compareSize)
-	whole := true
-	var settled int64
+	whole := true     // no folder was postponed
+	var settled int64 // bytes that later scans need not read
 	for dir, paths := range m.pathsIn(scope) {
 		if scope.Postpones != nil && scope.Postpones(filepath.Join(m.dir, dir)) {
 			whole = false
@@ -42,6 +44,7 @@ func (m *Mirror) Scan(ctx context.Context, scope Scope) (done Result, _ error) {
 			}
 		}
 	}
+
 	if whole && settled > rereadSizeMax {
 		_ = m.save() // else the next start reads those files again
 	}
@@ -74,7 +77,8 @@ func folderOf(at string) string {
 	return "."
 }
 
-// compare doubts a path that differs from its entry. It returns the cost, in bytes, of a read that later scans are spared.
+// compare doubts a path that differs from its index entry. If it has read an unchanged file, it records the file's
+// times so that later scans skip it, and returns the cost of that read in bytes.
 func (m *Mirror) compare(c *cursor, at string, buf []byte) (settled int64) {
 	e := m.index.Entries[at]
 	info, err := os.Lstat(m.dir + string(filepath.Separator) + at)
@@ -83,6 +87,7 @@ func (m *Mirror) compare(c *cursor, at string, buf []byte) (settled int64) {
 		m.doubt(at)
 	case info.IsDir(), e.Version.resembles(info) && e.Version.Changed == infile.ChangeTime(info).UnixNano():
 	default:
+		// A file that was changed just now could change again without getting other times.
 		recent := infile.IsRecent(info)
 		if p, err := c.seek(at); err != nil || checksum(p, info, buf) != e.Version.Sum {
 			m.doubt(at)

@@ -29,7 +29,7 @@ const (
 	strangersMax = 1000
 )
 
-// suggester passes the inner nodes of a build to a job.
+// suggester passes the inner nodes of a build to a job, in batches.
 type suggester struct{ node assemble.Node }
 
 func (s suggester) Put(ctx context.Context, blocks ...block.Block) error {
@@ -56,11 +56,14 @@ func (a *assembly) suggest(ctx context.Context, round assemble.Round) {
 	if len(a.o.History) == 0 {
 		return
 	}
+
 	var o build.Options
 	if round.Cid.Version() == 0 {
 		o.Profile = build.V0_2015
 	}
 	tree := build.NewTree(suggester{a.node}, o)
+
+	// The size of an entry is that of its DAG, or 0 if the node needs no suggestion for it. It limits the work.
 	for _, e := range round.Files {
 		top, _, info := a.older(&e)
 		if info == nil || !info.IsDir() || e.Size == 0 {
@@ -78,7 +81,7 @@ func (a *assembly) suggest(ctx context.Context, round assemble.Round) {
 	_, _ = tree.Finish(ctx, nil)
 }
 
-// rebuild adds a path to tree, with the attributes that the root has, and returns the bytes that it has read.
+// rebuild adds a path to tree, unless it is a foreign or large file, and returns the bytes that it has read.
 func (a *assembly) rebuild(ctx context.Context, tree *build.Tree, at string) int64 {
 	p, info, err := a.target.find(at)
 	if err != nil {
@@ -89,6 +92,8 @@ func (a *assembly) rebuild(ctx context.Context, tree *build.Tree, at string) int
 			return min(v.Size, rereadSizeMax)
 		}
 	}
+
+	// If the sender has recorded a mode or a time for the root, it has probably done so for every entry.
 	mode, mtime := fs.FileMode(0), time.Time{}
 	if a.root.Mode != 0 {
 		mode = info.Mode().Perm()
@@ -96,6 +101,7 @@ func (a *assembly) rebuild(ctx context.Context, tree *build.Tree, at string) int
 	if a.root.Time != nil {
 		mtime = info.ModTime()
 	}
+
 	switch {
 	case info.IsDir():
 		_ = tree.Dir(at, mode, mtime)
@@ -112,16 +118,19 @@ func (a *assembly) rebuild(ctx context.Context, tree *build.Tree, at string) int
 	return 0
 }
 
-// offerRenamed offers the files of earlier downloads that have the size of a pending one. The node takes any leaf of the
-// tree from any offer, so each is read once. Hidden files are left alone.
+// offerRenamed searches the target for files of earlier downloads that have the size of a pending file, and offers them
+// to the node. One offer for each is enough, since the node takes any leaf of the tree from any offer. Hidden files are
+// left alone.
 func (a *assembly) offerRenamed(ctx context.Context, tree []assemble.Entry) error {
 	if len(a.o.History) == 0 && a.o.revision == nil {
 		return nil
 	}
+
 	wanted, compared := make(map[int64]int), make(map[string]int64) // IDs by size; sizes by path
 	for _, e := range a.pending {
 		wanted[e.Size], compared[string(e.Path)] = e.ID, e.Size
 	}
+
 	var offers []assemble.Offer
 	flush := func() error {
 		_, err := a.supply(ctx, offers)
@@ -131,6 +140,7 @@ func (a *assembly) offerRenamed(ctx context.Context, tree []assemble.Entry) erro
 		offers = nil
 		return err
 	}
+
 	budget := 2*len(tree) + strangersMax
 	err := fs.WalkDir(a.target.top().FS(), ".", func(at string, d fs.DirEntry, err error) error {
 		budget--
@@ -145,6 +155,8 @@ func (a *assembly) offerRenamed(ctx context.Context, tree []assemble.Entry) erro
 		case !d.Type().IsRegular() || strings.HasPrefix(d.Name(), "."):
 			return nil
 		}
+
+		// Skip a file of an unwanted size, and one that reuse has compared with an entry of its size.
 		p, info, err := a.target.find(at)
 		if err != nil || wanted[info.Size()] == 0 || compared[at] == info.Size() {
 			return nil
@@ -153,6 +165,7 @@ func (a *assembly) offerRenamed(ctx context.Context, tree []assemble.Entry) erro
 		if origin == foreign || (a.withholds(origin) && !a.isDiscreet) {
 			return nil
 		}
+
 		if f, err := p.read(); err == nil {
 			offers = append(offers, assemble.Offer{ID: wanted[info.Size()], Path: []byte(p.path()), File: f, Elsewhere: true, Private: a.withholds(origin)})
 		}

@@ -10,8 +10,8 @@ import (
 	"github.com/p2pnode/p2pnode/internal/fsio/infile"
 )
 
-// An Origin says where the bytes of a file at the target are from. A sender can name any CID, so a file that it has not
-// sent must not become fetchable by being reused.
+// An Origin says where the bytes of a file at the target came from. A sender can name any CID, so reusing a file that
+// it has not sent must not let it fetch that file.
 type Origin uint8
 
 // The origins, by rising trust. A History stores their numbers.
@@ -24,7 +24,7 @@ const (
 // A History lists the files that earlier downloads have delivered to a target, by fingerprint. It holds no names.
 type History map[uint64]Origin
 
-// historySpare is how many files a History keeps of earlier trees, besides four times those of the newest.
+// historySpare is how many files a History may list beyond four times those of the newest tree. Then it is cleared.
 const historySpare = 10_000
 
 // fingerprint identifies a small file by its checksum, and a large one by its size and times. 0 is unknown.
@@ -40,12 +40,16 @@ func (v version) fingerprint() uint64 {
 // with other times.
 func (u *update) inspect(at string, p place, info fs.FileInfo) (version, Origin) {
 	v := versionOf(at, info, 0)
+
+	// A plain download looks the file up in its history.
 	if u.o.revision == nil {
 		if len(u.o.History) > 0 && v.Size <= rereadSizeMax {
 			v.Sum = checksum(p, info, u.buf)
 		}
 		return v, u.o.History[v.fingerprint()]
 	}
+
+	// A mirror knows its files by path, from the index or from the journal. The checksum must confirm either.
 	e, listed := u.o.revision.index.Entries[at], u.stage.versions[at]
 	switch {
 	case e == nil && len(listed) == 0:

@@ -64,7 +64,7 @@ type view interface {
 	spelled(dir, treePath string) string
 }
 
-// actionFor is the rule of all downloads.
+// actionFor decides the action of an entry, for every kind of download. lost means that its bytes are not available.
 func actionFor(s state, p Policy, lost bool) Action {
 	switch {
 	case s == otherMode && (p == Replace || p == shelve):
@@ -87,13 +87,18 @@ func actionFor(s state, p Policy, lost bool) Action {
 
 // plan returns the steps that merge a checked tree into d, in depth-first order. It depends on its arguments alone,
 // and changes only notes, where it reports omitted and renamed entries. lone is the name of a single file.
+//
+// Each entry first gets a path on disk, or "" if it is omitted, and then an action. The disk is consulted only in
+// folders whose action is unchanged. Any other folder will be new, so all its entries are absent.
 func plan(tree []assemble.Entry, lone string, d view, o Options, notes *Result) ([]step, error) {
+	// open holds the folders above the current entry, by depth.
 	open := []*plannedFolder{{step: step{Entry: &tree[0], action: unchanged}}}
 	if lone == "" {
 		tree = tree[1:]
 	}
 	steps, conflicts := make([]step, 0, len(tree)), new(ConflictError)
 	twins := twinsOf(tree)
+
 	for i := range tree {
 		s, treePath := step{Entry: &tree[i], at: lone}, cmp.Or(lone, string(tree[i].Path))
 		depth := strings.Count(treePath, "/")
@@ -102,6 +107,8 @@ func plan(tree []assemble.Entry, lone string, d view, o Options, notes *Result) 
 		}
 		open = open[:depth+1]
 		parent, found := open[depth], absent
+
+		// Choose the path. An existing look-alike keeps its spelling, unless the tree itself has such twins.
 		var err error
 		if lone == "" {
 			s.at, err = parent.assign(treePath, s.Type, d, notes)
@@ -110,6 +117,8 @@ func plan(tree []assemble.Entry, lone string, d view, o Options, notes *Result) 
 		if keepsName && parent.action == unchanged && !twins[treePath] {
 			s.at = path.Join(parent.at, d.spelled(parent.at, treePath))
 		}
+
+		// Omit the links that are unwanted, lead outside the target, or cannot exist on the volume.
 		switch {
 		case s.at == "" || s.Type != unixfs.TypeSymlink:
 		case !o.Symlinks || !staysInside(treePath, string(s.Target)):
@@ -117,6 +126,8 @@ func plan(tree []assemble.Entry, lone string, d view, o Options, notes *Result) 
 		case d.volume(s.at).noLinks():
 			s.at, notes.Skipped, notes.Unlinked = "", notes.Skipped+1, append(notes.Unlinked, s.at)
 		}
+
+		// Choose the action. Conflicts are collected, so that one error can name them together.
 		if s.at != "" && parent.action == unchanged {
 			found, err = d.state(s)
 		}
@@ -135,6 +146,7 @@ func plan(tree []assemble.Entry, lone string, d view, o Options, notes *Result) 
 			open = append(open, &plannedFolder{step: s})
 		}
 	}
+
 	if conflicts.count > 0 {
 		return nil, conflicts
 	}
@@ -144,7 +156,8 @@ func plan(tree []assemble.Entry, lone string, d view, o Options, notes *Result) 
 // attemptsMax bounds the other names that are tried for one file.
 const attemptsMax = 100
 
-// plannedFolder gives each of its entries a name of its own.
+// plannedFolder gives each of its entries a name of its own. A fold is the result of filename.Fold: only names with
+// the same fold can collide on any volume.
 type plannedFolder struct {
 	step
 	first       map[string]string // the first name of each fold
@@ -152,11 +165,13 @@ type plannedFolder struct {
 	substitutes map[string]bool   // by fold
 }
 
-// assign returns an entry's path on disk, or "" if it is omitted. Of names that the volume takes for one, the first stays.
+// assign returns an entry's path on disk, or "" if it is omitted. Of several names that the volume cannot tell apart,
+// the first stays.
 func (f *plannedFolder) assign(treePath string, t unixfs.Type, d view, notes *Result) (string, error) {
 	if f.first == nil {
 		f.first, f.taken, f.substitutes = make(map[string]string), make(map[string]bool), make(map[string]bool)
 	}
+
 	name := path.Base(treePath)
 	at, folded := path.Join(f.at, name), filename.Fold(name)
 	switch first := f.first[folded]; {
@@ -164,10 +179,12 @@ func (f *plannedFolder) assign(treePath string, t unixfs.Type, d view, notes *Re
 		notes.Parts++
 		return "", nil
 	case f.substitutes[folded], !isPortable(name) && d.volume(at).fit(name) != name:
+		// The name collides with an earlier entry's substitute, or the volume refuses it.
 		return f.substitute(treePath, notes)
 	case first == "":
 		f.first[folded] = name
 	default:
+		// An earlier name has the same fold. Only the volume can say whether the two collide.
 		v := d.volume(at)
 		f.taken[v.key(first)] = true
 		if f.taken[v.key(name)] {
@@ -179,6 +196,7 @@ func (f *plannedFolder) assign(treePath string, t unixfs.Type, d view, notes *Re
 	return at, nil
 }
 
+// substitute returns the path of an entry under the first substitute name that no earlier entry has.
 func (f *plannedFolder) substitute(treePath string, notes *Result) (string, error) {
 	for attempt := range attemptsMax {
 		name := Substitute(path.Base(treePath), attempt)

@@ -31,12 +31,16 @@ func (w *writer) commitPart(s *step, to place) error {
 	if !errno.Is(err, errno.OtherMount) {
 		return err
 	}
+
+	// A rename cannot cross mounts, so make a copy in the destination's folder. It has times of its own, and so is
+	// listed in the journal too.
 	near := place{to.folder, w.tempName()}
 	if s.isFile() {
 		err = w.copyPart(s, part, near)
 	} else {
 		err = near.Symlink(string(s.Target), near.name)
 	}
+
 	if err == nil {
 		err = cmp.Or(w.listPart(s, near), w.stage.save(), w.o.fault())
 	}
@@ -49,7 +53,7 @@ func (w *writer) commitPart(s *step, to place) error {
 	return err
 }
 
-// tempName is the name of that copy. It is the same in each attempt.
+// tempName is the name of commitPart's copy. It is the same in each attempt, so that recover can remove a stray one.
 func (u *update) tempName() string {
 	sum := sha256.Sum256([]byte(u.stage.Stage))
 	return outfile.TempPrefix + base32.StdEncoding.EncodeToString(sum[:])[:outfile.TempSuffixSize]
@@ -73,6 +77,8 @@ func (w *writer) move(s *step, from, to place) error {
 	if w.o.Existing == shelve {
 		return w.supplant(s, from, to)
 	}
+
+	// The user may have saved the file since the plan was made, so ask the journal again.
 	if s.action == replace && w.stage.lists(s.at, to, w.buf) {
 		return w.overwrite(s, from, to, w.swap(s, from, to))
 	}
@@ -81,6 +87,8 @@ func (w *writer) move(s *step, from, to place) error {
 			return err
 		}
 	}
+
+	// The name is taken by a file that must stay.
 	if info, err := to.lstat(); err == nil && w.isCurrent(*s, to, info) { // another get has been faster
 		s.action = unchanged
 		return nil
@@ -100,7 +108,9 @@ func (w *writer) swap(s *step, from, to place) error {
 	return rename(from, to)
 }
 
-// swapBySlot exchanges two files by way of the stage, and clears the older one away. If it cannot, both stay.
+// swapBySlot moves from to a slot in the stage, exchanges the slot with to, and disposes of the older file that is then
+// in the slot. The slot's name lets recover finish that after a kill. If the system cannot exchange the files, both
+// stay where they were.
 func (w *writer) swapBySlot(s *step, from, to place) (swapped bool, _ error) {
 	slot := place{w.stage.top(), slotOf(s.at)}
 	if rename(from, slot) != nil {
@@ -118,7 +128,8 @@ func (w *writer) swapBySlot(s *step, from, to place) (swapped bool, _ error) {
 // slotOf returns the name in the stage with which a path is exchanged.
 func slotOf(at string) string { return path.Base(partOf([]byte(at))) + oldTag }
 
-// clearSlot removes the file that was exchanged with a path, or gives it back if it is the user's.
+// clearSlot removes the older file that was exchanged with a path. If the user has edited that file, it goes back
+// beside the path instead. A mirror puts it on a shelf in either case.
 func (u *update) clearSlot(at string, to place) error {
 	slot := place{u.stage.top(), slotOf(at)}
 	info, err := slot.lstat()
@@ -128,6 +139,7 @@ func (u *update) clearSlot(at string, to place) error {
 	if u.o.Existing == shelve {
 		return u.shelveSlot(at, slot, info)
 	}
+
 	// The exchange has set the change time, which is no reason to read a large file again.
 	untouched := func(v version) bool { return v.Size > rereadSizeMax && v.resembles(info) }
 	if slices.ContainsFunc(u.stage.versions[at], untouched) || u.stage.lists(at, slot, u.buf) {
@@ -193,6 +205,8 @@ func (u *update) reclaim(e *assemble.Entry) {
 		return
 	}
 	_ = rename(place{u.stage.top(), part.name}, part)
+
+	// Take back only the files that the journal lists. The user may have edited the others.
 	at, p, _ := u.older(e)
 	for attempt := 0; attempt < attemptsMax && p.name != ""; attempt++ {
 		earlier := beside(p, newTag, attempt)
@@ -216,6 +230,9 @@ func (u *update) recover() (err error) {
 			_ = top.Chmod(name, info.Mode()|0o700) // its use reports a failure
 		}
 	}
+
+	// A slot's name is a hash, so the journal's paths lead to the slots. They also lead to the folders in which
+	// commitPart may have left a copy.
 	for at := range u.stage.versions {
 		if len(slots) > 0 && slots[slotOf(at)] {
 			to, _ := u.target.seek(at)

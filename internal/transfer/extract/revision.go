@@ -91,9 +91,13 @@ func (r *revision) isRespelled(at string) bool {
 	return r.folds[filename.Fold(at)]
 }
 
-// narrow returns the wanted entries of a checked tree and the folders above them, and gives the held ones their type.
+// narrow returns the wanted entries of a checked tree and the folders above them. It leaves out any entry that names a
+// state folder, and gives the held entries their type from the index.
 func (r *revision) narrow(tree []assemble.Entry, notes *Result) (wanted []assemble.Entry) {
 	state, _ := os.Lstat(r.State(""))
+
+	// Going backwards, a folder comes after its entries. So it is known by then whether one of them needs the folder,
+	// and the entries of a reserved folder are the last ones in wanted.
 	needed := map[string]bool{"": true}
 	for _, e := range slices.Backward(tree) {
 		at := string(e.Path)
@@ -122,6 +126,9 @@ func (w *writer) listDropped(steps []step) {
 			planned[s.at] = s
 		}
 	}
+
+	// The plan does not name the entries below a held folder, although they stay. So the nearest planned folder above
+	// an unplanned path decides.
 	for at := range r.index.Entries {
 		above := at
 		for planned[above].Entry == nil && above != "." {
@@ -136,6 +143,8 @@ func (w *writer) listDropped(steps []step) {
 			r.dropped = append(r.dropped, at)
 		}
 	}
+
+	// In reverse order, a folder is empty by the time that it is deleted.
 	slices.SortFunc(r.dropped, func(a, b string) int { return strings.Compare(b, a) })
 	for _, at := range r.dropped {
 		if r.mayDelete(at) {
@@ -150,7 +159,7 @@ func (r *revision) mayDelete(at string) bool {
 	return !r.o.NoDelete && (e.Type == unixfs.TypeDir || r.wants(cmp.Or(e.TreePath, at), e.Type))
 }
 
-// deleteDropped runs before any name is created, since the volume may take a new name for a dropped one.
+// deleteDropped must run before any name is created, since the volume may not tell a new name from a dropped one.
 func (w *writer) deleteDropped() error {
 	for _, at := range w.o.revision.dropped {
 		if !w.o.revision.mayDelete(at) {
@@ -163,6 +172,8 @@ func (w *writer) deleteDropped() error {
 	return nil
 }
 
+// delete removes a dropped path. A folder goes only if it is empty. A file goes to a shelf if the index has a file at
+// that path or the mirror has written its bytes; any other is the user's, and stays.
 func (w *writer) delete(at string) error {
 	p, info, err := w.target.find(at)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -170,6 +181,7 @@ func (w *writer) delete(at string) error {
 	} else if err != nil {
 		return err
 	}
+
 	if p.prefix != "" && p.reopen(&assemble.Entry{Type: unixfs.TypeDir, Mode: p.info.Mode().Perm()}) {
 		defer p.Chmod(".", p.info.Mode())
 	}
@@ -186,6 +198,7 @@ func (w *writer) delete(at string) error {
 // record saves the index of a written plan.
 func (u *update) record(steps []step) error {
 	r := u.o.revision
+	// A dropped file that the options keep on disk stays in the index, without its CID.
 	for _, at := range r.dropped {
 		if e := r.index.Entries[at]; e != nil {
 			e.Cid = ""
@@ -194,6 +207,7 @@ func (u *update) record(steps []step) error {
 			}
 		}
 	}
+
 	r.index.Sequence, r.index.Entries["."].Cid = r.sequence, r.root.KeyString()
 	for _, s := range steps {
 		switch {
@@ -207,29 +221,33 @@ func (u *update) record(steps []step) error {
 			r.index.Entries[s.at] = e
 		}
 	}
+
 	if err := u.o.fault(); err != nil {
 		return err
 	}
 	return r.save()
 }
 
-// written returns the version that a step has left. Its sum is never read from the target, which the user may have changed.
+// written returns the version that a step has left. Its sum is never read from the target, which the user may have
+// changed.
 func (u *update) written(s step) version {
 	v, same := u.same[string(s.Path)]
 	switch listed := u.stage.versions[s.at]; {
 	case s.isDir():
 		return version{}
 	case s.writes():
-		v = listed[len(listed)-1]
+		v = listed[len(listed)-1] // prepare has listed the part
 	case !s.isFile():
 		v.Sum = linkSum(string(s.Target))
 	case s.Size == 0:
 		v.Sum = xxhash.Sum64(nil)
-	case !same:
+	case !same: // it was received, and then found equal to the file on disk
 		if part, info, err := u.stage.find(partOf(s.Path)); err == nil {
 			v.Sum = checksum(part, info, u.buf)
 		}
 	}
+
+	// Only a large file is trusted by its times. They are read again, since a rename or chmod sets the change time.
 	if v.Size > rereadSizeMax {
 		if _, info, err := u.target.find(s.at); err == nil && v.resembles(info) {
 			return versionOf("", info, v.Sum)

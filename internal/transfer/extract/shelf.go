@@ -24,7 +24,7 @@ const (
 	trashName = "trash"
 )
 
-// supplant is move for a mirror. Where the system can exchange two files, the name never leads nowhere.
+// supplant is move for a mirror. Where the system can exchange two files, the name exists at every moment.
 func (w *writer) supplant(s *step, from, to place) error {
 	if err := renameNew(from, to); !errors.Is(err, fs.ErrExist) {
 		return err
@@ -38,7 +38,8 @@ func (w *writer) supplant(s *step, from, to place) error {
 	return renameNew(from, to)
 }
 
-// vacate moves the file at p to a shelf. Another mount cannot reach one.
+// vacate moves the file at p to a shelf. No rename reaches the shelves from another mount. There the mirror's own file
+// is deleted, and any other is renamed within its folder.
 func (u *update) vacate(at string, p place) error {
 	switch err := rename(p, place{u.stage.top(), slotOf(at)}); {
 	case err == nil:
@@ -68,9 +69,12 @@ func (u *update) shelveSlot(at string, slot place, info fs.FileInfo) error {
 	if !u.owns(at, slot) {
 		return m.keep(slot, at, &u.done)
 	}
+
+	// The trash holds only the latest former version of a path.
 	for _, day := range namesIn(m.State(trashName), 0) {
 		m.destroy(day, at, &u.done)
 	}
+
 	today := time.Now().UTC().Format(time.DateOnly)
 	if info.Mode().IsRegular() {
 		_ = slot.Chtimes(slot.name, dayOf(today), dayOf(today)) // else it ends among the kept files
@@ -87,6 +91,8 @@ func (m *Mirror) keep(from place, at string, notes *Result) error {
 		return err
 	}
 	notes.Moved = append(notes.Moved, Renamed{From: at, To: m.shown(to)})
+
+	// This may be the user's only copy, so sync every folder on the way to it.
 	for to != "." && err == nil {
 		to = path.Dir(to)
 		var dir *os.File

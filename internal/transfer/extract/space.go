@@ -37,7 +37,7 @@ func spaceAt(path string) (free, total int64) {
 	return free, total
 }
 
-// spaceFor returns the bytes that a file needs on disk, besides those that it has taken.
+// spaceFor returns the bytes that a file needs on disk, beyond the taken bytes that its part has already.
 func spaceFor(e *assemble.Entry, taken int64) int64 {
 	return (max(e.Size-e.Holes-taken, 0) + clusterSize - 1) / clusterSize * clusterSize
 }

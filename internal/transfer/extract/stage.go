@@ -27,8 +27,8 @@ type stage struct {
 	cursor
 	journal
 	resumed  bool // an earlier attempt has made it
-	consents bool // the user has named the target only now, and so agrees to replace files that were kept
-	tainted  bool // an earlier attempt has set Private
+	consents bool // unlike the earlier attempt, the user has named the target, and so agrees to replace kept files
+	tainted  bool // the parts of an earlier attempt may hold bytes of the user's own files
 
 	claim *os.File // of the journal; only on Windows
 }
@@ -52,11 +52,15 @@ func (u *update) openStage() (err error) {
 	if u.o.revision != nil {
 		home = u.o.revision.State("")
 	}
+
+	// Find the stages for this target, and put that of the same content first.
 	own := filepath.Join(home, outfile.StageName(key))
 	found := slices.DeleteFunc(StagesIn(home), func(d Unfinished) bool { return t.absent || (d.Ref != "" && string(d.Lone) != t.lone) })
 	if i := slices.IndexFunc(found, func(d Unfinished) bool { return d.Stage == own || d.Ref == u.o.Ref }); i > 0 {
 		found[0], found[i] = found[i], found[0]
 	}
+
+	// Resume the first one that can be locked, and report the others.
 	s.journal = newJournal()
 	for _, d := range found {
 		// Parts without a record are from release 0.2, and may be for another file in the folder.
@@ -67,6 +71,8 @@ func (u *update) openStage() (err error) {
 			u.done.Stages = append(u.done.Stages, d.Stage)
 		}
 	}
+
+	// Otherwise make one, in the spare folder if it cannot be made at the target.
 	if !s.resumed && !u.o.DryRun {
 		err = s.make(home, key)
 		if err != nil && (u.o.Spare == "" || s.make(u.o.Spare, t.dir+key) != nil) {
@@ -76,12 +82,17 @@ func (u *update) openStage() (err error) {
 	if !s.resumed {
 		s.Began, s.Made, s.Empty = u.o.Began, t.made, t.lone == "" && !HasOlder(t.dir)
 	}
+
+	// Merge this attempt with the record. The download began with its first attempt, and stays in place once it was.
+	// Other content has other files, whose older copies are still to be listed.
 	u.o.Began, u.o.InPlace = slices.MinFunc([]time.Time{s.Began, u.o.Began}, time.Time.Compare), u.o.InPlace || s.InPlace
 	s.Surveyed, s.consents = s.Surveyed && s.Ref == u.o.Ref, s.resumed && u.o.Named && !s.Named
 	s.Record, s.Lone, s.tainted = u.o.Record, []byte(t.lone), s.Private && !u.o.SeedExisting
 	if u.o.DryRun {
 		return nil
 	}
+
+	// Continue the journal, and clean up after a killed attempt.
 	s.Reopened = s.Reopened || t.reopened
 	f, err := openOwn(place{s.top(), journalName}, os.O_CREATE|os.O_APPEND)
 	if err == nil {
@@ -120,11 +131,13 @@ func (s *stage) open(path string) error {
 	if err := s.start(path); err != nil {
 		return err
 	}
+
 	top, probe := s.top(), rand.Text()
 	named, err := os.Lstat(path)
 	mine := err == nil && os.SameFile(named, top.info) && !isHeld(top)
 	if mine && ownerOf(named) != os.Geteuid() {
-		_ = top.WriteFile(probe, nil, 0o600) // Lstat reports it
+		// The volume may give all files one owner. A new file shows which.
+		_ = top.WriteFile(probe, nil, 0o600) // Lstat reports a failure
 		made, err := top.Lstat(probe)
 		mine = err == nil && top.Remove(probe) == nil && ownerOf(made) == ownerOf(named)
 	}
@@ -132,6 +145,7 @@ func (s *stage) open(path string) error {
 		s.cursor.close()
 		return fmt.Errorf("open %s: another get or another user has it", path)
 	}
+
 	if named.Mode().Perm() != 0o700 {
 		_ = top.Chmod(".", named.Mode()&fs.ModeSetgid|0o700) // undoes a chmod -R, if the volume has modes
 	}
@@ -193,7 +207,7 @@ func (s *stage) remove() error {
 	return outfile.RemoveAll(s.Stage)
 }
 
-// RemoveStage abandons a download, unless it runs. An empty target that it has created goes too.
+// RemoveStage abandons a download, unless it is running. It also removes an empty target that the download has created.
 func RemoveStage(path string) error {
 	if info, err := os.Lstat(path); err != nil || !info.IsDir() || !outfile.IsStage(filepath.Base(path)) {
 		return nil // it is gone

@@ -53,11 +53,13 @@ func (m *Mirror) makeState(dir string) (err error) {
 			return err
 		}
 	}
+
 	if m.state != inside {
 		if err := m.takeOver(inside); err != nil {
 			return fmt.Errorf("%s %w: %w", m.o.State, ErrBadState, err)
 		}
 	}
+
 	if err := cmp.Or(makeFolders(m.dir, os.ModePerm), makeFolders(m.state, 0o700)); err != nil {
 		return err
 	}
@@ -79,7 +81,8 @@ func lockState(state string) (*flock.Flock, error) {
 // isApart reports whether the state folder lies outside the mirror.
 func (m *Mirror) isApart() bool { return !Within(m.state, m.dir) }
 
-// takeOver checks a state folder outside the mirror, and moves the one inside there.
+// takeOver checks that m.state, which lies outside the mirror, can hold the state. If the mirror still has a state
+// folder at the path inside, takeOver moves it there.
 func (m *Mirror) takeOver(inside string) error {
 	_, noLock := os.Lstat(m.State(lockName))
 	_, noneInside := os.Lstat(inside)
@@ -87,13 +90,15 @@ func (m *Mirror) takeOver(inside string) error {
 	switch {
 	case Within(m.state, m.dir) || Within(m.dir, m.state):
 		return errors.New("it must lie beside the followed folder, not inside or above it")
-	case !isEmpty && noLock != nil:
+	case !isEmpty && noLock != nil: // a state folder would have a lock file
 		return errors.New("it has other files; name a new or empty folder")
-	case noneInside != nil:
+	case noneInside != nil: // there is nothing to move
 		return nil
 	case !isEmpty:
 		return fmt.Errorf("%s holds one too; save its kept files, and delete it", inside)
 	}
+
+	// The empty folder gives way. Taking the lock shows that no other process uses the old state.
 	if info, err := os.Lstat(m.state); err == nil && info.IsDir() {
 		_ = os.Remove(m.state) // the rename reports a failure
 	}
@@ -104,6 +109,7 @@ func (m *Mirror) takeOver(inside string) error {
 	if err := cmp.Or(lock.Close(), makeFolders(filepath.Dir(m.state), os.ModePerm)); err != nil {
 		return err
 	}
+
 	err = os.Rename(inside, m.state)
 	if errno.Is(err, errno.OtherMount) {
 		return fmt.Errorf("it is on another disk; move %s there yourself", inside)

@@ -47,17 +47,19 @@ func toDevice(out string, tree Archive, root assemble.Entry, o Options) (Result,
 	return done, err
 }
 
+// pour writes a single file to w as its bytes, and a folder as a tar.
 func pour(w io.Writer, tree Archive, root assemble.Entry, o Options) (done Result, _ error) {
 	archive, buf, now := tar.NewWriter(w), make([]byte, compareSize), time.Now().Truncate(time.Second)
 	for e, err := range entriesOf(tree, root) {
 		switch {
-		case err != nil || e.Path == nil:
+		case err != nil || e.Path == nil: // the root has no header
 		case e.Type == unixfs.TypeFile && outfile.IsTemp(path.Base(string(e.Path))):
 			done.Parts++
 			continue
 		case e.Type == unixfs.TypeSymlink && (!o.Symlinks || !staysInside(string(e.Path), string(e.Target))):
 			done.Skipped++
 		default:
+			// Only a folder has further entries, so from here on all content goes into the tar.
 			w, err = archive, archive.WriteHeader(headerOf(e, now))
 		}
 		if err == nil && e.Type == unixfs.TypeFile {
@@ -68,6 +70,7 @@ func pour(w io.Writer, tree Archive, root assemble.Entry, o Options) (done Resul
 			return done, err
 		}
 	}
+
 	if root.Type != unixfs.TypeDir {
 		return done, nil
 	}

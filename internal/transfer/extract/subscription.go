@@ -24,9 +24,11 @@ func SubscriptionIn(state string) (s Subscription, found bool) {
 	name := filepath.Join(state, subscriptionName)
 	if info, err := os.Lstat(name); err == nil && info.Mode().IsRegular() && info.Size() <= subscriptionSizeMax {
 		text, _ := os.ReadFile(name)
-		_ = json.Unmarshal(text, &s) // a damaged one still marks the folder
+		_ = json.Unmarshal(text, &s) // a damaged one still identifies the folder
 		return s, true
 	}
+
+	// A state folder without a subscription is known by its name and its files.
 	if filepath.Base(state) != StateName {
 		return s, false
 	}

@@ -22,6 +22,7 @@ const compareSize = 256 << 10
 func (u *update) older(e *assemble.Entry) (at string, p place, info fs.FileInfo) {
 	at = u.target.lone
 	if at == "" {
+		// The plan needs the whole tree, so guess its choice for each name: the first substitute, or a look-alike.
 		var treePath string
 		for name := range strings.SplitSeq(string(e.Path), "/") {
 			if checkEntry(name) != nil {
@@ -36,6 +37,7 @@ func (u *update) older(e *assemble.Entry) (at string, p place, info fs.FileInfo)
 			at = path.Join(at, name)
 		}
 	}
+
 	if !u.target.absent && !u.target.made {
 		p, info, _ = u.target.find(at) // the planner reports errors
 	}
@@ -45,24 +47,27 @@ func (u *update) older(e *assemble.Entry) (at string, p place, info fs.FileInfo)
 	return at, p, info
 }
 
-// survey lists an entry's older copy in the journal, if the user has agreed to its replacement: it was there, as it
-// is, when the download began.
+// survey lists an entry's older copy in the journal, which allows its replacement. The user has agreed to that only for
+// a file that is unchanged since the download began.
 func (u *update) survey(e *assemble.Entry) {
 	j := &u.stage.journal
 	if u.o.Existing != Replace || j.Empty || j.Surveyed || e.Type == unixfs.TypeDir {
 		return
 	}
+
 	at, p, info := u.older(e)
 	listed := slices.ContainsFunc(j.versions[at], func(v version) bool { return !v.Folder })
 	if info != nil && !info.IsDir() && (!listed || u.stage.consents) {
 		sum := checksum(p, info, u.buf)
-		if info, err := p.lstat(); err == nil && j.predates(info) { // last, since it may be saved while it is read
+		// The times are checked last, since the user may save the file while it is read.
+		if info, err := p.lstat(); err == nil && j.predates(info) {
 			j.list(versionOf(at, info, sum))
 		}
 	}
 }
 
-// endSurvey notes that every later version of the tree's files is the user's, whatever its times say.
+// endSurvey notes that all replaceable files are listed. Any later version of them is the user's, whatever its times
+// say.
 func (u *update) endSurvey() error {
 	u.stage.Surveyed = u.stage.Surveyed || u.o.Existing == Replace
 	return u.target.failure("", u.stage.save())
@@ -77,6 +82,8 @@ func (u *update) plan(tree []assemble.Entry, notes *Result) ([]step, error) {
 	if conflict, ok := errors.AsType[*ConflictError](err); ok {
 		conflict.Path = u.target.out
 	}
+
+	// A part is copied to a folder on another device than the stage, and needs its space there again.
 	need, dirs := make(map[uint64]int64), make(map[uint64]string)
 	for _, s := range steps {
 		if s.writes() && s.isFile() && !u.target.made {
@@ -92,12 +99,14 @@ func (u *update) plan(tree []assemble.Entry, notes *Result) ([]step, error) {
 	return steps, err
 }
 
+// state implements view.
 func (u *update) state(s step) (state, error) {
 	if r := u.o.revision; s.Held && r.find(string(s.Path)) == r.index.Entries[s.at] {
 		return current, nil
 	} else if s.Held { // another entry has taken its substitute
 		return absent, nil
 	}
+
 	p, info, err := u.target.find(s.at)
 	switch {
 	case u.target.absent || errors.Is(err, fs.ErrNotExist) || u.o.revision.isRespelled(s.at):
@@ -123,9 +132,13 @@ func (u *update) isCurrent(s step, p place, info fs.FileInfo) bool {
 		target, err := p.Readlink(p.name)
 		return err == nil && target == string(s.Target)
 	}
+
+	// A file that was compared while the entry was received must still have the same size and time.
 	if v, ok := u.same[string(s.Path)]; ok {
 		return string(v.Path) == s.at && v.resembles(info)
 	}
+
+	// Any other is compared with its part. Without a part, only two empty files are known to be equal.
 	if !info.Mode().IsRegular() || info.Size() != s.Size || !u.staged[string(s.Path)] {
 		return info.Mode().IsRegular() && info.Size() == 0 && s.Size == 0 && s.ID == 0
 	}
@@ -138,8 +151,8 @@ func (u *update) isCurrent(s step, p place, info fs.FileInfo) bool {
 	return equal == s.Size
 }
 
-// compare reads up to size bytes of r, while the file at p has the same. It copies the equal bytes to w, and returns
-// their number and the bytes that it has read beyond them.
+// compare reads up to size bytes of r, for as long as the file at p has the same ones. It copies the equal bytes to w,
+// and returns their number and the bytes that it has read from r beyond them, which lie in u.buf.
 func (u *update) compare(p place, r io.Reader, size int64, w io.Writer) (equal int64, beyond []byte, err error) {
 	f, err := p.read()
 	if err != nil {
@@ -161,6 +174,7 @@ func (u *update) compare(p place, r io.Reader, size int64, w io.Writer) (equal i
 	return equal, nil, nil
 }
 
+// obstacle implements view.
 func (u *update) obstacle(s step, parent *assemble.Entry) string {
 	p, info, _ := u.target.find(s.at)
 	exists, lone := info != nil && !u.target.absent, u.target.lone != ""
@@ -181,7 +195,8 @@ func (u *update) obstacle(s step, parent *assemble.Entry) string {
 	return ""
 }
 
-// volume probes in the stage if it can, where a kill leaves no stray file.
+// volume returns the rules for names on the volume of a path. It probes in the stage if that is on the same device, so
+// that a kill leaves no stray file among the user's.
 func (u *update) volume(at string) *volume {
 	p, _ := u.target.seek(at)
 	device, dir := deviceOf(p.info), p.abs

@@ -43,12 +43,15 @@ func To(out string, tree Archive, o Options) (Result, error) {
 	if t.device {
 		return toDevice(t.out, tree, root, o)
 	}
+
 	return run(t, root, o, func(u *update) error {
-		if _, _, old := u.older(&root); t.lone != "" && old == nil { // its plan is known before its bytes
+		// The plan of a new single file does not depend on its bytes, so a conflict is reported before they arrive.
+		if _, _, old := u.older(&root); t.lone != "" && old == nil {
 			if _, err := u.plan([]assemble.Entry{root}, new(Result)); err != nil {
 				return err
 			}
 		}
+
 		var entries []assemble.Entry
 		early := u.newWriter()
 		for e, err := range entriesOf(tree, root) {
@@ -60,6 +63,7 @@ func To(out string, tree Archive, o Options) (Result, error) {
 			}
 			entries = append(entries, e)
 		}
+
 		if err = u.endSurvey(); err == nil {
 			_, err = u.deliver(entries)
 		}
@@ -120,6 +124,9 @@ func (u *update) receive(e *assemble.Entry, content io.Reader, early *writer) (e
 		u.survey(e)
 		return u.stage.out.Flush()
 	}
+
+	// A stream can be read only once. So compare it with an older copy of the same size first. If they differ, put the
+	// content together again: the equal bytes from the older copy, the bytes read beyond them, and the rest.
 	var (
 		equal     int64
 		beyond    []byte
@@ -143,11 +150,14 @@ func (u *update) receive(e *assemble.Entry, content io.Reader, early *writer) (e
 		defer old.Close()
 		content = io.MultiReader(io.TeeReader(io.LimitReader(old, equal), got), content)
 	}
+
 	u.survey(e)
 	skipped := info != nil && u.o.Existing == Skip
 	if u.o.DryRun || skipped {
 		return nil
 	}
+
+	// Write the part. It counts as staged only if the equal bytes were still the same when they were copied.
 	u.reclaim(e)
 	f, part, err := u.stage.openPart(e, os.O_CREATE|os.O_TRUNC)
 	if err != nil {
@@ -161,6 +171,8 @@ func (u *update) receive(e *assemble.Entry, content io.Reader, early *writer) (e
 	if e.Size <= rereadSizeMax { // the buffer still holds it
 		u.sums[string(e.Path)] = xxhash.Sum64(u.buf[:e.Size])
 	}
+
+	// A small new file is completed while it is open.
 	if err == nil && e.Size <= rereadSizeMax && info == nil && at == string(e.Path) {
 		err = early.prepareEarly(e, part, f)
 	} else {

@@ -37,13 +37,14 @@ func locate(out string, root assemble.Entry, o Options) (*target, error) {
 	isDir := err == nil && info.IsDir()
 	endsInSeparator := out != "" && os.IsPathSeparator(out[len(out)-1])
 	wantsDir := root.Type == unixfs.TypeDir || endsInSeparator
+
 	switch {
 	case wantsDir && err == nil && !isDir:
 		return nil, &TargetError{Path: t.out}
-	case root.Type == unixfs.TypeDir:
+	case root.Type == unixfs.TypeDir: // the tree is merged into out
 	case root.Type == unixfs.TypeSymlink && !o.Symlinks:
 		return nil, &LinkError{Path: t.out, Target: string(root.Target)}
-	case wantsDir || isDir:
+	case wantsDir || isDir: // a single file goes into out, under its own name
 		if CheckName(o.Name) != nil {
 			return nil, &TargetError{Path: t.out, IsDir: true}
 		}
@@ -53,17 +54,19 @@ func locate(out string, root assemble.Entry, o Options) (*target, error) {
 		}
 		t.lone = spelledIn(out, t.lone)
 		t.out = filepath.Join(out, t.lone)
-	case root.Type == unixfs.TypeSymlink:
+	case root.Type == unixfs.TypeSymlink: // the link replaces out, which is therefore not followed
 		t.dir, t.lone = filepath.Dir(t.out), filepath.Base(t.out)
 	case err == nil && !info.Mode().IsRegular():
 		t.device = true
-	default:
+	default: // out names the file, or a link to it
 		real, err := outfile.Follow(t.out)
 		if err != nil {
 			return nil, err
 		}
 		t.dir, t.lone = filepath.Dir(real), filepath.Base(real)
 	}
+
+	// A name that the user has chosen gets no substitute.
 	if name := filepath.Base(out); err != nil && volumeAt(filepath.Dir(filepath.Clean(out))).fit(name) != name {
 		return nil, fmt.Errorf("write %s: the file system does not allow that name; choose another", out)
 	}
@@ -83,6 +86,7 @@ func (t *target) open(root assemble.Entry, dryRun bool) (err error) {
 			return err
 		}
 	}
+
 	if t.dir, err = realPath(t.dir); err == nil {
 		err = t.start(t.dir)
 	}
@@ -147,7 +151,7 @@ func (t *target) shown(at string) string {
 // writeOp marks an error that names the user's file.
 const writeOp = "save"
 
-// failure names the user's file in an error of the system, which may name a staged one.
+// failure makes an error of the system name the user's file, instead of a part in the stage.
 func (t *target) failure(at string, err error) error {
 	if e, ok := errors.AsType[*fs.PathError](err); ok && e.Op != writeOp {
 		if t.lone != "" {

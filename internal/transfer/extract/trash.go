@@ -29,7 +29,8 @@ func dayOf(name string) time.Time {
 	return day
 }
 
-// destroy removes a file or an empty folder from the trash. After a failure it stays.
+// destroy removes a file or an empty folder from the trash. A file that was written since it came there goes to the
+// kept files instead. After a failure it stays.
 func (m *Mirror) destroy(day, at string, notes *Result) {
 	var c cursor
 	if c.start(m.State("")) != nil {
@@ -96,7 +97,7 @@ func (m *Mirror) listTrash() (files []trashed, total int64) {
 	return files, total
 }
 
-// discard destroys files of the trash in order until it has so many bytes, and the folders that they leave empty.
+// discard destroys files of the trash in order until they add up to size bytes, and the folders that they leave empty.
 func (m *Mirror) discard(files []trashed, size int64, notes *Result) (discarded int64) {
 	for _, f := range files {
 		if discarded >= size {
@@ -129,25 +130,27 @@ func (m *Mirror) trim(notes *Result) {
 	}
 }
 
-// MakeRoom destroys the oldest trash if Apply has failed for want of space, and reports whether that has freed some.
-// After its own it takes that of the neighbours on its disk that are not at work. The trash stays if all of it would not
-// be enough. The kept files always stay.
+// MakeRoom destroys the oldest trash if Apply has failed for lack of space, and reports whether that has freed some.
+// After its own trash it takes that of the idle neighbours on its disk. The trash stays if all of it would not be
+// enough. The kept files always stay.
 func (m *Mirror) MakeRoom(failure error, neighbours ...*Mirror) (done Result, freed bool) {
 	if !errors.Is(failure, disk.ErrFull) && !errno.Is(failure, errno.DiskFull) {
 		return done, false
 	}
+
 	var givers []*Mirror
 	var total int64
 	for _, giver := range slices.Insert(neighbours, 0, m) {
 		sameDisk := deviceOf(giver.folder) == deviceOf(m.folder)
-		if sameDisk && giver.shelving.TryLock() { // which also skips a repeat
+		if sameDisk && giver.shelving.TryLock() { // which also fails for a mirror that is named twice
 			defer giver.shelving.Unlock()
 			_, size := giver.listTrash()
 			total += size
 			givers = append(givers, giver)
 		}
 	}
-	need := total / 2 // a failed write does not tell
+
+	need := total / 2 // a guess, since a failed write does not say how much is missing
 	if e, ok := errors.AsType[*SpaceError](failure); ok {
 		free, _ := spaceAt(m.state)
 		need = e.Need - free // not positive if another volume is full
@@ -155,6 +158,7 @@ func (m *Mirror) MakeRoom(failure error, neighbours ...*Mirror) (done Result, fr
 	if need <= 0 || need > total {
 		return done, false
 	}
+
 	for _, giver := range givers {
 		notes := &done
 		if giver != m {

@@ -38,6 +38,8 @@ func (c *checker) admit(e *assemble.Entry) error {
 	if c.entries > entriesMax || c.bytes > pathBytesMax {
 		return fmt.Errorf("extract: more than %d entries, or %d bytes of paths; get the subfolders singly", entriesMax, pathBytesMax)
 	}
+
+	// In depth-first order, the folders that are not above this entry are finished.
 	prefix, name := path.Split(at)
 	for len(c.open) > 0 && c.open[len(c.open)-1].prefix != prefix {
 		c.open = c.open[:len(c.open)-1]
@@ -52,6 +54,7 @@ func (c *checker) admit(e *assemble.Entry) error {
 	case e.Type == unixfs.TypeDir && len(c.open) >= unixfs.DirDepthMax:
 		return &NameError{Path: at, What: fmt.Sprintf("more than %d nested folders", unixfs.DirDepthMax)}
 	}
+
 	c.open[len(c.open)-1].names[name] = true
 	if e.Type == unixfs.TypeDir {
 		c.open = append(c.open, checkedFolder{at + "/", make(map[string]bool)})
@@ -59,22 +62,22 @@ func (c *checker) admit(e *assemble.Entry) error {
 	return nil
 }
 
-// isUnfinished reports whether an entry is left from a download of the sender's. In any spelling, a stage's name
-// would let the sender write a journal.
+// isUnfinished reports whether an entry is a leftover of a download on the sender's side. A stage's name counts in any
+// spelling, since it would let the sender write a journal.
 func isUnfinished(name string, t unixfs.Type) bool {
 	isTemp := t == unixfs.TypeFile && outfile.IsTemp(name)
 	return isTemp || outfile.IsStage(filename.Fold(name))
 }
 
-// staysInside reports whether a link at name to target leads to a place below the
-// root whatever other such links there are. A ".." is allowed at the beginning
-// only, where it goes up from real folders: behind the name of another link it
-// would go up from wherever that leads.
+// staysInside reports whether a link at name to target leads to a place below the root, whatever other links the tree
+// has. A ".." is allowed only at the beginning, where it goes up from real folders. After the name of another link, it
+// would go up from wherever that link leads.
 func staysInside(name, target string) bool {
 	windowsSyntax := runtime.GOOS == "windows" && strings.ContainsAny(target, `\:`)
 	if target == "" || path.IsAbs(target) || strings.Contains(target, "\x00") || windowsSyntax {
 		return false
 	}
+
 	depth := strings.Count(name, "/") // folders above the link
 	down := false
 	for part := range strings.SplitSeq(target, "/") {

@@ -21,7 +21,7 @@ import (
 // Linux mounts exFAT, and reports a colon there as a missing file.
 type volume struct {
 	likeWindows, onlyUTF8 func() bool // it refuses names
-	noCase, noAccents     func() bool // it takes "A" for "a"; "é" in one rune for "é" in two
+	noCase, noAccents     func() bool // it equates "A" with "a"; "é" in one rune with "é" in two
 	noMarks               func() bool // it ignores direction marks, as HFS+ does
 	noLinks               func() bool
 	tooLong               func(name string) bool
@@ -37,9 +37,11 @@ func volumeAt(dir string) *volume {
 		_, err := os.Lstat(stem + other + end)
 		return made == nil && err == nil
 	}
+	// refuses also tries a plain name, so that a folder that takes no files does not seem to refuse the sample.
 	refuses := func(sample string) func() bool {
 		return sync.OnceValue(func() bool { return runtime.GOOS == "windows" || (!finds(sample, sample) && finds("", "")) })
 	}
+
 	return &volume{likeWindows: refuses(windowsReserved), onlyUTF8: refuses("\xff"),
 		noCase:    sync.OnceValue(func() bool { return finds("a", "A") }),
 		noAccents: sync.OnceValue(func() bool { return finds("\u00e9", "e\u0301") }),
@@ -81,7 +83,7 @@ func (v *volume) fit(name string) string {
 // IgnoresCase reports whether the folder dir, which may be yet to be made, ignores letter case.
 func IgnoresCase(dir string) bool { return volumeAt(dir).noCase() }
 
-// key is the same for names that the volume takes for one. They all have one filename.Fold.
+// key is the same for names that the volume cannot tell apart. Such names also have the same filename.Fold.
 func (v *volume) key(name string) string {
 	if v.noMarks() {
 		name = filename.Key(name)

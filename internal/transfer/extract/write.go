@@ -33,11 +33,12 @@ func (u *update) newWriter() *writer {
 	return &writer{update: u, changed: make(map[string]bool), inherited: make(map[string]inheritance)}
 }
 
-// write syncs the parts and the journal, renames the parts, and syncs the folders.
+// write carries out the steps. The parts and the journal are synced before the first rename, so that after a crash
+// every file under its final name is complete, and the next attempt knows it for the download's own.
 func (u *update) write(steps []step) error {
 	w := u.newWriter()
 	if u.o.revision != nil {
-		w.unfinished = true
+		w.unfinished = true // a mirror's index needs every checksum
 		w.listDropped(steps)
 	}
 	for _, s := range steps {
@@ -46,6 +47,8 @@ func (u *update) write(steps []step) error {
 			w.changed[path.Dir(s.at)] = true
 		}
 	}
+
+	// Make the parts and the journal durable. No file of the target changes yet.
 	err := w.each(steps, w.prepare)
 	if err == nil && len(w.changed) > 0 {
 		err = u.target.failure("", cmp.Or(u.stage.save(), outfile.Sync(u.stage.file)))
@@ -53,13 +56,18 @@ func (u *update) write(steps []step) error {
 	if err = cmp.Or(err, w.group.Flush()); err != nil {
 		return err
 	}
+
+	// Change the target.
 	if u.o.revision != nil {
 		err = w.deleteDropped()
 	}
 	if err == nil {
 		err = w.each(steps, w.commit)
 	}
-	for _, s := range slices.Backward(steps) { // after a failure too, which must leave no folder reopened
+
+	// Finish the folders from the bottom up, since a final mode may forbid entering one. This follows a failure too,
+	// which must leave no read-only folder writable.
+	for _, s := range slices.Backward(steps) {
 		if s.isDir() && !s.Held && s.action != skip && s.action != keep {
 			err = cmp.Or(err, u.target.failure(s.at, w.finish(s)))
 		}
@@ -67,6 +75,7 @@ func (u *update) write(steps []step) error {
 	return cmp.Or(err, w.group.Flush(), outfile.SyncFolder(u.target.top().file))
 }
 
+// each calls f for the steps in order, until it fails.
 func (w *writer) each(steps []step, f func(*step) error) error {
 	for i := range steps {
 		err := w.o.fault()
@@ -88,7 +97,8 @@ func (w *writer) part(s *step) (place, error) {
 	return w.stage.place(partOf(s.Path) + ".link") // never opened as a file
 }
 
-// lacksPart reports whether a file was not received, because its older copy made that needless until the user changed it.
+// lacksPart reports whether a file with content has no complete part. In a step that writes, that happens if the older
+// copy was up to date, so that the file was not received, and the user has changed it since.
 func (w *writer) lacksPart(s *step) bool {
 	return s.isFile() && (s.Size > 0 || s.ID != 0) && !w.staged[string(s.Path)]
 }
@@ -101,13 +111,16 @@ func (w *writer) prepare(s *step) error {
 		}
 	}
 
+	// Most of these cases need no part.
 	switch {
 	case s.isDir():
+		// A new or reopened folder stays writable until finish, which the next attempt must do if this one is killed.
 		if _, info, err := w.target.find(s.at); s.writes() || (err == nil && w.changed[s.at] && mayReopen(info, s.Entry)) {
 			w.stage.list(version{Path: []byte(s.at), Folder: true})
 		}
 		return nil
-	case s.action == chmod && w.o.Existing != shelve: // which a newer version must not take for an edit
+	case s.action == chmod && w.o.Existing != shelve:
+		// List the file if it is untouched since it was compared, or a later download would take the chmod for an edit.
 		if p, info, err := w.target.find(s.at); err == nil {
 			if v := versionOf(s.at, info, 0); v.Changed == w.same[string(s.Path)].Changed || s.Size+v.Size == 0 {
 				return cmp.Or(w.listPart(s, p), w.stage.out.Flush())
@@ -122,6 +135,8 @@ func (w *writer) prepare(s *step) error {
 	case !w.staged[string(s.Path)]:
 		w.reclaim(s.Entry)
 	}
+
+	// Links and empty files are not received, so their parts are made here.
 	part, err := w.part(s)
 	if err != nil {
 		return err
@@ -133,6 +148,7 @@ func (w *writer) prepare(s *step) error {
 		}
 		return w.listPart(s, part)
 	}
+
 	flag := 0
 	if s.Size == 0 {
 		flag = os.O_CREATE | os.O_TRUNC
@@ -155,12 +171,14 @@ func (w *writer) prepareEarly(e *assemble.Entry, part place, f *os.File) error {
 	return err
 }
 
-// isPrepared reports whether that guess was right.
+// isPrepared reports whether prepareEarly has completed a step's part, and its guess was right.
 func (w *writer) isPrepared(s *step) bool {
 	from, ok := w.prepared[string(s.Path)]
 	return ok && s.action == create && s.at == string(s.Path) && from == w.inherit(s.at).from
 }
 
+// listPart lists a part in the journal as a version of the step's path. It also notes whether the volume has opened a
+// private file to other users.
 func (w *writer) listPart(s *step, part place) error {
 	info, err := part.lstat()
 	if err != nil {
@@ -171,6 +189,7 @@ func (w *writer) listPart(s *step, part place) error {
 		sum = checksum(part, info, w.buf)
 	}
 	w.stage.list(versionOf(s.at, info, sum))
+
 	const others = 0o077
 	s.exposed = s.isFile() && s.Mode != 0 && s.Mode&others == 0 && info.Mode()&others != 0 && s.action != chmod
 	return nil
@@ -182,7 +201,7 @@ func (w *writer) prepareFile(s *step, part place, f *os.File) error {
 	return cmp.Or(w.protect(s, f), setTime(part, s.Entry), w.listPart(s, part), w.sync(s.at, f))
 }
 
-// sync takes a file or folder. The error may be that of an earlier one, and names it.
+// sync starts the sync of a file or folder, and closes it. The error may be that of an earlier one, and then names it.
 func (w *writer) sync(at string, f *os.File) error {
 	return w.group.Add(f, func(err error) error { return w.target.failure(at, err) })
 }
@@ -225,12 +244,14 @@ func setTime(p place, e *assemble.Entry) error {
 	return nil
 }
 
-// finish gives a folder its time and mode, and starts its sync. A killed attempt may have changed any folder.
+// finish gives a folder its time and mode, and starts its sync. A resumed download syncs every folder, since the killed
+// attempt may have changed any.
 func (w *writer) finish(s step) error {
 	ours := slices.ContainsFunc(w.stage.versions[s.at], func(v version) bool { return v.Folder })
 	if !ours && !w.changed[s.at] && !w.stage.resumed {
 		return nil
 	}
+
 	p, err := w.target.seek(s.at + "/")
 	if err != nil {
 		return err
@@ -247,6 +268,7 @@ func (w *writer) finish(s step) error {
 
 // commit makes the change of one step.
 func (w *writer) commit(s *step) error {
+	// An existing folder that gets new names may have to be made writable first.
 	if s.isDir() && s.action == unchanged && w.changed[s.at] {
 		p, err := w.target.seek(s.at + "/")
 		if err == nil {
@@ -257,6 +279,7 @@ func (w *writer) commit(s *step) error {
 	if s.action != chmod && (!s.writes() || w.lacksPart(s)) {
 		return nil
 	}
+
 	to, err := w.target.seek(s.at)
 	switch {
 	case err != nil:
@@ -268,18 +291,19 @@ func (w *writer) commit(s *step) error {
 		}
 		return err
 	case s.isDir():
-		if to.Mkdir(to.name, fillMode(s.Entry)) == nil { // first, since FUSE may still report a deleted folder of another case
+		// Mkdir comes before the lstat, since FUSE may still report a deleted folder whose name differs in case.
+		if to.Mkdir(to.name, fillMode(s.Entry)) == nil {
 			return nil
 		}
 		if info, err := to.lstat(); err == nil && info.IsDir() { // the user has made it meanwhile
 			return nil
-		} else if err == nil {
+		} else if err == nil { // a file is in the way
 			if err := w.moveBeside(to, to, oldTag, &w.done.Moved); err != nil {
 				return err
 			}
 		}
 		return to.Mkdir(to.name, fillMode(s.Entry))
-	case s.action == displace && !removeFolder(to):
+	case s.action == displace && !removeFolder(to): // an empty folder is removed, and any other moves aside
 		if err := w.moveBeside(to, to, oldTag, &w.done.Moved); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
