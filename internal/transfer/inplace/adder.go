@@ -19,7 +19,8 @@ import (
 // placedMax is how many complete files an add keeps in memory, at about 1 kB each, before it saves them.
 const placedMax = 16 << 10
 
-// Adder remembers where the leaves of an add lie while they pass through its batches, which label them first.
+// An Adder turns the leaves of an add into references. A leaf must be labelled before it becomes readable, so it first
+// passes through the add's batches, and the Adder remembers its position until it comes back to Place.
 type Adder struct {
 	store     *Store
 	placedMax int
@@ -50,7 +51,8 @@ func (a *Adder) Put(ctx context.Context, blocks ...block.Block) error {
 	return a.next.Put(ctx, blocks...)
 }
 
-// File has build read f from its offset, and put the leaves in the order of the file. f's name must still lead to it.
+// File calls build with the content of f from its current offset. build must put the leaves in the order of the file.
+// The name of f must still lead to it.
 func (a *Adder) File(f *os.File, build func(block.Putter, io.Reader) error) error {
 	path, err := filepath.Abs(f.Name())
 	if err != nil {
@@ -60,6 +62,7 @@ func (a *Adder) File(f *os.File, build func(block.Putter, io.Reader) error) erro
 	if err != nil {
 		return err
 	}
+
 	to := &leaves{adder: a, next: position{file: file}}
 	if to.next.offset, err = f.Seek(0, io.SeekCurrent); err != nil {
 		return err
@@ -68,10 +71,13 @@ func (a *Adder) File(f *os.File, build func(block.Putter, io.Reader) error) erro
 	if err != nil {
 		return err
 	}
+
+	// The count keeps the file from being saved while it is still read.
 	a.mu.Lock()
 	a.open[file]++
 	a.mu.Unlock()
 	defer a.release(file)
+
 	start := to.next.offset
 	if err := build(to, r); err != nil {
 		return err
@@ -118,7 +124,7 @@ func (a *Adder) Place(ctx context.Context, blocks []block.Block) (rest []block.B
 	return rest, a.store.Save(ctx, a.takeSurplus()...)
 }
 
-// release lowers a file's count in open.
+// release lowers a file's count in open. At zero the file is complete, and may be saved.
 func (a *Adder) release(f *File) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

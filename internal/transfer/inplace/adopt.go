@@ -16,7 +16,8 @@ const chunkSizeMin = 256 << 10
 // A reference that is here already stays, since it knows the file at least as well.
 //
 // A state that is not the user's own could hold guesses at single bytes of any file, and peers would learn which were
-// right. Of such a state only whole chunks are taken, and only of a file whose exact size and time it knows.
+// right. From such a state Adopt takes only whole chunks, and they are served only from a file with exactly the
+// recorded size and time.
 func (s *Store) Adopt(ctx context.Context, state ds.Batching, own bool, prepare func([]cid.Cid) error) error {
 	var refs []*ref
 	err := s.scan(ctx, state, "", func(r *ref) {
@@ -30,6 +31,8 @@ func (s *Store) Adopt(ctx context.Context, state ds.Batching, own bool, prepare 
 	if err != nil {
 		return fmt.Errorf("read the list of in-place files: %w", err)
 	}
+
+	// Leave out the blocks that have a reference at the same path already.
 	var fresh []*ref
 	var cids []cid.Cid
 	for _, r := range refs {
@@ -44,9 +47,13 @@ func (s *Store) Adopt(ctx context.Context, state ds.Batching, own bool, prepare 
 	if len(cids) == 0 {
 		return nil
 	}
+
 	if err := prepare(cids); err != nil {
 		return err
 	}
+
+	// Make them unsaved references of new files. The references of a file share one File, which is renewed at the first
+	// of them. Without an inode, its stamp matches only by owner, size and time.
 	var files []*File
 	for _, r := range fresh {
 		s.mu.Lock()

@@ -82,9 +82,10 @@ func (s stamp) names(info fs.FileInfo) bool {
 	return info.Mode().IsRegular() && now.Owner == s.Owner && (sameInode || sameSizeAndTime)
 }
 
-// at returns the test for the files that may be read at path: the stamped one, and one of its owner and size that was
-// put in its place. A link on the way could lead to a file that the client may not read, and whether its chunks are
-// served would confirm a guess. For that reason a foreign stamp, which has no inode, accepts no replacement.
+// at returns the test for the files that may be read at path: the stamped one, or a replacement with the same owner and
+// size. No symbolic link may lie on the way to a replacement. It could lead to a file that the client may not read, and
+// the client could confirm a guess at that file's content by whether its chunks are served. For the same reason a stamp
+// from a foreign state, which has no inode, accepts no replacement.
 func (s stamp) at(path string) func(fs.FileInfo) bool {
 	return func(info fs.FileInfo) bool {
 		if s.names(info) {
@@ -201,6 +202,7 @@ func (f *File) Move(path string) error {
 	if err != nil {
 		return fmt.Errorf("use %s in place: %w", path, ErrUnreachable)
 	}
+
 	s := f.store
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -212,7 +214,7 @@ func (f *File) Move(path string) error {
 	return nil
 }
 
-// fail returns the FileError for a cause, and logs it unless it was the last one.
+// fail returns the FileError for a cause. It logs the cause if the file is saved, unless it repeats the previous one.
 func (f *File) fail(cause error) error {
 	f.store.mu.Lock()
 	path, fresh := f.path, f.saved && !errors.Is(cause, f.logged)

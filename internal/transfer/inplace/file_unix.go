@@ -38,6 +38,7 @@ func liesAt(path string, info fs.FileInfo) bool {
 		return false
 	}
 	defer unix.Close(dir)
+
 	var st unix.Stat_t
 	want := identityOf(info)
 	return unix.Fstatat(dir, filepath.Base(path), &st, unix.AT_SYMLINK_NOFOLLOW) == nil && uint64(st.Dev) == want.Device && st.Ino == want.Inode

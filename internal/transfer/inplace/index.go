@@ -51,7 +51,8 @@ func (s *Store) indexTotals() {
 	s.index.Set(totalsKey, string(encoded))
 }
 
-// view calls read with mu held. If the index is lost by then, view rebuilds it and calls read again.
+// view calls read with mu held. A lost index reads as empty, so view checks it afterwards, and if necessary rebuilds it
+// and calls read again. read must therefore reset its results.
 func (s *Store) view(read func() error) error {
 	s.mu.RLock()
 	err := read()
@@ -60,9 +61,10 @@ func (s *Store) view(read func() error) error {
 	if ready {
 		return err
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := s.openIndex(context.Background()); err != nil { // all other callers wait for it too
+	if err := s.openIndex(context.Background()); err != nil { // no caller's context, since all callers wait for it
 		return fmt.Errorf("index in-place files: %w", err)
 	}
 	if err := read(); err != nil || s.index.Ready() {
@@ -71,8 +73,8 @@ func (s *Store) view(read func() error) error {
 	return fmt.Errorf("index in-place files: %w", derived.ErrLost)
 }
 
-// enter indexes r, whose file's record has path. It returns the files at path, or nil if a rebuild has entered r
-// already. mu is held.
+// enter adds r to the index. path is the one in the record of r's file. It returns the files at path, or nil if a
+// rebuild has entered r already. mu is held.
 func (s *Store) enter(r *ref, path string) *list {
 	hash := r.hash()
 	with := s.filesWith(hash)
@@ -114,7 +116,7 @@ func (s *Store) countRefs(id, path string, delta int) *list {
 	return at
 }
 
-// holding returns the members of a block's list that are among files.
+// holding returns those of files that hold a block, as members of the block's list.
 func (s *Store) holding(files *list, hash string) (found []member) {
 	with := s.filesWith(hash)
 	for i := range files.length {
@@ -145,6 +147,7 @@ func (s *Store) savedRef(hash string, m member) (_ *ref, err error) {
 	if r.file != nil {
 		return r, nil
 	}
+
 	r.file, err = s.readFile(context.Background(), s.o.State, m.id)
 	if err != nil {
 		return nil, err

@@ -57,7 +57,7 @@ type Store struct {
 	used   atomic.Bool // there has been a reference; until then a lookup takes no lock
 
 	files *cache[string, *File] // by ID, as the state has them
-	// verdicts has, by a leaf's checksum, its file's version at the last read; negated if the read found other bytes.
+	// verdicts has the result of a leaf's last read, by the leaf's checksum; see ref.verdict.
 	verdicts *cache[[16]byte, int64]
 
 	writing sync.Mutex // held while the state is written, and until the index agrees with it
@@ -67,9 +67,10 @@ type Store struct {
 	mu       sync.RWMutex
 	index    *derived.Table
 	refs     map[string][]*ref // the unsaved ones, by multihash, oldest first
-	refsPeak int               // the greatest length of that map
+	refsPeak int               // the greatest length of that map since it was last copied
 	paths    map[string]int    // counts the files with unsaved references
 
+	// The totals of the saved and of the unsaved references, and of the paths and blocks that count in both.
 	saved, unsaved, both totals
 }
 
@@ -113,6 +114,7 @@ func (s *Store) Copy(dst []byte, c cid.Cid) (_ []byte, ok bool) {
 			return out, true
 		}
 	}
+
 	err := s.try(c, block.ErrNotFound, func(r *ref) error {
 		out, err := r.read(dst)
 		if err == nil {
@@ -145,11 +147,13 @@ func (s *Store) Delete(ctx context.Context, cids ...cid.Cid) error {
 	if err := s.o.Copies.Delete(ctx, cids...); err != nil || !s.used.Load() {
 		return err
 	}
+
+	// Collect the unsaved and the saved references of each block.
 	s.writing.Lock()
 	defer s.writing.Unlock()
 	var gone []*ref
 	err := s.view(func() error {
-		gone = nil
+		gone = nil // view may call this twice
 		for _, c := range cids {
 			hash := hashOf(c)
 			gone = append(gone, s.refs[hash]...)
@@ -178,6 +182,8 @@ func (s *Store) All(ctx context.Context) iter.Seq2[cid.Cid, error] {
 			yield(cid.Undef, err)
 			return
 		}
+
+		// The copies come first, and are remembered so that a block with a reference too is listed once.
 		var copied dag.Set
 		for c, err := range s.o.Copies.All(ctx) {
 			if !yield(c, err) || err != nil {
@@ -187,6 +193,7 @@ func (s *Store) All(ctx context.Context) iter.Seq2[cid.Cid, error] {
 				copied.Add(dag.KeyOf(c))
 			}
 		}
+
 		for _, c := range referred {
 			if err := ctx.Err(); err != nil {
 				yield(cid.Undef, err)
@@ -260,13 +267,16 @@ func (s *Store) anyRef(c cid.Cid) (r *ref, _ error) {
 	return r, err
 }
 
-// try passes the references of c to use, without a lock, until one succeeds. It returns the last result, which is err
-// at first. Going backwards, and from the unsaved to the saved, it skips none when one is removed or saved meanwhile.
+// try passes the references of c to use until one succeeds, and returns the last result, or err if there is no
+// reference. use reads a user's file, so it runs without the lock, and the references may change meanwhile. Going
+// backwards, and from the unsaved ones to the saved ones, skips none when one is removed or saved.
 func (s *Store) try(c cid.Cid, err error, use func(*ref) error) error {
 	if !s.used.Load() {
 		return err
 	}
 	hash := hashOf(c)
+
+	// The unsaved references. The list may be shorter after each use.
 	s.mu.RLock()
 	for i := len(s.refs[hash]) - 1; i >= 0 && err != nil; i = min(i, len(s.refs[hash])) - 1 {
 		r := s.refs[hash][i]
@@ -275,6 +285,8 @@ func (s *Store) try(c cid.Cid, err error, use func(*ref) error) error {
 		s.mu.RLock()
 	}
 	s.mu.RUnlock()
+
+	// The saved references. i is the position that was tried last, and begins beyond any list.
 	for i := math.MaxInt; i > 0 && err != nil; {
 		var r *ref
 		tried := i

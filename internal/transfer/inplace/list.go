@@ -7,14 +7,14 @@ import (
 	"github.com/p2pnode/p2pnode/internal/fsio/derived"
 )
 
-// list is a sequence of files in a table, each with a value. A list of one file is one entry, and no operation depends
-// on the length, since any number of files may hold the same leaf.
+// list is a sequence of files in a table, each with a value. Any number of files may hold the same leaf, so the cost of
+// an operation does not depend on the length. A list of one file takes one entry of the table.
 //
 //	KEY          length/ID/value of the last file
 //	#KEY INDEX   ID/value of each other file
 //	@KEY ID      that file's index
 //
-// A lost table reads as empty and stays lost, so callers ask it afterwards.
+// A lost table reads as empty and stays lost, so callers check its Ready method after they have read.
 type list struct {
 	table  *derived.Table
 	key    string
@@ -98,6 +98,8 @@ func (l *list) remove(i int) {
 		l.table.Set(l.key, "")
 		return
 	}
+
+	// The file before the last moves from its own entries into that of the list.
 	last := l.at(l.length - 2)
 	l.length--
 	l.table.Set(l.memberKey(l.length-1), "")

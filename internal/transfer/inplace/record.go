@@ -70,6 +70,7 @@ func (s *Store) readFile(ctx context.Context, state ds.Read, id string) (*File, 
 // scan visits the references of one file in a state, or of all if only is empty. It skips damaged records: their
 // blocks are missing, which verification reports.
 func (s *Store) scan(ctx context.Context, state ds.Read, only string, visit func(*ref)) error {
+	// The keys are sorted by the file's ID, so its references are adjacent, and share one File.
 	var f *File
 	for e, err := range ds.QueryIter(ctx, state, query.Query{Prefix: refsPrefix + only}) {
 		id, name, _ := strings.Cut(strings.TrimPrefix(e.Key, refsPrefix), "/")

@@ -23,7 +23,7 @@ type ref struct {
 	size       int    // bytes in the file
 	head, tail string // the dag-pb frame; empty for a raw leaf
 	sum        [16]byte
-	saved      bool // read from the state or the index, and file is as its record has it
+	saved      bool // it was read from the state or the index, and file is a copy of the file's record
 }
 
 // Payload returns the bytes that a leaf contributes to its file. ok is false for other blocks and for an empty leaf.
@@ -48,6 +48,7 @@ func (f *File) Add(b block.Block, offset int64) error {
 	if !ok {
 		return ErrNotLeaf
 	}
+
 	r := &ref{file: f, cid: b.Cid(), offset: offset, size: len(data)}
 	if whole := b.RawData(); len(whole) > len(data) {
 		at := bytes.Index(whole, data) // any match gives the same block
@@ -57,6 +58,7 @@ func (f *File) Add(b block.Block, offset int64) error {
 	if r.sum, err = f.sum(data); err != nil {
 		return err
 	}
+
 	r.setVerdict(0)
 	f.store.mu.Lock()
 	defer f.store.mu.Unlock()
@@ -66,6 +68,9 @@ func (f *File) Add(b block.Block, offset int64) error {
 	return nil
 }
 
+// verdict returns the result of the leaf's last read, so that an unchanged file need not be read again. A positive
+// number is a version of the file (see versionOf) that holds the leaf. A negative number is the negated version of one
+// that is known to differ. With 0, only the stamped version is trusted.
 func (r *ref) verdict() int64     { return r.file.store.verdicts.get(r.sum) }
 func (r *ref) setVerdict(v int64) { r.file.store.verdicts.set(r.sum, v) }
 
@@ -92,6 +97,7 @@ func (r *ref) check() error {
 	if err != nil {
 		return r.file.fail(err)
 	}
+
 	now, last := versionOf(info), r.verdict()
 	if last == now || (last != -now && stampOf(info) == stamp) {
 		return nil
@@ -108,12 +114,16 @@ func (r *ref) read(dst []byte) ([]byte, error) {
 		return nil, r.file.fail(err)
 	}
 	defer f.Close()
+
+	// The file's bytes go straight into dst, between the head and the tail.
 	dst = append(slices.Grow(dst, r.blockSize()), r.head...)
 	data := dst[len(dst) : len(dst)+r.size]
 	n, err := r.file.store.reader.ReadAt(f, info.Size(), data, r.offset)
 	if err != nil && err != io.EOF {
 		return nil, r.file.fail(causeOf(err))
 	}
+
+	// A file that has become too short fails this check too.
 	if sum, err := r.file.sum(data[:n]); err != nil || sum != r.sum {
 		r.setVerdict(-versionOf(info))
 		return nil, r.file.fail(ErrChanged)

@@ -46,9 +46,11 @@ func (s *Store) Save(ctx context.Context, files ...*File) error {
 	return nil
 }
 
+// save encodes the changes with mu held, writes them without it, and then removes the references that they replace.
 func (s *Store) save(ctx context.Context, files []*File) error {
 	s.writing.Lock()
 	defer s.writing.Unlock()
+
 	var changes []change
 	s.mu.Lock()
 	err := s.openIndex(ctx)
@@ -59,6 +61,7 @@ func (s *Store) save(ctx context.Context, files []*File) error {
 	if err != nil {
 		return err
 	}
+
 	replaced, err := s.write(ctx, changes)
 	if err != nil {
 		return err
@@ -66,8 +69,9 @@ func (s *Store) save(ctx context.Context, files []*File) error {
 	return s.remove(ctx, replaced)
 }
 
-// appendChanges appends what the state lacks of f. mu is held.
+// appendChanges appends the record of f and its unsaved references, unless it has no reference at all. mu is held.
 func (f *File) appendChanges(ctx context.Context, changes []change) ([]change, error) {
+	// A leaf that the state has already for this file needs no second reference. was is the file as it is recorded.
 	var was *File
 	if f.saved {
 		err := f.store.scan(ctx, f.store.o.State, f.id, func(r *ref) {
@@ -83,6 +87,7 @@ func (f *File) appendChanges(ctx context.Context, changes []change) ([]change, e
 	if len(f.refs) == 0 && was == nil {
 		return changes, nil
 	}
+
 	f.saved = true
 	text, _ := json.Marshal(fileRecord{Path: []byte(f.path), Key: f.key, Stamp: f.stamp}) // these types cannot fail
 	changes = append(changes, change{key: filesPrefix + f.id, value: text, moved: was != nil && was.path != f.path})
@@ -112,8 +117,8 @@ func (s *Store) Forget(ctx context.Context, files ...*File) error {
 	return s.remove(ctx, gone)
 }
 
-// remove deletes references, first from the state: one that came back after a restart might have lost its label as
-// private. writing is held.
+// remove deletes references. A saved one leaves the state before it leaves the index: if it came back after a restart,
+// its block might have lost its private label. writing is held.
 func (s *Store) remove(ctx context.Context, refs []*ref) error {
 	var changes []change
 	paths := make(map[string]string) // by the file's ID
@@ -129,6 +134,7 @@ func (s *Store) remove(ctx context.Context, refs []*ref) error {
 	if len(changes) == 0 {
 		return nil
 	}
+
 	_, err := s.write(ctx, changes)
 	if err == nil {
 		err = s.removeEmpty(ctx, paths)
@@ -163,6 +169,7 @@ func (s *Store) write(ctx context.Context, changes []change) (replaced []*ref, _
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
+
 		batch, err := s.o.State.Batch(ctx)
 		n := 0
 		for size := 0; err == nil && n < len(changes) && size < transactionSizeMax; n++ {
@@ -177,6 +184,8 @@ func (s *Store) write(ctx context.Context, changes []change) (replaced []*ref, _
 		if err == nil {
 			err = batch.Commit(ctx)
 		}
+
+		// The state may have taken a transaction although it reports an error.
 		if err != nil {
 			s.reconcile(context.WithoutCancel(ctx), changes[:n])
 			return nil, err
@@ -186,20 +195,25 @@ func (s *Store) write(ctx context.Context, changes []change) (replaced []*ref, _
 	return replaced, nil
 }
 
-// follow indexes changes that the state has taken, and returns the references that they replace.
+// follow updates the index with changes that the state has taken. It returns the references that they replace: those
+// to the same block in another File at the same path.
 func (s *Store) follow(changes []change) (replaced []*ref) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	defer s.indexTotals()
+
 	for _, c := range changes {
 		r := c.ref
+		// The index lists files by path, and is rebuilt rather than corrected. That is rare: the node moves only unsaved
+		// files.
 		if c.moved {
-			s.index.Drop() // the node moves only unsaved files
+			s.index.Drop()
 		}
-		if r == nil {
+		if r == nil { // a file's record has changed, so its cached copy is stale
 			s.files.set(strings.TrimPrefix(c.key, filesPrefix), nil)
 			continue
 		}
+
 		if c.value == nil {
 			s.strike(r, c.path)
 		} else if at := s.enter(r, c.path); at != nil && at.length > 1 {
@@ -215,7 +229,8 @@ func (s *Store) follow(changes []change) (replaced []*ref) {
 	return replaced
 }
 
-// reconcile indexes what the state has taken of a failed transaction. A full disk must not cost a rebuild.
+// reconcile indexes those changes of a failed transaction that the state has taken. It drops the index only if the
+// state cannot be read, since a full disk must not cost a rebuild.
 func (s *Store) reconcile(ctx context.Context, changes []change) {
 	for _, c := range changes {
 		value, err := s.o.State.Get(ctx, ds.RawKey(c.key))

@@ -84,6 +84,9 @@ func (s *Store) Inspect(v *Survey, c cid.Cid) {
 	if v.seen == nil {
 		v.seen, v.broken = make(map[string]bool), make(map[string]error)
 	}
+
+	// Find a file that holds the leaf. If none does, the first that was tried stands for it, with its problem. A file
+	// that has failed once is not checked again.
 	var best *ref
 	var problem *FileError
 	err := s.try(c, block.ErrNotFound, func(r *ref) error {
@@ -103,11 +106,14 @@ func (s *Store) Inspect(v *Survey, c cid.Cid) {
 		return err
 	})
 	if best == nil {
+		// The references could not be read, so the path is unknown, and the CID takes its place.
 		if !errors.Is(err, block.ErrNotFound) && len(v.Problems) == 0 {
-			v.Problems = append(v.Problems, &FileError{Path: c.String(), Cause: err}) // the state has the path
+			v.Problems = append(v.Problems, &FileError{Path: c.String(), Cause: err})
 		}
 		return
 	}
+
+	// Each path is counted once, and reported once.
 	path := best.file.Path()
 	reported, seen := v.seen[path]
 	v.Bytes += int64(best.size)

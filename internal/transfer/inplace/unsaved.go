@@ -27,19 +27,24 @@ func (s *Store) unlink(r *ref) {
 	if f.refs[hash] != r {
 		return
 	}
+
 	delete(f.refs, hash)
 	if len(f.refs) == 0 {
 		f.refs = nil
 		s.countFiles(f.path, -1)
 	}
+
+	// Close the gap from the front, which moves nothing in the usual case that the oldest goes first.
 	if all := s.refs[hash]; len(all) > 1 {
-		copy(all[1:], all[:slices.Index(all, r)]) // the oldest usually goes first
+		copy(all[1:], all[:slices.Index(all, r)])
 		all[0], s.refs[hash] = nil, all[1:]
 		return
 	}
 	delete(s.refs, hash)
 	s.count(&s.unsaved, totals{Bytes: -int64(r.blockSize())}, s.filesWith(hash).length > 0)
-	if len(s.refs) < s.refsPeak/8 { // a map never shrinks
+
+	// A map never shrinks, so copy the maps once most of their entries are gone.
+	if len(s.refs) < s.refsPeak/8 {
 		s.refs, s.paths, s.refsPeak = maps.Collect(maps.All(s.refs)), maps.Collect(maps.All(s.paths)), len(s.refs)
 	}
 }
@@ -56,7 +61,8 @@ func (s *Store) countFiles(path string, delta int) {
 	}
 }
 
-// count changes the saved or the unsaved totals, by a path or block that the others may have too.
+// count adds delta to t, which is the saved or the unsaved totals. inBoth says that the other kind of reference has
+// that path or block too.
 func (s *Store) count(t *totals, delta totals, inBoth bool) {
 	t.Paths, t.Bytes = t.Paths+delta.Paths, t.Bytes+delta.Bytes
 	if inBoth {
