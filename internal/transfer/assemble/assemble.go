@@ -44,8 +44,8 @@ type Entry struct {
 	Time   *[2]int64   `json:"time,omitempty"` // Unix seconds and nanoseconds, since JSON has no year beyond 9999
 	Target []byte      `json:"target,omitempty"`
 	Holes  int64       `json:"holes,omitempty"` // bytes that are known to be zeros
-	// Guess: the entry is unread, and may be a folder or link. Unless it gets a part or is unchanged, the next round
-	// names it again.
+	// Guess: the entry's block is unread, so it may be a folder or link. Unless it gets a part or is unchanged, the next
+	// round names it again.
 	Guess   bool `json:"guess,omitempty"`
 	Missing bool `json:"missing,omitempty"` // see Job.Fetch
 	Private bool `json:"private,omitempty"` // after Fetch: the file has bytes of a private offer
@@ -215,11 +215,14 @@ func (j *Job) call(ctx context.Context, f func(context.Context) error) (err erro
 		return err
 	}
 	defer call.End(&err)
+
 	j.calls.Lock()
 	defer j.calls.Unlock()
 	if j.closed {
 		return fs.ErrClosed
 	}
+
+	// The exchange writes leaves on its own goroutines. A failure there ends f, and replaces f's error.
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	go func() {
@@ -229,6 +232,7 @@ func (j *Job) call(ctx context.Context, f func(context.Context) error) (err erro
 		case <-ctx.Done():
 		}
 	}()
+
 	err = f(ctx)
 	if notify.Closed(j.failed) {
 		return j.failure
@@ -269,7 +273,7 @@ func (j *Job) Keep(ctx context.Context, moved []Offer) error {
 	})
 }
 
-// save makes references durable for a client with Options.Has.
+// save makes the references into files durable, if the client has set Options.Has.
 func (j *Job) save(ctx context.Context, files []*inplace.File) error {
 	if j.src.Has == nil {
 		return nil
@@ -292,10 +296,13 @@ func (j *Job) Close() error {
 		return nil
 	}
 	j.closed = true
+
 	j.jobs.mu.Lock()
 	j.jobs.list = slices.DeleteFunc(slices.Clone(j.jobs.list), func(other *Job) bool { return other == j })
 	j.jobs.mu.Unlock()
 	j.seal()
+
+	// Only unchanged older copies and kept parts go on being served. The references into all other files are dropped.
 	gone := j.borrowed
 	for _, f := range j.files {
 		if f.old != nil && (!f.same || f.part != nil) {

@@ -66,6 +66,8 @@ func (j *Job) Fetch(ctx context.Context) (entries []Entry, err error) {
 		if j.tree == nil {
 			return errNotFinal
 		}
+
+		// The first pass waits for the leaves, most of which are written as they arrive.
 		j.joinSwarm(ctx)
 		if err := j.eachLeaf(ctx, j.tree, j.await); err != nil {
 			return err
@@ -73,9 +75,13 @@ func (j *Job) Fetch(ctx context.Context) (entries []Entry, err error) {
 		if err := j.src.Flush(ctx); ctx.Err() != nil { // a full repo does not stop a download
 			return err
 		}
+
+		// The second pass writes the rest, such as the further extents of a repeated leaf.
 		if err := j.eachLeaf(ctx, j.tree, j.fill); err != nil {
 			return err
 		}
+
+		// The download is not complete while a wanted file still needs Into and another Fetch.
 		j.seal()
 		entries, err = j.entries()
 		if err == nil && !slices.ContainsFunc(j.tree, func(f *file) bool { return f.wanted() && f.part == nil }) {
@@ -86,6 +92,7 @@ func (j *Job) Fetch(ctx context.Context) (entries []Entry, err error) {
 	return entries, err
 }
 
+// entries returns the tree as it is known now, and the error of its first lost file.
 func (j *Job) entries() (entries []Entry, lost error) {
 	entries = make([]Entry, len(j.tree))
 	for i, f := range j.tree {
@@ -123,11 +130,13 @@ func (j *Job) tolerate(e *extent, err error) error {
 	return nil
 }
 
-// eachLeaf calls f concurrently, once for each leaf that some file still lacks.
+// eachLeaf calls f concurrently, once for each leaf that some file still lacks. The leaves of the running calls add up
+// to at most windowSize bytes.
 func (j *Job) eachLeaf(ctx context.Context, files []*file, f func(context.Context, *extent) error) error {
 	g, running := errgroup.WithContext(ctx)
 	window := semaphore.NewWeighted(windowSize)
-	seen := make(map[cid.Cid]bool)
+	seen := make(map[cid.Cid]bool) // only repeated leaves, to save memory
+
 	for _, file := range files {
 		for _, e := range file.extents {
 			if e.written.Load() || !file.wanted() || seen[e.cid] || running.Err() != nil {
@@ -145,6 +154,7 @@ func (j *Job) eachLeaf(ctx context.Context, files []*file, f func(context.Contex
 			}
 		}
 	}
+
 	if err := g.Wait(); err != nil {
 		return err
 	}
@@ -180,6 +190,7 @@ func (j *Job) fill(ctx context.Context, e *extent) error {
 	if !slices.ContainsFunc(j.leaves[e.cid], lacks) {
 		return nil
 	}
+
 	b, private, err := j.get(ctx, e.cid)
 	if err != nil {
 		return err
@@ -190,7 +201,7 @@ func (j *Job) fill(ctx context.Context, e *extent) error {
 		case err != nil || ctx.Err() != nil:
 			return errors.Join(err, context.Cause(ctx))
 		case !lacks(e):
-		case links && !e.read && e.size != wholeFile:
+		case links && !e.read && e.size != wholeFile: // it is no leaf after all
 			err = j.pour(ctx, e)
 		case e.size != wholeFile && e.size != int64(len(data)):
 			err = &codec.FormatError{Cid: e.cid, What: fmt.Sprintf("leaf of %d bytes where %d are declared", len(data), e.size)}
@@ -217,7 +228,8 @@ func contentOf(b block.Block) (data []byte, links bool, err error) {
 	return n.Data, len(n.Links) > 0, err
 }
 
-// pour writes an extent that the plan took for a leaf, and that is a subtree: its parent claimed no size, or a wrong one.
+// pour writes an extent that the plan took for a leaf, but that is a subtree: its parent claimed no size, or a wrong
+// one.
 func (j *Job) pour(ctx context.Context, e *extent) error {
 	from, err := unixfs.Open(ctx, j.src.Session, e.cid)
 	if err != nil {
@@ -227,6 +239,7 @@ func (j *Job) pour(ctx context.Context, e *extent) error {
 	if size := int64(from.Link().Size); size != e.size {
 		return &codec.FormatError{Cid: e.cid, What: fmt.Sprintf("node of %d bytes where %d are declared", size, e.size)}
 	}
+
 	to, err := e.file.part.open()
 	if err != nil {
 		return e.file.part.failure(err)

@@ -54,10 +54,12 @@ func (j *Job) Reuse(ctx context.Context, olds []Offer, toRepo bool) (same []bool
 		if err != nil {
 			return err
 		}
+
+		// Choose the in-place file from which each offer's leaves will be served.
 		for i, o := range files {
 			o.file.stays = olds[i].Stays
 			switch {
-			case toRepo || o.private:
+			case toRepo || o.private: // none: they are copied to the repo, or withheld
 			case olds[i].Elsewhere:
 				if o.tracked, err = j.track(olds[i]); err == nil {
 					j.borrowed = append(j.borrowed, o.tracked)
@@ -69,9 +71,14 @@ func (j *Job) Reuse(ctx context.Context, olds []Offer, toRepo bool) (same []bool
 				o.tracked = o.file.old
 			}
 		}
+
+		// The first search looks for each leaf at its offset in the new file.
 		if err := j.search(ctx, files, toRepo); err != nil {
 			return err
 		}
+
+		// A file is the same if it has every leaf and nothing more. If its size differs, an insertion or a cut has
+		// probably moved the rest of it by that much, and a second search looks there.
 		var resized []*opened
 		var unchanged []*inplace.File
 		for i, o := range files {
@@ -85,7 +92,7 @@ func (j *Job) Reuse(ctx context.Context, olds []Offer, toRepo bool) (same []bool
 			if f.same && f.old != nil {
 				unchanged = append(unchanged, f.old)
 			}
-			if o.shift != 0 && len(f.extents) > 1 && !f.stays { // an insertion or a cut has moved the rest by that much
+			if o.shift != 0 && len(f.extents) > 1 && !f.stays {
 				resized = append(resized, o)
 			}
 		}
@@ -93,7 +100,7 @@ func (j *Job) Reuse(ctx context.Context, olds []Offer, toRepo bool) (same []bool
 	})
 }
 
-// search takes the leaves of the plan that older copies hold.
+// search takes the leaves of the plan that older copies hold: into the private store, into the repo, or by reference.
 func (j *Job) search(ctx context.Context, files []*opened, toRepo bool) error {
 	return j.scan(ctx, files, func(found []chunk) error {
 		for _, c := range found {
@@ -134,25 +141,27 @@ func (j *Job) store(ctx context.Context, found []chunk) error {
 	return nil
 }
 
-// refer has chunks served from the file that they were found in.
+// refer makes the node serve chunks from the files in which they were found.
 func (j *Job) refer(ctx context.Context, found []chunk) {
 	var cids []cid.Cid
 	for _, c := range found {
-		if f := c.disk.tracked; f != nil && f.Add(c.block, c.at.offset+c.disk.shift) == nil { // else it is empty, and as good as free
+		// Add refuses an empty leaf, which costs next to nothing to fetch.
+		if f := c.disk.tracked; f != nil && f.Add(c.block, c.at.offset+c.disk.shift) == nil {
 			cids = append(cids, c.block.Cid())
 		}
 	}
 	j.src.Announce(ctx, cids...)
 }
 
-// Into names the files in which entries are assembled. They must be open for reading and writing. What they hold
-// already is kept as far as it is right.
+// Into names the files in which entries are assembled. They must be open for reading and writing. The leaves that they
+// already hold at the right offsets are kept.
 func (j *Job) Into(ctx context.Context, parts []Offer) error {
 	return j.call(ctx, func(ctx context.Context) error {
 		files, err := j.open(parts, true)
 		if err != nil {
 			return err
 		}
+
 		var begun []*opened
 		for i, o := range files {
 			if err := j.attach(o, parts[i], i == 0); err != nil {
@@ -162,6 +171,8 @@ func (j *Job) Into(ctx context.Context, parts []Offer) error {
 				begun = append(begun, o)
 			}
 		}
+
+		// A part with content is from an interrupted attempt. Only its hashes tell which leaves it has.
 		return j.scan(ctx, begun, func(found []chunk) error {
 			var right []chunk
 			for _, c := range found {
@@ -183,6 +194,7 @@ func (j *Job) attach(o *opened, offer Offer, probe bool) error {
 	if f.part != nil {
 		return fmt.Errorf("assemble %s: the entry has a file already", offer.Path)
 	}
+
 	tracked, err := j.track(offer)
 	if err != nil {
 		return err
@@ -197,6 +209,7 @@ func (j *Job) attach(o *opened, offer Offer, probe bool) error {
 			return p.failure(err)
 		}
 	}
+
 	j.writing.Lock()
 	defer j.writing.Unlock()
 	f.part, o.tracked = p, tracked

@@ -46,6 +46,8 @@ func (p *part) open() (*os.File, error) {
 	isPart := func(info fs.FileInfo, err error) bool {
 		return err == nil && info.Mode().IsRegular() && sameOwner(info, p.info) && (p.folder != nil || os.SameFile(info, p.info))
 	}
+
+	// Without stable inode numbers, check the folder instead, and open the name within it.
 	if p.folder != nil {
 		dir, err := os.OpenRoot(filepath.Dir(path))
 		if err != nil {
@@ -57,6 +59,7 @@ func (p *part) open() (*os.File, error) {
 		}
 		name, lstat, open = filepath.Base(path), dir.Lstat, dir.OpenFile
 	}
+
 	if !isPart(lstat(name)) {
 		return nil, errPartGone
 	}

@@ -78,12 +78,17 @@ func (j *Job) Plan(ctx context.Context) (r Round, err error) {
 			r, err = j.glance(ctx)
 			return err
 		}
+
+		// This round reads the guesses. Those that were given a part must be fetched, and many are worth a swarm.
 		if j.src.Update && len(slices.DeleteFunc(slices.Clone(j.files), func(f *file) bool { return !f.Guess || f.same || f.part == nil })) > singlesMax {
 			j.src.FetchNodes()
 		}
+
+		// A block that no source has ends the walk. If it belongs to a guess, it costs only that entry: find all the
+		// lost guesses, and walk again without them.
 		r, err = j.walk(ctx)
 		if IsLost(err) && j.eachLeaf(ctx, slices.DeleteFunc(slices.Clone(j.files), func(f *file) bool { return !f.Guess }), j.await) == nil && j.losses.Load() > 0 {
-			r, err = j.walk(ctx) // without the unread entries that are lost
+			r, err = j.walk(ctx)
 		}
 		return err
 	})
@@ -91,6 +96,7 @@ func (j *Job) Plan(ctx context.Context) (r Round, err error) {
 	return r, err
 }
 
+// walk makes a round from one pass over the tree.
 func (j *Job) walk(ctx context.Context) (Round, error) {
 	p := planner{job: j, round: Round{Cid: j.root, Final: true}, budget: planSizeMax}
 	for piece, err := range unixfs.Outline(ctx, reader{j}, j.root, func(e unixfs.Entry) bool { return j.skips(ctx, e) }) {
@@ -106,12 +112,15 @@ func (j *Job) walk(ctx context.Context) (Round, error) {
 
 // skips reports whether a round leaves an entry unread.
 func (j *Job) skips(ctx context.Context, e unixfs.Entry) bool {
+	// A known file needs no second read. A guess is read in the round after the one that named it, unless it is lost.
 	if f := j.byPath[e.Path]; f != nil {
 		return !f.Guess || f.lost.Load() != nil
 	}
 	if j.src.has(&e) {
 		return true
 	}
+
+	// A small dag-pb entry whose block would have to be fetched becomes a guess.
 	j.adopt(ctx, e.Cid)
 	return j.rounds < roundsMax && !j.src.omits(e.Path) && e.Cid.Type() == cid.DagProtobuf && e.Tsize > 0 && e.Tsize <= block.SizeMax && !j.has(ctx, e.Cid)
 }
@@ -171,15 +180,17 @@ func (p *planner) beginEntry(piece unixfs.Piece) error {
 	return nil
 }
 
-// finish merges what was found into the job.
+// finish merges the entries of this walk into the job. A file that an earlier round has registered keeps its ID and
+// its progress, unless it was a wrong guess. The round is final if it has made no new guess.
 func (p *planner) finish() (Round, error) {
 	j, r := p.job, p.round
 	j.writing.Lock()
 	defer j.writing.Unlock()
+
 	for i, f := range p.found {
 		known := j.byPath[string(f.Path)]
 		switch {
-		case known != nil && (!known.Guess || known.lost.Load() != nil):
+		case known != nil && (!known.Guess || known.lost.Load() != nil): // this walk has skipped it
 			p.found[i] = known
 		case known != nil && len(f.extents) == 1 && f.extents[0].cid == known.extents[0].cid: // the guess was right
 			f.ID = known.ID
@@ -187,17 +198,19 @@ func (p *planner) finish() (Round, error) {
 			if known.part == nil && !known.same {
 				r.Files = append(r.Files, f.Entry)
 			}
-		case len(f.extents) > 0 && j.src.omits(string(f.Path)):
+		case len(f.extents) > 0 && j.src.omits(string(f.Path)): // the client does without it
 			f.extents, f.Size = nil, 0
-		case len(f.extents) > 0:
+		case len(f.extents) > 0: // a new file, or a guess that has turned out to have other blocks
 			j.register(f)
 			r.Files, r.Final = append(r.Files, f.Entry), r.Final && !f.Guess
 		}
+
 		r.Size += p.found[i].Size
 		if r.Size > unixfs.BytesMaxDefault {
 			return Round{}, &unixfs.LimitError{What: "bytes of files", Max: unixfs.BytesMaxDefault}
 		}
 	}
+
 	r.Root = p.found[0].Entry
 	j.total.Store(r.Size)
 	if r.Final {
@@ -206,7 +219,7 @@ func (p *planner) finish() (Round, error) {
 	return r, nil
 }
 
-// register gives a file its ID, and has its leaves expected. writing is held.
+// register gives a file its ID, and makes the job expect its leaves. writing is held.
 func (j *Job) register(f *file) {
 	j.files = append(j.files, f)
 	f.ID, j.byPath[string(f.Path)] = len(j.files), f
@@ -218,7 +231,8 @@ func (j *Job) register(f *file) {
 	}
 }
 
-// isZeros reports whether an extent is known by its CID to hold only zeros.
+// isZeros reports whether an extent is known by its CID to hold only zeros. It hashes zeros once for each size of leaf,
+// except for the last leaf of a file, whose size is arbitrary.
 func (j *Job) isZeros(e *extent) bool {
 	if j.zeros[e.size] == nil && len(j.zeros) < zeroSizesMax && e.offset+e.size < e.file.Size && e.size > 0 && e.size <= block.SizeMax {
 		blocks, _ := block.NewAll((&chunk{at: e, data: make([]byte, e.size)}).encodings(), prefixOf(e.cid))

@@ -20,8 +20,8 @@ import (
 )
 
 const (
-	// scanBlocks and scanSize bound what one goroutine reads and hashes at once: 16 default leaves fill the lanes of
-	// block.NewAll.
+	// scanBlocks and scanSize bound what one goroutine reads and hashes at once. block.NewAll can hash 16 default leaves
+	// in parallel.
 	scanBlocks = 16
 	scanSize   = 16 << 20
 	// scannersMax bounds those goroutines, and so their memory.
@@ -68,6 +68,8 @@ func (o *opened) sizeAt(e *extent) int64 {
 func (j *Job) scan(ctx context.Context, files []*opened, found func([]chunk) error) error {
 	g, running := errgroup.WithContext(ctx)
 	g.SetLimit(min(runtime.GOMAXPROCS(0), scannersMax))
+
+	// flush hands the batch to a goroutine, and waits if too many are running.
 	var (
 		batch   []chunk
 		size    int64
@@ -86,6 +88,7 @@ func (j *Job) scan(ctx context.Context, files []*opened, found func([]chunk) err
 			return found(j.identify(read(chunks, *buf)))
 		})
 	}
+
 	for _, o := range files {
 		for _, e := range o.file.extents {
 			n := o.sizeAt(e)
@@ -99,6 +102,7 @@ func (j *Job) scan(ctx context.Context, files []*opened, found func([]chunk) err
 		}
 	}
 	flush()
+
 	if err := g.Wait(); err != nil {
 		return err
 	}
@@ -124,6 +128,7 @@ func prefixOf(c cid.Cid) block.Prefix {
 
 // identify returns the chunks that are leaves of the plan, with their blocks.
 func (j *Job) identify(chunks []chunk) []chunk {
+	// Collect every block that a chunk may have come from, grouped by the kind of CID so that they are hashed together.
 	type candidates struct {
 		data [][]byte
 		of   []*chunk
@@ -138,6 +143,8 @@ func (j *Job) identify(chunks []chunk) []chunk {
 		}
 		byPrefix[prefix] = list
 	}
+
+	// Any leaf of the plan is of use, but the one that belongs at the chunk's own extent is preferred.
 	for prefix, list := range byPrefix {
 		blocks, _ := block.NewAll(list.data, prefix) // a hash that cannot be made matches nothing
 		for i, b := range blocks {
@@ -155,6 +162,9 @@ func (c *chunk) encodings() (list [][]byte) {
 	if c.at.cid.Type() != cid.DagProtobuf {
 		return [][]byte{c.data}
 	}
+
+	// Only the leaf of a one-block file carries a mode and a time. For an unread entry, try those of the file on disk
+	// and the common modes.
 	f := c.at.file
 	modes, times := []fs.FileMode{0}, []time.Time{{}}
 	switch {
@@ -166,6 +176,7 @@ func (c *chunk) encodings() (list [][]byte) {
 	case len(f.extents) == 1:
 		modes[0], times[0] = f.Mode, f.ModTime()
 	}
+
 	add := func(n codec.Node) {
 		n.Data, n.Size, n.HasSize = c.data, uint64(len(c.data)), true
 		if c.at.tsize == 0 || c.at.tsize == uint64(n.EncodedSize()) {

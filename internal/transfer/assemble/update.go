@@ -43,7 +43,7 @@ func (o Options) has(e *unixfs.Entry) bool {
 }
 func (o Options) omits(path string) bool { return o.Omits != nil && o.Omits(path) }
 
-// glance returns the Shallow round of a folder, and walks any other root.
+// glance returns the Shallow round of a folder. For any other root it returns an ordinary round.
 func (j *Job) glance(ctx context.Context) (Round, error) {
 	root, err := unixfs.Resolve(ctx, j.src.Session, unixfs.Path{Root: j.root})
 	if err != nil || root.Type != unixfs.TypeDir {
@@ -78,7 +78,8 @@ func (j *Job) Suggest(ctx context.Context, nodes [][]byte) error {
 	})
 }
 
-// adopt stores the suggested nodes from c down in one batch. Parents come first, and pass on their labels.
+// adopt stores the suggested nodes from c down in one batch. Parents come first, so that their children inherit their
+// access labels.
 func (j *Job) adopt(ctx context.Context, c cid.Cid) {
 	var blocks []block.Block
 	for queue := []codec.Link{{Cid: c}}; len(queue) > 0; queue = queue[1:] {
@@ -93,14 +94,17 @@ func (j *Job) adopt(ctx context.Context, c cid.Cid) {
 	}
 }
 
-// joinSwarm has the missing leaves fetched in the order that suits the swarm, as far as all are wanted.
+// joinSwarm has the missing leaves fetched in the order that suits the swarm, if that is worth it and all are wanted.
 func (j *Job) joinSwarm(ctx context.Context) {
 	if slices.ContainsFunc(j.tree, func(f *file) bool { return f.Held }) && !j.lacks(ctx, swarmSizeMin) {
 		return
 	}
+
 	if j.src.Update {
 		_ = j.src.Flush(ctx) // the swarm looks for the nodes in the store, and else fetches them
 	}
+
+	// FetchAll fetches every block that the store lacks. That would include withheld leaves and skipped files.
 	withholds := j.src.Withheld || j.withholds.Load()
 	skips := j.src.Omits != nil || slices.ContainsFunc(j.tree, func(f *file) bool { return f.stays && !f.same })
 	switch {

@@ -29,14 +29,16 @@ func (e *extent) awaits(size int) bool {
 	return e.file.part != nil && !e.written.Load() && (e.size == wholeFile || e.size == int64(size))
 }
 
-// take writes the blocks that the job waits for, and returns the others. A repeated leaf goes to one extent, and Fetch
-// copies it to the rest: it could fill a disk, while the exchange waits.
+// take writes the blocks that the job waits for, and returns the others. A repeated leaf goes to only one extent, and
+// Fetch copies it to the rest later: the copies could fill a disk, and the exchange would have to wait for them.
 func (j *Job) take(ctx context.Context, blocks []block.Block, repo block.Putter) (rest []block.Block) {
 	j.writing.RLock()
 	defer j.writing.RUnlock()
 	if j.sealed {
 		return blocks
 	}
+
+	// A leaf that is already written needs no place in the repo, and so is in neither list.
 	var writes []write
 	for _, b := range blocks {
 		extents := j.leaves[b.Cid()]
@@ -51,6 +53,7 @@ func (j *Job) take(ctx context.Context, blocks []block.Block, repo block.Putter)
 			rest = append(rest, b)
 		}
 	}
+
 	copyToRepo(ctx, writes, repo)
 	if err := j.writeAll(writes); err != nil {
 		j.fail(err)
@@ -114,6 +117,7 @@ func (j *Job) writeFile(writes []write) error {
 	if err != nil {
 		return p.failure(err)
 	}
+
 	err = j.writeRuns(f, j.clone(f, writes))
 	if err == nil && first.at.size == wholeFile {
 		err = endWhole(f, p, first)
@@ -122,9 +126,11 @@ func (j *Job) writeFile(writes []write) error {
 	if err = errors.Join(err, f.Close()); err != nil {
 		return p.failure(err)
 	}
+
+	// From now on the node serves these leaves from the part, unless they are private.
 	for _, w := range writes {
 		if !w.private {
-			_ = p.tracked.Add(w.block, w.at.offset) // what is no leaf is served from the repo
+			_ = p.tracked.Add(w.block, w.at.offset) // a block that is no leaf is served from the repo
 		}
 		j.wrote(w.at, int64(len(w.data)), w.private)
 	}
@@ -136,6 +142,7 @@ func (j *Job) writeRuns(f *os.File, writes []write) error {
 	if len(writes) == 0 {
 		return nil
 	}
+
 	out, ok := j.writers.Get().(*outfile.Sparse)
 	if !ok {
 		out = new(outfile.Sparse)
@@ -148,6 +155,7 @@ func (j *Job) writeRuns(f *os.File, writes []write) error {
 	out.Reset(f, size, first.at.file.part.info.Size() == 0)
 	defer j.writers.Put(out)
 	defer out.Close()
+
 	for len(writes) > 0 {
 		var run [][]byte
 		start := writes[0].at.offset
