@@ -86,6 +86,8 @@ func openParts(inbox *extract.Inbox, o Options) (*parts, error) {
 func (s *parts) acquire(r request, p piece) (*upload, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
+	// Another request may take the upload, or discard it, while this one waits without the lock.
 	u := s.uploads[p.Part]
 	for u != nil && u.interrupt != nil {
 		u.interrupt()
@@ -95,6 +97,7 @@ func (s *parts) acquire(r request, p piece) (*upload, error) {
 		s.mu.Lock()
 		u = s.uploads[p.Part]
 	}
+
 	if u == nil && len(s.uploads) >= s.o.FilesMax {
 		return nil, say(http.StatusRequestEntityTooLarge, "This link takes no more than %d files.", s.o.FilesMax)
 	}
@@ -102,6 +105,7 @@ func (s *parts) acquire(r request, p piece) (*upload, error) {
 		u = &upload{name: p.Part}
 		s.uploads[u.name] = u
 	}
+
 	u.Visitor = webpage.Visitor(r.Request)
 	u.Path = p.shortPath()
 	u.Size = p.size
@@ -124,8 +128,8 @@ func (s *parts) finish(u *upload) {
 	u.delivered = true
 }
 
-// verify brings a held upload in line with the folder. It starts anew if the user has removed its bytes, be they a part
-// or the delivered file.
+// verify brings a held upload in line with the folder. The upload starts anew if the user has removed its part or its
+// delivered file.
 func (s *parts) verify(u *upload) {
 	size, unfinished := s.inbox.PartSize(u.name)
 	delivered := !unfinished && s.inbox.Holds(u.name)
@@ -229,8 +233,8 @@ func (s *parts) writeNote(u *upload) error {
 	return errors.Join(err, f.Close())
 }
 
-// grow counts more bytes of an upload, if they and its announced rest fit. An announcement reserves nothing, since it
-// costs a stranger nothing.
+// grow adds size bytes to an upload's count, if they and the announced rest of the file fit. An announced size reserves
+// no space, since it costs a stranger nothing.
 func (s *parts) grow(u *upload, size int64) error {
 	need := max(size, u.Size-u.Received)
 	hasRoom := s.inbox.HasRoom(need)
@@ -263,6 +267,7 @@ func (a appender) Write(p []byte) (int, error) {
 	return a.file.WriteAt(p, offset)
 }
 
+// sweep discards the abandoned uploads, and returns the progress of the other unfinished ones.
 func (s *parts) sweep() (unfinished []Progress) {
 	var abandoned []*upload
 	s.mu.Lock()
@@ -270,6 +275,7 @@ func (s *parts) sweep() (unfinished []Progress) {
 		switch {
 		case u.delivered:
 		case u.interrupt == nil && time.Since(u.used) > idleMax:
+			// Become its holder, so that no request takes it while it is discarded without the lock.
 			u.interrupt = func() {}
 			u.released = make(chan struct{})
 			abandoned = append(abandoned, u)
@@ -278,6 +284,7 @@ func (s *parts) sweep() (unfinished []Progress) {
 		}
 	}
 	s.mu.Unlock()
+
 	for _, u := range abandoned {
 		s.discard(u)
 		s.release(u)

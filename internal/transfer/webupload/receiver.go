@@ -139,9 +139,10 @@ func (rc *Receiver) store(r request, p piece) (answer, error) {
 	case p.offset != u.Received:
 		return answer{http.StatusConflict, "Continue at another offset.", u.Received}, nil
 	}
+
 	err = rc.parts.write(u, p)
 	switch {
-	case errors.Is(err, errStalled) && p.resumable:
+	case errors.Is(err, errStalled) && p.resumable: // the part stays for the sender's next piece
 		return errStalled, nil
 	case err != nil:
 		rc.parts.discard(u)
@@ -150,6 +151,7 @@ func (rc *Receiver) store(r request, p piece) (answer, error) {
 		return answer{http.StatusAccepted, "Send the next piece.", u.Received}, nil
 	}
 
+	// The file is whole. If the sender has delivered the same one before, it gets no second copy.
 	if !p.isText && rc.inbox.AcceptRepeat(p.Arrival) {
 		rc.parts.discard(u)
 		return arrived, nil

@@ -60,6 +60,7 @@ func parsePiece(r request) (piece, error) {
 	if millis, err := strconv.ParseInt(query.Get("modified"), 10, 64); err == nil && millis > 0 {
 		p.Modified = time.UnixMilli(min(millis, time.Now().UnixMilli()))
 	}
+
 	if p.Path == "" {
 		return p, errUnnamed
 	}
@@ -69,6 +70,7 @@ func parsePiece(r request) (piece, error) {
 	if !p.resumable {
 		return p, nil
 	}
+
 	size, sizeErr := strconv.ParseUint(query.Get("size"), 10, 63)
 	offset, offsetErr := strconv.ParseUint(query.Get("offset"), 10, 63)
 	if sizeErr != nil || offsetErr != nil || offset > size {
@@ -77,6 +79,7 @@ func parsePiece(r request) (piece, error) {
 	p.size = int64(size)
 	p.offset = int64(offset)
 	p.isQuestion = r.ContentLength == 0 && offset < size
+	// All pieces of a file find the same part, whose name the sender cannot choose.
 	p.Part = fmt.Sprintf("%x", sha256.Sum256(fmt.Appendf(nil, "%q %q %d", query.Get("id"), p.Path, size)))
 	return p, nil
 }
@@ -84,10 +87,12 @@ func parsePiece(r request) (piece, error) {
 // readForm calls take for each file and text of a multipart form, as it streams in. It skips the bytes that take
 // leaves, up to skipMax in all.
 func readForm(r request, skipMax int64, take func(piece) error) error {
+	// source limits the bytes between two files. The limit is lifted while a file is read.
 	_, params, _ := mime.ParseMediaType(r.Header.Get("Content-Type")) // without a boundary, the first part fails
 	source := &io.LimitedReader{R: r.body, N: framingMax}
 	form := multipart.NewReader(source, params["boundary"])
 	sender := rand.Text()
+
 	for {
 		part, err := form.NextRawPart()
 		if err == io.EOF && source.N > 0 {
@@ -96,6 +101,7 @@ func readForm(r request, skipMax int64, take func(piece) error) error {
 		} else if err != nil {
 			return formError(err)
 		}
+
 		_, field, err := mime.ParseMediaType(part.Header.Get("Content-Disposition")) // FileName would drop the folders
 		if err != nil {
 			return errMalformed

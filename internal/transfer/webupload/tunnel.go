@@ -52,10 +52,12 @@ func (rc *Receiver) ServeTunnel(ctx context.Context, conn net.Conn, ready func()
 	}
 	defer session.Close()
 	defer context.AfterFunc(ctx, func() { _ = session.Close() })()
+
 	if _, err := session.Ping(); err != nil {
 		return err
 	}
 	ready()
+
 	withKey := func(w http.ResponseWriter, r *http.Request) { // the host has checked its own key
 		r.URL.Path = Prefix + rc.o.Key + r.URL.Path
 		rc.ServeHTTP(w, r)
@@ -97,7 +99,8 @@ func NewHost() *Host {
 
 // Carry serves a key until its tunnel fails, or a newer one replaces it. The caller limits the tunnels.
 func (h *Host) Carry(key string, conn net.Conn) {
-	h.mu.Lock()                                            // first, since the receiver announces its link as soon as the session answers
+	// Lock before the session starts, since the receiver announces its link as soon as the session answers.
+	h.mu.Lock()
 	session, _ := yamux.Client(conn, tunnelConfig(0), nil) // only an invalid configuration fails
 	old := h.tunnels[key]
 	t := &tunnel{session, semaphore.NewWeighted(requestsMax)}
@@ -106,6 +109,7 @@ func (h *Host) Carry(key string, conn net.Conn) {
 	if old != nil {
 		_ = old.session.Close() // its uploads resume
 	}
+
 	<-session.CloseChan()
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -126,13 +130,17 @@ func (h *Host) respond(r request) answer {
 	if err != nil {
 		return errAway
 	}
+
+	// Send and read at the same time, since a refusal may come before the body has ended.
 	var sending sync.WaitGroup
-	sending.Go(func() { // a refusal may come before the body has ended
+	sending.Go(func() {
 		if forwarded(r).Write(stream) != nil {
 			_ = stream.CloseWrite() // the receiver keeps the bytes that it has, and answers
 		}
 		_ = stream.SetReadDeadline(time.Now().Add(idleMax))
 	})
+
+	// Once the answer is here, stop the sending, whether it waits for the tunnel or for the visitor.
 	a := readAnswer(stream)
 	_ = stream.Reset()
 	r.body.interrupt()

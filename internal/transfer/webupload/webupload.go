@@ -123,6 +123,7 @@ func newHandler(respond func(request) answer) http.Handler {
 			w.Header().Set("Connection", "close")
 			defer drain(r, conn)
 		}
+
 		opensPage := r.Method == http.MethodGet && r.Header.Get("Accept") != "text/plain"
 		if opensPage || webpage.FromBrowser(r) {
 			pages.Send(w, a.status, "upload", map[string]any{
