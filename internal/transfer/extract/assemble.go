@@ -29,7 +29,7 @@ func Assemble(ctx context.Context, out string, node assemble.Node, round assembl
 	}
 
 	return run(t, round.Root, o, func(u *update) error {
-		a := &assembly{update: u, node: node, isDiscreet: round.Withholds}
+		a := &assembly{update: u, node: node, keepsPrivate: round.Withholds}
 		tree, lost := a.receive(ctx, round)
 		// A download delivers the files that have arrived, but a mirror takes a version whole or not at all.
 		if tree == nil || (lost != nil && o.revision != nil) {
@@ -54,8 +54,8 @@ type assembly struct {
 	lent    []assemble.Entry // files whose parts the node has been given to write
 	pending []assemble.Entry // files that differ from their older copies, and need a part
 
-	isDiscreet bool // the node keeps private offers from its peers; see assemble.Round.Withholds
-	writesBoth bool // each leaf goes to the repo and to its part as it arrives
+	keepsPrivate bool // the node keeps private offers from its peers; see assemble.Round.Withholds
+	writesBoth   bool // each leaf goes to the repo and to its part as it arrives
 }
 
 // receive stages the files that differ from their older copies, and returns the tree. If the sources lack some files,
@@ -128,7 +128,7 @@ func (a *assembly) receive(ctx context.Context, round assemble.Round) (tree []as
 			a.staged[string(e.Path)] = true
 		}
 	}
-	if failed := a.surveyRest(tree); failed != nil {
+	if failed := a.listRest(tree); failed != nil {
 		return nil, failed
 	}
 	return tree, err
@@ -142,7 +142,7 @@ func (a *assembly) preview(ctx context.Context) ([]assemble.Entry, error) {
 	}
 	tree, err := checked(a.node.Tree(ctx))
 	if err == nil {
-		err = a.surveyRest(tree)
+		err = a.listRest(tree)
 	}
 	if err == nil && !a.o.DryRun {
 		_, err = a.plan(tree, new(Result))
@@ -153,22 +153,26 @@ func (a *assembly) preview(ctx context.Context) ([]assemble.Entry, error) {
 	return tree, nil
 }
 
-// surveyRest lists the older copies of the entries that no round names, such as empty files and links, and ends the
+// listRest lists the older copies of the entries that no round names, such as empty files and links, and ends the
 // listing.
-func (a *assembly) surveyRest(tree []assemble.Entry) error {
+func (a *assembly) listRest(tree []assemble.Entry) error {
 	for i := range tree {
 		if tree[i].ID == 0 {
-			a.survey(&tree[i])
+			a.listReplaceable(&tree[i])
 		}
 	}
-	return a.endSurvey()
+	return a.endListing()
 }
 
 // checked filters a result of Node.Tree or Node.Fetch. It returns the tree only if all its names are valid, and if
 // either err is nil or some files are missing while at least one has arrived.
 func checked(tree []assemble.Entry, err error) ([]assemble.Entry, error) {
-	if err != nil && (!errors.Is(err, block.ErrNotFound) || !slices.ContainsFunc(tree, func(e assemble.Entry) bool { return e.ID != 0 && !e.Missing })) {
-		return nil, err
+	if err != nil {
+		hasArrived := func(e assemble.Entry) bool { return e.ID != 0 && !e.Missing }
+		isPartial := errors.Is(err, block.ErrNotFound) && slices.ContainsFunc(tree, hasArrived)
+		if !isPartial {
+			return nil, err
+		}
 	}
 
 	for i, check := 1, newChecker(); i < len(tree); i++ {
@@ -182,8 +186,7 @@ func checked(tree []assemble.Entry, err error) ([]assemble.Entry, error) {
 // offer has the node compare a round's files with their older copies, and notes those that need a part.
 func (a *assembly) offer(ctx context.Context, files []assemble.Entry) error {
 	// A guess is a small entry that the node has not read yet, since reading it would put its block into the repo. An
-	// in-place download avoids that by giving it a part before the next round, if its older copy cannot be the same:
-	// the guessed size is that of the block, which exceeds the file's by at most WrapSizeMax.
+	// in-place download avoids that by giving it a part before the next round, if its older copy cannot be the same.
 	var guesses []assemble.Entry
 	for batch := range slices.Chunk(files, assemble.OffersMax) {
 		if err := a.reuse(ctx, batch); err != nil {
@@ -194,12 +197,12 @@ func (a *assembly) offer(ctx context.Context, files []assemble.Entry) error {
 			if _, same := a.same[string(e.Path)]; same {
 				continue
 			}
-			a.survey(&e)
+			a.listReplaceable(&e)
 			switch _, _, old := a.older(&e); {
 			case a.o.DryRun, old != nil && a.o.Existing == Skip: // it is not downloaded
 			case !e.Guess:
 				a.pending = append(a.pending, e)
-			case a.o.InPlace && (old == nil || (!old.IsDir() && (old.Size() > e.Size || old.Size() < e.Size-codec.WrapSizeMax))):
+			case a.o.InPlace && cannotMatch(old, e):
 				guesses = append(guesses, e) // the next round names the other guesses again, unless they are unchanged
 			}
 		}
@@ -209,6 +212,15 @@ func (a *assembly) offer(ctx context.Context, files []assemble.Entry) error {
 		}
 	}
 	return a.lend(ctx, guesses)
+}
+
+// cannotMatch reports whether an older copy, which may be nil, is known to differ from a guess. The size of a guess is
+// that of its block, which exceeds the file's by at most WrapSizeMax.
+func cannotMatch(old fs.FileInfo, guess assemble.Entry) bool {
+	if old == nil {
+		return true
+	}
+	return !old.IsDir() && (old.Size() > guess.Size || old.Size() < guess.Size-codec.WrapSizeMax)
 }
 
 // reuse offers the older copies of files to the node, and notes in a.same those that have their entry's bytes.
@@ -225,7 +237,7 @@ func (a *assembly) reuse(ctx context.Context, files []assemble.Entry) error {
 		}
 		v, origin := a.inspect(at, p, info)
 		// An older daemon would serve a private file to its peers, so it is not shown one.
-		if a.withholds(origin) && !a.isDiscreet {
+		if a.withholds(origin) && !a.keepsPrivate {
 			continue
 		}
 
@@ -236,7 +248,8 @@ func (a *assembly) reuse(ctx context.Context, files []assemble.Entry) error {
 				v.Sum = checksum(p, info, a.buf)
 			}
 			offers = append(offers, assemble.Offer{ID: e.ID, Path: []byte(p.path()), File: f, Stays: a.o.Existing == Skip, Private: a.withholds(origin)})
-			paths, versions = append(paths, string(e.Path)), append(versions, v)
+			paths = append(paths, string(e.Path))
+			versions = append(versions, v)
 		}
 	}
 
@@ -302,7 +315,7 @@ func (a *assembly) into(ctx context.Context, files []assemble.Entry) error {
 	for _, e := range files {
 		// The node reuses the bytes that a part has. An older daemon would also serve them, even if they are private.
 		flag := os.O_CREATE
-		if a.stage.tainted && !a.isDiscreet {
+		if a.stage.resumesPrivate && !a.keepsPrivate {
 			flag |= os.O_TRUNC
 		}
 		f, p, err := a.stage.openPart(&e, flag)
@@ -311,7 +324,7 @@ func (a *assembly) into(ctx context.Context, files []assemble.Entry) error {
 		}
 		defer f.Close()
 		parts = append(parts, assemble.Offer{ID: e.ID, Path: []byte(p.path()), File: f, Name: filepath.Join(a.target.out, string(e.Path)),
-			Private: a.stage.tainted, ToRepo: a.writesBoth})
+			Private: a.stage.resumesPrivate, ToRepo: a.writesBoth})
 	}
 	return a.node.Into(ctx, parts)
 }

@@ -121,13 +121,26 @@ type update struct {
 // run opens the target and the stage, and calls f to receive and write the tree. The stage stays if a repeated
 // download needs it.
 func run(t *target, root assemble.Entry, o Options, f func(*update) error) (Result, error) {
-	o.Began, o.Progress = cmp.Or(o.Began, time.Now()), cmp.Or(o.Progress, io.Discard)
+	o.Began = cmp.Or(o.Began, time.Now())
+	o.Progress = cmp.Or(o.Progress, io.Discard)
 	if o.fault == nil {
 		o.fault = func() error { return nil }
 	}
-	u := &update{o: o, root: root, target: t, stage: new(stage), umask: outfile.Umask(), buf: make([]byte, 2*compareSize),
-		done: Result{Out: t.out, IsFolder: t.lone == "", Renamed: t.renamed}, same: make(map[string]version), sums: make(map[string]uint64), staged: make(map[string]bool),
-		group: outfile.NewGroup(), prepared: make(map[string]string), spellings: make(map[string]spellings)}
+	u := &update{
+		o:         o,
+		root:      root,
+		target:    t,
+		stage:     new(stage),
+		umask:     outfile.Umask(),
+		buf:       make([]byte, 2*compareSize),
+		done:      Result{Out: t.out, IsFolder: t.lone == "", Renamed: t.renamed},
+		same:      make(map[string]version),
+		sums:      make(map[string]uint64),
+		staged:    make(map[string]bool),
+		group:     outfile.NewGroup(),
+		prepared:  make(map[string]string),
+		spellings: make(map[string]spellings),
+	}
 
 	defer t.close()
 	defer u.stage.close()
@@ -167,7 +180,8 @@ func (u *update) end(failure error) (err error) {
 	if complete || (!u.stage.resumed && u.isRefused(failure)) {
 		err = u.stage.remove()
 		if errno.Is(err, errno.InUse) { // another program holds the stage open: report it, but do not fail
-			u.done.Stages, err = append(u.done.Stages, u.stage.Stage), nil
+			u.done.Stages = append(u.done.Stages, u.stage.Stage)
+			err = nil
 		}
 	}
 
@@ -224,7 +238,9 @@ func (r *Result) count(s step, path string, list bool) {
 	}
 
 	if files != nil && s.isFile() {
-		*files, r.Files, r.Bytes = *files+1, r.Files+1, r.Bytes+s.Size
+		*files++
+		r.Files++
+		r.Bytes += s.Size
 	}
 	if s.exposed {
 		r.Exposed++

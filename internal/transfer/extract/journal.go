@@ -44,7 +44,7 @@ type Unfinished struct {
 	Made     bool   `json:"made,omitempty"`     // the download has created the target
 	Reopened bool   `json:"reopened,omitempty"` // see folder.reopen
 	Empty    bool   `json:"empty,omitempty"`    // the target had no files at first
-	Surveyed bool   `json:"surveyed,omitempty"` // the replaceable files are all listed; see endSurvey
+	Surveyed bool   `json:"surveyed,omitempty"` // the replaceable files are all listed; see endListing
 	Private  bool   `json:"private,omitempty"`  // the parts may have bytes of the user's own files
 	Stage    string `json:"-"`                  // the path
 }

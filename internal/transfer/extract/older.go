@@ -37,7 +37,8 @@ func (s suggester) Put(ctx context.Context, blocks ...block.Block) error {
 	size := 0
 	for i, b := range blocks {
 		if _, isLeaf := inplace.Payload(b); !isLeaf {
-			nodes, size = append(nodes, slices.Clone(b.RawData())), size+b.Size()
+			nodes = append(nodes, slices.Clone(b.RawData()))
+			size += b.Size()
 		}
 		lastBatch := size > 0 && i == len(blocks)-1
 		if size >= suggestionSize || lastBatch {
@@ -128,7 +129,8 @@ func (a *assembly) offerRenamed(ctx context.Context, tree []assemble.Entry) erro
 
 	wanted, compared := make(map[int64]int), make(map[string]int64) // IDs by size; sizes by path
 	for _, e := range a.pending {
-		wanted[e.Size], compared[string(e.Path)] = e.ID, e.Size
+		wanted[e.Size] = e.ID
+		compared[string(e.Path)] = e.Size
 	}
 
 	var offers []assemble.Offer
@@ -162,7 +164,7 @@ func (a *assembly) offerRenamed(ctx context.Context, tree []assemble.Entry) erro
 			return nil
 		}
 		_, origin := a.inspect(at, p, info)
-		if origin == foreign || (a.withholds(origin) && !a.isDiscreet) {
+		if origin == foreign || (a.withholds(origin) && !a.keepsPrivate) {
 			return nil
 		}
 

@@ -65,7 +65,7 @@ func (u *update) inspect(at string, p place, info fs.FileInfo) (version, Origin)
 	case e != nil && e.Version.Sum == v.Sum:
 		return v, originOf(e.Private)
 	case slices.ContainsFunc(listed, func(l version) bool { return l.Sum == v.Sum }): // by an interrupted attempt
-		return v, originOf(u.stage.tainted)
+		return v, originOf(u.stage.resumesPrivate)
 	}
 	return v, foreign
 }

@@ -122,7 +122,8 @@ func plan(tree []assemble.Entry, lone string, d view, o Options, notes *Result) 
 		switch {
 		case s.at == "" || s.Type != unixfs.TypeSymlink:
 		case !o.Symlinks || !staysInside(treePath, string(s.Target)):
-			s.at, notes.Skipped = "", notes.Skipped+1
+			s.at = ""
+			notes.Skipped++
 		case d.volume(s.at).noLinks():
 			s.at, notes.Skipped, notes.Unlinked = "", notes.Skipped+1, append(notes.Unlinked, s.at)
 		}

@@ -150,7 +150,11 @@ func (u *update) clearSlot(at string, to place) error {
 
 // overwrite writes into a file if cause says that it cannot be replaced, as when it is a mount point.
 func (w *writer) overwrite(s *step, from, to place, cause error) error {
-	if !outfile.Refused(cause) || w.o.Existing == shelve || s.action != replace || !s.isFile() || !w.stage.lists(s.at, to, w.buf) {
+	if !outfile.Refused(cause) {
+		return cause
+	}
+	replacesFile := w.o.Existing != shelve && s.action == replace && s.isFile()
+	if !replacesFile || !w.stage.lists(s.at, to, w.buf) {
 		return cause
 	}
 	if info, err := to.lstat(); err != nil || !info.Mode().IsRegular() {

@@ -111,7 +111,8 @@ func (r *revision) narrow(tree []assemble.Entry, notes *Result) (wanted []assemb
 			continue
 		}
 		if e.Held || needed[at] || r.wants(at, e.Type) {
-			wanted, needed[path.Dir(at)] = append(wanted, e), true
+			wanted = append(wanted, e)
+			needed[path.Dir(at)] = true
 		}
 	}
 	slices.Reverse(wanted)
@@ -208,7 +209,8 @@ func (u *update) record(steps []step) error {
 		}
 	}
 
-	r.index.Sequence, r.index.Entries["."].Cid = r.sequence, r.root.KeyString()
+	r.index.Sequence = r.sequence
+	r.index.Entries["."].Cid = r.root.KeyString()
 	for _, s := range steps {
 		switch {
 		case s.action == keep || s.action == missing:

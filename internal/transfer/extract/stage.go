@@ -26,9 +26,9 @@ const stagesMax = 16
 type stage struct {
 	cursor
 	journal
-	resumed  bool // an earlier attempt has made it
-	consents bool // unlike the earlier attempt, the user has named the target, and so agrees to replace kept files
-	tainted  bool // the parts of an earlier attempt may hold bytes of the user's own files
+	resumed        bool // an earlier attempt has made it
+	consents       bool // unlike the earlier attempt, the user has named the target, and so agrees to replace kept files
+	resumesPrivate bool // the parts of an earlier attempt may hold bytes of the user's own files
 
 	claim *os.File // of the journal; only on Windows
 }
@@ -80,14 +80,20 @@ func (u *update) openStage() (err error) {
 		}
 	}
 	if !s.resumed {
-		s.Began, s.Made, s.Empty = u.o.Began, t.made, t.lone == "" && !HasOlder(t.dir)
+		s.Began = u.o.Began
+		s.Made = t.made
+		s.Empty = t.lone == "" && !HasOlder(t.dir)
 	}
 
 	// Merge this attempt with the record. The download began with its first attempt, and stays in place once it was.
 	// Other content has other files, whose older copies are still to be listed.
-	u.o.Began, u.o.InPlace = slices.MinFunc([]time.Time{s.Began, u.o.Began}, time.Time.Compare), u.o.InPlace || s.InPlace
-	s.Surveyed, s.consents = s.Surveyed && s.Ref == u.o.Ref, s.resumed && u.o.Named && !s.Named
-	s.Record, s.Lone, s.tainted = u.o.Record, []byte(t.lone), s.Private && !u.o.SeedExisting
+	u.o.Began = slices.MinFunc([]time.Time{s.Began, u.o.Began}, time.Time.Compare)
+	u.o.InPlace = u.o.InPlace || s.InPlace
+	s.Surveyed = s.Surveyed && s.Ref == u.o.Ref
+	s.consents = s.resumed && u.o.Named && !s.Named
+	s.Record = u.o.Record
+	s.Lone = []byte(t.lone)
+	s.resumesPrivate = s.Private && !u.o.SeedExisting
 	if u.o.DryRun {
 		return nil
 	}

@@ -60,11 +60,13 @@ func pour(w io.Writer, tree Archive, root assemble.Entry, o Options) (done Resul
 			done.Skipped++
 		default:
 			// Only a folder has further entries, so from here on all content goes into the tar.
-			w, err = archive, archive.WriteHeader(headerOf(e, now))
+			w = archive
+			err = archive.WriteHeader(headerOf(e, now))
 		}
 		if err == nil && e.Type == unixfs.TypeFile {
 			_, err = io.CopyBuffer(io.MultiWriter(w, cmp.Or(o.Progress, io.Discard)), struct{ io.Reader }{tree}, buf)
-			done.Files, done.Bytes = done.Files+1, done.Bytes+e.Size
+			done.Files++
+			done.Bytes += e.Size
 		}
 		if err != nil {
 			return done, err

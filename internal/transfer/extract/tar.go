@@ -64,7 +64,7 @@ func To(out string, tree Archive, o Options) (Result, error) {
 			entries = append(entries, e)
 		}
 
-		if err = u.endSurvey(); err == nil {
+		if err = u.endListing(); err == nil {
 			_, err = u.deliver(entries)
 		}
 		return err
@@ -101,7 +101,8 @@ func next(tree Archive) (e assemble.Entry, _ error) {
 	if err != nil {
 		return e, err
 	}
-	e.Path, e.Mode = []byte(strings.TrimSuffix(h.Name, "/")), fs.FileMode(h.Mode).Perm()
+	e.Path = []byte(strings.TrimSuffix(h.Name, "/"))
+	e.Mode = fs.FileMode(h.Mode).Perm()
 	if t := [2]int64{h.ModTime.Unix(), int64(h.ModTime.Nanosecond())}; t != [2]int64{} { // tar's way to say none
 		e.Time = &t
 	}
@@ -121,7 +122,7 @@ func next(tree Archive) (e assemble.Entry, _ error) {
 // receive stages an entry, unless its older copy has the same bytes. Nothing is written until the two differ.
 func (u *update) receive(e *assemble.Entry, content io.Reader, early *writer) (err error) {
 	if e.Size == 0 {
-		u.survey(e)
+		u.listReplaceable(e)
 		return u.stage.out.Flush()
 	}
 
@@ -151,7 +152,7 @@ func (u *update) receive(e *assemble.Entry, content io.Reader, early *writer) (e
 		content = io.MultiReader(io.TeeReader(io.LimitReader(old, equal), got), content)
 	}
 
-	u.survey(e)
+	u.listReplaceable(e)
 	skipped := info != nil && u.o.Existing == Skip
 	if u.o.DryRun || skipped {
 		return nil
@@ -163,7 +164,7 @@ func (u *update) receive(e *assemble.Entry, content io.Reader, early *writer) (e
 	if err != nil {
 		return err
 	}
-	if info != nil { // survey may have listed it
+	if info != nil { // listReplaceable may have listed it
 		err = u.stage.out.Flush()
 	}
 	err = cmp.Or(err, u.fill(f, content, e.Size))

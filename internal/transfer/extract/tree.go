@@ -34,7 +34,8 @@ func newChecker() *checker { return &checker{open: []checkedFolder{{names: make(
 // admit checks that e is a new entry of an open folder, with a name that a file can have.
 func (c *checker) admit(e *assemble.Entry) error {
 	at := string(e.Path)
-	c.entries, c.bytes = c.entries+1, c.bytes+len(at)+len(e.Target)
+	c.entries++
+	c.bytes += len(at) + len(e.Target)
 	if c.entries > entriesMax || c.bytes > pathBytesMax {
 		return fmt.Errorf("extract: more than %d entries, or %d bytes of paths; get the subfolders singly", entriesMax, pathBytesMax)
 	}

@@ -47,9 +47,9 @@ func (u *update) older(e *assemble.Entry) (at string, p place, info fs.FileInfo)
 	return at, p, info
 }
 
-// survey lists an entry's older copy in the journal, which allows its replacement. The user has agreed to that only for
-// a file that is unchanged since the download began.
-func (u *update) survey(e *assemble.Entry) {
+// listReplaceable lists an entry's older copy in the journal, which allows its replacement. The user has agreed to that
+// only for a file that is unchanged since the download began.
+func (u *update) listReplaceable(e *assemble.Entry) {
 	j := &u.stage.journal
 	if u.o.Existing != Replace || j.Empty || j.Surveyed || e.Type == unixfs.TypeDir {
 		return
@@ -66,9 +66,9 @@ func (u *update) survey(e *assemble.Entry) {
 	}
 }
 
-// endSurvey notes that all replaceable files are listed. Any later version of them is the user's, whatever its times
+// endListing notes that all replaceable files are listed. Any later version of them is the user's, whatever its times
 // say.
-func (u *update) endSurvey() error {
+func (u *update) endListing() error {
 	u.stage.Surveyed = u.stage.Surveyed || u.o.Existing == Replace
 	return u.target.failure("", u.stage.save())
 }
