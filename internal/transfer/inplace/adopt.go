@@ -41,7 +41,8 @@ func (s *Store) Adopt(ctx context.Context, state ds.Batching, own bool, prepare 
 			return err
 		}
 		if len(here) == 0 {
-			fresh, cids = append(fresh, r), append(cids, r.cid)
+			fresh = append(fresh, r)
+			cids = append(cids, r.cid)
 		}
 	}
 	if len(cids) == 0 {
@@ -58,7 +59,9 @@ func (s *Store) Adopt(ctx context.Context, state ds.Batching, own bool, prepare 
 	for _, r := range fresh {
 		s.mu.Lock()
 		if f := r.file; f.saved { // in the other state
-			f.id, f.saved, files = newID(), false, append(files, f)
+			f.id = newID()
+			f.saved = false
+			files = append(files, f)
 			if !own {
 				f.stamp.Device, f.stamp.Inode = 0, 0
 			}

@@ -99,7 +99,9 @@ func (r *ref) check() error {
 	}
 
 	now, last := versionOf(info), r.verdict()
-	if last == now || (last != -now && stampOf(info) == stamp) {
+	knownToHold := last == now
+	knownToDiffer := last == -now
+	if knownToHold || (!knownToDiffer && stampOf(info) == stamp) {
 		return nil
 	}
 	_, err = r.read(nil)

@@ -125,7 +125,8 @@ func (s *Store) remove(ctx context.Context, refs []*ref) error {
 	for _, r := range refs {
 		s.mu.Lock()
 		if f := r.file; r.saved {
-			changes, paths[f.id] = append(changes, change{key: r.key(), ref: r, path: f.path}), f.path
+			changes = append(changes, change{key: r.key(), ref: r, path: f.path})
+			paths[f.id] = f.path
 		} else {
 			s.unlink(r)
 		}

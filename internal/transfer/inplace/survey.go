@@ -118,7 +118,8 @@ func (s *Store) Inspect(v *Survey, c cid.Cid) {
 	reported, seen := v.seen[path]
 	v.Bytes += int64(best.size)
 	if !seen {
-		v.Files, v.Path = v.Files+1, commonPath(v.Path, path)
+		v.Files++
+		v.Path = commonPath(v.Path, path)
 	}
 	v.seen[path] = reported || problem != nil
 	if !reported && problem != nil {

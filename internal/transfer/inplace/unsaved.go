@@ -64,7 +64,8 @@ func (s *Store) countFiles(path string, delta int) {
 // count adds delta to t, which is the saved or the unsaved totals. inBoth says that the other kind of reference has
 // that path or block too.
 func (s *Store) count(t *totals, delta totals, inBoth bool) {
-	t.Paths, t.Bytes = t.Paths+delta.Paths, t.Bytes+delta.Bytes
+	t.Paths += delta.Paths
+	t.Bytes += delta.Bytes
 	if inBoth {
 		s.count(&s.both, delta, false)
 	}
