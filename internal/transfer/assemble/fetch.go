@@ -102,7 +102,8 @@ func (j *Job) entries() (entries []Entry, lost error) {
 			entries[i].Size = f.length.Load()
 		}
 		if cause := f.lost.Load(); cause != nil {
-			entries[i].Missing, lost = true, cmp.Or(lost, *cause)
+			entries[i].Missing = true
+			lost = cmp.Or(lost, *cause)
 		}
 	}
 	return entries, lost

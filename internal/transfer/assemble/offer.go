@@ -84,7 +84,8 @@ func (j *Job) Reuse(ctx context.Context, olds []Offer, toRepo bool) (same []bool
 		for i, o := range files {
 			f := o.file
 			f.same = !olds[i].Elsewhere && int(o.matched.Load()) == len(f.extents) && (f.extents[0].size == wholeFile || f.Size == o.info.Size())
-			same[i], o.shift = f.same, o.info.Size()-f.Size
+			same[i] = f.same
+			o.shift = o.info.Size() - f.Size
 			if f.same {
 				f.length.Store(o.info.Size())
 				f.private.Store(o.private)
@@ -128,7 +129,8 @@ func (j *Job) store(ctx context.Context, found []chunk) error {
 			if err != nil {
 				return err
 			}
-			blocks, cids = append(blocks, b), append(cids, id)
+			blocks = append(blocks, b)
+			cids = append(cids, id)
 		}
 	}
 	if len(blocks) == 0 {

@@ -80,15 +80,19 @@ func (j *Job) Plan(ctx context.Context) (r Round, err error) {
 		}
 
 		// This round reads the guesses. Those that were given a part must be fetched, and many are worth a swarm.
-		if j.src.Update && len(slices.DeleteFunc(slices.Clone(j.files), func(f *file) bool { return !f.Guess || f.same || f.part == nil })) > singlesMax {
+		needsNoFetch := func(f *file) bool { return !f.Guess || f.same || f.part == nil }
+		if j.src.Update && len(slices.DeleteFunc(slices.Clone(j.files), needsNoFetch)) > singlesMax {
 			j.src.FetchNodes()
 		}
 
 		// A block that no source has ends the walk. If it belongs to a guess, it costs only that entry: find all the
 		// lost guesses, and walk again without them.
 		r, err = j.walk(ctx)
-		if IsLost(err) && j.eachLeaf(ctx, slices.DeleteFunc(slices.Clone(j.files), func(f *file) bool { return !f.Guess }), j.await) == nil && j.losses.Load() > 0 {
-			r, err = j.walk(ctx)
+		if IsLost(err) {
+			guesses := slices.DeleteFunc(slices.Clone(j.files), func(f *file) bool { return !f.Guess })
+			if j.eachLeaf(ctx, guesses, j.await) == nil && j.losses.Load() > 0 {
+				r, err = j.walk(ctx)
+			}
 		}
 		return err
 	})
@@ -122,7 +126,11 @@ func (j *Job) skips(ctx context.Context, e unixfs.Entry) bool {
 
 	// A small dag-pb entry whose block would have to be fetched becomes a guess.
 	j.adopt(ctx, e.Cid)
-	return j.rounds < roundsMax && !j.src.omits(e.Path) && e.Cid.Type() == cid.DagProtobuf && e.Tsize > 0 && e.Tsize <= block.SizeMax && !j.has(ctx, e.Cid)
+	if j.rounds >= roundsMax || j.src.omits(e.Path) {
+		return false
+	}
+	mayBeOneBlock := e.Cid.Type() == cid.DagProtobuf && e.Tsize > 0 && e.Tsize <= block.SizeMax
+	return mayBeOneBlock && !j.has(ctx, e.Cid)
 }
 
 // planner is the state of one round. It changes the job only when the walk has ended, since that reads byPath.
@@ -166,7 +174,9 @@ func (p *planner) beginEntry(piece unixfs.Piece) error {
 	case p.job.src.has(e):
 		f.Held = true
 	case piece.Unread:
-		f.Type, f.Size, f.Guess = unixfs.TypeFile, int64(min(piece.Tsize, block.SizeMax)), e.Cid.Type() != cid.Raw
+		f.Type = unixfs.TypeFile
+		f.Size = int64(min(piece.Tsize, block.SizeMax))
+		f.Guess = e.Cid.Type() != cid.Raw
 		f.extents = []*extent{{file: f, cid: piece.Cid, tsize: piece.Tsize, size: wholeFile}}
 	case e.Type == unixfs.TypeSymlink && len(piece.Data) > targetSizeMax:
 		return &codec.FormatError{Cid: e.Cid, What: fmt.Sprintf("symlink to a path of %d bytes", e.Size)}
@@ -175,7 +185,8 @@ func (p *planner) beginEntry(piece unixfs.Piece) error {
 	case e.Type == unixfs.TypeSymlink:
 		f.Size, f.Target = 0, slices.Clone(piece.Data)
 	}
-	p.found, p.offset = append(p.found, f), 0
+	p.found = append(p.found, f)
+	p.offset = 0
 	p.budget -= entrySize + int64(len(f.Path)+len(f.Target))
 	return nil
 }
@@ -194,7 +205,8 @@ func (p *planner) finish() (Round, error) {
 			p.found[i] = known
 		case known != nil && len(f.extents) == 1 && f.extents[0].cid == known.extents[0].cid: // the guess was right
 			f.ID = known.ID
-			known.Entry, p.found[i] = f.Entry, known
+			known.Entry = f.Entry
+			p.found[i] = known
 			if known.part == nil && !known.same {
 				r.Files = append(r.Files, f.Entry)
 			}
@@ -202,7 +214,8 @@ func (p *planner) finish() (Round, error) {
 			f.extents, f.Size = nil, 0
 		case len(f.extents) > 0: // a new file, or a guess that has turned out to have other blocks
 			j.register(f)
-			r.Files, r.Final = append(r.Files, f.Entry), r.Final && !f.Guess
+			r.Files = append(r.Files, f.Entry)
+			r.Final = r.Final && !f.Guess
 		}
 
 		r.Size += p.found[i].Size
@@ -222,7 +235,8 @@ func (p *planner) finish() (Round, error) {
 // register gives a file its ID, and makes the job expect its leaves. writing is held.
 func (j *Job) register(f *file) {
 	j.files = append(j.files, f)
-	f.ID, j.byPath[string(f.Path)] = len(j.files), f
+	f.ID = len(j.files)
+	j.byPath[string(f.Path)] = f
 	for _, e := range f.extents {
 		j.leaves[e.cid] = append(j.leaves[e.cid], e)
 		if len(j.leaves[e.cid]) > 1 && j.isZeros(e) {

@@ -95,7 +95,8 @@ func (j *Job) scan(ctx context.Context, files []*opened, found func([]chunk) err
 			if n < 0 || running.Err() != nil {
 				continue
 			}
-			batch, size = append(batch, chunk{disk: o, at: e}), size+n
+			batch = append(batch, chunk{disk: o, at: e})
+			size += n
 			if len(batch) == scanBlocks || size >= scanSize {
 				flush()
 			}
@@ -139,7 +140,8 @@ func (j *Job) identify(chunks []chunk) []chunk {
 		prefix := prefixOf(c.at.cid)
 		list := byPrefix[prefix]
 		for _, data := range c.encodings() {
-			list.data, list.of = append(list.data, data), append(list.of, c)
+			list.data = append(list.data, data)
+			list.of = append(list.of, c)
 		}
 		byPrefix[prefix] = list
 	}

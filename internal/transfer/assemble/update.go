@@ -86,7 +86,8 @@ func (j *Job) adopt(ctx context.Context, c cid.Cid) {
 		if b, ok := j.suggested[queue[0].Cid]; ok {
 			delete(j.suggested, b.Cid())
 			links, _ := codec.Links(b) // the walk reports it
-			blocks, queue = append(blocks, b), append(queue, links...)
+			blocks = append(blocks, b)
+			queue = append(queue, links...)
 		}
 	}
 	if len(blocks) > 0 && !j.has(ctx, c) {

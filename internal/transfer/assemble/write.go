@@ -160,7 +160,8 @@ func (j *Job) writeRuns(f *os.File, writes []write) error {
 		var run [][]byte
 		start := writes[0].at.offset
 		for end := start; len(writes) > 0 && writes[0].at.offset == end; writes = writes[1:] {
-			run, end = append(run, writes[0].data), end+int64(len(writes[0].data))
+			run = append(run, writes[0].data)
+			end += int64(len(writes[0].data))
 		}
 		if err := out.WriteAt(run, start); err != nil {
 			return err
