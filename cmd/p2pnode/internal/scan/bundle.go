@@ -47,10 +47,12 @@ func (p *Packer) stream(ctx context.Context, t *tar.Writer, s Source) error {
 		defer os.Remove(f.Name())
 	}
 	defer f.Close()
+
 	size, err := io.Copy(f, counted{ctxio.Reader(ctx, s.Stream), p.o.OnRead})
 	if err != nil {
 		return fmt.Errorf("buffer %s in %s: %w", s.Name, os.TempDir(), err)
 	}
+
 	if err := t.WriteHeader(&tar.Header{Name: s.Name, Typeflag: tar.TypeReg, Size: size, Format: tar.FormatPAX}); err != nil {
 		return err
 	}
@@ -65,6 +67,7 @@ func Distinct(names []string) []string {
 	for _, name := range names {
 		taken[filename.Fold(name)] = true
 	}
+
 	last := make(map[string]int, len(names)) // the highest number given to each name
 	distinct := make([]string, len(names))
 	for i, name := range names {

@@ -17,8 +17,8 @@ import (
 )
 
 // PackChanges writes the tree n of the folder root, and reads only the nodes that lack a CID. It returns them in the
-// order in which an add reports them. A node that has changed since its scan gives way to that of the last version, and
-// restless gets its path. If it belongs together with others, the error is infile.ErrChanged instead.
+// order in which an add reports them. A node that has changed since its scan is replaced by its last version, and
+// restless gets its path. If it is part of a database or a store, the error is infile.ErrChanged instead.
 func (p *Packer) PackChanges(ctx context.Context, t *tar.Writer, root string, n, last *Node, restless func(at string)) ([]*Node, error) {
 	c := changes{Packer: p, out: t, root: root, restless: restless, written: make(map[*Node]bool)}
 	for _, file := range p.ahead {
@@ -52,7 +52,8 @@ type changes struct {
 	files, folders []*Node
 }
 
-// pack returns the node that it has written, or nil. A bound node belongs to a database or a store.
+// pack writes n, and returns the node that it has written: n, last if n has changed since its scan, or nil. A bound
+// node is part of a database or a store, so it cannot fall back to its last version without the other parts.
 func (c *changes) pack(ctx context.Context, at string, n, last *Node, bound bool) (*Node, error) {
 	if n == nil || c.written[n] {
 		return n, nil
@@ -60,6 +61,8 @@ func (c *changes) pack(ctx context.Context, at string, n, last *Node, bound bool
 	if n.Cid != "" {
 		return n, c.out.WriteHeader(control.StoredHeader(control.Item{Name: at, Cid: n.Cid, Tsize: n.Tsize}))
 	}
+
+	// The node must be read from the disk, which may have changed since the scan.
 	name := filepath.Join(c.root, at)
 	info, unchanged := n.verify(name, at == ".")
 	switch {
@@ -72,9 +75,11 @@ func (c *changes) pack(ctx context.Context, at string, n, last *Node, bound bool
 		c.restless(at)
 		return c.pack(ctx, at, last, nil, false)
 	}
+
 	if n.IsDir {
 		return n, c.folder(ctx, at, info, n, last, bound || n.isStore() || last.isStore())
 	}
+
 	c.files = append(c.files, n)
 	if n.InMemory {
 		n.Sum = checksum(ctx, name)
@@ -82,7 +87,10 @@ func (c *changes) pack(ctx context.Context, at string, n, last *Node, bound bool
 	if !bound {
 		return n, c.entry(c.out, name, at, fs.FileInfoToDirEntry(info), nil)
 	}
-	records := map[string]string{adapter.PAXChangeTime: strconv.FormatInt(n.Stamp.Changed, 10)} // the node reads a lent file later
+
+	// A bound file must keep its stamp until it has been read. A lent file is read later, by the p2p node, so the tar
+	// entry carries the expected change time.
+	records := map[string]string{adapter.PAXChangeTime: strconv.FormatInt(n.Stamp.Changed, 10)}
 	err := c.entry(c.out, name, at, fs.FileInfoToDirEntry(info), records)
 	if _, unchanged := n.verify(name, false); !unchanged {
 		err = &fs.PathError{Op: "read", Path: name, Err: infile.ErrChanged}
@@ -90,10 +98,12 @@ func (c *changes) pack(ctx context.Context, at string, n, last *Node, bound bool
 	return n, err
 }
 
+// folder writes the folder n, and replaces its entries by the nodes that were actually written.
 func (c *changes) folder(ctx context.Context, at string, info fs.FileInfo, n, last *Node, bound bool) error {
 	if err := c.entry(c.out, filepath.Join(c.root, at), at, fs.FileInfoToDirEntry(info), nil); err != nil {
 		return err
 	}
+
 	scanned := *n
 	n.Entries = nil
 	for _, e := range scanned.Entries {
@@ -104,6 +114,7 @@ func (c *changes) folder(ctx context.Context, at string, info fs.FileInfo, n, la
 		}
 		n.add(packed)
 	}
+
 	c.folders = append(c.folders, n)
 	return nil
 }

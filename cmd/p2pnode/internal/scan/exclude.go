@@ -18,12 +18,16 @@ func (s Source) excluding(excluded func(name string), visit fs.WalkDirFunc) fs.W
 		path  string
 		rules ignore.Rules
 	}
+
+	// The walk does not announce the end of a folder, so each entry first pops the stack back to its parent.
 	var open []folder // from the root to the current one
 	return func(name string, d fs.DirEntry, err error) error {
 		rootFailed := err != nil && name == s.Path
 		if d == nil || rootFailed {
 			return visit(name, d, err)
 		}
+
+		// rules gives the rules inside this entry, if it is a folder. The root itself is never excluded.
 		rules := func(string) (ignore.Rules, error) { return ignore.Open(name, s.Ignore) }
 		if name != s.Path {
 			for len(open) > 1 && open[len(open)-1].path != filepath.Dir(name) {
@@ -36,6 +40,7 @@ func (s Source) excluding(excluded func(name string), visit fs.WalkDirFunc) fs.W
 			}
 			rules = parent.Enter
 		}
+
 		if d.IsDir() && err == nil {
 			inside, err := rules(d.Name())
 			if err != nil {
@@ -47,7 +52,7 @@ func (s Source) excluding(excluded func(name string), visit fs.WalkDirFunc) fs.W
 	}
 }
 
-// skip is the answer with which a visitor passes over d.
+// skip returns the result with which an fs.WalkDirFunc skips d and everything below it.
 func skip(d fs.DirEntry) error {
 	if d.IsDir() {
 		return filepath.SkipDir

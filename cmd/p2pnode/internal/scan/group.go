@@ -19,7 +19,8 @@ func DatabaseOf(name string) (database string, isJournal bool) {
 	return name, false
 }
 
-// companions returns the names in either version of a folder that belong together with a name, the database first.
+// companions returns the names of a file's database group, the database first: the file itself, and those members (the
+// database and its journals) that exist in either version of the folder.
 func companions(name string, n, last *Node) (names []string) {
 	database, _ := DatabaseOf(name)
 	for _, suffix := range slices.Insert(journalSuffixes(), 0, "") {
@@ -43,10 +44,11 @@ func isDatabase(name string, n, last *Node) bool {
 		slices.ContainsFunc(journalSuffixes(), func(suffix string) bool { return n.hides(name + suffix) })
 }
 
-// A storeKind describes a folder whose files all belong together.
+// A storeKind describes one kind of store: a folder, such as a git repository or a LevelDB database, whose files are
+// only valid together.
 type storeKind struct {
 	markers []string // the names that each such folder has
-	data    string   // patterns for the files and folders that a copy needs, between spaces
+	data    string   // space-separated patterns for the files and folders that a copy needs
 }
 
 func storeKinds() []storeKind {
@@ -77,7 +79,7 @@ func (n *Node) isStore() bool {
 	return isStore
 }
 
-// needs reports whether a copy of the store needs a path in it. It can do without locks, temporary files and logs for people.
+// needs reports whether a copy of the store needs a path in it. Locks, temporary files and text logs are not needed.
 func (k storeKind) needs(at string) bool {
 	if matchesAny("*.lock tmp_* .* Thumbs.db desktop.ini", path.Base(at)) {
 		return false

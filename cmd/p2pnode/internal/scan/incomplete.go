@@ -21,7 +21,7 @@ func (e *incompleteError) Error() string {
 		"include that with a ! pattern, or exclude the whole database", e.member)
 }
 
-// An openStore is one that the scan is inside.
+// An openStore is a store that the scan has entered and not yet left.
 type openStore struct {
 	storeKind
 	dir string
@@ -41,7 +41,8 @@ func (w *Watch) neededByStore(dir string, excluded []string) string {
 	return ""
 }
 
-// holdDatabases gives the last version to each database of the folder n whose excluded journal holds data.
+// holdDatabases resets each database of the folder n to its last version if an excluded journal of it holds data.
+// Inside a store it only notes the journal, and leaveStore then holds back the whole store.
 func (w *Watch) holdDatabases(dir string, n, last *Node, rules lazyRules) {
 	for _, journal := range n.Hidden {
 		database, isJournal := DatabaseOf(journal)
@@ -98,8 +99,8 @@ func holdsData(path string) bool {
 	return err != nil || len(entries) > 0
 }
 
-// isHot reports whether a database may need its journal. SQLite rebuilds a -shm, and marks a -journal as spent by
-// zeroing its header.
+// isHot reports whether a database may need its journal. SQLite rebuilds a -shm, and invalidates a -journal by zeroing
+// its header.
 func isHot(journal string) bool {
 	info, err := os.Stat(journal)
 	switch {

@@ -15,7 +15,8 @@ import (
 // dirty pages of a changed file written back before it trusts the stamp; see cleanPages. A file in memory, as on tmpfs,
 // has no clean pages. It gets a checksum instead, which each full scan compares.
 
-// doubtRewritten has the files below the folder n read again whose content no longer has its checksum.
+// doubtRewritten invalidates the stamp of each in-memory file below the folder n whose checksum has changed, so that
+// the file is read again.
 func (n *Node) doubtRewritten(ctx context.Context, dir string) {
 	for _, e := range n.Entries {
 		switch {

@@ -13,7 +13,7 @@ func cleanPages(f *os.File) (inMemory bool) {
 	var volume unix.Statfs_t
 	_ = unix.Fstatfs(fd, &volume) // an unknown file system counts as a disk
 
-	// A failure to write is the writer's to hear of, and the kernel tells it too.
+	// Write errors are ignored here: they concern the program that wrote the data, and the kernel reports them to it.
 	switch uint32(volume.Type) {
 	case unix.TMPFS_MAGIC, unix.RAMFS_MAGIC, unix.HUGETLBFS_MAGIC:
 		return true

@@ -1,6 +1,7 @@
 // Package scan writes a folder as a tar while other programs may be changing it. A [Watch] finds its changes.
 //
-// It stores no blocks and follows no symbolic links.
+// It stores no blocks and follows no symbolic links. In this package a store is a folder whose files are only valid
+// together, such as a git repository or a LevelDB database; see group.go.
 //
 // Invariant: no repo and no copy of the node's private key is packed, and each omission is recorded.
 package scan
@@ -28,19 +29,19 @@ const copySize = 1 << 20
 
 // Options says how to pack. The zero value records names and content alone.
 type Options struct {
-	// Private knows the repo in use. Other repos are left out without it too.
+	// Private identifies the repo in use. Other repos are left out even without it.
 	Private Private
 	// Mode and Mtime record permissions and modification times.
 	Mode, Mtime bool
-	// Started is when the user asked. An older file that is removed before its turn has Vanished.
+	// Started is when the command began. If an older file is removed before it is packed, LeftOut.Vanished is set.
 	Started time.Time
 	// OnLeftOut is called at once with each name that is left out. Default: nothing.
 	OnLeftOut func(name, why string)
-	// OnRead is called with each number of bytes read of files. Default: nothing.
+	// OnRead is called with the number of bytes after each read of a file. Default: nothing.
 	OnRead func(bytes int)
 }
 
-// LeftOut is what a tar lacks of its folder, and what it perhaps should lack.
+// LeftOut lists the paths that a tar omits, and the packed ones that deserve a warning.
 type LeftOut struct {
 	Names    []string
 	Vanished bool // one of them was there at Options.Started, and was removed meanwhile
@@ -86,8 +87,8 @@ func (p *Packer) leaveOut(name, why string) {
 	p.left.Names = append(p.left.Names, name)
 }
 
-// vanish leaves out what was there when its folder was read. Files that come and go while the
-// folder is in use are no loss: only what is older than the command should be in it.
+// vanish records an entry that was removed after its folder was listed. Only an entry that is older than the command
+// counts as a loss, since temporary files come and go while a folder is in use.
 func (p *Packer) vanish(name string, d fs.DirEntry) {
 	p.leaveOut(name, "it was removed during the scan")
 	l, ok := d.(listed)
@@ -98,7 +99,7 @@ func (p *Packer) vanish(name string, d fs.DirEntry) {
 	}
 }
 
-// LeftOut returns what was left out so far. It may be called during PackSource.
+// LeftOut returns the omissions so far. It may be called during PackSource.
 func (p *Packer) LeftOut() LeftOut {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -112,7 +113,7 @@ func (p *Packer) exclude(name string) {
 	p.left.Excluded = append(p.left.Excluded, name)
 }
 
-// remark records a packed entry that the user may want to hear of.
+// remark records a packed entry that deserves a warning.
 func (p *Packer) remark(name string, info fs.FileInfo) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -127,7 +128,7 @@ func (p *Packer) remark(name string, info fs.FileInfo) {
 // IsProgram reports whether a file is executable.
 func IsProgram(info fs.FileInfo) bool { return info.Mode().IsRegular() && info.Mode()&0o100 != 0 }
 
-// Size returns the bytes of all files of s, as far as they can be seen; 0 for a stream.
+// Size returns the total bytes of the files of s, skipping those that cannot be listed; 0 for a stream.
 func (p *Packer) Size(s Source) (total int64) {
 	p.eachFile(s, func(_ string, info fs.FileInfo) { total += info.Size() })
 	return total
@@ -182,11 +183,14 @@ func isMirrorState(dir string) bool {
 	return found
 }
 
+// entry writes the file, folder or link at name under the path rel, or records why it is left out. For an omitted
+// folder it returns filepath.SkipDir.
 func (p *Packer) entry(t *tar.Writer, name, rel string, d os.DirEntry, records map[string]string) error {
 	info, err := d.Info()
 	if err != nil {
 		return err
 	}
+
 	h := &tar.Header{Name: rel, Format: tar.FormatPAX, PAXRecords: records}
 	if p.o.Mode {
 		h.Mode = int64(modeOf(info))
@@ -194,6 +198,7 @@ func (p *Packer) entry(t *tar.Writer, name, rel string, d os.DirEntry, records m
 	if p.o.Mtime {
 		h.ModTime = info.ModTime().Round(time.Nanosecond)
 	}
+
 	p.remark(name, info)
 	switch why := omission(name, info); {
 	case why != "" && rel != ".":
@@ -230,7 +235,9 @@ func (p *Packer) file(t *tar.Writer, name string, h *tar.Header) error {
 	if err != nil {
 		return err
 	}
-	// The header needs the size first, and only reading shows that of a generated file.
+
+	// The header needs the size first, but a generated file, as in /proc, reports a wrong one. So read one buffer
+	// ahead. If the file ends within it, that is its size. If it is already longer than reported, count its bytes.
 	n, err := io.ReadFull(r, p.buf)
 	whole := err == io.EOF || err == io.ErrUnexpectedEOF // a file's own errors are PathErrors
 	h.Typeflag, h.Size = tar.TypeReg, r.Size()
@@ -242,6 +249,7 @@ func (p *Packer) file(t *tar.Writer, name string, h *tar.Header) error {
 	if err != nil {
 		return err
 	}
+
 	if err := t.WriteHeader(h); err != nil {
 		return err
 	}
@@ -249,6 +257,8 @@ func (p *Packer) file(t *tar.Writer, name string, h *tar.Header) error {
 	if _, err := t.Write(p.buf[:n]); err != nil || whole {
 		return err
 	}
+
+	// Copy exactly the size that the header has promised.
 	rest := h.Size - int64(n)
 	copied, err := io.CopyBuffer(struct{ io.Writer }{t}, counted{io.LimitReader(r, rest), p.o.OnRead}, p.buf)
 	if err != nil {
@@ -272,7 +282,7 @@ func (c counted) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// sizeOf counts the bytes of a file whose system says less than there is, as that of /proc does.
+// sizeOf counts the bytes of a file whose file system reports too small a size, as /proc does.
 func sizeOf(name string) (int64, error) {
 	f, err := os.Open(name)
 	if err != nil {

@@ -10,8 +10,8 @@ import (
 	"github.com/p2pnode/p2pnode/internal/fsio/repodir"
 )
 
-// Private knows what must not be published with the folder that it lies in: repos,
-// since each holds the private key of a node.
+// Private recognizes the paths that must never be published with their folder: repos, since each holds the private key
+// of a node, and copies of this node's key.
 type Private struct {
 	repo fs.FileInfo // the one in use, by whatever name it is reached; nil if there is none
 	key  []byte      // its private key
@@ -20,14 +20,14 @@ type Private struct {
 // OpenPrivate returns the Private of the repo in dir, which need not exist.
 func OpenPrivate(dir string) Private {
 	var p Private
-	if info, err := os.Stat(dir); err == nil { // what is not there cannot be published
+	if info, err := os.Stat(dir); err == nil { // a missing repo cannot be published
 		p.repo = info
 	}
 	p.key, _ = os.ReadFile(filepath.Join(dir, "key"))
 	return p
 }
 
-// is reports whether what lies at name is a repo, or the key of the one in use or a copy of it.
+// is reports whether name is a repo, or a file with the private key of the repo in use.
 func (p Private) is(name string, info fs.FileInfo) bool {
 	if info.IsDir() {
 		isOwnRepo := p.repo != nil && os.SameFile(info, p.repo)
@@ -61,7 +61,7 @@ func (p Private) Enclosing(name string) (string, error) {
 	}
 }
 
-// without returns visit, for walkListed, without what is private; leftOut, unless nil, is told of that.
+// without wraps a visitor of walkListed so that it skips private paths. leftOut, unless nil, is called with each.
 func (p Private) without(leftOut func(name string), visit fs.WalkDirFunc) fs.WalkDirFunc {
 	return func(name string, d fs.DirEntry, err error) error {
 		if err != nil || (!d.IsDir() && !d.Type().IsRegular()) {

@@ -40,7 +40,7 @@ func (p *Packer) chunkAt(ctx context.Context, name string, info fs.FileInfo, off
 	defer f.Close()
 	var o build.Options
 	chunk := int64(build.V1_2025.ChunkSize)
-	if p.o.Mode && info.Size() <= chunk { // a larger file has them in its root
+	if p.o.Mode && info.Size() <= chunk { // a larger file has its metadata in its root block
 		o.Mode = info.Mode().Perm()
 	}
 	if p.o.Mtime && info.Size() <= chunk {
@@ -54,7 +54,7 @@ type discard struct{}
 
 func (discard) Put(context.Context, ...block.Block) error { return nil }
 
-// eachFile visits the regular files of s, as far as they can be seen.
+// eachFile visits the regular files of s, and ignores errors.
 func (p *Packer) eachFile(s Source, visit func(name string, info fs.FileInfo)) {
 	_ = p.walk(s, func(string) {}, nil, func(name string, d os.DirEntry, err error) error {
 		if err == nil && d.Type().IsRegular() {

@@ -7,9 +7,9 @@ import (
 	"strings"
 )
 
-// If two scans agree on a set of files, there was an instant between them at which all were as scanned. A copy from such
-// an instant is what a power loss leaves, and databases recover from that. So files that belong together are taken from
-// one pair of scans, or all keep their last version.
+// If two scans agree on a set of files, there was an instant between them at which all were as scanned. A copy from
+// such an instant is like the state after a power loss, from which databases recover. So the files of a group (a
+// database with its journals, or a store) are taken from one pair of scans, or all keep their last version.
 
 // Group returns the paths that belong together with a path of the scan n: the store that holds it, or it and its
 // companions. The root is ".".
@@ -47,7 +47,8 @@ func rewritten(at string, n, last *Node, yield func(string, *Node) bool) bool {
 	})
 }
 
-// Restless returns the paths at which the scan n differs both from an earlier scan and from the last version.
+// Restless returns the paths that are still changing: those at which the scan n differs both from an earlier scan and
+// from the last version.
 func (n *Node) Restless(earlier, last *Node) []string { return restless(".", n, earlier, last) }
 
 func restless(at string, n, earlier, last *Node) (paths []string) {
@@ -65,7 +66,8 @@ func restless(at string, n, earlier, last *Node) (paths []string) {
 	return paths
 }
 
-// Holding returns the scan n with some paths as they are in the last version. It is last itself if nothing else differs.
+// Holding returns the scan n with the held paths reset to their last version. It returns last itself if nothing else
+// differs.
 func (n *Node) Holding(held map[string]bool, last *Node) *Node {
 	if held["."] && last == nil {
 		return &Node{Name: n.Name, IsDir: true}
@@ -80,6 +82,7 @@ func holding(at string, n, last *Node, held map[string]bool) *Node {
 	case n == nil || n == last || !n.IsDir:
 		return n
 	}
+
 	calm := *n
 	calm.Entries = nil
 	for _, name := range namesOf(n, last) {
@@ -90,6 +93,8 @@ func holding(at string, n, last *Node, held map[string]bool) *Node {
 	if !slices.Equal(calm.names(), n.names()) {
 		calm.Stamp = Stamp{} // the next scan must list it
 	}
+
+	// If only held entries had changed, return last itself: callers recognize an unchanged tree by its pointer.
 	if last != nil && last.IsDir && slices.Equal(calm.Entries, last.Entries) && !slices.Equal(n.Entries, last.Entries) {
 		return last
 	}

@@ -16,8 +16,8 @@ func identityOf(info fs.FileInfo) (device, inode uint64) {
 
 func isLinked(info fs.FileInfo) bool { return info.Sys().(*syscall.Stat_t).Nlink > 1 }
 
-// untouched marks the files of n that still have their stamps. It is the inner loop of polling, so it resolves the
-// folder's path once. A file that it does not mark gets a closer look.
+// untouched reports for each entry of n whether it is a file that still has its stamp. It is the inner loop of polling,
+// so it resolves the folder's path once. False only means that the caller must check the entry itself.
 func untouched(dir string, n *Node) []bool {
 	marks := make([]bool, len(n.Entries))
 	fd, err := unix.Open(dir, unix.O_RDONLY|unix.O_DIRECTORY|unix.O_CLOEXEC, 0)

@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// modeOf returns the permissions to record. On Windows a folder's read-only attribute forbids nothing: it marks those
-// with an icon of their own, such as Pictures.
+// modeOf returns the permissions to record. On Windows a folder's read-only attribute forbids nothing: it is set on
+// folders with an icon of their own, such as Pictures.
 func modeOf(info fs.FileInfo) fs.FileMode {
 	if runtime.GOOS == "windows" && info.IsDir() {
 		return fs.ModePerm

@@ -48,7 +48,8 @@ func stampOf(info fs.FileInfo) Stamp {
 	return s
 }
 
-// isCoarse reports the clock of FAT and exFAT, whose inode numbers do not last and whose folders may keep their times.
+// isCoarse reports whether the stamp seems to come from FAT or exFAT, whose clock ticks every 10 ms at best. Their
+// inode numbers are not stable, and their folders may keep their times when an entry changes.
 func (s Stamp) isCoarse() bool { return s.Changed%int64(10*time.Millisecond) == 0 }
 
 func (s Stamp) matches(other Stamp) bool { return s == other && s != Stamp{} }
@@ -76,7 +77,8 @@ func (n *Node) hides(name string) bool {
 	return found
 }
 
-// Beyond yields the nodes from n down that other does not share, each with other's node at its path or nil.
+// Beyond yields n and the nodes below it, except those that the tree other shares. Each comes with the node that other
+// has at the same path, or nil.
 func (n *Node) Beyond(other *Node) iter.Seq2[*Node, *Node] {
 	return func(yield func(*Node, *Node) bool) { n.beyond(other, yield) }
 }
@@ -99,10 +101,11 @@ func (n *Node) Files() (count int) {
 	return count
 }
 
-// likeness is what a file keeps when it moves.
+// likeness returns the size and modification time, by which a moved file is recognized.
 func (n *Node) likeness() [2]int64 { return [2]int64{n.Stamp.Size, n.Stamp.ModTime} }
 
-// PassedOver returns the topmost paths that last lacks although they, or files below them, had not changed since a time.
+// PassedOver returns the topmost paths of n that last lacks although they, or files below them, have not changed since
+// the given time. Files that have only moved do not count.
 func (n *Node) PassedOver(last *Node, since time.Time) (paths []string) {
 	known := make(map[[2]int64]bool)
 	for e := range last.Beyond(n) {
@@ -116,6 +119,7 @@ func (n *Node) PassedOver(last *Node, since time.Time) (paths []string) {
 		}
 		return false
 	}
+
 	var walk func(at string, n, last *Node)
 	walk = func(at string, n, last *Node) {
 		for _, e := range n.Entries {
@@ -162,8 +166,8 @@ func (n *Node) Weight() (count int) {
 	return count
 }
 
-// Loss returns by how much n weighs less than last, so new files make up for deleted ones. A store that is in both
-// counts as unchanged, since it packs its own files.
+// Loss returns by how much the Weight of n is below that of last, so new files make up for deleted ones. A store that
+// is in both counts as unchanged, since it compacts its own files.
 func (n *Node) Loss(last *Node) (count int) {
 	switch {
 	case n == last || (n.isStore() && last.isStore()):
@@ -179,7 +183,7 @@ func (n *Node) Loss(last *Node) (count int) {
 	return count
 }
 
-// add appends an entry. Without one, the folder must be listed again.
+// add appends an entry. A nil entry is a name that the tree omits, so the next scan must list the folder again.
 func (n *Node) add(e *Node) {
 	if e == nil {
 		n.Stamp = Stamp{}
@@ -188,7 +192,7 @@ func (n *Node) add(e *Node) {
 	}
 }
 
-// set replaces, adds or, if e is nil, removes an entry. With other names, the folder must be listed again.
+// set replaces, adds or, if e is nil, removes an entry. If the names change, the next scan must list the folder again.
 func (n *Node) set(name string, e *Node) {
 	i, found := n.search(name)
 	switch {
@@ -203,7 +207,7 @@ func (n *Node) set(name string, e *Node) {
 	}
 }
 
-// Paths yields the paths of the files and links from n down, if n lies at a path.
+// Paths yields the paths of the files and links from n down. at is the path of n itself.
 func (n *Node) Paths(at string) iter.Seq[string] {
 	return func(yield func(string) bool) { n.paths(at, yield) }
 }

@@ -8,14 +8,14 @@ import (
 	"time"
 )
 
-// listed is an entry of a folder with the time at which it had been changed last when the folder
-// was read. It may be gone when its turn comes, which can be hours later.
+// listed is a folder's entry with its modification time as of the listing. The entry may be gone when the walk reaches
+// it, which can be hours later.
 type listed struct {
 	fs.DirEntry
 	changed time.Time // zero if it was gone at once
 }
 
-// walkListed is filepath.WalkDir with entries that are listed.
+// walkListed is filepath.WalkDir, except that each fs.DirEntry is a listed.
 func walkListed(root string, visit fs.WalkDirFunc) error {
 	info, err := statRoot(root)
 	if err != nil {
@@ -29,6 +29,8 @@ func walkListed(root string, visit fs.WalkDirFunc) error {
 	return err
 }
 
+// walkEntry visits d and everything below it. As in filepath.WalkDir, a folder that cannot be read is visited a second
+// time, with the error.
 func walkEntry(name string, d listed, visit fs.WalkDirFunc) error {
 	if err := visit(name, d, nil); err != nil || !d.IsDir() {
 		if d.IsDir() && errors.Is(err, filepath.SkipDir) {
@@ -36,6 +38,7 @@ func walkEntry(name string, d listed, visit fs.WalkDirFunc) error {
 		}
 		return err
 	}
+
 	entries, err := os.ReadDir(name)
 	if err != nil {
 		if err := visit(name, d, err); err != nil {
@@ -45,12 +48,15 @@ func walkEntry(name string, d listed, visit fs.WalkDirFunc) error {
 			return err
 		}
 	}
+
+	// Take all times before visiting any entry, since a removed file can no longer tell how old it was.
 	changed := make([]int64, len(entries)) // nanoseconds since 1970
 	for i, e := range entries {
 		if info, err := e.Info(); err == nil {
 			changed[i] = info.ModTime().UnixNano()
 		}
 	}
+
 	for i, e := range entries {
 		below := listed{DirEntry: e}
 		if changed[i] != 0 {
@@ -58,7 +64,7 @@ func walkEntry(name string, d listed, visit fs.WalkDirFunc) error {
 		}
 		if err := walkEntry(filepath.Join(name, e.Name()), below, visit); err != nil {
 			if errors.Is(err, filepath.SkipDir) {
-				break // the rest of this folder, as a file has said
+				break // the visit of a file has asked to skip the rest of this folder
 			}
 			return err
 		}

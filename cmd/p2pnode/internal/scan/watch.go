@@ -15,7 +15,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/transfer/extract"
 )
 
-// relistPeriod is the number of scans in which each folder is listed once, although its times are the same.
+// relistPeriod makes each scan list one in so many folders, in rotation, even if their times are unchanged.
 const relistPeriod = 16
 
 var (
@@ -23,8 +23,8 @@ var (
 	errUnmounted = errors.New("its disk seems not to be mounted; if its files are gone for good, run share --live --allow-deletes on the shared folder")
 )
 
-// A Watch finds the changes of a folder by their sizes and times. Only "not found" deletes an entry: after any other
-// error it stays.
+// A Watch finds the changes of a folder by comparing sizes and times. Only "not found" deletes an entry: after any
+// other error it keeps its last version. Databases and stores, such as git repositories, are never taken in part.
 type Watch struct {
 	Source
 	Options
@@ -38,7 +38,8 @@ type Watch struct {
 	CheckFollowed func(extract.Subscription) error
 	// AllowDeletes accepts the loss of a disk below the folder.
 	AllowDeletes bool
-	// Events spare a scan the calm folders. They must forget all when a scan gets a last version that none has led to.
+	// Events lets a scan skip folders without change events. Call its Forget before a scan whose last version did not
+	// come from this Watch.
 	Events *watch.Tree
 
 	scans, folders int         // count toward relistPeriod
@@ -47,7 +48,7 @@ type Watch struct {
 	lacking        string      // an excluded file that the open stores need
 }
 
-// lazyRules are those for the entries of one folder.
+// lazyRules return the ignore rules for the entries of one folder. They are loaded on first use.
 type lazyRules func() (ignore.Rules, error)
 
 func (above lazyRules) enter(name string) lazyRules {
@@ -65,6 +66,7 @@ func (w *Watch) Scan(ctx context.Context, last *Node) (*Node, error) {
 	w.relists = w.Events.Begin(w.Path)
 	w.scans++
 	w.folders = w.scans
+
 	before, err := os.Stat(w.Path)
 	if err != nil {
 		return nil, err
@@ -81,13 +83,15 @@ func (w *Watch) Scan(ctx context.Context, last *Node) (*Node, error) {
 	return n, cmp.Or(context.Cause(ctx), err)
 }
 
-// folder skips a calm folder, which equals its last version. A store is read whole or not at all, since events may lag
-// behind, and two scans must agree on all its files.
+// folder returns last for a folder without events whose stamp is unchanged, and otherwise reads it. A store is read
+// whole or not at all, since events may lag behind, and two scans must agree on all its files.
 func (w *Watch) folder(ctx context.Context, dir string, info fs.FileInfo, last *Node, rules lazyRules) (*Node, error) {
 	mayDiffer := w.Events.Enter(dir) || dir == w.Path || len(w.stores) > 0
 	if !mayDiffer && last != nil && last.IsDir && last.Stamp.matches(stampOf(info)) {
 		return last, nil
 	}
+
+	// A folder that differs from its last version must be read in the next scan too, even without a new event.
 	n, err := w.read(ctx, dir, info, last, rules)
 	if err != nil || n != last {
 		w.Events.Revisit(dir)
@@ -95,6 +99,8 @@ func (w *Watch) folder(ctx context.Context, dir string, info fs.FileInfo, last *
 	return n, err
 }
 
+// read scans the folder dir and its subfolders. It returns last itself if nothing has changed, so that versions share
+// their unchanged nodes. After an error the caller keeps the last version, unless the folder is gone.
 func (w *Watch) read(ctx context.Context, dir string, info fs.FileInfo, last *Node, rules lazyRules) (*Node, error) {
 	n := &Node{Name: info.Name(), IsDir: true, Stamp: stampOf(info)}
 	n.Device, _ = identityOf(info)
@@ -102,6 +108,7 @@ func (w *Watch) read(ctx context.Context, dir string, info fs.FileInfo, last *No
 		last = new(Node)
 	}
 
+	// Find the names. Those of the last version are reused if they cannot be out of date.
 	names, excluded, err := last.names(), last.Hidden, context.Cause(ctx)
 	if err == nil && w.mustList(n, last) {
 		names, excluded, err = w.list(dir, last, rules)
@@ -116,6 +123,8 @@ func (w *Watch) read(ctx context.Context, dir string, info fs.FileInfo, last *No
 		}
 	}
 
+	// Scan the entries. Inside a store, w.lacking collects an excluded file that the store needs, and leaving the
+	// outermost store then fails.
 	kind, isStore := storeKindOf(func(name string) bool { return slices.Contains(names, name) || n.hides(name) || last.has(name) })
 	if isStore {
 		w.stores = append(w.stores, openStore{kind, dir})
@@ -129,9 +138,12 @@ func (w *Watch) read(ctx context.Context, dir string, info fs.FileInfo, last *No
 		}
 	}
 
+	// An unmounted disk must not be published as a deletion.
 	if w.lacksDisk(n, last, dir == w.Path) {
 		return nil, &fs.PathError{Op: "read", Path: dir, Err: errUnmounted}
 	}
+
+	// Keep the last node if it has a CID and would be added with the same content.
 	ignoresMetadata := !w.Mode && !w.Mtime
 	if last.Cid != "" && slices.Equal(n.Entries, last.Entries) && (n.Stamp == last.Stamp || ignoresMetadata) {
 		last.Stamp, last.Device, last.Hidden = n.Stamp, n.Device, n.Hidden
@@ -143,8 +155,8 @@ func (w *Watch) read(ctx context.Context, dir string, info fs.FileInfo, last *No
 	return n, nil
 }
 
-// mustList reports whether the names in a folder's last version may be out of date. Those of a store must come with all
-// the excluded ones.
+// mustList reports whether the names in a folder's last version may be out of date. With exclusions a store is always
+// listed, since the check for missing members needs all its excluded names.
 func (w *Watch) mustList(n, last *Node) bool {
 	w.folders++
 	if w.relists || !n.Stamp.matches(last.Stamp) || n.Stamp.isCoarse() || w.Ignore.Git || w.folders%relistPeriod == 0 {
@@ -153,9 +165,10 @@ func (w *Watch) mustList(n, last *Node) bool {
 	return !w.Ignore.IsEmpty() && (len(w.stores) > 0 || last.isStore())
 }
 
-// readEntries gives the folder n its entries.
+// readEntries scans the named entries of dir into n. An entry that cannot be read keeps its last version.
 func (w *Watch) readEntries(ctx context.Context, dir string, names []string, n, last *Node, rules lazyRules) {
 	n.Entries = make([]*Node, 0, len(names))
+	// A write through another hard link sends no event to this folder, so linked files need watches of their own.
 	for _, e := range last.Entries {
 		if e.Linked {
 			w.Events.WatchFile(filepath.Join(dir, e.Name))
@@ -174,8 +187,8 @@ func (w *Watch) readEntries(ctx context.Context, dir string, names []string, n, 
 		switch {
 		case err == nil && e != nil:
 			n.add(e)
-		case err == nil || ctx.Err() != nil:
-		case errors.Is(err, fs.ErrNotExist) && !isPresent(path):
+		case err == nil || ctx.Err() != nil: // left out, or the scan is cancelled
+		case errors.Is(err, fs.ErrNotExist) && !isPresent(path): // deleted since the listing
 		case errors.As(err, new(*incompleteError)):
 			w.OnIncomplete(path, err)
 			if hasExcluded(was, rules) {
@@ -190,7 +203,8 @@ func (w *Watch) readEntries(ctx context.Context, dir string, names []string, n, 
 	}
 }
 
-// leaveStore fails for the outermost store n if it lacks a member. Without any file it is no copy that could mislead.
+// leaveStore ends the scan of the store n. For the outermost store it fails if a needed member is excluded, unless all
+// files are: an empty folder cannot be mistaken for a copy.
 func (w *Watch) leaveStore(n *Node) error {
 	w.stores = w.stores[:len(w.stores)-1]
 	if len(w.stores) > 0 {
@@ -210,8 +224,9 @@ func isPresent(path string) bool {
 	return !errors.Is(err, fs.ErrNotExist)
 }
 
-// lacksDisk reports whether a folder is on another device and has lost most files, or has lost a mount point. A number
-// alone proves nothing, since a disk may get another when it is mounted again.
+// lacksDisk reports whether a disk seems to be unmounted: the folder is on another device and has lost most files, or
+// has lost a mount point. A new device number alone proves nothing, since a disk may get one when it is mounted again.
+// AllowDeletes accepts both cases, except for a root that has become empty.
 func (w *Watch) lacksDisk(n, last *Node, isRoot bool) bool {
 	if last.Device != 0 && n.Device != last.Device && 2*n.Dropped(last) > last.Files() {
 		return !w.AllowDeletes || (isRoot && n.Files() == 0)
@@ -221,7 +236,8 @@ func (w *Watch) lacksDisk(n, last *Node, isRoot bool) bool {
 	})
 }
 
-// list returns the sorted names in a folder. From then on, changes of the excluded ones start no scan.
+// list returns the sorted names in a folder, included and excluded. From then on, events of the excluded ones start no
+// scan.
 func (w *Watch) list(dir string, last *Node, rules lazyRules) (names, excluded []string, _ error) {
 	r, err := rules()
 	if err != nil {
@@ -258,12 +274,14 @@ func (w *Watch) checkFollowed(dir string) error {
 	return w.CheckFollowed(s)
 }
 
-// entry returns nil for a path that is left out.
+// entry scans one path. It returns last for an unchanged file, and nil for a path that is left out.
 func (w *Watch) entry(ctx context.Context, path string, last *Node, above lazyRules) (*Node, error) {
 	info, err := os.Lstat(path)
 	if err != nil {
 		return nil, err
 	}
+
+	// A path with an unchanged stamp has passed the checks for omissions before.
 	stamp := stampOf(info)
 	if last == nil || !stamp.matches(last.Stamp) || last.IsDir != info.IsDir() {
 		why := omission(path, info)
@@ -285,12 +303,15 @@ func (w *Watch) entry(ctx context.Context, path string, last *Node, above lazyRu
 	if !info.Mode().IsRegular() {
 		return n, nil
 	}
+
+	// Opening the file shows whether it is readable. Its dirty pages are written back so that a later write through a
+	// memory mapping changes its stamp.
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
-	if stamp != (Stamp{}) { // else no scan agrees with this one anyway
+	if stamp != (Stamp{}) { // a zero stamp matches no later scan anyway
 		n.InMemory = cleanPages(f)
 	}
 	if isLinked(info) {

@@ -22,11 +22,14 @@ func readLines(file string, report *Report) (lines []string, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("read ignore rules: %w", err)
 	}
+
 	for i, line := range strings.Split(text, "\n") {
 		line = trimSpaces(strings.TrimSuffix(line, "\r"))
 		if line == "" || line[0] == '#' {
 			continue
 		}
+
+		// A malformed pattern is skipped. A doubtful one is kept, with a warning.
 		_, err := compile(line)
 		if err == nil {
 			lines, err = append(lines, line), textfile.Check(line) // names may have the same encoding
@@ -93,7 +96,7 @@ func gitFolder(dir string) string {
 	return git
 }
 
-// follow returns the path that stands in a file behind prefix; "" if there is none.
+// follow returns the path that a file contains after prefix; "" if there is none.
 func follow(file, prefix string) string {
 	text, err := readText(file)
 	to, ok := strings.CutPrefix(strings.TrimSpace(text), prefix)

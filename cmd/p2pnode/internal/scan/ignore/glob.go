@@ -77,6 +77,7 @@ func cutPart(text string) (p part, rest string, more bool, err error) {
 			}
 			c, text = cutChar(text)
 		}
+
 		switch {
 		case c == '/':
 			more = true
@@ -95,16 +96,19 @@ func cutPart(text string) (p part, rest string, more bool, err error) {
 		}
 		p.tokens = append(p.tokens, t)
 	}
+
 	p.anyDepth = stars >= 2 && stars == len(p.tokens)
 	return p, text, more, nil
 }
 
-// cutSet parses a bracket expression, from behind its "[".
+// cutSet parses a bracket expression. text begins after its "[".
 func cutSet(text string) (t token, rest string, err error) {
 	t.negated = strings.HasPrefix(text, "!") || strings.HasPrefix(text, "^")
 	if t.negated {
 		text = text[1:]
 	}
+
+	// A "]" in the first position is an ordinary character.
 	const none = -1
 	from := rune(none) // the character at which a range may start
 	for first := true; first || !strings.HasPrefix(text, "]"); first = false {
@@ -119,6 +123,8 @@ func cutSet(text string) (t token, rest string, err error) {
 			text, from = rest, none
 			continue
 		}
+
+		// A "-" makes a range only between two characters: not at either end, nor after a class or another range.
 		isRange := from != none && strings.HasPrefix(text, "-") && !strings.HasPrefix(text, "-]")
 		if isRange {
 			text = text[1:]
@@ -127,6 +133,7 @@ func cutSet(text string) (t token, rest string, err error) {
 		if text == "" {
 			return t, "", errBracket
 		}
+
 		var c rune
 		c, text = cutChar(text)
 		if isRange {
@@ -180,9 +187,11 @@ func (p *part) matches(name []rune) bool {
 		func(i, j int) bool { return p.tokens[i].has(name[j]) })
 }
 
-// wildcard matches a pattern of m elements with a text of n. A star takes any run of the text, and
-// another element i one element j that fits. Only the latest star is retried, which bounds the steps by m·n.
+// wildcard matches a pattern of m elements with a text of n. A star matches any run of the text, and any other element
+// i matches one element j that fits. Only the latest star is retried, which bounds the steps by m·n.
 func wildcard(m, n int, star func(i int) bool, fits func(i, j int) bool) bool {
+	// i and j are the positions in the pattern and the text. After a mismatch, the latest star takes one more element,
+	// and matching resumes from retryI and retryJ.
 	i, retryI, retryJ := 0, -1, 0
 	for j := 0; j < n; {
 		switch {
@@ -198,6 +207,7 @@ func wildcard(m, n int, star func(i int) bool, fits func(i, j int) bool) bool {
 			return false
 		}
 	}
+
 	for i < m && star(i) {
 		i++
 	}

@@ -28,15 +28,16 @@ const (
 	gitignoreName = ".gitignore"
 )
 
-// Options say what to leave out. The zero value leaves out nothing.
+// Options select the paths to exclude. The zero value excludes nothing.
 type Options struct {
 	// Exclude are patterns relative to the root. The last match decides, and overrides Git.
 	Exclude []string
 	// Git leaves out .git, and the matches of the files that git reads.
 	Git bool
-	// Report is told of doubtful lines and of matches. Default: none.
+	// Report receives warnings about doubtful lines, and records the patterns that match. Default: none.
 	Report *Report
-	// Selects says that the matches are wanted. A "!" pattern then keeps files back, and so takes look-alikes too.
+	// Selects means that the patterns choose paths instead of excluding them. A "!" pattern then withholds files, and
+	// so matches look-alike names too.
 	Selects bool
 	// IgnoresCase reports whether a folder ignores letter case. Default: filename.IgnoresCase.
 	IgnoresCase func(dir string) bool
@@ -79,7 +80,8 @@ func (o Options) Rooted(path string) Options {
 	return o
 }
 
-// readings returns a pattern of Exclude, followed by its readings without a prefix.
+// readings returns the interpretations of a pattern of Exclude: the pattern itself and, if it begins with a spelling of
+// the root, the rest as a path from the root. For the root "photos", "photos/raw" also means "/raw".
 func (o Options) readings(typed string) []string {
 	whole := fold(unquoted(typed))
 	body, negated := strings.CutPrefix(whole, "!")
@@ -159,7 +161,8 @@ type Rules struct {
 	git     pattern // matches gitName
 	files   []list  // in rising precedence
 
-	// ignoresCase reports whether dir or a folder on its path does. It asks each disk once, and only if that matters.
+	// ignoresCase reports whether dir or a folder on its path ignores letter case. It probes each disk once, and only
+	// when a match depends on the answer.
 	ignoresCase func() bool
 }
 
@@ -168,17 +171,22 @@ type Rules struct {
 func Open(root string, o Options) (r Rules, err error) {
 	top := root
 	r = Rules{o: o, dir: top, ignoresCase: sync.OnceValue(func() bool { return o.ignoresCase(top) })}
+
+	// Git's rules accumulate from the top of the repository, so start there and descend to the root.
 	if o.Git {
 		if root, err = realPath(root); err != nil {
 			return r, err
 		}
 		r.git, _ = compile(gitName) // it is valid
+
 		var below []string
 		r.root = root
 		r.dir, below = repositoryOf(root)
-		for len(below) < o.standing.height() && r.dir != filepath.Dir(r.dir) { // the repository has lost its .git
+		// If the repository has lost its .git, still start at the highest folder that has had patterns.
+		for len(below) < o.standing.height() && r.dir != filepath.Dir(r.dir) {
 			r.dir, below = filepath.Dir(r.dir), slices.Insert(below, 0, filepath.Base(r.dir))
 		}
+
 		top = r.dir
 		if r, err = r.load(); err != nil {
 			return r, err
@@ -189,6 +197,7 @@ func Open(root string, o Options) (r Rules, err error) {
 			}
 		}
 	}
+
 	r.exclude.depth = len(r.names)
 	r.exclude.patterns, err = o.compile()
 	return r, err
@@ -232,7 +241,7 @@ func (r Rules) Enter(name string) (Rules, error) {
 	return r.load()
 }
 
-// load adds the files of r's own folder.
+// load adds the ignore files of r's own folder.
 func (r Rules) load() (Rules, error) {
 	infoFile := "" // which reads as empty
 	if git := gitFolder(r.dir); git != "" {
@@ -246,7 +255,7 @@ func (r Rules) load() (Rules, error) {
 	return r.loadFile(gitignoreName, filepath.Join(r.dir, gitignoreName))
 }
 
-// loadFile adds the file that r's folder knows by a name.
+// loadFile adds the patterns in file. name is its path from r's folder, under which the standing exclusions record it.
 func (r Rules) loadFile(name, file string) (Rules, error) {
 	lines, err := readLines(file, r.o.Report)
 	if err != nil {
@@ -284,13 +293,16 @@ const (
 	alike            // as people see them
 )
 
-// excludes lets the last match decide.
+// excludes asks the sources in order of precedence: Options.Exclude, the name .git, and the ignore files from the
+// innermost outwards. The first source with a match decides, by its last matching pattern.
 func (r Rules) excludes(entry string, dir bool, how comparison) bool {
 	if r.o.IsEmpty() {
 		return false
 	}
+
 	path := r.pathTo(entry)
 	matches := func(p *pattern, depth int) bool {
+		// A pattern that adds files to what is sent must match exactly, so that a look-alike is never leaked.
 		widens := p.negated && !r.o.Selects
 		if how == exact || widens {
 			return p.matchesExactly(path[depth:], dir)

@@ -5,7 +5,7 @@ import (
 	"sync"
 )
 
-// Report follows the rules through any number of walks, which may be concurrent. A nil Report records nothing.
+// Report collects warnings and matches over any number of walks, which may be concurrent. A nil Report records nothing.
 type Report struct {
 	// Warn is called once for each line of a file that is skipped or is not UTF-8. Required.
 	Warn func(message string)

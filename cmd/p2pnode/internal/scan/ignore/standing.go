@@ -48,7 +48,7 @@ func ParseStanding(text string) (*Standing, error) {
 	return s, nil
 }
 
-// Text is never empty.
+// Text returns the form that ParseStanding reads. It is never empty.
 func (s *Standing) Text() string {
 	if s.text != "" {
 		return s.text
@@ -106,12 +106,16 @@ func (s *Standing) height() (levels int) {
 	return levels
 }
 
-// merge returns the lines of a file, with those that it has lost in their former places. A lost negation returns only
-// with the pattern before it, so that deleting it alone excludes more.
+// merge returns the current lines of an ignore file, with its deleted lines restored in their former places, and
+// records the result. A deleted "!" line is restored only if the excluding pattern before it was deleted too, so that
+// deleting the "!" line alone excludes more.
 func (s *Standing) merge(file string, lines []string, report *Report) []string {
 	if slices.Equal(lines, s.files[file]) {
 		return lines
 	}
+
+	// Walk the recorded lines. next is the position after the last one that was found or restored, and followsLost says
+	// whether the latest excluding pattern was deleted.
 	var lost []string
 	next, followsLost := 0, false
 	for _, line := range s.files[file] {
@@ -126,9 +130,11 @@ func (s *Standing) merge(file string, lines []string, report *Report) []string {
 			next++
 		}
 	}
+
 	if len(lost) > 0 {
 		report.warn(fmt.Sprintf("still applying %q, which %s no longer has; to drop them, restart with --reset-excludes", lost, file))
 	}
+
 	if !slices.Equal(lines, s.files[file]) {
 		if s.files == nil {
 			s.files = make(map[string][]string)
@@ -143,6 +149,8 @@ func (s *Standing) LostByMove(from, to string) string {
 	before := strings.Split(filepath.ToSlash(from), "/")
 	after := strings.Split(filepath.ToSlash(to), "/")
 	for _, file := range slices.Sorted(maps.Keys(s.files)) {
+		// names are the folders from the ignore file's folder down to the root. If the new path ends in the same names,
+		// the patterns see no difference.
 		levels := min(strings.Count(file, "../"), len(before))
 		names := before[len(before)-levels:]
 		if levels < len(after) && slices.Equal(names, after[len(after)-levels:]) {
@@ -157,7 +165,7 @@ func (s *Standing) LostByMove(from, to string) string {
 	return ""
 }
 
-// leadsThrough reports whether a folder in a pattern matches one of some names.
+// leadsThrough reports whether a folder component of a pattern matches one of the names.
 func leadsThrough(line string, names []string) bool {
 	parts := strings.Split(strings.Trim(line, "/"), "/")
 	folders := slices.DeleteFunc(parts[:len(parts)-1], func(part string) bool { return part == "**" })
