@@ -24,20 +24,25 @@ const (
 
 // A Collector removes the inner nodes and references of old versions from a node of followers.
 type Collector struct {
-	// Mark is a file whose time is that of the last collection, and whose text is the size that it has left.
+	// Mark is the path of a file that records the last collection: its modification time says when, and its text is the
+	// node's size afterwards.
 	Mark string
-	// Versions, unless nil, returns those of all the node's folders. A paused folder needs its own again.
+	// Versions, unless nil, returns the versions of all the node's folders, which a collection keeps. A paused folder
+	// needs its version again when it resumes.
 	Versions func(context.Context) ([]cid.Cid, error)
 }
 
-// collect keeps one more version, and does nothing unless it is due, which it reports. A failure only costs space.
-// replaced counts the files that have got new content since the caller's last collection: the node counts a path only once.
+// collect runs a garbage collection if one is due, and reports whether it was. It keeps newest besides Versions. A
+// failure only costs space. replaced counts the files that have got new content since the caller's last collection: the
+// node counts a path only once.
 func (c *Collector) collect(ctx context.Context, n *node.Node, newest cid.Cid, replaced int) (wasDue bool) {
+	// Without a record, start the period now.
 	info, err := os.Lstat(c.Mark)
 	if err != nil {
 		c.mark(n)
 		return false
 	}
+
 	text, _ := os.ReadFile(c.Mark)
 	left, _ := strconv.ParseInt(string(text), 10, 64) // release 0.3 has left it empty
 	size := sizeOf(n) + referenceSize*int64(replaced)
@@ -52,6 +57,8 @@ func (c *Collector) collect(ctx context.Context, n *node.Node, newest cid.Cid, r
 			return false
 		}
 	}
+
+	// Protect the versions in use for the duration of the collection.
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	session := n.Session(ctx)
@@ -59,6 +66,7 @@ func (c *Collector) collect(ctx context.Context, n *node.Node, newest cid.Cid, r
 		release := session.Hold(root)
 		defer release()
 	}
+
 	if _, err := n.GC(ctx, node.GCOptions{}); !errors.Is(err, node.ErrCollecting) {
 		c.mark(n)
 	}

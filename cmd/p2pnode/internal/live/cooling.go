@@ -19,17 +19,18 @@ const (
 	restFraction = 4
 )
 
-// cooling holds the large groups that were lately published, by their first paths. The zero value has none.
+// cooling holds the large groups that were recently published, each under its first path. The zero value has none.
 type cooling map[string]*heat
 
+// heat is the state of one group's pause.
 type heat struct {
 	added     time.Time
-	doublings int // versions in a row, less one
+	doublings int // versions in a row, less one, up to doublingsMax
 	size      int64
 	postponed bool // a change since then had to wait
 
 	stamp   int64     // cost.stamp, as the last scan found it
-	changed time.Time // when that was new, by this machine's clock
+	changed time.Time // when a scan first found that stamp, by this machine's clock
 }
 
 // cost describes the rewritten files of a group.
@@ -54,7 +55,8 @@ func pauseFor(size int64, doublings int) time.Duration {
 	return time.Duration(float64(size<<doublings) / coolingRate * float64(time.Second))
 }
 
-// noteAdded begins the pauses after a version. A group that has gone without one for twice the longest pause is forgotten.
+// noteAdded begins a pause for each large group of a version. A group that has had no version for twice its longest
+// pause is forgotten.
 func (c *cooling) noteAdded(now time.Time, costs map[string]cost) {
 	if *c == nil {
 		*c = make(cooling)
@@ -73,7 +75,7 @@ func (c *cooling) noteAdded(now time.Time, costs map[string]cost) {
 	}
 }
 
-// postpones reports whether a changed group must wait.
+// postpones reports whether a changed group must wait: it is large, its pause is not over, and it has changed recently.
 func (c cooling) postpones(now time.Time, pending cost) bool {
 	h := c[pending.group[0]]
 	if h == nil {

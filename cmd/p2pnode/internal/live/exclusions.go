@@ -19,11 +19,11 @@ const pathsShown = 5
 
 var errUnrecorded = errors.New("the repo has no record of them; repeat share --live --remember with all its flags")
 
-// exclusions are a publisher's side of the record that the node stores with the share.
+// exclusions are the publisher's copy of the exclusions that the node stores with the share.
 type exclusions struct {
 	*ignore.Standing        // nil until the first Publish
 	recorded         string // the node's text; "" if it has none
-	isOlderDaemon    bool   // it stores none
+	isOlderDaemon    bool   // the daemon cannot store exclusions
 }
 
 // recallExclusions adds the exclusions of the share's earlier runs to the flags.
@@ -32,12 +32,16 @@ func (p *Publisher) recallExclusions(ctx context.Context) error {
 	var err error
 	x.recorded, err = p.o.Client.Exclusions(ctx, p.o.Add.Share.Live)
 	x.isOlderDaemon = errors.Is(err, errors.ErrUnsupported)
+
+	// Continuing without the recorded exclusions could publish excluded files. Unless Ticket is set, a share may have
+	// no record at all; checkUnrecorded guards that case.
 	if err != nil && !x.isOlderDaemon && p.share.Version != "" {
 		return err
 	}
 	if p.o.Ticket != "" && x.recorded == "" {
 		return fmt.Errorf("read the exclusions of %s: %w", p.share.Live, cmp.Or(err, errUnrecorded))
 	}
+
 	x.Standing = new(ignore.Standing)
 	if !p.o.ResetExcludes {
 		if x.Standing, err = ignore.ParseStanding(x.recorded); err != nil {
@@ -47,6 +51,7 @@ func (p *Publisher) recallExclusions(ctx context.Context) error {
 	if flags := x.Flags(); flags != "" {
 		p.o.Note("the share keeps its exclusions: %s; to replace them, use --reset-excludes", flags)
 	}
+
 	p.o.Watch.Ignore = x.Extend(p.o.Watch.Ignore)
 	if x.isOlderDaemon && x.Flags() != "" {
 		p.warn("the running daemon is too old to remember the exclusions; restart it, or repeat them in every run")

@@ -24,9 +24,9 @@ import (
 )
 
 const (
-	// passesMax bounds the updates in a row that the user's own changes may leave incomplete.
+	// passesMax bounds the attempts at one update, each of which a concurrent change may leave incomplete.
 	passesMax = 3
-	// scanTimeMin is the time that a scan gets although versions keep coming.
+	// scanTimeMin is how long a scan may run before a new version interrupts it.
 	scanTimeMin  = 250 * time.Millisecond
 	stallTimeMin = time.Second // see supervise
 	meterPeriod  = 100 * time.Millisecond
@@ -47,7 +47,7 @@ type Follower struct {
 	Events *watch.Queue
 	Board  *Board
 	Note   func(format string, args ...any)
-	// Neighbours, unless nil, returns the mirrors whose trash gives way too.
+	// Neighbours, unless nil, returns the other mirrors whose trash may be emptied when the disk is full.
 	Neighbours func() []*extract.Mirror
 	// StartMeter may be nil.
 	StartMeter func() download.Progress
@@ -60,7 +60,7 @@ type Follower struct {
 	events    *watch.Tree       // nil without Run
 	newest    chan node.Version // holds the next version of Run
 	skipped   int               // updates in a row that have ended with errSuperseded
-	replaced  int               // files, since the last collection
+	replaced  int               // files with new content since the last collection
 	unscanned bool              // a scan is due without an event: the last was cut short, or new folders need their watches
 }
 
@@ -118,11 +118,13 @@ func (f *Follower) Once(ctx context.Context) (node.Version, error) {
 	}
 }
 
-// sync makes the folder hold v. Without a scan it misses local changes to the paths that v leaves as they were.
+// sync brings the folder to v, and runs the hook if that is due. Unless scans is set, it misses local changes to the
+// paths that v does not change.
 func (f *Follower) sync(ctx context.Context, v node.Version, scans bool) error {
 	if v.Sequence < f.Mirror.Sequence() {
 		return fmt.Errorf("follow %s: the folder has a newer version than any reachable peer; try again later", v.Cid)
 	}
+
 	if scans {
 		done, err := f.scan(ctx)
 		f.OnUpdate(v, done, false)
@@ -130,6 +132,8 @@ func (f *Follower) sync(ctx context.Context, v node.Version, scans bool) error {
 			return err
 		}
 	}
+
+	// An update can succeed and yet leave the folder incomplete, if another program writes to it meanwhile.
 	for pass := 0; !f.Mirror.Holds(v.Cid); pass++ {
 		if pass == passesMax {
 			return fmt.Errorf("follow %s: another program keeps changing the folder's files", v.Cid)
@@ -142,25 +146,29 @@ func (f *Follower) sync(ctx context.Context, v node.Version, scans bool) error {
 		if err != nil {
 			return err
 		}
+
 		collector := cmp.Or(f.Collector, &Collector{Mark: f.Mirror.State("collected")})
 		f.replaced += done.Replaced
 		if collector.collect(ctx, f.Node, v.Cid, f.replaced) {
 			f.replaced = 0
 		}
 	}
+
 	f.Board.Update(func(s *Status) { s.Version, s.Sequence = v.Cid.String(), v.Sequence })
 	adapter.Of(f.Node).Applied(f.Ref, v)
 	return f.Hook.run(ctx, f.Mirror, v)
 }
 
-// scan looks for local changes. In Run, a long one gives way to a new version.
+// scan looks for local changes. In Run it skips folders without events, and a long scan is cut short by a new version.
 func (f *Follower) scan(ctx context.Context) (extract.Result, error) {
 	if f.events == nil {
 		return f.Mirror.Scan(ctx, extract.Scope{})
 	}
+
 	f.events.SetFiles(f.Mirror.Len())
 	f.events.Begin(f.Mirror.Dir())
 	f.unscanned = false
+
 	began := time.Now()
 	measured := f.pace.measure()
 	done, err := f.Mirror.Scan(ctx, extract.Scope{MayDiffer: f.events.Enter, Postpones: func(dir string) bool {
@@ -170,6 +178,7 @@ func (f *Follower) scan(ctx context.Context) (extract.Result, error) {
 		}
 		return f.unscanned
 	}})
+
 	if !f.unscanned {
 		measured()
 	}
@@ -177,7 +186,8 @@ func (f *Follower) scan(ctx context.Context) (extract.Result, error) {
 	return done, err
 }
 
-// applyWithRoom is apply, to which the trash gives way. Each repeat leaves less trash.
+// applyWithRoom is apply, but empties trash and tries again if the disk is full. Each repeat leaves less trash, so the
+// loop ends.
 func (f *Follower) applyWithRoom(ctx context.Context, v node.Version) (extract.Result, error) {
 	for {
 		done, err := f.apply(ctx, v)
@@ -194,6 +204,7 @@ func (f *Follower) applyWithRoom(ctx context.Context, v node.Version) (extract.R
 	}
 }
 
+// apply has the mirror fetch and write v once. It returns errSuperseded if supervise has abandoned the download.
 func (f *Follower) apply(ctx context.Context, v node.Version) (extract.Result, error) {
 	show := func(_, _ int64) {}
 	if f.StartMeter != nil {
@@ -201,10 +212,12 @@ func (f *Follower) apply(ctx context.Context, v node.Version) (extract.Result, e
 		defer meter.End()
 		show = meter.Show
 	}
+
 	var running sync.WaitGroup
 	defer running.Wait()
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
+
 	done, err := f.Mirror.Apply(ctx, v.Sequence, func(o assemble.Options) (assemble.Node, error) {
 		job, err := adapter.Of(f.Node).AssembleOnto(ctx, unixfs.Path{Root: v.Cid}, o)
 		if err != nil {

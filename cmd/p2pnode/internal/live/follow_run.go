@@ -24,6 +24,7 @@ func (f *Follower) Run(ctx context.Context) error {
 	defer receiving.Wait()
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
+
 	f.Board.Update(func(s *Status) {
 		if s.State != Ended {
 			s.State = Unknown
@@ -32,6 +33,9 @@ func (f *Follower) Run(ctx context.Context) error {
 	})
 	f.newest = make(chan node.Version, 1)
 	receiving.Go(func() { cancel(f.receive(ctx)) })
+
+	// Each round waits for a reason to sync, syncs, and sets the timer for the next round. v is the version to hold,
+	// and shown is the last one that was reported.
 	var (
 		v, shown node.Version
 		failures int
@@ -41,9 +45,12 @@ func (f *Follower) Run(ctx context.Context) error {
 		scans := true
 		select {
 		case v = <-f.newest:
+			// A new version is applied without a scan for local changes, except the first time and after a failure.
 			scans = !shown.Cid.Defined() || failures > 0
 		case <-poll:
-		case <-beat.Next(pollPauseMin): // not at the event itself, since the user's program may be amid its work
+		case <-beat.Next(pollPauseMin):
+			// Events are checked on a beat, not as they arrive, since the user's program may still be writing. While
+			// the poll timer is set, the beat starts no scan.
 			untouched := !f.unscanned && len(f.events.Changed()) == 0 && !f.events.Expired(f.Mirror.Dir())
 			if untouched || poll != nil || !v.Cid.Defined() {
 				continue
@@ -51,6 +58,7 @@ func (f *Follower) Run(ctx context.Context) error {
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		}
+
 		err := f.sync(ctx, v, scans)
 		if ctx.Err() != nil || errors.Is(err, extract.ErrMirrorGone) {
 			return cmp.Or(context.Cause(ctx), err)
@@ -61,6 +69,9 @@ func (f *Follower) Run(ctx context.Context) error {
 			continue
 		}
 		f.skipped = 0
+
+		// Retry a failure with backoff, and poll if events do not cover the folder. A sync without a scan leaves a
+		// running timer alone, so that frequent versions cannot put off the scan for ever.
 		switch {
 		case err != nil:
 			poll = time.After(backoff.Delay(pollPauseMin, retryPauseMax, failures))
@@ -72,6 +83,7 @@ func (f *Follower) Run(ctx context.Context) error {
 			poll = time.After(f.pace.pause())
 			failures = 0
 		}
+
 		f.show(v, v != shown, err)
 		shown = v
 	}
@@ -100,7 +112,7 @@ func (f *Follower) show(v node.Version, isNew bool, err error) {
 	}
 }
 
-// receive keeps only the newest version in its channel.
+// receive passes the announced versions to f.newest, where each replaces one that is still waiting.
 func (f *Follower) receive(ctx context.Context) error {
 	defer f.Board.setContact(nil)
 	for v, err := range f.Node.Follow(ctx, f.Ref) {
@@ -112,6 +124,7 @@ func (f *Follower) receive(ctx context.Context) error {
 		} else {
 			f.Board.setContact(func() time.Time { return adapter.Of(f.Node).Contact(f.Ref) })
 		}
+
 		select {
 		case <-f.newest:
 		default:

@@ -57,17 +57,22 @@ func (p *Publisher) publishOrRelease(ctx context.Context) (Published, error) {
 	return v, err
 }
 
-// Release has the running publisher of a folder publish it as it is now, whatever it has lost, and waits for that.
+// Release asks the running publisher of a folder to publish it as it is now, however many files it has lost, and waits
+// for the answer.
 func Release(ctx context.Context, o PublishOptions) error {
 	if err := checkSameExclusions(ctx, o); err != nil {
 		return err
 	}
+
 	request, lock := indexFileOf(o)+releaseSuffix, flock.New(indexFileOf(o)+lockSuffix)
 	defer lock.Close()
 	if err := outfile.Write(request, nil, outfile.Options{Mode: 0o600, FolderOwner: true}); err != nil {
 		return err
 	}
 	defer outfile.Remove(request)
+
+	// The publisher holds the lock while it runs. Try the lock before reading the answer, so that an answer written
+	// just before its exit is not missed.
 	for backoff.Sleep(ctx, answerPeriod) {
 		ended, _ := lock.TryLock()
 		answer, err := os.ReadFile(request)

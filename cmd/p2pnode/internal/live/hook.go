@@ -23,22 +23,26 @@ const (
 	outputWait = time.Second
 )
 
-// A Hook is the user's shell command, which runs after an update until it has succeeded, also across restarts. Of the
-// version it gets only a CID and a number, in its environment. The zero Hook does nothing.
+// A Hook is the user's shell command. It runs after an update and is retried until it succeeds, even across restarts.
+// All that it learns of the version is the CID and the sequence number, from its environment. The zero Hook does
+// nothing.
 type Hook struct {
 	Command string
 	Dir     string // the followed folder; absolute
 	WorkDir string // of the command; absolute, or "" for that of this process
-	Basis   string // another one makes the hook due, as another version does
+	Basis   string // a change of it makes the hook due, as a new version does
 	Output  io.Writer
 }
 
-// Check refuses a command that would run the publisher's files by accident.
+// Check refuses a command that could run the publisher's files by accident: its working directory or its program lies
+// in the followed folder.
 func (h Hook) Check() error {
 	words := strings.Fields(h.Command)
 	if len(words) == 0 {
 		return nil
 	}
+
+	// A program name without a folder is left to the shell's search, and is not checked.
 	paths := []string{h.WorkDir}
 	if program := strings.Trim(words[0], `"'`); filepath.Base(program) != program {
 		if !filepath.IsAbs(program) {
@@ -46,6 +50,8 @@ func (h Hook) Check() error {
 		}
 		paths = append(paths, program)
 	}
+
+	// Compare each path, and every folder above it, with the followed folder.
 	folder, _ := os.Stat(h.Dir)
 	for _, path := range paths {
 		at, _ := filepath.Abs(path)
@@ -68,7 +74,8 @@ func (h Hook) isDue(m *extract.Mirror, v node.Version) bool {
 	return h.Command != "" && string(text) != h.record(v)
 }
 
-// expect forgets the last success before the folder leaves its version, to which it may return.
+// expect deletes the record of the last success before an update to v. Otherwise the hook would not run if the folder
+// returned to the recorded version before the hook had succeeded for v.
 func (h Hook) expect(m *extract.Mirror, v node.Version) {
 	if h.isDue(m, v) {
 		_ = os.Remove(m.State(hookedName)) // there may be none

@@ -53,7 +53,8 @@ func (p *Publisher) load(ctx context.Context, version string) (*scan.Node, error
 	return x.Tree, nil
 }
 
-// doubt has the next scan list every folder of a tree, which may be nil. With rehash, every file is read too.
+// doubt clears stamps so that the next scan lists every folder of a tree, which may be nil. With rehash, every file is
+// read again too.
 func doubt(tree *scan.Node, rehash bool) {
 	for n := range tree.Beyond(nil) {
 		if n.IsDir || rehash {
@@ -62,7 +63,8 @@ func doubt(tree *scan.Node, rehash bool) {
 	}
 }
 
-// list returns the names below an item, as far as its blocks can be read.
+// list builds the tree below an item from the node's blocks, without stamps. With AllowDeletes, a folder whose blocks
+// cannot be read stays incomplete instead of failing.
 func (p *Publisher) list(ctx context.Context, it control.Item) (*scan.Node, error) {
 	n := &scan.Node{Name: it.Name, IsDir: it.Type == unixfs.TypeDir.String(), Cid: it.Cid, Tsize: it.Tsize}
 	if !n.IsDir {
@@ -86,7 +88,8 @@ func (p *Publisher) list(ctx context.Context, it control.Item) (*scan.Node, erro
 	return n, nil
 }
 
-// doubtUnserved has the in-place files hashed again that the node has failed to read. Their times may be unchanged.
+// doubtUnserved makes the next version hash the in-place files that the node has failed to read, even if their times
+// are unchanged.
 func (p *Publisher) doubtUnserved(ctx context.Context) {
 	files, _ := p.o.Client.InPlace(ctx, p.last.Cid) // the next check tries again
 	for _, problem := range files.Problems {

@@ -5,7 +5,7 @@
 // follower's, package watch tells both where to look, and the node passes the versions on.
 //
 // Invariant: without the user's consent, no version has a path that the share has excluded, or shrinks the folder to
-// less than half. No follower goes back.
+// less than half. No follower returns to an older version.
 package live
 
 import (

@@ -10,14 +10,16 @@ import (
 	"github.com/p2pnode/p2pnode/internal/transfer/extract"
 )
 
-// Move has the share of a ticket continue from another path. arrive puts the folder there, once nothing speaks against
-// the move. The error is ErrRunning while the folder is being published. An interrupted Move can be repeated.
+// Move makes the share of a ticket continue from another path. It calls arrive to put the folder there, after all
+// checks have passed. The error is ErrRunning while the folder is being published. An interrupted Move can be repeated.
 func Move(ctx context.Context, o PublishOptions, to string, arrive func() error) error {
 	p, err := OpenPublisher(o)
 	if err != nil {
 		return err
 	}
 	defer p.Close()
+
+	// If the share is at the new path already, an earlier call has moved it.
 	there, err := o.Client.FindLive(ctx, to)
 	if err != nil || there.Cid == keyOf(o.Ticket) {
 		return err
@@ -26,6 +28,8 @@ func Move(ctx context.Context, o PublishOptions, to string, arrive func() error)
 	if there.Cid != "" {
 		return fmt.Errorf("move %s: %s has another live ticket; withdraw that first: p2pnode shares rm %s", from, to, there.Cid)
 	}
+
+	// The move must not publish files that an ignore file above the old path excludes.
 	if err := p.recallExclusions(ctx); err != nil {
 		return err
 	}
@@ -41,6 +45,7 @@ func Move(ctx context.Context, o PublishOptions, to string, arrive func() error)
 			Hint:    "at the old path, move the pattern into the folder's own .gitignore, and share it with --remember --gitignore --reset-excludes",
 		}
 	}
+
 	if err := arrive(); err != nil {
 		return err
 	}

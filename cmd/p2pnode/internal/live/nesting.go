@@ -15,11 +15,11 @@ import (
 	"github.com/p2pnode/p2pnode/internal/transfer/extract"
 )
 
-// A followed folder may be published in turn, which makes a chain. A loop needs a ticket before the last follow can
-// begin, so it always has a follow that began in a published folder. That follow is refused. The publisher checks too,
-// since a follower sees only the shares of its own user's repo.
+// A followed folder may be published in turn, which makes a chain. A chain must not become a loop. Since a follow needs
+// an existing ticket, the last follow of any loop begins in a folder that is already published, and that follow is
+// refused. The publisher checks too, since a follower sees only the shares of its own user's repo.
 
-// searchedMax bounds the entries in which a new follower looks for others. The folder may be a whole home.
+// searchedMax bounds the entries that a new follower searches for other followers. The folder may be a whole home.
 const searchedMax = 100_000
 
 const nestingHint = "sync goes one way: choose another folder, or pass --allow-nested if its files cannot return to their publisher"
@@ -50,9 +50,11 @@ func CheckUnfollowed(dir string) (refusal error) {
 			refusal = nestingError("follow into %s: another follow writes %s; if that has ended, delete %s", dir, other, state)
 		}
 	}
+
 	for above := dir; above != filepath.Dir(above); above = filepath.Dir(above) {
 		check(filepath.Dir(above))
 	}
+
 	searched := 0
 	_ = filepath.WalkDir(dir, func(name string, d fs.DirEntry, err error) error {
 		searched++

@@ -77,14 +77,14 @@ type Publisher struct {
 	held       []string      // their paths
 	announced  bool          // an add has reached the node since it was connected, and so renewed the head of a restored repo
 	unread     []string      // the paths that the last scan could not read
-	incomplete []string      // the databases and stores that it has held back for an excluded file
+	incomplete []string      // the databases and stores that the last scan held back for an excluded file
 	cooling    cooling
 	deadTicket error          // why no follower can reach this node by the ticket; or nil
 	busy       map[string]int // the rounds in which each group was restless, in this attempt and at the end of the one before
 	warned     map[string]bool
 
 	readings     map[string]*reading // by the first paths of their groups
-	readingReady chan struct{}       // a token once one is ready
+	readingReady chan struct{}       // signalled when a reading becomes ready
 }
 
 func indexFileOf(o PublishOptions) string {
@@ -92,7 +92,7 @@ func indexFileOf(o PublishOptions) string {
 	return filepath.Join(o.Repo, fmt.Sprintf("%s%x", indexPrefix, sum[:16]))
 }
 
-// OpenPublisher may fail with ErrRunning.
+// OpenPublisher locks the folder for publishing. The error is ErrRunning if another process holds the lock.
 func OpenPublisher(o PublishOptions) (*Publisher, error) {
 	o.Add.Share = new(*o.Add.Share)
 	o.Add.Share.Update = o.Ticket != ""
@@ -100,6 +100,7 @@ func OpenPublisher(o PublishOptions) (*Publisher, error) {
 	p := &Publisher{o: o, indexFile: indexFileOf(o), patience: settleTimeMax, warned: make(map[string]bool)}
 	p.readings = make(map[string]*reading)
 	p.readingReady = make(chan struct{}, 1)
+
 	p.o.Watch.OnLeftOut = func(name, why string) { p.warn("left out %s: %s", name, why) }
 	p.o.Watch.OnUnreadable = func(name string, err error) {
 		p.unread = append(p.unread, p.treePath(name))
@@ -111,6 +112,7 @@ func OpenPublisher(o PublishOptions) (*Publisher, error) {
 	}
 	p.o.Watch.OnLookalike = p.noteLookalike
 	p.o.Watch.CheckFollowed = p.checkFollowed
+
 	p.lock = flock.New(p.indexFile + lockSuffix)
 	if locked, err := p.lock.TryLock(); !locked && err == nil { // another user's repo has no room for a lock
 		return nil, fmt.Errorf("share %s: %w; stop that one first", o.Add.Share.Live, ErrRunning)
@@ -148,7 +150,7 @@ func describe(err error) string {
 	return err.Error()
 }
 
-// begin returns the first scan of an attempt.
+// begin brings the publisher up to date with the node, and returns the first scan of an attempt.
 func (p *Publisher) begin(ctx context.Context) (*scan.Node, error) {
 	err := p.catchUp(ctx)
 	if err == nil && p.o.Ticket != "" && !p.announced {
@@ -160,6 +162,7 @@ func (p *Publisher) begin(ctx context.Context) (*scan.Node, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	now, err := p.scan(ctx)
 	if err != nil {
 		return nil, err
@@ -170,7 +173,7 @@ func (p *Publisher) begin(ctx context.Context) (*scan.Node, error) {
 	return now, p.recordExclusions(ctx)
 }
 
-// catchUp makes last the node's newest version.
+// catchUp makes p.last the share's newest version on the node. It returns ErrEnded if the ticket's share is gone.
 func (p *Publisher) catchUp(ctx context.Context) error {
 	s, err := p.o.Client.FindLive(ctx, p.o.Add.Share.Live)
 	p.share = s
@@ -218,7 +221,8 @@ func keyOf(text string) string {
 	return t.Root.String()
 }
 
-// scan reads the folder. New patterns in an ignore file apply to its calm parts too.
+// scan reads the folder. If it finds new patterns in an ignore file, it scans again in full, since they also apply to
+// folders without events.
 func (p *Publisher) scan(ctx context.Context) (*scan.Node, error) {
 	patterns := p.exclusions.Text()
 	now, err := p.scanOnce(ctx)
@@ -246,12 +250,13 @@ func (p *Publisher) scanOnce(ctx context.Context) (*scan.Node, error) {
 	return p.postpone(now), nil
 }
 
-// resolve follows the links in the share's path, which a deployment may have turned to the next release.
+// resolve follows the links in the share's path, which a deployment may have pointed at the next release.
 func (p *Publisher) resolve() error {
 	dir, err := filepath.EvalSymlinks(p.o.Add.Share.Live)
 	if err != nil || dir == p.o.Watch.Path {
 		return err
 	}
+
 	repo, err := p.o.Watch.Private.Enclosing(dir)
 	if err != nil {
 		return err
@@ -259,6 +264,7 @@ func (p *Publisher) resolve() error {
 	if repo != "" {
 		return fmt.Errorf("share %s: it now leads into %s, which contains a private key", p.o.Add.Share.Live, repo)
 	}
+
 	if p.o.Watch.Path != "" {
 		p.o.Note("%s now leads to %s", p.o.Add.Share.Live, dir)
 	}
@@ -275,13 +281,13 @@ func (p *Publisher) add(ctx context.Context, next scan.Node) (Published, error) 
 
 	costs := costsOf(&next, p.last)
 	v, err := p.finish(ctx, p.startUpload(ctx, p.o.Watch.Options, nil, func() {}), next)
-	if isChanged(err) && !p.o.Once { // a futile read costs as much
+	if isChanged(err) && !p.o.Once { // a failed read costs as much as a successful one
 		p.cooling.noteAdded(time.Now(), costs)
 	}
 	return v, err
 }
 
-// finish is add, for an upload that has begun.
+// finish completes an upload with the tree next, and makes that the last version.
 func (p *Publisher) finish(ctx context.Context, u *upload, next scan.Node) (v Published, _ error) {
 	v.Deleted, next.Cid = next.Dropped(p.last), ""
 	var built []*scan.Node
@@ -301,17 +307,22 @@ func (p *Publisher) finish(ctx context.Context, u *upload, next scan.Node) (v Pu
 	if len(items) != len(built) {
 		return Published{}, fmt.Errorf("share %s: the daemon has reported %d of %d entries", p.o.Add.Share.Live, len(items), len(built))
 	}
-	for i, n := range built { // by order, since JSON changes a name that is not UTF-8
+
+	// The CIDs are matched to the nodes by order, since JSON changes a name that is not UTF-8.
+	for i, n := range built {
 		n.Cid, n.Tsize = items[i].Cid, items[i].Tsize
 		if !n.IsDir {
 			v.Hashed++
 		}
 	}
+
+	// The version is published. Later ones update this share, and need a new consent for large deletions.
 	p.cooling.noteAdded(time.Now(), costsOf(&next, p.last))
 	p.announced = true
 	p.o.Ticket = cmp.Or(p.o.Ticket, v.Ticket)
 	p.last, p.o.Add.Share.Update, p.o.Watch.AllowDeletes = &next, true, false
 	p.save()
+
 	v.Name, v.Files, v.Stale, v.Left = p.o.Add.Name, next.Files(), p.stale+len(p.unread)+len(p.incomplete), u.packer.LeftOut()
 	p.o.Watch.Events.SetFiles(v.Files)
 	return v, p.recordExclusions(ctx)

@@ -23,13 +23,14 @@ const (
 	restShare = 15
 )
 
-// Run publishes each change until ctx or the ticket ends. It outlasts other failures, and the node too. It needs
-// PublishOptions.Ticket, or a first Publish.
+// Run publishes each change until ctx or the ticket ends. It survives other failures, including a restart of the node.
+// It needs PublishOptions.Ticket, or a first Publish.
 func (p *Publisher) Run(ctx context.Context, published func(Published) error) error {
 	var watching sync.WaitGroup
 	defer watching.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+
 	lost := p.watchNode(ctx, &watching)
 	for {
 		if notify.Closed(lost) {
@@ -38,6 +39,7 @@ func (p *Publisher) Run(ctx context.Context, published func(Published) error) er
 			}
 			lost = p.watchNode(ctx, &watching)
 		}
+
 		v, err := p.attempt(ctx)
 		if ctx.Err() != nil {
 			return nil
@@ -45,6 +47,7 @@ func (p *Publisher) Run(ctx context.Context, published func(Published) error) er
 		if errors.Is(err, ErrEnded) {
 			return err
 		}
+
 		p.show(cmp.Or(err, p.deadTicket))
 		if v.Cid != "" && v.Cid != p.share.Version {
 			if err := published(v); err != nil {
@@ -67,7 +70,7 @@ func (p *Publisher) watchNode(ctx context.Context, watching *sync.WaitGroup) <-c
 	return lost
 }
 
-// reconnect waits for a node, and reports whether ctx has lasted.
+// reconnect waits for a node. It returns false if ctx ends first.
 func (p *Publisher) reconnect(ctx context.Context) bool {
 	if p.o.Reconnect == nil {
 		return true
@@ -116,6 +119,7 @@ func (p *Publisher) show(err error) {
 	held := slices.Concat(p.held, p.unread, p.incomplete)
 	slices.Sort(held)
 	held = slices.Compact(held)
+
 	p.o.Board.Update(func(s *Status) {
 		s.Held = held[:min(len(held), heldShownMax)]
 		s.HeldCount = len(held)
@@ -132,6 +136,7 @@ func (p *Publisher) show(err error) {
 			s.Problem = ""
 		}
 	})
+
 	if err == nil {
 		p.o.Board.showPolling(p.o.Watch.Events.Polling(), p.o.Note)
 	} else if p.o.Board.Fail(err) {
@@ -144,16 +149,21 @@ func (p *Publisher) rest(ctx context.Context, lost <-chan struct{}, failed bool)
 	events := p.o.Watch.Events
 	began := time.Now()
 	changed, read := events.Changed(), p.readingReady
+
+	// Choose a timer for the cases in which no event may come.
 	var poll <-chan time.Time
 	switch {
 	case p.failedAdds > 0: // an event must not repeat a long read
 		changed, read = nil, nil
 		poll = time.After(backoff.Delay(pollPauseMin, retryPauseMax, p.failedAdds-1))
-	case p.stale+len(p.incomplete) > 0 && events.Polling() == "": // no event tells that a file rests, or that an excluded one is gone
+	case p.stale+len(p.incomplete) > 0 && events.Polling() == "":
+		// No event says that a file has stopped changing, or that an excluded one is gone.
 		poll = time.After(max(pollPauseMin, restShare*p.pace.cost()))
 	case failed || len(p.unread) > 0 || events.Polling() != "":
 		poll = time.After(p.pace.pause())
 	}
+
+	// Wait. The beat checks the conditions that send no event.
 	for {
 		select {
 		case <-beat.Next(pollPauseMin):

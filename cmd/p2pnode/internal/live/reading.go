@@ -9,11 +9,12 @@ import (
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
-// readingsMax bounds the groups that are read beside the versions. Further ones wait.
+// readingsMax bounds the groups that are read in the background. Further ones wait.
 const readingsMax = 4
 
-// A reading is the upload of a group that had to cool down. Versions of the other files overtake it. When the node has
-// read the group, the reading becomes the version that differs from the newest in that group alone.
+// A reading is the background upload of a group that had to cool down. Versions with changes of other files are
+// published meanwhile. When the node has read the group, the reading becomes a version that differs from the newest in
+// that group alone.
 //
 // A large file that changes once is read with its version instead, so that a checksum or an index does not precede it.
 type reading struct {
@@ -25,7 +26,7 @@ type reading struct {
 	ready    chan struct{} // closed once the group is read, or that has failed
 }
 
-// terms changes with the folder's path and its exclusions.
+// terms returns a text that changes with the folder's path and its exclusions. A reading is discarded if it does.
 func (p *Publisher) terms() string { return p.basis() + p.exclusions.Text() }
 
 func nodesAt(tree *scan.Node, paths []string) (nodes []*scan.Node) {
@@ -69,14 +70,15 @@ func (p *Publisher) takeReading() *reading {
 	for first, r := range p.readings {
 		if notify.Closed(r.ready) {
 			delete(p.readings, first)
-			notify.Send(p.readingReady) // for a further one, and for a scan
+			notify.Send(p.readingReady) // another reading may be ready, and a scan is due
 			return r
 		}
 	}
 	return nil
 }
 
-// publishReading returns no version if the group was deleted or excluded meanwhile, or has changed while it was read.
+// publishReading publishes the newest version with the group of r in it. It returns no version if the group was deleted
+// or excluded meanwhile, or has changed while it was read.
 func (p *Publisher) publishReading(ctx context.Context, r *reading) (Published, error) {
 	defer r.abandon()
 	if err := p.catchUp(ctx); err != nil {

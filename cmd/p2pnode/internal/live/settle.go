@@ -36,6 +36,9 @@ func (p *Publisher) Publish(ctx context.Context) (Published, error) {
 }
 
 // publishNoticed is Publish for the changes that events have shown so far.
+//
+// It scans repeatedly, with growing pauses, and compares each scan with the one before. A group that differs between
+// the two is restless, and keeps its last version while the rest of the folder is published.
 func (p *Publisher) publishNoticed(ctx context.Context) (Published, error) {
 	earlier, err := p.begin(ctx)
 	if err != nil {
@@ -48,6 +51,8 @@ func (p *Publisher) publishNoticed(ctx context.Context) (Published, error) {
 	if len(p.busy) == 0 {
 		p.o.Board.showUpdating()
 	}
+
+	// A further round follows if the changes are still spreading, or if a file has changed while it was read.
 	began, failedReads := time.Now(), 0
 	for round := 0; backoff.Sleep(ctx, backoff.Delay(settlePause, p.pace.pause(), round)); round++ {
 		now, err := p.scan(ctx)
@@ -56,15 +61,21 @@ func (p *Publisher) publishNoticed(ctx context.Context) (Published, error) {
 		}
 		restless := p.groupsOf(now, now.Restless(earlier, p.last))
 		earlier = now
+
+		// Wait, up to p.patience, while changes spread to further files. With Once, wait for any restless file, since
+		// no later version would bring it.
 		spreads := p.noteBusy(restless) && failedReads == 0
 		if (spreads || (p.o.Once && len(restless) > 0)) && time.Since(began) < p.patience {
 			continue
 		}
+
+		// Build the version without the restless groups, and without those that are read in the background.
 		maps.DeleteFunc(p.busy, func(first string, _ int) bool { return restless[first] == nil })
 		next := p.readAside(ctx, p.hold(now, restless))
 		if p.isPublished(next) {
 			return Published{}, nil
 		}
+
 		// A file that changes while it is read differs in the next scan, and so is left out of the next attempt.
 		if v, err := p.add(ctx, *next); !isChanged(err) || failedReads == failedReadsMax {
 			return v, err
@@ -76,7 +87,7 @@ func (p *Publisher) publishNoticed(ctx context.Context) (Published, error) {
 
 func (p *Publisher) isPublished(tree *scan.Node) bool { return tree == p.last && p.announced }
 
-// isChanged reports infile.ErrChanged, of which only the text comes from a daemon.
+// isChanged reports whether err is infile.ErrChanged. It compares texts, since only the text arrives from a daemon.
 func isChanged(err error) bool {
 	return err != nil && strings.Contains(err.Error(), infile.ErrChanged.Error())
 }
@@ -90,8 +101,8 @@ func (p *Publisher) groupsOf(now *scan.Node, paths []string) groups {
 	return all
 }
 
-// noteBusy reports whether a group has only now begun to change. A build or a checkout moves on to further files, and is
-// worth waiting for; a log does not.
+// noteBusy counts a round for each restless group, and reports whether one has only just begun to change. A build or a
+// checkout moves on to further files, and is worth waiting for; a log does not.
 func (p *Publisher) noteBusy(restless groups) (isNew bool) {
 	if p.busy == nil {
 		p.busy = make(map[string]int)

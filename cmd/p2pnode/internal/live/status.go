@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// contactAgeMax is the age beyond which a publisher's word proves nothing. It answers every 20 seconds.
+	// contactAgeMax is how long the publisher's last answer proves a follower up to date. It answers every 20 seconds.
 	contactAgeMax = 45 * time.Second
 	// heldShownMax bounds Status.Held.
 	heldShownMax = 100
@@ -20,7 +20,7 @@ type State string
 
 // The states.
 const (
-	UpToDate State = "up-to-date" // all is published; or the folder has the version that the publisher has just named
+	UpToDate State = "up-to-date" // all is published; or the folder has the version that the publisher has just announced
 	Updating State = "updating"
 	Held     State = "held"    // some files keep their previous version
 	Unknown  State = "unknown" // the publisher does not answer, so there may be a newer version
@@ -88,7 +88,7 @@ func (b *Board) Fail(err error) (isNew bool) {
 	return isNew
 }
 
-// showUpdating leaves a failure in view while its work is repeated.
+// showUpdating sets the state to Updating, unless a problem is shown: that stays visible during a retry.
 func (b *Board) showUpdating() {
 	b.Update(func(s *Status) {
 		if s.Problem == "" {
@@ -110,7 +110,7 @@ func (b *Board) showPolling(why string, note func(format string, args ...any)) {
 	}
 }
 
-// setContact sets the source of Status.Contact, which keeps the last value of the one before.
+// setContact sets the source of Status.Contact, after saving the last value of the previous source.
 func (b *Board) setContact(contact func() time.Time) {
 	b.Read()
 	b.mu.Lock()

@@ -22,14 +22,15 @@ type upload struct {
 	cancel  context.CancelFunc
 
 	rest     chan func(*tar.Writer) error // takes the function that packs the version
-	fileRead chan struct{}                // a token after each file that the node reports
+	fileRead chan struct{}                // signalled after each file that the node reports
 	ended    chan struct{}                // closed once the following fields are set
 
 	items []control.Item // the root last
 	err   error
 }
 
-// startUpload sends the files of ahead, unless that is nil. It calls ready once finish would no longer wait for them.
+// startUpload begins an add, and sends the files of ahead unless that is nil. It calls ready once they are read or the
+// upload has failed.
 func (p *Publisher) startUpload(ctx context.Context, o scan.Options, ahead *scan.Node, ready func()) *upload {
 	u := &upload{
 		client: p.o.Client, options: p.o.Add, root: p.o.Watch.Path, packer: scan.New(o),
@@ -62,7 +63,9 @@ func (p *Publisher) startUpload(ctx context.Context, o scan.Options, ahead *scan
 
 // run makes the request. lend is nil unless the files stay in place.
 func (u *upload) run(ctx context.Context, pack func(*tar.Writer, control.Lend) error) {
-	var packing sync.Mutex // the body of a failed request may outlive it
+	// The body of a failed request may outlive the request. So run takes this lock for good at its end, which waits for
+	// a running body and keeps a late one from starting.
+	var packing sync.Mutex
 	body := func(t *tar.Writer, lend control.Lend) error {
 		if !packing.TryLock() {
 			return context.Canceled
@@ -89,7 +92,8 @@ func (u *upload) run(ctx context.Context, pack func(*tar.Writer, control.Lend) e
 	packing.Lock()
 }
 
-// packAhead returns when the node has read the files. A stream shows that by itself, and a lent file by its report.
+// packAhead returns when the node has read the files. Streamed bytes are read as they are written; for a lent file it
+// waits for the node's report.
 func (u *upload) packAhead(ctx context.Context, t *tar.Writer, lend control.Lend, ahead *scan.Node) error {
 	if lend != nil {
 		u.packer.Lend = func(h *tar.Header, f *os.File) error {
