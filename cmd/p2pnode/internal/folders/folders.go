@@ -1,7 +1,8 @@
 // Package folders remembers live folders, and runs them all in one process.
 //
-// A [List] is a file in the repo, which commands edit and [Run] obeys. The runner has a socket that takes no input: a
-// connection makes it read the list again, and answer with the status of each folder. The daemon's API reaches neither.
+// A [List] is a file in the repo, which commands edit and [Run] carries out. The runner has a socket that takes no
+// input: a connection makes it read the list again, and answer with the status of each folder. The daemon's API reaches
+// neither.
 //
 // Invariant: a folder runs only in the exact form to which a command has consented on this repo. No backup holds a
 // consent, so a folder that was restored, or edited by hand, is paused.
@@ -69,12 +70,12 @@ func (f Folder) Role() string {
 	return RoleFollow
 }
 
-// Displaces reports whether a list can hold only one of two folders.
+// Displaces reports whether two folders conflict, so that a list can hold only one of them.
 func (f Folder) Displaces(other Folder) bool {
 	return f.ID == other.ID || (f.Path == other.Path && f.Role() == other.Role())
 }
 
-// Check refuses a folder that JSON would change.
+// Check refuses a folder that would not survive encoding as JSON.
 func (f Folder) Check() error {
 	var read Folder
 	if json.Unmarshal(f.encode(), &read) != nil || read.digest() != f.digest() {

@@ -27,7 +27,7 @@ const (
 	consentPrefix = "consent-" // and the digest of a Folder
 	editLockName  = "edit.lock"
 	runLockName   = "run.lock"
-	statusName    = "status.json" // for the time without a runner
+	statusName    = "status.json" // the statuses to show while no runner is running
 )
 
 const (
@@ -56,9 +56,11 @@ func (l List) Read() (all []Folder, _ error) {
 	} else if err != nil {
 		return nil, err
 	}
+
 	d := json.NewDecoder(bytes.NewReader(text))
 	d.DisallowUnknownFields()
 	err = d.Decode(&all)
+
 	for i, f := range all {
 		repeats := slices.ContainsFunc(all[:i], f.Displaces)
 		if repeats || !filepath.IsAbs(f.Path) || (f.Publish == nil) == (f.Follow == nil) {
@@ -73,7 +75,7 @@ func (l List) Read() (all []Folder, _ error) {
 	return all, nil
 }
 
-// At returns the folders at a path, or ErrUnknown. A link of a chain is two: one followed, and one published.
+// At returns the folders at a path, or ErrUnknown. There are two if the folder is both followed and published.
 func (l List) At(path string) ([]Folder, error) {
 	all, err := l.Read()
 	if err != nil {
@@ -92,15 +94,16 @@ func (l List) At(path string) ([]Folder, error) {
 	return nil, fmt.Errorf("find %s: %w", path, ErrUnknown)
 }
 
-// Put stores a folder in place of the one with its ID, or with its path and role. A runner has obeyed when it returns.
+// Put stores a folder in place of the one with its ID, or with its path and role. When it returns, a runner has applied
+// the change.
 func (l List) Put(ctx context.Context, f Folder) error {
 	return l.replace(ctx, f, []Folder{f})
 }
 
-// Remove forgets a folder. A runner has let go of it when Remove returns.
+// Remove forgets a folder. When it returns, a runner has stopped the folder.
 func (l List) Remove(ctx context.Context, f Folder) error { return l.replace(ctx, f, nil) }
 
-// Remember stores a folder once prepare has completed it. An earlier record of it does not run meanwhile.
+// Remember stores a folder after prepare has filled in its fields. An earlier record of it is paused meanwhile.
 func (l List) Remember(ctx context.Context, f Folder, prepare func(*Folder) error) error {
 	if err := f.Check(); err != nil {
 		return err
@@ -112,6 +115,8 @@ func (l List) Remember(ctx context.Context, f Folder, prepare func(*Folder) erro
 	if err != nil {
 		return err
 	}
+
+	// A folder that is remembered again keeps its ID, and so its status, if its ticket is the same.
 	f.ID = rand.Text()
 	if i := slices.IndexFunc(all, f.Displaces); i >= 0 {
 		return l.Change(ctx, all[i], func() (Folder, error) {
@@ -122,6 +127,7 @@ func (l List) Remember(ctx context.Context, f Folder, prepare func(*Folder) erro
 			return f, err
 		})
 	}
+
 	if err := prepare(&f); err != nil {
 		return err
 	}
@@ -143,12 +149,14 @@ func (l List) Change(ctx context.Context, old Folder, change func() (Folder, err
 	return l.Put(ctx, changed)
 }
 
+// replace removes the folders that old displaces, adds those of with, and waits for the runner.
 func (l List) replace(ctx context.Context, old Folder, with []Folder) error {
 	lock, err := l.lock(ctx, editLockName)
 	if err != nil {
 		return err
 	}
 	defer lock.Close()
+
 	all, err := l.Read()
 	if err != nil {
 		return err
@@ -157,17 +165,20 @@ func (l List) replace(ctx context.Context, old Folder, with []Folder) error {
 	if err := l.write(append(others, with...)); err != nil {
 		return err
 	}
+
 	lock.Close() // other commands need not wait for this folder
 	return l.awaitRunner(ctx, old)
 }
 
-// write gives the new consents before it replaces the list, and takes the old ones back after it. So a crash pauses
-// no folder.
+// write stores the list. It writes the new consents before it replaces the list, and revokes the old ones afterwards,
+// so a crash pauses no folder.
 func (l List) write(all []Folder) error {
 	if len(all) > foldersMax {
 		return fmt.Errorf("remember a folder: a repo has at most %d; remove one, or use another --repo", foldersMax)
 	}
 	slices.SortFunc(all, func(a, b Folder) int { return cmp.Or(cmp.Compare(a.Path, b.Path), cmp.Compare(a.Role(), b.Role())) })
+
+	// stale starts with all consents, and ends with those that no running folder needs.
 	private := outfile.Options{Mode: 0o600}
 	stale, _ := fs.Glob(os.DirFS(l.State("")), consentPrefix+"*") // the pattern is valid
 	for _, f := range all {
@@ -183,8 +194,10 @@ func (l List) write(all []Folder) error {
 			return err
 		}
 	}
-	text, _ := json.MarshalIndent(all, "", "\t")                  // these types cannot fail
-	if old, _ := os.ReadFile(l.file()); !bytes.Equal(old, text) { // a pause works on a full disk too
+
+	// An unchanged list is not written, so that pausing a folder works on a full disk too.
+	text, _ := json.MarshalIndent(all, "", "\t") // these types cannot fail
+	if old, _ := os.ReadFile(l.file()); !bytes.Equal(old, text) {
 		if err := outfile.Write(l.file(), text, private); err != nil {
 			return err
 		}

@@ -32,7 +32,7 @@ var errNoRunner = errors.New("no folders run is running")
 type answer struct {
 	Repo     string                 `json:"repo"`
 	Statuses map[string]live.Status `json:"statuses"` // by Folder.ID
-	Stopping []string               `json:"stopping"` // the IDs of folders that still run against the list
+	Stopping []string               `json:"stopping"` // the IDs of folders that must stop, and are still running
 }
 
 // A Report describes a folder to its user. It holds no secret.
@@ -44,7 +44,7 @@ type Report struct {
 	Followers []control.Follower `json:"followers,omitempty"` // the connected ones of a published folder
 }
 
-// ask has the runner obey the list, and returns its answer. The error may be errNoRunner.
+// ask makes the runner apply the list, and returns its answer. The error may be errNoRunner.
 func (l List) ask(ctx context.Context) (a answer, _ error) {
 	path, elsewhere := sockfile.Path(l.State(""))
 	conn, err := new(net.Dialer).DialContext(ctx, "unix", path)
@@ -56,6 +56,8 @@ func (l List) ask(ctx context.Context) (a answer, _ error) {
 	if err := json.NewDecoder(conn).Decode(&a); err != nil {
 		return a, fmt.Errorf("ask folders run: %w; if it hangs, restart it", err)
 	}
+
+	// If this repo is a copy, a socket outside it may belong to the original's runner.
 	ours, _ := os.Stat(l.Repo)
 	if theirs, _ := os.Stat(a.Repo); elsewhere && !os.SameFile(ours, theirs) {
 		return a, errNoRunner
@@ -69,7 +71,7 @@ func (l List) IsRunning(ctx context.Context) bool {
 	return err == nil
 }
 
-// awaitRunner returns when a folder no longer runs against the list.
+// awaitRunner returns when the runner has stopped any outdated run of a folder, or there is no runner.
 func (l List) awaitRunner(ctx context.Context, f Folder) error {
 	late := fmt.Errorf("wait for folders run: the change to %s is stored, but has not taken effect; check its disk, or restart folders run", f.Path)
 	ctx, cancel := context.WithTimeoutCause(ctx, stopTime, late)
@@ -103,10 +105,12 @@ func (l List) Reports(ctx context.Context) (reports []Report, _ error) {
 	if len(all) == 0 {
 		return nil, err
 	}
+
 	a, silence := l.ask(ctx)
 	if silence != nil {
 		a.Statuses = l.saved()
 	}
+
 	for _, f := range all {
 		r := Report{Path: f.Path, Role: f.Role(), Status: a.Statuses[f.ID]}
 		switch {
@@ -123,6 +127,7 @@ func (l List) Reports(ctx context.Context) (reports []Report, _ error) {
 		}
 		reports = append(reports, r)
 	}
+
 	l.addFollowers(ctx, reports)
 	return reports, nil
 }

@@ -23,9 +23,9 @@ const (
 	// The pause before a failed folder starts again doubles between these. It may be waiting for its disk.
 	restartPauseMin = time.Second
 	restartPauseMax = 10 * time.Second
-	// endedPause is that pause after the end of a ticket, which only a restore brings back.
+	// endedPause replaces that pause after a ticket has ended, since only a restore brings it back.
 	endedPause = 10 * time.Minute
-	// reviewPeriod is how often the runner reads the list unasked, and saves new versions.
+	// reviewPeriod is how often the runner reads the list on its own, and saves new versions.
 	reviewPeriod = 15 * time.Second
 	// contactSlack is how far a saved contact may lag behind, so that idle folders let the disk rest.
 	contactSlack = time.Hour
@@ -42,13 +42,13 @@ type RunOptions struct {
 	Warn, Note func(format string, args ...any)
 }
 
-// A job is a folder as the runner knows it.
+// A job is the runner's state of one folder.
 type job struct {
 	board   live.Board
-	running *attempt // nil while the folder rests
+	running *attempt // nil while the folder is not running
 }
 
-// An attempt runs one form of a folder.
+// An attempt runs a folder with one set of flags, and restarts it after failures until it is stopped.
 type attempt struct {
 	digest   string
 	stop     func()
@@ -63,7 +63,7 @@ type runner struct {
 	jobs    map[string]*job // by Folder.ID
 	saved   map[string]live.Status
 	problem string        // of the last reading of the list
-	ended   chan struct{} // an attempt has
+	ended   chan struct{} // signalled when an attempt has ended
 	tasks   sync.WaitGroup
 }
 
@@ -82,6 +82,7 @@ func Run(ctx context.Context, l List, o RunOptions) error {
 		return err
 	}
 	defer lock.Close()
+
 	all, err := l.Read()
 	if err != nil {
 		return err
@@ -93,10 +94,13 @@ func Run(ctx context.Context, l List, o RunOptions) error {
 	if err := o.Begin(all); err != nil {
 		return errors.Join(err, socket.Close())
 	}
+
 	r := &runner{RunOptions: o, list: l, jobs: make(map[string]*job), saved: l.saved(), ended: make(chan struct{}, 1)}
 	askers := make(chan net.Conn)
 	r.tasks.Go(func() { accept(ctx, socket, askers) })
 	r.loop(ctx, askers)
+
+	// ctx has ended. Save the statuses once the folders have stopped.
 	err = socket.Close()
 	r.tasks.Wait()
 	r.save(0)
@@ -150,6 +154,9 @@ func (r *runner) obey(ctx context.Context) {
 		return
 	}
 	r.problem = ""
+
+	// Stop the folders that were removed, paused or changed. A changed one starts again in a later call, once its
+	// attempt has ended.
 	for id, j := range r.jobs {
 		i := slices.IndexFunc(all, func(f Folder) bool { return f.ID == id })
 		switch a := j.running; {
@@ -163,6 +170,7 @@ func (r *runner) obey(ctx context.Context) {
 			a.stop()
 		}
 	}
+
 	for _, f := range all {
 		if j := r.jobOf(f); j.running == nil && !f.Paused && ctx.Err() == nil {
 			r.start(ctx, j, f)
@@ -215,7 +223,7 @@ func (r *runner) answer() answer {
 	return a
 }
 
-// save stores the statuses if a version has changed, or a contact by more than slack.
+// save stores the statuses if a version has changed, or a time of contact has advanced by more than slack.
 func (r *runner) save(slack time.Duration) {
 	now := make(map[string]live.Status)
 	for id, j := range r.jobs {
