@@ -8,7 +8,7 @@ import (
 )
 
 const (
-	// readPause lies between two reads of a short queue. Meanwhile the kernel merges repeats, as from a busy log.
+	// readPause separates two reads of a short queue. Meanwhile the kernel merges repeated events, as from a busy log.
 	readPause = 20 * time.Millisecond
 	// removalsMax bounds the watches that are removed between two reads. Each removal is an event too, so those of a
 	// large tree would overflow the queue.
@@ -47,9 +47,10 @@ type Queue struct {
 	done     chan struct{}
 	sessions []*session
 	places   map[watchID][]*place // an inode has several with bind mounts, hard links or overlapping trees
-	unused   []watchID            // are to be removed
+	unused   []watchID            // watches to be removed
 
-	// A watch is added without mu, since a network mount may hang. It may be removed before its place is entered.
+	// A watch is added without holding mu, since a network mount may hang. Meanwhile removeUnused may remove that very
+	// watch. adding counts the calls in progress, and removed lets them notice.
 	adding  int
 	removed map[watchID]bool // since adding was last 0
 }
@@ -85,6 +86,7 @@ func (q *Queue) leave(s *session) {
 		q.mu.Unlock()
 		return
 	}
+
 	kernel, done := q.kernel, q.done
 	q.kernel, q.places, q.unused = nil, nil, nil
 	q.mu.Unlock()
@@ -106,7 +108,7 @@ func (q *Queue) run(kernel *inotify, done chan<- struct{}) {
 	}
 }
 
-// deliver passes on the result of a read, and reports whether there may be another.
+// deliver passes the result of a read to the sessions, and reports whether to read again.
 func (q *Queue) deliver(kernel *inotify, events []event, err error) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -135,7 +137,8 @@ func (q *Queue) failAll(err error) {
 	}
 }
 
-// watch has the events of a path delivered to its place. It is called with mu held, and releases it meanwhile.
+// watch subscribes the place p to the events of a path. It is called with mu held, and releases it during the system
+// call.
 func (q *Queue) watch(path string, p *place) error {
 	kernel := q.kernel
 	q.adding++
@@ -146,6 +149,7 @@ func (q *Queue) watch(path string, p *place) error {
 		}
 	}()
 
+	// The kernel returns the existing watch of an inode. If that was removed while mu was released, add it again.
 	for {
 		q.mu.Unlock()
 		id, err := kernel.add(path)
@@ -172,7 +176,7 @@ func (q *Queue) unwatch(p *place) {
 	}
 }
 
-// removeUnused removes some watches, whose events then prompt the next call. It is called with mu held.
+// removeUnused removes up to removalsMax watches. Their removal events prompt the next call. It is called with mu held.
 func (q *Queue) removeUnused() {
 	kept := max(0, len(q.unused)-removalsMax)
 	for _, id := range q.unused[kept:] {

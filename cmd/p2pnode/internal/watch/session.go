@@ -14,7 +14,8 @@ import (
 // fileWatchesMax bounds the watches of single files in a session. Backups and package stores consist of hard links.
 const fileWatchesMax = 1000
 
-// A session is the set of watches between two safety scans. After a failure it has none, so that other programs get them.
+// A session is the set of watches between two full scans. After a failure it releases them all, so that other programs
+// can have them.
 type session struct {
 	queue   *Queue
 	root    string
@@ -47,9 +48,9 @@ type state uint8
 const (
 	unwatched state = iota
 	adding          // its watch is being added
-	calm
-	touched
-	remote // watched, but other machines change it without events
+	calm            // watched, with no event since the scan entered it
+	touched         // watched, and the next scan must read it
+	remote          // watched, but other machines change it without events
 )
 
 func openSession(q *Queue, root, mounts string, changed chan<- struct{}) *session {
@@ -98,6 +99,7 @@ func (s *session) disregard(dir string, isIgnored func(name string, isDir bool) 
 	s.at(dir, func(p *place) { p.isIgnored = isIgnored })
 }
 
+// enter implements Tree.Enter.
 func (s *session) enter(dir string) (mayDiffer bool) {
 	var before, after state
 	s.at(dir, func(p *place) {
@@ -114,6 +116,7 @@ func (s *session) enter(dir string) (mayDiffer bool) {
 		after = p.state
 	})
 
+	// A newly watched folder on a network mount can never be calm. isRemote may hang, so it runs without the lock.
 	if before == unwatched && after == calm && isRemote(dir) {
 		s.remote = cmp.Or(s.remote, dir)
 		s.at(dir, func(p *place) {
@@ -136,7 +139,8 @@ func (s *session) watchFile(path string) {
 	})
 }
 
-// add watches a path, and makes its place calm. The scan meets most errors itself.
+// add watches a path, and makes its place calm. Only a lack of watches fails the session; other errors are left for the
+// scan to find.
 func (s *session) add(path string, p *place) {
 	p.state = adding
 	err := s.queue.watch(path, p)
@@ -152,7 +156,7 @@ func (s *session) add(path string, p *place) {
 	s.queue.removeUnused()
 }
 
-// apply ends the calm that an event of p's watch has disturbed.
+// apply handles an event of p's watch: unless it is ignored, the next scan must read p.
 func (p *place) apply(e event) {
 	if e.name != "" && p.isIgnored != nil && p.isIgnored(e.name, e.isDir) {
 		return
@@ -172,7 +176,7 @@ func (p *place) apply(e event) {
 	}
 }
 
-// touch ends the calm of p and of the folders above it.
+// touch makes the next scan read p and the folders above it.
 func (p *place) touch() {
 	for ; p != nil; p = p.above {
 		if p.state == calm {
@@ -181,7 +185,7 @@ func (p *place) touch() {
 	}
 }
 
-// unwatch forgets all from p down.
+// unwatch removes the watches of p and of all places below it.
 func (p *place) unwatch() {
 	for _, below := range p.below {
 		below.unwatch()

@@ -83,7 +83,8 @@ func (t *Tree) isRemounted() bool {
 	return t.mounts.changed() && t.mounts.below(t.root) != t.session.mounts
 }
 
-// Begin starts a scan of root, which is absolute and has no links. It reports whether all earlier scans are forgotten.
+// Begin starts a scan of root, which is absolute and has no links. It reports whether this is a full scan, in which no
+// folder is calm.
 func (t *Tree) Begin(root string) (anew bool) {
 	anew = root != t.root || t.Expired(root)
 	if anew {
@@ -106,7 +107,7 @@ func (t *Tree) Enter(dir string) (mayDiffer bool) { return t.session.enter(dir) 
 // WatchFile watches a file in an entered folder by itself, so that a write through another hard link is noticed.
 func (t *Tree) WatchFile(path string) { t.session.watchFile(path) }
 
-// Disregard keeps the events of some entries of an entered folder from ending its calm. Another goroutine calls
+// Disregard ignores the events of some entries of an entered folder, so that it stays calm. Another goroutine calls
 // isIgnored, which must not block.
 func (t *Tree) Disregard(dir string, isIgnored func(name string, isDir bool) bool) {
 	t.session.disregard(dir, isIgnored)
