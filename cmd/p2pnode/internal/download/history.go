@@ -23,8 +23,8 @@ const (
 	historiesMax = 64
 )
 
-// A historyFile stores the extract.History of one destination and one sender, so the files of one sender are foreign
-// to the next. It is a cache: without it, every file there counts as the user's own.
+// A historyFile stores the extract.History of one destination and one sender, so that one sender's files never count as
+// another's. It is a cache: without it, every file there counts as the user's own.
 type historyFile string
 
 func historyOf(q Request) historyFile {
@@ -54,6 +54,8 @@ func (f historyFile) save(h extract.History) {
 		return
 	}
 	_ = outfile.Write(string(f), text.Bytes(), outfile.Options{Mode: 0o600, FolderOwner: true})
+
+	// Keep only the latest histories.
 	var histories []fs.FileInfo
 	entries, _ := os.ReadDir(dir)
 	for _, e := range entries {

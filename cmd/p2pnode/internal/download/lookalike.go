@@ -9,8 +9,8 @@ import (
 	"github.com/p2pnode/p2pnode/unixfs"
 )
 
-// Respell returns a path as its folders spell it, if that differs from how it was typed. A name stands for the entry
-// with the same bytes, or else for the only one that looks the same.
+// Respell returns a path as its folders spell it, if that differs from how it was typed. Each name selects the entry
+// with the same bytes, or else the only one that looks the same.
 func Respell(ctx context.Context, c *control.Client, typed control.Ref) (ref string, differs bool) {
 	wanted, err := unixfs.ParsePath(typed.Ref)
 	if err != nil {

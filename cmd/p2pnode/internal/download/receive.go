@@ -39,7 +39,7 @@ type Request struct {
 	Name   string // of the content, for an Out that is a folder
 
 	UserRepo  string // may be ""
-	Repo      string // that the blocks go to
+	Repo      string // the repo that receives the blocks
 	Temporary bool   // Repo was made for this download
 	Sender    string // the issuer of the ticket
 	Named     bool   // the user has chosen Out
@@ -82,6 +82,8 @@ func Receive(ctx context.Context, q Request) (extract.Result, error) {
 	history := historyOf(q)
 	r.o = extract.Options{Name: q.Name, Symlinks: q.Symlinks, DryRun: q.DryRun, Spare: q.Repo, History: history.load(), SeedExisting: q.SeedExisting,
 		Record: extract.Record{Ref: ref, Cid: ref, Sender: q.Sender, Named: q.Named, InPlace: q.InPlace || q.Temporary, Began: q.Began}}
+
+	// Look for earlier attempts, which decide whether this one resumes and how it treats existing files.
 	earlier := AllStages(q.UserRepo)
 	former, began := formerRecord(q.Repo, ref, out)
 	if former != "" {
@@ -91,6 +93,7 @@ func Receive(ctx context.Context, q Request) (extract.Result, error) {
 			return extract.Result{}, err
 		}
 	}
+
 	// Repeating a command in another folder is no consent to replace files there.
 	elsewhere := func(s Stage) bool { return s.Ref == ref && !s.Named && !r.o.Named && !s.isAt(out) }
 	if q.NoReplace {
@@ -98,6 +101,8 @@ func Receive(ctx context.Context, q Request) (extract.Result, error) {
 	} else if q.Foreign || slices.ContainsFunc(earlier, elsewhere) {
 		r.o.Existing = extract.KeepBoth
 	}
+
+	// Download. As soon as the stage exists, the repo gets a link to it.
 	link := Stage{repo: q.Repo}
 	r.o.Staging = func(path string) {
 		link.Record, link.Path = r.o.Record, path
@@ -107,12 +112,15 @@ func Receive(ctx context.Context, q Request) (extract.Result, error) {
 	r.meter = q.StartMeter()
 	done, err := r.run(ctx, slices.ContainsFunc(earlier, func(s Stage) bool { return s.isAt(out) }))
 	r.meter.End()
+
 	if done.Files > 0 && !q.DryRun {
 		history.save(r.o.History)
 	}
 	if r.cause != nil && q.InPlace {
 		q.Note("%s; the download went through the repo", r.cause)
 	}
+
+	// Clean up. This download may have continued the stage of an earlier one, with another repo or reference.
 	isOurs := func(s Stage) bool { return s.Path == link.Path }
 	if e := control.Explain(err); e != nil && e.Code == control.CodeCorrupt && e.Hint == "" && !slices.ContainsFunc(earlier, isOurs) {
 		_ = extract.RemoveStage(link.Path) // malformed content has no remedy, so there is nothing to resume
@@ -127,6 +135,8 @@ func Receive(ctx context.Context, q Request) (extract.Result, error) {
 			_, _ = q.Client.RemoveDownload(ctx, s.Cid) // else it expires
 		}
 	}
+
+	// Tell the user of the stages that remain.
 	for _, path := range done.Stages {
 		q.Note("%s belongs to another unfinished download; see p2pnode downloads ls", path)
 	}
@@ -138,8 +148,11 @@ func Receive(ctx context.Context, q Request) (extract.Result, error) {
 	return done, err
 }
 
-// run asks the node for a plan only where it may need one, since that takes longer than the start of a stream.
+// run chooses between a stream and assembly. It tries a stream first where it can, since the plan for an assembly takes
+// longer than the start of a stream.
 func (r *receipt) run(ctx context.Context, resumes bool) (extract.Result, error) {
+	// A stream gives way to assembly if the content does not fit twice, is a large file, or is a folder with blocks
+	// that no peer has.
 	if !r.o.InPlace && !r.o.DryRun && !resumes && !extract.HasOlder(r.out) {
 		done, err := r.stream(ctx, r.checkStream)
 		r.o.InPlace = err == errTwoCopies
@@ -148,6 +161,8 @@ func (r *receipt) run(ctx context.Context, resumes bool) (extract.Result, error)
 			return done, err
 		}
 	}
+
+	// If the content cannot be assembled, stream it without those checks.
 	done, err := r.assemble(ctx)
 	if !errors.Is(err, assemble.ErrUnsuitable) {
 		return done, err
@@ -218,8 +233,8 @@ func Stream(ctx context.Context, c *control.Client, ref control.Ref, m Progress,
 	return write(tree)
 }
 
-// checkGiven refuses a name that a ticket's issuer has chosen, if it is hidden or exists. A folder is accepted if it
-// holds an unfinished download of that content, or one from that sender which has made it.
+// checkGiven refuses a name that a ticket's issuer has chosen, if it is hidden or exists. An existing folder is
+// accepted if it holds an unfinished download of that content, or one from the same sender that created the folder.
 func checkGiven(name string, r extract.Record) error {
 	_, err := os.Lstat(name)
 	resumes := slices.ContainsFunc(extract.StagesIn(name), func(d extract.Unfinished) bool {

@@ -67,7 +67,7 @@ func StagesOf(repo string) (list []Stage) {
 		if time.Now().After(s.Expires) && s.Remove() == nil {
 			continue
 		}
-		if _, err := os.Lstat(s.Path); err == nil { // else its disk may come back
+		if _, err := os.Lstat(s.Path); err == nil { // otherwise the link is kept but not listed, since its disk may come back
 			list = append(list, s)
 		}
 	}
@@ -82,7 +82,7 @@ func (s Stage) isAt(out string) bool {
 	return os.SameFile(dir, inside) || os.SameFile(dir, parent)
 }
 
-// DropRepo removes the link's repo if that was made for the get.
+// DropRepo removes the link's repo if that is the temporary repo of a get.
 func (s Stage) DropRepo() {
 	if filepath.Dir(s.repo) == cacheFolder() && strings.HasPrefix(filepath.Base(s.repo), keptPrefix) {
 		RemoveIdle(s.repo)

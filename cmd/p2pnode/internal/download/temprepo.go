@@ -16,7 +16,7 @@ import (
 	"github.com/p2pnode/p2pnode/node"
 )
 
-// What a get without a repo leaves behind when it is interrupted is removed after keptTime.
+// The temporary repo and the stage of an interrupted get are removed after keptTime.
 const (
 	keptPrefix = "get-"
 	keptTime   = 7 * 24 * time.Hour
@@ -73,8 +73,9 @@ func FollowerRepo(source, dir string) string {
 	return cachedRepo(fmt.Sprintf("live-%x", sum[:10]))
 }
 
-// cachedRepo returns the folder of a disposable repo. Its name ends in the repo format, so that an earlier release, which
-// would refuse the repo, makes one of its own. One that such a release has left moves there, with its key and progress.
+// cachedRepo returns the folder of a disposable repo. Its name ends in the repo format, so that an earlier release,
+// which would refuse the repo, makes one of its own. A repo left by such a release is moved there, with its key and
+// progress.
 func cachedRepo(name string) string {
 	earlier := filepath.Join(cacheFolder(), keptPrefix+name)
 	current := fmt.Sprintf("%s-f%d", earlier, repodir.Format)
