@@ -36,7 +36,7 @@ const (
 const (
 	// portDefault, or the next free port, serves a link for the local network. It follows that of shares.
 	portDefault = 4182
-	// recordName is the file in the inbox's notes with which a link outlasts a crash.
+	// recordName is the file in the inbox's notes that lets a link survive a crash.
 	recordName = "link.json"
 	// lookInterval is how often the progress and the machine's addresses are read.
 	lookInterval = time.Second
@@ -100,7 +100,7 @@ func Run(ctx context.Context, o Options) error {
 
 func (l *link) run(ctx context.Context) error {
 	home := filepath.Join(l.Repo, repodir.UploadsFolder)
-	if !isWritable(home) { // the link works all the same, but does not outlast a crash
+	if !isWritable(home) { // the link still works, but does not survive a crash
 		temporary, err := os.MkdirTemp("", "p2pnode-")
 		if err != nil {
 			return err
@@ -116,6 +116,7 @@ func (l *link) run(ctx context.Context) error {
 	forgetExpired(home)
 
 	err = l.serve(ctx)
+	// A link that was in use before keeps its notes after an error, so that the next run can resume it.
 	if err != nil && resumed {
 		l.inbox.Close()
 		return err
@@ -133,7 +134,7 @@ func isWritable(dir string) bool {
 	return err == nil && os.Remove(probe) == nil
 }
 
-// forgetExpired deletes the notes of links that have crashed and were not continued in time. A later run repeats a failure.
+// forgetExpired deletes the notes of crashed links that have expired since. If that fails, a later run tries again.
 func forgetExpired(home string) {
 	entries, _ := os.ReadDir(home)
 	for _, e := range entries {
@@ -145,17 +146,20 @@ func forgetExpired(home string) {
 	}
 }
 
-// open continues the link that the folder's notes record, unless that has expired.
+// open resumes the link that the inbox's notes record, unless that has expired. Otherwise it makes a new one.
 func (l *link) open(home string) (resumed bool, err error) {
 	if l.inbox, err = extract.OpenInbox(l.Dir, home); err != nil {
 		return false, err
 	}
+
 	expires := time.Now().Add(cmp.Or(l.Lifetime, LifetimeDefault)).Round(0) // by the wall clock, which runs while a laptop sleeps
 	text, _ := l.inbox.Notes.ReadFile(recordName)
 	if json.Unmarshal(text, &l.record) == nil && l.Key != "" && time.Now().Before(l.Expires) {
 		l.Expires = slices.MinFunc([]time.Time{l.Expires, expires}, time.Time.Compare)
 		return true, nil
 	}
+
+	// A new link must not inherit the parts and notes of an old one.
 	l.record = record{Key: strings.ToLower(rand.Text()), Port: portDefault, Expires: expires}
 	if err := l.inbox.Remove(); err != nil {
 		return false, err
@@ -164,11 +168,14 @@ func (l *link) open(home string) (resumed bool, err error) {
 	return false, err
 }
 
+// serve runs the link until it expires or ctx ends.
 func (l *link) serve(ctx context.Context) (err error) {
 	var serving sync.WaitGroup
 	defer serving.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+
+	// Events pass through a channel, so that Report and Show are called from one goroutine.
 	report := func(e webupload.Event) {
 		select {
 		case l.events <- e:
@@ -185,6 +192,7 @@ func (l *link) serve(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+
 	start := l.startLocal
 	if l.Via != "" {
 		start = l.startHosted
@@ -193,6 +201,8 @@ func (l *link) serve(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+
+	// The record is written only now, when the port is known.
 	text, _ := json.Marshal(l.record) // its fields always encode
 	if err := l.inbox.Notes.WriteFile(recordName, text, 0o600); err != nil {
 		return err
@@ -240,8 +250,10 @@ func (l *link) startLocal(ctx context.Context, serving *sync.WaitGroup) (func() 
 	}, nil
 }
 
-// startHosted is startLocal through a host. Only the failure of the first tunnel is an error.
+// startHosted is startLocal through a host. It opens the tunnel again whenever that is lost, so only the failure of the
+// first tunnel is an error.
 func (l *link) startHosted(ctx context.Context, serving *sync.WaitGroup) (func() State, error) {
+	// state is nil until the first tunnel works.
 	var state atomic.Pointer[State]
 	first := make(chan error, 1)
 	serving.Go(func() {
@@ -260,6 +272,7 @@ func (l *link) startHosted(ctx context.Context, serving *sync.WaitGroup) (func()
 			backoff.Sleep(ctx, backoff.Delay(lookInterval, redialMax, failures))
 		}
 	})
+
 	select {
 	case err := <-first:
 		return func() State { return *state.Load() }, err
