@@ -34,13 +34,15 @@ func Server(h http.Handler) *http.Server {
 // A Listener drops clients with public addresses.
 type Listener struct{ net.Listener }
 
-// Listen listens on a port, or on the next free one. It uses all interfaces only if the node does, whose listen setting
-// is nodeAddrs.
+// Listen listens on a port, or on the next free one. nodeAddrs is the node's listen setting: all interfaces are used
+// only if the node uses them.
 func Listen(nodeAddrs []string, port int) (Listener, error) {
 	l, err := gateway.Listen(net.JoinHostPort(bindIP(nodeAddrs).String(), strconv.Itoa(port)))
 	return Listener{l}, err
 }
 
+// bindIP returns the unspecified address if the node listens on all interfaces, else one of the node's private
+// addresses, else the loopback address.
 func bindIP(nodeAddrs []string) net.IP {
 	var allowed []net.IP
 	for _, text := range nodeAddrs {
