@@ -240,7 +240,8 @@ func (p *Packer) file(t *tar.Writer, name string, h *tar.Header) error {
 	// ahead. If the file ends within it, that is its size. If it is already longer than reported, count its bytes.
 	n, err := io.ReadFull(r, p.buf)
 	whole := err == io.EOF || err == io.ErrUnexpectedEOF // a file's own errors are PathErrors
-	h.Typeflag, h.Size = tar.TypeReg, r.Size()
+	h.Typeflag = tar.TypeReg
+	h.Size = r.Size()
 	if whole {
 		h.Size, err = int64(n), nil
 	} else if err == nil && h.Size < int64(n) {

@@ -83,22 +83,22 @@ func holding(at string, n, last *Node, held map[string]bool) *Node {
 		return n
 	}
 
-	calm := *n
-	calm.Entries = nil
+	next := *n
+	next.Entries = nil
 	for _, name := range namesOf(n, last) {
 		if e := holding(path.Join(at, name), n.Find(name), last.Find(name), held); e != nil {
-			calm.Entries = append(calm.Entries, e)
+			next.Entries = append(next.Entries, e)
 		}
 	}
-	if !slices.Equal(calm.names(), n.names()) {
-		calm.Stamp = Stamp{} // the next scan must list it
+	if !slices.Equal(next.names(), n.names()) {
+		next.Stamp = Stamp{} // the next scan must list it
 	}
 
 	// If only held entries had changed, return last itself: callers recognize an unchanged tree by its pointer.
-	if last != nil && last.IsDir && slices.Equal(calm.Entries, last.Entries) && !slices.Equal(n.Entries, last.Entries) {
+	if last != nil && last.IsDir && slices.Equal(next.Entries, last.Entries) && !slices.Equal(n.Entries, last.Entries) {
 		return last
 	}
-	return &calm
+	return &next
 }
 
 // namesOf returns the sorted names in either version of a folder. other may be nil.

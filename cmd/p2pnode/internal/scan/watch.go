@@ -159,7 +159,8 @@ func (w *Watch) read(ctx context.Context, dir string, info fs.FileInfo, last *No
 // listed, since the check for missing members needs all its excluded names.
 func (w *Watch) mustList(n, last *Node) bool {
 	w.folders++
-	if w.relists || !n.Stamp.matches(last.Stamp) || n.Stamp.isCoarse() || w.Ignore.Git || w.folders%relistPeriod == 0 {
+	hasTurn := w.folders%relistPeriod == 0
+	if w.relists || !n.Stamp.matches(last.Stamp) || n.Stamp.isCoarse() || w.Ignore.Git || hasTurn {
 		return true
 	}
 	return !w.Ignore.IsEmpty() && (len(w.stores) > 0 || last.isStore())
@@ -182,7 +183,8 @@ func (w *Watch) readEntries(ctx context.Context, dir string, names []string, n, 
 			continue
 		}
 
-		was, path := last.Find(name), dir+string(filepath.Separator)+name
+		was := last.Find(name)
+		path := dir + string(filepath.Separator) + name
 		e, err := w.entry(ctx, path, was, rules)
 		switch {
 		case err == nil && e != nil:

@@ -88,8 +88,10 @@ func (s *Standing) Extend(o Options) Options {
 		others := slices.DeleteFunc(s.exclude, func(earlier string) bool { return earlier == text })
 		s.exclude = append(others, text)
 	}
-	s.git, s.text = s.git || o.Git, ""
-	o.Git, o.standing = s.git, s
+	s.git = s.git || o.Git
+	s.text = ""
+	o.Git = s.git
+	o.standing = s
 	return o
 }
 
@@ -119,7 +121,8 @@ func (s *Standing) merge(file string, lines []string, report *Report) []string {
 	var lost []string
 	next, followsLost := 0, false
 	for _, line := range s.files[file] {
-		i, negates := slices.Index(lines, line), strings.HasPrefix(line, "!")
+		i := slices.Index(lines, line)
+		negates := strings.HasPrefix(line, "!")
 		if !negates {
 			followsLost = i < 0
 		}
@@ -139,7 +142,8 @@ func (s *Standing) merge(file string, lines []string, report *Report) []string {
 		if s.files == nil {
 			s.files = make(map[string][]string)
 		}
-		s.files[file], s.text = lines, ""
+		s.files[file] = lines
+		s.text = ""
 	}
 	return lines
 }
