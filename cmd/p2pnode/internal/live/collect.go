@@ -39,7 +39,7 @@ func (c *Collector) collect(ctx context.Context, n *node.Node, newest cid.Cid, r
 	// Without a record, start the period now.
 	info, err := os.Lstat(c.Mark)
 	if err != nil {
-		c.mark(n)
+		c.record(n)
 		return false
 	}
 
@@ -68,12 +68,12 @@ func (c *Collector) collect(ctx context.Context, n *node.Node, newest cid.Cid, r
 	}
 
 	if _, err := n.GC(ctx, node.GCOptions{}); !errors.Is(err, node.ErrCollecting) {
-		c.mark(n)
+		c.record(n)
 	}
 	return true
 }
 
-func (c *Collector) mark(n *node.Node) {
+func (c *Collector) record(n *node.Node) {
 	_ = outfile.Write(c.Mark, fmt.Append(nil, sizeOf(n)), outfile.Options{Mode: 0o600})
 }
 

@@ -64,7 +64,8 @@ func Release(ctx context.Context, o PublishOptions) error {
 		return err
 	}
 
-	request, lock := indexFileOf(o)+releaseSuffix, flock.New(indexFileOf(o)+lockSuffix)
+	request := indexFileOf(o) + releaseSuffix
+	lock := flock.New(indexFileOf(o) + lockSuffix)
 	defer lock.Close()
 	if err := outfile.Write(request, nil, outfile.Options{Mode: 0o600, FolderOwner: true}); err != nil {
 		return err

@@ -89,7 +89,9 @@ func (h Hook) run(ctx context.Context, m *extract.Mirror, v node.Version) error 
 	cmd := shell(ctx, h.Command)
 	cmd.Dir = h.WorkDir
 	cmd.Env = append(cmd.Environ(), "FOLLOW_DIR="+h.Dir, "FOLLOW_CID="+v.Cid.String(), fmt.Sprint("FOLLOW_SEQUENCE=", v.Sequence))
-	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = h.Output, h.Output, outputWait
+	cmd.Stdout = h.Output
+	cmd.Stderr = h.Output
+	cmd.WaitDelay = outputWait
 	if err := cmd.Run(); err != nil && !errors.Is(err, exec.ErrWaitDelay) {
 		return fmt.Errorf("run %s: %w", h.Command, err)
 	}

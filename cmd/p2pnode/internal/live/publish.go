@@ -289,7 +289,8 @@ func (p *Publisher) add(ctx context.Context, next scan.Node) (Published, error) 
 
 // finish completes an upload with the tree next, and makes that the last version.
 func (p *Publisher) finish(ctx context.Context, u *upload, next scan.Node) (v Published, _ error) {
-	v.Deleted, next.Cid = next.Dropped(p.last), ""
+	v.Deleted = next.Dropped(p.last)
+	next.Cid = ""
 	var built []*scan.Node
 	items, err := u.finish(func(t *tar.Writer) (err error) {
 		built, err = u.packer.PackChanges(ctx, t, p.o.Watch.Path, &next, p.last, func(at string) { p.noteRestless(at) })
@@ -320,10 +321,15 @@ func (p *Publisher) finish(ctx context.Context, u *upload, next scan.Node) (v Pu
 	p.cooling.noteAdded(time.Now(), costsOf(&next, p.last))
 	p.announced = true
 	p.o.Ticket = cmp.Or(p.o.Ticket, v.Ticket)
-	p.last, p.o.Add.Share.Update, p.o.Watch.AllowDeletes = &next, true, false
+	p.last = &next
+	p.o.Add.Share.Update = true
+	p.o.Watch.AllowDeletes = false
 	p.save()
 
-	v.Name, v.Files, v.Stale, v.Left = p.o.Add.Name, next.Files(), p.stale+len(p.unread)+len(p.incomplete), u.packer.LeftOut()
+	v.Name = p.o.Add.Name
+	v.Files = next.Files()
+	v.Stale = p.stale + len(p.unread) + len(p.incomplete)
+	v.Left = u.packer.LeftOut()
 	p.o.Watch.Events.SetFiles(v.Files)
 	return v, p.recordExclusions(ctx)
 }

@@ -53,7 +53,8 @@ func (p *Publisher) publishNoticed(ctx context.Context) (Published, error) {
 	}
 
 	// A further round follows if the changes are still spreading, or if a file has changed while it was read.
-	began, failedReads := time.Now(), 0
+	began := time.Now()
+	failedReads := 0
 	for round := 0; backoff.Sleep(ctx, backoff.Delay(settlePause, p.pace.pause(), round)); round++ {
 		now, err := p.scan(ctx)
 		if err != nil {
@@ -65,7 +66,8 @@ func (p *Publisher) publishNoticed(ctx context.Context) (Published, error) {
 		// Wait, up to p.patience, while changes spread to further files. With Once, wait for any restless file, since
 		// no later version would bring it.
 		spreads := p.noteBusy(restless) && failedReads == 0
-		if (spreads || (p.o.Once && len(restless) > 0)) && time.Since(began) < p.patience {
+		worthWaiting := spreads || (p.o.Once && len(restless) > 0)
+		if worthWaiting && time.Since(began) < p.patience {
 			continue
 		}
 
