@@ -123,12 +123,12 @@ func accept(ctx context.Context, socket net.Listener, askers chan<- net.Conn) {
 }
 
 func (r *runner) loop(ctx context.Context, askers <-chan net.Conn) {
-	r.obey(ctx)
+	r.reconcile(ctx)
 	review := time.Tick(reviewPeriod)
 	for {
 		select {
 		case conn := <-askers:
-			r.obey(ctx)
+			r.reconcile(ctx)
 			_ = conn.SetDeadline(time.Now().Add(answerTime)) // the asker reports each of these failures
 			_ = json.NewEncoder(conn).Encode(r.answer())
 			conn.Close()
@@ -138,13 +138,13 @@ func (r *runner) loop(ctx context.Context, askers <-chan net.Conn) {
 		case <-ctx.Done():
 			return
 		}
-		r.obey(ctx)
+		r.reconcile(ctx)
 		r.save(contactSlack)
 	}
 }
 
-// obey stops and starts folders as the list says. While that is unreadable, all stay as they are.
-func (r *runner) obey(ctx context.Context) {
+// reconcile stops and starts folders as the list says. While that is unreadable, all stay as they are.
+func (r *runner) reconcile(ctx context.Context) {
 	all, err := r.list.Read()
 	if err != nil {
 		if err.Error() != r.problem {
