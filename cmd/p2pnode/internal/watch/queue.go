@@ -64,8 +64,10 @@ func (q *Queue) join(s *session) error {
 		if err != nil {
 			return err
 		}
-		q.kernel, q.done = kernel, make(chan struct{})
-		q.places, q.removed = make(map[watchID][]*place), make(map[watchID]bool)
+		q.kernel = kernel
+		q.done = make(chan struct{})
+		q.places = make(map[watchID][]*place)
+		q.removed = make(map[watchID]bool)
 		go q.run(kernel, q.done)
 	}
 
