@@ -29,7 +29,8 @@ func Respell(ctx context.Context, c *control.Client, typed control.Ref) (ref str
 }
 
 func spellingIn(ctx context.Context, c *control.Client, folder control.Ref, name string) (spelled string, found bool) {
-	key, lookalikes := filename.Key(name), 0
+	key := filename.Key(name)
+	lookalikes := 0
 	for entry, err := range c.List(ctx, folder) {
 		switch {
 		case err != nil:

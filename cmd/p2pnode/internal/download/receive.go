@@ -167,7 +167,8 @@ func (r *receipt) run(ctx context.Context, resumes bool) (extract.Result, error)
 	if !errors.Is(err, assemble.ErrUnsuitable) {
 		return done, err
 	}
-	r.cause, r.o.InPlace = err, false
+	r.cause = err
+	r.o.InPlace = false
 	r.meter.Show(0, 0)
 	return r.stream(ctx, func(*control.Tree) error { return nil })
 }
@@ -189,7 +190,8 @@ func (r *receipt) stream(ctx context.Context, check func(*control.Tree) error) (
 		if err := check(tree); err != nil {
 			return extract.Result{}, err
 		}
-		r.o.Progress, r.o.Cid = r.meter, cmp.Or(tree.Cid(), r.o.Cid)
+		r.o.Progress = r.meter
+		r.o.Cid = cmp.Or(tree.Cid(), r.o.Cid)
 		return extract.To(r.out, tree, r.o)
 	})
 }
@@ -210,7 +212,8 @@ func (r *receipt) assemble(ctx context.Context) (done extract.Result, err error)
 		if err != nil {
 			return err
 		}
-		r.o.Cid, r.o.InPlace = round.Cid.String(), r.o.InPlace || !r.fitsTwice(round.Size)
+		r.o.Cid = round.Cid.String()
+		r.o.InPlace = r.o.InPlace || !r.fitsTwice(round.Size)
 		done, err = extract.Assemble(ctx, r.out, node, round, r.o)
 		return err
 	})
