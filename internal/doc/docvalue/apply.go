@@ -29,6 +29,7 @@ func (n *Node) Before(d crdt.Delta) *Node {
 
 // apply applies the deltas below a map at this depth. of is the type of the collection whose items it holds, or Absent.
 func (n *Node) apply(of Type, deltas []crdt.Delta, depth int) *Node {
+	// The deltas of one key are adjacent, and give its new children.
 	var changes []ranked.Difference[name, *Node]
 	for len(deltas) > 0 {
 		key, end := deltas[0].Path[depth], 1
@@ -37,6 +38,8 @@ func (n *Node) apply(of Type, deltas []crdt.Delta, depth int) *Node {
 		}
 		changes, deltas = n.applyKey(changes, key, deltas[:end], depth), deltas[end:]
 	}
+
+	// An empty map is built in one pass, since the changes are sorted. Any other shares its unchanged children.
 	m := &Node{kind: commit.Map, children: n.below()}
 	if m.children.Len() == 0 {
 		changes = slices.DeleteFunc(changes, func(c ranked.Difference[name, *Node]) bool { return c.New == nil })
@@ -50,6 +53,8 @@ func (n *Node) apply(of Type, deltas []crdt.Delta, depth int) *Node {
 			}
 		}
 	}
+
+	// Update the derived state: the order of a collection's items, or the union of a list and a tree.
 	if of != Absent {
 		var ids []string
 		for _, c := range changes {
@@ -73,11 +78,14 @@ func (n *Node) applyKey(changes []ranked.Difference[name, *Node], key string, de
 	if isMarksKey(key) {
 		return changes
 	}
+
 	end := 0
 	for end < len(deltas) && len(deltas[end].Path) == depth+1 {
 		end++
 	}
 	own, below := deltas[:end], deltas[end:]
+
+	// The map under the key. Its own delta, if it has one, comes first and says whether it still exists.
 	isMap := len(own) > 0 && own[0].Kind == commit.Map
 	if at := (name{key, commit.Map}); isMap || len(below) > 0 {
 		var m *Node
@@ -91,6 +99,8 @@ func (n *Node) applyKey(changes []ranked.Difference[name, *Node], key string, de
 		}
 		changes = append(changes, ranked.Difference[name, *Node]{Key: at, New: m})
 	}
+
+	// The other kinds under the key.
 	for _, d := range own {
 		if at := (name{key, d.Kind}); d.Kind != commit.Map {
 			changes = append(changes, ranked.Difference[name, *Node]{Key: at, New: n.child(at).applyLeaf(d)})
@@ -99,10 +109,12 @@ func (n *Node) applyKey(changes []ranked.Difference[name, *Node], key string, de
 	return changes
 }
 
+// applyLeaf returns a value other than a map after its delta, or nil if that removes it.
 func (n *Node) applyLeaf(d crdt.Delta) *Node {
 	if d.Change == crdt.Removed {
 		return nil
 	}
+
 	leaf := &Node{kind: d.Kind, value: d.New}
 	switch d.Kind {
 	case commit.Text:
@@ -119,6 +131,7 @@ func (n *Node) applyLeaf(d crdt.Delta) *Node {
 		}
 		leaf.value, leaf.lineage = values, n.succeededBy(d.Splices)
 	case commit.Set:
+		// A set reads as an array that is sorted by the encoding of its values.
 		set := make(map[string]any)
 		for _, v := range slices.Concat(n.Values(), d.Added) {
 			set[encodeScalar(v)] = v

@@ -40,10 +40,10 @@ func (n *Node) eachAttachment(yield func(commit.Blob) bool) bool {
 	return true
 }
 
-// LacksKey reports whether an attachment stems from JSON.
+// LacksKey reports whether an attachment has a root but no key, as it does after passing through JSON.
 func LacksKey(b commit.Blob) bool { return b.Root.Defined() && b.Key == commit.BlobKey{} }
 
-// AttachmentIn returns the attachment of which a decoded JSON value is the form, without its key.
+// AttachmentIn reports whether a decoded JSON value describes an attachment, and returns that without its key.
 func AttachmentIn(v any) (b commit.Blob, ok bool) {
 	object, _ := v.(members)
 	if len(object) != 3 || object["attachment"] == nil || object["name"] == nil || object["size"] == nil {
@@ -77,7 +77,8 @@ func (n *Node) keyedAttachments() map[cid.Cid]commit.Blob {
 	return byRoot
 }
 
-// A keyring lists attachments only when one lacks its key, so other edits cost as much as their changes.
+// A keyring finds the keys of attachments by their roots. It walks the base and the draft only when a key is missing,
+// so the cost of other edits stays in proportion to their changes.
 type keyring struct {
 	inBase, inDraft func() map[cid.Cid]commit.Blob
 }
@@ -177,12 +178,13 @@ func (k keyring) checkMarks(path []string, base, draft *Node) error {
 	return nil
 }
 
-// unknownIn returns an attachment in decoded JSON that has no key here.
+// unknownIn searches decoded JSON for an attachment whose key neither the base nor the draft has.
 func (k keyring) unknownIn(v any) (commit.Blob, bool) {
 	if b, ok := AttachmentIn(v); ok {
 		_, known := k.find(b.Root)
 		return b, !known
 	}
+
 	parts, _ := v.([]any)
 	object, _ := v.(members)
 	for _, member := range object {

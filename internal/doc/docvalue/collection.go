@@ -70,9 +70,10 @@ func (n *Node) withItems(items *Node, changed ...string) *Node {
 	return n.put("$"+string(x.of), items)
 }
 
-// settled returns a tree in which skipped moves are replaced by the places that readers see. Those are the moves that
-// form a cycle, which would take effect when it ends, and those of an item and its ancestors, which could form one with
-// a move below that item. Other orphans still return to their parent if its deletion is undone.
+// settled returns a tree in which some skipped moves are overwritten with the places that readers see, so that the next
+// edit does not bring them into effect. A move that forms a cycle would take effect when the cycle ends. A skipped move
+// of the item id, which may be "", or of its ancestors could form a cycle with a move below that item. Other orphans
+// keep their moves, and so still return to their parent if its deletion is undone.
 func (n *Node) settled(id string) *Node {
 	items := n.items()
 	x := items.index
@@ -85,6 +86,7 @@ func (n *Node) settled(id string) *Node {
 	if len(skipped) == 0 {
 		return n
 	}
+
 	for _, id := range skipped {
 		m := docitem.Move{Clock: x.clock + 1, To: *x.place(id).stored()}
 		items = items.put(id, n.item(id).put(placeKey, NewScalar(m.Encode())))
@@ -165,16 +167,20 @@ func (n *Node) Move(id, parent string, index int, tag Tag) (*Node, error) {
 	if oldParent == parent && oldIndex == index {
 		return n, nil
 	}
+
+	// The new parent must not be the item itself, or one of its descendants.
 	x := n.items().index
 	for p := x.place(parent); p != nil; p = x.place(p.parent) {
 		if p.id == id {
 			return n, fmt.Errorf("item %q: %w", id, ErrCycle)
 		}
 	}
+
 	return n.place(id, parent, index, nil, tag)
 }
 
-// place writes an item's move, and its value unless that is nil.
+// place inserts or moves an item, so that it has this index among its parent's children. It writes the item's move,
+// and its value unless that is nil.
 func (n *Node) place(id, parent string, index int, v *Node, tag Tag) (*Node, error) {
 	if !n.HasOrder() {
 		return n, fmt.Errorf("list or tree %w: the value has type %s", ErrNotFound, n.Type())
@@ -182,6 +188,9 @@ func (n *Node) place(id, parent string, index int, v *Node, tag Tag) (*Node, err
 	if parent != "" && n.Get(parent) == nil {
 		return n, fmt.Errorf("parent %q: %w", parent, ErrNotFound)
 	}
+
+	// An item that has a place already is moved. A change of parent must not form a cycle with the skipped moves of the
+	// new ancestors, so those are settled first.
 	from, run, newParent := n.items().index.place(id), tag.insertions(), ""
 	if from != nil {
 		run = tag.moves()
@@ -190,6 +199,8 @@ func (n *Node) place(id, parent string, index int, v *Node, tag Tag) (*Node, err
 		}
 	}
 	settled := n.settled(newParent)
+
+	// Find the two neighbours. The index counts the siblings without the item itself, which a copy therefore omits.
 	others := *settled.items().index
 	others.set(id, nil)
 	start, end := others.children(parent)
@@ -203,6 +214,9 @@ func (n *Node) place(id, parent string, index int, v *Node, tag Tag) (*Node, err
 	if start+index < end {
 		after, _ = others.order.At(start + index)
 	}
+
+	// In a tree a move also records a clock and the previous place, with which resolve.go breaks cycles and rehomes
+	// orphans.
 	var m docitem.Move
 	if from != nil && (others.isTree() || parent != "") {
 		// A move among siblings keeps the previous parent, to which the item returns if this one is deleted.
@@ -212,6 +226,7 @@ func (n *Node) place(id, parent string, index int, v *Node, tag Tag) (*Node, err
 		}
 	}
 	m.To = docitem.Place{Parent: parent, Digits: between(before.key, after.key, run)}
+
 	item := settled.item(id).put(placeKey, NewScalar(m.Encode()))
 	if v != nil {
 		item = item.put(valueKey, v)
@@ -236,6 +251,8 @@ func (n *Node) Arrange(items []Item, tag Tag) (_ *Node, err error) {
 		}
 		wanted[it.ID], children[it.Parent] = true, append(children[it.Parent], it.ID)
 	}
+
+	// The items that a diff of each parent's children keeps stay in place. The others are inserted or moved.
 	moves := make(map[string]bool)
 	for parent, ids := range children {
 		for _, h := range diff.List(slices.Collect(n.Children(parent, 0)), ids) {
@@ -244,6 +261,7 @@ func (n *Node) Arrange(items []Item, tag Tag) (_ *Node, err error) {
 			}
 		}
 	}
+
 	result, previous := n, make(map[string]string) // sibling, by parent
 	for _, it := range items {
 		if !moves[it.ID] {
@@ -253,6 +271,8 @@ func (n *Node) Arrange(items []Item, tag Tag) (_ *Node, err error) {
 		}
 		previous[it.Parent] = it.ID
 	}
+
+	// Deletions come last, because they take descendants along, and a wanted child must have moved away by then.
 	for id := range n.All() {
 		if !wanted[id] {
 			result = result.With(id, nil)
@@ -267,11 +287,13 @@ func (n *Node) placeAfter(it Item, sibling string, tag Tag) (*Node, error) {
 	if ok {
 		index++
 	}
+
 	parent, at, ok := n.Place(it.ID)
 	if !ok {
 		return n.Insert(it.ID, it.Parent, index, it.Value, tag)
 	}
 	if parent == it.Parent && at < index {
+		// The item leaves a place before the sibling.
 		index--
 	}
 	return n.With(it.ID, it.Value).Move(it.ID, it.Parent, index, tag)

@@ -18,7 +18,8 @@ const ReservedPrefix = "$p2pnode."
 // ScalarItemsMax is how many scalars one edit turns into items. Each takes about 200 bytes.
 const ScalarItemsMax = 1 << 14
 
-// convert writes the conversion that the draft's value under a key implies, if any, and returns the maps after it.
+// convert writes the conversion that the draft's value under a key implies, if any. It returns base and now as they
+// are after the conversion, so that the caller writes only the rest of the edit.
 func (w writer) convert(key string, base, draft, now *Node) (_, _ *Node, err error) {
 	if w.replaces || w.holdsItems() {
 		return base, now, nil
@@ -27,6 +28,8 @@ func (w writer) convert(key string, base, draft, now *Node) (_, _ *Node, err err
 	if v == nil || v.Err() != nil || crossesConversion(key, base, draft, now) {
 		return base, now, nil
 	}
+
+	// A new counter's start record is part of its conversion: see counter.go.
 	next := base.put(key, v)
 	if draft.isStart(startPrefix + key) {
 		next = next.Carry(startPrefix+key, draft)
@@ -34,6 +37,8 @@ func (w writer) convert(key string, base, draft, now *Node) (_, _ *Node, err err
 	if is := now.first(key); is != nil && is.kind == v.kind && now.child(name{key, commit.List}) == nil {
 		return next, now, nil // a member has converted it since the base
 	}
+
+	// With replaces set, children does not convert the key again.
 	w.replaces = true
 	w.tx.Migrate("", func() { err = w.children(base, next, now) })
 	return next, now.put(key, v), err
@@ -92,7 +97,8 @@ func (n *Node) asCounter() *Node {
 	return nil
 }
 
-// unpacked returns the array under a key as the items that its edited copy has started from.
+// unpacked converts the array under a key to the list of items from which the draft has started. It returns nil if the
+// draft should simply replace the array.
 func (n *Node) unpacked(key string, draft *Node) *Node {
 	array := n.child(name{key, commit.List})
 	switch first := n.first(key); {
@@ -101,6 +107,7 @@ func (n *Node) unpacked(key string, draft *Node) *Node {
 	case first.HasOrder():
 		return n.shown(key, first)
 	}
+
 	for id := range draft.ids() {
 		if strings.HasPrefix(id, copyPrefix) {
 			return New(List).Carry(arrayKey, draft).Concat(array)

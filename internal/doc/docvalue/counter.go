@@ -7,8 +7,9 @@ import (
 	"github.com/p2pnode/p2pnode/internal/base/docitem"
 )
 
-// Each member who converts an integer to a counter adds the integer to it. Beside a struct's field an object records
-// that, so that readers of all releases count it once, even before the conversions are corrected.
+// Each member who converts an integer to a counter adds the integer to it, so concurrent conversions add it several
+// times. A start record beside the struct's field lets readers of all releases count it once, even before the
+// conversions are corrected: they show the counter's sum - added + once.
 const (
 	startPrefix = docitem.StartPrefix // and the field's key
 	startAdded  = "added"             // a counter: the sum that the conversions have added
@@ -48,8 +49,8 @@ func (n *Node) counted(key string, v *Node) *Node {
 	return v.WithCount(v.value.(int64) - added + once)
 }
 
-// withStart returns an object whose record needs no correction of the counter under a key, after a conversion has added
-// an integer to it.
+// withStart updates the start record of the counter under a key, so that added equals once and readers show the stored
+// sum unchanged. integer is the amount that a conversion in this edit adds, or 0.
 func (n *Node) withStart(key string, integer int64) *Node {
 	added, once := n.start(key)
 	if integer != 0 {
@@ -58,12 +59,13 @@ func (n *Node) withStart(key string, integer int64) *Node {
 	if added == once {
 		return n
 	}
+
 	record := n.stored(startPrefix + key)
 	record = record.With(startAdded, record.Get(startAdded).WithCount(once))
 	return n.With(startPrefix+key, record.With(startOnce, NewScalar(once)))
 }
 
-// WithField is With for a struct's field. Unlike a map, a struct can have keys that earlier releases pass over.
+// WithField is With for a struct's field. Unlike a map, a struct can have keys that earlier releases ignore.
 func (n *Node) WithField(key string, v *Node) *Node {
 	if old := n.Get(key); n.Type() == Object && old.Type() == Scalar && v.Type() == Counter {
 		integer, _ := old.asCounter().Scalar().(int64)

@@ -14,7 +14,7 @@ import (
 // An array can only insert and delete, so concurrent replacements or moves of one element both stay. Go's slices and
 // arrays of scalars are therefore stored as lists, which JSON and operations show as arrays.
 const (
-	// arrayKey marks such a list. Its register holds the value of the items that have none.
+	// arrayKey identifies such a list. Its register holds the value of the items that have none.
 	arrayKey = "$array"
 	// copyPrefix begins the ID of an item that was an array's element.
 	copyPrefix = "copy-"
@@ -80,6 +80,7 @@ func (n *Node) AsItems() *Node {
 func (n *Node) Concat(other *Node) *Node {
 	repeats := make(map[string]int)
 	for _, it := range other.Elements() {
+		// An item keeps its ID. An element gets the hash of its value, and the first number that makes the ID free.
 		for fresh := it.ID != ""; !fresh; fresh = n.Get(it.ID) == nil {
 			content := encodeScalar(it.Value.value)
 			it.ID = fmt.Sprintf("%s%.8x-%d", copyPrefix, sha256.Sum256([]byte(content)), repeats[content])
@@ -121,6 +122,7 @@ func (n *Node) WithSlots(items []Item) *Node {
 			n = n.With(ids[i], it.Value)
 			continue
 		}
+
 		id := strconv.Itoa(i)
 		for n.Get(id) != nil {
 			id += "+"
@@ -133,11 +135,14 @@ func (n *Node) WithSlots(items []Item) *Node {
 	return n
 }
 
-// Overwrite is WithValues for as many valid scalars as the array has. It shifts no element, as a diff might.
+// Overwrite is WithValues for valid scalars that are as many as the array's elements. It replaces each element at its
+// own index, whereas a diff might shift some.
 func (n *Node) Overwrite(values []any) *Node {
 	if n.kind != commit.List {
 		return n.WithValues(values)
 	}
+
+	// Record one splice for each range of changed elements.
 	old, l := n.Values(), n.lineage
 	for i := 0; i < len(old); i++ {
 		start := i
@@ -148,6 +153,8 @@ func (n *Node) Overwrite(values []any) *Node {
 			l = l.extend(crdt.Splice{Pos: start, OldValues: old[start:i], NewValues: values[start:i]})
 		}
 	}
+
+	// Nothing has changed, or the array stems from no stored version to which the splices could refer.
 	if l == n.lineage {
 		return n.WithValues(values)
 	}
@@ -157,6 +164,7 @@ func (n *Node) Overwrite(values []any) *Node {
 // withScalars returns a list that has the values of an array, and keeps as many of its items as it can.
 func (n *Node) withScalars(array *Node, tag Tag) (*Node, error) {
 	old, items := n.Elements(), array.Elements()
+	// The items of WithSlots have their indexes as IDs, and are paired by index instead of by content.
 	hasSlots := len(old) == len(items) && n.Get("0") != nil
 	for i, j := range Match(old, items, "") {
 		if hasSlots {

@@ -15,7 +15,7 @@ import (
 // Invariant: every item's parents lead to the top level.
 type index struct {
 	of     Type
-	nested bool // it is of a list in which an item has had a parent
+	nested bool // the collection is a list in which an item has had a parent
 	order  ranked.Map[place, struct{}]
 	places ranked.Map[itemID, *place]
 
@@ -73,6 +73,7 @@ func (x *index) rank(p place) int { return x.order.Rank(p) - x.order.Rank(place{
 func (x *index) below(parent string) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		start, end := x.children(parent)
+		// The stack holds the range of unvisited siblings at each level.
 		for stack := [][2]int{{start, end}}; len(stack) > 0; {
 			top := &stack[len(stack)-1]
 			if top[0] == top[1] {
@@ -129,19 +130,24 @@ func (x *index) moveOf(items *Node, id string) *docitem.Move {
 	return &m
 }
 
-// update returns the index of a map of items. x is that of an older map, which differs in these items.
+// update returns the index of items. x is the index of old, an earlier version of that map which differs only in these
+// IDs.
 func (x *index) update(old, items *Node, ids ...string) *index {
 	next := *x
 	var moved []string
 	for _, id := range ids {
+		// An edit of an item's value alone leaves the order as it is.
 		if x.isLive(old, id) == x.isLive(items, id) && old.register(id, placeKey) == items.register(id, placeKey) {
 			continue
 		}
+
 		m := x.moveOf(items, id)
 		if m != nil {
 			next.clock = max(next.clock, m.Clock)
 			next.nested = next.nested || (x.of == List && m.To.Parent != "")
 		}
+
+		// A list or map places each item by itself. In a tree the places depend on each other, so resolve does that.
 		switch {
 		case next.isTree():
 			moved = append(moved, id)
@@ -153,6 +159,7 @@ func (x *index) update(old, items *Node, ids ...string) *index {
 			next.set(id, &place{id: id})
 		}
 	}
+
 	if len(moved) > 0 {
 		next.resolve(items, moved)
 	}

@@ -23,6 +23,7 @@ type Decoder struct {
 	Attachment func(root, version string) (commit.Blob, error)
 }
 
+// node converts parsed JSON in the JSON form to a value.
 func (d Decoder) node(v any) (*Node, error) {
 	switch v := v.(type) {
 	case *Node: // from retype
@@ -88,11 +89,13 @@ func (d Decoder) members(n *Node, m members) (*Node, error) {
 	return n, nil
 }
 
+// tagged decodes an object whose only key is a tag, such as {"$text":"…"}.
 func (d Decoder) tagged(tag string, content any) (n *Node, err error) {
 	text, isString := content.(string)
 	list, isArray := content.([]any)
 	object, isObject := content.(members)
 	sum, isInteger := integerOf(content)
+
 	switch {
 	case tag == tagText && isString:
 		n = New(Text).WithText(text)
@@ -149,6 +152,7 @@ func (d Decoder) attachment(content any) (*Node, error) {
 	if err := f.end(); err != nil {
 		return nil, fmt.Errorf("%s: %w", tagAttachment, err)
 	}
+
 	if d.Attachment == nil {
 		return nil, fmt.Errorf("attachment %.80q: %w", root, ErrNotFound)
 	}
@@ -196,16 +200,18 @@ func newFloat(f float64) *Node {
 // floatDigits is the number of digits with which C and others print a float64.
 const floatDigits = 17
 
-// parseNumber returns an int64, or a float64 that prints as the same number, in its shortest form or with floatDigits.
-// Other digits would be lost.
+// parseNumber returns an int64 or a float64, and refuses a number that would lose digits. A float64 is exact enough if
+// its shortest form is the given number. A number with a fraction or an exponent may also be its form with floatDigits.
 func parseNumber(text string) (any, error) {
 	if n, err := strconv.ParseInt(text, 10, 64); err == nil {
 		return n, nil
 	}
+
 	f, err := strconv.ParseFloat(text, 64)
 	if err != nil {
 		return nil, fmt.Errorf("%w: number %.80s is too large: store it as a string", ErrValue, text)
 	}
+
 	given, kept := decimalOf(text), strconv.FormatFloat(f, 'g', -1, 64)
 	if given != decimalOf(kept) && (!strings.ContainsAny(text, ".eE") || given != decimalOf(strconv.FormatFloat(f, 'g', floatDigits, 64))) {
 		return nil, fmt.Errorf("%w: number %.80s would be rounded to %s: round it, or store it as a string", ErrValue, text, kept)
@@ -213,14 +219,14 @@ func parseNumber(text string) (any, error) {
 	return newFloat(f).value, nil
 }
 
-// decimal is a decimal number: the same for all ways to write it.
+// decimal is the normal form of a decimal number, in which 1.50 and 15e-1 are equal.
 type decimal struct {
 	negative bool
 	digits   string // without zeros at either end
-	power    int    // of ten, by which they count; 0 for 0
+	power    int    // the number is digits × 10^power; 0 for the number 0
 }
 
-// decimalOf reads a JSON number of which the exponent is not absurd: it is that of a float64.
+// decimalOf reads a JSON number. Its exponent must be in the range of a float64.
 func decimalOf(text string) (d decimal) {
 	text, d.negative = strings.CutPrefix(text, "-")
 	mantissa, exponent, _ := strings.Cut(strings.ToLower(text), "e")

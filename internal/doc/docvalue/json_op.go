@@ -70,6 +70,7 @@ func (d Decoder) Script(data []byte) (Script, error) {
 	return s, nil
 }
 
+// step reads one operation. f collects the errors of its fields, and reports those that the action does not take.
 func (d Decoder) step(f *fields) (s step, err error) {
 	s.Action, s.Path, s.Unit = Action(f.text("action")), f.path(), d.Unit
 	switch s.Action {
@@ -154,7 +155,8 @@ func (s Script) IDs() (ids []string) {
 	return ids
 }
 
-// Replaced returns the first result of [Replaced] for the paths of the operations, given the roots before and after.
+// Replaced applies the function [Replaced] to the path of each set or assign, given the roots before and after the
+// script. It returns the first result other than "".
 func (s Script) Replaced(before, after *Node) (what string) {
 	for _, step := range s.steps {
 		if what == "" && (step.Action == Set || step.Action == assign) {
@@ -197,7 +199,7 @@ func (s Script) Apply(root *Node) (*Node, error) {
 	return root, nil
 }
 
-// complete returns the operation that a step means for a root.
+// complete fills in the parts of a step that depend on the document: the types of an assigned value, or an open index.
 func (s Script) complete(step step, root *Node) (op Op, err error) {
 	switch op = step.Op; {
 	case op.Action == assign:
@@ -211,6 +213,7 @@ func (s Script) complete(step step, root *Node) (op Op, err error) {
 		items, _ := root.Find(op.Path[:last]...)
 		op.Index = items.Count(op.Parent)
 		if parent, _, ok := items.Place(op.Path[last]); ok && parent == op.Parent {
+			// The item is one of the children that were counted.
 			op.Index--
 		}
 	}

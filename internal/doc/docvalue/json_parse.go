@@ -117,6 +117,8 @@ func hasLoneSurrogate(data []byte) bool {
 		v, _ := strconv.ParseUint(string(b[2:size]), 16, 16) // the decoder reports other digits
 		return rune(v)
 	}
+
+	// Skip from escape to escape, so that the second backslash of \\ does not count as the start of one.
 	for {
 		i := bytes.IndexByte(data, '\\')
 		if i < 0 || i == len(data)-1 {

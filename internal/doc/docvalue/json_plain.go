@@ -89,10 +89,13 @@ func (r retyper) retype(old *Node, v any) any {
 	return v
 }
 
+// object retypes a JSON object, which may stand for a known attachment, a collection, or an object.
 func (r retyper) object(old *Node, v members) any {
 	if _, ok := v["attachment"].(string); ok && r.attachments[printed(v)] != nil {
 		return r.attachments[printed(v)]
 	}
+
+	// JSON that spells out the storage of a collection names its own type. Any other takes that of the old value.
 	t, items := storedItems(v)
 	switch t {
 	case List, Tree:
@@ -105,6 +108,7 @@ func (r retyper) object(old *Node, v members) any {
 	default:
 		t = old.Type()
 	}
+
 	m := make(members, len(v))
 	for key, member := range v {
 		if t == Map {
@@ -119,7 +123,10 @@ func (r retyper) object(old *Node, v members) any {
 	return m
 }
 
+// array retypes a JSON array, which may stand for an array of scalars, or for the items of a list or tree.
 func (r retyper) array(old *Node, v []any) any {
+	// Plain JSON is ambiguous: bytes look like a string, and 1.0 like 1. An element that prints like an old one, or like
+	// a known attachment, therefore becomes that.
 	known := make(map[string]*Node)
 	for _, v := range old.Values() {
 		known[printed(plainScalar(v))] = &Node{kind: commit.Register, value: v}
@@ -131,6 +138,7 @@ func (r retyper) array(old *Node, v []any) any {
 		}
 		return v
 	})
+
 	t := old.Type()
 	if t != List && t != Tree {
 		return values
@@ -165,6 +173,7 @@ func (r retyper) items(t Type, old *Node, items []any) any {
 // storedItems reads the JSON of the maps that store a collection, as [PlainView] has them, and returns the items in
 // the plain form. The type is Absent for any other object.
 func storedItems(v members) (t Type, items []any) {
+	// A collection has one key, "$list", "$map" or "$tree", apart from arrayKey.
 	var key string
 	for k := range v {
 		if k == arrayKey {
@@ -179,6 +188,8 @@ func storedItems(v members) (t Type, items []any) {
 	if !ok {
 		return Absent, nil
 	}
+
+	// Each member must look like an item. Keep the registers that decide the order of the live ones.
 	places := make(members)
 	for id, item := range stored {
 		given, _ := item.(members)
@@ -187,10 +198,12 @@ func storedItems(v members) (t Type, items []any) {
 		}
 		if _, live := given[liveKey]; live {
 			text, _ := given[placeKey].(string)
-			at, _ := base64.StdEncoding.DecodeString(text) // a malformed place has a reading too
+			at, _ := base64.StdEncoding.DecodeString(text) // readers accept a malformed place too
 			places[id] = members{liveKey: true, placeKey: at}
 		}
 	}
+
+	// Load those as a collection, so that the items get the order and the parents that readers would see.
 	order := load(crdt.Keys{}, members{key: places})
 	for id := range order.All() {
 		parent, _, _ := order.Place(id)

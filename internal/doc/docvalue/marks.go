@@ -11,8 +11,8 @@ import (
 	"github.com/p2pnode/p2pnode/internal/base/marks"
 )
 
-// A text that follows the document has its marks. An edit of its characters alone gives a node that says nothing of
-// them, and so leaves the stored ones as they are. The maps that store marks are no part of the tree.
+// A text that [Apply] has built carries its marks. An edit of its characters alone gives a node whose marks are nil,
+// and writing that leaves the stored ones as they are. The maps that store marks are not part of the tree.
 
 // Format is the action of an [Op] that only reports that formats of the text at Path have changed.
 const Format Action = "format"
@@ -73,8 +73,8 @@ func (n *Node) marksOrNil() *marks.Set {
 	return n.marks
 }
 
-// distinguished returns the characters a and b of two texts for a comparison that tells their embeds apart. An embed is
-// known by its content. Among equal ones, those whose attributes are equal too are the same.
+// distinguished prepares the characters a and b of two texts for a diff. All embeds are the same character, so it gives
+// different embeds different ones. An embed is identified by its content and, among equal ones, by its attributes.
 func distinguished(a, b string, old, new *Node) (string, string) {
 	if new.marks == nil || !strings.Contains(a, marks.EmbedText) || !strings.Contains(b, marks.EmbedText) {
 		return a, b
@@ -97,6 +97,8 @@ func (n *Node) embeds(text string) map[int]embed {
 	return byPos
 }
 
+// identify returns an identity for each embed, by position. It includes the attributes only if the other text has the
+// same embed with the same attributes, so a reformatted embed still matches by its content.
 func identify(embeds, others map[int]embed) map[int]string {
 	unchanged := make(map[embed]bool)
 	for _, e := range others {
@@ -161,12 +163,16 @@ func isInserted(pos int, moves []marks.Splice) bool {
 
 // markedText writes a text's characters and marks.
 func (w writer) markedText(key string, base, draft, now *Node) error {
+	// Positions refer to the base's version, unless the text is unchanged since. A base that was converted from a string
+	// in memory has no version with these characters.
 	version := w.version
 	if base == now {
 		version = nil
 	} else if base != nil && base.lineage.self == nil {
 		return fmt.Errorf("%s is formatted as a string that has become a text since: %w", describe(w.below(key).path), crdt.ErrMissing)
 	}
+
+	// Both sets of marks get the positions of the edited text.
 	list := splices(base, draft)
 	old := base.MovedMarks(list)
 	new := draft.Marks()

@@ -12,11 +12,11 @@ import (
 )
 
 const (
-	// comparisonsMax bounds the comparisons of changed elements by one member. Beyond it, an element is compared only
-	// by its rarer members, and always by those that up to rivalsMin others share.
+	// comparisonsMax bounds the comparisons in bySimilarity, which skips a trait if too many new elements share it.
+	// A trait that at most rivalsMin of them share is always compared.
 	comparisonsMax = 1 << 18
 	rivalsMin      = 8
-	// bulkMin is the number of changed elements from which a field can be seen to have changed throughout.
+	// bulkMin is the least number of changed elements for which byKeptFields looks for fields that changed in bulk.
 	bulkMin = 3
 )
 
@@ -25,8 +25,10 @@ const (
 func Match(old, new []Item, idKey string) []int {
 	a, b := identities(old, idKey), identities(new, idKey)
 	m := matching{matches: make([]int, len(new)), taken: make([]bool, len(old))}
+
 	// The diff comes first, so that equal elements keep their places. The rest may have moved.
 	moved := make(map[string][]int)
+	// j indexes the old elements, and i the new ones. An empty hunk at the end pairs those behind the last change.
 	i, j := 0, 0
 	for _, h := range append(diff.List(a, b), diff.Hunk{Start: len(a)}) {
 		for ; j < h.Start; i, j = i+1, j+1 {
@@ -39,15 +41,21 @@ func Match(old, new []Item, idKey string) []int {
 			m.matches[i] = -1
 		}
 	}
+
+	// An element that the diff has deleted in one place and inserted in another has moved.
 	for i, key := range b {
 		if from := moved[key]; m.matches[i] < 0 && len(from) > 0 {
 			m.pair(from[0], i)
 			moved[key] = from[1:]
 		}
 	}
+
+	// An old element with an ID that no new one has was deleted, and must not be paired by a guess.
 	for j, it := range old {
 		m.taken[j] = m.taken[j] || it.id(idKey) != nil
 	}
+
+	// The remaining elements may have been edited. Guess their partners, by the strongest evidence first.
 	if slices.Contains(m.matches, -1) && slices.Contains(m.taken, false) {
 		m.old, m.new = traitsOf(old), traitsOf(new)
 		m.byKeptFields()
@@ -134,7 +142,7 @@ func (m matching) rest() (lost, found []int) {
 	return lost, found
 }
 
-// holders returns, for each trait, those of some elements that have it.
+// holders returns, for each trait, the indexes in among of the elements that have it.
 func holders(traits [][]trait, among []int) map[trait][]int {
 	all := make(map[trait][]int)
 	for _, i := range among {
@@ -147,17 +155,22 @@ func holders(traits [][]trait, among []int) map[trait][]int {
 	return all
 }
 
-// byKeptFields pairs the elements that are equal, and unique, apart from the fields that have changed throughout.
+// byKeptFields handles an edit that changes some fields in most elements, such as renumbering all rows. It ignores
+// those fields, and pairs the elements that the others identify uniquely.
 func (m matching) byKeptFields() {
 	lost, found := m.rest()
 	size := min(len(lost), len(found))
 	if size < bulkMin {
 		return
 	}
+
+	// Count the values of each field that occur both before and after the edit.
 	kept, after := make(map[string]int), holders(m.new, found) // values, by field
 	for t, list := range holders(m.old, lost) {
 		kept[t.field] += min(len(list), len(after[t]))
 	}
+
+	// Group the elements by the fields that have kept their values in more than half of them.
 	group := func(traits [][]trait, among []int) map[string][]int {
 		groups := make(map[string][]int)
 		for _, i := range among {
@@ -171,6 +184,7 @@ func (m matching) byKeptFields() {
 		}
 		return groups
 	}
+
 	partners := group(m.new, found)
 	for key, list := range group(m.old, lost) {
 		if key != "" && len(list) == 1 && len(partners[key]) == 1 {
@@ -189,6 +203,7 @@ func (m matching) bySimilarity() {
 	lost, found := m.rest()
 	before, after := holders(m.old, lost), holders(m.new, found)
 	rivalsMax := max(rivalsMin, comparisonsMax/max(len(lost), 1))
+
 	var candidates []candidate
 	for _, j := range lost {
 		whole, shared := 0.0, make(map[int]float64)
@@ -210,6 +225,7 @@ func (m matching) bySimilarity() {
 			}
 		}
 	}
+
 	slices.SortStableFunc(candidates, func(a, b candidate) int { return cmp.Compare(b.share, a.share) })
 	for _, c := range candidates {
 		if !m.taken[c.old] && m.matches[c.new] < 0 {
@@ -218,7 +234,7 @@ func (m matching) bySimilarity() {
 	}
 }
 
-// byPlace pairs the elements that follow the same pair.
+// byPlace pairs a remaining new element with the old one that follows its predecessor's partner, if that is free.
 func (m matching) byPlace() {
 	next := 0 // the old element behind the last match
 	for i := range m.matches {

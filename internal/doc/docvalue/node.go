@@ -199,6 +199,7 @@ func (n *Node) Scalar() any {
 // Get returns the value under an object's key, or that of a collection's item.
 func (n *Node) Get(key string) *Node { return n.counted(key, n.stored(key)) }
 
+// stored is Get without the correction of a converted counter: see counter.go.
 func (n *Node) stored(key string) *Node {
 	items := n.items()
 	if items == nil || n.isPlain(key) {
@@ -207,6 +208,8 @@ func (n *Node) stored(key string) *Node {
 	if items.index.place(key) == nil {
 		return nil
 	}
+
+	// A live item without a value reads as its list's zero value, or else as null.
 	item := items.child(name{key, commit.Map})
 	if v := item.first(valueKey); v != nil {
 		return item.shown(valueKey, v)
@@ -238,6 +241,8 @@ func (n *Node) All() iter.Seq2[string, *Node] {
 			}
 			return
 		}
+
+		// An object shows only the first kind under each key, and hides the start records of its counters.
 		last := name{}
 		for name, child := range n.below().From(0) {
 			isFirst := last.kind == 0 || name.key != last.key
@@ -257,9 +262,12 @@ func (n *Node) With(key string, v *Node) *Node {
 	if v == old || (isLeaf && Equal(old, v)) {
 		return n
 	}
+
+	// v has the sum that readers should see, so the start record must not correct it again.
 	if v.Type() == Counter {
 		n = n.withStart(key, 0)
 	}
+
 	switch items := n.items(); {
 	case n.isPlain(key):
 		return n.put(key, v)
@@ -310,15 +318,19 @@ func (n *Node) first(key string) *Node {
 // put returns a map in which readers see v, which may be nil, under a key.
 func (n *Node) put(key string, v *Node) *Node {
 	m := &Node{kind: commit.Map, children: n.below()}
+
+	// Remove the kinds that would hide v, or all of them for nil.
 	for old := m.first(key); old != nil && (v == nil || old.kind != v.kind); old = m.first(key) {
 		m.children = m.children.Delete(name{key, old.kind})
 	}
 	if array := (name{key, commit.List}); m.child(array) != nil && v.HasOrder() {
 		m.children = m.children.Delete(array) // v has taken its elements: see shown
 	}
+
 	if v != nil {
 		m.children = m.children.Put(name{key, v.kind}, v)
 	}
+
 	if (n != nil && n.union != nil) || key == tagList || key == tagTree {
 		m.unite(n)
 	}

@@ -49,10 +49,12 @@ type differ struct{ ops []Op }
 
 func (d *differ) add(op Op) { d.ops = append(d.ops, op) }
 
+// value adds the operations that turn the value at a path into another. A change of type replaces it as a whole.
 func (d *differ) value(path []string, old, new *Node) {
 	if old == new {
 		return
 	}
+
 	old, new = old.Flat(), new.Flat()
 	switch t := new.Type(); {
 	case new == nil:
@@ -75,6 +77,7 @@ func (d *differ) value(path []string, old, new *Node) {
 	case t == Map:
 		d.members(path, old, new, changedMembers(old, new))
 	case t == List || t == Tree:
+		// An insertion carries its item's value, so only the items of both versions are compared further.
 		d.places(path, old, new)
 		kept := func(id string) bool { return old.Get(id) != nil && new.Get(id) != nil }
 		d.members(path, old, new, slices.DeleteFunc(changedKeys(old.items(), new.items()), func(id string) bool { return !kept(id) }))
@@ -106,6 +109,7 @@ func (d *differ) members(path []string, old, new *Node, keys []string) {
 func (d *differ) text(path []string, old, new *Node) {
 	list, r := splices(old, new), old.rope()
 	for i, s := range list {
+		// Splices count code points. The other units need the text as the preceding splices have left it.
 		pos, _, _ := r.seek(s.Pos, Runes)
 		op := Op{Action: Splice, Path: path, Pos: pos, Len: sizeOf(s.Old), Text: s.New}
 		d.add(op)
@@ -131,10 +135,13 @@ func (d *differ) places(path []string, old, new *Node) {
 			placed = append(placed, c.New)
 		}
 	}
+
 	depths := map[string]int{"": 0}
 	slices.SortFunc(placed, func(a, b *place) int {
 		return cmp.Or(cmp.Compare(to.depth(a.parent, depths), to.depth(b.parent, depths)), a.Compare(*b))
 	})
+
+	// Replay the operations on a copy of the old index, since each Index refers to the result of the preceding ones.
 	x := *from
 	for _, p := range placed {
 		op := Op{Action: Move, Path: append(slices.Clip(path), p.id), Parent: p.parent}
@@ -145,6 +152,8 @@ func (d *differ) places(path []string, old, new *Node) {
 		op.Index = x.rank(*p)
 		d.add(op)
 	}
+
+	// A deletion includes the descendants, so only the topmost deleted items need one.
 	for _, p := range deleted {
 		if p.parent == "" || to.place(p.parent) != nil {
 			d.add(Op{Action: Delete, Path: append(slices.Clip(path), p.id)})

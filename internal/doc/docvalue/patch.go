@@ -20,13 +20,17 @@ func Patch(root *Node, ops []Op, tag Tag) (_ *Node, err error) {
 	return root, nil
 }
 
+// patch returns n after the operation, where path is the part of op.Path below n.
 func (op Op) patch(n *Node, path []string, tag Tag) (*Node, error) {
 	if len(path) == 0 {
 		return op.change(n, tag)
 	}
+
+	// Insert and Move act on the collection, so they stop one key before the end of the path. A list refuses a parent,
+	// unless it has had nested items: it may then be a tree that an earlier operation has flattened.
 	n = n.Flat()
 	switch t := n.Type(); {
-	case len(path) == 1 && op.Parent != "" && t == List && !n.items().index.nested: // else an earlier operation may have flattened it
+	case len(path) == 1 && op.Parent != "" && t == List && !n.items().index.nested:
 		return nil, fmt.Errorf("parent %q: %w", op.Parent, ErrNotFound)
 	case len(path) == 1 && op.Action == Insert && t == Absent:
 		return New(List).Insert(path[0], op.Parent, op.Index, op.Value, tag)
@@ -39,6 +43,7 @@ func (op Op) patch(n *Node, path []string, tag Tag) (*Node, error) {
 	case t != Absent && n.kind != commit.Map:
 		return nil, fmt.Errorf("key %q: %w in a value of type %s", path[0], ErrNotFound, t)
 	}
+
 	child, err := op.patch(n.Get(path[0]), path[1:], tag)
 	if err != nil {
 		return nil, err
@@ -62,6 +67,7 @@ func (op Op) change(n *Node, tag Tag) (*Node, error) {
 		if err != nil || flat == n {
 			return array, err
 		}
+		// n is a list that is shown as an array, and stays a list.
 		return n.withScalars(array, tag)
 	case op.Action == Splice && op.Values == nil && (t == Text || t == Absent):
 		return n.Splice(op.Pos.In(op.Unit), op.Len.In(op.Unit), op.Unit, op.Text)
@@ -79,8 +85,11 @@ func (n *Node) become(want *Node, tag Tag) (_ *Node, err error) {
 	case n.Flat().Type() != t:
 		return want, nil
 	case n.Type() != t:
+		// n is a list that is shown as an array, and stays a list.
 		return n.withScalars(want, tag)
 	}
+
+	// The types agree, so members and items are changed one by one, and the equal ones keep their nodes.
 	switch t {
 	case Counter:
 		return n.WithCount(want.value.(int64)), nil

@@ -12,7 +12,7 @@ import (
 // A position orders siblings, by comparing digit by digit. There is always another position between two, so an item
 // moves by a single write, and concurrent moves cannot duplicate it.
 //
-// A new position ends with a run's mark and a counter. The writer's next insertion beside it changes only the counter,
+// A new position ends with a run's ID and a counter. The writer's next insertion beside it changes only the counter,
 // so items that two writers add concurrently at one place form two runs and do not interleave.
 type position []int64
 
@@ -22,7 +22,7 @@ type Tag uint32
 // TagOf returns a device's tag.
 func TagOf(device commit.Author) Tag { return Tag(binary.BigEndian.Uint32(device[:])) }
 
-// A mark names the runs of a writer's insertions or, if it is negative, of its moves. They are separate because they
+// A run ID names the runs of a writer's insertions or, if it is negative, of its moves. They are separate because they
 // often grow towards each other, as a list's open and done items do, and one run would need a new level for each pair.
 type mark int64
 
@@ -48,18 +48,24 @@ func (p position) sortKey(id string) position {
 
 // between returns a position whose sort keys all lie between two others. Nil stands for either end.
 func between(a, b position, m mark) position {
+	// Continue the writer's own run if a neighbour belongs to it. The position then gets no longer.
 	if p := a.beside(m, stride); p != nil && (b == nil || p.precedes(b)) {
 		return p
 	}
 	if p := b.beside(m, -stride); p != nil && (a == nil || a.precedes(p)) {
 		return p
 	}
+
 	step := int64(stride)
 	if max(len(a), len(b)) > runDigitsMax {
 		step = wideStride
 	}
+
+	// Otherwise start a new run, at the first level that has a free digit between a and b. p collects the digits of the
+	// levels that have none.
 	var p position
 	for i := 0; ; i++ {
+		// Prefer a digit one step from a neighbour, which leaves room for more. If that does not fit, take the middle.
 		low, high, digit := int64(-digitMax-1), int64(digitMax+1), int64(0)
 		if i < len(b) {
 			high, digit = b[i], b[i]-step
@@ -73,6 +79,9 @@ func between(a, b position, m mark) position {
 		if high-low > 1 {
 			return append(p, digit, int64(m), 0)
 		}
+
+		// No digit is free, so descend below a neighbour: below b if only b is of the same sort as the new run (insertions
+		// or moves), and otherwise below a. Once p differs from the other neighbour, that one is no bound any more.
 		if high > low && i+1 < len(b) && b.isLike(m) && !a.isLike(m) {
 			p, a = append(p, high), nil // each side grows at a level of its own, where it has no bound
 			continue
@@ -84,11 +93,12 @@ func between(a, b position, m mark) position {
 	}
 }
 
-// isLike reports whether a sort key and a mark are both of insertions, or both of moves.
+// isLike reports whether a sort key and a run ID both stem from insertions, or both from moves.
 func (p position) isLike(m mark) bool { return len(p) >= 4 && (p[len(p)-3] < 0) == (m < 0) }
 
 // beside returns the neighbour of a sort key in the writer's own run, or nil.
 func (p position) beside(m mark, by int64) position {
+	// A sort key of a run ends with the run's ID, the counter, and the hash of the item's ID.
 	n := len(p)
 	if n < 4 || n > runDigitsMax || p[n-3] != int64(m) || !docitem.IsDigit(p[n-2]+by) {
 		return nil

@@ -14,6 +14,8 @@ import (
 // a replaced ID are references, and are replaced too.
 func Reproducible(base, draft *Node, name string) *Node {
 	r := renaming{name: name, taken: make(map[string]bool), ids: make(map[string]string)}
+
+	// The items to rename are those with a random ID that the base lacks.
 	base.eachList(func(list *Node) {
 		for id := range list.ids() {
 			r.taken[id] = true
@@ -26,6 +28,8 @@ func Reproducible(base, draft *Node, name string) *Node {
 			}
 		}
 	})
+
+	// All IDs are chosen before any is replaced, because a reference may precede its item.
 	draft.eachList(r.choose)
 	return r.apply(base, draft)
 }
@@ -46,18 +50,20 @@ type renaming struct {
 	ids   map[string]string // by the random ID; "" until it is chosen
 }
 
-// choose finds the IDs of a list's new items. Equal ones differ by their number.
+// choose finds the IDs of a list's new items. Items with equal content are numbered, so their IDs differ.
 func (r renaming) choose(list *Node) {
 	repeats := make(map[string]int)
 	for id, v := range list.All() {
 		if chosen, isNew := r.ids[id]; !isNew || chosen != "" {
 			continue
 		}
+
 		parent, _, _ := list.Place(id)
 		h := sha256.New()
 		fmt.Fprintf(h, "%q%q", r.name, r.of(parent))
 		r.digest(h, v)
 		content := string(h.Sum(nil))
+
 		for r.ids[id] == "" || r.taken[r.ids[id]] {
 			sum := sha256.Sum256(fmt.Append([]byte(content), repeats[content]))
 			r.ids[id] = strings.ToLower(base32.StdEncoding.EncodeToString(sum[:])[:idSize])
@@ -105,6 +111,8 @@ func (r renaming) apply(base, draft *Node) *Node {
 	case t == Array:
 		return draft.WithValues(eachScalar(draft.Values(), r.scalar))
 	}
+
+	// Rename the members. A key of an object or map is replaced at once, while a new item also needs a position.
 	n, items, hasNew := draft, draft.Elements(), false
 	for i, it := range items {
 		parent, _, _ := draft.Place(it.ID)
@@ -121,6 +129,8 @@ func (r renaming) apply(base, draft *Node) *Node {
 	if !hasNew {
 		return n
 	}
+
+	// The draft's positions have this device's tag. Arranging the items again from the base gives all devices the same.
 	if !base.HasOrder() {
 		base = New(draft.items().index.of)
 	}

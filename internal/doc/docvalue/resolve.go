@@ -22,18 +22,24 @@ type resolver struct {
 
 // resolve places the changed items of a tree whose index is not shared yet, and the items that depend on them.
 func (x *index) resolve(items *Node, changed []string) {
+	// Any change may have ended a cycle, so the moves that were skipped for one are tried again.
 	r := resolver{index: x, items: items, ids: slices.Concat(changed, x.cyclic), moves: make(map[string]*docitem.Move)}
 	for _, id := range changed {
 		r.addChildren(id)
 	}
 	x.cyclic = nil
+
+	// First round: the latest move of each cycle is undone.
 	for _, id := range r.breakCycles() {
 		r.move(id).To = fallback(*r.move(id))
 	}
+
+	// Second round: parent now sends orphans to their previous places. Those places may form new cycles.
 	r.round++
 	for _, id := range r.breakCycles() {
 		r.move(id).To.Parent = ""
 	}
+
 	for _, id := range r.ids {
 		if m := r.move(id); m != nil {
 			x.set(id, placeOf(id, m.To))
@@ -104,6 +110,7 @@ func fallback(m docitem.Move) docitem.Place {
 
 // breakCycles returns the latest move of each cycle, and adds it to the affected items.
 func (r *resolver) breakCycles() (latest []string) {
+	// Walk up from each affected item until the top level or a visited item. A walk that meets itself has found a cycle.
 	walk := make(map[string]int) // the walk that has reached an item first, from 1
 	for i, id := range r.ids {
 		for ; r.move(id) != nil && walk[id] == 0; id = r.parent(id) {

@@ -82,10 +82,13 @@ func (r rope) seek(pos int, u Unit) (at Offset, i, inChunk int) {
 	if len(r) == 0 {
 		return at, 0, 0
 	}
+
+	// In an ASCII chunk all units agree. Any other chunk is scanned.
 	if c := r[i]; c.size.Runes == c.size.Bytes {
 		n := min(max(pos-at.In(u), 0), c.size.Bytes)
 		return at.plus(Offset{n, n, n}), i, n
 	}
+
 	start := at.Bytes
 	for _, c := range r[i].text {
 		next := at.plus(sizeOfRune(c))
@@ -101,6 +104,9 @@ func (r rope) seek(pos int, u Unit) (at Offset, i, inChunk int) {
 func (r rope) splice(start, end int, s string) (_ rope, old string) {
 	_, first, from := r.seek(start, Runes)
 	_, last, to := r.seek(end, Runes)
+
+	// Make s the new content of the touched chunks. A short result takes in the next chunk, so that deletions do not
+	// leave many tiny ones.
 	if len(r) > 0 {
 		touched := r[first : last+1].String()
 		to += len(touched) - len(r[last].text)
@@ -110,6 +116,8 @@ func (r rope) splice(start, end int, s string) (_ rope, old string) {
 			s, last = s+r[last].text, last+1
 		}
 	}
+
+	// Cut s into chunks of about equal size, at code point boundaries.
 	var chunks rope
 	for n := (len(s) + chunkMax - 1) / chunkMax; n > 0; n-- {
 		size := len(s) / n

@@ -24,8 +24,8 @@ type spliceLink struct {
 	previous *spliceLink
 }
 
-// extend returns the lineage after one more splice. Only nodes that follow the document have an identity, so a chain
-// of edited copies leads back to the version that they were made from.
+// extend returns the lineage after one more splice. Only the nodes that [Apply] builds have a self, so a chain of edited
+// copies leads back to the version that they were made from. A value that stems from no version records nothing.
 func (l *lineage) extend(s crdt.Splice) *lineage {
 	if l.self != nil {
 		return &lineage{from: l.self, latest: &spliceLink{s, nil}}
@@ -38,6 +38,7 @@ func (l *lineage) extend(s crdt.Splice) *lineage {
 
 // splices returns the splices that turn a text or list, which may be nil, into another of the same kind.
 func splices(old, new *Node) (list []crdt.Splice) {
+	// If new was made from old, its lineage has the exact splices, the latest first. Otherwise a diff guesses them.
 	if old != nil && new.lineage.from != nil && new.lineage.from == old.lineage.self {
 		for l := new.lineage.latest; l != nil; l = l.previous {
 			list = append(list, l.Splice)
@@ -45,6 +46,7 @@ func splices(old, new *Node) (list []crdt.Splice) {
 		slices.Reverse(list)
 		return list
 	}
+
 	if new.kind == commit.List {
 		a, b := old.Values(), new.Values()
 		for _, h := range diff.List(eachScalar(a, encodeScalar), eachScalar(b, encodeScalar)) {
@@ -52,10 +54,13 @@ func splices(old, new *Node) (list []crdt.Splice) {
 		}
 		return list
 	}
+
 	a, b := old.String(), new.String()
 	if a == "" && b != "" {
 		return []crdt.Splice{{New: b}}
 	}
+
+	// Hunks count bytes, and splices count code points.
 	pos, at := 0, 0
 	for _, h := range diff.Text(distinguished(a, b, old, new)) {
 		pos, at = pos+utf8.RuneCountInString(b[at:h.ReplStart]), h.ReplStart
@@ -114,6 +119,7 @@ func (n *Node) Splice(pos, count int, u Unit, s string) (*Node, error) {
 	case n.Type() != Text:
 		n = New(Text)
 	}
+
 	if count == 0 && s == "" {
 		return n, nil
 	}

@@ -54,6 +54,7 @@ func (n *Node) Index(id string) int {
 
 // PutAt returns a list or tree in which an item has this index. It inserts the item with the value v, or moves it if v is nil.
 func (n *Node) PutAt(id string, index int, v *Node, tag Tag) (*Node, error) {
+	// Without nesting the index is one among siblings. Move also reports a missing item.
 	switch nested := n.isNested(); {
 	case !nested && v != nil:
 		return n.Insert(id, "", index, v, tag)
@@ -62,6 +63,8 @@ func (n *Node) PutAt(id string, index int, v *Node, tag Tag) (*Node, error) {
 	case n.Index(id) == index && v == nil:
 		return n, nil
 	}
+
+	// In a tree the index counts all items, depth first. The item goes in front of the one that has this index now.
 	others := slices.DeleteFunc(slices.Collect(n.ids()), func(other string) bool { return other == id })
 	if index < 0 || index > len(others) {
 		return n, fmt.Errorf("%w: index %d is not between 0 and %d", crdt.ErrPosition, index, len(others))
@@ -107,11 +110,15 @@ func (n *Node) arrangeNested(items []Item, tag Tag) (_ *Node, err error) {
 			n = n.With(it.ID, it.Value)
 		}
 	}
+
+	// A deleted item must not take its children along, since they may be wanted.
 	for id := range n.ids() {
 		if !wanted[id] {
 			n = n.Childless(id, tag).With(id, nil)
 		}
 	}
+
+	// Place the new and the moved items from back to front, so that the successor of each is in place already.
 	hunks := diff.List(slices.Collect(n.ids()), ids)
 	ids = append(ids, "")
 	for _, h := range slices.Backward(hunks) {

@@ -26,6 +26,8 @@ func NewTarget(tx *crdt.Tx, path []string, view func(keys ...string) (any, bool,
 	if len(path) > commit.DepthMax {
 		return Target{}, fmt.Errorf("a path of %d keys: %w", len(path), commit.ErrLimit)
 	}
+
+	// Descend without reading values, to the last key or to the first collection. At the last key, load only its value.
 	w := writer{tx: tx, keys: tx.Keys, replaces: true}
 	for ; len(path) > 0 && !w.takesAsID(path[0]); w, path = w.below(path[0]), path[1:] {
 		key := path[0]
@@ -43,6 +45,8 @@ func NewTarget(tx *crdt.Tx, path []string, view func(keys ...string) (any, bool,
 			return Target{}, fmt.Errorf("%q is a list: %w", key, ErrInArray)
 		}
 	}
+
+	// The path is empty, or continues with an item's ID. Load the whole map, since an item's place depends on the others.
 	v, _, err := view(w.path...)
 	m, _ := v.(members)
 	t := Target{w, load(w.keys, m), path}
@@ -54,7 +58,7 @@ func NewTarget(tx *crdt.Tx, path []string, view func(keys ...string) (any, bool,
 	return t, err
 }
 
-// takesAsID reports whether the map is a collection, and keeps its items under another key than this.
+// takesAsID reports whether a key names an item: the map is a collection, and the key is not that of its map of items.
 func (w writer) takesAsID(key string) bool {
 	for _, items := range [...]string{tagList, tagMap, tagTree} {
 		if kind, _ := w.keys.Kind(items); kind == commit.Map && !w.holdsItems() {
@@ -64,7 +68,7 @@ func (w writer) takesAsID(key string) bool {
 	return false
 }
 
-// hides reports whether the map stores an item, of which no reader would see this key.
+// hides reports whether the map is the storage of an item, and readers would never see a value under this key.
 func (w writer) hides(key string) bool {
 	if len(w.path) < 2 || collectionType(w.path[len(w.path)-2]) == Absent {
 		return false
@@ -92,10 +96,13 @@ func (t Target) Set(v *Node, tag Tag) error {
 	if v == nil {
 		op.Action = Delete
 	}
+
 	base := t.base
 	if len(t.path) == 1 && base.Type() == Object && t.Value().Type() == Scalar && v.Type() == Scalar {
 		base = nil // an equal scalar is written too, so that it takes part in conflicts
 	}
+
+	// With refuses the reserved key of a map of items, so that is put directly.
 	if t.namesItems() {
 		items, err := op.change(t.Value(), tag)
 		if err != nil {
@@ -103,6 +110,7 @@ func (t Target) Set(v *Node, tag Tag) error {
 		}
 		return t.writer.children(base, base.put(t.path[0], items), base)
 	}
+
 	draft, err := op.patch(base, t.path, tag)
 	if err != nil {
 		return fmt.Errorf("%s %s: %w", op.Action, Describe(slices.Concat(t.writer.path, t.path)), err)
@@ -114,12 +122,16 @@ func (t Target) Set(v *Node, tag Tag) error {
 // maps and arrays differ from scalars.
 func load(keys crdt.Keys, view members) *Node { return Apply(nil, appendContent(nil, keys, nil, view)) }
 
+// appendContent appends the deltas that create the content of a map's view.
 func appendContent(deltas []crdt.Delta, keys crdt.Keys, path []string, view members) []crdt.Delta {
 	for _, key := range slices.Sorted(maps.Keys(view)) {
 		d := crdt.Delta{Path: append(slices.Clip(path), key), Kind: commit.Register, Change: crdt.Made, New: view[key]}
 		if kind, ok := keys.Kind(key); ok {
 			d.Kind = kind
 		}
+
+		// A view does not tell a string from a text, or a list from a set. The delta gets the fields of both, and Apply
+		// reads those of its kind.
 		switch v := view[key].(type) {
 		case members:
 			d.Kind = commit.Map

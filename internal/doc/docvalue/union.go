@@ -18,12 +18,15 @@ func (n *Node) unite(old *Node) {
 	if n.child(tree) == nil || n.child(list) == nil {
 		return
 	}
+
+	// Start from the old union if there is one, so that only the changed items are visited.
 	before := &Node{kind: commit.Map, index: &index{of: List}}
 	if old != nil && old.union != nil {
 		before = old.union
 	} else {
 		old = nil
 	}
+
 	n.union = &Node{kind: commit.Map, children: before.children}
 	var changed []string
 	for _, at := range []name{list, tree} {
@@ -66,7 +69,8 @@ func (n *Node) withUnited(items *Node, changed []string) *Node {
 	return n
 }
 
-// isPlain reports whether a map of items has a member under a plain key, as an object would.
+// isPlain reports whether a collection of type Map has a member directly under a key, as an object would, and no live
+// item with that ID hides it.
 func (n *Node) isPlain(key string) bool {
 	items := n.items()
 	if items == nil || items.index.of != Map || n.first(key) == nil || items.index.place(key) != nil {

@@ -61,7 +61,7 @@ func (w writer) holdsItems() bool {
 	return n > 0 && collectionType(w.path[n-1]) != Absent && (n == 1 || collectionType(w.path[n-2]) == Absent) // else it is an ID
 }
 
-// root is children for a draft that may be no map.
+// root checks that the draft is a map, and then calls children.
 func (w writer) root(base, draft, now *Node) error {
 	if err := draft.Err(); err != nil {
 		return err
@@ -72,9 +72,12 @@ func (w writer) root(base, draft, now *Node) error {
 	return w.children(base, draft, now)
 }
 
-// children writes the differences between two maps. Any of the three may be nil.
+// children writes the differences between the maps base and draft. now is the map as the Tx has it, with the edits
+// that have arrived since base. Any of the three may be nil.
 func (w writer) children(base, draft, now *Node) error {
 	differences := slices.Collect(ranked.Diff(base.below(), draft.below()))
+
+	// Conversions come first, since the other edits apply to the converted values.
 	unconverted := base
 	for _, d := range differences {
 		var err error
@@ -85,12 +88,14 @@ func (w writer) children(base, draft, now *Node) error {
 	if base != unconverted {
 		differences = slices.Collect(ranked.Diff(base.below(), draft.below()))
 	}
+
+	// Removals precede writes, because removing a key clears all its kinds, also one that the draft has put there.
 	cleared := make(map[string]bool)
 	for _, d := range differences {
 		switch key := d.Key.key; {
 		case crossesConversion(key, base, draft, now):
 			return fmt.Errorf("%s has changed, and is converted between an array and a list: %w", describe(w.below(key).path), crdt.ErrMissing)
-		case d.New != nil:
+		case d.New != nil: // written below
 		case d.Key.kind == commit.List && draft.first(key).HasOrder():
 			array := w.keys.List(key) // the list under the same key stays
 			array.Delete(0, array.Len())
@@ -98,6 +103,8 @@ func (w writer) children(base, draft, now *Node) error {
 			cleared[key] = w.remove(d.Key, d.Old, now.child(d.Key)) || cleared[key]
 		}
 	}
+
+	// Write the new and the changed children. One whose key was just cleared is written as a whole.
 	for _, d := range differences {
 		is := now.child(d.Key)
 		if cleared[d.Key.key] {
@@ -106,6 +113,7 @@ func (w writer) children(base, draft, now *Node) error {
 		if d.New == nil {
 			continue
 		}
+
 		if w.holdsItems() && isLive(d.Old) && !isLive(is) {
 			continue // an item that was deleted meanwhile stays deleted
 		}
@@ -116,6 +124,7 @@ func (w writer) children(base, draft, now *Node) error {
 			w.keys.Remove(d.Key.key) // a new item shares nothing with a deleted one
 			d.Old, is = nil, nil
 		}
+
 		if err := w.write(d.Key.key, d.Old, d.New, is); err != nil {
 			return err
 		}
@@ -141,12 +150,14 @@ func crossesConversion(key string, base, draft, now *Node) bool {
 
 func isLive(item *Node) bool { return item.child(name{liveKey, commit.Register}) != nil }
 
-// remove removes as much of a child as the base had. It reports whether that has cleared the key.
+// remove removes as much of a child as the base had, so the edits that have arrived since survive. Only an item goes
+// as a whole. It reports whether that has cleared the key.
 func (w writer) remove(at name, base, now *Node) (cleared bool) {
 	switch {
-	case now == nil:
+	case now == nil: // it is gone already
 	case w.holdsItems() && w.undoable && collectionType(w.path[len(w.path)-1]) != Map:
-		// Not in a map: the content would show again in an item that is created concurrently under the same key.
+		// Hide the item, and keep its content for an undo. A map cannot do so: the content would show again in an item
+		// that is created concurrently under the same key.
 		if isLive(base) {
 			w.keys.Map(at.key).Register(liveKey).Clear()
 		}
@@ -174,8 +185,10 @@ func (w writer) write(key string, base, draft, now *Node) error {
 	if err := w.check(key, draft); err != nil {
 		return fmt.Errorf("%s: %w", describe(append(slices.Clip(w.path), key)), err)
 	}
+
 	switch draft.kind {
 	case commit.Map:
+		// A map exists only through its children, unless Make keeps it.
 		below := w.below(key)
 		newCollection := base == nil && below.holdsItems()
 		newlyEmpty := draft.children.Len() == 0 && (base == nil || base.children.Len() > 0)
@@ -245,8 +258,10 @@ func (w writer) counter(key string, base, draft *Node) {
 	if draft.kind == commit.GrowCounter {
 		counter = w.keys.GrowCounter
 	}
+
 	switch difference := sum - was; {
 	case (difference > 0) != (sum > was): // it overflows
+		// was is subtracted in halves, since -was may overflow too.
 		counter(key).Add(sum)
 		counter(key).Add(-(was / 2))
 		counter(key).Add(-(was - was/2))
