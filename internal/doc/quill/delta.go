@@ -54,8 +54,9 @@ func (d Delta) MarshalJSON() ([]byte, error) {
 
 // UnmarshalJSON reads an array of Quill's operations, or an object that has it under "ops".
 func (d *Delta) UnmarshalJSON(data []byte) error {
+	// encoding/json would replace half of a surrogate pair, which an insertion may hold: see halves.go.
 	data, halves := hideHalves(data)
-	if _, err := docvalue.ParseUntyped(data); err != nil { // it limits the values
+	if _, err := docvalue.ParseUntyped(data); err != nil { // it bounds their number and depth
 		return err
 	}
 
@@ -101,7 +102,8 @@ func (op Op) check() error {
 	return nil
 }
 
-// stored returns the attributes of an operation as marks have them.
+// stored returns the attributes and the embed of an operation as marks store them: sorted by name, with JSON values,
+// and with "" for a removal.
 func (op Op) stored() (list []marks.Attribute, err error) {
 	all := op.Attributes
 	if _, ok := all[marks.EmbedName]; ok {
@@ -111,6 +113,7 @@ func (op Op) stored() (list []marks.Attribute, err error) {
 		all = Attributes{marks.EmbedName: op.Embed}
 		maps.Copy(all, op.Attributes)
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		value, err := canonical(all[name])
 		if err != nil {

@@ -52,6 +52,7 @@ func (e Editor) Apply(text *docvalue.Node, delta Delta) (*docvalue.Node, error) 
 			pos = spans[i].End
 		}
 
+		// Then the formats. Retained text changes only those that are named, and inserted text gets no others.
 		for i, op := range delta {
 			if op.Retain > 0 {
 				err = d.format(spans[i])
@@ -165,6 +166,9 @@ func (e Editor) Format(text *docvalue.Node, u docvalue.Unit, pos, count int, nam
 		if span.Attributes, err = (Op{Attributes: Attributes{name: value}}).stored(); err != nil {
 			return err
 		}
+
+		// A line format is stored on the "\n" of each line, so the span grows to include that of its last line. An embed
+		// that is a line of its own takes the format itself.
 		if a := span.Attributes[0]; d.isLineFormat(a) && !d.isLineEmbed(span) {
 			last := max(span.Start, span.End-1)
 			rest, _, ended := strings.Cut(d.text.Part(last, d.text.Len()), "\n")

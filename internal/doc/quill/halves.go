@@ -118,11 +118,13 @@ func (u unit) loneError() error {
 	return fmt.Errorf("operation %d: %w: it inserts half of a surrogate pair", u.op, docvalue.ErrValue)
 }
 
-// wholeCharacters returns a delta with the same result that splits no surrogate pair.
+// wholeCharacters returns a delta with the same result that splits no surrogate pair. It applies the delta to the text's
+// code units, and describes the result again by whole characters.
 func wholeCharacters(text *docvalue.Node, delta Delta) (Delta, error) {
 	if !splitsPair(text, delta) {
 		return delta, nil
 	}
+
 	old := utf16.Encode([]rune(text.String()))
 	units, err := compose(old, delta)
 	if err != nil {
@@ -130,6 +132,7 @@ func wholeCharacters(text *docvalue.Node, delta Delta) (Delta, error) {
 	}
 	rejoin(units)
 
+	// The extra operation stands for the text that the delta retains implicitly at its end.
 	w := rewriter{text: text, delta: append(slices.Clip(delta), Op{}), last: -1}
 	for len(units) > 0 {
 		size := 1
@@ -145,6 +148,7 @@ func wholeCharacters(text *docvalue.Node, delta Delta) (Delta, error) {
 	return w.finish(), nil
 }
 
+// splitsPair reports whether an operation ends inside a surrogate pair, or may insert half of one.
 func splitsPair(text *docvalue.Node, delta Delta) bool {
 	pos := 0
 	end := text.End()
@@ -202,15 +206,19 @@ func rejoin(units []unit) {
 		if u.source < 0 || !isHigh(u.value) {
 			continue
 		}
+
 		low := high + 1
 		for low < len(units) && units[low].source < 0 {
 			low++
 		}
+
 		switch {
-		case low == high+1 || low == len(units) || units[low].source != u.source+1:
+		case low == high+1 || low == len(units) || units[low].source != u.source+1: // no insertion splits this pair
 		case units[low-1].value == u.value:
+			// The insertion ends with the same high half, so it can go before the pair.
 			units[high], units[low-1] = unit{u.value, -1, units[high+1].op}, u
 		case units[high+1].value == units[low].value:
+			// The insertion begins with the same low half, so it can go behind the pair.
 			units[high+1], units[low] = units[low], unit{units[low].value, -1, units[low-1].op}
 		}
 	}
@@ -226,6 +234,7 @@ type rewriter struct {
 	typed  []rune // of the last operation
 }
 
+// add appends a character of one or two code units. It is retained if the text had it whole, and otherwise inserted.
 func (w *rewriter) add(character []unit) {
 	first, last := character[0], character[len(character)-1]
 	if first.source >= 0 && last.source == first.source+len(character)-1 {
@@ -236,6 +245,7 @@ func (w *rewriter) add(character []unit) {
 		return
 	}
 
+	// The character gets the attributes of the operation that has inserted it, or one of its halves.
 	origin := first.op
 	if first.source >= 0 {
 		origin = last.op
