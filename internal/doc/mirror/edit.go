@@ -35,11 +35,14 @@ func (d *Doc) Edit(ctx context.Context, e Edit) (version string, err error) {
 	if err != nil {
 		return "", err
 	}
+
 	var now State
 	ids, err := d.doc.Transact(ctx, e.Origin, func(tx *crdt.Tx, pending []replica.Step) error {
 		if err := d.Err(); err != nil {
 			return err
 		}
+
+		// The Tx also sees the pending steps, which the states in memory do not show yet.
 		now = d.latest()
 		for _, step := range pending {
 			now = now.after(step)
@@ -47,10 +50,12 @@ func (d *Doc) Edit(ctx context.Context, e Edit) (version string, err error) {
 		if e.Base == "" {
 			base = now
 		}
+
 		draft, err := e.Func(base.Root)
 		if err != nil {
 			return err
 		}
+
 		if e.Undoer != nil {
 			tx.SetEditor(e.Undoer.name)
 		}
@@ -67,6 +72,7 @@ func (d *Doc) Edit(ctx context.Context, e Edit) (version string, err error) {
 	if err != nil {
 		return "", explain(err)
 	}
+
 	if len(ids) == 0 {
 		return d.latest().Version, nil
 	}
@@ -129,6 +135,8 @@ func (d *Doc) Locate(ctx context.Context, c Cursor, version string) (docvalue.Of
 	if err != nil {
 		return docvalue.Offset{}, err
 	}
+
+	// A cursor from another version follows its character through the edits between the two.
 	pos := c.Pos
 	if c.Version != s.Version {
 		heads, _, err := parse(c.Version)
@@ -139,6 +147,7 @@ func (d *Doc) Locate(ctx context.Context, c Cursor, version string) (docvalue.Of
 			return docvalue.Offset{}, explain(err)
 		}
 	}
+
 	at, _ := text.Offset(pos, docvalue.Runes) // a peer's cursor may be out of range
 	return at, nil
 }

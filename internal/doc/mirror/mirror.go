@@ -50,6 +50,8 @@ func (s State) after(step replica.Step) State {
 		s.Root = nil
 	}
 	next.Root = docvalue.Apply(s.Root, step.Deltas)
+
+	// Estimate the memory that the previous state does not share with this one.
 	for _, d := range step.Deltas {
 		next.size += deltaSize + sizeOf(d.Old)
 		for _, splice := range d.Splices {
@@ -79,7 +81,7 @@ func sizeOf(v any) (size int) {
 	return size
 }
 
-// Doc mirrors one document. It is safe for concurrent use.
+// Doc follows one stored document, and holds its latest states. It is safe for concurrent use.
 type Doc struct {
 	doc  *replica.Doc
 	tag  docvalue.Tag
@@ -95,8 +97,9 @@ type Doc struct {
 	changed chan struct{} // closed at the next state
 }
 
-// Open starts to mirror a document whose edits author makes. The Doc must be closed.
+// Open starts to follow a document, which this device edits as author. The Doc must be closed.
 func Open(ctx context.Context, doc *replica.Doc, author commit.Author) (*Doc, error) {
+	// ctx bounds only the wait for the first state. The goroutine runs until Close, or until Follow fails.
 	following, stop := context.WithCancel(context.WithoutCancel(ctx))
 	first := make(chan struct{})
 	d := &Doc{doc: doc, tag: docvalue.TagOf(author), stop: stop, done: make(chan struct{}), changed: first}
@@ -107,6 +110,7 @@ func Open(ctx context.Context, doc *replica.Doc, author commit.Author) (*Doc, er
 			d.err = replica.ErrClosed
 		}
 	}()
+
 	select {
 	case <-first:
 		return d, nil
@@ -119,7 +123,7 @@ func Open(ctx context.Context, doc *replica.Doc, author commit.Author) (*Doc, er
 	}
 }
 
-// Close stops the mirror, and ends all Changes. The stored document keeps syncing.
+// Close stops following the document, and ends all Changes. The stored document keeps syncing.
 func (d *Doc) Close() {
 	d.stop()
 	<-d.done
@@ -128,25 +132,29 @@ func (d *Doc) Close() {
 // Tag returns the tag for the positions that this device makes.
 func (d *Doc) Tag() docvalue.Tag { return d.tag }
 
-// add is called for one step at a time.
+// add appends the state after a step, drops the oldest ones beyond the limits, and wakes the waiting readers. It is
+// called for one step at a time.
 func (d *Doc) add(step replica.Step) {
 	last := d.latest()
 	next := last.after(step)
 	if step.Whole && next.Version == last.Version && docvalue.Equal(next.Root, last.Root) {
 		return // the document was only reloaded
 	}
+
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if len(d.states) > 0 {
 		d.size += next.size
 	}
 	d.states = append(d.states, next)
+
 	// The previous state stays in any case: a reader has usually just seen it.
 	for len(d.states) > statesMax || (len(d.states) > 2 && d.size > statesSizeMax) {
 		d.size -= d.states[1].size
 		d.states[0] = State{}
 		d.states, d.dropped = d.states[1:], d.dropped+1
 	}
+
 	close(d.changed)
 	d.changed = make(chan struct{})
 }
@@ -160,7 +168,7 @@ func (d *Doc) latest() State {
 	return d.states[len(d.states)-1]
 }
 
-// Done is closed when the mirror no longer follows the document.
+// Done is closed when d no longer follows the document.
 func (d *Doc) Done() <-chan struct{} { return d.done }
 
 // Wait waits until commits have arrived, and the latest state shows them unless they are locked.
@@ -171,7 +179,7 @@ func (d *Doc) Wait(ctx context.Context, heads []commit.ID) error {
 	return d.doc.Flush(ctx)
 }
 
-// Err returns nil while the mirror follows the document.
+// Err returns nil while d follows the document.
 func (d *Doc) Err() error {
 	if notify.Closed(d.done) {
 		return d.err
@@ -185,7 +193,7 @@ func (d *Doc) At(ctx context.Context, version string) (State, error) {
 	return s, err
 }
 
-// find also returns the state's number among all that were added, or -1.
+// find is At, and also returns the state's number among all that were added. That is -1 for a state from the history.
 func (d *Doc) find(ctx context.Context, version string) (s State, number int, err error) {
 	if err := errors.Join(d.Err(), ctx.Err()); err != nil {
 		return s, 0, err
@@ -193,6 +201,8 @@ func (d *Doc) find(ctx context.Context, version string) (s State, number int, er
 	if s, number, ok := d.recall(version); ok {
 		return s, number, nil
 	}
+
+	// The version is not in memory, so it is computed from the history, and kept for the next call.
 	heads, locked, err := parse(version)
 	if err != nil {
 		return s, 0, err
@@ -205,6 +215,7 @@ func (d *Doc) find(ctx context.Context, version string) (s State, number int, er
 		return s, 0, explain(err)
 	}
 	s = State{Version: version, Root: docvalue.Apply(nil, past.MarkedContent()), heads: heads}
+
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.past = s
@@ -222,7 +233,7 @@ func (d *Doc) recall(version string) (s State, number int, ok bool) {
 	return d.past, -1, d.past.Version == version
 }
 
-// explain marks the errors that an unavailable version causes.
+// explain adds ErrVersion to the errors that an unavailable version causes.
 func explain(err error) error {
 	if errors.Is(err, crdt.ErrMissing) || errors.Is(err, crdt.ErrBeforeHorizon) {
 		return fmt.Errorf("%w: %w", ErrVersion, err)
@@ -302,6 +313,7 @@ func (d *Doc) successor(number int) (s State, n int, changed <-chan struct{}) {
 	case i >= 0:
 		return d.states[i+1], number + 1, nil
 	default:
+		// The successor is not in memory. Skip to the latest state, to which no single step leads.
 		s = d.states[last]
 		s.Authors, s.Local, s.Origin = nil, false, ""
 		return s, d.dropped + last, nil

@@ -58,6 +58,8 @@ func (u *Undoer) record(ids []commit.ID) {
 	}
 	u.mu.Lock()
 	defer u.mu.Unlock()
+
+	// The edit joins the open group, or else starts one, which may displace the oldest.
 	now, top := time.Now(), len(u.undo)-1
 	if top >= 0 && now.Sub(u.last) < u.pause && len(u.undo[top].edits) < groupCommitsMax {
 		u.undo[top].edits = append(u.undo[top].edits, ids...)
