@@ -1,7 +1,7 @@
-// Package mirrorcache keeps the mirrors of documents open between requests, with what a client without state needs:
-// an undo history for each origin, and the attachments that are not yet part of the document.
+// Package mirrorcache keeps a [mirror.Doc] for each document open between requests. It also holds the state that a
+// stateless client needs: an undo history for each origin, and the attachments that are not yet part of the document.
 //
-// Invariant: a mirror is closed only while no request uses it, or when its document or node is gone.
+// Invariant: a Doc is closed only while no request uses it, or when its document or node is gone.
 package mirrorcache
 
 import (
@@ -18,9 +18,9 @@ import (
 )
 
 const (
-	// docsMax bounds the open mirrors, each of which holds a whole document in memory.
+	// docsMax bounds the open Docs, each of which holds a whole document in memory.
 	docsMax = 64
-	// idleTimeout is how long a mirror stays open after its last request. An app that follows changes is never idle.
+	// idleTimeout is how long a Doc stays open after its last request. An app that follows changes is never idle.
 	idleTimeout = 10 * time.Minute
 	// originsMax bounds the undo histories of a document.
 	originsMax = 64
@@ -28,16 +28,16 @@ const (
 	uploadsMax = 1024
 )
 
-// ErrBusy means that all mirrors are in use.
+// ErrBusy means that the cache is full, and all its Docs are in use.
 var ErrBusy = errors.New("too many documents are in use")
 
-// Cache holds open mirrors. The zero value is ready, and closing the node closes them. It is safe for concurrent use.
+// Cache holds open Docs. The zero value is ready, and closing the node closes them. It is safe for concurrent use.
 type Cache struct {
 	mu   sync.Mutex
 	docs []*Doc // the most recently used last
 }
 
-// Doc is an open mirror.
+// Doc is an open document.
 type Doc struct {
 	*mirror.Doc
 	Replica *replica.Doc
@@ -55,7 +55,7 @@ type history struct {
 	undoer *mirror.Undoer
 }
 
-// Open returns the mirror of a document whose edits author makes. Call release once when the request ends.
+// Open returns the Doc of a document that this device edits as author. Call release once when the request ends.
 func (c *Cache) Open(ctx context.Context, doc *replica.Doc, author commit.Author) (d *Doc, release func(), err error) {
 	d = c.find(doc)
 	if d == nil {
@@ -81,7 +81,7 @@ func (c *Cache) find(doc *replica.Doc) *Doc {
 	return c.use(doc)
 }
 
-// use adds a user to a document's mirror, if it has one. mu is held.
+// use adds a user to a document's Doc, if it has one. mu is held.
 func (c *Cache) use(doc *replica.Doc) *Doc {
 	c.docs = slices.DeleteFunc(c.docs, func(d *Doc) bool { return d.Err() != nil })
 	i := slices.IndexFunc(c.docs, func(d *Doc) bool { return d.Replica == doc })
@@ -98,13 +98,16 @@ func (c *Cache) use(doc *replica.Doc) *Doc {
 	return d
 }
 
-// add returns the mirror to use, or nil if there is no room, and one that must be closed, if any.
+// add returns the Doc to use, or nil if there is no room. The caller must close surplus unless it is nil. That is the
+// evicted Doc, or else fresh itself if there is no room or another request has opened the document meanwhile.
 func (c *Cache) add(fresh *Doc) (d *Doc, surplus *mirror.Doc) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if d := c.use(fresh.Replica); d != nil {
 		return d, fresh.Doc
 	}
+
+	// Evict the least recently used Doc that has no users.
 	if len(c.docs) >= docsMax {
 		i := slices.IndexFunc(c.docs, func(d *Doc) bool { return d.users == 0 })
 		if i < 0 {
