@@ -61,6 +61,7 @@ func (c *correction) carry() {
 	if len(edits) == 0 {
 		return
 	}
+
 	final := c.finalEdit(edits, c.Tips)
 	wanted := c.contentAfter(c.own, final)
 	switch c.target.Kind {
@@ -98,19 +99,22 @@ func (c *correction) comparedWith(final *changeset, all []element, version []int
 	})
 }
 
-// replayCarries is baseOf with the code points that the last carry has dropped. It repeats each carry's comparison,
-// since the text does not keep the order of new elements and deleted ones. ok is false if a carry has done something
-// else, as when two were concurrent.
+// replayCarries returns the code points of a conversion's text after its carries, including those that the last carry
+// has dropped. It repeats each carry's diff, since the text does not keep the order of new elements and deleted ones.
+// ok is false if a carry has made other edits than that diff, as when two were concurrent.
 func (c *correction) replayCarries(m *changeset) (all []element, ok bool) {
 	all = c.elementsOf(m)
 	edits := c.plainEdits()
 	for _, carry := range c.repairs(CarryMark, m) {
+		// Reconstruct the two sides of the diff, as the carry's author saw them.
 		var next []element
 		version := carry.commits[:1]
 		final := c.finalEdit(edits, version)
 		old := c.comparedWith(final, all, version)
 		added := c.elementsOf(carry)
 		wanted := c.contentAfter(m, final).text()
+
+		// Kept and dropped code points come from the old text, and inserted ones from the carry.
 		for _, r := range RunsBetween(dataOf(old), wanted) {
 			from := &added
 			if r.Was {
@@ -126,6 +130,7 @@ func (c *correction) replayCarries(m *changeset) (all []element, ok bool) {
 			}
 			*from = (*from)[n:]
 		}
+
 		if len(added) > 0 || dataOf(withoutDropped(next)) != wanted {
 			return all, false
 		}
@@ -134,7 +139,7 @@ func (c *correction) replayCarries(m *changeset) (all []element, ok bool) {
 	return all, true
 }
 
-// rewrite edits some code points of the text so that they spell another string. The edits of them stay.
+// rewrite edits some code points of the text so that they spell another string. Users' edits among them stay.
 func (c *correction) rewrite(old []element, to string) {
 	w := c.newSplicer()
 	wanted := []rune(to)
@@ -142,6 +147,7 @@ func (c *correction) rewrite(old []element, to string) {
 	if len(old) > 0 {
 		pos = slices.MinFunc(old, func(a, b element) int { return a.start() - b.start() }).start()
 	}
+
 	for _, r := range RunsBetween(dataOf(old), to) {
 		switch {
 		case !r.Was:
@@ -151,6 +157,8 @@ func (c *correction) rewrite(old []element, to string) {
 		default:
 			w.delete(old[:r.N])
 		}
+
+		// Advance in both strings. The next insertion goes behind the last old code point that was not deleted before.
 		for i := 0; i < r.N && r.Was; i++ {
 			if len(old[0].Deleted) == 0 {
 				pos = old[0].end()

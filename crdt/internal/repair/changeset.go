@@ -10,7 +10,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/base/docitem"
 )
 
-// A changeset is the commits of one transaction that have one mark. Ordinary edits have the mark "".
+// A changeset is the commits of one transaction that have one marker. Ordinary edits have the marker "".
 type changeset struct {
 	mark    string
 	commits []int
@@ -83,7 +83,7 @@ func (s *changeset) replacesRegister(path []Name) bool {
 type changesets struct {
 	byCommit map[int]*changeset
 	byPath   map[string][]*changeset
-	runs     map[string][]*changeset // of named migrations, by their mark
+	runs     map[string][]*changeset // of named migrations, by their marker
 }
 
 // list returns the changesets in the order of their commits.
@@ -102,7 +102,7 @@ func (all changesets) runsBeside(d *Doc, run *changeset) []*changeset {
 	return where(all.runs[run.mark], func(s *changeset) bool { return s == run || (!s.void && d.concurrent(s, run)) })
 }
 
-// writersOf returns those of some runs that have a say in an object. In a new item, only its makers have.
+// writersOf returns the runs that count for an object. Inside an item that runs have created, only its makers count.
 func (all changesets) writersOf(runs []*changeset, path []Name) []*changeset {
 	for _, item := range itemsAbove(path) {
 		live := liveKeyOf(item)
@@ -211,6 +211,7 @@ func (d *Doc) changesetsAround(marked []int) changesets {
 		}
 	}
 
+	// Then the ordinary edits. The ranges may overlap, so next only grows.
 	next := 1
 	for _, n := range marked {
 		before, after := d.Graph.Base(n)

@@ -24,6 +24,8 @@ type correction struct {
 func (c *correction) correct() {
 	e := c.own.on(c.path)
 	kind := c.path[len(c.path)-1].Kind
+
+	// A void changeset needs a revival at most, and so does one whose object is gone.
 	c.repairAs(revivalMark, c.revive)
 	if c.own.void || !c.target.isThere() {
 		return
@@ -32,12 +34,12 @@ func (c *correction) correct() {
 	switch {
 	case kind == commit.Register && e.set:
 		c.repairAs(correctionMark, c.register)
-	case kind != commit.Counter && !c.target.ordered():
-	case e.cleared && !e.adds():
+	case kind != commit.Counter && !c.target.ordered(): // a map, or a register that it has only cleared
+	case e.cleared && !e.adds(): // it has removed a counter, text or list
 		c.repairAs(correctionMark, c.remnant)
-	case !c.own.isMigration():
+	case !c.own.isMigration(): // it is a repair itself
 		c.repairAs(correctionMark, c.orphan)
-	case c.own.isConversion() && c.winner() == nil && !c.withdrawn(c.own):
+	case c.own.isConversion() && c.winner() == nil && !c.withdrawn(c.own): // a conversion that stands
 		c.repairAs(CarryMark, c.carry)
 	case kind == commit.Counter:
 		c.repairAs(correctionMark, c.counter)
@@ -46,8 +48,8 @@ func (c *correction) correct() {
 	}
 }
 
-// repairAs marks the edits of repair, which it calls if they fall to this replica. Repairs read the state before all
-// edits, so an object that has one already waits for the next Run.
+// repairAs calls repair if this replica is the steward, and gives its edits a marker. Repairs read the state before all
+// edits, so an object that has been edited already waits for the next Run.
 func (c *correction) repairAs(mark string, repair func()) {
 	if c.steward() == c.Author {
 		c.repair(mark, repair)
@@ -127,8 +129,8 @@ func (c *correction) rivals() []*changeset {
 	return c.all.changing(c.path, func(s *changeset) bool { return !s.void && c.repeats(s) && c.concurrent(s, c.own) })
 }
 
-// best ranks changesets like the values of a register, after those without a mark, which no member withdraws. It
-// returns nil for none.
+// best returns the changeset that would win as a register's value, or nil for none. One without a marker beats all that
+// have one, because no member withdraws it.
 func (d *Doc) best(list []*changeset) (best *changeset) {
 	for _, s := range list {
 		switch {
@@ -252,6 +254,7 @@ func (c *correction) remnant() {
 		return
 	}
 
+	// Clearing a counter must not lose the concurrent additions, which are all that is left in it.
 	v := commit.Value([]byte(value.winner()))
 	if c.target.Kind == commit.Counter {
 		if slices.ContainsFunc(c.target.Dots, func(d Dot) bool { return c.MarkOf(d.Commit) != "" }) {

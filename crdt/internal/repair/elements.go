@@ -8,10 +8,10 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/sequence"
 )
 
-// A stretch is adjacent elements of the corrected text or list. Its Deleted holds only valid commits.
+// A stretch is a range of adjacent elements in the corrected text or list. Its Deleted holds only valid commits.
 type stretch struct {
 	sequence.Lifetime
-	void  bool // its insertion
+	void  bool // its insertion is void
 	pos   int  // the number of shown elements before it
 	index int  // in the outline
 }
@@ -158,7 +158,7 @@ func (w *splicer) insert(pos, n int, data string) {
 	w.shift += n
 }
 
-// delete deletes the shown ones of some elements.
+// delete deletes those of the elements that are still shown.
 func (w *splicer) delete(elements []element) {
 	for _, group := range adjacent(elements) {
 		if group[0].shown() {
@@ -168,7 +168,7 @@ func (w *splicer) delete(elements []element) {
 	}
 }
 
-// restore inserts copies of the void ones of some elements, unless a valid edit has deleted them.
+// restore inserts copies of the elements whose insertion is void, unless a valid edit has deleted them.
 func (w *splicer) restore(elements []element) {
 	for _, group := range adjacent(elements) {
 		if first := group[0]; first.void && len(first.Deleted) == 0 {

@@ -15,7 +15,7 @@ import (
 // hides them, and repeats their edits in the items that have succeeded them. An item stays if that would lose an edit.
 // A hidden item keeps its content, and so can return when such an edit arrives late.
 
-// An item is one that a run has made.
+// An item is a collection's item that a run has made.
 type item struct {
 	path   []Name
 	makers []*changeset
@@ -35,7 +35,9 @@ func (u *update) items(paths [][]Name) {
 	made := u.describe(paths)
 	sums := make(map[string]exact.Sum) // that are carried to each counter
 	counters := make(map[string][]Name)
+
 	for _, x := range made {
+		// An item stays, or returns, unless a newer run lacks it and all its edits can move to a successor.
 		leader := u.outdating(x)
 		if leader == nil {
 			u.show(x)
@@ -49,6 +51,7 @@ func (u *update) items(paths [][]Name) {
 			continue
 		}
 
+		// Hide it, and repeat the edits in the successor. Each steward sums only the additions of its own run's author.
 		u.setRegister(updateMark, liveKeyOf(x.path), "")
 		if successor == nil {
 			continue
@@ -82,6 +85,7 @@ func (u *update) describe(paths [][]Name) []*item {
 		}
 	}
 
+	// Collect the users' edits of each item, and the words that its makers have written into it.
 	for _, s := range slices.Concat(u.runs, where(u.all.list(), isEdit)) {
 		for _, e := range s.effects {
 			for _, path := range itemsAbove(e.path) {
@@ -131,11 +135,13 @@ func (u *update) successorOf(x *item, leader *changeset, made []*item, edits []e
 
 	revisions := u.revisionsBetween(leader, x.makers[0])
 	for _, y := range made {
+		// A candidate lies in the same collection, and the outdated run has not made it too.
 		isCandidate := slices.Contains(y.makers, leader) && !slices.Contains(y.makers, x.makers[0])
 		if !isCandidate || !isBelow(y.path, x.path[:len(x.path)-1]) || len(y.path) != len(x.path) {
 			continue
 		}
 
+		// Its words must be the same, or one revision must account for all that differ.
 		lost := x.words.without(y.words)
 		gained := y.words.without(x.words)
 		explains := func(v revision) bool {
@@ -166,7 +172,7 @@ func (u *update) canCarry(x *item, leader *changeset, successor *item, edits []e
 		kind := e.path[len(e.path)-1].Kind
 		isFormat := slices.ContainsFunc(e.path, func(n Name) bool { return strings.HasPrefix(n.Key, marks.KeyPrefix) })
 		switch {
-		case slices.Equal(e.path, placeOf(x.path)), !e.changes():
+		case slices.Equal(e.path, placeOf(x.path)), !e.changes(): // a move does not keep an item
 		case successor == nil, isFormat, kind == commit.List:
 			return false
 		case u.saw(e.by.first(), leader): // its author saw both items, and chose this one
@@ -180,13 +186,14 @@ func (u *update) canCarry(x *item, leader *changeset, successor *item, edits []e
 	return true
 }
 
-// hasRankedRun reports whether the author of an edit writes updates. It alone carries the edit, which so counts once.
+// hasRankedRun reports whether the author of an edit writes updates. Only that author carries an addition to a counter,
+// so that it counts once.
 func (u *update) hasRankedRun(s *changeset) bool {
 	return slices.ContainsFunc(u.runs, func(run *changeset) bool { return run.isRanked && u.AuthorOf(run.first()) == u.AuthorOf(s.first()) })
 }
 
-// canCarryText reports whether one comparison finds all edits of a text: their one author has edited the copy
-// of its own run.
+// canCarryText reports whether a single diff finds all edits of a text. That holds if they have one author, who has
+// edited the copy that its own run has made.
 func (u *update) canCarryText(x *item, e edit, edits []edit) bool {
 	for _, other := range edits {
 		if slices.Equal(other.path, e.path) && u.AuthorOf(other.by.first()) != u.AuthorOf(e.by.first()) {
@@ -224,6 +231,7 @@ func (u *update) carry(x *item, e edit, edits []edit, to []Name) {
 		return
 	}
 
+	// Counters are missing here, because items settles them by their sums.
 	switch kind := to[len(to)-1].Kind; {
 	case e.cleared && !e.set && !e.adds():
 		if c.target.isThere() {

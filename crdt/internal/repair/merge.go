@@ -13,6 +13,9 @@ import (
 
 // Users may have edited an insertion before it is withdrawn, or without knowing that it is. Their deletions, their typing
 // and their formats move to the insertion that stands. A merge moves whatever is left, so it can be repeated.
+//
+// For example, Ann and Bob both convert the string "buy milk" to a text, and Ann edits hers to "buy oat milk". The merged
+// text has both copies. If Bob's run ranks higher, Ann deletes her copy, and inserts "oat " behind the "buy " of his.
 
 // A merge withdraws one insertion in favour of another, which may be nil.
 type merge struct{ mine, theirs *insertion }
@@ -37,11 +40,12 @@ func (m merge) twins() (list []twin) {
 	return list
 }
 
-// withdraw makes the edits of some merges.
+// withdraw deletes the run's insertions that have lost, and moves the users' edits of them to those that stand.
 func (c *correction) withdraw(merges []merge) {
 	p := &plan{deleted: make(map[int]bool), links: make(map[int]link)}
 	moved := c.movedBefore(merges)
 	for _, m := range merges {
+		// Edits move only between two copies in a text. Any other insertion is just deleted.
 		if c.target.Kind != commit.Text || m.theirs == nil || len(m.theirs.elements) == 0 || len(m.mine.elements) == 0 {
 			p.delete(m.mine.elements...)
 			continue
@@ -64,12 +68,13 @@ func (c *correction) isRepairedByHand(twins []twin) bool {
 	return len(repaired) > len(twins)/2 && !c.withdrawn(c.own)
 }
 
+// isDeletedAlone reports whether a user has deleted an element, and has left its twin in place.
 func (c *correction) isDeletedAlone(e, other element) bool {
 	return slices.ContainsFunc(e.Deleted, func(n int) bool { return c.isByUser(n) && c.wasShown(other.stretch, []int{n}) })
 }
 
-// planMerge plans one withdrawal. Typed text has no twin that says where it belongs, so the pass over the insertion puts it
-// behind the counterpart of the last element that had one. moved has the copies of earlier merges.
+// planMerge plans one withdrawal. Text that users have typed has no twin that says where it belongs, so it goes behind
+// the counterpart of the last element that had one. moved has the copies that earlier merges have made of such text.
 func (c *correction) planMerge(p *plan, m merge, twins []twin, moved map[int]element) {
 	counterparts := make(map[int]element, len(twins))
 	for _, t := range twins {
@@ -93,6 +98,7 @@ func (c *correction) planMerge(p *plan, m merge, twins []twin, moved map[int]ele
 
 		switch {
 		case isPaired:
+			// The counterpart takes over the element's formats, and a user's deletion of it.
 			to = counterpart.end()
 			p.delete(e)
 			p.link(e, counterpart)
@@ -100,6 +106,7 @@ func (c *correction) planMerge(p *plan, m merge, twins []twin, moved map[int]ele
 				p.delete(counterpart)
 			}
 		case !c.isTyped(e.stretch):
+			// The run's elements without a twin are deleted. Formats that end here move to the gap.
 			if c.isWrittenBy(c.own, e.Inserted) {
 				p.delete(e)
 			}
@@ -108,6 +115,7 @@ func (c *correction) planMerge(p *plan, m merge, twins []twin, moved map[int]ele
 		case e.shown():
 			p.move(e, to, c.target.Part(e.start(), 1))
 		default:
+			// Typed text that was deleted again may still be the end of a format.
 			p.linkToGap(e, to)
 		}
 	}
@@ -239,6 +247,7 @@ func (p *plan) apply(c *correction) {
 	deletions := p.deletions
 	moves := p.moves
 	for len(deletions)+len(moves) > 0 {
+		// Each round makes one operation: the last range of deletions, or else all insertions at the last place.
 		limit := -1 // the place of the last insertion
 		if len(moves) > 0 {
 			limit = moves[len(moves)-1].to

@@ -50,7 +50,7 @@ func wordsOfContent(kind commit.Kind, data string) words {
 	return wordsOfValue(data)
 }
 
-// words returns those that an effect has written.
+// words returns the words that an effect has written.
 func (e effect) words() words {
 	switch {
 	case e.set:
@@ -100,7 +100,7 @@ type revision struct {
 
 // A comparison holds the revisions that only one of two runs has seen.
 type comparison struct {
-	isAhead, isBehind bool // the first run, in all that it has written
+	isAhead, isBehind bool // the first run is newer, or older, for all objects that it has written
 	ahead, behind     []revision
 }
 
@@ -163,6 +163,8 @@ func (r *ranking) decide(a, b *changeset, path []Name, forA, forB func(revision)
 	if c.isDecided() {
 		return c.isAhead
 	}
+
+	// Neither run is newer as a whole, so the words of this object decide. Any evidence for b rules a out.
 	if slices.ContainsFunc(c.behind, forB) {
 		return false
 	}
@@ -170,6 +172,7 @@ func (r *ranking) decide(a, b *changeset, path []Name, forA, forB func(revision)
 		return true
 	}
 
+	// Without such evidence, a is newer if only it has seen a revision of the object, or of an item around it.
 	holdsIt := func(v revision) bool { return isBelow(path, v.path) }
 	return slices.ContainsFunc(c.ahead, holdsIt) && !slices.ContainsFunc(c.behind, holdsIt)
 }
@@ -207,8 +210,8 @@ func (r *ranking) editsOnlySeenBy(run, other *changeset) map[string]bool {
 			for op := range ops.All() {
 				path := namesOf(ops.Objects, op.Object)
 				switch {
-				case op.Object < 0, op.Code == commit.OpMake, path[0].Key == docitem.NamesKey:
-				case isLiveKey(path):
+				case op.Object < 0, op.Code == commit.OpMake, path[0].Key == docitem.NamesKey: // no edit of content
+				case isLiveKey(path): // creating or deleting an item edits all of it
 					edited[PathKey(path[:len(path)-1])] = true
 				default:
 					edited[PathKey(path)] = true
@@ -229,6 +232,9 @@ func (r *ranking) revisionsBetween(run, other *changeset) []revision {
 	edited := r.editsOnlySeenBy(run, other)
 	is := r.reading(run)
 	was := r.reading(other)
+
+	// Find the records (items, or values outside any) with an edited value that differs. A value may be missing from
+	// either reading, so both are searched.
 	byRecord := make(map[string]*revision)
 	for _, reading := range []map[string]Leaf{is, was} {
 		for key, leaf := range reading {
@@ -239,6 +245,7 @@ func (r *ranking) revisionsBetween(run, other *changeset) []revision {
 		}
 	}
 
+	// Collect each record's words, as the two runs have read it.
 	for _, leaf := range is {
 		if v := byRecord[PathKey(recordOf(leaf.Path))]; v != nil {
 			maps.Copy(v.is, leaf.words())
@@ -272,6 +279,7 @@ func (l Leaf) words() words {
 // that the migration has read. If none does, the earlier migrations decide, and then the fields that it has written.
 func (r *ranking) compareRevisions(a, b *changeset) comparison {
 	c := comparison{ahead: r.revisionsBetween(a, b), behind: r.revisionsBetween(b, a)}
+	// decideBy sets the verdict by the revisions in some fields, and reports whether there are any.
 	decideBy := func(fields map[string]bool) (found bool) {
 		isIn := func(v revision) bool { return hasPrefixIn(v.path, fields) }
 		byA := slices.ContainsFunc(c.ahead, isIn)
@@ -297,7 +305,7 @@ func (r *ranking) compareRevisions(a, b *changeset) comparison {
 	return c
 }
 
-// compareEarlier compares the runs of the migrations that two devices have made before these, if those agree.
+// compareEarlier compares two runs by the earlier migrations of their devices. It is undecided if those disagree.
 func (r *ranking) compareEarlier(a, b *changeset) (c comparison) {
 	seenOnlyBy := func(run, other *changeset, runs []*changeset) *changeset {
 		return r.best(where(runs, func(s *changeset) bool { return s != run && r.saw(run.first(), s) && !r.saw(other.first(), s) }))
@@ -315,7 +323,8 @@ func (r *ranking) compareEarlier(a, b *changeset) (c comparison) {
 	return c
 }
 
-// fieldsRead returns the fields, by PathKey, that two runs have removed or quoted.
+// fieldsRead returns the fields, by PathKey, that two runs have removed or quoted. A field counts as quoted if a word
+// that its revision has changed also tells the runs' results apart.
 func fieldsRead(a, b *changeset, c comparison) map[string]bool {
 	read := make(map[string]bool)
 	for _, e := range slices.Concat(a.effects, b.effects) {

@@ -1,8 +1,13 @@
 // Package repair computes the edits that make a migration count once.
 //
 // A migration merges as ordinary edits, since the merge rules are fixed. Two concurrent runs therefore add up, and a
-// conversion hides a concurrent edit of its register. One member then writes a repair: ordinary edits too, whose mark
+// conversion hides a concurrent edit of its register. One member then writes a repair: ordinary edits too, whose marker
 // names the migration. The commits alone thus show which repairs are missing.
+//
+// A run is one member's execution of a migration, and its rivals are the concurrent runs of the same migration. A
+// conversion is a migration that only changes a value's kind. A marker, called Mark in identifiers, is a string that
+// tells the commits of migrations and repairs from a user's edits. The steward of a run is the member that repairs it,
+// normally its author.
 //
 // For example, a migration turns each line into a task, and adds their number to a counter. Ann deletes "book" from the
 // lines "pack" and "book", and migrates. Bob's laptop was off, and migrates both lines. The merged runs show both tasks
@@ -36,7 +41,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/sequence"
 )
 
-// The marks of commits. That of a repair goes on with ":" and the ID of the first repaired commit.
+// The markers of commits. That of a repair continues with ":" and the ID of the first repaired commit.
 const (
 	MigrationMark  = "$migration:" // and the name, which is "" for a conversion
 	CarryMark      = "$carry"
@@ -49,23 +54,23 @@ const (
 )
 
 const (
-	// LineEndMark is the mark of the "\n" that a text's last line gets with its first format. It must count once too.
+	// LineEndMark is the marker of the "\n" that a text's last line gets with its first format. It must count once too.
 	LineEndMark = MigrationMark + "$p2pnode.line-end"
 	// RankedKey is a register in the root that each commit of a named migration clears, since release 0.5.0.
 	RankedKey = "$p2pnode.ranked"
 )
 
-// IsNamed reports whether a mark is that of a migration other than a conversion.
+// IsNamed reports whether a marker is that of a migration other than a conversion.
 func IsNamed(mark string) bool {
 	return strings.HasPrefix(mark, MigrationMark) && mark != MigrationMark
 }
 
-// IsRepair reports whether a mark is that of a repair.
+// IsRepair reports whether a marker is that of a repair.
 func IsRepair(mark string) bool {
 	return strings.HasPrefix(mark, correctionMark) || strings.HasPrefix(mark, CarryMark) || strings.HasPrefix(mark, revivalMark)
 }
 
-// TargetOf returns the commit that a repair's mark names, or the zero ID.
+// TargetOf returns the commit that a repair's marker names, or the zero ID.
 func TargetOf(mark string) commit.ID {
 	_, text, _ := strings.Cut(mark, ":")
 	c, _ := cid.Decode(text)
@@ -109,7 +114,7 @@ type State interface {
 
 // Editor collects the repairs.
 type Editor interface {
-	// Begin sets the mark of the next edits, and reports whether an object has none yet.
+	// Begin sets the marker of the next edits, and reports whether the object at a path is still unedited in this Run.
 	Begin(path []Name, mark string) bool
 	Add(path []Name, op commit.Op)
 	// Rebase applies edits to a text. Both lists of runs start from one content: theirs lead to the text, and edits to

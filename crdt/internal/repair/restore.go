@@ -33,12 +33,14 @@ func (u *update) restore(remover *changeset, e effect) {
 		return
 	}
 
+	// The object returns only if its remover is outdated.
 	current, outdated := u.current(u.runs, e.path, func(s *changeset) any { return s.removes(e.path) })
 	isUnseenEdit := func(s *changeset) bool { return isEdit(s) && !u.saw(remover.first(), s) }
 	if !slices.Contains(outdated, remover) || u.all.removes(e.path, isUnseenEdit) {
 		return
 	}
 
+	// Write back each value that the newer run has read and kept.
 	leader := u.best(current)
 	for _, leaf := range u.leavesBelow(remover, e.path) {
 		_, wasKept := u.reading(leader)[PathKey(leaf.Path)]
@@ -51,6 +53,7 @@ func (u *update) restore(remover *changeset, e effect) {
 				u.setRegister(updateMark, leaf.Path, leaf.Data)
 			}
 		case commit.Counter:
+			// Additions add up, so one steward restores the amount, and the others take back theirs.
 			if u.actor(outdated) != u.own {
 				leaf.Amount = exact.Sum{}
 			}
@@ -133,8 +136,8 @@ func (c *correction) withdrawnSurvivors() (list []element) {
 	return list
 }
 
-// keepCopies gives some deleted elements one copy each, if that falls to this steward. Otherwise it deletes the copies that
-// the steward has made under the mark. The runs are those to which the deletion is due.
+// keepCopies inserts one copy of each missed element, if that falls to this steward. Otherwise it deletes the copies that
+// the steward has made under the marker. runs are the runs that have caused the elements' deletion.
 func (u *update) keepCopies(c *correction, mark string, missed []element, runs []*changeset) {
 	earlier := c.repairs(mark, u.own)
 	hasCopies := len(earlier)%2 == 1 // insertions and their withdrawals alternate
@@ -143,6 +146,7 @@ func (u *update) keepCopies(c *correction, mark string, missed []element, runs [
 		return
 	}
 
+	// Positions refer to the state before this Run, so earlier edits of the object must be accounted for.
 	isUnedited := u.Begin(c.path, u.markFor(mark, u.own))
 	if !isUnedited && len(u.plans[PathKey(c.path)]) == 0 { // only a plan says how it has moved the positions
 		u.deferred = true

@@ -28,6 +28,7 @@ func (c *correction) revive() {
 	switch {
 	case !c.own.isMigration():
 	case kind == commit.Register:
+		// A void conversion has moved the register into a map that still exists, so the old value is moved again.
 		if e.set && c.own.void && !c.target.isThere() && c.Object(c.path[:len(c.path)-1]).isThere() {
 			c.moveOrigin()
 		}
@@ -46,11 +47,13 @@ func (c *correction) source() effect {
 		return effect{}
 	}
 
+	// Sort the other runs. A valid one that was not withdrawn makes a revival needless, and of several void ones that are
+	// missed only the best is revived.
 	var withdrawn []*changeset
 	missed := []*changeset{c.own}
 	for _, m := range c.all.changing(c.path, c.repeats) {
 		switch {
-		case c.saw(c.own.first(), m):
+		case c.saw(c.own.first(), m): // an earlier run is no rival
 		case m.mark != "" && c.isMissed(m):
 			missed = append(missed, m)
 		case m.void:
@@ -114,8 +117,9 @@ func (c *correction) standingRevivals() []*changeset {
 	})
 }
 
-// reinsert inserts the source's content in the places of the void elements. Of several insertions of a named migration,
-// a rival has withdrawn those that both have made.
+// reinsert inserts the source's content in the places of the void elements. A text that was written as one value is
+// rewritten to the source's. Otherwise only the insertions that both runs have made return, since the rival has
+// withdrawn just those.
 func (c *correction) reinsert(source effect) {
 	void := c.elementsOf(c.own)
 	isOneValue := len(source.inserted) == 1 && len(c.own.on(c.path).inserted) == 1
@@ -123,6 +127,7 @@ func (c *correction) reinsert(source effect) {
 		c.rewrite(void, source.text())
 		return
 	}
+
 	var shared []bool
 	for _, data := range c.own.on(c.path).inserted {
 		shared = append(shared, slices.Contains(source.inserted, data))

@@ -29,7 +29,7 @@ type insertion struct {
 	isCopy   bool // it is the whole value that a conversion has written
 }
 
-// sequence withdraws the migration's insertions into a text or list for which another run's stand.
+// sequence withdraws the run's insertions into a text or list that lose against another run.
 func (c *correction) sequence() {
 	k := c.newContest()
 	if k == nil {
@@ -69,8 +69,8 @@ func (c *correction) newContest() *contest {
 	return k
 }
 
-// insertionsOf returns a run's insertions, in the order of the text or list. Later edits may have split one, so only
-// elements that the run has read lie between two.
+// insertionsOf returns a run's insertions, in the order of the text or list. Later edits may have split an insertion, so
+// two elements belong to different ones only if an element that the run has read lies between them.
 func (c *correction) insertionsOf(run *changeset) (list []*insertion) {
 	if c.own.isConversion() && c.target.Kind == commit.Text && c.hadNothing(run) {
 		base := c.baseOf(run)
@@ -111,6 +111,7 @@ type contest struct {
 //
 // Rank and age can disagree, so the conquerors of three runs can form a circle. Rank then decides, as in every release.
 func (k *contest) survivorOf(mine *insertion) *insertion {
+	// Follow the conquerors until one is unbeaten, or the chain meets itself.
 	var chain []*insertion
 	next := mine
 	for !slices.Contains(chain, next) {
@@ -137,6 +138,7 @@ func (k *contest) survivorOf(mine *insertion) *insertion {
 // conquerorOf reports whether another run outdates an insertion, or has an equal one that ranks higher. It returns that
 // run's insertion, or nil if it has none there.
 func (k *contest) conquerorOf(mine *insertion) (theirs *insertion, beaten bool) {
+	// Split the runs by whether they have written the same here. Two conversions of a whole value always count as equal.
 	equals := []*changeset{mine.run}
 	var others []*changeset
 	for _, run := range k.runs {
@@ -152,7 +154,8 @@ func (k *contest) conquerorOf(mine *insertion) (theirs *insertion, beaten bool) 
 		return k.laterLineEnd(mine, equals)
 	}
 
-	// The result is current if any run that has written it is.
+	// The result is current if any run that has written it is, so a rival must be newer than all of them. Without such a
+	// rival, rank decides among the equal ones.
 	outdatesAll := func(rival *changeset) bool {
 		var ofRival words
 		if partner := k.partnerOf(mine, rival); partner != nil {
@@ -220,7 +223,9 @@ func (k *contest) match(a, b *changeset) map[*insertion]*insertion {
 	byBoth := func(in *insertion) key { return key{byPlace(in).place, in.data} }
 	byData := func(in *insertion) key { return key{data: in.data} }
 
-	// Equal data at two places counts once too, unless the newer run decides the place. An earlier release knows no places.
+	// The passes pair insertions with the same place and data, then with the same data, then with the same place.
+	// The second makes equal data at two places count once. It is left out for line ends, and if the newer run decides the
+	// place. That needs two ranked runs, because an earlier release knows no places.
 	passes := []func(*insertion) key{byBoth, byData, byPlace}
 	isOneNewer := func() bool { return k.isNewer(a, b, k.path, nil, nil) || k.isNewer(b, a, k.path, nil, nil) }
 	if a.endsLine() || (a.isRanked && b.isRanked && isOneNewer()) {

@@ -54,6 +54,9 @@ func (u *update) on(run *changeset, path []Name) *correction {
 func (u *update) run() {
 	seen := make(map[string]bool)
 	var items, registers, sequences [][]Name
+
+	// Counters, and the withdrawals that earlier releases leave undone, are handled at once. The other objects are
+	// collected for the steps below, each once.
 	for _, run := range u.runs {
 		for _, e := range run.effects {
 			kind := e.path[len(e.path)-1].Kind
@@ -89,7 +92,7 @@ func (u *update) run() {
 	}
 }
 
-// complete does the part of an earlier release's withdrawal that it leaves undone.
+// complete finishes the withdrawal of a run whose author has an earlier release, which does only a part of it.
 func (u *update) complete(run *changeset, path []Name) {
 	c := u.on(run, path)
 	if !c.target.isThere() {
@@ -166,6 +169,7 @@ func (u *update) register(path []Name) {
 		return
 	}
 
+	// The leader is the best current run, preferably one that has set the register.
 	leader := u.best(where(current, func(s *changeset) bool { return s.on(path).set }))
 	if leader == nil {
 		leader = u.best(current)
@@ -177,6 +181,7 @@ func (u *update) register(path []Name) {
 		return
 	}
 
+	// If the leader has neither set nor removed the register, the value that it has read stands.
 	wanted := leader.on(path).value
 	if wanted == "" && !leader.removes(path) {
 		wanted = u.reading(leader)[PathKey(path)].Data
@@ -217,7 +222,7 @@ func (u *update) counter(path []Name) {
 	u.settle(updateMark, path, wanted)
 }
 
-// settle makes the steward's repairs with one mark contribute an amount to a counter.
+// settle makes the steward's repairs with one marker contribute an amount to a counter.
 func (u *update) settle(mark string, path []Name, wanted exact.Sum) {
 	c := u.on(u.own, path)
 	if c.target == nil {
