@@ -122,14 +122,16 @@ func (n *Node) applyLeaf(d crdt.Delta) *Node {
 		for _, s := range d.Splices {
 			r, _ = r.splice(s.Pos, s.Pos+utf8.RuneCountInString(s.Old), s.New)
 		}
-		leaf.value, leaf.lineage = r, n.succeededBy(d.Splices)
+		leaf.value = r
+		leaf.lineage = n.succeededBy(d.Splices)
 		leaf.marks = new(d.Marks)
 	case commit.List:
 		values := slices.Clone(n.Values())
 		for _, s := range d.Splices {
 			values = slices.Replace(values, s.Pos, s.Pos+len(s.OldValues), s.NewValues...)
 		}
-		leaf.value, leaf.lineage = values, n.succeededBy(d.Splices)
+		leaf.value = values
+		leaf.lineage = n.succeededBy(d.Splices)
 	case commit.Set:
 		// A set reads as an array that is sorted by the encoding of its values.
 		set := make(map[string]any)

@@ -191,7 +191,9 @@ func (n *Node) place(id, parent string, index int, v *Node, tag Tag) (*Node, err
 
 	// An item that has a place already is moved. A change of parent must not form a cycle with the skipped moves of the
 	// new ancestors, so those are settled first.
-	from, run, newParent := n.items().index.place(id), tag.insertions(), ""
+	from := n.items().index.place(id)
+	run := tag.insertions()
+	newParent := ""
 	if from != nil {
 		run = tag.moves()
 		if from.parent != parent {
@@ -249,7 +251,8 @@ func (n *Node) Arrange(items []Item, tag Tag) (_ *Node, err error) {
 		if it.ID == "" || wanted[it.ID] || precedesParent {
 			return n, fmt.Errorf("%w: the ID %q is empty or repeated, or precedes its parent", ErrValue, it.ID)
 		}
-		wanted[it.ID], children[it.Parent] = true, append(children[it.Parent], it.ID)
+		wanted[it.ID] = true
+		children[it.Parent] = append(children[it.Parent], it.ID)
 	}
 
 	// The items that a diff of each parent's children keeps stay in place. The others are inserted or moved.
@@ -262,7 +265,8 @@ func (n *Node) Arrange(items []Item, tag Tag) (_ *Node, err error) {
 		}
 	}
 
-	result, previous := n, make(map[string]string) // sibling, by parent
+	result := n
+	previous := make(map[string]string) // sibling, by parent
 	for _, it := range items {
 		if !moves[it.ID] {
 			result = result.With(it.ID, it.Value)

@@ -25,11 +25,12 @@ const (
 // NewScalarList returns an empty list that is shown as an array. Its items without a value read as zero.
 func NewScalarList(zero any) *Node { return New(List).put(arrayKey, NewScalar(zero)) }
 
-func (n *Node) arrayMark() *Node { return n.child(name{arrayKey, commit.Register}) }
+// arrayZero returns the zero value of a list from [NewScalarList], and nil for any other value.
+func (n *Node) arrayZero() *Node { return n.child(name{arrayKey, commit.Register}) }
 
 // Flat returns a list from [NewScalarList] as an array, and any other value unchanged.
 func (n *Node) Flat() *Node {
-	if n.arrayMark() != nil && n.Type() == List {
+	if n.arrayZero() != nil && n.Type() == List {
 		if values, ok := Scalars(n.Elements()); ok {
 			return &Node{kind: commit.List, value: values, lineage: new(lineage)}
 		}
@@ -69,7 +70,7 @@ func (n *Node) AsItems() *Node {
 	switch {
 	case n.Type() == Array:
 		return New(List).Concat(n)
-	case n.HasOrder() && n.arrayMark() != nil:
+	case n.HasOrder() && n.arrayZero() != nil:
 		return n.put(arrayKey, nil)
 	}
 	return n

@@ -108,7 +108,8 @@ func (x *index) set(id string, p *place) {
 	if p == nil {
 		x.places = x.places.Delete(itemID(id))
 	} else {
-		x.order, x.places = x.order.Put(*p, struct{}{}), x.places.Put(itemID(id), p)
+		x.order = x.order.Put(*p, struct{}{})
+		x.places = x.places.Put(itemID(id), p)
 	}
 }
 

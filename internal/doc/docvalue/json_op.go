@@ -72,7 +72,10 @@ func (d Decoder) Script(data []byte) (Script, error) {
 
 // step reads one operation. f collects the errors of its fields, and reports those that the action does not take.
 func (d Decoder) step(f *fields) (s step, err error) {
-	s.Action, s.Path, s.Unit = Action(f.text("action")), f.path(), d.Unit
+	s.Action = Action(f.text("action"))
+	s.Path = f.path()
+	s.Unit = d.Unit
+
 	switch s.Action {
 	case Delete:
 	case assign:
@@ -106,7 +109,10 @@ func (d Decoder) splice(op *Op, f *fields) (err error) {
 	if pos < 0 {
 		f.fail("pos", "is missing")
 	}
-	op.Pos, op.Len, op.Text = Offset{pos, pos, pos}, Offset{n, n, n}, f.text("text")
+	op.Pos = Offset{pos, pos, pos}
+	op.Len = Offset{n, n, n}
+	op.Text = f.text("text")
+
 	switch v, _ := f.take("values"); v := v.(type) {
 	case nil:
 	case []any:

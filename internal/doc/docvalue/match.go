@@ -165,7 +165,8 @@ func (m matching) byKeptFields() {
 	}
 
 	// Count the values of each field that occur both before and after the edit.
-	kept, after := make(map[string]int), holders(m.new, found) // values, by field
+	kept := make(map[string]int) // values, by field
+	after := holders(m.new, found)
 	for t, list := range holders(m.old, lost) {
 		kept[t.field] += min(len(list), len(after[t]))
 	}

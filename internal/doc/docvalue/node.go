@@ -214,7 +214,7 @@ func (n *Node) stored(key string) *Node {
 	if v := item.first(valueKey); v != nil {
 		return item.shown(valueKey, v)
 	}
-	return cmp.Or(n.arrayMark(), New(Scalar))
+	return cmp.Or(n.arrayZero(), New(Scalar))
 }
 
 // Find follows a path of keys and IDs. It also returns the path in terms of package crdt.

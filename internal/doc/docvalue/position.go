@@ -22,12 +22,12 @@ type Tag uint32
 // TagOf returns a device's tag.
 func TagOf(device commit.Author) Tag { return Tag(binary.BigEndian.Uint32(device[:])) }
 
-// A run ID names the runs of a writer's insertions or, if it is negative, of its moves. They are separate because they
+// A runID names the runs of a writer's insertions or, if it is negative, of its moves. They are separate because they
 // often grow towards each other, as a list's open and done items do, and one run would need a new level for each pair.
-type mark int64
+type runID int64
 
-func (t Tag) insertions() mark { return mark(t) }
-func (t Tag) moves() mark      { return -1 - mark(t) }
+func (t Tag) insertions() runID { return runID(t) }
+func (t Tag) moves() runID      { return -1 - runID(t) }
 
 const (
 	// stride is the gap between new digits. Ten insertions fit into it before a position needs more digits.
@@ -47,7 +47,7 @@ func (p position) sortKey(id string) position {
 }
 
 // between returns a position whose sort keys all lie between two others. Nil stands for either end.
-func between(a, b position, m mark) position {
+func between(a, b position, m runID) position {
 	// Continue the writer's own run if a neighbour belongs to it. The position then gets no longer.
 	if p := a.beside(m, stride); p != nil && (b == nil || p.precedes(b)) {
 		return p
@@ -94,10 +94,10 @@ func between(a, b position, m mark) position {
 }
 
 // isLike reports whether a sort key and a run ID both stem from insertions, or both from moves.
-func (p position) isLike(m mark) bool { return len(p) >= 4 && (p[len(p)-3] < 0) == (m < 0) }
+func (p position) isLike(m runID) bool { return len(p) >= 4 && (p[len(p)-3] < 0) == (m < 0) }
 
 // beside returns the neighbour of a sort key in the writer's own run, or nil.
-func (p position) beside(m mark, by int64) position {
+func (p position) beside(m runID, by int64) position {
 	// A sort key of a run ends with the run's ID, the counter, and the hash of the item's ID.
 	n := len(p)
 	if n < 4 || n > runDigitsMax || p[n-3] != int64(m) || !docitem.IsDigit(p[n-2]+by) {

@@ -26,7 +26,7 @@ func TestBetweenAnyPositions(t *testing.T) {
 		}
 		for _, ends := range [][2]position{{a, b}, {nil, a}, {b, nil}} {
 			low, high := ends[0], ends[1]
-			p := between(low, high, mark(rng.IntN(4)-1))
+			p := between(low, high, runID(rng.IntN(4)-1))
 			m, _ := docitem.ParseMove(docitem.Move{To: docitem.Place{Digits: p}}.Encode())
 			key, parsed := p.sortKey("new"), placeOf("new", m.To).key
 			if !slices.Equal(parsed, key) || slices.Compare(low, key) >= 0 || high != nil && slices.Compare(key, high) >= 0 {

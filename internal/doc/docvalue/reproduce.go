@@ -113,7 +113,9 @@ func (r renaming) apply(base, draft *Node) *Node {
 	}
 
 	// Rename the members. A key of an object or map is replaced at once, while a new item also needs a position.
-	n, items, hasNew := draft, draft.Elements(), false
+	n := draft
+	items := draft.Elements()
+	hasNew := false
 	for i, it := range items {
 		parent, _, _ := draft.Place(it.ID)
 		items[i] = Item{r.of(it.ID), r.of(parent), r.apply(base.Get(it.ID), it.Value)}

@@ -62,7 +62,8 @@ func (r *resolver) addChildren(id string) {
 		if p.parent != id {
 			break
 		}
-		r.ids, r.orphans = append(r.ids, p.id), r.orphans.Delete(p)
+		r.ids = append(r.ids, p.id)
+		r.orphans = r.orphans.Delete(p)
 	}
 }
 
@@ -120,7 +121,8 @@ func (r *resolver) breakCycles() (latest []string) {
 			latest = append(latest, r.latestInCycle(id))
 		}
 	}
-	r.ids, r.cyclic = append(r.ids, latest...), append(r.cyclic, latest...)
+	r.ids = append(r.ids, latest...)
+	r.cyclic = append(r.cyclic, latest...)
 	return latest
 }
 

@@ -49,7 +49,8 @@ func sizeOf(s string) Offset {
 		if w := binary.LittleEndian.Uint64(word[:]); w&highBits != 0 {
 			continuations := bits.OnesCount64(w &^ (w << 1) & highBits)              // 10xxxxxx
 			pairs := bits.OnesCount64(w & (w << 1) & (w << 2) & (w << 3) & highBits) // 11110xxx needs two UTF-16 units
-			size.Runes, size.UTF16 = size.Runes-continuations, size.UTF16-continuations+pairs
+			size.Runes -= continuations
+			size.UTF16 += pairs - continuations
 		}
 	}
 	return size

@@ -105,7 +105,8 @@ func (n *Node) placeBefore(it Item, next string, tag Tag) (*Node, error) {
 func (n *Node) arrangeNested(items []Item, tag Tag) (_ *Node, err error) {
 	ids, wanted := make([]string, len(items)), make(map[string]bool)
 	for i, it := range items {
-		ids[i], wanted[it.ID] = it.ID, true
+		ids[i] = it.ID
+		wanted[it.ID] = true
 		if n.Get(it.ID) != nil {
 			n = n.With(it.ID, it.Value)
 		}

@@ -98,7 +98,8 @@ func (t Target) Set(v *Node, tag Tag) error {
 	}
 
 	base := t.base
-	if len(t.path) == 1 && base.Type() == Object && t.Value().Type() == Scalar && v.Type() == Scalar {
+	replacesScalar := len(t.path) == 1 && base.Type() == Object && t.Value().Type() == Scalar && v.Type() == Scalar
+	if replacesScalar {
 		base = nil // an equal scalar is written too, so that it takes part in conflicts
 	}
 

@@ -51,7 +51,8 @@ type writer struct {
 }
 
 func (w writer) below(key string) writer {
-	w.keys, w.path = w.keys.Map(key), append(slices.Clip(w.path), key)
+	w.keys = w.keys.Map(key)
+	w.path = append(slices.Clip(w.path), key)
 	return w
 }
 
@@ -254,7 +255,8 @@ func (w writer) sequence(s sequence, base, draft, now *Node) {
 
 func (w writer) counter(key string, base, draft *Node) {
 	was, _ := base.Scalar().(int64)
-	sum, counter := draft.value.(int64), w.keys.Counter
+	sum := draft.value.(int64)
+	counter := w.keys.Counter
 	if draft.kind == commit.GrowCounter {
 		counter = w.keys.GrowCounter
 	}
