@@ -152,7 +152,8 @@ func (d *Doc) add(step replica.Step) {
 	for len(d.states) > statesMax || (len(d.states) > 2 && d.size > statesSizeMax) {
 		d.size -= d.states[1].size
 		d.states[0] = State{}
-		d.states, d.dropped = d.states[1:], d.dropped+1
+		d.states = d.states[1:]
+		d.dropped++
 	}
 
 	close(d.changed)

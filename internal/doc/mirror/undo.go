@@ -66,7 +66,8 @@ func (u *Undoer) record(ids []commit.ID) {
 	} else {
 		u.undo = append(slices.Delete(u.undo, 0, max(0, len(u.undo)+1-groupsMax)), &group{edits: ids, selection: u.selection})
 	}
-	u.redo, u.last = nil, now
+	u.redo = nil
+	u.last = now
 }
 
 // EndGroup makes the next edit start a new group.
@@ -145,5 +146,6 @@ func (u *Undoer) pop(stack *[]*group) (g *group) {
 func (u *Undoer) push(stack *[]*group, g *group) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	*stack, u.last = append(*stack, g), time.Time{}
+	*stack = append(*stack, g)
+	u.last = time.Time{}
 }
