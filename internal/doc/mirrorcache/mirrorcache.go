@@ -117,7 +117,8 @@ func (c *Cache) add(fresh *Doc) (d *Doc, surplus *mirror.Doc) {
 		surplus = c.docs[i].Doc
 		c.docs = slices.Delete(c.docs, i, i+1)
 	}
-	c.docs, fresh.users = append(c.docs, fresh), 1
+	c.docs = append(c.docs, fresh)
+	fresh.users = 1
 	return fresh, surplus
 }
 
