@@ -8,7 +8,7 @@ import (
 	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
 
-// malformed is about a block that does not fit its place.
+// malformed returns the error for a block that is invalid, or contradicts its parent's description.
 func malformed(c cid.Cid, format string, args ...any) error {
 	return &codec.FormatError{Cid: c, What: fmt.Sprintf(format, args...)}
 }

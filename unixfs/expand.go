@@ -12,8 +12,8 @@ import (
 	"github.com/p2pnode/p2pnode/unixfs/shard"
 )
 
-// growUnixFS makes sense of a block of a file or directory, given its place. It
-// holds no state: the walk calls it from many goroutines.
+// growUnixFS decodes a block of a file or directory, checks it against its parent's description p, and returns its
+// content and children. It holds no state, since the walk calls it from many goroutines.
 func growUnixFS(p place, b block.Block) (grown, error) { return growDecoded(p, b, codec.Decode) }
 
 // growDecoded is growUnixFS with a given decoder.
@@ -21,6 +21,7 @@ func growDecoded(p place, b block.Block, decode func(block.Block) (codec.Node, e
 	if b.Cid().Type() == cid.Raw {
 		return growRaw(p, b)
 	}
+
 	n, err := decode(b)
 	if err != nil {
 		return grown{}, err
@@ -29,6 +30,7 @@ func growDecoded(p place, b block.Block, decode func(block.Block) (codec.Node, e
 	if err != nil {
 		return grown{}, err
 	}
+
 	g.link.Mode, g.link.ModTime = n.Mode, n.ModTime
 	if g.link.Tsize == 0 {
 		g.link.Tsize = n.Tsize(b.Size())
@@ -39,6 +41,7 @@ func growDecoded(p place, b block.Block, decode func(block.Block) (codec.Node, e
 	return g, nil
 }
 
+// growNode expands a decoded node according to its type, if that type is allowed at p.
 func growNode(p place, b block.Block, n *codec.Node) (grown, error) {
 	isEntry := p.kind == kindEntry || p.kind == kindStat
 	switch {
@@ -79,14 +82,13 @@ func growRaw(p place, b block.Block) (grown, error) {
 	return g, nil
 }
 
-// cut returns the bytes of data from one offset to another, as far as it has them.
+// cut returns data[from:to], with both offsets clamped to the length of data.
 func cut(data []byte, from, to uint64) []byte {
 	to = min(to, uint64(len(data)))
 	return data[min(from, to):to]
 }
 
-// growFile checks that all sizes of a file node agree, and goes on to the
-// children that hold the wanted range.
+// growFile checks that all sizes of a file node agree, and returns the children that overlap the wanted range.
 func growFile(p place, b block.Block, n *codec.Node) (grown, error) {
 	if len(n.Links) != len(n.BlockSizes) {
 		return grown{}, malformed(b.Cid(), "file node of %d links with %d sizes", len(n.Links), len(n.BlockSizes))
@@ -94,6 +96,8 @@ func growFile(p place, b block.Block, n *codec.Node) (grown, error) {
 	if p.depth >= FileDepthMax && len(n.Links) > 0 {
 		return grown{}, malformed(b.Cid(), "file of more than %d levels", FileDepthMax)
 	}
+
+	// The node's own data and its children must add up to the size that it declares, and that its parent declares.
 	total := uint64(len(n.Data))
 	for _, s := range n.BlockSizes {
 		if s > codec.SizeMax || total+s > codec.SizeMax {
@@ -107,6 +111,7 @@ func growFile(p place, b block.Block, n *codec.Node) (grown, error) {
 	if p.kind == kindPart && p.size != total {
 		return grown{}, malformed(b.Cid(), "node of %d bytes where %d are declared", total, p.size)
 	}
+
 	g := grown{link: p.link, data: cut(n.Data, p.from, p.to), kind: kindPart}
 	g.link.Type, g.link.Size = TypeFile, total
 	parts := fileParts{p: p, links: n.Links, sizes: n.BlockSizes, start: uint64(len(n.Data))}
@@ -117,7 +122,7 @@ func growFile(p place, b block.Block, n *codec.Node) (grown, error) {
 	return g, nil
 }
 
-// fileParts gives the children of a file node that hold a range.
+// fileParts iterates over the children of a file node that overlap the wanted range.
 type fileParts struct {
 	p     place // of the node
 	links []codec.Link
@@ -125,13 +130,14 @@ type fileParts struct {
 	start uint64 // where the next child begins, counted from the start of the node
 }
 
-// trim leaves out children at both ends and returns how many remain. Those of
-// no bytes hold nothing of any range; left in, they could multiply for free.
+// trim drops the children before and after the range, and returns how many of the others are not empty. Empty children
+// are never visited: they add no bytes, so a DAG could multiply them without exceeding its declared size.
 func (c *fileParts) trim() int {
 	for len(c.links) > 0 && c.start+c.sizes[0] <= c.p.from {
 		c.start += c.sizes[0]
 		c.links, c.sizes = c.links[1:], c.sizes[1:]
 	}
+
 	end, count := c.start, 0
 	for i, s := range c.sizes {
 		if end >= c.p.to {
@@ -146,10 +152,12 @@ func (c *fileParts) trim() int {
 	return count
 }
 
+// next returns the next child that is not empty, with the wanted range relative to that child's start.
 func (c *fileParts) next() (place, error) {
 	for c.sizes[0] == 0 {
 		c.links, c.sizes = c.links[1:], c.sizes[1:]
 	}
+
 	l, size := c.links[0], c.sizes[0]
 	p := place{
 		cid: l.Cid, kind: kindPart, path: c.p.path, depth: c.p.depth + 1, size: size,
@@ -157,27 +165,31 @@ func (c *fileParts) next() (place, error) {
 		link: Link{Tsize: l.Tsize},
 	}
 	if c.p.kind != kindPart {
-		p.depth = 1
+		p.depth = 1 // the depth of the file's root counts directories, not levels of the file
 	}
 	if c.p.to == math.MaxUint64 {
 		p.to = math.MaxUint64
 	}
+
 	c.start += size
 	c.links, c.sizes = c.links[1:], c.sizes[1:]
 	return p, nil
 }
 
-// growDir goes on to the entries of a plain directory.
+// growDir expands a plain directory. Each entry's name is checked when the walk reaches it.
 func growDir(p place, b block.Block, n *codec.Node) (grown, error) {
 	if p.depth >= DirDepthMax {
 		return grown{}, malformed(b.Cid(), "more than %d nested directories", DirDepthMax)
 	}
 	g := grown{link: p.link, links: len(n.Links), kind: kindEntry}
 	g.link.Type = TypeDir
+
+	// In a sorted directory, duplicate names are adjacent. Only an unsorted one needs a set to find them.
 	links, seen, last := n.Links, map[string]bool(nil), ""
 	if !slices.IsSortedFunc(links, func(a, b codec.Link) int { return strings.Compare(a.Name, b.Name) }) {
 		seen = make(map[string]bool, len(links))
 	}
+
 	first := true
 	g.next = func() (place, error) {
 		l := links[0]
@@ -188,6 +200,7 @@ func growDir(p place, b block.Block, n *codec.Node) (grown, error) {
 			seen[l.Name] = true
 		}
 		first, last = false, l.Name
+
 		child, err := entryPlace(p, b.Cid(), l, l.Name)
 		if err == nil && twice {
 			err = malformed(b.Cid(), "duplicate entry name %.64q", l.Name)
@@ -197,7 +210,8 @@ func growDir(p place, b block.Block, n *codec.Node) (grown, error) {
 	return g, nil
 }
 
-// entryPlace is the place of an entry of the directory that p is, or is part of.
+// entryPlace returns the place of a directory entry, and checks its name and path. p is the directory, or one of its
+// HAMT nodes.
 func entryPlace(p place, dir cid.Cid, l codec.Link, name string) (place, error) {
 	child := place{
 		cid: l.Cid, kind: kindEntry, path: name, depth: p.depth + 1, to: math.MaxUint64,
@@ -213,8 +227,7 @@ func entryPlace(p place, dir cid.Cid, l codec.Link, name string) (place, error) 
 	return child, nil
 }
 
-// growShard checks that a HAMT node is consistent in itself and with its place,
-// and goes on to its entries and to the nodes below.
+// growShard checks a HAMT node, also against its parent, and returns its children: entries and further HAMT nodes.
 func growShard(p place, b block.Block, n *codec.Node) (grown, error) {
 	c := b.Cid()
 	if n.HashType != shard.HashCode {
@@ -234,6 +247,7 @@ func growShard(p place, b block.Block, n *codec.Node) (grown, error) {
 	if err != nil {
 		return grown{}, malformed(c, "HAMT: %v", err)
 	}
+
 	g := grown{link: p.link, links: len(slots), kind: kindEntry}
 	g.link.Type = TypeDir
 	s := shardParts{p: p, cid: c, w: w, links: n.Links, slots: slots}
@@ -241,7 +255,7 @@ func growShard(p place, b block.Block, n *codec.Node) (grown, error) {
 	return g, nil
 }
 
-// shardParts gives the children of a HAMT node.
+// shardParts iterates over the children of a HAMT node.
 type shardParts struct {
 	p     place // of the node
 	cid   cid.Cid
@@ -259,6 +273,9 @@ func (s *shardParts) next() (place, error) {
 			malformed(s.cid, "HAMT link %.64q: %v", l.Name, err)
 	}
 	hash := s.w.Extend(s.p.hash, slot) // 0 at the root, whose level is 0 too
+
+	// A name after the slot's prefix makes the link an entry. It must lie where its hash leads, or a listing would show
+	// an entry that a lookup cannot find.
 	if name != "" {
 		child, err := entryPlace(s.p, s.cid, l, name)
 		if err == nil && s.w.Share(shard.Hash(name), s.p.level+1) != hash {
@@ -266,6 +283,7 @@ func (s *shardParts) next() (place, error) {
 		}
 		return child, err
 	}
+
 	child := place{
 		cid: l.Cid, kind: kindShard, path: s.p.path, depth: s.p.depth,
 		link: Link{Cid: l.Cid, Tsize: l.Tsize}, hash: hash, level: s.p.level + 1, width: s.w.Fanout,

@@ -12,9 +12,8 @@ import (
 	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
 
-// seenMax is how many blocks Fetch remembers so as not to visit them again:
-// about 1 GiB of memory when it is full, for 16 TiB in chunks of 1 MiB. Beyond
-// it, blocks are visited as often as they are linked, within LinksMax.
+// seenMax is how many visited blocks Fetch remembers in order to skip repeats. A full set takes about 1 GiB of memory,
+// and covers 16 TiB in chunks of 1 MiB. Further blocks are visited as often as they are linked, within LinksMax.
 const seenMax = 1 << 24
 
 // FetchOptions limit a Fetch. The zero value fetches everything.
@@ -44,6 +43,9 @@ func Fetch(ctx context.Context, g block.Getter, c cid.Cid, o FetchOptions) (Tota
 	w := newWalk(ctx, g, rootPlace(c, kindAny), opts)
 	defer w.wg.Wait()
 	defer cancel()
+
+	// A discarding walk yields only failed items. The loop polls, where other readers call next, so that it can report
+	// progress at every wake-up.
 	last := Totals{}
 	for {
 		it, err := w.poll()
@@ -52,6 +54,7 @@ func Fetch(ctx context.Context, g block.Getter, c cid.Cid, o FetchOptions) (Tota
 			o.Progress(totals)
 			last = totals
 		}
+
 		switch {
 		case errors.Is(err, io.EOF):
 			return totals, nil
@@ -91,27 +94,28 @@ func growAny(depth int) func(place, block.Block) (grown, error) {
 	}
 }
 
-// seenKey is the codec and the end of the digest of a CID: as raw, a block has
-// no links that it may have as dag-pb. 128 bits are beyond anyone who would make
-// a block be skipped by a collision.
+// seenKey identifies a CID by its codec and the end of its digest. The codec matters because the same bytes may have
+// links as dag-pb and none as raw. With 128 bits, an attacker cannot find a collision that makes Fetch skip a block.
 type seenKey struct {
 	codec  uint64
 	digest [16]byte
 }
 
-// seen remembers the blocks visited, each with the least depth it was met at.
+// seen remembers the visited blocks, each with the smallest depth at which it was found.
 type seen struct {
 	keys    map[seenKey]int32
 	shallow bool // depth is limited: a block met higher up must be visited again
 }
 
+// admit reports whether the block at p needs a visit, and remembers it.
 func (s *seen) admit(p place) bool {
 	hash := p.cid.Hash()
 	k := seenKey{codec: p.cid.Type()}
 	if hash[0] == multihash.IDENTITY {
-		return true // it costs nothing to visit again, and what it ends in may be in others too
+		return true // an inline block costs no fetch, and different ones may end in the same bytes
 	}
 	copy(k.digest[:], hash[len(hash)-len(k.digest):])
+
 	depth, ok := s.keys[k]
 	if ok && (!s.shallow || int(depth) <= p.depth) {
 		return false

@@ -14,8 +14,8 @@ import (
 	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
 
-// Read-ahead of a File in bytes: a reader that has shown that it goes on is
-// given more. The first step is small so that a look at a part costs little.
+// Read-ahead of a File in bytes. The window starts small, so that a short read costs little, and doubles while the
+// reader continues.
 const (
 	readAheadMin = 2 << 20
 	readAheadMax = 32 << 20
@@ -29,7 +29,7 @@ type File struct {
 	link   Link
 	start  func(from, to uint64, window int64) (*walk, context.CancelFunc)
 	cancel context.CancelFunc
-	wg     sync.WaitGroup // walks that have been left behind
+	wg     sync.WaitGroup // waits for abandoned walks
 
 	w       *walk // from the current offset on; nil before the first Read
 	stop    context.CancelFunc
@@ -72,6 +72,7 @@ func OpenWith(ctx context.Context, g block.Getter, c cid.Cid, o FileOptions) (*F
 		return nil, &NotFileError{Cid: c, Type: n.link.Type}
 	}
 
+	// Every ReadAt, and every Read after a jump, starts a new walk at the root. Keeping that block saves a Get each.
 	fileCtx, cancel := context.WithCancel(ctx)
 	f := &File{link: n.link, cancel: cancel, ahead: memsize.Fit(readAheadMax)}
 	first := held{b, g}
@@ -87,7 +88,7 @@ func OpenWith(ctx context.Context, g block.Getter, c cid.Cid, o FileOptions) (*F
 	return f, nil
 }
 
-// held is a getter that has one block at hand.
+// held is a getter that answers for one block from memory.
 type held struct {
 	b block.Block
 	g block.Getter
@@ -100,7 +101,7 @@ func (h held) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
 	return h.g.Get(ctx, c)
 }
 
-// Prefetch passes on what will be needed soon.
+// Prefetch forwards the hint to the underlying getter, if that takes hints.
 func (h held) Prefetch(ctx context.Context, cids ...cid.Cid) {
 	if p, ok := h.g.(block.Prefetcher); ok {
 		p.Prefetch(ctx, cids...)
@@ -159,6 +160,7 @@ func (f *File) WriteTo(dst io.Writer) (int64, error) {
 	}
 }
 
+// advance consumes n bytes of buf. The read-ahead window doubles whenever a whole window has been read.
 func (f *File) advance(n int) {
 	f.buf = f.buf[n:]
 	f.offset += int64(n)
@@ -175,7 +177,7 @@ func (f *File) advance(n int) {
 	}
 }
 
-// more sees to it that buf is not empty, or returns io.EOF.
+// more refills buf if it is empty. It returns io.EOF at the end of the file.
 func (f *File) more() error {
 	if f.err != nil {
 		return f.err
@@ -194,7 +196,7 @@ func (f *File) more() error {
 			err = it.err
 		}
 		if errors.Is(err, io.EOF) {
-			err = io.ErrUnexpectedEOF // sizes are checked, so this is ours
+			err = io.ErrUnexpectedEOF // all sizes are checked, so only a bug ends the walk early
 		}
 		if err != nil {
 			f.err = fmt.Errorf("read file: %w", err)
@@ -241,10 +243,13 @@ func (f *File) Seek(offset int64, whence int) (int64, error) {
 	if offset < 0 {
 		return 0, errOffset
 	}
+
 	if f.err != nil && f.err != errFileClosed {
 		f.leave()
 		f.err = nil
 	}
+
+	// A seek within the current block keeps the walk and its prefetched blocks.
 	blockEnd := f.offset + int64(len(f.buf))
 	blockStart := blockEnd - int64(len(f.data))
 	if blockStart <= offset && offset <= blockEnd {
@@ -261,7 +266,7 @@ var (
 	errOffset = errors.New("seek file: offset is negative")
 )
 
-// leave ends the walk under way, if any, without waiting for it.
+// leave cancels the current walk, if any, without waiting for it. Close waits.
 func (f *File) leave() {
 	if f.w == nil {
 		return
@@ -282,10 +287,13 @@ func (f *File) ReadAt(p []byte, offset int64) (int, error) {
 	if offset >= f.Size() {
 		return 0, io.EOF
 	}
+
+	// A walk of its own leaves the state of Read untouched.
 	to := min(uint64(offset)+uint64(len(p)), f.link.Size)
 	w, stop := f.start(uint64(offset), to, memsize.Fit(readAheadMax))
 	defer w.wg.Wait()
 	defer stop()
+
 	n := 0
 	for n < int(to-uint64(offset)) {
 		it, err := w.next()
@@ -300,6 +308,7 @@ func (f *File) ReadAt(p []byte, offset int64) (int, error) {
 			it.grown.release()
 		}
 	}
+
 	if n < len(p) {
 		return n, io.EOF
 	}

@@ -2,14 +2,14 @@ package unixfs
 
 import "container/heap"
 
-// position is where a node stands: child number index of up.
+// position locates a node in the DAG: it is child number index of the node at up.
 type position struct {
 	up    *position
 	index int
 	depth int
 }
 
-// before compares in depth-first order. Neither place may be above the other.
+// before reports whether p precedes q in depth-first order. Neither may be an ancestor of the other.
 func (p *position) before(q *position) bool {
 	for p.depth > q.depth {
 		p = p.up
@@ -32,8 +32,8 @@ const (
 	marker
 )
 
-// item is an element of the list: a block that is in flight or has arrived, or
-// a marker for children that have not been asked for.
+// item is an element of the frontier: a block that is in flight or has arrived, or a marker for children that have not
+// been requested yet.
 type item struct {
 	left, right *item
 	pos         position // of a marker: that of its next child
@@ -43,17 +43,17 @@ type item struct {
 	bytes       int64 // counted against the window
 	place       place // of a marker: its next child, if peeked
 	grown       grown
-	err         error // of a marker: what came with place
+	err         error // of a marker: the error that next returned with place
 
 	// Markers only.
 	next   func() (place, error)
-	rest   int // children that have not been asked for
+	rest   int // children that have not been requested
 	peeked bool
 
-	slot int // in the heap that it is in
+	slot int // its index in frontier.markers or frontier.nodes
 }
 
-// peek looks at the next child of a marker.
+// peek returns the next child of a marker without advancing it.
 func (m *item) peek() *place {
 	if !m.peeked {
 		m.place, m.err = m.next()
@@ -62,8 +62,8 @@ func (m *item) peek() *place {
 	return &m.place
 }
 
-// frontier is the list of what lies ahead, with its markers by position, and
-// the blocks in flight that may turn out to have children.
+// frontier lists the items ahead of the consumer in depth-first order. Two heaps order some of them by position: the
+// markers, and the blocks in flight that may have children.
 type frontier struct {
 	ring    item // ring.right is nearest to the consumer
 	markers itemHeap
@@ -80,7 +80,7 @@ func (f *frontier) first() *item {
 	return f.ring.right
 }
 
-// insert puts it to the right of at, where nil means the near end.
+// insert adds an item to the right of at, or at the consumer's end if at is nil.
 func (f *frontier) insert(it, at *item) {
 	if at == nil {
 		at = &f.ring
@@ -95,14 +95,14 @@ func (f *frontier) insert(it, at *item) {
 	}
 }
 
-// landed says that the block of it is no longer in flight.
+// landed records that an item's block is no longer in flight.
 func (f *frontier) landed(it *item) {
 	if it.place.mayBranch() {
 		heap.Remove(&f.nodes, it.slot)
 	}
 }
 
-// settled tells whether nothing can come up any more in front of marker m.
+// settled reports whether no block in flight can still add children in front of marker m.
 func (f *frontier) settled(m *item) bool {
 	return len(f.nodes) == 0 || m.pos.before(&f.nodes[0].pos)
 }

@@ -22,8 +22,8 @@ type FileOptions struct {
 	Decode func(block.Block) (codec.Node, error)
 }
 
-// borrow returns the leaf at p and the size of its block, if the lender has it and it is what its parent declares.
-// Anything else is left to the getter and to growUnixFS, which names the fault.
+// borrow returns the leaf at p and the size of its block, if the lender has it and it matches its parent's description.
+// Any other block is left to the getter and to growUnixFS, which reports the error.
 func (lend Lender) borrow(ctx context.Context, p place) (g grown, size int, ok bool) {
 	if p.kind != kindPart || p.mayBranch() {
 		return grown{}, 0, false

@@ -25,6 +25,8 @@ func Names(ctx context.Context, g block.Getter, c cid.Cid) iter.Seq2[Link, error
 	return list(ctx, g, c, growName)
 }
 
+// list walks the directory c, whose blocks grow expands. The walk also yields the directory's own nodes, which have no
+// name: they are skipped, and an error in one of them ends the listing.
 func list(ctx context.Context, g block.Getter, c cid.Cid, grow func(place, block.Block) (grown, error)) iter.Seq2[Link, error] {
 	return func(yield func(Link, error) bool) {
 		ctx, cancel := context.WithCancel(ctx)
@@ -33,6 +35,7 @@ func list(ctx context.Context, g block.Getter, c cid.Cid, grow func(place, block
 		w := newWalk(ctx, g, rootPlace(c, kindEntry), o)
 		defer w.wg.Wait()
 		defer cancel()
+
 		for {
 			it, err := w.next()
 			switch {
@@ -57,7 +60,7 @@ func list(ctx context.Context, g block.Getter, c cid.Cid, grow func(place, block
 	}
 }
 
-// growStat makes the root a directory whose entries are not descended into.
+// growStat expands a directory for List. Only dag-pb entries are fetched, and of those only the first block.
 func growStat(p place, b block.Block) (grown, error) {
 	return growList(p, b, func(child *place) {
 		child.kind, child.known = kindStat, child.cid.Type() != cid.DagProtobuf
@@ -67,10 +70,12 @@ func growStat(p place, b block.Block) (grown, error) {
 	})
 }
 
+// growName expands a directory for Names. No entry is fetched.
 func growName(p place, b block.Block) (grown, error) {
 	return growList(p, b, func(child *place) { child.known = true })
 }
 
+// growList is growUnixFS for a root that must be a directory. It applies change to the place of each entry.
 func growList(p place, b block.Block, change func(entry *place)) (grown, error) {
 	g, err := growUnixFS(p, b)
 	if err != nil || p.kind == kindStat {
@@ -79,6 +84,7 @@ func growList(p place, b block.Block, change func(entry *place)) (grown, error) 
 	if p.kind == kindEntry && g.link.Type != TypeDir {
 		return g, &NotDirError{Cid: p.cid, Path: "/ipfs/" + p.cid.String()}
 	}
+
 	next := g.next
 	g.next = func() (place, error) {
 		child, err := next()

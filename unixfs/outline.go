@@ -34,6 +34,7 @@ func Outline(ctx context.Context, g block.Getter, c cid.Cid, skip func(Entry) bo
 		w := newWalk(ctx, g, rootPlace(c, kindEntry), o)
 		defer w.wg.Wait()
 		defer cancel()
+
 		for {
 			it, err := w.next()
 			if errors.Is(err, io.EOF) {
@@ -64,6 +65,7 @@ func pieceOf(it *item) Piece {
 	return p
 }
 
+// growOutline is growUnixFS, except that leaves and skipped entries count as known, so the walk does not fetch them.
 func growOutline(skip func(Entry) bool) func(place, block.Block) (grown, error) {
 	return func(p place, b block.Block) (grown, error) {
 		g, err := growUnixFS(p, b)

@@ -24,6 +24,7 @@ func ParsePath(s string) (Path, error) {
 	if len(s) > PathSizeMax {
 		return Path{}, &PathError{Path: s[:64] + "…", What: fmt.Sprintf("longer than %d bytes", PathSizeMax)}
 	}
+
 	rest, isURL := uri.Cut(s, "ipfs")
 	if !isURL {
 		var absolute bool
@@ -36,6 +37,7 @@ func ParsePath(s string) (Path, error) {
 		rest, _, _ = strings.Cut(rest, "#")
 		rest, _, _ = strings.Cut(rest, "?")
 	}
+
 	root, names, _ := strings.Cut(rest, "/")
 	c, err := cid.Decode(root)
 	if err == nil {
@@ -44,6 +46,7 @@ func ParsePath(s string) (Path, error) {
 	if err != nil {
 		return Path{}, &PathError{Path: s, What: fmt.Sprintf("%q is not a CID: %v", root, err)}
 	}
+
 	p := Path{Root: c}
 	for name := range strings.SplitSeq(names, "/") {
 		if isURL {
@@ -95,8 +98,8 @@ func SplitPath(path string) ([]string, error) {
 	return names, nil
 }
 
-// badName says why no entry may have this name, if so. Such names would lead
-// out of a directory that is written to disk, or could not be written at all.
+// badName returns why name is invalid for an entry, or "". Such names would escape from a directory that is written to
+// disk, or could not be written at all.
 func badName(name string) string {
 	switch {
 	case name == "":

@@ -22,34 +22,34 @@ const (
 type place struct {
 	cid   cid.Cid
 	kind  kind
-	known bool   // link says enough: the block is not needed
-	bytes int64  // of the block, if it has been here before; else 0
-	path  string // of the entry; for parts and shards, of what they belong to
-	depth int    // levels above it: directories for entries, nodes for parts and any
+	known bool   // link has all that the reader needs, so the block is not fetched
+	bytes int64  // the block's size, if it was fetched before and dropped; else 0
+	path  string // of the entry; for parts and shards, of their file or directory
+	depth int    // levels above it: directories for kindEntry, nodes for kindPart and kindAny
 	link  Link   // of the entry as far as the parent knows
 
 	size     uint64 // kindPart: bytes of file below, as declared
 	from, to uint64 // files: the range that is wanted, counted from the start of the node
 
-	hash  uint64 // kindShard: the bits of hash that names below share
+	hash  uint64 // kindShard: the hash prefix of all names below it
 	level int    // kindShard: levels of HAMT above it
 	width int    // kindShard: the fanout of its root
 }
 
-// grown is what a block turned out to be.
+// grown is an expanded block: its content and its children.
 type grown struct {
-	link  Link                  // entries: what is known now
-	data  []byte                // bytes of file here
+	link  Link                  // of an entry: the parent's link, completed from the block
+	data  []byte                // the wanted bytes of the file in this block, or a symlink's target
 	kind  kind                  // of the children
-	links int                   // children that next gives
-	next  func() (place, error) // the children in order; an error stands for one of them
+	links int                   // the number of children that next returns
+	next  func() (place, error) // returns the children in order; an error concerns only that child
 
 	release func() // gives data back to its Lender; nil unless it is borrowed
 }
 
-// Estimates of blocks that are not here yet, in bytes.
+// Estimated sizes of blocks that have not arrived, in bytes.
 const (
-	sizeUnknown = 256 << 10 // the parent does not say
+	sizeUnknown = 256 << 10 // the parent declares no size
 	sizeInner   = 128 << 10 // a node with too much below it to be a leaf
 	sizeKnown   = 64        // no block is needed
 )
@@ -72,12 +72,12 @@ func (p *place) estimate() int64 {
 	}
 }
 
-// mayBranch tells whether the block may have children to visit.
+// mayBranch reports whether the block may have children to visit.
 func (p *place) mayBranch() bool {
 	switch {
 	case p.known || p.cid.Type() == cid.Raw:
 		return false
-	case p.kind == kindPart: // a leaf is about as large as what it holds
+	case p.kind == kindPart: // a leaf is only slightly larger than its content
 		return p.link.Tsize > p.size+codec.WrapSizeMax || p.size > block.SizeMax
 	default:
 		return true

@@ -85,7 +85,7 @@ func lookUpField(at place, b block.Block, names []string) (l Link, used int, err
 // errNoEntry is the result of a lookup that finds no link.
 var errNoEntry = errors.New("no entry with this name")
 
-// getBlock gets the block at p, under the very CID that p has.
+// getBlock gets the block at p, and checks that the getter has returned exactly that CID.
 func getBlock(ctx context.Context, g block.Getter, p place) (block.Block, error) {
 	if b, ok := block.Inline(p.cid); ok {
 		return b, nil
@@ -100,8 +100,7 @@ func getBlock(ctx context.Context, g block.Getter, p place) (block.Block, error)
 	return b, nil
 }
 
-// missing says of what a block could not be had. Which block it was, an error
-// that is block.ErrNotFound says itself.
+// missing adds the path of an unavailable block to err, or else its CID. A block.ErrNotFound names the CID already.
 func missing(p place, err error) error {
 	name, err := p.path, notEOF(err)
 	if name == "" || strings.HasSuffix(name, p.cid.String()) {
@@ -122,12 +121,12 @@ func notEOF(err error) error {
 	return err
 }
 
-// lookUp finds an entry of the directory whose first block is b. In a HAMT it
-// gets only the nodes on the way.
+// lookUp finds an entry of the directory whose first block is b. In a HAMT it gets only the nodes on the path to the
+// entry.
 func lookUp(ctx context.Context, g block.Getter, at place, b block.Block, name string) (Link, error) {
 	path, hash := at.path, shard.Hash(name)
 	for {
-		at.path = "" // entries need not carry it
+		at.path = "" // the entries' paths are not needed
 		n, err := growUnixFS(at, b)
 		if err != nil {
 			return Link{}, fmt.Errorf("resolve %s: %w", path, err)
@@ -135,6 +134,7 @@ func lookUp(ctx context.Context, g block.Getter, at place, b block.Block, name s
 		if n.link.Type != TypeDir && at.kind == kindEntry {
 			return Link{}, &NotDirError{Cid: at.cid, Path: path}
 		}
+
 		child, err := pick(n, name, hash)
 		if err != nil {
 			return Link{}, err
@@ -142,6 +142,7 @@ func lookUp(ctx context.Context, g block.Getter, at place, b block.Block, name s
 		if child.kind == kindEntry {
 			return child.link, nil
 		}
+
 		at = child
 		at.path = path
 		if b, err = getBlock(ctx, g, at); err != nil {
@@ -150,8 +151,8 @@ func lookUp(ctx context.Context, g block.Getter, at place, b block.Block, name s
 	}
 }
 
-// pick finds, among the children of a directory or a HAMT node, the entry of
-// this name or the node where it would be.
+// pick returns the child of a directory or HAMT node that is the named entry, or the HAMT node that would hold it.
+// Errors of other entries are ignored, so that one invalid name does not hide the rest.
 func pick(n grown, name string, hash uint64) (place, error) {
 	for range n.links {
 		child, err := n.next()
@@ -167,7 +168,7 @@ func pick(n grown, name string, hash uint64) (place, error) {
 	return place{}, errNoEntry
 }
 
-// holds tells whether a name of this hash belongs below a HAMT node.
+// holds reports whether a name with this hash belongs below the HAMT node at p.
 func (p *place) holds(hash uint64) bool {
 	w, err := shard.NewWidth(uint64(p.width))
 	return err == nil && w.Share(hash, p.level) == p.hash

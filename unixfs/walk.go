@@ -12,40 +12,36 @@ import (
 
 // The ordered parallel walk.
 //
-// The walk keeps a list of what lies ahead of its consumer, in depth-first
-// order: items, which are blocks in flight or arrived, and between them markers,
-// which stand for children not asked for yet. When a node arrives, a marker for
-// its children takes the place right behind it, wherever in the list that is;
-// so blocks of many files and directories are in flight at once, and still come
-// out in order.
+// The walk keeps a list of the items ahead of its consumer, in depth-first order. An item is a block that is in flight
+// or has arrived, or a marker, which stands for children that have not been requested yet. When a node arrives, a
+// marker for its children is inserted right after it, wherever in the list that is. Blocks of many files and
+// directories are therefore in flight at once, and still come out in order.
 //
 //	consumer ← [file 1] [leaf] [leaf] (3 more leaves) [file 2] (97 more entries)
 //	           ready    ready  flight  marker          flight   marker
 //
-// What to ask for next is always the first child of the first marker: the block
-// nearest to the consumer. Markers wait in a heap ordered by position.
+// The next request is always for the first child of the first marker: the block nearest to the consumer. Markers wait
+// in a heap ordered by position.
 //
-// Backpressure: blocks in flight (by estimate) and arrived (by size), including
-// the nodes behind markers, stay within windowBlocks and windowBytes. The
-// exception is the block that the consumer waits for, which is asked for in any
-// case, or nothing would move. A block that turns out larger than its parent
-// claimed, and does not fit, is forgotten and asked for again in its turn: a
-// liar costs time, not memory.
+// Backpressure: blocks in flight (by estimate) and arrived (by size), including the nodes that markers keep in memory,
+// stay within windowBlocks and windowBytes. The exception is the block that the consumer waits for, which is always
+// requested, or the walk would deadlock. A block that is larger than its parent claimed, and does not fit, is dropped
+// and requested again in its turn, so a false size costs time but no memory.
 
 // heldExtraMax is how far the nodes on the path to the consumer may exceed the
 // window, in bytes. Honest paths hold a few hundred KiB.
 const heldExtraMax = 64 << 20
 
-// walkOptions is what a walk is told by its owner.
+// walkOptions configure a walk.
 type walkOptions struct {
 	windowBlocks int
 	windowBytes  int64
 	linksMax     uint64
 	grow         func(place, block.Block) (grown, error)
 	lend         Lender           // optional
-	discard      bool             // nobody wants the blocks: only errors come out
+	discard      bool             // drop the blocks, and yield only errors
 	eager        bool             // wake the consumer for every block
-	admit        func(place) bool // optional; called in order: whether to visit
+	admit        func(place) bool // optional; reports whether to visit a block, and is called in order
 }
 
 // load returns the content of the block at p, and the block's size.
@@ -66,22 +62,22 @@ func (o walkOptions) load(ctx context.Context, getter block.Getter, p place) (g 
 // walk is the state of one walk.
 type walk struct {
 	load  func(place) (g grown, size int, err error)
-	hurry func(place) // nothing goes on without it
+	hurry func(place) // tells the getter that the consumer waits for this block
 	o     walkOptions
 	done  <-chan struct{}
 	cause func() error
-	wake  chan struct{} // something changed that the consumer may wait for
+	wake  chan struct{} // signals that poll may have a new result
 	wg    sync.WaitGroup
 
 	mu      sync.Mutex // guards the following fields
 	f       frontier
 	window  int64     // bytes; starts as o.windowBytes
 	blocks  int       // in flight or arrived
-	bytes   int64     // of these, and of the nodes behind markers
-	held    int64     // of the nodes behind markers alone
+	bytes   int64     // of these, and of the nodes that markers keep
+	held    int64     // of those nodes alone
 	current int64     // of the item that the consumer has
 	links   uint64    // visited
-	failed  *position // discard only: nothing behind it is asked for
+	failed  *position // discard only: the first failure, after which no block is requested
 	totals  Totals
 }
 
@@ -100,6 +96,8 @@ func newWalk(ctx context.Context, g block.Getter, root place, o walkOptions) *wa
 	if p, ok := g.(block.Prefetcher); ok {
 		w.hurry = func(of place) { p.Prefetch(ctx, of.cid) }
 	}
+
+	// The walk begins as a marker whose only child is the root.
 	w.f.init()
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -111,8 +109,8 @@ func newWalk(ctx context.Context, g block.Getter, root place, o walkOptions) *wa
 	return w
 }
 
-// next returns the next item in order, or io.EOF. The one before is no longer
-// counted, so the consumer must be done with it.
+// next returns the next item in order, or io.EOF. The previous item stops counting against the window, so the consumer
+// must be done with it.
 func (w *walk) next() (*item, error) {
 	for {
 		if it, err := w.poll(); it != nil || err != nil {
@@ -124,8 +122,8 @@ func (w *walk) next() (*item, error) {
 	}
 }
 
-// await returns when poll may have something new to say. The Gets in flight have no
-// order: whoever serves them is told what the consumer waits for.
+// await blocks until poll may have a new result. The getter sees the Gets in flight in no order, so await first tells
+// it which block the consumer needs.
 func (w *walk) await() error {
 	if p, waits := w.waitsFor(); waits {
 		w.hurry(p)
@@ -138,7 +136,7 @@ func (w *walk) await() error {
 	}
 }
 
-// waitsFor is what is in flight and comes next, if it was not asked before.
+// waitsFor returns the consumer's next block if it is in flight, but only once for each block.
 func (w *walk) waitsFor() (place, bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -150,8 +148,8 @@ func (w *walk) waitsFor() (place, bool) {
 	return it.place, true
 }
 
-// ended is why the walk was ended from outside: as the block that the consumer
-// waits for tells it, which knows what was tried to get it, else the bare cause.
+// ended returns the error of a walk whose context has ended. It prefers the error of the nearest interrupted Get, which
+// tells how far the search got, to the context's bare cause.
 func (w *walk) ended() error {
 	w.wg.Wait() // Gets end with the context
 	w.mu.Lock()
@@ -165,14 +163,16 @@ func (w *walk) ended() error {
 	return cause
 }
 
-// poll is next without the waiting: nil, nil says that the next block is still
-// in flight.
+// poll is next without blocking. It returns nil, nil while the next block is in flight.
 func (w *walk) poll() (*item, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
+	// The consumer is done with its previous item, which frees room in the window.
 	w.bytes -= w.current
 	w.current = 0
 	w.fill()
+
 	it := w.f.first()
 	switch {
 	case it == nil:
@@ -186,7 +186,7 @@ func (w *walk) poll() (*item, error) {
 	return it, nil
 }
 
-// front is the kind of what comes next.
+// front returns the kind of the next item. ok is false at the end of the walk.
 func (w *walk) front() (k kind, ok bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -196,7 +196,7 @@ func (w *walk) front() (k kind, ok bool) {
 	return 0, false
 }
 
-// skip drops what comes next, as long as it is of kind k.
+// skip drops the next items for as long as they are of kind k.
 func (w *walk) skip(k kind) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -209,7 +209,7 @@ func (w *walk) skip(k kind) {
 		case ready:
 			w.bytes -= it.bytes
 			w.blocks--
-		case inFlight: // settle uncounts it
+		case inFlight: // settle frees its share of the window
 			it.state = gone
 		}
 	}
@@ -223,7 +223,7 @@ func (w *walk) setWindow(bytes int64) {
 	w.window = bytes
 }
 
-// fill asks for blocks, nearest first, while there is room; the caller holds mu.
+// fill requests blocks, nearest first, while the window has room; the caller holds mu.
 func (w *walk) fill() {
 	for len(w.f.markers) > 0 {
 		m := w.f.markers[0]
@@ -233,11 +233,15 @@ func (w *walk) fill() {
 		if w.failed != nil && w.failed.before(&m.pos) {
 			return
 		}
+
 		p := m.peek()
 		bytes := p.estimate()
 		if w.full(m, bytes) && !w.awaited(m) {
 			return
 		}
+
+		// An error becomes an item, so that the consumer gets it in order. A block that is requested again (p.bytes >
+		// 0) has passed admit already, and would now be refused as a repeat.
 		w.links++
 		if w.links > w.o.linksMax {
 			m.err = &LimitError{What: "links", Max: w.o.linksMax}
@@ -249,10 +253,9 @@ func (w *walk) fill() {
 	}
 }
 
-// full tells whether the window has no room for the next child of m; the caller
-// holds mu. As long as nodes in flight may yet bring forth nearer blocks, half
-// of the window is kept free for these: else blocks that are far from the
-// consumer, and leave the window last, would soon fill it.
+// full reports whether the window has no room for the next child of m; the caller holds mu. While nodes in flight may
+// still add nearer children, half of the window is reserved for those. Otherwise distant blocks, which leave the window
+// last, would soon fill it.
 func (w *walk) full(m *item, bytes int64) bool {
 	blocksMax, bytesMax := w.o.windowBlocks, w.window
 	if !w.o.discard && !w.f.settled(m) {
@@ -261,8 +264,7 @@ func (w *walk) full(m *item, bytes int64) bool {
 	return w.blocks >= blocksMax || w.bytes+bytes > bytesMax
 }
 
-// awaited tells whether it is what the consumer cannot go on without; the caller
-// holds mu.
+// awaited reports whether the consumer cannot continue without this item; the caller holds mu.
 func (w *walk) awaited(it *item) bool { return w.current == 0 && w.f.first() == it }
 
 // ask turns the next child of marker m into an item; the caller holds mu.
@@ -291,7 +293,7 @@ func (w *walk) advance(m *item) {
 	}
 }
 
-// run gets one block and makes sense of it.
+// run loads and expands one block. It wakes the consumer if that can continue, or wants to hear of every block.
 func (w *walk) run(it *item) {
 	defer w.wg.Done()
 	g, size, err := w.load(it.place)
@@ -306,23 +308,30 @@ func (w *walk) run(it *item) {
 	}
 }
 
-// settle takes in what came of it; the caller holds mu.
+// settle records the result of loading an item, and replaces its estimated size in the window by the real one; the
+// caller holds mu.
 func (w *walk) settle(it *item, size int, g grown, err error) {
 	estimate := it.bytes
 	w.bytes -= estimate
 	it.bytes = 0
 	w.f.landed(it)
-	if it.state == gone {
+	if it.state == gone { // skipped while in flight
 		w.blocks--
 		return
 	}
-	var data, node int64 // what must be kept
+
+	// The block stays in memory for its data, until the consumer has read it, and for its links, until all children are
+	// requested.
+	var data, node int64
 	if len(g.data) > 0 && !w.o.discard {
 		data = int64(size)
 	}
 	if g.links > 0 {
 		node = int64(size)
 	}
+
+	// A block that exceeds both its estimate and the window is dropped and fetched again later, unless the consumer
+	// waits for it. Through that exception the nodes on one path could pile up, so they have a limit of their own.
 	if err == nil && w.bytes+data+node > w.window && data+node > estimate && !w.awaited(it) {
 		w.again(it, data+node)
 		return
@@ -330,17 +339,20 @@ func (w *walk) settle(it *item, size int, g grown, err error) {
 	if err == nil && w.held+node > w.window+heldExtraMax {
 		err = &LimitError{What: "bytes of nodes in one path", Max: uint64(w.window + heldExtraMax)}
 	}
+
 	it.state, it.err = ready, err
 	if err != nil {
 		w.fail(it)
 		return
 	}
+
 	it.bytes = data
 	w.bytes += data
 	it.grown = g
 	if g.links > 0 {
 		w.mark(it, node)
 	}
+
 	if w.o.discard {
 		w.totals.Blocks++
 		w.totals.Bytes += int64(size)
@@ -349,7 +361,7 @@ func (w *walk) settle(it *item, size int, g grown, err error) {
 	}
 }
 
-// mark puts a marker for the children of it behind it; the caller holds mu.
+// mark inserts a marker for an item's children right after the item; the caller holds mu.
 func (w *walk) mark(it *item, bytes int64) {
 	at := it.pos
 	w.f.insert(&item{
@@ -362,8 +374,7 @@ func (w *walk) mark(it *item, bytes int64) {
 	w.held += bytes
 }
 
-// again puts a marker in the place of it, which knows the true size now; the
-// caller holds mu.
+// again replaces an item by a marker that requests the block again, now with its real size; the caller holds mu.
 func (w *walk) again(it *item, bytes int64) {
 	p := it.place
 	p.bytes = bytes

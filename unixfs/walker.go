@@ -60,7 +60,7 @@ type Walker struct {
 	open   bool   // the current entry may have more blocks
 	left   uint64 // of BytesMax
 	max    uint64
-	err    error // what ended the walk
+	err    error // the error that ended the walk
 }
 
 // NewWalker starts a walk at c, which ends with Close or ctx.
@@ -97,7 +97,7 @@ func (w *Walker) Next() (*Entry, error) {
 	return &Entry{Path: it.place.path, Link: it.grown.link}, nil
 }
 
-// entry passes over the HAMT nodes inside directories.
+// entry returns the next entry, skipping the HAMT nodes of directories.
 func (w *Walker) entry() (*item, error) {
 	for {
 		it, err := w.w.next()
@@ -141,7 +141,7 @@ func (w *Walker) WriteTo(dst io.Writer) (int64, error) {
 	}
 }
 
-// more sees to it that buf is not empty, or returns io.EOF.
+// more refills buf if it is empty. It returns io.EOF at the end of the current entry.
 func (w *Walker) more() error {
 	for len(w.buf) == 0 {
 		if w.err != nil {
@@ -151,6 +151,7 @@ func (w *Walker) more() error {
 			w.open = false
 			return io.EOF
 		}
+
 		it, err := w.w.next()
 		if err == nil {
 			err = it.err
@@ -166,7 +167,7 @@ func (w *Walker) more() error {
 	return nil
 }
 
-// take makes data the current block, if there is any left of the budget.
+// take makes data the current block, and counts it against BytesMax.
 func (w *Walker) take(data []byte) error {
 	if w.left < uint64(len(data)) {
 		w.err = &LimitError{What: "bytes of files", Max: w.max}

@@ -8,19 +8,18 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 )
 
-// A batch is handed to the Putter when it holds this much. Large enough that a
-// store's cost per call, which may be an fsync, does not show.
+// A batch goes to the Putter at either limit. They are large enough to hide a store's cost per call, which may be an
+// fsync.
 const (
 	batchBytesDefault = 8 << 20
 	batchBlocksMax    = 1024
 )
 
-// batch collects blocks and puts them in the background, one call at a time,
-// while the next ones are being made: at most two batches are in memory. It is
-// safe for concurrent use.
+// batch collects blocks and puts them in the background, one call at a time, while the next ones are built. At most two
+// batches are in memory. It is safe for concurrent use.
 type batch struct {
 	put      func(context.Context, ...block.Block) error
-	slot     chan struct{} // holds a token while a Put is under way
+	slot     chan struct{} // holds a token while a Put is running
 	bytesMax int
 
 	mu     sync.Mutex // guards the following fields
@@ -33,7 +32,7 @@ func newBatch(p block.Putter, o Options) *batch {
 	return &batch{put: p.Put, bytesMax: cmp.Or(o.BatchSize, batchBytesDefault), slot: make(chan struct{}, 1)}
 }
 
-// add takes b and may start a Put. The error may be that of an earlier one.
+// add queues b, and starts a Put if the batch is full. It may return the error of an earlier Put.
 func (s *batch) add(ctx context.Context, b block.Block) error {
 	s.mu.Lock()
 	s.blocks = append(s.blocks, b)
@@ -52,7 +51,7 @@ func (s *batch) add(ctx context.Context, b block.Block) error {
 	return nil
 }
 
-// flush puts what is left and waits until all is kept.
+// flush puts the remaining blocks, and waits until all blocks are stored.
 func (s *batch) flush(ctx context.Context) error {
 	s.mu.Lock()
 	rest := s.take()
@@ -64,7 +63,7 @@ func (s *batch) flush(ctx context.Context) error {
 	return s.err
 }
 
-// drop forgets what is left and waits for the Put under way.
+// drop discards the remaining blocks, and waits for a running Put.
 func (s *batch) drop() {
 	s.mu.Lock()
 	s.take()
@@ -80,7 +79,7 @@ func (s *batch) take() []block.Block {
 	return full
 }
 
-// run puts blocks and gives the slot back.
+// run puts blocks and releases the slot.
 func (s *batch) run(ctx context.Context, blocks []block.Block) {
 	defer func() { <-s.slot }()
 	s.mu.Lock()

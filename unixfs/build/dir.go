@@ -16,7 +16,7 @@ import (
 type dirBuilder struct {
 	out     *batch
 	profile Profile
-	links   []codec.Link // of entries, named as they are
+	links   []codec.Link // of the entries, without the slot prefixes of a HAMT
 	mode    fs.FileMode
 	modTime time.Time
 }
@@ -86,6 +86,7 @@ func (d *dirBuilder) shard(ctx context.Context, w shard.Width, n *shard.Node, ro
 	if root {
 		node.Mode, node.ModTime = d.mode, d.modTime
 	}
+
 	for i, slot := range n.Slots {
 		var l codec.Link
 		if below := n.Nodes[i]; below != nil {

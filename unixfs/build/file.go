@@ -34,11 +34,14 @@ func File(ctx context.Context, p block.Putter, r io.Reader, o Options) (unixfs.L
 	return l, nil
 }
 
+// buildFile adds the blocks of a file to out. It reads up to two chunks before it builds anything, because a file of
+// one chunk is a single leaf that also carries the metadata, and needs no workers.
 func buildFile(ctx context.Context, out *batch, r io.Reader, o Options) (unixfs.Link, error) {
 	o.Profile = o.Profile.orDefault()
 	if err := o.Profile.check(); err != nil {
 		return unixfs.Link{}, err
 	}
+
 	first, err := readFirst(r, o.Profile.ChunkSize)
 	if err != nil {
 		return unixfs.Link{}, fmt.Errorf("read file: %w", err)
@@ -53,6 +56,7 @@ func buildFile(ctx context.Context, out *batch, r io.Reader, o Options) (unixfs.
 			return unixfs.Link{}, fmt.Errorf("read file: %w", err)
 		}
 	}
+
 	if len(second) == 0 {
 		return f.small(ctx, out, first)
 	}
@@ -67,7 +71,7 @@ func readFirst(r io.Reader, size int) ([]byte, error) {
 		m, err := fill(r, buf[n:])
 		n += m
 		if err == nil && n < len(buf) {
-			return append(make([]byte, 0, n), buf[:n]...), nil // the block keeps it: waste nothing
+			return append(make([]byte, 0, n), buf[:n]...), nil // the block keeps the slice, so drop the spare capacity
 		}
 		if err != nil || n == size {
 			return buf[:n], err
@@ -94,7 +98,7 @@ func fill(r io.Reader, buf []byte) (n int, err error) {
 
 // fileBuilder makes the blocks of one file.
 type fileBuilder struct {
-	stopped func() error // why to stop, if at all
+	stopped func() error // the context's cause, or nil
 	o       Options
 	levels  []level
 }
@@ -157,16 +161,20 @@ func leafNode(data []byte) codec.Node {
 	return codec.Node{Type: codec.TypeFile, Data: data, Size: uint64(len(data)), HasSize: true}
 }
 
-// large builds a file of at least two chunks. Chunks are read here, hashed on all cores, and taken
-// up again in order.
+// large builds a file of at least two chunks. This goroutine reads the chunks, workers hash them on all cores, and this
+// goroutine adds the leaves to the tree in order.
 func (f *fileBuilder) large(ctx context.Context, out *batch, r io.Reader, first, second []byte) (unixfs.Link, error) {
 	hashers := startHashers(runtime.GOMAXPROCS(0), block.BatchSize(), f.leaves)
 	defer hashers.stop()
+
+	// flight holds the chunks that are not in the tree yet, oldest first. Each turn either takes the oldest or reads
+	// another. It waits for a hash only when it cannot read: at the end of the input, or when flight is full.
 	flight := []*hashing{hashers.add(first), hashers.add(second)}
 	for eof := len(second) < f.o.Profile.ChunkSize; len(flight) > 0 || !eof; {
 		if err := f.stopped(); err != nil {
 			return unixfs.Link{}, fmt.Errorf("read file: %w", err)
 		}
+
 		oldestDone := len(flight) > 0 && flight[0].isDone()
 		if eof || oldestDone || len(flight) == hashers.flightMax() {
 			if err := f.take(ctx, out, flight[0]); err != nil {
@@ -175,6 +183,7 @@ func (f *fileBuilder) large(ctx context.Context, out *batch, r io.Reader, first,
 			flight = slices.Delete(flight, 0, 1)
 			continue
 		}
+
 		chunk, err := readChunk(r, f.o.Profile.ChunkSize)
 		if err != nil {
 			return unixfs.Link{}, fmt.Errorf("read file: %w", err)
@@ -184,6 +193,7 @@ func (f *fileBuilder) large(ctx context.Context, out *batch, r io.Reader, first,
 			flight = append(flight, hashers.add(chunk))
 		}
 	}
+
 	root, err := f.finish(ctx, out)
 	return f.link(root), err
 }
@@ -197,7 +207,7 @@ func readChunk(r io.Reader, size int) ([]byte, error) {
 	return buf, err
 }
 
-// take waits for a leaf, emits it and hangs it into the tree.
+// take waits until a leaf is hashed, adds it to the batch, and links it into the tree.
 func (f *fileBuilder) take(ctx context.Context, out *batch, h *hashing) error {
 	<-h.done
 	if h.err != nil {
@@ -211,8 +221,8 @@ func (f *fileBuilder) take(ctx context.Context, out *batch, h *hashing) error {
 	return f.push(ctx, out, 0, leaf)
 }
 
-// push hangs p into level i. A full level is closed only when it has to make
-// room, so that what remains at the end is the right edge of the tree.
+// push appends p to the open node of level i. A full node is closed only when another child arrives, so the nodes that
+// are open at the end form the right edge of the tree.
 func (f *fileBuilder) push(ctx context.Context, out *batch, i int, p part) error {
 	if i == len(f.levels) {
 		f.levels = append(f.levels, level{})

@@ -10,7 +10,7 @@ import (
 // chunksPerCore bounds the chunks in flight: one being hashed, one waiting.
 const chunksPerCore = 2
 
-// hashing is a chunk on its way to becoming a leaf. block and err are set once done is closed.
+// hashing is a chunk that is being turned into a leaf. block and err are set once done is closed.
 type hashing struct {
 	chunk []byte
 	block block.Block

@@ -41,7 +41,7 @@ type dir struct {
 
 func newDir() *dir { return &dir{links: map[string]entry{}, dirs: map[string]*dir{}} }
 
-// errExists means a name that is taken.
+// errExists means that a name is taken.
 var errExists = errors.New("an entry with this name already exists")
 
 // NewTree returns an empty tree. It uses only o.Profile and o.Progress.
@@ -98,7 +98,7 @@ func (t *Tree) Remove(path string) {
 	}
 }
 
-// above returns the directory that path is in, if there is one, and the last name of path.
+// above returns the parent directory of path, or nil if it does not exist, and the last name of path.
 func (t *Tree) above(path string) (*dir, string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -129,6 +129,7 @@ func (t *Tree) Dir(path string, mode fs.FileMode, modTime time.Time) error {
 	return nil
 }
 
+// hang inserts l at path, and returns it with its name. A link at "" replaces the root directory, which must be empty.
 func (t *Tree) hang(path string, l unixfs.Link) (unixfs.Link, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -136,6 +137,7 @@ func (t *Tree) hang(path string, l unixfs.Link) (unixfs.Link, error) {
 	if err != nil {
 		return unixfs.Link{}, err
 	}
+
 	if len(names) == 0 {
 		if t.alone != nil || len(t.root.links)+len(t.root.dirs) > 0 {
 			return unixfs.Link{}, fmt.Errorf("build root: %w", errExists)
@@ -143,6 +145,7 @@ func (t *Tree) hang(path string, l unixfs.Link) (unixfs.Link, error) {
 		t.alone = new(l)
 		return l, nil
 	}
+
 	last := len(names) - 1
 	d, err := t.dir(names[:last])
 	if err != nil {
@@ -185,6 +188,7 @@ func (t *Tree) Finish(ctx context.Context, visit func(path string, l unixfs.Link
 	if visit == nil {
 		visit = func(string, unixfs.Link) {}
 	}
+
 	var l unixfs.Link
 	var err error
 	if alone != nil {
@@ -196,6 +200,7 @@ func (t *Tree) Finish(ctx context.Context, visit func(path string, l unixfs.Link
 		t.out.drop()
 		return unixfs.Link{}, err
 	}
+
 	if err := t.out.flush(ctx); err != nil {
 		return unixfs.Link{}, fmt.Errorf("put blocks of tree: %w", err)
 	}
@@ -205,6 +210,7 @@ func (t *Tree) Finish(ctx context.Context, visit func(path string, l unixfs.Link
 // Abort discards an unfinished tree and waits for its goroutines.
 func (t *Tree) Abort() { t.out.drop() }
 
+// finish builds the subdirectories of d, and then d, which links to them.
 func (t *Tree) finish(ctx context.Context, d *dir, path string, visit func(string, unixfs.Link)) (unixfs.Link, error) {
 	b := dirBuilder{out: t.out, profile: t.o.Profile.orDefault(), mode: d.mode, modTime: d.modTime}
 	b.links = make([]codec.Link, 0, len(d.links)+len(d.dirs))
@@ -219,6 +225,7 @@ func (t *Tree) finish(ctx context.Context, d *dir, path string, visit func(strin
 		}
 		b.links = append(b.links, codec.Link{Name: name, Cid: l.Cid, Tsize: l.Tsize})
 	}
+
 	l, err := b.build(ctx)
 	if err != nil {
 		return unixfs.Link{}, fmt.Errorf("build directory %q: %w", path, err)

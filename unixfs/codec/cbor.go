@@ -37,9 +37,8 @@ func cborLinks(b []byte) ([]Link, error) {
 	return links, err
 }
 
-// cborValue appends the links of the value that b begins with, and returns what follows
-// it. It does not build the value: it runs over the heads with a stack of how many items
-// each open list or map still lacks.
+// cborValue appends the links of the value at the start of b, and returns the bytes after that value. It does not build
+// the value: it scans the heads, with a stack of the number of items left in each open list or map.
 func cborValue(links []Link, b []byte) ([]Link, []byte, error) {
 	open := make([]uint64, 1, 16)
 	open[0] = 1
@@ -50,11 +49,14 @@ func cborValue(links []Link, b []byte) ([]Link, []byte, error) {
 			continue
 		}
 		open[last]--
+
 		major, arg, rest, err := cborHead(b)
 		if err != nil {
 			return nil, nil, err
 		}
 		b = rest
+
+		// Numbers and simple values end with their head, and need no case.
 		switch major {
 		case cborBytes, cborText:
 			if arg > uint64(len(b)) {
@@ -69,7 +71,7 @@ func cborValue(links []Link, b []byte) ([]Link, []byte, error) {
 				return nil, nil, errNested
 			}
 			if major == cborMap {
-				arg *= 2
+				arg *= 2 // a key and a value for each entry
 			}
 			open = append(open, arg)
 		case cborTag:
@@ -81,7 +83,7 @@ func cborValue(links []Link, b []byte) ([]Link, []byte, error) {
 	return links, b, nil
 }
 
-// cborHead reads a head; of simple values and floats, the argument means nothing.
+// cborHead reads a head. The argument of a simple value or a float is meaningless.
 func cborHead(b []byte) (major int, arg uint64, rest []byte, err error) {
 	if len(b) == 0 {
 		return 0, 0, nil, errCBOR
@@ -92,7 +94,7 @@ func cborHead(b []byte) (major int, arg uint64, rest []byte, err error) {
 		return major, uint64(info), b, nil
 	}
 	size := 1 << (info - 24)
-	if info > 27 || len(b) < size { // 28 to 30 are reserved, 31 is of no length, which dag-cbor forbids
+	if info > 27 || len(b) < size { // 28 to 30 are reserved; 31 is an indefinite length, which dag-cbor forbids
 		return 0, 0, nil, errCBOR
 	}
 	var buf [8]byte
@@ -100,7 +102,7 @@ func cborHead(b []byte) (major int, arg uint64, rest []byte, err error) {
 	return major, binary.BigEndian.Uint64(buf[:]), b[size:], nil
 }
 
-// cborLink reads what follows the head of a tag.
+// cborLink reads the content of a tag, which must be a link, and appends it to links.
 func cborLink(links []Link, b []byte, tag uint64) ([]Link, []byte, error) {
 	if tag != cborLinkTag {
 		return nil, nil, errCBOR // dag-cbor has no other tag

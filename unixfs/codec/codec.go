@@ -25,7 +25,7 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 )
 
-// Limits that hold for every block, whoever built it.
+// Limits that apply to every block, whatever its origin.
 const (
 	// LinksMax is the most links in one block. A block of block.SizeMax has
 	// room for about 46,000 entries with a sha2-256 CID.
@@ -37,22 +37,21 @@ const (
 	nestedMax = 1024
 )
 
-// Multicodecs of data that has no links, whatever it looks like.
+// Multicodecs without links, even where the data looks like one.
 const (
 	plainJSON = 0x0200
 	plainCBOR = 0x51
 )
 
-// Link is a link as the codec of a block has it.
+// Link is a link as it is encoded in a block.
 type Link struct {
 	Name  string // dag-pb only
 	Cid   cid.Cid
 	Tsize uint64 // dag-pb only: bytes of all blocks below, as claimed; 0 means not known
 }
 
-// Links returns all links of a block, in the order in which they stand: those of
-// dag-pb, dag-cbor, dag-json, dag-jose and git, none of raw, json and cbor. It fails with
-// a *CodecError on other codecs and with a *FormatError on what cannot be decoded.
+// Links returns all links of a dag-pb, dag-cbor, dag-json, dag-jose or git block, in their encoded order. Raw, json and
+// cbor blocks have none. It fails with a *CodecError on other codecs, and with a *FormatError on a malformed block.
 func Links(b block.Block) ([]Link, error) {
 	var links []Link
 	var err error
@@ -78,7 +77,7 @@ func Links(b block.Block) ([]Link, error) {
 	return links, nil
 }
 
-// addLink appends a link, of which there may be LinksMax.
+// addLink appends a link, or fails beyond LinksMax.
 func addLink(links []Link, c cid.Cid) ([]Link, error) {
 	if len(links) == LinksMax {
 		return nil, errLinks
@@ -86,7 +85,7 @@ func addLink(links []Link, c cid.Cid) ([]Link, error) {
 	return append(links, Link{Cid: c}), nil
 }
 
-// castCID reads a binary CID that a block may be asked for by.
+// castCID parses a binary CID, which must pass block.Check.
 func castCID(b []byte) (cid.Cid, error) {
 	if len(b) > block.CIDSizeMax {
 		return cid.Undef, block.ErrCIDSize
@@ -98,8 +97,8 @@ func castCID(b []byte) (cid.Cid, error) {
 	return c, block.Check(c)
 }
 
-// FormatError means a block that is not what its codec or its parent says:
-// malformed, lying about a size, or carrying a name that no entry may have.
+// FormatError reports a block that contradicts its codec or its parent: it is malformed, declares a wrong size, or has
+// an invalid entry name.
 type FormatError struct {
 	Cid  cid.Cid
 	What string
@@ -107,7 +106,7 @@ type FormatError struct {
 
 func (e *FormatError) Error() string { return fmt.Sprintf("decode %s: %s", e.Cid, e.What) }
 
-// CodecError means a block in a codec that cannot be read here.
+// CodecError reports a block of an unsupported codec.
 type CodecError struct{ Cid cid.Cid }
 
 func (e *CodecError) Error() string {

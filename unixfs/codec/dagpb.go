@@ -112,6 +112,8 @@ func scanPB(b []byte, visit func(rawLink) error) (data []byte, err error) {
 			return nil, errTruncated
 		}
 		b = b[size+vsize:]
+
+		// The data may come before or after the links, but only once, and not between them.
 		if num == pbData {
 			if hasData {
 				return nil, errOrder
@@ -120,6 +122,7 @@ func scanPB(b []byte, visit func(rawLink) error) (data []byte, err error) {
 			linksEnded = hasLinks
 			continue
 		}
+
 		if linksEnded {
 			return nil, errOrder
 		}
@@ -135,7 +138,7 @@ func scanPB(b []byte, visit func(rawLink) error) (data []byte, err error) {
 	return data, nil
 }
 
-// countLinks runs over the fields without decoding them.
+// countLinks counts the links of a block without decoding them.
 func countLinks(b []byte) int {
 	count := 0
 	for len(b) > 0 {
@@ -174,7 +177,7 @@ func decodeLink(b []byte) (rawLink, error) {
 	return l, nil
 }
 
-// field reads the value of one field of a link and returns what follows it.
+// field reads the value of one field of a link, and returns the remaining bytes.
 func (l *rawLink) field(b []byte, num protowire.Number, typ protowire.Type) ([]byte, error) {
 	switch {
 	case num == pbTsize && typ == protowire.VarintType:

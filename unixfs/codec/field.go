@@ -24,10 +24,12 @@ func Follow(b block.Block, names []string) (link cid.Cid, used int, err error) {
 	if _, err := Links(b); err != nil { // validates the block, so the functions below need not
 		return cid.Undef, 0, err
 	}
+
 	field, asLink := cborField, cborAsLink
 	if b.Cid().Type() == cid.DagJSON {
 		field, asLink = jsonField, jsonAsLink
 	}
+
 	value := b.RawData()
 	for i, name := range names {
 		value = field(value, name)

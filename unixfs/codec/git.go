@@ -19,13 +19,12 @@ import (
 
 const sha1Size = 20
 
-// gitModule is the mode of an entry that stands for a commit of another repository, which is
-// no part of this one.
+// gitModule is the mode of a submodule. Its commit belongs to another repository, so it is not a link.
 const gitModule = "160000"
 
 var errGit = errors.New("malformed git object")
 
-// gitLinks finds the links of an object of git (https://ipld.io/specs/codecs/git/).
+// gitLinks finds the links of a git object (https://ipld.io/specs/codecs/git/).
 func gitLinks(b []byte) ([]Link, error) {
 	head, body, ok := bytes.Cut(b, []byte{0})
 	kind, _, sized := bytes.Cut(head, []byte(" "))
@@ -62,7 +61,7 @@ func gitTree(b []byte) (links []Link, err error) {
 	return links, nil
 }
 
-// gitLines finds the hashes behind words that lines begin with.
+// gitLines returns the hashes in the header lines that begin with one of words.
 func gitLines(b []byte, words ...string) (links []Link, err error) {
 	for len(b) > 0 && b[0] != '\n' { // an empty line begins the message
 		var line []byte

@@ -11,9 +11,8 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 )
 
-// jsonLinks finds the links of a dag-json value, which are maps of one key and a
-// text: {"/": "CID"} (https://ipld.io/specs/codecs/dag-json/spec/). It looks at one
-// token at a time. Whatever else has a key "/" is a map like others, or bytes:
+// jsonLinks finds the links of a dag-json value, one token at a time. A link is a map with one key and a string: {"/":
+// "CID"} (https://ipld.io/specs/codecs/dag-json/spec/). Any other value with the key "/" is an ordinary map, or bytes:
 // {"/": {"bytes": "…"}}.
 func jsonLinks(b []byte) ([]Link, error) {
 	s := jsonScan{d: json.NewDecoder(bytes.NewReader(b))}
@@ -40,7 +39,7 @@ func (s *jsonScan) value(depth int) error {
 	return s.behind(t, depth)
 }
 
-// behind reads what is left of a value whose first token is t.
+// behind reads the rest of a value whose first token is t.
 func (s *jsonScan) behind(t json.Token, depth int) error {
 	if depth == nestedMax {
 		return errNested
@@ -61,7 +60,7 @@ func (s *jsonScan) behind(t json.Token, depth int) error {
 	return err
 }
 
-// object reads a map behind its opening brace.
+// object reads a map after its opening brace.
 func (s *jsonScan) object(depth int) error {
 	for first := true; s.d.More(); first = false {
 		key, err := s.d.Token()

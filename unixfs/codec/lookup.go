@@ -15,6 +15,8 @@ func Lookup(b block.Block, name string) (cid.Cid, bool) {
 	if b.Cid().Type() != cid.DagProtobuf {
 		return cid.Undef, false
 	}
+
+	// The scan continues after a match and checks every CID, so that it accepts no block that Decode refuses.
 	var found cid.Cid
 	count := 0
 	data, err := scanPB(b.RawData(), func(l rawLink) (err error) {

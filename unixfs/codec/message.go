@@ -30,9 +30,8 @@ const (
 	timeNanos   protowire.Number = 2
 )
 
-// Seconds since 1970 of the years 1 and 9999, the range that UnixFS allows. Files have
-// times beyond it, by broken clocks and by those who set them: the nearest one is kept, since
-// nobody would lose a file over it.
+// The range of times that UnixFS allows: the years 1 to 9999, in seconds since 1970. A broken clock or a user can give
+// a file a time outside it. That time is clamped, since it is no reason to refuse the file.
 const (
 	secondsMin = -62135596800
 	secondsMax = 253402300799
@@ -57,6 +56,7 @@ func (n *Node) message() []byte {
 		b = appendUint(b, fsHashType, n.HashType)
 		b = appendUint(b, fsFanout, n.Fanout)
 	}
+
 	if m := unixMode(n.Mode); m != 0 {
 		b = appendUint(b, fsMode, m)
 	}
@@ -84,8 +84,7 @@ var (
 	errType   = errors.New("UnixFS node of an unknown type")
 )
 
-// decodeMessage reads a UnixFS message. Unknown fields are left aside, since the
-// format grows by adding some.
+// decodeMessage reads a UnixFS message. It skips unknown fields, since the format is extended by adding fields.
 func decodeMessage(b []byte) (Node, error) {
 	var n Node
 	hasType := false
@@ -104,6 +103,7 @@ func decodeMessage(b []byte) (Node, error) {
 		hasType = hasType || num == fsType
 		b = b[size+vsize:]
 	}
+
 	if !hasType {
 		return n, errNoType
 	}
@@ -113,7 +113,8 @@ func decodeMessage(b []byte) (Node, error) {
 	return n, nil
 }
 
-// field takes over one field, whose value v is known to be complete.
+// field stores one field in n. The caller has checked that the value v is complete. A known field with the wrong wire
+// type is an error, and an unknown field is ignored.
 func (n *Node) field(num protowire.Number, typ protowire.Type, v []byte) error {
 	if typ == protowire.BytesType {
 		v, _ = protowire.ConsumeBytes(v)
@@ -129,6 +130,8 @@ func (n *Node) field(num protowire.Number, typ protowire.Type, v []byte) error {
 		}
 		return nil
 	}
+
+	// Of the known fields, data and mtime must be bytes, and all that remain must be varints.
 	if num <= fsModTime && (typ != protowire.VarintType || num == fsData || num == fsModTime) {
 		return errField
 	}
@@ -199,7 +202,7 @@ func (n *Node) decodeTime(b []byte) error {
 	return nil
 }
 
-// RecordedTime is what a node that is given t records.
+// RecordedTime returns t as a node records it, clamped to the years 1 to 9999.
 func RecordedTime(t time.Time) time.Time {
 	seconds, nanos := clampTime(t.Unix(), int64(t.Nanosecond()))
 	if seconds == t.Unix() {
@@ -208,7 +211,7 @@ func RecordedTime(t time.Time) time.Time {
 	return time.Unix(seconds, nanos)
 }
 
-// clampTime gives the nearest time that may be recorded.
+// clampTime returns the nearest time that UnixFS allows.
 func clampTime(seconds, nanos int64) (int64, int64) {
 	switch {
 	case seconds < secondsMin:
@@ -219,7 +222,7 @@ func clampTime(seconds, nanos int64) (int64, int64) {
 	return seconds, min(nanos, nanosMax)
 }
 
-// unixMode gives the permission bits of m as Unix numbers them, goMode the way back.
+// unixMode converts the permission bits of m to their Unix values. goMode is its inverse.
 func unixMode(m fs.FileMode) uint64 {
 	u := uint64(m.Perm())
 	if m&fs.ModeSetuid != 0 {

@@ -10,7 +10,7 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 )
 
-// Type says what a node is, by the numbers of the message.
+// Type is the type of a node, numbered as in the UnixFS message.
 type Type uint64
 
 // The types of nodes.
@@ -23,7 +23,7 @@ const (
 	TypeShard // a node of a HAMT directory
 )
 
-// Node is a UnixFS node: the links of its dag-pb block and what the message says.
+// Node is a UnixFS node: the links of its dag-pb block and the fields of its message.
 type Node struct {
 	Links      []Link
 	Type       Type
@@ -40,13 +40,12 @@ type Node struct {
 // ModeMask is the bits of a mode that a node can record.
 const ModeMask = fs.ModePerm | fs.ModeSetuid | fs.ModeSetgid | fs.ModeSticky
 
-// WrapSizeMax is more than the bytes that dag-pb and UnixFS put around a leaf:
-// tags and lengths, two sizes, mode and mtime.
+// WrapSizeMax is an upper bound on the bytes that dag-pb and UnixFS add to a leaf: tags and lengths, two sizes, mode
+// and mtime.
 const WrapSizeMax = 64
 
-// Decode reads a node, whose Data shares memory with b. It fails with a
-// *CodecError on what is not dag-pb, raw blocks among it, and with a
-// *FormatError on what cannot be decoded.
+// Decode reads a node, whose Data shares memory with b. It fails with a *CodecError on any block that is not dag-pb,
+// even a raw one, and with a *FormatError on a malformed block.
 func Decode(b block.Block) (Node, error) {
 	if b.Cid().Type() != cid.DagProtobuf {
 		return Node{}, &CodecError{Cid: b.Cid()}
@@ -95,8 +94,8 @@ func (n *Node) EncodedSize() int {
 	return sizePB(n.Links, size)
 }
 
-// Tsize is the bytes of a node, whose block has size of them, and of all that is
-// below it. It is saturated, so that liars cannot make it wrap.
+// Tsize returns size, which is that of the node's block, plus the Tsize of its links. The sum saturates, so that false
+// claims cannot make it overflow.
 func (n *Node) Tsize(size int) uint64 {
 	sum := uint64(size)
 	for i := range n.Links {

@@ -36,7 +36,7 @@ const hashBits = 64
 var (
 	// ErrFanout means a fanout that is not a power of two from 8 to 1024.
 	ErrFanout = errors.New("fanout is not a power of two from 8 to 1024")
-	// ErrDepth means names that no number of levels can part.
+	// ErrDepth means that the hashes of two names collide on every level.
 	ErrDepth = errors.New("sharded directory too deep")
 	// ErrField means a bit field that does not fit the fanout or the links.
 	ErrField = errors.New("bitfield does not match the node")
@@ -71,14 +71,14 @@ func (w Width) Slot(hash uint64, level int) int {
 	return int(hash >> (hashBits - w.bits*(level+1)) & uint64(w.Fanout-1))
 }
 
-// Share returns the bits of a hash that names below the given level agree on:
-// the slots of the levels above it.
+// Share returns the hash prefix that all names below a node of the given level have in common: the slots of the levels
+// above it.
 func (w Width) Share(hash uint64, level int) uint64 { return hash >> (hashBits - w.bits*level) }
 
-// Extend adds the slot of one more level to shared bits.
+// Extend appends the slot of one more level to a result of Share.
 func (w Width) Extend(share uint64, slot int) uint64 { return share<<w.bits | uint64(slot) }
 
-// Prefix names a slot as links do.
+// Prefix returns the hexadecimal digits with which the name of a link in this slot begins.
 func (w Width) Prefix(slot int) string { return fmt.Sprintf("%0*X", w.prefix, slot) }
 
 // Cut splits the name of a link in the given slot: the rest is the name of an
@@ -90,9 +90,8 @@ func (w Width) Cut(name string, slot int) (rest string, err error) {
 	return name[w.prefix:], nil
 }
 
-// Slots decodes a bit field: the slots in use, in order. There must be links of
-// them. The field is a big-endian number whose bit n stands for slot n, written
-// without its leading zero bytes.
+// Slots decodes a bit field into the slots in use, in order. Their number must equal links. The field is a big-endian
+// number whose bit n stands for slot n, written without its leading zero bytes.
 func (w Width) Slots(field []byte, links int) ([]int, error) {
 	if len(field) > w.Fanout/8 || links > w.Fanout {
 		return nil, ErrField

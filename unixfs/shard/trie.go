@@ -12,8 +12,7 @@ type Node struct {
 	Nodes []*Node // per slot, or nil
 }
 
-// Build places the names, which must differ, and returns the root node. Items
-// count the names as given.
+// Build places the names, which must differ, and returns the root node. Node.Items holds indexes into names.
 func (w Width) Build(names []string) (*Node, error) {
 	items := make([]hashed, len(names))
 	for i, name := range names {
@@ -30,12 +29,13 @@ type hashed struct {
 	item int
 }
 
-// build makes the node for items, which agree on all levels above. They are
-// sorted by hash, so those of one slot are neighbours.
+// build makes the node for items that share their slots on all levels above. They are sorted by hash, so the items of
+// one slot are adjacent.
 func (w Width) build(items []hashed, level int) (*Node, error) {
 	if level >= w.Depth() {
 		return nil, ErrDepth
 	}
+
 	n := &Node{}
 	for len(items) > 0 {
 		slot := w.Slot(items[0].hash, level)
@@ -43,6 +43,8 @@ func (w Width) build(items []hashed, level int) (*Node, error) {
 		for end < len(items) && w.Slot(items[end].hash, level) == slot {
 			end++
 		}
+
+		// A single item stays in its slot. Several move into a node one level down.
 		item, below := items[0].item, (*Node)(nil)
 		if end > 1 {
 			var err error
@@ -51,6 +53,7 @@ func (w Width) build(items []hashed, level int) (*Node, error) {
 			}
 			item = -1
 		}
+
 		n.Slots = append(n.Slots, slot)
 		n.Items = append(n.Items, item)
 		n.Nodes = append(n.Nodes, below)
