@@ -26,17 +26,17 @@ import (
 	"github.com/p2pnode/p2pnode/internal/base/recycle"
 )
 
-// backend is boxo's, with a reader of files and directories that keeps little in memory, and with
-// errors that say whose fault they are.
+// backend extends boxo's backend with a reader of files and directories that uses little memory, and with errors that
+// carry the right HTTP status.
 type backend struct {
 	*gateway.BlocksBackend
 	reader  *reader
-	cache   *gateway.BlocksBackend // has no network
+	cache   *gateway.BlocksBackend // reads only local blocks
 	service blockservice.BlockService
 	screen  *screen
 	names   namesys.NameSystem
 	buffers recycle.Pool // of responses
-	// over makes a backend that reads from a store alone.
+	// over returns a backend that reads only from the given store.
 	over func(blockstore.Blockstore) (*gateway.BlocksBackend, error)
 }
 
@@ -48,21 +48,25 @@ func newBackend(source func(ctx context.Context) block.Getter, local *screen, o 
 	if err != nil {
 		return nil, err
 	}
+
 	options := []gateway.BackendOption{
 		gateway.WithNameSystem(names),
 		gateway.WithValueStore(values),
 		gateway.WithMaxTraversalDepth(traversalDepthMax),
 	}
+
 	s := store{local: local}
-	// Package block takes these beside the hash functions that boxo does.
+	// Package block accepts these hash functions in addition to boxo's.
 	hashes := blockservice.WithAllowlist(verifcid.NewOverridingAllowlist(verifcid.DefaultAllowlist, map[uint64]bool{
 		mh.SHA2_224: true, mh.SHA2_384: true, mh.SHA2_512_224: true, mh.SHA2_512_256: true, mh.SHAKE_128: true,
 	}))
 	service := blockservice.New(s, network{source: source, screen: local}, hashes)
+
 	online, err := gateway.NewBlocksBackend(service, options...)
 	if err != nil {
 		return nil, err
 	}
+
 	over := func(s blockstore.Blockstore) (*gateway.BlocksBackend, error) {
 		return gateway.NewBlocksBackend(blockservice.New(s, nil, hashes), options...)
 	}
@@ -85,15 +89,15 @@ func (b *backend) hold(ctx context.Context, c cid.Cid) {
 	}
 }
 
-// IsCached answers only-if-cached. What a mutable path leads to is not known
-// without asking the network, so nothing under one counts as cached.
+// IsCached answers only-if-cached. The target of a mutable path is unknown without the network, so such a path never
+// counts as cached.
 func (b *backend) IsCached(ctx context.Context, p path.Path) bool {
 	fixed, err := path.NewImmutablePath(p)
 	return err == nil && b.screen.denial(ctx, pathOf(fixed)) == nil && b.cache.IsCached(ctx, p)
 }
 
-// Get resolves the path before it reads what the path leads to, so that only
-// the latter counts against the limit of a listing.
+// Get returns the file, directory or symlink at p, and leaves other data to boxo. It resolves the path before it reads
+// the target, so that only the target counts against the limit of a listing.
 func (b *backend) Get(ctx context.Context, p path.ImmutablePath, ranges ...gateway.ByteRange) (gateway.ContentPathMetadata, *gateway.GetResponse, error) {
 	md, n, err := b.find(ctx, p, true)
 	if err == nil && n == nil {
@@ -103,10 +107,13 @@ func (b *backend) Get(ctx context.Context, p path.ImmutablePath, ranges ...gatew
 	if err != nil {
 		return md, nil, blame(err)
 	}
+
 	md.ModTime = httpTime(n.ModTime())
 	size, err := n.Size()
 	switch n := n.(type) {
 	case files.Directory:
+		// boxo gets an empty listing, only to make the headers. response discards its page, and handler.list writes
+		// ours.
 		if f := fetchOf(ctx); f != nil {
 			f.list(ctx, md.LastSegment.RootCid(), pathOf(p))
 		}
@@ -120,6 +127,7 @@ func (b *backend) Get(ctx context.Context, p path.ImmutablePath, ranges ...gatew
 			rules, err := decodeRules(n)
 			return md, rules, blame(err)
 		}
+
 		if err == nil && len(ranges) > 0 {
 			err = n.narrow(ranges[0])
 		}
@@ -137,13 +145,14 @@ func httpTime(t time.Time) time.Time {
 	return time.Unix(min(max(t.Unix(), time.Time{}.Unix()), last.Unix()), 0)
 }
 
-// find returns the UnixFS node that p leads to, or nil where it leads to other data, which is left
-// to boxo. It may be read to its end, or be listed.
+// find returns the UnixFS node at p, or nil for other data, which is left to boxo. If read is true, the caller will
+// read or list the whole node, so find holds its DAG and limits the listing.
 func (b *backend) find(ctx context.Context, p path.ImmutablePath, read bool) (gateway.ContentPathMetadata, files.Node, error) {
 	md, err := b.resolve(ctx, p)
 	if err != nil {
 		return md, nil, err
 	}
+
 	if f := fetchOf(ctx); f != nil && read {
 		f.limitListing()
 	}
@@ -151,6 +160,7 @@ func (b *backend) find(ctx context.Context, p path.ImmutablePath, read bool) (ga
 	if read {
 		b.hold(ctx, c)
 	}
+
 	otherCodec := c.Type() != cid.DagProtobuf && c.Type() != cid.Raw
 	if len(md.LastSegmentRemainder) > 0 || otherCodec {
 		return md, nil, nil
@@ -183,7 +193,7 @@ func (b *backend) GetBlock(ctx context.Context, p path.ImmutablePath) (gateway.C
 	return md, f, blame(err)
 }
 
-// Head reads no more than tells what the content is.
+// Head reads only as much of a file as boxo needs to detect its type.
 func (b *backend) Head(ctx context.Context, p path.ImmutablePath) (gateway.ContentPathMetadata, *gateway.HeadResponse, error) {
 	md, n, err := b.find(ctx, p, false)
 	if d, ok := n.(*download); ok && err == nil {
@@ -203,7 +213,8 @@ func (b *backend) ResolvePath(ctx context.Context, p path.ImmutablePath) (gatewa
 	return md, blame(err)
 }
 
-// resolve follows a path that is not denied, to a block that is not.
+// resolve follows a path, first through local blocks and then through boxo. It fails if the path or its target is
+// denied.
 func (b *backend) resolve(ctx context.Context, p path.ImmutablePath) (md gateway.ContentPathMetadata, err error) {
 	if err := b.screen.checkPath(ctx, pathOf(p)); err != nil {
 		return md, err
@@ -233,9 +244,8 @@ func (b *backend) GetIPNSRecord(ctx context.Context, c cid.Cid) ([]byte, error) 
 	return record, blameName(ctx, err)
 }
 
-// blame gives errors that boxo would answer with 500 the status that is due:
-// the content is at fault, not this server. A block that could not be had
-// becomes a 504 in response.
+// blame gives status 502 to errors that boxo would answer with 500, since the content is at fault and not this server.
+// For an unavailable block, response.reason later changes the status to 504.
 func blame(err error) error {
 	var status *gateway.ErrorStatusCode
 	switch {
@@ -257,8 +267,8 @@ func blameName(ctx context.Context, err error) error {
 	return blame(err)
 }
 
-// missing tells whether the path, not the content, is at fault: boxo answers
-// 404 to these, or looks for _redirects.
+// missing reports whether err means a wrong path rather than bad content. boxo answers those with 404, or looks for
+// _redirects.
 func missing(err error) bool {
 	var kind datamodel.ErrWrongKind
 	var exists datamodel.ErrNotExists

@@ -13,12 +13,12 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 )
 
-// getsMax is the number of blocks that one batch asks for at once.
+// getsMax is how many blocks of a batch are requested at once.
 const getsMax = 16
 
 var errReadOnly = errors.New("the gateway is read-only")
 
-// store is the local getter as boxo's blockstore.
+// store adapts the local getter to boxo's blockstore.
 type store struct{ local block.Getter }
 
 func (s store) Get(ctx context.Context, c cid.Cid) (blocks.Block, error) {
@@ -37,7 +37,7 @@ func (s store) Get(ctx context.Context, c cid.Cid) (blocks.Block, error) {
 func (s store) find(ctx context.Context, c cid.Cid) (block.Block, error) {
 	b, err := s.local.Get(ctx, c)
 	if errors.Is(err, block.ErrNotFound) {
-		// The one error that boxo takes as "ask the exchange".
+		// Only this error makes boxo ask the exchange.
 		return block.Block{}, ipld.ErrNotFound{Cid: c}
 	} else if err != nil {
 		return block.Block{}, err
@@ -66,8 +66,7 @@ func (s store) GetSize(ctx context.Context, c cid.Cid) (int, error) {
 	return b.Size(), nil
 }
 
-// Put and PutMany are called with blocks that came from the source, which keeps
-// what it wants to keep.
+// Put and PutMany do nothing. boxo calls them with blocks from the source, which does its own caching.
 func (s store) Put(context.Context, blocks.Block) error       { return nil }
 func (s store) PutMany(context.Context, []blocks.Block) error { return nil }
 
@@ -75,8 +74,8 @@ func (s store) DeleteBlock(context.Context, cid.Cid) error { return errReadOnly 
 
 func (s store) AllKeysChan(context.Context) (<-chan cid.Cid, error) { return nil, errReadOnly }
 
-// network is the source as boxo's exchange. boxo opens one session for each
-// request, when the first block is not local.
+// network adapts the source to boxo's exchange. boxo opens one session for each request, at the first block that is not
+// local.
 type network struct {
 	source func(ctx context.Context) block.Getter // nil if the gateway does not fetch
 	screen *screen
@@ -108,7 +107,7 @@ func (n network) GetBlocks(ctx context.Context, cids []cid.Cid) (<-chan blocks.B
 func (n network) NotifyNewBlocks(context.Context, ...blocks.Block) error { return nil }
 func (n network) Close() error                                           { return nil }
 
-// session is one request's way to the network.
+// session fetches the blocks of one request.
 type session struct {
 	get    block.Getter // nil if the gateway does not fetch
 	fetch  *fetch
@@ -122,6 +121,8 @@ func (s session) GetBlock(ctx context.Context, c cid.Cid) (blocks.Block, error) 
 	if s.get == nil {
 		return nil, s.fetch.refuse(notHosted(c))
 	}
+
+	// While the Get runs, a timeout can name the block that it waits for.
 	if s.fetch != nil {
 		defer s.fetch.ask(c)()
 	}
@@ -132,6 +133,7 @@ func (s session) GetBlock(ctx context.Context, c cid.Cid) (blocks.Block, error) 
 		}
 		return nil, err
 	}
+
 	if s.fetch != nil {
 		if err := errors.Join(s.fetch.spend(b), s.fetch.descend(b)); err != nil {
 			return nil, err
@@ -140,18 +142,19 @@ func (s session) GetBlock(ctx context.Context, c cid.Cid) (blocks.Block, error) 
 	return b, nil
 }
 
-// GetBlocks gets all that it can, in any order; a block that cannot be had is
-// one that is not sent.
+// GetBlocks sends the blocks in any order, and omits those that are unavailable.
 func (s session) GetBlocks(ctx context.Context, cids []cid.Cid) (<-chan blocks.Block, error) {
 	if p, ok := s.get.(block.Prefetcher); ok {
 		p.Prefetch(ctx, cids...)
 	}
+
 	out := make(chan blocks.Block)
 	todo := make(chan cid.Cid, len(cids))
 	for _, c := range cids {
 		todo <- c
 	}
 	close(todo)
+
 	var running sync.WaitGroup
 	for range min(getsMax, len(cids)) {
 		running.Go(func() {
@@ -168,6 +171,7 @@ func (s session) GetBlocks(ctx context.Context, cids []cid.Cid) (<-chan blocks.B
 			}
 		})
 	}
+
 	go func() {
 		running.Wait()
 		close(out)
@@ -175,7 +179,7 @@ func (s session) GetBlocks(ctx context.Context, cids []cid.Cid) (<-chan blocks.B
 	return out, nil
 }
 
-// nothing is the network of a request that must not ask the network.
+// nothing is a getter without blocks. It replaces the network for a request that must stay local.
 type nothing struct{}
 
 func (nothing) Get(_ context.Context, c cid.Cid) (block.Block, error) {

@@ -21,13 +21,17 @@ import (
 // carPrefetchMax is how many of the blocks that come next in a CAR are requested ahead.
 const carPrefetchMax = 32
 
-// GetCAR makes sure of the block that the path leads to, while its absence can still be told by the status. boxo
-// writes only the parts of UnixFS entities, and the proof that a path does not exist.
+// GetCAR returns the CAR for a path. It gets the path's target first, while the status can still report that as
+// unavailable. carWriter writes most CARs. boxo writes only two kinds: the entity scope of a dag-pb target, and the
+// proof that a path does not exist.
 func (b *backend) GetCAR(ctx context.Context, p path.ImmutablePath, params gateway.CarParams) (gateway.ContentPathMetadata, io.ReadCloser, error) {
 	f := fetchOf(ctx)
 	if err := b.screen.checkPath(ctx, pathOf(p)); err != nil {
 		return gateway.ContentPathMetadata{}, nil, blame(err)
 	}
+
+	// If boxo fails although no block was unavailable or refused, it may be unable to decode one. Our own resolver then
+	// gets a try, unless boxo would have to write the CAR.
 	md, _, err := b.BlocksBackend.GetBlock(ctx, p)
 	follow := b.followByBoxo
 	if err != nil && f.failure() == nil {
@@ -38,11 +42,14 @@ func (b *backend) GetCAR(ctx context.Context, p path.ImmutablePath, params gatew
 	if err != nil && !missing(err) {
 		return gateway.ContentPathMetadata{}, nil, blame(err)
 	}
+
 	f.limitStream(true)
 	root := md.LastSegment.RootCid()
 	if err == nil {
 		b.hold(ctx, root)
 	}
+
+	// The two kinds that boxo writes. An error that remains here means a missing path.
 	if err != nil || (params.Scope == gateway.DagScopeEntity && root.Type() == cid.DagProtobuf) {
 		md, r, err := b.BlocksBackend.GetCAR(ctx, p, params)
 		if err != nil {
@@ -50,6 +57,8 @@ func (b *backend) GetCAR(ctx context.Context, p path.ImmutablePath, params gatew
 		}
 		return md, carBody{r, &b.buffers}, nil
 	}
+
+	// The CAR has the blocks along the path, and then the DAG at its end. An error reaches the reader through the pipe.
 	r, out := io.Pipe()
 	w := &carWriter{store: store{local: nothing{}}, source: blockservice.NewSession(ctx, b.service), screen: b.screen,
 		params: params, out: out, onPath: cid.NewSet(), walked: cid.NewSet()}
@@ -66,7 +75,7 @@ func (b *backend) GetCAR(ctx context.Context, p path.ImmutablePath, params gatew
 	return md, carBody{r, &b.buffers}, nil
 }
 
-// followByLinks resolves a path through blocks that boxo cannot decode, and makes sure of the block at its end.
+// followByLinks resolves a path through blocks that boxo cannot decode, and checks that its target is available.
 func (b *backend) followByLinks(ctx context.Context, p path.ImmutablePath) (cid.Cid, bool) {
 	end, err := unixfs.Follow(ctx, b.reader, pathOf(p))
 	if err == nil {
@@ -75,7 +84,7 @@ func (b *backend) followByLinks(ctx context.Context, p path.ImmutablePath) (cid.
 	return end, err == nil
 }
 
-// followByBoxo writes the blocks on the way of p.
+// followByBoxo writes the blocks along p, by letting boxo resolve it through w.
 func (b *backend) followByBoxo(ctx context.Context, w *carWriter, p path.ImmutablePath) error {
 	resolver, err := b.over(w)
 	if err == nil {
@@ -102,7 +111,7 @@ type carWriter struct {
 	walked *cid.Set
 }
 
-// Get is what resolving a path reads by, so that each block on the way is written.
+// Get serves the resolver of a path, and writes each block that it reads.
 func (w *carWriter) Get(ctx context.Context, c cid.Cid) (blocks.Block, error) {
 	return pathGetter{w}.Get(ctx, c)
 }
@@ -113,7 +122,7 @@ func (g pathGetter) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
 	return g.w.send(ctx, c, g.w.onPath.Visit(c))
 }
 
-// send reads a block, and writes it if it is wanted and not part of its CID.
+// send reads a block, and writes it if it is wanted and not inline.
 func (w *carWriter) send(ctx context.Context, c cid.Cid, wanted bool) (block.Block, error) {
 	got, err := w.source.GetBlock(ctx, c)
 	if err != nil {
@@ -129,7 +138,7 @@ func (w *carWriter) send(ctx context.Context, c cid.Cid, wanted bool) (block.Blo
 	return b, car.WriteBlock(w.out, b)
 }
 
-// A pending block is one that a CAR has yet to carry.
+// pending is a block that has yet to be written to a CAR.
 type pending struct {
 	cid   cid.Cid
 	dir   *unixfs.Path // nil unless the block is the CAR's root, or a shard or an entry of a directory
@@ -137,7 +146,7 @@ type pending struct {
 	ahead bool         // it was prefetched
 }
 
-// walk writes the DAG at a path, depth first. Its stack is a slice, since the depth is a stranger's choice.
+// walk writes the DAG at a path, depth first. It does not recurse, since untrusted content chooses the depth.
 func (w *carWriter) walk(ctx context.Context, root cid.Cid, at unixfs.Path) error {
 	f := fetchOf(ctx)
 	for stack := []pending{{cid: root, dir: &at}}; len(stack) > 0; {
@@ -146,15 +155,18 @@ func (w *carWriter) walk(ctx context.Context, root cid.Cid, at unixfs.Path) erro
 		if !w.params.Duplicates.Bool() && !w.walked.Visit(next.cid) {
 			continue
 		}
+
 		links, err := w.visit(ctx, next)
 		if err != nil {
 			return err
 		}
-		slices.Reverse(links)
+		slices.Reverse(links) // so that the first link is on top
 		if len(stack)+len(links) > max(f.blocksMax, codec.LinksMax) {
 			return errTooLarge
 		}
 		stack = append(stack, links...)
+
+		// The top of the stack is written next. Prefetching it saves a round trip for each block.
 		var ahead []cid.Cid
 		for i := len(stack) - 1; i >= max(0, len(stack)-carPrefetchMax); i-- {
 			if !stack[i].ahead {
@@ -171,7 +183,7 @@ func (w *carWriter) visit(ctx context.Context, p pending) ([]pending, error) {
 	wanted := !w.onPath.Has(p.cid)
 	if _, inline := block.Inline(p.cid); wanted && !inline {
 		if data, release, ok := w.screen.lendLeaf(ctx, p.cid); ok {
-			defer release() // a pipe keeps nothing
+			defer release() // a pipe keeps no reference to written bytes
 			return nil, car.WriteSection(w.out, p.cid, data)
 		}
 	}
@@ -189,9 +201,11 @@ func (w *carWriter) linksOf(ctx context.Context, b block.Block, at pending) (lis
 	if err != nil {
 		return nil, err
 	}
+
+	// Denylists name paths too, so the links of a directory carry its path. Tracking ends at segmentsMax, since no
+	// request can name a longer path.
 	var dir *unixfs.Path
-	slot := 0 // bytes before the names of a shard
-	// No request can name a longer path.
+	slot := 0 // the length of the slot prefix in a shard's link names
 	if at.dir != nil && len(at.dir.Segments) < segmentsMax && mayList(b, fetchOf(ctx).nodes) {
 		dir = at.dir
 		if at.name != "" {
@@ -201,6 +215,7 @@ func (w *carWriter) linksOf(ctx context.Context, b block.Block, at pending) (lis
 			slot = len(fmt.Sprintf("%X", n.Fanout-1))
 		}
 	}
+
 	for _, l := range links {
 		p := pending{cid: l.Cid, dir: dir, name: l.Name[min(slot, len(l.Name)):]}
 		if dir != nil && p.name != "" {

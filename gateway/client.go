@@ -9,27 +9,27 @@ import (
 )
 
 const (
-	// pausedAfter is how long a client may take nothing until its request is said to be paused.
+	// pausedAfter is how long a write may block before its request counts as paused.
 	pausedAfter = 2 * time.Second
-	// pausedMax is the number of paused requests; more keep their slots.
+	// pausedMax limits the paused requests. Further ones keep their slots.
 	pausedMax = 256
 )
 
-// client takes an answer at its own pace: a player is paused, a line is slow. Its request has a slot
-// only while the client takes something. A paused one holds no blocks, so that it may go on whenever
-// its client does, and costs others nothing.
+// client writes a response at the pace of its reader, which may be a paused player or a slow link. A request occupies
+// one of the handler's slots only while the client reads. A paused request holds no blocks, so it costs other requests
+// nothing, and can resume whenever its client does.
 type client struct {
 	http.ResponseWriter
 	slots, paused chan struct{}
 	done          <-chan struct{} // of the request
 	pauseMax      time.Duration
-	conn          *net.TCPConn // where only its end tells the end of an answer; else nil
+	conn          *net.TCPConn // only for HTTP/1.0, where closing it may end the response; see promise
 
 	timer   *time.Timer
-	granted time.Time // when the client was last given time
+	granted time.Time // when the write deadline was last extended
 
 	mu      sync.Mutex  // guards the following fields
-	rest    func() bool // gives back what is held for the client, if all can be
+	rest    func() bool // releases the request's blocks, and reports whether it could release all
 	writing bool
 	resting bool
 	slot    bool
@@ -49,15 +49,15 @@ func (h *handler) enter(w http.ResponseWriter, r *http.Request) (c *client, ok b
 	return c, true
 }
 
-// restsBy says how what is held for the client is given back. Without it, a paused request has its
-// slot as long as it lasts.
+// restsBy sets the function that releases the request's blocks during a pause. Without one, a paused request keeps its
+// slot.
 func (c *client) restsBy(rest func() bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.rest = rest
 }
 
-// leave gives the slot back.
+// leave releases the request's slot.
 func (c *client) leave() {
 	if c.timer != nil {
 		c.timer.Stop()
@@ -70,12 +70,14 @@ func (c *client) leave() {
 	}
 }
 
-// Write waits for the client as long as that may take.
+// Write blocks until the client has read p or the write deadline passes. If that takes longer than pausedAfter, a timer
+// pauses the request, and Write must get a slot again before it returns.
 func (c *client) Write(p []byte) (int, error) {
 	if now := time.Now(); now.Sub(c.granted) > c.pauseMax/2 {
 		c.granted = now
 		extend(c.ResponseWriter, c.pauseMax)
 	}
+
 	c.mu.Lock()
 	c.writing = true
 	if c.timer == nil {
@@ -84,13 +86,15 @@ func (c *client) Write(p []byte) (int, error) {
 		c.timer.Reset(pausedAfter)
 	}
 	c.mu.Unlock()
+
 	n, err := c.ResponseWriter.Write(p)
 	c.timer.Stop()
 	c.resume()
 	return n, err
 }
 
-// pause is called when the client has taken nothing for a while.
+// pause runs when a write has blocked for pausedAfter. It trades the request's slot for a place among the paused
+// requests, if one is free and the request can release its blocks.
 func (c *client) pause() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -137,9 +141,9 @@ func (c *client) Flush() {
 // Unwrap is for http.ResponseController.
 func (c *client) Unwrap() http.ResponseWriter { return c.ResponseWriter }
 
-// promise says whether all that was announced has been sent. To a client of HTTP/1.0, as nginx is,
-// an answer without a length is whole when the connection ends; so until it is, the end would be a
-// reset, whatever brings it about.
+// promise records whether the response is complete. An HTTP/1.0 client, such as nginx, takes a response without a
+// length as complete when the connection closes. Until it really is, the socket is therefore set to send a reset on
+// close, whatever causes that.
 func (c *client) promise(kept bool) {
 	if c.conn == nil {
 		return
@@ -154,19 +158,17 @@ func (c *client) promise(kept bool) {
 	_ = c.conn.SetLinger(linger) // fails on a connection that is gone
 }
 
-// connKey is where the context of a request has its connection.
+// connKey is the context key of a request's connection.
 type connKey struct{}
 
 func withConn(ctx context.Context, c net.Conn) context.Context {
 	return context.WithValue(ctx, connKey{}, c)
 }
 
-// extend gives the client idleMax to take what is written from now on, and at
-// least half of it for what comes later. The deadline outlives the response,
-// whose end net/http still has to send; the next request on the connection
-// begins with a new one.
+// extend sets the write deadline to idleMax from now. client.Write renews it after half of that time, so each write
+// gets at least the other half. The deadline outlives the response, whose end net/http still has to send; the next
+// request on the connection sets a new one.
 func extend(w http.ResponseWriter, idleMax time.Duration) {
-	// It fails on a connection that is gone, which the write will tell, and on
-	// writers that have no connection.
+	// This fails on a closed connection, which the write will report, and on writers without a connection.
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(idleMax))
 }

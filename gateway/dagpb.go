@@ -30,8 +30,8 @@ func fileData(b block.Block) ([]byte, bool) {
 	return n.Data, plain.EncodedSize() == b.Size()
 }
 
-// followStored resolves a path through the directories that a getter has at hand, and returns the CID of its root and
-// of each segment. Any other path is left to boxo, which costs a millisecond for each large directory.
+// followStored resolves a path through locally stored directories, and returns the CID of its root and of each segment.
+// Any other path is left to boxo, which costs a millisecond for each large directory.
 func followStored(ctx context.Context, local block.Getter, p unixfs.Path) (roots []cid.Cid, ok bool) {
 	roots = append(make([]cid.Cid, 0, 1+len(p.Segments)), p.Root)
 	for i, name := range p.Segments {

@@ -11,38 +11,34 @@ import (
 	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
 
-// boxo reads a file however deep its nodes lie inside each other, and keeps all
-// that are above the place it reads. So a request knows how deep every node is
-// that it reads, and ends where no honest content is.
+// boxo reads a file of any depth, and keeps in memory all nodes above the one that it reads. A request therefore tracks
+// the depth of every node, and fails at limits that no honest content reaches.
 const (
 	// fileDepthMax is how many levels of nodes a file may have.
 	fileDepthMax = 64
-	// dirDepthMax is how many directories, or shards of one, may lie inside each
-	// other.
+	// dirDepthMax is how deep directories, or the shards of one, may nest.
 	dirDepthMax = 1024
-	// nodesSizeMax is the most bytes of nodes on the way to one part of a file.
-	// Files of terabytes have some 200 KiB.
+	// nodesSizeMax limits the bytes of the nodes above one leaf of a file. Files of terabytes have some 200 KiB.
 	nodesSizeMax = 8 << 20
-	// shardPrefixMax is the longest name in bytes that leads from one shard of a
-	// directory to the next.
+	// shardPrefixMax is the longest name, in bytes, of a link from one shard of a directory to another.
 	shardPrefixMax = 3
 )
 
 // errTooDeep means content that is nested deeper than any honest content.
 var errTooDeep = errors.New("the content exceeds this gateway's nesting limit")
 
-// level is how deep a node is: in a file, or in directories.
+// level is the depth of a node, either within a file or in directories.
 type level struct{ file, dirs int }
 
-// descent is the way of a request into a DAG, which is read depth first.
+// descent tracks the depth of a request in a DAG, which is read depth first.
 type descent struct {
-	ahead map[cid.Cid]level // nodes that a node which was read links to
+	ahead map[cid.Cid]level // the unread children of the nodes read so far
 	sizes []int             // of the file nodes that were read last, by level
-	file  cid.Cid           // root of the first file that was read and has more blocks
+	file  cid.Cid           // root of the first file read that has several blocks
 }
 
-// enter takes in a node that is read. tree says that directories are gone into,
-// not only listed.
+// enter checks a block that was read against the limits, and records the depth of its children. tree means that the
+// request descends into the entries of directories, and does not only list them.
 func (d *descent) enter(b block.Block, nodes *nodecache.Cache, tree bool) error {
 	c := b.Cid()
 	if c.Type() != cid.DagProtobuf {
@@ -52,11 +48,14 @@ func (d *descent) enter(b block.Block, nodes *nodecache.Cache, tree bool) error 
 	if err != nil {
 		n = outlineOf(b.RawData())
 	}
+
+	// A node that is not in ahead, such as the root, has depth 0.
 	at := d.ahead[c]
 	delete(d.ahead, c)
 	if len(n.Links) == 0 {
 		return nil
 	}
+
 	below := level{file: at.file + 1}
 	if n.Type == codec.TypeDir || n.Type == codec.TypeShard {
 		below = level{dirs: at.dirs + 1}
@@ -67,9 +66,14 @@ func (d *descent) enter(b block.Block, nodes *nodecache.Cache, tree bool) error 
 	if below.file > 0 && !d.fits(at.file, b.Size()) {
 		return errTooLarge
 	}
+
+	// fetch.stream announces this file to the source.
 	if n.Type == codec.TypeFile && !d.file.Defined() {
 		d.file = c
 	}
+
+	// Only dag-pb children can lead deeper, and a listing descends only into shards. A node with several parents gets
+	// the greatest of its depths.
 	if n.Type == codec.TypeDir && !tree {
 		return nil
 	}
@@ -88,8 +92,7 @@ func (d *descent) enter(b block.Block, nodes *nodecache.Cache, tree bool) error 
 	return nil
 }
 
-// fits tells whether a file node of size bytes, with those above it, is within
-// nodesSizeMax.
+// fits records the size of the file node at a depth, and reports whether it and its ancestors fit into nodesSizeMax.
 func (d *descent) fits(depth, size int) bool {
 	for len(d.sizes) <= depth {
 		d.sizes = append(d.sizes, 0)
@@ -107,19 +110,19 @@ func (d *descent) fits(depth, size int) bool {
 func outlineOf(node []byte) (o codec.Node) {
 	eachField(node, func(number protowire.Number, value []byte, _ uint64) {
 		switch number {
-		case 1:
+		case 1: // PBNode.Data
 			eachField(value, func(number protowire.Number, _ []byte, v uint64) {
-				if number == 1 {
+				if number == 1 { // the UnixFS message's Type
 					o.Type = codec.Type(v)
 				}
 			})
-		case 2:
+		case 2: // PBNode.Links
 			var l codec.Link
 			eachField(value, func(number protowire.Number, value []byte, _ uint64) {
 				switch number {
-				case 1:
+				case 1: // PBLink.Hash
 					l.Cid, _ = cid.Cast(value) // an invalid one leads nowhere
-				case 2:
+				case 2: // PBLink.Name
 					l.Name = string(value)
 				}
 			})
@@ -129,8 +132,8 @@ func outlineOf(node []byte) (o codec.Node) {
 	return o
 }
 
-// eachField calls visit with every field of message, up to one that is malformed:
-// bytes have a value, numbers v.
+// eachField calls visit for each field of a protobuf message, and stops at a malformed one. value is the content of a
+// bytes field, and v that of a varint.
 func eachField(message []byte, visit func(number protowire.Number, value []byte, v uint64)) {
 	for len(message) > 0 {
 		number, kind, n := protowire.ConsumeTag(message)
@@ -138,6 +141,7 @@ func eachField(message []byte, visit func(number protowire.Number, value []byte,
 			return
 		}
 		message = message[n:]
+
 		var value []byte
 		var v uint64
 		switch kind {
@@ -151,6 +155,7 @@ func eachField(message []byte, visit func(number protowire.Number, value []byte,
 		if n < 0 {
 			return
 		}
+
 		visit(number, value, v)
 		message = message[n:]
 	}

@@ -38,7 +38,7 @@ type dnsCache struct {
 
 type domain struct {
 	txt     []string
-	found   time.Time // when txt was; zero without a record
+	found   time.Time // when txt was received; zero without a record
 	err     error     // of the last lookup
 	expires time.Time
 
@@ -53,6 +53,7 @@ func (c *dnsCache) lookup(ctx context.Context, name string) ([]string, time.Dura
 	name = strings.ToLower(name)
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	d := c.domains[name]
 	if d == nil {
 		if c.lookups >= dnsLookupsMax {
@@ -60,11 +61,15 @@ func (c *dnsCache) lookup(ctx context.Context, name string) ([]string, time.Dura
 		}
 		d = c.add(name)
 	}
+
 	if d.running == nil && !time.Now().Before(d.expires) {
 		d.asked, d.running = time.Now(), make(chan struct{})
 		c.lookups++
 		go c.refresh(context.WithoutCancel(ctx), name, d)
 	}
+
+	// Wait for the running lookup. With an expired record to fall back on, wait only until the lookup is dnsStaleWait
+	// old.
 	if running := d.running; running != nil {
 		var stale <-chan time.Time
 		if d.hasRecord() {
@@ -78,6 +83,7 @@ func (c *dnsCache) lookup(ctx context.Context, name string) ([]string, time.Dura
 		}
 		c.mu.Lock()
 	}
+
 	if !d.hasRecord() {
 		return nil, 0, cmp.Or(d.err, errResolver)
 	}

@@ -21,16 +21,15 @@ import (
 // without progress for too long.
 var errStalled = errors.New("no content within the time limit")
 
-// errTooLarge means that a request has read all that it may.
+// errTooLarge means that a request has exceeded its limit of blocks or bytes.
 var errTooLarge = errors.New("the content exceeds this gateway's limit for one response")
 
-// errBusy means that the listings that are made now take all there is for them.
+// errBusy means that the listings in progress have used up listingsSizeMax.
 var errBusy = errors.New("too many concurrent listings of large directories: try again")
 
-// fetch is what one request asks of the network and what became of it. It is
-// found in the request's context, since boxo passes nothing else down to the
-// block store; it outlives the response only in goroutines that see the context
-// end.
+// fetch is the state of one request's retrieval: its limits, the blocks that it waits for, and its first failure. It
+// travels in the request's context, since boxo passes nothing else down to the block store. It outlives the response
+// only in goroutines that see the context end.
 type fetch struct {
 	offline bool          // only-if-cached
 	ranges  string        // the Range header
@@ -48,32 +47,31 @@ type fetch struct {
 	mu      sync.Mutex // guards the following fields
 	bound   bound
 	descent descent
-	failed  error // why the response cannot be what was asked for
+	failed  error // the first reason why the request cannot succeed
 	source  phaser
 	ahead   block.Prefetcher // the source, if it is one
-	sending *download        // the file that the client gets now
-	folder  folder           // the directory that it may have listed
-	asked   []cid.Cid        // of source, and not answered yet
-	streams streamer         // the source, until it was told of a file
-	aliases []alias          // the names that it has resolved
+	sending *download        // the file that is being sent
+	folder  folder           // the directory to list, if any
+	asked   []cid.Cid        // requested from source, and not answered yet
+	streams streamer         // the source, if it is one; nil once a file was announced
+	aliases []alias          // the names that the request has resolved
 	listed  int64            // bytes, this request's part of listings
 	ended   bool
 }
 
-// phaser is a getter that can tell what it is doing.
+// phaser is a getter, or an error of one, that can describe the current phase of its search.
 type phaser interface{ Phase() string }
 
-// streamer is a getter that fetches a file better if it knows that one is read: from the
-// beginning to its end, or, if not whole, a part of it.
+// streamer is a getter that fetches a file faster if it is told that the file will be read, whole or in part.
 type streamer interface {
 	Stream(root cid.Cid, whole bool)
 }
 
-// bound is what a request may still read, if it is limited.
+// bound is the number of blocks and bytes that a request may still read, if it is limited.
 type bound struct {
 	limited   bool
 	listing   bool // only directories count
-	archive   bool // of blocks, for which no depth is too much
+	archive   bool // the response is a CAR, which has no depth limit
 	blocks    int
 	sizeBytes int64
 }
@@ -102,8 +100,8 @@ func fetchOf(ctx context.Context) *fetch {
 	return f
 }
 
-// stall ends a request without progress. What it waits for is noted first: the
-// source ends with the request, and boxo may answer before the source does.
+// stall cancels a request that has made no progress. It first records the awaited block and the search's phase, because
+// the source ends with the request, and boxo may answer before the source has returned its own error.
 func (f *fetch) stall() {
 	f.mu.Lock()
 	source := f.source
@@ -133,7 +131,7 @@ func (f *fetch) ask(c cid.Cid) (answered func()) {
 	}
 }
 
-// watch tells where the request gets its blocks from.
+// watch records the request's source, and its optional interfaces.
 func (f *fetch) watch(source block.Getter) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -143,7 +141,7 @@ func (f *fetch) watch(source block.Getter) {
 	f.stream()
 }
 
-// prefetch tells the source what is needed first.
+// prefetch tells the source which blocks are needed next.
 func (f *fetch) prefetch(ctx context.Context, cids []cid.Cid) {
 	f.mu.Lock()
 	source := f.ahead
@@ -153,15 +151,15 @@ func (f *fetch) prefetch(ctx context.Context, cids []cid.Cid) {
 	}
 }
 
-// sends notes which file is read for the client.
+// sends records the file that is being sent, so that rest can release its blocks.
 func (f *fetch) sends(d *download) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.sending = d
 }
 
-// rest gives back the blocks that are held for the client, which takes nothing. It returns false
-// if some have to stay.
+// rest releases the blocks that are held for a paused client. It returns false for a CAR, whose blocks cannot be
+// released.
 func (f *fetch) rest() bool {
 	f.mu.Lock()
 	d, archive := f.sending, f.bound.archive
@@ -172,8 +170,8 @@ func (f *fetch) rest() bool {
 	return !archive
 }
 
-// stream tells the source of the file that is read, once both are known and the request is for
-// its content. Of a part that has an end that is not worth a round trip. f.mu is held.
+// stream announces the file to the source, once both are known and the request is for the file's content. For a range
+// with an explicit end, that is not worth a round trip. f.mu is held.
 func (f *fetch) stream() {
 	whole := f.ranges == "" || f.ranges == "bytes=0-"
 	readsToEnd := whole || strings.HasSuffix(f.ranges, "-")
@@ -193,14 +191,12 @@ func (f *fetch) end() {
 	f.listings.Add(-f.listed)
 }
 
-// limitStream bounds a response that may repeat blocks without end: an archive
-// of blocks, or one of files.
+// limitStream bounds a response that could repeat blocks without end: a CAR if blocks is true, or else a TAR.
 func (f *fetch) limitStream(blocks bool) {
 	f.limit(bound{limited: true, archive: blocks, blocks: f.blocksMax, sizeBytes: f.sizeMax})
 }
 
-// limitListing bounds a response that is built in memory if what it is about
-// turns out to be a directory.
+// limitListing bounds the directory blocks of a request. If its target is a directory, the listing is built in memory.
 func (f *fetch) limitListing() {
 	f.limit(bound{limited: true, listing: true, blocks: f.blocksMax, sizeBytes: listingSizeMax})
 }
@@ -212,8 +208,7 @@ func (f *fetch) limit(b bound) {
 	f.stream()
 }
 
-// spend counts a block that was read. It fails when the request has had all
-// that it may have.
+// spend counts a block that was read, and fails if the request has exceeded its bound.
 func (f *fetch) spend(b block.Block) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -234,7 +229,7 @@ func (f *fetch) spendLeaf(c cid.Cid, size int) error {
 	return f.charge(int64(size))
 }
 
-// charge counts a block of some bytes against the bound. f.mu is held.
+// charge counts one block of the given size against the bound. f.mu is held.
 func (f *fetch) charge(size int64) error {
 	if f.ended {
 		return context.Canceled
@@ -256,7 +251,7 @@ func (f *fetch) charge(size int64) error {
 	return err
 }
 
-// descend takes in a block that is read, and fails when it lies too deep.
+// descend tracks the depth of a block that was read, and fails if it is nested too deep.
 func (f *fetch) descend(b block.Block) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -273,29 +268,31 @@ func (f *fetch) descend(b block.Block) error {
 	return err
 }
 
-// refused tells whether err means content that may be had and is not served.
+// refused reports whether err means content that is available but exceeds the gateway's limits.
 func refused(err error) bool { return errors.Is(err, errTooLarge) || errors.Is(err, errTooDeep) }
 
-// failure is why the response cannot be what was asked for, nil if it can: the
-// first block that could not be had, or that it was refused.
+// failure returns the first reason why the request cannot succeed, such as an unavailable or refused block, or nil.
 func (f *fetch) failure() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.failed
 }
 
-// lost records that the request could not have c, and says why.
+// lost records that the source has failed to get c, and returns the error for boxo.
 func (f *fetch) lost(ctx context.Context, c cid.Cid, err error) error {
 	stalled := errors.Is(context.Cause(ctx), errStalled)
 	if ctx.Err() != nil && !stalled {
-		return err // nobody is waiting any more
+		return err // the request has ended, so the block is not at fault
 	}
+
 	lost := &fetchError{cid: c, phase: phaseOf(err), cause: err}
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if stalled {
 		lost.stalled = f.timeout
 	}
+
+	// The first failure counts. But stall may have recorded this block without a phase, which err can supply.
 	var noted *fetchError
 	lacksPhase := errors.As(f.failed, &noted) && noted.phase == "" && noted.cid == c
 	if f.failed == nil || lacksPhase {
@@ -304,7 +301,7 @@ func (f *fetch) lost(ctx context.Context, c cid.Cid, err error) error {
 	return lost
 }
 
-// phaseOf is how far the search for a block got, as the getter tells it.
+// phaseOf returns how far the search for a block got, according to the getter's error.
 func phaseOf(err error) string {
 	var p phaser
 	if errors.As(err, &p) {
@@ -316,9 +313,8 @@ func phaseOf(err error) string {
 	return ""
 }
 
-// fetchError is a block that could not be had. It does not unwrap: boxo would
-// take a missing block for a missing path, and answer 404, follow _redirects,
-// or prove the absence with a CAR.
+// fetchError reports an unavailable block. It does not unwrap, because boxo would take a missing block for a missing
+// path, and answer 404, follow _redirects, or prove the absence with a CAR.
 type fetchError struct {
 	cid     cid.Cid
 	phase   string

@@ -24,15 +24,13 @@ import (
 	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
 
-// readAheadSum is the bytes that all downloads together may have fetched ahead of their
-// clients. Each may have the block that it sends besides.
+// readAheadSum is how many bytes all downloads together may prefetch. Each also holds the block that it is sending.
 const readAheadSum = 32 << 20
 
 // sniffSize covers the bytes at the start of a file that boxo reads to find its type.
 const sniffSize = 4 << 10
 
-// reader reads files and directories for boxo, whose own reader of files would hold more than
-// ten blocks of each.
+// reader reads files and directories for boxo, whose own reader would hold more than ten blocks of each file.
 type reader struct {
 	service blockservice.BlockService
 	dag     ipld.DAGService
@@ -45,7 +43,7 @@ func newReader(service blockservice.BlockService, s *screen) *reader {
 	return &reader{service: service, dag: merkledag.NewDAGService(service), screen: s, nodes: nodecache.New()}
 }
 
-// Get implements block.Getter: from here, or over the session of the request.
+// Get implements block.Getter. It tries the local store, and then the request's session.
 func (r *reader) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
 	found, err := r.service.GetBlock(ctx, c)
 	if err != nil {
@@ -64,7 +62,8 @@ func (r *reader) Prefetch(ctx context.Context, cids ...cid.Cid) {
 	}
 }
 
-// node returns the file, directory or symlink c, which is at a path.
+// node returns the file, directory or symlink c. at is its path, by which a directory's entries are checked against the
+// denylist.
 func (r *reader) node(ctx context.Context, c cid.Cid, at unixfs.Path) (files.Node, error) {
 	b, err := r.Get(ctx, c)
 	if err != nil {
@@ -78,6 +77,7 @@ func (r *reader) node(ctx context.Context, c cid.Cid, at unixfs.Path) (files.Nod
 		return d, nil
 	}
 
+	// boxo decodes any other node, and supplies its metadata.
 	var root ipld.Node
 	if c.Type() == cid.DagProtobuf {
 		root, err = merkledag.DecodeProtobufBlock(b)
@@ -91,6 +91,8 @@ func (r *reader) node(ctx context.Context, c cid.Cid, at unixfs.Path) (files.Nod
 	if err != nil {
 		return nil, err
 	}
+
+	// The content of files must still come through download, so boxo's readers are replaced.
 	switch found := found.(type) {
 	case files.Directory:
 		list, err := uio.NewDirectoryFromNode(r.dag, root)
@@ -109,7 +111,7 @@ func (r *reader) node(ctx context.Context, c cid.Cid, at unixfs.Path) (files.Nod
 	return found, nil
 }
 
-// directory is one whose files are read by reader.
+// directory is boxo's directory, with entries that reader opens.
 type directory struct {
 	files.Directory
 	entries func() files.DirIterator
@@ -117,7 +119,7 @@ type directory struct {
 
 func (d *directory) Entries() files.DirIterator { return d.entries() }
 
-// entries lists a directory, and opens what it comes to.
+// entries iterates over a directory, and opens each entry when it is reached. A denied entry ends it with an error.
 func (r *reader) entries(ctx context.Context, list uio.Directory, dir unixfs.Path) files.DirIterator {
 	links, failed := make(chan *ipld.Link), make(chan error, 1)
 	go func() { // ends with the list, or with ctx
@@ -131,6 +133,7 @@ func (r *reader) entries(ctx context.Context, list uio.Directory, dir unixfs.Pat
 			}
 		})
 	}()
+
 	return &entries{next: func() (string, files.Node, error) {
 		l, ok := <-links
 		if !ok {
@@ -164,22 +167,21 @@ func (e *entries) Name() string     { return e.name }
 func (e *entries) Node() files.Node { return e.node }
 func (e *entries) Err() error       { return e.err }
 
-// download is a file that is read from an offset to its end. While its client takes nothing it
-// rests: then it holds no block.
+// download reads a file from an offset to its end. While its client is paused it rests, and holds no block.
 type download struct {
 	size       int64
 	mode       os.FileMode
 	modified   time.Time
 	open       func(root block.Block) (*unixfs.File, error)
-	share      func() int64 // bytes to be fetched ahead
+	share      func() int64 // its current share of readAheadSum
 	begin, end func()
 
-	mu     sync.Mutex  // guards the following fields, and is held while a block is waited for
-	root   block.Block // of the file; none once it was opened
+	mu     sync.Mutex  // guards the following fields, and is held while Read waits for a block
+	root   block.Block // of the file; zero once it was opened
 	file   *unixfs.File
 	offset int64
 	until  int64  // the end of the requested range; 0 for none
-	first  []byte // read already
+	first  []byte // read by narrow, and returned by the next Read
 }
 
 func (r *reader) download(ctx context.Context, root block.Block) *download {
@@ -202,7 +204,7 @@ func (d *download) Size() (int64, error) { return d.size, nil }
 func (d *download) Mode() os.FileMode    { return d.mode }
 func (d *download) ModTime() time.Time   { return d.modified }
 
-// rooted is a reader that need not ask for root, if there is one.
+// rooted is a reader that answers for root from memory, if root is set.
 type rooted struct {
 	*reader
 	root block.Block
@@ -215,11 +217,11 @@ func (r rooted) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
 	return r.reader.Get(ctx, c)
 }
 
-// look limits what is read ahead to what is read: somebody only wants to know what this is.
+// look turns read-ahead off, for a request that needs only the file's type.
 func (d *download) look() { d.share = func() int64 { return 0 } }
 
-// narrow makes the download that of a range. Its first bytes are read at once, while the status can still say that
-// they are unavailable.
+// narrow restricts the download to a range. It reads the first bytes at once, while the status can still report them as
+// unavailable.
 func (d *download) narrow(r gateway.ByteRange) error {
 	d.offset = r.From
 	if r.From < 0 { // the last bytes, or all of a shorter file (RFC 9110, 14.1.2)
@@ -249,6 +251,8 @@ func (d *download) Read(p []byte) (int, error) {
 		d.first = d.first[n:]
 		return n, nil
 	}
+
+	// The file is opened at the first Read, and again after each rest.
 	if d.file == nil {
 		f, err := d.open(d.root)
 		if err != nil {
@@ -261,13 +265,15 @@ func (d *download) Read(p []byte) (int, error) {
 			return 0, err
 		}
 	}
+
+	// The share changes as other downloads begin and end.
 	d.file.LimitReadAhead(d.share())
 	n, err := d.file.Read(p)
 	d.offset += int64(n)
 	return n, err
 }
 
-// rest gives back all that is held. The next Read goes on where the last one ended.
+// rest closes the file and releases its blocks. The next Read continues where the last one ended.
 func (d *download) rest() {
 	d.mu.Lock()
 	defer d.mu.Unlock()

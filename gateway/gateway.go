@@ -10,8 +10,8 @@
 //
 // The HTTP semantics are those of boxo's gateway, tested with the public conformance suite. This package adds
 // protection from DNS rebinding and forged requests (hosts.go, origin.go), time and block limits per request
-// (fetch.go), bounded read-ahead (files.go), large writes (body.go), idle timeouts for slow clients (client.go), RFC 9110 ranges (ranges.go),
-// denylists and restricted modes (screen.go), CARs of any DAG (car.go),
+// (fetch.go), bounded read-ahead (files.go), large writes (body.go), idle timeouts for slow clients (client.go),
+// RFC 9110 ranges (ranges.go), denylists and restricted modes (screen.go), CARs of any DAG (car.go),
 // HTML pages (pages.go, listing.go), and a fast path for the most common request (quick.go).
 //
 // Sources: https://specs.ipfs.tech/http-gateways/ (path, subdomain, trustless, DNSLink, web-_redirects-file),
@@ -34,7 +34,7 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 )
 
-// Limits that hold whatever the options say.
+// Limits that no option changes.
 const (
 	// traversalDepthMax limits boxo's traversals, in IPLD path segments. A level of
 	// dag-pb takes three, so it allows some 85 levels; files of terabytes need four.
@@ -44,12 +44,11 @@ const (
 	// listingSizeMax is the number of bytes of directory blocks from which one
 	// HTML listing, which is built in memory, may be made: some 300,000 entries.
 	listingSizeMax = 16 << 20
-	// listingsSizeMax is the same for all listings that are made at a time.
+	// listingsSizeMax is the same limit for all concurrent listings.
 	listingsSizeMax = 4 * listingSizeMax
-	// retryAfterSeconds is what a client is told that comes over ConcurrencyMax or
-	// listingsSizeMax.
+	// retryAfterSeconds is the Retry-After for a request that exceeds ConcurrencyMax or listingsSizeMax.
 	retryAfterSeconds = "1"
-	// searchAfterSeconds is when to ask again for what nobody has.
+	// searchAfterSeconds is the Retry-After for content that no peer has sent.
 	searchAfterSeconds = "60"
 	// sandbox is the policy for content on an origin that it shares with other
 	// content: scripts run, but in an opaque origin without storage or cookies.
@@ -71,6 +70,7 @@ func New(source func(ctx context.Context) block.Getter, local block.Getter, o Op
 	if err != nil {
 		return nil, err
 	}
+
 	if o.NoFetch || o.Serves != nil {
 		source = nil
 	}
@@ -83,6 +83,7 @@ func New(source func(ctx context.Context) block.Getter, local block.Getter, o Op
 	if err != nil {
 		return nil, fmt.Errorf("make gateway: %w", err)
 	}
+
 	c := gateway.Config{
 		DeserializedResponses: !o.Trustless,
 		DeprecatedXIpfsPath:   true,
@@ -97,6 +98,7 @@ func New(source func(ctx context.Context) block.Getter, local block.Getter, o Op
 	if err != nil {
 		return nil, fmt.Errorf("make gateway: register metrics: %w", err)
 	}
+
 	return gateway.NewHeaders(nil).WithDeprecatedXIpfsPath().ApplyCors().Wrap(&handler{
 		options: o,
 		hosts:   hosts,
@@ -112,8 +114,8 @@ func New(source func(ctx context.Context) block.Getter, local block.Getter, o Op
 	}), nil
 }
 
-// handler admits requests and watches over those that it has admitted. It is
-// not behind an http.ServeMux, which would clean paths that are content.
+// handler admits requests and enforces their limits. It is not behind an http.ServeMux, whose cleaning of paths would
+// change those of content.
 type handler struct {
 	options Options
 	hosts   *hosts
@@ -121,33 +123,39 @@ type handler struct {
 	pages   *pages
 	backend *backend
 	local   block.Getter
-	paths   http.Handler // boxo's, for paths whatever the Host is
-	names   http.Handler // boxo's, which looks at the Host first
+	paths   http.Handler // boxo's handler for paths, which ignores the Host
+	names   http.Handler // boxo's handler that looks at the Host first
 	rooted  http.Handler // the same for sites and subdomains, which serve one root
 	slots   chan struct{}
 	paused  chan struct{}
-	listed  atomic.Int64 // bytes of directory blocks of which listings are being made
+	listed  atomic.Int64 // bytes of directory blocks of the listings in progress
 }
 
+// ServeHTTP first answers or refuses the requests that need no content, so that these take no slot. Any other request
+// gets a slot, and goes to the fast path or to boxo.
 func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	extend(w, h.options.PauseMax)
 	header := w.Header()
 	header.Set("X-Content-Type-Options", "nosniff")
+
 	r = withOwner(r, h.options) // before admit, which removes headers
 	from, ok := h.hosts.admit(r)
 	if !ok {
 		h.fail(w, r, trouble{status: http.StatusForbidden, message: "this gateway does not serve the requested host", host: askedHost(r)})
 		return
 	}
+
+	// The routing API has methods and paths of its own, so it comes before their checks.
 	if h.options.Routing != nil && from.shared && strings.HasPrefix(r.URL.Path, "/routing/v1/") {
 		h.options.Routing.ServeHTTP(w, r)
 		return
 	}
+
 	switch r.Method {
 	case http.MethodGet, http.MethodHead, http.MethodOptions:
 	case http.MethodConnect:
-		// A client that was told to use the gateway as its proxy: what it sends
-		// through the tunnel are plain requests on this connection.
+		// The client uses the gateway as its proxy. It sends plain requests through the tunnel, which arrive on this
+		// connection.
 		w.WriteHeader(http.StatusOK)
 		return
 	default:
@@ -155,6 +163,7 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		h.fail(w, r, trouble{status: http.StatusMethodNotAllowed, message: "read only: " + r.Method + " is not allowed"})
 		return
 	}
+
 	if strings.Count(r.URL.Path, "/") > segmentsMax {
 		h.fail(w, r, trouble{status: http.StatusRequestURITooLong, message: "the path has too many segments"})
 		return
@@ -163,12 +172,14 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		h.fail(w, r, trouble{status: http.StatusBadRequest, message: reason})
 		return
 	}
+
 	if r.Header.Get("X-Forwarded-Host") != "" {
 		header.Add("Vary", "X-Forwarded-Host") // a cache must not store the answer under Host alone
 	}
 	if from.shared {
 		header.Set("Content-Security-Policy", sandbox)
 	}
+
 	if h.open(w, r, from) {
 		return
 	}
@@ -176,6 +187,7 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		h.fail(w, r, trouble{status: http.StatusGone, message: err.Error()})
 		return
 	}
+
 	c, ok := h.enter(w, r)
 	if !ok {
 		h.fail(w, r, trouble{status: http.StatusTooManyRequests, message: "too many requests at once: try again"})
@@ -187,7 +199,7 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// boxo is the handler for requests from that origin.
+// boxo returns boxo's handler for requests to an origin.
 func (h *handler) boxo(from origin) http.Handler {
 	switch {
 	case from.inPlace:
@@ -198,26 +210,30 @@ func (h *handler) boxo(from origin) http.Handler {
 	return h.rooted
 }
 
-// serve answers an admitted request within its limits.
+// serve answers an admitted request within its limits. boxo writes to a response, which passes content on to the client
+// but holds back errors, redirects and listings. serve then writes those itself.
 func (h *handler) serve(c *client, r *http.Request, from origin) {
-	before := c.Header().Clone()
+	before := c.Header().Clone() // for a second attempt
 	ask := h.narrow(r, from)
 	f, ctx := h.newFetch(ask)
 	defer f.end()
 	ctx = h.backend.WrapContextForRequest(ctx) // one session for all that is read
 	c.restsBy(f.rest)
+
 	out := &response{client: c, fetch: f, inPlace: from.inPlace, pages: h.pages.hash, buffers: &h.backend.buffers}
 	f.out = out
 	h.boxo(from).ServeHTTP(out, h.forBoxo(ask.WithContext(ctx)))
-	if out.status == 0 {
+	if out.status == 0 { // boxo wrote nothing, as for a HEAD, so WriteHeader has not adjusted the headers
 		out.retag()
 		out.limitCaching()
 	}
+
 	if out.incomplete() {
 		h.options.Logger.Info("gateway response aborted", "path", r.URL.Path, "cause", f.failure())
-		out.Flush() // the client learns that there was an answer, and that it broke
+		out.Flush() // so that the client sees a response that breaks off, rather than none
 		panic(http.ErrAbortHandler)
 	}
+
 	switch out.outcome {
 	case sent:
 		c.promise(true)
@@ -231,8 +247,9 @@ func (h *handler) serve(c *client, r *http.Request, from origin) {
 			h.explain(out, r, from)
 			return
 		}
-		fallthrough // what a site says of a missing page, it says at its own origin
+		fallthrough // a site's _redirects rules apply only at its own origin
 	case isolate:
+		// Start again without inPlace, so that boxo redirects to the content's subdomain.
 		clear(c.Header())
 		maps.Copy(c.Header(), before)
 		from.inPlace = false
@@ -240,7 +257,7 @@ func (h *handler) serve(c *client, r *http.Request, from origin) {
 	}
 }
 
-// hasRules tells whether at is in a site that redirects by rules of its own.
+// hasRules reports whether the root of the content path at has a _redirects file.
 func (h *handler) hasRules(ctx context.Context, at string) bool {
 	parts := strings.SplitN(at, "/", 4) // "", namespace, root, rest
 	if len(parts) < 4 {
@@ -257,7 +274,7 @@ func (h *handler) hasRules(ctx context.Context, at string) bool {
 	return err == nil
 }
 
-// forBoxo is r with a URL that boxo may change, and ETags that it knows.
+// forBoxo returns a copy of r whose URL boxo may modify, and whose ETags of listings are in boxo's form.
 func (h *handler) forBoxo(r *http.Request) *http.Request {
 	at := *r.URL
 	at.RawQuery = boxoQuery(at.RawQuery)
@@ -270,8 +287,8 @@ func (h *handler) forBoxo(r *http.Request) *http.Request {
 	return r
 }
 
-// explain says why boxo has no content. At the root of an origin that is no site's there is none to
-// be had, but a greeting.
+// explain writes the error page for a request that boxo has failed. At the root of a shared origin, which has no
+// content, it writes the welcome page instead.
 func (h *handler) explain(out *response, r *http.Request, from origin) {
 	status, message := out.reason()
 	unlinked := status == http.StatusBadRequest && strings.HasPrefix(message, noDNSLink)
@@ -284,11 +301,13 @@ func (h *handler) explain(out *response, r *http.Request, from origin) {
 			return
 		}
 	}
+
 	if from.shared && r.URL.Path == "/" && status < http.StatusInternalServerError {
 		out.Header().Del("Etag")
 		h.write(out.client, http.StatusOK, "welcome", nil)
 		return
 	}
+
 	err := out.fetch.failure()
 	if err != nil && status >= http.StatusInternalServerError {
 		h.options.Logger.Info("gateway found no content", "path", r.URL.Path, "cause", err)

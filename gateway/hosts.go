@@ -16,9 +16,8 @@ import (
 // labelSizeMax is the longest label of a domain name in bytes (RFC 1035).
 const labelSizeMax = 63
 
-// hosts knows under which names the gateway answers. A page on the web can make
-// a browser send requests here by pointing its own domain at a loopback address
-// (DNS rebinding), but it cannot choose the Host that the browser then sends.
+// hosts lists the names under which the gateway answers. A web page can make a browser send requests here by pointing
+// its own domain at a loopback address (DNS rebinding), but it cannot choose the Host that the browser then sends.
 type hosts struct {
 	domains   map[string]bool // serve subdomains
 	paths     map[string]bool // serve paths: names and addresses
@@ -39,6 +38,7 @@ func newHosts(o Options) (*hosts, error) {
 		nearby:    o.LocalNetwork,
 		localhost: o.LocalhostInPlace,
 	}
+
 	for _, name := range o.Hosts {
 		host, err := ParseHost(name)
 		if err != nil {
@@ -50,6 +50,7 @@ func newHosts(o Options) (*hosts, error) {
 			h.domains[host] = true
 		}
 	}
+
 	for _, name := range o.PathHosts {
 		if name == "*" {
 			continue
@@ -60,6 +61,7 @@ func newHosts(o Options) (*hosts, error) {
 		}
 		h.paths[host] = true
 	}
+
 	for _, name := range o.Sites {
 		site, err := asRequested(name)
 		if err != nil {
@@ -111,11 +113,11 @@ func (h *hosts) gateways(deserialized bool) map[string]*gateway.PublicGateway {
 	return m
 }
 
-// origin is what the Host of a request says about its answer.
+// origin describes the web origin of a request, which follows from its Host.
 type origin struct {
 	shared  bool   // content has the same origin as all other content
-	inPlace bool   // but web pages are sent to an origin of their own
-	content bool   // every path, after prefix, is that of content
+	inPlace bool   // shared, but web pages are redirected to an origin of their own
+	content bool   // prefix and the URL's path together are the content path
 	prefix  string // "/ipfs/{cid}" under a subdomain, else empty
 }
 
@@ -186,6 +188,8 @@ func askedHost(r *http.Request) string {
 	return hostname(cmp.Or(r.Header.Get("X-Forwarded-Host"), r.Host))
 }
 
+// match returns the origin of a host, and whether the gateway serves it. Configured names take precedence over
+// subdomains, and those over the wildcards.
 func (h *hosts) match(host string) (origin, bool) {
 	host = hostname(host)
 	switch {
@@ -198,6 +202,7 @@ func (h *hosts) match(host string) (origin, bool) {
 	case h.sites[host]:
 		return origin{}, true
 	}
+
 	if root, domain, ok := cutLast(host, ".ipfs."); ok && h.domains[domain] {
 		// boxo refuses labels that are too long for DNS.
 		return origin{content: len(root) <= labelSizeMax, prefix: "/ipfs/" + root}, true
@@ -205,14 +210,15 @@ func (h *hosts) match(host string) (origin, bool) {
 	if _, domain, ok := cutLast(host, ".ipns."); ok && h.domains[domain] {
 		return origin{}, true
 	}
+
 	if (h.nearby && near(host)) || (h.anyPath && !h.anySite) {
 		return origin{shared: true, content: true}, true
 	}
 	return origin{}, h.anySite && host != "" && net.ParseIP(host) == nil
 }
 
-// near tells whether host is an address, or a name that only somebody on the local network can have
-// given it (RFC 6762, RFC 8375, and the top-level domain that ICANN keeps free).
+// near reports whether host is an IP address, or a name that can only be assigned on the local network (RFC 6762, RFC
+// 8375, and the top-level domain that ICANN reserves).
 func near(host string) bool {
 	singleLabel := host != "" && !strings.Contains(host, ".")
 	if net.ParseIP(host) != nil || singleLabel {

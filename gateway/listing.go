@@ -20,25 +20,24 @@ import (
 )
 
 const (
-	// groupSize is how many entries stand under one heading, if there are more.
+	// groupSize is the number of entries under one heading of a long listing.
 	groupSize = 100
-	// foldersMax is the number of entries that are looked at for whether they are folders. Only
-	// blocks that are here are.
+	// foldersMax is how many entries of a listing are checked for being folders. Only local blocks are read for that.
 	foldersMax = 10_000
 	// cidPage explains a CID.
 	cidPage = "https://cid.ipfs.tech/#"
 )
 
-// folder is a directory that is to be listed, as boxo has found it.
+// folder is a directory to list, as boxo has resolved it.
 type folder struct {
 	root    cid.Cid
 	path    unixfs.Path // by which the request has reached it
 	content string      // its path, "/ipfs/{cid}/a/"
-	gateway string      // "//host" where other content is; empty for this origin
+	gateway string      // "//host" for links to other content; empty for this origin
 	site    bool        // the origin is that of a DNSLink, and has no other content
 }
 
-// list notes which directory the request leads to.
+// list records the directory that the request has resolved to.
 func (f *fetch) list(ctx context.Context, root cid.Cid, p unixfs.Path) {
 	at := folder{root: root, path: p}
 	if p, ok := ctx.Value(gateway.ContentPathKey).(boxopath.Path); ok {
@@ -55,8 +54,8 @@ func (f *fetch) list(ctx context.Context, root cid.Cid, p unixfs.Path) {
 	f.folder = at
 }
 
-// listing is what the page of a directory shows. Its links are the ones that boxo's page has, but
-// for the names of files behind hashes.
+// listing is the data of a directory's page. Its links are those of boxo's page, except that links by CID also carry
+// the file's name.
 type listing struct {
 	Title       string
 	Site        bool // of a DNSLink
@@ -70,22 +69,25 @@ type step struct{ Name, Href string }
 
 type group struct {
 	ID      string
-	Name    string // what the names in it begin with
+	Name    string // the prefix at which the group begins
 	Entries []entry
 }
 
 type entry struct {
 	Name, Href  string
-	Short, Hash string // the hash in short, and a link to the file by it, with its name
+	Short, Hash string // the abbreviated CID, and a link to the file by CID, with its name
 	Size        string
 	Folder      bool
 }
 
-// list writes the page of a directory, at whose path the request is.
+// list writes the page of the directory that backend.Get has recorded. at is the request's path.
 func (h *handler) list(w *response, r *http.Request, at string) {
 	w.fetch.mu.Lock()
 	f := w.fetch.folder
 	w.fetch.mu.Unlock()
+
+	// The entries are sorted, so all must be read first. An error with a name concerns only that entry, which is still
+	// listed.
 	var links []unixfs.Link
 	size := uint64(0)
 	for l, err := range unixfs.Names(r.Context(), h.backend.reader, f.root) {
@@ -103,6 +105,7 @@ func (h *handler) list(w *response, r *http.Request, at string) {
 		size += l.Tsize
 	}
 	webfile.Sort(links)
+
 	page := listing{Title: path.Base(f.content), Site: f.site, Size: sizeText(size)}
 	for _, s := range assets.Breadcrumbs(f.content, f.site) {
 		href := s.Path
@@ -111,7 +114,7 @@ func (h *handler) list(w *response, r *http.Request, at string) {
 		}
 		page.Way = append(page.Way, step{s.Name, href})
 	}
-	if strings.Count(strings.Trim(f.content, "/"), "/") > 1 {
+	if strings.Count(strings.Trim(f.content, "/"), "/") > 1 { // below the root, "/ipfs/{cid}"
 		page.Up = escape(strings.TrimSuffix(at, "/") + "/..")
 	} else {
 		page.Title = "Folder"
@@ -124,11 +127,14 @@ func (h *handler) list(w *response, r *http.Request, at string) {
 		page.Count = thousands(len(links)) + " entries"
 	}
 	page.Groups = h.groups(r, f, at, links)
+
 	w.promise(false)
 	h.write(w.client, http.StatusOK, "listing", page)
 	w.promise(true)
 }
 
+// groups makes the entries of a listing, and splits more than 2*groupSize of them into groups. A group's heading is the
+// shortest prefix that distinguishes its first name from the previous group's last.
 func (h *handler) groups(r *http.Request, f folder, at string, links []unixfs.Link) (groups []group) {
 	size := groupSize
 	if len(links) <= 2*groupSize {
@@ -136,8 +142,9 @@ func (h *handler) groups(r *http.Request, f folder, at string, links []unixfs.Li
 	}
 	before := ""
 	if len(links) > size {
-		before = links[size].Name // the first is told from the second
+		before = links[size].Name // the first group has no previous one, so compare it with the second
 	}
+
 	for i, part := range slices.Collect(slices.Chunk(links, size)) {
 		g := group{ID: fmt.Sprintf("part%d", i+1), Name: beginning(part[0].Name, before)}
 		before = part[len(part)-1].Name
@@ -146,7 +153,7 @@ func (h *handler) groups(r *http.Request, f folder, at string, links []unixfs.Li
 			e := entry{Name: l.Name, Href: escape(path.Join(at, l.Name)), Size: sizeText(l.Tsize), Folder: i*size+j < foldersMax && h.folder(r.Context(), l.Cid)}
 			e.Short = assets.ShortHash(hash)
 			e.Hash = f.gateway + "/ipfs/" + hash + "?filename=" + strings.ReplaceAll(url.QueryEscape(l.Name), "+", "%20")
-			if f.site { // whose origin has nothing else
+			if f.site { // a site's origin serves no other CIDs
 				e.Hash = cidPage + hash
 			}
 			g.Entries = append(g.Entries, e)
@@ -156,7 +163,7 @@ func (h *handler) groups(r *http.Request, f folder, at string, links []unixfs.Li
 	return groups
 }
 
-// folder tells whether c is known to be a directory, without asking anybody.
+// folder reports whether the local blocks show that c is a directory.
 func (h *handler) folder(ctx context.Context, c cid.Cid) bool {
 	if c.Type() != cid.DagProtobuf {
 		return false
@@ -167,7 +174,7 @@ func (h *handler) folder(ctx context.Context, c cid.Cid) bool {
 
 func escape(p string) string { return (&url.URL{Path: p}).String() }
 
-// beginning is as much of name as tells it from the one before.
+// beginning returns the shortest prefix of name that distinguishes it from before. It splits no character or number.
 func beginning(name, before string) string {
 	end := 0
 	for end < len(name) && end < len(before) && name[end] == before[end] {
@@ -180,7 +187,7 @@ func beginning(name, before string) string {
 
 func isDigit(c byte) bool { return c >= '0' && c <= '9' }
 
-// sizeText is a size as people read it, in units of 1,000.
+// sizeText formats a size for people, in units of 1,000.
 func sizeText(bytes uint64) string {
 	units := []string{"B", "kB", "MB", "GB", "TB", "PB", "EB"}
 	value, unit := float64(bytes), 0

@@ -14,7 +14,7 @@ import (
 const (
 	// namesCacheMax is the number of resolved names that are remembered.
 	namesCacheMax = 1024
-	// namesCacheTTLMax is how long one is, whatever its record says.
+	// namesCacheTTLMax is the longest time that a name is remembered, whatever its record's TTL.
 	namesCacheTTLMax = time.Minute
 )
 
@@ -50,8 +50,7 @@ func (s explicitTTL) Resolve(ctx context.Context, p path.Path, o ...namesys.Reso
 	return r, err
 }
 
-// records is Names as libp2p's value store. It lets only records through that
-// are signed by the name they are for.
+// records adapts Names to libp2p's value store. It returns only records that are signed by their name's key.
 type records struct{ names Names }
 
 func (r records) GetValue(ctx context.Context, key string, _ ...routing.Option) ([]byte, error) {

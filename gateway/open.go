@@ -18,12 +18,14 @@ func (h *handler) open(w http.ResponseWriter, r *http.Request, from origin) bool
 	if !from.shared || !atTop || !r.URL.Query().Has("uri") {
 		return false
 	}
+
 	text := strings.TrimSpace(r.URL.Query().Get("uri"))
 	to, status := destination(text)
 	if status == http.StatusBadRequest {
 		h.fail(w, r, trouble{status: status, message: "no CID in " + text})
 		return true
 	}
+
 	if clean := path.Clean(to.Path); strings.HasSuffix(to.Path, "/") && clean != "/" {
 		to.Path = clean + "/"
 	} else {
@@ -38,13 +40,14 @@ func (h *handler) open(w http.ResponseWriter, r *http.Request, from origin) bool
 // of the answer. The text is a CID with an optional path, a gateway path, an ipfs:// or ipns:// URI,
 // or the URL of content on another gateway. URIs and URLs keep their query and fragment.
 func destination(text string) (to url.URL, status int) {
+	// An IPFS URI maps directly to its location. The URL of another gateway is reduced to a content path first.
 	u, err := url.Parse(text)
 	switch {
-	case err != nil:
+	case err != nil: // not a URL, but it may be a path
 	case (u.Scheme == "ipfs" || u.Scheme == "ipns") && u.Host != "":
 		to = url.URL{Path: "/" + u.Scheme + "/" + u.Host + u.Path, RawQuery: u.RawQuery, Fragment: u.Fragment}
 		return to, http.StatusMovedPermanently
-	case (u.Scheme == "ipfs" || u.Scheme == "ipns") && u.Opaque != "":
+	case (u.Scheme == "ipfs" || u.Scheme == "ipns") && u.Opaque != "": // ipfs:CID, without the slashes
 		return destination(u.Scheme + "://" + text[len("ipfs:"):])
 	case u.Scheme == "http" || u.Scheme == "https":
 		text, to = u.Path, url.URL{RawQuery: u.RawQuery, Fragment: u.Fragment}
@@ -54,6 +57,8 @@ func destination(text string) (to url.URL, status int) {
 			}
 		}
 	}
+
+	// The text is now a path. An IPNS name may be any domain, so only a CID can be checked.
 	text = strings.TrimPrefix(text, "/")
 	if name, ok := strings.CutPrefix(text, "ipns/"); ok && strings.Trim(name, "/") != "" {
 		to.Path = "/" + text

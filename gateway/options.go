@@ -105,6 +105,7 @@ type Options struct {
 }
 
 func (o Options) withDefaults() Options {
+	// The order matters: PauseMax defaults to RetrievalTimeout only if the caller has set that.
 	if o.RequestDurationMax <= 0 {
 		o.RequestDurationMax = 12 * time.Hour
 	}
@@ -117,6 +118,7 @@ func (o Options) withDefaults() Options {
 	if o.RetrievalTimeout <= 0 {
 		o.RetrievalTimeout = 30 * time.Second
 	}
+
 	if o.ConcurrencyMax <= 0 {
 		o.ConcurrencyMax = ConcurrencyDefault
 	}
@@ -126,6 +128,7 @@ func (o Options) withDefaults() Options {
 	if o.StreamSizeMax <= 0 {
 		o.StreamSizeMax = 64 << 30
 	}
+
 	if o.Denylist == nil {
 		o.Denylist = allowAll{}
 	}

@@ -7,18 +7,18 @@ import (
 	"strings"
 )
 
-// ownerKey marks the context of a request from the node's owner.
+// ownerKey is the context key that identifies a request from the node's owner.
 type ownerKey struct{}
 
 // FromOwner reports whether ctx belongs to a request that was made on this machine and sent directly
 // to a gateway that listens on loopback, under a loopback name. It is false for every other context.
 //
-// The getters given to [New] call it to choose between a node and its public view, so a lost mark
+// The getters given to [New] call it to choose between a node and its public view, so a fresh context
 // withholds private blocks. The gateway keeps no block from one request to the next,
 // so their decision holds for each request.
 func FromOwner(ctx context.Context) bool { return ctx.Value(ownerKey{}) != nil }
 
-// withOwner returns r, marked for FromOwner if it is the owner's.
+// withOwner returns r, with ownerKey in its context if it comes from the owner.
 func withOwner(r *http.Request, o Options) *http.Request {
 	local, ok := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr)
 	if o.LocalNetwork || !ok || !local.IP.IsLoopback() || !loopback(r.RemoteAddr) || !loopback(r.Host) || proxied(r) {

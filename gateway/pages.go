@@ -20,7 +20,7 @@ var (
 	styleText string
 )
 
-// pages are what people see of the gateway itself. They need no script and nothing from elsewhere.
+// pages holds the templates of the gateway's own pages. They need no scripts and no external resources.
 type pages struct {
 	*template.Template
 	hash string // changes when the pages do
@@ -44,19 +44,19 @@ func (h *handler) write(w http.ResponseWriter, status int, name string, data any
 	w.WriteHeader(status)
 	out := bufio.NewWriterSize(w, 32<<10)
 	if err := errors.Join(h.pages.ExecuteTemplate(out, name, data), out.Flush()); err != nil {
-		panic(http.ErrAbortHandler) // the client is gone, or shall not take a part for the page
+		panic(http.ErrAbortHandler) // the client is gone, or must not take a partial page for a whole one
 	}
 }
 
-// trouble is an answer without content.
+// trouble describes an error response.
 type trouble struct {
 	status  int
-	message string // for programs, and for who wants to know more
+	message string // for programs, and the details on the error page
 	cause   error  // nil if the request is at fault
-	host    string // that was asked for, if that is the trouble
+	host    string // the requested host, if the error is about it
 }
 
-// errorPage is a trouble as people read it.
+// errorPage is the data of the page that explains a trouble.
 type errorPage struct {
 	Title, Text, Command string
 	Form, Retry          bool
@@ -64,9 +64,11 @@ type errorPage struct {
 	Status, Message      string
 }
 
-// fail says why there is no content: on a page to browsers, in a line to programs.
+// fail writes an error response: a page for browsers, and plain text for other clients.
 func (h *handler) fail(w http.ResponseWriter, r *http.Request, t trouble) {
 	header := w.Header()
+
+	// These errors may be gone at the next request, so they must not be cached or carry the content's headers.
 	if t.status >= http.StatusInternalServerError || t.status == http.StatusGone || t.notHosted() {
 		for _, name := range []string{streamError, "Accept-Ranges", "Content-Disposition", "Content-Range", "Etag", "Last-Modified", "X-Ipfs-Roots"} {
 			header.Del(name)
@@ -80,6 +82,7 @@ func (h *handler) fail(w http.ResponseWriter, r *http.Request, t trouble) {
 	case http.StatusGatewayTimeout:
 		header.Set("Retry-After", searchAfterSeconds)
 	}
+
 	if !strings.Contains(strings.Join(r.Header.Values("Accept"), ","), "text/html") {
 		if t.status == http.StatusForbidden {
 			t.message += ": " + t.host + "\n" + hostCommand(t.host)
@@ -87,6 +90,7 @@ func (h *handler) fail(w http.ResponseWriter, r *http.Request, t trouble) {
 		http.Error(w, t.message, t.status)
 		return
 	}
+
 	header.Del("Content-Length")
 	header.Add("Vary", "Accept")
 	p := t.page(r)
@@ -101,7 +105,7 @@ func (t trouble) notHosted() bool {
 
 func hostCommand(host string) string { return "p2pnode config set gateway_hosts " + host }
 
-// page finds the words.
+// page returns the explanation and the advice for a status.
 func (t trouble) page(r *http.Request) errorPage {
 	switch t.status {
 	case http.StatusBadRequest:
@@ -122,6 +126,8 @@ func (t trouble) page(r *http.Request) errorPage {
 		if t.notHosted() {
 			return errorPage{Title: "Content not hosted here", Text: "This gateway serves only its own content. Try another gateway, or your own node."}
 		}
+
+		// Link to the parent folder, unless that is "/ipfs" or "/ipns".
 		up := ""
 		if dir := path.Dir(strings.TrimSuffix(r.URL.Path, "/")); strings.Count(dir, "/") > 1 || !strings.HasPrefix(r.URL.Path, "/ip") {
 			up = (&url.URL{Path: strings.TrimSuffix(dir, "/") + "/"}).String()

@@ -24,9 +24,13 @@ func keepQuery(location, query string) string {
 	if query == "" {
 		return location
 	}
+
 	seen := boxoQuery(query)
 	location, fragment, hasFragment := strings.Cut(location, "#")
 	location, merged, _ := strings.Cut(location, "?")
+
+	// Unless boxo has merely escaped the query, it has merged it with a rule's parameters. Removing the request's
+	// values, which come last for each key, leaves those of the rule.
 	if merged != url.PathEscape(seen) {
 		added, _ := url.ParseQuery(merged) // like boxo, skip the pairs that do not parse
 		asked, _ := url.ParseQuery(seen)
@@ -37,6 +41,7 @@ func keepQuery(location, query string) string {
 			query = own + "&" + query
 		}
 	}
+
 	if hasFragment {
 		query += "#" + fragment
 	}

@@ -16,10 +16,9 @@ import (
 	"github.com/p2pnode/p2pnode/unixfs"
 )
 
-// quick answers the most common request, a small file that is held here and
-// that nothing special is asked about, without the machinery that every other
-// request needs. It answers exactly as boxo would, header for header, or leaves
-// the request alone; TestQuickIsNotDifferent holds it to that.
+// quick is the fast path for the most common request: a plain GET or HEAD of a small local file. It bypasses boxo. It
+// either answers exactly as boxo would, header for header, or leaves the request alone; TestQuickIsNotDifferent checks
+// that.
 type quick struct {
 	store  block.Getter
 	served prometheus.Counter
@@ -31,14 +30,13 @@ const (
 	// quickSegmentsMax is the most path segments, root included.
 	quickSegmentsMax = 16
 
-	// quickSizeMax is the largest file in bytes: while it is sent, it is held.
+	// quickSizeMax is the largest file in bytes. The file stays in memory while it is sent.
 	quickSizeMax = 256 << 10
 
 	immutable = "public, max-age=29030400, immutable"
 )
 
-// newQuick shares the counter of answers with boxo's gateway, which has
-// registered it.
+// newQuick shares the response counter that boxo's gateway has registered.
 func newQuick(local block.Getter, metrics prometheus.Registerer) (*quick, error) {
 	answers := prometheus.NewCounterVec(prometheus.CounterOpts{
 		Namespace: "ipfs", Subsystem: "http", Name: "gw_responses_total",
@@ -64,17 +62,19 @@ func (q *quick) serve(w *client, r *http.Request, from origin) bool {
 	if !ok {
 		return false
 	}
+
 	f, ok := q.find(r.Context(), segments)
 	if !ok || len(f.data) > quickSizeMax {
 		return false
 	}
 	kind := contentType(segments, f.data)
-	if from.inPlace && isHTML(kind) {
+	if from.inPlace && isHTML(kind) { // a web page is redirected to an origin of its own
 		return false
 	}
+
 	f.header(w.Header(), whole, segments)
 	w.Header()["Content-Type"] = []string{kind}
-	w.restsBy(func() bool { return true })
+	w.restsBy(func() bool { return true }) // the file is small enough to keep during a pause
 	w.WriteHeader(http.StatusOK)
 	if r.Method != http.MethodHead {
 		_, _ = w.Write(f.data) // fails when the client is gone
@@ -83,7 +83,7 @@ func (q *quick) serve(w *client, r *http.Request, from origin) bool {
 	return true
 }
 
-// plain tells whether nothing in r asks for more than the file.
+// plain reports whether r asks for the whole file, without a condition, a format or a proxy's headers.
 func plain(r *http.Request) bool {
 	reads := r.Method == http.MethodGet || r.Method == http.MethodHead
 	if !reads || r.URL.RawQuery != "" {
@@ -107,8 +107,8 @@ func plain(r *http.Request) bool {
 	return true
 }
 
-// split cuts "/ipfs/CID/a/b" into CID, a and b. It takes only paths that mean
-// the same in a path, in a header and in a URI.
+// split cuts "/ipfs/CID/a/b" into CID, a and b. It accepts only paths that need no cleaning, and no escaping in a
+// header or a URI.
 func split(whole string) ([]string, bool) {
 	rest, ok := strings.CutPrefix(whole, "/ipfs/")
 	if !ok || len(whole) > quickPathSizeMax {
@@ -132,13 +132,13 @@ func split(whole string) ([]string, bool) {
 	return segments, true
 }
 
-// file is a file of one block, and the way to it.
+// file is a file of one block, with the CIDs along its path.
 type file struct {
 	roots []cid.Cid // of every segment, the file's last
 	data  []byte
 }
 
-// find walks from the root to the file, through what is held here.
+// find resolves segments to a file of one block, using only local blocks.
 func (q *quick) find(ctx context.Context, segments []string) (f file, ok bool) {
 	root, err := cid.Decode(segments[0])
 	if err != nil {
@@ -182,8 +182,8 @@ func (f file) header(h http.Header, whole string, segments []string) {
 	h["Content-Length"] = []string{strconv.Itoa(len(f.data))}
 }
 
-// contentType goes by the name's extension, else by the first bytes. A browser
-// is left to find out the encoding of HTML by itself.
+// contentType detects the type from the name's extension, or else from the first bytes. HTML gets no charset, so that
+// the browser detects it.
 func contentType(segments []string, data []byte) string {
 	var t string
 	if len(segments) > 1 { // a CID is not a file name

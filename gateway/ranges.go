@@ -9,13 +9,14 @@ import (
 	"github.com/p2pnode/p2pnode/internal/content/webfile"
 )
 
-// narrow gives boxo the one range to answer, as RFC 9110, 14 has it, or none. boxo knows no units
-// but bytes, fails on large numbers, and takes If-Range into account when it has gone to the offset
-// already. What is not a range at all it refuses with 400.
+// narrow returns a request with at most one range and no If-Range, following RFC 9110, section 14. boxo knows no unit
+// but bytes, fails on large numbers, and evaluates If-Range only after it has moved to the offset. A malformed Range is
+// left to boxo, which refuses it with 400.
 func (h *handler) narrow(r *http.Request, from origin) *http.Request {
 	if r.Header["Range"] == nil && r.Header["If-Range"] == nil {
 		return r
 	}
+
 	r = r.WithContext(r.Context())
 	r.Header = r.Header.Clone()
 	condition := r.Header.Get("If-Range")
@@ -25,6 +26,8 @@ func (h *handler) narrow(r *http.Request, from origin) *http.Request {
 		r.Header.Del("Range")
 		return r
 	}
+
+	// If-Range needs the content's ETag or date, and the choice among several ranges needs its size.
 	if condition != "" || len(ranges) > 1 {
 		whole := h.whole(r, from)
 		if condition != "" && !same(condition, whole) {
@@ -36,13 +39,14 @@ func (h *handler) narrow(r *http.Request, from origin) *http.Request {
 			ranges = []webfile.Range{part}
 		}
 	}
+
 	if ok {
 		r.Header.Set("Range", "bytes="+ranges[0].String())
 	}
 	return r
 }
 
-// same tells whether an If-Range is for what headers describe: by a strong ETag, or by the date.
+// same reports whether an If-Range condition matches the response headers, by strong ETag or by date.
 func same(condition string, headers http.Header) bool {
 	if strings.HasPrefix(condition, `"`) {
 		return condition == headers.Get("Etag")
@@ -52,8 +56,7 @@ func same(condition string, headers http.Header) bool {
 	return err == nil && notModified == nil && asked.Truncate(time.Second).Equal(modified)
 }
 
-// whole returns the headers of the answer to r without conditions and ranges; none if that is no
-// success.
+// whole returns the headers of a HEAD for r without its conditions and ranges. They are empty unless that succeeds.
 func (h *handler) whole(r *http.Request, from origin) http.Header {
 	ask := r.Clone(r.Context())
 	ask.Method = http.MethodHead

@@ -13,7 +13,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/fsio/textfile"
 )
 
-// rulesSizeMax is the specification's 64 KiB for _redirects, in UTF-16 with its mark. boxo refuses a larger file.
+// rulesSizeMax is the specification's 64 KiB for _redirects, in UTF-16 with a BOM. boxo refuses a larger file.
 const rulesSizeMax = 2*64<<10 + 2
 
 // readsRules reports whether boxo gets p to parse it as a site's rules, which it does once after a missing path. A

@@ -14,33 +14,32 @@ import (
 // status was already sent.
 const streamError = "X-Stream-Error"
 
-// saidMax is the most of boxo's own words in bytes that are kept.
+// saidMax is how many bytes of boxo's error message are kept.
 const saidMax = 8 << 10
 
-// faults begin the 500s of boxo that are the content's fault: its first bytes
-// cannot be read, or it claims a size that no file has. What remains is a
-// _redirects file that cannot be parsed, for which 500 is the specified answer.
+// faults lists the prefixes of those 500s of boxo that are the content's fault: its first bytes cannot be read, or it
+// declares an impossible size. The remaining 500 is for a _redirects file that cannot be parsed, as specified.
 var faults = [...]string{"cannot detect content-type", "negative content size"}
 
-// outcome is what boxo has done with a request.
+// outcome classifies boxo's response to a request.
 type outcome int
 
 const (
-	sent    outcome = iota // the answer, or as much as there was
-	failed                 // nothing is sent: status and said tell why
+	sent    outcome = iota // the response went to the client, perhaps only in part
+	failed                 // nothing is sent: an error, which status and said describe
 	listed                 // nothing is sent: the answer is a listing
 	isolate                // nothing is sent: a web page needs an origin of its own
 	moved                  // nothing is sent: the answer is a redirect, whose query needs repair
 )
 
-// response watches what boxo writes: every byte is progress, and what is no content it does not
-// send, for this package says that better.
+// response intercepts boxo's output. It passes content on to the client, and counts each write as progress. It holds
+// back errors, redirects and listings, which handler.serve writes in a better form.
 type response struct {
 	*client
 	fetch   *fetch
 	buffers *recycle.Pool
-	inPlace bool   // web pages are not to be answered here
-	pages   string // the hash of this package's pages, which boxo's ETags of listings get
+	inPlace bool   // web pages must be redirected to an origin of their own
+	pages   string // the hash of this package's pages, which replaces boxo's in the ETags of listings
 
 	status  int
 	outcome outcome
@@ -48,7 +47,7 @@ type response struct {
 	written int64 // bytes of the body
 }
 
-// WriteHeader sends the status, or sees what is to be said instead.
+// WriteHeader decides the outcome from the status and the headers. It sends them only if the outcome is sent.
 func (w *response) WriteHeader(status int) {
 	switch {
 	case w.status != 0:
@@ -57,21 +56,22 @@ func (w *response) WriteHeader(status int) {
 		w.ResponseWriter.WriteHeader(status)
 		return
 	}
+
 	h := w.Header()
 	if status == http.StatusPartialContent && h.Get("Content-Length") == "0" {
-		// An empty file has no last n bytes, so the range is not one: the whole
-		// file is as good an answer, and has a header that can be written.
+		// A suffix range of an empty file has no valid Content-Range. The whole file is an equivalent answer.
 		status = http.StatusOK
 		h.Del("Content-Range")
 	}
 	w.status = status
 	w.limitCaching()
-	own := w.retag()
+	own := w.retag() // "" unless boxo has generated the page
+
 	switch {
 	case h.Get(streamError) != "":
 		w.status, w.outcome = http.StatusBadGateway, failed
 		w.said.WriteString(h.Get(streamError))
-	case status >= http.StatusBadRequest && !isHTML(h.Get("Content-Type")): // a site's own page for what is missing is HTML
+	case status >= http.StatusBadRequest && !isHTML(h.Get("Content-Type")): // an error in HTML is a site's own page
 		w.outcome = failed
 	case status >= http.StatusMultipleChoices && h.Get("Location") != "":
 		w.outcome = moved
@@ -99,7 +99,7 @@ func (w *response) limitCaching() {
 	w.Header().Set("Cache-Control", control)
 }
 
-// isHTML tells whether a Content-Type is that of a web page.
+// isHTML reports whether a Content-Type is that of a web page.
 func isHTML(contentType string) bool {
 	kind, _, _ := strings.Cut(contentType, ";")
 	return kind == "text/html" || kind == "application/xhtml+xml"
@@ -111,8 +111,8 @@ const (
 	dataTag    = `"DagIndex-`
 )
 
-// retag tells whether boxo has made the page. A listing gets an ETag that changes with this
-// package's pages, and not with boxo's.
+// retag returns listingTag or dataTag if boxo has generated the page, and otherwise "". It makes a listing's ETag
+// depend on this package's pages instead of boxo's.
 func (w *response) retag() (kind string) {
 	tag := w.Header().Get("Etag")
 	switch {
@@ -135,7 +135,7 @@ func (w *response) Write(p []byte) (int, error) {
 		}
 		return len(p), nil
 	}
-	w.fetch.timer.Stop() // from here the client is waited for
+	w.fetch.timer.Stop() // waiting for the client does not count against RetrievalTimeout
 	n, err := w.client.Write(p)
 	w.fetch.timer.Reset(w.fetch.timeout)
 	w.written += int64(n)
@@ -149,7 +149,8 @@ func (w *response) Flush() {
 	}
 }
 
-// reason is the status of an answer that failed, and why.
+// reason returns the status and the message of a failed response. For a 5xx, the request's recorded failure takes
+// precedence over boxo's message.
 func (w *response) reason() (status int, message string) {
 	said := strings.TrimSpace(w.said.String())
 	err := w.fetch.failure()
@@ -164,7 +165,7 @@ func (w *response) reason() (status int, message string) {
 	return blamed(err), err.Error()
 }
 
-// blamed is the status for a request that failed by err.
+// blamed returns the status for a request that has failed with err.
 func blamed(err error) int {
 	if r, ok := errors.AsType[*refusal](err); ok {
 		return r.status
@@ -178,9 +179,8 @@ func blamed(err error) int {
 	return http.StatusGatewayTimeout
 }
 
-// incomplete tells whether the client has been sent a status that promised more
-// than was then sent. It holds for streams; where a Content-Length was sent,
-// net/http notices by itself.
+// incomplete reports whether a stream has failed after its status was sent. For a response with a Content-Length,
+// net/http notices that by itself.
 func (w *response) incomplete() bool {
 	return w.status != 0 && w.outcome == sent && w.Header().Get(streamError) != ""
 }

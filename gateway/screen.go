@@ -47,7 +47,7 @@ func notHosted(c cid.Cid) error {
 	return &refusal{http.StatusNotFound, fmt.Errorf("get block %s: this gateway serves only its own content", c)}
 }
 
-// screen is the local getter as the operator's policy shows it. It also has inline blocks and the empty directory.
+// screen applies the operator's policy to the local getter. It also serves inline blocks and the empty directory.
 type screen struct {
 	local  block.Getter
 	lists  Denylist
@@ -177,10 +177,14 @@ func (b *backend) resolveName(ctx context.Context, p path.Path) (_ path.Immutabl
 			ttl = min(cmp.Or(ttl, next.TTL), next.TTL)
 		}
 	}
+
 	end, err := path.NewImmutablePath(p)
 	if err != nil {
 		return end, 0, modified, err
 	}
+
+	// Record the path that each name stands for, which is the result without the segments that followed the name.
+	// Denials under a name then also apply to the entries of a listing or an archive.
 	to := pathOf(end)
 	for _, hop := range hops {
 		fetchOf(ctx).addName(alias{hop[0], unixfs.Path{Root: to.Root, Segments: to.Segments[:max(0, len(to.Segments)-len(hop[1:]))]}})

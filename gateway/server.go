@@ -51,6 +51,7 @@ func listen(addr string, ports uint64) (net.Listener, error) {
 	if host == "" {
 		host = "127.0.0.1"
 	}
+
 	for try := uint64(0); ; try++ {
 		l, err := net.Listen("tcp", net.JoinHostPort(host, strconv.FormatUint(port+try, 10)))
 		if err == nil {
