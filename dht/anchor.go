@@ -49,6 +49,7 @@ func (d *DHT) anchors(key keyspace.Key, count int) (anchors []peer.AddrInfo) {
 	if d.network.ipfs() {
 		return nil
 	}
+
 	budget := d.budget.usual
 	if d.suspicion.active() {
 		count, budget = anchorsMax, d.budget.underAttack
@@ -58,6 +59,8 @@ func (d *DHT) anchors(key keyspace.Key, count int) (anchors []peer.AddrInfo) {
 			anchors = append(anchors, p)
 		}
 	}
+
+	// draw adds up to count random servers that are neither bootstrap peers nor drawn already.
 	draw := func(from []addrbook.Server, count int) {
 		for _, s := range shuffled(from) {
 			if count > 0 && !containsPeer(d.bootstrap, s.ID) && !containsPeer(anchors, s.ID) {
@@ -67,6 +70,8 @@ func (d *DHT) anchors(key keyspace.Key, count int) (anchors []peer.AddrInfo) {
 		}
 	}
 	draw(d.book.Oldest(replicas), 1+count-len(anchors)) // further ones stand in for the bootstrap peers
+
+	// Of the hidden servers, draw some of the most omitted, and then those nearest to the key.
 	hidden := d.book.MostOmitted(hiddenMax)
 	draw(hidden[:min(len(hidden), 2*anchorsMax)], anchorsMax)
 	slices.SortFunc(hidden, func(a, b addrbook.Server) int {
@@ -93,6 +98,8 @@ func (d *DHT) meetHidden(ctx context.Context, c *core, key peer.ID) {
 	nearer := func(a, b peer.AddrInfo) int {
 		return keyspace.CompareDistance(target, keyspace.Of([]byte(a.ID)), keyspace.Of([]byte(b.ID)))
 	}
+
+	// The nearest peer in each anchor's answer stands for the key's neighbours.
 	var named, neighbours, hidden []peer.AddrInfo
 	const count = 2 // one may be hostile
 	for _, answer := range d.askAll(ctx, c, d.anchors(target, count), key) {
@@ -101,6 +108,8 @@ func (d *DHT) meetHidden(ctx context.Context, c *core, key peer.ID) {
 		}
 		named = append(named, answer...)
 	}
+
+	// A server is hidden if a neighbour omits it but names a more distant one. Those known to be alive need no visit.
 	for _, answer := range d.askAll(ctx, c, neighbours, key) {
 		last := slices.MaxFunc(answer, nearer)
 		for _, p := range named {
@@ -109,6 +118,7 @@ func (d *DHT) meetHidden(ctx context.Context, c *core, key peer.ID) {
 			}
 		}
 	}
+
 	hidden = shuffled(hidden)[:min(len(hidden), introductionsMax)]
 	d.askAll(ctx, c, hidden, key)
 	for _, p := range hidden {

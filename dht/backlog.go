@@ -113,6 +113,7 @@ func (d *DHT) provideBacklog(ctx context.Context, c *core) {
 	defer growth.Stop()
 	checkedSize := 0
 	var retry replicationRetry
+
 	for attempt := 0; ; {
 		select {
 		case <-ctx.Done():
@@ -125,6 +126,7 @@ func (d *DHT) provideBacklog(ctx context.Context, c *core) {
 			continue
 		case <-d.fresh.backlog:
 		}
+
 		if d.waitPeers(ctx, c) != nil {
 			return
 		}
@@ -133,6 +135,9 @@ func (d *DHT) provideBacklog(ctx context.Context, c *core) {
 			continue
 		}
 		done := d.provideAll(ctx, c, sortedItems(hashes))
+
+		// The backlog is empty if a page that was not full has succeeded entirely. Otherwise another pass follows: at
+		// once after some progress, and after a backoff without any.
 		if done == len(hashes) && done < backlogPageMax {
 			attempt = 0
 			continue
@@ -179,6 +184,7 @@ func (d *DHT) requeueUnderReplicated(ctx context.Context, c *core, before int) i
 	if !grown {
 		return before
 	}
+
 	var hashes []multihash.Multihash
 	for e, err := range d.journal.provided(ctx, journalDone) {
 		if err == nil && 2*e.reach <= size {
@@ -192,6 +198,7 @@ func (d *DHT) requeueUnderReplicated(ctx context.Context, c *core, before int) i
 	if len(hashes) == 0 {
 		return size
 	}
+
 	if err := d.journal.add(ctx, hashes); err != nil && ctx.Err() == nil {
 		d.log.Warn("reprovide after network growth", "error", err)
 		return before

@@ -164,6 +164,7 @@ func (d *DHT) dial(ctx context.Context, peers []peer.AddrInfo, enough int) int {
 		if ctx.Err() != nil || int(answered.Load()) >= enough {
 			break
 		}
+
 		tasks.Go(func() error {
 			// The caller has its own backoff. libp2p's on top of it would keep the node disconnected for minutes
 			// after an outage.
@@ -180,6 +181,7 @@ func (d *DHT) dial(ctx context.Context, peers []peer.AddrInfo, enough int) int {
 			return nil
 		})
 	}
+
 	_ = tasks.Wait() // the tasks return nil
 	return int(answered.Load())
 }

@@ -71,6 +71,9 @@ func (d *DHT) visitNeighbours(ctx context.Context, c *core) {
 	near := c.RoutingTable().NearestPeers(self, amino.DefaultBucketSize)
 	named := make(map[peer.ID][]ma.Multiaddr)
 	asked := map[peer.ID]bool{d.host.ID(): true}
+
+	// Ask one server at a time, always the nearest that was not asked yet. Failed requests do not count as visits, so
+	// the attempts are limited too.
 	for visited := 0; visited < visitsWanted && len(asked) <= amino.DefaultBucketSize && ctx.Err() == nil; {
 		near = slices.DeleteFunc(near, func(p peer.ID) bool { return asked[p] })
 		if len(near) == 0 {
@@ -78,6 +81,7 @@ func (d *DHT) visitNeighbours(ctx context.Context, c *core) {
 		}
 		p := kbucket.SortClosestPeers(near, self)[0]
 		asked[p] = true
+
 		d.host.Peerstore().AddAddrs(p, named[p], peerstore.TempAddrTTL)
 		answer, err := c.MessageSender().SendRequest(ctx, p, findNode(d.host.ID()))
 		if err != nil {
@@ -85,6 +89,7 @@ func (d *DHT) visitNeighbours(ctx context.Context, c *core) {
 		}
 		visited++
 		c.RoutingTable().UpdateLastSuccessfulOutboundQueryAt(p, time.Now())
+
 		for _, other := range pb.PBPeersToPeerInfos(answer.CloserPeers) {
 			if named[other.ID] == nil && d.mayAsk(c, *other) {
 				near, named[other.ID] = append(near, other.ID), other.Addrs

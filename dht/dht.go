@@ -171,6 +171,7 @@ func New(h host.Host, o Options) (*DHT, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if o.Store == nil {
 		o.Store = dssync.MutexWrap(ds.NewMapDatastore())
 	}
@@ -193,6 +194,7 @@ func New(h host.Host, o Options) (*DHT, error) {
 	if o.Bootstrap == nil {
 		o.Bootstrap = n.bootstrap()
 	}
+
 	d := newDHT(h, n, o)
 	if n.public() {
 		d.lan = newLAN(h, o)

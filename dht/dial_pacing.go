@@ -102,6 +102,8 @@ func (h *pacer) dialInTurn(ctx context.Context, p peer.AddrInfo) error {
 	if public == 0 { // private addresses do not pass the router
 		return nil
 	}
+
+	// Wait for the turn, then for the gap after the previous dial, and then for the end of a rest.
 	select {
 	case h.turn <- struct{}{}:
 		defer func() { <-h.turn }()
@@ -115,6 +117,9 @@ func (h *pacer) dialInTurn(ctx context.Context, p peer.AddrInfo) error {
 	if !backoff.Sleep(ctx, time.Until(h.restEnd())) {
 		return ctx.Err()
 	}
+
+	// A failed or slow dial has probably tried every address. Each takes an entry in the router's table, so the gap
+	// grows with their number.
 	dial, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	began, gap := time.Now(), dialGap

@@ -87,6 +87,7 @@ func (d *DHT) fill(ctx context.Context, c *core, bucket uint, peers []peer.AddrI
 func (d *DHT) meet(ctx context.Context, c *core, peers []peer.AddrInfo) (met int) {
 	ctx, cancel := d.pacer.within(ctx, searchTime)
 	defer cancel()
+
 	table, results := c.RoutingTable(), make(chan error)
 	for _, p := range peers {
 		go func() {
@@ -105,6 +106,7 @@ func (d *DHT) meet(ctx context.Context, c *core, peers []peer.AddrInfo) (met int
 			results <- err
 		}()
 	}
+
 	for range peers {
 		if <-results == nil {
 			met++

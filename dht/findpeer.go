@@ -36,10 +36,13 @@ func (d *DHT) FindPeer(ctx context.Context, id peer.ID) (peer.AddrInfo, error) {
 	return found, nil
 }
 
+// findPeer returns a peer's addresses. It dials them as soon as an answer names them, and the first connection ends the
+// walk. If no dial succeeds, it returns the named addresses unverified.
 func (d *DHT) findPeer(ctx context.Context, c *core, id peer.ID) []ma.Multiaddr {
 	if addrs := d.addrsIfConnected(id); addrs != nil {
 		return addrs
 	}
+
 	ctx, reached := context.WithCancel(ctx)
 	defer reached()
 	var named []ma.Multiaddr
@@ -56,11 +59,14 @@ func (d *DHT) findPeer(ctx context.Context, c *core, id peer.ID) []ma.Multiaddr 
 			}
 		})
 	}
+
+	// The addresses of a known server are dialled while the walk runs.
 	if s, known := d.book.Get(id); known || c.RoutingTable().Find(id) != "" {
 		dialNew(ma.Unique(slices.Concat(infoOf(s).Addrs, d.host.Peerstore().Addrs(id))))
 	}
 	d.newAddrSearch(c, id, dialNew).run(ctx)
 	dials.Wait()
+
 	if addrs := d.addrsIfConnected(id); addrs != nil {
 		return addrs
 	}

@@ -36,6 +36,7 @@ func (d *DHT) FindProviders(ctx context.Context, c cid.Cid) iter.Seq2[peer.AddrI
 			for range found { // until the lookup has ended
 			}
 		}()
+
 		seen := make(map[peer.ID]bool) // a provider may be in both DHTs
 		for p := range found {
 			if !seen[p.ID] && !yield(p, nil) {
@@ -43,6 +44,7 @@ func (d *DHT) FindProviders(ctx context.Context, c cid.Cid) iter.Seq2[peer.AddrI
 			}
 			seen[p.ID] = true
 		}
+
 		if err == nil {
 			err = ctx.Err()
 		}
@@ -98,12 +100,15 @@ func (d *DHT) providers(ctx context.Context, c *core, hash multihash.Multihash, 
 	if ctx.Err() != nil {
 		return
 	}
+
 	answers := make(chan *pb.Message, searchRequestsMax+regionMax) // so that a slow caller stalls no walk
 	heard := &lookupProgress{key: keyspace.Of(hash)}
 	w.onAnswer = func(_ peer.ID, answer *pb.Message) {
 		heard.add(answer)
 		answers <- answer
 	}
+
+	// The walk and the search of the region both send to answers, which is closed once both have ended.
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
@@ -114,6 +119,7 @@ func (d *DHT) providers(ctx context.Context, c *core, hash multihash.Multihash, 
 		d.askRegionInTime(ctx, c, w.request, heard, ended, answers)
 		<-ended
 	}()
+
 	for answer := range answers {
 		for _, p := range pb.PBPeersToPeerInfos(answer.ProviderPeers) {
 			found(*p)

@@ -36,6 +36,7 @@ func (d *DHT) closerPeers(key keyspace.Key, fromTable []*pb.Message_Peer, reques
 			d.noteReferral(s.ID) // a partition may have ended
 		}
 	}
+
 	add := func(by addrbook.Metric) {
 		for _, s := range d.book.Nearest(key, replicas+1, by) {
 			if s.ID != requester && !d.o.Refuse(s.ID) && !slices.ContainsFunc(near, func(r referral) bool { return string(r.Id) == string(s.ID) }) {
@@ -47,12 +48,14 @@ func (d *DHT) closerPeers(key keyspace.Key, fromTable []*pb.Message_Peer, reques
 	add(addrbook.XOR)
 	slices.SortFunc(near, func(a, b referral) int { return cmp.Compare(a.distance, b.distance) })
 	count := min(len(near), max(replicas, len(fromTable))) // kad-dht adds the peer whose ID is the key
+
 	// A key's neighbours must name exactly its nearest servers. Other servers only point the way, so half of their
 	// answer can lead past a subnet that has many servers.
 	if d.concentrated() && count >= replicas && keyspace.Distance(key, keyspace.Of([]byte(d.host.ID()))) > near[count-1].distance {
 		near = near[:replicas/2]
 		add(addrbook.BySubnet)
 	}
+
 	named := make([]*pb.Message_Peer, min(len(near), count))
 	for i := range named {
 		named[i] = near[i].Message_Peer

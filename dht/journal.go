@@ -129,6 +129,7 @@ func (j *journal) load(ctx context.Context) error {
 	if loaded {
 		return nil
 	}
+
 	var n [2]int
 	for i, root := range []string{journalTodo, journalDone} {
 		for _, part := range parts(root, 1) {
@@ -141,6 +142,7 @@ func (j *journal) load(ctx context.Context) error {
 			}
 		}
 	}
+
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.todo, j.done, j.loaded = n[0], n[1], true

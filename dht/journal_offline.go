@@ -118,7 +118,8 @@ func (j *journal) removeAbsent(ctx context.Context, hashes []multihash.Multihash
 	})
 }
 
-// prune removes every entry whose block is gone.
+// prune removes every entry whose block is gone. An entry that cannot be read or checked stays, and the first such
+// error is returned at the end.
 func (j *journal) prune(ctx context.Context, here func(multihash.Multihash) (bool, error)) error {
 	var unknown error
 	var gone []multihash.Multihash
@@ -127,6 +128,7 @@ func (j *journal) prune(ctx context.Context, here func(multihash.Multihash) (boo
 		gone = gone[:0]
 		return err
 	}
+
 	for _, entries := range []entries{j.pending(ctx), j.provided(ctx, journalDone)} {
 		for e, err := range entries {
 			if ctx.Err() != nil {

@@ -97,10 +97,12 @@ func (j *journal) copyFrom(ctx context.Context, other *journal) error {
 	if err := j.load(ctx); err != nil {
 		return err
 	}
+
 	listed := func(h multihash.Multihash) (bool, error) {
 		missing, err := other.missing(ctx, []multihash.Multihash{h})
 		return err == nil && len(missing) == 0, err
 	}
+
 	var page []multihash.Multihash
 	for _, entries := range []entries{other.pending(ctx), other.provided(ctx, journalDone)} {
 		for e, err := range entries {

@@ -26,6 +26,7 @@ type recipients struct {
 func (d *DHT) findRecipients(ctx context.Context, c *core, items []item) (recipients, error) {
 	ctx, cancel := d.pacer.within(ctx, provideTimeout)
 	defer cancel()
+
 	it := items[0]
 	w := d.newSearch(c, findNode(it.hash))
 	var served []peer.ID
@@ -38,6 +39,9 @@ func (d *DHT) findRecipients(ctx context.Context, c *core, items []item) (recipi
 	if ctx.Err() != nil {
 		return recipients{}, ctx.Err()
 	}
+
+	// The nearest peers come first, and then those that the ranking by subnet has added. If Sybils crowd the key, the
+	// whole region replaces the nearest.
 	reached := w.reached()
 	peers := slices.Clip(reached[:min(len(reached), replicas)])
 	others := reached[len(peers):]
@@ -49,6 +53,8 @@ func (d *DHT) findRecipients(ctx context.Context, c *core, items []item) (recipi
 	if len(peers) == 0 {
 		return recipients{}, ErrNoPeers
 	}
+
+	// The region is made before the others are appended: they get every record, whatever its key.
 	keys := make([]keyspace.Key, len(peers))
 	for i, p := range peers {
 		keys[i] = keyspace.Of([]byte(p))

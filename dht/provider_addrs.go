@@ -74,6 +74,7 @@ func (f *providerFeed) search(ctx context.Context, id peer.ID, nth int) {
 	if len(f.sentSoFar()) > 0 {
 		backoff.Sleep(ctx, addrSearchDelay)
 	}
+
 	slots := f.dht.addrSearches
 	if f.dht.pacer.paces(ctx) { // it may take minutes, and must not hold up a user's search
 		slots = f.dht.pacedAddrSearches
@@ -82,11 +83,14 @@ func (f *providerFeed) search(ctx context.Context, id peer.ID, nth int) {
 		return
 	}
 	defer slots.Release(1)
+
+	// The waits may have made the search unnecessary: the addresses have arrived, or another provider is connected.
 	sent := f.sentSoFar()
 	hasSource := slices.ContainsFunc(sent, func(p peer.ID) bool { return len(f.dht.host.Network().ConnsToPeer(p)) > 0 })
 	if slices.Contains(sent, id) || (hasSource && nth > addrSearchesEnough) {
 		return
 	}
+
 	searching, cancel := context.WithTimeout(ctx, searchTime)
 	defer cancel()
 	w := f.dht.newAddrSearch(f.core, id, func(addrs []ma.Multiaddr) {

@@ -55,6 +55,7 @@ func (d *DHT) refresh(ctx context.Context, c *core) {
 			wait = retryDelay(failures, soonDelay, refreshInterval)
 		}
 		await(ctx, wait, d.refreshing)
+
 		err := d.refreshTable(ctx, c)
 		switch {
 		case ctx.Err() != nil:
@@ -65,6 +66,8 @@ func (d *DHT) refresh(ctx context.Context, c *core) {
 		default:
 			failures = 0
 			d.refreshed.Store(time.Now().Unix())
+
+			// The interval grows while the table stays the same, and starts over when it has changed.
 			interval = backoff.Delay(interval, refreshIntervalMax, 1)
 			if now := slices.Sorted(slices.Values(c.RoutingTable().ListPeers())); !slices.Equal(now, table) {
 				interval, table = refreshInterval, now
@@ -126,6 +129,7 @@ func (d *DHT) refreshBucket(ctx context.Context, c *core, bucket uint) error {
 	if d.beyondNeighbours(bucket) {
 		d.meetHidden(Unhurried(ctx), c, key)
 	}
+
 	if at := table.GetTrackedCplsForRefresh(); int(bucket) >= len(at) || time.Since(at[bucket]) < refreshInterval {
 		return ctx.Err()
 	}
@@ -145,6 +149,7 @@ func (d *DHT) refreshBucket(ctx context.Context, c *core, bucket uint) error {
 		}
 		d.fill(Unhurried(ctx), c, bucket, near)
 	}
+
 	table.ResetCplRefreshedAtForID(kbucket.ConvertPeerID(key), time.Now())
 	return ctx.Err()
 }
@@ -190,6 +195,7 @@ func (d *DHT) pause() time.Duration {
 // refreshNeighbours connects to the peers that are nearest to the node. A bucket that can hold no other peers is
 // marked as refreshed, and needs no lookup of its own.
 func (d *DHT) refreshNeighbours(ctx context.Context, c *core) error {
+	// A node that is still joining needs its neighbours at once. Any other can pace its dials.
 	joined := c.RoutingTable().Size() >= tableLow
 	if _, pending := d.journal.sizes(); pending > 0 && d.network.public() && d.fullAnswers.Load() {
 		joined = true // that record's walk fills the table
@@ -201,11 +207,15 @@ func (d *DHT) refreshNeighbours(ctx context.Context, c *core) error {
 	if err != nil {
 		return fmt.Errorf("refresh neighbours: %w", err)
 	}
+
 	// No peer waits to add a client to its table. But outside the public network, these answers reveal Sybils.
 	if d.network.public() && !d.serves() && len(near) >= replicas {
 		ctx = Unhurried(ctx)
 	}
 	d.meet(ctx, c, near)
+
+	// If near is smaller than a bucket, the walk has seen the whole network. Otherwise near is complete only for the
+	// buckets that are nearer than that of its most distant peer.
 	known := 0 // the first bucket all of whose peers are among near
 	if len(near) >= amino.DefaultBucketSize {
 		self := kbucket.ConvertPeerID(d.host.ID())
@@ -234,6 +244,7 @@ func (d *DHT) watchPeers(ctx context.Context, c *core) {
 		return
 	}
 	defer events.Close()
+
 	for e := range notify.Each(ctx, events.Out()) {
 		switch e := e.(type) {
 		case event.EvtPeerIdentificationCompleted:

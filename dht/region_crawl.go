@@ -44,10 +44,12 @@ type survey struct {
 // nearest to at, covers the innermost part of it. Each sibling subtree outside that part gets a lookup of a random
 // key, and is then explored in the same way.
 func (s *survey) crawlSiblings(ctx context.Context, at keyspace.Key, shared int, near []peer.ID) {
+	// edge is the prefix length that all of near share with at, up to s.deepest. near covers the deeper subtrees.
 	edge := s.deepest
 	for _, p := range near {
 		edge = min(edge, keyspace.CommonPrefixLen(at, keyspace.Of([]byte(p))))
 	}
+
 	var tasks sync.WaitGroup
 	for shared := shared; shared <= edge && len(near) >= replicas; shared++ { // with fewer, the lookup saw the whole network
 		tasks.Go(func() {
@@ -60,6 +62,8 @@ func (s *survey) crawlSiblings(ctx context.Context, at keyspace.Key, shared int,
 			}
 			near := s.lookup(ctx, id)
 			next := keyspace.Of([]byte(id))
+
+			// Report only the peers that lie both in this sibling and within the survey's radius.
 			for _, p := range near {
 				if k := keyspace.Of([]byte(p)); keyspace.CommonPrefixLen(next, k) > shared && keyspace.Distance(s.key, k) <= s.radius() {
 					s.found(ctx, p)

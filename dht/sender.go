@@ -122,6 +122,7 @@ func (a *messageSender) use(ctx context.Context, p peer.ID, f func(network.Strea
 	if err := a.host.dialInTurn(ctx, peer.AddrInfo{ID: p}); err != nil {
 		return err
 	}
+
 	to := a.enter(p)
 	defer a.leave(p, to)
 	select {
@@ -132,6 +133,8 @@ func (a *messageSender) use(ctx context.Context, p peer.ID, f func(network.Strea
 	if ctx.Err() != nil { // select may have taken the turn although ctx has ended
 		return ctx.Err()
 	}
+
+	// The timeout begins only now, so that waiting for a dial or a turn does not count against the peer.
 	ctx, cancel := context.WithTimeout(ctx, answerTime)
 	defer cancel()
 	if s := a.take(to); s != nil && a.try(ctx, to, s, f) == nil {

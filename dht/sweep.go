@@ -80,10 +80,14 @@ func (s *sweeper) round(ctx context.Context) (complete bool) {
 	began := time.Now().Round(0) // the wall clock goes on while the machine sleeps
 	s.noteAttack(began)
 	s.noteCerts(ctx, began)
+
+	// A new depth means other subtrees, so their served turns are forgotten.
 	depth := s.depth()
 	if len(s.served) != 1<<depth {
 		s.served = make([]time.Time, 1<<depth)
 	}
+
+	// The round gives up after failuresMax failures in a row.
 	complete = true
 	failures := 0
 	for _, i := range rand.Perm(len(s.served)) {
@@ -103,6 +107,7 @@ func (s *sweeper) round(ctx context.Context) (complete bool) {
 			break
 		}
 	}
+
 	if complete {
 		s.caughtUp = began
 	}
@@ -178,6 +183,8 @@ func (s *sweeper) isDue(published, turn time.Time) bool {
 // renew provides the due records of a subtree, and reports whether all succeeded.
 func (s *sweeper) renew(ctx context.Context, tree subtree, turn time.Time) bool {
 	d := s.dht
+
+	// A damaged entry is skipped. Any other error may hide due records, and fails the turn.
 	var due []multihash.Multihash
 	for e, err := range d.journal.providedIn(ctx, tree) {
 		if ctx.Err() != nil {
@@ -195,9 +202,11 @@ func (s *sweeper) renew(ctx context.Context, tree subtree, turn time.Time) bool 
 	if len(due) == 0 {
 		return true
 	}
+
 	items := sortedItems(due)
 	first := rand.IntN(len(items)) // a worker gives up after a few failures, so each attempt starts elsewhere
 	items = slices.Concat(items[first:], items[:first])
+
 	if !s.mayPace() {
 		return d.provideAll(ctx, s.core, items) == len(items)
 	}

@@ -37,12 +37,14 @@ func (d *DHT) saveTable(ctx context.Context, c *core) {
 			ids[i] = p.ID
 		}
 		slices.Sort(ids)
+
 		// An empty table means that this node is cut off, and must not replace the snapshot.
 		last, forgot := d.refreshed.Load(), d.contacts.takeForgot()
 		current := slices.Equal(ids, saved) && last == refreshed && time.Since(savedAt) < restoreAgeMax/4 && ctx.Err() == nil
 		if !forgot && (len(ids) == 0 || current) {
 			return
 		}
+
 		d.contacts.update(table)
 		if err := d.snapshots.save(context.WithoutCancel(ctx), snapshot{snapshotVersion, last, d.census.list(), d.contacts.list()}); err != nil {
 			d.log.Warn("save routing table", "error", err)
@@ -50,6 +52,7 @@ func (d *DHT) saveTable(ctx context.Context, c *core) {
 		}
 		saved, refreshed, savedAt = ids, last, time.Now()
 	}
+
 	for wait := min(snapshotFirst, d.o.SnapshotInterval); backoff.Sleep(ctx, wait); wait = d.o.SnapshotInterval {
 		save()
 	}

@@ -52,6 +52,7 @@ func (d *DHT) valueStore(c *core) *records.ValueStore {
 func (d *DHT) getValue(ctx context.Context, c *core, key string, answer func([]byte)) error {
 	own, _ := d.valueStore(c).Get(ctx, key) // after an error, the peers' copies count alone
 	best := betterValue(c, key, nil, own.GetValue())
+
 	held := make(map[peer.ID][]byte)
 	w := d.newSearch(c, pb.NewMessage(pb.Message_GET_VALUE, []byte(key), 0))
 	w.onAnswer = func(from peer.ID, m *pb.Message) {
@@ -70,6 +71,8 @@ func (d *DHT) getValue(ctx context.Context, c *core, key string, answer func([]b
 	if best == nil || ctx.Err() != nil {
 		return ErrNotFound
 	}
+
+	// The walk may have ended without settling. The caller has its answer before the outdated peers are repaired.
 	w.onSettled()
 	var repairs sync.WaitGroup
 	for _, p := range w.reached() {
@@ -104,6 +107,7 @@ func (d *DHT) putValue(ctx context.Context, c *core, key string, value []byte, s
 	if err != nil {
 		return err
 	}
+
 	var tasks sync.WaitGroup
 	defer tasks.Wait()
 	sent := make(map[peer.ID]bool)
@@ -116,6 +120,9 @@ func (d *DHT) putValue(ctx context.Context, c *core, key string, value []byte, s
 			replies <- struct{}{}
 		})
 	}
+
+	// Once the walk has settled, the caller waits only for valueCopiesMin replies. That wait needs a goroutine, since
+	// the walk's callbacks must not block.
 	w.onSettled = sync.OnceFunc(func() {
 		wanted := min(len(sent), valueCopiesMin)
 		tasks.Go(func() {
@@ -125,6 +132,7 @@ func (d *DHT) putValue(ctx context.Context, c *core, key string, value []byte, s
 			stored()
 		})
 	})
+
 	w.run(ctx)
 	if len(sent) == 0 {
 		return ErrNoPeers

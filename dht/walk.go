@@ -123,18 +123,24 @@ func (d *DHT) newSearch(c *core, request *pb.Message) *walk {
 	return w
 }
 
-// run asks peers until the walk or ctx ends.
+// run asks peers until the walk or ctx ends. Each turn asks the anchors and the front, which is the best candidates so
+// far, and then waits for one reply or tick. Answers add nearer candidates, so the front moves towards the key. The
+// walk ends when it has no such peer left to ask or to wait for.
 func (w *walk) run(ctx context.Context) {
 	ctx, cancel := w.dht.pacer.within(ctx, searchTime)
 	var tasks sync.WaitGroup
 	defer tasks.Wait()
 	defer cancel()
+
+	// Ticks detect stalled requests.
 	tick := time.NewTicker(stallTime / 4)
 	defer tick.Stop()
 	paced := w.dht.pacer.paces(ctx)
 	if paced { // its dials are slow on purpose
 		tick.Stop()
 	}
+
+	// The channel has room for every reply, so no request blocks after the loop has ended.
 	left := requestsPerWidth * w.width
 	replies := make(chan reply, left)
 	w.seed()
@@ -151,6 +157,9 @@ func (w *walk) run(ctx context.Context) {
 				tasks.Go(func() { replies <- ask(ctx) })
 			}
 		}
+
+		// A stalled peer is not due, but awaits may give it more time. onSettled lets the caller use the result while
+		// the walk goes on.
 		isDue := func(p *candidate) bool { return (p.step == stepNamed && left > 0) || p.step == stepAsked }
 		due := slices.ContainsFunc(wanted, isDue)
 		if !due && !slices.ContainsFunc(wanted, w.awaits) {
@@ -159,6 +168,7 @@ func (w *walk) run(ctx context.Context) {
 		if w.onSettled != nil && w.isSettled(front, due) {
 			w.onSettled()
 		}
+
 		select {
 		case r := <-replies:
 			w.take(r)
@@ -224,6 +234,7 @@ func (w *walk) seed() {
 			w.add(peer.AddrInfo{ID: p}, nil)
 		}
 	}
+
 	known := w.dht.book.Nearest(w.key, replicas, addrbook.XOR)
 	if w.bySubnet {
 		known = append(known, w.dht.book.Nearest(w.key, 2*replicas, addrbook.BySubnet)...) // some share a subnet
@@ -231,6 +242,7 @@ func (w *walk) seed() {
 	for _, s := range known {
 		w.add(infoOf(s), nil)
 	}
+
 	if w.anchorCount == 0 {
 		return
 	}
@@ -242,7 +254,7 @@ func (w *walk) seed() {
 	}
 }
 
-// add notes a peer, and returns nil if it must not be asked.
+// add notes a peer, or merges a further referral into its candidate. It returns nil if the peer must not be asked.
 func (w *walk) add(p peer.AddrInfo, namedBy *candidate) *candidate {
 	c := w.byID[p.ID]
 	if c == nil {
@@ -261,6 +273,8 @@ func (w *walk) add(p peer.AddrInfo, namedBy *candidate) *candidate {
 	if c.step == stepAnswered {
 		return c
 	}
+
+	// The most reliable referrer and the lowest claimed weight count, so a Sybil cannot demote a peer by naming it.
 	if c.namedBy != nil && namedBy != nil && namedBy.misses < c.namedBy.misses {
 		c.namedBy = namedBy
 	}
@@ -268,6 +282,8 @@ func (w *walk) add(p peer.AddrInfo, namedBy *candidate) *candidate {
 		weight := w.dht.book.ClaimedWeight(p.Addrs)
 		c.claimedWeight = min(weight, cmp.Or(c.claimedWeight, weight))
 	}
+
+	// The newest addresses are kept, and give a failed candidate another attempt.
 	for _, a := range p.Addrs {
 		if !ma.Contains(c.Addrs, a) { // the earlier ones may be stale, or a Sybil's lies
 			c.Addrs, c.hasNewAddrs = append(c.Addrs, a), true
@@ -280,6 +296,7 @@ func (w *walk) add(p peer.AddrInfo, namedBy *candidate) *candidate {
 	return c
 }
 
+// take applies the outcome of a request. A failed candidate is asked again if it has new addresses.
 func (w *walk) take(r reply) {
 	switch p := r.from; {
 	case p.step == stepAnswered: // it was asked twice
@@ -295,10 +312,13 @@ func (w *walk) take(r reply) {
 		if remote := w.dht.remoteAddr(p.ID); remote != nil {
 			p.subnet = addrbook.SubnetOf(remote)
 		}
+
 		for _, o := range w.dht.namedIn(w.core, r.answer) {
 			w.add(o, p)
 		}
 		w.anchors = slices.DeleteFunc(w.anchors, func(anchor *candidate) bool { return anchor == p })
+
+		// An answer for a cover key only points the way. The peer gets the real request if it is in the front.
 		if r.request != w.request {
 			p.step, p.pointedTheWay = stepNamed, true
 		} else if w.onAnswer != nil {

@@ -82,11 +82,14 @@ func (b *Book) Put(s Server) {
 	if len(s.Addrs) == 0 {
 		return
 	}
+
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.byID == nil {
 		b.byID, b.subnets = make(map[peer.ID]*entry), make(map[Subnet]*int)
 	}
+
+	// Find or make the entry. A known server leaves its subnet's count, since its subnet may have changed.
 	e := b.byID[s.ID]
 	switch {
 	case e != nil:
@@ -102,6 +105,8 @@ func (b *Book) Put(s Server) {
 	default:
 		return
 	}
+
+	// The entries of a subnet share one counter, which is their weight.
 	if b.subnets[s.Subnet] == nil {
 		b.subnets[s.Subnet] = new(int)
 	}
@@ -241,6 +246,8 @@ func (b *Book) Nearest(key keyspace.Key, count int, by Metric) []Server {
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
+	// best stays sorted and at most count long, which saves sorting the whole book.
 	best := make([]ranked, 0, count+1)
 	for _, e := range b.entries {
 		d := keyspace.Distance(key, e.key)
@@ -257,6 +264,7 @@ func (b *Book) Nearest(key keyspace.Key, count int, by Metric) []Server {
 		best = slices.Insert(best, i, ranked{e, d})
 		best = best[:min(len(best), count)]
 	}
+
 	near := make([]Server, len(best))
 	for i, r := range best {
 		near[i] = r.Server
