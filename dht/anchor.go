@@ -113,7 +113,8 @@ func (d *DHT) meetHidden(ctx context.Context, c *core, key peer.ID) {
 	for _, answer := range d.askAll(ctx, c, neighbours, key) {
 		last := slices.MaxFunc(answer, nearer)
 		for _, p := range named {
-			if !containsPeer(answer, p.ID) && !containsPeer(hidden, p.ID) && !d.knowsAlive(p.ID) && nearer(p, last) < 0 {
+			newlyOmitted := !containsPeer(answer, p.ID) && !containsPeer(hidden, p.ID)
+			if newlyOmitted && !d.knowsAlive(p.ID) && nearer(p, last) < 0 {
 				hidden = append(hidden, p)
 			}
 		}

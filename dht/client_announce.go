@@ -92,7 +92,8 @@ func (d *DHT) visitNeighbours(ctx context.Context, c *core) {
 
 		for _, other := range pb.PBPeersToPeerInfos(answer.CloserPeers) {
 			if named[other.ID] == nil && d.mayAsk(c, *other) {
-				near, named[other.ID] = append(near, other.ID), other.Addrs
+				near = append(near, other.ID)
+				named[other.ID] = other.Addrs
 			}
 		}
 	}

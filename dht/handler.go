@@ -52,14 +52,16 @@ func (q *requestStream) Read(b []byte) (int, error) {
 	for rest := b[:n]; len(rest) > 0; {
 		if q.left > 0 {
 			part := min(q.left, uint64(len(rest)))
-			q.left, rest = q.left-part, rest[part:]
+			q.left -= part
+			rest = rest[part:]
 		} else {
 			q.length, rest = append(q.length, rest[0]), rest[1:]
 			size, whole := binary.Uvarint(q.length)
 			if whole == 0 {
 				continue
 			}
-			q.left, q.length = size, q.length[:0]
+			q.left = size
+			q.length = q.length[:0]
 		}
 		if q.left > network.MessageSizeMax { // kad-dht would panic at a length that overflows its int
 			q.unparsed = true

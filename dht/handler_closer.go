@@ -39,7 +39,8 @@ func (d *DHT) closerPeers(key keyspace.Key, fromTable []*pb.Message_Peer, reques
 
 	add := func(by addrbook.Metric) {
 		for _, s := range d.book.Nearest(key, replicas+1, by) {
-			if s.ID != requester && !d.o.Refuse(s.ID) && !slices.ContainsFunc(near, func(r referral) bool { return string(r.Id) == string(s.ID) }) {
+			isSame := func(r referral) bool { return string(r.Id) == string(s.ID) }
+			if s.ID != requester && !d.o.Refuse(s.ID) && !slices.ContainsFunc(near, isSame) {
 				id := []byte(s.ID)
 				near = append(near, referral{&pb.Message_Peer{Id: id, Addrs: s.Addrs}, keyspace.Distance(key, keyspace.Of(id))})
 			}

@@ -70,7 +70,8 @@ func (d *DHT) refresh(ctx context.Context, c *core) {
 			// The interval grows while the table stays the same, and starts over when it has changed.
 			interval = backoff.Delay(interval, refreshIntervalMax, 1)
 			if now := slices.Sorted(slices.Values(c.RoutingTable().ListPeers())); !slices.Equal(now, table) {
-				interval, table = refreshInterval, now
+				interval = refreshInterval
+				table = now
 				if len(now) < tableLow { // the peers that were asked may have been joining too
 					d.refreshSoon()
 				}

@@ -209,7 +209,8 @@ func (a *messageSender) keep(to *peerState, s network.Stream) {
 	a.mu.Lock()
 	kept := to.idle == nil && !s.Conn().IsClosed()
 	if kept {
-		to.idle, to.expiry = s, time.AfterFunc(idleTime, func() { a.closeIdle(s.Conn().RemotePeer()) })
+		to.idle = s
+		to.expiry = time.AfterFunc(idleTime, func() { a.closeIdle(s.Conn().RemotePeer()) })
 	}
 	a.mu.Unlock()
 	if !kept {

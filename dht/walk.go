@@ -200,7 +200,9 @@ func (p *candidate) askable() bool {
 func (w *walk) begin(to *candidate) func(context.Context) reply {
 	info := to.AddrInfo
 	request := w.requestFor(to)
-	to.step, to.asked, to.hasNewAddrs = stepAsked, time.Now(), false
+	to.step = stepAsked
+	to.asked = time.Now()
+	to.hasNewAddrs = false
 	return func(ctx context.Context) reply {
 		if answer := w.earlier[info.ID]; answer != nil {
 			return reply{to, w.request, answer}
@@ -227,7 +229,8 @@ func (w *walk) noteNeighbours(front []*candidate) {
 
 // seed adds the peers that the node knows.
 func (w *walk) seed() {
-	w.key, w.byID = keyspace.Of(w.request.GetKey()), make(map[peer.ID]*candidate)
+	w.key = keyspace.Of(w.request.GetKey())
+	w.byID = make(map[peer.ID]*candidate)
 	table := w.core.RoutingTable()
 	for _, p := range table.NearestPeers(w.key[:], max(1, table.Size())) { // the nearest may all be avoided, or dead
 		if len(w.near) < replicas || connected(w.core, p) {
@@ -268,7 +271,8 @@ func (w *walk) add(p peer.AddrInfo, namedBy *candidate) *candidate {
 		s, _ := w.dht.book.Get(p.ID)
 		c = &candidate{AddrInfo: peer.AddrInfo{ID: p.ID}, distance: keyspace.Distance(w.key, key), step: stepNamed, namedBy: namedBy, subnet: s.Subnet}
 		i, _ := slices.BinarySearchFunc(w.near, c, func(a, b *candidate) int { return cmp.Compare(a.distance, b.distance) })
-		w.near, w.byID[p.ID] = slices.Insert(w.near, i, c), c
+		w.near = slices.Insert(w.near, i, c)
+		w.byID[p.ID] = c
 	}
 	if c.step == stepAnswered {
 		return c
@@ -286,7 +290,8 @@ func (w *walk) add(p peer.AddrInfo, namedBy *candidate) *candidate {
 	// The newest addresses are kept, and give a failed candidate another attempt.
 	for _, a := range p.Addrs {
 		if !ma.Contains(c.Addrs, a) { // the earlier ones may be stale, or a Sybil's lies
-			c.Addrs, c.hasNewAddrs = append(c.Addrs, a), true
+			c.Addrs = append(c.Addrs, a)
+			c.hasNewAddrs = true
 		}
 	}
 	c.Addrs = c.Addrs[max(0, len(c.Addrs)-candidateAddrsMax):]
@@ -308,7 +313,8 @@ func (w *walk) take(r reply) {
 		if p.step == stepStalled && p.namedBy != nil { // it was only slow
 			p.namedBy.misses--
 		}
-		p.step, p.claimedWeight = stepAnswered, 1
+		p.step = stepAnswered
+		p.claimedWeight = 1
 		if remote := w.dht.remoteAddr(p.ID); remote != nil {
 			p.subnet = addrbook.SubnetOf(remote)
 		}
@@ -320,7 +326,8 @@ func (w *walk) take(r reply) {
 
 		// An answer for a cover key only points the way. The peer gets the real request if it is in the front.
 		if r.request != w.request {
-			p.step, p.pointedTheWay = stepNamed, true
+			p.step = stepNamed
+			p.pointedTheWay = true
 		} else if w.onAnswer != nil {
 			w.onAnswer(p.ID, r.answer)
 		}

@@ -37,7 +37,8 @@ func best(ranked []*candidate, places int) (best []*candidate) {
 		case p.step == stepStalled:
 			best = append(best, p)
 		default:
-			best, places = append(best, p), places-1
+			best = append(best, p)
+			places--
 		}
 	}
 	return append(best, doubtful[:min(len(doubtful), places)]...)
@@ -53,9 +54,11 @@ func (w *walk) rankBySubnet(near []*candidate) (ranked []*candidate) {
 			if taken[p.subnet] {
 				continue
 			}
-			weight, taken[p.subnet] = w.dht.book.Weight(p.subnet), p.step != stepStalled
+			weight = w.dht.book.Weight(p.subnet)
+			taken[p.subnet] = p.step != stepStalled
 		}
-		ranked, rank[p] = append(ranked, p), p.distance*float64(weight)
+		ranked = append(ranked, p)
+		rank[p] = p.distance * float64(weight)
 	}
 	slices.SortFunc(ranked, func(a, b *candidate) int { return cmp.Compare(rank[a], rank[b]) })
 	return ranked

@@ -100,7 +100,8 @@ func (b *Book) Put(s Server) {
 		b.uncount(e)
 	case len(b.entries) < SizeMax || b.evictFor(s.Subnet):
 		e = &entry{key: keyspace.Of([]byte(s.ID))}
-		b.entries, b.byID[s.ID] = append(b.entries, e), e
+		b.entries = append(b.entries, e)
+		b.byID[s.ID] = e
 		b.added++
 	default:
 		return
@@ -110,7 +111,8 @@ func (b *Book) Put(s Server) {
 	if b.subnets[s.Subnet] == nil {
 		b.subnets[s.Subnet] = new(int)
 	}
-	e.Server, e.inSubnet = s, b.subnets[s.Subnet]
+	e.Server = s
+	e.inSubnet = b.subnets[s.Subnet]
 	*e.inSubnet++
 }
 
@@ -118,7 +120,8 @@ func bounded(addrs [][]byte) (kept [][]byte) {
 	left := addrBytesMax
 	for _, a := range addrs {
 		if len(kept) < addrsMax && len(a) <= left {
-			kept, left = append(kept, a), left-len(a)
+			kept = append(kept, a)
+			left -= len(a)
 		}
 	}
 	return kept
