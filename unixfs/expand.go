@@ -185,12 +185,13 @@ func growDir(p place, b block.Block, n *codec.Node) (grown, error) {
 	g.link.Type = TypeDir
 
 	// In a sorted directory, duplicate names are adjacent. Only an unsorted one needs a set to find them.
-	links, seen, last := n.Links, map[string]bool(nil), ""
+	links := n.Links
+	var seen map[string]bool
 	if !slices.IsSortedFunc(links, func(a, b codec.Link) int { return strings.Compare(a.Name, b.Name) }) {
 		seen = make(map[string]bool, len(links))
 	}
 
-	first := true
+	first, last := true, ""
 	g.next = func() (place, error) {
 		l := links[0]
 		links = links[1:]

@@ -63,7 +63,8 @@ func list(ctx context.Context, g block.Getter, c cid.Cid, grow func(place, block
 // growStat expands a directory for List. Only dag-pb entries are fetched, and of those only the first block.
 func growStat(p place, b block.Block) (grown, error) {
 	return growList(p, b, func(child *place) {
-		child.kind, child.known = kindStat, child.cid.Type() != cid.DagProtobuf
+		child.kind = kindStat
+		child.known = child.cid.Type() != cid.DagProtobuf
 		if child.cid.Type() == cid.Raw {
 			child.link.Type, child.link.Size = TypeFile, child.link.Tsize
 		}

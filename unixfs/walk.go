@@ -332,8 +332,9 @@ func (w *walk) settle(it *item, size int, g grown, err error) {
 
 	// A block that exceeds both its estimate and the window is dropped and fetched again later, unless the consumer
 	// waits for it. Through that exception the nodes on one path could pile up, so they have a limit of their own.
-	if err == nil && w.bytes+data+node > w.window && data+node > estimate && !w.awaited(it) {
-		w.again(it, data+node)
+	overflows := err == nil && w.bytes+data+node > w.window && data+node > estimate
+	if overflows && !w.awaited(it) {
+		w.requestAgain(it, data+node)
 		return
 	}
 	if err == nil && w.held+node > w.window+heldExtraMax {
@@ -350,7 +351,7 @@ func (w *walk) settle(it *item, size int, g grown, err error) {
 	w.bytes += data
 	it.grown = g
 	if g.links > 0 {
-		w.mark(it, node)
+		w.addMarker(it, node)
 	}
 
 	if w.o.discard {
@@ -361,8 +362,8 @@ func (w *walk) settle(it *item, size int, g grown, err error) {
 	}
 }
 
-// mark inserts a marker for an item's children right after the item; the caller holds mu.
-func (w *walk) mark(it *item, bytes int64) {
+// addMarker inserts a marker for an item's children right after the item; the caller holds mu.
+func (w *walk) addMarker(it *item, bytes int64) {
 	at := it.pos
 	w.f.insert(&item{
 		state: marker, kind: it.grown.kind, bytes: bytes,
@@ -374,8 +375,8 @@ func (w *walk) mark(it *item, bytes int64) {
 	w.held += bytes
 }
 
-// again replaces an item by a marker that requests the block again, now with its real size; the caller holds mu.
-func (w *walk) again(it *item, bytes int64) {
+// requestAgain replaces an item by a marker for the same block, now with its real size; the caller holds mu.
+func (w *walk) requestAgain(it *item, bytes int64) {
 	p := it.place
 	p.bytes = bytes
 	m := &item{

@@ -57,7 +57,7 @@ func (t *Tree) File(ctx context.Context, path string, r io.Reader, mode fs.FileM
 	if err != nil {
 		return unixfs.Link{}, fmt.Errorf("build %s: %w", path, err)
 	}
-	return t.hang(path, l)
+	return t.insert(path, l)
 }
 
 // Symlink builds a symbolic link to target at path.
@@ -68,12 +68,12 @@ func (t *Tree) Symlink(ctx context.Context, path, target string, modTime time.Ti
 	if err != nil {
 		return unixfs.Link{}, fmt.Errorf("build %s: %w", path, err)
 	}
-	return t.hang(path, l)
+	return t.insert(path, l)
 }
 
 // Add links an already built DAG at path.
 func (t *Tree) Add(path string, l unixfs.Link) error {
-	_, err := t.hang(path, l)
+	_, err := t.insert(path, l)
 	return err
 }
 
@@ -129,8 +129,8 @@ func (t *Tree) Dir(path string, mode fs.FileMode, modTime time.Time) error {
 	return nil
 }
 
-// hang inserts l at path, and returns it with its name. A link at "" replaces the root directory, which must be empty.
-func (t *Tree) hang(path string, l unixfs.Link) (unixfs.Link, error) {
+// insert adds l at path, and returns it with its name. A link at "" replaces the root directory, which must be empty.
+func (t *Tree) insert(path string, l unixfs.Link) (unixfs.Link, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	names, err := unixfs.SplitPath(path)

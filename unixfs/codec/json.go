@@ -36,11 +36,11 @@ func (s *jsonScan) value(depth int) error {
 	if err != nil {
 		return err
 	}
-	return s.behind(t, depth)
+	return s.rest(t, depth)
 }
 
-// behind reads the rest of a value whose first token is t.
-func (s *jsonScan) behind(t json.Token, depth int) error {
+// rest reads the remainder of a value whose first token is t.
+func (s *jsonScan) rest(t json.Token, depth int) error {
 	if depth == nestedMax {
 		return errNested
 	}
@@ -76,7 +76,7 @@ func (s *jsonScan) object(depth int) error {
 				return err
 			}
 		}
-		if err := s.behind(t, depth+1); err != nil {
+		if err := s.rest(t, depth+1); err != nil {
 			return err
 		}
 	}
