@@ -36,7 +36,9 @@ func (b *backend) GetCAR(ctx context.Context, p path.ImmutablePath, params gatew
 	follow := b.followByBoxo
 	if err != nil && f.failure() == nil {
 		if end, ok := b.followByLinks(ctx, p); ok && (params.Scope != gateway.DagScopeEntity || end.Type() != cid.DagProtobuf) {
-			md, follow, err = gateway.ContentPathMetadata{LastSegment: path.FromCid(end)}, writePath, nil
+			md = gateway.ContentPathMetadata{LastSegment: path.FromCid(end)}
+			follow = writePath
+			err = nil
 		}
 	}
 	if err != nil && !missing(err) {
@@ -170,7 +172,8 @@ func (w *carWriter) walk(ctx context.Context, root cid.Cid, at unixfs.Path) erro
 		var ahead []cid.Cid
 		for i := len(stack) - 1; i >= max(0, len(stack)-carPrefetchMax); i-- {
 			if !stack[i].ahead {
-				stack[i].ahead, ahead = true, append(ahead, stack[i].cid)
+				stack[i].ahead = true
+				ahead = append(ahead, stack[i].cid)
 			}
 		}
 		f.prefetch(ctx, ahead)

@@ -63,7 +63,8 @@ func (c *dnsCache) lookup(ctx context.Context, name string) ([]string, time.Dura
 	}
 
 	if d.running == nil && !time.Now().Before(d.expires) {
-		d.asked, d.running = time.Now(), make(chan struct{})
+		d.asked = time.Now()
+		d.running = make(chan struct{})
 		c.lookups++
 		go c.refresh(context.WithoutCancel(ctx), name, d)
 	}

@@ -258,7 +258,8 @@ func (d *download) Read(p []byte) (int, error) {
 		if err != nil {
 			return 0, err
 		}
-		d.root, d.file = block.Block{}, f
+		d.root = block.Block{}
+		d.file = f
 		d.begin()
 		f.ReadAheadUntil(d.until)
 		if _, err := f.Seek(d.offset, io.SeekStart); err != nil {

@@ -50,7 +50,8 @@ func destination(text string) (to url.URL, status int) {
 	case (u.Scheme == "ipfs" || u.Scheme == "ipns") && u.Opaque != "": // ipfs:CID, without the slashes
 		return destination(u.Scheme + "://" + text[len("ipfs:"):])
 	case u.Scheme == "http" || u.Scheme == "https":
-		text, to = u.Path, url.URL{RawQuery: u.RawQuery, Fragment: u.Fragment}
+		text = u.Path
+		to = url.URL{RawQuery: u.RawQuery, Fragment: u.Fragment}
 		for _, space := range []string{"ipfs", "ipns"} {
 			if root, _, ok := strings.Cut(u.Host, "."+space+"."); ok {
 				text = "/" + space + "/" + root + u.Path

@@ -116,7 +116,8 @@ func split(whole string) ([]string, bool) {
 	}
 	for i := range len(rest) {
 		c := rest[i]
-		if (c < 'a' || c > 'z') && (c < 'A' || c > 'Z') && (c < '0' || c > '9') && !strings.ContainsRune("-._~/", rune(c)) {
+		isLetter := (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z')
+		if !isLetter && !isDigit(c) && !strings.ContainsRune("-._~/", rune(c)) {
 			return nil, false
 		}
 	}
