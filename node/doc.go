@@ -10,15 +10,39 @@
 //
 // # Tasks
 //
-//   - Publish: [Node.Add] for a file, [Node.NewAdd] for a directory.
-//   - Fetch: [Node.OpenFile], [Node.Get], [Node.List], [Node.FS].
-//   - Share privately: AddOptions.Share and [Node.Ticket]; the receiver calls [Node.OpenTicket].
-//   - Publish and follow versions: ShareOptions.Live, [Node.Follow], [Node.PinNewest].
-//   - Keep or free content: [Node.Pin], [Node.Unpin], [Node.GC].
-//   - Edit CRDT documents: [Node.Docs], [Node.ShareDoc], [Node.JoinDoc].
-//   - Reach peers: [Node.Connect], [Node.Gossip], [Node.Doctor].
-//   - Serve untrusted clients: [Node.Public].
+// The first method of each group has an example. Deprecated methods are left out.
+//
+//   - Add files: [Node.Add] for a file, [Node.NewAdd] for a directory; [Node.CheckRoom], [Node.InPlace]. Advertise
+//     them: [Node.Provide], [Node.ProvideAll], [Node.Offer].
+//   - Read and fetch files: [Node.FS], [Node.FSContext], [Node.OpenFile], [Node.OpenParts], [Node.Get], [Node.List].
+//     Find sources: [Node.FindProviders], [Node.Offers]. Track fetches: [Node.Transfers], [Node.Downloads],
+//     [Node.RemoveDownload].
+//   - Keep or free content: [Node.Pin], [Node.UpdatePin], [Node.PinDirect], [Node.Pins], [Node.Unpin], [Node.GC].
+//   - Share privately: the receiver calls [Node.OpenTicket], and [Node.Part] before it closes. The sender adds with
+//     AddOptions.Share and calls [Node.Ticket] or [Node.BrowserTicket]. Track shares: [Node.Shares], [Node.Tickets],
+//     [Node.Receivers], [Node.IsOut]. End them: [Node.Withdraw], [Node.Unshare]. Reach distant receivers:
+//     [Node.AddRoutes], [Node.TicketRoute].
+//   - Follow the versions that are added with ShareOptions.Live: [Node.Follow], [Node.Newest], [Node.PinNewest],
+//     [Node.FollowingPins], [Node.UnpinNewest].
+//   - Publish and resolve IPNS names: [Node.PublishName], [Node.Names], [Node.ResolveName], [Node.ResolvePath],
+//     [Node.GetValue], [Node.GetCachedValue]. Their keys: [Node.GenerateKey], [Node.Keys], [Node.ImportKey],
+//     [Node.ExportKey], [Node.RenameKey], [Node.RemoveKey].
+//   - Edit CRDT documents: [Node.Docs], [Node.ShareDoc], [Node.JoinDoc], [Node.RecoverDoc]. Link devices: [Node.Link],
+//     [Node.JoinLink]. Attach files: [Node.Attach], [Node.OpenAttachment], [Node.Attachments], [Node.FetchAttachments],
+//     [Node.SetFetchAttachments], [Node.ConfirmAttachments].
+//   - Send messages on topics: [Node.Subscribe], [Node.PublishMessage], [Node.Topics], [Node.TopicPeers],
+//     [Node.Gossip].
+//   - Reach peers: [Node.Connect], [Node.Disconnect], [Node.ID], [Node.Addrs], [Node.Peers], [Node.Identify]. Stay
+//     connected: [Node.AddPeering], [Node.RemovePeering], [Node.Peering]. Ban or allow them: [Node.BanPeer],
+//     [Node.AllowPeer], [Node.PeerScore], [Node.PeerScores]. Use or run a relay: [Node.Relays], [Node.Reservations],
+//     [Node.RelayPolicy], [Node.SetRelayPolicy].
+//   - Work with CAR files and blocks: [Node.ExportCAR], [Node.ImportCAR], [Node.NewImport], [Node.NewBlockWriter],
+//     [Node.Session], [Node.Local], [Node.Lend], [Node.Blocks], [Node.RemoveBlocks].
+//   - Serve untrusted clients: [Node.Public], [Node.IsPublished]. Apply denylists: [Node.CheckPath], [Node.CheckName],
+//     [Node.DenylistWarnings].
 //   - Protect data: [Node.Backup], [Node.Restore], [Node.Verify].
+//   - Operate the node: [Node.Ready], [Node.Stats], [Node.Limits], [Node.SetLimits], [Node.Close]. Diagnose it:
+//     [Node.Doctor], [Node.DoctorContent], [Node.DoctorPeer], [Node.DoctorOf].
 //
 // The package only assembles the protocols; its methods forward to inner packages, which hold the policy. To see how
 // the parts are connected, read Open in node.go first, then repo.go for storage and network.go for the protocols.
