@@ -6,7 +6,8 @@
 // into a signed commit, [Doc.Apply] merges commits and reports the missing ones, and [Doc.View] reads.
 //
 // A [Doc] maps keys to texts, lists, counters, registers, sets and maps. Many authors edit it, online or offline, and
-// replicas with the same commits have the same state. The package has no network, storage, goroutines or clock.
+// replicas with the same commits have the same state. The package has no network, storage or clock. Its only
+// goroutines verify large batches of signatures, and end before the call that started them returns.
 //
 // # Convergence
 //
