@@ -1,5 +1,5 @@
-// Package directio bypasses the page cache for large writes and for reads of huge files, on Linux file systems with
-// O_DIRECT. Elsewhere it reads and writes normally.
+// Package directio (inner: do not import it, use blockstore/disk) bypasses the page cache for large writes and for
+// reads of huge files, on Linux file systems with O_DIRECT. Elsewhere it reads and writes normally.
 //
 // This inner package is public only for compatibility. Use [github.com/p2pnode/p2pnode/blockstore/disk].
 //

@@ -1,5 +1,6 @@
-// Package causal (inner: its API is not promised) tracks the causal order of a document's commits. It is public for
-// historical reasons: programs use package crdt.
+// Package causal (inner: do not import it, use crdt) tracks the causal order of a document's commits.
+//
+// This inner package is public only for compatibility. Use [github.com/p2pnode/p2pnode/crdt].
 //
 // A merge must know which commits an author had seen. A [Graph] holds the parents of each commit, and compares versions
 // by walking back from their heads. Read causal.go first; diff.go compares versions, and order.go sorts commits.

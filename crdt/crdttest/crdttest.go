@@ -1,5 +1,4 @@
-// Package crdttest (inner: its API is not promised) is a randomized convergence test for
-// documents.
+// Package crdttest (inner: do not import it, use testground/lab) is a randomized convergence test for documents.
 //
 // [Run] plays one seeded schedule, which [Options] shape. To test an app, use testground/lab. Read network.go first,
 // which has the steps of a schedule; model.go and fugue.go are the reference model.

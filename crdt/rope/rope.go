@@ -1,6 +1,6 @@
-// Package rope (inner: its API is not promised) stores a long text for fast edits at any
-// position.
-// It is public for historical reasons: programs use package crdt, and need only [Unit] from here.
+// Package rope (inner: import it only for [Unit], use crdt) stores a long text for fast edits at any position.
+//
+// This inner package is public only for compatibility. Use [github.com/p2pnode/p2pnode/crdt].
 //
 // Positions count Unicode code points, as in all of crdt, and convert to and from UTF-8 bytes
 // and the UTF-16 units of JavaScript, Java and LSP. Text is not normalised.

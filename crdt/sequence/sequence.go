@@ -1,6 +1,6 @@
-// Package sequence (inner: its API is not promised) merges concurrent insertions and deletions
-// in a text or list.
-// It is public for historical reasons: programs use package crdt.
+// Package sequence (inner: do not import it, use crdt) merges concurrent insertions and deletions in a text or list.
+//
+// This inner package is public only for compatibility. Use [github.com/p2pnode/p2pnode/crdt].
 //
 // It implements eg-walker (Gentle and Kleppmann, EuroSys 2025). The state is a log of
 // operations with their original positions. Sequential operations are just appended. For

@@ -1,6 +1,7 @@
-// Package wire (inner: its API is not promised) is the wire format of document sync: gossiped
-// announcements, and requests and answers on streams of Protocol. Private documents use PrivateProtocol instead.
-// It is public for historical reasons: programs use package crdt/replica.
+// Package wire (inner: do not import it, use crdt/replica) is the wire format of document sync: gossiped announcements,
+// and requests and answers on streams of Protocol. Private documents use PrivateProtocol instead.
+//
+// This inner package is public only for compatibility. Use [github.com/p2pnode/p2pnode/crdt/replica].
 //
 // An announcement lists its sender's heads and may include commits. Numbers are unsigned
 // varints, minimal except in bundles:

@@ -1,5 +1,6 @@
-// Package keyspace implements Kademlia's 256-bit keys and XOR distance. It finds the known peers closest to a key,
-// and how much of the key space a finished lookup has covered. It has no routing table and does no I/O.
+// Package keyspace (inner: do not import it, use dht) implements Kademlia's 256-bit keys and XOR distance. It finds the
+// known peers closest to a key, and how much of the key space a finished lookup has covered. It has no routing table
+// and does no I/O.
 //
 // This inner package is public only for compatibility. Use [github.com/p2pnode/p2pnode/dht].
 //

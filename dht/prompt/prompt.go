@@ -1,4 +1,5 @@
-// Package prompt lets kad-dht's reprovider close without hanging, and usually without waiting.
+// Package prompt (inner: do not import it, use dht) lets kad-dht's reprovider close without hanging, and usually
+// without waiting.
 //
 // This inner package is public only for compatibility. Use [github.com/p2pnode/p2pnode/dht], which has a
 // reprovider of its own. Only the simulator's model of Kubo still runs kad-dht's.

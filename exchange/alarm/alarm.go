@@ -1,4 +1,5 @@
-// Package alarm provides timers for state machines. The caller supplies the time: there is no clock and no goroutine.
+// Package alarm (inner: do not import it, use exchange) provides timers for state machines. The caller supplies the
+// time: there is no clock and no goroutine.
 //
 // This inner package is public only for compatibility. Use [github.com/p2pnode/p2pnode/exchange].
 //

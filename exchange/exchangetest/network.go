@@ -1,6 +1,6 @@
-// Package exchangetest simulates networks of the exchange's state machines, swap and swarm, in one event loop
-// without goroutines, clocks or libp2p. It serves the machines' tests and testground's -floor machine. Faults of
-// goroutines, streams and codecs need complete nodes.
+// Package exchangetest (inner: do not import it, use testground/lab) simulates networks of the exchange's state
+// machines, swap and swarm, in one event loop without goroutines, clocks or libp2p. It serves the machines' tests and
+// testground's -floor machine. Faults of goroutines, streams and codecs need complete nodes.
 //
 // This inner package is public only for compatibility. Use [github.com/p2pnode/p2pnode/testground/lab].
 //

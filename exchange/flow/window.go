@@ -1,7 +1,7 @@
-// Package flow implements flow and congestion control, so that transfers fill a link without queueing in front of
-// it. Window sizes the request pipeline to one peer, and Uplink the data in flight to all. Brake prevents
-// bufferbloat by keeping the bottleneck's queue short. Pace and Appetite enforce the upload and download limits.
-// Read window.go first.
+// Package flow (inner: do not import it, use exchange) implements flow and congestion control, so that transfers fill a
+// link without queueing in front of it. Window sizes the request pipeline to one peer, and Uplink the data in flight to
+// all. Brake prevents bufferbloat by keeping the bottleneck's queue short. Pace and Appetite enforce the upload and
+// download limits. Read window.go first.
 //
 // This inner package is public only for compatibility. Use [github.com/p2pnode/p2pnode/exchange].
 //

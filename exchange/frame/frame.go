@@ -1,7 +1,7 @@
-// Package frame (inner: its API is not promised) is the wire format of the swarm protocol,
-// which transfers whole DAGs. docs/protocols/swarm.md specifies when each frame is sent. Block
-// bytes are neither copied nor hashed.
-// It is public for historical reasons: programs use package exchange.
+// Package frame (inner: do not import it, use exchange) is the wire format of the swarm protocol, which transfers whole
+// DAGs. docs/protocols/swarm.md specifies when each frame is sent. Block bytes are neither copied nor hashed.
+//
+// This inner package is public only for compatibility. Use [github.com/p2pnode/p2pnode/exchange].
 //
 // Invariant: Decode's result is proportional to its input and within this package's limits,
 // whatever lengths the input declares.

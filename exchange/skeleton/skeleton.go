@@ -1,5 +1,5 @@
-// Package skeleton defines the DAG traversal that both ends of a transfer share: breadth first, in link order,
-// without duplicates.
+// Package skeleton (inner: do not import it, use exchange) defines the DAG traversal that both ends of a transfer
+// share: breadth first, in link order, without duplicates.
 //
 // This inner package is public only for compatibility. Use [github.com/p2pnode/p2pnode/exchange].
 //

@@ -1,6 +1,7 @@
-// Package swap is the state machine of bitswap: it fetches and serves blocks by CID, keeps wantlists and searches for
-// providers. It has no I/O, clock or goroutine: a driver feeds it events and runs its actions. The wire format is in
-// exchange/wire. Read event.go first, then want.go for fetching and ledger.go for serving.
+// Package swap (inner: do not import it, use exchange) is the state machine of bitswap: it fetches and serves blocks by
+// CID, keeps wantlists and searches for providers. It has no I/O, clock or goroutine: a driver feeds it events and runs
+// its actions. The wire format is in exchange/wire. Read event.go first, then want.go for fetching and ledger.go for
+// serving.
 //
 // This inner package is public only for compatibility. Use [github.com/p2pnode/p2pnode/exchange].
 //

@@ -1,5 +1,6 @@
-// Package swarm is the state machine of the swarm protocol. It decides which of a DAG's numbered leaves to request
-// from which peer (rarest first), and which to announce. exchange/swap does the same for blocks requested by CID.
+// Package swarm (inner: do not import it, use exchange) is the state machine of the swarm protocol. It decides which of
+// a DAG's numbered leaves to request from which peer (rarest first), and which to announce. exchange/swap does the same
+// for blocks requested by CID.
 //
 // This inner package is public only for compatibility. Use [github.com/p2pnode/p2pnode/exchange].
 //

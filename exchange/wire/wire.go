@@ -1,4 +1,4 @@
-// Package wire is the wire format of bitswap.
+// Package wire (inner: do not import it, use exchange) is the wire format of bitswap.
 //
 // This inner package is public only for compatibility. Use [github.com/p2pnode/p2pnode/exchange].
 //

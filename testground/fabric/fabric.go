@@ -1,6 +1,6 @@
-// Package fabric is an in-memory network for libp2p hosts, with uplinks, downlinks, latency, jitter,
-// loss, partitions and silent crashes. It is a stream-level libp2p transport, so a thousand hosts fit
-// into one process. In a synctest bubble its time is virtual.
+// Package fabric (inner: do not import it, use testground/lab) is an in-memory network for libp2p hosts, with uplinks,
+// downlinks, latency, jitter, loss, partitions and silent crashes. It is a stream-level libp2p transport, so a thousand
+// hosts fit into one process. In a synctest bubble its time is virtual.
 //
 // It models TCP with good congestion control: a connection's bytes arrive in order, a loss costs a
 // round trip (heavy loss more), connections share an uplink fairly, and data in flight is bounded by the

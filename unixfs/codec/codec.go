@@ -1,4 +1,4 @@
-// Package codec decodes blocks into nodes and links, and encodes nodes.
+// Package codec (inner: do not import it, use unixfs) decodes blocks into nodes and links, and encodes nodes.
 //
 // This inner package is public only for compatibility. Use [github.com/p2pnode/p2pnode/unixfs].
 //

@@ -1,4 +1,5 @@
-// Package shard maps the hash of an entry's name to its slot in a HAMT-sharded directory.
+// Package shard (inner: do not import it, use unixfs) maps the hash of an entry's name to its slot in a HAMT-sharded
+// directory.
 //
 // This inner package is public only for compatibility. Use [github.com/p2pnode/p2pnode/unixfs].
 //

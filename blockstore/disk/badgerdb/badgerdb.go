@@ -1,5 +1,6 @@
-// Package badgerdb opens badger databases after a crash, and diagnoses those that cannot be opened. It also replaces
-// badger's compactors (compact.go), and checks that no merge loses a table (step.go).
+// Package badgerdb (inner: do not import it, use blockstore/disk) opens badger databases after a crash, and diagnoses
+// those that cannot be opened. It also replaces badger's compactors (compact.go), and checks that no merge loses a
+// table (step.go).
 //
 // This inner package is public only for compatibility. Use [github.com/p2pnode/p2pnode/blockstore/disk].
 //

@@ -1,4 +1,5 @@
-// Package index maps each block's multihash to its segment, offset, length and checksum, in a badger database.
+// Package index (inner: do not import it, use blockstore/disk) maps each block's multihash to its segment, offset,
+// length and checksum, in a badger database.
 //
 // This inner package is public only for compatibility. Use [github.com/p2pnode/p2pnode/blockstore/disk].
 //

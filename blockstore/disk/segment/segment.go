@@ -1,5 +1,5 @@
-// Package segment stores blocks in append-only files called segments. Each is a valid CARv1 file that any IPFS tool
-// can read.
+// Package segment (inner: do not import it, use blockstore/disk) stores blocks in append-only files called segments.
+// Each is a valid CARv1 file that any IPFS tool can read.
 //
 // This inner package is public only for compatibility. Use [github.com/p2pnode/p2pnode/blockstore/disk].
 //

@@ -1,5 +1,5 @@
-// Package volume provides file system operations that package os lacks: free space, fsync of data and directories,
-// preallocation, and detection of disk-full and read-only errors.
+// Package volume (inner: do not import it, use blockstore/disk) provides file system operations that package os lacks:
+// free space, fsync of data and directories, preallocation, and detection of disk-full and read-only errors.
 //
 // This inner package is public only for compatibility. Use [github.com/p2pnode/p2pnode/blockstore/disk].
 //
