@@ -13,6 +13,8 @@ import (
 	"strings"
 	"testing"
 	"unicode/utf8"
+
+	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
 )
 
 // toStick extracts as if out were on exFAT.
@@ -98,6 +100,33 @@ func TestFileIntoFolder(t *testing.T) {
 	}
 	if _, err := extract(archiveOf(t, entry{name: "x"}), dir+"/new", false); err != nil || slices.Contains(files(t, dir), "outside") {
 		t.Errorf("through a link in the folder: %q, %v", files(t, dir), err)
+	}
+}
+
+// A stage in an unpacked tar would give the sender a journal, which a later get there would trust.
+func TestStreamOmitsStages(t *testing.T) {
+	stage := outfile.StageName("any")
+	shouted := "d/" + strings.ToUpper(stage)
+	tree := archiveOf(t, dirEntry("."), dirEntry(stage), entry{name: stage + "/journal", text: "x"}, dirEntry(stage+"/sub"),
+		entry{name: stage + "/sub/part", text: "x"}, entry{name: stage + "-notes", text: "kept"},
+		dirEntry("d"), entry{name: shouted, link: "."}, entry{name: "d/z", text: "kept"})
+
+	var buf bytes.Buffer
+	done, err := Stream(&buf, tree, Options{Symlinks: true}, func() error { return nil })
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	var names []string
+	for r := tar.NewReader(&buf); ; {
+		h, err := r.Next()
+		if err != nil {
+			break
+		}
+		names = append(names, h.Name)
+	}
+	if want := []string{stage + "-notes", "d", "d/z"}; !slices.Equal(names, want) || done.Parts != 2 {
+		t.Errorf("the tar has %q and omits %d leftovers, want %q and 2", names, done.Parts, want)
 	}
 }
 

@@ -2,14 +2,15 @@ package extract
 
 import (
 	"archive/tar"
+	"bytes"
 	"cmp"
 	"fmt"
 	"io"
 	"os"
 	"path"
+	"slices"
 	"time"
 
-	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
 	"github.com/p2pnode/p2pnode/internal/transfer/assemble"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
@@ -50,10 +51,14 @@ func toDevice(out string, tree Archive, root assemble.Entry, o Options) (Result,
 // pour writes a single file to w as its bytes, and a folder as a tar.
 func pour(w io.Writer, tree Archive, root assemble.Entry, o Options) (done Result, _ error) {
 	archive, buf, now := tar.NewWriter(w), make([]byte, compareSize), time.Now().Truncate(time.Second)
+	var omitted []byte // the path of the latest leftover, with a slash
 	for e, err := range entriesOf(tree, root) {
 		switch {
 		case err != nil || e.Path == nil: // the root has no header
-		case e.Type == unixfs.TypeFile && outfile.IsTemp(path.Base(string(e.Path))):
+		case omitted != nil && bytes.HasPrefix(e.Path, omitted):
+			continue
+		case isUnfinished(path.Base(string(e.Path)), e.Type):
+			omitted = slices.Concat(e.Path, []byte("/"))
 			done.Parts++
 			continue
 		case e.Type == unixfs.TypeSymlink && (!o.Symlinks || !staysInside(string(e.Path), string(e.Target))):
