@@ -129,7 +129,7 @@ func (t trouble) page(r *http.Request) errorPage {
 
 		// Link to the parent folder, unless that is "/ipfs" or "/ipns".
 		up := ""
-		if dir := path.Dir(strings.TrimSuffix(r.URL.Path, "/")); strings.Count(dir, "/") > 1 || !strings.HasPrefix(r.URL.Path, "/ip") {
+		if dir := path.Dir(strings.TrimSuffix(r.URL.Path, "/")); dir != "/ipfs" && dir != "/ipns" {
 			up = (&url.URL{Path: strings.TrimSuffix(dir, "/") + "/"}).String()
 		}
 		return errorPage{Title: "File not found", Text: "The folder exists, but has no entry with this name. Names are case-sensitive.", Up: up}

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/ipfs/boxo/gateway/assets"
+	"github.com/ipfs/go-cid"
 	ipld "github.com/ipfs/go-ipld-format"
 
 	"github.com/p2pnode/p2pnode/gateway"
@@ -50,6 +51,15 @@ func TestPages(t *testing.T) {
 		}
 	}
 	s.get("/ipfs/"+nobody.String()).want(t, 504, "Retry-After: 60", "Cache-Control: no-store")
+}
+
+func TestMissingFileLinksToItsFolder(t *testing.T) {
+	d := newDAG(t)
+	root := cid.NewCidV1(cid.DagProtobuf, d.directory(map[string]ipld.Node{"f": d.file([]byte("x"), 100, true)}).Cid().Hash()).String()
+	s := newSite(t, always(missing("no peers")), d.memory(), gateway.Options{})
+
+	s.get("/ipfs/"+root+"/none", "Host: 127.0.0.1", browser).want(t, 404).wantText(t, `href="/ipfs/`+root+`/">Open the parent`)
+	s.get("/iphone.html", "Host: "+root+".ipfs.localhost", browser).want(t, 404).wantText(t, `href="/">Open the parent`)
 }
 
 // TestForm opens what people paste.

@@ -51,3 +51,13 @@ func TestEveryRedirectKeepsTheQuery(t *testing.T) {
 		s.get("/ipfs/?uri="+url.QueryEscape("https://gw.example/ipfs/"+rest)).want(t, 303, "Location: /ipfs/"+rest)
 	}
 }
+
+func TestRangesBesideURIParameter(t *testing.T) {
+	d := newDAG(t)
+	target := "/ipfs/" + d.file([]byte("0123456789"), 4, true).Cid().String() + "?uri=x"
+	s := newSite(t, always(missing("no peers")), d.memory(), gateway.Options{})
+
+	tag := s.get(target).want(t, 200).Header.Get("Etag")
+	s.get(target, "Range: bytes=2-3", "If-Range: "+tag).want(t, 206).wantBody(t, []byte("23"))
+	s.get(target, "Range: bytes=50-60,4-5").want(t, 206).wantBody(t, []byte("45"))
+}

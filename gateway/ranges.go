@@ -66,7 +66,7 @@ func (h *handler) whole(r *http.Request, from origin) http.Header {
 	f, ctx := h.newFetch(ask)
 	defer f.end()
 	seen := &headers{header: http.Header{}}
-	h.boxo(from).ServeHTTP(seen, ask.WithContext(ctx))
+	h.boxo(from).ServeHTTP(seen, h.forBoxo(ask.WithContext(ctx)))
 	if seen.status > http.StatusOK {
 		return http.Header{}
 	}
