@@ -1,6 +1,7 @@
 package dht_test
 
 import (
+	"context"
 	"fmt"
 	"sync"
 	"testing"
@@ -81,10 +82,18 @@ func TestManyQuestions(t *testing.T) {
 	nodes := swarm(t, 5, dht.Options{})
 	n := nodes[4]
 	until(t, "full table", func() bool { return n.Stats().TableSize == 4 })
+
+	// The lookups share the processor and end together, so the deadline of a single one does not fit them.
+	ctx, cancel := context.WithTimeout(t.Context(), 10*deadline)
+	defer cancel()
 	var finds sync.WaitGroup
 	for i := range 1000 {
 		finds.Go(func() {
-			n.find(t, cidOf(t, fmt.Sprint(i)))
+			for _, err := range n.FindProviders(ctx, cidOf(t, fmt.Sprint(i))) {
+				if err != nil {
+					t.Error(err)
+				}
+			}
 			if size := n.Stats().TableSize; size < 4 {
 				t.Errorf("%d peers are left in the table", size)
 			}
