@@ -123,6 +123,8 @@ func (m *Machine) reconsiderServing(r *remote) {
 	if m.o.MayServe == nil {
 		return
 	}
+
+	// Answers that have not left yet are changed to those for an absent block.
 	l := &r.ledger
 	r.outbox.haves = slices.DeleteFunc(r.outbox.haves, func(c cid.Cid) bool {
 		lost := !m.mayServe(r, c)
@@ -136,6 +138,8 @@ func (m *Machine) reconsiderServing(r *remote) {
 		o.withheld = true
 		m.answerWant(o, -1)
 	}
+
+	// A want does not remember the size of its withheld block, so the store has to be asked again.
 	var released []cid.Cid
 	for e := l.missing.Front(); e != nil; e = e.Next() {
 		if o := e.Value.(*inWant); o.withheld && m.mayServe(r, o.cid) {

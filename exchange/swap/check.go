@@ -13,6 +13,8 @@ func (m *Machine) Invariants() error {
 			return fmt.Errorf("want %s: %w", w.cid, err)
 		}
 	}
+
+	// The ledgers, inWantCount and the index m.inWants must all count the same wants.
 	inWants := 0
 	for _, r := range m.order {
 		if err := m.checkRemote(r); err != nil {
@@ -38,6 +40,8 @@ func (m *Machine) Invariants() error {
 	return m.uploads.Check()
 }
 
+// checkWant checks a want against the peers and sessions that refer to it. Here and below, an error's number is that of
+// the invariant in the package comment.
 func (m *Machine) checkWant(w *want) error {
 	assignees := 0
 	for _, r := range m.order {
@@ -55,11 +59,13 @@ func (m *Machine) checkWant(w *want) error {
 	case w.search != nil && !w.search.timer.IsSet():
 		return fmt.Errorf("2: the search has come to a halt")
 	}
+
 	if w.state() == wantReady && !slices.ContainsFunc(w.sessions, func(s *session) bool {
 		return slices.Contains(s.ready, w) || slices.Contains(s.retry, w)
 	}) {
 		return fmt.Errorf("2: it is forgotten")
 	}
+
 	for _, a := range w.asks {
 		if _, known := a.r.asked[w]; !known || !m.isConnected(a.r) {
 			return fmt.Errorf("7: an ask of a peer that does not know it")
@@ -72,6 +78,7 @@ func (m *Machine) checkWant(w *want) error {
 }
 
 func (m *Machine) checkRemote(r *remote) error {
+	// Recount the peer's pending bytes and open requests from the wants, and compare them with its running totals.
 	out, open := 0, 0
 	for _, w := range r.assigned {
 		out += w.size
@@ -88,6 +95,7 @@ func (m *Machine) checkRemote(r *remote) error {
 			open++
 		}
 	}
+
 	switch {
 	case out != r.src.Pending:
 		return fmt.Errorf("3: %d bytes are asked of it, %d are accounted for", out, r.src.Pending)
@@ -124,6 +132,7 @@ func (m *Machine) checkLedger(l *ledger) error {
 			queued++
 		}
 	}
+
 	switch {
 	case queued != l.queue.Len():
 		return fmt.Errorf("5: %d wants are queued, the scheduler knows of %d", queued, l.queue.Len())

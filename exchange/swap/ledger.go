@@ -99,6 +99,7 @@ func (m *Machine) receiveWantlist(r *remote, e Received) {
 	if e.Full {
 		m.keepOnly(r, e.Entries)
 	}
+
 	for _, entry := range e.Entries {
 		o := r.ledger.wants[entry.Cid]
 		switch {
@@ -113,14 +114,17 @@ func (m *Machine) receiveWantlist(r *remote, e Received) {
 		case o.state == inKept || o.state == inTold: // asked again, so answered again
 			o.have, o.sendDont = entry.Have, entry.SendDontHave
 			o.become(inLooking)
-		default:
+		default: // not answered yet, so the two merge into the stronger request
 			o.have, o.sendDont = o.have && entry.Have, o.sendDont || entry.SendDontHave
 		}
+
+		// The want ends with the connection on which it came last: see connDown.
 		o = r.ledger.wants[entry.Cid]
 		if o != nil {
 			o.conn = e.Conn
 		}
 	}
+
 	m.startLook(r)
 }
 

@@ -63,6 +63,7 @@ func (m *Machine) flush(r *remote) bool {
 	return true
 }
 
+// send turns the peer's outbox into one Send. Entries beyond the limits stay for the next.
 func (m *Machine) send(r *remote) {
 	// The first wantlist is a full one. The peer may remember wants from a connection that has ended for us but not
 	// yet for it, or from an earlier process.
@@ -72,6 +73,8 @@ func (m *Machine) send(r *remote) {
 		r.outbox.sentFull, r.outbox.needsFull = true, false
 		m.queueFullWantlist(r)
 	}
+
+	// The machine's own entries. Priorities fall with each want, so that the peer serves them in the order of asking.
 	n := min(len(r.outbox.entries), 2*entriesMax)
 	s.Entries = append(s.Entries, r.outbox.entries[:n]...)
 	for i := range s.Entries {
@@ -83,11 +86,14 @@ func (m *Machine) send(r *remote) {
 		}
 	}
 	r.outbox.entries = slices.Delete(r.outbox.entries, 0, n)
+
+	// The driver's entries, and our answers to the peer's wants.
 	n = min(len(r.outbox.told), 2*entriesMax)
 	s.Entries = append(s.Entries, r.outbox.told[:n]...)
 	r.outbox.told = slices.Delete(r.outbox.told, 0, n)
 	s.Haves, s.DontHaves = r.outbox.haves, r.outbox.dontHaves
 	r.outbox.haves, r.outbox.dontHaves = nil, nil
+
 	r.outbox.lastFlush = m.now
 	m.do(s)
 }

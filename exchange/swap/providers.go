@@ -117,11 +117,16 @@ func (m *Machine) leaveLookups(s *session) {
 	}
 }
 
+// provider handles a peer that a lookup has named. It becomes a candidate for the waiting wants, after a dial if it is
+// not connected.
 func (m *Machine) provider(e Provider) {
 	lk := m.lookups[e.Cid]
 	if lk == nil {
 		return
 	}
+
+	// Lookups are repeated, and name the same peers again. A search skips one that it knows to be connected, being
+	// dialled or unreachable.
 	var fresh []cid.Cid // wants for which the peer was not named yet
 	stale := false
 	for _, c := range lk.wants {
@@ -144,11 +149,14 @@ func (m *Machine) provider(e Provider) {
 	if stale && len(fresh) == 0 {
 		return
 	}
+
 	if r := m.peers[e.Peer]; r != nil {
 		m.useProvider(r, fresh, lk.sessions)
 	} else {
 		m.dial(e.Peer, fresh, lk)
 	}
+
+	// The lookup can end once each of its sessions has enough members.
 	if len(lk.sessions) > 0 && !slices.ContainsFunc(lk.sessions, func(s *session) bool { return len(s.members) < providersMax }) {
 		m.do(StopFind{Cid: e.Cid})
 	}

@@ -47,6 +47,8 @@ func (m *Machine) receiving(r *remote, e Receiving) {
 	r.src.Partial = min(r.src.Partial, flow.WindowMax) // not every message turns out to hold blocks
 }
 
+// block takes a verified block from a peer. One that is not wanted is a duplicate if its want has ended lately, and
+// junk otherwise.
 func (m *Machine) block(r *remote, b block.Block) {
 	w := m.wantFrom(r, b.Cid())
 	if w == nil {
@@ -60,6 +62,8 @@ func (m *Machine) block(r *remote, b block.Block) {
 		m.junk(r, b.Size())
 		return
 	}
+
+	// A kept promise earns back lost credit. The measurements come before endWant, which forgets the request.
 	m.stats.BlocksIn++
 	m.stats.BytesIn += int64(b.Size())
 	if a := w.ask(r); a != nil && a.promised && r.record.credit < 0 {
@@ -72,6 +76,7 @@ func (m *Machine) block(r *remote, b block.Block) {
 	for _, s := range w.sessions {
 		s.noteDelivery(m, r, b)
 	}
+
 	m.do(Deliver{Block: b, From: r.id})
 	m.endWant(w, r)
 }
@@ -132,6 +137,7 @@ func (m *Machine) joinProbed(r *remote, c cid.Cid) {
 	}
 }
 
+// dontHave handles a DONT_HAVE, and looks for another peer.
 func (m *Machine) dontHave(r *remote, c cid.Cid) {
 	w := m.wantFrom(r, c)
 	if w == nil {
@@ -144,6 +150,9 @@ func (m *Machine) dontHave(r *remote, c cid.Cid) {
 		}
 		return
 	}
+
+	// A peer that denies a block after its HAVE has broken a promise. The sessions count a miss only if the peer
+	// was asked for the block itself or had fallen silent, not for a timely answer to a WANT_HAVE.
 	m.sampleRTT(r, w)
 	if a.promised {
 		a.failures++
@@ -157,6 +166,7 @@ func (m *Machine) dontHave(r *remote, c cid.Cid) {
 			b.hits, b.misses = 0.95*b.hits, 0.95*b.misses+1
 		}
 	}
+
 	m.release(w, r)
 	m.requeue(w)
 	m.advanceSearch(w)

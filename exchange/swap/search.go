@@ -91,7 +91,8 @@ func (w *want) leads() bool {
 	})
 }
 
-// advanceSearch takes the next step of a search.
+// advanceSearch takes the next step of a search. It runs whenever something is learnt about the want, and every
+// searchPeriod until the want ends. The search goes on while the want is assigned, since that peer may fail.
 func (m *Machine) advanceSearch(w *want) {
 	ps := w.search
 	if ps == nil {
@@ -101,6 +102,8 @@ func (m *Machine) advanceSearch(w *want) {
 		m.takeBack(w, w.assignee) // this requeues the want for another peer
 		return
 	}
+
+	// Ask a known peer for the block, if one probably has it and has room.
 	anyCandidate := false
 	if w.assignee == nil {
 		var r *remote
@@ -109,6 +112,8 @@ func (m *Machine) advanceSearch(w *want) {
 			m.becomeAssigned(w, r)
 		}
 	}
+
+	// open counts the peers that may still answer, and fresh lists the connected ones that were not asked yet.
 	open := m.openAsks(w)
 	var fresh []*remote
 	if anyCandidate && w.assignee == nil {
@@ -119,11 +124,15 @@ func (m *Machine) advanceSearch(w *want) {
 	if anyCandidate || w.expectsAnswer() {
 		ps.lastExpectedAt = m.now
 	}
+
+	// Ask the next group of them, once the last group has answered or its time is up.
 	left := len(fresh)
 	if left > 0 && (open == 0 || !m.now.Before(ps.roundEnd)) {
 		left = m.probe(w, fresh)
 		open = m.openAsks(w)
 	}
+
+	// Look for further providers, and give up if nothing is left to wait for.
 	m.maybeLookUp(w, open, left)
 	if m.maybeFail(w, open, left) {
 		return
@@ -144,7 +153,7 @@ func (m *Machine) assigneeHesitates(w *want) bool {
 	})
 }
 
-// openAsks counts the peers that may still answer, and marks the others silent.
+// openAsks counts the peers that may still answer, and records the others as silent.
 func (m *Machine) openAsks(w *want) int {
 	open := 0
 	for i := range w.asks {

@@ -196,6 +196,9 @@ func (w *want) estimate() int {
 // fill assigns the ready wants, as far as windows allow.
 func (m *Machine) fill(s *session) {
 	s.mergeRetries()
+
+	// The wants that have to go on waiting are compacted to s.ready[:kept]. A later want may suit another peer, so the
+	// scan passes over up to lookAheadMax of them.
 	kept, passed := 0, 0
 	i := 0
 	for ; i < len(s.ready) && passed < lookAheadMax; i++ {
@@ -212,13 +215,15 @@ func (m *Machine) fill(s *session) {
 			m.becomeSearching(w)
 			continue
 		case !m.hasRoom(s):
-			passed = lookAheadMax
+			passed = lookAheadMax // all peers are busy, so end the scan
 		}
 		s.ready[kept] = w
 		kept++
 		passed++
 	}
 	s.ready = slices.Delete(s.ready, kept, i)
+
+	// With nothing left to assign, a peer with room may take over the wants of slower ones.
 	if len(s.ready) == 0 {
 		m.reassignSlowest(s)
 	}

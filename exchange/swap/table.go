@@ -56,6 +56,8 @@ func (m *Machine) SessionInfo(id uint64) SessionInfo {
 	if s == nil {
 		return SessionInfo{Phase: "idle"}
 	}
+
+	// The leader searches on behalf of the session, so its progress gives the phase.
 	i := SessionInfo{Peers: len(s.members), Wants: len(s.wants), Phase: "fetching"}
 	switch l := s.leader; {
 	case len(s.wants) == 0:
@@ -68,6 +70,7 @@ func (m *Machine) SessionInfo(id uint64) SessionInfo {
 	default:
 		i.Phase = "asking"
 	}
+
 	for _, r := range m.order {
 		n := 0
 		for _, w := range r.assigned {

@@ -107,6 +107,7 @@ func (w *want) forget(r *remote) {
 	delete(r.asked, w)
 }
 
+// want adds blocks to a session. Sessions that need the same block share one want.
 func (m *Machine) want(e Want) {
 	s := m.session(e.Session)
 	for _, c := range e.Cids {
@@ -117,12 +118,15 @@ func (m *Machine) want(e Want) {
 			w = &want{cid: c, seq: m.seq, createdAt: m.now}
 			m.wants[c] = w
 		}
+
 		if s.holds(w) {
 			if w.state() == wantReady { // wanted again, so it goes first
 				s.urgent, s.retry = w, append(s.retry, w)
 			}
 			continue
 		}
+
+		// A want that is assigned already, for another session, needs no place in this one's queue.
 		w.sessions = append(w.sessions, s)
 		s.wants[w] = struct{}{}
 		switch {
@@ -132,6 +136,7 @@ func (m *Machine) want(e Want) {
 			s.ready = append(s.ready, w)
 		}
 	}
+
 	m.beginReview(s)
 	m.touch(s)
 }
@@ -227,6 +232,8 @@ func (m *Machine) endWant(w *want, from *remote) {
 	delete(m.wants, w.cid)
 	m.ended.add(m.now, w.cid)
 	m.release(w, w.assignee)
+
+	// The block may still come from a peer that has not answered, or that was asked twice. It must not count as junk.
 	mayArrive := func(a ask) bool {
 		unanswered := a.r != from && (a.state.open() || a.state == silent)
 		return a.again || unanswered
@@ -234,12 +241,14 @@ func (m *Machine) endWant(w *want, from *remote) {
 	if slices.ContainsFunc(w.asks, mayArrive) {
 		m.unanswered.add(m.now, w.cid)
 	}
+
 	for _, a := range slices.Clone(w.asks) {
 		if a.r != from && a.isOnWantlist() {
 			m.cancel(a.r, w.cid, a.again)
 		}
 		w.forget(a.r)
 	}
+
 	for _, s := range w.sessions {
 		if s.leader == w {
 			s.probed = w.cid
