@@ -14,9 +14,13 @@ func (m *Machine) handleOpen(r *remote, f frame.Open) bool {
 	if r.byTheirs(f.Channel) != nil {
 		return false
 	}
+
+	// A DAG that the peer may not see gets a masked key, whose Load always fails. The Open then takes the same path as
+	// one for an absent DAG, so the answer does not reveal that the DAG is here.
 	key := NewKey(f.Root, f.Stops)
 	cause := m.forbiddenBlock(r, key)
 	key.masked = cause.Defined()
+
 	// Writes outlive their channels, so they need a limit of their own.
 	peerBusy := r.channels() >= channelsMax || len(r.writes) >= 2*channelsMax
 	storeBusy := m.dags[key] == nil && m.loads() >= loadsMax
@@ -24,6 +28,8 @@ func (m *Machine) handleOpen(r *remote, f frame.Open) bool {
 		m.send(r, frame.End{Channel: f.Channel, Reason: frame.EndBusy})
 		return true
 	}
+
+	// A peer has one channel per DAG, so a new one replaces the old. forgetTheirs may remove the link with it.
 	d := m.dag(key)
 	l := m.link(r, d)
 	if l.theirs.state != channelClosed {
@@ -31,10 +37,12 @@ func (m *Machine) handleOpen(r *remote, f frame.Open) bool {
 		l = m.link(r, d)
 	}
 	l.theirs = inChannel{number: f.Channel, state: channelOpening, open: f, cause: cause}
+
+	// The answer needs the DAG's leaves. Without them, ask the store, unless our own fetch is still seeking the nodes.
 	switch {
 	case d.state == dagKnown:
 		m.admit(l)
-	case d.state == dagLoading:
+	case d.state == dagLoading: // the end of the Load answers
 	case d.fetch == nil:
 		m.becomeLoading(d, nil)
 	default:

@@ -79,6 +79,8 @@ func (m *Machine) checkDAG(d *dag) error {
 	if d.state != dagKnown {
 		return nil
 	}
+
+	// Recount each leaf's holders and requests from the links. A needed leaf is busy exactly if it is requested.
 	for i := range d.leaves {
 		asked, peers := 0, 0
 		for _, l := range d.links {

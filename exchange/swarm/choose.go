@@ -130,10 +130,13 @@ func (l *link) hasRoom() bool {
 	if !l.serves() || l.yields() || l.isPaused() {
 		return false
 	}
+
 	further := l.batchSize() - 1                   // leaves that must fit after this one
 	if len(l.asks)+further >= frame.RequestedMax { // it would refuse more
 		return false
 	}
+
+	// Size the window for this request. alone means that no other peer takes part in the DAG.
 	r, window, alone := l.r, l.r.src.Window, l.d.hasOnePeer()
 	asked, pending := r.asked+further, r.src.Pending+further*l.d.fetch.leafSize
 	switch {
@@ -145,6 +148,8 @@ func (l *link) hasRoom() bool {
 		window.Size += min(2*window.Measured(), upload.DepthMax*max(upload.Quantum, l.d.fetch.leafSize))
 	}
 	window.Size = min(window.Size, r.grant.size) // window is a copy
+
+	// A few leaves always fit, however small the window is.
 	switch {
 	case r.bitswap:
 		return asked < depthBitswap || pending < window.Size
@@ -200,6 +205,9 @@ func (m *Machine) atLimit() bool {
 func (m *Machine) steal(d *dag) {
 	usual, _ := d.usualLeafTime()
 	anyProven := usual > 0
+
+	// A thief has room, and has a leaf that is requested already. The cheapest chooses first, and each takes at most
+	// one request per call.
 	thieves := slices.DeleteFunc(slices.Clone(d.links), func(l *link) bool { return !l.hasAny(d.fetch.busy) || !l.hasRoom() })
 	slices.SortStableFunc(thieves, func(a, b *link) int { return cmp.Compare(a.cost(1), b.cost(1)) })
 	for _, to := range thieves {
@@ -213,6 +221,8 @@ func (m *Machine) steal(d *dag) {
 		if c.begun() && !anyProven { // the usual time for a leaf is still unknown
 			continue
 		}
+
+		// A leaf that no cancel can stop is requested twice. For any other, the thief is noted as the successor.
 		c.from.r.noteSilence(m.now)
 		if c.begun() {
 			m.cancel(c.from, c.ask)

@@ -142,6 +142,8 @@ func (m *Machine) becomeKnown(d *dag, x Index) {
 	if x.Inner != nil {
 		d.inner = x.Inner
 	}
+
+	// Number the leaves and record the stored ones, including those that were stored while the Load ran.
 	d.number = make(map[cid.Cid]int, n)
 	d.stock, d.have = upload.NewStock(n), newLeaves(n)
 	for i, c := range x.Leaves {
@@ -159,6 +161,9 @@ func (m *Machine) becomeKnown(d *dag, x Index) {
 	if d.fetch != nil {
 		d.fetch.begin(d)
 	}
+
+	// Apply the peers' early announcements, and answer their Opens. Only now can the permission for every node be
+	// checked. A refusal may remove its link, hence the copy.
 	for _, l := range slices.Clone(d.links) {
 		l.has = newLeaves(n)
 		m.addLeaves(l, l.early)
@@ -167,6 +172,7 @@ func (m *Machine) becomeKnown(d *dag, x Index) {
 			m.admit(l)
 		}
 	}
+
 	if d.fetch != nil {
 		for _, l := range d.links {
 			if l.mine.nodes == nodesDeferred { // it need not send them any more
@@ -175,6 +181,7 @@ func (m *Machine) becomeKnown(d *dag, x Index) {
 			m.expectPushed(l)
 		}
 	}
+
 	m.seek(d)
 }
 

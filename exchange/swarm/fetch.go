@@ -53,7 +53,9 @@ const (
 	providersMax = 256  // peers in fetch.providers
 )
 
+// fetch begins the fetch of a DAG, or joins the one that is running.
 func (m *Machine) fetch(e Fetch) {
+	// A repeated ID can only widen its fetch.
 	if d := m.fetches[e.ID]; d != nil {
 		if d.fetch.reads[e.ID] < 0 && e.Order == Rarest && d == m.dags[NewKey(e.Root, e.Stops)] { // from parts to all
 			delete(d.fetch.reads, e.ID)
@@ -61,6 +63,7 @@ func (m *Machine) fetch(e Fetch) {
 		}
 		return
 	}
+
 	key := NewKey(e.Root, e.Stops)
 	if d := m.dags[key]; d != nil && d.mayBeStale(e.Order) {
 		m.forget(d)
@@ -74,6 +77,7 @@ func (m *Machine) fetch(e Fetch) {
 		d.fetch.shortage.rescan.Fire = func() { m.touch(d) }
 		d.fetch.review.Fire = func() { m.touch(d) }
 	}
+
 	f := d.fetch
 	f.ids = append(f.ids, e.ID)
 	if e.May != nil {
@@ -85,6 +89,9 @@ func (m *Machine) fetch(e Fetch) {
 	case Parts:
 		f.reads[e.ID] = -1
 	}
+
+	// A later ID joins the work under way, but may change which peers are permitted. The first starts that work, unless
+	// a Load is running, whose end will.
 	switch {
 	case len(f.ids) > 1 && len(f.may) > 0:
 		m.reconsiderFetch(d)
@@ -190,6 +197,7 @@ func (f *fetch) begin(d *dag) {
 	f.left, f.done, d.load.pushed = f.need.count(), 0, nil
 }
 
+// leave removes an ID from its fetch, and ends the fetch with the last one.
 func (m *Machine) leave(id uint64) {
 	d := m.fetches[id]
 	if d == nil {
@@ -205,6 +213,8 @@ func (m *Machine) leave(id uint64) {
 		}
 		return
 	}
+
+	// Stop fetching. The DAG and the links with a channel of the peer's remain for serving, until prune forgets them.
 	for _, l := range slices.Clone(d.links) {
 		m.cancelAll(l)
 		m.closeMine(l)
@@ -258,6 +268,8 @@ func (m *Machine) Info(id uint64) (x Info, ok bool) {
 	return x, true
 }
 
+// hurry handles leaves that a reader awaits, or with e.Soon is about to. Both kinds may be fetched from now on, however
+// far ahead they are. Only an awaited leaf becomes urgent, and moves the position of a Forward reader.
 func (m *Machine) hurry(e Hurry) {
 	d := m.fetches[e.ID]
 	if d == nil || d.state != dagKnown {
@@ -279,6 +291,9 @@ func (m *Machine) hurry(e Hurry) {
 			d.fetch.hurry(i, m.now)
 		}
 	}
+
+	// A waiting reader displaces bulk requests. A hint needs a fill only in a fetch of parts, which requests no leaf
+	// without one.
 	if d.fetch.isRead() && !e.Soon {
 		m.preempt(d)
 	}

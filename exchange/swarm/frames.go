@@ -23,6 +23,8 @@ func (m *Machine) frames(r *remote, e Frames) {
 // frame handles one frame, and returns false if it is invalid. Frames for a closed channel are
 // ignored, since they may have crossed the close.
 func (m *Machine) frame(r *remote, f frame.Frame) bool {
+	// Request, Cancel, Got and Close come from a peer that fetches, on its channel. Have, Miss and End answer us, on
+	// ours. The others concern the peer as a whole.
 	switch f := f.(type) {
 	case frame.Open:
 		return m.handleOpen(r, f)

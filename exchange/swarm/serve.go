@@ -129,6 +129,7 @@ func (m *Machine) noteLoss(r *remote, _ PathLossy) { m.uploads.NoteLoss(r.up) }
 
 func (m *Machine) setPathDepth(r *remote, e PathDepth) { r.up.SetPathDepth(e.Depth) }
 
+// served ends a write, and answers the requests that it has left without a block.
 func (m *Machine) served(r *remote, e Served) {
 	w, ok := r.writes[e.Seq]
 	if !ok {
@@ -136,6 +137,7 @@ func (m *Machine) served(r *remote, e Served) {
 	}
 	delete(r.writes, e.Seq)
 	m.uploads.Written(w.reply, e.Missing, e.Failed)
+
 	l, rest := w.link, w.reply.Leaves()
 	if !e.Failed {
 		for _, i := range rest {
@@ -145,6 +147,8 @@ func (m *Machine) served(r *remote, e Served) {
 		m.stats.BytesOut += int64(e.Size)
 		m.stats.LeavesOut += int64(w.leaves - len(e.Missing))
 	}
+
+	// Without its nodes the channel is useless, so it ends. Leaves that failed may be requested again.
 	if l.theirs.state != channelOpen {
 		return
 	}
