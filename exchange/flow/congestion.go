@@ -77,13 +77,19 @@ func (b *Brake) Observe(now time.Time, queue time.Duration, delivered float64, b
 	if b.state != Engaged {
 		return
 	}
+
 	if now.Sub(b.at) > staleTime { // nothing was braked meanwhile
 		b.short = now
 	}
+
+	// slack is negative while the queue exceeds its target. Any queue above half of the target keeps the brake on.
 	slack := queueTarget - queue
 	if slack < queueTarget/2 {
 		b.until = now.Add(brakeRest)
 	}
+
+	// Move the estimate of the capacity in proportion to the slack, within bounds around the peak of the delivered
+	// rate.
 	if slack < 0 || busy {
 		b.capacity *= 1 + brakeSlope*min(now.Sub(b.at), drainTime).Seconds()*max(-0.5, slack.Seconds()/queueTarget.Seconds())
 	}
@@ -92,6 +98,9 @@ func (b *Brake) Observe(now time.Time, queue time.Duration, delivered float64, b
 	if slack >= 0 {
 		b.short, b.capacity = now, max(b.capacity, brakeDrained*b.peak)
 	}
+
+	// Write slower or faster than the capacity, so that the queue reaches its target in drainTime, but at no less than
+	// half of it. A queue that stays long even so is caused by other traffic.
 	b.rate = b.capacity * max(0.5, 1+slack.Seconds()/drainTime.Seconds())
 	if now.Sub(b.short) > standingTime {
 		b.state = Competing

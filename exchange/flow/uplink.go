@@ -263,6 +263,8 @@ func (u *Uplink) adjustDepth(now time.Time, size int, rate float64, waiting bool
 		u.abandonTrial(now) // without a backlog the trial says nothing about the link
 	case !waiting:
 	case t.before > 0:
+		// A trial is running. Judge it after two rounds of replies: double the depth again if the rate has risen
+		// enough, and go back otherwise.
 		t.ended++
 		span := now.Sub(t.began)
 		needsReplies := t.ended < int(2*u.depth) && span < trialMax
@@ -278,6 +280,7 @@ func (u *Uplink) adjustDepth(now time.Time, size int, rate float64, waiting bool
 	case u.steady >= steadyMin && !now.Before(t.rest):
 		u.beginTrial(now)
 	case rate > 0:
+		// Between trials the depth drifts. The shares of one round of replies add up to about one.
 		share := float64(size) / float64(u.out+size) // of the bytes in flight
 		switch full := rate / u.Rate(); {
 		case full < lowShare:

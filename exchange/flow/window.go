@@ -53,7 +53,7 @@ func (w *Window) Begin(now time.Time) { w.since, w.bytes, w.blocks = now, 0, 0 }
 // Counted notes that a block is complete.
 func (w *Window) Counted() { w.blocks++ }
 
-// Delivered adds size bytes.
+// Delivered adds size bytes to the current sample. Once the sample is long enough, it updates Rate and Size.
 func (w *Window) Delivered(now time.Time, size int) {
 	w.bytes += size
 	span := now.Sub(w.since)
@@ -62,6 +62,8 @@ func (w *Window) Delivered(now time.Time, size int) {
 	if span < least || needsBlocks {
 		return
 	}
+
+	// Rate follows a rise quickly and a fall slowly. Only a rise by over a tenth counts as growth.
 	rate := float64(w.bytes) / span.Seconds()
 	if rate > 1.1*w.Rate {
 		w.flat = 0
@@ -76,6 +78,9 @@ func (w *Window) Delivered(now time.Time, size int) {
 	default:
 		w.Rate = 0.9*w.Rate + 0.1*rate
 	}
+
+	// Slow start at most doubles the window, and never shrinks it. Afterwards the window is twice the bandwidth-delay
+	// product, and falls towards that by at most a quarter per sample.
 	if product := w.product(2); w.flat < flatMax {
 		w.Size = max(w.Size, min(2*w.Size, 4*product))
 	} else {
