@@ -18,6 +18,9 @@ func Decode(buf []byte) (Frame, error) {
 	if len(buf) > SizeMax {
 		return nil, fmt.Errorf("frame of %d bytes: %w", len(buf), ErrLimit)
 	}
+
+	// The parser keeps its first error, and End reports it, so no field needs a check of its own. Go evaluates the
+	// calls in a literal from left to right, which is the order of the fields on the wire.
 	p := &parser{binread.New(buf[1:], ErrMalformed)}
 	var f Frame
 	switch buf[0] {
@@ -56,6 +59,7 @@ func Decode(buf []byte) (Frame, error) {
 	default:
 		return nil, nil
 	}
+
 	if err := p.End(); err != nil {
 		return nil, err
 	}
