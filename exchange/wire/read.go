@@ -80,6 +80,9 @@ func (r *Reader) BytesIn(alloc func(size int) []byte, length int, gate Gate) ([]
 	if gate == nil {
 		gate = func(_, _ int) error { return nil }
 	}
+
+	// The declared length is only a claim, so the buffer grows as bytes arrive, and the gate is asked before it does.
+	// It starts at about the size of the last message, which saves the copies in a run of equal blocks.
 	var buf []byte
 	for have := 0; have < length; {
 		size := len(buf)
@@ -94,6 +97,7 @@ func (r *Reader) BytesIn(alloc func(size int) []byte, length int, gate Gate) ([]
 			copy(grown, buf)
 			buf = grown
 		}
+
 		n, err := io.ReadFull(r.r, buf[have:min(len(buf), have+pieceMax)])
 		have += n
 		if err != nil {
@@ -103,6 +107,7 @@ func (r *Reader) BytesIn(alloc func(size int) []byte, length int, gate Gate) ([]
 			return nil, fmt.Errorf("read message: %d of %d bytes: %w", have, length, err)
 		}
 	}
+
 	r.last = length
 	return buf, nil
 }
