@@ -53,12 +53,16 @@ func (s *Scheduler) Rotate() {
 		s.machines[Swarm].Stop(&s.rotation)
 		return
 	}
+
+	// An idle uplink shows that the unchoked peers request too little, so the slots double. Otherwise they shrink.
 	idle := s.isIdle()
 	if idle {
 		s.unchokeCount = max(unchokedMin, min(2*s.unchokeCount, len(interested)))
 	} else {
 		s.unchokeCount = max(unchokedMin, s.unchokeCount*3/4)
 	}
+
+	// Choose the peers. Near ones under a tight limit have slots of their own, and those on lossy paths need none.
 	chosen := make(map[*Peer]bool, s.unchokeCount)
 	if turns := s.o.Pace.Turns(WaitMax * 2 / 3); turns < s.unchokeCount {
 		// Unchoke no more peers than the limit can serve before they give up on us.
@@ -70,6 +74,7 @@ func (s *Scheduler) Rotate() {
 		}
 		s.elect(filter(interested, func(p *Peer) bool { return !chosen[p] }), chosen, len(chosen)+s.unchokeCount)
 	}
+
 	for _, p := range interested {
 		switch {
 		case !chosen[p]:
@@ -82,6 +87,8 @@ func (s *Scheduler) Rotate() {
 			s.allow(p, allowAlone)
 		}
 	}
+
+	// While the uplink is idle, the choked peers get their chance sooner.
 	period := rotationPeriod
 	if idle && len(chosen) < len(interested) {
 		period = idlePeriod

@@ -117,6 +117,7 @@ func (s *Scheduler) Begin(q *Queue) (r *Reply, elsewhere []int) {
 		p.becomeServed(s.now)
 		return nil, elsewhere
 	}
+
 	sizeMax := Quantum
 	if !p.Near {
 		sizeMax = s.o.Pace.Reply(Quantum)
@@ -124,6 +125,8 @@ func (s *Scheduler) Begin(q *Queue) (r *Reply, elsewhere []int) {
 	n, size := q.fit(sizeMax)
 	small := q.isSmall()
 	r = s.begin(q, q.take(s.now, n), size)
+
+	// The reply counts against the uplink unless it delays no other. One on a lossy path counts only towards the rate.
 	if !small && !s.bypassesUplink(p) {
 		s.uplink.Bulk = p.protocol == Swarm && q.stock.isBulk()
 		r.share = s.uplink.Begin(s.now, size)
