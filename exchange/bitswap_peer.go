@@ -155,7 +155,7 @@ func (bp *bitswapPeer) toFrames(haves, dontHaves []cid.Cid, x leafIndex) (frames
 	return frames, entries
 }
 
-// leaf returns the channel and number of a block that the peer was asked for, and marks that want as answered.
+// leaf returns the channel and number of a block that the peer was asked for, and records that want as answered.
 func (bp *bitswapPeer) leaf(b block.Block, x leafIndex) (channel uint32, number int, ok bool) {
 	for _, channel := range slices.Sorted(maps.Keys(bp.wantlists)) {
 		t := bp.wantlists[channel]

@@ -96,6 +96,7 @@ func (d *driver) loop(ctx context.Context) {
 	d.applyLimits(ctx)
 	timer := time.NewTimer(0)
 	defer timer.Stop()
+
 	for {
 		select {
 		case <-ctx.Done():
@@ -110,6 +111,8 @@ func (d *driver) loop(ctx context.Context) {
 		case <-timer.C:
 			d.wake(ctx)
 		}
+
+		// Any input may have deferred some work, changed the brake's rate, or moved the machines' next deadline.
 		d.runDeferred()
 		d.x.brake.set(int64(d.uploads.BrakeRate()))
 		if next := d.next(); next.IsZero() {
@@ -154,12 +157,16 @@ func (d *driver) runDeferred() {
 
 // handle takes an input. Events that only concern one machine go straight to it.
 func (d *driver) handle(ctx context.Context, in any) {
+	// The order of the cases matters: swap.Event and swarm.Event match every event of their machine, so each follows
+	// the events that need more than a step.
 	switch in := in.(type) {
 	case func(context.Context, *driver):
 		in(ctx, d)
 	case refresh:
 		d.refresh(ctx, in.peer)
 	case arrival:
+		// The event's blocks may be queued for the store, which deliver counts in d.kept. Those bytes stay reserved
+		// until their Put ends; the rest is free again at once.
 		d.kept, d.buffer = 0, in.buffer
 		d.handle(ctx, in.event)
 		d.buffer = nil
@@ -171,6 +178,8 @@ func (d *driver) handle(ctx context.Context, in any) {
 		}
 		d.stepSwarm(ctx, in.event)
 	case swap.Received:
+		// A bitswap message may also answer an inquiry, show that a member has a root, or bring leaves that the swarm
+		// machine has requested. Swap gets the rest.
 		d.answerInquiries(ctx, in)
 		d.noteRootProvider(ctx, in)
 		d.stepSwap(ctx, d.takeBitswapLeaves(ctx, in))

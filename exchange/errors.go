@@ -56,6 +56,7 @@ func (e *NotFoundError) Private() bool { return e.cause() == dialerr.Router }
 func (e *NotFoundError) cause() dialerr.Cause { return dialerr.Of(e.Reason.DialErr) }
 
 func (e *NotFoundError) Error() string {
+	// Name the most specific cause: an HTTP provider's failure, a node without peers, or else the search's last phase.
 	what := string(e.Reason.Phase)
 	switch {
 	case e.onlyWeb():
@@ -81,6 +82,7 @@ func (e *NotFoundError) Error() string {
 	case e.Reason.Phase == PhaseStalled:
 		what = fmt.Sprintf("stalled: %s, %d not reached", plural(e.Reason.Providers, "provider"), e.Reason.Undialable)
 	}
+
 	if e.web != nil && !e.onlyWeb() {
 		what += "; " + e.web.Error()
 	}

@@ -233,6 +233,7 @@ func New(h host.Host, o Options) *Exchange {
 	if o.DialsMax <= 0 {
 		o.DialsMax = 64
 	}
+
 	return &Exchange{
 		host:         h,
 		o:            o,
@@ -271,14 +272,18 @@ func (x *Exchange) Run(ctx context.Context) error {
 	if err := x.o.Limits.Check(); err != nil {
 		return fmt.Errorf("run exchange: %w", err)
 	}
+
 	ctx, cancel := context.WithCancel(ctx)
 	x.served = x.newServedTag()
 	if x.served != nil {
 		defer x.served.Close()
 	}
+
+	// Deferred calls run in reverse: the tasks are cancelled first, and waited for last.
 	defer x.wait()
 	defer close(x.stopped) // before wait: tasks may be posting
 	defer cancel()
+
 	for range min(max(runtime.GOMAXPROCS(0), hashersMin), hashersMax) {
 		x.spawn(func() { x.runHasher(ctx) })
 	}
@@ -290,6 +295,7 @@ func (x *Exchange) Run(ctx context.Context) error {
 		return fmt.Errorf("run exchange: %w", err)
 	}
 	defer x.unlisten()
+
 	newDriver(x).loop(ctx)
 	return nil
 }

@@ -55,6 +55,8 @@ func (x *Exchange) find(ctx context.Context, a swap.Find, by cid.Cid, public boo
 	if !by.Defined() {
 		return e
 	}
+
+	// Each provider is posted as soon as it is found, so that its dial need not wait for the end of the search.
 	for info, err := range finder.FindProviders(ctx, by) {
 		if err != nil {
 			e.Err = err

@@ -104,11 +104,13 @@ func (d *driver) foundURLs(ctx context.Context, a swap.Find, urls []string) {
 		if d.x.publicSession(id) == nil {
 			continue
 		}
+
 		w := d.webs[id]
 		if w == nil {
 			w = &webFetch{wants: make(map[cid.Cid]webWant)}
 			d.webs[id] = w
 		}
+
 		known := len(w.urls)
 		for _, u := range urls {
 			if len(w.urls) < webProvidersMax && !slices.Contains(w.urls, u) {
@@ -118,6 +120,9 @@ func (d *driver) foundURLs(ctx context.Context, a swap.Find, urls []string) {
 		if len(w.urls) == known {
 			continue
 		}
+
+		// A new URL may have the blocks that the earlier ones failed to deliver. While peers deliver, only the block of
+		// the search goes to HTTP.
 		for _, c := range d.x.wantedBy(id) {
 			if w.wants[c].givenUp() {
 				delete(w.wants, c)
@@ -224,8 +229,10 @@ type webAnswer struct {
 // tryURLs asks the URLs in order, and then again those whose failure is temporary. It notes failures in the session.
 func (x *Exchange) tryURLs(ctx context.Context, s *Session, urls []string, c cid.Cid) webAnswer {
 	var failure *error
+	// none is the answer if no URL delivers. It counts as a miss once any URL has said that it lacks the block.
 	none, end := webAnswer{state: webFailed}, time.Now().Add(webRetryTime)
 	for {
+		// One round. The next takes the URLs that may be retried before end, and begins when the first of them may.
 		var again []string
 		pause := webRetryTime
 		for _, url := range urls {
@@ -245,6 +252,8 @@ func (x *Exchange) tryURLs(ctx context.Context, s *Session, urls []string, c cid
 			failure = new(fmt.Errorf("HTTP provider %s: %w", url, err))
 			s.webErr.Store(failure)
 		}
+
+		// Peers may be asked during the pause. If the session no longer waits for the block after it, stop.
 		urls = again
 		if len(urls) == 0 || time.Now().After(end) {
 			return none

@@ -35,6 +35,8 @@ type inbound struct {
 
 // listen subscribes to the host's peer events and registers the stream handlers.
 func (x *Exchange) listen(ctx context.Context) error {
+	// Every event leads to the same refresh, which reads the peer's current state from the host. Only a closed
+	// connection is reported as such: the peer may still have others, and then the host has no event for it.
 	sub, err := x.host.EventBus().Subscribe([]any{
 		new(event.EvtPeerConnectednessChanged),
 		new(event.EvtPeerIdentificationCompleted),
@@ -46,6 +48,7 @@ func (x *Exchange) listen(ctx context.Context) error {
 	closings := &network.NotifyBundle{DisconnectedF: func(_ network.Network, c network.Conn) {
 		x.spawn(func() { x.post(ctx, func(ctx context.Context, d *driver) { d.connClosed(ctx, c) }) })
 	}}
+
 	x.spawn(func() {
 		defer sub.Close()
 		x.host.Network().Notify(closings)
@@ -68,6 +71,7 @@ func (x *Exchange) listen(ctx context.Context) error {
 			}
 		}
 	})
+
 	for _, id := range x.spoken() {
 		x.host.SetStreamHandler(id, func(s network.Stream) {
 			if !x.spawn(func() { x.receive(ctx, s) }) {
@@ -75,6 +79,8 @@ func (x *Exchange) listen(ctx context.Context) error {
 			}
 		})
 	}
+
+	// Peers that connected before the subscription may cause no event.
 	x.spawn(func() {
 		for _, p := range x.host.Network().Peers() {
 			x.post(ctx, refresh{p})
@@ -137,6 +143,7 @@ func (x *Exchange) forgetInbound(p peer.ID) {
 
 // receive reads a stream once a reader slot is free. Until then the stream costs only its flow-control window.
 func (x *Exchange) receive(ctx context.Context, s network.Stream) {
+	// Admit the stream: its peer must be within streamsMax and not banned, and a slot must come free within turnTime.
 	p := s.Conn().RemotePeer()
 	in := x.enterStream(p)
 	if in == nil {
@@ -145,6 +152,7 @@ func (x *Exchange) receive(ctx context.Context, s network.Stream) {
 		return
 	}
 	defer x.leaveStream(p, in)
+
 	turn, cancel := context.WithTimeout(ctx, turnTime)
 	defer cancel()
 	if x.isBanned(p) || in.readers.Acquire(turn, 1) != nil {
@@ -152,12 +160,16 @@ func (x *Exchange) receive(ctx context.Context, s network.Stream) {
 		return
 	}
 	defer in.readers.Release(1)
+
+	// A read does not watch ctx, so a reset has to end it. Answers leave on streams of our own, never on this one.
 	stop := context.AfterFunc(ctx, func() { s.Reset() })
 	defer stop()
 	s.CloseWrite()
+
 	// The peer may be faster than the host's identification of it.
 	x.host.Peerstore().AddProtocols(p, s.Protocol())
 	x.post(ctx, refresh{p})
+
 	r := &inStream{inbound: in, x: x, peer: p, stream: s, reader: wire.NewReader(redial.Reader(x.host, s))}
 	take := r.takeMessage
 	if s.Protocol() == frame.Protocol {
@@ -167,6 +179,7 @@ func (x *Exchange) receive(ctx context.Context, s network.Stream) {
 	for err == nil {
 		err = r.read(ctx, take)
 	}
+
 	if s.Protocol() == frame.Protocol {
 		x.post(ctx, func(ctx context.Context, d *driver) { d.inboundEnded(ctx, p, s) })
 	}
@@ -230,16 +243,22 @@ func (r *inStream) read(ctx context.Context, take func(context.Context, []byte) 
 	if err != nil {
 		return err
 	}
+
+	// A large message needs one of the peer's slots, which bound the memory that its unfinished messages hold.
 	if length > smallMax {
 		if err := r.bodies.Acquire(ctx, 1); err != nil {
 			return err
 		}
 		defer r.bodies.Release(1)
 	}
+
+	// reserved is the memory that libp2p's resource manager has granted for this message. It grows with the buffer.
 	reserved := 0
 	defer func() { s.Scope().ReleaseMemory(reserved) }()
+
+	// pay waits until the download limit admits the first have bytes of the message.
 	begun := time.Now()
-	told, counted := begun, 0
+	told, counted := begun, 0 // when the machine last heard of progress, and of how many bytes
 	paid := 0
 	pay := func(have int) {
 		if x.down.get() > 0 && !x.isNear(s.Conn()) {
@@ -248,6 +267,9 @@ func (r *inStream) read(ctx context.Context, take func(context.Context, []byte) 
 		}
 		paid = have
 	}
+
+	// The callback runs before each piece is read, with the bytes that have arrived and the size of the buffer. The
+	// deadline moves with those bytes, so a large message gets more time but must keep a minimum rate.
 	defer func() { r.buffer = nil }()
 	buf, err := r.reader.BytesIn(r.allocate, length, func(have, size int) error {
 		if size > reserved {
@@ -273,6 +295,8 @@ func (r *inStream) read(ctx context.Context, take func(context.Context, []byte) 
 	if err != nil {
 		return err
 	}
+
+	// Pay for the last piece of a large message, or for all of a small one, which only now is known to hold blocks.
 	blocks, err := take(ctx, buf)
 	if blocks || length > smallMax {
 		pay(length)

@@ -127,6 +127,9 @@ func (d *driver) send(ctx context.Context, a swap.Send) {
 	if r == nil {
 		return
 	}
+
+	// The peer keeps one wantlist for us, which also holds the swarm's requests and the inquiries. Swap knows of
+	// neither, so its message must not remove them.
 	if g := d.bitswapPeers[a.Peer]; g != nil {
 		a.Entries = g.preserveEntries(a.Entries, a.Full, d.swarm)
 	}
@@ -138,6 +141,8 @@ func (d *driver) send(ctx context.Context, a swap.Send) {
 		}
 	}
 	x.wantedHashes.add(a.Entries)
+
+	// Build the message, and estimate its size for the write.
 	m := &wire.Message{Full: a.Full, Entries: make([]wire.Entry, len(a.Entries))}
 	size := 0
 	for i := range a.Entries {
@@ -151,6 +156,8 @@ func (d *driver) send(ctx context.Context, a swap.Send) {
 		m.Presences = append(m.Presences, wire.Presence{Cid: c})
 	}
 	size += len(m.Presences) * block.CIDSizeMax
+
+	// A want that is answered with HAVE was no miss: see miss_limit.go.
 	x.refundMisses(a.Peer, len(a.Haves))
 	d.async(ctx, func() any {
 		broken, err := r.control.sendMessage(ctx, size, m)

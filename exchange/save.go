@@ -63,6 +63,8 @@ func (x *Exchange) save(ctx context.Context, batch []block.Block) {
 		x.log.Error("store fetched blocks", "blocks", len(batch), "err", err)
 		x.noteStoreError(err)
 	}
+
+	// Stored or not, the blocks stop being pending, and their bytes return to the budget for unsaved blocks.
 	held := swap.Held{Blocks: make([]swap.Sized, len(batch))}
 	var size int64
 	x.mu.Lock()
@@ -79,6 +81,9 @@ func (x *Exchange) save(ctx context.Context, batch []block.Block) {
 	}
 	x.mu.Unlock()
 	x.unsaved.Release(size)
+
+	// Only stored blocks may be announced. The swarm machine hears of the others too, because their senders still wait
+	// for an acknowledgement.
 	if err == nil {
 		x.post(ctx, held)
 		return

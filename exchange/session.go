@@ -117,6 +117,9 @@ func (s *Session) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
 	if err := block.Check(c); err != nil {
 		return block.Block{}, fmt.Errorf("fetch: %w", err)
 	}
+
+	// Register the waiter before the want is posted, so that no delivery is missed. The block may also have arrived
+	// since the caller checked the store: it then awaits its Put, or has just been stored.
 	x := s.x
 	w := &waiter{s: s, ch: make(chan result, 1), discards: recycle.Discards(ctx, c)}
 	b, where, err := x.await(c, w)
@@ -129,6 +132,7 @@ func (s *Session) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
 			return b, nil
 		}
 	}
+
 	if err := x.post(ctx, swap.Want{Session: s.id, Cids: []cid.Cid{c}}); err != nil {
 		x.abandon(c, w)
 		return block.Block{}, fmt.Errorf("fetch %s: %w", c, err)
@@ -143,6 +147,8 @@ func (s *Session) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
 	case <-x.stopped:
 		err = ErrStopped
 	}
+
+	// The wait has ended without an answer. The want is dropped unless the session has another waiter for the block.
 	if errors.Is(err, context.DeadlineExceeded) {
 		err = &TimeoutError{Cid: c, Step: s.phase(), web: s.webFailure()}
 	} else {
@@ -261,12 +267,16 @@ func (x *Exchange) deliver(b received, from peer.ID, sessions []uint64) int64 {
 	x.mu.Lock()
 	list := x.waiting[b.Cid()]
 	delete(x.waiting, b.Cid())
+
+	// A block that already awaits its Put is not queued again.
 	_, twice := x.pending[b.Cid()]
 	if !twice {
 		b.buffer.Retain()
 		x.pending[b.Cid()] = b
 		x.queue = append(x.queue, b.Block)
 	}
+
+	// Count the block for the fetching sessions, and then for the other sessions that wait for it.
 	for _, id := range sessions {
 		if s := x.sessions[id]; s != nil {
 			s.count(b, from)
@@ -280,6 +290,7 @@ func (x *Exchange) deliver(b received, from peer.ID, sessions []uint64) int64 {
 		}
 	}
 	x.mu.Unlock()
+
 	for _, w := range list {
 		w.wake(result{b: w.take(b)})
 	}

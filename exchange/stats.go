@@ -70,12 +70,16 @@ func (x *Exchange) Stats() Stats {
 // Progress returns the session's state.
 func (s *Session) Progress() Progress {
 	p := Progress{Blocks: s.blocks.Load(), Bytes: s.bytes.Load(), Phase: "idle"}
+
+	// Both machines may have requests at the same peer. asked adds them up in its Source.
 	of := s.sources()
 	asked := func(id peer.ID, blocks int, rate float64) {
 		f := of[id]
 		of[id] = Source{id, f.Bytes, f.Asked + blocks, max(f.Rate, rate)}
 		p.Asked += blocks
 	}
+
+	// Swap describes the blocks that are wanted by CID. If the session fetches a DAG, the swarm machine adds its view.
 	s.x.inspect(func(m *swap.Machine, w *swarm.Machine) {
 		i := m.SessionInfo(s.id)
 		p.Peers, p.Wants, p.Phase = i.Peers, i.Wants, i.Phase
@@ -96,6 +100,7 @@ func (s *Session) Progress() Progress {
 			}
 		}
 	})
+
 	p.Sources = slices.SortedFunc(maps.Values(of), func(a, b Source) int {
 		return cmp.Or(cmp.Compare(b.Bytes, a.Bytes), cmp.Compare(b.Asked, a.Asked), cmp.Compare(a.Peer, b.Peer))
 	})

@@ -91,6 +91,9 @@ func (x *Exchange) serveNodes(ctx context.Context, m *member, a swarm.ServeNodes
 	return swarm.Served{Peer: a.Peer, Seq: a.Seq, Failed: err != nil}
 }
 
+// writeNodes walks a DAG in the store, and writes its nodes in Nodes frames, followed by an Index with the totals. The
+// receiver repeats the walk to number the leaves, so a node needs no CID. A leaf whose CID is not raw could be a node
+// too, so a run of such leaves is sent as a count.
 func (x *Exchange) writeNodes(ctx context.Context, s *outStream, a swarm.ServeNodes, leaves []cid.Cid) error {
 	w := skeleton.New(a.Key.Root, a.Key.Stops()...)
 	f, size := frame.Nodes{Channel: a.Channel}, 0
@@ -98,6 +101,8 @@ func (x *Exchange) writeNodes(ctx context.Context, s *outStream, a swarm.ServeNo
 		if !x.mayServe(a.Peer, c) {
 			return errNotPermitted
 		}
+
+		// Send the frame once it is full. A node larger than nodesSize still fits a frame without other nodes.
 		node := b.Cid().Defined()
 		overflows := node && size > 0 && size+b.Size() > nodesSize
 		if overflows || len(f.Items) == frame.ItemsMax {
@@ -107,7 +112,7 @@ func (x *Exchange) writeNodes(ctx context.Context, s *outStream, a swarm.ServeNo
 			f.Items, size = nil, 0
 		}
 		switch last := len(f.Items) - 1; {
-		case w.Nodes() <= a.From:
+		case w.Nodes() <= a.From: // the peer has this part of the walk already
 		case node:
 			f.Items = append(f.Items, frame.Item{Data: b.RawData()})
 			size += b.Size()
@@ -121,6 +126,7 @@ func (x *Exchange) writeNodes(ctx context.Context, s *outStream, a swarm.ServeNo
 	if err != nil {
 		return err
 	}
+
 	index := frame.Index{Channel: a.Channel, Nodes: w.Nodes(), Leaves: len(w.Leaves()), Pushed: a.Pushed}
 	if len(f.Items) == 0 {
 		return s.sendFrames(ctx, size, index)
