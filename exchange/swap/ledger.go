@@ -115,7 +115,8 @@ func (m *Machine) receiveWantlist(r *remote, e Received) {
 			o.have, o.sendDont = entry.Have, entry.SendDontHave
 			o.become(inLooking)
 		default: // not answered yet, so the two merge into the stronger request
-			o.have, o.sendDont = o.have && entry.Have, o.sendDont || entry.SendDontHave
+			o.have = o.have && entry.Have
+			o.sendDont = o.sendDont || entry.SendDontHave
 		}
 
 		// The want ends with the connection on which it came last: see connDown.
@@ -162,7 +163,8 @@ func (m *Machine) addInWant(r *remote, e Entry) {
 		m.sendPresence(r, e.Cid, false)
 		return
 	}
-	o, key := &inWant{cid: e.Cid, to: r, have: e.Have, sendDont: e.SendDontHave}, inWantKey(e.Cid)
+	o := &inWant{cid: e.Cid, to: r, have: e.Have, sendDont: e.SendDontHave}
+	key := inWantKey(e.Cid)
 	l.wants[e.Cid] = o
 	m.inWants[key] = append(m.inWants[key], o)
 	m.inWantCount++
@@ -172,7 +174,11 @@ func (m *Machine) addInWant(r *remote, e Entry) {
 // admit moves wants from the backlog to the free slots, as long as the peer reads its answers.
 func (m *Machine) admit(r *remote) {
 	l := &r.ledger
-	for l.backlog.Len() > 0 && r.outbox.answers() < answersMax/2 && (l.active() < activeWantsMax || m.evict(l)) {
+	for l.backlog.Len() > 0 && r.outbox.answers() < answersMax/2 {
+		full := l.active() >= activeWantsMax
+		if full && !m.evict(l) {
+			return
+		}
 		l.backlog.Front().Value.(*inWant).become(inLooking)
 	}
 }

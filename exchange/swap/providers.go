@@ -141,7 +141,8 @@ func (m *Machine) provider(e Provider) {
 				stale = true
 				continue
 			}
-			w.search.providers[e.Peer], w.search.lastFoundAt = false, m.now
+			w.search.providers[e.Peer] = false
+			w.search.lastFoundAt = m.now
 			w.search.first = cmp.Or(w.search.first, e.Peer)
 		}
 		fresh = append(fresh, c)
@@ -157,7 +158,8 @@ func (m *Machine) provider(e Provider) {
 	}
 
 	// The lookup can end once each of its sessions has enough members.
-	if len(lk.sessions) > 0 && !slices.ContainsFunc(lk.sessions, func(s *session) bool { return len(s.members) < providersMax }) {
+	needsMembers := func(s *session) bool { return len(s.members) < providersMax }
+	if len(lk.sessions) > 0 && !slices.ContainsFunc(lk.sessions, needsMembers) {
 		m.do(StopFind{Cid: e.Cid})
 	}
 }

@@ -145,7 +145,11 @@ func (m *Machine) advanceSearch(w *want) {
 // they queue at the peer, and a repeated want loses its position there.
 func (m *Machine) assigneeHesitates(w *want) bool {
 	h := w.assignee
-	if h == nil || h.src.Blocks() > 0 || h.src.Partial > 0 || m.now.Sub(w.assignedAt) < max(hesitateTime, hesitateTrips*h.src.Window.RTT) || !w.lastBlockAt().IsZero() {
+	if h == nil || h.src.Blocks() > 0 || h.src.Partial > 0 {
+		return false
+	}
+	hasTime := m.now.Sub(w.assignedAt) < max(hesitateTime, hesitateTrips*h.src.Window.RTT)
+	if hasTime || !w.lastBlockAt().IsZero() {
 		return false
 	}
 	return slices.ContainsFunc(w.asks, func(a ask) bool {

@@ -121,7 +121,8 @@ func (m *Machine) want(e Want) {
 
 		if s.holds(w) {
 			if w.state() == wantReady { // wanted again, so it goes first
-				s.urgent, s.retry = w, append(s.retry, w)
+				s.urgent = w
+				s.retry = append(s.retry, w)
 			}
 			continue
 		}
