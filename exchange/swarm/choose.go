@@ -137,7 +137,8 @@ func (l *link) hasRoom() bool {
 	}
 
 	// Size the window for this request. alone means that no other peer takes part in the DAG.
-	r, window, alone := l.r, l.r.src.Window, l.d.hasOnePeer()
+	r, window := l.r, l.r.src.Window
+	alone := l.d.hasOnePeer()
 	asked, pending := r.asked+further, r.src.Pending+further*l.d.fetch.leafSize
 	switch {
 	case !alone: // with others to choose from, a peer has to earn its window
@@ -287,7 +288,9 @@ func (c candidate) threshold(cost time.Duration) time.Duration {
 
 // slowestAsk returns the request that will be answered last, among those worth moving to a peer.
 func (m *Machine) slowestAsk(to *link) (slowest candidate, ok bool) {
-	endgame, idle, cost := to.d.fetch.allAsked(), m.isIdle(to.r), m.stealCost(to)
+	endgame := to.d.fetch.allAsked()
+	idle := m.isIdle(to.r)
+	cost := m.stealCost(to)
 	var longest time.Duration
 	for _, from := range to.d.links {
 		if from == to {
@@ -298,7 +301,9 @@ func (m *Machine) slowestAsk(to *link) (slowest candidate, ok bool) {
 		}
 		c := candidate{from: from, ahead: -from.r.src.Partial}
 		for k, a := range from.asks {
-			c.ask, c.ahead, c.arriving = a, c.ahead+a.Size, k == 0 && from.r.src.Partial > 0
+			c.ask = a
+			c.ahead += a.Size
+			c.arriving = k == 0 && from.r.src.Partial > 0
 			if m.mayMove(c, to, endgame) && c.timeLeft(m.now) > max(longest, c.threshold(cost)) {
 				slowest, longest, ok = c, c.timeLeft(m.now), true
 			}

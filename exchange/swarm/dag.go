@@ -94,7 +94,8 @@ func (m *Machine) loaded(e Loaded) {
 // becomeAsked turns to the peers, because the store lacks a node of the DAG.
 func (m *Machine) becomeAsked(d *dag, missing cid.Cid) {
 	d.load.unblocked = slices.ContainsFunc(d.load.late, func(b Sized) bool { return b.Cid.Equals(missing) })
-	d.state, d.load.late, d.load.missing = dagAsked, nil, missing
+	d.state = dagAsked
+	d.load.late, d.load.missing = nil, missing
 	for _, l := range slices.Clone(d.links) {
 		switch {
 		case l.theirs.state == channelClosed:

@@ -194,7 +194,8 @@ func (f *fetch) begin(d *dag) {
 	for _, i := range d.load.pushed {
 		f.need.remove(i)
 	}
-	f.left, f.done, d.load.pushed = f.need.count(), 0, nil
+	f.left, f.done = f.need.count(), 0
+	d.load.pushed = nil
 }
 
 // leave removes an ID from its fetch, and ends the fetch with the last one.
