@@ -93,10 +93,12 @@ func (b *Brake) Observe(now time.Time, queue time.Duration, delivered float64, b
 	if slack < 0 || busy {
 		b.capacity *= 1 + brakeSlope*min(now.Sub(b.at), drainTime).Seconds()*max(-0.5, slack.Seconds()/queueTarget.Seconds())
 	}
-	b.at, b.peak = now, max(b.peak, delivered)
+	b.at = now
+	b.peak = max(b.peak, delivered)
 	b.capacity = min(max(b.capacity, brakeLow*b.peak), brakeHigh*b.peak)
 	if slack >= 0 {
-		b.short, b.capacity = now, max(b.capacity, brakeDrained*b.peak)
+		b.short = now
+		b.capacity = max(b.capacity, brakeDrained*b.peak)
 	}
 
 	// Write slower or faster than the capacity, so that the queue reaches its target in drainTime, but at no less than
