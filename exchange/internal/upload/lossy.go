@@ -5,8 +5,8 @@ import "time"
 const (
 	// lossyTime is how long a report of loss holds. The driver repeats it each second.
 	lossyTime = 3 * time.Second
-	// surveyTime is how long waiting peers may begin a reply after a path has turned out lossy.
-	surveyTime = time.Second
+	// lossProbeTime is how long waiting peers may begin a reply after a path has turned out lossy.
+	lossProbeTime = time.Second
 )
 
 // NoteLoss records that the path to a peer loses packets without a queue.
@@ -37,5 +37,5 @@ func (s *Scheduler) isLossy(p *Peer) bool { return s.now.Before(p.lossyUntil) &&
 // mayBeLossy reports whether the peer gets a reply out of turn, to find out. Loss near the sender affects all paths, but
 // shows only on those that carry something.
 func (s *Scheduler) mayBeLossy(p *Peer) bool {
-	return s.now.Sub(s.lossFoundAt) < surveyTime && p.lastTurn.Before(s.lossFoundAt) && !p.IsReceiving() && !s.o.Pace.Limited()
+	return s.now.Sub(s.lossFoundAt) < lossProbeTime && p.lastTurn.Before(s.lossFoundAt) && !p.IsReceiving() && !s.o.Pace.Limited()
 }
