@@ -212,7 +212,8 @@ func (d *driver) handle(ctx context.Context, in any) {
 		d.stepSwap(ctx, in)
 	case swarm.Fetch:
 		if d.x.sessionOpen(in.ID) { // otherwise no CloseSession would end the fetch
-			d.orders[in.ID], in.May = in.Order, d.restrictions[in.ID]
+			d.orders[in.ID] = in.Order
+			in.May = d.restrictions[in.ID]
 			d.stepSwap(ctx, swap.Begin{Session: in.ID, Root: in.Root})
 			d.stepSwarm(ctx, in)
 		}

@@ -157,7 +157,8 @@ func (d *driver) askWeb(ctx context.Context, id uint64, c cid.Cid) bool {
 		return false
 	}
 	if w.wants[c] == webUntried && len(w.wants) < waitersMax {
-		w.wants[c], w.queue = webPending, append(w.queue, c)
+		w.wants[c] = webPending
+		w.queue = append(w.queue, c)
 		d.later(func() { d.pumpWeb(ctx, id) })
 	}
 	return w.wants[c] == webPending
@@ -230,7 +231,8 @@ type webAnswer struct {
 func (x *Exchange) tryURLs(ctx context.Context, s *Session, urls []string, c cid.Cid) webAnswer {
 	var failure *error
 	// none is the answer if no URL delivers. It counts as a miss once any URL has said that it lacks the block.
-	none, end := webAnswer{state: webFailed}, time.Now().Add(webRetryTime)
+	none := webAnswer{state: webFailed}
+	end := time.Now().Add(webRetryTime)
 	for {
 		// One round. The next takes the URLs that may be retried before end, and begins when the first of them may.
 		var again []string
@@ -244,7 +246,8 @@ func (x *Exchange) tryURLs(ctx context.Context, s *Session, urls []string, c cid
 			case ctx.Err() != nil:
 				return none
 			case temporary && retry.RetryAt().Before(end):
-				again, pause = append(again, url), min(pause, time.Until(retry.RetryAt()))
+				again = append(again, url)
+				pause = min(pause, time.Until(retry.RetryAt()))
 			case errors.Is(err, block.ErrNotFound):
 				none.state = webMissed
 			}
