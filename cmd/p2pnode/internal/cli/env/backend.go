@@ -15,9 +15,9 @@ import (
 // Backend is the node that a command works on.
 type Backend struct {
 	*control.Client
-	Online bool       // a daemon's
+	Online bool       // the node has a network, as a daemon's always does
 	Node   *node.Node // nil with a daemon
-	Repo   string     // the folder of node
+	Repo   string     // the folder of Node
 }
 
 // Daemon returns a client of the running daemon.
@@ -72,7 +72,7 @@ func OpenLocal(ctx context.Context, o node.Options) (*Backend, error) {
 	return &Backend{Client: control.Local(control.New(n, api)), Node: n, Repo: o.Repo}, nil
 }
 
-// Close gives the repo up, if there was no daemon to keep it.
+// Close closes the client, and the node if this command has opened it.
 func (b *Backend) Close() error {
 	err := b.Client.Close()
 	if b.Node != nil {
@@ -81,7 +81,7 @@ func (b *Backend) Close() error {
 	return err
 }
 
-// explain adds what only this side knows to an error of the node.
+// explain changes the hint of a "not found" error if the node was offline, and so searched only its repo.
 func (b *Backend) explain(err error) error {
 	e := control.Explain(err)
 	if e == nil {
@@ -95,7 +95,7 @@ func (b *Backend) explain(err error) error {
 	return err
 }
 
-// With opens the node, runs f on it and gives it up again.
+// With runs f on the daemon, or on the repo opened offline if no daemon runs. It then closes the backend.
 func (a *Env) With(ctx context.Context, f func(*Backend) error) error {
 	b, err := a.open(ctx)
 	if err != nil {
@@ -104,7 +104,7 @@ func (a *Env) With(ctx context.Context, f func(*Backend) error) error {
 	return b.Use(f)
 }
 
-// Use runs f on the node and gives it up.
+// Use runs f on b, and then closes b.
 func (b *Backend) Use(f func(*Backend) error) error {
 	err := b.explain(f(b))
 	return errors.Join(err, b.Close())
@@ -141,8 +141,8 @@ func (a *Env) openDenying(ctx context.Context, o node.Options) (*Backend, error)
 	return b, nil
 }
 
-// StorageMax is the limit for commands that work on the repo itself. An invalid configuration is no reason
-// for them to fail, but costs the limit.
+// StorageMax returns the storage limit for commands that open the repo themselves. An invalid configuration does not
+// make them fail; they run without a limit.
 func (a *Env) StorageMax(dir string) int64 {
 	c, err := config.Load(dir)
 	if err != nil {
@@ -153,7 +153,7 @@ func (a *Env) StorageMax(dir string) int64 {
 }
 
 // keeperSettings adds the keeper's settings to the options of a node that a command opens itself, so that it reports
-// on kept documents as the daemon would. An invalid configuration is reported by storageMax.
+// on kept documents as the daemon would. An invalid configuration is reported by StorageMax.
 func (a *Env) keeperSettings(o node.Options) node.Options {
 	if c, err := a.Config(); err == nil {
 		c.SetKeeper(&o)
@@ -161,7 +161,7 @@ func (a *Env) keeperSettings(o node.Options) node.Options {
 	return o
 }
 
-// WithMade is With, for commands that bring something to keep: they make the repo if there is none.
+// WithMade is With for commands that store something: it first creates the repo if there is none.
 func (a *Env) WithMade(ctx context.Context, f func(*Backend) error) error {
 	if _, err := a.Made(); err != nil {
 		return err

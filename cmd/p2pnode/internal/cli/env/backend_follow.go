@@ -10,13 +10,15 @@ import (
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
 )
 
-// OpenApart opens a node with the user's settings in a repo of its own, so that a command that never ends locks no
-// other out. It is in the network of the ticket. With the zero Ticket it is in the user's, which it enters by the daemon.
+// OpenApart opens a node with the user's settings in a separate repo, so that a long-running command does not lock the
+// user's. The node joins the ticket's network. With the zero Ticket it joins the user's network, and bootstraps from
+// the daemon if one runs.
 func (a *Env) OpenApart(ctx context.Context, repo string, t ticket.Ticket) (*Backend, error) {
 	dir, err := a.Repo()
 	if err != nil {
 		return nil, err
 	}
+
 	if !t.Root.Defined() {
 		c, err := config.Load(dir)
 		if err != nil {
@@ -25,12 +27,13 @@ func (a *Env) OpenApart(ctx context.Context, repo string, t ticket.Ticket) (*Bac
 		t.Network, t.Private = c.Network, c.PSKFile != ""
 		a.enterByDaemon(ctx, &t)
 	}
+
 	o, err := a.optionsFor(dir, t)
 	if err != nil {
 		return nil, err
 	}
 	o.Announce, o.StorageMax = nil, 0 // they describe the user's node
-	defer download.RemoveExpired()    // when this repo is locked
+	defer download.RemoveExpired()    // deferred, so that this repo is locked by then and stays
 	return openOnline(ctx, temporary(o, repo, t))
 }
 

@@ -19,20 +19,24 @@ import (
 	"github.com/p2pnode/p2pnode/node"
 )
 
-// OpenFor opens a node in the network of a ticket: that of the daemon, that of the repo, or if both are in another
-// network, or not there, one in a temporary folder, which drop removes.
+// OpenFor returns a node in the ticket's network. It prefers the daemon, then the user's repo, and last a temporary
+// repo, which drop removes. In the first two cases drop does nothing.
 func (a *Env) OpenFor(ctx context.Context, t ticket.Ticket) (b *Backend, drop func(), err error) {
 	drop = func() {}
 	dir, err := a.Repo()
 	if err != nil {
 		return nil, nil, err
 	}
+
+	// First choice: a daemon that can open the ticket.
 	here := node.CheckRepo(dir) == nil
 	if here {
 		if b, err := daemonFor(ctx, dir, t); b != nil || err != nil {
 			return b, drop, err
 		}
 	}
+
+	// Second choice: the user's repo, if its settings fit the ticket and it is not locked.
 	o, err := a.optionsFor(dir, t)
 	if err != nil {
 		return nil, nil, err
@@ -48,6 +52,8 @@ func (a *Env) OpenFor(ctx context.Context, t ticket.Ticket) (b *Backend, drop fu
 			return b, drop, err
 		}
 	}
+
+	// Last choice: a temporary repo. Its path derives from the ticket, so a repeated command finds its blocks.
 	download.RemoveExpired()
 	o = temporary(o, download.TempRepo(t), t)
 	b, err = openOnline(ctx, o)
@@ -91,6 +97,8 @@ func (a *Env) OpenForDoc(ctx context.Context, d ticket.Doc) (*Backend, error) {
 	if !isNew && !errors.Is(err, control.ErrNoDaemon) {
 		return nil, err
 	}
+
+	// No daemon runs, so this process opens the repo.
 	t := ticket.Ticket{Network: d.Network, Private: d.Private, Internet: d.Internet, Peer: d.Peer}
 	o, err := a.optionsFor(dir, t)
 	if err != nil {
@@ -104,7 +112,8 @@ func (a *Env) OpenForDoc(ctx context.Context, d ticket.Doc) (*Backend, error) {
 	return openOnline(ctx, o)
 }
 
-// optionsFor are those of the configuration, with the ticket's ways into its network.
+// optionsFor returns the node options of the configuration in dir. If the ticket is for the same network, its issuer
+// and relays become further bootstrap peers.
 func (a *Env) optionsFor(dir string, t ticket.Ticket) (o node.Options, err error) {
 	c, err := config.Load(dir)
 	if err != nil {
@@ -115,11 +124,12 @@ func (a *Env) optionsFor(dir string, t ticket.Ticket) (o node.Options, err error
 		err = Invalid("ask the sender for the network's key file, and set $P2PNODE_PSK_FILE or the psk_file setting to its path",
 			"the ticket is for the private network %s, but psk_file is not set", Display(t.Network))
 	}
+
 	if t.Internet || o.Network != t.Network { // this node stays in its network, or is replaced by a temporary one
 		return o, err
 	}
 	if len(o.Bootstrap) == 0 && o.Network == dht.NetworkPublic && !t.Private {
-		o.Bootstrap = addrsOf(dht.PublicBootstrappers()) // which a list of any others would replace
+		o.Bootstrap = addrsOf(dht.PublicBootstrappers()) // the defaults apply only to an empty list
 	}
 	o.Bootstrap = append(o.Bootstrap, waysIn(t)...)
 	return o, err
@@ -143,6 +153,8 @@ func daemonFor(ctx context.Context, dir string, t ticket.Ticket) (*Backend, erro
 	if err != nil {
 		return nil, err
 	}
+
+	// The daemon itself says whether it can use the ticket: CodeConfig means that it is in another network.
 	_, err = c.OpenTicket(ctx, t.String())
 	if e := control.Explain(err); e != nil && !(t.Live && e.Code == control.CodeNotFound) { // a follower waits for its publisher
 		if e.Code == control.CodeConfig {
@@ -153,7 +165,7 @@ func daemonFor(ctx context.Context, dir string, t ticket.Ticket) (*Backend, erro
 	return &Backend{Client: c, Online: true}, nil
 }
 
-// waysIn are the addresses by which a ticket leads into its network.
+// waysIn returns the bootstrap addresses in a ticket: those of its relays and its issuer.
 func waysIn(t ticket.Ticket) []string { return addrsOf(append(t.Relays(), t.Peer)) }
 
 // waysInAnew are the bootstrap peers of a node that was not in the ticket's network before. The relays in a ticket of

@@ -28,7 +28,7 @@ import (
 // RepoVar names the repo where the flag does not.
 const RepoVar = "P2PNODE_REPO"
 
-// Env is one run of the program: its streams, and what the global flags say.
+// Env is one run of the program: its streams and its global flags.
 type Env struct {
 	Stdin  io.Reader
 	Stdout io.Writer // escapes control characters on a terminal; a pipe or file gets exact bytes
@@ -36,7 +36,7 @@ type Env struct {
 	outlet *Outlet   // below Stderr
 
 	args     []string       // as typed
-	command  *cobra.Command // that runs; nil before
+	command  *cobra.Command // the running command; nil before Begin
 	repoFlag string
 	JSON     bool
 	Quiet    bool
@@ -49,13 +49,14 @@ type Env struct {
 	waiting waiting
 
 	Started time.Time
-	running bool // the command line was understood
+	running bool // the command line was parsed, and Begin has run
 }
 
 // Run calls command in a new environment, whose context a signal ends. It reports the error and returns the exit code.
 func Run(args []string, stdin io.Reader, stdout, stderr io.Writer, command func(context.Context, *Env) error) int {
 	ctx, stop := withSignals(context.Background())
 	defer stop()
+
 	if terminalOf(stdout) != nil {
 		screen := terminal.NewWriter(stdout)
 		defer screen.Close()
@@ -66,6 +67,7 @@ func Run(args []string, stdin io.Reader, stdout, stderr io.Writer, command func(
 		outlet = NewOutlet(stderr)
 	}
 	defer outlet.flush()
+
 	a := &Env{args: args, Stdin: stdin, Stdout: stdout, Stderr: terminal.NewWriter(outlet), outlet: outlet, Started: time.Now()}
 	err := command(ctx, a)
 	if a.log != nil {
@@ -86,7 +88,7 @@ func (a *Env) Repo() (string, error) {
 	return filepath.Abs(config.ExpandHome(dir))
 }
 
-// ExistingRepo is the folder of a repo that is there.
+// ExistingRepo is Repo, but fails unless the folder holds a repo.
 func (a *Env) ExistingRepo() (string, error) {
 	dir, err := a.Repo()
 	if err != nil {
@@ -105,14 +107,16 @@ func (a *Env) DialableRepo() (string, error) {
 	return dir, err
 }
 
-// defaultRepo is the repo in the user's data folder. Services often run without $HOME: then
-// it is in the home folder that the system knows of.
+// defaultRepo returns the repo in the user's data folder. Services often run without $HOME; the home folder then comes
+// from the system's user database.
 func defaultRepo() (string, error) {
 	home, err := os.UserHomeDir()
 	hasHome := err == nil && home != ""
 	if hasHome || os.Getenv("XDG_DATA_HOME") != "" {
 		return filepath.Join(xdg.DataHome, "p2pnode"), nil
 	}
+
+	// Keep the data folder's path relative to the home folder, such as .local/share. A home of / counts as none.
 	below, err := filepath.Rel(xdg.Home, xdg.DataHome)
 	u, unknown := user.Current()
 	if err != nil || unknown != nil || !filepath.IsAbs(u.HomeDir) || u.HomeDir == filepath.Dir(u.HomeDir) {

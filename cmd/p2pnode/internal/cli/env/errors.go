@@ -22,9 +22,9 @@ import (
 
 // Exit codes: 0 ok, 1 general, 2 usage, 3 partial, 4 refused, 5 not found,
 // 6 timeout, 7 verification failed, 8 daemon unreachable, 10 no repo, 11 repo
-// locked, 12 no space, 13 invalid configuration, 14 stale version, 130 interrupted. They are those
-// of package control, which gives the node's errors theirs; what is added here
-// are the errors of the command line itself.
+// locked, 12 no space, 13 invalid configuration, 14 stale version, 130 interrupted. Package control
+// defines them and classifies the node's errors. This file classifies the errors
+// of the command line itself.
 
 // Usage is an error in how the program was called.
 func Usage(format string, args ...any) *control.Error {
@@ -46,6 +46,8 @@ func (a *Env) classify(err error) *control.Error {
 		conf   *config.Error
 		locked *node.LockedError
 	)
+
+	// Start from control's classification, and refine it where the command line knows the remedy.
 	e := *control.Explain(err)
 	switch {
 	case !a.running && e.Code == control.CodeGeneral:
@@ -74,12 +76,15 @@ func (a *Env) classify(err error) *control.Error {
 	case e.Code == control.CodeGeneral && errors.As(err, &path) && errors.Is(err, fs.ErrPermission):
 		e.Hint = "check the owner and permissions of " + Display(path.Path)
 	}
+
+	// The arguments may show the real cause: a stray character, or a ticket given to the wrong command.
 	if cause := mistyped(a.args, &e); cause != "" && conf == nil && !strings.Contains(e.Message, cause) {
 		e.Hint = strings.TrimSuffix(cause+"; "+e.Hint, "; ")
 	}
 	if hint := misplacedTicket(a.args, &e); hint != "" {
 		e.Hint = hint
 	}
+
 	e.Message, e.Hint = a.ForRepo(a.asTyped(&e)), a.ForRepo(e.Hint)
 	return &e
 }
@@ -101,6 +106,7 @@ func mistyped(args []string, e *control.Error) string {
 	if e.Code != control.CodeUsage && e.Code != control.CodeNotFound && !local {
 		return ""
 	}
+
 	for _, arg := range args {
 		if _, value, ok := strings.Cut(arg, "="); ok && strings.HasPrefix(arg, "-") {
 			arg = value
@@ -110,6 +116,7 @@ func mistyped(args []string, e *control.Error) string {
 		if arg == "" || !mentioned {
 			continue
 		}
+
 		runes := []rune(arg) // a dash or an apostrophe inside a name is likely meant
 		if stray := suggest.Stray(string(runes[0]) + string(runes[len(runes)-1])); stray != "" {
 			return stray
@@ -124,8 +131,8 @@ func mistyped(args []string, e *control.Error) string {
 	return ""
 }
 
-// Each runs f on every argument. It goes on after one that fails, unless all
-// others would fail as well, and then tells how many did.
+// Each runs f on every argument. It prints a failure and continues, unless the remaining arguments would fail too:
+// after a cancellation, a lost daemon or a full disk. If only some fail, the error has CodePartial and counts them.
 func (a *Env) Each(ctx context.Context, args []string, f func(arg string) error) error {
 	var first error
 	failed := 0
@@ -134,6 +141,7 @@ func (a *Env) Each(ctx context.Context, args []string, f func(arg string) error)
 		if err == nil {
 			continue
 		}
+
 		code := control.Explain(err).Code
 		if len(args) == 1 || ctx.Err() != nil || code == control.CodeUnreachable || code == control.CodeFull {
 			return err
@@ -144,6 +152,7 @@ func (a *Env) Each(ctx context.Context, args []string, f func(arg string) error)
 			first = err
 		}
 	}
+
 	if failed == 0 || failed == len(args) {
 		return first
 	}
@@ -159,9 +168,10 @@ func (a *Env) report(err error) int {
 	case errors.Is(err, ErrLeftOut):
 		return int(control.CodePartial)
 	}
+
 	e := a.classify(err)
 	if a.JSON {
-		a.Stdout.Write(control.EncodeEvent("error", e)) // stderr tells it too
+		a.Stdout.Write(control.EncodeEvent("error", e)) // a failure is ignored, since stderr gets the error too
 	}
 	if a.Notices != nil {
 		a.Notices.Error(e.Message, "hint", e.Hint, "exit_code", int(e.Code))
@@ -174,7 +184,8 @@ func (a *Env) report(err error) int {
 	return int(e.Code)
 }
 
-// ErrLeftOut means that all is done but for what stderr and the result have named.
+// ErrLeftOut means that a command has finished, except for entries that it has already reported. It only sets the
+// exit code.
 var ErrLeftOut = errors.New("some entries were skipped")
 
 // ErrSignal is the cause of a context that a signal has ended.

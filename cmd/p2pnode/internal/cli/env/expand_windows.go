@@ -34,7 +34,8 @@ func expandArguments(cmd *cobra.Command) {
 	}
 }
 
-// expand treats each argument as the word at its position in a command's usage asks.
+// expand converts each argument according to its placeholder in the command's usage: it repairs and globs a PATH, FILE
+// or DIR, and turns the backslashes of CID\path into slashes. The last placeholder covers all further arguments.
 func expand(usage string, typed []string) (args []string, _ error) {
 	words := strings.Fields(usage)
 	for i, arg := range typed {
@@ -108,12 +109,15 @@ func glob(path string) (paths []string, _ error) {
 	if at < volume {
 		return []string{path}, nil
 	}
+
+	// Expand the first component that has a wildcard, and recurse for the rest of the path.
 	end := at + strings.IndexAny(path[at:]+`\`, `\/`)
 	dir, pattern := filepath.Split(path[:end])
 	entries, err := os.ReadDir(filepath.Clean(dir))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
+
 	for _, e := range entries {
 		if !matches(pattern, e) || (end < len(path) && e.Type().IsRegular()) {
 			continue

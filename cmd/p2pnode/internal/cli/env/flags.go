@@ -24,7 +24,7 @@ func (a *Env) AddFlags(root *cobra.Command) {
 	expandArguments(root)
 }
 
-// Begin applies those flags, once the command line has been understood.
+// Begin applies the global flags. It runs after the command line is parsed, and before the command.
 func (a *Env) Begin(cmd *cobra.Command, _ []string) error {
 	a.running, a.command = true, cmd
 	if cmd.Annotations[effectKey] == serves {

@@ -27,10 +27,10 @@ type linkWatch struct {
 	*Env
 	live   bool                     // a line of progress is shown
 	urls   map[string]string        // of the local links, by ticket
-	visits map[string]control.Visit // as last told, by ID
+	visits map[string]control.Visit // as last reported, by ID
 }
 
-// WatchLinks tells of the visitors of web links in the background, until stop is called.
+// WatchLinks reports the visitors of web links in the background, until stop is called.
 func (a *Env) WatchLinks(ctx context.Context, b *Backend) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var watching sync.WaitGroup
@@ -46,12 +46,13 @@ func (a *Env) WatchLinks(ctx context.Context, b *Backend) (stop func()) {
 	}
 }
 
-// look tells the news since the last look, and returns the progress of the running downloads.
+// look reports the changes since its last call, and returns the progress of the running downloads.
 func (w *linkWatch) look(ctx context.Context, b *Backend) (running []string) {
 	links, err := b.Links(ctx)
 	if err != nil {
 		return nil // the command's own requests report a lost node
 	}
+
 	urls := make(map[string]string)
 	visits := make(map[string]control.Visit)
 	for _, l := range links {
@@ -70,6 +71,7 @@ func (w *linkWatch) look(ctx context.Context, b *Backend) (running []string) {
 			}
 		}
 	}
+
 	w.urls = urls
 	w.visits = visits
 	return running

@@ -54,11 +54,15 @@ func pace(before heapStats, release *time.Timer) {
 	now := heapStats{s[0].Value.Uint64(), s[1].Value.Uint64(), s[2].Value.Uint64(), s[3].Value.Uint64(), 0}
 	now.peak = streamingPeak(before, now)
 	debug.SetGCPercent(gcPercent(now))
+
+	// Each collection postpones a pending release, so that it happens only after the last one.
 	due := release != nil && release.Stop()
 	busy := now.live > releasedHeapMin && now.bytes-before.bytes > now.live/2
 	if due || busy {
 		release = time.AfterFunc(idleTime, debug.FreeOSMemory)
 	}
+
+	// The new object is garbage at once, so its cleanup runs after the next collection.
 	runtime.AddCleanup(new(heapStats), func(release *time.Timer) { pace(now, release) }, release)
 }
 

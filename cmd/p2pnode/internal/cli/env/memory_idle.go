@@ -25,7 +25,7 @@ const (
 )
 
 // CollectSparingly suits the garbage collector to a process that mostly waits, until stop is called. When work ends, its
-// memory is returned. The runtime's collection every two minutes is then suspended, since marking the index of a large
+// memory is returned. The runtime's collection every two minutes is then suspended, since scanning the index of a large
 // folder costs as much as all other idle work. GOGC takes precedence.
 func CollectSparingly() (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
@@ -43,12 +43,17 @@ func collectSparingly(ctx context.Context) {
 		metrics.Read(s)
 		return s[0].Value.Uint64(), s[1].Value.Uint64()
 	}
+
 	for awaitIdle(ctx, read) {
 		debug.FreeOSMemory()
 		backoff.Sleep(ctx, checkPeriod) // pace sets GOGC just after each collection
+
+		// Turn the collector off. The memory limit still starts it if sudden work comes between two checks.
 		before, live := read()
 		debug.SetMemoryLimit(min(limit, 2*int64(live)+burstBytes))
 		percent := debug.SetGCPercent(-1)
+
+		// Turn it on again once enough garbage has built up.
 		for beat.Wait(ctx, checkPeriod) {
 			if now, _ := read(); now-before >= max(idleGarbageMin, live/idleGarbagePart) {
 				break

@@ -12,7 +12,7 @@ const (
 	queuedMax = 1 << 20
 	// stallTime is how long writers wait for the reader before they go on without it.
 	stallTime = 100 * time.Millisecond
-	// flushTime is how long the program's end waits for it.
+	// flushTime is how long the program waits for the reader before it exits.
 	flushTime = 2 * time.Second
 )
 
@@ -47,6 +47,7 @@ func (o *Outlet) Write(message []byte) (int, error) {
 		o.mu.Unlock()
 		return o.to.Write(message)
 	}
+
 	if o.queued < queuedMax {
 		o.queue = append(o.queue, bytes.Clone(message))
 		o.queued += len(message)
@@ -57,6 +58,8 @@ func (o *Outlet) Write(message []byte) (int, error) {
 		o.drained, o.stalled = make(chan struct{}), time.Now().Add(stallTime)
 		go o.drain(o.drained)
 	}
+
+	// All writers share the deadline of the running drain, so a stalled reader delays them only once.
 	drained, stalled := o.drained, o.stalled
 	o.mu.Unlock()
 	awaitUntil(drained, stalled)

@@ -14,11 +14,11 @@ import (
 	"github.com/p2pnode/p2pnode/internal/base/terminal"
 )
 
-// Display makes a stranger's text fit for one line. Standard error and a terminal escape control
-// characters by themselves, but must let line ends through.
+// Display escapes untrusted text so that it fits on one line. Standard error and a terminal escape control characters
+// by themselves, but must let line ends through.
 func Display(text string) string { return terminal.Line(text) }
 
-// Count is n things in words; thing is the singular.
+// Count returns n with a noun, such as "1 file" or "2 files". thing is the singular.
 func Count[N int | int64](n N, thing string) string {
 	if n == 1 {
 		return "1 " + thing
@@ -53,7 +53,7 @@ func (a *Env) Emit(kind string, v any) error {
 	return err
 }
 
-// Result prints the answer of a query: as JSON, or as text says.
+// Result prints a command's result: v with --json, and otherwise by calling text.
 func (a *Env) Result(v any, text func() error) error {
 	if a.JSON {
 		return a.Emit("result", v)
@@ -71,8 +71,8 @@ func (a *Env) PrintLines(lines []string) error {
 	return nil
 }
 
-// Flatten turns a value into lines "key value", nested keys joined by dots, so
-// that what JSON has and what text has are the same.
+// Flatten turns the JSON form of a value into sorted lines "key value", with nested keys joined by dots. Text and JSON
+// output thus have the same content.
 func Flatten(v any) ([]string, error) {
 	text, err := json.Marshal(v)
 	if err != nil {
@@ -84,6 +84,7 @@ func Flatten(v any) ([]string, error) {
 	if err := d.Decode(&tree); err != nil {
 		return nil, err
 	}
+
 	var lines []string
 	var walk func(key string, v any)
 	walk = func(key string, v any) {
@@ -103,6 +104,7 @@ func Flatten(v any) ([]string, error) {
 			lines = append(lines, fmt.Sprintf("%s %v", strings.TrimSuffix(key, "."), v))
 		}
 	}
+
 	walk("", tree)
 	slices.Sort(lines)
 	return lines, nil
@@ -146,7 +148,7 @@ func PrintEach[T any](a *Env, list iter.Seq2[T, error], item func(T) error) erro
 	return a.End()
 }
 
-// Item prints one of many answers.
+// Item prints one element of a list: v with --json, and otherwise the fields.
 func (a *Env) Item(v any, fields ...string) error {
 	if a.JSON {
 		return a.Emit("item", v)

@@ -26,14 +26,14 @@ const (
 	barWidth      = 24
 )
 
-// Meter shows how far a transfer is, on standard error: a bar on a terminal,
-// a line now and then with --progress=plain, else nothing.
+// Meter shows a transfer's progress on standard error: a bar on a terminal, periodic lines with --progress=plain, and
+// otherwise nothing.
 type Meter struct {
 	label   string
 	start   time.Time
 	Bytes   atomic.Int64
 	Total   atomic.Int64 // 0: unknown
-	peers   atomic.Int64 // -1: not a matter of peers
+	peers   atomic.Int64 // -1: the node has reported no count
 	told    atomic.Pointer[control.Progress]
 	Shown   bool
 	waiting *waiting // may be nil
@@ -89,7 +89,7 @@ func (m *Meter) Set(p control.Progress) {
 	m.around(p)
 }
 
-// around takes what the node tells beside the bytes.
+// around stores the node's report except for its byte count.
 func (m *Meter) around(p control.Progress) {
 	m.peers.Store(int64(p.Peers))
 	m.told.Store(&p)
@@ -129,6 +129,7 @@ func (m *Meter) bar(w io.Writer) {
 		mpb.AppendDecorators(decor.Any(func(decor.Statistics) string {
 			return m.text()
 		})))
+
 	done, ended := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(ended)
@@ -144,6 +145,7 @@ func (m *Meter) bar(w io.Writer) {
 			}
 		}
 	}()
+
 	m.stop = func() {
 		close(done)
 		<-ended
@@ -152,7 +154,8 @@ func (m *Meter) bar(w io.Writer) {
 	}
 }
 
-// text is bytes, total, rate, time left, peers, and what is on its way.
+// text returns the progress line: bytes, total, rate, time left, peers, and requested pieces. While the transfer waits
+// for a lost sender or daemon, the line says that after the bytes.
 func (m *Meter) text() string {
 	bytes, total := m.Bytes.Load(), m.Total.Load()
 	parts := []string{Size(bytes)}
@@ -164,6 +167,7 @@ func (m *Meter) text() string {
 			return parts[0] + ", " + text
 		}
 	}
+
 	seconds := time.Since(m.start).Seconds()
 	if rate := float64(bytes) / seconds; rate > 0 && seconds > 0 {
 		parts = append(parts, Size(int64(rate))+"/s")
@@ -172,6 +176,7 @@ func (m *Meter) text() string {
 			parts = append(parts, left.Round(time.Second).String()+" left")
 		}
 	}
+
 	if peers := m.peers.Load(); peers >= 0 {
 		parts = append(parts, Count(peers, "peer"))
 	}
@@ -189,10 +194,10 @@ func (m *Meter) text() string {
 	return strings.Join(parts, ", ") + sourcesText(p)
 }
 
-// sourcesShown is how many of the peers are named that something came from.
+// sourcesShown is how many peers or transfers a progress line names.
 const sourcesShown = 3
 
-// sourcesText says who has sent what share, if there are several.
+// sourcesText lists the percentage that each peer has sent, if there are several.
 func sourcesText(p *control.Progress) string {
 	if p == nil || len(p.Sources) < 2 {
 		return ""
@@ -225,7 +230,7 @@ func CopyTo(w io.Writer, r io.Reader) error {
 // For returns the meter as the display of a download by b.
 func (m *Meter) For(b *Backend) download.Progress { return getMeter{m, b} }
 
-// getMeter is a meter as a download drives it.
+// getMeter adapts a Meter to download.Progress.
 type getMeter struct {
 	*Meter
 	b *Backend
@@ -240,8 +245,8 @@ func (m getMeter) Expect(total int64) { m.Total.CompareAndSwap(0, total) }
 
 func (m getMeter) Watch(ctx context.Context) (string, func()) { return Watch(ctx, m.b, m.Meter) }
 
-// Watch follows the fetch that is given the returned id, and shows on m which
-// peers it has and what it waits for. Nobody depends on it.
+// Watch shows the peers and the phase of a fetch on m. The caller passes the returned id to that fetch. Errors are
+// ignored, since they affect only the display.
 func Watch(ctx context.Context, b *Backend, m *Meter) (id string, stop func()) {
 	if !b.Online {
 		return "", func() {}

@@ -9,7 +9,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
 )
 
-// qrMargin is how much white a code needs around it.
+// qrMargin is the white border around a code, in modules.
 const qrMargin = 2
 
 // qrCode draws text as a QR code, for a terminal of that many columns. It is empty if there is no room.
@@ -45,6 +45,6 @@ func (a *Env) PrintQR(text string) {
 	}
 	f := terminalOf(a.Stderr)
 	if columns, _, err := term.GetSize(int(f.Fd())); err == nil {
-		f.WriteString(qrCode(text, columns)) // what cannot be shown is printed anyway
+		f.WriteString(qrCode(text, columns)) // a failure is ignored, since the text is printed too
 	}
 }

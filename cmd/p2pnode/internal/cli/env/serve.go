@@ -15,7 +15,8 @@ import (
 	"github.com/p2pnode/p2pnode/node"
 )
 
-// Serve runs f with the daemon. If there is none, this process is one until the command is interrupted.
+// Serve runs f with the daemon. If there is none, this process acts as the daemon: after f it serves the shares, until
+// the command is interrupted or none is left.
 func (a *Env) Serve(ctx context.Context, f func(context.Context, *Backend) error) error {
 	return a.ServeUntil(ctx, f, func(ctx context.Context, b *Backend) error {
 		if err := a.serveShares(ctx, b); err != nil {
@@ -31,6 +32,8 @@ func (a *Env) ServeUntil(ctx context.Context, f, wait func(context.Context, *Bac
 	if err != nil {
 		return err
 	}
+
+	// A running daemon keeps serving after the command, so there is nothing to wait for.
 	if err := node.CheckRepo(dir); err == nil {
 		c, err := control.Dial(ctx, dir)
 		if err == nil {
@@ -47,6 +50,8 @@ func (a *Env) ServeUntil(ctx context.Context, f, wait func(context.Context, *Bac
 	} else if !errors.Is(err, node.ErrNoRepo) {
 		return err
 	}
+
+	// Otherwise start a daemon in this process.
 	c, err := config.Load(dir)
 	if err != nil {
 		return err
@@ -60,6 +65,7 @@ func (a *Env) ServeUntil(ctx context.Context, f, wait func(context.Context, *Bac
 	}
 	served := make(chan error, 1)
 	go func() { served <- d.Run(ctx, func() {}) }()
+
 	b := &Backend{Client: d.Client(), Online: true}
 	err = f(ctx, b)
 	if err == nil {
@@ -68,28 +74,31 @@ func (a *Env) ServeUntil(ctx context.Context, f, wait func(context.Context, *Bac
 		}
 		err = wait(ctx, b)
 	}
+
 	a.NoteShares(context.WithoutCancel(ctx), b, "still shared (the next share or daemon command resumes serving)")
 	stop()
 	return errors.Join(err, b.Close(), <-served, d.Close())
 }
 
-// receiversInterval is how often it is looked who fetches.
+// receiversInterval is how often a serving command polls for downloaders.
 const receiversInterval = 500 * time.Millisecond
 
-// received is how far a peer is with something that is shared.
+// received is a downloader's progress with one share.
 type received struct {
 	Cid string `json:"cid"`
 	control.Receiver
 }
 
-// serveShares tells who fetches what is shared, until ctx ends or no shares are left.
+// serveShares reports the downloaders of all shares, until ctx ends or no shares are left.
 func (a *Env) serveShares(ctx context.Context, b *Backend) error {
 	tick := time.NewTicker(receiversInterval)
 	defer tick.Stop()
 	live := a.showsLine()
-	known := make(map[received]control.Receiver) // of each its state that was told last
-	out := make(map[string]bool)                 // CIDs that others could go on with alone
+	known := make(map[received]control.Receiver) // the last reported state, by share and peer
+	out := make(map[string]bool)                 // by CID: the downloaders together have all pieces
 	links := linkWatch{Env: a, live: live}
+
+	// Each poll prints the changes as notes, and collects the running downloads for the progress line.
 	for {
 		now := links.look(ctx, b)
 		for s, err := range b.ServedShares(ctx) {
@@ -99,12 +108,14 @@ func (a *Env) serveShares(ctx context.Context, b *Backend) error {
 			if err != nil {
 				return err
 			}
+
 			busy := slices.ContainsFunc(s.Receivers, func(r control.Receiver) bool { return !r.Done() })
 			if s.Out && busy && !out[s.Cid] && !a.JSON {
 				a.clear(live)
 				a.Note("the downloaders together have all of %s and can finish without this node", ShareName(s))
 			}
 			out[s.Cid] = s.Out
+
 			for _, r := range s.Receivers {
 				key := received{s.Cid, control.Receiver{Peer: r.Peer}}
 				if err := a.tellReceiver(s, r, known[key], live); err != nil {
@@ -117,6 +128,7 @@ func (a *Env) serveShares(ctx context.Context, b *Backend) error {
 			}
 		}
 		a.ShowLine(now)
+
 		if _, left, err := b.FirstShares(ctx, 0); err == nil && left == 0 {
 			a.Note("no shares are left")
 			return nil
@@ -129,7 +141,7 @@ func (a *Env) serveShares(ctx context.Context, b *Backend) error {
 	}
 }
 
-// tellReceiver tells what is new of a receiver.
+// tellReceiver reports the changes in a downloader's state.
 func (a *Env) tellReceiver(s control.Share, r, before control.Receiver, live bool) error {
 	if r == before {
 		return nil
@@ -164,7 +176,7 @@ func (a *Env) ShowLine(transfers []string) {
 	fmt.Fprintf(a.Stderr, "%.*s", widthMax, strings.Join(transfers[:min(len(transfers), sourcesShown)], ", "))
 }
 
-// clear makes room for a note where a line is live.
+// clear erases the progress line, if one is shown, to make room for a note.
 func (a *Env) clear(live bool) {
 	if live {
 		fmt.Fprint(terminal.Raw(a.Stderr), "\r\x1b[K")
@@ -179,7 +191,7 @@ func ShareName(s control.Share) string {
 	return Display(s.Name)
 }
 
-// shortPeer is enough of an ID to tell one from another.
+// shortPeer returns the end of a peer ID, which is enough to tell peers apart.
 func shortPeer(id string) string { return "…" + Display(id[max(0, len(id)-6):]) }
 
 // NoteShares lists the shares that outlive the command, if there are any.

@@ -10,7 +10,7 @@ import (
 )
 
 // withSignals ends the context at the first signal and the process at the
-// second, whatever it is doing then. A terminal that is closed may say so twice.
+// second, whatever it is doing then. A closed terminal may send SIGHUP twice, so that never counts as the second.
 func withSignals(ctx context.Context) (context.Context, func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	got := make(chan os.Signal, 2)

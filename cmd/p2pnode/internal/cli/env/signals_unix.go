@@ -8,7 +8,7 @@ import (
 	"syscall"
 )
 
-// endSignals end the program in order. nohup has SIGHUP ignored, and that stays so.
+// endSignals returns the signals that start a graceful shutdown. SIGHUP stays ignored under nohup.
 func endSignals() []os.Signal {
 	signals := []os.Signal{syscall.SIGINT, syscall.SIGTERM}
 	if !signal.Ignored(syscall.SIGHUP) {

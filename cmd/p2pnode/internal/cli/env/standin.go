@@ -45,7 +45,7 @@ func (a *Env) StandIn(repo string) *StandIn {
 	return &StandIn{env: a, repo: repo, turn: make(chan struct{}, 1)}
 }
 
-// Close gives the repo up, and warns of a failure. No other call may be running.
+// Close releases the repo, and warns of a failure. No other call may be running.
 func (s *StandIn) Close() {
 	if s.own != nil {
 		s.own.stop()
@@ -70,6 +70,7 @@ func (s *StandIn) Reconnect(ctx context.Context, text string) (*control.Client, 
 	return s.connect(ctx, text, vacancyTime)
 }
 
+// connect dials the repo's owner, or serves the repo itself once that has been unlocked for the time vacancy.
 func (s *StandIn) connect(ctx context.Context, text string, vacancy time.Duration) (*control.Client, error) {
 	select {
 	case s.turn <- struct{}{}:
@@ -77,13 +78,17 @@ func (s *StandIn) connect(ctx context.Context, text string, vacancy time.Duratio
 	case <-ctx.Done():
 		return nil, context.Cause(ctx)
 	}
+
 	if s.own != nil && !notify.Closed(s.own.stopping) {
 		return s.client, nil
 	}
+
+	// An earlier owner may have left for a daemon that is starting, which must get the repo first.
 	if s.client != nil {
 		vacancy = vacancyTime
 	}
 	s.Close()
+
 	began := time.Now()
 	taken := began
 	for ctx.Err() == nil {
@@ -92,6 +97,9 @@ func (s *StandIn) connect(ctx context.Context, text string, vacancy time.Duratio
 		if !errors.Is(err, control.ErrNoDaemon) {
 			return s.client, err
 		}
+
+		// No daemon answers. A locked repo restarts the wait, and losing the race for the lock is an error only after
+		// lockedTime.
 		if locked, _ := node.Locked(s.repo); locked { // serve reports a failure
 			taken = time.Now()
 		}
@@ -118,6 +126,7 @@ func (s *StandIn) serve(ctx context.Context, text string) error {
 		return Invalid("start the daemon, or store its network and psk_file with p2pnode config set",
 			"serve %s without a daemon: its settings are not those of the ticket's network, %s", s.repo, Display(t.Network))
 	}
+
 	life, stop := context.WithCancel(context.Background())
 	d, err := daemon.OpenStandIn(ctx, stop, s.repo, c, s.env.Logger(c))
 	if err != nil {

@@ -24,11 +24,12 @@ const ticketPartsMax = 64
 // pastePause is the silence that ends a paste. Its lines may arrive in several packets of a remote session.
 const pastePause = 300 * time.Millisecond
 
-// Ticket is an argument, or what standard input says if that is -. The ticket package finds a ticket in either.
+// Ticket returns arg, or the text on standard input if arg is -. Package ticket finds a ticket in either.
 func (a *Env) Ticket(arg string) (string, error) {
 	if arg != "-" {
 		return arg, nil
 	}
+
 	var text string
 	read := make(chan error, 1)
 	go func() { // Ctrl-C does not interrupt a read
@@ -44,6 +45,7 @@ func (a *Env) Ticket(arg string) (string, error) {
 			return "", fmt.Errorf("read ticket: %w", err)
 		}
 	}
+
 	if ticket.Is(text) {
 		return text + "\n", nil // a path then ends with its line
 	}
@@ -64,6 +66,7 @@ func (a *Env) readPasted() (text string, _ error) {
 		all, err := io.ReadAll(decoded)
 		return string(all), err
 	}
+
 	a.Note("paste the ticket and press Enter")
 	for lines := bufio.NewReader(limited); ; {
 		line, err := lines.ReadString('\n')
@@ -75,6 +78,8 @@ func (a *Env) readPasted() (text string, _ error) {
 		if err != nil {
 			return text, err
 		}
+
+		// The rest of a paste must be read too, or the shell would run it as commands.
 		if ended && lines.Buffered() == 0 && !pasteContinues(tty) {
 			return text, err
 		}
@@ -134,14 +139,18 @@ func JoinTicket(args []string) []string {
 		return args
 	}
 	args = args[start:]
+
 	bare := func(text string) string { return strings.Split(ticketIn(text), "/")[0] }
+
 	// The longest join comes first, since the beginning of a document ticket without a checksum can be a whole one.
+	// A join counts only if its last part changes the ticket, and no part after the first is a ticket itself.
 	for n := min(len(args), ticketPartsMax); n > 1; n-- {
 		joined := strings.Join(args[:n], " ")
 		if t := bare(joined); !slices.ContainsFunc(args[1:n], ticket.Is) && t != "" && t != bare(strings.Join(args[:n-1], " ")) {
 			return append([]string{joined}, args[n:]...)
 		}
 	}
+
 	if slices.ContainsFunc(args, ticket.IsWhole) {
 		return args
 	}

@@ -25,7 +25,7 @@ func addWaitFlags(root *cobra.Command) {
 	}
 }
 
-// waiting shows that the transfer of a command waits, and what for.
+// waiting is the state of a transfer that waits for a lost sender or daemon, for display.
 type waiting struct {
 	limit time.Duration
 	bar   atomic.Bool // a progress bar shows it
@@ -34,7 +34,7 @@ type waiting struct {
 	state redial.State
 }
 
-// applyWait gives the context of a command the patience that its flags ask for.
+// applyWait stores the limit of --wait in the command's context, where transfers find it.
 func (a *Env) applyWait(cmd *cobra.Command) error {
 	limit, err := cmd.Flags().GetDuration("wait")
 	if err != nil {
@@ -61,7 +61,7 @@ func (a *Env) showState(s redial.State) {
 	}
 	w.state = s
 	if a.JSON && !a.printsContent() {
-		_ = a.Emit("progress", control.Progress{Phase: string(s)}) // the result after it fails as well
+		_ = a.Emit("progress", control.Progress{Phase: string(s)}) // printing the result reports a broken output
 	}
 	switch {
 	case w.bar.Load():
@@ -79,7 +79,7 @@ func (a *Env) printsContent() bool {
 	return a.command.Name() == "cat" || a.command.Name() == "export" || toDevice
 }
 
-// text is what the transfer waits for, or "".
+// text describes the wait, or returns "" if the transfer is not waiting.
 func (w *waiting) text() string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
