@@ -29,13 +29,13 @@ type addOptions struct {
 	lend bool // the node reads the files itself, if they can be passed to it
 }
 
-// added is what an add has made, and what it has not published.
+// added is the result of add: the roots, and the paths that were skipped.
 type added struct {
 	control.Roots
 	LeftOut  []string `json:"left_out,omitempty"`
 	Excluded []string `json:"excluded,omitempty"`
 
-	vanished bool // some of it should be there, and was removed meanwhile
+	vanished bool // a file was removed during the add, so the content is incomplete
 }
 
 func addCommand(a *app) *cobra.Command {
@@ -103,6 +103,7 @@ func (a *app) add(ctx context.Context, b *env.Backend, name string, o addOptions
 		root, err = a.addFile(ctx, b, a.Stdin, name, 0, o)
 		return root, left, err
 	}
+
 	source, info, err := a.source(name, o.ignore)
 	if err != nil {
 		return root, left, err
@@ -113,14 +114,19 @@ func (a *app) add(ctx context.Context, b *env.Backend, name string, o addOptions
 	if source.Path != "" && !o.InPlace {
 		defer func() { err = withInPlaceHint(err) }()
 	}
+
 	base := shareName(name)
 	if err := a.checkRoom(ctx, b, []scan.Source{source}, base, o); err != nil {
 		return root, left, err
 	}
+
+	// A tar is needed for a directory, for metadata, and to pass an open file to the node. Any other file, and a pipe,
+	// is sent as plain bytes.
 	o.lend = info.Mode().IsRegular() && info.Size() >= lendSizeMin
 	if source.Path != "" && (info.IsDir() || o.InPlace || o.lend || o.mode || o.mtime) {
 		return a.addTree(ctx, b, []scan.Source{source}, base, o, func(p *scan.Packer, t *tar.Writer) error { return p.PackSource(ctx, t, source) })
 	}
+
 	f, err := os.Open(name)
 	if err != nil {
 		return root, left, err
@@ -150,14 +156,14 @@ func (a *app) source(name string, rules ignore.Options) (s scan.Source, info fs.
 		return s, nil, err
 	}
 	s.Ignore = rules.Rooted(name)
-	s.Path, err = filepath.EvalSymlinks(name)  // links in a folder stay, but this is what was named
+	s.Path, err = filepath.EvalSymlinks(name)  // a link that the user names is followed, unlike those in a folder
 	if err != nil && info.Mode().IsRegular() { // such as /dev/stdin for a removed file, which still reads as a stream
 		return scan.Source{}, info, nil
 	}
 	return s, info, err
 }
 
-// private knows the repo in use, which is never added.
+// private returns the guard that keeps the repo in use from being added.
 func (a *app) private() (scan.Private, error) {
 	dir, err := a.Repo()
 	if err != nil {
@@ -181,8 +187,8 @@ func (a *app) refusePrivate(name string) error {
 	return err
 }
 
-// isOpen reports whether name stands for what this process was given open, as shells name the
-// output of a command: /dev/fd/63. A pipe of another name may have nobody who writes.
+// isOpen reports whether name stands for a descriptor that this process has inherited, such as /dev/fd/63 for a shell's
+// process substitution. Any other named pipe may have no writer, so opening it could hang.
 func isOpen(name string) bool {
 	info, err := os.Lstat(name)
 	isSymlink := err == nil && info.Mode().Type() == fs.ModeSymlink
@@ -219,7 +225,7 @@ func checked(r io.Reader) (io.Reader, error) {
 	return infile.NewReader(f)
 }
 
-// counted counts what is read. It hides what else the reader can do.
+// counted adds the bytes read to a meter. It hides the reader's other methods, which would bypass the count.
 type counted struct {
 	io.Reader
 	m *env.Meter
@@ -232,13 +238,14 @@ func (c counted) Read(p []byte) (int, error) {
 }
 
 // addTree sends the tar that pack makes of sources: a directory, a bundle, or a file with its mode and time.
-// Lines are kept until the root is durable: what is printed is never lost.
+// It prints nothing until the root is durable, so the content of a printed CID is never lost.
 func (a *app) addTree(ctx context.Context, b *env.Backend, sources []scan.Source, base string, o addOptions,
 	pack func(*scan.Packer, *tar.Writer) error) (control.Item, scan.LeftOut, error) {
 	private, err := a.private()
 	if err != nil {
 		return control.Item{}, scan.LeftOut{}, err
 	}
+
 	m := a.StartMeter("add " + base)
 	defer m.End()
 	p := scan.New(scan.Options{Private: private, Mode: o.mode, Mtime: o.mtime, Started: a.Started,
@@ -249,12 +256,16 @@ func (a *app) addTree(ctx context.Context, b *env.Backend, sources []scan.Source
 			m.Total.Add(p.Size(s))
 		}
 	}
+
 	var items []control.Item
 	item := func(it control.Item) {
 		if !a.Quiet {
 			items = append(items, it)
 		}
 	}
+
+	// AddFiles passes open files to the node, which reads them itself. Where that is unsupported, it fails before it
+	// packs anything, and a copy falls back to sending the bytes. An in-place add has no fallback.
 	var root control.Item
 	err = errors.ErrUnsupported
 	if o.InPlace || o.lend {
@@ -265,6 +276,7 @@ func (a *app) addTree(ctx context.Context, b *env.Backend, sources []scan.Source
 		root, err = b.AddTree(ctx, func(t *tar.Writer) error { return pack(p, t) }, o.AddOptions, item)
 	}
 	m.End()
+
 	left := p.LeftOut()
 	if err != nil {
 		return root, left, err

@@ -52,12 +52,14 @@ func (a *app) addBundle(ctx context.Context, b *env.Backend, paths []string, o a
 			sources[i].Stream = pipe
 		}
 	}
+
 	for i, name := range scan.Distinct(names) {
 		sources[i].Name = name
 		if name != names[i] {
 			a.Note("renamed %s to %s in the bundle: another path has the same name", paths[i], name)
 		}
 	}
+
 	if !o.InPlace {
 		defer func() { err = withInPlaceHint(err) }()
 	}

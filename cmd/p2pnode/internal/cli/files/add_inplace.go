@@ -55,6 +55,9 @@ func (a *app) checkRoom(ctx context.Context, b *env.Backend, sources []scan.Sour
 	if total < roomCheckSizeMin {
 		return nil
 	}
+
+	// If the full size does not fit, the repo may already have much of the content. The second check lets the node
+	// estimate that from samples, which cost reads.
 	if err := b.CheckRoom(ctx, total); err == nil || control.Explain(err).Code != control.CodeFull {
 		return err
 	}

@@ -61,7 +61,7 @@ func carImportCommand(a *app) *cobra.Command {
 	}
 }
 
-// imported is what came of the import of some archives.
+// imported is the result of car import.
 type imported struct {
 	Pinned int `json:"pinned"` // roots
 }
@@ -70,6 +70,8 @@ type imported struct {
 func (a *app) carImport(ctx context.Context, b *env.Backend, names []string) error {
 	results := a.sendArchives(ctx, b, names)
 	anyPinned := slices.ContainsFunc(results, func(r control.ImportResult) bool { return r.Pinned > 0 })
+
+	// The archives are already imported, with one result for each name. This loop only reports them.
 	var all imported
 	printed := make(map[string]bool)
 	err := a.Each(ctx, names, func(name string) error {
@@ -84,6 +86,7 @@ func (a *app) carImport(ctx context.Context, b *env.Backend, names []string) err
 			a.Warn("%s has no root, so its blocks are unpinned and the next gc removes them; "+
 				"to keep one DAG: p2pnode pin add CID; to keep all blocks, with the daemon stopped: p2pnode restore FILE", name)
 		}
+
 		for _, c := range r.Roots.Roots {
 			if printed[c] {
 				continue
@@ -98,6 +101,7 @@ func (a *app) carImport(ctx context.Context, b *env.Backend, names []string) err
 		}
 		return nil
 	})
+
 	if err != nil {
 		return err
 	}

@@ -122,6 +122,7 @@ func (a *app) removeDownloads(ctx context.Context, b *env.Backend, list []unfini
 			cids = append(cids, d.Cid)
 		}
 	}
+
 	err := a.Each(ctx, cids, func(ref string) error {
 		var stages []download.Stage
 		if i := slices.IndexFunc(list, func(d unfinished) bool { return d.Cid == ref }); i >= 0 {
@@ -133,6 +134,8 @@ func (a *app) removeDownloads(ctx context.Context, b *env.Backend, list []unfini
 			}
 			s.DropRepo()
 		}
+
+		// The node need not know the download, and there may be no repo. Removing its stages then counts as success.
 		p, err := control.Pin{}, fmt.Errorf("remove download %s: %w", ref, node.ErrNoDownload)
 		if b != nil {
 			p, err = b.RemoveDownload(ctx, ref)

@@ -136,12 +136,14 @@ func folderLines(r folders.Report) []string {
 	if r.State == live.Unknown {
 		state += ": " + describeSilence(r.Contact)
 	}
+
 	lines := []string{fmt.Sprintf("%s (%s): %s", r.Path, r.Role, state)}
 	add := func(name, value string) {
 		if value != "" {
 			lines = append(lines, fmt.Sprintf("  %-9s %s", name, value))
 		}
 	}
+
 	add("problem", r.Problem)
 	add("version", r.Version)
 	add("contact", contact)

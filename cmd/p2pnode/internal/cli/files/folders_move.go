@@ -52,6 +52,7 @@ func (a *app) moveFolder(ctx context.Context, list folders.List, f folders.Folde
 	if slices.ContainsFunc(all, func(other folders.Folder) bool { return other.ID != f.ID && moved.Displaces(other) }) {
 		return env.Usage("move %s: %s is remembered too; remove it first with p2pnode folders rm", f.Path, to)
 	}
+
 	err = list.Change(ctx, f, func() (folders.Folder, error) {
 		if f.Publish != nil {
 			return moved, a.movePublished(ctx, list.Repo, f, to)

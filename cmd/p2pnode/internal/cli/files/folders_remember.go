@@ -60,7 +60,7 @@ func (a *app) rememberShare(ctx context.Context, options live.PublishOptions, o 
 	})
 }
 
-// rememberFollow makes the flags independent of the working folder.
+// rememberFollow records a followed folder for folders run. It first makes the flags independent of the working folder.
 func (a *app) rememberFollow(ctx context.Context, job following, o followOptions) error {
 	repo, err := a.Made()
 	if err != nil {
@@ -69,6 +69,7 @@ func (a *app) rememberFollow(ctx context.Context, job following, o followOptions
 	if err := checkApart(job.dir, repo); err != nil {
 		return err
 	}
+
 	if o.State != "" {
 		if o.State, err = filepath.Abs(o.State); err != nil {
 			return err
@@ -80,6 +81,7 @@ func (a *app) rememberFollow(ctx context.Context, job following, o followOptions
 		}
 	}
 	o.Only = ignore.Options{Exclude: o.Only}.Rooted(job.dir).Readings()
+
 	f := folders.Folder{Path: job.hook.Dir, Ref: job.ref, PortMapping: o.route.PortMapping, Follow: &o.Follow}
 	return a.remember(ctx, folders.List{Repo: repo}, f, func(f *folders.Folder) error { return beginMirror(job, f.Follow) })
 }

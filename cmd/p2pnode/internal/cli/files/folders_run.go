@@ -51,7 +51,7 @@ type folderNodes struct {
 	list    folders.List
 	standIn *env.StandIn // for the published ones
 	events  watch.Queue
-	mirrors sync.Map // the set of those that are open
+	mirrors sync.Map // the set of open mirrors
 
 	mu        sync.Mutex              // guards the following field; held while a node opens, which its folders need anyway
 	followers map[string]*env.Backend // see followerNode
@@ -63,6 +63,7 @@ func (a *app) runFolders(ctx context.Context, metricsAddress string) error {
 		return err
 	}
 	n := &folderNodes{app: a, list: folders.List{Repo: repo}, standIn: a.StandIn(repo), followers: make(map[string]*env.Backend)}
+
 	m := metrics.New(version.Current().Version)
 	m.Folders(n.list.Reports)
 	server := m.ProcessServer()
@@ -79,6 +80,7 @@ func (a *app) runFolders(ctx context.Context, metricsAddress string) error {
 		a.Note("running %s until Ctrl-C", env.Count(len(all), "folder"))
 		return nil
 	}
+
 	defer env.CollectSparingly()()
 	err = folders.Run(ctx, n.list, folders.RunOptions{Begin: begin, Folder: n.run, Warn: a.Warn, Note: a.Note})
 	if err := errors.Join(err, n.close()); err != nil {
@@ -143,19 +145,23 @@ func (n *folderNodes) runPublished(ctx context.Context, f folders.Folder, route 
 	})
 }
 
+// runFollowed keeps a remembered folder up to date, until ctx ends or the follower fails.
 func (n *folderNodes) runFollowed(ctx context.Context, f folders.Folder, route env.RouteFlags, board *live.Board) error {
 	job, err := n.following(f.Ref, f.Path, *f.Follow)
 	if err != nil {
 		return err
 	}
+
+	// Never begin a folder anew here: its disk may be unmounted, and the files would then go to the wrong one.
 	_, missing := os.Stat(f.Path)
-	lacksDisk := f.Follow.MountPoint && f.Follow.State != "" && !mount.IsPoint(f.Path) // a state inside shows it by itself
+	lacksDisk := f.Follow.MountPoint && f.Follow.State != "" && !mount.IsPoint(f.Path) // a state inside the folder vanishes with the disk
 	if missing != nil || lacksDisk || !job.mirror.HasBegun(f.Path) {
 		return fmt.Errorf("%w; to continue elsewhere, or anew at the same path: p2pnode folders move OLD NEW", extract.ErrMirrorGone)
 	}
 	if err := checkApart(f.Path, n.list.Repo); err != nil {
 		return err
 	}
+
 	b, err := n.followerNode(ctx, f, job.ticket, board)
 	if errors.Is(err, node.ErrNoVersion) {
 		board.Update(func(s *live.Status) { s.State, s.Problem = live.Unknown, "" })
@@ -167,6 +173,7 @@ func (n *folderNodes) runFollowed(ctx context.Context, f folders.Folder, route e
 	if err := n.MapPort(ctx, b, route); err != nil {
 		return err
 	}
+
 	job.mirror.Basis += f.ID + f.Path // the node finds files by their paths, and forgets those of a removed folder
 	job.mirror.Moved = true           // the command that wrote the record has checked the state
 	follower, err := n.openFollower(job, b.Node, board)
@@ -174,6 +181,7 @@ func (n *folderNodes) runFollowed(ctx context.Context, f folders.Folder, route e
 		return err
 	}
 	defer follower.Mirror.Close()
+
 	follower.Collector = &live.Collector{Mark: n.list.State("collected-" + filepath.Base(b.Repo)), Versions: n.list.Versions}
 	follower.Events = &n.events
 	follower.Neighbours = n.openMirrors
@@ -190,6 +198,9 @@ func (n *folderNodes) followerNode(ctx context.Context, f folders.Folder, t tick
 	if err != nil || !t.Live || !board.Read().Contact.IsZero() {
 		return shared, err
 	}
+
+	// This live ticket has had no contact with its publisher yet. Unless that answers now, the folder gets its own
+	// node.
 	v, err := shared.Node.Newest(ctx, f.Ref)
 	if err != nil || v.Source == node.SourcePublisher {
 		return shared, err

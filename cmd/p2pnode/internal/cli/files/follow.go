@@ -65,7 +65,7 @@ func followCommand(a *app) *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			args = env.JoinTicket(args)
 			if cmd.Flags().Changed("trash-max") {
-				o.TrashMax = max(o.TrashMax, 1) // 0 is the default there
+				o.TrashMax = max(o.TrashMax, 1) // to the mirror, 0 means its default
 			}
 			return withFollowHint(a.follow(cmd.Context(), args[0], args[1], o))
 		},
@@ -85,7 +85,7 @@ func followCommand(a *app) *cobra.Command {
 	return cmd
 }
 
-// withFollowHint keeps the hints of get, which name its flags, from the errors of the folder.
+// withFollowHint gives errors about the folder a hint for follow. The default hints name flags of get.
 func withFollowHint(err error) error {
 	if errors.Is(err, extract.ErrBadState) {
 		return env.Usage("invalid --state: %v", err)
@@ -119,7 +119,7 @@ func (a *app) liveRef(arg string) (ref string, t ticket.Ticket, err error) {
 	return t.String(), t, err
 }
 
-// following checks the arguments of a follow. It makes nothing.
+// following checks the arguments of a follow, and derives the options of its mirror and hook. It creates no files.
 func (a *app) following(arg, dir string, o folders.Follow) (f following, err error) {
 	if f.ref, f.ticket, err = a.liveRef(arg); err != nil {
 		return f, err
@@ -129,6 +129,8 @@ func (a *app) following(arg, dir string, o folders.Follow) (f following, err err
 	if dir == "" || dir == "-" || isFile {
 		return f, env.Usage("follow into %q: not a folder", dir)
 	}
+
+	// A change of the basis makes the mirror compare every file again, and the hook run again.
 	f.dir = dir
 	f.hook = live.Hook{Command: o.Exec, WorkDir: o.WorkDir, Basis: fmt.Sprintf("%q", o.Only), Output: a.Stderr}
 	f.mirror = extract.MirrorOptions{
@@ -148,6 +150,7 @@ func (a *app) following(arg, dir string, o folders.Follow) (f following, err err
 	if f.ticket.Live {
 		f.mirror.Source = f.ticket.Root.String()
 	}
+
 	if f.mirror.Wants, err = live.Selection(dir, o.Only); err != nil {
 		return f, env.Usage("invalid --only: %v", err)
 	}
@@ -173,15 +176,20 @@ func (a *app) follow(ctx context.Context, arg, dir string, o followOptions) erro
 			return err
 		}
 	}
+
 	if o.remember {
 		return a.rememberFollow(ctx, f, o)
 	}
+
+	// The follower's repo derives from the source and the folder, so a lock on it means that the same follow is
+	// running.
 	b, err := a.OpenApart(ctx, download.FollowerRepo(f.mirror.Source, f.hook.Dir), f.ticket)
 	if errors.As(err, new(*node.LockedError)) {
 		return fmt.Errorf("lock %s: %w", dir, extract.ErrMirrorBusy)
 	} else if err != nil {
 		return err
 	}
+
 	return b.Use(func(b *env.Backend) error {
 		if err := a.MapPort(ctx, b, o.route); err != nil {
 			return err
@@ -247,6 +255,7 @@ func (a *app) runFollower(ctx context.Context, dir string, once bool, f *live.Fo
 		partial = partial || len(done.LeftOut) > 0
 		printUpdate(v, done, whole)
 	}
+
 	if !once {
 		a.Note("%s: looking for the newest version; following until Ctrl-C", dir)
 		defer env.CollectSparingly()()
@@ -255,6 +264,7 @@ func (a *app) runFollower(ctx context.Context, dir string, once bool, f *live.Fo
 		}
 		return a.End()
 	}
+
 	v, err := f.Once(ctx)
 	if err != nil {
 		return err
@@ -284,7 +294,7 @@ func (a *app) printUpdate(f following, v node.Version, done extract.Result, whol
 	for _, name := range done.Reserved {
 		a.Warn("left out %s: follow needs that name", name)
 	}
-	done.Moved, done.Kept, done.Missing = nil, nil, nil // the next pass takes the last two
+	done.Moved, done.Kept, done.Missing = nil, nil, nil // Moved is printed above; the next pass retries the others
 	a.noteEntries(done, getOptions{symlinks: f.mirror.Symlinks})
 	a.Note("%s: %d new, %d replaced, %d deleted", f.dir, done.New, done.Replaced, done.Deleted)
 }

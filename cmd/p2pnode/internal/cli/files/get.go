@@ -35,7 +35,7 @@ type getOptions struct {
 	temporary bool   // that repo is made for this get
 	sender    string // the issuer of the ticket
 	foreign   bool   // the target's name is from a ticket
-	several   bool   // tickets are fetched, each under its own name
+	several   bool   // several tickets are fetched, each under its own name
 	dir       string // where a target without -o goes; "" is the current folder
 }
 
@@ -99,7 +99,8 @@ func seedExistingFlag(f *pflag.FlagSet, seed *bool) {
 	f.BoolVar(seed, "seed-existing", false, "also serve the blocks that come from your own files at the destination")
 }
 
-// get fetches what ref leads to, which is called name. A keyboard may spell a name in it otherwise than the sender's disk.
+// get downloads ref, by default under the given name. If a path in ref is not found, get retries with the spelling that
+// its folders have: a typed name can look the same as the sender's, but have other bytes.
 func (a *app) get(ctx context.Context, b *env.Backend, ref, name string, o getOptions) error {
 	err := a.getExactly(ctx, b, ref, name, o)
 	if err == nil {
@@ -123,6 +124,7 @@ func (a *app) getExactly(ctx context.Context, b *env.Backend, ref, name string, 
 	if o.out == "-" {
 		return a.getStream(ctx, b, ref, name, o)
 	}
+
 	out, err := outName(ref, name, o)
 	if err != nil {
 		return err
@@ -143,6 +145,7 @@ func (a *app) getExactly(ctx context.Context, b *env.Backend, ref, name string, 
 		}
 		return err
 	}
+
 	if o.out == "" && filepath.Base(out) != name {
 		done.Renamed = slices.Insert(done.Renamed, 0, extract.Renamed{From: name, To: filepath.Base(out)})
 	}
@@ -182,7 +185,7 @@ func (a *app) noteSkipped(done extract.Result, o getOptions) {
 	}
 }
 
-// noteEntries names the entries that a get could not simply write.
+// noteEntries reports the entries that a get has skipped, renamed or moved, or could not fetch.
 func (a *app) noteEntries(done extract.Result, o getOptions) {
 	each := func(names []string, format string) {
 		for _, name := range names {
@@ -220,7 +223,7 @@ func (a *app) noteCounts(done extract.Result, o getOptions) {
 		done.New, done.Replaced, done.Unchanged, existing)
 }
 
-// printGot prints the result of a get, and returns errLeftOut if entries are missing from it.
+// printGot prints the result of a get, and returns ErrLeftOut if entries are missing from it.
 func (a *app) printGot(done extract.Result, o getOptions) error {
 	a.noteEntries(done, o)
 	err := a.Result(done, func() error {
@@ -238,7 +241,7 @@ func (a *app) printGot(done extract.Result, o getOptions) error {
 	return err
 }
 
-// refName is the name that content has in a reference: its last part.
+// refName returns the last component of a reference, which is the default name of its content.
 func refName(ref string) string {
 	p, err := unixfs.ParsePath(ref)
 	if err != nil {
@@ -250,7 +253,7 @@ func refName(ref string) string {
 	return p.Root.String()
 }
 
-// outName is where get writes.
+// outName returns the destination of a get: the value of -o, or else name, adapted to the file system.
 func outName(ref, name string, o getOptions) (string, error) {
 	if _, err := unixfs.ParsePath(ref); err != nil {
 		return "", err

@@ -23,7 +23,7 @@ func isTicket(arg string) bool {
 	return err != nil && !node.IsName(arg) && (arg == "-" || ticket.Is(arg))
 }
 
-// getTickets fetches the content of the tickets in arg. That of several goes into one folder.
+// getTickets downloads the content of each ticket in arg. With several tickets, -o names the folder for all of them.
 func (a *app) getTickets(ctx context.Context, arg string, o getOptions) error {
 	texts, err := a.Tickets(arg)
 	if err != nil {
@@ -67,6 +67,9 @@ func (a *app) onTicket(ctx context.Context, text string, route *env.RouteFlags, 
 	if err != nil {
 		return err
 	}
+
+	// A temporary repo is dropped after a success. After a failure it stays for a resume, unless it is empty: it has no
+	// unfinished files, and either has no blocks or the destination was refused.
 	empty := false
 	err = b.Use(func(b *env.Backend) error {
 		var s control.Share
@@ -77,6 +80,7 @@ func (a *app) onTicket(ctx context.Context, text string, route *env.RouteFlags, 
 		if err == nil {
 			err = f(b, t, env.Narrow(s, path))
 		}
+
 		if b.Node != nil {
 			st := b.Node.Stats().Store
 			noBlocks := st != nil && st.Blocks == 0
@@ -89,6 +93,8 @@ func (a *app) onTicket(ctx context.Context, text string, route *env.RouteFlags, 
 		drop()
 		return nil
 	}
+
+	// If blocks could not be fetched, the hint says whether a repeated command resumes.
 	if e := control.Explain(err); e.Code == control.CodeNotFound && errors.Is(err, block.ErrNotFound) && e.Retryable {
 		later := "; try again when the sender is online"
 		if !empty {
@@ -106,7 +112,7 @@ func (a *app) onTicket(ctx context.Context, text string, route *env.RouteFlags, 
 	return err
 }
 
-// getOpened fetches what a ticket is for with a node that is in its network.
+// getOpened downloads the content of a ticket that b has opened. A node of this process may then seed it for a while.
 func (a *app) getOpened(ctx context.Context, b *env.Backend, t ticket.Ticket, s control.Share, o getOptions) (err error) {
 	name := s.Name
 	if name == "" {
@@ -122,6 +128,7 @@ func (a *app) getOpened(ctx context.Context, b *env.Backend, t ticket.Ticket, s 
 			return err
 		}
 	}
+
 	if err := a.get(ctx, b, s.Cid, name, o); err != nil || b.Node == nil || o.dryRun || o.out == "-" { // a pipe's reader waits for the exit
 		return err
 	}

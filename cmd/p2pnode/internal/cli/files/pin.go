@@ -73,14 +73,14 @@ func pinUpdateCommand(a *app) *cobra.Command {
 	return cmd
 }
 
-// pin shows how a pin is getting on, and then which it is.
+// pin runs do with a progress display, and prints the resulting pin.
 func (a *app) pin(do func(progress func(control.Progress)) (control.Pin, error)) error {
 	m := a.StartMeter("pin")
 	defer m.End()
 	p, err := do(func(p control.Progress) {
 		m.Set(p)
 		if a.JSON {
-			_ = a.Emit("progress", p) // the item after it fails as well
+			_ = a.Emit("progress", p) // printing the item reports a broken output
 		}
 	})
 	m.End()
@@ -90,7 +90,7 @@ func (a *app) pin(do func(progress func(control.Progress)) (control.Pin, error))
 	return a.Item(p, p.Cid)
 }
 
-// listPin is namedPin, followed by the place of an in-place pin, by "direct", or by the name that it follows.
+// listPin is PrintPin, followed by the place of an in-place pin, by "direct", or by the name that it follows.
 func (a *app) listPin(ctx context.Context, b *env.Backend, p control.Pin) error {
 	if p.Follows != "" && !a.Quiet {
 		return a.Item(p, p.Cid, p.Name, "follows "+p.Follows)

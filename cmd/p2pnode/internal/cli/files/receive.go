@@ -67,7 +67,7 @@ type reception struct {
 	files int
 }
 
-// run needs a node only to reach a host.
+// run serves the link until it ends. It needs a node only for --web-via, to reach the link's host.
 func (r *reception) run(ctx context.Context, o uploadlink.Options) error {
 	repo, err := r.Repo()
 	if err != nil {
@@ -86,6 +86,8 @@ func (r *reception) run(ctx context.Context, o uploadlink.Options) error {
 		}
 		return r.End()
 	}
+
+	// Cancelling ctx when the link ends keeps Serve from going on to serve the shares.
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	return r.Serve(ctx, func(ctx context.Context, b *env.Backend) error {

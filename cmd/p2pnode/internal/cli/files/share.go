@@ -82,11 +82,14 @@ func (a *app) shareAll(ctx context.Context, args []string, o shareOptions) error
 	if err != nil {
 		return err
 	}
+
 	incomplete := false
 	err = a.Serve(ctx, func(ctx context.Context, b *env.Backend) error {
 		if err := o.route.Apply(ctx, b); err != nil {
 			return err
 		}
+
+		// Without a ticket, these two only check that the flags can be honoured, before the long add.
 		if _, err := o.web.link(ctx, b, ""); err != nil {
 			return err
 		}
@@ -94,6 +97,7 @@ func (a *app) shareAll(ctx context.Context, args []string, o shareOptions) error
 			return err
 		}
 		a.NoteShares(ctx, b, "also serving earlier shares")
+
 		share := func(paths ...string) error {
 			left, err := a.share(ctx, b, paths, o)
 			incomplete, excluded = incomplete || left.Vanished, append(excluded, left.Excluded...)
@@ -113,6 +117,7 @@ func (a *app) shareAll(ctx context.Context, args []string, o shareOptions) error
 		}
 		return err
 	})
+
 	if err == nil && incomplete {
 		err = env.ErrLeftOut
 	}
@@ -133,6 +138,7 @@ func (a *app) share(ctx context.Context, b *env.Backend, paths []string, o share
 	if err != nil {
 		return scan.LeftOut{}, err
 	}
+
 	if root.Ticket == "" { // the daemon is an older one
 		t, err := b.Ticket(ctx, root.Cid)
 		if err != nil {
@@ -144,9 +150,11 @@ func (a *app) share(ctx context.Context, b *env.Backend, paths []string, o share
 	if err := a.printTicket(ctx, b, &root, &root, o.web); err != nil {
 		return left, err
 	}
+
+	// The rest is advice on standard error.
 	command := root.Ticket
 	if env.IsTerminal(a.Stdout) {
-		command = "TICKET" // which is there already
+		command = "TICKET" // the ticket is already on the screen
 	}
 	a.Note("to get it on another machine: p2pnode get %s", command)
 	a.NoteRoute(root.Route, &o.route)
@@ -161,7 +169,7 @@ func (a *app) share(ctx context.Context, b *env.Backend, paths []string, o share
 	return left, nil
 }
 
-// shareName is what a path is called by default.
+// shareName returns the default name of a path's content, or "" for standard input.
 func shareName(path string) string {
 	if at, err := filepath.Abs(path); err == nil && path != "-" {
 		return scan.BaseName(at)

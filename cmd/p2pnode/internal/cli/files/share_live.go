@@ -22,9 +22,12 @@ func (a *app) shareLive(ctx context.Context, args []string, o shareOptions) erro
 	if o.remember {
 		return a.rememberShare(ctx, options, o)
 	}
+
+	// If the daemon stops, the publisher reconnects through the stand-in, which then serves the repo itself.
 	standIn := a.StandIn(options.Repo)
 	defer standIn.Close()
 	options.Reconnect = a.withRoutes(standIn.Reconnect, o.route)
+
 	stale := false
 	err = a.Serve(ctx, func(ctx context.Context, b *env.Backend) error {
 		err := a.publishFirst(ctx, b, options, o, func(p *live.Publisher, v live.Published) error {
@@ -37,6 +40,8 @@ func (a *app) shareLive(ctx context.Context, args []string, o shareOptions) erro
 			}
 			return a.publishChanges(ctx, p, o)
 		})
+
+		// Another process publishes this folder, so --allow-deletes is meant for that one.
 		if errors.Is(err, live.ErrRunning) && o.allowDeletes {
 			options.Client = b.Client
 			return a.release(ctx, options)
@@ -57,6 +62,7 @@ func (a *app) publishFirst(ctx context.Context, b *env.Backend, options live.Pub
 	if _, err := o.web.link(ctx, b, ""); err != nil {
 		return err
 	}
+
 	m := a.StartMeter("add " + options.Add.Name)
 	defer m.End()
 	options.Client, options.Watch.OnRead = b.Client, func(n int) { m.Bytes.Add(int64(n)) }
@@ -128,6 +134,7 @@ func (a *app) publishOptions(args []string, o shareOptions) (p live.PublishOptio
 	if _, _, err := a.choose(args, o.ignore); err != nil {
 		return p, err
 	}
+
 	source, info, err := a.source(args[0], o.ignore)
 	if err != nil {
 		return p, err
@@ -135,12 +142,13 @@ func (a *app) publishOptions(args []string, o shareOptions) (p live.PublishOptio
 	if !info.IsDir() {
 		return p, env.Usage("--live needs a folder, and %s is a file: share the folder that holds it", args[0])
 	}
-	if o.Live, err = filepath.Abs(args[0]); err != nil { // with its links, so that one can be turned to the next release
+	if o.Live, err = filepath.Abs(args[0]); err != nil { // unresolved, so that a link can be pointed at the next release
 		return p, err
 	}
 	if source.Path, err = filepath.EvalSymlinks(o.Live); err != nil {
 		return p, err
 	}
+
 	p.Repo, err = a.Made()
 	p.Add = control.AddOptions{Name: cmp.Or(o.name, shareName(args[0])), Share: &o.ShareOptions, InPlace: o.inPlace}
 	p.Watch = scan.Watch{Source: source, AllowDeletes: o.allowDeletes, Options: scan.Options{Private: scan.OpenPrivate(p.Repo), Mode: o.mode, Mtime: o.mtime}}

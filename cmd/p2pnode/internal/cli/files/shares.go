@@ -88,6 +88,7 @@ func (a *app) printShare(ctx context.Context, b *env.Backend, s control.Share, l
 		Files *node.InPlaceFiles `json:"files,omitempty"`
 		Links []control.Link     `json:"links,omitempty"`
 	}{s, files, links}
+
 	fields := slices.Concat([]string{s.Cid, s.Name}, terms(s.Expires, s.Public, s.Legacy), placeField(files))
 	if len(links) > 0 {
 		fields = append(fields, "web")
@@ -98,6 +99,8 @@ func (a *app) printShare(ctx context.Context, b *env.Backend, s control.Share, l
 	if err := a.Item(item, fields...); err != nil || a.JSON || a.Quiet {
 		return err
 	}
+
+	// Indented lines follow: the tickets if there are several, the web links, and the downloaders.
 	var lines [][]string
 	for _, t := range s.Tickets {
 		if len(s.Tickets) > 1 {
@@ -194,6 +197,7 @@ func (a *app) withdrawNamed(ctx context.Context, b *env.Backend, name string) (p
 	case len(cids) > 1:
 		return p, env.Usage("withdraw %s: %d shares have that name; choose by CID: %s", name, len(cids), env.FirstFew(cids))
 	}
+
 	for _, t := range tickets {
 		if t.Name != name {
 			others = append(others, env.Display(cmp.Or(t.Name, t.ID)))
