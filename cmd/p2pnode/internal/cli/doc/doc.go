@@ -119,7 +119,7 @@ func docLsCommand(a *app) *cobra.Command {
 	return cmd
 }
 
-// pathOf is the place that arguments name.
+// pathOf returns the document and the path of the arguments NAME [/PATH].
 func pathOf(args []string) control.DocPath {
 	at := control.DocPath{Doc: args[0]}
 	if len(args) > 1 {

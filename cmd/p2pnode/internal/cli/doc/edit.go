@@ -75,7 +75,8 @@ func (a *app) editText(ctx context.Context, at control.DocPath, base versionFlag
 	})
 }
 
-// editInEditor does not hold the repo while the editor is open. It keeps the draft only if that cannot be stored.
+// editInEditor lets the user edit a text, and stores the result against the version that was shown. It does not hold
+// the repo while the editor is open. It keeps the draft's file only if that has changes that were not stored.
 func (a *app) editInEditor(ctx context.Context, at control.DocPath, base versionFlag) error {
 	var shown string
 	err := a.With(ctx, func(b *env.Backend) (err error) {
@@ -85,6 +86,7 @@ func (a *app) editInEditor(ctx context.Context, at control.DocPath, base version
 	if err != nil {
 		return err
 	}
+
 	dir, err := os.MkdirTemp("", "p2pnode-edit-") // only its owner can read it, and the editor's backups in it
 	if err != nil {
 		return err
@@ -93,9 +95,11 @@ func (a *app) editInEditor(ctx context.Context, at control.DocPath, base version
 	if err := os.WriteFile(draft, []byte(shown), 0o600); err != nil {
 		return errors.Join(err, outfile.RemoveAll(dir))
 	}
+
 	editorErr := a.runEditor(draft)
 	text, err := os.ReadFile(draft)
 	switch {
+	// The draft is unreadable or unchanged, so there is nothing to keep.
 	case err != nil || string(text) == shown:
 		return errors.Join(a.applied(control.Applied{Version: string(base)}, cmp.Or(editorErr, err)), outfile.RemoveAll(dir))
 	case editorErr == nil:
@@ -111,6 +115,9 @@ func (a *app) editInEditor(ctx context.Context, at control.DocPath, base version
 // readText returns a text, or "" if the path has no value, and the version that it has read.
 func readText(ctx context.Context, b *env.Backend, at control.DocPath, version versionFlag) (string, versionFlag, error) {
 	s, err := b.ReadDoc(ctx, at, control.ReadOptions{Version: string(version), Plain: true})
+
+	// A missing path is an empty text, but the edit still needs a base. Get the latest version from the document's
+	// root, and read again at that version, in case the path has appeared meanwhile.
 	if e := control.Explain(err); e != nil && e.Reason == "path" {
 		if version != "" {
 			return "", version, nil
@@ -119,6 +126,7 @@ func readText(ctx context.Context, b *env.Backend, at control.DocPath, version v
 			return readText(ctx, b, at, versionFlag(s.Version))
 		}
 	}
+
 	var text string
 	if err == nil && json.Unmarshal(s.Value, &text) != nil {
 		err = &control.Error{Code: control.CodeUsage, Message: "the value at " + at.Path + " is not a text", Hint: "change it with p2pnode doc set"}

@@ -35,14 +35,14 @@ func docGetCommand(a *app) *cobra.Command {
 	return cmd
 }
 
-// value prints what is in a document: text to the last byte, but on a terminal with a final newline, and anything
-// else as JSON.
+// value prints a document's value. A text is printed exactly, except that a terminal gets a final newline. Any other
+// value is printed as JSON.
 func (a *app) value(v json.RawMessage, locked int) error {
 	return a.Result(control.Value{Value: v, Locked: locked}, func() error {
 		var text string
 		isText := json.Unmarshal(v, &text) == nil && string(v) != "null"
 		if !isText {
-			text = terminal.Text(string(v)) // a daemon of an earlier release has not
+			text = terminal.Text(string(v)) // a daemon of an earlier release does not escape control characters
 		}
 		if (!isText || env.IsTerminal(a.Stdout)) && !strings.HasSuffix(text, "\n") {
 			text += "\n"

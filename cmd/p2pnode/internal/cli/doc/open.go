@@ -83,7 +83,7 @@ func (a *app) docOpen(ctx context.Context, b *env.Backend, text string, o docOpe
 	return a.Result(d, func() error { return a.Println(d.ID) })
 }
 
-// noteTicket tells of a role that a ticket has not brought.
+// noteTicket reports a ticket whose role is pending or was refused.
 func (a *app) noteTicket(d control.Doc) {
 	name := env.Display(cmp.Or(d.Name, d.ID))
 	switch d.TicketState {
@@ -94,16 +94,17 @@ func (a *app) noteTicket(d control.Doc) {
 	}
 }
 
-// rolePollPause is the time between two questions whether a ticket's role has come.
+// rolePollPause is the time between two polls for a ticket's role.
 const rolePollPause = 250 * time.Millisecond
 
-// awaitRole returns the document once its ticket has brought a role. A zero deadline is none.
+// awaitRole returns the document once its ticket's role is granted. A zero deadline means no limit.
 func (a *app) awaitRole(ctx context.Context, b *env.Backend, d control.Doc, deadline time.Time) (_ control.Doc, err error) {
 	id := d.ID
 	fail := func(code control.Code, cause, hint string) (control.Doc, error) {
 		return d, &control.Error{Code: code, Hint: hint, Retryable: code != control.CodeAuth,
 			Message: fmt.Sprintf("wait for a role in %s: %s", id, cause)}
 	}
+
 	if d.TicketState == "pending" && b.Online {
 		a.Note("waiting for the ticket's issuer to come online and grant the role")
 	}
@@ -124,6 +125,7 @@ func (a *app) awaitRole(ctx context.Context, b *env.Backend, d control.Doc, dead
 			return d, err
 		}
 	}
+
 	if d.TicketState == "refused" {
 		return fail(control.CodeAuth, "the ticket is already used, expired or revoked", "the document is readable; ask the issuer for a new ticket")
 	}

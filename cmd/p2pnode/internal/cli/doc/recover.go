@@ -147,6 +147,9 @@ func (a *app) docRecover(ctx context.Context, doc, key string, o control.Recover
 		}
 		return a.Result(r, func() error { return a.printRemoval(r.Removal) })
 	}
+
+	// Without a ticket or --from, the document must already be in the repo. Going online is then only a chance to catch
+	// up with the members, so the recovery continues offline if that fails.
 	t, notTicket := ticket.ParseDoc(doc)
 	here := notTicket != nil && len(o.From) == 0
 	if _, err := a.DialableRepo(); err != nil && here {

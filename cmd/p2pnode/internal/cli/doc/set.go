@@ -122,6 +122,8 @@ func (a *app) numberOf(arg string) (string, error) {
 	if err != nil || strings.Trim(arg, "0123456789+-.eE") != "" { // ParseFloat also takes NaN, Inf and hexadecimal
 		return "", env.Usage("invalid VALUE %q: use a decimal number that fits in 64 bits, such as 42 or 1.5", arg)
 	}
+
+	// Compare as exact fractions, so that another spelling of the same number does not count as rounding.
 	nearest := strconv.FormatFloat(f, 'e', -1, 64)
 	given, ok := new(big.Rat).SetString(arg)
 	if kept, _ := new(big.Rat).SetString(nearest); !ok || given.Cmp(kept) != 0 {
@@ -130,8 +132,8 @@ func (a *app) numberOf(arg string) (string, error) {
 	return nearest, nil
 }
 
-// valueOf is an argument as JSON that will be read as the argument is. Quoted text, arrays and objects are JSON
-// already.
+// valueOf detects the type of an argument, and returns it as JSON. Quoted text, arrays, objects, true, false and null
+// are JSON already, and so is a number that keeps its spelling. Anything else becomes a text.
 func (a *app) valueOf(arg string) (string, error) {
 	if json.Valid([]byte(arg)) {
 		if start := strings.TrimSpace(arg)[0]; strings.IndexByte(`"[{`, start) >= 0 || arg == "true" || arg == "false" || arg == "null" {
