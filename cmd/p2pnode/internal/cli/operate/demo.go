@@ -29,8 +29,8 @@ const (
 	demoPeers   = 5
 	demoSize    = 8 << 20     // bytes of the generated file
 	demoTimeout = time.Minute // for the stranger to find the owner
-	// demoPatience is the pause between two looks for the provider: the record
-	// travels while the demo goes on.
+	// demoPatience is the pause between two lookups of the provider, whose record
+	// is published in the background.
 	demoPatience = 20 * time.Millisecond
 )
 
@@ -78,7 +78,7 @@ func (d *demo) step(format string, args ...any) error {
 	return err
 }
 
-// run tells the story: a network, an owner, a stranger.
+// run starts a network, lets one peer add the file, and lets a new peer, the stranger, find, fetch and serve it.
 func (d *demo) run(ctx context.Context, file string, once bool) error {
 	source, err := d.source(file)
 	if err != nil {
@@ -129,7 +129,7 @@ func (d *demo) open(ctx context.Context, i int, bootstrap []string) (*node.Node,
 	return n, nil
 }
 
-// join starts all peers but the stranger. They know the first alone.
+// join starts all peers but the stranger. They bootstrap from the first.
 func (d *demo) join(ctx context.Context) error {
 	d.start = time.Now()
 	d.peers = make([]*node.Node, demoPeers)
@@ -166,7 +166,7 @@ func (d *demo) add(ctx context.Context, source string) (cid.Cid, error) {
 	return root.Cid, d.step("peer 2 added %s (%s): %s", env.Display(filepath.Base(source)), env.Size(int64(root.Size)), root.Cid)
 }
 
-// stranger starts the last peer, and finds the owner by it.
+// stranger starts the last peer, and waits until it finds the file's provider in the DHT.
 func (d *demo) stranger(ctx context.Context, root cid.Cid) (*node.Node, error) {
 	ctx, cancel := context.WithTimeout(ctx, demoTimeout)
 	defer cancel()
@@ -179,6 +179,7 @@ func (d *demo) stranger(ctx context.Context, root cid.Cid) (*node.Node, error) {
 	if err := d.step("peer %d joined through peer 1, with an empty repo", demoPeers); err != nil {
 		return nil, err
 	}
+
 	for {
 		for p, err := range n.FindProviders(ctx, root) {
 			if err == nil && p.ID == d.peers[1].ID() {
@@ -275,7 +276,7 @@ func (d *demo) close() error {
 	return closing.Wait()
 }
 
-// comparer fails a write that is not what comes next in the original.
+// comparer is a writer that fails unless it receives the next bytes of the original.
 type comparer struct {
 	original io.Reader
 	buf      []byte

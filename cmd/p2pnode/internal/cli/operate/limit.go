@@ -15,7 +15,7 @@ import (
 // limited is how limits are printed in JSON.
 type limited struct {
 	node.Limits
-	Saved bool `json:"saved,omitempty"` // the file has them too
+	Saved bool `json:"saved,omitempty"` // config.toml has them too
 }
 
 func limitCommand(a *app) *cobra.Command {
@@ -57,7 +57,7 @@ func limitCommand(a *app) *cobra.Command {
 	return cmd
 }
 
-// limit changes what set has, which is valid, and prints what holds then.
+// limit applies the validated rates in set to the daemon, saves them if asked to, and prints the resulting limits.
 func (a *app) limit(cmd *cobra.Command, set map[string]string, save bool) error {
 	c, err := a.Daemon(cmd.Context())
 	if e := control.Explain(err); e != nil && e.Code == control.CodeUnreachable && len(set) > 0 {
@@ -68,6 +68,8 @@ func (a *app) limit(cmd *cobra.Command, set map[string]string, save bool) error 
 		return err
 	}
 	defer c.Close()
+
+	// SetLimits replaces both limits, so start from the current ones.
 	l, err := c.Limits(cmd.Context())
 	if err != nil {
 		return err
@@ -83,6 +85,7 @@ func (a *app) limit(cmd *cobra.Command, set map[string]string, save bool) error 
 			return err
 		}
 	}
+
 	switch {
 	case save:
 		if err := a.saveSettings(set); err != nil {

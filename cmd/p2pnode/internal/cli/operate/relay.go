@@ -73,6 +73,8 @@ func (a *app) editAllowed(ctx context.Context, args []string, edit func([]peer.I
 		}
 		return list
 	}
+
+	// The two lists are edited separately, since a flag or variable may have given the daemon another than the file's.
 	cfg, err := a.Config()
 	if err != nil {
 		return err
@@ -86,9 +88,12 @@ func (a *app) editAllowed(ctx context.Context, args []string, edit func([]peer.I
 	if !running {
 		current = saved
 	}
+
+	// A nil list admits every peer, whereas an empty one admits none.
 	if current.Allow == nil {
 		return ifOpen
 	}
+
 	if err := a.saveSettings(map[string]string{"relay_allow": config.FormatAllowed(saved.Allow)}); err != nil {
 		return fmt.Errorf("save relay_allow: %w", err)
 	}
@@ -115,6 +120,7 @@ func (a *app) changeRelay(ctx context.Context, change func(*node.RelayPolicy)) (
 		return p, false, err
 	}
 	defer c.Close()
+
 	st, err := c.Relay(ctx)
 	if e := control.Explain(err); e != nil && e.Code == control.CodeConfig {
 		return p, false, nil

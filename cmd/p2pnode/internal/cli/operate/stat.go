@@ -42,13 +42,13 @@ func (a *app) printStat(st control.Stat) error {
 	return a.PrintLines(lines)
 }
 
-// traffic is what was exchanged with a peer. Sizes are in bytes.
+// traffic is the block exchange with one peer. Sizes are in bytes.
 type traffic struct {
 	Peer     string  `json:"peer"`
 	BytesIn  int64   `json:"bytes_in"`
 	BytesDup int64   `json:"bytes_dup"`
 	BytesOut int64   `json:"bytes_out"`
-	Rate     float64 `json:"rate"` // bytes/s that it delivers
+	Rate     float64 `json:"rate"` // bytes/s from the peer
 	RTTNS    int64   `json:"rtt_ns"`
 	Asked    int     `json:"asked"`
 	Queued   int     `json:"queued"`
@@ -83,8 +83,7 @@ func statExchangeCommand(a *app) *cobra.Command {
 	}
 }
 
-// trafficOf joins what is known of peers by name and by number, those first with whom most
-// was exchanged.
+// trafficOf merges the bitswap and swarm statistics of each peer. The peers with the most traffic come first.
 func trafficOf(st control.Stat) []traffic {
 	if st.Exchange == nil { // offline
 		return []traffic{}
@@ -96,6 +95,8 @@ func trafficOf(st control.Stat) []traffic {
 		}
 		return by[id]
 	}
+
+	// Table has the bitswap peers, and Members the swarm peers. A peer can be in both.
 	for _, p := range st.Exchange.Table {
 		t := of(p.Peer.String())
 		t.BlocksByName, t.BytesOut, t.Rate, t.RTTNS = p.BlocksIn, p.BytesOut, p.Rate, int64(p.RTT)
@@ -122,6 +123,7 @@ func trafficOf(st control.Stat) []traffic {
 			t.State = "waits"
 		}
 	}
+
 	list := make([]traffic, 0, len(by))
 	for _, t := range by {
 		list = append(list, *t)

@@ -85,7 +85,7 @@ func refusalLines(st control.Status) (lines []string) {
 	return lines
 }
 
-// pathsText says how peers are reached; nothing if there are none.
+// pathsText counts the peers by how they are reached. It returns "" if there are none.
 func pathsText(p node.Paths) string {
 	var list []string
 	for _, path := range []struct {
@@ -117,9 +117,9 @@ func idCommand(a *app) *cobra.Command {
 	}
 }
 
-// stopPoll is how often stop looks whether the daemon has gone.
+// stopPoll is how often stop checks whether the daemon has gone.
 const stopPoll = 50 * time.Millisecond
 
-// exitMax is how long a process may take from giving up the repo to its end. It is short,
-// because in a container another process may have that number.
+// exitMax is how long a process may take from releasing the repo to its exit. It is short,
+// because the PID of a daemon in a container may belong to another process here.
 const exitMax = 2 * time.Second

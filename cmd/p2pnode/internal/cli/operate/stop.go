@@ -29,6 +29,7 @@ func stopCommand(a *app) *cobra.Command {
 				return err
 			}
 			defer c.Close()
+
 			st, err := c.Status(ctx)
 			if err != nil {
 				return err
@@ -40,6 +41,7 @@ func stopCommand(a *app) *cobra.Command {
 					Hint:    "a daemon can start all the same; to free the repo, end that folders run or share --live, or its service",
 				}
 			}
+
 			if err := c.Stop(ctx); err != nil {
 				return err
 			}
@@ -52,7 +54,7 @@ func stopCommand(a *app) *cobra.Command {
 	}
 }
 
-// awaitExit returns when there is no process pid any more, or after exitMax.
+// awaitExit returns when the process pid has exited, or after exitMax.
 func awaitExit(ctx context.Context, pid int) {
 	ctx, cancel := context.WithTimeout(ctx, exitMax)
 	defer cancel()
@@ -74,7 +76,7 @@ func awaitExit(ctx context.Context, pid int) {
 	}
 }
 
-// awaitUnlock returns when nobody owns the repo any more.
+// awaitUnlock waits until the repo's lock is free.
 func (a *app) awaitUnlock(ctx context.Context) error {
 	dir, err := a.Repo()
 	if err != nil {
