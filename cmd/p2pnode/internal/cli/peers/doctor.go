@@ -43,6 +43,7 @@ func doctorCommand(a *app) *cobra.Command {
 			if len(args) == 0 {
 				return a.With(ctx, func(b *env.Backend) error { return a.printFindings(b.Doctor(ctx)) })
 			}
+
 			about, err := a.Ticket(env.JoinTicket(args)[0])
 			if err != nil {
 				return err
@@ -56,6 +57,7 @@ func doctorCommand(a *app) *cobra.Command {
 				}
 				return a.printFindings(b.DoctorOf(ctx, about))
 			}
+
 			if !ticket.Is(about) {
 				return a.With(ctx, look)
 			}
@@ -77,6 +79,8 @@ func (a *app) withTicket(ctx context.Context, text string, f func(*env.Backend) 
 				Do: "ask the sender for a new ticket, from p2pnode share PATH"}, nil)
 		})
 	}
+
+	// Drop the temporary repo only if this command has created it.
 	_, fresh := os.Stat(download.TempRepo(t))
 	b, drop, err := a.OpenFor(ctx, t)
 	if err != nil {

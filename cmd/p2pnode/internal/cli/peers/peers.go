@@ -67,7 +67,7 @@ func peersConnectCommand(a *app) *cobra.Command {
 	}
 }
 
-// order has the daemon do something with each argument, and notes which are done.
+// order calls do with the daemon's client for each argument, and prints note after each success.
 func (a *app) order(ctx context.Context, args []string, note string, do func(c *control.Client, ctx context.Context, arg string) error) error {
 	c, err := a.Daemon(ctx)
 	if err != nil {
@@ -77,7 +77,7 @@ func (a *app) order(ctx context.Context, args []string, note string, do func(c *
 	return a.orderOf(ctx, c, args, note, do)
 }
 
-// orderOf has whoever answers c do it.
+// orderOf is order with a given client.
 func (a *app) orderOf(ctx context.Context, c *control.Client, args []string, note string, do func(c *control.Client, ctx context.Context, arg string) error) error {
 	err := a.Each(ctx, args, func(arg string) error {
 		err := do(c, ctx, arg)
