@@ -50,6 +50,8 @@ func (a *app) backup(ctx context.Context, b *env.Backend, to string, quick bool)
 		defer d.Close()
 		return env.CopyTo(io.MultiWriter(a.Stdout, m), d)
 	}
+
+	// Tell the node which segments the folder already has, so that it sends only the others.
 	folder, err := node.OpenBackup(to)
 	if err != nil {
 		return err
@@ -59,6 +61,7 @@ func (a *app) backup(ctx context.Context, b *env.Backend, to string, quick bool)
 	for i := range have {
 		have[i].Unchecked = quick
 	}
+
 	d, err := b.Backup(ctx, have)
 	if err != nil {
 		return err
@@ -72,6 +75,7 @@ func (a *app) backup(ctx context.Context, b *env.Backend, to string, quick bool)
 	if err != nil {
 		return err
 	}
+
 	result := struct {
 		node.BackupResult
 		InPlace int `json:"in_place,omitempty"` // roots whose files the backup lacks

@@ -59,6 +59,8 @@ func importKuboCommand(a *app) *cobra.Command {
 	return cmd
 }
 
+// run opens the node twice: first to plan the import and take Kubo's settings and identity, and then to copy the
+// content.
 func (k *kuboImport) run(ctx context.Context, source string) (err error) {
 	if k.dir, err = k.Repo(); err != nil {
 		return err
@@ -70,6 +72,7 @@ func (k *kuboImport) run(ctx context.Context, source string) (err error) {
 	if isWithin(k.dir, source) {
 		return &control.Error{Code: control.CodeUsage, Message: "import " + source + ": the p2pnode repo lies inside it", Hint: "choose another folder with --repo"}
 	}
+
 	o := kubo.ImportOptions{Problem: k.problem}
 	if k.noContent {
 		o.Scope = kubo.NoBlocks
@@ -81,6 +84,7 @@ func (k *kuboImport) run(ctx context.Context, source string) (err error) {
 	m := k.StartMeter("import")
 	defer m.End()
 	o.Progress = k.showProgress(m)
+
 	var plan *kubo.Plan
 	err = k.withNode(ctx, func(n *node.Node) (err error) {
 		if plan, err = k.from.Prepare(ctx, n, o); err != nil {
@@ -91,9 +95,12 @@ func (k *kuboImport) run(ctx context.Context, source string) (err error) {
 	if err != nil {
 		return err
 	}
+
 	err = k.withNode(ctx, func(n *node.Node) (err error) { // anew, since it may have another identity
 		k.done.ID = n.ID().String()
-		// Before the content, for an interrupted import's sake. n does not load them, so it takes every pin.
+
+		// The denylists come first, so that an interrupted import leaves no content without them. n does not load
+		// them, so it takes every pin.
 		notes, err := plan.CopyDenylists(filepath.Join(k.dir, "denylists"))
 		if k.remark(notes...); err != nil {
 			return err
@@ -134,14 +141,14 @@ func (k *kuboImport) showProgress(m *env.Meter) func(kubo.Progress) {
 		if k.JSON && (time.Since(last) >= progressEventInterval || p.Pins > pins+p.TotalPins/10) {
 			pins = p.Pins
 			last = time.Now()
-			_ = k.Emit("progress", p) // the result fails as well
+			_ = k.Emit("progress", p) // printing the result reports a broken output
 		}
 	}
 }
 
 func (k *kuboImport) problem(p kubo.Problem) {
 	if k.JSON {
-		_ = k.Emit("problem", p) // the result fails as well
+		_ = k.Emit("problem", p) // printing the result reports a broken output
 		return
 	}
 	k.Warn("%s: %s", env.Display(strings.Join(strings.Fields(p.Kind+" "+p.Cid+" "+p.Name), " ")), env.Display(p.Cause))
@@ -169,6 +176,7 @@ func (k *kuboImport) finish() error {
 		}
 		return nil
 	})
+
 	if err != nil || r.Problems == 0 {
 		return err
 	}

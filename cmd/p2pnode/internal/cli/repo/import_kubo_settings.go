@@ -26,11 +26,15 @@ func (k *kuboImport) configure(n *node.Node) error {
 	if err != nil {
 		return err
 	}
+
 	stats := n.Stats()
 	hasDocs := stats.Docs != nil && stats.Docs.Docs > 0
-	// Another network would publish what the repo holds, or cut it off from its peers.
+	// Without --settings only an empty repo takes settings: another network would publish its content, or cut it off
+	// from its peers.
 	fresh := !hasDocs && stats.Pins == 0 && stats.Store.Blocks == 0
 	takes := func(key string) bool { return k.settings || (fresh && !c.IsSet(key)) }
+
+	// Run the checks that can refuse the import.
 	swarmKey, err := k.newSwarmKey(c, takes("psk_file"))
 	if err != nil {
 		return err
@@ -48,6 +52,8 @@ func (k *kuboImport) configure(n *node.Node) error {
 	if !t.Public && kuboKey == nil && c.Network == dht.NetworkPublic && len(c.Bootstrap) == 0 && c.PSKFile == "" {
 		k.remark("Kubo did not use the public network's bootstrap peers, and this repo does; check the settings network and provide before the daemon starts")
 	}
+
+	// Then write the swarm key, the settings, and last the identity.
 	if swarmKey != nil {
 		if _, err := keyfile.ReplaceFile(filepath.Join(k.dir, swarmKeyName), swarmKey); err != nil {
 			return err
@@ -105,6 +111,9 @@ func (k *kuboImport) newIdentity(n *node.Node, hasDocs bool) ([]byte, error) {
 	return data, nil
 }
 
+// takeSettings saves each translated setting that differs from the repo's, if takes allows that, and otherwise reports
+// it. An invalid setting that would be taken is an error, since its default could expose the node. Only announce is
+// skipped with a remark.
 func (k *kuboImport) takeSettings(c *config.Config, t kubo.Translation, takes func(key string) bool) error {
 	for _, s := range t.Settings {
 		want, err := config.Parse(s.Key, s.Value)

@@ -48,8 +48,10 @@ func (a *app) restore(ctx context.Context, n *node.Node, paths []string, o node.
 	}
 	o.Note = func(text string) { a.Note("%s", text) }
 	o.Pinned = func(p node.Pin) {
-		_ = a.PrintPin(control.Pin{Cid: p.Cid.String(), Name: p.Name, Created: p.Created, Private: p.Private}) // the result fails as well
+		_ = a.PrintPin(control.Pin{Cid: p.Cid.String(), Name: p.Name, Created: p.Created, Private: p.Private}) // printing the result reports a broken output
 	}
+
+	// A damaged archive still yields a partial result, which is reported before the error.
 	r, err := n.Restore(ctx, paths, o)
 	if err != nil && !errors.Is(err, node.ErrArchiveDamaged) {
 		return err
@@ -75,6 +77,7 @@ func (a *app) noteRestored(r node.RestoreResult, o node.RestoreOptions) {
 	if r.Keys > 0 {
 		a.Note("restored %s of IPNS names", env.Count(r.Keys, "key"))
 	}
+
 	if !r.PinsKnown {
 		a.Note("the old pin list is incomplete, so every root found is pinned as \"restored\"; to remove an unwanted one: p2pnode pin rm CID")
 	}
@@ -87,6 +90,7 @@ func (a *app) noteRestored(r node.RestoreResult, o node.RestoreOptions) {
 	if r.BadBytes > 0 {
 		a.Note("skipped %s of damaged data", env.Count(r.BadBytes, "byte"))
 	}
+
 	if !o.Key {
 		a.Note("not restored: the private key, which tickets and document roles depend on (use --key, unless the old device is lost)")
 	}
@@ -97,6 +101,7 @@ func (a *app) noteRestored(r node.RestoreResult, o node.RestoreOptions) {
 		a.Note("not restored: settings (use --settings), with any remembered folders")
 		return
 	}
+
 	dir, _ := a.Repo()                              // it is open
 	remembered, _ := folders.List{Repo: dir}.Read() // folders ls reports a failure
 	if slices.ContainsFunc(remembered, func(f folders.Folder) bool { return f.Paused }) {

@@ -39,7 +39,7 @@ func verifyCommand(a *app) *cobra.Command {
 }
 
 func (a *app) verify(ctx context.Context, b *env.Backend) error {
-	r, err := b.Verify(ctx, func(p node.VerifyProblem) { _ = a.printProblem(p) }) // the summary fails as well
+	r, err := b.Verify(ctx, func(p node.VerifyProblem) { _ = a.printProblem(p) }) // printing the summary reports a broken output
 	if err != nil {
 		return err
 	}
