@@ -55,7 +55,7 @@ func shortPath(cmd *cobra.Command) string {
 	return strings.TrimPrefix(cmd.CommandPath(), cmd.Root().Name()+" ")
 }
 
-// helpCommand is cobra's, but knows what it does not know.
+// helpCommand replaces cobra's help command with one that fails for an unknown command.
 func helpCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:         "help [COMMAND]",
@@ -75,8 +75,8 @@ func helpCommand() *cobra.Command {
 	}
 }
 
-// explainArgs has every command say what it misses, by the words of its own
-// usage, and has groups refuse what is none of their commands.
+// explainArgs rewrites the argument errors of all commands below parent, so that they name the missing or unexpected
+// argument. It also makes groups refuse unknown subcommands, and adds shell completion.
 func explainArgs(parent *cobra.Command) {
 	for _, cmd := range parent.Commands() {
 		explainArgs(cmd)
@@ -84,6 +84,7 @@ func explainArgs(parent *cobra.Command) {
 			cmd.RunE, cmd.Args = needCommand, nil
 			continue
 		}
+
 		check := cmd.Args
 		if check == nil {
 			continue
@@ -95,9 +96,13 @@ func explainArgs(parent *cobra.Command) {
 			if check(cmd, args) == nil {
 				return nil
 			}
+
+			// The required arguments are the words of the usage between the name and the first bracket: REF in "get REF
+			// [-o OUT]".
 			_, wants, _ := strings.Cut(cmd.Use, " ")
 			wants, _, _ = strings.Cut(wants, " [")
 			words := strings.Fields(wants)
+
 			var err *control.Error
 			if len(args) > len(words) {
 				err = env.Usage("%s: unexpected argument %q", shortPath(cmd), args[len(words)])
@@ -110,8 +115,8 @@ func explainArgs(parent *cobra.Command) {
 	}
 }
 
-// completeArgs offers what a shell can complete: files where the usage names
-// such, the keys of the configuration, and nothing for what is a CID.
+// completeArgs tells a shell how to complete an argument: with files if the usage names a PATH or FILE, with the
+// configuration's keys for a KEY, and otherwise not at all.
 func completeArgs(cmd *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
 	switch {
 	case strings.Contains(cmd.Use, "PATH") || strings.Contains(cmd.Use, "FILE"):
@@ -126,7 +131,7 @@ func completeArgs(cmd *cobra.Command, args []string, _ string) ([]string, cobra.
 	return nil, cobra.ShellCompDirectiveNoFileComp
 }
 
-// needCommand runs a command that only holds others.
+// needCommand is the RunE of a group. It runs only if the subcommand is missing or unknown.
 func needCommand(cmd *cobra.Command, args []string) error {
 	if len(args) > 0 {
 		return unknownCommand(cmd, args[0])

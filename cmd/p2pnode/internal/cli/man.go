@@ -9,7 +9,7 @@ import (
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/cli/env"
 )
 
-// manCommand is for those who make packages.
+// manCommand is a hidden command for packagers.
 func manCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:         "man DIR",

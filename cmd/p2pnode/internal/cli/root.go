@@ -44,7 +44,7 @@ func run(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	})
 }
 
-// newRoot makes the command with all its commands.
+// newRoot builds the tree of commands.
 func newRoot(a *env.Env) *cobra.Command {
 	var version bool
 	root := &cobra.Command{
@@ -68,14 +68,18 @@ func newRoot(a *env.Env) *cobra.Command {
 		},
 		PersistentPreRunE: a.Begin,
 	}
+
 	root.SetOut(a.Stdout)
 	root.SetErr(a.Stderr)
 	root.SetIn(a.Stdin)
 	root.Flags().BoolVar(&version, "version", false, "print the p2pnode and Go versions")
+
 	addCommands(root, a)
 	root.SetHelpCommand(helpCommand())
 	root.InitDefaultHelpCmd()
 	root.InitDefaultCompletionCmd("completion")
+
+	// These walk the tree, so it must be complete.
 	explainArgs(root)
 	a.AddFlags(root)
 	addExamples(root)
@@ -104,8 +108,8 @@ func addCommands(root *cobra.Command, a *env.Env) {
 	section("diagnose", "Troubleshoot:", "doctor", "stat")
 }
 
-// negativeLast has the negative number that doc set is given come after --, or it would be taken for a flag. It
-// is the last argument in any case.
+// negativeLast moves a negative number among the arguments of doc set to the end, behind --, so that it is not parsed
+// as a flag. The number can only be the value, which is the last argument anyway.
 func negativeLast(args []string) []string {
 	set := slices.Index(args, "set")
 	if set < 1 || args[set-1] != "doc" || slices.Contains(args, "--") {
