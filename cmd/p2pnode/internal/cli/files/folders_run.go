@@ -152,7 +152,7 @@ func (n *folderNodes) runFollowed(ctx context.Context, f folders.Folder, route e
 		return err
 	}
 
-	// Never begin a folder anew here: its disk may be unmounted, and the files would then go to the wrong one.
+	// Never begin a folder anew here: its disk may be unmounted, and the files would then go to the wrong disk.
 	_, missing := os.Stat(f.Path)
 	lacksDisk := f.Follow.MountPoint && f.Follow.State != "" && !mount.IsPoint(f.Path) // a state inside the folder vanishes with the disk
 	if missing != nil || lacksDisk || !job.mirror.HasBegun(f.Path) {
@@ -199,8 +199,8 @@ func (n *folderNodes) followerNode(ctx context.Context, f folders.Folder, t tick
 		return shared, err
 	}
 
-	// This live ticket has had no contact with its publisher yet. Unless that answers now, the folder gets its own
-	// node.
+	// This live ticket has had no contact with its publisher yet. Unless that answers now, the folder gets a
+	// node of its own.
 	v, err := shared.Node.Newest(ctx, f.Ref)
 	if err != nil || v.Source == node.SourcePublisher {
 		return shared, err
