@@ -47,7 +47,9 @@ func (a *Env) enterByDaemon(ctx context.Context, t *ticket.Ticket) {
 	status, _ := c.Status(ctx)
 	for _, addr := range status.Addrs {
 		if p, err := peer.AddrInfoFromString(addr); err == nil {
-			t.Network, t.Peer.ID, t.Peer.Addrs = status.Network, p.ID, append(t.Peer.Addrs, p.Addrs...)
+			t.Network = status.Network
+			t.Peer.ID = p.ID
+			t.Peer.Addrs = append(t.Peer.Addrs, p.Addrs...)
 		}
 	}
 }

@@ -45,7 +45,8 @@ func (a *Env) OpenFor(ctx context.Context, t ticket.Ticket) (b *Backend, drop fu
 	if o.ReadOnly {
 		here = hasKeyOf(dir, t.Peer.ID) // a backup serves its own tickets, and cannot store a download
 	}
-	if here && (t.Internet || o.Network == t.Network) && t.Private == (len(o.PSK) > 0) {
+	fitsTicket := (t.Internet || o.Network == t.Network) && t.Private == (len(o.PSK) > 0)
+	if here && fitsTicket {
 		b, err := openOnline(ctx, o)
 		var locked *node.LockedError
 		if !errors.As(err, &locked) { // by a command that has no network, or a daemon in another one
@@ -79,7 +80,10 @@ func temporary(o node.Options, repo string, t ticket.Ticket) node.Options {
 		o.Listen = append(o.Listen, "/ip4/0.0.0.0/udp/0/quic-v1", "/ip6/::/udp/0/quic-v1")
 	}
 	o.NoBrowsers = true // they dial only a ticket's issuer
-	o.Repo, o.Network, o.Relay, o.ReadOnly = repo, t.Network, false, false
+	o.Repo = repo
+	o.Network = t.Network
+	o.Relay = false
+	o.ReadOnly = false
 	return o
 }
 

@@ -47,8 +47,8 @@ type mdnsLog struct {
 }
 
 func (m mdnsLog) Write(message []byte) (int, error) {
-	for _, mark := range []string{"[zeroconf] ", "[ERR] zeroconf: ", "[WARN] mdns: ", "failed to unregister: "} {
-		if i := bytes.Index(message, []byte(mark)); i >= 0 {
+	for _, prefix := range []string{"[zeroconf] ", "[ERR] zeroconf: ", "[WARN] mdns: ", "failed to unregister: "} {
+		if i := bytes.Index(message, []byte(prefix)); i >= 0 {
 			m.to.Debug("mDNS library", "message", string(bytes.TrimSpace(message[i:])))
 			return len(message), nil
 		}

@@ -55,7 +55,8 @@ func (o *Outlet) Write(message []byte) (int, error) {
 		o.dropped++
 	}
 	if o.drained == nil {
-		o.drained, o.stalled = make(chan struct{}), time.Now().Add(stallTime)
+		o.drained = make(chan struct{})
+		o.stalled = time.Now().Add(stallTime)
 		go o.drain(o.drained)
 	}
 

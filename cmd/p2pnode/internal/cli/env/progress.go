@@ -86,11 +86,11 @@ func (m *Meter) Write(p []byte) (int, error) {
 // Set displays the node's report.
 func (m *Meter) Set(p control.Progress) {
 	m.Bytes.Store(p.Bytes)
-	m.around(p)
+	m.setDetails(p)
 }
 
-// around stores the node's report except for its byte count.
-func (m *Meter) around(p control.Progress) {
+// setDetails stores the node's report except for its byte count.
+func (m *Meter) setDetails(p control.Progress) {
 	m.peers.Store(int64(p.Peers))
 	m.told.Store(&p)
 }
@@ -256,7 +256,7 @@ func Watch(ctx context.Context, b *Backend, m *Meter) (id string, stop func()) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		_ = b.Watch(ctx, id, func(p control.Progress) { m.around(p) })
+		_ = b.Watch(ctx, id, func(p control.Progress) { m.setDetails(p) })
 	}()
 	return id, func() {
 		cancel()

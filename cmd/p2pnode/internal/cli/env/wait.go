@@ -46,7 +46,8 @@ func (a *Env) applyWait(cmd *cobra.Command) error {
 	if timeout, _ := cmd.Flags().GetDuration("timeout"); !cmd.Flags().Changed("wait") {
 		limit = max(limit, timeout)
 	}
-	a.waiting.limit, a.waiting.state = limit, redial.Moving
+	a.waiting.limit = limit
+	a.waiting.state = redial.Moving
 	cmd.SetContext(redial.WithPatience(cmd.Context(), redial.Patience{Limit: limit, Notify: a.showState}))
 	return nil
 }
