@@ -123,7 +123,8 @@ func (a *app) add(ctx context.Context, b *env.Backend, name string, o addOptions
 	// A tar is needed for a directory, for metadata, and to pass an open file to the node. Any other file, and a pipe,
 	// is sent as plain bytes.
 	o.lend = info.Mode().IsRegular() && info.Size() >= lendSizeMin
-	if source.Path != "" && (info.IsDir() || o.InPlace || o.lend || o.mode || o.mtime) {
+	needsTar := info.IsDir() || o.InPlace || o.lend || o.mode || o.mtime
+	if source.Path != "" && needsTar {
 		return a.addTree(ctx, b, []scan.Source{source}, base, o, func(p *scan.Packer, t *tar.Writer) error { return p.PackSource(ctx, t, source) })
 	}
 

@@ -48,7 +48,8 @@ func (a *app) checkRoom(ctx context.Context, b *env.Backend, sources []scan.Sour
 	if err != nil {
 		return err
 	}
-	p, total := scan.New(scan.Options{Private: private, Mode: o.mode, Mtime: o.mtime}), int64(0)
+	p := scan.New(scan.Options{Private: private, Mode: o.mode, Mtime: o.mtime})
+	total := int64(0)
 	for _, s := range sources {
 		total += p.Size(s)
 	}

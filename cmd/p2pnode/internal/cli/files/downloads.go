@@ -90,7 +90,8 @@ func withStages(list []unfinished, stages []download.Stage) []unfinished {
 		}
 		d := &list[i]
 		d.Bytes = max(d.Bytes, extract.StageSize(s.Path)) // the node may count the same bytes
-		d.Folders, d.stages = append(d.Folders, s.Path), append(d.stages, s)
+		d.Folders = append(d.Folders, s.Path)
+		d.stages = append(d.stages, s)
 	}
 	return list
 }

@@ -154,7 +154,8 @@ func (a *app) getExactly(ctx context.Context, b *env.Backend, ref, name string, 
 
 // getStream is get to standard output, which then carries no JSON result.
 func (a *app) getStream(ctx context.Context, b *env.Backend, ref, name string, o getOptions) error {
-	isTar, m := false, a.StartMeter("get")
+	isTar := false
+	m := a.StartMeter("get")
 	done, err := download.Stream(ctx, b.Client, control.Ref{Ref: ref, Timeout: o.timeout}, m.For(b), func(tree *control.Tree) (extract.Result, error) {
 		return extract.Stream(a.Stdout, tree, extract.Options{Name: name, Symlinks: o.symlinks, Progress: m}, func() error {
 			isTar = true

@@ -121,7 +121,9 @@ func (a *app) getOpened(ctx context.Context, b *env.Backend, t ticket.Ticket, s 
 	if o.several && o.out != "" {
 		o.dir, o.out = o.out, ""
 	}
-	o.foreign, o.sender, o.repo = o.out == "", t.Peer.ID.String(), download.TempRepo(t)
+	o.foreign = o.out == ""
+	o.sender = t.Peer.ID.String()
+	o.repo = download.TempRepo(t)
 	o.temporary = b.Node != nil && b.Repo == o.repo
 	if !o.temporary {
 		if o.repo, err = a.Repo(); err != nil {

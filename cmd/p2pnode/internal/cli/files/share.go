@@ -100,7 +100,8 @@ func (a *app) shareAll(ctx context.Context, args []string, o shareOptions) error
 
 		share := func(paths ...string) error {
 			left, err := a.share(ctx, b, paths, o)
-			incomplete, excluded = incomplete || left.Vanished, append(excluded, left.Excluded...)
+			incomplete = incomplete || left.Vanished
+			excluded = append(excluded, left.Excluded...)
 			return err
 		}
 		var err error

@@ -65,7 +65,8 @@ func (a *app) publishFirst(ctx context.Context, b *env.Backend, options live.Pub
 
 	m := a.StartMeter("add " + options.Add.Name)
 	defer m.End()
-	options.Client, options.Watch.OnRead = b.Client, func(n int) { m.Bytes.Add(int64(n)) }
+	options.Client = b.Client
+	options.Watch.OnRead = func(n int) { m.Bytes.Add(int64(n)) }
 	p, err := live.OpenPublisher(options)
 	if err != nil {
 		return err
@@ -152,7 +153,9 @@ func (a *app) publishOptions(args []string, o shareOptions) (p live.PublishOptio
 	p.Repo, err = a.Made()
 	p.Add = control.AddOptions{Name: cmp.Or(o.name, shareName(args[0])), Share: &o.ShareOptions, InPlace: o.inPlace}
 	p.Watch = scan.Watch{Source: source, AllowDeletes: o.allowDeletes, Options: scan.Options{Private: scan.OpenPrivate(p.Repo), Mode: o.mode, Mtime: o.mtime}}
-	p.Once, p.ResetExcludes, p.Warn, p.Note = o.once, o.resetExcludes, a.Warn, a.Note
+	p.Once = o.once
+	p.ResetExcludes = o.resetExcludes
+	p.Warn, p.Note = a.Warn, a.Note
 	return p, err
 }
 
