@@ -99,7 +99,10 @@ func trafficOf(st control.Stat) []traffic {
 	// Table has the bitswap peers, and Members the swarm peers. A peer can be in both.
 	for _, p := range st.Exchange.Table {
 		t := of(p.Peer.String())
-		t.BlocksByName, t.BytesOut, t.Rate, t.RTTNS = p.BlocksIn, p.BytesOut, p.Rate, int64(p.RTT)
+		t.BlocksByName = p.BlocksIn
+		t.BytesOut = p.BytesOut
+		t.Rate = p.Rate
+		t.RTTNS = int64(p.RTT)
 		t.Asked, t.Queued = p.Asked, p.Queued
 		if p.Stalled {
 			t.State = "silent"
