@@ -81,13 +81,13 @@ func (a *app) withTicket(ctx context.Context, text string, f func(*env.Backend) 
 	}
 
 	// Drop the temporary repo only if this command has created it.
-	_, fresh := os.Stat(download.TempRepo(t))
+	_, statErr := os.Stat(download.TempRepo(t))
 	b, drop, err := a.OpenFor(ctx, t)
 	if err != nil {
 		return err
 	}
 	err = b.Use(f)
-	if errors.Is(fresh, fs.ErrNotExist) {
+	if errors.Is(statErr, fs.ErrNotExist) {
 		drop()
 	}
 	return err
