@@ -63,7 +63,7 @@ func (o AddOptions) query() url.Values {
 // Entries that GNU tar writes beside those that package tar names.
 const (
 	typeLabel     = 'V' // the name of the archive
-	typeListedDir = 'D' // a directory, with the names of what is in it
+	typeListedDir = 'D' // a directory, with the names of its entries
 )
 
 // AddFile adds the bytes of r as a file. They are durable when it returns.
@@ -94,7 +94,7 @@ const typeTar = "application/x-tar"
 // typeMultipart is how browsers, and programs written for other nodes, send files.
 const typeMultipart = "multipart/form-data"
 
-// leftOutMax bounds the names that an answer has of what was left out.
+// leftOutMax bounds the names of skipped entries in a result.
 const leftOutMax = 10_000
 
 // add stores its body: a file as it is, or a tree as a tar whose names are
@@ -119,6 +119,8 @@ func (s *server) add(ctx context.Context, r *request) (any, error) {
 		return nil, &Error{Code: CodeUsage, Message: "add: the body is a form, not a file",
 			Hint: "send the file as the body: curl --data-binary @FILE"}
 	}
+
+	// With a loan, the daemon reads the client's open files itself, and their tar entries have no content.
 	files := lentFiles{inPlace: o.InPlace}
 	if o.InPlace || r.text("loan") != "" {
 		var err error
@@ -127,10 +129,13 @@ func (s *server) add(ctx context.Context, r *request) (any, error) {
 		}
 		defer files.loan.Close()
 	}
+
+	// The request is accepted. Send the header before reading the body; later errors travel as events.
 	r.out.start(http.StatusOK)
 	if err := http.NewResponseController(r.out.w).Flush(); err != nil {
 		return nil, err
 	}
+
 	a := s.node.NewAdd(o)
 	defer a.Abort()
 	var leftOut []string
@@ -143,6 +148,8 @@ func (s *server) add(ctx context.Context, r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+
+	// Files were reported as they were added. Commit builds and reports the directories; the root is the result.
 	var failed error
 	root, err := a.Commit(ctx, func(name string, l unixfs.Link) {
 		if name != "" && failed == nil {
@@ -152,6 +159,7 @@ func (s *server) add(ctx context.Context, r *request) (any, error) {
 	if err := errors.Join(err, failed); err != nil {
 		return nil, err
 	}
+
 	item := itemOf("", root)
 	item.Ticket, item.Route = ticket, s.ticketOf(ticket).Route
 	return struct {
@@ -170,6 +178,7 @@ func (s *server) addArchive(ctx context.Context, a *node.Adder, files lentFiles,
 	if string(start) != gzipMagic {
 		return s.addTree(ctx, a, files, tar.NewReader(unended{body}), out)
 	}
+
 	plain, err := gzip.NewReader(body)
 	if err != nil {
 		return nil, fmt.Errorf("read archive: %w", err)
@@ -199,9 +208,8 @@ func (u unended) Read(p []byte) (int, error) {
 	return 0, fmt.Errorf("truncated tar archive: %w", io.ErrUnexpectedEOF)
 }
 
-// addTree adds the entries of an archive, by whatever program it was written, and returns the
-// names of those that are neither file, directory nor link. Of several entries of one name the last
-// counts, as when it is extracted.
+// addTree adds the entries of a tar archive from any program. It returns the names of the devices and FIFOs, which it
+// skips. Of several entries with one name the last wins, as in an extraction.
 func (s *server) addTree(ctx context.Context, a *node.Adder, files lentFiles, t *tar.Reader, out *stream) (leftOut []string, err error) {
 	for {
 		h, err := t.Next()
@@ -211,6 +219,7 @@ func (s *server) addTree(ctx context.Context, a *node.Adder, files lentFiles, t 
 		if err != nil {
 			return nil, fmt.Errorf("read archive: %w", err)
 		}
+
 		name := entryName(h.Name)
 		var link unixfs.Link
 		switch h.Typeflag {
@@ -229,8 +238,10 @@ func (s *server) addTree(ctx context.Context, a *node.Adder, files lentFiles, t 
 		if err != nil {
 			return nil, fmt.Errorf("add %s: %w", h.Name, err)
 		}
+
+		// Directories and the root are reported when they are complete, and a stored DAG is not reported at all.
 		if !link.Cid.Defined() || name == "" {
-			continue // told when it is complete
+			continue
 		}
 		if err := out.item(itemOf(name, link)); err != nil {
 			return nil, err
@@ -238,8 +249,8 @@ func (s *server) addTree(ctx context.Context, a *node.Adder, files lentFiles, t 
 	}
 }
 
-// entryName is a name in an archive as a path from its root, "" being the root itself. Like tar,
-// it takes no slash at the beginning for that of the disk.
+// entryName turns a name in an archive into a path from its root, "" being the root itself. Like tar, it ignores
+// leading slashes.
 func entryName(name string) string {
 	name = path.Clean(strings.TrimLeft(name, "/"))
 	if name == "." {
@@ -248,7 +259,8 @@ func entryName(name string) string {
 	return name
 }
 
-// recordedTime is the zero time where none was recorded, which is zero in an archive.
+// recordedTime returns an entry's modification time. The Unix epoch means that none was recorded, and gives the zero
+// time.
 func recordedTime(h *tar.Header) time.Time {
 	if h.ModTime.Unix() == 0 && h.ModTime.Nanosecond() == 0 {
 		return time.Time{}
@@ -282,7 +294,7 @@ func addEntry(ctx context.Context, a *node.Adder, files lentFiles, name string, 
 }
 
 func itemOf(name string, l unixfs.Link) Item {
-	if l.ModTime.Year() > 9999 { // east of Greenwich; JSON has no place for it
+	if l.ModTime.Year() > 9999 { // possible east of Greenwich; JSON cannot encode such a year
 		l.ModTime = l.ModTime.UTC()
 	}
 	return Item{Cid: l.Cid.String(), Name: name, Size: l.Size, Tsize: l.Tsize,

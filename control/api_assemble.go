@@ -56,12 +56,15 @@ func (c *Client) Assemble(ctx context.Context, r Ref, id string, progress func(d
 	return c.assemble(ctx, r, id, false, progress, f)
 }
 
+// assemble opens a job and calls f with it. If ctx has patience, it does both again after a restart of the daemon.
 func (c *Client) assemble(ctx context.Context, r Ref, id string, update bool, progress func(done, total int64), f func(assemble.Node) error) error {
 	q := r.query()
 	q.Set("id", id)
 	setFlag(q, "update", update) // an older daemon ignores it, and sends no shallow round
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+
+	// Each attempt needs a new loan, so the transfer sends its request through j.open.
 	j := &remoteJob{c: c}
 	t := c.transferOf(ctx, http.MethodPost, routeAssemble, q)
 	if t == nil {
@@ -72,6 +75,7 @@ func (c *Client) assemble(ctx context.Context, r Ref, id string, update bool, pr
 	if errors.Is(err, fdpass.ErrUnsupported) || errors.Is(err, errNoRoute) {
 		return fmt.Errorf("%w: the daemon is older than this command, or cannot receive open files", assemble.ErrUnsuitable)
 	}
+
 	for err == nil {
 		err = j.run(ctx, resp, progress, f)
 		if !t.lostDaemon(err) || t.patience.Limit <= 0 {
@@ -109,6 +113,8 @@ func (j *remoteJob) open(ctx context.Context, query url.Values) (*http.Response,
 // run calls f while the job that resp reports on is open.
 func (j *remoteJob) run(ctx context.Context, resp *http.Response, progress func(done, total int64), f func(assemble.Node) error) error {
 	defer j.loan.Close()
+
+	// The response streams progress for as long as the job is open. Its first event brings the job's ID.
 	opened, ended := make(chan string, 1), make(chan error, 1)
 	go func() {
 		defer close(opened)
@@ -120,12 +126,14 @@ func (j *remoteJob) run(ctx context.Context, resp *http.Response, progress func(
 			}
 		}), nil)
 	}()
+
 	var ok bool
 	j.id, ok = <-opened
 	if !ok {
 		_ = resp.Body.Close() // it has ended
 		return interrupted(ctx, errors.Join(<-ended, truncated(nil)))
 	}
+
 	err := f(j)
 	_ = resp.Body.Close() // which ends the job
 	<-ended
@@ -140,6 +148,8 @@ func (j *remoteJob) step(ctx context.Context, name string, form url.Values) (res
 		defer resp.Body.Close()
 		err = readEvents(resp.Body, on(kindItem, func(some someEntries) { entries = append(entries, some.Entries...) }), &result)
 	}
+
+	// Errors arrive as text. Restore the two that callers branch on: a lost daemon, and ErrUnsuitable.
 	switch {
 	case errors.Is(err, context.Canceled) && ctx.Err() == nil: // by a daemon that stops
 		err = truncated(nil)
@@ -216,7 +226,7 @@ type assemblies struct{ byID sync.Map }
 // assembly is an open job.
 type assembly struct {
 	job *assemble.Job
-	// bind gives a step the job's deadline and end, and judge explains the step's error with them.
+	// bind gives a step the job's deadline and cancellation, and judge explains the step's error with them.
 	bind  func(context.Context) (context.Context, context.CancelFunc)
 	judge func(error) error
 
@@ -236,6 +246,7 @@ func (s *server) assemble(ctx context.Context, r *request) (any, error) {
 	if r.err != nil {
 		return nil, r.err
 	}
+
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	job, err := adapter.Of(s.node).AssembleOnto(ctx, ref, o)
@@ -245,6 +256,8 @@ func (s *server) assemble(ctx context.Context, r *request) (any, error) {
 	defer job.Close()
 	defer cancel() // first, since Close waits for a step
 	defer s.fetches.begin(r.text("id"), job.Transfer)()
+
+	// Steps arrive as separate requests, which find the job by this ID.
 	id := rand.Text()
 	s.assemblies.byID.Store(id, &assembly{job: job, loan: loan,
 		bind: func(step context.Context) (context.Context, context.CancelFunc) {
@@ -255,6 +268,9 @@ func (s *server) assemble(ctx context.Context, r *request) (any, error) {
 		judge: func(err error) error { return s.judge(ctx, r, err) },
 	})
 	defer s.assemblies.byID.Delete(id)
+
+	// The first event is sent at once, since it gives the client the ID. The loop watches the connection and not ctx,
+	// so that the job outlasts its timeout.
 	tick := time.NewTicker(progressInterval)
 	defer tick.Stop()
 	for {
@@ -279,6 +295,7 @@ func (s *server) assembleStep(ctx context.Context, r *request) (any, error) {
 	a := found.(*assembly)
 	ctx, cancel := a.bind(ctx)
 	defer cancel()
+
 	var (
 		result  assembled
 		entries []assemble.Entry
@@ -302,6 +319,9 @@ func (s *server) assembleStep(ctx context.Context, r *request) (any, error) {
 	default:
 		result.Same, err = a.offer(ctx, step, r)
 	}
+
+	// ErrUnsuitable travels as a result, so that the client can recognize it and stream the download instead. With any
+	// other error, the entries that the step has returned are still sent.
 	if errors.Is(err, assemble.ErrUnsuitable) {
 		return assembled{Unsuitable: err.Error()}, nil
 	}
@@ -327,6 +347,8 @@ func (a *assembly) offer(ctx context.Context, step string, r *request) (same []b
 	if r.err != nil {
 		return nil, r.err
 	}
+
+	// Keep only names paths. The other steps receive one open file per offer, in the order of the list.
 	if step == "keep" {
 		return nil, a.job.Keep(ctx, offers)
 	}
@@ -338,6 +360,7 @@ func (a *assembly) offer(ctx context.Context, step string, r *request) (same []b
 		}
 		defer offers[i].File.Close()
 	}
+
 	if step == "into" {
 		return nil, a.job.Into(ctx, offers)
 	}

@@ -22,7 +22,7 @@ type Roots struct {
 	Pinned int `json:"-"`
 }
 
-// imported is what the import of an archive answers.
+// imported is the result of importing an archive.
 type imported struct {
 	Roots  []string `json:"roots"`
 	Pinned int      `json:"pinned"`
@@ -49,7 +49,7 @@ func (c *Client) ExportCAR(ctx context.Context, r Ref) (*Data, error) {
 func (c *Client) ImportCAR(ctx context.Context, archive io.Reader) (Roots, error) {
 	r := imported{Pinned: -1}
 	err := c.upload(ctx, "car/import", nil, readerBody(archive), "application/vnd.ipld.car", nil, &r)
-	if r.Pinned < 0 { // a daemon that does not say pins all
+	if r.Pinned < 0 { // a daemon that omits the count pins all roots
 		r.Pinned = len(r.Roots)
 	}
 	return Roots(r), err
@@ -59,12 +59,15 @@ func (c *Client) ImportCAR(ctx context.Context, archive io.Reader) (Roots, error
 // may be spread over them. Each function opens one archive, when its turn has come. There is a
 // result for each; an archive that fails does not keep the others from being imported.
 func (c *Client) ImportCARs(ctx context.Context, archives []func() (io.ReadCloser, error)) []ImportResult {
+	// An empty import probes for the route before any archive is opened.
 	if len(archives) > 1 {
 		if _, err := c.importParts(ctx, nil); err == nil { // an older daemon lacks the route
 			results, _ := c.importParts(ctx, archives)
 			return results
 		}
 	}
+
+	// With one archive, or if the probe fails, each archive gets a request of its own.
 	results := make([]ImportResult, len(archives))
 	for i, open := range archives {
 		r, err := open()
@@ -88,6 +91,9 @@ func (c *Client) importParts(ctx context.Context, archives []func() (io.ReadClos
 	var answers []importedPart
 	err := c.upload(ctx, "car/import-parts", nil, b, form.FormDataContentType(),
 		on(kindItem, func(p importedPart) { answers = append(answers, p) }), nil)
+
+	// The server answers in the order of the archives. A local read error takes precedence, since the server has seen
+	// only a truncated part.
 	results := make([]ImportResult, len(archives))
 	for i := range results {
 		own, failed := unread.Load(i)
@@ -168,7 +174,7 @@ func (s *server) carImportParts(ctx context.Context, r *request) (any, error) {
 	im := s.node.NewImport()
 	defer im.Close()
 	parts, readErr := readParts(ctx, im, body) // archives before a full disk are pinned all the same
-	verdicts := make(map[string]error)         // by roots: the parts of one DAG name the same
+	verdicts := make(map[string]error)         // of Pin, by list of roots, which the parts of one DAG share
 	for _, part := range parts {
 		if part.err == nil {
 			key := fmt.Sprint(part.roots)
@@ -184,7 +190,8 @@ func (s *server) carImportParts(ctx context.Context, r *request) (any, error) {
 	return nil, readErr
 }
 
-// readParts stores archives until the body ends, or an error that is not that of one archive.
+// readParts stores archives until the body ends. A malformed archive is recorded in its part; any other error stops the
+// reading.
 func readParts(ctx context.Context, im *node.Importer, body *multipart.Reader) (parts []part, _ error) {
 	for {
 		archive, err := body.NextRawPart()

@@ -132,7 +132,7 @@ func (s *server) limits(context.Context, *request) (any, error) {
 	return s.node.Limits()
 }
 
-// setLimits changes both limits, of which a missing one is none.
+// setLimits replaces both limits. A missing parameter means no limit.
 func (s *server) setLimits(_ context.Context, r *request) (any, error) {
 	l := node.Limits{UpBytesPerSec: r.size("up", 0), DownBytesPerSec: r.size("down", 0)}
 	if r.err != nil {
@@ -141,7 +141,7 @@ func (s *server) setLimits(_ context.Context, r *request) (any, error) {
 	return l, s.node.SetLimits(l)
 }
 
-// doctor sends what it finds, one after the other: of the node, or of what the parameter names.
+// doctor streams the findings about the node, or about the content or peer in the parameter about.
 func (s *server) doctor(ctx context.Context, r *request) (any, error) {
 	findings := s.node.Doctor(ctx)
 	if about := r.text("about"); about != "" {

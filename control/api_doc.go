@@ -32,7 +32,7 @@ type Doc struct {
 	Recoverable [][]string `json:"recoverable,omitempty"`
 	// LostWork is set for an owner while work of a lost device is void: see Client.ReapplyDoc.
 	LostWork *LostWork `json:"lost_work,omitempty"`
-	// Private marks a document of version 2.
+	// Private is set for a document of version 2.
 	Private bool `json:"private,omitempty"`
 	// RemovedBy is the device that removed this one from a private document, once a member has proven that.
 	RemovedBy string `json:"removed_by,omitempty"`

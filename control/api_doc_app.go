@@ -227,12 +227,15 @@ func docEdit(ctx context.Context, r *request, d *mirrorcache.Doc) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+
+	// Operations name an attachment only by its root, so the decoder looks up its key.
 	finder := attachmentFinder{doc: d, base: e.Base}
 	find := func(root, version string) (commit.Blob, error) { return finder.find(ctx, root, version) }
 	script, err := docvalue.Decoder{Tag: d.Tag(), Unit: unit, Attachment: find}.Script(e.body)
 	if err != nil {
 		return nil, err
 	}
+
 	applied := Applied{IDs: script.IDs()}
 	e.Func = func(base *docvalue.Node) (*docvalue.Node, error) {
 		draft, err := script.Apply(base)
@@ -275,6 +278,7 @@ func streamChanges(ctx context.Context, r *request, d *mirrorcache.Doc, opsOf fu
 	if r.err != nil {
 		return r.err
 	}
+
 	send := func(before *docvalue.Node, c mirror.Change) error {
 		ops, err := opsOf(before, c)
 		if err != nil {
@@ -293,6 +297,8 @@ func streamChanges(ctx context.Context, r *request, d *mirrorcache.Doc, opsOf fu
 			Origin:  c.To.Origin,
 		})
 	}
+
+	// The stream opens with one event at once: the whole document, or a confirmation of the client's version.
 	last, err := d.At(ctx, after)
 	if err != nil {
 		return err
@@ -305,6 +311,7 @@ func streamChanges(ctx context.Context, r *request, d *mirrorcache.Doc, opsOf fu
 	if err != nil {
 		return err
 	}
+
 	for c, err := range d.Changes(ctx, last.Version) {
 		if err != nil {
 			return err

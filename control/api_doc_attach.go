@@ -170,6 +170,7 @@ func blobAt(ctx context.Context, d *replica.Doc, path []string) (commit.Blob, er
 			v, ok = list[i], true
 		}
 	}
+
 	blob, isBlob := v.(commit.Blob)
 	switch {
 	case err != nil:
@@ -194,6 +195,8 @@ func (s *server) docAttachments(ctx context.Context, _ *request, d *replica.Doc)
 	if status.FetchAll {
 		list.Policy = PolicyAll
 	}
+
+	// Complete has a key for every root in the history. Those that the view does not show remain in hidden.
 	hidden := maps.Clone(status.Complete)
 	eachBlob(nil, docvalue.PlainView(view), func(path []string, blob commit.Blob) {
 		list.Attachments = append(list.Attachments, attachmentOf(path, blob, status.Complete[blob.Root]))

@@ -95,6 +95,8 @@ func docEditDelta(ctx context.Context, r *request, d *mirrorcache.Doc) (any, err
 	if err := delta.UnmarshalJSON(e.body); err != nil {
 		return nil, fmt.Errorf("read delta: %w", err)
 	}
+
+	// The delta's positions refer to the base version, so it is applied in Func, which receives that version.
 	var applied Applied
 	e.Func = func(base *docvalue.Node) (*docvalue.Node, error) {
 		old, err := richTextAt(base, path)

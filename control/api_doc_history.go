@@ -93,7 +93,7 @@ func (s *server) docLog(ctx context.Context, r *request, d *replica.Doc) (any, e
 	return nil, nil
 }
 
-// kindOf names what a commit of a private document holds.
+// kindOf returns the kind of a commit of a private document.
 func kindOf(c *commit.Commit) string {
 	control, err := commit.ParseControl(c)
 	switch {
@@ -121,7 +121,7 @@ func (s *server) docRebuild(ctx context.Context, r *request) (any, error) {
 	return docOf(ctx, d)
 }
 
-// docCompact forgets what is before the horizon of a document.
+// docCompact discards a document's history before its horizon.
 func (s *server) docCompact(ctx context.Context, _ *request, d *replica.Doc, now bool) (any, error) {
 	compact := d.Compact
 	if now {
@@ -141,7 +141,7 @@ func (s *server) docExport(ctx context.Context, r *request, w *dataWriter) error
 	return d.Export(ctx, w)
 }
 
-// docImport keeps what docExport has sent.
+// docImport stores an archive from docExport.
 func (s *server) docImport(ctx context.Context, r *request, docs *replica.Replica) (any, error) {
 	d, err := docs.Import(ctx, r.http.Body, r.text("name"))
 	if err != nil {

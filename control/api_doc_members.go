@@ -136,6 +136,7 @@ func (s *server) devicesOf(ctx context.Context, d *replica.Doc) ([]Member, error
 	if err != nil {
 		return nil, err
 	}
+
 	list := make([]Member, len(devices))
 	highest := make(map[string]int) // by person
 	for i, x := range devices {
@@ -146,6 +147,9 @@ func (s *server) devicesOf(ctx context.Context, d *replica.Doc) ([]Member, error
 		}
 		list[i] = m
 	}
+
+	// Keepers and the recovery key have no person, so they sort after all people. rank orders one person's devices by
+	// role, and puts the recovery key after the keepers.
 	rank := func(m Member) int {
 		if m.Role == roles()[commit.Recovery] {
 			return -1
@@ -158,7 +162,7 @@ func (s *server) devicesOf(ctx context.Context, d *replica.Doc) ([]Member, error
 	return list, nil
 }
 
-// docShare makes a ticket: for an author, who gets the role now, or for who redeems it first.
+// docShare issues a ticket. The role goes to the named author at once, or else to the first peer that redeems it.
 func (s *server) docShare(ctx context.Context, r *request) (any, error) {
 	o := node.DocShareOptions{Role: r.role(), Internet: r.flag("internet")}
 	if author, named := r.author(); named {
@@ -320,7 +324,7 @@ func (p *params) role() commit.Role {
 	return commit.None
 }
 
-// author reads an author; absent is whoever.
+// author reads the parameter author. ok is false if it is absent or invalid.
 func (p *params) author() (a commit.Author, ok bool) {
 	text := p.query.Get("author")
 	if text == "" {

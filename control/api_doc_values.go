@@ -169,8 +169,7 @@ func (s *server) setValue(ctx context.Context, d *replica.Doc, path []string, f 
 	return edited, err
 }
 
-// docSet makes a place hold a JSON value.
-// An object replaces the whole document if the path says "/": a missing path is more likely a mistake.
+// docSet sets the JSON value at a path.
 func (s *server) docSet(ctx context.Context, r *request) (any, error) {
 	v, err := docvalue.ParseUntyped([]byte(r.text("value")))
 	if err != nil {
@@ -212,7 +211,7 @@ func (s *server) docWatch(ctx context.Context, r *request, d *replica.Doc) (any,
 	return nil, ctx.Err()
 }
 
-// docAt answers with what was somewhere in a document as of a version.
+// docAt returns the value at a path in the version with the given heads.
 func (s *server) docAt(ctx context.Context, r *request) (any, error) {
 	path, heads := r.keys(), r.heads()
 	if len(heads) == 0 {
@@ -239,7 +238,7 @@ func (s *server) docAt(ctx context.Context, r *request) (any, error) {
 // textBytesMax is the longest text in bytes that is put at once: as much as an edit holds.
 const textBytesMax = 32 << 20
 
-// docText replaces a text with the body, by changing what differs.
+// docText replaces a text with the body, and commits only the differences.
 func (s *server) docText(ctx context.Context, r *request) (any, error) {
 	var body bytes.Buffer
 	_, err := body.ReadFrom(http.MaxBytesReader(nil, r.http.Body, textBytesMax))

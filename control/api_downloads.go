@@ -57,9 +57,9 @@ type Download struct {
 }
 
 const (
-	// progressInterval is how often progress is told.
+	// progressInterval is the time between progress events.
 	progressInterval = 200 * time.Millisecond
-	// sourcesMax is of how many peers it tells.
+	// sourcesMax bounds the peers that a progress event lists.
 	sourcesMax = 32
 )
 
@@ -93,9 +93,8 @@ func (s *server) removeDownload(ctx context.Context, _ *request, root cid.Cid) (
 	return Pin{Cid: root.String()}, s.node.RemoveDownload(ctx, root)
 }
 
-// fetches are the running fetches that somebody may watch. The client chooses
-// the id, so that it can ask from the start; an entry lives as long as its
-// fetch or one of its watchers.
+// fetches holds the running fetches that a client may watch. The client chooses the id, so that it can watch from the
+// start. An entry lives as long as its fetch or one of its watchers.
 type fetches struct {
 	mu   sync.Mutex // guards the following field, and all of every fetch
 	byID map[string]*fetch
@@ -107,7 +106,7 @@ type fetch struct {
 	done  chan struct{}            // closed when it is over
 }
 
-// use returns the fetch of that id and what gives it up.
+// use returns the fetch with that id, and a function that releases it.
 func (f *fetches) use(id string) (*fetch, func()) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -159,7 +158,7 @@ func (f *fetches) progress(x *fetch) Progress {
 	return progressOf(read())
 }
 
-// progress tells how far the fetch with that id is, until it is over.
+// progress streams the progress of the fetch with that id until it ends.
 func (s *server) progress(ctx context.Context, r *request) (any, error) {
 	x, give := s.fetches.use(r.text("id"))
 	defer give()

@@ -63,7 +63,7 @@ func (t *Tree) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// reason turns what a broken archive looks like into what broke it.
+// reason replaces an error of the tar reader with the error that ended the response, if there is one.
 func (t *Tree) reason(err error) error {
 	if end := t.Data.Finish(); end != nil {
 		return end
@@ -74,8 +74,7 @@ func (t *Tree) reason(err error) error {
 // Close abandons the rest of the response.
 func (t *Tree) Close() error { return t.Data.Close() }
 
-// sizeHeader tells how many bytes a file, or the part of it that was asked for,
-// will have.
+// sizeHeader holds the size in bytes of a file, or of its requested range.
 const sizeHeader = "P2pnode-Size"
 
 // totalHeader estimates the bytes of a whole tree, from what its root claims.
@@ -127,7 +126,7 @@ func (s *server) get(ctx context.Context, r *request, w *dataWriter) error {
 	defer tree.Close()
 	defer s.fetches.begin(r.text("id"), tree.Progress)()
 
-	// The first entry first: errors before it still become a status.
+	// Read the root before the header is sent, so that a failure to find it is still an HTTP status.
 	e, err := tree.Next()
 	if err != nil {
 		return err
@@ -136,6 +135,7 @@ func (s *server) get(ctx context.Context, r *request, w *dataWriter) error {
 	w.w.Header().Set(totalHeader, strconv.FormatUint(max(e.Size, e.Tsize), 10))
 	w.w.Header().Set(cidHeader, e.Cid.String())
 	w.begin(typeTar)
+
 	buf := bufio.NewWriterSize(w, bufferSize)
 	defer buf.Flush() // after an error too: the client needs the root to record its download
 	err = archive.WriteTar(buf, directTree{tree.Walker, tree}, e, func(e archive.Entry, h *tar.Header) error {
@@ -173,7 +173,7 @@ type directTree struct {
 
 func (t directTree) Next() (*unixfs.Entry, error) { return t.tree.Next() }
 
-// lastName is the name of what a reference leads to.
+// lastName returns the last segment of a path or, without one, its CID.
 func lastName(p unixfs.Path) string {
 	if n := len(p.Segments); n > 0 {
 		return p.Segments[n-1]
@@ -187,6 +187,8 @@ func (s *server) cat(ctx context.Context, r *request, w *dataWriter) error {
 	if r.err != nil {
 		return r.err
 	}
+
+	// OpenFile prefetches the file's blocks. For a range, OpenParts fetches only the parts that are read.
 	open := s.node.OpenFile
 	if offset > 0 || length >= 0 {
 		open = s.node.OpenParts
@@ -207,6 +209,7 @@ func (s *server) cat(ctx context.Context, r *request, w *dataWriter) error {
 			return err
 		}
 	}
+
 	if length < 0 {
 		_, err = f.WriteTo(w)
 		return err

@@ -54,6 +54,8 @@ func (c *Client) AddFiles(ctx context.Context, pack func(*tar.Writer, Lend) erro
 		return Item{}, err
 	}
 	defer files.Close()
+
+	// The body is a tar whose lent entries have no content. Their open files travel on the loan, in the same order.
 	b := &body{write: func(w io.Writer) error {
 		buf := bufio.NewWriter(w)
 		t := tar.NewWriter(buf)
@@ -68,6 +70,7 @@ func (c *Client) AddFiles(ctx context.Context, pack func(*tar.Writer, Lend) erro
 		}
 		return errors.Join(t.Close(), buf.Flush())
 	}}
+
 	q := o.query()
 	q.Set("loan", id)
 	onItem, onProgress := on(kindItem, item), on(kindProgress, progress)
@@ -133,7 +136,7 @@ func (s *server) borrowFor(o *node.AddOptions, r *request) (*fdpass.Conn, error)
 	return s.borrow(r.params)
 }
 
-// lentFiles are those of an add. The zero value has none.
+// lentFiles supplies the files that a client lends to an add. The zero value has none.
 type lentFiles struct {
 	loan    *fdpass.Conn
 	inPlace bool
@@ -153,6 +156,7 @@ func (l lentFiles) add(ctx context.Context, a *node.Adder, name string, h *tar.H
 	if info, err := f.Stat(); err != nil || !info.Mode().IsRegular() { // a read of a pipe may never end
 		return unixfs.Link{}, &Error{Code: CodeUsage, Message: path + " is not a regular file", cause: err}
 	}
+
 	var r io.Reader = f
 	if !l.inPlace {
 		checked, err := infile.NewReader(f)
@@ -162,6 +166,8 @@ func (l lentFiles) add(ctx context.Context, a *node.Adder, name string, h *tar.H
 		r = ctxio.Obedient{Reader: checked}
 	}
 	link, err := a.File(ctx, name, r, fs.FileMode(h.Mode).Perm(), recordedTime(h))
+
+	// If the client has sent the change time that it saw, the file must still have it after the read.
 	if want, ok := h.PAXRecords[adapter.PAXChangeTime]; ok && err == nil {
 		if info, err := f.Stat(); err != nil || strconv.FormatInt(infile.ChangeTime(info).UnixNano(), 10) != want {
 			return link, &fs.PathError{Op: "read", Path: path, Err: infile.ErrChanged}

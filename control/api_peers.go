@@ -53,12 +53,12 @@ func (s *server) connect(ctx context.Context, r *request) (any, error) {
 	if err == nil || is(node.ErrAddress, node.ErrOffline, node.ErrBanned)(err) {
 		return nil, err
 	}
-	// However many ways of dialing there were, and whatever each failed with.
+	// A failed dial joins the errors of all addresses. It gets one code, whatever classes those would match.
 	return nil, &Error{Code: CodeGeneral, Message: err.Error(), Retryable: true, cause: err,
 		Hint: cmp.Or(remedy(err), "the peer may be offline, behind a firewall, or in a network with a different name or key")}
 }
 
-// scores tells of one peer, or of all of which there is something to tell.
+// scores returns the score of one peer, or those of all misbehaving, banned and allowed peers.
 func (s *server) scores(_ context.Context, r *request) (any, error) {
 	if r.text("peer") == "" {
 		return Scores{Peers: append([]node.PeerScore{}, s.node.PeerScores()...)}, nil

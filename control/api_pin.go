@@ -61,14 +61,14 @@ func (c *Client) IsPinned(ctx context.Context, root string) (pinned bool, err er
 	return pinned, err
 }
 
-// pin fetches everything below ref and keeps it.
+// pin fetches the DAG below ref and pins it.
 func (s *server) pin(ctx context.Context, r *request, ref unixfs.Path) (any, error) {
 	name := r.text("name")
 	root, err := s.node.Pin(ctx, ref, name, reportPin(r.out))
 	return Pin{Cid: root.String(), Name: name}, err
 }
 
-// updatePin does so in the place of a pin.
+// updatePin is pin that replaces the pin in the parameter old.
 func (s *server) updatePin(ctx context.Context, r *request) (any, error) {
 	ref := r.path()
 	old, err := cid.Decode(r.text("old"))

@@ -102,7 +102,7 @@ func (s *server) offer(ctx context.Context, r *request) (any, error) {
 	return nil, needsLocal(s.node.Offer(ctx, to, c))
 }
 
-// offers sends what was offered, and what is if follow is set.
+// offers sends the received offers and, with follow, new ones as they arrive.
 func (s *server) offers(ctx context.Context, r *request, follow bool) (any, error) {
 	for o := range s.node.Offers(ctx, follow) {
 		if err := r.out.item(Offer{CID: o.Root.String(), Size: o.Size, Peer: o.From.String()}); err != nil {

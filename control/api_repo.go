@@ -45,7 +45,7 @@ func (s *server) gc(ctx context.Context, _ *request, dry bool) (any, error) {
 	return s.node.GC(ctx, node.GCOptions{DryRun: dry})
 }
 
-// verify reads every block and sends what is wrong.
+// verify checks every block, and sends an item for each defect.
 func (s *server) verify(ctx context.Context, r *request) (any, error) {
 	return s.node.Verify(ctx, node.VerifyOptions{Problem: func(v node.VerifyProblem) {
 		_ = r.out.item(v) // a client that is gone has cancelled ctx

@@ -53,7 +53,7 @@ type RouteOptions struct {
 	PortMapping bool     // ask the router for a port, by UPnP or NAT-PMP
 }
 
-// addTo adds them to those of an add.
+// addTo adds the options to the query of an add.
 func (o *ShareOptions) addTo(q url.Values) {
 	if o == nil {
 		return
@@ -193,8 +193,8 @@ func shareOf(s node.Share) Share {
 	return x
 }
 
-// share reads how something is to be shared, or nil if it is not. A client that does not ask for a private ticket
-// may be unable to read one, and gets a legacy ticket.
+// share reads the share options of an add, or returns nil if it does not share. A client that does not ask for a
+// private ticket may be unable to read one, and gets a legacy ticket.
 func (p *params) share() *node.ShareOptions {
 	if !p.flag("share") {
 		return nil
@@ -214,6 +214,8 @@ func (p *params) share() *node.ShareOptions {
 	return o
 }
 
+// shares lists all shares, unless a parameter narrows the list. The first of these applies: ref selects the share of
+// one root, live one live share, limit a number of shares, and served those that have receivers.
 func (s *server) shares(ctx context.Context, r *request) (any, error) {
 	switch {
 	case r.text("ref") != "":
@@ -236,6 +238,7 @@ func (s *server) shares(ctx context.Context, r *request) (any, error) {
 	case r.err != nil:
 		return nil, r.err
 	}
+
 	for x, err := range s.node.Shares(ctx) {
 		if err == nil {
 			err = s.sendShare(ctx, r.out, x)
@@ -277,7 +280,7 @@ func (s *server) sendShare(ctx context.Context, out *stream, x node.Share) error
 	item := shareOf(x)
 	tickets, err := s.node.Tickets(ctx, x.Cid)
 	if errors.Is(err, node.ErrNotShared) {
-		return nil // since it was listed
+		return nil // it was withdrawn after it was listed
 	} else if err != nil {
 		return err
 	}
@@ -302,7 +305,7 @@ func (s *server) withdraw(ctx context.Context, r *request) (any, error) {
 	return Pin{Cid: root.String()}, err
 }
 
-// ticket returns the newest of a share, with fresh addresses.
+// ticket returns a share's newest ticket, with the node's current addresses.
 func (s *server) ticket(ctx context.Context, _ *request, root cid.Cid) (any, error) {
 	text, err := s.node.Ticket(ctx, root)
 	return s.ticketOf(text), err
@@ -313,7 +316,7 @@ func (s *server) browserTicket(ctx context.Context, r *request) (any, error) {
 	return BrowserTicket{t.Ticket, BrowserRoute{t.Expires, Route(t.Route), t.Relay}}, err
 }
 
-// openTicket has what a ticket is for found from now on.
+// openTicket registers a ticket with the node, so that later requests can fetch its content by CID.
 func (s *server) openTicket(ctx context.Context, r *request) (any, error) {
 	x, err := s.node.OpenTicket(ctx, r.text("ticket"))
 	return shareOf(x), err

@@ -52,6 +52,8 @@ func (s *server) tunnel(w http.ResponseWriter, req *http.Request) {
 		r.out.end(nil, r.err)
 		return
 	}
+
+	// The host is reached before Hijack, while an error can still be sent as an event.
 	host, link, err := adapter.Of(s.node).OpenTunnel(req.Context(), r.text("key"), r.text("via"))
 	if err != nil {
 		r.out.end(nil, err)
@@ -63,6 +65,7 @@ func (s *server) tunnel(w http.ResponseWriter, req *http.Request) {
 		r.out.end(nil, err)
 		return
 	}
+
 	// Any failure from here on ends both directions, and the client opens a new tunnel.
 	_, _ = fmt.Fprintf(client, "HTTP/1.1 101 Switching Protocols\r\n%s: %s\r\n\r\n", linkHeader, link)
 	pass := func(to, from net.Conn) {

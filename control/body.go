@@ -15,7 +15,7 @@ import (
 type Data struct {
 	Size int64 // bytes, from the response header; -1 if unknown
 
-	ctx  func() error // why the caller gave up, nil if it did not
+	ctx  func() error // the cause of the caller's cancellation, or nil
 	resp *http.Response
 	end  error // of the stream, once it is reached
 }
@@ -49,8 +49,8 @@ func (d *Data) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// verdict is what the end of the body means: the trailer tells, and without one
-// the server did not get to say.
+// verdict turns the error that ended the body into the outcome of the request: io.EOF if the trailer holds a result,
+// else an error. A missing trailer means that the response was cut off.
 func (d *Data) verdict(err error) error {
 	if cause := d.ctx(); cause != nil {
 		return cause
@@ -85,19 +85,19 @@ func (c *Client) upload(ctx context.Context, route string, query url.Values, b *
 		err = interrupted(ctx, readEvents(resp.Body, on, result))
 	}
 	if cause := b.failure(); err != nil && cause != nil {
-		return cause // whatever it looked like from the other end
+		return cause // the server has seen only a broken body
 	}
 	return err
 }
 
-// body is a request body that write produces. net/http calls WriteTo, which
-// needs no buffer in between; Read is for whoever does not.
+// body is a request body that write produces. net/http calls WriteTo, which needs no buffer in between; Read serves
+// other callers through a pipe.
 type body struct {
 	write func(io.Writer) error
 
 	mu   sync.Mutex // guards the following fields
 	pipe *io.PipeReader
-	err  error // of what write reads from, not of where it writes to
+	err  error // of write's source, not of the connection
 }
 
 func readerBody(r io.Reader) *body {
@@ -121,7 +121,7 @@ func (b *body) WriteTo(w io.Writer) (int64, error) {
 	return to.n, err
 }
 
-// failure is why write could not go on, if that was not the connection.
+// failure returns the error of write, unless the connection caused it.
 func (b *body) failure() error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -152,7 +152,7 @@ func (b *body) Close() error {
 	return nil
 }
 
-// sink counts, and remembers whether writing failed.
+// sink counts the bytes written to w, and records a write error.
 type sink struct {
 	w   io.Writer
 	n   int64

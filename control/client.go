@@ -28,7 +28,7 @@ type Client struct {
 	dial  func(context.Context) (net.Conn, error)
 	stop  func() error // of the server, with Local
 
-	ticket atomic.Pointer[url.Values] // the query that opened the last one
+	ticket atomic.Pointer[url.Values] // the query of the last tickets/open, for reopenTicket
 }
 
 // assembler gives the command line [assemble.Of]. The alias keeps the embedded field unexported.
@@ -77,11 +77,12 @@ func (c *Client) do(ctx context.Context, method, route string, query url.Values,
 	return c.send(ctx, method, route, query, body, contentType)
 }
 
-// send is do without a wait.
+// send is do with a single attempt: it does not wait for a lost daemon.
 func (c *Client) send(ctx context.Context, method, route string, query url.Values, body io.Reader, contentType string) (*http.Response, error) {
 	if err := c.checkParams(ctx, route, query); err != nil {
 		return nil, err
 	}
+
 	u := c.base + pathPrefix + route
 	if len(query) > 0 {
 		u += "?" + query.Encode()
@@ -96,6 +97,7 @@ func (c *Client) send(ctx context.Context, method, route string, query url.Value
 	if contentType != "" {
 		req.Header.Set("Content-Type", contentType)
 	}
+
 	resp, err := c.http.Do(req)
 	if err != nil {
 		return nil, unreachable(ctx, route, err)
@@ -103,6 +105,8 @@ func (c *Client) send(ctx context.Context, method, route string, query url.Value
 	if resp.StatusCode == http.StatusOK {
 		return resp, nil
 	}
+
+	// The API sends its errors as events. Any other body is not from one of its routes.
 	defer resp.Body.Close()
 	if resp.Header.Get("Content-Type") != typeEvents {
 		return nil, foreignAnswer(route, resp)
@@ -110,7 +114,7 @@ func (c *Client) send(ctx context.Context, method, route string, query url.Value
 	return nil, readEvents(resp.Body, nil, nil)
 }
 
-// unreachable tells the end of the caller's patience from the end of the daemon.
+// unreachable explains a failed connection: by the caller's cancellation if ctx has ended, else as a lost daemon.
 func unreachable(ctx context.Context, route string, err error) error {
 	if ctx.Err() != nil {
 		return fmt.Errorf("call %s: %w", route, context.Cause(ctx))
@@ -136,7 +140,7 @@ func (c *Client) call(ctx context.Context, method, route string, query url.Value
 	return interrupted(ctx, readEvents(resp.Body, on, result))
 }
 
-// interrupted prefers the caller's own reason to what it did to the stream.
+// interrupted replaces an error with the cause of ctx if that has ended, since cancelling also breaks the stream.
 func interrupted(ctx context.Context, err error) error {
 	if err != nil && ctx.Err() != nil {
 		return context.Cause(ctx)

@@ -50,11 +50,10 @@ const (
 	headerBytesMax    = 64 << 10
 	// bodyBytesMax bounds the body of requests that stream none: their parameters.
 	bodyBytesMax = 2 << 20
-	// bufferSize is what is moved at once, in bytes: the default of net/http
-	// costs a system call for every 4 KiB.
+	// bufferSize is the size of I/O buffers, in bytes. The default of net/http costs a system call for every 4 KiB.
 	bufferSize = 256 << 10
-	// drainMax is how long a failed upload is read on, so that its sender gets
-	// to see the error instead of a broken connection.
+	// drainMax is how long the server keeps reading a failed upload, so that its sender sees the error instead of a
+	// broken connection.
 	drainMax = 10 * time.Second
 )
 

@@ -81,8 +81,7 @@ func (e *Error) Is(target error) bool {
 	return false
 }
 
-// class is a row of the table that gives errors their code: the first whose is
-// says yes.
+// class is a row of the table that gives errors their code. The first row whose is matches applies.
 type class struct {
 	code      Code
 	hint      string
@@ -90,7 +89,7 @@ type class struct {
 	is        func(error) bool
 }
 
-// classes is ordered: a corrupt block, for one, is also one that is not found.
+// classes returns the table. Its order matters: a corrupt block, for example, also matches "not found".
 func classes() []class { return append(specificClasses(), baseClasses()...) }
 
 // specificClasses come first, because their errors may wrap those of baseClasses.
@@ -229,7 +228,7 @@ func corrupt(err error) bool {
 	return as[*block.MismatchError](err) || as[*disk.CorruptError](err) || errors.Is(err, disk.ErrIndex)
 }
 
-// remedy is what an error itself says that helps.
+// remedy returns the hint that an error carries itself, or "".
 func remedy(err error) string {
 	var e interface {
 		error
@@ -282,6 +281,7 @@ func Explain(err error) *Error {
 		whole.Message, whole.cause = messageOf(err), err
 		return &whole
 	}
+
 	e := &Error{Code: CodeGeneral, Message: messageOf(err), cause: err}
 	for _, c := range classes() {
 		if c.is(err) {

@@ -43,6 +43,8 @@ func event(kind string, v any) []byte {
 			panic(fmt.Sprintf("event of %T is no JSON object: %v", v, err))
 		}
 	}
+
+	// The fields are spliced in without their opening brace; their closing brace ends the event.
 	line := fmt.Appendf(nil, `{"v":1,"type":%q`, kind)
 	if len(fields) > 2 {
 		line = append(line, ',')
@@ -56,7 +58,7 @@ type stream struct {
 	started bool
 }
 
-// item and progress send at once: someone watches.
+// item and progress flush each event, because a client may be displaying them.
 func (s *stream) item(v any) error     { return s.send(kindItem, v) }
 func (s *stream) progress(v any) error { return s.send(kindProgress, v) }
 
@@ -77,7 +79,7 @@ func (s *stream) start(status int) {
 	s.w.WriteHeader(status)
 }
 
-// end sends the last event. Whoever does not get it has noticed already.
+// end sends the last event. A failed send is ignored: a client that gets no last event reports an error itself.
 func (s *stream) end(result any, err error) {
 	if err != nil {
 		e := Explain(err)
@@ -88,7 +90,7 @@ func (s *stream) end(result any, err error) {
 	_ = s.send(kindResult, result)
 }
 
-// envelope is what every event has.
+// envelope holds the fields that every event has.
 type envelope struct {
 	V    int    `json:"v"`
 	Type string `json:"type"`
@@ -117,6 +119,7 @@ func readEvents(r io.Reader, on listener, result any) error {
 		if err := json.Unmarshal(line, &e); err != nil || e.V != 1 {
 			return &Error{Code: CodeUnreachable, Message: "the response is not a p2pnode event", cause: err}
 		}
+
 		switch e.Type {
 		case kindError:
 			return decodeError(line)

@@ -73,6 +73,8 @@ func (c *Client) require(ctx context.Context, name string) error {
 	if err != nil || slices.Contains(st.Features, name) {
 		return err
 	}
+
+	// A daemon that lists no features may still have this one, if it knows the probe's route.
 	all := features()
 	if i := slices.IndexFunc(all, func(f feature) bool { return f.name == name }); i >= 0 && all[i].probe != "" && st.Features == nil {
 		if err := c.call(ctx, http.MethodGet, all[i].probe, nil, nil, nil); !errors.Is(err, errNoRoute) {

@@ -8,10 +8,9 @@ import (
 	"strings"
 )
 
-// guard keeps web pages and strangers out: a page in the owner's browser can
-// reach a loopback port, under a foreign name if DNS plays along, and its
-// requests carry an Origin, a Sec-Fetch-Site or that name. Reads are guarded
-// like writes, since the answers are nobody else's business either.
+// guard refuses requests from foreign web pages, and from clients without the token. A page in the owner's browser can
+// reach a loopback port, even under its own host name by DNS rebinding. Its requests then carry an Origin, a
+// Sec-Fetch-Site or that name. Reads are guarded like writes, since their answers are private too.
 type guard struct {
 	token string
 	inner http.Handler

@@ -99,8 +99,8 @@ func onDocWith[T any](s *server, read func(*params) T, f func(context.Context, *
 	}
 }
 
-// onMirror passes f the mirror of the request's document, and adds a reason to f's error. f reads and checks its own
-// parameters.
+// onMirror passes f the request's document as a mirrorcache.Doc, and adds a reason to f's error. f reads and checks its
+// own parameters.
 func (s *server) onMirror(f handlerOf[*mirrorcache.Doc]) handler {
 	return s.onDoc(func(ctx context.Context, r *request, doc *replica.Doc) (any, error) {
 		docs, err := s.node.Docs()

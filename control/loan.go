@@ -35,7 +35,7 @@ func errNoLoan() *Error {
 		Hint: "use the daemon's socket instead of its TCP port; on Windows, stop the daemon first"}
 }
 
-// loans are those that wait for their request.
+// loans holds the loans that no request has claimed yet.
 type loans struct {
 	mu      sync.Mutex
 	waiting map[string]*fdpass.Conn
@@ -85,6 +85,8 @@ func (s *server) loan(w http.ResponseWriter, r *http.Request) {
 		(&stream{w: w}).end(nil, errNoLoan())
 		return
 	}
+
+	// After Hijack, net/http no longer writes the response.
 	id := ""
 	if files, err := fdpass.New(conn); err == nil {
 		id = s.loans.add(files)

@@ -22,8 +22,8 @@ import (
 	"github.com/p2pnode/p2pnode/unixfs/build"
 )
 
-// params reads the query of a request. The first malformed parameter is kept
-// in err, so that a route reads all of them and asks once.
+// params reads the query of a request. The first malformed parameter is kept in err, so that a route can read all of
+// them and check for an error once.
 type params struct {
 	query url.Values
 	err   error
@@ -87,7 +87,7 @@ func (p *params) flag(name string) bool {
 	return v
 }
 
-// size reads a number of bytes; missing is what an absent parameter means.
+// size reads a number of bytes. It returns missing for an absent parameter.
 func (p *params) size(name string, missing int64) int64 {
 	text := p.query.Get(name)
 	if text == "" {
@@ -142,8 +142,8 @@ func (p *params) profile(absent build.Profile) build.Profile {
 	return v
 }
 
-// deadline ends the request's work after the parameter timeout. The server
-// does it, not the client: only it can tell what it was waiting for.
+// deadline applies the parameter timeout to ctx. The server enforces it, because the client could not tell which step
+// timed out.
 func (p *params) deadline(ctx context.Context) (context.Context, context.CancelFunc) {
 	d := p.duration("timeout")
 	if d <= 0 {
@@ -183,7 +183,7 @@ func (p *params) patience(ctx context.Context, notify func(redial.State)) contex
 	return redial.WithPatience(ctx, redial.Patience{Limit: limit, Resumed: p.flag("resumed"), Notify: notify})
 }
 
-// keys reads a path.
+// keys reads the parameter path, a JSON Pointer, as a list of keys. The document's root has none.
 func (p *params) keys() []string {
 	text := p.query.Get("path")
 	if text == "" || text == "/" {
@@ -200,7 +200,7 @@ func (p *params) keys() []string {
 	return keys
 }
 
-// place reads a path below the document itself.
+// place is keys for a path that must not be the document's root.
 func (p *params) place() []string {
 	path := p.keys()
 	if len(path) == 0 {

@@ -6,18 +6,18 @@ import (
 	"sync"
 )
 
-// queueBytesMax is how much of an answer waits for its reader, in bytes: the items of some
-// hundred thousand files.
+// queueBytesMax bounds the part of a response that the client has not read, in bytes. It fits the items of some hundred
+// thousand files.
 const queueBytesMax = 64 << 20
 
-// queue writes an answer beside the reading of its request. Most HTTP clients read nothing
-// before they have sent everything, and would wait for a server that waits for them.
+// queue buffers a response and writes it from another goroutine, while the handler reads the request. Most HTTP clients
+// read nothing until they have sent everything, and would deadlock with a handler that blocks in Write.
 type queue struct {
 	http.ResponseWriter
 	done chan struct{} // closed when nothing is written any more
 
 	mu      sync.Mutex // guards the following fields
-	changed *sync.Cond // one of them has
+	changed *sync.Cond // broadcast when one of them changes
 	waiting []byte
 	flush   bool
 	closed  bool
@@ -46,7 +46,7 @@ func (q *queue) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// Flush has the header sent, if there is nothing else yet.
+// Flush makes run send the header, even if no data is waiting.
 func (q *queue) Flush() {
 	q.mu.Lock()
 	defer q.mu.Unlock()

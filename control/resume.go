@@ -17,7 +17,7 @@ import (
 	"github.com/p2pnode/p2pnode/node"
 )
 
-// daemonPause lies between two attempts to reach a daemon that has gone away.
+// daemonPause is the delay between attempts to reach a daemon that has gone away.
 const daemonPause = 250 * time.Millisecond
 
 // isTransfer reports whether a route takes the parameters wait and resumed, and may be repeated.
@@ -64,7 +64,7 @@ func (t *transfer) send(ctx context.Context) (*http.Response, error) {
 	return t.c.send(ctx, t.method, t.route, t.query, nil, "")
 }
 
-// lostDaemon reports whether err means that the daemon has stopped or died.
+// lostDaemon reports whether err means that the daemon has stopped or died. A client from Local has no daemon.
 func (t *transfer) lostDaemon(err error) bool {
 	e, ok := errors.AsType[*Error](err)
 	return ok && e.Code == CodeUnreachable && e.Retryable && t.c.stop == nil
@@ -80,6 +80,8 @@ func (t *transfer) resend(ctx context.Context, why error) (*http.Response, error
 		if !backoff.Sleep(ctx, daemonPause) {
 			return nil, context.Cause(ctx)
 		}
+
+		// The caller's timeout covers all attempts, so each gets only the time that is left.
 		if !t.deadline.IsZero() {
 			left := time.Until(t.deadline).Round(time.Millisecond)
 			if left <= 0 {
@@ -87,6 +89,7 @@ func (t *transfer) resend(ctx context.Context, why error) (*http.Response, error
 			}
 			t.query.Set("timeout", left.String())
 		}
+
 		if t.lostDaemon(t.c.reopenTicket(ctx)) { // the request reports any other trouble with its ticket
 			continue
 		}
@@ -109,6 +112,8 @@ const routeOpenTicket = "tickets/open"
 
 // events is Client.call for a transfer.
 func (t *transfer) events(ctx context.Context, on listener, result any) error {
+	// A request is repeated only if its progress events show that the transfer had begun. The progress route, which
+	// only watches another transfer, counts as begun from the start.
 	begun := t.route == "progress"
 	peek := func(kind string, line []byte) error {
 		if p := (Progress{}); kind == kindProgress && json.Unmarshal(line, &p) == nil {
@@ -122,6 +127,7 @@ func (t *transfer) events(ctx context.Context, on listener, result any) error {
 		}
 		return on(kind, line)
 	}
+
 	resp, err := t.send(ctx)
 	for err == nil {
 		err = interrupted(ctx, readEvents(resp.Body, peek, result))
@@ -142,6 +148,8 @@ func (t *transfer) data(ctx context.Context) (*http.Response, error) {
 		cancel()
 		return nil, err
 	}
+
+	// The caller gets the first response's header, with a body and a trailer that cover all repetitions.
 	whole := *first
 	whole.Trailer = make(http.Header)
 	whole.Body = &resumingBody{
@@ -166,7 +174,7 @@ type resumingBody struct {
 	data    *Data
 	resend  func(why error) (*Data, error)
 	cancel  context.CancelFunc
-	trailer http.Header // gets the verdict on the whole
+	trailer http.Header // receives the outcome of the whole transfer
 
 	table     *crc32.Table
 	delivered int64  // bytes
@@ -177,6 +185,7 @@ func (b *resumingBody) Read(p []byte) (int, error) {
 	if b.trailer.Get(resultTrailer) != "" {
 		return 0, io.EOF
 	}
+
 	n, err := b.data.Read(p)
 	b.delivered, b.sum = b.delivered+int64(n), crc32.Update(b.sum, b.table, p[:n])
 	switch {
@@ -189,10 +198,12 @@ func (b *resumingBody) Read(p []byte) (int, error) {
 			setTrailer(b.trailer, err)
 		}
 	}
+	// No bytes yet: read from the new answer, or return io.EOF now that the trailer is set.
 	return b.Read(p)
 }
 
-// resume gets a new answer, and reads it up to where the last one broke off with the error why.
+// resume replaces the answer that broke off with the error why. It skips the bytes that the reader already has, and
+// compares their checksum, so that two different contents are never joined.
 func (b *resumingBody) resume(why error) error {
 	for {
 		next, err := b.resend(why)
@@ -201,6 +212,8 @@ func (b *resumingBody) resume(why error) error {
 		}
 		_ = b.data.Close() // it has ended
 		b.data = next
+
+		// If this answer breaks off too, its error is the next round's why.
 		sum := crc32.New(b.table)
 		_, why = io.CopyN(sum, next, b.delivered)
 		differs := why == nil && sum.Sum32() != b.sum

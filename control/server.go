@@ -41,13 +41,15 @@ func (s *server) upload(f handler) http.HandlerFunc {
 			(&stream{w: w}).end(nil, err)
 			return
 		}
+
 		answer := newQueue(w)
 		defer answer.close()
 		r := newRequest(answer, req)
 		ctx, cancel := r.deadline(req.Context())
 		defer cancel()
+
 		result, err := f(ctx, r)
-		if err == nil { // archives are padded, and net/http must not find the rest
+		if err == nil { // consume an archive's padding, so that net/http finds no unread body
 			_, err = io.Copy(io.Discard, req.Body)
 		}
 		r.out.end(result, s.judge(ctx, r, err))
@@ -57,15 +59,15 @@ func (s *server) upload(f handler) http.HandlerFunc {
 	}
 }
 
-// drain reads on until the sender has seen the error and stops: a connection
-// closed under a writer may lose what was written to it.
+// drain discards the request's body until the sender has seen the error and stops, or for drainMax. Closing the
+// connection while the sender still writes could lose the response.
 func drain(w http.ResponseWriter, r *http.Request) {
 	until := time.Now().Add(drainMax)
 	c := http.NewResponseController(w)
 	if err := errors.Join(c.SetReadDeadline(until), c.SetWriteDeadline(until)); err != nil {
 		return
 	}
-	_, _ = io.Copy(io.Discard, r.Body) // its end, however it comes, is what is waited for
+	_, _ = io.Copy(io.Discard, r.Body) // an error ends the wait as well as EOF does
 }
 
 // data serves a route that answers with bytes and ends with the trailer.
@@ -77,9 +79,12 @@ func (s *server) data(f func(context.Context, *request, *dataWriter) error) http
 		defer cancel()
 		ctx = r.patience(ctx, nil)
 		s.resolveRef(ctx, r.params)
+
 		out := &dataWriter{w: w}
 		err := s.judge(ctx, r, f(ctx, r, out))
 		out.end()
+
+		// Before the header is sent, an error can still be an HTTP status. Afterwards only the trailer can carry it.
 		if !out.started {
 			if err != nil {
 				r.out.end(nil, err)
@@ -115,7 +120,7 @@ func (d *dataWriter) begin(contentType string) {
 		d.w.Header().Set("Content-Type", contentType)
 	}
 	d.w.WriteHeader(http.StatusOK)
-	_ = http.NewResponseController(d.w).Flush() // the first write tells as well
+	_ = http.NewResponseController(d.w).Flush() // the first write reports a broken connection
 }
 
 // setRange announces and returns the size of a part of a file. A negative length reaches to the end.
@@ -140,8 +145,8 @@ func (d *dataWriter) Write(b []byte) (int, error) {
 	return d.w.Write(b)
 }
 
-// judge logs an error of a route, and tells the end of the given time from
-// whatever it has caused: parts of the node see no more than a cancelled context.
+// judge records a route's error in the trace and the log, and returns it. After the request's deadline it returns a
+// timeout instead and logs nothing, because parts of the node report only a cancelled context.
 func (s *server) judge(ctx context.Context, r *request, err error) error {
 	if err == nil {
 		return nil
@@ -152,6 +157,7 @@ func (s *server) judge(ctx context.Context, r *request, err error) error {
 		tracing.Fail(ctx, int(e.Code))
 		return &e
 	}
+
 	e := Explain(err)
 	tracing.Fail(ctx, int(e.Code))
 	if e.Code == CodeFull {
@@ -175,7 +181,7 @@ func announceShutdown(s *http.Server) *http.Server {
 	return s
 }
 
-// endless marks a route that streams until its client leaves. It ends with node.ErrClosed when the server begins to
+// endless wraps a route that streams until its client leaves. It ends with node.ErrClosed when the server begins to
 // shut down, which would otherwise wait for it.
 func endless(f handler) handler {
 	return func(ctx context.Context, r *request) (any, error) {

@@ -53,8 +53,8 @@ func Dial(ctx context.Context, repo string) (*Client, error) {
 	return c, nil
 }
 
-// checkOwner makes sure that the daemon whose socket repo points to serves repo, and not
-// another that repo is a copy of.
+// checkOwner verifies that the daemon behind c serves repo. A copy of a repo may point to the socket of the original's
+// daemon.
 func checkOwner(ctx context.Context, c *Client, repo string) error {
 	st, err := c.Status(ctx)
 	if err != nil {
@@ -82,6 +82,8 @@ func dialSocket(ctx context.Context, repo, path string) (*Client, error) {
 		}
 		return c, err
 	}
+
+	// A trial connection shows whether a daemon is listening.
 	conn, err := dial(ctx)
 	if ctx.Err() != nil && err != nil { // which says nothing about the daemon
 		return nil, fmt.Errorf("dial daemon of %s: %w", repo, context.Cause(ctx))
@@ -129,6 +131,8 @@ func Token(repo string) (string, error) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return "", fmt.Errorf("read control token: %w", err)
 	}
+
+	// The file is missing, or its token has the wrong length.
 	secret := make([]byte, tokenBytes)
 	rand.Read(secret) // never fails
 	token := hex.EncodeToString(secret)
@@ -149,7 +153,7 @@ func (b buffered) Accept() (net.Conn, error) {
 	return c, err
 }
 
-// setBuffers only makes things faster, so a refusal is none.
+// setBuffers enlarges the buffers of a Unix socket. That is only an optimization, so errors are ignored.
 func setBuffers(c net.Conn) {
 	if u, ok := c.(*net.UnixConn); ok {
 		_ = u.SetReadBuffer(socketBuffer)

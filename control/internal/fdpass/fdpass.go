@@ -44,6 +44,7 @@ func (c *Conn) Send(ctx context.Context, f *os.File) (err error) {
 		err = p.files.send(f)
 	} else {
 		defer f.Close()
+		// The window is full, so wait for acknowledgements: one byte for each received file.
 		if c.pending == Window {
 			var n int
 			n, err = c.conn.Read(make([]byte, Window))
