@@ -16,8 +16,8 @@ const (
 	answerSizeMax = 8 << 10
 )
 
-// answers keeps what the API has answered to uploads so far. A browser reads no response until it has sent
-// the whole body, which can take hours after a refusal, so the page asks for it on another connection.
+// answers records the API's responses to uploads as they are written. A browser reads no response until it has sent the
+// whole body, which can take hours after a refusal, so the page asks for it on another connection.
 type answers struct {
 	token string
 
@@ -83,6 +83,7 @@ type recorder struct {
 func (r recorder) Write(p []byte) (int, error) {
 	r.all.mu.Lock()
 	body := append(r.kept.body, p...)
+	// Drop whole lines from the front, so that the rest is still a sequence of events.
 	for len(body) > answerSizeMax {
 		_, body, _ = bytes.Cut(body, []byte("\n"))
 	}

@@ -40,7 +40,7 @@ func (d documents) open(ctx context.Context, id string) (*replica.Replica, *repl
 	return docs, doc, err
 }
 
-// outline says which places of a document are texts, which JSON does not tell from other strings.
+// outline lists a document's texts apart from its other values, because JSON does not distinguish a text from a string.
 type outline struct {
 	Author string     `json:"author"` // of this node
 	Texts  [][]string `json:"texts"`
@@ -70,6 +70,7 @@ func (d documents) outline(ctx context.Context, in struct{ Doc string }) (outlin
 	return o, err
 }
 
+// add lists v, the value at path, or the values below it if it is a map. A string is a text unless a register holds it.
 func (o *outline) add(ctx context.Context, doc *replica.Doc, path []string, v any) error {
 	switch v := v.(type) {
 	case map[string]any:
@@ -135,6 +136,9 @@ func (d documents) sync(ctx context.Context, in typing) (synced, error) {
 		return synced{}, err
 	}
 	defer release()
+
+	// Apply the typing to the editor's version. If that is unknown here or was compacted away, apply it to the latest
+	// one, with whose text apply merges it.
 	if in.Base != in.Text {
 		_, err = m.Edit(ctx, mirror.Edit{Base: in.Version, Func: in.apply})
 	}
@@ -142,11 +146,12 @@ func (d documents) sync(ctx context.Context, in typing) (synced, error) {
 		_, err = m.Edit(ctx, mirror.Edit{Func: in.apply})
 	}
 	if err == nil {
-		err = doc.Flush(ctx) // the page may have seen heads that the mirror gets only once they are on disk
+		err = doc.Flush(ctx) // the page may have seen heads that m gets only once they are on disk
 	}
 	if err != nil {
 		return synced{}, err
 	}
+
 	now, err := m.At(ctx, "")
 	text, _ := now.Root.Find(valuePath(now.Root, in.Path)...)
 	return synced{browserSplices(in.Text, asTyped(text.String())), now.Version}, err

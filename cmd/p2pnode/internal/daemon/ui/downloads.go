@@ -67,20 +67,22 @@ func (d *downloads) add(ctx context.Context, in struct{ Text string }) (added, e
 	text := strings.TrimSpace(in.Text)
 	s := status{Ref: text}
 	patience := redial.Patience{Limit: senderWait}
+
+	// The kind of text decides the path to fetch, and the name and size that the page shows meanwhile.
 	p, err := d.node.ResolvePath(ctx, text)
 	switch {
 	case node.IsName(text) && err != nil:
 		return added{}, err
 	case node.IsName(text):
 		s.Ref, s.Name = p.String(), path.Base(text) // a later save must get the same content
-	case err == nil:
+	case err == nil: // a CID or a path
 		s.Name = path.Base(p.String())
 	case ticket.KindOf(text) == ticket.Document:
 		_, err := ticket.ParseDoc(text)
 		return added{Document: true}, err
 	case !ticket.Is(text):
 		return added{}, refusal("this is not a ticket or a CID", "a ticket begins with p2pget or p2pdoc")
-	default:
+	default: // a ticket for a file or folder, possibly followed by a path
 		t, below, err := ticket.ParsePath(text + "\n")
 		if err == nil {
 			p, err = unixfs.ParsePath(t.Root.String() + below)
@@ -93,12 +95,15 @@ func (d *downloads) add(ctx context.Context, in struct{ Text string }) (added, e
 		if err != nil {
 			return added{}, err
 		}
+
+		// The ticket's name and size describe its root, so they do not apply to a path below it.
 		s = status{Ref: p.Root.String(), Name: t.Name, Size: t.Size, Folder: t.Folder}
 		if len(p.Segments) > 0 {
 			s = status{Ref: p.String(), Name: path.Base(p.String())}
 		}
 		patience.Resumed = true // wait for a sender that is offline from the start, too
 	}
+
 	return added{}, d.start(ctx, p, patience, s)
 }
 
@@ -115,6 +120,8 @@ func (d *downloads) retry(ctx context.Context, in struct{ Ref string }) (struct{
 	return struct{}{}, d.start(ctx, x.path, x.patience, x.status)
 }
 
+// start lists a download and runs it beyond the end of the request. It replaces an entry with the same Ref, unless that
+// is complete.
 func (d *downloads) start(ctx context.Context, p unixfs.Path, patience redial.Patience, s status) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -128,6 +135,7 @@ func (d *downloads) start(ctx context.Context, p unixfs.Path, patience redial.Pa
 	case len(d.all) == downloadsMax:
 		return refusal(fmt.Sprintf("the list has %d downloads", downloadsMax), "remove those that you have saved")
 	}
+
 	s.State, s.Error = string(redial.PeerAway), nil
 	x := &download{status: s, path: p, patience: patience, ended: make(chan struct{})}
 	ctx, x.cancel = context.WithCancel(redial.WithPatience(context.WithoutCancel(ctx), patience))
@@ -136,6 +144,7 @@ func (d *downloads) start(ctx context.Context, p unixfs.Path, patience redial.Pa
 	return nil
 }
 
+// run fetches x. After a success it keeps holding the blocks until x is removed, so that the browser can save them.
 func (d *downloads) run(ctx context.Context, x *download) {
 	defer close(x.ended)
 	defer d.node.Session(ctx).Hold(x.path.Root)()
@@ -150,12 +159,15 @@ func (d *downloads) run(ctx context.Context, x *download) {
 	}
 }
 
+// fetch reads every file of x and discards the bytes, which leaves the blocks in the node's store.
 func (d *downloads) fetch(ctx context.Context, x *download) error {
 	tree, err := d.node.Get(ctx, x.path)
 	if err != nil {
 		return err
 	}
 	defer tree.Close()
+
+	// The first entry is the root. From here on, list can read the tree's progress.
 	e, err := tree.Next()
 	if err != nil {
 		return err
@@ -166,6 +178,7 @@ func (d *downloads) fetch(ctx context.Context, x *download) error {
 		x.Size = e.Size
 	}
 	d.mu.Unlock()
+
 	for ; err == nil; e, err = tree.Next() {
 		if e.Type == unixfs.TypeDir {
 			continue
@@ -191,6 +204,7 @@ func (d *downloads) list(context.Context, struct{}) (listed, error) {
 		copies = append(copies, *x)
 	}
 	d.mu.Unlock()
+
 	out := listed{Downloads: []status{}}
 	for _, x := range copies {
 		if x.tree != nil {

@@ -36,6 +36,7 @@ func (in *inbox) start(ctx context.Context, request struct{ Via string }) (inbox
 	if in.stop != nil {
 		in.stop()
 	}
+
 	ready := make(chan struct{}, 1)
 	ended := make(chan error, 1)
 	o := in.options
@@ -45,6 +46,7 @@ func (in *inbox) start(ctx context.Context, request struct{ Via string }) (inbox
 		in.setLink(s)
 		notify.Send(ready)
 	}
+
 	life, cancel := context.WithCancel(context.WithoutCancel(ctx)) // the link outlives the tab
 	var running sync.WaitGroup
 	running.Go(func() {
@@ -55,6 +57,8 @@ func (in *inbox) start(ctx context.Context, request struct{ Via string }) (inbox
 		cancel()
 		running.Wait()
 	}
+
+	// The link works once it is first shown. If Run returns before that, it has failed to start.
 	select {
 	case <-ready:
 		return in.read(ctx, struct{}{})

@@ -30,12 +30,15 @@ func splices(a, b string) (list []splice) {
 func merge(base, mine, theirs string) string {
 	all := append(splices(base, theirs), splices(base, mine)...)
 	slices.SortStableFunc(all, func(a, b splice) int { return cmp.Or(a.From-b.From, a.To-b.To) })
+
+	// end is the offset in base up to which bytes have been copied or deleted. Two splices of the same range are twins,
+	// and the sort has made them adjacent.
 	var out strings.Builder
 	last, end := splice{From: -1}, 0
 	for _, s := range all {
 		out.WriteString(base[end:max(end, s.From)])
 		switch twin := s.From == last.From && s.To == last.To; {
-		case twin && strings.HasPrefix(last.Text, s.Text):
+		case twin && strings.HasPrefix(last.Text, s.Text): // already written
 		case twin:
 			out.WriteString(strings.TrimPrefix(s.Text, last.Text))
 		default:

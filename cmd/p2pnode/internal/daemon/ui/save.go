@@ -31,7 +31,7 @@ type description struct {
 	Size   uint64 `json:"size"` // bytes of a file
 }
 
-// describe says what a save would send, which a pin does not record.
+// describe returns the type and size of the content at Ref, which a pin does not record.
 func (s *saves) describe(ctx context.Context, in struct{ Ref string }) (description, error) {
 	_, root, err := s.resolve(ctx, in.Ref)
 	return description{root.Type == unixfs.TypeDir, root.Size}, err

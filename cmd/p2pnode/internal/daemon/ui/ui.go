@@ -61,13 +61,17 @@ func New(n *node.Node, api http.Handler, o Options) (*Page, error) {
 	in.options.Tunnel = func(ctx context.Context, key, via string) (net.Conn, string, error) {
 		return adapter.Of(n).OpenTunnel(ctx, key, via)
 	}
+
 	mux := http.NewServeMux()
 	p := &Page{Handler: mux, token: token, downloads: &downloads{node: n}, inbox: in}
 	uploads, saves, docs := &answers{token: token}, &saves{node: n}, documents{n, new(mirrorcache.Cache)}
+
+	// These handlers check a token or a single-use key themselves.
 	mux.Handle("/api/", uploads.record(api))
 	mux.HandleFunc("GET /answer/{id}", uploads.serve)
 	mux.HandleFunc("POST /token", p.redeem)
 	mux.HandleFunc("GET /save/{key}", saves.serve)
+
 	mux.Handle("POST /ui/save", route(token, saves.link))
 	mux.Handle("POST /ui/describe", route(token, saves.describe))
 	mux.Handle("POST /ui/sensitive", route(token, sensitive))
@@ -82,6 +86,8 @@ func New(n *node.Node, api http.Handler, o Options) (*Page, error) {
 	mux.Handle("POST /ui/folders", route(token, liveFolders{o.Repo}.list))
 	mux.Handle("POST /ui/doc/outline", route(token, docs.outline))
 	mux.Handle("POST /ui/doc/sync", route(token, docs.sync))
+
+	// The static files hold no secret, and need no token.
 	static := http.FileServerFS(page)
 	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
 		h := w.Header()
