@@ -84,7 +84,7 @@ func checkListen(text string) (string, error) {
 	return addr, nil
 }
 
-// checkAPI refuses what other machines could reach.
+// checkAPI refuses an address that other machines could reach.
 func checkAPI(text string) (string, error) {
 	addr, err := checkListen(strings.ToLower(text))
 	if err != nil || addr == Off {

@@ -249,6 +249,8 @@ func (c *Config) NodeOptions(dir string, log *slog.Logger) (node.Options, error)
 		return node.Options{}, invalid("turn off one of the two settings",
 			"use internet (%s) with psk_file (%s): a private network never contacts the public one", c.Origin("internet"), c.Origin("psk_file"))
 	}
+
+	// An error from here on is returned at the end, together with the options.
 	psk, err := readPSK(c.PSKFile)
 	up, _ := ParseLimit(c.LimitUp) // checked when set
 	down, _ := ParseLimit(c.LimitDown)
@@ -279,6 +281,7 @@ func (c *Config) NodeOptions(dir string, log *slog.Logger) (node.Options, error)
 	}
 	o.FetchAttachments, o.Denylists = c.FetchAttachments, c.Denylists
 	o.InternetBootstrap = c.InternetBootstrap
+
 	err = cmp.Or(err, c.setRouters(&o), c.setWatermarks(&o))
 	c.SetKeeper(&o)
 	if len(c.Listen) > 0 { // to a node, an empty list means listening on nothing

@@ -51,8 +51,8 @@ func parses(text string) bool {
 	return toml.Unmarshal([]byte(text), &m) == nil
 }
 
-// comment is what follows the value of a statement on one line: the shortest
-// end that begins with # and without which the line still parses.
+// comment returns the trailing comment of a statement, or "" unless the statement is a single line. The comment begins
+// at the first # before which the line parses, so a # inside a string does not count.
 func comment(line string, single bool) string {
 	if !single {
 		return ""

@@ -30,6 +30,8 @@ func Save(dir, key, text string) error {
 	if err != nil {
 		return err
 	}
+
+	// The file is parsed before and after the edit, so that an existing mistake is not blamed on the new value.
 	path := filepath.Join(dir, fileName)
 	data, err := readTOML(path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -45,6 +47,7 @@ func Save(dir, key, text string) error {
 	if _, err := parseFile(path, []byte(edited)); err != nil {
 		return fmt.Errorf("set %s: the edited file would be invalid, so it is unchanged: %w", key, err)
 	}
+
 	return outfile.Write(path, []byte(edited), outfile.Options{NewMode: 0o600, FolderOwner: true})
 }
 
@@ -144,6 +147,8 @@ func parseFile(path string, data []byte) (map[string]any, error) {
 		}
 		return nil, invalid("", "read %s: %v", path, err)
 	}
+
+	// The keys are sorted so that a file with several mistakes always gives the same error.
 	for _, key := range slices.Sorted(maps.Keys(file)) {
 		if _, isTable := file[key].(map[string]any); isTable {
 			return nil, invalid("remove the line ["+key+"]", "read %s: %q is a table, but all settings are top-level keys", path, key)

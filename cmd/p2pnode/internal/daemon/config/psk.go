@@ -91,7 +91,8 @@ func keyDefect(text string) string {
 	return cmp.Or(suggest.Stray(rest), fmt.Sprintf("character %d is not a hex digit", len(digits)-len(rest)+1))
 }
 
-// decodePSK returns nil, or something of another length, if data is no key.
+// decodePSK decodes bare hex, or libp2p's format in any of its encodings. The caller must check the result's length: it
+// is not pskSize if data is no key.
 func decodePSK(data []byte) []byte {
 	words := bytes.Fields(data)
 	if len(words) < 2 || !bytes.HasPrefix(words[0], []byte(pskHeader)) {

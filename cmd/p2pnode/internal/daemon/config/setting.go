@@ -84,8 +84,8 @@ func (s Setting) parse(text string) error {
 	return err
 }
 
-// set sets s from a decoded TOML value. A scalar counts as the text that spells it, so mdns = "false" and
-// limit_up = 0 are what they look like.
+// set sets s from a decoded TOML value. A scalar is parsed as its text, so mdns = "false" and limit_up = 0 are accepted
+// although their TOML types are wrong.
 func (s Setting) set(v any) error {
 	members, isList := v.([]any)
 	if _, wantsList := s.Default.([]string); !isList || !wantsList {
@@ -95,6 +95,7 @@ func (s Setting) set(v any) error {
 		}
 		return s.parse(text)
 	}
+
 	texts := make([]string, len(members))
 	for i, m := range members {
 		var ok bool
@@ -141,7 +142,7 @@ func (s Setting) checked(text string) (string, error) {
 	return spelled, withStray(err, text)
 }
 
-// withStray adds a character that is hard to see to the refusal of a text.
+// withStray extends a non-nil err with a note on a hard-to-see character in text, if there is one.
 func withStray(err error, text string) error {
 	if stray := suggest.Stray(text); err != nil && stray != "" {
 		return fmt.Errorf("%w; %s", err, stray)

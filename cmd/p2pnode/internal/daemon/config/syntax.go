@@ -18,17 +18,19 @@ func syntaxCause(line string) string {
 	if !utf8.ValidString(line) || strings.Contains(line, "\x00") {
 		return "the file is not UTF-8: save it as UTF-8"
 	}
+
 	code, _, _ := strings.Cut(line, "#")
 	code = strings.TrimSpace(code)
 	matches := func(pattern string) bool { return regexp.MustCompile(pattern).MatchString(code) }
 	key, value, _ := strings.Cut(code, "=")
 	outsideQuotes := regexp.MustCompile(`"[^"]*"|'[^']*'`).ReplaceAllString(code, "")
+
 	switch stray := suggest.Stray(strings.ReplaceAll(outsideQuotes, "\u00a0", " ")); {
 	case stray != "":
 		return stray
-	case matches(`^[^']*"[^"]*\\([^"\\]|"$)`) && !strings.Contains(code, `\\`):
+	case matches(`^[^']*"[^"]*\\([^"\\]|"$)`) && !strings.Contains(code, `\\`): // "C:\keys"
 		return backslashAdvice
-	case matches(`^(;|//)`), strings.Contains(code, `"`) && strings.Contains(outsideQuotes, "//"):
+	case matches(`^(;|//)`), strings.Contains(code, `"`) && strings.Contains(outsideQuotes, "//"): // not the // of a URL
 		return "a comment begins with #"
 	case matches(`^[\w-]+\s*:`):
 		return "a setting is written key = value, not with a colon"
