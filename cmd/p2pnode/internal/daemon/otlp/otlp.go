@@ -46,6 +46,7 @@ func New(ctx context.Context, endpoint, version string, log *slog.Logger) (*Expo
 		return nil, nil
 	}
 	env.repair()
+
 	u, err := url.Parse(endpoint)
 	if err != nil {
 		return nil, fmt.Errorf("export traces: %w", err)
@@ -53,12 +54,14 @@ func New(ctx context.Context, endpoint, version string, log *slog.Logger) (*Expo
 	if u.Path == "" || u.Path == "/" {
 		u.Path = "/v1/traces"
 	}
+
 	service, err := resource.New(ctx,
 		resource.WithAttributes(attribute.String("service.name", "p2pnode"), attribute.String("service.version", version)),
 		resource.WithFromEnv())
 	if err != nil {
 		return nil, fmt.Errorf("export traces: read $OTEL_RESOURCE_ATTRIBUTES: %w", err)
 	}
+
 	c := &client{url: u, log: log, header: env.header(), timeout: env.timeout(), gzip: env.gzip()}
 	exporter, err := otlptrace.New(ctx, c)
 	if err != nil {
@@ -117,6 +120,7 @@ func (c *client) UploadTraces(ctx context.Context, spans []*tracepb.ResourceSpan
 			s.Resource.Attributes = append(others, id)
 		}
 	}
+
 	err := c.post(ctx, spans)
 	switch failed := c.failing.Swap(err != nil); {
 	case err != nil && !failed:
@@ -139,6 +143,7 @@ func (c *client) post(ctx context.Context, spans []*tracepb.ResourceSpans) error
 		header.Set("Content-Encoding", "gzip")
 		body = compress(body)
 	}
+
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, c.url.String(), bytes.NewReader(body))
 	if err != nil {
 		return err
