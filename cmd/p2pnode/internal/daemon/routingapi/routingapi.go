@@ -59,9 +59,12 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Access-Control-Allow-Origin", "*")
 	w.Header().Set("Access-Control-Allow-Methods", "GET, PUT, OPTIONS")
 	w.Header().Set("Access-Control-Allow-Headers", "Content-Type")
+
 	// A slow client must not keep its token. A writer without deadlines has no connection to hold.
 	deadline, control := time.Now().Add(2*lookupTime), http.NewResponseController(w)
 	_, _ = control.SetWriteDeadline(deadline), control.SetReadDeadline(deadline)
+
+	// Requests that need no lookup are answered first, and take no token.
 	kind, key, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, "/routing/v1/"), "/")
 	switch {
 	case r.Method == http.MethodOptions:
@@ -78,6 +81,8 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, err.Error(), http.StatusGone)
 		return
 	}
+
+	// A request beyond lookupsMax is refused instead of queued.
 	select {
 	case h.lookups <- struct{}{}:
 		defer func() { <-h.lookups }()
@@ -88,6 +93,7 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
+// denial returns an error if a denylist of the node refuses the CID or name.
 func (h *handler) denial(kind, key string) error {
 	if c, err := cid.Decode(key); err == nil && kind == "providers" {
 		return h.node.CheckPath(unixfs.Path{Root: c})
@@ -98,7 +104,7 @@ func (h *handler) denial(kind, key string) error {
 	return nil
 }
 
-// router is the node as boxo's server asks it. A lookup that fails has found nothing.
+// router adapts the node to boxo's server. A failed lookup is reported as one without results.
 type router struct {
 	node  *node.Node
 	shows func(context.Context, ma.Multiaddr) bool
@@ -159,7 +165,7 @@ func (router) GetClosestPeers(context.Context, cid.Cid) (results.ResultIter[*typ
 	return nil, routing.ErrNotSupported
 }
 
-// stream is a search as boxo's iterator.
+// stream adapts a running search to boxo's iterator.
 type stream struct {
 	next func() (types.Record, bool)
 	stop func()
