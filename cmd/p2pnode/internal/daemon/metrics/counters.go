@@ -11,7 +11,7 @@ import (
 	"github.com/p2pnode/p2pnode/node"
 )
 
-// counters are those of a node, read when somebody asks.
+// counters collects a node's statistics, which it reads at each scrape.
 type counters struct{ node *node.Node }
 
 // Describe sends no descriptors, which makes this an unchecked collector.
@@ -39,7 +39,7 @@ func labelNames(label string) []string {
 	return []string{label}
 }
 
-// whole fills in the parts that a node does not have.
+// whole replaces the nil parts of s, which the node does not run, with zero counters.
 func whole(s node.Stats) node.Stats {
 	fill(&s.Store, disk.Stats{})
 	fill(&s.Exchange, exchange.Stats{})
@@ -75,12 +75,12 @@ type sample struct {
 
 type number interface{ ~int | ~int64 | ~uint64 }
 
-// one is the value of a metric without labels.
+// one makes the values function of a metric without labels.
 func one[N number](of func(node.Stats) N) func(node.Stats) []sample {
 	return func(s node.Stats) []sample { return []sample{{value: float64(of(s))}} }
 }
 
-// each is a value for each of some labels.
+// each makes the values function of a metric with a label. of returns one number per label, in the same order.
 func each[N number](labels []string, of func(node.Stats) []N) func(node.Stats) []sample {
 	return func(s node.Stats) []sample {
 		list := make([]sample, len(labels))

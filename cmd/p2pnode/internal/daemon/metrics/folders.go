@@ -30,6 +30,7 @@ func (read folderReports) Collect(out chan<- prometheus.Metric) {
 			desc := prometheus.NewDesc("p2pnode_folder_"+name, help, []string{"folder", "role"}, labels)
 			out <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, float64(value), r.Path, r.Role)
 		}
+
 		version := strings.ToValidUTF8(r.Version[max(0, len(r.Version)-versionDigits):], "")
 		gauge("info", "Always 1; the labels hold a remembered folder's state and the end of its version's CID.", 1,
 			prometheus.Labels{"state": string(r.State), "version": version})
@@ -40,6 +41,8 @@ func (read folderReports) Collect(out chan<- prometheus.Metric) {
 			gauge("contact_timestamp_seconds", "When the publisher last named its newest version; 0 if never.", max(0, r.Contact.Unix()), nil)
 			continue
 		}
+
+		// The remaining gauges are for published folders.
 		var behind int64
 		for _, f := range r.Followers {
 			behind += oneIf(!f.Current)
