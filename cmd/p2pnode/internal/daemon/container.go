@@ -20,13 +20,14 @@ const (
 // and the daemon's exit would kill it with the container.
 func openWhenFree(ctx context.Context, o node.Options) (*node.Node, error) {
 	for began := time.Now(); ; time.Sleep(lockPause) {
+		// A lock is worth waiting for if its holder is a stand-in, or if this is a container's first process.
 		waits := dismissStandIn(ctx, o.Repo) || os.Getpid() == 1
 		n, err := node.Open(ctx, o)
 		_, locked := errors.AsType[*node.LockedError](err)
 		if !locked || ctx.Err() != nil || time.Since(began) > lockWaitMax {
 			return n, err
 		}
-		if !waits && !dismissStandIn(ctx, o.Repo) { // one may have begun meanwhile
+		if !waits && !dismissStandIn(ctx, o.Repo) { // a stand-in may have started meanwhile
 			return nil, err
 		}
 	}

@@ -26,7 +26,7 @@ import (
 	"github.com/p2pnode/p2pnode/node"
 )
 
-// DrainMax is how long requests that run may go on when the daemon ends.
+// DrainMax is how long running requests may continue after a shutdown has begun.
 const DrainMax = 30 * time.Second
 
 // Open opens the node that the configuration describes, and its endpoints. stop ends it.
@@ -38,6 +38,7 @@ func Open(ctx context.Context, stop func(), dir string, c *config.Config, log *s
 	return d, nil
 }
 
+// start opens the node and then the endpoints. If it fails, it closes all that it has opened.
 func (d *Daemon) start(ctx context.Context, openNode func(context.Context, node.Options) (*node.Node, error)) error {
 	o, err := d.config.NodeOptions(d.dir, d.log)
 	if err != nil {
@@ -45,6 +46,8 @@ func (d *Daemon) start(ctx context.Context, openNode func(context.Context, node.
 	}
 	d.clients = connlimit.New(0)
 	d.checkWatermarks(o.ConnectionsHigh)
+
+	// Metrics and traces come before the node, because its options refer to them.
 	d.metrics = newMetrics(d.config, d.dir)
 	if d.metrics != nil {
 		o.Libp2p = append(o.Libp2p, d.metrics.Host)
@@ -55,6 +58,7 @@ func (d *Daemon) start(ctx context.Context, openNode func(context.Context, node.
 		}
 	}
 	o.TracerProvider = d.traces.Provider()
+
 	if d.node, err = openNode(ctx, o); err != nil {
 		d.traces.Close()
 		return err
@@ -62,6 +66,7 @@ func (d *Daemon) start(ctx context.Context, openNode func(context.Context, node.
 	if d.traces != nil {
 		d.traces.SetInstance(d.node.ID().String())
 	}
+
 	if err := d.open(); err != nil {
 		d.traces.Close()
 		return errors.Join(cmp.Or(d.ownClash(), err), d.drop(), d.node.Close())
@@ -78,7 +83,7 @@ type Daemon struct {
 	log    *slog.Logger
 	stop   func() // asks it to end
 
-	standIn *flock.Flock // nil unless it is one
+	standIn *flock.Flock // the stand-in's lock; nil in a regular daemon
 
 	gatewayURL string // for programs
 	browseURL  string // the same for browsers
@@ -86,7 +91,7 @@ type Daemon struct {
 	kuboURL    string
 	metricsURL string
 	webURL     string
-	metrics    *metrics.Metrics // nil: nobody wants them
+	metrics    *metrics.Metrics // nil when off
 	traces     *otlp.Exporter   // nil when off
 	endpoints  []Endpoint
 	clients    *connlimit.Budget // of all HTTP servers
@@ -94,15 +99,16 @@ type Daemon struct {
 	links      *localLinks
 }
 
-// Endpoint is a server and what it listens on.
+// Endpoint is a server and its listener.
 type Endpoint struct {
 	Server   *http.Server
 	Listener net.Listener
 }
 
-// open makes the endpoints that the configuration asks for. They listen already,
-// so that nobody is turned away between ready and the first accept.
+// open creates the endpoints that the configuration asks for. They listen before Run serves them, so that no client is
+// refused between the "ready" message and the first accept.
 func (d *Daemon) open() error {
+	// The gateway must be first: openKuboAPI takes its address from endpoints[0].
 	if d.config.Gateway != config.Off {
 		if err := d.openGateway(); err != nil {
 			return err
@@ -117,6 +123,9 @@ func (d *Daemon) open() error {
 	if err := d.openWebHost(); err != nil {
 		return err
 	}
+
+	// The control API has up to three handlers, which share these options: on the socket, on a TCP port, and behind the
+	// web UI. The servers of the web UI and of local links start on demand.
 	d.links = &localLinks{node: d.node, listen: d.config.Listen, clients: d.clients, log: d.log}
 	o := control.Options{
 		LocalLink:      d.links.add,
@@ -135,6 +144,7 @@ func (d *Daemon) open() error {
 	}
 	d.page = &page{node: d.node, options: o, listen: d.config.Listen, clients: d.clients}
 	o.Page = d.page.open
+
 	l, err := control.Listen(d.dir)
 	if err != nil {
 		return err
@@ -146,7 +156,7 @@ func (d *Daemon) open() error {
 	return nil
 }
 
-// openAPI serves control on a TCP port, to those who know the token.
+// openAPI serves the control API on a TCP port, for clients that have the repo's token.
 func (d *Daemon) openAPI(addr string, o control.Options) error {
 	var err error
 	if o.Token, err = control.Token(d.dir); err != nil {
@@ -168,6 +178,7 @@ func (d *Daemon) Announce(w io.Writer, records *slog.Logger) {
 			"gateway", d.gatewayURL, "api", d.apiURL, "metrics", d.metricsURL)
 		return
 	}
+
 	fmt.Fprintf(w, "peer %s\n", d.node.ID())
 	for _, addr := range d.node.Addrs() {
 		fmt.Fprintf(w, "listening on %s\n", addr)
@@ -175,7 +186,7 @@ func (d *Daemon) Announce(w io.Writer, records *slog.Logger) {
 	if d.gatewayURL != "" {
 		fmt.Fprintf(w, "gateway %s\n", d.browseURL)
 	}
-	if d.gatewayURL != d.browseURL { // not every program finds CID.ipfs.localhost
+	if d.gatewayURL != d.browseURL { // not every program can resolve CID.ipfs.localhost
 		fmt.Fprintf(w, "gateway-address %s\n", d.gatewayURL)
 	}
 	if d.apiURL != "" {
@@ -198,7 +209,7 @@ func (d *Daemon) Client() *control.Client {
 	return control.Local(control.New(d.node, control.Options{Profile: d.config.AddProfile(), LocalLink: d.links.add, LinkOrigins: d.links.origins}))
 }
 
-// Run serves until ctx ends, then lets what runs come to its end.
+// Run serves the endpoints until ctx ends, and then gives running requests DrainMax to finish.
 func (d *Daemon) Run(ctx context.Context, ready func()) error {
 	var serving errgroup.Group
 	for _, f := range d.endpoints {
@@ -207,14 +218,17 @@ func (d *Daemon) Run(ctx context.Context, ready func()) error {
 			if errors.Is(err, http.ErrServerClosed) {
 				return nil
 			}
-			d.stop() // one endpoint is not enough
+			d.stop() // a failed endpoint ends the whole daemon
 			return err
 		})
 	}
+
 	ready()
 	notify("READY=1")
 	<-ctx.Done()
 	notify("STOPPING=1")
+
+	// The endpoints drain in parallel under one deadline, which must not inherit the cancellation of ctx.
 	bound, cancel := context.WithTimeout(context.WithoutCancel(ctx), DrainMax)
 	defer cancel()
 	var draining errgroup.Group
@@ -238,7 +252,7 @@ func (d *Daemon) drop() (err error) {
 	return err
 }
 
-// Close closes the node, and says so when it does not come to an end.
+// Close closes the node. It gives up with an error if that takes longer than DrainMax.
 func (d *Daemon) Close() error {
 	if d.standIn != nil {
 		defer d.standIn.Close()
@@ -248,8 +262,9 @@ func (d *Daemon) Close() error {
 	if err := d.page.close(); err != nil {
 		d.log.Warn("close the web UI", "err", err)
 	}
+
 	closed := make(chan error, 1)
-	go func() { closed <- d.node.Close() }() // the process ends with it or without it
+	go func() { closed <- d.node.Close() }() // abandoned after the timeout, since the process exits anyway
 	select {
 	case err := <-closed:
 		return err

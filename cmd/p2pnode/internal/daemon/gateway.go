@@ -22,7 +22,7 @@ import (
 	"github.com/p2pnode/p2pnode/node"
 )
 
-// OpenGateway opens the gateway as it is without any settings.
+// OpenGateway opens a gateway with the default settings.
 func OpenGateway(n *node.Node, addr string, log *slog.Logger) (Endpoint, error) {
 	l, err := gateway.Listen(addr)
 	if err != nil {
@@ -61,18 +61,21 @@ func (d *Daemon) openGateway() error {
 		PathHosts: d.config.GatewayHosts,
 		Sites:     d.config.GatewaySites,
 		Logger:    d.log,
-		// Who has domains for it wants the redirects that the specification of subdomain
-		// gateways asks for, on localhost as well.
+		// An operator who has set domains expects the redirects that the specification of subdomain gateways asks for,
+		// on localhost as well.
 		LocalhostInPlace: len(domains) == 0,
 	}))
 	if err != nil {
 		return err
 	}
+
 	f.Server.Handler = tracing.Gateway(d.traces.Provider(), logs.Refusals(d.log, "gateway", f.Server.Handler))
 	if d.metrics != nil {
 		f.Server.Handler = d.metrics.Gateway(f.Server.Handler)
 	}
 	d.addEndpoint(f.Server, l)
+
+	// Browsers get the name localhost where it reaches the gateway, because an IP address has no subdomains.
 	d.gatewayURL = "http://" + l.Addr().String()
 	d.browseURL = d.gatewayURL
 	if other, ok := localhost(l.Addr().(*net.TCPAddr)); ok {
@@ -85,7 +88,7 @@ func (d *Daemon) openGateway() error {
 	return nil
 }
 
-// withPolicy adds the settings that say what a gateway serves, and how much at once.
+// withPolicy adds the settings that limit the gateway's content and its concurrency.
 func (d *Daemon) withPolicy(o gateway.Options) gateway.Options {
 	o.Trustless, o.ConcurrencyMax = d.config.GatewayTrustless, d.gatewayConcurrency()
 	switch d.config.GatewayMode {
@@ -101,7 +104,8 @@ func (d *Daemon) withPolicy(o gateway.Options) gateway.Options {
 	return o
 }
 
-// listenGateway listens where it is told to, or says that it does not.
+// listenGateway listens on the configured address. If the port is taken, it fails with gateway_fixed_port, and
+// otherwise takes the next free one, with a warning if the user chose the port.
 func (d *Daemon) listenGateway() (net.Listener, error) {
 	addr := d.config.Gateway
 	if d.config.GatewayFixedPort {
@@ -111,6 +115,7 @@ func (d *Daemon) listenGateway() (net.Listener, error) {
 		}
 		return l, nil
 	}
+
 	l, err := gateway.Listen(addr)
 	if err != nil {
 		return nil, err
@@ -122,8 +127,8 @@ func (d *Daemon) listenGateway() (net.Listener, error) {
 	return l, nil
 }
 
-// localhost reports whether the name leads browsers to a gateway at addr. They try ::1 first; so
-// where addr is 127.0.0.1, the other listener has the same port there, if the machine knows ::1.
+// localhost reports whether browsers reach a gateway at addr under the name localhost. They try ::1 first, so for
+// 127.0.0.1 it also returns a listener on the same port of ::1, if the machine has that address.
 func localhost(addr *net.TCPAddr) (other net.Listener, ok bool) {
 	if addr.IP.IsUnspecified() {
 		return nil, true
@@ -142,7 +147,7 @@ func localhost(addr *net.TCPAddr) (other net.Listener, ok bool) {
 // gatewayViews hides private blocks from every request but the owner's own. As a getter it has the stored blocks.
 type gatewayViews struct{ owner, public *node.Node }
 
-// of returns the view for a request. A context that has lost its mark gets the public one.
+// of returns the view for a request. A context that does not identify the owner gets the public one.
 func (v gatewayViews) of(ctx context.Context) *node.Node {
 	if gateway.FromOwner(ctx) {
 		return v.owner
@@ -163,7 +168,7 @@ func (v gatewayViews) Hold(root cid.Cid) (release func()) {
 	return v.public.Local().(*node.Session).Hold(root)
 }
 
-// session is a fetch for the gateway, which tells what it is doing.
+// session is a fetch for the gateway that can report its phase.
 type session struct{ *node.Session }
 
 // Phase returns the fetch's phase, for the gateway's error pages.

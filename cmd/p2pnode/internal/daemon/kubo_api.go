@@ -19,6 +19,9 @@ func (d *Daemon) openKuboAPI() error {
 	if err != nil {
 		return err
 	}
+
+	// The API controls the node, so an address that other machines can reach needs an explicit choice of
+	// authentication, even if that is "none".
 	l, err := kubo.Listen(c.KuboAPI)
 	if err != nil {
 		return settingError("choose another address with --kubo-api HOST:PORT, or stop the program that uses it", "open the Kubo RPC API: %v", err)
@@ -27,6 +30,7 @@ func (d *Daemon) openKuboAPI() error {
 		return errors.Join(settingError("set --kubo-api-auth bearer:TOKEN, or --kubo-api-auth none if only trusted programs can reach the address",
 			"open the Kubo RPC API on %s: other machines could call it without authentication", c.KuboAPI), l.Close())
 	}
+
 	o := kubo.ServerOptions{
 		Credentials: credentials,
 		Origins:     c.KuboAPIOrigins,
@@ -43,6 +47,7 @@ func (d *Daemon) openKuboAPI() error {
 	if err != nil {
 		return errors.Join(err, l.Close())
 	}
+
 	server.Handler = logs.Refusals(d.log, "Kubo RPC API", server.Handler)
 	d.addEndpoint(server, l)
 	d.kuboURL = c.KuboAPI

@@ -10,7 +10,7 @@ import (
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/version"
 )
 
-// openMetrics has the daemon serve its metrics, if the configuration says where.
+// openMetrics adds the endpoint for metrics, unless they are off.
 func (d *Daemon) openMetrics() error {
 	if d.metrics == nil {
 		return nil
@@ -24,7 +24,7 @@ func (d *Daemon) openMetrics() error {
 	return nil
 }
 
-// newMetrics returns nil when the configuration wants none.
+// newMetrics returns nil if metrics are off.
 func newMetrics(c *config.Config, repo string) *metrics.Metrics {
 	if c.Metrics == config.Off {
 		return nil

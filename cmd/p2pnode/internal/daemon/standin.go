@@ -17,7 +17,8 @@ import (
 )
 
 // A stand-in serves a repo for a publisher of live folders, and gives way when a daemon starts. It holds a second lock
-// from before it opens the repo until after it has closed it, so a daemon also knows one that cannot answer just now.
+// from before it opens the repo until after it has closed it, so a daemon can detect it even while it does not answer
+// on the control socket.
 
 // OpenStandIn is Open for a stand-in, which has only the control socket.
 func OpenStandIn(ctx context.Context, stop func(), dir string, c *config.Config, log *slog.Logger) (*Daemon, error) {
@@ -41,6 +42,7 @@ func dismissStandIn(ctx context.Context, dir string) bool {
 	if free || err != nil {
 		return false
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, DrainMax)
 	defer cancel()
 	if c, err := control.Dial(ctx, dir); err == nil {

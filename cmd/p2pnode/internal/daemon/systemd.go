@@ -11,16 +11,16 @@ import (
 )
 
 const (
-	// startExtension is how long systemd shall wait for the next word of a daemon that starts, and
-	// startInterval how often there is one.
+	// startExtension is how long systemd is asked to wait for the next message of a starting daemon, and startInterval
+	// how often one is sent.
 	startExtension = time.Minute
 	startInterval  = startExtension / 4
 	// notifyTime bounds the wait for a systemd that does not read its socket.
 	notifyTime = 10 * time.Second
 )
 
-// openTold is node.Open that tells systemd, for as long as it takes, that the start goes on: to
-// index all blocks anew can take longer than TimeoutStartSec.
+// openTold is openWhenFree that keeps extending systemd's start timeout, because rebuilding the index of all blocks can
+// take longer than TimeoutStartSec.
 func openTold(ctx context.Context, o node.Options) (*node.Node, error) {
 	opened, told := make(chan struct{}), make(chan struct{})
 	go func() {
@@ -40,8 +40,8 @@ func openTold(ctx context.Context, o node.Options) (*node.Node, error) {
 	return openWhenFree(ctx, o)
 }
 
-// notify tells systemd how far a service of Type=notify is; see sd_notify(3).
-// There is nobody to complain to when it does not work.
+// notify sends the state of a service of Type=notify to systemd; see sd_notify(3). Errors are ignored, since there is
+// no one to report them to.
 func notify(state string) {
 	path := os.Getenv("NOTIFY_SOCKET")
 	if path == "" {

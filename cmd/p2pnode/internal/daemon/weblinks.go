@@ -50,7 +50,7 @@ type localLinks struct {
 	listener lan.Listener
 }
 
-// resume serves the links of earlier runs. The daemon is of use without them.
+// resume serves the links of earlier runs. A failure is only logged, since the daemon is useful without them.
 func (l *localLinks) resume() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -74,7 +74,7 @@ func (l *localLinks) add(ctx context.Context, ticket string) (string, error) {
 	return l.listener.URLs(path)[0], err
 }
 
-// origins returns those at which the links are served now.
+// origins returns the origins at which the links are served now.
 func (l *localLinks) origins() []string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -84,7 +84,7 @@ func (l *localLinks) origins() []string {
 	return l.listener.URLs("")
 }
 
-// open is called with mu held.
+// open starts the server, which closes itself within about a second after the last link has ended. The caller holds mu.
 func (l *localLinks) open(port int) error {
 	listener, err := lan.Listen(l.listen, port)
 	if err != nil {
@@ -102,7 +102,7 @@ func (l *localLinks) open(port int) error {
 	return nil
 }
 
-// closeIf reports whether the server is closed.
+// closeIf closes the server if done returns true, and reports whether the server is closed.
 func (l *localLinks) closeIf(done func() bool) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
