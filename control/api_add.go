@@ -161,7 +161,8 @@ func (s *server) add(ctx context.Context, r *request) (any, error) {
 	}
 
 	item := itemOf("", root)
-	item.Ticket, item.Route = ticket, s.ticketOf(ticket).Route
+	item.Ticket = ticket
+	item.Route = s.ticketOf(ticket).Route
 	return struct {
 		Item
 		LeftOut []string `json:"left_out,omitempty"`

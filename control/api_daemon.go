@@ -97,10 +97,12 @@ func (s *server) id(context.Context, *request) (any, error) {
 
 func (s *server) status(context.Context, *request) (any, error) {
 	st := s.options.Status
-	st.ID, st.PID = s.node.ID().String(), os.Getpid()
+	st.ID = s.node.ID().String()
+	st.PID = os.Getpid()
 	st.Addrs = append([]string{}, s.node.Addrs()...)
 	peers := s.node.Peers()
-	st.Peers, st.Paths = len(peers), node.PathsOf(peers)
+	st.Peers = len(peers)
+	st.Paths = node.PathsOf(peers)
 	st.Relays = append([]string{}, s.node.Relays()...)
 	st.Reservations = append([]node.Reservation{}, s.node.Reservations()...)
 	st.Peering = s.node.Peering()

@@ -239,7 +239,8 @@ func docEdit(ctx context.Context, r *request, d *mirrorcache.Doc) (any, error) {
 	applied := Applied{IDs: script.IDs()}
 	e.Func = func(base *docvalue.Node) (*docvalue.Node, error) {
 		draft, err := script.Apply(base)
-		applied.Changed, applied.Replaced = !docvalue.Equal(base, draft), script.Replaced(base, draft)
+		applied.Changed = !docvalue.Equal(base, draft)
+		applied.Replaced = script.Replaced(base, draft)
 		return draft, err
 	}
 	err = e.run(ctx, d, &applied)

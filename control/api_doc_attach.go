@@ -287,7 +287,8 @@ const versionsMax = 16
 
 func (f *attachmentFinder) find(ctx context.Context, root, version string) (commit.Blob, error) {
 	if f.uploads == nil {
-		f.uploads, f.versions = byRoot(slices.Values(f.doc.Uploads())), make(map[string]map[string]commit.Blob)
+		f.uploads = byRoot(slices.Values(f.doc.Uploads()))
+		f.versions = make(map[string]map[string]commit.Blob)
 	}
 	if b, ok := f.uploads[root]; ok {
 		return b, nil

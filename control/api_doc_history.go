@@ -81,7 +81,8 @@ func (s *server) docLog(ctx context.Context, r *request, d *replica.Doc) (any, e
 		}
 		e := Entry{ID: b.Cid().String(), Gen: c.Gen, Author: c.Author.String(), Time: time.UnixMilli(int64(c.Wall)).UTC(), Parents: []string{}, Size: len(c.Ops)}
 		if c.Envelope != nil {
-			e.Size, e.Kind = len(c.Envelope.Sealed), kindOf(c)
+			e.Size = len(c.Envelope.Sealed)
+			e.Kind = kindOf(c)
 		}
 		for _, x := range c.Parents {
 			e.Parents = append(e.Parents, x.ID.String())

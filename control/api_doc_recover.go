@@ -129,7 +129,8 @@ func (s *server) locate(ctx context.Context, r *request, o *replica.RecoverOptio
 	text := r.text("doc")
 	if ticket.KindOf(text) != ticket.None {
 		t, err := replica.ParseTicket(text)
-		o.Doc, o.From = t.Doc, append(append(o.From, t.Others...), t.Peer)
+		o.Doc = t.Doc
+		o.From = append(append(o.From, t.Others...), t.Peer)
 		return err
 	}
 	if o.Doc, err = replica.ParseID(text); err == nil {

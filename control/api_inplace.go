@@ -100,7 +100,10 @@ func lendEntry(ctx context.Context, files *fdpass.Conn, t *tar.Writer, h tar.Hea
 	if changed, ok := h.PAXRecords[adapter.PAXChangeTime]; ok {
 		records[adapter.PAXChangeTime] = changed
 	}
-	h.Typeflag, h.Size, h.Format, h.PAXRecords = tar.TypeReg, 0, tar.FormatPAX, records
+	h.Typeflag = tar.TypeReg
+	h.Size = 0
+	h.Format = tar.FormatPAX
+	h.PAXRecords = records
 	return errors.Join(context.Cause(ctx), t.WriteHeader(&h))
 }
 

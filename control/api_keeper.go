@@ -84,7 +84,8 @@ func (p *params) keeperAddrs() (info peer.AddrInfo) {
 		if info.ID != "" && more.ID != info.ID {
 			p.refuse("addr", errors.New("the addresses are of several peers; add one keeper at a time"))
 		}
-		info.ID, info.Addrs = more.ID, append(info.Addrs, more.Addrs...)
+		info.ID = more.ID
+		info.Addrs = append(info.Addrs, more.Addrs...)
 	}
 	return info
 }

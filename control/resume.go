@@ -187,7 +187,8 @@ func (b *resumingBody) Read(p []byte) (int, error) {
 	}
 
 	n, err := b.data.Read(p)
-	b.delivered, b.sum = b.delivered+int64(n), crc32.Update(b.sum, b.table, p[:n])
+	b.delivered += int64(n)
+	b.sum = crc32.Update(b.sum, b.table, p[:n])
 	switch {
 	case err == nil || n > 0: // Data repeats its error
 		return n, nil

@@ -153,7 +153,8 @@ func (s *server) judge(ctx context.Context, r *request, err error) error {
 	}
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		e := *Explain(context.DeadlineExceeded)
-		e.Message, e.cause = fmt.Sprintf("timed out after %s: %v", r.text("timeout"), err), err
+		e.Message = fmt.Sprintf("timed out after %s: %v", r.text("timeout"), err)
+		e.cause = err
 		tracing.Fail(ctx, int(e.Code))
 		return &e
 	}
