@@ -74,7 +74,8 @@ func (d *downloads) add(ctx context.Context, in struct{ Text string }) (added, e
 	case node.IsName(text) && err != nil:
 		return added{}, err
 	case node.IsName(text):
-		s.Ref, s.Name = p.String(), path.Base(text) // a later save must get the same content
+		s.Ref = p.String() // a later save must get the same content
+		s.Name = path.Base(text)
 	case err == nil: // a CID or a path
 		s.Name = path.Base(p.String())
 	case ticket.KindOf(text) == ticket.Document:
@@ -150,7 +151,10 @@ func (d *downloads) run(ctx context.Context, x *download) {
 	defer d.node.Session(ctx).Hold(x.path.Root)()
 	err := d.fetch(ctx, x)
 	d.mu.Lock()
-	if x.tree, x.State, x.Error = nil, "failed", control.Explain(err); err == nil {
+	x.tree = nil
+	x.State = "failed"
+	x.Error = control.Explain(err)
+	if err == nil {
 		x.State, x.Done = "complete", 1
 	}
 	d.mu.Unlock()
@@ -173,7 +177,8 @@ func (d *downloads) fetch(ctx context.Context, x *download) error {
 		return err
 	}
 	d.mu.Lock()
-	x.tree, x.Folder = tree, e.Type == unixfs.TypeDir
+	x.tree = tree
+	x.Folder = e.Type == unixfs.TypeDir
 	if !x.Folder {
 		x.Size = e.Size
 	}

@@ -64,7 +64,9 @@ func New(n *node.Node, api http.Handler, o Options) (*Page, error) {
 
 	mux := http.NewServeMux()
 	p := &Page{Handler: mux, token: token, downloads: &downloads{node: n}, inbox: in}
-	uploads, saves, docs := &answers{token: token}, &saves{node: n}, documents{n, new(mirrorcache.Cache)}
+	uploads := &answers{token: token}
+	saves := &saves{node: n}
+	docs := documents{n, new(mirrorcache.Cache)}
 
 	// These handlers check a token or a single-use key themselves.
 	mux.Handle("/api/", uploads.record(api))
