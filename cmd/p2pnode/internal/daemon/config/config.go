@@ -279,7 +279,8 @@ func (c *Config) NodeOptions(dir string, log *slog.Logger) (node.Options, error)
 		TracePeers:     c.TracePeers,
 		Logger:         log,
 	}
-	o.FetchAttachments, o.Denylists = c.FetchAttachments, c.Denylists
+	o.FetchAttachments = c.FetchAttachments
+	o.Denylists = c.Denylists
 	o.InternetBootstrap = c.InternetBootstrap
 
 	err = cmp.Or(err, c.setRouters(&o), c.setWatermarks(&o))

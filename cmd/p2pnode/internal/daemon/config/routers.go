@@ -17,7 +17,9 @@ func (c *Config) Subnets() []netip.Prefix { return parseSubnets(c.ProviderSubnet
 
 // setRouters copies the settings of delegated routing and HTTP retrieval.
 func (c *Config) setRouters(o *node.Options) error {
-	o.Routers, o.HTTPRetrieval, o.ProviderSubnets = c.Routers, c.HTTPRetrieval, c.Subnets()
+	o.Routers = c.Routers
+	o.HTTPRetrieval = c.HTTPRetrieval
+	o.ProviderSubnets = c.Subnets()
 	if c.PSKFile != "" && (len(c.Routers) > 0 || c.HTTPRetrieval) {
 		return invalid("turn off routers and http_retrieval, or psk_file",
 			"use routers or http_retrieval with psk_file (%s): a private network never names its content to outsiders", c.Origin("psk_file"))
