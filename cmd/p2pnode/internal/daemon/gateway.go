@@ -90,7 +90,8 @@ func (d *Daemon) openGateway() error {
 
 // withPolicy adds the settings that limit the gateway's content and its concurrency.
 func (d *Daemon) withPolicy(o gateway.Options) gateway.Options {
-	o.Trustless, o.ConcurrencyMax = d.config.GatewayTrustless, d.gatewayConcurrency()
+	o.Trustless = d.config.GatewayTrustless
+	o.ConcurrencyMax = d.gatewayConcurrency()
 	switch d.config.GatewayMode {
 	case config.GatewayNoFetch:
 		o.NoFetch = true

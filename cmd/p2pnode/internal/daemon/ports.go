@@ -40,7 +40,8 @@ func (d *Daemon) tcpPorts() (ports []tcpPort) {
 		}
 	}
 
-	c, gateway := d.config, strings.TrimPrefix(d.gatewayURL, "http://")
+	c := d.config
+	gateway := strings.TrimPrefix(d.gatewayURL, "http://")
 	if c.GatewayFixedPort {
 		gateway = c.Gateway
 	}

@@ -22,23 +22,23 @@ import (
 
 // OpenStandIn is Open for a stand-in, which has only the control socket.
 func OpenStandIn(ctx context.Context, stop func(), dir string, c *config.Config, log *slog.Logger) (*Daemon, error) {
-	mark := flock.New(filepath.Join(dir, repodir.StandInName), flock.SetPermissions(0o644)) // root may be its maker
-	if held, err := mark.TryLock(); !held {
+	lock := flock.New(filepath.Join(dir, repodir.StandInName), flock.SetPermissions(0o644)) // root may be its maker
+	if held, err := lock.TryLock(); !held {
 		return nil, cmp.Or(err, error(&node.LockedError{Repo: dir}))
 	}
 	c.DisableServers()
-	d := &Daemon{dir: dir, config: c, log: log, stop: stop, standIn: mark}
+	d := &Daemon{dir: dir, config: c, log: log, stop: stop, standIn: lock}
 	if err := d.start(ctx, node.Open); err != nil {
-		return nil, errors.Join(err, mark.Close())
+		return nil, errors.Join(err, lock.Close())
 	}
 	return d, nil
 }
 
 // dismissStandIn asks a stand-in to give up a repo, and reports whether there is one.
 func dismissStandIn(ctx context.Context, dir string) bool {
-	mark := flock.New(filepath.Join(dir, repodir.StandInName), flock.SetFlag(os.O_RDONLY))
-	free, err := mark.TryRLock()
-	mark.Close()
+	lock := flock.New(filepath.Join(dir, repodir.StandInName), flock.SetFlag(os.O_RDONLY))
+	free, err := lock.TryRLock()
+	lock.Close()
 	if free || err != nil {
 		return false
 	}

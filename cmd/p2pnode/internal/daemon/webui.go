@@ -46,7 +46,9 @@ func (p *page) open() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	p.server, p.handler, p.url = control.Server(h), h, "http://"+l.Addr().String()
+	p.server = control.Server(h)
+	p.handler = h
+	p.url = "http://" + l.Addr().String()
 	go p.server.Serve(p.clients.Limit(p.server, l)) // until close
 	return p.url + p.handler.Link(), nil
 }
