@@ -205,6 +205,8 @@ func (a *Adder) Commit(ctx context.Context, visit func(path string, l unixfs.Lin
 		return unixfs.Link{}, fmt.Errorf("commit add: %w", err)
 	}
 	defer end(&err)
+
+	// The root is known already if the path "" was added. Otherwise it is the top directory.
 	root, err := a.root, a.rootErr
 	if err == nil && !root.Cid.Defined() {
 		root, err = a.tree.Finish(ctx, visit)
@@ -212,15 +214,18 @@ func (a *Adder) Commit(ctx context.Context, visit func(path string, l unixfs.Lin
 	if err != nil {
 		return unixfs.Link{}, err
 	}
+
 	if err := a.batch.flush(ctx); err != nil {
 		return unixfs.Link{}, fmt.Errorf("store %s: %w", root.Cid, err)
 	}
 	if a.o.OnlyHash {
 		return root, nil
 	}
+
 	if a.o.Share != nil {
 		return root, a.node.share(ctx, root, *a.o.Share, a.o.InPlace, a.o.Ticket)
 	}
+
 	a.node.tracer.Tag(ctx, root.Cid)
 	if !a.o.NoPin {
 		if err := a.node.tracer.Do(ctx, "pin", func() error { return a.node.putPin(ctx, root.Cid, a.o.Name, a.o.InPlace) }); err != nil {

@@ -22,6 +22,9 @@ func (n adapterAPI) Assemble(ctx context.Context, path unixfs.Path) (*assemble.J
 func (n adapterAPI) AssembleOnto(ctx context.Context, path unixfs.Path, o assemble.Options) (*assemble.Job, error) {
 	ctx, r := n.read(ctx)
 	s := r.session
+
+	// An update has most inner nodes already, so its job decides what to fetch. Otherwise the fetch of the DAG is
+	// announced here.
 	link, err := unixfs.Link{}, checkPath(s.denied, path)
 	switch {
 	case err != nil:
@@ -33,9 +36,12 @@ func (n adapterAPI) AssembleOnto(ctx context.Context, path unixfs.Path, o assemb
 	if err != nil {
 		return nil, r.abandon(err)
 	}
+
+	// The job takes over the download's attempt and the hold on its root, and ends both in End.
 	attempt := n.beginDownload(ctx, s, link.Cid, path)
 	r.onClose(func() { attempt.End(assemble.Interrupted) }) // before the hold ends
 	r.hold(link.Cid)
+
 	return n.assemblies.Open(link.Cid, assemble.Source{
 		Options: o, Life: n.life, Files: n.files, Store: n.access.Guard(n.store), Session: s, Flush: s.flush, Transfer: s.Progress,
 		Await: s.await,

@@ -72,6 +72,9 @@ func (n *Node) RemoveBlocks(ctx context.Context, cids []cid.Cid) ([]error, error
 		if err := n.flush(ctx); err != nil {
 			return nil, err
 		}
+
+		// Outcomes are kept by multihash, since several CIDs may name one block. A stored block counts as kept until
+		// the collector reports its removal.
 		var stored []cid.Cid
 		outcome, local := make(map[string]error), n.Local().(*Session)
 		for _, c := range cids {
@@ -86,12 +89,14 @@ func (n *Node) RemoveBlocks(ctx context.Context, cids []cid.Cid) ([]error, error
 				outcome[string(c.Hash())], stored = ErrBlockKept, append(stored, c)
 			}
 		}
+
 		if len(stored) > 0 {
 			if err := n.collector.RemoveBlocks(ctx, stored, func(c cid.Cid) { outcome[string(c.Hash())] = nil }); err != nil {
 				return nil, err
 			}
 			n.pruneProvided(ctx, stored)
 		}
+
 		for _, c := range cids {
 			results = append(results, outcome[string(c.Hash())])
 		}

@@ -111,6 +111,8 @@ func (im *Importer) Pin(ctx context.Context, roots []cid.Cid) (err error) {
 	if slices.Contains(roots, cid.Undef) {
 		return fmt.Errorf("import: %w", block.ErrUndefined)
 	}
+
+	// Check all roots before pinning any. A pin promises copies, so blocks that only a user's file holds are copied in.
 	n := im.add.node
 	for _, root := range roots {
 		defer n.store.Hold(root)() // some of it may have been here before, and garbage
@@ -125,6 +127,7 @@ func (im *Importer) Pin(ctx context.Context, roots []cid.Cid) (err error) {
 			return fmt.Errorf("import %s: %w", root, err)
 		}
 	}
+
 	for _, root := range roots {
 		if !CanBePinned(root) {
 			continue

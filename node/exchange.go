@@ -18,10 +18,13 @@ func (n *Node) openExchange(ctx context.Context, o Options) error {
 	if err != nil {
 		return err
 	}
+
 	x := exchange.Options{Store: n.access.Guard(n.assemblies.Divert(n.served())), MayServe: n.mayServe, Finder: n.attachments.Finder(n.holders), Links: n.inheritingLinks,
 		Outsider: n.border.Outsider, Judge: judge, Ban: judge.Corrupt, Limits: o.Limits, LimitLAN: o.LimitLAN, Logger: o.Logger}
 	x.StoreCopies = n.disk != nil
 	x.Secret, x.Copier, x.IsLeaf = n.holders.Secret, n.files, n.files.IsLeaf
+
+	// Add the delegated routers, and the parts that depend on settings.
 	if err := n.openDelegated(o); err != nil {
 		return err
 	}
@@ -38,6 +41,7 @@ func (n *Node) openExchange(ctx context.Context, o Options) error {
 	if o.NoSwarm {
 		x.Links = nil
 	}
+
 	n.exchange = exchange.New(n.host, x)
 	router := internet.Router{DHT: n.dht, Side: n.internet}
 	detach := n.holders.Attach(holders.Network{Host: n.host, Router: router, Exchange: n.exchange, Internet: n.internet})

@@ -46,6 +46,8 @@ func lookUp(ctx context.Context, g block.Getter, root cid.Cid, name string, last
 	if err != nil {
 		return unixfs.Link{}, err
 	}
+
+	// rest holds the names that are still to be resolved, and parents the directories that lead to at.
 	var parents []unixfs.Link
 	rest := strings.Split(name, "/")
 	for followed := 0; name != "." && len(rest) > 0; {
@@ -63,6 +65,7 @@ func lookUp(ctx context.Context, g block.Getter, root cid.Cid, name string, last
 			at, parents = parents[len(parents)-1], parents[:len(parents)-1]
 			continue
 		}
+
 		next, err := resolveStep(ctx, g, unixfs.Path{Root: at.Cid, Segments: step}, len(rest) > 0)
 		if errors.As(err, new(*unixfs.NoLinkError)) {
 			err = errors.Join(fs.ErrNotExist, err)
@@ -75,6 +78,8 @@ func lookUp(ctx context.Context, g block.Getter, root cid.Cid, name string, last
 			at, parents = next, append(parents, at)
 			continue
 		}
+
+		// The names of a symlink's target take the place of the link, and at stays its directory.
 		followed++
 		if followed > symlinksMax {
 			return unixfs.Link{}, errSymlinkLoop
@@ -88,6 +93,7 @@ func lookUp(ctx context.Context, g block.Getter, root cid.Cid, name string, last
 		}
 		rest = append(strings.Split(target, "/"), rest...)
 	}
+
 	at.Name = path.Base(name)
 	return at, nil
 }

@@ -34,6 +34,7 @@ func (n *Node) Identify(ctx context.Context, p peer.ID) (id Identity, err error)
 	if err := p.Validate(); err != nil {
 		return id, fmt.Errorf("identify peer: %w", err)
 	}
+
 	key, _ := p.ExtractPublicKey() // an RSA key is too long to be in the ID
 	var protocols []protocol.ID
 	switch {
@@ -53,6 +54,7 @@ func (n *Node) Identify(ctx context.Context, p peer.ID) (id Identity, err error)
 		agent, _ := book.Get(p, "AgentVersion")
 		id.Agent, _ = agent.(string)
 	}
+
 	if key != nil {
 		id.PublicKey, err = crypto.MarshalPublicKey(key)
 	}

@@ -70,11 +70,13 @@ func (n *Node) openHost(key crypto.PrivKey, o Options) error {
 		}
 		return nil
 	}
+
 	hidden, err := addrfilter.Parse(o.NoAnnounce)
 	if err != nil {
 		return fmt.Errorf("read NoAnnounce: %w", err)
 	}
 	n.hidden, n.refused = hidden, addrfilter.List{Subnets: o.AddrFilters}
+
 	certClock := p2phost.NewCertClock()
 	var paths *multipath.Service
 	if !o.NoMultipath {
@@ -91,10 +93,12 @@ func (n *Node) openHost(key crypto.PrivKey, o Options) error {
 	}
 	n.closers = append(n.closers, h.Close)
 	n.host, n.wantsPort = h, o.Listen == nil && o.Repo != ""
+
 	listeners := h.Network().ListenAddresses()
 	for _, c := range n.refused.Conflicts(listeners) {
 		n.log.Warn(c.String() + "; " + addrfilter.ConflictRemedy)
 	}
+
 	if slices.ContainsFunc(listeners, maddr.IsBrowser) {
 		n.background("certificates", func(ctx context.Context) error { certClock.Run(ctx); return nil })
 	}
@@ -112,6 +116,8 @@ func (n *Node) openNetwork(ctx context.Context, key crypto.PrivKey, o Options) e
 	}
 	n.paths = nat.NewPaths(n.host.Network(), exchange.Protocols()...)
 	n.id = n.host.ID()
+
+	// Naming a peer exempts it from bans for faults. That goes for the node itself and its bootstrap peers.
 	bootstrap, err := p2phost.ParseAddrs(o.Bootstrap)
 	if err != nil {
 		return fmt.Errorf("read bootstrap: %w", err)
@@ -122,6 +128,7 @@ func (n *Node) openNetwork(ctx context.Context, key crypto.PrivKey, o Options) e
 		n.scores.Name(p.ID)
 		bootstrap[i].Addrs = nat.BothWays(p.Addrs)
 	}
+
 	n.dht, err = dht.New(n.border.Inside(n.host), dht.Options{
 		Network:   o.Network,
 		Bootstrap: bootstrap,
@@ -140,6 +147,7 @@ func (n *Node) openNetwork(ctx context.Context, key crypto.PrivKey, o Options) e
 	if err := n.withdrawContent(ctx); err != nil {
 		return err
 	}
+
 	n.closers = append(n.closers, p2phost.FindRelays(n.host, n.relays, n.dht, o.Network, bootstrap))
 	if err := n.openRelay(o); err != nil {
 		return err
@@ -150,6 +158,7 @@ func (n *Node) openNetwork(ctx context.Context, key crypto.PrivKey, o Options) e
 	if err := o.Limits.Check(); err != nil {
 		return fmt.Errorf("open exchange: %w", err)
 	}
+
 	// An injected host may have its own identity. Documents must be signed with the key that peers know.
 	if own := n.host.Peerstore().PrivKey(n.id); own != nil {
 		key = own
@@ -158,12 +167,14 @@ func (n *Node) openNetwork(ctx context.Context, key crypto.PrivKey, o Options) e
 	if _, err := n.docs.open(ctx); err != nil && !errors.Is(err, ErrKeyType) {
 		return err
 	}
+
 	if err := n.openExchange(ctx, o); err != nil {
 		return err
 	}
 	if err := n.openPeering(o.Peering); err != nil {
 		return err
 	}
+
 	if n.shares.MayUseInternet() {
 		n.holders.Load() // the public side must be on before an outsider connects
 	}

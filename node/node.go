@@ -91,16 +91,21 @@ func Open(ctx context.Context, o Options) (_ *Node, err error) {
 	n.clocks, n.visits = new(p2phost.Clocks), new(ticketaddr.Visits)
 	n.network, n.private, n.joins, n.began = o.Network, len(o.PSK) > 0, len(o.Bootstrap) > 0, time.Now()
 	n.internetDefault = o.Internet
+
 	if o.Internet {
 		if err := n.checkInternet(); err != nil {
 			return nil, fmt.Errorf("open node with Options.Internet: %w", err)
 		}
 	}
+
 	defer func() {
 		if err != nil {
 			n.Close()
 		}
 	}()
+
+	// The order matters: later parts use earlier ones, and the collector may start only when all sets of roots are
+	// added.
 	key, err := n.openRepo(ctx, o)
 	if err != nil {
 		return nil, err
@@ -108,6 +113,7 @@ func Open(ctx context.Context, o Options) (_ *Node, err error) {
 	if n.id, err = peer.IDFromPrivateKey(key); err != nil {
 		return nil, fmt.Errorf("derive peer ID: %w", err)
 	}
+
 	if err := n.openPins(ctx); err != nil {
 		return nil, err
 	}
@@ -123,6 +129,7 @@ func Open(ctx context.Context, o Options) (_ *Node, err error) {
 	if n.mfs, err = mfsroot.Open(ctx, n.collector, n.format2State(), n.readOnly); err != nil {
 		return nil, err
 	}
+
 	if err := n.openTracer(o); err != nil {
 		return nil, err
 	}
@@ -135,11 +142,14 @@ func Open(ctx context.Context, o Options) (_ *Node, err error) {
 	if err := n.startCollector(ctx); err != nil {
 		return nil, err
 	}
+
 	if o.Offline {
 		n.provider = dht.NewPromises(n.state)
 		n.prepareDocs(key, o)
 		return n, errors.Join(n.openNames(ctx, key, o), n.openWebLinks(ctx))
 	}
+
+	// The tasks that the parts register with background run only from start on, when all parts exist.
 	if err := n.openNetwork(ctx, key, o); err != nil {
 		return nil, err
 	}

@@ -27,6 +27,9 @@ var errManyChanges = errors.New("too many changes")
 func (n *Node) fetchChanges(ctx context.Context, old, next cid.Cid) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+
+	// Fetch the changed folders level by level, and collect the changed files. If there are too many changes, the whole
+	// DAG is fetched as one instead.
 	folders, changes := n.Session(ctx), 0
 	var files []cid.Cid
 	err := dag.Walker{Blocks: n.store, IsLeaf: n.files.IsLeaf}.Changes(ctx, old, next, func(level []cid.Cid) (below []cid.Cid, _ error) {
@@ -57,6 +60,8 @@ func (n *Node) fetchChanges(ctx context.Context, old, next cid.Cid) error {
 	if err := cmp.Or(err, folders.flush(ctx)); err != nil {
 		return err
 	}
+
+	// A session fetches one DAG, so each file gets its own.
 	fetches, ctx := errgroup.WithContext(ctx)
 	fetches.SetLimit(changesRunning)
 	for _, c := range files {

@@ -104,6 +104,7 @@ func (n *Node) openRepo(ctx context.Context, o Options) (crypto.PrivKey, error) 
 	if err := n.openDenylists(o); err != nil {
 		return nil, err
 	}
+
 	var store blockstore.Store
 	switch {
 	case o.Store != nil:
@@ -116,6 +117,7 @@ func (n *Node) openRepo(ctx context.Context, o Options) (crypto.PrivKey, error) 
 		}
 		store = n.disk
 	}
+
 	if err := n.openState(ctx, o); err != nil {
 		return nil, err
 	}
@@ -124,6 +126,8 @@ func (n *Node) openRepo(ctx context.Context, o Options) (crypto.PrivKey, error) 
 			return nil, exportLocked(err)
 		}
 	}
+
+	// The collector's store wraps the in-place files, which wrap the block store.
 	if err := n.openFiles(ctx, store); err != nil {
 		return nil, err
 	}
@@ -203,8 +207,10 @@ func (n *Node) openDisk(ctx context.Context, o Options) error {
 	return nil
 }
 
+// openFolder opens and locks the repo's folder, if there is one, and returns the node's key.
 func (n *Node) openFolder(o Options) (crypto.PrivKey, error) {
 	n.dir, n.state = o.Repo, o.State
+	// A node without a repo keeps its state in memory, and has the injected host's key or a new one.
 	if o.Repo == "" {
 		if n.state == nil {
 			n.state = dssync.MutexWrap(ds.NewMapDatastore())
@@ -218,6 +224,7 @@ func (n *Node) openFolder(o Options) (crypto.PrivKey, error) {
 		}
 		return key, nil
 	}
+
 	open := repo.Open
 	if o.ReadOnly {
 		open = repo.OpenReadOnly
@@ -228,6 +235,7 @@ func (n *Node) openFolder(o Options) (crypto.PrivKey, error) {
 	}
 	n.closers = append(n.closers, r.Close)
 	n.folder, n.readOnly = r, r.ReadOnly
+
 	if r.Exposed {
 		n.log.Warn("other users can read the repo and its private keys; move it to a folder of its own on a disk with permissions", "repo", o.Repo)
 	}
@@ -244,6 +252,7 @@ func (n *Node) openState(ctx context.Context, o Options) error {
 	if n.state != nil {
 		return nil
 	}
+	// A repo that takes no writes is read as it is, without a migration.
 	if n.disk != nil && n.disk.Writable() != nil {
 		return n.readState(n.disk.Writable())
 	}

@@ -66,16 +66,19 @@ func (n *Node) Restore(ctx context.Context, paths []string, o RestoreOptions) (_
 	if err := n.upgrade(); err != nil { // the blocks are private until a public root reaches them
 		return RestoreResult{}, fmt.Errorf("restore: %w", err)
 	}
+
 	docs, err := n.docs.open(ctx)
 	if err != nil && !errors.Is(err, ErrKeyType) {
 		return RestoreResult{}, fmt.Errorf("restore: %w", err)
 	}
+
 	var webLinks []weblink.Record // they are added after their tickets
 	receive := func(ctx context.Context, state ds.Read) error {
 		saved, err := weblink.Read(ctx, state)
 		webLinks = append(webLinks, saved...)
 		return cmp.Or(n.holders.Restore(ctx, state), err)
 	}
+
 	target := backup.Target{Dir: n.dir, State: n.state, Collector: n.collector, Labels: n.access, Pins: n.pins, Docs: docs, Names: n.names,
 		Provide: n.provide, Receive: receive}
 	res, err := target.Restore(ctx, paths, backup.Options{
@@ -93,6 +96,9 @@ func (n *Node) Restore(ctx context.Context, paths []string, o RestoreOptions) (_
 			call.Aside(func() { o.Note(text) })
 		},
 	})
+
+	// Resume the following pins and add the web links even after a failure, since some may have been restored. The
+	// first error is returned.
 	err = cmp.Or(err, n.resumeMoving(ctx))
 	err = cmp.Or(err, n.restoreWebLinks(ctx, webLinks))
 	return RestoreResult(res), opError("restore", exportLocked(err))

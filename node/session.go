@@ -74,6 +74,7 @@ func (s *Session) Get(ctx context.Context, c cid.Cid) (_ block.Block, err error)
 	if err := s.denied.CheckPath(c, ""); err != nil {
 		return block.Block{}, err
 	}
+
 	b, err := s.local(ctx, c)
 	if empty, ok := unixfs.EmptyDir(c); ok && errors.Is(err, block.ErrNotFound) {
 		return s.emptyDir(ctx, empty)
@@ -81,6 +82,9 @@ func (s *Session) Get(ctx context.Context, c cid.Cid) (_ block.Block, err error)
 	if s.network == nil {
 		return b, err
 	}
+
+	// The fetch of an announced DAG starts only at the first missing block. If the block was in a user's file that can
+	// no longer supply it, a failure names that file too.
 	if errors.Is(err, block.ErrNotFound) {
 		s.trace.Missing(c)
 		s.fetchDAG(ctx)
@@ -90,6 +94,8 @@ func (s *Session) Get(ctx context.Context, c cid.Cid) (_ block.Block, err error)
 			err = fmt.Errorf("%w (%w)", err, file)
 		}
 	}
+
+	// Even a stored node is shown to the network's reader, because its links inherit its route.
 	if err == nil && c.Type() != cid.Raw {
 		s.network.Read(ctx, b)
 	}

@@ -85,6 +85,8 @@ func (n *Node) openShares(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+
+	// The holders and the shares need each other. The holders open first, and reach the shares through a function.
 	n.holders, err = holders.Open(ctx, holders.Options{State: n.format2State(), Store: n.files.Known(), Labels: n.access, Life: n.life, Logger: n.log,
 		IsLeaf: n.files.IsLeaf, Shares: func(ctx context.Context) []share.Share { return n.shares.Legible(ctx) }})
 	if err != nil {
@@ -107,9 +109,11 @@ func (n *Node) openShares(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+
 	n.collector.Add(n.shares)
 	n.collector.AddOptional(share.Previous{Shares: n.shares})
 	n.collector.Watch(n.access.RootChanged)
+
 	n.background("keyring", func(context.Context) error { n.holders.Load(); return nil })
 	n.background("shares", n.shares.Run)
 	n.background("access", n.access.Run)
@@ -137,6 +141,7 @@ func (n *Node) share(ctx context.Context, root unixfs.Link, o ShareOptions, inPl
 		return fmt.Errorf("share %s: %w", root.Cid, err)
 	}
 	defer call.End(&err)
+
 	if o.Legacy && o.Internet {
 		return fmt.Errorf("share %s: %w", root.Cid, ticket.ErrLegacyInternet)
 	}
@@ -148,6 +153,7 @@ func (n *Node) share(ctx context.Context, root unixfs.Link, o ShareOptions, inPl
 			return fmt.Errorf("share %s: %w", root.Cid, err)
 		}
 	}
+
 	s := share.Share{Cid: root.Cid, Size: root.Size, Folder: root.Type == unixfs.TypeDir, InPlace: inPlace}
 	if s.Folder {
 		s.Size = root.Tsize
@@ -161,6 +167,8 @@ func (n *Node) share(ctx context.Context, root unixfs.Link, o ShareOptions, inPl
 	if err != nil || (o.Update && !s.Public()) { // whose only key is advertised already
 		return opError("share "+root.Cid.String(), err)
 	}
+
+	// Advertise the ticket's key. Its text goes to the caller only if the node is online and this is no update.
 	if err := n.provide(ctx, s.Root().Advertise...); err != nil || issued == nil || n.host == nil || o.Update {
 		return err
 	}

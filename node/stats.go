@@ -53,6 +53,7 @@ func (n *Node) Stats() Stats {
 	if n.life == nil {
 		return Stats{}
 	}
+
 	s := Stats{ID: n.id.String(), Pins: n.pins.Count() + n.directPins.Count(), CollectedBytes: n.collector.Freed()}
 	s.WebSentBytes = n.webSent.Load()
 	if n.disk != nil {
@@ -66,6 +67,7 @@ func (n *Node) Stats() Stats {
 		d := docs.Stats()
 		s.Docs, s.Keeper = &d, n.keeperStats()
 	}
+
 	if n.host != nil {
 		s.Peers = len(n.host.Network().Peers())
 		x, d, g := n.exchange.Stats(), n.dht.Stats(), n.gossip.Stats()
@@ -73,6 +75,7 @@ func (n *Node) Stats() Stats {
 		c := n.scores.Counts()
 		s.Standing = &c
 	}
+
 	if lists := n.denylists.Stats(); lists != (DenylistStats{}) {
 		s.Denylists = &lists
 	}
