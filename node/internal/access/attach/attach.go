@@ -144,12 +144,16 @@ func (s *Set) apply(c replica.AttachmentChange) {
 	if c.Forgotten {
 		s.policy.forget(ctx, c.Doc)
 	}
+
 	s.mu.Lock()
 	if len(c.Roots) == 0 && s.roots[c.Doc] == nil {
+		// The document has no attachments, but its members may have changed under a check that is still running.
 		s.epoch++
 		s.mu.Unlock()
 		return
 	}
+
+	// Change the listings, and end the grants that the change may have made invalid.
 	var touched []cid.Cid
 	if c.Replace {
 		touched = s.unlist(c.Doc)
@@ -160,12 +164,15 @@ func (s *Set) apply(c replica.AttachmentChange) {
 	}
 	s.wakeSessions()
 	s.mu.Unlock()
+
+	// Records are written without mu, because settle takes it.
 	for _, root := range touched {
 		if err := s.settle(ctx, root); err != nil {
 			s.o.Logger.Warn("cannot update the record of an attachment; the next collection retries", "err", err)
 			break
 		}
 	}
+
 	s.policy.review(c.Doc)
 	for _, f := range s.watchers {
 		f(c.Doc)

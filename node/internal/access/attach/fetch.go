@@ -149,12 +149,16 @@ func (s *Set) FetchAll(ctx context.Context, doc commit.ID) error {
 // fetchEach returns the first error, and passes each root with ErrMalformed to malformed, one at a time.
 func (s *Set) fetchEach(ctx context.Context, roots []cid.Cid, malformed func(cid.Cid)) error {
 	rand.Shuffle(len(roots), func(i, j int) { roots[i], roots[j] = roots[j], roots[i] }) // so that lost attachments starve no others
+
 	var (
 		fetches           errgroup.Group
 		mu                sync.Mutex // guards the following
 		fetched, failures int
 	)
 	fetches.SetLimit(fetchesMax)
+
+	// Too many failures in a row end the round. A malformed attachment does not count, since it says nothing about the
+	// others.
 	for _, root := range roots {
 		mu.Lock()
 		hopeless := failures >= failuresMax
@@ -177,6 +181,7 @@ func (s *Set) fetchEach(ctx context.Context, roots []cid.Cid, malformed func(cid
 			return err
 		})
 	}
+
 	if err := fetches.Wait(); err != nil {
 		return fmt.Errorf("%d of %d missing attachments were not fetched: %w", len(roots)-fetched, len(roots), err)
 	}

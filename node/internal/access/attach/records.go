@@ -138,6 +138,9 @@ func (s *Set) Roots(ctx context.Context) (roots []retain.Root, _ error) {
 	if err != nil {
 		return nil, err
 	}
+
+	// A record is out of date if its root is listed but still has a grace time, or is neither listed nor in grace. If
+	// settling does not remove it, it still counts.
 	recorded := make(map[cid.Cid]bool)
 	for _, r := range records {
 		listed := s.isListed(r.Cid)
@@ -153,6 +156,8 @@ func (s *Set) Roots(ctx context.Context) (roots []retain.Root, _ error) {
 			roots = append(roots, r.root())
 		}
 	}
+
+	// A listed root without a record is a partial root.
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	for _, l := range s.listings {

@@ -77,6 +77,9 @@ func (g *Session) keepGreeting(ctx context.Context, done <-chan struct{}) {
 	ctx, cancel := context.WithCancel(ctx)
 	var greeter sync.WaitGroup
 	defer func() { cancel(); _ = identified.Close(); greeter.Wait() }() // it never fails
+
+	// The greeter starts a round after each newly identified peer and each change of the set. It takes the channel
+	// before greeting, so that it misses no change during a round.
 	wake := make(chan struct{}, 1)
 	greeter.Go(func() {
 		for ctx.Err() == nil {
@@ -89,6 +92,7 @@ func (g *Session) keepGreeting(ctx context.Context, done <-chan struct{}) {
 			}
 		}
 	})
+
 	for {
 		select {
 		case <-identified.Out(): // the bus waits for its subscribers, so another goroutine greets
