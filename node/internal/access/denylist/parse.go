@@ -44,11 +44,13 @@ func parse(r io.Reader) (*list, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	x := &list{exact: make(map[key]rule), prefixes: make(map[key]rule), lengths: make(map[string][]int),
 		modern: make(map[function]map[key]rule), legacy: make(map[key]rule)}
 	lines := bufio.NewScanner(in)
 	lines.Buffer(nil, lineSizeMax)
 	lines.Split(splitLines)
+
 	for lines.Scan() {
 		n++
 		if n > linesMax {
@@ -61,6 +63,7 @@ func parse(r io.Reader) (*list, error) {
 		if end := strings.IndexFunc(item, isBlank); end >= 0 {
 			item = item[:end] // hints follow
 		}
+
 		if err := x.add(item, rule(n<<1)); err != nil {
 			x.invalid++
 			x.warn(n, "skipped: "+err.Error())
@@ -71,6 +74,7 @@ func parse(r io.Reader) (*list, error) {
 			x.warn(n, err.Error())
 		}
 	}
+
 	switch err := lines.Err(); {
 	case errors.Is(err, bufio.ErrTooLong):
 		return nil, fmt.Errorf("line %d is longer than %d bytes", n+1, lineSizeMax)
