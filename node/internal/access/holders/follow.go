@@ -102,8 +102,10 @@ func (h *Holders) Newest(ctx context.Context, given ticket.Ticket) (Version, err
 
 // catchUp asks the issuer for its head, and the other holders if the issuer is slow or away.
 func (h *Holders) catchUp(ctx context.Context, t *heldTicket) error {
+	// settle ends all remaining requests, once there is an answer or the ticket is no longer valid.
 	ctx, settle := context.WithCancel(ctx)
 	defer settle()
+
 	var issuerErr error
 	asked := make(chan struct{})
 	go func() {
@@ -113,6 +115,8 @@ func (h *Holders) catchUp(ctx context.Context, t *heldTicket) error {
 			settle()
 		}
 	}()
+
+	// The issuer has issuerWait to itself. If that settles nothing, find the other holders and poll them all at once.
 	var answered atomic.Bool
 	sleep(ctx, asked, issuerWait)
 	if ctx.Err() == nil {
@@ -120,6 +124,7 @@ func (h *Holders) catchUp(ctx context.Context, t *heldTicket) error {
 		tasks.Go(func() { h.proveToConnected(ctx, t) })
 		h.lookForOthers(ctx, t)
 		tasks.Wait()
+
 		brief, cancel := context.WithTimeout(ctx, proofTime)
 		defer cancel()
 		for _, p := range append(h.otherHolders(t), t.Peer.ID) { // the search may have found the issuer too
@@ -130,6 +135,7 @@ func (h *Holders) catchUp(ctx context.Context, t *heldTicket) error {
 			settle()
 		}
 	}
+
 	<-asked
 	if issuerErr != nil && !answered.Load() {
 		return fmt.Errorf("%w: %v", ErrNoVersion, issuerErr)
@@ -205,6 +211,8 @@ func (h *Holders) keepCurrent(ctx context.Context, t *heldTicket) {
 	l.releaseLabels()                           // it fetches no block
 	_ = h.catchUp(ctx, t)                       // the polls go on trying
 	l.follows.Store(true)
+
+	// Look for other holders until a head is known, and then join them.
 	h.spawn(func(context.Context) {
 		for pause := range backoff.Delays(meetPause, meetPauseMax) {
 			if hasHead, _ := h.Advertises(ctx, t.key); hasHead || !backoff.Sleep(ctx, pause) {
@@ -214,6 +222,8 @@ func (h *Holders) keepCurrent(ctx context.Context, t *heldTicket) {
 		}
 		h.joinOthers(ctx, t, l.done)
 	})
+
+	// Poll the issuer, with longer pauses while that fails.
 	h.spawn(func(context.Context) {
 		for failures := 0; backoff.Sleep(ctx, backoff.Delay(pollInterval, issuerPauseMax, failures)); {
 			failures++
@@ -224,7 +234,10 @@ func (h *Holders) keepCurrent(ctx context.Context, t *heldTicket) {
 			}
 		}
 	})
+
 	h.spawn(func(context.Context) { h.sendReceipts(ctx, t) })
+
+	// Poll other holders too, so that heads spread while the issuer is away. A poller without a peer waits for news.
 	for i := range gossipPolls {
 		h.spawn(func(context.Context) {
 			for backoff.Sleep(ctx, redial.Pause) {

@@ -70,6 +70,9 @@ func (h *Holders) restrict(l *lane) {
 	h.meetIssuer(t)
 	l.releaseLabels = h.o.Labels.Use(t.labelScope())
 	l.SearchBy(t.key)
+
+	// The keyring may have a newer entry for the ticket than the lane has. Only the lane of a valid ticket is
+	// registered.
 	h.mu.Lock()
 	why := t.ended()
 	if current := h.ring.byScope[t.scope]; current != nil {
@@ -79,12 +82,16 @@ func (h *Holders) restrict(l *lane) {
 		h.lanes[l] = struct{}{}
 	}
 	h.mu.Unlock()
+
+	// Other holders are asked only after the issuer has answered, or has had its time.
 	if why == nil {
 		l.Restrict(func(p peer.ID) bool { return (p == t.Peer.ID || l.issuerAsked.Load()) && h.mayLearnCIDs(p, t) })
 	} else {
 		l.ended.Store(&why)
 		l.Restrict(func(p peer.ID) bool { return p == t.Peer.ID })
 	}
+
+	// The lane's labels stay in use for lateTime after its end, since blocks may still arrive.
 	h.spawn(func(ctx context.Context) {
 		defer l.releaseLabels()
 		if why == nil {
@@ -108,12 +115,15 @@ func (h *Holders) keepProving(ctx context.Context, l *lane) {
 		l.end(fmt.Errorf("watch connections: %w", err))
 		return
 	}
+
 	var first sync.WaitGroup
 	var later errgroup.Group
 	later.SetLimit(proofsMax)
 	ctx, cancel := context.WithCancel(ctx)
 	defer func() { cancel(); _ = identified.Close(); first.Wait(); _ = later.Wait() }() // neither fails
 	proven := h.followed(t) && !l.follows.Load()                                        // a version may take hundreds of lanes
+
+	// The first proofs go to the issuer and the connected peers, unless a follower's lane keeps the proofs already.
 	first.Go(func() {
 		if !t.issued && !proven {
 			h.consultIssuer(ctx, t)
@@ -124,6 +134,8 @@ func (h *Holders) keepProving(ctx context.Context, l *lane) {
 	if !proven {
 		first.Go(func() { h.proveToConnected(ctx, t) })
 	}
+
+	// Later proofs go to the peers that connect.
 	var expiry <-chan time.Time
 	if !t.Expires.IsZero() {
 		expiry = time.After(time.Until(t.Expires))

@@ -133,11 +133,13 @@ func (r *Reader) Read(ctx context.Context, b block.Block) {
 	if b.Cid().Type() == cid.Raw || r.public {
 		return
 	}
+
 	r.h.o.Labels.Private(ctx, b.Cid()) // waits until Labels knows whether a pin makes it public
 	way := r.routeBelow(ctx, b.Cid())
 	if !way.private && r.h.o.Labels.Empty() {
 		return
 	}
+
 	links, _ := codec.Links(b) // the caller reports a block that cannot be parsed
 	t := lookup(r.h, func(ring keyring) *heldTicket { return ring.byScope[way.scope] })
 	label := way.scope
@@ -151,6 +153,8 @@ func (r *Reader) Read(ctx context.Context, b block.Block) {
 		r.within = true
 		r.mu.Unlock()
 	}
+
+	// The reader remembers a link's route only where it differs from the one that the link has by itself.
 	for _, l := range links {
 		if way.private {
 			r.h.o.Labels.Claim(ctx, label, l.Cid)
@@ -242,23 +246,28 @@ func (r *Reader) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
 	if r.public {
 		return r.getPublic(ctx, c)
 	}
+
 	l, err := r.laneFor(ctx, c)
 	if err != nil {
 		return block.Block{}, err
 	}
 	fallback := r.fallbackFor(ctx, c)
 	b, err := l.get(ctx, c)
+	// If the lane's ticket has ended during the fetch, try again on a new lane.
 	for i := 0; i < endedTicketsMax && errors.As(err, new(*refusal)) && r.retire(l); i++ {
 		if l, err = r.laneFor(ctx, c); err != nil {
 			return b, err
 		}
 		b, err = l.get(ctx, c)
 	}
+
 	if fallback != nil && fallback != l && errors.Is(err, block.ErrNotFound) {
 		if b, err := fallback.get(ctx, c); err == nil { // it also finds holders that are not connected
 			return b, nil
 		}
 	}
+
+	// A private block that has arrived in public may lose its label.
 	if err == nil && l == r.open {
 		if way := r.h.route(c); way.private && r.h.ticketFor(ctx, way, c) == nil {
 			r.h.o.Labels.Reveal(c) // its ticket is gone, and a peer serves it without one

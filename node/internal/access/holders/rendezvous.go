@@ -109,6 +109,7 @@ func (h *Holders) Part(ctx context.Context, root cid.Cid, stays func()) {
 	if root == t.Root {
 		root = t.content()
 	}
+
 	needed := func(r exchange.Receiver) bool { return r.Leaves < r.Of && h.connected(r.Peer) }
 	began, fair := time.Now(), min(time.Since(h.began), stayTime)
 	for told := false; slices.ContainsFunc(h.net.Exchange.Receivers(root), needed); told = true {
@@ -123,6 +124,7 @@ func (h *Holders) Part(ctx context.Context, root cid.Cid, stays func()) {
 			return
 		}
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, partTime)
 	defer cancel()
 	var pings sync.WaitGroup

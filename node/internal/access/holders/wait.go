@@ -70,6 +70,9 @@ func (w *wait) get(ctx context.Context, c cid.Cid) (block.Block, error) {
 	w.watching.Do(func() { w.h.spawn(w.watch) })
 	w.gets.Add(1)
 	defer w.gets.Add(-1)
+
+	// Each round is one attempt, and parks if that is worth repeating. release gives back the retry token that park may
+	// have taken, so that the token covers the next attempt.
 	var last *exchange.NotFoundError
 	for release := func() {}; ; {
 		began, changed := time.Now(), w.nextChange()
@@ -79,6 +82,7 @@ func (w *wait) get(ctx context.Context, c cid.Cid) (block.Block, error) {
 		if !ok {
 			return b, w.explain(c, err, last)
 		}
+
 		if waited := w.waited(); waited >= w.patience.Limit {
 			return b, fmt.Errorf("waited %s for the sender to come back: %w", waited.Round(time.Second), err)
 		}
@@ -90,6 +94,7 @@ func (w *wait) get(ctx context.Context, c cid.Cid) (block.Block, error) {
 			}
 			return b, err
 		}
+
 		last = missing
 		if release, err = w.park(ctx, changed); err != nil {
 			return b, w.explain(c, fmt.Errorf("fetch %s: %w", c, err), last)
