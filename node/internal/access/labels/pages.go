@@ -136,6 +136,7 @@ func (l *Labels) nextPage() ds.Key {
 func (l *Labels) rewrite(ctx context.Context) error {
 	l.saving.Lock()
 	defer l.saving.Unlock()
+
 	var old []ds.Key
 	q := query.Query{Prefix: pagePrefix, KeysOnly: true, Orders: []query.Order{query.OrderByKey{}}}
 	for page, err := range ds.QueryIter(ctx, l.o.State, q) {
@@ -144,6 +145,7 @@ func (l *Labels) rewrite(ctx context.Context) error {
 		}
 		old = append(old, ds.RawKey(page.Key))
 	}
+
 	all, err := l.byScope(ctx)
 	if err == nil {
 		err = l.write(ctx, all)
@@ -151,6 +153,7 @@ func (l *Labels) rewrite(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	for keys := range slices.Chunk(old, pageLabelsMax) {
 		b, err := l.o.State.Batch(ctx)
 		if err != nil {

@@ -71,6 +71,7 @@ func (l *Labels) prune(ctx context.Context, o PruneOptions) (done Pruned, _ erro
 		return done, err
 	}
 
+	// A label is needless if its block is missing, no download may still fetch it, and no share or pin reaches it.
 	needless := make(map[string]Scope)
 	for s, hashes := range all {
 		missing, err := l.missing(ctx, hashes)
@@ -93,6 +94,7 @@ func (l *Labels) prune(ctx context.Context, o PruneOptions) (done Pruned, _ erro
 		}
 	}
 
+	// A running Use may still store such a block, so its label waits until the earlier Uses of its scope have ended.
 	due := l.condemn(needless)
 	done.Waiting = len(due) < len(needless)
 	due, err = l.missing(ctx, due) // a Use that has just ended may have stored some
