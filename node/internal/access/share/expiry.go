@@ -75,6 +75,8 @@ func (s *Set) loadQueue() error {
 func (s *Set) due(ctx context.Context) (roots []cid.Cid, next string, err error) {
 	s.changing.Lock()
 	defer s.changing.Unlock()
+
+	// The index has a lower bound of all deadlines, so the queue is loaded only once that has passed.
 	now := deadlineOf(time.Now())
 	err = s.withIndex(ctx, func() (err error) {
 		next, err = s.index.Get(earliestKey)
@@ -89,6 +91,8 @@ func (s *Set) due(ctx context.Context) (roots []cid.Cid, next string, err error)
 	if next == never || next > now {
 		return nil, next, nil
 	}
+
+	// The queue is sorted, and each entry is a deadline followed by a root.
 	next = never
 	for _, entry := range s.queue {
 		if at := entry[:len(now)]; at > now {
@@ -98,6 +102,7 @@ func (s *Set) due(ctx context.Context) (roots []cid.Cid, next string, err error)
 		root, _ := cid.Cast([]byte(entry[len(now):])) // schedule has written it
 		roots = append(roots, root)
 	}
+	// The bound was that of a deadline which has since been removed or moved.
 	if len(roots) == 0 {
 		s.index.Set(earliestKey, next)
 	}

@@ -59,6 +59,8 @@ func (s *Set) FindLive(id string) (found Share, _ error) {
 func (s *Set) Publish(ctx context.Context, id string, x Share, t Ticket, update bool) (Share, error) {
 	s.publishing.Lock()
 	defer s.publishing.Unlock()
+
+	// Find the share or make it. An update to the same root needs no new head, if the present one was made since Open.
 	root := x.Cid
 	old, err := s.FindLive(id)
 	isNew := errors.Is(err, ErrNotShared) && !update
@@ -70,6 +72,7 @@ func (s *Set) Publish(ctx context.Context, id string, x Share, t Ticket, update 
 	case !update && (has.Public != t.Public || has.Internet != t.Internet || (has.Expires.IsZero() && !t.Expires.IsZero())):
 		err = fmt.Errorf("%w %s (public: %t, internet: %t, expires: %t)", ErrLiveTerms, has.Secret.ID(), has.Public, has.Internet, !has.Expires.IsZero())
 	}
+
 	var added uint64
 	if err == nil {
 		added, err = s.o.AcceptVersion(ctx, old.Live.Head.Root, root, !cmp.Or(old.Newest(), t).Public)
@@ -77,6 +80,8 @@ func (s *Set) Publish(ctx context.Context, id string, x Share, t Ticket, update 
 	if err != nil {
 		return Share{}, err
 	}
+
+	// The share keeps its CID across versions, and the new root goes into its head.
 	x.Cid, x.InPlace = old.Cid, x.InPlace || old.InPlace // it may have taken over leaves
 	if x.Live, err = old.Live.next(root); err != nil {
 		return Share{}, err
@@ -87,6 +92,8 @@ func (s *Set) Publish(ctx context.Context, id string, x Share, t Ticket, update 
 	if root != old.Live.Head.Root {
 		x.Live.Replaced = old.withReplaced(x, added)
 	}
+
+	// Tickets may have changed since FindLive, so they are read again under changing.
 	s.changing.Lock()
 	defer s.changing.Unlock()
 	if old, err = s.Get(ctx, old.Cid); err != nil { // it has ended meanwhile

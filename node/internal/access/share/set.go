@@ -215,11 +215,14 @@ func (s *Set) merge(ctx context.Context, x Share) (changed bool, err error) {
 	if s.o.ReadOnly {
 		return false, disk.ErrReadOnly
 	}
+
+	// The blocks are labelled private before a ticket for them is stored.
 	if slices.ContainsFunc(x.Tickets, Ticket.NeedsProof) {
 		if err := s.o.Protect(ctx, x.Content()); err != nil {
 			return false, err
 		}
 	}
+
 	s.changing.Lock()
 	defer s.changing.Unlock()
 	old, err := s.stored(ctx, x.Cid)
@@ -231,6 +234,8 @@ func (s *Set) merge(ctx context.Context, x Share) (changed bool, err error) {
 	case s.ledger.Count() >= sharesMax:
 		return false, ErrSharesMax
 	}
+
+	// Leave out the tickets that are withdrawn or known already.
 	if err := s.withdrawn.recall(ctx, x.ticketIDs()...); err != nil {
 		return false, err
 	}
@@ -240,6 +245,7 @@ func (s *Set) merge(ctx context.Context, x Share) (changed bool, err error) {
 	if later := err == nil && x.Live.Head.Sequence > old.Live.Head.Sequence; len(x.Tickets) == 0 && !later {
 		return false, nil
 	}
+
 	x.Tickets = append(s.withValidTickets(old).Tickets, x.Tickets...)
 	if len(x.Tickets) > ticketsMax {
 		return false, fmt.Errorf("the share has reached the limit of %d tickets: withdraw some with p2pnode shares rm", ticketsMax)
@@ -247,6 +253,7 @@ func (s *Set) merge(ctx context.Context, x Share) (changed bool, err error) {
 	if err := s.write(ctx, old, x); err != nil {
 		return false, err
 	}
+
 	if slices.ContainsFunc(x.Tickets, func(t Ticket) bool { return t.Expires.After(time.Now()) }) {
 		notify.Send(s.issued)
 	}
