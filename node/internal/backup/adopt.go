@@ -98,6 +98,7 @@ func (r *restore) noteFiles(ctx context.Context, s retain.Saved) error {
 // adoptRoots makes roots for the restored blocks: first the old roots, then pins for content that may have lost its
 // root.
 func (r *restore) adoptRoots(ctx context.Context) error {
+	// Any block of a doubtful repo may have belonged to a lost root, so it counts as an orphan.
 	var trusted, outdated []retain.Saved
 	orphans := r.loose
 	for _, old := range r.repos {
@@ -110,6 +111,7 @@ func (r *restore) adoptRoots(ctx context.Context) error {
 			orphans = append(orphans, old.blocks...)
 		}
 	}
+
 	// A record without a root withdraws something, so it comes first, and counts even if it is outdated.
 	for _, s := range slices.Concat(trusted, outdated) {
 		if !s.Cid.Defined() {
@@ -118,6 +120,7 @@ func (r *restore) adoptRoots(ctx context.Context) error {
 			}
 		}
 	}
+
 	if err := r.findIntact(ctx, trusted); err != nil {
 		return err
 	}
@@ -126,6 +129,7 @@ func (r *restore) adoptRoots(ctx context.Context) error {
 			return fmt.Errorf("%s %s: %w", s.Kind, s.Cid, err)
 		}
 	}
+
 	if err := r.pinRest(ctx, outdated, orphans); err != nil {
 		return err
 	}
@@ -167,6 +171,7 @@ func (r *restore) adopt(ctx context.Context, s retain.Saved) error {
 	if !s.Cid.Defined() {
 		return nil
 	}
+
 	r.linked.Visit(s.Cid)
 	if s.Audience == retain.Everyone {
 		r.public = append(r.public, s.Cid)
@@ -174,6 +179,9 @@ func (r *restore) adopt(ctx context.Context, s retain.Saved) error {
 	if s.Audience == retain.TicketHolders || s.MayTurnPrivate {
 		r.private = append(r.private, s.Cid)
 	}
+
+	// Unless the root may be partial, it promises all its blocks, so check them. A mutable root is adopted even if some
+	// are missing.
 	if !s.Partial && !s.InPlace { // an in-place file may have a block whose copy is lost
 		if err := r.Collector.CopyIn(ctx, r.store, s.Cid); err != nil && !errors.Is(err, block.ErrNotFound) {
 			return err
@@ -195,6 +203,7 @@ func (r *restore) adopt(ctx context.Context, s retain.Saved) error {
 			r.res.Incomplete++
 		}
 	}
+
 	changed, err := s.Adopt(ctx)
 	if err == nil && changed && len(s.Advertise) > 0 {
 		err = r.Provide(ctx, s.Advertise...)
@@ -202,6 +211,8 @@ func (r *restore) adopt(ctx context.Context, s retain.Saved) error {
 	if err != nil || !changed {
 		return err
 	}
+
+	// Pins are reported one by one, and other roots are only counted.
 	if s.Kind != r.Pins.Kind() {
 		r.res.Roots++
 		return nil
@@ -224,6 +235,7 @@ func (r *restore) pinRest(ctx context.Context, outdated []retain.Saved, orphans 
 			r.linked.Visit(c)
 		}
 	}
+
 	for _, s := range outdated {
 		if !s.Cid.Defined() || s.Partial {
 			continue
@@ -237,12 +249,15 @@ func (r *restore) pinRest(ctx context.Context, outdated []retain.Saved, orphans 
 			r.linked.Visit(s.Cid)
 		}
 	}
+
+	// The orphans come last, so that a root that was chosen above gets no second pin.
 	seen := new(dag.Set)
 	for _, c := range orphans {
 		if !r.linked.Has(c) && seen.Visit(c) {
 			pins = append(pins, pin.Pin{Cid: c, Name: restoredName, Private: true})
 		}
 	}
+
 	for _, p := range pins {
 		if err := r.pinParts(ctx, p); err != nil {
 			return fmt.Errorf("pin %s: %w", p.Cid, err)

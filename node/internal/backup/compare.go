@@ -25,6 +25,7 @@ func (u *update) compareStates(ctx context.Context) (err error) {
 	if _, err := os.Stat(u.path(repo.NewState)); err != nil {
 		return fmt.Errorf("the backup stream has no state database: %w", err)
 	}
+
 	var docs []string
 	if u.report != nil {
 		docs = u.report.Docs
@@ -35,6 +36,7 @@ func (u *update) compareStates(ctx context.Context) (err error) {
 	if len(docs) == 0 && !u.doubtful() && len(readJSON[origin](u.path(repo.BackupOrigin)).History) > 0 {
 		return nil
 	}
+
 	old, err := repo.ReadState(u.path("state"))
 	if errors.Is(err, statedb.ErrDamaged) {
 		return nil // the new one can only be better
@@ -48,6 +50,7 @@ func (u *update) compareStates(ctx context.Context) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, fresh.Close()) }()
+
 	if err := checkDescent(ctx, fresh, old, u.origin.History); err != nil {
 		return err
 	}

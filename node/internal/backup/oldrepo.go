@@ -79,6 +79,7 @@ func (r *restore) openState(ctx context.Context, old *oldRepo) error {
 	if err != nil && !errors.Is(err, statedb.ErrDamaged) && !errno.Is(err, errno.BadDevice) {
 		return err // the state may be intact, and the next attempt can do better
 	}
+
 	salvaged, whole := err != nil, true
 	if salvaged {
 		old.state, whole = repo.SalvageState(ctx, dir)
@@ -90,6 +91,7 @@ func (r *restore) openState(ctx context.Context, old *oldRepo) error {
 
 	var rootsErr error
 	old.roots, rootsErr = r.Collector.Saved(ctx, old.state)
+	// Decide how far the roots can be trusted; oldRepo explains the two flags.
 	switch newer := repo.Check(old.dir); {
 	case errors.Is(newer, repo.ErrVersion):
 		old.doubtful, old.outdated = true, true
@@ -102,6 +104,7 @@ func (r *restore) openState(ctx context.Context, old *oldRepo) error {
 		r.skip("some roots, whose content is kept as private pins: %v", rootsErr)
 	}
 	r.res.PinsKnown = r.res.PinsKnown && !old.doubtful
+
 	if old.docs, err = openDocs(ctx, old.state); err != nil {
 		r.skip("documents: %v", err)
 	}
@@ -115,6 +118,7 @@ func (r *restore) finishRepo(ctx context.Context, old *oldRepo) error {
 			return fmt.Errorf("unpinned blocks: %w", err)
 		}
 	}
+
 	if old.docs != nil {
 		// Tickets belong to the key, and a salvaged state may have lost the record that one was redeemed.
 		o := replica.RestoreOptions{Tickets: !old.outdated && (r.o.Key || old.sameKey), Cloned: r.o.Key && !old.sameKey}
@@ -127,6 +131,7 @@ func (r *restore) finishRepo(ctx context.Context, old *oldRepo) error {
 			return err
 		}
 	}
+
 	if err := r.restoreNames(ctx, old); err != nil {
 		return fmt.Errorf("names: %w", err)
 	}
@@ -146,6 +151,7 @@ func (r *restore) finishRepo(ctx context.Context, old *oldRepo) error {
 	if err := r.restoreSyncRecords(ctx, old); err != nil {
 		return fmt.Errorf("members of documents: %w", err)
 	}
+
 	if old.doubtful || r.res.Skipped > 0 {
 		return nil
 	}

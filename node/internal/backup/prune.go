@@ -67,8 +67,10 @@ func (u *update) prune(ctx context.Context, res *Result) error {
 	if err != nil {
 		return err
 	}
+
 	all := len(unneeded)
 	if u.doubtful() {
+		// The marker is written first, so that the next run surveys too if this one is interrupted.
 		if err := Suspect(u.dir); err != nil {
 			return err
 		}
@@ -78,11 +80,14 @@ func (u *update) prune(ctx context.Context, res *Result) error {
 		}
 		unneeded = slices.DeleteFunc(unneeded, func(name string) bool { return needed[name] })
 	}
+
 	for _, name := range unneeded {
 		if err := outfile.Remove(u.path(repo.SegmentsFolder, name)); err != nil {
 			return err
 		}
 	}
+
+	// Once only listed segments are left, the blocks match the state again.
 	if len(unneeded) == all {
 		// The sync keeps the removed segments from coming back without the marker.
 		if err := volume.SyncDir(u.path(repo.SegmentsFolder)); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -92,6 +97,7 @@ func (u *update) prune(ctx context.Context, res *Result) error {
 			return err
 		}
 	}
+
 	if res.Damaged > 0 {
 		return nil
 	}
@@ -101,6 +107,8 @@ func (u *update) prune(ctx context.Context, res *Result) error {
 // survey hashes all segments, follows the roots through them, and returns which of the unlisted ones are needed.
 // If roots may be unknown, every block counts as needed.
 func (u *update) survey(ctx context.Context, unlisted []string, res *Result) (needed map[string]bool, err error) {
+	// The listed segments are scanned first. The catalog keeps the first good copy of a block, so it points into an
+	// unlisted segment only for a block that they lack.
 	c := catalog{dir: u.path(repo.SegmentsFolder), places: make(map[string]place), needed: make(map[string]bool)}
 	decayed := 0 // ranges of bad bytes in the segments that have just arrived
 	for _, s := range u.list {
@@ -112,6 +120,7 @@ func (u *update) survey(ctx context.Context, unlisted []string, res *Result) (ne
 			decayed += bad
 		}
 	}
+
 	for _, name := range unlisted {
 		before := len(c.places)
 		if _, err := c.scan(ctx, name, false); err != nil {
@@ -119,10 +128,14 @@ func (u *update) survey(ctx context.Context, unlisted []string, res *Result) (ne
 		}
 		c.needed[name] = len(c.places) > before && (u.report == nil || u.report.MoreRoots)
 	}
+
 	if u.report == nil {
 		res.Damaged = decayed
 		return c.needed, nil
 	}
+
+	// The walks have the catalog note the unlisted segments that they use. Missing blocks count as lost only below a
+	// whole root.
 	seen, from := new(dag.Set), unreliable{blocks: &c, has: c.Has}
 	for _, root := range u.report.Whole {
 		missing, err := countMissing(ctx, from.walker(), seen, root)

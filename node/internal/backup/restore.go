@@ -97,10 +97,13 @@ func (t Target) Restore(ctx context.Context, paths []string, o Options) (Restore
 	if (o.Key || o.Settings) && t.Dir == "" {
 		return Restored{}, errors.New("cannot restore a key or settings: the node has no repo folder")
 	}
+
 	r := &restore{Target: t, o: o, store: t.Collector.Store(), linked: new(dag.Set), res: Restored{PinsKnown: true}}
 	r.lease = r.store.Lease()
 	defer r.close()
 	defer r.Labels.Use(labels.Scope{})() // so that no collection drops a label before its block is stored
+
+	// Read the blocks of all paths. They count as private until relabel.
 	for _, path := range paths {
 		blocks, repos := r.res.Blocks, len(r.repos)
 		err := r.read(ctx, path)
@@ -114,6 +117,7 @@ func (t Target) Restore(ctx context.Context, paths []string, o Options) (Restore
 	if (o.Key || o.Settings) && len(r.repos) != 1 {
 		return r.res, fmt.Errorf("restoring a key or settings requires exactly one repo or backup, found %d", len(r.repos))
 	}
+
 	if err := r.flush(ctx); err != nil {
 		return r.res, err
 	}
@@ -127,12 +131,15 @@ func (t Target) Restore(ctx context.Context, paths []string, o Options) (Restore
 			return r.res, fmt.Errorf("in-place files: %w", err)
 		}
 	}
+
+	// The roots decide which blocks are public, so they come before the labels.
 	if err := r.adoptRoots(ctx); err != nil {
 		return r.res, err
 	}
 	if err := r.relabel(ctx); err != nil {
 		return r.res, err
 	}
+
 	for _, old := range r.repos {
 		if err := r.finishRepo(ctx, old); err != nil {
 			return r.res, err

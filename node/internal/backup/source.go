@@ -98,6 +98,8 @@ func (r *run) copyState(ctx context.Context) (err error) {
 	if err := r.State.CopyTo(ctx, r.state, r.Format); err != nil {
 		return err
 	}
+
+	// Read the copy rather than the live state, so that the report describes exactly what the backup holds.
 	state, err := repo.ReadState(r.state)
 	if err != nil {
 		return err
@@ -107,6 +109,8 @@ func (r *run) copyState(ctx context.Context) (err error) {
 	if r.origin.History, err = readHistory(ctx, state); err != nil {
 		return err
 	}
+
+	// An in-place root is listed as partial, because some of its blocks lie in the user's files, not in the segments.
 	roots, rootsErr := r.Collector.Saved(ctx, state)
 	for _, root := range roots {
 		switch {
@@ -119,10 +123,12 @@ func (r *run) copyState(ctx context.Context) (err error) {
 			r.report.Whole = append(r.report.Whole, root.Cid)
 		}
 	}
+
 	r.report.MoreRoots = rootsErr != nil
 	if errors.Is(rootsErr, retain.ErrUnknownKind) && !errors.Is(rootsErr, retain.ErrDamaged) {
 		rootsErr = nil // the copy has them all the same
 	}
+
 	var docsErr error
 	r.report.Docs, docsErr = damagedDocs(ctx, state)
 	if err := errors.Join(rootsErr, docsErr); err != nil {
@@ -131,7 +137,9 @@ func (r *run) copyState(ctx context.Context) (err error) {
 	return ctx.Err()
 }
 
+// write writes the tar, in the order that the package comment gives.
 func (r *run) write(ctx context.Context, have []Segment) error {
+	// The list, the key and the origin come first, so that a Folder can refuse the stream before it changes anything.
 	list := make([]Segment, len(r.blocks.Segments))
 	for i, s := range r.blocks.Segments {
 		list[i] = Segment{Name: filepath.Base(s.Path), Size: s.Size, Modified: s.Modified.UTC()}
@@ -148,6 +156,8 @@ func (r *run) write(ctx context.Context, have []Segment) error {
 	if err := r.writeDenylists(); err != nil {
 		return err
 	}
+
+	// A segment that the receiver has already is only read for damage, unless the receiver has waived that.
 	for i, s := range r.blocks.Segments {
 		var err error
 		if at := slices.IndexFunc(have, list[i].equal); at < 0 {
@@ -162,6 +172,8 @@ func (r *run) write(ctx context.Context, have []Segment) error {
 	if err := r.check(ctx); err != nil {
 		return err
 	}
+
+	// Write the copy of the state, and the report that check has just completed.
 	scratch := filepath.Dir(r.state)
 	entries, err := os.ReadDir(r.state)
 	if err != nil {
@@ -177,12 +189,14 @@ func (r *run) write(ctx context.Context, have []Segment) error {
 	if err := r.writeJSON(repo.BackupReport, r.report); err != nil {
 		return err
 	}
+
 	if err := r.writeFiles(r.Dir, "config.toml"); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	if err := r.writeLooseFiles(); err != nil {
 		return err
 	}
+	// The receiver takes the file "version" for the end of the stream.
 	if err := r.writeVersions(); err != nil {
 		return err
 	}
@@ -211,6 +225,8 @@ func (r *run) writeSegment(ctx context.Context, name string, s disk.Segment) err
 
 // check looks for the blocks that the roots need in the copy, and completes the report.
 func (r *run) check(ctx context.Context) error {
+	// The walks share seen, so a missing block counts for one root only. Only in-place roots may rely on the user's
+	// files.
 	seen, lacking := new(dag.Set), make(map[cid.Cid]int)
 	for i, root := range slices.Concat(r.report.Whole, r.inPlace) {
 		from := unreliable{blocks: r.Disk, has: r.blocks.Has}
@@ -225,6 +241,8 @@ func (r *run) check(ctx context.Context) error {
 			lacking[root] += missing
 		}
 	}
+
+	// Count the damaged blocks that those walks have not met.
 	damaged, err := r.blocks.Damaged(ctx)
 	if err != nil {
 		return err
@@ -236,6 +254,7 @@ func (r *run) check(ctx context.Context) error {
 			r.report.Blocks++
 		}
 	}
+
 	// The blocks of a root that was removed meanwhile may have left the index. The segments still have them.
 	now, err := r.Collector.Roots(ctx)
 	for root, missing := range lacking {

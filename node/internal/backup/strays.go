@@ -19,6 +19,7 @@ func HideStrays(ctx context.Context, folder *repo.Repo, collector *retain.Collec
 	if !folder.Mixed() {
 		return nil
 	}
+
 	roots, _ := collector.Roots(ctx) // without them all blocks get a label
 	var known []cid.Cid
 	for _, r := range roots {
@@ -27,6 +28,7 @@ func HideStrays(ctx context.Context, folder *repo.Repo, collector *retain.Collec
 			known = append(known, r.Cid)
 		}
 	}
+
 	reached := new(dag.Set)
 	err := reached.AddPartial(ctx, collector.Store(), known...)
 	for c, listErr := range collector.Store().All(ctx) {
@@ -37,6 +39,8 @@ func HideStrays(ctx context.Context, folder *repo.Repo, collector *retain.Collec
 			labels.Doubt(c)
 		}
 	}
+
+	// The repo stops counting as mixed only when the labels are on disk.
 	if err == nil && save {
 		if err = labels.Save(ctx); err == nil {
 			err = folder.ForgetMixed()

@@ -205,6 +205,7 @@ func (u *update) receiveSegment(r io.Reader, name string) error {
 
 // finish makes the received files the current backup.
 func (u *update) finish(ctx context.Context) (Result, error) {
+	// Every listed segment must have arrived in this run, or be in the folder from an earlier one.
 	res := Result{New: len(u.arrived), KeyExposed: repo.IgnoresModes(u.dir)}
 	next := checks{Key: sumOf(u.files["key"]), Segments: make(map[string]check)}
 	have := u.Have()
@@ -220,6 +221,8 @@ func (u *update) finish(ctx context.Context) (Result, error) {
 		next.Segments[s.Name] = c
 		res.Segments, res.Bytes = res.Segments+1, res.Bytes+s.Size
 	}
+
+	// Segments are pruned only after the new state is in place, because the old one may need them.
 	if err := u.compareStates(ctx); err != nil {
 		return Result{}, err
 	}
@@ -232,6 +235,7 @@ func (u *update) finish(ctx context.Context) (Result, error) {
 	if err := u.pruneDenylists(); err != nil {
 		return Result{}, err
 	}
+
 	// The checks come first: with the old list they can only cause a segment to be copied again.
 	if err := u.writeJSON(repo.BackupChecks, next); err != nil {
 		return Result{}, err
@@ -239,6 +243,7 @@ func (u *update) finish(ctx context.Context) (Result, error) {
 	if err := u.writeJSON(repo.BackupName, u.list); err != nil {
 		return Result{}, err
 	}
+
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.have, u.checks = u.list, next
@@ -270,6 +275,7 @@ func (u *update) replaceState() error {
 			return err
 		}
 	}
+
 	for _, name := range []string{"blocks/VERSION", "config.toml", "version"} {
 		if data, ok := u.files[name]; ok {
 			if err := u.writeFile(name, data); err != nil {
@@ -277,6 +283,8 @@ func (u *update) replaceState() error {
 			}
 		}
 	}
+
+	// Each rename is synced before the next, so that a crash cannot reorder them.
 	if err := errors.Join(outfile.RemoveAll(u.path(mark)), volume.SyncDir(u.dir)); err != nil {
 		return err
 	}
@@ -288,6 +296,7 @@ func (u *update) replaceState() error {
 			return err
 		}
 	}
+
 	if u.report != nil {
 		if err := u.writeJSON(repo.BackupOrigin, u.origin); err != nil {
 			return err
