@@ -103,6 +103,8 @@ func (d *Doctor) asFetcher(ctx context.Context, path unixfs.Path, want cid.Cid, 
 			return
 		}
 	}
+
+	// The checks of the providers run concurrently. This goroutine alone yields their findings, as they arrive.
 	ctx, cancel := context.WithCancel(ctx)
 	found := make(chan any) // holder or search
 	var looks sync.WaitGroup
@@ -113,6 +115,7 @@ func (d *Doctor) asFetcher(ctx context.Context, path unixfs.Path, want cid.Cid, 
 		for range found { // until all checks have ended
 		}
 	}()
+
 	var all []holder
 	var s search
 	for x := range found {
@@ -139,6 +142,9 @@ func (d *Doctor) findHolders(ctx context.Context, looks *sync.WaitGroup, root, w
 		case <-ctx.Done():
 		}
 	}
+
+	// ask checks a peer once. A provider that the lookup has named is always reported, and any other peer only if it
+	// has the content.
 	asked := make(map[peer.ID]bool)
 	ask := func(ai peer.AddrInfo, named bool) {
 		if asked[ai.ID] || len(asked) == 2*holdersMax {
@@ -151,6 +157,7 @@ func (d *Doctor) findHolders(ctx context.Context, looks *sync.WaitGroup, root, w
 			}
 		})
 	}
+
 	s, began := search{}, time.Now()
 	limited, cancel := context.WithTimeout(ctx, searchTime)
 	defer cancel()
@@ -171,6 +178,7 @@ func (d *Doctor) findHolders(ctx context.Context, looks *sync.WaitGroup, root, w
 	}
 	s.took = time.Since(began)
 	send(s)
+
 	if _, unlisted := d.Tickets.Unlisted(root); unlisted {
 		return
 	}
@@ -232,6 +240,8 @@ func verdict(s search, all []holder) Finding {
 			why = h.cause
 		}
 	}
+
+	// A withdrawal overrides all other answers. Otherwise the most promising one decides.
 	const cannot = "the content cannot be fetched: "
 	switch {
 	case n[withdrawn] > 0:

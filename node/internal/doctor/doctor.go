@@ -87,6 +87,7 @@ func (d *Doctor) checks(ctx context.Context) []check {
 		return []check{{"disk", func(context.Context) Finding { return f }}} // the others could hang on that disk too
 	}
 
+	// Checks of rare conditions and optional features are listed only where they apply.
 	list := []check{{"disk", d.checkDisk}, {"files", checkFiles}, {"clock", d.checkClock}}
 	if f := d.checkRoots(ctx); f.State != OK {
 		list = append(list, check{"blocks", func(context.Context) Finding { return f }})
@@ -100,9 +101,11 @@ func (d *Doctor) checks(ctx context.Context) []check {
 	if d.Keeping != nil {
 		list = append(list, check{"keeper", d.checkKeeping})
 	}
+
 	if d.Host == nil {
 		return append(list, check{"network", func(context.Context) Finding { return offline() }}, check{"banned", d.checkBanned})
 	}
+
 	if d.Multipath != nil {
 		if loss, ok := d.Multipath.LastLoss(); ok {
 			list = append(list, check{"loss", func(context.Context) Finding { return lossFinding(loss, connstats.BBRAllowed()) }})

@@ -40,6 +40,7 @@ func (d *Doctor) Peer(ctx context.Context, ai peer.AddrInfo) iter.Seq[Finding] {
 			f.Name, f.Peer = name, ai.ID.String()
 			return yield(f)
 		}
+
 		if !next("standing", d.checkScore(ai.ID)) {
 			return
 		}
@@ -51,6 +52,8 @@ func (d *Doctor) Peer(ctx context.Context, ai peer.AddrInfo) iter.Seq[Finding] {
 			next("path", ok("the peer is this node itself"))
 			return
 		}
+
+		// Find the peer's addresses if none is known, and connect.
 		d.Relays.Name(ai.ID)
 		known := d.Host.Network().Connectedness(ai.ID) == network.Connected
 		if !known && len(ai.Addrs)+len(d.Host.Peerstore().Addrs(ai.ID)) == 0 {
@@ -65,6 +68,8 @@ func (d *Doctor) Peer(ctx context.Context, ai peer.AddrInfo) iter.Seq[Finding] {
 			d.reportMisses(ai.ID, err, next)
 			return
 		}
+
+		// Examine the connections and the peer. The chain of checks stops when the caller wants no more findings.
 		for _, c := range d.Host.Network().ConnsToPeer(ai.ID) {
 			if !next("path", d.connection(c, known)) {
 				return

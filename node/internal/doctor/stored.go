@@ -67,6 +67,8 @@ func (d *Doctor) walkStored(ctx context.Context, root cid.Cid) (presence, error)
 // no action yet: the verdict says whether it can be fetched.
 func (d *Doctor) checkStored(ctx context.Context, path unixfs.Path) (Finding, presence) {
 	const absent, verify = "the content is not stored locally", "check the stored blocks with p2pnode verify"
+
+	// Follow the path through the local blocks.
 	lacks := presence{lacking: 1, first: path.Root}
 	root, err := unixfs.Follow(ctx, d.Blocks, path)
 	switch {
@@ -82,6 +84,8 @@ func (d *Doctor) checkStored(ctx context.Context, path unixfs.Path) (Finding, pr
 	case err != nil:
 		return problem(err.Error(), "check the path, or "+verify), presence{}
 	}
+
+	// Measure the DAG at its end.
 	p, err := d.walkStored(ctx, root)
 	amount := size(p.bytes) + " in " + count(p.blocks, "block")
 	switch {
