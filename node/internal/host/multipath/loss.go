@@ -44,6 +44,8 @@ type gauge struct {
 // base returns the round trip without a queue. It is the least of means, so it includes the usual jitter.
 func (g *gauge) base() time.Duration { return min(g.least[0], g.least[1]) }
 
+// observe takes in a sample of the round trip. It updates the base, notes a queue if the sample exceeds the base by
+// enough, and revises whether earlier losses were random.
 func (g *gauge) observe(now time.Time, stats connstats.Stats) {
 	rtt := stats.RTT
 	g.mean += (rtt - g.mean) / meanSamples

@@ -175,6 +175,7 @@ func (p *path) step(ctx context.Context, l *lanes, now time.Time) {
 			l.tasks.Go(func() { _ = f.conn.Close() }) // its blocks are then sent again
 		}
 	}
+
 	if mayHaveLanes {
 		p.askForLanes(ctx, l, now)
 	}

@@ -94,6 +94,7 @@ type plan struct {
 
 // makePlan decides for a path's flows, of which the first is the main connection.
 func makePlan(now time.Time, s stage, flows []*flow) plan {
+	// The path's total rate limits the concurrent writes, so that no block arrives too slowly for its receiver.
 	var total float64
 	for _, f := range flows {
 		if f.stats.Sent >= provenSize {
@@ -102,6 +103,7 @@ func makePlan(now time.Time, s stage, flows []*flow) plan {
 	}
 	writesMax := 1 + int(total/writeRateMin)
 
+	// One connection with BBR is preferred. Only a remedy without one spreads the blocks over several connections.
 	main := flows[0]
 	usable := slices.DeleteFunc(slices.Clone(flows), func(f *flow) bool { return !f.keepsUp(now, main) })
 	p := plan{remedy: s == trying, conns: 1}
