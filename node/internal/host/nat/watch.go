@@ -67,6 +67,8 @@ type reserver struct {
 	protected           []peer.ID
 }
 
+// run calls step until ctx ends: when the next request or search is due, when the host's addresses or their
+// reachability change, and when it is woken.
 func (k *reserver) run(ctx context.Context, bus event.Bus) (err error) {
 	events, err := bus.Subscribe([]any{new(event.EvtHostReachableAddrsChanged), new(event.EvtLocalAddressesUpdated)}, eventbus.Name("reach"))
 	if err != nil {
@@ -81,6 +83,8 @@ func (k *reserver) run(ctx context.Context, bus event.Bus) (err error) {
 		return err
 	}
 	defer k.addresses.Close()
+
+	// The loss of a relay's connection may end a reservation, so it wakes the loop.
 	closed := &network.NotifyBundle{DisconnectedF: func(_ network.Network, c network.Conn) {
 		if k.host.ConnManager().IsProtected(c.RemotePeer(), reservationTag) {
 			notify.Send(k.wake)
@@ -88,6 +92,7 @@ func (k *reserver) run(ctx context.Context, bus event.Bus) (err error) {
 	}}
 	k.host.Network().Notify(closed)
 	defer k.host.Network().StopNotify(closed)
+
 	ctx, stop := context.WithCancel(ctx)
 	defer k.tasks.Wait()
 	defer stop()
@@ -98,6 +103,8 @@ func (k *reserver) run(ctx context.Context, bus event.Bus) (err error) {
 		if err != nil {
 			return err
 		}
+
+		// Have the connections to the reserved relays checked regularly, since one can die without being closed.
 		if len(k.protected) > 0 {
 			if time.Since(pinged) >= pingEvery {
 				pinged = time.Now()
@@ -105,6 +112,7 @@ func (k *reserver) run(ctx context.Context, bus event.Bus) (err error) {
 			}
 			next = earliest(next, pinged.Add(pingEvery))
 		}
+
 		var due <-chan time.Time
 		if !next.IsZero() {
 			due = time.After(time.Until(next))
@@ -128,6 +136,8 @@ func (k *reserver) step(ctx context.Context) (time.Time, error) {
 	if err != nil {
 		return time.Time{}, err
 	}
+
+	// Plan under mu. A reservation is lost once none of its connections is open.
 	now := time.Now()
 	k.mu.Lock()
 	dialable := k.judge.OpenToIPv4(own)
@@ -137,12 +147,15 @@ func (k *reserver) step(ctx context.Context) (time.Time, error) {
 		}
 	}
 	ask, next := k.roster.plan(now, dialable)
+
 	var reserved []peer.ID
 	for _, e := range k.roster {
 		if e.phase == held {
 			reserved = append(reserved, e.ID)
 		}
 	}
+
+	// The verdict on reachability depends on the relays that are advertised.
 	k.judge.Relays = nil
 	for _, e := range k.roster.advertised() {
 		k.judge.Relays = append(k.judge.Relays, e.ID)
@@ -150,11 +163,13 @@ func (k *reserver) step(ctx context.Context) (time.Time, error) {
 	k.circuits, k.verdict = k.roster.circuits(), k.judge.Verdict(own)
 	circuits, verdict := k.circuits, k.verdict
 	k.refuted = k.judge.Refuted
+
 	if !dialable && !k.roster.covered(rankOrdinary) {
 		next = earliest(next, k.startSearches(ctx, now))
 	}
 	k.mu.Unlock()
 
+	// The requests and events follow without mu.
 	for _, e := range ask {
 		k.tasks.Go(func() { k.ask(ctx, e) })
 	}
