@@ -43,12 +43,15 @@ func (d device) gateways(ctx context.Context) (list []Gateway) {
 		return nil
 	}
 	defer response.Body.Close()
+
 	var root goupnp.RootDevice
 	decoder := xml.NewDecoder(response.Body)
 	decoder.Strict = false // for a bare & in a name
 	if decoder.Decode(&root) != nil {
 		return nil
 	}
+
+	// Control URLs may be relative: to the base that the description gives, or else to its own address.
 	base, err := url.Parse(strings.TrimSpace(root.URLBaseStr))
 	if err != nil || base.Host == "" {
 		base = request.URL

@@ -203,9 +203,13 @@ func (m *Mapper) report(mapped map[Port]Mapping, err error) {
 	}
 }
 
+// run keeps the ports mapped until ctx ends, and then removes the mappings. Each round renews them, searches for a
+// gateway if some are lacking, and reports the result.
 func (m *Mapper) run(ctx context.Context) {
 	s := make(session)
 	defer s.remove(context.WithoutCancel(ctx))
+
+	// complete is when all ports were last mapped. The longer ago that is, the rarer the searches become.
 	var searchAt time.Time // for the ports that lack a mapping
 	for complete := time.Now(); ; {
 		ports, err, pause := m.ports(), errNoPort, renewEvery
@@ -218,6 +222,8 @@ func (m *Mapper) run(ctx context.Context) {
 		if ctx.Err() != nil {
 			return
 		}
+
+		// One working mapping counts as success. Without any, the next round waits for the next search.
 		mapped := maps.Clone(s)
 		maps.DeleteFunc(mapped, func(p Port, at Mapping) bool { return !at.works() || !slices.Contains(ports, p) })
 		if len(mapped) == len(ports) {
@@ -229,6 +235,7 @@ func (m *Mapper) run(ctx context.Context) {
 			pause = max(time.Until(searchAt), retryMin)
 		}
 		m.report(mapped, err)
+
 		select {
 		case <-ctx.Done():
 			return

@@ -32,6 +32,8 @@ type search struct {
 func (s search) run(ctx context.Context, yield func(Gateway) bool) {
 	var readers sync.WaitGroup
 	defer readers.Wait()
+
+	// Each local address gets a socket. The sockets are closed before the wait for their readers, which ends those.
 	var sockets []*net.UDPConn
 	answers := make(chan device, devicesMax)
 	for _, ip := range s.from {
@@ -41,6 +43,8 @@ func (s search) run(ctx context.Context, yield func(Gateway) bool) {
 			readers.Go(func() { readAnswers(c, answers) })
 		}
 	}
+
+	// A device may answer many queries, but is read only once.
 	tried := make(map[device]bool)
 	try := func(d device) (more bool) {
 		if tried[d] || len(tried) == devicesMax {
@@ -54,6 +58,7 @@ func (s search) run(ctx context.Context, yield func(Gateway) bool) {
 		}
 		return true
 	}
+
 	// Routers differ in the targets that they answer, and some fail on parallel queries.
 	for _, target := range []string{devicePrefix + "InternetGatewayDevice:1", devicePrefix + "WANConnectionDevice:1",
 		devicePrefix + "InternetGatewayDevice:2", devicePrefix + "WANConnectionDevice:2", anyDevice} {

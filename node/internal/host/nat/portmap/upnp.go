@@ -122,6 +122,8 @@ func (g upnp) claim(ctx context.Context, p Port, m, last Mapping) (Mapping, erro
 	if codeOf(refusal) == 0 {
 		return m, refusal
 	}
+
+	// The router has answered with a fault. Read its entry for the port.
 	var e entry
 	_ = g.call(ctx, "GetSpecificPortMappingEntry", keyOf(p, m.External), &e) // e stays empty on routers that lack it
 	held := last.live() && last.External == m.External && !last.borrowed
@@ -132,14 +134,18 @@ func (g upnp) claim(ctx context.Context, p Port, m, last Mapping) (Mapping, erro
 	kept := Mapping{External: m.External, local: m.local, permanent: e.NewLeaseDuration == "0"}
 	stillPermanent := kept.permanent && last.permanent
 	leaseLasts := left > 3*renewEvery && left < lease
+
 	switch {
 	case leadsHere && !held && e.NewPortMappingDescription != description:
+		// The router's owner has forwarded the port to this machine.
 		kept.borrowed, kept.permanent = true, false
 		return kept, nil
 	case leadsHere && (!isConflict(refusal) || stillPermanent || leaseLasts):
+		// The entry works, and replacing it is either unnecessary or unlikely to succeed.
 		return kept, nil
 	case !isConflict(refusal):
 	case leadsHere, leftBehind, held && e.NewInternalClient == "":
+		// The entry is this node's, or probably so, and blocks its own renewal. Remove it and ask again.
 		_ = g.Unmap(ctx, p, m.External) // the next request shows whether it has worked
 		m, refusal = g.add(ctx, p, m, last)
 		if leadsHere && isConflict(refusal) {
