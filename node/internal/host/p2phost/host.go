@@ -54,6 +54,7 @@ func newHost(key crypto.PrivKey, o Options, own ...libp2p.Option) (host.Host, er
 	if o.NoNATTraversal {
 		opts = append(opts, libp2p.DisableRelay())
 	}
+
 	route := proxyws.FromEnvironment(o.Logger)
 	opts = append(opts, connections(o), identity(key), security)
 	overTCP, overQUIC := libp2p.Transport(tcp.NewTCPTransport), libp2p.Transport(libp2pquic.NewTransport, handshake.QUIC())
@@ -68,12 +69,14 @@ func newHost(key crypto.PrivKey, o Options, own ...libp2p.Option) (host.Host, er
 	opts = append(opts, dialling(route), resolving(route))
 
 	tries := [][]string{o.Listen}
+	// Without addresses from the user, any free port will do if the default one is not wanted or cannot be had.
 	if o.Listen == nil {
 		tries = [][]string{defaultListen, anyPort}
 		if !o.PreferDefaultPort {
 			tries = [][]string{anyPort}
 		}
 	}
+
 	var h host.Host
 	var err error
 	for _, addrs := range tries {

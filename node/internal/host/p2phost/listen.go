@@ -135,8 +135,10 @@ func claimAll(h host.Host, addrs []ma.Multiaddr, shareTCP bool) (claims, error) 
 			addrs[i] = a[:min(len(a), 2)]
 		}
 	}
+
 	// A claim on the unspecified address covers all others of its port.
 	slices.SortStableFunc(addrs, func(a, b ma.Multiaddr) int { return rank(a) - rank(b) })
+
 	var held claims
 	whole := make(map[string]bool) // networks and ports
 	for _, a := range addrs {
