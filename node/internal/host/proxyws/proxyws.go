@@ -110,6 +110,8 @@ func (r *Route) dial(ctx context.Context, a ma.Multiaddr) (manet.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
+
+	// Until detach is called, the end of ctx closes the connection. detach returns false if that has happened.
 	detach := func() bool { return true }
 	d := gorilla.Dialer{
 		TLSClientConfig: &tls.Config{RootCAs: r.roots},
@@ -121,6 +123,7 @@ func (r *Route) dial(ctx context.Context, a ma.Multiaddr) (manet.Conn, error) {
 			return c, err
 		},
 	}
+
 	u := url.URL{Scheme: "ws", Host: to.authority}
 	if to.secure {
 		u.Scheme = "wss"
@@ -134,6 +137,7 @@ func (r *Route) dial(ctx context.Context, a ma.Multiaddr) (manet.Conn, error) {
 	case err != nil:
 		return nil, fmt.Errorf("open %s: %w", &u, err)
 	}
+
 	local, err := manet.FromNetAddr(websocket.NewAddrWithScheme(ws.LocalAddr().String(), to.secure))
 	if err != nil {
 		ws.Close()
