@@ -32,6 +32,7 @@ func (p *Planner) ForBrowsers(addrs []ma.Multiaddr, internet bool) (BrowserRoute
 	f := p.facts()
 	addrs = maddr.WithoutTwins(addrs)
 
+	// beside holds, for each added address, the ticket's address at the same host. The route is judged by those.
 	var r BrowserRoute
 	var added, beside []ma.Multiaddr
 	own := slices.Concat(p.o.Addrs(internet), p.o.Relays.Local())
@@ -51,6 +52,7 @@ func (p *Planner) ForBrowsers(addrs []ma.Multiaddr, internet bool) (BrowserRoute
 		return r, ErrNoBrowsers
 	}
 
+	// The route lasts until the first of the added addresses expires.
 	for _, a := range added {
 		expires, err := p.expiry(a)
 		if err != nil {
@@ -60,6 +62,8 @@ func (p *Planner) ForBrowsers(addrs []ma.Multiaddr, internet bool) (BrowserRoute
 			r.Expires = expires
 		}
 	}
+
+	// The added addresses go last, and displace others if the ticket is full.
 	addrs = slices.DeleteFunc(addrs, func(a ma.Multiaddr) bool { return ma.Contains(added, a) })
 	r.Addrs = append(addrs[:min(len(addrs), ticket.AddrsMax-len(added))], added...)
 	r.Route = f.judge(beside)
