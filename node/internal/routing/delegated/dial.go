@@ -33,6 +33,7 @@ func (c *Client) dialer(permits func(netip.Addr) bool) func(context.Context, str
 		if err != nil {
 			return nil, err
 		}
+
 		ip, err := netip.ParseAddr(host)
 		ips := []netip.Addr{ip}
 		if err != nil {
@@ -40,11 +41,14 @@ func (c *Client) dialer(permits func(netip.Addr) bool) func(context.Context, str
 				return nil, err
 			}
 		}
+
 		ips = slices.DeleteFunc(slices.Clone(ips), func(ip netip.Addr) bool { return !permits(ip) })
 		if len(ips) == 0 {
 			c.refused.Add(1)
 			return nil, fmt.Errorf("dial %s: %w", addr, errAddress)
 		}
+
+		// The addresses are tried in turn, and only the last one gets the full time.
 		ips = bothFamiliesFirst(ips)[:min(len(ips), dialsMax)]
 		for i, ip := range ips {
 			limit := nextAddressTime

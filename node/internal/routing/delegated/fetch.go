@@ -112,6 +112,7 @@ func (c *Client) Fetch(ctx context.Context, url string, want cid.Cid) (block.Blo
 	return b, retryError{err, s.backoffEnd()}
 }
 
+// fetchOnce requests a block from the HTTP provider at url, and verifies it.
 func (c *Client) fetchOnce(ctx context.Context, url string, want cid.Cid) (block.Block, error) {
 	release, err := acquire(ctx, c.downloads)
 	if err != nil {
@@ -121,10 +122,13 @@ func (c *Client) fetchOnce(ctx context.Context, url string, want cid.Cid) (block
 	if c.o.Withholds(want) { // asked last, since the answer may change during a wait
 		return block.Block{}, ErrWithheld
 	}
+
+	// The timer cancels a request that is too slow. Errors prefer the context's cause, which is then errSlow.
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	body := &pacedBody{due: time.Now().Add(answerTime), timer: time.AfterFunc(answerTime, func() { cancel(errSlow) })}
 	defer body.timer.Stop()
+
 	// A gateway with subdomains would redirect CIDv0.
 	target := url + "/ipfs/" + cid.NewCidV1(want.Type(), want.Hash()).String() + "?format=raw"
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, target, nil)
@@ -140,6 +144,8 @@ func (c *Client) fetchOnce(ctx context.Context, url string, want cid.Cid) (block
 	if err := checkStatus(response); err != nil {
 		return block.Block{}, err
 	}
+
+	// One byte more than a block may have reveals an answer that is too long.
 	body.Reader = io.LimitReader(response.Body, block.SizeMax+1)
 	data, err := io.ReadAll(body)
 	switch {
@@ -148,6 +154,7 @@ func (c *Client) fetchOnce(ctx context.Context, url string, want cid.Cid) (block
 	case len(data) > block.SizeMax:
 		return block.Block{}, errCorrupt
 	}
+
 	b, err := block.Verify(want, data)
 	if errors.As(err, new(*block.MismatchError)) {
 		err = errCorrupt

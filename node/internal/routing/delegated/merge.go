@@ -31,12 +31,15 @@ func Merge(ctx context.Context, searches ...Search) iter.Seq2[peer.AddrInfo, err
 				}
 			})
 		}
+
+		// The searches send without watching ctx, so found must be drained even if the caller stops early.
 		go func() { running.Wait(); close(found) }()
 		defer func() {
 			cancel()
 			for range found { // until all have ended
 			}
 		}()
+
 		seen := make(map[peer.ID][]ma.Multiaddr)
 		for p := range found {
 			before, known := seen[p.ID]
@@ -45,6 +48,7 @@ func Merge(ctx context.Context, searches ...Search) iter.Seq2[peer.AddrInfo, err
 				return
 			}
 		}
+
 		if len(errs) > 0 && !slices.Contains(errs, nil) {
 			yield(peer.AddrInfo{}, errs[0])
 		}

@@ -141,10 +141,14 @@ func (c *Client) peerOf(raw json.RawMessage) (p peer.AddrInfo, ok bool) {
 	if err != nil || c.o.Banned(id) {
 		return p, false
 	}
+
+	// A record that names no protocol may speak any.
 	speaks := func(protocol string) bool {
 		unknown := len(r.Protocols) == 0 && r.Protocol == ""
 		return unknown || r.Protocol == protocol || slices.Contains(r.Protocols, protocol)
 	}
+
+	// Keep the permitted addresses whose protocol the peer speaks: HTTP for a web address, and bitswap for any other.
 	p.ID = id
 	for _, text := range r.Addrs {
 		if len(text) > textSizeMax || len(p.Addrs) == addrsMax {
@@ -163,6 +167,8 @@ func (c *Client) peerOf(raw json.RawMessage) (p peer.AddrInfo, ok bool) {
 			c.refused.Add(1)
 		}
 	}
+
+	// A peer without addresses may still be found by its ID, but only for bitswap.
 	if len(r.Addrs) == 0 {
 		return p, speaks(protocolBitswap)
 	}
@@ -213,12 +219,14 @@ func (r *Router) do(ctx context.Context, method, path string, header http.Header
 			err = fmt.Errorf("ask router %s: %w", r.base.Host, err)
 		}
 	}()
+
 	leave, err := r.server.enter(ctx)
 	if err != nil {
 		return err
 	}
 	defer leave()
 	r.c.lookups.Add(1)
+
 	limited, cancel := context.WithTimeout(ctx, lookupTime)
 	defer cancel()
 	request, err := http.NewRequestWithContext(limited, method, r.base.String()+"/routing/v1/"+path, bytes.NewReader(body))
@@ -232,6 +240,8 @@ func (r *Router) do(ctx context.Context, method, path string, header http.Header
 		return r.backOff(ctx, errors.Unwrap(err)) // without the URL
 	}
 	defer response.Body.Close()
+
+	// Only a failure of the router itself starts a backoff. A missing record or a refusal of this one request does not.
 	switch code := response.StatusCode; {
 	case code == http.StatusNotFound || code == http.StatusGone || code == http.StatusNotImplemented:
 		return routing.ErrNotFound
@@ -242,6 +252,7 @@ func (r *Router) do(ctx context.Context, method, path string, header http.Header
 	default:
 		return r.backOff(ctx, statusOf(response))
 	}
+
 	kind, _, _ := mime.ParseMediaType(response.Header.Get("Content-Type")) // read copes with any
 	switch err := read(kind, response.Body); {
 	case err == nil, err == errEnough, limited.Err() != nil && kind == typeNDJSON: // a stream may outlast the lookup
