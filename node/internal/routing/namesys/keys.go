@@ -239,6 +239,7 @@ func (s *System) Rename(ctx context.Context, label, to string, replace bool) (Ke
 	if err := checkLabel(to); err != nil {
 		return Key{}, err
 	}
+
 	s.writing.Lock()
 	defer s.writing.Unlock()
 	all, from, err := s.stored(ctx, label)
@@ -249,6 +250,8 @@ func (s *System) Rename(ctx context.Context, label, to string, replace bool) (Ke
 	if err != nil {
 		return Key{}, err
 	}
+
+	// One write deletes the old entries (a nil value) and adds the new one.
 	changes := map[ds.Key][]byte{from.key(): nil}
 	old, taken := labelled(all, to)
 	if taken && old != from && !replace {
@@ -262,6 +265,7 @@ func (s *System) Rename(ctx context.Context, label, to string, replace bool) (Ke
 	if err := s.write(ctx, changes); err != nil {
 		return Key{}, err
 	}
+
 	if taken {
 		s.erase(ctx, old.id)
 	}

@@ -69,6 +69,8 @@ func (s *System) Publish(ctx context.Context, value string, o PublishOptions) (R
 	if o.Sequence > math.MaxInt64 {
 		return Record{}, invalid("the highest sequence number is %d", int64(math.MaxInt64))
 	}
+
+	// The network may have a later record than this repo, and the new one must supersede it.
 	var found Record
 	if !o.Local {
 		found, _ = s.search(ctx, about.ID) // if the network cannot be asked, it will not take the record either
@@ -76,11 +78,14 @@ func (s *System) Publish(ctx context.Context, value string, o PublishOptions) (R
 	if err := ctx.Err(); err != nil {
 		return Record{}, err
 	}
+
+	// The record is stored before it is sent, so that a crash cannot lead to two records with one sequence number.
 	r, err := s.commit(ctx, about.ID, value, found, o)
 	if err != nil {
 		return Record{}, err
 	}
 	r.Key, r.Pending = about.Label, o.Local || s.send(ctx, about.ID, r) != nil
+
 	if r.Pending {
 		s.schedule.hurry(about.ID)
 	} else {

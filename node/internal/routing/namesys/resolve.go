@@ -55,6 +55,8 @@ func ParsePath(ref string) (p Path, err error) {
 			return Path{}, invalid("%.80q is not a URL: %w", ref, err)
 		}
 	}
+
+	// The rest of the path is kept as it is, but must stay below the name.
 	name, rest, _ := strings.Cut(strings.TrimPrefix(text, prefix), "/")
 	depth := 0
 	for segment := range strings.SplitSeq(rest, "/") {
@@ -70,6 +72,8 @@ func ParsePath(ref string) (p Path, err error) {
 	if rest != "" {
 		p.Rest = "/" + rest
 	}
+
+	// The name is that of a key, or else a domain.
 	if p.id, err = parseName(name); err == nil {
 		p.Name = nameOf(p.id)
 		return p, nil

@@ -32,10 +32,12 @@ func (s *System) Restore(ctx context.Context, old ds.Read, identity []byte, note
 	if key, err := crypto.UnmarshalPrivateKey(identity); err == nil {
 		self = append(self, describe(Self, key).ID)
 	}
+
 	// Records come first: a key must not be usable without its floor.
 	if err := s.restoreEntries(ctx, old, keys, self...); err != nil {
 		return res, err
 	}
+
 	here, err := slots(ctx, s.o.State, KeysPrefix)
 	if err != nil {
 		return res, err
@@ -50,6 +52,8 @@ func (s *System) Restore(ctx context.Context, old ds.Read, identity []byte, note
 			note(fmt.Sprintf("not restored: key %q of %s, which is damaged", at.label, nameOf(at.id)))
 			continue
 		}
+
+		// If the label is taken, the key's IPNS name serves as its label.
 		_, err = s.Add(ctx, at.label, key)
 		if errors.Is(err, ErrKeyExists) {
 			_, err = s.Add(ctx, nameOf(at.id), key)
