@@ -123,7 +123,11 @@ func (x *Index) count(ctx context.Context, root reference, change int64) error {
 		for i := range e.counts {
 			e.counts[i] += change * int64(r.class>>i&1)
 		}
+		// flipped has the classes that have gained their first reference or lost their last.
 		flipped := before.class() ^ e.class()
+
+		// Read the block if its shape is unknown, if the change must reach its links, or if it may no longer be
+		// missing.
 		var links []codec.Link
 		descends := e.shape == inner && flipped != 0
 		mayHaveArrived := e.shape == missing && change > 0
@@ -133,6 +137,8 @@ func (x *Index) count(ctx context.Context, root reference, change int64) error {
 		if err != nil {
 			return nil, err
 		}
+
+		// The counts cannot be trusted if a node whose links were counted is gone, or if a count falls below zero.
 		lostLinks := before.shape == inner && e.shape != inner
 		if lostLinks || slices.Min(e.counts[:]) < 0 {
 			return nil, errMiscounted
@@ -140,6 +146,7 @@ func (x *Index) count(ctx context.Context, root reference, change int64) error {
 		if e != before {
 			x.store(r.cid, before.shape, e, others)
 		}
+
 		if before.shape == missing {
 			flipped = e.class() // none of its links was counted
 		}

@@ -216,6 +216,9 @@ func inTurn[T any](ctx context.Context, x *Index, f func(context.Context) (T, er
 		<-x.turn
 		return none, err
 	}
+
+	// The work runs in a goroutine under the node's lifetime, not under ctx. A caller that gives up therefore leaves no
+	// update half done, and the goroutine gives back the turn.
 	var result T
 	done := make(chan struct{})
 	go func() {
@@ -231,6 +234,7 @@ func inTurn[T any](ctx context.Context, x *Index, f func(context.Context) (T, er
 			}
 		}
 	}()
+
 	if !notify.Wait(ctx, done) {
 		return none, ctx.Err()
 	}

@@ -106,6 +106,8 @@ func (x *Index) countUnwatched(ctx context.Context, all bool) error {
 func (x *Index) replace(ctx context.Context, counted *derived.Table, roots []Root) error {
 	var losses []reference
 	for _, r := range roots {
+		// A root's record is one byte of classes, followed by its CID. If the CID has changed, the old one loses all
+		// its classes, and the new one starts without any.
 		var old Class
 		record, err := counted.Get(r.ID)
 		if record != "" {
@@ -117,12 +119,14 @@ func (x *Index) replace(ctx context.Context, counted *derived.Table, roots []Roo
 				losses, old = append(losses, reference{was, old}), 0
 			}
 		}
+
 		if old&^r.Class != 0 {
 			losses = append(losses, reference{r.Cid, old &^ r.Class})
 		}
 		if err == nil && r.Class&^old != 0 {
 			err = x.count(ctx, reference{r.Cid, r.Class &^ old}, 1)
 		}
+
 		switch {
 		case err != nil:
 			return err
@@ -133,6 +137,7 @@ func (x *Index) replace(ctx context.Context, counted *derived.Table, roots []Roo
 			counted.Set(r.ID, string([]byte{byte(r.Class)})+r.Cid.KeyString())
 		}
 	}
+
 	for _, loss := range losses {
 		if err := x.count(ctx, loss, -1); err != nil {
 			return err
