@@ -40,6 +40,7 @@ func (r *Repo) Migrate(ctx context.Context) error {
 	return nil
 }
 
+// migrate takes the four steps that are listed above, or the last two if an earlier run has completed the others.
 func (r *Repo) migrate(ctx context.Context, dir string) error {
 	scratch, migrated := filepath.Join(dir, scratchFolder), filepath.Join(dir, MigratedFolder)
 	if exists(scratch) {

@@ -112,12 +112,14 @@ func Open(dir string) (_ *Repo, err error) {
 	if err := checkFolder(dir); err != nil {
 		return nil, err
 	}
+
 	r := &Repo{dir: dir}
 	err = os.MkdirAll(dir, 0o700)
 	if err == nil {
 		RestrictFolder(dir)
 		err = r.takeLock(os.O_CREATE | os.O_RDWR)
 	}
+	// A complete repo on a read-only file system is opened for reading.
 	if errno.Is(err, errno.ReadOnly) && Check(dir) == nil {
 		r.ReadOnly = true
 		err = r.takeLock(os.O_RDONLY)
@@ -143,6 +145,7 @@ func Open(dir string) (_ *Repo, err error) {
 	if err := r.loadKey(); err != nil {
 		return nil, err
 	}
+
 	// The version is written last: a folder that has it has everything.
 	switch err := Check(dir); {
 	case errors.Is(err, ErrNoRepo):

@@ -60,6 +60,7 @@ func readLayout(dir string) (layout, error) {
 		return layoutCurrent, nil
 	}
 
+	// The files leave room for doubt, so ask the mark's note.
 	mark, err := markfile.Read(dir + MarkSuffix)
 	if err != nil {
 		return layoutEmpty, err
@@ -69,6 +70,7 @@ func readLayout(dir string) (layout, error) {
 		return layoutCurrent, err
 	}
 
+	// The note does not describe this database, so the format decides.
 	format, err := repodir.ReadFormat(filepath.Dir(dir))
 	switch {
 	case err != nil:
