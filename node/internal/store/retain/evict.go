@@ -25,6 +25,7 @@ const (
 // Start does so every minute.
 func (k *Collector) Trim(ctx context.Context) error { return (&evictor{Collector: k}).trim(ctx) }
 
+// trim keeps unpinned blocks within the storage limit, or without one within their share of the disk.
 func (k *evictor) trim(ctx context.Context) error {
 	// A full node is not ready and may get no more writes, so look for room on its behalf.
 	if need := k.store.refused.Load(); need > 0 {
@@ -35,10 +36,14 @@ func (k *evictor) trim(ctx context.Context) error {
 			k.store.refused.CompareAndSwap(need, 0)
 		}
 	}
+
 	st := k.disk.Stats()
 	if st.SizeMax > 0 {
 		return k.makeRoom(ctx, 0, toCache)
 	}
+
+	// Measuring the cache walks all pins, so it waits until the store exceeds the share and has grown by a step.
+	// Eviction then frees a step more than the excess.
 	share := st.TotalBytes / cacheShare
 	if st.Bytes <= max(share, k.lastMeasured+share/trimStep) {
 		return nil
@@ -50,6 +55,7 @@ func (k *evictor) trim(ctx context.Context) error {
 		}
 		return size - share + share/trimStep, err
 	})
+
 	k.lastMeasured = k.disk.Stats().Bytes
 	if k.lastMeasured < st.Bytes {
 		k.log.Info("unpinned blocks exceeded a tenth of the disk: evicted the least recently used", "bytes_freed", st.Bytes-k.lastMeasured)
@@ -64,6 +70,7 @@ func (k *Collector) evict(ctx context.Context, want func(*dag.Set) (int64, error
 	if k.disk.Frozen() != nil {
 		return 0, disk.ErrFrozen // deleting would empty the cache and free nothing
 	}
+
 	held, running := k.store.begin(forRoom)
 	if running != nil { // it makes room as well
 		select {
@@ -74,6 +81,7 @@ func (k *Collector) evict(ctx context.Context, want func(*dag.Set) (int64, error
 		}
 	}
 	defer k.store.end()
+
 	marked, err := k.mark(ctx, held)
 	if err == nil && k.disk.Stats().SizeMax == 0 {
 		err = k.markInherited(ctx, marked)
@@ -85,12 +93,15 @@ func (k *Collector) evict(ctx context.Context, want func(*dag.Set) (int64, error
 	if err != nil || bytes <= 0 {
 		return 0, err
 	}
+
 	k.counts.Release(ctx)
 	old := k.disk.Oldest(ctx, bytes, func(c cid.Cid) bool { return !marked.Has(c) && !k.store.uses(c) })
 	res, err := k.sweep(ctx, old, marked, false, nil)
 	if err != nil {
 		return res.Freed, err
 	}
+
+	// Deleted blocks take up their space until their segments are compacted.
 	compacted, err := k.disk.CompactFor(ctx, bytes)
 	k.collected(ctx)
 	return max(res.Freed, compacted.Freed), err // compaction also frees blocks that were deleted earlier

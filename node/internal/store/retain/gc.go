@@ -256,6 +256,8 @@ func (k *Collector) sweep(ctx context.Context, listed iter.Seq2[cid.Cid, error],
 	if !dry {
 		defer func() { k.noteCollected(res) }()
 	}
+
+	// flush deletes the garbage of a batch. Sizes are read first, while the blocks exist.
 	flush := func() error {
 		sizes := make(map[cid.Cid]int, len(batch))
 		for _, c := range batch {
@@ -263,6 +265,8 @@ func (k *Collector) sweep(ctx context.Context, listed iter.Seq2[cid.Cid, error],
 				sizes[c], _ = k.store.Size(ctx, c) // only counts
 			}
 		}
+
+		// collect marks newly held roots too, but blocks the store's users meanwhile. So most of that is done here.
 		if err := marked.AddPartial(ctx, withUnsaved{k}, k.store.newlyHeld()...); err != nil {
 			return err
 		}
@@ -270,6 +274,7 @@ func (k *Collector) sweep(ctx context.Context, listed iter.Seq2[cid.Cid, error],
 		if err != nil {
 			return err
 		}
+
 		for _, c := range garbage {
 			res.Freed += int64(sizes[c])
 			if removed != nil {
@@ -281,6 +286,7 @@ func (k *Collector) sweep(ctx context.Context, listed iter.Seq2[cid.Cid, error],
 		batch = batch[:0]
 		return nil
 	}
+
 	for c, err := range listed {
 		if err != nil {
 			return res, err

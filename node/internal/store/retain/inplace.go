@@ -44,8 +44,11 @@ func (k *Collector) CopyIn(ctx context.Context, g block.Getter, root cid.Cid) er
 	if !k.hasFiles() {
 		return nil
 	}
+
 	lease := k.store.Lease()
 	defer k.store.Release(lease)
+
+	// The copies are stored in batches of about copySizeMax bytes.
 	var blocks []block.Block
 	size := 0
 	flush := func() error {
@@ -56,6 +59,7 @@ func (k *Collector) CopyIn(ctx context.Context, g block.Getter, root cid.Cid) er
 		}
 		return k.store.PutLeased(ctx, lease, full)
 	}
+
 	err := dag.Walker{Blocks: k.store, InPlace: k.onlyInFile}.Walk(ctx, root, func(n *dag.Node) error {
 		if n.State != dag.InPlace {
 			return nil

@@ -110,6 +110,8 @@ func (l *Ledger[T]) List(ctx context.Context) ([]T, error) {
 		return nil, fmt.Errorf("list %s: %w", l.kind(), err)
 	}
 	defer res.Close()
+
+	// The records must add up to the summary that was written with them. Otherwise one is lost or altered.
 	var (
 		list []T
 		sum  summary

@@ -67,12 +67,15 @@ func (l *Ledger[T]) commit(ctx context.Context, cids []cid.Cid, next edit) error
 	if l.readOnly {
 		return disk.ErrReadOnly
 	}
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	b, err := l.state.Batch(ctx)
 	if err != nil {
 		return err
 	}
+
+	// The summary loses each old record and gains each new one. It is a copy, so that a failure leaves l.sum unchanged.
 	sum := l.sum
 	for i, c := range cids {
 		if slices.Contains(cids[:i], c) { // the batch cannot read its own writes
@@ -86,6 +89,7 @@ func (l *Ledger[T]) commit(ctx context.Context, cids []cid.Cid, next edit) error
 		} else if !errors.Is(err, ds.ErrNotFound) {
 			return err
 		}
+
 		value, err := next(c, old)
 		switch {
 		case err != nil:
@@ -99,6 +103,7 @@ func (l *Ledger[T]) commit(ctx context.Context, cids []cid.Cid, next edit) error
 			return err
 		}
 	}
+
 	text, err := json.Marshal(sum)
 	if err := errors.Join(err, b.Put(ctx, l.sumKey, text)); err != nil {
 		return err

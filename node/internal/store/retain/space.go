@@ -20,6 +20,7 @@ func (k *Collector) CheckRoom(ctx context.Context, size int64, samples []cid.Cid
 	if k.disk == nil {
 		return nil
 	}
+
 	size = min(size, sizeMax)
 	if len(samples) > 0 {
 		seen, fresh := new(dag.Set), 0
@@ -33,6 +34,8 @@ func (k *Collector) CheckRoom(ctx context.Context, size int64, samples []cid.Cid
 		}
 		size = size / int64(len(samples)) * int64(fresh)
 	}
+
+	// Evictable is costly, so it is asked only if the free space is not enough.
 	if size <= 0 || k.disk.Shortage(size) == 0 {
 		return nil
 	}
@@ -42,6 +45,8 @@ func (k *Collector) CheckRoom(ctx context.Context, size int64, samples []cid.Cid
 	if spare >= size || k.disk.Shortage(size-spare) == 0 {
 		return nil
 	}
+
+	// Blame the storage limit if it leaves less room than the disk.
 	if left := st.SizeMax - st.TakenBytes; st.SizeMax > 0 && left < st.FreeBytes {
 		return fmt.Errorf("%w: %d bytes and a reserve are needed, and %d are left", disk.ErrLimit, size, max(0, left)+spare)
 	}

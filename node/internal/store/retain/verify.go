@@ -39,6 +39,7 @@ type Verified struct {
 // go to refetch, which reports whether it has stored a good copy, and then to report. It also hashes the blocks that
 // roots need of the user's files, but fetches none of those: their disk may only be unplugged.
 func (k *Collector) Verify(ctx context.Context, refetch func(context.Context, cid.Cid) bool, report func(Problem)) (Verified, error) {
+	// Hash the stored blocks. The damage that was found is repaired and reported even if that pass has failed.
 	var damaged []Problem
 	store, err := k.disk.Verify(ctx, func(c cid.Cid, err error) { damaged = append(damaged, Problem{Cid: c, Err: err}) })
 	res := Verified{Blocks: store.Blocks, Bytes: store.Bytes, Corrupt: store.Corrupt}
@@ -52,6 +53,8 @@ func (k *Collector) Verify(ctx context.Context, refetch func(context.Context, ci
 	if err != nil {
 		return res, err
 	}
+
+	// Hash the parts of the user's files that in-place roots need.
 	roots, err := k.Roots(ctx)
 	if err != nil {
 		return res, fmt.Errorf("verify: %w", err)
@@ -66,6 +69,8 @@ func (k *Collector) Verify(ctx context.Context, refetch func(context.Context, ci
 	if err != nil {
 		return res, fmt.Errorf("verify: %w", err)
 	}
+
+	// Walk the roots, to find the blocks that are missing.
 	onlyInFile := func(ctx context.Context, c cid.Cid) bool { return intact.Has(c) || k.onlyInFile(ctx, c) }
 	walker := dag.Walker{Blocks: k.store, Size: k.store.Size, InPlace: onlyInFile, Seen: new(dag.Set)}
 	c := rootCheck{collector: k, walker: walker, intact: intact, refetch: refetch, report: report, files: make(map[string]bool)}
@@ -80,6 +85,7 @@ func (k *Collector) Verify(ctx context.Context, refetch func(context.Context, ci
 			return res, fmt.Errorf("verify %s %s: %w", r.Kind, r.Cid, err)
 		}
 	}
+
 	res.Blocks, res.Bytes, res.Missing, res.Files = res.Blocks+c.blocks, res.Bytes+c.bytes, c.missing, len(c.files)
 	return res, ctx.Err() // a refetch that was cut short has counted as a missing block
 }
