@@ -21,6 +21,7 @@ import (
 // changes nothing. Unless whole is true, keys may be missing, outdated or deleted long ago; whole means that every table
 // is intact and that all commits up to the mark are there.
 func Salvage(dir, markPath string) (values map[string][]byte, whole bool) {
+	// Read all tables and logs, and go on after a damaged one.
 	s := salvage{newest: make(map[string]version)}
 	o := pebbleOptions(failstop.New(failstop.Options{}), func(error) {})
 	entries, err := os.ReadDir(dir)
@@ -35,6 +36,8 @@ func Salvage(dir, markPath string) (values map[string][]byte, whole bool) {
 		}
 		intact = intact && err == nil
 	}
+
+	// The database's own keys are not returned. Those of its commits show whether the history has a gap.
 	values = make(map[string][]byte)
 	var commitKeys [][]byte
 	for key, v := range s.newest {
@@ -46,6 +49,7 @@ func Salvage(dir, markPath string) (values map[string][]byte, whole bool) {
 			values[key] = v.value
 		}
 	}
+
 	_, hasFirst := s.newest[firstKey]
 	last, historyErr := checkHistory(hasFirst, commitKeys)
 	mark, _ := markfile.Read(markPath)

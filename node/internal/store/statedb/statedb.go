@@ -107,6 +107,7 @@ func Open(o Options) (*DB, error) {
 }
 
 func (db *DB) open() (err error) {
+	// The folder may have been copied over another, so find the files that belong to the other database.
 	mark, err := markfile.Read(db.o.Mark)
 	if err != nil {
 		return err
