@@ -79,6 +79,7 @@ func (c Content) checkBoth(dir unixfs.Path, below string, t trail) error {
 // above the trail's root, to nothing, or in a circle.
 func (c Content) follow(ctx context.Context, t trail, names []string) (trail, error) {
 	t = slices.Clone(t)
+	// detour counts the names that symlinks have added to the path. Its limit ends circles.
 	detour := 0
 	for len(names) > 0 {
 		name := names[0]
@@ -94,6 +95,7 @@ func (c Content) follow(ctx context.Context, t trail, names []string) (trail, er
 			t = t[:len(t)-1]
 			continue
 		}
+
 		next, err := unixfs.Follow(ctx, c.Blocks, unixfs.Path{Root: t.end().Cid, Segments: []string{name}})
 		if errors.As(err, new(*unixfs.NoLinkError)) {
 			return nil, missing(detour)
@@ -109,6 +111,8 @@ func (c Content) follow(ctx context.Context, t trail, names []string) (trail, er
 			t = append(t, l)
 			continue
 		}
+
+		// The names of a symlink's target take the place of the link.
 		target, err := c.readLink(ctx, next)
 		if err != nil {
 			return nil, err

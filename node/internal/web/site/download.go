@@ -63,14 +63,17 @@ func Download(w http.ResponseWriter, r *http.Request, c Content) error {
 	return c.download(w, r, root, delivery{readAhead: readAheadMax, sums: linkChecksums{new(checksums), ""}, visits: new(Visits)})
 }
 
+// download sends a file, or a folder as a zip archive, whole or in the range that the request asks for.
 func (c Content) download(w http.ResponseWriter, r *http.Request, root unixfs.Link, d delivery) error {
 	e := c.asked(root, r.URL.Query().Get("version"))
 	ranges, err := e.ranges(r, d.live)
 	if err != nil {
 		return err
 	}
+
 	toEnd := len(ranges) == 0 || strings.HasSuffix(r.Header.Get("Range"), "-")
 	c.Blocks.Stream(root.Cid, toEnd && !d.inline && r.Method == http.MethodGet) // a player asks for all, and takes little
+
 	if root.Type == unixfs.TypeDir {
 		b, err := c.archive(r.Context(), e, d)
 		if err != nil {
@@ -78,6 +81,7 @@ func (c Content) download(w http.ResponseWriter, r *http.Request, root unixfs.Li
 		}
 		return b.send(w, r, ranges)
 	}
+
 	f, err := unixfs.OpenWith(r.Context(), c.Blocks, root.Cid, c.Files)
 	if err != nil {
 		return err
@@ -129,6 +133,7 @@ func (b body) send(w http.ResponseWriter, r *http.Request, ranges []webfile.Rang
 		w.WriteHeader(http.StatusNotModified)
 		return nil
 	}
+
 	from, to, status := int64(0), b.size, http.StatusOK
 	if len(ranges) > 0 && b.size > 0 { // Content-Range cannot describe a part of an empty file
 		part, found := webfile.Choose(ranges, b.size)
@@ -139,6 +144,7 @@ func (b body) send(w http.ResponseWriter, r *http.Request, ranges []webfile.Rang
 		h.Set("Content-Range", fmt.Sprintf("bytes %d-%d/%d", part.First, part.Last, b.size))
 		from, to, status = part.First, part.Last+1, http.StatusPartialContent
 	}
+
 	h.Set("ETag", b.tag)
 	h.Set("Accept-Ranges", "bytes")
 	h.Set("Content-Length", fmt.Sprint(to-from))
@@ -153,6 +159,8 @@ func (b body) send(w http.ResponseWriter, r *http.Request, ranges []webfile.Rang
 	if r.Method == http.MethodHead {
 		return nil
 	}
+
+	// The status has been sent, so a failure can no longer be answered with an error.
 	counted := b.visits.count(w, r, b, from)
 	defer counted.end()
 	_ = http.NewResponseController(w).Flush() // the content may take long to arrive; Write reports a lost connection

@@ -107,6 +107,7 @@ func (p *page) addNeighbours(ctx context.Context, c Content) error {
 		return err
 	}
 
+	// If the file is not on the folder's first page, the link up leads to the page that lists it.
 	isOwn := func(l unixfs.Link) bool { return l.Name == name }
 	for i, entries := range folder.pages() {
 		if i > 0 && slices.ContainsFunc(entries, isOwn) {
@@ -114,6 +115,7 @@ func (p *page) addNeighbours(ctx context.Context, c Content) error {
 		}
 	}
 
+	// The name only makes a file a candidate. Its row says whether it really opens in place.
 	files := slices.DeleteFunc(folder.entries, func(l unixfs.Link) bool { return inlineType(l.Name) == "" })
 	own := slices.IndexFunc(files, isOwn)
 	if own < 0 {

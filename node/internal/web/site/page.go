@@ -34,11 +34,13 @@ type page struct {
 	Pages              map[int]string // the addresses of a long folder's pages, by number
 }
 
+// servePage sends the page of a folder with its entries, or that of a file with its viewer.
 func (h *handler) servePage(w http.ResponseWriter, r *http.Request, key string, link Link, c Content) error {
 	t, err := c.describe(r.Context())
 	if err != nil {
 		return err
 	}
+
 	root, names := t.end(), c.Path.Segments
 	origin := cmp.Or(h.Origin, "http://"+shellWord(r.Host, ".-:[]"))
 	p := page{Link: link, key: key, Title: displayName(c.Name), Size: humanize.Bytes(root.Size),
@@ -46,6 +48,8 @@ func (h *handler) servePage(w http.ResponseWriter, r *http.Request, key string, 
 	if len(names) > 0 {
 		p.Up = p.address("d", names[:len(names)-1])
 	}
+
+	// A file is downloaded as it is, and a folder as a zip archive.
 	file, route, version := c.Name, "f", c.newest(root).version()
 	p.Download = p.fileAddress("f", names, root)
 	if len(names) == 0 {
@@ -60,9 +64,11 @@ func (h *handler) servePage(w http.ResponseWriter, r *http.Request, key string, 
 	} else if err := p.addViewer(r, c, root); err != nil {
 		return err
 	}
+
 	// curl appends to any file of the given name, and does not say which version that has. So the name and the URL do.
 	// The prefix also rules out hidden files and options.
 	p.Curl = fmt.Sprintf(`curl -f -C - -o %s-%s "%s?version=%[1]s"`, version, shellWord(file, ".-"), origin+p.address(route, names))
+
 	webpage.Protect(w.Header(), pagePolicy)
 	h.pages.Send(w, http.StatusOK, "share", p)
 	return nil

@@ -145,10 +145,12 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h.pages.Send(w, why.status, "refusal", why)
 }
 
+// serve answers a request for /s/KEY/ROUTE/PATH. The package comment lists the routes.
 func (h *handler) serve(w http.ResponseWriter, r *http.Request) error {
 	if r.Method != http.MethodGet && r.Method != http.MethodHead {
 		return errMethod
 	}
+
 	var parts [5]string
 	copy(parts[:], strings.SplitN(r.URL.Path, "/", len(parts)))
 	key, route, path := strings.ToLower(parts[2]), parts[3], parts[4] // older QR codes have capitals
@@ -161,6 +163,8 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request) error {
 	if err != nil || !known {
 		return errNoEntry
 	}
+
+	// The request needs a place in the link's own quota, and then in the one that all links share.
 	for _, q := range []*Quota{link.Quota, h.all} {
 		if err := q.enter(r.Context(), lane); err != nil {
 			return err
@@ -170,6 +174,8 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request) error {
 	if _, err := h.Find(key); err != nil { // it may have ended during the wait
 		return err
 	}
+
+	// The name of a single shared file stands for the root itself.
 	c, err := link.Open(r.Context())
 	if err != nil {
 		return err
@@ -184,6 +190,7 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request) error {
 	}
 	c.Name, c.Path.Segments = cmp.Or(path[strings.LastIndex(path, "/")+1:], c.Name, defaultName), names
 
+	// Each write waits for bandwidth and checks the key again, so the end of a link also stops its running downloads.
 	w = &paced{w, h.Sent, func(size int) error {
 		if err := h.Bandwidth.WaitN(r.Context(), size); err != nil {
 			return err
@@ -191,12 +198,14 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request) error {
 		_, err := h.Find(key)
 		return err
 	}}
+
 	switch lane {
 	case pageLane:
 		return h.servePage(w, r, key, link, c)
 	case thumbnailLane:
 		return h.serveThumbnail(w, r, key, c)
 	}
+
 	t, err := c.resolve(r.Context())
 	if err != nil {
 		return err
