@@ -42,9 +42,12 @@ func forHosts[Request any](s *Sender, respond func(context.Context, peer.ID, Req
 			return err
 		}
 		defer call.End(nil)
+
+		// Reads and writes of a stream ignore ctx, so its end resets the stream.
 		ctx, cancel := context.WithTimeout(ctx, leaseTime)
 		defer cancel()
 		defer context.AfterFunc(ctx, func() { _ = stream.Reset() })()
+
 		var request Request
 		if err := json.NewDecoder(io.LimitReader(stream, messageSizeMax)).Decode(&request); err != nil {
 			return err
@@ -56,6 +59,7 @@ func forHosts[Request any](s *Sender, respond func(context.Context, peer.ID, Req
 		_, err = stream.Write(answer)
 		return err
 	}
+
 	return func(stream network.Stream) {
 		s.mu.Lock()
 		_, named := s.leases[stream.Conn().RemotePeer()]
