@@ -84,6 +84,7 @@ func (p *Plan) writeEntries(ctx context.Context, out *window, entries []*entry, 
 // writeBatch joins the needed files into one UnixFS file, whose reader then prefetches across them, seeks within them,
 // and checks their declared sizes.
 func (p *Plan) writeBatch(ctx context.Context, out *window, batch []*entry, part Part) error {
+	// starts has the offset of each entry's file in the joined file.
 	node, starts := codec.Node{Type: codec.TypeFile}, make([]uint64, len(batch))
 	for i, e := range batch {
 		if !e.summed {
@@ -96,6 +97,7 @@ func (p *Plan) writeBatch(ctx context.Context, out *window, batch []*entry, part
 			node.Size += e.size
 		}
 	}
+
 	root, err := block.New(node.Encode(), block.Prefix{Codec: cid.DagProtobuf})
 	if err != nil {
 		return err
@@ -106,12 +108,16 @@ func (p *Plan) writeBatch(ctx context.Context, out *window, batch []*entry, part
 	}
 	defer files.Close()
 	files.LimitReadAhead(part.ReadAhead)
+
+	// Each entry is a header, the content and a descriptor. out drops the bytes outside its range, so only the content
+	// needs to be skipped here.
 	buffer := make([]byte, min(copySize, node.Size))
 	for i, e := range batch {
 		out.at = e.offset
 		if _, err := out.Write(append(e.localHeader(), e.target...)); err != nil {
 			return err
 		}
+
 		if from, to := e.needed(out); from < to {
 			if _, err := files.Seek(int64(starts[i]+from), io.SeekStart); err != nil {
 				return err
@@ -121,11 +127,13 @@ func (p *Plan) writeBatch(ctx context.Context, out *window, batch []*entry, part
 			if _, err := io.CopyBuffer(io.MultiWriter(sum, out), io.LimitReader(files, int64(to-from)), buffer); err != nil {
 				return err
 			}
+			// Only a read of the whole file gives its checksum.
 			if to-from == e.size {
 				e.crc, e.summed = sum.Sum32(), true
 				part.Checksums.Put(e.file.Cid, e.crc)
 			}
 		}
+
 		out.at = e.start + e.size
 		if _, err := out.Write(e.descriptor()); err != nil {
 			return err

@@ -78,6 +78,9 @@ func New(ctx context.Context, f Folder, layout Layout) (*Plan, error) {
 		if err := f.Check(*e.Entry); err != nil {
 			return nil, err
 		}
+
+		// Complete the entry's type and size. Unless the layout keeps symlinks, one stands for the file that it leads
+		// to, and is left out if it leads to no file.
 		switch {
 		case piece.Unread && piece.Tsize == 0: // the parent declares no size
 			e.Link, err = unixfs.Stat(ctx, f.Blocks, piece.Cid)
@@ -94,6 +97,7 @@ func New(ctx context.Context, f Folder, layout Layout) (*Plan, error) {
 		if err != nil {
 			return nil, err
 		}
+
 		if e.ModTime.IsZero() {
 			e.ModTime = layout.Date
 		}
