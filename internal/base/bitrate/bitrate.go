@@ -47,6 +47,7 @@ func Parse(text string) (Rate, error) {
 
 // bitsOf returns the bits per second in a unit. The case of a lone B or b decides between bytes and bits.
 func bitsOf(unit string) (bits float64, known bool) {
+	// m[1] is the multiplier, such as "k" or "Mi", and m[2] is the rest, such as "bit" or "B/s".
 	m := regexp.MustCompile(`^(?i:([kmg]i?)?)((?i:bits?|bytes?)(?:/s|/sec|ps)?|B(?:/s|/sec|ps)?|bps|b/s)$`).FindStringSubmatch(unit)
 	if m == nil || (m[2] == "b/s" && m[1] == strings.ToLower(m[1])) { // mb/s is written for both
 		return 0, false
