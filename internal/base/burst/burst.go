@@ -39,9 +39,9 @@ type state int
 
 const (
 	idle      state = iota
-	filling         // by lookups, until a scan pays
+	filling         // lookups fill the cache, until a scan is cheaper
 	complete        // a key without an entry is absent
-	scattered       // by lookups alone: the index is too large or unreadable
+	scattered       // only lookups fill the cache: the index is too large or unreadable
 )
 
 // Cache is safe for concurrent use, with one Write at a time. The zero value is ready.
@@ -73,10 +73,13 @@ func (c *Cache[V]) Get(disk Disk[V], key string) (V, error) {
 		c.mu.Unlock()
 		return disk.Get(key)
 	}
+
 	if value, known := c.entries[c.hash(key)]; known || c.state == complete {
 		c.mu.Unlock()
 		return value, nil
 	}
+
+	// Read the disk without the lock. The value is cached only if no Write or Drop has begun meanwhile.
 	c.misses++
 	version := c.version
 	c.mu.Unlock()
@@ -109,6 +112,7 @@ func (c *Cache[V]) count(disk Disk[V]) {
 	}
 }
 
+// scan loads the whole index. If that exceeds the limit, set changes the state to scattered, which ends the scan.
 func (c *Cache[V]) scan(disk Disk[V], size int) {
 	c.state, c.entries = complete, make(map[[2]uint64]V, size)
 	if disk.Scan(func(key string, value V) bool { c.set(key, value); return c.state == complete }) != nil {
@@ -131,11 +135,14 @@ func (c *Cache[V]) set(key string, value V) {
 
 // Write calls commit, which makes the changes on the disk.
 func (c *Cache[V]) Write(changes map[string]V, commit func() error) error {
+	// During the commit, Get reads the changing keys from the disk, since the cached values may be outdated.
 	c.mu.Lock()
 	c.writing = changes
 	c.version++
 	c.mu.Unlock()
+
 	err := commit()
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.writing = nil
