@@ -20,8 +20,8 @@ import (
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
 )
 
-// grace is how long an operation may go on after the context has ended. It is long enough that
-// a stream which does not block is never in use after the call that was given it has returned.
+// grace is how long an operation may go on after the context has ended. It is long enough for a stream that does not
+// block, which is therefore never in use after the call has returned.
 const grace = 250 * time.Millisecond
 
 // Errors of streams that are nil.
@@ -88,7 +88,7 @@ type stream func([]byte) (int, error)
 func (s stream) Read(p []byte) (int, error)  { return s(p) }
 func (s stream) Write(p []byte) (int, error) { return s(p) }
 
-// inMemory spares a stream that never blocks the goroutine.
+// inMemory checks ctx and then calls op directly. A stream that never blocks needs no goroutine.
 func inMemory(ctx context.Context, op stream) stream {
 	return func(p []byte) (int, error) {
 		if ctx.Err() != nil {
@@ -98,6 +98,7 @@ func inMemory(ctx context.Context, op stream) stream {
 	}
 }
 
+// blocking runs each operation on a goroutine, so that the caller can return when ctx ends. setDeadline may be nil.
 func blocking(ctx context.Context, op stream, setDeadline func(time.Time) error) stream {
 	return inMemory(ctx, func(p []byte) (int, error) {
 		o := &operation{done: make(chan struct{})}
@@ -107,6 +108,8 @@ func blocking(ctx context.Context, op stream, setDeadline func(time.Time) error)
 			return o.result()
 		case <-ctx.Done():
 		}
+
+		// Give the operation its grace period. Then interrupt it by a deadline, wait again, and clear the deadline.
 		if !o.endsSoon() && setDeadline != nil && setDeadline(time.Now()) == nil {
 			o.endsSoon()
 			_ = setDeadline(time.Time{}) // it fails only on a stream that was closed meanwhile
