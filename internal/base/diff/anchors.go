@@ -46,6 +46,7 @@ func positions(tokens []rune, start, end int) map[rune]int {
 
 // longestChain returns the longest subsequence of anchors that is in the order of b too.
 func longestChain(anchors []anchor) []anchor {
+	// This is the longest increasing subsequence by patience sorting. previous links each element to its predecessor.
 	var ends []int // ends[n] is the last anchor of the best chain of n+1
 	previous := make([]int, len(anchors))
 	for i, at := range anchors {
@@ -61,6 +62,8 @@ func longestChain(anchors []anchor) []anchor {
 	if len(ends) == 0 {
 		return nil
 	}
+
+	// Follow the links back from the end of the longest chain.
 	chain := make([]anchor, len(ends))
 	i := ends[len(ends)-1]
 	for n := range slices.Backward(chain) {

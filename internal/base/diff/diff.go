@@ -15,7 +15,7 @@ const (
 	exactMax = 100
 	// stepsMax bounds the search for one result: a few seconds, or about a million differences.
 	stepsMax = 1 << 27
-	// anchorDepthMax bounds how often a range is divided at anchors, each time at the cost of a pass over it.
+	// anchorDepthMax bounds how often a range is divided at unique matches, each time at the cost of a pass over it.
 	anchorDepthMax = 4
 )
 
@@ -101,14 +101,16 @@ type search struct {
 	hunks  []Hunk
 }
 
-// divide appends the hunks within h: by Myers' algorithm where there are few, else between anchors,
-// else from both ends inward.
+// divide appends the hunks within h. Myers' algorithm is exact only up to exactMax differences, so a range with more is
+// divided into smaller ones.
 func (s *search) divide(h Hunk, depth int) {
 	h = s.trim(h)
 	if !h.replaces() || *s.budget <= 0 {
 		s.add(h)
 		return
 	}
+
+	// With too many differences, divide the range at the tokens that occur once on each side.
 	found := s.myers(h)
 	if distance(found) > exactMax && depth < anchorDepthMax {
 		if gaps := s.gaps(h); len(gaps) > 1 {
@@ -118,6 +120,9 @@ func (s *search) divide(h Hunk, depth int) {
 			return
 		}
 	}
+
+	// Otherwise keep the result. If it is inexact, lcs has aligned both ends and left a large hunk in the middle, so
+	// search that again, without unique matches.
 	for _, f := range found {
 		if f.size() > exactMax && f != h {
 			s.divide(f, anchorDepthMax)

@@ -38,6 +38,8 @@ type texts struct {
 // lines returns the changed lines. Lines are paired regardless of indentation and line ends, so that
 // reformatting a text does not hide which of them were added or removed.
 func (t *texts) lines() (hunks []Hunk) {
+	// a and b are the offsets reached in the two texts. pairUpTo walks over lines that refine has paired, and adds a
+	// hunk for each pair that differs in its white space.
 	var a, b int
 	pairUpTo := func(end int) {
 		for a < end {
@@ -49,6 +51,7 @@ func (t *texts) lines() (hunks []Hunk) {
 			a, b = a+sizeA, b+sizeB
 		}
 	}
+
 	for _, h := range t.refine(Hunk{0, len(t.a), 0, len(t.b)}, cutLine, areFiller) {
 		pairUpTo(h.Start)
 		hunks, a, b = append(hunks, h), h.End, h.ReplEnd
@@ -69,9 +72,12 @@ func (t *texts) refine(h Hunk, cut cutter, weak func(kept string, left, right Hu
 		}
 		return []Hunk{h}
 	}
+
 	ids := make(symbols)
 	a, offsetA := tokenize(t.a[h.Start:h.End], cut, ids)
 	b, offsetB := tokenize(t.b[h.ReplStart:h.ReplEnd], cut, ids)
+
+	// Convert each hunk from tokens to bytes, and merge it with its predecessors while the text between is weak.
 	var hunks []Hunk
 	for _, d := range align(a, b, &t.budget) {
 		next := Hunk{int(offsetA[d.Start]), int(offsetA[d.End]), int(offsetB[d.ReplStart]), int(offsetB[d.ReplEnd])}.within(h)
@@ -140,6 +146,8 @@ func (t *texts) slide(hunks []Hunk) {
 		if h.replaces() {
 			continue
 		}
+
+		// A hunk may move only through the kept text between its neighbours.
 		before, after := h.Start, len(t.a)-h.End // kept bytes
 		if i > 0 {
 			before = h.Start - hunks[i-1].End
@@ -147,6 +155,7 @@ func (t *texts) slide(hunks []Hunk) {
 		if i+1 < len(hunks) {
 			after = hunks[i+1].Start - h.End
 		}
+
 		text, start, end := t.a, h.Start, h.End
 		if h.inserted() > 0 {
 			text, start, end = t.b, h.ReplStart, h.ReplEnd
@@ -159,6 +168,7 @@ func (t *texts) slide(hunks []Hunk) {
 // shiftToLine returns by how many bytes text[start:end] can move, at most before to the left or after
 // to the right, to become whole lines. It is 0 if it cannot.
 func shiftToLine(text string, start, end, before, after int) int {
+	// A range can move by one byte if the byte that it gains equals the one that it loses. Try the left first.
 	whole := func(n int) bool { return (start+n == 0 || text[start+n-1] == '\n') && text[end+n-1] == '\n' }
 	for n := 0; ; n-- {
 		if whole(n) {
