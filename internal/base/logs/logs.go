@@ -74,6 +74,7 @@ func (h *Handler) Handle(ctx context.Context, r slog.Record) error {
 
 // hold reports whether r is a repeat, and counts it if so.
 func (h *Handler) hold(r slog.Record) bool {
+	// The subject tells records with one message apart, such as the same failure with two peers.
 	subject := ""
 	for a := range r.Attrs {
 		switch a.Key {
@@ -83,6 +84,7 @@ func (h *Handler) hold(r slog.Record) bool {
 			subject += a.String()
 		}
 	}
+
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	t := h.byMessage[r.Message]
@@ -93,6 +95,8 @@ func (h *Handler) hold(r slog.Record) bool {
 		t = &tally{timer: time.AfterFunc(window, func() { h.sumUp(r.Message) })}
 		h.byMessage[r.Message] = t
 	}
+
+	// The first record about each subject is written, up to subjectsMax.
 	if len(t.subjects) < subjectsMax && !slices.Contains(t.subjects, subject) {
 		t.subjects = append(t.subjects, subject)
 		return false
