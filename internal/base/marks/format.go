@@ -137,6 +137,7 @@ func (s Set) with(m Mark) Set {
 	start, end := m.Start.Pos, m.End.Pos
 	removed := make(map[*Style]bool)
 	added := []Mark{m}
+
 	for _, old := range s.Touching(start, end) {
 		if old.Name != m.Name {
 			continue
@@ -147,10 +148,10 @@ func (s Set) with(m Mark) Set {
 		}
 		m.Clock = max(m.Clock, old.Clock+1)
 		switch {
-		case old.End.compare(m.End) > 0:
-		case old.Start.compare(m.Start) >= 0:
+		case old.End.compare(m.End) > 0: // it reaches beyond m, and stays
+		case old.Start.compare(m.Start) >= 0: // m hides all of it
 			removed[old.Style] = true
-		case old.End.Side == m.Start.Side && old.Start.Side != Gone:
+		case old.End.Side == m.Start.Side && old.Start.Side != Gone: // it is cut to end where m starts
 			removed[old.Style] = true
 			added = append(added, Mark{old.Style, old.Start, m.Start})
 		}

@@ -135,11 +135,15 @@ func (s Set) replaceWithin(start, end int, removed map[*Style]bool, added []Mark
 	if s.IsZero() {
 		return Of(added)
 	}
+
+	// An added mark joins the last group that starts at or before it, or else the first.
 	joining := make(map[int][]Mark)
 	for _, m := range added {
 		i := sort.Search(len(s.groups)-1, func(i int) bool { return s.groups[i+1].first+s.groups[i+1].by > m.Start.Pos })
 		joining[i] = append(joining[i], m)
 	}
+
+	// Only the groups that change are rebuilt. The others stay shared with s.
 	isRemoved := func(m Mark) bool { return removed[m.Style] }
 	groups := make([]shiftedGroup, 0, len(s.groups)+1)
 	for i, g := range s.groups {
@@ -166,6 +170,7 @@ func Difference(a, b Set) (onlyA, onlyB []Mark) {
 		x = x[:len(x)-1]
 		y = y[:len(y)-1]
 	}
+
 	onlyA = Set{x}.All()
 	onlyB = Set{y}.All()
 	count := make(map[Mark]int, len(onlyA))

@@ -33,6 +33,7 @@ func (s Span) Value(name string) string {
 
 // Spans returns the attributes of all characters from start to end-1.
 func (s Set) Spans(start, end int) (spans []Span) {
+	// Sweep from left to right over the ends of the marks. Between two such edges, the attributes are constant.
 	var edges []edge
 	for i, m := range s.Touching(start+1, end-1) {
 		if !m.IsEmpty() {
@@ -40,6 +41,7 @@ func (s Set) Spans(start, end int) (spans []Span) {
 		}
 	}
 	slices.SortFunc(edges, func(a, b edge) int { return cmp.Compare(a.pos, b.pos) })
+
 	var w sweep
 	for start < end {
 		for len(edges) > 0 && edges[0].pos <= start {
@@ -94,12 +96,15 @@ type sweep struct {
 	values ranked.Map[name, string] // of the attributes that are set
 }
 
+// cross opens or closes a mark, and updates the value of its attribute.
 func (w *sweep) cross(e edge) {
 	if e.opens {
 		w.open = w.open.Put(e.mark, struct{}{})
 	} else {
 		w.open = w.open.Delete(e.mark)
 	}
+
+	// best sorts at the front of the marks of this name, so its rank is the index of their winner, if one is open.
 	w.values = w.values.Delete(name(e.mark.Name))
 	best := rank{Style: &Style{Attribute: e.mark.Attribute, Clock: ClockMax}}
 	if i := w.open.Rank(best); i < w.open.Len() {
@@ -126,6 +131,7 @@ func (w *sweep) span(start, end int) Span {
 // Changes returns the spans in which two sets of one text read differently. Each has only the attributes that differ,
 // with their new values.
 func Changes(old, new Set) (changes []Span) {
+	// Only the range of the marks that differ can read differently.
 	removed, added := Difference(old, new)
 	start := math.MaxInt
 	end := 0
@@ -136,6 +142,8 @@ func Changes(old, new Set) (changes []Span) {
 	if start >= end {
 		return nil
 	}
+
+	// Both lists cover that range without gaps. Step through them together, to the nearer end of a span each time.
 	was := old.Spans(start, end)
 	is := new.Spans(start, end)
 	for start < end {
