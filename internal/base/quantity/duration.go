@@ -15,6 +15,8 @@ func Duration(text string) (time.Duration, error) {
 	if d, err := time.ParseDuration(text); err == nil {
 		return d, nil
 	}
+
+	// Add up the terms, each a number and a unit.
 	malformed := fmt.Errorf("%q is not a duration such as 30s, 12h, 7d or 1w2d (units: s, m, h, d, w)", text)
 	term := regexp.MustCompile(`^([\d.,]+)[\s\pZ]*(\pL+),?[\s\pZ]*`)
 	var sum time.Duration
@@ -31,6 +33,7 @@ func Duration(text string) (time.Duration, error) {
 		if err != nil || unit == 0 {
 			return 0, malformed
 		}
+
 		if n*float64(unit) >= float64(math.MaxInt64-sum) {
 			return 0, fmt.Errorf("%q is longer than 292 years", text)
 		}

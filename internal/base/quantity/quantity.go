@@ -42,10 +42,15 @@ func plainNumber(number string) (string, error) {
 		}
 		return r
 	}, number)
+
+	// 1,500 is 1500 in English and 1.5 in German.
 	if regexp.MustCompile(`^[1-9]\d{0,2},\d{3}$`).MatchString(number) {
 		return "", fmt.Errorf("%w: write %s or %s", ErrAmbiguous,
 			strings.Replace(number, ",", "", 1), strings.TrimSuffix(strings.TrimRight(strings.Replace(number, ",", ".", 1), "0"), "."))
 	}
+
+	// The styles are 1 234,5 and 1,234.5 and 1.234,5. In the last, a single point without a comma stays a decimal
+	// point.
 	for _, style := range []struct{ pattern, thousands string }{
 		{`( \d{3})+([.,]\d+)?`, " "},
 		{`(,\d{3})+(\.\d+)?`, ","},
