@@ -16,6 +16,8 @@ func Diff[K Key[K], V comparable](old, new Map[K, V]) iter.Seq[Difference[K, V]]
 		a.push(old.root)
 		b.push(new.root)
 		for len(a)+len(b) > 0 {
+			// Open the larger subtree first, since the smaller one may be a shared part of it. Entries are compared
+			// only when neither side has a subtree on top.
 			switch x, y := a.subtree(), b.subtree(); {
 			case x != nil && x == y:
 				a.pop()
@@ -35,6 +37,7 @@ func Diff[K Key[K], V comparable](old, new Map[K, V]) iter.Seq[Difference[K, V]]
 
 // next takes the lowest key from two cursors, neither of which is at a subtree.
 func next[K Key[K], V comparable](a, b *cursor[K, V]) (d Difference[K, V], differs bool) {
+	// If one cursor is empty, the key comes from the other.
 	order := len(*b) - len(*a)
 	if len(*a) > 0 && len(*b) > 0 {
 		order = a.top().key.Compare(b.top().key)
