@@ -21,6 +21,7 @@ func Nearest(name string, names []string) (nearest string, edits int) {
 
 // distance returns the Levenshtein distance between a and b.
 func distance(a, b string) int {
+	// row is one row of the usual table: row[j] is the distance between the part of a so far and b[:j].
 	row := make([]int, len(b)+1)
 	for j := range row {
 		row[j] = j
