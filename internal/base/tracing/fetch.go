@@ -83,6 +83,7 @@ func (f *Fetch) Received(from peer.ID, c cid.Cid, size int) {
 	}
 	now := time.Now()
 	f.total.add(now, now, size)
+
 	s := f.sources[from]
 	if s == nil {
 		if len(f.sources) == sourcesMax {
@@ -92,6 +93,7 @@ func (f *Fetch) Received(from peer.ID, c cid.Cid, size int) {
 		f.sources[from] = s
 	}
 	s.add(now, now, size)
+
 	if f.t.sharesWith(from) {
 		s.unreported = append(s.unreported, idOf(c))
 		if len(s.unreported) == receiptBlocksMax {
