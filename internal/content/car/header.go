@@ -60,6 +60,7 @@ func WriteHeader(w io.Writer, root cid.Cid) error {
 // parseHeader returns the roots. Not every writer sorts the two keys, and some write null
 // for an empty list.
 func parseHeader(h []byte) ([]cid.Cid, error) {
+	// A header has only two forms, so it needs no CBOR decoder: cut off everything around the list of roots.
 	list, ok := bytes.CutPrefix(h, []byte(cborMap2+keyRoots))
 	if ok {
 		list, ok = bytes.CutSuffix(list, []byte(version1))
@@ -69,6 +70,7 @@ func parseHeader(h []byte) ([]cid.Cid, error) {
 	if !ok {
 		return nil, errHeader
 	}
+
 	if string(list) == cborNull {
 		return nil, nil
 	}
@@ -79,6 +81,8 @@ func parseHeader(h []byte) ([]cid.Cid, error) {
 	if count > rootsMax {
 		return nil, fmt.Errorf("%d roots exceed the limit of %d", count, rootsMax)
 	}
+
+	// Each root is a tag and a byte string, which holds a zero and the CID.
 	var roots []cid.Cid
 	for range count {
 		link, tagged := bytes.CutPrefix(list, []byte(cborLink))
@@ -92,6 +96,7 @@ func parseHeader(h []byte) ([]cid.Cid, error) {
 		}
 		roots, list = append(roots, root), link[n:]
 	}
+
 	if len(list) > 0 {
 		return nil, errHeader
 	}

@@ -41,6 +41,8 @@ func NewReader(in io.Reader) (*Reader, error) {
 	if err != nil && !errors.Is(err, io.EOF) {
 		return nil, err
 	}
+
+	// Of a CARv2, only the CARv1 inside is read.
 	if offset, size, ok := parseV2(head); ok {
 		if _, err := io.CopyN(io.Discard, r.in, offset); err != nil {
 			return nil, cutOff(err)
@@ -48,6 +50,7 @@ func NewReader(in io.Reader) (*Reader, error) {
 		r.payload = &io.LimitedReader{R: r.in, N: size}
 		r.in = bufio.NewReader(r.payload)
 	}
+
 	header, err := r.frame(headerMax)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", errHeader, cutOff(err))
@@ -64,6 +67,7 @@ func (r *Reader) Next() (cid.Cid, []byte, error) {
 	if err == nil && len(section) == 0 {
 		err = r.skipPadding()
 	}
+	// A CARv2 declares its payload's size, so an earlier end is a truncation.
 	if r.payload != nil && r.payload.N > 0 {
 		err = cutOff(err)
 	}
@@ -86,6 +90,9 @@ func (r *Reader) frame(limit uint64) ([]byte, error) {
 	if size > limit {
 		return nil, fmt.Errorf("section of %d bytes exceeds the limit of %d", size, limit)
 	}
+
+	// The size is a stranger's claim, so the buffer grows in steps. Each step that arrives raises the credit for the
+	// next.
 	var data []byte
 	for have := 0; have < int(size); have = len(data) {
 		step := min(int(size)-have, r.credit)
