@@ -83,8 +83,10 @@ func (w Walker) Walk(ctx context.Context, root cid.Cid, visit func(*Node) error)
 	})
 }
 
-// Load applies the rules to one block.
+// Load applies the package's rules to one block. It returns an error only for a failure of the store that must end a
+// walk. Other problems are in the Node's State and Err.
 func (w Walker) Load(ctx context.Context, c cid.Cid) (Node, error) {
+	// Inline, invalid and in-place blocks are never read from the store.
 	if b, inline := block.Inline(c); inline {
 		return decode(b, Inline), nil
 	}
@@ -97,6 +99,8 @@ func (w Walker) Load(ctx context.Context, c cid.Cid) (Node, error) {
 		n.State = InPlace
 		return n, nil
 	}
+
+	// Read the block only if it may have links.
 	if w.Size != nil {
 		n.Size, n.Err = w.Size(ctx, c)
 	}
@@ -107,6 +111,8 @@ func (w Walker) Load(ctx context.Context, c cid.Cid) (Node, error) {
 		}
 		n.Err = err
 	}
+
+	// Here the block is a leaf that was not read, and n.Err is nil, or the store has failed.
 	switch {
 	case errors.Is(n.Err, ErrInPlace):
 		n.State = InPlace

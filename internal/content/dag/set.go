@@ -94,7 +94,7 @@ func (s *Set) Visit(c cid.Cid) bool {
 	return !s.absent[c] && s.add(KeyOf(c), visitOf(c))
 }
 
-// miss records that a visit has found no block.
+// miss records that a visit has found no block. It takes the visit back from the Key, which a real block may share.
 func (s *Set) miss(c cid.Cid) {
 	if c.Type() != cid.Raw {
 		s.blocks[KeyOf(c)] &^= visitOf(c)
