@@ -24,8 +24,9 @@ func Sort(links []unixfs.Link) {
 	}
 }
 
-// natural compares strings, in which digits stand for numbers.
+// natural compares two strings, and treats a run of digits as a number.
 func natural(a, b string) int {
+	// Skip the common prefix, but not the digits at its end: they belong to the number that differs.
 	at := 0 // of the first difference
 	for at < len(a) && at < len(b) && a[at] == b[at] {
 		at++
@@ -34,6 +35,8 @@ func natural(a, b string) int {
 		at--
 	}
 	a, b = a[at:], b[at:]
+
+	// Numbers may be too long to parse. Without leading zeros, the longer one is the larger.
 	n, m := a[:len(a)-len(strings.TrimLeft(a, digits))], b[:len(b)-len(strings.TrimLeft(b, digits))]
 	if n != "" && m != "" {
 		n, m = strings.TrimLeft(n, "0"), strings.TrimLeft(m, "0")

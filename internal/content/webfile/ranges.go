@@ -32,6 +32,8 @@ func ParseRanges(r *http.Request) (ranges []Range, ok bool) {
 	if r.Method != http.MethodGet || !strings.EqualFold(strings.TrimSpace(unit), "bytes") {
 		return nil, true
 	}
+
+	// A range is "first-last", "first-" for the rest of the file, or "-n" for its last n bytes.
 	for text := range strings.SplitSeq(set, ",") {
 		text = strings.TrimSpace(text)
 		if text == "" {
@@ -41,6 +43,7 @@ func ParseRanges(r *http.Request) (ranges []Range, ok bool) {
 		if !dash || first+last == "" || strings.Trim(first+last, digits) != "" {
 			return nil, false
 		}
+
 		b := Range{number(first), math.MaxInt64}
 		switch {
 		case first == "":
