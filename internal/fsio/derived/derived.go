@@ -95,7 +95,7 @@ func (db *DB) openDisk() (err error) {
 	return err
 }
 
-// flush moves the recent changes to the disk, if that takes them.
+// flush moves the recent changes to the disk. They stay in memory if the disk has no room or the write fails.
 func (db *DB) flush() {
 	db.changes = 0
 	db.version++
@@ -108,6 +108,7 @@ func (db *DB) flush() {
 		}
 		db.written = newBloom()
 	}
+
 	for _, t := range db.tables {
 		if len(t.recent) == 0 {
 			continue

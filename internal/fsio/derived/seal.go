@@ -24,6 +24,8 @@ type sealedTable struct {
 
 func (db *DB) sealPath() string { return filepath.Join(db.o.Dir, "seal") }
 
+// seal records the state of the tables for the next Open. A table that this build has not used may be outdated, so it
+// is not recorded as ready.
 func (db *DB) seal() error {
 	tables := make(map[string]sealedTable)
 	for name, t := range db.tables {
@@ -40,17 +42,21 @@ func (db *DB) seal() error {
 	return os.WriteFile(db.sealPath(), append(sum, body.Bytes()...), 0o600)
 }
 
+// unseal restores the tables from the seal, or returns ErrLost. It removes the seal first, so that a crash of this
+// process leaves none.
 func (db *DB) unseal() error {
 	data, err := os.ReadFile(db.sealPath())
 	if err != nil || len(data) < sha256.Size || outfile.Remove(db.sealPath()) != nil {
 		return ErrLost
 	}
+
 	var tables map[string]sealedTable
 	sum, err := db.fingerprint(data[sha256.Size:])
 	body, intact := bytes.CutPrefix(data, sum)
 	if err != nil || !intact || gob.NewDecoder(bytes.NewReader(body)).Decode(&tables) != nil {
 		return ErrLost
 	}
+
 	for name, sealed := range tables {
 		t := db.Table(name)
 		t.onDisk, t.used = sealed.OnDisk, false

@@ -83,6 +83,7 @@ func (t *Table) setState(s state) {
 
 // Get returns the value of a key. The only error is ErrLost.
 func (t *Table) Get(key string) (_ string, err error) {
+	// The disk is read without the lock, and acquire keeps it open meanwhile.
 	t.db.mu.RLock()
 	value, known := t.recent[key]
 	state, onDisk, disk, cache := t.state, t.onDisk, stored{t.db.disk, t.prefix}, t.cache
