@@ -67,6 +67,7 @@ func NewReader(f *os.File) (*Reader, error) {
 // twice the speed of hash/maphash or xxHash.
 func newSum() hash.Hash32 { return crc32.New(crc32.MakeTable(crc32.Castagnoli)) }
 
+// isRecent reports whether t is within one tick of now. A time without nanoseconds suggests a coarse file system.
 func isRecent(t time.Time) bool {
 	tick := tickFine
 	if t.Nanosecond() == 0 {
@@ -83,6 +84,9 @@ func (r *Reader) Read(p []byte) (int, error) {
 	if r.end != nil {
 		return 0, r.end
 	}
+
+	// A large file is read up to its size at the start. Reading then goes on, because files of /proc report too small a
+	// size. If the file has grown instead, the further bytes were appended, and are dropped.
 	left := r.Size() - r.offset
 	limit := left
 	if left <= 0 || r.Size() <= smallSize {
@@ -92,6 +96,7 @@ func (r *Reader) Read(p []byte) (int, error) {
 	if n > 0 && left <= 0 && r.hasGrown() {
 		n, err = 0, io.EOF
 	}
+
 	r.offset += int64(n)
 	r.sum.Write(p[:n])
 	if err == io.EOF {
@@ -128,6 +133,8 @@ func (r *Reader) Check() error {
 	if err != nil {
 		return err
 	}
+
+	// Sizes and timestamps decide where they can, since the second read is expensive.
 	untouched := sameVersion(now, r.opened)
 	switch {
 	case untouched && (r.offset > r.Size() || (r.Size() <= smallSize && isGenerated(now))):
