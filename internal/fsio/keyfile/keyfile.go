@@ -31,18 +31,23 @@ func Parse(data []byte) (crypto.PrivKey, error) {
 	if len(data) > SizeMax {
 		return nil, fmt.Errorf("not a private key: it has more than %d bytes", SizeMax)
 	}
+
+	// PEM is converted to the protobuf encoding, so the remaining steps serve both.
 	if block := findPEM(data); block != nil {
 		var err error
 		if data, err = fromPEM(block); err != nil {
 			return nil, fmt.Errorf("read PEM key: %w", err)
 		}
 	}
+
 	key, err := crypto.UnmarshalPrivateKey(bytes.Clone(data))
 	for _, end := range []string{"\n", "\r\n"} { // added by an editor or by echo
 		if cut, ok := bytes.CutSuffix(data, []byte(end)); ok && err != nil {
 			key, err = crypto.UnmarshalPrivateKey(bytes.Clone(cut))
 		}
 	}
+
+	// Name the cause where the user can act on it.
 	if _, wide := textfile.FromUTF16(bytes.NewReader(data)); wide {
 		return nil, errors.New("not a private key: PowerShell's > destroys a binary key; export it to a named file, or as PEM")
 	}
@@ -52,6 +57,7 @@ func Parse(data []byte) (crypto.PrivKey, error) {
 	if err != nil {
 		return nil, errors.New("not a private key in libp2p's protobuf encoding or in PEM (PKCS #8)")
 	}
+
 	// An Ed25519 key carries its public half, and a damaged one would sign records that never verify.
 	probe := []byte("probe")
 	signature, err := key.Sign(probe)
