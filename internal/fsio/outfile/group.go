@@ -59,7 +59,8 @@ func (g *Group) start() error {
 	return err
 }
 
-// round syncs and closes files. The failure of syncVolume may concern any file, so each then finds out by itself.
+// round syncs and closes files. A large round syncs each file system once, and then only asks each file for its write
+// error. A failure of syncVolume may concern any file, so the files of that file system are then synced singly.
 func (g *Group) round(files map[*os.File]func(error) error) (err error) {
 	var singles errgroup.Group
 	singles.SetLimit(fsyncsMax)
@@ -73,6 +74,7 @@ func (g *Group) round(files map[*os.File]func(error) error) (err error) {
 				g.slowRounds++
 			}
 		}
+
 		if ok && synced[device] {
 			err = cmp.Or(err, explain(cmp.Or(writebackError(f), f.Close())))
 		} else {
@@ -105,11 +107,13 @@ func flushOnce(files map[*os.File]func(error) error, push, flush func(*os.File) 
 		})
 	}
 	err = pushes.Wait()
+
 	for _, f := range drives {
 		if failure := flush(f); failure != nil {
 			err = cmp.Or(err, files[f](failure))
 		}
 	}
+
 	for f := range files {
 		err = cmp.Or(err, f.Close())
 	}

@@ -20,6 +20,8 @@ func replace(path string, rename func() error) error {
 	inUse := &fs.PathError{Op: "replace", Path: path, Err: windows.ERROR_SHARING_VIOLATION}
 	old, _ := os.Lstat(path)
 	readOnly := old != nil && old.Mode().IsRegular() && old.Mode()&0o200 == 0 && os.Chmod(path, 0o666) == nil
+
+	// While another program holds the file, repeat the rename, but give up if that program saves a new version.
 	err := rename()
 	if mayBeHeld(err) {
 		err = retry(func() error {
@@ -29,6 +31,7 @@ func replace(path string, rename func() error) error {
 			return rename()
 		}, func(err error) bool { return err != inUse && mayBeHeld(err) })
 	}
+
 	if err != nil && readOnly {
 		_ = os.Chmod(path, old.Mode()) // the rename's error matters more
 	}

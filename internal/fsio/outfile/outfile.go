@@ -31,19 +31,16 @@ const (
 
 // Options say how a file is written. The zero value works.
 type Options struct {
-	// Mode are the permissions, from which the umask takes. 0 means those of the file
-	// that is replaced, or NewMode.
+	// Mode is the permissions, before the umask. 0 means those of the replaced file, or NewMode.
 	Mode fs.FileMode
-	// NewMode are the permissions where no file is replaced; 0 means 0o666. The umask
-	// takes from them too.
+	// NewMode is the permissions if no file is replaced, before the umask. 0 means 0o666.
 	NewMode fs.FileMode
-	// FolderOwner gives a new file that root writes to whom the folder belongs to: for
-	// what others than root must be able to use.
+	// FolderOwner makes the folder's owner the owner of a new file that root writes, so that this user can use it.
 	FolderOwner bool
 }
 
-// File is a file on its way to its name. Commit puts it there, Close gives up what was
-// not committed.
+// File is an output file that is being written. Commit gives it its name, and Close discards it unless it was
+// committed.
 type File struct {
 	*os.File
 	o    Options
@@ -53,8 +50,8 @@ type File struct {
 	old  fs.FileInfo // the regular file that is replaced; or nil
 }
 
-// Create begins the file at path, as a user has named it: links are followed, and devices
-// and pipes written to.
+// Create starts writing the file at a path that a user has named. It follows links, and writes devices and pipes in
+// place.
 func Create(path string, o Options) (*File, error) {
 	info, err := os.Stat(path)
 	if err == nil && info.IsDir() {
@@ -63,6 +60,8 @@ func Create(path string, o Options) (*File, error) {
 	if err == nil && !info.Mode().IsRegular() {
 		return openInPlace(path, o)
 	}
+
+	// Write a temporary file beside the real target, so that Commit can rename it.
 	real, err := Follow(path)
 	if err != nil {
 		return nil, err
@@ -72,13 +71,15 @@ func Create(path string, o Options) (*File, error) {
 		return nil, err
 	}
 	f := &File{o: o, root: root, old: info, name: filepath.Base(real), temp: TempPrefix + rand.Text()[:TempSuffixSize]}
-	// The owner may write until Commit, which takes away what is too much.
+	// The owner may read and write until Commit, which sets the final permissions.
 	if f.File, err = root.OpenFile(f.temp, os.O_WRONLY|os.O_CREATE|os.O_EXCL|LargeFile, f.mode()|0o600); err == nil {
 		if cmp.Or(o.Mode, o.NewMode, 0o666)&0o077 == 0 {
 			Restrict(f.Name())
 		}
 		return f, nil
 	}
+
+	// The folder may allow no new file although the existing one is writable.
 	root.Close()
 	if info != nil && Refused(err) {
 		return openInPlace(path, o)
@@ -86,7 +87,7 @@ func Create(path string, o Options) (*File, error) {
 	return nil, err
 }
 
-// mode is what the file gets, less the umask.
+// mode returns the file's final permissions, before the umask.
 func (f *File) mode() fs.FileMode {
 	switch {
 	case f.o.Mode != 0:
@@ -99,7 +100,7 @@ func (f *File) mode() fs.FileMode {
 	return 0o666
 }
 
-// openInPlace begins to write what is there already.
+// openInPlace opens an existing target for writing, and truncates it.
 func openInPlace(path string, o Options) (*File, error) {
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_TRUNC, 0)
 	if err != nil {
@@ -108,8 +109,9 @@ func openInPlace(path string, o Options) (*File, error) {
 	return &File{File: f, o: o}, nil
 }
 
-// Commit puts the file at its name. When it returns without an error, the file outlives a crash.
+// Commit gives the file its name. When it returns without an error, the file survives a crash.
 func (f *File) Commit() error {
+	// Mode and content must be durable before the name is. A file written in place has its name already.
 	info, err := f.Stat()
 	if err == nil && f.root != nil {
 		err = f.protect(info)
@@ -121,6 +123,8 @@ func (f *File) Commit() error {
 	if err != nil || f.root == nil {
 		return err
 	}
+
+	// A target that cannot be replaced, such as a mount point, is overwritten. Close then removes the temporary file.
 	err = replace(filepath.Join(f.root.Name(), f.name), func() error { return f.root.Rename(f.temp, f.name) })
 	if f.old != nil && Refused(err) {
 		return Overwrite(f.root, f.temp, f.root, f.name)
@@ -128,6 +132,8 @@ func (f *File) Commit() error {
 		return err
 	}
 	f.temp = ""
+
+	// The rename is durable once the folder is synced.
 	dir, err := f.root.Open(".")
 	if err != nil {
 		return err
@@ -135,7 +141,8 @@ func (f *File) Commit() error {
 	return errors.Join(SyncFolder(dir), dir.Close())
 }
 
-// protect gives the file, which is info so far, its permissions and the protection of the one that it replaces.
+// protect gives the temporary file, which info describes, its final permissions and the protection of the file that it
+// replaces.
 func (f *File) protect(info fs.FileInfo) error {
 	p := ProtectionOf(filepath.Join(f.root.Name(), f.temp), info)
 	if f.old != nil {
@@ -144,7 +151,7 @@ func (f *File) protect(info fs.FileInfo) error {
 		p.uid, p.gid = idsOf(dir)
 	}
 	if f.old == nil || f.o.Mode != 0 {
-		p.Mode = info.Mode().Perm() & f.mode() // the umask has taken its part
+		p.Mode = info.Mode().Perm() & f.mode() // info's mode has the umask applied
 	}
 	_, err := p.Apply(f.File)
 	return err
@@ -165,7 +172,7 @@ func Overwrite(fromDir *os.Root, fromName string, dir *os.Root, name string) err
 	return errors.Join(err, Sync(to), to.Close())
 }
 
-// Close gives up what was not committed. After Commit it only frees what is held.
+// Close discards the file unless it was committed, and releases its descriptors.
 func (f *File) Close() error {
 	err := f.File.Close()
 	if errors.Is(err, os.ErrClosed) {
@@ -200,8 +207,8 @@ func IsTemp(name string) bool {
 	return ok && len(suffix) == TempSuffixSize && strings.Trim(suffix, "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567") == ""
 }
 
-// Refused reports whether a folder does not let a file be made or replaced, though the file
-// itself may take what is written.
+// Refused reports whether err means that a file cannot be created or replaced in its folder. Writing the file in place
+// may still work.
 func Refused(err error) bool {
 	return errors.Is(err, fs.ErrPermission) || errno.Is(err, errno.ReadOnly) || errno.Is(err, errno.Busy)
 }
@@ -225,15 +232,18 @@ func Follow(path string) (string, error) {
 		if err != nil {
 			return "", err
 		}
+
 		target, err := os.Readlink(at)
 		if err != nil {
 			return "", err
 		}
 		if !filepath.IsAbs(target) {
-			// Not filepath.Join, which takes a ".." behind a link for the folder of the link.
+			// filepath.Join would resolve ".." lexically, which is wrong after a link.
 			dir, _ := filepath.Split(at)
 			target = dir + target
 		}
+
+		// Only the folder is resolved here, since the file may not exist. The next round looks at the name.
 		dir, name := filepath.Split(target)
 		if dir == "" {
 			dir = "."

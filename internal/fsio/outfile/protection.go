@@ -73,20 +73,27 @@ func (p Protection) Apply(f *os.File) (whole bool, err error) {
 		}
 		uid, gid = idsOf(info)
 	}
+
+	// A refused step only makes the result incomplete. A full disk is an error.
 	succeeds := func(failure error) bool {
 		if errno.Is(failure, errno.DiskFull) {
 			err = &fs.PathError{Op: "protect", Path: f.Name(), Err: failure}
 		}
 		return failure == nil
 	}
+
 	whole = p.uid == anyID || p.uid == uid || succeeds(f.Chown(p.uid, anyID))
 	for name, value := range p.attrs {
 		whole = value != nil && succeeds(setAttr(f, name, value)) && whole
 	}
+
+	// With another group or ACL, the group's bits would apply to other users than before. They are then cut down to the
+	// bits that everybody has.
 	sameGroup := p.gid == anyID || p.gid == gid || succeeds(f.Chown(anyID, p.gid))
 	if sameACL := succeeds(setAttr(f, accessACL, p.acl)) || p.acl == nil; !sameGroup || !sameACL {
 		p.Mode, whole = p.Mode&(0o707|p.Mode&7<<3), false
 	}
+
 	if failure := f.Chmod(p.Mode); err == nil && !Unsupported(failure) {
 		err = failure
 	}

@@ -37,6 +37,8 @@ func (s *Sparse) Close() error { return s.direct.Close() }
 
 // WriteAt writes bufs, one after the other, at off.
 func (s *Sparse) WriteAt(bufs [][]byte, off int64) (err error) {
+	// Data is collected until a hole interrupts it, so that adjacent pieces are written together. Zeros count as data
+	// if no hole can be punched and the file may have other bytes there.
 	var data [][]byte // from start
 	start := off
 	for _, b := range bufs {
@@ -50,6 +52,7 @@ func (s *Sparse) WriteAt(bufs [][]byte, off int64) (err error) {
 			b, off = b[n:], off+int64(n)
 		}
 	}
+
 	if start == s.size { // the file ends in a hole
 		return cmp.Or(err, s.file.Truncate(s.size))
 	}

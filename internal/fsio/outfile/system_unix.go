@@ -27,7 +27,8 @@ func Sync(f *os.File) error {
 	return f.Sync()
 }
 
-// fallBack never follows a failed write, which a second sync could report as a success.
+// fallBack calls fsync if err says that the volume lacks F_FULLFSYNC. It never does after a failed write, which a
+// second sync could report as a success.
 func fallBack(f *os.File, err error) error {
 	if errors.Is(err, syscall.ENOTTY) || errors.Is(err, syscall.EINVAL) || errors.Is(err, errors.ErrUnsupported) {
 		return fsync(f)
@@ -56,7 +57,7 @@ func folderError(err error) error {
 	return nil
 }
 
-// Umask is what this process takes from the permissions of everything that it makes.
+// Umask returns the permission bits that this process clears in new files.
 func Umask() fs.FileMode {
 	mask := syscall.Umask(0o077) // it can only be read by changing it
 	syscall.Umask(mask)

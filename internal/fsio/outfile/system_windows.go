@@ -23,7 +23,7 @@ func folderError(error) error { return nil }
 // renames itself.
 func SyncFolder(*os.File) error { return nil }
 
-// Umask is nothing: permissions are inherited from the folder.
+// Umask is 0: permissions are inherited from the folder.
 func Umask() fs.FileMode { return 0 }
 
 // Unsupported reports whether err, from setting a mode or time or from making a link, means that the
