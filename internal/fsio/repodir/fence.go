@@ -73,6 +73,7 @@ func RequireFormat3(dir string) error {
 	return require(dir, 3, func(f *Fence) { f.Format3 = true })
 }
 
+// require raises the fence to a format. A repo without a fence gets a higher version file instead.
 func require(dir string, format int, raise func(*Fence)) error {
 	before, err := ReadFence(dir)
 	if errors.Is(err, fs.ErrNotExist) { // the blocks are kept elsewhere

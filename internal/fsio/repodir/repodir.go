@@ -62,9 +62,8 @@ func WriteVersion(dir string, v int) error {
 	return outfile.Write(versionPath(dir), fmt.Appendf(nil, "%d\n", v), outfile.Options{NewMode: 0o600})
 }
 
-// Holds reports whether the folder dir is a repo, be it half made, a copy, or of a newer
-// program: there is a private key of a node in it, beside a version or a lock. Adding
-// a folder leaves these out.
+// Holds reports whether dir is a repo, even a half-made one, a copy, or one of a newer release: it has a node's private
+// key beside a version or lock file. Adding a folder skips such repos.
 func Holds(dir string) bool {
 	path := filepath.Join(dir, "key")
 	info, err := os.Stat(path)
