@@ -48,10 +48,13 @@ func Listen(folder string) (net.Listener, error) {
 	if err := outfile.Remove(pointer); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
+
 	l, inside := listenPrivate(filepath.Join(folder, socketName))
 	if inside == nil {
 		return l, nil
 	}
+
+	// The folder cannot hold the socket, and inside is the reason.
 	path, err := sparePath(folder)
 	if err == nil {
 		err = outfile.Write(pointer, []byte(path+"\n"), outfile.Options{Mode: 0o600})
