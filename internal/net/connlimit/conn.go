@@ -43,7 +43,8 @@ func (c *conn) standing(now time.Time) (overdue bool, moved int64) {
 	return waiting && now.After(c.due), c.moved
 }
 
-// enter follows the server's view of the connection. net/http calls it active once a request's header is complete.
+// enter records a state change that net/http reports, and resets the credit. A connection becomes active once a
+// request's header is complete.
 func (c *conn) enter(state http.ConnState) {
 	if state != http.StateActive && state != http.StateIdle {
 		return

@@ -101,10 +101,13 @@ func (l *listener) Accept() (net.Conn, error) {
 	}
 	defer l.crowded.Store(false)
 
+	// Close connections that keep their server waiting until there is a place. If none qualifies, poll: a credit ends
+	// without any event.
 	for began := time.Now(); ; {
 		crowded := time.Since(began) > 2*graceTime
 		l.crowded.Store(crowded)
 		admitted, victim := l.budget.admit(l, socket, crowded)
+
 		if admitted != nil {
 			return admitted, nil
 		}
@@ -142,12 +145,13 @@ func (b *Budget) admit(l *listener, socket net.Conn, crowded bool) (admitted, vi
 }
 
 // victim chooses among the connections whose credit has ended: the oldest idle one, or if l is crowded, the transfer
-// that has come least far. A crowd of idle clients therefore ends no paused download.
+// that has moved the fewest bytes. A crowd of idle clients therefore ends no paused download.
 func (b *Budget) victim(l *listener, crowded bool) (victim *conn) {
 	now := time.Now()
 	var least int64
 	for e := b.conns.Front(); e != nil; e = e.Next() {
 		c := e.Value.(*conn)
+		// Another listener keeps its reserved places.
 		if c.listener != l && c.listener.count <= b.reserve {
 			continue
 		}
