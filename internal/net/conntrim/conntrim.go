@@ -17,25 +17,25 @@ import (
 )
 
 const (
-	// spareMax is how many connections go on passing a home's router when nobody uses them. The
-	// router remembers up to twenty more that paced dials have displaced, and a user's lookup brings
-	// some thirty: all are to be less than a hundred.
+	// spareMax is how many unused connections may stay open through a home router. The router also remembers up to
+	// twenty that paced dials have displaced, and a user's lookup adds about thirty. The total must stay below a
+	// hundred.
 	spareMax = 40
-	// passingMax is how many do when they are in use, or have swapped blocks.
+	// passingMax is the limit that includes connections which are in use or have exchanged blocks.
 	passingMax = 64
-	// tableTag is kad-dht's mark on the peers in its table. It protects up to 40 of them, and gives
-	// the others tableValue. None needs a connection to stay in the table.
+	// tableTag is kad-dht's tag on the peers in its routing table. It protects up to 40 of them, and gives the others
+	// tableValue. A peer needs no connection to stay in the table.
 	tableTag   = "kbucket"
 	tableValue = 5
-	// passingTime is how long one may pass at least: time enough to find out what it is good for.
+	// passingTime is how long a new connection is left alone, so that it can prove useful.
 	passingTime = 10 * time.Second
 	// recentTime is for how long an open stream shows that its connection is in use.
 	recentTime = 30 * time.Second
 	spareEvery = 5 * time.Second
 )
 
-// Run closes the connections of least use when many pass the router before a host, until ctx ends. A host
-// that others can dial may have as many as its connection manager allows.
+// Run closes the least useful connections when too many pass through the host's NAT router, until ctx ends. A publicly
+// reachable host may have as many as its connection manager allows.
 func Run(ctx context.Context, h host.Host, reachability func() network.Reachability) {
 	for range notify.Each(ctx, time.Tick(spareEvery)) {
 		// Few connections are the usual case; ranking them is most of what an idle node would do.
@@ -47,12 +47,12 @@ func Run(ctx context.Context, h host.Host, reachability func() network.Reachabil
 	}
 }
 
-// BehindNAT reports whether a host reaches the internet through a router that is to be spared.
+// BehindNAT reports whether a host reaches the internet through a router whose connection table could fill up.
 func BehindNAT(h host.Host, r network.Reachability) bool {
 	switch r {
 	case network.ReachabilityPublic:
 		return false
-	case network.ReachabilityUnknown: // for good, on a host that uses no relays
+	case network.ReachabilityUnknown: // it stays unknown on a host that uses no relays
 		if own, err := h.Network().InterfaceListenAddresses(); err == nil && slices.ContainsFunc(own, maddr.IsPublicIP4) {
 			return false
 		}
@@ -71,8 +71,10 @@ func passesRouter(c network.Conn) bool {
 
 func isRecent(s network.Stream) bool { return time.Since(s.Stat().Opened) < recentTime }
 
-// tooMany are the connections by the internet beyond spareMax and passingMax, of those that nobody protects.
+// tooMany returns the connections to close, so that those through the router meet spareMax and passingMax. Protected
+// and new connections count towards the limits, but are never chosen.
 func tooMany(h host.Host) []network.Conn {
+	// Count the connections through the router, and divide the candidates into spare and useful ones.
 	all := h.Network().Conns()
 	var spare, useful []network.Conn
 	value := make(map[network.Conn]int, len(all))
@@ -82,9 +84,12 @@ func tooMany(h host.Host) []network.Conn {
 			continue
 		}
 		n++
+
+		// The DHT's protection is lifted first. Unprotect reports whether another one remains.
 		if protected := h.ConnManager().Unprotect(c.RemotePeer(), tableTag); protected || time.Since(c.Stat().Opened) <= passingTime {
 			continue
 		}
+
 		if info := h.ConnManager().GetTagInfo(c.RemotePeer()); info != nil {
 			value[c] = info.Value
 		}
@@ -93,8 +98,10 @@ func tooMany(h host.Host) []network.Conn {
 		} else {
 			spare = append(spare, c)
 		}
-		value[c] += len(c.GetStreams()) << 16 // in use comes before known to be good
+		value[c] += len(c.GetStreams()) << 16 // open streams outweigh the tags' value
 	}
+
+	// Spare connections go first, down to spareMax. Useful ones go only if more than passingMax would remain.
 	least := func(list []network.Conn, count int) []network.Conn {
 		slices.SortStableFunc(list, func(a, b network.Conn) int { return cmp.Compare(value[a], value[b]) })
 		return list[:min(len(list), max(0, count))]
