@@ -63,7 +63,7 @@ type Miss struct {
 	Cause Cause
 }
 
-// Misses are the addresses that a dial has tried, as its error names them.
+// Misses returns the failed addresses that a dial's error lists.
 func Misses(err error) []Miss {
 	var list []Miss
 	for _, d := range dials(err) {
@@ -74,7 +74,7 @@ func Misses(err error) []Miss {
 	return list
 }
 
-// dials are the dials of which an error tells: there may be several, one after the other.
+// dials returns the dial errors that err wraps. There may be several, from successive dials.
 func dials(err error) []*swarm.DialError {
 	if d, ok := err.(*swarm.DialError); ok {
 		return []*swarm.DialError{d}
@@ -130,15 +130,16 @@ func isFiltered(err error) bool {
 
 func isGated(err error) bool { return errors.Is(err, swarm.ErrGaterDisallowedConnection) }
 
-// telling orders the causes: those first that explain a dial, whatever became of other addresses.
+// telling returns the causes by priority. An earlier one explains a dial, whatever happened at the other addresses.
 func telling() []Cause {
 	return []Cause{Clock, RelayFull, RelayDenies, Unrelayed, Key, Stalled, Dropped, Refused, Stranger, Silent, NoWay, Skipped}
 }
 
-// sum is the cause that explains a dial with several addresses.
+// sum returns the one cause that best explains a dial of several addresses.
 func sum(list []Miss) Cause {
-	seen := make(map[Cause]bool)   // but for loopback addresses, which everybody has
-	nearby := make(map[Cause]bool) // at these
+	// Every machine has loopback addresses, so their failures count only if no other address was tried.
+	seen := make(map[Cause]bool)   // at other addresses than loopback
+	nearby := make(map[Cause]bool) // at loopback addresses
 	private, public := false, false
 	for _, m := range list {
 		switch {
@@ -157,10 +158,13 @@ func sum(list []Miss) Cause {
 	if len(seen) == 0 {
 		seen = nearby
 	}
-	// Other homes have the same addresses: who refuses there, or answers under another name, says nothing.
+
+	// A peer with only private addresses is behind NAT. Other homes use the same addresses, so a refusal or a wrong
+	// peer ID there says nothing. A failed handshake does: it suggests that the peer was reached.
 	if private && !public && !seen[Key] && !seen[Stalled] && !seen[Dropped] && !seen[Clock] {
 		return Router
 	}
+
 	for _, c := range telling() {
 		if seen[c] {
 			return c
@@ -169,7 +173,8 @@ func sum(list []Miss) Cause {
 	return Unknown
 }
 
-// ofAddr tells why one address did not lead to the peer.
+// ofAddr classifies the failure at one address. The first matching case wins: a timeout during the handshake, for
+// example, is Stalled and not Silent.
 func ofAddr(a ma.Multiaddr, err error) Cause {
 	text := err.Error() // libp2p has no types for some
 	var stranger sec.ErrPeerIDMismatch
@@ -227,12 +232,12 @@ func timedOut(err error) bool {
 	return errors.Is(err, context.DeadlineExceeded) || errno.Is(err, errno.TimedOut)
 }
 
-// From is the cause as it is for a node with these addresses of its own machine.
+// From refines a cause by own, the addresses of this node's machine.
 func (c Cause) From(own []ma.Multiaddr) Cause {
 	if c == Router && !slices.ContainsFunc(own, manet.IsPublicAddr) {
 		return Routers
 	}
-	if c == Stalled && !slices.ContainsFunc(own, maddr.IsQUIC) { // which a node with a pre-shared key lacks
+	if c == Stalled && !slices.ContainsFunc(own, maddr.IsQUIC) { // a node with a pre-shared key has no QUIC
 		return StalledOrKey
 	}
 	if c == Dropped && !slices.ContainsFunc(own, maddr.IsQUIC) {
