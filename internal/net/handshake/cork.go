@@ -36,10 +36,12 @@ func (c *corked) Write(p []byte) (int, error) {
 }
 
 // writeThrough writes p to the TLS connection above c, and sends its records together. After an error the connection is
-// closed, since TLS takes the records for sent.
+// closed, since TLS believes that the records were sent.
 func (c *corked) writeThrough(above *tls.Conn, p []byte) error {
 	c.busy.Store(true)
 	defer c.busy.Store(false)
+
+	// Cork: from here on, Write collects the records in held.
 	held, ok := c.buffers.Get().(*[]byte)
 	if !ok {
 		held = new([]byte)
@@ -51,6 +53,7 @@ func (c *corked) writeThrough(above *tls.Conn, p []byte) error {
 
 	_, err := above.Write(p)
 
+	// Uncork, and send the records in one write.
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.held = nil

@@ -32,12 +32,12 @@ import (
 	libp2pquic "github.com/libp2p/go-libp2p/p2p/transport/quic"
 )
 
-// QUIC is an option of libp2p's QUIC transport by which its certificate is valid at all times.
-// How it judges others' is not to be changed from outside: see IsClock.
+// QUIC returns an option that makes the certificate of libp2p's QUIC transport valid at all times. That transport has
+// no option for the validation of remote certificates: see IsClock.
 func QUIC() libp2pquic.Option { return libp2pquic.WithTLSIdentityOption(timeless) }
 
-// timeless gives an identity a certificate that is valid from 1975 to 4096, as those of
-// rust-libp2p are. It is made anew for each, as libp2p writes into it.
+// timeless gives an identity a certificate that is valid from 1975 to 4096, like those of rust-libp2p. Each identity
+// gets its own template, because libp2p modifies it.
 func timeless(c *libp2ptls.IdentityConfig) {
 	serial := func() *big.Int {
 		var b [8]byte
@@ -64,7 +64,7 @@ type Transport struct {
 
 var _ sec.SecureTransport = (*Transport)(nil)
 
-// New is what libp2p.Security takes with the ID of libp2p's TLS.
+// New is the constructor to pass to libp2p.Security, with the protocol ID of libp2p's TLS.
 func New(id protocol.ID, key crypto.PrivKey, muxers []upgrader.StreamMuxer) (*Transport, error) {
 	self, err := peer.IDFromPrivateKey(key)
 	if err != nil {
@@ -84,8 +84,8 @@ func New(id protocol.ID, key crypto.PrivKey, muxers []upgrader.StreamMuxer) (*Tr
 // ID implements sec.SecureTransport.
 func (t *Transport) ID() protocol.ID { return t.id }
 
-// SecureInbound is the handshake of who was dialled. Of the muxers that both have it takes the
-// one that the other side likes best. An empty p admits everybody.
+// SecureInbound runs the server's side of the handshake. Of the muxers that both sides have, it takes the one that the
+// client prefers. An empty p admits any peer.
 func (t *Transport) SecureInbound(ctx context.Context, c net.Conn, p peer.ID) (sec.SecureConn, error) {
 	var remote crypto.PubKey
 	config := t.config(p, &remote)
@@ -102,16 +102,15 @@ func (t *Transport) SecureInbound(ctx context.Context, c net.Conn, p peer.ID) (s
 	return t.shake(ctx, below, tls.Server(below, config), &remote)
 }
 
-// SecureOutbound is the handshake of who has dialled p. That the other side refuses is heard of
-// when the connection is first read.
+// SecureOutbound runs the client's side of the handshake with p. A refusal by the server shows only at the first read.
 func (t *Transport) SecureOutbound(ctx context.Context, c net.Conn, p peer.ID) (sec.SecureConn, error) {
 	var remote crypto.PubKey
 	below := &corked{Conn: c, buffers: &t.buffers}
 	return t.shake(ctx, below, tls.Client(below, t.config(p, &remote)), &remote)
 }
 
-// config is that of libp2p for one connection, with another judge. The judge leaves the key that
-// p, or whoever it is if p is empty, has proven to have.
+// config returns libp2p's TLS configuration for one connection, with a verifier that ignores dates. The verifier
+// requires the peer p, unless p is empty, and stores the peer's public key in remote.
 func (t *Transport) config(p peer.ID, remote *crypto.PubKey) *tls.Config {
 	config, _ := t.identity.ConfigForPeer(p)
 	config.NextProtos = append(slices.Clone(t.muxers), config.NextProtos...)
@@ -152,32 +151,34 @@ func judge(raw [][]byte) (_ crypto.PubKey, err error) {
 	return libp2ptls.PubKeyFromCertChain(chain)
 }
 
+// shake runs the handshake on c, and closes raw if it fails. The verifier of c's configuration sets *remote.
 func (t *Transport) shake(ctx context.Context, raw *corked, c *tls.Conn, remote *crypto.PubKey) (sec.SecureConn, error) {
 	if err := c.HandshakeContext(ctx); err != nil {
-		raw.Close() // what it says adds nothing
+		raw.Close() // the handshake's error matters more
 		return nil, err
 	}
-	id, err := peer.IDFromPublicKey(*remote) // there is one, or the judge would have refused
+	id, err := peer.IDFromPublicKey(*remote) // a successful handshake has set it
 	if err != nil {
 		raw.Close()
 		return nil, fmt.Errorf("derive peer ID: %w", err)
 	}
+
 	s := &conn{Conn: c, below: raw, local: t.self, remote: id, key: *remote}
-	// One that knows no muxers here names "libp2p"; then they are agreed on afterwards.
+	// A peer without early muxer negotiation names "libp2p". The muxer is then negotiated after the handshake.
 	if name := c.ConnectionState().NegotiatedProtocol; slices.Contains(t.muxers, name) {
 		s.state = network.ConnectionState{StreamMultiplexer: protocol.ID(name), UsedEarlyMuxerNegotiation: true}
 	}
 	return s, nil
 }
 
-// IsClock tells whether a connection failed because the clock here is behind the other side's.
-// That happens with QUIC and peers other than ours, in the time after these have started.
+// IsClock reports whether a connection failed because this machine's clock is behind the peer's. That happens over QUIC
+// with other implementations, shortly after they have started.
 func IsClock(err error) bool {
-	// libp2p hides the type, lest it goes over the wire.
+	// libp2p hides the error's type, so that it is not sent to the peer.
 	return err != nil && strings.Contains(err.Error(), "certificate has expired or is not yet valid")
 }
 
-// conn is a connection with a peer that is known.
+// conn is a connection to an authenticated peer.
 type conn struct {
 	*tls.Conn
 	below         *corked
