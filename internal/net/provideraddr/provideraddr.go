@@ -36,7 +36,7 @@ type Rules struct {
 	Refused []netip.Prefix // never dialled, even if they are public or in Subnets
 }
 
-// Lists reports whether the operator has named an address.
+// Lists reports whether an address lies in Subnets and is not refused.
 func (r Rules) Lists(ip netip.Addr) bool {
 	return !r.refuses(ip) && slices.ContainsFunc(r.Subnets, func(p netip.Prefix) bool { return p.Contains(ip.Unmap()) })
 }
@@ -93,6 +93,8 @@ func Origin(a ma.Multiaddr) string {
 	if len(a) < 2 || !slices.Contains([]int{ma.P_IP4, ma.P_IP6, ma.P_DNS, ma.P_DNS4, ma.P_DNS6}, a[0].Code()) {
 		return ""
 	}
+
+	// Split the address into host, port and the protocols above them. An SNI name replaces the host.
 	host, port, rest := a[0].Value(), "", a[1:]
 	if rest[0].Code() == ma.P_TCP {
 		port, rest = rest[0].Value(), rest[1:]
@@ -105,6 +107,7 @@ func Origin(a ma.Multiaddr) string {
 			layers = append(layers, part.Protocol().Name)
 		}
 	}
+
 	var u url.URL
 	switch strings.Join(layers, "/") {
 	case "https", "tls/http":
@@ -114,6 +117,8 @@ func Origin(a ma.Multiaddr) string {
 	default:
 		return ""
 	}
+
+	// A host with characters such as "/" or "@" must not change the meaning of the URL.
 	if back, err := url.Parse(u.String()); err != nil || back.Hostname() != host {
 		return ""
 	}
