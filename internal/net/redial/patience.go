@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// State is what a transfer waits for. Its values are phases of a transfer's progress.
+// State says whether a transfer is running or waiting. Its values are also phases of a transfer's progress.
 type State string
 
 // The states.
@@ -15,7 +15,7 @@ const (
 	DaemonAway State = "waiting-for-daemon"
 )
 
-// Patience says how a transfer that has begun bears the loss of its source. With the zero value it fails.
+// Patience says how long a transfer that has begun waits for a lost source. With the zero value it fails at once.
 type Patience struct {
 	// Limit is how long the transfer waits without progress.
 	Limit time.Duration

@@ -82,6 +82,7 @@ func Probe(ctx context.Context, h host.Host, p peer.ID) {
 	if HeardSince(h, p, lately) {
 		return
 	}
+
 	var probes sync.WaitGroup
 	defer probes.Wait()
 	for _, q := range append(relaysOf(h.Peerstore().Addrs(p)), p) {
@@ -99,6 +100,7 @@ func closeIfDead(ctx context.Context, h host.Host, c network.Conn, limit time.Du
 	before, _ := connstats.Of(c)
 	probe, cancel := context.WithTimeout(ctx, limit+probeTrips*h.Peerstore().LatencyEWMA(c.RemotePeer()))
 	defer cancel()
+
 	if greet(probe, c) == nil {
 		Heard(h, c)
 	} else if probe.Err() != nil && ctx.Err() == nil && !heardSince(h, c, began) && !movedSince(c, before) {
@@ -114,6 +116,7 @@ func movedSince(c network.Conn, before connstats.Stats) bool {
 	return ok && (now.Received-before.Received > packetSize || now.Sent-before.Sent > before.Window+16*packetSize)
 }
 
+// greet sends a probe: it opens a stream, writes the greeting and waits for the first byte of the answer.
 func greet(ctx context.Context, c network.Conn) error {
 	s, err := c.NewStream(network.WithAllowLimitedConn(ctx, "probe"))
 	if err != nil {
@@ -122,6 +125,7 @@ func greet(ctx context.Context, c network.Conn) error {
 	reset := func() { _ = s.Reset() } // it fails only on a stream that has ended
 	defer reset()
 	defer context.AfterFunc(ctx, reset)()
+
 	if _, err := io.WriteString(s, greeting); err != nil {
 		return err
 	}
@@ -129,9 +133,10 @@ func greet(ctx context.Context, c network.Conn) error {
 	return err
 }
 
-// Watch probes the older connections of each peer that connects anew, until ctx ends. The peer may have given them
-// up during an outage, and libp2p would still prefer them for new streams.
+// Watch probes the older connections of each peer that connects again, until ctx ends. The peer may have abandoned them
+// during an outage, and libp2p would still prefer them for new streams.
 func Watch(ctx context.Context, h host.Host) {
+	// libp2p's notification must not block, so it only queues the connections.
 	type pair struct{ old, fresh network.Conn }
 	queue := make(chan pair, replacedMax)
 	notice := &network.NotifyBundle{ConnectedF: func(n network.Network, fresh network.Conn) {
@@ -147,6 +152,8 @@ func Watch(ctx context.Context, h host.Host) {
 	}}
 	h.Network().Notify(notice)
 	defer h.Network().StopNotify(notice)
+
+	// Probe the queued connections, at most replacedMax at a time.
 	var probes sync.WaitGroup
 	defer probes.Wait()
 	for slots := make(chan struct{}, replacedMax); ; {
@@ -170,11 +177,13 @@ func retire(ctx context.Context, h host.Host, old, fresh network.Conn) {
 	if greet(greeted, fresh) != nil {
 		return // a mere test of the path replaces nothing
 	}
+
 	limit := replacedTime
 	if fresh.Stat().Opened.Sub(old.Stat().Opened) <= QuietTime {
 		limit = probeTime // more likely, both peers have dialled at once
 	}
 	closeIfDead(ctx, h, old, limit)
+
 	// libp2p punches no hole while it has a direct connection. The peer's next dial starts a punch.
 	if old.IsClosed() && !relayed(old) && relayed(fresh) && fresh.Stat().Direction == network.DirInbound {
 		_ = fresh.Close()

@@ -36,10 +36,15 @@ func Across(ctx context.Context, h host.Host, p peer.ID, request func() error) e
 	}
 }
 
+// replaced reports whether a request that failed with err should be repeated on another connection. before holds the
+// connections that existed when the request began.
 func replaced(ctx context.Context, h host.Host, p peer.ID, before []network.Conn, err error) bool {
 	if len(before) > 0 && unsent(err) {
 		return backoff.Sleep(ctx, switchTime) // the next attempt dials from the new address
 	}
+
+	// Repeat if an old connection has closed and another is open. While a direct connection may be replacing a relayed
+	// one, wait up to switchTime for that to show.
 	isOpen := func(c network.Conn) bool { return !c.IsClosed() }
 	for end := time.Now().Add(switchTime); ; {
 		now := h.Network().ConnsToPeer(p)
@@ -47,6 +52,7 @@ func replaced(ctx context.Context, h host.Host, p peer.ID, before []network.Conn
 		if lost && slices.ContainsFunc(now, isOpen) {
 			return true
 		}
+
 		switching := slices.ContainsFunc(before, relayed) && (lost || len(now) > 1)
 		if !switching || time.Now().After(end) || !backoff.Sleep(ctx, switchPoll) {
 			return false
