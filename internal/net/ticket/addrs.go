@@ -9,27 +9,31 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 )
 
-// An address is a byte of flags, the IP (4 or 16), the port (2, big-endian), and the key of the relay (32) if it is
-// by way of one that the address before was not by. Most peers listen for TCP and QUIC at the same port: that is one.
-// Without flags, a length and a multiaddr follow.
+// An address is encoded as
+//
+//	flags (1) | IP (4 or 16) | port (2, big-endian) | the relay's key (32)
+//
+// The key is present only with byRelay and without bySame. Most peers listen for TCP and QUIC on the same port, and one
+// entry then stands for both. If the flags are 0, a length and a whole multiaddr follow instead.
 const (
 	byTCP = 1 << iota
 	byQUIC
 	overIP6
 	byRelay
-	bySame // relay as the address before
+	bySame // the relay is that of the previous entry
 )
 
-// spot is where a peer listens.
+// A spot is one entry of the encoding: an IP address and a port, with the transports that listen there.
 type spot struct {
 	kinds byte // byTCP, byQUIC
 	ip    string
 	port  string
-	relay string // its key, if the peer is reached by way of one
-	other string // or all of a multiaddr of another form
+	relay string // the relay's key; empty for a direct address
+	other string // a whole multiaddr that has no compact form; the other fields are then empty
 }
 
-// spotOf is that of an address.
+// spotOf converts an address. The compact form covers TCP and QUIC on an IP address, directly or through a relay with
+// an Ed25519 key.
 func spotOf(a ma.Multiaddr) spot {
 	other := spot{other: string(a.Bytes())}
 	startsWithIP := len(a) >= 2 && (a[0].Code() == ma.P_IP4 || a[0].Code() == ma.P_IP6)
@@ -48,6 +52,8 @@ func spotOf(a ma.Multiaddr) spot {
 	if len(rest) == 0 {
 		return s
 	}
+
+	// Only /p2p/RELAY/p2p-circuit may follow the transport.
 	if len(rest) != 2 || rest[0].Code() != ma.P_P2P || rest[1].Code() != ma.P_CIRCUIT {
 		return other
 	}
@@ -61,6 +67,7 @@ func spotOf(a ma.Multiaddr) spot {
 
 // appendAddrs appends at most AddrsMax of a peer's addresses.
 func appendAddrs(b []byte, addrs []ma.Multiaddr) []byte {
+	// Merge the addresses that differ only in their transport.
 	var spots []spot
 	for _, a := range addrs[:min(len(addrs), AddrsMax)] {
 		s := spotOf(a)
@@ -71,12 +78,15 @@ func appendAddrs(b []byte, addrs []ma.Multiaddr) []byte {
 			spots = append(spots, s)
 		}
 	}
+
+	// Write the entries. relay is the key of the previous compact one.
 	relay := ""
 	for _, s := range spots {
 		if s.other != "" {
 			b = long(append(b, 0), []byte(s.other))
 			continue
 		}
+
 		flags := s.kinds
 		if len(s.ip) == 16 {
 			flags |= overIP6
@@ -88,6 +98,7 @@ func appendAddrs(b []byte, addrs []ma.Multiaddr) []byte {
 		if same {
 			flags |= bySame
 		}
+
 		b = append(append(append(b, flags), s.ip...), s.port...)
 		relay = s.relay
 		if !same {
@@ -97,7 +108,7 @@ func appendAddrs(b []byte, addrs []ma.Multiaddr) []byte {
 	return b
 }
 
-// addrs takes all that is left.
+// addrs decodes the rest of the input as addresses. It is the inverse of appendAddrs.
 func (r *reader) addrs() (list []ma.Multiaddr) {
 	var relay []byte
 	for r.Len() > 0 && len(list) < AddrsMax {
@@ -108,12 +119,16 @@ func (r *reader) addrs() (list []ma.Multiaddr) {
 			list = append(list, a)
 			continue
 		}
+
+		// A compact entry. start is the first component of its multiaddrs, in binary form.
 		ip := ma.P_IP4
 		if flags&overIP6 != 0 {
 			ip = ma.P_IP6
 		}
 		start := append(binary.AppendUvarint(nil, uint64(ip)), r.Bytes(ma.ProtocolWithCode(ip).Size/8)...)
 		port := r.Bytes(2)
+
+		// With bySame, the previous entry's relay stays, and there must be one.
 		switch {
 		case flags&byRelay == 0:
 			relay = nil
@@ -124,6 +139,7 @@ func (r *reader) addrs() (list []ma.Multiaddr) {
 		if r.Err() != nil {
 			return nil
 		}
+
 		if flags&byQUIC != 0 {
 			list = append(list, r.addr(start, ma.P_UDP, port, binary.AppendUvarint(nil, ma.P_QUIC_V1), relay))
 		}
@@ -131,11 +147,12 @@ func (r *reader) addrs() (list []ma.Multiaddr) {
 			list = append(list, r.addr(start, ma.P_TCP, port, nil, relay))
 		}
 	}
+
 	r.Require(r.Len() == 0)
 	return list
 }
 
-// addr puts an address together.
+// addr builds a multiaddr from the binary forms of its parts. more follows the port, and relay may be nil.
 func (r *reader) addr(start []byte, transport int, port, more, relay []byte) ma.Multiaddr {
 	b := append(binary.AppendUvarint(bytes.Clone(start), uint64(transport)), port...)
 	b = append(b, more...)
@@ -148,11 +165,11 @@ func (r *reader) addr(start []byte, transport int, port, more, relay []byte) ma.
 	return a
 }
 
-// Relays are the peers by way of which the maker of a ticket can be reached: ways into the network that are there
-// while the maker is away.
+// Relays returns the relays through which the issuer is reached. They are entry points to the network even while the
+// issuer is offline.
 func (t Ticket) Relays() []peer.AddrInfo { return RelaysOf(t.Peer.Addrs) }
 
-// RelaysOf are the relays that addresses lead through.
+// RelaysOf returns the relays that addresses lead through.
 func RelaysOf(addrs []ma.Multiaddr) []peer.AddrInfo {
 	var relays []ma.Multiaddr
 	for _, a := range addrs {

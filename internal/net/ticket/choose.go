@@ -11,7 +11,7 @@ import (
 	manet "github.com/multiformats/go-multiaddr/net"
 )
 
-// RelaysMax is how many relays a ticket names: one may go.
+// RelaysMax is how many relays a ticket names. The second is a fallback.
 const RelaysMax = 2
 
 // Preference is what an issuer knows of its addresses. The zero value knows nothing.
@@ -53,7 +53,7 @@ const (
 	useless
 )
 
-// slot is a sort of address of which a ticket needs few.
+// A slot is a class of similar addresses, of which a ticket needs only one or two.
 type slot struct {
 	rank      rank
 	relay     peer.ID // empty for a direct address
@@ -68,14 +68,18 @@ func (s slot) room() int {
 	return 1
 }
 
+// slotOf classifies an address. A relayed address is judged by its first hop, the relay's address.
 func (p Preference) slotOf(a ma.Multiaddr) slot {
 	hop, relay := splitRelay(a)
 	if len(hop) == 0 {
 		return slot{rank: useless}
 	}
+
 	last := hop[len(hop)-1].Code()
 	s := slot{relay: relay, ip6: hop[0].Code() == ma.P_IP6 || hop[0].Code() == ma.P_DNS6, quic: last == ma.P_QUIC_V1}
 	ip, _ := manet.ToIP(hop) // nil for a name
+
+	// The first matching case wins, so the order of the cases is not that of the ranks.
 	switch {
 	case manet.IsIPUnspecified(hop) || manet.IsIP6LinkLocal(hop):
 		s.rank = useless
@@ -116,13 +120,17 @@ func splitRelay(a ma.Multiaddr) (hop ma.Multiaddr, relay peer.ID) {
 	return hop, relay
 }
 
-// Choose returns copies of those of a host's addresses that its tickets name, at most AddrsMax.
+// Choose selects the addresses that a host's tickets name, and returns copies of at most AddrsMax. A ticket must be
+// short and work from many places, so it takes the best addresses of each slot.
 func Choose(addrs []ma.Multiaddr, p Preference) (chosen []ma.Multiaddr) {
+	// Sort the addresses, the best first.
 	addrs = slices.Clone(addrs)
 	slices.SortStableFunc(addrs, func(a, b ma.Multiaddr) int {
 		return cmp.Or(cmp.Compare(p.slotOf(a).rank, p.slotOf(b).rank), cmp.Compare(distance(b), distance(a)),
 			cmp.Compare(proxyFit(b), proxyFit(a)), cmp.Compare(p.localOrder(a), p.localOrder(b)))
 	})
+
+	// Take each address whose slot has room, unless it leads through a relay that was not picked.
 	relays := p.bestRelays(addrs)
 	taken := make(map[slot]int)
 	for _, a := range addrs {
@@ -130,7 +138,9 @@ func Choose(addrs []ma.Multiaddr, p Preference) (chosen []ma.Multiaddr) {
 		if s.rank == useless || len(chosen) == AddrsMax {
 			break
 		}
-		// A relay that listens on other transports alone is still a relay.
+
+		// A loopback or exotic address is a last resort. A relayed one competes only with the addresses of its own
+		// relay, so a relay that has only exotic transports is still named.
 		spare := s.rank >= loopback && slices.ContainsFunc(chosen, func(c ma.Multiaddr) bool {
 			other := p.slotOf(c)
 			return other.rank < s.rank && (s.relay == "" || other.relay == s.relay)
@@ -140,7 +150,9 @@ func Choose(addrs []ma.Multiaddr, p Preference) (chosen []ma.Multiaddr) {
 			chosen = append(chosen, slices.Clone(a))
 		}
 	}
-	// The addresses of a relay stand together, so that its key is written once.
+
+	// Put the open addresses first, then those of each relay, then the rest. A relay's key is written only once if its
+	// addresses are adjacent.
 	group := func(a ma.Multiaddr) int {
 		s := p.slotOf(a)
 		if s.relay == "" && s.rank != open {
@@ -190,7 +202,7 @@ func proxyFit(a ma.Multiaddr) (fit int) {
 	return fit
 }
 
-// bestRelays picks among the relays that sorted addresses lead through.
+// bestRelays returns up to RelaysMax of the relays in sorted: the preferred ones first, then in the addresses' order.
 func (p Preference) bestRelays(sorted []ma.Multiaddr) (best []peer.ID) {
 	var all []peer.ID
 	for _, a := range sorted {

@@ -53,6 +53,7 @@ func (d Doc) String() string {
 }
 
 func (d Doc) encode() []byte {
+	// plain is how many addresses follow the seal, where earlier releases can read them. The others go inside it.
 	addrs := d.Peer.Addrs[:min(len(d.Peer.Addrs), AddrsMax)]
 	version, plain := byte(docVersionPlain), min(len(addrs), plainAddrsMax)
 	switch {
@@ -61,18 +62,22 @@ func (d Doc) encode() []byte {
 	case d.Internet:
 		version, plain = docVersionInternet, 0
 	}
+
 	b := append([]byte{version}, d.ID[:]...)
 	if d.Secret == nil {
 		b = append(b, 0)
 	} else {
 		b = append(append(b, 1), d.Secret[:]...)
 	}
+
+	// The seal begins with room for the checksum, which is filled in last because it covers the later bytes too.
 	flags, network := appendNetwork(nil, d.Network, d.Private)
 	seal := slices.Concat(make([]byte, crc32.Size), []byte{flags}, network)
 	if d.Encrypted {
 		seal = d.appendEncrypted(seal)
 	}
 	seal = appendAddrs(seal, addrs[plain:])
+
 	b = long(long(b, []byte(d.Peer.ID)), long(sealTag(), seal))
 	sumAt := len(b) - len(seal)
 	for _, a := range addrs[:plain] {
@@ -110,6 +115,7 @@ func readError(err error, k Kind) error {
 	return fmt.Errorf("read ticket: %w", err)
 }
 
+// decodeDoc is the decoder of a document's ticket. Doc.String describes the layout.
 func decodeDoc(b []byte, last bool) (_ Doc, err error) {
 	r := newReader(b)
 	version := r.Byte()
@@ -122,20 +128,25 @@ func decodeDoc(b []byte, last bool) (_ Doc, err error) {
 	}
 	d.Peer.ID, err = peer.IDFromBytes(r.Sized(sizeMax))
 	r.Require(err == nil)
+
 	seal, sealed := r.seal()
 	if !sealed {
-		// Only its form shows where such a ticket ends, and every sealed one begins like one without addresses.
+		// A ticket of an earlier release has no checksum, so only its form shows where it ends. A sealed ticket that is
+		// cut before its seal looks like an old one without addresses, so that form counts only at the end of the text.
 		r.Require(version == docVersionPlain && (last || r.Len() > 0))
 		d.Peer.Addrs = r.plainAddrs(plainAddrsMax + 1)
 		r.Require(len(d.Peer.Addrs) == 0 || d.Peer.Addrs[0][0].Code() != ma.P_SNI) // one bit from the seal's tag
 		return d, r.Err()
 	}
+
+	// The checksum is tested first, so that a damaged version byte is not reported as a newer ticket.
 	if binary.BigEndian.Uint32(seal) != sumAround(b, len(b)-r.Len()-len(seal)) {
 		return Doc{}, ErrDamaged
 	}
 	if version < docVersionPlain || version > docVersionEncrypted {
 		return Doc{}, ErrNewer
 	}
+
 	inner := newReader(seal[crc32.Size:])
 	d.Network, d.Private = inner.network(inner.Byte())
 	if version == docVersionEncrypted {
@@ -146,7 +157,7 @@ func decodeDoc(b []byte, last bool) (_ Doc, err error) {
 	return d, r.Err()
 }
 
-// seal takes the seal, if one is next, and returns its value.
+// seal reads the seal and returns its value. If the next field is no seal, it consumes nothing.
 func (r *reader) seal() (value []byte, ok bool) {
 	ahead := *r
 	field, ok := bytes.CutPrefix(ahead.Sized(sizeMax), sealTag())
@@ -159,7 +170,7 @@ func (r *reader) seal() (value []byte, ok bool) {
 	return value, true
 }
 
-// plainAddrs takes all that is left, as multiaddrs behind their lengths.
+// plainAddrs decodes the rest of the input as multiaddrs, each after its length. More than most are an error.
 func (r *reader) plainAddrs(most int) (list []ma.Multiaddr) {
 	for r.Len() > 0 {
 		a, err := ma.NewMultiaddrBytes(r.Sized(sizeMax))

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// Kind is what a ticket is for. Its value is the mark that begins the ticket's text.
+// Kind is what a ticket is for. Its value is the prefix that begins the ticket's text.
 type Kind string
 
 // The kinds of tickets.
@@ -21,11 +21,11 @@ const (
 const (
 	// TextSizeMax is how many bytes of a text are searched.
 	TextSizeMax = 256 << 10
-	// marksMax is how many marks of a kind are tried. A mail thread repeats a ticket a few times.
+	// marksMax is how many occurrences of a prefix are tried. A mail thread repeats a ticket a few times.
 	marksMax = 16
 	// lettersMax is the length in base32 of the longest ticket.
 	lettersMax = (sizeMax*8 + 4) / 5
-	// wordSizeMin is the length from which a word that begins with a mark is a damaged ticket and not a name.
+	// wordSizeMin is the length from which a word that begins with a prefix is a damaged ticket and not a name.
 	wordSizeMin = 40
 )
 
@@ -58,7 +58,7 @@ func isGap(r rune) bool {
 	return !letter && !digit
 }
 
-// starts returns the positions behind the marks of a kind.
+// starts returns the position after each occurrence of a kind's prefix.
 func (p pasted) starts(k Kind) (list []int) {
 	for at := 0; len(list) < marksMax; {
 		i := strings.Index(p.letters[at:], string(k))
@@ -74,17 +74,20 @@ func (p pasted) starts(k Kind) (list []int) {
 // decoder reads the bytes of a ticket. last says that the text ends with them.
 type decoder[T any] func(b []byte, last bool) (T, error)
 
-// longest decodes the longest ticket that begins at start.
+// longest decodes the longest ticket that begins at start. A ticket may be wrapped over lines and followed by other
+// words, so each word's end is tried, the last first. code is the ticket's base32, or "" if there is no ticket.
 func longest[T any](p pasted, start int, decode decoder[T]) (t T, code string, err error) {
 	for _, end := range slices.Backward(p.ends) {
 		if end <= start || end-start > lettersMax {
 			continue
 		}
+
 		code = p.letters[start:end]
 		b, err := text.DecodeString(code)
 		if err != nil || text.EncodeToString(b) != code {
 			continue
 		}
+
 		t, err = decode(b, end == len(p.letters))
 		if !errors.Is(err, ErrDamaged) {
 			return t, code, err
@@ -140,23 +143,23 @@ func (p pasted) kind() Kind {
 	return None
 }
 
-// KindOf returns the kind of the ticket in a text, whole or damaged. A name that merely contains a mark is None.
+// KindOf returns the kind of the ticket in a text, whole or damaged. A name that merely contains a prefix is None.
 func KindOf(s string) Kind { return reduce(s).kind() }
 
 // IsWhole reports whether a text contains an undamaged ticket of either kind.
 func IsWhole(s string) bool { return reduce(s).whole() != None }
 
 // Is reports whether a text that is no document's name is meant as a ticket of either kind. No CID, path or peer
-// begins with a mark, so a short beginning counts too.
+// begins with a ticket's prefix, so a short beginning counts too.
 func Is(s string) bool {
 	p := reduce(s)
 	return strings.HasPrefix(p.letters, string(File)) || strings.HasPrefix(p.letters, string(Document)) || p.kind() != None
 }
 
-// Hide takes out of a text what may be a ticket of either kind, whole or not, but for its mark.
+// Hide redacts anything that may be a ticket of either kind, whole or damaged. Only the prefix stays.
 func Hide(s string) string { return File.Hide(Document.Hide(s)) }
 
-// Hide takes out of a text what may be a ticket of this kind, whole or not, but for its mark.
+// Hide redacts anything that may be a ticket of this kind, whole or damaged. Only the prefix stays.
 func (k Kind) Hide(s string) string {
 	mark := regexp.MustCompile("(?i)" + string(k)).FindStringIndex(s)
 	if mark == nil {

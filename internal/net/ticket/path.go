@@ -12,8 +12,11 @@ const quotes = "\"'`“”‘’"
 // A ticket that is repeated with different paths is ErrSeveral.
 func ParsePath(s string) (t Ticket, path string, err error) {
 	s = strings.ReplaceAll(s[:min(len(s), TextSizeMax)], "\x00", "")
+
+	// Cut the path after each occurrence of the ticket, and parse the text that remains.
 	passed := "" // the text before s, without its paths
 	for i := 0; i < marksMax && strings.Contains(s, "/"); i++ {
+		// The ticket ends with the shortest beginning of s that contains a whole one.
 		end := sort.Search(len(s), func(n int) bool { return reduce(s[:n]).whole() == File })
 		found, rest := cutPath(s[:end], s[end:])
 		if found != "" {
@@ -24,6 +27,7 @@ func ParsePath(s string) (t Ticket, path string, err error) {
 		}
 		passed, s = passed+s[:end], rest
 	}
+
 	t, err = Parse(passed + s)
 	return t, path, err
 }
@@ -35,9 +39,12 @@ func cutPath(before, after string) (path, rest string) {
 	if !strings.HasPrefix(path, "/") {
 		return "", after
 	}
+
+	// The path is inside a quotation if a quote precedes the ticket and none follows it directly.
 	lead := strings.ToLower(before)
 	lead = lead[:max(0, strings.LastIndex(lead, string(File)))]
 	quoted := path == after && strings.TrimRight(lead, quotes) != lead
+
 	if strings.HasSuffix(path, "\n") {
 		end := strings.IndexAny(path, "\r\n")
 		path, rest = path[:end], path[end:]

@@ -1,6 +1,6 @@
 package ticket
 
-// From where a ticket works.
+// The scopes of a ticket, which say from where a receiver can use it.
 const (
 	Anywhere    = "anywhere"
 	MostHomes   = "most-homes" // wherever a hole punch succeeds

@@ -23,7 +23,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/base/binread"
 )
 
-// Limits of a ticket, in bytes but for AddrsMax.
+// Limits of a ticket, in bytes except for AddrsMax.
 const (
 	sizeMax        = 2 << 10
 	NameSizeMax    = 255
@@ -31,7 +31,7 @@ const (
 	AddrsMax       = 12
 )
 
-// usualNetwork is left out.
+// usualNetwork is the default network, whose name a ticket omits.
 const usualNetwork = "p2pnode"
 
 // Errors of tickets.
@@ -48,7 +48,7 @@ var (
 	ErrForDoc = errors.New("the ticket is for a document, not for a file or folder")
 	// ErrForFile means the ticket of a file where that of a document is wanted.
 	ErrForFile = errors.New("the ticket is for a file or folder, not for a document")
-	// ErrLegacyInternet means the wish for an internet ticket that needs no proof.
+	// ErrLegacyInternet means a request for an internet ticket that needs no proof.
 	ErrLegacyInternet = errors.New("a legacy ticket cannot be an internet ticket")
 	// ErrExpired means a ticket whose time is over.
 	ErrExpired = errors.New("the ticket has expired")
@@ -56,19 +56,19 @@ var (
 	ErrWithdrawn = errors.New("the ticket was withdrawn by its issuer")
 )
 
-// Secret is what only those know who have the ticket.
+// Secret is the random value that only the holders of a ticket know.
 type Secret [16]byte
 
-// Ticket is what somebody needs to get a file or folder.
+// Ticket has all that a receiver needs to fetch a file or folder.
 type Ticket struct {
 	Root    cid.Cid
-	Name    string // of the file or folder; as strangers say
+	Name    string // of the file or folder; untrusted
 	Size    uint64 // bytes
 	Folder  bool
-	Network string // that its holders are in
-	Private bool   // who has no key to the network is not let in
+	Network string // the name of the holders' network
+	Private bool   // that network requires a pre-shared key
 	Secret  Secret
-	Expires time.Time     // in whole seconds; zero if it does not
+	Expires time.Time     // in whole seconds; zero means never
 	Peer    peer.AddrInfo // the issuer
 
 	// Proof means that holders serve the content only to peers that prove the secret. Such a ticket is of
@@ -82,7 +82,8 @@ type Ticket struct {
 	Live bool
 }
 
-// Key is what those are found by who have what a ticket is for. It says nothing to who has no ticket.
+// Key returns the CID under which the ticket's holders find each other. It reveals nothing to a peer without the
+// ticket.
 func (s Secret) Key() cid.Cid {
 	named, err := multihash.Sum(append([]byte("p2pnode ticket holders\x00"), s[:]...), multihash.SHA2_256, -1)
 	if err != nil {
@@ -103,7 +104,7 @@ func IsID(text string) bool {
 	return err == nil && len(b) == 8
 }
 
-// Expired reports whether the ticket is good no more.
+// Expired reports whether the ticket's time is over.
 func (t Ticket) Expired(now time.Time) bool { return !t.Expires.IsZero() && !now.Before(t.Expires) }
 
 // The versions, which have the same fields.
@@ -132,11 +133,17 @@ var (
 	ed25519  = []byte{0x00, 0x24, 0x08, 0x01, 0x12, 0x20} // begins the ID of a peer with such a key
 )
 
-// String is the ticket as text: "p2pget", and in base32 its bytes: the version, flags, the digest of the root (32),
-// the secret (16), the size, the name, the time until which it is good in Unix seconds, the network, the key of the
-// peer (32), its addresses (see addrs.go), and a CRC-32 of all that (Castagnoli, 4, big-endian). Numbers are
-// unsigned varints, and so is the length before a name and what is marked as whole.
+// String returns the ticket as text: "p2pget", and these bytes in base32:
+//
+//	version | flags | root's digest (32) | secret (16) | size | name | expiry | network | peer's key (32) |
+//	addresses | CRC-32 (4)
+//
+// The expiry is in Unix seconds. It and the network are present only with their flags. Numbers are unsigned varints. A
+// length precedes the name and the network, and also the whole CID or peer ID that anyRoot or anyPeer announces.
+// addrs.go describes the addresses. The CRC-32 (Castagnoli, big-endian) covers all earlier bytes.
 func (t Ticket) String() string {
+	// The flags precede the fields but depend on them, so the fields are collected in rest first. set returns its
+	// condition, so that a flag and its field are decided together.
 	flags, rest := byte(0), []byte(nil)
 	set := func(flag byte, is bool) bool {
 		if is {
@@ -145,6 +152,8 @@ func (t Ticket) String() string {
 		return is
 	}
 	set(folder, t.Folder)
+
+	// The usual root is written as its digest alone.
 	p := t.Root.Prefix()
 	usualHash := p.Version == 1 && p.MhType == multihash.SHA2_256 && p.MhLength == 32
 	usualCodec := p.Codec == cid.Raw || p.Codec == cid.DagProtobuf
@@ -154,6 +163,7 @@ func (t Ticket) String() string {
 		set(leaf, p.Codec == cid.Raw)
 		rest = append(rest, t.Root.Hash()[2:]...)
 	}
+
 	rest = append(rest, t.Secret[:]...)
 	rest = binary.AppendUvarint(rest, t.Size)
 	rest = long(rest, []byte(t.Name))
@@ -162,11 +172,15 @@ func (t Ticket) String() string {
 	}
 	networkFlags, rest := appendNetwork(rest, t.Network, t.Private)
 	flags |= networkFlags
+
+	// The usual peer ID is written as its Ed25519 key alone.
 	if key, ok := bytes.CutPrefix([]byte(t.Peer.ID), ed25519); set(anyPeer, !ok || len(key) != 32) {
 		rest = long(rest, []byte(t.Peer.ID))
 	} else {
 		rest = append(rest, key...)
 	}
+
+	// The lowest version that has the ticket's features lets the most releases read it.
 	version := byte(versionPlain)
 	if t.Live {
 		version = versionLive
@@ -176,10 +190,12 @@ func (t Ticket) String() string {
 	} else if t.Proof {
 		version = versionProof
 	}
+
 	b := appendAddrs(append([]byte{version, flags}, rest...), t.Peer.Addrs)
 	return string(File) + text.EncodeToString(binary.BigEndian.AppendUint32(b, crc32.Checksum(b, checksum)))
 }
 
+// long appends a value after its length.
 func long(b, value []byte) []byte {
 	return append(binary.AppendUvarint(b, uint64(len(value))), value...)
 }
@@ -200,7 +216,7 @@ type reader struct{ binread.Reader }
 
 func newReader(b []byte) *reader { return &reader{binread.New(b, ErrDamaged)} }
 
-// network takes what appendNetwork has written.
+// network is the inverse of appendNetwork.
 func (r *reader) network(flags byte) (name string, hasKey bool) {
 	name = usualNetwork
 	if flags&named != 0 {
@@ -223,7 +239,9 @@ func Parse(s string) (Ticket, error) {
 	return t, nil
 }
 
+// decodeFile is the decoder of a file's ticket. Ticket.String describes the layout.
 func decodeFile(b []byte, _ bool) (t Ticket, err error) {
+	// The checksum is tested first, so that a damaged version byte is not reported as a newer ticket.
 	if len(b) < 2+crc32.Size {
 		return t, ErrDamaged
 	}
@@ -234,10 +252,14 @@ func decodeFile(b []byte, _ bool) (t Ticket, err error) {
 	if b[0] < versionPlain || b[0] > versionLive {
 		return t, ErrNewer
 	}
+
+	// The reader's first error sticks, so it is checked only at the end.
 	flags, r := b[1], newReader(b[2:])
 	t.Proof, t.Live = b[0] >= versionProof, b[0] == versionLive
 	t.Internet = b[0] == versionInternet || (t.Live && flags&liveInternet != 0)
 	t.Folder = flags&folder != 0
+
+	// The root is a whole CID, or the digest of a CIDv1 with SHA-256.
 	if flags&anyRoot != 0 {
 		root, err := cid.Cast(r.Sized(sizeMax))
 		r.Require(err == nil)
@@ -254,6 +276,7 @@ func decodeFile(b []byte, _ bool) (t Ticket, err error) {
 	if t.Live {
 		r.Require(t.Root.Defined() && t.Root.Type() == cid.Libp2pKey)
 	}
+
 	r.Copy(t.Secret[:])
 	t.Size = r.Uvarint()
 	t.Name = string(r.Sized(NameSizeMax))
@@ -263,6 +286,8 @@ func decodeFile(b []byte, _ bool) (t Ticket, err error) {
 		t.Expires = time.Unix(int64(seconds), 0)
 	}
 	t.Network, t.Private = r.network(flags)
+
+	// The issuer is a whole peer ID or an Ed25519 key. Its addresses fill the rest.
 	var id []byte
 	if flags&anyPeer != 0 {
 		id = r.Sized(sizeMax)
