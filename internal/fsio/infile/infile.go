@@ -140,7 +140,7 @@ func (r *Reader) Check() error {
 	case untouched && (r.offset > r.Size() || (r.Size() <= smallSize && isGenerated(now))):
 		return nil // its size means nothing, and a second read may differ
 	case r.offset < r.Size(), r.offset > r.start && now.Size() < r.offset:
-		return r.changed()
+		return r.changed() // the read ended early, or the file has lost bytes that were read
 	case untouched && !r.recent:
 		return nil
 	}
