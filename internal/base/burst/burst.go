@@ -99,7 +99,10 @@ func (c *Cache[V]) count(disk Disk[V]) {
 	case c.state == idle && time.Since(c.began) > period:
 		c.began, c.gets = time.Now(), 0
 	case c.state == idle && c.gets >= getsMin:
-		c.state, c.gets, c.misses, c.entries = filling, 0, getsMin, make(map[[2]uint64]V)
+		c.state = filling
+		c.gets = 0
+		c.misses = getsMin
+		c.entries = make(map[[2]uint64]V)
 		c.seeds = [2]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed()}
 		c.limit = int(memsize.Fit(sizeMax)) / int(unsafe.Sizeof([2]uint64{})+unsafe.Sizeof(*new(V)))
 		c.timer = time.AfterFunc(period, c.endPeriod)
