@@ -15,8 +15,8 @@ const (
 	exactMax = 100
 	// stepsMax bounds the search for one result: a few seconds, or about a million differences.
 	stepsMax = 1 << 27
-	// anchorDepthMax bounds how often a range is divided at unique matches, each time at the cost of a pass over it.
-	anchorDepthMax = 4
+	// matchDepthMax bounds how often a range is divided at unique matches, each time at the cost of a pass over it.
+	matchDepthMax = 4
 )
 
 // A Hunk replaces old[Start:End] by new[ReplStart:ReplEnd].
@@ -112,7 +112,7 @@ func (s *search) divide(h Hunk, depth int) {
 
 	// With too many differences, divide the range at the tokens that occur once on each side.
 	found := s.myers(h)
-	if distance(found) > exactMax && depth < anchorDepthMax {
+	if distance(found) > exactMax && depth < matchDepthMax {
 		if gaps := s.gaps(h); len(gaps) > 1 {
 			for _, gap := range gaps {
 				s.divide(gap, depth+1)
@@ -125,7 +125,7 @@ func (s *search) divide(h Hunk, depth int) {
 	// search that again, without unique matches.
 	for _, f := range found {
 		if f.size() > exactMax && f != h {
-			s.divide(f, anchorDepthMax)
+			s.divide(f, matchDepthMax)
 		} else {
 			s.add(f)
 		}

@@ -54,7 +54,8 @@ func (t *texts) lines() (hunks []Hunk) {
 
 	for _, h := range t.refine(Hunk{0, len(t.a), 0, len(t.b)}, cutLine, areFiller) {
 		pairUpTo(h.Start)
-		hunks, a, b = append(hunks, h), h.End, h.ReplEnd
+		hunks = append(hunks, h)
+		a, b = h.End, h.ReplEnd
 	}
 	pairUpTo(len(t.a))
 	return hunks
@@ -98,7 +99,8 @@ func (t *texts) refine(h Hunk, cut cutter, weak func(kept string, left, right Hu
 func tokenize(text string, cut cutter, ids symbols) (tokens []rune, offsets []uint32) {
 	for at := 0; at < len(text); {
 		token, n := cut(text[at:])
-		tokens, offsets = append(tokens, ids.of(token)), append(offsets, uint32(at))
+		tokens = append(tokens, ids.of(token))
+		offsets = append(offsets, uint32(at))
 		at += n
 	}
 	return tokens, append(offsets, uint32(len(text)))

@@ -5,28 +5,28 @@ import (
 	"sort"
 )
 
-// An anchor is a token that occurs once on each side, as in patience diff.
-type anchor struct{ a, b int }
+// A match is the two positions of a token that occurs once on each side, as in patience diff.
+type match struct{ a, b int }
 
-// gaps returns the ranges of h before, between and after the longest chain of its anchors.
+// gaps returns the ranges of h before, between and after the longest chain of its matches.
 func (s *search) gaps(h Hunk) (gaps []Hunk) {
-	next := anchor{h.Start, h.ReplStart}
-	for _, at := range longestChain(s.anchors(h)) {
+	next := match{h.Start, h.ReplStart}
+	for _, at := range longestChain(s.matches(h)) {
 		gaps = append(gaps, Hunk{next.a, at.a, next.b, at.b})
-		next = anchor{at.a + 1, at.b + 1}
+		next = match{at.a + 1, at.b + 1}
 	}
 	return append(gaps, Hunk{next.a, h.End, next.b, h.ReplEnd})
 }
 
-// anchors returns the anchors of h in the order of a.
-func (s *search) anchors(h Hunk) (anchors []anchor) {
+// matches returns the matches of h in the order of a.
+func (s *search) matches(h Hunk) (matches []match) {
 	inA, inB := positions(s.a, h.Start, h.End), positions(s.b, h.ReplStart, h.ReplEnd)
 	for i := h.Start; i < h.End; i++ {
 		if j, ok := inB[s.a[i]]; ok && j != repeated && inA[s.a[i]] != repeated {
-			anchors = append(anchors, anchor{i, j})
+			matches = append(matches, match{i, j})
 		}
 	}
-	return anchors
+	return matches
 }
 
 // repeated is the position of a token that occurs more than once.
@@ -44,13 +44,13 @@ func positions(tokens []rune, start, end int) map[rune]int {
 	return at
 }
 
-// longestChain returns the longest subsequence of anchors that is in the order of b too.
-func longestChain(anchors []anchor) []anchor {
+// longestChain returns the longest subsequence of matches that is in the order of b too.
+func longestChain(matches []match) []match {
 	// This is the longest increasing subsequence by patience sorting. previous links each element to its predecessor.
-	var ends []int // ends[n] is the last anchor of the best chain of n+1
-	previous := make([]int, len(anchors))
-	for i, at := range anchors {
-		n := sort.Search(len(ends), func(n int) bool { return anchors[ends[n]].b > at.b })
+	var ends []int // ends[n] is the last match of the best chain of n+1
+	previous := make([]int, len(matches))
+	for i, at := range matches {
+		n := sort.Search(len(ends), func(n int) bool { return matches[ends[n]].b > at.b })
 		if n > 0 {
 			previous[i] = ends[n-1]
 		}
@@ -64,10 +64,10 @@ func longestChain(anchors []anchor) []anchor {
 	}
 
 	// Follow the links back from the end of the longest chain.
-	chain := make([]anchor, len(ends))
+	chain := make([]match, len(ends))
 	i := ends[len(ends)-1]
 	for n := range slices.Backward(chain) {
-		chain[n], i = anchors[i], previous[i]
+		chain[n], i = matches[i], previous[i]
 	}
 	return chain
 }
