@@ -94,7 +94,8 @@ func parseHeader(h []byte) ([]cid.Cid, error) {
 		if err != nil {
 			return nil, fmt.Errorf("read root: %w", err)
 		}
-		roots, list = append(roots, root), link[n:]
+		roots = append(roots, root)
+		list = link[n:]
 	}
 
 	if len(list) > 0 {
