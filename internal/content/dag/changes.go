@@ -38,7 +38,8 @@ func (w Walker) Changes(ctx context.Context, old, next cid.Cid, visit func(level
 			}
 			for _, l := range n.Links {
 				if !known[l.Cid] {
-					known[l.Cid], olds = true, append(olds, l.Cid)
+					known[l.Cid] = true
+					olds = append(olds, l.Cid)
 				}
 			}
 		}
