@@ -86,9 +86,11 @@ func (t *Table) Get(key string) (_ string, err error) {
 	// The disk is read without the lock, and acquire keeps it open meanwhile.
 	t.db.mu.RLock()
 	value, known := t.recent[key]
-	state, onDisk, disk, cache := t.state, t.onDisk, stored{t.db.disk, t.prefix}, t.cache
+	state := t.state
+	disk := stored{t.db.disk, t.prefix}
+	cache := t.cache
 	version := t.db.version
-	onDisk = onDisk && !known && t.db.written.mayHave(key)
+	onDisk := t.onDisk && !known && t.db.written.mayHave(key)
 	if onDisk {
 		disk.disk.acquire()
 		defer disk.disk.release()
