@@ -48,7 +48,8 @@ func (g *Group) Flush() error { return cmp.Or(g.start(), g.running.Wait()) }
 
 // start begins a round once the previous one has ended.
 func (g *Group) start() error {
-	err, files := g.running.Wait(), g.waiting
+	err := g.running.Wait()
+	files := g.waiting
 	g.waiting = make(map[*os.File]func(error) error)
 	g.running.Go(func() error {
 		if runtime.GOOS == "darwin" {
