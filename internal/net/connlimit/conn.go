@@ -50,8 +50,10 @@ func (c *conn) enter(state http.ConnState) {
 		return
 	}
 	c.mu.Lock()
-	c.idle, c.moved = state == http.StateIdle, 0
-	c.credit, c.due = graceTime, time.Now().Add(graceTime)
+	c.idle = state == http.StateIdle
+	c.moved = 0
+	c.credit = graceTime
+	c.due = time.Now().Add(graceTime)
 	c.mu.Unlock()
 
 	if state == http.StateIdle {
