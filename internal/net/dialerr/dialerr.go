@@ -130,8 +130,8 @@ func isFiltered(err error) bool {
 
 func isGated(err error) bool { return errors.Is(err, swarm.ErrGaterDisallowedConnection) }
 
-// telling returns the causes by priority. An earlier one explains a dial, whatever happened at the other addresses.
-func telling() []Cause {
+// byPriority returns the causes in order. An earlier one explains a dial, whatever happened at the other addresses.
+func byPriority() []Cause {
 	return []Cause{Clock, RelayFull, RelayDenies, Unrelayed, Key, Stalled, Dropped, Refused, Stranger, Silent, NoWay, Skipped}
 }
 
@@ -165,7 +165,7 @@ func sum(list []Miss) Cause {
 		return Router
 	}
 
-	for _, c := range telling() {
+	for _, c := range byPriority() {
 		if seen[c] {
 			return c
 		}
