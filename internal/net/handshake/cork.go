@@ -48,7 +48,8 @@ func (c *corked) writeThrough(above *tls.Conn, p []byte) error {
 	}
 	defer c.buffers.Put(held)
 	c.mu.Lock()
-	*held, c.held = (*held)[:0], held
+	*held = (*held)[:0]
+	c.held = held
 	c.mu.Unlock()
 
 	_, err := above.Write(p)
