@@ -103,7 +103,11 @@ func closeIfDead(ctx context.Context, h host.Host, c network.Conn, limit time.Du
 
 	if greet(probe, c) == nil {
 		Heard(h, c)
-	} else if probe.Err() != nil && ctx.Err() == nil && !heardSince(h, c, began) && !movedSince(c, before) {
+		return
+	}
+
+	timedOut := probe.Err() != nil && ctx.Err() == nil
+	if timedOut && !heardSince(h, c, began) && !movedSince(c, before) {
 		_ = c.Close() // the peer cannot be told
 	}
 }
