@@ -40,7 +40,9 @@ func (d Doc) appendEncrypted(b []byte) []byte {
 
 func (d *Doc) readEncrypted(r *reader) {
 	flags := r.Byte()
-	d.Encrypted, d.Internet, d.Link = true, flags&encryptedInternet != 0, flags&encryptedLink != 0
+	d.Encrypted = true
+	d.Internet = flags&encryptedInternet != 0
+	d.Link = flags&encryptedLink != 0
 	heads := r.Byte()
 	r.Require(heads <= HeadsMax)
 	for ; heads > 0 && r.Err() == nil; heads-- {

@@ -21,8 +21,8 @@ const (
 const (
 	// TextSizeMax is how many bytes of a text are searched.
 	TextSizeMax = 256 << 10
-	// marksMax is how many occurrences of a prefix are tried. A mail thread repeats a ticket a few times.
-	marksMax = 16
+	// prefixesMax is how many occurrences of a prefix are tried. A mail thread repeats a ticket a few times.
+	prefixesMax = 16
 	// lettersMax is the length in base32 of the longest ticket.
 	lettersMax = (sizeMax*8 + 4) / 5
 	// wordSizeMin is the length from which a word that begins with a prefix is a damaged ticket and not a name.
@@ -60,7 +60,7 @@ func isGap(r rune) bool {
 
 // starts returns the position after each occurrence of a kind's prefix.
 func (p pasted) starts(k Kind) (list []int) {
-	for at := 0; len(list) < marksMax; {
+	for at := 0; len(list) < prefixesMax; {
 		i := strings.Index(p.letters[at:], string(k))
 		if i < 0 {
 			break
@@ -161,10 +161,10 @@ func Hide(s string) string { return File.Hide(Document.Hide(s)) }
 
 // Hide redacts anything that may be a ticket of this kind, whole or damaged. Only the prefix stays.
 func (k Kind) Hide(s string) string {
-	mark := regexp.MustCompile("(?i)" + string(k)).FindStringIndex(s)
-	if mark == nil {
+	prefix := regexp.MustCompile("(?i)" + string(k)).FindStringIndex(s)
+	if prefix == nil {
 		return s
 	}
 	part := regexp.MustCompile(`[A-Za-z0-9]{16,}`) // it may be on several lines
-	return s[:mark[1]] + part.ReplaceAllString(s[mark[1]:], "…")
+	return s[:prefix[1]] + part.ReplaceAllString(s[prefix[1]:], "…")
 }

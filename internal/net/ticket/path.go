@@ -15,7 +15,7 @@ func ParsePath(s string) (t Ticket, path string, err error) {
 
 	// Cut the path after each occurrence of the ticket, and parse the text that remains.
 	passed := "" // the text before s, without its paths
-	for i := 0; i < marksMax && strings.Contains(s, "/"); i++ {
+	for i := 0; i < prefixesMax && strings.Contains(s, "/"); i++ {
 		// The ticket ends with the shortest beginning of s that contains a whole one.
 		end := sort.Search(len(s), func(n int) bool { return reduce(s[:n]).whole() == File })
 		found, rest := cutPath(s[:end], s[end:])

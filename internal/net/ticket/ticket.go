@@ -255,7 +255,8 @@ func decodeFile(b []byte, _ bool) (t Ticket, err error) {
 
 	// The reader's first error sticks, so it is checked only at the end.
 	flags, r := b[1], newReader(b[2:])
-	t.Proof, t.Live = b[0] >= versionProof, b[0] == versionLive
+	t.Proof = b[0] >= versionProof
+	t.Live = b[0] == versionLive
 	t.Internet = b[0] == versionInternet || (t.Live && flags&liveInternet != 0)
 	t.Folder = flags&folder != 0
 
