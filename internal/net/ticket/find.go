@@ -156,8 +156,11 @@ func Is(s string) bool {
 	return strings.HasPrefix(p.letters, string(File)) || strings.HasPrefix(p.letters, string(Document)) || p.kind() != None
 }
 
-// Hide redacts anything that may be a ticket of either kind, whole or damaged. Only the prefix stays.
-func Hide(s string) string { return File.Hide(Document.Hide(s)) }
+// Hide redacts anything that may be a ticket of either kind or a recovery key, whole or damaged. Only the prefix stays.
+func Hide(s string) string {
+	const recoveryKey Kind = "p2precovery"
+	return File.Hide(Document.Hide(recoveryKey.Hide(s)))
+}
 
 // Hide redacts anything that may be a ticket of this kind, whole or damaged. Only the prefix stays.
 func (k Kind) Hide(s string) string {

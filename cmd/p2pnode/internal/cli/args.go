@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -93,8 +94,9 @@ func explainArgs(parent *cobra.Command) {
 			cmd.ValidArgsFunction = completeArgs
 		}
 		cmd.Args = func(cmd *cobra.Command, args []string) error {
-			if check(cmd, args) == nil {
-				return nil
+			refusal := check(cmd, args)
+			if refusal == nil || errors.As(refusal, new(*control.Error)) { // the command has explained it
+				return refusal
 			}
 
 			// The required arguments are the words of the usage between the name and the first bracket: REF in "get REF

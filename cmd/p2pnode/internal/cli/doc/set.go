@@ -25,6 +25,9 @@ func docSetCommand(a *app) *cobra.Command {
 		Use:   "set NAME /PATH VALUE",
 		Short: "Set a value: text, a number, or any JSON that doc get prints",
 		Args: func(cmd *cobra.Command, args []string) error {
+			if stdin && len(args) > 2 {
+				return env.Usage("doc set: give either VALUE or --stdin")
+			}
 			if stdin {
 				return cobra.ExactArgs(2)(cmd, args)
 			}
