@@ -173,10 +173,11 @@ func (t Ticket) Relays() []peer.AddrInfo { return RelaysOf(t.Peer.Addrs) }
 func RelaysOf(addrs []ma.Multiaddr) []peer.AddrInfo {
 	var relays []ma.Multiaddr
 	for _, a := range addrs {
-		if relay, rest := ma.SplitFunc(a, func(c ma.Component) bool { return c.Code() == ma.P_CIRCUIT }); len(rest) > 0 {
+		relay, rest := ma.SplitFunc(a, func(c ma.Component) bool { return c.Code() == ma.P_CIRCUIT })
+		if _, id := peer.SplitAddr(relay); len(rest) > 0 && id != "" {
 			relays = append(relays, relay)
 		}
 	}
-	list, _ := peer.AddrInfosFromP2pAddrs(relays...) // each names its peer, or is not one of a relay
+	list, _ := peer.AddrInfosFromP2pAddrs(relays...) // each names its peer
 	return list
 }

@@ -113,7 +113,7 @@ func TestDamaged(t *testing.T) {
 
 func TestHide(t *testing.T) {
 	text := usual(t).String()
-	for _, secret := range []string{text, strings.ToUpper(text), text[:60] + "\n" + text[60:]} {
+	for _, secret := range []string{text, strings.ToUpper(text), text[:60] + "\n" + text[60:], "p2precovery" + strings.Repeat("a2", 32)} {
 		got := ticket.Hide("get " + secret + ": nobody has it")
 		if len(got) > 40 || !strings.HasPrefix(got, "get ") || !strings.HasSuffix(got, ": nobody has it") {
 			t.Errorf("got %q", got)
@@ -126,6 +126,13 @@ func TestRelays(t *testing.T) {
 	list := usual(t).Relays()
 	if len(list) != 1 || list[0].ID != peerID(t, 2) || len(list[0].Addrs) != 2 || list[0].Addrs[0].String() != "/ip4/198.51.100.7/udp/4101/quic-v1" {
 		t.Errorf("got %v", list)
+	}
+}
+
+func TestNamelessRelayHidesNoOther(t *testing.T) {
+	addrs := append(usual(t).Peer.Addrs, ma.StringCast("/ip4/198.51.100.9/tcp/1/p2p-circuit"), ma.StringCast("/p2p-circuit"))
+	if list := ticket.RelaysOf(addrs); len(list) != 1 || list[0].ID != peerID(t, 2) {
+		t.Errorf("got the relays %v, want the one with an ID", list)
 	}
 }
 
