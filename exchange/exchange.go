@@ -270,6 +270,7 @@ func (x *Exchange) Run(ctx context.Context) error {
 		return errors.New("run exchange: Run can be called only once")
 	}
 	if err := x.o.Limits.Check(); err != nil {
+		close(x.stopped)
 		return fmt.Errorf("run exchange: %w", err)
 	}
 

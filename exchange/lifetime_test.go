@@ -77,3 +77,17 @@ func TestLimitsOutliveStreams(t *testing.T) {
 		}
 	})
 }
+
+func TestRefusedRunStopsTheExchange(t *testing.T) {
+	inWorld(t, 20*time.Millisecond, func(w *world) {
+		x := exchange.New(w.host(100*mbit, 100*mbit), exchange.Options{Store: blockstore.NewMem(), Limits: exchange.Limits{UpBytesPerSec: 1}})
+		if err := x.Run(w.ctx); !errors.Is(err, exchange.ErrLimits) {
+			t.Fatalf("run: got %v, want ErrLimits", err)
+		}
+
+		c := fill(t, blockstore.NewMem(), 1, 100)[0]
+		if _, err := x.Session(w.ctx).Get(w.ctx, c); !errors.Is(err, exchange.ErrStopped) {
+			t.Errorf("get: got %v, want ErrStopped", err)
+		}
+	})
+}
