@@ -146,7 +146,10 @@ func Open(ctx context.Context, o Options) (_ *Node, err error) {
 	if o.Offline {
 		n.provider = dht.NewPromises(n.state)
 		n.prepareDocs(key, o)
-		return n, errors.Join(n.openNames(ctx, key, o), n.openWebLinks(ctx))
+		if err := errors.Join(n.openNames(ctx, key, o), n.openWebLinks(ctx)); err != nil {
+			return nil, err
+		}
+		return n, nil
 	}
 
 	// The tasks that the parts register with background run only from start on, when all parts exist.

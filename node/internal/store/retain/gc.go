@@ -302,7 +302,8 @@ func (k *Collector) sweep(ctx context.Context, listed iter.Seq2[cid.Cid, error],
 			}
 		}
 	}
-	return res, flush()
+	err := flush() // it changes res
+	return res, err
 }
 
 // noteCollected counts and logs the blocks that one collection has removed.
