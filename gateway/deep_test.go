@@ -144,7 +144,7 @@ func TestDeepDirectory(t *testing.T) {
 	if a := s.get("/ipfs/"+ends[0].Cid().String()+"?format=tar").want(t, 200); a.err != nil {
 		t.Errorf("1001 levels: %v", a.err)
 	}
-	began := time.Now()
+	began := testbed.CPUTime()
 	if a := s.get("/ipfs/"+ends[1].Cid().String()+"?format=tar").want(t, 200).wantBroken(t); len(a.body) > 8<<20 {
 		t.Errorf("%d bytes were sent", len(a.body))
 	}
@@ -152,8 +152,8 @@ func TestDeepDirectory(t *testing.T) {
 		t.Errorf("the CAR has %d blocks: %v", len(blocks), err)
 	}
 	s.get("/ipfs/"+ends[1].Cid().String()+"/").want(t, 200).wantText(t, "?filename=d")
-	if took := time.Since(began); took > 10*time.Second {
-		t.Errorf("took %v", took)
+	if took := testbed.CPUTime() - began; took > 10*time.Second {
+		t.Errorf("took %v of CPU time", took)
 	}
 }
 
@@ -195,13 +195,14 @@ func TestShardBombs(t *testing.T) {
 		for _, query := range []string{"/", "/x", "?format=tar", "?format=car"} {
 			var before, after runtime.MemStats
 			runtime.ReadMemStats(&before)
-			began := time.Now()
+			began := testbed.CPUTime()
 			a := s.get("/ipfs/" + n.Cid().String() + query)
+			took := testbed.CPUTime() - began
 			runtime.ReadMemStats(&after)
 			mib := (after.TotalAlloc - before.TotalAlloc) >> 20
-			t.Logf("%s %s: %d, %d bytes, error %v, %v, %d MiB", name, query, a.StatusCode, len(a.body), a.err, time.Since(began), mib)
-			if took := time.Since(began); took > 20*time.Second || mib > 1024 {
-				t.Errorf("%s %s: took %v and %d MiB", name, query, took, mib)
+			t.Logf("%s %s: %d, %d bytes, error %v, %v, %d MiB", name, query, a.StatusCode, len(a.body), a.err, took, mib)
+			if took > 20*time.Second || mib > 1024 {
+				t.Errorf("%s %s: took %v of CPU time and %d MiB", name, query, took, mib)
 			}
 		}
 	}
