@@ -64,6 +64,9 @@ var wrappers = map[string][]string{
 	"github.com/spf13/cobra":              {"cmd/p2pnode/internal/cli"},
 }
 
+// verifiesInParallel is the one file of a pure package with goroutines. Their results do not depend on their order.
+const verifiesInParallel = "crdt/signatures.go"
+
 // pure packages hold protocol logic: they start no goroutine and read no clock,
 // so that a script or a seed decides everything they do. unixfs and its builder
 // read no clock either, but keep Gets in flight and hash on all cores.
@@ -193,6 +196,9 @@ func checkCode(t *testing.T, path, pkg string, fset *token.FileSet, f *ast.File)
 				t.Errorf("%s: go statement in a pure package", at(n))
 			}
 		case *ast.SelectorExpr:
+			if n.Sel.Name == "Go" && slices.Contains(noGoroutines, pkg) && filepath.ToSlash(path) != verifiesInParallel {
+				t.Errorf("%s: a group starts a goroutine in a pure package", at(n))
+			}
 			if x, ok := n.X.(*ast.Ident); ok && slices.Contains(noClock, pkg) && x.Name == "time" &&
 				slices.Contains([]string{"Now", "Since", "After", "Sleep", "NewTimer", "NewTicker", "AfterFunc"}, n.Sel.Name) {
 				t.Errorf("%s: time.%s in a package without a clock", at(n), n.Sel.Name)
