@@ -11,6 +11,8 @@ import (
 	"github.com/ipfs/go-cid"
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/protocol"
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore"
@@ -97,6 +99,42 @@ func TestHeliaOnASlowLink(t *testing.T) {
 			cids := fill(t, store, count, 1<<20)
 			p.ask(true, cids...)
 			p.await(cids...)
+		}
+	})
+}
+
+// confirmTime is how late a lateHost's peers confirm a stream.
+const confirmTime = 150 * time.Millisecond
+
+// A lateHost's streams close late, as if a busy browser had to confirm their protocol first.
+type lateHost struct{ host.Host }
+
+func (h lateHost) NewStream(ctx context.Context, p peer.ID, protocols ...protocol.ID) (network.Stream, error) {
+	s, err := h.Host.NewStream(ctx, p, protocols...)
+	return lateStream{s}, err
+}
+
+type lateStream struct{ network.Stream }
+
+func (s lateStream) Close() error {
+	time.Sleep(confirmTime)
+	return s.Stream.Close()
+}
+
+// Helia gets a stream for each message. The next block must not wait until Helia has confirmed that stream.
+func TestHeliaConfirmsLate(t *testing.T) {
+	inWorld(t, 10*time.Millisecond, func(w *world) {
+		const blocks = 12
+		store, seed := blockstore.NewMem(), w.host(100*mbit, 100*mbit)
+		w.run(lateHost{seed}, exchange.Options{Store: store})
+		p := newHelia(t, w.host(100*mbit, 100*mbit), seed)
+		cids := fill(t, store, blocks, 1<<20)
+
+		began := time.Now()
+		p.ask(true, cids...)
+		p.await(cids...)
+		if took := time.Since(began); took >= blocks*confirmTime {
+			t.Errorf("%d blocks took %v, want less than %v for each", blocks, took, confirmTime)
 		}
 	})
 }

@@ -53,10 +53,10 @@ func (x *Exchange) writeOnRoute(ctx context.Context, m *member, size int, f func
 		route = x.o.Paths.Choose(*main, size, func(depth int) { x.setPathDepth(ctx, m, depth) })
 	}
 	if route == nil {
-		return m.data.use(ctx, 1, nil, f)
+		return m.data.use(ctx, nil, f)
 	}
 	defer route.Done()
-	return m.data.use(ctx, 1, route.Conn(), func(s *outStream) error {
+	return m.data.use(ctx, route.Conn(), func(s *outStream) error {
 		s.route, s.left = route, size
 		defer func() { s.route, s.left = nil, 0 }()
 		return f(s)

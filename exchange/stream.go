@@ -42,6 +42,7 @@ type streamPool struct {
 	ordered bool
 	size    int64               // streams at most
 	slots   *semaphore.Weighted // one for each stream
+	link    *semaphore.Weighted // size shares for the timed messages that are being written; see sendMessage
 	gone    chan struct{}       // closed by close
 
 	mu   sync.Mutex                    // guards the following fields
@@ -51,7 +52,8 @@ type streamPool struct {
 
 func (x *Exchange) newStreamPool(p peer.ID, protocols []protocol.ID, streams int64) *streamPool {
 	return &streamPool{
-		x: x, peer: p, protocols: protocols, size: streams, slots: semaphore.NewWeighted(streams),
+		x: x, peer: p, protocols: protocols, size: streams,
+		slots: semaphore.NewWeighted(streams), link: semaphore.NewWeighted(streams),
 		gone: make(chan struct{}), open: make(map[*outStream]network.Stream),
 	}
 }
@@ -91,13 +93,13 @@ func (p *streamPool) usedSince(c network.Conn, t time.Time) bool {
 	return false
 }
 
-// use waits for free slots and lends f a stream on a connection, or on that of libp2p's choice if on is nil.
+// use waits for a free slot and lends f a stream on a connection, or on that of libp2p's choice if on is nil.
 // It prefers the most recently used stream, whose window has grown.
-func (p *streamPool) use(ctx context.Context, slots int64, on network.Conn, f func(*outStream) error) error {
-	if err := p.slots.Acquire(ctx, slots); err != nil {
+func (p *streamPool) use(ctx context.Context, on network.Conn, f func(*outStream) error) error {
+	if err := p.slots.Acquire(ctx, 1); err != nil {
 		return err
 	}
-	defer p.slots.Release(slots)
+	defer p.slots.Release(1)
 	s, moved := p.take(on)
 	if moved && s.stream != nil {
 		s.finish()
@@ -134,15 +136,22 @@ func (p *streamPool) take(on network.Conn) (_ *outStream, moved bool) {
 
 // sendMessage writes a bitswap message of about size bytes. See outStream.send.
 //
-// A peer that does not keep streams gets a new one for each message. Its timer runs for all
-// of them at once, so a large message takes several slots and shares the link with fewer others.
+// A peer that does not keep streams gets a new one for each message. Its timer runs for all of them at once, so a large
+// message takes several shares of the link. It frees them before it waits for the peer's confirmation, or else the
+// path would carry only one large message per round trip.
 func (p *streamPool) sendMessage(ctx context.Context, size int, m *wire.Message) (broken bool, err error) {
-	slots := int64(1)
+	shares := int64(1)
 	if !p.x.keepsStreams(p.peer) {
-		slots = min(max(1, int64(size)/upload.Quantum), p.size)
+		shares = min(max(1, int64(size)/upload.Quantum), p.size)
 	}
-	err = p.use(ctx, slots, nil, func(s *outStream) (err error) {
+
+	err = p.use(ctx, nil, func(s *outStream) (err error) {
+		if err := p.link.Acquire(ctx, shares); err != nil {
+			return err
+		}
 		broken, err = s.send(ctx, size, func() error { return s.messages.Write(m) })
+		p.link.Release(shares)
+
 		if err == nil && !p.x.keepsStreams(p.peer) { // opening the stream has awaited the peer's identification
 			s.finish()
 		}
@@ -153,7 +162,7 @@ func (p *streamPool) sendMessage(ctx context.Context, size int, m *wire.Message)
 
 // sendFrames writes frames of about size bytes.
 func (p *streamPool) sendFrames(ctx context.Context, size int, frames ...frame.Frame) error {
-	return p.use(ctx, 1, nil, func(s *outStream) error { return s.sendFrames(ctx, size, frames...) })
+	return p.use(ctx, nil, func(s *outStream) error { return s.sendFrames(ctx, size, frames...) })
 }
 
 // outStream is one stream of a pool. Only its borrower touches it.
