@@ -17,7 +17,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 )
 
-// How connections end other than by being closed.
+// Errors with which a connection ends.
 var (
 	errClosed      = errors.New("connection closed")
 	errRemote      = errors.New("connection closed by the other end")
@@ -38,33 +38,33 @@ type conn struct {
 	peer      peer.ID       // the other end
 	addr      ma.Multiaddr
 	farAddr   ma.Multiaddr
-	scope     network.ConnManagementScope // what the host counts for it
+	scope     network.ConnManagementScope // the connection's account in the host's resource manager
 
-	// The way out.
-	queue       []frame // to be put on the line
-	unsent      int     // bytes of streams in it
-	writers     []*half // that wait for room in it, in turn
-	waiting     bool    // for the uplink
-	flight      int     // bytes on the way
+	// The sending side.
+	queue       []frame // frames that wait for the uplink
+	unsent      int     // stream bytes in queue
+	writers     []*half // streams that wait for room in queue, first come first served
+	waiting     bool    // whether the connection is in its NIC's queue for the uplink
+	flight      int     // bytes in flight
 	lastArrival time.Time
 	seq         uint64
 	held        []frame // stopped by a cut
 	unacked     int     // bytes that have arrived, whose acknowledgement a cut has stopped
 	silentSince time.Time
 
-	// The way in.
+	// The receiving side.
 	expected uint64  // sequence number of the next frame
-	early    []frame // arrived before it, in order
+	early    []frame // frames that arrived ahead of it, sorted
 	accepted []*stream
-	ready    *sync.Cond // there is something to accept, or nothing any more
+	ready    *sync.Cond // signals a stream to accept, or the connection's end
 
 	streams map[uint64]*stream
 	next    uint64 // ID of the next stream; odd ones are the dialer's
 	ended   error
-	closed  atomic.Bool // ended is set; a DHT server asks twenty times for each answer
+	closed  atomic.Bool // whether ended is set; lock-free, as a DHT server checks it twenty times per answer
 }
 
-// frame is what travels on a connection.
+// frame is the unit of transmission on a connection.
 type frame struct {
 	seq    uint64
 	kind   frameKind
@@ -85,7 +85,7 @@ const (
 	frameBye   // of the connection
 )
 
-// push puts a frame in the queue.
+// push numbers a frame and queues it for the uplink.
 func (c *conn) push(fr frame) {
 	if c.ended != nil || c.nic.dead {
 		return
@@ -96,7 +96,7 @@ func (c *conn) push(fr frame) {
 	c.nic.offer(c, time.Now())
 }
 
-// deliver hands frames that have arrived to the other end, in their order.
+// deliver passes a frame to the other end. A frame that arrives early waits for its predecessors.
 func (c *conn) deliver(fr frame, now time.Time) {
 	r := c.remote
 	if fr.seq != r.expected {
@@ -115,11 +115,13 @@ func (c *conn) deliver(fr frame, now time.Time) {
 	c.nic.offer(c, now)
 }
 
-// handle takes a frame in.
+// handle applies a received frame to the connection or to one of its streams.
 func (c *conn) handle(fr frame) {
 	if c.ended != nil {
 		return
 	}
+
+	// These two kinds do not refer to an existing stream.
 	switch fr.kind {
 	case frameBye:
 		c.end(&network.ConnError{Remote: true, ErrorCode: network.ConnErrorCode(fr.code), TransportError: errRemote})
@@ -134,6 +136,7 @@ func (c *conn) handle(fr frame) {
 		c.ready.Signal()
 		return
 	}
+
 	s := c.streams[fr.stream]
 	if s == nil {
 		return // closed on this side
@@ -150,7 +153,7 @@ func (c *conn) handle(fr frame) {
 	}
 }
 
-// end closes this end without a word to the other.
+// end closes this end without notifying the other.
 func (c *conn) end(cause error) {
 	if c.ended != nil {
 		return
@@ -167,7 +170,7 @@ func (c *conn) end(cause error) {
 	c.ready.Broadcast()
 }
 
-// lock locks the fabric, and returns what to unlock.
+// lock locks the fabric and returns its mutex, for a deferred Unlock.
 func (c *conn) lock() *sync.Mutex {
 	c.nic.f.mu.Lock()
 	return &c.nic.f.mu
@@ -180,7 +183,7 @@ func (c *conn) CloseWithError(code network.ConnErrorCode) error {
 	if c.ended != nil {
 		return nil
 	}
-	// What was queued goes out first, as from a socket that is closed.
+	// Queued frames are still sent, as from a closed socket.
 	for _, s := range c.streams {
 		s.drop(errClosed)
 	}
@@ -230,7 +233,7 @@ func (c *conn) RemoteMultiaddr() ma.Multiaddr      { return c.farAddr }
 func (c *conn) Scope() network.ConnScope           { return c.scope }
 func (c *conn) Transport() transport.Transport     { return c.transport }
 
-// inOrder lists the connections of a peer in the order of their making.
+// inOrder lists a peer's connections, oldest first.
 func (n *NIC) inOrder() []*conn {
 	list := make([]*conn, 0, len(n.conns))
 	for c := range n.conns {

@@ -1,7 +1,6 @@
 package fabric
 
-// Open counts the ends of connections, and of streams, that the peer has. Those of
-// a peer that has crashed are gone.
+// Open counts the peer's open connections and streams. A crashed peer has none.
 func (n *NIC) Open() (conns, streams int) {
 	n.f.mu.Lock()
 	defer n.f.mu.Unlock()

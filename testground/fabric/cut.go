@@ -2,14 +2,13 @@ package fabric
 
 import "time"
 
-// Cut is what happens between two groups of peers.
+// Cut is the kind of partition between two groups of peers.
 type Cut int
 
 // The cuts.
 const (
-	Open Cut = iota // nothing
-	// Hold keeps what is sent, as TCP does: it arrives when the cut is healed,
-	// unless an end has lost patience before.
+	Open Cut = iota // no partition
+	// Hold delays sent data, as TCP does: it arrives when the cut heals, unless the connection has timed out.
 	Hold
 	// Drop ends the connections at once, on both sides.
 	Drop
@@ -56,7 +55,7 @@ func (f *Fabric) SetCut(a, b int, c Cut) {
 	}
 }
 
-// cut is what stops packets from a to b. A path that loses them all is cut in each direction.
+// cut returns the cut that packets from a to b meet. A path with total loss counts as OneWay in each direction.
 func (f *Fabric) cut(a, b *NIC) Cut {
 	c := f.cuts.Between(a.group, b.group)
 	if c == Open && a.line.LossTo(b.line) >= 1 {
@@ -68,7 +67,8 @@ func (f *Fabric) cut(a, b *NIC) Cut {
 // joined reports whether packets pass in both directions.
 func (f *Fabric) joined(a, b *NIC) bool { return f.cut(a, b) == Open && f.cut(b, a) == Open }
 
-// recheck does to the connections of n what a changed cut means for them.
+// recheck applies the current cuts to the connections of n: it resets them, starts or cancels their timeout, and
+// resumes held frames.
 func (f *Fabric) recheck(n *NIC) {
 	now := time.Now()
 	for _, c := range n.inOrder() {

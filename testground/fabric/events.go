@@ -2,7 +2,7 @@ package fabric
 
 import "time"
 
-// event is something that will happen.
+// event is a scheduled callback.
 type event struct {
 	at  time.Duration // since the fabric was made
 	seq uint64
@@ -16,8 +16,8 @@ func (e event) before(o event) bool {
 	return e.seq < o.seq
 }
 
-// events is a binary heap, the next event first. Every frame is three events, and container/heap
-// would allocate twice for each.
+// events is a binary heap with the next event first. It avoids container/heap, which would allocate twice per event,
+// and every frame causes three events.
 type events []event
 
 func (h *events) push(e event) {

@@ -22,18 +22,17 @@ import (
 
 // Options of a fabric. The zero value is a network without delay.
 type Options struct {
-	// Latency is how long a packet takes from a to b, one way. Nil: no time.
+	// Latency returns a packet's one-way delay from a to b. Nil means no delay.
 	Latency func(a, b netip.Addr) time.Duration
 
-	// KeepAlive is how long an end of a connection takes to notice that nothing
-	// gets through any more. Default 30 s.
+	// KeepAlive is how long an end of a connection takes to notice that the path is dead. Default 30 s.
 	KeepAlive time.Duration
 
-	// Seed decides jitter and loss.
+	// Seed determines jitter and loss.
 	Seed uint64
 
-	// Tap, if not nil, returns where to write what one end of a new stream sends, as it
-	// is sent. The writer must return at once and not call back.
+	// Tap, if not nil, is called for each end of a new stream, and returns a writer that gets a copy of the bytes which
+	// that end sends. The writer must not block or call into the fabric.
 	Tap func() io.Writer
 }
 
@@ -74,7 +73,7 @@ func New(o Options) *Fabric {
 	return f
 }
 
-// Close ends the network: nothing moves any more.
+// Close stops the network. No further events run.
 func (f *Fabric) Close() {
 	f.mu.Lock()
 	if f.closed {
@@ -87,7 +86,7 @@ func (f *Fabric) Close() {
 	<-f.over
 }
 
-// at has do called at a time, with mu held. The caller holds mu.
+// at schedules do for time t, when it is called with mu held. The caller holds mu.
 func (f *Fabric) at(t time.Time, do func(now time.Time)) {
 	f.seq++
 	f.events.push(event{at: t.Sub(f.began), seq: f.seq, do: do})
@@ -96,13 +95,13 @@ func (f *Fabric) at(t time.Time, do func(now time.Time)) {
 	}
 }
 
-// run lets things happen when their time has come.
+// run executes the events as they become due.
 //
-// An alarm is never moved: for one that is, a bubble looks through all its timers when
-// it rings, and there are some for every connection. An earlier one is set beside it.
+// It never resets a timer: when a reset timer fires, a synctest bubble scans all its timers, and every connection has
+// some. For an earlier event, run starts an additional timer.
 func (f *Fabric) run() {
 	defer close(f.over)
-	var alarms []time.Time // that have not rung, the earliest last
+	var alarms []time.Time // pending timers, the earliest last
 	for {
 		next, any := f.catchUp()
 		now := time.Now()
@@ -121,7 +120,7 @@ func (f *Fabric) run() {
 	}
 }
 
-// look has run look at what is due.
+// look wakes run to check for due events.
 func (f *Fabric) look() {
 	select {
 	case f.wake <- struct{}{}:
@@ -129,7 +128,7 @@ func (f *Fabric) look() {
 	}
 }
 
-// catchUp does what is due and returns when the next thing will be.
+// catchUp executes the due events, and returns the time of the next one, if there is any.
 func (f *Fabric) catchUp() (next time.Time, any bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -143,7 +142,7 @@ func (f *Fabric) catchUp() (next time.Time, any bool) {
 	return next, false
 }
 
-// delay is how long a packet from a to b is on its way.
+// delay draws the travel time of a packet from a to b: latency plus jitter.
 func (f *Fabric) delay(a, b *NIC) time.Duration {
 	d := f.o.Latency(a.addr, b.addr)
 	if j := a.line.Jitter + b.line.Jitter; j > 0 {

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// Move gives a peer another address, as DHCP does. Its connections carry nothing any more, not even a close, and look
-// open at both ends for KeepAlive. Its listeners accept at the new address, but still name the old one.
+// Move gives a peer another address, as DHCP does. Its connections stop carrying anything, even a close, and look open
+// at both ends for KeepAlive. Its listeners accept at the new address, but still report the old one.
 func (n *NIC) Move(to netip.Addr) {
 	f := n.f
 	f.mu.Lock()

@@ -8,12 +8,12 @@ import (
 	"time"
 )
 
-// Line is how a peer is connected. The zero value is a perfect line.
+// Line describes a peer's access link. The zero value is a perfect line.
 type Line struct {
 	Up, Down int           // bits/s; 0 is unlimited
 	Jitter   time.Duration // added to the latency of a packet, at most
 	Loss     float64       // share of packets, 0 to 1; see LossTo
-	// NoInbound drops what tries to connect, as a NAT does.
+	// NoInbound drops inbound connection attempts, as a NAT does.
 	NoInbound bool
 	// Queue puts one first-in, first-out queue of that length before the uplink, as most home
 	// routers have. 0 is a fair queue for each connection. Only package quicnet has packets to queue.
@@ -43,21 +43,21 @@ func (l Line) Check() error {
 func (l Line) LossTo(other Line) float64 { return max(l.Loss, other.Loss) }
 
 const (
-	packetSize = 1400 // bytes of a packet that carry data
-	headerSize = 60   // bytes of a packet that do not
-	// queueTime bounds what is on the way of a connection beyond bandwidth times
-	// delay: the queue that congestion control leaves at a bottleneck.
+	packetSize = 1400 // payload bytes per packet
+	headerSize = 60   // header bytes per packet
+	// queueTime bounds a connection's data in flight beyond the bandwidth-delay product. It models the queue that
+	// congestion control leaves at a bottleneck.
 	queueTime = 20 * time.Millisecond
-	// flightMin is the least that may be on the way, in bytes.
+	// flightMin is the smallest window for data in flight, in bytes.
 	flightMin = 64 << 10
-	// lossLight is the most loss at which dials and retransmissions are taken to arrive. At most one
-	// packet in a hundred would be lost twice.
+	// lossLight is the highest loss rate at which dials and retransmissions are assumed to arrive. At most one packet
+	// in a hundred would be lost twice.
 	lossLight = 0.1
-	// timeoutMin is the least retransmission timeout, as in Linux.
+	// timeoutMin is the minimum retransmission timeout, as in Linux.
 	timeoutMin = 200 * time.Millisecond
 )
 
-// Traffic counts what went over a line, in bytes and packets.
+// Traffic counts the bytes and packets that have crossed a line.
 type Traffic struct {
 	BytesOut, BytesIn     int64
 	PacketsOut, PacketsIn int64
@@ -73,8 +73,8 @@ type NIC struct {
 	dead  bool
 
 	listeners map[uint16]*listener
-	conns     map[*conn]uint64 // and in which order they were made
-	waiting   []*conn          // with something to send, in turn
+	conns     map[*conn]uint64 // the values number them in order of creation
+	waiting   []*conn          // round-robin queue of connections with frames to send
 	sending   bool
 	downFree  time.Time
 	traffic   Traffic
@@ -88,8 +88,7 @@ func (n *NIC) TapInbound(tap func() io.Writer) {
 	n.tap = tap
 }
 
-// NIC returns the network interface of an address, made when it is asked for
-// first, or anew after a crash.
+// NIC returns the network interface of an address. It creates one on first use, and again after a crash.
 func (f *Fabric) NIC(addr netip.Addr, line Line) *NIC {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -110,22 +109,22 @@ func (f *Fabric) NIC(addr netip.Addr, line Line) *NIC {
 func (n *NIC) SetLine(l Line) {
 	n.f.mu.Lock()
 	defer n.f.mu.Unlock()
-	total := n.line.LossTo(l) >= 1 // before, or from now on
+	total := n.line.LossTo(l) >= 1 // total loss, on the old line or the new one
 	n.line = l
 	if total {
 		n.f.recheck(n)
 	}
 }
 
-// Traffic returns what went over the line so far.
+// Traffic returns the line's counters.
 func (n *NIC) Traffic() Traffic {
 	n.f.mu.Lock()
 	defer n.f.mu.Unlock()
 	return n.traffic
 }
 
-// Crash cuts the line for good, without a goodbye. The others notice when their
-// patience ends, or at once when the address is in use again and they send to it.
+// Crash silences the interface for good, without closing its connections. Remote ends notice after KeepAlive, or as
+// soon as they send to the address once it is in use again.
 func (n *NIC) Crash() {
 	f := n.f
 	f.mu.Lock()
@@ -142,7 +141,7 @@ func (n *NIC) Crash() {
 	}
 }
 
-// airtime is how long a line of so many bits per second is busy with size bytes.
+// airtime returns how long size bytes occupy a line with a rate of bits per second. A rate of 0 is unlimited.
 func airtime(size, bits int) time.Duration {
 	if bits == 0 {
 		return 0
@@ -150,13 +149,14 @@ func airtime(size, bits int) time.Duration {
 	return time.Duration(float64(size) * 8 / float64(bits) * float64(time.Second))
 }
 
-// packets is how many packets size bytes are.
+// packets returns the number of packets that carry size bytes.
 func packets(size int) int { return 1 + (size-1)/packetSize }
 
-// wireSize is what size bytes are on the line.
+// wireSize returns size plus the packet headers.
 func wireSize(size int) int { return size + packets(size)*headerSize }
 
-// flightMax is how much a connection from n may have on the way to o, in bytes.
+// flightMax returns how many bytes a connection from n to o may have in flight: the bandwidth-delay product of the
+// path's bottleneck.
 func (n *NIC) flightMax(o *NIC) int {
 	rate := n.line.Up
 	slowerDown := o.line.Down != 0 && o.line.Down < rate
@@ -170,7 +170,7 @@ func (n *NIC) flightMax(o *NIC) int {
 	return max(flightMin, int(delay.Seconds()*float64(rate)/8))
 }
 
-// offer puts a connection in line for the uplink, if it may send.
+// offer queues a connection for the uplink, if it has frames and room in its window.
 func (n *NIC) offer(c *conn, now time.Time) {
 	if c.waiting || n.dead || len(c.queue) == 0 || c.flight+c.unacked >= n.flightMax(c.remote.nic) {
 		return
@@ -182,7 +182,8 @@ func (n *NIC) offer(c *conn, now time.Time) {
 	}
 }
 
-// send puts one frame of the connection whose turn it is on the line.
+// send serves the waiting connections round robin, one frame each. When a frame occupies the uplink, send schedules
+// itself for the time at which the frame has left.
 func (n *NIC) send(now time.Time) {
 	n.sending = false
 	for len(n.waiting) > 0 && !n.sending {
@@ -193,6 +194,7 @@ func (n *NIC) send(now time.Time) {
 		if len(c.queue) == 0 {
 			continue
 		}
+
 		fr := c.queue[0]
 		c.queue[0] = frame{}
 		c.queue = c.queue[1:]
@@ -206,12 +208,13 @@ func (n *NIC) send(now time.Time) {
 			n.sending = true
 			n.f.at(left, n.send)
 		}
+
 		fr.from.sent(len(fr.data))
 		n.offer(c, now)
 	}
 }
 
-// travel brings a frame to the other end, which it reaches after all before it.
+// travel schedules the arrival of a frame that leaves the uplink at time left. It never overtakes earlier frames.
 func (c *conn) travel(fr frame, left time.Time) {
 	f := c.nic.f
 	at := left.Add(f.delay(c.nic, c.remote.nic))
@@ -225,7 +228,7 @@ func (c *conn) travel(fr frame, left time.Time) {
 	f.at(at, func(now time.Time) { c.arrive(fr, now) })
 }
 
-// retransmit returns when the last of n packets arrives, which were due at a time and are each lost with
+// retransmit returns the arrival time of the last of n packets, which would arrive at due but are each lost with
 // probability p. A connection that gets nothing through for KeepAlive ends.
 func (c *conn) retransmit(n int, p float64, due time.Time) time.Time {
 	f, to := c.nic.f, c.remote.nic
@@ -234,7 +237,10 @@ func (c *conn) retransmit(n int, p float64, due time.Time) time.Time {
 		return due
 	}
 	c.nic.traffic.Lost += int64(n)
-	wait := f.delay(c.nic, to) + f.delay(to, c.nic) // noticed, and sent again
+
+	// The first retransmission costs a round trip. Under heavy loss it may be lost too, and each further attempt waits
+	// for a timeout that doubles.
+	wait := f.delay(c.nic, to) + f.delay(to, c.nic) // to notice the loss and resend
 	for timeout := max(wait, timeoutMin); p > lossLight; timeout *= 2 {
 		n = f.lost(n, p)
 		if n == 0 {
@@ -265,12 +271,13 @@ func (f *Fabric) lost(n int, p float64) (lost int) {
 	return lost
 }
 
-// arrive takes a frame through the downlink of the other end.
+// arrive handles a frame that has reached the other peer: it passes the frame through that peer's downlink, unless a
+// crash, a close or a cut stops it.
 func (c *conn) arrive(fr frame, now time.Time) {
 	to := c.remote.nic
 	switch {
 	case to.dead && c.nic.f.nics[to.addr] == to:
-		return // silence
+		return // the peer has crashed and not restarted, so nothing answers
 	case c.remote.ended != nil && (c.nic.f.cut(c.nic, to) == OneWay || c.nic.f.cut(to, c.nic) == OneWay):
 		c.held = append(c.held, fr) // no reset comes back
 		return
@@ -281,6 +288,8 @@ func (c *conn) arrive(fr frame, now time.Time) {
 		c.held = append(c.held, fr)
 		return
 	}
+
+	// The frame got through, but a cut in the other direction holds its acknowledgement.
 	if !c.silentSince.IsZero() {
 		c.unacked += len(fr.data)
 	}
@@ -288,6 +297,8 @@ func (c *conn) arrive(fr frame, now time.Time) {
 	size := wireSize(len(fr.data))
 	to.traffic.BytesIn += int64(size)
 	to.traffic.PacketsIn += int64(packets(len(fr.data)))
+
+	// A limited downlink carries one frame at a time, for all connections of the peer.
 	if to.line.Down == 0 {
 		c.deliver(fr, now)
 		return
@@ -299,8 +310,8 @@ func (c *conn) arrive(fr frame, now time.Time) {
 	c.nic.f.at(to.downFree, func(now time.Time) { c.deliver(fr, now) })
 }
 
-// refuse answers for an end that knows nothing of the connection any more, or a
-// host that has crashed and come back.
+// refuse sends c a reset on behalf of a remote end that has forgotten the connection, or of a host that has crashed and
+// restarted.
 func (c *conn) refuse(now time.Time) {
 	if c.ended == nil {
 		f := c.nic.f

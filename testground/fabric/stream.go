@@ -12,11 +12,10 @@ import (
 const (
 	// windowSize is how many bytes of a stream may be written and not yet read.
 	windowSize = 4 << 20
-	// unsentMax is how many of a connection's bytes may wait for the line. All its
-	// streams share it, as they share a socket: whoever writes each message on a new
-	// one must not find room for all of them.
+	// unsentMax is how many of a connection's bytes may wait for the line. Its streams share the limit, as they would
+	// share a socket's buffer, so that a sender cannot evade it by opening a stream for each message.
 	unsentMax = 256 << 10
-	// frameSize is the most bytes of a frame; between two, others get their turn.
+	// frameSize is the maximum payload of a frame, in bytes. Connections take turns frame by frame.
 	frameSize = 16 << 10
 )
 
@@ -54,17 +53,17 @@ func (c *conn) newStream(id uint64) *stream {
 	return s
 }
 
-// arrived takes data in.
+// arrived buffers received data for Read.
 func (h *half) arrived(p []byte) {
 	if h.ended != nil {
-		h.credit(len(p)) // nobody will read it
+		h.credit(len(p)) // the data is discarded, so release its window
 		return
 	}
 	h.data = append(h.data, p)
 	h.changed.Broadcast()
 }
 
-// finish ends the way in after what has arrived.
+// finish handles a FIN: Read returns io.EOF after the buffered data.
 func (h *half) finish() {
 	if h.ended == nil {
 		h.ended = io.EOF
@@ -93,11 +92,12 @@ func (h *half) sent(n int) {
 	h.changed.Broadcast()
 }
 
-// full tells whether h must wait for room on the line. One frame of each stream may
-// wait whatever the others have, so that none is kept out by a large one.
+// full reports whether h must wait for room in the connection's queue. Each stream may always queue one frame, so that
+// a large transfer cannot starve the others.
 func (h *half) full() bool { return h.unsent > 0 && h.s.c.unsent >= unsentMax }
 
-// sent lets the next one write that waits for room, or all if nothing else will.
+// sent releases n bytes of the queue and wakes the next waiting writer. If the queue is empty it wakes all of them,
+// because no later call would.
 func (c *conn) sent(n int) {
 	c.unsent -= n
 	for len(c.writers) > 0 && c.unsent < unsentMax {
@@ -190,6 +190,9 @@ func (s *stream) Write(p []byte) (int, error) {
 			}
 			return written, h.ended
 		}
+
+		// Two limits block a writer: the connection's send queue, and the stream's receive window. Only the queue has a
+		// waiting list; the remote reader signals room in the window directly.
 		if full := h.full(); full || h.unread >= windowSize {
 			if full && !h.queued {
 				h.queued = true
@@ -200,13 +203,14 @@ func (s *stream) Write(p []byte) (int, error) {
 			}
 			continue
 		}
+
 		n := min(len(p)-written, frameSize)
 		h.unsent += n
 		h.unread += n
 		s.c.unsent += n
 		s.c.push(frame{kind: frameData, stream: s.id, data: append([]byte(nil), p[written:written+n]...), from: h})
 		if s.tap != nil {
-			s.tap.Write(p[written : written+n]) // its errors are its own
+			s.tap.Write(p[written : written+n]) // a failing tap must not affect the stream
 		}
 		written += n
 	}

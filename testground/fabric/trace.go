@@ -6,13 +6,11 @@ import (
 	"time"
 )
 
-// traceConn stands in the trace for a connection that is made; other kinds are
-// those of frames.
+// traceConn is the trace's kind for a new connection. The other kinds are those of frames.
 const traceConn frameKind = 0xff
 
-// Trace is a hash of all that has arrived so far: when, what, from whom, to whom,
-// and every byte. Two runs with the same trace are the same run, as far as the
-// network can tell.
+// Trace returns a hash of all frames that have arrived so far: their times, kinds, senders, receivers and bytes. Two
+// runs with the same trace are identical on the network.
 func (f *Fabric) Trace() [32]byte {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -24,8 +24,7 @@ const (
 	handshakeTrips = 2
 	// dialTimeout is how long a dial waits for an answer.
 	dialTimeout = 15 * time.Second
-	// retryFirst is when a dial without an answer is tried again, each time after
-	// twice as long.
+	// retryFirst is the delay before an unanswered dial is retried. It doubles with each retry.
 	retryFirst = time.Second
 	// backlogMax is how many connections may wait to be accepted.
 	backlogMax = 128
@@ -40,7 +39,7 @@ var (
 	errReset       = errors.New("connection reset by peer")
 )
 
-// Transport is libp2p's way into the fabric, of one host.
+// Transport is the libp2p transport of one host on the fabric.
 type Transport struct {
 	nic       *NIC
 	id        peer.ID
@@ -49,15 +48,15 @@ type Transport struct {
 	resources network.ResourceManager
 }
 
-// Transport is a libp2p option that connects a host by n and nothing else. It takes
-// TCP multiaddrs, so that whatever looks at addresses sees usual ones.
+// Transport returns a libp2p option that makes n the host's only transport. It uses TCP multiaddrs, so that code which
+// inspects addresses sees ordinary ones.
 func (n *NIC) Transport() libp2p.Option {
 	return libp2p.Transport(func(id peer.ID, key crypto.PrivKey, r network.ResourceManager) (transport.Transport, error) {
 		return n.NewTransport(id, key, r), nil
 	})
 }
 
-// NewTransport is the same for a swarm that is assembled without libp2p.New.
+// NewTransport is like Transport, for a swarm that is assembled without libp2p.New.
 func (n *NIC) NewTransport(id peer.ID, key crypto.PrivKey, r network.ResourceManager) *Transport {
 	return &Transport{nic: n, id: id, key: key.GetPublic(), port: ephemeral, resources: r}
 }
@@ -68,7 +67,7 @@ func (t *Transport) Protocols() []int { return []int{ma.P_TCP} }
 func (t *Transport) Proxy() bool      { return false }
 func (t *Transport) String() string   { return "fabric" }
 
-// CanDial tells whether an address is of the kind that exists here.
+// CanDial reports whether addr is a TCP address, the only kind on the fabric.
 func (t *Transport) CanDial(addr ma.Multiaddr) bool {
 	_, err := endpoint(addr)
 	return err == nil
@@ -95,10 +94,10 @@ func multiaddr(ap netip.AddrPort) ma.Multiaddr {
 	return ma.StringCast("/" + kind + "/" + ap.Addr().String() + "/tcp/" + strconv.Itoa(int(ap.Port())))
 }
 
-// Listen is the multiaddr by which a host listens on an address and port.
+// Listen returns the multiaddr with which a host listens on an address and port.
 func (f *Fabric) Listen(at netip.AddrPort) string { return multiaddr(at).String() }
 
-// admit asks the host whether it has room for a connection, as libp2p's transports do.
+// admit reserves a connection in the host's resource manager, as libp2p's transports do.
 func (t *Transport) admit(dir network.Direction, far ma.Multiaddr, p peer.ID) (network.ConnManagementScope, error) {
 	scope, err := t.resources.OpenConnection(dir, true, far)
 	if err != nil {
@@ -146,7 +145,7 @@ func (t *Transport) dial(ctx context.Context, d *dial) (transport.CapableConn, e
 		f.mu.Lock()
 		defer f.mu.Unlock()
 		d.given = true
-		if d.conn != nil { // it came at the same moment
+		if d.conn != nil { // it succeeded at the same moment
 			c := d.conn
 			f.at(time.Now(), func(time.Time) { c.closeQuietly() })
 		}
@@ -154,7 +153,7 @@ func (t *Transport) dial(ctx context.Context, d *dial) (transport.CapableConn, e
 	}
 }
 
-// dial is a connection in the making.
+// dial is a connection attempt in progress.
 type dial struct {
 	tries int
 	t     *Transport
@@ -162,8 +161,8 @@ type dial struct {
 	peer  peer.ID
 	scope network.ConnManagementScope
 	done  chan struct{}
-	given bool // up
-	// answered means that the other end has got the first packet.
+	given bool // the dialer has given up
+	// answered means that the other end has received the first packet.
 	answered bool
 	conn     *conn
 	err      error
@@ -174,7 +173,7 @@ func (d *dial) end(c *conn, err error) {
 	close(d.done)
 }
 
-// begin sends the first packet, and again while there is no answer, as TCP does.
+// begin sends the first packet, and repeats it until it is answered, as TCP does.
 func (d *dial) begin(now time.Time) {
 	f := d.t.nic.f
 	if d.t.nic.dead || d.given || d.answered {
@@ -189,7 +188,7 @@ func (d *dial) begin(now time.Time) {
 	f.at(now.Add(f.delay(d.t.nic, to)), func(now time.Time) { d.knock(now, to) })
 }
 
-// knock is the first packet at the other end.
+// knock handles the arrival of the first packet at the other end.
 func (d *dial) knock(now time.Time, to *NIC) {
 	f, from := d.t.nic.f, d.t.nic
 	if to.dead || to.line.NoInbound || !f.joined(from, to) || d.answered {
@@ -208,13 +207,15 @@ func (d *dial) knock(now time.Time, to *NIC) {
 	f.at(now.Add(trips), func(now time.Time) { d.accept(now, to) })
 }
 
-// accept makes the connection: at the other end now, here when its word of it arrives.
+// accept completes the handshake. The listener gets its end of the connection now, and the dialer one trip later. Where
+// accept returns without an answer, the dial runs into its timeout.
 func (d *dial) accept(now time.Time, to *NIC) {
 	f, from := d.t.nic.f, d.t.nic
 	l := to.listeners[d.to.Port()]
 	if d.given || from.dead || to.dead || l == nil || !f.joined(from, to) {
 		return
 	}
+
 	back := now.Add(f.delay(to, from))
 	if l.t.id != d.peer {
 		f.at(back, func(time.Time) { d.end(nil, fmt.Errorf("peer is %s, not %s", l.t.id, d.peer)) })
@@ -223,6 +224,7 @@ func (d *dial) accept(now time.Time, to *NIC) {
 	if len(l.backlog) >= backlogMax {
 		return
 	}
+
 	d.t.port = max(d.t.port+1, ephemeral)
 	near := multiaddr(netip.AddrPortFrom(from.addr, d.t.port))
 	scope, err := l.t.admit(network.DirInbound, near, d.t.id)
@@ -230,11 +232,13 @@ func (d *dial) accept(now time.Time, to *NIC) {
 		f.at(back, func(time.Time) { d.end(nil, errReset) })
 		return
 	}
+
 	c, r := f.newConn(d.t, l.t, near, multiaddr(d.to))
 	c.scope, r.scope = d.scope, scope
 	f.note(now, from.addr, to.addr, frame{kind: traceConn, stream: uint64(d.to.Port())})
 	l.backlog = append(l.backlog, r)
 	l.ready.Signal()
+
 	f.at(back, func(time.Time) {
 		if d.given {
 			c.closeQuietly()
@@ -260,7 +264,7 @@ func (f *Fabric) newConn(from, to *Transport, near, far ma.Multiaddr) (c, r *con
 	return c, r
 }
 
-// closeQuietly closes a connection that nobody has got.
+// closeQuietly closes a connection that no host has received yet.
 func (c *conn) closeQuietly() {
 	c.push(frame{kind: frameBye, code: uint32(network.ConnNoError)})
 	queue := c.queue
@@ -317,7 +321,7 @@ func (l *listener) Accept() (transport.CapableConn, error) {
 	return c, nil
 }
 
-// end refuses what comes from now on, and what was not accepted.
+// end refuses further connections, and closes those in the backlog.
 func (l *listener) end() {
 	l.closed = true
 	for _, c := range l.backlog {
