@@ -20,8 +20,8 @@ import (
 	"github.com/p2pnode/p2pnode/testground/internal/scenario"
 )
 
-// attacks runs all attacks, and tells of each criterion whether it holds. A short run has one seed,
-// smaller networks, and nothing of other software.
+// attacks runs all attacks, and reports for each criterion whether it holds. A short run has one seed, smaller
+// networks, and no other software.
 func attacks(ctx context.Context, c runner.CLI, args []string) error {
 	s, err := parseAttacks(c, args)
 	if err != nil {
@@ -46,7 +46,7 @@ func attacks(ctx context.Context, c runner.CLI, args []string) error {
 	return s.end(c.Out)
 }
 
-// attackSuite is the attacks as they were ordered, and what came of them.
+// attackSuite holds the settings and results of the attacks command.
 type attackSuite struct {
 	list            []attack
 	from, to        uint64 // of the seeds
@@ -55,7 +55,7 @@ type attackSuite struct {
 	seeds, out, dir string // dir keeps runs; empty: none
 
 	mu     sync.Mutex             // guards the following
-	ran    map[string]measure.Run // by their commands, those that have passed
+	ran    map[string]measure.Run // the passed runs, by their commands
 	failed []error
 	done   int
 }
@@ -75,6 +75,7 @@ func parseAttacks(c runner.CLI, args []string) (*attackSuite, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	s.seeds = cmp.Or(s.seeds, map[bool]string{true: "1", false: "1..5"}[s.short])
 	s.from, s.to, err = runner.ParseRange("seeds", s.seeds)
 	for _, a := range attackList() {
@@ -82,6 +83,7 @@ func parseAttacks(c runner.CLI, args []string) (*attackSuite, error) {
 			s.list = append(s.list, a)
 		}
 	}
+
 	switch {
 	case err != nil:
 		return nil, err
@@ -93,7 +95,7 @@ func parseAttacks(c runner.CLI, args []string) (*attackSuite, error) {
 	return s, runner.MakeCache(s.dir)
 }
 
-// clients are what an attack is run with, ours first.
+// clients returns the software that an attack is run against, ours first.
 func (s *attackSuite) clients(a attack) []string {
 	if a.rival == "" || s.short {
 		return []string{scenario.Ours}
@@ -101,7 +103,7 @@ func (s *attackSuite) clients(a attack) []string {
 	return []string{scenario.Ours, a.rival}
 }
 
-// plan is all runs, those of the first seed first, so that a part of them tells something of all.
+// plan lists all runs, seed by seed, so that a partial result covers every attack.
 func (s *attackSuite) plan() (list []runner.Job, err error) {
 	known := make(map[string]bool)
 	for seed := s.from; seed <= s.to; seed++ {
@@ -121,7 +123,7 @@ func (s *attackSuite) plan() (list []runner.Job, err error) {
 	return list, nil
 }
 
-// one makes a run, unless it is kept.
+// one makes a run, unless it is cached.
 func (s *attackSuite) one(ctx context.Context, c runner.CLI, j runner.Job, all int) {
 	file := filepath.Join(s.dir, strings.Join(j.Args(), " ")+".json")
 	var run report.Run
@@ -154,7 +156,7 @@ func (s *attackSuite) one(ctx context.Context, c runner.CLI, j runner.Job, all i
 	}
 }
 
-// end tells what came of all, and fails if something does not hold, or was not run.
+// end prints the results, and fails if a criterion does not hold or was not run.
 func (s *attackSuite) end(out io.Writer) error {
 	results := s.results()
 	held := 0

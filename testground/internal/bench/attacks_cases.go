@@ -7,8 +7,8 @@ import (
 	"github.com/p2pnode/p2pnode/testground/internal/scenario"
 )
 
-// attack is a script in which somebody attacks, or seems to, and what must hold then. The goals
-// are those that its runs tell.
+// attack is a scenario with real or apparent attackers, and the metrics that judge it. The goals' values come from the
+// bounds that its runs record.
 type attack struct {
 	name     string
 	scenario string
@@ -16,19 +16,19 @@ type attack struct {
 	values   map[string]string
 	goals    []metric
 	rival    string // other software that is run too, for comparison
-	// median tells that it is the median of the seeds that must reach the goals, not the worst.
+	// median means that the median of the seeds must reach the goals, not the worst seed.
 	median bool
 	small  *smaller // nil: a short run is like any other
 	long   bool     // a short run leaves it out
 }
 
-// smaller is what is different in a short run.
+// smaller holds the settings that differ in a short run.
 type smaller struct {
 	peers  int
 	values map[string]string
 }
 
-// What must hold; the unit is last.
+// The metrics with goals. A title ends with its unit.
 var (
 	findIt     = metric{"successful lookups, %", "found_share", most, 100, true}
 	fetchIt    = metric{"successful fetches, %", "got_share", most, 100, true}
@@ -47,7 +47,7 @@ const (
 	stockGossip = "gossipsub"
 )
 
-// attackList is all that `make attacks` shows.
+// attackList returns the attacks of `make attacks`.
 func attackList() []attack {
 	list := append(censors(), majorities()...)
 	list = append(list, attack{
@@ -66,7 +66,7 @@ func attackList() []attack {
 	return append(list, honest()...)
 }
 
-// censors hide who has a CID.
+// censors returns the attacks that hide the providers of a CID.
 func censors() (list []attack) {
 	add := func(name string, peers int, goals []metric, values map[string]string, s *smaller) *attack {
 		list = append(list, attack{name: name, scenario: "censor", peers: peers, values: values, goals: goals, small: s})
@@ -108,7 +108,7 @@ func majorities() []attack {
 	}
 }
 
-// honest are scripts without attackers, or with some whose victims are not to be blamed.
+// honest returns scenarios in which no honest peer may be banned, with or without attackers.
 func honest() (list []attack) {
 	for _, s := range []struct {
 		name  string

@@ -10,7 +10,7 @@ import (
 	"github.com/p2pnode/p2pnode/testground/internal/scenario"
 )
 
-// title tells short runs from others in a file.
+// title returns the section's heading, which differs for short runs.
 func (s *attackSuite) title() string {
 	if s.short {
 		return "## Smaller networks"
@@ -18,17 +18,17 @@ func (s *attackSuite) title() string {
 	return "## All attacks"
 }
 
-// result is what came of one criterion.
+// result is the outcome of one criterion.
 type result struct {
 	attack attack
 	metric metric
-	runs   int // that there should be
+	runs   int // the expected number
 	goal   score.Goal
 	ours   []float64 // the worst last
-	theirs []float64 // the same of the rival, none if there is none
+	theirs []float64 // the same for the rival; empty without one
 }
 
-// results are those of all criteria, also of those that were not run.
+// results returns the outcomes of all criteria, including those that were not run.
 func (s *attackSuite) results() (list []result) {
 	for _, a := range s.list {
 		runs := make(map[string][]measure.Run)
@@ -55,7 +55,7 @@ func (s *attackSuite) results() (list []result) {
 	return list
 }
 
-// reached tells whether the runs that were made say that it holds.
+// reached reports whether the runs that were made meet the goal.
 func (r result) reached() bool {
 	if len(r.ours) == 0 {
 		return false
@@ -67,10 +67,10 @@ func (r result) reached() bool {
 	return r.goal.Met(v)
 }
 
-// holds tells whether it was run with every seed, and holds.
+// holds reports whether every seed was run and the goal is met.
 func (r result) holds() bool { return len(r.ours) == r.runs && r.reached() }
 
-// verdict is what people are told.
+// verdict returns the outcome in words.
 func (r result) verdict() string {
 	text := "missed"
 	switch {
@@ -87,7 +87,7 @@ func (r result) verdict() string {
 
 func (r result) want() string {
 	if len(r.ours) == 0 {
-		return "–" // which the runs tell
+		return "–" // only the runs know the goal
 	}
 	return r.goal.String()
 }

@@ -17,28 +17,27 @@ import (
 	"github.com/p2pnode/p2pnode/testground/internal/scenario"
 )
 
-// load is what a network has to do that is measured.
+// load is a workload under which a network's cost is measured.
 type load struct {
 	label    string
-	messages int // a minute, to all
-	minutes  int // for which it is measured, in the network's time
+	messages int // broadcasts per minute
+	minutes  int // simulated duration of the measurement
 }
 
 var loads = []load{{"idle", 0, 12}, {"one broadcast per second", 60, 1}}
 
-// cost is what a run has taken.
+// cost is the resource use of a run.
 type cost struct {
 	peers    int
-	wallS    float64 // for a second of the network, once it has settled
+	wallS    float64 // real seconds per simulated second, once the network has settled
 	cpuS     float64 // the same
-	startS   float64 // of the clock until then
+	startS   float64 // real seconds until then
 	peakMB   float64
 	messages float64 // sent by a peer in a minute
 	bytes    float64 // sent by a peer in a second
 }
 
-// costs shows what networks of several sizes take of the machine, as a table and as
-// curves.
+// costs shows the time and memory that networks of several sizes take, as a table and as curves.
 func costs(ctx context.Context, c runner.CLI, args []string) error {
 	var sizes, out string
 	var force bool
@@ -49,6 +48,7 @@ func costs(ctx context.Context, c runner.CLI, args []string) error {
 	if err := c.ParseFlags(flags, args); err != nil {
 		return err
 	}
+
 	table := make([][]cost, len(loads))
 	for text := range strings.SplitSeq(sizes, ",") {
 		peers, err := strconv.Atoi(strings.TrimSpace(text))
@@ -64,6 +64,7 @@ func costs(ctx context.Context, c runner.CLI, args []string) error {
 			table[i] = append(table[i], one)
 		}
 	}
+
 	text := costSection(sizes, table)
 	if out == "" {
 		_, err := io.WriteString(c.Out, text)

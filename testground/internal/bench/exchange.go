@@ -14,7 +14,7 @@ import (
 	"github.com/p2pnode/p2pnode/testground/internal/scenario"
 )
 
-// exchange runs the trials: ours and its rivals, with every seed, and shows all in one table.
+// exchange runs the trials with p2pnode and its rivals, for every seed, and shows the results as tables.
 func exchange(ctx context.Context, c runner.CLI, args []string) error {
 	b := benchmark{ran: make(map[string]report.Run)}
 	var out string
@@ -33,6 +33,7 @@ func exchange(ctx context.Context, c runner.CLI, args []string) error {
 	if err != nil {
 		return err
 	}
+
 	for _, ch := range chapters() {
 		b.tables = append(b.tables, table{ch, report.NewTable(ch.columns()...)})
 		for _, t := range ch.trials {
@@ -48,11 +49,12 @@ func exchange(ctx context.Context, c runner.CLI, args []string) error {
 			if out == "" {
 				continue
 			}
-			if err := report.ReplaceSection(out, benchTitle, b.section()); err != nil { // what there is by now is kept
+			if err := report.ReplaceSection(out, benchTitle, b.section()); err != nil { // after each trial, so that an interruption loses little
 				return err
 			}
 		}
 	}
+
 	if len(b.ran) == 0 {
 		return runner.Usagef("bench: no trial with %q in its name", b.only)
 	}
@@ -62,17 +64,17 @@ func exchange(ctx context.Context, c runner.CLI, args []string) error {
 	return errors.Join(append(b.failed, err)...)
 }
 
-// benchmark is what came of trials.
+// benchmark holds the settings and results of the trials.
 type benchmark struct {
 	seeds, only string
 	from, to    uint64 // of the seeds
 	force       bool
-	ran         map[string]report.Run // by their commands: many trials have some in common
+	ran         map[string]report.Run // by their commands, because many trials share runs
 	tables      []table
 	failed      []error
 }
 
-// table is what came of a chapter's trials.
+// table holds the results of a chapter's trials.
 type table struct {
 	chapter
 	*report.Table
@@ -80,7 +82,7 @@ type table struct {
 
 const benchTitle = "## Results"
 
-// try runs one trial with all clients and seeds, and what it is compared with.
+// try runs one trial with all clients and seeds, and its reference runs.
 func try(ctx context.Context, c runner.CLI, b *benchmark, t trial) error {
 	runs := make(map[string][]measure.Run)
 	for _, client := range append([]string{scenario.Ours}, t.rivals...) {
@@ -102,8 +104,7 @@ func try(ctx context.Context, c runner.CLI, b *benchmark, t trial) error {
 	return nil
 }
 
-// runSeeds runs the scenario of a trial with every seed, unless that was done before. Runs that fail are not
-// among those that it returns.
+// runSeeds runs a trial's scenario with every seed, reusing earlier runs. It returns only the runs that passed.
 func runSeeds(ctx context.Context, c runner.CLI, b *benchmark, what string, t trial, peers int, values map[string]string) (list []measure.Run, err error) {
 	scene, err := scenario.Find(t.scenario)
 	if err != nil {

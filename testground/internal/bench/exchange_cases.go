@@ -10,36 +10,36 @@ import (
 	"github.com/p2pnode/p2pnode/testground/internal/scenario"
 )
 
-// trial is a script, and what we want to be of it.
+// trial is a scenario with its settings and its goal.
 type trial struct {
 	name     string
 	scenario string
 	peers    int
 	values   map[string]string
-	series   string     // of times or other figures, the largest of which counts
+	series   string     // of times or other figures; its maximum counts
 	goal     score.Goal // on the figure divided by the limit
 	rivals   []string
-	net      string // that all talk over, of sim.MediumNames; empty: a model of connections
-	than     *other // of which the limit is; nil: of the bound that the run tells
+	net      string // one of sim.MediumNames; empty: modelled connections
+	than     *other // the run that sets the limit; nil: the bound that the trial's own run records
 }
 
-// other is a run of the same script that a trial is compared with.
+// other is a run of the same scenario that a trial is compared with.
 type other struct {
-	name   string // for people
+	name   string // for the table
 	peers  int
 	values map[string]string
 	series string
 }
 
-// chapter is trials that one table shows.
+// chapter is a group of trials that share a table.
 type chapter struct {
 	title  string
-	lines  bool // the limit is what the lines allow, in seconds
+	lines  bool // the limit is the bandwidth bound, in seconds
 	trials []trial
 	more   []metric // figures of ours that are shown too
 }
 
-// Values of trials.
+// with merges parameter values; later ones win.
 func with(lists ...map[string]string) map[string]string {
 	all := make(map[string]string)
 	for _, list := range lists {
@@ -57,7 +57,7 @@ func withClient(client string, lists ...map[string]string) map[string]string {
 	return all
 }
 
-// chapters are the trials of the exchange: what is fetched, by how many, from whom.
+// chapters returns all trials of the exchange.
 func chapters() []chapter {
 	return []chapter{
 		{title: "Transfers against the bandwidth bound", lines: true, trials: append(fetches(), crowds()...), more: []metric{
@@ -73,13 +73,13 @@ func chapters() []chapter {
 	}
 }
 
-// boxo is the rival, as it fetches a whole DAG, and quic the network that is QUIC itself.
+// boxo is the rival in the mode that fetches a whole DAG, and quic the network of real QUIC.
 const (
 	boxo = "boxo-pin"
 	quic = "quic"
 )
 
-// fetchOf is a trial of one peer that fetches from others by fast lines.
+// fetchOf returns a trial in which one peer fetches from the others over fast lines.
 func fetchOf(name string, peers int, goal float64, values ...map[string]string) trial {
 	fast := map[string]string{"uplink": "100mbit", "downlink": "1000mbit", "jitter": "0s"}
 	return trial{
@@ -88,7 +88,7 @@ func fetchOf(name string, peers int, goal float64, values ...map[string]string) 
 	}
 }
 
-// fetches are those of one peer.
+// fetches returns the trials with a single downloader.
 func fetches() []trial {
 	list := []trial{
 		fetchOf("chain of 64, 100 ms", 2, 1.5, map[string]string{"shape": "chain", "count": "64", "rtt": "100ms"}),
@@ -128,7 +128,7 @@ func manyWants() (list []trial) {
 	return list
 }
 
-// crowds are many peers that fetch the same.
+// crowds returns the trials in which many peers fetch the same file.
 func crowds() (list []trial) {
 	of := func(n, mib int, goal float64, rivals ...string) trial {
 		return trial{
@@ -151,6 +151,7 @@ func crowds() (list []trial) {
 		t.values = with(t.values, map[string]string{param: value})
 		return t
 	}
+
 	line20 := but(of(8, 50, 1.3), "20 Mbit/s up", "uplink", "20mbit")
 	return []trial{
 		of(4, 8, 1.5, boxo), of(16, 8, 1.5, boxo), of(64, 8, 1.5, boxo), of(128, 8, 1.5),
@@ -179,12 +180,12 @@ func queues() (list []trial) {
 	return list
 }
 
-// crowdValues are those of a crowd that fetches so many MiB.
+// crowdValues returns the parameters of a crowd that fetches mib MiB.
 func crowdValues(mib int) map[string]string {
 	return map[string]string{"uplink": "10mbit", "downlink": "100mbit", "chunk": "262144", "rtt": "50ms", "way": "pin", "size": fmt.Sprint(mib << 20)}
 }
 
-// questions are trials of how many of them it takes.
+// questions returns the trials that count round trips and wants.
 func questions() (list []trial) {
 	chain := fetchOf("round trips per level, 65 levels, from boxo, 100 ms", 2, 1.03,
 		map[string]string{"shape": "chain", "count": "64", "rtt": "100ms", "from": boxo})
@@ -216,7 +217,7 @@ func lies() (list []trial) {
 	for _, wire := range []string{"both", "bitswap"} {
 		for _, kind := range []string{"silent", "busy", "corrupt", "mute", "drip", "bomb"} {
 			if wire == "bitswap" && (kind == "bomb" || kind == "busy") {
-				continue // which are of the swarm protocol
+				continue // these kinds exist only in the swarm protocol
 			}
 			for _, n := range []int{1, 4, 8} {
 				t := trial{
@@ -233,8 +234,8 @@ func lies() (list []trial) {
 	return list
 }
 
-// freeRiders are crowds of 16 of which four hardly give. What they ask for and confirm fills their
-// lines, so all talk over QUIC itself.
+// freeRiders returns crowds of 16 in which four hardly upload. Requests and acknowledgements fill their uplinks, so
+// these trials use real QUIC.
 func freeRiders() (list []trial) {
 	for _, c := range []struct {
 		mib    int
@@ -255,7 +256,7 @@ func freeRiders() (list []trial) {
 	return list
 }
 
-// mixedCrowds are crowds of 16 of which eight are boxo's.
+// mixedCrowds returns crowds of 16 in which eight run boxo.
 func mixedCrowds() (list []trial) {
 	pure := crowdValues(8)
 	for _, from := range []string{"", boxo} {
@@ -277,8 +278,8 @@ func mixedCrowds() (list []trial) {
 	return list
 }
 
-// comers come one by one, and leave when they have it; half of them have a quarter of the
-// uplink.
+// comers returns trials whose peers arrive one by one, and leave when they have the file. Half of them have a quarter
+// of the uplink.
 func comers() (list []trial) {
 	for _, every := range []string{"3s", "6s"} {
 		list = append(list, trial{
@@ -289,7 +290,7 @@ func comers() (list []trial) {
 	return list
 }
 
-// floods are of many who ask one peer for all that they can.
+// floods returns the trials in which many peers flood one with requests.
 func floods() []trial {
 	t := trial{
 		name: "64 KiB from a peer with 1,000 flooders, s", scenario: "flood", peers: 1002, series: "served_time_s", goal: score.AtMost(1),

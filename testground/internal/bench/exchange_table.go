@@ -9,10 +9,10 @@ import (
 	"github.com/p2pnode/p2pnode/testground/internal/scenario"
 )
 
-// reference is where the runs are that a trial is compared with, beside those of clients.
+// reference is the key of a trial's reference runs, beside the keys of the clients.
 const reference = ""
 
-// figures are those of the runs that a row shows, the least first.
+// figures returns a metric's value for each run, in ascending order.
 func figures(runs []measure.Run, w metric) (list []float64) {
 	for _, run := range runs {
 		if v, ok := w.value(run); ok {
@@ -23,10 +23,10 @@ func figures(runs []measure.Run, w metric) (list []float64) {
 	return list
 }
 
-// median is that of figures in order.
+// median returns the median of a sorted list.
 func median(list []float64) float64 { return list[len(list)/2] }
 
-// spread is the median of some figures, and the last.
+// spread formats the median of sorted figures, with the last one in brackets.
 func spread(list []float64) string {
 	if len(list) == 0 {
 		return "–"
@@ -76,7 +76,7 @@ func (c chapter) line(t trial, runs map[string][]measure.Run) string {
 	return report.Row(list...)
 }
 
-// limit is what a trial's figure is compared with, and what that is; 0 if there is none.
+// limit returns the value that a trial's figure is compared with, and its label. The value is 0 if there is none.
 func (t trial) limit(runs map[string][]measure.Run) (label string, limit float64) {
 	if t.than != nil {
 		theirs := figures(runs[reference], metric{series: t.than.series, figure: most, scale: 1})

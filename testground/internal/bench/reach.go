@@ -27,8 +27,7 @@ import (
 	"github.com/p2pnode/p2pnode/testground/internal/runner"
 )
 
-// traversal has files go from one home to another, through routers of all kinds, and shows how long people
-// wait.
+// traversal transfers files from one home to another, through routers of all kinds, and shows how long users wait.
 func traversal(ctx context.Context, c runner.CLI, args []string) (err error) {
 	t, err := parseReach(c, args)
 	if err != nil {
@@ -69,12 +68,12 @@ func sheets() []sheet {
 	}
 }
 
-// reachSuite is the trials as they were ordered, and what came of them.
+// reachSuite holds the settings and results of the reach command.
 type reachSuite struct {
 	sheet
 	only      string
 	out, keep string // keep is a folder of results; empty: none
-	older     bool   // there is a binary for the column before
+	older     bool   // -before has given a binary
 	bench     reach.Bench
 
 	building sync.Mutex // guards bench.Binaries
@@ -111,6 +110,8 @@ func parseReach(c runner.CLI, args []string) (*reachSuite, error) {
 	if err != nil {
 		return nil, err
 	}
+
+	// The table supplies the defaults. An explicit -runs 0 has a meaning, so Visit must tell it from an absent flag.
 	all := sheets()
 	i := slices.IndexFunc(all, func(s sheet) bool { return s.name == *table })
 	if i < 0 {
@@ -127,6 +128,7 @@ func parseReach(c runner.CLI, args []string) (*reachSuite, error) {
 		Binaries: map[string]string{reach.Ours: *ours, reach.StandIn: *ours, reach.Kubo: *kubo, before: *older},
 		RTT:      t.rtt, Up: reachUp, Down: reachDown, Parallel: t.jobs > 1,
 	}
+
 	only, err := regexp.Compile(t.only)
 	if err != nil {
 		return nil, runner.Usagef("-only: %w", err)
@@ -138,6 +140,7 @@ func parseReach(c runner.CLI, args []string) (*reachSuite, error) {
 	for i := range t.cases {
 		t.cases[i].alone = t.cases[i].alone || *kubo == "none"
 	}
+
 	switch {
 	case len(t.cases) == 0:
 		return nil, runner.Usagef("reach: no row has %q in its name", t.only)
@@ -179,7 +182,7 @@ func (t *reachSuite) all(ctx context.Context, c runner.CLI) {
 	_ = runs.Wait() // errors are in t.failed
 }
 
-// one makes a run, unless it is kept.
+// one makes a run, unless it is cached.
 func (t *reachSuite) one(ctx context.Context, c runner.CLI, l reachCase, program string, n int) {
 	name := fmt.Sprintf("%s, %s, %d", l.name, program, n)
 	file := filepath.Join(t.keep, strings.ReplaceAll(name, "→", "to")+".json")

@@ -8,16 +8,15 @@ import (
 	"github.com/p2pnode/p2pnode/testground/internal/bench/reach"
 )
 
-// reachCase is a row of the table: something that is measured, and what is wanted of it. Of goals that are 0
-// there are none.
+// reachCase is a row of the table: a trial and its goals. A goal of 0 is no goal.
 type reachCase struct {
 	name  string
 	trial func(program string) reach.Trial
 	first float64 // most seconds until the first byte
 	share float64 // least percent of the line's rate after that
-	how   string  // the peers are to reach each other
-	took  float64 // most seconds until all is there or, if it cannot be, until that is said
-	fails bool    // it cannot be
+	how   string  // the expected path between the peers
+	took  float64 // most seconds until completion or, if fails is set, until the error
+	fails bool    // the transfer is expected to fail
 	most  int     // connections that a router may see at a time
 	new   float64 // and new ones in any idle minute
 	alone bool    // Kubo has no column

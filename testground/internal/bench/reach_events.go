@@ -64,6 +64,7 @@ func (l reachCase) eventCells(runs []reach.Result) []string {
 	if len(runs) == 0 {
 		return []string{"–", "–", "–", "–", "no result"}
 	}
+
 	var stalls []float64
 	var carried int64
 	var waited int
@@ -78,6 +79,7 @@ func (l reachCase) eventCells(runs []reach.Result) []string {
 		}
 		stalls, carried = append(stalls, r.Stall), max(carried, r.Carried)
 	}
+
 	cells := []string{fmt.Sprintf("%d of %d", len(stalls), len(runs)), "–", "–", "–"}
 	if waited > 0 || mustWait(l.event) {
 		cells[1] = fmt.Sprintf("%d of %d", waited, len(runs))
@@ -97,6 +99,7 @@ func (l reachCase) eventCells(runs []reach.Result) []string {
 			missed = append(missed, "not punched")
 		}
 	}
+
 	return append(cells, verdictOf(missed))
 }
 

@@ -12,7 +12,7 @@ import (
 
 const reachTitle = "## From one home to another"
 
-// outcome is what came of the runs of one program.
+// outcome summarizes the runs of one program.
 type outcome struct {
 	first, took, share, most, new []float64 // of those that did not fail, sorted, the worst last
 	how                           string
@@ -48,7 +48,7 @@ func (l reachCase) outcome(runs []reach.Result) (o outcome) {
 	return o
 }
 
-// missed names what is not as it should be: medians count, and that no run fails.
+// missed names the missed goals. They apply to the medians, and no run may fail.
 func (l reachCase) missed(o outcome) (list []string) {
 	over := func(list []float64, most float64) bool { return most > 0 && (len(list) == 0 || median(list) > most) }
 	for _, c := range []struct {
@@ -71,7 +71,7 @@ func (l reachCase) missed(o outcome) (list []string) {
 	return list
 }
 
-// verdict is what people are told.
+// verdict returns the row's outcome in words.
 func (l reachCase) verdict(runs []reach.Result) string {
 	if len(runs) == 0 {
 		return "no result"
@@ -79,7 +79,7 @@ func (l reachCase) verdict(runs []reach.Result) string {
 	return verdictOf(l.missed(l.outcome(runs)))
 }
 
-// tell is a run in a line.
+// tell summarizes a run in one line.
 func (l reachCase) tell(r reach.Result) string {
 	return fmt.Sprintf("%s; %s; emulation %.1f ms late", l.figures([]reach.Result{r}), l.verdict([]reach.Result{r}), 1000*r.Late)
 }
@@ -119,7 +119,7 @@ func (l reachCase) failures(o outcome, runs int) string {
 	return fmt.Sprintf("; %d of %d fail: %s", o.failed, runs, cell(o.failure))
 }
 
-// cell makes a text fit into a table. CIDs say nothing there.
+// cell fits a text into a table's cell. It replaces CIDs, which mean nothing there.
 func cell(text string) string {
 	words := strings.Fields(text)
 	for i, w := range words {
@@ -130,7 +130,7 @@ func cell(text string) string {
 	return strings.ReplaceAll(strings.Join(words, " "), "|", "\\|")
 }
 
-// goal is what the row wants.
+// goal describes the row's goals.
 func (l reachCase) goal() string {
 	var list []string
 	for _, g := range []struct {

@@ -31,7 +31,7 @@ func versus(ctx context.Context, c runner.CLI, args []string) error {
 		}
 	}
 	if ctx.Err() != nil {
-		return errors.Join(m.failed...) // half a table is none
+		return errors.Join(m.failed...) // an incomplete table would mislead
 	}
 	text := m.section()
 	if m.out == "" {
@@ -42,7 +42,7 @@ func versus(ctx context.Context, c runner.CLI, args []string) error {
 	return errors.Join(append(m.failed, err)...)
 }
 
-// match is a comparison as it was ordered, and what came of it.
+// match holds the settings and results of a comparison.
 type match struct {
 	comparison
 	scene    scenario.Scenario
@@ -64,6 +64,7 @@ func parseMatch(c runner.CLI, args []string) (*match, error) {
 		}
 		return nil, runner.Usagef("versus: want one of %s", strings.Join(names, ", "))
 	}
+
 	m := &match{set: make(map[string]string), runs: make(map[string][]measure.Run)}
 	var err error
 	m.comparison, err = scenario.Lookup("contest", args[0], comparisons(), func(c comparison) string { return c.name })
@@ -73,6 +74,7 @@ func parseMatch(c runner.CLI, args []string) (*match, error) {
 	if m.scene, err = scenario.Find(m.scenario); err != nil {
 		return nil, err
 	}
+
 	var force bool
 	flags := flag.NewFlagSet("versus", flag.ContinueOnError)
 	flags.IntVar(&m.peers, "peers", m.peers, "number of `peers`")
@@ -93,17 +95,18 @@ func parseMatch(c runner.CLI, args []string) (*match, error) {
 	if m.from, m.to, err = runner.ParseRange("seeds", m.seeds); err != nil {
 		return nil, err
 	}
+
 	m.clients = append([]string{scenario.Ours}, m.scene.Clients...)
 	j := m.job(scenario.Ours, m.from)
 	return m, errors.Join(j.Check(), c.Admit(j, runner.Outputs{Force: force}, 1))
 }
 
-// job is one run of it.
+// job returns the run of a client with a seed.
 func (m *match) job(client string, seed uint64) runner.Job {
 	return runner.Job{Scenario: m.scene, Peers: m.peers, Seed: seed, Values: withClient(client, m.values, m.set)}
 }
 
-// take notes what came of a run.
+// take records a run's result.
 func (m *match) take(client string, run report.Run) {
 	if err := runner.Failure(run); err != nil {
 		m.failed = append(m.failed, fmt.Errorf("%s, seed %d: %w", client, run.Seed, err))
@@ -121,7 +124,7 @@ func (m *match) title() string {
 	return text
 }
 
-// command runs the match once more.
+// command returns the command that repeats the match.
 func (m *match) command() string {
 	text := fmt.Sprintf("go run ./testground versus %s -peers %d -seeds %s", m.name, m.peers, m.seeds)
 	for _, name := range slices.Sorted(maps.Keys(m.set)) {
@@ -178,7 +181,7 @@ func (m *match) cells(w metric, bounded bool) []string {
 	return cells
 }
 
-// settings says what all of them had.
+// settings lists the parameters and versions that all runs share.
 func (m *match) settings() string {
 	j := m.job(scenario.Ours, m.from).Record()
 	var params, software []string
@@ -195,5 +198,5 @@ func (m *match) settings() string {
 	return fmt.Sprintf("Parameters: %s. With %s, %s.", strings.Join(params, ", "), j.Versions["go"], strings.Join(software, ", "))
 }
 
-// sentence begins with a capital letter.
+// sentence capitalizes the first letter.
 func sentence(text string) string { return strings.ToUpper(text[:1]) + text[1:] }

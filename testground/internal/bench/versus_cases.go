@@ -6,12 +6,12 @@ import (
 	"github.com/p2pnode/p2pnode/testground/internal/measure"
 )
 
-// comparison is a script that our peers run, and other software's after them.
+// comparison is a scenario that runs with p2pnode, and then with other software.
 type comparison struct {
 	name, doc string
 	scenario  string
 	peers     int
-	values    map[string]string // unless told otherwise
+	values    map[string]string // defaults, which -set overrides
 	rows      []metric
 }
 
@@ -20,7 +20,7 @@ type metric struct {
 	title  string // with the unit last
 	series string
 	figure func(measure.Summary) float64
-	// scale is what the figure is multiplied by to have the unit.
+	// scale converts the figure to the title's unit.
 	scale float64
 	// bound tells that the series has a bound, shown as a column of its own figure.
 	bound bool
@@ -89,7 +89,7 @@ func (w metric) value(run measure.Run) (float64, bool) {
 	return w.figure(run.Measures[i]) * w.scale, true
 }
 
-// boundOf is what the metric's figure cannot be better than, as a run has noted it.
+// boundOf returns the best possible value of the metric, as the runs have recorded it.
 func (w metric) boundOf(runs ...measure.Run) (float64, bool) {
 	b, found := findBound(w.series, runs...)
 	return b.Value * w.scale, found && w.bound
