@@ -13,9 +13,8 @@ import (
 	"github.com/p2pnode/p2pnode/internal/testbed/process"
 )
 
-// Kubo is one Kubo daemon and its repo: profile test, no routing, so that it talks to whom it is
-// told and to nobody else, unless Config says otherwise. Wherever these are, it asks them all for
-// what it wants.
+// Kubo is one Kubo daemon and its repo. Unless Config says otherwise, it has the profile test and no routing, so it
+// talks only to the peers that it is connected to. It sends its wants to all of them, whatever their addresses.
 type Kubo struct {
 	Binary string
 	Repo   string
@@ -79,8 +78,8 @@ func (n *Kubo) init(ctx context.Context) error {
 		return fmt.Errorf("read Kubo's configuration: %w", err)
 	}
 	set(config, "Routing.Type", "none")
-	// By default it asks peers at private addresses, and leaves the others to routing, of which
-	// there is none here: it would ask nobody, and wait for ever.
+	// By default Kubo broadcasts wants only to peers at private addresses, and finds others by routing. There is none
+	// here, so it would wait for ever.
 	set(config, "Internal.Bitswap.BroadcastControl.Enable", false)
 	if n.Listen != "" {
 		set(config, "Addresses.Swarm", []string{n.Listen})
@@ -97,7 +96,7 @@ func (n *Kubo) init(ctx context.Context) error {
 	return nil
 }
 
-// set puts a value where a key such as Routing.Type says.
+// set stores a value under a dotted key such as Routing.Type.
 func set(config map[string]any, key string, value any) {
 	path := strings.Split(key, ".")
 	for _, name := range path[:len(path)-1] {
