@@ -13,7 +13,7 @@ import (
 	"github.com/p2pnode/p2pnode/testground/internal/bench/external"
 )
 
-// Load is what goes from one home to the other.
+// Load is the data that goes from one home to the other.
 type Load string
 
 const (
@@ -128,11 +128,12 @@ func (p *play) begin(ctx context.Context) (err error) {
 	return err
 }
 
-// run lets the fault happen, and follows the load to its end.
+// run injects the fault, and follows the load to its end.
 func (p *play) run(ctx context.Context, r *Result) error {
 	if err := p.underWay(ctx); err != nil {
 		return fmt.Errorf("before the event: %s", reason(err))
 	}
+
 	waited := watch(ctx, p.typed, "wait")
 	defer func() { r.Waited = waited.Load() }()
 	line, relay := record(ctx, p.machines[Receiver].host), record(ctx, p.machines[Relay].host)
@@ -140,6 +141,8 @@ func (p *play) run(ctx context.Context, r *Result) error {
 	if err != nil {
 		return err
 	}
+
+	// All times count from the path's return.
 	ctx, cancel := context.WithDeadlineCause(ctx, back.Add(resumeMax), fmt.Errorf("not complete %s after the path's return", resumeMax))
 	defer cancel()
 	if p.Load == Edits {
@@ -151,6 +154,7 @@ func (p *play) run(ctx context.Context, r *Result) error {
 	}
 	sent := relay.since(back)
 	r.Took, r.Carried = time.Since(back).Seconds(), sent[len(sent)-1].BytesOut-sent[0].BytesOut
+
 	if err == nil {
 		err = p.check(ctx)
 	}

@@ -20,22 +20,22 @@ import (
 )
 
 const (
-	placeMax  = 150 * time.Second // until a relay has a place for somebody; Kubo takes its time
-	settleFor = 3 * time.Second   // between an add and the first who asks
+	placeMax  = 150 * time.Second // until a relay grants a reservation; Kubo is slow
+	settleFor = 3 * time.Second   // between an add and the first fetch
 	fetchMax  = 60 * time.Second
 	lookTime  = 200 * time.Millisecond
 )
 
-// Exchange is one file from one home to another.
+// Exchange is the transfer of one file from one home to another.
 type Exchange struct {
-	Program        string // on the street, and by default at home
+	Program        string // of the public peer, and by default of the homes
 	Adds, Fetches  string // the programs at home
 	Adder, Fetcher Home
-	Relay          bool // whether the peer on the street is one
+	Relay          bool // whether the public peer is a relay
 	Size           int  // bytes
 }
 
-// Run has one at home add a file, and another fetch it. That the fetch fails is no error but a result.
+// Run has one home add a file, and the other fetch it. A failed fetch is a result, not an error.
 func (e Exchange) Run(ctx context.Context, b Bench) (r Result, err error) {
 	adds, fetches := cmp.Or(e.Adds, e.Program), cmp.Or(e.Fetches, e.Program)
 	s, err := b.settle(ctx, cast{e.Program, e.Relay, []Home{e.Adder, e.Fetcher}, []string{adds, fetches}, e.Size})
@@ -68,7 +68,7 @@ func (e Exchange) Run(ctx context.Context, b Bench) (r Result, err error) {
 	return r, ctx.Err()
 }
 
-// place returns when a daemon tells others that it is reached by a relay.
+// place waits until a daemon announces a relay address.
 func place(ctx context.Context, d external.Daemon) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, placeMax, errors.New("no relay reservation"))
 	defer cancel()
@@ -93,7 +93,7 @@ func wait(ctx context.Context, d time.Duration) error {
 	return context.Cause(ctx)
 }
 
-// fetch has a daemon print a file, and notes when what comes.
+// fetch has a daemon print a file, and records the times and the rate.
 func (r *Result) fetch(ctx context.Context, d external.Daemon, on *netns.Host, cid string, size int, sum []byte) {
 	ctx, cancel := context.WithTimeoutCause(ctx, fetchMax, fmt.Errorf("nothing more after %s", fetchMax))
 	defer cancel()
@@ -116,7 +116,7 @@ func (r *Result) fetch(ctx context.Context, d external.Daemon, on *netns.Host, c
 	}
 }
 
-// reason is what a command has said at its end: what comes after progress and warnings.
+// reason extracts a command's final error, without the progress and warnings before it.
 func reason(err error) string {
 	text := strings.TrimSpace(err.Error())
 	if i := strings.LastIndex(text, "rror: "); i >= 0 {
@@ -125,7 +125,7 @@ func reason(err error) string {
 	return strings.ReplaceAll(text, "\n", "; ")
 }
 
-// meter notes when the first byte comes, and what comes.
+// meter records the time of the first byte, and counts and hashes all bytes.
 type meter struct {
 	first time.Time
 	host  *netns.Host

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// Idle is a home in a network of many, where somebody adds a file, and nobody does anything after that.
+// Idle is a home in a larger network, which adds a file and then stays idle.
 type Idle struct {
 	Program string
 	Home    Home

@@ -67,7 +67,8 @@ func BuildStandIn(ctx context.Context, dir string) (binary string, err error) {
 	return binary, err
 }
 
-// OpenInternet starts the network, with room for so many trials at a time. It runs until ctx ends or Close.
+// OpenInternet starts the network, with homes for the given number of concurrent trials. It runs until ctx ends or
+// Close.
 func (b Bench) OpenInternet(ctx context.Context, trials int) (_ *Internet, err error) {
 	n := &Internet{free: make(chan [2]*netns.Host, trials)}
 	defer func() {
@@ -75,6 +76,7 @@ func (b Bench) OpenInternet(ctx context.Context, trials int) (_ *Internet, err e
 			err = errors.Join(err, n.Close())
 		}
 	}()
+
 	if n.dir, err = os.MkdirTemp(b.Dir, "net-"); err != nil {
 		return nil, err
 	}
@@ -83,6 +85,8 @@ func (b Bench) OpenInternet(ctx context.Context, trials int) (_ *Internet, err e
 	if n.lab, err = b.open(homes); err != nil {
 		return nil, err
 	}
+
+	// Each Kubo connects to all earlier ones.
 	var known []string
 	for _, h := range n.lab.Hosts()[:internetPeers] {
 		d := kubo{b.Binaries[Kubo], n.dir}.inPublic(h)
@@ -97,6 +101,7 @@ func (b Bench) OpenInternet(ctx context.Context, trials int) (_ *Internet, err e
 		}
 		known = append(known, addrs(h, d)[0])
 	}
+
 	n.bootstrap = strings.Join(known[:bootstrappers], " ")
 	for pair := range slices.Chunk(n.lab.Hosts()[internetPeers:], 2) {
 		n.free <- [2]*netns.Host(pair)
@@ -126,7 +131,7 @@ func (n *Internet) moveIn(binary string, h *netns.Host, kind Home, folder string
 	return newUser(binary, h, folder, standInVar+"="+n.bootstrap)
 }
 
-// sent is how many bytes the public peers have sent to all.
+// sent returns the bytes that the public peers have sent in total.
 func (n *Internet) sent() (bytes int64) {
 	for _, h := range n.lab.Hosts()[:internetPeers] {
 		bytes += h.Traffic().BytesOut

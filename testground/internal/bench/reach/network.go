@@ -30,7 +30,7 @@ type member struct {
 	software
 }
 
-// network is a lab with a daemon at a public address, and some at home that have joined by it.
+// network is a lab with a daemon at a public address, and daemons at homes that have bootstrapped from it.
 type network struct {
 	lab   *netns.Lab
 	dir   string
@@ -38,7 +38,7 @@ type network struct {
 	homes []member
 	file  string    // of random bytes
 	sum   []byte    // its hash
-	began time.Time // when the first at home was started
+	began time.Time // when the first home's daemon was started
 }
 
 // After the first joinBurst daemons, one starts every joinGap: the handshakes of a hundred at once
@@ -48,7 +48,7 @@ const (
 	joinGap   = 1500 * time.Millisecond
 )
 
-// settle makes a network.
+// settle builds a network: it starts the public daemon, then those of the homes, and writes the file to transfer.
 func (b Bench) settle(ctx context.Context, c cast) (s *network, err error) {
 	s = new(network)
 	defer func() {
@@ -56,6 +56,7 @@ func (b Bench) settle(ctx context.Context, c cast) (s *network, err error) {
 			err = errors.Join(err, s.Close())
 		}
 	}()
+
 	if s.dir, err = os.MkdirTemp(b.Dir, "scene-"); err != nil {
 		return s, err
 	}
@@ -63,6 +64,7 @@ func (b Bench) settle(ctx context.Context, c cast) (s *network, err error) {
 		return s, err
 	}
 	hosts := s.lab.Hosts()
+
 	soft, err := b.software(c.street, c.street, s.dir)
 	if err != nil {
 		return s, err
@@ -73,6 +75,7 @@ func (b Bench) settle(ctx context.Context, c cast) (s *network, err error) {
 	}
 	s.all = append(s.all, street)
 	known := addrs(hosts[0], street)
+
 	s.began = time.Now()
 	for i, program := range c.programs {
 		if soft, err = b.software(program, c.street, s.dir); err != nil {
@@ -92,6 +95,7 @@ func (b Bench) settle(ctx context.Context, c cast) (s *network, err error) {
 			return s, err
 		}
 	}
+
 	s.file = filepath.Join(s.dir, "file")
 	s.sum, err = write(s.file, c.fileSize)
 	return s, err
@@ -121,19 +125,19 @@ func (b Bench) open(homes []Home) (*netns.Lab, error) {
 	return lab, nil
 }
 
-// Close ends all at once, and removes what they have kept.
+// Close kills all daemons, and removes their data.
 func (s *network) Close() error {
 	for _, d := range s.all {
 		d.Kill()
 	}
 	var err error
 	if s.lab != nil {
-		err = s.lab.Close() // and with it whoever else runs there
+		err = s.lab.Close() // this also ends all other processes in it
 	}
 	return errors.Join(err, os.RemoveAll(s.dir))
 }
 
-// look notes what routers have seen, how well the machine has kept up, and what was said.
+// look records the routers' counts, the emulation's lateness and the daemons' logs.
 func (s *network) look(r *Result) {
 	for _, h := range s.lab.Hosts() {
 		r.Most = max(r.Most, h.Count().Most)
@@ -147,4 +151,4 @@ func (s *network) look(r *Result) {
 	r.Log = log.String()
 }
 
-const logsMax = 6 // daemons whose last words are kept
+const logsMax = 6 // daemons whose logs are kept

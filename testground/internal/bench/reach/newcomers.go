@@ -24,14 +24,14 @@ const (
 	ticketMax   = 30 * time.Second
 	newcomerMax = 2 * time.Minute
 	toldMax     = 20 * time.Second // for the sharer to explain a failure, after the receiver has
-	// firstBytes is the bytes on the receiver's line that count as the first of the content: more
-	// than meeting the public peers takes.
+	// firstBytes is the traffic on the receiver's line that counts as the start of the content. It is more than
+	// contacting the public peers takes.
 	firstBytes = 200_000
 	firstPoll  = 50 * time.Millisecond
 	ticketMin  = 60 // characters; longer than an ID or a CID
 )
 
-// Run reports how long the ticket, the first byte and the whole take. A transfer that fails is a result.
+// Run reports the times to the ticket, the first byte and the end. A failed transfer is a result, not an error.
 func (n Newcomers) Run(ctx context.Context, b Bench) (r Result, err error) {
 	net := b.Internet
 	hosts := <-net.free
@@ -41,6 +41,7 @@ func (n Newcomers) Run(ctx context.Context, b Bench) (r Result, err error) {
 		return r, err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+
 	sharer, err := net.moveIn(b.Binaries[StandIn], hosts[0], n.Sharer, filepath.Join(dir, "a"))
 	if err != nil {
 		return r, err
@@ -49,6 +50,7 @@ func (n Newcomers) Run(ctx context.Context, b Bench) (r Result, err error) {
 	if err != nil {
 		return r, err
 	}
+
 	var sum []byte
 	share := []string{"share", "--internet", fileName}
 	if n.Load == File {
@@ -59,12 +61,15 @@ func (n Newcomers) Run(ctx context.Context, b Bench) (r Result, err error) {
 	if err != nil {
 		return r, err
 	}
+
 	began, sent := time.Now(), net.sent()
 	sharing, err := sharer.start(ctx, share...)
 	if err != nil {
 		return r, err
 	}
 	defer sharing.Kill()
+
+	// From here on, a failure belongs to the result.
 	ticket, failure := awaitWord(ctx, sharing, ticketMin, ticketMax)
 	r.Ticket = time.Since(began).Seconds()
 	if failure == nil {
@@ -76,6 +81,7 @@ func (n Newcomers) Run(ctx context.Context, b Bench) (r Result, err error) {
 	if failure != nil {
 		r.Failure = reason(failure)
 	}
+
 	r.Carried, r.Late = net.sent()-sent, net.lab.Lateness().Mean().Seconds()
 	r.Log += "\nsharer:\n" + sharing.Tail()
 	return r, ctx.Err()
@@ -89,12 +95,14 @@ func (n Newcomers) receive(ctx context.Context, r *Result, u user, ticket string
 	if n.Load != File {
 		args = []string{"doc", "open", ticket}
 	}
+
 	began, mark := time.Now(), u.host.Traffic().BytesIn
 	p, err := u.start(ctx, args...)
 	if err != nil {
 		return err
 	}
 	defer func() { p.Kill(); r.Log = "receiver:\n" + p.Tail() }()
+
 	var id string
 	done := make(chan error, 1)
 	go func() {
@@ -107,6 +115,9 @@ func (n Newcomers) receive(ctx context.Context, r *Result, u user, ticket string
 		}
 		done <- err
 	}()
+
+	// Poll for the first byte until the command ends. Its success, the file's existence or enough traffic each prove
+	// that one has arrived, so r.First is an upper bound.
 	for ended := false; !ended; {
 		select {
 		case err = <-done:
@@ -120,6 +131,7 @@ func (n Newcomers) receive(ctx context.Context, r *Result, u user, ticket string
 			r.First = r.Took
 		}
 	}
+
 	switch {
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
@@ -133,7 +145,7 @@ func (n Newcomers) receive(ctx context.Context, r *Result, u user, ticket string
 
 const idMin = 40 // characters of a document's ID, at least
 
-// awaitWord returns the first line that is one word of at least so many characters: a ticket or an ID.
+// awaitWord returns the first line that is a single word of at least least characters: a ticket or an ID.
 func awaitWord(ctx context.Context, p *process.Process, least int, patience time.Duration) (string, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, patience, fmt.Errorf("no result after %s", patience))
 	defer cancel()

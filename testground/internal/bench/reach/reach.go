@@ -22,13 +22,13 @@ const (
 	StandIn = "stand-in"
 )
 
-// Home is a kind of home by what is between it and the internet.
+// Home is a kind of home, by the routers between it and the internet.
 type Home string
 
 const (
 	Open       Home = "open"        // nothing: it has a public address
-	Cone       Home = "cone"        // a router that has one port for all
-	CGNAT      Home = "cgnat"       // the same, and one of the carrier behind it, which chooses ports
+	Cone       Home = "cone"        // a router that maps one external port for all destinations
+	CGNAT      Home = "cgnat"       // the same behind a carrier's NAT, which chooses ports
 	Symmetric  Home = "symmetric"   // a router that has another port for each destination
 	ConeNoUDP  Home = "cone-no-udp" // a cone that lets no UDP through
 	homesKnown      = "open, cone, cgnat, symmetric or cone-no-udp"
@@ -51,7 +51,7 @@ func (h Home) routers() ([]nat.Options, error) {
 	return nil, fmt.Errorf("home %q, want %s", h, homesKnown)
 }
 
-// Bench is what exchanges are made with.
+// Bench holds the programs and link settings of the trials.
 type Bench struct {
 	Binaries map[string]string // by program
 	Dir      string            // for everything temporary; it must exist
@@ -61,24 +61,24 @@ type Bench struct {
 	Internet *Internet         // where Newcomers meet
 }
 
-// Trial is something that is measured.
+// Trial is one measurement.
 type Trial interface {
 	Run(ctx context.Context, b Bench) (Result, error)
 }
 
-// Result is what came of a trial, as far as it tells of it. Times are in seconds.
+// Result is the outcome of a trial. Each kind of trial fills only some fields. Times are in seconds.
 type Result struct {
-	Place   float64 `json:"place_s"`          // from the adder's start until a relay has a place for it; 0 if it needs none
+	Place   float64 `json:"place_s"`          // from the adder's start to its relay reservation; 0 if it needs none
 	First   float64 `json:"first_s"`          // until the first byte is there
 	Left    float64 `json:"left_s,omitempty"` // until the adder has left
-	Took    float64 `json:"took_s"`           // until everybody has all, or it has failed
+	Took    float64 `json:"took_s"`           // until all receivers are complete, or the transfer has failed
 	Rate    float64 `json:"rate_bps"`
 	How     string  `json:"how"`
 	Failure string  `json:"failure,omitempty"`
-	Most    int     `json:"connections"`             // that a router has known at a time
-	Minutes []int64 `json:"new_by_minute,omitempty"` // new connections in each minute of doing nothing
+	Most    int     `json:"connections"`             // the most entries that a router had at a time
+	Minutes []int64 `json:"new_by_minute,omitempty"` // new connections in each idle minute
 	Late    float64 `json:"late_s"`                  // of the emulation, the mean of all packets
-	Sent    []int64 `json:"sent_bytes,omitempty"`    // by the peer on the street, then by each home
+	Sent    []int64 `json:"sent_bytes,omitempty"`    // by the public peer, then by each home
 	Ticket  float64 `json:"ticket_s,omitempty"`      // until the ticket is printed
 	Stall   float64 `json:"stall_s,omitempty"`       // the longest after the path's return
 	Waited  bool    `json:"waited,omitempty"`        // the receiver's command said that it was waiting

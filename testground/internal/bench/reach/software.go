@@ -23,9 +23,9 @@ const (
 type software interface {
 	// atStreet makes a daemon for a public address.
 	atStreet(h *netns.Host, relay bool) external.Daemon
-	// atHome makes one that joins by those addresses of the peer on the street.
+	// atHome makes a daemon that bootstraps from the public peer's addresses.
 	atHome(h *netns.Host, street []string) external.Daemon
-	// join does what is to be done by hand after the start of one at home.
+	// join does the manual steps that a home's daemon needs after its start.
 	join(ctx context.Context, d external.Daemon, street []string) error
 	// add adds a file, and returns when others can find it.
 	add(ctx context.Context, d external.Daemon, path string) (cid string, err error)
@@ -33,7 +33,7 @@ type software interface {
 	how(ctx context.Context, d external.Daemon, id string) (string, error)
 }
 
-// software returns a program, set up for the network of the one that runs on the street.
+// software returns a program, set up for the network of the public peer's program.
 func (b Bench) software(program, street, dir string) (software, error) {
 	switch binary := b.Binaries[program]; {
 	case program == Ours && street == Kubo:
@@ -120,7 +120,7 @@ func (o ours) how(ctx context.Context, d external.Daemon, id string) (string, er
 	return "", nil
 }
 
-// kubo is Kubo as it has to be set up to get from one home to another: with a relay that it is told of.
+// kubo is Kubo with the setup that it needs between two homes: a static relay.
 type kubo struct{ binary, dir string }
 
 func (k kubo) daemon(h *netns.Host, ip string, config map[string]any) external.Daemon {
@@ -147,8 +147,8 @@ func (k kubo) atHome(h *netns.Host, street []string) external.Daemon {
 	})
 }
 
-// join connects by hand: a Kubo that is to join at its start dials before it listens in half of its
-// starts, and never punches a hole then.
+// join connects by hand. A Kubo that bootstraps by itself dials before it listens in half of its starts, and then never
+// punches a hole.
 func (k kubo) join(ctx context.Context, d external.Daemon, street []string) error {
 	_, err := d.Command(ctx, "swarm", "connect", street[len(street)-1])
 	if err != nil { // where there is no UDP
@@ -177,7 +177,7 @@ func (k kubo) how(ctx context.Context, d external.Daemon, id string) (string, er
 		switch {
 		case !strings.Contains(line, id):
 		case !strings.Contains(line, "/p2p-circuit"):
-			return Direct, nil // through which routers, it does not know
+			return Direct, nil // Kubo does not report whether it punched a hole
 		default:
 			how = Relayed
 		}

@@ -31,7 +31,7 @@ type Swarm struct {
 // crowdMax is how long a crowd may take.
 const crowdMax = 3 * time.Minute
 
-// Run returns when the last has the file.
+// Run returns when the last fetcher has the file.
 func (c Swarm) Run(ctx context.Context, b Bench) (r Result, err error) {
 	b.Up = c.Up
 	homes := append([]Home{c.Adder}, c.Fetchers...)
@@ -39,11 +39,13 @@ func (c Swarm) Run(ctx context.Context, b Bench) (r Result, err error) {
 	if c.Fresh {
 		daemons = 1
 	}
+
 	s, err := b.settle(ctx, cast{Ours, true, homes, slices.Repeat([]string{Ours}, daemons), c.Size})
 	if err != nil {
 		return r, err
 	}
 	defer func() { err = errors.Join(err, s.Close()) }()
+
 	adder, hosts := s.homes[0], s.lab.Hosts()
 	if err := place(ctx, adder); err != nil {
 		return r, err
@@ -55,11 +57,13 @@ func (c Swarm) Run(ctx context.Context, b Bench) (r Result, err error) {
 	if err := wait(ctx, settleFor); err != nil {
 		return r, err
 	}
+
 	ctx, cancel := context.WithTimeoutCause(ctx, crowdMax, fmt.Errorf("not all homes are complete after %s", crowdMax))
 	defer cancel()
 	began := time.Now()
 	ends := make(chan error, len(c.Fetchers))
 	var failure error
+	// hosts[0] is the public peer, and hosts[1] the adder.
 	for i, h := range hosts[2:] {
 		if c.Leaves && i == (len(c.Fetchers)+1)/2 {
 			failure = allOut(ctx, adder)
@@ -68,6 +72,7 @@ func (c Swarm) Run(ctx context.Context, b Bench) (r Result, err error) {
 		}
 		go func() { ends <- s.get(ctx, b.Binaries[Ours], h, external.LastLine(ticket)) }()
 	}
+
 	for range c.Fetchers {
 		failure = errors.Join(failure, <-ends)
 	}
