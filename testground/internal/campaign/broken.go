@@ -17,8 +17,8 @@ import (
 	"github.com/p2pnode/p2pnode/testground/internal/scenario"
 )
 
-// broken builds the simulations with one mistake after the other, and shows that each
-// is found by a run that passes without it.
+// broken builds the simulator with one seeded mistake at a time, and checks that each is found by a run that passes
+// without it.
 func broken(ctx context.Context, c runner.CLI, args []string) error {
 	var only string
 	set := flag.NewFlagSet("broken", flag.ContinueOnError)
@@ -30,6 +30,7 @@ func broken(ctx context.Context, c runner.CLI, args []string) error {
 	if err != nil {
 		return err
 	}
+
 	root, err := bugs.Root(ctx)
 	if err != nil {
 		return err
@@ -39,6 +40,7 @@ func broken(ctx context.Context, c runner.CLI, args []string) error {
 		return fmt.Errorf("broken: %w", err)
 	}
 	defer os.RemoveAll(dir)
+
 	c.Stall = min(c.Stall, soakStall)
 	whole := make(map[string]report.Run) // runs without a mistake, by their command
 	var missed []error
@@ -54,6 +56,7 @@ func broken(ctx context.Context, c runner.CLI, args []string) error {
 			return ctx.Err()
 		}
 	}
+
 	fmt.Fprintf(c.Out, "%d of %d mistakes were found\n", len(list)-len(missed), len(list))
 	return errors.Join(missed...)
 }

@@ -17,7 +17,7 @@ import (
 	"github.com/p2pnode/p2pnode/testground/internal/scenario"
 )
 
-// Of the networks in a soak.
+// Limits of a soak's networks.
 const (
 	soakPeersMin  = 20
 	soakPeersMax  = 50
@@ -25,9 +25,9 @@ const (
 	soakJitterMax = 50 // milliseconds
 	soakLiarsMax  = 2
 	soakMinutes   = 3 // of mixed faults, at most
-	// soakScenario is what most of the runs are.
+	// soakScenario is the scenario of most runs.
 	soakScenario = "mixed-faults"
-	// soakStall is when a run whose time stands still is given up: they are short.
+	// soakStall is how long a run's clock may stand still. It can be low because the runs are short.
 	soakStall = 3 * time.Minute
 )
 
@@ -51,6 +51,7 @@ func soak(ctx context.Context, c runner.CLI, args []string) error {
 	case !(s.minutes > 0) || s.runsMax < 0 || s.jobs < 1 || s.failuresMax < 1:
 		return runner.Usagef("soak: -minutes, -jobs and -failures must be positive, and -runs not negative")
 	}
+
 	if err := s.o.Check(); err != nil {
 		return err
 	}
@@ -60,13 +61,14 @@ func soak(ctx context.Context, c runner.CLI, args []string) error {
 	if err != nil {
 		return err
 	}
+
 	s.rng = rand.New(rand.NewPCG(seed, 0))
 	s.began = time.Now()
 	fmt.Fprintf(c.Out, "soak -seed %d, %v\n", seed, time.Duration(s.minutes*float64(time.Minute)))
 	return s.run(ctx)
 }
 
-// soaking is a soak.
+// soaking is the state of a soak.
 type soaking struct {
 	runner.CLI
 	o                          runner.Outputs
@@ -80,7 +82,7 @@ type soaking struct {
 	begun  int
 	ended  int
 	mixed  int     // runs of soakScenario
-	held   float64 // seconds of networks
+	held   float64 // simulated seconds
 	cpu    float64 // seconds
 	failed []error
 }
@@ -144,7 +146,7 @@ func (s *soaking) note(run report.Run) {
 	s.cpu += run.CPUS
 }
 
-// end sums up.
+// end prints the totals, and returns the failures.
 func (s *soaking) end() error {
 	fmt.Fprintf(s.Out, "%d runs", s.ended)
 	if s.mixed > 0 {
@@ -157,8 +159,7 @@ func (s *soaking) end() error {
 	return errors.Join(s.failed...)
 }
 
-// randomJob is mixed faults three times of four, and else any scenario, with few
-// peers on bad lines.
+// randomJob returns mixed faults three times in four, and otherwise any scenario, with few peers on bad lines.
 func randomJob(rng *rand.Rand) runner.Job {
 	all := scenario.All()
 	j := runner.Job{
