@@ -16,7 +16,7 @@ const (
 	fsShutdown   = 0x8004587d // FS_IOC_SHUTDOWN
 	noLogFlush   = 2          // its mode that writes nothing more, not even the journal
 	unmountTries = 100
-	unmountPause = 50 * time.Millisecond // for processes that were killed to let go
+	unmountPause = 50 * time.Millisecond // lets killed processes release their files
 )
 
 // Disk is a file system in a file, whose power can be cut. It needs root and loop devices.
@@ -55,8 +55,8 @@ func (d *Disk) Mount(ctx context.Context) error {
 	return run(ctx, "mount", "-o", "loop", d.image, d.Dir)
 }
 
-// CutPower makes the file system forget all that has not reached the disk. Every later operation on
-// it is an I/O error.
+// CutPower makes the file system discard all writes that have not reached the disk. Every later operation on it is an
+// I/O error.
 func (d *Disk) CutPower() error {
 	f, err := os.Open(d.Dir)
 	if err != nil {
@@ -80,7 +80,7 @@ func MountMemory(dir string, size int64) error {
 	return nil
 }
 
-// UnmountMemory ends what MountMemory made.
+// UnmountMemory undoes MountMemory.
 func UnmountMemory(dir string) error { return unmount(dir) }
 
 func unmount(dir string) error {

@@ -49,7 +49,7 @@ type Promise struct {
 	File []byte
 }
 
-// Campaign adds to one repo, and remembers what it was promised.
+// Campaign adds content to one repo, and remembers the acknowledged adds.
 type Campaign struct {
 	Node *process.P2PNode
 	Seed uint64
@@ -72,15 +72,15 @@ func (c *Campaign) At(repo string, promises []Promise) *Campaign {
 	return &Campaign{Node: &process.P2PNode{Binary: c.Node.Binary, Repo: repo}, Seed: c.Seed, Dir: c.Dir, promises: promises}
 }
 
-// Crashes are the clients that broke down instead of reporting an error.
+// Crashes returns the errors of the clients that crashed instead of reporting an error.
 func (c *Campaign) Crashes() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return errors.Join(c.crashes...)
 }
 
-// Write adds files and directories, from several writers at once, until ctx ends or all fail with
-// something else than a locked repo.
+// Write adds files and directories from several writers at once, until ctx ends or each has failed with an error other
+// than a locked repo.
 func (c *Campaign) Write(ctx context.Context, cycle, writers int) {
 	var all sync.WaitGroup
 	for w := range writers {
@@ -97,7 +97,7 @@ func (c *Campaign) Write(ctx context.Context, cycle, writers int) {
 	all.Wait()
 }
 
-// Strike lets the given number of writers add for a while, strikes, and stops them.
+// Strike lets the given number of writers add for a while, injects the fault blow, and stops them.
 func (c *Campaign) Strike(ctx context.Context, cycle, writers int, after time.Duration, blow func() error) error {
 	writing, stop := context.WithCancel(ctx)
 	defer stop()
@@ -167,8 +167,7 @@ func (c *Campaign) promise(ctx context.Context, p Promise, path string) error {
 	return err
 }
 
-// Crash returns err if it is a program that broke down by itself: a panic, or a signal that nobody
-// sent it.
+// Crash returns err if it is a program's own crash: a panic, or a signal that the campaign did not send.
 func Crash(err error) error {
 	var exit *process.ExitError
 	if !errors.As(err, &exit) {
@@ -185,7 +184,7 @@ func Crash(err error) error {
 	return nil
 }
 
-// Check returns what is missing of the promises from number n on: bytes, or a pin.
+// Check returns an error for each promise from number n on whose bytes or pin are missing.
 func (c *Campaign) Check(ctx context.Context, n int) error {
 	pins, err := c.Node.Command(ctx, "pin", "ls")
 	if err != nil {
@@ -203,11 +202,11 @@ func (c *Campaign) Check(ctx context.Context, n int) error {
 	return errors.Join(broken...)
 }
 
-// ErrWrongBytes says that a node gave other bytes than it was given.
+// ErrWrongBytes means that a node returned other bytes than were added.
 var ErrWrongBytes = errors.New("wrong bytes")
 
-// read reads p back. What comes must be right, up to where an error ends it: other bytes are
-// ErrWrongBytes, whatever the exit code.
+// read reads p back. The output must be correct even if an error cuts it short: wrong bytes are ErrWrongBytes, whatever
+// the exit code.
 func (c *Campaign) read(ctx context.Context, p Promise) error {
 	if p.Tree != nil {
 		return c.readTree(ctx, p)
@@ -230,6 +229,8 @@ func (c *Campaign) readTree(ctx context.Context, p Promise) error {
 	}
 	defer os.RemoveAll(dir)
 	root := filepath.Join(dir, "out")
+
+	// Compare the files even if get has failed: those that it has written must be right.
 	_, getErr := c.Node.Command(ctx, "get", p.CID, "-o", root)
 	found := 0
 	err = filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
@@ -242,7 +243,7 @@ func (c *Campaign) readTree(ctx context.Context, p Promise) error {
 		}
 		want, ok := p.Tree[filepath.ToSlash(name)]
 		if !ok && getErr != nil {
-			return nil // what is under a temporary name was not given out
+			return nil // a temporary file, which was never delivered
 		}
 		got, err := os.ReadFile(path)
 		if err == nil && !bytes.Equal(got, want) {
@@ -251,6 +252,7 @@ func (c *Campaign) readTree(ctx context.Context, p Promise) error {
 		found++
 		return err
 	})
+
 	switch {
 	case getErr != nil && !errors.Is(err, ErrWrongBytes):
 		return getErr

@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// Flip is one bit turned over in one file of a repo.
+// Flip is one flipped bit in a file of a repo.
 type Flip struct {
 	Path   string // of the file, relative to the repo
 	Offset int64  // bytes
@@ -48,8 +48,8 @@ func NewFlipper(repo, prefix string) (*Flipper, error) {
 	return f, err
 }
 
-// Choose chooses a bit: every other time among all bytes, else among all files, so that small
-// files, which rule large ones, have their share.
+// Choose chooses a bit. Half of the time all bytes are equally likely, and otherwise all files, so that small files
+// with metadata about large ones get their share.
 func (f *Flipper) Choose(rnd *rand.Rand) Flip {
 	i := rnd.IntN(len(f.names))
 	if rnd.IntN(2) == 0 {
@@ -61,7 +61,7 @@ func (f *Flipper) Choose(rnd *rand.Rand) Flip {
 	return Flip{Path: f.names[i], Offset: rnd.Int64N(f.sizes[i]), Bit: uint(rnd.IntN(8))}
 }
 
-// Apply turns the bit over in the repo.
+// Apply flips the bit in the repo.
 func (f Flip) Apply(repo string) error {
 	file, err := os.OpenFile(filepath.Join(repo, f.Path), os.O_RDWR, 0)
 	if err != nil {
