@@ -27,7 +27,7 @@ var churn = Scenario{
 	Play: playChurn,
 }
 
-// churning is what a run knows of who has what.
+// churning records the fetches of a run, and their outcomes.
 type churning struct {
 	r             *Run
 	fetches       []*exchangetest.Fetch
@@ -66,13 +66,13 @@ func playChurn(r *Run) error {
 	return nil
 }
 
-// moment is some time of the next minute.
+// moment returns a random time within the next minute.
 func (c *churning) moment() time.Duration {
 	return time.Duration(c.r.Net.Rand.Int64N(int64(time.Minute)))
 }
 
-// leave takes a peer away: in order, by a crash, or by one that costs its disk. It
-// comes back, perhaps before others have noticed, and connects to those it knew.
+// leave removes a peer: by a clean stop, by a crash, or by a crash that loses its disk. The peer returns, perhaps
+// before others have noticed, and reconnects to its neighbours.
 func (c *churning) leave() {
 	w := c.r.Net
 	p, way := w.Nodes[w.Rand.IntN(len(w.Nodes))], w.Rand.IntN(4)
@@ -139,7 +139,7 @@ func (c *churning) isAvailable(cids []cid.Cid) bool {
 	})
 }
 
-// over tells whether nothing more will come of all fetches.
+// over reports whether all fetches have ended.
 func (c *churning) over() bool {
 	for len(c.fetches) > 0 && c.fetches[0].Over() {
 		c.fetches = c.fetches[1:]

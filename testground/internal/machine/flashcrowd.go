@@ -83,8 +83,7 @@ func (r *Run) provide(p *exchangetest.Node, c cid.Cid) {
 	r.Net.Providers[c] = append(r.Net.Providers[c], p)
 }
 
-// fetchAll has peers fetch content, all at once, and waits until each has all of
-// it. Who has it provides it.
+// fetchAll has the peers fetch content at once, and waits until each has all of it. Each then provides it.
 func (r *Run) fetchAll(peers []*exchangetest.Node, c *exchangetest.File, within time.Duration, series func(*exchangetest.Node) string) error {
 	cids := c.Cids()
 	left := len(peers)
@@ -104,7 +103,8 @@ func (r *Run) fetchAll(peers []*exchangetest.Node, c *exchangetest.File, within 
 	return cmp.Or(bad, err)
 }
 
-// crowdBound is what the lines allow: the seed must send the file once, and each peer receive it.
+// crowdBound returns the shortest time that the links allow: the seed must send the file once, and each peer receive
+// it.
 func crowdBound(size int, up, down float64) time.Duration {
 	return max(exchangetest.Airtime(size, up), exchangetest.Airtime(size, down))
 }

@@ -6,7 +6,7 @@ import (
 	"github.com/p2pnode/p2pnode/exchange/exchangetest"
 )
 
-// freeRide: some take and hardly give, or worse.
+// freeRide: some peers download but hardly upload, or misbehave.
 var freeRide = Scenario{
 	Name: "free-riders", Doc: "a flash crowd in which some peers hardly upload", Peers: 64,
 	TimeMax: 4 * time.Hour,

@@ -42,8 +42,7 @@ func (s Scenario) AllParams() []Param {
 	return all
 }
 
-// Values are the parameters of a run: those that are given, and of the others the
-// defaults. An unknown one is an error.
+// Values returns the parameters of a run: the given ones, and the defaults of the others. An unknown one is an error.
 func (s Scenario) Values(given map[string]string) (map[string]string, error) {
 	values := make(map[string]string)
 	var names []string

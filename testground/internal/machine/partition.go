@@ -8,7 +8,7 @@ import (
 	"github.com/p2pnode/p2pnode/exchange/swap"
 )
 
-// partition: the network falls in two and is healed.
+// partition: the network splits in two, and heals.
 var partition = Scenario{
 	Name: "partition", Doc: "the network splits in two and heals", Peers: 40,
 	TimeMax: 4 * time.Hour,
@@ -19,8 +19,7 @@ var partition = Scenario{
 	Play: playPartition,
 }
 
-// answerTime is within what everybody must have heard, be it that something cannot
-// be had.
+// answerTime is how soon every fetch must end, even if it fails.
 const answerTime = 2 * time.Minute
 
 func playPartition(r *Run) error {
@@ -31,17 +30,20 @@ func playPartition(r *Run) error {
 	if err := r.connect(r.int("degree")); err != nil || r.err != nil {
 		return err
 	}
+
 	before, err := r.add(there[0], size)
 	if err != nil {
 		return err
 	}
+
 	began := w.Elapsed()
 	w.Split(len(here), holds)
 	during, err := r.add(here[0], size)
 	if err != nil {
 		return err
 	}
-	// On one's own side all goes on; across there is an answer, be it no.
+
+	// Fetches within one side must work. One across the partition must end, although it may fail.
 	last := here[len(here)-1]
 	across := last.Fetch(before.Cids()[:1], answerTime+cut, nil)
 	if err := r.fetchAll(here[1:max(1, len(here)-1)], during, 30*time.Minute, func(*exchangetest.Node) string { return "fetch_in_cut_s" }); err != nil {
@@ -50,6 +52,7 @@ func playPartition(r *Run) error {
 	if err := r.wait(cut - min(cut, w.Elapsed()-began)); err != nil {
 		return err
 	}
+
 	w.Heal()
 	if err := r.until("an answer across the partition", answerTime, across.Over); err != nil {
 		return err
@@ -58,6 +61,7 @@ func playPartition(r *Run) error {
 		return fmt.Errorf("partition: the answer across is %v, with peers connected", across.Failed)
 	}
 	r.measured("answer_across_s", last, across)
+
 	for _, p := range here {
 		r.reconnect(p)
 	}

@@ -17,19 +17,19 @@ import (
 	"github.com/p2pnode/p2pnode/testground/internal/measure"
 )
 
-// Scenario is what happens in a network, and what must hold.
+// Scenario is a script for a network, with its checks.
 type Scenario struct {
 	Name   string
 	Doc    string // one line
-	Peers  int    // unless told otherwise
+	Peers  int    // the default number
 	Params []Param
 	// TimeMax ends a run that does not end itself, in virtual time.
 	TimeMax time.Duration
 	Play    func(*Run) error
 }
 
-// Scenarios lists the scenarios of this floor. Where one has the name of a scenario
-// of whole nodes, it tells the same story.
+// Scenarios lists the scenarios of -floor machine. One that has the name of a scenario of complete nodes has the same
+// script.
 func Scenarios() []Scenario {
 	return []Scenario{churn, flashCrowd, freeRide, manyWants, partition, slow}
 }
@@ -44,23 +44,22 @@ func Find(name string) (s Scenario, found bool) {
 	return Scenario{}, false
 }
 
-// Result is what came of a run. The same seed, peers and parameters give the same.
+// Result is the outcome of a run. The same seed, peers and parameters give the same result.
 type Result struct {
 	Time     time.Duration // virtual
 	Tally    exchangetest.Tally
-	Trace    string // SHA-256 of all that was decided
+	Trace    string // SHA-256 of all decisions
 	Measures []measure.Summary
 }
 
-// RunOptions say what is run. Peers and parameters that are not given are the
-// scenario's own.
+// RunOptions configure a run. Peers and parameters that are not given have the scenario's defaults.
 type RunOptions struct {
 	Seed   uint64
 	Peers  int
 	Params map[string]string
 	// TimeMax ends the run, in virtual time. Default the scenario's.
 	TimeMax time.Duration
-	// Follow gets whatever is measured, as it is measured. Nil: nobody does.
+	// Follow, if not nil, receives each measurement as it is made.
 	Follow measure.Follower
 	// Tick, if set, is told about once a virtual second how many peers are up.
 	Tick func(at time.Duration, up int)
@@ -86,7 +85,7 @@ func (s Scenario) Run(o RunOptions) (Result, error) {
 	}
 	err = s.Play(r)
 	if r.err != nil {
-		return Result{}, r.err // a parameter was not understood: nothing else means anything
+		return Result{}, r.err // a malformed parameter makes all other results meaningless
 	}
 	if err == nil {
 		err = cmp.Or(r.finish(), r.Measure.Err())
@@ -97,7 +96,7 @@ func (s Scenario) Run(o RunOptions) (Result, error) {
 	return Result{Time: w.Elapsed(), Tally: w.Tally, Trace: hex.EncodeToString(w.Trace.Sum(nil)), Measures: r.Measure.Summaries()}, err
 }
 
-// OverError tells that a run has not ended when its time was over.
+// OverError means that a run has exceeded its time limit.
 type OverError struct{ Max time.Duration }
 
 func (e *OverError) Error() string {
@@ -115,7 +114,7 @@ type Run struct {
 	max    time.Duration
 	tick   func(time.Duration, int)
 	ticked time.Duration
-	edges  [][2]*exchangetest.Node // who knows whom
+	edges  [][2]*exchangetest.Node // the initial connections, for reconnect
 }
 
 const (
@@ -124,12 +123,11 @@ const (
 	regions    = 8
 	// lossMax is the most loss that is modelled: exchangetest delivers any packet at its ninth attempt.
 	lossMax = 0.5
-	// settleTime is how long it may take until nothing happens any more.
+	// settleTime is how long the network may take to fall silent.
 	settleTime = 15 * time.Minute
-	// A run in which the machines of either protocol do more than this is busy with itself: steps for each
-	// block that was answered, for each peer that came or went, and for each second
-	// and peer that waits. Wants that hunt look around ten times a second, each for
-	// itself; that is most of it.
+	// Budgets of steps, beyond which the machines of either protocol count as spinning: for each answered block, for
+	// each peer that came or went, and for each second that a peer waits. Most steps are those of searching wants, each
+	// of which wakes ten times a second.
 	stepsPerBlockMax   = 40
 	stepsPerMeetingMax = 12
 	stepsPerSecondMax  = 64
@@ -238,7 +236,7 @@ func (r *Run) connect(degree int) error {
 	n := len(w.Nodes)
 	for i, p := range w.Nodes {
 		for k := range (degree + 1) / 2 {
-			o := w.Nodes[(i+1)%n] // a ring, so that nobody is cut off
+			o := w.Nodes[(i+1)%n] // a ring keeps the graph connected
 			if k > 0 {
 				o = w.Nodes[w.Rand.IntN(n)]
 			}
@@ -250,7 +248,7 @@ func (r *Run) connect(degree int) error {
 	return r.wait(time.Second)
 }
 
-// reconnect connects a peer to those that it knew, if they are there.
+// reconnect restores a peer's initial connections to the peers that are running.
 func (r *Run) reconnect(p *exchangetest.Node) {
 	for _, e := range r.edges {
 		if e[0] == p || e[1] == p {
