@@ -8,7 +8,7 @@ import (
 // EdgesMax is how many connections a graph keeps.
 const EdgesMax = 200_000
 
-// Graph is who is connected to whom at one moment.
+// Graph is the network's connections at one moment.
 type Graph struct {
 	Name  string   `json:"name"`
 	TimeS float64  `json:"time_s"`
@@ -16,8 +16,7 @@ type Graph struct {
 	Edges [][2]int `json:"edges"` // pairs of peers, by number
 }
 
-// AddGraph notes a picture of the network. Reports show them in the order of their
-// noting.
+// AddGraph records a graph. Reports show graphs in the order in which they were added.
 func (r *Recorder) AddGraph(g Graph) {
 	g.Edges = slices.Clone(g.Edges[:min(len(g.Edges), EdgesMax)])
 	r.mu.Lock()
@@ -28,22 +27,21 @@ func (r *Recorder) AddGraph(g Graph) {
 	}
 }
 
-// Graphs returns the pictures that were noted.
+// Graphs returns the recorded graphs.
 func (r *Recorder) Graphs() []Graph {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return slices.Clone(r.graphs)
 }
 
-// Bound is what theory, or a promise, says of a series: plots draw it beside what
-// was measured.
+// Bound is a theoretical or promised value of a series. Plots draw it beside the measurements.
 type Bound struct {
 	Series string  `json:"series"`
 	Label  string  `json:"label"` // short: "log6 N", "one uplink"
 	Value  float64 `json:"value"`
 }
 
-// AddBound notes a bound. What is no number is left out.
+// AddBound records a bound, unless it is NaN or infinite.
 func (r *Recorder) AddBound(b Bound) {
 	if math.IsNaN(b.Value) || math.IsInf(b.Value, 0) {
 		return
@@ -63,16 +61,14 @@ func (r *Recorder) Bounds() []Bound {
 	return slices.Clone(r.bounds)
 }
 
-// Follower gets what is noted, one at a time, in the order of its noting. It must not
-// call the recorder.
+// Follower receives a recorder's entries one at a time, in order. It must not call the recorder.
 type Follower interface {
 	Value(name string, p Point)
 	Graph(Graph)
 	Bound(Bound)
 }
 
-// Follow gives f all that is noted from now on: for a reader that must have it even
-// if the process does not live to its end.
+// Follow passes all later entries to f, for a reader that needs them even if the process dies.
 func (r *Recorder) Follow(f Follower) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -29,7 +29,7 @@ type Point struct {
 	Value float64
 }
 
-// Recorder takes measures. Its methods are safe for concurrent use.
+// Recorder collects measurements. Its methods are safe for concurrent use.
 type Recorder struct {
 	mu      sync.Mutex // guards the following
 	series  map[string][]Point
@@ -91,8 +91,7 @@ func (r *Recorder) Names() []string {
 	return slices.Sorted(maps.Keys(r.series))
 }
 
-// Points returns a series, in the order of time, then peer, then value, whatever
-// the order in which goroutines have told it.
+// Points returns a series sorted by time, peer and value, so that the order of goroutines has no effect.
 func (r *Recorder) Points(name string) []Point {
 	r.mu.Lock()
 	points := slices.Clone(r.series[name])
@@ -103,7 +102,7 @@ func (r *Recorder) Points(name string) []Point {
 	return points
 }
 
-// Summary is a series in short.
+// Summary holds the statistics of a series.
 type Summary struct {
 	Name  string  `json:"name"`
 	Count int     `json:"count"`
@@ -115,7 +114,7 @@ type Summary struct {
 	Mean  float64 `json:"mean"`
 }
 
-// Summarize sums a series up.
+// Summarize returns the statistics of a series.
 func (r *Recorder) Summarize(name string) Summary {
 	points := r.Points(name)
 	values := make([]float64, len(points))
@@ -133,7 +132,7 @@ func (r *Recorder) Summarize(name string) Summary {
 	return s
 }
 
-// Summaries sums every series up.
+// Summaries returns the statistics of every series.
 func (r *Recorder) Summaries() []Summary {
 	all := []Summary{}
 	for _, name := range r.Names() {
@@ -142,11 +141,10 @@ func (r *Recorder) Summaries() []Summary {
 	return all
 }
 
-// sharesMax is of how many different values it is told how often they are.
+// sharesMax is the most distinct values for which Shares reports frequencies.
 const sharesMax = 24
 
-// Shares tells how often each value of a series is, if they are few whole numbers; nil
-// if not.
+// Shares returns the frequency of each value of a series, or nil unless the values are a few whole numbers.
 func (r *Recorder) Shares(name string) map[float64]float64 {
 	points := r.Points(name)
 	shares := make(map[float64]float64)
@@ -159,8 +157,7 @@ func (r *Recorder) Shares(name string) map[float64]float64 {
 	return shares
 }
 
-// WriteBounds writes for people what theory says of series, and beside it how often each
-// value is of those that are few whole numbers.
+// WriteBounds prints each bound, with the frequencies of its series' values if Shares has them.
 func (r *Recorder) WriteBounds(w io.Writer) error {
 	var err error
 	for _, b := range r.Bounds() {
@@ -183,7 +180,7 @@ var columns = []string{"series", "time_s", "peer", "value"}
 // WriteCSV writes every value: series, seconds, peer, value.
 func (r *Recorder) WriteCSV(w io.Writer) error {
 	out := csv.NewWriter(w)
-	out.Write(columns) // Error tells
+	out.Write(columns) // out.Error reports a failure
 	for _, name := range r.Names() {
 		for _, p := range r.Points(name) {
 			out.Write([]string{

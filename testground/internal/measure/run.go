@@ -27,10 +27,10 @@ const (
 	Passed      = "passed"
 	Failed      = "failed"      // an invariant does not hold, or the scenario gave up
 	Panicked    = "panicked"    // the process ended in a trace
-	Interrupted = "interrupted" // by whoever ran it
+	Interrupted = "interrupted" // by the user
 )
 
-// Run says what was run and what came of it. It is what run.json holds.
+// Run holds a run's settings and outcome. It is the content of run.json.
 type Run struct {
 	Scenario string            `json:"scenario"`
 	Peers    int               `json:"peers"`
@@ -39,12 +39,12 @@ type Run struct {
 	Params   map[string]string `json:"params,omitempty"` // all of them
 	Floor    string            `json:"floor,omitempty"`  // if not that of whole nodes
 	LimitS   float64           `json:"limit_s,omitempty"`
-	Net      string            `json:"net,omitempty"`      // that the peers talked over
+	Net      string            `json:"net,omitempty"`      // the simulated network
 	Procs    bool              `json:"procs,omitempty"`    // peers were processes
-	Real     bool              `json:"real,omitempty"`     // time, in which latencies are the machine's too
-	Exact    bool              `json:"exact,omitempty"`    // with a runtime that the seed decides
+	Real     bool              `json:"real,omitempty"`     // real time, so latencies include the machine's
+	Exact    bool              `json:"exact,omitempty"`    // deterministic, with the patched runtime
 	Schedule uint64            `json:"schedule,omitempty"` // of goroutines, if not the seed's own
-	Command  string            `json:"command"`            // that runs it once more
+	Command  string            `json:"command"`            // repeats the run
 
 	Result string `json:"result"`
 	Error  string `json:"error,omitempty"`
@@ -62,10 +62,9 @@ type Run struct {
 	Measures []Summary         `json:"measures"`
 	Bounds   []Bound           `json:"bounds,omitempty"`
 	Graphs   []Graph           `json:"graphs,omitempty"`
-	// Messages are those that peers have sent, of the protocols that are known.
+	// Messages counts the messages that peers have sent in the known protocols.
 	Messages []wiretap.Count `json:"messages,omitempty"`
-	// Hash is of all that has arrived at anyone, and when. Runs with Exact have the
-	// same if they are the same.
+	// Hash covers all delivered traffic and its timing. Identical deterministic runs have the same one.
 	Hash string `json:"hash,omitempty"`
 }
 
@@ -81,8 +80,7 @@ func Save(dir string, run Run, r *Recorder) error {
 	return err
 }
 
-// WriteFile writes a file whole or not at all: what was there before stays until the
-// new one is complete.
+// WriteFile replaces a file atomically: the old one stays until the new one is complete.
 func WriteFile(name string, write func(io.Writer) error) error {
 	f, err := os.CreateTemp(filepath.Dir(name), ".partial-*")
 	if err != nil {
@@ -93,7 +91,7 @@ func WriteFile(name string, write func(io.Writer) error) error {
 		err = os.Rename(f.Name(), name)
 	}
 	if err != nil {
-		os.Remove(f.Name()) // the first error tells
+		os.Remove(f.Name()) // the first error is the one to report
 		return fmt.Errorf("write %s: %w", name, err)
 	}
 	return nil
