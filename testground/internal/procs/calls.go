@@ -18,11 +18,11 @@ import (
 )
 
 const (
-	callMax  = 10 * time.Second       // of a call that asks nobody else
-	pollTime = 100 * time.Millisecond // between looks at what tells nobody when it is done
+	callMax  = 10 * time.Second       // of a call that needs no other peer
+	pollTime = 100 * time.Millisecond // between polls of a condition that has no event
 )
 
-// profiles name the chunk sizes that a daemon can be asked for, in bytes.
+// profile returns the name of the profile with a chunk size in bytes. A daemon offers only two.
 func profile(chunk int) (name string, err error) {
 	switch chunk {
 	case 0, 1 << 20:
@@ -51,7 +51,7 @@ func (d *Daemon) Open(ctx context.Context, root cid.Cid) (io.ReadCloser, error) 
 	return d.api.Cat(ctx, control.Ref{Ref: root.String()}, 0, -1, "")
 }
 
-// Received is how many bytes of blocks have come, and how many of them were there already.
+// Received returns the bytes of all received blocks, and of the duplicates among them.
 func (d *Daemon) Received() (all, again int64) {
 	x := d.stats().Exchange
 	if x == nil {
@@ -80,7 +80,7 @@ func (d *Daemon) stats() node.Stats {
 	return s
 }
 
-// Provide adds some bytes, and returns when all that the daemon has is provided, or ctx is done.
+// Provide adds data, and returns when the daemon has no pending provider records, or ctx ends.
 func (d *Daemon) Provide(ctx context.Context, data []byte) (cid.Cid, error) {
 	c, err := d.Add(ctx, bytes.NewReader(data), 0)
 	if err != nil {
@@ -147,7 +147,7 @@ func (d *Daemon) Connected() []peer.ID {
 	}
 	var ids []peer.ID
 	for _, o := range peers.Peers {
-		if id, err := peer.Decode(o.ID); err == nil { // the daemon knows no others
+		if id, err := peer.Decode(o.ID); err == nil { // a daemon reports only valid IDs
 			ids = append(ids, id)
 		}
 	}

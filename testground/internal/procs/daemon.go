@@ -20,7 +20,7 @@ import (
 const (
 	// stopMax is how long a daemon may take to end when it was asked to.
 	stopMax = 30 * time.Second
-	// bootstrapMax is how many peers a daemon is told of that would have a routing table.
+	// bootstrapMax is how many peers of a seat's Table a daemon gets as bootstrap peers.
 	bootstrapMax = 8
 
 	keyName = "key" // of the file in a repo: libp2p's protobuf encoding
@@ -32,21 +32,19 @@ type Daemon struct {
 	repo    string
 	process *process.Process
 	api     *control.Client
-	told    atomic.Bool  // to end
+	told    atomic.Bool  // it was told to end
 	peak    atomic.Int64 // bytes of memory
 }
 
 var _ sim.Remote = (*Daemon)(nil)
 
-// Start starts a daemon in a peer's seat, with what the peer has kept, and returns when it
-// serves.
+// Start starts a daemon as a peer, with that peer's repo, and returns when it serves.
 func (g *Ground) Start(ctx context.Context, s sim.Seat) (sim.Guest, error) {
 	id, err := peer.IDFromPrivateKey(s.Key)
 	if err != nil {
 		return nil, err
 	}
-	// A short name, for a socket's path may not be long; that it is the peer's own
-	// is checked when the daemon says who it is.
+	// The name is short because a socket's path is limited. welcome checks that the repo has this peer's identity.
 	name := id.String()
 	d := &Daemon{id: id, repo: filepath.Join(g.o.Dir, name[len(name)-8:])}
 	if err := d.settle(s.Key); err != nil {
@@ -119,7 +117,7 @@ func (d *Daemon) welcome(ctx context.Context) error {
 	return err
 }
 
-// watch notes it if the daemon ends untold.
+// watch records an error if the daemon ends without being told to.
 func (d *Daemon) watch(g *Ground) {
 	<-d.process.Done()
 	if d.told.Load() {
@@ -132,8 +130,7 @@ func (d *Daemon) watch(g *Ground) {
 	g.mourn(fmt.Errorf("daemon %s: %w", d.id, err))
 }
 
-// weigh returns the most memory that the daemon had, in bytes; 0 where the system does
-// not tell.
+// weigh returns the daemon's peak memory in bytes, or 0 if the system does not report it.
 func (d *Daemon) weigh() int64 {
 	if m, err := d.process.Memory(); err == nil { // else it has ended
 		d.peak.Store(max(d.peak.Load(), m.Peak))

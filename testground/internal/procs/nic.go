@@ -39,7 +39,7 @@ type hostNIC struct{ *netns.Host }
 
 func (hostNIC) Transport() libp2p.Option { return noTransport }
 
-// Crash loses all that comes and goes, so that not even the kernel says goodbye.
+// Crash drops all packets in both directions, so that not even the kernel can close the connections.
 func (n hostNIC) Crash() { n.SetSilent(true) }
 
 func (n hostNIC) Traffic() fabric.Traffic { return fabric.Traffic(n.Host.Traffic()) }

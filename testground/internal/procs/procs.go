@@ -26,35 +26,34 @@ import (
 // PeersMax is how many daemons there may be.
 const PeersMax = netns.HostsMax
 
-// Options say what the ground is made of.
+// Options configure a Ground.
 type Options struct {
 	Binary string // p2pnode
 	Dir    string // holds the repos; it must exist, and is not removed
-	Peers  int    // most of them
-	Seed   uint64 // decides jitter and loss; what the daemons draw is not for us
+	Peers  int    // the maximum number
+	Seed   uint64 // determines jitter and loss, but not the daemons' own random choices
 	// Loopback does without namespaces even where they could be made.
 	Loopback bool
 }
 
-// Ground is what daemons run on. It is the fabric of one network: pass its Medium to
-// sim.New, and its Start to sim.Peer.StartGuest. Its methods are safe for concurrent use.
+// Ground is the network that daemons run on. It is the fabric of one sim network: pass its Medium to sim.New, and its
+// Start to sim.Peer.StartGuest. Its methods are safe for concurrent use.
 type Ground struct {
 	o        Options
 	lab      *netns.Lab // nil on loopback
-	why      error      // there is no lab
+	why      error      // why there is no lab
 	loopback *process.Thread
 	once     sync.Once
 
 	mu      sync.Mutex // guards the following
 	latency func(a, b netip.Addr) time.Duration
 	ports   map[netip.Addr]int  // of peers on loopback
-	nobody  error               // a port could not be had
-	died    []error             // daemons that have ended untold
+	nobody  error               // the error of finding a free port
+	died    []error             // daemons that ended without being told to
 	daemons map[peer.ID]*Daemon // the last one of each peer
 }
 
-// Open makes ground for daemons, or an error that tells why there is none. That the
-// daemons have no lines is none: Lines tells.
+// Open creates a Ground. If namespaces are unavailable it falls back to loopback, which is no error; see Lines.
 func Open(o Options) (*Ground, error) {
 	if o.Peers > PeersMax {
 		return nil, fmt.Errorf("open ground: %d daemons, want at most %d", o.Peers, PeersMax)
@@ -75,10 +74,10 @@ func Open(o Options) (*Ground, error) {
 	return g, nil
 }
 
-// Lines returns nil if the daemons have lines of their own, else why they have not.
+// Lines returns nil if the daemons have lines of their own, and otherwise the reason.
 func (g *Ground) Lines() error { return g.why }
 
-// Lateness tells how late packets have come out; it is zero on loopback.
+// Lateness returns how late the emulation has delivered packets. It is zero on loopback.
 func (g *Ground) Lateness() netns.Lateness {
 	if g.lab == nil {
 		return netns.Lateness{}
@@ -117,8 +116,8 @@ func (g *Ground) Listen(at netip.AddrPort) string {
 	return fmt.Sprintf("/ip4/127.0.0.1/tcp/%d", g.ports[at.Addr()])
 }
 
-// freePort is a port of loopback that nobody has; g.mu is held. It may be taken until a
-// daemon listens there, which then says so.
+// freePort returns an unused loopback port; g.mu is held. Another process may take it before the daemon listens, which
+// then reports that.
 func (g *Ground) freePort() int {
 	l, err := net.Listen("tcp4", "127.0.0.1:0")
 	if err != nil {
@@ -139,7 +138,7 @@ func (g *Ground) SetCut(a, b int, c fabric.Cut) {
 // Trace implements sim.Fabric: no two runs of daemons are the same.
 func (g *Ground) Trace() [32]byte { return [32]byte{} }
 
-// Died returns what has become of daemons that have ended without being told to.
+// Died returns the errors of daemons that ended without being told to.
 func (g *Ground) Died() error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -186,7 +185,7 @@ func (g *Ground) admit(d *Daemon) error {
 	return nil
 }
 
-// PeakMB is the most memory that each peer's daemons had.
+// PeakMB returns each peer's peak memory, over all its daemons.
 func (g *Ground) PeakMB() map[peer.ID]float64 {
 	g.mu.Lock()
 	defer g.mu.Unlock()
