@@ -150,7 +150,7 @@ func (s *server) listen() error {
 	return nil
 }
 
-// leave ends a server without a goodbye.
+// leave ends a server without closing its connections.
 func (s *server) leave() {
 	if s.nic != nil {
 		s.nic.Crash()
