@@ -25,10 +25,9 @@ func (c *NIC) SetGroup(group int) {
 	end(doomed)
 }
 
-// SetCut separates the groups a and b, or joins them again. Packets between them are
-// lost, as they are where a cable is cut. With fabric.Hold that is all: QUIC sends
-// again what was lost when the cut is healed, unless it has lost patience before.
-// With fabric.Drop the connections end at once, on both sides.
+// SetCut separates the groups a and b, or joins them again. Packets between them are lost, as on a cut cable. With
+// fabric.Hold that is all: QUIC retransmits them when the cut heals, unless it has timed out. With fabric.Drop the
+// connections end at once, on both sides.
 func (n *Network) SetCut(a, b int, c fabric.Cut) {
 	n.mu.Lock()
 	n.cuts.Set(a, b, c)
@@ -39,8 +38,7 @@ func (n *Network) SetCut(a, b int, c fabric.Cut) {
 
 func (n *Network) cut(a, b *NIC) fabric.Cut { return n.cuts.Between(a.group, b.group) }
 
-// dropped lists the connections that a cut ends, in the order of addresses and of
-// their making.
+// dropped removes and returns the connections that a cut ends, ordered by address and age.
 func (n *Network) dropped() []conn {
 	nics := slices.SortedFunc(maps.Values(n.nics), func(a, b *NIC) int { return a.addr.Compare(b.addr) })
 	var list []conn
@@ -57,9 +55,9 @@ func (n *Network) dropped() []conn {
 	return list
 }
 
-// end ends connections. The goodbye of each is lost in the cut.
+// end closes connections. Their close frames are lost in the cut.
 func end(doomed []conn) {
 	for _, c := range doomed {
-		c.Close() // there is nobody to tell that it was closed already
+		c.Close() // it may be closed already
 	}
 }

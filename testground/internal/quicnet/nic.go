@@ -32,13 +32,12 @@ type NIC struct {
 	drained time.Time // when the queue of Line.Queue is empty
 
 	socket *socket // nil if none is open
-	// sent is when a packet went last to whom: as many as there are peers, at most.
+	// sent is when the last packet went to each address. It has at most one entry per peer.
 	sent  map[netip.AddrPort]time.Time
 	conns []conn
 }
 
-// NIC returns the network interface of an address, made when it is asked for first,
-// or anew after a crash.
+// NIC returns the network interface of an address. It creates one on first use, and again after a crash.
 func (n *Network) NIC(addr netip.Addr, line fabric.Line) *NIC {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -55,8 +54,7 @@ func (n *Network) NIC(addr netip.Addr, line fabric.Line) *NIC {
 	return c
 }
 
-// SetLine changes the line from now on. If that is a change of rate, what waits at
-// the downlink is lost.
+// SetLine changes the line from now on. A change of rate loses the packets that are queued at the downlink.
 func (c *NIC) SetLine(l fabric.Line) {
 	c.n.mu.Lock()
 	defer c.n.mu.Unlock()
@@ -108,17 +106,15 @@ func (c *NIC) Backlog() time.Duration {
 	return c.backlog()
 }
 
-// Traffic returns what went over the line so far. Lost counts packets that were, of
-// which QUIC sends again what matters.
+// Traffic returns the line's counters. Lost counts lost packets, whose data QUIC retransmits if necessary.
 func (c *NIC) Traffic() fabric.Traffic {
 	c.n.mu.Lock()
 	defer c.n.mu.Unlock()
 	return c.traffic
 }
 
-// Crash cuts the line for good, without a goodbye. The others notice when QUIC's
-// patience ends, 30 s after the last packet, or by a stateless reset when the address
-// is in use again and they send to it.
+// Crash silences the interface for good, without closing its connections. Other peers notice by QUIC's idle timeout, 30
+// s after the last packet, or by a stateless reset if they send to the address once it is in use again.
 func (c *NIC) Crash() {
 	c.n.mu.Lock()
 	defer c.n.mu.Unlock()
@@ -126,7 +122,7 @@ func (c *NIC) Crash() {
 	c.conns = nil
 }
 
-// sends notes a packet, and tells whether it gets onto the line.
+// sends counts an outgoing packet, and reports whether it gets onto the line.
 func (c *NIC) sends(to netip.AddrPort, size int) bool {
 	c.n.mu.Lock()
 	defer c.n.mu.Unlock()
@@ -139,7 +135,7 @@ func (c *NIC) sends(to netip.AddrPort, size int) bool {
 	return c.enqueue(size) && !c.loses(to.Addr())
 }
 
-// receives notes a packet, and tells whether it gets through.
+// receives reports whether an incoming packet gets through, and counts it if so.
 func (c *NIC) receives(from netip.AddrPort, data []byte) bool {
 	c.n.mu.Lock()
 	defer c.n.mu.Unlock()
@@ -154,7 +150,7 @@ func (c *NIC) receives(from netip.AddrPort, data []byte) bool {
 	return true
 }
 
-// lets tells whether the NAT, if there is one, lets in what comes from an address.
+// lets reports whether the NAT, if there is one, admits packets from an address.
 func (c *NIC) lets(from netip.AddrPort) bool {
 	if !c.line.NoInbound {
 		return true

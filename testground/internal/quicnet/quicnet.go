@@ -28,7 +28,7 @@ import (
 
 // Options of a network. The zero value is one without delay.
 type Options struct {
-	// Latency is how long a packet takes from a to b, one way. Nil: no time.
+	// Latency returns a packet's one-way delay from a to b. Nil means no delay.
 	Latency func(a, b netip.Addr) time.Duration
 
 	// Seed decides jitter and loss.
@@ -58,18 +58,17 @@ func New(o Options) *Network {
 		o: o, nics: make(map[netip.Addr]*NIC), cuts: make(fabric.Cuts),
 		arrivals: make(map[[2]netip.Addr]time.Time), trace: sha256.New(),
 	}
-	// Whoever is not there gets no packets; that is no news.
+	// simnet's log is discarded: packets to absent peers are normal here.
 	n.packets = &simnet.Simnet{LatencyFunc: n.delay, Logger: slog.New(slog.DiscardHandler)}
 	n.packets.Start()
 	return n
 }
 
-// Close ends the network: nothing moves any more.
+// Close stops the network.
 func (n *Network) Close() { n.packets.Close() }
 
-// delay is how long a packet is on its way between two lines. Jitter does not let a
-// packet overtake another: it stands for queues on the way, which keep their order,
-// and QUIC takes a packet that others have overtaken for lost.
+// delay returns a packet's travel time between two lines. Jitter never reorders packets: it models queues on the path,
+// which keep their order, and QUIC would take an overtaken packet for lost.
 func (n *Network) delay(p *simnet.Packet) time.Duration {
 	from, to := addrPort(p.From).Addr(), addrPort(p.To).Addr()
 	n.mu.Lock()
@@ -92,8 +91,7 @@ func (n *Network) delay(p *simnet.Packet) time.Duration {
 	return at.Sub(now)
 }
 
-// Trace is a hash of all packets that have arrived so far: when, from whom, to whom,
-// and every byte.
+// Trace returns a hash of all packets that have arrived so far: their times, senders, receivers and bytes.
 func (n *Network) Trace() [32]byte {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -111,8 +109,8 @@ func (n *Network) note(from, to netip.Addr, data []byte) {
 	n.trace.Write(data)
 }
 
-// random is the source of a NIC's loss and jitter: its own, for the order in which
-// peers send at the same moment is nobody's.
+// random returns the source of a new NIC's loss and jitter. Each has its own, because the order in which peers send at
+// the same moment is undefined.
 func (n *Network) random() *rand.Rand {
 	n.made++
 	return rand.New(rand.NewPCG(n.o.Seed, n.made))

@@ -9,8 +9,7 @@ import (
 	"github.com/marcopolo/simnet"
 )
 
-// socket is what QUIC takes for a UDP socket. Its fields are guarded by the network's
-// mutex.
+// socket is the UDP socket that QUIC uses. Its fields are guarded by the network's mutex.
 type socket struct {
 	nic      *NIC
 	at       netip.AddrPort
@@ -45,13 +44,13 @@ func (c *NIC) listen(at *net.UDPAddr) (net.PacketConn, error) {
 	return c.socket, nil
 }
 
-// connect connects the socket by the line as it is now.
+// connect gives the socket a new simnet endpoint with the line's current settings.
 func (s *socket) connect() {
 	was := s.conn
 	s.conn = s.nic.n.packets.NewEndpoint(net.UDPAddrFromAddrPort(s.at), s.nic.link())
 	s.conn.SetReadDeadline(s.deadline)
 	if was != nil {
-		was.Close() // which sends its reader on to the new one
+		was.Close() // its reader then moves on to the new endpoint
 	}
 }
 
@@ -94,7 +93,7 @@ func (s *socket) WriteTo(p []byte, to net.Addr) (int, error) {
 		if !s.nic.sends(ap, len(p)) {
 			return len(p), nil
 		}
-		// simnet tells 4 bytes of an address from the same in 16.
+		// simnet distinguishes the 4-byte and 16-byte forms of an address, so pass the normalized one.
 		n, err := conn.WriteTo(p, net.UDPAddrFromAddrPort(ap))
 		if now, _ := s.current(); err == nil || now == nil || now == conn {
 			return n, err

@@ -24,7 +24,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/net/handshake"
 )
 
-// Listen is the multiaddr by which a host listens on an address and port.
+// Listen returns the multiaddr with which a host listens on an address and port.
 func (n *Network) Listen(at netip.AddrPort) string {
 	kind := "ip4"
 	if at.Addr().Is6() {
@@ -33,7 +33,7 @@ func (n *Network) Listen(at netip.AddrPort) string {
 	return fmt.Sprintf("/%s/%s/udp/%d/quic-v1", kind, at.Addr(), at.Port())
 }
 
-// Transport is a libp2p option that connects a host by c and nothing else.
+// Transport returns a libp2p option that makes c the host's only transport.
 func (c *NIC) Transport() libp2p.Option {
 	return libp2p.ChainOptions(libp2p.Transport(c.transport), libp2p.QUICReuse(c.sockets))
 }
