@@ -36,11 +36,14 @@ func run() error {
 	if len(os.Args) != 3 {
 		return errors.New("usage: recording PROGRAM FILE.svg")
 	}
+
+	// Run this program again inside the namespaces.
 	if os.Getenv("RECORDING_ISOLATED") == "" { // the PID namespace ends the commands with this process
 		cmd := exec.Command("unshare", append([]string{"-rnp", "--kill-child", "sh", "-ec", network, "sh"}, os.Args...)...)
 		cmd.Stderr = os.Stderr
 		return cmd.Run()
 	}
+
 	dir, err := os.MkdirTemp("", "recording")
 	if err != nil {
 		return err
@@ -53,6 +56,7 @@ func run() error {
 		os.WriteFile(dir+"/sender/holiday.mp4", video, 0o600)); err != nil {
 		return err
 	}
+
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	start, sender, receiver := time.Now(), &screen{name: "sender"}, &screen{name: "receiver"}
@@ -70,6 +74,7 @@ func run() error {
 	if _, err := sender.await(ctx, `(has downloaded).*\n`); err != nil {
 		return err
 	}
+
 	return os.WriteFile(os.Args[2], []byte(draw(start, time.Since(start)+5*time.Second, sender, receiver)), 0o666)
 }
 
