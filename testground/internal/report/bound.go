@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// addBounds adds what the runs say a series should be, and returns it in words. place
-// is where on the axis a value stands.
+// addBounds draws the runs' bounds of a series, and returns their labels. place maps a value to its position on the
+// axis.
 func addBounds(name string, runs []Run, p *chart, place func(float64) float64) string {
 	var labels []string
 	for i, r := range runs {
@@ -27,8 +27,8 @@ func addBounds(name string, runs []Run, p *chart, place func(float64) float64) s
 	return strings.Join(labels, ", ")
 }
 
-// positionOf is where a value stands among numbers that are evenly spaced, whatever
-// lies between them.
+// positionOf returns the position of a value on an axis that spaces the sorted numbers evenly, whatever their
+// differences.
 func positionOf(numbers []float64, v float64) float64 {
 	i, found := slices.BinarySearch(numbers, v)
 	if found || i == 0 {

@@ -8,8 +8,8 @@ const (
 	top, bottom = 26, height - 36
 )
 
-// chart is two axes and what is plotted between them. The axes grow with each layer, so nothing is
-// drawn before all have been added.
+// chart is two axes and the layers plotted between them. The axes grow with each layer, so nothing is drawn before all
+// have been added.
 type chart struct {
 	x, y   axis
 	layers []func(*canvas)

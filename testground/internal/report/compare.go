@@ -35,7 +35,7 @@ func Compare(runs ...Run) []Comparison {
 	return all
 }
 
-// change is how the second of two differs from the first.
+// change describes how the second of two runs differs from the first.
 func (c Comparison) change(of func(measure.Summary) float64) string {
 	if c.Of[0].Count == 0 || c.Of[1].Count == 0 {
 		return "–"

@@ -8,9 +8,9 @@ import (
 	"strings"
 )
 
-// Curves are some figures as functions of one number, which are drawn beside one another.
+// Curves are several quantities as functions of one variable, drawn in panels side by side.
 type Curves struct {
-	X string // what the number is, with its unit
+	X string // the variable's name, with its unit
 	// Ticks are the values of X. With them the figures' axes are linear and include 0. Without
 	// them all axes are logarithmic, and all numbers above 0.
 	Ticks  []Tick
@@ -30,7 +30,7 @@ const (
 	dotRadius  = 2.5
 	panelsWide = 3
 	rowHeight  = 16 // of the legend and the notes
-	// spanLinear is up to which ratio of the last tick to the first the axis is linear.
+	// spanLinear is the largest ratio of the last tick to the first for which the axis is linear.
 	spanLinear = 10
 )
 
@@ -88,6 +88,7 @@ func lineStyle(i int) style {
 func (panel Panel) draw(c *canvas, all Curves) {
 	p := newChart(all.X, panel.Title)
 	p.x.logarithmic, p.y.logarithmic = true, true
+
 	for i, line := range panel.Lines {
 		if len(line) == 0 {
 			continue
@@ -99,6 +100,7 @@ func (panel Panel) draw(c *canvas, all Curves) {
 			}
 		})
 	}
+
 	for i, intervals := range panel.Intervals {
 		for _, ends := range intervals {
 			p.add(ends[:], func(c *canvas, at []Point) {
@@ -110,6 +112,8 @@ func (panel Panel) draw(c *canvas, all Curves) {
 			})
 		}
 	}
+
+	// Both axes are logarithmic, unless there are ticks; see Curves.Ticks.
 	if all.Ticks != nil {
 		p.x.mark(all.Ticks)
 		p.y.logarithmic = false

@@ -10,8 +10,8 @@ import (
 
 const (
 	quantilesMax = 400  // points of a distribution that are drawn
-	headroom     = 1.05 // above what is highest
-	spreadMax    = 30.0 // of the values, from which on their axis is logarithmic
+	headroom     = 1.05 // factor of space above the highest value
+	spreadMax    = 30.0 // ratio of the maximum to the median, above which the axis is logarithmic
 	barsShare    = 0.6  // of the room for one number that its bars fill
 	barShareMax  = 0.09 // of the whole axis that one bar fills
 )
@@ -25,7 +25,7 @@ func valuesOf(points []measure.Point) []float64 {
 	return values
 }
 
-// drawCDF draws which share of all values is below a value.
+// drawCDF draws the cumulative distribution of a series.
 func drawCDF(name string, runs []Run) figure {
 	title, unit := titleOf(name)
 	p := newChart(unit, "share")

@@ -34,7 +34,7 @@ func titleOf(name string) (title, unit string) {
 	return title, unit
 }
 
-// Quantity returns what a series measures, and its unit: "number" if its name has none.
+// Quantity returns a series' title and unit. The unit is "number" if its name has none.
 func Quantity(series string) (title, unit string) {
 	title, unit = titleOf(series)
 	return title, cmp.Or(unit, "number")

@@ -11,12 +11,11 @@ import (
 )
 
 const (
-	rowsMax   = 240 // peers that are told apart in a heat map
-	heatAlpha = 24  // of the lowest value; what has no value is clear
+	rowsMax   = 240 // rows of a heat map; more peers share rows
+	heatAlpha = 24  // of the lowest value; a cell without a value is transparent
 )
 
-// heat is the colour of heat maps. Only its opacity tells the value, so that it can
-// stand on a light page and on a dark one.
+// heat is the colour of heat maps. Only its opacity shows the value, so that it works on both a light and a dark page.
 var heat = color.NRGBA{R: 0x3B, G: 0x82, B: 0xD9}
 
 // drawHeat draws a counter of each peer over time.
@@ -33,6 +32,8 @@ func drawHeat(name string, runs []Run, i int) (figure, error) {
 	if peers < 2 || len(cells) < samplesMin {
 		return figure{}, nil
 	}
+
+	// The image has one pixel per time and row, shaded by the mean of the values in it. Peer 0 is at the bottom.
 	rows := min(peers, rowsMax)
 	img := image.NewNRGBA(image.Rect(0, 0, len(cells), rows))
 	for x, c := range cells {
@@ -51,6 +52,7 @@ func drawHeat(name string, runs []Run, i int) (figure, error) {
 			}
 		}
 	}
+
 	unitOfTime := clockOf(runs)
 	p := newChart(unitOfTime.name, "peer")
 	from, to := cells[0][0].At.Seconds(), cells[len(cells)-1][0].At.Seconds()
@@ -60,6 +62,7 @@ func drawHeat(name string, runs []Run, i int) (figure, error) {
 	}
 	corners := []Point{{from / unitOfTime.seconds, float64(peers) - 0.5}, {to / unitOfTime.seconds, -0.5}}
 	p.add(corners, func(c *canvas, at []Point) { c.image(encoded.Bytes(), at[0], at[1]) })
+
 	title, unit := titleOf(name)
 	svg := p.svg(title + " of each peer over time")
 	if len(runs) > 1 {
@@ -71,8 +74,8 @@ func drawHeat(name string, runs []Run, i int) (figure, error) {
 	}, nil
 }
 
-// extremes are the lowest and the highest value in all runs, so that their colours
-// can be compared; they differ.
+// extremes returns the lowest and the highest value over all runs, so that their colours are comparable. low is always
+// less than high.
 func extremes(name string, runs []Run) (low, high float64) {
 	low, high = math.Inf(1), math.Inf(-1)
 	for _, r := range runs {

@@ -9,19 +9,19 @@ import (
 	"github.com/p2pnode/p2pnode/testground/internal/measure"
 )
 
-// kind is what a series is like, which decides on its plot.
+// kind is the shape of a series, which selects its plot.
 type kind int
 
 const (
 	events  kind = iota // each has a value, such as a time it took: distribution
 	counts              // small whole numbers, such as hops: histogram
-	sampled             // the same of all peers at the same times: band and heat map
+	sampled             // taken from all peers at the same times: band and heat map
 	network             // of the whole network, over time: line
 	single              // one value: the table is enough
 )
 
 const (
-	samplesMin = 3  // times that make a course
+	samplesMin = 3  // distinct times that a plot over time needs
 	countsMax  = 24 // different whole numbers in a histogram
 )
 

@@ -10,7 +10,7 @@ import (
 	"github.com/p2pnode/p2pnode/testground/internal/measure"
 )
 
-// page is what the template draws.
+// page is the template's data.
 type page struct {
 	Title, Doc string
 	Omitted    string

@@ -15,11 +15,10 @@ import (
 	"github.com/p2pnode/p2pnode/testground/internal/measure"
 )
 
-// RunsMax is how many runs stand side by side: as many as there are colours that are
-// told apart.
+// RunsMax is how many runs a page shows side by side: as many as there are distinguishable colours.
 const RunsMax = 8
 
-// picturesMax is up to how many runs each has heat maps and topologies of its own.
+// picturesMax is the most runs for which a page has heat maps and topologies.
 const picturesMax = 3
 
 // Run is one run and every value of it.
@@ -42,7 +41,7 @@ var (
 // Write draws a page: of one run, or of several side by side.
 func Write(w io.Writer, runs ...Run) error { return WriteSome(w, len(runs), runs...) }
 
-// Omitted says what a page of so many runs leaves out, if anything.
+// Omitted describes the omissions of a page for that many runs, if there are any.
 func Omitted(runs int) (text string) {
 	if runs > RunsMax {
 		text = fmt.Sprintf("The report shows %d of %d runs, failed ones first; sweep sums up any number. ", RunsMax, runs)
@@ -53,7 +52,7 @@ func Omitted(runs int) (text string) {
 	return text
 }
 
-// WriteSome is Write for a choice from more runs.
+// WriteSome is Write for a selection from a larger number of runs.
 func WriteSome(w io.Writer, of int, runs ...Run) error {
 	if len(runs) == 0 || len(runs) > RunsMax {
 		return fmt.Errorf("draw report: %d runs, want 1 to %d", len(runs), RunsMax)
@@ -73,7 +72,7 @@ func WriteSome(w io.Writer, of int, runs ...Run) error {
 	return nil
 }
 
-// figure is a plot and what stands beside it.
+// figure is a plot with its title and caption.
 type figure struct {
 	Title   string
 	Caption string
@@ -82,10 +81,10 @@ type figure struct {
 	Wide    bool
 }
 
-// scale is what the colours of a heat map mean.
+// scale is the legend of a heat map.
 type scale struct{ Low, High string }
 
-// figures draws all that can be drawn of the runs.
+// figures draws all plots of the runs.
 func figures(runs []Run) ([]figure, error) {
 	var all []figure
 	add := func(f figure) {
@@ -93,6 +92,8 @@ func figures(runs []Run) ([]figure, error) {
 			all = append(all, f)
 		}
 	}
+
+	// These plots show all runs in one chart.
 	kinds := kindsOf(runs)
 	for _, k := range []kind{events, counts, sampled, network} {
 		for _, name := range namesOf(kinds, k) {
@@ -108,6 +109,8 @@ func figures(runs []Run) ([]figure, error) {
 			}
 		}
 	}
+
+	// Heat maps and topologies take a chart for each run.
 	if len(runs) > picturesMax {
 		return all, nil
 	}

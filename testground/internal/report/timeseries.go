@@ -7,7 +7,7 @@ import (
 )
 
 const (
-	columnsMax = 160 // times that are told apart in a plot
+	columnsMax = 160 // distinct times in a plot
 	bandAlpha  = 0.18
 )
 
@@ -17,7 +17,7 @@ type clock struct {
 	seconds float64
 }
 
-// clockOf chooses the unit for what lasts so long.
+// clockOf chooses the unit by the longest run.
 func clockOf(runs []Run) clock {
 	last := 0.0
 	for _, r := range runs {
@@ -29,8 +29,7 @@ func clockOf(runs []Run) clock {
 	return clock{"simulated seconds", 1}
 }
 
-// columns gathers points in order of time by when they are, at most columnsMax of
-// them.
+// columns groups points, which are sorted by time, into at most columnsMax columns.
 func columns(points []measure.Point) [][]measure.Point {
 	if len(points) == 0 {
 		return nil
@@ -54,8 +53,7 @@ func columns(points []measure.Point) [][]measure.Point {
 	return slices.DeleteFunc(merged, func(c []measure.Point) bool { return len(c) == 0 })
 }
 
-// drawBand draws a counter over time: the median of the peers, and between which
-// values four fifths of them are.
+// drawBand draws a counter over time: the peers' median, and the band from p10 to p90.
 func drawBand(name string, runs []Run) figure {
 	title, unit := titleOf(name)
 	unitOfTime := clockOf(runs)

@@ -11,19 +11,21 @@ import (
 
 const (
 	graphSize  = 360  // points
-	chordsMax  = 4000 // connections that are drawn: more are one grey
+	chordsMax  = 4000 // connections that are drawn; more would blur into grey
 	groupGap   = 1.0  // peers that would fit between two groups
 	chordAlpha = 0.5
 )
 
-// drawGraph draws who is connected to whom: peers on a circle, those of a group
-// beside one another, so that a cut is where no line goes.
+// drawGraph draws the connections as chords of a circle of peers. Each group's peers are adjacent, so that a partition
+// shows as a gap without lines.
 func drawGraph(g measure.Graph, runs []Run, run int) figure {
 	if len(g.Group) == 0 {
 		return figure{}
 	}
 	at := placeGraph(g.Group)
 	var c canvas
+
+	// A dense graph is thinned to at most chordsMax connections, and drawn fainter.
 	every := (len(g.Edges) + chordsMax - 1) / chordsMax
 	alpha := max(0.06, chordAlpha/math.Sqrt(1+float64(len(g.Edges)/max(1, every))/60))
 	middle := Point{X: graphSize / 2, Y: graphSize / 2}
@@ -38,6 +40,7 @@ func drawGraph(g measure.Graph, runs []Run, run int) figure {
 		}
 		c.curve(shade.stroke(thin).opacity(alpha), a, Point{(a.X + b.X + middle.X) / 3, (a.Y + b.Y + middle.Y) / 3}, b)
 	}
+
 	size := max(1.2, min(4, 260/float64(len(g.Group))))
 	for i, group := range g.Group {
 		s := series(group).fill()
@@ -46,6 +49,7 @@ func drawGraph(g measure.Graph, runs []Run, run int) figure {
 		}
 		c.circle(s, at[i], size)
 	}
+
 	svg := c.svg(graphSize, graphSize, "topology "+g.Name)
 	title := "Topology: " + g.Name
 	if len(runs) > 1 {
