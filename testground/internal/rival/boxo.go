@@ -29,9 +29,8 @@ import (
 	"github.com/p2pnode/p2pnode/testground/internal/sim"
 )
 
-// Boxo is what Kubo is made of as far as files go: boxo's bitswap, client and server,
-// a block service over it, and DAGs over that; providers from kad-dht, and every block
-// announced there. Blocks are kept in memory.
+// Boxo is the part of Kubo that handles files: boxo's bitswap client and server, with a block service and a DAG service
+// on top. It finds providers by kad-dht, and announces every block there. Blocks are kept in memory.
 type Boxo struct {
 	kad      *Kad
 	host     host.Host
@@ -51,7 +50,7 @@ const (
 	Pin            // all of the DAG, 32 branches at once, then read
 )
 
-// OpenBoxo seats a peer that fetches one way.
+// OpenBoxo starts a peer that fetches in the given way.
 func OpenBoxo(ctx context.Context, s sim.Seat, way Way) (*Boxo, error) {
 	k, err := OpenKad(ctx, s)
 	if err != nil {
@@ -71,10 +70,10 @@ func OpenBoxo(ctx context.Context, s sim.Seat, way Way) (*Boxo, error) {
 	return b, nil
 }
 
-// Host is what it talks over.
+// Host returns its libp2p host.
 func (b *Boxo) Host() host.Host { return b.host }
 
-// Close ends all of it.
+// Close stops bitswap, the provider and the DHT.
 func (b *Boxo) Close() error {
 	return errors.Join(b.bitswap.Close(), b.provider.Close(), b.kad.Close())
 }
@@ -103,12 +102,12 @@ func (b *Boxo) Add(ctx context.Context, r io.Reader, chunk int) (cid.Cid, error)
 func (b *Boxo) Keep(ctx context.Context, _ cid.Cid, list []block.Block) error {
 	theirs := make([]blocks.Block, len(list))
 	for i, l := range list {
-		theirs[i] = l // it is one
+		theirs[i] = l // a block.Block implements that interface
 	}
 	return b.blocks.AddBlocks(ctx, theirs)
 }
 
-// Pin fetches all of a DAG, as pins are.
+// Pin fetches a whole DAG, as Kubo's pin does.
 func (b *Boxo) Pin(ctx context.Context, root cid.Cid) error {
 	if err := merkledag.FetchGraph(ctx, root, b.dag); err != nil {
 		return fmt.Errorf("fetch %s: %w", root, err)
@@ -139,7 +138,7 @@ func (b *Boxo) Open(ctx context.Context, root cid.Cid) (io.ReadCloser, error) {
 	return file, nil
 }
 
-// Received is how many bytes of blocks have come, and how many of them had come before.
+// Received returns the bytes of all received blocks, and of the duplicates among them.
 func (b *Boxo) Received() (all, again int64) {
 	s, err := b.bitswap.Stat()
 	if err != nil {

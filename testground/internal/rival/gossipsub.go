@@ -22,12 +22,12 @@ type Gossipsub struct {
 	host   host.Host
 	pubsub *pubsub.PubSub
 	count  *count
-	spawn  func(func(context.Context)) // starts what must end with Close
+	spawn  func(func(context.Context)) // starts a goroutine that must end with Close
 	stop   context.CancelFunc
 	tasks  sync.WaitGroup
 }
 
-// OpenGossipsub seats gossipsub alone. It knows whom it is connected to.
+// OpenGossipsub starts a peer with only gossipsub, which has no discovery beyond its connections.
 func OpenGossipsub(_ context.Context, s sim.Seat) (*Gossipsub, error) {
 	h, err := newHost(s)
 	if err != nil {
@@ -43,7 +43,7 @@ func OpenGossipsub(_ context.Context, s sim.Seat) (*Gossipsub, error) {
 	return g, nil
 }
 
-// Host is what it talks over.
+// Host returns its libp2p host.
 func (g *Gossipsub) Host() host.Host { return g.host }
 
 // Close ends gossipsub and its host.
@@ -66,7 +66,7 @@ func (g *Gossipsub) Listen(topic string, hear func(data []byte, via peer.ID)) (p
 	}
 	g.spawn(func(ctx context.Context) {
 		for {
-			m, err := s.Next(ctx) // gossipsub itself does not tell it of its end
+			m, err := s.Next(ctx) // gossipsub does not end the subscription when it stops
 			if err != nil {
 				return
 			}
@@ -76,10 +76,10 @@ func (g *Gossipsub) Listen(topic string, hear func(data []byte, via peer.ID)) (p
 	return func(ctx context.Context, data []byte) error { return t.Publish(ctx, data) }, nil
 }
 
-// Repeated is how many messages have come that were there already.
+// Repeated returns the number of duplicate messages received.
 func (g *Gossipsub) Repeated() uint64 { return g.count.duplicate.Load() }
 
-// count is a tracer that counts those.
+// count is a tracer that counts duplicates.
 type count struct{ duplicate atomic.Uint64 }
 
 var _ pubsub.RawTracer = (*count)(nil)

@@ -16,14 +16,14 @@ import (
 	"github.com/p2pnode/p2pnode/testground/internal/sim"
 )
 
-// Kad is go-libp2p-kad-dht with its defaults, as a server: nobody in a simulated
-// network tells a peer that it can be reached. It is in the same DHT as our nodes.
+// Kad is go-libp2p-kad-dht with its defaults, in the same DHT as our nodes. It is forced into server mode, because
+// nothing in a simulated network tells a peer that it is reachable.
 type Kad struct {
 	host host.Host
 	dht  *kad.IpfsDHT
 }
 
-// OpenKad seats a DHT alone.
+// OpenKad starts a peer with only a DHT.
 func OpenKad(ctx context.Context, s sim.Seat) (*Kad, error) {
 	h, err := newHost(s)
 	if err != nil {
@@ -34,8 +34,7 @@ func OpenKad(ctx context.Context, s sim.Seat) (*Kad, error) {
 		o = append(o, kad.BootstrapPeers(s.Bootstrap...))
 	}
 	if len(s.Table) > 0 {
-		// It has a table, but nowhere to keep when that was refreshed, and would
-		// begin by asking everyone.
+		// kad-dht cannot be told that a preloaded table is fresh, and would begin with a full refresh.
 		o = append(o, kad.DisableAutoRefresh())
 	}
 	d, err := kad.New(h, o...)
@@ -53,7 +52,7 @@ func OpenKad(ctx context.Context, s sim.Seat) (*Kad, error) {
 	return k, nil
 }
 
-// join connects to peers that are known to all, of which one is enough.
+// join connects to the bootstrap peers, of which one is enough.
 func (k *Kad) join(ctx context.Context, peers []peer.AddrInfo) error {
 	var errs []error
 	for _, p := range peers {
@@ -67,7 +66,7 @@ func (k *Kad) join(ctx context.Context, peers []peer.AddrInfo) error {
 	return k.dht.Bootstrap(ctx)
 }
 
-// Host is what it talks over.
+// Host returns its libp2p host.
 func (k *Kad) Host() host.Host { return k.host }
 
 // Close ends the DHT and its host.
@@ -79,8 +78,7 @@ func (k *Kad) Table() int { return k.dht.RoutingTable().Size() }
 // Known are the peers in the routing table.
 func (k *Kad) Known() []peer.ID { return k.dht.RoutingTable().ListPeers() }
 
-// Provide tells the network that this peer has some bytes, and returns when it has
-// been told.
+// Provide announces that this peer has data, and returns when the records are sent.
 func (k *Kad) Provide(ctx context.Context, data []byte) (cid.Cid, error) {
 	sum, err := mh.Sum(data, mh.SHA2_256, -1)
 	if err != nil {

@@ -18,8 +18,7 @@ import (
 	"github.com/p2pnode/p2pnode/dht/prompt"
 )
 
-// provider announces what a block store gets, in the background: kad-dht's, with the
-// settings of Kubo.
+// provider announces a block store's new blocks in the background. It is kad-dht's, with Kubo's settings.
 type provider struct {
 	*buffered.SweepingProvider
 	router *prompt.Router

@@ -19,7 +19,7 @@ import (
 	"github.com/p2pnode/p2pnode/testground/internal/sim"
 )
 
-// Connections that Kubo keeps when too many are open, and how many are too many.
+// Kubo's watermarks for connections, and its grace period.
 const (
 	connsLow  = 32
 	connsHigh = 96
