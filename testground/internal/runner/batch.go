@@ -24,7 +24,7 @@ import (
 type Batch struct {
 	AtOnce int
 	Keep   string // folder of finished runs, which are not repeated; none if empty
-	Force  bool   // without an estimate of memory
+	Force  bool   // skips the check of available memory
 }
 
 // RunAll runs jobs and hands each run to done, one at a time, with the index of its job. The others go on
@@ -33,15 +33,19 @@ func (c CLI) RunAll(ctx context.Context, jobs []Job, b Batch, done func(i int, r
 	if err := c.admitAll(jobs, b); err != nil {
 		return err
 	}
+
 	c, remove, err := c.Prepared(ctx, jobs[0].Exact)
 	defer remove()
 	if err != nil {
 		return err
 	}
+
+	// Cached runs record their build. Those of another build are still used, but cause a warning.
 	kept := runCache{dir: b.Keep}
 	if b.Keep != "" {
 		kept.build = checksum(c.Child[0])
 	}
+
 	var mu sync.Mutex // guards done and the following
 	finished, foreign := 0, 0
 	var tasks errgroup.Group
@@ -57,6 +61,7 @@ func (c CLI) RunAll(ctx context.Context, jobs []Job, b Batch, done func(i int, r
 				run, trace = c.Supervised(ctx, j, &Progress{})
 				err = kept.save(j, run.Run)
 			}
+
 			mu.Lock()
 			defer mu.Unlock()
 			if run.Result != measure.Interrupted {
@@ -69,6 +74,7 @@ func (c CLI) RunAll(ctx context.Context, jobs []Job, b Batch, done func(i int, r
 			return err
 		})
 	}
+
 	err = tasks.Wait()
 	if foreign > 0 {
 		fmt.Fprintf(c.Errs, "warning: %d of %d runs were kept from another build of this program; delete %s to repeat them\n", foreign, len(jobs), b.Keep)
@@ -79,7 +85,7 @@ func (c CLI) RunAll(ctx context.Context, jobs []Job, b Batch, done func(i int, r
 	return err
 }
 
-// admitAll refuses a batch before its first run, if any of it cannot be run.
+// admitAll refuses a batch before its first run if any of its jobs cannot be run.
 func (c CLI) admitAll(jobs []Job, b Batch) error {
 	if b.AtOnce < 1 {
 		return Usagef("-jobs: %d, want at least 1", b.AtOnce)
@@ -107,7 +113,7 @@ func MakeCache(dir string) error {
 	return nil
 }
 
-// runCache keeps finished runs, each as a file that replay takes.
+// runCache stores finished runs, each as a file that the replay command accepts.
 type runCache struct {
 	dir   string // keeps nothing if empty
 	build string // checksum of this program
@@ -128,7 +134,7 @@ func (s runCache) load(j Job) (report.Run, bool) {
 	return report.Run{Run: run}, err == nil
 }
 
-// save keeps a failed run too: to repeat only those would hide rare failures.
+// save stores failed runs too, because repeating only those would hide rare failures.
 func (s runCache) save(j Job, run measure.Run) error {
 	if s.dir == "" || run.Result == measure.Interrupted {
 		return nil

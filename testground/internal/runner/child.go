@@ -26,33 +26,34 @@ import (
 )
 
 const (
-	// childCommand is the command by which a run's process is started.
+	// ChildCommand is the command that starts a run's process.
 	ChildCommand = "child"
 
-	// graceTime is how long a run may take to end after it was told to, in the
-	// network's time.
+	// graceTime is how long a network may take to shut down, in simulated time.
 	graceTime = 10 * time.Minute
-	// overdueTime is how long a script may outlast its limit, in the same time. It has failed by then.
+	// overdueTime is how long a script may outlast its limit, in simulated time. It has already failed by then.
 	overdueTime = time.Minute
 
-	tickTime = time.Second            // of the network
-	tellTime = 100 * time.Millisecond // of the clock
-	// settledTime is how long all peers have run when the first picture is taken.
+	tickTime = time.Second            // simulated time between progress checks
+	tellTime = 100 * time.Millisecond // least real time between progress events
+	// settledTime is how long most peers must have been running before the first connection graph is recorded.
 	settledTime = 15 * time.Second
 )
 
-// child is a run's process: it runs a job, in a bubble unless in real time, and tells
-// its parent.
+// child is the main function of a run's process. It runs a job, in a synctest bubble unless the job uses real time, and
+// reports to its parent.
 func (c CLI) child(t *testing.T, args []string) int {
 	out, errs := c.Out, c.Errs
-	// An interrupt is for the parent, which ends this process.
+	// The parent handles interrupts, and ends this process.
 	signal.Ignore(os.Interrupt)
 	defer dumpOnQuit(errs)()
+
 	j, err := c.childJob(args)
 	if err != nil {
 		fmt.Fprintln(errs, "testground:", err)
 		return ExitUsage
 	}
+
 	if os.Getenv("GOGC") == "" {
 		debug.SetGCPercent(j.gcPercent())
 	}
@@ -62,7 +63,8 @@ func (c CLI) child(t *testing.T, args []string) int {
 		return ExitFailed
 	}
 	defer stopProfile()
-	if j.onMachines() { // they have a world's time
+
+	if j.onMachines() { // they simulate time themselves, without a bubble
 		j.runMachines(&eventWriter{to: out})
 		return ExitOK
 	}
@@ -74,7 +76,7 @@ func (c CLI) child(t *testing.T, args []string) int {
 func (j Job) guarded(t *testing.T, tell *eventWriter, errs io.Writer) int {
 	g := newWatchdog(j)
 	f := g.run(t, func(ctx context.Context) { j.run(ctx, g, tell) })
-	if f != nil && f.leak { // a crash, as it is to the runtime
+	if f != nil && f.leak { // report it as a crash, as the runtime would
 		fmt.Fprintf(errs, "panic: %v\n\n%s", f, f.trace)
 		return ExitFailed
 	} else if f != nil {
@@ -113,12 +115,11 @@ func (j Job) startProfile() (stop func(), err error) {
 	}, nil
 }
 
-// dumpOnQuit has the process end with the stacks of all goroutines when it is told to
-// quit. The runtime's own dump leaves out the ones that run, which are of interest. The
-// result takes that back.
+// dumpOnQuit makes SIGQUIT print the stacks of all goroutines and end the process. The runtime's own dump omits the
+// running goroutines, which are the interesting ones. stop removes the handler.
 //
-// A run that is exact makes do with the runtime's: to wait for a signal takes a thread,
-// and when threads begin and end is up to the machine.
+// A deterministic run keeps the runtime's dump: waiting for a signal takes a thread, and the OS decides when threads
+// start and end.
 func dumpOnQuit(to io.Writer) (stop func()) {
 	if det.Exact {
 		return func() {}
@@ -135,7 +136,7 @@ func dumpOnQuit(to io.Writer) (stop func()) {
 	return func() { signal.Stop(quit); close(quit) }
 }
 
-// run is the job inside of the bubble, if its time is virtual.
+// run executes the job, inside the bubble if its time is virtual.
 func (j Job) run(ctx context.Context, g *watchdog, tell *eventWriter) {
 	r, closeNet, err := j.stage(tell, sim.Config{Pulse: g.pulse})
 	if err != nil {
@@ -147,6 +148,7 @@ func (j Job) run(ctx context.Context, g *watchdog, tell *eventWriter) {
 	r.Logf = func(format string, args ...any) {
 		tell.event(event{At: net.Age(), Text: fmt.Sprintf(format, args...)})
 	}
+
 	watching, stop := context.WithCancel(ctx)
 	var tasks sync.WaitGroup
 	w := watch{net: net, run: r, tell: tell}
@@ -157,6 +159,7 @@ func (j Job) run(ctx context.Context, g *watchdog, tell *eventWriter) {
 	if len(r.Measure.Graphs()) < 2 {
 		r.Measure.AddGraph(graphOf(net, "at the end"))
 	}
+
 	err = errors.Join(err, shutDown(g, closeNet))
 	stop()
 	tasks.Wait()
@@ -166,18 +169,19 @@ func (j Job) run(ctx context.Context, g *watchdog, tell *eventWriter) {
 
 func (j Job) timeMax() time.Duration { return cmp.Or(j.limit, j.Scenario.TimeMax) }
 
-// play runs the script within its time.
+// play runs the script within its time limit.
 func (j Job) play(ctx context.Context, g *watchdog, r *scenario.Run) error {
 	over := fmt.Errorf("%s has not ended after %v of simulated time, its Limit", j.Scenario.Name, j.timeMax())
 	ctx, cancel := context.WithTimeoutCause(ctx, j.timeMax(), over)
 	defer cancel()
-	// Just before the context ends, the stacks still show who is late.
+	// Capture the stacks just before the context ends, while they still show which peers are late.
 	late := make(chan *fault, 1)
 	look := time.AfterFunc(j.timeMax()-1, func() { late <- blame(over.Error(), g.script()) })
 	defer look.Stop()
 	defer time.AfterFunc(min(j.timeMax(), math.MaxInt64-overdueTime)+overdueTime, func() {
 		g.abort(blame(fmt.Sprintf("%v, and is still running %v later", over, overdueTime), g.script()))
 	}).Stop()
+
 	err := j.Scenario.Run(ctx, r)
 	if !look.Stop() {
 		err = errors.Join(<-late, err)
@@ -205,7 +209,7 @@ func (j Job) linger() {
 
 func hashOf(net *sim.Network) string { return fmt.Sprintf("%x-%x", net.Fabric().Trace(), det.State()) }
 
-// stage makes the network of the job, and what is about to happen in it.
+// stage creates the job's network, and the scenario's run on it.
 func (j Job) stage(tell *eventWriter, c sim.Config) (r *scenario.Run, closeNet func() error, err error) {
 	medium, err := sim.MediumOf(j.medium())
 	var ground *procs.Ground
@@ -234,7 +238,7 @@ func (j Job) stage(tell *eventWriter, c sim.Config) (r *scenario.Run, closeNet f
 	}, nil
 }
 
-// watch tells how far a run is.
+// watch reports a run's progress.
 type watch struct {
 	net  *sim.Network
 	run  *scenario.Run
@@ -248,7 +252,7 @@ func (w watch) loop(ctx context.Context) {
 	sampled := newSampler(w)
 	for notify.Wait(ctx, tick.C) {
 		at, up := w.net.Age(), len(w.net.Up())
-		// Most run, for some may never: those that are down from the start.
+		// Nine in ten peers suffice, because some scenarios never start the rest.
 		if !pictured && up*10 >= w.run.Peers*9 {
 			if upSince < 0 {
 				upSince = at
@@ -259,7 +263,7 @@ func (w watch) loop(ctx context.Context) {
 			}
 		}
 		sampled.look(at)
-		// What is exact must not depend on the clock, not even in what it draws.
+		// A deterministic run must not depend on the real clock, not even for its progress display.
 		if now := wallTime(); det.Exact || now-told >= tellTime {
 			told = now
 			w.tell.event(event{At: at, Up: up})
@@ -267,7 +271,7 @@ func (w watch) loop(ctx context.Context) {
 	}
 }
 
-// graphOf is who is connected to whom now. Peers' groups are their regions.
+// graphOf returns the current connections. A peer's group is its region, or -1 if it is not running.
 func graphOf(net *sim.Network, name string) measure.Graph {
 	g := measure.Graph{Name: name, TimeS: net.Age().Seconds()}
 	number := make(map[string]int)
@@ -293,11 +297,11 @@ func graphOf(net *sim.Network, name string) measure.Graph {
 	return g
 }
 
-// wallTime is the machine's clock, which a bubble does not stop.
+// wallTime reads the real clock, even inside a bubble.
 func wallTime() time.Duration {
 	var tv syscall.Timeval
 	if syscall.Gettimeofday(&tv) != nil {
-		return 0 // it has no way to fail
+		return 0 // it cannot fail
 	}
 	return time.Duration(tv.Nano())
 }

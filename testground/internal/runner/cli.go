@@ -30,10 +30,10 @@ const (
 
 const stallTime = 15 * time.Minute
 
-// Main is testground: the built-in scenarios, the simulator's commands, and more.
+// Main runs the testground program: the built-in scenarios, the simulator's commands, and the commands in more.
 func Main(more ...Command) { CLI{More: more}.main() }
 
-// MainOf is a program with scenarios of its own.
+// MainOf runs a program that has scenarios of its own.
 func MainOf(own []scenario.Scenario) {
 	if len(own) == 0 {
 		fmt.Fprintln(os.Stderr, "lab.Main: no scenario")
@@ -70,7 +70,7 @@ func (c CLI) parent(args []string) int {
 	return c.Do(ctx, args)
 }
 
-// name is what messages call the program.
+// name returns the program's name, for messages.
 func (c CLI) name() string {
 	if c.own == nil {
 		return "testground"
@@ -78,15 +78,15 @@ func (c CLI) name() string {
 	return filepath.Base(os.Args[0])
 }
 
-// CLI is what commands need of the world.
+// CLI is the environment of the commands.
 type CLI struct {
 	Out, Errs io.Writer
-	Child     []string // begins the command line of a run's process
-	terminal  bool     // errs is one
-	// stall is how long the clock may go on while a network's time stands still:
-	// then something runs in circles, or waits for what the bubble does not see.
+	Child     []string // the start of the command line of a run's process
+	terminal  bool     // whether Errs is a terminal
+	// Stall is the real time for which simulated time may stand still. A longer pause means that a goroutine is
+	// spinning, or waits for something outside the bubble.
 	Stall time.Duration
-	More  []Command // beside the simulator's own
+	More  []Command // commands in addition to the simulator's own
 
 	own      []scenario.Scenario // instead of the built-in ones
 	source   source
@@ -94,7 +94,7 @@ type CLI struct {
 	exact    string            // this program with the patched runtime, once Prepared
 }
 
-// Command is a word of the command line.
+// Command is a subcommand of the program.
 type Command struct {
 	Name, Doc string
 	Do        func(context.Context, CLI, []string) error
@@ -140,7 +140,7 @@ func (c CLI) exit(ctx context.Context, err error) int {
 	switch {
 	case err == nil:
 		return ExitOK
-	case errors.Is(err, flag.ErrHelp): // package flag has told
+	case errors.Is(err, flag.ErrHelp): // the help is already printed
 		return ExitUsage
 	}
 	fmt.Fprintln(c.Errs, c.name()+":", err)
@@ -162,10 +162,9 @@ func (e usageError) Unwrap() error { return e.error }
 // Usagef returns an error that ends the program with ExitUsage.
 func Usagef(format string, args ...any) error { return usageError{fmt.Errorf(format, args...)} }
 
-// Parse reads flags that stand before, between or behind other arguments, which it
-// returns.
+// Parse parses flags before, between and after the other arguments, and returns those arguments.
 func (c CLI) Parse(flags *flag.FlagSet, args []string) ([]string, error) {
-	flags.SetOutput(io.Discard) // of one mistake, one line
+	flags.SetOutput(io.Discard) // a mistake prints one line, not the whole usage
 	var rest []string
 	for {
 		switch err := flags.Parse(args); {

@@ -15,33 +15,33 @@ import (
 	"github.com/p2pnode/p2pnode/testground/internal/wiretap"
 )
 
-// A run tells its parent what happens, line by line, as it happens:
+// A run reports to its parent line by line, as things happen:
 //
 //	v NANOSECONDS PEER VALUE SERIES     a value
 //	{"at":…, "text":…}                  anything else, as an event in JSON
 //
-// Every line is written at once, so that a process that dies has told all.
-// A scenario prints to the same pipe, since Windows passes a child no other. So each of
-// these lines begins with mark, which may follow an unfinished line of the scenario.
+// Every line is a single write, so that a process that dies loses no event. The scenario prints to the same pipe,
+// because Windows passes no other to a child. Each event line therefore begins with this prefix, which may follow an
+// unfinished line of the scenario.
 const mark = "\x00testground\x00"
 
-// event is what is no value.
+// event is any report other than a measured value.
 type event struct {
-	At    time.Duration  `json:"at"` // of the network
+	At    time.Duration  `json:"at"` // simulated time
 	Text  string         `json:"text,omitempty"`
 	Up    int            `json:"up,omitempty"` // peers that run
 	Graph *measure.Graph `json:"graph,omitempty"`
 	Bound *measure.Bound `json:"bound,omitempty"`
 	End   bool           `json:"end,omitempty"`
 	Error string         `json:"error,omitempty"`
-	Peer  string         `json:"peer,omitempty"` // to which the error is due
+	Peer  string         `json:"peer,omitempty"` // the peer that caused the error
 	Trace string         `json:"trace,omitempty"`
 	Hash  string         `json:"hash,omitempty"`
-	// Messages are all that were sent so far.
+	// Messages counts all messages sent so far.
 	Messages []wiretap.Count `json:"messages,omitempty"`
 }
 
-// lineMax is the longest line that is read: a graph of many connections.
+// lineMax is the longest line that is read. It leaves room for a graph with many connections.
 const lineMax = 64 << 20
 
 // eventWriter writes events. Its methods are safe for concurrent use.
@@ -61,13 +61,13 @@ func (t *eventWriter) Value(name string, p measure.Point) {
 	b = append(strconv.AppendFloat(b, p.Value, 'g', -1, 64), ' ')
 	b = append(append(b, strings.ReplaceAll(name, "\n", " ")...), '\n')
 	t.buf = b
-	t.to.Write(b) // whoever does not listen any more has ended this process
+	t.to.Write(b) // a parent that stops reading also ends this process
 }
 
-// Graph tells of a picture, which has its own time.
+// Graph reports a connection graph, which carries its own time.
 func (t *eventWriter) Graph(g measure.Graph) { t.event(event{Graph: &g}) }
 
-// Bound tells of a bound.
+// Bound reports a bound.
 func (t *eventWriter) Bound(b measure.Bound) { t.event(event{Bound: &b}) }
 
 func (t *eventWriter) event(e event) {
@@ -80,7 +80,7 @@ func (t *eventWriter) event(e event) {
 	t.to.Write(fmt.Appendf(nil, "%s%s\n", mark, b)) // see Value
 }
 
-// hear reads what an eventWriter writes until its end. Other lines go to other.
+// hear reads an eventWriter's output to its end. Lines that the scenario printed go to other.
 func hear(from io.Reader, value func(name string, p measure.Point), tell func(event), other func(line string)) error {
 	lines := bufio.NewScanner(from)
 	lines.Buffer(make([]byte, 64<<10), lineMax)
@@ -122,7 +122,7 @@ func scanMarked(data []byte, atEOF bool) (advance int, token []byte, err error) 
 // pieceSize is the bytes of a piece of a very long line.
 const pieceSize = 1 << 20
 
-// lineWriter passes on what is written line by line, and very long lines in pieces.
+// lineWriter passes on its input line by line, and very long lines in pieces.
 type lineWriter struct {
 	line func(string)
 	rest []byte

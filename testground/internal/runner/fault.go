@@ -11,12 +11,12 @@ const (
 	stackSize  = 8 << 10   // bytes of a printed stack, generously
 	dumpMax    = 256 << 20 // bytes of all stacks
 	peersShown = 5         // hundreds tend to fail for one reason
-	stacksMax  = 100       // of a fault
+	stacksMax  = 100       // stacks in one fault's trace
 )
 
-// fault is a failure that is due to some goroutines.
+// fault is a failure that is attributed to particular goroutines.
 type fault struct {
-	what  string // names their peers
+	what  string // the message, which names their peers
 	peer  string // the first of those, or empty
 	trace string
 	leak  bool
@@ -24,7 +24,7 @@ type fault struct {
 
 func (f *fault) Error() string { return f.what }
 
-// blame makes a fault of a cause and the stacks of its goroutines.
+// blame builds a fault from a message and the stacks of the responsible goroutines.
 func blame(what string, stacks []string) *fault {
 	f := &fault{what: what}
 	var peers []string

@@ -16,40 +16,43 @@ import (
 	"github.com/p2pnode/p2pnode/testground/internal/sim"
 )
 
-// Job is one run as it was ordered.
+// Job specifies one run.
 type Job struct {
 	Scenario scenario.Scenario
-	program  string           // starts the program that has the scenario, if that is not testground
-	floor    string           // node if empty
-	machine  machine.Scenario // on that floor
+	program  string           // the command that starts the scenario's program, unless that is testground
+	floor    string           // the level of simulation; node if empty
+	machine  machine.Scenario // the scenario, if floor is machine
 	Peers    int
 	Seed     uint64
 	Values   map[string]string
-	limit    time.Duration // of the network's time; 0: the scenario's own
-	stall    time.Duration // of real time, for which that may stand still; 0: see stallMax
+	limit    time.Duration // in simulated time; 0: the scenario's own
+	stall    time.Duration // real time for which simulated time may stand still; 0: see stallMax
 	Net      string        // one of sim.MediumNames, the first if empty
-	real     bool          // time
+	real     bool          // use the real clock
 	procs    bool          // peers are daemons
-	daemon   string        // what they run; p2pnode of this module if empty
-	dir      string        // for what they keep; of a run's process only
+	daemon   string        // the daemons' executable; p2pnode of this module if empty
+	dir      string        // folder of the daemons' repos; set only in a run's process
 	profile  string        // file for a CPU profile of the run's process; none if empty
 
-	Exact    bool   // with a runtime that the seed decides
-	schedule uint64 // of goroutines, if not 0: needs exact
+	Exact    bool   // deterministic, with the patched runtime
+	schedule uint64 // seed of the goroutine schedule, if not 0; needs Exact
 }
 
-// Args is the command line of the job, without the command.
+// Args returns the job's command line, without the command. Flags at their zero value are left out. The run's process
+// parses it, and the cache of runs uses it as its key.
 func (j Job) Args() []string {
 	a := []string{j.Scenario.Name, "-peers", strconv.Itoa(j.Peers), "-seed", strconv.FormatUint(j.Seed, 10)}
 	for _, name := range slices.Sorted(maps.Keys(j.Values)) {
 		a = append(a, "-set", name+"="+j.Values[name])
 	}
+
 	if j.limit > 0 {
 		a = append(a, "-limit", j.limit.String())
 	}
 	if j.stall > 0 {
 		a = append(a, "-stall", j.stall.String())
 	}
+
 	if j.onMachines() {
 		a = append(a, "-floor", j.floor)
 	}
@@ -65,6 +68,7 @@ func (j Job) Args() []string {
 	if j.daemon != "" {
 		a = append(a, "-daemon", j.daemon)
 	}
+
 	if j.profile != "" {
 		a = append(a, "-cpuprofile", j.profile)
 	}
@@ -87,7 +91,7 @@ func (j Job) String() string {
 	return text.String()
 }
 
-// quote makes one word for a shell.
+// quote quotes a as one word for a shell.
 func quote(a string) string {
 	if strings.ContainsAny(a, " \t\n'\"\\$`*?&|;<>()[]{}~#!") || a == "" {
 		return "'" + strings.ReplaceAll(a, "'", `'\''`) + "'"
@@ -95,10 +99,10 @@ func quote(a string) string {
 	return a
 }
 
-// medium names what the peers talk over.
+// medium returns the name of the simulated network.
 func (j Job) medium() string { return cmp.Or(j.Net, sim.MediumNames()[0]) }
 
-// flags are those that say what is run.
+// flags registers the flags that define a job.
 func (j *Job) flags(set *flag.FlagSet) {
 	set.IntVar(&j.Peers, "peers", j.Scenario.Peers, "number of `peers`")
 	set.Uint64Var(&j.Seed, "seed", 1, "seed of all random choices")
@@ -106,7 +110,7 @@ func (j *Job) flags(set *flag.FlagSet) {
 	set.DurationVar(&j.stall, "stall", 0, "real `time` for which the simulated clock may stand still (default: 30s and 250ms per peer; 15m in built-in scenarios)")
 	set.StringVar(&j.Net, "net", j.medium(), "simulated `network`: mem (modelled connections) or quic (QUIC over simulated packets)")
 	set.BoolVar(&j.real, "real", false, "use the real clock, for a debugger; latencies then include this machine's")
-	if j.program == "" { // a program's own scenario is Go code, which runs in neither
+	if j.program == "" { // a program's own scenario is Go code, which runs neither on state machines nor on daemons
 		set.StringVar(&j.floor, "floor", j.floorName(), floorDoc)
 		set.BoolVar(&j.procs, "procs", false, "run one p2pnode daemon per peer: in network namespaces as root on Linux, otherwise on loopback")
 		set.StringVar(&j.daemon, "daemon", "", "with -procs: the daemon's executable `file` (default: built from this module)")
@@ -124,14 +128,14 @@ func (j *Job) flags(set *flag.FlagSet) {
 	})
 }
 
-// findJob begins a job by the name of its scenario.
+// findJob returns a new job for the scenario that args[0] names.
 func (c CLI) findJob(command string, args []string) (Job, error) {
 	asksHelp := len(args) > 0 && (args[0] == "-h" || args[0] == "-help" || args[0] == "--help")
 	if len(args) == 0 || (strings.HasPrefix(args[0], "-") && !asksHelp) {
 		return Job{}, Usagef("%s: name a scenario; see %s list", command, c.name())
 	}
 	name := args[0]
-	if strings.HasPrefix(name, "-") { // help, which is of any
+	if strings.HasPrefix(name, "-") { // any scenario will do for help
 		name = machine.Scenarios()[0].Name
 		if c.own != nil {
 			name = c.own[0].Name
@@ -140,7 +144,7 @@ func (c CLI) findJob(command string, args []string) (Job, error) {
 	return c.find(floorOf(args), name)
 }
 
-// find begins a job of one of this program's scenarios.
+// find returns a new job for one of this program's scenarios.
 func (c CLI) find(floor, name string) (Job, error) {
 	if c.own == nil {
 		return findOn(floor, name)
@@ -183,10 +187,10 @@ func (j Job) Check() error {
 	return nil
 }
 
-// peersMax is how many addresses there are for peers.
+// peersMax is limited by the addresses that are available for peers.
 const peersMax = 50_000
 
-// jobOf is the job that a saved run was.
+// jobOf reconstructs the job of a saved run.
 func (c CLI) jobOf(run measure.Run) (Job, error) {
 	on, err := c.find(cmp.Or(run.Floor, floorNode), run.Scenario)
 	if err != nil {
@@ -203,7 +207,7 @@ func (c CLI) jobOf(run measure.Run) (Job, error) {
 	return j, j.Check()
 }
 
-// Record is the job as run.json has it, before it has run.
+// Record returns the job's run.json, without results.
 func (j Job) Record() measure.Run {
 	run := measure.Run{
 		Scenario: j.Scenario.Name, Peers: j.Peers, Seed: j.Seed, Set: j.Values, LimitS: j.limit.Seconds(),
@@ -218,7 +222,7 @@ func (j Job) Record() measure.Run {
 	return run
 }
 
-// childJob reads a whole job and nothing else.
+// childJob parses the arguments of a run's process, which specify exactly one job.
 func (c CLI) childJob(args []string) (Job, error) {
 	j, err := c.findJob(ChildCommand, args)
 	if err != nil {

@@ -16,8 +16,7 @@ import (
 	"github.com/p2pnode/p2pnode/testground/internal/sim"
 )
 
-// Floors: networks of whole nodes, and the pure machines alone, of which there can be
-// very many.
+// A floor is a level of simulation: complete nodes, or only the pure state machines, which allows far more peers.
 const (
 	floorNode    = "node"
 	floorMachine = "machine"
@@ -25,18 +24,18 @@ const (
 	floorDoc = "`level` to simulate: node for complete nodes, or machine for only the state machines"
 )
 
-// machineMB is what a machine takes with its connections, machineBlockB what it takes
-// to have or want a block: its bytes are there once for all.
+// machineMB is the memory of one state machine with its connections. machineBlockB is the memory for each block that it
+// has or wants, without the block's bytes, which all machines share.
 const (
 	machineMB     = 0.06
 	machineBlockB = 3000
 )
 
-// onMachines tells whether the job is for the machines' floor.
+// onMachines reports whether the job simulates only the state machines.
 func (j Job) onMachines() bool { return j.floor == floorMachine }
 
-// floorOf finds -floor among arguments that have not been parsed: it decides what
-// scenarios there are, and so what all other flags mean.
+// floorOf finds -floor in unparsed arguments. It is needed first, because it selects the scenarios, and so the meaning
+// of all other flags.
 func floorOf(args []string) string {
 	floor := floorNode
 	for i, a := range args {
@@ -80,7 +79,7 @@ func findOn(floor, name string) (Job, error) {
 	return j, nil
 }
 
-// story is what a machines' scenario has in common with others.
+// story converts the description of a state machine scenario to that of an ordinary one.
 func story(m machine.Scenario) scenario.Scenario {
 	s := scenario.Scenario{Name: m.Name, Doc: m.Doc, Peers: m.Peers, TimeMax: m.TimeMax}
 	for _, p := range m.AllParams() {
@@ -89,7 +88,7 @@ func story(m machine.Scenario) scenario.Scenario {
 	return s
 }
 
-// checkMachines refuses what the machines' floor does not have.
+// checkMachines refuses options that -floor machine does not support.
 func (j Job) checkMachines() error {
 	switch {
 	case j.Exact:
@@ -111,7 +110,7 @@ func (j Job) recordMachines(run *measure.Run) {
 	}
 }
 
-// runMachines is the job on the machines' floor.
+// runMachines runs a job of -floor machine.
 func (j Job) runMachines(tell *eventWriter) {
 	told := time.Duration(0)
 	res, err := j.machine.Run(machine.RunOptions{
@@ -142,21 +141,25 @@ func (c CLI) list(_ context.Context, args []string) error {
 	if err := c.ParseFlags(set, args); err != nil {
 		return err
 	}
+
 	if c.own != nil {
 		for _, s := range c.own {
 			c.listOne(s, s.AllParams(), "")
 		}
 		return nil
 	}
+
 	if *floor == floorMachine {
 		for _, m := range machine.Scenarios() {
 			c.listOne(story(m), story(m).Params, "")
 		}
 		return nil
 	}
+	// This lookup only checks the floor's name.
 	if _, err := findOn(*floor, scenario.All()[0].Name); err != nil {
 		return err
 	}
+
 	for _, s := range scenario.All() {
 		note := ""
 		if _, found := machine.Find(s.Name); found {
@@ -164,6 +167,7 @@ func (c CLI) list(_ context.Context, args []string) error {
 		}
 		c.listOne(s, s.AllParams(), note)
 	}
+
 	var others []string
 	for _, m := range machine.Scenarios() {
 		if _, err := scenario.Find(m.Name); err != nil {
@@ -180,14 +184,14 @@ func (c CLI) listOne(s scenario.Scenario, params []scenario.Param, note string) 
 	writeParams(c.Out, params)
 }
 
-// floorName is the floor as flags have it.
+// floorName returns the job's value of -floor.
 func (j Job) floorName() string { return cmp.Or(j.floor, floorNode) }
 
-// estimateMachinesMB is how much memory the machines take, roughly.
+// estimateMachinesMB estimates the memory of a job of -floor machine.
 func (j Job) estimateMachinesMB() float64 {
 	params, err := j.machine.Values(j.Values)
 	if err != nil {
-		return 0 // check tells
+		return 0 // Check reports the error
 	}
 	size, errSize := strconv.ParseFloat(params["size"], 64)
 	block, errBlock := strconv.ParseFloat(params["block"], 64)

@@ -8,25 +8,24 @@ import (
 	"strings"
 )
 
-// What a run takes, in MB, as measured with bootstrap and gossip of 25 to 400 peers:
-// some for the process, some for each peer, and most for each connection's end, of
-// which the connection manager lets a peer have no more than connsMany for long.
+// A run's memory in MB, as measured with bootstrap and gossip on 25 to 400 peers. The process and each peer take some,
+// and the ends of connections take most. The connection manager soon trims a peer to connsMany of those.
 const (
 	baseMB     = 50
 	peerMB     = 1.5
 	connMB     = 0.073
-	connsMany  = 70  // where all look for all, and so meet
+	connsMany  = 70  // in scenarios where all peers look each other up, and so connect
 	connsFew   = 40  // elsewhere
-	quicTimes  = 2.2 // as much for each peer and connection that is real QUIC
-	copies     = 2   // of what each peer holds: it, and what is not collected yet
-	reserve    = 0.9 // of what is available may be taken
+	quicTimes  = 2.2 // factor for peers and connections that use real QUIC
+	copies     = 2   // of a peer's data: the data itself, and uncollected garbage
+	reserve    = 0.9 // share of the available memory that a run may take
 	unlimited  = 1 << 60
 	megabyte   = 1e6
 	cgroupMax  = "/sys/fs/cgroup/memory.max"
 	cgroupUsed = "/sys/fs/cgroup/memory.current"
 )
 
-// EstimateMB is how much memory a job takes, roughly.
+// EstimateMB estimates the job's memory.
 func (j Job) EstimateMB() float64 {
 	if j.onMachines() {
 		return j.estimateMachinesMB()
@@ -37,8 +36,9 @@ func (j Job) EstimateMB() float64 {
 	return j.nodesMB() * float64(100+j.gcPercent()) / (100 + gcPercent)
 }
 
-// nodesMB is how much whole nodes take, with gcPercent.
+// nodesMB estimates the memory of complete nodes, with the collector at gcPercent.
 func (j Job) nodesMB() float64 {
+	// Scenarios declare no memory needs, so these are inferred from well-known parameter names.
 	conns, limit, heldMB, n := connsFew, math.MaxInt, 0.0, float64(j.Peers)
 	for _, p := range j.Scenario.AllParams() {
 		v := p.Default
@@ -52,20 +52,21 @@ func (j Job) nodesMB() float64 {
 			if kept, err := strconv.Atoi(v); err == nil && kept > 0 {
 				limit = 3 * kept
 			}
-		case "attackers": // who are there besides
+		case "attackers": // in addition to the peers
 			if more, err := strconv.ParseFloat(v, 64); err == nil && more > 0 {
 				n += more
 			}
-		case "ratio": // of them
+		case "ratio": // attackers per peer
 			if more, err := strconv.ParseFloat(v, 64); err == nil && more > 0 {
 				n *= 1 + more
 			}
-		case "size": // of a file, which all may come to have
+		case "size": // of a file that every peer may end up storing
 			if size, err := strconv.ParseFloat(v, 64); err == nil && size > 0 {
 				heldMB = copies * size / megabyte
 			}
 		}
 	}
+
 	each := peerMB + connMB*min(n-1, float64(min(conns, limit)))
 	if j.medium() == "quic" {
 		each *= quicTimes
@@ -76,12 +77,12 @@ func (j Job) nodesMB() float64 {
 // Networks that would take gcLargeMB or more have their garbage collected sooner, which
 // trades time for memory.
 const (
-	gcPercent      = 75 // not Go's own 100: a tenth for a tenth
-	gcLargePercent = 20 // a third for a third
+	gcPercent      = 75 // below Go's 100: a tenth less memory for a tenth more time
+	gcLargePercent = 20 // a third less memory for a third more time
 	gcLargeMB      = 4000
 )
 
-// gcPercent is after how much garbage it is collected.
+// gcPercent returns the job's GOGC.
 func (j Job) gcPercent() int {
 	if !j.onMachines() && !j.procs && j.nodesMB() >= gcLargeMB {
 		return gcLargePercent
@@ -89,17 +90,17 @@ func (j Job) gcPercent() int {
 	return gcPercent
 }
 
-// A run that has taken more than memoryTimes as much as was estimated, and memoryMore, has
-// peers that keep what they should not: memory per peer is bounded.
+// Memory per peer must be bounded. A run that takes more than memoryTimes its estimate plus memoryMore counts as a
+// leak.
 const (
 	memoryTimes = 3
 	memoryMore  = 200 // MB
 )
 
-// checkMemory fails a run whose peers have taken too much.
+// checkMemory fails a run whose peak memory is far above the estimate.
 func (j Job) checkMemory(peakMB float64) error {
 	if j.procs || j.program != "" || Versions()[raceVersion] != "" {
-		return nil // of which the memory is elsewhere, or an unknown app's, or the detector's
+		return nil // the memory is in other processes, or includes an unknown app's or the race detector's
 	}
 	if most := memoryTimes*j.EstimateMB() + memoryMore; peakMB > most {
 		return fmt.Errorf("%d peers took %.0f MB, %.1f MB each; the limit is %.0f MB", j.Peers, peakMB, peakMB/float64(j.Peers), most)
@@ -107,7 +108,7 @@ func (j Job) checkMemory(peakMB float64) error {
 	return nil
 }
 
-// Admit says what a job is about to take, and refuses it if there is less.
+// Admit prints a job's estimated memory, and refuses the job if less is available.
 func (c CLI) Admit(j Job, o Outputs, atOnce int) error {
 	available := AvailableMB()
 	if o.Force {
@@ -124,7 +125,7 @@ func (c CLI) Admit(j Job, o Outputs, atOnce int) error {
 	return nil
 }
 
-// EnoughMemory refuses jobs that at once take more than there is, with the numbers.
+// EnoughMemory returns an error with the figures if atOnce parallel runs of j need more memory than is available.
 func EnoughMemory(j Job, atOnce int, availableMB float64) error {
 	need := j.EstimateMB() * float64(atOnce)
 	if need <= availableMB*reserve {
@@ -137,8 +138,8 @@ func EnoughMemory(j Job, atOnce int, availableMB float64) error {
 	return Usagef("%s need about %.0f MB, and %.0f MB are available; use -force to run anyway", what, need, availableMB)
 }
 
-// AvailableMB is how much memory this process and its children may still take. Where
-// nobody tells, it is without limit.
+// AvailableMB returns how much memory this process and its children may still take. It is unlimited if the system does
+// not say.
 func AvailableMB() float64 {
 	free := float64(unlimited)
 	if text, err := os.ReadFile("/proc/meminfo"); err == nil {
@@ -169,5 +170,5 @@ func readNumber(name string) (float64, error) {
 	if err != nil {
 		return 0, err
 	}
-	return strconv.ParseFloat(strings.TrimSpace(string(text)), 64) // "max" is none
+	return strconv.ParseFloat(strings.TrimSpace(string(text)), 64) // "max", which means no limit, is an error
 }

@@ -17,13 +17,13 @@ import (
 )
 
 const (
-	// daemonsFew is how many peers are daemons unless told otherwise.
+	// daemonsFew is the default number of peers with -procs.
 	daemonsFew = 10
-	// daemonMB is what a daemon takes, in MB, as measured with 10 of them.
+	// daemonMB is a daemon's memory in MB, as measured with 10 of them.
 	daemonMB = 60
 )
 
-// checkProcs refuses what cannot be done with daemons.
+// checkProcs refuses options that -procs does not support.
 func (j Job) checkProcs() error {
 	client := j.Values["client"]
 	switch {
@@ -51,16 +51,15 @@ func (j Job) checkProcs() error {
 	return nil
 }
 
-// fewDaemons makes a run of daemons smaller than one of nodes, if nobody has said how
-// large it is to be.
+// fewDaemons limits a run of daemons to daemonsFew peers, unless -peers was given.
 func (j *Job) fewDaemons(set *flag.FlagSet) {
 	if j.procs && !given(set, "peers") {
 		j.Peers = min(j.Peers, daemonsFew)
 	}
 }
 
-// provision makes what a run of daemons needs: a folder for what they keep, and their
-// program. It is the parent's, so that it is removed whatever ends the run.
+// provision prepares a run of daemons: a folder for their repos, and their executable. The parent does this, so that
+// the folder is removed however the run ends.
 func (j Job) provision(ctx context.Context) (args []string, remove func() error, err error) {
 	remove = func() error { return nil }
 	if !j.procs {
@@ -82,8 +81,8 @@ func (j Job) provision(ctx context.Context) (args []string, remove func() error,
 	return args, remove, nil
 }
 
-// ground is what the job's daemons run on. The parent ends this process by SIGTERM, and
-// it takes the daemons with it.
+// ground opens the network on which the job's daemons run. The parent ends this process with SIGTERM, which then stops
+// the daemons too.
 func (j Job) ground(tell *eventWriter) (*procs.Ground, error) {
 	g, err := procs.Open(procs.Options{Binary: j.daemon, Dir: j.dir, Peers: j.Peers, Seed: j.Seed})
 	if err != nil {
@@ -121,7 +120,7 @@ func (j Job) needsLinks() string {
 	return ""
 }
 
-// weigh notes what the daemons have cost, and how well the machine has kept up.
+// weigh records the daemons' peak memory, and how late the machine delivered their packets.
 func weigh(g *procs.Ground, r *scenario.Run) {
 	at := r.Net.Age()
 	peaks := g.PeakMB()

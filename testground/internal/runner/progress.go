@@ -12,14 +12,14 @@ import (
 )
 
 const (
-	plainTime  = 30 * time.Second       // between lines where nothing is rewritten
-	redrawTime = 150 * time.Millisecond // of a line that is
+	plainTime  = 30 * time.Second       // between progress lines, if the output is not a terminal
+	redrawTime = 150 * time.Millisecond // between redraws on a terminal
 )
 
-// Progress tells people how far a run is: in one line that is rewritten on a
-// terminal, now and then elsewhere. Its methods are for one goroutine, except note.
+// Progress shows how far a run is: as one redrawn line on a terminal, and as occasional lines elsewhere. Call its
+// methods from one goroutine, except note.
 type Progress struct {
-	to       io.Writer // nil tells nobody
+	to       io.Writer // nil shows nothing
 	terminal bool
 	peers    int
 	began    time.Time
@@ -28,7 +28,7 @@ type Progress struct {
 	values int
 
 	mu   sync.Mutex // keeps lines whole, and guards the following
-	line bool       // one stands there unfinished
+	line bool       // an unfinished progress line is on the screen
 }
 
 func (c CLI) progress(j Job) *Progress {
@@ -36,7 +36,7 @@ func (c CLI) progress(j Job) *Progress {
 	return &Progress{to: c.Errs, terminal: c.terminal, peers: j.Peers, began: now, drawn: now}
 }
 
-// tick says that the network's time is at, and up peers run.
+// tick shows the simulated time and the number of running peers.
 func (p *Progress) tick(at time.Duration, up int) {
 	every := plainTime
 	if p.terminal {
@@ -59,7 +59,7 @@ func (p *Progress) tick(at time.Duration, up int) {
 	}
 }
 
-// log tells what a scenario says.
+// log prints a scenario's message.
 func (p *Progress) log(at time.Duration, text string) {
 	p.note(fmt.Sprintf("%8.1fs  %s (%.1f s of real time)", at.Seconds(), text, time.Since(p.began).Seconds()))
 }
@@ -75,7 +75,7 @@ func (p *Progress) note(text string) {
 	fmt.Fprintln(p.to, strings.TrimRight(text, "\n"))
 }
 
-// done clears what is rewritten.
+// done erases the progress line.
 func (p *Progress) done() {
 	if p.line {
 		fmt.Fprint(p.to, "\r\x1b[K")

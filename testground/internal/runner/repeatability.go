@@ -11,18 +11,16 @@ import (
 	"github.com/p2pnode/p2pnode/testground/internal/report"
 )
 
-// Tolerance of runs that are of one seed and are not exact. The order in which
-// goroutines run differs from run to run, and with it what peers draw by lot, and which
-// of two things at the same moment is first. So single values differ, and the most
-// extreme ones most; how many there are, and their mean, hardly do.
+// Tolerances for runs that share a seed but are not deterministic. The order of goroutines differs between them, and
+// with it the peers' random choices and the order of simultaneous events. Single values therefore differ, especially
+// the extremes, while their count and mean hardly do.
 const (
 	countTolerance = 0.05 // share of a series' values
-	countSlack     = 2    // values more or less, of however few
+	countSlack     = 2    // absolute difference that is allowed however small the series
 	meanTolerance  = 0.15 // share of a series' mean
 )
 
-// same compares runs of one seed. Exact ones must be the same to the bit, others have
-// the same measures within the tolerance.
+// same compares runs of one seed. Deterministic runs must be identical; others must agree within the tolerances.
 func (c CLI) same(runs []report.Run) error {
 	first := runs[0]
 	var errs []error
@@ -48,12 +46,12 @@ func (c CLI) same(runs []report.Run) error {
 	return err
 }
 
-// ofNetwork leaves out what the machine has measured of itself.
+// ofNetwork drops the series about the process, which depend on the machine.
 func ofNetwork(all []measure.Summary) []measure.Summary {
 	return slices.DeleteFunc(slices.Clone(all), func(s measure.Summary) bool { return strings.HasPrefix(s.Name, ofProcess) })
 }
 
-// alike tells which measures of two runs differ by more than the tolerance.
+// alike returns an error for each series in which two runs differ by more than the tolerance.
 func alike(a, b report.Run) error {
 	var errs []error
 	differs := func(x measure.Summary, what string, of, is float64) {

@@ -11,7 +11,7 @@ import (
 	"github.com/p2pnode/p2pnode/testground/internal/report"
 )
 
-// replay runs once more what was saved.
+// replay repeats a saved run.
 func (c CLI) replay(ctx context.Context, args []string) error {
 	var o Outputs
 	set := flag.NewFlagSet("replay", flag.ContinueOnError)
@@ -74,7 +74,7 @@ func (c CLI) compare(_ context.Context, args []string) error {
 	return nil
 }
 
-// labelsOf names runs by their folders, or by letters if these are alike.
+// labelsOf names runs by their folders, or by letters if those names are ambiguous.
 func labelsOf(paths []string) []string {
 	labels := make([]string, len(paths))
 	seen := make(map[string]bool)

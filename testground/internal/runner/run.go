@@ -17,11 +17,11 @@ import (
 	"github.com/p2pnode/p2pnode/testground/internal/wiretap"
 )
 
-// Outputs say where a run is kept.
+// Outputs say where a run is saved.
 type Outputs struct {
 	Dir    string // run.json, series.csv and trace.txt; none if empty
 	report string // HTML; none if empty
-	Force  bool   // without an estimate of memory
+	Force  bool   // skips the check of available memory
 }
 
 func (o *Outputs) Flags(set *flag.FlagSet) {
@@ -30,7 +30,7 @@ func (o *Outputs) Flags(set *flag.FlagSet) {
 	set.BoolVar(&o.Force, "force", false, "run even if memory may run out")
 }
 
-// Check finds out before a run, not after it, that there is nowhere to write to.
+// Check verifies that the outputs are writable, so that a bad path fails before the run and not after it.
 func (o Outputs) Check() error {
 	if o.Dir != "" {
 		if err := os.MkdirAll(o.Dir, 0o777); err != nil {
@@ -68,7 +68,7 @@ func (c CLI) run(ctx context.Context, args []string) error {
 	}
 }
 
-// parseJob reads a scenario's name and the flags of a job, beside those that set has.
+// parseJob parses a scenario's name and a job's flags, along with the flags that set already has.
 func (c CLI) parseJob(set *flag.FlagSet, args []string, j *Job) (err error) {
 	if *j, err = c.findJob(set.Name(), args); err != nil {
 		return err
@@ -98,7 +98,7 @@ func given(set *flag.FlagSet, name string) (is bool) {
 	return is
 }
 
-// runOne runs a job and keeps it.
+// runOne runs a job, saves it and prints its results.
 func (c CLI) runOne(ctx context.Context, j Job, o Outputs) error {
 	if err := errors.Join(j.Check(), o.Check()); err != nil {
 		return err
@@ -106,17 +106,20 @@ func (c CLI) runOne(ctx context.Context, j Job, o Outputs) error {
 	if err := c.Admit(j, o, 1); err != nil {
 		return err
 	}
+
 	c, remove, err := c.Prepared(ctx, j.Exact)
 	defer remove()
 	if err != nil {
 		return err
 	}
+
 	if j.real {
 		fmt.Fprintln(c.Errs, "running in real time: latencies include this machine's, and grow with its load")
 	}
 	run, trace := c.Supervised(ctx, j, c.progress(j))
-	// First of all, for to print may end this process: nobody may be reading.
+	// Save before printing: a write to a closed pipe ends this process.
 	kept := o.Keep(run, trace)
+
 	fmt.Fprintf(c.Out, "%s, %d peers, seed %d: %.0f s simulated in %.1f s (%.1f×), %.1f CPU s, %.0f MB\n\n",
 		run.Scenario, run.Peers, run.Seed, run.TimeS, run.WallS, run.TimeS/max(run.WallS, 0.001), run.CPUS, run.PeakMB)
 	err = measure.WriteTable(c.Out, run.Measures)
@@ -132,7 +135,7 @@ func (c CLI) runOne(ctx context.Context, j Job, o Outputs) error {
 	return errors.Join(Failure(run), err, kept)
 }
 
-// messages prints what was sent, a line for each protocol.
+// messages prints the message counts, one line per protocol.
 func (c CLI) messages(all []wiretap.Count) {
 	for i, m := range all {
 		if i == 0 || m.Protocol != all[i-1].Protocol {
@@ -147,7 +150,7 @@ func (c CLI) messages(all []wiretap.Count) {
 	}
 }
 
-// Failure is what a run has found, and how it is found once more.
+// Failure returns a run's error with the command that repeats it, or nil if the run passed.
 func Failure(run report.Run) error {
 	switch run.Result {
 	case measure.Passed:
@@ -165,7 +168,7 @@ func Failure(run report.Run) error {
 	}
 }
 
-// Keep writes a run, whatever came of it.
+// Keep saves a run, whatever its result.
 func (o Outputs) Keep(run report.Run, trace string) error {
 	var errs []error
 	if o.Dir != "" {
@@ -174,7 +177,7 @@ func (o Outputs) Keep(run report.Run, trace string) error {
 		if run.Trace != "" {
 			errs = append(errs, os.WriteFile(name, []byte(trace), 0o666))
 		} else if err := os.Remove(name); err != nil && !errors.Is(err, os.ErrNotExist) {
-			errs = append(errs, err) // of a run before this one
+			errs = append(errs, err) // an earlier run's trace could not be removed
 		}
 	}
 	if o.report != "" {
@@ -187,7 +190,7 @@ func draw(name string, runs ...report.Run) error {
 	return measure.WriteFile(name, func(w io.Writer) error { return report.Write(w, runs...) })
 }
 
-// ParseRange reads 1..20, or one number, of a flag.
+// ParseRange parses a flag's value: a range such as 1..20, or one number.
 func ParseRange(flag, text string) (from, to uint64, err error) {
 	first, last, isRange := strings.Cut(text, "..")
 	if !isRange {
@@ -204,5 +207,5 @@ func ParseRange(flag, text string) (from, to uint64, err error) {
 	return from, to, nil
 }
 
-// seedsMax is how many runs one command makes.
+// seedsMax limits the runs of one command.
 const seedsMax = 10_000

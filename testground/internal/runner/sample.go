@@ -10,25 +10,24 @@ import (
 )
 
 const (
-	// samplePeriod is how often peers are looked at, in the network's time, if there are
-	// no more than samplePeers of them; more are looked at less often.
+	// samplePeriod is the simulated time between samples of the peers. It grows by the same amount for every
+	// samplePeers peers.
 	samplePeriod = 5 * time.Second
 	samplePeers  = 100
-	// sampleMost is how many times they are looked at, if the network is to be as old again:
-	// of a run of days there is less to see in each minute.
+	// sampleMost thins out the samples of long runs: the period is at least the network's age divided by sampleMost.
 	sampleMost = 720
 
-	// ofPeer begins the names of series that are sampled of every peer.
+	// ofPeer is the prefix of the series that are sampled from every peer.
 	ofPeer = "peer_"
-	// ofProcess begins the names of series about the process, not the network.
+	// ofProcess is the prefix of the series about the process, not the network.
 	ofProcess = "process_"
 )
 
-// sampler looks at all peers, and at the process that they are in, now and then.
+// sampler periodically measures all peers, and the process that they run in.
 type sampler struct {
 	watch
 	period time.Duration
-	last   time.Duration // of the network's time
+	last   time.Duration // simulated time of the last sample
 	wall   time.Duration
 	cpu    float64
 	bytes  map[*sim.Peer][2]int64 // out, in
@@ -55,7 +54,7 @@ func (s *sampler) look(at time.Duration) {
 		}
 		before, now := s.bytes[p], nic.Traffic()
 		s.bytes[p] = [2]int64{now.BytesOut, now.BytesIn}
-		// A crash takes the interface and its counts with it.
+		// A crash resets the interface's counters, so a difference may be negative.
 		if out, in := now.BytesOut-before[0], now.BytesIn-before[1]; out >= 0 && in >= 0 {
 			add(ofPeer+"out_bytes_per_s", at, p.Number(), float64(out)/span)
 			add(ofPeer+"in_bytes_per_s", at, p.Number(), float64(in)/span)
@@ -63,7 +62,7 @@ func (s *sampler) look(at time.Duration) {
 		add(ofPeer+"connections", at, p.Number(), float64(connections(p)))
 	}
 	if det.Exact {
-		return // the process is another each time
+		return // the process's figures would differ between runs
 	}
 	wall, cpu := wallTime(), sysinfo.CPUSeconds()
 	add(ofProcess+"heap_mb", at, -1, heapMB())
@@ -72,8 +71,8 @@ func (s *sampler) look(at time.Duration) {
 	s.wall, s.cpu = wall, cpu
 }
 
-// connections counts those of a peer, and asks the network rather than the peer, if it knows: to
-// list them takes longer than all that an idle peer does.
+// connections counts a peer's connections. It asks the fabric if it can, because having the peer list them costs more
+// than all the work of an idle peer.
 func connections(p *sim.Peer) int {
 	if nic, counts := p.NIC().(interface{ Open() (conns, streams int) }); counts {
 		conns, _ := nic.Open()
@@ -82,7 +81,7 @@ func connections(p *sim.Peer) int {
 	return len(p.Connected())
 }
 
-// heapMB is what is in the heap, garbage included.
+// heapMB returns the size of the heap, garbage included.
 func heapMB() float64 {
 	sample := []metrics.Sample{{Name: "/memory/classes/heap/objects:bytes"}}
 	metrics.Read(sample)

@@ -15,7 +15,7 @@ import (
 	"github.com/p2pnode/p2pnode/testground/internal/report"
 )
 
-// many says which runs of one job are made.
+// many holds the flags that repeat a job.
 type many struct {
 	seeds     string // a range
 	schedules string // a range
@@ -36,7 +36,7 @@ type variant struct {
 	label string // "seed 4"
 }
 
-// variants are the runs to make of a job; none if it is one run.
+// variants returns the runs that -seeds, -schedules or -times ask for, or none for a single run.
 func (m many) variants(j Job) ([]variant, error) {
 	asked := 0
 	for _, is := range []bool{m.seeds != "", m.schedules != "", m.times != 0} {
@@ -44,6 +44,7 @@ func (m many) variants(j Job) ([]variant, error) {
 			asked++
 		}
 	}
+
 	var all []variant
 	add := func(label string, i uint64, j Job) { all = append(all, variant{j, fmt.Sprint(label, " ", i)}) }
 	switch {
@@ -56,6 +57,8 @@ func (m many) variants(j Job) ([]variant, error) {
 	case m.schedules != "" && !j.Exact:
 		return nil, Usagef("-schedules needs -det")
 	}
+
+	// At most one of the three flags is set, so at most one of these loops adds runs.
 	for i := range uint64(m.times) {
 		add("run", i+1, j)
 	}
@@ -80,16 +83,18 @@ func (m many) variants(j Job) ([]variant, error) {
 	return all, nil
 }
 
-// runMany makes several runs, jobs at once, and tells each in one line. The others go
-// on when one fails.
+// runMany runs the variants, atOnce in parallel, and prints a line for each. The others go on when one fails. If all
+// pass, a judge that is not nil compares them.
 func (c CLI) runMany(ctx context.Context, all []variant, o Outputs, atOnce int, judge func([]report.Run) error) error {
 	if err := o.Check(); err != nil {
 		return err
 	}
+
 	jobs := make([]Job, len(all))
 	for i, v := range all {
 		jobs[i] = v.Job
 	}
+
 	runs := make([]report.Run, len(all)) // without their values: there may be very many
 	var shown []report.Run
 	var failed []error
@@ -111,6 +116,8 @@ func (c CLI) runMany(ctx context.Context, all []variant, o Outputs, atOnce int, 
 		run.Values, run.Graphs = nil, nil
 		runs[i] = run
 	})
+
+	// Runs finish in any order. Sorting by length first puts "seed 9" before "seed 10".
 	if len(shown) > 0 {
 		slices.SortFunc(shown, func(x, y report.Run) int {
 			return cmp.Or(cmp.Compare(len(x.Label), len(y.Label)), strings.Compare(x.Label, y.Label))
@@ -120,6 +127,7 @@ func (c CLI) runMany(ctx context.Context, all []variant, o Outputs, atOnce int, 
 			fmt.Fprintln(c.Errs, report.Omitted(made))
 		}
 	}
+
 	err = errors.Join(append(failed, err)...)
 	if err == nil && judge != nil {
 		return judge(runs)
@@ -127,7 +135,7 @@ func (c CLI) runMany(ctx context.Context, all []variant, o Outputs, atOnce int, 
 	return err
 }
 
-// choose adds a run to those for the page. There is not room for all; those that did not pass go first.
+// choose adds a run to those for the report. If the report is full, a run that did not pass replaces one that did.
 func choose(shown []report.Run, run report.Run) []report.Run {
 	if len(shown) < report.RunsMax {
 		return append(shown, run)
@@ -139,7 +147,7 @@ func choose(shown []report.Run, run report.Run) []report.Run {
 	return shown
 }
 
-// Line is a run in one line.
+// Line summarizes a run in one line.
 func Line(run report.Run) string {
 	text := fmt.Sprintf("%-16s %4d peers  seed %-20d %8.0f s in %6.1f s  %5.0f MB  %s",
 		run.Scenario, run.Peers, run.Seed, run.TimeS, run.WallS, run.PeakMB, run.Result)

@@ -38,7 +38,7 @@ func findSource() (s source) {
 	return s
 }
 
-// revision asks git for what "go run" does not stamp into a program. It is empty outside a repository.
+// revision asks git for the revision, which "go run" does not stamp into a program. It is empty outside a repository.
 func (s source) revision() map[string]string {
 	git := func(args ...string) string {
 		out, _ := exec.Command("git", append([]string{"--no-optional-locks", "-C", s.dir}, args...)...).Output()

@@ -24,8 +24,8 @@ import (
 
 var errStalled = errors.New("simulated time stands still")
 
-// Supervised runs a job in a process of its own. Whatever becomes of it, the run has
-// what was measured until then. A deterministic job needs a CLI that is Prepared.
+// Supervised runs a job in a process of its own. However that process ends, the result has all measurements up to then.
+// A deterministic job needs a CLI that is Prepared.
 func (c CLI) Supervised(ctx context.Context, j Job, show *Progress) (run report.Run, trace string) {
 	run = report.Run{Run: j.Record(), Doc: j.Scenario.Doc, Values: measure.New()}
 	run.Versions = c.versions(j)
@@ -33,10 +33,13 @@ func (c CLI) Supervised(ctx context.Context, j Job, show *Progress) (run report.
 	if j.Exact {
 		args[0] = c.exact
 	}
+
+	// A run normally detects its own stalls, with a better diagnosis, so the supervisor waits longer than it does.
 	s := supervisor{run: &run, show: show, stall: max(c.Stall, 2*j.stall)}
 	if j.Exact || j.onMachines() { // these do not watch their own clock
 		s.stall = cmp.Or(j.stall, c.Stall)
 	}
+
 	more, remove, err := j.provision(ctx)
 	run.Began = time.Now()
 	show.began = run.Began
@@ -45,6 +48,7 @@ func (c CLI) Supervised(ctx context.Context, j Job, show *Progress) (run report.
 	}
 	err = errors.Join(err, remove())
 	show.done()
+
 	run.WallS = time.Since(run.Began).Seconds()
 	run.Measures, run.Graphs, run.Bounds, run.Dropped = run.Values.Summaries(), run.Values.Graphs(), run.Values.Bounds(), run.Values.Dropped()
 	run.Hash = s.end.Hash
@@ -72,14 +76,16 @@ type supervisor struct {
 	stall time.Duration
 	ended bool
 	end   event
-	beats atomic.Int64 // events of which the network's time went on
+	beats atomic.Int64 // counts the events that advanced simulated time
 }
 
-// watch starts a process, hears it to its end, and notes what it said. An error is
-// about the process, not about what it found.
+// watch starts the run's process, and records its events until it ends. An error means that the process itself went
+// wrong; a scenario's failure is in s.end.
 func (s *supervisor) watch(ctx context.Context, args []string, exact bool) (trace string, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
+
+	// The GODEBUG setting tracebacklabels makes stacks name their peers.
 	cmd := exec.CommandContext(ctx, args[0], args[1:]...)
 	cmd.Env = append(os.Environ(), "GODEBUG="+withDebug("tracebacklabels=1,adaptivestackstart=0"))
 	if exact {
@@ -87,6 +93,8 @@ func (s *supervisor) watch(ctx context.Context, args []string, exact bool) (trac
 	}
 	cmd.Cancel = func() error { return s.stop(ctx, cmd) }
 	cmd.WaitDelay = 5 * time.Second
+
+	// Standard error is passed on, except for text that may be the trace of a crash.
 	said := &tail{pass: s.show.note}
 	stderr := &lineWriter{line: said.line}
 	cmd.Stderr = stderr
@@ -97,29 +105,34 @@ func (s *supervisor) watch(ctx context.Context, args []string, exact bool) (trac
 	if err := cmd.Start(); err != nil {
 		return "", fmt.Errorf("start run: %w", err)
 	}
+
+	// Both a stall and an unreadable event end the process, by cancelling ctx.
 	watched := make(chan struct{})
 	go func() { defer close(watched); s.stalled(ctx, cancel) }()
 	errHear := hear(out, s.value, s.tell, s.show.note)
 	if errHear != nil {
 		cancel(errHear)
 	}
+
+	// Read the cause before the next cancel, which only ends the stall check.
 	err = cmd.Wait()
 	cause := context.Cause(ctx)
 	cancel(nil)
 	<-watched
+
 	s.used(cmd)
 	stderr.flush()
 	trace = cmp.Or(s.end.Trace, string(said.text))
 	return trace, s.judge(said, cause, errors.Join(errHear, err))
 }
 
-// stop ends the process; one that hangs says where.
+// stop ends the process. A stalled one gets SIGQUIT, so that it prints its stacks.
 func (s *supervisor) stop(ctx context.Context, cmd *exec.Cmd) error {
 	if runtime.GOOS != "windows" && errors.Is(context.Cause(ctx), errStalled) {
 		return cmd.Process.Signal(syscall.SIGQUIT)
 	}
 	if s.run.Procs && cmd.Process.Signal(syscall.SIGTERM) == nil {
-		return nil // it takes its daemons along
+		return nil // it stops its daemons too
 	}
 	return cmd.Process.Kill()
 }
@@ -163,7 +176,7 @@ func (s *supervisor) tell(e event) {
 	}
 }
 
-// judge tells what has ended the process, if it is not the end of the run.
+// judge explains why the process ended, unless the run ended normally. It records a panic in s.run.
 func (s *supervisor) judge(said *tail, cause, err error) error {
 	if errors.Is(cause, errStalled) {
 		s.run.Trace = busy(string(said.text))
@@ -194,7 +207,7 @@ func (s *supervisor) judge(said *tail, cause, err error) error {
 	}
 }
 
-// used notes what the process has cost.
+// used records the process's CPU time and peak memory.
 func (s *supervisor) used(cmd *exec.Cmd) {
 	if cmd.ProcessState == nil {
 		return
@@ -203,7 +216,7 @@ func (s *supervisor) used(cmd *exec.Cmd) {
 	s.run.PeakMB = sysinfo.PeakMB(cmd.ProcessState)
 }
 
-// withDebug adds a setting to those that Go programs get here.
+// withDebug appends a setting to this process's GODEBUG.
 func withDebug(setting string) string {
 	if have := os.Getenv("GODEBUG"); have != "" {
 		return have + "," + setting

@@ -18,7 +18,7 @@ import (
 	"github.com/p2pnode/p2pnode/testground/internal/sweep"
 )
 
-// experiment is a sweep as it was ordered, and what came of it.
+// experiment holds a sweep's settings and its result.
 type experiment struct {
 	sweep.Result
 	base       Job
@@ -37,6 +37,7 @@ func (c CLI) sweep(ctx context.Context, args []string) error {
 	set.StringVar(&e.batch.Keep, "keep", "", "`folder` that keeps finished runs, which are not repeated")
 	set.IntVar(&e.batch.AtOnce, "jobs", 1, "parallel runs")
 	set.BoolVar(&e.batch.Force, "force", false, "run even if memory may run out")
+
 	if err := c.parseJob(set, args, &e.base); err != nil {
 		return err
 	}
@@ -47,6 +48,8 @@ func (c CLI) sweep(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
+
+	// plan lists the jobs seed by seed, so a job's index modulo the number of cells is its cell.
 	var failed []error
 	done := 0
 	err = c.RunAll(ctx, jobs, e.batch, func(i int, run report.Run, _ string) {
@@ -59,6 +62,7 @@ func (c CLI) sweep(ctx context.Context, args []string) error {
 			failed = append(failed, Failure(run))
 		}
 	})
+
 	if done == 0 {
 		return err
 	}
@@ -111,6 +115,8 @@ func (e *experiment) plan(set *flag.FlagSet) (jobs []Job, err error) {
 	if len(e.Factors) == 0 {
 		_ = e.vary(fmt.Sprint("peers=", e.base.Peers)) // every scenario has that
 	}
+
+	// Check the factors, and count the runs before creating any.
 	runs := int(to-from) + 1
 	e.Title = fmt.Sprintf("%s, seeds %s", e.base.Scenario.Name, e.seeds)
 	for _, f := range e.Factors {
@@ -127,12 +133,15 @@ func (e *experiment) plan(set *flag.FlagSet) (jobs []Job, err error) {
 	if given(set, "seed") || e.base.profile != "" {
 		return nil, Usagef("sweep: -seed and -cpuprofile are for one run; use -seeds")
 	}
+
+	// The title names the settings that all runs share.
 	if !slices.ContainsFunc(e.Factors, func(f sweep.Factor) bool { return f.Name == "peers" }) {
 		e.Title += fmt.Sprint(", peers=", e.base.Peers)
 	}
 	for _, name := range slices.Sorted(maps.Keys(e.base.Values)) {
 		e.Title += fmt.Sprintf(", %s=%s", name, e.base.Values[name])
 	}
+
 	e.Cells = sweep.Cells(e.Factors)
 	for i := range runs {
 		j := e.base
@@ -154,7 +163,7 @@ func (e *experiment) plan(set *flag.FlagSet) (jobs []Job, err error) {
 	return jobs, nil
 }
 
-// write shows the result, and saves it first: printing may end this process.
+// write saves the result, and then prints it, because a write to a closed pipe ends this process.
 func (e *experiment) write(out io.Writer) error {
 	var errs []error
 	names := sweep.Names(e.Cells)

@@ -26,7 +26,7 @@ const (
 	peerLabels    = "tracebacklabels=1" // has stacks name their peers
 )
 
-// Test runs a scenario within a Go test, with the flags of "run" that say what is run.
+// Test runs a scenario within a Go test. It takes those flags of the command "run" that define a job.
 func Test(t *testing.T, s scenario.Scenario, args []string) {
 	t.Helper()
 	s.Name = cmp.Or(s.Name, t.Name())
@@ -41,26 +41,32 @@ func Test(t *testing.T, s scenario.Scenario, args []string) {
 	if err = cmp.Or(err, j.Check()); err != nil {
 		t.Fatal(err)
 	}
+
+	// A drawn seed joins the flags, so that a child process and a replay use the same one.
 	if !given(set, "seed") {
 		j.Seed = rand.Uint64N(1e9)
 		more = strings.TrimSpace(fmt.Sprint(more, " -seed ", j.Seed))
 	}
+
 	dir, _ := os.Getwd() // a test starts in its package's folder
 	only := "^" + strings.ReplaceAll(regexp.QuoteMeta(t.Name()), "/", "$/^") + "$"
 	if !strings.Contains(os.Getenv("GODEBUG"), peerLabels) {
 		os.Setenv("GODEBUG", withDebug(peerLabels)) // the runtime follows it; t.Setenv refuses parallel tests
 	}
+
+	// Either need repeats this test in a child process, in which both are false.
 	needsRuntime := j.Exact && !det.Exact
 	needsChild := *isolate && os.Getenv(childVariable) == ""
 	if needsRuntime || needsChild {
 		j.testApart(t, dir, only, more)
 		return
 	}
+
 	replay := fmt.Sprintf("go test -count=1 -run %s %s", quote(only), quote(dir))
 	if more != "" {
 		replay = flagsVariable + "=" + quote(more) + " " + replay
 	}
-	// At once, because a panic or a timeout discards what a test has logged.
+	// Print it now, because a panic or a timeout discards a test's log.
 	fmt.Printf("%s: seed %d; to replay: %s\n", t.Name(), j.Seed, replay)
 	defer func() {
 		t.Helper()
@@ -68,6 +74,7 @@ func Test(t *testing.T, s scenario.Scenario, args []string) {
 			t.Logf("seed %d; to replay: %s\nif it depends on the order of goroutines, add -det to %s, and try -schedule 1, 2, …", j.Seed, replay, flagsVariable)
 		}
 	}()
+
 	if Versions()[raceVersion] != "" {
 		runtime.GOMAXPROCS(1) // timers of a bubble on two processors crash the race detector (golang/go#78156)
 	}
@@ -93,7 +100,7 @@ func (j Job) testHere(t *testing.T) {
 	}
 }
 
-// test is run without a parent process.
+// test is the counterpart of run for a job without a parent process.
 func (j Job) test(ctx context.Context, g *watchdog, t *testing.T) error {
 	r, closeNet, err := j.stage(nil, sim.Config{Pulse: g.pulse, Panicked: g.panicked})
 	if err != nil {
@@ -103,7 +110,7 @@ func (j Job) test(ctx context.Context, g *watchdog, t *testing.T) error {
 		fmt.Fprintf(t.Output(), "%8.1fs  %s\n", r.Net.Age().Seconds(), fmt.Sprintf(format, args...))
 	}
 	result := make(chan error, 1)
-	go func() { // of its own, which t.Fatal may end
+	go func() { // a separate goroutine, because the script may call t.Fatal
 		defer close(result)
 		defer func() {
 			if v := recover(); v != nil {

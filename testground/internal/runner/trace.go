@@ -7,13 +7,13 @@ import (
 )
 
 const (
-	traceMax      = 4 << 20 // bytes of what a run says last that are kept
+	traceMax      = 4 << 20 // bytes that are kept of a run's last output
 	shortLinesMax = 30      // of a trace in a report
 )
 
-// crash is what a trace says.
+// crash summarizes a panic's trace.
 type crash struct {
-	what  string // first line of it: why the process ended
+	what  string // its first line: why the process ended
 	peer  string // "peer 7", or empty
 	short string // the first goroutine
 }
@@ -23,7 +23,7 @@ var (
 	peerLabel = regexp.MustCompile(`(?m)^goroutine \d+ [^\n]*labels:\{[^\n]*"peer": ?"(\d+)"`)
 )
 
-// readTrace finds a panic in what a process has written last.
+// readTrace finds a panic in a process's last output.
 func readTrace(text string) (crash, bool) {
 	at := crashLine.FindStringIndex(text)
 	if at == nil {
@@ -38,16 +38,16 @@ func readTrace(text string) (crash, bool) {
 			c.short = short(trace[:others+2+second+1])
 		}
 	}
-	// The goroutine that has panicked is the first. A bubble that cannot end lists
-	// who is left: the first of them with a name.
+	// The goroutine that panicked is listed first. A bubble that cannot end lists its remaining goroutines. Either way,
+	// take the first one with a peer's label.
 	if m := peerLabel.FindStringSubmatch(trace); m != nil {
 		c.peer = "peer " + m[1]
 	}
 	return c, true
 }
 
-// busy are the goroutines of a dump that run, or could: one of those in a bubble has
-// stopped its time. If there is none, all wait for something that is not in it.
+// busy returns the running and runnable goroutines of a dump: such a goroutine in a bubble stops its clock. If there is
+// none, all wait for something outside the bubble, and busy returns the start of the dump.
 func busy(dump string) string {
 	found := filter(strings.Split(dump, "\n\n"), func(stack string) bool {
 		return strings.Contains(header(stack), "[runn") && !strings.Contains(stack, ".dumpOnQuit")
@@ -58,7 +58,7 @@ func busy(dump string) string {
 	return short(strings.Join(found, "\n\n") + "\n")
 }
 
-// short is as much of a trace as people read.
+// short truncates a trace to shortLinesMax lines.
 func short(trace string) string {
 	lines := strings.SplitAfter(trace, "\n")
 	if len(lines) <= shortLinesMax {
@@ -77,11 +77,11 @@ func crashStart(line string) int {
 	return -1
 }
 
-// tail passes on a process's standard error, but keeps what may be its last crash. Of that it keeps about
-// traceMax bytes, and counts the rest: a trace begins with what matters.
+// tail passes on a process's standard error, but holds back text that may be its final crash. It keeps the first
+// traceMax bytes or so of that and counts the rest, because the start of a trace matters most.
 type tail struct {
 	pass   func(text string)
-	before string // text, on its first line
+	before string // output that preceded text on its first line
 	text   []byte
 	traced bool // text has a stack, so it is more than a log line
 	rest   int
@@ -103,7 +103,7 @@ func (t *tail) line(line string) {
 	t.text = append(append(t.text, line...), '\n')
 }
 
-// flush passes on what has turned out to be no crash.
+// flush passes on held text that has turned out not to be a crash.
 func (t *tail) flush() {
 	if t.text != nil {
 		t.pass(t.before + string(t.text))

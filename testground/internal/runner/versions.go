@@ -15,10 +15,10 @@ const (
 	raceVersion     = "race detector"
 )
 
-// versions are those of a run of j.
+// versions returns the versions to record for a run of j.
 func (c CLI) versions(j Job) map[string]string {
 	v := Versions()
-	if v[revisionVersion] == "" || j.Exact { // which is built from the source as it is now
+	if v[revisionVersion] == "" || j.Exact { // a deterministic run is built from the current source
 		delete(v, changedVersion)
 		maps.Copy(v, c.revision)
 	}
@@ -28,7 +28,7 @@ func (c CLI) versions(j Job) map[string]string {
 	return v
 }
 
-// Versions are those of what is simulated, and on what.
+// Versions returns the versions of the simulated software and of its platform.
 func Versions() map[string]string {
 	v := map[string]string{
 		"go": runtime.Version(), "system": runtime.GOOS + "/" + runtime.GOARCH, "processors": strconv.Itoa(runtime.GOMAXPROCS(0)),

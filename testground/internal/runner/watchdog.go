@@ -19,9 +19,9 @@ import (
 )
 
 const (
-	stallLooks    = 30   // at the clock within -stall; without that flag, one per second
-	blockedLooks  = 5    // in a row, at which no goroutine runs, prove a stall early
-	goroutinesFew = 5000 // whose stacks are cheap to read
+	stallLooks    = 30   // checks of the clock within -stall; without that flag, one per second
+	blockedLooks  = 5    // so many checks in a row at which no goroutine runs prove a stall early
+	goroutinesFew = 5000 // up to so many, the stacks are cheap to read
 )
 
 // stallMax is how long a run may compute at one instant. All its peers may start at the same one.
@@ -37,9 +37,9 @@ func (j Job) stallMax() time.Duration {
 type watchdog struct {
 	real   bool
 	stall  time.Duration
-	period time.Duration // between looks at the clock
+	period time.Duration // between checks of the clock
 	over   chan struct{} // the run has ended, or its clock is stopped for good
-	never  chan struct{} // to wait for a channel from outside stops a bubble's clock
+	never  chan struct{} // never ready; waiting for a channel from outside stops a bubble's clock
 
 	bubble atomic.Value // its number, as stacks write it
 	clock  atomic.Int64 // as last seen
@@ -55,6 +55,7 @@ func newWatchdog(j Job) *watchdog {
 
 // run calls body, in a bubble unless time is real, and returns its first fault or nil.
 func (g *watchdog) run(t *testing.T, body func(context.Context)) *fault {
+	// The body has its own goroutine, so that run can abandon it. synctest reports leaked goroutines by a panic.
 	go func() {
 		defer func() {
 			if v := recover(); v != nil && strings.HasPrefix(fmt.Sprint(v), "deadlock: main bubble") {
@@ -66,6 +67,7 @@ func (g *watchdog) run(t *testing.T, body func(context.Context)) *fault {
 			}
 			g.over <- struct{}{}
 		}()
+
 		if g.real {
 			body(t.Context())
 			return
@@ -76,7 +78,8 @@ func (g *watchdog) run(t *testing.T, body func(context.Context)) *fault {
 			body(t.Context())
 		})
 	}()
-	if g.real || det.Exact { // to look by the machine's clock would change a deterministic run
+
+	if g.real || det.Exact { // checks by the real clock would perturb a deterministic run
 		<-g.over
 	} else if f := g.watch(); f != nil {
 		g.fault.CompareAndSwap(nil, f)
@@ -92,7 +95,7 @@ func (g *watchdog) run(t *testing.T, body func(context.Context)) *fault {
 
 func (g *watchdog) pulse() { g.clock.Store(time.Now().UnixNano()) }
 
-// beat shows the clock of a run that sends no packets, and stops that of an abandoned one.
+// beat publishes the clock of a run that sends no packets, and stops the clock of an abandoned run.
 func (g *watchdog) beat(ctx context.Context) {
 	for tick := time.Tick(tickTime); g.fault.Load() == nil; g.pulse() {
 		if !notify.Wait(ctx, tick) {
@@ -105,7 +108,7 @@ func (g *watchdog) beat(ctx context.Context) {
 // abort abandons the run from within. It does not return.
 func (g *watchdog) abort(f *fault) {
 	g.fault.CompareAndSwap(nil, f)
-	time.Sleep(time.Nanosecond) // until all others wait, so that none uses a test that has ended
+	time.Sleep(time.Nanosecond) // lets all other goroutines block, so that none uses a test that has ended
 	g.over <- struct{}{}
 	<-g.never
 }
@@ -117,8 +120,8 @@ func (g *watchdog) panicked(v any) {
 	g.abort(blame(fmt.Sprint("panic: ", v), []string{head + "\n" + frames}))
 }
 
-// watch waits until the run is over or its clock stalls. Computation counts by its CPU time, so that a busy
-// machine fails no run.
+// watch waits until the run is over or its clock stalls. Computation is measured in CPU time, so that a busy machine
+// does not fail a run.
 func (g *watchdog) watch() *fault {
 	clock, blocked, spent := int64(0), 0, time.Duration(0)
 	for {
@@ -132,6 +135,9 @@ func (g *watchdog) watch() *fault {
 			clock, blocked, spent = now, 0, 0
 			continue
 		}
+
+		// The clock has not moved. If all goroutines that hold it are waiting, check after check, the run is blocked.
+		// Reading all stacks is expensive, so a large run is examined only when it is idle.
 		used := min(g.period, time.Duration((sysinfo.CPUSeconds()-cpu)*float64(time.Second)))
 		var awake []string
 		if idle := used < g.period/500; idle || runtime.NumGoroutine() < goroutinesFew {
@@ -144,7 +150,10 @@ func (g *watchdog) watch() *fault {
 		if blocked >= blockedLooks {
 			return blame(errStalled.Error()+": a goroutine waits for a mutex, a real socket or a channel from outside the run", awake)
 		}
-		if cpu == 0 || slices.ContainsFunc(awake, inSyscall) { // Windows has no count
+
+		// Otherwise the run is computing, which it may do for g.stall. A system call uses no CPU time, so it is charged
+		// the whole period.
+		if cpu == 0 || slices.ContainsFunc(awake, inSyscall) { // Windows reports no CPU time
 			used = g.period
 		}
 		spent += used
