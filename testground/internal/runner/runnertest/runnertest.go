@@ -11,7 +11,7 @@ import (
 	"github.com/p2pnode/p2pnode/testground/internal/runner"
 )
 
-// Main is a TestMain that is also the process of a run.
+// Main is a TestMain that lets the test binary also serve as a run's process.
 func Main(m *testing.M) {
 	// Timers of a bubble that fire on two processors at once crash the race detector
 	// (golang/go#78156).
@@ -22,7 +22,7 @@ func Main(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// Console is a command line and what it has said.
+// Console is a command line with its captured output.
 type Console struct {
 	runner.CLI
 	Stdout, Stderr bytes.Buffer
