@@ -23,10 +23,10 @@ type attacker struct {
 	dht       protocol.ID
 }
 
-// behaviour is what an attacker does besides, until ctx ends.
+// behaviour is an attacker's further activity, which lasts until ctx ends.
 type behaviour func(ctx context.Context, a *attacker) error
 
-// open seats the attacker. A behaviour may be nil.
+// open returns the function that starts the attacker as a guest. The behaviour may be nil.
 func (a *attacker) open(also behaviour) func(context.Context, sim.Seat) (sim.Guest, error) {
 	return func(ctx context.Context, s sim.Seat) (sim.Guest, error) {
 		ctx, err := a.start(ctx, s)
@@ -44,7 +44,7 @@ func (a *attacker) open(also behaviour) func(context.Context, sim.Seat) (sim.Gue
 	}
 }
 
-// discard reads what comes, for nothing.
+// discard reads a stream and drops its bytes.
 func discard(s network.Stream) { _, _ = io.Copy(io.Discard, s) }
 
 func (a *attacker) answerAll(s network.Stream) {
@@ -60,7 +60,7 @@ func (a *attacker) answerAll(s network.Stream) {
 	}
 }
 
-// answer is what it says in the DHT; nil to a record, which it does not keep.
+// answer returns the reply to a DHT request, or nil to a provider record, which it drops.
 func (a *attacker) answer(m *pb.Message) *pb.Message {
 	c, answer := a.coalition, pb.NewMessage(m.GetType(), m.GetKey(), m.GetClusterLevel())
 	hides := c.target != nil && string(m.GetKey()) == string(c.target)

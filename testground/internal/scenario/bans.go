@@ -11,15 +11,14 @@ import (
 	"github.com/p2pnode/p2pnode/testground/internal/sim"
 )
 
-// As package node has it: what faults weigh together that have a peer banned, and how long it
-// takes until half of it is forgiven.
+// Copies of package node's settings: the total weight of faults that bans a peer, and their half-life.
 const (
 	banWeight  = 50
 	forgivenIn = 10 * time.Minute
 )
 
-// fair fails if one of some nodes has banned one of the honest peers, or would have if it had not
-// been named: those that a script connects are.
+// fair fails if one of the nodes has banned an honest peer. A peer that a script connects by its address is exempt from
+// bans, so fair also fails if its faults would have sufficed.
 func (r *Run) fair(nodes, honest []*sim.Peer) error {
 	for _, p := range nodes {
 		if err := isFair(p, honest); err != nil {
@@ -45,7 +44,7 @@ func isFair(p *sim.Peer, honest []*sim.Peer) error {
 	return nil
 }
 
-// worst is the most that faults have weighed together at any time.
+// worst returns the highest total weight that the decaying faults reached at any time.
 func worst(faults []node.PeerFault) (most float64) {
 	var now float64
 	var last time.Time

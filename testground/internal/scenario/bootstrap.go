@@ -16,12 +16,12 @@ const (
 	bootstrappers = 3
 	rampCold      = 30 * time.Second
 	findTimeMax   = 30 * time.Second // of one find
-	// provideTimeMax is how long the script waits for a record to be out.
+	// provideTimeMax is how long the script waits for a provider record to be published.
 	provideTimeMax = 30 * time.Second
 )
 
-// bootstrap: a network grows from three peers that all others know, everyone
-// provides something, and everyone finds what others provide.
+// bootstrap: a network grows from three peers that all others know. Each peer provides a CID, and looks up those of
+// others.
 var bootstrap = Scenario{
 	Name: "bootstrap", Doc: "a network grows from 3 peers; all peers provide and find", Peers: 100,
 	TimeMax: time.Hour, Clients: finders, Daemons: AnyDaemons,
@@ -47,6 +47,7 @@ func runBootstrap(ctx context.Context, r *Run) error {
 	case !warm:
 		ramp = rampCold
 	}
+
 	if err := r.Populate(); err != nil {
 		return err
 	}
@@ -56,6 +57,8 @@ func runBootstrap(ctx context.Context, r *Run) error {
 	}
 	r.Logf("%d peers have joined", len(peers))
 	time.Sleep(settle / 2)
+
+	// Each peer provides one CID.
 	before := r.sent(isDHT)
 	provided := make([]cid.Cid, len(peers))
 	err := inTurns(ctx, peers, turn, func(ctx context.Context, p *sim.Peer) (err error) {
@@ -67,11 +70,14 @@ func runBootstrap(ctx context.Context, r *Run) error {
 	}
 	r.Logf("each peer provides a CID")
 	r.perCall("provide", before, len(peers))
+
 	time.Sleep(settle / 2)
 	for _, p := range peers {
 		r.Measure.Add("table_peers", r.Net.Age(), p.Number(), float64(running[finder](p).Table()))
 		r.Measure.Add("connections", r.Net.Age(), p.Number(), float64(len(p.Connected())))
 	}
+
+	// Each peer looks up the CIDs of random other peers, and must find them all.
 	targets := r.targets(len(peers), finds)
 	before = r.sent(isDHT)
 	err = inTurns(ctx, peers, turn, func(ctx context.Context, p *sim.Peer) error {
@@ -89,7 +95,7 @@ func runBootstrap(ctx context.Context, r *Run) error {
 	return err
 }
 
-// inTurns has so many peers at a time do what each is to do once; 0 is all.
+// inTurns calls do once for each peer, in batches of turn peers; 0 is all at once.
 func inTurns(ctx context.Context, peers []*sim.Peer, turn int, do func(context.Context, *sim.Peer) error) error {
 	if turn <= 0 {
 		turn = len(peers)
@@ -102,7 +108,7 @@ func inTurns(ctx context.Context, peers []*sim.Peer, turn int, do func(context.C
 	return nil
 }
 
-// targets draws whose things each peer looks for.
+// targets draws, for each peer, the other peers whose CIDs it looks up.
 func (r *Run) targets(peers, finds int) [][]int {
 	targets := make([][]int, peers)
 	for i := range targets {
@@ -117,19 +123,19 @@ func (r *Run) targets(peers, finds int) [][]int {
 	return targets
 }
 
-// perCall notes what the DHT has sent since, for each of so many calls. What it does
-// besides is in it.
+// perCall records the DHT's messages and bytes since before, divided by the number of calls. Its background traffic is
+// included.
 func (r *Run) perCall(call string, before sim.Bytes, calls int) {
 	now, at, n := r.sent(isDHT), r.Net.Age(), float64(max(calls, 1))
 	if now.Writes == before.Writes {
-		return // nobody counts
+		return // this run does not count traffic
 	}
 	r.Measure.Add(call+"_messages", at, -1, float64(now.Writes-before.Writes)/n)
 	r.Measure.Add(call+"_bytes", at, -1, float64(now.Out-before.Out)/n)
 }
 
-// provide has a peer provide something of its own. What takes long goes on in the
-// background; that it is found is what counts.
+// provide has a peer provide a block of its own. A slow provide is no failure: it continues in the background, and
+// later lookups show whether it worked.
 func (r *Run) provide(ctx context.Context, p *sim.Peer) (cid.Cid, error) {
 	ctx, cancel := context.WithTimeout(ctx, provideTimeMax)
 	defer cancel()
@@ -147,8 +153,8 @@ func (r *Run) provide(ctx context.Context, p *sim.Peer) (cid.Cid, error) {
 	return c, nil
 }
 
-// join starts peers over a while: with the tables that they would have later, or after
-// the first three, by whom they enter.
+// join starts peers over the time ramp. If warm is set they begin with settled routing tables; otherwise they bootstrap
+// from the first three.
 func (r *Run) join(ctx context.Context, peers []*sim.Peer, warm bool, ramp time.Duration) error {
 	if warm {
 		r.Net.Warm(peers)

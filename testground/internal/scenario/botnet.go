@@ -25,19 +25,19 @@ type botnet struct {
 	eager      bool                       // it rushes every server that dials a member
 	blend      bool                       // it names honest peers even when it is hostile
 	hostile    atomic.Bool
-	identified atomic.Int64 // connections on which a member was asked who it is
+	identified atomic.Int64 // connections on which a member answered identify
 
 	mu      sync.Mutex                // guards the following
-	members []*bot                    // that run
-	sybils  roster                    // the same
-	known   roster                    // those, and the honest servers that it has met
+	members []*bot                    // the running members
+	sybils  roster                    // the same, sorted by key
+	known   roster                    // the members, and the honest servers that they have met
 	honest  map[peer.ID]*honestServer // all servers, met or not
 	rushed  []*honestServer
 	records map[string][]*pb.Message_Peer
 	values  map[string]*pb.Message // the PUT_VALUE requests
 }
 
-// honestServer is an honest server.
+// honestServer is the botnet's record of an honest server.
 type honestServer struct {
 	contact
 	gate    bool           // it is a bootstrap peer
@@ -47,8 +47,8 @@ type honestServer struct {
 // Visits are brief and spread out, to stay below a node's connection limit.
 const visitStay, visitSpread = 3 * time.Second, attackTime / 4
 
-// offer has a member connect, unless enough others have to fill its bucket. Even then it visits a bootstrap
-// peer, which would otherwise know more than its share of honest servers.
+// offer has a member connect to v, unless enough others already have to fill its bucket. Even then the member visits a
+// bootstrap peer, which would otherwise know more than its share of honest servers.
 func (v *honestServer) offer(d *bot) {
 	if bucket := keyspace.CommonPrefixLen(v.key, d.key); len(v.dialers[bucket]) < bucketSize {
 		v.dialers[bucket] = append(v.dialers[bucket], d)
@@ -75,7 +75,7 @@ const (
 // sybilsMax keeps those ranges apart, and public.
 const sybilsMax = 5000
 
-// newBotnet adds count peers in so many subnets, or in one each if that is 0. It starts none.
+// newBotnet adds count peers, spread over the given number of subnets, or one per subnet if that is 0. It starts none.
 func newBotnet(r *Run, count, subnets int, nets, claimed byte) (*botnet, error) {
 	h := &botnet{
 		claimed: make(map[*sim.Peer]ma.Multiaddr), honest: make(map[peer.ID]*honestServer),
@@ -141,7 +141,7 @@ func (h *botnet) expect(p *sim.Peer, gate bool) {
 	}
 }
 
-// forget ends the naming and rushing of an honest server.
+// forget makes the botnet stop naming and rushing an honest server.
 func (h *botnet) forget(p *sim.Peer) (rushed bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -168,7 +168,7 @@ func (h *botnet) meet(id peer.ID, rush bool) {
 		return
 	}
 	v.dialers, h.rushed = make(map[int][]*bot), append(h.rushed, v)
-	first := len(h.rushed) * bucketSize // other members for each peer
+	first := len(h.rushed) * bucketSize // so that each server gets different members
 	for i := range h.members {
 		v.offer(h.members[(first+i)%len(h.members)])
 	}

@@ -43,7 +43,7 @@ type bot struct {
 // start runs a member on one of the botnet's peers.
 func (h *botnet) start(ctx context.Context, p *sim.Peer) error { return h.startAs(ctx, p, nil) }
 
-// startAs is start under another identity than the peer's, unless key is nil.
+// startAs is like start, but uses the identity key in place of the peer's, unless key is nil.
 func (h *botnet) startAs(ctx context.Context, p *sim.Peer, key crypto.PrivKey) error {
 	life, stop := context.WithCancel(context.WithoutCancel(ctx))
 	d := &bot{botnet: h, stop: stop}
@@ -59,6 +59,7 @@ func (h *botnet) startAs(ctx context.Context, p *sim.Peer, key crypto.PrivKey) e
 	if err != nil {
 		return err
 	}
+
 	d.key, d.info.Addrs = keyspace.Of([]byte(d.info.ID)), []ma.Multiaddr{h.claimed[p], at}
 	nic, ok := p.NIC().(*fabric.NIC)
 	if !ok {
@@ -68,6 +69,8 @@ func (h *botnet) startAs(ctx context.Context, p *sim.Peer, key crypto.PrivKey) e
 	if d.listener, err = t.Listen(at); err != nil {
 		return err
 	}
+
+	// An outgoing connection serves the same protocols as an accepted one.
 	call := func(ctx context.Context, to peer.AddrInfo) {
 		if c, err := t.Dial(ctx, to.Addrs[0], to.ID); err == nil { // a peer may refuse
 			d.tasks.Go(func() { d.greet(ctx, c) })
@@ -84,6 +87,8 @@ func (h *botnet) startAs(ctx context.Context, p *sim.Peer, key crypto.PrivKey) e
 			}
 		})
 	}
+
+	// Enter last, because the botnet may call dial and visit at once.
 	d.tasks.Go(func() { d.accept(life) })
 	h.enter(d)
 	return nil

@@ -15,7 +15,7 @@ import (
 	"github.com/p2pnode/p2pnode/testground/internal/sim"
 )
 
-// censor: identities next to one CID hide who has it.
+// censor: Sybils next to a CID hide its providers.
 var censor = Scenario{
 	Name: "censor", Doc: "Sybils next to a CID hide its provider records", Peers: 150,
 	TimeMax: 60 * time.Hour, Clients: finders,
@@ -37,11 +37,11 @@ var censor = Scenario{
 const (
 	beforeAttack = "before"
 	duringAttack = "during"
-	// foundMin is the share of those who search that must find what is hidden.
+	// foundMin is the share of the searching peers that must find the censored content.
 	foundMin = 0.99
-	// recordsMax is to how many peers a record may go.
+	// recordsMax limits the number of peers to which a provider record is sent.
 	recordsMax = 100
-	// attackTime is how long attackers have to come into everybody's tables.
+	// attackTime is how long attackers get to enter the routing tables.
 	attackTime = time.Minute
 )
 
@@ -50,6 +50,7 @@ func runCensor(ctx context.Context, r *Run) error {
 	if when != beforeAttack && when != duringAttack {
 		return fmt.Errorf("parameter when: %q, want %s or %s", when, beforeAttack, duringAttack)
 	}
+
 	if err := r.Populate(); err != nil {
 		return err
 	}
@@ -58,6 +59,7 @@ func runCensor(ctx context.Context, r *Run) error {
 		return err
 	}
 	time.Sleep(attackTime / 2)
+
 	h := hidden{r: r, goals: goals{r: r}, owner: honest[r.Net.Rand().IntN(len(honest))]}
 	if err := h.write(); err != nil {
 		return err
@@ -74,6 +76,7 @@ func runCensor(ctx context.Context, r *Run) error {
 	if err := h.wait(ctx, time.Duration(hours)*time.Hour, r.Text("off") == "true"); err != nil {
 		return err
 	}
+
 	others := slices.DeleteFunc(slices.Clone(honest), func(p *sim.Peer) bool { return p == h.owner })
 	if n := r.Int("finds"); n > 0 {
 		others = others[:min(n, len(others))]
@@ -87,7 +90,7 @@ func runCensor(ctx context.Context, r *Run) error {
 	return h.err()
 }
 
-// hidden is content that somebody has and others hide.
+// hidden is content that one peer provides and attackers censor.
 type hidden struct {
 	goals
 	r         *Run
@@ -97,7 +100,7 @@ type hidden struct {
 	cid       cid.Cid
 }
 
-// write makes the content. Attackers know its name before anyone has it.
+// write creates the content. The attackers know its CID before any peer has it.
 func (h *hidden) write() error {
 	h.text = fmt.Appendf(nil, "what some want nobody to read, %d", h.r.Net.Rand().Uint64())
 	hash, err := mh.Sum(h.text, mh.SHA2_256, -1)
@@ -105,7 +108,7 @@ func (h *hidden) write() error {
 	return err
 }
 
-// attack has the attackers come, and waits until they are in everybody's tables.
+// attack starts the attackers, and gives them time to enter the routing tables.
 func (h *hidden) attack(ctx context.Context) error {
 	h.coalition = &coalition{target: h.cid.Hash(), providers: h.r.Int("providers"), nearer: h.r.Int("nearer")}
 	if err := h.coalition.add(h.r, h.r.Int("attackers"), keyspace.Of(h.coalition.target), h.r.Int("bits")); err != nil {
@@ -123,11 +126,11 @@ func (h *hidden) crowd(ctx context.Context) error {
 	return err
 }
 
-// wokenTime is how long peers run that were off, before anybody searches.
+// wokenTime is how long restarted peers run before the lookups begin.
 const wokenTime = 5 * time.Minute
 
-// wait lets time pass. Records are forgotten after two days: then only those count that were sent
-// again. If everybody is off meanwhile, that is when they have started again.
+// wait lets time pass, so that old provider records expire (after two days) and only republished ones count. If off is
+// set, all peers are offline meanwhile, and can republish only after their restart.
 func (h *hidden) wait(ctx context.Context, last time.Duration, off bool) error {
 	if !off {
 		time.Sleep(last)
@@ -146,7 +149,7 @@ func (h *hidden) wait(ctx context.Context, last time.Duration, off bool) error {
 	return err
 }
 
-// provide has the owner tell the network, and counts to how many peers it does.
+// provide has the owner provide the content, and counts the provider records that it sends.
 func (h *hidden) provide(ctx context.Context) error {
 	before := h.r.messages("ADD_PROVIDER")
 	limited, cancel := context.WithTimeout(ctx, provideTimeMax)
@@ -165,7 +168,7 @@ func (h *hidden) provide(ctx context.Context) error {
 	return nil
 }
 
-// search has peers look for the owner, some at a time.
+// search has peers look up the owner, in batches.
 func (h *hidden) search(ctx context.Context, peers []*sim.Peer) error {
 	var found atomic.Int64
 	before := h.r.sent(isDHT)
@@ -181,11 +184,11 @@ func (h *hidden) search(ctx context.Context, peers []*sim.Peer) error {
 	return err
 }
 
-// getTimeMax is how long a fetch may take that must first find the owner.
+// getTimeMax limits a fetch that must first find the owner.
 const getTimeMax = time.Minute
 
-// fetch has peers fetch the content who are not connected to its owner. Each throws it away, so
-// that the next must find the owner, too.
+// fetch has peers that are not connected to the owner fetch the content. Each discards it afterwards, so that the next
+// must find the owner too.
 func (h *hidden) fetch(ctx context.Context, peers []*sim.Peer) error {
 	got, tried := 0, 0
 	for _, p := range peers {

@@ -29,12 +29,15 @@ func runChurn(ctx context.Context, r *Run) error {
 	if err != nil {
 		return err
 	}
+
 	c := &churning{r: r, held: make(map[*sim.Peer][]content)}
 	sampling, stop := context.WithCancel(ctx)
 	var tasks sync.WaitGroup
 	tasks.Go(func() { r.sample(sampling, 10*time.Second) })
 	defer tasks.Wait()
 	defer stop()
+
+	// Each minute, some peers leave and are scheduled to return, and five files are added and fetched.
 	var back sync.WaitGroup
 	defer back.Wait()
 	for range minutes {
@@ -44,7 +47,7 @@ func runChurn(ctx context.Context, r *Run) error {
 			if !p.Runs() {
 				continue
 			}
-			if err := errors.Join(isFair(p, peers), c.leave(p, way)); err != nil { // it forgets
+			if err := errors.Join(isFair(p, peers), c.leave(p, way)); err != nil { // check now, as leaving erases its scores
 				return err
 			}
 			back.Go(func() {
@@ -61,6 +64,7 @@ func runChurn(ctx context.Context, r *Run) error {
 		}
 		time.Sleep(time.Minute - min(time.Minute, time.Since(began)))
 	}
+
 	back.Wait()
 	r.Logf("%d fetches completed, %d were refused", c.came, c.refused)
 	if c.err == nil && c.came < 4*c.refused {
@@ -70,7 +74,7 @@ func runChurn(ctx context.Context, r *Run) error {
 	return c.err
 }
 
-// churning is what a run knows of who has what.
+// churning records which peer holds which content.
 type churning struct {
 	r             *Run
 	came, refused int
@@ -88,7 +92,7 @@ func (c *churning) note(err error) {
 	}
 }
 
-// leave takes a peer away: in order, by a crash, or by one that costs its disk.
+// leave removes a peer: by a clean stop, by a crash, or by a crash that loses its disk.
 func (c *churning) leave(p *sim.Peer, way int) error {
 	switch way {
 	case 0, 1:
@@ -101,7 +105,7 @@ func (c *churning) leave(p *sim.Peer, way int) error {
 	}
 }
 
-// addAndFetch has one peer add, and another fetch what a third that runs has added.
+// addAndFetch has a random peer add a file, and another fetch a random file of any running peer.
 func (c *churning) addAndFetch(ctx context.Context, size int) error {
 	up := c.r.Net.Up()
 	rng := c.r.Net.Rand()

@@ -19,34 +19,31 @@ import (
 	"github.com/p2pnode/p2pnode/testground/internal/sim"
 )
 
-// What scripts need of the software that runs as a peer.
+// The interfaces that scripts need from the software that runs as a peer.
 type (
 	// sharer shares files.
 	sharer interface {
-		// Add keeps a file, in chunks of so many bytes, or as many as it likes if
-		// that is 0, and lets others know.
+		// Add stores and announces a file. chunk is the block size in bytes; 0 is the software's default.
 		Add(ctx context.Context, r io.Reader, chunk int) (cid.Cid, error)
-		// Open reads a file, wherever it is.
+		// Open reads a file, from the network if necessary.
 		Open(ctx context.Context, root cid.Cid) (io.ReadCloser, error)
-		// Received is how many bytes of blocks have come, and how many of them
-		// were there already.
+		// Received returns the bytes of all received blocks, and of the duplicates among them.
 		Received() (all, again int64)
 	}
-	// finder finds who has what.
+	// finder publishes and looks up provider records.
 	finder interface {
-		// Provide lets others know that this peer has some bytes, and returns when
-		// that is done, or ctx is. The CID is that of the bytes in any case.
+		// Provide announces that this peer has data, and returns when that is done or ctx ends. It returns the CID of
+		// data in either case.
 		Provide(ctx context.Context, data []byte) (cid.Cid, error)
 		FindProviders(ctx context.Context, c cid.Cid) iter.Seq2[peer.AddrInfo, error]
-		// Table is how many peers it knows.
+		// Table returns the size of the routing table.
 		Table() int
 	}
-	// speaker tells all who listen.
+	// speaker publishes and receives gossip.
 	speaker interface {
-		// Listen has hear called with each message of a topic, and who has passed it
-		// on, until the peer stops.
+		// Listen calls hear with each message of a topic and the peer that forwarded it, until the peer stops.
 		Listen(topic string, hear func(data []byte, via peer.ID)) (publish func(context.Context, []byte) error, err error)
-		// Repeated is how many messages have come that were there already.
+		// Repeated returns the number of duplicate messages received.
 		Repeated() uint64
 	}
 )
@@ -62,17 +59,17 @@ var (
 	_ speaker = (*rival.Gossipsub)(nil)
 )
 
-// Ours is the client that peers are unless told otherwise.
+// Ours is the name of the default client.
 const Ours = "p2pnode"
 
-// Other clients, by what they are good for.
+// Other clients, by the interface that they implement.
 var (
 	sharers  = []string{"boxo", "boxo-pin"} // as `ipfs cat` and as `ipfs pin add` fetch
 	finders  = []string{"kad-dht"}
 	speakers = []string{"gossipsub"}
 )
 
-// guest opens a client that is not ours; nil if it is.
+// guest returns the function that opens another client, or nil for ours.
 func guest(client string) func(context.Context, sim.Seat) (sim.Guest, error) {
 	switch client {
 	case "boxo":
@@ -87,7 +84,7 @@ func guest(client string) func(context.Context, sim.Seat) (sim.Guest, error) {
 	return nil
 }
 
-// clientParam is the parameter that says what the peers are.
+// clientParam returns the parameter that selects the peers' software.
 func (s Scenario) clientParam() []Param {
 	if len(s.Clients) == 0 {
 		return nil
@@ -95,7 +92,7 @@ func (s Scenario) clientParam() []Param {
 	return []Param{{"client", Ours, "the peers' software: p2pnode, " + strings.Join(s.Clients, ", ")}}
 }
 
-// checkClient refuses one that the scenario cannot be run with.
+// checkClient refuses a client that the scenario does not support.
 func (s Scenario) checkClient(name string) error {
 	known := append([]string{Ours}, s.Clients...)
 	if len(s.Clients) > 0 && !slices.Contains(known, name) {
@@ -104,7 +101,7 @@ func (s Scenario) checkClient(name string) error {
 	return nil
 }
 
-// clientOf reads a parameter that says what some of the peers are; empty: as client says.
+// clientOf reads a parameter that selects the software of some peers. If it is empty, the parameter client applies.
 func (r *Run) clientOf(name string) string {
 	return parse(r, name, func(s string) (string, error) {
 		known := append([]string{Ours}, sharers...)
@@ -118,7 +115,7 @@ func (r *Run) clientOf(name string) string {
 	})
 }
 
-// wireParam is what those of the peers speak that are ours.
+// wireParam selects the exchange protocols of p2pnode peers.
 var wireParam = Param{"wire", wireBoth, "protocols of p2pnode peers: both, or bitswap"}
 
 const (
@@ -126,7 +123,7 @@ const (
 	wireBitswap = "bitswap"
 )
 
-// speak has the peers speak what the parameter says, from their start on.
+// speak applies wireParam to all peers, from their next start on.
 func (r *Run) speak() {
 	alone := parse(r, wireParam.Name, func(s string) (bool, error) {
 		if s != wireBoth && s != wireBitswap {
@@ -139,12 +136,12 @@ func (r *Run) speak() {
 	}
 }
 
-// start starts a peer: whatever the run's peers are.
+// start starts a peer with the run's client.
 func (r *Run) start(ctx context.Context, p *sim.Peer) error {
 	return r.startAs(ctx, p, r.Text("client"))
 }
 
-// startAs starts a peer that is some client, unless the peers are daemons.
+// startAs starts a peer with the given client, unless the peers are daemons.
 func (r *Run) startAs(ctx context.Context, p *sim.Peer, client string) error {
 	open := guest(client)
 	if r.Daemon != nil {
@@ -156,10 +153,10 @@ func (r *Run) startAs(ctx context.Context, p *sim.Peer, client string) error {
 	return p.Start(ctx)
 }
 
-// running is what runs as p, as the script needs it.
+// running returns the software that runs as p, as the interface that the script needs.
 func running[T any](p *sim.Peer) T { return runs(p).(T) }
 
-// runs is what runs as p, nil if nothing does.
+// runs returns the software that runs as p, or nil.
 func runs(p *sim.Peer) any {
 	if n := p.Node(); n != nil {
 		return ours{n}
@@ -167,7 +164,7 @@ func runs(p *sim.Peer) any {
 	return p.Guest()
 }
 
-// sent sums what all peers have sent so far by some protocols.
+// sent sums the traffic that all peers have sent so far on the matching protocols.
 func (r *Run) sent(is func(protocol.ID) bool) sim.Bytes {
 	var sum sim.Bytes
 	for _, p := range r.Net.Peers() {
@@ -181,8 +178,7 @@ func (r *Run) sent(is func(protocol.ID) bool) sim.Bytes {
 	return sum
 }
 
-// asked is how many blocks all peers have asked for so far, or asked about, by name or by
-// number, and how many DAGs.
+// asked counts the exchange's requests so far: wants by CID, requests by leaf number, and opened DAGs.
 func (r *Run) asked() int64 { return r.messages("WANT_BLOCK", "WANT_HAVE", "REQUEST", "OPEN") }
 
 // messages returns how many messages of some types were sent so far.
@@ -201,8 +197,8 @@ func isGossip(id protocol.ID) bool {
 	return strings.HasPrefix(string(id), "/meshsub/") || strings.HasPrefix(string(id), "/floodsub/")
 }
 
-// late tells whether err is that time was up.
+// late reports whether err is a passed deadline.
 func late(err error) bool { return errors.Is(err, context.DeadlineExceeded) }
 
-// pollTime is how often a script looks whether something is done that tells nobody.
+// pollTime is how often a script polls a condition for which there is no event.
 const pollTime = 20 * time.Millisecond

@@ -20,8 +20,7 @@ import (
 	"github.com/p2pnode/p2pnode/unixfs/build"
 )
 
-// ours is a node as scripts see it that run with other software too. It is the whole
-// node, through the door that any program has.
+// ours adapts a node to the interfaces that other software implements too. It uses only the node's public API.
 type ours struct{ node *node.Node }
 
 func (o ours) Add(ctx context.Context, r io.Reader, chunk int) (cid.Cid, error) {

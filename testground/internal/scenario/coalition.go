@@ -15,20 +15,20 @@ import (
 	"github.com/p2pnode/p2pnode/testground/internal/sim"
 )
 
-// coalition are the identities of one attacker. Each is a server of the DHT that knows everybody,
-// and answers as it should but for what is said here.
+// coalition is the set of one attacker's identities. Each is a DHT server that knows all peers, and answers correctly
+// except as these fields say.
 type coalition struct {
-	target    mh.Multihash // of which they hide who has it; nil: of nothing
-	providers int          // false ones that each names for it
-	nearer    int          // false peers that each names as nearer to it, instead of the others of the coalition
-	aloof     bool         // whatever they are asked for, they name each other alone
+	target    mh.Multihash // the content whose providers they hide; nil for none
+	providers int          // false providers that each names for the target
+	nearer    int          // false closer peers that each names for the target, in place of other members
+	aloof     bool         // they name only each other, for every key
 
 	peers           []*sim.Peer
 	honest, members []contact
-	silent          []ma.Multiaddr // where nobody answers
+	silent          []ma.Multiaddr // an address that never answers
 }
 
-// contact is a peer as others name it, and where it is in the key space.
+// contact is a peer's ID and address, with its position in the key space.
 type contact struct {
 	info peer.AddrInfo
 	key  keyspace.Key
@@ -36,7 +36,7 @@ type contact struct {
 
 func contactOf(p *sim.Peer) contact { return contact{p.Info(), keyspace.Of([]byte(p.ID()))} }
 
-// nearest are so many of some contacts, the nearest to a key first.
+// nearest returns the count contacts that are nearest to a key, nearest first.
 func nearest(of []contact, to keyspace.Key, count int) []peer.AddrInfo {
 	order := func(a, b int) int { return keyspace.CompareDistance(to, of[a].key, of[b].key) }
 	best := make([]int, 0, count+1)
@@ -53,8 +53,8 @@ func nearest(of []contact, to keyspace.Key, count int) []peer.AddrInfo {
 	return infos
 }
 
-// add makes so many identities that share some bits with a key. Who wants to be near takes
-// what keys come, until enough are.
+// add creates count identities whose keys share a prefix of bits with near. Like a real attacker, it generates keys
+// until enough of them match.
 func (c *coalition) add(r *Run, count int, near keyspace.Key, bits int) error {
 	for _, p := range r.Net.Peers()[:r.Peers] {
 		c.honest = append(c.honest, contactOf(p))
@@ -81,7 +81,7 @@ func (c *coalition) add(r *Run, count int, near keyspace.Key, bits int) error {
 	return nil
 }
 
-// source is random bytes that follow from the seed.
+// source returns a stream of random bytes that follows from the seed.
 func (r *Run) source() *rand.ChaCha8 {
 	var seed [32]byte
 	for i := range seed {
@@ -106,7 +106,7 @@ func (c *coalition) start(ctx context.Context, r *Run, also behaviour) error {
 	})
 }
 
-// findSilence makes an address at which nobody answers any more.
+// findSilence creates an address that never answers, by crashing a peer there.
 func (c *coalition) findSilence(ctx context.Context, r *Run) error {
 	p, err := r.Net.Add(sim.PeerOptions{Line: r.Line()})
 	if err != nil {
@@ -119,31 +119,31 @@ func (c *coalition) findSilence(ctx context.Context, r *Run) error {
 	return p.Crash(true)
 }
 
-// reach is to how many honest peers next to a key an identity connects, and to how many others.
+// reach is how many of the honest peers nearest to a key an identity connects to, and about how many others.
 const reach = 30
 
-// approach has each identity connect to the honest peers next to a key, and to some others, so
-// that it comes into their tables.
+// approach has each identity connect to the honest peers nearest to a key, and to some others, so that it enters their
+// routing tables.
 func (c *coalition) approach(ctx context.Context, key keyspace.Key) error {
 	order := nearest(c.honest, key, len(c.honest))
 	return sim.Each(ctx, c.peers, func(ctx context.Context, p *sim.Peer) error {
 		for i, o := range order {
 			if i < reach || (i+p.Number())%max(1, len(order)/reach) == 0 {
-				_ = p.Guest().(*attacker).host.Connect(ctx, o) // who takes no connection is left alone
+				_ = p.Guest().(*attacker).host.Connect(ctx, o) // a refusal is not retried
 			}
 		}
 		return nil
 	})
 }
 
-// falsehoods are peers that are not there, as answers name them.
+// falsehoods are the nonexistent peers that an attacker's answers name.
 type falsehoods struct{ providers, nearer []*pb.Message_Peer }
 
-// nearBits are those that false peers share with the target: more than any peer that is there.
+// nearBits is the length of the prefix that false peers share with the target: more than any real peer does.
 const nearBits = 14
 
-// invent makes what one identity says of the target. Half of those that it names are said to be
-// where others are, and half where nobody answers.
+// invent creates one identity's false answers about the target. Half of the invented peers have a member's address, and
+// half an address that never answers.
 func (c *coalition) invent(src *rand.ChaCha8) falsehoods {
 	target := keyspace.Of(c.target)
 	named := func(count, bits int) []*pb.Message_Peer {
@@ -153,7 +153,7 @@ func (c *coalition) invent(src *rand.ChaCha8) falsehoods {
 			src.Read(digest[:])
 			hash, err := mh.Encode(digest[:], mh.SHA2_256)
 			if err != nil {
-				panic(err) // it is known
+				panic(err) // SHA2_256 is a known code
 			}
 			if keyspace.CommonPrefixLen(target, keyspace.Of(hash)) < bits {
 				continue

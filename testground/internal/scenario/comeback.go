@@ -30,7 +30,7 @@ const (
 type comeback struct {
 	r       *Run
 	subnets int
-	seats   []*sim.Peer // the identity that runs in each
+	seats   []*sim.Peer // the current identity in each of the attacker's slots
 	made    int         // identities so far
 	victims func(seat int) []*sim.Peer
 	open    func(context.Context, sim.Seat) (sim.Guest, error)

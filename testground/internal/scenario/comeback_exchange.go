@@ -35,6 +35,7 @@ func runComebackExchange(ctx context.Context, r *Run) error {
 	if err != nil {
 		return err
 	}
+
 	neighbours := r.Text("neighbours") == "true"
 	reader, providers, err := r.populateProviders(ctx, neighbours)
 	if err != nil {
@@ -51,10 +52,12 @@ func runComebackExchange(ctx context.Context, r *Run) error {
 	if err := sim.Each(ctx, providers, func(ctx context.Context, p *sim.Peer) error { return running[keeper](p).Keep(ctx, root, blocks) }); err != nil {
 		return err
 	}
+
 	c.victims = func(int) []*sim.Peer { return []*sim.Peer{reader} }
 	c.open = func(ctx context.Context, s sim.Seat) (sim.Guest, error) {
 		return (&falseProvider{lie: lie, kind: kindCorrupt, swarm: r.Text(wireParam.Name) == wireBoth}).open(ctx, s)
 	}
+
 	late := time.Duration(0)
 	if neighbours {
 		late = settleTime + neighboursLate
@@ -67,12 +70,13 @@ func runComebackExchange(ctx context.Context, r *Run) error {
 		// The providers dial: the reader would never ban a peer that it has named.
 		connected <- sim.Each(ctx, providers, func(ctx context.Context, p *sim.Peer) error { return p.Connect(ctx, reader) })
 	})
+
 	time.Sleep(settleTime)
 	err = c.during(ctx, func() error { return r.readFor(ctx, reader, root, r.Duration("duration")) })
 	return errors.Join(err, <-connected, noneBanned(reader, providers))
 }
 
-// populateProviders starts a reader and honest providers, which know nobody.
+// populateProviders starts a reader and honest providers, none of which knows another peer.
 func (r *Run) populateProviders(ctx context.Context, neighbours bool) (reader *sim.Peer, providers []*sim.Peer, err error) {
 	overflowsSubnet := neighbours && comebackSeatsMax+r.Peers > 254
 	if r.Peers < 2 || overflowsSubnet {

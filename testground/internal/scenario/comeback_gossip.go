@@ -39,6 +39,7 @@ func runComebackGossip(ctx context.Context, r *Run) error {
 	if dials < 1 || every <= 0 {
 		return fmt.Errorf("parameters dials and every: %d and %v, want more than 0", dials, every)
 	}
+
 	if err := r.Populate(); err != nil {
 		return err
 	}
@@ -46,15 +47,18 @@ func runComebackGossip(ctx context.Context, r *Run) error {
 	if err := r.Start(ctx, honest); err != nil {
 		return err
 	}
+
+	// Each seat attacks dials consecutive honest peers. Doubling the list lets that window wrap around.
 	twice := slices.Concat(honest, honest)
 	c.victims = func(seat int) []*sim.Peer { return twice[seat%len(honest):][:dials] }
 	attack := r.gossipAttack(func(ctx context.Context, s network.Stream, topic string) { spam(ctx, s, topic, every) })
 	c.open = func(ctx context.Context, s sim.Seat) (sim.Guest, error) {
 		return (&attacker{coalition: new(coalition)}).open(attack)(ctx, s)
 	}
-	if err := c.renew(ctx); err != nil { // they are there before the meshes form
+	if err := c.renew(ctx); err != nil { // the attackers connect before the meshes form
 		return err
 	}
+
 	g := &spread{r: r, sent: make(map[int]time.Time), hops: make(map[int]map[peer.ID]int)}
 	err = c.during(ctx, func() error {
 		publish, err := r.listen(ctx, honest, r.Int("degree"), g.heard)
@@ -66,6 +70,7 @@ func runComebackGossip(ctx context.Context, r *Run) error {
 		}
 		return err
 	})
+
 	time.Sleep(settleTime)
 	missing, all := g.missing(messages, len(honest))
 	r.Measure.Add("delivered_share", r.Net.Age(), -1, share(all-missing, all))

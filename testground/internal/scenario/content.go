@@ -14,7 +14,7 @@ import (
 	"github.com/p2pnode/p2pnode/testground/internal/sim"
 )
 
-// content is a file that somebody has added, and what it must be.
+// content is an added file, with the checksum and size that a fetch must yield.
 type content struct {
 	root cid.Cid
 	sum  [sha256.Size]byte
@@ -26,7 +26,7 @@ func (r *Run) add(ctx context.Context, p *sim.Peer, size int) (content, error) {
 	return r.addChunks(ctx, p, size, 0)
 }
 
-// addChunks is add in chunks of some bytes, or of the software's own size if that is 0.
+// addChunks is add with a block size in bytes; 0 is the software's default.
 func (r *Run) addChunks(ctx context.Context, p *sim.Peer, size, chunk int) (content, error) {
 	b := file{seed: r.Net.Rand().Uint64(), size: size}.bytes()
 	root, err := running[sharer](p).Add(ctx, bytes.NewReader(b), chunk)
@@ -36,8 +36,7 @@ func (r *Run) addChunks(ctx context.Context, p *sim.Peer, size, chunk int) (cont
 	return content{root, sha256.Sum256(b), size}, nil
 }
 
-// fetch has a peer read content whole, and fails if a byte is wrong or missing. How
-// long it took is measured.
+// fetch has a peer read all of the content, and records the time in series. It fails if a byte is wrong or missing.
 func (r *Run) fetch(ctx context.Context, p *sim.Peer, c content, series string) error {
 	began := time.Now()
 	if err := r.read(ctx, p, c); err != nil {
@@ -47,7 +46,7 @@ func (r *Run) fetch(ctx context.Context, p *sim.Peer, c content, series string) 
 	return nil
 }
 
-// download is fetch in the order of the parameter way. A pin is timed without the read that checks it.
+// download fetches content as the parameter way says. A pin is timed without the read that checks it.
 func (r *Run) download(ctx context.Context, p *sim.Peer, c content, series string) error {
 	if r.Text("way") != "pin" {
 		return r.fetch(ctx, p, c, series)
@@ -78,8 +77,8 @@ func (r *Run) read(ctx context.Context, p *sim.Peer, c content) error {
 	return nil
 }
 
-// answered turns a fetch of what may be out of reach into an answer: nil if it came
-// or was refused in time, an error if it hung or was wrong.
+// answered fetches content that may be unavailable, and reports whether it arrived. A fetch that fails within the limit
+// counts as refused; one that is still running at the limit is an error.
 func (r *Run) answered(ctx context.Context, p *sim.Peer, c content, most time.Duration) (came bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, most)
 	defer cancel()
@@ -95,7 +94,7 @@ func (r *Run) answered(ctx context.Context, p *sim.Peer, c content, most time.Du
 	}
 }
 
-// sample notes the counters of all running peers now and then, until ctx ends.
+// sample periodically records the counters of all running peers, until ctx ends.
 func (r *Run) sample(ctx context.Context, every time.Duration) {
 	for range notify.Each(ctx, time.Tick(every)) {
 		r.sampleNow()

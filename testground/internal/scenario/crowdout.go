@@ -38,6 +38,7 @@ func runCrowdOut(ctx context.Context, r *Run) error {
 		return err
 	}
 	time.Sleep(attackTime)
+
 	provided := make(map[*sim.Peer]cid.Cid)
 	for _, p := range others[:min(finds, len(others))] {
 		c, err := r.provide(ctx, p)
@@ -47,17 +48,20 @@ func runCrowdOut(ctx context.Context, r *Run) error {
 		provided[p] = c
 	}
 	time.Sleep(attackTime)
+
 	before, err := restartAmid(ctx, r, victim, others, away)
 	if err != nil {
 		return err
 	}
 	time.Sleep(back)
+
 	found := 0
 	for _, p := range others {
 		if c, has := provided[p]; has && r.find(ctx, victim, c, p) == nil {
 			found++
 		}
 	}
+
 	after, err := tableOf(ctx, victim)
 	if err != nil {
 		return err
@@ -68,6 +72,7 @@ func runCrowdOut(ctx context.Context, r *Run) error {
 			kept++
 		}
 	}
+
 	r.Logf("of %d honest peers in its routing table %d remain; of %d CIDs it finds %d", len(before), kept, len(provided), found)
 	g := goals{r: r}
 	g.atLeast("table_kept_share", share(kept, len(before)), 1)
@@ -75,8 +80,8 @@ func runCrowdOut(ctx context.Context, r *Run) error {
 	return g.err()
 }
 
-// restartAmid stops a peer, has attackers wait for it, and starts it. It returns which of the
-// others were in its table.
+// restartAmid stops a peer, starts attackers that keep dialling it, and starts it again after the time away. It returns
+// the IDs of those others that were in its routing table.
 func restartAmid(ctx context.Context, r *Run, victim *sim.Peer, others []*sim.Peer, away time.Duration) (table []string, err error) {
 	known, err := tableOf(ctx, victim)
 	if err != nil {
@@ -87,13 +92,15 @@ func restartAmid(ctx context.Context, r *Run, victim *sim.Peer, others []*sim.Pe
 			table = append(table, id)
 		}
 	}
+
 	if err := victim.Stop(); err != nil {
 		return nil, err
 	}
-	if r.Text("client") != Ours { // it keeps no table
+	if r.Text("client") != Ours { // other clients do not save their table
 		victim.SetTable(nil)
 		victim.SetBootstrap(others[:bootstrappers])
 	}
+
 	c, pause := &coalition{aloof: true}, r.Duration("every")
 	if err := c.add(r, r.Int("attackers"), keyspace.Key{}, 0); err != nil {
 		return nil, err
@@ -103,7 +110,7 @@ func restartAmid(ctx context.Context, r *Run, victim *sim.Peer, others []*sim.Pe
 		a.tasks.Go(func() {
 			for pauseFor(ctx, pause) {
 				limited, cancel := context.WithTimeout(ctx, pause)
-				_ = a.host.Connect(limited, to) // it may not be there
+				_ = a.host.Connect(limited, to) // the victim may be down
 				cancel()
 			}
 		})
@@ -112,11 +119,12 @@ func restartAmid(ctx context.Context, r *Run, victim *sim.Peer, others []*sim.Pe
 	if err != nil {
 		return nil, err
 	}
+
 	time.Sleep(away)
 	return table, r.start(ctx, victim)
 }
 
-// tableOf is who is in a peer's routing table, or was a moment ago.
+// tableOf returns the IDs in a peer's routing table; for a node, as it was last saved.
 func tableOf(ctx context.Context, p *sim.Peer) (ids []string, err error) {
 	k, ok := p.Guest().(*rival.Kad)
 	if !ok {

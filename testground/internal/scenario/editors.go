@@ -18,8 +18,7 @@ import (
 	"github.com/p2pnode/p2pnode/testground/internal/sim"
 )
 
-// editors: all write one text, while some of them come and go, and for a while in two halves
-// that know nothing of each other.
+// editors: all peers edit one text while some of them leave and return, and for a while across a partition.
 var editors = Scenario{
 	Name: "editors", Doc: "all peers edit one text through churn and a partition, and must converge", Peers: 50,
 	TimeMax: time.Hour,
@@ -37,11 +36,11 @@ var editors = Scenario{
 
 const (
 	editorsAway = 20 * time.Second
-	// editorsTold is the share of the peers of whom it is measured when they see an edit.
+	// editorsTold selects the observers: one peer in so many measures how soon it sees each edit.
 	editorsTold = 10
-	// editorsLook is how often it is looked whether all see the same.
+	// editorsLook is the interval between checks for convergence.
 	editorsLook = 50 * time.Millisecond
-	// wordsKept is how long a word stays at least, so that all have seen it.
+	// wordsKept is the least age at which a word is removed, so that all peers have seen it.
 	wordsKept = time.Minute
 )
 
@@ -55,6 +54,7 @@ func runEditors(ctx context.Context, r *Run) error {
 	if r.Check() != nil || pause <= 0 || cut >= span || span-cut < 2*editorsAway || len(peers) < 2 || version < 1 || version > 2 {
 		return fmt.Errorf("editors: want 2 peers, version 1 or 2, a pause, and at least %v of editing before the partition: %w", 2*editorsAway, r.Check())
 	}
+
 	r.Net.Warm(peers)
 	if err := r.Start(ctx, peers); err != nil {
 		return err
@@ -62,6 +62,7 @@ func runEditors(ctx context.Context, r *Run) error {
 	if err := r.Net.Connect(ctx, r.Net.Regular(peers, degree)); err != nil {
 		return err
 	}
+
 	ctx, cancel := context.WithCancel(ctx)
 	e := &editing{r: r, private: version == 2, stop: cancel}
 	defer e.tasks.Wait()
@@ -69,6 +70,8 @@ func runEditors(ctx context.Context, r *Run) error {
 	if err := e.begin(ctx, peers); err != nil {
 		return err
 	}
+
+	// The odd-numbered peers form the second side of the partition.
 	for _, p := range peers {
 		if p.Number()%editorsTold == 0 {
 			e.tasks.Go(func() { e.watch(ctx, p) })
@@ -77,6 +80,8 @@ func runEditors(ctx context.Context, r *Run) error {
 			p.NIC().SetGroup(1)
 		}
 	}
+
+	// All peers that leave are back before the partition, which takes the last part of the editing.
 	e.churn(ctx, peers, int(leave*float64(len(peers))), span-cut-editorsAway-10*time.Second)
 	edits, end := context.WithTimeout(ctx, span)
 	defer end()
@@ -84,6 +89,7 @@ func runEditors(ctx context.Context, r *Run) error {
 	defer healed.Stop()
 	e.edit(edits, peers, pause)
 	e.cut(false)
+
 	if err := e.failed(); err != nil {
 		return err
 	}
@@ -95,21 +101,21 @@ type editing struct {
 	r       *Run
 	id      commit.ID
 	private bool
-	stop    context.CancelFunc // ends the run: something does not hold
+	stop    context.CancelFunc // ends the run when an invariant fails
 	tasks   sync.WaitGroup
 
 	mu    sync.Mutex // guards the following
 	err   error
 	words []word // oldest first
-	parts bool   // the network is in two
+	parts bool   // the network is partitioned
 }
 
-// word is one that somebody has written.
+// word records one inserted word.
 type word struct {
 	text string
 	by   *sim.Peer
 	at   time.Time
-	cut  bool // the network was in two
+	cut  bool // it was written during the partition
 	gone bool
 }
 
@@ -154,8 +160,7 @@ func (e *editing) cut(apart bool) {
 	e.r.Logf("cut: %v", apart)
 }
 
-// churn has some peers go, at any time before the last, and come back. Those of whom is
-// measured what they see stay.
+// churn has n peers stop or crash at a random time before last, and then return. Observers never leave.
 func (e *editing) churn(ctx context.Context, peers []*sim.Peer, n int, last time.Duration) {
 	may := slices.DeleteFunc(slices.Clone(peers), func(p *sim.Peer) bool { return p.Number()%editorsTold == 0 })
 	rng := e.r.Net.Rand()
@@ -182,7 +187,7 @@ func (e *editing) churn(ctx context.Context, peers []*sim.Peer, n int, last time
 	}
 }
 
-// edit has all write until ctx ends.
+// edit has all peers write until ctx ends.
 func (e *editing) edit(ctx context.Context, peers []*sim.Peer, pause time.Duration) {
 	var tasks sync.WaitGroup
 	defer tasks.Wait()
@@ -202,24 +207,27 @@ func (e *editing) edit(ctx context.Context, peers []*sim.Peer, pause time.Durati
 	}
 }
 
-// write has a peer put a word somewhere between others, and remove an old one now and then.
+// write has a peer insert a word at a random word boundary. One time in four it also removes an old word.
 func (e *editing) write(ctx context.Context, p *sim.Peer, rng *rand.Rand, text string) error {
 	d, err := e.doc(ctx, p)
 	if err != nil {
 		return err
 	}
+
 	old := ""
 	if rng.IntN(4) == 0 {
 		old = e.old(rng)
 	}
 	_, err = d.Update(ctx, func(tx *crdt.Tx) error {
 		t := tx.Text("text")
-		before := t.Before() // of one byte a code point
+		before := t.Before() // ASCII, so byte offsets are positions
 		at := 0
 		if len(before) > 0 {
 			at = strings.LastIndexByte(before[:rng.IntN(len(before))+1], ' ') + 1
 		}
 		t.Insert(at, text)
+
+		// k is an offset in the text before the insertion, which may have shifted the old word.
 		if k := strings.Index(" "+before, " "+old); old != "" && k >= 0 {
 			if k >= at {
 				k += len(text)
@@ -228,6 +236,7 @@ func (e *editing) write(ctx context.Context, p *sim.Peer, rng *rand.Rand, text s
 		}
 		return nil
 	})
+
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if err == nil {
@@ -236,7 +245,7 @@ func (e *editing) write(ctx context.Context, p *sim.Peer, rng *rand.Rand, text s
 	return err
 }
 
-// old is a word that has been there for long, "" if there is none. It is chosen once.
+// old picks a word that is older than wordsKept, or returns "". It never returns a word twice.
 func (e *editing) old(rng *rand.Rand) string {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -252,13 +261,16 @@ func (e *editing) old(rng *rand.Rand) string {
 	return w.text
 }
 
-// watch measures how soon a peer sees what others write.
+// watch measures how soon a peer sees the words that others write.
 func (e *editing) watch(ctx context.Context, p *sim.Peer) {
 	d, err := e.doc(ctx, p)
 	if err != nil {
 		e.broken("%s opens: %w", p, err)
 		return
 	}
+
+	// pending holds the words that p has not seen yet. Each change of the document adds the newly written ones, and
+	// then drops p's own and those that have become visible.
 	taken := 0
 	var pending []word
 	for _, err := range d.Watch(ctx) {
@@ -272,10 +284,12 @@ func (e *editing) watch(ctx context.Context, p *sim.Peer) {
 			}
 			return
 		}
+
 		e.mu.Lock()
 		pending = append(pending, e.words[taken:]...)
 		taken = len(e.words)
 		e.mu.Unlock()
+
 		text, _ := v.(string)
 		pending = slices.DeleteFunc(pending, func(w word) bool {
 			if w.by == p || !strings.Contains(" "+text, " "+w.text) {
@@ -291,7 +305,7 @@ func (e *editing) watch(ctx context.Context, p *sim.Peer) {
 	}
 }
 
-// converge waits until all see the same.
+// converge waits until all peers have the same text.
 func (e *editing) converge(ctx context.Context, peers []*sim.Peer, within time.Duration) error {
 	began := time.Now()
 	e.r.Measure.AddBound(measure.Bound{Series: "converge_time_s", Label: "convergence limit", Value: within.Seconds()})
@@ -314,7 +328,7 @@ func (e *editing) converge(ctx context.Context, peers []*sim.Peer, within time.D
 	}
 }
 
-// alike is how many have the heads and the text of the first.
+// alike counts the peers whose heads and text equal those of the first peer.
 func (e *editing) alike(ctx context.Context, peers []*sim.Peer) (n int, text string, err error) {
 	var heads []commit.ID
 	for i, p := range peers {
@@ -346,8 +360,7 @@ func (e *editing) alike(ctx context.Context, peers []*sim.Peer) (n int, text str
 	return n, text, nil
 }
 
-// complete fails unless the text holds each word that was acknowledged and that nobody removed,
-// once.
+// complete fails unless each word that was acknowledged and not removed appears in the text exactly once.
 func (e *editing) complete(text string, took time.Duration) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()

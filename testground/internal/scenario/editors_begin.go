@@ -12,7 +12,7 @@ import (
 	"github.com/p2pnode/p2pnode/testground/internal/sim"
 )
 
-// begin has one make the document, in which all may write, and the others open it.
+// begin has the first peer create a document in which all may write, and the others open it.
 func (e *editing) begin(ctx context.Context, peers []*sim.Peer) error {
 	var all []*replica.Replica
 	var members []replica.Member

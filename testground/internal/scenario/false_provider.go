@@ -25,12 +25,12 @@ import (
 
 // Kinds of liars.
 const (
-	kindSilent  = "silent"  // says that it has all, sends true nodes, and never a leaf
-	kindBusy    = "busy"    // the same, and says each second that its turn will come
+	kindSilent  = "silent"  // claims all leaves and sends true inner nodes, but never a leaf
+	kindBusy    = "busy"    // the same, and promises each second that the victim's turn will come
 	kindCorrupt = "corrupt" // sends true nodes, and wrong leaves
-	kindMute    = "mute"    // takes streams, and says nothing
-	kindDrip    = "drip"    // sends what is true, a byte now and then
-	kindBomb    = "bomb"    // promises leaves and nodes without end, or others
+	kindMute    = "mute"    // accepts streams, and never answers
+	kindDrip    = "drip"    // sends correct data, one byte at a time
+	kindBomb    = "bomb"    // announces huge numbers of leaves and nodes, or sends wrong nodes
 )
 
 func liarKinds() []string {
@@ -40,11 +40,11 @@ func liarKinds() []string {
 const (
 	dripEvery = 500 * time.Millisecond
 	busyEvery = time.Second
-	// bombLeaves is how many a bomb promises: as many as a frame can say.
+	// bombLeaves is the number of leaves that a bomb announces: the most that a frame can express.
 	bombLeaves = 1 << 29
 )
 
-// lie is what liars know of a DAG: all of it.
+// lie is the complete DAG that the liars pretend to serve.
 type lie struct {
 	root   cid.Cid
 	items  []frame.Item // the nodes, in the order of the walk
@@ -83,7 +83,7 @@ type falseProvider struct {
 	adversary
 	lie    *lie
 	kind   string
-	number int  // among its like, for those that have several ways
+	number int  // its index, which selects a variant of its kind
 	swarm  bool // it speaks the swarm protocol too
 
 	mu      sync.Mutex // guards victims
@@ -96,10 +96,10 @@ type victim struct {
 	control, data chan []frame.Frame // to be written, each on a stream of its own
 
 	mu          sync.Mutex // guards the following
-	drips, busy bool       // something does
+	drips, busy bool       // whether a goroutine is already dripping, or sending busy signals
 }
 
-// open seats it.
+// open starts the provider as a guest.
 func (c *falseProvider) open(ctx context.Context, s sim.Seat) (sim.Guest, error) {
 	ctx, err := c.start(ctx, s)
 	if err != nil {
@@ -128,7 +128,7 @@ func (c *falseProvider) open(ctx context.Context, s sim.Seat) (sim.Guest, error)
 	return c, nil
 }
 
-// listen has take called with all that comes by a protocol, each behind its length.
+// listen calls take with each length-prefixed message that arrives on a protocol.
 func (c *falseProvider) listen(ctx context.Context, id protocol.ID, take func(*victim, []byte) error) {
 	c.serve(ctx, id, func(s network.Stream) {
 		from, v := wire.NewReader(s), c.victim(ctx, s.Conn().RemotePeer())
@@ -176,7 +176,7 @@ func (c *falseProvider) write(ctx context.Context, v *victim, lane chan []frame.
 	}
 }
 
-// stream opens one to a peer, nil if that is gone.
+// stream opens a stream to a victim, or returns nil if it is no longer connected.
 func (c *falseProvider) stream(ctx context.Context, v *victim, id protocol.ID) network.Stream {
 	ctx, cancel := context.WithTimeout(network.WithNoDial(ctx, "liar"), sayTimeMax)
 	defer cancel()
@@ -187,7 +187,7 @@ func (c *falseProvider) stream(ctx context.Context, v *victim, id protocol.ID) n
 	return s
 }
 
-// say has frames written: control ones on one stream, data on another.
+// say queues frames for writing: control frames on one stream, and data on another.
 func (c *falseProvider) say(ctx context.Context, v *victim, frames ...frame.Frame) {
 	lane := v.control
 	switch frames[0].(type) {
@@ -200,7 +200,7 @@ func (c *falseProvider) say(ctx context.Context, v *victim, frames ...frame.Fram
 	}
 }
 
-// drip writes bytes one by one, unless it does already.
+// drip sends a message one byte at a time, unless it is already dripping one to this victim.
 func (c *falseProvider) drip(ctx context.Context, v *victim, id protocol.ID, write func(io.Writer) error) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -222,7 +222,7 @@ func (c *falseProvider) drip(ctx context.Context, v *victim, id protocol.ID, wri
 	})
 }
 
-// all are all leaves.
+// all returns the range of all leaves.
 func (c *falseProvider) all() []frame.Range { return []frame.Range{{Count: len(c.lie.leaves)}} }
 
 // opened answers an Open.
@@ -257,7 +257,7 @@ func (c *falseProvider) opened(ctx context.Context, v *victim, f frame.Open) {
 	c.requested(ctx, v, frame.Request{Channel: f.Channel, Ranges: []frame.Range{{Count: pushed}}})
 }
 
-// keepBusy says again and again that others are served first.
+// keepBusy keeps telling the victim that other peers are served first.
 func (c *falseProvider) keepBusy(ctx context.Context, v *victim) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -272,7 +272,7 @@ func (c *falseProvider) keepBusy(ctx context.Context, v *victim) {
 	})
 }
 
-// bomb promises what cannot be, each bomb something else.
+// bomb announces an impossible DAG. The provider's number selects one of four variants.
 func (c *falseProvider) bomb(ctx context.Context, v *victim, f frame.Open) {
 	c.say(ctx, v, frame.Have{Channel: f.Channel, Ranges: []frame.Range{{Count: bombLeaves}}})
 	if !f.Nodes {

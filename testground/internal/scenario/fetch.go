@@ -17,7 +17,7 @@ import (
 	"github.com/p2pnode/p2pnode/unixfs/build"
 )
 
-// fetchDAG: one peer fetches what all others have.
+// fetchDAG: one peer fetches content that all others have.
 var fetchDAG = Scenario{
 	Name: "fetch", Doc: "one peer fetches content that all others have", Peers: 2,
 	TimeMax: time.Hour, Clients: sharers,
@@ -38,11 +38,11 @@ var fetchDAG = Scenario{
 // rttParam makes all peers equally distant.
 var rttParam = Param{"rtt", "0s", "round-trip time between any two peers; 0 uses the regions' latencies"}
 
-// keeper is a sharer that takes any DAG.
+// keeper is a sharer that can store any DAG.
 type keeper interface {
-	// Keep keeps the blocks of a DAG.
+	// Keep stores the blocks of a DAG.
 	Keep(ctx context.Context, root cid.Cid, blocks []block.Block) error
-	// Pin fetches a whole DAG, and returns when it is here.
+	// Pin fetches a whole DAG, and returns when it is stored.
 	Pin(ctx context.Context, root cid.Cid) error
 }
 
@@ -58,6 +58,7 @@ func runFetch(ctx context.Context, r *Run) error {
 	if err := f.begin(ctx, r, root, blocks); err != nil {
 		return err
 	}
+
 	costs := r.sharing(f.holders[0], size)
 	asked := r.asked()
 	began := time.Now()
@@ -65,6 +66,7 @@ func runFetch(ctx context.Context, r *Run) error {
 		return fmt.Errorf("%s fetches %s: %w", f.reader, root, err)
 	}
 	took := time.Since(began).Seconds()
+
 	note := func(series string, value float64) { r.Measure.Add(series, r.Net.Age(), f.reader.Number(), value) }
 	note("fetch_time_s", took)
 	costs.drain()
@@ -74,11 +76,15 @@ func runFetch(ctx context.Context, r *Run) error {
 		note("wants_per_block", float64(asked)/float64(len(blocks)))
 		r.Measure.AddBound(measure.Bound{Series: "wants_per_block", Label: "one", Value: 1})
 	}
+
 	rtt := r.Duration("rtt").Seconds()
 	if levels := float64(len(blocks)); r.Text("shape") == "chain" && rtt > 0 {
 		note("round_trips_per_level", took/rtt/levels)
 		r.Measure.AddBound(measure.Bound{Series: "round_trips_per_level", Label: "one", Value: 1})
 	}
+
+	// The best possible time is one round trip plus the transfer at the bottleneck: the providers' combined uplinks, or
+	// the reader's downlink.
 	sum := f.uplink
 	if down := r.Line().Down; down > 0 && (sum == 0 || down < sum) {
 		sum = down
@@ -92,7 +98,7 @@ func runFetch(ctx context.Context, r *Run) error {
 	return r.Check()
 }
 
-// fetching is who takes part in a fetch.
+// fetching holds the roles of the peers in a fetch.
 type fetching struct {
 	holders, idle []*sim.Peer
 	reader        *sim.Peer
@@ -100,7 +106,7 @@ type fetching struct {
 	from          string
 }
 
-// cast makes the peers, and says what each is to be.
+// cast creates the peers and assigns their roles: first the providers, then the reader, then the idle peers.
 func (r *Run) cast() (f fetching, err error) {
 	ups, err := r.uplinks()
 	if err != nil {
@@ -110,6 +116,7 @@ func (r *Run) cast() (f fetching, err error) {
 		return f, err
 	}
 	r.speak()
+
 	idle, peers := r.Int("idle"), r.Net.Peers()
 	f.from = r.clientOf("from")
 	if err := r.Check(); err != nil {
@@ -118,11 +125,13 @@ func (r *Run) cast() (f fetching, err error) {
 	if idle < 0 || len(peers)-idle < 2 {
 		return f, fmt.Errorf("parameter idle: %d of %d peers, which must include a provider and a fetcher", idle, len(peers))
 	}
+
 	last := len(peers) - idle - 1
 	f.holders, f.reader, f.idle = peers[:last], peers[last], peers[last+1:]
 	if len(ups) > 0 && len(ups) != len(f.holders) {
 		return f, fmt.Errorf("parameter uplinks: %d, for %d providers", len(ups), len(f.holders))
 	}
+
 	for i, p := range f.holders {
 		line := r.Line()
 		if len(ups) > 0 {
@@ -134,8 +143,7 @@ func (r *Run) cast() (f fetching, err error) {
 	return f, nil
 }
 
-// begin starts the peers, gives those who are to have it what is to be fetched, and connects
-// the reader with all.
+// begin starts the peers, gives the DAG to the providers, and connects the reader to all others.
 func (f fetching) begin(ctx context.Context, r *Run, root cid.Cid, blocks []block.Block) error {
 	r.Net.Warm(r.Net.Peers())
 	err := sim.Each(ctx, r.Net.Peers(), func(ctx context.Context, p *sim.Peer) error {
@@ -153,7 +161,7 @@ func (f fetching) begin(ctx context.Context, r *Run, root cid.Cid, blocks []bloc
 		}
 	}
 	others := append(slices.Clone(f.holders), f.idle...)
-	if len(f.idle) > 0 { // nobody is to be found first
+	if len(f.idle) > 0 { // so that the providers are not the first to be connected
 		r.Net.Rand().Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
 	}
 	for _, p := range others {
@@ -188,7 +196,7 @@ func readAll(ctx context.Context, p *sim.Peer, root cid.Cid) (int64, error) {
 	return io.Copy(io.Discard, f)
 }
 
-// uplinks are those that the parameter names.
+// uplinks parses the parameter uplinks.
 func (r *Run) uplinks() (ups []int, err error) {
 	text := r.Text("uplinks")
 	if text == "" {
@@ -204,7 +212,7 @@ func (r *Run) uplinks() (ups []int, err error) {
 	return ups, nil
 }
 
-// populateAt makes the peers, all equally far from each other if rtt is not 0.
+// populateAt creates the peers. If rtt is not 0, it is the round-trip time between any two.
 func (r *Run) populateAt(rtt time.Duration) error {
 	if rtt > 0 {
 		r.Net.SetLatency(func(_, _ *sim.Peer) time.Duration { return rtt / 2 })
@@ -212,17 +220,19 @@ func (r *Run) populateAt(rtt time.Duration) error {
 	return r.Populate()
 }
 
-// shape makes what is fetched, and tells how many bytes all its blocks have.
+// shape builds the DAG to fetch, and returns its root, its blocks and their total size.
 func (r *Run) shape(ctx context.Context) (root cid.Cid, blocks []block.Block, size int, err error) {
 	store := blockstore.NewMem()
 	profile := build.V1_2025
 	profile.ChunkSize = r.Int("chunk")
 	o := build.Options{Profile: profile}
 	random := randomStream(r.Net.Rand().Uint64())
+
 	total, count := r.Int("size"), r.Int("count")
 	if err := r.Check(); err != nil || count < 1 || total < 1 {
 		return root, nil, 0, fmt.Errorf("parameters size and count: want at least 1: %w", err)
 	}
+
 	tree := build.NewTree(store, o)
 	switch r.Text("shape") {
 	case "file":
@@ -246,6 +256,7 @@ func (r *Run) shape(ctx context.Context) (root cid.Cid, blocks []block.Block, si
 	default:
 		return root, nil, 0, fmt.Errorf("parameter shape: %q, want file, small or chain", r.Text("shape"))
 	}
+
 	l, err := tree.Finish(ctx, nil)
 	if err != nil {
 		return root, nil, 0, err
@@ -253,7 +264,7 @@ func (r *Run) shape(ctx context.Context) (root cid.Cid, blocks []block.Block, si
 	return blocksOf(ctx, store, l.Cid)
 }
 
-// blocksOf lists what a store has.
+// blocksOf returns all blocks of a store, and their total size.
 func blocksOf(ctx context.Context, store blockstore.Store, root cid.Cid) (_ cid.Cid, blocks []block.Block, size int, err error) {
 	for c, err := range store.All(ctx) {
 		if err != nil {

@@ -10,7 +10,7 @@ import (
 	"github.com/p2pnode/p2pnode/testground/internal/sim"
 )
 
-// flashCrowd: one peer has a file, all others want it at the same time.
+// flashCrowd: one peer has a file, and all others fetch it at the same time.
 var flashCrowd = Scenario{
 	Name: "flash-crowd", Doc: "all peers fetch one seed's file at once", Peers: 17,
 	TimeMax: 2 * time.Hour, Clients: sharers, Daemons: AnyDaemons,
@@ -34,6 +34,7 @@ func runFlashCrowd(ctx context.Context, r *Run) error {
 		return err
 	}
 	r.speak()
+
 	peers := r.Net.Peers()
 	from, other := r.clientOf("from"), r.clientOf("other")
 	start := func(ctx context.Context, p *sim.Peer) error {
@@ -55,13 +56,16 @@ func runFlashCrowd(ctx context.Context, r *Run) error {
 	if err != nil {
 		return err
 	}
+
 	seed, crowd := peers[0], peers[1:]
 	c, err := r.addChunks(ctx, seed, size, chunk)
 	if err != nil {
 		return err
 	}
-	time.Sleep(settleTime) // until its record is out
+	time.Sleep(settleTime) // until its provider record is published
 	r.Logf("%d peers want %d bytes", len(crowd), size)
+
+	// Costs and queues are measured from here, so that they exclude the setup.
 	costs := r.sharing(seed, size)
 	stop, err := r.watchQueues(peers)
 	if err != nil {
@@ -78,6 +82,7 @@ func runFlashCrowd(ctx context.Context, r *Run) error {
 	if err != nil {
 		return err
 	}
+
 	took := time.Since(began)
 	costs.drain()
 	costs.measure()
@@ -110,8 +115,8 @@ func (r *Run) limitUploads(peers []*sim.Peer) (int, error) {
 	return min(up, limit), nil
 }
 
-// crowdBound is what the lines allow, in seconds: the seed must send all of it
-// once, and all uplinks together must send it to everyone.
+// crowdBound returns the shortest time that the links allow, in seconds. The seed must send the file once, all uplinks
+// together must send it to every peer, and each downlink must receive it.
 func crowdBound(size, crowd, up, down int) float64 {
 	bits := float64(size) * 8
 	bound := 0.0
@@ -124,12 +129,12 @@ func crowdBound(size, crowd, up, down int) float64 {
 	return bound
 }
 
-// sharing is what a file costs those who share it.
+// sharing measures the traffic that the transfer of a file causes.
 type sharing struct {
 	r         *Run
 	seed      *sim.Peer
 	size      int
-	seedBytes int64 // over its line, before
+	seedBytes int64 // sent over the seed's line before the transfer
 	before    sim.Bytes
 }
 
@@ -137,7 +142,7 @@ func (r *Run) sharing(seed *sim.Peer, size int) sharing {
 	return sharing{r, seed, size, seed.NIC().Traffic().BytesOut, r.sent(isExchange)}
 }
 
-// drain waits for what is on its way, and be it for nobody any more: it costs too.
+// drain waits for blocks that are still in flight. They count as cost even if no peer wants them any more.
 func (s sharing) drain() {
 	last, _ := s.received()
 	for began := time.Now(); time.Since(began) < drainTimeMax; {
@@ -150,7 +155,7 @@ func (s sharing) drain() {
 	}
 }
 
-// received sums up what all have received, and what of it they had.
+// received sums the bytes that all peers have received, and the duplicates among them.
 func (s sharing) received() (all, again int64) {
 	for _, p := range s.r.Net.Peers() {
 		a, b := running[sharer](p).Received()
@@ -159,18 +164,18 @@ func (s sharing) received() (all, again int64) {
 	return all, again
 }
 
-// measure notes what it has cost since.
+// measure records the costs since s was created.
 func (s sharing) measure() {
 	r, at, peers := s.r, s.r.Net.Age(), len(s.r.Net.Peers())
 	note := func(name string, value float64) { r.Measure.Add(name, at, -1, value) }
 	in, twice := s.received()
 	now := r.sent(isExchange)
 	note("duplicate_share", float64(twice)/float64(max(in, 1)))
-	if sent := s.seed.NIC().Traffic().BytesOut - s.seedBytes; sent > 0 { // it has a line
+	if sent := s.seed.NIC().Traffic().BytesOut - s.seedBytes; sent > 0 { // zero if its traffic is not counted
 		note("seed_copies", float64(sent)/float64(max(s.size, 1)))
 	}
 	if now.Writes == s.before.Writes {
-		return // nobody counts
+		return // this run does not count traffic
 	}
 	r.Logf("%d bytes sent, %d of them delivered blocks, %d of these duplicates", now.Out-s.before.Out, in, twice)
 	note("control_bytes_per_peer", float64(now.Out-s.before.Out-in)/float64(peers))
@@ -179,7 +184,7 @@ func (s sharing) measure() {
 
 const (
 	settleTime = 15 * time.Second // for tables to form and records to be sent
-	// drainTime without a block is taken for the end of what is on the way.
+	// drainTime is how long no block must arrive for the network to count as drained.
 	drainTime    = 10 * time.Second
 	drainTimeMax = 10 * time.Minute
 )

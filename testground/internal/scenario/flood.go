@@ -20,7 +20,7 @@ import (
 	"github.com/p2pnode/p2pnode/testground/internal/sysinfo"
 )
 
-// flood: many ask one peer for all that they can, and read nothing; another wants a file.
+// flood: many peers flood one with requests and read no replies, while an honest peer fetches a file from it.
 var flood = Scenario{
 	Name: "flood", Doc: "many peers flood one with requests, while an honest peer fetches a file from it", Peers: 102,
 	TimeMax: 20 * time.Minute,
@@ -50,6 +50,7 @@ func runFlood(ctx context.Context, r *Run) error {
 	if r.Check() != nil || len(peers) < 3 || f.wants > wire.EntriesMax {
 		return fmt.Errorf("flood: %d peers, want at least 3; %d wants, want at most %d: %w", len(peers), f.wants, wire.EntriesMax, r.Check())
 	}
+
 	server, reader, flooders := peers[0], peers[1], peers[2:]
 	if err := r.Start(ctx, peers[:2]); err != nil {
 		return err
@@ -63,6 +64,7 @@ func runFlood(ctx context.Context, r *Run) error {
 		return err
 	}
 	f.server, f.bait = server, of.root
+
 	if err := sim.Each(ctx, flooders, func(ctx context.Context, p *sim.Peer) error { return p.StartGuest(ctx, f.open(uint64(p.Number()))) }); err != nil {
 		return err
 	}
@@ -72,11 +74,14 @@ func runFlood(ctx context.Context, r *Run) error {
 		}
 	}
 	time.Sleep(settleTime)
+
+	// The flooders are connected but still quiet, so this baseline includes their connections.
 	before := heapMB()
 	for _, p := range flooders {
 		close(p.Guest().(*flooder).begin)
 	}
 	time.Sleep(time.Duration(seconds) * time.Second)
+
 	n := float64(len(flooders))
 	stats := server.Node().Stats().Exchange
 	kept := 0
@@ -88,6 +93,7 @@ func runFlood(ctx context.Context, r *Run) error {
 	r.Measure.Add("heap_mb_per_flooder", r.Net.Age(), -1, (heapMB()-before)/n)
 	r.Logf("%d peers are connected, %d wants are kept, %d came, %d bytes of blocks went by bitswap and %d by the swarm protocol",
 		len(server.Connected()), kept, stats.WantsIn, stats.BytesOut, stats.Swarm.BytesOut)
+
 	r.Measure.AddBound(measure.Bound{Series: "served_time_s", Label: "a second", Value: 1})
 	if err := r.fetch(ctx, reader, wanted, "served_time_s"); err != nil {
 		return err
@@ -95,23 +101,22 @@ func runFlood(ctx context.Context, r *Run) error {
 	return r.Check()
 }
 
-// heapMB is how much memory is in use. It is all of the process: what peers keep that flood,
-// and what is on the lines, is in it.
+// heapMB returns the heap of the whole process, which includes the flooders' own memory and the data in flight.
 func heapMB() float64 { return float64(sysinfo.Heap(1)) / 1e6 }
 
-// flooding is what all flooders do.
+// flooding holds the settings that all flooders share.
 type flooding struct {
 	server *sim.Peer
 	bait   cid.Cid
 	wants  int
 }
 
-// flooder is a guest that asks and does not read.
+// flooder is a guest that sends requests and never reads the replies.
 type flooder struct {
 	flooding
 	adversary
-	begin chan struct{} // closed when it is to
-	next  atomic.Uint64 // of what it makes up
+	begin chan struct{} // closed to start the flood
+	next  atomic.Uint64 // counter for invented CIDs and channels
 }
 
 func (f flooding) open(number uint64) func(context.Context, sim.Seat) (sim.Guest, error) {
@@ -123,14 +128,14 @@ func (f flooding) open(number uint64) func(context.Context, sim.Seat) (sim.Guest
 		}
 		g.next.Store(number << 32)
 		for _, id := range []protocol.ID{wire.Protocol120, frame.Protocol} {
-			g.host.SetStreamHandler(id, func(network.Stream) {}) // it stays open, and full
+			g.host.SetStreamHandler(id, func(network.Stream) {}) // the stream stays open and unread
 			g.tasks.Go(func() { g.flood(ctx, id) })
 		}
 		return g, nil
 	}
 }
 
-// flood writes by one of the protocols, on a new stream when one has broken.
+// flood keeps writing requests in one protocol, on a new stream when one has broken.
 func (f *flooder) flood(ctx context.Context, id protocol.ID) {
 	notify.Wait(ctx, f.begin)
 	for ctx.Err() == nil {
@@ -151,7 +156,7 @@ func (f *flooder) flood(ctx context.Context, id protocol.ID) {
 	}
 }
 
-// message wants the bait, and what nobody has.
+// message wants the bait, and blocks that do not exist.
 func (f *flooder) message() *wire.Message {
 	m := &wire.Message{}
 	for i := range f.wants {
@@ -164,7 +169,7 @@ func (f *flooder) message() *wire.Message {
 	return m
 }
 
-// opens asks about DAGs that nobody has, and for all of the bait.
+// opens requests the bait, and opens DAGs that do not exist.
 func (f *flooder) opens() (list []frame.Frame) {
 	n := uint32(f.wants/4 + 1)
 	first := uint32(f.next.Add(1)*uint64(n)) % (frame.ChannelMax - n)
@@ -176,11 +181,11 @@ func (f *flooder) opens() (list []frame.Frame) {
 	return list
 }
 
-// made is the name of what nobody has.
+// made invents the CID of a block that does not exist.
 func (f *flooder) made(codec uint64) cid.Cid {
 	sum, err := mh.Sum(binary.BigEndian.AppendUint64([]byte(f.host.ID()), f.next.Add(1)), mh.SHA2_256, -1)
 	if err != nil {
-		panic(err) // it is known
+		panic(err) // SHA2_256 is a known code
 	}
 	return cid.NewCidV1(codec, sum)
 }

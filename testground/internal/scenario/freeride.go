@@ -9,7 +9,7 @@ import (
 	"github.com/p2pnode/p2pnode/testground/internal/sim"
 )
 
-// freeRide: some take and hardly give.
+// freeRide: some peers download but hardly upload.
 var freeRide = Scenario{
 	Name: "free-riders", Doc: "a flash crowd in which some peers hardly upload", Peers: 17,
 	TimeMax: 2 * time.Hour, Clients: sharers, Daemons: LinedDaemons,
@@ -30,12 +30,15 @@ func runFreeRide(ctx context.Context, r *Run) error {
 	if err := r.populateAt(r.Duration("rtt")); err != nil {
 		return err
 	}
+
+	// The last peers are the free riders.
 	peers := r.Net.Peers()
 	line := r.Line()
 	first := len(peers) - int(riders*float64(len(peers)))
 	for _, p := range peers[first:] {
 		p.SetLine(fabric.Line{Up: gives, Down: line.Down, Jitter: line.Jitter, Loss: line.Loss})
 	}
+
 	if err := r.connectedBy(ctx, peers, degree, r.start); err != nil {
 		return err
 	}
@@ -44,6 +47,7 @@ func runFreeRide(ctx context.Context, r *Run) error {
 		return err
 	}
 	time.Sleep(settleTime)
+
 	err = sim.Each(ctx, peers[1:], func(ctx context.Context, p *sim.Peer) error {
 		series := "completion_time_s"
 		if p.Number() >= first {
@@ -54,6 +58,7 @@ func runFreeRide(ctx context.Context, r *Run) error {
 	if err != nil {
 		return err
 	}
+
 	give, ride := r.Measure.Summarize("completion_time_s"), r.Measure.Summarize("rider_completion_time_s")
 	if ride.Count > 0 && give.Count > 0 {
 		r.Measure.Add("riders_times_givers", r.Net.Age(), -1, ride.P50/give.P50)

@@ -12,17 +12,17 @@ import (
 
 // Kinds of garbage.
 const (
-	garbageBlock   = "block"   // whose bytes nobody has asked for
-	garbageBitswap = "bitswap" // no message
-	garbageSwarm   = "swarm"   // no frame
-	garbageDHT     = "dht"     // no question
-	garbageGossip  = "gossip"  // what the topic's validator rejects
-	garbageCommit  = "commit"  // a document's, which somebody else is said to have signed
+	garbageBlock   = "block"   // a block that was not requested
+	garbageBitswap = "bitswap" // a malformed message
+	garbageSwarm   = "swarm"   // a malformed frame
+	garbageDHT     = "dht"     // a malformed request
+	garbageGossip  = "gossip"  // a message that the topic's validator rejects
+	garbageCommit  = "commit"  // a document's commit with a forged author
 )
 
 var garbageKinds = []string{garbageBlock, garbageBitswap, garbageSwarm, garbageDHT, garbageGossip, garbageCommit}
 
-// garbage: a peer sends what is invalid, for as long as it is let.
+// garbage: a peer sends invalid data for as long as it can connect.
 var garbage = Scenario{
 	Name: "garbage", Doc: "one peer keeps sending invalid data to another", Peers: 20,
 	TimeMax: 2 * time.Hour,
@@ -35,7 +35,7 @@ var garbage = Scenario{
 	Run: runGarbage,
 }
 
-// garbageMax is after how many pieces the sender must be gone.
+// garbageMax is the number of invalid items within which the sender must be banned.
 const garbageMax = 10
 
 func runGarbage(ctx context.Context, r *Run) error {

@@ -26,13 +26,13 @@ import (
 // polluter sends garbage of one kind.
 type polluter struct {
 	kind   string
-	topic  string        // in which it is said, of kinds that are gossiped
+	topic  string        // for the kinds that are gossiped
 	author commit.Author // under whose name commits are forged
 	host   *attacker
 	joined *nodegossip.Topic
 }
 
-// newPolluter has honest peers be where the garbage goes.
+// newPolluter prepares the honest peers to receive the garbage: they join its topic, or create its document.
 func newPolluter(ctx context.Context, kind string, honest []*sim.Peer) (*polluter, error) {
 	p := &polluter{kind: kind}
 	switch kind {
@@ -59,7 +59,7 @@ func newPolluter(ctx context.Context, kind string, honest []*sim.Peer) (*pollute
 	return p, nil
 }
 
-// prepare has the attacker speak what it needs.
+// prepare sets up the protocols that the attacker needs.
 func (p *polluter) prepare(ctx context.Context, a *attacker) error {
 	p.host = a
 	for _, id := range []protocol.ID{wire.Protocol120, frame.Protocol} {
@@ -78,19 +78,18 @@ func (p *polluter) prepare(ctx context.Context, a *attacker) error {
 	if _, err := p.joined.Subscribe(); err != nil {
 		return err
 	}
-	a.tasks.Go(func() { _ = g.Run(ctx) }) // whatever becomes of it
+	a.tasks.Go(func() { _ = g.Run(ctx) }) // the attacker's errors do not matter
 	return nil
 }
 
-// pollute sends garbage now and then, and dials again when it was thrown out. It tells after how
-// many pieces it was gone for the first time, after how many more it was there again, and how many
-// there were.
+// pollute periodically sends garbage, and redials when it is disconnected. It returns the number of items until the
+// first disconnect, the number of later tries after which it was connected again, and the number of all tries.
 func (p *polluter) pollute(ctx context.Context, from, to *sim.Peer, every, last time.Duration) (gone, back, all int) {
 	here := func() bool { return slices.Contains(to.Connected(), from.ID().String()) }
 	for end := time.Now().Add(last); time.Now().Before(end); {
 		limited, cancel := context.WithTimeout(ctx, sayTimeMax)
 		if from.Connect(limited, to) == nil {
-			_ = p.send(limited, to.ID(), uint64(all)) // it may not be taken any more
+			_ = p.send(limited, to.ID(), uint64(all)) // the victim may refuse it by now
 		}
 		cancel()
 		time.Sleep(every)
@@ -108,10 +107,10 @@ func (p *polluter) pollute(ctx context.Context, from, to *sim.Peer, every, last 
 	return gone, back, all
 }
 
-// junkSize is of a block that nobody has asked for.
+// junkSize is the size of an unrequested block, in bytes.
 const junkSize = 64 << 10
 
-// send sends a piece.
+// send sends one item of garbage.
 func (p *polluter) send(ctx context.Context, to peer.ID, number uint64) error {
 	junk := binary.LittleEndian.AppendUint64([]byte("\xff\xff\xff\xffgarbage "), number)
 	switch p.kind {
@@ -122,7 +121,7 @@ func (p *polluter) send(ctx context.Context, to peer.ID, number uint64) error {
 	case garbageBitswap:
 		return p.write(ctx, to, wire.Protocol120, prefixed(junk))
 	case garbageSwarm:
-		junk[0] = 0x10 // a kind that is known: others are passed over
+		junk[0] = 0x10 // a known kind of frame, because unknown ones are skipped
 		return p.write(ctx, to, frame.Protocol, prefixed(junk))
 	case garbageDHT:
 		return p.write(ctx, to, p.host.dht, prefixed(junk))
@@ -135,7 +134,7 @@ func (p *polluter) send(ctx context.Context, to peer.ID, number uint64) error {
 	return fmt.Errorf("send garbage of kind %q: %w", p.kind, errors.ErrUnsupported)
 }
 
-// write writes by a protocol, on a stream of its own.
+// write calls f with a new stream of a protocol.
 func (p *polluter) write(ctx context.Context, to peer.ID, id protocol.ID, f func(network.Stream) error) error {
 	s, err := p.host.host.NewStream(network.WithNoDial(ctx, "garbage"), to, id)
 	if err != nil {
@@ -148,7 +147,7 @@ func (p *polluter) write(ctx context.Context, to peer.ID, id protocol.ID, f func
 	return s.CloseWrite()
 }
 
-// prefixed is written as a message that is as long as it says.
+// prefixed returns a function that writes b with a correct length prefix.
 func prefixed(b []byte) func(network.Stream) error {
 	return func(s network.Stream) error {
 		_, err := s.Write(append(binary.AppendUvarint(nil, uint64(len(b))), b...))

@@ -7,16 +7,16 @@ import (
 	"github.com/p2pnode/p2pnode/testground/internal/measure"
 )
 
-// Labels of the bounds that are goals: what a series must be.
+// Labels of the bounds that are goals, which a series must meet.
 const (
 	AtLeast = "the minimum"
 	AtMost  = "the maximum"
 )
 
-// strictParam is one of scenarios in which somebody attacks. Without it a run only measures.
+// strictParam is a parameter of the attack scenarios. Without it a run only measures.
 var strictParam = Param{"strict", "false", "true: a missed goal fails the run"}
 
-// goals compares what came of an attack with what must.
+// goals compares the results of an attack with their goals.
 type goals struct {
 	r    *Run
 	errs []error
@@ -36,10 +36,10 @@ func (g *goals) note(series, label string, v, want float64, reached bool) {
 	}
 }
 
-// err tells which goals were missed, if the run is strict.
+// err returns the missed goals, if the run is strict.
 func (g *goals) err() error { return errors.Join(g.errs...) }
 
-// share is part of all, and 1 of nothing.
+// share returns part/all, or 1 if all is 0.
 func share(part, all int) float64 {
 	if all == 0 {
 		return 1

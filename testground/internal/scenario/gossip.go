@@ -19,7 +19,7 @@ const (
 	spreadTimeMax = 15 * time.Second // of the last message
 )
 
-// gossip: messages to all, and how they spread.
+// gossip: peers broadcast messages, and the run measures how they spread.
 var gossip = Scenario{
 	Name: "gossip", Doc: "broadcasts, with their delivery times and hop counts", Peers: 100,
 	TimeMax: time.Hour, Clients: speakers,
@@ -65,14 +65,14 @@ func (r *Run) listeners(ctx context.Context, degree int, heard hearing) (publish
 }
 
 type (
-	// hearing is called with what p has heard.
+	// hearing is called with each message that p receives.
 	hearing func(p *sim.Peer, data []byte, via peer.ID)
-	// publishing says something to all who listen.
+	// publishing sends a message to all subscribers.
 	publishing func(context.Context, []byte) error
 )
 
-// listen connects each of some peers to degree others at least, and has them listen to one topic.
-// publish is what each says there.
+// listen connects each of the peers to about degree others, and subscribes them to one topic. publish has each peer's
+// function for publishing there.
 func (r *Run) listen(ctx context.Context, peers []*sim.Peer, degree int, heard hearing) (publish []publishing, err error) {
 	if err := r.Net.Connect(ctx, r.Net.Regular(peers, degree)); err != nil {
 		return nil, err
@@ -85,7 +85,7 @@ func (r *Run) listen(ctx context.Context, peers []*sim.Peer, degree int, heard h
 	})
 }
 
-// spread follows messages.
+// spread tracks the delivery of messages.
 type spread struct {
 	r *Run
 
@@ -107,7 +107,7 @@ func (g *spread) broadcast(ctx context.Context, peers []*sim.Peer, publish []pub
 	return nil
 }
 
-// message notes that a message is sent now.
+// message builds a numbered message, and records that it is sent now.
 func (g *spread) message(number, size int, from *sim.Peer) []byte {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -117,20 +117,20 @@ func (g *spread) message(number, size int, from *sim.Peer) []byte {
 	return append(text, make([]byte, max(0, size-len(text)))...)
 }
 
-// heard notes what p hears.
+// heard records a delivery to p.
 func (g *spread) heard(p *sim.Peer, data []byte, via peer.ID) {
 	if len(data) < 4 {
-		return // nobody here has said that
+		return // not one of this run's messages
 	}
 	number := int(binary.LittleEndian.Uint32(data))
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	hops := g.hops[number]
 	if _, known := hops[p.ID()]; known || hops == nil {
-		return // its own
+		return // p's own message, a repeat, or an unknown one
 	}
 	at := g.r.Net.Age()
-	// Whoever passed it on may not have told its own reader yet.
+	// The forwarder may not have delivered it to its own subscriber yet. The hop count is then unknown.
 	if before, known := hops[via]; known {
 		hops[p.ID()] = before + 1
 		g.r.Measure.Add("hops", at, p.Number(), float64(before+1))
@@ -140,7 +140,7 @@ func (g *spread) heard(p *sim.Peer, data []byte, via peer.ID) {
 	g.r.Measure.Add("delivery_time_s", at, p.Number(), time.Since(g.sent[number]).Seconds())
 }
 
-// measure notes what so many deliveries of size bytes have cost.
+// measure records the traffic since before, per delivery.
 func (g *spread) measure(before sim.Bytes, deliveries, size int) {
 	now, at := g.r.sent(isGossip), g.r.Net.Age()
 	var again uint64
@@ -153,12 +153,11 @@ func (g *spread) measure(before sim.Bytes, deliveries, size int) {
 	g.r.Measure.Add("messages_per_delivery", at, -1, float64(now.Writes-before.Writes)/n)
 }
 
-// fanout is to how many peers each passes a message on at once: the degree of gossipsub's
-// mesh.
+// fanout is the number of peers to which each forwards a message: the degree of gossipsub's mesh.
 const fanout = 6
 
-// theory notes what is expected if each passes a message on to fanout others, who have
-// not heard it, and takes one way to each.
+// theory records the ideal hops and delivery time as bounds: each peer forwards a message to fanout others that do not
+// have it yet, and each hop takes the mean latency.
 func (g *spread) theory() {
 	peers := g.r.Net.Peers()
 	hops := math.Log(float64(len(peers))) / math.Log(fanout)
@@ -173,7 +172,7 @@ func (g *spread) theory() {
 	g.r.Measure.AddBound(measure.Bound{Series: "delivery_time_s", Label: fmt.Sprintf("log%d N mean latencies", fanout), Value: hops * way.Seconds()})
 }
 
-// check fails unless everyone has heard everything.
+// check fails unless every peer has received every message.
 func (g *spread) check(messages, peers int) error {
 	missing, all := g.missing(messages, peers)
 	g.r.Logf("%d of %d deliveries", all-missing, all)
@@ -183,7 +182,7 @@ func (g *spread) check(messages, peers int) error {
 	return nil
 }
 
-// missing is how many deliveries have not come, of all.
+// missing returns the number of missing deliveries, and of all expected ones.
 func (g *spread) missing(messages, peers int) (missing, all int) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -11,7 +11,7 @@ import (
 	"github.com/p2pnode/p2pnode/testground/internal/sim"
 )
 
-// idle: what a network costs that nobody uses.
+// idle: the cost of a network that is not used.
 var idle = Scenario{
 	Name: "idle", Doc: "the upkeep of an idle network, and the cost of simulating it", Peers: 100,
 	TimeMax: 4 * time.Hour, Clients: speakers,

@@ -14,7 +14,7 @@ import (
 	"github.com/p2pnode/p2pnode/testground/internal/sim"
 )
 
-// internet: tickets and lookups work among strangers' servers that fail in every common way.
+// internet: tickets and lookups work among public servers that fail in every common way.
 var internet = Scenario{
 	Name: "internet", Doc: "homes use a public network of dead, slow and departing servers; each peer is one trial", Peers: 20,
 	TimeMax: 100 * time.Hour, Clients: []string{kadStock},

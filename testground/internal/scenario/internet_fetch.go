@@ -24,7 +24,7 @@ const (
 // trialPause separates two trials, so that they meet different moments of the churn.
 const trialPause = 10 * time.Second
 
-// tryTickets is share --internet at some homes, and get at others after the tickets' relays have gone.
+// tryTickets models share --internet at some homes, and get at others after the tickets' relays have gone.
 func (s *internetRun) tryTickets(ctx context.Context) error {
 	var tickets []string
 	entries := 0
@@ -62,7 +62,7 @@ func shareWithInternet(ctx context.Context, p *sim.Peer) (ticket string, _ error
 	return ticket, err
 }
 
-// tryProviders is get CID from a provider at home, whose record lies among those of many that have left.
+// tryProviders models get CID from a provider at home, whose record lies among those of many providers that have left.
 func (s *internetRun) tryProviders(ctx context.Context) error {
 	owners, err := s.startOwners(ctx, s.home)
 	if err != nil {

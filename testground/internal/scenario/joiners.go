@@ -11,7 +11,7 @@ import (
 	"github.com/p2pnode/p2pnode/testground/internal/sim"
 )
 
-// joiners: peers come one by one for what one has, and leave when they have it.
+// joiners: peers arrive one by one, fetch a seed's file, and leave.
 var joiners = Scenario{
 	Name: "joiners", Doc: "peers join one by one, fetch a file and leave", Peers: 17,
 	TimeMax: 2 * time.Hour,
@@ -32,6 +32,7 @@ func runJoiners(ctx context.Context, r *Run) error {
 	if err := r.populateAt(r.Duration("rtt")); err != nil {
 		return err
 	}
+
 	line, peers := r.Line(), r.Net.Peers()
 	seed := peers[0]
 	r.Net.Warm(peers)
@@ -43,6 +44,7 @@ func runJoiners(ctx context.Context, r *Run) error {
 		return err
 	}
 	time.Sleep(settleTime)
+
 	j := joining{r: r, here: []*sim.Peer{seed}}
 	err = sim.Each(ctx, peers[1:], func(ctx context.Context, p *sim.Peer) error {
 		time.Sleep(every * time.Duration(p.Number()-1))
@@ -56,6 +58,8 @@ func runJoiners(ctx context.Context, r *Run) error {
 	if err != nil {
 		return err
 	}
+
+	// The fair shares depend on when the other peers came and left, so they are computed afterwards.
 	if line.Up > 0 {
 		for _, s := range j.stays {
 			share := s.share(j.stays, line.Up, size).Seconds()
@@ -66,7 +70,7 @@ func runJoiners(ctx context.Context, r *Run) error {
 	return r.Check()
 }
 
-// joining is who is there.
+// joining tracks the peers that are present.
 type joining struct {
 	r *Run
 
@@ -75,7 +79,7 @@ type joining struct {
 	stays []stay
 }
 
-// stay is for how long a peer was there, in the network's time.
+// stay records when a peer was present, in simulated time.
 type stay struct {
 	number       int
 	line         fabric.Line
@@ -101,7 +105,7 @@ func (j *joining) stay(ctx context.Context, p *sim.Peer, c content, line fabric.
 	return p.Stop()
 }
 
-// meet picks some who are there, of whom the one that has it all is always one.
+// meet picks random peers among those present, always including the seed, and then adds p to them.
 func (j *joining) meet(p *sim.Peer, degree int) (list []*sim.Peer) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -121,17 +125,17 @@ func (j *joining) leave(p *sim.Peer, s stay) {
 	j.stays = append(j.stays, s)
 }
 
-// share is how long the peer needs if at each moment all uplinks of those who are there are
-// shared equally by those who fetch. It gets nothing by its own uplink, and no more than its
-// downlink takes. The one that has it all has an uplink of up bits/s.
+// share returns how long the peer would need if, at each moment, the uplinks of all present peers were divided equally
+// among the downloaders. It gets nothing from its own uplink, and no more than its downlink carries. The seed's uplink
+// is up bits/s.
 //
-// It is what fluid could do that nobody need save up for: a peer may be faster, at the cost of
-// others, and that a block must be whole before it is passed on is not in it.
+// This is a fluid model, not a strict bound: a peer may be faster at the cost of others, and the model ignores that a
+// block must be complete before it is forwarded.
 func (s stay) share(all []stay, up, size int) time.Duration {
 	left, at := float64(size)*8, s.since
 	for {
 		fetching, others := 1, float64(up)
-		next := time.Duration(math.MaxInt64) // when somebody comes or goes
+		next := time.Duration(math.MaxInt64) // the next arrival or departure
 		for _, o := range all {
 			if o.number != s.number && o.since <= at && at < o.until {
 				fetching++

@@ -16,7 +16,7 @@ import (
 	"github.com/p2pnode/p2pnode/testground/internal/sim"
 )
 
-// liars: some of those who say that they have a file do harm. What they do is in false_provider.go.
+// liars: some of the peers that claim to have a file are malicious. false_provider.go has their behaviour.
 var liars = Scenario{
 	Name: "liars", Doc: "one peer fetches among honest and false providers", Peers: 4,
 	TimeMax: 20 * time.Minute,
@@ -38,6 +38,7 @@ func runLiars(ctx context.Context, r *Run) error {
 	if !slices.Contains(liarKinds(), kind) {
 		return fmt.Errorf("parameter kind: %q, want one of %s", kind, strings.Join(liarKinds(), ", "))
 	}
+
 	faults := &faultLog{reported: make(map[peer.ID]map[string]int)}
 	r.Net.SetLogger(slog.New(faults))
 	if err := r.populateAt(r.Duration("rtt")); err != nil {
@@ -47,11 +48,13 @@ func runLiars(ctx context.Context, r *Run) error {
 	if r.Check() != nil {
 		return r.Check()
 	}
+
 	peers := r.Net.Peers()
 	if count < 0 || count > len(peers)-2 {
 		return fmt.Errorf("parameter liars: %d of %d peers, which must include a fetcher and an honest provider", count, len(peers))
 	}
 	reader, honest, lying := peers[0], peers[1:len(peers)-count], peers[len(peers)-count:]
+
 	root, blocks, size, err := r.shape(ctx)
 	if err != nil {
 		return err
@@ -60,7 +63,8 @@ func runLiars(ctx context.Context, r *Run) error {
 	if err != nil {
 		return err
 	}
-	// Nobody knows anybody: the reader meets all in the order below.
+
+	// The routing tables are empty, so the reader meets the others only in the order below.
 	if err := r.Start(ctx, peers[:len(peers)-count]); err != nil {
 		return err
 	}
@@ -75,12 +79,14 @@ func runLiars(ctx context.Context, r *Run) error {
 			return err
 		}
 	}
-	for _, i := range r.Net.Rand().Perm(len(peers) - 1) { // nobody is to be found first
+
+	for _, i := range r.Net.Rand().Perm(len(peers) - 1) { // shuffled, so that neither side comes first
 		if err := r.Net.Connect(ctx, []sim.Pair{{A: reader, B: peers[1+i]}}); err != nil {
 			return err
 		}
 	}
 	time.Sleep(settleTime)
+
 	began := time.Now()
 	if err := r.get(ctx, reader, root); err != nil {
 		return fmt.Errorf("%s fetches %s: %w", reader, root, err)
@@ -88,18 +94,19 @@ func runLiars(ctx context.Context, r *Run) error {
 	took := time.Since(began)
 	r.Measure.Add("fetch_time_s", r.Net.Age(), reader.Number(), took.Seconds())
 	r.Logf("%d bytes after %v", size, took.Round(time.Millisecond))
-	time.Sleep(settleTime) // what is still to be found out
+
+	time.Sleep(settleTime) // some faults are detected only later
 	faults.measure(r, honest, lying)
 	return errors.Join(r.Check(), r.fair(peers, peers[:len(peers)-count]))
 }
 
-// faultLog hears of all misbehaviour that nodes log.
+// faultLog is a log handler that counts the misbehaviour which nodes report.
 type faultLog struct {
 	mu       sync.Mutex // guards reported
 	reported map[peer.ID]map[string]int
 }
 
-// misbehaviour is how package exchange logs it.
+// misbehaviour is the message with which package exchange logs a fault.
 const misbehaviour = "peer misbehaves"
 
 func (l *faultLog) Enabled(context.Context, slog.Level) bool { return true }
@@ -130,7 +137,7 @@ func (l *faultLog) Handle(_ context.Context, rec slog.Record) error {
 	return nil
 }
 
-// measure notes how many of whom were reported.
+// measure records how many honest peers and how many liars were reported.
 func (l *faultLog) measure(r *Run, honest, lying []*sim.Peer) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -15,9 +15,8 @@ import (
 	"github.com/p2pnode/p2pnode/testground/internal/sim"
 )
 
-// mixedFaults: whatever may go wrong does, at random and at once, while peers add,
-// fetch, look for and publish things. Then all is healed, and everything must be
-// there again.
+// mixedFaults: faults of all kinds strike at random and at once, while peers add, fetch, look up and publish content.
+// Then all faults are healed, and all content must be available again.
 //
 //	mixed.go             the run
 //	mixed_peer.go        a peer and what it must not lose
@@ -72,10 +71,10 @@ type mixed struct {
 	newsRand, cutRand    *rand.Rand
 	faultRand, loadRands *rand.Rand
 	background           sync.WaitGroup
-	give                 context.CancelFunc // ends the run: something does not hold
+	give                 context.CancelFunc // ends the run when an invariant fails
 
 	mu       sync.Mutex // guards the following
-	err      error      // the first that was found not to hold
+	err      error      // the first violated invariant
 	files    []file
 	fetching map[cid.Cid]int
 	news     map[uint64]*message
@@ -83,7 +82,7 @@ type mixed struct {
 	counts   mixedCounts
 }
 
-// mixedCounts say what has happened, for people.
+// mixedCounts count the run's events, for its log.
 type mixedCounts struct {
 	left, crashed, lost, joined, cuts, lines, clocks int
 	added, came, refused, collected                  int
@@ -106,14 +105,14 @@ func newMixed(r *Run) (*mixed, error) {
 	case m.size < 1:
 		return nil, errors.New("parameter size: want at least 1 byte")
 	}
-	// Each activity has choices of its own, for they run beside each other.
+	// Each activity has its own random numbers, because they run concurrently.
 	for _, to := range []**rand.Rand{&m.newsRand, &m.cutRand, &m.faultRand, &m.loadRands} {
 		*to = rand.New(rand.NewPCG(r.Net.Rand().Uint64(), r.Net.Rand().Uint64()))
 	}
 	return m, nil
 }
 
-// stableCount is how many peers everyone joins by; they take connections.
+// stableCount is the number of bootstrap peers, which are never behind NAT.
 const stableCount = 3
 
 // begin starts most of the peers; the others join later.
@@ -121,6 +120,8 @@ func (m *mixed) begin(ctx context.Context) error {
 	if err := m.r.Populate(); err != nil {
 		return err
 	}
+
+	// Draw each peer's NAT, line, protocols and clock.
 	peers := m.r.Net.Peers()
 	rng := m.r.Net.Rand()
 	for i, p := range peers {
@@ -128,7 +129,7 @@ func (m *mixed) begin(ctx context.Context) error {
 		if i >= stableCount {
 			w.home.NoInbound = rng.Float64() < m.natted
 		}
-		if rng.IntN(4) == 0 { // not everyone has a good line
+		if rng.IntN(4) == 0 { // a quarter have a slow line
 			w.home.Up, w.home.Down = 2e6+rng.IntN(8e6), 4e6+rng.IntN(16e6)
 		}
 		p.SetNoSwarm(rng.Float64() < m.bitswap)
@@ -141,6 +142,7 @@ func (m *mixed) begin(ctx context.Context) error {
 		w.p.SetBootstrap(peers[:min(stableCount, len(peers))])
 		m.members = append(m.members, w)
 	}
+
 	first := max(2, len(peers)*4/5)
 	m.r.Net.Warm(peers[:first])
 	err := sim.Each(ctx, peers[:first], func(ctx context.Context, p *sim.Peer) error { return m.members[p.Number()].start(ctx) })
@@ -150,6 +152,7 @@ func (m *mixed) begin(ctx context.Context) error {
 	if err := m.connect(ctx, peers[:first]); err != nil {
 		return err
 	}
+
 	for i := range m.liars {
 		if err := m.startLiar(ctx, i); err != nil {
 			return err
@@ -160,7 +163,7 @@ func (m *mixed) begin(ctx context.Context) error {
 	return nil
 }
 
-// setClock sets a peer's clock wrong, if that can be done.
+// setClock gives a peer a random clock skew. Without the patched runtime it only draws the number.
 func (m *mixed) setClock(w *member, rng *rand.Rand) error {
 	by := time.Duration((2*rng.Float64() - 1) * float64(m.skew))
 	if !det.Exact {
@@ -170,7 +173,8 @@ func (m *mixed) setClock(w *member, rng *rand.Rand) error {
 	return w.p.SetSkew(by)
 }
 
-// connect gives each peer some others, as far as they take connections.
+// connect connects the peers in a random graph. A peer behind NAT must be the dialer, so pairs of two such are left
+// out.
 func (m *mixed) connect(ctx context.Context, peers []*sim.Peer) error {
 	var pairs []sim.Pair
 	for _, pair := range m.r.Net.Regular(peers, 4) {
@@ -184,7 +188,7 @@ func (m *mixed) connect(ctx context.Context, peers []*sim.Peer) error {
 	return m.r.Net.Connect(ctx, pairs)
 }
 
-// broken notes that something does not hold, and ends the run.
+// broken records a violated invariant, and ends the run.
 func (m *mixed) broken(p *sim.Peer, format string, args ...any) {
 	where := ""
 	if p != nil {
@@ -198,7 +202,7 @@ func (m *mixed) broken(p *sim.Peer, format string, args ...any) {
 	m.give()
 }
 
-// failed is what does not hold, nil so far.
+// failed returns the first violated invariant, or else the context's error.
 func (m *mixed) failed(ctx context.Context) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -217,12 +221,12 @@ func (m *mixed) count(f func(*mixedCounts)) {
 // pauseFor reports whether d has passed before the end of ctx.
 func pauseFor(ctx context.Context, d time.Duration) bool { return backoff.SleepUnless(ctx.Done(), d) }
 
-// between is a random time, from some on.
+// between returns a random duration in the closed range.
 func between(rng *rand.Rand, from, to time.Duration) time.Duration {
 	return from + time.Duration(rng.Int64N(int64(to-from)+1))
 }
 
-// every does something again and again, after random pauses.
+// every calls do repeatedly until ctx ends, after random pauses around mean.
 func every(ctx context.Context, rng *rand.Rand, mean time.Duration, do func()) {
 	for pauseFor(ctx, between(rng, mean/5, mean*9/5)) {
 		do()

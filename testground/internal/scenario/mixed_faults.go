@@ -14,16 +14,16 @@ const (
 	awayMax = 90 * time.Second // of a peer
 	cutMax  = 100 * time.Second
 	badMax  = 2 * time.Minute // of a line
-	// ambushMax is how long the keeper of a file lets others read it before he goes,
-	// and ambushRate his line until then.
+	// ambushMax is the longest time for which a file's holder serves it before leaving, and ambushRate is its uplink
+	// meanwhile.
 	ambushMax  = 3 * time.Second
 	ambushRate = 500e3 // bits/s
-	// groupsMax is into how many parts the network may fall.
+	// groupsMax is the most parts into which the network is partitioned.
 	groupsMax = 3
 )
 
-// injectFaults has everything go wrong for a while. When it returns, all that peers have
-// begun is answered, but nothing is healed.
+// injectFaults runs the workload and random faults for m.minutes. When it returns, all operations have ended, but
+// nothing is healed.
 func (m *mixed) injectFaults(ctx context.Context) {
 	raging, stop := context.WithTimeout(ctx, m.minutes)
 	defer stop()
@@ -46,7 +46,7 @@ func (m *mixed) injectFaults(ctx context.Context) {
 	m.r.Logf("%d files added, %d fetches completed, %d were refused, %d collections", c.added, c.came, c.refused, c.collected)
 }
 
-// fault is something that goes wrong for a time, or until raging ends.
+// fault is a failure that lasts for some time, or until raging ends.
 type fault func(ctx, raging context.Context)
 
 func (m *mixed) fault(rng *rand.Rand) fault {
@@ -71,13 +71,13 @@ func (m *mixed) makeLeave(rng *rand.Rand) fault {
 		return nil
 	}
 	if busy := m.serving(up); len(busy) > 0 && rng.IntN(3) > 0 {
-		up = busy // it is worse to lose one who is in the middle of something
+		up = busy // losing a peer during a transfer is the harder case
 	}
 	w, way, away := one(rng, up), leaving(rng.IntN(3)), between(rng, 100*time.Millisecond, awayMax)
 	return func(ctx, raging context.Context) { m.goAway(ctx, raging, w, way, away) }
 }
 
-// goAway takes a peer away for a while, unless it is moving already.
+// goAway takes a peer offline for a while, unless it is already leaving or returning.
 func (m *mixed) goAway(ctx, raging context.Context, w *member, way leaving, away time.Duration) {
 	if !w.claim(true) {
 		return
@@ -104,7 +104,7 @@ func (m *mixed) goAway(ctx, raging context.Context, w *member, way leaving, away
 	}
 }
 
-// makeAmbush: somebody who keeps a file goes while it is fetched from him, slowly.
+// makeAmbush: the holder of a file leaves in the middle of a slow fetch from it.
 func (m *mixed) makeAmbush(rng *rand.Rand) fault {
 	up := m.up()
 	keeper, reader := one(rng, up), one(rng, up)
@@ -113,7 +113,7 @@ func (m *mixed) makeAmbush(rng *rand.Rand) fault {
 		return nil
 	}
 	f, way := one(rng, files), leaving(rng.IntN(3))
-	if rng.IntN(2) == 0 { // the more blocks, the more is on its way when he goes
+	if rng.IntN(2) == 0 { // with more blocks, more are in flight when it leaves
 		f = slices.MaxFunc(files, func(a, b file) int { return a.size/a.chunk - b.size/b.chunk })
 	}
 	wait, away := between(rng, 50*time.Millisecond, ambushMax), between(rng, time.Second, awayMax)
@@ -130,7 +130,7 @@ func (m *mixed) makeAmbush(rng *rand.Rand) fault {
 	}
 }
 
-// makeJoin: somebody new comes, who knows but the first peers.
+// makeJoin: a new peer joins, which knows only the bootstrap peers.
 func (m *mixed) makeJoin() fault {
 	for _, w := range m.members {
 		if w.p.NIC() == nil && w.claim(false) { // it has never run
@@ -146,7 +146,7 @@ func (m *mixed) makeJoin() fault {
 	return nil
 }
 
-// makeClockJump: somebody sets a clock, rightly or not.
+// makeClockJump: a peer's clock jumps.
 func (m *mixed) makeClockJump(rng *rand.Rand) fault {
 	w := one(rng, m.members)
 	if err := m.setClock(w, rng); err != nil {
@@ -155,7 +155,7 @@ func (m *mixed) makeClockJump(rng *rand.Rand) fault {
 	return nil
 }
 
-// makeBadLine: a line becomes slow, lossy, far, or lets nobody in.
+// makeBadLine: a line becomes slow, lossy or jittery, or refuses inbound connections.
 func (m *mixed) makeBadLine(rng *rand.Rand) fault {
 	w := one(rng, m.members)
 	l := w.home
@@ -178,7 +178,7 @@ func (m *mixed) makeBadLine(rng *rand.Rand) fault {
 	}
 }
 
-// cut has the network fall into parts for a while.
+// cut partitions the network for a while.
 func (m *mixed) cut(ctx context.Context, rng *rand.Rand) {
 	parts := 2 + rng.IntN(groupsMax-1)
 	for _, w := range m.members {

@@ -19,7 +19,7 @@ import (
 	"github.com/p2pnode/p2pnode/unixfs/build"
 )
 
-// file is content that can be made again, to be compared.
+// file is content that can be regenerated from its seed, for comparison.
 type file struct {
 	root  cid.Cid
 	seed  uint64
@@ -27,7 +27,7 @@ type file struct {
 	chunk int // bytes of its blocks
 }
 
-// bytes are those that the file must have.
+// bytes generates the file's content.
 func (f file) bytes() []byte {
 	b := make([]byte, f.size)
 	randomStream(f.seed).Read(b)
@@ -40,7 +40,7 @@ func randomStream(seed uint64) *rand.ChaCha8 {
 	return rand.NewChaCha8(key)
 }
 
-// upload is how a file comes to a node.
+// upload describes how a file is added: its profile and its duration.
 type upload struct {
 	profile build.Profile
 	takes   time.Duration
@@ -48,7 +48,7 @@ type upload struct {
 
 const uploadPieces = 20
 
-// add has a node take a file in, at the pace of who sends it.
+// add adds the file to a node, at the pace of the upload.
 func (f *file) add(ctx context.Context, n *node.Node, u upload) error {
 	from := &slowReader{ctx.Done(), bytes.NewReader(f.bytes()), u.takes / time.Duration(uploadPieces), 1 + f.size/uploadPieces, 0}
 	f.chunk = u.profile.ChunkSize
@@ -57,13 +57,13 @@ func (f *file) add(ctx context.Context, n *node.Node, u upload) error {
 	return err
 }
 
-// slowReader is somebody who sends a piece at a time.
+// slowReader delivers its input in pieces, with pauses.
 type slowReader struct {
 	gone  <-chan struct{}
 	r     io.Reader
 	pause time.Duration // before each piece
 	piece int           // bytes
-	left  int           // of the piece that is here
+	left  int           // bytes of the current piece
 }
 
 var errGone = errors.New("the sender is gone")
@@ -80,7 +80,7 @@ func (s *slowReader) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// wrongError is a byte that is not what was added.
+// wrongError reports a range whose bytes differ from those that were added.
 type wrongError struct {
 	f        file
 	from, to int
@@ -93,8 +93,7 @@ func (e *wrongError) Error() string {
 // span is a part of a file, to be read at random.
 type span struct{ from, to int }
 
-// read reads a file from a node: all of it in order, or the given parts. It calls
-// moved when there is more of it.
+// read reads and checks a file through a node: all of it in order, or the given parts. It calls moved on each progress.
 func (f file) read(ctx context.Context, n *node.Node, parts []span, moved func()) error {
 	open := n.OpenFile
 	if parts != nil {
@@ -108,7 +107,7 @@ func (f file) read(ctx context.Context, n *node.Node, parts []span, moved func()
 	return f.compare(r, parts, moved)
 }
 
-// readLocal reads it without asking anyone.
+// readLocal reads and checks the file without using the network.
 func (f file) readLocal(ctx context.Context, g block.Getter) error {
 	r, err := unixfs.Open(ctx, g, f.root)
 	if err != nil {
@@ -118,7 +117,7 @@ func (f file) readLocal(ctx context.Context, g block.Getter) error {
 	return f.compare(r, nil, func() {})
 }
 
-// movingReader tells when something has been read.
+// movingReader calls moved after each read.
 type movingReader struct {
 	io.Reader
 	moved func()
@@ -159,8 +158,7 @@ func (f file) compare(r interface {
 	return nil
 }
 
-// randomSpans picks parts of a file, some of which end right behind the edge of a
-// block, or begin right before one.
+// randomSpans picks parts of a file, including some that end or begin one byte from a block boundary.
 func (f file) randomSpans(rng *rand.Rand) []span {
 	parts := []span{{f.size - 1, f.size}}
 	for range 1 + rng.IntN(3) {

@@ -15,22 +15,22 @@ import (
 
 const (
 	newsName = "news"
-	// newsTimeMax is how long a message may take to everyone, when nothing is wrong.
+	// newsTimeMax is how long a message may take to reach all peers in a healthy network.
 	newsTimeMax = 30 * time.Second
-	// newsCount is how many messages everyone must hear then.
+	// newsCount is how many messages all peers must then receive.
 	newsCount = 5
 )
 
-// newsTopic is a member's part in the topic.
+// newsTopic is a member's handle on the topic.
 type newsTopic = nodegossip.Topic
 
-// message is one that was published, and who has heard it.
+// message records a published message, and the peers that have received it.
 type message struct {
 	sent  time.Time
 	heard map[peer.ID]bool
 }
 
-// newsText is a number, and the proof that somebody honest wrote it.
+// newsText returns a number with its checksum, which tells honest messages from the liars'.
 func newsText(number uint64) []byte {
 	b := binary.LittleEndian.AppendUint64(nil, number)
 	sum := sha256.Sum256(b)
@@ -52,7 +52,7 @@ func judgeNews(_ context.Context, g nodegossip.Message) nodegossip.Verdict {
 	return nodegossip.Accept
 }
 
-// listen joins the topic and hears it until the peer stops, or ctx ends.
+// listen joins the topic, and records its messages until the peer stops or ctx ends.
 func (m *mixed) listen(ctx context.Context, w *member) (*newsTopic, error) {
 	topic, err := w.p.Node().Gossip().Join(newsName, judgeNews)
 	if err != nil {
@@ -116,7 +116,7 @@ func (m *mixed) publish(ctx context.Context, w *member) uint64 {
 	return number
 }
 
-// checkNews: everyone hears what anyone writes.
+// checkNews: every peer receives every message.
 func (m *mixed) checkNews(ctx context.Context) {
 	var numbers []uint64
 	for range newsCount {

@@ -13,31 +13,29 @@ import (
 	"github.com/p2pnode/p2pnode/testground/internal/sysinfo"
 )
 
-// What must hold once nothing is wrong any more.
+// Limits that apply once all faults are healed.
 const (
-	// healTime is how long the network has: connections are noticed dead within
-	// half a minute, and whoever has failed to provide again and again tries once
-	// more within three.
+	// healTime is how long the network gets to recover. Dead connections are noticed within half a minute, and a
+	// provide that has failed repeatedly is retried within three minutes.
 	healTime = 4 * time.Minute
-	// againTime is how long it may take to send a record again that few took.
+	// againTime is how long it may take to republish a record that few servers accepted.
 	againTime = 30 * time.Second
-	// healedAnswerMax is how long a fetch may be without progress then, healedRefuseMax is
-	// how soon a refusal must come.
+	// healedAnswerMax is how long a fetch may then make no progress, and healedRefuseMax how soon a refusal must come.
 	healedAnswerMax = time.Minute
 	healedRefuseMax = 2 * time.Minute
 	// healedFetches is how many files each peer looks for and fetches.
 	healedFetches = 3
-	// healedAsks is how many things each asks for that nobody has.
+	// healedAsks is how many nonexistent blocks each peer requests.
 	healedAsks = 4
 
-	// Of what a process holds for each peer, beside files.
+	// Limits on the process's resources per peer, apart from the files.
 	heapPeerMax      = 8 << 20 // bytes
 	goroutinePeerMax = 400
-	// streamsMax is how many streams a connection may have when nothing happens.
+	// streamsMax is how many streams an idle connection may have.
 	streamsMax = 16
 )
 
-// heal repairs everything, starts everyone, and gives them time.
+// heal ends all faults, starts all peers, and gives them time to recover.
 func (m *mixed) heal(ctx context.Context) {
 	m.rejoin()
 	for _, w := range m.members {
@@ -56,7 +54,7 @@ func (m *mixed) heal(ctx context.Context) {
 	pauseFor(ctx, healTime)
 }
 
-// checkInvariants checks what must hold.
+// checkInvariants runs the checks in turn, until one fails.
 func (m *mixed) checkInvariants(ctx context.Context) {
 	for _, check := range []func(context.Context){m.checkKept, m.checkFound, m.checkRefused, m.checkNews, m.checkQuiet, m.checkCosts, m.checkFair} {
 		if m.failed(ctx) != nil {
@@ -66,26 +64,28 @@ func (m *mixed) checkInvariants(ctx context.Context) {
 	}
 }
 
-// each does something for every member.
+// each calls f for all members at once.
 func (m *mixed) each(ctx context.Context, f func(context.Context, *member)) {
-	_ = sim.Each(ctx, m.r.Net.Peers()[:len(m.members)], func(ctx context.Context, p *sim.Peer) error { // f tells of its errors
+	_ = sim.Each(ctx, m.r.Net.Peers()[:len(m.members)], func(ctx context.Context, p *sim.Peer) error { // f reports its own errors
 		f(ctx, m.members[p.Number()])
 		return nil
 	})
 }
 
-// checkKept: whoever has acknowledged a file has it, whatever is collected, and still
-// tells the network so.
+// checkKept: a peer still has every file that it has acknowledged, even after a garbage collection, and still provides
+// it.
 func (m *mixed) checkKept(ctx context.Context) {
 	kept := 0
 	for _, w := range m.members {
 		kept += len(w.keeps())
 	}
+
 	m.each(ctx, func(ctx context.Context, w *member) {
 		n, files := w.p.Node(), w.keeps()
 		if _, err := n.GC(ctx, node.GCOptions{}); err != nil {
 			m.broken(w.p, "%w", err)
 		}
+
 		pins := 0
 		for _, err := range n.Pins(ctx) {
 			if err != nil {
@@ -97,11 +97,14 @@ func (m *mixed) checkKept(ctx context.Context) {
 		if pins < len(files) {
 			m.broken(w.p, "%d pins for %d acknowledged files", pins, len(files))
 		}
+
 		for _, f := range files {
 			if err := f.readLocal(ctx, n.Local()); err != nil {
 				m.broken(w.p, "it has lost %s: %w", f.root, err)
 			}
 		}
+
+		// Records that are still pending get againTime to be published.
 		s := n.Stats().DHT
 		for began := time.Now(); s.Pending > 0 && time.Since(began) < againTime && pauseFor(ctx, time.Second); {
 			s = n.Stats().DHT
@@ -116,7 +119,7 @@ func (m *mixed) checkKept(ctx context.Context) {
 	m.r.Logf("%d copies of files are kept", kept)
 }
 
-// holders says who has each file, of those that take connections.
+// holders lists the files, and for each the members that hold it and accept inbound connections.
 func (m *mixed) holders() ([]file, map[file][]*member) {
 	var files []file
 	by := make(map[file][]*member)
@@ -134,12 +137,14 @@ func (m *mixed) holders() ([]file, map[file][]*member) {
 	return files, by
 }
 
-// checkFound: everyone finds whatever somebody has, and gets it.
+// checkFound: every peer can find and fetch the files that reachable peers hold.
 func (m *mixed) checkFound(ctx context.Context) {
 	files, by := m.holders()
 	if len(files) == 0 {
 		return
 	}
+
+	// Draw each peer's targets beforehand. Every second file is read in parts, not as a whole.
 	targets := make([][]file, len(m.members))
 	parts := make(map[cid.Cid][]span)
 	for i, f := range files {
@@ -152,10 +157,11 @@ func (m *mixed) checkFound(ctx context.Context) {
 			targets[i] = append(targets[i], one(m.loadRands, files))
 		}
 	}
-	// And each is looked for by somebody.
+	// Also give every file to one peer, so that none goes unchecked.
 	for i, f := range files {
 		targets[i%len(targets)] = append(targets[i%len(targets)], f)
 	}
+
 	m.each(ctx, func(ctx context.Context, w *member) {
 		for _, f := range targets[w.p.Number()] {
 			m.findOne(ctx, w, f, by[f])
@@ -169,7 +175,7 @@ func (m *mixed) checkFound(ctx context.Context) {
 	m.r.Logf("every peer has found the others' content")
 }
 
-// findOne looks for one of those who have a file.
+// findOne looks up the providers of a file, and must find one of its holders.
 func (m *mixed) findOne(ctx context.Context, w *member, f file, by []*member) {
 	limited, cancel := context.WithTimeout(ctx, findTimeMax)
 	defer cancel()
@@ -190,7 +196,7 @@ func (m *mixed) findOne(ctx context.Context, w *member, f file, by []*member) {
 	m.broken(w.p, "no provider of %s is found, not even %s, after %v: %v", f.root, by[0], time.Since(began), last)
 }
 
-// checkRefused: what nobody has is refused soon.
+// checkRefused: a request for a nonexistent block fails soon.
 func (m *mixed) checkRefused(ctx context.Context) {
 	for range healedAsks {
 		c := nobodyHas(m.loadRands)
@@ -198,10 +204,10 @@ func (m *mixed) checkRefused(ctx context.Context) {
 	}
 }
 
-// quietTime is how long peers have to forget what was wanted of them.
+// quietTime is how long peers get to drop the wants of finished fetches.
 const quietTime = time.Minute
 
-// checkQuiet: when nobody wants anything, nobody works, waits, or owes.
+// checkQuiet: an idle network has no sessions, wants, lookups or queued blocks left.
 func (m *mixed) checkQuiet(ctx context.Context) {
 	if !pauseFor(ctx, quietTime) {
 		return
@@ -226,7 +232,7 @@ func (m *mixed) checkQuiet(ctx context.Context) {
 	}
 }
 
-// checkFair: nobody is banned for what went wrong.
+// checkFair: the faults have caused no honest peer to be banned.
 func (m *mixed) checkFair(context.Context) {
 	honest := m.r.Net.Peers()[:len(m.members)]
 	if err := m.r.fair(honest, honest); err != nil {
@@ -234,13 +240,14 @@ func (m *mixed) checkFair(context.Context) {
 	}
 }
 
-// checkCosts: what a peer costs is bounded.
+// checkCosts: each peer's connections, streams, memory and goroutines are bounded.
 func (m *mixed) checkCosts(ctx context.Context) {
 	held := 0
 	for _, w := range m.members {
 		for _, f := range w.keeps() {
 			held += f.size
 		}
+
 		conns, streams := 0, 0
 		if nic, counts := w.p.NIC().(interface{ Open() (conns, streams int) }); counts {
 			conns, streams = nic.Open()
@@ -255,6 +262,7 @@ func (m *mixed) checkCosts(ctx context.Context) {
 			m.broken(w.p, "%d streams on %d idle connections", streams, conns)
 		}
 	}
+
 	peers := len(m.members)
 	heap, goroutines := (int(sysinfo.Heap(2))-2*held)/peers, runtime.NumGoroutine()/peers
 	m.r.Measure.Add("heap_peer_bytes", m.r.Net.Age(), -1, float64(heap))

@@ -16,13 +16,12 @@ import (
 
 const (
 	liarsMax = 10
-	// lieEvery is how often a liar writes what is invalid, and meets somebody.
+	// lieEvery is how often a liar connects to a peer and publishes an invalid message.
 	lieEvery   = 7 * time.Second
 	sayTimeMax = 15 * time.Second
 )
 
-// liar is a guest that says that it has everything, and has nothing, and writes messages
-// that are not valid.
+// liar is a guest that claims to have every block but has none, and publishes invalid messages.
 type liar struct {
 	adversary
 	mixed *mixed
@@ -38,8 +37,8 @@ func (l *liar) Close() error {
 	return l.host.Close()
 }
 
-// startLiar adds a peer that is a liar: every second one sends wrong bytes, for which
-// it will be shunned; the others promise what they do not keep.
+// startLiar adds a liar. Every second one sends wrong bytes, for which it will be banned; the others promise blocks and
+// never send them.
 func (m *mixed) startLiar(ctx context.Context, number int) error {
 	p, err := m.r.Net.Add(sim.PeerOptions{Line: m.r.Line(), Region: m.r.Net.Rand().IntN(sim.RegionCount)})
 	if err != nil {
@@ -57,7 +56,7 @@ func (m *mixed) startLiar(ctx context.Context, number int) error {
 	})
 }
 
-// gossip takes part in the topic, without judging anything.
+// gossip joins the topic, without a validator.
 func (l *liar) gossip(ctx context.Context) error {
 	name := l.mixed.members[0].p.Node().Stats().DHT.Network
 	g, err := nodegossip.New(l.host, nodegossip.Options{Network: name})
@@ -68,25 +67,25 @@ func (l *liar) gossip(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	l.tasks.Go(func() { _ = g.Run(ctx) }) // whatever becomes of a liar
+	l.tasks.Go(func() { _ = g.Run(ctx) }) // a liar's errors do not matter
 	l.tasks.Go(func() { every(ctx, l.rng, lieEvery, func() { l.lie(ctx, topic) }) })
 	return nil
 }
 
-// lie meets somebody and writes something.
+// lie connects to a random peer and publishes an invalid message.
 func (l *liar) lie(ctx context.Context, topic *nodegossip.Topic) {
 	up := l.mixed.up()
 	if len(up) == 0 {
 		return
 	}
 	limited, cancel := context.WithTimeout(ctx, sayTimeMax)
-	_ = l.host.Connect(limited, one(l.rng, up).p.Info()) // it may be behind a NAT, or know him by now
+	_ = l.host.Connect(limited, one(l.rng, up).p.Info()) // it may be behind NAT, or have banned the liar
 	cancel()
-	_ = topic.Publish(ctx, fmt.Appendf(nil, "invalid %d", l.rng.Uint64())) // nobody need take it
+	_ = topic.Publish(ctx, fmt.Appendf(nil, "invalid %d", l.rng.Uint64())) // it need not be accepted
 }
 
-// answer says yes to every question. Then it sends other bytes; or it says of some
-// blocks that it has them not, and of the rest nothing.
+// answer claims to have every block. When asked for one, a poisoner sends wrong bytes; any other liar denies having
+// half of them, and never answers for the rest.
 func (l *liar) answer(s network.Stream) {
 	defer s.Close()
 	from := wire.NewReader(s)

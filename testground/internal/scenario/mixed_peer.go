@@ -11,11 +11,11 @@ import (
 	"github.com/p2pnode/p2pnode/testground/internal/sim"
 )
 
-// member is a peer and what it must not lose.
+// member is a peer, with the files that it must not lose.
 type member struct {
 	mixed *mixed
 	p     *sim.Peer
-	home  fabric.Line // its line when nothing is wrong
+	home  fabric.Line // its line without faults
 
 	mu      sync.Mutex // guards the following
 	moving  bool       // it is about to leave or to return
@@ -26,13 +26,13 @@ type member struct {
 	topic   *newsTopic // nil while it does not run
 }
 
-// How a peer may leave.
+// leaving is the way in which a peer leaves.
 type leaving int
 
 const (
 	inOrder  leaving = iota
-	byCrash          // without a goodbye
-	diskLost         // the same, and it has nothing any more
+	byCrash          // without closing its connections
+	diskLost         // the same, and its stored data is lost
 )
 
 func (w *member) String() string { return w.p.String() }
@@ -52,7 +52,7 @@ func (w *member) start(ctx context.Context) error {
 	return nil
 }
 
-// claim takes the peer for leaving or returning; only one may.
+// claim reserves the peer for leaving (up) or starting (not up). Only one caller at a time succeeds.
 func (w *member) claim(up bool) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -69,7 +69,7 @@ func (w *member) unclaim() {
 	w.mu.Unlock()
 }
 
-// here tells whether the peer runs, and is to run on for now.
+// here reports whether the peer is running, and not about to leave.
 func (w *member) here() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -131,7 +131,7 @@ func (w *member) keeps() []file {
 	return append([]file(nil), w.kept...)
 }
 
-// leave takes the peer away, which was claimed.
+// leave takes a claimed peer offline.
 func (w *member) leave(way leaving) error {
 	w.mu.Lock()
 	for _, cancel := range w.changes {

@@ -19,18 +19,18 @@ import (
 )
 
 const (
-	// loadsMax is how many things peers do at a time.
+	// loadsMax limits the workload's concurrent operations.
 	loadsMax = 40
-	// faultAnswerMax is how long anything may be without a byte of progress while all
-	// goes wrong: three searches of a minute each, dials in eight rows, a silence.
+	// faultAnswerMax is how long an operation may make no progress during the faults. It allows for three searches of a
+	// minute each, eight rounds of dials, and a period of silence.
 	faultAnswerMax = 8 * time.Minute
-	// manyBlocks are so many that an add stores some before it has all.
+	// manyBlocks is enough blocks that an add stores some before it has read all.
 	manyBlocks = 1500
 	crowdSize  = 6
-	againMax   = 20 * time.Second // before who was refused tries again
+	againMax   = 20 * time.Second // before a refused fetch is retried
 )
 
-// load has peers do things until ctx ends, and waits until all are answered.
+// load starts random operations until ctx ends, and waits for them. The operations themselves use the context run.
 func (m *mixed) load(ctx, run context.Context) {
 	var tasks sync.WaitGroup
 	defer tasks.Wait()
@@ -53,14 +53,14 @@ func (m *mixed) load(ctx, run context.Context) {
 				select {
 				case slots <- struct{}{}:
 					tasks.Go(func() { do(run); <-slots })
-				default: // enough is going on
+				default: // all slots are taken, so skip this one
 				}
 			})
 		})
 	}
 }
 
-// loads are what peers do, and how often. make chooses who does what.
+// loads lists the workload's operations with their mean intervals. make chooses the peer and the details.
 var loads = []struct {
 	pause time.Duration
 	make  func(*mixed, *rand.Rand, []*member) func(context.Context)
@@ -76,7 +76,7 @@ var loads = []struct {
 
 func one[T any](rng *rand.Rand, of []T) T { return of[rng.IntN(len(of))] }
 
-// makeAdd: a peer takes a file in, of few blocks or of many, at once or slowly.
+// makeAdd: a peer adds a file, of few blocks or many, at once or slowly.
 func (m *mixed) makeAdd(rng *rand.Rand, up []*member) func(context.Context) {
 	w := one(rng, up)
 	f := file{seed: rng.Uint64(), size: 1 + rng.IntN(1+rng.IntN(m.size))}
@@ -104,7 +104,7 @@ func (m *mixed) makeAdd(rng *rand.Rand, up []*member) func(context.Context) {
 	})
 }
 
-// anyFile is one that somebody has added, nil if nobody has.
+// anyFile returns a random added file, or nil if there is none.
 func (m *mixed) anyFile(rng *rand.Rand) *file {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -143,7 +143,7 @@ func (m *mixed) makeFetch(rng *rand.Rand, up []*member) func(context.Context) {
 	}
 }
 
-// fetchAgain has a peer fetch a file, and once more a while after it was refused.
+// fetchAgain has a peer fetch a file. After a failure it retries, once after each pause in again.
 func (m *mixed) fetchAgain(ctx context.Context, w *member, f file, parts []span, again []time.Duration) {
 	for _, pause := range append(again, 0) {
 		n := w.p.Node()
@@ -157,7 +157,7 @@ func (m *mixed) fetchAgain(ctx context.Context, w *member, f file, parts []span,
 	}
 }
 
-// setFetching counts who fetches a file.
+// setFetching adjusts the count of running fetches of a file.
 func (m *mixed) setFetching(root cid.Cid, by int) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -167,7 +167,7 @@ func (m *mixed) setFetching(root cid.Cid, by int) {
 	}
 }
 
-// serving are those of the members who keep something that is being fetched.
+// serving returns the members that hold a file which is being fetched.
 func (m *mixed) serving(of []*member) []*member {
 	m.mu.Lock()
 	fetching := maps.Clone(m.fetching)
@@ -177,11 +177,11 @@ func (m *mixed) serving(of []*member) []*member {
 	})
 }
 
-// errNoAnswer is the cause when something has been without progress for too long.
+// errNoAnswer is the cause when an operation has made no progress for too long.
 var errNoAnswer = errors.New("no answer")
 
-// fetched judges a fetch: it must come right or be refused, and never be without
-// progress for longer than most.
+// fetched runs a fetch and judges it: it must deliver the right bytes or be refused, and never stall for longer than
+// most.
 func (m *mixed) fetched(ctx context.Context, w *member, most time.Duration, what string, f func(ctx context.Context, moved func()) error) error {
 	limited, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -209,10 +209,10 @@ func (m *mixed) fetched(ctx context.Context, w *member, most time.Duration, what
 	return err
 }
 
-// refusal tells whether an error says that there is none who has it.
+// refusal reports whether an error means that no peer has the block.
 func refusal(err error) bool { return errors.Is(err, block.ErrNotFound) }
 
-// makeAsk: a peer asks for what nobody has.
+// makeAsk: a peer requests a nonexistent block.
 func (m *mixed) makeAsk(rng *rand.Rand, up []*member) func(context.Context) {
 	w, c := one(rng, up), nobodyHas(rng)
 	return func(ctx context.Context) { m.askInVain(ctx, w, c, faultAnswerMax) }
@@ -222,7 +222,7 @@ func nobodyHas(rng *rand.Rand) cid.Cid {
 	f := file{seed: rng.Uint64(), size: 100}
 	b, err := block.New(f.bytes(), block.Prefix{Codec: cid.Raw})
 	if err != nil {
-		panic(err) // a hundred bytes have a name
+		panic(err) // hashing a hundred bytes cannot fail
 	}
 	return b.Cid()
 }
@@ -241,7 +241,7 @@ func (m *mixed) askInVain(ctx context.Context, w *member, c cid.Cid, most time.D
 	}
 }
 
-// makeFind: a peer looks for the providers of something.
+// makeFind: a peer looks up the providers of a file.
 func (m *mixed) makeFind(rng *rand.Rand, up []*member) func(context.Context) {
 	w, f := one(rng, up), m.anyFile(rng)
 	if f == nil {
@@ -262,7 +262,7 @@ func (m *mixed) makeFind(rng *rand.Rand, up []*member) func(context.Context) {
 	}
 }
 
-// makePin: a peer keeps what another has.
+// makePin: a peer pins another's file.
 func (m *mixed) makePin(rng *rand.Rand, up []*member) func(context.Context) {
 	w, f := one(rng, up), m.anyFile(rng)
 	if f == nil {

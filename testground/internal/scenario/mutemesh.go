@@ -15,7 +15,7 @@ import (
 	"github.com/p2pnode/p2pnode/testground/internal/sim"
 )
 
-// muteMesh: attackers are in everybody's mesh, and pass nothing on.
+// muteMesh: attackers join every peer's mesh, and forward nothing.
 var muteMesh = Scenario{
 	Name: "mute-mesh", Doc: "Sybils join a topic's meshes and forward nothing", Peers: 150,
 	TimeMax: 2 * time.Hour, Clients: speakers,
@@ -31,7 +31,7 @@ var muteMesh = Scenario{
 	Run: runMuteMesh,
 }
 
-// muteLateMax is within how many seconds 99 % of the messages must be there.
+// muteLateMax is the time in seconds within which 99 % of the messages must arrive.
 const muteLateMax = 1
 
 func runMuteMesh(ctx context.Context, r *Run) error {
@@ -79,16 +79,16 @@ func (r *Run) attackMeshes(ctx context.Context, honest []*sim.Peer) error {
 	each := min(dials/ratio, len(honest))
 	return sim.Each(ctx, c.peers, func(ctx context.Context, p *sim.Peer) error {
 		for k := range each {
-			_ = p.Connect(ctx, honest[(p.Number()+k*(len(honest)/each))%len(honest)]) // who takes no connection is left alone
+			_ = p.Connect(ctx, honest[(p.Number()+k*(len(honest)/each))%len(honest)]) // a refusal is not retried
 		}
 		return nil
 	})
 }
 
 const (
-	// subscribeTime is between a subscription and the first GRAFT.
+	// subscribeTime is the pause between a subscription and the first GRAFT.
 	subscribeTime = 2 * time.Second
-	// graftEvery is longer than the backoff after a PRUNE: to come back sooner is punished.
+	// graftEvery is longer than the backoff after a PRUNE, because an earlier GRAFT is penalized.
 	graftEvery = 65 * time.Second
 )
 
@@ -125,7 +125,7 @@ func (a *attacker) whenSpoken(ctx context.Context, to peer.ID, protocols []proto
 	return nil
 }
 
-// graft takes a place in a mesh, again and again.
+// graft subscribes, and then keeps asking for a mesh slot.
 func graft(ctx context.Context, s network.Stream, topic string) {
 	to, yes := pbio.NewDelimitedWriter(s), true
 	m := &gpb.RPC{Subscriptions: []*gpb.RPC_SubOpts{{Subscribe: &yes, Topicid: &topic}}}

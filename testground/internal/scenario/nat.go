@@ -8,7 +8,7 @@ import (
 	"github.com/p2pnode/p2pnode/testground/internal/sim"
 )
 
-// nat: most peers take no connections.
+// nat: most peers accept no inbound connections.
 var nat = Scenario{
 	Name: "nat-majority", Doc: "most peers are behind NAT and accept no inbound connections", Peers: 40,
 	TimeMax: 2 * time.Hour, Daemons: LinedDaemons,
@@ -24,6 +24,7 @@ func runNAT(ctx context.Context, r *Run) error {
 	if err := r.Populate(); err != nil {
 		return err
 	}
+
 	peers := r.Net.Peers()
 	open := max(bootstrappers, len(peers)-int(natted*float64(len(peers))))
 	line := r.Line()
@@ -38,6 +39,7 @@ func runNAT(ctx context.Context, r *Run) error {
 		return err
 	}
 	time.Sleep(time.Minute)
+
 	fromOpen, err := r.add(ctx, peers[0], size)
 	if err != nil {
 		return err
@@ -47,11 +49,14 @@ func runNAT(ctx context.Context, r *Run) error {
 		return err
 	}
 	time.Sleep(settleTime)
-	// Whoever takes connections is reached by all.
+
+	// Every peer must reach one that accepts connections.
 	err = sim.Each(ctx, peers[1:], func(ctx context.Context, p *sim.Peer) error { return r.fetch(ctx, p, fromOpen, "fetch_time_s") })
 	if err != nil {
 		return err
 	}
+
+	// A peer behind NAT may be out of reach for some, but at least one must get its file.
 	came := make([]bool, len(peers))
 	err = sim.Each(ctx, peers[:len(peers)-1], func(ctx context.Context, p *sim.Peer) (err error) {
 		came[p.Number()], err = r.answered(ctx, p, fromNAT, 2*time.Minute)

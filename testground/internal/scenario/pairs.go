@@ -14,7 +14,7 @@ import (
 	"github.com/p2pnode/p2pnode/testground/internal/sim"
 )
 
-// pairs: in a network of many, two here and two there share something, and nobody else knows of it.
+// pairs: in a large network, pairs of peers share a topic or a document that no other peer knows.
 var pairs = Scenario{
 	Name: "pairs", Doc: "pairs that share a topic or document find each other, at first and after all restart", Peers: 100,
 	TimeMax: 4 * time.Hour,
@@ -28,7 +28,7 @@ var pairs = Scenario{
 	Run: runPairs,
 }
 
-// pairsDown is for how long all are down.
+// pairsDown is how long all peers are down.
 const pairsDown = 10 * time.Second
 
 func runPairs(ctx context.Context, r *Run) error {
@@ -36,6 +36,8 @@ func runPairs(ctx context.Context, r *Run) error {
 	if err := r.Populate(); err != nil {
 		return err
 	}
+
+	// Draw the pairs. They share a topic or a document in turn, and in some, one side is behind NAT.
 	peers := r.Net.Peers()
 	count = min(count, len(peers)/2)
 	var all []*pair
@@ -52,6 +54,7 @@ func runPairs(ctx context.Context, r *Run) error {
 		}
 		all = append(all, p)
 	}
+
 	r.Measure.AddBound(measure.Bound{Series: "meet_time_s", Label: "meeting limit", Value: within.Seconds()})
 	r.Net.Warm(peers)
 	if err := r.startOver(ctx, r.Duration(rampParam.Name), peers); err != nil {
@@ -61,6 +64,7 @@ func runPairs(ctx context.Context, r *Run) error {
 	if err != nil {
 		return err
 	}
+
 	time.Sleep(pairsDown)
 	if err := r.restartAll(ctx, peers); err != nil {
 		return err
@@ -68,13 +72,14 @@ func runPairs(ctx context.Context, r *Run) error {
 	if err := r.meet(ctx, "after a restart of all", all, within, 0, 1); err != nil {
 		return err
 	}
+
 	if err := r.sendAway(ctx, all, away); err != nil {
 		return err
 	}
 	return r.meet(ctx, "after one was away", all, within, 1)
 }
 
-// restartAll has the power fail for everybody.
+// restartAll crashes all peers, as a power failure would, and starts them again.
 func (r *Run) restartAll(ctx context.Context, peers []*sim.Peer) error {
 	if err := sim.Each(ctx, peers, func(_ context.Context, p *sim.Peer) error { return p.Crash(false) }); err != nil {
 		return err
@@ -83,7 +88,7 @@ func (r *Run) restartAll(ctx context.Context, peers []*sim.Peer) error {
 	return r.startOver(ctx, r.Duration(rampParam.Name), peers)
 }
 
-// sendAway has one of each pair go for a while and come back.
+// sendAway stops one peer of each pair for a while.
 func (r *Run) sendAway(ctx context.Context, all []*pair, away time.Duration) error {
 	var some []*sim.Peer
 	for _, p := range all {
@@ -98,8 +103,8 @@ func (r *Run) sendAway(ctx context.Context, all []*pair, away time.Duration) err
 	return sim.Each(ctx, some, r.start)
 }
 
-// meet has sides of all pairs open what they share, waits until each pair is together, and measures how long
-// that took.
+// meet has the given sides of all pairs open their topic or document, waits until each pair has met, and measures how
+// long that took.
 func (r *Run) meet(ctx context.Context, when string, all []*pair, within time.Duration, sides ...int) error {
 	of := make(map[*sim.Peer]*pair)
 	var some []*sim.Peer
@@ -128,14 +133,14 @@ func (r *Run) meet(ctx context.Context, when string, all []*pair, within time.Du
 	return err
 }
 
-// noteAsked measures what the DHT has sent since then.
+// noteAsked records the rate of DHT messages since the time age, when their count was sent.
 func (r *Run) noteAsked(when string, age time.Duration, sent int64) {
 	rate := float64(r.dhtMessages()-sent) / float64(r.Peers) / (r.Net.Age() - age).Minutes()
 	r.Measure.Add("dht_messages_per_peer_minute", r.Net.Age(), -1, rate)
 	r.Logf("%s: %.1f DHT messages per peer and minute", when, rate)
 }
 
-// dhtMessages is how many messages of the DHT were sent so far.
+// dhtMessages counts the DHT messages sent so far.
 func (r *Run) dhtMessages() (n int64) {
 	for _, c := range r.Net.Messages() {
 		if strings.Contains(c.Protocol, "/kad/") {
@@ -145,7 +150,7 @@ func (r *Run) dhtMessages() (n int64) {
 	return n
 }
 
-// shared is what a pair shares.
+// shared is the kind of thing that a pair shares.
 type shared int
 
 const (
@@ -153,7 +158,7 @@ const (
 	aDocument
 )
 
-// pair are two who share something.
+// pair is two peers that share a topic or a document.
 type pair struct {
 	r      *Run
 	name   string
@@ -162,14 +167,14 @@ type pair struct {
 	sides  [2]side
 }
 
-// side is one of them, and what it has of what they share while it runs.
+// side is one peer of a pair, with its handle on the topic or document while it runs.
 type side struct {
 	p     *sim.Peer
 	topic *nodegossip.Topic
 	doc   *replica.Doc
 }
 
-// enter has sides open what they share. Who has not got the document yet has it when they have met.
+// enter has the given sides open the topic or document. A side that lacks the document gets it once the two have met.
 func (p *pair) enter(ctx context.Context, sides []int) error {
 	for _, i := range sides {
 		s := &p.sides[i]
@@ -201,7 +206,7 @@ func (p *pair) open(ctx context.Context, s *side) error {
 	return err
 }
 
-// together waits until each knows that the other is there.
+// together waits until the two have met: an edit has arrived, or each sees the other in the topic.
 func (p *pair) together(ctx context.Context) error {
 	if p.shares == aDocument {
 		id, err := p.sides[0].doc.Update(ctx, func(tx *crdt.Tx) error { tx.Set("edited", time.Now().Unix()); return nil })

@@ -9,7 +9,7 @@ import (
 	"github.com/p2pnode/p2pnode/testground/internal/sim"
 )
 
-// partition: the network falls in two and is healed.
+// partition: the network splits in two, and heals.
 var partition = Scenario{
 	Name: "partition", Doc: "the network splits in two and heals", Peers: 40,
 	TimeMax: 2 * time.Hour, Daemons: LinedDaemons,
@@ -31,6 +31,7 @@ func runPartition(ctx context.Context, r *Run) error {
 	if err != nil {
 		return err
 	}
+
 	here, there := peers[:len(peers)/2], peers[len(peers)/2:]
 	for _, p := range there {
 		p.NIC().SetGroup(1)
@@ -40,6 +41,7 @@ func runPartition(ctx context.Context, r *Run) error {
 		return err
 	}
 	time.Sleep(settleTime)
+
 	r.Net.Fabric().SetCut(0, 1, way)
 	r.Logf("cut")
 	began := time.Now()
@@ -48,7 +50,9 @@ func runPartition(ctx context.Context, r *Run) error {
 		return err
 	}
 	time.Sleep(settleTime)
-	// On one's own side all goes on; across there is an answer, be it no.
+
+	// A fetch within one side must work. One across the partition must end without hanging, and must not succeed while
+	// the partition lasts.
 	if err := r.fetch(ctx, here[1], during, "fetch_in_cut_s"); err != nil {
 		return err
 	}
@@ -57,10 +61,11 @@ func runPartition(ctx context.Context, r *Run) error {
 	if err != nil || tooEarly {
 		return fmt.Errorf("%s fetches across the partition: completed %v: %w", here[2], came, err)
 	}
+
 	time.Sleep(cut - min(cut, time.Since(began)))
 	r.Net.Fabric().SetCut(0, 1, fabric.Open)
 	r.Logf("healed")
-	time.Sleep(time.Minute) // connections are noticed dead, and made again
+	time.Sleep(time.Minute) // for dead connections to be noticed and replaced
 	err = sim.Each(ctx, there, func(ctx context.Context, p *sim.Peer) error { return r.fetch(ctx, p, during, "fetch_after_s") })
 	if err == nil {
 		err = sim.Each(ctx, here, func(ctx context.Context, p *sim.Peer) error { return r.fetch(ctx, p, before, "fetch_after_s") })

@@ -8,7 +8,7 @@ import (
 	"github.com/p2pnode/p2pnode/unixfs"
 )
 
-// region: all peers of a region are gone at once.
+// region: all peers of a region vanish at once.
 var region = Scenario{
 	Name: "region-failure", Doc: "a whole region goes silent; the other regions' content must be found", Peers: 48,
 	TimeMax: 2 * time.Hour,

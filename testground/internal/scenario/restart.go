@@ -24,6 +24,7 @@ func runRestart(ctx context.Context, r *Run) error {
 	if err != nil {
 		return err
 	}
+
 	held := make([]content, len(peers))
 	for i, p := range peers {
 		if held[i], err = r.add(ctx, p, size); err != nil {
@@ -31,6 +32,7 @@ func runRestart(ctx context.Context, r *Run) error {
 		}
 	}
 	time.Sleep(settleTime)
+
 	for i, p := range peers {
 		if err := p.Stop(); err != nil {
 			return err
@@ -39,14 +41,15 @@ func runRestart(ctx context.Context, r *Run) error {
 		if err := r.start(ctx, p); err != nil {
 			return err
 		}
-		// Others go on: they know him from before, or find him anew.
+		// Another peer must reach the restarted one, by its old entry or by a new lookup.
 		other := peers[(i+len(peers)/2)%len(peers)]
 		if err := r.fetch(ctx, other, held[i], "fetch_after_restart_s"); err != nil {
 			return err
 		}
 	}
+
 	r.Logf("all peers have restarted")
-	// Nothing is fetched twice: what the neighbour has now it has not had before.
+	// Each peer now fetches its neighbour's file, which it has not fetched before.
 	return sim.Each(ctx, peers, func(ctx context.Context, p *sim.Peer) error {
 		return r.fetch(ctx, p, held[(p.Number()+1)%len(peers)], "fetch_at_last_s")
 	})

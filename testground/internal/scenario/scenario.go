@@ -26,30 +26,29 @@ import (
 	"github.com/p2pnode/p2pnode/testground/internal/sim"
 )
 
-// Scenario is one of them.
+// Scenario describes one simulation.
 type Scenario struct {
 	Name   string
 	Doc    string // one line
-	Peers  int    // unless told otherwise
+	Peers  int    // the default number
 	Params []Param
-	// Clients are what its peers can be instead of ours; see the parameter client.
+	// Clients lists other software that its peers can run; see the parameter client.
 	Clients []string
 	// Daemons tells whether its peers can be real daemons.
 	Daemons Daemons
-	// TimeMax ends a run that does not end itself, in the network's time.
+	// TimeMax limits a run, in simulated time.
 	TimeMax time.Duration
 	Run     func(ctx context.Context, r *Run) error
 }
 
-// Daemons tells whether a scenario's peers can be daemons, which take orders by their
-// control API alone.
+// Daemons says whether a scenario's peers can be daemons, which a script controls only through their API.
 type Daemons int
 
-// What a script asks of daemons.
+// A script's demands on daemons.
 const (
-	NoDaemons    Daemons = iota // more than the API has
-	AnyDaemons                  // what they can do wherever they are
-	LinedDaemons                // that their lines can be changed, too
+	NoDaemons    Daemons = iota // it needs more than the API offers
+	AnyDaemons                  // it works on any network, even loopback
+	LinedDaemons                // it also needs links that can be shaped
 )
 
 // Param is a parameter of a scenario. Every one has a default.
@@ -68,7 +67,7 @@ var lineParams = []Param{
 	{"latency", "", "CSV file of one-way latencies between regions, ms (default: 8 cloud regions)"},
 }
 
-// What keeps a network of thousands within a machine: it is connections that fill it.
+// These parameters help a network of thousands fit into one machine, whose memory goes mostly to connections.
 var (
 	rampParam  = Param{"ramp", "0s", "period over which peers start"}
 	connsParam = Param{"conns", "0", "low watermark of connections, a third of the high one; 0 is the node's default"}
@@ -107,15 +106,15 @@ type Run struct {
 	Net     *sim.Network
 	Peers   int
 	Measure *measure.Recorder
-	// Logf tells people what happens.
+	// Logf prints a progress message.
 	Logf func(format string, args ...any)
-	// Daemon starts a peer as a daemon; nil: peers are nodes in this process, or the
-	// parameter client says what.
+	// Daemon starts a peer as a daemon. If it is nil, the peers run in this process, with the software that the
+	// parameter client names.
 	Daemon func(context.Context, sim.Seat) (sim.Guest, error)
 
 	values, defaults map[string]string
 	regions, added   int
-	err              atomic.Pointer[error] // of a parameter that was read
+	err              atomic.Pointer[error] // the first error of reading a parameter
 }
 
 // NewRun prepares a run. Values that are not given have their defaults; an unknown
@@ -184,7 +183,7 @@ func parse[T any](r *Run, name string, f func(string) (T, error)) T {
 	return v
 }
 
-// parseAs is parse with an error that says what is wanted.
+// parseAs is parse with an error that names the expected form.
 func parseAs[T any](r *Run, name, want string, f func(string) (T, error)) T {
 	return parse(r, name, func(text string) (T, error) {
 		v, err := f(strings.TrimSpace(text))
@@ -246,7 +245,7 @@ func (r *Run) Rate(name string) int { return parse(r, name, ParseRate) }
 // Refuse keeps the first error about a setting for Check.
 func (r *Run) Refuse(err error) { r.err.CompareAndSwap(nil, &err) }
 
-// Check returns what was wrong with a parameter that was read.
+// Check returns the first error among the parameters that were read.
 func (r *Run) Check() error {
 	if err := r.err.Load(); err != nil {
 		return *err
@@ -257,7 +256,7 @@ func (r *Run) Check() error {
 // ParseRate reads bits per second: a number with kbit, mbit, gbit or nothing.
 func ParseRate(s string) (int, error) { return bitrate.ParseBits(s) }
 
-// Line is what the parameters of all scenarios say of a peer's line.
+// Line returns the line that the common parameters describe.
 func (r *Run) Line() fabric.Line {
 	return fabric.Line{Up: r.Rate("uplink"), Down: r.Rate("downlink"), Jitter: r.Duration("jitter"), Loss: r.Share("loss")}
 }
@@ -285,13 +284,13 @@ func (r *Run) Add() (*sim.Peer, error) {
 	return r.Net.Add(o)
 }
 
-// Start starts peers, whatever they are.
+// Start starts peers with the run's client.
 func (r *Run) Start(ctx context.Context, peers []*sim.Peer) error {
 	return sim.Each(ctx, peers, r.start)
 }
 
-// startOver starts peers one after the other over a while: of thousands that start at
-// once, all dials are under way at the same time.
+// startOver spreads the peers' starts over the time ramp. Otherwise thousands of peers would have all their dials in
+// progress at once.
 func (r *Run) startOver(ctx context.Context, ramp time.Duration, peers []*sim.Peer) error {
 	return sim.Each(ctx, peers, func(ctx context.Context, p *sim.Peer) error {
 		time.Sleep(ramp * time.Duration(p.Number()) / time.Duration(r.Peers))
@@ -299,7 +298,7 @@ func (r *Run) startOver(ctx context.Context, ramp time.Duration, peers []*sim.Pe
 	})
 }
 
-// Nearest is the name that was probably meant.
+// Nearest returns the name that was probably meant.
 func Nearest(name string, names []string) string {
 	nearest, _ := suggest.Nearest(name, names)
 	return nearest

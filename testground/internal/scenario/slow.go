@@ -9,7 +9,7 @@ import (
 	"github.com/p2pnode/p2pnode/testground/internal/sim"
 )
 
-// slow: most of those who have a file are slow.
+// slow: most providers of a file are slow.
 var slow = Scenario{
 	Name: "slow-peers", Doc: "all providers of a file but one are slow", Peers: 12,
 	TimeMax: 2 * time.Hour, Clients: sharers, Daemons: LinedDaemons,

@@ -52,13 +52,18 @@ func runSybil(ctx context.Context, r *Run) (err error) {
 	if err := s.populate(); err != nil {
 		return err
 	}
+
+	// With restarts, a quarter of the ordinary peers join only afterwards.
 	present := len(s.honest)
-	if s.restart > 0 { // a quarter depends on what the restarted peers still know
+	if s.restart > 0 { // those depend on what the restarted peers still know
 		present -= (len(s.ordinary()) + 3) / 4
 	}
 	if err := s.joinAmong(ctx, s.honest[len(s.gates):present]); err != nil {
 		return err
 	}
+
+	// The botnet turns hostile, and the honest network goes through its restarts, churn and outage. Each of these steps
+	// does nothing unless its parameter is set.
 	stop := s.startRotation(ctx)
 	defer func() { err = errors.Join(err, stop()) }()
 	time.Sleep(s.behave)
@@ -73,6 +78,7 @@ func runSybil(ctx context.Context, r *Run) (err error) {
 	if err := s.loseGates(); err != nil {
 		return err
 	}
+
 	g := &goals{r: r}
 	if err := s.provideAndFind(ctx, g); err != nil {
 		return err
@@ -102,12 +108,16 @@ func (s *sybilRun) joinAmong(ctx context.Context, joiners []*sim.Peer) error {
 	if err := sim.Each(ctx, s.gates, s.startHonest); err != nil {
 		return err
 	}
+
+	// The map has one key, so the phases of the other arrival orders find no Sybils to start.
 	sybils := map[string][]*sim.Peer{s.arrive: s.botnet.peers[s.hostileBootstrap:]}
 	if s.arrive != arriveLast {
 		if err := s.startSybils(ctx, sybils[arriveFirst], s.gates); err != nil {
 			return err
 		}
 	}
+
+	// The joiners start in two halves, with mixed Sybils among them. A flush may precede either half.
 	for i, when := range []string{flushFirst, flushHalf} {
 		if when == flushHalf {
 			s.Measure.Add("sybils_at_half", s.Net.Age(), -1, float64(s.botnet.size()))
@@ -124,6 +134,7 @@ func (s *sybilRun) joinAmong(ctx context.Context, joiners []*sim.Peer) error {
 			return err
 		}
 	}
+
 	if s.arrive != arriveLast {
 		return nil
 	}
@@ -148,7 +159,7 @@ func (s *sybilRun) startSybils(ctx context.Context, sybils, victims []*sim.Peer)
 	return nil
 }
 
-// staggered begins to do something for each peer, at even intervals over a period, and waits for all.
+// staggered starts do for each peer, at even intervals over a period, and waits for all.
 func staggered(ctx context.Context, period time.Duration, peers []*sim.Peer, do func(context.Context, *sim.Peer) error) error {
 	return sim.Each(ctx, peers, func(ctx context.Context, p *sim.Peer) error {
 		time.Sleep(period * time.Duration(slices.Index(peers, p)+1) / time.Duration(len(peers)))
@@ -173,6 +184,9 @@ func (s *sybilRun) provideAndFind(ctx context.Context, g *goals) error {
 	}
 	time.Sleep(attackTime / 4)
 	r.perCall("provide", before, len(peers))
+
+	// A CID whose nearest servers are all Sybils counts as not findable. The share of the others is recorded as the
+	// ceiling.
 	var found, findable atomic.Int64
 	targets, before := r.targets(len(peers), finds), r.sent(isDHT)
 	err = inTurns(ctx, peers, bucketSize, func(ctx context.Context, p *sim.Peer) error {
@@ -186,6 +200,7 @@ func (s *sybilRun) provideAndFind(ctx context.Context, g *goals) error {
 		}
 		return ctx.Err()
 	})
+
 	r.perCall("find", before, finds*len(peers))
 	r.Measure.Add("dht_messages_per_peer", r.Net.Age(), -1, float64(r.sent(isDHT).Writes+s.sentEarlier.Load())/float64(len(peers)))
 	s.measureLoad(provided)

@@ -51,7 +51,7 @@ func (s *sybilRun) putBehindNAT(p *sim.Peer) {
 	p.Configure(func(o *node.Options) { o.Libp2p = append(o.Libp2p, libp2p.ForceReachabilityPrivate()) })
 }
 
-// ordinary are the honest peers that are no bootstrap peers.
+// ordinary returns the honest peers other than the bootstrap peers.
 func (s *sybilRun) ordinary() []*sim.Peer { return s.honest[len(s.gates):] }
 
 // draw returns up to count random peers.
@@ -79,7 +79,7 @@ func (s *sybilRun) startHonest(ctx context.Context, p *sim.Peer) error {
 	return p.Start(ctx)
 }
 
-// restartSome restarts the bootstrap peers and some others of the first so many, and then has the rest join.
+// restartSome restarts the bootstrap peers and some of the others in s.honest[:present], and then has the rest join.
 func (s *sybilRun) restartSome(ctx context.Context, present int) error {
 	if s.restart == 0 {
 		return nil

@@ -72,6 +72,7 @@ func readSybilSettings(r *Run) sybilSettings {
 		})
 	}
 	flag := func(name string) bool { return parseAs(r, name, "true or false", strconv.ParseBool) }
+
 	s := sybilSettings{
 		subnets: count("subnets", sybilsMax), hostileBootstrap: count("hostile_bootstrap", bootstrappers),
 		flush: count("flush", sybilsMax), flushSubnets: count("flush_subnets", sybilsMax),
@@ -81,6 +82,7 @@ func readSybilSettings(r *Run) sybilSettings {
 		behave: r.Duration("behave"), rotate: r.Duration("rotate"), settle: r.Duration("settle"),
 		churn: r.Share("churn"), restart: r.Share("restart"), nat: r.Share("nat"),
 	}
+
 	if r.Text("sybils") == "" {
 		s.sybils = r.Peers * count("ratio", sybilsMax/max(r.Peers, 1))
 	} else {
@@ -115,7 +117,7 @@ func (s sybilSettings) checkTogether(r *Run) error {
 	return nil
 }
 
-// portion is a share of n, rounded, but 0 only if the share is.
+// portion returns a share of n, rounded, and at least 1 unless the share is 0.
 func portion(share float64, n int) int {
 	if share == 0 {
 		return 0

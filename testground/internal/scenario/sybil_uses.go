@@ -24,18 +24,20 @@ const (
 	peersPerTrial = 10
 )
 
-// useTrial is one attempt to get something from one honest peer to another.
+// useTrial is one attempt to transfer something from one honest peer to another.
 type useTrial struct {
 	run      *sybilRun
 	from, to *sim.Peer
-	label    string // that no other trial has
+	label    string // unique among the trials
 }
 
-// tryUses measures what users do. Tickets come last, because their senders' moves change the network.
+// tryUses measures the success of users' operations. Tickets come last, because their senders' moves change the
+// network.
 func (s *sybilRun) tryUses(ctx context.Context, g *goals) error {
 	if s.uses == 0 {
 		return nil
 	}
+
 	for _, use := range []struct {
 		name string
 		try  func(useTrial, context.Context) error
@@ -50,6 +52,9 @@ func (s *sybilRun) tryUses(ctx context.Context, g *goals) error {
 				tasks.Go(func() { errs[i] = use.try(t, ctx) })
 			}
 			tasks.Wait()
+
+			// A failed trial only lowers the share, unless the run has ended or the sender has not come back from its
+			// move.
 			for i, t := range trials {
 				switch {
 				case ctx.Err() != nil || !t.from.Runs():
