@@ -11,32 +11,31 @@ import (
 	"github.com/p2pnode/p2pnode/testground/internal/quicnet"
 )
 
-// Fabric is what peers talk over. Package fabric is one; quicnet is another.
+// Fabric is the simulated network that carries the peers' traffic. Packages fabric and quicnet provide one each.
 type Fabric interface {
-	// NIC is the network interface of an address, made when it is asked for first,
-	// or anew after a crash.
+	// NIC returns the network interface of an address. It creates one on first use, and again after a crash.
 	NIC(addr netip.Addr, line fabric.Line) NIC
-	// Listen is the multiaddr by which a host listens on an address and port.
+	// Listen returns the multiaddr with which a host listens on an address and port.
 	Listen(at netip.AddrPort) string
 	// SetCut separates the groups a and b, or joins them again.
 	SetCut(a, b int, c fabric.Cut)
-	// Trace is a hash of all that has arrived so far, and when.
+	// Trace returns a hash of all traffic that has arrived so far, and of its timing.
 	Trace() [32]byte
-	// Close ends it, after all hosts.
+	// Close stops the network. Close all hosts first.
 	Close()
 }
 
 // NIC is a peer's end of a fabric.
 type NIC interface {
-	// Transport is a libp2p option that connects a host by the NIC and nothing else.
+	// Transport returns a libp2p option that makes the NIC the host's only transport.
 	Transport() libp2p.Option
 	// SetLine changes the line from now on.
 	SetLine(fabric.Line)
 	// SetGroup puts the peer into a group, for cuts; all begin in group 0.
 	SetGroup(group int)
-	// Crash cuts the line for good, without a goodbye.
+	// Crash silences the interface for good, without closing its connections.
 	Crash()
-	// Traffic is what went over the line so far.
+	// Traffic returns the line's counters.
 	Traffic() fabric.Traffic
 }
 
@@ -46,7 +45,7 @@ type Medium func(fabric.Options) Fabric
 // MediumNames lists the media by name, the default one first.
 func MediumNames() []string { return []string{"mem", "quic"} }
 
-// MediumOf is the medium of that name.
+// MediumOf returns the medium with that name.
 func MediumOf(name string) (Medium, error) {
 	media := []Medium{Mem, QUIC}
 	if i := slices.Index(MediumNames(), name); i >= 0 {
@@ -55,11 +54,11 @@ func MediumOf(name string) (Medium, error) {
 	return nil, fmt.Errorf("no network %q; there is %v", name, MediumNames())
 }
 
-// Mem is a model of connections: package fabric.
+// Mem is the medium of package fabric, which models connections.
 func Mem(o fabric.Options) Fabric { return mem{fabric.New(o)} }
 
-// QUIC is QUIC over packets: package quicnet. A connection's patience is QUIC's own;
-// Options.KeepAlive does not change it.
+// QUIC is the medium of package quicnet: real QUIC over simulated packets. Connections have QUIC's own idle timeout,
+// which Options.KeepAlive does not change.
 func QUIC(o fabric.Options) Fabric {
 	return quic{quicnet.New(quicnet.Options{Latency: o.Latency, Seed: o.Seed})}
 }

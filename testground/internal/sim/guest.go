@@ -24,14 +24,14 @@ import (
 // Guest is software other than a node that runs as a peer: under its identity, at its
 // address, on its line. It is a Hosted or a Remote.
 type Guest interface {
-	// Close ends it, and its host, and returns when nothing of it is left.
+	// Close stops the guest and its host, and waits until both have ended.
 	Close() error
 }
 
 // Hosted is a guest in this process.
 type Hosted interface {
 	Guest
-	// Host is what it talks over.
+	// Host returns the guest's libp2p host.
 	Host() host.Host
 }
 
@@ -40,32 +40,31 @@ type Remote interface {
 	Guest
 	// Connect connects it to another peer.
 	Connect(ctx context.Context, to peer.AddrInfo) error
-	// Connected are the peers that it is connected to.
+	// Connected returns the peers that it is connected to.
 	Connected() []peer.ID
-	// Kill ends it at once. What it has kept is there for the next of the peer's
-	// guests, unless lose says that it is gone.
+	// Kill ends it at once. Its stored data remains for the peer's next guest, unless lose is set.
 	Kill(lose bool) error
 }
 
-// Seat is what a peer has for a guest.
+// Seat holds the identity and network settings that a peer gives its guest.
 type Seat struct {
-	// Options make a libp2p host the peer's. It listens, and has no limits: those of other
-	// software are for it to set.
+	// Options give a libp2p host the peer's identity and transport. The host listens, and has no resource limits: other
+	// software sets its own.
 	Options []libp2p.Option
-	// Key, At and Listen are what Options have of the peer: who it is, its address, and
-	// the multiaddr at which it listens.
+	// Key, At and Listen repeat parts of Options: the peer's identity, its IP address, and the multiaddr at which it
+	// listens.
 	Key    crypto.PrivKey
 	At     netip.Addr
 	Listen string
-	// DHT is what the name of the network's DHT protocol begins with.
+	// DHT is the prefix of the network's DHT protocol.
 	DHT protocol.ID
-	// Bootstrap are peers to join the network by.
+	// Bootstrap lists the peers through which it joins the network.
 	Bootstrap []peer.AddrInfo
-	// Table are peers that it knows from a run before, the nearest first.
+	// Table lists the peers that it knows from an earlier run, nearest first.
 	Table []peer.AddrInfo
 }
 
-// StartGuest runs what open makes as the peer, instead of a node, until Stop or Crash.
+// StartGuest runs the guest that open returns in place of a node, until Stop or Crash.
 func (p *Peer) StartGuest(ctx context.Context, open func(context.Context, Seat) (Guest, error)) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -91,7 +90,7 @@ func (p *Peer) StartGuest(ctx context.Context, open func(context.Context, Seat) 
 	return nil
 }
 
-// hostOptions are those that make a libp2p host the peer's.
+// hostOptions returns the options that give a libp2p host the peer's identity and transport.
 func (p *Peer) hostOptions() []libp2p.Option {
 	if p.access != nil {
 		return []libp2p.Option{p.access.Option(p.nic.(*fabric.NIC)), libp2p.Identity(p.key), libp2p.BandwidthReporter(p.traffic), p.connections}
@@ -99,7 +98,7 @@ func (p *Peer) hostOptions() []libp2p.Option {
 	return []libp2p.Option{
 		p.nic.Transport(), libp2p.Identity(p.key),
 		libp2p.BandwidthReporter(p.traffic),
-		libp2p.DisableIdentifyAddressDiscovery(), // an address is known to all here
+		libp2p.DisableIdentifyAddressDiscovery(), // simulated addresses need no discovery
 		libp2p.UDPBlackHoleSuccessCounter(nil), libp2p.IPv6BlackHoleSuccessCounter(nil),
 		p.connections,
 	}
@@ -109,12 +108,12 @@ func (p *Peer) hostOptions() []libp2p.Option {
 // keep more runs without those limits.
 const connsLimited = 256
 
-// connGrace is for how long a new connection is safe where Conns is set: a lookup leaves
-// behind many that nobody needs.
+// connGrace is how long a new connection is safe from trimming when Conns is set. It is short because a lookup leaves
+// many unneeded connections behind.
 const connGrace = 5 * time.Second
 
-// connections is an option of the host, which owns what it makes. A guest may have set a
-// connection manager before, which runs already.
+// connections is a libp2p option that installs a connection manager for Conns, which the host then owns. A guest may
+// have set one before; that one is already running, and must be closed.
 func (p *Peer) connections(c *libp2p.Config) (err error) {
 	if p.o.Conns <= 0 {
 		return nil
@@ -131,13 +130,13 @@ func (p *Peer) connections(c *libp2p.Config) (err error) {
 	return err
 }
 
-// noLimits is an option of the host that, unlike libp2p's, may be given twice.
+// noLimits is a libp2p option that disables resource limits. Unlike libp2p's own, it may be given twice.
 func noLimits(c *libp2p.Config) error {
 	c.ResourceManager = &network.NullResourceManager{}
 	return nil
 }
 
-// infos are the peers as libp2p has them.
+// infos returns the IDs and addresses of peers.
 func infos(peers []*Peer) []peer.AddrInfo {
 	var list []peer.AddrInfo
 	for _, p := range peers {
@@ -146,7 +145,7 @@ func infos(peers []*Peer) []peer.AddrInfo {
 	return list
 }
 
-// Info is the peer as libp2p names it.
+// Info returns the peer's ID and address.
 func (p *Peer) Info() peer.AddrInfo {
 	return peer.AddrInfo{ID: p.id, Addrs: []ma.Multiaddr{ma.StringCast(p.listen())}}
 }
@@ -159,7 +158,7 @@ func (p *Peer) Guest() Guest {
 	return nil
 }
 
-// Runs tells whether the peer runs, be it a node or a guest.
+// Runs reports whether the peer is running, as a node or as a guest.
 func (p *Peer) Runs() bool { return p.node.Load() != nil || p.guest.Load() != nil }
 
 // Connect connects to another peer.
@@ -176,7 +175,7 @@ func (p *Peer) Connect(ctx context.Context, to *Peer) error {
 	return errors.New("peer does not run")
 }
 
-// Connected are the IDs of the peers that p is connected to, in order.
+// Connected returns the sorted IDs of the peers that p is connected to.
 func (p *Peer) Connected() []string {
 	var ids []string
 	if n := p.Node(); n != nil {
@@ -198,7 +197,7 @@ func (p *Peer) Connected() []string {
 	return ids
 }
 
-// take ends the peer's run and returns how to close what ran, nil if nothing did.
+// take marks the peer as stopped, and returns the function that closes its node or guest, or nil if it was not running.
 func (p *Peer) take() func() error {
 	if n := p.node.Swap(nil); n != nil {
 		return n.Close

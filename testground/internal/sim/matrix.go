@@ -93,12 +93,15 @@ func (r row) find(name string, except int) int {
 func readRows(text []byte) (rows []row, err error) {
 	text = bytes.ReplaceAll(bytes.ReplaceAll(text, []byte("\r\n"), []byte("\n")), []byte("\r"), []byte("\n"))
 	r := csv.NewReader(bytes.NewReader(text))
+
+	// Guess the separator. Another one wins even with half as many occurrences as the comma.
 	r.FieldsPerRecord, r.Comment, r.LazyQuotes = -1, '#', true
-	for _, separator := range "|;\t" { // commas may be decimal ones, and a title may have any
+	for _, separator := range "|;\t" { // commas may be decimal ones, and a title may contain any separator
 		if n := bytes.Count(text, []byte{byte(separator)}); n > 1 && 2*n >= bytes.Count(text, []byte(",")) {
 			r.Comma = separator
 		}
 	}
+
 	for {
 		cells, err := r.Read()
 		if err == io.EOF {
@@ -106,16 +109,21 @@ func readRows(text []byte) (rows []row, err error) {
 		} else if err != nil {
 			return nil, err
 		}
+
 		for i := range cells {
 			cells[i] = strings.Trim(strings.TrimSpace(cells[i]), `"`)
 		}
 		for len(cells) > 0 && cells[len(cells)-1] == "" {
 			cells = cells[:len(cells)-1]
 		}
+
 		line, _ := r.FieldPos(0)
 		if len(cells) > regionsMax+1 || len(rows) > regionsMax+1 {
 			return nil, fmt.Errorf("line %d: more than %d regions", line, regionsMax)
 		}
+
+		// A line with a single cell is a title or a note, unless it repeats a heading. Spreadsheets may add a line
+		// "sep=;".
 		note := len(cells) == 1 && (len(rows) == 0 || !slices.Contains(rows[0].cells, cells[0]))
 		if len(cells) > 0 && !note && !strings.HasPrefix(cells[0], "sep=") {
 			rows = append(rows, row{line, cells})
@@ -123,14 +131,18 @@ func readRows(text []byte) (rows []row, err error) {
 	}
 }
 
-// named returns the regions' names, and the rows in their order with only the regions' columns.
+// named returns the regions' names, and a square table whose rows and columns are both in the order of those names. The
+// input may have its names in any column, and further columns with notes.
 func named(rows []row) (names []string, body []row, err error) {
+	// A table that begins with a number has no names.
 	if d, err := parseLatency(rows[0].cells[0]); err == nil && d != absent {
 		for i := range rows {
 			names = append(names, fmt.Sprint("region ", i+1))
 		}
 		return names, rows, nil
 	}
+
+	// Match each row with the column that has its name.
 	head, rows := rows[0], rows[1:]
 	key := nameColumn(head, rows)
 	columns, rowOf := []int(nil), make(map[int]row)
@@ -144,12 +156,15 @@ func named(rows []row) (names []string, body []row, err error) {
 		}
 		columns, rowOf[i] = append(columns, i), r
 	}
+
 	first := slices.Min(columns)
 	if key < first { // otherwise the columns have been moved, and the rows have the regions' order
 		slices.Sort(columns)
 	}
+
 	for i, name := range head.cells {
-		// Numbers among the latencies may be a region whose row is missing.
+		// An unmatched column of numbers may be a region whose row is missing, so it is an error. Columns before the
+		// names, such as row numbers, and headings that begin with # are exempt.
 		_, used := rowOf[i]
 		beforeKey := i < key && key < first
 		if used || i == key || beforeKey || strings.HasPrefix(name, "#") || !numeric(rows, i) {
@@ -160,6 +175,7 @@ func named(rows []row) (names []string, body []row, err error) {
 		}
 		return nil, nil, fmt.Errorf("no row for %q of line %d; if it is no region, write %q", name, head.line, "#"+name)
 	}
+
 	for _, i := range columns {
 		from, cells := rowOf[i], make([]string, len(columns))
 		for k, column := range columns {
@@ -231,6 +247,7 @@ func matrixOf(rows []row) (Matrix, error) {
 	if len(names) < 2 {
 		return nil, errFewRegions
 	}
+
 	m := make(Matrix, len(names))
 	for i, r := range body {
 		if len(r.cells) > len(names) {
@@ -243,9 +260,12 @@ func matrixOf(rows []row) (Matrix, error) {
 			}
 		}
 	}
+
 	if err := checkAmbiguity(names, body); err != nil {
 		return nil, err
 	}
+
+	// An empty cell takes the latency of the opposite direction.
 	for i := range m {
 		for k := range m {
 			if m[i][k] == absent {

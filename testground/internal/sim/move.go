@@ -7,7 +7,7 @@ import (
 )
 
 // Move gives a stopped peer the next unused IP address, in group 0. Its old address falls silent.
-// No other goroutine may read its address meanwhile, as a peer does that bootstraps from it.
+// No other goroutine may read its address meanwhile, as a peer that bootstraps from it does.
 func (p *Peer) Move() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -26,34 +26,33 @@ import (
 )
 
 const (
-	// networkName keeps the peers from any other network.
+	// networkName separates the peers from every other network.
 	networkName = "sim"
 	port        = 4001
 )
 
-// PeerOptions say what a peer is like. The zero value is a perfect line, somewhere.
+// PeerOptions configure a peer. The zero value has a perfect line, in region 0.
 type PeerOptions struct {
 	Line   fabric.Line
 	Region int // of Regions
-	// Bootstrap are peers to join the network by.
+	// Bootstrap lists the peers through which it joins the network.
 	Bootstrap []*Peer
-	// Table are peers that it knows from a run before, a moment ago.
+	// Table lists the peers that it knows from a run that has just ended.
 	Table []*Peer
-	// Conns is how many connections it keeps when it has three times as many; 0 is what
-	// it keeps by itself.
+	// Conns is the low watermark of its connection manager; the high one is three times as much. 0 keeps the peer's own
+	// default.
 	Conns int
-	// NoSwarm has it speak bitswap alone.
+	// NoSwarm restricts it to bitswap.
 	NoSwarm bool
-	// Skew is by how much its clock is ahead; see SetSkew.
+	// Skew is how far its clock is ahead; see SetSkew.
 	Skew time.Duration
-	// Key is who it is; nil: somebody who follows from the seed.
+	// Key is its identity. Nil derives one from the seed.
 	Key crypto.PrivKey
 	// Addr is its IP address, which no other peer may have. The zero value is one in a /16 of its own.
 	Addr netip.Addr
 }
 
-// Peer is a peer of a network: an identity, an address, and what it keeps, whether
-// it runs or not.
+// Peer is a member of a network. It has an identity, an address and stored data, whether or not it is running.
 type Peer struct {
 	net    *Network
 	number int
@@ -63,8 +62,8 @@ type Peer struct {
 	region int
 	o      PeerOptions
 
-	// node is the running one. It is read without mu: Start holds that for as long
-	// as a node takes to open, and whoever waits for a mutex stops a bubble's time.
+	// node is the running node. It is read without mu, because Start holds mu while a node opens, and a goroutine that
+	// waits for a mutex stops the bubble's clock.
 	node  atomic.Pointer[node.Node]
 	guest atomic.Pointer[Guest]
 
@@ -77,10 +76,12 @@ type Peer struct {
 	access  *publicnet.Access // nil without JoinInternet
 }
 
-// Add makes a peer that does not run yet.
+// Add creates a peer without starting it.
 func (n *Network) Add(o PeerOptions) (*Peer, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+
+	// The key depends only on the seed and the peer's number.
 	number := len(n.peers)
 	var seed [32]byte
 	binary.LittleEndian.PutUint64(seed[:], n.config.Seed)
@@ -92,9 +93,10 @@ func (n *Network) Add(o PeerOptions) (*Peer, error) {
 	if o.Key != nil {
 		key = o.Key
 	}
+
 	p := &Peer{
 		net: n, number: number, key: key, region: o.Region, o: o,
-		// Each has a /16 of its own, so that nobody takes them for one operator.
+		// Each peer has a /16 of its own, so that they do not look like one operator's.
 		addr: netip.AddrFrom4([4]byte{byte(20 + number>>8), byte(number), 0, 7}),
 	}
 	if o.Addr.IsValid() {
@@ -108,13 +110,14 @@ func (n *Network) Add(o PeerOptions) (*Peer, error) {
 			return nil, fmt.Errorf("add peer: %w", err)
 		}
 	}
+
 	p.forget()
 	n.peers = append(n.peers, p)
 	n.byAddr[p.addr] = p
 	return p, nil
 }
 
-// forget empties what the peer keeps.
+// forget discards the peer's blocks and state.
 func (p *Peer) forget() {
 	p.store, p.state = blockstore.NewMem(), dssync.MutexWrap(ds.NewMapDatastore())
 }
@@ -122,13 +125,13 @@ func (p *Peer) forget() {
 // String is a short name, such as "peer 7".
 func (p *Peer) String() string { return fmt.Sprintf("peer %d", p.number) }
 
-// Number counts the peers of a network, from 0.
+// Number returns the peer's index in its network, from 0.
 func (p *Peer) Number() int { return p.number }
 
 // ID is the peer ID.
 func (p *Peer) ID() peer.ID { return p.id }
 
-// Region is where it is.
+// Region returns the peer's region.
 func (p *Peer) Region() int { return p.region }
 
 // Addr is a multiaddr with /p2p/ID.
@@ -153,13 +156,14 @@ func (p *Peer) Traffic() *Traffic {
 	return p.traffic
 }
 
-// Start opens the node, with what the peer has kept.
+// Start opens the node with the peer's stored blocks and state.
 func (p *Peer) Start(ctx context.Context) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.Runs() {
 		return fmt.Errorf("start %s: it runs", p)
 	}
+
 	p.nic = p.net.fabric.NIC(p.addr, p.o.Line)
 	p.traffic = new(Traffic)
 	o := node.Options{
@@ -177,9 +181,11 @@ func (p *Peer) Start(ctx context.Context) error {
 	if p.change != nil {
 		p.change(&o)
 	}
+	// This follows change, because it depends on the network that change selects.
 	if p.access != nil {
 		p.useInternet(&o)
 	}
+
 	var n *node.Node
 	var err error
 	labelled(ctx, p, func(ctx context.Context) {
@@ -190,12 +196,13 @@ func (p *Peer) Start(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("start %s: %w", p, err)
 	}
+
 	p.node.Store(n)
 	return nil
 }
 
-// labelled runs f so that a trace, and a profile, name the peer in the goroutines
-// that f starts, and so that they have its clock.
+// labelled runs f with the peer's pprof label, which goroutines started by f inherit. The label names the peer in stack
+// traces and profiles, and selects its clock.
 func labelled(ctx context.Context, p *Peer, f func(context.Context)) {
 	if panicked := p.net.config.Panicked; panicked != nil {
 		defer func() {
@@ -210,7 +217,7 @@ func labelled(ctx context.Context, p *Peer, f func(context.Context)) {
 	pprof.SetGoroutineLabels(ctx) // not deferred as in pprof.Do, or a panic would lose the label
 }
 
-// Stop closes what runs, in order.
+// Stop shuts down the peer's node or guest gracefully.
 func (p *Peer) Stop() error {
 	if end := p.take(); end != nil {
 		return end()
@@ -218,8 +225,7 @@ func (p *Peer) Stop() error {
 	return nil
 }
 
-// Crash takes the peer off the network without a goodbye, and ends it. What it has
-// kept stays, unless lose says that its disk is gone too.
+// Crash silences the peer's interface, and then ends the peer. Its stored data remains, unless lose is set.
 func (p *Peer) Crash(lose bool) error {
 	remote, elsewhere := p.Guest().(Remote)
 	end := p.take()
@@ -239,21 +245,21 @@ func (p *Peer) Crash(lose bool) error {
 	return err
 }
 
-// SetBootstrap names the peers by which p joins when it starts.
+// SetBootstrap sets the peers through which p joins when it starts.
 func (p *Peer) SetBootstrap(by []*Peer) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.o.Bootstrap = by
 }
 
-// SetTable says whom p knows when it starts for the first time, or as a guest.
+// SetTable sets the peers that p knows when it starts for the first time, or as a guest.
 func (p *Peer) SetTable(known []*Peer) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.o.Table = known
 }
 
-// SetNoSwarm has the peer speak bitswap alone from its next start on, or not.
+// SetNoSwarm sets whether the peer uses only bitswap from its next start on.
 func (p *Peer) SetNoSwarm(alone bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -19,7 +19,7 @@ var regions = [8][8]int{
 // RegionCount is how many regions there are.
 const RegionCount = len(regions)
 
-// Regions is the latency between two peers by where they are.
+// Regions returns the latency between the regions of two peers.
 func Regions(a, b *Peer) time.Duration {
 	if a == nil || b == nil {
 		return 0

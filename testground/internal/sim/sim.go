@@ -28,22 +28,21 @@ import (
 	"github.com/p2pnode/p2pnode/testground/internal/wiretap"
 )
 
-// Config says what a network is made of.
+// Config configures a network.
 type Config struct {
 	Seed uint64
 
-	// Medium is what peers talk over: Mem, which is the default, or QUIC.
+	// Medium carries the peers' traffic: Mem, which is the default, or QUIC.
 	Medium Medium
 
-	// Latency is how long a packet takes between two peers, one way. Nil: as
-	// Regions has it.
+	// Latency returns the one-way delay between two peers. Default: Regions.
 	Latency func(a, b *Peer) time.Duration
 
-	// KeepAlive is how long an end of a connection takes to notice that nothing
-	// gets through. 0: 30 s. QUIC has patience of its own.
+	// KeepAlive is how long an end of a connection takes to notice that the path is dead. Default: 30 s. QUIC uses its
+	// own idle timeout.
 	KeepAlive time.Duration
 
-	// Logger gets what nodes log, with the attribute "peer". Nil discards it.
+	// Logger receives the nodes' logs, with the attribute "peer". Nil discards them.
 	Logger *slog.Logger
 
 	// Panicked is called instead of a crash when a function that runs as a peer panics, in its
@@ -54,8 +53,7 @@ type Config struct {
 	Pulse func()
 }
 
-// Network is a set of peers. Its methods are for one goroutine, and its peers' for
-// several.
+// Network is a set of peers. Call its methods from one goroutine; those of its peers are safe for concurrent use.
 type Network struct {
 	config Config
 	fabric Fabric
@@ -105,37 +103,36 @@ func (n *Network) peerAt(a netip.Addr) *Peer {
 	return &Peer{region: int(a.As4()[1])}
 }
 
-// SetLatency says how long packets take from now on; see Config. It is called before the
-// first peer starts.
+// SetLatency replaces Config.Latency. Call it before the first peer starts.
 func (n *Network) SetLatency(f func(a, b *Peer) time.Duration) { n.config.Latency = f }
 
 // Latency is how long a packet takes between two peers, one way.
 func (n *Network) Latency(a, b *Peer) time.Duration { return n.config.Latency(a, b) }
 
-// SetLogger has nodes log there that start from now on; see Config.
+// SetLogger replaces Config.Logger for nodes that start from now on.
 func (n *Network) SetLogger(l *slog.Logger) { n.config.Logger = l }
 
 // Age is how long the network has existed, in its own time.
 func (n *Network) Age() time.Duration { return time.Since(n.began) }
 
-// Messages counts what the peers have sent to each other. Mem can be listened to; on
-// other media all is encrypted, and there are none.
+// Messages counts the messages that the peers have exchanged. It is empty on media other than Mem, whose traffic is
+// encrypted.
 func (n *Network) Messages() []wiretap.Count { return n.tap.Counts() }
 
 // Rand is the source of every random choice about the network.
 func (n *Network) Rand() *rand.Rand { return n.rng }
 
-// Fabric is what the peers talk over.
+// Fabric returns the simulated network that carries the peers' traffic.
 func (n *Network) Fabric() Fabric { return n.fabric }
 
-// Peers are all peers, of whatever state, in the order of their making.
+// Peers returns all peers, running or not, in order of creation.
 func (n *Network) Peers() []*Peer {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return append([]*Peer(nil), n.peers...)
 }
 
-// Up are the peers that run.
+// Up returns the running peers.
 func (n *Network) Up() []*Peer {
 	return slices.DeleteFunc(n.Peers(), func(p *Peer) bool { return !p.Runs() })
 }

@@ -8,13 +8,11 @@ import (
 	"github.com/p2pnode/p2pnode/testground/internal/det"
 )
 
-// SetSkew sets by how much the peer's clock is ahead from now on; for a peer that runs,
-// its clock jumps. That is what time.Now tells the goroutines of its node, and of
-// functions that Each and Do call. Deadlines, timers and durations stay right, as they
-// do on a machine whose clock is set. It needs a program with the patched runtime: else
-// the error is det.ErrPlain.
+// SetSkew sets how far the peer's clock is ahead from now on; the clock of a running peer jumps. It affects time.Now in
+// the goroutines of its node, and in functions that Each and Do call. Deadlines, timers and durations are unaffected,
+// as on a machine whose clock is set. Without the patched runtime it returns det.ErrPlain.
 //
-// The clock is right, still, in what time.AfterFunc calls, and in what tickers send.
+// Callbacks of time.AfterFunc and the values that tickers send still have the true time.
 func (p *Peer) SetSkew(by time.Duration) error {
 	if err := det.Skew(p.number, by); err != nil {
 		return fmt.Errorf("set the clock of %s: %w", p, err)
@@ -22,5 +20,5 @@ func (p *Peer) SetSkew(by time.Duration) error {
 	return nil
 }
 
-// Do calls f as the peer: by its clock, and with its name in traces.
+// Do calls f as the peer: with its clock, and with its name in stack traces.
 func (p *Peer) Do(ctx context.Context, f func(context.Context)) { labelled(ctx, p, f) }

@@ -28,11 +28,11 @@ type known struct {
 	Seen  int64
 }
 
-// tableKey is where it is saved.
+// tableKey returns the snapshot's key in the datastore.
 func tableKey() ds.Key { return ds.NewKey("/table").ChildString(networkName) }
 
-// Table are the IDs of the peers that were in a node's routing table when it was saved last:
-// half a minute ago at most, if it has changed since.
+// Table returns the IDs of the peers in the node's last saved routing table. A changed table is saved within half a
+// minute.
 func (p *Peer) Table(ctx context.Context) ([]string, error) {
 	b, err := p.state.Get(ctx, tableKey())
 	if err != nil {
@@ -48,7 +48,7 @@ func (p *Peer) Table(ctx context.Context) ([]string, error) {
 	}
 	var ids []string
 	for _, o := range s.Peers {
-		if o.Seen == last { // the others were there before
+		if o.Seen == last { // older entries have left the table
 			ids = append(ids, o.ID)
 		}
 	}
@@ -92,7 +92,7 @@ func (n *Network) Warm(peers []*Peer) {
 			}
 		}
 		p.o.Table = slices.Concat(buckets[:]...)
-		// The nearest first: a snapshot has an end, and they matter most.
+		// Nearest first, because a snapshot's size is limited and those matter most.
 		slices.SortStableFunc(p.o.Table, func(a, b *Peer) int {
 			return -cmp.Compare(keyspace.CommonPrefixLen(keys[i], keyspace.Of([]byte(a.id))), keyspace.CommonPrefixLen(keys[i], keyspace.Of([]byte(b.id))))
 		})

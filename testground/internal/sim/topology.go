@@ -11,8 +11,8 @@ import (
 // Pair is two peers that connect.
 type Pair struct{ A, B *Peer }
 
-// Regular pairs peers so that each has degree others at least, and few more, in
-// one connected whole: degree/2 rings through all of them in random order.
+// Regular returns a connected graph in which each peer has about degree neighbours. It consists of degree/2 rings,
+// rounded up, each through all peers in random order.
 func (n *Network) Regular(peers []*Peer, degree int) []Pair {
 	var pairs []Pair
 	seen := make(map[[2]int]bool)
@@ -33,10 +33,10 @@ func (n *Network) Regular(peers []*Peer, degree int) []Pair {
 }
 
 const (
-	// connectTries is how often a pair tries. On a line that is slow or bad QUIC has
-	// not the patience for its handshake, if others have theirs at the same time.
+	// connectTries is how often a pair tries to connect. On a slow or lossy line, a QUIC handshake times out when it
+	// competes with others.
 	connectTries = 4
-	connectPause = 10 * time.Second // longer than libp2p refuses to dial again
+	connectPause = 10 * time.Second // longer than libp2p's dial backoff
 )
 
 // Connect connects pairs of running peers.

@@ -10,18 +10,18 @@ import (
 	"github.com/libp2p/go-libp2p/core/protocol"
 )
 
-// Traffic counts the bytes of a peer's streams by protocol. libp2p's own counter
-// has a goroutine that never ends, which no bubble allows.
+// Traffic counts the bytes of a peer's streams by protocol. It replaces libp2p's own counter, whose goroutine never
+// ends, which a synctest bubble does not allow.
 type Traffic struct {
 	mu sync.Mutex // guards the following
 	by map[protocol.ID]Bytes
 }
 
-// Bytes are bytes sent and received, without what the line adds.
+// Bytes counts the bytes sent and received, without the transport's overhead.
 type Bytes struct {
 	Out, In int64
-	// Writes are how many times something was sent. Software that writes each of its
-	// messages at once, as all of libp2p's does while they are short, has sent so many.
+	// Writes counts the writes. It equals the number of messages for software that writes each message in one call, as
+	// libp2p's does with short ones.
 	Writes int64
 }
 
@@ -51,7 +51,7 @@ func (t *Traffic) LogRecvMessageStream(n int64, id protocol.ID, _ peer.ID) {
 	t.add(id, Bytes{In: n})
 }
 
-// Nobody here asks for the rest.
+// The simulator does not use the remaining methods of metrics.Reporter.
 func (t *Traffic) LogSentMessage(int64)                                  {}
 func (t *Traffic) LogRecvMessage(int64)                                  {}
 func (t *Traffic) GetBandwidthForPeer(peer.ID) metrics.Stats             { return metrics.Stats{} }
