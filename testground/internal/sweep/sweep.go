@@ -17,7 +17,7 @@ import (
 	"github.com/p2pnode/p2pnode/testground/internal/report"
 )
 
-// Factor is what an experiment varies.
+// Factor is a parameter that an experiment varies.
 type Factor struct {
 	Name, Doc string
 	Values    []string
@@ -74,10 +74,10 @@ func statistics(s measure.Summary) map[string]float64 {
 	return map[string]float64{"min": s.Min, "p50": s.P50, "p90": s.P90, "p99": s.P99, "max": s.Max, "mean": s.Mean, "sum": s.Mean * n, "count": n}
 }
 
-// OfRun begins the names of a run's totals.
+// OfRun is the prefix of the names of a run's totals.
 const OfRun = "run_"
 
-// numbers returns all that a run has of a statistic, by name.
+// numbers returns a run's totals, and one statistic of each of its series, by name.
 func numbers(run measure.Run, statistic string) map[string]float64 {
 	all := map[string]float64{
 		OfRun + "cpu_time_s": run.CPUS, OfRun + "real_time_s": run.WallS, OfRun + "simulated_time_s": run.TimeS, OfRun + "memory_mb": run.PeakMB,
@@ -110,7 +110,8 @@ type estimate struct {
 	median, low, high, confidence float64
 }
 
-// confidence is what an interval has from six runs on. Of fewer it is the range, with less.
+// confidence is the intervals' level from six runs on. With fewer, the interval is the whole range and its level is
+// lower.
 const confidence = 0.95
 
 func (c Cell) estimate(q Quantity) estimate {

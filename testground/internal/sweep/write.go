@@ -104,6 +104,8 @@ func (r Result) WriteSVG(w io.Writer) error {
 	for i, v := range x.Values {
 		all.Ticks = append(all.Ticks, report.Tick{Value: at[i], Label: v})
 	}
+
+	// The first factor changes slowest, so cell i has the x value i/lines and lies on line i%lines.
 	lines := len(r.Cells) / len(x.Values)
 	for i, c := range r.Cells {
 		var words []string
@@ -117,6 +119,7 @@ func (r Result) WriteSVG(w io.Writer) error {
 			all.Notes = append(all.Notes, fmt.Sprintf("%s: %d of %d runs failed", strings.Join(words, ", "), n, len(c.Runs)))
 		}
 	}
+
 	for _, q := range r.Quantities {
 		panel := report.Panel{Title: q.label(), Lines: make([][]report.Point, lines), Intervals: make([][][2]report.Point, lines)}
 		for i, c := range r.Cells {
