@@ -13,12 +13,12 @@ import (
 func CPUSeconds() float64 {
 	var u syscall.Rusage
 	if syscall.Getrusage(syscall.RUSAGE_SELF, &u) != nil {
-		return 0 // it has no way to fail
+		return 0 // it cannot fail
 	}
 	return (time.Duration(u.Utime.Nano()) + time.Duration(u.Stime.Nano())).Seconds()
 }
 
-// PeakMB is the most memory that a process had.
+// PeakMB returns a process's peak memory.
 func PeakMB(p *os.ProcessState) float64 {
 	u, ok := p.SysUsage().(*syscall.Rusage)
 	switch {
