@@ -2,17 +2,17 @@ package wiretap
 
 import "github.com/p2pnode/p2pnode/exchange/frame"
 
-// frameHead is how many bytes of a frame tell whether it is a leaf.
+// frameHead is how many bytes of a frame suffice to recognize a leaf.
 const frameHead = 32
 
-// frame takes a frame of size bytes behind a length of n, or what begins a large one: a
-// leaf, or nodes, as all others are small.
+// frame counts a frame of size bytes, which follows a length prefix of n bytes. A large frame is counted from its start
+// alone: it is a leaf or else nodes, as all others are small.
 func (s *stream) frame(n, size int) (used int) {
 	head := min(size, frameHead)
 	if len(s.pending) < n+head {
 		return 0
 	}
-	f, _ := frame.Decode(s.pending[n : n+head]) // of a leaf any part is one
+	f, _ := frame.Decode(s.pending[n : n+head]) // any prefix of a leaf decodes as a leaf
 	if _, leaf := f.(frame.Block); !leaf && size <= partMax {
 		if len(s.pending) < n+size {
 			return 0 // until it is all there
@@ -29,7 +29,7 @@ func (s *stream) frame(n, size int) (used int) {
 	return n
 }
 
-// frameType is what a frame is counted as, and how often: those that name leaves once for
+// frameType returns the name under which a frame is counted, and its count. A frame that lists leaves counts once for
 // each.
 func frameType(f frame.Frame) (name string, count int64) {
 	sum := func(list []frame.Range) (n int64) {

@@ -9,7 +9,7 @@ import (
 	"github.com/p2pnode/p2pnode/exchange/frame"
 )
 
-// schema says what is counted of a message.
+// schema says which parts of a message are counted.
 type schema struct {
 	// name is the message's type, by its varint fields. Nil: it is not counted itself.
 	name func(fields map[protowire.Number]uint64) string
@@ -40,7 +40,7 @@ func always(name string) func(map[protowire.Number]uint64) string {
 	return func(map[protowire.Number]uint64) string { return name }
 }
 
-// kadType is a Kademlia message's: requests and answers have the same.
+// kadType returns a Kademlia message's type, which a request and its answer share.
 func kadType(fields map[protowire.Number]uint64) string {
 	names := []string{"PUT_VALUE", "GET_VALUE", "ADD_PROVIDER", "GET_PROVIDERS", "FIND_NODE", "PING"}
 	if t := fields[1]; t < uint64(len(names)) {
@@ -49,7 +49,7 @@ func kadType(fields map[protowire.Number]uint64) string {
 	return fmt.Sprint("type ", fields[1])
 }
 
-// gossipsub counts what an RPC holds.
+// gossipsub counts the parts of an RPC.
 func gossipsub() schema {
 	control := map[protowire.Number]schema{
 		1: {name: always("IHAVE")}, 2: {name: always("IWANT")}, 3: {name: always("GRAFT")},
@@ -62,7 +62,7 @@ func gossipsub() schema {
 	}}
 }
 
-// bitswap counts what a message holds, of version 1.2 and before.
+// bitswap counts the parts of a message, up to version 1.2.
 func bitswap() schema {
 	entry := schema{name: func(fields map[protowire.Number]uint64) string {
 		const cancel, wantType = 3, 4

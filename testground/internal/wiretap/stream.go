@@ -7,12 +7,11 @@ import (
 )
 
 const (
-	// partMax is the largest field that is looked into; of others it only counts that
-	// they are there.
+	// partMax is the largest field that is parsed. A larger one is only counted.
 	partMax = 64 << 10
 	// tokenMax is the longest token of multistream-select, as its specification has it.
 	tokenMax = 64 << 10
-	// messageMax is the longest message, in bytes, that is believed.
+	// messageMax is the longest plausible message, in bytes.
 	messageMax = 1 << 30
 	// varintMax is the longest varint, and so the longest header of a field.
 	varintMax = 10
@@ -25,11 +24,11 @@ type stream struct {
 	schema   schema
 	dead     bool // not understood, or of no interest
 
-	pending []byte // what is not complete yet
+	pending []byte // the start of an incomplete item
 	skip    int    // bytes to be passed over
 
-	inside bool // a message
-	left   int  // bytes of it
+	inside bool // whether it is within a message
+	left   int  // remaining bytes of that message
 	fields map[protowire.Number]uint64
 }
 
@@ -52,7 +51,7 @@ func (s *stream) Write(p []byte) (int, error) {
 	return n, nil
 }
 
-// advance takes whole things off what is pending.
+// advance consumes all complete items in pending.
 func (s *stream) advance() {
 	for !s.dead {
 		used := 0
@@ -124,7 +123,7 @@ func (s *stream) end() {
 	s.inside = false
 }
 
-// field takes one field of a message, or what begins a large one.
+// field consumes one field of a message, or the start of a large one.
 func (s *stream) field() (used int) {
 	number, wire, n := protowire.ConsumeTag(s.pending)
 	if n < 0 {
@@ -135,7 +134,7 @@ func (s *stream) field() (used int) {
 		return s.bytes(number, n)
 	}
 	if wire == protowire.StartGroupType || wire == protowire.EndGroupType {
-		s.dead = true // nobody uses them any more
+		s.dead = true // groups are obsolete
 		return 0
 	}
 	m := protowire.ConsumeFieldValue(number, wire, s.pending[n:])

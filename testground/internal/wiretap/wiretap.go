@@ -26,7 +26,7 @@ type Count struct {
 
 type kind struct{ protocol, name string }
 
-// Tap counts what goes over streams. It is safe for concurrent use.
+// Tap counts the messages on streams. It is safe for concurrent use.
 type Tap struct {
 	mu     sync.Mutex // guards the following
 	counts map[kind]int64
@@ -35,11 +35,10 @@ type Tap struct {
 // New returns a tap that has counted nothing.
 func New() *Tap { return &Tap{counts: make(map[kind]int64)} }
 
-// Stream returns where to write what goes over one direction of a stream, from its
-// first byte on. It is for one goroutine.
+// Stream returns a writer for the bytes of one direction of a stream, from its first byte on. It is for one goroutine.
 func (t *Tap) Stream() io.Writer { return &stream{tap: t} }
 
-// Counts lists what was counted, by protocol and type.
+// Counts returns the counts, sorted by protocol and type.
 func (t *Tap) Counts() []Count {
 	t.mu.Lock()
 	defer t.mu.Unlock()
