@@ -11,7 +11,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
 )
 
-// errorsShown is how many peers an error names: hundreds tend to fail for one reason.
+// errorsShown limits how many peers an error names, because hundreds tend to fail for the same reason.
 const errorsShown = 5
 
 // Each calls f for all peers at once, and waits. Its error names the first few that failed. A panic or a
@@ -69,6 +69,7 @@ func Converge[T comparable](ctx context.Context, peers []*Peer, within time.Dura
 		if err != nil {
 			return err
 		}
+
 		of := func(p *Peer) T { v, _ := values.Load(p); return *v.(*T) }
 		value = of(peers[0])
 		if others := slices.DeleteFunc(slices.Clone(peers), func(p *Peer) bool { return of(p) == value }); len(others) > 0 {

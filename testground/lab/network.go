@@ -18,7 +18,7 @@ import (
 type Network struct {
 	run   *scenario.Run
 	rand  *rand.Rand
-	sides int // that are cut off from each other, and from side 0
+	sides int // how many sides have been cut off from each other and from side 0 so far
 
 	mu    sync.Mutex // guards peers
 	peers []*Peer
@@ -73,7 +73,7 @@ func (n *Network) Running() []*Peer {
 // stops or crashes. It is called for many peers at once, and may be nil.
 type App func(ctx context.Context, p *Peer) error
 
-// bootstrapPeers is through how many running nodes a late one joins.
+// bootstrapPeers is the number of running nodes through which a late node joins.
 const bootstrapPeers = 3
 
 // StartNodes starts each peer that has never started as a complete node; see [Peer.Node]. The first nodes
