@@ -45,6 +45,9 @@ func (d *Doc) Apply(blocks []block.Block, heads []Head) (Report, error) {
 	if err := d.checkSealed("apply to"); err != nil {
 		return r, err
 	}
+
+	// Every new commit waits at first. One that precedes the horizon never does, so the rejection is passed on here to
+	// the commits that wait for it.
 	d.waiting.expect(len(blocks))
 	for _, b := range blocks {
 		d.receive(b, &r)
@@ -56,9 +59,12 @@ func (d *Doc) Apply(blocks []block.Block, heads []Head) (Report, error) {
 			}
 		}
 	}
+
 	for _, h := range heads {
 		d.authenticate(h, &r)
 	}
+
+	// Admit the commits that a signature now proves, parents first.
 	a := applying{doc: d, report: &r}
 	proven := d.proven(&r)
 	a.admitted = make([]*waiter, 0, len(proven))
@@ -75,6 +81,7 @@ func (d *Doc) Apply(blocks []block.Block, heads []Head) (Report, error) {
 		a.admitted = append(a.admitted, w)
 	}
 	a.unlearn()
+
 	if err := a.finish(); err != nil {
 		d.broken = err
 		return r, err
@@ -157,6 +164,8 @@ func (a *applying) admit(w *waiter) error {
 	if h.horizons.Current() >= 0 && parents[0] < h.horizons.Current() {
 		return ErrBeforeHorizon
 	}
+
+	// Check the commit's place in the graph. These rules are the same in both versions of the format.
 	gen := uint32(0)
 	for i, p := range c.Parents {
 		n, _ := h.number(p.ID)
@@ -174,6 +183,8 @@ func (a *applying) admit(w *waiter) error {
 	if !slices.Equal(h.refs(parents), c.Refs) {
 		return fmt.Errorf("its %d refs do not match its history: %w", len(c.Refs), ErrInvalid)
 	}
+
+	// Check the content and the author's role, as of the commit's parents.
 	if c.Envelope != nil {
 		return a.admitPrivate(w, parents)
 	}

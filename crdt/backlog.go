@@ -22,9 +22,12 @@ func (d *Doc) openBacklog(previous *commit.ID) error {
 	if len(r.edits) == 0 && len(r.then) > 0 {
 		return d.upkeep(r.then)
 	}
+	// Upkeep is written as the undo of the empty commit that was just sealed.
 	if r.upkeep && r.undone == nil {
 		r.undone = []commit.ID{*previous}
 	}
+
+	// The commit begins by saying what it belongs to: an undo names its targets, and a transaction its previous commit.
 	tx := newTx(d)
 	// A value that has once filled a commit must still fit together with the OpUndo.
 	tx.room = editSize + len(commit.ID{})
@@ -34,9 +37,14 @@ func (d *Doc) openBacklog(previous *commit.ID) error {
 	if r.undone == nil && previous != nil {
 		tx.add(nil, commit.Op{Code: commit.OpFrom, Data: previous[:]})
 	}
+
+	// Later commits name only the first target. If this one names several, the next has more room, so it is no failure
+	// if no edit fits here.
 	again := len(r.undone) <= 1
 	r.undone = r.undone[:min(1, len(r.undone))]
+
 	left := len(r.edits)
+	// A commit holds the edits of at most one migration, which it identifies by clearing the register of that name.
 	mark := ""
 	if left > 0 && r.edits[0].isMarked() {
 		mark = r.edits[0].mark
@@ -46,6 +54,8 @@ func (d *Doc) openBacklog(previous *commit.ID) error {
 		tx.clear(tx.path(nil, name{repair.RankedKey, commit.Register}))
 		tx.room += editSize + objectSize + len(repair.RankedKey)
 	}
+
+	// Take edits until the commit is full, or the next one belongs in another commit.
 	for len(r.edits) > 0 && r.edits[0].mark == mark {
 		target := tx.importPath(r.edits[0].target)
 		op, ready := tx.stamped(r.edits[0])
@@ -55,6 +65,7 @@ func (d *Doc) openBacklog(previous *commit.ID) error {
 		tx.add(target, op)
 		r.edits = r.edits[1:]
 	}
+
 	if len(r.edits)+len(r.then) == 0 {
 		d.backlog = nil
 	} else if again && len(r.edits) == left {

@@ -43,12 +43,16 @@ func (d *Doc) Retire(key ed25519.PrivateKey, wall uint64) ([]block.Block, Head, 
 		}
 		return blocks, head, err
 	}
+
 	if d.Role(d.author) < commit.Manage || !d.history.founder(d.author) {
 		return nil, Head{}, fmt.Errorf("set horizon of %s: author %s has not been a manager since the first commit: %w", d.id, d.author, ErrRole)
 	}
 	if err := cmp.Or(d.broken, d.checkKey(key)); err != nil {
 		return nil, Head{}, err
 	}
+
+	// Choose the horizon. No commit may be concurrent with it, so without a suggestion several heads are merged first.
+	// The caller has not stored that merge yet, and fresh supplies it to the replay.
 	var blocks []block.Block
 	fresh := make(map[commit.ID]block.Block)
 	at := d.history.horizons.Suggest()
@@ -65,6 +69,8 @@ func (d *Doc) Retire(key ed25519.PrivateKey, wall uint64) ([]block.Block, Head, 
 	if at < 0 {
 		at = d.history.graph.Heads()[0]
 	}
+
+	// Compute the base, whose digest lets a new replica verify it.
 	data, err := d.baseAt(at, d.source(fresh))
 	if err != nil {
 		return blocks, Head{}, fmt.Errorf("set horizon of %s: %w", d.id, err)
@@ -74,7 +80,10 @@ func (d *Doc) Retire(key ed25519.PrivateKey, wall uint64) ([]block.Block, Head, 
 	}
 	digest := commit.Digest(sha256.Sum256(data))
 	id := d.history.ids[at]
+	// This replica has just computed the digest, and need not check it again.
 	d.judged[claim{id, digest}] = true
+
+	// Name the horizon in a commit.
 	err = d.Update(func(tx *Tx) error {
 		tx.add(nil, commit.Op{Code: commit.OpHorizon, Data: slices.Concat(id[:], digest[:], commit.SignBase(key, d.id, id, digest)[:])})
 		return nil
@@ -193,6 +202,8 @@ func (d *Doc) Compact() ([]commit.ID, error) {
 		}
 		return d.CompactTo(b)
 	}
+
+	// The commits that the horizon excludes go even if there is nothing before it to drop.
 	from := d.source(nil)
 	outside, err := d.enforceHorizons(from)
 	if err != nil {
@@ -205,6 +216,8 @@ func (d *Doc) Compact() ([]commit.ID, error) {
 	if floor < 0 || compactedThere {
 		return gone, nil
 	}
+
+	// Replace the horizon and its ancestors by the base.
 	data, err := d.baseAt(floor, from)
 	if err != nil {
 		return nil, err

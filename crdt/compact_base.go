@@ -189,6 +189,7 @@ func (w *writer) header(d *Doc) {
 
 // header reads the base of a snapshot. It returns nil if the history is complete.
 func (r *restorer) header(doc commit.ID, whole []byte) *base {
+	// A compacted document embeds its base as inner. A snapshot that is itself a base of version 1 has genesis instead.
 	inner, genesis := r.Sized(), r.Sized()
 	if isSealed(inner) {
 		id, b, err := parseSealed(bytes.Clone(inner))
@@ -198,6 +199,9 @@ func (r *restorer) header(doc commit.ID, whole []byte) *base {
 		}
 		return b
 	}
+
+	// The embedded base is a snapshot too. It must embed none in its turn, or the input could choose the depth of the
+	// recursion.
 	if len(inner) > 0 {
 		if at := len(magic) + len(doc); len(inner) <= at || inner[at] != 0 {
 			r.Fail("nested base")
@@ -210,6 +214,7 @@ func (r *restorer) header(doc commit.ID, whole []byte) *base {
 		}
 		return begun.base
 	}
+
 	if len(genesis) == 0 {
 		return nil
 	}

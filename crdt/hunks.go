@@ -64,17 +64,23 @@ func (e *edits[E]) delete(pos, n int) {
 	e.join()
 	i, end := e.touching(pos), pos+n
 	gone := e.read(pos, n)
+
+	// A deletion that touches no hunk becomes a new one.
 	if i == len(e.list) || e.list[i].pos > end {
 		e.list = slices.Insert(e.list, i, hunk[E]{pos: pos, back: gone})
 		e.shift(i+1, -n)
 		return
 	}
+
+	// Otherwise the first hunk that it touches absorbs the deleted elements and all further hunks in the range. Deleted
+	// elements that a hunk had inserted were not in the earlier state, so they only reduce the count of inserted ones.
 	k := &e.list[i]
 	if pos < k.pos {
 		for _, x := range slices.Backward(gone[:k.pos-pos]) {
 			k.front = append(k.front, x)
 		}
 	}
+	// at is the end of the hunks absorbed so far, and kept counts their insertions that survive.
 	at, kept := k.end(), k.n-max(0, min(end, k.end())-max(pos, k.pos))
 	last := i + 1
 	for ; last < len(e.list) && e.list[last].pos <= end; last++ {
@@ -86,6 +92,7 @@ func (e *edits[E]) delete(pos, n int) {
 	if at < end {
 		k.back = append(k.back, gone[at-pos:]...)
 	}
+
 	k.pos, k.n = min(k.pos, pos), kept
 	if k.n+len(k.front)+len(k.back) > 0 { // else the deletion has cancelled the hunk's insertion
 		i++

@@ -78,6 +78,7 @@ func (t Text) endLine(r *rebase, splices []Splice, formats Marks) []Splice {
 		return splices // the splice begins another line
 	}
 
+	// Use the first "\n" in the added text, and insert one only if there is none.
 	before := slices.Index(text[end:], '\n')
 	if before < 0 {
 		before = added
@@ -86,6 +87,8 @@ func (t Text) endLine(r *rebase, splices []Splice, formats Marks) []Splice {
 		t.tx.insert(t.at, len(text), 1, []byte{'\n'})
 		t.tx.mark = ""
 	}
+
+	// From now on that "\n" counts as part of the version, so the splice is no longer needed.
 	runs := []sequence.Run{{N: added - before - 1, Is: true}, {N: 1, Is: true, Was: true}, {N: before, Is: true}}
 	r.after = slices.DeleteFunc(append(runs, known...), func(run sequence.Run) bool { return run.N == 0 })
 	r.length++
@@ -191,19 +194,26 @@ func (r *reverting) marksAfter(tx *Tx, p *path) []anchor.Write {
 	if o == nil {
 		return nil
 	}
+
+	// Compute the ideal history, in which the undone commits were never made, and how its text differs from the present
+	// one.
 	at := append(o.parent.names(), marksName(p.name.key))
 	ideal, idealRegisters := r.marksUnder(o, r.judge, r.first)
 	hunks, err := ideal.letters(o).hunks()
 	r.fail(err)
 	x, err := d.markIndex(o)
 	r.fail(err)
+
+	// Collect the undo's operations on the text. Clearing it counts as deleting all of it.
 	t := o.content.(*text)
 	ops := tx.ops(p)
 	if p.cleared {
 		ops = slices.Insert(ops, 0, commit.Op{Code: commit.OpDelete, Count: t.seq.Len()})
 	}
+
 	idealText := (&edits[rune]{list: hunks, read: t.part}).whole(t.seq.Len())
 	undos := slices.DeleteFunc(slices.Clone(r.judge.Void(r.version)), func(n int) bool { return len(h.undos[n]) == 0 })
+
 	return x.Undo(anchor.Undo{
 		Text:           t.rope.String(),
 		Registers:      h.marksIn(o.marks()),

@@ -49,6 +49,9 @@ func (f *rollback) toReview(late []int) (marked []int) {
 	if !h.mayCorrect(d.author) {
 		return nil
 	}
+
+	// The suspects are the late commits and those that they had not seen. A change of the membership or a migration
+	// among them adds the void commits.
 	suspects := slices.Concat(late, h.missedBy(late, func(int) bool { return true }))
 	isCarry := func(n int) bool { return strings.HasPrefix(h.commitMarks[n], repair.CarryMark) }
 	switch {
@@ -60,6 +63,9 @@ func (f *rollback) toReview(late []int) (marked []int) {
 			suspects = append(suspects, h.Void(h.graph.Heads())...)
 		}
 	}
+
+	// A critical commit has no concurrent one, and needs no correction. Any other is corrected by its author, and by
+	// other members only if the author cannot.
 	concerns := func(n int) bool {
 		_, critical := h.graph.Critical(n)
 		return !critical && (h.authorOf(n) == d.author || !h.mayCorrect(h.authorOf(n)))
@@ -101,6 +107,7 @@ func (d *Doc) correctMigrations(late []int) (edits []edit, err error) {
 	if len(marked) == 0 && f.err == nil {
 		return nil, nil
 	}
+
 	r := repairing{f, tx}
 	complete := repair.Run(&repair.Doc{
 		History: r,
@@ -112,6 +119,8 @@ func (d *Doc) correctMigrations(late []int) (edits []edit, err error) {
 		Author:  d.author,
 		Writers: slices.DeleteFunc(slices.Clone(h.authors), func(a commit.Author) bool { return !h.mayCorrect(a) }),
 	}, marked)
+
+	// An unfinished or failed review makes a full one due.
 	if !complete {
 		h.reviewed = 0
 	}
@@ -119,6 +128,7 @@ func (d *Doc) correctMigrations(late []int) (edits []edit, err error) {
 		h.reviewed = 0
 		return nil, f.err
 	}
+
 	for _, e := range tx.edits {
 		edits = appendPieces(edits, e)
 	}

@@ -61,10 +61,12 @@ func (d *Doc) draft(change Amendment) (*commit.Amendment, error) {
 	case len(change.Grants) == 0 && change.Remove == nil:
 		return nil, fmt.Errorf("the amendment is empty: %w", commit.ErrMalformed)
 	}
+
 	a := &commit.Amendment{After: p.roster.Latest(h.amendmentsIn(p.frontier)), Grants: slices.Clone(change.Grants)}
 	if err := sortGrants(a.Grants); err != nil {
 		return nil, err
 	}
+
 	if r := change.Remove; r != nil {
 		if (r.Device == commit.Author{}) == (r.Person == commit.Person{}) {
 			return nil, fmt.Errorf("a removal names either a device or a person: %w", commit.ErrMalformed)
@@ -73,12 +75,16 @@ func (d *Doc) draft(change Amendment) (*commit.Amendment, error) {
 		if err != nil {
 			return nil, fmt.Errorf("cut: %w", err)
 		}
+
+		// The revocation names the cut by its heads and by its latest amendments, since amendments must prove roles
+		// without the edits.
 		a.Revocation = &commit.Revocation{Device: r.Device, Person: r.Person, Cut: h.named(h.byID(h.graph.Reduce(cut)))}
 		cut, _ = h.numbered(a.Revocation.Cut)
 		if len(cut) > 0 {
 			a.Revocation.CutAmendments = p.roster.Latest(h.amendmentsIn(cut))
 		}
 	}
+
 	if err := h.checkAmendment(d.author, a, p.frontier); err != nil {
 		return nil, err
 	}

@@ -93,11 +93,15 @@ func (a *applying) applyPrivate(w *waiter, parents []int, control *commit.Contro
 	if other := h.fork(c.Author, parents); other >= 0 {
 		a.report.Forks = append(a.report.Forks, Fork{c.Author, h.ids[other], w.id})
 	}
+
+	// Only an amendment or a cancelled horizon can change which earlier commits are void, so only then is the list
+	// taken for a comparison.
 	var voidBefore []int
 	judges := len(parents) > 0 && (control.Amendment != nil || parents[0] < h.floor()) // the latter cancels a horizon
 	if judges {
 		voidBefore = h.Void(h.graph.Heads())
 	}
+
 	unseen := h.unseen(h.graph.Heads(), parents)
 	n, locked := d.addPrivate(h, w.id, w.block, c, control, parents)
 	if w.signature != nil {
@@ -106,6 +110,9 @@ func (a *applying) applyPrivate(w *waiter, parents []int, control *commit.Contro
 	if locked {
 		d.unopened.keep(w.id, w.block)
 	}
+
+	// If earlier commits become void or valid, or a new key unlocks them, the state must be computed again: setting
+	// hidden asks for that. Otherwise an edit that can be decrypted is applied at once.
 	switch {
 	case a.hidden != nil: // the state is computed again in the end
 	case judges && !slices.Equal(voidBefore, slices.DeleteFunc(h.Void(h.graph.Heads()), func(c int) bool { return c == n })):

@@ -127,6 +127,7 @@ func parseSealed(data []byte) (doc commit.ID, b *base, err error) {
 	if b.gen == 0 {
 		r.Fail("generation 0")
 	}
+
 	for i := range r.Count(2) {
 		var c carried
 		blk, err := commit.Block(r.Sized())
@@ -140,6 +141,7 @@ func parseSealed(data []byte) (doc commit.ID, b *base, err error) {
 		}
 		s.controls = append(s.controls, c)
 	}
+
 	for range r.Count(2) {
 		s.blobs = append(s.blobs, r.Sized())
 	}
@@ -147,6 +149,8 @@ func parseSealed(data []byte) (doc commit.ID, b *base, err error) {
 	if r.Err() != nil {
 		return doc, nil, fmt.Errorf("read base: %w: %w", ErrSnapshot, r.Err())
 	}
+
+	// All that was read is the clear header, and the rest is encrypted.
 	s.header, s.box, s.digest = data[:len(data)-r.Len()], data[len(data)-r.Len():], sha256.Sum256(data)
 	return doc, b, nil
 }

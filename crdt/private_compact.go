@@ -25,6 +25,9 @@ func (d *Doc) retirePrivate(key ed25519.PrivateKey, wall uint64) (blocks []block
 	if d.Locked() > 0 {
 		return nil, head, ErrLocked
 	}
+
+	// Up to three commits follow: a new key, a merge and the vote. keep collects them for the caller, and in fresh for
+	// the replay, since they are not stored yet.
 	fresh := make(map[commit.ID]block.Block)
 	keep := func(b block.Block, h Head, err error) error {
 		if b.Size() > 0 {
@@ -35,6 +38,8 @@ func (d *Doc) retirePrivate(key ed25519.PrivateKey, wall uint64) (blocks []block
 	if err := keep(d.Rekey(key, wall)); err != nil {
 		return blocks, head, err
 	}
+
+	// Choose the horizon. Without a suggestion it is the newest commit, after a merge if there are several.
 	epoch, err := d.editEpoch()
 	at := d.history.suggest(epoch)
 	if err == nil && at == horizon.None {
@@ -46,6 +51,8 @@ func (d *Doc) retirePrivate(key ed25519.PrivateKey, wall uint64) (blocks []block
 	if err != nil {
 		return blocks, head, err
 	}
+
+	// Compute the base, and vote for its digest.
 	data, err := d.sealBase(at, epoch, d.source(fresh))
 	if err != nil {
 		return blocks, head, err

@@ -218,10 +218,14 @@ func (d *Doc) owed() (list []delivery) {
 	if p == nil || !d.writesAtTips() {
 		return nil
 	}
+
+	// Only an amendment or a commit with keys can make a key owed, so the search is not repeated until there is a new
+	// one.
 	controls := len(p.amendments) + len(p.keyCommits)
 	if p.supplied == controls {
 		return nil
 	}
+
 	done := make(map[commit.Wrap]bool) // without their boxes
 	for _, k := range p.keyCommits {
 		if d.Role(k.author) >= commit.Write {
@@ -230,6 +234,7 @@ func (d *Doc) owed() (list []delivery) {
 			}
 		}
 	}
+
 	readers := d.readers()
 	for _, k := range p.keyCommits {
 		e := k.control.Epoch
@@ -243,6 +248,7 @@ func (d *Doc) owed() (list []delivery) {
 			}
 		}
 	}
+
 	if len(list) == 0 {
 		p.supplied = controls
 	}

@@ -50,6 +50,9 @@ func (d *Doc) recoveries() (list []recovery) {
 	if p == nil || d.Role(d.author) < commit.Owner {
 		return nil
 	}
+
+	// Go from the newest amendment back, so that a later recovery with a cut is known first. The devices that it names
+	// do not count as lost.
 	var cuts []*commit.Revocation // they void work on purpose
 	for i, a := range slices.Backward(p.amendments) {
 		x := p.roster.Entry(i).Revocation
@@ -60,6 +63,8 @@ func (d *Doc) recoveries() (list []recovery) {
 			cuts = append(cuts, x)
 			continue
 		}
+
+		// The lost devices are those that the revocation names, among the grants that do not follow it.
 		r := recovery{commit: a.commit, lost: make(map[commit.Author]bool)}
 		for k := range p.amendments {
 			e := p.roster.Entry(k)
@@ -126,6 +131,9 @@ type lostEdits struct {
 
 func (d *Doc) lostEdits(recoveries []recovery) (e lostEdits, _ error) {
 	h, p := d.history, d.history.private
+
+	// Find the void edits of lost devices. Leave out those that would be void without the recovery too, and those whose
+	// author had seen it.
 	for _, r := range recoveries {
 		voidAnyway := h.voidIn(p.view(r.unaware))
 		for _, n := range h.voidIn(p.now()) {
@@ -138,6 +146,9 @@ func (d *Doc) lostEdits(recoveries []recovery) (e lostEdits, _ error) {
 	if len(e.pending) == 0 {
 		return e, nil
 	}
+
+	// Drop the edits that a later commit has already applied again. A copy names only its latest originals, and covers
+	// their ancestors too.
 	for n := e.pending[0]; n < h.graph.Len() && len(e.pending) > 0; n++ {
 		originals, err := d.originalsOf(n)
 		if err != nil {
@@ -213,6 +224,9 @@ func (d *Doc) copyEdits(e lostEdits) error {
 	if err := d.writable(); err != nil {
 		return err
 	}
+
+	// The edits to make are the difference between two histories. Both have the originals in place of the earlier
+	// copies, and the second has the pending edits too.
 	from, to := h.skipping(e.copies), h.skipping(e.copies)
 	from.revived = slices.Sorted(slices.Values(e.copied))
 	to.revived = slices.Sorted(slices.Values(slices.Concat(e.copied, e.pending)))
@@ -224,12 +238,15 @@ func (d *Doc) copyEdits(e lostEdits) error {
 	if err := f.find(); err != nil {
 		return err
 	}
+
 	r, tx := reverting{rollback: f, targets: e.pending}, newTx(d)
 	r.keys(tx.Keys, f.touched, d.root, f.root)
 	r.revertMarks(tx)
 	if f.fail(tx.err); f.err != nil {
 		return f.err
 	}
+
+	// The new commits name the latest pending edits, by which lostEdits recognises them as copies.
 	var latest []int
 	for _, n := range slices.Backward(e.pending) {
 		if !h.graph.Contains(latest, n) {

@@ -29,10 +29,13 @@ const (
 
 func (w *writer) private(d *Doc) {
 	h, p := d.history, d.history.private
+	// The writer's graph must have the same critical commits as the document's, under its own numbers.
 	for _, s := range p.unsettled {
 		s.First, s.End = int(w.number[s.First]), int(w.number[s.End])
 		w.graph.Unsettle(s)
 	}
+
+	// With a base, commit 0 is the horizon, whose controls the base holds already.
 	controls := slices.Concat(p.keyCommits, p.votes)
 	for i, a := range p.amendments {
 		controls = append(controls, keyCommit{commit: a.commit, block: p.roster.Entry(i).Block})
@@ -44,6 +47,7 @@ func (w *writer) private(d *Doc) {
 			w.b[len(w.b)-1] = 1
 		}
 	}
+
 	slices.SortFunc(controls, func(a, b keyCommit) int { return cmp.Compare(w.number[a.commit], w.number[b.commit]) })
 	w.uint(len(controls))
 	last := 0
@@ -51,7 +55,11 @@ func (w *writer) private(d *Doc) {
 		w.uint(int(w.number[c.commit]) - last)
 		w.b, last = pack.AppendSized(w.b, c.block.RawData()), int(w.number[c.commit])
 	}
+
 	w.epochs(p)
+
+	// The next commit builds on the frontier, and needs its signatures. Those of the heads are stored outside the
+	// snapshot.
 	inner := slices.DeleteFunc(h.byID(p.frontier), func(n int) bool { return slices.Contains(h.graph.Heads(), n) || d.signed[h.ids[n]] == nil })
 	w.uint(len(inner))
 	for _, n := range inner {
@@ -153,10 +161,14 @@ func (r *restorer) epochs() {
 		p.setEpoch(n, epoch)
 		n += count
 	}
+
+	// Without locked edits, the frontier is the heads.
 	if len(p.lacks)+len(held) == 0 || r.Err() != nil {
 		p.frontier = slices.Clone(g.Heads())
 		return
 	}
+
+	// Otherwise compute it commit by commit, since the descendants of a locked commit are locked too.
 	var parents []int
 	for n := range g.Len() {
 		parents = g.Parents(parents[:0], n)

@@ -34,6 +34,9 @@ func restore(snapshot []byte, author commit.Author, blocks Blocks) (*Doc, error)
 	if checksum(snapshot[:n]) != binary.BigEndian.Uint32(snapshot[n:]) {
 		return nil, fmt.Errorf("restore document: checksum mismatch: %w", ErrSnapshot)
 	}
+
+	// The sections are read in the order of the layout above magic. The reader keeps its first error, which is checked
+	// at the end.
 	d := New(commit.ID(snapshot[len(magic):]), author, blocks)
 	r := &restorer{Reader: pack.NewReader(snapshot[len(magic)+len(d.id) : n]), history: d.history}
 	d.base = r.header(d.id, snapshot)
@@ -52,8 +55,10 @@ func restore(snapshot []byte, author commit.Author, blocks Blocks) (*Doc, error)
 	}
 	r.mapping(d.root, 0)
 	r.End()
+
 	d.history.reviewed = d.history.membershipVersion() // a review would read the commits that the snapshot spares
 	d.rollbackLog = rollbackLog{since: d.history.graph.Len(), absent: true}
+
 	if err := r.Err(); err != nil {
 		return nil, fmt.Errorf("restore %s: %w: %w", d.id, ErrSnapshot, err)
 	}
@@ -91,6 +96,9 @@ func (r *restorer) commits() {
 	for i := range h.ids {
 		copy(h.ids[i][:], ids[i*len(commit.ID{}):])
 	}
+
+	// The graph is stored as chains, of which only the first commit lists parents. Generations are not stored: they
+	// follow from the parents', or from the base's.
 	var parents []int
 	for range r.Count(2) {
 		first := h.graph.Len()
@@ -110,6 +118,7 @@ func (r *restorer) commits() {
 			gen = max(gen, h.gens[p])
 			parents = append(parents, p)
 		}
+		// The first chain has no parents, and every other one has some.
 		if size == 0 || (len(parents) == 0) != (first == 0) || len(parents) > commit.ParentsMax {
 			r.Fail("%d commits after %d parents", size, len(parents))
 			return
@@ -120,6 +129,7 @@ func (r *restorer) commits() {
 			h.gens = append(h.gens, gen)
 		}
 	}
+
 	if h.graph.Len() != n {
 		r.Fail("%d commits of %d", h.graph.Len(), n)
 	}

@@ -158,12 +158,16 @@ func (d *Doc) unproven() map[commit.ID]bool {
 	if !slices.ContainsFunc(g.Heads(), func(n int) bool { return !proven(n) }) {
 		return list
 	}
+
+	// Peel unsigned heads off the graph. A parent whose children are all gone becomes a head, and is examined in its
+	// turn.
 	children := make(map[int]int) // by commit: its children that begin a chain and are not on the list
 	for _, parents := range g.Runs() {
 		for _, p := range parents {
 			children[int(p)]++
 		}
 	}
+
 	var parents []int
 	for heads := slices.Clone(g.Heads()); len(heads) > 0; {
 		n := heads[len(heads)-1]

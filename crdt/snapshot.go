@@ -92,6 +92,8 @@ func (w *writer) commits() {
 	for _, n := range w.order {
 		w.b = append(w.b, h.ids[n][:]...)
 	}
+
+	// Rebuild the graph with the numbers of the snapshot, and write it as chains.
 	var parents []int
 	for _, n := range w.order {
 		parents = h.graph.Parents(parents[:0], n)
@@ -101,6 +103,7 @@ func (w *writer) commits() {
 		slices.Sort(parents)
 		w.graph.Add(parents...)
 	}
+
 	runs := 0
 	for range w.graph.Runs() {
 		runs++
@@ -113,6 +116,8 @@ func (w *writer) commits() {
 			w.uint(s.First - int(p))
 		}
 	}
+
+	// Authors are numbered by first appearance, since the history's own numbers depend on the order of arrival.
 	known := make(map[int32]int)
 	var authors []int32
 	for _, n := range w.order {
@@ -126,6 +131,7 @@ func (w *writer) commits() {
 	for _, a := range authors {
 		w.b = append(w.b, h.authors[a][:]...)
 	}
+
 	for i := 0; i < len(w.order); {
 		a, first := h.author[w.order[i]], i
 		for i < len(w.order) && h.author[w.order[i]] == a {

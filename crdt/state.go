@@ -138,6 +138,8 @@ func (d *Doc) rebuild(ids []commit.ID, from *source) error {
 	if err != nil {
 		return err
 	}
+
+	// The first pass builds only the history, since a later commit decides whether an earlier one is void.
 	begun := h.graph.Len() // by the base
 	decrypted := make(map[int]*commit.Ops)
 	for _, id := range ids[min(begun, len(ids)):] {
@@ -145,6 +147,7 @@ func (d *Doc) rebuild(ids []commit.ID, from *source) error {
 			return fmt.Errorf("compute history of %s: %w", d.id, err)
 		}
 	}
+
 	if d.notes != nil {
 		d.noteReplay(root)
 	}
@@ -153,6 +156,9 @@ func (d *Doc) rebuild(ids []commit.ID, from *source) error {
 	d.root = root
 	d.touched = nil
 	d.rollbackLog = rollbackLog{since: begun}
+
+	// The second pass applies the operations. Those of a private document were decrypted in the first; a locked commit
+	// has none.
 	void := h.Void(h.graph.Heads())
 	heads := h.graph.Prefix(begun) // of the commits before n
 	for n := begun; n < len(ids); n++ {

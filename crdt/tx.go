@@ -82,6 +82,8 @@ func (d *Doc) take(tx *Tx) error {
 	if len(tx.edits) == 0 {
 		return nil
 	}
+
+	// The size is checked first, so that a Tx that does not fit changes nothing.
 	have, objects := 0, 0
 	if d.open != nil {
 		have, objects = d.open.writer.Size()+listedSize*len(d.open.blobs), len(d.open.objects)
@@ -89,6 +91,7 @@ func (d *Doc) take(tx *Tx) error {
 	if have+tx.size > opsMax+tx.room || objects+tx.objects > commit.ObjectsMax {
 		return fmt.Errorf("edit %s: %d bytes added to %d, %d objects added to %d: %w", d.id, tx.size, have, tx.objects, objects, ErrFull)
 	}
+
 	if d.open == nil {
 		d.begin(d.history.tips())
 	}
@@ -102,6 +105,8 @@ func (d *Doc) take(tx *Tx) error {
 		if e.op.Object < 0 {
 			o.others = append(o.others, e.op)
 		}
+
+		// Each operation takes effect at once, before the commit is sealed.
 		switch e.op.Code {
 		default:
 			d.do(&o.step, o.objects[e.op.Object], e.op)
@@ -114,6 +119,7 @@ func (d *Doc) take(tx *Tx) error {
 		}
 		o.ops++
 	}
+
 	d.merge()
 	return nil
 }
@@ -188,11 +194,14 @@ func (d *Doc) Seal(key ed25519.PrivateKey, wall uint64) (block.Block, Head, erro
 	if err := d.checkKey(key); err != nil {
 		return block.Block{}, Head{}, err
 	}
+
 	h := d.history
 	b, err := d.encodeOpen(wall)
 	if err != nil {
 		return block.Block{}, Head{}, fmt.Errorf("seal commit of %s: %w", d.id, err)
 	}
+
+	// The history has had the commit since it was opened, but only now is its ID known.
 	id, _ := commit.IDOf(b.Cid())
 	h.name(o.number, id)
 	h.trackHorizons(d.id, o.number, o.parents, h.role(d.author, o.parents), &commit.Ops{Document: o.others})
@@ -200,14 +209,18 @@ func (d *Doc) Seal(key ed25519.PrivateKey, wall uint64) (block.Block, Head, erro
 	if _, err := d.enforceHorizons(d.source(nil)); err != nil {
 		return block.Block{}, Head{}, fmt.Errorf("seal commit of %s: %w", d.id, err)
 	}
+
+	// A waiting commit may already name this block as a parent.
 	for _, w := range d.waiting.arrived(id) {
 		d.waiting.completed(w)
 	}
+
 	d.open = nil
 	o.step.prune(o.objects)
 	head := Head{id, commit.Sign(key, d.id, id)}
 	d.signed[id] = head.Signature
 	d.dropSignatures()
+
 	if d.backlog != nil {
 		d.broken = d.openBacklog(&id)
 	}

@@ -79,6 +79,9 @@ func (d *Doc) CorrectUndos(applied []block.Block) error {
 	if d.open != nil {
 		return fmt.Errorf("correct undos in %s: %w", d.id, ErrOpen)
 	}
+
+	// Compute both kinds of corrections. Whenever those of migrations cannot be made, reviewed is reset, so that a
+	// later call reviews them all.
 	late, undos := d.crossed(applied)
 	migrated, err := d.correctMigrations(late)
 	if err != nil {
@@ -90,6 +93,7 @@ func (d *Doc) CorrectUndos(applied []block.Block) error {
 		d.postponed = nil
 		return fmt.Errorf("correct undos in %s: %w", d.id, err)
 	}
+
 	if len(migrated) == 0 {
 		d.postponed = nil
 		return d.upkeep(undone)
@@ -191,6 +195,9 @@ func (f *rollback) touchCrossed(late, undos, skipped []int) {
 			f.touch(&theirs, n)
 		}
 	}
+
+	// Where the late commits have edited an object of an undo, a register is corrected if the author's undo has written
+	// it. A text or list into which that undo has inserted copies is collected in copied.
 	copied := make(map[*object][]int)
 	for _, u := range undos {
 		own, upkeep := d.isOwnUndo(u), d.isUpkeep(u)
@@ -207,6 +214,9 @@ func (f *rollback) touchCrossed(late, undos, skipped []int) {
 			}
 		}
 	}
+
+	// Copies that can still be replaced are made anew. The others stay, and only the late deletions are repeated in
+	// them.
 	edited := slices.Collect(maps.Keys(copied))
 	f.touchCopies(copied, skipped)
 	for _, o := range edited {

@@ -50,6 +50,8 @@ func findCopyIn[E rune | string](was *inserted[E], c Cursor) (pos int, ok bool) 
 	if c.Left {
 		element--
 	}
+
+	// Find the hunk that has deleted the element. shift converts the cursor's earlier position into a present one.
 	shift := 0
 	for _, k := range hunks {
 		at := element + shift - k.pos
@@ -60,6 +62,9 @@ func findCopyIn[E rune | string](was *inserted[E], c Cursor) (pos int, ok bool) 
 			shift += k.n - len(k.back)
 			continue
 		}
+
+		// Within that hunk, follow the element through a diff to its copy. Without a copy, the cursor goes behind the
+		// text that has taken its place.
 		for _, h := range diff.List(words(k.back), words(was.read(was.object, k.pos, k.n))) {
 			if h.End <= at {
 				shift += h.ReplEnd - h.ReplStart - (h.End - h.Start)

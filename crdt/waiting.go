@@ -189,6 +189,7 @@ func (q *waiting) remove(w *waiter) bool {
 	if q.commits[w.id] != w {
 		return false
 	}
+
 	delete(q.commits, w.id)
 	q.size -= w.size()
 	for _, p := range w.commit.Parents {
@@ -199,12 +200,17 @@ func (q *waiting) remove(w *waiter) bool {
 			delete(q.absent, p.ID)
 		}
 	}
+
+	// An applied commit still serves its children as a parent.
 	if q.applied(w.id) {
 		return true
 	}
 	if len(q.children[w.id]) > 0 {
 		q.absent[w.id] = true
 	}
+
+	// Otherwise, if it was complete, its children now lack it. Each child that was complete until now passes that on to
+	// its own.
 	for list := []*waiter{w}; len(list) > 0; {
 		w := list[len(list)-1]
 		list = list[:len(list)-1]
