@@ -89,8 +89,13 @@ func (k compiler) compile(t reflect.Type, path string) (c *codec, err error) {
 	if c := k.known[t]; c != nil {
 		return c, nil
 	}
+
+	// The codec is registered before it is complete, so that a recursive type refers to it and the recursion ends.
 	c = &codec{t: t, tag: k.tag}
 	k.known[t] = c
+
+	// The first match decides: this package's own types and marshalers come before the kind of the type. The empty
+	// cases keep the zero form, formScalar.
 	switch kind := t.Kind(); {
 	case t == reflect.TypeFor[Blob]():
 	case t == reflect.TypeFor[Counter]():

@@ -52,6 +52,7 @@ func (c *codec) value(n *docvalue.Node) reflect.Value {
 
 // decode sets v, which is zero.
 func (c *codec) decode(n *docvalue.Node, v reflect.Value) {
+	// Scalars are set at once. A node of another type leaves v zero, unless v is a handle or a struct.
 	switch n = c.convert(n); {
 	case c.form <= formText:
 		c.setScalar(n, v)
@@ -62,6 +63,7 @@ func (c *codec) decode(n *docvalue.Node, v reflect.Value) {
 	default:
 		return
 	}
+
 	switch c.form {
 	case formCounter:
 		v.SetInt(n.Scalar().(int64))
@@ -102,11 +104,14 @@ func (c *codec) setScalar(n *docvalue.Node, v reflect.Value) bool {
 	if n.Type() == docvalue.Text {
 		x = n.String()
 	}
+
+	// Another version of the app may have stored a string as bytes, or the reverse.
 	if b, ok := x.([]byte); ok && c.t.Kind() == reflect.String && utf8.Valid(b) {
 		x = string(b)
 	} else if s, ok := x.(string); ok && c.form == formScalar && isBytes(c.t) {
 		x = []byte(s)
 	}
+
 	if c.form == formMarshaler {
 		s, ok := x.(string)
 		if ok {
@@ -118,6 +123,8 @@ func (c *codec) setScalar(n *docvalue.Node, v reflect.Value) bool {
 		}
 		return ok
 	}
+
+	// Integers and floats read as each other, but a float with a fraction is no integer.
 	switch x := x.(type) {
 	case int64:
 		return setInteger(x, v)

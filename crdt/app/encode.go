@@ -109,12 +109,15 @@ func (c *codec) isZero(v reflect.Value) bool {
 
 // encodeForm encodes a value against a base that is nil or fits.
 func (e *encoder) encodeForm(c *codec, base *docvalue.Node, v reflect.Value, z zeros) *docvalue.Node {
+	// Members of an existing struct may be created by others concurrently, which limits the empty values to write: see
+	// hasShape. The setting holds only below this value.
 	defer func(shared bool) { e.shared = shared }(e.shared)
 	if c.form == formSlice || c.form == formMap {
 		e.shared = false
 	} else if c.form == formStruct && base != nil {
 		e.shared = true
 	}
+
 	switch c.form {
 	case formCounter:
 		return base.WithCount(v.Int())
@@ -133,6 +136,8 @@ func (e *encoder) encodeForm(c *codec, base *docvalue.Node, v reflect.Value, z z
 	case formPointer, formAny:
 		return e.encodeIndirect(c, base, v, z)
 	}
+
+	// The other forms are scalars and texts. One that still equals its base keeps that node, and so causes no edit.
 	x, err := c.scalar(v)
 	if err != nil {
 		return docvalue.NewInvalid(err)
@@ -140,11 +145,13 @@ func (e *encoder) encodeForm(c *codec, base *docvalue.Node, v reflect.Value, z z
 	if b, ok := x.(Blob); ok && e.matching {
 		x = Blob{Root: b.Root, Size: b.Size, Name: b.Name}
 	}
+
 	if base != nil {
 		if was, _ := c.scalar(c.value(base)); reflect.DeepEqual(was, x) {
 			return base
 		}
 	}
+
 	if s, ok := x.(string); ok && c.form == formText {
 		return base.WithText(s)
 	}

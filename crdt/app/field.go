@@ -75,6 +75,9 @@ func (k compiler) addFields(c *codec, t reflect.Type, index []int, path string) 
 		if tag.skip || (!f.IsExported() && !isStruct) {
 			continue
 		}
+
+		// A struct with a marshaler may have fields that a document cannot hold. So their types are compiled on a copy
+		// of the known codecs, which is kept only if the field is.
 		trial := k
 		if c.marshaler != noMarshaler {
 			trial.known = maps.Clone(k.known) // a failure leaves unfinished codecs behind
@@ -82,6 +85,9 @@ func (k compiler) addFields(c *codec, t reflect.Type, index []int, path string) 
 		next := field{index: slices.Concat(index, f.Index)}
 		var err error
 		next.codec, err = trial.compile(f.Type, path)
+
+		// The fields of an embedded struct are promoted, as in JSON, unless it is exported and has a key or a form of
+		// its own.
 		switch {
 		case !f.IsExported() || (err == nil && isStruct && tag.key == "" && next.codec.form == formStruct):
 			err = k.addFields(c, f.Type, next.index, path)
@@ -93,6 +99,7 @@ func (k compiler) addFields(c *codec, t reflect.Type, index []int, path string) 
 		if err != nil {
 			return err
 		}
+
 		if c.marshaler != noMarshaler {
 			maps.Copy(k.known, trial.known)
 		}
@@ -107,12 +114,14 @@ func (c *codec) addField(next field, f reflect.StructField, tag fieldTag, path s
 	if tag.misread {
 		next.keys = []string{f.Name, next.key}
 	}
+
 	if len(next.index) > 1 {
 		next.within = c.t.Field(next.index[0]).Name
 	}
 	if f.Anonymous && tag.key == "" && len(tag.options) == 0 && next.codec.form == formPointer {
 		next.embedding = embedded
 	}
+
 	for _, option := range tag.options {
 		switch earlier, isRename := strings.CutPrefix(option, "was="); {
 		case isRename && earlier != "":
@@ -127,6 +136,7 @@ func (c *codec) addField(next field, f reflect.StructField, tag fieldTag, path s
 			return tagError{unsupported(f.Type, path, fmt.Sprintf(`the option %q does not apply; "text" suits a string, "counter" an int64, "id" a string or number, and "was=KEY" any field`, option))}
 		}
 	}
+
 	for _, key := range next.keys {
 		if c.fieldOf(key) != nil {
 			return tagError{unsupported(c.t, path, fmt.Sprintf("two fields have the key %q", key))}

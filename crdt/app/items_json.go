@@ -33,6 +33,9 @@ func (c *items[T]) unmarshal(of docvalue.Type, data []byte) error {
 	if err := json.Unmarshal(data, &elements); err != nil || elements == nil {
 		return err
 	}
+
+	// The array holds either items with their IDs, or plain values. It counts as the former only if every element has
+	// that form. An element without an ID gets a new one.
 	areItems := !slices.ContainsFunc(elements, func(e json.RawMessage) bool { return !isItem(e) })
 	list := make([]docvalue.Item, len(elements))
 	for i, e := range elements {
@@ -52,6 +55,7 @@ func (c *items[T]) unmarshal(of docvalue.Type, data []byte) error {
 			list[i].Parent = it.Parent
 		}
 	}
+
 	n, err := docvalue.New(of).Arrange(list, c.tag())
 	if err != nil {
 		return fmt.Errorf("read items: %w", err)
@@ -75,6 +79,7 @@ func isItem(data json.RawMessage) bool {
 func (e *encoder) adopt(c *codec, base, built *docvalue.Node) *docvalue.Node {
 	defer func(adopting bool) { e.adopting = adopting }(e.adopting)
 	e.adopting = true
+
 	items := built.Elements()
 	for i, it := range items {
 		items[i].Parent, _, _ = built.Place(it.ID)
@@ -82,6 +87,8 @@ func (e *encoder) adopt(c *codec, base, built *docvalue.Node) *docvalue.Node {
 			items[i].Value = e.encode(c.elem, old, c.elem.value(it.Value), writeZero)
 		}
 	}
+
+	// The stored collection takes the membership and the order of the built one.
 	n, err := base, error(nil)
 	switch c.of {
 	case docvalue.List:
