@@ -58,6 +58,8 @@ func WriteWithCheckpoints(w io.Writer, d *crdt.Doc, blocks crdt.Blocks, checkpoi
 	if err != nil {
 		return fmt.Errorf("export: %w", err)
 	}
+
+	// The root block lists the heads, with as many checkpoints as still fit.
 	n := min(len(checkpoints), commit.HeadsMax-len(heads))
 	for i := range n {
 		heads = append(heads, checkpoints[int64(i)*int64(len(checkpoints))/int64(n)])
@@ -72,10 +74,13 @@ func WriteWithCheckpoints(w io.Writer, d *crdt.Doc, blocks crdt.Blocks, checkpoi
 	if err != nil {
 		return fmt.Errorf("export %s: %w", d.ID(), err)
 	}
+
 	out := bufio.NewWriterSize(w, bufferSize)
 	// A bufio.Writer keeps its first error, which Flush returns.
 	_ = car.WriteHeader(out, b.Cid())
 	_ = car.WriteBlock(out, b)
+
+	// The base of a compacted history may exceed a block, so it precedes the commits in raw parts.
 	if d.Compacted() {
 		base, err := d.Origin()
 		if err != nil {
@@ -89,6 +94,7 @@ func WriteWithCheckpoints(w io.Writer, d *crdt.Doc, blocks crdt.Blocks, checkpoi
 			_ = car.WriteBlock(out, b)
 		}
 	}
+
 	for e, err := range d.Commits() {
 		if err == nil {
 			b, err = blocks.Block(e.ID)
@@ -120,6 +126,8 @@ func Read(r io.Reader) (*Archive, error) {
 	if err != nil {
 		return nil, fmt.Errorf("import: %w: %w", ErrMalformed, err)
 	}
+
+	// The first block is the root, which names the document and its signed heads.
 	b, err := next(in)
 	if err != nil {
 		return nil, fmt.Errorf("import: heads: %w", ended(err))
@@ -135,6 +143,8 @@ func Read(r io.Reader) (*Archive, error) {
 	for _, h := range root.Heads {
 		a.Heads = append(a.Heads, crdt.Head(h))
 	}
+
+	// Raw blocks before the first commit are the parts of a base.
 	var base []byte
 	for size := 0; ; {
 		b, err := next(in)
