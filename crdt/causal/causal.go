@@ -71,6 +71,8 @@ func (g *Graph) Add(parents ...int) int {
 		}
 		newest = max(newest, p)
 	}
+
+	// A commit whose only parent is the previous commit continues that one's run, and needs no entry.
 	if len(parents) != 1 || newest != c-1 {
 		g.runs = append(g.runs, run{first: int32(c), parents: int32(len(g.parents))})
 		for _, p := range parents {
@@ -78,6 +80,8 @@ func (g *Graph) Add(parents ...int) int {
 		}
 	}
 	g.n++
+
+	// The commit replaces its parents among the heads. As the only head it follows all others, and so is critical.
 	g.retract(newest)
 	if len(g.heads) == 1 && newest == g.heads[0] {
 		g.heads[0] = c

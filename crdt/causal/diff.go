@@ -83,6 +83,9 @@ func (g *Graph) diff(a, b []int, visit func(Span, side) bool) {
 	if slices.Equal(a, b) {
 		return
 	}
+
+	// Walk back from both versions at once, and note from which side each commit was reached. The walk ends when only
+	// common ancestors are left.
 	var f frontier
 	f.list = slices.Grow(f.list, 8) // so that a usual walk allocates once
 	for _, c := range a {
@@ -95,6 +98,9 @@ func (g *Graph) diff(a, b []int, visit func(Span, side) bool) {
 		v := f.pop()
 		i := g.runOf(v.commit)
 		first := int(g.runs[i].first)
+
+		// A run is visited in one step, but only down to the next commit of the frontier: from there on the other side
+		// may reach it too.
 		if k := len(f.list) - 1; k >= 0 && f.list[k].commit >= first {
 			next := f.list[k].commit
 			if !visit(Span{next + 1, v.commit + 1}, v.from) {
@@ -103,6 +109,7 @@ func (g *Graph) diff(a, b []int, visit func(Span, side) bool) {
 			f.push(next, v.from)
 			continue
 		}
+
 		if !visit(Span{first, v.commit + 1}, v.from) {
 			return
 		}

@@ -46,6 +46,8 @@ func (g *Graph) Sorted(spans []Span, less func(a, b int) bool) []int {
 			commits = append(commits, c)
 		}
 	}
+
+	// Parents outside the spans impose no order.
 	t := newTopoSort(len(commits))
 	for i, c := range commits {
 		parents = g.Parents(parents[:0], c)
@@ -56,6 +58,8 @@ func (g *Graph) Sorted(spans []Span, less func(a, b int) bool) []int {
 		}
 		t.offer(i)
 	}
+
+	// The ready commits form a stack. Sorting only those that each step has pushed keeps the order depth first.
 	leastLast := func(a, b int) int {
 		if less(commits[a], commits[b]) {
 			return 1
