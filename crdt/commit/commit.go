@@ -196,6 +196,9 @@ func decode(data []byte) (*Commit, error) {
 	if len(data) > SizeMax {
 		return nil, ErrLimit
 	}
+
+	// The version and the number of fields must agree. An unknown version has an error of its own, since a newer
+	// release may have written it.
 	p := &parser{rest: data}
 	fields, version := p.array(fieldsPlain, fieldsPrivate), p.unsigned()
 	private := version == versionPrivate && fields == fieldsPrivate
@@ -205,6 +208,8 @@ func decode(data []byte) (*Commit, error) {
 	if !private && fields != fieldsPlain {
 		p.fail("array of %d", fields)
 	}
+
+	// The parser keeps its first error, which is returned at the end.
 	c := newCommit(private)
 	c.Gen, c.Wall = p.unsigned(), p.unsigned()
 	copy(c.Author[:], p.bytes(len(c.Author)))
@@ -225,6 +230,7 @@ func decode(data []byte) (*Commit, error) {
 	} else {
 		c.Ops = p.bytes(-1)
 	}
+
 	if p.err == nil && len(p.rest) > 0 {
 		p.err = fmt.Errorf("%d trailing bytes: %w", len(p.rest), ErrMalformed)
 	}

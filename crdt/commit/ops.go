@@ -149,6 +149,8 @@ func parseOps(data []byte) (*Ops, error) {
 	if n > scanMax {
 		seen = make(map[Object]bool, n)
 	}
+
+	// First comes the table of objects. Each names an earlier map as its parent, or the root.
 	for i := 0; i < n && r.Err() == nil; i++ {
 		obj := Object{Parent: r.UpTo(i) - 1, Kind: Kind(r.UpTo(int(kinds) - 1))}
 		obj.Key = string(r.Bytes(r.UpTo(KeyMax)))
@@ -159,6 +161,8 @@ func parseOps(data []byte) (*Ops, error) {
 				r.Fail("a child of kind %s", o.Objects[obj.Parent].Kind)
 			}
 		}
+
+		// A short table is searched for duplicates, which saves allocating a map.
 		var twice bool
 		if seen == nil {
 			twice = slices.Contains(o.Objects, obj)
@@ -171,6 +175,8 @@ func parseOps(data []byte) (*Ops, error) {
 		}
 		o.Objects, depth = append(o.Objects, obj), append(depth, d)
 	}
+
+	// The operations stay encoded. They are read once here, so that later readers meet no error.
 	o.body = r.Bytes(r.Len())
 	check := o.reader()
 	for check.Len() > 0 {
@@ -179,6 +185,7 @@ func parseOps(data []byte) (*Ops, error) {
 		}
 	}
 	o.blobs = check.blobs
+
 	if err := cmp.Or(r.Err(), check.Err()); err != nil {
 		return nil, fmt.Errorf("parse operations: %w: %w", ErrMalformed, err)
 	}
@@ -214,6 +221,7 @@ func (r *reader) pos(cursor int64) int64 {
 }
 
 func (r *reader) op() Op {
+	// One number holds both the code and the object, where 0 stands for the document itself.
 	head := r.UpTo(len(r.objects)*codesMax + codesMax - 1)
 	op := Op{Code: Code(head % codesMax), Object: head/codesMax - 1}
 	kind := Map
@@ -224,6 +232,7 @@ func (r *reader) op() Op {
 		r.Fail("operation %d on kind %s", op.Code, kind)
 		return op
 	}
+
 	switch op.Code {
 	case OpInsert, OpDelete:
 		r.splice(&op, kind)

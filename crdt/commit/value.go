@@ -124,6 +124,8 @@ func valueSize(data []byte) int {
 	if len(data) == 0 {
 		return 0
 	}
+
+	// Every value has one encoding, so negative zero and padded varints are refused, as is NaN.
 	switch data[0] {
 	case valueNull, valueFalse, valueTrue:
 		return 1
@@ -144,6 +146,7 @@ func valueSize(data []byte) int {
 		if size <= 0 || padded {
 			return 0
 		}
+
 		if data[0] == valueInt {
 			return 1 + size
 		}

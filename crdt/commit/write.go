@@ -41,8 +41,11 @@ func (w *Writer) Add(op Op) {
 	b := binary.AppendUvarint(w.body, uint64(int(op.Code)+codesMax*(op.Object+1)))
 	switch op.Code {
 	case OpInsert, OpDelete:
+		// A position is relative to where the object's previous operation has ended, so it is 0 in continued typing.
 		b = binary.AppendVarint(b, int64(op.Pos-w.cursors[op.Object]))
 		w.cursors[op.Object] = op.Pos
+
+		// An insertion into a text has no count: readers take it from the UTF-8.
 		list := w.objects[op.Object].Kind == List
 		if op.Code == OpDelete || list {
 			b = binary.AppendUvarint(b, uint64(op.Count))
