@@ -204,8 +204,10 @@ func (d *Datastore) Query(ctx context.Context, q query.Query) (query.Results, er
 	if slices.Contains(q.Filters, nil) || slices.Contains(q.Orders, nil) {
 		return nil, fmt.Errorf("query %s: a filter or an order is nil", q.Prefix)
 	}
+
 	own := q // results are computed later, when the caller may have reused its slices
 	own.Filters, own.Orders = slices.Clone(q.Filters), slices.Clone(q.Orders)
+
 	var under []string
 	if prefix := ds.NewKey(q.Prefix); prefix != ds.NewKey("") {
 		under = path(prefix)
@@ -214,6 +216,9 @@ func (d *Datastore) Query(ctx context.Context, q query.Query) (query.Results, er
 	if err != nil {
 		return nil, fmt.Errorf("query %s: %w", q, err)
 	}
+
+	// The iterator yields everything under the prefix. NaiveQueryApply filters, sorts and limits that, and the outer
+	// results report the caller's own query.
 	next := func() (query.Result, bool) {
 		for len(fields) > 0 {
 			k, value, ok := entry(fields[0])
