@@ -30,6 +30,8 @@ func align(u Undo, result string, idealEmbeds, realEmbeds map[int]string) alignm
 	ideal := []rune(u.IdealText)
 	real := []rune(result)
 	a := alignment{real: slices.Repeat([]int{unmatched}, len(ideal)), isCopied: make([]bool, len(ideal)), realCount: len(real)}
+
+	// Characters that both texts have map directly. The rest are the originals and the copies.
 	var originals, copies []int
 	for pos, origin := range originsAfter(u.Runs, u.Ops) {
 		if origin == unmatched {
@@ -73,6 +75,7 @@ func align(u Undo, result string, idealEmbeds, realEmbeds map[int]string) alignm
 		}
 	}
 
+	// Computed backwards, so that each position inherits from the next.
 	a.nextCopy = slices.Repeat([]int{unmatched}, len(ideal)+1)
 	for pos := len(ideal) - 1; pos >= 0; pos-- {
 		a.nextCopy[pos] = a.nextCopy[pos+1]

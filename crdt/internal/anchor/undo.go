@@ -32,6 +32,7 @@ type Undo struct {
 
 // Undo returns the writes that give the text the marks of the ideal history.
 func (x *Index) Undo(u Undo) []Write {
+	// All marks are compared at their positions after the undo's operations on the text.
 	splices := splicesIn(u.Ops)
 	have := moved(x.Find(u.Registers), splices)
 	list := x.pin(u.IdealRegisters)
@@ -51,6 +52,8 @@ func (x *Index) Undo(u Undo) []Write {
 	wanted := x.wantedMarks(u, list, placements{have, restored, onCopies, embedsAmong(embeds)})
 	keepEmbeds(wanted, embeds)
 
+	// Write only the marks that differ. The register's earlier value is reused if it serves; otherwise the mark is
+	// drafted anew.
 	values := make(map[string]string)
 	for _, p := range list {
 		values[p.ID] = p.Value
@@ -68,6 +71,7 @@ func (x *Index) Undo(u Undo) []Write {
 			writes = append(writes, Draft(id, want))
 		}
 	}
+
 	for id := range have {
 		if _, ok := wanted[id]; !ok {
 			writes = append(writes, Clear(id))
@@ -87,6 +91,7 @@ type placements struct {
 
 // wantedMarks returns the marks of the ideal history in the real text, by ID.
 func (x *Index) wantedMarks(u Undo, list []*pinned, real placements) map[string]marks.Mark {
+	// Find the marks in the ideal text, and align its characters with the real ones.
 	ideal := view{x.tracker.Visited, x.tracker.Visit(u.Version, u.Ideal)}
 	var idealMarks []marks.Mark
 	for _, p := range list {
@@ -112,6 +117,7 @@ func (x *Index) wantedMarks(u Undo, list []*pinned, real placements) map[string]
 		}
 		carried := a.carry(idealMarks[i])
 
+		// An end stays at its character if the real text still has that. Otherwise it normally moves to the copy.
 		choose := func(end pin, restored, had, carried marks.Anchor) marks.Anchor {
 			if restored.Side != marks.Gone || end.atEdge {
 				return restored
