@@ -67,12 +67,15 @@ func NewDials(rng *rand.Rand) *Dials {
 // Plan returns the dials to begin, each of which needs an End, and the time until the next may be due. urgent are the
 // circles with an edit that has missed members.
 func (d *Dials) Plan(now time.Time, t *Table, online map[commit.Author]bool, urgent []*Circle) (dials []Dial, wait time.Duration) {
+	// The wanted members are the neighbours and their stand-ins: a member whose last dial has failed stays wanted, but
+	// does not count, so the choice goes on to the next.
 	wanted := make(map[commit.Author]bool)
 	t.Neighbours(func(a commit.Author) bool {
 		wanted[a] = true
 		return online[a] || d.absent[a] == nil || !d.absent[a].failed
 	})
 	d.update(now, wanted, online)
+
 	for _, c := range urgent {
 		for _, a := range c.Neighbours(anyone) {
 			if x := d.absent[a]; x != nil && !online[a] {
@@ -80,6 +83,8 @@ func (d *Dials) Plan(now time.Time, t *Table, online map[commit.Author]bool, urg
 			}
 		}
 	}
+
+	// The member whose last dial is oldest goes first, so that all get a turn at the limited dials.
 	best := t.Neighbours(anyone)
 	wait = pauseMax
 	longestAgo := func(a, b commit.Author) int { return d.absent[a].last.Compare(d.absent[b].last) }
@@ -88,6 +93,8 @@ func (d *Dials) Plan(now time.Time, t *Table, online map[commit.Author]bool, urg
 		if online[a] || x.dial != nil {
 			continue
 		}
+
+		// With enough connections, only one dial in each rotateTime is made, apart from urgent ones.
 		crowded := len(online)+d.running >= ConnectionsMax && !x.urgent
 		due := x.due(best[a])
 		if turn := d.rotated.Add(rotateTime); crowded && turn.After(due) {
