@@ -21,6 +21,8 @@ func (s *Store) Cut(ctx context.Context, doc commit.ID, old Tip, base *crdt.Base
 	if err != nil {
 		return old, err
 	}
+
+	// Measure the commits that stay, and find those to remove.
 	t := Tip{First: n + 1, End: old.End, Heads: old.Heads}
 	var excluded []location
 	err = s.walk(ctx, doc, t.First, t.End, func(n uint64, b block.Block) error {
@@ -38,7 +40,11 @@ func (s *Store) Cut(ctx context.Context, doc commit.ID, old Tip, base *crdt.Base
 	if err != nil {
 		return old, err
 	}
+
+	// Keep the number of bytes since the last of the log's Marks, which decides when the next is due.
 	t.markedSize = t.Size - min(t.Size, old.Size-old.markedSize)
+
+	// Children are removed before their parents. The cut itself takes effect last, with the new tip.
 	slices.Reverse(excluded)
 	if err := s.empty(ctx, doc, excluded); err != nil {
 		return old, err

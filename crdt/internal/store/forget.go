@@ -48,6 +48,7 @@ func (s *Store) Purge(ctx context.Context, doc commit.ID, eraser Eraser, proceed
 	for _, p := range []string{logPrefix, marksPrefix, checkpointsPrefix, clonedPrefix, basesPrefix, snapshotsPrefix, ticketsPrefix, rescuesPrefix, cutsPrefix, tipsPrefix, docsPrefix, privatePrefix, attachmentsPrefix, checksumsPrefix} {
 		prefixes = append(prefixes, key(p, doc.String()).String())
 	}
+
 	// Keys are listed once: a query for each batch would pass over the tombstones of all earlier ones.
 	keys := []ds.Key{key(snapshotsPrefix, doc.String()), key(cutsPrefix, doc.String()), key(checksumsPrefix, doc.String())}
 	for _, p := range prefixes {
@@ -58,6 +59,7 @@ func (s *Store) Purge(ctx context.Context, doc commit.ID, eraser Eraser, proceed
 			keys = append(keys, ds.RawKey(e.Key))
 		}
 	}
+
 	for part := range slices.Chunk(keys, deletesMax) {
 		if err := proceed(); err != nil {
 			return err
@@ -66,6 +68,8 @@ func (s *Store) Purge(ctx context.Context, doc commit.ID, eraser Eraser, proceed
 			return fmt.Errorf("remove document %s: %w", doc, err)
 		}
 	}
+
+	// The note that the purge is pending goes last, so that an interrupted one is resumed.
 	pending := key(forgottenPrefix, doc.String())
 	if eraser == nil {
 		return s.ds.Delete(ctx, pending)

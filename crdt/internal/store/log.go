@@ -80,12 +80,14 @@ func (s *Store) appendTo(ctx context.Context, b ds.Batch, doc commit.ID, t Tip, 
 // putEntries writes commits beyond tip t. It commits batches as they fill, and returns the last one
 // still open, with the tip that would cover the commits.
 func (s *Store) putEntries(ctx context.Context, b ds.Batch, doc commit.ID, t Tip, blocks []block.Block) (ds.Batch, Tip, error) {
+	// Record the present tip as one of the log's Marks if these commits would make its section too large.
 	if t.Size > t.markedSize && t.Size+SizeOf(blocks)-t.markedSize > markSize {
 		t.markedSize = t.Size
 		if err := b.Put(ctx, markKey(doc, t.End), t.encode()); err != nil {
 			return b, t, err
 		}
 	}
+
 	size := 0
 	for _, c := range blocks {
 		if size > 0 && size+c.Size() > batchSizeMax {
@@ -98,6 +100,8 @@ func (s *Store) putEntries(ctx context.Context, b ds.Batch, doc commit.ID, t Tip
 			}
 			size = 0
 		}
+
+		// Each commit gets its entry in the log, and one in the index that leads from its ID to that entry.
 		id, _ := commit.IDOf(c.Cid())
 		at := binary.BigEndian.AppendUint64(doc[:], t.End)
 		err := errors.Join(b.Put(ctx, entryKey(doc, t.End), c.RawData()), b.Put(ctx, key(commitsPrefix, id.String()), at))

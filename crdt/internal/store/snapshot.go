@@ -46,6 +46,8 @@ func (s *Store) Snapshot(ctx context.Context, doc commit.ID) (of Tip, data []byt
 	if err != nil {
 		return of, nil, fmt.Errorf("read snapshot header: %w", err)
 	}
+
+	// The header has the version (1 byte), the number of parts (2 bytes), the tip and a checksum.
 	n := len(header) - checksumSize
 	if n < 3 || header[0] != snapshotVersion {
 		return of, nil, fmt.Errorf("read snapshot header: unknown version: %w", ErrDamaged)
@@ -60,6 +62,8 @@ func (s *Store) Snapshot(ctx context.Context, doc commit.ID) (of Tip, data []byt
 	if parts > snapshotPartsMax {
 		return of, nil, fmt.Errorf("read snapshot: %d parts: %w", parts, ErrDamaged)
 	}
+
+	// A single part is returned without a copy. Otherwise the first part is a full one, and bounds the total size.
 	for i := range parts {
 		part, err := s.ds.Get(ctx, ds.RawKey(partKey(doc, of.End, i)))
 		if err != nil {
@@ -83,6 +87,9 @@ func (s *Store) PutSnapshot(ctx context.Context, doc commit.ID, t Tip, data []by
 	if len(parts) > snapshotPartsMax {
 		return fmt.Errorf("%d bytes are too many for a snapshot", len(data))
 	}
+
+	// Each part gets a batch of its own, and the last batch stays open. The keys include t.End, so they differ from
+	// those of a snapshot at an earlier tip.
 	fresh := make(map[string]bool)
 	var b ds.Batch
 	for i, part := range parts {
@@ -101,6 +108,8 @@ func (s *Store) PutSnapshot(ctx context.Context, doc commit.ID, t Tip, data []by
 			return err
 		}
 	}
+
+	// That last batch also removes all other parts and writes the header, and so switches snapshots in one step.
 	for e, err := range ds.QueryIter(ctx, s.ds, query.Query{Prefix: snapshotKey(doc), KeysOnly: true}) {
 		if err != nil {
 			return err
@@ -112,6 +121,7 @@ func (s *Store) PutSnapshot(ctx context.Context, doc commit.ID, t Tip, data []by
 			return err
 		}
 	}
+
 	header := binary.BigEndian.AppendUint16([]byte{snapshotVersion}, uint16(len(parts)))
 	header = append(header, t.encode()...)
 	header = binary.BigEndian.AppendUint32(header, checksum(header))

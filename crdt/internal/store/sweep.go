@@ -138,6 +138,7 @@ func (s *Store) removeOld(ctx context.Context, doc commit.ID, t Tip) error {
 			}
 		}
 	}
+
 	for part := range slices.Chunk(old, deletesMax) {
 		b, err := s.ds.Batch(ctx)
 		if err != nil {
