@@ -22,6 +22,8 @@ func LinkCopies(runs []Run, undoneBy map[int]int) {
 			copies[undo] = append(copies[undo], i)
 		}
 	}
+
+	// Pair each undo's insertions with the restored elements, in order.
 	starts := startsOf(runs)
 	for _, undo := range slices.Backward(slices.Sorted(maps.Keys(copies))) { // a later undo may have restored a copy
 		var positions []int
@@ -30,6 +32,7 @@ func LinkCopies(runs []Run, undoneBy map[int]int) {
 				positions = append(positions, runs[i].follow(starts[i], element))
 			}
 		}
+
 		restored := 0
 		for _, i := range originals[undo] {
 			restored += runs[i].N

@@ -14,6 +14,8 @@ import (
 func (t *Trail) Prune(latest int, content []byte) *Trail {
 	kept := t.named(max(0, len(t.Nodes)-latest), content)
 	heirs := t.heirs(kept)
+
+	// Number the nodes that remain. One that stays only for the shape of the graph loses its key.
 	pruned := &Trail{Sequences: make(map[string][]Run)}
 	numbers := make([]int, len(t.Nodes))
 	for i, n := range t.Nodes {
@@ -27,6 +29,8 @@ func (t *Trail) Prune(latest int, content []byte) *Trail {
 		pruned.Nodes = append(pruned.Nodes, Node{Key: n.Key})
 	}
 	number := func(node int) int { return numbers[heirs[node]] }
+
+	// An heir takes over the parents of the nodes that merge into it.
 	for i, n := range t.Nodes {
 		heir := &pruned.Nodes[number(i)]
 		for _, p := range n.Parents {
@@ -39,6 +43,8 @@ func (t *Trail) Prune(latest int, content []byte) *Trail {
 		slices.Sort(n.Parents)
 		pruned.Nodes[i].Parents = slices.Compact(n.Parents)
 	}
+
+	// Neighbouring runs that differed only in merged nodes now become one.
 	for path, runs := range t.Sequences {
 		var merged []Run
 		for _, r := range runs {
