@@ -37,6 +37,7 @@ func (d *Doc) requestPrivate(ctx context.Context, signer ed25519.PrivateKey, to 
 	if req.Kind == wire.Redeem {
 		return r.exchange(ctx, to, wire.PrivateProtocol, req.AppendPrivate(nil))
 	}
+
 	if err := d.mayAsk(ctx, to); err != nil {
 		return nil, 0, err
 	}
@@ -44,6 +45,8 @@ func (d *Doc) requestPrivate(ctx context.Context, signer ed25519.PrivateKey, to 
 	if err != nil || status != wire.Unknown {
 		return st, status, err
 	}
+
+	// The peer does not know this device or the document. Ask again with proof of the membership.
 	st.Release()
 	if req.Amendments, err = query(ctx, d, func(s *state) []block.Block { return s.core.Amendments() }); err != nil {
 		return nil, 0, err
@@ -58,6 +61,8 @@ func (d *Doc) requestPrivate(ctx context.Context, signer ed25519.PrivateKey, to 
 	if err != nil || status != wire.Refused {
 		return st, status, err
 	}
+
+	// A refusal comes with the amendments that are said to remove this device.
 	defer st.Release()
 	return nil, 0, d.recordRemoval(ctx, st, to, self)
 }
@@ -80,6 +85,8 @@ func (d *Doc) recordRemoval(ctx context.Context, st *stream.Stream, from peer.ID
 	if err != nil {
 		return err
 	}
+
+	// The peer's word is not enough: the amendments must be valid, new here, and leave this device without a role.
 	var amendment commit.ID
 	var by commit.Author
 	var unseen []block.Block
@@ -97,6 +104,7 @@ func (d *Doc) recordRemoval(ctx context.Context, st *stream.Stream, from peer.ID
 	if err != nil {
 		return err
 	}
+
 	if d.mesh.NoteRemoval(amendment, by) {
 		d.replica.log.Warn("this device was removed from a document", "doc", d.id, "by", by)
 		d.replica.mesh.SaveCatalog(ctx)
@@ -170,8 +178,11 @@ func (r *Replica) answerPrivate(ctx context.Context, st *stream.Stream, from pee
 		st.Reply(wire.Unknown)
 		return nil
 	}
+
 	ctx, cancel := context.WithDeadline(ctx, st.End)
 	defer cancel()
+
+	// A peer that redeems a ticket is no member yet, so redeemCard does its own checks.
 	err := d.guardPeer(ctx, from, func(ctx context.Context) error {
 		if req.Kind == wire.Redeem {
 			return d.redeemCard(ctx, st, from, req.Secret, req.Card)
@@ -189,6 +200,7 @@ func (r *Replica) answerPrivate(ctx context.Context, st *stream.Stream, from pee
 		}
 		return d.send(ctx, st, from, req)
 	})
+
 	switch {
 	case err != nil && member == nil && req.Kind != wire.Redeem:
 		st.Reply(wire.Unknown)
@@ -202,21 +214,29 @@ func (r *Replica) answerPrivate(ctx context.Context, st *stream.Stream, from pee
 // admit reports whether the client of a request is a member, according to the local amendments and those in the
 // request. If not, it sends the refusal.
 func (d *Doc) admit(ctx context.Context, st *stream.Stream, from peer.ID, req wire.Request) bool {
+	// The client is the connected device, or a key that has signed the request in its place, such as the recovery key.
 	client, err := roster.Device(from)
 	if req.Signer != nil && req.Signer.Verify(req.Proof) {
 		client, err = req.Signer.Author, nil
 	}
+
+	// The catalog knows the members without loading the document. Admitted lets send detect a removal during the
+	// request.
 	circle := d.mesh.Circle()
 	st.Admitted = func() bool { now := d.mesh.Circle(); return now == circle || now.Has(client) }
 	if err == nil && circle.Has(client) {
 		return true
 	}
+
 	// A stranger's request that carries no proof must not load the document.
 	showsNothing := req.Signer == nil && len(req.Amendments) == 0
 	if err != nil || (circle != nil && showsNothing) {
 		st.Reply(wire.Unknown)
 		return false
 	}
+
+	// Judge the client with the amendments that it has sent. A removed one that has sent any gets the proof of its
+	// removal.
 	var role commit.Role
 	var removal []block.Block
 	err = d.use(ctx, func(s *state) (err error) {

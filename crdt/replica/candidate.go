@@ -91,6 +91,7 @@ func (d *Doc) absorb(ctx context.Context, from peer.ID, b *candidate) (applied i
 	if err := d.saveCheckpoints(ctx, b); err != nil {
 		return 0, err
 	}
+
 	if err := d.takeTurn(ctx); err != nil {
 		return 0, err
 	}
@@ -98,6 +99,7 @@ func (d *Doc) absorb(ctx context.Context, from peer.ID, b *candidate) (applied i
 	if d.private {
 		return d.absorbPrivate(ctx, from, b, h)
 	}
+
 	var how relation
 	var tip store.Tip
 	look := func(s *state) error { how, tip = b.relationTo(s.core), s.tip; return nil }
@@ -117,6 +119,7 @@ func (d *Doc) absorb(ctx context.Context, from peer.ID, b *candidate) (applied i
 // replace swaps the log that ends at old for the history h, and reloads the document. The caller holds the turn.
 func (d *Doc) replace(ctx context.Context, old store.Tip, h store.History, how relation) (err error) {
 	r := d.replica
+	// A newer base drops the local commits, so first save any work that it may lack, and record which commits go.
 	if how == newer {
 		err = d.rescueFromBase(ctx, h.Base)
 	}
@@ -132,15 +135,19 @@ func (d *Doc) replace(ctx context.Context, old store.Tip, h store.History, how r
 		}
 		return fmt.Errorf("restart %s from its base: %w", d.id, err)
 	}
+
 	if how == newer {
 		r.log.Info("document history replaced by a compacted base", "doc", d.id, "horizon", h.Base.At, "before", old.Len(), "now", len(h.Blocks))
 	} else {
 		r.log.Warn("a commit has cancelled the document's horizon, and its history was fetched again", "doc", d.id, "before", old.Len(), "now", len(h.Blocks))
 	}
+
+	// The state in memory belongs to the old log.
 	d.fail(nil, crdt.ErrBeforeHorizon)
 	if _, err := d.load(ctx); err != nil { // the log is replaced all the same, and the next call loads it
 		r.log.Warn("load document", "doc", d.id, "err", err)
 	}
+
 	d.mu.Lock()
 	d.notify([]Delta{{}}) // a delta without a path: anything may have changed
 	d.mu.Unlock()
@@ -262,6 +269,7 @@ func (d *Doc) absorbPrivate(ctx context.Context, from peer.ID, b *candidate, h s
 	if err := d.useInTurn(ctx, look); err != nil {
 		return 0, err
 	}
+
 	switch how {
 	case older:
 		return 0, nil
@@ -273,6 +281,10 @@ func (d *Doc) absorbPrivate(ctx context.Context, from peer.ID, b *candidate, h s
 			return applied, err
 		}
 	}
+
+	// Overlapping histories usually merge above. The candidate's heads are stranded if they need commits that were
+	// compacted here and that the candidate still has. Its history, with the local commits added, then replaces the
+	// log.
 	var tip store.Tip
 	stranded := false
 	err = d.useInTurn(ctx, func(s *state) error {
@@ -290,6 +302,8 @@ func (d *Doc) absorbPrivate(ctx context.Context, from peer.ID, b *candidate, h s
 			return applied, err
 		}
 	}
+
+	// A keeper charges the whole new history to the owner's quota before it stores it.
 	size := store.SizeOf(h.Blocks)
 	if h.Base != nil {
 		size += uint64(len(h.Base.Bytes))

@@ -47,6 +47,9 @@ func (d *Doc) compactPrivate(ctx context.Context, now bool) (c Compaction, err e
 	if err != nil {
 		return c, err
 	}
+
+	// Drop the history once the wait has ended, or at once if now is set. A replica without the key, such as a keeper,
+	// cannot compute the base and gets it from a member.
 	keyless := false
 	forced := now && next.At != (commit.ID{})
 	if forced || d.replica.isDue(next) {
@@ -62,6 +65,8 @@ func (d *Doc) compactPrivate(ctx context.Context, now bool) (c Compaction, err e
 			return c, err
 		}
 	}
+
+	// Report the resulting state, even if ctx has ended meanwhile.
 	if next.At != (commit.ID{}) {
 		c.Due = next.Seen.Add(d.replica.o.HorizonWait)
 	}
@@ -169,6 +174,7 @@ func (d *Doc) dropHistory(ctx context.Context, baseOf func(*crdt.Doc) (crdt.Base
 		if refused != nil {
 			return nil // the pending edits of others must still be written
 		}
+
 		if err := c.leaveTrail(base.At); err != nil {
 			return err
 		}
@@ -184,6 +190,7 @@ func (d *Doc) dropHistory(ctx context.Context, baseOf func(*crdt.Doc) (crdt.Base
 		forgotten = len(gone)
 		return err
 	})
+
 	if errors.Is(refused, crdt.ErrMissing) { // a commit has just cancelled the horizon
 		refused = nil
 	}

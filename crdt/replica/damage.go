@@ -195,12 +195,16 @@ func (d *Doc) recordPanic(ctx context.Context, n attempt, c *callback.Panic) *Da
 	defer h.mu.Unlock()
 	e := &DamagedError{Doc: d.id, Name: d.name, Cause: c, Remedy: "it will be rebuilt from its commits: try again"}
 	h.suspect = true
+
+	// The cause decides the remedy. A peer is not blamed for a first try, since the state in memory may be at fault.
 	from, ok := ctx.Value(blamedPeerKey{}).(peer.ID)
 	switch {
 	case ok && n == firstTry:
 	case ok && from == "":
+		// The data came from an archive.
 		e.Remedy = archiveRemedy
 	case ok:
+		// The peer's data is to blame.
 		if !slices.Contains(h.ignored, from) {
 			h.ignored = append(h.ignored, from)
 		}
@@ -210,8 +214,10 @@ func (d *Doc) recordPanic(ctx context.Context, n attempt, c *callback.Panic) *Da
 		}
 		h.partial = e
 	case n == secondTry:
+		// It has failed on a rebuilt state too, so the operation is to blame.
 		e.Remedy = "the operation fails every time; try a newer p2pnode"
 	default:
+		// The document is to blame, and counts as damaged after several panics in quick succession.
 		now := time.Now()
 		if now.Sub(h.last) > crashesTime {
 			h.crashes = 0
@@ -223,6 +229,7 @@ func (d *Doc) recordPanic(ctx context.Context, n attempt, c *callback.Panic) *Da
 			h.damage = e
 		}
 	}
+
 	d.replica.log.Error("document crashed", "doc", d.id, "name", d.name, "err", e, "stack", c.Stack())
 	return e
 }

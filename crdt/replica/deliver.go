@@ -80,6 +80,8 @@ func (d *Doc) checkVoided(ctx context.Context, heads []commit.ID) error {
 func (d *Doc) deliver(ctx context.Context, heads []commit.ID) error {
 	r := d.replica
 	for n := 0; ; n++ {
+		// Each round reads the members again, since they may have changed. Without any there is no receiver, unless a
+		// keeper is about to be added.
 		online, flipped := r.online.State()
 		awaitsKeeper := r.keeperClient.Adding(d.id)
 		circle, err := d.mesh.ReadCircle(ctx)
@@ -92,6 +94,8 @@ func (d *Doc) deliver(ctx context.Context, heads []commit.ID) error {
 		case r.o.Host == nil:
 			return ErrOffline
 		}
+
+		// Offline, again stays nil: only a change of the online state starts the next round.
 		var again <-chan time.Time
 		err = ErrOffline
 		if online {
@@ -104,6 +108,7 @@ func (d *Doc) deliver(ctx context.Context, heads []commit.ID) error {
 			}
 			again = time.After(retry.Pause(n))
 		}
+
 		select {
 		case <-again:
 		case <-flipped:
@@ -244,6 +249,7 @@ func (d *Doc) sync(ctx context.Context) error {
 	case !d.private:
 		return crdt.ErrVersion
 	}
+
 	circle, err := d.mesh.ReadCircle(ctx)
 	switch {
 	case err != nil || circle.Len() == 0:
@@ -251,6 +257,8 @@ func (d *Doc) sync(ctx context.Context) error {
 	case !d.replica.Online():
 		return fmt.Errorf("%w: %w", ErrUnreachable, ErrOffline)
 	}
+
+	// Sync with all reachable members at once.
 	peers := d.mesh.Reachable(ctx, circle)
 	errs := make([]error, len(peers))
 	var syncs sync.WaitGroup
@@ -258,6 +266,8 @@ func (d *Doc) sync(ctx context.Context) error {
 		syncs.Go(func() { errs[i] = d.syncWith(ctx, p) })
 	}
 	syncs.Wait()
+
+	// One success is enough, unless a peer earlier in the list has proven this device's removal.
 	failure := ErrUnreachable
 	for _, err := range errs {
 		if err == nil || errors.Is(err, errRemoved) {

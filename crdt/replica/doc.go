@@ -245,12 +245,15 @@ func (d *Doc) loadFromDisk(ctx context.Context) (s *state, err error) {
 	if err != nil {
 		return nil, err
 	}
+
 	suspect := d.health.takeSuspect()
 	if suspect {
 		if err := d.replica.store.DropSnapshot(ctx, d.id); err != nil {
 			d.replica.log.Info("remove snapshot of document", "doc", d.id, "err", err)
 		}
 	}
+
+	// A snapshot only saves time, so neither an error nor a panic in it is final.
 	if t.End > 0 && !suspect {
 		crash, err := callback.Recover(func() (err error) { s, err = d.loadSnapshot(ctx, t); return err })
 		if crash == nil && err == nil {
@@ -264,6 +267,7 @@ func (d *Doc) loadFromDisk(ctx context.Context) (s *state, err error) {
 			d.replica.log.Warn("snapshot of document is ignored", "doc", d.id, "err", err, "crash", crash.Stack())
 		}
 	}
+
 	crash, err := callback.Recover(func() (err error) { s, err = d.replay(ctx, t); return err })
 	if crash != nil {
 		return nil, errors.Join(ErrDamaged, crash)

@@ -157,6 +157,9 @@ func (m *amending) setRole(who commit.Author, role commit.Role, oneDevice bool) 
 	if len(devices) == 0 {
 		return fmt.Errorf("change the role of %s in %s: it is removed, a keeper or the recovery key: %w", who, m.core.ID(), crdt.ErrMember)
 	}
+
+	// An ID of a person stands for that person's first device. Only the named device can become an owner: the others
+	// become managers at most.
 	if !devices.Has(who) {
 		who = devices[0].Card.Device
 	}
@@ -171,6 +174,8 @@ func (m *amending) setRole(who commit.Author, role commit.Role, oneDevice bool) 
 	if err := m.checkCuts(grants...); err != nil {
 		return err
 	}
+
+	// A demotion must revoke the old grants. A promotion only adds those that raise a role.
 	if devices.Highest() > role {
 		return roster.Revoke(m.core, m.amend, x, grants)
 	}

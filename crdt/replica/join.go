@@ -57,6 +57,7 @@ func (r *Replica) join(ctx context.Context, t Ticket, name string) (*Doc, error)
 	if t.Encrypted {
 		return r.joinPrivate(ctx, t, name)
 	}
+
 	d, err := r.findOrCheckVacancy(t.Doc, name, false)
 	if d != nil && d.private {
 		return nil, fmt.Errorf("join document %s: %w for a private document", t.Doc, ErrTicket)
@@ -67,11 +68,14 @@ func (r *Replica) join(ctx context.Context, t Ticket, name string) (*Doc, error)
 	if err != nil && !errors.Is(err, errPurging) {
 		return nil, fmt.Errorf("join document %s as %q: %w", t.Doc, HideTickets(name), err)
 	}
+
 	// Present the ticket with an unregistered document, so that a refusal leaves nothing on disk.
 	away := newDoc(r, t.Doc, name, false).presentTicket(ctx, t)
 	if r.isFinalFailure(ctx, t, away) {
 		return nil, away
 	}
+
+	// The issuer has accepted the ticket or is away. Add the document and fetch it.
 	d, created, err := r.ensure(ctx, t.Doc, name, store.History{})
 	if err != nil {
 		return nil, err
@@ -80,6 +84,8 @@ func (r *Replica) join(ctx context.Context, t Ticket, name string) (*Doc, error)
 	if err == nil || !created {
 		return d, err
 	}
+
+	// A failed join must not leave behind an empty document that it has added.
 	r.forgetIfEmpty(ctx, d)
 	if !d.forgotten() {
 		err = fmt.Errorf("%w; the local copy may be incomplete: open the ticket again", err)

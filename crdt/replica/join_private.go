@@ -36,6 +36,7 @@ func (r *Replica) joinPrivate(ctx context.Context, t Ticket, name string) (*Doc,
 	if d == nil {
 		d = newDoc(r, t.Doc, name, true) // unregistered, so that a refusal leaves nothing on disk
 	}
+
 	away := d.presentTicket(ctx, t)
 	switch {
 	case r.isFinalFailure(ctx, t, away):
@@ -43,6 +44,8 @@ func (r *Replica) joinPrivate(ctx context.Context, t Ticket, name string) (*Doc,
 	case away != nil && t.Secret != nil:
 		return nil, fmt.Errorf("%w; only its issuer can redeem the ticket of a private document: try again later, or have this device invited by its contact card", away)
 	}
+
+	// Fetch from the issuer, and failing that from the other members that the ticket names.
 	return r.obtain(ctx, t.Doc, name, func(d *Doc, isNew bool) error {
 		if away == nil {
 			away = d.fetch(ctx, nil, t.Peer)
@@ -56,6 +59,7 @@ func (r *Replica) joinPrivate(ctx context.Context, t Ticket, name string) (*Doc,
 		if err := cmp.Or(away, d.checkMember(ctx)); err != nil {
 			return err
 		}
+
 		for _, p := range t.Others {
 			d.introduceMember(ctx, p)
 		}

@@ -185,12 +185,16 @@ func (r *Replica) Unlink(ctx context.Context, device commit.Author) (result Unli
 func (r *Replica) removeEverywhere(ctx context.Context, device commit.Author, stray func(crdt.Device) bool) (result Unlinked, err error) {
 	syncing, cancel := context.WithTimeout(ctx, syncFirstTime) // for all documents together
 	defer cancel()
+
+	// Sync first, since a removal voids the device's commits that it has not seen.
 	docs := slices.DeleteFunc(r.Docs(), func(d *Doc) bool { return !d.private })
 	for _, d := range docs {
 		if circle, _ := d.mesh.ReadCircle(ctx); circle.Has(device) { // the next loop gets the same error
 			d.syncBriefly(syncing)
 		}
 	}
+
+	// In each document, fetch the attachments that only the device may have, and then remove it.
 	fetching, stop := salvaging(ctx)
 	defer stop()
 	for _, d := range docs {
@@ -206,6 +210,7 @@ func (r *Replica) removeEverywhere(ctx context.Context, device commit.Author, st
 				members = removal.Invited
 			}
 		}
+
 		if ctx.Err() != nil {
 			return result, ctx.Err()
 		}

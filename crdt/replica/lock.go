@@ -43,7 +43,10 @@ func (d *Doc) lock(ctx context.Context) (s *state, release func(), err error) {
 		return nil, nil, err
 	}
 	d.used.Store(d.replica.clock.Add(1))
+
+	// The state may be dropped again before mu is taken, hence the loop.
 	for {
+		// Inside an Update function this goroutine holds mu already, and would wait for itself.
 		if !d.mu.TryLock() {
 			if s, ok := d.editor.Borrow().(*state); ok {
 				return s, func() {}, nil
@@ -59,6 +62,8 @@ func (d *Doc) lock(ctx context.Context) (s *state, release func(), err error) {
 		if d.state != nil {
 			return d.state, d.mu.Unlock, nil
 		}
+
+		// Loading needs the turn, which must be taken before mu.
 		d.mu.Unlock()
 		if err := d.turn.TakeUntil(ctx, d.replica.closed); err != nil {
 			return nil, nil, fmt.Errorf("load document %s: %w", d.id, err)

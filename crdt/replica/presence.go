@@ -102,6 +102,7 @@ func (d *Doc) watchPresence(ctx context.Context, yield func([]Presence, error) b
 	if d.editor.Inside() {
 		return ErrInUpdate
 	}
+
 	var last []Presence
 	var persons personsOf
 	for first := true; ctx.Err() == nil; first = false {
@@ -110,6 +111,8 @@ func (d *Doc) watchPresence(ctx context.Context, yield func([]Presence, error) b
 		}
 		entries, stepped := d.mesh.Presences()
 		list := persons.name(entries, d.replica.author)
+
+		// last keeps the original, so a consumer that changes its list cannot affect the comparison.
 		if first || !slices.EqualFunc(list, last, Presence.equal) {
 			last, list = list, slices.Clone(list)
 			for i := range list {
@@ -119,6 +122,7 @@ func (d *Doc) watchPresence(ctx context.Context, yield func([]Presence, error) b
 				return nil
 			}
 		}
+
 		select {
 		case <-stepped:
 		case <-ctx.Done():

@@ -91,8 +91,12 @@ func (d *Doc) pullAll(ctx context.Context, signer ed25519.PrivateKey, from peer.
 	if err := d.replica.keeperServer.Charge(handle{d}, from, 0); err != nil {
 		return 0, err
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, stream.Timeout+stream.IdleTimeout) // the stream times out first
 	defer cancel()
+
+	// The request names some local commits, from which the peer infers the missing ones. They may be shown only to a
+	// peer that has proven to know the document.
 	request, err := query(ctx, d, func(s *state) wire.Request {
 		return wire.Request{Kind: wire.Pull, Commits: uint64(s.core.Recent()), Have: s.landmarks()}
 	})
@@ -108,6 +112,8 @@ func (d *Doc) pullAll(ctx context.Context, signer ed25519.PrivateKey, from peer.
 	if !known {
 		request = wire.Request{Kind: wire.Pull} // names no commit, so the answer is the whole document
 	}
+
+	// The peer answers Unclear if those are too few to tell. Set reconciliation then finds the common commits.
 	st, status, err := d.request(ctx, signer, from, request)
 	if err == nil && status == wire.Unclear && known {
 		st.Release()
@@ -120,6 +126,7 @@ func (d *Doc) pullAll(ctx context.Context, signer ed25519.PrivateKey, from peer.
 	if status != wire.OK {
 		return 0, &StatusError{from, status}
 	}
+
 	r.counts.Pulled.Add(1)
 	applied, err = d.unpack(ctx, signer, from, st)
 	if known || applied > 0 { // any stranger can answer OK

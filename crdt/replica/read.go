@@ -169,6 +169,7 @@ func (d *Doc) readLog(ctx context.Context, yield func(*commit.Commit, error) boo
 	if err != nil {
 		return err
 	}
+
 	// unchanged fails if a compaction has removed commits meanwhile, which the iteration would skip or fail to find.
 	unchanged := func() error {
 		now, err := query(ctx, d, tip)
@@ -177,6 +178,7 @@ func (d *Doc) readLog(ctx context.Context, yield func(*commit.Commit, error) boo
 		}
 		return cmp.Or(err, ctx.Err())
 	}
+
 	err = d.replica.store.Read(ctx, d.id, t.First, t.End, func(b block.Block) error {
 		c, id, err := commit.Decode(b)
 		if err != nil {
@@ -189,6 +191,8 @@ func (d *Doc) readLog(ctx context.Context, yield func(*commit.Commit, error) boo
 		}
 		return err
 	})
+
+	// Entries that a compaction has removed look like damage, so that cause is ruled out first.
 	if errors.Is(err, ErrDamaged) {
 		return cmp.Or(unchanged(), err)
 	}

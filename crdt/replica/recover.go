@@ -103,6 +103,8 @@ func (d *Doc) commitAs(ctx context.Context, key RecoveryKey, f func(*amending) e
 	if err != nil {
 		return err
 	}
+
+	// Build the copy from an archive, and run f on it.
 	s := &state{blocks: newBlockCache(d.replica.store)}
 	m := &amending{change: &change{state: s, key: key.signing(), now: uint64(time.Now().UnixMilli())}}
 	err = d.guardCopy(func() (err error) {
@@ -128,6 +130,8 @@ func (d *Doc) commitAs(ctx context.Context, key RecoveryKey, f func(*amending) e
 	if err != nil || len(m.own) == 0 {
 		return err
 	}
+
+	// The document itself takes the new commits, with the copy's signed heads.
 	heads, err := s.core.Heads()
 	if err != nil {
 		return err

@@ -39,6 +39,9 @@ func (r *Replica) fetchAs(ctx context.Context, key RecoveryKey, o RecoverOptions
 	case !r.Online():
 		return nil, ErrOffline
 	}
+
+	// Pull from the named peers, and then from the members that the document lists. Failures matter only if no peer has
+	// answered.
 	return r.obtain(ctx, o.Doc, o.Name, func(d *Doc, isNew bool) error {
 		var failures []error
 		for _, p := range o.From {
@@ -51,6 +54,7 @@ func (r *Replica) fetchAs(ctx context.Context, key RecoveryKey, o RecoverOptions
 			}
 			failures = append(failures, err)
 		}
+
 		if err := d.askMembers(ctx, signer, heard); err != nil || heard.count() > 0 {
 			return err
 		}

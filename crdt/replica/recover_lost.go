@@ -33,6 +33,8 @@ type ReapplyOptions struct {
 // Call it on one device only: concurrent calls insert texts twice.
 func (d *Doc) Reapply(ctx context.Context, o ReapplyOptions) (w crdt.LostWork, err error) {
 	d.syncBriefly(ctx)
+
+	// The removals come first. With the recovery key they are made in its name.
 	remove := func(m *amending) (err error) {
 		me, _ := roster.Of(m.core).Find(d.replica.author)
 		if me.Role != commit.Owner {
@@ -51,11 +53,13 @@ func (d *Doc) Reapply(ctx context.Context, o ReapplyOptions) (w crdt.LostWork, e
 		}
 		return cmp.Or(m.rekey(), m.supply()) // after the removals, since all members get the lost device's keys
 	}
+
 	if o.Key != nil {
 		err = d.commitAs(ctx, *o.Key, remove)
 	} else {
 		_, err = d.changeMembers(ctx, remove)
 	}
+
 	if err == nil && len(w.Edits) > 0 { // under the key that the removals have made
 		_, err = d.commitGenerated(ctx, (*crdt.Doc).ReapplyEdits)
 	}
@@ -65,6 +69,7 @@ func (d *Doc) Reapply(ctx context.Context, o ReapplyOptions) (w crdt.LostWork, e
 	if err != nil {
 		return crdt.LostWork{}, err
 	}
+
 	d.syncBriefly(ctx)
 	return w, nil
 }

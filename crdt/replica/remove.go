@@ -212,6 +212,8 @@ func (d *Doc) orphans(ctx context.Context, members roster.List, cut ...commit.ID
 	if store == nil || listsNone {
 		return nil
 	}
+
+	// Start with the attachments in the content that are not stored here.
 	blobs := make(map[cid.Cid]commit.Blob)
 	content, _ := d.View(ctx) // the removal reports any error
 	if len(cut) > 0 {
@@ -221,6 +223,9 @@ func (d *Doc) orphans(ctx context.Context, members roster.List, cut ...commit.ID
 	}
 	collectBlobs(blobs, content)
 	maps.DeleteFunc(blobs, func(root cid.Cid, _ commit.Blob) bool { return store.Holds(ctx, root) })
+
+	// The first commit that lists a root has added it. If its author is one of the members, the attachment is no
+	// orphan.
 	unseen := maps.Clone(blobs) // a later commit that lists a root has only copied the value
 	for c, err := range d.Log(ctx) {
 		if err != nil || len(unseen) == 0 {
@@ -238,6 +243,7 @@ func (d *Doc) orphans(ctx context.Context, members roster.List, cut ...commit.ID
 			delete(unseen, root)
 		}
 	}
+
 	return slices.SortedFunc(maps.Values(blobs), func(a, b commit.Blob) int { return cmp.Or(cmp.Compare(a.Size, b.Size), cmp.Compare(a.Name, b.Name)) })
 }
 

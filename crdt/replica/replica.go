@@ -161,6 +161,8 @@ func Open(ctx context.Context, o Options) (*Replica, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open documents: %w", err)
 	}
+
+	// Every access to the store passes a gate, so that none happens after Close.
 	disk := new(lifetime.Lifetime)
 	r := &Replica{
 		calls:    new(lifetime.Lifetime),
@@ -185,6 +187,7 @@ func Open(ctx context.Context, o Options) (*Replica, error) {
 	if o.Host != nil {
 		r.o.Host = r.online.Wrap(o.Host)
 	}
+
 	if err := r.openDocs(ctx); err != nil {
 		return nil, fmt.Errorf("open documents: %w", err)
 	}

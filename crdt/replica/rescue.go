@@ -111,6 +111,8 @@ func (d *Doc) rescue(ctx context.Context, core *crdt.Doc, t threat) error {
 	if t == noThreat {
 		return nil
 	}
+
+	// A version is saved only once.
 	heads, err := core.Heads()
 	if err != nil {
 		return err
@@ -119,6 +121,7 @@ func (d *Doc) rescue(ctx context.Context, core *crdt.Doc, t threat) error {
 	if err != nil || slices.ContainsFunc(rescues, func(r store.Rescue) bool { return isOf(r, store.IDs(heads)) }) {
 		return err
 	}
+
 	message := "a removed manager has changed roles or history, which may undo other people's work"
 	if t == toOwnWork {
 		message = "a removal or a horizon has voided this node's edits"
@@ -129,6 +132,7 @@ func (d *Doc) rescue(ctx context.Context, core *crdt.Doc, t threat) error {
 		d.replica.log.Error(message+"; too many versions are saved already, so recover this one before any compaction", "doc", d.id, "recover", command)
 		return nil
 	}
+
 	snapshot, err := core.Snapshot()
 	if err != nil {
 		return err

@@ -74,6 +74,7 @@ func (d *Doc) archive(ctx context.Context) (*archive.Archive, error) {
 			}
 			a.Base = &base
 		}
+
 		for e, err := range core.Commits() {
 			if err != nil {
 				return err
@@ -84,6 +85,7 @@ func (d *Doc) archive(ctx context.Context) (*archive.Archive, error) {
 			}
 			a.Blocks = append(a.Blocks, b)
 		}
+
 		if a.Heads, err = core.Heads(); err != nil {
 			return err
 		}

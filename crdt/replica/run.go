@@ -76,9 +76,12 @@ func (r *Replica) Run(ctx context.Context) error {
 }
 
 func (r *Replica) run(ctx context.Context) {
+	// Two groups of goroutines end in turn. docs ends with ctx. serves has a context that lasts longer, so that peers
+	// can still fetch the last edits while those are announced.
 	serving, end := context.WithCancel(context.WithoutCancel(ctx))
 	defer end()
 	var docs, serves sync.WaitGroup
+
 	r.o.Host.SetStreamHandler(wire.HelloProtocol, r.handleStream)
 	r.o.Host.SetStreamHandler(wire.Protocol, r.handleStream)
 	r.o.Host.SetStreamHandler(wire.PrivateProtocol, r.handleStream)
@@ -89,6 +92,7 @@ func (r *Replica) run(ctx context.Context) {
 		r.startTopic(d)
 	}
 	r.mu.Unlock()
+
 	stopRecovery := recoverylist.Serve(ctx, r.o.Host, r.calls, view[recoverylist.Doc]{r}.List)
 	listening := make(chan struct{})
 	docs.Go(func() { r.keeperServer.Run(ctx, listening) })
@@ -96,6 +100,7 @@ func (r *Replica) run(ctx context.Context) {
 	if r.o.OnServing != nil {
 		r.o.OnServing()
 	}
+
 	docs.Go(func() { r.mesh.Run(ctx) })
 	docs.Go(func() {
 		r.resumeLoaded(ctx)
@@ -103,12 +108,16 @@ func (r *Replica) run(ctx context.Context) {
 	})
 	docs.Go(func() { r.links.Run(ctx) })
 	docs.Go(func() { r.keeperClient.Run(ctx) })
+
+	// Shut down: end the documents' goroutines, then accept no more requests, and last end those in progress. Each
+	// start function is cleared before its group is awaited, so that nothing joins the group later.
 	<-ctx.Done()
 	stopRecovery()
 	r.mu.Lock()
 	r.start = nil
 	r.mu.Unlock()
 	docs.Wait()
+
 	r.o.Host.RemoveStreamHandler(wire.PrivateProtocol)
 	r.o.Host.RemoveStreamHandler(wire.Protocol)
 	r.o.Host.RemoveStreamHandler(wire.HelloProtocol)

@@ -68,6 +68,7 @@ func (r *Replica) respond(ctx context.Context, st *stream.Stream, from peer.ID) 
 		st.Abort()
 		return nil
 	}
+
 	var req wire.Request
 	if crash, err := callback.Recover(func() (err error) { req, err = wire.DecodeRequest(data); return err }); err != nil || crash != nil {
 		if !errors.Is(err, wire.ErrVersion) {
@@ -76,6 +77,8 @@ func (r *Replica) respond(ctx context.Context, st *stream.Stream, from peer.ID) 
 		st.Abort()
 		return nil
 	}
+
+	// A peer that cannot prove that it knows the document's ID gets the same answer as if the document were not here.
 	r.mu.Lock()
 	d := r.topics[req.Topic]
 	r.mu.Unlock()
@@ -83,6 +86,7 @@ func (r *Replica) respond(ctx context.Context, st *stream.Stream, from peer.ID) 
 		st.Reply(wire.Unknown)
 		return nil
 	}
+
 	r.counts.Served.Add(1)
 	err = d.guardPeer(ctx, from, func(ctx context.Context) error {
 		switch req.Kind {
@@ -168,13 +172,16 @@ func (d *Doc) send(ctx context.Context, st *stream.Stream, to peer.ID, req wire.
 		st.Reply(wire.Busy)
 		return nil
 	}
+
 	if x.peerAhead && x.base == nil { // with a base, the unknown commits precede the horizon
 		d.syncer.PullSoon(to)
 	}
+	// If the peer may have many of the commits that seem missing, it is told to reconcile first.
 	if x.base == nil && needsSurvey(req.Commits, x.count-min(x.count, uint64(len(x.missing))), len(x.missing)) {
 		st.Reply(wire.Unclear)
 		return nil
 	}
+
 	if _, err := st.Write([]byte{byte(wire.OK)}); err != nil {
 		return err
 	}

@@ -56,6 +56,9 @@ func (d *Doc) Share(ctx context.Context, role commit.Role) (Ticket, error) {
 	if role < commit.Write {
 		return d.ticket(nil)
 	}
+
+	// A ticket that grants a role has a secret. The offer is stored before the ticket is returned, so every ticket can
+	// be redeemed.
 	mine, err := d.Role(ctx, d.replica.author)
 	if err != nil {
 		return Ticket{}, err
@@ -63,6 +66,7 @@ func (d *Doc) Share(ctx context.Context, role commit.Role) (Ticket, error) {
 	if mine < commit.Manage {
 		return Ticket{}, d.explainRemoval(ctx, fmt.Errorf("share %s: author %s is not a manager: %w", d.id, d.replica.author, crdt.ErrRole))
 	}
+
 	var secret [32]byte
 	rand.Read(secret[:]) // it never fails
 	t, err := d.ticket(&secret)

@@ -53,6 +53,8 @@ func (d *Doc) sharePrivate(ctx context.Context, role commit.Role, life time.Dura
 	if err := d.checkRemoved(); err != nil {
 		return Ticket{}, err
 	}
+
+	// The offer records the number of revocations so far, by which a later one cancels the ticket.
 	o := store.Offer{Role: role, Expires: time.Now().Add(life)}
 	rand.Read(o.Secret[:]) // it never fails
 	var mine commit.Role
@@ -66,6 +68,7 @@ func (d *Doc) sharePrivate(ctx context.Context, role commit.Role, life time.Dura
 	if mine < max(role, commit.Manage) {
 		return Ticket{}, d.explainRole(ctx, fmt.Errorf("share %s: only a manager invites, and only an owner invites owners: %w", d.id, crdt.ErrRole))
 	}
+
 	t, err := d.privateTicket(ctx, commit.Author{}, &o.Secret)
 	if err == nil {
 		err = d.putOffer(ctx, o)
@@ -127,6 +130,9 @@ func (d *Doc) suppliers(ctx context.Context, invitee commit.Author) ([]peer.Addr
 func (d *Doc) redeemCard(ctx context.Context, st *stream.Stream, from peer.ID, secret [32]byte, card *commit.Card) error {
 	ctx, cancel := context.WithDeadline(ctx, st.End)
 	defer cancel()
+
+	// A device redeems a ticket with its own card. Without a secret, a member may instead present another device's
+	// card: see unite.
 	err := store.ErrNoOffer
 	switch author, _ := roster.Device(from); {
 	case card == nil || card.Verify() != nil:
@@ -135,6 +141,8 @@ func (d *Doc) redeemCard(ctx context.Context, st *stream.Stream, from peer.ID, s
 	case secret == [32]byte{} && d.mesh.IsMember(from):
 		err = d.unite(ctx, author, *card)
 	}
+
+	// Turn the outcome into an answer. Only an unexpected error gets none.
 	answer := []byte{byte(wire.Refused), refusedInvalid}
 	switch {
 	case err == nil:

@@ -58,6 +58,7 @@ func (d *Doc) loadSnapshot(ctx context.Context, t store.Tip) (*state, error) {
 	if of.End > t.End {
 		return nil, fmt.Errorf("the snapshot has %d commits, the log %d: %w", of.End, t.End, ErrDamaged)
 	}
+
 	blocks := newBlockCache(d.replica.store)
 	core, err := crdt.Restore(data, of.Heads, d.replica.author, blocks)
 	if err == nil {
@@ -66,6 +67,7 @@ func (d *Doc) loadSnapshot(ctx context.Context, t store.Tip) (*state, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	// The snapshot matches the start of the log if it has as many commits, and its heads are among them.
 	if core.ID() != d.id || uint64(core.Len()) != of.Len() {
 		return nil, fmt.Errorf("snapshot of %s with %d commits, not %d: %w", core.ID(), core.Len(), of.Len(), ErrDamaged)
@@ -79,6 +81,7 @@ func (d *Doc) loadSnapshot(ctx context.Context, t store.Tip) (*state, error) {
 			return nil, fmt.Errorf("snapshot of another log: head %s: %w", h.ID, errors.Join(err, ErrDamaged))
 		}
 	}
+
 	s := &state{core: core, blocks: blocks, tip: t, saved: snapshotInfo{of.End, of.Size, uint64(len(data))}}
 	s.tip.Excluded = of.Excluded
 	return s, d.applyLog(ctx, s, of.End)
@@ -87,6 +90,7 @@ func (d *Doc) loadSnapshot(ctx context.Context, t store.Tip) (*state, error) {
 // applyLog applies the log from entry first to its end. It goes from mark to mark, since each mark holds the signed
 // heads that prove the commits before it.
 func (d *Doc) applyLog(ctx context.Context, s *state, first uint64) error {
+	// An interrupted Replace may have left the index of commits pointing at another log.
 	if d.private && s.tip.BaseParts > 0 {
 		if err := d.replica.store.Reindex(ctx, d.id, s.tip); err != nil {
 			return err
@@ -95,6 +99,7 @@ func (d *Doc) applyLog(ctx context.Context, s *state, first uint64) error {
 	if first == s.tip.End {
 		return nil
 	}
+
 	marks, err := d.replica.store.Marks(ctx, d.id, s.tip)
 	if err != nil {
 		return err
@@ -112,6 +117,8 @@ func (d *Doc) applyLog(ctx context.Context, s *state, first uint64) error {
 		if err != nil {
 			return err
 		}
+
+		// Every entry up to this tip must now be applied or excluded, or else the log is damaged.
 		s.tip.Excluded += m.End - first - uint64(len(blocks)) + outside(report)
 		got, want := uint64(s.core.Len())+s.tip.Excluded, m.End-s.tip.First
 		if got < want && pastHorizon(s.core, m.Heads) {

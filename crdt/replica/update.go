@@ -52,6 +52,9 @@ func (d *Doc) update(ctx context.Context, mode commitMode, f func(*crdt.Tx) erro
 	if f == nil {
 		return commit.ID{}, fmt.Errorf("edit %s: the function is nil", d.id)
 	}
+
+	// The loop repeats the edit when something can be done about its failure: too many heads, an outdated key, a full
+	// commit, or a first panic.
 	for n := firstTry; ; {
 		if err := d.replica.alive(); err != nil {
 			return commit.ID{}, fmt.Errorf("edit %s: %w", d.id, err)
@@ -62,6 +65,7 @@ func (d *Doc) update(ctx context.Context, mode commitMode, f func(*crdt.Tx) erro
 		if err := d.checkRemoved(); err != nil {
 			return commit.ID{}, err
 		}
+
 		if d.replica.o.Window > 0 {
 			mode = sharedCommit
 		}
@@ -72,6 +76,8 @@ func (d *Doc) update(ctx context.Context, mode commitMode, f func(*crdt.Tx) erro
 			}
 			continue
 		}
+
+		// Of the other errors only ErrFull is worth another round. Without a group there is no write to wait for.
 		failed := err != nil && !errors.Is(err, crdt.ErrFull)
 		if failed || g == nil {
 			return commit.ID{}, d.explainRole(ctx, err)
@@ -80,6 +86,8 @@ func (d *Doc) update(ctx context.Context, mode commitMode, f func(*crdt.Tx) erro
 			g.wait(ctx) // the open commit is full; the edits were not made, so the next round reports an ended ctx
 			continue
 		}
+
+		// The edits are made in memory. If ctx ends before they are on disk, the write goes on, and the error says so.
 		if !g.wait(ctx) {
 			var known commit.ID
 			if id != nil && mode == ownCommit {
@@ -117,6 +125,7 @@ func (d *Doc) edit(ctx context.Context, mode commitMode, f func(*crdt.Tx) error)
 	}
 	err = d.use(ctx, func(s *state) error {
 		g = s.group
+		// Edits that need a commit of their own must not join the open one.
 		if g != nil && g.open != nil && mode == ownCommit {
 			if _, err := d.sealOpen(s); err != nil {
 				return err
@@ -125,6 +134,9 @@ func (d *Doc) edit(ctx context.Context, mode commitMode, f func(*crdt.Tx) error)
 		if _, err := s.core.Heads(); err == nil {
 			g = nil // its edits are sealed
 		}
+
+		// An error from inside Update discards the edits, so this is the last moment at which the call can be
+		// cancelled.
 		err := s.core.Update(func(tx *crdt.Tx) error {
 			if err := d.editor.Run(s, func() error { return f(tx) }); err != nil {
 				return err

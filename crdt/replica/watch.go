@@ -92,6 +92,8 @@ func (d *Doc) Watch(ctx context.Context) iter.Seq2[Delta, error] {
 			yield(Delta{}, ErrInUpdate)
 			return
 		}
+
+		// The first delta is queued together with the registration, so no change can fall between the two.
 		w := &watcher{wake: make(chan struct{}, 1), seen: make(map[string]bool)}
 		d.watching.Lock()
 		d.watchers[w] = struct{}{}
@@ -102,6 +104,7 @@ func (d *Doc) Watch(ctx context.Context) iter.Seq2[Delta, error] {
 			delete(d.watchers, w)
 			d.watching.Unlock()
 		}()
+
 		for {
 			select {
 			case <-ctx.Done():
@@ -191,6 +194,8 @@ func (d *Doc) appendDeltas(list []Delta, core *crdt.Doc, b block.Block, like Del
 	if err != nil {
 		return list
 	}
+
+	// A parent precedes its children in the table, so its path is ready.
 	paths := make([][]string, len(ops.Objects))
 	for i, o := range ops.Objects {
 		if o.Parent >= 0 {
@@ -198,6 +203,7 @@ func (d *Doc) appendDeltas(list []Delta, core *crdt.Doc, b block.Block, like Del
 		}
 		paths[i] = append(paths[i], o.Key)
 	}
+
 	said := make(map[int]bool)
 	for op := range ops.All() {
 		if said[op.Object] {
