@@ -157,6 +157,7 @@ func (cl *Client) deliver(ctx context.Context, x keep.Notice) error {
 	if x.Kind == keep.Inquire {
 		return cl.inquire(ctx, d, x)
 	}
+
 	var addrs []string
 	var heads []commit.ID
 	err := d.Read(ctx, func(core *crdt.Doc, tip store.Tip) {
@@ -168,6 +169,8 @@ func (cl *Client) deliver(ctx context.Context, x keep.Notice) error {
 	if err != nil {
 		return err
 	}
+
+	// Some refusals settle the notice, since repeating it would not change the answer.
 	_, err = cl.request(ctx, d, roster.AddrInfo(x.Keeper, addrs), x.Kind, heads)
 	if refused, ok := errors.AsType[Refusal](err); ok {
 		status := keep.Status(refused)

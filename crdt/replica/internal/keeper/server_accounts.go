@@ -120,6 +120,7 @@ func (k *Server) reviewAccount(ctx context.Context, d Copy) ([]crdt.Device, erro
 		return nil, err
 	}
 	defer k.accounts.Unlock()
+
 	var devices []crdt.Device
 	var amendments []block.Block
 	var tip store.Tip
@@ -128,6 +129,9 @@ func (k *Server) reviewAccount(ctx context.Context, d Copy) ([]crdt.Device, erro
 		return nil, err
 	}
 	k.measureBase(ctx, d.ID(), tip)
+
+	// A copy with fewer amendments than have proven the grant says nothing about a removal. A document without an
+	// account gets none if this device is no member, or has ever had keys: the copy is then its own.
 	a, kept := k.ledger.Account(d.ID())
 	me := slices.IndexFunc(devices, func(m crdt.Device) bool { return m.Card.Device == k.self })
 	switch {
@@ -136,6 +140,8 @@ func (k *Server) reviewAccount(ctx context.Context, d Copy) ([]crdt.Device, erro
 	case kept && k.ledger.Serves(a.Owner), !kept && (me < 0 || keep.HadKeys(amendments, k.self)):
 		return devices, nil
 	}
+
+	// Choose the owner to charge: the served owner that has added this keeper, if there is one, or else the creator.
 	owner, err := keep.Creator(d.ID(), amendments[0])
 	if err != nil {
 		return nil, err
@@ -145,6 +151,7 @@ func (k *Server) reviewAccount(ctx context.Context, d Copy) ([]crdt.Device, erro
 		k.ledger.Serves(devices[me].By) {
 		owner = devices[me].By
 	}
+
 	if kept && !k.ledger.Serves(owner) {
 		return devices, nil
 	}

@@ -132,6 +132,8 @@ func (k *Server) demandProof(ctx context.Context, q *request) (*keep.Proof, keep
 		}
 		return q.conn.ReadAmendments(countMax)
 	}
+
+	// The first commit names the creator, which is enough to tell whether this keeper may serve the document.
 	first, err := demand(keep.ShowFirst, 1)
 	if err == nil && len(first) == 0 {
 		err = keep.ErrMalformed
@@ -146,10 +148,13 @@ func (k *Server) demandProof(ctx context.Context, q *request) (*keep.Proof, keep
 	if l := k.ledger; !l.Has(q.Doc) && !l.Serves(creator) && !l.Serves(q.asker) {
 		return nil, keep.NotServed, nil
 	}
+
 	rest, err := demand(keep.ShowAll, 2*authority.AmendmentsMax) // revocations are exempt from that limit
 	if err != nil {
 		return nil, 0, err
 	}
+
+	// The local amendments count too, so the asker cannot hide a removal that this keeper knows of.
 	var own []block.Block
 	if d := k.docs.Find(q.Doc); d != nil {
 		if own, err = read(ctx, d, (*crdt.Doc).Amendments); err != nil {
@@ -175,6 +180,9 @@ func (k *Server) decide(ctx context.Context, q *request, proof *keep.Proof) (Cop
 		return nil, keep.Pending
 	}
 	defer k.accounts.Unlock()
+
+	// Drop the document if the proof shows this keeper's removal. One with fewer amendments than have proven the grant
+	// is merely outdated.
 	a, kept := k.ledger.Account(q.Doc)
 	me, granted := proof.Member(k.self)
 	if kept && !granted && proof.Amendments >= a.Proven && q.Kind != keep.Inquire {
@@ -182,10 +190,13 @@ func (k *Server) decide(ctx context.Context, q *request, proof *keep.Proof) (Cop
 			return nil, k.failed(q.Doc, err)
 		}
 	}
+
+	// An account keeps its owner, unless that one is no longer served and another is.
 	owner, served := k.ledger.Payer(proof, q.asker)
 	if kept && (k.ledger.Serves(a.Owner) || !served) {
 		owner, served = a.Owner, true // Charge refuses new bytes if that owner is no longer served
 	}
+
 	switch {
 	case q.Kind == keep.Dismiss:
 		return nil, keep.OK
@@ -194,16 +205,20 @@ func (k *Server) decide(ctx context.Context, q *request, proof *keep.Proof) (Cop
 	case !served:
 		return nil, keep.NotServed
 	case q.Kind == keep.Inquire && kept:
+		// An inquiry asks only for room, so it needs no grant.
 		return nil, k.ledger.Room(owner, 0)
 	case q.Kind == keep.Inquire:
 		return nil, k.ledger.Room(owner, keep.DocSize+int64(proof.First.Size()))
 	case !granted, !kept && !me.Keeper:
 		return nil, keep.NotGranted
 	case !kept && k.docs.Find(q.Doc) != nil && keep.HadKeys(proof.Blocks, k.self):
+		// This is the device's own copy, which a member must not be able to turn into a kept one and have dropped.
 		return nil, keep.NotGranted
 	case k.ledger.Dropped(q.Doc) && (q.Kind != keep.Add || proof.Role(q.asker) < commit.Manage):
+		// The operator has dropped it, and only an Add by a manager brings it back.
 		return nil, keep.Dropped
 	}
+
 	if s := k.ledger.Room(owner, keep.DocSize+int64(proof.First.Size())); !kept && s != keep.OK {
 		return nil, s
 	}

@@ -93,6 +93,8 @@ func (k *Server) releaseAttachments(ctx context.Context, d Copy) ([]cid.Cid, err
 func (k *Server) claimFetches(d Copy, owner commit.Author, lacks []keep.Lack, attended bool) (roots []cid.Cid) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
+
+	// The attempts are collected anew, which forgets those for attachments that are no longer lacking.
 	attempts := make(map[cid.Cid]*fetchAttempt)
 	began := func(root cid.Cid) (t time.Time) {
 		if a := attempts[root]; a != nil {
@@ -110,12 +112,15 @@ func (k *Server) claimFetches(d Copy, owner commit.Author, lacks []keep.Lack, at
 			roots = append(roots, x.Root)
 		}
 	}
+
+	// Attachments that were never tried go first, then those tried longest ago, as far as the owner has free slots.
 	slices.SortStableFunc(roots, func(a, b cid.Cid) int { return began(a).Compare(began(b)) })
 	roots = roots[:min(len(roots), FetchesMax-k.fetches[owner])]
 	for _, root := range roots {
 		attempts[root] = &fetchAttempt{fetchRunning, time.Now()}
 		k.fetches[owner]++
 	}
+
 	k.fetchingOf(d).attempts = attempts
 	if len(lacks) > 0 {
 		k.unfinished[d] = struct{}{}
