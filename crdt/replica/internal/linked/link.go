@@ -157,6 +157,7 @@ func (x *index) expel(ctx context.Context, device commit.Author) error {
 	if !x.members.Has(device) {
 		return nil
 	}
+
 	l, d := x.device, x.doc
 	if err := x.write(ctx, []entry{{[]string{keyUnlinked, device.String()}, true}}); err != nil {
 		return err
@@ -164,6 +165,8 @@ func (x *index) expel(ctx context.Context, device commit.Author) error {
 	if err := d.Expel(ctx, device); !errors.Is(err, crdt.ErrRole) {
 		return err
 	}
+
+	// This device cannot remove its equal, so it forks the index with all the other devices as members.
 	core, err := d.Copy(ctx)
 	if err != nil {
 		return err
@@ -179,6 +182,8 @@ func (x *index) expel(ctx context.Context, device commit.Author) error {
 	if err != nil {
 		return err
 	}
+
+	// The old index points the others to the new one, which must not inherit such a pointer.
 	if _, err := next.Update(ctx, func(tx *crdt.Tx) error { tx.Remove(keyNext); return nil }); err != nil {
 		return err
 	}

@@ -41,6 +41,8 @@ func (l *Device) ShareNow(ctx context.Context, d Doc) (id commit.ID, err error) 
 // shareAll gives the linked devices their roles, and lists the documents in the index.
 func (f *reconciler) shareAll(ctx context.Context, x *index, docs []Doc, changed map[commit.ID]bool) (failed error) {
 	l := f.device
+	// devices is a fingerprint of the linked devices. An unchanged document is visited only if that has changed, and
+	// the index does not list the document as complete.
 	devices := fmt.Sprint(x.doc.ID(), x.members, x.unlinked(), x.content.at(keyCards))
 	var entries []entry
 	persons := []commit.Person{x.person}
@@ -62,6 +64,9 @@ func (f *reconciler) shareAll(ctx context.Context, x *index, docs []Doc, changed
 			}
 		}
 	}
+
+	// Publish this device's cards, and tell the devices that have published theirs that they have been given the
+	// documents.
 	entries = append(entries, x.missingCards(persons...)...)
 	for _, m := range x.linked() {
 		device := m.Card.Device.String()
@@ -69,6 +74,8 @@ func (f *reconciler) shareAll(ctx context.Context, x *index, docs []Doc, changed
 			entries = append(entries, entry{[]string{keyDevices, device, keyServed}, true})
 		}
 	}
+
+	// After a failure the fingerprint is cleared, so that the next pass visits the documents again.
 	f.devices = devices
 	err := x.write(ctx, entries)
 	if err == nil && len(entries) > 0 {
