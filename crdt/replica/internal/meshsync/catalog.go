@@ -162,6 +162,7 @@ func (m *Mesh) ReadUnread(ctx context.Context) {
 // caller holds the document's lock and turn, so no commit that follows a removal is ever seen together with the members
 // before it.
 func (d *Doc) Update(core *crdt.Doc, tip store.Tip, amended bool) {
+	// The recovery key is offline, and so no peer to sync with.
 	var members *mesh.Members
 	if amended {
 		members = new(mesh.Members)
@@ -175,6 +176,7 @@ func (d *Doc) Update(core *crdt.Doc, tip store.Tip, amended bool) {
 		}
 	}
 	summary := mesh.Summarize(d.id, store.IDs(tip.Heads))
+
 	x := &d.mesh.catalog
 	x.mu.Lock()
 	before := x.table.Circle(d.id)
@@ -188,11 +190,13 @@ func (d *Doc) Update(core *crdt.Doc, tip store.Tip, amended bool) {
 			defer d.mesh.o.MembersChanged()
 		}
 	}
+	// A notice of this device's removal is obsolete once the document itself has the amendment.
 	if n, ok := x.removals[d]; ok && core.HasAmendment(n.amendment) {
 		delete(x.removals, d)
 	}
 	after := x.table.Circle(d.id)
 	x.mu.Unlock()
+
 	if after != before {
 		d.applyMembership(before, after)
 	}

@@ -76,6 +76,8 @@ func (m *Mesh) compareDue(neighbours map[commit.Author]bool) time.Time {
 	next := now.Add(m.o.Interval)
 	var due []*partner
 	changed := make(map[peer.ID]bool)
+
+	// Decide under the lock, and call the connection manager and start the comparisons after it.
 	s.mu.Lock()
 	protected := 0
 	for _, p := range s.all {
@@ -90,6 +92,7 @@ func (m *Mesh) compareDue(neighbours map[commit.Author]bool) time.Time {
 			p.protected, changed[p.id] = true, true
 			protected++
 		}
+
 		switch {
 		case !neighbours[a] || p.comparing:
 		case !p.due.After(now):
@@ -101,6 +104,7 @@ func (m *Mesh) compareDue(neighbours map[commit.Author]bool) time.Time {
 		}
 	}
 	s.mu.Unlock()
+
 	for id, is := range changed {
 		if is {
 			m.o.Host.ConnManager().Protect(id, neighbourTag)
@@ -139,6 +143,8 @@ func (m *Mesh) compare(ctx context.Context, p *partner) error {
 	ctx, cancel := context.WithTimeout(NoDial(ctx), stream.Timeout)
 	defer cancel()
 	m.retryFruitless(p)
+
+	// The first request has one digest for all shared documents, which is enough if nothing differs.
 	buckets := withTable(m, func(t *mesh.Table) []wire.Digest { return t.Digests(p.author, 1) })
 	answer, listed, err := m.requestComparison(ctx, p.id, buckets)
 	if err != nil {
@@ -147,6 +153,9 @@ func (m *Mesh) compare(ctx context.Context, p *partner) error {
 	if err := m.o.Addresses.Remember(ctx, peer.AddrInfo{ID: p.id}); err != nil {
 		m.o.Logger.Debug("record addresses of a member", "peer", p.id, "err", err)
 	}
+
+	// There is nothing to do if the digests are equal, or differ as they did when no pull could help. Queued pulls will
+	// change them, so they must end first.
 	all := mesh.Difference{Mine: buckets[0], Theirs: answer.All}
 	m.partners.mu.Lock()
 	settled, pulling := all == p.settled, len(p.tasks) > 0
@@ -157,6 +166,8 @@ func (m *Mesh) compare(ctx context.Context, p *partner) error {
 	if pulling {
 		return errPulling
 	}
+
+	// If the peer has not listed its documents, ask again with finer buckets.
 	if !listed {
 		buckets = withTable(m, func(t *mesh.Table) []wire.Digest { return t.Digests(p.author, t.Buckets(p.author)) })
 		if answer, _, err = m.requestComparison(ctx, p.id, buckets); err != nil {

@@ -113,12 +113,16 @@ func (m *Mesh) queueFrame(p *partner, frame []byte, probe bool) {
 		s.mu.Unlock()
 		return
 	}
+
+	// A full backlog drops the frame, and makes a comparison due that finds the lost news.
 	if len(p.feed.backlog) < backlogMax {
 		p.feed.backlog = append(p.feed.backlog, frame...)
 	} else {
 		p.due = time.Time{}
 		notify.Send(s.wake)
 	}
+
+	// A partner has at most one writer and one probe. They are claimed under the lock, and started after it.
 	write := !p.feed.busy
 	p.feed.busy = true
 	probe = probe && !p.feed.probing
@@ -127,11 +131,13 @@ func (m *Mesh) queueFrame(p *partner, frame []byte, probe bool) {
 	}
 	s.lastNews = time.Now()
 	s.mu.Unlock()
+
 	if write && !m.o.Lingering(func(ctx context.Context) { m.drainBacklog(ctx, p) }) {
 		s.mu.Lock()
 		p.feed.busy, p.feed.backlog = false, nil
 		s.mu.Unlock()
 	}
+
 	if probe {
 		m.o.Background(func(ctx context.Context) {
 			due := backoff.Sleep(ctx, redial.QuietTime)
@@ -229,11 +235,14 @@ func (m *Mesh) ServeFeed(ctx context.Context, st *stream.Stream) bool {
 		st.Unread(kind[:])
 		return false
 	}
+
+	// Only a member may open a feed. It may be silent for long, so it has no deadline.
 	defer st.Abort()
 	from := st.Conn().RemotePeer()
 	if !m.adoptFeed(from, st.Stream) || st.SetReadDeadline(time.Time{}) != nil {
 		return true
 	}
+
 	for in := bufio.NewReader(redial.Reader(m.o.Host, st.Stream)); ; {
 		frame, err := wire.ReadFeed(in)
 		if errors.Is(err, wire.ErrMalformed) || errors.Is(err, wire.ErrLimit) {
@@ -245,6 +254,7 @@ func (m *Mesh) ServeFeed(ctx context.Context, st *stream.Stream) bool {
 			}
 			return true
 		}
+
 		switch frame := frame.(type) {
 		case wire.News:
 			if d := m.o.Find(frame.Topic); d != nil && (d.IsMember(from) || d.proven.Has(from)) {

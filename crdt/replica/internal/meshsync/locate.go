@@ -55,6 +55,9 @@ func (l *dialler) dialDue(online map[commit.Author]bool) (wait time.Duration) {
 	if m.o.Locator == nil {
 		return m.o.Interval
 	}
+
+	// Dials that failed while the host had no connection at all say nothing about the members, so their backoff
+	// restarts when it gets one.
 	alone := len(m.o.Host.Network().Peers()) == 0
 	l.mu.Lock()
 	if m.partners.alone.Swap(alone) && !alone {
@@ -65,6 +68,7 @@ func (l *dialler) dialDue(online map[commit.Author]bool) (wait time.Duration) {
 		return dials
 	})
 	l.mu.Unlock()
+
 	for _, dial := range dials {
 		m.o.Background(func(ctx context.Context) {
 			err := m.locate(ctx, dial)
@@ -103,6 +107,8 @@ func (m *Mesh) locate(ctx context.Context, dial mesh.Dial) error {
 	if err == nil || !dial.Search || errors.Is(err, dialerr.ErrNoHole) || dialerr.Of(err) == dialerr.Banned {
 		return err
 	}
+
+	// Search: ask connected members first, which is cheaper than the Locator's lookup. No address is dialled twice.
 	ctx, cancel := context.WithTimeout(ctx, searchTimeout)
 	defer cancel()
 	try := func(addrs []ma.Multiaddr) bool {
@@ -113,6 +119,7 @@ func (m *Mesh) locate(ctx context.Context, dial mesh.Dial) error {
 		}
 		return redial.Connected(m.o.Host, p)
 	}
+
 	for _, informant := range m.informants(dial.To) {
 		if try(m.requestAddrs(ctx, informant, dial.To)) {
 			return nil

@@ -232,6 +232,7 @@ func (m *Mesh) queue(from peer.ID, d *Doc, e pullTask) {
 		s.mu.Unlock()
 		return
 	}
+
 	if old, ok := p.tasks[d]; ok {
 		if e.done == nil {
 			e.done = old.done
@@ -244,6 +245,8 @@ func (m *Mesh) queue(from peer.ID, d *Doc, e pullTask) {
 		p.tasks = make(map[*Doc]pullTask)
 	}
 	p.tasks[d] = e
+
+	// Start another worker if the peer may have one. If Run has ended, none starts, and the tasks are dropped.
 	more := p.workers < workersMax
 	if more {
 		p.workers++
