@@ -34,6 +34,7 @@ func (p *Packer) Pack(ctx context.Context, t store.Tip, ids []commit.ID) error {
 	if len(ids) == 0 {
 		return nil
 	}
+
 	numbers := make([]uint64, len(ids))
 	for i, id := range ids {
 		_, n, err := p.Store.Find(ctx, id)
@@ -43,6 +44,9 @@ func (p *Packer) Pack(ctx context.Context, t store.Tip, ids []commit.ID) error {
 		numbers[i] = n
 	}
 	slices.SortFunc(numbers, cmp.Compare[uint64]) // the log has parents before children
+
+	// Marks returns earlier tips of the log, and then t. The signed heads of each prove the commits before it, so each
+	// ends a section with the commits not yet written.
 	marks, err := p.Store.Marks(ctx, p.Doc, t)
 	if err != nil {
 		return err
@@ -69,6 +73,7 @@ func (p *Packer) Pack(ctx context.Context, t store.Tip, ids []commit.ID) error {
 		}
 		numbers = numbers[k:]
 	}
+
 	if len(numbers) > 0 {
 		return fmt.Errorf("pack %d commits: a horizon took effect meanwhile: %w", len(numbers), crdt.ErrBeforeHorizon)
 	}
@@ -78,6 +83,8 @@ func (p *Packer) Pack(ctx context.Context, t store.Tip, ids []commit.ID) error {
 // section writes the commits with these numbers, in several sections if they are many. It fails rather than exceed the
 // size limit, which the receiver would hold against this node.
 func (p *Packer) section(ctx context.Context, heads []crdt.Head, numbers []uint64) error {
+	// Commits are held until their size reaches due. Then those that a signature proves go out as a section, and the
+	// rest are held for the next.
 	var held []block.Block
 	size, due := 0, SplitSize
 	write := func(b block.Block) error {
@@ -99,6 +106,7 @@ func (p *Packer) section(ctx context.Context, heads []crdt.Head, numbers []uint6
 		}
 		return nil
 	}
+
 	for len(numbers) > 0 {
 		k := 1 // consecutive entries are read at once
 		for k < len(numbers) && numbers[k] == numbers[0]+uint64(k) {
@@ -157,8 +165,12 @@ func (p *Packer) split(ctx context.Context, blocks []block.Block) (s wire.Sectio
 	if err != nil {
 		return s, nil, err
 	}
+
 	// A new signature may divide a transaction, so it is the last resort.
 	signOwn := SizeOf(wire.Section{Blocks: blocks}) > wire.SectionSizeMax-2*SplitSize
+
+	// Go from children to parents. A signed commit becomes a head and proves its ancestors. An unproven one may still
+	// carry the signatures of its parents.
 	proven := make(map[commit.ID]bool)
 	for _, b := range slices.Backward(blocks) {
 		c, id, err := commit.Decode(b)
@@ -184,6 +196,7 @@ func (p *Packer) split(ctx context.Context, blocks []block.Block) (s wire.Sectio
 			rest = append(rest, b)
 		}
 	}
+
 	slices.Reverse(s.Blocks)
 	slices.Reverse(rest)
 	return s, rest, nil
