@@ -161,6 +161,9 @@ func Revoke(core *crdt.Doc, amend func(crdt.Amendment) error, x crdt.Removal, gr
 	if err := amend(crdt.Amendment{Grants: grants, Remove: &x}); err != nil {
 		return err
 	}
+
+	// A device that still has a higher role than the new grants give it has that from another person, and is revoked by
+	// its key.
 	for _, m := range named {
 		left := commit.None
 		if i := slices.IndexFunc(grants, func(g commit.Grant) bool { return g.Card.Device == m.Card.Device }); i >= 0 {
@@ -173,6 +176,7 @@ func Revoke(core *crdt.Doc, amend func(crdt.Amendment) error, x crdt.Removal, gr
 			return err
 		}
 	}
+
 	if len(x.Cut) == 0 {
 		return nil
 	}
