@@ -122,6 +122,7 @@ func (d *Doc) validate(ctx context.Context, m Message) Verdict {
 }
 
 func (d *Doc) checkAnnouncement(ctx context.Context, m Message) Verdict {
+	// Only provable faults are rejected, since that penalises the peer. An unknown version may be a newer release's.
 	a, err := wire.OpenAnnouncement(m.Data, d.id, m.From)
 	switch {
 	case errors.Is(err, wire.ErrVersion):
@@ -134,6 +135,7 @@ func (d *Doc) checkAnnouncement(ctx context.Context, m Message) Verdict {
 			return d.reject(m, d.o.Forged, crdt.ErrInvalid)
 		}
 	}
+
 	authors := make(map[commit.Author]bool)
 	for _, h := range a.Heads {
 		authors[h.Author] = true
@@ -148,6 +150,8 @@ func (d *Doc) checkAnnouncement(ctx context.Context, m Message) Verdict {
 		}
 		authors[c.Author] = true
 	}
+
+	// An author without the write role may have a grant that has not arrived here, so the message is only ignored.
 	verdict, err := read(ctx, d, func(core *crdt.Doc) Verdict {
 		for a := range authors {
 			if core.Role(a) < commit.Write {
@@ -201,6 +205,9 @@ func (d *Doc) applyAnnouncement(ctx context.Context, m Message) error {
 	if err := d.applyInline(ctx, m, a); err != nil {
 		return err
 	}
+
+	// A full list of heads may be cut short. If the sender also has more commits, a pull is due although no head is
+	// missing.
 	var missing []commit.ID
 	more, err := read(ctx, d, func(core *crdt.Doc) bool {
 		missing = nil
@@ -217,6 +224,8 @@ func (d *Doc) applyAnnouncement(ctx context.Context, m Message) error {
 	if len(missing) == 0 && !more {
 		return nil
 	}
+
+	// Ask the forwarding peer first, which is connected, but may not have the commits yet. The publisher has them.
 	forwarded := wire.Sealed(m.Data)
 	d.queuePull(pullTask{from: m.Via, heads: missing, forwarded: forwarded})
 	if m.From != m.Via {

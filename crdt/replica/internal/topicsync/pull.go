@@ -91,11 +91,13 @@ func (d *Doc) runPull(ctx context.Context, c pullTask) {
 	if err != nil || satisfied {
 		return
 	}
+
 	if !c.deferred && d.awaitsProof(ctx, c.from) {
 		c.deferred = true
 		time.AfterFunc(limits.AgainDelay, func() { d.queuePull(c) })
 		return
 	}
+
 	applied, err := d.local.Pull(ctx, c.from)
 	if d.o.IsBusy(err) && c.refusals < refusalsMax {
 		pause := retry.Pause(c.refusals)
@@ -107,11 +109,14 @@ func (d *Doc) runPull(ctx context.Context, c pullTask) {
 		d.o.Counts.Failed.Add(1)
 		d.o.Logger.Info("pull document", "doc", d.id, "peer", c.from, "err", err)
 	}
+
+	// Announce the new commits. If the topic has forwarded their announcement, only legacy peers still need a notice.
 	if applied > 0 && c.forwarded {
 		notify.Send(d.nudges)
 	} else if applied > 0 {
 		d.AnnounceSoon()
 	}
+
 	if len(c.heads) == 0 || c.tries == triesMax {
 		return
 	}
