@@ -4,6 +4,9 @@ package sequence
 // concurrent insertions there. A void insertion is recorded but not shown.
 func (w *walker) insert(p piece, void bool, sink Sink) {
 	x := item{first: int32(p.element - w.origin), n: int32(p.n), left: front, right: back, state: present, gone: void}
+
+	// The left origin is the element before the position in the author's version. An item is split if that lies inside
+	// it.
 	after := int32(none)
 	var next int32
 	if p.pos == 0 {
@@ -16,6 +19,9 @@ func (w *walker) insert(p piece, void bool, sink Sink) {
 		}
 		after, next = i, w.tree.next(i)
 	}
+
+	// The right origin is the next element that the author had seen, even if it is deleted. The items skipped on the
+	// way are concurrent.
 	known := next
 	for known != none && w.items[known].state == absent {
 		known = w.tree.next(known)
@@ -23,12 +29,16 @@ func (w *walker) insert(p piece, void bool, sink Sink) {
 	if known != none {
 		x.right = w.items[known].first
 	}
+
+	// With concurrent items in the gap, integrate decides the order. Without any, continued typing may just extend the
+	// previous item.
 	if next != known {
 		after = w.integrate(&x, after, next)
 	} else if w.extends(after, &x) {
 		w.grow(after, &x, sink)
 		return
 	}
+
 	k := int32(len(w.items))
 	w.items = append(w.items, x)
 	w.tree.insert(after, k)

@@ -190,6 +190,8 @@ func (s *Sequence) readRuns(r *pack.Reader) {
 func (s *Sequence) readLengths(r *pack.Reader, g *causal.Graph) {
 	n := r.Count(1)
 	length := int64(0)
+	// Only the length before each chain is stored. Within a chain nothing is concurrent, so the other lengths follow
+	// from its operations.
 	for _, span := range g.CriticalSpans() {
 		at, end := s.log.firstOf(span.First), s.log.firstOf(span.End)
 		if at == end {
@@ -200,6 +202,7 @@ func (s *Sequence) readLengths(r *pack.Reader, g *causal.Graph) {
 			break
 		}
 		length = r.UpTo64(elementsMax)
+
 		for i := s.log.runOf(at); at < end; i++ {
 			run := &s.log.runs[i]
 			if run.at < at {
@@ -210,15 +213,18 @@ func (s *Sequence) readLengths(r *pack.Reader, g *causal.Graph) {
 			// It is the whole run, or its beginning.
 			size := min(s.log.end(i), end) - at
 			at += size
+			// Operations beyond the end have no effect. The others add one element each, or remove one.
 			if int64(run.pos)+run.kind.reach(size) > length {
 				size = piece{kind: run.kind, pos: int(run.pos), n: size}.within(int(length)).n
 			}
 			length += size * (2*run.kind.inserts() - 1)
 		}
 	}
+
 	if n != 0 {
 		r.Fail("%d lengths too many", n)
 	}
+	// If the newest commit is critical and has operations, the computed length must be the present one.
 	if _, ok := g.Critical(g.Len() - 1); ok && s.log.firstOf(g.Len()) > s.log.firstOf(g.Len()-1) && length != int64(s.length) {
 		r.Fail("length %d, not %d", s.length, length)
 	}
