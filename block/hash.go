@@ -71,6 +71,7 @@ func sum(code uint64, size int, data []byte) ([]byte, error) {
 	if err := allowed(code, size); err != nil {
 		return nil, err
 	}
+
 	switch code { // without an allocation for the state, where that is easy
 	case multihash.IDENTITY:
 		return data, nil
@@ -87,6 +88,7 @@ func sum(code uint64, size int, data []byte) ([]byte, error) {
 		d := blake2b.Sum256(data)
 		return d[:], nil
 	}
+
 	h, err := multihash.GetHasher(code)
 	if err != nil {
 		return nil, err
