@@ -36,6 +36,7 @@ func Commit(db *badger.DB, txn *badger.Txn) error {
 	if !watched {
 		return txn.Commit()
 	}
+
 	if w.unsettled() {
 		return ErrUnsettled
 	}
@@ -43,6 +44,8 @@ func Commit(db *badger.DB, txn *badger.Txn) error {
 		return fmt.Errorf("commit: %w", err)
 	}
 	w.compactor.admit(db)
+
+	// The commit is asynchronous, so that await can give up on it when badger keeps failing to write a table.
 	done := make(chan error, 1)
 	number, err := w.mark.send(txn, func(err error) { done <- err })
 	if err != nil {
@@ -55,6 +58,8 @@ func Commit(db *badger.DB, txn *badger.Txn) error {
 	if err == nil {
 		w.mark.raise(number)
 	}
+
+	// A conflict has written nothing. After any other failure the state on disk is unknown, so no write may follow.
 	conflict := ended && errors.Is(err, badger.ErrConflict)
 	if err == nil || conflict {
 		return err

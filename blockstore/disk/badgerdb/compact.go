@@ -90,6 +90,8 @@ func (c *compactor) admit(db *badger.DB) {
 
 // compact merges levels until none is above its target size.
 func (c *compactor) compact(db *badger.DB) (err error) {
+	// Flatten calls proceed before each step, through watch.Infof. It checks the previous step, and decides whether
+	// another is needed and safe.
 	var begun, behind bool
 	c.proceed = func() bool {
 		if err = c.endStep(); err != nil {
@@ -99,11 +101,14 @@ func (c *compactor) compact(db *badger.DB) (err error) {
 		if !c.isFull(db, levels[0]) && !slices.ContainsFunc(levels[1:], func(l badger.LevelInfo) bool { return l.Score >= 1 }) {
 			return false
 		}
+
 		// Flatten prefers level 0, so steady writes would starve the levels below.
+		// Once level 0 has tables again, commits wait until the compaction ends.
 		if begun && !behind && levels[0].NumTables > 0 {
 			behind = true
 			c.writes.Lock()
 		}
+
 		begun, err = true, prepareStep(db, levels, begun)
 		if err != nil {
 			return false
@@ -111,12 +116,16 @@ func (c *compactor) compact(db *badger.DB) (err error) {
 		c.beginStep(db)
 		return true
 	}
+
+	// Flatten needs a goroutine of its own, because watch.Infof stops it with runtime.Goexit. The assignment then
+	// never happens, and err keeps the value that proceed gave it.
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
 		err = mapped.Guard(func() error { return db.Flatten(1) })
 	}()
 	<-done
+
 	err = cmp.Or(c.endStep(), err)
 	c.proceed = nil
 	if behind {

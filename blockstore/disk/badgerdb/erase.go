@@ -35,6 +35,7 @@ func Erase(db *badger.DB, prefixes [][]byte, room func(size int64) error) error 
 	c := &watchOf(db).compactor
 	c.running.Lock()
 	defer c.running.Unlock()
+
 	// Dropping keys can move the base level, so any table may be rewritten.
 	if err := VerifyPrefix(db, nil); err != nil {
 		return err
@@ -43,6 +44,8 @@ func Erase(db *badger.DB, prefixes [][]byte, room func(size int64) error) error 
 	if err := room(rewritten + 2*db.Opts().MemTableSize); err != nil {
 		return err
 	}
+
+	// DropPrefix skips a prefix without a live key, so each prefix gets one first.
 	txn := db.NewTransaction(true)
 	defer txn.Discard()
 	for _, p := range prefixes {
@@ -56,12 +59,15 @@ func Erase(db *badger.DB, prefixes [][]byte, room func(size int64) error) error 
 	if err := maintain(db, func() error { return db.DropPrefix(prefixes...) }); err != nil {
 		return err
 	}
+
 	// Badger only logs a failed compaction of level 0, where the placeholders are.
 	err := db.View(func(txn *badger.Txn) error { _, err := txn.Get(placeholder(prefixes[0])); return err })
 	if !errors.Is(err, badger.ErrKeyNotFound) {
 		return cmp.Or(err, errors.New("rewrite tables: level 0 was not compacted"))
 	}
+
 	// Merging the levels also drops related keys that were deleted singly.
+	// It is optional, and is skipped if it would rewrite too much or lacks the space.
 	if after, _ := tableSizes(db); (before-after)*flattenRatio < after || room(after+db.Opts().MemTableSize) != nil {
 		return nil
 	}

@@ -73,6 +73,7 @@ func replay(name string, visit func(txn []record)) error {
 		return nil
 	}
 
+	// Entries count only once the end of their transaction follows, so those of a torn one are never visited.
 	var txn []record
 	for {
 		e, err := r.entry()

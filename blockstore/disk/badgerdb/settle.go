@@ -18,9 +18,12 @@ type settler struct {
 func (s *settler) settle(dir string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if err := s.flush(); err != nil {
 		return fmt.Errorf("sync database %s: %w", dir, err)
 	}
+
+	// Each table is synced once. The set is built anew, so that it forgets the tables that compaction has removed.
 	tables, err := filesOf(dir, tableExt)
 	if err != nil {
 		return err
@@ -35,6 +38,7 @@ func (s *settler) settle(dir string) error {
 		settled[name] = true
 	}
 	s.settled = settled
+
 	logs, err := filesOf(dir, logExt)
 	if err != nil {
 		return err

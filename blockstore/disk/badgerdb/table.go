@@ -173,8 +173,11 @@ func (t *tableFile) verify(keys keyRange) error {
 	if keys.endsBefore(t.first) || bytes.Compare(t.last, keys.from) < 0 {
 		return nil
 	}
+
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
+	// The first span beyond the keys is included, since the entry after them may be its first.
 	spans := t.spans[t.search(keys.from):]
 	if i := slices.IndexFunc(spans, func(s span) bool { return keys.endsBefore(s.first) }); i >= 0 {
 		spans = spans[:i+1]
@@ -182,6 +185,7 @@ func (t *tableFile) verify(keys keyRange) error {
 	if !slices.ContainsFunc(spans, func(s span) bool { return !s.verified }) {
 		return nil
 	}
+
 	return t.read(func(f *os.File) error {
 		var buf []byte
 		for i, s := range spans {
