@@ -45,10 +45,14 @@ func (x *Index) Update(changes []Change, mark *Position) (done int, err error) {
 func (x *Index) transact(batch []Change, mark *Position) (done int, err error) {
 	txn := x.db.NewTransaction(true)
 	defer txn.Discard()
+
+	// State and accounts change in d, and reach x only after the commit, so a failure leaves them as they were.
+	// Only this goroutine writes the map d.before, so it may be read without the lock.
 	x.mu.Lock()
 	d := delta{state: x.state, before: x.accounts, accounts: make(map[uint32]Account)}
 	x.mu.Unlock()
-	// before is only written by this goroutine, below: reading it is safe.
+
+	// The cache gets the new location of each changed block, and the zero Location for a deleted one.
 	changed := make(map[string]Location, len(batch))
 	var size int64 // of the log entries
 	err = x.read(func() error {
@@ -71,12 +75,14 @@ func (x *Index) transact(batch []Change, mark *Position) (done int, err error) {
 	if err != nil {
 		return 0, fmt.Errorf("update index: %w", err)
 	}
+
 	if mark != nil {
 		d.state.Mark = *mark
 	}
 	if done == 0 && mark == nil {
 		return 0, nil
 	}
+
 	if err := d.write(txn); err != nil {
 		return 0, fmt.Errorf("update index: %w", err)
 	}
@@ -84,6 +90,7 @@ func (x *Index) transact(batch []Change, mark *Position) (done int, err error) {
 	if err := x.cache.Write(changed, func() error { return x.commit(txn, size) }); err != nil {
 		return 0, fmt.Errorf("update index: %w", err)
 	}
+
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	x.state = d.state
