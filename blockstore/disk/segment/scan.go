@@ -48,6 +48,8 @@ func Scan(ctx context.Context, r io.ReaderAt, from, size int64, visit func(Secti
 		if err != nil {
 			return res, err
 		}
+
+		// After bad bytes the scan resynchronizes, first by one guess and then by trying every offset.
 		if !good {
 			// If the frame is whole, the next section is probably right behind it.
 			if sec.Header > 0 {
@@ -61,6 +63,8 @@ func Scan(ctx context.Context, r io.ReaderAt, from, size int64, visit func(Secti
 				}
 			}
 		}
+
+		// Forged headers could make each offset cost the hash of a whole block, so wasted bounds this search.
 		for p := off + 1; !good && p < size; p++ {
 			if sec, good, err = s.at(p); err != nil {
 				return res, err
@@ -79,6 +83,7 @@ func Scan(ctx context.Context, r io.ReaderAt, from, size int64, visit func(Secti
 		if !good {
 			return res, nil // nothing good behind res.End
 		}
+
 		if sec.Offset > res.End {
 			res.Bad = append(res.Bad, Span{res.End, sec.Offset})
 		}
