@@ -41,6 +41,8 @@ func (c *committer) plan(group []*request) (*batch, error) {
 		if err != nil {
 			return nil, fmt.Errorf("put blocks: %w", err)
 		}
+
+		// The index does not reflect this group yet, so the changes planned so far override its answer.
 		for i, blk := range r.blocks {
 			if planned, ok := now[mhs[i]]; ok {
 				held[i] = planned
@@ -49,6 +51,7 @@ func (c *committer) plan(group []*request) (*batch, error) {
 			if held[i] != move {
 				continue // a put of a stored block, or a move of a deleted one
 			}
+
 			to := new(index.Location) // known when it is written
 			ch := index.Change{Multihash: mhs[i], To: to}
 			if move {
@@ -58,6 +61,7 @@ func (c *committer) plan(group []*request) (*batch, error) {
 			b.blocks, b.places, b.changes = append(b.blocks, blk), append(b.places, to), append(b.changes, ch)
 			now[mhs[i]] = true
 		}
+
 		for _, ch := range r.changes {
 			b.changes = append(b.changes, ch)
 			now[ch.Multihash] = false // may be wrong if the change has a From; a later put then only wastes space

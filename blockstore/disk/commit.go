@@ -160,6 +160,8 @@ func (c *committer) commit(group []*request) error {
 	if c.broken != nil {
 		return c.broken
 	}
+
+	// Sealing precedes the check of the index, because a repair seals the active segment while the index is damaged.
 	for _, r := range group {
 		if r.seal {
 			c.seal()
@@ -171,10 +173,14 @@ func (c *committer) commit(group []*request) error {
 	if err := c.s.CheckMount(); err != nil {
 		return err
 	}
+
 	b, err := c.plan(group)
 	if err != nil {
 		return err
 	}
+
+	// The blocks become durable before the index lists them. If they cannot be written, as on a full disk, only the
+	// requests with blocks fail. The deletions still go ahead, unless the failure has broken the store.
 	var mark *index.Position
 	if len(b.blocks) > 0 {
 		if err := c.write(b); err != nil {
@@ -191,11 +197,13 @@ func (c *committer) commit(group []*request) error {
 	if c.broken != nil {
 		return c.broken
 	}
+
 	if len(b.changes) > 0 || mark != nil {
 		if _, err := c.s.index().Update(b.changes, mark); err != nil {
 			return c.indexFailed(err)
 		}
 	}
+
 	for _, r := range group {
 		if err := c.discardSegmentData(r); err != nil {
 			return err

@@ -104,6 +104,9 @@ func (s *Store) victims(tried map[uint32]bool, need int64) []*victim {
 			worth = append(worth, v)
 		}
 	}
+
+	// Entirely dead segments free space without any copying, so the others wait for a later call. Their list is cut
+	// at compactBlocksMax live blocks, or after the first segment on a full disk.
 	if len(gone) == 0 {
 		slices.SortFunc(worth, func(a, b *victim) int { return cmp.Compare(a.size-a.dead, b.size-b.dead) })
 		blocks := int64(0)
@@ -116,6 +119,7 @@ func (s *Store) victims(tried map[uint32]bool, need int64) []*victim {
 		}
 		gone = worth
 	}
+
 	for _, v := range gone {
 		tried[v.number] = true
 	}
@@ -124,12 +128,14 @@ func (s *Store) victims(tried map[uint32]bool, need int64) []*victim {
 
 // compact copies the live blocks of the victims, and removes their files.
 func (s *Store) compact(ctx context.Context, victims []*victim, res *CompactResult) error {
+	// A victim must take no further blocks. Once it is sealed, the listing of its live blocks stays complete.
 	if err := s.committer.submit(ctx, &request{seal: s.lastOf(victims)}); err != nil {
 		return err
 	}
 	if err := s.locate(ctx, victims); err != nil {
 		return err
 	}
+
 	var gone []*request
 	for _, v := range victims {
 		if err := s.evacuate(ctx, v, res); err != nil {
@@ -138,6 +144,7 @@ func (s *Store) compact(ctx context.Context, victims []*victim, res *CompactResu
 		if a, _ := s.index().Account(v.number); a.Blocks != 0 {
 			continue // a block that could not be read just now
 		}
+
 		size, _ := s.segs.Size(v.number)
 		// A file that stays keeps its account, and a compaction removes it after the next Open.
 		err := s.removeSegment(v.number)
@@ -150,7 +157,9 @@ func (s *Store) compact(ctx context.Context, victims []*victim, res *CompactResu
 		res.Segments, res.Freed = res.Segments+1, res.Freed+size
 		gone = append(gone, &request{forget: v.number})
 	}
-	// A file that came back after its account was gone would be taken for new.
+
+	// The removals become durable before the index forgets the accounts. A file that a crash brought back without
+	// its account would be indexed as new.
 	if err := s.segs.Sync(); err != nil {
 		return err
 	}

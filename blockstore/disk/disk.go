@@ -287,6 +287,7 @@ func (s *Store) Close() error {
 	if again {
 		return nil
 	}
+
 	var err error
 	if s.committer != nil {
 		err = s.committer.close()
@@ -296,9 +297,13 @@ func (s *Store) Close() error {
 	if closeErr := s.closeIndex(); err == nil {
 		err = closeErr
 	}
+
+	// The record of a clean shutdown lets the next Open skip the check of the index. It is therefore written only if
+	// all closed well, the index is undamaged, and the segments are still on the same disk.
 	if err == nil && !s.readOnly && !x.Incomplete() && s.CheckMount() == nil {
 		err = writeClean(s.cleanPath(), x.State())
 	}
+
 	s.anchor.dir.Close()
 	s.removeScratch()
 	if err != nil {

@@ -49,6 +49,8 @@ func (s *Store) Oldest(ctx context.Context, want int64, mayGo func(cid.Cid) bool
 			return
 		}
 		defer s.leave()
+
+		// Two passes over the index avoid sorting all blocks in memory. The first sums the bytes of each rank.
 		sizes := make(map[rank]int64)
 		err := s.each(ctx, func(e index.Entry) bool {
 			if mayGo(e.Cid()) {
@@ -63,6 +65,8 @@ func (s *Store) Oldest(ctx context.Context, want int64, mayGo func(cid.Cid) bool
 			yield(cid.Undef, fmt.Errorf("list the oldest blocks: %w", err))
 			return
 		}
+
+		// The second yields whole ranks up to the last one needed, in the index's order. They may exceed want.
 		last := lastNeeded(sizes, want)
 		more := true
 		err = s.each(ctx, func(e index.Entry) bool {

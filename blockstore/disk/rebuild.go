@@ -210,6 +210,8 @@ func (s *Store) openIndex(ctx context.Context) error {
 			return err
 		}
 	}
+
+	// A distrusted index is not even loaded: this error stands, and leads to the rebuild.
 	err := fmt.Errorf("load index: it may be that of another store: %w", ErrIndex)
 	if !s.opts.DistrustIndex || len(s.segs.Numbers()) == 0 {
 		err = s.loadIndex(ctx, dir, foundIndex)
@@ -217,9 +219,12 @@ func (s *Store) openIndex(ctx context.Context) error {
 	if err == nil && !s.readOnly {
 		err = errors.Join(outfile.RemoveAll(unfinished(dir)), outfile.RemoveAll(dir+".new")) // as of earlier releases
 	}
+
+	// Only a damaged index is rebuilt. With a segment missing, a rebuild would hide the loss of its blocks.
 	if !errors.Is(err, ErrIndex) || errors.Is(err, ErrMissing) {
 		return err
 	}
+
 	s.opts.Logger.Warn("index is being rebuilt from the segments", "dir", s.dir, "cause", err)
 	if err := s.closeIndex(); err != nil {
 		s.opts.Logger.Warn("cannot close the damaged index", "err", err)

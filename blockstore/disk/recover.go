@@ -27,6 +27,8 @@ func (s *Store) recover(ctx context.Context) (appendPoint, error) {
 	numbers := s.segs.Numbers()
 	at := appendPoint{Position: mark}
 	for i, n := range numbers {
+		// The mark's own segment is scanned from the mark, and later ones whole. An earlier one is scanned only if the
+		// index has no account of it.
 		from := segment.HeaderSize
 		if _, known := s.index().Account(n); n == mark.Segment {
 			from = max(from, mark.Offset)
@@ -38,6 +40,9 @@ func (s *Store) recover(ctx context.Context) (appendPoint, error) {
 		if err != nil {
 			return appendPoint{}, fmt.Errorf("recover segment %d: %w", n, err)
 		}
+
+		// The append point never moves back. Writing resumes in the last segment if that ends in a good section, has
+		// room, and may be changed.
 		if n < mark.Segment {
 			continue
 		}
@@ -49,6 +54,7 @@ func (s *Store) recover(ctx context.Context) (appendPoint, error) {
 			}
 		}
 	}
+
 	if err := s.finishRecovery(at.Position); err != nil {
 		if at.writer != nil {
 			at.writer.Close()
@@ -76,6 +82,7 @@ const (
 // loadIndex opens the index in dir, reads its state and, unless the store was
 // closed properly, makes sure that no entry is missing.
 func (s *Store) loadIndex(ctx context.Context, dir string, from origin) error {
+	// The logs are listed first, because opening the index creates one.
 	logs, _ := fs.Glob(os.DirFS(dir), "*.mem") // an unreadable folder fails below
 	if err := s.openIndexIn(dir, s.readOnly); err != nil {
 		return err
@@ -84,6 +91,8 @@ func (s *Store) loadIndex(ctx context.Context, dir string, from origin) error {
 	if err != nil {
 		return fmt.Errorf("load index: %w", err)
 	}
+
+	// An index without a state is new, which is right only for a store without blocks.
 	if !found {
 		if s.hasSections() {
 			return fmt.Errorf("load index: the index is empty but the segments are not: %w", ErrIndex)
@@ -105,6 +114,8 @@ func (s *Store) loadIndex(ctx context.Context, dir string, from origin) error {
 	if closed == outdated && from == foundIndex {
 		return fmt.Errorf("load index: the store was last closed with another: %w", ErrIndex)
 	}
+
+	// Remove the record of the last shutdown before any write, so that a crash is not taken for a clean shutdown.
 	if !s.readOnly {
 		if err := outfile.Remove(s.cleanPath()); err == nil {
 			err = volume.SyncDir(s.dir)
@@ -113,6 +124,7 @@ func (s *Store) loadIndex(ctx context.Context, dir string, from origin) error {
 			}
 		}
 	}
+
 	if closed == clean {
 		return nil
 	}
@@ -164,6 +176,7 @@ func (s *Store) recoverTail(ctx context.Context, t tail) (end int64, whole bool,
 	if size == t.from {
 		return size, true, nil
 	}
+
 	if err := s.syncSegment(t.number); err != nil {
 		return 0, false, err
 	}
@@ -173,6 +186,9 @@ func (s *Store) recoverTail(ctx context.Context, t tail) (end int64, whole bool,
 		return 0, false, err
 	}
 	s.reportBad(t.number, res)
+
+	// Bad bytes at the end of the last segment are a torn write, and are cut off. They stay in an earlier segment,
+	// where they are corruption, and after a scan that gave up, since good sections may follow.
 	end = size
 	if t.last && !res.GaveUp && !s.readOnly {
 		end = res.End
@@ -186,6 +202,7 @@ func (s *Store) recoverTail(ctx context.Context, t tail) (end int64, whole bool,
 		s.opts.Logger.Warn("truncating a torn write at the end of a segment", "segment", s.segs.Path(t.number), "at", end, "bytes", size-end)
 		s.truncated.Add(size - end)
 	}
+
 	if err := in.flush(); err != nil {
 		return 0, false, err
 	}

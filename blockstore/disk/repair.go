@@ -81,6 +81,8 @@ func (s *Store) beginRepair() (*repair, error) {
 	if s.closed {
 		return nil, ErrClosed
 	}
+
+	// All callers share a running repair. After a failed one, the next waits out the rest of repairPause.
 	var pause time.Duration
 	if last := s.repair; last != nil {
 		select {
@@ -92,6 +94,8 @@ func (s *Store) beginRepair() (*repair, error) {
 			pause = repairPause - time.Since(last.ended)
 		}
 	}
+
+	// Other operations may wait for the repair too, so no caller's context ends it. Close does, and waits for it.
 	ctx, cancel := context.WithCancel(context.Background())
 	r := &repair{cancel: cancel, done: make(chan struct{})}
 	s.repair = r
@@ -121,11 +125,13 @@ func (s *Store) reopenIndex(ctx context.Context) error {
 	if err := cmp.Or(s.CheckMount(), s.roomForIndex()); err != nil {
 		return err
 	}
+
 	// The committer is idle from here on, since it refuses all work while the index is damaged.
 	_ = s.committer.submit(context.Background(), &request{seal: true})
 	if err := s.index().Close(); err != nil {
 		return err
 	}
+
 	next := &Store{dir: s.dir, opts: s.opts, segs: s.segs} // readers must not see its unfinished index
 	var at appendPoint
 	err := next.openIndex(ctx)
@@ -138,6 +144,7 @@ func (s *Store) reopenIndex(ctx context.Context) error {
 	if at.writer != nil {
 		at.writer.Close() // the committer begins a new segment
 	}
+
 	s.repairs.Add(1) // first, so that it is counted for every user of the new index
 	s.current.Store(next.index())
 	s.opts.Logger.Info("index is repaired", "dir", s.dir, "blocks", s.index().State().Blocks)
