@@ -32,10 +32,12 @@ func testContext(t *testing.T, s blockstore.Store) {
 	mustHave(t, s, b)
 }
 
+// testConcurrent has workers put blocks of their own and shared ones, read them back, and list the store meanwhile.
 func testConcurrent(t *testing.T, s blockstore.Store) {
 	const workers, each = 8, 40
 	bs := NewBlocks(t, workers*each, 500)
 	shared := bs[:each] // all put these
+
 	errs := make(chan error, workers)
 	for w := range workers {
 		go func() {
@@ -58,6 +60,7 @@ func testConcurrent(t *testing.T, s blockstore.Store) {
 			}()
 		}()
 	}
+
 	for range workers {
 		if err := <-errs; err != nil {
 			t.Error(err)
@@ -67,9 +70,11 @@ func testConcurrent(t *testing.T, s blockstore.Store) {
 	mustList(t, s, bs...)
 }
 
+// testConcurrentOne races puts, deletes and gets of one block.
 func testConcurrentOne(t *testing.T, s blockstore.Store) {
 	const workers, rounds = 4, 50
 	b, other := NewBlock(t, 1, 300), NewBlock(t, 2, 300)
+
 	errs := make(chan error, 2*workers)
 	for range workers {
 		go func() {
@@ -90,11 +95,14 @@ func testConcurrentOne(t *testing.T, s blockstore.Store) {
 			errs <- err
 		}()
 	}
+
 	for range 2 * workers {
 		if err := <-errs; err != nil {
 			t.Error(err)
 		}
 	}
+
+	// Each writer ended with a delete, so the block is gone in any order of the calls. It can be stored again.
 	mustLack(t, s, b.Cid())
 	mustPut(t, s, b)
 	mustHave(t, s, b, other)
