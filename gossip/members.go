@@ -167,8 +167,11 @@ func (b *book) note(ctx context.Context, topics []string, m member, connected fu
 	if len(m.Addrs) == 0 {
 		return nil
 	}
+
 	b.change.Lock()
 	defer b.change.Unlock()
+
+	// All changed pages share one batch and one sync. Usually no page changes, and then nothing is written.
 	var batch ds.Batch
 	for _, topic := range topics {
 		before, err := b.cachedMembers(ctx, topic)
@@ -179,6 +182,8 @@ func (b *book) note(ctx context.Context, topics []string, m member, connected fu
 		if !changed {
 			continue
 		}
+
+		// The cached page is dropped instead of updated, because the write may still fail.
 		delete(b.cache, keyOf(topic))
 		data, err := encodePage(after)
 		if err == nil && batch == nil {
@@ -194,6 +199,7 @@ func (b *book) note(ctx context.Context, topics []string, m member, connected fu
 	if batch == nil {
 		return nil
 	}
+
 	err := batch.Commit(ctx)
 	if err == nil {
 		err = b.sync(ctx)
@@ -269,6 +275,7 @@ func (b *book) noteRunning(ctx context.Context, now time.Time) (away time.Durati
 // lower priority than m, so that strangers that join a topic do not push out an awaited peer. Disconnected members
 // go before connected ones, then those that were not introduced, then the oldest.
 func insertMember(list []member, m member, connected func(peer.ID) bool) (_ []member, changed bool) {
+	// A listed member moves to the front only with news: an unknown first address, or its introduction.
 	if i := slices.IndexFunc(list, func(o member) bool { return o.ID == m.ID }); i >= 0 {
 		old := list[i]
 		known := slices.ContainsFunc(old.Addrs, m.Addrs[0].Equal)
@@ -282,6 +289,8 @@ func insertMember(list []member, m member, connected func(peer.ID) bool) (_ []me
 	if len(list) <= membersMax {
 		return list, true
 	}
+
+	// The list is one too long. It is newest first, so the search ends on the oldest member of the lowest priority.
 	priority := func(o member) int {
 		switch away := !connected(o.ID) && o.ID != m.ID; {
 		case away && !o.introduced:

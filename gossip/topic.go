@@ -239,6 +239,7 @@ func (t *Topic) publish(ctx context.Context, data []byte) error {
 		return err
 	}
 	defer end()
+
 	t.gossip.life.Lock()
 	inner, started := t.inner, t.gossip.pubsubStarted
 	t.gossip.life.Unlock()
@@ -246,6 +247,7 @@ func (t *Topic) publish(ctx context.Context, data []byte) error {
 		return ErrClosed // before gossip ran
 	}
 	t.awaitMember(ctx, inner, started)
+
 	// The Validator runs here and not inside pubsub, where it would ignore ctx and hold a lock
 	// that Close needs.
 	limited, cancel := context.WithTimeout(ctx, validationTimeout)
@@ -255,6 +257,7 @@ func (t *Topic) publish(ctx context.Context, data []byte) error {
 	if err := t.ended(ctx); err != nil {
 		return err
 	}
+
 	err = inner.Publish(ctx, data, pubsub.WithValidatorData(verdict))
 	switch {
 	case err == nil:

@@ -69,6 +69,8 @@ func (y *tracer) CanSubscribe(topic string) bool {
 
 // FilterIncomingSubscriptions drops a peer's subscriptions beyond TopicsMax.
 func (y *tracer) FilterIncomingSubscriptions(from peer.ID, subs []*pb.RPC_SubOpts) ([]*pb.RPC_SubOpts, error) {
+	// A peer may have TopicsMax plain topics, and as many of p2pnode's own. An RPC with more of the latter, or with
+	// more than both limits together, is refused whole.
 	own := 0
 	for _, s := range subs {
 		if !isPlain(s.GetTopicid()) {
@@ -78,6 +80,7 @@ func (y *tracer) FilterIncomingSubscriptions(from peer.ID, subs []*pb.RPC_SubOpt
 	if own > TopicsMax || len(subs) > 2*TopicsMax {
 		return nil, fmt.Errorf("%w: %d at once", pubsub.ErrTooManySubscriptions, len(subs))
 	}
+
 	y.mu.Lock()
 	defer y.mu.Unlock()
 	a, known := y.peers[from]
@@ -89,6 +92,8 @@ func (y *tracer) FilterIncomingSubscriptions(from peer.ID, subs []*pb.RPC_SubOpt
 		a = newPeerState()
 		y.peers[from] = a
 	}
+
+	// Record each change, and filter kept in place, so that pubsub never learns of a subscription beyond the limit.
 	n := 0
 	for _, s := range kept {
 		topic := s.GetTopicid()
@@ -103,6 +108,7 @@ func (y *tracer) FilterIncomingSubscriptions(from peer.ID, subs []*pb.RPC_SubOpt
 		kept[n] = s
 		n++
 	}
+
 	y.meetLocked(from)
 	y.signalHello()
 	return kept[:n], nil

@@ -131,6 +131,9 @@ func (s *Searches) Begin(now time.Time, connectivity func(topic string) Connecti
 	if s.running == SearchesMax {
 		return "", 0, false // the caller tries again after an End
 	}
+
+	// Among the due topics the least connected goes first, then the longest overdue. Names break ties, so that the
+	// choice does not depend on the map's order. Topics that are not due yet set the time to wake.
 	first, of := "", EnoughMembers
 	for topic, t := range s.topics {
 		if t.running {
@@ -153,6 +156,8 @@ func (s *Searches) Begin(now time.Time, connectivity func(topic string) Connecti
 	if first == "" {
 		return "", 0, false
 	}
+
+	// Searches keep a minimum interval over all topics.
 	interval := firstInterval
 	if of != NoMembers {
 		interval = againInterval
@@ -161,6 +166,7 @@ func (s *Searches) Begin(now time.Time, connectivity func(topic string) Connecti
 		s.wakeAt(at)
 		return "", 0, false
 	}
+
 	s.topics[first].running = true
 	s.running++
 	s.last = now
