@@ -19,7 +19,7 @@ import (
 
 const (
 	blockExtension = ".data"
-	// referencePrefix leads LevelDB's keys of the leaves that add --nocopy left in the user's files.
+	// referencePrefix begins LevelDB's keys of the leaves that add --nocopy left in the user's files.
 	referencePrefix = "/filestore/"
 )
 
@@ -126,7 +126,7 @@ type reference struct {
 	offset, size int64
 }
 
-// decodeReference reads what it can. The block's hash shows whether that was right.
+// decodeReference ignores malformed fields. A wrong result fails the check of the block's hash.
 func decodeReference(message []byte) (ref reference) {
 	for len(message) > 0 {
 		field, kind, n := protowire.ConsumeField(message)

@@ -15,7 +15,7 @@ import (
 	"github.com/syndtr/goleveldb/leveldb/storage"
 )
 
-// openState shares the lock that a running Kubo holds alone, and opens LevelDB.
+// openState opens LevelDB under a shared lock, which conflicts with the exclusive lock of a running Kubo.
 func (r *Repo) openState(dir string) error {
 	r.lock = flock.New(filepath.Join(dir, "LOCK"), flock.SetFlag(os.O_RDONLY))
 	switch locked, err := r.lock.TryRLock(); {

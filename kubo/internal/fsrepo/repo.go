@@ -66,6 +66,7 @@ func Open(dir string) (_ *Repo, err error) {
 			err = errors.Join(fmt.Errorf("open the Kubo repo %s: %w", dir, err), r.Close())
 		}
 	}()
+
 	if r.dir, err = filepath.Abs(dir); err != nil {
 		return nil, err
 	}
@@ -80,6 +81,8 @@ func Open(dir string) (_ *Repo, err error) {
 	if err := r.readJSON("config", &r.Config); err != nil {
 		return nil, err
 	}
+
+	// Other kinds of datastore stay unopened, and CheckStores reports them.
 	if state := r.mounted("/"); state.Type == "levelds" {
 		if err := r.openState(r.locate(state.Path)); err != nil {
 			return nil, err
