@@ -15,7 +15,7 @@ import (
 	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
 
-// dag is the blocks during one call. New blocks stay in memory until they are known to be needed.
+// dag reads and creates the blocks of one call. New blocks stay in memory until they are known to be needed.
 type dag struct {
 	from   block.Getter
 	recent *recent
@@ -111,7 +111,7 @@ func (d *dag) take(sizeMin int) []block.Block {
 	return blocks
 }
 
-// takeBelow returns and forgets the added blocks that root reaches. The others were steps on the way.
+// takeBelow returns and forgets the added blocks that root reaches. The others were intermediate versions.
 func (d *dag) takeBelow(root cid.Cid) (blocks []block.Block) {
 	for stack := []cid.Cid{root}; len(stack) > 0; {
 		b, ok := d.added[stack[len(stack)-1]]

@@ -60,7 +60,8 @@ func (f *FS) current(ctx context.Context, from block.Getter) (_ *tree, stored ad
 	return t, stored, func() { drop(); f.leave(d) }, nil
 }
 
-// postpone makes t the draft, and reports whether it has. The edit has read so many bytes, and taken in the DAG linked.
+// postpone makes t the draft, and reports whether it has. If not, the caller must store t now. read is the number of
+// bytes that the edit has read, and linked is the root of the DAG that it has added to the tree.
 func (f *FS) postpone(t *tree, read int, linked cid.Cid) bool {
 	d := f.draft
 	if d == nil {

@@ -59,22 +59,29 @@ func (f *FS) inTurn(ctx context.Context, run func() error) error {
 	}
 }
 
+// commit is one try of an edit, and runs in the edit's turn. It applies c to the current tree, and then either keeps
+// the result as the draft or stores it as the new root.
 func (f *FS) commit(ctx context.Context, to block.Putter, from *limited, linked cid.Cid, c change) error {
 	t, old, release, err := f.current(ctx, from)
 	if err != nil {
 		return err
 	}
 	defer release()
+
 	f.recall(ctx, old.Cid, from.known)
 	if err := c(ctx, t); err != nil {
 		return err
 	}
+
+	// Nothing is stored if nothing has changed and no draft is pending, or if the change can wait in the draft.
 	if t.inodes == 0 && f.draft == nil && len(t.state.Restored) == len(old.Restored) {
 		return nil
 	}
 	if f.noFlush && !t.mustFlush && f.postpone(t, from.read, linked) {
 		return nil
 	}
+
+	// The blocks are stored before the root that links them. An empty MFS is recorded as having no root.
 	root, err := t.seal(ctx, t.root, make(map[*inode]codec.Link))
 	if err != nil {
 		return err
@@ -88,6 +95,8 @@ func (f *FS) commit(ctx context.Context, to block.Putter, from *limited, linked 
 	} else {
 		err = f.store(ctx, to, blocks)
 	}
+
+	// SetMFSRoot fails with ErrMFSChanged if the stored state is no longer old, and editTo then tries again.
 	if err == nil {
 		err = adapter.Of(f.node).SetMFSRoot(ctx, old, t.state)
 	}

@@ -77,7 +77,7 @@ func (e editor) descend(ctx context.Context, p part, i, depth int, change func(p
 	return err
 }
 
-// overwrite replaces bytes that p has.
+// overwrite replaces existing bytes of p.
 func (e editor) overwrite(ctx context.Context, p part, offset uint64, data []byte, depth int) (_ part, err error) {
 	if len(p.Links) == 0 {
 		p.Data = bytes.Clone(p.Data)

@@ -174,7 +174,7 @@ func (t *tree) put(ctx context.Context, p string, entry *inode, replace bool) er
 	return t.set(ctx, p, entry)
 }
 
-// amend changes the own node of an entry. It always flushes, so a draft has no open file.
+// amend changes the top node of an entry. It always flushes, so a draft has no open file.
 func (f *FS) amend(ctx context.Context, p string, change func(*part) error) error {
 	return f.Flushing(true).editPath(ctx, p, func(t *tree, p string) error {
 		entry, err := t.openPath(ctx, p)

@@ -56,6 +56,8 @@ func (f *FS) viewPath(ctx context.Context, p string, read func(context.Context, 
 		if err != nil {
 			return err
 		}
+
+		// The flush leaves t as it was, so the path is looked up again under the stored root.
 		if !entry.sealed() {
 			if err := f.flush(ctx); err != nil {
 				return err
@@ -70,6 +72,7 @@ func (f *FS) viewPath(ctx context.Context, p string, read func(context.Context, 
 				return err
 			}
 		}
+
 		e, err := t.describe(ctx, path.Base(p), entry.link.Cid)
 		if err != nil {
 			return err
@@ -108,11 +111,14 @@ func (f *FS) StatCid(ctx context.Context, c cid.Cid) (Entry, error) {
 // Stored returns the bytes of the blocks below c that are here, and whether those are all. A block counts as often as
 // it is linked, as in Entry.DAGSize.
 func (f *FS) Stored(ctx context.Context, c cid.Cid) (size uint64, complete bool, _ error) {
+	// The walk is depth first, with a stack of its own. sizes keeps the total of each finished block, so a shared
+	// subtree is read once. The bottom frame is no block, and only links c.
 	type frame struct {
 		c     cid.Cid
 		links []codec.Link // not counted yet
 		size  uint64
 	}
+
 	sizes, complete := make(map[cid.Cid]uint64), true
 	for stack := []frame{{links: []codec.Link{{Cid: c}}}}; ; {
 		top := &stack[len(stack)-1]
@@ -123,11 +129,14 @@ func (f *FS) Stored(ctx context.Context, c cid.Cid) (size uint64, complete bool,
 			sizes[top.c], stack = top.size, stack[:len(stack)-1]
 			continue
 		}
+
 		next := top.links[0].Cid
 		if size, ok := sizes[next]; ok {
 			top.size, top.links = top.size+size, top.links[1:]
 			continue
 		}
+
+		// A missing block, an unacceptable CID or undecodable links only make the DAG incomplete.
 		b, err := f.local().Get(ctx, next)
 		var links []codec.Link
 		if err == nil {
@@ -237,5 +246,5 @@ func (f *FS) Flush(ctx context.Context, p string) (cid.Cid, error) {
 	return e.Cid, err
 }
 
-// advertise orders a provider record. Without one, as on an offline node, connected peers still get the blocks.
+// advertise schedules a provider record. Without one, as on an offline node, connected peers still get the blocks.
 func (f *FS) advertise(ctx context.Context, c cid.Cid) { _ = f.node.ProvideAll(ctx, []cid.Cid{c}) }

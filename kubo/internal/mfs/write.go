@@ -50,11 +50,15 @@ func (f *FS) Write(ctx context.Context, p string, r io.Reader, o WriteOptions) e
 	if o.Offset < 0 {
 		return errors.New("cannot have negative write offset")
 	}
+
 	unlock, err := f.lockPath(ctx, p)
 	if err != nil {
 		return err
 	}
 	defer unlock()
+
+	// Reading r may take long, so the new file is built and stored outside the edit's turn. Only the last step, which
+	// puts it at its path, holds up other edits.
 	return f.view(ctx, func(ctx context.Context, t *tree) error {
 		old, before, err := t.openForWrite(ctx, p, o)
 		if err != nil {
@@ -68,6 +72,7 @@ func (f *FS) Write(ctx context.Context, p string, r io.Reader, o WriteOptions) e
 			if err := f.store(ctx, to, t.takeBelow(written.Cid)); err != nil {
 				return err
 			}
+
 			err = f.editTo(ctx, to, written.Cid, func(ctx context.Context, t *tree) error { return t.replace(ctx, p, before, written, o) })
 			if err == nil {
 				f.advertise(ctx, written.Cid)
@@ -103,11 +108,16 @@ func (f *FS) modify(ctx context.Context, d *dag, to block.Putter, file part, r i
 	if err == nil && o.Truncate {
 		file, err = e.truncate(ctx, file, 0)
 	}
+
+	// A write beyond the end first fills the gap with zeros.
 	if gap := o.Offset - int64(file.Size); err == nil && gap > gapMax {
 		err = fmt.Errorf("offset %d is more than %d bytes beyond the end of the file", o.Offset, gapMax)
 	} else if err == nil && gap > 0 {
 		file, err = e.extend(ctx, file, chunker.NewSizeSplitter(io.LimitReader(zeros{}, gap), gapLeafSize))
 	}
+
+	// Each piece overwrites the bytes that the file has at its offset, and its rest is appended. A short piece is the
+	// last.
 	var piece bytes.Buffer
 	offset := uint64(o.Offset)
 	for n := int64(pieceSize); err == nil && n == pieceSize; offset += uint64(n) {
@@ -125,6 +135,8 @@ func (f *FS) modify(ctx context.Context, d *dag, to block.Putter, file part, r i
 	if err != nil {
 		return codec.Link{}, err
 	}
+
+	// Only a file that records a time gets a new one, and only if it was truncated or written to.
 	if !file.ModTime.IsZero() && (o.Truncate || offset > uint64(o.Offset)) {
 		file.ModTime = time.Now()
 	}
