@@ -60,8 +60,8 @@ type adding struct {
 	flushed time.Time
 }
 
-// add answers with CIDs only when all is on disk, where Kubo names each file as it goes. So the whole upload shares
-// its syncs, and a client that has seen a CID can rely on it.
+// add answers with CIDs only when all blocks are on disk, whereas Kubo reports each file as it goes. So the whole
+// upload shares its syncs, and a client that has seen a CID can rely on it.
 func (s *server) add(ctx context.Context, c *call) (err error) {
 	a := &adding{call: c, put: discard{}}
 	if err := checkAdd(c.options); err != nil {
@@ -99,7 +99,7 @@ func (s *server) keepAdded(ctx context.Context, c *call, w *node.BlockWriter, ro
 	if c.bool("pin", true) {
 		err = w.Pin(ctx, c.text("pin-name", ""), cids...)
 	} else if err = w.Flush(ctx); err == nil {
-		_ = s.node.ProvideAll(ctx, cids) // refused offline, and for what a share has too
+		_ = s.node.ProvideAll(ctx, cids) // refused offline, and for blocks that a share has too
 	}
 	for i := 0; err == nil && c.has("to-files") && i < len(roots); i++ {
 		err = s.filesPut(ctx, dst, roots[i].Name, roots[i].Cid)
@@ -143,7 +143,7 @@ func (a *adding) readAll(ctx context.Context) (err error) {
 	return errors.New("expected a file argument")
 }
 
-// read takes in the next part, in whose path folders may be implied.
+// read adds the next part. Its path may imply folders that have no part of their own.
 func (a *adding) read(ctx context.Context, p part) error {
 	if a.tree != nil {
 		if below, ok := strings.CutPrefix(p.path, a.top.path+"/"); ok {
@@ -206,7 +206,7 @@ func (a *adding) makeDir(below string, p part) error {
 
 func parentOf(below string) string { return below[:max(0, strings.LastIndexByte(below, '/'))] }
 
-// readEntry takes in a part that lies in the tree.
+// readEntry adds a part that lies in the tree.
 func (a *adding) readEntry(ctx context.Context, below string, p part) (err error) {
 	if bare := a.bare; bare != nil && strings.HasPrefix(below, bare.path+"/") {
 		err = a.makeDir(bare.path, *bare)

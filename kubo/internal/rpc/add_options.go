@@ -89,6 +89,8 @@ func profileOf(o options) (p build.Profile, err error) {
 	if p.Hash == multihash.IDENTITY {
 		return p, unsupported("add with the identity hash")
 	}
+
+	// CIDv0 is the default, but any other hash function than sha2-256 implies CIDv1.
 	switch version := o.int("cid-version", -1); {
 	case version < -1 || version > 1:
 		return p, fmt.Errorf("unknown CID version: %d", version)
@@ -97,10 +99,13 @@ func profileOf(o options) (p build.Profile, err error) {
 	default:
 		p.V0 = version != 1 && p.Hash == multihash.SHA2_256
 	}
+
+	// Raw leaves are the default of CIDv1. A raw block cannot record a mode or a time, so those options turn them off.
 	p.Leaves = build.WrappedLeaves
 	if o.bool("raw-leaves", !p.V0) && !hasMetadata(o) {
 		p.Leaves = build.RawLeaves
 	}
+
 	if links := o.int("max-file-links", 0); links < 0 || links == 1 || links > 1<<13 {
 		return p, fmt.Errorf("max-file-links must be between 2 and %d", 1<<13)
 	} else if links != 0 {
@@ -111,6 +116,7 @@ func profileOf(o options) (p build.Profile, err error) {
 		return p, errors.New("max-hamt-fanout must be a power of 2 between 8 and 1024")
 	}
 	p.ShardFanout = int(fanout)
+
 	if chunker := o.text("chunker", ""); chunker != "" && chunker != "default" {
 		p.ChunkSize, err = parseChunker(chunker)
 	}

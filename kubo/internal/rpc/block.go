@@ -128,7 +128,7 @@ func (s *server) putBlocks(ctx context.Context, c *call, read func(io.Reader) (b
 	if err := w.Pin(ctx, "", cids...); !errors.Is(err, block.ErrNotFound) {
 		return err
 	}
-	for _, root := range cids { // some links are elsewhere
+	for _, root := range cids { // some linked blocks must be fetched
 		if _, err := s.node.Pin(ctx, unixfs.Path{Root: root}, "", nil); err != nil {
 			return err
 		}

@@ -32,6 +32,7 @@ type call struct {
 	bytes  bool // the answer is not JSON
 }
 
+// newCall parses a request against its row of the command table. args are the arguments from the URL's path.
 func newCall(w http.ResponseWriter, r *http.Request, cmd command, args []string) (*call, error) {
 	query, err := url.ParseQuery(r.URL.RawQuery)
 	if err != nil {
@@ -41,6 +42,8 @@ func newCall(w http.ResponseWriter, r *http.Request, cmd command, args []string)
 	if c.options, err = parseOptions(query, cmd); err != nil {
 		return nil, err
 	}
+
+	// Every command takes these options.
 	if enc := c.text("encoding", "json"); enc != "json" {
 		return nil, unsupported(fmt.Sprintf("the encoding %.20q, only json", enc))
 	}
@@ -54,6 +57,8 @@ func newCall(w http.ResponseWriter, r *http.Request, cmd command, args []string)
 		}
 		c.base = &base
 	}
+
+	// A command may answer while it still reads its upload, as add does with progress. HTTP/1 needs full duplex for that.
 	if cmd.body != bodyIgnored {
 		c.upload = newUpload(r)
 	}

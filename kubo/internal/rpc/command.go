@@ -42,6 +42,8 @@ const (
 // options are the parsed options of a call, by their first names. A declared option that is absent is nil.
 type options map[string]any
 
+// parseOptions reads the options that cmd declares, and those that every command takes. An option may be given only
+// once, under any of its names.
 func parseOptions(query url.Values, cmd command) (options, error) {
 	o := make(options)
 	for _, kind := range []struct {
@@ -59,6 +61,8 @@ func parseOptions(query url.Values, cmd command) (options, error) {
 			for alias := range strings.SplitSeq(option, "|") {
 				values = append(values, query[alias]...)
 			}
+
+			// An absent option gets an entry too, so that has can tell it from an undeclared one.
 			o[name] = nil
 			if len(values) == 0 {
 				continue

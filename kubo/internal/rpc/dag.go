@@ -39,6 +39,7 @@ func converterNamed(name string) (converter, uint64, error) {
 	return v, uint64(code), err
 }
 
+// dagPut converts each uploaded value from the input codec to the store codec, and stores it as a block.
 func (s *server) dagPut(ctx context.Context, c *call) error {
 	in, _, inErr := converterNamed(c.text("input-codec", "dag-json"))
 	out, code, outErr := converterNamed(c.text("store-codec", "dag-cbor"))
@@ -46,6 +47,8 @@ func (s *server) dagPut(ctx context.Context, c *call) error {
 	if err := errors.Join(inErr, outErr, hashErr); err != nil {
 		return err
 	}
+
+	// The CIDs are sent only when all blocks are on disk.
 	type result struct{ Cid link }
 	var results []result
 	err := s.putBlocks(ctx, c, func(r io.Reader) (b block.Block, _ error) {
@@ -122,7 +125,7 @@ type dagSummary struct {
 	DagStats     []dagStat
 }
 
-// dagStat sends the summary alone, where Kubo may send one for each block before it.
+// dagStat sends only the final summary, whereas Kubo may send one for each block before it.
 func (s *server) dagStat(ctx context.Context, c *call) error {
 	g := s.node.Session(ctx)
 	var sum dagSummary
@@ -135,6 +138,9 @@ func (s *server) dagStat(ctx context.Context, c *call) error {
 		if len(at.fields) > 0 {
 			return errors.New("cannot return size for anything other than a DAG with a root CID")
 		}
+
+		// A block counts once for each argument that reaches it: in TotalSize for the first, and in SharedSize for
+		// the later ones.
 		stat := dagStat{Cid: c.spell(at.cid)}
 		err = walk(ctx, g, at.cid, func(e edge) (block.Block, error) {
 			before := lastRoot[e.Cid]
@@ -155,6 +161,7 @@ func (s *server) dagStat(ctx context.Context, c *call) error {
 		}
 		sum.DagStats = append(sum.DagStats, stat)
 	}
+
 	sum.UniqueBlocks = len(lastRoot)
 	if sum.TotalSize > 0 {
 		sum.Ratio = float32(sum.TotalSize+sum.SharedSize) / float32(sum.TotalSize)
@@ -217,6 +224,7 @@ type importing struct {
 	stats  importStats
 }
 
+// read verifies and stores the blocks of one CAR archive, and collects its roots without duplicates.
 func (im *importing) read(ctx context.Context, r io.Reader) error {
 	archive, err := car.NewReader(r)
 	if err != nil {
@@ -230,6 +238,7 @@ func (im *importing) read(ctx context.Context, r io.Reader) error {
 	if len(im.roots) > resultsMax {
 		return errTooManyResults
 	}
+
 	for {
 		id, data, err := archive.Next()
 		if err == io.EOF {

@@ -122,7 +122,7 @@ func (s *server) filesCp(ctx context.Context, c *call) error {
 	return nil
 }
 
-// filesPut links what an add has stored into MFS, for its option to-files. A dst that is empty or ends in a slash is
+// filesPut links the root of an add into MFS, for its option to-files. A dst that is empty or ends in a slash is
 // a folder, in which the entry gets the upload's name. The caller keeps the blocks from collection until it returns.
 func (s *server) filesPut(ctx context.Context, dst, name string, root cid.Cid) error {
 	if name == "" {
@@ -141,7 +141,7 @@ func (s *server) filesMv(ctx context.Context, c *call) error {
 	return s.filesOf(c).Move(ctx, c.args[0], c.args[1])
 }
 
-// filesRm goes on after a path that fails. Its error names them all, where Kubo streams them before a late error.
+// filesRm continues after a path that fails. Its error names them all, whereas Kubo streams them before a late error.
 func (s *server) filesRm(ctx context.Context, c *call) error {
 	how := mfs.FileOnly
 	if c.bool("force", false) {

@@ -38,10 +38,10 @@ type keyObject struct {
 	ID   string `json:"Id"`
 }
 
-// keySpelling spells a key as the option ipns-base asks.
+// keySpelling encodes a key's ID in the base that the option ipns-base names.
 type keySpelling func(node.Key) keyObject
 
-// spellingKeys reads the option ipns-base for a command, before that can change anything.
+// spellingKeys reads the option ipns-base before a command runs, so that a bad value changes no key.
 func spellingKeys(run func(context.Context, *call, keySpelling) error) func(context.Context, *call) error {
 	return func(ctx context.Context, c *call) error {
 		name := c.text("ipns-base", "base36")

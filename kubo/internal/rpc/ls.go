@@ -32,6 +32,8 @@ type lsObject struct {
 
 type lsOutput struct{ Objects []lsObject }
 
+// ls lists the entries below each argument. With the option stream it sends each entry as an object of its own.
+// Otherwise it collects up to resultsMax entries, and sends one object with each argument's entries sorted by name.
 func (s *server) ls(ctx context.Context, c *call) error {
 	g, stream := s.node.Session(ctx), c.bool("stream", false)
 	var out lsOutput
@@ -42,6 +44,7 @@ func (s *server) ls(ctx context.Context, c *call) error {
 			return err
 		}
 		defer g.Hold(at.cid)()
+
 		object := lsObject{Hash: arg, Links: []lsLink{}}
 		for entry, err := range entries(ctx, g, at.cid, c.bool("resolve-type", true) || c.bool("size", true)) {
 			var l lsLink
@@ -61,9 +64,11 @@ func (s *server) ls(ctx context.Context, c *call) error {
 				return err
 			}
 		}
+
 		slices.SortStableFunc(object.Links, func(a, b lsLink) int { return strings.Compare(a.Name, b.Name) })
 		out.Objects = append(out.Objects, object)
 	}
+
 	if stream {
 		return nil
 	}
@@ -78,6 +83,7 @@ func entries(ctx context.Context, g block.Getter, root cid.Cid, stat bool) iter.
 			yield(unixfs.Link{}, err)
 			return
 		}
+
 		list := unixfs.Names
 		if stat {
 			list = unixfs.List
@@ -86,6 +92,8 @@ func entries(ctx context.Context, g block.Getter, root cid.Cid, stat bool) iter.
 			list(ctx, g, root)(yield)
 			return
 		}
+
+		// The block is no folder. Of its children, only dag-pb nodes are read for stat.
 		links, err := codec.Links(b)
 		if err != nil {
 			yield(unixfs.Link{}, err)

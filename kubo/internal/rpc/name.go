@@ -74,7 +74,7 @@ func (c *call) publishOptions() (o node.PublishOptions, err error) {
 	return o, nil
 }
 
-// namePublish succeeds without peers, where Kubo fails: the record is durable, and is sent once there are some.
+// namePublish succeeds without peers, whereas Kubo fails: the record is durable, and is sent once there are some.
 func (s *server) namePublish(ctx context.Context, c *call) error {
 	o, err := c.publishOptions()
 	if err != nil {
@@ -210,11 +210,15 @@ func ifRead[T any](v T, err error) *T {
 	return &v
 }
 
+// nameInspect describes the IPNS record in the body. With the option verify it also validates the record for a name.
+// An invalid record is then a result, and no error.
 func nameInspect(_ context.Context, c *call) error {
 	data, err := c.smallFile(int64(ipns.MaxRecordSize))
 	if err != nil {
 		return err
 	}
+
+	// The record is decoded twice, since only the protobuf shows whether it has the fields of version 1.
 	var raw ipnspb.IpnsRecord
 	record, err := ipns.UnmarshalRecord(data)
 	if err == nil {
@@ -223,6 +227,7 @@ func nameInspect(_ context.Context, c *call) error {
 	if err != nil {
 		return err
 	}
+
 	out := inspection{PbSize: proto.Size(&raw), SignatureType: "V2"}
 	if len(raw.GetSignatureV1())+len(raw.GetValue()) > 0 {
 		out.SignatureType = "V1+V2"
@@ -235,6 +240,7 @@ func nameInspect(_ context.Context, c *call) error {
 	if c.bool("dump", true) {
 		out.HexDump = hex.Dump(data)
 	}
+
 	if c.has("verify") {
 		name, err := ipns.NameFromString(c.text("verify", ""))
 		if err != nil {

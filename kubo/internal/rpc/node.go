@@ -47,7 +47,8 @@ func (s *server) version(_ context.Context, c *call) error {
 	})
 }
 
-// healthy says that the node is alive, as Kubo's container asks it. A node that is alone or full is not to be restarted.
+// healthy is the liveness check that Kubo's container calls. A node without peers or disk space passes, since it
+// should not be restarted.
 func (s *server) healthy(_ context.Context, c *call) error {
 	if notify.Closed(s.stopping) {
 		return errors.New("the daemon is shutting down")
@@ -101,7 +102,7 @@ func (s *server) repoGC(ctx context.Context, c *call) error {
 	return err
 }
 
-// repoVerify gives counts alone: a damaged block may be private.
+// repoVerify reports only counts, because a damaged block may be private.
 func (s *server) repoVerify(ctx context.Context, c *call) error {
 	res, err := s.node.Verify(ctx, node.VerifyOptions{})
 	if err != nil {

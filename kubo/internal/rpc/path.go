@@ -99,7 +99,7 @@ func (s *server) resolveAll(ctx context.Context, g block.Getter, args []string) 
 	return cids, nil
 }
 
-// resolvePath is the call resolve.
+// resolvePath implements the command resolve.
 func (s *server) resolvePath(ctx context.Context, c *call) error {
 	arg := c.args[0]
 	if strings.HasPrefix(arg, "/ipns/") && !c.bool("recursive", true) {
@@ -114,7 +114,7 @@ func (s *server) resolvePath(ctx context.Context, c *call) error {
 		namespace = "/ipld/"
 	}
 	if root, _, _ := strings.Cut(strings.TrimPrefix(arg, namespace), "/"); c.base == nil {
-		c.base = baseOf(root) // the answer is spelled like the question
+		c.base = baseOf(root) // the answer uses the argument's multibase
 	}
 	return c.reply(struct{ Path string }{namespace + strings.Join(append([]string{c.spell(at.cid)}, at.fields...), "/")})
 }

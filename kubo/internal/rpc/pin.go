@@ -65,16 +65,20 @@ func (m *pinMeter) total() pinEvent {
 	return pinEvent{Progress: m.before.Progress + m.last.Progress, Bytes: m.before.Bytes + m.last.Bytes}
 }
 
+// pinAdd pins its arguments one after another, and waits for content that the network lacks so far. After an error
+// the earlier pins stay.
 func (s *server) pinAdd(ctx context.Context, c *call) error {
 	name := c.text("name", "")
 	if err := checkPinName(name); err != nil {
 		return err
 	}
+
 	meter := &pinMeter{call: c, sent: time.Now()}
 	var report func(node.PinProgress)
 	if c.bool("progress", false) {
 		report = meter.update
 	}
+
 	roots, err := s.awaitRoots(ctx, c)
 	if err != nil {
 		return err
@@ -97,6 +101,8 @@ func (s *server) pinAdd(ctx context.Context, c *call) error {
 		meter.before, meter.last = meter.total(), pinEvent{}
 		result.Pins = append(result.Pins, c.spell(root))
 	}
+
+	// With the option progress the answer is a stream: the final count, unless it is 0, and then the pins.
 	if report == nil {
 		return c.reply(result)
 	}

@@ -38,11 +38,15 @@ type listedPin struct {
 	Type pinType
 }
 
+// pinLs lists all pins of the wanted type, or those of its arguments.
 func (s *server) pinLs(ctx context.Context, c *call) error {
 	wanted := pinType(c.text("type", string(anyPin)))
 	if !slices.Contains([]pinType{anyPin, recursive, direct, indirect}, wanted) {
 		return fmt.Errorf("invalid type '%.40s', must be one of {direct, indirect, recursive, all}", wanted)
 	}
+
+	// found sends each pin at once with the option stream, and otherwise collects them for one object. A pin's name
+	// is shown only if the client asks for names or filters by one.
 	type entry struct {
 		Type pinType
 		Name string
@@ -58,6 +62,7 @@ func (s *server) pinLs(ctx context.Context, c *call) error {
 		keys[p.Cid] = entry{p.Type, p.Name}
 		return nil
 	}
+
 	list := s.listAllPins
 	if len(c.args) > 0 {
 		list = s.listNamedPins
@@ -149,6 +154,9 @@ func (s *server) listNamedPins(ctx context.Context, c *call, wanted pinType, fou
 	if err != nil {
 		return err
 	}
+
+	// Look up each argument's own pin. If indirect pins are wanted, an argument without a pin, or with only a direct
+	// one that is not wanted, stays open.
 	results, open := make(map[cid.Cid]listedPin), cid.NewSet()
 	for _, id := range cids {
 		switch p, err := s.findPin(ctx, id); {
@@ -160,6 +168,8 @@ func (s *server) listNamedPins(ctx context.Context, c *call, wanted pinType, fou
 			open.Add(id)
 		}
 	}
+
+	// Search for the open ones below the recursive pins. That may read every pinned DAG, so it ends at the last find.
 	if open.Len() > 0 {
 		pins, err := s.publicPins(ctx)
 		if err == nil {
@@ -178,6 +188,7 @@ func (s *server) listNamedPins(ctx context.Context, c *call, wanted pinType, fou
 			return err
 		}
 	}
+
 	if i := slices.IndexFunc(cids, func(id cid.Cid) bool { return results[id].Cid == "" }); i >= 0 {
 		return fmt.Errorf("path '%s' is not pinned", c.args[i]) // ipfs-cluster compares the last words
 	}
@@ -203,10 +214,13 @@ func (s *server) pinVerify(ctx context.Context, c *call) error {
 	if verbose && quiet {
 		return errors.New("the --verbose and --quiet options can not be used at the same time")
 	}
+
 	pins, err := s.publicPins(ctx)
 	if err != nil {
 		return err
 	}
+
+	// The session is local, so a missing block is reported instead of fetched. A bad block does not end the walk.
 	g := s.node.Session(node.LocalOnly(ctx))
 	for _, p := range slices.DeleteFunc(pins, func(p node.Pin) bool { return p.Direct }) {
 		status, seen := pinStatus{Cid: c.spell(p.Cid), Ok: true}, cid.NewSet()

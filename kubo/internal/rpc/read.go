@@ -52,6 +52,9 @@ func (s *server) cat(ctx context.Context, c *call) error {
 	if left < 0 {
 		return errors.New("cannot specify negative length")
 	}
+
+	// All files are resolved before the first byte is sent. So the header has the total length, and a bad argument
+	// still gets an error status.
 	g := s.node.Session(ctx)
 	var spans []span
 	var total int64
@@ -71,10 +74,13 @@ func (s *server) cat(ctx context.Context, c *call) error {
 		if file.Type == unixfs.TypeDir {
 			return errors.New("this dag node is a directory")
 		}
+
+		// The file uses up its part of the offset and of the length, and the rest applies to the next files.
 		skip := min(offset, int64(file.Size))
 		take := min(left, int64(file.Size)-skip)
 		spans, offset, left, total = append(spans, span{file, skip, take}), offset-skip, left-take, total+take
 	}
+
 	w := c.stream("text/plain", total)
 	for _, part := range spans {
 		if err := part.copy(ctx, g, adapter.Of(s.node).FileOptions(), w); err != nil {
@@ -127,6 +133,7 @@ func (s *server) get(ctx context.Context, c *call) error {
 	if compress && c.has("compression-level") && (level < 1 || level > 9) {
 		return errors.New("compression level must be between 1 and 9")
 	}
+
 	p, err := s.parsePath(ctx, c.args[0])
 	if err != nil {
 		return err
@@ -140,10 +147,13 @@ func (s *server) get(ctx context.Context, c *call) error {
 	if err != nil {
 		return err
 	}
+
+	// The size is for the client's progress bar. It is that of the content, not that of the answer.
 	name, size := path.Base(path.Clean(c.args[0])), int64(top.Size)
 	if top.Type == unixfs.TypeDir {
 		size = s.sizeBelow(ctx, top.Link)
 	}
+
 	if !compress {
 		out := bufio.NewWriterSize(c.stream("application/x-tar", size), archiveBufferSize)
 		if err := writeTar(out, tree, top, name); err != nil {
@@ -151,6 +161,7 @@ func (s *server) get(ctx context.Context, c *call) error {
 		}
 		return out.Flush()
 	}
+
 	out, _ := gzip.NewWriterLevel(c.stream("application/gzip", size), int(level)) // the level was checked
 	switch {
 	case c.bool("archive", false):

@@ -16,7 +16,7 @@ import (
 // walkAhead is how many siblings a walk asks peers for before it needs them.
 const walkAhead = 32
 
-// edge is a link on a walk. The root's has depth 0, and comes from nowhere.
+// edge is a link on a walk. The edge to the root has depth 0, and its from is undefined.
 type edge struct {
 	codec.Link
 	from  cid.Cid
@@ -63,14 +63,18 @@ func (s *server) refs(ctx context.Context, c *call) error {
 		}
 		format = "<src> -> <dst>"
 	}
+
 	g := s.node.Session(ctx)
 	roots, err := s.resolveAll(ctx, g, c.args)
 	seen := make(map[cid.Cid]int64) // the least depth; only with unique
 	visit := func(e edge) (block.Block, error) {
+		// With unique, a block is listed once. Under a depth limit it is still walked again if it turns up nearer to a
+		// root, because more of its descendants are then within the limit. A root is walked, but not listed.
 		depth, again := seen[e.Cid]
 		if again && e.depth > 0 && (depthMax < 0 || depth <= e.depth) {
 			return block.Block{}, nil
 		}
+
 		b, err := g.Get(ctx, e.Cid)
 		if err == nil && e.depth > 0 && !again {
 			text := strings.ReplaceAll(strings.ReplaceAll(format, "<src>", c.spell(e.from)), "<dst>", c.spell(e.Cid))
@@ -79,11 +83,14 @@ func (s *server) refs(ctx context.Context, c *call) error {
 		if unique && e.depth > 0 {
 			seen[e.Cid] = e.depth
 		}
+
+		// The zero Block keeps walk from descending.
 		if e.depth == depthMax {
 			b = block.Block{}
 		}
 		return b, err
 	}
+
 	for i := 0; err == nil && i < len(roots); i++ {
 		err = walk(ctx, g, roots[i], visit)
 	}

@@ -65,7 +65,8 @@ func (s *server) findPeer(ctx context.Context, c *call) error {
 	return c.emit(&routing.QueryEvent{Type: routing.FinalPeer, Responses: []*peer.AddrInfo{&info}})
 }
 
-// provide returns when the orders are on disk. The records are published soon after, and again while the blocks stay.
+// provide returns when its schedule is on disk. The provider records are published soon after, and republished while
+// the blocks stay.
 func (s *server) provide(ctx context.Context, c *call) error {
 	g, all := s.node.Session(node.LocalOnly(ctx)), cid.NewSet()
 	roots, err := s.resolveAll(ctx, g, c.args)

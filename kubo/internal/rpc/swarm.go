@@ -98,7 +98,7 @@ func (s *server) swarmPeers(ctx context.Context, c *call) error {
 			}
 		}
 		if id, err := peer.Decode(p.ID); err == nil && wants("identify") {
-			conn.Identify, _ = s.identify(node.LocalOnly(ctx), id) // what is known of a peer that has just left
+			conn.Identify, _ = s.identify(node.LocalOnly(ctx), id) // a peer that has just left gets the known fields
 		}
 		list = append(list, conn)
 	}

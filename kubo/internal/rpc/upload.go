@@ -20,7 +20,7 @@ import (
 )
 
 const (
-	// uploadBufferSize spares mime/multipart, which reads 4 KiB at a time, most system calls.
+	// uploadBufferSize saves most system calls, since mime/multipart reads 4 KiB at a time.
 	uploadBufferSize = 64 << 10
 	// bodyArgsSizeMax bounds the arguments in a body, in bytes: about 250,000 CIDs.
 	bodyArgsSizeMax = 16 << 20
@@ -100,6 +100,7 @@ func (c *call) firstFile() (io.Reader, error) {
 	return p.Reader, err
 }
 
+// next returns the next part, or io.EOF after the last. Its headers give its kind, path, mode and time.
 func (u *upload) next() (part, error) {
 	raw, err := u.parts.NextRawPart()
 	if err == io.EOF {
@@ -110,6 +111,7 @@ func (u *upload) next() (part, error) {
 	if err != nil {
 		return part{}, fmt.Errorf("read the request's body: %w", err)
 	}
+
 	p := part{Reader: content{raw}, kind: unixfs.TypeFile}
 	switch kind, _, _ := strings.Cut(raw.Header.Get("Content-Type"), ";"); strings.ToLower(strings.TrimSpace(kind)) {
 	case "application/x-directory", "multipart/form-data":
@@ -117,12 +119,16 @@ func (u *upload) next() (part, error) {
 	case "application/symlink":
 		p.kind = unixfs.TypeSymlink
 	}
+
 	// Part.FileName would drop the folders. Without the header, a part has no name.
 	disposition := raw.Header.Get("Content-Disposition")
 	_, params, err := mime.ParseMediaType(disposition)
 	if err != nil && disposition != "" {
 		return part{}, fmt.Errorf("read the header Content-Disposition %.200q: %w", disposition, err)
 	}
+
+	// Clients escape the name, but one that does not decode is taken as it is. Cleaning it below a slash removes
+	// every "..".
 	name := params["filename"]
 	if plain, err := url.QueryUnescape(name); err == nil {
 		name = plain
@@ -131,6 +137,7 @@ func (u *upload) next() (part, error) {
 		return part{}, fmt.Errorf("read the file name %.64q…: it is longer than %d bytes", name, unixfs.PathSizeMax)
 	}
 	p.path = path.Clean("/" + name)[1:]
+
 	if p.mode, p.mtime, err = parseMetadata(params["name"]); err != nil {
 		return part{}, fmt.Errorf("read the mode and mtime of %q: %w", p.path, err)
 	}
