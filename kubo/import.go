@@ -25,7 +25,7 @@ const (
 	NoBlocks           // and no pin or MFS either
 )
 
-// Problem is something that stayed behind.
+// Problem describes an item that could not be imported.
 type Problem struct {
 	Kind  string `json:"kind"` // block, pin, mfs, key, name, denylist or state
 	Cid   string `json:"cid,omitempty"`
@@ -33,7 +33,7 @@ type Problem struct {
 	Cause string `json:"cause"`
 }
 
-// Progress says how far an import is. It counts only what the node lacked at the start.
+// Progress describes a running import. It counts only what the node lacked at the start.
 type Progress struct {
 	Bytes      int64 `json:"bytes"`
 	TotalBytes int64 `json:"total_bytes"`
@@ -68,7 +68,7 @@ type ImportOptions struct {
 	Problem  func(Problem)
 }
 
-// Plan is what an import has to do.
+// Plan lists the pins and blocks that an import has to copy.
 type Plan struct {
 	checkDenylist func([]byte) (warnings []string, _ error)
 
@@ -92,12 +92,15 @@ func (r *Repo) Prepare(ctx context.Context, n *node.Node, o ImportOptions) (*Pla
 	if o.Scope == NoBlocks {
 		return p, nil
 	}
+
 	if err := from.CheckStores(); err != nil {
 		return nil, err
 	}
 	if err := p.listRoots(ctx, n); err != nil {
 		return nil, err
 	}
+
+	// Find the blocks that the node lacks. One that Kubo has both in flatfs and in a user's file counts once.
 	err := from.EachBlock(ctx, func(c cid.Cid, size int64) error {
 		_, listed := p.lacking[string(c.Hash())]
 		if stored, _ := adapter.Of(n).CopyIn(ctx, c); !stored && !listed { // Get reports a CID that no block may have
@@ -108,6 +111,8 @@ func (r *Repo) Prepare(ctx context.Context, n *node.Node, o ImportOptions) (*Pla
 	if err != nil {
 		return nil, fmt.Errorf("list Kubo's blocks: %w", err)
 	}
+
+	// Under this scope only the blocks of pins and MFS need space.
 	if o.Scope == RootedBlocks {
 		if p.size, err = p.rootedSize(ctx); err != nil {
 			return nil, err
@@ -174,8 +179,8 @@ func (p *Plan) rootedSize(ctx context.Context) (size int64, _ error) {
 	return min(size, p.size), nil
 }
 
-// Run imports into n, which has the repo that Prepare saw. What cannot be imported goes to ImportOptions.Problem. An error
-// means that the node takes no more, or that ctx has ended.
+// Run imports into n, which has the repo that Prepare saw. Items that cannot be imported go to ImportOptions.Problem.
+// An error means that the node accepts no more writes, or that ctx has ended.
 func (p *Plan) Run(ctx context.Context, n *node.Node) (Result, error) {
 	err := p.importNames(ctx, n)
 	if err == nil && p.o.Scope != NoBlocks {
@@ -214,7 +219,7 @@ func (p *Plan) importNames(ctx context.Context, n *node.Node) error {
 	return nil
 }
 
-// count records how one item went. It returns err if the next items would fail too.
+// count records the outcome of one item. It returns err if the next items would fail too.
 func (p *Plan) count(ctx context.Context, done *int, item Problem, err error) error {
 	switch {
 	case err == nil:

@@ -52,6 +52,8 @@ func (t *Translation) addresses(c fsrepo.Config, private, identity bool) {
 	isOff := func(addr string) bool { // Kubo did not listen there either
 		return c.Text("Swarm.Transports.Network."+string(transportOf(addr))) == "false" || (private && strings.Contains(addr, "/udp/"))
 	}
+
+	// Sort Kubo's addresses into those to listen on, those to announce, and those that are left to a note.
 	swarm, found := c.Lookup("Addresses.Swarm")
 	var listen, announce, left []string
 	for _, addr := range slices.DeleteFunc(strings.Fields(swarm), isOff) {

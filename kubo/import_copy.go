@@ -30,7 +30,7 @@ const (
 	nameSizeMax = 255
 )
 
-// copier copies blocks, and makes their roots.
+// copier copies blocks into the node, and then creates the pins and the MFS entry that keep them.
 type copier struct {
 	*Plan
 	node     *node.Node       // the owner's, since Kubo may have pinned blocks that a share has too
@@ -78,7 +78,7 @@ func (c *copier) stage(ctx context.Context, step func(context.Context) error) er
 	})
 }
 
-// copy reads a block and adds it to the batch. For one that Kubo has lost, the node's public copy does too.
+// copy reads a block and adds it to the batch. If Kubo has lost it, the node's public copy is used.
 func (c *copier) copy(ctx context.Context, id cid.Cid) (block.Block, error) {
 	b, err := c.from.Get(ctx, id)
 	if err != nil {
@@ -115,7 +115,7 @@ func (c *copier) flush(ctx context.Context) error {
 	return nil
 }
 
-// copyPins takes one group off the list of pins.
+// copyPins copies the blocks of the next group of pins, and then pins those whose DAGs are complete.
 func (c *copier) copyPins(ctx context.Context) error {
 	var complete []fsrepo.Pin
 	for i := 0; len(c.pins) > 0 && i < groupPins && c.staged < groupSize; i++ {

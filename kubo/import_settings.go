@@ -25,7 +25,7 @@ type Setting struct {
 // Translation is Kubo's configuration in this program's terms.
 type Translation struct {
 	Settings    []Setting
-	Notes       []string // about what has no counterpart
+	Notes       []string // about the keys that have no counterpart
 	Public      bool     // Kubo was in the public network
 	Unannounced string   // the choice that kept Kubo's pins out of the DHT, if any
 }
@@ -155,7 +155,7 @@ func (t *Translation) peering(c fsrepo.Config) (located []string) {
 	return located
 }
 
-// discovery keeps the ways of being found and reached that Kubo had turned off.
+// discovery turns off mDNS and NAT traversal if Kubo had them off.
 func (t *Translation) discovery(c fsrepo.Config) {
 	if c.Text("Discovery.MDNS.Enabled") == "false" {
 		t.set("mdns", "false")
@@ -210,6 +210,8 @@ func (t *Translation) gateway(c fsrepo.Config) {
 
 // profile gives an add the CIDs that it had in Kubo: over RPC by options, and on the command line by a profile.
 func (t *Translation) profile(c fsrepo.Config) {
+	// Each key that differs from its neutral value becomes a default option of add, if add accepts it. A row without
+	// an option has no counterpart, so it is never accepted.
 	var add rpc.AddDefaults
 	exact := true
 	for _, row := range []struct{ key, option, neutral string }{
@@ -238,7 +240,10 @@ func (t *Translation) profile(c fsrepo.Config) {
 		exact = false
 		t.note("not imported: %s=%s, so add gives other CIDs than in Kubo, also over the RPC API", row.key, value)
 	}
+
 	t.set("kubo_api_add", add...)
+
+	// The command line has only named profiles, so it follows Kubo only if all keys together equal one of them.
 	p, _ := add.Profile() // tried above
 	name := nameOf(p)
 	if name != build.V0_2015.Name {

@@ -13,10 +13,10 @@ import (
 	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
 
-// gap is the error for a block that a walk goes on without.
+// gap is the error for a missing or damaged block, which does not end a walk.
 type gap struct{ error }
 
-// gaps are those of one walk.
+// gaps counts the gaps of one walk, and keeps the first.
 type gaps struct {
 	count int
 	first error
