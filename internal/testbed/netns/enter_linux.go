@@ -12,13 +12,13 @@ import (
 
 const (
 	deviceName   = "wan"
-	deviceQueue  = 10_000 // packets that wait for this process: losses are for the model to decide
+	deviceQueue  = 10_000 // packets that wait for this process; enough that only the model loses any
 	cloneDevice  = "/dev/net/tun"
 	loopbackName = "lo"
 )
 
-// enter takes the calling thread into a network namespace of its own, and returns the
-// device that is its way out. The thread cannot come back.
+// enter moves the calling thread into a new network namespace, and returns the TUN device that is its only exit. The
+// thread cannot return to its old namespace.
 func enter(addr netip.Prefix, mtu int) (*os.File, error) {
 	if err := unix.Unshare(unix.CLONE_NEWNET); err != nil {
 		return nil, &UnavailableError{fmt.Errorf("make a namespace: %w", err)}
@@ -33,7 +33,7 @@ func enter(addr netip.Prefix, mtu int) (*os.File, error) {
 	return tun, nil
 }
 
-// follow takes the calling thread into the namespace of a host. The thread cannot come back.
+// follow moves the calling thread into the namespace of a host. The thread cannot return to its old namespace.
 func follow(h *Host) error {
 	var ns *os.File
 	if err := h.Do(func() (err error) { ns, err = os.Open("/proc/thread-self/ns/net"); return err }); err != nil {
@@ -62,11 +62,13 @@ func openTUN() (*os.File, error) {
 
 // configure gives the calling thread's namespace its addresses and its route.
 func configure(addr netip.Prefix, mtu int) error {
+	// The socket carries no traffic. The ioctls of netdevice(7) need one, and act on its namespace.
 	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
 		return fmt.Errorf("configure %s: %w", addr, err)
 	}
 	defer unix.Close(fd)
+
 	ip, mask := addr.Addr().As4(), net.CIDRMask(addr.Bits(), 32)
 	up := func(r *unix.Ifreq) error { r.SetUint16(unix.IFF_UP | unix.IFF_RUNNING); return nil }
 	for _, s := range []struct {
@@ -92,5 +94,6 @@ func configure(addr netip.Prefix, mtu int) error {
 			return fmt.Errorf("configure %s of %s (request %#x): %w", s.device, addr, s.request, err)
 		}
 	}
+
 	return routeAll()
 }

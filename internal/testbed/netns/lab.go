@@ -18,29 +18,28 @@ import (
 type Lab struct {
 	hosts []*Host
 	tuns  []*os.File
-	poke  chan struct{} // something is due earlier than before
+	poke  chan struct{} // wakes deliver when a new packet is the next one due
 	done  chan struct{} // closed by Close
 	tasks sync.WaitGroup
 	once  sync.Once
-	nice  int // of this process without a lab
+	nice  int // niceness of this process before Open
 
 	mu   sync.Mutex // guards the following
 	net  *link.Net
 	late Lateness
 }
 
-// Lateness is how much later than the model wants it packets have come out.
+// Lateness measures the delay of deliveries beyond the times that the model has set.
 type Lateness struct {
 	Packets int
 	Sum     time.Duration
 	Max     time.Duration
 }
 
-// Mean is the lateness of a packet.
+// Mean returns the average lateness of a packet.
 func (l Lateness) Mean() time.Duration { return l.Sum / time.Duration(max(1, l.Packets)) }
 
-// Open makes a lab. An error of type *UnavailableError says that this machine, or this
-// user, can have none.
+// Open creates a lab. It returns an *UnavailableError if this machine or this user cannot create one.
 func Open(o Options) (*Lab, error) {
 	l := &Lab{
 		net:  link.New(link.Options{Latency: o.Latency, Queue: o.Queue, Seed: o.Seed, Burst: o.Burst, Bucket: o.Bucket}),
@@ -56,6 +55,9 @@ func Open(o Options) (*Lab, error) {
 	if l.nice, err = niceness(); err != nil {
 		return nil, fmt.Errorf("open lab: %w", err)
 	}
+
+	// A namespace belongs to a thread, so each host gets its own. A host behind routers has a private address on its
+	// device, and the model knows it by the public one.
 	for i := range o.Hosts {
 		t := process.NewThread()
 		l.hosts = append(l.hosts, &Host{lab: l, number: i, first: o.hostAddr(i), mtu: o.MTU, thread: t})
@@ -65,6 +67,7 @@ func Open(o Options) (*Lab, error) {
 			own = netip.PrefixFrom(homeAddr(i), homeBits)
 			l.net.SetRouters(i, o.Routers(i)...)
 		}
+
 		var tun *os.File
 		err := t.Do(func() (err error) { tun, err = enter(own, o.MTU); return err })
 		if err != nil {
@@ -72,9 +75,12 @@ func Open(o Options) (*Lab, error) {
 		}
 		l.tuns = append(l.tuns, tun)
 	}
+
 	if !o.Parallel {
-		_ = l.hurry() // without the right to, packets are late more often
+		_ = l.hurry() // without the privilege, packets are late more often
 	}
+
+	// One goroutine for each host feeds the model, and a single one delivers its output.
 	for i, tun := range l.tuns {
 		l.tasks.Go(func() { l.read(i, tun) })
 	}
@@ -82,7 +88,7 @@ func Open(o Options) (*Lab, error) {
 	return l, nil
 }
 
-// hurry lets this process run before all others, but not what it starts in the hosts.
+// hurry raises the scheduling priority of this process, but not that of the programs that it starts in the hosts.
 func (l *Lab) hurry() error {
 	err := setNiceness(max(l.nice-urgency, niceMin))
 	for _, h := range l.hosts {
@@ -91,7 +97,7 @@ func (l *Lab) hurry() error {
 	return err
 }
 
-// Hosts are all hosts.
+// Hosts returns all hosts.
 func (l *Lab) Hosts() []*Host { return l.hosts }
 
 // SetCut separates the groups a and b, or joins them again; see link.Net.
@@ -110,8 +116,8 @@ func (l *Lab) with(f func(*link.Net)) {
 	f(l.net)
 }
 
-// Close removes the hosts. Programs that still run in one keep its namespace, without a
-// way out, unless they are tied.
+// Close removes the hosts. A program that still runs in one keeps its namespace but loses the network, unless it is
+// tied: see process.Command.
 func (l *Lab) Close() error {
 	var err error
 	l.once.Do(func() {
@@ -130,13 +136,13 @@ func (l *Lab) Close() error {
 
 const (
 	packetMax = 1 << 16 // bytes
-	// urgency is how much less nice this process is than its hosts: what it delivers too
-	// late, they take for the network's fault.
+	// urgency is how far the niceness of this process lies below that of its hosts. Their programs cannot tell a late
+	// delivery from a slow network.
 	urgency = 10
 	niceMin = -20
 )
 
-// read takes what a host sends.
+// read passes a host's outgoing packets to the model.
 func (l *Lab) read(host int, tun *os.File) {
 	buf := make([]byte, packetMax)
 	for {
@@ -156,7 +162,7 @@ func (l *Lab) read(host int, tun *os.File) {
 	}
 }
 
-// deliver brings packets out when they are due.
+// deliver writes packets to their hosts' devices when they are due, until the lab is closed.
 func (l *Lab) deliver() {
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
@@ -172,10 +178,14 @@ func (l *Lab) deliver() {
 		}
 		next, has := l.net.Next()
 		l.mu.Unlock()
+
 		for _, d := range due {
 			// It fails when the lab is closed, or the host's queue is full: the packet is lost.
 			_, _ = l.tuns[d.Host].Write(d.Packet)
 		}
+
+		// Sleep until the next event, or until read reports an earlier one. A lab that has fallen behind does not
+		// sleep, but must still notice Close.
 		wait := time.Hour
 		if has {
 			wait = time.Until(next)

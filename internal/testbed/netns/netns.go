@@ -23,19 +23,19 @@ import (
 	"github.com/p2pnode/p2pnode/testground/fabric"
 )
 
-// HostsMax is how many hosts a lab may have: each has a thread, and a program at least.
+// HostsMax is how many hosts a lab may have: each needs a thread and at least one program.
 const HostsMax = 250
 
-// Options say what a lab is like. The zero value is a lab without hosts.
+// Options configure a lab. The zero value is a lab without hosts.
 type Options struct {
 	Hosts int
 	// Latency is how long a packet takes between two hosts, one way. Nil: none.
 	Latency func(from, to int) time.Duration
-	// Queue is how long a packet may wait before a line that is busy. 0: link.DefaultQueue.
+	// Queue is how long a packet may wait for a busy line. 0: link.DefaultQueue.
 	Queue time.Duration
 	// Seed decides jitter and loss.
 	Seed uint64
-	// Burst is how many packets in a row a line with loss loses. 0: one.
+	// Burst is how many consecutive packets a lossy line loses at a time. 0: one.
 	Burst int
 	// Bucket gives each line a policer instead of a queue: so many bytes pass at once, and what exceeds its rate is
 	// dropped. 0: a queue.
@@ -62,8 +62,8 @@ func (e *UnavailableError) Error() string {
 // Unwrap returns the cause.
 func (e *UnavailableError) Unwrap() error { return e.Cause }
 
-// hostAddr is the address of a host. Each has a /16 of its own, as package sim has it, so
-// that nobody takes them for one operator; to the hosts, all of them are neighbours.
+// hostAddr returns the address of a host. As in package sim, each has a /16 of its own, so that peers do not take them
+// for one operator. The hosts see each other in one subnet.
 func (o Options) hostAddr(i int) netip.Addr {
 	if o.Private {
 		return netip.AddrFrom4([4]byte{10, byte(i), 0, 7})
@@ -71,7 +71,7 @@ func (o Options) hostAddr(i int) netip.Addr {
 	return netip.AddrFrom4([4]byte{20, byte(i), 0, 7})
 }
 
-// homeAddr is the one that a host has behind its router.
+// homeAddr returns the private address of a host behind a router.
 func homeAddr(i int) netip.Addr { return netip.AddrFrom4([4]byte{192, 168, byte(i), 2}) }
 
 const (
@@ -127,8 +127,8 @@ func (h *Host) SetRouters(routers ...nat.Options) {
 	h.lab.with(func(n *link.Net) { n.SetRouters(h.number, routers...) })
 }
 
-// Do runs f on a thread inside the host: sockets that f makes and programs that it starts
-// are the host's, and stay so when f has returned. One f runs at a time.
+// Do runs f on a thread in the host's namespace. The sockets that f creates and the programs that it starts stay in
+// that namespace after f has returned. One f runs at a time.
 func (h *Host) Do(f func() error) error { return h.thread.Do(f) }
 
 // DialContext dials a numeric address from the host. Unlike a dial in Do, it holds up nothing else while it waits.
@@ -150,7 +150,7 @@ func (h *Host) SetLine(l fabric.Line) { h.lab.with(func(n *link.Net) { n.SetLine
 // SetGroup puts the host into a group; all begin in group 0.
 func (h *Host) SetGroup(group int) { h.lab.with(func(n *link.Net) { n.SetGroup(h.number, group) }) }
 
-// SetSilent loses everything from and to the host, as if its power were gone.
+// SetSilent drops all packets from and to the host, as if its power were gone.
 func (h *Host) SetSilent(silent bool) {
 	h.lab.with(func(n *link.Net) { n.SetSilent(h.number, silent) })
 }
@@ -161,7 +161,7 @@ func (h *Host) Count() (c nat.Count) {
 	return c
 }
 
-// Traffic returns what went over the host's line so far.
+// Traffic returns the counters of the host's line.
 func (h *Host) Traffic() (t link.Traffic) {
 	h.lab.with(func(n *link.Net) { t = n.Traffic(h.number) })
 	return t

@@ -8,14 +8,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// niceness is how nice the calling thread is.
+// niceness returns the nice value of the calling thread.
 func niceness() (int, error) {
 	p, err := unix.Getpriority(unix.PRIO_PROCESS, 0)
-	return 20 - p, err // the system call's own way to tell
+	return 20 - p, err // the raw system call returns 20 minus the value
 }
 
-// setNiceness changes how nice all threads of this process are; to Linux that is theirs
-// alone, and those that they start inherit it.
+// setNiceness sets the nice value of all threads of this process. Linux keeps one for each thread, and new threads and
+// processes inherit it.
 func setNiceness(nice int) error {
 	threads, err := os.ReadDir("/proc/self/task")
 	for _, t := range threads {
@@ -28,5 +28,5 @@ func setNiceness(nice int) error {
 	return err
 }
 
-// setThreadNiceness undoes it for the calling thread, and whatever that starts.
+// setThreadNiceness sets the nice value of the calling thread, and so of the programs that it starts.
 func setThreadNiceness(nice int) error { return unix.Setpriority(unix.PRIO_PROCESS, 0, nice) }

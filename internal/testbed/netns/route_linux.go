@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// routeAll makes the device the calling thread's way to everywhere.
+// routeAll adds a default route through the device, in the calling thread's namespace.
 func routeAll() error { return addRoute(netip.PrefixFrom(netip.IPv4Unspecified(), 0)) }
 
 func routeWithCubic(to netip.Addr, locked bool) error {
@@ -49,13 +49,14 @@ func attribute(kind uint16, size int) unix.RtAttr {
 	return unix.RtAttr{Len: uint16(unix.SizeofRtAttr + size), Type: kind}
 }
 
-// request asks the kernel for something about its network, rtnetlink(7), and returns its answer.
+// request sends an rtnetlink(7) message made of parts, and returns the error in the kernel's acknowledgment.
 func request(kind, flags uint16, parts ...any) error {
 	fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_RAW|unix.SOCK_CLOEXEC, unix.NETLINK_ROUTE)
 	if err != nil {
 		return err
 	}
 	defer unix.Close(fd)
+
 	order := binary.NativeEndian
 	head := unix.NlMsghdr{Len: unix.SizeofNlMsghdr, Type: kind, Flags: unix.NLM_F_REQUEST | unix.NLM_F_ACK | flags}
 	for _, p := range parts {
@@ -70,6 +71,8 @@ func request(kind, flags uint16, parts ...any) error {
 	if err := unix.Sendto(fd, message, 0, &unix.SockaddrNetlink{Family: unix.AF_NETLINK}); err != nil {
 		return err
 	}
+
+	// The acknowledgment is a header followed by a negated errno, which is 0 on success.
 	answer := make([]byte, 1<<12)
 	n, _, err := unix.Recvfrom(fd, answer, 0)
 	if err != nil {

@@ -20,18 +20,17 @@ import (
 )
 
 const (
-	// DefaultQueue is how long a packet may wait for a line that is busy.
+	// DefaultQueue is how long a packet may wait for a busy line.
 	DefaultQueue = 100 * time.Millisecond
 
-	// queueMin is what a queue holds however slow its line is, in bytes: with less,
-	// TCP does not get off the ground.
+	// queueMin is the least capacity of a queue in bytes, however slow its line is. With less, TCP cannot gain speed.
 	queueMin = 16 * 1500
 
-	// flightMax bounds the packets on all ways together; lines without a rate do not.
+	// flightMax bounds the packets in flight in the whole network, since a line without a rate has no queue limit.
 	flightMax = 1 << 16
 )
 
-// Options say what all hosts have in common. The zero value is a network without latency.
+// Options apply to all hosts. The zero value is a network without latency.
 type Options struct {
 	// Latency is how long a packet takes between two hosts, one way. Nil: none.
 	Latency func(from, to int) time.Duration
@@ -39,29 +38,29 @@ type Options struct {
 	Queue time.Duration
 	// Seed decides jitter and loss.
 	Seed uint64
-	// Burst is how many packets in a row a line with loss loses; its share of lost packets stays. 0: one.
+	// Burst is how many consecutive packets a lossy line loses at a time; the loss rate stays the same. 0: one.
 	Burst int
 	// Bucket gives each line a policer instead of a queue: so many bytes pass at once, and what exceeds its rate is
 	// dropped. 0: a queue.
 	Bucket int
 }
 
-// Traffic counts what went over a host's line, in bytes and packets with their headers.
+// Traffic counts the packets on a host's line, and their bytes including headers.
 type Traffic struct {
 	BytesOut, BytesIn     int64
 	PacketsOut, PacketsIn int64
 	Lost                  int64 // packets of this host that did not arrive, for whatever reason
 }
 
-// Delivery is a packet that comes out at a host.
+// Delivery is a packet that has reached its host.
 type Delivery struct {
 	Host   int
 	Due    time.Time
 	Packet []byte
 }
 
-// Net is a network of hosts, which are numbered from 0. Its methods are for one goroutine,
-// and the times given to them must not go back.
+// Net is a network of hosts, which are numbered from 0. It is not safe for concurrent use, and the times given to its
+// methods must not decrease.
 type Net struct {
 	o      Options
 	rng    *rand.Rand
@@ -78,9 +77,9 @@ type host struct {
 	line             fabric.Line
 	group            int
 	silent           bool
-	upFree, downFree time.Time // when all that waits has left
+	upFree, downFree time.Time // when each queue will be empty
 	traffic          Traffic
-	burst            int          // packets that it is still to lose
+	burst            int          // packets still to lose in the current burst
 	routers          []*nat.Table // between the host and its line, the nearest first
 }
 
@@ -147,25 +146,27 @@ func (n *Net) Count(now time.Time, host int) nat.Count {
 // SetGroup puts a host into a group; all begin in group 0.
 func (n *Net) SetGroup(host, group int) { n.hosts[host].group = group }
 
-// SetSilent loses everything from and to a host, as if its power were gone.
+// SetSilent drops all packets from and to a host, as if its power were gone.
 func (n *Net) SetSilent(host int, silent bool) { n.hosts[host].silent = silent }
 
-// SetCut separates the groups a and b, or joins them again. Hold loses what is sent
-// across, so that TCP sends it again and again; Drop does so too, and answers TCP with a reset.
+// SetCut separates the groups a and b, or joins them again. Hold drops the packets between them, so that TCP keeps
+// retransmitting. Drop does so too, and answers TCP with a reset.
 func (n *Net) SetCut(a, b int, c fabric.Cut) { n.cuts.Set(a, b, c) }
 
-// Traffic returns what went over a host's line so far.
+// Traffic returns the counters of a host's line.
 func (n *Net) Traffic(host int) Traffic { return n.hosts[host].traffic }
 
 func (n *Net) cut(a, b *host) fabric.Cut { return n.cuts.Between(a.group, b.group) }
 
-// Send takes a packet, which it keeps, from a host. What is not IPv4, or to nobody here, is ignored.
+// Send accepts a packet from a host, and keeps the slice. It ignores a packet that is not IPv4, or is addressed to no
+// host. It models the path up to the receiver's downlink, and Step continues from there.
 func (n *Net) Send(now time.Time, from int, packet []byte) {
 	dst, ok := destination(packet)
 	to, known := n.byAddr[dst]
 	if !ok || !known {
 		return
 	}
+
 	a, b := n.hosts[from], n.hosts[to]
 	a.traffic.PacketsOut++
 	a.traffic.BytesOut += int64(len(packet))
@@ -173,6 +174,8 @@ func (n *Net) Send(now time.Time, from int, packet []byte) {
 		a.traffic.Lost++
 		return
 	}
+
+	// No packet crosses a partition. Under Drop a TCP sender gets a reset at once, which bypasses the queues.
 	if c := n.cut(a, b); c != fabric.Open {
 		a.traffic.Lost++
 		if reset := resetFor(packet); c == fabric.Drop && reset != nil {
@@ -180,11 +183,15 @@ func (n *Net) Send(now time.Time, from int, packet []byte) {
 		}
 		return
 	}
+
+	// The packet takes up the uplink even if it is then lost, or the receiver accepts no inbound TCP connections.
 	left, ok := n.wait(&a.upFree, now, len(packet), a.line.Up)
 	if !ok || n.lost(a, b) || (b.line.NoInbound && opens(packet)) {
 		a.traffic.Lost++
 		return
 	}
+
+	// Jitter must not reorder the packets of a pair, so none arrives before the previous one.
 	arrival := left.Add(n.delay(from, to))
 	pair := [2]int{from, to}
 	if last := n.order[pair]; arrival.Before(last) {
@@ -194,8 +201,8 @@ func (n *Net) Send(now time.Time, from int, packet []byte) {
 	n.at(event{at: arrival, from: from, to: to, packet: packet})
 }
 
-// wait queues bytes before a line of so many bits per second, and returns when they have
-// left it. A queue that is full takes none.
+// wait queues size bytes for a line with a rate of bits per second, and returns when they will have left it. ok is
+// false if the queue is full.
 func (n *Net) wait(free *time.Time, now time.Time, size, bits int) (left time.Time, ok bool) {
 	if bits == 0 {
 		return now, true
@@ -219,7 +226,7 @@ func (n *Net) wait(free *time.Time, now time.Time, size, bits int) (left time.Ti
 	return *free, true
 }
 
-// airtime is how long a line of so many bits per second is busy with size bytes.
+// airtime returns the time to transmit size bytes at a rate of bits per second.
 func airtime(size, bits int) time.Duration {
 	return time.Duration(float64(size) * 8 / float64(bits) * float64(time.Second))
 }
@@ -245,7 +252,7 @@ func (n *Net) delay(from, to int) time.Duration {
 	return d
 }
 
-// Next is when there is something to do, if nothing is sent before. ok is false if there is nothing.
+// Next returns the time of the next event, which a Send may bring forward. ok is false if there is none.
 func (n *Net) Next() (at time.Time, ok bool) {
 	if len(n.events) == 0 {
 		return time.Time{}, false
@@ -253,7 +260,7 @@ func (n *Net) Next() (at time.Time, ok bool) {
 	return n.events[0].at, true
 }
 
-// Step returns what comes out until now, in order.
+// Step advances the network to now, and returns the packets that have reached their hosts, in order.
 func (n *Net) Step(now time.Time) []Delivery {
 	var out []Delivery
 	for len(n.events) > 0 && !n.events[0].at.After(now) {
@@ -274,8 +281,7 @@ func (n *Net) Step(now time.Time) []Delivery {
 	return out
 }
 
-// arrive takes a packet into the queue before the downlink. What was on its way when the
-// way was cut does not arrive.
+// arrive queues a packet for the receiver's downlink. A packet that was in flight when its path was cut is lost.
 func (n *Net) arrive(e event) {
 	from, to := n.hosts[e.from], n.hosts[e.to]
 	left, ok := n.wait(&to.downFree, e.at, len(e.packet), to.line.Down)
@@ -296,7 +302,7 @@ func (n *Net) at(e event) {
 // event is a packet that reaches a downlink or, if last, a host.
 type event struct {
 	at       time.Time
-	seq      uint64 // the order of what is at the same time
+	seq      uint64 // orders simultaneous events
 	from, to int
 	last     bool
 	packet   []byte

@@ -29,10 +29,10 @@ func destination(p []byte) (netip.Addr, bool) {
 	return netip.AddrFrom4([4]byte(p[16:20])), true
 }
 
-// tcp returns the TCP segment of an IPv4 packet, nil if it holds none from its beginning.
+// tcp returns the TCP segment of an IPv4 packet, or nil for another protocol, a later fragment or a short packet.
 func tcp(p []byte) []byte { return payload(p, protoTCP, tcpHeader) }
 
-// udp does so for UDP.
+// udp is like tcp, for a UDP datagram.
 func udp(p []byte) []byte { return payload(p, protoUDP, udpHeader) }
 
 func payload(p []byte, proto byte, header int) []byte {
@@ -50,26 +50,31 @@ func opens(p []byte) bool {
 	return t != nil && t[13]&(flagSYN|flagACK) == flagSYN
 }
 
-// resetFor is what the other end of a packet's TCP connection would answer if it knew of
-// none; nil if there is no answer. p is a packet that destination knows.
+// resetFor returns the TCP reset with which a host without the connection would answer p. It returns nil if p is not
+// TCP, or is a reset itself. p must be a packet that destination accepts.
 func resetFor(p []byte) []byte {
 	t := tcp(p)
 	if t == nil || t[13]&flagRST != 0 {
 		return nil
 	}
+
+	// The IP header has a TTL of 64, and p's addresses swapped.
 	r := make([]byte, ipHeader+tcpHeader)
 	r[0], r[8], r[9] = 4<<4|ipHeader/4, 64, protoTCP
 	binary.BigEndian.PutUint16(r[2:], uint16(len(r)))
 	copy(r[12:16], p[16:20])
 	copy(r[16:20], p[12:16])
 	binary.BigEndian.PutUint16(r[10:], checksum(0, r[:ipHeader]))
+
+	// The TCP header has p's ports swapped. The sender accepts a reset only if its numbers fit: it continues from p's
+	// acknowledgment, or else acknowledges p, in which SYN and FIN count as one byte each.
 	s := r[ipHeader:]
 	copy(s[0:2], t[2:4])
 	copy(s[2:4], t[0:2])
 	s[12] = tcpHeader / 4 << 4
 	if t[13]&flagACK != 0 {
 		s[13] = flagRST
-		copy(s[4:8], t[8:12]) // what the other end would send next
+		copy(s[4:8], t[8:12]) // the sequence number that the sender expects
 	} else {
 		s[13] = flagRST | flagACK
 		size := max(0, len(t)-int(t[12]>>4)*4)
@@ -80,12 +85,14 @@ func resetFor(p []byte) []byte {
 		}
 		binary.BigEndian.PutUint32(s[8:], binary.BigEndian.Uint32(t[4:])+uint32(size))
 	}
+
+	// TCP's checksum also covers a pseudo-header of protocol, length and both addresses.
 	pseudo := uint32(protoTCP) + tcpHeader
 	binary.BigEndian.PutUint16(s[16:], checksum(sum(pseudo, r[12:20]), s))
 	return r
 }
 
-// checksum is the Internet checksum (RFC 1071) of what is summed up already and b.
+// checksum is the Internet checksum (RFC 1071) of b, continued from the partial sum begin.
 func checksum(begin uint32, b []byte) uint16 {
 	s := sum(begin, b)
 	for s > 0xffff {

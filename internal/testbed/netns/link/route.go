@@ -8,7 +8,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/testbed/netns/nat"
 )
 
-// leave rewrites a packet of the host as its routers do on its way out, or says that they drop it.
+// leave applies the NAT of the host's routers to an outbound packet. It returns false if one of them drops it.
 func (h *host) leave(now time.Time, p []byte) bool {
 	for _, r := range h.routers {
 		seen, ok := ends(p)
@@ -40,7 +40,7 @@ func (h *host) enter(now time.Time, p []byte) bool {
 	return true
 }
 
-// Where the ends of a packet are told: addresses in the IP header, ports in TCP's and UDP's.
+// The offsets of a packet's endpoints: addresses in the IP header, ports in TCP's and UDP's.
 const (
 	srcAddr, dstAddr = 12, 16
 	srcPort, dstPort = 0, 2
@@ -48,8 +48,8 @@ const (
 	dontFragment = 0x4000
 )
 
-// ends is what a router sees of a packet. ok is false for what it does not pass on: all but
-// whole TCP and UDP packets.
+// ends returns the endpoints and flags of a packet. ok is false for those that a router does not forward: all but
+// unfragmented TCP and UDP packets.
 func ends(p []byte) (seen nat.Packet, ok bool) {
 	if binary.BigEndian.Uint16(p[6:])&^dontFragment != 0 {
 		return seen, false
@@ -72,7 +72,7 @@ func end(p []byte, addr int, segment []byte, port int) netip.AddrPort {
 	return netip.AddrPortFrom(netip.AddrFrom4([4]byte(p[addr:addr+4])), binary.BigEndian.Uint16(segment[port:]))
 }
 
-// rewrite puts another end into a packet that ends knows, and corrects its checksums.
+// rewrite replaces one endpoint of a packet that ends accepts, and corrects its checksums.
 func rewrite(p []byte, addr, port int, to netip.AddrPort) {
 	segment, check, optional := udp(p), 6, true
 	if segment == nil {
@@ -84,11 +84,11 @@ func rewrite(p []byte, addr, port int, to netip.AddrPort) {
 	binary.BigEndian.PutUint16(segment[port:], to.Port())
 	fixChecksum(p[ipCheck:], was[:4], is[:])
 	if optional && binary.BigEndian.Uint16(segment[check:]) == 0 {
-		return // the sender has made none
+		return // in UDP, 0 means no checksum
 	}
 	fixChecksum(segment[check:], was, append(is[:], segment[port:port+2]...))
 	if optional && binary.BigEndian.Uint16(segment[check:]) == 0 {
-		binary.BigEndian.PutUint16(segment[check:], 0xffff) // which means the same, and that there is one
+		binary.BigEndian.PutUint16(segment[check:], 0xffff) // equals 0 in one's complement, but means a checksum
 	}
 }
 

@@ -13,8 +13,8 @@ import (
 	"time"
 )
 
-// Options say what kind of router it is. The zero value is that of most homes: one port outside
-// for each port inside, whoever it talks to, and the same one if it is free.
+// Options select the kind of NAT. The zero value is that of most homes: an inner port maps to one external port for
+// all destinations, and keeps its number if that is free.
 type Options struct {
 	Symmetric bool // another port for each destination, at random
 	Renumbers bool // never keeps the port, as carriers do
@@ -27,18 +27,18 @@ const (
 	portMin = 20000 // of the ports that a router chooses
 	portMax = 59999
 
-	flowsMax = 1 << 16 // more are not let out
+	flowsMax = 1 << 16 // further flows are dropped
 	triesMax = 64      // for a free port
 
-	silentMax = 30 * time.Second // for UDP that nobody has answered
-	spokenMax = 2 * time.Minute  // for UDP that was answered
+	silentMax = 30 * time.Second // idle timeout for unanswered UDP
+	spokenMax = 2 * time.Minute  // for answered UDP
 	openMax   = 5 * 24 * time.Hour
 	halfMax   = 2 * time.Minute  // for TCP that has not begun, or is ending
 	brokenMax = 10 * time.Second // for TCP after a reset
-	sweepTime = time.Second      // between looks at what is over
+	sweepTime = time.Second      // between sweeps for expired flows
 )
 
-// Packet is what a router sees of one.
+// Packet holds the header fields that a router reads.
 type Packet struct {
 	TCP      bool // else UDP
 	From, To netip.AddrPort
@@ -46,8 +46,8 @@ type Packet struct {
 	Begins, Ends, Breaks bool // SYN, FIN, RST
 }
 
-// Table is the memory of a router. Its methods are for one goroutine, and the times given to
-// them must not go back.
+// Table is a router's connection table. It is not safe for concurrent use, and the times given to its methods must not
+// decrease.
 type Table struct {
 	o       Options
 	outside netip.Addr
@@ -59,14 +59,14 @@ type Table struct {
 	count   Count
 }
 
-// Count is how many connections a router has known.
+// Count counts a router's connections.
 type Count struct {
-	Open int   // those it remembers now
-	Most int   // of them at any time
+	Open int   // tracked now
+	Most int   // the peak of Open
 	All  int64 // so far
 }
 
-// source is what has a port outside.
+// source is the key of a mapping to an external port.
 type source struct {
 	tcp    bool
 	inside netip.AddrPort
@@ -96,7 +96,7 @@ type state struct {
 	answered, ends, broke bool
 }
 
-// New makes a router with an address outside.
+// New returns a router with the external address outside.
 func New(outside netip.Addr, o Options) *Table {
 	return &Table{
 		o: o, outside: outside, rng: rand.New(rand.NewPCG(o.Seed, 3)),
@@ -107,13 +107,15 @@ func New(outside netip.Addr, o Options) *Table {
 // Options returns the router's kind.
 func (t *Table) Options() Options { return t.o }
 
-// Out returns from where a packet of somebody inside comes to others; ok is false if it is dropped.
+// Out returns the external source address of an outbound packet; ok is false if the packet is dropped.
 func (t *Table) Out(now time.Time, p Packet) (from netip.AddrPort, ok bool) {
 	blockedUDP := t.o.NoUDP && !p.TCP
 	if blockedUDP || p.To.Addr() == t.outside {
-		return from, false // no machine inside is reached by the address outside
+		return from, false // no hairpinning: the external address does not lead back inside
 	}
 	t.sweep(now)
+
+	// Find or create the mapping to an external port. A symmetric NAT has one for each destination.
 	s := source{tcp: p.TCP, inside: p.From}
 	if t.o.Symmetric {
 		s.to = p.To
@@ -127,6 +129,8 @@ func (t *Table) Out(now time.Time, p Packet) (from netip.AddrPort, ok bool) {
 		m = &mapping{source: s, port: number}
 		t.sources[s], t.ports[port{p.TCP, number}] = m, m
 	}
+
+	// Track the flow, so that In admits the replies. An expired flow starts over as a new connection.
 	f := flow{port{p.TCP, m.port}, p.To}
 	known := t.flows[f]
 	switch {
@@ -146,7 +150,7 @@ func (t *Table) Out(now time.Time, p Packet) (from netip.AddrPort, ok bool) {
 	return netip.AddrPortFrom(t.outside, m.port), true
 }
 
-// In returns to whom inside a packet goes; ok is false if it is dropped.
+// In returns the inner destination of an inbound packet; ok is false if the packet is dropped.
 func (t *Table) In(now time.Time, p Packet) (to netip.AddrPort, ok bool) {
 	f := flow{port{p.TCP, p.To.Port()}, p.From}
 	known := t.flows[f]
@@ -158,7 +162,7 @@ func (t *Table) In(now time.Time, p Packet) (to netip.AddrPort, ok bool) {
 	return known.mapping.inside, true
 }
 
-// Count returns how many connections there are and were.
+// Count forgets the expired connections, and returns the counters.
 func (t *Table) Count(now time.Time) Count {
 	t.swept = time.Time{}
 	t.sweep(now)
@@ -166,7 +170,7 @@ func (t *Table) Count(now time.Time) Count {
 	return t.count
 }
 
-// choose returns a port that nobody has.
+// choose returns an unused external port; free is false if it has found none.
 func (t *Table) choose(p Packet) (number uint16, free bool) {
 	number = p.From.Port()
 	free = !t.o.Symmetric && !t.o.Renumbers && t.ports[port{p.TCP, number}] == nil
@@ -180,7 +184,7 @@ func (t *Table) choose(p Packet) (number uint16, free bool) {
 	return number, free
 }
 
-// sweep forgets what is over.
+// sweep forgets the expired flows, at most once per sweepTime.
 func (t *Table) sweep(now time.Time) {
 	if now.Sub(t.swept) < sweepTime {
 		return
@@ -212,7 +216,7 @@ func (s *state) note(now time.Time, p Packet) {
 	s.broke = s.broke || p.Breaks
 }
 
-// over tells whether a connection has been silent for too long.
+// over reports whether a connection has exceeded its idle timeout.
 func (s *state) over(now time.Time) bool {
 	tcp, patience := s.mapping.tcp, silentMax
 	switch {
