@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// Memory is what a process occupies, in bytes.
+// Memory is the resident set size of a process, in bytes.
 type Memory struct {
 	RSS  int64 // now
 	Peak int64 // the most so far

@@ -84,12 +84,12 @@ func (n *P2PNode) Addr() string { return n.addr }
 // Gateway is the URL of the HTTP gateway.
 func (n *P2PNode) Gateway() string { return n.gateway }
 
-// Command runs the client with args and returns what it prints.
+// Command runs the client with args and returns its standard output.
 func (n *P2PNode) Command(ctx context.Context, args ...string) (string, error) {
 	return Run(ctx, n.client(args))
 }
 
-// CommandTo runs the client with args; what it prints goes to w.
+// CommandTo runs the client with args, and writes its standard output to w.
 func (n *P2PNode) CommandTo(ctx context.Context, w io.Writer, args ...string) error {
 	c := n.client(args)
 	c.Stdout = w
@@ -107,8 +107,7 @@ func (n *P2PNode) Connect(ctx context.Context, addr string) error {
 	return err
 }
 
-// Build builds p2pnode, as it is in the module of the current folder, into a folder, and
-// returns its path.
+// Build builds p2pnode from the module that ModuleRoot finds into dir, and returns the binary's path.
 func Build(ctx context.Context, dir string) (binary string, err error) {
 	root, err := ModuleRoot(ctx)
 	if err != nil {

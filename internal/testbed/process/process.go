@@ -37,12 +37,12 @@ type Command struct {
 	Stdin  io.Reader  // default: none
 	Stdout io.Writer  // default: kept as lines
 	Files  []*os.File // inherited as descriptors 3 and up; not on Windows
-	// On, if not nil, runs what starts the process, on the thread that it is to be a child of:
-	// Thread.Do, or a host's.
+	// On, if not nil, calls start on the thread that is to be the process's parent. It is Thread.Do, or the Do of a
+	// netns host.
 	On func(start func() error) error
-	// Tied kills the process when the thread that starts it ends, and so whatever ends this
-	// process (Linux; elsewhere it changes nothing). That must be locked to its goroutine,
-	// as a Thread is: others come and go.
+	// Tied kills the process when the thread that started it ends, and therefore on any exit of this process (Linux;
+	// elsewhere it has no effect). That thread must be locked to its goroutine, as a Thread is, because the runtime
+	// may end others.
 	Tied bool
 }
 
@@ -64,7 +64,7 @@ func (c Command) String() string {
 	return strings.Join(append([]string{c.Path}, c.Args...), " ")
 }
 
-// ExitError says that a command ended otherwise than well.
+// ExitError reports a command that has failed or was killed.
 type ExitError struct {
 	Command string
 	Code    int // -1 where a signal ended it
@@ -169,7 +169,7 @@ func (p *Process) Wait() error {
 
 // Kill ends the process at once (SIGKILL) and waits for it.
 func (p *Process) Kill() {
-	p.cmd.Process.Kill() // fails only where it has ended, which is what is wanted
+	p.cmd.Process.Kill() // fails only if it has already ended
 	<-p.done
 }
 
@@ -209,13 +209,13 @@ func (p *Process) Await(ctx context.Context, match func(line string) bool) (stri
 	}
 }
 
-// Tail is what the process printed last.
+// Tail returns the last lines of the process's output.
 func (p *Process) Tail() string {
 	all, _, _ := p.out.from(0)
 	return strings.Join(all[max(0, len(all)-excerptMax):], "\n")
 }
 
-// lines are what a process printed, the oldest forgotten beyond linesMax.
+// lines holds the latest output of a process, up to linesMax lines.
 type lines struct {
 	mu    sync.Mutex // guards the following fields
 	kept  []string
@@ -235,7 +235,7 @@ func (l *lines) add(s string) {
 	l.grown = make(chan struct{})
 }
 
-// from returns the lines kept from number n on, the number after them, and what closes when there are more.
+// from returns the kept lines from number n on, the next line's number, and a channel that the next line closes.
 func (l *lines) from(n int) ([]string, int, <-chan struct{}) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

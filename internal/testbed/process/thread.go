@@ -8,9 +8,8 @@ import (
 // ErrEnded is returned by a Thread that has ended.
 var ErrEnded = errors.New("the thread has ended")
 
-// Thread is one thread of the system, on which functions can be run. Some of what a system
-// knows of belongs to threads: network namespaces, and processes that are tied to whoever
-// has started them. Its methods are safe for concurrent use.
+// Thread runs functions on one OS thread. Linux attaches some state to threads: the network namespace, and the child
+// processes that are tied to their parent. Its methods are safe for concurrent use.
 type Thread struct {
 	calls chan call
 	done  chan struct{}
@@ -30,11 +29,11 @@ func NewThread() *Thread {
 	return t
 }
 
-// run runs what is to be run on a thread of its own, once it has found one.
+// run locks a thread other than the main one, closes found, and serves the calls of Do until End.
 func (t *Thread) run(found chan struct{}) {
 	runtime.LockOSThread()
 	if onMainThread() {
-		// That one does not end before the process. While it is held here, the next
+		// The main thread does not end before the process. While it is held here, the next
 		// try gets another.
 		go t.run(found)
 		<-found
@@ -53,7 +52,7 @@ func (t *Thread) run(found chan struct{}) {
 	}
 }
 
-// Do runs f on the thread, after all that were to run before.
+// Do runs f on the thread, after the earlier calls.
 func (t *Thread) Do(f func() error) error {
 	c := call{f, make(chan error, 1)}
 	select {
