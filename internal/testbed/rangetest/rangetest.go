@@ -15,6 +15,8 @@ func Run(t *testing.T, do func(*http.Request) (*http.Response, error), url strin
 	c, size := client{t, do, url}, len(data)
 	const huge = "99999999999999999999999999"
 	tag := c.expect(http.MethodGet, 200, "", data).Get("ETag")
+
+	// Satisfiable ranges. Of several, only the first satisfiable one is served.
 	for ranges, want := range map[string][2]int{ // from, to exclusive
 		"bytes=5-9, 100-200, -1":                     {5, 10},
 		fmt.Sprintf("bytes=%d-, 7-8", 2*size):        {7, 9},
@@ -29,6 +31,8 @@ func Run(t *testing.T, do func(*http.Request) (*http.Response, error), url strin
 	} {
 		c.expect(http.MethodGet, 206, fmt.Sprintf("bytes %d-%d/%d", want[0], want[1]-1, size), data[want[0]:want[1]], "Range: "+ranges)
 	}
+
+	// An unknown unit is ignored, an unsatisfiable range gets 416, and a malformed one 400. HEAD ignores ranges.
 	for _, ranges := range []string{"lines=0-3", "items=nonsense", "seconds=5"} {
 		c.expect(http.MethodGet, 200, "", data, "Range: "+ranges)
 	}
@@ -41,6 +45,8 @@ func Run(t *testing.T, do func(*http.Request) (*http.Response, error), url strin
 	if got := c.expect(http.MethodHead, 200, "", nil, "Range: bytes=0-3").Get("Content-Length"); got != fmt.Sprint(size) {
 		t.Errorf("HEAD %s: a length of %q, want %d", url, got, size)
 	}
+
+	// If-Range allows a range only with the strong ETag. If-None-Match gives 304 if any of its tags matches.
 	for _, condition := range []string{`"other"`, "W/" + tag, "Sat, 01 Jan 2022 00:00:00 GMT", "nonsense"} {
 		c.expect(http.MethodGet, 200, "", data, "Range: bytes=500-", "If-Range: "+condition)
 	}

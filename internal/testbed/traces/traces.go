@@ -150,6 +150,7 @@ func typeTogether(seed uint64) *Trace {
 		other := 1 - agent
 		txn := Txn{Parents: []int{latest[agent]}, Agent: agent}
 
+		// Now and then a typist receives the other's edits. The last edit always does, so the trace ends in one head.
 		isLast := len(tr.Txns) == generatedTxns-1
 		if heard[agent] != latest[other] && (isLast || rng.IntN(10) == 0) {
 			heard[agent] = latest[other]
@@ -162,6 +163,7 @@ func typeTogether(seed uint64) *Trace {
 			}
 		}
 
+		// The second typist's positions lie after the bar.
 		p := typists[agent].edit()
 		p.Pos += agent * (left + 1)
 		txn.Patches = []Patch{p}
