@@ -34,6 +34,7 @@ func (n *Node) openDenylists(o Options) (err error) {
 	}
 	n.background("denylists", func(ctx context.Context) error {
 		return n.denylists.Run(ctx, func(ctx context.Context) {
+			// Stop serving and announcing the blocks that are now denied, and resume for those that no longer are.
 			n.exchange.Reconsider()
 			n.reconcileProvided(ctx)
 		})

@@ -50,6 +50,8 @@ func (n *Node) runOutdating(ctx context.Context) error {
 	return nil
 }
 
+// removeOutdated frees the blocks of live shares' replaced versions, once those are too old, too many or too large.
+// After enough removals it also drops the blocks' provider records, and the labels that kept them private.
 func (n *Node) removeOutdated(ctx context.Context) {
 	o := n.outdating
 	o.mu.Lock()

@@ -54,7 +54,8 @@ const (
 	sizeKnown   = 64        // no block is needed
 )
 
-// estimate guesses the size of the block from what the parent claims.
+// estimate guesses the size of the block from what the parent claims. The walk reserves that much of its read-ahead
+// window until the block arrives.
 func (p *place) estimate() int64 {
 	switch {
 	case p.bytes > 0:

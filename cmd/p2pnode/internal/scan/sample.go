@@ -14,7 +14,8 @@ import (
 const samples = 64
 
 // Sample returns the CIDs, under the default profile, of chunks that are spread evenly over the total bytes of the
-// sources. It skips files that cannot be read.
+// sources. It skips files that cannot be read. The node looks the CIDs up, to estimate how much of the content is
+// stored or repeated, and so needs no space.
 func (p *Packer) Sample(ctx context.Context, sources []Source, total int64) (cids []string) {
 	step := max(int64(build.V1_2025.ChunkSize), total/samples) // a chunk that is taken twice would pass for a repeat
 	next := step / 2                                           // from the start of the current file
