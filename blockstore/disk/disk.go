@@ -233,6 +233,8 @@ func OpenContext(ctx context.Context, dir string, o Options) (*Store, error) {
 	return s, nil
 }
 
+// open opens the segments and their index, and indexes any sections that a crash has left out of it. A writable store
+// then starts the committer, which appends new blocks.
 func (s *Store) open(ctx context.Context) error {
 	if err := s.openLayout(); err != nil {
 		return err

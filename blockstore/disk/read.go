@@ -40,6 +40,8 @@ func (s *Store) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
 	return b, err
 }
 
+// get looks up a block in the index, and takes it from the cache or from its segment. If that segment is gone,
+// compaction may have moved the block, so the lookup is repeated.
 func (s *Store) get(c cid.Cid) (block.Block, error) {
 	mh := string(c.Hash())
 	for range readAttemptsMax {

@@ -259,6 +259,8 @@ type indexer struct {
 	added   int64
 }
 
+// visit is called for each section by the scan of a segment, in a recovery or a rebuild. It queues an index entry for
+// the block, unless the index already points to a copy that lies within an existing segment.
 func (in *indexer) visit(sec segment.Section) error {
 	mh := string(sec.Cid.Hash())
 	if sec.Cid.Prefix().MhType == multihash.IDENTITY {

@@ -45,6 +45,8 @@ func OpenReader(o badger.Options, markPath string) (*Reader, error) {
 	return r, nil
 }
 
+// openReader checks the database's files against its high-water mark, and reads the write-ahead logs into memory, since
+// their entries may be in no table yet.
 func openReader(o badger.Options, markPath string) (*Reader, error) {
 	found, err := inspect(o)
 	if err != nil {

@@ -103,6 +103,8 @@ func (t *tableFile) read(parse func(*os.File) error) (err error) {
 	return parse(f)
 }
 
+// readIndex verifies the index at the end of the table's file, and groups the blocks that it lists into spans. A span
+// is verified later, when a key in it is needed.
 func (t *tableFile) readIndex(f *os.File) (err error) {
 	if t.size, err = f.Seek(0, io.SeekEnd); err != nil {
 		return err

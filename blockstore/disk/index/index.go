@@ -240,6 +240,8 @@ func (x *Index) Load() (found bool, err error) {
 	return err == nil, err
 }
 
+// load reads the index's state and the segments' accounts into memory. Both count the blocks, so a difference between
+// them shows that the index is damaged.
 func (x *Index) load(txn *badger.Txn) error {
 	st, err := readState(txn)
 	if err != nil {

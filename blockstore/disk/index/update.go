@@ -146,6 +146,8 @@ type delta struct {
 	accounts map[uint32]Account // those that change
 }
 
+// apply makes one change in txn, and counts its effect in d. It reports false if the entry is not as the change
+// expects, which then does nothing; the caller counts and caches only the changes that were made.
 func (d *delta) apply(txn *badger.Txn, c Change) (bool, error) {
 	key := blockKey(c.Multihash)
 	old, oldSum, err := readLocation(txn, key)
