@@ -31,6 +31,8 @@ func (d *Daemon) ownClash() error {
 	return nil
 }
 
+// tcpPorts returns the TCP addresses that the settings make the daemon listen on, each with its setting's name.
+// ownClash looks among them for two that conflict.
 func (d *Daemon) tcpPorts() (ports []tcpPort) {
 	for _, text := range d.config.Listen {
 		if a, err := ma.NewMultiaddr(text); err == nil && maddr.Has(a, ma.P_TCP) {

@@ -189,6 +189,8 @@ func (r *runner) jobOf(f Folder) *job {
 	return r.jobs[f.ID]
 }
 
+// start runs a folder in the background until reconcile stops it or ctx ends. Whenever the folder's run returns, it is
+// restarted after a pause, and a failure is posted on the job's board.
 func (r *runner) start(ctx context.Context, j *job, f Folder) {
 	ctx, stop := context.WithCancel(ctx)
 	a := &attempt{digest: f.digest(), stop: stop, done: make(chan struct{})}

@@ -59,6 +59,8 @@ func docOpenCommand(a *app) *cobra.Command {
 	return cmd
 }
 
+// docOpen joins the document that text names, a ticket or an ID, and prints its ID. One timeout covers both the join
+// and the optional wait for a role.
 func (a *app) docOpen(ctx context.Context, b *env.Backend, text string, o docOpenOptions) error {
 	var deadline time.Time
 	if o.timeout > 0 {

@@ -182,6 +182,8 @@ func (a *app) listRecoverable(ctx context.Context, b *env.Backend, key, from str
 	})
 }
 
+// noteRecovery tells the user the outcome of doc recover: which work it may have voided, and where the lost device
+// still has access.
 func (a *app) noteRecovery(r control.Recovery) {
 	a.Note("this device now owns %s", r.Doc.ID)
 	silent := env.Count(len(r.Unreached), "other device") + " did not answer"

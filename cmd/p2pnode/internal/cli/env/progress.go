@@ -98,6 +98,8 @@ func (m *Meter) setDetails(p control.Progress) {
 // End removes the display. It may be called more than once.
 func (m *Meter) End() { m.stopOnce.Do(m.stop) }
 
+// plain shows the progress as a new line at intervals, for output that cannot be redrawn, such as a log. It sets
+// m.stop, which prints a last line.
 func (m *Meter) plain(w io.Writer) {
 	done, ended := make(chan struct{}), make(chan struct{})
 	go func() {
@@ -120,6 +122,7 @@ func (m *Meter) plain(w io.Writer) {
 	}
 }
 
+// bar shows the progress as a bar on a terminal. It sets m.stop, which erases the bar.
 func (m *Meter) bar(w io.Writer) {
 	p := mpb.New(mpb.WithOutput(w), mpb.WithRefreshRate(barInterval), mpb.WithWidth(barWidth))
 	style := mpb.BarStyle().Lbound("[").Filler("=").Tip(">").Padding(" ").Rbound("]")

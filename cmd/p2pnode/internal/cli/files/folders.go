@@ -127,6 +127,8 @@ func (a *app) listFolders(ctx context.Context) error {
 	return a.End()
 }
 
+// folderLines returns the lines that list one remembered folder: its path, role and state, and then each detail that it
+// has.
 func folderLines(r folders.Report) []string {
 	state := strings.ReplaceAll(string(r.State), "-", " ")
 	contact := ""

@@ -36,6 +36,8 @@ func foldersMoveCommand(a *app) *cobra.Command {
 	}
 }
 
+// moveFolder gives a remembered folder the path to, so that it continues there as the same share or mirror. The folder
+// is paused during the move, and keeps its old entry in the list if that fails.
 func (a *app) moveFolder(ctx context.Context, list folders.List, f folders.Folder, to string) error {
 	moved := f
 	moved.Path = to

@@ -57,6 +57,8 @@ type folderNodes struct {
 	followers map[string]*env.Backend // see followerNode
 }
 
+// runFolders publishes and follows all remembered folders in this process, until ctx ends. It serves their metrics at
+// metricsAddress, unless that is "".
 func (a *app) runFolders(ctx context.Context, metricsAddress string) error {
 	repo, err := a.Made()
 	if err != nil {
@@ -117,6 +119,8 @@ func (a *app) resumeOptions(repo string, f folders.Folder) live.PublishOptions {
 	}
 }
 
+// runPublished resumes the live share of a remembered folder, and prints each version that it publishes, until ctx ends
+// or the publisher fails. The publisher keeps the folder's status on board.
 func (n *folderNodes) runPublished(ctx context.Context, f folders.Folder, route env.RouteFlags, board *live.Board) (err error) {
 	o := n.resumeOptions(n.list.Repo, f)
 	o.Board = board

@@ -248,6 +248,8 @@ func (a *app) checkNesting(ctx context.Context, dir string) error {
 	return refusal
 }
 
+// runFollower keeps dir up to date until ctx ends or, with once, updates it a single time. If that single update left
+// out entries, it returns env.ErrLeftOut, which sets the exit code.
 func (a *app) runFollower(ctx context.Context, dir string, once bool, f *live.Follower) error {
 	partial := false
 	printUpdate := f.OnUpdate
@@ -277,6 +279,8 @@ func (a *app) runFollower(ctx context.Context, dir string, once bool, f *live.Fo
 	return env.ErrLeftOut
 }
 
+// printUpdate reports a follower's changes to its folder. whole says that they complete the update to v; before that,
+// only the user's files that were moved aside are reported.
 func (a *app) printUpdate(f following, v node.Version, done extract.Result, whole bool) {
 	if a.JSON && (whole || len(done.Moved) > 0) {
 		_ = a.Emit("item", struct { // a reader that has gone does not stop the updates

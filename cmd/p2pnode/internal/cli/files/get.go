@@ -117,6 +117,8 @@ func (a *app) get(ctx context.Context, b *env.Backend, ref, name string, o getOp
 	return a.getExactly(ctx, b, spelled, refName(spelled), o)
 }
 
+// getExactly is one attempt of get, which takes the path in ref byte for byte. It writes the content to standard
+// output, or to its destination on disk, and prints the result.
 func (a *app) getExactly(ctx context.Context, b *env.Backend, ref, name string, o getOptions) error {
 	if o.out == "-" && (o.inPlace || o.dryRun) {
 		return env.Usage("--in-place and --dry-run need a file or folder as the destination: remove the flag, or -o -")

@@ -107,6 +107,8 @@ func (r *reception) receive(ctx context.Context, o uploadlink.Options) error {
 	return err
 }
 
+// show gets the state of the upload link every second. It prints the link the first time, and later the changes since
+// the last call. The running uploads share one status line.
 func (r *reception) show(s uploadlink.State) {
 	r.ShowLine(nil)
 	switch {

@@ -33,6 +33,8 @@ func peeringAddCommand(a *app) *cobra.Command {
 	}
 }
 
+// addPeering adds the addresses in args to the peers that the node keeps connected, in a running daemon and in the
+// settings. They replace the saved addresses of the same peers.
 func (a *app) addPeering(ctx context.Context, args []string) error {
 	var addrs []string
 	for _, arg := range args {
@@ -72,6 +74,8 @@ func peeringRmCommand(a *app) *cobra.Command {
 	}
 }
 
+// removePeering takes the peers in args off the list that the node keeps connected, in a running daemon and in the
+// settings.
 func (a *app) removePeering(ctx context.Context, args []string) error {
 	var ids []peer.ID
 	for _, arg := range args {

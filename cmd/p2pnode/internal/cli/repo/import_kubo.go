@@ -154,6 +154,8 @@ func (k *kuboImport) problem(p kubo.Problem) {
 	k.Warn("%s: %s", env.Display(strings.Join(strings.Fields(p.Kind+" "+p.Cid+" "+p.Name), " ")), env.Display(p.Cause))
 }
 
+// finish prints the summary of the import, with the parts that it left behind. If any item had a problem it returns an
+// error, so that scripts do not take the import for complete.
 func (k *kuboImport) finish() error {
 	r := k.done.Result
 	err := k.Result(k.done, func() error {

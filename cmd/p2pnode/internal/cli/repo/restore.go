@@ -66,6 +66,7 @@ func (a *app) restore(ctx context.Context, n *node.Node, paths []string, o node.
 	return a.Result(r, func() error { a.noteRestored(r, o); return nil })
 }
 
+// noteRestored tells the user what a restore has brought back, what it has left out, and which commands to run next.
 func (a *app) noteRestored(r node.RestoreResult, o node.RestoreOptions) {
 	a.Note("restored %s (%s) and pinned %s", env.Count(r.Blocks, "block"), env.Count(r.Bytes, "byte"), env.Count(r.Pins, "root"))
 	if r.Roots > 0 {

@@ -202,6 +202,8 @@ type listed struct {
 	Downloads []status `json:"downloads"` // the newest first
 }
 
+// list returns the page's downloads, the newest first, with their current progress. The page polls it to draw their
+// rows.
 func (d *downloads) list(context.Context, struct{}) (listed, error) {
 	d.mu.Lock()
 	var copies []download
