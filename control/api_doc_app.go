@@ -155,6 +155,8 @@ func (c *Client) WaitDoc(ctx context.Context, doc, version, until string, timeou
 	return c.command(ctx, "doc/wait", withTimeout(q, timeout))
 }
 
+// docRead answers doc/read with a Snapshot of the value at a path, in the requested version or the current one. While
+// some commits cannot be decrypted, a missing value may be among them, so it is reported as locked instead.
 func (s *server) docRead(ctx context.Context, r *request, d *mirrorcache.Doc) (any, error) {
 	path, version, plain := r.keys(), r.version("version"), r.flag("plain")
 	if r.err != nil {

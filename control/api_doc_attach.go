@@ -285,6 +285,8 @@ type attachmentFinder struct {
 // versionsMax bounds the versions that a request searches, each of which may have to be computed.
 const versionsMax = 16
 
+// find returns the attachment with a root, including the key that decrypts it, so that a client can name one by its
+// root alone. It searches the document's uploads, and then the given version, by default f.base.
 func (f *attachmentFinder) find(ctx context.Context, root, version string) (commit.Blob, error) {
 	if f.uploads == nil {
 		f.uploads = byRoot(slices.Values(f.doc.Uploads()))

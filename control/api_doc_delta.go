@@ -56,6 +56,7 @@ func richTextAt(root *docvalue.Node, path []string) (*docvalue.Node, error) {
 	return v, nil
 }
 
+// docReadDelta is docRead for rich text. The Snapshot's value is a Quill delta, which an editor can load.
 func (s *server) docReadDelta(ctx context.Context, r *request, d *mirrorcache.Doc) (any, error) {
 	path := r.place()
 	version := r.version("version")

@@ -95,6 +95,8 @@ func (s *server) docKeepers(ctx context.Context, r *request, d *replica.Doc) (an
 	return nil, cmp.Or(sendAll(r.out, convert(list, keeperOf)), err)
 }
 
+// docAddKeeper makes a peer a keeper of a private document, which it then stores without being able to read it. Unless
+// the request has the keeper's card, the keeper must be reachable.
 func (s *server) docAddKeeper(ctx context.Context, r *request) (any, error) {
 	info := r.keeperAddrs()
 	var card commit.Card

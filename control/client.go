@@ -182,6 +182,8 @@ func items[T any](ctx context.Context, c *Client, route string, query url.Values
 	return itemsBy[T](ctx, c, http.MethodGet, route, query)
 }
 
+// itemsBy calls a route with the given HTTP method, and yields the items of the answer as they arrive. An error comes
+// last. Leaving the loop cancels the request.
 func itemsBy[T any](ctx context.Context, c *Client, method, route string, query url.Values) iter.Seq2[T, error] {
 	return func(yield func(T, error) bool) {
 		ctx, cancel := context.WithCancel(ctx)

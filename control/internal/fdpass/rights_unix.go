@@ -30,6 +30,8 @@ func sendRights(c net.Conn, f *os.File) error {
 	return errors.Join(err, sent)
 }
 
+// receiveRights reads one open file that another process has sent over a Unix socket, as an SCM_RIGHTS message with one
+// byte of data.
 func receiveRights(c net.Conn, name string) (*os.File, error) {
 	control := make([]byte, syscall.CmsgSpace(descriptorSize))
 	n, size, _, _, err := c.(*net.UnixConn).ReadMsgUnix(make([]byte, 1), control)
