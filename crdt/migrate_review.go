@@ -175,6 +175,8 @@ func (r repairing) Object(path []repair.Name) *repair.Object {
 	return r.doc.history.export(r.doc.root.descend(namesIn(path)))
 }
 
+// Content implements repair.State. It rebuilds the document at a version, and flattens its maps into leaves with their
+// paths. Package repair learns from them which values an author had seen.
 func (r repairing) Content(version []int) (leaves []repair.Leaf) {
 	past, err := r.doc.at(version, r.from)
 	if err != nil {

@@ -59,6 +59,8 @@ func (h *history) checkControl(doc commit.ID, c *commit.Commit, control *commit.
 	return h.checkAmendment(c.Author, control.Amendment, parents)
 }
 
+// checkAmendment returns an error unless author may make this change of membership in a commit with these parents.
+// Received amendments and this replica's own drafts pass the same check.
 func (h *history) checkAmendment(author commit.Author, a *commit.Amendment, parents []int) error {
 	if err := h.viewAt(parents).Check(author, a); errors.Is(err, authority.ErrRole) {
 		return roleError{err}

@@ -95,6 +95,8 @@ func (p *privateHistory) epochState(n int) int {
 	return epochOpen
 }
 
+// private reads the part of a snapshot that only a private document has, as writer.private wrote it. The layout is
+// described at privateMagic.
 func (r *restorer) private(d *Doc) {
 	h := r.history
 	h.private = newPrivateHistory()

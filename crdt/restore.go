@@ -135,6 +135,8 @@ func (r *restorer) commits() {
 	}
 }
 
+// authors reads a snapshot's list of authors, and then the author of each commit, which is stored as runs of
+// consecutive commits. It also notes each author's last commit.
 func (r *restorer) authors() {
 	h := r.history
 	for range r.Count(len(commit.Author{})) {

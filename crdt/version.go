@@ -123,6 +123,8 @@ type rebase struct {
 	length  int            // in the version; like all else here, after the splices so far
 }
 
+// rebase returns the translator of positions in an earlier version of the text or list at p into present ones, for
+// SpliceAt and FormatAt. An empty version means the present. An error fails the Tx.
 func (tx *Tx) rebase(p *path, version []commit.ID) *rebase {
 	r := &rebase{tx: tx, at: p}
 	if tx.detached() {

@@ -47,6 +47,8 @@ func encode(c *codec, base *docvalue.Node, v reflect.Value) *docvalue.Node {
 	return n
 }
 
+// encode returns the node that the document should hold for v, where it now holds base, which may be nil. It returns
+// base itself if v is unchanged, and nil if a zero value stays absent.
 func (e *encoder) encode(c *codec, base *docvalue.Node, v reflect.Value, z zeros) *docvalue.Node {
 	if e.nesting == nestingMax {
 		e.cyclic = c.t
@@ -241,6 +243,8 @@ func (e *encoder) encodeInline(f field, n *docvalue.Node, v reflect.Value) *docv
 	return n
 }
 
+// encodeIndirect encodes a pointer or an interface by the value that it holds. An interface has no fixed type, so the
+// codec comes from its dynamic one.
 func (e *encoder) encodeIndirect(c *codec, base *docvalue.Node, v reflect.Value, z zeros) *docvalue.Node {
 	switch {
 	case v.IsNil() && z == writeZero:

@@ -48,6 +48,8 @@ func Recover[T any](ctx context.Context, a *App, key, doc string, o RecoverOptio
 	return d, Recovery{deviceKeys(removal.Removed), deviceKeys(removal.Recovery.Unreached)}, err
 }
 
+// recoveryOf turns the arguments of Recover into the replica's options: the document's ID, the peers to catch up with,
+// and the lost device. Without o.From, a document that is not here is also sought at the app's keepers.
 func (a *App) recoveryOf(ctx context.Context, doc string, o RecoverOptions) (terms replica.RecoverOptions, err error) {
 	if t, err := replica.ParseTicket(doc); err == nil {
 		terms.Doc, terms.From = t.Doc, append(t.Others, t.Peer)

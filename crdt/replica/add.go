@@ -69,6 +69,7 @@ func (r *Replica) ensure(ctx context.Context, id commit.ID, name string, h store
 	return d, created, nil
 }
 
+// ensureOnce is one attempt of ensure, which repeats it while the error is errPurging.
 func (r *Replica) ensureOnce(ctx context.Context, id commit.ID, name string, h store.History) (d *Doc, created bool, err error) {
 	if err := r.docsLock.Take(ctx); err != nil { // held across I/O, so that two documents cannot take one name
 		return nil, false, err

@@ -49,6 +49,8 @@ type Compaction struct {
 // the next Open after Close or a crash.
 func (d *Doc) Compact(ctx context.Context) (Compaction, error) { return d.compactAndSweep(ctx, false) }
 
+// compactAndSweep cuts the history at the horizon, and waits until the dropped entries are deleted from disk. The
+// deletion runs in the background, so it outlasts ctx. now skips the wait of a private document: see CompactNow.
 func (d *Doc) compactAndSweep(ctx context.Context, now bool) (c Compaction, err error) {
 	if d.private {
 		c, err = d.compactPrivate(ctx, now)

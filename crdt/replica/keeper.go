@@ -38,6 +38,8 @@ type AttachmentStore interface {
 	Holds(ctx context.Context, root cid.Cid) bool
 }
 
+// openKeeping opens both sides of the keeper protocol: the client, which has keepers store this replica's documents,
+// and the server, which stores those of other owners within the quotas.
 func (r *Replica) openKeeping(ctx context.Context) (err error) {
 	o := r.o.Keep
 	if o.SizeMax < 0 || o.OwnerSizeMax < 0 {

@@ -95,6 +95,7 @@ func (d *Doc) changeMembers(ctx context.Context, f func(*amending) error) (commi
 	return id, d.explainRole(ctx, err)
 }
 
+// changeMembersInTurn is changeMembers for a caller that holds the document's turn.
 func (d *Doc) changeMembersInTurn(ctx context.Context, f func(*amending) error) (commit.ID, error) {
 	if !d.private {
 		return commit.ID{}, fmt.Errorf("change members of %s: the document is not private: %w", d.id, crdt.ErrVersion)

@@ -66,6 +66,8 @@ func (d *Doc) Remove(ctx context.Context, who commit.Author, o RemoveOptions) (R
 	return d.remove(ctx, who, o)
 }
 
+// remove writes the revocation for Remove and for the unlinking of a device, which first try to fetch the target's
+// attachments. The result tells the user the removal's effect, and which attachments are still missing here.
 func (d *Doc) remove(ctx context.Context, who commit.Author, o RemoveOptions) (Removal, error) {
 	var result Removal
 	var after roster.List

@@ -31,6 +31,8 @@ func (r *Replica) handleStream(s network.Stream) {
 	}
 }
 
+// serve handles a stream that a peer has opened: a member's feed, or a single request about a document. A request is
+// answered with Busy if too many are being served, in all or for that peer.
 func (r *Replica) serve(ctx context.Context, s network.Stream) {
 	st := stream.New(ctx, s)
 	defer st.Stop()

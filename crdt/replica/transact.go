@@ -50,6 +50,8 @@ func (d *Doc) transact(ctx context.Context, origin string, edit func(*state) err
 	return ids, nil
 }
 
+// editAndWrite runs edit, seals its operations into commits, and returns their IDs once they are on disk. If the
+// document first needs a merge of its heads or a new key, it writes those and runs edit again.
 func (d *Doc) editAndWrite(ctx context.Context, origin string, edit func(*state) error) ([]commit.ID, error) {
 	if err := d.takeTurn(ctx); err != nil {
 		return nil, fmt.Errorf("edit %s: nothing was changed: %w", d.id, err)

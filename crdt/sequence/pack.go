@@ -157,6 +157,8 @@ func (s *Sequence) Read(r *pack.Reader, g *causal.Graph) {
 	s.merged = s.log.n
 }
 
+// readRuns decodes the log of operations, as runs. A run is two numbers: its size and kind in one, and its position
+// relative to the end of the run before it.
 func (s *Sequence) readRuns(r *pack.Reader) {
 	l := &s.log
 	n := r.Count(2)

@@ -223,6 +223,7 @@ func (r *BundleReader) heads(s *Section) error {
 	return nil
 }
 
+// blocks reads the blocks of a section into s. Each follows its length, and a length of zero ends the list.
 func (r *BundleReader) blocks(s *Section) error {
 	size := 0
 	for {

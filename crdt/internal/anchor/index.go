@@ -173,6 +173,8 @@ func (x *Index) lookupOf(r Register) (lookup, bool) {
 	return lookup{r, rec.Mark, version, false}, !slices.ContainsFunc(version, isUnseen)
 }
 
+// pinOf converts one end of a mark, a position in the version at which the mark was made, into the element of the text
+// that stood there. Unlike the position, the element stays valid through later edits.
 func (x *Index) pinOf(l lookup, a marks.Anchor) pin {
 	character := a.Pos
 	version := l.version

@@ -71,6 +71,8 @@ func (v *View) checkRevocation(author commit.Author, a *commit.Amendment) error 
 	return nil
 }
 
+// checkLimits refuses an amendment's grants if the document has reached AmendmentsMax, or if they would take a writer
+// beyond LinksMax. Revocations are not checked here, so they stay possible at the limit.
 func (v *View) checkLimits(author commit.Author, a *commit.Amendment) error {
 	managed, links := 0, make(map[commit.Person]int)
 	count := func(grants []commit.Grant) {

@@ -154,6 +154,8 @@ func (l *Ledger) Reserve(ctx context.Context, doc commit.ID, root cid.Cid, size 
 	return OK, put(ctx, l.store, attachmentKey(doc, root), size)
 }
 
+// reserve is the part of Reserve that changes the accounts in memory. It returns the attachment's charge in bytes,
+// which Reserve then stores.
 func (l *Ledger) reserve(doc commit.ID, root cid.Cid, size int64, held bool) (charge int64, _ Status) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

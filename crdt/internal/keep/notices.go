@@ -150,6 +150,8 @@ func (n *Notices) Prune(ctx context.Context, gone func(commit.ID) bool) error {
 	return nil
 }
 
+// change replaces a document's notices with the result of f, which gets a copy of them. Memory changes only after the
+// write has succeeded, and an unchanged list is not written.
 func (n *Notices) change(ctx context.Context, doc commit.ID, f func([]Notice) []Notice) (err error) {
 	n.writing.Lock()
 	defer n.writing.Unlock()

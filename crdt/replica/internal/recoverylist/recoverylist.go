@@ -92,6 +92,8 @@ func Serve(ctx context.Context, h host.Host, calls *lifetime.Lifetime, docs func
 	return func() { h.RemoveStreamHandler(recoveryProtocol) }
 }
 
+// serve answers one request: a public recovery key, with its signature for this pair of peers. The answer is a status
+// byte, followed on success by the IDs of that key's documents. Only one list is built at a time.
 func (x *server) serve(ctx context.Context, s network.Stream) error {
 	st := stream.New(ctx, s)
 	defer st.Stop()
