@@ -43,6 +43,8 @@ func main() {
 	}
 }
 
+// release builds and packs a version for every platform, or for the os/arch that only names. The packages and their
+// checksums go to the folder out.
 func release(ctx context.Context, version, out, only string) error {
 	if version == "" {
 		return fmt.Errorf("name the version: -version 0.1.0")
