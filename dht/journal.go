@@ -313,6 +313,8 @@ func (c *change) forget(ctx context.Context, h multihash.Multihash) error {
 	return errors.Join(c.delete(ctx, todoKey(k)), c.delete(ctx, doneKey(k)))
 }
 
+// count updates the batch's effect on the journal's sizes for a put or a delete of k. after says whether k exists
+// afterwards. Overwriting a key, or deleting a missing one, changes no size.
 func (c *change) count(ctx context.Context, k ds.Key, after bool) error {
 	before, known := c.seen[k]
 	if !known {

@@ -37,6 +37,8 @@ func lookUp[T any](ctx context.Context, d *DHT, op operation[T]) (result T, err 
 	return result, err
 }
 
+// lookUpIn runs an operation in one DHT, and returns its first answer or its error. Until then the end of ctx cancels
+// the operation; afterwards it may finish in the background.
 func lookUpIn[T any](ctx context.Context, d *DHT, op operation[T]) (T, error) {
 	type outcome struct {
 		result T
