@@ -63,6 +63,8 @@ type driver struct {
 	after        []func()        // see later
 }
 
+// newDriver builds the state machines of both protocols, for Run. They share one upload scheduler and the bandwidth
+// limits, since they share the node's link.
 func newDriver(x *Exchange) *driver {
 	pace, appetite := new(flow.Pace), new(flow.Appetite)
 	uploads := upload.New(upload.Options{Pace: pace, WritingSizeMax: x.o.ServingSizeMax})

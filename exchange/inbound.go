@@ -321,6 +321,8 @@ func (r *inStream) takeMessage(ctx context.Context, buf []byte) (blocks bool, er
 	return blocks, err
 }
 
+// takeLists passes a bitswap message's wantlist entries and its HAVEs and DONT_HAVEs to the driver, as one event. It
+// first waits for the rate limits, which slows the reading from a peer that sends too many.
 func (r *inStream) takeLists(ctx context.Context, m *wire.Message) error {
 	e := swap.Received{Peer: r.peer, Conn: r.stream.Conn().ID(), Full: m.Full, Entries: make([]swap.Entry, len(m.Entries))}
 	wants := 0

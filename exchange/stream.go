@@ -203,6 +203,8 @@ func (s *outStream) send(ctx context.Context, size int, put func() error) (broke
 	return broken, s.attempt(size, put)
 }
 
+// open opens a stream to the peer without dialling, and makes the writer for the negotiated protocol. The pool records
+// the stream, so that closing the pool can reset it.
 func (s *outStream) open(ctx context.Context) error {
 	p := s.pool
 	ctx, cancel := context.WithTimeout(network.WithNoDial(ctx, "exchange"), answerTime)

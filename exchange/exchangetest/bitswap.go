@@ -15,6 +15,7 @@ const (
 	foundMax  = 20   // providers that a search names
 )
 
+// carrySwap carries out an action of the bitswap machine on the simulated network, in place of the real driver.
 func (n *Node) carrySwap(action swap.Action) {
 	switch a := action.(type) {
 	case swap.Send:

@@ -9,6 +9,7 @@ import (
 	"github.com/p2pnode/p2pnode/exchange/swarm"
 )
 
+// carrySwarm carries out an action of the swarm machine on the simulated network, in place of the real driver.
 func (n *Node) carrySwarm(action swarm.Action) {
 	switch a := action.(type) {
 	case swarm.Send:
@@ -76,6 +77,8 @@ func (n *Node) serveNodes(a swarm.ServeNodes) {
 	})
 }
 
+// serveLeaves sends the leaves of a Serve over the simulated connection, and gives the receiver an event as each
+// arrives. A Boaster sends none, and a Corrupt node's leaves arrive as failed hash checks.
 func (n *Node) serveLeaves(a swarm.Serve) {
 	if n.Manner == Boaster {
 		return

@@ -111,6 +111,8 @@ func (m *Machine) checkRemote(r *remote) error {
 	return r.src.Check()
 }
 
+// checkLedger is the part of Invariants for the wants that one peer has sent us. An error begins with the number of the
+// broken invariant in the package comment.
 func (m *Machine) checkLedger(l *ledger) error {
 	queued, missing := 0, 0
 	for _, o := range l.wants {

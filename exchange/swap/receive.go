@@ -8,6 +8,7 @@ import (
 	"github.com/p2pnode/p2pnode/exchange/internal/source"
 )
 
+// received handles a peer's bitswap message: first its answers to our wants, and then its own wantlist.
 func (m *Machine) received(r *remote, e Received) {
 	if e.JunkSize > 0 {
 		m.junk(r, e.JunkSize)
@@ -106,6 +107,8 @@ func (m *Machine) sampleRTT(r *remote, w *want) {
 	}
 }
 
+// have handles a peer's HAVE. The peer joins the sessions that want the block, and the want is queued again, so that
+// the block can be requested from it.
 func (m *Machine) have(r *remote, c cid.Cid) {
 	w := m.wantFrom(r, c)
 	if w == nil {

@@ -79,6 +79,8 @@ func (m *Machine) peerUp(e PeerUp) {
 	m.introduce(r)
 }
 
+// peerDown forgets a peer that has disconnected or been banned. The wants that it was asked for are queued again, for
+// other peers.
 func (m *Machine) peerDown(id peer.ID) {
 	r := m.peers[id]
 	if r == nil {

@@ -21,6 +21,7 @@ func (m *Machine) Invariants() error {
 	return m.uploads.Check()
 }
 
+// check is the part of Invariants for one peer. An error begins with the number of the broken invariant.
 func (r *remote) check() error {
 	asked, pending := 0, 0
 	for _, l := range r.links {
@@ -45,6 +46,7 @@ func (r *remote) check() error {
 	return r.src.Check()
 }
 
+// check is the part of Invariants for one peer and one DAG: the channels in both directions, and our requests.
 func (l *link) check() error {
 	known := l.d.state == dagKnown
 	switch {

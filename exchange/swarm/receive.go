@@ -23,6 +23,8 @@ func (m *Machine) receiving(r *remote, e Receiving) {
 	}
 }
 
+// leaf handles a leaf that a peer has sent. It credits the peer, and delivers the block if a fetch still needs it;
+// otherwise the bytes count as duplicates.
 func (m *Machine) leaf(r *remote, e Leaf) {
 	l, size := r.byMine(e.Channel), e.Block.Size()
 	r.traffic.in += int64(size)

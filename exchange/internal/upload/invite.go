@@ -30,6 +30,8 @@ type invites struct {
 // is a new leaf that it may want.
 func (p *Peer) RenewInvites() { p.invites.ignored = 0 }
 
+// invite finds work for an uplink that is about to go idle: it tells a few peers that their requests would be served at
+// once. It does nothing while requests wait, or under an upload limit.
 func (s *Scheduler) invite() {
 	if s.now.Before(s.invitedAt.Add(idleTime)) || s.hasRequests() || s.o.Pace.Limited() {
 		return
