@@ -144,6 +144,8 @@ type finder struct {
 	inner Finder
 }
 
+// FindProviders passes on the providers that the inner Finder yields. If a traced fetch waits for c, the search becomes
+// a span of its trace, with the number of providers found.
 func (f finder) FindProviders(ctx context.Context, c cid.Cid) iter.Seq2[peer.AddrInfo, error] {
 	providers := f.inner.FindProviders(ctx, c)
 	fetch, ok := f.t.fetches.Load(c)

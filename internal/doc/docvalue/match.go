@@ -95,6 +95,8 @@ func traitsOf(items []Item) [][]trait {
 	return list
 }
 
+// appendTraits appends the scalars and texts in n, each with the path of keys that leads to it, except "" and 0. Match
+// compares these traits to guess which old element an edited one continues.
 func (n *Node) appendTraits(list []trait, field string) []trait {
 	switch n.Type() {
 	case Object, Map:

@@ -38,6 +38,8 @@ func (d Doc) appendEncrypted(b []byte) []byte {
 	return b
 }
 
+// readEncrypted reads the fields that only the ticket of a private document has: its flags, its heads, and further
+// peers to ask. Errors are left in r.
 func (d *Doc) readEncrypted(r *reader) {
 	flags := r.Byte()
 	d.Encrypted = true

@@ -167,6 +167,8 @@ func entryOf(e *unixfs.Entry) Entry {
 	return entry
 }
 
+// beginEntry adds to the plan the file, folder or symlink that begins with piece, and charges it to the plan's memory
+// budget. The pieces that follow become the extents of that file.
 func (p *planner) beginEntry(piece unixfs.Piece) error {
 	e := piece.Entry
 	f := &file{Entry: entryOf(e)}

@@ -70,6 +70,8 @@ func OpenInbox(dir, home string) (*Inbox, error) {
 	return in, nil
 }
 
+// open prepares a new Inbox: it opens the folder, locks its notes below home against a second inbox, and picks up the
+// unfinished files and the receipts of an earlier process.
 func (in *Inbox) open(home string) (err error) {
 	defer in.leave()
 	if err := in.openTarget(); err != nil {
