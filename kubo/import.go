@@ -189,6 +189,8 @@ func (p *Plan) Run(ctx context.Context, n *node.Node) (Result, error) {
 	return p.result, err
 }
 
+// importNames copies Kubo's IPNS keys and its stored IPNS records into n, so that the node can continue those names. An
+// item that fails is reported as a problem, and the rest go on.
 func (p *Plan) importNames(ctx context.Context, n *node.Node) error {
 	keys, err := p.from.Keys()
 	if err != nil {

@@ -162,6 +162,8 @@ func (c *copier) pin(ctx context.Context, pin fsrepo.Pin) (err error) {
 	return err
 }
 
+// copyMFS copies the blocks of Kubo's MFS, the folder of its files API, and links that folder into the node's MFS
+// unless it is empty. Blocks that Kubo lacks too are only counted.
 func (c *copier) copyMFS(ctx context.Context) error {
 	if !c.mfsRoot.Defined() {
 		return nil

@@ -148,6 +148,8 @@ func decodeReference(message []byte) (ref reference) {
 	return ref
 }
 
+// readReference reads a block that Kubo added with --nocopy, and so left in the user's file. It also returns that
+// file's path, which Get names if the bytes no longer match their hash.
 func (r *Repo) readReference(name string) (path string, data []byte, _ error) {
 	value, err := r.db.Get([]byte(referencePrefix+name), nil)
 	if err != nil {

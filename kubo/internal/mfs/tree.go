@@ -99,6 +99,8 @@ func (t *tree) set(ctx context.Context, p string, entry *inode) (err error) {
 	return err
 }
 
+// with returns a copy of dir in which the path of names leads to entry, or is removed if entry is nil. It copies each
+// folder on the way, so the old tree stays as it was.
 func (t *tree) with(ctx context.Context, dir *inode, names []string, entry *inode) (*inode, error) {
 	t.inodes++
 	if len(names) == 0 {

@@ -116,6 +116,8 @@ func emitAll[T any](c *call, results []T) error {
 	return nil
 }
 
+// readAll turns all parts of the upload into blocks. It collects the roots and the results in a, for add to pin and
+// report.
 func (a *adding) readAll(ctx context.Context) (err error) {
 	defer func() {
 		if a.tree != nil {

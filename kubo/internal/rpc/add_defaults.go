@@ -22,6 +22,8 @@ func (d AddDefaults) Profile() (build.Profile, error) {
 	return d.profileFor(options{"preserve-mode": nil, "preserve-mtime": nil, "mode": nil, "mtime": nil})
 }
 
+// profileFor returns the profile by which one call of add builds its DAG, and which thus decides the CIDs. The options
+// that the call has set override the defaults.
 func (d AddDefaults) profileFor(given options) (p build.Profile, _ error) {
 	o, err := d.parse()
 	if err != nil {

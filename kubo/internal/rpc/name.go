@@ -50,6 +50,8 @@ func (c *call) duration(name string) (time.Duration, error) {
 	return d, nil
 }
 
+// publishOptions translates the options of Kubo's name/publish into the node's. There a zero selects the default, so an
+// explicit ttl of 0 becomes -1.
 func (c *call) publishOptions() (o node.PublishOptions, err error) {
 	o.Key, o.Local = c.text("key", ""), c.bool("offline", false)
 	if o.Local && !c.bool("allow-offline", false) {

@@ -136,6 +136,8 @@ func (s *server) pinRm(ctx context.Context, c *call) error {
 	return c.reply(result)
 }
 
+// pinUpdate answers pin/update. It pins the second path under the name of the first one's recursive pin, and removes
+// that pin unless the option unpin is false.
 func (s *server) pinUpdate(ctx context.Context, c *call) error {
 	roots, err := s.awaitRoots(ctx, c)
 	if err != nil {

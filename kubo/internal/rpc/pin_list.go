@@ -88,6 +88,8 @@ func (s *server) publicPins(ctx context.Context) (pins []node.Pin, _ error) {
 	return pins, nil
 }
 
+// listAllPins answers a pin/ls without arguments: it calls found for each public pin that matches the type and the
+// name. Indirect pins, the blocks below recursive ones, come last; they have no names, so a name excludes them.
 func (s *server) listAllPins(ctx context.Context, c *call, wanted pinType, found func(listedPin) error) error {
 	pins, err := s.publicPins(ctx)
 	if err != nil {

@@ -90,6 +90,7 @@ func (s *server) cat(ctx context.Context, c *call) error {
 	return nil
 }
 
+// copy writes the span's bytes to w, for cat. The content of a symlink is its target.
 func (s span) copy(ctx context.Context, g block.Getter, o unixfs.FileOptions, w io.Writer) error {
 	if s.length == 0 {
 		return nil
