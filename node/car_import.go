@@ -70,6 +70,8 @@ func (im *Importer) Add(ctx context.Context, r io.Reader) (_ []cid.Cid, err erro
 	return roots, nil
 }
 
+// store verifies and stores the blocks of one archive, and returns the roots that its header names. A block with an
+// unsupported hash function is skipped, provided that some root can be pinned.
 func (im *Importer) store(ctx context.Context, r io.Reader) ([]cid.Cid, error) {
 	archive, err := car.NewReader(r)
 	if err != nil {

@@ -36,6 +36,8 @@ func (n *Node) openFiles(ctx context.Context, copies blockstore.Store) (err erro
 	return err
 }
 
+// fileInPlace is File for an add in place: the repo records where the leaves lie in the user's file, instead of copying
+// them. r must therefore be an open file.
 func (a *Adder) fileInPlace(ctx context.Context, path string, r io.Reader, mode fs.FileMode, mtime time.Time) (link unixfs.Link, err error) {
 	ctx, end, err := a.begin(ctx)
 	if err != nil {

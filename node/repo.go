@@ -185,6 +185,7 @@ func (n *Node) unsaved(c cid.Cid) (block.Block, bool) {
 	return n.exchange.Unsaved(c)
 }
 
+// openDisk opens the repo's block store as n.disk, after rebuilding its index if o asks for that.
 func (n *Node) openDisk(ctx context.Context, o Options) error {
 	if o.StorageMax != 0 && o.StorageMax < StorageMaxMin {
 		return fmt.Errorf("limit storage to %d bytes: the minimum is %d", o.StorageMax, int64(StorageMaxMin))

@@ -32,6 +32,8 @@ func isDenylist(name string) bool {
 	return fs.ValidPath(below) && filepath.IsLocal(filepath.FromSlash(below))
 }
 
+// writeDenylists adds the node's denylists to the backup's tar. A list from outside the repo's denylists folder gets a
+// numbered name in configuredFolder.
 func (r *run) writeDenylists() error {
 	if r.Format < repodir.Format {
 		return nil

@@ -135,6 +135,8 @@ func (u *update) accept() error {
 	return u.writeFile("key", key)
 }
 
+// receiveFile takes one file of the backup's tar, and by its name decodes it, keeps it in memory until the end, or
+// writes it to the backup folder. An unknown name is an error, so the stream cannot write elsewhere.
 func (u *update) receiveFile(in io.Reader, h *tar.Header) (err error) {
 	folder, name := path.Split(h.Name)
 	_, isSegment := segment.Number(name)

@@ -15,6 +15,8 @@ type Keeping struct {
 // quotaWarningPercent is the use of the quota from which the operator should act.
 const quotaWarningPercent = 90
 
+// checkKeeping checks a node that is a keeper of others' documents. It reports the first setting that refuses their
+// edits or attachments, or may soon do so.
 func (d *Doctor) checkKeeping(context.Context) Finding {
 	const makeRoom = ", or drop a document: p2pnode keeper ls, then p2pnode keeper drop ID"
 	k := d.Keeping

@@ -266,6 +266,8 @@ func (x *list) addHash(text string, r rule) error {
 	return nil
 }
 
+// addMultihash records a rule under a double hash in base58. The rules are grouped by hash function, because a lookup
+// must hash its subject once with each; functionsMax bounds that cost.
 func (x *list) addMultihash(text string, r rule) error {
 	hash, err := multihash.FromB58String(text)
 	if err != nil {

@@ -49,6 +49,8 @@ func (h *Holders) current(s labels.Scope) (_ *heldTicket, news <-chan struct{}, 
 	return t, news, t.ended()
 }
 
+// respondHead answers a long poll of headProtocolID. It returns this node's head as soon as that is newer than the
+// peer's, or else when the wait ends. A peer that has not proven a valid ticket gets only zeros.
 func (h *Holders) respondHead(ctx context.Context, s network.Stream, request []byte) []byte {
 	scope, known := labels.Scope(request), binary.BigEndian.Uint64(request[len(labels.Scope{}):])
 	wait, cancel := context.WithTimeout(ctx, min(time.Duration(request[headRequestSize-1])*time.Second, headWait))
@@ -111,6 +113,8 @@ func (h *Holders) issuerAnswers(t *heldTicket) (answers bool) {
 	return answers
 }
 
+// askHead sends p one request of headProtocolID, which p may hold for the time wait, and adopts the head in the answer
+// if it is newer. errUnproven tells poll to prove the ticket and ask again.
 func (h *Holders) askHead(ctx context.Context, p peer.ID, scope labels.Scope, wait time.Duration) error {
 	t, _, err := h.current(scope)
 	if err != nil {

@@ -201,6 +201,8 @@ type guarded struct {
 	labels *Labels
 }
 
+// Put passes the labels of private blocks on to their links, and saves the labels before it stores the blocks. So a
+// crash cannot leave a private block on disk without its label.
 func (g guarded) Put(ctx context.Context, blocks ...block.Block) error {
 	var cids []cid.Cid
 	for _, b := range blocks {

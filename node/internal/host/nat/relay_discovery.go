@@ -77,6 +77,8 @@ func (r *Relays) add(s *source) {
 	})
 }
 
+// remove undoes AddSource. It stops the source, forgets the relays of its network except named ones, and ends the
+// reservations at them.
 func (r *Relays) remove(s *source) {
 	var known []relay
 	r.update(func(list roster) {

@@ -78,6 +78,8 @@ func listenLater(c *libp2p.Config) error {
 	return err
 }
 
+// listenAll makes h listen on each of addrs. Only an optional address may fail, and not because its port is taken; nor
+// may all of them.
 func listenAll(h host.Host, addrs []ma.Multiaddr, shareTCP bool) error {
 	claims, err := claimAll(h, addrs, shareTCP)
 	defer claims.release()

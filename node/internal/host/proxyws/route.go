@@ -116,6 +116,8 @@ func (r *Route) connect(ctx context.Context, to target) (net.Conn, error) {
 	return c, nil
 }
 
+// tunnel returns a connection to authority, a host and port, through the proxy via: by HTTP CONNECT, or by SOCKS for
+// any other scheme.
 func (r *Route) tunnel(ctx context.Context, via *url.URL, authority string) (net.Conn, error) {
 	var c net.Conn
 	var err error

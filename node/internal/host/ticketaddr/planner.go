@@ -124,6 +124,8 @@ func (p *Planner) Learn(issuer peer.AddrInfo) {
 	}
 }
 
+// facts collects the addresses and relays through which outsiders can reach the host now. The planner uses them to
+// choose a ticket's addresses, and to judge from where the ticket works.
 func (p *Planner) facts() (f facts) {
 	f.mapped, _ = p.o.Relays.Mapped()
 	s := p.o.Relays.State()

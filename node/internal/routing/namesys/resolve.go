@@ -120,6 +120,8 @@ func (s *System) Resolve(ctx context.Context, ref string, o ResolveOptions) (str
 	return "", fmt.Errorf("%w: more than %d names lead to each other, probably in a loop", ErrNotFound, depthMax)
 }
 
+// valueOf is one step of Resolve. It returns the path that the name in p points at, from its IPNS record or, for a
+// domain, from its DNSLink. That path may begin with another name.
 func (s *System) valueOf(ctx context.Context, p Path, fresh bool) (string, error) {
 	if p.id != "" {
 		r, err := s.lookup(ctx, p.id, fresh)

@@ -135,6 +135,8 @@ func (h *Hub) Subscribe(ctx context.Context, name string, ready func(), f func(M
 	}
 }
 
+// add registers a subscriber's queue with a topic. All queues of a topic share one gossip subscription, which the first
+// starts. The caller passes the result to remove when it is done.
 func (h *Hub) add(name string, q *queue) (*topic, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

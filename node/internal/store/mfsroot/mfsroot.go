@@ -119,6 +119,8 @@ func (s *Set) Saved(ctx context.Context, state ds.Batching) (saved []retain.Save
 	return saved, err
 }
 
+// adopt takes over the MFS folder c of a saved state, in a restore. It becomes the root if there is none and its root
+// block is here; otherwise it is listed in Restored, which keeps its blocks from collection.
 func (s *Set) adopt(ctx context.Context, c cid.Cid) (changed bool, _ error) {
 	_, complete, err := s.collector.Survey(ctx, c)
 	if err != nil {

@@ -138,6 +138,8 @@ func (k *evictor) run(ctx context.Context) {
 	}
 }
 
+// makeRoom evicts cached blocks if the store lacks room for need more bytes. After a failed search, writes that only
+// fill the cache are refused for a while, so that a full disk does not cause a search for each.
 func (k *evictor) makeRoom(ctx context.Context, need int64, why purpose) error {
 	want := k.disk.Shortage(need)
 	if want == 0 {

@@ -78,6 +78,8 @@ func (k *Collector) Record(ctx context.Context, set RootSet) error {
 	return err
 }
 
+// register adds the kinds of the root sets to the manifest in the state, except optional sets that are still unused. A
+// build that does not know one of the listed kinds then removes no blocks.
 func (k *Collector) register(ctx context.Context) error {
 	m, err := readManifest(ctx, k.state)
 	if err != nil {

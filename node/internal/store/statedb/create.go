@@ -30,6 +30,8 @@ func Create(dir string, number uint64, scan func(Visitor) error) error {
 	return err
 }
 
+// fill writes the start of the history and all entries of scan into a new database. The batches are not synced: the
+// flush at the end writes them to tables.
 func (in *instance) fill(number uint64, scan func(Visitor) error) error {
 	b := in.pebble.NewBatch()
 	defer b.Close()

@@ -59,6 +59,8 @@ func holdsCommits(dir string) (bool, error) {
 	return false, nil
 }
 
+// openWritable opens Pebble for writing, on a file system that stops it at the first failed write or sign of damage.
+// Like openChecked, it requires the commits up to want, and returns the number of the last.
 func (db *DB) openWritable(want uint64) (*instance, uint64, error) {
 	mode := db.compactions
 	room := func() error { return db.roomToCompact(mode) }

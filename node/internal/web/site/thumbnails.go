@@ -68,6 +68,8 @@ func (t *thumbnails) get(ctx context.Context, c Content, at linkFile) (_ []byte,
 	return s.jpeg, err
 }
 
+// serveThumbnail answers with a small JPEG of the requested file, for a gallery's tile. A file without one gets an
+// error, or a transparent pixel if the request has blankParameter.
 func (h *handler) serveThumbnail(w http.ResponseWriter, r *http.Request, key string, c Content) error {
 	file, err := c.locate(r.Context())
 	if err != nil {

@@ -57,6 +57,8 @@ type confined struct {
 	ticket ticket.Ticket
 }
 
+// Get returns a block if it came from the ticket's issuer, or if the issuer proves that it has the block too. Any other
+// is reported as not found, so that a link cannot expose the host's other blocks.
 func (f confined) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
 	o, sender := f.host.o, f.ticket.Peer.ID
 	b, err := f.Blocks.Get(ctx, c)
