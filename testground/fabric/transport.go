@@ -128,6 +128,8 @@ func (t *Transport) Dial(ctx context.Context, addr ma.Multiaddr, p peer.ID) (tra
 	return c, nil
 }
 
+// dial starts a simulated dial, and waits for its connection. If ctx ends or the dial times out first, it abandons the
+// dial and closes a connection that was made meanwhile.
 func (t *Transport) dial(ctx context.Context, d *dial) (transport.CapableConn, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, dialTimeout, errUnreachable)
 	defer cancel()

@@ -95,6 +95,8 @@ func measureCost(ctx context.Context, c runner.CLI, peers int, l load, force boo
 	return costOf(run, l), nil
 }
 
+// costOf condenses a run into its row of the table of costs. The load is measured in the run's last l.minutes; the real
+// time before those counts as the start.
 func costOf(run report.Run, l load) cost {
 	span := time.Duration(l.minutes) * time.Minute
 	settled := time.Duration(run.TimeS*float64(time.Second)) - span

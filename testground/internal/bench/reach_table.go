@@ -21,6 +21,7 @@ type outcome struct {
 	after                         []float64
 }
 
+// outcome summarizes the runs of one case, for the cells of its row and for its verdict.
 func (l reachCase) outcome(runs []reach.Result) (o outcome) {
 	ways := make(map[string]int)
 	for _, r := range runs {

@@ -35,6 +35,8 @@ type churning struct {
 	away          time.Duration
 }
 
+// playChurn schedules departures and adds minute by minute, and waits for all fetches to end. It fails if more than a
+// fifth of the fetches of available files fail.
 func playChurn(r *Run) error {
 	c := &churning{r: r, away: r.duration("away")}
 	leave, adds, size := r.share("leave"), r.int("adds"), r.int("size")

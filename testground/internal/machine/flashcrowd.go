@@ -28,6 +28,8 @@ var flashCrowd = Scenario{
 	Play: playFlashCrowd,
 }
 
+// playFlashCrowd has the crowd fetch the first peer's file. It records how many copies that seed sent, and the time
+// taken as a multiple of the least that the links allow.
 func playFlashCrowd(r *Run) error {
 	size, active := r.int("size"), r.int("active")
 	peers := r.populate()

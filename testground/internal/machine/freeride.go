@@ -18,6 +18,8 @@ var freeRide = Scenario{
 	Play: playFreeRide,
 }
 
+// playFreeRide runs a flash crowd whose last peers are free riders. Their completion times go to a series of their own,
+// for comparison with those of the others.
 func playFreeRide(r *Run) error {
 	size, gives := r.int("size"), r.rate("gives")
 	manner := choice(r, "manner", map[string]exchangetest.Manner{

@@ -21,6 +21,8 @@ var manyWants = Scenario{
 	Play: playManyWants,
 }
 
+// playManyWants scatters a file's blocks over random peers, and times the readers, which are connected to them all and
+// must find out which has each block.
 func playManyWants(r *Run) error {
 	wants, copies, readers := r.int("wants"), r.int("copies"), r.int("readers")
 	readers = min(max(readers, 1), r.Peers-1)

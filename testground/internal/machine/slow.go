@@ -19,6 +19,8 @@ var slow = Scenario{
 	Play: playSlow,
 }
 
+// playSlow times a fetch from one fast provider and many slow ones. It fails if the slow ones hold it up: if it takes
+// over three times as long as from the fast one alone, plus five seconds.
 func playSlow(r *Run) error {
 	up, size := r.rate("slow"), r.int("size")
 	peers := r.populate()

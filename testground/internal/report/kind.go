@@ -25,6 +25,7 @@ const (
 	countsMax  = 24 // different whole numbers in a histogram
 )
 
+// kindOf guesses the shape of a series from its name and its points, so that the report can choose a plot for it.
 func kindOf(name string, points []measure.Point) kind {
 	times := make(map[int64]bool)
 	whole := make(map[float64]bool)

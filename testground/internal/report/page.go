@@ -40,6 +40,7 @@ type table struct {
 	Rows [][]string
 }
 
+// newPage returns the data for the template of the HTML report: a summary of one run, or several side by side.
 func newPage(runs []Run) (page, error) {
 	p := page{Title: runs[0].Scenario, Doc: runs[0].Doc, Style: template.CSS(colorsText + styleText), Side: len(runs) > 1}
 	for i, r := range runs {

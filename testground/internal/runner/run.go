@@ -45,6 +45,8 @@ func (o Outputs) Check() error {
 	return nil
 }
 
+// run is the command that runs a scenario: once, for a range of seeds or schedules, or several times with one seed to
+// check that the results agree.
 func (c CLI) run(ctx context.Context, args []string) error {
 	var j Job
 	var o Outputs

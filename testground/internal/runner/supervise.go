@@ -154,6 +154,8 @@ func (s *supervisor) stalled(ctx context.Context, cancel context.CancelCauseFunc
 	}
 }
 
+// tell records an event from the run's process, or shows it to the user. An advance of simulated time also counts as a
+// beat, by which stalled sees that the run is alive.
 func (s *supervisor) tell(e event) {
 	if e.Messages != nil {
 		s.run.Messages = e.Messages

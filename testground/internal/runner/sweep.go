@@ -69,6 +69,7 @@ func (c CLI) sweep(ctx context.Context, args []string) error {
 	return errors.Join(append(failed, err, e.write(c.Out))...)
 }
 
+// vary parses one -vary flag, name=a,b,…, and adds it to the factors whose combinations the sweep runs.
 func (e *experiment) vary(text string) error {
 	name, list, _ := strings.Cut(text, "=")
 	f := sweep.Factor{Name: name}

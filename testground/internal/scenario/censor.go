@@ -45,6 +45,8 @@ const (
 	attackTime = time.Minute
 )
 
+// runCensor has one peer provide content before or during an attack on its CID. The goals are that the other honest
+// peers still find that provider, and can fetch from it.
 func runCensor(ctx context.Context, r *Run) error {
 	when, hours := r.Text("when"), r.Int("hours")
 	if when != beforeAttack && when != duringAttack {

@@ -27,6 +27,8 @@ var crowdOut = Scenario{
 	Run: runCrowdOut,
 }
 
+// runCrowdOut restarts a node while Sybils keep dialling it. The goals are that its routing table keeps all its honest
+// peers, and that it still finds every CID that they provide.
 func runCrowdOut(ctx context.Context, r *Run) error {
 	away, back, finds := r.Duration("away"), r.Duration("back"), r.Int("finds")
 	if err := r.Populate(); err != nil {

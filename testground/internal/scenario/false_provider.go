@@ -52,6 +52,8 @@ type lie struct {
 	blocks map[cid.Cid]block.Block
 }
 
+// newLie arranges a DAG's blocks as the swarm protocol orders them: the inner nodes, and then the leaves by number. The
+// liars need that to answer like real providers.
 func newLie(root cid.Cid, blocks []block.Block) (*lie, error) {
 	l := &lie{root: root, blocks: make(map[cid.Cid]block.Block)}
 	for _, b := range blocks {

@@ -38,6 +38,8 @@ var garbage = Scenario{
 // garbageMax is the number of invalid items within which the sender must be banned.
 const garbageMax = 10
 
+// runGarbage has one attacker send invalid data to a victim. The goals are that it is banned within garbageMax items,
+// and that it cannot connect again.
 func runGarbage(ctx context.Context, r *Run) error {
 	kind, minutes := r.Text("kind"), r.Int("minutes")
 	if !slices.Contains(garbageKinds, kind) {

@@ -26,6 +26,8 @@ var idle = Scenario{
 	Run: runIdle,
 }
 
+// runIdle lets the network settle, and then records the bytes and messages that a peer sends on average, with optional
+// broadcasts. It fails if a peer has banned another, since all are honest.
 func runIdle(ctx context.Context, r *Run) error {
 	settle, messages, size := r.Duration("settle"), r.Int("messages"), r.Int("size")
 	last := time.Duration(r.Int("minutes")) * time.Minute

@@ -75,6 +75,7 @@ type internetRun struct {
 	owners int
 }
 
+// runInternet opens a simulated public network, and runs the trials that the parameter use selects.
 func runInternet(ctx context.Context, r *Run) (err error) {
 	s := &internetRun{Run: r, goals: goals{r: r}, age: r.Duration("age"), owners: r.Int("owners")}
 	s.home = publicnet.Place{Home: true, NoUDP: !parseAs(r, "udp", "true or false", strconv.ParseBool)}

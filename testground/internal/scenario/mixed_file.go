@@ -129,6 +129,8 @@ func (r movingReader) Read(p []byte) (int, error) {
 	return n, err
 }
 
+// compare checks that r has the file's bytes: all of them if parts is nil, and otherwise those parts. It calls moved on
+// each progress. Wrong bytes give a *wrongError, unlike a failed read.
 func (f file) compare(r interface {
 	io.Reader
 	io.ReaderAt

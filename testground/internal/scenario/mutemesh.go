@@ -34,6 +34,8 @@ var muteMesh = Scenario{
 // muteLateMax is the time in seconds within which 99 % of the messages must arrive.
 const muteLateMax = 1
 
+// runMuteMesh lets the Sybils connect before the honest peers subscribe, and then broadcasts. The goals are that every
+// message reaches every honest peer, 99 % of the deliveries within muteLateMax.
 func runMuteMesh(ctx context.Context, r *Run) error {
 	messages, size, settle := r.Int("messages"), r.Int("size"), r.Duration("settle")
 	if err := r.Populate(); err != nil {

@@ -20,6 +20,8 @@ var slow = Scenario{
 	Run: runSlow,
 }
 
+// runSlow spreads a file, slows the uplinks of all its providers but the first, and times one more fetch. It records
+// that time as a multiple of the time that the fast provider alone would need.
 func runSlow(ctx context.Context, r *Run) error {
 	up, size := r.Rate("slow"), r.Int("size")
 	peers, err := r.startNetwork(ctx, r.Peers-1)

@@ -132,6 +132,8 @@ func (t useTrial) name(ctx context.Context) error {
 	})
 }
 
+// topic is the trial of pubsub. It succeeds if a message reaches a subscriber that starts without a connection to the
+// publisher.
 func (t useTrial) topic(ctx context.Context) error {
 	var sender sync.WaitGroup
 	defer sender.Wait()

@@ -19,6 +19,8 @@ func main() {
 	}})
 }
 
+// run has the first peer start a rumour, which each peer passes on once, while the others crash and restart for a
+// minute. It records when each peer hears the rumour, and the share that it reaches.
 func run(ctx context.Context, net *lab.Network) error {
 	peers, fanout, churn := net.Peers(), net.Int("fanout"), net.Share("churn")
 	const begin, period = 10 * time.Second, 5 * time.Second
