@@ -45,6 +45,8 @@ func Follow(ctx context.Context, g block.Getter, p Path) (cid.Cid, error) {
 	return l.Cid, err
 }
 
+// follow walks the segments of p for Follow and Resolve, and returns the last link, without getting the block that it
+// points to. In a dag-cbor or dag-json block, one step may use several segments.
 func follow(ctx context.Context, g block.Getter, p Path) (Link, error) {
 	l := Link{Cid: p.Root}
 	for i := 0; i < len(p.Segments); {
