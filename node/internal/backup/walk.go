@@ -26,6 +26,8 @@ func (u unreliable) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
 	return b, err
 }
 
+// walker returns a walker over these blocks, which asks Size whether a block is there before it reads one. It does not
+// follow an in-place block, and Refers may be true of any. So a block that the backup has never counts as in place.
 func (u unreliable) walker() dag.Walker {
 	return dag.Walker{
 		Blocks:  u,

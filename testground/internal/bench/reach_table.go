@@ -14,7 +14,7 @@ const reachTitle = "## From one home to another"
 
 // outcome summarizes the runs of one program.
 type outcome struct {
-	first, took, share, most, new []float64 // of those that did not fail, sorted, the worst last
+	first, took, share, most, new []float64 // sorted, the worst last; only most and new include failed runs
 	how                           string
 	failed                        int
 	failure                       string // the last

@@ -157,8 +157,10 @@ func named(rows []row) (names []string, body []row, err error) {
 		columns, rowOf[i] = append(columns, i), r
 	}
 
+	// The order numbers the regions, for PeerOptions.Region. Names normally precede the latencies, and the headings give
+	// the order. Otherwise the columns have been rearranged, and the rows give it.
 	first := slices.Min(columns)
-	if key < first { // otherwise the columns have been moved, and the rows have the regions' order
+	if key < first {
 		slices.Sort(columns)
 	}
 

@@ -32,7 +32,7 @@ type Collector struct {
 	Versions func(context.Context) ([]cid.Cid, error)
 }
 
-// collect runs a garbage collection if one is due, and reports whether it was. It keeps newest besides Versions. A
+// collect runs a garbage collection if one is due, and reports whether it tried. It keeps newest besides Versions. A
 // failure only costs space. replaced counts the files that have got new content since the caller's last collection: the
 // node counts a path only once.
 func (c *Collector) collect(ctx context.Context, n *node.Node, newest cid.Cid, replaced int) (wasDue bool) {

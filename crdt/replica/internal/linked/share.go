@@ -75,7 +75,8 @@ func (f *reconciler) shareAll(ctx context.Context, x *index, docs []Doc, changed
 		}
 	}
 
-	// After a failure the fingerprint is cleared, so that the next pass visits the documents again.
+	// If the index cannot be written or read again, the fingerprint is cleared,
+	// so that the next pass visits the documents again.
 	f.devices = devices
 	err := x.write(ctx, entries)
 	if err == nil && len(entries) > 0 {

@@ -22,6 +22,9 @@ func dialling(route *proxyws.Route) libp2p.Option {
 		if route.HasProxy() {
 			rank = rankWithProxy
 		}
+
+		// A dead relay must not delay the others. libp2p dials a peer's circuits one by one, and one relay's addresses
+		// can fill all dial slots. So dial one circuit per relay, with a transport of our own.
 		usesRelays := c.Relay || !c.RelayCustom
 		if usesRelays && !c.EnableAutoRelay { // AutoRelay insists on libp2p's own transport
 			rank = oneCircuitPerRelay(rank)
