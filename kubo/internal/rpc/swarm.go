@@ -63,6 +63,12 @@ func (s *server) id(ctx context.Context, c *call) (err error) {
 	if err != nil {
 		return err
 	}
+
+	// A daemon has WebRTC-direct addresses by default, and ipfs-http-client fails the whole call on one.
+	if p == s.node.ID() {
+		id.Addresses = slices.DeleteFunc(id.Addresses, func(addr string) bool { return strings.Contains(addr, "/webrtc-direct/") })
+	}
+
 	if name := c.text("peerid-base", "b58mh"); name != "b58mh" && name != "v0" {
 		base, err := multibase.EncoderByName(name)
 		if err != nil {
