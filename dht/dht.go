@@ -82,6 +82,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/p2pnode/p2pnode/dht/internal/addrbook"
+	"github.com/p2pnode/p2pnode/internal/net/fault"
 )
 
 // ErrNoPeers means that a lookup had no peer to ask: the routing table is empty, or the DHT is
@@ -90,6 +91,10 @@ var ErrNoPeers = errors.New("no DHT peers")
 
 // errRunTwice is returned by a second, concurrent Run.
 var errRunTwice = errors.New("run DHT: already running")
+
+// FaultKind is a way for a peer to misbehave, in any protocol. Its methods Protocol and String name it, and Weight
+// returns its penalty to a peer score, from 0 to 100.
+type FaultKind = fault.Kind
 
 // Options configures a DHT. The zero value is a server in the default network with no
 // persistent state.
@@ -114,7 +119,11 @@ type Options struct {
 	// Refuse reports whether a peer is banned from the routing table and from lookups. It must not
 	// block. nil bans no peer.
 	Refuse func(peer.ID) bool
-	// Fault is called with the sender of each malformed message. It must not block.
+	// OnFault is called with the sender of each malformed message. It must not block. It may be nil.
+	OnFault func(peer.ID, FaultKind)
+	// Fault is like OnFault, without the kind.
+	//
+	// Deprecated: Use OnFault.
 	Fault func(peer.ID)
 	// BehindRouter reports whether the node is behind NAT with a small connection table, as on a
 	// home router. Refreshes and reprovides then dial slowly: see Unhurried. It must not block. nil
@@ -184,9 +193,7 @@ func New(h host.Host, o Options) (*DHT, error) {
 	if o.Refuse == nil {
 		o.Refuse = func(peer.ID) bool { return false }
 	}
-	if o.Fault == nil {
-		o.Fault = func(peer.ID) {}
-	}
+	o.OnFault = fault.Tee(o.OnFault, fault.Only(fault.DHTMalformed, o.Fault))
 	if o.BehindRouter == nil {
 		o.BehindRouter = func() bool { return false }
 	}

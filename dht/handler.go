@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/p2pnode/p2pnode/dht/keyspace"
+	"github.com/p2pnode/p2pnode/internal/net/fault"
 )
 
 // serverHost is the host given to kad-dht's server. It wraps inbound streams, because kad-dht has no hooks for
@@ -26,7 +27,7 @@ func (h serverHost) SetStreamHandler(id protocol.ID, handle network.StreamHandle
 		q := &requestStream{Stream: s, dht: h.dht}
 		handle(q)
 		if q.unparsed {
-			h.dht.o.Fault(s.Conn().RemotePeer())
+			h.dht.o.OnFault(s.Conn().RemotePeer(), fault.DHTMalformed)
 		}
 		h.dht.noteServer(s.Conn().RemotePeer()) // its requests may have overtaken identify
 	})

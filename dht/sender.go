@@ -16,6 +16,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/p2pnode/p2pnode/internal/base/notify"
+	"github.com/p2pnode/p2pnode/internal/net/fault"
 )
 
 const (
@@ -54,7 +55,7 @@ type messageSender struct {
 	host      *pacer
 	protocols []protocol.ID
 	ready     <-chan struct{} // closed when requests may be sent
-	fault     func(peer.ID)   // called for each malformed answer
+	onFault   fault.Func      // called for each malformed answer
 	onAnswer  func(from peer.ID, request, answer *pb.Message)
 	checks    singleflight.Group // by peer
 
@@ -71,7 +72,7 @@ type peerState struct {
 }
 
 func (d *DHT) newMessageSender(protocols []protocol.ID, ready <-chan struct{}) *messageSender {
-	return &messageSender{host: d.pacer, protocols: protocols, ready: ready, fault: d.o.Fault, onAnswer: d.noteAnswer, peers: make(map[peer.ID]*peerState)}
+	return &messageSender{host: d.pacer, protocols: protocols, ready: ready, onFault: d.o.OnFault, onAnswer: d.noteAnswer, peers: make(map[peer.ID]*peerState)}
 }
 
 // SendMessage implements pb.MessageSender. kad-dht needs it only to provide, which DHT.deliver does instead.
@@ -92,7 +93,7 @@ func (a *messageSender) ask(ctx context.Context, p peer.ID, m *pb.Message) (*pb.
 		return err
 	})
 	if errors.Is(err, proto.Error) {
-		a.fault(p)
+		a.onFault(p, fault.DHTMalformed)
 	}
 	if err != nil {
 		return nil, err

@@ -7,14 +7,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 )
 
-// report logs a fault and passes it to the Judge.
-func (x *Exchange) report(p peer.ID, f Fault) {
-	x.log.Debug("peer misbehaves", "peer", p, "fault", string(f))
-	if x.o.Judge != nil {
-		x.o.Judge.Report(p, f)
-	}
-}
-
 // ban ends everything with a peer, in both machines. If Options.Ban lets it stay, it starts afresh.
 func (d *driver) ban(ctx context.Context, p peer.ID, span time.Duration) {
 	if d.x.o.Ban == nil {

@@ -331,7 +331,7 @@ func (d *driver) stepSwarm(ctx context.Context, e swarm.Event) {
 		case swarm.Lack:
 			d.handOverToSwap(ctx, a)
 		case swarm.Report:
-			x.report(a.Peer, Fault(a.Fault))
+			x.report(a.Peer, a.Fault)
 		case swarm.Ban:
 			d.ban(ctx, a.Peer, a.For)
 		}

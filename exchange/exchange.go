@@ -2,8 +2,8 @@
 // the swarm protocol.
 //
 // Call [New] and [Exchange.Run], then open a [Session] per download. [Session.Get] fetches a block and
-// [Session.FetchDAG] a DAG. Blocks live in a [blockstore.Store], a [Finder] finds providers, and a
-// [Judge] keeps peer scores.
+// [Session.FetchDAG] a DAG. Blocks live in a [blockstore.Store], a [Finder] finds providers, and
+// Options.OnFault hears of misbehaving peers.
 //
 // # Design
 //
@@ -68,10 +68,10 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore"
 	"github.com/p2pnode/p2pnode/exchange/swap"
-	"github.com/p2pnode/p2pnode/exchange/swarm"
 	"github.com/p2pnode/p2pnode/exchange/wire"
 	"github.com/p2pnode/p2pnode/internal/base/memsize"
 	"github.com/p2pnode/p2pnode/internal/base/recycle"
+	"github.com/p2pnode/p2pnode/internal/net/fault"
 )
 
 // Finder searches for a block's providers. The sequence ends with the search; an error comes
@@ -80,27 +80,9 @@ type Finder interface {
 	FindProviders(ctx context.Context, c cid.Cid) iter.Seq2[peer.AddrInfo, error]
 }
 
-// Judge keeps peer scores. Its methods must not block.
-type Judge interface {
-	// Score returns a peer's score. Peers below 0 are asked last.
-	Score(peer.ID) float64
-	Report(peer.ID, Fault)
-}
-
-// Fault is a kind of peer misbehaviour.
-type Fault = swap.Fault
-
-// The faults reported to a Judge.
-const (
-	FaultJunk      = swap.FaultJunk
-	FaultPromise   = swap.FaultPromise
-	FaultStall     = swap.FaultStall
-	FaultFlood     = swap.FaultFlood
-	FaultFrame     = Fault(swarm.FaultFrame)
-	FaultNodes     = Fault(swarm.FaultNodes)
-	FaultMalformed = Fault("malformed message")
-	FaultSlow      = Fault("message too slow")
-)
+// FaultKind is a way for a peer to misbehave, in any protocol. Its methods Protocol and String name it, and Weight
+// returns its penalty to a peer score, from 0 to 100.
+type FaultKind = fault.Kind
 
 // Options configures an Exchange. With the zero value it serves and stores nothing, and asks
 // only connected peers.
@@ -145,7 +127,13 @@ type Options struct {
 	// LossyPaths names, once a second, each peer whose path loses packets without a queue. Such a peer is served beside
 	// the others instead of in turn. The channel must not be closed. Default: no path is known to.
 	LossyPaths <-chan peer.ID
-	// Judge receives faults. Default: none.
+	// OnFault is called for each fault of a peer. It must not block. Default: none.
+	OnFault func(peer.ID, FaultKind)
+	// Score returns a peer's score. Peers below 0 are asked last. It must not block. Default: 0.
+	Score func(peer.ID) float64
+	// Judge hears of faults too, and stands in for a nil Score.
+	//
+	// Deprecated: Use OnFault and Score.
 	Judge Judge
 	// Ban is called for a peer that sent data that no honest peer sends, and decides whether to disconnect and ban
 	// it. It must not block. Default: a one-hour ban.

@@ -20,6 +20,7 @@ import (
 	"github.com/p2pnode/p2pnode/exchange/swarm"
 	"github.com/p2pnode/p2pnode/exchange/wire"
 	"github.com/p2pnode/p2pnode/internal/base/recycle"
+	"github.com/p2pnode/p2pnode/internal/net/fault"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
 )
 
@@ -214,9 +215,9 @@ func (x *Exchange) endRead(s network.Stream, err error) {
 		return
 	case errors.Is(err, wire.ErrBlockSize): // no fault of the peer's
 	case errors.Is(err, wire.ErrMalformed) || errors.Is(err, wire.ErrLimit) || errors.Is(err, frame.ErrMalformed) || errors.Is(err, frame.ErrLimit):
-		x.report(p, FaultMalformed)
+		x.report(p, fault.ExchangeMalformed)
 	case errors.Is(err, errSlow):
-		x.report(p, FaultSlow)
+		x.report(p, fault.ExchangeSlow)
 	}
 	x.log.Debug("read stream", "peer", p, "protocol", s.Protocol(), "err", err)
 	s.Reset()

@@ -72,9 +72,7 @@ func (d *driver) refresh(ctx context.Context, p peer.ID) {
 		e := swap.PeerUp{Peer: p, RTT: x.host.Peerstore().LatencyEWMA(p), Near: x.allConns(p, x.isNear)}
 		e.Caps = swap.Caps{BlocksOnly: version != wire.Protocol120, AsksOnce: x.asksOnce(p)}
 		e.Preferred = x.prefers(p)
-		if x.o.Judge != nil {
-			e.Score = x.o.Judge.Score(p)
-		}
+		e.Score = x.score(p)
 		d.stepSwap(ctx, e)
 	}
 	if m := d.addMember(ctx, p); m == nil && version == wire.Protocol120 && x.o.Links != nil {

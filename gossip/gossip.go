@@ -49,6 +49,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/protocol"
 
 	"github.com/p2pnode/p2pnode/internal/base/lifetime"
+	"github.com/p2pnode/p2pnode/internal/net/fault"
 )
 
 // Limits of every topic.
@@ -80,6 +81,10 @@ var (
 	errNoGossip = errors.New("no gossip: the node is offline, or the value is not from New")
 )
 
+// FaultKind is a way for a peer to misbehave, in any protocol. Its methods Protocol and String name it, and Weight
+// returns its penalty to a peer score, from 0 to 100.
+type FaultKind = fault.Kind
+
 // Options configure gossip. The zero value is the default network.
 type Options struct {
 	// Network keeps the topics of different networks apart. "" means "p2pnode".
@@ -94,9 +99,13 @@ type Options struct {
 	// gossipsub score. Values from −10 to 0 count as 0; at −50 the peer is graylisted. It must not
 	// block or call this package. nil means 0.
 	Score func(peer.ID) float64
-	// Invalid is called for a peer that sends a message without a valid signature, or its own
+	// OnFault is called for a peer that sends a message without a valid signature, or its own
 	// message that the Validator rejects. Forwarders of rejected messages are not reported: their
 	// Validator may differ. It must not block or call this package. It may be nil.
+	OnFault func(peer.ID, FaultKind)
+	// Invalid is like OnFault, without the kind.
+	//
+	// Deprecated: Use OnFault.
 	Invalid func(peer.ID)
 	// Store remembers each topic's members, to find them after a restart. Its batches must be
 	// atomic, and durable once committed and synced. nil means memory.
@@ -155,7 +164,7 @@ func New(h host.Host, o Options) (*Gossip, error) {
 		o.Store = dssync.MutexWrap(ds.NewMapDatastore())
 	}
 	prefix := "/p2pnode/" + o.Network + "/"
-	y := newTracer(prefix, o.Invalid)
+	y := newTracer(prefix, fault.Tee(o.OnFault, fault.Only(fault.GossipInvalid, o.Invalid)))
 	return &Gossip{
 		host:       h,
 		o:          o,

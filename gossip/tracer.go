@@ -11,6 +11,8 @@ import (
 	pb "github.com/libp2p/go-libp2p-pubsub/pb"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
+
+	"github.com/p2pnode/p2pnode/internal/net/fault"
 )
 
 // peersMax bounds how many peers are tracked. It is far more than a host keeps connections to; beyond it,
@@ -21,8 +23,8 @@ const peersMax = 8192
 // discoverer (presence.go), and bounds how many topics each peer can make this one remember. pubsub's own filter
 // bounds only how many one RPC can name.
 type tracer struct {
-	prefix  string        // of this network's topics; those of other networks are ignored
-	invalid func(peer.ID) // Options.Invalid; may be nil
+	prefix  string     // of this network's topics; those of other networks are ignored
+	onFault fault.Func // may be nil
 
 	delivered, duplicate, rejected, undelivered, unsent atomic.Uint64
 
@@ -52,9 +54,9 @@ var (
 	_ pubsub.SubscriptionFilter = (*tracer)(nil)
 )
 
-func newTracer(prefix string, invalid func(peer.ID)) *tracer {
+func newTracer(prefix string, onFault fault.Func) *tracer {
 	return &tracer{
-		prefix: prefix, invalid: invalid, news: make(chan struct{}, 1), backoffs: make(map[peer.ID]map[string]pruneBackoff),
+		prefix: prefix, onFault: onFault, news: make(chan struct{}, 1), backoffs: make(map[peer.ID]map[string]pruneBackoff),
 		peers: make(map[peer.ID]peerState), own: make(map[string]struct{}), hello: make(chan struct{}), presence: newPresence(),
 	}
 }
@@ -168,18 +170,18 @@ func (y *tracer) Prune(p peer.ID, topic string) {
 // DeliverMessage counts.
 func (y *tracer) DeliverMessage(*pubsub.Message) { y.delivered.Add(1) }
 
-// RejectMessage counts, and reports the sender if it is certainly at fault: see Options.Invalid.
+// RejectMessage counts, and reports the sender if it is certainly at fault: see Options.OnFault.
 func (y *tracer) RejectMessage(m *pubsub.Message, reason string) {
 	y.rejected.Add(1)
-	if y.invalid == nil || m.Local {
+	if y.onFault == nil || m.Local {
 		return
 	}
 	switch reason {
 	case pubsub.RejectMissingSignature, pubsub.RejectInvalidSignature:
-		y.invalid(m.ReceivedFrom)
+		y.onFault(m.ReceivedFrom, fault.GossipInvalid)
 	case pubsub.RejectValidationFailed:
 		if m.GetFrom() == m.ReceivedFrom {
-			y.invalid(m.ReceivedFrom)
+			y.onFault(m.ReceivedFrom, fault.GossipInvalid)
 		}
 	}
 }

@@ -16,7 +16,6 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/replica"
 	"github.com/p2pnode/p2pnode/node/internal/access/attach"
 	"github.com/p2pnode/p2pnode/node/internal/host/internet"
-	"github.com/p2pnode/p2pnode/node/internal/host/p2phost"
 )
 
 // ErrKeyType means that the node's key is not Ed25519, which editing documents requires.
@@ -49,7 +48,7 @@ func (n *Node) prepareDocs(k crypto.PrivKey, o Options) {
 		d.refusal = ErrKeyType
 	}
 	d.options = replica.Options{Store: n.guardedState(), Key: ed25519.PrivateKey(raw), Window: o.DocWindow, Host: n.host,
-		Judge: p2phost.DocsJudge{Book: n.scores}, BeforePrivate: n.upgrade, Keep: n.keepOptions(o), Logger: o.Logger,
+		OnFault: n.scores.Report, BeforePrivate: n.upgrade, Keep: n.keepOptions(o), Logger: o.Logger,
 		OnServing: sync.OnceFunc(func() { close(d.serving) })}
 	if n.topics != nil {
 		d.options.Topics, d.options.Locator = n.topics, internet.Members{Documents: n.topics, DHT: n.dht}

@@ -20,7 +20,8 @@ func (n *Node) openExchange(ctx context.Context, o Options) error {
 	}
 
 	x := exchange.Options{Store: n.access.Guard(n.assemblies.Divert(n.served())), MayServe: n.mayServe, Finder: n.attachments.Finder(n.holders), Links: n.inheritingLinks,
-		Outsider: n.border.Outsider, Judge: judge, Ban: judge.Corrupt, Limits: o.Limits, LimitLAN: o.LimitLAN, Logger: o.Logger}
+		Outsider: n.border.Outsider, OnFault: judge.Report, Score: judge.Score, Ban: judge.Corrupt,
+		Limits: o.Limits, LimitLAN: o.LimitLAN, Logger: o.Logger}
 	x.StoreCopies = n.disk != nil
 	x.Secret, x.Copier, x.IsLeaf = n.holders.Secret, n.files, n.files.IsLeaf
 

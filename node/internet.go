@@ -35,7 +35,7 @@ func (n *Node) openInternet(ctx context.Context, bootstrap []string, o gossip.Op
 		n.closers = append(n.closers, n.border.Attach(n.host, n.network, n.holders.Reconsider))
 	}
 	n.internet, err = internet.New(internet.Options{Host: n.host, Border: n.border, Relays: n.relays, Tickets: n.holders, State: n.state, Bootstrap: peers,
-		Refuse: n.scores.Banned, Fault: p2phost.DHTJudge{Book: n.scores}.Malformed, Logger: n.log, Forbidden: n.private})
+		Refuse: n.scores.Banned, OnFault: n.scores.Report, Logger: n.log, Forbidden: n.private})
 	if err != nil {
 		return err
 	}

@@ -135,7 +135,7 @@ func (n *Node) openNetwork(ctx context.Context, key crypto.PrivKey, o Options) e
 		NoServer:  o.NoDHTServer,
 		Store:     n.state,
 		Refuse:    n.scores.Banned,
-		Fault:     p2phost.DHTJudge{Book: n.scores}.Malformed,
+		OnFault:   n.scores.Report,
 		Logger:    o.Logger,
 
 		BehindRouter: func() bool { return conntrim.BehindNAT(n.host, n.relays.Reachability()) },
@@ -184,11 +184,10 @@ func (n *Node) openNetwork(ctx context.Context, key crypto.PrivKey, o Options) e
 
 // openGossip makes the gossip of the node's network, and the public side with its own.
 func (n *Node) openGossip(ctx context.Context, o Options) (err error) {
-	judge := p2phost.GossipJudge{Book: n.scores}
 	g := gossip.Options{
 		Network: o.Network,
-		Score:   judge.Score,
-		Invalid: judge.Invalid,
+		Score:   func(p peer.ID) float64 { return p2phost.GossipScore(n.scores, p) },
+		OnFault: n.scores.Report,
 		Store:   n.state,
 		Finder:  n.dht,
 		Pacer:   n.dht,

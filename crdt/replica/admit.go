@@ -15,6 +15,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
 	"github.com/p2pnode/p2pnode/crdt/wire"
+	"github.com/p2pnode/p2pnode/internal/net/fault"
 )
 
 // unseenMax is how many unknown amendments are verified for one request. Each one costs an evaluation of the roster,
@@ -155,7 +156,7 @@ func (r *Replica) respondPrivate(ctx context.Context, st *stream.Stream, from pe
 		}
 	}
 	if errors.Is(err, wire.ErrMalformed) || errors.Is(err, wire.ErrLimit) {
-		r.o.Judge.Report(from, FaultMalformed)
+		r.o.OnFault(from, fault.DocMalformed)
 	}
 	if err != nil {
 		st.Abort()

@@ -17,6 +17,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/packer"
 	"github.com/p2pnode/p2pnode/crdt/wire"
+	"github.com/p2pnode/p2pnode/internal/net/fault"
 )
 
 // candidate is a history from an archive, or from a peer that sent a base. It is verified in memory, apart from the
@@ -39,7 +40,7 @@ func (d *Doc) newCandidate(ctx context.Context, from peer.ID, base crdt.Base) (*
 	}
 	b := &candidate{base: &base, blocks: newBlockCache(d.replica.store)}
 	if b.core, err = crdt.Begin(d.id, base, d.replica.author, b.blocks); err != nil {
-		d.replica.o.Judge.Report(from, FaultInvalid)
+		d.replica.o.OnFault(from, fault.DocInvalid)
 	}
 	return b, err
 }

@@ -11,7 +11,14 @@ import (
 
 	ds "github.com/ipfs/go-datastore"
 	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/p2pnode/p2pnode/internal/net/fault"
 )
+
+// FaultKind is a way for a peer to misbehave, in any protocol. Its methods Protocol and String name it, and Weight
+// returns its penalty to a peer score, from 0 to 100.
+type FaultKind = fault.Kind
 
 // Options configures a Replica. Store and Key are required.
 type Options struct {
@@ -27,7 +34,12 @@ type Options struct {
 	Locator Locator
 	// Keep makes the replica a keeper of other members' private documents. Default: it keeps none.
 	Keep KeepOptions
-	// Judge receives reports of misbehaving peers. Default: none.
+	// OnFault is called for each fault of the peer that sent or relayed a message, or of an author with two histories.
+	// It must not block. Default: none.
+	OnFault func(peer.ID, FaultKind)
+	// Judge hears of faults too.
+	//
+	// Deprecated: Use OnFault.
 	Judge Judge
 	// Window is how long edits are collected into one commit, which Undo reverts as a whole. It
 	// delays each Update by up to that long. Zero: each Update is a commit, and those that arrive
@@ -67,8 +79,6 @@ func (o Options) check() (Options, error) {
 	o.Interval = cmp.Or(o.Interval, intervalDefault)
 	o.HorizonWait = cmp.Or(o.HorizonWait, horizonWaitDefault)
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
-	if o.Judge == nil {
-		o.Judge = noJudge{}
-	}
+	o.OnFault = fault.Tee(o.OnFault, reportTo(o.Judge))
 	return o, nil
 }

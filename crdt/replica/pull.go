@@ -17,6 +17,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
 	"github.com/p2pnode/p2pnode/crdt/wire"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
+	"github.com/p2pnode/p2pnode/internal/net/fault"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
 )
 
@@ -209,7 +210,7 @@ func (u *unpacker) prove(ctx context.Context, s wire.Section) error {
 		return err
 	}
 	if rejected := invalid(report); len(rejected) > 0 {
-		return u.blame(FaultInvalid, rejected[0].Err)
+		return u.blame(fault.DocInvalid, rejected[0].Err)
 	}
 	b.signed = append(b.signed, s.Heads...)
 	b.applied = append(b.applied, report.Applied...)
@@ -230,7 +231,7 @@ func (u *unpacker) prove(ctx context.Context, s wire.Section) error {
 // peer could send sections for ever without progress.
 func (u *unpacker) apply(ctx context.Context, s wire.Section) error {
 	if len(s.Heads) == 0 {
-		return u.blame(FaultMalformed, fmt.Errorf("section without heads: %w", wire.ErrMalformed))
+		return u.blame(fault.DocMalformed, fmt.Errorf("section without heads: %w", wire.ErrMalformed))
 	}
 	report, err := u.doc.receive(ctx, u.from, s.Blocks, s.Heads)
 	u.applied += len(report.Applied)
@@ -251,7 +252,7 @@ func (u *unpacker) apply(ctx context.Context, s wire.Section) error {
 		return lacks(st.core, s.Heads)
 	})
 	if incomplete {
-		return u.blame(FaultIncomplete, fmt.Errorf("heads without their ancestors: %w", wire.ErrMalformed))
+		return u.blame(fault.DocIncomplete, fmt.Errorf("heads without their ancestors: %w", wire.ErrMalformed))
 	}
 	return err
 }
@@ -267,17 +268,17 @@ func (u *unpacker) end(ctx context.Context, err error) error {
 		u.applied += n
 		return err
 	case errors.Is(err, io.EOF) && u.unproven != nil:
-		return u.blame(FaultIncomplete, fmt.Errorf("no commit proves the base: %w", wire.ErrMalformed))
+		return u.blame(fault.DocIncomplete, fmt.Errorf("no commit proves the base: %w", wire.ErrMalformed))
 	case errors.Is(err, io.EOF):
 		return nil
 	case errors.Is(err, wire.ErrMalformed), errors.Is(err, wire.ErrLimit):
-		return u.blame(FaultMalformed, err)
+		return u.blame(fault.DocMalformed, err)
 	}
 	return err
 }
 
 // blame reports a fault of the peer and returns err.
-func (u *unpacker) blame(f Fault, err error) error {
-	u.doc.replica.o.Judge.Report(u.from, f)
+func (u *unpacker) blame(f fault.Kind, err error) error {
+	u.doc.replica.o.OnFault(u.from, f)
 	return err
 }

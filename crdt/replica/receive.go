@@ -14,10 +14,10 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
+	"github.com/p2pnode/p2pnode/internal/net/fault"
 )
 
-// receive applies and stores commits from a peer. The rejections in the report are that peer's faults, and are reported
-// to the Judge.
+// receive applies and stores commits from a peer. The rejections in the report are that peer's faults, and are reported.
 func (d *Doc) receive(ctx context.Context, from peer.ID, blocks []block.Block, heads []crdt.Head) (crdt.Report, error) {
 	if err := d.takeTurn(ctx); err != nil {
 		return crdt.Report{}, err
@@ -26,7 +26,7 @@ func (d *Doc) receive(ctx context.Context, from peer.ID, blocks []block.Block, h
 	report, err := d.integrate(ctx, from, blocks, heads)
 	report.Rejected = rejectionsOf(report.Rejected, blocks, heads)
 	if len(report.Rejected) > 0 {
-		d.replica.o.Judge.Report(from, FaultInvalid)
+		d.replica.o.OnFault(from, fault.DocInvalid)
 	}
 	return report, err
 }
@@ -103,6 +103,6 @@ func (d *Doc) reportForks(list []crdt.Fork) {
 			continue
 		}
 		r.log.Warn("author has two histories", "doc", d.id, "author", f.Author, "commit", f.ID1, "other", f.ID2)
-		r.o.Judge.Report(roster.Peer(f.Author), FaultForked)
+		r.o.OnFault(roster.Peer(f.Author), fault.DocForked)
 	}
 }

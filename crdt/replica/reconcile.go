@@ -14,6 +14,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/retry"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
 	"github.com/p2pnode/p2pnode/crdt/wire"
+	"github.com/p2pnode/p2pnode/internal/net/fault"
 )
 
 const (
@@ -69,7 +70,7 @@ func (d *Doc) survey(ctx context.Context, signer ed25519.PrivateKey, from peer.I
 		case errors.Is(err, reconcile.ErrEndless):
 			return nil, nil
 		case errors.Is(err, reconcile.ErrMalformed), errors.Is(err, wire.ErrMalformed), errors.Is(err, wire.ErrLimit):
-			d.replica.o.Judge.Report(from, FaultMalformed)
+			d.replica.o.OnFault(from, fault.DocMalformed)
 			return nil, err
 		case err != nil:
 			return nil, err

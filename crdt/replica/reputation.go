@@ -1,8 +1,12 @@
 package replica
 
-import "github.com/libp2p/go-libp2p/core/peer"
+import (
+	"github.com/libp2p/go-libp2p/core/peer"
 
-// Fault is a kind of peer misbehaviour.
+	"github.com/p2pnode/p2pnode/internal/net/fault"
+)
+
+// Fault is a kind of peer misbehaviour, as a Judge hears of it: the text of a [FaultKind].
 type Fault string
 
 // The faults reported to a Judge.
@@ -14,28 +18,30 @@ const (
 	FaultForked     = Fault("two histories of a document by one author")
 )
 
-// Weight returns the fault's penalty to a peer score of at most 100. Messages that no honest
-// program sends cost most. A forked history costs little: restoring an old backup causes one,
-// and it is harmless.
+// Weight returns the fault's penalty to a peer score of at most 100. It is that of its [FaultKind], except that
+// FaultForked costs 2 instead of nothing.
 func (f Fault) Weight() float64 {
-	switch f {
-	case FaultMalformed, FaultForged, FaultInvalid:
-		return 20
-	case FaultIncomplete:
-		return 10
-	case FaultForked:
+	if f == FaultForked {
 		return 2
+	}
+	for k := range fault.Kinds() {
+		if k.Protocol() == fault.DocMalformed.Protocol() && k.String() == string(f) {
+			return k.Weight()
+		}
 	}
 	return 0
 }
 
 // Judge receives faults: those of the peer that sent or relayed a message or, for FaultForked,
-// those of the author. Report must not block.
+// those of the author. Report must not block. Options.OnFault replaces it.
 type Judge interface {
 	Report(peer.ID, Fault)
 }
 
-// noJudge is the default Judge, which ignores faults.
-type noJudge struct{}
-
-func (noJudge) Report(peer.ID, Fault) {}
+// reportTo returns the function that passes faults to a Judge, or nil for nil.
+func reportTo(j Judge) fault.Func {
+	if j == nil {
+		return nil
+	}
+	return func(p peer.ID, k fault.Kind) { j.Report(p, Fault(k.String())) }
+}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
 	"github.com/p2pnode/p2pnode/crdt/wire"
+	"github.com/p2pnode/p2pnode/internal/net/fault"
 )
 
 // StatusError is a peer's refusal of a request.
@@ -55,7 +56,7 @@ func (r *Replica) exchange(ctx context.Context, to peer.ID, id protocol.ID, requ
 	status, err := wire.StatusOf(first)
 	if err != nil {
 		st.Release()
-		r.o.Judge.Report(to, FaultMalformed)
+		r.o.OnFault(to, fault.DocMalformed)
 		return nil, 0, err
 	}
 	return st, status, nil

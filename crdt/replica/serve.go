@@ -15,6 +15,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/packer"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
 	"github.com/p2pnode/p2pnode/crdt/wire"
+	"github.com/p2pnode/p2pnode/internal/net/fault"
 )
 
 const (
@@ -74,7 +75,7 @@ func (r *Replica) respond(ctx context.Context, st *stream.Stream, from peer.ID) 
 	var req wire.Request
 	if crash, err := callback.Recover(func() (err error) { req, err = wire.DecodeRequest(data); return err }); err != nil || crash != nil {
 		if !errors.Is(err, wire.ErrVersion) {
-			r.o.Judge.Report(from, FaultMalformed)
+			r.o.OnFault(from, fault.DocMalformed)
 		}
 		st.Abort()
 		return nil

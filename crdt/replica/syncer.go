@@ -33,7 +33,7 @@ type syncer interface {
 func (r *Replica) topicOptions() topicsync.Options {
 	o := topicsync.Options{
 		Host: r.o.Host, Switch: &r.online, Interval: r.o.Interval, IsBusy: isBusy, Counts: &r.counts, Logger: r.log,
-		Malformed: r.reporter(FaultMalformed), Forged: r.reporter(FaultForged),
+		OnFault: r.o.OnFault,
 	}
 	if r.o.Topics != nil {
 		o.Join = r.joinTopic
@@ -42,11 +42,6 @@ func (r *Replica) topicOptions() topicsync.Options {
 		o.Introducer = i
 	}
 	return o
-}
-
-// reporter returns a function that reports one kind of fault to the Judge.
-func (r *Replica) reporter(f Fault) func(peer.ID) {
-	return func(p peer.ID) { r.o.Judge.Report(p, f) }
 }
 
 func (r *Replica) joinTopic(name string, validate func(context.Context, topicsync.Message) topicsync.Verdict) (topicsync.Topic, error) {
@@ -71,7 +66,7 @@ func (r *Replica) meshOptions() meshsync.Options {
 		Store: r.store, Addresses: r.addresses, Counts: &r.counts, Logger: r.log,
 		Find: r.meshDoc, DocsLock: r.docsLock, MembersChanged: r.changes.notify,
 		Online: r.Online, Running: r.runs.Load, Background: r.background, Lingering: r.lingering,
-		IsBusy: isBusy, IsDenied: isDenied, Malformed: r.reporter(FaultMalformed),
+		IsBusy: isBusy, IsDenied: isDenied, OnFault: r.o.OnFault,
 		Request: func(ctx context.Context, to peer.ID, request []byte) (*stream.Stream, wire.Status, error) {
 			return r.exchange(ctx, to, wire.PrivateProtocol, request)
 		},

@@ -8,6 +8,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/exchange/internal/machine"
+	"github.com/p2pnode/p2pnode/internal/net/fault"
 )
 
 // Event is something that happened to the machine. See Machine.Step.
@@ -46,7 +47,7 @@ type (
 		Peer  peer.ID
 		Caps  Caps
 		RTT   time.Duration // 0 if unknown
-		Score float64       // the Judge's peer score; below 0 is bad
+		Score float64       // the peer score; below 0 is bad
 		Near  bool          // exempt from the bandwidth limits
 		// Preferred means that a search asks it before other peers.
 		Preferred bool
@@ -230,7 +231,7 @@ type (
 	// Report reports a peer's misbehaviour.
 	Report struct {
 		Peer  peer.ID
-		Fault Fault
+		Fault fault.Kind
 	}
 	// Ban disconnects a peer and refuses it for a time.
 	Ban struct {
@@ -250,21 +251,6 @@ func (StopFind) action() {}
 func (Dial) action()     {}
 func (Report) action()   {}
 func (Ban) action()      {}
-
-// Fault is a way for a peer to misbehave.
-type Fault string
-
-// The faults.
-const (
-	// FaultJunk is a block that was not requested, which includes a corrupt one.
-	FaultJunk Fault = "junk"
-	// FaultPromise is a HAVE that was not kept.
-	FaultPromise Fault = "broken promise"
-	// FaultStall is silence while the peer owed blocks.
-	FaultStall Fault = "stall"
-	// FaultFlood is more requests than a peer may have.
-	FaultFlood Fault = "flood"
-)
 
 // Phase is how far a want had come when it was given up.
 type Phase string

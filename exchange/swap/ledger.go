@@ -7,6 +7,7 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/exchange/internal/upload"
+	"github.com/p2pnode/p2pnode/internal/net/fault"
 )
 
 // Limits on a peer's ledger.
@@ -218,7 +219,7 @@ func (m *Machine) removeInWant(o *inWant) {
 func (m *Machine) sendPresence(r *remote, c cid.Cid, have bool) {
 	switch o := &r.outbox; {
 	case o.answers() >= answersMax:
-		m.do(Report{Peer: r.id, Fault: FaultFlood})
+		m.do(Report{Peer: r.id, Fault: fault.ExchangeFlood})
 	case have:
 		o.haves = append(o.haves, c)
 	default:

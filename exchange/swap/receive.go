@@ -6,6 +6,7 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/exchange/flow"
 	"github.com/p2pnode/p2pnode/exchange/internal/source"
+	"github.com/p2pnode/p2pnode/internal/net/fault"
 )
 
 // received handles a peer's bitswap message: first its answers to our wants, and then its own wantlist.
@@ -185,7 +186,7 @@ func (m *Machine) junk(r *remote, size int) {
 	r.record.strikes++
 	r.record.junk += size
 	r.record.credit--
-	m.do(Report{Peer: r.id, Fault: FaultJunk})
+	m.do(Report{Peer: r.id, Fault: fault.ExchangeJunk})
 	if r.record.strikes >= strikesMax || r.record.junk > junkMax {
 		m.do(Ban{Peer: r.id, For: source.BanTime})
 		m.peerDown(r.id)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/exchange/exchangetest"
 	"github.com/p2pnode/p2pnode/exchange/swap"
+	"github.com/p2pnode/p2pnode/internal/net/fault"
 )
 
 // sim is a simulated network of swap machines.
@@ -24,7 +25,7 @@ type node struct {
 	got    map[cid.Cid]bool
 	failed map[cid.Cid]swap.Reason
 	doneAt time.Time
-	faults map[swap.Fault]int
+	faults map[fault.Kind]int
 }
 
 func newSim(t testing.TB, seed uint64) *sim {
@@ -35,7 +36,7 @@ func newSim(t testing.TB, seed uint64) *sim {
 
 func (s *sim) node(rtt time.Duration, up float64, search bool) *node {
 	o := exchangetest.Options{Line: exchangetest.Line{RTT: rtt, Up: up}, Protocols: exchangetest.BitswapOnly, Search: search}
-	n := &node{Node: s.Add(o), s: s, got: make(map[cid.Cid]bool), failed: make(map[cid.Cid]swap.Reason), faults: make(map[swap.Fault]int)}
+	n := &node{Node: s.Add(o), s: s, got: make(map[cid.Cid]bool), failed: make(map[cid.Cid]swap.Reason), faults: make(map[fault.Kind]int)}
 	n.Do = n.watch
 	return n
 }

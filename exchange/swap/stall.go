@@ -6,6 +6,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/exchange/internal/source"
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
+	"github.com/p2pnode/p2pnode/internal/net/fault"
 )
 
 // probeWants is how many wants probe a peer after its backoff. One alone might be lost although
@@ -74,7 +75,7 @@ func (m *Machine) takeBack(w *want, r *remote) (broken bool) {
 // penalise charges a peer for a HAVE that was not followed by the block.
 func (m *Machine) penalise(r *remote) {
 	r.record.credit--
-	m.do(Report{Peer: r.id, Fault: FaultPromise})
+	m.do(Report{Peer: r.id, Fault: fault.ExchangePromise})
 }
 
 // becomeStalled takes back all wants from a silent peer and starts its backoff.
@@ -82,7 +83,7 @@ func (m *Machine) becomeStalled(r *remote) {
 	r.src.BecomeStalled(m.now, m.rng)
 	m.watch(r)
 	if len(r.assigned) > 0 {
-		m.do(Report{Peer: r.id, Fault: FaultStall})
+		m.do(Report{Peer: r.id, Fault: fault.ExchangeStall})
 	}
 	broken := false
 	for _, w := range slices.Clone(r.assigned) {

@@ -13,6 +13,7 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/exchange/exchangetest"
 	"github.com/p2pnode/p2pnode/exchange/swap"
+	"github.com/p2pnode/p2pnode/internal/net/fault"
 	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
@@ -317,7 +318,7 @@ func TestSlowSeedIsNotBanned(t *testing.T) {
 	for _, n := range crowd[1:] {
 		s.Run(10*time.Minute, n.done)
 		s.took(n, s.Now())
-		if n.faults[swap.FaultJunk] > 0 {
+		if n.faults[fault.ExchangeJunk] > 0 {
 			t.Errorf("honest peers are charged with %v", n.faults)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/exchange/internal/source"
 	"github.com/p2pnode/p2pnode/exchange/internal/upload"
+	"github.com/p2pnode/p2pnode/internal/net/fault"
 )
 
 // A peer has one timer, set to the earliest of four deadlines:
@@ -46,7 +47,7 @@ func (m *Machine) checkDeadlines(r *remote) {
 		r.src.BecomeActive(m.now)
 		m.seekAll()
 	case r.owes() && r.untilStall(m.now) <= 0:
-		m.do(Report{Peer: r.id, Fault: FaultStall})
+		m.do(Report{Peer: r.id, Fault: fault.ExchangeStall})
 		m.becomeStalled(r)
 	case r.untilDoubt(m.now) <= 0:
 		for _, l := range r.links {

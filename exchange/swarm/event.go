@@ -9,6 +9,7 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/exchange/frame"
 	"github.com/p2pnode/p2pnode/exchange/internal/machine"
+	"github.com/p2pnode/p2pnode/internal/net/fault"
 )
 
 // Event is something that happened to the machine. See Machine.Step.
@@ -261,7 +262,7 @@ type (
 	// Report reports a peer's misbehaviour.
 	Report struct {
 		Peer  peer.ID
-		Fault Fault
+		Fault fault.Kind
 	}
 	// Ban disconnects a peer and refuses it for a time.
 	Ban struct {
@@ -280,18 +281,3 @@ func (Lack) action()       {}
 func (Deliver) action()    {}
 func (Report) action()     {}
 func (Ban) action()        {}
-
-// Fault is a way for a peer to misbehave.
-type Fault string
-
-// The faults.
-const (
-	// FaultNodes is nodes that are not those of the DAG.
-	FaultNodes Fault = "wrong nodes"
-	// FaultCorrupt is a leaf that does not match its CID.
-	FaultCorrupt Fault = "corrupt leaf"
-	// FaultStall is silence while the peer owed something.
-	FaultStall Fault = "stall"
-	// FaultFrame is a frame that is invalid in its channel's state.
-	FaultFrame Fault = "frame out of place"
-)

@@ -6,6 +6,7 @@ import (
 	"github.com/p2pnode/p2pnode/exchange/frame"
 	"github.com/p2pnode/p2pnode/exchange/internal/machine"
 	"github.com/p2pnode/p2pnode/exchange/internal/source"
+	"github.com/p2pnode/p2pnode/internal/net/fault"
 )
 
 // frames handles frames from a peer's control stream.
@@ -14,7 +15,7 @@ func (m *Machine) frames(r *remote, e Frames) {
 	m.watch(r)
 	for _, f := range e.Frames {
 		if !m.frame(r, f) {
-			m.do(Report{Peer: r.id, Fault: FaultFrame})
+			m.do(Report{Peer: r.id, Fault: fault.ExchangeFrame})
 		}
 	}
 	m.watch(r)
@@ -149,7 +150,7 @@ func (m *Machine) indexed(r *remote, e Indexed) {
 	}
 	m.progress(r)
 	if e.Err != nil {
-		m.do(Report{Peer: r.id, Fault: FaultNodes})
+		m.do(Report{Peer: r.id, Fault: fault.ExchangeNodes})
 		r.record.faults++
 		m.closeMine(l)
 		l.mine.reopenAt = m.now.Add(refuseTime)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/exchange/frame"
 	"github.com/p2pnode/p2pnode/exchange/internal/source"
+	"github.com/p2pnode/p2pnode/internal/net/fault"
 )
 
 func (m *Machine) receiving(r *remote, e Receiving) {
@@ -95,7 +96,7 @@ func (m *Machine) deliver(l *link, e Leaf) {
 }
 
 func (m *Machine) corrupt(r *remote, _ Corrupt) {
-	m.do(Report{Peer: r.id, Fault: FaultCorrupt})
+	m.do(Report{Peer: r.id, Fault: fault.ExchangeLeaf})
 	m.do(Ban{Peer: r.id, For: source.BanTime})
 	m.bannedAt = m.now
 	m.peerDown(r.id)

@@ -9,6 +9,7 @@ import (
 	"github.com/p2pnode/p2pnode/exchange/exchangetest"
 	"github.com/p2pnode/p2pnode/exchange/frame"
 	"github.com/p2pnode/p2pnode/exchange/swarm"
+	"github.com/p2pnode/p2pnode/internal/net/fault"
 	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
@@ -37,7 +38,7 @@ type node struct {
 	read, got             int       // leaves
 	frames, opens         int       // sent
 	done, settled, lacked time.Time // it got the last leaf; settled last; first lacked a leaf
-	faults                []swarm.Fault
+	faults                []fault.Kind
 }
 
 // newSim makes a DAG of n leaves. Invariants are checked only if they are few.

@@ -67,8 +67,8 @@ func judgeBugs() []Bug {
 			Name: "fault-unheard", Doc: "malformed frames do not lower the peer score",
 			Edits: []Edit{{
 				"node/internal/host/p2phost/peerscore.go",
-				"\tcase exchange.FaultMalformed:\n\t\tj.note(p, string(f), weightGarbage)\n",
-				"",
+				"\tif k == fault.ExchangeJunk && j.mayBeLeftover() {\n",
+				"\tif k == fault.ExchangeMalformed || (k == fault.ExchangeJunk && j.mayBeLeftover()) {\n",
 			}},
 			Scenario: "garbage", Peers: 20, Seed: 1, Set: strict("kind", "bitswap"),
 			Shows: "sent_until_gone",
@@ -76,8 +76,8 @@ func judgeBugs() []Bug {
 		{
 			Name: "forgery-unheard", Doc: "forged commits do not lower the peer score",
 			Edits: []Edit{{
-				"node/internal/host/p2phost/peerscore.go",
-				"\t\tj.Book.Report(p, \"documents\", string(f), f.Weight())\n",
+				"node/docs.go",
+				"OnFault: n.scores.Report, ",
 				"",
 			}},
 			Scenario: "garbage", Peers: 20, Seed: 1, Set: strict("kind", "commit"),

@@ -21,6 +21,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
+	"github.com/p2pnode/p2pnode/internal/net/fault"
 	"github.com/p2pnode/p2pnode/internal/net/maddr"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
 )
@@ -219,7 +220,7 @@ func (cl *Client) requestConnected(ctx context.Context, d Original, keeper peer.
 	_ = s.SetDeadline(time.Now().Add(stream.Timeout + 2*stream.IdleTimeout)) // the keeper pulls before it answers
 	reply, err := cl.exchange(ctx, d, keep.NewConn(s), q, keeper.ID)
 	if errors.Is(err, keep.ErrMalformed) {
-		cl.o.Malformed(keeper.ID)
+		cl.o.OnFault(keeper.ID, fault.DocMalformed)
 	}
 	return reply, err
 }

@@ -25,6 +25,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
+	"github.com/p2pnode/p2pnode/internal/net/fault"
 )
 
 // retryInterval is how often incomplete attachments and undelivered notices are tried without another cause.
@@ -49,11 +50,11 @@ type Attachments interface {
 // Options describe the device on which a Server or a Client runs.
 type Options struct {
 	Key         ed25519.PrivateKey
-	Host        host.Host     // nil if Run is never called
-	Records     ds.Batching   // for accounts and notices
-	Attachments Attachments   // nil ignores attachments
-	Online      func() bool   // reports whether the host may be used
-	Malformed   func(peer.ID) // reports a peer that has broken the protocol
+	Host        host.Host   // nil if Run is never called
+	Records     ds.Batching // for accounts and notices
+	Attachments Attachments // nil ignores attachments
+	Online      func() bool // reports whether the host may be used
+	OnFault     fault.Func
 	Logger      *slog.Logger
 }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/docerr"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
+	"github.com/p2pnode/p2pnode/internal/net/fault"
 )
 
 const (
@@ -52,7 +53,7 @@ func (k *Server) serve(ctx context.Context, s network.Stream) {
 		k.count(from, -1)
 	}
 	if errors.Is(err, keep.ErrMalformed) {
-		k.o.Malformed(from)
+		k.o.OnFault(from, fault.DocMalformed)
 	}
 	if err != nil || ctx.Err() != nil {
 		k.o.Logger.Debug("answer as keeper", "peer", from, "err", err)

@@ -18,6 +18,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
 	"github.com/p2pnode/p2pnode/crdt/wire"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
+	"github.com/p2pnode/p2pnode/internal/net/fault"
 )
 
 const (
@@ -257,7 +258,7 @@ func (m *Mesh) requestComparison(ctx context.Context, to peer.ID, buckets []wire
 		return c, false, err
 	}
 	if c, err = wire.DecodeComparison(data); err != nil {
-		m.o.Malformed(to)
+		m.o.OnFault(to, fault.DocMalformed)
 	}
 	return c, status == wire.OK, err
 }

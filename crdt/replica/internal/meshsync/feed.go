@@ -22,6 +22,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/wire"
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
+	"github.com/p2pnode/p2pnode/internal/net/fault"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
 )
 
@@ -246,7 +247,7 @@ func (m *Mesh) ServeFeed(ctx context.Context, st *stream.Stream) bool {
 	for in := bufio.NewReader(redial.Reader(m.o.Host, st.Stream)); ; {
 		frame, err := wire.ReadFeed(in)
 		if errors.Is(err, wire.ErrMalformed) || errors.Is(err, wire.ErrLimit) {
-			m.o.Malformed(from)
+			m.o.OnFault(from, fault.DocMalformed)
 		}
 		if err != nil {
 			if a, _ := roster.Device(from); err != io.EOF { // the sender notices only at its next news
@@ -263,7 +264,7 @@ func (m *Mesh) ServeFeed(ctx context.Context, st *stream.Stream) bool {
 			}
 		case wire.Presence:
 			if d := m.o.Find(frame.Topic); d != nil && m.sessions.Hear(d, from, frame) != nil {
-				m.o.Malformed(from)
+				m.o.OnFault(from, fault.DocMalformed)
 			}
 		}
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/wire"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 	"github.com/p2pnode/p2pnode/internal/net/dialerr"
+	"github.com/p2pnode/p2pnode/internal/net/fault"
 	"github.com/p2pnode/p2pnode/internal/net/maddr"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
 )
@@ -221,7 +222,7 @@ func (m *Mesh) requestAddrs(ctx context.Context, from peer.ID, of commit.Author)
 	}
 	lists, err := wire.DecodeAddrs(data, 1)
 	if err != nil {
-		m.o.Malformed(from)
+		m.o.OnFault(from, fault.DocMalformed)
 		return nil
 	}
 	return lists[0]

@@ -40,6 +40,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
 	"github.com/p2pnode/p2pnode/crdt/wire"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
+	"github.com/p2pnode/p2pnode/internal/net/fault"
 )
 
 // Local is a stored private document.
@@ -105,10 +106,10 @@ type Options struct {
 	Lingering func(f func(context.Context)) bool
 
 	// Request sends a request of wire.PrivateProtocol. The caller must release the stream with the rest of the answer.
-	Request   func(ctx context.Context, to peer.ID, request []byte) (*stream.Stream, wire.Status, error)
-	IsBusy    func(error) bool // reports whether a peer has refused a pull for lack of capacity
-	IsDenied  func(error) bool // reports whether a peer lacks the document, or denies that this device is a member
-	Malformed func(peer.ID)    // reports a peer that has broken the protocol
+	Request  func(ctx context.Context, to peer.ID, request []byte) (*stream.Stream, wire.Status, error)
+	IsBusy   func(error) bool // reports whether a peer has refused a pull for lack of capacity
+	IsDenied func(error) bool // reports whether a peer lacks the document, or denies that this device is a member
+	OnFault  fault.Func
 }
 
 // Mesh syncs all private documents of a replica. It is safe for concurrent use.

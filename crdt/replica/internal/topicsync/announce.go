@@ -7,8 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/libp2p/go-libp2p/core/peer"
-
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
@@ -17,6 +15,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/wire"
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
+	"github.com/p2pnode/p2pnode/internal/net/fault"
 )
 
 // announceInterval is the shortest time between two announcements of a document, so that a burst of edits shares one.
@@ -128,11 +127,11 @@ func (d *Doc) checkAnnouncement(ctx context.Context, m Message) Verdict {
 	case errors.Is(err, wire.ErrVersion):
 		return Ignore
 	case err != nil:
-		return d.reject(m, d.o.Malformed, err)
+		return d.reject(m, fault.DocMalformed, err)
 	}
 	for _, h := range a.Heads {
 		if !d.verified.check(d.id, h) {
-			return d.reject(m, d.o.Forged, crdt.ErrInvalid)
+			return d.reject(m, fault.DocForged, crdt.ErrInvalid)
 		}
 	}
 
@@ -146,7 +145,7 @@ func (d *Doc) checkAnnouncement(ctx context.Context, m Message) Verdict {
 		case errors.Is(err, commit.ErrVersion):
 			return Ignore
 		case err != nil:
-			return d.reject(m, d.o.Malformed, err)
+			return d.reject(m, fault.DocMalformed, err)
 		}
 		authors[c.Author] = true
 	}
@@ -166,9 +165,9 @@ func (d *Doc) checkAnnouncement(ctx context.Context, m Message) Verdict {
 	return verdict
 }
 
-func (d *Doc) reject(m Message, report func(peer.ID), err error) Verdict {
+func (d *Doc) reject(m Message, k fault.Kind, err error) Verdict {
 	d.o.Counts.Forged.Add(1)
-	report(m.Via)
+	d.o.OnFault(m.Via, k)
 	d.o.Logger.Info("announcement rejected", "doc", d.id, "peer", m.Via, "author", m.From, "err", err)
 	return Reject
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
 	"github.com/p2pnode/p2pnode/crdt/wire"
+	"github.com/p2pnode/p2pnode/internal/net/fault"
 )
 
 // CheckProof reports whether proof shows that the peer from knows the document's ID, and remembers it.
@@ -54,7 +55,7 @@ func (d *Doc) Authenticate(ctx context.Context, p peer.ID) (bool, error) {
 		return false, fmt.Errorf("read proof of the document's ID: %w", err)
 	}
 	if !d.CheckProof(p, proof) {
-		d.o.Malformed(p)
+		d.o.OnFault(p, fault.DocMalformed)
 		return false, fmt.Errorf("check proof of the document's ID: %w", wire.ErrMalformed)
 	}
 	return true, nil

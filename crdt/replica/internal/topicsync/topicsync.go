@@ -38,6 +38,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/proven"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
 	"github.com/p2pnode/p2pnode/crdt/wire"
+	"github.com/p2pnode/p2pnode/internal/net/fault"
 )
 
 // Local is the stored document.
@@ -82,8 +83,7 @@ type Options struct {
 	Introducer Introducer
 	Interval   time.Duration    // between two rounds of anti-entropy, on average
 	IsBusy     func(error) bool // reports whether a peer has refused a request for lack of capacity
-	Malformed  func(peer.ID)    // reports a peer that has broken the protocol
-	Forged     func(peer.ID)    // reports a peer that has forwarded an invalid signature
+	OnFault    fault.Func
 	Counts     *counters.Set
 	Logger     *slog.Logger
 }

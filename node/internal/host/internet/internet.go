@@ -29,6 +29,7 @@ import (
 	"github.com/p2pnode/p2pnode/dht"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 	"github.com/p2pnode/p2pnode/internal/net/conntrim"
+	"github.com/p2pnode/p2pnode/internal/net/fault"
 	"github.com/p2pnode/p2pnode/internal/net/maddr"
 	"github.com/p2pnode/p2pnode/node/internal/host/nat"
 )
@@ -57,7 +58,7 @@ type Options struct {
 	Relays  *nat.Relays
 	Tickets Tickets
 	Refuse  func(peer.ID) bool // banned peers
-	Fault   func(peer.ID)      // hears of malformed DHT messages
+	OnFault fault.Func         // hears of malformed DHT messages
 	Logger  *slog.Logger
 	// State is the node's. It keeps the public peers between runs.
 	State ds.Batching
@@ -89,7 +90,7 @@ func New(o Options) (*Side, error) {
 		Bootstrap: o.Bootstrap,
 		Store:     dhtStore(o.State),
 		Refuse:    o.Refuse,
-		Fault:     o.Fault,
+		OnFault:   o.OnFault,
 		Logger:    o.Logger.With("side", "internet"),
 
 		BehindRouter: func() bool { return conntrim.BehindNAT(o.Host, o.Relays.Reachability()) },

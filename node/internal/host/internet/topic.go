@@ -38,7 +38,7 @@ func (t *topic) join(g *gossip.Gossip) (*joinedTopic, error) {
 	joined, err := g.Join(t.name, func(ctx context.Context, m gossip.Message) gossip.Verdict {
 		verdict := t.judge(ctx, replica.Message(m))
 		if verdict == replica.Reject {
-			return gossip.Ignore // it goes no further, and the Judge of documents has heard of it
+			return gossip.Ignore // it goes no further, and the document has reported the fault
 		}
 		return gossip.Verdict(verdict)
 	})

@@ -12,25 +12,13 @@ import (
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/p2pnode/p2pnode/crdt/replica"
 	"github.com/p2pnode/p2pnode/dht"
-	"github.com/p2pnode/p2pnode/exchange"
+	"github.com/p2pnode/p2pnode/internal/net/fault"
 	"github.com/p2pnode/p2pnode/node/internal/host/peerscore"
 )
 
-// The weights that faults subtract from a peer's score. A peer is banned at −50, and −100 is the minimum.
-const (
-	// weightGarbage is for data that no honest program sends. It is forgiven twice, and a third time only after a while.
-	weightGarbage = 20
-	// weightOdd is for faults that can have an honest cause now and then. An honest peer never has ten of them
-	// within a few minutes.
-	weightOdd = 6
-	// weightGossip is for invalid gossip messages. Gossip graylists a peer after two of them and then sees no more,
-	// so the second has to ban.
-	weightGossip = 30
-	// weightBan bans at once.
-	weightBan = 100
-)
+// gossipScoreMin is the lowest score that gossip sees of a peer that is not banned. It is well above graylisting.
+const gossipScoreMin = -20
 
 // leftoverTime is how long after a start peers may still send blocks that the previous process asked for. They take
 // up to 45 seconds to notice that it is gone, and slow links take longer.
@@ -41,7 +29,7 @@ var ranBefore = datastore.NewKey("/ran")
 
 // OpenExchangeJudge makes the judge of the exchange, and notes in state that the node has run.
 func OpenExchangeJudge(ctx context.Context, b *peerscore.Book, state datastore.Datastore, log *slog.Logger) (ExchangeJudge, error) {
-	j := ExchangeJudge{Book: b}
+	j := ExchangeJudge{book: b}
 	switch ran, err := state.Has(ctx, ranBefore); {
 	case err != nil:
 		return j, fmt.Errorf("read the restart marker: %w", err)
@@ -55,78 +43,44 @@ func OpenExchangeJudge(ctx context.Context, b *peerscore.Book, state datastore.D
 	return j, nil
 }
 
-// ExchangeJudge connects the exchange to the peer scores.
+// ExchangeJudge connects the exchange to the peer scores. It excuses blocks that an earlier process may have asked for.
 type ExchangeJudge struct {
-	*peerscore.Book
+	book           *peerscore.Book
 	leftoversUntil time.Time // until then, unrequested blocks may answer the wants of an earlier process
 }
 
-// Score implements exchange.Judge. Even a trusted peer is asked last if it sends garbage.
-func (j ExchangeJudge) Score(p peer.ID) float64 { return j.Of(p).Score }
+// Score returns a peer's score for the exchange. Even a trusted peer is asked last if it sends garbage.
+func (j ExchangeJudge) Score(p peer.ID) float64 { return j.book.Of(p).Score }
 
-// Report implements exchange.Judge. Slowness, stalls and broken promises are no fault here: honest peers have slow
-// links, and lose blocks that they had.
-func (j ExchangeJudge) Report(p peer.ID, f exchange.Fault) {
-	switch f {
-	case exchange.FaultJunk:
-		if !j.mayBeLeftover() {
-			j.note(p, string(f), weightOdd)
-		}
-	case exchange.FaultMalformed:
-		j.note(p, string(f), weightGarbage)
-	case exchange.FaultFrame, exchange.FaultNodes:
-		j.note(p, string(f), weightOdd)
+// Report records a fault, unless it is a block that may be a leftover.
+func (j ExchangeJudge) Report(p peer.ID, k fault.Kind) {
+	if k == fault.ExchangeJunk && j.mayBeLeftover() {
+		return
 	}
+	j.book.Report(p, k)
 }
 
 // Corrupt bans a peer that has sent corrupt blocks repeatedly. Shortly after a restart it only disconnects the
 // peer, which makes it forget the wants of the earlier process.
 func (j ExchangeJudge) Corrupt(p peer.ID) {
 	if j.mayBeLeftover() {
-		j.HangUp(p)
+		j.book.HangUp(p)
 		return
 	}
-	j.note(p, "corrupt blocks", weightBan)
+	j.book.Report(p, fault.ExchangeCorrupt)
 }
 
 func (j ExchangeJudge) mayBeLeftover() bool { return time.Now().Before(j.leftoversUntil) }
 
-func (j ExchangeJudge) note(p peer.ID, what string, weight float64) {
-	j.Book.Report(p, "exchange", what, weight)
-}
-
-// DocsJudge connects documents to the peer scores.
-type DocsJudge struct{ *peerscore.Book }
-
-// Report implements replica.Judge. A forked history is no fault here: a user who runs two machines with one key, or
-// restores a backup, makes one in good faith.
-func (j DocsJudge) Report(p peer.ID, f replica.Fault) {
-	if f != replica.FaultForked {
-		j.Book.Report(p, "documents", string(f), f.Weight())
-	}
-}
-
-// GossipJudge connects gossip to the peer scores.
-type GossipJudge struct{ Book *peerscore.Book }
-
-// Invalid notes that a peer has written an invalid message.
-func (j GossipJudge) Invalid(p peer.ID) { j.Book.Report(p, "gossip", "invalid message", weightGossip) }
-
-// Score returns a peer's score for gossip. Until the peer is banned it is never low enough for graylisting, because
-// the faults in ignored messages would go unnoticed.
-func (j GossipJudge) Score(p peer.ID) float64 {
-	score := j.Book.Score(p)
+// GossipScore returns a peer's score for gossip. Until the peer is banned it is never low enough for graylisting,
+// because the faults in ignored messages would go unnoticed.
+func GossipScore(b *peerscore.Book, p peer.ID) float64 {
+	score := b.Score(p)
 	if score <= peerscore.BanScore {
 		return score
 	}
-	return max(score, -weightGarbage)
+	return max(score, gossipScoreMin)
 }
-
-// DHTJudge connects the DHT to the peer scores.
-type DHTJudge struct{ Book *peerscore.Book }
-
-// Malformed notes that a peer has sent a malformed request or response.
-func (j DHTJudge) Malformed(p peer.ID) { j.Book.Report(p, "dht", "malformed message", weightGarbage) }
 
 // gate makes a host refuse banned peers and filtered addresses, besides those that its own gater or o.Gater refuses.
 func gate(b *peerscore.Book, o Options) libp2p.Option {

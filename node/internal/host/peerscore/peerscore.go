@@ -1,7 +1,7 @@
 // Package peerscore keeps one peer score per peer across all protocols, and bans misbehaving peers. Each fault lowers
 // the score, which decays back to zero; a peer that reaches BanScore is banned temporarily.
 //
-// The reporting protocol defines each fault and its weight. Peer scoring is no Sybil defence, because a banned peer
+// Package fault lists the kinds of faults and their weights. Peer scoring is no Sybil defence, because a banned peer
 // can return under a new identity at no cost; package dht has the defences against Sybil and eclipse attacks.
 //
 // Invariant: a peer that the operator has named is never banned for faults, and an operator's ban lasts until the
@@ -21,6 +21,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/internal/base/notify"
+	"github.com/p2pnode/p2pnode/internal/net/fault"
 )
 
 // BanScore is the score at which a peer is banned.
@@ -112,7 +113,9 @@ func (a *account) add(f Fault) {
 }
 
 // Report records a fault of a peer, and bans the peer at BanScore. A fault without weight is ignored.
-func (b *Book) Report(p peer.ID, protocol, what string, weight float64) {
+func (b *Book) Report(p peer.ID, k fault.Kind) { b.record(p, k.Protocol(), k.String(), k.Weight()) }
+
+func (b *Book) record(p peer.ID, protocol, what string, weight float64) {
 	if weight <= 0 {
 		return
 	}

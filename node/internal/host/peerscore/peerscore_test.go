@@ -12,6 +12,7 @@ import (
 	dssync "github.com/ipfs/go-datastore/sync"
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/p2pnode/p2pnode/internal/net/fault"
 	"github.com/p2pnode/p2pnode/node/internal/host/peerscore"
 )
 
@@ -53,23 +54,23 @@ func TestScore(t *testing.T) {
 			}
 		}
 		score(0)
-		b.Report(p, "exchange", "slow", 0)
+		b.Record(p, "exchange", "slow", 0)
 		if list := b.All(); len(list) > 0 {
 			t.Errorf("what weighs nothing is remembered: %v", list)
 		}
-		b.Report(p, "exchange", "junk", 40)
+		b.Record(p, "exchange", "junk", 40)
 		score(-40)
 		time.Sleep(10 * time.Minute)
 		score(-20)
-		b.Report(p, "gossip", "invalid", 29)
+		b.Record(p, "gossip", "invalid", 29)
 		status(peerscore.Normal)
-		b.Report(p, "gossip", "invalid", 1)
+		b.Record(p, "gossip", "invalid", 1)
 		score(-50)
 		status(peerscore.Banned)
 		if until := b.Of(p).Until; until != time.Now().Add(time.Hour) {
 			t.Errorf("banned until %v", until)
 		}
-		b.Report(p, "gossip", "invalid", 1000)
+		b.Record(p, "gossip", "invalid", 1000)
 		score(-100)
 		time.Sleep(time.Hour - time.Nanosecond)
 		status(peerscore.Banned)
@@ -86,7 +87,7 @@ func TestScore(t *testing.T) {
 func TestFaults(t *testing.T) {
 	b, p := open(t, memory()), idOf(t, 1)
 	for i := range 50 {
-		b.Report(p, "documents", fmt.Sprint(i), 1)
+		b.Record(p, "documents", fmt.Sprint(i), 1)
 	}
 	var got, want []string
 	for _, f := range b.Of(p).Faults {
@@ -113,7 +114,7 @@ func TestOrders(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	b.Report(allowed, "exchange", "junk", 100)
+	b.Record(allowed, "exchange", "junk", 100)
 	do(b.Allow, allowed)
 	do(b.Ban, banned)
 	check := func(p peer.ID, want peerscore.Status) {
@@ -123,7 +124,7 @@ func TestOrders(t *testing.T) {
 		}
 	}
 	for _, p := range []peer.ID{named, allowed} {
-		b.Report(p, "exchange", "junk", 100)
+		b.Record(p, "exchange", "junk", 100)
 		check(p, peerscore.Trusted)
 		if got := b.Score(p); got != 0 {
 			t.Errorf("who is trusted counts for %v", got)
@@ -154,7 +155,7 @@ func TestPeersMax(t *testing.T) {
 		b := open(t, memory())
 		const all = 3 * peerscore.PeersMax
 		for i := range all {
-			b.Report(idOf(t, i), "exchange", "junk", 100)
+			b.Record(idOf(t, i), "exchange", "junk", 100)
 			b.Name(idOf(t, all+i))
 			time.Sleep(time.Millisecond)
 		}
@@ -165,6 +166,24 @@ func TestPeersMax(t *testing.T) {
 		for i := all - kept; i < all; i++ {
 			if !b.Banned(idOf(t, i)) {
 				t.Fatalf("peer %d of %d is forgotten", i, all)
+			}
+		}
+	})
+}
+
+func TestEveryKindCostsItsWeight(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := open(t, memory())
+		for k := range fault.Kinds() {
+			p := idOf(t, int(k))
+			b.Report(p, k)
+
+			var want []peerscore.Fault
+			if k.Weight() > 0 {
+				want = append(want, peerscore.Fault{Time: time.Now(), Protocol: k.Protocol(), What: k.String(), Weight: k.Weight()})
+			}
+			if got := b.Of(p); got.Score != -k.Weight() || !slices.Equal(got.Faults, want) {
+				t.Errorf("%s: score %v and faults %v, want %v and %v", k, got.Score, got.Faults, -k.Weight(), want)
 			}
 		}
 	})
