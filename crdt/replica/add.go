@@ -75,31 +75,30 @@ func (r *Replica) ensureOnce(ctx context.Context, id commit.ID, name string, h s
 		return nil, false, err
 	}
 	defer r.docsLock.Unlock()
-	if d, err := r.findOrCheckVacancy(id, name, h.Private); d != nil || err != nil {
+	on := r.shelf(h.Private)
+	if d, err := r.findOrCheckVacancy(id, name, on); d != nil || err != nil {
 		return d, false, err
 	}
 	if err := ctx.Err(); err != nil {
 		return nil, false, err
 	}
 	ctx = context.WithoutCancel(ctx) // a cancelled write would have an unknown outcome
-	if h.Private && r.o.BeforePrivate != nil {
-		if err := r.o.BeforePrivate(); err != nil {
-			return nil, false, err
-		}
+	if err := on.beforeCreate(); err != nil {
+		return nil, false, err
 	}
 	if err := r.store.Create(ctx, id, name, h); err != nil {
 		return nil, false, err
 	}
 	r.mu.Lock()
-	d = r.add(id, name, h.Private)
+	d = r.add(id, name, on)
 	r.mu.Unlock()
-	r.links.Touch(handle{d})
+	d.version.noteChange()
 	r.changes.notify()
 	return d, true, nil
 }
 
 // findOrCheckVacancy returns the document with this ID, or else checks that one can be added under the name.
-func (r *Replica) findOrCheckVacancy(id commit.ID, name string, private bool) (*Doc, error) {
+func (r *Replica) findOrCheckVacancy(id commit.ID, name string, on shelf) (*Doc, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if err := r.alive(); err != nil {
@@ -117,13 +116,7 @@ func (r *Replica) findOrCheckVacancy(id commit.ID, name string, private bool) (*
 	if _, ok := r.purging[id]; ok {
 		return nil, fmt.Errorf("%w: %w", errPurging, ErrName)
 	}
-	if private && len(r.private) >= PrivateDocsMax {
-		return nil, fmt.Errorf("the limit is %d private documents: %w", PrivateDocsMax, ErrFull)
-	}
-	if !private && len(r.topics) >= DocsMax {
-		return nil, fmt.Errorf("the limit is %d: %w", DocsMax, ErrFull)
-	}
-	return nil, nil
+	return nil, on.checkRoom()
 }
 
 // checkName returns an ErrName that says why no document can have this name, or nil.
@@ -147,7 +140,7 @@ func (r *Replica) freeName(name string, id commit.ID) string {
 	const idSuffixSize = 8 // characters
 	text := id.String()
 	for _, name := range []string{name, name + "-" + text[len(text)-idSuffixSize:]} {
-		if _, err := r.findOrCheckVacancy(id, name, true); !errors.Is(err, ErrName) {
+		if _, err := r.findOrCheckVacancy(id, name, &r.private); !errors.Is(err, ErrName) {
 			return name
 		}
 	}
@@ -156,7 +149,7 @@ func (r *Replica) freeName(name string, id commit.ID) string {
 
 // obtain adds a private document if it is new, and calls fill to fetch its commits. A new document that stays empty, or
 // turns out to be forged, is removed again.
-func (r *Replica) obtain(ctx context.Context, id commit.ID, name string, fill func(d *Doc, isNew bool) error) (*Doc, error) {
+func (r *Replica) obtain(ctx context.Context, id commit.ID, name string, fill func(d *privateDoc, isNew bool) error) (*privateDoc, error) {
 	if err := r.dropPlaceholder(ctx, id); err != nil {
 		return nil, err
 	}
@@ -164,10 +157,15 @@ func (r *Replica) obtain(ctx context.Context, id commit.ID, name string, fill fu
 	if err != nil {
 		return nil, err
 	}
-	err = fill(d, created)
+	p, ok := d.asPrivate()
+	if !ok { // another call has added it meanwhile
+		return nil, fmt.Errorf("document %s is not private: %w", id, crdt.ErrVersion)
+	}
+
+	err = fill(p, created)
 	switch {
 	case err == nil:
-		return d, nil
+		return p, nil
 	case !created:
 	case errors.Is(err, errStaleBase), errors.Is(err, crdt.ErrVersion):
 		err = errors.Join(err, r.forget(ctx, d))
@@ -184,7 +182,7 @@ func (r *Replica) obtain(ctx context.Context, id commit.ID, name string, fill fu
 // document can take its place.
 func (r *Replica) dropPlaceholder(ctx context.Context, id commit.ID) error {
 	d := r.byID(id)
-	if d == nil || d.private {
+	if d == nil || d.Private() {
 		return nil
 	}
 	if n, err := d.Len(ctx); err != nil || n > 0 {

@@ -27,10 +27,10 @@ var (
 	errRemoved  = fmt.Errorf("%w: %w", crdt.ErrRole, ErrRemoved)
 )
 
-// requestPrivate is request for a private document. A peer that is neither a member nor introduced gets no request,
+// sendRequest asks only members. A peer that is neither a member nor introduced gets no request,
 // except one that redeems a ticket. If the peer does not know this device, the request is repeated with the amendments
 // that prove its membership.
-func (d *Doc) requestPrivate(ctx context.Context, signer ed25519.PrivateKey, to peer.ID, req wire.Request) (*stream.Stream, wire.Status, error) {
+func (d *privateDoc) sendRequest(ctx context.Context, signer ed25519.PrivateKey, to peer.ID, req wire.Request) (*stream.Stream, wire.Status, error) {
 	r, self := d.replica, d.replica.author
 	if signer != nil {
 		req.Signer, self = wire.Sign(signer, req.Proof), commit.AuthorOf(signer)
@@ -49,7 +49,7 @@ func (d *Doc) requestPrivate(ctx context.Context, signer ed25519.PrivateKey, to 
 
 	// The peer does not know this device or the document. Ask again with proof of the membership.
 	st.Release()
-	if req.Amendments, err = query(ctx, d, func(s *state) []block.Block { return s.core.Amendments() }); err != nil {
+	if req.Amendments, err = query(ctx, d.Doc, func(s *state) []block.Block { return s.core.Amendments() }); err != nil {
 		return nil, 0, err
 	}
 	if len(req.Amendments) == 0 {
@@ -69,7 +69,7 @@ func (d *Doc) requestPrivate(ctx context.Context, signer ed25519.PrivateKey, to 
 }
 
 // mayAsk checks that commits may be named to a peer.
-func (d *Doc) mayAsk(ctx context.Context, p peer.ID) error {
+func (d *privateDoc) mayAsk(ctx context.Context, p peer.ID) error {
 	if _, err := d.mesh.ReadCircle(ctx); err != nil || d.mesh.IsMember(p) || d.proven.Has(p) {
 		return err
 	}
@@ -77,7 +77,7 @@ func (d *Doc) mayAsk(ctx context.Context, p peer.ID) error {
 }
 
 // recordRemoval verifies and records the amendments by which a member refuses this device. It returns the request's error.
-func (d *Doc) recordRemoval(ctx context.Context, st *stream.Stream, from peer.ID, self commit.Author) error {
+func (d *privateDoc) recordRemoval(ctx context.Context, st *stream.Stream, from peer.ID, self commit.Author) error {
 	data, err := st.Rest(wire.AmendmentsSizeMax)
 	if err != nil {
 		return err
@@ -110,20 +110,10 @@ func (d *Doc) recordRemoval(ctx context.Context, st *stream.Stream, from peer.ID
 		d.replica.log.Warn("this device was removed from a document", "doc", d.id, "by", by)
 		d.replica.mesh.SaveCatalog(ctx)
 		d.followRecovery(unseen)
-		d.replica.links.Touch(handle{d})
+		d.noteChange()
 		d.replica.changes.notify()
 	}
 	return errRemoved
-}
-
-// Removed reports whether a member has proven that this device was removed from a private document, and by which
-// device. The document then shows its last state before the removal, and later edits reach no member. A new invitation
-// ends that.
-func (d *Doc) Removed() (by commit.Author, ok bool) {
-	if d.alive() != nil || !d.private {
-		return by, false
-	}
-	return d.mesh.RemovedBy()
 }
 
 // unseenOf returns the first unseenMax amendments that the document lacks.
@@ -136,8 +126,10 @@ func unseenOf(s *state, amendments []block.Block) (list []block.Block) {
 	return list
 }
 
-// respondPrivate is respond for wire.PrivateProtocol. It returns the document if the peer is a member.
-func (r *Replica) respondPrivate(ctx context.Context, st *stream.Stream, from peer.ID) *Doc {
+// respond reads and answers a request of wire.PrivateProtocol, and frees the peer's slot.
+// It returns the document if the peer is a member.
+func (x *privateShelf) respond(ctx context.Context, st *stream.Stream, from peer.ID) *Doc {
+	r := x.replica
 	defer r.releaseServeSlot(from)
 	data, err := st.Rest(wire.PrivateRequestSizeMax)
 	var d *Doc
@@ -152,7 +144,7 @@ func (r *Replica) respondPrivate(ctx context.Context, st *stream.Stream, from pe
 	default:
 		var req wire.Request
 		if req, err = wire.DecodePrivateRequest(data); err == nil {
-			d = r.answerPrivate(ctx, st, from, req)
+			d = x.answer(ctx, st, from, req)
 		}
 	}
 	if errors.Is(err, wire.ErrMalformed) || errors.Is(err, wire.ErrLimit) {
@@ -164,17 +156,11 @@ func (r *Replica) respondPrivate(ctx context.Context, st *stream.Stream, from pe
 	return d
 }
 
-// privateDoc returns the private document with a topic, or nil.
-func (r *Replica) privateDoc(topic [32]byte) *Doc {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.private[topic]
-}
-
-// answerPrivate answers a request about one document. Until the client is admitted, every failure looks as if the
+// answer answers a request about one document. Until the client is admitted, every failure looks as if the
 // document were not here.
-func (r *Replica) answerPrivate(ctx context.Context, st *stream.Stream, from peer.ID, req wire.Request) (member *Doc) {
-	d := r.privateDoc(req.Topic)
+func (x *privateShelf) answer(ctx context.Context, st *stream.Stream, from peer.ID, req wire.Request) (member *Doc) {
+	r := x.replica
+	d := x.find(req.Topic)
 	if d == nil || !proven.Verify(d.id, from, r.o.Host.ID(), req.Proof) {
 		st.Reply(wire.Unknown)
 		return nil
@@ -191,7 +177,7 @@ func (r *Replica) answerPrivate(ctx context.Context, st *stream.Stream, from pee
 		if !d.admit(ctx, st, from, req) {
 			return nil
 		}
-		member = d
+		member = d.Doc
 		r.counts.Served.Add(1)
 		switch req.Kind {
 		case wire.Survey:
@@ -214,7 +200,7 @@ func (r *Replica) answerPrivate(ctx context.Context, st *stream.Stream, from pee
 
 // admit reports whether the client of a request is a member, according to the local amendments and those in the
 // request. If not, it sends the refusal.
-func (d *Doc) admit(ctx context.Context, st *stream.Stream, from peer.ID, req wire.Request) bool {
+func (d *privateDoc) admit(ctx context.Context, st *stream.Stream, from peer.ID, req wire.Request) bool {
 	// The client is the connected device, or a key that has signed the request in its place, such as the recovery key.
 	client, err := roster.Device(from)
 	if req.Signer != nil && req.Signer.Verify(req.Proof) {

@@ -2,17 +2,14 @@ package replica
 
 import (
 	"context"
-	"crypto/ed25519"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt"
-	"github.com/p2pnode/p2pnode/crdt/archive"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/packer"
@@ -65,19 +62,6 @@ const (
 	diverged
 )
 
-func (b *candidate) relationTo(local *crdt.Doc) relation {
-	if b.base == nil || local.Has(b.base.At) {
-		return overlapping
-	}
-	if origin, err := local.Origin(); err == nil && b.core.Has(origin.At) {
-		return overlapping
-	}
-	if b.core.Outranks(local) {
-		return newer
-	}
-	return older
-}
-
 // absorb adds the commits of a verified candidate that the document lacks, and returns their number. It compares the
 // histories while it holds the turn, because several peers may send a base at once. After an error the document is
 // unchanged.
@@ -86,7 +70,7 @@ func (d *Doc) absorb(ctx context.Context, from peer.ID, b *candidate) (applied i
 	if err != nil {
 		return 0, err
 	}
-	if h.Private != d.private {
+	if h.Private != d.Private() {
 		return 0, fmt.Errorf("the document was added with the other version; forget it and add it again: %w", crdt.ErrVersion)
 	}
 	if err := d.saveCheckpoints(ctx, b); err != nil {
@@ -97,24 +81,7 @@ func (d *Doc) absorb(ctx context.Context, from peer.ID, b *candidate) (applied i
 		return 0, err
 	}
 	defer d.turn.Unlock()
-	if d.private {
-		return d.absorbPrivate(ctx, from, b, h)
-	}
-
-	var how relation
-	var tip store.Tip
-	look := func(s *state) error { how, tip = b.relationTo(s.core), s.tip; return nil }
-	if err := d.useInTurn(ctx, look); err != nil {
-		return 0, err
-	}
-	switch how {
-	case overlapping:
-		report, err := d.integrate(ctx, from, h.Blocks, h.Heads)
-		return len(report.Applied), err
-	case newer:
-		return len(h.Blocks), d.replace(context.WithoutCancel(ctx), tip, h, how) // a cancellation must not leave it half done
-	}
-	return 0, nil
+	return d.version.absorbInTurn(ctx, from, b, h)
 }
 
 // replace swaps the log that ends at old for the history h, and reloads the document. The caller holds the turn.
@@ -131,9 +98,6 @@ func (d *Doc) replace(ctx context.Context, old store.Tip, h store.History, how r
 		err = r.store.Replace(ctx, d.id, old, h)
 	}
 	if err != nil {
-		if d.private {
-			d.fail(nil, err) // the next load repairs the store's index of commits
-		}
 		return fmt.Errorf("restart %s from its base: %w", d.id, err)
 	}
 
@@ -185,63 +149,6 @@ func (d *Doc) saveCheckpoints(ctx context.Context, b *candidate) error {
 	}))
 }
 
-// A horizon of a private document excludes no commit. If a commit arrives that needs compacted history, the replica
-// fetches that history again from the member that has merged the commit.
-
-// errDiverged means that two histories of a private document cannot be merged.
-var errDiverged = fmt.Errorf("the two histories have split before a compaction, and their members differ; "+
-	"on the node with the old backup, fork the document to keep its content, forget it, and join again: %w", crdt.ErrBeforeHorizon)
-
-// pullWhole requests a member's whole history, and yields its sections until take returns false.
-func (d *Doc) pullWhole(ctx context.Context, signer ed25519.PrivateKey, from peer.ID, take func(wire.Section) (more bool, err error)) error {
-	st, err := d.requestOK(ctx, signer, from, wire.Request{Kind: wire.Pull})
-	if err != nil {
-		return err
-	}
-	defer st.Release()
-	bundle := wire.NewBundleReader(st)
-	defer bundle.Close()
-	defer func() { d.replica.counts.Bytes.Add(st.BytesRead) }()
-	for more := true; more; {
-		section, err := bundle.Next()
-		if errors.Is(err, io.EOF) {
-			return nil
-		}
-		if err == nil {
-			more, err = take(section)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// refetch absorbs a member's whole history, and returns the number of new commits.
-func (d *Doc) refetch(ctx context.Context, signer ed25519.PrivateKey, from peer.ID) (int, error) {
-	b := &candidate{blocks: newBlockCache(d.replica.store)}
-	b.core = crdt.New(d.id, d.replica.author, b.blocks)
-	err := d.pullWhole(ctx, signer, from, func(s wire.Section) (_ bool, err error) {
-		if s.Base != nil {
-			b.base = s.Base
-			b.core, err = crdt.Begin(d.id, *s.Base, d.replica.author, b.blocks)
-			return true, err
-		}
-		b.size += packer.SizeOf(s)
-		if b.size > archive.SizeMax {
-			return false, fmt.Errorf("it has more than %d bytes: %w", archive.SizeMax, wire.ErrLimit)
-		}
-		return true, b.apply(s.Blocks, s.Heads)
-	})
-	if err == nil && !b.isProven() {
-		err = wire.ErrMalformed
-	}
-	if err != nil {
-		return 0, fmt.Errorf("fetch the history before the horizon: %w", err)
-	}
-	return d.absorb(ctx, from, b)
-}
-
 // apply adds commits to a candidate. The error is the first rejection that has another cause than a horizon.
 func (b *candidate) apply(blocks []block.Block, heads []crdt.Head) error {
 	b.blocks.keep(blocks...)
@@ -253,106 +160,7 @@ func (b *candidate) apply(blocks []block.Block, heads []crdt.Head) error {
 	return err
 }
 
-// isProven reports whether the candidate has commits, and they prove its base if it has one.
-func (b *candidate) isProven() bool {
-	return b.core.Len() > 0 && (b.base == nil || b.core.Proven())
-}
-
 // lacks reports whether one of the heads is not applied.
 func lacks(core *crdt.Doc, heads []crdt.Head) bool {
 	return slices.ContainsFunc(heads, func(h crdt.Head) bool { return !core.Has(h.ID) })
-}
-
-// absorbPrivate is absorb for a private document. The caller holds the turn.
-func (d *Doc) absorbPrivate(ctx context.Context, from peer.ID, b *candidate, h store.History) (applied int, err error) {
-	var how relation
-	look := func(s *state) error { how = b.relationToPrivate(s.core); return nil }
-	if err := d.useInTurn(ctx, look); err != nil {
-		return 0, err
-	}
-
-	switch how {
-	case older:
-		return 0, nil
-	case diverged:
-		return 0, errDiverged
-	case overlapping:
-		report, err := d.integrate(ctx, from, h.Blocks, h.Heads)
-		if applied = len(report.Applied); err != nil {
-			return applied, err
-		}
-	}
-
-	// Overlapping histories usually merge above. The candidate's heads are stranded if they need commits that were
-	// compacted here and that the candidate still has. Its history, with the local commits added, then replaces the
-	// log.
-	var tip store.Tip
-	stranded := false
-	err = d.useInTurn(ctx, func(s *state) error {
-		tip, stranded = s.tip, lacks(s.core, h.Heads) && startsIn(s.core, b.core)
-		return nil
-	})
-	if err != nil {
-		return applied, err
-	}
-	if how == overlapping {
-		if !stranded {
-			return applied, nil
-		}
-		if h, err = d.withLocal(ctx, b, tip); err != nil {
-			return applied, err
-		}
-	}
-
-	// A keeper charges the whole new history to the owner's quota before it stores it.
-	size := store.SizeOf(h.Blocks)
-	if h.Base != nil {
-		size += uint64(len(h.Base.Bytes))
-	}
-	if err := d.replica.keeperServer.Charge(handle{d}, from, size); err != nil {
-		return applied, err
-	}
-	return len(h.Blocks), d.replace(context.WithoutCancel(ctx), tip, h, how) // a cancellation must not leave it half done
-}
-
-// withLocal returns the candidate's history with the commits of the local log, which ends at tip.
-func (d *Doc) withLocal(ctx context.Context, b *candidate, tip store.Tip) (store.History, error) {
-	var blocks []block.Block
-	err := d.replica.store.Read(ctx, d.id, tip.First, tip.End, func(c block.Block) error { blocks = append(blocks, c); return nil })
-	if err == nil {
-		err = b.apply(blocks, tip.Heads)
-	}
-	if err == nil && lacks(b.core, tip.Heads) {
-		err = errDiverged
-	}
-	if err != nil {
-		return store.History{}, fmt.Errorf("merge the history before the horizon: %w", err)
-	}
-	checkpoints, err := packer.Checkpoints(ctx, d.replica.store, d.id, b.core) // the signatures in the marks would be lost with the local log
-	if err := errors.Join(err, d.replica.store.PutCheckpoints(ctx, d.id, checkpoints)); err != nil {
-		return store.History{}, err
-	}
-	return b.history()
-}
-
-// startsIn reports whether o has the commit with which a history begins.
-func startsIn(history, o *crdt.Doc) bool {
-	if !history.Compacted() {
-		return o.Has(history.ID())
-	}
-	origin, err := history.Origin()
-	return err == nil && o.Has(origin.At)
-}
-
-func (b *candidate) relationToPrivate(local *crdt.Doc) relation {
-	bothComplete := b.base == nil && !local.Compacted()
-	switch {
-	case bothComplete, startsIn(b.core, local), startsIn(local, b.core):
-		return overlapping
-	case b.core.Supersedes(local):
-		return newer
-	case slices.ContainsFunc(b.core.LatestAmendments(), func(id commit.ID) bool { return !local.HasAmendment(id) }), b.core.Outranks(local):
-		return diverged
-	}
-	return older
 }

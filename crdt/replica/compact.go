@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/p2pnode/p2pnode/crdt"
@@ -49,14 +48,19 @@ type Compaction struct {
 // the next Open after Close or a crash.
 func (d *Doc) Compact(ctx context.Context) (Compaction, error) { return d.compactAndSweep(ctx, false) }
 
+// CompactNow is Compact without the wait of a private document. A commit from an old backup, or a recovery with a cut
+// before the horizon, can then be merged only if another replica still has the history.
+func (d *Doc) CompactNow(ctx context.Context) (Compaction, error) {
+	return d.compactAndSweep(ctx, true)
+}
+
 // compactAndSweep cuts the history at the horizon, and waits until the dropped entries are deleted from disk. The
 // deletion runs in the background, so it outlasts ctx. now skips the wait of a private document: see CompactNow.
 func (d *Doc) compactAndSweep(ctx context.Context, now bool) (c Compaction, err error) {
-	if d.private {
-		c, err = d.compactPrivate(ctx, now)
-	} else {
-		c, err = d.compact(ctx)
+	if err := d.alive(); err != nil {
+		return c, fmt.Errorf("compact %s: %w", d.id, err)
 	}
+	c, err = d.version.compact(ctx, now)
 	if err != nil {
 		return c, fmt.Errorf("compact %s: %w", d.id, err)
 	}
@@ -77,99 +81,6 @@ func (d *Doc) compactAndSweep(ctx context.Context, now bool) (c Compaction, err 
 
 // errSweeping means that a compaction or Forget has taken effect, but has not finished deleting the old data.
 var errSweeping = errors.New("the change took effect, and the old data is still being deleted")
-
-func (d *Doc) compact(ctx context.Context) (c Compaction, err error) {
-	var forgotten int
-	err = d.write(ctx, func(c *change) (err error) { forgotten, err = c.compact(); return err })
-	if err == nil {
-		err = d.use(context.WithoutCancel(ctx), func(s *state) (err error) {
-			c = Compaction{Forgotten: forgotten}
-			if origin, err := s.core.Origin(); err == nil {
-				c.Horizon = origin.At
-			}
-			c.Pending, c.Awaited, _ = s.core.Pending()
-			if forgotten == 0 {
-				c.Reason, err = d.explainCompaction(s.core)
-			}
-			return err
-		})
-	}
-	return c, err
-}
-
-// explainCompaction returns why Compact has forgotten nothing.
-func (d *Doc) explainCompaction(core *crdt.Doc) (reason string, err error) {
-	_, awaited, pending := core.Pending()
-	founders, me := core.Founders(), d.replica.author
-	switch {
-	case core.Len() == 0:
-		return "", ErrEmpty
-	case len(awaited) > 0:
-		return fmt.Sprintf("the horizon awaits %d of the writers: each must edit or compact the document, or lose the role", len(awaited)), nil
-	case pending:
-		return "every writer has seen the horizon, and one of them must now edit or compact the document once more", nil
-	case len(founders) == 0:
-		return "", fmt.Errorf("%w: only a manager since the first commit can name a horizon, and none is left; "+
-			"Doc.Fork makes a copy without the history: %s", crdt.ErrRole, d.forkCommand(nil))
-	case core.Recent() < horizonMin:
-		return fmt.Sprintf("the history is too short: a horizon needs %d new commits, and there are %d", horizonMin, core.Recent()), nil
-	case slices.Contains(founders, me):
-		return "the horizon was abandoned because a writer committed without seeing it: compact again", nil
-	}
-	reason = fmt.Sprintf("only a manager since the first commit can name a horizon: %s must compact the document first", founders[0])
-	if core.Role(me) == commit.Manage {
-		return "", fmt.Errorf("%w: %s; or Doc.Fork makes a copy without the history: %s", crdt.ErrRole, reason, d.forkCommand(nil))
-	}
-	return reason, nil
-}
-
-// compact advances the horizon, drops the history before it from memory, and returns the number of
-// commits dropped.
-func (c *change) compact() (forgotten int, err error) {
-	if err := c.advanceHorizon(); err != nil {
-		return 0, err
-	}
-	core := c.state.core
-	before, _ := core.Origin() // zero if it was never compacted
-	gone, err := core.Compact()
-	if err != nil || !core.Compacted() {
-		return 0, err
-	}
-	base, err := core.Origin()
-	if err != nil || base.At == before.At {
-		return 0, err
-	}
-	c.base, c.dropped = &base, gone
-	return len(gone), nil
-}
-
-// advanceHorizon agrees to the pending horizon and names the next, as far as this author may.
-func (c *change) advanceHorizon() error {
-	core := c.state.core
-	if core.Role(commit.AuthorOf(c.key)) >= commit.Write {
-		if err := c.mergeHeads(); err != nil {
-			return err
-		}
-	}
-	if err := c.leaveTrails(); err != nil {
-		return err
-	}
-	b, _, err := core.Agree(c.key, c.now)
-	if err != nil {
-		return err
-	}
-	if b.Size() > 0 {
-		c.add(b)
-	}
-	if _, _, pending := core.Pending(); pending || core.Recent() < horizonMin {
-		return nil
-	}
-	err = c.retire()
-	if errors.Is(err, crdt.ErrRole) {
-		return nil // only founders name horizons: see explainCompaction
-	}
-	return err
-}
 
 // cut makes the log on disk begin after a base, as the document in memory already does. The caller
 // holds the turn.

@@ -35,14 +35,8 @@ func (r *Replica) isDue(h store.Horizon) bool {
 	return h.At != (commit.ID{}) && time.Since(h.Seen) >= r.o.HorizonWait
 }
 
-// CompactNow is Compact without the wait of a private document. A commit from an old backup, or a recovery with a cut
-// before the horizon, can then be merged only if another replica still has the history.
-func (d *Doc) CompactNow(ctx context.Context) (Compaction, error) {
-	return d.compactAndSweep(ctx, true)
-}
-
-// compactPrivate votes, drops the history that is due, and names the next horizon.
-func (d *Doc) compactPrivate(ctx context.Context, now bool) (c Compaction, err error) {
+// compact votes, drops the history that is due, and names the next horizon.
+func (d *privateDoc) compact(ctx context.Context, now bool) (c Compaction, err error) {
 	next, err := d.writeAndPickHorizon(ctx, (*change).voteAndName, now)
 	if err != nil {
 		return c, err
@@ -83,7 +77,7 @@ func (d *Doc) compactPrivate(ctx context.Context, now bool) (c Compaction, err e
 }
 
 // explainWait returns why Compact has dropped nothing.
-func (d *Doc) explainWait(core *crdt.Doc, c Compaction, keyless bool) (string, error) {
+func (d *privateDoc) explainWait(core *crdt.Doc, c Compaction, keyless bool) (string, error) {
 	switch {
 	case core.Len() == 0:
 		return "", ErrEmpty
@@ -131,7 +125,7 @@ func (c *change) voteAndName() error {
 
 // writeAndPickHorizon writes op, and returns the horizon to compact at next, or zero. Unless newest is set, it picks
 // the one that has waited longest, so that frequent horizons do not put compaction off for ever.
-func (d *Doc) writeAndPickHorizon(ctx context.Context, op operation, newest bool) (next store.Horizon, err error) {
+func (d *privateDoc) writeAndPickHorizon(ctx context.Context, op operation, newest bool) (next store.Horizon, err error) {
 	if err := d.takeTurn(ctx); err != nil {
 		return next, err
 	}
@@ -165,7 +159,7 @@ func hasHistory(core *crdt.Doc, at commit.ID) bool {
 }
 
 // dropHistory compacts at a base, and returns the number of commits dropped.
-func (d *Doc) dropHistory(ctx context.Context, baseOf func(*crdt.Doc) (crdt.Base, error)) (forgotten int, err error) {
+func (d *privateDoc) dropHistory(ctx context.Context, baseOf func(*crdt.Doc) (crdt.Base, error)) (forgotten int, err error) {
 	var refused error
 	err = d.write(ctx, func(c *change) error {
 		core := c.state.core
@@ -201,7 +195,7 @@ func (d *Doc) dropHistory(ctx context.Context, baseOf func(*crdt.Doc) (crdt.Base
 }
 
 // dropWithMembersBase compacts without a key. The digest that the writers have voted for proves the base.
-func (d *Doc) dropWithMembersBase(ctx context.Context) (forgotten int, err error) {
+func (d *privateDoc) dropWithMembersBase(ctx context.Context) (forgotten int, err error) {
 	circle, err := d.mesh.ReadCircle(ctx)
 	if err != nil || circle.Len() == 0 || !d.replica.Online() {
 		return 0, err
@@ -223,14 +217,14 @@ func (d *Doc) dropWithMembersBase(ctx context.Context) (forgotten int, err error
 }
 
 // fetchBase returns the base with which a member's history begins, or nil.
-func (d *Doc) fetchBase(ctx context.Context, from peer.ID) (base *crdt.Base, err error) {
-	err = d.pullWhole(ctx, nil, from, func(s wire.Section) (bool, error) { base = s.Base; return false, nil })
+func (d *privateDoc) fetchBase(ctx context.Context, from peer.ID) (base *crdt.Base, err error) {
+	err = source{doc: d.Doc, from: from}.pullWhole(ctx, func(s wire.Section) (bool, error) { base = s.Base; return false, nil })
 	return base, err
 }
 
 // maintainHorizonSoon schedules maintainHorizon if this node owes a vote, a horizon has newly taken effect, or a
 // keeper's compaction is due. mu is held.
-func (d *Doc) maintainHorizonSoon(s *state) {
+func (d *privateDoc) maintainHorizonSoon(s *state) {
 	w, core := &d.horizon, s.core
 	at, _ := core.Horizon()
 	_, awaited, _ := core.Pending()
@@ -252,7 +246,7 @@ func (d *Doc) maintainHorizonSoon(s *state) {
 
 // maintainHorizon votes for the pending horizon, and starts the wait of one that has taken effect. A keeper also
 // compacts, as it has no user to ask for that.
-func (d *Doc) maintainHorizon(ctx context.Context, mayCompact bool) {
+func (d *privateDoc) maintainHorizon(ctx context.Context, mayCompact bool) {
 	next, err := d.writeAndPickHorizon(ctx, (*change).vote, false)
 	if err == nil && mayCompact && d.replica.isDue(next) && d.IsKeeper() {
 		_, err = d.Compact(ctx)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"sync"
 	"time"
@@ -53,6 +54,10 @@ func (e *DamagedError) Unwrap() []error { return []error{ErrDamaged, e.Cause} }
 
 // health records a document's failures since it was opened or rebuilt.
 type health struct {
+	doc  commit.ID
+	name string
+	log  *slog.Logger
+
 	mu      sync.Mutex
 	crashes int           // recent panics: see crashesMax
 	last    time.Time     // the time of the latest one
@@ -155,7 +160,7 @@ func (d *Doc) guardPeer(ctx context.Context, from peer.ID, f func(context.Contex
 	ctx = context.WithValue(ctx, blamedPeerKey{}, from)
 	c, err := callback.Recover(func() error { return f(ctx) })
 	if c != nil {
-		return d.recordPanic(ctx, onlyTry, c)
+		return d.health.recordPanic(ctx, onlyTry, c)
 	}
 	return err
 }
@@ -180,7 +185,7 @@ func (d *Doc) guard(ctx context.Context, s *state, n attempt, f func() error) (c
 	if c == nil {
 		return false, err
 	}
-	err = d.recordPanic(ctx, n, c)
+	err = d.health.recordPanic(ctx, n, c)
 	if d.state == s {
 		d.drop(err)
 	}
@@ -189,11 +194,10 @@ func (d *Doc) guard(ctx context.Context, s *state, n attempt, f func() error) (c
 
 // recordPanic logs a panic of the document's code, counts it against the peer or the document, and returns it as an
 // error with a remedy.
-func (d *Doc) recordPanic(ctx context.Context, n attempt, c *callback.Panic) *DamagedError {
-	h := &d.health
+func (h *health) recordPanic(ctx context.Context, n attempt, c *callback.Panic) *DamagedError {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	e := &DamagedError{Doc: d.id, Name: d.name, Cause: c, Remedy: "it will be rebuilt from its commits: try again"}
+	e := &DamagedError{Doc: h.doc, Name: h.name, Cause: c, Remedy: "it will be rebuilt from its commits: try again"}
 	h.suspect = true
 
 	// The cause decides the remedy. A peer is not blamed for a first try, since the state in memory may be at fault.
@@ -208,9 +212,9 @@ func (d *Doc) recordPanic(ctx context.Context, n attempt, c *callback.Panic) *Da
 		if !slices.Contains(h.ignored, from) {
 			h.ignored = append(h.ignored, from)
 		}
-		e.Remedy = fmt.Sprintf("commits from peer %s are now ignored; try a newer p2pnode, or %s", from, d.rebuildAdvice())
+		e.Remedy = fmt.Sprintf("commits from peer %s are now ignored; try a newer p2pnode, or %s", from, h.rebuildAdvice())
 		if len(h.ignored) >= crashesMax {
-			e.Remedy = "commits from all peers are now ignored; try a newer p2pnode, or " + d.rebuildAdvice()
+			e.Remedy = "commits from all peers are now ignored; try a newer p2pnode, or " + h.rebuildAdvice()
 		}
 		h.partial = e
 	case n == secondTry:
@@ -225,43 +229,41 @@ func (d *Doc) recordPanic(ctx context.Context, n attempt, c *callback.Panic) *Da
 		h.last = now
 		h.crashes++
 		if h.crashes >= crashesMax {
-			e.Remedy = d.rebuildAdvice()
+			e.Remedy = h.rebuildAdvice()
 			h.damage = e
 		}
 	}
 
-	d.replica.log.Error("document crashed", "doc", d.id, "name", d.name, "err", e, "stack", c.Stack())
+	h.log.Error("document crashed", "doc", h.doc, "name", h.name, "err", e, "stack", c.Stack())
 	return e
 }
 
 // recordCopyPanic records a panic in a copy of the document, which leaves the document's own state intact.
-func (d *Doc) recordCopyPanic(c *callback.Panic) error {
-	h := &d.health
+func (h *health) recordCopyPanic(c *callback.Panic) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	e := &DamagedError{Doc: d.id, Name: d.name, Cause: c, Remedy: "only this read fails; try a newer p2pnode, or " + d.rebuildAdvice()}
+	e := &DamagedError{Doc: h.doc, Name: h.name, Cause: c, Remedy: "only this read fails; try a newer p2pnode, or " + h.rebuildAdvice()}
 	if h.partial == nil { // log only the first one
-		d.replica.log.Error("document crashed", "doc", d.id, "name", d.name, "err", e, "stack", c.Stack())
+		h.log.Error("document crashed", "doc", h.doc, "name", h.name, "err", e, "stack", c.Stack())
 	}
 	h.partial = e
 	return e
 }
 
 // markDamaged records that the document cannot be loaded from disk. Later calls fail at once, until Rebuild.
-func (d *Doc) markDamaged(cause error) error {
-	h := &d.health
+func (h *health) markDamaged(cause error) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	e := &DamagedError{Doc: d.id, Name: d.name, Cause: cause, Remedy: d.rebuildAdvice() + "; if that fails, try a newer p2pnode; other members still have their copies"}
+	e := &DamagedError{Doc: h.doc, Name: h.name, Cause: cause, Remedy: h.rebuildAdvice() + "; if that fails, try a newer p2pnode; other members still have their copies"}
 	h.damage = e
 	var c *callback.Panic
 	errors.As(cause, &c)
-	d.replica.log.Error("document cannot be rebuilt from its commits", "doc", d.id, "name", d.name, "err", e, "stack", c.Stack())
+	h.log.Error("document cannot be rebuilt from its commits", "doc", h.doc, "name", h.name, "err", e, "stack", c.Stack())
 	return e
 }
 
 // rebuildAdvice returns the remedy that tells the user to rebuild the document.
-func (d *Doc) rebuildAdvice() string {
-	e := DamagedError{Doc: d.id, Name: d.name}
+func (h *health) rebuildAdvice() string {
+	e := DamagedError{Doc: h.doc, Name: h.name}
 	return fmt.Sprintf("run p2pnode doc rebuild %s (Doc.Rebuild in Go) to recompute it from its commits", e.displayName())
 }

@@ -13,7 +13,6 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/mesh"
-	"github.com/p2pnode/p2pnode/crdt/replica/internal/docerr"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/meshsync"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/retry"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
@@ -32,19 +31,20 @@ import (
 func (d *Doc) WaitDelivered(ctx context.Context, heads ...commit.ID) error {
 	heads = slices.DeleteFunc(slices.Clone(heads), func(id commit.ID) bool { return id == commit.ID{} })
 	err := d.whileOpen(ctx, func(ctx context.Context) (err error) {
-		if !d.private {
+		p, ok := d.asPrivate()
+		if !ok {
 			return fmt.Errorf("only a private document confirms delivery: %w", crdt.ErrVersion)
 		}
 		if heads, err = d.headsToKeep(ctx, heads); err != nil {
 			return err
 		}
-		if err := d.checkVoided(ctx, heads); err != nil {
+		if err := p.checkVoided(ctx, heads); err != nil {
 			return err
 		}
-		if err := d.deliver(ctx, heads); err != nil {
+		if err := p.deliver(ctx, heads); err != nil {
 			return err
 		}
-		return d.checkVoided(ctx, heads) // the delivery may have brought a demotion
+		return p.checkVoided(ctx, heads) // the delivery may have brought a demotion
 	})
 	if err != nil {
 		return fmt.Errorf("deliver commits of %s: %w", d.id, err)
@@ -54,7 +54,7 @@ func (d *Doc) WaitDelivered(ctx context.Context, heads ...commit.ID) error {
 
 // checkVoided fails if the commits or their ancestors include a void edit of this device. Members store such a commit,
 // but none shows its edits. Once a compaction has dropped it, its rescue stands for it.
-func (d *Doc) checkVoided(ctx context.Context, heads []commit.ID) error {
+func (d *privateDoc) checkVoided(ctx context.Context, heads []commit.ID) error {
 	role, err := d.Role(ctx, d.replica.author)
 	if err != nil || role >= commit.Write { // the role makes a device's earlier edits valid again
 		return err
@@ -77,7 +77,7 @@ func (d *Doc) checkVoided(ctx context.Context, heads []commit.ID) error {
 	})
 }
 
-func (d *Doc) deliver(ctx context.Context, heads []commit.ID) error {
+func (d *privateDoc) deliver(ctx context.Context, heads []commit.ID) error {
 	r := d.replica
 	for n := 0; ; n++ {
 		// Each round reads the members again, since they may have changed. Without any there is no receiver, unless a
@@ -122,7 +122,7 @@ func (d *Doc) deliver(ctx context.Context, heads []commit.ID) error {
 }
 
 // pushToAny delivers the commits to all connected neighbours at once, and returns nil when the first has them on disk.
-func (d *Doc) pushToAny(ctx context.Context, circle *mesh.Circle, heads []commit.ID) error {
+func (d *privateDoc) pushToAny(ctx context.Context, circle *mesh.Circle, heads []commit.ID) error {
 	ctx, cancel := context.WithCancel(meshsync.NoDial(ctx))
 	defer cancel()
 	neighbours := d.replica.mesh.Audience(circle)
@@ -144,7 +144,7 @@ func (d *Doc) pushToAny(ctx context.Context, circle *mesh.Circle, heads []commit
 
 // deliverTo pushes commits to a member. A writer then pulls: the member also confirms
 // a commit that is void by a demotion of which this device has not heard.
-func (d *Doc) deliverTo(ctx context.Context, to peer.ID, heads []commit.ID) error {
+func (d *privateDoc) deliverTo(ctx context.Context, to peer.ID, heads []commit.ID) error {
 	for part := range slices.Chunk(heads, wire.LandmarksMax) {
 		if err := d.push(ctx, to, part); err != nil {
 			return err
@@ -221,7 +221,7 @@ func (d *Doc) Delivered(ctx context.Context, heads ...commit.ID) error {
 }
 
 // ErrUnreachable means that a document has other members, and that none of them could be synced with.
-var ErrUnreachable = docerr.ErrUnreachable
+var ErrUnreachable = stream.ErrUnreachable
 
 // Sync pulls a private document from its reachable members and pushes it to them, now. Of a large group it picks about
 // seven, which pass the commits on. It succeeds if one of them has all of this node's commits on disk afterwards, or if
@@ -241,15 +241,20 @@ func (d *Doc) Sync(ctx context.Context) error {
 }
 
 func (d *Doc) sync(ctx context.Context) error {
+	p, ok := d.asPrivate()
 	switch {
 	case ctx.Err() != nil:
 		return ctx.Err()
 	case d.editor.Inside():
 		return ErrInUpdate
-	case !d.private:
+	case !ok:
 		return crdt.ErrVersion
 	}
+	return p.syncReachable(ctx)
+}
 
+// syncReachable pulls from the members that can be reached, and pushes to them.
+func (d *privateDoc) syncReachable(ctx context.Context) error {
 	circle, err := d.mesh.ReadCircle(ctx)
 	switch {
 	case err != nil || circle.Len() == 0:
@@ -281,7 +286,7 @@ func (d *Doc) sync(ctx context.Context) error {
 	return failure
 }
 
-func (d *Doc) syncWith(ctx context.Context, p peer.ID) error {
+func (d *privateDoc) syncWith(ctx context.Context, p peer.ID) error {
 	if err := retry.Do(ctx, stream.IdleTimeout, isBusy, func() error { _, err := d.pull(ctx, p); return err }); err != nil {
 		return err
 	}
@@ -293,7 +298,7 @@ func (d *Doc) syncWith(ctx context.Context, p peer.ID) error {
 }
 
 // push asks a member to fetch these commits from this node. A nil error means that the member has them on disk.
-func (d *Doc) push(ctx context.Context, to peer.ID, heads []commit.ID) error {
+func (d *privateDoc) push(ctx context.Context, to peer.ID, heads []commit.ID) error {
 	request := wire.Request{Kind: wire.Push, Have: heads[:min(len(heads), wire.LandmarksMax)]}
 	once := func() error {
 		st, err := d.requestOK(ctx, nil, to, request)
@@ -311,7 +316,7 @@ func (d *Doc) push(ctx context.Context, to peer.ID, heads []commit.ID) error {
 
 // answerPush fetches the commits that a member names. If that takes long it goes on in the background, and the answer is
 // Busy: the client would take silence for a dead stream.
-func (d *Doc) answerPush(ctx context.Context, st *stream.Stream, from peer.ID, heads []commit.ID) error {
+func (d *privateDoc) answerPush(ctx context.Context, st *stream.Stream, from peer.ID, heads []commit.ID) error {
 	done := d.mesh.PullHeads(from, heads)
 	wait, cancel := context.WithTimeout(ctx, stream.IdleTimeout/2)
 	defer cancel()
@@ -332,7 +337,7 @@ func (d *Doc) answerPush(ctx context.Context, st *stream.Stream, from peer.ID, h
 }
 
 // stores reports whether these commits are on disk. It waits for a write in progress.
-func (d *Doc) stores(ctx context.Context, ids []commit.ID) (all bool) {
+func (d *privateDoc) stores(ctx context.Context, ids []commit.ID) (all bool) {
 	if d.takeTurn(ctx) != nil {
 		return false
 	}

@@ -15,9 +15,8 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/callback"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/lock"
-	"github.com/p2pnode/p2pnode/crdt/replica/internal/meshsync"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/proven"
-	"github.com/p2pnode/p2pnode/crdt/replica/internal/topicsync"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/syncer"
 	"github.com/p2pnode/p2pnode/crdt/wire"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
@@ -27,7 +26,6 @@ type Doc struct {
 	replica *Replica
 	id      commit.ID
 	name    string
-	private bool          // version 2
 	used    atomic.Uint64 // the replica's clock at the last use
 	size    atomic.Int64  // estimated bytes in memory
 	turn    lock.Mutex    // held to change or load the document; taken before mu
@@ -37,24 +35,18 @@ type Doc struct {
 	health  health
 	pullers pullers
 	proven  proven.Set
-	syncer  syncer
-	topic   *topicsync.Doc // the syncer of version 1; else nil
-	mesh    *meshsync.Doc  // the syncer of a private document; else nil
-	keeping docKeeping
+	version version
+	syncer  syncer.Syncer
 	editor  callback.Slot // the Update function that runs under mu, if any
 
 	completePulls atomic.Uint64 // counts the complete pulls from members
-	supplying     atomic.Bool   // supplyKeys is scheduled
 
 	mu       lock.Mutex // guards the following
 	state    *state     // nil while the document is not loaded
 	hasBegun bool
-	horizon  horizonWatch
 	changed  chan struct{} // closed when there are more commits
 
-	watching  sync.Mutex // guards the following; unlike mu, never held while a caller's function runs
-	watchers  map[*watcher]struct{}
-	followers []*func(Step) // replaced, never modified
+	observers observers
 }
 
 // state is a document in memory.
@@ -96,26 +88,21 @@ func (g *group) end(err error) {
 	}
 }
 
-func newDoc(r *Replica, id commit.ID, name string, private bool) *Doc {
+// newDoc returns a document that the replica does not list yet.
+func newDoc(r *Replica, id commit.ID, name string, on shelf) *Doc {
 	d := &Doc{
-		private:  private,
-		replica:  r,
-		id:       id,
-		name:     name,
-		turn:     lock.New(),
-		mu:       lock.New(),
-		begun:    make(chan struct{}),
-		gone:     make(chan struct{}),
-		changed:  make(chan struct{}),
-		watchers: make(map[*watcher]struct{}),
+		replica:   r,
+		id:        id,
+		name:      name,
+		turn:      lock.New(),
+		mu:        lock.New(),
+		begun:     make(chan struct{}),
+		gone:      make(chan struct{}),
+		changed:   make(chan struct{}),
+		health:    health{doc: id, name: name, log: r.log},
+		observers: observers{watchers: make(map[*watcher]struct{})},
 	}
-	if private {
-		d.mesh = r.mesh.NewDoc(handle{d}, &d.proven)
-		d.syncer = d.mesh
-	} else {
-		d.topic = topicsync.New(r.topicOptions(), handle{d}, &d.proven)
-		d.syncer = d.topic
-	}
+	d.version, d.syncer = on.open(d)
 	return d
 }
 
@@ -151,8 +138,8 @@ func (d *Doc) load(ctx context.Context) (*state, error) {
 	if err != nil {
 		return nil, err
 	}
-	if len(d.following()) > 0 {
-		d.publish(s.track())
+	if len(d.observers.following()) > 0 {
+		d.observers.publish(s.track())
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -172,7 +159,7 @@ func (d *Doc) compute(ctx context.Context) (*state, error) {
 		err = ctx.Err() // a cancelled query may just end, which looks like damage
 	}
 	if errors.Is(err, ErrDamaged) {
-		return nil, d.markDamaged(err)
+		return nil, d.health.markDamaged(err)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("load document %s: %w", d.id, err)
@@ -199,23 +186,14 @@ func (d *Doc) drop(err error) {
 	d.setSize(0)
 }
 
-// noteState updates everything that derives from a state that was just loaded or written: its size, the catalog, the
-// background work of a private document, and the keepers. mu is held.
+// noteState updates everything that derives from a state that was just loaded or written. mu is held.
 func (d *Doc) noteState(s *state) {
 	d.setSize(stateSize + 2*int64(s.tip.Size+s.tip.BaseSize()) + wire.BlockSize*int64(s.tip.Len()) + int64(s.core.Waiting()+s.core.Overhead()))
-	if d.private {
-		n := s.core.AmendmentCount()
-		amended := n != s.catalogued || n == 0
-		s.catalogued = n
-		d.mesh.Update(s.core, s.tip, amended)
-		d.supplySoon(s)
-		d.maintainHorizonSoon(s)
-	}
+	d.version.noteLog(s)
 	if s.tip.End > 0 && !d.hasBegun {
 		d.hasBegun = true
 		close(d.begun)
 	}
-	d.noteKeeping(s)
 }
 
 // setSize records how many bytes the document takes in memory, and starts an eviction if the replica is over its limit.

@@ -38,9 +38,9 @@ func (d *Doc) Follow(ctx context.Context, f func(Step)) error {
 		return fmt.Errorf("follow %s: %w", d.id, err)
 	}
 	defer func() {
-		d.watching.Lock()
-		defer d.watching.Unlock()
-		d.followers = slices.DeleteFunc(slices.Clone(d.followers), func(other *func(Step)) bool { return other == &f })
+		d.observers.mu.Lock()
+		defer d.observers.mu.Unlock()
+		d.observers.followers = slices.DeleteFunc(slices.Clone(d.observers.followers), func(other *func(Step)) bool { return other == &f })
 	}()
 	select {
 	case <-ctx.Done():
@@ -72,21 +72,21 @@ func (d *Doc) addFollower(ctx context.Context, f *func(Step)) error {
 		return err
 	}
 	(*f)(first)
-	d.watching.Lock()
-	defer d.watching.Unlock()
-	d.followers = append(slices.Clip(d.followers), f)
+	d.observers.mu.Lock()
+	defer d.observers.mu.Unlock()
+	d.observers.followers = append(slices.Clip(d.observers.followers), f)
 	return nil
 }
 
-func (d *Doc) following() []*func(Step) {
-	d.watching.Lock()
-	defer d.watching.Unlock()
-	return d.followers
+func (o *observers) following() []*func(Step) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.followers
 }
 
 // publish passes steps to the followers. The caller holds the turn.
-func (d *Doc) publish(steps ...Step) {
-	for _, f := range d.following() {
+func (o *observers) publish(steps ...Step) {
+	for _, f := range o.following() {
 		for _, s := range steps {
 			(*f)(s)
 		}

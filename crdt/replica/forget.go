@@ -8,7 +8,6 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/dropped"
-	"github.com/p2pnode/p2pnode/crdt/wire"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
@@ -89,13 +88,9 @@ func (d *Doc) unregister(ctx context.Context) error {
 		return err
 	}
 	close(d.gone)
-	if d.private {
-		d.mesh.Remove()
-	}
+	d.version.unshelve()
 	r.mu.Lock()
 	delete(r.docs, d.id)
-	delete(r.topics, wire.Topic(d.id))
-	delete(r.private, wire.Topic(d.id))
 	if d.name != "" {
 		delete(r.names, d.name)
 	}

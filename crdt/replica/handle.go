@@ -3,11 +3,11 @@ package replica
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
@@ -15,48 +15,29 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/linked"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/recoverylist"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
-	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
-	"github.com/p2pnode/p2pnode/crdt/wire"
-	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
-// handle is a document as the packages below internal see it. Each of them declares and documents the methods that it
-// needs. On Doc itself these methods would be public API.
+// handle is a document as the packages keeper, linked and recoverylist see it. Each of them declares and documents the
+// methods that it needs. On Doc itself these methods would be public API.
 type handle struct{ *Doc }
-
-func (h handle) Alive() error { return h.alive() }
 
 func (h handle) Gone() <-chan struct{}                 { return h.gone }
 func (h handle) CheckRemoved() error                   { return h.checkRemoved() }
 func (h handle) CheckMember(ctx context.Context) error { return h.checkMember(ctx) }
 func (h handle) Forget(ctx context.Context) error      { return h.replica.forget(ctx, h.Doc) }
 
-func (h handle) Copy(ctx context.Context) (*crdt.Doc, error)          { return h.openCopy(ctx) }
-func (h handle) Introduce(ctx context.Context, p peer.AddrInfo) error { return h.introduce(ctx, p) }
+func (h handle) Copy(ctx context.Context) (*crdt.Doc, error) { return h.openCopy(ctx) }
+
+func (h handle) Introduce(ctx context.Context, who peer.AddrInfo) error {
+	p, ok := h.asPrivate()
+	if !ok {
+		return fmt.Errorf("introduce a member of %s: the document is not private: %w", h.id, crdt.ErrVersion)
+	}
+	return p.introduce(ctx, who)
+}
 
 func (h handle) Read(ctx context.Context, f func(*crdt.Doc, store.Tip)) error {
-	return h.use(ctx, func(s *state) error { f(s.core, s.tip); return nil })
-}
-
-func (h handle) Begun() bool                          { return notify.Closed(h.begun) }
-func (h handle) RedeemHeld(ctx context.Context) error { return h.redeemHeld(ctx) }
-
-func (h handle) Pull(ctx context.Context, from peer.ID) (int, error) { return h.pull(ctx, from) }
-
-func (h handle) Receive(ctx context.Context, from peer.ID, blocks []block.Block, heads []crdt.Head) (crdt.Report, error) {
-	return h.receive(ctx, from, blocks, heads)
-}
-
-func (h handle) Request(ctx context.Context, to peer.ID, req wire.Request) (*stream.Stream, error) {
-	return h.requestOK(ctx, nil, to, req)
-}
-
-func (h handle) GuardPeer(ctx context.Context, from peer.ID, f func(context.Context) error) error {
-	return h.guardPeer(ctx, from, f)
-}
-
-func (h handle) OfferAgain(member commit.Author) {
-	h.replica.spawn(func() { h.replica.keeperClient.OfferAgain(h, member) })
+	return local{h.Doc}.Read(ctx, f)
 }
 
 func (h handle) PullProven(ctx context.Context, from peer.ID) error {
@@ -120,7 +101,7 @@ func (v view[D]) Knows(device commit.Author) bool { return v.r.mesh.Knows(device
 
 func (v view[D]) List() (list []D) {
 	for _, d := range v.r.Docs() {
-		if d.private {
+		if d.Private() {
 			list = append(list, v.of(d))
 		}
 	}
@@ -133,7 +114,7 @@ func (v view[D]) Ensure(ctx context.Context, id commit.ID, h store.History) (D, 
 }
 
 func (v view[D]) Fetch(ctx context.Context, id commit.ID, name string, from peer.ID, amendments []commit.ID) error {
-	_, err := v.r.obtain(ctx, id, v.r.freeName(name, id), func(d *Doc, isNew bool) error {
+	_, err := v.r.obtain(ctx, id, v.r.freeName(name, id), func(d *privateDoc, isNew bool) error {
 		err := d.fetch(ctx, nil, peer.AddrInfo{ID: from})
 		if isNew && len(amendments) > 0 { // also after a failure: a base may have arrived
 			err = cmp.Or(d.checkHeads(ctx, from, amendments), err)

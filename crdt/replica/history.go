@@ -49,7 +49,7 @@ func (d *Doc) withCopy(ctx context.Context, f func(*crdt.Doc) error) error {
 func (d *Doc) guardCopy(f func() error) error {
 	c, err := callback.Recover(f)
 	if c != nil {
-		return d.recordCopyPanic(c)
+		return d.health.recordCopyPanic(c)
 	}
 	if err != nil && d.replica.alive() != nil {
 		return ErrClosed // the store is closed too, which explains err
@@ -61,12 +61,12 @@ func (d *Doc) guardCopy(f func() error) error {
 // replays the version's commits. It also accepts the versions from Recoverable.
 func (d *Doc) At(ctx context.Context, heads ...commit.ID) (*crdt.Doc, error) {
 	var past *crdt.Doc
-	err := d.withCopy(ctx, func(core *crdt.Doc) (err error) { past, err = d.version(ctx, core, heads); return err })
+	err := d.withCopy(ctx, func(core *crdt.Doc) (err error) { past, err = d.readVersion(ctx, core, heads); return err })
 	return past, err
 }
 
-// version returns a version from a copy of the document or, if that lacks it, from a rescue.
-func (d *Doc) version(ctx context.Context, core *crdt.Doc, heads []commit.ID) (*crdt.Doc, error) {
+// readVersion returns a version from a copy of the document or, if that lacks it, from a rescue.
+func (d *Doc) readVersion(ctx context.Context, core *crdt.Doc, heads []commit.ID) (*crdt.Doc, error) {
 	past, err := core.At(heads...)
 	if !errors.Is(err, crdt.ErrMissing) {
 		return past, err
@@ -128,7 +128,7 @@ func (d *Doc) Diff(ctx context.Context, since ...commit.ID) ([]crdt.Delta, error
 //
 // The copy is not encrypted, so Fork refuses a private document with [crdt.ErrVersion]: use ForkPrivate.
 func (d *Doc) Fork(ctx context.Context, name string, heads ...commit.ID) (*Doc, error) {
-	if d.private {
+	if d.Private() {
 		return nil, fmt.Errorf("fork %s: the copy of a private document must be private too (doc fork --private, Doc.ForkPrivate): %w", d.id, cmp.Or(d.alive(), crdt.ErrVersion))
 	}
 	return d.fork(ctx, name, heads, false, func(core *crdt.Doc) ([]block.Block, crdt.Head, error) {
@@ -157,7 +157,7 @@ func (d *Doc) fork(ctx context.Context, name string, heads []commit.ID, private 
 	var head crdt.Head
 	err := d.withCopy(ctx, func(core *crdt.Doc) (err error) {
 		if len(heads) > 0 {
-			core, err = d.version(ctx, core, heads)
+			core, err = d.readVersion(ctx, core, heads)
 		}
 		if err == nil {
 			blocks, head, err = write(core)

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"maps"
-	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
@@ -13,15 +12,9 @@ import (
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
 )
 
-const (
-	// idleTime is the shortest time that an unused private document stays loaded; the longest is twice that. Loading it
-	// again from its snapshot takes milliseconds.
-	idleTime = time.Minute
-	// Before a writer wraps missing keys, it waits for a random time of up to supplyPause multiplied by the number of
-	// writers. The first writer's commit then usually reaches the others before they act too.
-	supplyPause    = 250 * time.Millisecond
-	supplyPauseMax = 30 * time.Second
-)
+// idleTime is the shortest time that an unused private document stays loaded; the longest is twice that. Loading it
+// again from its snapshot takes milliseconds.
+const idleTime = time.Minute
 
 // resident is the set of documents that are in memory.
 type resident struct {
@@ -76,60 +69,19 @@ func (r *Replica) housekeepingLoop(ctx context.Context) {
 			if last, ok := before[d]; ok && last == used && ctx.Err() == nil {
 				d.evict()
 			}
-			if d.private {
+			if d.Private() {
 				now[d] = used
 			}
 		}
 		before = now
 		r.mesh.SaveCatalog(ctx)
 		r.mu.Lock()
-		docs := len(r.private)
+		docs := len(r.private.byTopic)
 		r.mu.Unlock()
 		if r.mesh.Len() < docs { // the members of some are unknown
 			strangers = nil
 		} else {
 			strangers = r.addresses.Prune(ctx, r.mesh.Knows, strangers)
-		}
-	}
-}
-
-// supplySoon schedules supplyKeys if a reader lacks a key that this node has. mu is held.
-func (d *Doc) supplySoon(s *state) {
-	if !s.core.Owes() {
-		d.mesh.SetOwing(false)
-		return
-	}
-	d.mesh.SetOwing(true)
-	if !d.supplying.CompareAndSwap(false, true) {
-		return
-	}
-	writers := 0
-	for _, m := range s.core.Devices() {
-		if m.Role >= commit.Write {
-			writers++
-		}
-	}
-	pause := rand.N(min(time.Duration(writers)*supplyPause, supplyPauseMax))
-	started := d.replica.background(func(ctx context.Context) {
-		due := backoff.Sleep(ctx, pause)
-		d.supplying.Store(false)
-		if !due {
-			return
-		}
-		if err := d.supplyKeys(ctx); err != nil && ctx.Err() == nil && !d.forgotten() {
-			d.replica.log.Info("send keys of document", "doc", d.id, "err", err)
-		}
-	})
-	if !started {
-		d.supplying.Store(false)
-	}
-}
-
-// resumeLoaded schedules the background work of the private documents that were loaded before Run.
-func (r *Replica) resumeLoaded(ctx context.Context) {
-	for _, d := range r.resident.list() {
-		if d.private {
-			_ = d.use(ctx, func(s *state) error { d.supplySoon(s); d.maintainHorizonSoon(s); return nil })
 		}
 	}
 }

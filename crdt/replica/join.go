@@ -1,22 +1,19 @@
 package replica
 
 import (
-	"cmp"
 	"context"
 	"crypto/ed25519"
 	"errors"
 	"fmt"
-	"time"
+	"slices"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt/commit"
-	"github.com/p2pnode/p2pnode/crdt/internal/store"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/retry"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
 	"github.com/p2pnode/p2pnode/crdt/wire"
-	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
 )
 
@@ -54,93 +51,7 @@ func (r *Replica) join(ctx context.Context, t Ticket, name string) (*Doc, error)
 	if !r.Online() {
 		return nil, fmt.Errorf("join document %s: %w", t.Doc, ErrOffline)
 	}
-	if t.Encrypted {
-		return r.joinPrivate(ctx, t, name)
-	}
-
-	d, err := r.findOrCheckVacancy(t.Doc, name, false)
-	if d != nil && d.private {
-		return nil, fmt.Errorf("join document %s: %w for a private document", t.Doc, ErrTicket)
-	}
-	if d != nil {
-		return d, d.join(ctx, t, d.presentTicket(ctx, t), false)
-	}
-	if err != nil && !errors.Is(err, errPurging) {
-		return nil, fmt.Errorf("join document %s as %q: %w", t.Doc, HideTickets(name), err)
-	}
-
-	// Present the ticket with an unregistered document, so that a refusal leaves nothing on disk.
-	away := newDoc(r, t.Doc, name, false).presentTicket(ctx, t)
-	if r.isFinalFailure(ctx, t, away) {
-		return nil, away
-	}
-
-	// The issuer has accepted the ticket or is away. Add the document and fetch it.
-	d, created, err := r.ensure(ctx, t.Doc, name, store.History{})
-	if err != nil {
-		return nil, err
-	}
-	err = d.join(ctx, t, away, created)
-	if err == nil || !created {
-		return d, err
-	}
-
-	// A failed join must not leave behind an empty document that it has added.
-	r.forgetIfEmpty(ctx, d)
-	if !d.forgotten() {
-		err = fmt.Errorf("%w; the local copy may be incomplete: open the ticket again", err)
-	}
-	return nil, err
-}
-
-const (
-	// othersTime is how long to look for other members of a document when a ticket's issuer is away.
-	othersTime = 30 * time.Second
-	// pollTime is how often a Join checks whether their pull has ended: too short for a user to notice.
-	pollTime = 50 * time.Millisecond
-)
-
-// waitForOthers waits for the document from any peer in the topic; away is why the ticket's issuer did not supply it.
-// A new document needs one complete pull, which gets more time for as long as commits arrive.
-func (d *Doc) waitForOthers(ctx context.Context, away error, isNew bool) error {
-	first, cancel := context.WithTimeout(ctx, othersTime)
-	defer cancel()
-	if err := d.awaitFirstCommit(first); err != nil {
-		return fmt.Errorf("%w; and no other member was found: %w", away, err)
-	}
-	for had, end := 0, (time.Time{}); isNew && d.completePulls.Load() == 0; {
-		has, err := query(ctx, d, func(s *state) int { return s.core.Len() })
-		if err != nil {
-			return err
-		}
-		if has != had {
-			had, end = has, time.Now().Add(othersTime)
-		}
-		if time.Now().After(end) || !backoff.Sleep(ctx, pollTime) {
-			return fmt.Errorf("%w; and no other member has sent the rest: %w", away, cmp.Or(ctx.Err(), block.ErrNotFound))
-		}
-	}
-	return nil
-}
-
-// join fetches the document after presentTicket, whose error is away. An issuer that fails to send the document counts
-// as away too. If other members supply it instead, the ticket is held for later.
-func (d *Doc) join(ctx context.Context, t Ticket, away error, isNew bool) error {
-	if away == nil {
-		away = d.fetch(ctx, nil, t.Peer)
-	}
-	switch {
-	case away == nil && t.Secret == nil:
-		return nil
-	case away == nil:
-		return d.swapHeld(ctx, nil, nil)
-	case d.replica.isFinalFailure(ctx, t, away):
-		return away
-	}
-	if err := d.waitForOthers(ctx, away, isNew); err != nil || t.Secret == nil {
-		return err
-	}
-	return d.holdTicket(ctx, t)
+	return r.shelf(t.Encrypted).join(ctx, t, name)
 }
 
 // isFinalFailure reports whether using a ticket has failed for another reason than its issuer's absence.
@@ -181,24 +92,20 @@ func (d *Doc) presentTicket(ctx context.Context, t Ticket) error {
 
 // requestRole shows a ticket's secret to its issuer.
 func (d *Doc) requestRole(ctx context.Context, t Ticket) error {
-	request := wire.Request{Kind: wire.Redeem, Secret: *t.Secret}
-	if d.private {
-		request.Card = new(d.replica.Card())
-	}
-	st, status, err := d.request(ctx, nil, t.Peer.ID, request)
+	st, status, err := d.request(ctx, nil, t.Peer.ID, d.version.redemption(*t.Secret))
 	if err != nil {
 		return fmt.Errorf("redeem ticket for %s: %w", t.Doc, err)
 	}
 	defer st.Release()
-	switch {
-	case status == wire.OK:
+	if status == wire.OK {
 		return nil
-	case d.private && (status == wire.Refused || status == wire.Unknown):
-		return fmt.Errorf("redeem ticket for %s: %w", t.Doc, refusal(st))
-	case status == wire.Refused:
-		return fmt.Errorf("redeem ticket for %s: %w", t.Doc, ErrRedeemed)
 	}
-	return fmt.Errorf("redeem ticket for %s: %w", t.Doc, &StatusError{t.Peer.ID, status})
+
+	err = d.version.refusal(status, st)
+	if err == nil {
+		err = &StatusError{t.Peer.ID, status}
+	}
+	return fmt.Errorf("redeem ticket for %s: %w", t.Doc, err)
 }
 
 // fetch remembers a peer, such as a ticket's issuer, pulls the document from it, and waits for the first commit. For
@@ -208,9 +115,49 @@ func (d *Doc) fetch(ctx context.Context, signer ed25519.PrivateKey, from peer.Ad
 	if err := d.syncer.Remember(ctx, from); err != nil {
 		return fmt.Errorf("join document %s: %w", d.id, err)
 	}
-	pull := func() (bool, error) { applied, err := d.pullAs(ctx, signer, from.ID); return applied > 0, err }
+	x := source{doc: d, from: from.ID, signer: signer}
+	pull := func() (bool, error) { applied, err := x.pull(ctx); return applied > 0, err }
 	if err := retry.Do(ctx, stream.Timeout, isBusy, func() error { return d.withReconnect(ctx, from, pull) }); err != nil {
 		return err
 	}
 	return d.awaitFirstCommit(ctx)
+}
+
+// ErrRolePending accompanies [crdt.ErrRole] from an edit while the ticket is [TicketPending].
+var ErrRolePending = errors.New("the role is pending until the ticket's issuer is online")
+
+// TicketState is the state of a role-granting ticket that was opened while its issuer was
+// offline.
+type TicketState string
+
+// The states of a ticket.
+const (
+	TicketSettled TicketState = ""        // no such ticket, or a role was granted since
+	TicketPending TicketState = "pending" // will be redeemed when the issuer is reachable
+	TicketRefused TicketState = "refused" // refused by the issuer; the document stays readable
+)
+
+// TicketState reports whether this node still awaits the role of the ticket it joined with.
+func (d *Doc) TicketState(ctx context.Context) (TicketState, error) {
+	if err := d.alive(); err != nil {
+		return TicketSettled, err
+	}
+	return d.version.ticketState(ctx)
+}
+
+// Redeemed reports whether this node's copy shows the effect of a ticket: the copy is no older than the ticket, and this
+// device is a member whose role may come from it. Only the issuer knows for sure.
+func (d *Doc) Redeemed(ctx context.Context, t Ticket) bool {
+	redeemed, err := query(ctx, d, func(s *state) bool {
+		me, r := d.replica.author, roster.Authority(s.core)
+		before, current := r.Past(t.Heads)
+		granted := t.Secret == nil || !d.Private() || t.Peer.ID == roster.Peer(me)
+		for i := range r.Len() {
+			if !before.Has(i) && slices.ContainsFunc(r.Entry(i).Grants, func(g commit.Grant) bool { return g.Card.Device == me }) {
+				granted = true
+			}
+		}
+		return t.Doc == d.id && current && granted && s.core.Role(me) > commit.None
+	})
+	return err == nil && redeemed && d.checkRemoved() == nil
 }

@@ -14,7 +14,9 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/store"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
+	"github.com/p2pnode/p2pnode/crdt/wire"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
 )
 
@@ -24,17 +26,18 @@ const supplierDialTime = 10 * time.Second
 // errStaleBase means that a member has sent a compacted history that the ticket does not confirm.
 var errStaleBase = errors.New("its compacted history lacks changes of membership that the ticket names; try again when the issuer is online")
 
-// joinPrivate is join for a private document. Nothing of it is readable without a role, so no ticket is held for later.
-func (r *Replica) joinPrivate(ctx context.Context, t Ticket, name string) (*Doc, error) {
+// join holds no ticket for later, since nothing of a private document is readable without a role.
+func (x *privateShelf) join(ctx context.Context, t Ticket, name string) (*Doc, error) {
+	r := x.replica
 	if err := r.dropPlaceholder(ctx, t.Doc); err != nil {
 		return nil, fmt.Errorf("join document %s: %w", t.Doc, err)
 	}
-	d, err := r.findOrCheckVacancy(t.Doc, name, true)
+	d, err := r.findOrCheckVacancy(t.Doc, name, x)
 	if err != nil && !errors.Is(err, errPurging) {
 		return nil, fmt.Errorf("join document %s as %q: %w", t.Doc, HideTickets(name), err)
 	}
 	if d == nil {
-		d = newDoc(r, t.Doc, name, true) // unregistered, so that a refusal leaves nothing on disk
+		d = newDoc(r, t.Doc, name, x) // unregistered, so that a refusal leaves nothing on disk
 	}
 
 	away := d.presentTicket(ctx, t)
@@ -46,7 +49,7 @@ func (r *Replica) joinPrivate(ctx context.Context, t Ticket, name string) (*Doc,
 	}
 
 	// Fetch from the issuer, and failing that from the other members that the ticket names.
-	return r.obtain(ctx, t.Doc, name, func(d *Doc, isNew bool) error {
+	joined, err := r.obtain(ctx, t.Doc, name, func(d *privateDoc, isNew bool) error {
 		if away == nil {
 			away = d.fetch(ctx, nil, t.Peer)
 		}
@@ -65,17 +68,14 @@ func (r *Replica) joinPrivate(ctx context.Context, t Ticket, name string) (*Doc,
 		}
 		return nil
 	})
-}
-
-// byID returns a document, or nil.
-func (r *Replica) byID(id commit.ID) *Doc {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.docs[id]
+	if err != nil {
+		return nil, err
+	}
+	return joined.Doc, nil
 }
 
 // fetchFromOthers gets the document from the other members that a ticket names; away is why its issuer did not supply it.
-func (d *Doc) fetchFromOthers(ctx context.Context, t Ticket, away error, isNew bool) error {
+func (d *privateDoc) fetchFromOthers(ctx context.Context, t Ticket, away error, isNew bool) error {
 	for _, p := range t.Others {
 		if p.ID == d.replica.o.Host.ID() {
 			continue
@@ -121,30 +121,13 @@ func (r *Replica) dial(ctx context.Context, p peer.AddrInfo) error {
 }
 
 // checkHeads refuses a base that was made on an older membership than the issuer's. A complete history proves itself.
-func (d *Doc) checkHeads(ctx context.Context, from peer.ID, heads []commit.ID) error {
+func (d *privateDoc) checkHeads(ctx context.Context, from peer.ID, heads []commit.ID) error {
 	return d.use(ctx, func(s *state) error {
 		if s.core.Compacted() && slices.ContainsFunc(heads, func(id commit.ID) bool { return !s.core.HasAmendment(id) }) {
 			return fmt.Errorf("join document %s from member %s: %w", d.id, from, errStaleBase)
 		}
 		return nil
 	})
-}
-
-// Redeemed reports whether this node's copy shows the effect of a ticket: the copy is no older than the ticket, and this
-// device is a member whose role may come from it. Only the issuer knows for sure.
-func (d *Doc) Redeemed(ctx context.Context, t Ticket) bool {
-	redeemed, err := query(ctx, d, func(s *state) bool {
-		me, r := d.replica.author, roster.Authority(s.core)
-		before, current := r.Past(t.Heads)
-		granted := t.Secret == nil || !d.private || t.Peer.ID == roster.Peer(me)
-		for i := range r.Len() {
-			if !before.Has(i) && slices.ContainsFunc(r.Entry(i).Grants, func(g commit.Grant) bool { return g.Card.Device == me }) {
-				granted = true
-			}
-		}
-		return t.Doc == d.id && current && granted && s.core.Role(me) > commit.None
-	})
-	return err == nil && redeemed && d.checkRemoved() == nil
 }
 
 // checkMember returns nil if this device has a role in the private document.
@@ -165,7 +148,7 @@ func (d *Doc) checkMember(ctx context.Context) error {
 
 // introduceMember records a peer's addresses if it is a member. A failure is only logged, since they merely speed up
 // finding it.
-func (d *Doc) introduceMember(ctx context.Context, p peer.AddrInfo) {
+func (d *privateDoc) introduceMember(ctx context.Context, p peer.AddrInfo) {
 	device, _ := roster.Device(p.ID) // the zero Author has no role
 	if role, err := d.Role(ctx, device); err != nil || role == commit.None || device == d.replica.author {
 		return
@@ -175,10 +158,19 @@ func (d *Doc) introduceMember(ctx context.Context, p peer.AddrInfo) {
 	}
 }
 
-// refusal reads why an issuer has refused a private document's ticket.
-func refusal(st io.Reader) error {
+// redemption includes this device's card, for which the issuer wraps the keys.
+func (d *privateDoc) redemption(secret [32]byte) wire.Request {
+	return wire.Request{Kind: wire.Redeem, Secret: secret, Card: new(d.replica.Card())}
+}
+
+// refusal takes Unknown for one too, since a stranger must not learn whether the issuer has the document.
+func (d *privateDoc) refusal(status wire.Status, rest io.Reader) error {
+	if status != wire.Refused && status != wire.Unknown {
+		return nil
+	}
+
 	var reason [1]byte
-	_, _ = io.ReadFull(st, reason[:]) // without one, it stays refusedInvalid
+	_, _ = io.ReadFull(rest, reason[:]) // without one, it stays refusedInvalid
 	switch reason[0] {
 	case refusedCancelled:
 		return errCancelled
@@ -188,4 +180,11 @@ func refusal(st io.Reader) error {
 		return fmt.Errorf("%w for this device: %w; a manager adds it by its contact card: p2pnode doc invite --same-person", ErrRedeemed, ErrPerson)
 	}
 	return ErrRedeemed
+}
+
+// ticketState is always settled: see privateShelf.join.
+func (d *privateDoc) ticketState(context.Context) (TicketState, error) { return TicketSettled, nil }
+
+func (d *privateDoc) restoreTickets(ctx context.Context, from *store.Store) error {
+	return d.replica.store.RestoreTickets(ctx, d.id, from)
 }

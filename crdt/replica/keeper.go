@@ -78,10 +78,7 @@ func (k *docKeeping) current() []commit.Author {
 
 // noteKeeping informs the keeper server or client of changes in a state that was loaded or written. The document's mu
 // is held.
-func (d *Doc) noteKeeping(s *state) {
-	if !d.private {
-		return
-	}
+func (d *privateDoc) noteKeeping(s *state) {
 	r := d.replica
 	kept := r.keeperServer.Measured(d.id, s.tip)
 	amendments := s.core.Amendments()
@@ -89,7 +86,7 @@ func (d *Doc) noteKeeping(s *state) {
 	changed, amended := d.keeping.log != log, d.keeping.amendments != len(amendments)
 	d.keeping.log, d.keeping.amendments = log, len(amendments)
 	if kept && changed {
-		r.keeperServer.TendSoon(handle{d})
+		r.keeperServer.TendSoon(handle{d.Doc})
 	}
 	if !amended || len(keep.Addrs(amendments)) == 0 {
 		return
@@ -103,9 +100,9 @@ func (d *Doc) noteKeeping(s *state) {
 	d.keeping.keepers.Store(keepers)
 	switch granted := slices.Contains(keepers, r.author); {
 	case granted && len(r.keeperServer.Ledger().Policy().Owners) > 0:
-		r.keeperServer.TendSoon(handle{d}) // a restored document has no account yet
+		r.keeperServer.TendSoon(handle{d.Doc}) // a restored document has no account yet
 	case !granted && !kept && s.core.Role(r.author) > commit.None:
-		r.spawn(func() { r.keeperClient.Record(handle{d}, amendments, d.keeping.current) })
+		r.spawn(func() { r.keeperClient.Record(handle{d.Doc}, amendments, d.keeping.current) })
 	}
 }
 
@@ -116,10 +113,11 @@ func (d *Doc) Kept() bool { return d.IsKeeper() }
 
 // IsKeeper reports whether this node stores the document as its keeper.
 func (d *Doc) IsKeeper() bool {
-	if d.replica == nil || !d.private {
+	p, ok := d.asPrivate()
+	if !ok {
 		return false
 	}
-	return d.replica.keeperServer.Ledger().Has(d.id) || slices.Contains(d.keeping.current(), d.replica.author)
+	return d.replica.keeperServer.Ledger().Has(d.id) || slices.Contains(p.keeping.current(), d.replica.author)
 }
 
 // Errors of keepers.

@@ -9,7 +9,6 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
-	"github.com/p2pnode/p2pnode/crdt/replica/internal/docerr"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/linked"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
 )
@@ -23,7 +22,7 @@ const (
 )
 
 // ErrLinked means that a device is linked to other devices already.
-var ErrLinked = docerr.ErrLinked
+var ErrLinked = linked.ErrLinked
 
 // isIndex reports whether the document is an index of linked devices, which Docs omits.
 func (d *Doc) isIndex() bool { return d.replica.links.IsIndex(d.id) }
@@ -55,7 +54,11 @@ func (r *Replica) Link(ctx context.Context, name string) (t Ticket, err error) {
 			return ErrOffline
 		}
 		return r.links.Invite(ctx, name, func(index linked.Doc) (err error) {
-			t, err = index.(handle).sharePrivate(ctx, commit.Manage, LinkLife)
+			p, ok := index.(handle).asPrivate()
+			if !ok {
+				return fmt.Errorf("the index %s is not private: %w", index.ID(), crdt.ErrVersion)
+			}
+			t, err = p.issue(ctx, commit.Manage, LinkLife)
 			return err
 		})
 	})
@@ -105,7 +108,7 @@ func (r *Replica) joinLink(ctx context.Context, t Ticket, name string) (index *D
 		return nil, fmt.Errorf("%w for this device, which is a keeper of the issuer's documents: remove it from them first (doc keeper rm)", ErrTicket)
 	}
 	err = r.links.Join(ctx, t.Doc, name, func() (_ linked.Doc, err error) {
-		index, err = r.joinPrivate(ctx, t, "")
+		index, err = r.private.join(ctx, t, "")
 		return handle{index}, err
 	})
 	return index, err
@@ -187,7 +190,7 @@ func (r *Replica) removeEverywhere(ctx context.Context, device commit.Author, st
 	defer cancel()
 
 	// Sync first, since a removal voids the device's commits that it has not seen.
-	docs := slices.DeleteFunc(r.Docs(), func(d *Doc) bool { return !d.private })
+	docs := r.private.only(r.Docs())
 	for _, d := range docs {
 		if circle, _ := d.mesh.ReadCircle(ctx); circle.Has(device) { // the next loop gets the same error
 			d.syncBriefly(syncing)
@@ -205,7 +208,7 @@ func (r *Replica) removeEverywhere(ctx context.Context, device commit.Author, st
 			}
 			var removal Removal
 			if removal, err = d.remove(ctx, device, RemoveOptions{Device: true}); err == nil {
-				result.Removed = append(result.Removed, d)
+				result.Removed = append(result.Removed, d.Doc)
 				result.Missing = append(result.Missing, removal.Missing...)
 				members = removal.Invited
 			}
@@ -216,7 +219,7 @@ func (r *Replica) removeEverywhere(ctx context.Context, device commit.Author, st
 		}
 		failed := err != nil && !errors.Is(err, ErrUnknown)
 		if failed || slices.ContainsFunc(members, stray) {
-			result.Remains = append(result.Remains, d)
+			result.Remains = append(result.Remains, d.Doc)
 		}
 	}
 	return result, nil

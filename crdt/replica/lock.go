@@ -26,7 +26,7 @@ func (d *Doc) takeTurn(ctx context.Context) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	if err := d.turn.TakeUntil(ctx, d.replica.closed); err != nil {
+	if err := d.turn.TakeUntil(ctx, d.replica.closed, ErrClosed); err != nil {
 		return err
 	}
 	err := d.alive()
@@ -51,7 +51,7 @@ func (d *Doc) lock(ctx context.Context) (s *state, release func(), err error) {
 			if s, ok := d.editor.Borrow().(*state); ok {
 				return s, func() {}, nil
 			}
-			if err := d.mu.TakeUntil(ctx, d.replica.closed); err != nil {
+			if err := d.mu.TakeUntil(ctx, d.replica.closed, ErrClosed); err != nil {
 				return nil, nil, fmt.Errorf("wait for document %s: %w", d.id, err)
 			}
 		}
@@ -65,7 +65,7 @@ func (d *Doc) lock(ctx context.Context) (s *state, release func(), err error) {
 
 		// Loading needs the turn, which must be taken before mu.
 		d.mu.Unlock()
-		if err := d.turn.TakeUntil(ctx, d.replica.closed); err != nil {
+		if err := d.turn.TakeUntil(ctx, d.replica.closed, ErrClosed); err != nil {
 			return nil, nil, fmt.Errorf("load document %s: %w", d.id, err)
 		}
 		_, err := d.load(ctx)

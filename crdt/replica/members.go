@@ -47,9 +47,6 @@ func (r *Replica) CreatePrivate(ctx context.Context, name string, o PrivateOptio
 	return d, err
 }
 
-// Private reports whether the document has version 2.
-func (d *Doc) Private() bool { return d.private }
-
 // Devices returns the members of a private document, with its recovery key and keepers.
 func (d *Doc) Devices(ctx context.Context) ([]crdt.Device, error) {
 	return query(ctx, d, func(s *state) []crdt.Device { return s.core.Devices() })
@@ -90,16 +87,12 @@ func (d *Doc) changeMembers(ctx context.Context, f func(*amending) error) (commi
 	if err := d.takeTurn(ctx); err != nil {
 		return commit.ID{}, fmt.Errorf("change members of %s: %w", d.id, err)
 	}
-	id, err := d.changeMembersInTurn(ctx, f)
+	id, err := d.version.changeMembersInTurn(ctx, f)
 	d.turn.Unlock()
 	return id, d.explainRole(ctx, err)
 }
 
-// changeMembersInTurn is changeMembers for a caller that holds the document's turn.
-func (d *Doc) changeMembersInTurn(ctx context.Context, f func(*amending) error) (commit.ID, error) {
-	if !d.private {
-		return commit.ID{}, fmt.Errorf("change members of %s: the document is not private: %w", d.id, crdt.ErrVersion)
-	}
+func (d *privateDoc) changeMembersInTurn(ctx context.Context, f func(*amending) error) (commit.ID, error) {
 	if err := d.checkRemoved(); err != nil {
 		return commit.ID{}, err
 	}
@@ -142,12 +135,4 @@ func (c *change) repeat(next func(ed25519.PrivateKey, uint64) (block.Block, crdt
 		}
 		c.add(b)
 	}
-}
-
-// supplyKeys wraps keys for the readers that lack them, as a concurrent invitation or removal may leave them.
-func (d *Doc) supplyKeys(ctx context.Context) error {
-	if owes, err := query(ctx, d, func(s *state) bool { return s.core.Owes() }); err != nil || !owes {
-		return err
-	}
-	return d.write(ctx, func(c *change) error { return cmp.Or(c.mergeHeads(), c.supply()) })
 }

@@ -32,15 +32,6 @@ type Introducer interface {
 	Forget(ctx context.Context, topic string) error
 }
 
-// introduce records the addresses of a peer that has a private document, and allows requests to it even if the local
-// roster does not name it yet.
-func (d *Doc) introduce(ctx context.Context, who peer.AddrInfo) error {
-	if !d.mesh.IsMember(who.ID) {
-		d.proven.Add(who.ID)
-	}
-	return d.mesh.Remember(ctx, who)
-}
-
 // recordPeer remembers a peer that has proven to know the document. A failure is only logged, since the peer soon
 // proves it again.
 func (d *Doc) recordPeer(ctx context.Context, p peer.ID) {

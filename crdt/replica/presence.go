@@ -48,12 +48,12 @@ func (p Presence) equal(q Presence) bool {
 // together; beyond that the error is [ErrPresenceLimit]. It is [crdt.ErrVersion] for a document that is not private, and
 // [crdt.ErrRole] for a keeper or a removed device.
 func (d *Doc) SetPresence(ctx context.Context, session string, state []byte) error {
-	err := d.checkPresence(ctx)
+	p, err := d.forPresence(ctx)
 	if err == nil && state != nil {
-		err = d.checkReader(ctx)
+		err = p.checkReader(ctx)
 	}
 	if err == nil {
-		err = d.mesh.SetPresence(session, state)
+		err = p.mesh.SetPresence(session, state)
 	}
 	if err != nil {
 		return fmt.Errorf("set presence in %s: %w", d.id, err)
@@ -61,18 +61,20 @@ func (d *Doc) SetPresence(ctx context.Context, session string, state []byte) err
 	return nil
 }
 
-func (d *Doc) checkPresence(ctx context.Context) error {
+// forPresence returns the document if it is open and has presence.
+func (d *Doc) forPresence(ctx context.Context) (*privateDoc, error) {
 	if err := d.alive(); err != nil {
-		return err
+		return nil, err
 	}
-	if !d.private {
-		return fmt.Errorf("only a private document has presence: %w", crdt.ErrVersion)
+	p, ok := d.asPrivate()
+	if !ok {
+		return nil, fmt.Errorf("only a private document has presence: %w", crdt.ErrVersion)
 	}
-	return ctx.Err()
+	return p, ctx.Err()
 }
 
 // checkReader checks that this device is a member with a key.
-func (d *Doc) checkReader(ctx context.Context) error {
+func (d *privateDoc) checkReader(ctx context.Context) error {
 	members, err := d.Devices(ctx)
 	if err != nil {
 		return err
@@ -89,16 +91,17 @@ func (d *Doc) checkReader(ctx context.Context) error {
 // after Close, and [ErrUnknown] after Forget.
 func (d *Doc) Presences(ctx context.Context) iter.Seq2[[]Presence, error] {
 	return func(yield func([]Presence, error) bool) {
-		if err := d.watchPresence(ctx, yield); err != nil && ctx.Err() == nil {
+		p, err := d.forPresence(ctx)
+		if err == nil {
+			err = p.watchPresence(ctx, yield)
+		}
+		if err != nil && ctx.Err() == nil {
 			yield(nil, fmt.Errorf("watch presence in %s: %w", d.id, err))
 		}
 	}
 }
 
-func (d *Doc) watchPresence(ctx context.Context, yield func([]Presence, error) bool) error {
-	if err := d.checkPresence(ctx); err != nil {
-		return err
-	}
+func (d *privateDoc) watchPresence(ctx context.Context, yield func([]Presence, error) bool) error {
 	if d.editor.Inside() {
 		return ErrInUpdate
 	}
@@ -142,7 +145,7 @@ type personsOf struct {
 	persons map[commit.Author]commit.Person
 }
 
-func (x *personsOf) update(ctx context.Context, d *Doc) error {
+func (x *personsOf) update(ctx context.Context, d *privateDoc) error {
 	changed, circle := d.replica.Changed(), d.mesh.Circle()
 	if circle != nil && circle == x.circle && changed == x.changed {
 		return nil

@@ -29,23 +29,30 @@ const (
 // pull fetches missing commits from a peer and returns how many it applied. A fault of the peer
 // ends the pull; commits applied until then stay.
 func (d *Doc) pull(ctx context.Context, from peer.ID) (applied int, err error) {
-	return d.pullAs(ctx, nil, from)
+	return source{doc: d, from: from}.pull(ctx)
 }
 
-// pullAs is pull with a signer: see Doc.request.
-func (d *Doc) pullAs(ctx context.Context, signer ed25519.PrivateKey, from peer.ID) (applied int, err error) {
-	err = d.guardPeer(ctx, from, func(ctx context.Context) error {
-		end, err := d.pullers.begin(ctx, from)
+// A source is a peer from which a document is pulled.
+type source struct {
+	doc    *Doc
+	from   peer.ID
+	signer ed25519.PrivateKey // see Doc.request
+}
+
+// pull implements Doc.pull, for any signer.
+func (x source) pull(ctx context.Context) (applied int, err error) {
+	err = x.doc.guardPeer(ctx, x.from, func(ctx context.Context) error {
+		end, err := x.doc.pullers.begin(ctx, x.from)
 		if err != nil {
 			return err
 		}
 		defer end()
-		return redial.Across(ctx, d.replica.o.Host, from, func() error {
-			return d.replica.withSlot(ctx, func() error { n, err := d.pullAll(ctx, signer, from); applied += n; return err })
+		return redial.Across(ctx, x.doc.replica.o.Host, x.from, func() error {
+			return x.doc.replica.withSlot(ctx, func() error { n, err := x.pullAll(ctx); applied += n; return err })
 		})
 	})
 	if err != nil {
-		err = fmt.Errorf("pull %s from %s: %w", d.id, from, err)
+		err = fmt.Errorf("pull %s from %s: %w", x.doc.id, x.from, err)
 	}
 	return applied, err
 }
@@ -87,9 +94,9 @@ func (s *pullers) take(p peer.ID) (ended chan struct{}, mine bool) {
 	return s.running[p], true
 }
 
-func (d *Doc) pullAll(ctx context.Context, signer ed25519.PrivateKey, from peer.ID) (applied int, err error) {
-	r := d.replica
-	if err := d.replica.keeperServer.Charge(handle{d}, from, 0); err != nil {
+func (x source) pullAll(ctx context.Context) (applied int, err error) {
+	r := x.doc.replica
+	if err := x.doc.version.charge(x.from, 0); err != nil {
 		return 0, err
 	}
 
@@ -98,15 +105,15 @@ func (d *Doc) pullAll(ctx context.Context, signer ed25519.PrivateKey, from peer.
 
 	// The request names some local commits, from which the peer infers the missing ones. They may be shown only to a
 	// peer that has proven to know the document.
-	request, err := query(ctx, d, func(s *state) wire.Request {
+	request, err := query(ctx, x.doc, func(s *state) wire.Request {
 		return wire.Request{Kind: wire.Pull, Commits: uint64(s.core.Recent()), Have: s.landmarks()}
 	})
 	if err != nil {
 		return 0, err
 	}
-	known := d.private || d.proven.Has(from)
+	known := x.doc.syncer.Trusts(x.from)
 	if len(request.Have) > 0 {
-		if known, err = d.syncer.Authenticate(ctx, from); err != nil {
+		if known, err = x.doc.syncer.Authenticate(ctx, x.from); err != nil {
 			return 0, err
 		}
 	}
@@ -115,25 +122,25 @@ func (d *Doc) pullAll(ctx context.Context, signer ed25519.PrivateKey, from peer.
 	}
 
 	// The peer answers Unclear if those are too few to tell. Set reconciliation then finds the common commits.
-	st, status, err := d.request(ctx, signer, from, request)
+	st, status, err := x.doc.request(ctx, x.signer, x.from, request)
 	if err == nil && status == wire.Unclear && known {
 		st.Release()
-		st, status, err = d.requestAfterSurvey(ctx, signer, from, request.Have)
+		st, status, err = x.requestAfterSurvey(ctx, request.Have)
 	}
 	if err != nil {
 		return 0, err
 	}
 	defer st.Release()
 	if status != wire.OK {
-		return 0, &StatusError{from, status}
+		return 0, &StatusError{x.from, status}
 	}
 
 	r.counts.Pulled.Add(1)
-	applied, err = d.unpack(ctx, signer, from, st)
+	applied, err = x.unpack(ctx, st)
 	if known || applied > 0 { // any stranger can answer OK
-		d.recordPeer(ctx, from)
+		x.doc.recordPeer(ctx, x.from)
 		if err == nil {
-			d.completePulls.Add(1)
+			x.doc.completePulls.Add(1)
 		}
 	}
 	r.counts.Bytes.Add(st.BytesRead)
@@ -142,22 +149,22 @@ func (d *Doc) pullAll(ctx context.Context, signer ed25519.PrivateKey, from peer.
 
 // requestAfterSurvey finds the common commits by set reconciliation, and then requests the rest. If the survey is
 // inconclusive it falls back on the landmarks.
-func (d *Doc) requestAfterSurvey(ctx context.Context, signer ed25519.PrivateKey, from peer.ID, landmarks []commit.ID) (*stream.Stream, wire.Status, error) {
-	have, err := d.survey(ctx, signer, from)
+func (x source) requestAfterSurvey(ctx context.Context, landmarks []commit.ID) (*stream.Stream, wire.Status, error) {
+	have, err := x.survey(ctx)
 	if err != nil {
 		return nil, 0, fmt.Errorf("reconcile commits: %w", err)
 	}
 	if have == nil {
 		have = landmarks
 	}
-	return d.request(ctx, signer, from, wire.Request{Kind: wire.Pull, Have: have})
+	return x.doc.request(ctx, x.signer, x.from, wire.Request{Kind: wire.Pull, Have: have})
 }
 
 // unpack applies a peer's bundle section by section, and returns the number of commits applied.
-func (d *Doc) unpack(ctx context.Context, signer ed25519.PrivateKey, from peer.ID, r io.Reader) (applied int, err error) {
+func (x source) unpack(ctx context.Context, r io.Reader) (applied int, err error) {
 	bundle := wire.NewBundleReader(r)
 	defer bundle.Close()
-	u := unpacker{doc: d, signer: signer, from: from}
+	u := unpacker{source: x}
 	for {
 		section, err := bundle.Next()
 		if err != nil {
@@ -172,9 +179,7 @@ func (d *Doc) unpack(ctx context.Context, signer ed25519.PrivateKey, from peer.I
 
 // An unpacker applies the sections of one bundle.
 type unpacker struct {
-	doc      *Doc
-	signer   ed25519.PrivateKey // see Doc.request
-	from     peer.ID
+	source
 	unproven *candidate // a base that takes the next sections until they prove it, or nil
 	applied  int        // commits
 
@@ -243,7 +248,7 @@ func (u *unpacker) apply(ctx context.Context, s wire.Section) error {
 	}
 	u.whole = u.whole || slices.ContainsFunc(s.Blocks, func(b block.Block) bool { return b.Cid() == u.doc.id.Cid() })
 	incomplete, err := query(ctx, u.doc, func(st *state) bool {
-		if u.doc.private && st.core.Compacted() && lacks(st.core, s.Heads) {
+		if u.doc.version.strands(st.core, s.Heads) {
 			u.stranded = true
 		}
 		if _, ok := st.core.Horizon(); ok {
@@ -264,7 +269,7 @@ func (u *unpacker) end(ctx context.Context, err error) error {
 		u.doc.replica.log.Warn("merge document", "doc", u.doc.id, "peer", u.from, "err", u.refused)
 		return nil
 	case errors.Is(err, io.EOF) && u.stranded && !u.whole:
-		n, err := u.doc.refetch(ctx, u.signer, u.from)
+		n, err := u.refetch(ctx)
 		u.applied += n
 		return err
 	case errors.Is(err, io.EOF) && u.unproven != nil:

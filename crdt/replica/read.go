@@ -80,7 +80,7 @@ func (d *Doc) Len(ctx context.Context) (int, error) {
 
 // tip returns the end of the log on disk.
 func (d *Doc) tip(ctx context.Context) (store.Tip, error) {
-	if d.private && d.size.Load() == 0 && d.alive() == nil {
+	if d.Private() && d.size.Load() == 0 && d.alive() == nil {
 		return d.replica.store.Tip(ctx, d.id) // a list of thousands of documents must not load and decrypt them all
 	}
 	t, err := query(ctx, d, func(s *state) store.Tip { return s.tip })

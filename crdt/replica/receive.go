@@ -34,15 +34,13 @@ func (d *Doc) receive(ctx context.Context, from peer.ID, blocks []block.Block, h
 // integrate applies and stores commits made elsewhere; from is "" for an archive. The report omits
 // commits before the horizon, which the sender may not know yet. The caller holds the turn.
 func (d *Doc) integrate(ctx context.Context, from peer.ID, blocks []block.Block, heads []crdt.Head) (crdt.Report, error) {
-	if err := cmp.Or(d.checkVersion(blocks), d.replica.keeperServer.Charge(handle{d}, from, store.SizeOf(blocks))); err != nil {
+	if err := cmp.Or(d.checkVersion(blocks), d.version.charge(from, store.SizeOf(blocks))); err != nil {
 		return crdt.Report{}, err
 	}
 	c, err := d.writeInTurn(ctx, func(c *change) error { return c.apply(blocks, heads) })
 	report := c.report
-	if d.private && err == nil && len(report.Applied) > 0 {
-		d.mesh.Spread(from, report.Applied, c.appliedHeads)
-		d.reportLostWork(ctx, report.Applied)
-		d.followRecovery(report.Applied)
+	if err == nil && len(report.Applied) > 0 {
+		d.version.noteReceived(ctx, from, c)
 	}
 	report.Rejected = invalid(report)
 	r := d.replica
@@ -64,7 +62,7 @@ func (d *Doc) checkVersion(blocks []block.Block) error {
 		if id, _ := commit.IDOf(b.Cid()); id != d.id {
 			continue
 		}
-		if c, _, err := commit.Decode(b); err == nil && (c.Envelope != nil) != d.private {
+		if c, _, err := commit.Decode(b); err == nil && (c.Envelope != nil) != d.Private() {
 			return fmt.Errorf("apply the first commit of %s: the document was added with the other version; forget it and add it again: %w", d.id, crdt.ErrVersion)
 		}
 	}

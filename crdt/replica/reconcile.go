@@ -2,12 +2,9 @@ package replica
 
 import (
 	"context"
-	"crypto/ed25519"
 	"errors"
 	"fmt"
 	"slices"
-
-	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/reconcile"
@@ -50,17 +47,17 @@ func (d *Doc) commitSet(ctx context.Context) (*reconcile.Set, error) {
 
 // survey finds out which local commits a peer has, and returns landmarks that cover all of those. It returns none if
 // the differences exceed the limits of package reconcile.
-func (d *Doc) survey(ctx context.Context, signer ed25519.PrivateKey, from peer.ID) ([]commit.ID, error) {
-	own, err := d.commitSet(ctx)
+func (x source) survey(ctx context.Context) ([]commit.ID, error) {
+	own, err := x.doc.commitSet(ctx)
 	if err != nil {
 		return nil, err
 	}
-	d.replica.counts.Surveyed.Add(1)
+	x.doc.replica.counts.Surveyed.Add(1)
 	survey := reconcile.NewSurvey(own)
 	for questions := survey.Questions(); len(questions) > 0; questions = survey.Questions() {
 		var answers []reconcile.Answer
 		err := retry.Do(ctx, retry.PauseMax, isBusy, func() (err error) { // briefly: the pull holds a slot
-			answers, err = d.requestRanges(ctx, signer, from, questions)
+			answers, err = x.requestRanges(ctx, questions)
 			return err
 		})
 		if err == nil {
@@ -70,20 +67,20 @@ func (d *Doc) survey(ctx context.Context, signer ed25519.PrivateKey, from peer.I
 		case errors.Is(err, reconcile.ErrEndless):
 			return nil, nil
 		case errors.Is(err, reconcile.ErrMalformed), errors.Is(err, wire.ErrMalformed), errors.Is(err, wire.ErrLimit):
-			d.replica.o.OnFault(from, fault.DocMalformed)
+			x.doc.replica.o.OnFault(x.from, fault.DocMalformed)
 			return nil, err
 		case err != nil:
 			return nil, err
 		}
 	}
-	return query(ctx, d, func(s *state) []commit.ID {
+	return query(ctx, x.doc, func(s *state) []commit.ID {
 		return slices.DeleteFunc(s.core.Without(survey.Lacks(), wire.LandmarksMax), func(id commit.ID) bool { return !s.blocks.has(id) })
 	})
 }
 
 // requestRanges sends one round of a survey, and returns the peer's answers.
-func (d *Doc) requestRanges(ctx context.Context, signer ed25519.PrivateKey, from peer.ID, ranges []reconcile.Range) ([]reconcile.Answer, error) {
-	st, err := d.requestOK(ctx, signer, from, wire.Request{Kind: wire.Survey, Ranges: ranges})
+func (x source) requestRanges(ctx context.Context, ranges []reconcile.Range) ([]reconcile.Answer, error) {
+	st, err := x.doc.requestOK(ctx, x.signer, x.from, wire.Request{Kind: wire.Survey, Ranges: ranges})
 	if err != nil {
 		return nil, err
 	}
@@ -92,7 +89,7 @@ func (d *Doc) requestRanges(ctx context.Context, signer ed25519.PrivateKey, from
 	if err != nil {
 		return nil, fmt.Errorf("read reconciliation answers: %w", err)
 	}
-	d.replica.counts.Bytes.Add(st.BytesRead)
+	x.doc.replica.counts.Bytes.Add(st.BytesRead)
 	return wire.DecodeAnswers(data, len(ranges))
 }
 

@@ -38,6 +38,9 @@ type Recovery struct {
 	Remains  []*Doc
 }
 
+// errNoRecoveryKey refuses a recovery key for a document of version 1.
+var errNoRecoveryKey = fmt.Errorf("only a private document has a recovery key: %w", crdt.ErrVersion)
+
 // errSameKey refuses a recovery that would leave the lost device in the document.
 var errSameKey = fmt.Errorf("nobody was removed: the lost device may have this device's key, as after restore --key, and a recovery "+
 	"needs a new device key; restore into a new repo without --key, or name another device as the lost one: %w", crdt.ErrMember)
@@ -49,14 +52,15 @@ var errSameKey = fmt.Errorf("nobody was removed: the lost device may have this d
 //
 // The error is [ErrRecoveryKey] for another document's key, and [crdt.ErrMember] if the lost device is ambiguous or may
 // have this device's key. A repeated recovery with an earlier cut voids more.
-func (r *Replica) Recover(ctx context.Context, key RecoveryKey, o RecoverOptions) (d *Doc, removal Removal, err error) {
+func (r *Replica) Recover(ctx context.Context, key RecoveryKey, o RecoverOptions) (_ *Doc, removal Removal, err error) {
 	ctx, admitted, err := r.calls.Admit(ctx)
 	if err != nil {
 		return nil, removal, err
 	}
 	defer admitted.End(&err)
 	heard := make(answers)
-	if d, err = r.fetchAs(ctx, key, o, heard); err == nil {
+	d, err := r.fetchAs(ctx, key, o, heard)
+	if err == nil {
 		removal, err = d.recover(ctx, key, o, heard)
 	}
 	if err != nil {
@@ -69,10 +73,10 @@ func (r *Replica) Recover(ctx context.Context, key RecoveryKey, o RecoverOptions
 	if err := r.unlinkLost(ctx, &removal, o.Lost); err != nil {
 		return nil, removal, fmt.Errorf("recover %s: %w", o.Doc, err)
 	}
-	return d, removal, nil
+	return d.Doc, removal, nil
 }
 
-func (d *Doc) recover(ctx context.Context, key RecoveryKey, o RecoverOptions, heard answers) (removal Removal, err error) {
+func (d *privateDoc) recover(ctx context.Context, key RecoveryKey, o RecoverOptions, heard answers) (removal Removal, err error) {
 	r := d.replica
 	cloned, err := r.store.Cloned(ctx, d.id)
 	if err != nil {
@@ -95,10 +99,7 @@ func (d *Doc) recover(ctx context.Context, key RecoveryKey, o RecoverOptions, he
 
 // commitAs runs f with the recovery key as the author, and stores its commits. That takes a copy of the document, since
 // a crdt.Doc has one author.
-func (d *Doc) commitAs(ctx context.Context, key RecoveryKey, f func(*amending) error) error {
-	if !d.private {
-		return fmt.Errorf("only a private document has a recovery key: %w", crdt.ErrVersion)
-	}
+func (d *privateDoc) commitAs(ctx context.Context, key RecoveryKey, f func(*amending) error) error {
 	a, err := d.archive(ctx)
 	if err != nil {
 		return err
@@ -192,7 +193,7 @@ func lostOwner(r roster.List, me commit.Author, o RecoverOptions) (commit.Author
 }
 
 // storeOwn adds commits that were made in a copy of the document.
-func (d *Doc) storeOwn(ctx context.Context, blocks []block.Block, heads []crdt.Head) error {
+func (d *privateDoc) storeOwn(ctx context.Context, blocks []block.Block, heads []crdt.Head) error {
 	if err := d.takeTurn(ctx); err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"crypto/ed25519"
 	"errors"
@@ -29,20 +30,24 @@ type answers map[commit.Author]bool
 
 // fetchAs returns the document after pulling from its members with the recovery key. It must be complete, since a
 // removal voids the commits that it has not seen.
-func (r *Replica) fetchAs(ctx context.Context, key RecoveryKey, o RecoverOptions, heard answers) (*Doc, error) {
+func (r *Replica) fetchAs(ctx context.Context, key RecoveryKey, o RecoverOptions, heard answers) (*privateDoc, error) {
 	d, signer := r.byID(o.Doc), key.signing()
 	switch {
 	case o.Doc == commit.ID{}, d == nil && len(o.From) == 0:
 		return nil, fmt.Errorf("%w: name a member or keeper that has it, or import an export first", ErrUnknown)
 	case len(o.From) == 0:
-		return d, d.askMembers(ctx, signer, heard)
+		p, ok := d.asPrivate()
+		if !ok {
+			return nil, cmp.Or(ctx.Err(), errNoRecoveryKey)
+		}
+		return p, p.askMembers(ctx, signer, heard)
 	case !r.Online():
 		return nil, ErrOffline
 	}
 
 	// Pull from the named peers, and then from the members that the document lists. Failures matter only if no peer has
 	// answered.
-	return r.obtain(ctx, o.Doc, o.Name, func(d *Doc, isNew bool) error {
+	return r.obtain(ctx, o.Doc, o.Name, func(d *privateDoc, isNew bool) error {
 		var failures []error
 		for _, p := range o.From {
 			err := r.withPeer(ctx, clonePeer(p), func() error { return d.fetch(ctx, signer, clonePeer(p)) })
@@ -76,11 +81,11 @@ func (a answers) count() (n int) {
 
 // askMembers pulls from the members and keepers that can be reached. One answer is not enough, since it may come from a
 // member that was removed or offline, and each answer may name further members.
-func (d *Doc) askMembers(ctx context.Context, signer ed25519.PrivateKey, heard answers) error {
+func (d *privateDoc) askMembers(ctx context.Context, signer ed25519.PrivateKey, heard answers) error {
 	r := d.replica
-	for round := 0; round < askRoundsMax && d.private && r.Online(); round++ {
+	for round := 0; round < askRoundsMax && r.Online(); round++ {
 		// Only a member records the keepers' addresses.
-		keepers, err := query(ctx, d, func(s *state) map[commit.Author][]string { return keep.Addrs(s.core.Amendments()) })
+		keepers, err := query(ctx, d.Doc, func(s *state) map[commit.Author][]string { return keep.Addrs(s.core.Amendments()) })
 		if err != nil {
 			return err
 		}
@@ -102,7 +107,7 @@ func (d *Doc) askMembers(ctx context.Context, signer ed25519.PrivateKey, heard a
 }
 
 // askMember pulls from one member. The search for it has a timeout, but a pull that makes progress has none.
-func (d *Doc) askMember(ctx context.Context, signer ed25519.PrivateKey, device commit.Author, p peer.AddrInfo) error {
+func (d *privateDoc) askMember(ctx context.Context, signer ed25519.PrivateKey, device commit.Author, p peer.AddrInfo) error {
 	r := d.replica
 	if err := r.mesh.Search(ctx, device, p); err != nil {
 		return err
@@ -110,7 +115,8 @@ func (d *Doc) askMember(ctx context.Context, signer ed25519.PrivateKey, device c
 	if !redial.Connected(r.o.Host, p.ID) {
 		return ErrUnreachable
 	}
-	return retry.Do(ctx, stream.IdleTimeout, isBusy, func() error { _, err := d.pullAs(ctx, signer, p.ID); return err })
+	x := source{doc: d.Doc, from: p.ID, signer: signer}
+	return retry.Do(ctx, stream.IdleTimeout, isBusy, func() error { _, err := x.pull(ctx); return err })
 }
 
 // silent returns the other members and keepers that have not answered.

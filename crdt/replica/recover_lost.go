@@ -32,6 +32,10 @@ type ReapplyOptions struct {
 //
 // Call it on one device only: concurrent calls insert texts twice.
 func (d *Doc) Reapply(ctx context.Context, o ReapplyOptions) (w crdt.LostWork, err error) {
+	p, ok := d.asPrivate()
+	if !ok && o.Key != nil {
+		return w, errNoRecoveryKey
+	}
 	d.syncBriefly(ctx)
 
 	// The removals come first. With the recovery key they are made in its name.
@@ -55,7 +59,7 @@ func (d *Doc) Reapply(ctx context.Context, o ReapplyOptions) (w crdt.LostWork, e
 	}
 
 	if o.Key != nil {
-		err = d.commitAs(ctx, *o.Key, remove)
+		err = p.commitAs(ctx, *o.Key, remove)
 	} else {
 		_, err = d.changeMembers(ctx, remove)
 	}
@@ -75,7 +79,7 @@ func (d *Doc) Reapply(ctx context.Context, o ReapplyOptions) (w crdt.LostWork, e
 }
 
 // reportLostWork logs that new commits hold lost work. The caller holds the turn.
-func (d *Doc) reportLostWork(ctx context.Context, applied []block.Block) {
+func (d *privateDoc) reportLostWork(ctx context.Context, applied []block.Block) {
 	var w crdt.LostWork
 	err := d.useInTurn(ctx, func(s *state) (err error) {
 		if slices.ContainsFunc(applied, func(b block.Block) bool {
@@ -116,7 +120,7 @@ func (r *Replica) unlinkLost(ctx context.Context, removal *Removal, named commit
 // followRecovery unlinks the document's creator if one of these verified, new commits is its recovery. Only the creator
 // has chosen the recovery key: otherwise any stranger could invite a device and have it unlinked. The index is not
 // replaced, since several devices may hear of the recovery at once.
-func (d *Doc) followRecovery(commits []block.Block) {
+func (d *privateDoc) followRecovery(commits []block.Block) {
 	r := d.replica
 	if !r.links.IsLinked() {
 		return
@@ -130,7 +134,7 @@ func (d *Doc) followRecovery(commits []block.Block) {
 			continue
 		}
 		r.background(func(ctx context.Context) {
-			if err := r.links.UnlinkCreator(ctx, handle{d}, c.Author, a); err != nil && ctx.Err() == nil {
+			if err := r.links.UnlinkCreator(ctx, handle{d.Doc}, c.Author, a); err != nil && ctx.Err() == nil {
 				r.log.Warn("unlink a lost device", "doc", d.id, "err", err)
 			}
 		})

@@ -110,7 +110,7 @@ func removalEffect(before, after roster.List, x crdt.Removal) Removal {
 
 // syncBriefly syncs with the members that answer in time. The caller goes on in any case.
 func (d *Doc) syncBriefly(ctx context.Context) {
-	if d.alive() != nil || !d.private || !d.replica.Online() {
+	if d.alive() != nil || !d.Private() || !d.replica.Online() {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, syncFirstTime)
@@ -133,14 +133,13 @@ func (d *Doc) removedError(err error) error {
 	return fmt.Errorf("%w: %w; ask a manager for a new invitation, or copy what is readable: p2pnode doc fork --private %s NEW", err, ErrRemoved, d.id)
 }
 
-// explainPrivate adds a remedy to an ErrRole or ErrLocked of a private document.
-func (d *Doc) explainPrivate(ctx context.Context, err error) error {
-	explicable := errors.Is(err, crdt.ErrRole) || errors.Is(err, crdt.ErrLocked)
-	if !explicable || errors.Is(err, ErrRemoved) {
+// explain tells a keeper, a member without a key, a removed device and a stranger apart.
+func (d *privateDoc) explain(ctx context.Context, err error) error {
+	if errors.Is(err, ErrRemoved) {
 		return err
 	}
 	me := d.replica.author
-	explained, unread := query(ctx, d, func(s *state) error {
+	explained, unread := query(ctx, d.Doc, func(s *state) error {
 		m, member := roster.Of(s.core).Find(me)
 		switch {
 		case m.Keeper:
@@ -262,4 +261,14 @@ func collectBlobs(blobs map[cid.Cid]commit.Blob, v any) {
 			collectBlobs(blobs, child)
 		}
 	}
+}
+
+// Removed reports whether a member has proven that this device was removed from a private document, and by which
+// device. The document then shows its last state before the removal, and later edits reach no member. A new invitation
+// ends that.
+func (d *Doc) Removed() (by commit.Author, ok bool) {
+	if d.alive() != nil {
+		return by, false
+	}
+	return d.version.removedBy()
 }

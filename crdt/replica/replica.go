@@ -17,7 +17,7 @@
 //     are written together.
 //  2. One batch writes the commits, their log entries and the signed heads. Only then does Update return, and do peers
 //     learn of the commits.
-//  3. The document's syncer announces the new heads, with small commits inline (syncer.go).
+//  3. The document's syncer announces the new heads, with small commits inline.
 //  4. A peer that lacks commits pulls them over a stream as one compressed bundle (pull.go, serve.go). Set
 //     reconciliation comes first if the request says too little about the peer's history (reconcile.go). If the
 //     commits were compacted, the bundle starts with the base that replaces them (candidate.go).
@@ -30,21 +30,29 @@
 // missed a horizon takes a peer's base, and first saves any work of its own that this would drop (rescue.go). A panic
 // in a document's code fails that document alone (damage.go).
 //
+// # The two versions
+//
+// A document's version is decided once, when it is opened. version.go declares the small interfaces through which the
+// shared code asks it about joining, membership and compaction. publicDoc implements them for version 1, and privateDoc
+// for version 2; each owns the state that only its version has. A reader of version 2 can skip public.go, the files
+// *_public.go, and the packages topicsync and held.
+//
 // # Sync
 //
 // [Replica.Run] syncs all documents. Each version has a package below internal that decides when to pull, and from
-// which peer.
+// which peer. Package syncer is the contract between them and a document.
 //
 // Package topicsync gives each document of version 1 a gossip topic. A pull follows an announcement of unknown
 // commits, a peer's arrival in the topic, and a timer of about 30 seconds. Any commit's ID leads to the document's,
-// so announcements are encrypted, and requests name commits only to peers that have proven to know the ID.
+// so announcements are encrypted, and requests name commits only to peers that have proven to know the ID. Package held
+// keeps a ticket whose issuer is offline.
 //
 // Package meshsync serves private documents, which have no topic. An idle one has no goroutine, and its state leaves
 // memory (idle.go). One stream per peer carries the heads of all common documents, and no commit is named to a peer
 // before its membership is checked (admit.go).
 //
 // Package keeper implements keepers. Package linked keeps a person's documents on all their devices, through a hidden
-// private document that lists them. All these packages see a document through handle.go.
+// private document that lists them. Both use documents much as a program does, through handle.go.
 //
 // Invariant: a commit is on disk before any peer learns of it, so a crash never makes this node fork its own history.
 package replica
@@ -67,16 +75,13 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/addrbook"
-	"github.com/p2pnode/p2pnode/crdt/replica/internal/counters"
-	"github.com/p2pnode/p2pnode/crdt/replica/internal/docerr"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/dropped"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/keeper"
-	"github.com/p2pnode/p2pnode/crdt/replica/internal/limits"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/linked"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/lock"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/meshsync"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/netswitch"
-	"github.com/p2pnode/p2pnode/crdt/wire"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/syncer"
 	"github.com/p2pnode/p2pnode/internal/base/lifetime"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
@@ -97,17 +102,17 @@ const (
 // Errors to test for with [errors.Is].
 var (
 	// ErrUnknown means that the replica has no such document.
-	ErrUnknown = docerr.ErrUnknown
+	ErrUnknown = store.ErrUnknown
 	// ErrName means that a name is taken or invalid.
-	ErrName = docerr.ErrName
+	ErrName = store.ErrName
 	// ErrFull means that there are too many documents.
 	ErrFull = errors.New("too many documents")
 	// ErrClosed is returned by all calls after Close.
-	ErrClosed = docerr.ErrClosed
+	ErrClosed = store.ErrClosed
 	// ErrOffline means that a call needs the network while the replica is offline or Options.Host is nil.
-	ErrOffline = docerr.ErrOffline
+	ErrOffline = netswitch.ErrOffline
 	// ErrEmpty means that no commit of the document has arrived yet.
-	ErrEmpty = docerr.ErrEmpty
+	ErrEmpty = store.ErrEmpty
 )
 
 // ErrDamaged means that the stored document is corrupt.
@@ -125,7 +130,7 @@ type Replica struct {
 	log          *slog.Logger
 	clock        atomic.Uint64 // counts uses of documents, to find the least recently used
 	size         atomic.Int64  // estimated bytes of all documents in memory
-	counts       counters.Set
+	counts       syncer.Counts
 	links        *linked.Device
 	pulls        chan struct{} // a semaphore for outgoing pulls
 	serves       chan struct{}
@@ -144,8 +149,8 @@ type Replica struct {
 
 	mu             sync.Mutex // guards the following
 	docs           map[commit.ID]*Doc
-	topics         map[[32]byte]*Doc // documents of version 1, by topic
-	private        map[[32]byte]*Doc // private documents, by topic
+	public         publicShelf
+	private        privateShelf
 	names          map[string]*Doc
 	purging        map[commit.ID]struct{} // forgotten documents whose data is still being deleted
 	served         map[peer.ID]int        // the number of requests being answered, by peer
@@ -172,18 +177,18 @@ func Open(ctx context.Context, o Options) (*Replica, error) {
 		store:    store.New(store.Gate(o.Store, disk), o.Logger),
 		dropped:  dropped.Records{Store: store.Gate(o.Store, disk)},
 		log:      o.Logger,
-		pulls:    make(chan struct{}, limits.PullsMax),
+		pulls:    make(chan struct{}, syncer.PullsMax),
 		serves:   make(chan struct{}, servesMax),
 		surveys:  make(chan struct{}, surveysMax),
 		docsLock: lock.New(),
 		docs:     make(map[commit.ID]*Doc),
-		topics:   make(map[[32]byte]*Doc),
-		private:  make(map[[32]byte]*Doc),
 		names:    make(map[string]*Doc),
 		purging:  make(map[commit.ID]struct{}),
 		served:   make(map[peer.ID]int),
 		closed:   make(chan struct{}),
 	}
+	r.public = publicShelf{replica: r, byTopic: make(map[[32]byte]*publicDoc)}
+	r.private = privateShelf{replica: r, byTopic: make(map[[32]byte]*privateDoc)}
 	if o.Host != nil {
 		r.o.Host = r.online.Wrap(o.Host)
 	}
@@ -217,11 +222,11 @@ func (r *Replica) openDocs(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	r.mesh = meshsync.New(r.meshOptions())
+	r.mesh = meshsync.New(r.private.meshOptions())
 	for id, name := range names {
-		r.add(id, name, private[id])
+		r.add(id, name, r.shelf(private[id]))
 	}
-	if len(r.private) > 0 {
+	if len(r.private.byTopic) > 0 {
 		if err := r.mesh.LoadCatalog(ctx); err != nil {
 			return err
 		}
@@ -230,19 +235,13 @@ func (r *Replica) openDocs(ctx context.Context) error {
 }
 
 // add registers a document and starts its sync. The caller holds mu, or is Open.
-func (r *Replica) add(id commit.ID, name string, private bool) *Doc {
-	d := newDoc(r, id, name, private)
+func (r *Replica) add(id commit.ID, name string, on shelf) *Doc {
+	d := newDoc(r, id, name, on)
 	r.docs[id] = d
 	if name != "" {
 		r.names[name] = d
 	}
-	if private {
-		r.private[wire.Topic(id)] = d
-		d.mesh.Add()
-		return d
-	}
-	r.topics[wire.Topic(id)] = d
-	r.startTopic(d)
+	d.version.shelve()
 	return d
 }
 
@@ -347,6 +346,13 @@ func (r *Replica) Docs() []*Doc {
 	list := slices.DeleteFunc(r.allDocs(), (*Doc).isIndex)
 	slices.SortFunc(list, func(a, b *Doc) int { return cmp.Or(cmp.Compare(a.name, b.name), a.id.Compare(b.id)) })
 	return list
+}
+
+// byID returns a document, or nil.
+func (r *Replica) byID(id commit.ID) *Doc {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.docs[id]
 }
 
 // allDocs returns all documents, in no order.

@@ -28,13 +28,7 @@ func (e *StatusError) Error() string { return fmt.Sprintf("peer %s answers: %s",
 func (d *Doc) request(ctx context.Context, signer ed25519.PrivateKey, to peer.ID, req wire.Request) (*stream.Stream, wire.Status, error) {
 	r := d.replica
 	req.Topic, req.Proof = wire.Topic(d.id), wire.Proof(d.id, r.o.Host.ID(), to)
-	switch {
-	case d.private:
-		return d.requestPrivate(ctx, signer, to, req)
-	case req.Kind == wire.Hello:
-		return r.exchange(ctx, to, wire.HelloProtocol, req.Append(nil))
-	}
-	return r.exchange(ctx, to, wire.Protocol, req.Append(nil))
+	return d.version.sendRequest(ctx, signer, to, req)
 }
 
 // requestOK is request for which any status but OK is a *StatusError.
@@ -84,7 +78,7 @@ func isDenied(err error) bool {
 	return errors.Is(err, errRemoved)
 }
 
-// withSlot calls f as one of the limits.PullsMax requests that may be under way. A peer answers no more than that for
+// withSlot calls f as one of the syncer.PullsMax requests that may be under way. A peer answers no more than that for
 // one requester.
 func (r *Replica) withSlot(ctx context.Context, f func() error) error {
 	select {

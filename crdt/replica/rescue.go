@@ -89,7 +89,7 @@ func (d *Doc) rescueFromBase(ctx context.Context, base *crdt.Base) error {
 	}
 	core, me := before.core, d.replica.author
 	t := noThreat
-	if !d.private && core.Len() > 0 && core.Role(base.Author) < commit.Manage {
+	if d.version.disputes(core, base) {
 		t = toOthers
 	}
 	for id := range core.Gens() {
@@ -217,22 +217,10 @@ func (d *Doc) markForked(ctx context.Context, heads []commit.ID) error {
 	return err
 }
 
-// explainRemoval adds a remedy to a crdt.ErrRole of a document of version 1.
-func (d *Doc) explainRemoval(ctx context.Context, err error) error {
-	if versions, _ := d.Recoverable(ctx); len(versions) > 0 { // if this fails, err is still correct without the detail
-		return fmt.Errorf("%w; Doc.Fork recovers the work from before the removal: %s", err, d.forkCommand(versions[len(versions)-1]))
-	}
-	members, _ := d.Members(ctx)
-	if len(members) > 0 && !slices.ContainsFunc(members, func(m Member) bool { return m.Role == commit.Manage }) {
-		return fmt.Errorf("%w; the document has no manager left, Doc.Fork makes a copy that this node manages: %s", err, d.forkCommand(nil))
-	}
-	return err
-}
-
 // forkCommand returns the command line that forks a version.
 func (d *Doc) forkCommand(heads []commit.ID) string {
 	words := []string{"p2pnode doc fork"}
-	if d.private {
+	if d.Private() {
 		words = append(words, "--private") // a plain fork refuses a private document
 	}
 	words = append(words, d.id.String(), "NEW")

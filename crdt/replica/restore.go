@@ -102,7 +102,7 @@ func (d *Doc) restoreRecords(ctx context.Context, from *Doc, o RestoreOptions) e
 		return err
 	}
 	defer d.turn.Unlock()
-	if o.Cloned && d.private {
+	if o.Cloned && d.Private() {
 		if err := d.replica.store.SetCloned(ctx, d.id); err != nil {
 			return err
 		}
@@ -113,10 +113,7 @@ func (d *Doc) restoreRecords(ctx context.Context, from *Doc, o RestoreOptions) e
 	if err := d.restoreRescues(ctx, from); err != nil || !o.Tickets {
 		return err
 	}
-	if !d.private {
-		defer d.topic.RedeemSoon()
-	}
-	return d.replica.store.RestoreTickets(ctx, d.id, from.replica.store)
+	return d.version.restoreTickets(ctx, from.replica.store)
 }
 
 // restoreRescues copies the unforked rescues that are not here. The caller holds the turn.

@@ -9,28 +9,29 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/recoverylist"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/topicsync"
 	"github.com/p2pnode/p2pnode/crdt/wire"
 )
 
 // intervalDefault is the average time between two rounds of anti-entropy.
 const intervalDefault = 30 * time.Second
 
-// Verdict is the result of validating a message.
-type Verdict int
+// Verdict is the result of validating a message. It is an integer.
+type Verdict = topicsync.Verdict
 
 // The verdicts.
 const (
-	Accept Verdict = iota // forward it
-	Reject                // drop it and penalize the forwarding peer
-	Ignore                // drop it
+	Accept = topicsync.Accept // forward it
+	Reject = topicsync.Reject // drop it and penalize the forwarding peer
+	Ignore = topicsync.Ignore // drop it
 )
 
-// Message is a message received on a topic.
-type Message struct {
-	From peer.ID // the publisher
-	Via  peer.ID // the forwarding peer
-	Data []byte
-}
+// Message is a message received on a topic:
+//
+//	From peer.ID // the publisher
+//	Via  peer.ID // the forwarding peer
+//	Data []byte
+type Message = topicsync.Message
 
 // Broadcaster provides pubsub topics.
 type Broadcaster interface {
@@ -88,8 +89,8 @@ func (r *Replica) run(ctx context.Context) {
 	r.mu.Lock()
 	r.start = func(f func(context.Context)) { docs.Go(func() { f(ctx) }) }
 	r.startLingering = func(f func(context.Context)) { serves.Go(func() { f(serving) }) }
-	for _, d := range r.topics {
-		r.startTopic(d)
+	for _, d := range r.public.byTopic {
+		d.start()
 	}
 	r.mu.Unlock()
 
@@ -103,7 +104,7 @@ func (r *Replica) run(ctx context.Context) {
 
 	docs.Go(func() { r.mesh.Run(ctx) })
 	docs.Go(func() {
-		r.resumeLoaded(ctx)
+		r.private.resumeLoaded(ctx)
 		r.mesh.ReadUnread(ctx)
 	})
 	docs.Go(func() { r.links.Run(ctx) })
@@ -148,14 +149,6 @@ func (r *Replica) lingering(f func(context.Context)) bool {
 		r.startLingering(f)
 	}
 	return r.startLingering != nil
-}
-
-// startTopic starts the sync of a document of version 1, if Run is active. mu is held.
-func (r *Replica) startTopic(d *Doc) {
-	if r.start != nil {
-		d.running.Add(1)
-		r.start(func(ctx context.Context) { defer d.running.Done(); d.topic.Run(ctx) })
-	}
 }
 
 // SetOnline stops or resumes the sync of all documents. A replica begins online, and the setting is not stored.

@@ -2,7 +2,6 @@ package replica
 
 import (
 	"context"
-	"errors"
 	"slices"
 
 	"github.com/libp2p/go-libp2p/core/network"
@@ -11,17 +10,15 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
-	"github.com/p2pnode/p2pnode/crdt/replica/internal/callback"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/packer"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
 	"github.com/p2pnode/p2pnode/crdt/wire"
-	"github.com/p2pnode/p2pnode/internal/net/fault"
 )
 
 const (
 	// servesMax is how many requests are answered at once; others get the status Busy.
 	servesMax = 32
-	// servesPeerMax is how many of them may come from one peer. An honest peer needs no more than limits.PullsMax.
+	// servesPeerMax is how many of them may come from one peer. An honest peer needs no more than syncer.PullsMax.
 	servesPeerMax = 4
 )
 
@@ -38,9 +35,9 @@ func (r *Replica) serve(ctx context.Context, s network.Stream) {
 	st := stream.New(ctx, s)
 	defer st.Stop()
 	defer s.Close()
-	respond := r.respond
+	respond := r.public.respond
 	if s.Protocol() == wire.PrivateProtocol {
-		respond = r.respondPrivate
+		respond = r.private.respond
 		if r.mesh.ServeFeed(ctx, st) {
 			return
 		}
@@ -60,53 +57,6 @@ func (r *Replica) serve(ctx context.Context, s network.Stream) {
 	if d := respond(ctx, st, from); d != nil {
 		d.recordPeer(ctx, from) // it may wait for the disk, while the peer sends its next request
 	}
-}
-
-// respond reads and answers a request that was admitted, and frees the peer's slot. It returns the
-// document that the peer has proven to know, or nil.
-func (r *Replica) respond(ctx context.Context, st *stream.Stream, from peer.ID) *Doc {
-	defer r.releaseServeSlot(from)
-	data, err := st.Rest(wire.RequestSizeMax)
-	if err != nil {
-		st.Abort()
-		return nil
-	}
-
-	var req wire.Request
-	if crash, err := callback.Recover(func() (err error) { req, err = wire.DecodeRequest(data); return err }); err != nil || crash != nil {
-		if !errors.Is(err, wire.ErrVersion) {
-			r.o.OnFault(from, fault.DocMalformed)
-		}
-		st.Abort()
-		return nil
-	}
-
-	// A peer that cannot prove that it knows the document's ID gets the same answer as if the document were not here.
-	r.mu.Lock()
-	d := r.topics[req.Topic]
-	r.mu.Unlock()
-	if d == nil || !d.topic.CheckProof(from, req.Proof) {
-		st.Reply(wire.Unknown)
-		return nil
-	}
-
-	r.counts.Served.Add(1)
-	err = d.guardPeer(ctx, from, func(ctx context.Context) error {
-		switch req.Kind {
-		case wire.Hello:
-			return d.topic.AnswerHello(st, from)
-		case wire.Redeem:
-			return d.redeem(ctx, st, from, req.Secret)
-		case wire.Survey:
-			return d.answerSurvey(ctx, st, req.Ranges)
-		}
-		return d.send(ctx, st, from, req)
-	})
-	if err != nil {
-		r.log.Info("serve document", "doc", d.id, "peer", from, "err", err)
-		st.Abort()
-	}
-	return d
 }
 
 // takeServeSlot reports whether a peer may have one more request in progress. If so, the caller must call

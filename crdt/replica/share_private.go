@@ -29,8 +29,8 @@ const (
 
 var errCancelled = fmt.Errorf("%w: the removal of a member has cancelled it", ErrRedeemed)
 
-// inviteMember is Invite for a private document.
-func (d *Doc) inviteMember(ctx context.Context, device commit.Author, role commit.Role) (Ticket, error) {
+// invite only changes the role of a member's device, since a new one needs its contact card.
+func (d *privateDoc) invite(ctx context.Context, device commit.Author, role commit.Role) (Ticket, error) {
 	members, err := d.Devices(ctx)
 	if err != nil {
 		return Ticket{}, err
@@ -42,8 +42,12 @@ func (d *Doc) inviteMember(ctx context.Context, device commit.Author, role commi
 	return d.InviteCard(ctx, m.Card, max(role, commit.Read))
 }
 
-// sharePrivate issues a ticket that can be redeemed for a time.
-func (d *Doc) sharePrivate(ctx context.Context, role commit.Role, life time.Duration) (Ticket, error) {
+func (d *privateDoc) share(ctx context.Context, role commit.Role) (Ticket, error) {
+	return d.issue(ctx, max(role, commit.Read), TicketLife)
+}
+
+// issue returns a ticket that can be redeemed for a time.
+func (d *privateDoc) issue(ctx context.Context, role commit.Role, life time.Duration) (Ticket, error) {
 	if err := checkRole(role); err != nil {
 		return Ticket{}, fmt.Errorf("share %s: %w", d.id, err)
 	}
@@ -127,7 +131,7 @@ func (d *Doc) suppliers(ctx context.Context, invitee commit.Author) ([]peer.Addr
 }
 
 // redeemCard grants a peer the role of a private document's ticket, and answers it.
-func (d *Doc) redeemCard(ctx context.Context, st *stream.Stream, from peer.ID, secret [32]byte, card *commit.Card) error {
+func (d *privateDoc) redeemCard(ctx context.Context, st *stream.Stream, from peer.ID, secret [32]byte, card *commit.Card) error {
 	ctx, cancel := context.WithDeadline(ctx, st.End)
 	defer cancel()
 
@@ -164,8 +168,8 @@ func (d *Doc) redeemCard(ctx context.Context, st *stream.Stream, from peer.ID, s
 	return err
 }
 
-// claimCard is claim for a private document.
-func (d *Doc) claimCard(ctx context.Context, card commit.Card, secret [32]byte) error {
+// claimCard grants a card's device the role of a ticket, which is marked as used in the same write.
+func (d *privateDoc) claimCard(ctx context.Context, card commit.Card, secret [32]byte) error {
 	return d.claimOffer(ctx, card.Device, secret, func(o *store.Offer, used bool) error {
 		_, err := d.changeMembersInTurn(ctx, func(m *amending) error {
 			members := roster.Of(m.core)
@@ -217,7 +221,7 @@ func (h handle) Vouch(ctx context.Context, members roster.List, grants []commit.
 
 // unite gives a reader the person on its card, for which a device of that person has vouched. It changes no role. A
 // device gets each person only once; otherwise two readers could use up the document's limit on amendments.
-func (d *Doc) unite(ctx context.Context, voucher commit.Author, card commit.Card) error {
+func (d *privateDoc) unite(ctx context.Context, voucher commit.Author, card commit.Card) error {
 	_, err := d.changeMembers(ctx, func(m *amending) error {
 		members := roster.Of(m.core).Filter(roster.IsPersonal)
 		switch old, _ := members.Find(card.Device); {

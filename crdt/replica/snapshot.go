@@ -90,11 +90,8 @@ func (d *Doc) loadSnapshot(ctx context.Context, t store.Tip) (*state, error) {
 // applyLog applies the log from entry first to its end. It goes from mark to mark, since each mark holds the signed
 // heads that prove the commits before it.
 func (d *Doc) applyLog(ctx context.Context, s *state, first uint64) error {
-	// An interrupted Replace may have left the index of commits pointing at another log.
-	if d.private && s.tip.BaseParts > 0 {
-		if err := d.replica.store.Reindex(ctx, d.id, s.tip); err != nil {
-			return err
-		}
+	if err := d.version.repairLog(ctx, s.tip); err != nil {
+		return err
 	}
 	if first == s.tip.End {
 		return nil

@@ -32,16 +32,23 @@ type Delta struct {
 // deltasMax is how many deltas wait for a watcher. Beyond that they are coalesced into one without a path.
 const deltasMax = 256
 
+// observers are the callers of Watch and Follow on one document.
+type observers struct {
+	mu        sync.Mutex // guards the following; unlike the document's, never held while a caller's function runs
+	watchers  map[*watcher]struct{}
+	followers []*func(Step) // replaced, never modified
+}
+
 // watcher is the queue of one call of Watch.
 type watcher struct {
 	wake chan struct{} // a token when deltas are waiting
-	// The following are guarded by the document's watching.
+	// The following are guarded by the observers' mu.
 	order []Delta
 	seen  map[string]bool
 	any   bool // the queue has overflowed into one delta without a path
 }
 
-// put adds deltas. The document's watching is held.
+// put adds deltas. The observers' mu is held.
 func (w *watcher) put(deltas []Delta) {
 	if len(deltas) == 0 {
 		return
@@ -95,14 +102,14 @@ func (d *Doc) Watch(ctx context.Context) iter.Seq2[Delta, error] {
 
 		// The first delta is queued together with the registration, so no change can fall between the two.
 		w := &watcher{wake: make(chan struct{}, 1), seen: make(map[string]bool)}
-		d.watching.Lock()
-		d.watchers[w] = struct{}{}
+		d.observers.mu.Lock()
+		d.observers.watchers[w] = struct{}{}
 		w.put([]Delta{{}})
-		d.watching.Unlock()
+		d.observers.mu.Unlock()
 		defer func() {
-			d.watching.Lock()
-			delete(d.watchers, w)
-			d.watching.Unlock()
+			d.observers.mu.Lock()
+			delete(d.observers.watchers, w)
+			d.observers.mu.Unlock()
 		}()
 
 		for {
@@ -117,7 +124,7 @@ func (d *Doc) Watch(ctx context.Context) iter.Seq2[Delta, error] {
 				return
 			case <-w.wake:
 			}
-			for _, x := range d.drain(w) {
+			for _, x := range d.observers.drain(w) {
 				if ctx.Err() != nil || !yield(x, nil) {
 					return
 				}
@@ -127,9 +134,9 @@ func (d *Doc) Watch(ctx context.Context) iter.Seq2[Delta, error] {
 }
 
 // drain removes and returns the deltas that wait for a watcher.
-func (d *Doc) drain(w *watcher) []Delta {
-	d.watching.Lock()
-	defer d.watching.Unlock()
+func (o *observers) drain(w *watcher) []Delta {
+	o.mu.Lock()
+	defer o.mu.Unlock()
 	list := w.order
 	w.order, w.any = nil, false
 	clear(w.seen)
@@ -138,9 +145,9 @@ func (d *Doc) drain(w *watcher) []Delta {
 
 // deltas returns the deltas of a change, or nil if the document has no watcher.
 func (d *Doc) deltas(ctx context.Context, c *change) []Delta {
-	d.watching.Lock()
-	watched := len(d.watchers) > 0
-	d.watching.Unlock()
+	d.observers.mu.Lock()
+	watched := len(d.observers.watchers) > 0
+	d.observers.mu.Unlock()
 	if !watched {
 		return nil
 	}
@@ -221,9 +228,9 @@ func (d *Doc) appendDeltas(list []Delta, core *crdt.Doc, b block.Block, like Del
 
 // notify wakes watchers and callers of Wait. mu is held.
 func (d *Doc) notify(deltas []Delta) {
-	d.watching.Lock()
-	defer d.watching.Unlock()
-	for w := range d.watchers {
+	d.observers.mu.Lock()
+	defer d.observers.mu.Unlock()
+	for w := range d.observers.watchers {
 		w.put(deltas)
 	}
 	close(d.changed)

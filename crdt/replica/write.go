@@ -42,7 +42,7 @@ func (d *Doc) writeInTurn(ctx context.Context, op operation) (*change, error) {
 		return d.persist(context.WithoutCancel(ctx), c)
 	})
 	if crash != nil {
-		err = d.recordPanic(ctx, onlyTry, crash)
+		err = d.health.recordPanic(ctx, onlyTry, crash)
 		d.fail(c.group, err)
 	}
 	return c, err
@@ -130,7 +130,7 @@ func (d *Doc) persist(ctx context.Context, c *change) (err error) {
 func (d *Doc) acknowledge(ctx context.Context, c *change, t store.Tip) {
 	s := c.state
 	deltas := d.deltas(ctx, c)
-	d.publish(c.steps...)
+	d.observers.publish(c.steps...)
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	defer c.group.end(nil) // last: an editor that stops the replica at once must find its announcement pending
@@ -145,7 +145,7 @@ func (d *Doc) acknowledge(ctx context.Context, c *change, t store.Tip) {
 		d.syncer.Publish(c.own, heads)
 	}
 	d.notify(deltas)
-	d.replica.links.Touch(handle{d})
+	d.version.noteChange()
 }
 
 // fail drops a state that differs from the disk, and fails the edits of g, which may be nil.

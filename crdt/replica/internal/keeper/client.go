@@ -16,7 +16,8 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/keep"
-	"github.com/p2pnode/p2pnode/crdt/replica/internal/docerr"
+	"github.com/p2pnode/p2pnode/crdt/internal/store"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/netswitch"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
@@ -35,6 +36,7 @@ const (
 // Original is a member's copy of a document.
 type Original interface {
 	Doc
+	Private() bool
 	Heads(context.Context) ([]commit.ID, error)
 	Amend(context.Context, crdt.Amendment) (commit.ID, error)
 	// Introduce records a member's addresses for sync.
@@ -192,12 +194,12 @@ func (cl *Client) request(ctx context.Context, d Original, keeper peer.AddrInfo,
 func (cl *Client) requestOnce(ctx context.Context, d Original, keeper peer.AddrInfo, q keep.Request) (keep.Reply, error) {
 	h := cl.o.Host
 	if !cl.o.Online() {
-		return keep.Reply{}, docerr.ErrOffline
+		return keep.Reply{}, netswitch.ErrOffline
 	}
 	dialErr := redial.Dial(ctx, h, keeper)
 	undialled := dialErr != nil && redial.Direct(ctx, h, keeper.ID) != nil
 	if undialled || !redial.Connected(h, keeper.ID) {
-		return keep.Reply{}, fmt.Errorf("%w: %w", docerr.ErrUnreachable, cmp.Or(dialErr, errors.New("the connection has closed")))
+		return keep.Reply{}, fmt.Errorf("%w: %w", stream.ErrUnreachable, cmp.Or(dialErr, errors.New("the connection has closed")))
 	}
 	var reply keep.Reply
 	err := redial.Across(ctx, h, keeper.ID, func() (err error) { reply, err = cl.requestConnected(ctx, d, keeper, q); return err })
@@ -235,7 +237,7 @@ func (cl *Client) exchange(ctx context.Context, d Original, c *keep.Conn, q keep
 	}
 	amendments, err := read(ctx, d, (*crdt.Doc).Amendments)
 	if err != nil || len(amendments) == 0 {
-		return reply, cmp.Or(err, docerr.ErrEmpty)
+		return reply, cmp.Or(err, store.ErrEmpty)
 	}
 	if device, _ := roster.Device(keeper); q.Kind == keep.Dismiss { // a dismissal goes to a former member, whose key is known
 		amendments = keep.UpToRemoval(amendments, device)

@@ -15,9 +15,10 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/keep"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
-	"github.com/p2pnode/p2pnode/crdt/replica/internal/docerr"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/netswitch"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/retry"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
@@ -132,7 +133,7 @@ func (cl *Client) runCourier(ctx context.Context, keeper commit.Author, c *couri
 			if errors.Is(err, network.ErrReset) { // the keeper may only be switched offline
 				pause = min(pause, retryInterval)
 			}
-			if errors.Is(err, docerr.ErrUnreachable) || errors.Is(err, docerr.ErrOffline) || ctx.Err() != nil {
+			if errors.Is(err, stream.ErrUnreachable) || errors.Is(err, netswitch.ErrOffline) || ctx.Err() != nil {
 				break
 			}
 		}

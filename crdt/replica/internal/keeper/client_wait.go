@@ -11,7 +11,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/keep"
-	"github.com/p2pnode/p2pnode/crdt/replica/internal/docerr"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/netswitch"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
 )
@@ -39,7 +39,7 @@ func (cl *Client) awaitKeepers(ctx context.Context, d Original) ([]peer.AddrInfo
 			err := cl.inquire(ctx, d, x)
 			_, refused := errors.AsType[Refusal](err)
 			failures = errors.Join(failures, err)
-			final = final && (refused || errors.Is(err, docerr.ErrOffline))
+			final = final && (refused || errors.Is(err, netswitch.ErrOffline))
 		}
 		if final || !backoff.Sleep(ctx, pause) {
 			return nil, errors.Join(failures, ctx.Err())
@@ -87,7 +87,7 @@ func (cl *Client) awaitKeeper(ctx context.Context, d Original, keeper peer.AddrI
 	var last error
 	for pause := pauseMin; ; pause = backoff.Delay(pause, pauseMax, 1) {
 		err := cl.checkKeeper(ctx, d, keeper, heads)
-		if _, refused := errors.AsType[Refusal](err); err == nil || refused || errors.Is(err, docerr.ErrOffline) || forgotten(d) {
+		if _, refused := errors.AsType[Refusal](err); err == nil || refused || errors.Is(err, netswitch.ErrOffline) || forgotten(d) {
 			return err
 		}
 		if errors.Is(err, errUnsent) {

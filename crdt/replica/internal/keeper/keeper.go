@@ -34,7 +34,6 @@ const retryInterval = time.Minute
 // Doc is a stored document, as both sides read it. It must be comparable.
 type Doc interface {
 	ID() commit.ID
-	Private() bool
 	// Read calls f with the document locked, and with the tip of its log on disk. After a panic f runs again.
 	Read(ctx context.Context, f func(*crdt.Doc, store.Tip)) error
 	// Gone is closed when the document is forgotten.

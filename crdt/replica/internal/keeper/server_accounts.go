@@ -14,7 +14,6 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/keep"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
-	"github.com/p2pnode/p2pnode/crdt/replica/internal/docerr"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
 )
 
@@ -47,17 +46,17 @@ func (k *Server) measureBase(ctx context.Context, id commit.ID, t store.Tip) {
 
 // Charge charges a peer's commits to the quota of a kept document before they are stored. A size of 0 asks whether a
 // pull is worthwhile.
-func (k *Server) Charge(d Copy, from peer.ID, size uint64) error {
-	if !d.Private() || !k.ledger.Has(d.ID()) {
+func (k *Server) Charge(doc commit.ID, from peer.ID, size uint64) error {
+	if !k.ledger.Has(doc) {
 		return nil
 	}
 	member, _ := roster.Device(from) // only members send commits, and theirs are Ed25519 keys
-	s := k.ledger.Charge(d.ID(), member, int64(size))
+	s := k.ledger.Charge(doc, member, int64(size))
 	if s == keep.OK {
 		return nil
 	}
 	k.countRefusal(s)
-	return fmt.Errorf("store commits of %s from %s: %w", d.ID(), from, Refusal(s))
+	return fmt.Errorf("store commits of %s from %s: %w", doc, from, Refusal(s))
 }
 
 func (k *Server) countRefusal(s keep.Status) {
@@ -76,7 +75,7 @@ func (k *Server) Drop(ctx context.Context, id commit.ID) error {
 	}
 	defer k.accounts.Unlock()
 	if !k.ledger.Has(id) {
-		return docerr.ErrUnknown
+		return store.ErrUnknown
 	}
 	return k.dropKept(ctx, id, true)
 }

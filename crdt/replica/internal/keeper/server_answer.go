@@ -15,7 +15,6 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/internal/authority"
 	"github.com/p2pnode/p2pnode/crdt/internal/keep"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
-	"github.com/p2pnode/p2pnode/crdt/replica/internal/docerr"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
 	"github.com/p2pnode/p2pnode/internal/net/fault"
@@ -168,7 +167,7 @@ func (k *Server) demandProof(ctx context.Context, q *request) (*keep.Proof, keep
 
 // failed logs a local failure, and returns the status for the member, which gets no detail.
 func (k *Server) failed(doc commit.ID, err error) keep.Status {
-	if errors.Is(err, context.Canceled) || errors.Is(err, docerr.ErrClosed) || errors.Is(err, docerr.ErrUnknown) {
+	if errors.Is(err, context.Canceled) || errors.Is(err, store.ErrClosed) || errors.Is(err, store.ErrUnknown) {
 		return keep.Pending
 	}
 	k.o.Logger.Warn("keeper cannot store document", "doc", doc, "err", err)

@@ -11,7 +11,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/keep"
-	"github.com/p2pnode/p2pnode/crdt/replica/internal/docerr"
+	"github.com/p2pnode/p2pnode/crdt/internal/store"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
@@ -154,7 +154,7 @@ func (k *Server) reserve(ctx context.Context, d Copy, root cid.Cid, size int64) 
 	}
 	defer k.accounts.Unlock()
 	if forgotten(d) {
-		return docerr.ErrUnknown
+		return store.ErrUnknown
 	}
 	s, err := k.ledger.Reserve(ctx, d.ID(), root, size, k.o.Attachments.Holds(ctx, root))
 	if err != nil {

@@ -17,7 +17,6 @@ import (
 type stub struct{ Copy }
 
 func (stub) ID() commit.ID { return commit.ID{1} }
-func (stub) Private() bool { return true }
 
 func openServer(t *testing.T, p keep.Policy) *Server {
 	t.Helper()
@@ -33,7 +32,7 @@ func TestQuotaLimitsOnlyKeptDocuments(t *testing.T) {
 	const quota = 1 << 20
 	owner, d := commit.Author{2}, stub{}
 	k := openServer(t, keep.Policy{Owners: []commit.Author{owner}, SizeMax: quota})
-	charge := func(size uint64) error { return k.Charge(d, roster.Peer(owner), size) }
+	charge := func(size uint64) error { return k.Charge(d.ID(), roster.Peer(owner), size) }
 	if err := errors.Join(charge(2*quota), k.ledger.Open(t.Context(), d.ID(), owner, 1), charge(quota/2)); err != nil {
 		t.Fatal(err)
 	}

@@ -13,6 +13,7 @@ package linked
 import (
 	"context"
 	"crypto/ed25519"
+	"errors"
 	"log/slog"
 	"slices"
 	"sync"
@@ -31,11 +32,13 @@ import (
 // hiddenMax is how many indexes a device keeps. A former index points a device that was offline to the current one.
 const hiddenMax = 8
 
+// ErrLinked means that this device is linked to others already.
+var ErrLinked = errors.New("this device is already linked")
+
 // Doc is a stored document: an index, or one that the devices share.
 type Doc interface {
 	ID() commit.ID
 	Name() string
-	Private() bool
 	Content
 	Membership
 }
@@ -123,14 +126,11 @@ func (l *Device) IsLinked() bool { return l.get().Index != commit.ID{} }
 func (l *Device) Wake() { notify.Send(l.wake) }
 
 // Touch notes that a document is new, or has new commits. It does not block.
-func (l *Device) Touch(d Doc) {
-	if !d.Private() {
-		return
-	}
+func (l *Device) Touch(doc commit.ID) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.own.Index != (commit.ID{}) {
-		l.touched[d.ID()] = true
+		l.touched[doc] = true
 		l.Wake()
 	}
 }

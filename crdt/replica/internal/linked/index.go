@@ -13,7 +13,6 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
-	"github.com/p2pnode/p2pnode/crdt/replica/internal/docerr"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
 )
 
@@ -139,7 +138,7 @@ func (x *index) card(person commit.Person, device commit.Author) (commit.Card, b
 func (x *index) enrol(ctx context.Context, name string) error {
 	l := x.device
 	if len(name) > l.o.NameSizeMax {
-		return fmt.Errorf("the device's name is longer than %d bytes: %w", l.o.NameSizeMax, docerr.ErrName)
+		return fmt.Errorf("the device's name is longer than %d bytes: %w", l.o.NameSizeMax, store.ErrName)
 	}
 	_, err := x.doc.Update(ctx, func(tx *crdt.Tx) error {
 		me := l.self.String()

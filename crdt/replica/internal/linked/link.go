@@ -14,7 +14,6 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
-	"github.com/p2pnode/p2pnode/crdt/replica/internal/docerr"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
 )
@@ -79,7 +78,7 @@ func (l *Device) Join(ctx context.Context, id commit.ID, name string, redeem fun
 			return fmt.Errorf("%w that links devices: it names an ordinary document", ticket.ErrTicket)
 		}
 		if old != nil && old.doc.ID() != id && len(old.linked()) > 1 {
-			return fmt.Errorf("%w to other devices; unlink it first: p2pnode device unlink %s", docerr.ErrLinked, l.self)
+			return fmt.Errorf("%w to other devices; unlink it first: p2pnode device unlink %s", ErrLinked, l.self)
 		}
 		if err := l.hide(ctx, id); err != nil {
 			return err
@@ -248,7 +247,7 @@ func (l *Device) Restore(ctx context.Context, from *store.Store, restore func(in
 				return err
 			}
 			for _, id := range link.Hidden {
-				if err := restore(id); err != nil && !errors.Is(err, docerr.ErrEmpty) {
+				if err := restore(id); err != nil && !errors.Is(err, store.ErrEmpty) {
 					return err
 				}
 			}

@@ -14,7 +14,6 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
-	"github.com/p2pnode/p2pnode/crdt/replica/internal/docerr"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
 )
 
@@ -51,7 +50,7 @@ func (f *reconciler) shareAll(ctx context.Context, x *index, docs []Doc, changed
 			continue
 		}
 		members, kept, err := f.share(ctx, x, d)
-		if err != nil && !errors.Is(err, docerr.ErrUnknown) && !errors.Is(err, store.ErrDamaged) {
+		if err != nil && !errors.Is(err, store.ErrUnknown) && !errors.Is(err, store.ErrDamaged) {
 			failed = cmp.Or(failed, err)
 			l.mu.Lock()
 			l.touched[d.ID()] = true // for the retry; without a wake, which would cut its pause short

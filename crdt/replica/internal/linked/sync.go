@@ -15,7 +15,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
-	"github.com/p2pnode/p2pnode/crdt/replica/internal/docerr"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/netswitch"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/retry"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
@@ -157,7 +157,7 @@ func (f *reconciler) fetchAll(ctx context.Context, x *index) (failed error) {
 			continue
 		}
 		var err error
-		if d := l.o.Docs.Find(id); d == nil || !d.Private() || d.CheckMember(ctx) != nil {
+		if d := l.o.Docs.Find(id); d == nil || d.CheckMember(ctx) != nil {
 			err = f.fetch(ctx, x, x.keepersOf(id), id, docs.at(key).text(keyName))
 		}
 		if err == nil {
@@ -188,7 +188,7 @@ func (f *reconciler) fetch(ctx context.Context, x *index, keepers roster.List, i
 			return nil
 		}
 		pause := min(max(2*f.refused[from].pause, passRetryMin), refusedPauseMax)
-		if errors.Is(err, docerr.ErrOffline) || errors.Is(err, network.ErrReset) { // either replica is offline, and has refused nothing
+		if errors.Is(err, netswitch.ErrOffline) || errors.Is(err, network.ErrReset) { // either replica is offline, and has refused nothing
 			pause = passRetryMin
 		}
 		f.refused[from] = retryDelay{pause, time.Now().Add(pause)}

@@ -2,11 +2,7 @@
 // up when a context ends, since it is a channel with one slot.
 package lock
 
-import (
-	"context"
-
-	"github.com/p2pnode/p2pnode/crdt/replica/internal/docerr"
-)
+import "context"
 
 // Mutex is a lock that can be waited for until a context ends.
 type Mutex chan struct{}
@@ -15,10 +11,10 @@ type Mutex chan struct{}
 func New() Mutex { return make(Mutex, 1) }
 
 // Take locks m, unless ctx ends first. A free lock is taken even then.
-func (m Mutex) Take(ctx context.Context) error { return m.TakeUntil(ctx, nil) }
+func (m Mutex) Take(ctx context.Context) error { return m.TakeUntil(ctx, nil, nil) }
 
-// TakeUntil is like Take, but also gives up with docerr.ErrClosed when the channel closed is closed.
-func (m Mutex) TakeUntil(ctx context.Context, closed <-chan struct{}) error {
+// TakeUntil is like Take, but also gives up with errClosed when the channel closed is closed.
+func (m Mutex) TakeUntil(ctx context.Context, closed <-chan struct{}, errClosed error) error {
 	if m.TryLock() {
 		return nil
 	}
@@ -28,7 +24,7 @@ func (m Mutex) TakeUntil(ctx context.Context, closed <-chan struct{}) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	case <-closed:
-		return docerr.ErrClosed
+		return errClosed
 	}
 }
 

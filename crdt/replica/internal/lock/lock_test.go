@@ -3,9 +3,8 @@ package lock
 import (
 	"context"
 	"errors"
+	"io"
 	"testing"
-
-	"github.com/p2pnode/p2pnode/crdt/replica/internal/docerr"
 )
 
 func TestWaiterGivesUp(t *testing.T) {
@@ -18,7 +17,7 @@ func TestWaiterGivesUp(t *testing.T) {
 	if err := m.Take(ended); !errors.Is(err, context.Canceled) {
 		t.Errorf("after the context: %v", err)
 	}
-	if err := m.TakeUntil(t.Context(), ended.Done()); !errors.Is(err, docerr.ErrClosed) {
+	if err := m.TakeUntil(t.Context(), ended.Done(), io.ErrClosedPipe); !errors.Is(err, io.ErrClosedPipe) {
 		t.Errorf("after closing: %v", err)
 	}
 	if m.Unlock(); !m.TryLock() {

@@ -12,10 +12,10 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/mesh"
-	"github.com/p2pnode/p2pnode/crdt/replica/internal/limits"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/retry"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/syncer"
 	"github.com/p2pnode/p2pnode/crdt/wire"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 	"github.com/p2pnode/p2pnode/internal/net/fault"
@@ -132,7 +132,7 @@ func (m *Mesh) endComparison(p *partner, err error) {
 		p.failures = 0
 		return
 	}
-	if again := time.Now().Add(retry.Jitter(limits.AgainDelay << min(p.failures, 8))); again.Before(p.due) {
+	if again := time.Now().Add(retry.Jitter(syncer.AgainDelay << min(p.failures, 8))); again.Before(p.due) {
 		p.due = again
 	}
 	p.failures++
@@ -215,7 +215,7 @@ func (m *Mesh) noteFruitless(p *partner, d *Doc, seen mesh.Difference, err error
 		return
 	}
 	if seen.Theirs == (wire.Digest{}) {
-		d.local.OfferAgain(p.author)
+		m.o.Lacking(d.id, p.author)
 	}
 	circle := d.Circle()
 	m.partners.mu.Lock()

@@ -16,9 +16,9 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/mesh"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
-	"github.com/p2pnode/p2pnode/crdt/replica/internal/limits"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/syncer"
 	"github.com/p2pnode/p2pnode/crdt/wire"
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
@@ -89,7 +89,7 @@ func (d *Doc) Spread(from peer.ID, commits []block.Block, heads []crdt.Head) {
 	}
 	frame := news.Frame()
 	for _, p := range audience {
-		m.queueFrame(p, frame, from == "" && len(audience) <= limits.FewMembers)
+		m.queueFrame(p, frame, from == "" && len(audience) <= syncer.FewMembers)
 	}
 	m.o.Counts.Announced.Add(1)
 }
@@ -179,7 +179,7 @@ func (m *Mesh) drainBacklog(ctx context.Context, p *partner) {
 func (s *partners) compareSoon(a commit.Author) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if p, soon := s.all[a], time.Now().Add(limits.AgainDelay); p != nil && p.failures == 0 && soon.Before(p.due) {
+	if p, soon := s.all[a], time.Now().Add(syncer.AgainDelay); p != nil && p.failures == 0 && soon.Before(p.due) {
 		p.due = soon
 		notify.Send(s.wake)
 	}
@@ -206,14 +206,14 @@ func (m *Mesh) writeFeed(ctx context.Context, p *partner, data []byte) (err erro
 	return nil
 }
 
-// flushNews waits until the last news is sent and its receivers have had limits.LingerTime to pull, within
-// limits.FlushTimeout.
+// flushNews waits until the last news is sent and its receivers have had syncer.LingerTime to pull, within
+// syncer.FlushTimeout.
 func (m *Mesh) flushNews() {
 	m.sessions.Leave()
 	s := &m.partners
-	for end := time.Now().Add(limits.FlushTimeout); time.Now().Before(end); time.Sleep(flushPoll) {
+	for end := time.Now().Add(syncer.FlushTimeout); time.Now().Before(end); time.Sleep(flushPoll) {
 		s.mu.Lock()
-		busy := time.Since(s.lastNews) < limits.LingerTime
+		busy := time.Since(s.lastNews) < syncer.LingerTime
 		for _, p := range s.all {
 			busy = busy || p.feed.busy
 		}

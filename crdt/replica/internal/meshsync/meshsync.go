@@ -5,7 +5,7 @@
 // a node picks a few members as its neighbours (package mesh). One stream to each connected member, the feed, carries
 // the news of all common documents, and each member forwards the commits that it stores. A periodic comparison of one
 // digest finds the documents for which news was lost. This package decides when and from which peer to pull; package
-// replica performs the pull, and checks membership first.
+// replica performs the pull, and checks membership first: see package syncer.
 //
 // Start at [Mesh.Run] in partner.go. The files are:
 //
@@ -28,50 +28,18 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	ma "github.com/multiformats/go-multiaddr"
 
-	"github.com/p2pnode/p2pnode/block"
-	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/addrbook"
-	"github.com/p2pnode/p2pnode/crdt/replica/internal/counters"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/lock"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/proven"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/sessions"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/syncer"
 	"github.com/p2pnode/p2pnode/crdt/wire"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 	"github.com/p2pnode/p2pnode/internal/net/fault"
 )
-
-// Local is a stored private document.
-type Local interface {
-	Reader
-	Receiver
-}
-
-// Reader reads a stored document.
-type Reader interface {
-	ID() commit.ID
-	// Alive fails once the replica is closed or the document is forgotten.
-	Alive() error
-	// Gone is closed when the document is forgotten.
-	Gone() <-chan struct{}
-	Has(context.Context, ...commit.ID) (bool, error)
-	// Read calls f with the document locked. If it must load the document, that calls [Doc.Update].
-	Read(ctx context.Context, f func(*crdt.Doc, store.Tip)) error
-}
-
-// Receiver acts on the messages of a document's members.
-type Receiver interface {
-	// Pull fetches missing commits from a peer, and returns how many it has applied.
-	Pull(ctx context.Context, from peer.ID) (int, error)
-	// Receive applies and stores commits from a peer.
-	Receive(ctx context.Context, from peer.ID, blocks []block.Block, heads []crdt.Head) (crdt.Report, error)
-	// GuardPeer calls f, which handles a peer's message. If f panics, the peer's later messages are refused.
-	GuardPeer(ctx context.Context, from peer.ID, f func(context.Context) error) error
-	// OfferAgain is called for a member that lacks the document, which is then offered to it if it is a keeper.
-	OfferAgain(member commit.Author)
-}
 
 // Locator finds and dials members: see replica.Locator.
 type Locator interface {
@@ -88,7 +56,7 @@ type Options struct {
 	Interval  time.Duration // between two comparisons with a neighbour, on average
 	Store     *store.Store  // for the catalog
 	Addresses *addrbook.Book
-	Counts    *counters.Set
+	Counts    *syncer.Counts
 	Logger    *slog.Logger
 
 	// Find returns the document with a topic, or nil.
@@ -97,9 +65,12 @@ type Options struct {
 	DocsLock lock.Mutex
 	// MembersChanged is called, without a lock of this package, after a document's members may have changed.
 	MembersChanged func()
+	// Lacking is called for a member that lacks a document. A keeper is then offered it.
+	Lacking func(doc commit.ID, member commit.Author)
 
-	Online  func() bool // reports whether the host may be used
-	Running func() bool // reports whether the replica's Run is active
+	Alive   func() error // fails once the replica is closed
+	Online  func() bool  // reports whether the host may be used
+	Running func() bool  // reports whether the replica's Run is active
 	// Background runs f in a goroutine that ends with the replica's Run. Otherwise it reports false, and does nothing.
 	Background func(f func(context.Context)) bool
 	// Lingering is like Background, but f may go on while the last news is flushed.
@@ -142,24 +113,30 @@ func (m *Mesh) Reset() { m.partners.reset() }
 type Doc struct {
 	mesh    *Mesh
 	id      commit.ID
-	local   Local
+	local   syncer.Local // loading it calls Update
+	gone    <-chan struct{}
 	proven  *proven.Set
 	pulling lock.Mutex  // held during a queued pull
 	owing   atomic.Bool // a reader lacks a key that this node has
 }
 
-// NewDoc returns the sync of a document, which begins with [Doc.Add]. It shares the set of proven peers with the caller.
-func (m *Mesh) NewDoc(local Local, peers *proven.Set) *Doc {
-	return &Doc{mesh: m, id: local.ID(), local: local, proven: peers, pulling: lock.New()}
+// NewDoc returns the sync of a document, which begins with [Doc.Add].
+func (m *Mesh) NewDoc(doc syncer.Doc) *Doc {
+	return &Doc{mesh: m, id: doc.ID, local: doc.Local, gone: doc.Gone, proven: doc.Proven, pulling: lock.New()}
 }
 
 // ID returns the document's ID.
 func (d *Doc) ID() commit.ID { return d.id }
 
 // Alive fails once the replica is closed or the document is forgotten.
-func (d *Doc) Alive() error { return d.local.Alive() }
+func (d *Doc) Alive() error {
+	if d.forgotten() {
+		return store.ErrUnknown
+	}
+	return d.mesh.o.Alive()
+}
 
-func (d *Doc) forgotten() bool { return notify.Closed(d.local.Gone()) }
+func (d *Doc) forgotten() bool { return notify.Closed(d.gone) }
 
 // Add enters the document in the catalog, which loads it soon to learn its members.
 func (d *Doc) Add() {
@@ -173,6 +150,9 @@ func (d *Doc) Remove() {
 	d.mesh.catalog.remove(d)
 	notify.Send(d.mesh.partners.wake)
 }
+
+// Trusts always reports true, as Authenticate does.
+func (d *Doc) Trusts(peer.ID) bool { return true }
 
 // Authenticate always reports true, since each request about a private document checks the peer's membership itself.
 func (d *Doc) Authenticate(context.Context, peer.ID) (bool, error) { return true, nil }

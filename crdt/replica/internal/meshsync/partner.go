@@ -13,9 +13,9 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/mesh"
-	"github.com/p2pnode/p2pnode/crdt/replica/internal/limits"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/retry"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/syncer"
 	"github.com/p2pnode/p2pnode/crdt/wire"
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
@@ -27,7 +27,7 @@ const (
 	// only an author and a hub, through which others connect, reach more.
 	audienceMax = 64
 	// workersMax is the number of background pulls from one peer. It leaves a slot for other peers.
-	workersMax = limits.PullsMax - 1
+	workersMax = syncer.PullsMax - 1
 	// planPause is the shortest time between two choices of neighbours, each of which looks at all circles.
 	planPause = 100 * time.Millisecond
 )

@@ -6,6 +6,7 @@ package netswitch
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"sync"
@@ -15,9 +16,11 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
 
-	"github.com/p2pnode/p2pnode/crdt/replica/internal/docerr"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
+
+// ErrOffline refuses a use of the network while the switch is off.
+var ErrOffline = errors.New("documents are offline")
 
 // Switch stands between the replica and the network. Its zero value is online.
 type Switch struct {
@@ -86,7 +89,7 @@ func (sw *Switch) admit(s network.Stream) (network.Stream, error) {
 	sw.mu.Unlock()
 	if offline {
 		_ = s.Reset() // it fails only if the peer has reset the stream already
-		return nil, docerr.ErrOffline
+		return nil, ErrOffline
 	}
 	return admitted, nil
 }
@@ -125,14 +128,14 @@ type switchedHost struct {
 
 func (h switchedHost) Connect(ctx context.Context, who peer.AddrInfo) error {
 	if online, _ := h.sw.State(); !online {
-		return docerr.ErrOffline
+		return ErrOffline
 	}
 	return h.Host.Connect(ctx, who)
 }
 
 func (h switchedHost) NewStream(ctx context.Context, to peer.ID, ids ...protocol.ID) (network.Stream, error) {
 	if online, _ := h.sw.State(); !online {
-		return nil, docerr.ErrOffline
+		return nil, ErrOffline
 	}
 	s, err := h.Host.NewStream(ctx, to, ids...)
 	if err != nil {

@@ -8,7 +8,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	mocknet "github.com/libp2p/go-libp2p/p2p/net/mock"
 
-	"github.com/p2pnode/p2pnode/crdt/replica/internal/docerr"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
@@ -33,7 +32,7 @@ func TestOfflineEndsAndRefusesStreams(t *testing.T) {
 	if _, err := s.Read(make([]byte, 1)); err == nil {
 		t.Error("an open stream has survived")
 	}
-	if _, err := h.NewStream(t.Context(), b.ID(), "/test"); !errors.Is(err, docerr.ErrOffline) {
+	if _, err := h.NewStream(t.Context(), b.ID(), "/test"); !errors.Is(err, ErrOffline) {
 		t.Errorf("offline: %v", err)
 	}
 	sw.Set(true)

@@ -9,6 +9,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"errors"
 	"io"
 	"time"
 
@@ -28,6 +29,9 @@ const (
 	// them.
 	Timeout = 5 * time.Minute
 )
+
+// ErrUnreachable means that no member of a document could be asked.
+var ErrUnreachable = errors.New("no other member of the document is reachable")
 
 // Stream is a libp2p stream with an idle timeout and an overall deadline.
 type Stream struct {

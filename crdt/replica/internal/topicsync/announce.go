@@ -11,7 +11,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
-	"github.com/p2pnode/p2pnode/crdt/replica/internal/limits"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/syncer"
 	"github.com/p2pnode/p2pnode/crdt/wire"
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
@@ -60,9 +60,9 @@ func (d *Doc) announce(ctx context.Context, topic Topic) {
 }
 
 // flushAnnouncement publishes a pending announcement although ctx has ended. A topic does not report when a message has
-// left, so it then waits until limits.LingerTime after the last announcement, which was made at last.
+// left, so it then waits until syncer.LingerTime after the last announcement, which was made at last.
 func (d *Doc) flushAnnouncement(ctx context.Context, topic Topic, last time.Time) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), limits.FlushTimeout)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), syncer.FlushTimeout)
 	defer cancel()
 	select {
 	case <-d.news:
@@ -70,7 +70,7 @@ func (d *Doc) flushAnnouncement(ctx context.Context, topic Topic, last time.Time
 		last = time.Now()
 	default:
 	}
-	backoff.Sleep(ctx, time.Until(last.Add(limits.LingerTime)))
+	backoff.Sleep(ctx, time.Until(last.Add(syncer.LingerTime)))
 }
 
 // announcement returns the encrypted announcement of the heads on disk, or of some of them if they are too many.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/p2pnode/p2pnode/crdt/replica/internal/limits"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/syncer"
 	"github.com/p2pnode/p2pnode/crdt/wire"
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
@@ -21,7 +21,7 @@ const (
 	// plainMax is how many plain announcements of a document wait to be applied. Later pulls make up for a dropped one.
 	plainMax = 64
 	// nudgesMax is how many legacy peers are notified of a change. They announce it to the others.
-	nudgesMax = limits.PullsMax
+	nudgesMax = syncer.PullsMax
 	// nudgeTimeout is how long a slow legacy peer may delay the next notification of the others.
 	nudgeTimeout = 5 * time.Second
 )
@@ -35,7 +35,7 @@ func (d *Doc) isLegacy(p peer.ID) bool {
 // awaitsProof reports whether a pull from a peer would fetch the whole document again. That happens while a legacy peer
 // has not proven that it knows the ID, which it does only with a request of its own.
 func (d *Doc) awaitsProof(ctx context.Context, p peer.ID) bool {
-	if d.local.Begun() {
+	if notify.Closed(d.begun) {
 		return d.isLegacy(p) && !d.mayNameCommits(ctx, p)
 	}
 	return false
@@ -57,12 +57,12 @@ func (d *Doc) receivePlainLoop(ctx context.Context) {
 	}
 }
 
-// nudgeLoop notifies legacy peers of changes, at most once per limits.LingerTime. When ctx ends it still notifies them
-// of the last change and leaves them that long to pull, all within limits.FlushTimeout.
+// nudgeLoop notifies legacy peers of changes, at most once per syncer.LingerTime. When ctx ends it still notifies them
+// of the last change and leaves them that long to pull, all within syncer.FlushTimeout.
 func (d *Doc) nudgeLoop(ctx context.Context, topic Topic) {
 	grace, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
-	defer context.AfterFunc(ctx, func() { time.AfterFunc(limits.FlushTimeout, cancel) })()
+	defer context.AfterFunc(ctx, func() { time.AfterFunc(syncer.FlushTimeout, cancel) })()
 	for grace.Err() == nil {
 		if !notify.Wait(ctx, d.nudges) {
 			select {
@@ -75,7 +75,7 @@ func (d *Doc) nudgeLoop(ctx context.Context, topic Topic) {
 		if d.nudge(grace, topic) {
 			end = grace.Done()
 		}
-		backoff.SleepUnless(end, limits.LingerTime)
+		backoff.SleepUnless(end, syncer.LingerTime)
 	}
 }
 

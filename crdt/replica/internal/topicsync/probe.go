@@ -9,7 +9,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/p2pnode/p2pnode/crdt/replica/internal/limits"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/syncer"
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/net/dialerr"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
@@ -41,7 +41,7 @@ func (d *Doc) probeLoop(ctx context.Context, topic Topic) {
 		return // the program decides which members are connected
 	}
 	var redials errgroup.Group
-	redials.SetLimit(limits.FewMembers)
+	redials.SetLimit(syncer.FewMembers)
 	defer redials.Wait()
 	var members []peer.ID
 	for {
@@ -50,10 +50,10 @@ func (d *Doc) probeLoop(ctx context.Context, topic Topic) {
 			return
 		case p := <-d.arrivals:
 			if !slices.Contains(members, p) {
-				members = append(members[max(0, len(members)+1-limits.FewMembers):], p)
+				members = append(members[max(0, len(members)+1-syncer.FewMembers):], p)
 			}
 		case <-d.probes:
-			if !backoff.Sleep(ctx, redial.QuietTime) || len(topic.Peers()) > limits.FewMembers {
+			if !backoff.Sleep(ctx, redial.QuietTime) || len(topic.Peers()) > syncer.FewMembers {
 				continue
 			}
 			for _, p := range d.probeMembers(ctx, members) {

@@ -25,6 +25,9 @@ func (d *Doc) CheckProof(from peer.ID, proof [32]byte) bool {
 	return true
 }
 
+// Trusts reports whether a peer has proven to know the document's ID.
+func (d *Doc) Trusts(p peer.ID) bool { return d.proven.Has(p) }
+
 // mayNameCommits reports whether commit IDs may be sent to a peer: it has proven to know the document's ID,
 // or its key has a role. Commits that a peer sends prove nothing, as it may have overheard them.
 func (d *Doc) mayNameCommits(ctx context.Context, p peer.ID) bool {
@@ -45,7 +48,8 @@ func (d *Doc) Authenticate(ctx context.Context, p peer.ID) (bool, error) {
 	if known := d.mayNameCommits(ctx, p); known || d.isLegacy(p) {
 		return known, nil
 	}
-	st, err := d.local.Request(ctx, p, wire.Request{Kind: wire.Hello})
+	hello := wire.Request{Kind: wire.Hello, Topic: wire.Topic(d.id), Proof: wire.Proof(d.id, d.o.Host.ID(), p)}
+	st, err := d.o.Hello(ctx, p, hello.Append(nil))
 	if err != nil {
 		return false, err
 	}

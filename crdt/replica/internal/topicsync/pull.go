@@ -8,8 +8,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
-	"github.com/p2pnode/p2pnode/crdt/replica/internal/limits"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/retry"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/syncer"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
@@ -17,7 +17,7 @@ const (
 	// queuedPullsMax is how many pulls of a document wait. Further ones are dropped, and anti-entropy makes up for
 	// them.
 	queuedPullsMax = 16
-	// triesMax is how often a pull is repeated, after limits.AgainDelay each, while announced heads stay missing.
+	// triesMax is how often a pull is repeated, after syncer.AgainDelay each, while announced heads stay missing.
 	triesMax = 3
 	// refusalsMax is how often a busy peer is asked again in the background. The pauses add up to about the default
 	// interval of anti-entropy, which then takes over.
@@ -43,9 +43,7 @@ func (d *Doc) arrivalLoop(ctx context.Context, topic Topic) {
 		}
 		d.queuePull(pullTask{from: p})
 		d.noteArrival(p)
-		if d.issuer.Load() == p {
-			notify.Send(d.redeems)
-		}
+		d.ticket.NoteArrival(p)
 	}
 }
 
@@ -94,7 +92,7 @@ func (d *Doc) runPull(ctx context.Context, c pullTask) {
 
 	if !c.deferred && d.awaitsProof(ctx, c.from) {
 		c.deferred = true
-		time.AfterFunc(limits.AgainDelay, func() { d.queuePull(c) })
+		time.AfterFunc(syncer.AgainDelay, func() { d.queuePull(c) })
 		return
 	}
 
@@ -122,6 +120,6 @@ func (d *Doc) runPull(ctx context.Context, c pullTask) {
 	}
 	if has, err := d.local.Has(ctx, c.heads...); err == nil && !has {
 		c.tries++
-		time.AfterFunc(limits.AgainDelay, func() { d.queuePull(c) })
+		time.AfterFunc(syncer.AgainDelay, func() { d.queuePull(c) })
 	}
 }

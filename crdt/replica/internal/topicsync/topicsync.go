@@ -3,7 +3,7 @@
 // A node announces its new heads on the topic, encrypted under the document's ID and with small commits inline.
 // Members check signatures and roles before they forward an announcement. A node pulls from a peer when an
 // announcement names unknown commits, when the peer joins the topic, and periodically (anti-entropy). This package
-// decides when and from which peer; package replica performs the pull.
+// decides when and from which peer; package replica performs the pull: see package syncer.
 //
 // Start at [Doc.Run] in this file, which starts one goroutine for each job:
 //
@@ -12,7 +12,6 @@
 //	proof.go     the proof that a peer knows the document's ID
 //	legacy.go    peers with older builds, which announce in plain text
 //	probe.go     finding dead connections in a small topic
-//	ticket.go    redeeming a ticket whose issuer was offline
 //
 // Invariant: any commit's ID leads to the document's ID, which grants read access. So commits are named only to peers
 // that have proven that they know the document's ID, or have a role.
@@ -32,46 +31,13 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
-	"github.com/p2pnode/p2pnode/crdt/replica/internal/counters"
-	"github.com/p2pnode/p2pnode/crdt/replica/internal/limits"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/held"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/netswitch"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/proven"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
-	"github.com/p2pnode/p2pnode/crdt/wire"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/syncer"
 	"github.com/p2pnode/p2pnode/internal/net/fault"
 )
-
-// Local is the stored document.
-type Local interface {
-	Reader
-	Requester
-	// RedeemHeld makes one attempt to redeem the held ticket. It returns nil if there is none.
-	RedeemHeld(context.Context) error
-}
-
-// Reader reads the stored document.
-type Reader interface {
-	ID() commit.ID
-	// Begun reports whether the document's first commit has arrived.
-	Begun() bool
-	// Gone is closed when the document is forgotten.
-	Gone() <-chan struct{}
-	Has(context.Context, ...commit.ID) (bool, error)
-	// Read calls f with the document locked, and with the tip of its log on disk. After a panic f runs again.
-	Read(ctx context.Context, f func(*crdt.Doc, store.Tip)) error
-}
-
-// Requester makes requests about the document, and applies the commits of peers.
-type Requester interface {
-	// Pull fetches missing commits from a peer, and returns how many it has applied.
-	Pull(ctx context.Context, from peer.ID) (int, error)
-	// Receive applies and stores commits from a peer.
-	Receive(ctx context.Context, from peer.ID, blocks []block.Block, heads []crdt.Head) (crdt.Report, error)
-	// Request returns the rest of an answer with the status OK, which the caller must release.
-	Request(ctx context.Context, to peer.ID, req wire.Request) (*stream.Stream, error)
-	// GuardPeer calls f, which handles a peer's message. If f panics, the peer's later messages are refused.
-	GuardPeer(ctx context.Context, from peer.ID, f func(context.Context) error) error
-}
 
 // Options connect a document to the network. They are required unless noted.
 type Options struct {
@@ -79,12 +45,15 @@ type Options struct {
 	Switch *netswitch.Switch
 	// Join joins a topic, whose messages pass through validate. Nil disables announcements.
 	Join func(name string, validate func(context.Context, Message) Verdict) (Topic, error)
+	// Hello sends a request of wire.HelloProtocol. It returns the rest of an answer with the status OK, which the caller
+	// must release.
+	Hello func(ctx context.Context, to peer.ID, request []byte) (*stream.Stream, error)
 	// Introducer is nil if the program itself connects the members.
 	Introducer Introducer
 	Interval   time.Duration    // between two rounds of anti-entropy, on average
 	IsBusy     func(error) bool // reports whether a peer has refused a request for lack of capacity
 	OnFault    fault.Func
-	Counts     *counters.Set
+	Counts     *syncer.Counts
 	Logger     *slog.Logger
 }
 
@@ -92,7 +61,10 @@ type Options struct {
 type Doc struct {
 	o        Options
 	id       commit.ID
-	local    Local
+	local    syncer.Local
+	begun    <-chan struct{}
+	gone     <-chan struct{}
+	ticket   *held.Ticket
 	proven   *proven.Set
 	verified verified
 
@@ -100,8 +72,6 @@ type Doc struct {
 	nudges   chan struct{} // the same for legacy peers
 	plain    chan Message  // plain announcements of legacy peers
 	pulls    chan pullTask // the queue of pulls
-	redeems  chan struct{} // a token when the held ticket is to be presented
-	issuer   atomic.Value  // the peer.ID of the held ticket's issuer
 	probes   chan struct{} // a token after each announcement
 	arrivals chan peer.ID  // peers that have joined the topic, for probeLoop
 	missed   atomic.Bool   // a member has missed an announcement
@@ -111,17 +81,16 @@ type Doc struct {
 	fresh []block.Block
 }
 
-// New returns the sync of a document. It shares the set of proven peers with the caller, and starts nothing.
-func New(o Options, local Local, peers *proven.Set) *Doc {
+// New returns the sync of a document, and starts nothing. Run also redeems the ticket, while it is online.
+func New(o Options, doc syncer.Doc, ticket *held.Ticket) *Doc {
 	return &Doc{
-		o: o, id: local.ID(), local: local, proven: peers,
+		o: o, id: doc.ID, local: doc.Local, begun: doc.Begun, gone: doc.Gone, proven: doc.Proven, ticket: ticket,
 		news:     make(chan struct{}, 1),
 		nudges:   make(chan struct{}, 1),
 		plain:    make(chan Message, plainMax),
 		pulls:    make(chan pullTask, queuedPullsMax),
-		redeems:  make(chan struct{}, 1),
 		probes:   make(chan struct{}, 1),
-		arrivals: make(chan peer.ID, limits.FewMembers),
+		arrivals: make(chan peer.ID, syncer.FewMembers),
 	}
 }
 
@@ -133,7 +102,7 @@ func (d *Doc) Run(ctx context.Context) {
 	defer watching.Wait()
 	watching.Go(func() {
 		select {
-		case <-d.local.Gone():
+		case <-d.gone:
 			cancel()
 		case <-ctx.Done():
 		}
@@ -158,7 +127,7 @@ func (d *Doc) runOnline(ctx context.Context) {
 	tasks.Go(func() { d.receivePlainLoop(ctx) })
 	tasks.Go(func() { d.nudgeLoop(ctx, topic) })
 	tasks.Go(func() { d.arrivalLoop(ctx, topic) })
-	tasks.Go(func() { d.redeemLoop(ctx) })
+	tasks.Go(func() { d.ticket.Run(ctx) })
 	tasks.Go(func() { d.probeLoop(ctx, topic) })
 	d.pullLoop(ctx, topic)
 	tasks.Wait()

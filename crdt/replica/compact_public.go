@@ -1,0 +1,151 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/p2pnode/p2pnode/crdt"
+	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/store"
+)
+
+// In version 1 only a founder names a horizon, and each writer agrees by its next commit. The horizon then excludes every
+// commit that does not follow it, so the history before it is never needed again.
+
+// compact never waits, so CompactNow does the same.
+func (d *publicDoc) compact(ctx context.Context, _ bool) (c Compaction, err error) {
+	var forgotten int
+	err = d.write(ctx, func(c *change) (err error) { forgotten, err = c.compact(); return err })
+	if err == nil {
+		err = d.use(context.WithoutCancel(ctx), func(s *state) (err error) {
+			c = Compaction{Forgotten: forgotten}
+			if origin, err := s.core.Origin(); err == nil {
+				c.Horizon = origin.At
+			}
+			c.Pending, c.Awaited, _ = s.core.Pending()
+			if forgotten == 0 {
+				c.Reason, err = d.explainCompaction(s.core)
+			}
+			return err
+		})
+	}
+	return c, err
+}
+
+// explainCompaction returns why Compact has forgotten nothing.
+func (d *publicDoc) explainCompaction(core *crdt.Doc) (reason string, err error) {
+	_, awaited, pending := core.Pending()
+	founders, me := core.Founders(), d.replica.author
+	switch {
+	case core.Len() == 0:
+		return "", ErrEmpty
+	case len(awaited) > 0:
+		return fmt.Sprintf("the horizon awaits %d of the writers: each must edit or compact the document, or lose the role", len(awaited)), nil
+	case pending:
+		return "every writer has seen the horizon, and one of them must now edit or compact the document once more", nil
+	case len(founders) == 0:
+		return "", fmt.Errorf("%w: only a manager since the first commit can name a horizon, and none is left; "+
+			"Doc.Fork makes a copy without the history: %s", crdt.ErrRole, d.forkCommand(nil))
+	case core.Recent() < horizonMin:
+		return fmt.Sprintf("the history is too short: a horizon needs %d new commits, and there are %d", horizonMin, core.Recent()), nil
+	case slices.Contains(founders, me):
+		return "the horizon was abandoned because a writer committed without seeing it: compact again", nil
+	}
+	reason = fmt.Sprintf("only a manager since the first commit can name a horizon: %s must compact the document first", founders[0])
+	if core.Role(me) == commit.Manage {
+		return "", fmt.Errorf("%w: %s; or Doc.Fork makes a copy without the history: %s", crdt.ErrRole, reason, d.forkCommand(nil))
+	}
+	return reason, nil
+}
+
+// compact advances the horizon, drops the history before it from memory, and returns the number of
+// commits dropped.
+func (c *change) compact() (forgotten int, err error) {
+	if err := c.advanceHorizon(); err != nil {
+		return 0, err
+	}
+	core := c.state.core
+	before, _ := core.Origin() // zero if it was never compacted
+	gone, err := core.Compact()
+	if err != nil || !core.Compacted() {
+		return 0, err
+	}
+	base, err := core.Origin()
+	if err != nil || base.At == before.At {
+		return 0, err
+	}
+	c.base, c.dropped = &base, gone
+	return len(gone), nil
+}
+
+// advanceHorizon agrees to the pending horizon and names the next, as far as this author may.
+func (c *change) advanceHorizon() error {
+	core := c.state.core
+	if core.Role(commit.AuthorOf(c.key)) >= commit.Write {
+		if err := c.mergeHeads(); err != nil {
+			return err
+		}
+	}
+	if err := c.leaveTrails(); err != nil {
+		return err
+	}
+	b, _, err := core.Agree(c.key, c.now)
+	if err != nil {
+		return err
+	}
+	if b.Size() > 0 {
+		c.add(b)
+	}
+	if _, _, pending := core.Pending(); pending || core.Recent() < horizonMin {
+		return nil
+	}
+	err = c.retire()
+	if errors.Is(err, crdt.ErrRole) {
+		return nil // only founders name horizons: see explainCompaction
+	}
+	return err
+}
+
+func (d *publicDoc) absorbInTurn(ctx context.Context, from peer.ID, b *candidate, h store.History) (applied int, err error) {
+	var how relation
+	var tip store.Tip
+	look := func(s *state) error { how, tip = b.relationTo(s.core), s.tip; return nil }
+	if err := d.useInTurn(ctx, look); err != nil {
+		return 0, err
+	}
+	switch how {
+	case overlapping:
+		report, err := d.integrate(ctx, from, h.Blocks, h.Heads)
+		return len(report.Applied), err
+	case newer:
+		return len(h.Blocks), d.replace(context.WithoutCancel(ctx), tip, h, how) // a cancellation must not leave it half done
+	}
+	return 0, nil
+}
+
+func (b *candidate) relationTo(local *crdt.Doc) relation {
+	if b.base == nil || local.Has(b.base.At) {
+		return overlapping
+	}
+	if origin, err := local.Origin(); err == nil && b.core.Has(origin.At) {
+		return overlapping
+	}
+	if b.core.Outranks(local) {
+		return newer
+	}
+	return older
+}
+
+func (d *publicDoc) disputes(core *crdt.Doc, base *crdt.Base) bool {
+	return core.Len() > 0 && core.Role(base.Author) < commit.Manage
+}
+
+// strands is never true: a head that needs compacted history is excluded.
+func (d *publicDoc) strands(*crdt.Doc, []crdt.Head) bool { return false }
+
+// repairLog has nothing to mend, since a base never brings back commits that the log has had.
+func (d *publicDoc) repairLog(context.Context, store.Tip) error { return nil }

@@ -1,0 +1,159 @@
+package replica
+
+import (
+	"context"
+	"fmt"
+	"sync/atomic"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/meshsync"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/syncer"
+	"github.com/p2pnode/p2pnode/crdt/wire"
+)
+
+// privateShelf holds the documents of version 2. It implements shelf.
+type privateShelf struct {
+	replica *Replica
+	byTopic map[[32]byte]*privateDoc // guarded by the replica's mu
+}
+
+// privateDoc is a document of version 2: it is encrypted, only members sync it, and a removal holds. It implements
+// version.
+type privateDoc struct {
+	*Doc
+	mesh      *meshsync.Doc
+	supplying atomic.Bool // supplyKeys is scheduled
+
+	// The document's mu guards the following.
+	keeping docKeeping
+	horizon horizonWatch
+}
+
+func (x *privateShelf) open(doc *Doc) (version, syncer.Syncer) {
+	d := &privateDoc{Doc: doc, mesh: x.replica.mesh.NewDoc(doc.forSyncer())}
+	return d, d.mesh
+}
+
+func (x *privateShelf) checkRoom() error {
+	if len(x.byTopic) >= PrivateDocsMax {
+		return fmt.Errorf("the limit is %d private documents: %w", PrivateDocsMax, ErrFull)
+	}
+	return nil
+}
+
+func (x *privateShelf) beforeCreate() error {
+	if before := x.replica.o.BeforePrivate; before != nil {
+		return before()
+	}
+	return nil
+}
+
+// find returns the document with a topic, or nil.
+func (x *privateShelf) find(topic [32]byte) *privateDoc {
+	x.replica.mu.Lock()
+	defer x.replica.mu.Unlock()
+	return x.byTopic[topic]
+}
+
+// only returns the private ones of these documents, in their order.
+func (x *privateShelf) only(docs []*Doc) (list []*privateDoc) {
+	for _, d := range docs {
+		if p, ok := d.asPrivate(); ok {
+			list = append(list, p)
+		}
+	}
+	return list
+}
+
+// meshOptions connects package meshsync to the replica.
+func (x *privateShelf) meshOptions() meshsync.Options {
+	r := x.replica
+	return meshsync.Options{
+		Key: r.o.Key, Host: r.o.Host, Locator: r.o.Locator, Interval: r.o.Interval,
+		Store: r.store, Addresses: r.addresses, Counts: &r.counts, Logger: r.log,
+		Find: x.findMesh, DocsLock: r.docsLock, MembersChanged: r.changes.notify, Lacking: x.offerAgain,
+		Alive: r.alive, Online: r.Online, Running: r.runs.Load, Background: r.background, Lingering: r.lingering,
+		IsBusy: isBusy, IsDenied: isDenied, OnFault: r.o.OnFault,
+		Request: func(ctx context.Context, to peer.ID, request []byte) (*stream.Stream, wire.Status, error) {
+			return r.exchange(ctx, to, wire.PrivateProtocol, request)
+		},
+	}
+}
+
+// findMesh returns the syncer of the document with a topic, or nil.
+func (x *privateShelf) findMesh(topic [32]byte) *meshsync.Doc {
+	if d := x.find(topic); d != nil {
+		return d.mesh
+	}
+	return nil
+}
+
+// offerAgain offers a document to a member that lacks it, if that is a keeper.
+func (x *privateShelf) offerAgain(doc commit.ID, member commit.Author) {
+	r := x.replica
+	if d := x.find(wire.Topic(doc)); d != nil {
+		r.spawn(func() { r.keeperClient.OfferAgain(handle{d.Doc}, member) })
+	}
+}
+
+// resumeLoaded schedules the background work of the documents that were loaded before Run.
+func (x *privateShelf) resumeLoaded(ctx context.Context) {
+	for _, d := range x.only(x.replica.resident.list()) {
+		_ = d.use(ctx, func(s *state) error { d.supplySoon(s); d.maintainHorizonSoon(s); return nil })
+	}
+}
+
+func (d *privateDoc) shelve() {
+	d.replica.private.byTopic[wire.Topic(d.id)] = d
+	d.mesh.Add()
+}
+
+func (d *privateDoc) unshelve() {
+	d.mesh.Remove()
+
+	r := d.replica
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	delete(r.private.byTopic, wire.Topic(d.id))
+}
+
+// noteLog updates the catalog and the keepers, and schedules the keys and votes that this device owes.
+func (d *privateDoc) noteLog(s *state) {
+	n := s.core.AmendmentCount()
+	amended := n != s.catalogued || n == 0
+	s.catalogued = n
+	d.mesh.Update(s.core, s.tip, amended)
+
+	d.supplySoon(s)
+	d.maintainHorizonSoon(s)
+	d.noteKeeping(s)
+}
+
+// noteChange has the linked devices brought up to date.
+func (d *privateDoc) noteChange() { d.replica.links.Touch(d.id) }
+
+// noteReceived forwards the commits to the neighbours, and acts on any recovery among them.
+func (d *privateDoc) noteReceived(ctx context.Context, from peer.ID, c *change) {
+	applied := c.report.Applied
+	d.mesh.Spread(from, applied, c.appliedHeads)
+	d.reportLostWork(ctx, applied)
+	d.followRecovery(applied)
+}
+
+func (d *privateDoc) charge(from peer.ID, size uint64) error {
+	return d.replica.keeperServer.Charge(d.id, from, size)
+}
+
+func (d *privateDoc) removedBy() (commit.Author, bool) { return d.mesh.RemovedBy() }
+
+// introduce records the addresses of a peer that has a private document, and allows requests to it even if the local
+// roster does not name it yet.
+func (d *privateDoc) introduce(ctx context.Context, who peer.AddrInfo) error {
+	if !d.mesh.IsMember(who.ID) {
+		d.proven.Add(who.ID)
+	}
+	return d.mesh.Remember(ctx, who)
+}

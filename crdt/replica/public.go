@@ -1,0 +1,157 @@
+package replica
+
+import (
+	"context"
+	"crypto/ed25519"
+	"errors"
+	"fmt"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/callback"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/held"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/syncer"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/topicsync"
+	"github.com/p2pnode/p2pnode/crdt/wire"
+	"github.com/p2pnode/p2pnode/internal/net/fault"
+)
+
+// publicShelf holds the documents of version 1. It implements shelf.
+type publicShelf struct {
+	replica *Replica
+	byTopic map[[32]byte]*publicDoc // guarded by the replica's mu
+}
+
+// publicDoc is a document of version 1: roles limit writing, and any peer with its ID may read. It implements version.
+type publicDoc struct {
+	*Doc
+	topic *topicsync.Doc
+	held  *held.Ticket
+}
+
+func (x *publicShelf) open(doc *Doc) (version, syncer.Syncer) {
+	r := x.replica
+	d := &publicDoc{Doc: doc}
+	d.held = held.New(held.Options{Doc: d.id, Store: r.store, Logger: r.log, DocsLock: r.docsLock, Alive: d.alive, Redeem: d.redeemHeld})
+	d.topic = topicsync.New(x.topicOptions(), d.forSyncer(), d.held)
+	return d, d.topic
+}
+
+func (x *publicShelf) checkRoom() error {
+	if len(x.byTopic) >= DocsMax {
+		return fmt.Errorf("the limit is %d: %w", DocsMax, ErrFull)
+	}
+	return nil
+}
+
+// beforeCreate has nothing to ask: every build opens version 1.
+func (x *publicShelf) beforeCreate() error { return nil }
+
+// topicOptions connects package topicsync to the replica.
+func (x *publicShelf) topicOptions() topicsync.Options {
+	r := x.replica
+	o := topicsync.Options{
+		Host: r.o.Host, Switch: &r.online, Interval: r.o.Interval, Hello: x.hello,
+		IsBusy: isBusy, OnFault: r.o.OnFault, Counts: &r.counts, Logger: r.log,
+	}
+	if r.o.Topics != nil {
+		o.Join = func(name string, validate func(context.Context, Message) Verdict) (topicsync.Topic, error) {
+			return r.o.Topics.Join(name, validate)
+		}
+	}
+	if i, ok := r.o.Topics.(Introducer); ok {
+		o.Introducer = i
+	}
+	return o
+}
+
+// hello asks a peer for its proof that it knows a document's ID. Any status but OK is a *StatusError.
+func (x *publicShelf) hello(ctx context.Context, to peer.ID, request []byte) (*stream.Stream, error) {
+	st, status, err := x.replica.exchange(ctx, to, wire.HelloProtocol, request)
+	if err == nil && status != wire.OK {
+		st.Release()
+		return nil, &StatusError{to, status}
+	}
+	return st, err
+}
+
+// respond reads and answers a request that was admitted, and frees the peer's slot. It returns the
+// document that the peer has proven to know, or nil.
+func (x *publicShelf) respond(ctx context.Context, st *stream.Stream, from peer.ID) *Doc {
+	r := x.replica
+	defer r.releaseServeSlot(from)
+	data, err := st.Rest(wire.RequestSizeMax)
+	if err != nil {
+		st.Abort()
+		return nil
+	}
+
+	var req wire.Request
+	if crash, err := callback.Recover(func() (err error) { req, err = wire.DecodeRequest(data); return err }); err != nil || crash != nil {
+		if !errors.Is(err, wire.ErrVersion) {
+			r.o.OnFault(from, fault.DocMalformed)
+		}
+		st.Abort()
+		return nil
+	}
+
+	// A peer that cannot prove that it knows the document's ID gets the same answer as if the document were not here.
+	r.mu.Lock()
+	d := x.byTopic[req.Topic]
+	r.mu.Unlock()
+	if d == nil || !d.topic.CheckProof(from, req.Proof) {
+		st.Reply(wire.Unknown)
+		return nil
+	}
+
+	r.counts.Served.Add(1)
+	err = d.guardPeer(ctx, from, func(ctx context.Context) error {
+		switch req.Kind {
+		case wire.Hello:
+			return d.topic.AnswerHello(st, from)
+		case wire.Redeem:
+			return d.redeem(ctx, st, from, req.Secret)
+		case wire.Survey:
+			return d.answerSurvey(ctx, st, req.Ranges)
+		}
+		return d.send(ctx, st, from, req)
+	})
+	if err != nil {
+		r.log.Info("serve document", "doc", d.id, "peer", from, "err", err)
+		st.Abort()
+	}
+	return d.Doc
+}
+
+func (d *publicDoc) shelve() {
+	d.replica.public.byTopic[wire.Topic(d.id)] = d
+	d.start()
+}
+
+// start starts the document's sync, if Run is active. The replica's mu is held.
+func (d *publicDoc) start() {
+	if start := d.replica.start; start != nil {
+		d.running.Add(1)
+		start(func(ctx context.Context) { defer d.running.Done(); d.topic.Run(ctx) })
+	}
+}
+
+func (d *publicDoc) unshelve() {
+	r := d.replica
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	delete(r.public.byTopic, wire.Topic(d.id))
+}
+
+// sendRequest ignores the signer, since the document's ID is the only proof.
+func (d *publicDoc) sendRequest(ctx context.Context, _ ed25519.PrivateKey, to peer.ID, req wire.Request) (*stream.Stream, wire.Status, error) {
+	return d.replica.exchange(ctx, to, wire.Protocol, req.Append(nil))
+}
+
+// Version 1 has no catalog, keepers or linked devices to inform, and its topic forwards announcements by itself.
+
+func (d *publicDoc) noteLog(*state)                                 {}
+func (d *publicDoc) noteChange()                                    {}
+func (d *publicDoc) noteReceived(context.Context, peer.ID, *change) {}
+func (d *publicDoc) charge(peer.ID, uint64) error                   { return nil }

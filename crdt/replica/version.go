@@ -1,0 +1,134 @@
+package replica
+
+import (
+	"context"
+	"crypto/ed25519"
+	"errors"
+	"io"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/p2pnode/p2pnode/crdt"
+	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/store"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/syncer"
+	"github.com/p2pnode/p2pnode/crdt/wire"
+)
+
+// The two versions of documents share the log, edits, snapshots and the transfer of commits. This file declares all in
+// which they differ. publicDoc implements it for version 1, in public.go and the files *_public.go, and privateDoc for
+// version 2. Replica.shelf chooses between them, once, when a document is opened.
+//
+// A feature that only version 2 has, such as presence, is a method of privateDoc. Its exported method calls asPrivate.
+
+// A shelf holds a replica's documents of one version.
+type shelf interface {
+	// open returns the part of a new Doc that depends on the version.
+	open(*Doc) (version, syncer.Syncer)
+	// checkRoom returns an ErrFull if no document can be added. The replica's mu is held.
+	checkRoom() error
+	// beforeCreate is called before a new document is stored, and may refuse that.
+	beforeCreate() error
+	// join implements Replica.Join for a well-formed ticket, while the replica is online.
+	join(ctx context.Context, t Ticket, name string) (*Doc, error)
+}
+
+// shelf returns the shelf of version 2 if private is set, and otherwise that of version 1.
+func (r *Replica) shelf(private bool) shelf {
+	if private {
+		return &r.private
+	}
+	return &r.public
+}
+
+// version is the part of a document that depends on its version. It is nil in a zero Doc.
+type version interface {
+	upkeep
+	transport
+	joining
+	membership
+	compaction
+}
+
+// upkeep follows a document's life.
+type upkeep interface {
+	// shelve puts the document on its shelf, and starts its sync. The replica's mu is held.
+	shelve()
+	// unshelve undoes that for a document that is being forgotten. The replica's mu is not held.
+	unshelve()
+	// noteLog hears of a state that was just loaded or written. mu is held.
+	noteLog(*state)
+	// noteChange hears that the document was created or written.
+	noteChange()
+}
+
+// transport carries commits between the document and its peers.
+type transport interface {
+	// sendRequest encodes and sends a request that has its topic and proof: see Doc.request.
+	sendRequest(ctx context.Context, signer ed25519.PrivateKey, to peer.ID, req wire.Request) (*stream.Stream, wire.Status, error)
+	// charge fails if a quota has no room for this many bytes from a peer. A size of 0 asks whether a pull is worthwhile.
+	charge(from peer.ID, size uint64) error
+	// noteReceived hears of a stored change that has applied commits made elsewhere. The caller holds the turn.
+	noteReceived(ctx context.Context, from peer.ID, c *change)
+}
+
+// joining redeems this device's ticket.
+type joining interface {
+	// redemption returns the request that shows a ticket's secret to its issuer.
+	redemption(secret [32]byte) wire.Request
+	// refusal returns why an issuer has refused a ticket, or nil if the status means no refusal.
+	refusal(status wire.Status, rest io.Reader) error
+	// ticketState implements Doc.TicketState.
+	ticketState(context.Context) (TicketState, error)
+	// restoreTickets copies the tickets of another replica's store. The caller holds the turn.
+	restoreTickets(ctx context.Context, from *store.Store) error
+}
+
+// membership grants roles, and knows whether this device has lost its own.
+type membership interface {
+	// invite implements Doc.Invite.
+	invite(context.Context, commit.Author, commit.Role) (Ticket, error)
+	// share implements Doc.Share.
+	share(context.Context, commit.Role) (Ticket, error)
+	// changeMembersInTurn is Doc.changeMembers for a caller that holds the turn.
+	changeMembersInTurn(ctx context.Context, f func(*amending) error) (commit.ID, error)
+	// removedBy implements Doc.Removed.
+	removedBy() (by commit.Author, ok bool)
+	// explain adds the likely cause and a remedy to a crdt.ErrRole or crdt.ErrLocked.
+	explain(ctx context.Context, err error) error
+}
+
+// compaction drops old history, and reconciles histories that start at different horizons.
+type compaction interface {
+	// compact advances the horizon and cuts the log. now skips any wait: see Doc.CompactNow.
+	compact(ctx context.Context, now bool) (Compaction, error)
+	// absorbInTurn is Doc.absorb for a candidate with the history h. The caller holds the turn.
+	absorbInTurn(ctx context.Context, from peer.ID, b *candidate, h store.History) (applied int, err error)
+	// disputes reports whether a base may come from a manager that was removed.
+	disputes(core *crdt.Doc, base *crdt.Base) bool
+	// strands reports whether one of a peer's heads needs history that was compacted here, and must be fetched again.
+	strands(core *crdt.Doc, heads []crdt.Head) bool
+	// repairLog mends what an interrupted absorbInTurn has left, before the log that ends at t is applied.
+	repairLog(ctx context.Context, t store.Tip) error
+}
+
+// asPrivate returns the document as one of version 2, if it is one.
+func (d *Doc) asPrivate() (p *privateDoc, ok bool) {
+	p, ok = d.version.(*privateDoc)
+	return p, ok
+}
+
+// Private reports whether the document has version 2.
+func (d *Doc) Private() bool {
+	_, ok := d.asPrivate()
+	return ok
+}
+
+// explainRole adds the likely cause and a remedy to an error for lack of a role or a key.
+func (d *Doc) explainRole(ctx context.Context, err error) error {
+	if !errors.Is(err, crdt.ErrRole) && !errors.Is(err, crdt.ErrLocked) {
+		return err
+	}
+	return d.version.explain(ctx, err)
+}
