@@ -64,7 +64,7 @@ func (d *privateDoc) compact(ctx context.Context, now bool) (c Compaction, err e
 	if next.At != (commit.ID{}) {
 		c.Due = next.Seen.Add(d.replica.o.HorizonWait)
 	}
-	return c, d.use(context.WithoutCancel(ctx), func(s *state) (err error) {
+	err = d.use(context.WithoutCancel(ctx), func(s *state) (err error) {
 		if origin, err := s.core.Origin(); err == nil {
 			c.Horizon = origin.At
 		}
@@ -74,6 +74,7 @@ func (d *privateDoc) compact(ctx context.Context, now bool) (c Compaction, err e
 		}
 		return err
 	})
+	return c, err
 }
 
 // explainWait returns why Compact has dropped nothing.
