@@ -76,24 +76,11 @@ func (m *Mesh) compareDue(neighbours map[commit.Author]bool) time.Time {
 	now, s := time.Now(), &m.partners
 	next := now.Add(m.o.Interval)
 	var due []*partner
-	changed := make(map[peer.ID]bool)
 
 	// Decide under the lock, and call the connection manager and start the comparisons after it.
 	s.mu.Lock()
-	protected := 0
-	for _, p := range s.all {
-		if p.protected {
-			protected++
-		}
-	}
+	changed := s.chooseProtected(neighbours)
 	for a, p := range s.all {
-		if p.protected && !neighbours[a] {
-			p.protected, changed[p.id] = false, false
-		} else if !p.protected && neighbours[a] && protected < mesh.ConnectionsMax {
-			p.protected, changed[p.id] = true, true
-			protected++
-		}
-
 		switch {
 		case !neighbours[a] || p.comparing:
 		case !p.due.After(now):
@@ -117,6 +104,31 @@ func (m *Mesh) compareDue(neighbours map[commit.Author]bool) time.Time {
 		m.o.Background(func(ctx context.Context) { m.endComparison(p, m.compare(ctx, p)) })
 	}
 	return next
+}
+
+// chooseProtected marks up to mesh.ConnectionsMax neighbours as protected, and returns the marks that have changed.
+// Former neighbours lose theirs first, so that new ones can take their places at once. mu is held.
+func (s *partners) chooseProtected(neighbours map[commit.Author]bool) (changed map[peer.ID]bool) {
+	changed = make(map[peer.ID]bool)
+	protected := 0
+	for a, p := range s.all {
+		switch {
+		case p.protected && neighbours[a]:
+			protected++
+		case p.protected:
+			p.protected = false
+			changed[p.id] = false
+		}
+	}
+
+	for a, p := range s.all {
+		if !p.protected && neighbours[a] && protected < mesh.ConnectionsMax {
+			p.protected = true
+			changed[p.id] = true
+			protected++
+		}
+	}
+	return changed
 }
 
 // endComparison records the result of a comparison. One that has failed is repeated sooner: the peer may be busy, or
