@@ -3,6 +3,7 @@ package exchange
 import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/p2pnode/p2pnode/exchange/swap"
 	"github.com/p2pnode/p2pnode/internal/net/fault"
 )
 
@@ -14,7 +15,7 @@ type Judge interface {
 }
 
 // Fault is a kind of peer misbehaviour, as a Judge hears of it: the text of a [FaultKind].
-type Fault string
+type Fault = swap.Fault
 
 // The faults reported to a Judge.
 const (

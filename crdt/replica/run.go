@@ -9,29 +9,28 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/recoverylist"
-	"github.com/p2pnode/p2pnode/crdt/replica/internal/topicsync"
 	"github.com/p2pnode/p2pnode/crdt/wire"
 )
 
 // intervalDefault is the average time between two rounds of anti-entropy.
 const intervalDefault = 30 * time.Second
 
-// Verdict is the result of validating a message. It is an integer.
-type Verdict = topicsync.Verdict
+// Verdict is the result of validating a message.
+type Verdict int
 
 // The verdicts.
 const (
-	Accept = topicsync.Accept // forward it
-	Reject = topicsync.Reject // drop it and penalize the forwarding peer
-	Ignore = topicsync.Ignore // drop it
+	Accept Verdict = iota // forward it
+	Reject                // drop it and penalize the forwarding peer
+	Ignore                // drop it
 )
 
-// Message is a message received on a topic:
-//
-//	From peer.ID // the publisher
-//	Via  peer.ID // the forwarding peer
-//	Data []byte
-type Message = topicsync.Message
+// Message is a message received on a topic.
+type Message struct {
+	From peer.ID // the publisher
+	Via  peer.ID // the forwarding peer
+	Data []byte
+}
 
 // Broadcaster provides pubsub topics.
 type Broadcaster interface {

@@ -10,7 +10,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/wire"
 )
 
-// Verdict is the result of validating a message.
+// Verdict is the result of validating a message. It has the values of replica.Verdict.
 type Verdict int
 
 // The verdicts.
