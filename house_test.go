@@ -41,6 +41,45 @@ var prohibitions = []struct{ from, to, why string }{
 	{"node/internal/host", "node/internal/store", "the host moves bytes and keeps none"},
 }
 
+// documentLayers is the import graph of the layers below crdt/internal, as ARCHITECTURE.md draws it: each may import
+// the listed ones, and no other of them. The compiler would refuse only a cycle. All of them are pure.
+var documentLayers = map[string]string{
+	"history":         "",
+	"marker":          "",
+	"state":           "history",
+	"rules":           "history",
+	"rules/version1":  "history rules",
+	"rules/version2":  "history rules",
+	"core":            "history marker state rules rules/version1 rules/version2",
+	"edit":            "history marker state rules core",
+	"cursor":          "history marker state core edit",
+	"richtext":        "history marker state core edit cursor",
+	"undo":            "history marker state rules core edit richtext",
+	"migrate":         "history marker state rules core edit richtext",
+	"fork":            "history state core edit richtext",
+	"correction":      "state core edit undo migrate",
+	"compact/witness": "history rules rules/version1 core edit",
+	"compact/voting":  "history rules rules/version2 core edit",
+	"compact":         "history rules core edit compact/witness compact/voting",
+}
+
+// documentPackages returns the folders of documentLayers.
+func documentPackages() (list []string) {
+	for name := range documentLayers {
+		list = append(list, "crdt/internal/"+name)
+	}
+	return list
+}
+
+// crossesDocumentLayers reports whether documentLayers forbids an import.
+func crossesDocumentLayers(from, to string) bool {
+	if !slices.Contains(documentPackages(), from) || !slices.Contains(documentPackages(), to) {
+		return false
+	}
+	allowed := documentLayers[strings.TrimPrefix(from, "crdt/internal/")]
+	return !slices.Contains(strings.Fields(allowed), strings.TrimPrefix(to, "crdt/internal/"))
+}
+
 // testSupport may use any dependency, and no product code imports it.
 var testSupport = []string{"testground", "internal/testbed"}
 
@@ -65,13 +104,13 @@ var wrappers = map[string][]string{
 }
 
 // verifiesInParallel is the one file of a pure package with goroutines. Their results do not depend on their order.
-const verifiesInParallel = "crdt/signatures.go"
+const verifiesInParallel = "crdt/internal/history/signatures.go"
 
 // pure packages hold protocol logic: they start no goroutine and read no clock,
 // so that a script or a seed decides everything they do. unixfs and its builder
 // read no clock either, but keep Gets in flight and hash on all cores.
 var (
-	noGoroutines = []string{"block/internal/lanes", "internal/base/binread", "internal/base/diff", "internal/content/dag", "internal/base/ranked", "internal/doc/docvalue", "crdt/internal/batch", "crdt/internal/presence", "block", "blockstore", "internal/net/ticket", "unixfs/codec", "unixfs/shard", "exchange/wire", "exchange/swap", "exchange/swarm", "exchange/exchangetest", "exchange/internal/machine", "exchange/internal/source", "exchange/internal/upload", "exchange/skeleton", "exchange/alarm", "exchange/flow", "exchange/frame", "gossip/internal/discovery", "dht/keyspace", "dht/internal/addrbook", "crdt/causal", "crdt/internal/authority", "crdt/internal/horizon", "crdt/internal/mesh", "crdt/internal/seal", "crdt/internal/trail", "crdt/internal/repair", "crdt/internal/exact", "crdt/internal/column", "crdt/internal/namesort", "crdt/sequence", "crdt/rope", "crdt/pack", "crdt/commit", "crdt", "crdt/crdttest", "crdt/archive", "crdt/reconcile", "crdt/wire", "crdt/internal/anchor", "internal/base/marks", "internal/doc/quill"}
+	noGoroutines = append([]string{"block/internal/lanes", "internal/base/binread", "internal/base/diff", "internal/content/dag", "internal/base/ranked", "internal/doc/docvalue", "crdt/internal/batch", "crdt/internal/presence", "block", "blockstore", "internal/net/ticket", "unixfs/codec", "unixfs/shard", "exchange/wire", "exchange/swap", "exchange/swarm", "exchange/exchangetest", "exchange/internal/machine", "exchange/internal/source", "exchange/internal/upload", "exchange/skeleton", "exchange/alarm", "exchange/flow", "exchange/frame", "gossip/internal/discovery", "dht/keyspace", "dht/internal/addrbook", "crdt/causal", "crdt/internal/authority", "crdt/internal/horizon", "crdt/internal/mesh", "crdt/internal/seal", "crdt/internal/trail", "crdt/internal/repair", "crdt/sequence", "crdt/rope", "crdt/pack", "crdt/commit", "crdt", "crdt/crdttest", "crdt/archive", "crdt/reconcile", "crdt/wire", "crdt/internal/anchor", "internal/base/marks", "internal/doc/quill"}, documentPackages()...)
 	noClock      = append([]string{"unixfs", "unixfs/build"}, noGoroutines...)
 )
 
@@ -173,6 +212,9 @@ func checkImports(t *testing.T, path, pkg string, f *ast.File) {
 		}
 		if product && within(to, testSupport...) {
 			t.Errorf("%s imports %s, which is for tests", path, to)
+		}
+		if crossesDocumentLayers(pkg, to) {
+			t.Errorf("%s imports %s, which documentLayers does not allow", path, to)
 		}
 		for _, p := range prohibitions {
 			if within(pkg, p.from) && within(to, p.to) {

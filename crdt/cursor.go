@@ -1,10 +1,10 @@
 package crdt
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/cursor"
 )
 
 // Cursor is a position in a text or list that is stable under concurrent edits. It is valid on
@@ -32,78 +32,35 @@ func (d *Doc) Cursor(kind commit.Kind, pos int, left bool, path ...string) (Curs
 
 // Find returns a cursor's current position, or 0 if its text or list is gone. It fails if the
 // cursor's heads are missing.
-func (d *Doc) Find(c Cursor) (pos int, err error) {
-	renewed, err := d.Renew([]Cursor{c})
-	if err != nil {
-		return 0, err
-	}
-	c = renewed[0]
-	version, err := d.version(c.Heads)
-	if err != nil {
-		return 0, fmt.Errorf("find cursor in %s: %w", d.id, err)
-	}
-	o := d.object(c.Kind, c.Path)
-	if o == nil || !o.name.ordered() {
-		return 0, nil
-	}
-	if pos, ok := d.findCopy(o, version, c); ok {
-		return pos, nil
-	}
-	return o.order().seq.Shift(&d.history.graph, d.history, version, c.Pos, c.Left), nil
+func (d *Doc) Find(c Cursor) (pos int, err error) { return d.cursors.Find(cursor.Cursor(c)) }
+
+// FindAt is like Find for the position in another version.
+func (d *Doc) FindAt(c Cursor, version ...commit.ID) (pos int, err error) {
+	return d.cursors.FindAt(cursor.Cursor(c), version...)
 }
 
 // Renew returns the cursors, with each one of a compacted version replaced by an equivalent at the horizon. The others
 // stay as they are, also if their version is unknown. One call for many cursors costs about as much as a call for one.
 func (d *Doc) Renew(cursors []Cursor) ([]Cursor, error) {
-	type compacted struct {
-		*Cursor
-		version []int // in the trail
-	}
-	cursors = slices.Clone(cursors)
-	if !slices.ContainsFunc(cursors, d.lacksVersion) {
-		return cursors, nil
-	}
-	t, err := d.baseTrail()
-	if err != nil {
-		return nil, fmt.Errorf("find cursor in %s: %w", d.id, err)
-	}
-	byPath := make(map[string][]compacted)
-	for i, c := range cursors {
-		if version, ok := t.Version(c.Heads); ok && d.lacksVersion(c) {
-			path := pathKey(c.names())
-			byPath[path] = append(byPath[path], compacted{&cursors[i], version})
-		}
-	}
-	for path, list := range byPath {
-		slices.SortFunc(list, func(a, b compacted) int { return slices.Max(a.version) - slices.Max(b.version) })
-		locator := t.Locator(path)
-		for _, c := range list {
-			c.Heads = []commit.ID{d.history.ids[0]}
-			c.Pos, c.Left = locator.Locate(c.version, c.Pos, c.Left)
-		}
-	}
-	return cursors, nil
-}
-
-func (d *Doc) lacksVersion(c Cursor) bool {
-	return slices.ContainsFunc(c.Heads, func(id commit.ID) bool { return !d.Has(id) })
-}
-
-// names returns the names that lead to the cursor's text or list.
-func (c Cursor) names() []name {
-	names := make([]name, len(c.Path))
-	for i, key := range c.Path {
-		names[i] = name{key, commit.Map}
-	}
-	if len(names) > 0 {
-		names[len(names)-1].kind = c.Kind
-	}
-	return names
+	renewed, err := d.cursors.Renew(convert(cursors, func(c Cursor) cursor.Cursor { return cursor.Cursor(c) }))
+	return convert(renewed, func(c cursor.Cursor) Cursor { return Cursor(c) }), err
 }
 
 // Dropped reports whether the trail of a compacted history lists all these commits: see [Doc.LeaveTrail].
-func (d *Doc) Dropped(ids ...commit.ID) (bool, error) {
-	t, err := d.baseTrail()
-	_, listed := t.Version(ids)
-	return listed, err
+func (d *Doc) Dropped(ids ...commit.ID) (bool, error) { return d.cursors.Dropped(ids...) }
+
+// NeedsTrail reports whether a horizon has history on this replica, and no member has called [Doc.LeaveTrail] for it.
+func (d *Doc) NeedsTrail(horizon commit.ID) (bool, error) { return d.cursors.NeedsTrail(horizon) }
+
+// LeaveTrail makes commits that keep cursors valid on every replica that drops the history before a horizon, or starts
+// from its base. They cover the latest 32,768 commits up to the horizon, and all versions that are stored in the
+// document: as the text of their IDs, or as the first 8 bytes or more. They hold no deleted content.
+//
+// Call it after Retire, and seal as for Undo. It replays the commits up to the horizon.
+func (d *Doc) LeaveTrail(horizon commit.ID) error {
+	return d.leaveTrail(horizon, cursor.TrailCommitsMax)
+}
+
+func (d *Doc) leaveTrail(horizon commit.ID, latest int) error {
+	return d.Transact(func(tx *Tx) error { return d.cursors.LeaveTrail(&tx.edits, horizon, latest) })
 }

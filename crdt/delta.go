@@ -1,11 +1,8 @@
 package crdt
 
 import (
-	"cmp"
-	"reflect"
-	"slices"
-
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/state"
 )
 
 // Delta is the change of one object. Objects of different kinds under one key have separate
@@ -29,9 +26,9 @@ type Change byte
 
 // The types of change.
 const (
-	Made    Change = 1 + iota // the object is new
-	Changed                   // its content differs
-	Removed                   // it no longer exists
+	Made    = Change(state.Made)    // the object is new
+	Changed = Change(state.Changed) // its content differs
+	Removed = Change(state.Removed) // it no longer exists
 )
 
 // Splice replaces Old in a text, or OldValues in a list, with the new content at Pos. Pos takes
@@ -45,95 +42,19 @@ type Splice struct {
 // Deltas returns the changes made by Apply and Update since the previous call, sorted by key
 // and kind, maps before their content. The first call returns nothing and starts the tracking,
 // which costs time and memory in proportion to the changes.
-func (d *Doc) Deltas() []Delta {
-	notes := d.notes
-	d.notes = make(map[string]*note)
-	var deltas []Delta
-	for _, n := range notes {
-		o := d.object(n.kind, n.path)
-		if delta, ok := n.delta(d.history, o); ok {
-			deltas = append(deltas, delta)
-		}
-		if o != nil {
-			n.release(o)
-		}
-	}
-	slices.SortFunc(deltas, Delta.compare)
-	return deltas
+func (d *Doc) Deltas() []Delta { return deltasOf(d.core.State.Deltas()) }
+
+// Content returns the deltas that turn an empty document into this one, in the order of Deltas.
+func (d *Doc) Content() []Delta { return deltasOf(d.core.State.Content()) }
+
+// Diff returns the changes since a version. It reads the later commits and the content they
+// deleted. It replays the whole history if a writer was removed since, or if a counter,
+// register, set or map has changed and the version is too old.
+func (d *Doc) Diff(since ...commit.ID) ([]Delta, error) {
+	deltas, err := d.core.Diff(since)
+	return deltasOf(deltas), err
 }
 
-// compare orders deltas by path and kind.
-func (d Delta) compare(o Delta) int {
-	return cmp.Or(slices.Compare(d.Path, o.Path), cmp.Compare(d.Kind, o.Kind))
-}
-
-// note holds an object's state as of the last call of Deltas.
-type note struct {
-	path []string
-	kind commit.Kind
-	live bool
-	tracker
-}
-
-// note records the state of an object and of its enclosing maps before an operation, if deltas are being tracked.
-func (d *Doc) note(o *object, op commit.Op) {
-	if d.notes == nil || o.parent == nil {
-		return
-	}
-	for above := o.parent; above.parent != nil; above = above.parent {
-		d.noteOf(above)
-	}
-	if op.Code == commit.OpClear {
-		o.walk(func(o *object) { d.noteOf(o).watch(o, op) })
-	} else {
-		d.noteOf(o).watch(o, op)
-	}
-}
-
-// noteOf returns the note of an object, and creates it if necessary.
-func (d *Doc) noteOf(o *object) *note {
-	d.noteKey = o.key(d.noteKey[:0])
-	n := d.notes[string(d.noteKey)]
-	if n == nil {
-		live := o.live()
-		n = &note{path: o.path(), kind: o.name.kind, live: live, tracker: o.content.track(d.history, live)}
-		d.notes[string(d.noteKey)] = n
-	}
-	return n
-}
-
-// noteReplay records full copies of all objects, before the state is computed again from another root. An object of
-// that root without a note was removed before the last call of Deltas, so it is recorded as empty.
-func (d *Doc) noteReplay(root *object) {
-	d.root.walk(func(o *object) {
-		if o.parent != nil {
-			d.noteOf(o).detach(o)
-		}
-	})
-	root.walk(func(o *object) {
-		if o.parent == nil {
-			return
-		}
-		if d.notes[string(o.key(nil))] == nil {
-			empty := newObject(o.parent, o.name)
-			d.noteOf(empty).detach(empty)
-		}
-		d.noteOf(o).adopt(o)
-	})
-}
-
-// delta compares an object, which is nil if it is gone, with its note.
-func (n *note) delta(h *history, o *object) (d Delta, changed bool) {
-	o = o.orEmpty(name{kind: n.kind})
-	d = Delta{Path: n.path, Kind: n.kind, Change: Changed}
-	live := o.live()
-	switch {
-	case live && !n.live:
-		d.Change = Made
-	case !live && n.live:
-		d.Change = Removed
-	}
-	n.report(h, o, &d)
-	same := live == n.live && len(d.Splices)+len(d.Added)+len(d.Gone) == 0 && reflect.DeepEqual(d.Old, d.New)
-	return d, !same
-}
+// Near reports whether Diff is cheap: few commits follow the version, and only the content they
+// deleted must be read from older ones. It is false while edits are unsealed.
+func (d *Doc) Near(since ...commit.ID) bool { return d.core.Near(since) }

@@ -23,47 +23,42 @@
 //   - Roles are part of the DAG. Removing a member voids that member's commits that the remover
 //     had not seen, on every replica.
 //
-// # How an edit travels
-//
-//  1. [Doc.Update] applies edits to the state and to the open commit. [Doc.Seal] makes that commit a block and signs
-//     its hash (tx.go).
-//  2. [Doc.Apply] takes blocks and signed heads in any order. A commit waits for its ancestors, and for a signature
-//     that covers it (apply.go, waiting.go, signatures.go).
-//  3. Counters, registers, sets and maps hold dots: values tagged with the commit that wrote them (dot.go, object.go).
-//     Texts and lists keep a log of positions. Package sequence applies sequential operations directly and replays
-//     concurrent ones (kind_sequence.go). Each kind is one type, whose methods kind.go lists.
-//
-// Read doc.go first, and then those files in that order.
-//
 // # History
 //
-// [Doc.Deltas] reports changes as they are applied (delta.go). [Doc.Diff] and [Doc.Undo] compute recent history
-// backwards from the present (rollback.go), and older history by a replay, as [Doc.At] and [Doc.Log] do (log.go). An
-// undo consists of ordinary edits, so its author corrects it when a concurrent edit arrives (undo_correct.go).
-// [Doc.Snapshot] encodes the state, identically on every replica, and [Restore] continues from it without a replay.
+// [Doc.Deltas] reports changes as they are applied. [Doc.Diff] and [Doc.Undo] compute recent history backwards from the
+// present, and older history by a replay, as [Doc.At] and [Doc.Log] do. An undo consists of ordinary edits, so its
+// author corrects it when a concurrent edit arrives ([Doc.CorrectUndos]). [Doc.Snapshot] encodes the state, identically
+// on every replica, and [Restore] continues from it without a replay.
 //
 // To drop old history, a manager names a commit as the horizon ([Doc.Retire]). Once every writer has committed after
 // that, no commit can be concurrent with the horizon, and [Doc.Compact] drops the commits before it without changing
 // the state. A new replica starts from the state at the horizon ([Begin]), whose digest is in the signed commit that
-// names it (compact.go).
+// names it.
 //
 // # Private documents
 //
 // Version 2 of the format ([CreatePrivate]) shares the graph and the data types, and replaces roles and compaction.
-// Read private.go first.
 //
 //   - A commit is either an encrypted edit or unencrypted control: an amendment of the membership, wrapped keys, or a
 //     vote for a horizon. Amendments link to each other, so they prove roles without the edits.
 //   - An epoch is one encryption key. A writer encrypts only under an epoch that follows every removal it knows of,
-//     and wraps keys for the readers that lack them (private_keys.go).
+//     and wraps keys for the readers that lack them.
 //   - An edit whose key is missing is stored and forwarded, but locked: it has no effect yet. A keeper is a replica
 //     that gets no keys, so all its edits are locked.
-//   - A horizon excludes no commit. Writers vote for it, and a commit that needs the earlier history cancels it
-//     (private_horizon.go).
-//   - A recovery voids the lost device's commits that it had not seen, and an owner can copy their edits
-//     (private_lost.go).
+//   - A horizon excludes no commit. Writers vote for it, and a commit that needs the earlier history cancels it.
+//   - A recovery voids the lost device's commits that it had not seen, and an owner can copy their edits.
 //
-// Package crdt/crdttest runs schedules of faults and Byzantine members against a reference model.
+// # Reading the code
+//
+// This package has the documentation and joins the layers, which lie below internal. An edit travels through them so:
+//
+//  1. Package edit collects it in a Tx, applies it, and adds it to the open commit. The document's rules make that
+//     commit a block: package rules, with one implementation for each version.
+//  2. On another replica the block waits in package history, for its ancestors and for a signature that covers it.
+//  3. Package core passes it to the rules, which admit it, and then to package state, which holds the values.
+//
+// Read doc.go first, and then the comments of those packages. ARCHITECTURE.md has the graph of all layers. Package
+// crdt/crdttest runs schedules of faults and Byzantine members against a reference model.
 //
 // Invariant: every applied commit is authentic. A chain of signatures leads to it from a signed
 // head, through the parent signatures that commits carry.
@@ -71,37 +66,45 @@ package crdt
 
 import (
 	"crypto/ed25519"
-	"errors"
-	"fmt"
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/core"
+	"github.com/p2pnode/p2pnode/crdt/internal/correction"
+	"github.com/p2pnode/p2pnode/crdt/internal/cursor"
+	"github.com/p2pnode/p2pnode/crdt/internal/edit"
+	"github.com/p2pnode/p2pnode/crdt/internal/history"
+	"github.com/p2pnode/p2pnode/crdt/internal/migrate"
+	"github.com/p2pnode/p2pnode/crdt/internal/richtext"
+	"github.com/p2pnode/p2pnode/crdt/internal/rules"
+	"github.com/p2pnode/p2pnode/crdt/internal/rules/version1"
+	"github.com/p2pnode/p2pnode/crdt/internal/undo"
 )
 
 // Errors to test for with [errors.Is].
 var (
 	// ErrRole means that the author's role does not permit a commit or edit.
-	ErrRole = errors.New("not allowed")
+	ErrRole = rules.ErrRole
 	// ErrOpen means that there are unsealed edits: call Seal.
-	ErrOpen = errors.New("edits are not sealed")
+	ErrOpen = history.ErrOpen
 	// ErrFull means that the edits do not fit in the open commit, which must be sealed first, or in
 	// any commit.
-	ErrFull = errors.New("commit is full")
+	ErrFull = edit.ErrFull
 	// ErrHeads means that there are more heads than a commit can have parents: call Merge.
-	ErrHeads = errors.New("too many heads")
+	ErrHeads = edit.ErrHeads
 	// ErrPosition means that an edit's position is out of range.
-	ErrPosition = errors.New("no such position")
+	ErrPosition = edit.ErrPosition
 	// ErrMissing means that this replica lacks the required commits.
-	ErrMissing = errors.New("commits are missing")
+	ErrMissing = history.ErrMissing
 	// ErrSnapshot means that a snapshot is invalid or damaged.
-	ErrSnapshot = errors.New("invalid snapshot")
+	ErrSnapshot = history.ErrSnapshot
 	// ErrPast means an attempt to change a past version.
-	ErrPast = errors.New("a past version is read-only")
+	ErrPast = core.ErrPast
 	// ErrBeforeHorizon means that a commit or version is before the horizon or concurrent with it,
 	// and so no longer part of the document: see Compact.
-	ErrBeforeHorizon = errors.New("before the horizon")
+	ErrBeforeHorizon = history.ErrBeforeHorizon
 	// ErrInvalid means that a commit breaks a rule. Every replica rejects it.
-	ErrInvalid = errors.New("invalid commit")
+	ErrInvalid = history.ErrInvalid
 )
 
 // Blocks is the caller's store of applied commits.
@@ -118,46 +121,38 @@ type Head struct {
 
 // Doc is one replica of a document. It is not safe for concurrent use.
 type Doc struct {
-	id          commit.ID
-	blocks      Blocks
-	author      commit.Author // of this replica's edits
-	keys        *keyring      // of a private document
-	history     *history
-	root        *object
-	signed      map[commit.ID]*commit.Signature // of heads
-	waiting     waiting
-	unopened    unopened
-	touched     []sequenceContent // texts and lists that are not up to date
-	open        *opened           // the commit that edits go into, or nil
-	broken      error             // why the state could not be computed
-	base        *base             // the state that a compacted history begins with, or nil
-	judged      map[claim]bool    // whether each horizon's digest is right
-	rollbackLog rollbackLog       // the dots that recent commits have removed
-	postponed   []commit.ID       // arrivals whose corrections of undos wait for those of migrations
-	backlog     *backlog          // of an Undo that needs more commits than the open one, or nil
-	notes       map[string]*note  // the objects as of the last call of Deltas, by key; nil before the first
-	noteKey     []byte            // a buffer for such a key
+	core        *core.Doc
+	editor      *edit.Editor
+	cursors     *cursor.Finder
+	texts       *richtext.Texts
+	undos       *undo.Undoer
+	corrections *correction.Corrector
+}
+
+// join puts the upper layers on a core.
+func join(c *core.Doc) *Doc {
+	d := &Doc{core: c, editor: edit.NewEditor(c), cursors: cursor.NewFinder(c)}
+	d.texts = richtext.New(c, d.cursors)
+	d.undos = undo.New(c, d.editor, d.texts)
+	migrations := migrate.NewReviewer(c, d.texts)
+	d.corrections = correction.New(c, d.editor, d.undos, migrations)
+
+	c.Replayed = func() {
+		d.cursors.Reset()
+		d.texts.Reset()
+		migrations.Reset()
+	}
+	return d
 }
 
 // New returns an empty replica of the document id, whose edits are made by author.
 func New(id commit.ID, author commit.Author, blocks Blocks) *Doc {
-	d := &Doc{
-		id:      id,
-		blocks:  blocks,
-		author:  author,
-		keys:    newKeyring(),
-		history: newHistory(),
-		root:    newRoot(),
-		signed:  make(map[commit.ID]*commit.Signature),
-		judged:  make(map[claim]bool),
-	}
-	d.waiting = newWaiting(d.Has)
-	return d
+	return join(core.New(id, author, blocks))
 }
 
 // NonceSize is the size of the nonce that starts a first commit's operations. It distinguishes
 // documents with the same author and time.
-const NonceSize = 16
+const NonceSize = version1.NonceSize
 
 // Genesis describes a document's first commit.
 type Genesis struct {
@@ -169,78 +164,47 @@ type Genesis struct {
 
 // Create returns the first commit of a new document, signed with key.
 func Create(key ed25519.PrivateKey, g Genesis) (block.Block, Head, error) {
-	if len(key) != ed25519.PrivateKeySize {
-		return block.Block{}, Head{}, fmt.Errorf("create document: a key of %d bytes is not an Ed25519 private key: %w", len(key), commit.ErrMalformed)
-	}
-	author := commit.AuthorOf(key)
-	var w commit.Writer
-	for _, m := range sortedAuthors(g.Members) {
-		if err := checkGrant(m, g.Members[m]); err != nil {
-			return block.Block{}, Head{}, fmt.Errorf("create document: %w", err)
-		}
-		if m != author {
-			w.Add(commit.Op{Code: commit.OpRole, Object: -1, Count: int(g.Members[m]), Data: m[:]})
-		}
-	}
-	for _, id := range g.From {
-		w.Add(commit.Op{Code: commit.OpFrom, Object: -1, Data: id[:]})
-	}
-	c := &commit.Commit{Gen: 1, Wall: g.Wall, Author: author, Ops: append(g.Nonce[:], w.Bytes()...)}
-	b, err := c.Encode()
-	if err != nil {
-		return block.Block{}, Head{}, fmt.Errorf("create document: %w", err)
-	}
-	id, _ := commit.IDOf(b.Cid())
-	return b, Head{id, commit.Sign(key, id, id)}, nil
+	return sealed(version1.Create(key, version1.Genesis(g)))
 }
 
 // ID returns the document's ID, which is that of its first commit.
-func (d *Doc) ID() commit.ID { return d.id }
+func (d *Doc) ID() commit.ID { return d.core.ID }
 
 // Len returns the number of applied commits, without compacted ones.
 func (d *Doc) Len() int {
-	if d.base != nil {
-		return d.count() - 1
+	if d.Compacted() {
+		return d.core.History.Count() - 1
 	}
-	return d.count()
+	return d.core.History.Count()
 }
 
 // Has reports whether a commit was applied.
-func (d *Doc) Has(id commit.ID) bool {
-	_, ok := d.history.number(id)
-	return ok
-}
+func (d *Doc) Has(id commit.ID) bool { return d.core.History.Has(id) }
 
 // Heads returns the applied commits without children, sorted by ID. Edits must be sealed.
 func (d *Doc) Heads() ([]Head, error) {
-	if d.open != nil {
-		return nil, fmt.Errorf("heads of %s: %w", d.id, ErrOpen)
+	if err := d.core.History.CheckSealed("heads of"); err != nil {
+		return nil, err
 	}
 	var heads []Head
-	for _, n := range d.history.byID(d.history.graph.Heads()) {
-		id := d.history.ids[n]
-		heads = append(heads, Head{id, d.signed[id]})
+	for h := range d.core.Heads() {
+		heads = append(heads, Head(h))
 	}
 	return heads, nil
 }
 
+// Version returns the version that reads show: the heads or, while commits are locked, the latest readable commits.
+// It is sorted. Edits must be sealed.
+func (d *Doc) Version() ([]commit.ID, error) {
+	h := d.core.History
+	if err := h.CheckSealed("version of"); err != nil {
+		return nil, err
+	}
+	return h.Named(h.ByID(d.core.Rules.Tips())), nil
+}
+
 // Role returns an author's role as known to this replica.
-func (d *Doc) Role(author commit.Author) commit.Role {
-	return d.history.roleNow(author)
-}
+func (d *Doc) Role(author commit.Author) commit.Role { return d.core.Rules.Role(author) }
 
-// merge brings texts and lists up to date.
-func (d *Doc) merge() {
-	for _, m := range d.touched {
-		m.merge(d.history)
-	}
-	d.touched = d.touched[:0]
-}
-
-// checkSealed refuses an action while edits are unsealed, or if the state could not be computed.
-func (d *Doc) checkSealed(action string) error {
-	if d.open != nil {
-		return fmt.Errorf("%s %s: %w", action, d.id, ErrOpen)
-	}
-	return d.broken
-}
+// Members returns the authors that have a role.
+func (d *Doc) Members() map[commit.Author]commit.Role { return d.core.Rules.Members() }

@@ -4,6 +4,8 @@ import (
 	"slices"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/history"
+	"github.com/p2pnode/p2pnode/crdt/internal/state"
 )
 
 // Field is an immutable copy of a non-empty single-value register.
@@ -33,7 +35,7 @@ func (f Field) Bytes() (s string, ok bool) {
 // View and Get may then not show it.
 func (tx *Tx) Field(path ...string) Register {
 	if len(path) == 0 {
-		tx.fail("edit a field without a path: %w", commit.ErrMalformed)
+		tx.inner().Fail("edit a field without a path: %w", commit.ErrMalformed)
 		return Register{}
 	}
 	m := tx.Keys
@@ -47,30 +49,34 @@ func (tx *Tx) Field(path ...string) Register {
 
 // Field returns the register at path, even if another kind under its keys hides it.
 func (d *Doc) Field(path ...string) (f Field, ok bool) {
-	r, ok := d.find(commit.Register, path).(*register)
-	if !ok || !r.live() {
+	o := d.core.State.Object(commit.Register, path)
+	if o == nil {
 		return Field{}, false
 	}
-	return Field{slices.Clone(path), r.winner(d.history)}, true
+	r, ok := o.Content.(*state.Register)
+	if !ok || !r.Live() {
+		return Field{}, false
+	}
+	return Field{slices.Clone(path), r.Winner(d.core.History)}, true
 }
 
 // Fields returns the fields in the map at path and its nested maps, unordered.
 func (d *Doc) Fields(path ...string) []Field {
-	if m, ok := d.find(commit.Map, path).(*mapping); ok {
-		return d.fields(nil, m, slices.Clip(path))
+	if o := d.core.State.Object(commit.Map, path); o != nil {
+		return appendFields(nil, d.core.History, o.Content.(*state.Map), slices.Clip(path))
 	}
 	return nil
 }
 
-func (d *Doc) fields(list []Field, m *mapping, path []string) []Field {
-	for _, o := range m.children {
-		n := o.name
-		switch c := o.content.(type) {
-		case *mapping:
-			list = d.fields(list, c, slices.Concat(path, []string{n.key}))
-		case *register:
-			if n.kind == commit.Register && c.live() {
-				list = append(list, Field{slices.Concat(path, []string{n.key}), c.winner(d.history)})
+func appendFields(list []Field, h *history.History, m *state.Map, path []string) []Field {
+	for _, o := range m.Children {
+		n := o.Name
+		switch c := o.Content.(type) {
+		case *state.Map:
+			list = appendFields(list, h, c, slices.Concat(path, []string{n.Key}))
+		case *state.Register:
+			if n.Kind == commit.Register && c.Live() {
+				list = append(list, Field{slices.Concat(path, []string{n.Key}), c.Winner(h)})
 			}
 		}
 	}

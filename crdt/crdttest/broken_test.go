@@ -19,35 +19,35 @@ var all = flag.Bool("converge.broken", false, "build with every mistake, and not
 var mistakes = []broken.Bug{{
 	Name:  "parent-unchecked",
 	Doc:   "a commit is applied though a parent is missing",
-	Edits: []broken.Edit{{File: "crdt/waiting.go", Anchor: "parent == nil && !q.applied(p.ID) {", With: "parent == nil && !q.applied(p.ID) && len(w.commit.Parents) == 1 {"}},
+	Edits: []broken.Edit{{File: "crdt/internal/history/waiting.go", Anchor: "parent == nil && !q.applied(p.ID) {", With: "parent == nil && !q.applied(p.ID) && len(w.Commit.Parents) == 1 {"}},
 }, {
 	Name:  "tie-by-arrival",
 	Doc:   "who came first wins where two insert at one place",
-	Edits: []broken.Edit{{File: "crdt/history.go", Anchor: "return cmp.Or(slices.Compare(x[:], y[:]), h.ids[a].Compare(h.ids[b])) < 0", With: "return a < b || x == y && h.ids[a] == h.ids[b]"}},
+	Edits: []broken.Edit{{File: "crdt/internal/history/authors.go", Anchor: "return cmp.Or(slices.Compare(x[:], y[:]), h.IDs[a].Compare(h.IDs[b])) < 0", With: "return a < b || x == y && h.IDs[a] == h.IDs[b]"}},
 }, {
 	Name:  "dot-dropped",
 	Doc:   "what is set removes what its author had not seen",
-	Edits: []broken.Edit{{File: "crdt/dot.go", Anchor: "return !slices.ContainsFunc(s.unseen, func(u causal.Span) bool { return u.First <= c && c < u.End })", With: "return c >= 0"}},
+	Edits: []broken.Edit{{File: "crdt/internal/state/dot.go", Anchor: "return !slices.ContainsFunc(s.unseen, func(u causal.Span) bool { return u.First <= c && c < u.End })", With: "return c >= 0"}},
 }, {
 	Name:  "gen-unchecked",
 	Doc:   "a commit may choose its gen",
-	Edits: []broken.Edit{{File: "crdt/apply.go", Anchor: "if c.Gen != uint64(gen)+1 {", With: "if c.Gen < uint64(gen)+1 {"}},
+	Edits: []broken.Edit{{File: "crdt/internal/core/apply.go", Anchor: "if c.Gen != uint64(gen)+1 {", With: "if c.Gen < uint64(gen)+1 {"}},
 }, {
 	Name:  "winner-by-arrival",
 	Doc:   "of values that were set at the same time the last to come wins",
-	Edits: []broken.Edit{{File: "crdt/history.go", Anchor: "return cmp.Or(cmp.Compare(h.gens[a], h.gens[b]), slices.Compare(x[:], y[:]), h.ids[a].Compare(h.ids[b])) > 0", With: "return a > b || x == y && a > b"}},
+	Edits: []broken.Edit{{File: "crdt/internal/history/authors.go", Anchor: "return cmp.Or(cmp.Compare(h.Gens[a], h.Gens[b]), slices.Compare(x[:], y[:]), h.IDs[a].Compare(h.IDs[b])) > 0", With: "return a > b || x == y && a > b"}},
 }, {
 	Name:  "void-kept",
 	Doc:   "what a removed writer has done stays where it was applied before",
-	Edits: []broken.Edit{{File: "crdt/apply.go", Anchor: "if a.stale() || len(unproven) > 0 {", With: "if len(unproven) > 0 {"}},
+	Edits: []broken.Edit{{File: "crdt/internal/core/apply.go", Anchor: "if a.batch.IsStale() || len(unproven) > 0 {", With: "if len(unproven) > 0 {"}},
 }, {
 	Name:  "void-late",
 	Doc:   "what a removed writer has done has an effect if it comes after the removal",
-	Edits: []broken.Edit{{File: "crdt/apply.go", Anchor: "void := h.isVoid(h.graph.Heads(), n)", With: "void := h.isVoid(h.graph.Heads(), n) && n < 0"}},
+	Edits: []broken.Edit{{File: "crdt/internal/core/apply.go", Anchor: "d.apply(n, unseen, d.IsVoid(n), ops)", With: "d.apply(n, unseen, false, ops)"}},
 }, {
 	Name:  "role-of-now",
 	Doc:   "whether somebody may write is asked of the newest version, not of the one that they saw",
-	Edits: []broken.Edit{{File: "crdt/state.go", Anchor: "return h.role(c.Author, parents)", With: "return h.role(c.Author, append(parents[:0:0], h.graph.Heads()...))"}},
+	Edits: []broken.Edit{{File: "crdt/internal/rules/version1/roles.go", Anchor: "return r.roleAt(c.Author, parents)", With: "return r.roleAt(c.Author, r.history.Graph.Heads())"}},
 }, {
 	Name:  "position-trusted",
 	Doc:   "an insertion beyond the end is put at the end when there is something concurrent",
@@ -67,7 +67,7 @@ var mistakes = []broken.Bug{{
 }, {
 	Name:  "signature-unchecked",
 	Doc:   "a parent by somebody else needs no signature",
-	Edits: []broken.Edit{{File: "crdt/signatures.go", Anchor: "valid := signed == expected", With: "valid := !signed || expected"}},
+	Edits: []broken.Edit{{File: "crdt/internal/history/signatures.go", Anchor: "valid := signed == expected", With: "valid := !signed || expected"}},
 }, {
 	Name:  "log-by-arrival",
 	Doc:   "what the log of a text notes depends on what else was here",
@@ -75,7 +75,7 @@ var mistakes = []broken.Bug{{
 }, {
 	Name:  "clear-shallow",
 	Doc:   "removing a map leaves what is in the maps in it",
-	Edits: []broken.Edit{{File: "crdt/kind_map.go", Anchor: "	for _, o := range m.children {\n		o.clear(s)\n	}\n", With: "	for _, o := range m.children {\n		if o.name.kind != commit.Map {\n			o.clear(s)\n		}\n	}\n"}},
+	Edits: []broken.Edit{{File: "crdt/internal/state/kind_map.go", Anchor: "	for _, o := range m.Children {\n		o.clear(s)\n	}\n", With: "	for _, o := range m.Children {\n		if o.Name.Kind != commit.Map {\n			o.clear(s)\n		}\n	}\n"}},
 }}
 
 // Each mistake is found by schedules that pass without it.

@@ -17,7 +17,7 @@ var long = flag.Uint64("converge.long", 0, "how many seeds for private documents
 const (
 	view  = "crdt/internal/authority/view.go"
 	check = "crdt/internal/authority/check.go"
-	keys  = "crdt/private_keys.go"
+	keys  = "crdt/internal/rules/version2/keys.go"
 )
 
 func mistake(name, doc, file, anchor, with string) broken.Bug {
@@ -26,8 +26,8 @@ func mistake(name, doc, file, anchor, with string) broken.Bug {
 
 // privateMistakes are mistakes in authority and rotation.
 func privateMistakes() []broken.Bug {
-	const fresh = "h.amendmentsIn([]int{k.commit}).Covers(h.private.now().Effective())"
-	claim := mistake("claim-unchecked", "a removed member can declare a newer epoch again", keys, "k.control.Claim == key.Claim(d.id, k.author)", "key != seal.Key{}")
+	const fresh = "p.amendmentsIn([]int{k.commit}).Covers(p.now().Effective())"
+	claim := mistake("claim-unchecked", "a removed member can declare a newer epoch again", keys, "k.control.Claim == key.Claim(p.history.Doc, k.author)", "key != seal.Key{}")
 	claim.Test = "TestEpochDeclaredAgainDoesNotLeak" // random schedules are unlikely to take its six steps
 	return []broken.Bug{
 		mistake("equals-revoke", "a member can remove an equal", view, "max(g.Role+1, commit.Manage)", "max(g.Role, commit.Manage)"),
@@ -38,11 +38,11 @@ func privateMistakes() []broken.Bug {
 		mistake("links-unchecked", "an amendment can hide its ancestors", check, "!slices.Equal(a.After, v.roster.Latest(v.set))", "false"),
 		mistake("cards-unchecked", "a manager can replace the X25519 key in a card", "crdt/commit/control.go", "g.Card.Verify(); err != nil", "g.Card.Verify(); err != nil && c.Gen == 1"),
 		mistake("holders", "an epoch is used while all its known holders are members", keys, fresh,
-			"!slices.ContainsFunc(h.private.keyCommits, func(o keyCommit) bool { return slices.ContainsFunc(o.control.Wraps, func(w commit.Wrap) bool { return w.Epoch == k.control.Epoch && d.Role(w.To) == commit.None }) })"),
-		mistake("no-rotation", "an epoch outlasts a removal", keys, fresh, "h != nil"),
-		mistake("trust-old-wraps", "the wraps of a removed writer count as delivered", keys, "if d.Role(k.author) >= commit.Write {", "if true {"),
+			"!slices.ContainsFunc(p.keyCommits, func(o keyCommit) bool { return slices.ContainsFunc(o.control.Wraps, func(w commit.Wrap) bool { return w.Epoch == k.control.Epoch && p.Role(w.To) == commit.None }) })"),
+		mistake("no-rotation", "an epoch outlasts a removal", keys, fresh, "p != nil"),
+		mistake("trust-old-wraps", "the wraps of a removed writer count as delivered", keys, "if p.Role(k.author) >= commit.Write {", "if true {"),
 		mistake("keepers-read", "keepers get keys", keys, "if !m.Keeper {", "if true {"),
-		mistake("locked-grant", "a member writes before the grant that allows it", keys, "d.Locked() == 0 || h.role(d.author, h.tips()) >= commit.Write", "h != nil"),
+		mistake("locked-grant", "a member writes before the grant that allows it", keys, "p.Locked() == 0 || p.roleAt(p.replica.Author, p.Tips()) >= commit.Write", "p != nil"),
 		mistake("wrap-unchecked", "a wrap may hold another key than it names", "crdt/internal/seal/seal.go", "k.Epoch() == w.Epoch", "true"),
 		claim,
 	}

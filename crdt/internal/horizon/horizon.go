@@ -19,9 +19,9 @@
 //     concurrent with it, such as x, and their descendants are now outside the document. Only a removed writer, or one
 //     with two histories, can have made them.
 //
-// The package sees commits by number and knows nothing of their content. Package crdt checks the author of a proposal,
-// computes digests, and drops the history (crdt/compact.go). Read horizon.go first; tracker.go follows all horizons of
-// a history.
+// The package sees commits by number and knows nothing of their content. A document's rules check the author of a
+// proposal and its digest, and package compact drops the history. Read horizon.go first; tracker.go follows all
+// horizons of a history.
 //
 // Private documents have other rules, in ballot.go: writers vote for a horizon, and it excludes no commit. By default a
 // replica may drop the earlier history 30 days later: a keeper does so by itself, a member only when it is asked to
@@ -38,6 +38,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt/causal"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/history"
 )
 
 // None stands for no commit.
@@ -60,6 +61,11 @@ type Commit struct {
 	ID     commit.ID
 	Gen    uint32
 	Author commit.Author
+}
+
+// CommitOf describes commit n of a history.
+func CommitOf(h *history.History, n int) Commit {
+	return Commit{ID: h.IDs[n], Gen: h.Gens[n], Author: h.AuthorOf(n)}
 }
 
 // Outranks reports whether a horizon at c takes precedence over one at o.

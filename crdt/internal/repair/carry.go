@@ -7,6 +7,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/marker"
 )
 
 // An old version of an app may set a register while a new one converts it, and the counter or text then hides that
@@ -67,7 +68,7 @@ func (c *correction) carry() {
 	switch c.target.Kind {
 	case commit.Counter:
 		if slices.ContainsFunc(c.target.Dots, c.isOwn) {
-			c.settle(wanted.added, append(c.repairs(CarryMark, c.own), c.own))
+			c.settle(wanted.added, append(c.repairs(marker.Carry, c.own), c.own))
 		}
 	case commit.Text:
 		if all, ok := c.replayCarries(c.own); ok && slices.ContainsFunc(c.target.Made, c.isOwn) {
@@ -105,7 +106,7 @@ func (c *correction) comparedWith(final *changeset, all []element, version []int
 func (c *correction) replayCarries(m *changeset) (all []element, ok bool) {
 	all = c.elementsOf(m)
 	edits := c.plainEdits()
-	for _, carry := range c.repairs(CarryMark, m) {
+	for _, carry := range c.repairs(marker.Carry, m) {
 		// Reconstruct the two sides of the diff, as the carry's author saw them.
 		var next []element
 		version := carry.commits[:1]

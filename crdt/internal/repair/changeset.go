@@ -6,7 +6,8 @@ import (
 	"strings"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
-	"github.com/p2pnode/p2pnode/crdt/internal/exact"
+	"github.com/p2pnode/p2pnode/crdt/internal/marker"
+	"github.com/p2pnode/p2pnode/crdt/internal/state"
 	"github.com/p2pnode/p2pnode/internal/base/docitem"
 )
 
@@ -24,9 +25,9 @@ type changeset struct {
 func (s *changeset) first() int         { return s.commits[0] }
 func (s *changeset) last() int          { return s.commits[len(s.commits)-1] }
 func (s *changeset) has(n int) bool     { return slices.Contains(s.commits, n) }
-func (s *changeset) isMigration() bool  { return strings.HasPrefix(s.mark, MigrationMark) }
-func (s *changeset) isConversion() bool { return s.mark == MigrationMark }
-func (s *changeset) endsLine() bool     { return s.mark == LineEndMark }
+func (s *changeset) isMigration() bool  { return strings.HasPrefix(s.mark, marker.Migration) }
+func (s *changeset) isConversion() bool { return s.mark == marker.Migration }
+func (s *changeset) endsLine() bool     { return s.mark == marker.LineEnd }
 
 // removes reports whether the changeset has cleared an object, or a map above it.
 func (s *changeset) removes(path []Name) bool {
@@ -45,7 +46,7 @@ type effect struct {
 	made     bool
 	set      bool
 	value    string // the last that it has set
-	added    exact.Sum
+	added    state.Sum
 	counted  bool     // it has added to a counter, if only 0
 	inserted []string // the data of each insertion
 	deleted  bool     // elements
@@ -56,14 +57,14 @@ func (e effect) adds() bool { return e.counted || e.made || len(e.inserted) > 0 
 
 // changes reports whether the effect does more than keep an empty object.
 func (e effect) changes() bool {
-	return e.cleared || e.set || e.deleted || len(e.inserted) > 0 || e.added != exact.Sum{}
+	return e.cleared || e.set || e.deleted || len(e.inserted) > 0 || e.added != state.Sum{}
 }
 
 func (e effect) text() string { return strings.Join(e.inserted, "") }
 
 // on returns the effect on an object, which is zero if there is none.
 func (s *changeset) on(path []Name) effect {
-	if e := s.byPath[PathKey(path)]; e != nil {
+	if e := s.byPath[state.PathKey(path)]; e != nil {
 		return *e
 	}
 	return effect{}
@@ -122,9 +123,9 @@ func (all changesets) load(d *Doc, n int) {
 	ops := d.Ops(n)
 
 	s := all.byCommit[d.Graph.Parents(nil, n)[0]]
-	if s == nil || s.mark != mark || !Continues(ops, d.IDs[s.last()]) {
+	if s == nil || s.mark != mark || !marker.Continues(ops, d.IDs[s.last()]) {
 		s = &changeset{mark: mark, void: d.IsVoid(d.Graph.Heads(), n), byPath: make(map[string]*effect)}
-		if IsNamed(mark) {
+		if marker.IsNamed(mark) {
 			all.runs[mark] = append(all.runs[mark], s)
 		}
 	}
@@ -135,9 +136,9 @@ func (all changesets) load(d *Doc, n int) {
 		if op.Object < 0 {
 			continue
 		}
-		path := namesOf(ops.Objects, op.Object)
-		key := PathKey(path)
-		if len(path) == 1 && path[0].Key == RankedKey {
+		path := state.NamesOf(ops.Objects, op.Object)
+		key := state.PathKey(path)
+		if len(path) == 1 && path[0].Key == marker.RankedKey {
 			s.isRanked = true
 		}
 		if mark == "" && op.Code != commit.OpClear && all.byPath[key] == nil && !all.concernsItem(path) {
@@ -155,7 +156,7 @@ func (all changesets) load(d *Doc, n int) {
 
 // concernsItem reports whether an object is the place of an item, or lies in an item that a loaded changeset has made.
 func (all changesets) concernsItem(path []Name) bool {
-	isMade := func(item []Name) bool { return all.byPath[PathKey(liveKeyOf(item))] != nil }
+	isMade := func(item []Name) bool { return all.byPath[state.PathKey(liveKeyOf(item))] != nil }
 	return len(all.runs) > 0 && (slices.Equal(path, placeOf(recordOf(path))) || slices.ContainsFunc(itemsAbove(path), isMade))
 }
 
@@ -180,7 +181,7 @@ func (e *effect) add(op commit.Op) {
 
 // changing returns the wanted ones among the changesets that have changed an object.
 func (all changesets) changing(path []Name, wanted func(*changeset) bool) (list []*changeset) {
-	for _, s := range all.byPath[PathKey(path)] {
+	for _, s := range all.byPath[state.PathKey(path)] {
 		if wanted(s) {
 			list = append(list, s)
 		}
@@ -206,7 +207,7 @@ func (d *Doc) changesetsAround(marked []int) changesets {
 	// The marked commits come first, because they decide which operations of the others are kept.
 	oldest, _ := d.Graph.Base(marked[0])
 	for n := oldest + 1; n < d.Graph.Len(); n++ {
-		if mark := d.MarkOf(n); strings.HasPrefix(mark, MigrationMark) || IsRepair(mark) {
+		if mark := d.MarkOf(n); strings.HasPrefix(mark, marker.Migration) || marker.IsRepair(mark) {
 			all.load(d, n)
 		}
 	}
@@ -215,7 +216,7 @@ func (d *Doc) changesetsAround(marked []int) changesets {
 	next := 1
 	for _, n := range marked {
 		before, after := d.Graph.Base(n)
-		if mark := d.MarkOf(n); len(all.runs[mark]) > 1 && mark != LineEndMark {
+		if mark := d.MarkOf(n); len(all.runs[mark]) > 1 && mark != marker.LineEnd {
 			after = d.Graph.Len()
 		}
 		for next = max(next, before+1); next < after; next++ {
@@ -225,9 +226,4 @@ func (d *Doc) changesetsAround(marked []int) changesets {
 		}
 	}
 	return all
-}
-
-// Continues reports whether a commit belongs to the transaction of the previous one.
-func Continues(ops *commit.Ops, previous commit.ID) bool {
-	return slices.ContainsFunc(ops.Document, func(op commit.Op) bool { return op.Code == commit.OpFrom && commit.ID(op.Data) == previous })
 }

@@ -5,7 +5,8 @@ import (
 	"strings"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
-	"github.com/p2pnode/p2pnode/crdt/internal/exact"
+	"github.com/p2pnode/p2pnode/crdt/internal/marker"
+	"github.com/p2pnode/p2pnode/crdt/internal/state"
 )
 
 // A correction makes the edits that one object needs because of one marked changeset.
@@ -26,25 +27,25 @@ func (c *correction) correct() {
 	kind := c.path[len(c.path)-1].Kind
 
 	// A void changeset needs a revival at most, and so does one whose object is gone.
-	c.repairAs(revivalMark, c.revive)
+	c.repairAs(marker.Revival, c.revive)
 	if c.own.void || !c.target.isThere() {
 		return
 	}
 
 	switch {
 	case kind == commit.Register && e.set:
-		c.repairAs(correctionMark, c.register)
+		c.repairAs(marker.Correction, c.register)
 	case kind != commit.Counter && !c.target.ordered(): // a map, or a register that it has only cleared
 	case e.cleared && !e.adds(): // it has removed a counter, text or list
-		c.repairAs(correctionMark, c.remnant)
+		c.repairAs(marker.Correction, c.remnant)
 	case !c.own.isMigration(): // it is a repair itself
-		c.repairAs(correctionMark, c.orphan)
+		c.repairAs(marker.Correction, c.orphan)
 	case c.own.isConversion() && c.winner() == nil && !c.withdrawn(c.own): // a conversion that stands
-		c.repairAs(CarryMark, c.carry)
+		c.repairAs(marker.Carry, c.carry)
 	case kind == commit.Counter:
-		c.repairAs(correctionMark, c.counter)
+		c.repairAs(marker.Correction, c.counter)
 	default:
-		c.repairAs(correctionMark, c.sequence)
+		c.repairAs(marker.Correction, c.sequence)
 	}
 }
 
@@ -96,7 +97,7 @@ func (c *correction) repairs(mark string, of *changeset) []*changeset {
 }
 
 // withdrawn reports whether a correction has taken back a migration's additions to the object.
-func (c *correction) withdrawn(m *changeset) bool { return len(c.repairs(correctionMark, m)) > 0 }
+func (c *correction) withdrawn(m *changeset) bool { return len(c.repairs(marker.Correction, m)) > 0 }
 
 func (d *Doc) saw(n int, s *changeset) bool {
 	return d.Graph.Contains([]int{n}, s.first())
@@ -120,7 +121,7 @@ func (c *correction) repeats(s *changeset) bool {
 	case c.own.isConversion():
 		return s.isConversion() || (s.mark == "" && s.replacesRegister(c.path))
 	default:
-		return s.mark == c.own.mark && (e.added != exact.Sum{} || len(e.inserted) > 0)
+		return s.mark == c.own.mark && (e.added != state.Sum{} || len(e.inserted) > 0)
 	}
 }
 
@@ -156,16 +157,16 @@ func (c *correction) isOwn(d Dot) bool { return c.own.has(d.Commit) }
 
 // counter takes back the migration's amount if a rival wins.
 func (c *correction) counter() {
-	corrections := c.repairs(correctionMark, c.own)
+	corrections := c.repairs(marker.Correction, c.own)
 	loses := len(corrections) > 0 || c.winner() != nil
 	if loses && slices.ContainsFunc(c.target.Dots, c.isOwn) {
-		c.settle(exact.Sum{}, slices.Concat(corrections, c.repairs(CarryMark, c.own), []*changeset{c.own}))
+		c.settle(state.Sum{}, slices.Concat(corrections, c.repairs(marker.Carry, c.own), []*changeset{c.own}))
 	}
 }
 
 // settle adds to the counter, so that these changesets and the addition contribute the wanted amount.
-func (c *correction) settle(wanted exact.Sum, contributors []*changeset) {
-	var has exact.Sum
+func (c *correction) settle(wanted state.Sum, contributors []*changeset) {
+	var has state.Sum
 	for _, d := range c.target.Dots {
 		if slices.Contains(contributors, c.all.byCommit[d.Commit]) {
 			has.Add(d.Delta)
@@ -189,7 +190,7 @@ func (c *correction) edited(o *Object) (value string, ok bool) {
 		switch mark := c.MarkOf(d.Commit); {
 		case mark == "":
 			return d.Value, true
-		case strings.HasPrefix(mark, correctionMark) && c.own.isMigration() && !ok:
+		case strings.HasPrefix(mark, marker.Correction) && c.own.isMigration() && !ok:
 			value = d.Value
 			ok = true
 		}
@@ -282,7 +283,7 @@ func (c *correction) orphan() {
 		return
 	}
 
-	isEdit := func(n int) bool { return !IsRepair(c.MarkOf(n)) }
+	isEdit := func(n int) bool { return !marker.IsRepair(c.MarkOf(n)) }
 	var hasEdits bool
 	if c.target.Kind == commit.Counter {
 		hasEdits = slices.ContainsFunc(c.target.Dots, func(d Dot) bool { return isEdit(d.Commit) })

@@ -6,7 +6,8 @@ import (
 	"strings"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
-	"github.com/p2pnode/p2pnode/crdt/internal/exact"
+	"github.com/p2pnode/p2pnode/crdt/internal/marker"
+	"github.com/p2pnode/p2pnode/crdt/internal/state"
 	"github.com/p2pnode/p2pnode/internal/base/docitem"
 	"github.com/p2pnode/p2pnode/internal/base/marks"
 )
@@ -33,7 +34,7 @@ type edit struct {
 // each addition must count once however often this runs. So counters are settled last, by their sums.
 func (u *update) items(paths [][]Name) {
 	made := u.describe(paths)
-	sums := make(map[string]exact.Sum) // that are carried to each counter
+	sums := make(map[string]state.Sum) // that are carried to each counter
 	counters := make(map[string][]Name)
 
 	for _, x := range made {
@@ -60,15 +61,15 @@ func (u *update) items(paths [][]Name) {
 		for _, e := range edits {
 			to := slices.Concat(successor.path, e.path[len(x.path):])
 			if e.counted && u.AuthorOf(e.by.first()) == u.AuthorOf(u.own.first()) {
-				sums[PathKey(to)] = sums[PathKey(to)].Plus(e.added)
-				counters[PathKey(to)] = to
+				sums[state.PathKey(to)] = sums[state.PathKey(to)].Plus(e.added)
+				counters[state.PathKey(to)] = to
 			}
 			u.carry(x, e, edits, to)
 		}
 	}
 
 	for _, key := range slices.Sorted(maps.Keys(counters)) {
-		u.settle(correctionMark, counters[key], sums[key])
+		u.settle(marker.Correction, counters[key], sums[key])
 	}
 }
 
@@ -80,8 +81,8 @@ func (u *update) describe(paths [][]Name) []*item {
 		live := liveKeyOf(path)
 		makers := where(u.runs, func(s *changeset) bool { return s.on(live).set })
 		if len(makers) < len(u.all.writersOf(u.runs, path[:len(path)-1])) || u.isUpdated(live) {
-			byPath[PathKey(path)] = &item{path: path, makers: makers, words: make(words)}
-			list = append(list, byPath[PathKey(path)])
+			byPath[state.PathKey(path)] = &item{path: path, makers: makers, words: make(words)}
+			list = append(list, byPath[state.PathKey(path)])
 		}
 	}
 
@@ -89,7 +90,7 @@ func (u *update) describe(paths [][]Name) []*item {
 	for _, s := range slices.Concat(u.runs, where(u.all.list(), isEdit)) {
 		for _, e := range s.effects {
 			for _, path := range itemsAbove(e.path) {
-				switch x := byPath[PathKey(path)]; {
+				switch x := byPath[state.PathKey(path)]; {
 				case x == nil:
 				case isEdit(s):
 					x.edits = append(x.edits, edit{e, s})
@@ -223,7 +224,7 @@ func (u *update) hasAdoptedChildren(x *item) bool {
 // carry repeats an edit of a hidden item at a path in its successor, once. An edit of the successor itself wins.
 func (u *update) carry(x *item, e edit, edits []edit, to []Name) {
 	c := u.on(u.own, to)
-	isCarried := slices.ContainsFunc(c.repairs(correctionMark, u.own), func(s *changeset) bool { return u.saw(s.first(), e.by) })
+	isCarried := slices.ContainsFunc(c.repairs(marker.Correction, u.own), func(s *changeset) bool { return u.saw(s.first(), e.by) })
 	isReplaced := slices.ContainsFunc(edits, func(later edit) bool {
 		return isBelow(e.path, later.path) && later.by != e.by && u.Beats(later.by.first(), e.by.first())
 	})
@@ -235,12 +236,12 @@ func (u *update) carry(x *item, e edit, edits []edit, to []Name) {
 	switch kind := to[len(to)-1].Kind; {
 	case e.cleared && !e.set && !e.adds():
 		if c.target.isThere() {
-			u.write(correctionMark, to, commit.Op{Code: commit.OpClear})
+			u.write(marker.Correction, to, commit.Op{Code: commit.OpClear})
 		}
 	case kind == commit.Register:
 		isDeleted := u.all.removes(liveKeyOf(to[:len(x.path)]), isEdit)
 		if len(u.all.changing(to, isEdit)) == 0 && !isDeleted {
-			u.setRegister(correctionMark, to, e.value)
+			u.setRegister(marker.Correction, to, e.value)
 		}
 	case kind == commit.Text && u.AuthorOf(e.by.first()) == u.AuthorOf(u.own.first()):
 		u.carryText(e, c)
@@ -249,10 +250,10 @@ func (u *update) carry(x *item, e edit, edits []edit, to []Name) {
 
 // carryText applies the edits of a text, up to the last, to the successor's.
 func (u *update) carryText(last edit, to *correction) {
-	if len(to.repairs(correctionMark, u.own)) > 0 {
+	if len(to.repairs(marker.Correction, u.own)) > 0 {
 		return
 	}
-	if !u.Begin(to.path, u.markFor(correctionMark, u.own)) {
+	if !u.Begin(to.path, u.markFor(marker.Correction, u.own)) {
 		u.deferred = true
 		return
 	}

@@ -9,6 +9,8 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/anchor"
+	"github.com/p2pnode/p2pnode/crdt/internal/marker"
+	"github.com/p2pnode/p2pnode/crdt/internal/state"
 )
 
 // Users may have edited an insertion before it is withdrawn, or without knowing that it is. Their deletions, their typing
@@ -123,21 +125,21 @@ func (c *correction) planMerge(p *plan, m merge, twins []twin, moved map[int]ele
 
 // isWrittenBy reports whether a commit belongs to a run or to one of its carries.
 func (c *correction) isWrittenBy(run *changeset, n int) bool {
-	return run.has(n) || c.MarkOf(n) == c.markFor(CarryMark, run)
+	return run.has(n) || c.MarkOf(n) == c.markFor(marker.Carry, run)
 }
 
 // isTyped reports whether users have typed a stretch, or a correction has moved their text there.
 func (c *correction) isTyped(s *stretch) bool {
 	mark := c.MarkOf(s.Inserted)
-	return !c.own.has(s.Inserted) && (mark == "" || (strings.HasPrefix(mark, correctionMark) && mark != c.markFor(correctionMark, c.own)))
+	return !c.own.has(s.Inserted) && (mark == "" || (strings.HasPrefix(mark, marker.Correction) && mark != c.markFor(marker.Correction, c.own)))
 }
 
 // wasDeleted reports whether an element was deleted for a user that did not see its counterpart.
 func (c *correction) wasDeleted(e, counterpart element) bool {
-	withdrawal := c.markFor(correctionMark, c.own)
+	withdrawal := c.markFor(marker.Correction, c.own)
 	return !c.own.endsLine() && slices.ContainsFunc(e.Deleted, func(n int) bool {
 		mark := c.MarkOf(n)
-		isRepeated := mark != withdrawal && strings.HasPrefix(mark, correctionMark)
+		isRepeated := mark != withdrawal && strings.HasPrefix(mark, marker.Correction)
 		return (mark == "" || isRepeated) && !c.Graph.Contains([]int{n}, counterpart.Inserted)
 	})
 }
@@ -181,7 +183,7 @@ func (c *correction) movedBefore(merges []merge) map[int]element {
 	}
 
 	moved := make(map[int]element)
-	for _, withdrawal := range c.repairs(correctionMark, c.own) {
+	for _, withdrawal := range c.repairs(marker.Correction, c.own) {
 		originals := where(typed, func(e element) bool { return slices.ContainsFunc(e.Deleted, withdrawal.has) })
 		copies := c.elementsOf(withdrawal)
 		if len(copies) != len(originals) { // it has done more than move them
@@ -240,7 +242,7 @@ func (p *plan) apply(c *correction) {
 	if len(p.deleted)+len(p.moves) == 0 {
 		return
 	}
-	c.plans[PathKey(c.path)] = append(c.plans[PathKey(c.path)], p)
+	c.plans[state.PathKey(c.path)] = append(c.plans[state.PathKey(c.path)], p)
 	p.deletions = slices.Sorted(maps.Keys(p.deleted))
 	slices.SortStableFunc(p.moves, func(a, b move) int { return cmp.Compare(a.to, b.to) })
 
@@ -281,7 +283,7 @@ func (p *plan) shift(pos int) int {
 
 // shifted returns the position of an element after the plans that its text or list has had in this Run.
 func (c *correction) shifted(pos int) int {
-	for _, p := range c.plans[PathKey(c.path)] {
+	for _, p := range c.plans[state.PathKey(c.path)] {
 		pos = p.shift(pos)
 	}
 	return pos

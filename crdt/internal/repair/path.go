@@ -4,30 +4,14 @@ import (
 	"slices"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/state"
 	"github.com/p2pnode/p2pnode/internal/base/docitem"
 )
-
-// PathKey identifies an object.
-func PathKey(path []Name) string {
-	var key []byte
-	for _, n := range path {
-		key = append(append(key, n.Key...), 0xff, byte(n.Kind)) // keys are UTF-8
-	}
-	return string(key)
-}
 
 // beside returns the path of another kind under the same key.
 func beside(path []Name, kind commit.Kind) []Name {
 	last := len(path) - 1
-	return append(slices.Clone(path[:last]), Name{path[last].Key, kind})
-}
-
-// namesOf returns the names that lead to an object of a commit.
-func namesOf(objects []commit.Object, i int) []Name {
-	if i < 0 {
-		return nil
-	}
-	return append(namesOf(objects, objects[i].Parent), Name{objects[i].Key, objects[i].Kind})
+	return append(slices.Clone(path[:last]), Name{Key: path[last].Key, Kind: kind})
 }
 
 // isBelow reports whether a path is another, or leads through it.
@@ -38,7 +22,7 @@ func isBelow(path, above []Name) bool {
 // hasPrefixIn reports whether a set has the PathKey of an object, or of a map above it.
 func hasPrefixIn(path []Name, set map[string]bool) bool {
 	for ; len(path) > 0; path = path[:len(path)-1] {
-		if set[PathKey(path)] {
+		if set[state.PathKey(path)] {
 			return true
 		}
 	}
@@ -73,11 +57,11 @@ func fieldOf(path []Name) []Name {
 }
 
 func liveKeyOf(item []Name) []Name {
-	return append(slices.Clip(item), Name{docitem.LiveKey, commit.Register})
+	return append(slices.Clip(item), Name{Key: docitem.LiveKey, Kind: commit.Register})
 }
 
 func placeOf(item []Name) []Name {
-	return append(slices.Clip(item), Name{docitem.PlaceKey, commit.Register})
+	return append(slices.Clip(item), Name{Key: docitem.PlaceKey, Kind: commit.Register})
 }
 
 // isLiveKey reports whether a path leads to the register that makes an item exist.

@@ -8,6 +8,8 @@ import (
 	"unicode"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/marker"
+	"github.com/p2pnode/p2pnode/crdt/internal/state"
 	"github.com/p2pnode/p2pnode/internal/base/docitem"
 )
 
@@ -130,7 +132,7 @@ func (r *ranking) reading(run *changeset) map[string]Leaf {
 	if r.readings[run] == nil {
 		r.readings[run] = make(map[string]Leaf)
 		for _, leaf := range r.Content(r.before(run)) {
-			r.readings[run][PathKey(leaf.Path)] = leaf
+			r.readings[run][state.PathKey(leaf.Path)] = leaf
 		}
 	}
 	return r.readings[run]
@@ -208,13 +210,13 @@ func (r *ranking) editsOnlySeenBy(run, other *changeset) map[string]bool {
 			}
 			ops := r.Ops(n)
 			for op := range ops.All() {
-				path := namesOf(ops.Objects, op.Object)
+				path := state.NamesOf(ops.Objects, op.Object)
 				switch {
 				case op.Object < 0, op.Code == commit.OpMake, path[0].Key == docitem.NamesKey: // no edit of content
 				case isLiveKey(path): // creating or deleting an item edits all of it
-					edited[PathKey(path[:len(path)-1])] = true
+					edited[state.PathKey(path[:len(path)-1])] = true
 				default:
-					edited[PathKey(path)] = true
+					edited[state.PathKey(path)] = true
 				}
 			}
 		}
@@ -240,19 +242,19 @@ func (r *ranking) revisionsBetween(run, other *changeset) []revision {
 		for key, leaf := range reading {
 			differs := is[key].Data != was[key].Data || is[key].Amount != was[key].Amount
 			if record := recordOf(leaf.Path); differs && hasPrefixIn(leaf.Path, edited) {
-				byRecord[PathKey(record)] = &revision{path: record, was: make(words), is: make(words)}
+				byRecord[state.PathKey(record)] = &revision{path: record, was: make(words), is: make(words)}
 			}
 		}
 	}
 
 	// Collect each record's words, as the two runs have read it.
 	for _, leaf := range is {
-		if v := byRecord[PathKey(recordOf(leaf.Path))]; v != nil {
+		if v := byRecord[state.PathKey(recordOf(leaf.Path))]; v != nil {
 			maps.Copy(v.is, leaf.words())
 		}
 	}
 	for _, leaf := range was {
-		if v := byRecord[PathKey(recordOf(leaf.Path))]; v != nil {
+		if v := byRecord[state.PathKey(recordOf(leaf.Path))]; v != nil {
 			maps.Copy(v.was, leaf.words())
 		}
 	}
@@ -299,7 +301,7 @@ func (r *ranking) compareRevisions(a, b *changeset) comparison {
 
 	written := make(map[string]bool)
 	for _, e := range slices.Concat(a.effects, b.effects) {
-		written[PathKey(fieldOf(e.path))] = true
+		written[state.PathKey(fieldOf(e.path))] = true
 	}
 	decideBy(written)
 	return c
@@ -312,7 +314,7 @@ func (r *ranking) compareEarlier(a, b *changeset) (c comparison) {
 	}
 	for mark, runs := range r.all.runs {
 		x, y := seenOnlyBy(a, b, runs), seenOnlyBy(b, a, runs)
-		if mark != LineEndMark && x != nil && y != nil {
+		if mark != marker.LineEnd && x != nil && y != nil {
 			c.isAhead = c.isAhead || r.compare(x, y).isAhead
 			c.isBehind = c.isBehind || r.compare(x, y).isBehind
 		}
@@ -329,7 +331,7 @@ func fieldsRead(a, b *changeset, c comparison) map[string]bool {
 	read := make(map[string]bool)
 	for _, e := range slices.Concat(a.effects, b.effects) {
 		if e.cleared {
-			read[PathKey(fieldOf(e.path))] = true
+			read[state.PathKey(fieldOf(e.path))] = true
 		}
 	}
 
@@ -340,7 +342,7 @@ func fieldsRead(a, b *changeset, c comparison) map[string]bool {
 	noteQuoted := func(list []revision, newer, older words) {
 		for _, v := range list {
 			if v.gained.meets(newer) || v.lost.meets(older) {
-				read[PathKey(fieldOf(v.path))] = true
+				read[state.PathKey(fieldOf(v.path))] = true
 			}
 		}
 	}

@@ -37,38 +37,17 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/causal"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/anchor"
-	"github.com/p2pnode/p2pnode/crdt/internal/exact"
+	"github.com/p2pnode/p2pnode/crdt/internal/marker"
+	"github.com/p2pnode/p2pnode/crdt/internal/state"
 	"github.com/p2pnode/p2pnode/crdt/sequence"
 )
 
-// The markers of commits. That of a repair continues with ":" and the ID of the first repaired commit.
+// These markers begin like marker.Carry, so that earlier releases take them for repairs.
 const (
-	MigrationMark  = "$migration:" // and the name, which is "" for a conversion
-	CarryMark      = "$carry"
-	correctionMark = "$correction"
-	revivalMark    = "$revival"
-	// These begin like CarryMark, so that earlier releases take them for repairs.
-	updateMark    = CarryMark + ".update"
-	restoreMark   = CarryMark + ".restore"
-	reinstateMark = CarryMark + ".reinstate"
+	updateMark    = marker.Carry + ".update"
+	restoreMark   = marker.Carry + ".restore"
+	reinstateMark = marker.Carry + ".reinstate"
 )
-
-const (
-	// LineEndMark is the marker of the "\n" that a text's last line gets with its first format. It must count once too.
-	LineEndMark = MigrationMark + "$p2pnode.line-end"
-	// RankedKey is a register in the root that each commit of a named migration clears, since release 0.5.0.
-	RankedKey = "$p2pnode.ranked"
-)
-
-// IsNamed reports whether a marker is that of a migration other than a conversion.
-func IsNamed(mark string) bool {
-	return strings.HasPrefix(mark, MigrationMark) && mark != MigrationMark
-}
-
-// IsRepair reports whether a marker is that of a repair.
-func IsRepair(mark string) bool {
-	return strings.HasPrefix(mark, correctionMark) || strings.HasPrefix(mark, CarryMark) || strings.HasPrefix(mark, revivalMark)
-}
 
 // TargetOf returns the commit that a repair's marker names, or the zero ID.
 func TargetOf(mark string) commit.ID {
@@ -128,14 +107,11 @@ type Editor interface {
 type Leaf struct {
 	Path   []Name
 	Data   string // as in an operation
-	Amount exact.Sum
+	Amount state.Sum
 }
 
 // Name identifies an object in its map.
-type Name struct {
-	Key  string
-	Kind commit.Kind
-}
+type Name = state.Name
 
 // Object is the state of an object.
 type Object struct {
@@ -179,7 +155,7 @@ func (o *Object) Leaf(path []Name) Leaf {
 	return Leaf{Path: path, Amount: o.total()}
 }
 
-func (o *Object) total() (sum exact.Sum) {
+func (o *Object) total() (sum state.Sum) {
 	for _, d := range o.Dots {
 		sum.Add(d.Delta)
 	}

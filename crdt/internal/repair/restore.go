@@ -6,7 +6,8 @@ import (
 	"strings"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
-	"github.com/p2pnode/p2pnode/crdt/internal/exact"
+	"github.com/p2pnode/p2pnode/crdt/internal/marker"
+	"github.com/p2pnode/p2pnode/crdt/internal/state"
 )
 
 // An update brings back two kinds of content: what an outdated run has removed, and an insertion that was withdrawn
@@ -18,7 +19,7 @@ func (u *update) removals() {
 	for _, run := range u.runs {
 		for _, e := range run.effects {
 			isRemoval := e.deleted || (e.cleared && !e.set && !e.adds())
-			if key := PathKey(e.path); isRemoval && !seen[key] {
+			if key := state.PathKey(e.path); isRemoval && !seen[key] {
 				seen[key] = true
 				u.restore(run, *e)
 			}
@@ -43,7 +44,7 @@ func (u *update) restore(remover *changeset, e effect) {
 	// Write back each value that the newer run has read and kept.
 	leader := u.best(current)
 	for _, leaf := range u.leavesBelow(remover, e.path) {
-		_, wasKept := u.reading(leader)[PathKey(leaf.Path)]
+		_, wasKept := u.reading(leader)[state.PathKey(leaf.Path)]
 		if !wasKept || leader.removes(leaf.Path) || u.all.removes(leaf.Path, isUnseenEdit) {
 			continue
 		}
@@ -55,7 +56,7 @@ func (u *update) restore(remover *changeset, e effect) {
 		case commit.Counter:
 			// Additions add up, so one steward restores the amount, and the others take back theirs.
 			if u.actor(outdated) != u.own {
-				leaf.Amount = exact.Sum{}
+				leaf.Amount = state.Sum{}
 			}
 			u.settle(restoreMark, leaf.Path, leaf.Amount)
 		default:
@@ -69,7 +70,7 @@ func (u *update) leavesBelow(run *changeset, path []Name) []Leaf {
 	if u.sorted[run] == nil {
 		u.sorted[run] = slices.Sorted(maps.Keys(u.reading(run)))
 	}
-	prefix := PathKey(path)
+	prefix := state.PathKey(path)
 	first, _ := slices.BinarySearch(u.sorted[run], prefix)
 
 	var leaves []Leaf
@@ -85,10 +86,10 @@ func (u *update) leavesBelow(run *changeset, path []Name) []Leaf {
 // restoreElements inserts copies of the elements of a text or list that only outdated runs have deleted.
 func (u *update) restoreElements(path []Name) {
 	c := u.on(u.own, path)
-	if c.target == nil || u.restored[PathKey(path)] {
+	if c.target == nil || u.restored[state.PathKey(path)] {
 		return
 	}
-	u.restored[PathKey(path)] = true // the removals of a map and of its text both lead here
+	u.restored[state.PathKey(path)] = true // the removals of a map and of its text both lead here
 
 	missed, deleters := u.missedElements(c)
 	u.keepCopies(c, restoreMark, missed, deleters)
@@ -125,7 +126,7 @@ func (c *correction) withdrawnSurvivors() (list []element) {
 		return nil
 	}
 
-	withdrawal := c.markFor(correctionMark, c.own)
+	withdrawal := c.markFor(marker.Correction, c.own)
 	isOtherDeletion := func(n int) bool { return c.MarkOf(n) != withdrawal }
 	isOnlyWithdrawn := func(e element) bool { return !e.shown() && !slices.ContainsFunc(e.Deleted, isOtherDeletion) }
 	for _, mine := range k.insertions[c.own] {
@@ -148,7 +149,7 @@ func (u *update) keepCopies(c *correction, mark string, missed []element, runs [
 
 	// Positions refer to the state before this Run, so earlier edits of the object must be accounted for.
 	isUnedited := u.Begin(c.path, u.markFor(mark, u.own))
-	if !isUnedited && len(u.plans[PathKey(c.path)]) == 0 { // only a plan says how it has moved the positions
+	if !isUnedited && len(u.plans[state.PathKey(c.path)]) == 0 { // only a plan says how it has moved the positions
 		u.deferred = true
 		return
 	}
@@ -179,7 +180,7 @@ func (u *update) missedElements(c *correction) (missed []element, deleters []*ch
 		if by := u.outdatedDeleters(c, s, readers); len(by) > 0 {
 			run := by[0]
 			if contents[run] == nil {
-				contents[run] = splitElements(c.target.Kind, u.reading(run)[PathKey(c.path)].Data)
+				contents[run] = splitElements(c.target.Kind, u.reading(run)[state.PathKey(c.path)].Data)
 			}
 			for k := 0; k < s.N && offsets[run]+k < len(contents[run]); k++ {
 				missed = append(missed, element{stretch: s, offset: k, data: contents[run][offsets[run]+k]})

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/marker"
 )
 
 // A removal can void a migration on which valid edits build, among them the corrections that have withdrawn its rivals.
@@ -34,7 +35,7 @@ func (c *correction) revive() {
 		}
 	case c.target == nil || !e.adds():
 	case kind == commit.Counter:
-		c.settle(c.source().added, c.repairs(revivalMark, c.own))
+		c.settle(c.source().added, c.repairs(marker.Revival, c.own))
 	case c.target.ordered():
 		c.reviveSequence()
 	}
@@ -110,7 +111,7 @@ func (c *correction) reviveSequence() {
 
 // standingRevivals returns the revivals that have inserted elements, and that no later one has taken back.
 func (c *correction) standingRevivals() []*changeset {
-	return slices.DeleteFunc(c.repairs(revivalMark, c.own), func(r *changeset) bool {
+	return slices.DeleteFunc(c.repairs(marker.Revival, c.own), func(r *changeset) bool {
 		takesBack := func(n int) bool { return c.MarkOf(n) == r.mark }
 		isTakenBack := func(s stretch) bool { return r.has(s.Inserted) && slices.ContainsFunc(s.Deleted, takesBack) }
 		return !r.on(c.path).adds() || slices.ContainsFunc(c.outline(), isTakenBack)

@@ -5,6 +5,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/marker"
 	"github.com/p2pnode/p2pnode/crdt/sequence"
 	"github.com/p2pnode/p2pnode/internal/base/diff"
 )
@@ -49,7 +50,7 @@ func (c *correction) sequence() {
 // since it may have read that there is nothing to insert.
 func (c *correction) newContest() *contest {
 	rivals := c.rivals()
-	if IsNamed(c.own.mark) {
+	if marker.IsNamed(c.own.mark) {
 		runs := c.all.writersOf(c.all.runsBeside(c.Doc, c.own), c.path)
 		rivals = where(runs, func(s *changeset) bool { return s != c.own })
 	}

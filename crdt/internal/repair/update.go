@@ -4,7 +4,8 @@ import (
 	"slices"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
-	"github.com/p2pnode/p2pnode/crdt/internal/exact"
+	"github.com/p2pnode/p2pnode/crdt/internal/marker"
+	"github.com/p2pnode/p2pnode/crdt/internal/state"
 )
 
 // Of two runs that have written the same, every release withdraws the one that loses as a register's value would. An
@@ -64,10 +65,10 @@ func (u *update) run() {
 			if isSequence && !run.isRanked {
 				u.complete(run, e.path)
 			}
-			if seen[PathKey(e.path)] {
+			if seen[state.PathKey(e.path)] {
 				continue
 			}
-			seen[PathKey(e.path)] = true
+			seen[state.PathKey(e.path)] = true
 
 			switch {
 			case isLiveKey(e.path) && e.set:
@@ -105,7 +106,7 @@ func (u *update) complete(run *changeset, path []Name) {
 	}
 
 	c.isHelping = true
-	c.repair(correctionMark, c.sequence)
+	c.repair(marker.Correction, c.sequence)
 	u.deferred = u.deferred || c.deferred
 }
 
@@ -184,7 +185,7 @@ func (u *update) register(path []Name) {
 	// If the leader has neither set nor removed the register, the value that it has read stands.
 	wanted := leader.on(path).value
 	if wanted == "" && !leader.removes(path) {
-		wanted = u.reading(leader)[PathKey(path)].Data
+		wanted = u.reading(leader)[state.PathKey(path)].Data
 	}
 	u.setRegister(updateMark, path, wanted)
 }
@@ -203,7 +204,7 @@ func (u *update) setRegister(mark string, path []Name, value string) {
 // counter makes a counter show the current run's amount. Corrections leave that of the run with the best rank, so one
 // steward adds the difference, and any other takes back what it has added.
 func (u *update) counter(path []Name) {
-	adds := func(s *changeset) bool { return s.on(path).added != exact.Sum{} }
+	adds := func(s *changeset) bool { return s.on(path).added != state.Sum{} }
 	runs := u.all.writersOf(u.runs, path)
 	standing := u.best(where(runs, adds))
 	c := u.on(u.own, path)
@@ -211,7 +212,7 @@ func (u *update) counter(path []Name) {
 		return // nothing was added, or a user has removed it
 	}
 
-	var wanted exact.Sum
+	var wanted state.Sum
 	current, outdated := u.current(runs, path, func(s *changeset) any { return s.on(path).added })
 	if u.actor(outdated) == u.own {
 		if leader := u.best(where(current, adds)); leader != nil {
@@ -223,7 +224,7 @@ func (u *update) counter(path []Name) {
 }
 
 // settle makes the steward's repairs with one marker contribute an amount to a counter.
-func (u *update) settle(mark string, path []Name, wanted exact.Sum) {
+func (u *update) settle(mark string, path []Name, wanted state.Sum) {
 	c := u.on(u.own, path)
 	if c.target == nil {
 		c.target = &Object{Kind: commit.Counter}

@@ -1,0 +1,41 @@
+package version1
+
+import (
+	"crypto/ed25519"
+
+	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/authority"
+	"github.com/p2pnode/p2pnode/crdt/internal/rules"
+)
+
+// Version 1 has no keys, attachments, amendments or commits of control.
+
+func (r *Rules) IsLocked(int) bool                           { return false }
+func (r *Rules) Locked() int                                 { return 0 }
+func (r *Rules) CheckEdit() error                            { return nil }
+func (r *Rules) HoldsAttachments() bool                      { return false }
+func (r *Rules) Unlocked() bool                              { return false }
+func (r *Rules) Forgot(map[commit.Digest]bool, *rules.Batch) {}
+func (r *Rules) Owes() bool                                  { return false }
+
+func (r *Rules) DraftMerge() *commit.Control          { return nil }
+func (r *Rules) DraftEpoch() (*commit.Control, error) { return nil, nil }
+func (r *Rules) DraftWraps() (*commit.Control, error) { return nil, nil }
+
+func (r *Rules) DraftAmendment(rules.Amendment) (*commit.Control, error) {
+	return nil, rules.ErrVersion
+}
+
+func (r *Rules) EncodeControl(ed25519.PrivateKey, []int, uint64, *commit.Control) (block.Block, error) {
+	return block.Block{}, rules.ErrVersion
+}
+
+func (r *Rules) Roster() *authority.Roster                { return new(authority.Roster) }
+func (r *Rules) Devices() []authority.Member              { return nil }
+func (r *Rules) RemovalProof(commit.Author) []block.Block { return nil }
+func (r *Rules) LostMembers() rules.LostMembers           { return rules.LostMembers{} }
+
+func (r *Rules) LostEdits(func(int) (*commit.Ops, error)) (rules.LostEdits, error) {
+	return rules.LostEdits{}, nil
+}

@@ -1,0 +1,170 @@
+package version2
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/authority"
+	"github.com/p2pnode/p2pnode/crdt/internal/history"
+	"github.com/p2pnode/p2pnode/crdt/internal/rules"
+)
+
+// A recovery voids the lost device's commits that it has not seen. Only a new grant could make them valid, and a keeper
+// could forward that grant without the next removal, so that writers send the device their keys. An owner therefore
+// copies the edits. The copy names the latest originals by commit.OpUndo, which has no effect on another author's commits.
+
+func (p *Rules) LostMembers() (w rules.LostMembers) {
+	for _, r := range p.recoveries() {
+		p.addLostMembers(&w, r)
+	}
+	return w
+}
+
+// recovery is a revocation by the recovery key that was meant to keep all work.
+type recovery struct {
+	commit  int
+	unaware authority.Set // the amendments that do not follow it
+	lost    map[commit.Author]bool
+}
+
+func (p *Rules) recoveries() (list []recovery) {
+	if p.Role(p.replica.Author) < commit.Owner {
+		return nil
+	}
+
+	// Go from the newest amendment back, so that a later recovery with a cut is known first. The devices that it names
+	// do not count as lost.
+	var cuts []*commit.Revocation // they void work on purpose
+	for i, a := range slices.Backward(p.amendments) {
+		x := p.roster.Entry(i).Revocation
+		if x == nil || p.now().Power(i) != commit.Recovery {
+			continue
+		}
+		if len(x.Cut) > 0 {
+			cuts = append(cuts, x)
+			continue
+		}
+
+		// The lost devices are those that the revocation names, among the grants that do not follow it.
+		r := recovery{commit: a.commit, lost: make(map[commit.Author]bool)}
+		for k := range p.amendments {
+			e := p.roster.Entry(k)
+			if e.Past().Has(i) {
+				continue
+			}
+			r.unaware = r.unaware.With(k)
+			for _, g := range e.Grants {
+				if x.Names(g.Card) && !slices.ContainsFunc(cuts, func(cut *commit.Revocation) bool { return cut.Names(g.Card) }) {
+					r.lost[g.Card.Device] = true
+				}
+			}
+		}
+		list = append(list, r)
+	}
+	return list
+}
+
+// addLostMembers compares the members with those that the document would have without a recovery.
+func (p *Rules) addLostMembers(w *rules.LostMembers, r recovery) {
+	now, without := p.now(), p.view(r.unaware)
+	for _, m := range without.Members() {
+		if r.lost[m.By] && now.Role(m.Card.Device) < m.Role && !p.revokedBeyond(r.unaware, m.Card) && !slices.Contains(w.Invited, m) {
+			w.Invited = append(w.Invited, m)
+		}
+	}
+	for i, a := range p.amendments {
+		e := p.roster.Entry(i)
+		if !r.lost[e.Author] || !without.Effective().Has(i) || now.Effective().Has(i) {
+			continue
+		}
+		for _, m := range now.Members() {
+			left, stays := without.Member(m.Card.Device)
+			if !e.Revocation.Names(m.Card) || m.Role <= left.Role || m.Role >= commit.Owner ||
+				p.revokedBeyond(r.unaware, m.Card) || slices.Contains(w.Removed, m) {
+				continue
+			}
+			again := rules.Amendment{Remove: &rules.Removal{Device: m.Card.Device, Cut: p.history.Named(a.cut)}}
+			if stays {
+				again.Grants = []commit.Grant{left.Grant}
+			}
+			w.Removed, w.Removals = append(w.Removed, m), append(w.Removals, again)
+		}
+	}
+}
+
+// revokedBeyond reports whether an effective revocation outside a set names a device, whose role is then settled.
+func (p *Rules) revokedBeyond(s authority.Set, card commit.Card) bool {
+	for i := range p.amendments {
+		if !s.Has(i) && p.now().Effective().Has(i) && p.roster.Entry(i).Revocation.Names(card) {
+			return true
+		}
+	}
+	return false
+}
+
+func (p *Rules) LostEdits(read func(n int) (*commit.Ops, error)) (e rules.LostEdits, _ error) {
+
+	// Find the void edits of lost devices. Leave out those that would be void without the recovery too, and those whose
+	// author had seen it.
+	for _, r := range p.recoveries() {
+		voidAnyway := p.voidIn(p.view(r.unaware))
+		for _, n := range p.voidIn(p.now()) {
+			if r.lost[p.history.AuthorOf(n)] && p.epochOf(n) != (commit.Digest{}) && !history.Has(voidAnyway, n) && !p.history.Graph.Contains([]int{n}, r.commit) {
+				e.Pending = append(e.Pending, n)
+			}
+		}
+	}
+	e.Pending = slices.Compact(slices.Sorted(slices.Values(e.Pending)))
+	if len(e.Pending) == 0 {
+		return e, nil
+	}
+
+	// Drop the edits that a later commit has already applied again. A copy names only its latest originals, and covers
+	// their ancestors too.
+	for n := e.Pending[0]; n < p.history.Graph.Len() && len(e.Pending) > 0; n++ {
+		originals, err := p.originalsOf(n, read)
+		if err != nil {
+			return e, fmt.Errorf("list the lost work of %s: %w", p.history.Doc, err)
+		}
+		valid := !history.Has(p.voidIn(p.now()), n)
+		if len(originals) == 0 {
+			continue
+		}
+		if !valid && !history.Has(e.Pending, n) {
+			continue
+		}
+		covered := func(c int) bool { return p.history.Graph.Contains(originals, c) }
+		if valid { // else the copy was lost in its turn, and stands for its originals
+			e.Copies = append(e.Copies, n)
+			e.Copied = append(e.Copied, slices.DeleteFunc(slices.Clone(e.Pending), func(c int) bool { return !covered(c) })...)
+		}
+		e.Pending = slices.DeleteFunc(e.Pending, covered)
+	}
+	return e, nil
+}
+
+// originalsOf returns the latest edits that commit n has applied again.
+func (p *Rules) originalsOf(n int, read func(n int) (*commit.Ops, error)) ([]int, error) {
+	originals, known := p.originals[n]
+	if known || p.history.IDs[n] == (commit.ID{}) { // the open commit has no ID yet
+		return originals, nil
+	}
+	if p.roleAt(p.history.AuthorOf(n), []int{n}) == commit.Owner {
+		ops, err := read(n)
+		if err != nil {
+			return nil, err
+		}
+		for _, op := range ops.Document {
+			if op.Code != commit.OpUndo {
+				continue
+			}
+			if c, ok := p.history.Number(commit.ID(op.Data)); ok && c < n && p.history.AuthorNumber(c) != p.history.AuthorNumber(n) {
+				originals = append(originals, c)
+			}
+		}
+	}
+	slices.Sort(originals)
+	p.originals[n] = originals
+	return originals, nil
+}

@@ -1,0 +1,165 @@
+package state
+
+import (
+	"slices"
+
+	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/history"
+	"github.com/p2pnode/p2pnode/crdt/pack"
+)
+
+// Map is the content of a Map. It has no state of its own: a child exists while it has any content. So if one
+// author edits a child that another removes concurrently, the child survives with that edit alone.
+type Map struct {
+	Children []*Object // in no order
+	index    *index    // of the children, or nil if they are few
+	alive    int       // the position at which Live has last found a child
+	weight   int       // of the root: see Overhead
+}
+
+func (m *Map) do(*Step, commit.Op) {}
+
+func (m *Map) clear(s *Step) {
+	for _, o := range m.Children {
+		o.clear(s)
+	}
+}
+
+// sweep drops the children that hold no state.
+func (m *Map) sweep() {
+	for at := len(m.Children) - 1; at >= 0; at-- {
+		o := m.Children[at]
+		if below, ok := o.Content.(*Map); ok {
+			below.sweep()
+		}
+		if len(o.Made) == 0 && o.Content.Spent() {
+			m.forget(at)
+		}
+	}
+}
+
+// forget removes the child at a position, which has no children itself.
+func (m *Map) forget(at int) {
+	o := m.Children[at]
+	o.weigh(-o.weight())
+	m.remove(at)
+}
+
+func (m *Map) Live() bool {
+	for i := range m.Children {
+		if at := (m.alive + i) % len(m.Children); m.Children[at].Live() {
+			m.alive = at
+			return true
+		}
+	}
+	return false
+}
+
+func (m *Map) Spent() bool { return len(m.Children) == 0 }
+
+// child returns the child with this name, and creates it if necessary.
+func (m *Map) child(parent *Object, n Name) *Object {
+	o := m.Get(n)
+	if o == nil {
+		o = NewObject(parent, n)
+		m.add(o)
+		o.weigh(o.weight())
+	}
+	return o
+}
+
+// Sorted returns the live children, by key and kind.
+func (m *Map) Sorted() []*Object {
+	var list []*Object
+	for _, o := range m.Children {
+		if o.Live() {
+			list = append(list, o)
+		}
+	}
+	slices.SortFunc(list, func(a, b *Object) int { return a.Name.Compare(b.Name) })
+	return list
+}
+
+func (m *Map) View(h *history.History) any {
+	v := make(map[string]any, len(m.Children))
+	for _, o := range m.Sorted() {
+		if _, ok := v[o.Name.Key]; !ok {
+			v[o.Name.Key] = o.Content.View(h)
+		}
+	}
+	return v
+}
+
+func (m *Map) dump(h *history.History, floor int, b []byte) []byte {
+	for _, o := range m.Sorted() {
+		b = append(pack.AppendSized(b, o.Name.Key), byte(o.Name.Kind))
+		b = dumpDots(h, b, mergeUntil(o.Made, floor))
+		b = pack.AppendSized(b, o.Content.dump(h, floor, nil))
+	}
+	return b
+}
+
+// first returns the object that readers see under a key, or nil.
+func (m *Map) first(key string) *Object {
+	for k := commit.Map; k <= LastKind; k++ {
+		if o := m.Get(Name{key, k}); o != nil && o.Live() {
+			return o
+		}
+	}
+	return nil
+}
+
+func (m *Map) overhead() int { return 0 }
+
+// HasChild reports whether f accepts the name of any child, live or not. It begins with one that is likely to be live.
+func (m *Map) HasChild(f func(Name) bool) bool {
+	for i := range m.Children {
+		if f(m.Children[(m.alive+i)%len(m.Children)].Name) {
+			return true
+		}
+	}
+	return false
+}
+
+func (m *Map) addBlobs(found *Roots) {
+	for _, child := range m.Children {
+		child.Content.addBlobs(found)
+	}
+}
+
+func (m *Map) encode(w *writer) { w.mapping(m) }
+
+func (m *Map) decode(r *restorer, o *Object, depth int) { r.mapping(o, depth+1) }
+
+func (m *Map) foldInto(to *Object, h *history.History) {
+	for _, child := range m.Sorted() {
+		to.Content.(*Map).add(child.fold(to, h))
+	}
+}
+
+func (m *Map) keepOlder(f *Rollback, v Revision) {
+	for _, n := range v.Touched.Names(v.Now, nil) {
+		if child := m.Get(n); child != nil {
+			f.keep(v.Then.Content.(*Map).child(v.Then, n), child, v.Touched.At(n))
+		}
+	}
+}
+
+func (m *Map) bringBack(loss) {}
+
+func (m *Map) wasLive(f *Rollback, v Revision) bool {
+	t := v.Touched
+	for _, n := range t.Names(v.Now, v.Then) {
+		if f.Live(n, m.Get(n), v.Then.Child(n), t.At(n)) {
+			return true
+		}
+	}
+	return !t.Cleared && slices.ContainsFunc(m.Children, func(o *Object) bool { return t.At(o.Name) == nil && o.Live() })
+}
+
+// The children of a map have deltas of their own.
+func (m *Map) describe(*history.History, *Delta) {}
+
+func (m *Map) track(*history.History, bool) tracker { return untracked{} }
+
+func (m *Map) recall(*Rollback, Revision, bool) (tracker, error) { return untracked{}, nil }

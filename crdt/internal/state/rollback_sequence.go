@@ -1,0 +1,112 @@
+package state
+
+import (
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/history"
+)
+
+// Elements reads elements of a text or list, including deleted ones, from the commits that inserted them.
+type Elements[E comparable] struct {
+	rollback *Rollback
+	Object   *Object // as it is now
+	names    []Name  // that lead to it
+	Read     func(o *Object, pos, n int) []E
+	split    func(op commit.Op) []E // returns the elements of an insertion
+
+	// The elements that were read last, which have numbers from first on.
+	first int
+	list  []E
+}
+
+// Hunks returns the differences between the present text or list and its earlier state.
+func (i *Elements[E]) Hunks() (list []Hunk[E], err error) {
+	pos, open := 0, false
+	for _, p := range i.rollback.compare(i.Object) {
+		if p.Is && p.Was {
+			pos, open = pos+p.N, false
+			continue
+		}
+		if !open {
+			list, open = append(list, Hunk[E]{Pos: pos}), true
+		}
+		k := &list[len(list)-1]
+		if p.Is {
+			k.N += p.N
+			pos += p.N
+		} else if k.Back, err = i.Append(k.Back, p.First, p.N); err != nil {
+			return nil, err
+		}
+	}
+	return list, nil
+}
+
+// Earlier returns the whole text or list in its earlier state, given its Hunks.
+func (i *Elements[E]) Earlier(hunks []Hunk[E]) []E {
+	present := func(pos, n int) []E { return i.Read(i.Object, pos, n) }
+	return (&edits[E]{list: hunks, read: present}).whole(i.Object.Sequence().Len())
+}
+
+// Append appends n elements from a number on.
+func (i *Elements[E]) Append(to []E, first, n int) ([]E, error) {
+	for end := first + n; first < end; {
+		if first < i.first || first >= i.first+len(i.list) {
+			if err := i.load(first); err != nil {
+				return nil, fmt.Errorf("read deleted content of %s: %w", i.rollback.state.history.Doc, err)
+			}
+		}
+		part := i.list[first-i.first:]
+		part = part[:min(len(part), end-first)]
+		to = append(to, part...)
+		first += len(part)
+	}
+	return to, nil
+}
+
+// load reads all elements that were inserted by the same commit as this one.
+func (i *Elements[E]) load(element int) error {
+	f := i.rollback
+	seq := i.Object.Sequence()
+	c, first, end := seq.Made(element)
+	i.first, i.list = first, nil
+	if c < 0 {
+		i.loadBase(end)
+		return nil
+	}
+	h := f.state.history
+	ops, err := f.from.Ops(c)
+	if err != nil {
+		return err
+	}
+	i.take(ops, math.MaxInt)
+	if len(i.list) != end-first {
+		// Some insertions were beyond the elements that the author can have seen, and were ignored: see ordered.do.
+		i.take(ops, seq.KnownTo(c, h.Unseen(h.Graph.Prefix(c), h.Graph.Parents(nil, c))))
+	}
+	if len(i.list) != end-first {
+		return fmt.Errorf("commit %s has inserted %d elements, not %d: %w", h.IDs[c], len(i.list), end-first, history.ErrInvalid)
+	}
+	return nil
+}
+
+// take lists the elements that a commit has inserted, if its author had seen known elements.
+func (i *Elements[E]) take(ops *commit.Ops, known int) {
+	i.list = nil
+	for op := range ops.All() {
+		if op.Code == commit.OpInsert && op.Pos-len(i.list) <= known && slices.Equal(NamesOf(ops.Objects, op.Object), i.names) {
+			i.list = append(i.list, i.split(op)...)
+		}
+	}
+}
+
+// loadBase reads the n elements with which the history begins.
+func (i *Elements[E]) loadBase(n int) {
+	f := i.rollback
+	if f.base == nil {
+		f.base, _ = f.from.Origin()
+	}
+	i.list = i.Read(f.base.Descend(i.names), 0, n)
+}
