@@ -46,6 +46,7 @@ type Doc struct {
 	Replayed func()
 
 	blocks   Blocks
+	stored   Source // of the commits in blocks and unopened
 	replica  *rules.Replica
 	waiting  *history.Waiting
 	unopened unopened
@@ -56,15 +57,18 @@ type Doc struct {
 
 // New returns an empty replica of the document id, whose edits are made by author.
 func New(id commit.ID, author commit.Author, blocks Blocks) *Doc {
-	return newDoc(rules.NewReplica(id, author), blocks)
+	return newEmpty(rules.NewReplica(id, author), blocks)
 }
 
-func newDoc(replica *rules.Replica, blocks Blocks) *Doc {
-	d := &Doc{ID: replica.Doc, Author: replica.Author, blocks: blocks, replica: replica}
+func newEmpty(replica *rules.Replica, blocks Blocks) *Doc {
+	r := emptyRules(replica)
+	return newDoc(replica, blocks, r, state.New(state.NewRoot(), r.History(), r, 0))
+}
+
+func newDoc(replica *rules.Replica, blocks Blocks, r rules.Rules, st *state.State) *Doc {
+	d := &Doc{ID: replica.Doc, Author: replica.Author, History: r.History(), Rules: r, State: st, blocks: blocks, replica: replica}
+	d.stored.doc = d
 	d.waiting = history.NewWaiting(d.ID, func(id commit.ID) bool { return d.History.Has(id) })
-	d.Rules = emptyRules(replica)
-	d.History = d.Rules.History()
-	d.State = state.New(state.NewRoot(), d.History, d.Rules, 0)
 	return d
 }
 

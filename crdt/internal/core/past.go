@@ -47,7 +47,7 @@ func (d *Doc) at(version []int, from *Source) (*Doc, error) {
 	for _, s := range slices.Backward(d.History.Unseen(version, nil)) {
 		ids = append(ids, d.History.IDs[s.First:s.End]...)
 	}
-	past := newDoc(d.replica.ForPast(), d.blocks)
+	past := newEmpty(d.replica.ForPast(), d.blocks)
 	if err := past.rebuild(d.Rules.Base(), ids, from); err != nil {
 		return nil, err
 	}

@@ -14,11 +14,11 @@ import (
 
 // origin returns the rules and the root that a replay starts from: those of a base, or empty ones if it is nil. Garbage
 // under the right key, which all writers must have voted for, is an empty root.
-func (d *Doc) origin(base rules.Base) (rules.Rules, *state.Object) {
+func origin(replica *rules.Replica, base rules.Base) (rules.Rules, *state.Object) {
 	if base == nil {
-		return emptyRules(d.replica), state.NewRoot()
+		return emptyRules(replica), state.NewRoot()
 	}
-	r, data := base.Open(d.replica)
+	r, data := base.Open(replica)
 	in := &history.Reader{Reader: pack.NewReader(data), History: r.History()}
 	root := state.Read(in, r.HoldsAttachments())
 	if in.Err() != nil {
@@ -29,7 +29,7 @@ func (d *Doc) origin(base rules.Base) (rules.Rules, *state.Object) {
 
 // Origin implements [state.Commits].
 func (d *Doc) Origin() (root *state.Object, begun int) {
-	r, root := d.origin(d.Rules.Base())
+	r, root := origin(d.replica, d.Rules.Base())
 	return root, r.History().Graph.Len()
 }
 
@@ -46,7 +46,7 @@ func (d *Doc) replace(r rules.Rules, root *state.Object, begun int) {
 // is the first commit or the horizon of the base, which may be nil. A commit that is void at the end is applied as void
 // from the start.
 func (d *Doc) rebuild(base rules.Base, ids []commit.ID, from *Source) error {
-	r, root := d.origin(base)
+	r, root := origin(d.replica, base)
 	h := r.History()
 	begun := h.Graph.Len()
 

@@ -43,26 +43,19 @@ func Restore(snapshot []byte, author commit.Author, blocks Blocks) (*Doc, error)
 	// The reader keeps its first error, which is checked at the end.
 	in := history.NewReader(snapshot)
 	h := in.History
-	d := New(h.Doc, author, blocks)
-	r := readRules(in, d.replica, snapshot)
+	replica := rules.NewReplica(h.Doc, author)
+	r := readRules(in, replica, snapshot)
 	root := state.Read(in, r.HoldsAttachments())
 	if err := in.Err(); err != nil {
-		return nil, fmt.Errorf("restore %s: %w: %w", d.ID, history.ErrSnapshot, err)
+		return nil, fmt.Errorf("restore %s: %w: %w", h.Doc, history.ErrSnapshot, err)
 	}
-	if !h.Compacted() && len(h.IDs) > 0 && h.IDs[0] != d.ID {
-		return nil, fmt.Errorf("restore %s: begins with %s: %w", d.ID, h.IDs[0], history.ErrSnapshot)
+	if !h.Compacted() && len(h.IDs) > 0 && h.IDs[0] != h.Doc {
+		return nil, fmt.Errorf("restore %s: begins with %s: %w", h.Doc, h.IDs[0], history.ErrSnapshot)
 	}
 
-	d.restoreTo(r, root)
+	d := newDoc(replica, blocks, r, state.Restored(root, h, r))
 	d.restored = true
 	return d, nil
-}
-
-// restoreTo gives a new document the rules and the root that were read from storage.
-func (d *Doc) restoreTo(r rules.Rules, root *state.Object) {
-	d.History = r.History()
-	d.Rules = r
-	d.State = state.Restored(root, d.History, r)
 }
 
 // IsRestored reports whether the document was read from a snapshot.

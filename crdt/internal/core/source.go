@@ -21,11 +21,11 @@ type Source struct {
 
 // Source returns a Source for the stored commits, and some fresh ones.
 func (d *Doc) Source(fresh ...block.Block) *Source {
-	s := &Source{doc: d}
+	if len(fresh) == 0 {
+		return &d.stored
+	}
+	s := &Source{doc: d, fresh: make(map[commit.ID]block.Block)}
 	for _, b := range fresh {
-		if s.fresh == nil {
-			s.fresh = make(map[commit.ID]block.Block)
-		}
 		id, _ := commit.IDOf(b.Cid())
 		s.fresh[id] = b
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/internal/rules"
 	"github.com/p2pnode/p2pnode/crdt/internal/rules/version1"
 	"github.com/p2pnode/p2pnode/crdt/internal/rules/version2"
+	"github.com/p2pnode/p2pnode/crdt/internal/state"
 )
 
 // A document's version shows in three places: its commits, its snapshots and its bases. This file reads it from each,
@@ -92,9 +93,9 @@ func Begin(id commit.ID, b rules.SignedBase, author commit.Author, blocks Blocks
 		if err != nil {
 			return nil, fmt.Errorf("begin %s: %w", id, err)
 		}
-		d := New(id, author, blocks)
-		d.restoreTo(d.origin(base))
-		return d, nil
+		replica := rules.NewReplica(id, author)
+		r, root := origin(replica, base)
+		return newDoc(replica, blocks, r, state.Restored(root, r.History(), r)), nil
 	}
 
 	if err := version1.VerifyBase(id, b); err != nil {

@@ -11,8 +11,8 @@ import (
 // a merge rule, for concurrent writers. A local write must be visible, so it first clears the others.
 
 // Replace clears the other kinds under an object's key and under the keys that lead to it. Only a
-// register that the object hides is left, because Doc.Field still reads it. The object then stays
-// while it is empty, so that the old value does not show again.
+// register that the object hides is left, because crdt.Doc.Field still reads it. The object then
+// stays while it is empty, so that the old value does not show again.
 func (tx *Tx) Replace(p *Path) {
 	if tx.Detached() {
 		return

@@ -22,6 +22,9 @@ func (r *Roots) Add(values []byte) {
 
 // Sorted returns the roots in the order of a commit's control.
 func (r Roots) Sorted() (list [][]byte) {
+	if len(r) == 0 {
+		return nil // sorting allocates, and most commits have no attachment
+	}
 	for _, root := range slices.Sorted(maps.Keys(r)) {
 		list = append(list, []byte(root))
 	}
