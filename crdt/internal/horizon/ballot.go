@@ -14,7 +14,7 @@ import (
 // that commit needs the history before H:
 //
 //   - It is no ancestor of H, and has a parent before H.
-//   - It is an amendment that may change the validity of an edit before H. Package crdt decides that.
+//   - It is an amendment that may change the validity of an edit before H. The rules of version 2 decide that.
 //
 // So any writer can cancel a horizon, and a horizon excludes no commit. If it did, a writer could withhold the last
 // vote, hand out a concurrent commit, and later erase all that others had built on that commit.

@@ -13,7 +13,7 @@ const hunksMax = 1 << 10
 type Hunk[E comparable] struct {
 	Pos int // in the present order
 	N   int // the number of inserted elements
-	// The replaced elements are front, reversed, and then back. So they can grow at both ends.
+	// The replaced elements are front, reversed, and then Back. So they can grow at both ends.
 	front, Back []E
 }
 

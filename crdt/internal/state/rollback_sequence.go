@@ -22,7 +22,8 @@ type Elements[E comparable] struct {
 	list  []E
 }
 
-// Hunks returns the differences between the present text or list and its earlier state.
+// Hunks returns the differences between the present text or list and its earlier state. Their Back holds all replaced
+// elements.
 func (i *Elements[E]) Hunks() (list []Hunk[E], err error) {
 	pos, open := 0, false
 	for _, p := range i.rollback.compare(i.Object) {

@@ -12,7 +12,7 @@ type WriteSet struct {
 	Edited   bool // an operation has targeted the object itself
 	Cleared  bool // one has cleared it with its descendants
 	Made     bool // one made it stay while it is empty, or ended that
-	Hidden   bool // none of it is present in any form, so a Rollback.Align has nothing to match
+	Hidden   bool // the present holds no copy of its earlier content, so Rollback.Align does not apply
 	elements map[string]bool
 	Below    map[Name]*WriteSet
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/internal/rules"
 )
 
+// checkControl checks a commit against the membership and the epochs as of its parents.
 func (p *Rules) checkControl(doc commit.ID, c *commit.Commit, control *commit.Control, parents []int) error {
 	before := p.viewAt(parents)
 	switch {
