@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 
@@ -48,7 +47,7 @@ func (s *Store) rebuild(ctx context.Context) (RebuildResult, error) {
 	if err := s.roomForIndex(); err != nil {
 		return RebuildResult{}, err
 	}
-	if err := outfile.Remove(s.cleanPath()); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := s.removeClean(); err != nil {
 		return RebuildResult{}, err
 	}
 	res, err := s.replaceIndex(ctx, s.indexDir())

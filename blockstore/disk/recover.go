@@ -2,6 +2,7 @@ package disk
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io/fs"
 	"os"
@@ -117,11 +118,8 @@ func (s *Store) loadIndex(ctx context.Context, dir string, from origin) error {
 
 	// Remove the record of the last shutdown before any write, so that a crash is not taken for a clean shutdown.
 	if !s.readOnly {
-		if err := outfile.Remove(s.cleanPath()); err == nil {
-			err = volume.SyncDir(s.dir)
-			if err != nil {
-				return err
-			}
+		if err := s.removeClean(); err != nil {
+			return err
 		}
 	}
 
@@ -129,6 +127,18 @@ func (s *Store) loadIndex(ctx context.Context, dir string, from origin) error {
 		return nil
 	}
 	return s.checkIndex(ctx)
+}
+
+// removeClean durably removes the record of a clean shutdown, if there is one.
+func (s *Store) removeClean() error {
+	err := outfile.Remove(s.cleanPath())
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("clear the record of the last shutdown: %w", err)
+	}
+	return volume.SyncDir(s.dir)
 }
 
 // checkIndex makes sure that no entry is missing.

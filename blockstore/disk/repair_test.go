@@ -130,3 +130,28 @@ func TestAnEarlierCloseIsNotTrusted(t *testing.T) {
 	}
 	mustHave(t, open(t, dir, disk.Options{}), bs...)
 }
+
+// A record of a clean shutdown that outlived Open would vouch for the index after a crash.
+func TestOpenFailsIfTheRecordOfTheLastCloseStays(t *testing.T) {
+	dir := t.TempDir()
+	bs := storetest.NewBlocks(t, 1, 100)
+	s := open(t, dir, disk.Options{})
+	put(t, s, bs...)
+	mustClose(t, s)
+
+	// Not even root can remove a folder that has content.
+	record := filepath.Join(dir, "clean")
+	if err := errors.Join(os.Remove(record), os.MkdirAll(filepath.Join(record, "content"), 0o700)); err != nil {
+		t.Fatal(err)
+	}
+	s, err := disk.Open(dir, disk.Options{})
+	if err == nil {
+		s.Close()
+		t.Fatal("the store takes writes beside the record")
+	}
+
+	if err := os.RemoveAll(record); err != nil {
+		t.Fatal(err)
+	}
+	mustHave(t, open(t, dir, disk.Options{}), bs...)
+}
