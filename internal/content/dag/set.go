@@ -21,9 +21,17 @@ type Set struct {
 type Key [16]byte
 
 // KeyOf returns the Key of a block.
-func KeyOf(c cid.Cid) (k Key) {
-	h := c.Hash()
-	copy(k[:], h[max(0, len(h)-len(k)):])
+func KeyOf(c cid.Cid) Key {
+	// A walk asks for each link, and Hash would copy the CID. A usual digest is longer than a Key, and ends the CID.
+	if c.Defined() && c.Prefix().MhLength >= len(Key{}) {
+		return KeyOfHash(c.KeyString())
+	}
+	return KeyOfHash(string(c.Hash()))
+}
+
+// KeyOfHash returns the Key of the block with a multihash.
+func KeyOfHash(hash string) (k Key) {
+	copy(k[:], hash[max(0, len(hash)-len(k)):])
 	return k
 }
 

@@ -112,7 +112,14 @@ func (s *Store) Track(f *os.File, path string) (*File, error) {
 }
 
 // newID begins with the time, so that the records of files that are added and read together are neighbours in the state.
-func newID() string { return fmt.Sprintf("%016X%.10s", uint64(time.Now().UnixNano()), rand.Text()) }
+func newID() string { return formatID(time.Now().UnixNano(), rand.Text()[:idRandomSize]) }
+
+// idRandomSize is the number of random characters that end an ID.
+const idRandomSize = 10
+
+func formatID(nanoseconds int64, random string) string {
+	return fmt.Sprintf("%016X%s", uint64(nanoseconds), random)
+}
 
 // ErrUnreachable means that this process cannot open a file by the path that was given for it.
 var ErrUnreachable = errors.New("the node cannot read that file at that path")

@@ -42,7 +42,12 @@ func (s *Store) openIndex(ctx context.Context) error {
 	return s.index.Rebuild(func() error {
 		s.saved, s.both = totals{}, totals{}
 		defer s.indexTotals()
-		return s.scan(ctx, s.o.State, "", func(r *ref) { s.enter(r, r.file.path) })
+		return s.scan(ctx, s.o.State, func(refs []*ref) error {
+			for _, r := range refs {
+				s.enter(r, r.file.path)
+			}
+			return nil
+		})
 	})
 }
 

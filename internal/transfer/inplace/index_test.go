@@ -67,6 +67,9 @@ func (r *rig) Get(ctx context.Context, key ds.Key) ([]byte, error) {
 
 func (r *rig) Query(ctx context.Context, q query.Query) (query.Results, error) {
 	r.reads++
+	if r.unreadable {
+		return nil, errDisk
+	}
 	return r.Batching.Query(ctx, q)
 }
 
@@ -129,6 +132,19 @@ func TestUnreadableStateIsNoMissingReference(t *testing.T) {
 	}
 }
 
+// A collection asks for the block of every provider record, and the references would be read at random.
+func TestKnownCopyNeedsNoReference(t *testing.T) {
+	r, leaves := newRig(t), newLeaves(t, 2)
+	s := r.store
+	must(t, s.Save(t.Context(), track(t, s, write(t, leaves[:1]), leaves[:1])))
+	must(t, s.Put(t.Context(), leaves[1]))
+	s.index.Drop() // so a lookup would read the state
+	r.reads = 0
+	if size, err := s.Known().Size(t.Context(), leaves[1].Cid()); size != leafSize || err != nil || r.reads > 0 {
+		t.Errorf("got %d, %v after %d reads", size, err, r.reads)
+	}
+}
+
 func TestIndexFollowsAnInterruptedWrite(t *testing.T) {
 	r, leaves := newRig(t), newLeaves(t, 2)
 	rebuild := func() error { r.store.index.Drop(); _, err := r.store.totals(); return err }
@@ -184,7 +200,12 @@ func (m model) compare(t *testing.T, r *rig, leaves []block.Block) {
 			recorded[ref], recorded[ref.file] = true, true
 		}
 	}
+	referred, err := r.store.Referred()
+	must(t, err)
 	for i, b := range leaves {
+		if want := refs[b.Cid()] > 0; referred.Has(b.Cid()) != want {
+			t.Fatalf("leaf %d should be listed: %t", i, want)
+		}
 		tried := 0
 		_ = r.store.try(b.Cid(), errDisk, func(*ref) error { tried++; return errDisk })
 		if want := refs[b.Cid()]; tried != want || serves(t, r.store, b) != (want > 0) || r.store.Refers(b.Cid()) != (want > 0) {

@@ -224,6 +224,22 @@ func (s *Store) listReferred() (cids []cid.Cid, _ error) {
 	return cids, err
 }
 
+// Referred returns all blocks of which Refers is true. It reads the index from start to end, where a call of Refers for
+// each block would read it at random.
+func (s *Store) Referred() (blocks *dag.Set, _ error) {
+	err := s.view(func() error {
+		blocks = new(dag.Set)
+		for hash := range s.refs {
+			blocks.Add(dag.KeyOfHash(hash))
+		}
+		return s.index.Scan(blockTag, func(key, _ string) bool {
+			blocks.Add(dag.KeyOfHash(key[len(blockTag):]))
+			return true
+		})
+	})
+	return blocks, err
+}
+
 // Refers reports whether c has a reference, even if its file cannot be read now. While the state cannot be read, every
 // block may have one.
 func (s *Store) Refers(c cid.Cid) bool {
@@ -241,7 +257,10 @@ func (s *Store) At(path string) []*File {
 	}
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	_ = s.scan(context.Background(), s.o.State, "", note)
+	_ = s.scan(context.Background(), s.o.State, func(refs []*ref) error {
+		note(refs[0])
+		return nil
+	})
 	for _, refs := range s.refs {
 		for _, r := range refs {
 			note(r)

@@ -1,6 +1,7 @@
 package inplace
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"encoding/json"
@@ -60,31 +61,99 @@ func (s *Store) readFile(ctx context.Context, state ds.Read, id string) (*File, 
 	if err != nil && !errors.Is(err, ds.ErrNotFound) {
 		return nil, fmt.Errorf("read the record of an in-place file: %w", err)
 	}
-	var rec fileRecord
-	if json.Unmarshal(text, &rec) != nil {
-		return nil, nil
-	}
-	return &File{store: s, id: id, key: rec.Key, path: string(rec.Path), stamp: rec.Stamp, saved: true}, nil
+	return s.decodeFile(id, text), nil
 }
 
-// scan visits the references of one file in a state, or of all if only is empty. It skips damaged records: their
-// blocks are missing, which verification reports.
-func (s *Store) scan(ctx context.Context, state ds.Read, only string, visit func(*ref)) error {
-	// The keys are sorted by the file's ID, so its references are adjacent, and share one File.
-	var f *File
-	for e, err := range ds.QueryIter(ctx, state, query.Query{Prefix: refsPrefix + only}) {
-		id, name, _ := strings.Cut(strings.TrimPrefix(e.Key, refsPrefix), "/")
-		if err == nil && (f == nil || f.id != id) {
-			f, err = s.readFile(ctx, state, id)
-		}
+// decodeFile returns nil for a damaged record.
+func (s *Store) decodeFile(id string, text []byte) *File {
+	var rec fileRecord
+	if json.Unmarshal(text, &rec) != nil {
+		return nil
+	}
+	return &File{store: s, id: id, key: rec.Key, path: string(rec.Path), stamp: rec.Stamp, saved: true}
+}
+
+// scanFile visits the references of one file in the store's state. It skips damaged records: their blocks are missing,
+// which verification reports.
+func (s *Store) scanFile(ctx context.Context, id string, visit func(*ref)) error {
+	f, err := s.readFile(ctx, s.o.State, id)
+	if f == nil {
+		return cmp.Or(err, ctx.Err())
+	}
+	for e, err := range ds.QueryIter(ctx, s.o.State, query.Query{Prefix: refsPrefix + id}) {
 		if err != nil {
 			return err
 		}
-		c, _ := cid.Decode(name) // decodeRef refuses an undefined one
-		if r := decodeRef(c, e.Value); r != nil && f != nil {
-			r.file = f
+		if r := f.decodeEntry(e); r != nil {
 			visit(r)
 		}
 	}
 	return ctx.Err()
+}
+
+// decodeEntry returns nil for a damaged record.
+func (f *File) decodeEntry(e query.Entry) *ref {
+	c, _ := cid.Decode(e.Key[strings.LastIndexByte(e.Key, '/')+1:]) // decodeRef refuses an undefined one
+	r := decodeRef(c, e.Value)
+	if r != nil {
+		r.file = f
+	}
+	return r
+}
+
+// scan visits the references in a state, file by file, and ends with the first error of visit. Like scanFile it skips
+// damaged records. visit must not keep the slice.
+//
+// Both kinds of records are sorted by the file's ID, so they are read side by side. A lookup for each file would cost
+// more with each level of the database.
+func (s *Store) scan(ctx context.Context, state ds.Read, visit func([]*ref) error) error {
+	sorted := []query.Order{query.OrderByKey{}}
+	files, err := state.Query(ctx, query.Query{Prefix: filesPrefix, Orders: sorted})
+	if err != nil {
+		return err
+	}
+	defer files.Close()
+
+	ahead, more := files.NextSync()
+	find := func(id string) (*File, error) {
+		key := filesPrefix + id
+		for more && ahead.Error == nil && ahead.Key < key {
+			ahead, more = files.NextSync()
+		}
+		if more && ahead.Error == nil && ahead.Key == key {
+			return s.decodeFile(id, ahead.Value), nil
+		}
+		return s.readFile(ctx, state, id) // it may be newer than the listing
+	}
+
+	var f *File
+	var refs []*ref // of f
+	for e, err := range ds.QueryIter(ctx, state, query.Query{Prefix: refsPrefix, Orders: sorted}) {
+		if err != nil {
+			return err
+		}
+
+		id, _, _ := strings.Cut(strings.TrimPrefix(e.Key, refsPrefix), "/")
+		if len(refs) > 0 && f.id != id {
+			if err := visit(refs); err != nil {
+				return err
+			}
+			refs = refs[:0]
+		}
+		if len(refs) == 0 {
+			if f, err = find(id); err != nil {
+				return err
+			}
+		}
+		if f == nil {
+			continue
+		}
+		if r := f.decodeEntry(e); r != nil {
+			refs = append(refs, r)
+		}
+	}
+	if err := ctx.Err(); err != nil || len(refs) == 0 {
+		return err
+	}
+	return visit(refs)
 }

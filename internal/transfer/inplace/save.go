@@ -74,7 +74,7 @@ func (f *File) appendChanges(ctx context.Context, changes []change) ([]change, e
 	// A leaf that the state has already for this file needs no second reference. was is the file as it is recorded.
 	var was *File
 	if f.saved {
-		err := f.store.scan(ctx, f.store.o.State, f.id, func(r *ref) {
+		err := f.store.scanFile(ctx, f.id, func(r *ref) {
 			was = r.file
 			if again := f.refs[r.hash()]; again != nil {
 				f.store.unlink(again)
@@ -110,7 +110,7 @@ func (s *Store) Forget(ctx context.Context, files ...*File) error {
 		if !saved {
 			continue
 		}
-		if err := s.scan(ctx, s.o.State, f.id, func(r *ref) { gone = append(gone, r) }); err != nil {
+		if err := s.scanFile(ctx, f.id, func(r *ref) { gone = append(gone, r) }); err != nil {
 			return fmt.Errorf("forget in-place files: %w", err)
 		}
 	}

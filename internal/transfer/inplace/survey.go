@@ -43,13 +43,28 @@ func (s *Store) LacksCopy(ctx context.Context, c cid.Cid) bool {
 	return errors.Is(err, block.ErrNotFound)
 }
 
+// HasCopy reports whether c has a copy.
+func (s *Store) HasCopy(ctx context.Context, c cid.Cid) (bool, error) {
+	_, err := s.o.Copies.Size(ctx, c)
+	if errors.Is(err, block.ErrNotFound) {
+		return false, nil
+	}
+	return err == nil, err
+}
+
 // Known returns a view whose Size counts a reference as present while its file is away. Access control needs that:
 // a private block that lost its label would be public when its disk came back.
 func (s *Store) Known() blockstore.Store { return known{s} }
 
 type known struct{ *Store }
 
+// Size asks for a copy first. That index is cached while it is read heavily, and the one of the references is not.
 func (k known) Size(ctx context.Context, c cid.Cid) (int, error) {
+	size, copyErr := k.o.Copies.Size(ctx, c)
+	if copyErr == nil {
+		return size, nil
+	}
+
 	r, err := k.anyRef(c)
 	if err != nil {
 		return 0, err
@@ -57,7 +72,7 @@ func (k known) Size(ctx context.Context, c cid.Cid) (int, error) {
 	if r != nil {
 		return r.blockSize(), ctx.Err()
 	}
-	return k.o.Copies.Size(ctx, c)
+	return 0, copyErr
 }
 
 // Survey describes the files on which some blocks depend. The zero value is empty.

@@ -20,25 +20,16 @@ const (
 // Sweep checks the saved references of the wanted blocks, and passes on those that are intact. It goes through the
 // files in the order in which they were added, and so reads the state from start to end and the index not at all.
 func (s *Store) Sweep(ctx context.Context, depth Depth, wanted func(cid.Cid) bool, intact func(c cid.Cid, size int)) error {
-	var leaves []*ref // of one file
-	check := func() {
+	return s.scan(ctx, s.o.State, func(leaves []*ref) error {
+		leaves[0].file.saved = false // keeps this copy from logging: the leaf may be intact in a later file
 		slices.SortFunc(leaves, func(a, b *ref) int { return cmp.Compare(a.offset, b.offset) })
 		for _, r := range leaves {
 			if ctx.Err() == nil && wanted(r.cid) && r.isIntact(depth) {
 				intact(r.cid, r.blockSize())
 			}
 		}
-		leaves = leaves[:0]
-	}
-	err := s.scan(ctx, s.o.State, "", func(r *ref) {
-		if len(leaves) > 0 && leaves[0].file != r.file {
-			check()
-		}
-		r.file.saved = false // keeps this copy from logging: the leaf may be intact in a later file
-		leaves = append(leaves, r)
+		return ctx.Err()
 	})
-	check()
-	return cmp.Or(err, ctx.Err())
 }
 
 func (r *ref) isIntact(depth Depth) bool {
