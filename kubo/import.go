@@ -100,10 +100,11 @@ func (r *Repo) Prepare(ctx context.Context, n *node.Node, o ImportOptions) (*Pla
 		return nil, err
 	}
 
-	// Find the blocks that the node lacks. One that Kubo has both in flatfs and in a user's file counts once.
+	// Find the blocks that the node lacks, or has only in place. One that Kubo has both in flatfs and in a user's file
+	// counts once.
 	err := from.EachBlock(ctx, func(c cid.Cid, size int64) error {
 		_, listed := p.lacking[string(c.Hash())]
-		if stored, _ := adapter.Of(n).CopyIn(ctx, c); !stored && !listed { // Get reports a CID that no block may have
+		if stored, _ := adapter.Of(n).HasCopy(ctx, c); !stored && !listed { // Get reports a CID that no block may have
 			p.lacking[string(c.Hash())], p.size = size, p.size+size
 		}
 		return ctx.Err()

@@ -154,6 +154,36 @@ func TestScopes(t *testing.T) {
 	m.hasAllPins()
 }
 
+// A block that lies only in a user's file needs room like any other, and must not take it before the check.
+func TestPrepareCopiesNoBlockInPlace(t *testing.T) {
+	m := newMove(t)
+	path := filepath.Join(t.TempDir(), "index.html")
+	m.must(os.WriteFile(path, []byte("<p>hello\n"), 0o600))
+	file, err := os.Open(path)
+	m.must(err)
+	defer file.Close()
+	added, err := m.node.Add(t.Context(), file, node.AddOptions{InPlace: true, Profile: build.V0_2015})
+	m.must(err)
+	if added.Cid.String() != index {
+		t.Fatalf("the file is %s, which Kubo lacks", added.Cid)
+	}
+
+	from, err := kubo.OpenRepo(m.kubo)
+	m.must(err)
+	defer from.Close()
+	plan, err := from.Prepare(t.Context(), m.node, kubo.ImportOptions{Progress: m.progress, Problem: func(p kubo.Problem) { t.Error(p) }})
+	m.must(err)
+	if files, err := m.node.InPlace(t.Context(), added.Cid); err != nil || files.Files != 1 || files.Copied != 0 {
+		t.Errorf("after Prepare the file is %+v, %v; want it in place alone", files, err)
+	}
+
+	r, err := plan.Run(t.Context(), m.node)
+	m.must(err)
+	if files, err := m.node.InPlace(t.Context(), added.Cid); err != nil || files.Copied == 0 || r.Blocks != 20 {
+		t.Errorf("after %d blocks the file is %+v, %v; want 20 blocks and a copy", r.Blocks, files, err)
+	}
+}
+
 func TestAnInterruptedImportContinues(t *testing.T) {
 	m := newMove(t)
 	ctx, cancel := context.WithCancel(t.Context())

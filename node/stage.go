@@ -73,6 +73,11 @@ func (n adapterAPI) CheckPublic(ctx context.Context, cids ...cid.Cid) error {
 	})
 }
 
+// HasCopy reports whether the repo itself holds a block, rather than a user's file or nothing. It changes nothing.
+func (n adapterAPI) HasCopy(ctx context.Context, c cid.Cid) (bool, error) {
+	return admitCall(ctx, n.Node, "look for a block", func(ctx context.Context) (bool, error) { return n.files.HasCopy(ctx, c) })
+}
+
 // CopyIn copies the in-place blocks below root into the repo, and reports whether the repo then has the whole DAG. It
 // fetches nothing. The caller holds root.
 func (n adapterAPI) CopyIn(ctx context.Context, root cid.Cid) (bool, error) {
