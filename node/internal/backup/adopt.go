@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"slices"
 	"time"
 
@@ -12,7 +13,6 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/internal/content/dag"
-	"github.com/p2pnode/p2pnode/internal/transfer/inplace"
 	"github.com/p2pnode/p2pnode/node/internal/store/pin"
 	"github.com/p2pnode/p2pnode/node/internal/store/retain"
 )
@@ -47,102 +47,97 @@ func (r *restore) lacksCopy(ctx context.Context, c cid.Cid) bool {
 // of a folder costs only its changes.
 func (r *restore) countMissing(ctx context.Context, root cid.Cid, inPlace bool) (int, error) {
 	whole := &r.whole
+	var isThere func(cid.Cid) bool
 	if inPlace {
-		whole = &r.wholeInPlace
+		whole, isThere = &r.wholeInPlace, r.intact.Has
 	}
-	missing, err := countMissing(ctx, r.stored(inPlace), whole, root)
+	missing, err := countMissing(ctx, r.stored(inPlace), whole, root, isThere)
 	if missing > 0 || err != nil {
 		*whole = dag.Set{} // the walk has added nodes that are not whole
 	}
 	return missing, err
 }
 
-// adoptFiles takes over the references of an old repo into the user's files, as private as its other blocks.
-func (r *restore) adoptFiles(ctx context.Context, old *oldRepo) error {
-	files := r.Collector.Files()
-	if files == nil {
-		return nil
-	}
-	return files.Adopt(ctx, old.state, r.o.Key || old.sameKey, func(cids []cid.Cid) error {
-		r.store.ProtectCids(r.lease, cids)
-		old.blocks, r.inPlace = append(old.blocks, cids...), true
-		return r.hide(ctx, slices.DeleteFunc(slices.Clone(cids), func(c cid.Cid) bool {
-			_, err := files.Known().Size(ctx, c)
-			return err == nil
-		}))
-	})
-}
-
-// findIntact checks the files of all in-place roots at once.
-func (r *restore) findIntact(ctx context.Context, roots []retain.Saved) (err error) {
-	var inPlace []cid.Cid
-	for _, s := range roots {
-		if s.InPlace && !s.Partial && s.Cid.Defined() {
-			inPlace = append(inPlace, s.Cid)
+// trustedRoots yields the old roots that become roots here.
+func (r *restore) trustedRoots() iter.Seq[retain.Saved] {
+	return func(yield func(retain.Saved) bool) {
+		for _, old := range r.repos {
+			for _, s := range old.roots {
+				if !old.outdated && s.Cid.Defined() && !yield(s) {
+					return
+				}
+			}
 		}
 	}
-	r.intact, err = r.Collector.FindIntact(ctx, inplace.Attributes, inPlace)
-	return err
 }
 
-// noteFiles names the files of an in-place root that have changed.
-func (r *restore) noteFiles(ctx context.Context, s retain.Saved) error {
-	v, err := r.Collector.FilesBelow(ctx, s.Cid)
-	if len(v.Problems) > 0 {
-		r.o.Note(fmt.Sprintf("%s %s %s is in place, and %d of its %d files cannot be served until they are restored: %v",
-			s.Kind, s.Cid, s.Name, len(v.Problems), v.Files, v.Problems[0]))
+// listAudiences sorts the trusted roots into public and private ones.
+func (r *restore) listAudiences() {
+	for s := range r.trustedRoots() {
+		if s.Audience == retain.Everyone {
+			r.public = append(r.public, s.Cid)
+		}
+		if s.Audience == retain.TicketHolders || s.MayTurnPrivate {
+			r.private = append(r.private, s.Cid)
+		}
 	}
-	return err
 }
 
 // adoptRoots makes roots for the restored blocks: first the old roots, then pins for content that may have lost its
 // root.
 func (r *restore) adoptRoots(ctx context.Context) error {
-	// Any block of a doubtful repo may have belonged to a lost root, so it counts as an orphan.
-	var trusted, outdated []retain.Saved
-	orphans := r.loose
-	for _, old := range r.repos {
-		if old.outdated {
-			outdated = append(outdated, old.roots...)
-		} else {
-			trusted = append(trusted, old.roots...)
-		}
-		if old.doubtful {
-			orphans = append(orphans, old.blocks...)
-		}
-	}
-
 	// A record without a root withdraws something, so it comes first, and counts even if it is outdated.
-	for _, s := range slices.Concat(trusted, outdated) {
-		if !s.Cid.Defined() {
+	for _, old := range r.repos {
+		for _, s := range old.roots {
+			if s.Cid.Defined() {
+				continue
+			}
 			if _, err := s.Adopt(ctx); err != nil {
 				return fmt.Errorf("%ss: %w", s.Kind, err)
 			}
 		}
 	}
 
-	if err := r.findIntact(ctx, trusted); err != nil {
+	if err := r.findIntact(ctx); err != nil {
 		return err
 	}
-	for _, s := range trusted {
+	for s := range r.trustedRoots() {
 		if err := r.adopt(ctx, s); err != nil {
 			return fmt.Errorf("%s %s: %w", s.Kind, s.Cid, err)
 		}
 	}
 
+	// Any block of a doubtful repo may have belonged to a lost root, so it counts as an orphan.
+	var outdated []retain.Saved
+	orphans := r.loose
+	for _, old := range r.repos {
+		if old.outdated {
+			outdated = append(outdated, old.roots...)
+		}
+		if old.doubtful {
+			orphans = append(orphans, old.blocks...)
+		}
+	}
 	if err := r.pinRest(ctx, outdated, orphans); err != nil {
 		return err
 	}
-	return r.pinBelowDirect(ctx, slices.Concat(trusted, outdated), orphans)
+	return r.pinBelowDirect(ctx, orphans)
+}
+
+// mayHaveOrphans reports whether a block may need a pin although no old root names it.
+func (r *restore) mayHaveOrphans() bool {
+	return len(r.loose) > 0 || slices.ContainsFunc(r.repos, func(old *oldRepo) bool { return old.doubtful })
 }
 
 // pinBelowDirect pins the link targets of directly pinned blocks, if the roots of their repo are in doubt. Such a
 // link keeps nothing, yet makes pinRest pass over its target, whose own pin may be lost.
-func (r *restore) pinBelowDirect(ctx context.Context, roots []retain.Saved, orphans []cid.Cid) error {
+func (r *restore) pinBelowDirect(ctx context.Context, orphans []cid.Cid) error {
 	direct := new(dag.Set)
-	for _, s := range roots {
-		if s.Kind == pin.DirectKind {
-			direct.Visit(s.Cid)
+	for _, old := range r.repos {
+		for _, s := range old.roots {
+			if s.Kind == pin.DirectKind {
+				direct.Visit(s.Cid)
+			}
 		}
 	}
 	from := r.stored(r.inPlace)
@@ -168,17 +163,7 @@ func (r *restore) pinBelowDirect(ctx context.Context, roots []retain.Saved, orph
 
 // adopt makes an old root a root here. If it lacks blocks, its whole parts are pinned instead.
 func (r *restore) adopt(ctx context.Context, s retain.Saved) error {
-	if !s.Cid.Defined() {
-		return nil
-	}
-
 	r.linked.Visit(s.Cid)
-	if s.Audience == retain.Everyone {
-		r.public = append(r.public, s.Cid)
-	}
-	if s.Audience == retain.TicketHolders || s.MayTurnPrivate {
-		r.private = append(r.private, s.Cid)
-	}
 
 	// Unless the root may be partial, it promises all its blocks, so check them. A mutable root is adopted even if some
 	// are missing.

@@ -11,13 +11,17 @@ import (
 	"github.com/p2pnode/p2pnode/internal/content/dag"
 	"github.com/p2pnode/p2pnode/node/internal/access/labels"
 	"github.com/p2pnode/p2pnode/node/internal/store/retain"
+	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
+
+// relabelledMax bounds the changed labels that wait in memory, to about 4 MB.
+const relabelledMax = 32 << 10
 
 // relabel corrects the labels of the restored blocks, which all count as private and added here so far. A block that
 // only public roots reach loses its label, which saves memory. The others get back their labels from the old states.
 func (r *restore) relabel(ctx context.Context) error {
 	public, private := new(dag.Set), new(dag.Set)
-	if err := errors.Join(public.AddPartial(ctx, r.store, r.public...), private.AddPartial(ctx, r.store, r.private...)); err != nil {
+	if err := errors.Join(r.addLabelled(ctx, public, r.public), private.AddPartial(ctx, r.store, r.private...)); err != nil {
 		return err
 	}
 	secret := new(dag.Set)
@@ -29,7 +33,7 @@ func (r *restore) relabel(ctx context.Context) error {
 			return fmt.Errorf("received tickets: %w", err)
 		}
 	}
-	for _, c := range r.hidden {
+	for i, c := range r.hidden {
 		switch {
 		case private.Has(c):
 		case public.Has(c):
@@ -37,12 +41,37 @@ func (r *restore) relabel(ctx context.Context) error {
 		case !secret.Has(c):
 			r.Labels.Withhold(c)
 		}
+		if (i+1)%relabelledMax == 0 {
+			if err := r.Labels.Save(ctx); err != nil {
+				return err
+			}
+		}
 	}
 	if err := r.revealMFS(ctx); err != nil {
 		return fmt.Errorf("MFS: %w", err)
 	}
 	defer r.Labels.Rescan(ctx) // for the roots that were here, and lacked blocks
 	return r.Labels.Save(ctx)
+}
+
+// addLabelled adds the DAGs below roots to a set, without those raw leaves that this restore has not labelled.
+func (r *restore) addLabelled(ctx context.Context, set *dag.Set, roots []cid.Cid) error {
+	hidden := new(dag.Set)
+	for _, c := range r.hidden {
+		hidden.Add(dag.KeyOf(c))
+	}
+
+	w := dag.Walker{Blocks: r.store, Seen: set}
+	for _, root := range roots {
+		err := w.Walk(ctx, root, func(n *dag.Node) error {
+			n.Links = slices.DeleteFunc(n.Links, func(l codec.Link) bool { return l.Cid.Type() == cid.Raw && !hidden.Has(l.Cid) })
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // adoptTickets restores the tickets that an old repo has received, and which blocks came by each. It adds the blocks

@@ -30,7 +30,7 @@ import (
 type oldRepo struct {
 	dir    string
 	lock   *repo.Repo // keeps writers out while the state is read; nil for a repo from a tar
-	blocks []cid.Cid
+	blocks []cid.Cid  // that were restored, but not the public leaves in place: see adoptFiles
 	state  ds.Batching
 	roots  []retain.Saved
 	docs   *replica.Replica // nil if they cannot be listed

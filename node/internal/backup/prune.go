@@ -138,7 +138,7 @@ func (u *update) survey(ctx context.Context, unlisted []string, res *Result) (ne
 	// whole root.
 	seen, from := new(dag.Set), unreliable{blocks: &c, has: c.Has}
 	for _, root := range u.report.Whole {
-		missing, err := countMissing(ctx, from.walker(), seen, root)
+		missing, err := countMissing(ctx, from.walker(), seen, root, nil)
 		if err != nil {
 			return nil, err
 		}
@@ -146,7 +146,7 @@ func (u *update) survey(ctx context.Context, unlisted []string, res *Result) (ne
 	}
 	res.Damaged = max(u.report.Blocks, res.Lost+c.rescued)
 	for _, root := range u.report.Partial {
-		if _, err := countMissing(ctx, from.walker(), seen, root); err != nil {
+		if _, err := countMissing(ctx, from.walker(), seen, root, nil); err != nil {
 			return nil, err
 		}
 	}

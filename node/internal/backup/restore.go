@@ -74,6 +74,7 @@ type restore struct {
 	res     Restored
 	store   *retain.Store
 	lease   *retain.Lease
+	holds   []func()      // each ends the hold on a root
 	scratch *repo.Scratch // nil until one is needed
 
 	batch      []block.Block
@@ -85,7 +86,7 @@ type restore struct {
 	hidden          []cid.Cid // blocks that had no label until this restore
 	public, private []cid.Cid // roots that were restored, by audience
 	repos           []*oldRepo
-	linked          *dag.Set  // blocks that others link to
+	linked          *dag.Set  // blocks that others link to; only orphans are looked up
 	loose           []cid.Cid // blocks of CAR files that belong to no repo
 	named           []cid.Cid // roots in the headers of those files
 	inPlace         bool      // references into files were restored
@@ -121,15 +122,20 @@ func (t Target) Restore(ctx context.Context, paths []string, o Options) (Restore
 	if err := r.flush(ctx); err != nil {
 		return r.res, err
 	}
+	if !r.mayHaveOrphans() {
+		r.linked = new(dag.Set) // it has an entry for each leaf
+	}
+
 	for _, old := range r.repos {
 		old.sameKey = r.hasKeyOf(old)
 		// The blocks are still private, so none is served before the lists that deny it are in place.
 		if err := r.restoreDenylists(old); err != nil {
 			return r.res, fmt.Errorf("denylists: %w", err)
 		}
-		if err := r.adoptFiles(ctx, old); err != nil {
-			return r.res, fmt.Errorf("in-place files: %w", err)
-		}
+	}
+	r.listAudiences()
+	if err := r.adoptFiles(ctx); err != nil {
+		return r.res, fmt.Errorf("in-place files: %w", err)
 	}
 
 	// The roots decide which blocks are public, so they come before the labels.
@@ -150,6 +156,9 @@ func (t Target) Restore(ctx context.Context, paths []string, o Options) (Restore
 
 func (r *restore) close() {
 	r.store.Release(r.lease)
+	for _, drop := range r.holds {
+		drop()
+	}
 	for _, old := range r.repos {
 		old.close()
 	}

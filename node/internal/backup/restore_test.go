@@ -14,11 +14,14 @@ import (
 	"testing"
 
 	"github.com/ipfs/go-cid"
+	ds "github.com/ipfs/go-datastore"
+	"github.com/ipfs/go-datastore/query"
 
 	"github.com/p2pnode/p2pnode/blockstore"
 	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/node/internal/backup"
+	"github.com/p2pnode/p2pnode/node/internal/store/repo"
 )
 
 // A restore makes a pin public only if an intact state says so.
@@ -83,6 +86,44 @@ func TestRestoreReplacesKeyAndSettingsOnlyOnRequest(t *testing.T) {
 	}
 	if _, err := target.Restore(t.Context(), slices.Repeat(paths, 2), node.RestoreOptions{Key: true}); err == nil {
 		t.Error("a key was chosen from two backups")
+	}
+}
+
+// A label costs memory and two writes, and the leaves of a public folder would lose theirs at once.
+func TestRestoreLabelsOnlyThePrivateLeavesInPlace(t *testing.T) {
+	s, dir := newSource(t), t.TempDir()
+	addInPlace := func(text string, o node.AddOptions) cid.Cid {
+		f := ok(os.Open(fileWith(t, []byte(text))))
+		defer f.Close()
+		o.InPlace = true
+		return ok(s.Add(t.Context(), f, o)).Cid
+	}
+	share := node.AddOptions{Share: new(node.ShareOptions)}
+	public, private := addInPlace("public", node.AddOptions{}), addInPlace("private", share)
+	addInPlace("both", share)
+	both := addInPlace("both", node.AddOptions{})
+
+	n := openNode(t, dir)
+	ok(n.Restore(t.Context(), []string{fileWith(t, s.stream().tar())}, node.RestoreOptions{}))
+	for c, want := range map[cid.Cid]bool{public: true, both: true, private: false} {
+		ok(n.Local().Get(t.Context(), c))
+		if _, err := n.Public().Local().Get(t.Context(), c); (err == nil) != want {
+			t.Errorf("%s should be public: %t; got %v", c, want, err)
+		}
+	}
+	must(t, n.Close())
+
+	state := ok(repo.ReadState(repo.StateDir(dir)))
+	defer state.Close()
+	var pages []byte
+	for page, err := range ds.QueryIter(t.Context(), state, query.Query{Prefix: "/private"}) {
+		must(t, err)
+		pages = append(pages, page.Value...)
+	}
+	for c, want := range map[cid.Cid]bool{public: false, both: true, private: true} {
+		if bytes.Contains(pages, c.Hash()) != want {
+			t.Errorf("%s should have had a label: %t", c, want)
+		}
 	}
 }
 

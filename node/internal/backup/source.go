@@ -228,12 +228,12 @@ func (r *run) check(ctx context.Context) error {
 	// The walks share seen, so a missing block counts for one root only. Only in-place roots may rely on the user's
 	// files.
 	seen, lacking := new(dag.Set), make(map[cid.Cid]int)
+	from := unreliable{blocks: r.Disk, has: r.blocks.Has}
 	for i, root := range slices.Concat(r.report.Whole, r.inPlace) {
-		from := unreliable{blocks: r.Disk, has: r.blocks.Has}
-		if i >= len(r.report.Whole) {
-			from.files = r.Collector.Files()
+		if i == len(r.report.Whole) {
+			from.refers = r.listReferences()
 		}
-		missing, err := countMissing(ctx, from.walker(), seen, root)
+		missing, err := countMissing(ctx, from.walker(), seen, root, nil)
 		if err != nil {
 			return err
 		}
@@ -263,6 +263,19 @@ func (r *run) check(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// listReferences returns the test for the blocks that have a reference into a user's file, or nil if none can.
+func (r *run) listReferences() func(cid.Cid) bool {
+	files := r.Collector.Files()
+	if files == nil {
+		return nil
+	}
+	referred, err := files.Referred()
+	if err != nil {
+		return files.Refers // which tries again, and takes a failure for a reference
+	}
+	return referred.Has
 }
 
 func (r *run) begin(name string, size int64) error {

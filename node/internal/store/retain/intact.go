@@ -3,11 +3,14 @@ package retain
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/ipfs/go-cid"
 
+	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/internal/content/dag"
 	"github.com/p2pnode/p2pnode/internal/transfer/inplace"
+	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
 
 // Intact lists leaves that have no copy, and were found in the user's files. A walk need not look those up, which in
@@ -40,18 +43,30 @@ func (k *Collector) FindIntact(ctx context.Context, depth inplace.Depth, roots [
 	if len(roots) == 0 || !k.hasFiles() {
 		return found, nil
 	}
+
+	// List the leaves. Their parents do that and drop the links, so that the walker's set does not hold them too.
+	list := func(c cid.Cid) { found.sizes[dag.KeyOf(c)] = notFound }
+	isListed := func(l codec.Link) bool {
+		isLeaf := l.Cid.Type() == cid.Raw && k.files.LacksCopy(ctx, l.Cid) && block.Check(l.Cid) == nil
+		if isLeaf {
+			list(l.Cid)
+		}
+		return isLeaf
+	}
 	walker := dag.Walker{Blocks: k.store, InPlace: k.files.LacksCopy, Seen: new(dag.Set)}
 	for _, root := range roots {
 		err := walker.Walk(ctx, root, func(n *dag.Node) error {
 			if n.State == dag.InPlace {
-				found.sizes[dag.KeyOf(n.Cid)] = notFound
+				list(n.Cid)
 			}
+			n.Links = slices.DeleteFunc(n.Links, isListed)
 			return nil
 		})
 		if err != nil {
 			return Intact{}, fmt.Errorf("list the in-place files of %s: %w", root, err)
 		}
 	}
+
 	found.others = len(found.sizes)
 	wanted := func(c cid.Cid) bool { return found.sizes[dag.KeyOf(c)] == notFound }
 	err := k.files.Sweep(ctx, depth, wanted, func(c cid.Cid, size int) {

@@ -27,10 +27,11 @@ var (
 
 // Goals for a full repo.
 const (
-	readyMax      = time.Second
-	idleSizeMax   = 200e6
-	smallRatioMax = 2  // of a small operation, to an empty repo
-	wholeRatioMax = 13 // of an operation on all content, to a tenth of it
+	readyMax       = time.Second
+	idleSizeMax    = 200e6
+	restoreSizeMax = 500e6
+	smallRatioMax  = 2  // of a small operation, to an empty repo
+	wholeRatioMax  = 13 // of an operation on all content, to a tenth of it
 )
 
 // TestFullRepo measures the CPU time of real processes, in an empty repo, a tenth of a full one and a full one.
@@ -57,6 +58,7 @@ func TestFullRepo(t *testing.T) {
 	}
 	check("ready", "s", readyMax.Seconds())
 	check("idle", "MB", idleSizeMax/1e6)
+	check("restore's peak", "MB", restoreSizeMax/1e6)
 	for _, name := range []string{"add", "share", "get", "withdraw"} {
 		check(name, "ms", smallRatioMax*runs[0][name])
 	}
@@ -169,7 +171,7 @@ func (b bench) small(own, friends *control.Client) {
 	}
 }
 
-// command records the CPU time of a command and the daemon together.
+// command records the CPU time of a command and the daemon together, and the command's peak memory.
 func (b bench) command(args ...string) {
 	both := func() float64 {
 		var children unix.Rusage
@@ -178,8 +180,26 @@ func (b bench) command(args ...string) {
 	}
 	b.settle()
 	before := both()
-	must(b.t, b.CommandTo(b.t.Context(), io.Discard, args...))
+	p, err := process.Start(b.t.Context(), process.Command{Path: b.Binary, Args: append([]string{"--repo", b.Repo}, args...), Stdout: io.Discard})
+	must(b.t, err)
+	b.figures[args[0]+"'s peak"] = float64(awaitPeak(p)) / 1e6
+	must(b.t, p.Wait())
 	b.figures[args[0]] = both() - before
+}
+
+// awaitPeak returns the peak memory of a process in bytes, as of just before its end. The figure of wait(2) would
+// include the memory of this process, which a child shares until it executes its program.
+func awaitPeak(p *process.Process) (peak int64) {
+	for tick := time.Tick(50 * time.Millisecond); ; {
+		if memory, err := p.Memory(); err == nil { // it fails once the process has ended
+			peak = memory.Peak
+		}
+		select {
+		case <-p.Done():
+			return peak
+		case <-tick:
+		}
+	}
 }
 
 // cpu returns the daemon's CPU time in seconds.
