@@ -182,7 +182,7 @@ durability:
 	$(GO) test -count=1 -timeout 1h ./testground/internal/campaign/durability -durability.full
 	$(GO) test -count=1 -timeout 30m ./blockstore/disk -run '^(TestPowerLoss|TestKill|TestBitFlips)$$' -args -times 40
 	$(GO) test -count=1 -timeout 30m ./node/internal/store/statedb -faults.step 1
-	$(GO) test -count=1 -timeout 30m ./internal/transfer/extract -run Model -model.histories 1000 -model.mirrors 1000
+	$(GO) test -count=1 -timeout 30m ./internal/transfer/extract ./internal/transfer/mirror -run Model -model.histories 1000
 	$(GO) test -count=1 -timeout 30m ./blockstore/disk -run '^TestModel$$' -rapid.checks 200
 
 # Each call on a file fails in turn, in every operation, on Linux. EARLIER may name the binary of an earlier release.

@@ -36,6 +36,7 @@ var layers = [][]string{
 var prohibitions = []struct{ from, to, why string }{
 	{"gateway", "node", "the gateway serves any source of blocks"},
 	{"examples", "internal", "users copy the examples"},
+	{"internal/transfer/assemble", "internal/fsio/outdir", "a job writes only the files that its client has opened"},
 	{"node/internal/store", "node/internal/access", "the store keeps blocks without knowing their readers"},
 	{"node/internal/store", "node/internal/host", "the store works offline"},
 	{"node/internal/host", "node/internal/store", "the host moves bytes and keeps none"},
@@ -81,7 +82,7 @@ func crossesDocumentLayers(from, to string) bool {
 }
 
 // testSupport may use any dependency, and no product code imports it.
-var testSupport = []string{"testground", "internal/testbed"}
+var testSupport = []string{"testground", "internal/testbed", "internal/transfer/transfertest"}
 
 // wrappers lists the folders through which a heavy dependency enters.
 var wrappers = map[string][]string{

@@ -2,8 +2,10 @@
 // a client, in any order, and are served to peers from there. Leaves that an older copy or an interrupted download
 // holds are not fetched.
 //
-// A client opens a [Job] and calls Plan, Reuse and Into until the plan is final, then Fetch, Keep and Close. Package
-// extract is that client; it alone chooses names, and moves the files to them.
+// Read assemble.go first. A client opens a [Job] and calls Plan until the plan is final. Each call is a [Round]: a walk
+// over the tree that names further files. For these the client passes older copies to Reuse, and parts, the unfinished
+// files that the leaves go to, to Into. Then it calls Fetch, Keep and Close. Package extract is that client; it alone
+// chooses names, and moves the files to them.
 //
 // Invariant: a job reads or writes only files that its client has opened for that access and passed to it. It trusts
 // no byte on disk that it has not hashed, so it keeps no state across a crash. No byte of a private offer reaches the

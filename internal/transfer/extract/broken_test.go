@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
+	"github.com/p2pnode/p2pnode/internal/transfer/transfertest"
 )
 
 // broken is an archive that fails after its headers, and in the content of each file.
@@ -38,7 +39,7 @@ func TestBrokenArchiveIsNoEnd(t *testing.T) {
 		} {
 			out := filepath.Join(t.TempDir(), "out")
 			if _, err := extract(&broken{headers, cause}, out, false); !errors.Is(err, cause) || len(delivered(t, out)) > 0 {
-				t.Errorf("%v in %s: wrote %v, %v", cause, headers[len(headers)-1].Name, files(t, out), err)
+				t.Errorf("%v in %s: wrote %v, %v", cause, headers[len(headers)-1].Name, transfertest.Files(t, out), err)
 			}
 		}
 	}

@@ -11,7 +11,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/p2pnode/p2pnode/internal/fsio/outdir"
 	"github.com/p2pnode/p2pnode/internal/transfer/assemble"
+	"github.com/p2pnode/p2pnode/internal/transfer/naming"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
 
@@ -19,18 +21,18 @@ import (
 const compareSize = 256 << 10
 
 // older returns the path on disk that an entry will probably get, and the file there. info is nil if there is none.
-func (u *update) older(e *assemble.Entry) (at string, p place, info fs.FileInfo) {
+func (u *update) older(e *assemble.Entry) (at string, p outdir.Place, info fs.FileInfo) {
 	at = u.target.lone
 	if at == "" {
 		// The plan needs the whole tree, so guess its choice for each name: the first substitute, or a look-alike.
 		var treePath string
 		for name := range strings.SplitSeq(string(e.Path), "/") {
-			if checkEntry(name) != nil {
+			if naming.CheckEntry(name) != nil {
 				return "", p, nil // the checker reports it
 			}
 			treePath = path.Join(treePath, name)
-			if !isPortable(name) && u.volume(path.Join(at, name)).fit(name) != name {
-				name = Substitute(name, 0)
+			if !naming.IsPortable(name) && u.volume(path.Join(at, name)).Fit(name) != name {
+				name = naming.Substitute(name, 0)
 			} else {
 				name = u.spelled(at, treePath)
 			}
@@ -39,9 +41,9 @@ func (u *update) older(e *assemble.Entry) (at string, p place, info fs.FileInfo)
 	}
 
 	if !u.target.absent && !u.target.made {
-		p, info, _ = u.target.find(at) // the planner reports errors
+		p, info, _ = u.target.Find(at) // the planner reports errors
 	}
-	if info != nil && u.o.revision.isRespelled(at) {
+	if info != nil && u.base.Index.isRespelled(at) {
 		return at, p, nil
 	}
 	return at, p, info
@@ -56,12 +58,12 @@ func (u *update) listReplaceable(e *assemble.Entry) {
 	}
 
 	at, p, info := u.older(e)
-	listed := slices.ContainsFunc(j.versions[at], func(v version) bool { return !v.Folder })
+	listed := slices.ContainsFunc(j.versions[at], func(v Version) bool { return !v.Folder })
 	if info != nil && !info.IsDir() && (!listed || u.stage.consents) {
-		sum := checksum(p, info, u.buf)
+		sum := Checksum(p, info, u.buf)
 		// The times are checked last, since the user may save the file while it is read.
-		if info, err := p.lstat(); err == nil && j.predates(info) {
-			j.list(versionOf(at, info, sum))
+		if info, err := p.Attrs(); err == nil && j.predates(info) {
+			j.list(VersionOf(at, info, sum))
 		}
 	}
 }
@@ -74,9 +76,9 @@ func (u *update) endListing() error {
 }
 
 // plan plans a tree against the target, and checks the space of the volumes that are mounted below it.
-func (u *update) plan(tree []assemble.Entry, notes *Result) ([]step, error) {
-	if u.o.revision != nil {
-		tree = u.o.revision.narrow(tree, notes)
+func (u *update) plan(tree []assemble.Entry, notes *Result) ([]Step, error) {
+	if u.base.Select != nil {
+		tree = u.base.Select(tree, notes)
 	}
 	steps, err := plan(tree, u.target.lone, u, u.o, notes)
 	if conflict, ok := errors.AsType[*ConflictError](err); ok {
@@ -87,9 +89,9 @@ func (u *update) plan(tree []assemble.Entry, notes *Result) ([]step, error) {
 	need, dirs := make(map[uint64]int64), make(map[uint64]string)
 	for _, s := range steps {
 		if s.writes() && s.isFile() && !u.target.made {
-			if p, _ := u.target.seek(s.at); !u.stage.isOn(p.folder) {
-				need[deviceOf(p.info)] += spaceFor(s.Entry, 0)
-				dirs[deviceOf(p.info)] = p.abs
+			if p, _ := u.target.Seek(s.At); !u.stage.isOn(p.Folder) {
+				need[outdir.DeviceOf(p.Info)] += spaceFor(s.Entry, 0)
+				dirs[outdir.DeviceOf(p.Info)] = p.Abs
 			}
 		}
 	}
@@ -100,42 +102,42 @@ func (u *update) plan(tree []assemble.Entry, notes *Result) ([]step, error) {
 }
 
 // state implements view.
-func (u *update) state(s step) (state, error) {
-	if r := u.o.revision; s.Held && r.find(string(s.Path)) == r.index.Entries[s.at] {
+func (u *update) state(s Step) (state, error) {
+	if x := u.base.Index; s.Held && x.Find(string(s.Path)) == x.entries[s.At] {
 		return current, nil
 	} else if s.Held { // another entry has taken its substitute
 		return absent, nil
 	}
 
-	p, info, err := u.target.find(s.at)
+	p, info, err := u.target.Find(s.At)
 	switch {
-	case u.target.absent || errors.Is(err, fs.ErrNotExist) || u.o.revision.isRespelled(s.at):
+	case u.target.absent || errors.Is(err, fs.ErrNotExist) || u.base.Index.isRespelled(s.At):
 		return absent, nil
 	case err != nil:
-		return absent, u.target.failure(s.at, err)
+		return absent, u.target.failure(s.At, err)
 	case info.IsDir() != s.isDir():
 		return otherType, nil
 	case s.isDir() || u.isCurrent(s, p, info):
-		if s.isFile() && s.Mode != 0 && s.Mode&^u.umask&keptModes != info.Mode()&keptModes {
+		if s.isFile() && s.Mode != 0 && s.Mode&^u.umask&outdir.KeptModes != info.Mode()&outdir.KeptModes {
 			return otherMode, nil
 		}
 		return current, nil
-	case u.stage.lists(s.at, p, u.buf):
+	case u.stage.lists(s.At, p, u.buf):
 		return outdated, nil
 	}
 	return edited, nil
 }
 
 // isCurrent reports whether a file or link has the content of its entry.
-func (u *update) isCurrent(s step, p place, info fs.FileInfo) bool {
+func (u *update) isCurrent(s Step, p outdir.Place, info fs.FileInfo) bool {
 	if !s.isFile() {
-		target, err := p.Readlink(p.name)
+		target, err := p.Readlink(p.Name)
 		return err == nil && target == string(s.Target)
 	}
 
 	// A file that was compared while the entry was received must still have the same size and time.
 	if v, ok := u.same[string(s.Path)]; ok {
-		return string(v.Path) == s.at && v.resembles(info)
+		return string(v.Path) == s.At && v.Resembles(info)
 	}
 
 	// Any other is compared with its part. Without a part, only two empty files are known to be equal.
@@ -153,8 +155,8 @@ func (u *update) isCurrent(s step, p place, info fs.FileInfo) bool {
 
 // compare reads up to size bytes of r, for as long as the file at p has the same ones. It copies the equal bytes to w,
 // and returns their number and the bytes that it has read from r beyond them, which lie in u.buf.
-func (u *update) compare(p place, r io.Reader, size int64, w io.Writer) (equal int64, beyond []byte, err error) {
-	f, err := p.read()
+func (u *update) compare(p outdir.Place, r io.Reader, size int64, w io.Writer) (equal int64, beyond []byte, err error) {
+	f, err := p.OpenRead()
 	if err != nil {
 		return 0, nil, nil
 	}
@@ -175,21 +177,21 @@ func (u *update) compare(p place, r io.Reader, size int64, w io.Writer) (equal i
 }
 
 // obstacle implements view.
-func (u *update) obstacle(s step, parent *assemble.Entry) string {
-	p, info, _ := u.target.find(s.at)
+func (u *update) obstacle(s Step, parent *assemble.Entry) string {
+	p, info, _ := u.target.Find(s.At)
 	exists, lone := info != nil && !u.target.absent, u.target.lone != ""
 	switch {
 	case exists && info.Mode().Type()&^(fs.ModeDir|fs.ModeSymlink|fs.ModeIrregular) != 0:
 		return "it is a device, pipe or socket"
-	case exists && info.IsDir() && (lone || (s.action == displace && deviceOf(info) != deviceOf(p.info))):
+	case exists && info.IsDir() && (lone || (s.action == displace && outdir.DeviceOf(info) != outdir.DeviceOf(p.Info))):
 		return "a folder has that name"
-	case s.action == replace && lone && isWritable(p):
+	case s.action == replace && lone && outdir.IsWritable(p):
 		return "" // at worst it is overwritten
-	case !isWritable(place{p.folder, "."}) && !mayReopen(p.info, parent):
+	case !outdir.IsWritable(p.At(".")) && !mayReopen(p.Info, parent):
 		return "its folder is read-only, or on a read-only file system"
 	case u.o.Existing == shelve && runtime.GOOS == "windows":
 		return "" // a read-only file can be moved away
-	case exists && s.action != keep && isPinned(p, info):
+	case exists && s.action != keep && outdir.IsPinned(p, info):
 		return "it is immutable, or belongs to another user"
 	}
 	return ""
@@ -197,14 +199,14 @@ func (u *update) obstacle(s step, parent *assemble.Entry) string {
 
 // volume returns the rules for names on the volume of a path. It probes in the stage if that is on the same device, so
 // that a kill leaves no stray file among the user's.
-func (u *update) volume(at string) *volume {
-	p, _ := u.target.seek(at)
-	device, dir := deviceOf(p.info), p.abs
-	if u.stage.isOn(p.folder) {
-		dir = u.stage.top().abs
+func (u *update) volume(at string) *naming.Volume {
+	p, _ := u.target.Seek(at)
+	device, dir := outdir.DeviceOf(p.Info), p.Abs
+	if u.stage.isOn(p.Folder) {
+		dir = u.stage.Top().Abs
 	}
 	if u.target.volumes[device] == nil {
-		u.target.volumes[device] = cmp.Or(u.o.volume, volumeAt(dir))
+		u.target.volumes[device] = cmp.Or(u.o.volume, naming.VolumeAt(dir))
 	}
 	return u.target.volumes[device]
 }

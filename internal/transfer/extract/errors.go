@@ -1,12 +1,15 @@
 package extract
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 )
 
 // conflictsShown is how many conflicts an error names.
 const conflictsShown = 10
+
+var errNoEntry = errors.New("extract: no entry was received")
 
 // ConflictError reports entries that cannot be written. The target is unchanged.
 type ConflictError struct {

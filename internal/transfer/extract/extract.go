@@ -1,28 +1,22 @@
-// Package extract writes a downloaded file or tree to disk. Every download takes the same steps:
+// Package extract writes a downloaded file or tree to disk. Read strategy.go first. Every download takes the same steps:
 //
-//  1. Receive. Files that differ from their older copies go into a stage, from a tar ([To]) or from a node that writes
-//     leaves at their offsets ([Assemble]).
-//  2. Plan. The tree and the disk give one action for each entry, or a conflict.
-//  3. Write. The staged files and the journal are synced, and then the files are renamed.
+//  1. Receive. Each file that differs from its older copy at the target becomes a part, which is an unfinished file in a
+//     hidden folder, the stage. The strategies differ only in this step.
+//  2. Plan. The tree and the disk give one action for each entry, or a conflict (plan.go).
+//  3. Write. The parts and the stage's journal are synced, and then the parts are renamed (write.go).
 //
-// A [Mirror] takes these steps for each version of a tree, and also deletes. An [Inbox] takes single files from
-// strangers, and only creates.
+// [FromTar] and [Assemble] take all three steps. [Revise] is for a caller that keeps an index of the folder, and also
+// deletes. [Stream] passes a tree on to a pipe, and touches no folder.
 //
 // Invariants: no name or symbolic link, in the tree or on disk, causes a write outside the target. A file gets its
-// final name only when it is complete and synced. A file is replaced only if the journal lists its version.
-// No byte of the user's own files is served to a peer, unless the user asks for that.
+// final name only when it is complete and synced. A file is overwritten only if the journal lists its version.
+// No byte of the user's own files is served to a peer, unless the user asks for that (origin.go).
 package extract
 
 import (
-	"cmp"
-	"errors"
 	"io"
-	"io/fs"
-	"time"
 
-	"github.com/p2pnode/p2pnode/internal/base/errno"
-	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
-	"github.com/p2pnode/p2pnode/internal/transfer/assemble"
+	"github.com/p2pnode/p2pnode/internal/transfer/naming"
 )
 
 // Policy is the treatment of an existing file that differs from the downloaded one.
@@ -33,14 +27,23 @@ const (
 	Replace  Policy = iota // unless it was saved after the download began; then as KeepBoth
 	KeepBoth               // it stays, and the downloaded file is written beside it
 	Skip                   // it stays, and the entry is not downloaded
-	shelve                 // of a Mirror: it moves to the trash, or to the kept files
+	shelve                 // of a Revision: it is passed to Base.Shelve
 )
 
-// Options say how a tree is written.
+// Flags are the user's choices that get and follow share. The commands, the list of remembered folders and the options
+// of a mirror all embed this type, so a new field reaches the download without being copied.
+type Flags struct {
+	// Symlinks makes the links that stay inside the target. By default all are skipped.
+	Symlinks bool `json:"symlinks,omitzero"`
+	// SeedExisting lets the node serve the blocks that it takes from the user's own files.
+	SeedExisting bool `json:"seed_existing,omitzero"`
+}
+
+// Options say how a tree is written. They do not change during a download.
 type Options struct {
+	Flags
 	Record
 	Name     string // of a single file, if the target is a folder
-	Symlinks bool   // make the links that stay inside the target; by default all are skipped
 	Existing Policy
 	DryRun   bool      // fill Result.Plan, and change nothing
 	Progress io.Writer // gets a copy of the bytes of every file of a tar; may be nil
@@ -49,12 +52,10 @@ type Options struct {
 	Staging func(path string)
 	// History, unless nil, is that of the target and the sender. The download adds its files.
 	History History
-	// SeedExisting lets the node serve the blocks that it takes from the user's own files.
-	SeedExisting bool
+	// Fault, unless nil, is called between changes to the disk. Tests interrupt a download with it.
+	Fault func() error
 
-	revision *revision    // of a Mirror; or nil
-	fault    func() error // of tests: called between changes to the disk
-	volume   *volume      // of tests: replaces the probes
+	volume *naming.Volume // of tests: replaces the probes
 }
 
 // Result describes a download. Its paths are relative to Out, unless that is a single file.
@@ -66,14 +67,14 @@ type Result struct {
 	New       int    `json:"new"`
 	Replaced  int    `json:"replaced"`
 	Unchanged int    `json:"unchanged"`
-	Deleted   int    `json:"deleted,omitempty"`          // by a Mirror
+	Deleted   int    `json:"deleted,omitempty"`          // by a Revision
 	Existing  int    `json:"skipped_existing,omitempty"` // see Skip
 	Skipped   int    `json:"skipped_links,omitempty"`
 	Parts     int    `json:"skipped_parts,omitempty"` // files that another get had not finished
 	Exposed   int    `json:"exposed,omitempty"`       // private files that the file system opens to others
 
 	LeftOut     []string  `json:"left_out,omitempty"`          // the volume cannot tell their names from other entries'
-	Reserved    []string  `json:"reserved,omitempty"`          // a Mirror has left them out; see StateName
+	Reserved    []string  `json:"reserved,omitempty"`          // a mirror has left them out, since it needs their names
 	Kept        []string  `json:"kept,omitempty"`              // the user's version has stayed
 	Beside      []Renamed `json:"beside,omitempty"`            // the downloaded versions of kept files
 	Moved       []Renamed `json:"moved,omitempty"`             // the user's files and folders that were in the way
@@ -97,127 +98,8 @@ type Change struct {
 	Path   string `json:"path"` // of a folder, with a final slash
 }
 
-// update is one attempt at a download.
-type update struct {
-	o      Options
-	root   assemble.Entry
-	target *target
-	stage  *stage
-	umask  fs.FileMode
-	buf    []byte
-	sparse outfile.Sparse
-	group  *outfile.Group
-	done   Result
-
-	spellings map[string]spellings // by the folder's path on disk
-
-	// By path in the tree:
-	same     map[string]version // older copies that have the entry's bytes
-	staged   map[string]bool    // complete files in the stage
-	sums     map[string]uint64  // their checksums, where known
-	prepared map[string]string  // parts that prepareEarly has completed, with their inheritance.from
-}
-
-// run opens the target and the stage, and calls f to receive and write the tree. The stage stays if a repeated
-// download needs it.
-func run(t *target, root assemble.Entry, o Options, f func(*update) error) (Result, error) {
-	o.Began = cmp.Or(o.Began, time.Now())
-	o.Progress = cmp.Or(o.Progress, io.Discard)
-	if o.fault == nil {
-		o.fault = func() error { return nil }
-	}
-	u := &update{
-		o:         o,
-		root:      root,
-		target:    t,
-		stage:     new(stage),
-		umask:     outfile.Umask(),
-		buf:       make([]byte, 2*compareSize),
-		done:      Result{Out: t.out, IsFolder: t.lone == "", Renamed: t.renamed},
-		same:      make(map[string]version),
-		sums:      make(map[string]uint64),
-		staged:    make(map[string]bool),
-		group:     outfile.NewGroup(),
-		prepared:  make(map[string]string),
-		spellings: make(map[string]spellings),
-	}
-
-	defer t.close()
-	defer u.stage.close()
-	if err := t.open(root, o.DryRun); err != nil {
-		return u.done, err
-	}
-
-	err := u.openStage()
-	if err == nil {
-		err = cmp.Or(f(u), u.group.Flush()) // a failure may leave parts open
-	}
-	if !o.DryRun {
-		err = errors.Join(err, u.end(err))
-	}
-	return u.done, err
-}
-
-// isRefused reports whether a first attempt that failed in this way has left nothing that a retry needs: no data, and
-// no file to protect.
-func (u *update) isRefused(failure error) bool {
-	// A single file that goes through the repo can resume from there, so its part only takes space. The journal still
-	// matters if it guards an older copy.
-	if errno.Is(failure, errno.DiskFull) && u.target.lone != "" && !u.o.InPlace {
-		return !HasOlder(u.target.out)
-	}
-
-	if errors.As(failure, new(*NameError)) || errors.Is(failure, assemble.ErrUnsuitable) {
-		return true
-	}
-	return len(u.staged) == 0 && (errors.As(failure, new(*SpaceError)) || errors.As(failure, new(*ConflictError)))
-}
-
-// end removes the stage of a download that is complete, or was refused at its first attempt.
-func (u *update) end(failure error) (err error) {
-	// The journal must outlive a download that has kept a file of the user's, or a retry would replace that file.
-	complete := failure == nil && len(u.done.Kept) == 0
-	if complete || (!u.stage.resumed && u.isRefused(failure)) {
-		err = u.stage.remove()
-		if errno.Is(err, errno.InUse) { // another program holds the stage open: report it, but do not fail
-			u.done.Stages = append(u.done.Stages, u.stage.Stage)
-			err = nil
-		}
-	}
-
-	// The top folder gets its final mode and time last, since the stage may have been inside it.
-	if u.target.reopened || u.stage.Reopened || (complete && u.stage.Made) {
-		err = errors.Join(err, finishFolder(u.target.top(), &u.root, true))
-	}
-
-	if failure != nil && u.target.made {
-		u.target.close()
-		_ = outfile.Remove(u.target.dir) // only if it is empty
-	}
-	return err
-}
-
-// deliver plans the received tree, and writes it.
-func (u *update) deliver(tree []assemble.Entry) ([]step, error) {
-	steps, err := u.plan(tree, &u.done)
-	if err == nil && !u.o.DryRun {
-		err = u.write(steps)
-	}
-	if err != nil {
-		return nil, err
-	}
-
-	for _, s := range steps {
-		u.done.count(s, u.target.shown(s.at), u.o.DryRun)
-	}
-	if u.o.History != nil && u.target.lone == "" && !u.o.DryRun {
-		u.remember(steps)
-	}
-	return steps, nil
-}
-
 // count adds a step to the result. With list, a step that changes something also goes into Plan.
-func (r *Result) count(s step, path string, list bool) {
+func (r *Result) count(s Step, path string, list bool) {
 	var files *int
 	switch s.action {
 	case create, displace:

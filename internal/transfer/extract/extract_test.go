@@ -14,8 +14,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/p2pnode/p2pnode/internal/fsio/outdir"
 	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
 	"github.com/p2pnode/p2pnode/internal/testbed"
+	"github.com/p2pnode/p2pnode/internal/transfer/transfertest"
 )
 
 // entry is one entry of an archive that a test makes.
@@ -54,33 +56,13 @@ func archiveOf(t *testing.T, entries ...entry) *tar.Reader {
 	return tar.NewReader(&buf)
 }
 
-// files lists what lies below dir, folders with a slash.
-func files(t *testing.T, dir string) []string {
-	t.Helper()
-	var names []string
-	err := filepath.WalkDir(dir, func(name string, d fs.DirEntry, err error) error {
-		rel, _ := filepath.Rel(dir, name)
-		if rel = filepath.ToSlash(rel); d != nil && d.IsDir() {
-			rel += "/"
-		}
-		if rel != "./" {
-			names = append(names, rel)
-		}
-		return err
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return names
-}
-
 // delivered is files without the stages.
 func delivered(t *testing.T, dir string) []string {
-	return slices.DeleteFunc(files(t, dir), func(name string) bool { return strings.HasPrefix(name, outfile.StagePrefix) })
+	return slices.DeleteFunc(transfertest.Files(t, dir), func(name string) bool { return strings.HasPrefix(name, outfile.StagePrefix) })
 }
 
 func extract(a Archive, out string, symlinks bool) (Result, error) {
-	return To(out, a, Options{Name: "base", Symlinks: symlinks})
+	return FromTar(out, a, Options{Name: "base", Flags: Flags{Symlinks: symlinks}})
 }
 
 // Whatever a directory is called inside, nothing lands outside of the target,
@@ -108,9 +90,9 @@ func TestHostileNames(t *testing.T) {
 				a = devices{a}
 			}
 			if _, err := extract(a, out, true); err == nil {
-				t.Errorf("no error; wrote %v", files(t, parent))
+				t.Errorf("no error; wrote %v", transfertest.Files(t, parent))
 			}
-			for _, name := range files(t, parent) {
+			for _, name := range transfertest.Files(t, parent) {
 				if !strings.HasPrefix(name, "out/") || strings.Contains(name, outfile.TempPrefix) || strings.HasSuffix(name, "escaped") {
 					t.Errorf("left %s", name)
 				}
@@ -148,14 +130,14 @@ func TestExtractTree(t *testing.T) {
 	if done.Files != 3 || done.Bytes != 9 || done.Skipped != 0 {
 		t.Errorf("done: %+v", done)
 	}
-	if got, want := files(t, out), []string{"a", "d/", "d/b", "d/up", "z"}; !slices.Equal(got, want) {
+	if got, want := transfertest.Files(t, out), []string{"a", "d/", "d/b", "d/up", "z"}; !slices.Equal(got, want) {
 		t.Errorf("wrote %v, want %v", got, want)
 	}
 	info, err := os.Stat(filepath.Join(out, "a"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	if info.Mode()&^(fs.ModePerm&^keptModes) != 0o640&keptModes { // without setuid and setgid
+	if info.Mode()&^(fs.ModePerm&^outdir.KeptModes) != 0o640&outdir.KeptModes { // without setuid and setgid
 		t.Errorf("mode %v", info.Mode())
 	}
 	if !info.ModTime().Equal(when) {
@@ -277,7 +259,7 @@ func TestExtractOverWhatIsThere(t *testing.T) {
 	}
 	done := ok(extract(archiveOf(t, dirEntry("."), dirEntry("away"), entry{name: "away/x", text: "1"}, entry{name: "d"}, dirEntry("old")), out, false))
 	want := []string{"away/", "away/x", "away" + oldTag, "d", "d" + oldTag + "/", "d" + oldTag + "/new", "link", "old/", "old" + oldTag}
-	if got := files(t, out); !slices.Equal(got, want) || len(done.Moved) != 3 {
+	if got := transfertest.Files(t, out); !slices.Equal(got, want) || len(done.Moved) != 3 {
 		t.Errorf("after changes of type: %q, %+v", got, done)
 	}
 }
@@ -289,10 +271,10 @@ func TestExtractFile(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if got := files(t, dir); !slices.Equal(got, []string{"base", "new"}) {
+	if got := transfertest.Files(t, dir); !slices.Equal(got, []string{"base", "new"}) {
 		t.Errorf("wrote %v", got)
 	}
-	if _, err := extract(archiveOf(t, entry{name: ".", text: "x"}), filepath.Join(dir, "no", "where"), false); err != nil || !slices.Contains(files(t, dir), "no/where") {
+	if _, err := extract(archiveOf(t, entry{name: ".", text: "x"}), filepath.Join(dir, "no", "where"), false); err != nil || !slices.Contains(transfertest.Files(t, dir), "no/where") {
 		t.Errorf("missing folder: %v", err)
 	}
 }
@@ -323,7 +305,7 @@ func FuzzExtract(f *testing.F) {
 			{Name: second, Typeflag: tar.TypeSymlink, Linkname: target}, {Name: first + "/" + second, Typeflag: tar.TypeReg},
 		}}
 		_, _ = extract(a, filepath.Join(parent, "out"), true) // most are refused
-		for _, name := range files(t, parent) {
+		for _, name := range transfertest.Files(t, parent) {
 			if !strings.HasPrefix(name, "out/") {
 				t.Errorf("left %s", name)
 			}
@@ -359,7 +341,7 @@ func TestNamesLikeParts(t *testing.T) {
 	const part, folder = outfile.TempPrefix + "ABCDEFGHIJ", outfile.TempPrefix + "KLMNOPQRST/"
 	out := t.TempDir()
 	done, err := extract(archiveOf(t, dirEntry("."), entry{name: part}, entry{name: part + ".bak"}, dirEntry(folder)), out, false)
-	if got := files(t, out); err != nil || done.Parts != 1 || !slices.Equal(got, []string{part + ".bak", folder}) {
+	if got := transfertest.Files(t, out); err != nil || done.Parts != 1 || !slices.Equal(got, []string{part + ".bak", folder}) {
 		t.Errorf("wrote %q: %+v, %v", got, done, err)
 	}
 }

@@ -14,17 +14,18 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/p2pnode/p2pnode/internal/fsio/infile"
+	"github.com/p2pnode/p2pnode/internal/fsio/outdir"
 )
 
 const (
-	journalName = "journal"
+	journalName = outdir.LockName // the open journal locks its stage on Windows
 	// lineSizeMax bounds a line of the journal in bytes. The deepest path fits.
 	lineSizeMax = 1 << 20
 	// clockSlack covers FAT, which rounds times to two seconds. A volume that is further off has a clock of its own.
 	clockSlack = 3 * time.Second
-	// rereadSizeMax is the size in bytes up to which unchanged times are not trusted: a small file can be saved twice
+	// RereadSizeMax is the size in bytes up to which unchanged times are not trusted: a small file can be saved twice
 	// within one tick of the volume's clock.
-	rereadSizeMax = 1 << 20
+	RereadSizeMax = 1 << 20
 )
 
 // Record describes a download.
@@ -42,16 +43,16 @@ type Unfinished struct {
 	Record
 	Lone     []byte `json:"lone,omitempty"`     // the name of a single file
 	Made     bool   `json:"made,omitempty"`     // the download has created the target
-	Reopened bool   `json:"reopened,omitempty"` // see folder.reopen
+	Reopened bool   `json:"reopened,omitempty"` // see reopen
 	Empty    bool   `json:"empty,omitempty"`    // the target had no files at first
 	Surveyed bool   `json:"surveyed,omitempty"` // the replaceable files are all listed; see endListing
 	Private  bool   `json:"private,omitempty"`  // the parts may have bytes of the user's own files
 	Stage    string `json:"-"`                  // the path
 }
 
-// A version is a file or link that a download may replace: the user has agreed to that, or the download has written
+// A Version is a file or link that a download may replace: the user has agreed to that, or the download has written
 // it. The version of a folder says that finishFolder must narrow its mode.
-type version struct {
+type Version struct {
 	Path    []byte `json:"path"` // on disk
 	Folder  bool   `json:"folder,omitempty"`
 	Size    int64  `json:"size"`
@@ -60,24 +61,25 @@ type version struct {
 	Sum     uint64 `json:"sum,omitempty"` // of the content, which tells an edit from a chmod; 0 is unknown
 }
 
-func versionOf(at string, info fs.FileInfo, sum uint64) version {
-	return version{Path: []byte(at), Size: info.Size(), ModTime: info.ModTime().UnixNano(), Changed: infile.ChangeTime(info).UnixNano(), Sum: sum}
+// VersionOf returns the version of the file with those attributes.
+func VersionOf(at string, info fs.FileInfo, sum uint64) Version {
+	return Version{Path: []byte(at), Size: info.Size(), ModTime: info.ModTime().UnixNano(), Changed: infile.ChangeTime(info).UnixNano(), Sum: sum}
 }
 
-// resembles reports whether a file has the version's size and modification time.
-func (v version) resembles(info fs.FileInfo) bool {
+// Resembles reports whether a file has the version's size and modification time.
+func (v Version) Resembles(info fs.FileInfo) bool {
 	return !v.Folder && !info.IsDir() && v.Size == info.Size() && v.ModTime == info.ModTime().UnixNano()
 }
 
 func linkSum(target string) uint64 { return ^xxhash.Sum64String(target) }
 
-// checksum returns the sum of a file or link, or 0 if it cannot be read.
-func checksum(p place, info fs.FileInfo, buf []byte) uint64 {
+// Checksum returns the sum of a file or link, or 0 if it cannot be read.
+func Checksum(p outdir.Place, info fs.FileInfo, buf []byte) uint64 {
 	if !info.Mode().IsRegular() {
-		target, _ := p.Readlink(p.name)
+		target, _ := p.Readlink(p.Name)
 		return linkSum(target)
 	}
-	f, err := p.read()
+	f, err := p.OpenRead()
 	if err != nil {
 		return 0
 	}
@@ -93,7 +95,7 @@ func checksum(p place, info fs.FileInfo, buf []byte) uint64 {
 // never costs a file, since a version that the journal does not list is kept.
 type journal struct {
 	Unfinished
-	versions map[string][]version // by path
+	versions map[string][]Version // by path
 	skew     time.Duration        // of the volume's clock
 	file     *os.File             // nil in a dry run
 	out      *bufio.Writer
@@ -101,11 +103,11 @@ type journal struct {
 
 type line struct {
 	Download *Unfinished `json:"download,omitempty"` // the last one counts
-	Version  *version    `json:"version,omitempty"`
+	Version  *Version    `json:"version,omitempty"`
 }
 
 func newJournal() journal {
-	return journal{versions: make(map[string][]version), out: bufio.NewWriter(io.Discard)}
+	return journal{versions: make(map[string][]Version), out: bufio.NewWriter(io.Discard)}
 }
 
 // readJournal reads the journal of a stage. Without one, the download began at the stage's time.
@@ -115,7 +117,7 @@ func readJournal(stage string) journal {
 		j.Began = info.ModTime()
 	}
 
-	if f, err := openClaimed(filepath.Join(stage, journalName)); err == nil {
+	if f, err := outdir.OpenClaimed(filepath.Join(stage, journalName)); err == nil {
 		defer f.Close()
 		lines := bufio.NewScanner(f)
 		for lines.Buffer(nil, lineSizeMax); lines.Scan(); {
@@ -159,19 +161,19 @@ func (j *journal) save() error {
 	return j.out.Flush()
 }
 
-func (j *journal) list(v version) {
+func (j *journal) list(v Version) {
 	j.versions[string(v.Path)] = append(j.versions[string(v.Path)], v)
 	j.write(line{Version: &v})
 }
 
 // lists reports whether the file at p is a listed version of a path.
-func (j *journal) lists(at string, p place, buf []byte) bool {
-	info, err := p.lstat()
-	sum := sync.OnceValue(func() uint64 { return checksum(p, info, buf) })
-	return err == nil && slices.ContainsFunc(j.versions[at], func(v version) bool {
+func (j *journal) lists(at string, p outdir.Place, buf []byte) bool {
+	info, err := p.Attrs()
+	sum := sync.OnceValue(func() uint64 { return Checksum(p, info, buf) })
+	return err == nil && slices.ContainsFunc(j.versions[at], func(v Version) bool {
 		// Size and time must do if the sum is unknown. They also spare the read of a large file that nothing has touched.
-		if v.Sum == 0 || (v.Size > rereadSizeMax && v.Changed == infile.ChangeTime(info).UnixNano()) {
-			return v.resembles(info)
+		if v.Sum == 0 || (v.Size > RereadSizeMax && v.Changed == infile.ChangeTime(info).UnixNano()) {
+			return v.Resembles(info)
 		}
 		return v.Size == info.Size() && v.Sum == sum()
 	})

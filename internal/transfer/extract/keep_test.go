@@ -7,6 +7,8 @@ import (
 	"runtime"
 	"slices"
 	"testing"
+
+	"github.com/p2pnode/p2pnode/internal/transfer/transfertest"
 )
 
 func TestKeep(t *testing.T) {
@@ -29,7 +31,7 @@ func TestKeep(t *testing.T) {
 	tree := archiveOf(t, dirEntry("."), entry{name: "equal", text: "text"}, entry{name: "longer", text: "text"},
 		entry{name: "other", text: "text"}, entry{name: "link for a file", text: "text"}, entry{name: "new", text: "text"},
 		entry{name: "equal link", link: "other"}, entry{name: "other link", link: "new"})
-	done, err := To(out, tree, Options{Symlinks: true, Existing: KeepBoth})
+	done, err := FromTar(out, tree, Options{Flags: Flags{Symlinks: true}, Existing: KeepBoth})
 	if want := []string{"longer", "other", "link for a file", "other link"}; err != nil || done.Files != 2 || !slices.Equal(done.Kept, want) {
 		t.Errorf("%+v, %v", done, err)
 	}
@@ -52,10 +54,10 @@ func TestKeepFileSavedDuringDownload(t *testing.T) {
 	for _, entries := range [][]entry{{{name: "base", text: "text"}}, {dirEntry("."), {name: "base", text: "text"}}} {
 		out := t.TempDir()
 		name := filepath.Join(out, "base")
-		done, err := To(out, archiveOf(t, entries...), Options{Name: "base", Progress: saving(name)})
+		done, err := FromTar(out, archiveOf(t, entries...), Options{Name: "base", Progress: saving(name)})
 		got, failed := os.ReadFile(name)
 		if err := errors.Join(err, failed); err != nil || string(got) != "mine" || len(done.Kept) != 1 || !slices.Equal(delivered(t, out), []string{"base", "base" + newTag}) {
-			t.Errorf("%q, %+v, %v, %v", got, done, files(t, out), err)
+			t.Errorf("%q, %+v, %v, %v", got, done, transfertest.Files(t, out), err)
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/p2pnode/p2pnode/internal/testbed"
+	"github.com/p2pnode/p2pnode/internal/transfer/transfertest"
 )
 
 // A link that leads outside is skipped, and what else there is comes.
@@ -25,7 +26,7 @@ func TestLinksStayInside(t *testing.T) {
 		if err != nil || done.Skipped != 1 {
 			t.Errorf("%s: %+v, %v", what, done, err)
 		}
-		if got := files(t, out); !slices.Equal(got, []string{"file", "good"}) {
+		if got := transfertest.Files(t, out); !slices.Equal(got, []string{"file", "good"}) {
 			t.Errorf("%s: wrote %v", what, got)
 		}
 	}
@@ -34,8 +35,8 @@ func TestLinksStayInside(t *testing.T) {
 func TestLinksAreSkipped(t *testing.T) {
 	out := filepath.Join(t.TempDir(), "out")
 	done, err := extract(archiveOf(t, dirEntry("."), entry{name: "l", link: "/etc/passwd"}), out, false)
-	if err != nil || done.Skipped != 1 || len(files(t, out)) != 0 {
-		t.Errorf("%+v, %v, wrote %v", done, err, files(t, out))
+	if err != nil || done.Skipped != 1 || len(transfertest.Files(t, out)) != 0 {
+		t.Errorf("%+v, %v, wrote %v", done, err, transfertest.Files(t, out))
 	}
 }
 

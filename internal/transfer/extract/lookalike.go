@@ -4,74 +4,25 @@ import (
 	"cmp"
 	"os"
 	"path"
-	"path/filepath"
-	"slices"
-
-	"golang.org/x/text/unicode/norm"
 
 	"github.com/p2pnode/p2pnode/internal/fsio/filename"
 	"github.com/p2pnode/p2pnode/internal/transfer/assemble"
-	"github.com/p2pnode/p2pnode/unixfs"
+	"github.com/p2pnode/p2pnode/internal/transfer/naming"
 )
 
 // Two files of a folder must not seem to have the same name. So an entry whose name is not on the disk takes the place
 // of a file or folder that looks the same, by the rule of package filename, and the name on the disk stays. Twins, which
 // are entries that look like each other, keep their exact names.
 
-// spellings are the names in a folder that are not ASCII, by their filename.Key.
-type spellings map[string][]string
-
-func spellingsIn(dir string) (s spellings) {
-	for _, name := range namesIn(dir, 0) {
-		if filename.IsASCII(name) || isUnfinished(name, unixfs.TypeFile) {
-			continue
-		}
-		if s == nil {
-			s = make(spellings)
-		}
-		key := filename.Key(name)
-		s[key] = append(s[key], name)
-	}
-	return s
-}
-
-// forms returns the Unicode forms of a name. A disk that ignores letter case finds them in any case.
-func forms(name string) []string {
-	return slices.Compact([]string{filename.Key(name), name, norm.NFD.String(name)})
-}
-
-// choose returns a name if it exists, or else the first one that exists and looks like it, or else the name again.
-func (s spellings) choose(name string, exists func(name string) bool) string {
-	listed := s[filename.Key(name)]
-	if (filename.IsASCII(name) && listed == nil) || exists(name) {
-		return name
-	}
-
-	for _, other := range append(forms(name), slices.Sorted(slices.Values(listed))...) {
-		if other != name && CheckName(other) == nil && exists(other) {
-			return other
-		}
-	}
-	return name
-}
-
-// spelledIn returns a name as the folder dir spells it.
-func spelledIn(dir, name string) string {
-	return spellingsIn(dir).choose(name, func(name string) bool {
-		_, err := os.Lstat(filepath.Join(dir, name))
-		return err == nil
-	})
-}
-
-// spelled returns the last name of a path in the tree as the folder dir of the target spells it. A mirror keeps the
-// names that it has chosen, and takes none of its other entries for a look-alike.
+// spelled returns the last name of a path in the tree as the folder dir of the target spells it. An indexed entry keeps
+// its name, and is never taken for the look-alike of another.
 func (u *update) spelled(dir, treePath string) string {
-	name, r := path.Base(treePath), u.o.revision
+	name, x := path.Base(treePath), u.base.Index
 	if u.target.absent || u.target.made {
 		return name
 	}
-	if r != nil && r.find(treePath) != nil {
-		if chosen := path.Base(cmp.Or(r.substitutes[treePath], treePath)); filename.Fold(chosen) == filename.Fold(name) {
+	if x.Find(treePath) != nil {
+		if chosen := path.Base(cmp.Or(x.substitutes[treePath], treePath)); filename.Fold(chosen) == filename.Fold(name) {
 			return chosen
 		}
 		return name
@@ -79,14 +30,14 @@ func (u *update) spelled(dir, treePath string) string {
 
 	if _, listed := u.spellings[dir]; !listed {
 		u.spellings[dir] = nil
-		if p, err := u.target.seek(path.Join(dir, name)); err == nil {
-			u.spellings[dir] = spellingsIn(p.abs)
+		if p, err := u.target.Seek(path.Join(dir, name)); err == nil {
+			u.spellings[dir] = naming.SpellingsIn(p.Abs)
 		}
 	}
-	return u.spellings[dir].choose(name, func(other string) bool {
+	return u.spellings[dir].Choose(name, func(other string) bool {
 		at := path.Join(dir, other)
-		_, _, err := u.target.find(at)
-		return err == nil && (other == name || r == nil || r.index.Entries[at] == nil)
+		_, _, err := u.target.Find(at)
+		return err == nil && (other == name || x.entries[at] == nil)
 	})
 }
 
@@ -125,9 +76,9 @@ func twinsOf(tree []assemble.Entry) map[string]bool {
 
 // recoverTwin amends the step of a file that was not received because a look-alike was taken for its older copy. Only
 // the whole tree has shown that the look-alike belongs to a twin.
-func (w *writer) recoverTwin(s *step) error {
+func (w *writer) recoverTwin(s *Step) error {
 	at, older, info := w.older(s.Entry)
-	if info == nil || at == s.at {
+	if info == nil || at == s.At {
 		return nil
 	}
 	if w.o.Existing == Skip {
@@ -135,12 +86,12 @@ func (w *writer) recoverTwin(s *step) error {
 		return nil
 	}
 	same, found := w.same[string(s.Path)]
-	if !found || !same.resembles(info) {
+	if !found || !same.Resembles(info) {
 		return nil
 	}
 
 	// The look-alike has this entry's bytes, so copy it to the part. The copy counts only if the file has not changed.
-	from, err := older.read()
+	from, err := older.OpenRead()
 	if err != nil {
 		return err
 	}
@@ -154,6 +105,6 @@ func (w *writer) recoverTwin(s *step) error {
 	}
 
 	info, err = from.Stat()
-	w.staged[string(s.Path)] = err == nil && same.resembles(info)
+	w.staged[string(s.Path)] = err == nil && same.Resembles(info)
 	return nil
 }

@@ -2,14 +2,11 @@ package extract
 
 import (
 	"path/filepath"
-	"strings"
 	"testing"
-)
 
-// spell replaces C by a composed letter, D by the decomposed one, and M by a direction mark.
-func spell(text string) string {
-	return strings.NewReplacer("C", "\u00e4", "D", "a\u0308", "M", "\u200f").Replace(text)
-}
+	"github.com/p2pnode/p2pnode/internal/transfer/naming"
+	"github.com/p2pnode/p2pnode/internal/transfer/transfertest"
+)
 
 func TestALookalikeIsTheOlderCopy(t *testing.T) {
 	for name, c := range map[string]struct {
@@ -32,16 +29,16 @@ func TestALookalikeIsTheOlderCopy(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			eachWay(t, func(t *testing.T, d download, out string) {
-				for at, text := range treeOf(spell(c.disk)) {
-					put(out, at, string(text))
+				for at, text := range transfertest.TreeOf(transfertest.Spell(c.disk)) {
+					transfertest.Put(out, at, string(text))
 				}
 				o := Options{Existing: c.existing}
-				o.Began = begin(out)
-				done := ok(d.run(t, treeOf(spell(c.tree)), out, o))
+				o.Began = transfertest.Begin(out)
+				done := ok(d.run(t, transfertest.TreeOf(transfertest.Spell(c.tree)), out, o))
 				if len(done.Kept) > 0 {
 					ok(0, RemoveStage(StagesIn(out)[0].Stage))
 				}
-				wantContent(t, out, treeOf(spell(c.want)))
+				wantContent(t, out, transfertest.TreeOf(transfertest.Spell(c.want)))
 			})
 		})
 	}
@@ -49,31 +46,15 @@ func TestALookalikeIsTheOlderCopy(t *testing.T) {
 
 func TestASingleFileTakesTheNameOfItsLookalike(t *testing.T) {
 	out := t.TempDir()
-	put(out, spell("D"), "old")
-	if got := Fit(out, spell("C")); got != spell("D") {
+	transfertest.Put(out, transfertest.Spell("D"), "old")
+	if got := naming.Fit(out, transfertest.Spell("C")); got != transfertest.Spell("D") {
 		t.Errorf("the name is %+q", got)
 	}
 
-	o := Options{Name: spell("C")}
-	o.Began = begin(out)
-	done := ok(To(out, archiveOf(t, entry{name: ".", text: "new"}), o))
-	if wantContent(t, out, treeOf(spell("D=new"))); done.Out != filepath.Join(out, spell("D")) {
+	o := Options{Name: transfertest.Spell("C")}
+	o.Began = transfertest.Begin(out)
+	done := ok(FromTar(out, archiveOf(t, entry{name: ".", text: "new"}), o))
+	if wantContent(t, out, transfertest.TreeOf(transfertest.Spell("D=new"))); done.Out != filepath.Join(out, transfertest.Spell("D")) {
 		t.Errorf("the file is said to be at %+q", done.Out)
-	}
-}
-
-func TestAMirrorKeepsTheNameOfALookalike(t *testing.T) {
-	f := newFollower(t)
-	put(f.out, spell("D/a"), "1")
-	f.sync(treeOf(spell("C/a=1 C/b=2 xC=3")))
-	f.want(spell("D/a=1 D/b=2 xC=3"))
-
-	f.restart()
-	f.sync(treeOf(spell("C/a=1 C/b=4 xD=3")))
-	f.want(spell("D/a=1 D/b=4 xD=3 trash:D/b=2 trash:xC=3"))
-
-	f.sync(treeOf(spell("C/a=1 C/b=4 D/a=5 xD=3")))
-	if got := f.contents(spell("C/")); len(got) != 2 || f.contents(spell("D/"))[spell("D/a")] != "5" {
-		t.Errorf("with a twin, the folder has %q", f.contents(""))
 	}
 }

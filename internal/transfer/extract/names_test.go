@@ -15,14 +15,16 @@ import (
 	"unicode/utf8"
 
 	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
+	"github.com/p2pnode/p2pnode/internal/transfer/naming"
+	"github.com/p2pnode/p2pnode/internal/transfer/transfertest"
 )
 
 // toStick extracts as if out were on exFAT.
 func toStick(t *testing.T, out string, o Options, entries ...entry) Result {
 	t.Helper()
-	o.volume = volumeAt(out)
-	o.volume.likeWindows, o.volume.onlyUTF8, o.volume.noLinks = always(true), always(true), always(true)
-	done, err := To(out, archiveOf(t, entries...), o)
+	o.volume = naming.VolumeAt(out)
+	o.volume.LikeWindows, o.volume.OnlyUTF8, o.volume.NoLinks = always(true), always(true), always(true)
+	done, err := FromTar(out, archiveOf(t, entries...), o)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -30,7 +32,7 @@ func toStick(t *testing.T, out string, o Options, entries ...entry) Result {
 }
 
 func TestRefusedNamesArriveRenamed(t *testing.T) {
-	names := []string{Substitute("a:b", 0), "a:b", "a?b", "a_b", "q*", strings.ToUpper(Substitute("q*", 0)), "dot.", "space ", "...", "CON", "nul.tar.gz",
+	names := []string{naming.Substitute("a:b", 0), "a:b", "a?b", "a_b", "q*", strings.ToUpper(naming.Substitute("q*", 0)), "dot.", "space ", "...", "CON", "nul.tar.gz",
 		"com1 .txt", "tab\t", `..\..\up`, "C:", "caf\xe9", strings.Repeat("語", 200) + ":.txt", "CONSOLE", "d:/in?.txt", "d:/plain"}
 	entries := []entry{dirEntry(".")}
 	for _, name := range names {
@@ -41,16 +43,16 @@ func TestRefusedNamesArriveRenamed(t *testing.T) {
 	}
 	entries = append(entries, entry{name: "link", link: "a_b"})
 	out := filepath.Join(t.TempDir(), "out")
-	done := toStick(t, out, Options{Symlinks: true}, entries...)
+	done := toStick(t, out, Options{Flags: Flags{Symlinks: true}}, entries...)
 	if done.Files != len(names) || len(done.LeftOut) > 0 || !slices.Equal(done.Unlinked, []string{"link"}) {
 		t.Errorf("done: %+v", done)
 	}
-	onDisk := map[string]string{"d:/plain": Substitute("d:", 0) + "/plain"}
+	onDisk := map[string]string{"d:/plain": naming.Substitute("d:", 0) + "/plain"}
 	for _, name := range []string{names[0], "a_b", "CONSOLE"} {
 		onDisk[name] = name
 	}
 	for _, r := range done.Renamed {
-		if base := filepath.Base(r.To); onDisk[r.From] != "" || windowsRefuses(base) || !utf8.ValidString(base) || len(base) > nameSizeSafe {
+		if base := filepath.Base(r.To); onDisk[r.From] != "" || naming.WindowsRefuses(base) || !utf8.ValidString(base) || len(base) > naming.SizeSafe {
 			t.Errorf("renamed %q to %q", r.From, r.To)
 		}
 		onDisk[r.From] = r.To
@@ -60,10 +62,10 @@ func TestRefusedNamesArriveRenamed(t *testing.T) {
 			t.Errorf("%q at %q: %q, %v", name, onDisk[name], text, err)
 		}
 	}
-	before := files(t, filepath.Dir(out))
-	again := toStick(t, out, Options{Symlinks: true, Existing: KeepBoth}, entries...)
+	before := transfertest.Files(t, filepath.Dir(out))
+	again := toStick(t, out, Options{Flags: Flags{Symlinks: true}, Existing: KeepBoth}, entries...)
 	done.New, done.Unchanged = 0, done.New
-	if after := files(t, filepath.Dir(out)); !reflect.DeepEqual(again, done) || !slices.Equal(before, after) {
+	if after := transfertest.Files(t, filepath.Dir(out)); !reflect.DeepEqual(again, done) || !slices.Equal(before, after) {
 		t.Errorf("a repeated get: %+v, and wrote %q", again, after)
 	}
 }
@@ -78,7 +80,7 @@ func TestOnlyRefusedNamesChange(t *testing.T) {
 	if err != nil || len(done.Renamed) != 1 || !strings.HasSuffix(done.Renamed[0].To, ".txt") {
 		t.Fatalf("%+v, %v", done, err)
 	}
-	if got := files(t, out); !slices.Equal(got, []string{"CON", "a:b.", done.Renamed[0].To}) {
+	if got := transfertest.Files(t, out); !slices.Equal(got, []string{"CON", "a:b.", done.Renamed[0].To}) {
 		t.Errorf("wrote %q", got)
 	}
 	if _, err := extract(archiveOf(t, dirEntry(".")), filepath.Join(out, long), false); err == nil || !strings.Contains(err.Error(), "does not allow") {
@@ -89,7 +91,7 @@ func TestOnlyRefusedNamesChange(t *testing.T) {
 func TestFileIntoFolder(t *testing.T) {
 	dir := t.TempDir()
 	done := toStick(t, dir+"/new/inbox/", Options{Name: "10:30.txt"}, entry{name: "x", text: "x"})
-	if got := files(t, dir); len(done.Renamed) != 1 || !slices.Equal(got, []string{"new/", "new/inbox/", "new/inbox/" + done.Renamed[0].To}) {
+	if got := transfertest.Files(t, dir); len(done.Renamed) != 1 || !slices.Equal(got, []string{"new/", "new/inbox/", "new/inbox/" + done.Renamed[0].To}) {
 		t.Errorf("wrote %q: %+v", got, done)
 	}
 	if _, err := extract(archiveOf(t, entry{name: "x"}), done.Out+"/", false); !errors.As(err, new(*TargetError)) {
@@ -98,8 +100,8 @@ func TestFileIntoFolder(t *testing.T) {
 	if err := os.Symlink("../outside", filepath.Join(dir, "new", "base")); err != nil {
 		t.Skip(err)
 	}
-	if _, err := extract(archiveOf(t, entry{name: "x"}), dir+"/new", false); err != nil || slices.Contains(files(t, dir), "outside") {
-		t.Errorf("through a link in the folder: %q, %v", files(t, dir), err)
+	if _, err := extract(archiveOf(t, entry{name: "x"}), dir+"/new", false); err != nil || slices.Contains(transfertest.Files(t, dir), "outside") {
+		t.Errorf("through a link in the folder: %q, %v", transfertest.Files(t, dir), err)
 	}
 }
 
@@ -112,7 +114,7 @@ func TestStreamOmitsStages(t *testing.T) {
 		dirEntry("d"), entry{name: shouted, link: "."}, entry{name: "d/z", text: "kept"})
 
 	var buf bytes.Buffer
-	done, err := Stream(&buf, tree, Options{Symlinks: true}, func() error { return nil })
+	done, err := Stream(&buf, tree, Options{Flags: Flags{Symlinks: true}}, func() error { return nil })
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -134,7 +136,7 @@ func TestStreamFolder(t *testing.T) {
 	var buf bytes.Buffer
 	proceed := func() error { return nil }
 	done, err := Stream(&buf, archiveOf(t, dirEntry("."), dirEntry("d"), entry{name: "d/run", text: "x", mode: 0o6777},
-		entry{name: "in", link: "d"}, entry{name: "key", mode: 0o600}, entry{name: "out", link: "../x"}), Options{Symlinks: true}, proceed)
+		entry{name: "in", link: "d"}, entry{name: "key", mode: 0o600}, entry{name: "out", link: "../x"}), Options{Flags: Flags{Symlinks: true}}, proceed)
 	if err != nil || done.Files != 2 || done.Skipped != 1 {
 		t.Fatalf("%+v, %v", done, err)
 	}
@@ -150,7 +152,7 @@ func TestStreamFolder(t *testing.T) {
 		t.Errorf("entries %v, want %v", modes, want)
 	}
 	for _, bad := range [][]entry{{{name: "../x"}}, {{name: "/x"}}, {dirEntry("..")}, {{name: "a", link: "."}, {name: "a/x"}}, {{name: "a", link: "."}, dirEntry("a")}} {
-		_, err := Stream(io.Discard, archiveOf(t, append([]entry{dirEntry(".")}, bad...)...), Options{Symlinks: true}, proceed)
+		_, err := Stream(io.Discard, archiveOf(t, append([]entry{dirEntry(".")}, bad...)...), Options{Flags: Flags{Symlinks: true}}, proceed)
 		if !errors.As(err, new(*NameError)) {
 			t.Errorf("%+v: %v", bad, err)
 		}

@@ -51,27 +51,27 @@ func (s suggester) Put(ctx context.Context, blocks ...block.Block) error {
 	return nil
 }
 
-// suggest rebuilds the older copies of a shallow round's folders as the sender has probably built them. A wrong guess
+// suggest rebuilds the older copies of the root's folders as the sender has probably built them. A wrong guess
 // or a failure only means that nodes are fetched.
-func (a *assembly) suggest(ctx context.Context, round assemble.Round) {
+func (a *assembly) suggest(ctx context.Context) {
 	if len(a.o.History) == 0 {
 		return
 	}
 
 	var o build.Options
-	if round.Cid.Version() == 0 {
+	if a.first.Cid.Version() == 0 {
 		o.Profile = build.V0_2015
 	}
 	tree := build.NewTree(suggester{a.node}, o)
 
 	// The size of an entry is that of its DAG, or 0 if the node needs no suggestion for it. It limits the work.
-	for _, e := range round.Files {
+	for _, e := range a.first.Files {
 		top, _, info := a.older(&e)
 		if info == nil || !info.IsDir() || e.Size == 0 {
 			continue
 		}
 		budget := 2 * e.Size
-		_ = fs.WalkDir(a.target.top().FS(), top, func(at string, _ fs.DirEntry, _ error) error {
+		_ = fs.WalkDir(a.target.Top().FS(), top, func(at string, _ fs.DirEntry, _ error) error {
 			budget -= linkSize + a.rebuild(ctx, tree, at)
 			if budget < 0 {
 				return fs.SkipAll
@@ -84,13 +84,13 @@ func (a *assembly) suggest(ctx context.Context, round assemble.Round) {
 
 // rebuild adds a path to tree, unless it is a foreign or large file, and returns the bytes that it has read.
 func (a *assembly) rebuild(ctx context.Context, tree *build.Tree, at string) int64 {
-	p, info, err := a.target.find(at)
+	p, info, err := a.target.Find(at)
 	if err != nil {
 		return 0
 	}
 	if !info.IsDir() {
-		if v, origin := a.inspect(at, p, info); origin == foreign {
-			return min(v.Size, rereadSizeMax)
+		if v, origin := a.origins.inspect(at, p, info); origin == foreign {
+			return min(v.Size, RereadSizeMax)
 		}
 	}
 
@@ -107,10 +107,10 @@ func (a *assembly) rebuild(ctx context.Context, tree *build.Tree, at string) int
 	case info.IsDir():
 		_ = tree.Dir(at, mode, mtime)
 	case !info.Mode().IsRegular():
-		target, _ := p.Readlink(p.name)
+		target, _ := p.Readlink(p.Name)
 		_, _ = tree.Symlink(ctx, at, target, mtime)
 	case info.Size() <= rebuiltSizeMax:
-		if f, err := p.read(); err == nil {
+		if f, err := p.OpenRead(); err == nil {
 			defer f.Close()
 			_, _ = tree.File(ctx, at, f, mode, mtime)
 			return info.Size()
@@ -123,10 +123,6 @@ func (a *assembly) rebuild(ctx context.Context, tree *build.Tree, at string) int
 // to the node. One offer for each is enough, since the node takes any leaf of the tree from any offer. Hidden files are
 // left alone.
 func (a *assembly) offerRenamed(ctx context.Context, tree []assemble.Entry) error {
-	if len(a.o.History) == 0 && a.o.revision == nil {
-		return nil
-	}
-
 	wanted, compared := make(map[int64]int), make(map[string]int64) // IDs by size; sizes by path
 	for _, e := range a.pending {
 		wanted[e.Size] = e.ID
@@ -135,7 +131,7 @@ func (a *assembly) offerRenamed(ctx context.Context, tree []assemble.Entry) erro
 
 	var offers []assemble.Offer
 	flush := func() error {
-		_, err := a.supply(ctx, offers)
+		_, err := a.offer(ctx, offers)
 		for _, o := range offers {
 			o.File.Close()
 		}
@@ -144,7 +140,7 @@ func (a *assembly) offerRenamed(ctx context.Context, tree []assemble.Entry) erro
 	}
 
 	budget := 2*len(tree) + strangersMax
-	err := fs.WalkDir(a.target.top().FS(), ".", func(at string, d fs.DirEntry, err error) error {
+	err := fs.WalkDir(a.target.Top().FS(), ".", func(at string, d fs.DirEntry, err error) error {
 		budget--
 		_, same := a.same[at]
 		switch {
@@ -158,18 +154,18 @@ func (a *assembly) offerRenamed(ctx context.Context, tree []assemble.Entry) erro
 			return nil
 		}
 
-		// Skip a file of an unwanted size, and one that reuse has compared with an entry of its size.
-		p, info, err := a.target.find(at)
+		// Skip a file of an unwanted size, and one that offerOlder has compared with an entry of its size.
+		p, info, err := a.target.Find(at)
 		if err != nil || wanted[info.Size()] == 0 || compared[at] == info.Size() {
 			return nil
 		}
-		_, origin := a.inspect(at, p, info)
-		if origin == foreign || (a.withholds(origin) && !a.keepsPrivate) {
+		_, origin := a.origins.inspect(at, p, info)
+		if origin == foreign || !a.mayOffer(origin) {
 			return nil
 		}
 
-		if f, err := p.read(); err == nil {
-			offers = append(offers, assemble.Offer{ID: wanted[info.Size()], Path: []byte(p.path()), File: f, Elsewhere: true, Private: a.withholds(origin)})
+		if f, err := p.OpenRead(); err == nil {
+			offers = append(offers, assemble.Offer{ID: wanted[info.Size()], Path: []byte(p.Path()), File: f, Elsewhere: true, Private: a.withholds(origin)})
 		}
 		if len(offers) == assemble.OffersMax {
 			return flush()

@@ -7,7 +7,9 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
-	"github.com/p2pnode/p2pnode/internal/fsio/infile"
+	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/fsio/outdir"
+	"github.com/p2pnode/p2pnode/internal/transfer/assemble"
 )
 
 // An Origin says where the bytes of a file at the target came from. A sender can name any CID, so reusing a file that
@@ -28,46 +30,74 @@ type History map[uint64]Origin
 const historySpare = 10_000
 
 // fingerprint identifies a small file by its checksum, and a large one by its size and times. 0 is unknown.
-func (v version) fingerprint() uint64 {
-	if v.Size <= rereadSizeMax {
+func (v Version) fingerprint() uint64 {
+	if v.Size <= RereadSizeMax {
 		return v.Sum
 	}
 	text, _ := binary.Append(nil, binary.BigEndian, []int64{v.Size, v.ModTime, v.Changed}) // these types cannot fail
 	return xxhash.Sum64(text)
 }
 
-// inspect returns the version and the origin of a file or link. It reads a large file only if a mirror has indexed it
-// with other times.
-func (u *update) inspect(at string, p place, info fs.FileInfo) (version, Origin) {
-	v := versionOf(at, info, 0)
+// A provenance tells the origins of the files at the target.
+type provenance interface {
+	// inspect returns the version and the origin of a file or link.
+	inspect(at string, p outdir.Place, info fs.FileInfo) (Version, Origin)
+	// needsSum reports whether an older copy that turns out to be the entry is recorded by its checksum.
+	needsSum(e assemble.Entry, info fs.FileInfo) bool
+}
 
-	// A plain download looks the file up in its history.
-	if u.o.revision == nil {
-		if len(u.o.History) > 0 && v.Size <= rereadSizeMax {
-			v.Sum = checksum(p, info, u.buf)
-		}
-		return v, u.o.History[v.fingerprint()]
+// byHistory is the provenance of a plain download, which knows files by their fingerprints.
+type byHistory struct {
+	history History
+	buf     []byte
+}
+
+// inspect reads no large file.
+func (h byHistory) inspect(at string, p outdir.Place, info fs.FileInfo) (Version, Origin) {
+	v := VersionOf(at, info, 0)
+	if len(h.history) > 0 && v.Size <= RereadSizeMax {
+		v.Sum = Checksum(p, info, h.buf)
 	}
+	return v, h.history[v.fingerprint()]
+}
 
-	// A mirror knows its files by path, from the index or from the journal. The checksum must confirm either.
-	e, listed := u.o.revision.index.Entries[at], u.stage.versions[at]
+func (h byHistory) needsSum(_ assemble.Entry, info fs.FileInfo) bool {
+	return h.history != nil && info.Size() <= RereadSizeMax
+}
+
+// byPath is the provenance of a Revision, which knows files by their paths, from the index or from the journal.
+type byPath struct {
+	index *Index
+	stage *stage
+	buf   []byte
+}
+
+// inspect has the checksum confirm the index or the journal. It reads a large file only if its times have changed.
+func (b byPath) inspect(at string, p outdir.Place, info fs.FileInfo) (Version, Origin) {
+	v := VersionOf(at, info, 0)
+	e, listed := b.index.entries[at], b.stage.versions[at]
 	switch {
 	case e == nil && len(listed) == 0:
 		return v, foreign
-	case e != nil && v.Size > rereadSizeMax && e.Version.resembles(info) && e.Version.Changed == infile.ChangeTime(info).UnixNano():
+	case e != nil && v.Size > RereadSizeMax && e.Version.Resembles(info) && e.Version.Changed == v.Changed:
 		v.Sum = e.Version.Sum
 	default:
-		v.Sum = checksum(p, info, u.buf)
+		v.Sum = Checksum(p, info, b.buf)
 	}
+
 	switch {
 	case v.Sum == 0:
 		return v, foreign
 	case e != nil && e.Version.Sum == v.Sum:
 		return v, originOf(e.Private)
-	case slices.ContainsFunc(listed, func(l version) bool { return l.Sum == v.Sum }): // by an interrupted attempt
-		return v, originOf(u.stage.resumesPrivate)
+	case slices.ContainsFunc(listed, func(l Version) bool { return l.Sum == v.Sum }): // by an interrupted attempt
+		return v, originOf(b.stage.resumesPrivate)
 	}
 	return v, foreign
+}
+
+func (byPath) needsSum(e assemble.Entry, info fs.FileInfo) bool {
+	return e.Size == info.Size() || info.Size() <= block.SizeMax
 }
 
 func originOf(private bool) Origin {
@@ -81,16 +111,44 @@ func originOf(private bool) Origin {
 func (u *update) withholds(o Origin) bool { return o != received && !u.o.SeedExisting }
 
 // remember adds the delivered files to the history.
-func (u *update) remember(steps []step) {
+func (u *update) remember(steps []Step) {
 	if len(u.o.History) > 4*len(steps)+historySpare {
 		clear(u.o.History)
 	}
 	for _, s := range steps {
-		if s.isDir() || s.action == keep || s.action == skip || s.action == missing {
+		if s.isDir() || !s.Delivers() {
 			continue
 		}
 		if key := u.written(s).fingerprint(); key != 0 {
 			u.o.History[key] = max(u.o.History[key], originOf(s.Private))
 		}
 	}
+}
+
+// written returns the version that a step has left. Its sum is never read from the target, which the user may have
+// changed.
+func (u *update) written(s Step) Version {
+	v, same := u.same[string(s.Path)]
+	switch listed := u.stage.versions[s.At]; {
+	case s.isDir():
+		return Version{}
+	case s.writes():
+		v = listed[len(listed)-1] // prepare has listed the part
+	case !s.isFile():
+		v.Sum = linkSum(string(s.Target))
+	case s.Size == 0:
+		v.Sum = xxhash.Sum64(nil)
+	case !same: // it was received, and then found equal to the file on disk
+		if part, info, err := u.stage.Find(partOf(s.Path)); err == nil {
+			v.Sum = Checksum(part, info, u.buf)
+		}
+	}
+
+	// Only a large file is trusted by its times. They are read again, since a rename or chmod sets the change time.
+	if v.Size > RereadSizeMax {
+		if _, info, err := u.target.Find(s.At); err == nil && v.Resembles(info) {
+			return VersionOf("", info, v.Sum)
+		}
+	}
+	return Version{Sum: v.Sum}
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/internal/fsio/filename"
 	"github.com/p2pnode/p2pnode/internal/transfer/assemble"
+	"github.com/p2pnode/p2pnode/internal/transfer/naming"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
 
@@ -24,20 +25,26 @@ const (
 	missing   Action = "missing" // no source has it
 )
 
-// A step is an entry, its path on disk, and its action.
-type step struct {
+// A Step is an entry, its path on disk, and its action.
+type Step struct {
 	*assemble.Entry
-	at     string
+	At     string
 	action Action
 
 	unprotected, exposed bool // set by the writer; see Result
 }
 
-func (s step) isDir() bool  { return s.Type == unixfs.TypeDir }
-func (s step) isFile() bool { return s.Type == unixfs.TypeFile }
+func (s Step) isDir() bool  { return s.Type == unixfs.TypeDir }
+func (s Step) isFile() bool { return s.Type == unixfs.TypeFile }
+
+// Delivers reports whether the target has the entry after the step.
+func (s Step) Delivers() bool { return s.action != keep && s.action != skip && s.action != missing }
+
+// Displaces reports whether a file becomes a folder, or the reverse.
+func (s Step) Displaces() bool { return s.action == displace }
 
 // writes reports whether the step adds a name to its folder.
-func (s step) writes() bool {
+func (s Step) writes() bool {
 	keepsFile := s.action == keep && !s.isDir()
 	return s.action == create || s.action == replace || s.action == displace || keepsFile
 }
@@ -56,10 +63,10 @@ const (
 
 // view is the target as the planner sees it.
 type view interface {
-	state(s step) (state, error)
+	state(s Step) (state, error)
 	// obstacle returns the reason why a step cannot be written, or "". parent is the entry of its folder.
-	obstacle(s step, parent *assemble.Entry) string
-	volume(at string) *volume
+	obstacle(s Step, parent *assemble.Entry) string
+	volume(at string) *naming.Volume
 	// spelled returns the last name of a path in the tree as the folder dir spells it.
 	spelled(dir, treePath string) string
 }
@@ -90,17 +97,17 @@ func actionFor(s state, p Policy, lost bool) Action {
 //
 // Each entry first gets a path on disk, or "" if it is omitted, and then an action. The disk is consulted only in
 // folders whose action is unchanged. Any other folder will be new, so all its entries are absent.
-func plan(tree []assemble.Entry, lone string, d view, o Options, notes *Result) ([]step, error) {
+func plan(tree []assemble.Entry, lone string, d view, o Options, notes *Result) ([]Step, error) {
 	// open holds the folders above the current entry, by depth.
-	open := []*plannedFolder{{step: step{Entry: &tree[0], action: unchanged}}}
+	open := []*plannedFolder{{Step: Step{Entry: &tree[0], action: unchanged}}}
 	if lone == "" {
 		tree = tree[1:]
 	}
-	steps, conflicts := make([]step, 0, len(tree)), new(ConflictError)
+	steps, conflicts := make([]Step, 0, len(tree)), new(ConflictError)
 	twins := twinsOf(tree)
 
 	for i := range tree {
-		s, treePath := step{Entry: &tree[i], at: lone}, cmp.Or(lone, string(tree[i].Path))
+		s, treePath := Step{Entry: &tree[i], At: lone}, cmp.Or(lone, string(tree[i].Path))
 		depth := strings.Count(treePath, "/")
 		if depth >= len(open) { // its folder is omitted
 			continue
@@ -111,40 +118,42 @@ func plan(tree []assemble.Entry, lone string, d view, o Options, notes *Result) 
 		// Choose the path. An existing look-alike keeps its spelling, unless the tree itself has such twins.
 		var err error
 		if lone == "" {
-			s.at, err = parent.assign(treePath, s.Type, d, notes)
+			s.At, err = parent.assign(treePath, s.Type, d, notes)
 		}
-		keepsName := lone == "" && s.at != "" && path.Base(s.at) == path.Base(treePath)
+		keepsName := lone == "" && s.At != "" && path.Base(s.At) == path.Base(treePath)
 		if keepsName && parent.action == unchanged && !twins[treePath] {
-			s.at = path.Join(parent.at, d.spelled(parent.at, treePath))
+			s.At = path.Join(parent.At, d.spelled(parent.At, treePath))
 		}
 
 		// Omit the links that are unwanted, lead outside the target, or cannot exist on the volume.
 		switch {
-		case s.at == "" || s.Type != unixfs.TypeSymlink:
+		case s.At == "" || s.Type != unixfs.TypeSymlink:
 		case !o.Symlinks || !staysInside(treePath, string(s.Target)):
-			s.at = ""
+			s.At = ""
 			notes.Skipped++
-		case d.volume(s.at).noLinks():
-			s.at, notes.Skipped, notes.Unlinked = "", notes.Skipped+1, append(notes.Unlinked, s.at)
+		case d.volume(s.At).NoLinks():
+			notes.Unlinked = append(notes.Unlinked, s.At)
+			s.At = ""
+			notes.Skipped++
 		}
 
 		// Choose the action. Conflicts are collected, so that one error can name them together.
-		if s.at != "" && parent.action == unchanged {
+		if s.At != "" && parent.action == unchanged {
 			found, err = d.state(s)
 		}
 		if err != nil {
 			return nil, err
 		}
-		if s.at == "" {
+		if s.At == "" {
 			continue
 		}
 		s.action = actionFor(found, o.Existing, s.Missing || s.Held)
 		if s.writes() && parent.action == unchanged {
-			conflicts.add(s.at, d.obstacle(s, parent.Entry))
+			conflicts.add(s.At, d.obstacle(s, parent.Entry))
 		}
 		steps = append(steps, s)
 		if s.isDir() && s.action != skip && s.action != keep {
-			open = append(open, &plannedFolder{step: s})
+			open = append(open, &plannedFolder{Step: s})
 		}
 	}
 
@@ -160,7 +169,7 @@ const attemptsMax = 100
 // plannedFolder gives each of its entries a name of its own. A fold is the result of filename.Fold: only names with
 // the same fold can collide on any volume.
 type plannedFolder struct {
-	step
+	Step
 	first       map[string]string // the first name of each fold
 	taken       map[string]bool   // by the volume's key; only names that share a fold, so that probes are rare
 	substitutes map[string]bool   // by fold
@@ -174,12 +183,12 @@ func (f *plannedFolder) assign(treePath string, t unixfs.Type, d view, notes *Re
 	}
 
 	name := path.Base(treePath)
-	at, folded := path.Join(f.at, name), filename.Fold(name)
+	at, folded := path.Join(f.At, name), filename.Fold(name)
 	switch first := f.first[folded]; {
-	case isUnfinished(name, t):
+	case naming.IsUnfinished(name, t):
 		notes.Parts++
 		return "", nil
-	case f.substitutes[folded], !isPortable(name) && d.volume(at).fit(name) != name:
+	case f.substitutes[folded], !naming.IsPortable(name) && d.volume(at).Fit(name) != name:
 		// The name collides with an earlier entry's substitute, or the volume refuses it.
 		return f.substitute(treePath, notes)
 	case first == "":
@@ -187,12 +196,12 @@ func (f *plannedFolder) assign(treePath string, t unixfs.Type, d view, notes *Re
 	default:
 		// An earlier name has the same fold. Only the volume can say whether the two collide.
 		v := d.volume(at)
-		f.taken[v.key(first)] = true
-		if f.taken[v.key(name)] {
+		f.taken[v.Key(first)] = true
+		if f.taken[v.Key(name)] {
 			notes.LeftOut = append(notes.LeftOut, treePath)
 			return "", nil
 		}
-		f.taken[v.key(name)] = true
+		f.taken[v.Key(name)] = true
 	}
 	return at, nil
 }
@@ -200,11 +209,11 @@ func (f *plannedFolder) assign(treePath string, t unixfs.Type, d view, notes *Re
 // substitute returns the path of an entry under the first substitute name that no earlier entry has.
 func (f *plannedFolder) substitute(treePath string, notes *Result) (string, error) {
 	for attempt := range attemptsMax {
-		name := Substitute(path.Base(treePath), attempt)
+		name := naming.Substitute(path.Base(treePath), attempt)
 		if folded := filename.Fold(name); f.first[folded] == "" {
 			f.first[folded], f.substitutes[folded] = name, true
-			notes.Renamed = append(notes.Renamed, Renamed{From: treePath, To: path.Join(f.at, name)})
-			return path.Join(f.at, name), nil
+			notes.Renamed = append(notes.Renamed, Renamed{From: treePath, To: path.Join(f.At, name)})
+			return path.Join(f.At, name), nil
 		}
 	}
 	return "", &NameError{Path: treePath, What: "the file system rejects the name, and other entries use all its substitutes"}

@@ -12,8 +12,10 @@ import (
 	"slices"
 
 	"github.com/p2pnode/p2pnode/internal/base/errno"
+	"github.com/p2pnode/p2pnode/internal/fsio/outdir"
 	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
 	"github.com/p2pnode/p2pnode/internal/transfer/assemble"
+	"github.com/p2pnode/p2pnode/internal/transfer/naming"
 )
 
 // The tags in the names of a downloaded file beside the user's, and of a file or folder that was moved aside.
@@ -23,7 +25,7 @@ const (
 )
 
 // commitPart moves a step's part to its place, through a copy if that is on another mount.
-func (w *writer) commitPart(s *step, to place) error {
+func (w *writer) commitPart(s *Step, to outdir.Place) error {
 	part, err := w.part(s)
 	if err == nil {
 		err = w.move(s, part, to)
@@ -34,22 +36,22 @@ func (w *writer) commitPart(s *step, to place) error {
 
 	// A rename cannot cross mounts, so make a copy in the destination's folder. It has times of its own, and so is
 	// listed in the journal too.
-	near := place{to.folder, w.tempName()}
+	near := to.At(w.tempName())
 	if s.isFile() {
 		err = w.copyPart(s, part, near)
 	} else {
-		err = near.Symlink(string(s.Target), near.name)
+		err = near.Symlink(string(s.Target), near.Name)
 	}
 
 	if err == nil {
-		err = cmp.Or(w.listPart(s, near), w.stage.save(), w.o.fault())
+		err = cmp.Or(w.listPart(s, near), w.stage.save(), w.o.Fault())
 	}
 	if err == nil {
 		err = w.move(s, near, to)
 	} else {
 		err = w.overwrite(s, part, to, err)
 	}
-	_ = near.Remove(near.name) // unless it has moved
+	_ = near.Remove(near.Name) // unless it has moved
 	return err
 }
 
@@ -59,13 +61,13 @@ func (u *update) tempName() string {
 	return outfile.TempPrefix + base32.StdEncoding.EncodeToString(sum[:])[:outfile.TempSuffixSize]
 }
 
-func (w *writer) copyPart(s *step, part, near place) error {
-	from, err := part.read()
+func (w *writer) copyPart(s *Step, part, near outdir.Place) error {
+	from, err := part.OpenRead()
 	if err != nil {
 		return err
 	}
 	defer from.Close()
-	f, err := openOwn(near, os.O_CREATE|os.O_EXCL)
+	f, err := outdir.OpenOwn(near, os.O_CREATE|os.O_EXCL)
 	if err != nil {
 		return err
 	}
@@ -73,23 +75,23 @@ func (w *writer) copyPart(s *step, part, near place) error {
 }
 
 // move renames a complete file to its place, or beside it if a file of the user's is there by now.
-func (w *writer) move(s *step, from, to place) error {
+func (w *writer) move(s *Step, from, to outdir.Place) error {
 	if w.o.Existing == shelve {
 		return w.supplant(s, from, to)
 	}
 
 	// The user may have saved the file since the plan was made, so ask the journal again.
-	if s.action == replace && w.stage.lists(s.at, to, w.buf) {
+	if s.action == replace && w.stage.lists(s.At, to, w.buf) {
 		return w.overwrite(s, from, to, w.swap(s, from, to))
 	}
 	if s.action != keep {
-		if err := renameNew(from, to); !errors.Is(err, fs.ErrExist) {
+		if err := outdir.RenameNew(from, to); !errors.Is(err, fs.ErrExist) {
 			return err
 		}
 	}
 
 	// The name is taken by a file that must stay.
-	if info, err := to.lstat(); err == nil && w.isCurrent(*s, to, info) { // another get has been faster
+	if info, err := to.Attrs(); err == nil && w.isCurrent(*s, to, info) { // another get has been faster
 		s.action = unchanged
 		return nil
 	}
@@ -98,98 +100,86 @@ func (w *writer) move(s *step, from, to place) error {
 }
 
 // swap replaces a file. Where the system can, the two change places, so that even a save in the last instant survives.
-func (w *writer) swap(s *step, from, to place) error {
+func (w *writer) swap(s *Step, from, to outdir.Place) error {
 	if swapped, err := w.swapBySlot(s, from, to); swapped || err != nil {
 		return err
 	}
-	if !w.stage.lists(s.at, to, w.buf) {
+	if !w.stage.lists(s.At, to, w.buf) {
 		return w.move(s, from, to)
 	}
-	return rename(from, to)
+	return outdir.Rename(from, to)
 }
 
 // swapBySlot moves from to a slot in the stage, exchanges the slot with to, and disposes of the older file that is then
 // in the slot. The slot's name lets recover finish that after a kill. If the system cannot exchange the files, both
 // stay where they were.
-func (w *writer) swapBySlot(s *step, from, to place) (swapped bool, _ error) {
-	slot := place{w.stage.top(), slotOf(s.at)}
-	if rename(from, slot) != nil {
+func (w *writer) swapBySlot(s *Step, from, to outdir.Place) (swapped bool, _ error) {
+	slot := w.stage.Top().At(slotOf(s.At))
+	if outdir.Rename(from, slot) != nil {
 		return false, nil
 	}
-	if w.o.fault() != nil || exchange(slot, to) != nil {
-		return false, rename(slot, from)
+	if w.o.Fault() != nil || outdir.Exchange(slot, to) != nil {
+		return false, outdir.Rename(slot, from)
 	}
-	if err := w.o.fault(); err != nil {
+	if err := w.o.Fault(); err != nil {
 		return true, err
 	}
-	return true, w.clearSlot(s.at, to)
+	return true, w.clearSlot(s.At, to)
 }
 
 // slotOf returns the name in the stage with which a path is exchanged.
 func slotOf(at string) string { return path.Base(partOf([]byte(at))) + oldTag }
 
 // clearSlot removes the older file that was exchanged with a path. If the user has edited that file, it goes back
-// beside the path instead. A mirror puts it on a shelf in either case.
-func (u *update) clearSlot(at string, to place) error {
-	slot := place{u.stage.top(), slotOf(at)}
-	info, err := slot.lstat()
+// beside the path instead. A Revision shelves it in either case.
+func (u *update) clearSlot(at string, to outdir.Place) error {
+	slot := u.stage.Top().At(slotOf(at))
+	info, err := slot.Attrs()
 	if err != nil {
 		return err
 	}
 	if u.o.Existing == shelve {
-		return u.shelveSlot(at, slot, info)
+		return u.base.Shelve(Displaced{At: at, Place: slot, Info: info, Edited: !u.owns(at, slot)}, &u.done)
 	}
 
 	// The exchange has set the change time, which is no reason to read a large file again.
-	untouched := func(v version) bool { return v.Size > rereadSizeMax && v.resembles(info) }
+	untouched := func(v Version) bool { return v.Size > RereadSizeMax && v.Resembles(info) }
 	if slices.ContainsFunc(u.stage.versions[at], untouched) || u.stage.lists(at, slot, u.buf) {
-		return slot.Remove(slot.name)
+		return slot.Remove(slot.Name)
 	}
-	return u.moveBeside(slot, place{to.folder, path.Base(at)}, oldTag, &u.done.Moved)
+	return u.moveBeside(slot, to.At(path.Base(at)), oldTag, &u.done.Moved)
 }
 
 // overwrite writes into a file if cause says that it cannot be replaced, as when it is a mount point.
-func (w *writer) overwrite(s *step, from, to place, cause error) error {
+func (w *writer) overwrite(s *Step, from, to outdir.Place, cause error) error {
 	if !outfile.Refused(cause) {
 		return cause
 	}
 	replacesFile := w.o.Existing != shelve && s.action == replace && s.isFile()
-	if !replacesFile || !w.stage.lists(s.at, to, w.buf) {
+	if !replacesFile || !w.stage.lists(s.At, to, w.buf) {
 		return cause
 	}
-	if info, err := to.lstat(); err != nil || !info.Mode().IsRegular() {
+	if info, err := to.Attrs(); err != nil || !info.Mode().IsRegular() {
 		return cause
 	}
 	s.unprotected = false
-	return outfile.Overwrite(from.Root, from.name, to.Root, to.name)
-}
-
-// renameNew renames unless the new name exists.
-func renameNew(from, to place) error {
-	err := renameExclusive(from, to)
-	if !errors.Is(err, errors.ErrUnsupported) {
-		return err
-	}
-	if _, err := to.lstat(); !errors.Is(err, fs.ErrNotExist) {
-		return cmp.Or(err, fs.ErrExist)
-	}
-	return rename(from, to)
+	return outfile.Overwrite(from.Root, from.Name, to.Root, to.Name)
 }
 
 // beside returns a place next to p: "notes.txt" gives "notes.p2pnode-new.txt", then "notes.p2pnode-new-2.txt".
-func beside(p place, tag string, attempt int) place {
+func beside(p outdir.Place, tag string, attempt int) outdir.Place {
 	if attempt > 0 {
 		tag = fmt.Sprintf("%s-%d", tag, attempt+1)
 	}
-	return place{p.folder, tagged(p.name, tag)}
+	return p.At(naming.Tagged(p.Name, tag))
 }
 
 // moveBeside renames from to a free name next to p, and reports that in list.
-func (u *update) moveBeside(from, p place, tag string, list *[]Renamed) (err error) {
+func (u *update) moveBeside(from, p outdir.Place, tag string, list *[]Renamed) (err error) {
 	for attempt := range attemptsMax {
 		to := beside(p, tag, attempt)
-		if err = renameNew(from, to); err == nil {
-			*list = append(*list, Renamed{From: u.target.shown(p.prefix + p.name), To: u.target.shown(p.prefix + to.name)})
+		if err = outdir.RenameNew(from, to); err == nil {
+			*list = append(*list, Renamed{From: u.target.shown(p.Prefix + p.Name), To: u.target.shown(p.Prefix + to.Name)})
 		}
 		if !errors.Is(err, fs.ErrExist) {
 			break
@@ -204,30 +194,30 @@ func (u *update) reclaim(e *assemble.Entry) {
 	if !u.stage.resumed {
 		return
 	}
-	part, err := u.stage.place(partOf(e.Path))
+	part, err := u.stage.MakeWay(partOf(e.Path))
 	if err != nil {
 		return
 	}
-	_ = rename(place{u.stage.top(), part.name}, part)
+	_ = outdir.Rename(u.stage.Top().At(part.Name), part)
 
 	// Take back only the files that the journal lists. The user may have edited the others.
 	at, p, _ := u.older(e)
-	for attempt := 0; attempt < attemptsMax && p.name != ""; attempt++ {
+	for attempt := 0; attempt < attemptsMax && p.Name != ""; attempt++ {
 		earlier := beside(p, newTag, attempt)
-		info, err := earlier.lstat()
+		info, err := earlier.Attrs()
 		if err != nil {
 			return
 		}
-		if u.stage.lists(at, earlier, u.buf) && (!info.Mode().IsRegular() || rename(earlier, part) != nil) {
-			_ = earlier.Remove(earlier.name) // if it stays, the next name is used
+		if u.stage.lists(at, earlier, u.buf) && (!info.Mode().IsRegular() || outdir.Rename(earlier, part) != nil) {
+			_ = earlier.Remove(earlier.Name) // if it stays, the next name is used
 		}
 	}
 }
 
 // recover completes the renames that a killed attempt had begun, and undoes a chmod -R of the stage.
 func (u *update) recover() (err error) {
-	top, slots, swept := u.stage.top(), make(map[string]bool), make(map[string]bool)
-	for _, name := range namesIn(top.abs, 0) {
+	top, slots, swept := u.stage.Top(), make(map[string]bool), make(map[string]bool)
+	for _, name := range outdir.NamesIn(top.Abs, 0) {
 		if path.Ext(name) == oldTag {
 			slots[name] = true
 		} else if info, err := top.Lstat(name); err == nil && info.Mode()&0o700 != 0o700 && info.IsDir() {
@@ -239,12 +229,12 @@ func (u *update) recover() (err error) {
 	// commitPart may have left a copy.
 	for at := range u.stage.versions {
 		if len(slots) > 0 && slots[slotOf(at)] {
-			to, _ := u.target.seek(at)
+			to, _ := u.target.Seek(at)
 			err = cmp.Or(err, u.clearSlot(at, to))
 		}
 		if dir := path.Dir(at); !swept[dir] {
 			swept[dir] = true
-			_ = u.target.top().Remove(path.Join(dir, u.tempName())) // there is rarely one
+			_ = u.target.Top().Remove(path.Join(dir, u.tempName())) // there is rarely one
 		}
 	}
 	return err

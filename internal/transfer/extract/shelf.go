@@ -3,123 +3,86 @@ package extract
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"io/fs"
-	"os"
-	"path"
 	"slices"
-	"time"
 
 	"github.com/p2pnode/p2pnode/internal/base/errno"
-	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
+	"github.com/p2pnode/p2pnode/internal/fsio/outdir"
+	"github.com/p2pnode/p2pnode/internal/transfer/assemble"
+	"github.com/p2pnode/p2pnode/unixfs"
 )
 
-// A mirror overwrites nothing. It moves a file out of the user's reach, and only then looks at it: its own goes to
-// trash/DAY/PATH, and any other to kept/TIME/PATH. A file in the trash has its day as its time, which reveals a later
-// write by a program that still has it open.
+// A Revision overwrites nothing. It moves a file out of the user's reach, into a slot in the stage, and only then looks
+// at it and passes it to Base.Shelve.
 
-// The shelves, in the state folder.
-const (
-	KeptName  = "kept"
-	trashName = "trash"
-)
-
-// supplant is move for a mirror. Where the system can exchange two files, the name exists at every moment.
-func (w *writer) supplant(s *step, from, to place) error {
-	if err := renameNew(from, to); !errors.Is(err, fs.ErrExist) {
+// supplant is move for a Revision. Where the system can exchange two files, the name exists at every moment.
+func (w *writer) supplant(s *Step, from, to outdir.Place) error {
+	if err := outdir.RenameNew(from, to); !errors.Is(err, fs.ErrExist) {
 		return err
 	}
 	if swapped, err := w.swapBySlot(s, from, to); swapped || err != nil {
 		return err
 	}
-	if err := w.vacate(s.at, to); err != nil {
+	if err := w.vacate(s.At, to); err != nil {
 		return err
 	}
-	return renameNew(from, to)
+	return outdir.RenameNew(from, to)
 }
 
-// vacate moves the file at p to a shelf. No rename reaches the shelves from another mount. There the mirror's own file
+// vacate moves the file at p to a shelf. No rename reaches the shelves from another mount. There an unedited file
 // is deleted, and any other is renamed within its folder.
-func (u *update) vacate(at string, p place) error {
-	switch err := rename(p, place{u.stage.top(), slotOf(at)}); {
+func (u *update) vacate(at string, p outdir.Place) error {
+	switch err := outdir.Rename(p, u.stage.Top().At(slotOf(at))); {
 	case err == nil:
-		return cmp.Or(u.o.fault(), u.clearSlot(at, p))
+		return cmp.Or(u.o.Fault(), u.clearSlot(at, p))
 	case !errno.Is(err, errno.OtherMount):
 		return err
 	case u.owns(at, p):
-		return p.Remove(p.name)
+		return p.Remove(p.Name)
 	}
 	return u.moveBeside(p, p, oldTag, &u.done.Moved)
 }
 
-// owns reports whether the file at p has bytes that the mirror has written to a path. It trusts no times.
-func (u *update) owns(at string, p place) bool {
-	info, err := p.lstat()
+// owns reports whether the file at p has bytes that a Revision has written to a path. It trusts no times.
+func (u *update) owns(at string, p outdir.Place) bool {
+	info, err := p.Attrs()
 	if err != nil {
 		return false
 	}
-	sum, e := checksum(p, info, u.buf), u.o.revision.index.Entries[at]
+	sum, e := Checksum(p, info, u.buf), u.base.Index.entries[at]
 	indexed := e != nil && e.Version.Sum == sum
-	return sum != 0 && (indexed || slices.ContainsFunc(u.stage.versions[at], func(v version) bool { return v.Sum == sum }))
+	return sum != 0 && (indexed || slices.ContainsFunc(u.stage.versions[at], func(v Version) bool { return v.Sum == sum }))
 }
 
-// shelveSlot moves the former file of a path from the stage to its shelf.
-func (u *update) shelveSlot(at string, slot place, info fs.FileInfo) error {
-	m := u.o.revision.Mirror
-	if !u.owns(at, slot) {
-		return m.keep(slot, at, &u.done)
+// deleteAll deletes paths in order, until one fails.
+func (w *writer) deleteAll(paths []string) error {
+	for _, at := range paths {
+		if err := cmp.Or(w.o.Fault(), w.delete(at)); err != nil {
+			return w.target.failure(at, err)
+		}
 	}
-
-	// The trash holds only the latest former version of a path.
-	for _, day := range namesIn(m.State(trashName), 0) {
-		m.destroy(day, at, &u.done)
-	}
-
-	today := time.Now().UTC().Format(time.DateOnly)
-	if info.Mode().IsRegular() {
-		_ = slot.Chtimes(slot.name, dayOf(today), dayOf(today)) // else it ends among the kept files
-	}
-	m.trashSize += trashedSize(info)
-	_, err := m.put(slot, path.Join(trashName, today), at)
-	return err
+	return nil
 }
 
-// keep moves a file of the user's to the shelf that is never emptied.
-func (m *Mirror) keep(from place, at string, notes *Result) error {
-	to, err := m.put(from, path.Join(KeptName, time.Now().UTC().Format("2006-01-02T150405")), at)
-	if err != nil {
+// delete removes a path. A folder goes only if it is empty. A file goes to a shelf if the index has a file at
+// that path or a Revision has written its bytes; any other is the user's, and stays.
+func (w *writer) delete(at string) error {
+	p, info, err := w.target.Find(at)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	} else if err != nil {
 		return err
 	}
-	notes.Moved = append(notes.Moved, Renamed{From: at, To: m.shown(to)})
 
-	// This may be the user's only copy, so sync every folder on the way to it.
-	for to != "." && err == nil {
-		to = path.Dir(to)
-		var dir *os.File
-		if dir, err = os.Open(m.State(to)); err == nil {
-			err = cmp.Or(outfile.SyncFolder(dir), dir.Close())
-		}
+	if p.Prefix != "" && reopen(p.Folder, &assemble.Entry{Type: unixfs.TypeDir, Mode: p.Info.Mode().Perm()}) {
+		defer p.Chmod(".", p.Info.Mode())
 	}
-	return err
-}
-
-// put renames a file to box/at, or box.2/at if that is taken, and returns the path.
-func (m *Mirror) put(from place, box, at string) (to string, err error) {
-	var c cursor
-	if err := c.start(m.State("")); err != nil {
-		return "", err
+	switch e := w.base.Index.entries[at]; {
+	case info.IsDir():
+		outdir.RemoveFolder(p) // unless it holds foreign files
+	case e != nil && e.Type != unixfs.TypeDir, w.owns(at, p):
+		w.done.Deleted++
+		return w.vacate(at, p)
 	}
-	defer c.close()
-	to = path.Join(box, at)
-	for attempt := range attemptsMax {
-		var p place
-		if p, err = c.place(to); err == nil {
-			err = renameNew(from, p)
-		}
-		if !errors.Is(err, fs.ErrExist) {
-			break
-		}
-		to = fmt.Sprintf("%s.%d/%s", box, attempt+2, at)
-	}
-	return to, err
+	return nil
 }

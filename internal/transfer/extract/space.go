@@ -8,12 +8,13 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	disk "github.com/p2pnode/p2pnode/blockstore/disk/volume"
+	"github.com/p2pnode/p2pnode/internal/fsio/outdir"
 	"github.com/p2pnode/p2pnode/internal/transfer/assemble"
 )
 
 const (
-	// clusterSize is what the size of a file is rounded up to, in bytes.
-	clusterSize = 4096
+	// ClusterSize is what the size of a file is rounded up to, in bytes.
+	ClusterSize = 4096
 	// repoSpare is the free space that a repo needs besides the blocks, in bytes: its index, state and reserve.
 	repoSpare = 64 << 20
 )
@@ -31,20 +32,20 @@ func (e *SpaceError) Error() string {
 // Unwrap gives the error the class of a full disk.
 func (e *SpaceError) Unwrap() error { return disk.ErrFull }
 
-// spaceAt returns the space of the file system that path is on, or would be made on. total is 0 if it is unknown.
-func spaceAt(path string) (free, total int64) {
-	free, total, _ = disk.Space(nearest(path))
+// SpaceAt returns the space of the file system that path is on, or would be made on. total is 0 if it is unknown.
+func SpaceAt(path string) (free, total int64) {
+	free, total, _ = disk.Space(outdir.Nearest(path))
 	return free, total
 }
 
 // spaceFor returns the bytes that a file needs on disk, beyond the taken bytes that its part has already.
 func spaceFor(e *assemble.Entry, taken int64) int64 {
-	return (max(e.Size-e.Holes-taken, 0) + clusterSize - 1) / clusterSize * clusterSize
+	return (max(e.Size-e.Holes-taken, 0) + ClusterSize - 1) / ClusterSize * ClusterSize
 }
 
 // checkSpace returns a SpaceError for the path shown, unless dir has room for need bytes.
 func checkSpace(dir, shown string, need int64) error {
-	if free, total := spaceAt(dir); total > 0 && need > free {
+	if free, total := SpaceAt(dir); total > 0 && need > free {
 		return &SpaceError{Path: shown, Need: need, Free: free}
 	}
 	return nil
@@ -58,8 +59,8 @@ func FitsTwice(repo, out string, size int64) bool {
 	if size <= block.SizeMax || isSpecial {
 		return true
 	}
-	repoFree, repoTotal := spaceAt(repo)
-	outFree, outTotal := spaceAt(out)
+	repoFree, repoTotal := SpaceAt(repo)
+	outFree, outTotal := SpaceAt(out)
 	if repoTotal == outTotal { // probably one file system
 		repoFree -= min(size, repoFree)
 	}

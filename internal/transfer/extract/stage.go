@@ -2,11 +2,12 @@ package extract
 
 import (
 	"cmp"
-	"crypto/rand"
 	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io/fs"
+	"iter"
+	"maps"
 	"os"
 	"path"
 	"path/filepath"
@@ -14,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/p2pnode/p2pnode/internal/fsio/outdir"
 	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
 	"github.com/p2pnode/p2pnode/internal/transfer/assemble"
 )
@@ -24,7 +26,7 @@ const stagesMax = 16
 // A stage is the folder of a download's journal and unfinished files, its parts. It is inside the target, or next to
 // a single file, so a rename completes a part. In a dry run it has only a journal, in memory.
 type stage struct {
-	cursor
+	outdir.Cursor
 	journal
 	resumed        bool // an earlier attempt has made it
 	consents       bool // unlike the earlier attempt, the user has named the target, and so agrees to replace kept files
@@ -35,7 +37,7 @@ type stage struct {
 
 // StagesIn returns the unfinished downloads in a folder. A stage without a journal has no Ref.
 func StagesIn(dir string) (list []Unfinished) {
-	for _, name := range namesIn(dir, 0) {
+	for _, name := range outdir.NamesIn(dir, 0) {
 		if outfile.IsStage(name) {
 			list = append(list, readJournal(filepath.Join(dir, name)).Unfinished)
 		}
@@ -43,15 +45,15 @@ func StagesIn(dir string) (list []Unfinished) {
 	return list
 }
 
+// StagedPaths returns the paths that an unfinished download may have changed.
+func StagedPaths(stage string) iter.Seq[string] { return maps.Keys(readJournal(stage).versions) }
+
 // openStage resumes the download of the same content to the target, or else that of any other content, which is
 // probably an earlier version. Otherwise it starts one.
 func (u *update) openStage() (err error) {
 	s, t := u.stage, u.target
 	key := u.o.Ref + "\x00" + t.lone
-	home := t.dir
-	if u.o.revision != nil {
-		home = u.o.revision.State("")
-	}
+	home := cmp.Or(u.base.StageDir, t.dir)
 
 	// Find the stages for this target, and put that of the same content first.
 	own := filepath.Join(home, outfile.StageName(key))
@@ -64,8 +66,8 @@ func (u *update) openStage() (err error) {
 	s.journal = newJournal()
 	for _, d := range found {
 		// Parts without a record are from release 0.2, and may be for another file in the folder.
-		unknown := d.Ref == "" && d.Stage != own && slices.ContainsFunc(namesIn(d.Stage, 2), func(name string) bool { return name != journalName })
-		if !s.resumed && !unknown && (u.o.DryRun || s.open(d.Stage) == nil) {
+		unknown := d.Ref == "" && d.Stage != own && slices.ContainsFunc(outdir.NamesIn(d.Stage, 2), func(name string) bool { return name != journalName })
+		if !s.resumed && !unknown && (u.o.DryRun || s.StartPrivate(d.Stage) == nil) {
 			s.journal, s.resumed = readJournal(d.Stage), true
 		} else {
 			u.done.Stages = append(u.done.Stages, d.Stage)
@@ -87,11 +89,12 @@ func (u *update) openStage() (err error) {
 
 	// Merge this attempt with the record. The download began with its first attempt, and stays in place once it was.
 	// Other content has other files, whose older copies are still to be listed.
-	u.o.Began = slices.MinFunc([]time.Time{s.Began, u.o.Began}, time.Time.Compare)
-	u.o.InPlace = u.o.InPlace || s.InPlace
+	merged := u.o.Record
+	merged.Began = slices.MinFunc([]time.Time{s.Began, u.o.Began}, time.Time.Compare)
+	merged.InPlace = u.o.InPlace || s.InPlace
 	s.Surveyed = s.Surveyed && s.Ref == u.o.Ref
 	s.consents = s.resumed && u.o.Named && !s.Named
-	s.Record = u.o.Record
+	s.Record = merged
 	s.Lone = []byte(t.lone)
 	s.resumesPrivate = s.Private && !u.o.SeedExisting
 	if u.o.DryRun {
@@ -100,20 +103,20 @@ func (u *update) openStage() (err error) {
 
 	// Continue the journal, and clean up after a killed attempt.
 	s.Reopened = s.Reopened || t.reopened
-	f, err := openOwn(place{s.top(), journalName}, os.O_CREATE|os.O_APPEND)
+	f, err := outdir.OpenOwn(s.Top().At(journalName), os.O_CREATE|os.O_APPEND)
 	if err == nil {
-		s.claim = claim(place{s.top(), journalName})
+		s.claim = outdir.Claim(s.Top().At(journalName))
 		err = s.appendTo(f)
 	}
 	if u.o.Staging != nil {
-		u.o.Staging(s.top().abs)
+		u.o.Staging(s.Top().Abs)
 	}
 	return t.failure("", cmp.Or(err, u.recover()))
 }
 
 // make opens a stage for key in dir, under the first name that no other download or user has.
 func (s *stage) make(dir, key string) error {
-	dir, err := realPath(dir)
+	dir, err := outdir.RealPath(dir)
 	if err != nil {
 		return err
 	}
@@ -123,7 +126,7 @@ func (s *stage) make(dir, key string) error {
 		if made != nil && !errors.Is(made, fs.ErrExist) {
 			return made
 		}
-		if err = s.open(path); err == nil {
+		if err = s.StartPrivate(path); err == nil {
 			s.journal, s.resumed = readJournal(path), made != nil
 			break
 		}
@@ -131,36 +134,18 @@ func (s *stage) make(dir, key string) error {
 	return err
 }
 
-// open locks a stage. In a folder like /tmp another user may have taken its name, so it must be a real folder with
-// the owner that this process gives to new files. On a stick or a network share, that need not be its user.
-func (s *stage) open(path string) error {
-	if err := s.start(path); err != nil {
-		return err
+// notePrivate notes durably that the parts may get bytes of the user's own files, which a resumed download must know.
+func (s *stage) notePrivate() error {
+	if s.Private || s.file == nil { // a dry run has no parts
+		return nil
 	}
-
-	top, probe := s.top(), rand.Text()
-	named, err := os.Lstat(path)
-	mine := err == nil && os.SameFile(named, top.info) && !isHeld(top)
-	if mine && ownerOf(named) != os.Geteuid() {
-		// The volume may give all files one owner. A new file shows which.
-		_ = top.WriteFile(probe, nil, 0o600) // Lstat reports a failure
-		made, err := top.Lstat(probe)
-		mine = err == nil && top.Remove(probe) == nil && ownerOf(made) == ownerOf(named)
-	}
-	if !mine {
-		s.cursor.close()
-		return fmt.Errorf("open %s: another get or another user has it", path)
-	}
-
-	if named.Mode().Perm() != 0o700 {
-		_ = top.Chmod(".", named.Mode()&fs.ModeSetgid|0o700) // undoes a chmod -R, if the volume has modes
-	}
-	return nil
+	s.Private = true
+	return cmp.Or(s.save(), outfile.Sync(s.file))
 }
 
 // isOn reports whether the stage is on the device of a folder.
-func (s *stage) isOn(f *folder) bool {
-	return len(s.stack) > 0 && deviceOf(s.top().info) == deviceOf(f.info)
+func (s *stage) isOn(f *outdir.Folder) bool {
+	return s.IsOpen() && outdir.DeviceOf(s.Top().Info) == outdir.DeviceOf(f.Info)
 }
 
 // partOf returns the path of a part in the stage. It depends on the entry's path alone, so a newer version finds it.
@@ -170,22 +155,13 @@ func partOf(treePath []byte) string {
 	return fmt.Sprintf("%x/%x", dir[:1], file[:16])
 }
 
-func (s *stage) openPart(e *assemble.Entry, flag int) (*os.File, place, error) {
-	p, err := s.place(partOf(e.Path))
+func (s *stage) openPart(e *assemble.Entry, flag int) (*os.File, outdir.Place, error) {
+	p, err := s.MakeWay(partOf(e.Path))
 	if err != nil {
 		return nil, p, err
 	}
-	f, err := openOwn(p, flag)
+	f, err := outdir.OpenOwn(p, flag)
 	return f, p, err
-}
-
-// openOwn opens a file of the stage, which may have its final mode already.
-func openOwn(p place, flag int) (*os.File, error) {
-	f, err := p.OpenFile(p.name, os.O_RDWR|readFlags|flag, 0o600)
-	if errors.Is(err, fs.ErrPermission) && p.Chmod(p.name, 0o600) == nil {
-		return p.OpenFile(p.name, os.O_RDWR|readFlags|flag, 0o600)
-	}
-	return f, err
 }
 
 // prune removes the parts that an earlier attempt has left for other files than these.
@@ -194,9 +170,9 @@ func (s *stage) prune(files []assemble.Entry) {
 	for _, e := range files {
 		needed[path.Base(partOf(e.Path))] = true
 	}
-	_ = fs.WalkDir(s.top().FS(), ".", func(at string, d fs.DirEntry, err error) error {
+	_ = fs.WalkDir(s.Top().FS(), ".", func(at string, d fs.DirEntry, err error) error {
 		if err == nil && !d.IsDir() && !needed[d.Name()] {
-			_ = s.top().Remove(at) // at the latest it goes with the stage
+			_ = s.Top().Remove(at) // at the latest it goes with the stage
 		}
 		return nil
 	})
@@ -205,7 +181,7 @@ func (s *stage) prune(files []assemble.Entry) {
 func (s *stage) close() {
 	s.file.Close()
 	s.claim.Close()
-	s.cursor.close()
+	s.Cursor.Close()
 }
 
 func (s *stage) remove() error {
@@ -219,7 +195,7 @@ func RemoveStage(path string) error {
 		return nil // it is gone
 	}
 	s := stage{journal: readJournal(path)}
-	err := s.open(path)
+	err := s.StartPrivate(path)
 	if err == nil {
 		err = s.remove()
 	}

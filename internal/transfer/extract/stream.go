@@ -12,11 +12,12 @@ import (
 	"time"
 
 	"github.com/p2pnode/p2pnode/internal/transfer/assemble"
+	"github.com/p2pnode/p2pnode/internal/transfer/naming"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
 
 // Stream writes tree to w: a file as its bytes, a folder as a tar of its content. The tar holds only
-// what To would write, so that unpacking it stays inside the current folder. onFolder is called before
+// what FromTar would write, so that unpacking it stays inside the current folder. onFolder is called before
 // the first byte of a tar, and may refuse it. After an error the tar lacks its end marker.
 func Stream(w io.Writer, tree Archive, o Options, onFolder func() error) (Result, error) {
 	root, err := rootOf(tree)
@@ -57,7 +58,7 @@ func pour(w io.Writer, tree Archive, root assemble.Entry, o Options) (done Resul
 		case err != nil || e.Path == nil: // the root has no header
 		case omitted != nil && bytes.HasPrefix(e.Path, omitted):
 			continue
-		case isUnfinished(path.Base(string(e.Path)), e.Type):
+		case naming.IsUnfinished(path.Base(string(e.Path)), e.Type):
 			omitted = slices.Concat(e.Path, []byte("/"))
 			done.Parts++
 			continue

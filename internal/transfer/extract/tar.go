@@ -29,9 +29,9 @@ type Archive interface {
 	io.Reader
 }
 
-// To writes tree to out, whose parents it makes. A file replaces a file, or goes into a folder, device or pipe; a
+// FromTar writes tree to out, whose parents it makes. A file replaces a file, or goes into a folder, device or pipe; a
 // folder is merged into a folder. An out that ends in a slash is a folder in either case.
-func To(out string, tree Archive, o Options) (Result, error) {
+func FromTar(out string, tree Archive, o Options) (Result, error) {
 	root, err := rootOf(tree)
 	if err != nil {
 		return Result{}, err
@@ -44,7 +44,7 @@ func To(out string, tree Archive, o Options) (Result, error) {
 		return toDevice(t.out, tree, root, o)
 	}
 
-	return run(t, root, o, func(u *update) error {
+	return run(t, root, o, Base{}, func(u *update) error {
 		// The plan of a new single file does not depend on its bytes, so a conflict is reported before they arrive.
 		if _, _, old := u.older(&root); t.lone != "" && old == nil {
 			if _, err := u.plan([]assemble.Entry{root}, new(Result)); err != nil {
@@ -64,9 +64,13 @@ func To(out string, tree Archive, o Options) (Result, error) {
 			entries = append(entries, e)
 		}
 
-		if err = u.endListing(); err == nil {
-			_, err = u.deliver(entries)
+		if err := u.endListing(); err != nil {
+			return err
 		}
+		if o.DryRun {
+			return u.rehearse(entries)
+		}
+		_, err := u.deliver(entries)
 		return err
 	})
 }
@@ -75,7 +79,7 @@ func rootOf(tree Archive) (assemble.Entry, error) {
 	root, err := next(tree)
 	root.Path = nil
 	if err == io.EOF {
-		err = errors.New("extract: no entry was received")
+		err = errNoEntry
 	}
 	return root, err
 }
@@ -138,13 +142,13 @@ func (u *update) receive(e *assemble.Entry, content io.Reader, early *writer) (e
 	if info != nil && info.Mode().IsRegular() && info.Size() == e.Size {
 		equal, beyond, err = u.compare(p, content, e.Size, want)
 		if err != nil || equal == e.Size {
-			u.same[string(e.Path)] = versionOf(at, info, 0)
+			u.same[string(e.Path)] = VersionOf(at, info, 0)
 			return err
 		}
 		content = io.MultiReader(bytes.NewReader(slices.Clone(beyond)), content)
 	}
 	if equal > 0 {
-		old, err := p.read()
+		old, err := p.OpenRead()
 		if err != nil {
 			return err
 		}
@@ -169,18 +173,18 @@ func (u *update) receive(e *assemble.Entry, content io.Reader, early *writer) (e
 	}
 	err = cmp.Or(err, u.fill(f, content, e.Size))
 	u.staged[string(e.Path)] = want.Sum64() == got.Sum64()
-	if e.Size <= rereadSizeMax { // the buffer still holds it
+	if e.Size <= RereadSizeMax { // the buffer still holds it
 		u.sums[string(e.Path)] = xxhash.Sum64(u.buf[:e.Size])
 	}
 
 	// A small new file is completed while it is open.
-	if err == nil && e.Size <= rereadSizeMax && info == nil && at == string(e.Path) {
+	if err == nil && e.Size <= RereadSizeMax && info == nil && at == string(e.Path) {
 		err = early.prepareEarly(e, part, f)
 	} else {
 		err = cmp.Or(err, f.Close())
 	}
 	if err != nil {
-		_ = part.Remove(part.name) // the repo has its blocks, and the disk may be full
+		_ = part.Remove(part.Name) // the repo has its blocks, and the disk may be full
 	}
 	return err
 }

@@ -4,35 +4,36 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
 
+	"github.com/p2pnode/p2pnode/internal/fsio/outdir"
 	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
 	"github.com/p2pnode/p2pnode/internal/transfer/assemble"
+	"github.com/p2pnode/p2pnode/internal/transfer/naming"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
 
 // target is the folder that a tree is merged into, or that holds a single file.
 type target struct {
-	cursor
+	outdir.Cursor
 	out     string // as the user knows it
 	dir     string
 	lone    string // the name of a single file in dir; "" for a folder
 	renamed []Renamed
-	volumes map[uint64]*volume // by device
+	volumes map[uint64]*naming.Volume // by device
 
 	device   bool // out is a device or a pipe
 	absent   bool // dir does not exist in a dry run, and the cursor is at its nearest parent
 	made     bool // by this attempt
-	reopened bool // see folder.reopen
+	reopened bool // see reopen
 }
 
 // locate finds the target of a tree with that root. A link is followed only if the user has named it.
 func locate(out string, root assemble.Entry, o Options) (*target, error) {
-	t := &target{out: filepath.Clean(out), dir: out, volumes: make(map[uint64]*volume)}
+	t := &target{out: filepath.Clean(out), dir: out, volumes: make(map[uint64]*naming.Volume)}
 	info, err := os.Stat(t.out)
 	isDir := err == nil && info.IsDir()
 	endsInSeparator := out != "" && os.IsPathSeparator(out[len(out)-1])
@@ -45,14 +46,14 @@ func locate(out string, root assemble.Entry, o Options) (*target, error) {
 	case root.Type == unixfs.TypeSymlink && !o.Symlinks:
 		return nil, &LinkError{Path: t.out, Target: string(root.Target)}
 	case wantsDir || isDir: // a single file goes into out, under its own name
-		if CheckName(o.Name) != nil {
+		if naming.Check(o.Name) != nil {
 			return nil, &TargetError{Path: t.out, IsDir: true}
 		}
-		t.lone = cmp.Or(o.volume, volumeAt(out)).fit(o.Name)
+		t.lone = cmp.Or(o.volume, naming.VolumeAt(out)).Fit(o.Name)
 		if t.lone != o.Name {
 			t.renamed = []Renamed{{From: o.Name, To: t.lone}}
 		}
-		t.lone = spelledIn(out, t.lone)
+		t.lone = naming.SpelledIn(out, t.lone)
 		t.out = filepath.Join(out, t.lone)
 	case root.Type == unixfs.TypeSymlink: // the link replaces out, which is therefore not followed
 		t.dir, t.lone = filepath.Dir(t.out), filepath.Base(t.out)
@@ -67,7 +68,7 @@ func locate(out string, root assemble.Entry, o Options) (*target, error) {
 	}
 
 	// A name that the user has chosen gets no substitute.
-	if name := filepath.Base(out); err != nil && volumeAt(filepath.Dir(filepath.Clean(out))).fit(name) != name {
+	if name := filepath.Base(out); err != nil && naming.VolumeAt(filepath.Dir(filepath.Clean(out))).Fit(name) != name {
 		return nil, fmt.Errorf("write %s: the file system does not allow that name; choose another", out)
 	}
 	return t, nil
@@ -76,65 +77,22 @@ func locate(out string, root assemble.Entry, o Options) (*target, error) {
 // open opens the folder, which is made with its parents unless this is a dry run.
 func (t *target) open(root assemble.Entry, dryRun bool) (err error) {
 	if _, err := os.Stat(t.dir); err != nil && dryRun {
-		t.dir, t.absent = nearest(t.dir), true
+		t.dir, t.absent = outdir.Nearest(t.dir), true
 	} else if err != nil {
 		mode := fs.ModePerm
 		if t.lone == "" {
 			mode, t.made = fillMode(&root), true
 		}
-		if err := makeFolders(filepath.Clean(t.dir), mode); err != nil {
+		if err := outdir.MakeFolders(filepath.Clean(t.dir), mode); err != nil {
 			return err
 		}
 	}
 
-	if t.dir, err = realPath(t.dir); err == nil {
-		err = t.start(t.dir)
+	if t.dir, err = outdir.RealPath(t.dir); err == nil {
+		err = t.Start(t.dir)
 	}
-	t.reopened = err == nil && !dryRun && t.top().reopen(&root)
+	t.reopened = err == nil && !dryRun && reopen(t.Top(), &root)
 	return err
-}
-
-// makeFolders is a durable os.MkdirAll, which gives the mode to the last folder alone.
-func makeFolders(dir string, mode fs.FileMode) error {
-	if parent := filepath.Dir(dir); nearest(parent) != parent {
-		if err := makeFolders(parent, fs.ModePerm); err != nil {
-			return err
-		}
-	}
-	if err := os.Mkdir(dir, mode); err != nil && !errors.Is(err, fs.ErrExist) {
-		return err
-	}
-	parent, err := os.Open(filepath.Dir(dir))
-	if errors.Is(err, fs.ErrPermission) {
-		return nil // a drop box cannot be read
-	}
-	if err != nil {
-		return err
-	}
-	return errors.Join(outfile.SyncFolder(parent), parent.Close())
-}
-
-// nearest returns path, or its nearest parent that exists.
-func nearest(path string) string {
-	for {
-		if _, err := os.Stat(path); err == nil || filepath.Dir(path) == path {
-			return path
-		}
-		path = filepath.Dir(path)
-	}
-}
-
-// realPath returns an absolute path without links. Links go first, since ".." leads up from a link's target.
-func realPath(path string) (string, error) {
-	path, err := filepath.EvalSymlinks(path)
-	if err != nil || filepath.IsAbs(path) {
-		return path, err
-	}
-	here, err := os.Getwd()
-	if err == nil {
-		here, err = filepath.EvalSymlinks(here)
-	}
-	return filepath.Join(here, path), err
 }
 
 // shown returns a path on disk as a Result has it.
@@ -184,25 +142,6 @@ func HasOlder(out string) bool {
 	if err != nil || !info.IsDir() {
 		return err == nil && info.Mode().IsRegular() && info.Size() > 0
 	}
-	names, err := readNames(out, stagesMax+1)
+	names, err := outdir.ReadNames(out, stagesMax+1)
 	return err != nil || slices.ContainsFunc(names, func(name string) bool { return !outfile.IsStage(name) })
-}
-
-// namesIn returns up to n names of a folder that can be read, or all if n is 0.
-func namesIn(dir string, n int) []string {
-	names, _ := readNames(dir, n)
-	return names
-}
-
-func readNames(dir string, n int) ([]string, error) {
-	f, err := os.OpenFile(dir, os.O_RDONLY|readFlags, 0)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	names, err := f.Readdirnames(n)
-	if err == io.EOF {
-		return nil, nil
-	}
-	return names, err
 }

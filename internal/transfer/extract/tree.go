@@ -6,9 +6,8 @@ import (
 	"runtime"
 	"strings"
 
-	"github.com/p2pnode/p2pnode/internal/fsio/filename"
-	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
 	"github.com/p2pnode/p2pnode/internal/transfer/assemble"
+	"github.com/p2pnode/p2pnode/internal/transfer/naming"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
 
@@ -45,7 +44,7 @@ func (c *checker) admit(e *assemble.Entry) error {
 	for len(c.open) > 0 && c.open[len(c.open)-1].prefix != prefix {
 		c.open = c.open[:len(c.open)-1]
 	}
-	switch err := checkEntry(name); {
+	switch err := naming.CheckEntry(name); {
 	case len(c.open) == 0:
 		return &NameError{Path: at, What: "entry without a parent folder"}
 	case err != nil:
@@ -61,13 +60,6 @@ func (c *checker) admit(e *assemble.Entry) error {
 		c.open = append(c.open, checkedFolder{at + "/", make(map[string]bool)})
 	}
 	return nil
-}
-
-// isUnfinished reports whether an entry is a leftover of a download on the sender's side. A stage's name counts in any
-// spelling, since it would let the sender write a journal.
-func isUnfinished(name string, t unixfs.Type) bool {
-	isTemp := t == unixfs.TypeFile && outfile.IsTemp(name)
-	return isTemp || outfile.IsStage(filename.Fold(name))
 }
 
 // staysInside reports whether a link at name to target leads to a place below the root, whatever other links the tree

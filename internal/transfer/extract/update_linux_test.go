@@ -14,7 +14,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/p2pnode/p2pnode/internal/fsio/outdir"
 	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
+	"github.com/p2pnode/p2pnode/internal/transfer/transfertest"
 )
 
 func eachWay(t *testing.T, f func(t *testing.T, d download, out string)) {
@@ -51,8 +53,8 @@ func protection(name string) string {
 // Existing files keep their protection, and new ones get what the kernel would give them in their folder.
 func TestProtection(t *testing.T) {
 	eachWay(t, func(t *testing.T, d download, out string) {
-		secret, team := put(out, "team/secret", "old"), filepath.Join(out, "team")
-		plain := put(out, "plain/old", "old")
+		secret, team := transfertest.Put(out, "team/secret", "old"), filepath.Join(out, "team")
+		plain := transfertest.Put(out, "plain/old", "old")
 		err := errors.Join(os.Chown(secret, 1001, 1002), os.Chown(team, 1003, 1004), os.Chown(out, 0, 1005), os.Chmod(plain, 0o404),
 			os.Chmod(team, 0o770|fs.ModeSetgid), os.Chmod(out, 0o770|fs.ModeSetgid), unix.Setxattr(secret, "user.tag", []byte("red"), 0),
 			unix.Setxattr(secret, "system.posix_acl_access", aclFor(1), 0), unix.Setxattr(team, "system.posix_acl_default", aclFor(2), 0),
@@ -77,16 +79,16 @@ func TestProtection(t *testing.T) {
 
 func TestUnchangedFilesAndHoles(t *testing.T) {
 	eachWay(t, func(t *testing.T, d download, out string) {
-		d.layout = layouts()["modes and times"]
-		d.layout.chunk = 256 << 10
-		before := ok(os.Stat(put(out, "same", "text")))
-		tree := map[string][]byte{"same": []byte("text"), "image": slices.Concat(noise(1, 100), make([]byte, 4<<20), noise(2, 100), make([]byte, 1<<20))}
+		d.layout = transfertest.Layouts()["modes and times"]
+		d.layout.Chunk = 256 << 10
+		before := ok(os.Stat(transfertest.Put(out, "same", "text")))
+		tree := map[string][]byte{"same": []byte("text"), "image": slices.Concat(transfertest.Noise(1, 100), make([]byte, 4<<20), transfertest.Noise(2, 100), make([]byte, 1<<20))}
 		done := ok(d.run(t, tree, out, Options{}))
 		wantContent(t, out, tree)
 		if now := ok(os.Stat(out + "/same")); !os.SameFile(before, now) || !now.ModTime().Equal(before.ModTime()) || done.Unchanged != 1 || done.New != 1 {
 			t.Errorf("the unchanged file was touched: %+v", done)
 		}
-		if size := allocated(ok(os.Stat(out + "/image"))); size > 100<<10 {
+		if size := outdir.Allocated(ok(os.Stat(out + "/image"))); size > 100<<10 {
 			t.Errorf("the image takes %d bytes", size)
 		}
 	})
@@ -96,7 +98,7 @@ func TestDryRunAndSkip(t *testing.T) {
 	eachWay(t, func(t *testing.T, d download, out string) {
 		old, tree := texts("old", "a", "b", "c"), texts("new", "a", "b/x", "d")
 		for at, data := range old {
-			put(out, at, string(data))
+			transfertest.Put(out, at, string(data))
 		}
 		tree["c"] = old["c"]
 		done := ok(d.run(t, tree, out, Options{DryRun: true}))
@@ -106,7 +108,7 @@ func TestDryRunAndSkip(t *testing.T) {
 		if done = ok(d.run(t, tree, out+"/not/yet", Options{DryRun: true})); done.New != len(tree) {
 			t.Errorf("%+v", done)
 		}
-		if got := files(t, out); len(got) != len(old) {
+		if got := transfertest.Files(t, out); len(got) != len(old) {
 			t.Errorf("a dry run has left %q", got)
 		}
 		if done = ok(d.run(t, tree, out, Options{Existing: Skip})); done.Existing != 2 || len(done.Kept) > 0 {
@@ -120,9 +122,9 @@ func TestDryRunAndSkip(t *testing.T) {
 // A chmod is no edit, and an edit that restores size and time is no chmod.
 func TestResumeAfterChmod(t *testing.T) {
 	eachWay(t, func(t *testing.T, d download, out string) {
-		a, b, tree := put(out, "a", "old"), put(out, "b", "old"), texts("new", "a", "b")
-		o := Options{Record: Record{Began: begin(out)}, fault: func() error { return errKilled }}
-		if _, err := d.run(t, tree, out, o); !errors.Is(err, errKilled) {
+		a, b, tree := transfertest.Put(out, "a", "old"), transfertest.Put(out, "b", "old"), texts("new", "a", "b")
+		o := Options{Record: Record{Began: transfertest.Begin(out)}, Fault: func() error { return transfertest.ErrKilled }}
+		if _, err := d.run(t, tree, out, o); !errors.Is(err, transfertest.ErrKilled) {
 			t.Fatal(err)
 		}
 		then := ok(os.Stat(b)).ModTime()
@@ -142,7 +144,7 @@ func (d download) abandon(out string) {
 
 func TestConflictChangesNothing(t *testing.T) {
 	eachWay(t, func(t *testing.T, d download, out string) {
-		put(out, "a", "olda")
+		transfertest.Put(out, "a", "olda")
 		ok(0, unix.Mkfifo(out+"/pipe", 0o600))
 		if _, err := d.run(t, texts("new", "a", "pipe", "z"), out, Options{}); !errors.As(err, new(*ConflictError)) || !strings.Contains(err.Error(), "pipe (") {
 			t.Error(err)
@@ -155,15 +157,15 @@ func TestConflictChangesNothing(t *testing.T) {
 
 func TestMountBelowTheTarget(t *testing.T) {
 	eachWay(t, func(t *testing.T, d download, out string) {
-		mount := filepath.Dir(put(out, "m/hidden", ""))
+		mount := filepath.Dir(transfertest.Put(out, "m/hidden", ""))
 		if err := unix.Mount("none", mount, "tmpfs", 0, "size=64k"); err != nil {
 			t.Skipf("needs root: %v", err)
 		}
 		defer unix.Unmount(mount, unix.MNT_DETACH)
-		put(out, "m/a", "old")
+		transfertest.Put(out, "m/a", "old")
 		tree := texts("new", "a", "m/a", "m/d/b")
 		ok(d.run(t, tree, out, Options{}))
-		if _, err := d.run(t, map[string][]byte{"a": nil, "m/big": noise(1, 100<<10)}, out, Options{}); !errors.As(err, new(*SpaceError)) {
+		if _, err := d.run(t, map[string][]byte{"a": nil, "m/big": transfertest.Noise(1, 100<<10)}, out, Options{}); !errors.As(err, new(*SpaceError)) {
 			t.Error(err)
 		}
 		d.abandon(out)
@@ -175,7 +177,7 @@ func TestMountBelowTheTarget(t *testing.T) {
 func TestConcurrentDownloads(t *testing.T) {
 	eachWay(t, func(t *testing.T, d download, out string) {
 		tree := texts("new", "a", "b/c")
-		ok(d.run(t, tree, out, Options{fault: func() error {
+		ok(d.run(t, tree, out, Options{Fault: func() error {
 			if done := ok(d.run(t, tree, out, Options{})); len(done.Stages) != 1 || !outfile.IsStage(filepath.Base(done.Stages[0])) {
 				t.Errorf("%+v", done)
 			}
@@ -192,7 +194,7 @@ func TestLateOlderCopyProtectsItsSuccessor(t *testing.T) {
 		_ = os.WriteFile(filepath.Join(out, "a"), []byte("mine"), 0o600) // once the folder exists
 		return nil
 	}}
-	ok(To(out, tree, Options{}))
+	ok(FromTar(out, tree, Options{}))
 	if mode := ok(os.Stat(filepath.Join(out, "a"+newTag))).Mode(); mode != 0o600 {
 		t.Errorf("the downloaded version has mode %v", mode)
 	}

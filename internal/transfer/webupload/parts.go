@@ -19,7 +19,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/internal/content/webpage"
 	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
-	"github.com/p2pnode/p2pnode/internal/transfer/extract"
+	"github.com/p2pnode/p2pnode/internal/transfer/inbox"
 )
 
 // noteSuffix ends the name of an upload's note, which says how many bytes of its part were synced. After a crash the
@@ -55,24 +55,24 @@ type upload struct {
 // parts keeps the uploads of a link within its limits.
 type parts struct {
 	o     Options
-	inbox *extract.Inbox
+	inbox *inbox.Inbox
 
 	mu      sync.Mutex         // guards the following fields, and the uploads
 	uploads map[string]*upload // by name, with the delivered ones
 	size    int64              // bytes of all
 }
 
-func openParts(inbox *extract.Inbox, o Options) (*parts, error) {
-	s := &parts{o: o, inbox: inbox, uploads: make(map[string]*upload)}
-	entries, err := fs.ReadDir(inbox.Notes.FS(), ".")
+func openParts(in *inbox.Inbox, o Options) (*parts, error) {
+	s := &parts{o: o, inbox: in, uploads: make(map[string]*upload)}
+	entries, err := fs.ReadDir(in.Notes.FS(), ".")
 	for _, e := range entries {
 		name, isNote := strings.CutSuffix(e.Name(), noteSuffix)
 		if !isNote {
 			continue
 		}
 
-		note, _ := inbox.Notes.ReadFile(e.Name())
-		_, unfinished := inbox.PartSize(name)
+		note, _ := in.Notes.ReadFile(e.Name())
+		_, unfinished := in.PartSize(name)
 		u := &upload{name: name, delivered: !unfinished, used: time.Now()}
 		u.Received, _ = strconv.ParseInt(string(note), 10, 64) // a lost note costs only a new start
 		s.uploads[name] = u

@@ -11,7 +11,7 @@ import (
 	"github.com/dustin/go-humanize"
 
 	"github.com/p2pnode/p2pnode/internal/content/webpage"
-	"github.com/p2pnode/p2pnode/internal/transfer/extract"
+	"github.com/p2pnode/p2pnode/internal/transfer/inbox"
 )
 
 // textShownMax is how many bytes of a text an Event has. Its file has all.
@@ -40,15 +40,15 @@ type Event struct {
 type Receiver struct {
 	http.Handler
 	o     Options
-	inbox *extract.Inbox
+	inbox *inbox.Inbox
 	parts *parts
 }
 
 // NewReceiver continues with the uploads in the inbox's notes.
-func NewReceiver(inbox *extract.Inbox, o Options) (_ *Receiver, err error) {
-	rc := &Receiver{o: o, inbox: inbox}
+func NewReceiver(in *inbox.Inbox, o Options) (_ *Receiver, err error) {
+	rc := &Receiver{o: o, inbox: in}
 	rc.Handler = newHandler(rc.respond)
-	rc.parts, err = openParts(inbox, o)
+	rc.parts, err = openParts(in, o)
 	return rc, err
 }
 
@@ -122,7 +122,7 @@ func (rc *Receiver) take(r request, p piece) answer {
 
 // store appends a piece, and delivers its file if that is then whole. After an error nothing of the file is left.
 func (rc *Receiver) store(r request, p piece) (answer, error) {
-	if err := extract.CheckArrival(p.Path); err != nil {
+	if err := inbox.CheckArrival(p.Path); err != nil {
 		return answer{}, err
 	}
 	u, err := rc.parts.acquire(r, p)

@@ -15,7 +15,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/p2pnode/p2pnode/internal/transfer/extract"
+	"github.com/p2pnode/p2pnode/internal/transfer/inbox"
 )
 
 const (
@@ -29,7 +29,7 @@ const (
 
 // A piece is the bytes of a file from an offset on.
 type piece struct {
-	extract.Arrival
+	inbox.Arrival
 	offset, size int64 // size is that of the file
 	resumable    bool
 	isQuestion   bool // it has no bytes, and only asks for the offset
@@ -51,7 +51,7 @@ func (p piece) shortPath() string { return fmt.Sprintf("%.200s", p.Path) }
 func parsePiece(r request) (piece, error) {
 	query := r.URL.Query()
 	p := piece{
-		Arrival:   extract.Arrival{Part: rand.Text(), Path: r.path, Sender: query.Get("sender")},
+		Arrival:   inbox.Arrival{Part: rand.Text(), Path: r.path, Sender: query.Get("sender")},
 		size:      r.ContentLength,
 		resumable: query.Has("id"),
 		isText:    query.Has("text"),
@@ -117,7 +117,7 @@ func readForm(r request, skipMax int64, take func(piece) error) error {
 		}
 
 		source.N = math.MaxInt64 // take has the limit
-		arrival := extract.Arrival{Part: rand.Text(), Path: name, Sender: sender}
+		arrival := inbox.Arrival{Part: rand.Text(), Path: name, Sender: sender}
 		if err := take(piece{Arrival: arrival, size: unknownSize, isText: !isFile, content: content}); err != nil {
 			return err
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
 	"github.com/p2pnode/p2pnode/internal/transfer/extract"
+	"github.com/p2pnode/p2pnode/internal/transfer/inbox"
 )
 
 // eachTidying runs a test with each way in which users clear a folder.
@@ -133,7 +134,7 @@ func TestUploadOfRelease040Resumes(t *testing.T) {
 
 	// That release kept the notes beside the parts, in a stage with a fixed name.
 	old := filepath.Join(w.dir, outfile.StageName("inbox"))
-	part := must(filepath.Glob(filepath.Join(w.dir, "*", "*"+extract.PartSuffix)))[0]
+	part := must(filepath.Glob(filepath.Join(w.dir, "*", "*"+inbox.PartSuffix)))[0]
 	note := must(filepath.Glob(filepath.Join(w.home, "*", "*"+noteSuffix)))[0]
 	must(0, os.Rename(filepath.Dir(part), old))
 	must(0, os.Rename(note, filepath.Join(old, filepath.Base(note))))

@@ -16,7 +16,8 @@ import (
 	"time"
 
 	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
-	"github.com/p2pnode/p2pnode/internal/transfer/extract"
+	"github.com/p2pnode/p2pnode/internal/transfer/inbox"
+	"github.com/p2pnode/p2pnode/internal/transfer/naming"
 )
 
 func TestUploadResumesAndArrivesOnce(t *testing.T) {
@@ -32,7 +33,7 @@ func TestUploadResumesAndArrivesOnce(t *testing.T) {
 		w.expect(nil, 1)
 		synctest.Wait()
 		w.crash()
-		part := must(filepath.Glob(filepath.Join(w.dir, "*", "*"+extract.PartSuffix)))[0]
+		part := must(filepath.Glob(filepath.Join(w.dir, "*", "*"+inbox.PartSuffix)))[0]
 		must(0, os.Truncate(part, 9)) // a loss of power may leave zeros
 		w.start()
 		w.put(201, at+"6", "6789")
@@ -97,7 +98,7 @@ func TestFormGoesOnAfterARefusal(t *testing.T) {
 		if !strings.Contains(text, `Refused: "NUL", "large". Files that arrived: 2.`) {
 			w.Errorf("the answer is %s", text)
 		}
-		disk := extract.Fit(w.dir, `5" disk`)
+		disk := naming.Fit(w.dir, `5" disk`)
 		w.expect(files{"a": "1", disk: "2"}, 0)
 
 		w.do(422, "POST", "", repeating("", formFile("NUL", ""), time.Millisecond))
@@ -245,7 +246,7 @@ func FuzzUpload(f *testing.F) {
 			t.Error("a part is left")
 		}
 		for name, content := range found {
-			if name[0] == '.' || extract.CheckArrival(name) != nil || !strings.Contains(body, content) {
+			if name[0] == '.' || inbox.CheckArrival(name) != nil || !strings.Contains(body, content) {
 				t.Errorf("%q holds %q", name, content)
 			}
 		}

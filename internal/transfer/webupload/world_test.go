@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
-	"github.com/p2pnode/p2pnode/internal/transfer/extract"
+	"github.com/p2pnode/p2pnode/internal/transfer/inbox"
 )
 
 func must[T any](v T, err error) T {
@@ -49,10 +49,10 @@ func newWorld(t *testing.T, host *Host) *world {
 }
 
 func (w *world) start() {
-	inbox := must(extract.OpenInbox(w.dir, w.home))
-	w.receiver = must(NewReceiver(inbox, Options{Key: "key", Expires: time.Now().Add(24 * time.Hour), SizeMax: sizeMax, FilesMax: filesMax, Report: func(Event) {}}))
+	in := must(inbox.Open(w.dir, w.home))
+	w.receiver = must(NewReceiver(in, Options{Key: "key", Expires: time.Now().Add(24 * time.Hour), SizeMax: sizeMax, FilesMax: filesMax, Report: func(Event) {}}))
 	near, far := net.Pipe()
-	w.crash = func() { near.Close(); inbox.Close() }
+	w.crash = func() { near.Close(); in.Close() }
 	if w.host != nil {
 		ready := make(chan struct{})
 		go w.host.Carry("key", far)
@@ -123,7 +123,7 @@ func (w *world) read() (found files, parts int) {
 		switch {
 		case err != nil || !info.Mode().IsRegular():
 		case outfile.IsStage(filepath.Base(filepath.Dir(at))):
-			parts += strings.Count(info.Name(), extract.PartSuffix)
+			parts += strings.Count(info.Name(), inbox.PartSuffix)
 		case info.Mode()&0o111 != 0:
 			w.Errorf("%s is executable", at)
 		default:

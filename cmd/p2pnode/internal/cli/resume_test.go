@@ -15,7 +15,7 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/cli/env"
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/download"
-	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/internal/transfer/extract"
 )
 
 // halfRepo is a repo in which a get of a folder with the files "a" and "b" fails, until complete is called.
@@ -119,8 +119,9 @@ func TestResumedTicketStaysInItsFolder(t *testing.T) {
 		code := env.Run(nil, nil, io.Discard, &stderr, func(ctx context.Context, a *env.Env) error {
 			return a.With(ctx, func(b *env.Backend) error {
 				repo := os.Getenv(env.RepoVar)
-				done, err := download.Receive(ctx, download.Request{Client: b.Client, Ref: control.Ref{Ref: r.root}, Out: "photos", Name: "photos", Foreign: true,
-					UserRepo: repo, Repo: repo, Began: a.Started, Note: a.Note, StartMeter: func() download.Progress { return a.StartMeter("get").For(b) }})
+				o := extract.Options{Record: extract.Record{Ref: r.root, Began: a.Started}, Name: "photos"}
+				done, err := download.Receive(ctx, download.Request{Options: o, Client: b.Client, Out: "photos", Foreign: true,
+					UserRepo: repo, Repo: repo, Note: a.Note, StartMeter: func() download.Progress { return a.StartMeter("get").For(b) }})
 				if err == nil && len(done.Kept) > 0 {
 					err = env.ErrLeftOut
 				}

@@ -118,5 +118,5 @@ func formerRecord(repo, ref, out string) (file string, began time.Time) {
 	return file, r.Since.Add(time.Nanosecond)
 }
 
-// TrashNotes returns extract.MirrorOptions.TrashNotes for the followers of this user.
+// TrashNotes returns mirror.Options.TrashNotes for the followers of this user.
 func TrashNotes() string { return cacheFolder() }

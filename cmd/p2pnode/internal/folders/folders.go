@@ -12,6 +12,8 @@ import (
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
+
+	"github.com/p2pnode/p2pnode/internal/transfer/extract"
 )
 
 // A Folder is a remembered folder with its flags. It has either Publish or Follow.
@@ -42,15 +44,14 @@ type Publish struct {
 
 // Follow holds the flags of follow.
 type Follow struct {
-	Only         []string `json:"only,omitzero"`
-	NoDelete     bool     `json:"no_delete,omitzero"`
-	Symlinks     bool     `json:"symlinks,omitzero"`
-	State        string   `json:"state,omitzero"`
-	TrashMax     int64    `json:"trash_max,omitzero"` // bytes
-	Nested       bool     `json:"allow_nested,omitzero"`
-	SeedExisting bool     `json:"seed_existing,omitzero"`
-	Exec         string   `json:"exec,omitzero"`
-	WorkDir      string   `json:"work_dir,omitzero"` // of Exec
+	Only     []string `json:"only,omitzero"`
+	NoDelete bool     `json:"no_delete,omitzero"`
+	extract.Flags
+	State    string `json:"state,omitzero"`
+	TrashMax int64  `json:"trash_max,omitzero"` // bytes
+	Nested   bool   `json:"allow_nested,omitzero"`
+	Exec     string `json:"exec,omitzero"`
+	WorkDir  string `json:"work_dir,omitzero"` // of Exec
 
 	// MountPoint means that the folder is the top of a disk, and so exists without that disk too.
 	MountPoint bool `json:"mount_point,omitzero"`

@@ -17,9 +17,9 @@ import (
 	"github.com/gofrs/flock"
 
 	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/internal/fsio/outdir"
 	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
 	"github.com/p2pnode/p2pnode/internal/fsio/repodir"
-	"github.com/p2pnode/p2pnode/internal/transfer/extract"
 )
 
 // Files in the repo's repodir.FoldersFolder, besides the socket.
@@ -81,7 +81,7 @@ func (l List) At(path string) ([]Folder, error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, spell := range []func(string) (string, error){filepath.Abs, extract.Resolve} {
+	for _, spell := range []func(string) (string, error){filepath.Abs, outdir.Resolve} {
 		want, err := spell(path)
 		found := slices.DeleteFunc(slices.Clone(all), func(f Folder) bool {
 			has, _ := spell(f.Path)

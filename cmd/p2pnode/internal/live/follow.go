@@ -19,6 +19,8 @@ import (
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/transfer/assemble"
 	"github.com/p2pnode/p2pnode/internal/transfer/extract"
+	"github.com/p2pnode/p2pnode/internal/transfer/mirror"
+	"github.com/p2pnode/p2pnode/internal/transfer/naming"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
@@ -37,7 +39,7 @@ var errSuperseded = errors.New("a newer version has replaced it")
 // A Follower keeps a mirror at the newest version. Its node serves only followers, since they collect its garbage.
 type Follower struct {
 	Node   *node.Node
-	Mirror *extract.Mirror
+	Mirror *mirror.Mirror
 	Ref    string // a live ticket, or /ipns/NAME
 	Hook   Hook
 
@@ -48,7 +50,7 @@ type Follower struct {
 	Board  *Board
 	Note   func(format string, args ...any)
 	// Neighbours, unless nil, returns the other mirrors whose trash may be emptied when the disk is full.
-	Neighbours func() []*extract.Mirror
+	Neighbours func() []*mirror.Mirror
 	// StartMeter may be nil.
 	StartMeter func() download.Progress
 	// OnUpdate gets the changes to the folder. whole is false unless they complete an update.
@@ -64,10 +66,10 @@ type Follower struct {
 	unscanned bool              // a scan is due without an event: the last was cut short, or new folders need their watches
 }
 
-// Selection returns extract.MirrorOptions.Wants for .gitignore-style patterns: a path is wanted if it or a folder
+// Selection returns mirror.Options.Wants for .gitignore-style patterns: a path is wanted if it or a folder
 // above it matches. The journals of a wanted database are wanted too, since it may be corrupt without them.
 func Selection(dir string, patterns []string) (func(path string, dir bool) bool, error) {
-	ignoresCase := sync.OnceValue(func() bool { return extract.IgnoresCase(dir) })
+	ignoresCase := sync.OnceValue(func() bool { return naming.IgnoresCase(dir) })
 	o := ignore.Options{Exclude: patterns, Selects: true, IgnoresCase: func(string) bool { return ignoresCase() }}
 	top, err := ignore.Open(dir, o.Rooted(dir))
 	if err != nil || len(patterns) == 0 {
@@ -92,7 +94,7 @@ func Selection(dir string, patterns []string) (func(path string, dir bool) bool,
 
 // Kept returns the folder that holds the user's edits, or "" if there are none.
 func (f *Follower) Kept() string {
-	kept := f.Mirror.State(extract.KeptName)
+	kept := f.Mirror.State(mirror.KeptName)
 	if entries, _ := os.ReadDir(kept); len(entries) == 0 {
 		return ""
 	}
@@ -162,7 +164,7 @@ func (f *Follower) sync(ctx context.Context, v node.Version, scans bool) error {
 // scan looks for local changes. In Run it skips folders without events, and a long scan is cut short by a new version.
 func (f *Follower) scan(ctx context.Context) (extract.Result, error) {
 	if f.events == nil {
-		return f.Mirror.Scan(ctx, extract.Scope{})
+		return f.Mirror.Scan(ctx, mirror.Scope{})
 	}
 
 	f.events.SetFiles(f.Mirror.Len())
@@ -171,7 +173,7 @@ func (f *Follower) scan(ctx context.Context) (extract.Result, error) {
 
 	began := time.Now()
 	measured := f.pace.measure()
-	done, err := f.Mirror.Scan(ctx, extract.Scope{MayDiffer: f.events.Enter, Postpones: func(dir string) bool {
+	done, err := f.Mirror.Scan(ctx, mirror.Scope{MayDiffer: f.events.Enter, Postpones: func(dir string) bool {
 		if len(f.newest) > 0 && time.Since(began) > scanTimeMin {
 			f.events.Revisit(dir)
 			f.unscanned = true
@@ -191,7 +193,7 @@ func (f *Follower) scan(ctx context.Context) (extract.Result, error) {
 func (f *Follower) applyWithRoom(ctx context.Context, v node.Version) (extract.Result, error) {
 	for {
 		done, err := f.apply(ctx, v)
-		var neighbours []*extract.Mirror
+		var neighbours []*mirror.Mirror
 		if f.Neighbours != nil {
 			neighbours = f.Neighbours()
 		}

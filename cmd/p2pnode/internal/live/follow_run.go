@@ -11,7 +11,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/adapter"
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/base/beat"
-	"github.com/p2pnode/p2pnode/internal/transfer/extract"
+	"github.com/p2pnode/p2pnode/internal/transfer/mirror"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -60,7 +60,7 @@ func (f *Follower) Run(ctx context.Context) error {
 		}
 
 		err := f.sync(ctx, v, scans)
-		if ctx.Err() != nil || errors.Is(err, extract.ErrMirrorGone) {
+		if ctx.Err() != nil || errors.Is(err, mirror.ErrGone) {
 			return cmp.Or(context.Cause(ctx), err)
 		}
 		if errors.Is(err, errSuperseded) {

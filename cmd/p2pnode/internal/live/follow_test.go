@@ -10,12 +10,13 @@ import (
 	"time"
 
 	"github.com/p2pnode/p2pnode/internal/transfer/extract"
+	"github.com/p2pnode/p2pnode/internal/transfer/mirror"
 	"github.com/p2pnode/p2pnode/node"
 )
 
 func newFollower(t *testing.T, ticket string) (_ *Follower, dir string) {
 	dir = t.TempDir()
-	m := ok(extract.OpenMirror(dir, extract.MirrorOptions{}))
+	m := ok(mirror.Open(dir, mirror.Options{}))
 	t.Cleanup(func() { m.Close() })
 	return &Follower{Node: openNode(t), Mirror: m, Ref: ticket, Board: new(Board), Note: t.Logf,
 		OnUpdate: func(node.Version, extract.Result, bool) {}, OnState: func(_ node.Version, problem string) { t.Log(problem) }}, dir

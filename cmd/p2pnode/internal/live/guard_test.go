@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/scan/ignore"
-	"github.com/p2pnode/p2pnode/internal/transfer/extract"
+	"github.com/p2pnode/p2pnode/internal/transfer/mirror"
 )
 
 func TestAReplacementIsNoMassDeletion(t *testing.T) {
@@ -53,11 +53,11 @@ func TestAHeldVersionIsReleased(t *testing.T) {
 
 func TestLoopsAndNestedCopiesAreRefused(t *testing.T) {
 	s := newSource(t, "a", "b", "c")
-	follow := func(at string, o extract.MirrorOptions) {
-		ok(0, ok(extract.OpenMirror(s.path(at), o)).Close())
+	follow := func(at string, o mirror.Options) {
+		ok(0, ok(mirror.Open(s.path(at), o)).Close())
 		s.write(at+"/file", "text")
 	}
-	follow("chain", extract.MirrorOptions{Source: "upstream"})
+	follow("chain", mirror.Options{Source: "upstream"})
 	s.rerun(ignore.Options{Exclude: []string{"/inbox/"}}, false)
 	s.wantPaths("a b c chain/file")
 	for at, refused := range map[string]bool{".": true, "..": true, "d/new": true, "inbox/new": false, "../beside": false} {
@@ -71,15 +71,15 @@ func TestLoopsAndNestedCopiesAreRefused(t *testing.T) {
 		}
 	}
 
-	follow("copy", extract.MirrorOptions{Source: ok(s.o.Client.FindLive(t.Context(), s.dir)).Cid, Nested: true})
-	follow("later", extract.MirrorOptions{Source: "other"})
-	follow("agreed", extract.MirrorOptions{Source: "other", Nested: true})
-	follow("../apart", extract.MirrorOptions{Source: "other", State: s.path("state")})
+	follow("copy", mirror.Options{Source: ok(s.o.Client.FindLive(t.Context(), s.dir)).Cid, Nested: true})
+	follow("later", mirror.Options{Source: "other"})
+	follow("agreed", mirror.Options{Source: "other", Nested: true})
+	follow("../apart", mirror.Options{Source: "other", State: s.path("state")})
 	s.wantPaths("a agreed/file b c chain/file")
 	if told := fmt.Sprint(s.warned); !strings.Contains(told, "nest without end") || !strings.Contains(told, "loop") {
 		t.Errorf("the publisher was told %s", told)
 	}
-	follow(".", extract.MirrorOptions{Source: "other"})
+	follow(".", mirror.Options{Source: "other"})
 	s.wantRefusal("loop")
 }
 

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
-	"github.com/p2pnode/p2pnode/internal/transfer/extract"
+	"github.com/p2pnode/p2pnode/internal/transfer/mirror"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -69,20 +69,20 @@ func (h Hook) Check() error {
 
 func (h Hook) record(v node.Version) string { return fmt.Sprintln(v.Cid, h.Basis, h.Command) }
 
-func (h Hook) isDue(m *extract.Mirror, v node.Version) bool {
+func (h Hook) isDue(m *mirror.Mirror, v node.Version) bool {
 	text, _ := os.ReadFile(m.State(hookedName))
 	return h.Command != "" && string(text) != h.record(v)
 }
 
 // expect deletes the record of the last success before an update to v. Otherwise the hook would not run if the folder
 // returned to the recorded version before the hook had succeeded for v.
-func (h Hook) expect(m *extract.Mirror, v node.Version) {
+func (h Hook) expect(m *mirror.Mirror, v node.Version) {
 	if h.isDue(m, v) {
 		_ = os.Remove(m.State(hookedName)) // there may be none
 	}
 }
 
-func (h Hook) run(ctx context.Context, m *extract.Mirror, v node.Version) error {
+func (h Hook) run(ctx context.Context, m *mirror.Mirror, v node.Version) error {
 	if !h.isDue(m, v) {
 		return nil
 	}

@@ -25,6 +25,7 @@ import (
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/watch"
 	"github.com/p2pnode/p2pnode/control"
 	"github.com/p2pnode/p2pnode/internal/transfer/extract"
+	"github.com/p2pnode/p2pnode/internal/transfer/mirror"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -212,10 +213,10 @@ func obeyOrders(t *testing.T, home string) {
 	receive, send := gob.NewDecoder(os.Stdin), gob.NewEncoder(os.NewFile(3, "answers"))
 	for o := (order{}); receive.Decode(&o) == nil; o = (order{}) {
 		for i, text := range o.Tickets {
-			mirror := ok(extract.OpenMirror(filepath.Join(home, fmt.Sprint(i)), extract.MirrorOptions{TrashMax: 100 << 10}))
-			t.Cleanup(func() { mirror.Close() })
+			m := ok(mirror.Open(filepath.Join(home, fmt.Sprint(i)), mirror.Options{TrashMax: 100 << 10}))
+			t.Cleanup(func() { m.Close() })
 			followers = append(followers, &Follower{
-				Node: n, Mirror: mirror, Ref: text, Board: new(Board), Collector: collector,
+				Node: n, Mirror: m, Ref: text, Board: new(Board), Collector: collector,
 				OnUpdate: func(node.Version, extract.Result, bool) {},
 			})
 			during(t, func(ctx context.Context) error { // as in Run

@@ -1,7 +1,7 @@
 // Package live runs the two ends of a live folder: a [Publisher] adds each change of a folder as a version, and a
 // [Follower] applies each version to a folder.
 //
-// It decides when to work and when to try again. Package scan reads the publisher's folder, extract.Mirror writes the
+// It decides when to work and when to try again. Package scan reads the publisher's folder, mirror.Mirror writes the
 // follower's, package watch tells both where to look, and the node passes the versions on.
 //
 // Invariant: without the user's consent, no version has a path that the share has excluded, or shrinks the folder to

@@ -6,8 +6,8 @@ import (
 	"fmt"
 
 	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/internal/fsio/outdir"
 	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
-	"github.com/p2pnode/p2pnode/internal/transfer/extract"
 )
 
 // Move makes the share of a ticket continue from another path. It calls arrive to put the folder there, after all
@@ -33,8 +33,8 @@ func Move(ctx context.Context, o PublishOptions, to string, arrive func() error)
 	if err := p.recallExclusions(ctx); err != nil {
 		return err
 	}
-	before, _ := extract.Resolve(from) // a link that leads nowhere counts by its own name
-	after, err := extract.Resolve(to)
+	before, _ := outdir.Resolve(from) // a link that leads nowhere counts by its own name
+	after, err := outdir.Resolve(to)
 	if err != nil {
 		return err
 	}

@@ -12,7 +12,8 @@ import (
 
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/scan/ignore"
 	"github.com/p2pnode/p2pnode/control"
-	"github.com/p2pnode/p2pnode/internal/transfer/extract"
+	"github.com/p2pnode/p2pnode/internal/fsio/outdir"
+	"github.com/p2pnode/p2pnode/internal/transfer/mirror"
 )
 
 // A followed folder may be published in turn, which makes a chain. A chain must not become a loop. Since a follow needs
@@ -29,7 +30,7 @@ func nestingError(format string, args ...any) error {
 }
 
 // checkFollowed implements scan.Watch.CheckFollowed.
-func (p *Publisher) checkFollowed(s extract.Subscription) error {
+func (p *Publisher) checkFollowed(s mirror.Subscription) error {
 	switch {
 	case p.share.Version == "":
 		return nil
@@ -37,7 +38,7 @@ func (p *Publisher) checkFollowed(s extract.Subscription) error {
 		return errors.New("the folder is a copy of this share, and would nest without end; move it, or exclude it")
 	case s.Began.After(p.share.Created):
 		return errors.New("a follow has begun in the published folder, which may make a loop; stop it and delete its " +
-			extract.StateName + ", or restart it with --allow-nested")
+			mirror.StateName + ", or restart it with --allow-nested")
 	}
 	return nil
 }
@@ -45,8 +46,8 @@ func (p *Publisher) checkFollowed(s extract.Subscription) error {
 // CheckUnfollowed refuses a new follower's folder that lies in a followed one, or holds one. dir has no links.
 func CheckUnfollowed(dir string) (refusal error) {
 	check := func(other string) {
-		state := filepath.Join(other, extract.StateName)
-		if _, found := extract.SubscriptionIn(state); found && other != dir {
+		state := filepath.Join(other, mirror.StateName)
+		if _, found := mirror.SubscriptionIn(state); found && other != dir {
 			refusal = nestingError("follow into %s: another follow writes %s; if that has ended, delete %s", dir, other, state)
 		}
 	}
@@ -61,7 +62,7 @@ func CheckUnfollowed(dir string) (refusal error) {
 		switch {
 		case refusal != nil || searched > searchedMax:
 			return fs.SkipAll
-		case err == nil && d.IsDir() && d.Name() == extract.StateName:
+		case err == nil && d.IsDir() && d.Name() == mirror.StateName:
 			check(filepath.Dir(name))
 			return fs.SkipDir
 		}
@@ -82,11 +83,11 @@ func CheckUnpublished(ctx context.Context, c *control.Client, dir string) error 
 		if err != nil {
 			return nil // the publisher checks too
 		}
-		published, err := extract.Resolve(s.Live)
+		published, err := outdir.Resolve(s.Live)
 		if err != nil || !filepath.IsAbs(s.Live) {
 			continue
 		}
-		if extract.Within(published, dir) || (extract.Within(dir, published) && !excludes(ctx, c, s.Live, published, dir)) {
+		if outdir.Within(published, dir) || (outdir.Within(dir, published) && !excludes(ctx, c, s.Live, published, dir)) {
 			return nestingError("follow into %s: share --live publishes %s, so changes would go round in a loop or nest", dir, s.Live)
 		}
 	}

@@ -21,7 +21,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/internal/fsio/infile"
 	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
-	"github.com/p2pnode/p2pnode/internal/transfer/extract"
+	"github.com/p2pnode/p2pnode/internal/transfer/mirror"
 )
 
 // copySize is what is read at once, in bytes.
@@ -179,7 +179,7 @@ func omission(name string, info fs.FileInfo) string {
 }
 
 func isMirrorState(dir string) bool {
-	_, found := extract.SubscriptionIn(dir)
+	_, found := mirror.SubscriptionIn(dir)
 	return found
 }
 

@@ -12,7 +12,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/scan/ignore"
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/watch"
-	"github.com/p2pnode/p2pnode/internal/transfer/extract"
+	"github.com/p2pnode/p2pnode/internal/transfer/mirror"
 )
 
 // relistPeriod makes each scan list one in so many folders, in rotation, even if their times are unchanged.
@@ -35,7 +35,7 @@ type Watch struct {
 	// OnLookalike is called for a path of the last version that only looks like a match of a pattern, and is left out.
 	OnLookalike func(name string, last *Node)
 	// CheckFollowed, unless nil, may refuse a folder that a follower writes. The folder then counts as unreadable.
-	CheckFollowed func(extract.Subscription) error
+	CheckFollowed func(mirror.Subscription) error
 	// AllowDeletes accepts the loss of a disk below the folder.
 	AllowDeletes bool
 	// Events lets a scan skip folders without change events. Call its Forget before a scan whose last version did not
@@ -247,14 +247,14 @@ func (w *Watch) list(dir string, last *Node, rules lazyRules) (names, excluded [
 	}
 	if !w.Ignore.IsEmpty() {
 		w.Events.Disregard(dir, func(name string, isDir bool) bool {
-			return r.ExcludesExactly(name, isDir) && !r.DependOn(name) && name != extract.StateName
+			return r.ExcludesExactly(name, isDir) && !r.DependOn(name) && name != mirror.StateName
 		})
 	}
 
 	entries, err := os.ReadDir(dir)
 	for _, e := range entries {
 		switch name := e.Name(); {
-		case name == extract.StateName:
+		case name == mirror.StateName:
 			err = cmp.Or(err, w.checkFollowed(dir))
 		case r.Excludes(name, e.IsDir()):
 			excluded = append(excluded, name)
@@ -269,7 +269,7 @@ func (w *Watch) list(dir string, last *Node, rules lazyRules) (names, excluded [
 }
 
 func (w *Watch) checkFollowed(dir string) error {
-	s, found := extract.SubscriptionIn(filepath.Join(dir, extract.StateName))
+	s, found := mirror.SubscriptionIn(filepath.Join(dir, mirror.StateName))
 	if !found || w.CheckFollowed == nil {
 		return nil
 	}

@@ -23,6 +23,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/fsio/repodir"
 	"github.com/p2pnode/p2pnode/internal/net/connlimit"
 	"github.com/p2pnode/p2pnode/internal/transfer/extract"
+	"github.com/p2pnode/p2pnode/internal/transfer/inbox"
 	"github.com/p2pnode/p2pnode/internal/transfer/webupload"
 )
 
@@ -83,7 +84,7 @@ type record struct {
 type link struct {
 	Options
 	record
-	inbox    *extract.Inbox
+	inbox    *inbox.Inbox
 	receiver *webupload.Receiver
 	events   chan webupload.Event
 }
@@ -148,7 +149,7 @@ func forgetExpired(home string) {
 
 // open resumes the link that the inbox's notes record, unless that has expired. Otherwise it makes a new one.
 func (l *link) open(home string) (resumed bool, err error) {
-	if l.inbox, err = extract.OpenInbox(l.Dir, home); err != nil {
+	if l.inbox, err = inbox.Open(l.Dir, home); err != nil {
 		return false, err
 	}
 
@@ -164,7 +165,7 @@ func (l *link) open(home string) (resumed bool, err error) {
 	if err := l.inbox.Remove(); err != nil {
 		return false, err
 	}
-	l.inbox, err = extract.OpenInbox(l.Dir, home)
+	l.inbox, err = inbox.Open(l.Dir, home)
 	return false, err
 }
 

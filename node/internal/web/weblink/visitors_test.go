@@ -23,7 +23,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/internal/adapter"
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
-	"github.com/p2pnode/p2pnode/internal/transfer/extract"
+	"github.com/p2pnode/p2pnode/internal/transfer/inbox"
 	"github.com/p2pnode/p2pnode/internal/transfer/webupload"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/node/internal/web/site"
@@ -199,12 +199,12 @@ func TestUploadObeysTheHostsRate(t *testing.T) {
 	inWorld(t, func(w *world) {
 		owner, host := w.machine(node.Options{}), w.machine(node.Options{})
 		host.handler = adapter.Of(host.Node).HostLinks(origin, []peer.ID{owner.ID()}, 100e3)
-		inbox := must(extract.OpenInbox(w.TempDir(), w.TempDir()))
-		defer inbox.Close()
+		in := must(inbox.Open(w.TempDir(), w.TempDir()))
+		defer in.Close()
 		terms := webupload.Options{Key: "key", Expires: time.Now().Add(time.Hour), SizeMax: 1e6, FilesMax: 1, Report: func(webupload.Event) {}}
 		conn, link, err := adapter.Of(owner.Node).OpenTunnel(w.Context(), "key", host.Addrs()[0])
 		ready := make(chan time.Time)
-		go must(webupload.NewReceiver(inbox, terms)).ServeTunnel(w.Context(), must(conn, err), func() { ready <- time.Now() })
+		go must(webupload.NewReceiver(in, terms)).ServeTunnel(w.Context(), must(conn, err), func() { ready <- time.Now() })
 		began := <-ready
 		answer := must(host.do(httptest.NewRequest("PUT", link+"a", strings.NewReader(noise(1e6)))))
 		if took := time.Since(began); answer.StatusCode != 201 || took < 8*time.Second {

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/p2pnode/p2pnode/internal/fsio/filename"
-	"github.com/p2pnode/p2pnode/internal/transfer/extract"
+	"github.com/p2pnode/p2pnode/internal/transfer/naming"
 )
 
 // zipNames gives each entry of a depth-first walk a path that no system takes for another's. It holds the
@@ -28,11 +28,11 @@ func (z *zipNames) next(path string, fit func(string) string) string {
 	}
 	name := fit(given)
 	if PlainName(given) != given || parent.taken[nameKey(name)] {
-		name = extract.Substitute(given, 0)
+		name = naming.Substitute(given, 0)
 	}
 	// Starting at the count keeps a hostile folder that repeats one name from costing quadratic time.
 	for attempt := len(parent.taken); parent.taken[nameKey(name)]; attempt++ {
-		name = extract.Substitute(given, attempt)
+		name = naming.Substitute(given, attempt)
 	}
 	parent.taken[nameKey(name)] = true
 	path = parent.path + "/" + name

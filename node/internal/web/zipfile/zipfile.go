@@ -16,7 +16,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/internal/transfer/archive"
-	"github.com/p2pnode/p2pnode/internal/transfer/extract"
+	"github.com/p2pnode/p2pnode/internal/transfer/naming"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
 
@@ -39,7 +39,7 @@ func (l Layout) fit(name string) string {
 	if l.Original {
 		return name
 	}
-	return extract.FitWindows(name)
+	return naming.FitWindows(name)
 }
 
 // A Folder is the source of an archive.

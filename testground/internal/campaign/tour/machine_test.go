@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"github.com/p2pnode/p2pnode/internal/testbed/process"
-	"github.com/p2pnode/p2pnode/internal/transfer/extract"
+	"github.com/p2pnode/p2pnode/internal/transfer/mirror"
 )
 
 // stepMax bounds one command. An emulator on a busy machine is slow.
@@ -104,7 +104,7 @@ func (m machine) sums(folder string) map[string][sha256.Size]byte {
 	m.Helper()
 	sums, files := make(map[string][sha256.Size]byte), os.DirFS(filepath.Join(m.dir, folder))
 	m.check(fs.WalkDir(files, ".", func(name string, d fs.DirEntry, err error) error {
-		if name == extract.StateName {
+		if name == mirror.StateName {
 			return fs.SkipDir
 		}
 		if err != nil || d.IsDir() {

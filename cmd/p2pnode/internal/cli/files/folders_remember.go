@@ -14,7 +14,8 @@ import (
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/scan/ignore"
 	"github.com/p2pnode/p2pnode/control"
 	"github.com/p2pnode/p2pnode/internal/fsio/mount"
-	"github.com/p2pnode/p2pnode/internal/transfer/extract"
+	"github.com/p2pnode/p2pnode/internal/fsio/outdir"
+	"github.com/p2pnode/p2pnode/internal/transfer/mirror"
 )
 
 // remember records the folder that prepare completes, and says so.
@@ -88,12 +89,12 @@ func (a *app) rememberFollow(ctx context.Context, job following, o followOptions
 
 // checkApart keeps a publisher from writing to the repo, where it could add a command to the list.
 func checkApart(dir, repo string) error {
-	realDir, dirErr := extract.Resolve(dir)
-	realRepo, repoErr := extract.Resolve(repo)
+	realDir, dirErr := outdir.Resolve(dir)
+	realRepo, repoErr := outdir.Resolve(repo)
 	if err := cmp.Or(dirErr, repoErr); err != nil {
 		return err
 	}
-	if extract.Within(realRepo, realDir) || extract.Within(realDir, realRepo) {
+	if outdir.Within(realRepo, realDir) || outdir.Within(realDir, realRepo) {
 		return &control.Error{
 			Code:    control.CodeAuth,
 			Hint:    "choose another folder",
@@ -105,10 +106,10 @@ func checkApart(dir, repo string) error {
 
 // beginMirror makes a followed folder and its state. The runner makes neither, since their disk may be missing.
 func beginMirror(job following, flags *folders.Follow) error {
-	mirror, err := extract.OpenMirror(job.dir, job.mirror)
+	m, err := mirror.Open(job.dir, job.mirror)
 	if err != nil {
 		return err
 	}
 	flags.MountPoint = mount.IsPoint(job.dir)
-	return mirror.Close()
+	return m.Close()
 }

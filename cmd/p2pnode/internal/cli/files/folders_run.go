@@ -24,7 +24,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/fsio/mount"
 	"github.com/p2pnode/p2pnode/internal/net/connlimit"
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
-	"github.com/p2pnode/p2pnode/internal/transfer/extract"
+	"github.com/p2pnode/p2pnode/internal/transfer/mirror"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -160,7 +160,7 @@ func (n *folderNodes) runFollowed(ctx context.Context, f folders.Folder, route e
 	_, missing := os.Stat(f.Path)
 	lacksDisk := f.Follow.MountPoint && f.Follow.State != "" && !mount.IsPoint(f.Path) // a state inside the folder vanishes with the disk
 	if missing != nil || lacksDisk || !job.mirror.HasBegun(f.Path) {
-		return fmt.Errorf("%w; to continue elsewhere, or anew at the same path: p2pnode folders move OLD NEW", extract.ErrMirrorGone)
+		return fmt.Errorf("%w; to continue elsewhere, or anew at the same path: p2pnode folders move OLD NEW", mirror.ErrGone)
 	}
 	if err := checkApart(f.Path, n.list.Repo); err != nil {
 		return err
@@ -226,9 +226,9 @@ func (n *folderNodes) openNode(ctx context.Context, key string, t ticket.Ticket)
 	return n.followers[key], nil
 }
 
-func (n *folderNodes) openMirrors() (all []*extract.Mirror) {
-	for mirror := range n.mirrors.Range {
-		all = append(all, mirror.(*extract.Mirror))
+func (n *folderNodes) openMirrors() (all []*mirror.Mirror) {
+	for m := range n.mirrors.Range {
+		all = append(all, m.(*mirror.Mirror))
 	}
 	return all
 }

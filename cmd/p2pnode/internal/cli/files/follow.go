@@ -17,8 +17,10 @@ import (
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/folders"
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/live"
 	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/internal/fsio/outdir"
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
 	"github.com/p2pnode/p2pnode/internal/transfer/extract"
+	"github.com/p2pnode/p2pnode/internal/transfer/mirror"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -33,7 +35,7 @@ type followOptions struct {
 type following struct {
 	ref, dir string
 	ticket   ticket.Ticket // zero for a name
-	mirror   extract.MirrorOptions
+	mirror   mirror.Options
 	hook     live.Hook
 }
 
@@ -75,19 +77,18 @@ func followCommand(a *app) *cobra.Command {
 	f.BoolVar(&o.remember, "remember", false, "record the folder and these flags for p2pnode folders run, and exit")
 	f.StringArrayVar(&o.Only, "only", nil, "follow only paths that match a .gitignore-style `pattern`, such as '*.pdf'; repeatable")
 	f.BoolVar(&o.NoDelete, "no-delete", false, "keep the files that the publisher deletes")
-	f.BoolVar(&o.Symlinks, "symlinks", false, "create symbolic links that stay inside DIR (default: skip all links)")
 	f.StringVar(&o.State, "state", "", "keep the index, the trash and your kept edits in this `folder` (default: DIR/.p2pnode)")
 	f.Var((*env.SizeFlag)(&o.TrashMax), "trash-max", "limit of the trash, such as 2GB; 0 keeps none (default: the folders of a disk share a tenth of it)")
 	f.BoolVar(&o.Nested, "allow-nested", false, "begin although DIR overlaps a published or followed folder")
 	f.StringVar(&o.Exec, "exec", "", "run this shell `command` after each new version, until it succeeds")
-	seedExistingFlag(f, &o.SeedExisting)
+	downloadFlags(f, &o.Flags, "DIR")
 	o.route.RegisterPortMapping(f)
 	return cmd
 }
 
 // withFollowHint gives errors about the folder a hint for follow. The default hints name flags of get.
 func withFollowHint(err error) error {
-	if errors.Is(err, extract.ErrBadState) {
+	if errors.Is(err, mirror.ErrBadState) {
 		return env.Usage("invalid --state: %v", err)
 	}
 	if errors.As(err, new(*extract.SpaceError)) || errors.As(err, new(*extract.ConflictError)) || errors.As(err, new(*extract.TargetError)) {
@@ -133,16 +134,15 @@ func (a *app) following(arg, dir string, o folders.Follow) (f following, err err
 	// A change of the basis makes the mirror compare every file again, and the hook run again.
 	f.dir = dir
 	f.hook = live.Hook{Command: o.Exec, WorkDir: o.WorkDir, Basis: fmt.Sprintf("%q", o.Only), Output: a.Stderr}
-	f.mirror = extract.MirrorOptions{
-		Source:       path.Clean(f.ref),
-		Basis:        f.hook.Basis,
-		NoDelete:     o.NoDelete,
-		Symlinks:     o.Symlinks,
-		State:        o.State,
-		TrashMax:     o.TrashMax,
-		TrashNotes:   download.TrashNotes(),
-		Nested:       o.Nested,
-		SeedExisting: o.SeedExisting,
+	f.mirror = mirror.Options{
+		Flags:      o.Flags,
+		Source:     path.Clean(f.ref),
+		Basis:      f.hook.Basis,
+		NoDelete:   o.NoDelete,
+		State:      o.State,
+		TrashMax:   o.TrashMax,
+		TrashNotes: download.TrashNotes(),
+		Nested:     o.Nested,
 	}
 	if len(o.Only) > 0 {
 		f.mirror.Basis += " alike" // up to release 0.4 the same patterns selected fewer files
@@ -185,7 +185,7 @@ func (a *app) follow(ctx context.Context, arg, dir string, o followOptions) erro
 	// running.
 	b, err := a.OpenApart(ctx, download.FollowerRepo(f.mirror.Source, f.hook.Dir), f.ticket)
 	if errors.As(err, new(*node.LockedError)) {
-		return fmt.Errorf("lock %s: %w", dir, extract.ErrMirrorBusy)
+		return fmt.Errorf("lock %s: %w", dir, mirror.ErrBusy)
 	} else if err != nil {
 		return err
 	}
@@ -207,13 +207,13 @@ func (a *app) follow(ctx context.Context, arg, dir string, o followOptions) erro
 // openFollower returns a follower that prints its progress. The caller closes its mirror.
 func (a *app) openFollower(f following, n *node.Node, board *live.Board) (*live.Follower, error) {
 	f.mirror.Basis += n.ID().String()
-	mirror, err := extract.OpenMirror(f.dir, f.mirror)
+	m, err := mirror.Open(f.dir, f.mirror)
 	if err != nil {
 		return nil, err
 	}
 	follower := &live.Follower{
 		Node:     n,
-		Mirror:   mirror,
+		Mirror:   m,
 		Ref:      f.ref,
 		Hook:     f.hook,
 		Board:    board,
@@ -222,7 +222,7 @@ func (a *app) openFollower(f following, n *node.Node, board *live.Board) (*live.
 		OnState:  func(v node.Version, problem string) { a.printState(f, v, problem, board.Read().Contact) },
 	}
 	if follower.Kept() != "" {
-		a.Note("earlier edits of yours are in %s", filepath.Join(cmp.Or(f.mirror.State, filepath.Join(f.dir, extract.StateName)), extract.KeptName))
+		a.Note("earlier edits of yours are in %s", filepath.Join(cmp.Or(f.mirror.State, filepath.Join(f.dir, mirror.StateName)), mirror.KeptName))
 	}
 	return follower, nil
 }
@@ -234,7 +234,7 @@ func about(dir string, printf func(string, ...any)) func(string, ...any) {
 
 // checkNesting keeps a follow from beginning in a folder that overlaps a published or followed one.
 func (a *app) checkNesting(ctx context.Context, dir string) error {
-	dir, err := extract.Resolve(dir)
+	dir, err := outdir.Resolve(dir)
 	if err != nil {
 		return err
 	}
@@ -299,7 +299,7 @@ func (a *app) printUpdate(f following, v node.Version, done extract.Result, whol
 		a.Warn("left out %s: follow needs that name", name)
 	}
 	done.Moved, done.Kept, done.Missing = nil, nil, nil // Moved is printed above; the next pass retries the others
-	a.noteEntries(done, getOptions{symlinks: f.mirror.Symlinks})
+	a.noteEntries(done, f.mirror.Flags)
 	a.Note("%s: %d new, %d replaced, %d deleted", f.dir, done.New, done.Replaced, done.Deleted)
 }
 

@@ -6,7 +6,6 @@ import (
 	"path"
 	"path/filepath"
 	"slices"
-	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -16,27 +15,19 @@ import (
 	"github.com/p2pnode/p2pnode/control"
 	"github.com/p2pnode/p2pnode/internal/transfer/assemble"
 	"github.com/p2pnode/p2pnode/internal/transfer/extract"
+	"github.com/p2pnode/p2pnode/internal/transfer/naming"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
 
-// getOptions are the flags of get.
+// getOptions are the flags of get. Most are fields of the request, whose Out is the value of -o until getExactly has
+// resolved it.
 type getOptions struct {
-	out       string
-	symlinks  bool
-	inPlace   bool
-	dryRun    bool
-	noReplace bool
-	seed      bool
-	timeout   time.Duration
-	route     env.RouteFlags
+	download.Request
+	route env.RouteFlags
 
-	repo      string // the folder of the repo that the blocks go to
-	temporary bool   // that repo is made for this get
-	sender    string // the issuer of the ticket
-	foreign   bool   // the target's name is from a ticket
-	several   bool   // several tickets are fetched, each under its own name
-	dir       string // where a target without -o goes; "" is the current folder
+	several bool   // several tickets are fetched, each under its own name
+	dir     string // where a target without -o goes; "" is the current folder
 }
 
 func getCommand(a *app) *cobra.Command {
@@ -69,7 +60,7 @@ func getCommand(a *app) *cobra.Command {
 				return &control.Error{Code: control.CodeUsage, Message: err.Error(),
 					Hint: "a REF is a CID, CID/path, /ipns/NAME/path, or a ticket that begins with p2pget"}
 			}
-			if o.repo, err = a.Repo(); err != nil {
+			if o.Repo, err = a.Repo(); err != nil {
 				return err
 			}
 			return a.With(cmd.Context(), func(b *env.Backend) error {
@@ -84,19 +75,20 @@ func getCommand(a *app) *cobra.Command {
 		},
 	}
 	f := cmd.Flags()
-	f.StringVarP(&o.out, "output", "o", "", "destination: a name, a folder/, or - for standard output")
-	f.BoolVar(&o.symlinks, "symlinks", false, "create symbolic links that stay inside OUT (default: skip all links)")
-	f.BoolVar(&o.inPlace, "in-place", false, "write the content only to OUT, without a copy in the repo")
-	f.BoolVar(&o.dryRun, "dry-run", false, "list the changes to OUT without making them")
-	f.BoolVar(&o.noReplace, "no-replace", false, "leave existing files alone, and download only the others")
-	seedExistingFlag(f, &o.seed)
-	env.TimeoutFlag(f, &o.timeout)
+	f.StringVarP(&o.Out, "output", "o", "", "destination: a name, a folder/, or - for standard output")
+	f.BoolVar(&o.InPlace, "in-place", false, "write the content only to OUT, without a copy in the repo")
+	f.BoolVar(&o.DryRun, "dry-run", false, "list the changes to OUT without making them")
+	f.BoolVar(&o.NoReplace, "no-replace", false, "leave existing files alone, and download only the others")
+	downloadFlags(f, &o.Flags, "OUT")
+	env.TimeoutFlag(f, &o.Timeout)
 	o.route.RegisterPortMapping(f)
 	return cmd
 }
 
-func seedExistingFlag(f *pflag.FlagSet, seed *bool) {
-	f.BoolVar(seed, "seed-existing", false, "also serve the blocks that come from your own files at the destination")
+// downloadFlags declares the flags that get and follow share. destination is the command's word for its folder.
+func downloadFlags(f *pflag.FlagSet, o *extract.Flags, destination string) {
+	f.BoolVar(&o.Symlinks, "symlinks", false, "create symbolic links that stay inside "+destination+" (default: skip all links)")
+	f.BoolVar(&o.SeedExisting, "seed-existing", false, "also serve the blocks that come from your own files at the destination")
 }
 
 // get downloads ref, by default under the given name. If a path in ref is not found, get retries with the spelling that
@@ -110,7 +102,7 @@ func (a *app) get(ctx context.Context, b *env.Backend, ref, name string, o getOp
 		return err
 	}
 
-	spelled, differs := download.Respell(ctx, b.Client, control.Ref{Ref: ref, Timeout: o.timeout})
+	spelled, differs := download.Respell(ctx, b.Client, control.Ref{Ref: ref, Timeout: o.Timeout})
 	if !differs {
 		return err
 	}
@@ -120,10 +112,10 @@ func (a *app) get(ctx context.Context, b *env.Backend, ref, name string, o getOp
 // getExactly is one attempt of get, which takes the path in ref byte for byte. It writes the content to standard
 // output, or to its destination on disk, and prints the result.
 func (a *app) getExactly(ctx context.Context, b *env.Backend, ref, name string, o getOptions) error {
-	if o.out == "-" && (o.inPlace || o.dryRun) {
+	if o.Out == "-" && (o.InPlace || o.DryRun) {
 		return env.Usage("--in-place and --dry-run need a file or folder as the destination: remove the flag, or -o -")
 	}
-	if o.out == "-" {
+	if o.Out == "-" {
 		return a.getStream(ctx, b, ref, name, o)
 	}
 
@@ -131,15 +123,21 @@ func (a *app) getExactly(ctx context.Context, b *env.Backend, ref, name string, 
 	if err != nil {
 		return err
 	}
-	home, _ := a.Repo() // a ticket needs none
-	done, err := download.Receive(ctx, download.Request{
-		Client: b.Client, Ref: control.Ref{Ref: ref, Timeout: o.timeout}, Out: out, Name: path.Base(name),
-		UserRepo: home, Repo: o.repo, Temporary: o.temporary, Sender: o.sender, Named: o.out != "", Foreign: o.foreign, Began: a.Started,
-		Symlinks: o.symlinks, InPlace: o.inPlace, DryRun: o.dryRun, NoReplace: o.noReplace, SeedExisting: o.seed,
-		StartMeter: func() download.Progress { return a.StartMeter("get").For(b) }, Note: a.Note,
-	})
+
+	q := o.Request
+	q.Client = b.Client
+	q.Ref = ref
+	q.Out = out
+	q.Name = path.Base(name)
+	q.Named = o.Out != ""
+	q.Began = a.Started
+	q.UserRepo, _ = a.Repo() // a ticket needs none
+	q.StartMeter = func() download.Progress { return a.StartMeter("get").For(b) }
+	q.Note = a.Note
+
+	done, err := download.Receive(ctx, q)
 	if err != nil {
-		a.noteEntries(done, o)
+		a.noteEntries(done, o.Flags)
 		if len(done.Missing) > 0 {
 			a.noteCounts(done, o)
 			return &control.Error{Code: control.CodeNotFound, Message: err.Error(), Reason: assemble.ReasonLost, Retryable: true,
@@ -148,7 +146,7 @@ func (a *app) getExactly(ctx context.Context, b *env.Backend, ref, name string, 
 		return err
 	}
 
-	if o.out == "" && filepath.Base(out) != name {
+	if o.Out == "" && filepath.Base(out) != name {
 		done.Renamed = slices.Insert(done.Renamed, 0, extract.Renamed{From: name, To: filepath.Base(out)})
 	}
 	return a.printGot(done, o)
@@ -156,29 +154,35 @@ func (a *app) getExactly(ctx context.Context, b *env.Backend, ref, name string, 
 
 // getStream is get to standard output, which then carries no JSON result.
 func (a *app) getStream(ctx context.Context, b *env.Backend, ref, name string, o getOptions) error {
-	isTar := false
 	m := a.StartMeter("get")
-	done, err := download.Stream(ctx, b.Client, control.Ref{Ref: ref, Timeout: o.timeout}, m.For(b), func(tree *control.Tree) (extract.Result, error) {
-		return extract.Stream(a.Stdout, tree, extract.Options{Name: name, Symlinks: o.symlinks, Progress: m}, func() error {
-			isTar = true
-			if env.IsTerminal(a.Stdout) {
-				return env.Usage("%s is a folder: refusing to write a tar archive to a terminal; pipe the output to tar x, or use -o FOLDER", name)
-			}
-			return nil
-		})
+	tar, err := download.OpenTar(ctx, b.Client, control.Ref{Ref: ref, Timeout: o.Timeout}, m.For(b))
+	if err != nil {
+		m.End()
+		return err
+	}
+
+	isFolder := false
+	done, err := extract.Stream(a.Stdout, tar, extract.Options{Flags: o.Flags, Name: name, Progress: m}, func() error {
+		isFolder = true
+		if env.IsTerminal(a.Stdout) {
+			return env.Usage("%s is a folder: refusing to write a tar archive to a terminal; pipe the output to tar x, or use -o FOLDER", name)
+		}
+		return nil
 	})
+	tar.Close()
 	m.End()
-	if err == nil && isTar {
-		a.noteSkipped(done, o)
+
+	if err == nil && isFolder {
+		a.noteSkipped(done, o.Flags)
 		a.Note("wrote the folder %s as a tar archive: %s, %s", name, env.Count(done.Files, "file"), env.Size(done.Bytes))
 	}
 	return err
 }
 
 // noteSkipped counts the entries that a get passes over by design.
-func (a *app) noteSkipped(done extract.Result, o getOptions) {
+func (a *app) noteSkipped(done extract.Result, o extract.Flags) {
 	switch links := done.Skipped - len(done.Unlinked); {
-	case links > 0 && o.symlinks:
+	case links > 0 && o.Symlinks:
 		a.Note("skipped %s pointing outside the destination", env.Count(links, "symbolic link"))
 	case links > 0:
 		a.Note("skipped %s; use --symlinks to create links that stay inside the destination", env.Count(links, "symbolic link"))
@@ -189,7 +193,7 @@ func (a *app) noteSkipped(done extract.Result, o getOptions) {
 }
 
 // noteEntries reports the entries that a get has skipped, renamed or moved, or could not fetch.
-func (a *app) noteEntries(done extract.Result, o getOptions) {
+func (a *app) noteEntries(done extract.Result, o extract.Flags) {
 	each := func(names []string, format string) {
 		for _, name := range names {
 			a.Warn(format, name)
@@ -216,7 +220,7 @@ func (a *app) noteEntries(done extract.Result, o getOptions) {
 
 func (a *app) noteCounts(done extract.Result, o getOptions) {
 	verb, existing := "wrote", ""
-	if o.dryRun {
+	if o.DryRun {
 		verb = "would write"
 	}
 	if done.Existing > 0 {
@@ -228,7 +232,7 @@ func (a *app) noteCounts(done extract.Result, o getOptions) {
 
 // printGot prints the result of a get, and returns ErrLeftOut if entries are missing from it.
 func (a *app) printGot(done extract.Result, o getOptions) error {
-	a.noteEntries(done, o)
+	a.noteEntries(done, o.Flags)
 	err := a.Result(done, func() error {
 		for _, c := range done.Plan {
 			if err := a.Println(string(c.Action), c.Path); err != nil {
@@ -261,19 +265,19 @@ func outName(ref, name string, o getOptions) (string, error) {
 	if _, err := unixfs.ParsePath(ref); err != nil {
 		return "", err
 	}
-	if o.out != "" {
-		return o.out, nil
+	if o.Out != "" {
+		return o.Out, nil
 	}
-	if err := extract.CheckName(name); err != nil {
+	if err := naming.Check(name); err != nil {
 		return "", env.Usage("%q is not a valid file name (%v): choose a destination with -o", name, err)
 	}
-	return filepath.Join(o.dir, extract.Fit(filepath.Clean(o.dir), name)), nil
+	return filepath.Join(o.dir, naming.Fit(filepath.Clean(o.dir), name)), nil
 }
 
 // getByName is get for a REF that begins with a name. The output is called after the name, not the CID, so that
 // a later get updates it.
 func (a *app) getByName(ctx context.Context, b *env.Backend, ref string, o getOptions) error {
-	r, err := b.ResolveName(ctx, control.Ref{Ref: ref, Timeout: o.timeout}, node.ResolveOptions{})
+	r, err := b.ResolveName(ctx, control.Ref{Ref: ref, Timeout: o.Timeout}, node.ResolveOptions{})
 	if err != nil {
 		return err
 	}

@@ -30,7 +30,7 @@ func (a *app) getTickets(ctx context.Context, arg string, o getOptions) error {
 		return err
 	}
 	o.several = len(texts) > 1
-	if o.several && o.out == "-" {
+	if o.several && o.Out == "-" {
 		return env.Usage("-o - accepts one ticket, got %d", len(texts))
 	}
 	labels := make([]string, len(texts)) // an error must not quote a ticket
@@ -118,20 +118,20 @@ func (a *app) getOpened(ctx context.Context, b *env.Backend, t ticket.Ticket, s 
 	if name == "" {
 		name = s.Cid
 	}
-	if o.several && o.out != "" {
-		o.dir, o.out = o.out, ""
+	if o.several && o.Out != "" {
+		o.dir, o.Out = o.Out, ""
 	}
-	o.foreign = o.out == ""
-	o.sender = t.Peer.ID.String()
-	o.repo = download.TempRepo(t)
-	o.temporary = b.Node != nil && b.Repo == o.repo
-	if !o.temporary {
-		if o.repo, err = a.Repo(); err != nil {
+	o.Foreign = o.Out == ""
+	o.Sender = t.Peer.ID.String()
+	o.Repo = download.TempRepo(t)
+	o.Temporary = b.Node != nil && b.Repo == o.Repo
+	if !o.Temporary {
+		if o.Repo, err = a.Repo(); err != nil {
 			return err
 		}
 	}
 
-	if err := a.get(ctx, b, s.Cid, name, o); err != nil || b.Node == nil || o.dryRun || o.out == "-" { // a pipe's reader waits for the exit
+	if err := a.get(ctx, b, s.Cid, name, o); err != nil || b.Node == nil || o.DryRun || o.Out == "-" { // a pipe's reader waits for the exit
 		return err
 	}
 	b.Node.Part(ctx, t.Root, func() { a.Note("seeding to other downloaders for a short time; press Ctrl-C to stop") })

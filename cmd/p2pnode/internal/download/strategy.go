@@ -1,0 +1,111 @@
+package download
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/daemon/config"
+	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/internal/transfer/assemble"
+	"github.com/p2pnode/p2pnode/internal/transfer/extract"
+)
+
+// largeFileMin is the size in bytes from which the node writes a file itself. That saves the copies through the control
+// socket and lets the file system clone, but wastes the tar's first blocks.
+const largeFileMin = 256 << 20
+
+// run downloads as a tar, or by a job of the node, for which extract.Assemble chooses the strategy. It prefers a tar
+// where nothing speaks against one, since the plan of a job takes longer than the start of a tar.
+func (d *download) run(ctx context.Context) (extract.Result, error) {
+	inPlace := d.InPlace || d.Temporary
+	resumes := slices.ContainsFunc(d.earlier, func(s Stage) bool { return s.isAt(d.Out) })
+	if inPlace || d.DryRun || resumes || extract.HasOlder(d.Out) {
+		return d.byJobOrTar(ctx, inPlace)
+	}
+
+	// Only the tar's header tells the sizes.
+	tar, err := OpenTar(ctx, d.Client, d.ref(), d.meter)
+	if err != nil {
+		return extract.Result{}, err
+	}
+	needsInPlace := !d.fitsTwice(tar.Total())
+	if needsInPlace || tar.Data.Size >= largeFileMin {
+		tar.Close()
+		return d.byJobOrTar(ctx, needsInPlace)
+	}
+
+	// A tar ends at the first file that no peer has. A job delivers the rest of the folder.
+	done, err := d.asTar(tar)
+	if err != nil && done.IsFolder && control.Explain(err).Reason == assemble.ReasonLost {
+		return d.byJobOrTar(ctx, false)
+	}
+	return done, err
+}
+
+// byJobOrTar falls back to a tar of any size if the node cannot write the files. It may be an older daemon, or that of
+// another user, or Out may be a pipe.
+func (d *download) byJobOrTar(ctx context.Context, inPlace bool) (extract.Result, error) {
+	done, err := d.byJob(ctx, inPlace)
+	if !errors.Is(err, assemble.ErrUnsuitable) {
+		return done, err
+	}
+
+	d.unsuitable = err
+	d.meter.Show(0, 0)
+	tar, err := OpenTar(ctx, d.Client, d.ref(), d.meter)
+	if err != nil {
+		return extract.Result{}, err
+	}
+	return d.asTar(tar)
+}
+
+// asTar writes the files of a tar, and closes it.
+func (d *download) asTar(tar *Tar) (extract.Result, error) {
+	defer tar.Close()
+	d.root = cmp.Or(tar.Cid(), d.root)
+	return extract.FromTar(d.Out, tar, d.options(false))
+}
+
+// byJob has the node write the files: in place if that is asked for, or if two copies do not fit.
+func (d *download) byJob(ctx context.Context, inPlace bool) (done extract.Result, err error) {
+	id, unwatch := d.meter.Watch(ctx)
+	defer unwatch()
+
+	// The function is called again if the daemon restarts.
+	err = assemble.Of(d.Client)(ctx, d.ref(), id, extract.HasOlder(d.Out), d.meter.Show, func(node assemble.Node) error {
+		first, err := node.Plan(ctx)
+		if err != nil {
+			return err
+		}
+		d.root = first.Cid.String()
+		inPlace = inPlace || !d.fitsTwice(first.Size)
+		done, err = extract.Assemble(ctx, d.Out, node, first, d.options(inPlace))
+		return err
+	})
+	if err == nil {
+		d.meter.Show(done.Bytes, done.Bytes)
+	}
+	return done, err
+}
+
+// options returns the request's options for one attempt.
+func (d *download) options(inPlace bool) extract.Options {
+	o := d.Options
+	o.Cid = d.root
+	o.InPlace = inPlace
+	o.Progress = d.meter
+	o.Staging = func(path string) { d.linkStage(o.Record, path) }
+	return o
+}
+
+func (d *download) ref() control.Ref { return control.Ref{Ref: d.Ref, Timeout: d.Timeout} }
+
+// fitsTwice reports whether the repo and the destination both have room for size bytes.
+func (d *download) fitsTwice(size int64) bool {
+	if c, err := config.Load(d.Repo); err == nil && c.StorageBytes() > 0 && size > c.StorageBytes() {
+		return false
+	}
+	return extract.FitsTwice(d.Repo, d.Out, size)
+}

@@ -1,0 +1,45 @@
+package extract
+
+import (
+	"cmp"
+	"io/fs"
+
+	"github.com/p2pnode/p2pnode/internal/fsio/outdir"
+	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
+	"github.com/p2pnode/p2pnode/internal/transfer/assemble"
+	"github.com/p2pnode/p2pnode/unixfs"
+)
+
+// fillMode is the mode of a new folder until it is complete: no more open to others than its entry says.
+func fillMode(e *assemble.Entry) fs.FileMode { return cmp.Or(e.Mode, fs.ModePerm) | 0o700 }
+
+// mayReopen reports whether a folder is read-only as its entry asks, and so probably not by the user's choice.
+func mayReopen(info fs.FileInfo, e *assemble.Entry) bool {
+	return e.Type == unixfs.TypeDir && e.Mode != 0 && (e.Mode|info.Mode())&0o200 == 0 && outdir.IsOwn(info)
+}
+
+// reopen makes a folder writable until finishFolder, if mayReopen allows it, and reports whether it did.
+func reopen(f *outdir.Folder, e *assemble.Entry) bool {
+	return mayReopen(f.Info, e) && f.Chmod(".", f.Info.Mode()|0o200) == nil
+}
+
+// finishFolder gives a folder the time of its entry. With narrow, it takes back the permissions that the owner needed
+// to fill it. A file system may lack both.
+func finishFolder(f *outdir.Folder, e *assemble.Entry, narrow bool) error {
+	err := setTime(f.At("."), e)
+	if extra := 0o700 &^ e.Mode; err == nil && narrow && e.Mode != 0 && extra != 0 {
+		err = f.Chmod(".", f.Info.Mode()&^extra)
+	}
+	if outfile.Unsupported(err) {
+		return nil
+	}
+	return err
+}
+
+// setTime sets the recorded time of an entry, if it has one.
+func setTime(p outdir.Place, e *assemble.Entry) error {
+	if e.Time == nil {
+		return nil
+	}
+	return p.SetTime(e.Time[0], e.Time[1])
+}
