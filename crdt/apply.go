@@ -10,9 +10,9 @@ import (
 const (
 	// WaitingMax is the size in bytes of the commits kept between calls of Apply. Beyond it the
 	// oldest are dropped, and can be fetched again.
-	WaitingMax = history.WaitingMax
+	WaitingMax = history.WaitingMax // 64 MiB
 	// MissingMax is the limit of Report.Missing. Parents of the longest-waiting commits come first.
-	MissingMax = history.MissingMax
+	MissingMax = history.MissingMax // 1,024
 )
 
 // Report is the outcome of [Doc.Apply].

@@ -10,7 +10,7 @@ import (
 )
 
 // BaseSizeMax is the size limit of a base in bytes.
-const BaseSizeMax = rules.BaseSizeMax
+const BaseSizeMax = rules.BaseSizeMax // 32 MiB
 
 // Base is a document as of a horizon, signed by one of its [Doc.Founders].
 type Base struct {

@@ -26,9 +26,9 @@ type Change byte
 
 // The types of change.
 const (
-	Made    = Change(state.Made)    // the object is new
-	Changed = Change(state.Changed) // its content differs
-	Removed = Change(state.Removed) // it no longer exists
+	Made    Change = Change(state.Made)    // the object is new
+	Changed Change = Change(state.Changed) // its content differs
+	Removed Change = Change(state.Removed) // it no longer exists
 )
 
 // Splice replaces Old in a text, or OldValues in a list, with the new content at Pos. Pos takes

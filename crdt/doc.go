@@ -152,7 +152,7 @@ func New(id commit.ID, author commit.Author, blocks Blocks) *Doc {
 
 // NonceSize is the size of the nonce that starts a first commit's operations. It distinguishes
 // documents with the same author and time.
-const NonceSize = version1.NonceSize
+const NonceSize = version1.NonceSize // 16 bytes
 
 // Genesis describes a document's first commit.
 type Genesis struct {

@@ -41,7 +41,7 @@ func (d *Doc) Update(f func(*Tx) error) error {
 // TransactionSizeMax is the maximum size of the edits of [Doc.Transact] in bytes. Each edit counts about 40 bytes
 // besides its key and value. A peer holds all commits of a transaction until the last arrives, so this is well below
 // [WaitingMax].
-const TransactionSizeMax = edit.TransactionSizeMax
+const TransactionSizeMax = edit.TransactionSizeMax // 32 MiB
 
 // Transact is like Update for edits that may need several commits, up to [TransactionSizeMax]. A single value must
 // still fit in one: see [ValueSizeMax]. Earlier edits must be sealed. Call Seal until it returns the zero Block, and

@@ -37,7 +37,7 @@ func (d *Doc) Undo() error { return d.undos.Undo() }
 func (d *Doc) Redo() error { return d.undos.Redo() }
 
 // RevertMax is the maximum number of commits that [Doc.Revert] takes: one commit must list them all.
-const RevertMax = undo.RevertMax
+const RevertMax = undo.RevertMax // 2,048
 
 // Revert is like Undo for chosen commits of the author, which need not be the latest. Reverting the commits of a revert
 // redoes it. Commits that are undone, void or compacted are ignored, like migrations; [ErrMissing] means that none is left.
