@@ -5,7 +5,7 @@ import (
 	"log/slog"
 	"net/http"
 
-	"github.com/felixge/httpsnoop"
+	"github.com/p2pnode/p2pnode/internal/base/httpstatus"
 )
 
 // Refusals logs the requests that the named server turns away. It logs nothing that a client wrote.
@@ -19,9 +19,10 @@ func Refusals(log *slog.Logger, server string, h http.Handler) http.Handler {
 		http.StatusTooManyRequests: "too many concurrent requests",
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		status := httpsnoop.CaptureMetrics(h, w, r).Code
-		if reason, ok := reasons[status]; ok {
-			log.Info(server+" refused a request: "+reason, "status", status)
+		response := &httpstatus.Recorder{ResponseWriter: w}
+		h.ServeHTTP(response, r)
+		if reason, ok := reasons[response.Status()]; ok {
+			log.Info(server+" refused a request: "+reason, "status", response.Status())
 		}
 	})
 }

@@ -5,12 +5,13 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/felixge/httpsnoop"
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/codes"
 	"go.opentelemetry.io/otel/propagation"
 	"go.opentelemetry.io/otel/trace"
 	"golang.org/x/time/rate"
+
+	"github.com/p2pnode/p2pnode/internal/base/httpstatus"
 )
 
 // Control traces the routes of the control API that move content. Its clients are
@@ -53,16 +54,17 @@ func Gateway(p trace.TracerProvider, h http.Handler) http.Handler {
 			return
 		}
 		ctx, span := tracer.Start(r.Context(), "gateway", trace.WithSpanKind(trace.SpanKindServer))
-		m, complete := httpsnoop.Metrics{Code: http.StatusOK}, false
+		response := &httpstatus.Recorder{ResponseWriter: w}
+		complete := false
 		defer func() { // the gateway aborts a response by panicking
 			span.SetAttributes(attribute.String("http.request.method", r.Method),
-				attribute.Int("http.response.status_code", m.Code), attribute.Int64("http.response.body.size", m.Written))
-			if !complete || m.Code >= http.StatusInternalServerError {
+				attribute.Int("http.response.status_code", response.Status()), attribute.Int64("http.response.body.size", response.Written()))
+			if !complete || response.Status() >= http.StatusInternalServerError {
 				span.SetStatus(codes.Error, "")
 			}
 			span.End()
 		}()
-		m.CaptureMetrics(w, func(w http.ResponseWriter) { h.ServeHTTP(w, r.WithContext(ctx)) })
+		h.ServeHTTP(response, r.WithContext(ctx))
 		complete = true
 	})
 }
