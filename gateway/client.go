@@ -23,7 +23,8 @@ type client struct {
 	slots, paused chan struct{}
 	done          <-chan struct{} // of the request
 	pauseMax      time.Duration
-	conn          *net.TCPConn // only for HTTP/1.0, where closing it may end the response; see promise
+	conn          lingerer // only for HTTP/1.0, where closing it may end the response; see promise
+	socket        *socket  // until the first write; nil unless the client speaks HTTP/1 to a listener of this package
 
 	timer   *time.Timer
 	granted time.Time // when the write deadline was last extended
@@ -35,6 +36,9 @@ type client struct {
 	slot    bool
 }
 
+// A lingerer is a TCP connection, with or without a socket around it.
+type lingerer interface{ SetLinger(seconds int) error }
+
 // enter gives a request a slot, if one is free.
 func (h *handler) enter(w http.ResponseWriter, r *http.Request) (c *client, ok bool) {
 	select {
@@ -43,8 +47,13 @@ func (h *handler) enter(w http.ResponseWriter, r *http.Request) (c *client, ok b
 		return nil, false
 	}
 	c = &client{ResponseWriter: w, slots: h.slots, paused: h.paused, done: r.Context().Done(), pauseMax: h.options.PauseMax, slot: true}
+
+	conn := r.Context().Value(connKey{})
+	if r.ProtoMajor == 1 {
+		c.socket, _ = conn.(*socket)
+	}
 	if !r.ProtoAtLeast(1, 1) {
-		c.conn, _ = r.Context().Value(connKey{}).(*net.TCPConn)
+		c.conn, _ = conn.(lingerer)
 	}
 	return c, true
 }
@@ -87,10 +96,20 @@ func (c *client) Write(p []byte) (int, error) {
 	}
 	c.mu.Unlock()
 
-	n, err := c.ResponseWriter.Write(p)
+	n, err := c.send(p)
 	c.timer.Stop()
 	c.resume()
 	return n, err
+}
+
+// send writes p. A first write that net/http cannot buffer leaves together with the header.
+func (c *client) send(p []byte) (int, error) {
+	s := c.socket
+	c.socket = nil
+	if s == nil || len(p) <= httpBufferSize {
+		return c.ResponseWriter.Write(p)
+	}
+	return s.writeJoined(c.ResponseWriter, p)
 }
 
 // pause runs when a write has blocked for pausedAfter. It trades the request's slot for a place among the paused

@@ -10,8 +10,8 @@
 //
 // The HTTP semantics are those of boxo's gateway, tested with the public conformance suite. This package adds
 // protection from DNS rebinding and forged requests (hosts.go, origin.go), time and block limits per request
-// (fetch.go), bounded read-ahead (files.go), large writes (body.go), idle timeouts for slow clients (client.go),
-// RFC 9110 ranges (ranges.go), denylists and restricted modes (screen.go), CARs of any DAG (car.go),
+// (fetch.go), bounded read-ahead (files.go), few and large writes (body.go, socket.go), idle timeouts for slow clients
+// (client.go), RFC 9110 ranges (ranges.go), denylists and restricted modes (screen.go), CARs of any DAG (car.go),
 // HTML pages (pages.go, listing.go), and a fast path for the most common request (quick.go).
 //
 // Sources: https://specs.ipfs.tech/http-gateways/ (path, subdomain, trustless, DNSLink, web-_redirects-file),

@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"context"
+	"maps"
 	"mime"
 	"net/http"
 	"path"
@@ -9,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/gabriel-vasile/mimetype"
+	lru "github.com/hashicorp/golang-lru/v2"
 	"github.com/ipfs/go-cid"
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -22,6 +24,9 @@ import (
 type quick struct {
 	store  block.Getter
 	served prometheus.Counter
+	// headers holds the headers of recent files, by content path. A path never changes its content, but it may be
+	// denied, withdrawn or collected. So an entry is used only after the request itself has found the file.
+	headers *lru.Cache[string, http.Header]
 }
 
 const (
@@ -32,6 +37,9 @@ const (
 
 	// quickSizeMax is the largest file in bytes. The file stays in memory while it is sent.
 	quickSizeMax = 256 << 10
+
+	// quickHeadersMax is how many files' headers are remembered. Each takes about 1 kB, and at most 4 kB.
+	quickHeadersMax = 2048
 
 	immutable = "public, max-age=29030400, immutable"
 )
@@ -49,7 +57,12 @@ func newQuick(local block.Getter, metrics prometheus.Registerer) (*quick, error)
 		}
 		answers = registered.ExistingCollector.(*prometheus.CounterVec)
 	}
-	return &quick{store: local, served: answers.WithLabelValues("200")}, nil
+
+	headers, err := lru.New[string, http.Header](quickHeadersMax)
+	if err != nil {
+		return nil, err
+	}
+	return &quick{store: local, served: answers.WithLabelValues("200"), headers: headers}, nil
 }
 
 // serve answers r, or does nothing and returns false.
@@ -67,13 +80,18 @@ func (q *quick) serve(w *client, r *http.Request, from origin) bool {
 	if !ok || len(f.data) > quickSizeMax {
 		return false
 	}
-	kind := contentType(segments, f.data)
-	if from.inPlace && isHTML(kind) { // a web page is redirected to an origin of its own
+
+	header, ok := q.headers.Get(whole)
+	if !ok {
+		whole = strings.Clone(whole) // or the cache would keep the request's whole first line
+		header = f.header(whole, segments)
+		q.headers.Add(whole, header)
+	}
+	if from.inPlace && isHTML(header.Get("Content-Type")) { // a web page is redirected to an origin of its own
 		return false
 	}
 
-	f.header(w.Header(), whole, segments)
-	w.Header()["Content-Type"] = []string{kind}
+	maps.Copy(w.Header(), header)
 	w.restsBy(func() bool { return true }) // the file is small enough to keep during a pause
 	w.WriteHeader(http.StatusOK)
 	if r.Method != http.MethodHead {
@@ -165,7 +183,8 @@ func (q *quick) find(ctx context.Context, segments []string) (f file, ok bool) {
 	return f, ok
 }
 
-func (f file) header(h http.Header, whole string, segments []string) {
+// header returns the headers that depend on the file and its path alone.
+func (f file) header(whole string, segments []string) http.Header {
 	root, last := f.roots[0], f.roots[len(f.roots)-1].String()
 	var roots strings.Builder
 	for _, c := range f.roots[:len(f.roots)-1] {
@@ -174,13 +193,17 @@ func (f file) header(h http.Header, whole string, segments []string) {
 	}
 	roots.WriteString(last)
 	rest := whole[len("/ipfs/")+len(segments[0]):]
-	h["X-Ipfs-Path"] = []string{whole}
-	h["X-Ipfs-Roots"] = []string{roots.String()}
-	h["Ipfs-Uri"] = []string{"ipfs://" + cid.NewCidV1(root.Type(), root.Hash()).String() + rest}
-	h["Etag"] = []string{`"` + last + `"`}
-	h["Cache-Control"] = []string{immutable}
-	h["Accept-Ranges"] = []string{"bytes"}
-	h["Content-Length"] = []string{strconv.Itoa(len(f.data))}
+
+	return http.Header{
+		"X-Ipfs-Path":    {whole},
+		"X-Ipfs-Roots":   {roots.String()},
+		"Ipfs-Uri":       {"ipfs://" + cid.NewCidV1(root.Type(), root.Hash()).String() + rest},
+		"Etag":           {`"` + last + `"`},
+		"Cache-Control":  {immutable},
+		"Accept-Ranges":  {"bytes"},
+		"Content-Length": {strconv.Itoa(len(f.data))},
+		"Content-Type":   {contentType(segments, f.data)},
+	}
 }
 
 // contentType detects the type from the name's extension, or else from the first bytes. HTML gets no charset, so that
