@@ -78,6 +78,9 @@ func (n *Node) NewAdd(o AddOptions) *Adder {
 		a.put = discard{}
 	} else if o.InPlace {
 		a.put = a.batch.files
+	} else if n.disk != nil { // any other store may keep the blocks that it gets
+		a.batch.spare = newSpareChunks(o.Profile.ChunkSize)
+		a.build.NewChunk = a.batch.spare.take
 	}
 	a.tree = build.NewTree(a.put, a.build)
 	a.handle = &handle{node: n.life, release: func() {

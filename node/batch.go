@@ -36,6 +36,7 @@ type batch struct {
 	label func(context.Context, []cid.Cid) error // records the blocks' audience before they are stored
 	done  func()                                 // lets their labels be pruned
 	files *inplace.Adder                         // nil unless the add is in place
+	spare *spareChunks                           // nil unless the blocks' memory may be reused once they are stored
 
 	blocks  []block.Block
 	bytes   int
@@ -130,12 +131,18 @@ func (b *batch) store(ctx context.Context, blocks []block.Block) (err error) {
 		}
 		return b.keep(ctx, blocks)
 	})
-	if err == nil {
-		b.node.announce(blocks)
-	} else if ctx.Err() != nil {
-		err = context.Cause(ctx)
+	if err != nil && ctx.Err() != nil {
+		return context.Cause(ctx)
 	}
-	return err
+	if err != nil {
+		return err // an abandoned write may still read the blocks, so their memory is not reused
+	}
+
+	b.node.announce(blocks)
+	if b.spare != nil {
+		b.spare.reclaim(blocks)
+	}
+	return nil
 }
 
 // keep stores labelled blocks: the leaves of an in-place add as references, all others as copies.

@@ -32,6 +32,9 @@ type Options struct {
 	Progress func(bytes int) // called with each count of bytes read; default nil
 	// BatchSize is the bytes of blocks that are collected for one Put; default 8 MiB.
 	BatchSize int
+	// NewChunk returns Profile.ChunkSize bytes of any content, into which a file is read. A raw leaf keeps them as its
+	// data, so a caller who knows when its Putter is done with a leaf can reuse them. Default: new memory.
+	NewChunk func() []byte
 }
 
 // Symlink stores a symbolic link to target. As in Kubo, only its modification time is recorded.

@@ -50,7 +50,7 @@ func buildFile(ctx context.Context, out *batch, r io.Reader, o Options) (unixfs.
 	var second []byte
 	if len(first) == o.Profile.ChunkSize {
 		if err = f.stopped(); err == nil {
-			second, err = readChunk(r, o.Profile.ChunkSize)
+			second, err = f.readChunk(r)
 		}
 		if err != nil {
 			return unixfs.Link{}, fmt.Errorf("read file: %w", err)
@@ -184,7 +184,7 @@ func (f *fileBuilder) large(ctx context.Context, out *batch, r io.Reader, first,
 			continue
 		}
 
-		chunk, err := readChunk(r, f.o.Profile.ChunkSize)
+		chunk, err := f.readChunk(r)
 		if err != nil {
 			return unixfs.Link{}, fmt.Errorf("read file: %w", err)
 		}
@@ -198,8 +198,16 @@ func (f *fileBuilder) large(ctx context.Context, out *batch, r io.Reader, first,
 	return f.link(root), err
 }
 
-func readChunk(r io.Reader, size int) ([]byte, error) {
-	buf := make([]byte, size)
+// readChunk reads a chunk, which is short only at the end of r.
+func (f *fileBuilder) readChunk(r io.Reader) ([]byte, error) {
+	size := f.o.Profile.ChunkSize
+	var buf []byte
+	if f.o.NewChunk != nil {
+		buf = f.o.NewChunk()[:size]
+	} else {
+		buf = make([]byte, size)
+	}
+
 	n, err := fill(r, buf)
 	if n < size {
 		buf = append(make([]byte, 0, n), buf[:n]...)

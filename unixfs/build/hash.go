@@ -30,8 +30,9 @@ type hashers struct {
 }
 
 func startHashers(cores, batchSize int, leaves func(chunks [][]byte) ([]block.Block, error)) *hashers {
-	// Two batches in flight let one be read while the other is hashed.
-	s := &hashers{queue: make(chan *hashing, max(chunksPerCore*cores, 2*batchSize))}
+	// Reading is about twice as fast as hashing, so half a batch is read while one is hashed, and the rest while that
+	// one is handed on. A whole second batch would mostly wait in memory.
+	s := &hashers{queue: make(chan *hashing, max(chunksPerCore*cores, batchSize*3/2))}
 	for range cores {
 		s.workers.Go(func() {
 			for first := range s.queue {
