@@ -143,7 +143,7 @@ type Options struct {
 	// Logger receives events for operators. Default: discarded.
 	Logger *slog.Logger
 	// UnsavedSizeMax is the bytes of fetched blocks that may await the store before reading from
-	// peers pauses. Default 16 MiB, plus 1 MiB for each further block that the CPU hashes at once;
+	// peers pauses. Default 16 MiB, plus 1 MiB for every two blocks that the CPU hashes at once;
 	// minimum 8 MiB.
 	UnsavedSizeMax int64
 	// ServingSizeMax limits the bytes of replies in flight. A write that has timed out counts only
@@ -212,7 +212,7 @@ func New(h host.Host, o Options) *Exchange {
 	}
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	if o.UnsavedSizeMax <= 0 {
-		o.UnsavedSizeMax = memsize.Fit(16<<20 + int64(block.BatchSize()-1)<<20)
+		o.UnsavedSizeMax = memsize.Fit(16<<20 + int64(block.BatchSize()/2)<<20)
 	}
 	if o.ServingSizeMax <= 0 {
 		o.ServingSizeMax = int(memsize.Fit(64 << 20))

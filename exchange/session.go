@@ -49,14 +49,18 @@ var (
 
 // waiter is a Get, or a Prefetch, for which ch is nil.
 type waiter struct {
-	s        *Session
-	ch       chan result // buffers one result
-	discards bool        // see recycle.Discarding
+	s    *Session
+	ch   chan result   // buffers one result
+	loan *recycle.Loan // takes the bytes in place of the result; nil for most
 }
 
-// take returns the waiter's view of a block: the zero Block if it only waits for the arrival.
+// take returns the waiter's view of a block: the zero Block if it only waits for the arrival, or borrows the bytes.
 func (w *waiter) take(b received) block.Block {
-	if w.ch == nil || w.discards {
+	if w.ch == nil {
+		return block.Block{}
+	}
+	if w.loan != nil {
+		w.loan.Give(b.RawData(), b.buffer)
 		return block.Block{}
 	}
 	return b.handOut()
@@ -121,7 +125,7 @@ func (s *Session) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
 	// Register the waiter before the want is posted, so that no delivery is missed. The block may also have arrived
 	// since the caller checked the store: it then awaits its Put, or has just been stored.
 	x := s.x
-	w := &waiter{s: s, ch: make(chan result, 1), discards: recycle.Discards(ctx, c)}
+	w := &waiter{s: s, ch: make(chan result, 1), loan: recycle.LoanOf(ctx, c)}
 	b, where, err := x.await(c, w)
 	if err != nil || where == blockUnsaved {
 		return b, err

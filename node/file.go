@@ -28,7 +28,12 @@ type reading struct {
 func (n *Node) read(ctx context.Context) (context.Context, reading) {
 	h := &handle{node: n.life}
 	ctx, h.release = h.bind(ctx)
-	return ctx, reading{h, n.Session(ctx), n.fileOptions(), func(w io.Writer) io.Writer { return ctxio.Writer(ctx, w) }}
+	session := n.Session(ctx)
+	files := n.fileOptions()
+	if !session.public { // its Get reads the bytes itself
+		files.Borrow = session.borrow
+	}
+	return ctx, reading{h, session, files, func(w io.Writer) io.Writer { return ctxio.Writer(ctx, w) }}
 }
 
 // hold protects the DAG below root until the reading is closed.

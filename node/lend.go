@@ -5,6 +5,7 @@ import (
 
 	"github.com/ipfs/go-cid"
 
+	"github.com/p2pnode/p2pnode/internal/base/recycle"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
 
@@ -37,6 +38,20 @@ func (n *Node) Lend(ctx context.Context, c cid.Cid) (data []byte, release func()
 		return nil, nil, false
 	}
 	return data, buffer.Release, true
+}
+
+// borrow is a [unixfs.Borrower], which reads a fetched leaf in the buffer in which it has arrived. A Get would turn
+// that into garbage.
+func (s *Session) borrow(ctx context.Context, c cid.Cid) (data []byte, release func(), _ error) {
+	ctx, loan := recycle.Borrowing(ctx, c)
+	b, err := s.Get(ctx, c)
+	if err != nil {
+		return nil, nil, err
+	}
+	if data, release, ok := loan.Take(); ok {
+		return data, release, nil
+	}
+	return b.RawData(), func() {}, nil
 }
 
 // FileOptions returns the node's fast ways to read a file, for a getter that is one of its sessions.

@@ -40,7 +40,8 @@ type File struct {
 	since   int64 // bytes read since the window last grew
 
 	data    []byte // of the current block
-	release func() // gives data back to the Lender; nil unless it is borrowed
+	release func() // gives data back; nil unless it is borrowed
+	stored  bool   // a Lender had data
 	buf     []byte // the unread end of data
 	offset  int64
 	err     error
@@ -81,6 +82,7 @@ func OpenWith(ctx context.Context, g block.Getter, c cid.Cid, o FileOptions) (*F
 		options := WalkOptions{WindowBytes: window}.walk()
 		options.grow = grow
 		options.lend = o.Lend
+		options.borrow = o.Borrow
 		p := root
 		p.from, p.to = from, to
 		return newWalk(walkCtx, first, p, options), stop
@@ -167,7 +169,7 @@ func (f *File) advance(n int) {
 	f.since += int64(n)
 
 	limit := f.ahead
-	if f.release != nil {
+	if f.stored {
 		limit = min(limit, readAheadLent)
 	}
 	if f.since >= f.window && f.window < limit {
@@ -202,7 +204,9 @@ func (f *File) more() error {
 			f.err = fmt.Errorf("read file: %w", err)
 			return f.err
 		}
-		f.data, f.release = it.grown.data, it.grown.release
+		f.data = it.grown.data
+		f.release = it.grown.release
+		f.stored = it.grown.stored
 		f.buf = f.data
 	}
 	return nil

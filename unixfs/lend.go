@@ -14,10 +14,15 @@ import (
 // node.Node.Lend is one.
 type Lender func(ctx context.Context, c cid.Cid) (data []byte, release func(), ok bool)
 
+// A Borrower returns the verified bytes of a raw block, from any source, in a buffer that it may reuse after release.
+type Borrower func(ctx context.Context, c cid.Cid) (data []byte, release func(), _ error)
+
 // FileOptions make a File cheaper to read. With the zero value it gets every block from the getter, and decodes it.
 type FileOptions struct {
 	// Lend is asked for each leaf before the getter, so it must apply the getter's rules of access. Default: none.
 	Lend Lender
+	// Borrow takes the getter's place for the raw leaves that Lend lacks. Default: the getter.
+	Borrow Borrower
 	// Decode may remember the nodes that it returns, since a File does not modify them. Default: codec.Decode.
 	Decode func(block.Block) (codec.Node, error)
 }
@@ -38,5 +43,23 @@ func (lend Lender) borrow(ctx context.Context, p place) (g grown, size int, ok b
 		release()
 		return grown{}, 0, false
 	}
-	return grown{data: cut(data, p.from, p.to), release: release}, len(encoded), true
+	return grown{data: cut(data, p.from, p.to), release: release, stored: true}, len(encoded), true
+}
+
+// leaf returns the raw leaf at p and the size of its block. ok is false for any other block, which is left to the
+// getter as in Lender.borrow.
+func (borrow Borrower) leaf(ctx context.Context, p place) (g grown, size int, ok bool, _ error) {
+	if p.kind != kindPart || p.cid.Type() != cid.Raw {
+		return grown{}, 0, false, nil
+	}
+	data, release, err := borrow(ctx, p.cid)
+	if err != nil {
+		return grown{}, 0, false, missing(p, err)
+	}
+
+	if uint64(len(data)) != p.size {
+		release()
+		return grown{}, 0, false, nil
+	}
+	return grown{data: cut(data, p.from, p.to), release: release}, len(data), true, nil
 }

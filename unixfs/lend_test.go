@@ -12,6 +12,7 @@ import (
 
 	"github.com/ipfs/go-cid"
 
+	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/unixfs"
 	"github.com/p2pnode/p2pnode/unixfs/build"
 	"github.com/p2pnode/p2pnode/unixfs/codec"
@@ -31,6 +32,14 @@ func (l *lender) lend(ctx context.Context, c cid.Cid) ([]byte, func(), bool) {
 	l.lent.Add(1)
 	data := slices.Clone(b.RawData())
 	return data, func() { clear(data); l.released.Add(1) }, true
+}
+
+func (l *lender) borrow(ctx context.Context, c cid.Cid) ([]byte, func(), error) {
+	data, release, ok := l.lend(ctx, c)
+	if !ok {
+		return nil, nil, &block.NotFoundError{Cid: c}
+	}
+	return data, release, nil
 }
 
 // lentFile opens a file of 100 leaves of 100 bytes.
@@ -116,5 +125,34 @@ func TestLentLeafOfAnotherSizeIsMalformed(t *testing.T) {
 	defer f.Close()
 	if got, err := io.ReadAll(f); !errors.As(err, new(*codec.FormatError)) {
 		t.Errorf("read %q and %v, want a FormatError", got, err)
+	}
+}
+
+func TestBorrowedLeavesAreReadAndGivenBack(t *testing.T) {
+	stored, l, want := lentFile(t, build.RawLeaves)
+	f := must[*unixfs.File](t)(unixfs.OpenWith(t.Context(), l, stored.Link().Cid, unixfs.FileOptions{Borrow: l.borrow}))
+	got := must[[]byte](t)(io.ReadAll(f))
+	f.Close()
+	if !bytes.Equal(got, want) || l.lent.Load() != 100 || l.released.Load() != 100 {
+		t.Errorf("read %d bytes; %d leaves were borrowed and %d released, want all 100", len(got), l.lent.Load(), l.released.Load())
+	}
+}
+
+func TestBorrowedLeafThatIsMissingOrWrongFailsTheRead(t *testing.T) {
+	l := &lender{memory: newMemory()}
+	read := func(leaf cid.Cid) error {
+		n := codec.Node{Type: codec.TypeFile, Links: []codec.Link{{Cid: leaf}}, BlockSizes: []uint64{9}}
+		root := put(t, l.memory, cid.DagProtobuf, n.Encode())
+		f := must[*unixfs.File](t)(unixfs.OpenWith(t.Context(), l, root, unixfs.FileOptions{Borrow: l.borrow}))
+		defer f.Close()
+		_, err := io.ReadAll(f)
+		return err
+	}
+
+	if err := read(put(t, l.memory, cid.Raw, []byte("short"))); !errors.As(err, new(*codec.FormatError)) {
+		t.Errorf("a leaf of another size gave %v, want a FormatError", err)
+	}
+	if err := read(put(t, newMemory(), cid.Raw, []byte("elsewhere"))); !errors.Is(err, block.ErrNotFound) {
+		t.Errorf("a missing leaf gave %v, want ErrNotFound", err)
 	}
 }

@@ -44,7 +44,8 @@ type grown struct {
 	links int                   // the number of children that next returns
 	next  func() (place, error) // returns the children in order; an error concerns only that child
 
-	release func() // gives data back to its Lender; nil unless it is borrowed
+	release func() // gives data back to its Lender or Borrower; nil unless it is borrowed
+	stored  bool   // a Lender had data
 }
 
 // Estimated sizes of blocks that have not arrived, in bytes.

@@ -39,6 +39,7 @@ type walkOptions struct {
 	linksMax     uint64
 	grow         func(place, block.Block) (grown, error)
 	lend         Lender           // optional
+	borrow       Borrower         // optional
 	discard      bool             // drop the blocks, and yield only errors
 	eager        bool             // wake the consumer for every block
 	admit        func(place) bool // optional; reports whether to visit a block, and is called in order
@@ -51,6 +52,12 @@ func (o walkOptions) load(ctx context.Context, getter block.Getter, p place) (g 
 			return g, size, nil
 		}
 	}
+	if o.borrow != nil {
+		if g, size, ok, err := o.borrow.leaf(ctx, p); ok || err != nil {
+			return g, size, err
+		}
+	}
+
 	b, err := getBlock(ctx, getter, p)
 	if err != nil {
 		return grown{}, 0, err

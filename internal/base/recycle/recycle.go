@@ -6,11 +6,8 @@
 package recycle
 
 import (
-	"context"
 	"sync"
 	"sync/atomic"
-
-	"github.com/ipfs/go-cid"
 )
 
 const (
@@ -60,18 +57,4 @@ func (b *Buffer) Release() {
 	if b != nil && b.owners.Add(-1) == 0 {
 		b.pool.free.Put(b)
 	}
-}
-
-type discardKey struct{}
-
-// Discarding returns a context in which a Get of c only waits for the block's arrival. That Get may return the zero
-// block, so that the caller does not become an owner.
-func Discarding(ctx context.Context, c cid.Cid) context.Context {
-	return context.WithValue(ctx, discardKey{}, c)
-}
-
-// Discards reports whether ctx is Discarding c.
-func Discards(ctx context.Context, c cid.Cid) bool {
-	discarded, _ := ctx.Value(discardKey{}).(cid.Cid)
-	return discarded == c
 }
