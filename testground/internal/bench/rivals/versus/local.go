@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"debug/elf"
 	"errors"
 	"fmt"
 	"os"
@@ -24,10 +25,10 @@ const (
 	inPlacePlainMax  = 1.15 // times a libp2p stream that is hashed, written and synced
 	smallPlainMax    = 2    // times tar and syncfs
 	loopbackRatioMin = 5
-	streamShareMin   = 70  // percent of what a libp2p stream carries
-	busyMemoryMax    = 250 // MB
-	idleMemoryMax    = 70
-	binarySizeMax    = 75
+	streamShareMin   = 70   // percent of what a libp2p stream carries
+	peakRatioMax     = 1.15 // times Kubo's memory
+	idleMemoryMax    = 70   // MB
+	binarySizeMax    = 65   // MB, without symbols
 )
 
 const mb = 1e6 // bytes
@@ -57,7 +58,7 @@ func (v *versus) add(ctx context.Context) error {
 	}
 	defer os.Remove(path)
 	took := score.Row{What: "add " + sizeName(v.size) + ", durable", Unit: "s", Goal: score.AtMost(addRatioMax).Times()}
-	peak := score.Row{What: "peak memory while adding it", Unit: "MB", Goal: score.AtMost(busyMemoryMax)}
+	peak := score.Row{What: "peak memory while adding it", Unit: "MB", Goal: score.AtMost(peakRatioMax).Times()}
 	against := score.Row{What: "the same against write and fsync", Unit: "times", Goal: score.AtMost(addPlainMax), Baseline: 1}
 	data, err := os.ReadFile(path)
 	if err != nil {
@@ -123,7 +124,8 @@ func (v *versus) loopback(ctx context.Context) error {
 	defer os.Remove(path)
 	rate := score.Row{What: "get " + sizeName(v.size) + ", loopback", Unit: "MB/s", More: true, Goal: score.AtLeast(loopbackRatioMin).Times()}
 	pinned := score.Row{What: "pin " + sizeName(v.size) + ", loopback", Unit: "MB/s", More: true}
-	peak := score.Row{What: "peak memory while fetching it", Unit: "MB", Goal: score.AtMost(busyMemoryMax)}
+	peak := score.Row{What: "peak memory while fetching it", Unit: "MB", Goal: score.AtMost(peakRatioMax).Times()}
+	catPeak := score.Row{What: "peak memory while `cat` fetches it", Unit: "MB", Goal: peak.Goal}
 	share := score.Row{What: "the same against a libp2p stream", Unit: "% of its rate", More: true, Goal: score.AtLeast(streamShareMin)}
 	pinShare := score.Row{What: "the same against a libp2p stream", Unit: "% of its rate", More: true}
 	err := v.withSources(ctx, path, place{}, place{}, func(s side, ours bool, source external.Daemon, cid string) error {
@@ -135,8 +137,15 @@ func (v *versus) loopback(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+		read, err := v.fetch(ctx, s, place{}, source, cid, cat, "", stepMax)
+		if err != nil {
+			return err
+		}
+
 		mbps := func(f fetched) float64 { return float64(v.size) / mb / f.took.Seconds() }
-		v.logf("  loopback %s: get %.0f MB/s, pin %.0f MB/s, %.0f MB", s.name, mbps(got), mbps(pins), float64(got.peak)/mb)
+		v.logf("  loopback %s: get %.0f MB/s, %.0f MB; pin %.0f MB/s; cat %.0f MB/s, %.0f MB",
+			s.name, mbps(got), float64(got.peak)/mb, mbps(pins), mbps(read), float64(read.peak)/mb)
+		column(&catPeak, ours).Add(float64(read.peak) / mb)
 		column(&rate, ours).Add(mbps(got))
 		column(&pinned, ours).Add(mbps(pins))
 		column(&peak, ours).Add(float64(got.peak) / mb)
@@ -159,7 +168,7 @@ func (v *versus) loopback(ctx context.Context) error {
 		return err
 	}
 	share.Baseline, pinShare.Baseline = percent, percent
-	v.table.add(rate, share, pinned, pinShare, peak)
+	v.table.add(rate, share, pinned, pinShare, peak, catPeak)
 	v.table.note("Loopback: into an empty repo and, for `get`, a file. Baseline: the same bytes over a bare TCP connection into a file. The libp2p stream is measured right after both, over TCP between two processes with libp2p's defaults; its data is neither hashed nor stored.")
 	return nil
 }
@@ -293,17 +302,43 @@ func (v *versus) memory(ctx context.Context) error {
 		return err
 	}
 	v.table.add(idle)
-	binary := score.Row{What: "binary", Unit: "MB", Goal: score.AtMost(binarySizeMax)}
+	binary := score.Row{What: "binary, without symbols", Unit: "MB", Goal: score.AtMost(binarySizeMax)}
 	for i, s := range []side{v.ours, v.kubo} {
-		info, err := os.Stat(s.binary)
+		size, err := strippedSize(s.binary)
 		if err != nil {
 			return err
 		}
-		column(&binary, i == 0).Add(float64(info.Size()) / mb)
+		column(&binary, i == 0).Add(float64(size) / mb)
 	}
 	v.table.add(binary)
 	v.table.note("Memory is the resident set of the daemon: after %s idle, or its peak. Both binaries come from a plain `go build`.", v.idle)
 	return nil
+}
+
+// strippedSize returns the bytes of a program without its symbols and debugging data, which only an ELF file is searched
+// for.
+func strippedSize(binary string) (int64, error) {
+	info, err := os.Stat(binary)
+	if err != nil {
+		return 0, err
+	}
+	size := info.Size()
+
+	f, err := elf.Open(binary)
+	if _, other := errors.AsType[*elf.FormatError](err); other {
+		return size, nil
+	}
+	if err != nil {
+		return 0, err
+	}
+	defer f.Close()
+
+	for _, section := range f.Sections {
+		if section.Flags&elf.SHF_ALLOC == 0 {
+			size -= int64(section.FileSize)
+		}
+	}
+	return size, nil
 }
 
 func (v *versus) idleMemory(ctx context.Context, s side) (rss float64, err error) {

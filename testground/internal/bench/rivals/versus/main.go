@@ -25,6 +25,7 @@ import (
 	"os/signal"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"slices"
 	"strings"
 	"syscall"
@@ -138,6 +139,9 @@ func run(ctx context.Context, args []string) error {
 	if err := v.build(ctx, *ourBinary, *kuboBinary, *before); err != nil {
 		return err
 	}
+	if err := v.unload(ctx); err != nil {
+		return err
+	}
 	failed := v.runAll(ctx, chosen)
 	page := v.table.markdown(heading(ctx, v, flags))
 	fmt.Print(page)
@@ -186,6 +190,15 @@ func (v *versus) runAll(ctx context.Context, chosen []scenario) error {
 
 func (v *versus) logf(format string, args ...any) {
 	fmt.Fprintf(v.log, format+"\n", args...)
+}
+
+// unload drops both programs from the page cache. Linux keeps a file that has just been linked in larger pages, which
+// adds up to 17 MB to the resident set of its processes.
+func (v *versus) unload(ctx context.Context) error {
+	if runtime.GOOS != "linux" {
+		return nil
+	}
+	return errors.Join(evict(ctx, v.ours.binary), evict(ctx, v.kubo.binary))
 }
 
 // build builds the binaries that were not given.
