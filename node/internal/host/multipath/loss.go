@@ -97,8 +97,8 @@ func (c *classifier) observe(now time.Time, k kind, stats connstats.Stats) {
 	c.gauges[k].observe(now, stats)
 }
 
-// lost records a loss on a connection of a kind. Call observe first.
-func (c *classifier) lost(now time.Time, k kind) {
+// lost records a loss on a connection of a kind, and reports whether it came with a queue. Call observe first.
+func (c *classifier) lost(now time.Time, k kind) (queued bool) {
 	g := c.gauges[k]
 	// QUIC counts a loss when the next packets are acknowledged, and TCP only once it may send the data again.
 	delay := g.base() / 2
@@ -107,12 +107,13 @@ func (c *classifier) lost(now time.Time, k kind) {
 	}
 	if now.Sub(g.queueAt) > delay {
 		g.randomAt, g.randomBase = now, g.base()
-		return
+		return false
 	}
 	c.congestionAt = now
 	if g.queue >= g.base() {
 		g.overflowAt = now
 	}
+	return true
 }
 
 // hasDeepQueue reports whether a deep queue explains the losses that a connection of a kind counts now.

@@ -219,8 +219,11 @@ func (p *path) sample(now time.Time) sample {
 	draining := !p.plan.remedy && now.Sub(p.remedyAt) < drainTime
 	s := sample{mixed: p.plan.remedy && p.plan.isPlain()}
 	for _, f := range p.flows {
-		moved := p.measure(now, f)
+		moved, queued := p.measure(now, f)
 		s.tally = s.plus(moved)
+		if !queued {
+			s.unqueued += moved.lost
+		}
 		if draining && f != p.plan.use[0] && moved.sent >= packetSize {
 			s.mixed = true
 		}
@@ -234,19 +237,19 @@ func (p *path) sample(now time.Time) sample {
 	return s
 }
 
-// measure returns the bytes that a flow has moved since the last call.
-func (p *path) measure(now time.Time, f *flow) tally {
+// measure returns the bytes that a flow has moved since the last call, and whether its loss came with a queue.
+func (p *path) measure(now time.Time, f *flow) (moved tally, queued bool) {
 	stats, ok := connstats.Of(f.conn)
 	if !ok {
-		return tally{}
+		return tally{}, false
 	}
 
-	moved := tally{sent: stats.Sent - f.stats.Sent, lost: stats.Lost - f.stats.Lost}
+	moved = tally{sent: stats.Sent - f.stats.Sent, lost: stats.Lost - f.stats.Lost}
 	if moved.sent+moved.lost >= packetSize {
 		p.classifier.observe(now, f.kind, stats)
 	}
 	if moved.lost >= packetSize {
-		p.classifier.lost(now, f.kind)
+		queued = p.classifier.lost(now, f.kind)
 	}
 	f.update(now, stats)
 
@@ -254,7 +257,7 @@ func (p *path) measure(now time.Time, f *flow) tally {
 	if p.plan.remedy && p.classifier.hasDeepQueue(now, f.kind) {
 		moved.lost = 0
 	}
-	return moved
+	return moved, queued
 }
 
 // setCongestionControl gives a flow BBR only as the remedy.

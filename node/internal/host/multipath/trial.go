@@ -27,6 +27,11 @@ const (
 	// A measurement of the remedy ends early once it has lost grossSize bytes, if they are grossLoss of all.
 	grossSize = 40 * packetSize
 	grossLoss = 0.05
+	// An unproven remedy floods a policer if it loses floodSize bytes without a queue, and they are floodLoss of all. It
+	// then ends even before it has settled, since each round trip of that takes a third of the other users' windows.
+	// Random loss is that high, or comes in bursts that long, hardly anywhere.
+	floodSize = 80 * packetSize
+	floodLoss = 0.2
 )
 
 // Verdict is the result of comparing the remedy for loss with the plain way.
@@ -98,9 +103,10 @@ func (s stage) String() string { return [...]string{"waiting", "trying", "checki
 // sample is the traffic of a path since the last sample.
 type sample struct {
 	tally
-	rtt   time.Duration // without a queue
-	lossy bool          // by the classifier
-	mixed bool          // the blocks did not yet go the stage's way
+	unqueued int64         // the part of lost that came without a queue
+	rtt      time.Duration // without a queue
+	lossy    bool          // by the classifier
+	mixed    bool          // the blocks did not yet go the stage's way
 }
 
 // trial decides whether a lossy path gets the remedy: BBR, or further lanes. A policer also drops packets without a
@@ -116,6 +122,7 @@ type trial struct {
 	plain, remedy tally // the last measurements
 
 	settling  time.Duration // of sending since the way changed
+	flood     tally         // of that sending and all since, with only the loss that came without a queue
 	measuring tally         // since then, or since the last measurement
 	earlier   tally         // the faded measurements since the way changed
 }
@@ -146,6 +153,13 @@ func (t *trial) measure(s sample) (_ tally, ok bool) {
 		t.settling = 0
 		return tally{}, false
 	}
+
+	t.flood = t.flood.plus(tally{s.span, s.sent, s.unqueued})
+	unproven := t.stage == trying && t.verdict != Faster
+	if unproven && t.flood.lost >= floodSize && t.flood.loss() >= floodLoss {
+		return t.flood, true
+	}
+
 	if t.settling < settleTrips*s.rtt {
 		t.settling += s.span
 		return tally{}, false
@@ -212,5 +226,6 @@ func (t *trial) judge(now time.Time) {
 
 func (t *trial) enter(s stage) {
 	t.stage = s
-	t.settling, t.measuring, t.earlier = 0, tally{}, tally{}
+	t.settling = 0
+	t.flood, t.measuring, t.earlier = tally{}, tally{}, tally{}
 }

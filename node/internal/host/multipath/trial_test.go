@@ -44,7 +44,7 @@ func (x *transfer) send(l link, lasts time.Duration) (remedy time.Duration) {
 				lossy = true
 			}
 		}
-		s.lossy = lossy
+		s.lossy, s.unqueued = lossy, s.lost
 		x.now = x.now.Add(step)
 		x.step(x.now, s)
 	}
@@ -98,6 +98,24 @@ func TestASlowStartExcusesNoLoss(t *testing.T) {
 	x.step(x.now, sample{tally: tally{span: time.Second, sent: 100e3, lost: 50e3}, rtt: 40 * ms})
 	if remedy := x.send(policer(), 20*time.Second); remedy > 2*time.Second {
 		t.Errorf("the remedy lasted %s behind a policer", remedy)
+	}
+}
+
+// BBR's start loses half of its packets at a policer, and each round trip of that takes a third of a neighbour's window.
+func TestAFloodEndsTheRemedyAtOnce(t *testing.T) {
+	x := newTransfer(1)
+	flooded := link{plain: way{5e6, 0.001}, remedy: way{8e6, 0.4}}
+	if remedy := x.send(flooded, 20*time.Second); remedy > 80*ms || x.verdict != Policed {
+		t.Errorf("the remedy lasted %s and got the verdict %d, want two round trips and Policed", remedy, x.verdict)
+	}
+}
+
+func TestAStartMayOverflowAQueue(t *testing.T) {
+	x := newTransfer(1)
+	x.step(x.now, sample{lossy: true})
+	x.step(x.now, sample{tally: tally{span: 80 * ms, sent: 600e3, lost: 400e3}, rtt: 40 * ms, lossy: true})
+	if x.stage != trying {
+		t.Errorf("the trial is %s after a loss with a queue, want trying", x.stage)
 	}
 }
 
