@@ -24,7 +24,7 @@ type client struct {
 	done          <-chan struct{} // of the request
 	pauseMax      time.Duration
 	conn          lingerer // only for HTTP/1.0, where closing it may end the response; see promise
-	socket        *socket  // until the first write; nil unless the client speaks HTTP/1 to a listener of this package
+	socket        *socket  // until the first write; nil unless the client speaks HTTP/1 through WrapListener
 
 	timer   *time.Timer
 	granted time.Time // when the write deadline was last extended

@@ -199,11 +199,9 @@ func newSite(t testing.TB, source func(context.Context) block.Getter, local bloc
 	if err != nil {
 		t.Fatal(err)
 	}
-	l, err := gateway.Listen("127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	s := &site{t: t, server: &httptest.Server{Listener: l, Config: gateway.Server(h)}}
+	s := &site{t: t, server: httptest.NewUnstartedServer(nil)}
+	s.server.Config = gateway.Server(h)
+	s.server.Listener = gateway.WrapListener(s.server.Listener)
 	s.server.Start()
 	s.client = &http.Client{
 		Transport:     &http.Transport{DisableCompression: true},

@@ -1,7 +1,8 @@
 // Package gateway is a read-only IPFS HTTP gateway.
 //
-// Create the handler with [New], and serve it with [Listen] and [Server]. Blocks come from a block.Getter. No request
-// changes state. Give the gateway its own port, so that content never shares an origin with a control API.
+// Create the handler with [New], and serve it with [Listen], [WrapListener] and [Server]. Blocks come from a
+// block.Getter. No request changes state. Give the gateway its own port, so that content never shares an origin with a
+// control API.
 //
 // It serves files and directories by path and by subdomain, verifiable blocks and CARs, IPNS records and DNSLink sites.
 //

@@ -55,7 +55,7 @@ func listen(addr string, ports uint64) (net.Listener, error) {
 	for try := uint64(0); ; try++ {
 		l, err := net.Listen("tcp", net.JoinHostPort(host, strconv.FormatUint(port+try, 10)))
 		if err == nil {
-			return listener{l.(*net.TCPListener)}, nil
+			return l, nil
 		}
 		if !errno.Is(err, errno.AddrInUse) || try+1 == ports || port+try == 1<<16-1 {
 			if try == 0 {

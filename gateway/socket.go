@@ -8,15 +8,18 @@ import (
 // httpBufferSize is the size in bytes of net/http's write buffer.
 const httpBufferSize = 4 << 10
 
-// listener accepts sockets.
-type listener struct{ *net.TCPListener }
+// WrapListener returns a listener for [Server] on whose TCP connections a response's header leaves together with its
+// body. That makes small files cheaper to serve. It does nothing for connections that use TLS.
+func WrapListener(l net.Listener) net.Listener { return listener{l} }
+
+type listener struct{ net.Listener }
 
 func (l listener) Accept() (net.Conn, error) {
-	c, err := l.AcceptTCP()
-	if err != nil {
-		return nil, err
+	c, err := l.Listener.Accept()
+	if tcp, ok := c.(*net.TCPConn); ok {
+		return &socket{TCPConn: tcp}, err
 	}
-	return &socket{TCPConn: c}, nil
+	return c, err
 }
 
 // A socket is a client's connection that can send a header and a body together. net/http fills its buffer with the

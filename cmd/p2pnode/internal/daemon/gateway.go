@@ -46,7 +46,7 @@ func newGateway(n *node.Node, l net.Listener, o gateway.Options) (Endpoint, erro
 	if err != nil {
 		return Endpoint{}, errors.Join(err, l.Close())
 	}
-	return Endpoint{gateway.Server(h), l}, nil
+	return Endpoint{gateway.Server(h), gateway.WrapListener(l)}, nil
 }
 
 // openGateway opens the gateway that the configuration describes.
