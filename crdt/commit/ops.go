@@ -332,7 +332,7 @@ func (c Code) fits(kind Kind, object int) bool {
 // Role is an author's permission in a document.
 type Role byte
 
-// The roles. Each includes those before it.
+// The roles. Each includes those before it. Their numbers are signed, stored, and compared as ranks, so none may change.
 const (
 	None Role = iota
 	Read

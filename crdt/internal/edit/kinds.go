@@ -34,7 +34,7 @@ func (tx *Tx) Replace(p *Path) {
 	}
 }
 
-// onlyChild reports whether nothing else is in an object's map. It spares replace its look-ups in the
+// onlyChild reports whether nothing else is in an object's map. It spares Replace its look-ups in the
 // common case of typing into one text.
 func (tx *Tx) onlyChild(p *Path) bool {
 	if len(*tx.below(p.Parent)) > 1 {

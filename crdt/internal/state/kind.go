@@ -6,8 +6,14 @@ import (
 )
 
 // Each kind of value is one type that implements Content, in a file kind_*.go. Besides the Map, a kind is either a
-// Sequence or Plain, and the layers above know little more of it. A new kind needs such a file, a case in NewObject,
-// its number and operations in package commit, and an editor in package crdt.
+// Sequence or Plain, and the layers above know little more of it. A new kind needs:
+//
+//   - such a file, a case in NewObject, and a new LastKind;
+//   - its number and operations in package commit, and an editor in package crdt;
+//   - cases in Node.Type and the writer of internal/doc/docvalue, which the compiler does not ask for;
+//   - a place in the model and the random edits of package crdttest, which end at commit.Set.
+//
+// Migrations repair only counters, registers and sequences. Earlier releases reject a commit with a kind that they lack.
 
 // LastKind is the greatest commit.Kind.
 const LastKind = commit.Set

@@ -58,8 +58,9 @@ func (r *reverting) touchHidden() error {
 	return nil
 }
 
-// addHidden adds to t the objects of a map, which may be nil, that undone commits had cleared, that are
-// still gone, and whose key is touched under a kind that they would hide.
+// addHidden adds to t the objects that an earlier undo could not bring back, because they would have hidden another kind
+// under the same key. Such an object was cleared by an undone commit and is still gone, and t touches that other kind.
+// now is the present map, and may be nil.
 func addHidden(t, undone *state.WriteSet, now *state.Object) {
 	for n, below := range undone.Below {
 		o := now.Child(n)

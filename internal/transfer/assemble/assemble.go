@@ -71,7 +71,7 @@ type Round struct {
 	Root  Entry   `json:"root"`
 	Size  int64   `json:"size"`  // estimated bytes of all files
 	Final bool    `json:"final"` // no further round is needed
-	Files []Entry `json:"-"`     // that no earlier round has named
+	Files []Entry `json:"-"`     // the new ones, and earlier guesses that still need a part
 	// Shallow: Files are only names in the root, for Suggest. Those whose nodes are missing have the size of their DAG.
 	Shallow bool `json:"shallow,omitempty"`
 	// Withholds: the job obeys Offer.Private, which an older daemon ignores.

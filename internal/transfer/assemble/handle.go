@@ -2,8 +2,8 @@ package assemble
 
 import "context"
 
-// A Func calls f with a job for the content at ref. control.Client.Assemble documents the parameters, and
-// Options.Update the one that it lacks.
+// A Func calls f with a job for the content at ref. update sets the job's Options.Update. The other parameters are
+// those of control.Client.Assemble.
 type Func[Ref any] func(ctx context.Context, ref Ref, id string, update bool, progress func(done, total int64), f func(Node) error) error
 
 // A Handle, embedded in a public type, offers a Func to this module without adding a public name.

@@ -35,7 +35,7 @@ const (
 	wholeFile = -1
 )
 
-// file is an entry that has blocks.
+// file is an entry of the tree. Only a regular file has extents.
 type file struct {
 	Entry
 	extents []*extent

@@ -25,7 +25,8 @@ const (
 	swarmSizeMin = 256 << 10
 )
 
-// Options describe the client's older copy. The zero value fetches the whole tree.
+// Options say which entries the client has already, or does not want. The zero value fetches the whole tree. The
+// functions serve only a client in the node's process, since they cannot cross the control socket.
 type Options struct {
 	// Update: most inner nodes are in the repo, or will be suggested. Without Has, the first round is Shallow.
 	Update bool

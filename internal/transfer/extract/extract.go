@@ -31,7 +31,8 @@ const (
 )
 
 // Flags are the user's choices that get and follow share. The commands, the list of remembered folders and the options
-// of a mirror all embed this type, so a new field reaches the download without being copied.
+// of a mirror all embed this type, so a new field reaches the planner and the writer without being copied. A flag that
+// changes which blocks are fetched must also reach assemble.Options.
 type Flags struct {
 	// Symlinks makes the links that stay inside the target. By default all are skipped.
 	Symlinks bool `json:"symlinks,omitzero"`

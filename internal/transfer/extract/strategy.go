@@ -8,7 +8,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/transfer/assemble"
 )
 
-// A download has one of five strategies, and keeps it to its end:
+// An attempt at a download has one of five strategies, and keeps it to its end:
 //
 //	as a tar          the node fills its repo, and sends the files in order (FromTar)
 //	dry run           no leaf is fetched, and nothing is written
@@ -16,8 +16,8 @@ import (
 //	both at once      the node writes each leaf to its part and to the repo, as it arrives
 //	through the repo  the node fills its repo, and then copies the leaves to the parts
 //
-// The caller chooses between a tar and a job of the node, since each needs a request of its own. Assemble chooses among
-// the other four. Their steps are in assembly.go.
+// The caller chooses between a tar and a job of the node, since each needs a request of its own, and may follow a failed
+// attempt with one of the other sort. Assemble chooses among the four of a job. Their steps are in assembly.go.
 
 // Assemble is FromTar without a stream: the node writes the leaves into the stage, and takes as many as it can from
 // older copies. first is the result of the first call of node.Plan.

@@ -75,8 +75,8 @@ func sortGrants(grants []commit.Grant) error {
 	return nil
 }
 
-// cutAt returns the cut of a removal. An amendment follows no locked commit, so its cut cannot hold one: a manager's is
-// raised only to a horizon that this replica shows.
+// cutAt returns the cut of a removal. A cut before a horizon would void edits that a base has kept, so a manager's cut
+// is raised to the horizon in effect. That must not be locked here, since an amendment follows no locked commit.
 func (p *Rules) cutAt(ids []commit.ID) ([]int, error) {
 	cut, err := p.history.Version(ids)
 	switch {
