@@ -105,13 +105,13 @@ func (c *conn) deliver(fr frame, now time.Time) {
 		return
 	}
 	r.handle(fr)
+	c.flight -= len(fr.data)
 	for r.expected = fr.seq + 1; len(r.early) > 0 && r.early[0].seq == r.expected; r.expected++ {
 		fr = r.early[0]
 		r.early = r.early[1:]
 		r.handle(fr)
 		c.flight -= len(fr.data)
 	}
-	c.flight -= len(fr.data)
 	c.nic.offer(c, now)
 }
 
