@@ -3,6 +3,7 @@ package scenario
 import (
 	"context"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -175,10 +176,10 @@ func (r *Run) find(ctx context.Context, p *sim.Peer, c cid.Cid, owner *sim.Peer)
 	ctx, cancel := context.WithTimeout(ctx, findTimeMax)
 	defer cancel()
 	began := time.Now()
-	var last error
+	cause := errors.New("the lookup has ended")
 	for info, err := range running[finder](p).FindProviders(ctx, c) {
 		if err != nil {
-			last = err
+			cause = err
 			break
 		}
 		if info.ID == owner.ID() {
@@ -186,5 +187,5 @@ func (r *Run) find(ctx context.Context, p *sim.Peer, c cid.Cid, owner *sim.Peer)
 			return nil
 		}
 	}
-	return fmt.Errorf("%s is not found as provider of %s after %v: %w", owner, c, time.Since(began), last)
+	return fmt.Errorf("%s is not found as provider of %s after %v: %w", owner, c, time.Since(began), cause)
 }

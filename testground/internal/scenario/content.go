@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"io"
 	"time"
@@ -13,6 +14,9 @@ import (
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 	"github.com/p2pnode/p2pnode/testground/internal/sim"
 )
+
+// errWrongBytes tells a fetch that has delivered other content from one that has delivered none.
+var errWrongBytes = errors.New("wrong bytes")
 
 // content is an added file, with the checksum and size that a fetch must yield.
 type content struct {
@@ -72,13 +76,13 @@ func (r *Run) read(ctx context.Context, p *sim.Peer, c content) error {
 		return fmt.Errorf("%s fetches %s, after %d of %d bytes: %w", p, c.root, n, c.size, err)
 	}
 	if [sha256.Size]byte(h.Sum(nil)) != c.sum {
-		return fmt.Errorf("%s fetched %s: wrong bytes", p, c.root)
+		return fmt.Errorf("%s fetched %s: %w", p, c.root, errWrongBytes)
 	}
 	return nil
 }
 
 // answered fetches content that may be unavailable, and reports whether it arrived. A fetch that fails within the limit
-// counts as refused; one that is still running at the limit is an error.
+// counts as refused; one that delivers wrong bytes, or is still running at the limit, is an error.
 func (r *Run) answered(ctx context.Context, p *sim.Peer, c content, most time.Duration) (came bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, most)
 	defer cancel()
@@ -86,6 +90,8 @@ func (r *Run) answered(ctx context.Context, p *sim.Peer, c content, most time.Du
 	switch {
 	case err == nil:
 		return true, nil
+	case errors.Is(err, errWrongBytes):
+		return false, err
 	case ctx.Err() != nil:
 		return false, fmt.Errorf("no answer within %v: %w", most, err)
 	default:

@@ -51,8 +51,11 @@ func runEditors(ctx context.Context, r *Run) error {
 		return err
 	}
 	peers := r.Net.Peers()
-	if r.Check() != nil || pause <= 0 || cut >= span || span-cut < 2*editorsAway || len(peers) < 2 || version < 1 || version > 2 {
-		return fmt.Errorf("editors: want 2 peers, version 1 or 2, a pause, and at least %v of editing before the partition: %w", 2*editorsAway, r.Check())
+	if err := r.Check(); err != nil {
+		return err
+	}
+	if pause <= 0 || cut >= span || span-cut < 2*editorsAway || len(peers) < 2 || version < 1 || version > 2 {
+		return fmt.Errorf("editors: want 2 peers, version 1 or 2, a pause, and at least %v of editing before the partition", 2*editorsAway)
 	}
 
 	r.Net.Warm(peers)

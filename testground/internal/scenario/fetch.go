@@ -229,8 +229,11 @@ func (r *Run) shape(ctx context.Context) (root cid.Cid, blocks []block.Block, si
 	random := randomStream(r.Net.Rand().Uint64())
 
 	total, count := r.Int("size"), r.Int("count")
-	if err := r.Check(); err != nil || count < 1 || total < 1 {
-		return root, nil, 0, fmt.Errorf("parameters size and count: want at least 1: %w", err)
+	if err := r.Check(); err != nil {
+		return root, nil, 0, err
+	}
+	if count < 1 || total < 1 {
+		return root, nil, 0, fmt.Errorf("parameters size and count: %d and %d, want at least 1", total, count)
 	}
 
 	tree := build.NewTree(store, o)

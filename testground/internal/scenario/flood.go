@@ -47,8 +47,11 @@ func runFlood(ctx context.Context, r *Run) error {
 		return err
 	}
 	peers := r.Net.Peers()
-	if r.Check() != nil || len(peers) < 3 || f.wants > wire.EntriesMax {
-		return fmt.Errorf("flood: %d peers, want at least 3; %d wants, want at most %d: %w", len(peers), f.wants, wire.EntriesMax, r.Check())
+	if err := r.Check(); err != nil {
+		return err
+	}
+	if len(peers) < 3 || f.wants > wire.EntriesMax {
+		return fmt.Errorf("flood: %d peers, want at least 3; %d wants, want at most %d", len(peers), f.wants, wire.EntriesMax)
 	}
 
 	server, reader, flooders := peers[0], peers[1], peers[2:]

@@ -85,6 +85,9 @@ func (r *Run) listen(ctx context.Context, peers []*sim.Peer, degree int, heard h
 	})
 }
 
+// hopsUnknown marks a delivery whose path cannot be traced to the publisher.
+const hopsUnknown = -1
+
 // spread tracks the delivery of messages.
 type spread struct {
 	r *Run
@@ -130,12 +133,13 @@ func (g *spread) heard(p *sim.Peer, data []byte, via peer.ID) {
 		return // p's own message, a repeat, or an unknown one
 	}
 	at := g.r.Net.Age()
-	// The forwarder may not have delivered it to its own subscriber yet. The hop count is then unknown.
-	if before, known := hops[via]; known {
+	// The forwarder may not have delivered it to its own subscriber yet. The hop count is then unknown, and so
+	// are those of the peers that p forwards it to.
+	if before, known := hops[via]; known && before != hopsUnknown {
 		hops[p.ID()] = before + 1
 		g.r.Measure.Add("hops", at, p.Number(), float64(before+1))
 	} else {
-		hops[p.ID()] = -1
+		hops[p.ID()] = hopsUnknown
 	}
 	g.r.Measure.Add("delivery_time_s", at, p.Number(), time.Since(g.sent[number]).Seconds())
 }

@@ -57,9 +57,11 @@ func runPartition(ctx context.Context, r *Run) error {
 		return err
 	}
 	came, err := r.answered(ctx, here[2], before, 2*time.Minute)
-	tooEarly := came && time.Since(began) < cut
-	if err != nil || tooEarly {
-		return fmt.Errorf("%s fetches across the partition: completed %v: %w", here[2], came, err)
+	if err != nil {
+		return fmt.Errorf("%s fetches across the partition: %w", here[2], err)
+	}
+	if came && time.Since(began) < cut {
+		return fmt.Errorf("%s has completed a fetch across the partition", here[2])
 	}
 
 	time.Sleep(cut - min(cut, time.Since(began)))
