@@ -2,7 +2,7 @@
 // filters inbound packets.
 //
 // It is a table of endpoints with Linux's timeouts, without clocks, goroutines or packet data.
-// Package link rewrites real packets by it.
+// Package link rewrites real packets by it, and the simulator's networks ask it what gets in.
 //
 // Invariant: an inbound packet is admitted only from an address and port that an inner host has sent to.
 package nat
@@ -152,14 +152,25 @@ func (t *Table) Out(now time.Time, p Packet) (from netip.AddrPort, ok bool) {
 
 // In returns the inner destination of an inbound packet; ok is false if the packet is dropped.
 func (t *Table) In(now time.Time, p Packet) (to netip.AddrPort, ok bool) {
-	f := flow{port{p.TCP, p.To.Port()}, p.From}
-	known := t.flows[f]
-	if known == nil || known.over(now) {
+	known := t.flowOf(now, p)
+	if known == nil {
 		return to, false
 	}
 	known.answered = true
 	known.note(now, p)
 	return known.mapping.inside, true
+}
+
+// Admits reports whether In would pass a packet, and changes nothing.
+func (t *Table) Admits(now time.Time, p Packet) bool { return t.flowOf(now, p) != nil }
+
+// flowOf returns the live flow to which an inbound packet belongs, or nil.
+func (t *Table) flowOf(now time.Time, p Packet) *state {
+	known := t.flows[flow{port{p.TCP, p.To.Port()}, p.From}]
+	if known == nil || known.over(now) {
+		return nil
+	}
+	return known
 }
 
 // Count forgets the expired connections, and returns the counters.
