@@ -41,11 +41,12 @@ type conn struct {
 	scope     network.ConnManagementScope // the connection's account in the host's resource manager
 
 	// The sending side.
+	sender      sender
 	queue       []frame // frames that wait for the uplink
 	unsent      int     // stream bytes in queue
 	writers     []*half // streams that wait for room in queue, first come first served
 	waiting     bool    // whether the connection is in its NIC's queue for the uplink
-	flight      int     // bytes in flight
+	flight      int     // stream bytes that are sent and not delivered
 	lastArrival time.Time
 	seq         uint64
 	held        []frame // stopped by a cut
@@ -71,7 +72,8 @@ type frame struct {
 	stream uint64
 	data   []byte
 	code   uint32
-	from   *half
+	from   *half // the writer that waits for it to leave
+	try    attempt
 }
 
 type frameKind uint8
@@ -85,13 +87,11 @@ const (
 	frameBye   // of the connection
 )
 
-// push numbers a frame and queues it for the uplink.
+// push queues a frame for the uplink.
 func (c *conn) push(fr frame) {
 	if c.ended != nil || c.nic.dead {
 		return
 	}
-	fr.seq = c.seq
-	c.seq++
 	c.queue = append(c.queue, fr)
 	c.nic.offer(c, time.Now())
 }

@@ -103,6 +103,9 @@ func (c *conn) resume(now time.Time) {
 	for _, fr := range held {
 		c.travel(fr, now)
 	}
+	if c.nic.f.o.Congestion {
+		c.nic.offer(c, now) // the acknowledgements that the cut has held count now
+	}
 	if r := c.remote; r.unacked > 0 {
 		r.unacked = 0
 		r.nic.offer(r, now)

@@ -2,9 +2,10 @@
 // downlinks, latency, jitter, loss, partitions and silent crashes. It is a stream-level libp2p transport, so a thousand
 // hosts fit into one process. In a synctest bubble its time is virtual.
 //
-// It models TCP with good congestion control: a connection's bytes arrive in order, a loss costs a
-// round trip (heavy loss more), connections share an uplink fairly, and data in flight is bounded by the
-// bandwidth-delay product. For slow start and router queues, use package quicnet.
+// It models TCP: a connection's bytes arrive in order, and connections share an uplink fairly. By default
+// a sender is ideal (ideal.go): its data in flight is the bandwidth-delay product, and a loss costs only a
+// round trip. With Options.Congestion it pays for slow start and loss (congested.go). Read path.go first,
+// which follows a frame. For real packets, use package quicnet.
 //
 // Invariant: events happen one at a time, ordered by (time, sequence number), so the network's
 // behaviour follows from its seed and the timing of the hosts' calls.
@@ -18,6 +19,8 @@ import (
 	"net/netip"
 	"sync"
 	"time"
+
+	"github.com/p2pnode/p2pnode/internal/testbed/lastmile"
 )
 
 // Options of a fabric. The zero value is a network without delay.
@@ -30,6 +33,14 @@ type Options struct {
 
 	// Seed determines jitter and loss.
 	Seed uint64
+
+	// Congestion gives each connection a congestion window, which follows CUBIC. Without it, queues and policers only
+	// limit the rate, and losses come singly.
+	Congestion bool
+
+	// HolePunching lets a dial in through Line.NoInbound if the peer there has dialled the other too, and libp2p marks
+	// both dials as a simultaneous connect.
+	HolePunching bool
 
 	// Tap, if not nil, is called for each end of a new stream, and returns a writer that gets a copy of the bytes which
 	// that end sends. The writer must not block or call into the fabric.
@@ -51,6 +62,7 @@ type Fabric struct {
 	rng    *rand.Rand
 	nics   map[netip.Addr]*NIC
 	cuts   Cuts
+	shared lastmile.Bottlenecks
 	closed bool
 	trace  hash.Hash
 }

@@ -44,7 +44,8 @@ type Transport struct {
 	nic       *NIC
 	id        peer.ID
 	key       crypto.PubKey
-	port      uint16
+	port      uint16 // of the last dial
+	listening uint16 // the port of the last listener
 	resources network.ResourceManager
 }
 
@@ -120,7 +121,9 @@ func (t *Transport) Dial(ctx context.Context, addr ma.Multiaddr, p peer.ID) (tra
 	if err != nil {
 		return nil, fmt.Errorf("dial %s: %w", addr, err)
 	}
-	c, err := t.dial(ctx, &dial{t: t, to: to, peer: p, scope: scope, done: make(chan struct{})})
+	simultaneous, _, _ := network.GetSimultaneousConnect(ctx)
+	punches := simultaneous && t.nic.f.o.HolePunching
+	c, err := t.dial(ctx, &dial{t: t, to: to, peer: p, scope: scope, punches: punches, done: make(chan struct{})})
 	if err != nil {
 		scope.Done()
 		return nil, fmt.Errorf("dial %s: %w", addr, err)
@@ -164,6 +167,8 @@ type dial struct {
 	scope network.ConnManagementScope
 	done  chan struct{}
 	given bool // the dialer has given up
+	// punches means that the dial is a hole punch.
+	punches bool
 	// answered means that the other end has received the first packet.
 	answered bool
 	conn     *conn
@@ -183,6 +188,7 @@ func (d *dial) begin(now time.Time) {
 	}
 	f.at(now.Add(retryFirst<<d.tries), d.begin)
 	d.tries++
+	d.openHole(now)
 	to := f.nics[d.to.Addr()]
 	if to == nil {
 		return
@@ -193,7 +199,7 @@ func (d *dial) begin(now time.Time) {
 // knock handles the arrival of the first packet at the other end.
 func (d *dial) knock(now time.Time, to *NIC) {
 	f, from := d.t.nic.f, d.t.nic
-	if to.dead || to.line.NoInbound || !f.joined(from, to) || d.answered {
+	if to.dead || !d.passesNAT(now, to) || !f.joined(from, to) || d.answered {
 		return
 	}
 	if p := from.line.LossTo(to.line); p > lossLight && f.lost(2, p) > 0 { // this packet, or its answer
@@ -258,6 +264,10 @@ func (f *Fabric) newConn(from, to *Transport, near, far ma.Multiaddr) (c, r *con
 			nic: t.nic, transport: t, key: o.key, peer: o.id, addr: addr, farAddr: farAddr,
 			ready: sync.NewCond(&f.mu), streams: make(map[uint64]*stream), next: next,
 		}
+		c.sender = ideal{c}
+		if f.o.Congestion {
+			c.sender = newCongested(c)
+		}
 		t.nic.conns[c] = f.conns
 		return c
 	}
@@ -305,6 +315,7 @@ func (t *Transport) Listen(addr ma.Multiaddr) (transport.Listener, error) {
 	}
 	l := &listener{t: t, at: netip.AddrPortFrom(at.Addr(), port), ready: sync.NewCond(&f.mu)}
 	t.nic.listeners[port] = l
+	t.listening = port
 	return l, nil
 }
 
