@@ -42,7 +42,7 @@ func (l Lateness) Mean() time.Duration { return l.Sum / time.Duration(max(1, l.P
 // Open creates a lab. It returns an *UnavailableError if this machine or this user cannot create one.
 func Open(o Options) (*Lab, error) {
 	l := &Lab{
-		net:  link.New(link.Options{Latency: o.Latency, Queue: o.Queue, Seed: o.Seed, Burst: o.Burst, Bucket: o.Bucket}),
+		net:  link.New(link.Options{Latency: o.Latency, Seed: o.Seed}),
 		poke: make(chan struct{}, 1), done: make(chan struct{}),
 	}
 	if o.Hosts > HostsMax {

@@ -31,15 +31,8 @@ type Options struct {
 	Hosts int
 	// Latency is how long a packet takes between two hosts, one way. Nil: none.
 	Latency func(from, to int) time.Duration
-	// Queue is how long a packet may wait for a busy line. 0: link.DefaultQueue.
-	Queue time.Duration
 	// Seed decides jitter and loss.
 	Seed uint64
-	// Burst is how many consecutive packets a lossy line loses at a time. 0: one.
-	Burst int
-	// Bucket gives each line a policer instead of a queue: so many bytes pass at once, and what exceeds its rate is
-	// dropped. 0: a queue.
-	Bucket int
 	// Private gives the hosts addresses in 10.0.0.0/8 instead of public-looking ones.
 	Private bool
 	// MTU of the hosts' devices, in bytes. 0: 1500.

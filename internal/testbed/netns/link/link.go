@@ -1,5 +1,5 @@
-// Package link models the path of packets between hosts: a queue before each uplink and downlink,
-// latency by pair, jitter, loss, partitions and silent hosts.
+// Package link models the path of packets between hosts: their lines and shared bottlenecks (package
+// lastmile), latency by pair, jitter, loss, partitions and silent hosts.
 //
 // It is a state machine without clocks, goroutines or sockets, which package netns drives with real
 // packets. It tracks connections only for NAT (package nat) and to refuse TCP across a partition.
@@ -15,34 +15,20 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/p2pnode/p2pnode/internal/testbed/lastmile"
 	"github.com/p2pnode/p2pnode/internal/testbed/netns/nat"
 	"github.com/p2pnode/p2pnode/testground/fabric"
 )
 
-const (
-	// DefaultQueue is how long a packet may wait for a busy line.
-	DefaultQueue = 100 * time.Millisecond
-
-	// queueMin is the least capacity of a queue in bytes, however slow its line is. With less, TCP cannot gain speed.
-	queueMin = 16 * 1500
-
-	// flightMax bounds the packets in flight in the whole network, since a line without a rate has no queue limit.
-	flightMax = 1 << 16
-)
+// flightMax bounds the packets in flight in the whole network, since a line without a rate has no queue limit.
+const flightMax = 1 << 16
 
 // Options apply to all hosts. The zero value is a network without latency.
 type Options struct {
 	// Latency is how long a packet takes between two hosts, one way. Nil: none.
 	Latency func(from, to int) time.Duration
-	// Queue is how long a packet may wait before an uplink or downlink. 0: DefaultQueue.
-	Queue time.Duration
 	// Seed decides jitter and loss.
 	Seed uint64
-	// Burst is how many consecutive packets a lossy line loses at a time; the loss rate stays the same. 0: one.
-	Burst int
-	// Bucket gives each line a policer instead of a queue: so many bytes pass at once, and what exceeds its rate is
-	// dropped. 0: a queue.
-	Bucket int
 }
 
 // Traffic counts the packets on a host's line, and their bytes including headers.
@@ -67,27 +53,25 @@ type Net struct {
 	hosts  []*host
 	byAddr map[netip.Addr]int
 	cuts   fabric.Cuts
+	shared lastmile.Bottlenecks
 	order  map[[2]int]time.Time // of the last arrival, by pair
 	events queue
 	seq    uint64
 }
 
 type host struct {
-	addr             netip.Addr
-	line             fabric.Line
-	group            int
-	silent           bool
-	upFree, downFree time.Time // when each queue will be empty
-	traffic          Traffic
-	burst            int          // packets still to lose in the current burst
-	routers          []*nat.Table // between the host and its line, the nearest first
+	addr    netip.Addr
+	line    fabric.Line
+	group   int
+	silent  bool
+	gates   lastmile.Gates
+	noise   lastmile.Noise
+	traffic Traffic
+	routers []*nat.Table // between the host and its line, the nearest first
 }
 
 // New makes a network without hosts.
 func New(o Options) *Net {
-	if o.Queue == 0 {
-		o.Queue = DefaultQueue
-	}
 	return &Net{
 		o: o, rng: rand.New(rand.NewPCG(o.Seed, 2)),
 		byAddr: make(map[netip.Addr]int), cuts: make(fabric.Cuts), order: make(map[[2]int]time.Time),
@@ -102,7 +86,11 @@ func (n *Net) Add(addr netip.Addr) int {
 }
 
 // SetLine changes a host's line from now on.
-func (n *Net) SetLine(host int, l fabric.Line) { n.hosts[host].line = l }
+func (n *Net) SetLine(host int, l fabric.Line) {
+	h := n.hosts[host]
+	h.line = l
+	h.gates.Set(l)
+}
 
 // SetRouters puts routers between a host and its line, the nearest first. Others know the host by the
 // address that Add was given, which is now the last router's.
@@ -159,7 +147,7 @@ func (n *Net) Traffic(host int) Traffic { return n.hosts[host].traffic }
 func (n *Net) cut(a, b *host) fabric.Cut { return n.cuts.Between(a.group, b.group) }
 
 // Send accepts a packet from a host, and keeps the slice. It ignores a packet that is not IPv4, or is addressed to no
-// host. It models the path up to the receiver's downlink, and Step continues from there.
+// host. It models the sender's uplink, and Step continues from there.
 func (n *Net) Send(now time.Time, from int, packet []byte) {
 	dst, ok := destination(packet)
 	to, known := n.byAddr[dst]
@@ -179,66 +167,40 @@ func (n *Net) Send(now time.Time, from int, packet []byte) {
 	if c := n.cut(a, b); c != fabric.Open {
 		a.traffic.Lost++
 		if reset := resetFor(packet); c == fabric.Drop && reset != nil {
-			n.at(event{at: now, to: from, from: to, packet: reset, last: true})
+			n.at(event{at: now, to: from, from: to, packet: reset, stop: atHost})
 		}
 		return
 	}
 
 	// The packet takes up the uplink even if it is then lost, or the receiver accepts no inbound TCP connections.
-	left, ok := n.wait(&a.upFree, now, len(packet), a.line.Up)
-	if !ok || n.lost(a, b) || (b.line.NoInbound && opens(packet)) {
+	left, ok := a.gates.Up.Pass(now, len(packet))
+	if !ok || a.noise.Loses(n.rng, a.line, b.line) || (b.line.NoInbound && opens(packet)) {
 		a.traffic.Lost++
 		return
 	}
 
-	// Jitter must not reorder the packets of a pair, so none arrives before the previous one.
-	arrival := left.Add(n.delay(from, to))
-	pair := [2]int{from, to}
-	if last := n.order[pair]; arrival.Before(last) {
-		arrival = last
+	e := event{at: left, from: from, to: to, packet: packet, stop: atExit}
+	if exit, _ := n.shared.Between(a.line, b.line); exit != nil {
+		n.at(e)
+		return
 	}
-	n.order[pair] = arrival
-	n.at(event{at: arrival, from: from, to: to, packet: packet})
+	n.travel(e)
 }
 
-// wait queues size bytes for a line with a rate of bits per second, and returns when they will have left it. ok is
-// false if the queue is full.
-func (n *Net) wait(free *time.Time, now time.Time, size, bits int) (left time.Time, ok bool) {
-	if bits == 0 {
-		return now, true
+// travel carries a packet that has left the sender's side to the receiver's. Jitter must not reorder the packets of a
+// pair, so none arrives before the previous one.
+func (n *Net) travel(e event) {
+	e.at, e.stop = e.at.Add(n.delay(e.from, e.to)), atDownlink
+	pair := [2]int{e.from, e.to}
+	if last := n.order[pair]; e.at.Before(last) {
+		e.at = last
 	}
-	start := now
-	if free.After(now) {
-		start = *free
-	}
-	polices := n.o.Bucket > 0
-	most := max(n.o.Queue, airtime(queueMin, bits))
-	if polices {
-		most = airtime(n.o.Bucket-size, bits)
-	}
-	if start.Sub(now) > most {
-		return time.Time{}, false
-	}
-	*free = start.Add(airtime(size, bits))
-	if polices {
-		return now, true
-	}
-	return *free, true
-}
+	n.order[pair] = e.at
 
-// airtime returns the time to transmit size bytes at a rate of bits per second.
-func airtime(size, bits int) time.Duration {
-	return time.Duration(float64(size) * 8 / float64(bits) * float64(time.Second))
-}
-
-func (n *Net) lost(a, b *host) bool {
-	p := a.line.LossTo(b.line)
-	if burst := max(1, n.o.Burst); p > 0 && a.burst == 0 && n.rng.Float64() < p/float64(burst) {
-		a.burst = burst
+	if _, entry := n.shared.Between(n.hosts[e.from].line, n.hosts[e.to].line); entry != nil {
+		e.stop = atEntry
 	}
-	lost := a.burst > 0
-	a.burst = max(0, a.burst-1)
-	return lost
+	n.at(e)
 }
 
 func (n *Net) delay(from, to int) time.Duration {
@@ -265,8 +227,8 @@ func (n *Net) Step(now time.Time) []Delivery {
 	var out []Delivery
 	for len(n.events) > 0 && !n.events[0].at.After(now) {
 		e := heap.Pop(&n.events).(event)
-		if !e.last {
-			n.arrive(e)
+		if e.stop != atHost {
+			n.advance(e)
 			continue
 		}
 		to := n.hosts[e.to]
@@ -281,15 +243,23 @@ func (n *Net) Step(now time.Time) []Delivery {
 	return out
 }
 
-// arrive queues a packet for the receiver's downlink. A packet that was in flight when its path was cut is lost.
-func (n *Net) arrive(e event) {
+// advance takes a packet through the gate that it has reached. A packet that was in flight when its path was cut is lost.
+func (n *Net) advance(e event) {
 	from, to := n.hosts[e.from], n.hosts[e.to]
-	left, ok := n.wait(&to.downFree, e.at, len(e.packet), to.line.Down)
+	exit, entry := n.shared.Between(from.line, to.line)
+	gates := [...]*lastmile.Gate{atExit: exit, atEntry: entry, atDownlink: &to.gates.Down}
+	left, ok := gates[e.stop].Pass(e.at, len(e.packet))
 	if !ok || from.silent || to.silent || n.cut(from, to) != fabric.Open {
 		from.traffic.Lost++
 		return
 	}
-	e.at, e.last = left, true
+
+	e.at = left
+	if e.stop == atExit {
+		n.travel(e)
+		return
+	}
+	e.stop++
 	n.at(e)
 }
 
@@ -299,12 +269,23 @@ func (n *Net) at(e event) {
 	heap.Push(&n.events, e)
 }
 
-// event is a packet that reaches a downlink or, if last, a host.
+// stop is a place on a packet's way after the uplink.
+type stop int
+
+// The stops, in order.
+const (
+	atExit  stop = iota // of the sender's shared bottleneck
+	atEntry             // of the receiver's
+	atDownlink
+	atHost
+)
+
+// event is a packet that reaches a stop.
 type event struct {
 	at       time.Time
 	seq      uint64 // orders simultaneous events
 	from, to int
-	last     bool
+	stop     stop
 	packet   []byte
 }
 

@@ -68,8 +68,8 @@ func (w *world) run() {
 func (w *world) at(i int) time.Duration { return w.out[i].Due.Sub(began) }
 
 func TestAPolicerDropsWithoutDelay(t *testing.T) {
-	w := newWorld(2, link.Options{Bucket: 3000})
-	w.SetLine(0, fabric.Line{Up: 8_000_000}) // 1 byte a microsecond
+	w := newWorld(2, link.Options{})
+	w.SetLine(0, fabric.Line{Up: 8_000_000, Bucket: 3000}) // 1 byte a microsecond
 	for _, at := range []time.Duration{0, time.Millisecond} {
 		for range 5 {
 			w.Send(began.Add(at), 0, packet(0, 1, 1000, udp))
@@ -78,6 +78,35 @@ func TestAPolicerDropsWithoutDelay(t *testing.T) {
 	w.run()
 	if len(w.out) != 4 || w.at(2) != 0 || w.at(3) != time.Millisecond {
 		t.Errorf("%d packets arrived, want the bucket's three at once, and one after a millisecond", len(w.out))
+	}
+}
+
+// Two hosts of a home take turns on its link in each direction, but not on the way to each other.
+func TestSharedBottleneck(t *testing.T) {
+	const ms = time.Millisecond
+	for _, c := range []struct {
+		name  string
+		pairs [2][2]int
+		want  [2]time.Duration
+	}{
+		{"out", [2][2]int{{0, 2}, {1, 2}}, [2]time.Duration{ms, 2 * ms}},
+		{"in", [2][2]int{{2, 0}, {2, 1}}, [2]time.Duration{2 * ms, 4 * ms}},
+		{"within", [2][2]int{{0, 1}, {1, 0}}, [2]time.Duration{0, 0}},
+	} {
+		w := newWorld(3, link.Options{})
+		home := fabric.Line{Shared: fabric.Bottleneck{Up: 8_000_000, Down: 4_000_000}}
+		w.SetLine(0, home)
+		w.SetLine(1, home)
+		for _, pair := range c.pairs {
+			w.Send(w.now, pair[0], packet(pair[0], pair[1], 1000, udp))
+		}
+		w.run()
+		if len(w.out) != 2 {
+			t.Fatalf("%s: %d of 2 packets arrived", c.name, len(w.out))
+		}
+		if got := [2]time.Duration{w.at(0), w.at(1)}; got != c.want {
+			t.Errorf("%s: the packets arrived after %v, want %v", c.name, got, c.want)
+		}
 	}
 }
 
@@ -135,10 +164,10 @@ func TestQueueIsBounded(t *testing.T) {
 		name string
 		line [2]fabric.Line
 	}{
-		{"up", [2]fabric.Line{{Up: 8_000_000}, {}}},
-		{"down", [2]fabric.Line{{}, {Down: 8_000_000}}},
+		{"up", [2]fabric.Line{{Up: 8_000_000, Queue: 100 * time.Millisecond}, {}}},
+		{"down", [2]fabric.Line{{}, {Down: 8_000_000, Queue: 100 * time.Millisecond}}},
 	} {
-		w := newWorld(2, link.Options{Queue: 100 * time.Millisecond})
+		w := newWorld(2, link.Options{})
 		w.SetLine(0, tt.line[0])
 		w.SetLine(1, tt.line[1])
 		for range 1000 {

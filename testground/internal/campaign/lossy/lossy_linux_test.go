@@ -95,7 +95,7 @@ func (c trial) openLink(t *testing.T) []*netns.Host {
 	o := netns.Options{Hosts: 2, Parallel: true, Latency: func(_, _ int) time.Duration { return 15 * time.Millisecond }}
 	line := fabric.Line{Up: 100e6, Down: 100e6, Loss: 0.01}
 	if c.policed {
-		o.Bucket, line = 50e3, fabric.Line{Up: 5e6}
+		line = fabric.Line{Up: 5e6, Bucket: 50e3}
 	}
 
 	lab, err := netns.Open(o)

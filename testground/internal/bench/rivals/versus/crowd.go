@@ -55,13 +55,13 @@ func (v *versus) crowd(ctx context.Context) error {
 
 // crowdBehind adds the rows for one length of queue.
 func (v *versus) crowdBehind(ctx context.Context, queue time.Duration, path string, withKubo bool) (err error) {
-	lab, err := netns.Open(netns.Options{Hosts: crowdPeers + 2, Queue: queue, Latency: func(_, _ int) time.Duration { return crowdRTT / 2 }})
+	lab, err := netns.Open(netns.Options{Hosts: crowdPeers + 2, Latency: func(_, _ int) time.Duration { return crowdRTT / 2 }})
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, lab.Close()) }()
 	for _, h := range lab.Hosts() {
-		h.SetLine(fabric.Line{Up: crowdUp, Down: crowdDown})
+		h.SetLine(fabric.Line{Up: crowdUp, Down: crowdDown, Queue: queue})
 	}
 	bound := crowdSize * bitsPerByte / crowdUp
 	r := score.Row{What: fmt.Sprintf("swarm of %d, %s from one seed, last peer, queues of %s", crowdPeers, sizeName(crowdSize), queue), Unit: "s", Goal: score.AtMost(crowdTimeMax * bound), Baseline: bound}

@@ -53,7 +53,7 @@ type setup struct {
 // onLink runs f in a new lab. The seed decides which packets are lost, and a varying link's first rate.
 func onLink(ctx context.Context, l link, s setup, seed int, f func(from, to *netns.Host) error) (err error) {
 	lab, err := netns.Open(netns.Options{
-		Hosts: 2, Private: s.private, Queue: l.queue, Bucket: l.bucket, Burst: l.burst, Seed: uint64(seed),
+		Hosts: 2, Private: s.private, Seed: uint64(seed),
 		Latency: func(_, _ int) time.Duration { return l.rtt / 2 },
 	})
 	if err != nil {
@@ -65,7 +65,7 @@ func onLink(ctx context.Context, l link, s setup, seed int, f func(from, to *net
 		return err
 	}
 	setRate := func(share float64) {
-		from.SetLine(fabric.Line{Up: int(share * linkRate), Down: linkRate, Loss: l.loss, NoInbound: s.noTCP})
+		from.SetLine(fabric.Line{Up: int(share * linkRate), Down: linkRate, Loss: l.loss, Burst: l.burst, Queue: l.queue, Bucket: l.bucket, NoInbound: s.noTCP})
 	}
 	setRate(1)
 	to.SetLine(fabric.Line{NoInbound: s.noTCP})
