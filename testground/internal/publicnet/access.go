@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/netip"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/libp2p/go-libp2p"
@@ -16,12 +17,11 @@ import (
 	madns "github.com/multiformats/go-multiaddr-dns"
 
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
+	"github.com/p2pnode/p2pnode/internal/testbed/netns/nat"
 	"github.com/p2pnode/p2pnode/testground/fabric"
 )
 
 const (
-	// holeTime is how long a router lets answers in after an outbound packet.
-	holeTime = 30 * time.Second
 	// knockPause is the time between two packets of a dial to a router.
 	knockPause = 100 * time.Millisecond
 	// attemptTime is how long the outcome of a hole punch holds for both peers and transports: one attempt.
@@ -39,7 +39,8 @@ type Access struct {
 	net    *Network
 	place  Place
 	public netip.Addr
-	flows  map[string]time.Time // the last dial of each address
+	router *nat.Table
+	flows  map[string]bool // the addresses that it has dialled
 }
 
 type punch struct {
@@ -51,7 +52,7 @@ type punch struct {
 func (n *Network) Connect(public netip.Addr, p Place) *Access {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.routers[public] = &Access{net: n, place: p, public: public, flows: make(map[string]time.Time)}
+	n.routers[public] = &Access{net: n, place: p, public: public, router: nat.New(public, nat.Options{}), flows: make(map[string]bool)}
 	return n.routers[public]
 }
 
@@ -96,7 +97,7 @@ func (a *Access) awaitPath(ctx context.Context, ip netip.Addr, to ma.Multiaddr) 
 	if far == nil || !far.place.Home {
 		return ctx.Err()
 	}
-	for !far.hasDialled(slices.Concat(addrsAt(a.public)[0][:1], to[1:])) {
+	for !far.admits(a.knock(ip, to)) {
 		if !backoff.Sleep(ctx, knockPause) {
 			return ctx.Err()
 		}
@@ -111,17 +112,29 @@ func (a *Access) awaitPath(ctx context.Context, ip netip.Addr, to ma.Multiaddr) 
 func (a *Access) beginDial(ip netip.Addr, to ma.Multiaddr) (*Access, error) {
 	a.net.mu.Lock()
 	defer a.net.mu.Unlock()
-	a.flows[string(to.Bytes())] = time.Now()
+	a.flows[string(to.Bytes())] = true
+	a.router.Out(time.Now(), a.knock(ip, to)) // it keeps the port, so nothing is rewritten
 	if s := a.net.byAddr[ip]; s != nil {
 		return nil, s.listen()
 	}
 	return a.net.routers[ip], nil
 }
 
-func (a *Access) hasDialled(addr ma.Multiaddr) bool {
+// knock returns the first packet of a dial, which leaves from the listening port of its transport. Routers take it for
+// UDP on both transports, so that each hole closes after the same, shorter time.
+func (a *Access) knock(ip netip.Addr, to ma.Multiaddr) nat.Packet {
+	far, _ := strconv.ParseUint(to[1].Value(), 10, 16) // a multiaddr's port is valid
+	return nat.Packet{
+		From: netip.AddrPortFrom(a.public, fabricPort(port, to)),
+		To:   netip.AddrPortFrom(ip, fabricPort(uint16(far), to)),
+	}
+}
+
+// admits reports whether the peer's router lets a packet in.
+func (a *Access) admits(p nat.Packet) bool {
 	a.net.mu.Lock()
 	defer a.net.mu.Unlock()
-	return time.Since(a.flows[string(addr.Bytes())]) < holeTime
+	return a.router.Admits(time.Now(), p)
 }
 
 func (n *Network) punchWorks(a, b netip.Addr) bool {

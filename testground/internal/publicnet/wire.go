@@ -37,11 +37,15 @@ func isTCP(a ma.Multiaddr) bool  { return len(a) == 2 && a[1].Code() == ma.P_TCP
 
 // onFabric returns the fabric's address for the transport of a at an IP address.
 func onFabric(ip netip.Addr, a ma.Multiaddr) ma.Multiaddr {
-	at := port
+	return ma.StringCast(fmt.Sprintf("/ip4/%s/tcp/%d", ip, fabricPort(port, a)))
+}
+
+// fabricPort returns the fabric's port for a port of the transport of a.
+func fabricPort(number uint16, a ma.Multiaddr) uint16 {
 	if isQUIC(a) {
-		at++
+		return number + 1
 	}
-	return ma.StringCast(fmt.Sprintf("/ip4/%s/tcp/%d", ip, at))
+	return number
 }
 
 // wire is a libp2p transport that shows the fabric's connections as TCP and QUIC, behind a peer's Access.

@@ -8,6 +8,8 @@ import (
 
 	"github.com/marcopolo/simnet"
 
+	"github.com/p2pnode/p2pnode/internal/testbed/lastmile"
+	"github.com/p2pnode/p2pnode/internal/testbed/netns/nat"
 	"github.com/p2pnode/p2pnode/testground/fabric"
 )
 
@@ -15,9 +17,6 @@ const (
 	headerSize = 28 // bytes of IP and UDP
 	// unlimited stands for a line without a limit, in bits/s: simnet has none.
 	unlimited = min(1_000_000_000_000, math.MaxInt)
-	// natTime is for how long a NAT lets answers in after a packet has gone out, as
-	// RFC 4787 recommends.
-	natTime = 5 * time.Minute
 )
 
 // NIC is a peer's end of the network.
@@ -29,12 +28,13 @@ type NIC struct {
 	dead    bool
 	rng     *rand.Rand
 	traffic fabric.Traffic
-	drained time.Time // when the queue of Line.Queue is empty
+	gates   lastmile.Gates // see Network.gates
+	noise   lastmile.Noise
+	// router tracks the flows even while the line has no NAT, so that they survive when it gets one.
+	router *nat.Table
 
 	socket *socket // nil if none is open
-	// sent is when the last packet went to each address. It has at most one entry per peer.
-	sent  map[netip.AddrPort]time.Time
-	conns []conn
+	conns  []conn
 }
 
 // NIC returns the network interface of an address. It creates one on first use, and again after a crash.
@@ -47,7 +47,7 @@ func (n *Network) NIC(addr netip.Addr, line fabric.Line) *NIC {
 		if c != nil {
 			group = c.group
 		}
-		c = &NIC{n: n, addr: addr, group: group, rng: n.random(), sent: make(map[netip.AddrPort]time.Time)}
+		c = &NIC{n: n, addr: addr, group: group, rng: n.random(), router: nat.New(addr, nat.Options{})}
 		n.nics[addr] = c
 	}
 	c.setLine(line)
@@ -62,9 +62,10 @@ func (c *NIC) SetLine(l fabric.Line) {
 }
 
 func (c *NIC) setLine(l fabric.Line) {
-	was := c.line
+	was := c.link()
 	c.line = l
-	if c.socket != nil && (was.Up != l.Up || was.Down != l.Down || was.Queue != l.Queue) {
+	c.gates.Set(l)
+	if c.socket != nil && was != c.link() {
 		c.socket.connect()
 	}
 }
@@ -77,33 +78,25 @@ func (c *NIC) link() simnet.NodeBiDiLinkSettings {
 		}
 		return simnet.LinkSettings{BitsPerSecond: bits}
 	}
-	up := c.line.Up
-	if c.line.Queue > 0 {
-		up = 0 // enqueue keeps the rate
+	up, down := c.line.Up, c.line.Down
+	if c.gatesUplink() {
+		up = 0
 	}
-	return simnet.NodeBiDiLinkSettings{Uplink: rate(up), Downlink: rate(c.line.Down)}
+	if c.gatesDownlink() {
+		down = 0
+	}
+	return simnet.NodeBiDiLinkSettings{Uplink: rate(up), Downlink: rate(down)}
 }
 
-// enqueue puts a packet into the queue of Line.Queue, and reports whether there was room.
-func (c *NIC) enqueue(size int) bool {
-	if c.line.Queue == 0 || c.line.Up == 0 {
-		return true
-	}
-	if c.backlog() > c.line.Queue {
-		c.traffic.Lost++
-		return false
-	}
-	c.drained = time.Now().Add(c.backlog() + time.Duration(8*(size+headerSize))*time.Second/time.Duration(c.line.Up))
-	return true
-}
-
-func (c *NIC) backlog() time.Duration { return max(0, time.Until(c.drained)) }
+// gatesUplink and gatesDownlink report whether a gate keeps the line's rate, instead of simnet's fair queue.
+func (c *NIC) gatesUplink() bool   { return c.line.Queue > 0 || c.line.Bucket > 0 }
+func (c *NIC) gatesDownlink() bool { return c.line.Bucket > 0 }
 
 // Backlog returns how long a packet would now wait in the queue of Line.Queue.
 func (c *NIC) Backlog() time.Duration {
 	c.n.mu.Lock()
 	defer c.n.mu.Unlock()
-	return c.backlog()
+	return c.gates.Up.Backlog(time.Now())
 }
 
 // Traffic returns the line's counters. Lost counts lost packets, whose data QUIC retransmits if necessary.
@@ -123,51 +116,50 @@ func (c *NIC) Crash() {
 }
 
 // sends counts an outgoing packet, and reports whether it gets onto the line.
-func (c *NIC) sends(to netip.AddrPort, size int) bool {
+func (c *NIC) sends(from, to netip.AddrPort, size int) bool {
 	c.n.mu.Lock()
 	defer c.n.mu.Unlock()
 	if c.dead {
 		return false
 	}
-	c.sent[to] = time.Now()
+	now := time.Now()
+	c.router.Out(now, nat.Packet{From: from, To: to}) // it has the NIC's own address, so nothing is rewritten
 	c.traffic.PacketsOut++
 	c.traffic.BytesOut += int64(size + headerSize)
-	return c.enqueue(size) && !c.loses(to.Addr())
+	if !c.passes(now, c.n.nics[to.Addr()], size+headerSize) {
+		c.traffic.Lost++
+		return false
+	}
+	return true
+}
+
+// passes takes a packet through the gates on its way to another NIC, and reports whether it survives them and the noise.
+func (c *NIC) passes(now time.Time, to *NIC, size int) bool {
+	if to == nil {
+		to = new(NIC) // nobody has the address, but the packet still leaves
+	}
+	for _, g := range c.n.gates(c, to) {
+		if _, ok := g.Pass(now, size); !ok {
+			return false
+		}
+	}
+	return !c.noise.Loses(c.rng, c.line, to.line)
 }
 
 // receives reports whether an incoming packet gets through, and counts it if so.
-func (c *NIC) receives(from netip.AddrPort, data []byte) bool {
+func (c *NIC) receives(from, to netip.AddrPort, data []byte) bool {
 	c.n.mu.Lock()
 	defer c.n.mu.Unlock()
 	sender := c.n.nics[from.Addr()]
-	switch {
-	case c.dead, sender == nil, c.n.cut(sender, c) != fabric.Open, !c.lets(from):
+	if c.dead || sender == nil || c.n.cut(sender, c) != fabric.Open {
+		return false
+	}
+	_, expected := c.router.In(time.Now(), nat.Packet{From: from, To: to})
+	if c.line.NoInbound && !expected {
 		return false
 	}
 	c.n.note(from.Addr(), c.addr, data)
 	c.traffic.PacketsIn++
 	c.traffic.BytesIn += int64(len(data) + headerSize)
-	return true
-}
-
-// lets reports whether the NAT, if there is one, admits packets from an address.
-func (c *NIC) lets(from netip.AddrPort) bool {
-	if !c.line.NoInbound {
-		return true
-	}
-	last, ever := c.sent[from]
-	return ever && time.Since(last) < natTime
-}
-
-// loses draws whether a packet to an address is lost.
-func (c *NIC) loses(to netip.Addr) bool {
-	share := c.line.Loss
-	if far := c.n.nics[to]; far != nil {
-		share = c.line.LossTo(far.line)
-	}
-	if share <= 0 || c.rng.Float64() >= share {
-		return false
-	}
-	c.traffic.Lost++
 	return true
 }

@@ -3,8 +3,9 @@
 // at far lower cost, and declares the types that both use.
 //
 // simnet provides the packets, the latency and each peer's uplink and downlink with FQ-CoDel queues.
-// This package adds loss, jitter, partitions, crashes, NAT and changing links. There are no
-// intermediate routers, and headers below UDP are counted but take no time.
+// This package adds loss, jitter, partitions, crashes and changing links, the policers and shared
+// bottlenecks of package lastmile, and the NAT of package nat. There are no intermediate routers, and
+// simnet gives headers below UDP no time.
 //
 // Invariant: a packet is delivered only if, on arrival, its receiver has not crashed, no partition
 // separates the two, and the receiver's NAT has a mapping for the sender.
@@ -23,6 +24,7 @@ import (
 
 	"github.com/marcopolo/simnet"
 
+	"github.com/p2pnode/p2pnode/internal/testbed/lastmile"
 	"github.com/p2pnode/p2pnode/testground/fabric"
 )
 
@@ -45,6 +47,7 @@ type Network struct {
 	nics     map[netip.Addr]*NIC
 	made     uint64 // NICs so far
 	cuts     fabric.Cuts
+	shared   lastmile.Bottlenecks
 	arrivals map[[2]netip.Addr]time.Time // of the last packet from one to the other
 	trace    hash.Hash
 }
@@ -67,6 +70,20 @@ func New(o Options) *Network {
 // Close stops the network.
 func (n *Network) Close() { n.packets.Close() }
 
+// gates returns the gates on the way from a to b, in order, and nil for each that the way lacks. simnet can drop no
+// packet that it has taken, so a packet meets them all when it is sent.
+func (n *Network) gates(a, b *NIC) [4]*lastmile.Gate {
+	var up, down *lastmile.Gate
+	if a.gatesUplink() {
+		up = &a.gates.Up
+	}
+	if b.gatesDownlink() {
+		down = &b.gates.Down
+	}
+	exit, entry := n.shared.Between(a.line, b.line)
+	return [...]*lastmile.Gate{up, exit, entry, down}
+}
+
 // delay returns a packet's travel time between two lines. Jitter never reorders packets: it models queues on the path,
 // which keep their order, and QUIC would take an overtaken packet for lost.
 func (n *Network) delay(p *simnet.Packet) time.Duration {
@@ -78,7 +95,11 @@ func (n *Network) delay(p *simnet.Packet) time.Duration {
 		return 0
 	}
 	now := time.Now()
-	d := a.backlog() + n.o.Latency(from, to)
+	var backlog time.Duration
+	for _, g := range n.gates(a, b) {
+		backlog = max(backlog, g.Backlog(now)) // the queues drain at the same time
+	}
+	d := backlog + n.o.Latency(from, to)
 	if j := a.line.Jitter + b.line.Jitter; j > 0 {
 		d += time.Duration(a.rng.Int64N(int64(j)))
 	}

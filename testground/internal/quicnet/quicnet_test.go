@@ -120,7 +120,7 @@ func TestNAT(t *testing.T) {
 			asks  bool
 			later time.Duration
 			in    int
-		}{{false, 0, 0}, {true, 0, 1}, {false, 4 * time.Minute, 1}, {false, 2 * time.Minute, 0}, {true, time.Second, 1}} {
+		}{{false, 0, 0}, {true, 0, 1}, {false, 110 * time.Second, 1}, {false, 2 * time.Minute, 0}, {true, 31 * time.Second, 0}, {true, time.Second, 1}} {
 			if c.asks {
 				send(t, a, 2, 1)
 			}

@@ -77,7 +77,7 @@ func (s *socket) ReadFrom(p []byte) (int, net.Addr, error) {
 			}
 			return 0, nil, err
 		}
-		if s.nic.receives(addrPort(from), p[:n]) {
+		if s.nic.receives(addrPort(from), s.at, p[:n]) {
 			return n, from, nil
 		}
 	}
@@ -90,7 +90,7 @@ func (s *socket) WriteTo(p []byte, to net.Addr) (int, error) {
 		if err != nil {
 			return 0, err
 		}
-		if !s.nic.sends(ap, len(p)) {
+		if !s.nic.sends(s.at, ap, len(p)) {
 			return len(p), nil
 		}
 		// simnet distinguishes the 4-byte and 16-byte forms of an address, so pass the normalized one.
