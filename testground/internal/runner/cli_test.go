@@ -70,7 +70,7 @@ func TestNets(t *testing.T) {
 		t.Errorf("got %+v, %v", run, err)
 	}
 	c.do(t, ExitUsage, "run", "gossip", "-net", "quick")
-	c.says(t, "[mem quic]")
+	c.says(t, "[mem quic cubic]")
 	c.do(t, ExitUsage, "run", "gossip", "-real", "-det")
 }
 

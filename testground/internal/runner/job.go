@@ -27,7 +27,7 @@ type Job struct {
 	Values   map[string]string
 	limit    time.Duration // in simulated time; 0: the scenario's own
 	stall    time.Duration // real time for which simulated time may stand still; 0: see stallMax
-	Net      string        // one of sim.MediumNames, the first if empty
+	Net      string        // one of sim.MediumNames; sim.DefaultMedium if empty
 	real     bool          // use the real clock
 	procs    bool          // peers are daemons
 	daemon   string        // the daemons' executable; p2pnode of this module if empty
@@ -56,7 +56,7 @@ func (j Job) Args() []string {
 	if j.onMachines() {
 		a = append(a, "-floor", j.floor)
 	}
-	if j.medium() != sim.MediumNames()[0] {
+	if j.medium() != sim.DefaultMedium {
 		a = append(a, "-net", j.Net)
 	}
 	if j.real {
@@ -100,7 +100,7 @@ func quote(a string) string {
 }
 
 // medium returns the name of the simulated network.
-func (j Job) medium() string { return cmp.Or(j.Net, sim.MediumNames()[0]) }
+func (j Job) medium() string { return cmp.Or(j.Net, sim.DefaultMedium) }
 
 // flags registers the flags that define a job.
 func (j *Job) flags(set *flag.FlagSet) {
@@ -108,7 +108,7 @@ func (j *Job) flags(set *flag.FlagSet) {
 	set.Uint64Var(&j.Seed, "seed", 1, "seed of all random choices")
 	set.DurationVar(&j.limit, "limit", 0, "limit of simulated `time` (default: the scenario's, "+j.Scenario.TimeMax.String()+")")
 	set.DurationVar(&j.stall, "stall", 0, "real `time` for which the simulated clock may stand still (default: 30s and 250ms per peer; 15m in built-in scenarios)")
-	set.StringVar(&j.Net, "net", j.medium(), "simulated `network`: mem (modelled connections) or quic (QUIC over simulated packets)")
+	set.StringVar(&j.Net, "net", j.medium(), "simulated `network`: mem (modelled connections), cubic (with slow start and congestion control) or quic (QUIC over simulated packets)")
 	set.BoolVar(&j.real, "real", false, "use the real clock, for a debugger; latencies then include this machine's")
 	if j.program == "" { // a program's own scenario is Go code, which runs neither on state machines nor on daemons
 		set.StringVar(&j.floor, "floor", j.floorName(), floorDoc)
@@ -203,6 +203,9 @@ func (c CLI) jobOf(run measure.Run) (Job, error) {
 		Net: run.Net, real: run.Real, procs: run.Procs,
 	}
 	j.floor, j.machine, j.Exact = on.floor, on.machine, j.Exact && !on.onMachines()
+	if run.Net == "" && !on.onMachines() {
+		j.Net = sim.NameMem // whatever the default is now
+	}
 	maps.Copy(j.Values, run.Set)
 	return j, j.Check()
 }

@@ -93,7 +93,7 @@ func (j Job) checkMachines() error {
 	switch {
 	case j.Exact:
 		return Usagef("-det needs complete nodes: -floor machine is always deterministic")
-	case j.medium() != sim.MediumNames()[0] || j.real || j.procs:
+	case j.medium() != sim.DefaultMedium || j.real || j.procs:
 		return Usagef("-net, -real and -procs need complete nodes: -floor machine has its own network model")
 	}
 	if _, err := j.machine.Values(j.Values); err != nil {

@@ -6,6 +6,8 @@ import (
 	"os"
 	"strconv"
 	"strings"
+
+	"github.com/p2pnode/p2pnode/testground/internal/sim"
 )
 
 // A run's memory in MB, as measured with bootstrap and gossip on 25 to 400 peers. The process and each peer take some,
@@ -68,7 +70,7 @@ func (j Job) nodesMB() float64 {
 	}
 
 	each := peerMB + connMB*min(n-1, float64(min(conns, limit)))
-	if j.medium() == "quic" {
+	if j.medium() == sim.NameQUIC {
 		each *= quicTimes
 	}
 	return baseMB + n*(each+heldMB)

@@ -42,20 +42,36 @@ type NIC interface {
 // Medium makes a fabric.
 type Medium func(fabric.Options) Fabric
 
-// MediumNames lists the media by name, the default one first.
-func MediumNames() []string { return []string{"mem", "quic"} }
+// The names of the media.
+const (
+	NameMem   = "mem"
+	NameQUIC  = "quic"
+	NameCubic = "cubic"
+)
+
+// DefaultMedium carries a run that names no other. All recorded figures depend on it.
+const DefaultMedium = NameMem
+
+// MediumNames lists the media by name.
+func MediumNames() []string { return []string{NameMem, NameQUIC, NameCubic} }
 
 // MediumOf returns the medium with that name.
 func MediumOf(name string) (Medium, error) {
-	media := []Medium{Mem, QUIC}
+	media := []Medium{Mem, QUIC, Cubic}
 	if i := slices.Index(MediumNames(), name); i >= 0 {
 		return media[i], nil
 	}
 	return nil, fmt.Errorf("no network %q; there is %v", name, MediumNames())
 }
 
-// Mem is the medium of package fabric, which models connections.
+// Mem is the medium of package fabric, with ideal senders. Saved runs replay in it, so its behaviour must not change.
 func Mem(o fabric.Options) Fabric { return mem{fabric.New(o)} }
+
+// Cubic is the medium of package fabric with senders that pay for slow start and loss.
+func Cubic(o fabric.Options) Fabric {
+	o.Congestion, o.HolePunching = true, true
+	return Mem(o)
+}
 
 // QUIC is the medium of package quicnet: real QUIC over simulated packets. Connections have QUIC's own idle timeout,
 // which Options.KeepAlive does not change.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"net/netip"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -196,7 +197,7 @@ func TestRate(t *testing.T) {
 	})
 }
 
-// TestLoss: 2 % on both lines loses 2 %, which is sent again. With QUIC, it also goes slower.
+// TestLoss: 2 % on both lines loses 2 %, which is sent again. With congestion control, it also goes slower.
 func TestLoss(t *testing.T) {
 	eachMedium(t, func(b *bench) {
 		const size = 4 << 20
@@ -213,8 +214,60 @@ func TestLoss(t *testing.T) {
 		if share := float64(nic.Traffic().Lost+far.Traffic().Lost) / float64(packets()-before); share < 0.01 || share > 0.03 {
 			b.t.Errorf("%.3f of the packets were lost", share)
 		}
-		if b.name == "quic" && lossy < 2*clean {
+		if b.name != sim.NameMem && lossy < 2*clean {
 			b.t.Errorf("loss costs nothing: %v, and %v without", lossy, clean)
+		}
+	})
+}
+
+// TestPolicer: a transfer gets no more than the rate and the bucket, and congestion control finds that limit by losses.
+func TestPolicer(t *testing.T) {
+	const size, bucket, rate = 1 << 20, 100_000, 8 * mbit
+	eachMedium(t, func(b *bench) {
+		for name, lines := range map[string][2]fabric.Line{
+			"up":   {{Up: rate, Bucket: bucket}, {}},
+			"down": {{}, {Down: rate, Bucket: bucket}},
+		} {
+			x, nic := b.host(lines[0])
+			y, _ := b.host(lines[1])
+			b.connect(x, y)
+			took, least := b.transfer(x, y, size), (size-bucket)*8*time.Second/rate
+			if took < least || took > 2*least {
+				b.t.Errorf("%s: took %v, the policer allows %v", name, took, least)
+			}
+			if lost := nic.Traffic().Lost; (lost == 0) != (b.name == sim.NameMem) {
+				b.t.Errorf("%s: %d packets were dropped", name, lost)
+			}
+		}
+	})
+}
+
+// TestSharedBottleneck: two peers of a home have its rate between them, in each direction, and no limit to each other.
+func TestSharedBottleneck(t *testing.T) {
+	const size, rate = 1 << 19, 2 * mbit
+	const both = 2 * size * 8 * time.Second / rate
+	eachMedium(t, func(b *bench) {
+		home := fabric.Line{Shared: fabric.Bottleneck{Up: rate, Down: rate}}
+		var hosts []host.Host
+		for _, line := range []fabric.Line{home, home, {}, {}} {
+			h, _ := b.host(line)
+			hosts = append(hosts, h)
+		}
+		for name, pairs := range map[string][][2]int{"out": {{0, 2}, {1, 3}}, "in": {{2, 0}, {3, 1}}} {
+			began := time.Now()
+			var transfers sync.WaitGroup
+			for _, p := range pairs {
+				b.connect(hosts[p[0]], hosts[p[1]])
+				transfers.Go(func() { b.transfer(hosts[p[0]], hosts[p[1]], size) })
+			}
+			transfers.Wait()
+			if took := time.Since(began); took < both || took > both*13/10 {
+				b.t.Errorf("%s: took %v, the bottleneck allows %v", name, took, both)
+			}
+		}
+		b.connect(hosts[0], hosts[1])
+		if took := b.transfer(hosts[0], hosts[1], size); took > both/4 {
+			b.t.Errorf("within the home: took %v", took)
 		}
 	})
 }

@@ -21,7 +21,7 @@ func Continents() Matrix {
 func (n *Network) OpenInternet(s publicnet.Settings) (_ *publicnet.Network, err error) {
 	f, ok := n.fabric.(mem)
 	if !ok || n.internet != nil {
-		return nil, errors.New("model the public network: a run can have one, and only with -net mem")
+		return nil, errors.New("model the public network: a run can have one, and only with -net mem or cubic")
 	}
 	n.internet, err = publicnet.New(f.Fabric, s, n.config.Seed)
 	return n.internet, err

@@ -32,7 +32,7 @@ import (
 type Config struct {
 	Seed uint64
 
-	// Medium carries the peers' traffic: Mem, which is the default, or QUIC.
+	// Medium carries the peers' traffic: Mem, Cubic or QUIC. Default: the one that DefaultMedium names.
 	Medium Medium
 
 	// Latency returns the one-way delay between two peers. Default: Regions.
@@ -79,7 +79,7 @@ func New(c Config) *Network {
 		n.config.Latency = Regions
 	}
 	if n.config.Medium == nil {
-		n.config.Medium = Mem
+		n.config.Medium, _ = MediumOf(DefaultMedium) // that name exists
 	}
 	n.fabric = n.config.Medium(fabric.Options{Latency: n.latency, KeepAlive: c.KeepAlive, Seed: c.Seed, Tap: n.tap.Stream})
 	return n
@@ -115,7 +115,7 @@ func (n *Network) SetLogger(l *slog.Logger) { n.config.Logger = l }
 // Age is how long the network has existed, in its own time.
 func (n *Network) Age() time.Duration { return time.Since(n.began) }
 
-// Messages counts the messages that the peers have exchanged. It is empty on media other than Mem, whose traffic is
+// Messages counts the messages that the peers have exchanged. It is empty on QUIC, whose traffic is
 // encrypted.
 func (n *Network) Messages() []wiretap.Count { return n.tap.Counts() }
 
