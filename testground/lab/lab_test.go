@@ -67,7 +67,7 @@ func TestLinks(t *testing.T) {
 
 // TestOneWay: one direction delivers a window of data, the other nothing, and the rest follows the healing.
 func TestOneWay(t *testing.T) {
-	for _, medium := range []string{"mem", "quic"} {
+	for _, medium := range []string{"mem", "cubic", "quic"} {
 		lab.Test(t, lab.Scenario{Peers: 3, Run: func(ctx context.Context, net *lab.Network) error {
 			const size = 1 << 20
 			p := net.Peers()

@@ -49,7 +49,7 @@ func (n *Network) Add(count int) (added []*Peer, err error) {
 		if err != nil {
 			return nil, err
 		}
-		added = append(added, &Peer{net: n, sim: p, rand: newRand(n.run.Net.Rand()), line: n.run.Line()})
+		added = append(added, &Peer{net: n, sim: p, rand: newRand(n.run.Net.Rand()), link: linkOf(n.run.Line())})
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()

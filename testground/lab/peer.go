@@ -15,7 +15,6 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/net/swarm"
 
 	"github.com/p2pnode/p2pnode/node"
-	"github.com/p2pnode/p2pnode/testground/fabric"
 	"github.com/p2pnode/p2pnode/testground/internal/sim"
 )
 
@@ -25,7 +24,7 @@ type Peer struct {
 	net    *Network
 	sim    *sim.Peer
 	rand   *rand.Rand
-	line   fabric.Line
+	link   Link
 	open   func(context.Context) error // nil before the first start
 	app    App
 	cancel atomic.Pointer[context.CancelFunc] // of the app
@@ -88,31 +87,6 @@ func (p *Peer) Record(series string, value float64) {
 
 // Configure lets change edit the node's options before each start. Keep the addresses and the transport.
 func (p *Peer) Configure(change func(*node.Options)) { p.sim.Configure(change) }
-
-// Link is a peer's access link. The zero value is a perfect one.
-type Link struct {
-	Up, Down int           // bits per second; 0 is unlimited
-	Jitter   time.Duration // the most that this end adds to a packet's delay
-	Loss     float64       // share of packets; a path loses as many as the worse of its two links
-	NAT      bool          // refuses inbound connections
-}
-
-// Link returns the peer's link. It begins as the parameters uplink, downlink, jitter and loss say.
-func (p *Peer) Link() Link {
-	return Link{Up: p.line.Up, Down: p.line.Down, Jitter: p.line.Jitter, Loss: p.line.Loss, NAT: p.line.NoInbound}
-}
-
-// SetLink changes the peer's link at once. A negative value, a Loss above 1 or a Jitter above an hour
-// fails the run.
-func (p *Peer) SetLink(l Link) {
-	line := fabric.Line{Up: l.Up, Down: l.Down, Jitter: l.Jitter, Loss: l.Loss, NoInbound: l.NAT}
-	if err := line.Check(); err != nil {
-		p.net.run.Refuse(fmt.Errorf("set the link of %s: %w", p, err))
-		return
-	}
-	p.line = line
-	p.sim.SetLine(line)
-}
 
 // SetSkew sets how far time.Now is ahead in the peer's goroutines. It fails without -det.
 func (p *Peer) SetSkew(by time.Duration) error { return p.sim.SetSkew(by) }
