@@ -292,6 +292,7 @@ CHURN = churn -set minutes=2 -set loss=0.02
 exact:
 	P2PNODE_LONG=1 $(GO) test -count=1 -run '^(TestSameSeed|TestOnlookers)$$' ./testground/internal/machine
 	$(GO) test -count=1 -timeout 30m ./testground/internal/det -det.full
+	$(GO) test -count=1 -timeout 30m ./testground/internal/runner -run TestShards -runner.det
 	$(GO) run ./testground run $(CHURN) -peers 100 -det -times 10
 	$(GO) run ./testground run $(CHURN) -peers 300 -det -times 3
 	$(GO) run ./testground run mixed-faults -peers 20 -det -times 3

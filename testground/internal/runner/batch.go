@@ -90,16 +90,24 @@ func (c CLI) admitAll(jobs []Job, b Batch) error {
 	if b.AtOnce < 1 {
 		return Usagef("-jobs: %d, want at least 1", b.AtOnce)
 	}
-	for _, j := range jobs {
-		if err := j.Check(); err != nil {
-			return err
-		}
+	if err := checkAll(jobs); err != nil {
+		return err
 	}
 	if err := MakeCache(b.Keep); err != nil {
 		return err
 	}
 	largest := slices.MaxFunc(jobs, func(a, b Job) int { return cmp.Compare(a.EstimateMB(), b.EstimateMB()) })
 	return c.Admit(largest, Outputs{Force: b.Force}, min(b.AtOnce, len(jobs)))
+}
+
+// checkAll returns the error of the first job that cannot be run.
+func checkAll(jobs []Job) error {
+	for _, j := range jobs {
+		if err := j.Check(); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // MakeCache creates the folder of -keep, if there is one.
@@ -131,7 +139,8 @@ func (s runCache) load(j Job) (report.Run, bool) {
 		return report.Run{}, false
 	}
 	run, _, err := measure.LoadRun(s.file(j))
-	return report.Run{Run: run}, err == nil
+	sameNet := j.onMachines() || run.Net == j.medium() // a file's name omits the default network, which may change
+	return report.Run{Run: run}, err == nil && sameNet
 }
 
 // save stores failed runs too, because repeating only those would hide rare failures.

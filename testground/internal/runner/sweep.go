@@ -24,6 +24,8 @@ type experiment struct {
 	base       Job
 	seeds, out string
 	batch      Batch
+	shard      shard
+	merge      bool // only the kept runs count, and none is made
 }
 
 // sweep runs every combination of some values with every seed.
@@ -35,10 +37,15 @@ func (c CLI) sweep(ctx context.Context, args []string) error {
 	set.StringVar(&e.seeds, "seeds", "1..5", "run each combination once per seed in this `range`")
 	set.StringVar(&e.out, "out", "", "write sweep.csv and sweep.svg into this `folder`")
 	set.StringVar(&e.batch.Keep, "keep", "", "`folder` that keeps finished runs, which are not repeated")
+	set.Func("shard", "run only part `I/N`, counted from 0, into -keep; auto/N takes I from a Kubernetes Indexed Job or a Slurm array", e.shard.parse)
+	set.BoolVar(&e.merge, "merge", false, "run nothing: sum up the runs in -keep, and name those that are missing")
 	set.IntVar(&e.batch.AtOnce, "jobs", 1, "parallel runs")
 	set.BoolVar(&e.batch.Force, "force", false, "run even if memory may run out")
 
 	if err := c.parseJob(set, args, &e.base); err != nil {
+		return err
+	}
+	if err := e.checkShards(set); err != nil {
 		return err
 	}
 	jobs, err := e.plan(set)
@@ -48,11 +55,14 @@ func (c CLI) sweep(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
+	if given(set, "shard") {
+		return c.runShard(ctx, &e, jobs)
+	}
 
 	// plan lists the jobs seed by seed, so a job's index modulo the number of cells is its cell.
 	var failed []error
 	done := 0
-	err = c.RunAll(ctx, jobs, e.batch, func(i int, run report.Run, _ string) {
+	collect := func(i int, run report.Run, _ string) {
 		done++
 		cell := &e.Cells[i%len(e.Cells)]
 		fmt.Fprintf(c.Errs, "%3d of %d  %s  %s\n", done, len(jobs), Line(run), strings.Join(cell.Values, " "))
@@ -61,7 +71,12 @@ func (c CLI) sweep(ctx context.Context, args []string) error {
 			cell.Runs = append(cell.Runs, run.Run)
 			failed = append(failed, Failure(run))
 		}
-	})
+	}
+	if e.merge {
+		err = c.mergeKept(jobs, e.batch.Keep, collect)
+	} else {
+		err = c.RunAll(ctx, jobs, e.batch, collect)
+	}
 
 	if done == 0 {
 		return err
