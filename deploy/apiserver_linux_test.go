@@ -79,7 +79,7 @@ func startControlPlane(t *testing.T) *controlPlane {
 		--service-account-issuer https://127.0.0.1:6443 --service-account-key-file accounts.key --service-account-signing-key-file accounts.key`)
 	c.await("ok", "get", "--raw", "/readyz")
 	c.start(`kube-controller-manager --kubeconfig kubeconfig --leader-elect=false --secure-port 0 --kube-api-qps 200
-		--controllers statefulset,disruption,serviceaccount`)
+		--controllers statefulset,disruption,serviceaccount,job`)
 	return c
 }
 

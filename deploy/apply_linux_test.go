@@ -50,6 +50,34 @@ func TestApply(t *testing.T) {
 	c.drain([]string{"bootstrap-0"}, "bootstrap-1", "peers-0")
 }
 
+// TestApplySweep: each shard gets a pod with its index, a failed shard ends no other, and the merge waits to be resumed.
+func TestApplySweep(t *testing.T) {
+	if !*kubernetesFlag {
+		t.Skip("needs root and the programs of Kubernetes: run with -deploy.kubernetes")
+	}
+	c := startControlPlane(t)
+	c.kubectl("", "config", "set-context", "--current", "--namespace", "p2pnode-sweep")
+	c.apply("sweep")
+
+	shards := sweepObjects(t)["Job"]["shards"].Spec.Completions
+	var indexes []string
+	for i := range shards {
+		indexes = append(indexes, fmt.Sprint(i))
+	}
+	const index = `batch\.kubernetes\.io/job-completion-index`
+	c.await(strings.Join(indexes, " "), "get", "pods", "-o", "jsonpath={.items[*].metadata.labels."+index+"}")
+	c.await("JOB_COMPLETION_INDEX", "get", "pods", "-o", "jsonpath={.items[0].spec.containers[0].env[*].name}")
+
+	// A kubelet would report this of a shard with a failed run.
+	first := c.kubectl("", "get", "pods", "-o", "jsonpath={.items[0].metadata.name}")
+	c.kubectl("", "patch", "pod", first, "--subresource", "status", "-p",
+		`{"status": {"phase": "Failed", "containerStatuses": [{"name": "testground", "state": {"terminated": {"exitCode": 1}}}]}}`)
+	c.await(fmt.Sprint(0, shards-1), "get", "job", "shards", "-o", "jsonpath={.status.failedIndexes} {.status.active}")
+
+	c.kubectl("", "patch", "job", "merge", "-p", `{"spec": {"suspend": false}}`)
+	c.await("1", "get", "job", "merge", "-o", "jsonpath={.status.active}")
+}
+
 // apply applies a folder. An unknown field fails, and so does a pod template that the namespace would refuse.
 func (c *controlPlane) apply(dir string) {
 	c.t.Helper()

@@ -41,6 +41,8 @@ type object struct {
 			Spec     pod
 		}
 		VolumeClaimTemplates []struct{ Metadata struct{ Name string } } `yaml:"volumeClaimTemplates"`
+		// Job
+		Completions int
 		// NetworkPolicy
 		PodSelector struct {
 			MatchLabels labels `yaml:"matchLabels"`
@@ -67,6 +69,7 @@ type pod struct {
 
 type container struct {
 	Name, Image string
+	Command     []string
 	Args        []string
 	EnvFrom     []struct {
 		ConfigMapRef struct {
