@@ -128,7 +128,8 @@ func (e *experiment) plan(set *flag.FlagSet) (jobs []Job, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if len(e.Factors) == 0 {
+	onlySeeds := len(e.Factors) == 0
+	if onlySeeds {
 		_ = e.vary(fmt.Sprint("peers=", e.base.Peers)) // every scenario has that
 	}
 
@@ -137,7 +138,7 @@ func (e *experiment) plan(set *flag.FlagSet) (jobs []Job, err error) {
 	e.Title = fmt.Sprintf("%s, seeds %s", e.base.Scenario.Name, e.seeds)
 	for _, f := range e.Factors {
 		_, also := e.base.Values[f.Name]
-		byFlag := given(set, f.Name) && (f.Name == "peers" || f.Name == "net")
+		byFlag := !onlySeeds && given(set, f.Name) && (f.Name == "peers" || f.Name == "net")
 		if also || byFlag {
 			return nil, Usagef("sweep: %s is both set and varied", f.Name)
 		}

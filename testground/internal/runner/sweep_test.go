@@ -27,3 +27,10 @@ func TestSweep(t *testing.T) {
 		c.says(t, want)
 	}
 }
+
+// TestSweepOfSeedsAlone: without -vary, -peers sets the size of the one combination.
+func TestSweepOfSeedsAlone(t *testing.T) {
+	c := newConsole(t, ChildCommand)
+	c.do(t, ExitOK, strings.Fields("sweep flash-crowd -floor machine -peers 3 -set size=100000 -seeds 1")...)
+	c.says(t, "3 peers", "median")
+}
