@@ -25,7 +25,8 @@ type shard struct{ index, count int }
 // parse reads I/N. The count is never taken from the scheduler, since an array that repeats one shard has only one task.
 func (s *shard) parse(text string) (err error) {
 	index, count, _ := strings.Cut(text, "/")
-	if s.count, err = strconv.Atoi(count); err != nil || s.count < 1 {
+	s.count, err = strconv.Atoi(count)
+	if err != nil || s.count < 1 {
 		return errors.New("want an index and a number of shards, such as 0/3 or auto/3")
 	}
 
@@ -35,7 +36,8 @@ func (s *shard) parse(text string) (err error) {
 			return fmt.Errorf("neither $%s nor $%s is set; use an Indexed Job or a job array, or give the index", kubernetesIndex, slurmIndex)
 		}
 	}
-	if s.index, err = strconv.Atoi(index); err != nil || s.index < 0 || s.index >= s.count {
+	s.index, err = strconv.Atoi(index)
+	if err != nil || s.index < 0 || s.index >= s.count {
 		return fmt.Errorf("the index is %q, want 0 to %d", index, s.count-1)
 	}
 	return nil
