@@ -129,7 +129,11 @@ func (b *backend) Get(ctx context.Context, p path.ImmutablePath, ranges ...gatew
 		}
 
 		if err == nil && len(ranges) > 0 {
+			root := n.root // narrow drops it
 			err = n.narrow(ranges[0])
+			if n.start > 0 {
+				md.ContentType = typeWithoutStart(root)
+			}
 		}
 		if err != nil {
 			return md, nil, blame(errors.Join(err, n.Close()))
