@@ -66,6 +66,11 @@ func TempRepo(t ticket.Ticket) string {
 	return cachedRepo(t.Secret.Key().String()[10:30])
 }
 
+// IsTempRepo reports whether dir is a repo that a command has made for itself.
+func IsTempRepo(dir string) bool {
+	return filepath.Dir(dir) == cacheFolder() && strings.HasPrefix(filepath.Base(dir), keptPrefix)
+}
+
 // FollowerRepo returns the folder that holds the inner nodes, peers and ticket of a follower. It is not inside the
 // followed folder, which a web server may expose. It expires like a TempRepo.
 func FollowerRepo(source, dir string) string {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/blockstore/disk"
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/daemon/config"
+	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/download"
 	"github.com/p2pnode/p2pnode/control"
 	"github.com/p2pnode/p2pnode/internal/base/errno"
 	"github.com/p2pnode/p2pnode/internal/base/suggest"
@@ -69,6 +70,8 @@ func (a *Env) classify(err error) *control.Error {
 		e.Code, e.Message, e.Hint = control.CodeInterrupted, "interrupted", ""
 	case errors.Is(err, disk.ErrMissing):
 		e.Hint = "mount their disk or put the files back; if they are lost for good, give them up with p2pnode verify --rebuild-index, and restore a backup"
+	case errors.As(err, &locked) && download.IsTempRepo(locked.Repo):
+		e.Hint = "that process reads the same ticket: wait for it; to run several at once, start a daemon in the ticket's network"
 	case errors.As(err, &locked) && a.runsBackup(locked.PID):
 		e.Hint = "that process is a backup: wait for it, or end it if it hangs"
 	case errno.Is(err, errno.InUse):

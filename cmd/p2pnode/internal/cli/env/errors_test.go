@@ -3,10 +3,14 @@ package env
 import (
 	"bytes"
 	"errors"
+	"strings"
 	"testing"
 
+	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/download"
 	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/internal/net/ticket"
 	"github.com/p2pnode/p2pnode/internal/transfer/extract"
+	"github.com/p2pnode/p2pnode/node"
 )
 
 func TestReport(t *testing.T) {
@@ -31,5 +35,15 @@ func TestReport(t *testing.T) {
 		if code := a.report(test.err); code != test.code || out.String() != test.out || stderr.String() != test.stderr {
 			t.Errorf("%v: code %d, out %q, err %q", test.err, code, out.String(), stderr.String())
 		}
+	}
+}
+
+// The user has made no repo and started no daemon, so the usual hint to stop that would mislead.
+func TestLockedTemporaryRepoIsExplained(t *testing.T) {
+	var stderr bytes.Buffer
+	a := &Env{Stdout: new(bytes.Buffer), Stderr: &stderr, running: true}
+	code := a.report(&node.LockedError{Repo: download.TempRepo(ticket.Ticket{})})
+	if code != int(control.CodeLocked) || !strings.Contains(stderr.String(), "reads the same ticket") {
+		t.Errorf("exit code %d and %q, want %d and a hint at the other command", code, stderr.String(), control.CodeLocked)
 	}
 }
