@@ -65,6 +65,7 @@ func (d *driver) refresh(ctx context.Context, p peer.ID) {
 	if version == "" {
 		d.dropRemote(ctx, p)
 		x.forgetInbound(p)
+		delete(d.resting, p)
 	} else {
 		if d.remotes[p] == nil {
 			d.remotes[p] = x.newRemote(p, protocols, dataStreamsMax)
@@ -74,6 +75,10 @@ func (d *driver) refresh(ctx context.Context, p peer.ID) {
 		e.Preferred = x.prefers(p)
 		e.Score = x.score(p)
 		d.stepSwap(ctx, e)
+	}
+
+	if d.resting[p] {
+		return
 	}
 	if m := d.addMember(ctx, p); m == nil && version == wire.Protocol120 && x.o.Links != nil {
 		d.addBitswapPeer(ctx, p)
@@ -85,6 +90,7 @@ func (d *driver) refresh(ctx context.Context, p peer.ID) {
 // connClosed renews both wantlists if a peer has outlived one of its connections. It may have restarted.
 func (d *driver) connClosed(ctx context.Context, c network.Conn) {
 	p := c.RemotePeer()
+	delete(d.resting, p) // the connection's end explains that of the streams
 	r := d.remotes[p]
 	if r == nil || !d.x.connected(p) {
 		return

@@ -12,6 +12,7 @@ import (
 	"github.com/p2pnode/p2pnode/exchange/frame"
 	"github.com/p2pnode/p2pnode/exchange/internal/upload"
 	"github.com/p2pnode/p2pnode/exchange/swarm"
+	"github.com/p2pnode/p2pnode/internal/base/backoff"
 )
 
 // swarmProtocols are the versions of the swarm protocol.
@@ -81,8 +82,25 @@ func (d *driver) restartMember(ctx context.Context, m *member) {
 	if m.relayed && !d.x.allConns(m.id, isRelayed) {
 		d.later(func() { d.refresh(ctx, m.id) })
 	} else {
-		d.refreshSoon(ctx, m.id)
+		d.rest(ctx, m.id)
 	}
+}
+
+// rest keeps a peer from becoming a member for rejoinDelay, unless it opens a channel or loses a connection.
+//
+// The peer may still answer our last Open, on a stream that it resets as soon as it sees the end of ours. A new member
+// would take that stream for its own, and be restarted at its end. Its Open would draw the next such answer, for ever.
+func (d *driver) rest(ctx context.Context, p peer.ID) {
+	d.resting[p] = true
+	d.x.spawn(func() {
+		if !backoff.Sleep(ctx, rejoinDelay) {
+			return
+		}
+		d.x.post(ctx, func(ctx context.Context, d *driver) {
+			delete(d.resting, p)
+			d.refresh(ctx, p)
+		})
+	})
 }
 
 // receiveControl handles a control frame that came on s.
@@ -90,6 +108,11 @@ func (d *driver) receiveControl(ctx context.Context, p peer.ID, s network.Stream
 	if s.Conn().IsClosed() {
 		return // the frame belongs to a connection that has ended
 	}
+	if _, opens := f.(frame.Open); d.resting[p] && !opens {
+		return // it answers a channel that has ended
+	}
+	delete(d.resting, p)
+
 	if m := d.members[p]; m != nil && m.inControl != nil && m.inControl != s {
 		d.dropMember(ctx, p) // it has restarted, and the end of its old stream is still to come
 	}
