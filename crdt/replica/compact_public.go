@@ -147,5 +147,5 @@ func (d *publicDoc) disputes(core *crdt.Doc, base *crdt.Base) bool {
 // strands is never true: a head that needs compacted history is excluded.
 func (d *publicDoc) strands(*crdt.Doc, []crdt.Head) bool { return false }
 
-// repairLog has nothing to mend, since a base never brings back commits that the log has had.
+// repairLog does nothing: in version 1, adopting a base never restores commits that the log once held.
 func (d *publicDoc) repairLog(context.Context, store.Tip) error { return nil }

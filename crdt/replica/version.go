@@ -109,7 +109,7 @@ type compaction interface {
 	disputes(core *crdt.Doc, base *crdt.Base) bool
 	// strands reports whether one of a peer's heads needs history that was compacted here, and must be fetched again.
 	strands(core *crdt.Doc, heads []crdt.Head) bool
-	// repairLog mends what an interrupted absorbInTurn has left, before the log that ends at t is applied.
+	// repairLog repairs the log after an interrupted absorbInTurn. It runs before the log that ends at t is applied.
 	repairLog(ctx context.Context, t store.Tip) error
 }
 

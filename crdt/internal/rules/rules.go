@@ -134,7 +134,7 @@ type Drafts interface {
 type Keys interface {
 	// Unlocked follows once the keyring has the device's key. It reports whether locked commits can now be read.
 	Unlocked() bool
-	// Forgot follows when the keyring has dropped some epochs. The map tells whether it had their keys.
+	// Forgot is called after the keyring has dropped epochs. An epoch maps to true if the keyring held its key.
 	Forgot(epochs map[commit.Digest]bool, b *Batch)
 	// Owes reports whether DraftWraps would return a draft.
 	Owes() bool

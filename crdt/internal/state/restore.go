@@ -13,7 +13,7 @@ type restorer struct {
 	attachments bool // they are valid values
 }
 
-// Read reads the root, which ends the input. attachments tells whether the document may hold any.
+// Read decodes the root object, the last section of the input. Values may be attachments only if attachments is set.
 func Read(r *history.Reader, attachments bool) *Object {
 	root := NewRoot()
 	(&restorer{r, attachments}).mapping(root, 0)
