@@ -69,6 +69,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/blame"
 	"github.com/p2pnode/p2pnode/crdt/internal/core"
 	"github.com/p2pnode/p2pnode/crdt/internal/correction"
 	"github.com/p2pnode/p2pnode/crdt/internal/cursor"
@@ -124,6 +125,7 @@ type Doc struct {
 	core        *core.Doc
 	editor      *edit.Editor
 	cursors     *cursor.Finder
+	authors     *blame.Finder
 	texts       *richtext.Texts
 	undos       *undo.Undoer
 	corrections *correction.Corrector
@@ -131,7 +133,7 @@ type Doc struct {
 
 // join puts the upper layers on a core.
 func join(c *core.Doc) *Doc {
-	d := &Doc{core: c, editor: edit.NewEditor(c), cursors: cursor.NewFinder(c)}
+	d := &Doc{core: c, editor: edit.NewEditor(c), cursors: cursor.NewFinder(c), authors: blame.NewFinder(c)}
 	d.texts = richtext.New(c, d.cursors)
 	d.undos = undo.New(c, d.editor, d.texts)
 	migrations := migrate.NewReviewer(c, d.texts)
@@ -139,6 +141,7 @@ func join(c *core.Doc) *Doc {
 
 	c.Replayed = func() {
 		d.cursors.Reset()
+		d.authors.Reset()
 		d.texts.Reset()
 		migrations.Reset()
 	}

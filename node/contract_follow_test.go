@@ -9,6 +9,7 @@ import (
 // followMethods returns the rows of the methods that package crdt/app builds on.
 func followMethods() []method {
 	return []method{
+		{"replica.Doc.Blame", 0, with([]string{"text"}, []commit.ID(nil))},
 		{"replica.Doc.Find", 0, func(f *fixture) []any {
 			return []any{crdt.Cursor{Heads: []commit.ID{f.head}, Kind: commit.Text, Path: []string{"text"}}, []commit.ID{f.head}}
 		}},

@@ -112,14 +112,30 @@ func (d *Doc) editAndSeal(s *state, origin string, edit func(*state) error) (ids
 
 // Find returns a cursor's position in a version: see [crdt.Doc.FindAt].
 func (d *Doc) Find(ctx context.Context, c crdt.Cursor, version ...commit.ID) (pos int, err error) {
-	err = d.use(ctx, func(s *state) (err error) {
+	err = d.useSealed(ctx, func(s *state) (err error) {
+		pos, err = s.core.FindAt(c, version...)
+		return err
+	})
+	return pos, err
+}
+
+// Blame returns the last change of a value: see [crdt.Doc.Blame].
+func (d *Doc) Blame(ctx context.Context, path []string, version ...commit.ID) (b crdt.Blame, err error) {
+	err = d.useSealed(ctx, func(s *state) (err error) {
+		b, err = s.core.Blame(path, version...)
+		return err
+	})
+	return b, err
+}
+
+// useSealed is use after sealing the commit that edits may still share.
+func (d *Doc) useSealed(ctx context.Context, f func(*state) error) error {
+	return d.use(ctx, func(s *state) error {
 		if s.group != nil && s.group.open != nil && !d.editor.Inside() {
 			if _, err := d.sealOpen(s); err != nil {
 				return err
 			}
 		}
-		pos, err = s.core.FindAt(c, version...)
-		return err
+		return f(s)
 	})
-	return pos, err
 }

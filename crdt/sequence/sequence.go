@@ -88,6 +88,16 @@ func (s *Sequence) Delete(g *causal.Graph, c, pos, n int) {
 	s.log.add(g, c, Delete, pos, int64(min(n, s.log.elements-pos)))
 }
 
+// AppendCommits appends the commits that have an operation in the log.
+func (s *Sequence) AppendCommits(commits []int) []int {
+	for _, group := range s.log.commits {
+		for i := range group.count {
+			commits = append(commits, int(group.commit+i))
+		}
+	}
+	return commits
+}
+
 // Known returns the number of elements that were ever inserted by commits outside these spans. No version without the
 // spans is longer.
 func (s *Sequence) Known(except []causal.Span) int { return s.KnownTo(math.MaxInt, except) }

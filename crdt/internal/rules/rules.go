@@ -53,6 +53,8 @@ type Roles interface {
 	Role(commit.Author) commit.Role
 	// Members returns the authors that have a role, in a new map.
 	Members() map[commit.Author]commit.Role
+	// Person returns the person of a present or former member's device, or zero: see [authority.View.Person].
+	Person(commit.Author) commit.Person
 	// Changes returns the commits that may have voided or restored others.
 	Changes() []int
 	// ChangeCount returns the number of Changes, which only grows.

@@ -90,6 +90,8 @@ type readable interface {
 	dump(h *history.History, floor int, b []byte) []byte
 	// addBlobs adds the attachments among the values, hidden ones too.
 	addBlobs(*Roots)
+	// appendWriters is [Object.AppendWriters] for the content.
+	appendWriters(commits []int) []int
 }
 
 // storable writes snapshots and bases.

@@ -51,6 +51,8 @@ func (p *Rules) amendmentsIn(version []int) authority.Set {
 
 func (p *Rules) Role(author commit.Author) commit.Role { return p.now().Role(author) }
 
+func (p *Rules) Person(device commit.Author) commit.Person { return p.now().Person(device) }
+
 func (p *Rules) roleAt(author commit.Author, version []int) commit.Role {
 	return p.viewAt(version).Role(author)
 }
