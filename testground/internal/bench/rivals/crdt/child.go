@@ -34,6 +34,8 @@ func child(t *testing.T, args []string, out io.Writer) error {
 	switch {
 	case keys:
 		r, err = keying(t.Context(), task, count, dir)
+	case about == chatName:
+		r, err = chatting(t.Context(), task, dir)
 	case task == "board":
 		r, err = editBoard(t.Context(), about, dir)
 	case task == "rich":

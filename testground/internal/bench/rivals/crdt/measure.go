@@ -15,6 +15,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/testground/internal/bench/score"
 	"github.com/p2pnode/p2pnode/testground/internal/report"
+	"github.com/p2pnode/p2pnode/testground/internal/sysinfo"
 )
 
 // stepMax is the longest time for any one process; one that takes longer has gone wrong.
@@ -32,6 +33,8 @@ type result struct {
 	RSS     int64   `json:"rss,omitempty"`     // bytes that the process has taken more
 	Text    string  `json:"text,omitempty"`    // hash of the text
 	Keys    int     `json:"keys,omitempty"`    // checked one by one
+
+	peakMB float64 // resident memory, which the parent notes
 }
 
 // Names of those who are measured. Where one has several ways, all are, and goals are held
@@ -151,6 +154,7 @@ func (v *versus) result(ctx context.Context, words []string) (result, error) {
 		return result{}, fmt.Errorf("%s: %w\n%s", words[task], err, errs.Bytes())
 	}
 	r, err := parseResult(out.Bytes())
+	r.peakMB = sysinfo.PeakMB(cmd.ProcessState)
 	if err == nil && words[task] == "save" {
 		v.saved[key] = r
 	}

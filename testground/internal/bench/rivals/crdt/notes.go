@@ -29,6 +29,9 @@ const notes = `- Each repetition runs in its own process, with the libraries in 
   Catching up includes the serving peer. The undo reverts one commit.
 - The paste and the board are private documents of package ` + "`crdt/app`" + ` on an offline node with default settings. The clock
   stops when the edit is in the synced database. A board's edit types one character into a card's notes.
+- The chat is a private document with a list of messages of three fields, which one device has written as a commit each. Yjs has
+  them as one update of an array of maps. Each process opens it once from disk, p2pnode with its node, and the clock stops when
+  the latest 50 messages are read. The peak is that of the whole process, which then reads all messages and closes.
 - In the rich text, each mark and each keystroke is an edit of its own, and keystrokes jump around. p2pnode encrypts, signs
   and stores each in a node in memory; the rivals only encode it for peers. A wrong number of formatted runs fails the row.
 `

@@ -33,6 +33,7 @@ func (v *versus) measures() []*measure {
 		}
 	}
 	list = append(list, v.richTexts()...)
+	list = append(list, v.chats()...)
 	return append(list, v.scales()...)
 }
 
