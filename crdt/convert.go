@@ -49,6 +49,9 @@ func reportOf(r core.Report) Report {
 
 func deltasOf(deltas []state.Delta) []Delta {
 	return convert(deltas, func(d state.Delta) Delta {
+		if p, ok := d.New.(state.Packed); ok {
+			d.New = Packed{p}
+		}
 		return Delta{
 			Path:    d.Path,
 			Kind:    d.Kind,

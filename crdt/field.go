@@ -69,7 +69,7 @@ func (d *Doc) Fields(path ...string) []Field {
 }
 
 func appendFields(list []Field, h *history.History, m *state.Map, path []string) []Field {
-	for _, o := range m.Children {
+	for _, o := range m.All() {
 		n := o.Name
 		switch c := o.Content.(type) {
 		case *state.Map:

@@ -15,6 +15,7 @@ func followMethods() []method {
 		}},
 		{"replica.Doc.Flush", 0, nil},
 		{"replica.Doc.Follow", waits, with(func(replica.Step) {})},
+		{"replica.Doc.FollowPacked", waits, with(func(replica.Step) {})},
 		{"replica.Doc.Revert", mayFail, with("origin", []commit.ID{{1}})},
 		{"replica.Doc.Transact", varies, with("origin", func(tx *crdt.Tx, _ []replica.Step) error { return edit(tx) })},
 	}

@@ -57,15 +57,16 @@ func (c items[T]) tag() docvalue.Tag {
 }
 
 func (c items[T]) get(id string) (T, bool) {
-	n := c.node.Get(id)
+	n := c.node.Peek(id)
 	return c.decode(n), n != nil
 }
 
 func (c *items[T]) update(id string, f func(*T)) error {
-	v, ok := c.get(id)
-	if !ok {
+	n := c.node.Get(id)
+	if n == nil {
 		return fmt.Errorf("update item %q: %w", id, ErrNotFound)
 	}
+	v := c.decode(n)
 	f(&v)
 	if base := c.node.Get(id); base != nil { // f may have deleted it
 		c.node = c.node.With(id, c.encode(base, v))
@@ -104,7 +105,7 @@ func (c *items[T]) moved(n *docvalue.Node, err error) error {
 func (c items[T]) children(parent ID) iter.Seq2[ID, T] {
 	return func(yield func(ID, T) bool) {
 		for id := range c.node.Children(string(parent), 0) {
-			if !yield(ID(id), c.decode(c.node.Get(id))) {
+			if !yield(ID(id), c.decode(c.node.Peek(id))) {
 				return
 			}
 		}
@@ -113,7 +114,7 @@ func (c items[T]) children(parent ID) iter.Seq2[ID, T] {
 
 func (c items[T]) all() iter.Seq2[ID, T] {
 	return func(yield func(ID, T) bool) {
-		for id, n := range c.node.All() {
+		for id, n := range c.node.PeekAll() {
 			if !yield(ID(id), c.decode(n)) {
 				return
 			}
@@ -158,7 +159,7 @@ func (l List[T]) All() iter.Seq2[ID, T] { return l.all() }
 // At returns the item at an index. The ID is "" if the index is out of range.
 func (l List[T]) At(index int) (id ID, v T) {
 	for id := range l.node.From(index) {
-		return ID(id), l.decode(l.node.Get(id))
+		return ID(id), l.decode(l.node.Peek(id))
 	}
 	return "", v
 }

@@ -34,6 +34,19 @@ func (d *Doc) Follow(ctx context.Context, f func(Step)) error {
 	if f == nil {
 		return fmt.Errorf("follow %s: the function is nil", d.id)
 	}
+	return d.FollowPacked(ctx, func(s Step) {
+		if s.Whole {
+			s.Deltas = crdt.Unpack(s.Deltas)
+		}
+		f(s)
+	})
+}
+
+// FollowPacked is Follow for large documents: a whole step has the deltas of [crdt.Doc.PackedContent].
+func (d *Doc) FollowPacked(ctx context.Context, f func(Step)) error {
+	if f == nil {
+		return fmt.Errorf("follow %s: the function is nil", d.id)
+	}
 	if err := d.addFollower(ctx, &f); err != nil {
 		return fmt.Errorf("follow %s: %w", d.id, err)
 	}
@@ -98,7 +111,7 @@ func (s *state) track() Step {
 	s.core.Deltas()
 	version, _ := s.core.Version()
 	s.recorded = &Step{Version: version, Locked: s.core.Locked()}
-	return Step{Version: version, Locked: s.core.Locked(), Deltas: s.core.MarkedContent(), Whole: true}
+	return Step{Version: version, Locked: s.core.Locked(), Deltas: s.core.PackedContent(), Whole: true}
 }
 
 // record completes a step with the changes since the previous one, and queues it unless there are none. Edits must be

@@ -21,6 +21,10 @@ const (
 	tailFactor = 2
 	// tailSizeMin is the size in bytes up to which a tail never causes a snapshot. Applying it takes milliseconds.
 	tailSizeMin = 256 << 10
+	// commitCost is how many bytes of a snapshot each commit of the tail pays for while the document has followers: about
+	// the page that its own write has synced. tailCountMin is the number of commits up to which that rule does not apply.
+	commitCost   = 4 << 10
+	tailCountMin = 4 << 10
 	// evictCountMin is how many commits the tail must have for a snapshot at eviction. The tail's size times
 	// evictFactor must also exceed the snapshot's: a byte of the tail takes some twenty times as long to load as a byte
 	// of a snapshot.
@@ -35,9 +39,16 @@ type snapshotInfo struct {
 	size  uint64 // its own size in bytes
 }
 
-// outgrownBy reports whether a log of this size has outgrown the snapshot.
-func (s snapshotInfo) outgrownBy(size uint64) bool {
-	return size-s.log > max(tailSizeMin, tailFactor*s.size)
+// needsSnapshot reports whether the log outgrows its snapshot with these further commits.
+//
+// A small commit takes far longer to apply than its size suggests. A document with followers is open in an app, which
+// may be killed, and whose user then waits for the load. Its tail is therefore limited in commits too.
+func (s *state) needsSnapshot(added []block.Block) bool {
+	if size := s.tip.Size + store.SizeOf(added) - s.saved.log; size > max(tailSizeMin, tailFactor*s.saved.size) {
+		return true
+	}
+	count := s.tip.End + uint64(len(added)) - max(s.saved.count, s.tip.First)
+	return s.recorded != nil && count > max(tailCountMin, s.saved.size/commitCost)
 }
 
 // worthReplacing reports whether to take a new snapshot before the document leaves memory.

@@ -209,7 +209,7 @@ func (c *change) run(op operation, n attempt) (err error) {
 	if c.heads, err = s.core.Heads(); err != nil {
 		return err
 	}
-	if c.base != nil || s.saved.outgrownBy(s.tip.Size+store.SizeOf(c.commits())) {
+	if c.base != nil || s.needsSnapshot(c.commits()) {
 		c.snapshot, err = s.core.Snapshot()
 	}
 	return err

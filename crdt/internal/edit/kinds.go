@@ -41,10 +41,10 @@ func (tx *Tx) onlyChild(p *Path) bool {
 		return false
 	}
 	m, ok := tx.Have(p.Parent).(*state.Map)
-	if !ok || len(m.Children) == 0 {
+	if !ok || len(m.All()) == 0 {
 		return true
 	}
-	return len(m.Children) == 1 && m.Get(p.Name) != nil
+	return len(m.All()) == 1 && m.Get(p.Name) != nil
 }
 
 // Holds reports whether a map has a live child after the edits so far.

@@ -124,6 +124,9 @@ func (h *History) Count() int {
 
 // Number returns the number of a commit. A restored history is indexed on the first call.
 func (h *History) Number(id commit.ID) (n int, ok bool) {
+	if h.indexed == 0 && len(h.IDs) > 0 {
+		h.index = make(map[commit.ID]int, len(h.IDs))
+	}
 	for ; h.indexed < len(h.IDs); h.indexed++ {
 		if id := h.IDs[h.indexed]; id != (commit.ID{}) {
 			h.index[id] = h.indexed

@@ -72,11 +72,11 @@ func (t *Texts) HadMarks(o *state.Object) bool {
 }
 
 // Content is [state.State.Content] with the marks of each text.
-func (t *Texts) Content() []state.Delta {
+func (t *Texts) Content(p state.Packing) []state.Delta {
 	for _, x := range t.byText {
 		x.Pause()
 	}
-	return t.withMarks(t.doc.State.Content(), nil)
+	return t.withMarks(t.doc.State.Content(p), nil)
 }
 
 // Deltas is [state.State.Deltas] with the marks of each text, and with a delta for each text whose marks alone may have

@@ -23,10 +23,11 @@ func NewObject(parent *Object, n Name) *Object {
 	if n.Kind == commit.Register || n.Kind == commit.MultiRegister {
 		return newRegister(parent, n)
 	}
+	if n.Kind == commit.Map {
+		return newMap(parent, n)
+	}
 	o := &Object{Name: n, Parent: parent}
 	switch n.Kind {
-	case commit.Map:
-		o.Content = new(Map)
 	case commit.Text:
 		o.Content = new(Text)
 	case commit.List:

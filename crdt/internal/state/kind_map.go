@@ -11,24 +11,41 @@ import (
 // Map is the content of a Map. It has no state of its own: a child exists while it has any content. So if one
 // author edits a child that another removes concurrently, the child survives with that edit alone.
 type Map struct {
-	Children []*Object // in no order
-	index    *index    // of the children, or nil if they are few
-	alive    int       // the position at which Live has last found a child
-	weight   int       // of the root: see Overhead
+	children []*Object  // in no order
+	packed   *packedMap // takes their place until they are needed, or nil
+	index    *index     // of the children, or nil if they are few
+	alive    int        // the position at which Live has last found a child
+	weight   int        // of the root: see Overhead
+}
+
+// newMap allocates the object and its content at once.
+func newMap(parent *Object, n Name) *Object {
+	all := new(struct {
+		object  Object
+		content Map
+	})
+	all.object = Object{Name: n, Parent: parent, Content: &all.content}
+	return &all.object
+}
+
+// All returns the children, live or not, in no order. The caller must not change the slice.
+func (m *Map) All() []*Object {
+	m.unpack()
+	return m.children
 }
 
 func (m *Map) do(*Step, commit.Op) {}
 
 func (m *Map) clear(s *Step) {
-	for _, o := range m.Children {
+	for _, o := range m.All() {
 		o.clear(s)
 	}
 }
 
 // sweep drops the children that hold no state.
 func (m *Map) sweep() {
-	for at := len(m.Children) - 1; at >= 0; at-- {
-		o := m.Children[at]
+	for at := len(m.children) - 1; at >= 0; at-- {
+		o := m.children[at]
 		if below, ok := o.Content.(*Map); ok {
 			below.sweep()
 		}
@@ -40,14 +57,17 @@ func (m *Map) sweep() {
 
 // forget removes the child at a position, which has no children itself.
 func (m *Map) forget(at int) {
-	o := m.Children[at]
+	o := m.children[at]
 	o.weigh(-o.weight())
 	m.remove(at)
 }
 
 func (m *Map) Live() bool {
-	for i := range m.Children {
-		if at := (m.alive + i) % len(m.Children); m.Children[at].Live() {
+	if m.packed != nil {
+		return true
+	}
+	for i := range m.children {
+		if at := (m.alive + i) % len(m.children); m.children[at].Live() {
 			m.alive = at
 			return true
 		}
@@ -55,7 +75,7 @@ func (m *Map) Live() bool {
 	return false
 }
 
-func (m *Map) Spent() bool { return len(m.Children) == 0 }
+func (m *Map) Spent() bool { return m.packed == nil && len(m.children) == 0 }
 
 // child returns the child with this name, and creates it if necessary.
 func (m *Map) child(parent *Object, n Name) *Object {
@@ -70,8 +90,8 @@ func (m *Map) child(parent *Object, n Name) *Object {
 
 // Sorted returns the live children, by key and kind.
 func (m *Map) Sorted() []*Object {
-	var list []*Object
-	for _, o := range m.Children {
+	list := make([]*Object, 0, len(m.All()))
+	for _, o := range m.children {
 		if o.Live() {
 			list = append(list, o)
 		}
@@ -81,7 +101,7 @@ func (m *Map) Sorted() []*Object {
 }
 
 func (m *Map) View(h *history.History) any {
-	v := make(map[string]any, len(m.Children))
+	v := make(map[string]any, len(m.children))
 	for _, o := range m.Sorted() {
 		if _, ok := v[o.Name.Key]; !ok {
 			v[o.Name.Key] = o.Content.View(h)
@@ -113,8 +133,8 @@ func (m *Map) overhead() int { return 0 }
 
 // HasChild reports whether f accepts the name of any child, live or not. It begins with one that is likely to be live.
 func (m *Map) HasChild(f func(Name) bool) bool {
-	for i := range m.Children {
-		if f(m.Children[(m.alive+i)%len(m.Children)].Name) {
+	for i := range m.All() {
+		if f(m.children[(m.alive+i)%len(m.children)].Name) {
 			return true
 		}
 	}
@@ -122,14 +142,18 @@ func (m *Map) HasChild(f func(Name) bool) bool {
 }
 
 func (m *Map) addBlobs(found *Roots) {
-	for _, child := range m.Children {
+	for _, child := range m.All() {
 		child.Content.addBlobs(found)
 	}
 }
 
 func (m *Map) encode(w *writer) { w.mapping(m) }
 
-func (m *Map) decode(r *restorer, o *Object, depth int) { r.mapping(o, depth+1) }
+func (m *Map) decode(r *restorer, o *Object, depth int) {
+	if !r.packed(o, depth+1) {
+		r.mapping(o, depth+1)
+	}
+}
 
 func (m *Map) foldInto(to *Object, h *history.History) {
 	for _, child := range m.Sorted() {
@@ -154,7 +178,7 @@ func (m *Map) wasLive(f *Rollback, v Revision) bool {
 			return true
 		}
 	}
-	return !t.Cleared && slices.ContainsFunc(m.Children, func(o *Object) bool { return t.At(o.Name) == nil && o.Live() })
+	return !t.Cleared && slices.ContainsFunc(m.All(), func(o *Object) bool { return t.At(o.Name) == nil && o.Live() })
 }
 
 // The children of a map have deltas of their own.

@@ -65,13 +65,14 @@ func (x *index) delete(hole uint32) {
 
 // position returns the place of a child among the children, or -1.
 func (m *Map) position(n Name) int {
+	m.unpack()
 	x := m.index
 	if x == nil {
-		return slices.IndexFunc(m.Children, func(o *Object) bool { return o.Name.Kind == n.Kind && o.Name.Key == n.Key })
+		return slices.IndexFunc(m.children, func(o *Object) bool { return o.Name.Kind == n.Kind && o.Name.Key == n.Key })
 	}
 	hash := x.hash(n.Key)
 	for i := hash & x.mask(); x.slots[i].at != 0; i = (i + 1) & x.mask() {
-		if s := x.slots[i]; s.hash == hash && m.Children[s.at-1].Name == n {
+		if s := x.slots[i]; s.hash == hash && m.children[s.at-1].Name == n {
 			return int(s.at - 1)
 		}
 	}
@@ -81,15 +82,15 @@ func (m *Map) position(n Name) int {
 // Get returns the child with this name, or nil.
 func (m *Map) Get(n Name) *Object {
 	if at := m.position(n); at >= 0 {
-		return m.Children[at]
+		return m.children[at]
 	}
 	return nil
 }
 
 // add adds a child whose name is new.
 func (m *Map) add(o *Object) {
-	m.Children = append(m.Children, o)
-	x, n := m.index, len(m.Children)
+	m.children = append(m.children, o)
+	x, n := m.index, len(m.children)
 	if x == nil {
 		m.reindex()
 		return
@@ -103,12 +104,12 @@ func (m *Map) add(o *Object) {
 // reindex makes the index anew. Hashing all keys first lets the processor overlap the accesses to the table.
 func (m *Map) reindex() {
 	m.index = nil
-	if len(m.Children) <= scanMax {
+	if len(m.children) <= scanMax {
 		return
 	}
 	m.index = &index{seed: maphash.MakeSeed()}
-	slots := make([]slot, len(m.Children))
-	for i, o := range m.Children {
+	slots := make([]slot, len(m.children))
+	for i, o := range m.children {
 		slots[i] = slot{m.index.hash(o.Name.Key), uint32(i + 1)}
 	}
 	m.index.fill(slots, len(slots))
@@ -116,17 +117,17 @@ func (m *Map) reindex() {
 
 // remove removes the child at a position, which the last child then takes.
 func (m *Map) remove(at int) {
-	last := len(m.Children) - 1
+	last := len(m.children) - 1
 	if x := m.index; x != nil {
-		x.delete(x.slotOf(m.Children[at].Name.Key, at))
+		x.delete(x.slotOf(m.children[at].Name.Key, at))
 		if at != last {
-			x.slots[x.slotOf(m.Children[last].Name.Key, last)].at = uint32(at + 1)
+			x.slots[x.slotOf(m.children[last].Name.Key, last)].at = uint32(at + 1)
 		}
 	}
-	m.Children[at], m.Children[last] = m.Children[last], nil
-	m.Children = m.Children[:last]
-	if cap(m.Children) > scanMax*(last+1) {
-		m.Children = slices.Clone(m.Children)
+	m.children[at], m.children[last] = m.children[last], nil
+	m.children = m.children[:last]
+	if cap(m.children) > scanMax*(last+1) {
+		m.children = slices.Clone(m.children)
 		m.reindex()
 	}
 }

@@ -2,6 +2,7 @@ package state
 
 import (
 	"cmp"
+	"strings"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/pack"
@@ -24,7 +25,7 @@ type Name struct {
 
 // Compare orders names by key and kind.
 func (n Name) Compare(m Name) int {
-	return cmp.Or(cmp.Compare(n.Key, m.Key), cmp.Compare(n.Kind, m.Kind))
+	return cmp.Or(strings.Compare(n.Key, m.Key), cmp.Compare(n.Kind, m.Kind))
 }
 
 // NewRoot returns the root of an empty document.
@@ -98,7 +99,7 @@ func (o *Object) Descend(path []Name) *Object {
 func (o *Object) Walk(visit func(*Object)) {
 	visit(o)
 	if m, ok := o.Content.(*Map); ok {
-		for _, child := range m.Children {
+		for _, child := range m.All() {
 			child.Walk(visit)
 		}
 	}

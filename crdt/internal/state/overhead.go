@@ -9,7 +9,7 @@ const (
 )
 
 // Overhead returns about how many bytes the document's objects take in memory, besides their keys and values. Those
-// take no more than in the commits. It costs no time.
+// take no more than in the commits. Packed objects count in full, since any read may unpack them. It costs no time.
 func (st *State) Overhead() int { return st.Root.Content.(*Map).weight }
 
 // weight returns the overhead of the object without its children.

@@ -29,7 +29,7 @@ func (r *restorer) mapping(parent *Object, depth int) {
 	}
 	m, count := parent.Content.(*Map), r.Count(4)
 	defer m.reindex()
-	m.Children = make([]*Object, 0, min(count, r.Len()>>depth)) // nested counts must not claim the same bytes
+	m.children = make([]*Object, 0, min(count, r.Len()>>depth)) // nested counts must not claim the same bytes
 	last := Name{}
 	for range count {
 		n := Name{string(r.Sized()), commit.Kind(r.UpTo(int(LastKind)))}
@@ -43,17 +43,19 @@ func (r *restorer) mapping(parent *Object, depth int) {
 		o := NewObject(parent, n)
 		o.Made = r.dots(nil, nil)
 		o.Content.decode(r, o, depth)
-		m.Children = append(m.Children, o)
+		m.children = append(m.children, o)
 		o.weigh(o.weight())
 	}
 }
 
-func (r *restorer) value() string {
+func (r *restorer) value() string { return string(r.valueBytes()) }
+
+func (r *restorer) valueBytes() []byte {
 	v := r.Sized()
 	if r.Err() == nil && !commit.IsValue(v) && (!r.attachments || !commit.IsBlob(v)) {
 		r.Fail("invalid value %x", v)
 	}
-	return string(v)
+	return v
 }
 
 func (r *restorer) sequence(o *ordered) { o.seq.Read(r.Reader.Reader, &r.History.Graph) }

@@ -41,7 +41,7 @@ func (w *writer) dots(dots []Dot, also func(Dot)) {
 // kept reports whether the object holds state that a snapshot must keep.
 func (o *Object) kept() bool {
 	if m, ok := o.Content.(*Map); ok {
-		return len(o.Made) > 0 || slices.ContainsFunc(m.Children, (*Object).kept)
+		return len(o.Made) > 0 || m.packed != nil || slices.ContainsFunc(m.children, (*Object).kept)
 	}
 	return len(o.Made) > 0 || !o.Content.Spent()
 }
@@ -57,11 +57,15 @@ const largeMin = 1 << 10
 
 // mapping writes a map's objects in the order of their names.
 func (w *writer) mapping(m *Map) {
-	if len(m.Children) >= largeMin {
+	if m.packed != nil {
+		w.packed(m.packed.content)
+		return
+	}
+	if len(m.children) >= largeMin {
 		w.largeMapping(m)
 		return
 	}
-	list := slices.DeleteFunc(slices.Clone(m.Children), func(o *Object) bool { return !o.kept() })
+	list := slices.DeleteFunc(slices.Clone(m.children), func(o *Object) bool { return !o.kept() })
 	slices.SortFunc(list, func(a, b *Object) int { return a.Name.Compare(b.Name) })
 	w.Uint(len(list))
 	for _, o := range list {
@@ -73,8 +77,8 @@ func (w *writer) mapping(m *Map) {
 func (w *writer) largeMapping(m *Map) {
 	before, shared := w.Data, ""
 	w.Data = make([]byte, 0, m.sizeHint())
-	records := make([]record, 0, len(m.Children))
-	for _, o := range m.Children {
+	records := make([]record, 0, len(m.children))
+	for _, o := range m.children {
 		if !o.kept() {
 			continue
 		}
@@ -93,13 +97,18 @@ func (w *writer) largeMapping(m *Map) {
 	}
 }
 
-// sizeHint returns about the size of the children's encoding, if they are registers.
+// sizeHint returns about the size of the children's encoding, if they are registers or maps of those.
 func (m *Map) sizeHint() (size int) {
 	const numbers = 9 // bytes of lengths, counts, the kind and a commit
-	for _, o := range m.Children {
+	if m.packed != nil {
+		return len(m.packed.content)
+	}
+	for _, o := range m.children {
 		size += len(o.Name.Key) + numbers
 		if r, ok := o.Content.(*Register); ok && r.Live() {
 			size += len(r.Dots[0].Value)
+		} else if below, ok := o.Content.(*Map); ok {
+			size += below.sizeHint()
 		}
 	}
 	return size

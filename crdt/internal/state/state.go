@@ -94,7 +94,7 @@ func (st *State) touchBelow(o *Object) {
 		st.touched = append(st.touched, m)
 	}
 	if m, ok := o.Content.(*Map); ok {
-		for _, child := range m.Children {
+		for _, child := range m.All() {
 			st.touchBelow(child)
 		}
 	}

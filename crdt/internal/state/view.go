@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/internal/base/docitem"
 )
 
 // View returns the objects as plain values.
@@ -38,22 +39,41 @@ func (st *State) Object(kind commit.Kind, path []string) *Object {
 	return o
 }
 
+// Packing says which maps Content describes by a single delta, whose New is a [Packed].
+type Packing int
+
+// The packings.
+const (
+	PackNothing Packing = iota
+	PackItems           // the items of collections, if they have the shape for it
+)
+
 // Content returns the deltas that turn an empty document into this one, in the order of Deltas.
-func (st *State) Content() []Delta {
-	var deltas []Delta
-	var add func(o *Object, path []string)
-	add = func(o *Object, path []string) {
-		for _, child := range o.Content.(*Map).Sorted() {
-			x := Delta{Path: append(slices.Clip(path), child.Name.Key), Kind: child.Name.Kind, Change: Made}
-			child.Content.describe(st.history, &x)
-			if child.Name.Kind == commit.Map {
-				add(child, x.Path)
-			}
-			deltas = append(deltas, x)
+func (st *State) Content(p Packing) []Delta { return st.appendContent(nil, st.Root, nil, p) }
+
+// appendContent appends the deltas below the map at a path.
+func (st *State) appendContent(deltas []Delta, o *Object, path []string, p Packing) []Delta {
+	children := o.Children()
+	packs := p == PackItems && docitem.HoldsItems(o.Name.Key)
+	deltas = slices.Grow(deltas, len(children))
+
+	var due *Object // a map, whose content follows the other kinds under its key
+	for i, child := range children {
+		x := Delta{Path: slices.Concat(path, []string{child.Name.Key}), Kind: child.Name.Kind, Change: Made}
+		child.Content.describe(st.history, &x)
+		if m, ok := child.Content.(*Map); ok && packs && m.isPackable() {
+			x.New = m.pack()
+		} else if ok {
+			due = child
+		}
+		deltas = append(deltas, x)
+
+		endsKey := i+1 == len(children) || children[i+1].Name.Key != child.Name.Key
+		if due != nil && endsKey {
+			deltas = st.appendContent(deltas, due, x.Path, p)
+			due = nil
 		}
 	}
-	add(st.Root, nil)
-	slices.SortFunc(deltas, Delta.Compare)
 	return deltas
 }
 

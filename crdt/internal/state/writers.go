@@ -10,7 +10,7 @@ func (o *Object) AppendWriters(commits []int) []int {
 }
 
 func (m *Map) appendWriters(commits []int) []int {
-	for _, child := range m.Children {
+	for _, child := range m.All() {
 		commits = child.AppendWriters(commits)
 	}
 	return commits

@@ -96,7 +96,7 @@ func (t *WriteSet) Names(a, b *Object) []Name {
 		all = make(map[Name]*WriteSet)
 		for _, o := range []*Object{a, b} {
 			if o != nil {
-				for _, child := range o.Content.(*Map).Children {
+				for _, child := range o.Content.(*Map).All() {
 					all[child.Name] = nil
 				}
 			}

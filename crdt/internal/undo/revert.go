@@ -75,7 +75,7 @@ func (u *Undoer) oldestCrossedUndo(o *state.Object) int {
 	oldest := h.Graph.Len()
 	switch c := o.Content.(type) {
 	case *state.Map:
-		for _, child := range c.Children {
+		for _, child := range c.All() {
 			oldest = min(oldest, u.oldestCrossedUndo(child))
 		}
 	case *state.Register:

@@ -36,9 +36,13 @@ func (n *Node) apply(of Type, deltas []crdt.Delta, depth int) *Node {
 		for end < len(deltas) && deltas[end].Path[depth] == key {
 			end++
 		}
-		changes, deltas = n.applyKey(changes, key, deltas[:end], depth), deltas[end:]
+		changes, deltas = n.applyKey(of, changes, key, deltas[:end], depth), deltas[end:]
 	}
+	return n.withChanges(of, changes)
+}
 
+// withChanges returns a map with other children, which are sorted.
+func (n *Node) withChanges(of Type, changes []ranked.Difference[name, *Node]) *Node {
 	// An empty map is built in one pass, since the changes are sorted. Any other shares its unchanged children.
 	m := &Node{kind: commit.Map, children: n.below()}
 	if m.children.Len() == 0 {
@@ -56,7 +60,7 @@ func (n *Node) apply(of Type, deltas []crdt.Delta, depth int) *Node {
 
 	// Update the derived state: the order of a collection's items, or the union of a list and a tree.
 	if of != Absent {
-		var ids []string
+		ids := make([]string, 0, len(changes))
 		for _, c := range changes {
 			if c.Key.kind == commit.Map {
 				ids = append(ids, c.Key.key)
@@ -74,7 +78,7 @@ func (n *Node) apply(of Type, deltas []crdt.Delta, depth int) *Node {
 }
 
 // applyKey appends the new children under one key, by kind. The key's own deltas precede those below it.
-func (n *Node) applyKey(changes []ranked.Difference[name, *Node], key string, deltas []crdt.Delta, depth int) []ranked.Difference[name, *Node] {
+func (n *Node) applyKey(of Type, changes []ranked.Difference[name, *Node], key string, deltas []crdt.Delta, depth int) []ranked.Difference[name, *Node] {
 	if isMarksKey(key) {
 		return changes
 	}
@@ -94,7 +98,9 @@ func (n *Node) applyKey(changes []ranked.Difference[name, *Node], key string, de
 		if isMap {
 			exists = own[0].Change != crdt.Removed
 		}
-		if exists {
+		if content, ok := deltas[0].New.(crdt.Packed); ok && isMap {
+			m = newPacked(of, key, content)
+		} else if exists {
 			m = old.apply(collectionType(key), below, depth+1)
 		}
 		changes = append(changes, ranked.Difference[name, *Node]{Key: at, New: m})

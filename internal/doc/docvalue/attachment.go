@@ -32,7 +32,7 @@ func (n *Node) eachAttachment(yield func(commit.Blob) bool) bool {
 			return false
 		}
 	}
-	for _, child := range n.All() {
+	for _, child := range n.PeekAll() {
 		if !child.eachAttachment(yield) {
 			return false
 		}
@@ -131,7 +131,7 @@ func (k keyring) completeMap(path []string, base, draft *Node) (*Node, error) {
 			return nil, err
 		}
 		if child != d.New {
-			result = &Node{kind: commit.Map, children: result.children.Put(d.Key, child), index: draft.index}
+			result = &Node{kind: commit.Map, children: result.below().Put(d.Key, child), index: draft.index}
 		}
 	}
 	if result != draft && draft.union != nil {

@@ -1,9 +1,9 @@
 package docvalue
 
 import (
-	"cmp"
 	"iter"
 	"slices"
+	"strings"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/internal/base/docitem"
@@ -28,7 +28,7 @@ type index struct {
 
 type itemID string
 
-func (a itemID) Compare(b itemID) int { return cmp.Compare(a, b) }
+func (a itemID) Compare(b itemID) int { return strings.Compare(string(a), string(b)) }
 
 // A place is where an item is. The parent of the top level is "".
 type place struct {
@@ -47,10 +47,13 @@ func (p place) stored() *docitem.Place {
 }
 
 func (p place) Compare(o place) int {
-	if c := cmp.Compare(p.parent, o.parent); c != 0 {
+	if c := strings.Compare(p.parent, o.parent); c != 0 {
 		return c
 	}
-	return cmp.Or(slices.Compare(p.key, o.key), cmp.Compare(p.id, o.id))
+	if c := slices.Compare(p.key, o.key); c != 0 {
+		return c
+	}
+	return strings.Compare(p.id, o.id)
 }
 
 // isTree reports whether the items may have parents.
@@ -113,8 +116,39 @@ func (x *index) set(id string, p *place) {
 	}
 }
 
+// setAll is set for many items. It fills an empty index in one pass if the IDs ascend, as they do when a document is loaded.
+func (x *index) setAll(ids []string, places []*place) {
+	inOnePass := x.places.Len() == 0
+	for i := 1; i < len(ids) && inOnePass; i++ {
+		inOnePass = ids[i-1] < ids[i]
+	}
+	if !inOnePass {
+		for i, id := range ids {
+			x.set(id, places[i])
+		}
+		return
+	}
+
+	places = slices.DeleteFunc(places, func(p *place) bool { return p == nil })
+	x.places = ranked.Sorted(len(places), func(i int) (itemID, *place) { return itemID(places[i].id), places[i] })
+	slices.SortFunc(places, func(a, b *place) int { return a.Compare(*b) })
+	x.order = ranked.Sorted(len(places), func(i int) (place, struct{}) { return *places[i], struct{}{} })
+}
+
 func (x *index) isLive(items *Node, id string) bool {
-	return items.register(id, liveKey) != nil && (id != "" || x.of == Map)
+	_, live := x.storedMove(items, id)
+	return live
+}
+
+// storedMove returns the value of a live item's register for its move.
+func (x *index) storedMove(items *Node, id string) (v any, live bool) {
+	item := items.child(name{id, commit.Map})
+	_, live = item.field(liveKey)
+	if !live || (id == "" && x.of != Map) {
+		return nil, false
+	}
+	v, _ = item.field(placeKey)
+	return v, true
 }
 
 // register returns a register of an item, given the map of items.
@@ -124,10 +158,11 @@ func (n *Node) register(id, key string) *Node {
 
 // moveOf returns an item's latest move, or nil unless the item is live.
 func (x *index) moveOf(items *Node, id string) *docitem.Move {
-	if !x.isLive(items, id) {
+	v, live := x.storedMove(items, id)
+	if !live {
 		return nil
 	}
-	m, _ := docitem.ParseMove(items.register(id, placeKey).Scalar())
+	m, _ := docitem.ParseMove(v)
 	return &m
 }
 
@@ -136,30 +171,36 @@ func (x *index) moveOf(items *Node, id string) *docitem.Move {
 func (x *index) update(old, items *Node, ids ...string) *index {
 	next := *x
 	var moved []string
+	placed, places := make([]string, 0, len(ids)), make([]*place, 0, len(ids))
 	for _, id := range ids {
 		// An edit of an item's value alone leaves the order as it is.
-		if x.isLive(old, id) == x.isLive(items, id) && old.register(id, placeKey) == items.register(id, placeKey) {
+		was, wasLive := x.storedMove(old, id)
+		is, live := x.storedMove(items, id)
+		if live == wasLive && equalScalars(was, is) {
 			continue
 		}
 
-		m := x.moveOf(items, id)
-		if m != nil {
+		m, _ := docitem.ParseMove(is)
+		if live {
 			next.clock = max(next.clock, m.Clock)
 			next.nested = next.nested || (x.of == List && m.To.Parent != "")
 		}
 
 		// A list or map places each item by itself. In a tree the places depend on each other, so resolve does that.
+		var p *place
 		switch {
 		case next.isTree():
 			moved = append(moved, id)
-		case m == nil:
-			next.set(id, nil)
+			continue
+		case !live:
 		case x.of == List:
-			next.set(id, placeOf(id, docitem.Place{Digits: m.To.Digits}))
+			p = placeOf(id, docitem.Place{Digits: m.To.Digits})
 		default:
-			next.set(id, &place{id: id})
+			p = &place{id: id}
 		}
+		placed, places = append(placed, id), append(places, p)
 	}
+	next.setAll(placed, places)
 
 	if len(moved) > 0 {
 		next.resolve(items, moved)

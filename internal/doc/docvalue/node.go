@@ -2,6 +2,7 @@
 // and are deleted as a whole. Versions of a tree share all unchanged nodes.
 //
 //	apply.go       follows the document: a tree and its deltas give the next tree
+//	packed.go      leaves the items of a loaded collection encoded until they are needed
 //	collection.go  lists, trees and maps of items; index.go and resolve.go order them, by the keys of position.go
 //	sequential.go  trees that are edited as lists; union.go reads a value that was created in two layouts
 //	elements.go    lists that stand for Go's slices and arrays; match.go finds their items again
@@ -26,6 +27,7 @@ import (
 	"iter"
 	"math"
 	"slices"
+	"strings"
 	"unicode/utf8"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
@@ -72,7 +74,7 @@ const (
 // Node is an immutable value. Nil is the absent value, and all methods accept it.
 type Node struct {
 	kind     commit.Kind // 0 if invalid
-	value    any         // a scalar, a counter's int64, an array's []any, a rope, or the error of an invalid node
+	value    any         // a scalar, a counter's int64, an array's []any, a rope, a *packedItem, or the error of an invalid node
 	children ranked.Map[name, *Node]
 	index    *index   // of the map that holds a collection's items
 	union    *Node    // of a map with the items of a list and of a tree: both together
@@ -88,7 +90,7 @@ type name struct {
 }
 
 func (n name) Compare(o name) int {
-	if c := cmp.Compare(n.key, o.key); c != 0 {
+	if c := strings.Compare(n.key, o.key); c != 0 {
 		return c
 	}
 	return cmp.Compare(n.kind, o.kind)
@@ -200,7 +202,10 @@ func (n *Node) Scalar() any {
 func (n *Node) Get(key string) *Node { return n.counted(key, n.stored(key)) }
 
 // stored is Get without the correction of a converted counter: see counter.go.
-func (n *Node) stored(key string) *Node {
+func (n *Node) stored(key string) *Node { return n.storedBy((*Node).opened, key) }
+
+// storedBy is stored with a choice of how to open an item.
+func (n *Node) storedBy(open func(item *Node) *Node, key string) *Node {
 	items := n.items()
 	if items == nil || n.isPlain(key) {
 		return n.shown(key, n.first(key))
@@ -210,7 +215,7 @@ func (n *Node) stored(key string) *Node {
 	}
 
 	// A live item without a value reads as its list's zero value, or else as null.
-	item := items.child(name{key, commit.Map})
+	item := open(items.child(name{key, commit.Map}))
 	if v := item.first(valueKey); v != nil {
 		return item.shown(valueKey, v)
 	}
@@ -231,11 +236,14 @@ func (n *Node) Find(path ...string) (v *Node, keys []string) {
 }
 
 // All yields an object's keys or a collection's IDs with their values, in order. In a tree, parents precede children.
-func (n *Node) All() iter.Seq2[string, *Node] {
+func (n *Node) All() iter.Seq2[string, *Node] { return n.allBy(n.Get) }
+
+// allBy is All with a choice of how to read an item.
+func (n *Node) allBy(get func(id string) *Node) iter.Seq2[string, *Node] {
 	return func(yield func(string, *Node) bool) {
 		if n.items() != nil {
 			for id := range n.ids() {
-				if !yield(id, n.Get(id)) {
+				if !yield(id, get(id)) {
 					return
 				}
 			}
@@ -294,7 +302,7 @@ func (n *Node) Carry(key string, from *Node) *Node {
 
 func (n *Node) below() (children ranked.Map[name, *Node]) {
 	if n != nil {
-		children = n.children
+		children = n.opened().children
 	}
 	return children
 }
@@ -349,6 +357,10 @@ func Equal(a, b *Node) bool {
 	case a.Type() == Array:
 		return slices.EqualFunc(a.Values(), b.Values(), equalScalars)
 	}
+	if p, q := a.packed(), b.packed(); p != nil && q != nil && p.content == q.content {
+		return true
+	}
+	a, b = a.peeked(), b.peeked()
 	for d := range ranked.Diff(a.children, b.children) {
 		if !Equal(d.Old, d.New) {
 			return false

@@ -87,7 +87,7 @@ func (d *differ) value(path []string, old, new *Node) {
 }
 
 func changedKeys(old, new *Node) (keys []string) {
-	for c := range ranked.Diff(old.children, new.children) {
+	for c := range ranked.Diff(old.below(), new.below()) {
 		keys = append(keys, c.Key.key)
 	}
 	return slices.Compact(keys)

@@ -43,7 +43,7 @@ const (
 func (p position) sortKey(id string) position {
 	h := fnv.New32a()
 	h.Write([]byte(id))
-	return append(slices.Clip(p), int64(h.Sum32()))
+	return slices.Concat(p, position{int64(h.Sum32())})
 }
 
 // between returns a position whose sort keys all lie between two others. Nil stands for either end.

@@ -40,13 +40,13 @@ func (x *index) resolve(items *Node, changed []string) {
 		r.move(id).To.Parent = ""
 	}
 
-	for _, id := range r.ids {
+	places := make([]*place, len(r.ids))
+	for i, id := range r.ids {
 		if m := r.move(id); m != nil {
-			x.set(id, placeOf(id, m.To))
-		} else {
-			x.set(id, nil)
+			places[i] = placeOf(id, m.To)
 		}
 	}
+	x.setAll(r.ids, places)
 }
 
 // addChildren adds the items that lose their parent if an item is gone, or regain it if the item is back.

@@ -192,7 +192,7 @@ func (w writer) write(key string, base, draft, now *Node) error {
 		// A map exists only through its children, unless Make keeps it.
 		below := w.below(key)
 		newCollection := base == nil && below.holdsItems()
-		newlyEmpty := draft.children.Len() == 0 && (base == nil || base.children.Len() > 0)
+		newlyEmpty := draft.below().Len() == 0 && (base == nil || base.below().Len() > 0)
 		if newCollection || newlyEmpty {
 			below.keys.Make()
 		}

@@ -105,7 +105,7 @@ func Open(ctx context.Context, doc *replica.Doc, author commit.Author) (*Doc, er
 	d := &Doc{doc: doc, tag: docvalue.TagOf(author), stop: stop, done: make(chan struct{}), changed: first}
 	go func() {
 		defer close(d.done)
-		d.err = doc.Follow(following, d.add)
+		d.err = doc.FollowPacked(following, d.add)
 		if following.Err() != nil {
 			d.err = replica.ErrClosed
 		}
@@ -215,7 +215,7 @@ func (d *Doc) find(ctx context.Context, version string) (s State, number int, er
 	if err != nil {
 		return s, 0, explain(err)
 	}
-	s = State{Version: version, Root: docvalue.Apply(nil, past.MarkedContent()), heads: heads}
+	s = State{Version: version, Root: docvalue.Apply(nil, past.PackedContent()), heads: heads}
 
 	d.mu.Lock()
 	defer d.mu.Unlock()
