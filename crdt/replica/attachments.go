@@ -52,10 +52,16 @@ func (r *Replica) OnAttachments(f func(AttachmentChange)) {
 	if r.alive() != nil {
 		return
 	}
+	r.watchAttachments(f)
+}
+
+// watchAttachments passes the store's changes to f, which may be nil, and then to the keeper, whose fetches rely on f.
+func (r *Replica) watchAttachments(f func(AttachmentChange)) {
 	r.store.OnAttachments(func(c store.AttachmentChange) {
 		if f != nil {
 			f(AttachmentChange(c))
 		}
+		r.keeperServer.NoteAttachments(c)
 	})
 }
 

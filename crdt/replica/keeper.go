@@ -61,6 +61,9 @@ func (r *Replica) openKeeping(ctx context.Context) (err error) {
 		return err
 	}
 	r.keeperServer, err = keeper.OpenServer(ctx, device, policy, view[keeper.Copy]{r}, r.store)
+	if err == nil {
+		r.watchAttachments(nil)
+	}
 	return err
 }
 

@@ -90,6 +90,7 @@ func OpenLedger(ctx context.Context, store ds.Batching, p Policy) (*Ledger, erro
 	return l, each(ctx, store, attachmentsPrefix, func(doc commit.ID, last string, size int64) {
 		if root, err := cid.Decode(last); err == nil && l.accounts[doc] != nil {
 			l.accounts[doc].attachments[root] = size
+			l.accounts[doc].attached += size
 			l.add(l.accounts[doc].owner, size)
 		}
 	})
@@ -176,6 +177,7 @@ func (l *Ledger) reserve(doc commit.ID, root cid.Cid, size int64, held bool) (ch
 		return 0, s
 	}
 	a.attachments[root] = charge
+	a.attached += charge
 	return charge, OK
 }
 
@@ -188,6 +190,7 @@ func (l *Ledger) Release(ctx context.Context, doc commit.ID, roots []cid.Cid) er
 		l.mu.Lock()
 		if a := l.accounts[doc]; a != nil {
 			l.add(a.owner, -a.attachments[root])
+			a.attached -= a.attachments[root]
 			delete(a.attachments, root)
 		}
 		l.mu.Unlock()

@@ -61,6 +61,7 @@ type account struct {
 	history     int64             // bytes of the commits
 	base        int64             // bytes of the state at the horizon
 	attachments map[cid.Cid]int64 // bytes charged
+	attached    int64             // their sum
 	refused     map[claim]int64   // bytes that did not fit
 }
 
@@ -129,18 +130,15 @@ func (l *Ledger) describe(doc commit.ID, a *account) Account {
 	out.Attachments = a.size() - out.History
 	out.Status = l.room(a.owner, EntrySize, cid.Undef)
 	for c, size := range a.refused {
-		out.Status = cmp.Or(out.Status, l.room(a.owner, size, c.root))
+		if out.Status != OK {
+			break
+		}
+		out.Status = l.room(a.owner, size, c.root)
 	}
 	return out
 }
 
-func (a *account) size() int64 {
-	size := a.history + a.base
-	for _, x := range a.attachments {
-		size += x
-	}
-	return size
-}
+func (a *account) size() int64 { return a.history + a.base + a.attached }
 
 // Room returns OK if an owner may store size more bytes of commits, and otherwise the reason.
 func (l *Ledger) Room(owner commit.Author, size int64) Status {

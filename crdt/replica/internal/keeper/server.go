@@ -44,7 +44,7 @@ type Library interface {
 }
 
 // Server is a device as a keeper. It is safe for concurrent use. Its locks are taken in the order accounts, a
-// document's, mu; so Charge, Measured and TendSoon may be called under a document's lock.
+// document's, mu; so Charge, Measured, NoteAttachments and TendSoon may be called under a document's lock.
 type Server struct {
 	o        Options
 	self     commit.Author
@@ -58,7 +58,7 @@ type Server struct {
 	mu         sync.Mutex        // guards the following
 	due        map[Copy]struct{} // kept documents that tend must look at
 	unfinished map[Copy]struct{} // those with attachments to fetch or release
-	fetching   map[Copy]*fetching
+	backlogs   map[commit.ID]*backlog
 	fetches    map[commit.Author]int // running, by owner
 	requests   map[peer.ID]int       // being answered
 	arrived    bool                  // a peer has connected since Run last looked
@@ -73,7 +73,7 @@ func OpenServer(ctx context.Context, o Options, p keep.Policy, docs Library, log
 	k := &Server{
 		o: o, self: commit.AuthorOf(o.Key), docs: docs, store: logs, ledger: ledger,
 		accounts: lock.New(), wake: make(chan struct{}, 1),
-		due: make(map[Copy]struct{}), unfinished: make(map[Copy]struct{}), fetching: make(map[Copy]*fetching),
+		due: make(map[Copy]struct{}), unfinished: make(map[Copy]struct{}), backlogs: make(map[commit.ID]*backlog),
 		fetches: make(map[commit.Author]int), requests: make(map[peer.ID]int),
 	}
 	for _, a := range ledger.Accounts() {
@@ -136,7 +136,7 @@ func (k *Server) takeDue(ticked bool) map[Copy]struct{} {
 	if ticked || k.arrived {
 		for d := range k.unfinished {
 			due[d] = struct{}{}
-			k.fetchingOf(d).retry = time.Now()
+			k.backlogOf(d).retry = time.Now()
 		}
 	}
 	k.due, k.arrived = make(map[Copy]struct{}), false
@@ -172,7 +172,7 @@ func (k *Server) resume(ctx context.Context) {
 		if !l.Has(d.ID()) && len(l.Policy().Owners) > 0 {
 			_ = d.Read(ctx, func(*crdt.Doc, store.Tip) {}) // loading it leads to TendSoon if it has the grant; damage is logged
 		} else if l.Has(d.ID()) && k.o.Attachments != nil {
-			if roots, err := k.releaseAttachments(ctx, d); err != nil || len(k.lacking(ctx, d, roots)) > 0 {
+			if pending, err := k.reviewAttachments(ctx, d); err != nil || pending {
 				k.TendSoon(d)
 			}
 		}
@@ -192,13 +192,23 @@ func (k *Server) tend(ctx context.Context, d Copy, tasks *sync.WaitGroup) error 
 	if err != nil || !kept || k.o.Attachments == nil {
 		return err
 	}
-	roots, err := k.releaseAttachments(ctx, d)
-	if err != nil {
+	if _, err := k.reviewAttachments(ctx, d); err != nil {
 		return err
 	}
 	attended := slices.ContainsFunc(devices, func(m crdt.Device) bool { return redial.Connected(k.o.Host, roster.Peer(m.Card.Device)) })
-	for _, root := range k.claimFetches(d, a.Owner, k.lacking(ctx, d, roots), attended) {
-		tasks.Go(func() { k.endFetch(d, a.Owner, root, k.fetch(ctx, d, root)) })
+	for ctx.Err() == nil {
+		root, ok := k.claimFetch(d, a.Owner, attended)
+		if !ok {
+			break
+		}
+		if slices.ContainsFunc(k.lacking(ctx, d, root), isPending) {
+			tasks.Go(func() {
+				k.endFetch(ctx, d, a.Owner, root, k.fetch(ctx, d, root))
+				k.noteProgress(d)
+			})
+		} else {
+			k.endFetch(ctx, d, a.Owner, root, nil) // it is complete, or has no room
+		}
 	}
 	return nil
 }

@@ -87,7 +87,7 @@ func (k *Server) Prune(ctx context.Context) {
 	}
 	defer k.accounts.Unlock()
 	k.mu.Lock()
-	maps.DeleteFunc(k.fetching, func(d Copy, _ *fetching) bool { return forgotten(d) })
+	maps.DeleteFunc(k.backlogs, func(id commit.ID, _ *backlog) bool { return !k.ledger.Has(id) })
 	k.mu.Unlock()
 	var err error
 	for _, a := range k.ledger.Accounts() {

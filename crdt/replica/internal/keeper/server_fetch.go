@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"math"
 	"slices"
 	"time"
 
@@ -24,45 +26,54 @@ const (
 	fetchTurn = 2 * time.Minute
 )
 
-// fetchAttempt is the latest fetch of an incomplete attachment.
-type fetchAttempt struct {
-	state fetchState
-	began time.Time
-}
-
-type fetchState int
-
-const (
-	fetchRunning fetchState = iota
-	fetchEnded              // worth repeating when a member is there
-	fetchFailed             // repeated only after a member has heard of the failure
-)
-
-// fetching is the progress of one document's attachments.
-type fetching struct {
-	attempts map[cid.Cid]*fetchAttempt
-	retry    time.Time     // attempts that ended before it are repeated
-	progress chan struct{} // closed when an attempt ends; nil without a waiter
-}
-
-// fetchingOf returns a document's entry, which it adds if necessary. mu is held.
-func (k *Server) fetchingOf(d Copy) *fetching {
-	if k.fetching[d] == nil {
-		k.fetching[d] = new(fetching)
+// backlogOf returns a document's backlog, which it adds if necessary. mu is held.
+func (k *Server) backlogOf(d Copy) *backlog {
+	if k.backlogs[d.ID()] == nil {
+		k.backlogs[d.ID()] = newBacklog()
 	}
-	return k.fetching[d]
+	return k.backlogs[d.ID()]
+}
+
+// NoteAttachments must be called for each change of the store, before its commits count as stored.
+func (k *Server) NoteAttachments(c store.AttachmentChange) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	switch b := k.backlogs[c.Doc]; {
+	case k.o.Attachments == nil:
+	case b == nil: // a first audit finds them
+	case c.Replace:
+		b.keepOnly(c.Roots, time.Now())
+	default:
+		for _, root := range c.Roots {
+			b.add(root)
+		}
+	}
 }
 
 // Lacks returns the attachments of a kept document that are incomplete.
 func (k *Server) Lacks(ctx context.Context, d Copy) ([]keep.Lack, error) {
+	return k.lacksUpTo(ctx, d, math.MaxInt)
+}
+
+func (k *Server) lacksUpTo(ctx context.Context, d Copy, most int) (lacks []keep.Lack, err error) {
 	if k.o.Attachments == nil {
 		return nil, nil
 	}
-	roots, err := d.Attachments(ctx)
-	return k.lacking(ctx, d, roots), err
+	k.mu.Lock()
+	b := k.backlogOf(d)
+	roots, audited := slices.Collect(maps.Keys(b.attempts)), b.isAudited()
+	k.mu.Unlock()
+	if !audited {
+		roots, err = d.Attachments(ctx)
+	}
+
+	for i := 0; i < len(roots) && len(lacks) < most; i++ {
+		lacks = append(lacks, k.lacking(ctx, d, roots[i])...)
+	}
+	return lacks, err
 }
 
-func (k *Server) lacking(ctx context.Context, d Copy, roots []cid.Cid) []keep.Lack {
+func (k *Server) lacking(ctx context.Context, d Copy, roots ...cid.Cid) []keep.Lack {
 	held := make(map[cid.Cid]bool)
 	for _, root := range roots {
 		held[root] = k.o.Attachments.Holds(ctx, root)
@@ -70,62 +81,71 @@ func (k *Server) lacking(ctx context.Context, d Copy, roots []cid.Cid) []keep.La
 	return k.ledger.Lacks(d.ID(), roots, held)
 }
 
-// releaseAttachments refunds the attachments that the document no longer lists, and returns the others.
-func (k *Server) releaseAttachments(ctx context.Context, d Copy) ([]cid.Cid, error) {
-	sweeping, err := k.store.Unswept(ctx)
-	if err != nil {
-		return nil, err
-	}
-	if slices.Contains(sweeping, d.ID()) { // a compaction releases attachments only at the end of its sweep
-		k.mu.Lock()
-		k.unfinished[d] = struct{}{}
-		k.mu.Unlock()
-	}
-	roots, err := d.Attachments(ctx)
-	if err != nil {
-		return nil, err
-	}
-	return roots, k.ledger.Release(ctx, d.ID(), roots)
-}
+func isPending(x keep.Lack) bool { return x.Status == keep.Pending }
 
-// claimFetches returns the attachments to fetch now, and counts them as running. Each is tried once in any case,
-// since its blocks may be here already, and again only while a member is connected.
-func (k *Server) claimFetches(d Copy, owner commit.Author, lacks []keep.Lack, attended bool) (roots []cid.Cid) {
+// reviewAttachments makes an audit if one is due, and reports whether any attachment may be incomplete.
+func (k *Server) reviewAttachments(ctx context.Context, d Copy) (pending bool, _ error) {
+	sweeping, err := k.store.Unswept(ctx) // a compaction releases attachments only at the end of its sweep
+	if err != nil {
+		return false, err
+	}
+	if err := k.audit(ctx, d); err != nil {
+		return false, err
+	}
+
 	k.mu.Lock()
 	defer k.mu.Unlock()
-
-	// The attempts are collected anew, which forgets those for attachments that are no longer lacking.
-	attempts := make(map[cid.Cid]*fetchAttempt)
-	began := func(root cid.Cid) (t time.Time) {
-		if a := attempts[root]; a != nil {
-			t = a.began
-		}
-		return t
-	}
-	for _, x := range lacks {
-		a := k.fetchingOf(d).attempts[x.Root]
-		if a != nil {
-			attempts[x.Root] = a
-		}
-		again := a != nil && a.state == fetchEnded && attended && a.began.Before(k.fetchingOf(d).retry)
-		if x.Status == keep.Pending && (a == nil || again) {
-			roots = append(roots, x.Root)
-		}
-	}
-
-	// Attachments that were never tried go first, then those tried longest ago, as far as the owner has free slots.
-	slices.SortStableFunc(roots, func(a, b cid.Cid) int { return began(a).Compare(began(b)) })
-	roots = roots[:min(len(roots), FetchesMax-k.fetches[owner])]
-	for _, root := range roots {
-		attempts[root] = &fetchAttempt{fetchRunning, time.Now()}
-		k.fetches[owner]++
-	}
-
-	k.fetchingOf(d).attempts = attempts
-	if len(lacks) > 0 {
+	pending = len(k.backlogOf(d).attempts) > 0
+	if pending || slices.Contains(sweeping, d.ID()) {
 		k.unfinished[d] = struct{}{}
 	}
-	return roots
+	return pending, nil
+}
+
+// audit refunds the attachments that a document no longer lists, and adds the incomplete ones to its backlog. It
+// begins again if any are released meanwhile.
+func (k *Server) audit(ctx context.Context, d Copy) error {
+	for {
+		k.mu.Lock()
+		b := k.backlogOf(d)
+		due, audited := b.auditsDue, b.isAudited()
+		k.mu.Unlock()
+		if audited {
+			return nil
+		}
+
+		roots, err := d.Attachments(ctx)
+		if err != nil {
+			return err
+		}
+		if err := k.ledger.Release(ctx, d.ID(), roots); err != nil {
+			return err
+		}
+		lacks := k.lacking(ctx, d, roots...)
+
+		k.mu.Lock()
+		if b.auditsDue == due {
+			b.auditsDone = due
+			for _, x := range lacks {
+				b.add(x.Root)
+			}
+		}
+		k.mu.Unlock()
+	}
+}
+
+// claimFetch returns the next attachment to fetch, if the owner has a free slot.
+func (k *Server) claimFetch(d Copy, owner commit.Author, attended bool) (root cid.Cid, ok bool) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.fetches[owner] == FetchesMax {
+		return cid.Undef, false
+	}
+	root, ok = k.backlogOf(d).next(attended, time.Now())
+	if ok {
+		k.fetches[owner]++
+	}
+	return root, ok
 }
 
 // fetch fetches an attachment if the quota allows.
@@ -169,20 +189,16 @@ func (k *Server) reserve(ctx context.Context, d Copy, root cid.Cid, size int64) 
 }
 
 // endFetch records the result of a fetch, and offers its slot to the other attachments.
-func (k *Server) endFetch(d Copy, owner commit.Author, root cid.Cid, err error) {
+func (k *Server) endFetch(ctx context.Context, d Copy, owner commit.Author, root cid.Cid, err error) {
 	state := fetchEnded
 	if errors.Is(err, ErrKeeperFailed) && k.failed(d.ID(), err) == keep.Failed {
 		state = fetchFailed
+	} else if len(k.lacking(ctx, d, root)) == 0 {
+		state = fetchComplete
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if a := k.fetchingOf(d).attempts[root]; a != nil {
-		a.state = state
-	}
-	if k.fetchingOf(d).progress != nil {
-		close(k.fetchingOf(d).progress)
-		k.fetchingOf(d).progress = nil
-	}
+	k.backlogOf(d).end(root, state)
 	if k.fetches[owner] == FetchesMax {
 		for other := range k.unfinished {
 			k.due[other] = struct{}{}
@@ -196,25 +212,36 @@ func (k *Server) endFetch(d Copy, owner commit.Author, root cid.Cid, err error) 
 	notify.Send(k.wake)
 }
 
+// noteProgress wakes the requests that wait for a document's attachments.
+func (k *Server) noteProgress(d Copy) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if b := k.backlogOf(d); b.progress != nil {
+		close(b.progress)
+		b.progress = nil
+	}
+}
+
 // awaitAttachments waits until the next fetch has ended, for attachmentWait at most, and returns the attachments that
 // are still incomplete.
 func (k *Server) awaitAttachments(ctx context.Context, d Copy) keep.Reply {
 	k.mu.Lock()
-	if k.fetchingOf(d).progress == nil {
-		k.fetchingOf(d).progress = make(chan struct{})
+	b := k.backlogOf(d)
+	if b.progress == nil {
+		b.progress = make(chan struct{})
 	}
-	progress := k.fetchingOf(d).progress
-	k.fetchingOf(d).retry = time.Now()
+	progress := b.progress
+	b.retry = time.Now()
 	k.mu.Unlock()
-	lacks, err := k.Lacks(ctx, d)
-	if slices.ContainsFunc(lacks, func(x keep.Lack) bool { return x.Status == keep.Pending }) {
+	lacks, err := k.lacksUpTo(ctx, d, keep.LacksMax)
+	if slices.ContainsFunc(lacks, isPending) {
 		k.TendSoon(d)
 		select {
 		case <-progress:
 		case <-time.After(attachmentWait):
 		case <-ctx.Done():
 		}
-		lacks, err = k.Lacks(ctx, d)
+		lacks, err = k.lacksUpTo(ctx, d, keep.LacksMax)
 	}
 	if err != nil {
 		return keep.Reply{Status: k.failed(d.ID(), err)}
@@ -222,7 +249,7 @@ func (k *Server) awaitAttachments(ctx context.Context, d Copy) keep.Reply {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	for i, x := range lacks {
-		if a := k.fetchingOf(d).attempts[x.Root]; a != nil && a.state == fetchFailed {
+		if a := b.attempts[x.Root]; a != nil && a.state == fetchFailed {
 			lacks[i].Status, a.state = keep.Failed, fetchEnded // the next request tries again
 		}
 	}

@@ -4,6 +4,7 @@
 //
 //	attach.go   which documents list which roots
 //	records.go  the root set: which attachments are kept, and which are known to be complete
+//	pending.go  which attachments of a document are missing here, or on other devices
 //	peers.go    which peers are served, and the protocol that admits them
 //	copies.go   asks members which attachments they have
 //	session.go  reads blocks from the store, or from members
@@ -65,6 +66,7 @@ type Set struct {
 
 	mu       sync.RWMutex // guards the following fields
 	roots    map[commit.ID]map[cid.Cid]struct{}
+	pending  map[commit.ID]pending
 	listings map[labels.Scope]*listing
 	changed  chan struct{} // see wakeSessions
 	grants   map[peer.ID]map[labels.Scope]grant
@@ -80,7 +82,7 @@ type listing struct {
 // Open adds the set to o.Collector. It reads no list of roots.
 func Open(ctx context.Context, o Options) (_ *Set, err error) {
 	s := &Set{o: o, roots: make(map[commit.ID]map[cid.Cid]struct{}), listings: make(map[labels.Scope]*listing),
-		changed: make(chan struct{}), grants: make(map[peer.ID]map[labels.Scope]grant)}
+		pending: make(map[commit.ID]pending), changed: make(chan struct{}), grants: make(map[peer.ID]map[labels.Scope]grant)}
 	s.requests = &reqresp.Protocol{Life: o.Life, RequestSize: commit.BlobRootSize, AnswerSize: 1,
 		Timeout: greetTime, AnswersPerPeerMax: answersPerPeerMax}
 	if s.ledger, err = retain.OpenLedger[record](ctx, o.State, o.ReadOnly, "/attachments", "/attachmentsummary"); err != nil {
@@ -187,8 +189,10 @@ func (s *Set) list(doc commit.ID, roots []cid.Cid) (fresh []cid.Cid) {
 		}
 		if s.roots[doc] == nil {
 			s.roots[doc] = make(map[cid.Cid]struct{})
+			s.pending[doc] = pending{missing: make(rootSet), uncopied: make(rootSet)}
 		}
 		s.roots[doc][root] = struct{}{}
+		s.pending[doc].missing[root] = struct{}{}
 		scope := labels.AttachmentScope(root)
 		if s.listings[scope] == nil {
 			s.listings[scope] = &listing{root: root}
@@ -211,6 +215,7 @@ func (s *Set) unlist(doc commit.ID) (roots []cid.Cid) {
 		roots = append(roots, root)
 	}
 	delete(s.roots, doc)
+	delete(s.pending, doc)
 	return roots
 }
 

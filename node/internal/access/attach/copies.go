@@ -3,7 +3,6 @@ package attach
 import (
 	"context"
 	"math/rand/v2"
-	"slices"
 
 	"github.com/ipfs/go-cid"
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -20,11 +19,10 @@ const copyProtocolID = "/p2pnode/attachment-copy/1"
 
 // Confirm asks a document's connected members about the complete attachments that are not Copied yet.
 func (s *Set) Confirm(ctx context.Context, d *replica.Doc) error {
-	roots, err := d.Attachments(ctx)
-	if err != nil || s.host == nil || s.paused() {
-		return err
+	if s.host == nil || s.paused() {
+		return nil
 	}
-	roots = slices.DeleteFunc(roots, func(root cid.Cid) bool { x := s.Status(ctx, root); return !x.Complete || x.Copied })
+	_, roots := s.Pending(ctx, d.ID())
 	rand.Shuffle(len(roots), func(i, j int) { roots[i], roots[j] = roots[j], roots[i] }) // ctx may end before the last
 	var questions errgroup.Group
 	questions.SetLimit(greetingsMax)

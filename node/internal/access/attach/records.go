@@ -4,14 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
-	"slices"
 	"time"
 
 	"github.com/ipfs/go-cid"
 	ds "github.com/ipfs/go-datastore"
 
-	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
 	"github.com/p2pnode/p2pnode/node/internal/store/retain"
 )
@@ -115,14 +112,6 @@ type Status struct {
 func (s *Set) Status(ctx context.Context, root cid.Cid) Status {
 	r, _ := s.ledger.Get(ctx, root) // an unreadable record fails collection and Fetch
 	return Status{Size: r.Size, Complete: r.State == complete, Copied: r.Copied}
-}
-
-// missing returns the roots of a document that are not complete.
-func (s *Set) missing(ctx context.Context, doc commit.ID) []cid.Cid {
-	s.mu.RLock()
-	roots := slices.Collect(maps.Keys(s.roots[doc]))
-	s.mu.RUnlock()
-	return slices.DeleteFunc(roots, func(root cid.Cid) bool { return s.Status(ctx, root).Complete })
 }
 
 // Kind implements retain.RootSet.
