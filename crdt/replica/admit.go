@@ -168,6 +168,7 @@ func (x *privateShelf) answer(ctx context.Context, st *stream.Stream, from peer.
 
 	ctx, cancel := context.WithDeadline(ctx, st.End)
 	defer cancel()
+	defer st.ReplyBusyIfLate()()
 
 	// A peer that redeems a ticket is no member yet, so redeemCard does its own checks.
 	err := d.guardPeer(ctx, from, func(ctx context.Context) error {
@@ -189,6 +190,7 @@ func (x *privateShelf) answer(ctx context.Context, st *stream.Stream, from peer.
 	})
 
 	switch {
+	case errors.Is(err, stream.ErrLate):
 	case err != nil && member == nil && req.Kind != wire.Redeem:
 		st.Reply(wire.Unknown)
 	case err != nil:

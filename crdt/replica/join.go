@@ -116,7 +116,7 @@ func (d *Doc) fetch(ctx context.Context, signer ed25519.PrivateKey, from peer.Ad
 		return fmt.Errorf("join document %s: %w", d.id, err)
 	}
 	x := source{doc: d, from: from.ID, signer: signer}
-	pull := func() (bool, error) { applied, err := x.pull(ctx); return applied > 0, err }
+	pull := func() (bool, error) { return x.pullToEnd(ctx) }
 	if err := retry.Do(ctx, stream.Timeout, isBusy, func() error { return d.withReconnect(ctx, from, pull) }); err != nil {
 		return err
 	}

@@ -120,6 +120,7 @@ func (x *publicShelf) respond(ctx context.Context, st *stream.Stream, from peer.
 	}
 
 	r.counts.Served.Add(1)
+	defer st.ReplyBusyIfLate()()
 	err = d.guardPeer(ctx, from, func(ctx context.Context) error {
 		switch req.Kind {
 		case wire.Hello:
@@ -131,7 +132,7 @@ func (x *publicShelf) respond(ctx context.Context, st *stream.Stream, from peer.
 		}
 		return d.send(ctx, st, from, req)
 	})
-	if err != nil {
+	if err != nil && !errors.Is(err, stream.ErrLate) {
 		r.log.Info("serve document", "doc", d.id, "peer", from, "err", err)
 		st.Abort()
 	}

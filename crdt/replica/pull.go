@@ -8,6 +8,7 @@ import (
 	"io"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
@@ -55,6 +56,18 @@ func (x source) pull(ctx context.Context) (applied int, err error) {
 		err = fmt.Errorf("pull %s from %s: %w", x.doc.id, x.from, err)
 	}
 	return applied, err
+}
+
+// pullToEnd pulls again for as long as a pull runs out of time while commits arrive. It reports whether any have.
+func (x source) pullToEnd(ctx context.Context) (moved bool, _ error) {
+	for {
+		began := time.Now()
+		applied, err := x.pull(ctx)
+		moved = moved || applied > 0
+		if err == nil || applied == 0 || time.Since(began) < stream.Timeout {
+			return moved, err
+		}
+	}
 }
 
 // pullers admits one pull of a document from each peer at a time. A second one would fetch the same commits again.

@@ -57,7 +57,7 @@ func (r *Replica) exchange(ctx context.Context, to peer.ID, id protocol.ID, requ
 }
 
 // isBusy reports whether err is a refusal for lack of capacity, by the peer or by the resource
-// manager of either side. The request had no effect, and may succeed later.
+// manager of either side. The request is safe to repeat, and may succeed later.
 func isBusy(err error) bool {
 	var answer *StatusError
 	var reset *network.StreamError

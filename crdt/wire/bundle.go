@@ -78,6 +78,17 @@ func (w *BundleWriter) write(b []byte) error {
 	return nil
 }
 
+// Flush sends what was written so far, unless the bundle is still too small to be compressed.
+func (w *BundleWriter) Flush() error {
+	if w.z.z == nil {
+		return nil
+	}
+	if err := w.z.z.Flush(); err != nil {
+		return fmt.Errorf("write bundle: %w", err)
+	}
+	return nil
+}
+
 // Close ends the bundle.
 func (w *BundleWriter) Close() error {
 	b := w.buf[:0]

@@ -35,19 +35,18 @@ func (p *Packer) Pack(ctx context.Context, t store.Tip, ids []commit.ID) error {
 		return nil
 	}
 
-	numbers := make([]uint64, len(ids))
-	for i, id := range ids {
-		_, n, err := p.Store.Find(ctx, id)
-		if err != nil {
-			return err
-		}
-		numbers[i] = n
+	unsent := make(map[commit.ID]bool, len(ids))
+	for _, id := range ids {
+		unsent[id] = true
 	}
-	slices.SortFunc(numbers, cmp.Compare[uint64]) // the log has parents before children
 
 	// Marks returns earlier tips of the log, and then t. The signed heads of each prove the commits before it, so each
 	// ends a section with the commits not yet written.
 	marks, err := p.Store.Marks(ctx, p.Doc, t)
+	if err != nil {
+		return err
+	}
+	numbers, err := p.locate(ctx, marks, unsent)
 	if err != nil {
 		return err
 	}
@@ -68,26 +67,76 @@ func (p *Packer) Pack(ctx context.Context, t store.Tip, ids []commit.ID) error {
 		for _, h := range heads {
 			sent[h.ID] = true
 		}
-		if err := p.section(ctx, heads, numbers[:k]); err != nil {
+		if err := p.section(ctx, heads, numbers[:k], unsent); err != nil {
 			return err
 		}
 		numbers = numbers[k:]
 	}
 
-	if len(numbers) > 0 {
-		return fmt.Errorf("pack %d commits: a horizon took effect meanwhile: %w", len(numbers), crdt.ErrBeforeHorizon)
+	if len(numbers) > 0 && len(unsent) > 0 {
+		return fmt.Errorf("pack %d commits: a horizon took effect meanwhile: %w", len(unsent), crdt.ErrBeforeHorizon)
 	}
 	return nil
 }
 
-// section writes the commits with these numbers, in several sections if they are many. It fails rather than exceed the
-// size limit, which the receiver would hold against this node.
-func (p *Packer) section(ctx context.Context, heads []crdt.Head, numbers []uint64) error {
+// lookupsMax is the number of commits up to which each is looked up in the index.
+const lookupsMax = 1 << 10
+
+// locate returns ascending numbers of entries that include the wanted commits. The log has parents before children.
+//
+// The receiver hears nothing meanwhile, so many commits are not looked up. They follow the last mark whose heads the
+// receiver has, since it then has all their ancestors too.
+func (p *Packer) locate(ctx context.Context, marks []store.Tip, wanted map[commit.ID]bool) (numbers []uint64, _ error) {
+	if len(wanted) <= lookupsMax {
+		for id := range wanted {
+			_, n, err := p.Store.Find(ctx, id)
+			if err != nil {
+				return nil, err
+			}
+			numbers = append(numbers, n)
+		}
+		slices.Sort(numbers)
+		return numbers, nil
+	}
+
+	tip := marks[len(marks)-1]
+	first := tip.First
+	for _, m := range marks {
+		if slices.ContainsFunc(m.Heads, func(h crdt.Head) bool { return wanted[h.ID] }) {
+			break
+		}
+		live, err := p.Live(ctx, m.Heads)
+		if err != nil {
+			return nil, err
+		}
+		if len(live) == len(m.Heads) { // an excluded head says nothing about its ancestors
+			first = max(first, m.End)
+		}
+	}
+	for n := first; n < tip.End; n++ {
+		numbers = append(numbers, n)
+	}
+	return numbers, nil
+}
+
+// section writes the unsent commits among these entries, in several sections if they are many. It fails rather than
+// exceed the size limit, which the receiver would hold against this node.
+func (p *Packer) section(ctx context.Context, heads []crdt.Head, numbers []uint64, unsent map[commit.ID]bool) error {
+	if err := p.Bundle.Flush(); err != nil { // the receiver must not wait for earlier sections while this one is read
+		return err
+	}
+
 	// Commits are held until their size reaches due. Then those that a signature proves go out as a section, and the
 	// rest are held for the next.
 	var held []block.Block
 	size, due := 0, SplitSize
 	write := func(b block.Block) error {
+		id, _ := commit.IDOf(b.Cid())
+		if !unsent[id] {
+			return nil
+		}
+		delete(unsent, id)
+
 		if size+b.Size()+wire.BlockSize > due {
 			s, rest, err := p.split(ctx, held)
 			if err == nil && len(s.Heads) > 0 {

@@ -36,9 +36,10 @@ var ErrUnreachable = errors.New("no other member of the document is reachable")
 // Stream is a libp2p stream with an idle timeout and an overall deadline.
 type Stream struct {
 	network.Stream
-	reader    io.Reader // of Stream
-	probe     func()    // closes the connection if it is dead; nil on the answering side
-	End       time.Time // the overall deadline
+	reader    io.Reader   // of Stream
+	probe     func()      // closes the connection if it is dead; nil on the answering side
+	inTime    func() bool // cancels ReplyBusyIfLate, and reports whether that was in time; nil without it
+	End       time.Time   // the overall deadline
 	BytesRead uint64
 	Stop      func() bool // detaches the stream from its context
 	Admitted  func() bool // reports whether the client of a private document still is a member; else nil
@@ -81,6 +82,13 @@ func (st *Stream) Read(b []byte) (int, error) {
 }
 
 func (st *Stream) Write(b []byte) (int, error) {
+	if st.inTime != nil && !st.inTime() {
+		return 0, ErrLate
+	}
+	return st.write(b)
+}
+
+func (st *Stream) write(b []byte) (int, error) {
 	if err := st.SetWriteDeadline(st.deadline()); err != nil {
 		return 0, err
 	}
@@ -94,7 +102,7 @@ func (st *Stream) Rest(most int) ([]byte, error) {
 
 // Reply answers with a status alone.
 func (st *Stream) Reply(s wire.Status) {
-	if _, err := st.Write([]byte{byte(s)}); err != nil {
+	if _, err := st.Write([]byte{byte(s)}); err != nil && !errors.Is(err, ErrLate) {
 		st.Abort()
 	}
 }
