@@ -1,7 +1,9 @@
 package docvalue
 
 import (
+	"cmp"
 	"iter"
+	"math"
 	"slices"
 	"strings"
 
@@ -131,8 +133,36 @@ func (x *index) setAll(ids []string, places []*place) {
 
 	places = slices.DeleteFunc(places, func(p *place) bool { return p == nil })
 	x.places = ranked.Sorted(len(places), func(i int) (itemID, *place) { return itemID(places[i].id), places[i] })
-	slices.SortFunc(places, func(a, b *place) int { return a.Compare(*b) })
+	sortPlaces(places)
 	x.order = ranked.Sorted(len(places), func(i int) (place, struct{}) { return *places[i], struct{}{} })
+}
+
+// sortPlaces sorts copies of the first digits, which decide as a rule. Each visit to a place would miss the cache.
+func sortPlaces(places []*place) {
+	type entry struct {
+		digits [3]int64
+		*place
+	}
+	entries := make([]entry, len(places))
+	for i, p := range places {
+		entries[i] = entry{[3]int64{math.MinInt64, math.MinInt64, math.MinInt64}, p}
+		if p.parent == "" {
+			copy(entries[i].digits[:], p.key)
+		} else {
+			entries[i].digits[0] = math.MaxInt64
+		}
+	}
+	slices.SortFunc(entries, func(a, b entry) int {
+		for i := range a.digits {
+			if a.digits[i] != b.digits[i] {
+				return cmp.Compare(a.digits[i], b.digits[i])
+			}
+		}
+		return a.Compare(*b.place)
+	})
+	for i, e := range entries {
+		places[i] = e.place
+	}
 }
 
 func (x *index) isLive(items *Node, id string) bool {
