@@ -33,8 +33,7 @@ func (r *Rules) EncodeControl(ed25519.PrivateKey, []int, uint64, *commit.Control
 
 func (r *Rules) Roster() *authority.Roster                { return new(authority.Roster) }
 func (r *Rules) Devices() []authority.Member              { return nil }
-
-func (r *Rules) Person(commit.Author) commit.Person { return commit.Person{} }
+func (r *Rules) Person(commit.Author) commit.Person       { return commit.Person{} }
 func (r *Rules) RemovalProof(commit.Author) []block.Block { return nil }
 func (r *Rules) LostMembers() rules.LostMembers           { return rules.LostMembers{} }
 
