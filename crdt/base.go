@@ -42,6 +42,10 @@ func DecodeBase(data []byte) (b Base, err error) {
 // Blobs returns the roots of the attachments that the base of a private document refers to. It needs no key.
 func (b *Base) Blobs() [][]byte { return core.BlobsOf(b.Bytes) }
 
+// ContentSize returns about the bytes that the present content takes in a base, which also holds the members and keys. It
+// visits every value.
+func (d *Doc) ContentSize() int { return d.core.State.FoldedSize() }
+
 // Base returns the document as of the horizon in effect, for [Begin]. Its bytes are the same on
 // every replica. Unless Compact was called, it replays the commits up to the horizon. Without a
 // horizon the error is [ErrMissing].

@@ -172,6 +172,9 @@ type Options struct {
 	// takes that much longer; with 0, each is a commit.
 	DocWindow time.Duration
 
+	// AutoCompact drops the old history of private documents, 30 days after all their writers have agreed.
+	AutoCompact bool
+
 	// FetchAttachments fetches every attachment of every document in the background, not only when it is opened.
 	FetchAttachments bool
 

@@ -146,6 +146,9 @@ type Options struct {
 	// FetchAttachments fetches every attachment in the background, so that it opens while its author is away. Default:
 	// only the parts that are read.
 	FetchAttachments bool
+	// AutoCompact drops the old history of documents, with its versions and authors, 30 days after all writers have
+	// agreed. Set it on every device, and see [Status] for what holds it up. Default: all history stays.
+	AutoCompact bool
 	// Recovery is the card of the recovery key for new documents, from "p2pnode doc recovery-key". Default: a new key
 	// for each, which [Doc.RecoveryKey] returns.
 	Recovery string
@@ -185,7 +188,7 @@ func Open(ctx context.Context, dir string, o Options) (_ *App, err error) {
 	}
 	a.node, err = node.Open(ctx, node.Options{
 		Repo: dir, Network: o.Network, Listen: o.Listen, Bootstrap: o.Bootstrap, NoMDNS: o.NoMDNS, Internet: o.Internet,
-		FetchAttachments: o.FetchAttachments, Logger: o.Logger,
+		FetchAttachments: o.FetchAttachments, AutoCompact: o.AutoCompact, Logger: o.Logger,
 	})
 	if err != nil {
 		return nil, err

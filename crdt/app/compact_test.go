@@ -2,6 +2,7 @@ package app_test
 
 import (
 	"testing"
+	"time"
 
 	"github.com/p2pnode/p2pnode/crdt/app"
 )
@@ -34,4 +35,21 @@ func TestStoredCursorsAndVersionsSurviveCompactions(t *testing.T) {
 		same(t, must(d.Locate(ctx, s.Value.Bookmark, s.Version)).Runes, 46)
 		same(t, must(d.Locate(ctx, inTwo, s.Version)).Runes, 44)
 	}
+}
+
+func TestStatusNamesTheWriterWhoBlocksCompaction(t *testing.T) {
+	ctx, p := patient(t), newPair(t, func(*Board) {})
+	bob := p.apps[1].Device()
+	check(p.ann.SetName(ctx, bob, "Bob"))
+	p.apps[0].SetOnline(false)
+	for range 20 {
+		update(ctx, p.ann, func(b *Board) { b.Votes++ })
+	}
+	must(p.ann.Replica().Compact(ctx))
+	same(t, must(p.ann.Status(ctx)), app.Status{Blockers: []app.Blocker{{Device: bob, Member: bob, Name: "Bob"}}})
+
+	check(p.ann.SetRole(ctx, bob, app.Read))
+	must(p.ann.Replica().Compact(ctx))
+	s := must(p.ann.Status(ctx))
+	same(t, []any{len(s.Blockers), time.Until(s.CompactionDue).Round(time.Hour)}, []any{0, 30 * 24 * time.Hour})
 }

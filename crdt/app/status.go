@@ -7,6 +7,7 @@ import (
 	"iter"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
@@ -93,7 +94,7 @@ func watch[V any](ctx context.Context, a *App, also <-chan struct{}, yield func(
 	}
 }
 
-// Status says how far a document is synced.
+// Status says how far a document is synced and compacted.
 type Status struct {
 	// Delivered means that another device has just confirmed all edits, or that there is no other member or keeper.
 	// It stays false while a demotion leaves an edit of this device void.
@@ -103,7 +104,31 @@ type Status struct {
 	Unsent []Blob
 	// Missing lists the attachments that this device does not have in full.
 	Missing []Blob
+
+	// Blockers lists the writers that compaction waits for. Each must sync, or lose its right to write.
+	Blockers []Blocker `json:",omitempty"`
+	// CompactionDue is when the old history may be dropped. It is zero until all writers have agreed.
+	CompactionDue time.Time `json:",omitzero"`
+	// SizeWarning is "" unless the content approaches the size beyond which it cannot be compacted. Delete some, or
+	// continue in a new document.
+	SizeWarning SizeWarning `json:",omitempty"`
 }
+
+// Blocker is a device that has not agreed to a compaction yet.
+type Blocker struct {
+	Device string
+	Member string // the ID of its [Member]
+	Name   string // of that member, or ""
+}
+
+// SizeWarning says how close a document is to the 32 MiB of content that compaction can keep.
+type SizeWarning = replica.SizeWarning
+
+// The warnings.
+const (
+	NearlyFull = replica.NearlyFull // from 24 MiB
+	Full       = replica.Full       // from 31 MiB: automatic compaction stops, while edits and sync go on
+)
 
 // Status asks the connected members and keepers about the latest version, for up to three seconds. Offline it returns at
 // once, and Delivered is false.
@@ -120,6 +145,9 @@ func (d *Doc[T]) Status(ctx context.Context) (status Status, err error) {
 		status.Delivered = d.WaitDelivered(brief, Version(s.Version)) == nil
 		asking.Wait()
 	}
+	if err := d.readCompaction(ctx, &status); err != nil {
+		return status, err
+	}
 	stored, err := d.app.node.Attachments(ctx, d.doc.ID())
 	if err != nil || len(stored.Complete) == 0 {
 		return status, err
@@ -133,4 +161,26 @@ func (d *Doc[T]) Status(ctx context.Context) (status Status, err error) {
 		}
 	}
 	return status, nil
+}
+
+// readCompaction sets the fields of a status that concern compaction.
+func (d *Doc[T]) readCompaction(ctx context.Context, status *Status) error {
+	if !d.doc.Private() {
+		return nil
+	}
+	c, err := d.doc.CompactionStatus(ctx)
+	status.CompactionDue, status.SizeWarning = c.Due, c.SizeWarning
+	if err != nil || len(c.Awaited) == 0 {
+		return err
+	}
+
+	members, err := d.Members(ctx)
+	for _, m := range members {
+		for _, device := range c.Awaited {
+			if slices.Contains(m.Devices, device.String()) {
+				status.Blockers = append(status.Blockers, Blocker{device.String(), m.ID, m.Name})
+			}
+		}
+	}
+	return err
 }

@@ -28,6 +28,8 @@ type horizonWatch struct {
 	next        store.Horizon // as on disk, or zero if unread
 	scheduledAt uint64        // the end of the log when maintainHorizon was last scheduled
 	asked       time.Time     // when a keeper last asked for a base
+	firstEnd    uint64        // the end of the log when this process first saw it
+	gauge       gauge
 }
 
 // isDue reports whether the wait for a horizon has ended.
@@ -36,8 +38,13 @@ func (r *Replica) isDue(h store.Horizon) bool {
 }
 
 // compact votes, drops the history that is due, and names the next horizon.
-func (d *privateDoc) compact(ctx context.Context, now bool) (c Compaction, err error) {
-	next, err := d.writeAndPickHorizon(ctx, (*change).voteAndName, now)
+func (d *privateDoc) compact(ctx context.Context, now bool) (Compaction, error) {
+	return d.compactAfter(ctx, (*change).voteAndName, now)
+}
+
+// compactAfter writes op, and drops the history that is due.
+func (d *privateDoc) compactAfter(ctx context.Context, op operation, now bool) (c Compaction, err error) {
+	next, err := d.writeAndPickHorizon(ctx, op, now)
 	if err != nil {
 		return c, err
 	}
@@ -148,9 +155,11 @@ func (d *privateDoc) writeAndPickHorizon(ctx context.Context, op operation, newe
 		d.horizon.next = next
 		return nil
 	})
-	if err != nil || next == saved || next.At == (commit.ID{}) {
+	if err != nil || next.At == saved.At {
 		return next, err
 	}
+
+	// The zero horizon is stored too, or automatic compaction would keep loading the document.
 	return next, d.replica.store.PutHorizon(ctx, d.id, next)
 }
 
@@ -224,9 +233,12 @@ func (d *privateDoc) fetchBase(ctx context.Context, from peer.ID) (base *crdt.Ba
 }
 
 // maintainHorizonSoon schedules maintainHorizon if this node owes a vote, a horizon has newly taken effect, or a
-// keeper's compaction is due. mu is held.
+// keeper's compaction is due. It also tells automatic compaction of a long history. mu is held.
 func (d *privateDoc) maintainHorizonSoon(s *state) {
 	w, core := &d.horizon, s.core
+	w.firstEnd = cmp.Or(w.firstEnd, s.tip.End)
+	d.wantsHorizon.Store(d.replica.o.AutoCompact && d.needsHorizon(s))
+
 	at, _ := core.Horizon()
 	_, awaited, _ := core.Pending()
 	waits := hasHistory(core, w.next.At)

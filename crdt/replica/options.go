@@ -50,6 +50,9 @@ type Options struct {
 	// HorizonWait is how long Doc.Compact keeps a private document's history after this node saw a horizon take
 	// effect. Default 30 days.
 	HorizonWait time.Duration
+	// AutoCompact has Run compact each private document whose history is long, as calls of Doc.Compact would.
+	// Default: only a keeper compacts by itself.
+	AutoCompact bool
 	// MemorySizeMax is the approximate memory in bytes above which the least recently used
 	// documents are evicted from memory. Default 256 MiB.
 	MemorySizeMax int64

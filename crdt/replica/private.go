@@ -24,8 +24,9 @@ type privateShelf struct {
 // version.
 type privateDoc struct {
 	*Doc
-	mesh      *meshsync.Doc
-	supplying atomic.Bool // supplyKeys is scheduled
+	mesh         *meshsync.Doc
+	supplying    atomic.Bool // supplyKeys is scheduled
+	wantsHorizon atomic.Bool // the last result of needsHorizon, which can be read without keeping the document loaded
 
 	// The document's mu guards the following.
 	keeping docKeeping

@@ -65,6 +65,9 @@ func (r *Replica) Run(ctx context.Context) error {
 	var tidying sync.WaitGroup
 	defer tidying.Wait()
 	tidying.Go(func() { r.housekeepingLoop(bound) })
+	if r.o.AutoCompact {
+		tidying.Go(func() { r.autoCompact(bound) })
+	}
 	if r.o.Host != nil {
 		r.run(bound)
 	}

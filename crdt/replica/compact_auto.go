@@ -1,0 +1,151 @@
+package replica
+
+import (
+	"context"
+	"math/rand/v2"
+	"time"
+
+	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/rules"
+	"github.com/p2pnode/p2pnode/internal/base/backoff"
+)
+
+// Options.AutoCompact takes the two steps that otherwise need a call of Compact: it names a horizon for a document that is
+// in memory anyway, and drops a history whose wait has ended. An idle document costs one small read in each duePeriod.
+const (
+	// A history is long from this many commits, or this many bytes. A shorter one is worth less than its authors and
+	// versions.
+	longCount = 256
+	longSize  = 1 << 20
+	// namePeriod is the mean time between two looks at the documents in memory. It varies, so that managers who receive
+	// the same commit do not all name a horizon.
+	namePeriod = 10 * time.Second
+	// duePeriod lies between two looks at the stored horizons.
+	duePeriod = time.Hour
+	// attemptsMax limits each step per document and Options.HorizonWait. An attempt may replay the history, and any
+	// writer can cancel a horizon.
+	attemptsMax = 30
+)
+
+// A compactor compacts a replica's private documents, one at a time.
+type compactor struct {
+	replica        *Replica
+	namings, drops attempts
+	looked         time.Time // at the stored horizons
+}
+
+// attempts holds the time until which a step is not repeated for a document.
+type attempts map[commit.ID]time.Time
+
+// autoCompact compacts documents until ctx ends. It rests while the replica is offline, where it could not hear of a
+// commit that cancels a horizon.
+func (r *Replica) autoCompact(ctx context.Context) {
+	c := compactor{replica: r, namings: make(attempts), drops: make(attempts)}
+	r.online.WhileOnline(ctx, func(ctx context.Context) {
+		for backoff.Sleep(ctx, namePeriod/2+rand.N(namePeriod)) {
+			c.dropDue(ctx)
+			for _, d := range r.private.only(r.resident.list()) {
+				c.nameIfLong(ctx, d)
+			}
+		}
+	})
+}
+
+// dropDue drops the histories whose wait has ended.
+func (c *compactor) dropDue(ctx context.Context) {
+	r := c.replica
+	if time.Since(c.looked).Abs() < min(duePeriod, r.o.HorizonWait) {
+		return
+	}
+	for _, d := range r.private.only(r.Docs()) {
+		next, err := r.store.Horizon(ctx, d.id)
+		if ctx.Err() != nil {
+			return
+		}
+		if err != nil || !r.isDue(next) { // an unreadable record is tried again in the next period
+			continue
+		}
+		c.attempt(ctx, c.drops, d, func() error {
+			if _, err := d.compactAfter(ctx, (*change).vote, false); err != nil {
+				return err
+			}
+			return d.sweep()
+		})
+		c.nameIfLong(ctx, d) // before further documents displace it from memory
+	}
+
+	c.looked = wallClock()
+	c.namings.prune()
+	c.drops.prune()
+}
+
+// nameIfLong names a horizon for a document that needs one.
+func (c *compactor) nameIfLong(ctx context.Context, d *privateDoc) {
+	if !d.wantsHorizon.Load() || d.isIndex() {
+		return
+	}
+	c.attempt(ctx, c.namings, d, func() error { return d.nameHorizon(ctx) })
+}
+
+// attempt takes a step for a document, unless that was tried recently.
+func (c *compactor) attempt(ctx context.Context, recent attempts, d *privateDoc, step func() error) {
+	if ctx.Err() != nil || time.Now().Before(recent[d.id]) {
+		return
+	}
+	err := step()
+	if ctx.Err() != nil || d.forgotten() {
+		return
+	}
+	recent[d.id] = wallClock().Add(c.replica.o.HorizonWait / attemptsMax)
+	if err != nil {
+		c.replica.log.Info("compact document automatically", "doc", d.id, "err", err)
+	}
+}
+
+func (a attempts) prune() {
+	for id, until := range a {
+		if time.Now().After(until) {
+			delete(a, id)
+		}
+	}
+}
+
+// wallClock returns the time without its monotonic reading, which stands still while a device sleeps.
+func wallClock() time.Time { return time.Now().Round(0) }
+
+// needsHorizon reports whether the history is long, no horizon is under way, and this device may name one. mu is held.
+func (d *privateDoc) needsHorizon(s *state) bool {
+	core := s.core
+	isLong := core.Recent() >= longCount || (core.Recent() >= horizonMin && s.tip.Size >= longSize)
+	if !isLong || core.Locked() > 0 || !rules.Manages(core.Role(d.replica.author)) {
+		return false
+	}
+	at, _ := core.Horizon()
+	_, _, pending := core.Pending()
+	return !pending && !hasHistory(core, at)
+}
+
+// nameHorizon names a horizon, unless the content is too large for a base or another manager has been faster.
+//
+// A document that has not changed since the start may be an old backup. A commit on it would fork this device's history,
+// and might need what the others have dropped, so it must sync first.
+func (d *privateDoc) nameHorizon(ctx context.Context) error {
+	unchanged, err := query(ctx, d.Doc, func(s *state) bool { return s.tip.End == d.horizon.firstEnd })
+	if err == nil && unchanged {
+		err = d.Sync(ctx)
+	}
+	if err == nil {
+		err = d.checkRemoved()
+	}
+	if err != nil {
+		return err
+	}
+
+	_, err = d.writeAndPickHorizon(ctx, func(c *change) error {
+		if !d.needsHorizon(c.state) || d.horizon.gauge.read(c.state) == Full {
+			return nil
+		}
+		return c.voteAndName()
+	}, false)
+	return err
+}

@@ -1,0 +1,90 @@
+package replica
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/p2pnode/p2pnode/crdt"
+	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/store"
+)
+
+// SizeWarning says that a document's content approaches [crdt.BaseSizeMax]. It is "" while there is room.
+type SizeWarning string
+
+// The warnings.
+const (
+	NearlyFull SizeWarning = "nearly full" // from 24 MiB
+	Full       SizeWarning = "full"        // from 31 MiB: automatic compaction stops, while edits and sync go on
+)
+
+const (
+	nearlyFullSize = crdt.BaseSizeMax / 4 * 3
+	fullSize       = crdt.BaseSizeMax - 1<<20 // leaves room for the members and keys
+)
+
+// CompactionStatus says what the compaction of a private document waits for.
+type CompactionStatus struct {
+	// Awaited are the writers whose votes a named horizon lacks, sorted.
+	Awaited []commit.Author
+	// Due is when the history before an agreed horizon may be dropped, or zero.
+	Due         time.Time
+	SizeWarning SizeWarning
+}
+
+// CompactionStatus returns that status, and changes nothing. The error is [crdt.ErrVersion] unless the document is private.
+func (d *Doc) CompactionStatus(ctx context.Context) (status CompactionStatus, err error) {
+	err = d.use(ctx, func(s *state) error {
+		p, ok := d.asPrivate()
+		if !ok {
+			return fmt.Errorf("read compaction of %s: %w", d.id, crdt.ErrVersion)
+		}
+		status = CompactionStatus{SizeWarning: p.horizon.gauge.read(s)}
+		_, status.Awaited, _ = s.core.Pending()
+
+		next, err := d.replica.store.Horizon(ctx, d.id)
+		if hasHistory(s.core, next.At) {
+			status.Due = next.Seen.Add(d.replica.o.HorizonWait)
+		}
+		return err
+	})
+	return status, err
+}
+
+const (
+	// growthMax bounds the bytes of a base that one byte of a commit produces.
+	growthMax = 2
+	// driftMax is how many bytes the log may grow before it ends the gauge's rest.
+	driftMax = 256 << 10
+	// gaugeRest is the pause after a measurement, as a multiple of its duration.
+	gaugeRest = 20
+)
+
+// A gauge follows the size of a document's content. A measurement walks all of it under the document's lock, and an app
+// may ask after every edit. So the gauge measures only a large document, and rests while the edits are small.
+type gauge struct {
+	size  int       // bytes
+	at    store.Tip // of the log then
+	rests time.Time // until then
+}
+
+func (g *gauge) read(s *state) SizeWarning {
+	if s.tip.BaseSize()+growthMax*s.tip.Size < nearlyFullSize {
+		return ""
+	}
+
+	isClose := s.tip.First == g.at.First && s.tip.Size < g.at.Size+driftMax
+	if began := time.Now(); !isClose || (s.tip.End != g.at.End && !began.Before(g.rests)) {
+		g.size, g.at = s.core.ContentSize(), s.tip
+		g.rests = time.Now().Add(gaugeRest * time.Since(began))
+	}
+
+	switch {
+	case g.size >= fullSize:
+		return Full
+	case g.size >= nearlyFullSize:
+		return NearlyFull
+	}
+	return ""
+}
