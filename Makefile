@@ -47,13 +47,22 @@ growth:
 
 # Cross-compile the command, and vet everything, for each supported system.
 SYSTEMS = darwin/amd64 darwin/arm64 windows/amd64 windows/arm64 linux/arm64 linux/arm
-systems:
+systems: phones
 	@set -e; for system in $(SYSTEMS); do \
 		echo "build for $$system"; \
 		GOOS=$${system%/*} GOARCH=$${system#*/} $(GO) build -o /dev/null ./cmd/p2pnode; \
 		GOOS=$${system%/*} GOARCH=$${system#*/} $(GO) vet ./...; \
 		GOOS=$${system%/*} GOARCH=$${system#*/} $(GO) -C $(RIVALS) vet ./...; \
 	done
+
+# Build an app as docs/guides/phones.md does. Linking for iOS needs Xcode, so other systems only compile for it.
+.PHONY: phones
+phones:
+	GOOS=android GOARCH=arm64 CGO_ENABLED=0 $(GO) build -ldflags=-checklinkname=0 -o /dev/null ./examples/board
+	GOOS=ios GOARCH=arm64 CGO_ENABLED=0 $(GO) build ./crdt/app
+	@if xcrun --sdk iphoneos --show-sdk-path >/dev/null 2>&1; then \
+		GOOS=ios GOARCH=arm64 CGO_ENABLED=1 CC="xcrun --sdk iphoneos clang" $(GO) build -buildmode=c-archive -o dist/board-ios.a ./examples/board; \
+	else echo "compiled for iOS, but not linked: that needs Xcode"; fi
 
 # The tour of the commands and the quick tests of files and sockets, under Wine. SIZE=-short is the form for CI.
 .PHONY: windows

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -352,4 +353,22 @@ func TestPrivateOwnerUndoesManagerAcrossHorizon(t *testing.T) {
 	agree(thief, owner)
 	owner.must(owner.amend(crdt.Amendment{Remove: &crdt.Removal{Device: thief.card.Device, Cut: early}}))
 	wantText(t, "work", owner)
+}
+
+func TestContentSizePredictsTheBase(t *testing.T) {
+	d := newTeam(t, 2)[0]
+	d.must(d.edit(func(tx *crdt.Tx) {
+		for i := range 500 {
+			item := tx.Map("items").Map(strconv.Itoa(i))
+			item.Set("n", i)
+			item.Text("body").Insert(0, strings.Repeat("x", i%99))
+			item.Counter("votes").Add(1)
+		}
+	}))
+	d.must(d.retire())
+	base, err := d.Base()
+	d.must(err)
+	if header := len(base.Bytes) - d.ContentSize(); header < 0 || header > 2000 {
+		t.Errorf("predicted %d bytes for a base of %d", d.ContentSize(), len(base.Bytes))
+	}
 }

@@ -71,6 +71,8 @@ var baseMethods = []method{
 	{"node.Node.BanPeer", 0, func(f *fixture) []any { return []any{f.stranger} }},
 	{"node.Node.CheckRoom", 0, func(f *fixture) []any { return []any{int64(1), []cid.Cid{f.file}} }},
 	{"node.Node.Close", closes, nil},
+	{"node.Node.Pause", 0, nil},
+	{"node.Node.Resume", 0, nil},
 	{"node.Node.Connect", 0, func(f *fixture) []any { return []any{f.peer.Addrs()[0]} }},
 	{"node.Node.Docs", 0, nil},
 	{"node.Node.Doctor", varies, nil},
@@ -222,6 +224,7 @@ var baseMethods = []method{
 	{"replica.Replica.Join", 0, func(f *fixture) []any { return []any{f.docTicket(), rand.Text()} }},
 	{"replica.Replica.Online", reports, nil},
 	{"replica.Replica.SetOnline", 0, with(true)},
+	{"replica.Replica.SetPaused", 0, with(false)},
 	{"replica.Replica.Open", 0, func(f *fixture) []any { return []any{f.doc.Name()} }},
 	{"replica.Replica.Restore", 0, func(f *fixture) []any { return []any{f.newDoc(f.peer), replica.RestoreOptions{Tickets: true}} }},
 	{"replica.Replica.Run", mayFail, nil}, // the node runs it

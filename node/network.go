@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/ipfs/go-cid"
+	"github.com/libp2p/go-libp2p/core/connmgr"
 	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -23,6 +24,7 @@ import (
 	"github.com/p2pnode/p2pnode/node/internal/host/multipath"
 	"github.com/p2pnode/p2pnode/node/internal/host/nat"
 	"github.com/p2pnode/p2pnode/node/internal/host/p2phost"
+	"github.com/p2pnode/p2pnode/node/internal/host/pause"
 	"github.com/p2pnode/p2pnode/node/internal/host/peering"
 	"github.com/p2pnode/p2pnode/node/internal/host/peerscore"
 	"github.com/p2pnode/p2pnode/node/internal/host/relayservice"
@@ -43,6 +45,7 @@ type networking struct {
 	hidden       addrfilter.List // Options.NoAnnounce
 	refused      addrfilter.List // Options.AddrFilters
 	wantsPort    bool            // p2phost.DefaultPort, if no other program has it
+	gate         *pause.Gate
 	relays       *nat.Relays
 	peering      *peering.Set
 	paths        *nat.Paths
@@ -63,7 +66,7 @@ type networking struct {
 // openHost makes the host, unless there is one.
 func (n *Node) openHost(key crypto.PrivKey, o Options) error {
 	n.relays, n.border = nat.NewRelays(), internet.NewBorder()
-	n.host = o.Host
+	n.host, n.gate = o.Host, pause.New()
 	if n.host != nil {
 		if len(o.NoAnnounce) > 0 || len(o.AddrFilters) > 0 {
 			return errors.New("filter the addresses of Options.Host: give that host a gater and an address factory instead")
@@ -82,9 +85,10 @@ func (n *Node) openHost(key crypto.PrivKey, o Options) error {
 	if !o.NoMultipath {
 		paths = multipath.New(n.log, frame.Protocol)
 	}
+	gater := func(next connmgr.ConnectionGater) connmgr.ConnectionGater { return n.gate.Gater(n.border.Gater(next)) }
 	h, err := p2phost.New(key, n.scores, n.relays, p2phost.Options{
 		Listen: o.Listen, PreferDefaultPort: o.Repo != "", Announce: o.Announce, Bootstrap: o.Bootstrap, PSK: o.PSK,
-		NoNATTraversal: o.NoNATTraversal, Relay: o.Relay, PortMapping: o.PortMapping, Libp2p: o.Libp2p, Logger: o.Logger, Gater: n.border.Gater,
+		NoNATTraversal: o.NoNATTraversal, Relay: o.Relay, PortMapping: o.PortMapping, Libp2p: o.Libp2p, Logger: o.Logger, Gater: gater,
 		Hidden: hidden, Refused: n.refused, Multipath: paths, NoBrowsers: o.NoBrowsers, CertClock: certClock,
 		Watermarks: p2phost.Watermarks{Low: o.ConnectionsLow, High: o.ConnectionsHigh},
 	})
@@ -93,6 +97,8 @@ func (n *Node) openHost(key crypto.PrivKey, o Options) error {
 	}
 	n.closers = append(n.closers, h.Close)
 	n.host, n.wantsPort = h, o.Listen == nil && o.Repo != ""
+	n.gate.Attach(pause.Options{Host: h, OnChange: n.notePause, Skip: n.border.Outsider})
+	n.background("pause", n.gate.Run)
 
 	listeners := h.Network().ListenAddresses()
 	for _, c := range n.refused.Conflicts(listeners) {
@@ -225,9 +231,10 @@ func (n *Node) runNetwork(o Options) {
 	n.background("events", n.logEvents)
 	n.background("gossip", n.gossip.Run)
 	if !o.NoMDNS {
-		n.background("mdns", func(ctx context.Context) error {
+		discover := func(ctx context.Context) error {
 			return dht.RunMDNS(ctx, n.hidden.HideListeners(n.host), o.Network, func(ai peer.AddrInfo) { n.greet(ctx, ai) })
-		})
+		}
+		n.background("mdns", func(ctx context.Context) error { return n.gate.While(ctx, discover) })
 	}
 }
 

@@ -63,7 +63,7 @@ func (n *Node) Addrs() []string {
 // all dialled, and one must answer.
 func (n *Node) Connect(ctx context.Context, addr string) error {
 	return n.admit(ctx, "connect to "+addr, func(ctx context.Context) error {
-		if n.host == nil {
+		if n.host == nil || n.gate.Paused() {
 			return fmt.Errorf("connect to %s: %w", addr, ErrOffline)
 		}
 		peers, err := p2phost.ResolveAddr(ctx, madns.DefaultResolver, addr)

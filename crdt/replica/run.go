@@ -8,6 +8,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/netswitch"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/recoverylist"
 	"github.com/p2pnode/p2pnode/crdt/wire"
 )
@@ -158,25 +159,31 @@ func (r *Replica) lingering(f func(context.Context)) bool {
 // While it is offline no commit, attachment, presence or request is sent or accepted, and transfers are aborted. Edits
 // work locally. Calls that need the network, such as Join and Sync, fail at once with [ErrOffline]; [Doc.WaitDelivered] waits.
 // The host keeps its connections and other protocols, so the documents sync within about a second of going online.
-func (r *Replica) SetOnline(online bool) {
-	if r.alive() != nil || !r.online.Set(online) {
+func (r *Replica) SetOnline(online bool) { r.setOffline(netswitch.Chosen, !online) }
+
+// SetPaused keeps the replica offline while its host is off the network, without changing the setting of SetOnline. A
+// node calls it when it pauses and resumes.
+func (r *Replica) SetPaused(paused bool) { r.setOffline(netswitch.Paused, paused) }
+
+func (r *Replica) setOffline(cause netswitch.Cause, holds bool) {
+	if r.alive() != nil || !r.online.Set(cause, holds) {
 		return
 	}
 	r.mesh.Restart()
 	if f := r.onOnline.Load(); f != nil && *f != nil {
 		(*f)()
 	}
-	if online {
+	if !holds {
 		r.links.Wake()
 		r.keeperClient.HurryAll()
 	}
 }
 
-// OnOnline registers f to be called after SetOnline has changed the state. It replaces an earlier function; nil removes
+// OnOnline registers f to be called after SetOnline or SetPaused has changed the state. It replaces an earlier function; nil removes
 // that. A node uses it to stop and resume attachments.
 func (r *Replica) OnOnline(f func()) { r.onOnline.Store(&f) }
 
-// Online reports whether the replica has a host, and SetOnline has not stopped its sync.
+// Online reports whether the replica has a host, and neither SetOnline nor SetPaused has stopped its sync.
 func (r *Replica) Online() bool {
 	online, _ := r.online.State()
 	return online && r.o.Host != nil

@@ -175,3 +175,9 @@ func (d *Dials) Hurry(now time.Time) {
 		}
 	}
 }
+
+// Restart forgets all backoffs, for use after this device was offline: the members that returned meanwhile could not
+// reach it.
+func (d *Dials) Restart() {
+	maps.DeleteFunc(d.absent, func(_ commit.Author, x *absence) bool { return x.dial == nil })
+}

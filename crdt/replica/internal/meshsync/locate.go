@@ -64,6 +64,9 @@ func (l *dialler) dialDue(online map[commit.Author]bool) (wait time.Duration) {
 	if m.partners.alone.Swap(alone) && !alone {
 		l.dials.Hurry(time.Now())
 	}
+	if m.partners.restarted.Swap(false) {
+		l.dials.Restart()
+	}
 	dials := withTable(m, func(t *mesh.Table) (dials []mesh.Dial) {
 		dials, wait = l.dials.Plan(time.Now(), t, online, urgent)
 		return dials

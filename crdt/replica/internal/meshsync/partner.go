@@ -34,8 +34,9 @@ const (
 
 // partners are the connected members of private documents.
 type partners struct {
-	wake  chan struct{} // a token when members or connections have changed
-	alone atomic.Bool   // the host had no connection when dials were last planned
+	wake      chan struct{} // a token when members or connections have changed
+	alone     atomic.Bool   // the host had no connection when dials were last planned
+	restarted atomic.Bool   // the replica has been offline since then
 
 	mu       sync.Mutex // guards the following, and the fields of each partner; no other lock is taken under it
 	all      map[commit.Author]*partner
@@ -75,8 +76,9 @@ func (s *partners) reset() {
 	clear(s.all)
 }
 
-// restart makes a comparison with each partner due at once.
+// restart makes a comparison with each partner due at once, and a dial of each absent neighbour.
 func (s *partners) restart() {
+	s.restarted.Store(true)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, p := range s.all {

@@ -22,11 +22,20 @@ import (
 // ErrOffline refuses a use of the network while the switch is off.
 var ErrOffline = errors.New("documents are offline")
 
+// A Cause keeps a switch offline until it is lifted, whatever the other causes do.
+type Cause uint8
+
+// The causes.
+const (
+	Chosen Cause = 1 << iota // the user works offline
+	Paused                   // the host is off the network
+)
+
 // Switch stands between the replica and the network. Its zero value is online.
 type Switch struct {
-	mu      sync.Mutex // guards the following; no other lock is taken under it
-	offline bool
-	flipped chan struct{} // closed when offline changes; nil until it is needed
+	mu      sync.Mutex    // guards the following; no other lock is taken under it
+	causes  Cause         // that hold now
+	flipped chan struct{} // closed when the state changes; nil until it is needed
 	streams map[*switchedStream]bool
 }
 
@@ -37,13 +46,18 @@ func (sw *Switch) State() (online bool, flipped <-chan struct{}) {
 	if sw.flipped == nil {
 		sw.flipped = make(chan struct{})
 	}
-	return !sw.offline, sw.flipped
+	return sw.causes == 0, sw.flipped
 }
 
-// Set switches the network on or off, and reports whether that is a change.
-func (sw *Switch) Set(online bool) bool {
+// Set imposes or lifts a cause, and reports whether that has switched the network on or off.
+func (sw *Switch) Set(c Cause, holds bool) bool {
 	sw.mu.Lock()
-	if sw.offline != online {
+	wasOnline := sw.causes == 0
+	sw.causes &^= c
+	if holds {
+		sw.causes |= c
+	}
+	if online := sw.causes == 0; online == wasOnline {
 		sw.mu.Unlock()
 		return false
 	}
@@ -51,7 +65,7 @@ func (sw *Switch) Set(online bool) bool {
 		close(sw.flipped)
 	}
 	streams := slices.Collect(maps.Keys(sw.streams))
-	sw.offline, sw.flipped, sw.streams = !online, nil, nil
+	sw.flipped, sw.streams = nil, nil
 	sw.mu.Unlock()
 	for _, s := range streams {
 		_ = s.Reset() // it fails only on a stream that has ended
@@ -79,7 +93,7 @@ func (sw *Switch) WhileOnline(ctx context.Context, f func(context.Context)) {
 func (sw *Switch) admit(s network.Stream) (network.Stream, error) {
 	admitted := &switchedStream{s, sw}
 	sw.mu.Lock()
-	offline := sw.offline
+	offline := sw.causes != 0
 	if !offline {
 		if sw.streams == nil {
 			sw.streams = make(map[*switchedStream]bool)

@@ -26,7 +26,7 @@ func TestOfflineEndsAndRefusesStreams(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, flipped := sw.State()
-	if sw.Set(true) || !sw.Set(false) || !notify.Closed(flipped) {
+	if sw.Set(Chosen, false) || !sw.Set(Chosen, true) || !notify.Closed(flipped) {
 		t.Fatal("Set does not report exactly the change")
 	}
 	if _, err := s.Read(make([]byte, 1)); err == nil {
@@ -35,7 +35,7 @@ func TestOfflineEndsAndRefusesStreams(t *testing.T) {
 	if _, err := h.NewStream(t.Context(), b.ID(), "/test"); !errors.Is(err, ErrOffline) {
 		t.Errorf("offline: %v", err)
 	}
-	sw.Set(true)
+	sw.Set(Chosen, false)
 	if _, err := h.NewStream(t.Context(), b.ID(), "/test"); err != nil {
 		t.Errorf("online again: %v", err)
 	}

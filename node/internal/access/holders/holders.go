@@ -68,7 +68,8 @@ type Network struct {
 	Host     host.Host
 	Router   Router
 	Exchange *exchange.Exchange
-	Internet Internet // may be nil
+	Internet Internet    // may be nil
+	Paused   func() bool // reports whether the host refuses all dials, which looks like a ban; may be nil
 }
 
 // Holders knows a node's tickets and the peers that have proven them. Its methods are safe for concurrent use,

@@ -94,7 +94,10 @@ func (w *wait) keepConnected(ctx context.Context, p peer.AddrInfo) {
 		if !redial.Connected(host, p.ID) {
 			ready = false
 			host.Peerstore().AddAddrs(p.ID, host.Peerstore().Addrs(p.ID), addrTime)
-			if err := redial.Dial(ctx, host, p); dialerr.Of(err) == dialerr.Banned {
+			if w.paused() {
+				continue
+			}
+			if err := redial.Dial(ctx, host, p); dialerr.Of(err) == dialerr.Banned && !w.paused() {
 				w.ban(p.ID)
 				return
 			} else if err != nil {
@@ -111,6 +114,8 @@ func (w *wait) keepConnected(ctx context.Context, p peer.AddrInfo) {
 		}
 	}
 }
+
+func (w *wait) paused() bool { return w.h.net.Paused != nil && w.h.net.Paused() }
 
 func (w *wait) ban(p peer.ID) {
 	w.mu.Lock()

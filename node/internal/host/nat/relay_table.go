@@ -197,17 +197,22 @@ type grant struct {
 // granted notes a reservation. The first one after an outage shows that the path is back, so the other lost relays are due.
 func (r roster) granted(e *relay, g grant, now time.Time) {
 	if len(r.advertised()) == 0 {
-		for _, other := range r {
-			if other.phase == lost && !isRefusal(other.err) {
-				other.next = now
-			}
-		}
+		r.hurry(now)
 	}
 	if e.first.IsZero() {
 		e.first = now
 	}
 	e.phase, e.err, e.next = held, nil, g.renew
 	e.public, e.limited, e.conns = g.public, g.limited, g.conns
+}
+
+// hurry makes the lost relays due, except those that have refused.
+func (r roster) hurry(now time.Time) {
+	for _, e := range r {
+		if e.phase == lost && !isRefusal(e.err) {
+			e.next = now
+		}
+	}
 }
 
 // failed notes a failed request. A candidate that is gone is forgotten; a search or a connection offers it again.

@@ -4,6 +4,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -119,6 +120,16 @@ func (r *Relays) Complete(found []ma.Multiaddr) []ma.Multiaddr {
 	defer r.mu.Unlock()
 	mapped = slices.DeleteFunc(mapped, func(a ma.Multiaddr) bool { return ma.Contains(r.refuted, a) })
 	return r.hidden.Omit(slices.Concat(found, r.circuits, mapped))
+}
+
+// SetPaused stops or resumes port mapping. After a pause the lost relays are due at once.
+func (r *Relays) SetPaused(paused bool) {
+	if r.ports != nil {
+		r.ports.SetPaused(paused)
+	}
+	if !paused {
+		r.update(func(list roster) { list.hurry(time.Now()) })
+	}
 }
 
 // update changes the roster, and wakes Watch to act on it.

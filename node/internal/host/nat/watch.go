@@ -132,10 +132,7 @@ func (k *reserver) run(ctx context.Context, bus event.Bus) (err error) {
 
 // step starts the requests and searches that are due, and returns the time of the next ones (zero for none).
 func (k *reserver) step(ctx context.Context) (time.Time, error) {
-	own, err := k.host.Network().InterfaceListenAddresses()
-	if err != nil {
-		return time.Time{}, err
-	}
+	own, _ := k.host.Network().InterfaceListenAddresses() // Android refuses to list them; the host then takes relays
 
 	// Plan under mu. A reservation is lost once none of its connections is open.
 	now := time.Now()

@@ -71,11 +71,13 @@ func (s *server) fail(cause error) (fresh bool) {
 		least = status.retryAfter
 	} else if errors.Is(cause, errCorrupt) {
 		least = corruptBackoff
+	} else if errors.Is(cause, errPaused) {
+		least = time.Second
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := time.Now()
-	fresh = !now.Before(s.until)
+	fresh = !now.Before(s.until) && !errors.Is(cause, errPaused) // which is no fault of the server
 	if fresh {
 		s.pause = max(backoffMin, backoff.Delay(s.pause, backoffMax, 1))
 	}

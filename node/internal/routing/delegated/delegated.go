@@ -86,6 +86,7 @@ type Client struct {
 	pools     []*http.Transport
 	servers   servers       // providers
 	downloads chan struct{} // a token for each
+	paused    atomic.Bool
 
 	lookups, lookupsFailed, blocks, bytes, failed, corrupt, refused atomic.Uint64
 }
@@ -109,10 +110,10 @@ func New(o Options) *Client {
 	direct := c.transport(o.Dial)
 	direct.Proxy = http.ProxyFromEnvironment
 	// A router's redirect could lead anywhere, so it counts as a failure.
-	c.toRouters = &http.Client{Transport: direct, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
+	c.toRouters = &http.Client{Transport: pausable{c, direct}, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 	// Providers get no proxy, which would resolve their names beyond the reach of the rules.
 	web := byScheme{"http": c.transport(c.dialer(o.Rules.Lists)), "https": c.transport(c.dialer(o.Rules.PermitsIP))}
-	c.toWeb = &http.Client{Transport: web, CheckRedirect: checkRedirect}
+	c.toWeb = &http.Client{Transport: pausable{c, web}, CheckRedirect: checkRedirect}
 	for _, u := range o.Routers {
 		c.routers = append(c.routers, &Router{c: c, base: u, server: newServer()})
 	}

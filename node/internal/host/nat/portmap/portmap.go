@@ -16,6 +16,7 @@ import (
 	"slices"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	ma "github.com/multiformats/go-multiaddr"
@@ -70,6 +71,7 @@ type Mapper struct {
 	discover  func(context.Context) iter.Seq[Gateway]
 	changed   func()
 	again     chan struct{} // asks for a round now
+	paused    atomic.Bool
 	running   sync.WaitGroup
 
 	mu      sync.Mutex
@@ -95,6 +97,14 @@ func (m *Mapper) Start() {
 		return
 	}
 	notify.Send(m.again)
+}
+
+// SetPaused stops or resumes the rounds of requests. The leases may expire meanwhile.
+func (m *Mapper) SetPaused(paused bool) {
+	m.paused.Store(paused)
+	if !paused {
+		notify.Send(m.again)
+	}
 }
 
 // Started reports whether Start has been called.
@@ -212,6 +222,12 @@ func (m *Mapper) run(ctx context.Context) {
 	// complete is when all ports were last mapped. The longer ago that is, the rarer the searches become.
 	var searchAt time.Time // for the ports that lack a mapping
 	for complete := time.Now(); ; {
+		for m.paused.Load() {
+			if !notify.Wait(ctx, m.again) {
+				return
+			}
+		}
+
 		ports, err, pause := m.ports(), errNoPort, renewEvery
 		s.renew(ctx, ports)
 		lacking := len(s.lacking(ports))

@@ -180,3 +180,25 @@ func TestRefusalTriesTheOtherProtocol(t *testing.T) {
 		}
 	})
 }
+
+func TestAPausedMapperSendsNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := &router{ip: "8.8.4.4"}
+		m := mapperOn(r, anyTCP)
+		defer m.Close()
+		m.Start()
+		synctest.Wait()
+
+		m.SetPaused(true)
+		r.with(func() { clear(r.table) })
+		time.Sleep(time.Hour)
+		var during, after int
+		r.with(func() { during = len(r.table) })
+		m.SetPaused(false)
+		synctest.Wait()
+		r.with(func() { after = len(r.table) })
+		if during != 0 || after != 1 {
+			t.Errorf("%d mappings during the pause, and %d after it", during, after)
+		}
+	})
+}
