@@ -20,7 +20,7 @@ const (
 	Rewritten = Reason(blame.Rewritten)
 	// Concurrent means that the value merges changes of which none has followed all others.
 	Concurrent = Reason(blame.Concurrent)
-	// Outdated means that the value has changed since the version, or that the version is unknown or partly void.
+	// Outdated means that the value has changed since the version, or that the version is partly void.
 	Outdated = Reason(blame.Outdated)
 )
 
@@ -38,7 +38,7 @@ type Blame struct {
 
 // Blame returns the last change of the value at path, as a version shows it; no version is the latest. A register's is
 // the commit whose value has won. For other kinds every edit, format and removal inside the value counts, and the first
-// call reads the commits that follow it. Edits must be sealed.
+// call reads the commits that follow it. Edits must be sealed. The error is [ErrMissing] for an unknown version.
 func (d *Doc) Blame(path []string, version ...commit.ID) (Blame, error) {
 	latest, err := d.Version()
 	if err != nil {

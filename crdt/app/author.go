@@ -2,6 +2,7 @@ package app
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -68,6 +69,9 @@ func (d *Doc[T]) author(ctx context.Context, v Version, path []string, locate fu
 	}
 
 	b, err := d.doc.Blame(ctx, keys, heads...)
+	if errors.Is(err, crdt.ErrMissing) { // the version is still in memory, but compacted
+		return Author{Unknown: Outdated}, nil
+	}
 	if err != nil || b.Unknown != "" {
 		return Author{Unknown: b.Unknown}, err
 	}

@@ -55,9 +55,9 @@ func (f *Finder) Reset() { f.removals = removals{} }
 // Find returns the last change of the value at a path, as a version shows it. Edits must be sealed.
 func (f *Finder) Find(heads []commit.ID, path []string) (Result, error) {
 	h := f.doc.History
-	version, ok := h.Numbered(heads)
-	if !ok {
-		return Result{Unknown: Outdated}, nil
+	version, err := h.Version(heads)
+	if err != nil {
+		return Result{}, err
 	}
 	firstUnseen, ok := f.doc.ChangedFrom(version)
 	if !ok {
