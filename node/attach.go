@@ -173,6 +173,16 @@ func (n *Node) Attachments(ctx context.Context, doc commit.ID) (status Attachmen
 	return status, err
 }
 
+// PendingAttachments returns the roots that [Node.Attachments] shows as not complete, and the complete ones that it shows
+// as not copied, in no order. Its cost does not depend on the others.
+func (n *Node) PendingAttachments(ctx context.Context, doc commit.ID) (missing, uncopied []cid.Cid, _ error) {
+	err := n.withDoc(ctx, "list attachments", doc, func(ctx context.Context, _ *replica.Doc) error {
+		missing, uncopied = n.attachments.Pending(ctx, doc)
+		return ctx.Err()
+	})
+	return missing, uncopied, err
+}
+
 // ConfirmAttachments asks a document's connected members and keepers which of this node's attachments they have in
 // full, and records that for [Node.Attachments]. Earlier releases do not answer.
 func (n *Node) ConfirmAttachments(ctx context.Context, doc commit.ID) error {

@@ -17,6 +17,7 @@ func attachMethods() []method {
 		{"node.Node.ConfirmAttachments", 0, ofPrivate},
 		{"node.Node.FetchAttachments", 0, ofPrivate},
 		{"node.Node.OpenAttachment", 0, func(f *fixture) []any { return []any{f.attached()} }},
+		{"node.Node.PendingAttachments", 0, ofPrivate},
 		{"node.Node.SetFetchAttachments", 0, func(f *fixture) []any { return []any{f.private.ID(), false} }},
 		{"node.Attachment.Close", closes, nil},
 		{"node.Attachment.Progress", varies, nil},

@@ -28,6 +28,7 @@ type Doc[T any] struct {
 	mirror   *mirror.Doc
 	codec    *codec
 	recovery string
+	blobs    docvalue.AttachmentIndex
 }
 
 // Create creates a private document, which this device owns. The name is local, and may be "".
@@ -338,10 +339,8 @@ func (d *Doc[T]) storedAttachment(ctx context.Context, b Blob) (Blob, error) {
 	if err != nil {
 		return b, err
 	}
-	for stored := range latest.Root.Attachments() {
-		if stored.Root == b.Root {
-			return stored, nil
-		}
+	if stored := d.blobs.Find(latest.Root, b.Root); len(stored) > 0 {
+		return stored[0], nil
 	}
 	return b, fmt.Errorf("%w in the document, and the Blob lacks its key", ErrNotFound)
 }

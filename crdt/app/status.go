@@ -148,18 +148,12 @@ func (d *Doc[T]) Status(ctx context.Context) (status Status, err error) {
 	if err := d.readCompaction(ctx, &status); err != nil {
 		return status, err
 	}
-	stored, err := d.app.node.Attachments(ctx, d.doc.ID())
-	if err != nil || len(stored.Complete) == 0 {
+	missing, unsent, err := d.app.node.PendingAttachments(ctx, d.doc.ID())
+	if err != nil {
 		return status, err
 	}
-	for b := range s.Root.Attachments() {
-		switch {
-		case !stored.Complete[b.Root]:
-			status.Missing = append(status.Missing, b)
-		case !stored.Copied[b.Root]:
-			status.Unsent = append(status.Unsent, b)
-		}
-	}
+	status.Missing = d.blobs.Find(s.Root, missing...)
+	status.Unsent = d.blobs.Find(s.Root, unsent...)
 	return status, nil
 }
 

@@ -11,7 +11,7 @@
 //	reproduce.go   gives a migration's new items the same IDs on every device
 //	target.go      the same for one path of the latest version
 //	op.go          the same difference as operations for apps; patch.go applies them
-//	attachment.go  gives attachments the keys that JSON omits
+//	attachment.go  gives attachments the keys that JSON omits; attachment_index.go finds them
 //	json.go        the JSON form of values and operations, for the control API
 //
 // Collections are ordinary maps and registers of package crdt (docs/protocols/documents.md), so they need no new format.
