@@ -16,6 +16,7 @@ func (st *State) FoldedSize() int {
 }
 
 func (st *State) foldedSize(w *writer, o *Object) int {
+	o = o.peeked()
 	if !o.Live() || o.IsDeleted(st.history) {
 		return 0
 	}
@@ -28,7 +29,7 @@ func (st *State) foldedSize(w *writer, o *Object) int {
 
 	const numbers = 4 // bytes of the key's length, the kind, and the counts of dots and children
 	size := len(o.Name.Key) + numbers + min(len(o.Made), 1)
-	for _, child := range m.Children {
+	for _, child := range m.All() {
 		size += st.foldedSize(w, child)
 	}
 	return size

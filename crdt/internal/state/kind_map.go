@@ -104,7 +104,7 @@ func (m *Map) View(h *history.History) any {
 	v := make(map[string]any, len(m.children))
 	for _, o := range m.Sorted() {
 		if _, ok := v[o.Name.Key]; !ok {
-			v[o.Name.Key] = o.Content.View(h)
+			v[o.Name.Key] = o.peeked().Content.View(h)
 		}
 	}
 	return v
@@ -143,7 +143,7 @@ func (m *Map) HasChild(f func(Name) bool) bool {
 
 func (m *Map) addBlobs(found *Roots) {
 	for _, child := range m.All() {
-		child.Content.addBlobs(found)
+		child.peeked().Content.addBlobs(found)
 	}
 }
 
@@ -157,7 +157,7 @@ func (m *Map) decode(r *restorer, o *Object, depth int) {
 
 func (m *Map) foldInto(to *Object, h *history.History) {
 	for _, child := range m.Sorted() {
-		to.Content.(*Map).add(child.fold(to, h))
+		to.Content.(*Map).add(child.peeked().fold(to, h))
 	}
 }
 

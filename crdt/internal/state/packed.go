@@ -142,6 +142,18 @@ func (m *Map) unpack() {
 	}
 }
 
+// peeked returns an object for reading. A packed map is copied, so that a walk of the document leaves it packed.
+func (o *Object) peeked() *Object {
+	m, ok := o.Content.(*Map)
+	if !ok || m.packed == nil {
+		return o
+	}
+	copied := newMap(o.Parent, o.Name)
+	copied.Made = o.Made
+	(&unpacker{data: m.packed.content}).fill(copied)
+	return copied
+}
+
 func (m *Map) isPackable() bool { return m.packed != nil || m.roomAfter(packedMax) >= 0 }
 
 // pack returns the content of a packable map.
