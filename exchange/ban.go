@@ -13,7 +13,7 @@ func (d *driver) ban(ctx context.Context, p peer.ID, span time.Duration) {
 		d.x.ban(p, span)
 	} else {
 		d.x.o.Ban(p)
-		d.refreshSoon(ctx, p)
+		d.postSoon(ctx, refresh{p})
 	}
 	d.later(func() {
 		d.dropRemote(ctx, p)

@@ -56,7 +56,7 @@ type driver struct {
 	webs         map[uint64]*webFetch          // by session
 	remotes      map[peer.ID]*remote           // peers that speak bitswap
 	members      map[peer.ID]*member
-	resting      map[peer.ID]bool // former members: see rest
+	resting      map[peer.ID]*rest // former members
 	bitswapPeers map[peer.ID]*bitswapPeer
 	inquiries    map[*inquiry]chan<- bool
 	kept         int64           // bytes of the current arrival that were queued for the store
@@ -88,7 +88,7 @@ func newDriver(x *Exchange) *driver {
 		webs:         make(map[uint64]*webFetch),
 		remotes:      make(map[peer.ID]*remote),
 		members:      make(map[peer.ID]*member),
-		resting:      make(map[peer.ID]bool),
+		resting:      make(map[peer.ID]*rest),
 		inquiries:    make(map[*inquiry]chan<- bool),
 		bitswapPeers: make(map[peer.ID]*bitswapPeer),
 	}

@@ -1,6 +1,19 @@
 package exchange
 
-import "math/rand/v2"
+import (
+	"context"
+	"math/rand/v2"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+)
 
 // SetSeed makes the random choices of the state machines depend on seed. Call it before Run.
 func (x *Exchange) SetSeed(seed uint64) { x.newSeed = rand.New(rand.NewPCG(seed, 0)).Uint64 }
+
+// Rejoin restarts a member without a pause, as happens when a direct connection replaces a relayed one.
+func (x *Exchange) Rejoin(ctx context.Context, p peer.ID) {
+	x.post(ctx, func(ctx context.Context, d *driver) {
+		d.dropMember(ctx, p)
+		d.later(func() { d.refresh(ctx, p) })
+	})
+}

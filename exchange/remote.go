@@ -77,7 +77,7 @@ func (d *driver) refresh(ctx context.Context, p peer.ID) {
 		d.stepSwap(ctx, e)
 	}
 
-	if d.resting[p] {
+	if d.resting[p] != nil {
 		return
 	}
 	if m := d.addMember(ctx, p); m == nil && version == wire.Protocol120 && x.o.Links != nil {
@@ -90,7 +90,7 @@ func (d *driver) refresh(ctx context.Context, p peer.ID) {
 // connClosed renews both wantlists if a peer has outlived one of its connections. It may have restarted.
 func (d *driver) connClosed(ctx context.Context, c network.Conn) {
 	p := c.RemotePeer()
-	delete(d.resting, p) // the connection's end explains that of the streams
+	d.endRest(ctx, p) // the connection's end explains that of the streams
 	r := d.remotes[p]
 	if r == nil || !d.x.connected(p) {
 		return
@@ -106,11 +106,11 @@ func (d *driver) connClosed(ctx context.Context, c network.Conn) {
 	d.refresh(ctx, p) // it may be near now
 }
 
-// refreshSoon refreshes a peer after rejoinDelay.
-func (d *driver) refreshSoon(ctx context.Context, p peer.ID) {
+// postSoon posts an event after rejoinDelay.
+func (d *driver) postSoon(ctx context.Context, event any) {
 	d.x.spawn(func() {
 		if backoff.Sleep(ctx, rejoinDelay) {
-			d.x.post(ctx, refresh{p})
+			d.x.post(ctx, event)
 		}
 	})
 }

@@ -12,7 +12,6 @@ import (
 	"github.com/p2pnode/p2pnode/exchange/frame"
 	"github.com/p2pnode/p2pnode/exchange/internal/upload"
 	"github.com/p2pnode/p2pnode/exchange/swarm"
-	"github.com/p2pnode/p2pnode/internal/base/backoff"
 )
 
 // swarmProtocols are the versions of the swarm protocol.
@@ -82,25 +81,8 @@ func (d *driver) restartMember(ctx context.Context, m *member) {
 	if m.relayed && !d.x.allConns(m.id, isRelayed) {
 		d.later(func() { d.refresh(ctx, m.id) })
 	} else {
-		d.rest(ctx, m.id)
+		d.beginRest(ctx, m.id)
 	}
-}
-
-// rest keeps a peer from becoming a member for rejoinDelay, unless it opens a channel or loses a connection.
-//
-// The peer may still answer our last Open, on a stream that it resets as soon as it sees the end of ours. A new member
-// would take that stream for its own, and be restarted at its end. Its Open would draw the next such answer, for ever.
-func (d *driver) rest(ctx context.Context, p peer.ID) {
-	d.resting[p] = true
-	d.x.spawn(func() {
-		if !backoff.Sleep(ctx, rejoinDelay) {
-			return
-		}
-		d.x.post(ctx, func(ctx context.Context, d *driver) {
-			delete(d.resting, p)
-			d.refresh(ctx, p)
-		})
-	})
 }
 
 // receiveControl handles a control frame that came on s.
@@ -108,10 +90,10 @@ func (d *driver) receiveControl(ctx context.Context, p peer.ID, s network.Stream
 	if s.Conn().IsClosed() {
 		return // the frame belongs to a connection that has ended
 	}
-	if _, opens := f.(frame.Open); d.resting[p] && !opens {
-		return // it answers a channel that has ended
+	if d.resting[p] != nil {
+		d.hold(ctx, p, s, f)
+		return
 	}
-	delete(d.resting, p)
 
 	if m := d.members[p]; m != nil && m.inControl != nil && m.inControl != s {
 		d.dropMember(ctx, p) // it has restarted, and the end of its old stream is still to come
@@ -134,8 +116,11 @@ func (d *driver) receiveControl(ctx context.Context, p peer.ID, s network.Stream
 	d.stepSwarm(ctx, swarm.Frames{Peer: p, Frames: []frame.Frame{f}})
 }
 
-// inboundEnded handles the end of an inbound stream, which matters if it is a member's control stream.
+// inboundEnded handles the end of an inbound stream, which matters if it is a peer's control stream.
 func (d *driver) inboundEnded(ctx context.Context, p peer.ID, s network.Stream) {
+	if r := d.resting[p]; r != nil && r.stream == s {
+		*r = rest{}
+	}
 	if m := d.members[p]; m != nil && m.inControl == s {
 		d.restartMember(ctx, m)
 	}

@@ -1,0 +1,60 @@
+package exchange_test
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/ipfs/go-cid"
+
+	"github.com/p2pnode/p2pnode/blockstore"
+	"github.com/p2pnode/p2pnode/exchange"
+)
+
+// A member that restarts while the peer's first frame is under way takes the peer's old control stream for a new one.
+// The two must not go on restarting each other, whether one of them downloads or both.
+func TestCrossedRestartsEnd(t *testing.T) {
+	const (
+		rtt      = 100 * time.Millisecond
+		patience = 4 * time.Second // two pauses, and the transfer
+	)
+	for _, mutual := range []bool{false, true} {
+		for _, after := range []time.Duration{rtt / 4, rtt * 3 / 4} {
+			t.Run(fmt.Sprintf("mutual=%t/after=%v", mutual, after), func(t *testing.T) {
+				inWorld(t, rtt, func(w *world) {
+					t := w.t
+					annsStore, bobsStore := blockstore.NewMem(), blockstore.NewMem()
+					annsFile := file(t, annsStore, 1, 1<<20, 64<<10)
+					bobsFile := file(t, bobsStore, 2, 1<<20, 64<<10)
+					annsHost, bobsHost := w.host(100*mbit, 100*mbit), w.host(100*mbit, 100*mbit)
+					ann := w.run(annsHost, exchange.Options{Links: linksOf, Store: annsStore})
+					bob := w.run(bobsHost, exchange.Options{Links: linksOf, Store: bobsStore})
+					connect(t, annsHost, bobsHost)
+					connect(t, bobsHost, annsHost)
+
+					// No block is asked for by its CID, since bitswap would then stand in for the swarm.
+					ann.Session(w.ctx).Fetch(bobsFile, exchange.Rarest)
+					if mutual {
+						bob.Session(w.ctx).Fetch(annsFile, exchange.Rarest)
+					}
+					time.AfterFunc(after, func() { ann.Rejoin(w.ctx, bobsHost.ID()) })
+					time.Sleep(patience)
+
+					wantLeaves(t, annsStore, leavesOf(t, bobsStore, bobsFile))
+					if mutual {
+						wantLeaves(t, bobsStore, leavesOf(t, annsStore, annsFile))
+					}
+				})
+			})
+		}
+	}
+}
+
+func wantLeaves(t *testing.T, store blockstore.Store, leaves []cid.Cid) {
+	t.Helper()
+	for i, c := range leaves {
+		if _, err := store.Get(t.Context(), c); err != nil {
+			t.Fatalf("leaf %d of %d has not arrived: %v", i, len(leaves), err)
+		}
+	}
+}
