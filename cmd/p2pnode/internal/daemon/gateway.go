@@ -30,7 +30,7 @@ func OpenGateway(n *node.Node, addr string, log *slog.Logger) (Endpoint, error) 
 	}
 	f, err := newGateway(n, l, gateway.Options{Logger: log, LocalhostInPlace: true})
 	if err == nil {
-		f.Listener = connlimit.New(0).Limit(f.Server, l)
+		f.Listener = connlimit.New(0).Limit(f.Server, f.Listener)
 	}
 	return f, err
 }
@@ -73,7 +73,7 @@ func (d *Daemon) openGateway() error {
 	if d.metrics != nil {
 		f.Server.Handler = d.metrics.Gateway(f.Server.Handler)
 	}
-	d.addEndpoint(f.Server, l)
+	d.addEndpoint(f.Server, f.Listener)
 
 	// Browsers get the name localhost where it reaches the gateway, because an IP address has no subdomains.
 	d.gatewayURL = "http://" + l.Addr().String()
@@ -82,7 +82,7 @@ func (d *Daemon) openGateway() error {
 		_, port, _ := net.SplitHostPort(l.Addr().String()) // it has one
 		d.browseURL = "http://localhost:" + port
 		if other != nil {
-			d.addEndpoint(f.Server, other)
+			d.addEndpoint(f.Server, gateway.WrapListener(other))
 		}
 	}
 	return nil
