@@ -20,11 +20,13 @@ var errNoNginx = errors.New("nginx is not installed")
 
 // nginxConfig has the usual settings for static files. Its arguments are the folder for nginx's own files, the address
 // and the root. The user matters only if root runs the benchmark, whose files nobody else may read.
+//
+// Ranges do without sendfile: together with tcp_nopush, it makes every other one stall for 40 ms on loopback.
 const nginxConfig = `daemon off; user root; worker_processes auto; pid %[1]q; error_log stderr notice;
 events {}
 http {
 	sendfile on; tcp_nopush on; access_log off; keepalive_requests 1000000000;
-	server { listen %[2]s; root %[3]q; }
+	server { listen %[2]s; root %[3]q; location / { if ($http_range) { sendfile off; } } }
 }
 `
 
