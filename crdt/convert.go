@@ -2,6 +2,7 @@ package crdt
 
 import (
 	"iter"
+	"slices"
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt/internal/authority"
@@ -47,23 +48,29 @@ func reportOf(r core.Report) Report {
 	}
 }
 
-func deltasOf(deltas []state.Delta) []Delta {
-	return convert(deltas, func(d state.Delta) Delta {
-		if p, ok := d.New.(state.Packed); ok {
-			d.New = Packed{p}
-		}
-		return Delta{
-			Path:    d.Path,
-			Kind:    d.Kind,
-			Change:  Change(d.Change),
-			Old:     d.Old,
-			New:     d.New,
-			Splices: convert(d.Splices, func(s state.Splice) Splice { return Splice(s) }),
-			Added:   d.Added,
-			Gone:    d.Gone,
-			Marks:   d.Marks,
-		}
-	})
+// contentOf collects the deltas of a method Content.
+func contentOf(content func(state.Packing, func(state.Delta, int)), p state.Packing) (deltas []Delta) {
+	content(p, func(d state.Delta, left int) { deltas = append(slices.Grow(deltas, 1+left), deltaOf(d)) })
+	return deltas
+}
+
+func deltasOf(deltas []state.Delta) []Delta { return convert(deltas, deltaOf) }
+
+func deltaOf(d state.Delta) Delta {
+	if p, ok := d.New.(state.Packed); ok {
+		d.New = Packed{p}
+	}
+	return Delta{
+		Path:    d.Path,
+		Kind:    d.Kind,
+		Change:  Change(d.Change),
+		Old:     d.Old,
+		New:     d.New,
+		Splices: convert(d.Splices, func(s state.Splice) Splice { return Splice(s) }),
+		Added:   d.Added,
+		Gone:    d.Gone,
+		Marks:   d.Marks,
+	}
 }
 
 func entriesOf(entries iter.Seq2[core.Entry, error]) iter.Seq2[Entry, error] {

@@ -45,7 +45,7 @@ type Splice struct {
 func (d *Doc) Deltas() []Delta { return deltasOf(d.core.State.Deltas()) }
 
 // Content returns the deltas that turn an empty document into this one, in the order of Deltas.
-func (d *Doc) Content() []Delta { return deltasOf(d.core.State.Content(state.PackNothing)) }
+func (d *Doc) Content() []Delta { return contentOf(d.core.State.Content, state.PackNothing) }
 
 // Diff returns the changes since a version. It reads the later commits and the content they
 // deleted. It replays the whole history if a writer was removed since, or if a counter,

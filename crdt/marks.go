@@ -12,7 +12,7 @@ import (
 type Marks = marks.Set
 
 // MarkedContent is Content with the Marks of each text. Edits must be sealed.
-func (d *Doc) MarkedContent() []Delta { return deltasOf(d.texts.Content(state.PackNothing)) }
+func (d *Doc) MarkedContent() []Delta { return contentOf(d.texts.Content, state.PackNothing) }
 
 // MarkedDeltas is Deltas with the Marks of each text, and with a delta for each text whose marks alone may have changed.
 // Edits must be sealed. After a call of Deltas, call MarkedContent first.

@@ -14,7 +14,7 @@ type Packed struct{ content state.Packed }
 
 // PackedContent is MarkedContent for large documents. An item of a collection of package crdt/app is one delta if
 // possible, whose New is a [Packed]. Edits must be sealed.
-func (d *Doc) PackedContent() []Delta { return deltasOf(d.texts.Content(state.PackItems)) }
+func (d *Doc) PackedContent() []Delta { return contentOf(d.texts.Content, state.PackItems) }
 
 // All yields the children by key and kind: a map as a Packed, and a register as its value.
 func (p Packed) All() iter.Seq2[string, any] {

@@ -46,6 +46,14 @@ func TestLoadLeavesItemsPacked(t *testing.T) {
 		t.Errorf("the load has made %d allocations for each item", n/count)
 	}
 	same(t, must(d.Read(ctx)), want)
+
+	// The document now has both packed items and new ones.
+	update(ctx, d, func(f *forum) {
+		for i := range 50 {
+			must(f.Posts.Insert(i*i, post{From: "Bob"}))
+		}
+	})
+	same(t, must(must(app.Load[forum](ctx, second, "doc")).Read(ctx)), must(d.Read(ctx)))
 }
 
 // Each read of a packed item makes new nodes. Writing them back must not count as an edit of their values.

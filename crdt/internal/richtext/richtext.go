@@ -72,11 +72,16 @@ func (t *Texts) HadMarks(o *state.Object) bool {
 }
 
 // Content is [state.State.Content] with the marks of each text.
-func (t *Texts) Content(p state.Packing) []state.Delta {
+func (t *Texts) Content(p state.Packing, add func(d state.Delta, left int)) {
 	for _, x := range t.byText {
 		x.Pause()
 	}
-	return t.withMarks(t.doc.State.Content(p), nil)
+	t.doc.State.Content(p, func(d state.Delta, left int) {
+		if d.Kind == commit.Text {
+			d.Marks = t.nextMarks(t.doc.State.Object(d.Kind, d.Path), d.Splices, nil)
+		}
+		add(d, left)
+	})
 }
 
 // Deltas is [state.State.Deltas] with the marks of each text, and with a delta for each text whose marks alone may have

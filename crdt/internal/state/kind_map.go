@@ -96,8 +96,28 @@ func (m *Map) Sorted() []*Object {
 			list = append(list, o)
 		}
 	}
-	slices.SortFunc(list, func(a, b *Object) int { return a.Name.Compare(b.Name) })
+	sortByName(list)
 	return list
+}
+
+// sortByName is fast for the children of a restored map, which are sorted but for the few that were added since.
+func sortByName(list []*Object) {
+	compare := func(a, b *Object) int { return a.Name.Compare(b.Name) }
+	sorted := 1
+	for sorted < len(list) && compare(list[sorted-1], list[sorted]) < 0 {
+		sorted++
+	}
+	if len(list) < largeMin || sorted < len(list)/2 {
+		slices.SortFunc(list, compare)
+		return
+	}
+
+	added := slices.SortedFunc(slices.Values(list[sorted:]), compare)
+	for i, o := range slices.Backward(added) {
+		at, _ := slices.BinarySearchFunc(list[:sorted], o, compare)
+		copy(list[at+i+1:], list[at:sorted])
+		list[at+i], sorted = o, at
+	}
 }
 
 func (m *Map) View(h *history.History) any {

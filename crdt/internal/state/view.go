@@ -48,14 +48,15 @@ const (
 	PackItems           // the items of collections, if they have the shape for it
 )
 
-// Content returns the deltas that turn an empty document into this one, in the order of Deltas.
-func (st *State) Content(p Packing) []Delta { return st.appendContent(nil, st.Root, nil, p) }
+// Content passes to add the deltas that turn an empty document into this one, in the order of Deltas. At least left more
+// follow each, so that the caller can make room for a large map at once.
+func (st *State) Content(p Packing, add func(d Delta, left int)) {
+	st.contentBelow(st.Root, nil, p, add)
+}
 
-// appendContent appends the deltas below the map at a path.
-func (st *State) appendContent(deltas []Delta, o *Object, path []string, p Packing) []Delta {
+func (st *State) contentBelow(o *Object, path []string, p Packing, add func(Delta, int)) {
 	children := o.Children()
 	packs := p == PackItems && docitem.HoldsItems(o.Name.Key)
-	deltas = slices.Grow(deltas, len(children))
 
 	var due *Object // a map, whose content follows the other kinds under its key
 	for i, child := range children {
@@ -66,15 +67,14 @@ func (st *State) appendContent(deltas []Delta, o *Object, path []string, p Packi
 		} else if ok {
 			due = child
 		}
-		deltas = append(deltas, x)
+		add(x, len(children)-i-1)
 
 		endsKey := i+1 == len(children) || children[i+1].Name.Key != child.Name.Key
 		if due != nil && endsKey {
-			deltas = st.appendContent(deltas, due, x.Path, p)
+			st.contentBelow(due, x.Path, p, add)
 			due = nil
 		}
 	}
-	return deltas
 }
 
 // Dump appends all that replicas must agree on. floor is the horizon in effect, or negative.

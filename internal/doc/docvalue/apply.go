@@ -31,6 +31,9 @@ func (n *Node) Before(d crdt.Delta) *Node {
 func (n *Node) apply(of Type, deltas []crdt.Delta, depth int) *Node {
 	// The deltas of one key are adjacent, and give its new children.
 	var changes []ranked.Difference[name, *Node]
+	if of != Absent {
+		changes = slices.Grow(changes, len(deltas)) // a loaded item is one delta, as a rule
+	}
 	for len(deltas) > 0 {
 		key, end := deltas[0].Path[depth], 1
 		for end < len(deltas) && deltas[end].Path[depth] == key {
@@ -60,17 +63,11 @@ func (n *Node) withChanges(of Type, changes []ranked.Difference[name, *Node]) *N
 
 	// Update the derived state: the order of a collection's items, or the union of a list and a tree.
 	if of != Absent {
-		ids := make([]string, 0, len(changes))
-		for _, c := range changes {
-			if c.Key.kind == commit.Map {
-				ids = append(ids, c.Key.key)
-			}
-		}
 		old := &index{of: of}
 		if n != nil {
 			old = n.index
 		}
-		m.index = old.update(n, m, ids...)
+		m.index = old.updateBy(n, m, changes)
 	} else {
 		m.unite(n)
 	}

@@ -166,13 +166,12 @@ func sortPlaces(places []*place) {
 }
 
 func (x *index) isLive(items *Node, id string) bool {
-	_, live := x.storedMove(items, id)
+	_, live := x.storedMove(id, items.child(name{id, commit.Map}))
 	return live
 }
 
 // storedMove returns the value of a live item's register for its move.
-func (x *index) storedMove(items *Node, id string) (v any, live bool) {
-	item := items.child(name{id, commit.Map})
+func (x *index) storedMove(id string, item *Node) (v any, live bool) {
 	_, live = item.field(liveKey)
 	if !live || (id == "" && x.of != Map) {
 		return nil, false
@@ -188,7 +187,7 @@ func (n *Node) register(id, key string) *Node {
 
 // moveOf returns an item's latest move, or nil unless the item is live.
 func (x *index) moveOf(items *Node, id string) *docitem.Move {
-	v, live := x.storedMove(items, id)
+	v, live := x.storedMove(id, items.child(name{id, commit.Map}))
 	if !live {
 		return nil
 	}
@@ -199,13 +198,28 @@ func (x *index) moveOf(items *Node, id string) *docitem.Move {
 // update returns the index of items. x is the index of old, an earlier version of that map which differs only in these
 // IDs.
 func (x *index) update(old, items *Node, ids ...string) *index {
+	changes := make([]ranked.Difference[name, *Node], len(ids))
+	for i, id := range ids {
+		changes[i].Key = name{id, commit.Map}
+		changes[i].New = items.child(changes[i].Key)
+	}
+	return x.updateBy(old, items, changes)
+}
+
+// updateBy is update for a caller that has the new children at hand.
+func (x *index) updateBy(old, items *Node, changes []ranked.Difference[name, *Node]) *index {
 	next := *x
 	var moved []string
-	placed, places := make([]string, 0, len(ids)), make([]*place, 0, len(ids))
-	for _, id := range ids {
+	placed, places := make([]string, 0, len(changes)), make([]*place, 0, len(changes))
+	for _, c := range changes {
+		id := c.Key.key
+		if c.Key.kind != commit.Map {
+			continue
+		}
+
 		// An edit of an item's value alone leaves the order as it is.
-		was, wasLive := x.storedMove(old, id)
-		is, live := x.storedMove(items, id)
+		was, wasLive := x.storedMove(id, old.child(c.Key))
+		is, live := x.storedMove(id, c.New)
 		if live == wasLive && equalScalars(was, is) {
 			continue
 		}
