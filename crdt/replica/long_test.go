@@ -19,25 +19,25 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/replica"
 )
 
-// sluggish is a store whose reads below a prefix take virtual time.
-type sluggish struct {
+// slowReads is a store whose reads below a prefix take virtual time.
+type slowReads struct {
 	ds.Batching
 	prefix string
 	delay  time.Duration
 }
 
-func (s sluggish) wait(key string) {
+func (s slowReads) wait(key string) {
 	if strings.HasPrefix(key, s.prefix) {
 		time.Sleep(s.delay) // of virtual time
 	}
 }
 
-func (s sluggish) Get(ctx context.Context, k ds.Key) ([]byte, error) {
+func (s slowReads) Get(ctx context.Context, k ds.Key) ([]byte, error) {
 	s.wait(k.String())
 	return s.Batching.Get(ctx, k)
 }
 
-func (s sluggish) Query(ctx context.Context, q query.Query) (query.Results, error) {
+func (s slowReads) Query(ctx context.Context, q query.Query) (query.Results, error) {
 	s.wait(q.Prefix)
 	return s.Batching.Query(ctx, q)
 }
@@ -45,11 +45,11 @@ func (s sluggish) Query(ctx context.Context, q query.Query) (query.Results, erro
 func TestJoinFromASlowInviter(t *testing.T) {
 	for name, c := range map[string]struct {
 		commits, size int
-		store         sluggish
+		store         slowReads
 	}{
-		"lookups":           {1500, 10, sluggish{prefix: "/crdt/commits/", delay: 50 * time.Millisecond}},
-		"load":              {10, 10, sluggish{prefix: "/crdt/snapshots/", delay: 25 * time.Second}},
-		"more than timeout": {130, 100 << 10, sluggish{prefix: "/crdt/log/", delay: 3 * time.Second}},
+		"lookups":           {1500, 10, slowReads{prefix: "/crdt/commits/", delay: 50 * time.Millisecond}},
+		"load":              {10, 10, slowReads{prefix: "/crdt/snapshots/", delay: 25 * time.Second}},
+		"more than timeout": {130, 100 << 10, slowReads{prefix: "/crdt/log/", delay: 3 * time.Second}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inLab(t, func(l *lab) {
