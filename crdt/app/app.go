@@ -43,7 +43,7 @@
 //
 // This package and the control API share one layer above crdt/replica. Read doc.go first, then codec.go.
 //
-//  1. [replica.Doc.Follow] passes the deltas of each step to internal/doc/mirror, which applies them to an immutable
+//  1. [replica.Doc.FollowPacked] passes the deltas of each step to internal/doc/mirror, which applies them to an immutable
 //     tree (internal/doc/docvalue). Versions share their unchanged nodes, so up to a thousand stay in memory.
 //     decode.go reads a tree as a Go value.
 //  2. An edit is a changed copy of one version's tree. encode.go makes it from the Go value, as docvalue.Patch does

@@ -49,7 +49,7 @@ func TestJoinFromASlowInviter(t *testing.T) {
 	}{
 		"lookups":           {1500, 10, slowReads{prefix: "/crdt/commits/", delay: 50 * time.Millisecond}},
 		"load":              {10, 10, slowReads{prefix: "/crdt/snapshots/", delay: 25 * time.Second}},
-		"more than timeout": {130, 100 << 10, slowReads{prefix: "/crdt/log/", delay: 3 * time.Second}},
+		"more than timeout": {190, 100 << 10, slowReads{prefix: "/crdt/log/", delay: 1800 * time.Millisecond}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inLab(t, func(l *lab) {
@@ -91,7 +91,7 @@ func TestLongPullsSendOnlyWhatIsMissing(t *testing.T) {
 		l.connect(ann, bob)
 		within(l.t, time.Minute, a, b)
 		for _, p := range []*person{ann, bob} {
-			if got := p.Stats().Bytes; got > 1100*1000 {
+			if got := p.Stats().BytesIn; got > 1100*1000 {
 				l.t.Errorf("received %d bytes for 1,100 commits of 600", got)
 			}
 		}

@@ -7,7 +7,7 @@
 // which package sequence merges.
 //
 // Read kind.go first, which lists what each kind implements, and then dot.go, object.go and state.go. delta.go reports
-// changes, rollback.go goes back in time, and snapshot.go stores.
+// changes, rollback.go goes back in time, and snapshot.go stores. packed.go keeps small maps encoded.
 //
 // Invariant: the same commits give the same state, in whatever order they are applied.
 package state
