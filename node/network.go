@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/ipfs/go-cid"
-	"github.com/libp2p/go-libp2p/core/connmgr"
 	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -85,11 +84,10 @@ func (n *Node) openHost(key crypto.PrivKey, o Options) error {
 	if !o.NoMultipath {
 		paths = multipath.New(n.log, frame.Protocol)
 	}
-	gater := func(next connmgr.ConnectionGater) connmgr.ConnectionGater { return n.gate.Gater(n.border.Gater(next)) }
 	h, err := p2phost.New(key, n.scores, n.relays, p2phost.Options{
 		Listen: o.Listen, PreferDefaultPort: o.Repo != "", Announce: o.Announce, Bootstrap: o.Bootstrap, PSK: o.PSK,
-		NoNATTraversal: o.NoNATTraversal, Relay: o.Relay, PortMapping: o.PortMapping, Libp2p: o.Libp2p, Logger: o.Logger, Gater: gater,
-		Hidden: hidden, Refused: n.refused, Multipath: paths, NoBrowsers: o.NoBrowsers, CertClock: certClock,
+		NoNATTraversal: o.NoNATTraversal, Relay: o.Relay, PortMapping: o.PortMapping, Libp2p: o.Libp2p, Logger: o.Logger, Gater: n.border.Gater,
+		Hidden: hidden, Refused: n.refused, Multipath: paths, NoBrowsers: o.NoBrowsers, CertClock: certClock, Pause: n.gate,
 		Watermarks: p2phost.Watermarks{Low: o.ConnectionsLow, High: o.ConnectionsHigh},
 	})
 	if err != nil {

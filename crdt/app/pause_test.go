@@ -26,7 +26,7 @@ func TestAPausedAppIsCutOffAndResumesWithinTwoSeconds(t *testing.T) {
 			blob := must(p.ann.Attach(ctx, strings.NewReader("content"), ""))
 			update(ctx, p.ann, func(c *Card) { c.File = blob })
 			update(ctx, p.bob, func(c *Card) { c.Title += "x" })
-			_ = laptop.Node().Connect(ctx, phone.Node().Addrs()[0]) // QUIC refuses only after its handshake
+			same(t, device(t, "").Node().Connect(ctx, phone.Node().Addrs()[0]) != nil, true)
 			same(t, phone.Node().Connect(ctx, laptop.Node().Addrs()[0]) != nil, true)
 			same(t, errors.Is(p.bob.Replica().Sync(ctx), app.ErrOffline), true)
 			same(t, len(phone.Node().Peers()), 0)

@@ -17,6 +17,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/net/addrfilter"
 	"github.com/p2pnode/p2pnode/node/internal/host/multipath"
 	"github.com/p2pnode/p2pnode/node/internal/host/nat"
+	"github.com/p2pnode/p2pnode/node/internal/host/pause"
 	"github.com/p2pnode/p2pnode/node/internal/host/peerscore"
 )
 
@@ -50,6 +51,8 @@ type Options struct {
 	Multipath *multipath.Service
 	// Gater adds to the host's connection gater. Default: nothing.
 	Gater func(next connmgr.ConnectionGater) connmgr.ConnectionGater
+	// Pause can take the host off the network. Default: none.
+	Pause *pause.Gate
 	// Logger gets warnings about a proxy and Announce. Default: none.
 	Logger *slog.Logger
 	// Libp2p holds further options. They replace the defaults for identity, transports and limits.
@@ -62,6 +65,9 @@ func New(key crypto.PrivKey, book *peerscore.Book, relays *nat.Relays, o Options
 	own, err := reachabilityOptions(o, relays)
 	if err != nil {
 		return nil, err
+	}
+	if o.Pause != nil {
+		own = append(own, o.Pause.Install)
 	}
 	h, err := newHost(key, o, append([]libp2p.Option{gate(book, o)}, own...)...)
 	if err != nil {

@@ -1,14 +1,39 @@
 package pause
 
 import (
+	"errors"
+
+	"github.com/libp2p/go-libp2p"
 	"github.com/libp2p/go-libp2p/core/connmgr"
 	"github.com/libp2p/go-libp2p/core/control"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
+	ma "github.com/multiformats/go-multiaddr"
 )
 
-// Gater returns a gater that refuses all connections during a pause, and otherwise asks next.
-func (g *Gate) Gater(next connmgr.ConnectionGater) connmgr.ConnectionGater { return gater{next, g} }
+var errPaused = errors.New("networking is paused")
+
+// Install is the libp2p option that makes a host obey the gate. It must follow those that set the host's gater and
+// resource manager.
+func (g *Gate) Install(c *libp2p.Config) error {
+	c.ConnectionGater = gater{c.ConnectionGater, g}
+	c.ResourceManager = resources{c.ResourceManager, g}
+	return nil
+}
+
+// resources refuses connections before their handshake. A gater sees one over QUIC only afterwards, so the peer would
+// take its dial for a success, and repeat it without a backoff.
+type resources struct {
+	network.ResourceManager
+	gate *Gate
+}
+
+func (r resources) OpenConnection(d network.Direction, usesFile bool, remote ma.Multiaddr) (network.ConnManagementScope, error) {
+	if r.gate.Paused() {
+		return nil, errPaused
+	}
+	return r.ResourceManager.OpenConnection(d, usesFile, remote)
+}
 
 type gater struct {
 	connmgr.ConnectionGater
@@ -18,10 +43,6 @@ type gater struct {
 // InterceptPeerDial precedes the lookup of DNS names.
 func (g gater) InterceptPeerDial(p peer.ID) bool {
 	return !g.gate.Paused() && g.ConnectionGater.InterceptPeerDial(p)
-}
-
-func (g gater) InterceptAccept(c network.ConnMultiaddrs) bool {
-	return !g.gate.Paused() && g.ConnectionGater.InterceptAccept(c)
 }
 
 // InterceptUpgraded ends the handshakes that began before the pause.

@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"testing"
+	"time"
 
 	"github.com/libp2p/go-libp2p"
+	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/p2p/net/conngater"
 	"github.com/libp2p/go-libp2p/p2p/net/swarm"
@@ -14,18 +16,35 @@ import (
 	"github.com/p2pnode/p2pnode/node/internal/host/pause"
 )
 
-func TestResumeRestartsTasksAndLostListeners(t *testing.T) {
+func newHost(t *testing.T, listen string) (*pause.Gate, host.Host) {
 	g := pause.New()
-	gater := g.Gater(new(conngater.BasicConnectionGater))
-	h, err := libp2p.New(libp2p.ConnectionGater(gater), libp2p.ListenAddrStrings("/ip4/127.0.0.1/tcp/0"), libp2p.DisableRelay())
+	open := libp2p.ChainOptions(libp2p.ConnectionGater(new(conngater.BasicConnectionGater)), libp2p.DefaultResourceManager)
+	h, err := libp2p.New(open, g.Install, libp2p.ListenAddrStrings(listen), libp2p.DisableRelay())
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer h.Close()
+	t.Cleanup(func() { h.Close() })
 	if err := g.Pause(); !errors.Is(err, pause.ErrForeignHost) {
 		t.Fatalf("without a host: %v", err)
 	}
 	g.Attach(pause.Options{Host: h, OnChange: func(bool) {}, Skip: func(peer.ID) bool { return false }})
+	return g, h
+}
+
+func TestAPausedHostCompletesNoHandshake(t *testing.T) {
+	g, h := newHost(t, "/ip4/127.0.0.1/udp/0/quic-v1")
+	_, other := newHost(t, "/ip4/127.0.0.1/udp/0/quic-v1")
+	if err := g.Pause(); err != nil {
+		t.Fatal(err)
+	}
+	other.Peerstore().AddAddrs(h.ID(), h.Addrs(), time.Hour)
+	if _, err := other.Network().DialPeer(t.Context(), h.ID()); err == nil {
+		t.Error("the dial has succeeded")
+	}
+}
+
+func TestResumeRestartsTasksAndLostListeners(t *testing.T) {
+	g, h := newHost(t, "/ip4/127.0.0.1/tcp/0")
 	periods := make(chan context.Context)
 	go g.While(t.Context(), func(ctx context.Context) error {
 		periods <- ctx
