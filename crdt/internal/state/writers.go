@@ -11,7 +11,7 @@ func (o *Object) AppendWriters(commits []int) []int {
 
 func (m *Map) appendWriters(commits []int) []int {
 	for _, child := range m.All() {
-		commits = child.AppendWriters(commits)
+		commits = child.peeked().AppendWriters(commits)
 	}
 	return commits
 }
