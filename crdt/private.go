@@ -26,7 +26,12 @@ type PrivateGenesis struct {
 	Person   commit.Person  // of the creator, which is an owner; zero names a person after the device
 	Recovery commit.Card    // of an offline key that can replace owners
 	Members  []commit.Grant // besides these two
+	// Label, unless it is zero, takes the place of the first bytes of the commit's random salt. It is not encrypted.
+	Label [LabelSize]byte
 }
+
+// LabelSize is the size of a private document's label in bytes.
+const LabelSize = version2.LabelSize
 
 // CreatePrivate returns the first commit of a private document, signed with key. Its edits are encrypted, and
 // only members receive the keys.
@@ -59,3 +64,7 @@ func (d *Doc) Owes() bool { return d.core.Rules.Owes() }
 func (d *Doc) Supply(key ed25519.PrivateKey, wall uint64) (block.Block, Head, error) {
 	return sealed(d.editor.Supply(key, wall))
 }
+
+// Hold makes a private document ask check before it seals an edit or hands out a key. While check returns an error, edits
+// fail with it, and Rekey and Supply make no commit. check may read the document's members and amendments.
+func (d *Doc) Hold(check func() error) { d.core.Hold(check) }

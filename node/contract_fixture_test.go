@@ -148,6 +148,8 @@ func (f *fixture) receiver(ctx context.Context, name string) any {
 		return ok(f.topic().Subscribe())
 	case "replica.Replica":
 		return docs(f.t, f.n)
+	case "replica.Workspace":
+		return f.newWorkspace()
 	case "replica.Doc":
 		return f.doc
 	}

@@ -58,7 +58,7 @@ func ofEdit(*fixture) []any   { return []any{edit} }
 func edit(tx *crdt.Tx) error { tx.Set("key", rand.Text()); return nil }
 
 // methods lists every exported method of node, gossip and crdt/replica, and those of Node.FS.
-var methods = slices.Concat(baseMethods, privateMethods(), membersMethods(), syncMethods(), horizonMethods(), keeperMethods(), attachMethods(), mfsMethods(), followMethods(), denyMethods(), blocksMethods(), namesMethods(), liveMethods())
+var methods = slices.Concat(baseMethods, privateMethods(), membersMethods(), syncMethods(), horizonMethods(), keeperMethods(), attachMethods(), mfsMethods(), followMethods(), denyMethods(), blocksMethods(), namesMethods(), liveMethods(), workspaceMethods())
 
 var baseMethods = []method{
 	{"node.Node.Add", 0, func(*fixture) []any {

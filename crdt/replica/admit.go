@@ -70,8 +70,11 @@ func (d *privateDoc) sendRequest(ctx context.Context, signer ed25519.PrivateKey,
 
 // mayAsk checks that commits may be named to a peer.
 func (d *privateDoc) mayAsk(ctx context.Context, p peer.ID) error {
-	if _, err := d.mesh.ReadCircle(ctx); err != nil || d.mesh.IsMember(p) || d.proven.Has(p) {
+	if _, err := d.mesh.ReadCircle(ctx); err != nil || d.mesh.IsMember(p) {
 		return err
+	}
+	if device, _ := roster.Device(p); d.proven.Has(p) && !d.Shuns(device) {
+		return nil
 	}
 	return errNoMember
 }
@@ -111,6 +114,9 @@ func (d *privateDoc) recordRemoval(ctx context.Context, st *stream.Stream, from 
 		d.replica.mesh.SaveCatalog(ctx)
 		d.followRecovery(unseen)
 		d.noteChange()
+		if w := d.indexed(); w != nil {
+			w.space.announce(d.id)
+		}
 		d.replica.changes.notify()
 	}
 	return errRemoved
@@ -208,11 +214,15 @@ func (d *privateDoc) admit(ctx context.Context, st *stream.Stream, from peer.ID,
 	if req.Signer != nil && req.Signer.Verify(req.Proof) {
 		client, err = req.Signer.Author, nil
 	}
+	d.tendFor(ctx, client)
 
 	// The catalog knows the members without loading the document. Admitted lets send detect a removal during the
 	// request.
 	circle := d.mesh.Circle()
-	st.Admitted = func() bool { now := d.mesh.Circle(); return now == circle || now.Has(client) }
+	st.Admitted = func() bool {
+		now := d.mesh.Circle()
+		return !d.Shuns(client) && (now == circle || now.Has(client))
+	}
 	if err == nil && circle.Has(client) {
 		return true
 	}
@@ -237,7 +247,7 @@ func (d *privateDoc) admit(ctx context.Context, st *stream.Stream, from peer.ID,
 		return err
 	})
 	switch {
-	case err == nil && role > commit.None:
+	case err == nil && role > commit.None && !d.Shuns(client):
 		d.proven.Add(from)
 		return true
 	case err == nil && removal != nil:

@@ -171,6 +171,9 @@ func (d *privateDoc) deliverTo(ctx context.Context, to peer.ID, heads []commit.I
 func (d *Doc) WaitKept(ctx context.Context, heads ...commit.ID) error {
 	heads = slices.DeleteFunc(slices.Clone(heads), func(id commit.ID) bool { return id == commit.ID{} })
 	err := d.whileOpen(ctx, func(ctx context.Context) error {
+		if err := d.keepEntry(ctx); err != nil {
+			return err
+		}
 		keepers, err := d.replica.keeperClient.Others(ctx, handle{d})
 		if err != nil {
 			return err

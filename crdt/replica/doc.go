@@ -61,6 +61,7 @@ type state struct {
 	steps    []Step // recorded, and not yet part of a change
 
 	catalogued int // how many amendments the catalog of package meshsync reflects
+	inSpace    spaceState
 }
 
 // group is a batch of edits that are written to disk together (group commit).

@@ -26,7 +26,9 @@ var ErrCut = errors.New("the device was removed with a cut, and letting it write
 // The error is [ErrPerson] if the card claims a member's person, [ErrCut] if the role would restore voided edits, and
 // [crdt.ErrRole] unless this device manages the document and has at least that role.
 func (d *Doc) InviteCard(ctx context.Context, card commit.Card, role commit.Role) (Ticket, error) {
-	d.syncBeforeDemotion(ctx, card.Device, role)
+	if err := d.syncBeforeDemotion(ctx, card.Device, role); err != nil {
+		return Ticket{}, err
+	}
 	return d.inviteWith(ctx, card.Device, func(m *amending) error {
 		if err := checkRole(role); err != nil {
 			return fmt.Errorf("invite %s to %s: %w", card.Device, d.id, err)
@@ -132,20 +134,24 @@ func (d *Doc) SetRole(ctx context.Context, who commit.Author, role commit.Role) 
 	if err := checkRole(role); err != nil {
 		return commit.ID{}, fmt.Errorf("change the role of %s in %s: %w", who, d.id, err)
 	}
-	d.syncBeforeDemotion(ctx, who, role)
+	if err := d.syncBeforeDemotion(ctx, who, role); err != nil {
+		return commit.ID{}, err
+	}
 	return d.changeMembers(ctx, func(m *amending) error { return m.setRole(who, role, false) })
 }
 
 // syncBeforeDemotion syncs if a member has a higher role than the given one, since a demotion voids the member's
 // commits that this node lacks.
-func (d *Doc) syncBeforeDemotion(ctx context.Context, who commit.Author, role commit.Role) {
+func (d *Doc) syncBeforeDemotion(ctx context.Context, who commit.Author, role commit.Role) error {
 	demotes, _ := query(ctx, d, func(s *state) bool { // the caller gets the same error later
 		x, err := roster.Target(s.core, who, false)
 		return err == nil && roster.Of(s.core).Named(x).Highest() > role
 	})
-	if demotes {
-		d.syncBriefly(ctx)
+	if !demotes {
+		return nil
 	}
+	d.syncBriefly(ctx)
+	return d.keepWork(ctx, who, false)
 }
 
 func (m *amending) setRole(who commit.Author, role commit.Role, oneDevice bool) error {

@@ -190,7 +190,14 @@ func (r *Replica) removeEverywhere(ctx context.Context, device commit.Author, st
 	defer cancel()
 
 	// Sync first, since a removal voids the device's commits that it has not seen.
-	docs := r.private.only(r.Docs())
+	var docs, following []*privateDoc
+	for _, d := range r.private.only(r.Docs()) {
+		if d.touch(ctx) == nil && d.Workspace() != nil {
+			following = append(following, d)
+		} else {
+			docs = append(docs, d)
+		}
+	}
 	for _, d := range docs {
 		if circle, _ := d.mesh.ReadCircle(ctx); circle.Has(device) { // the next loop gets the same error
 			d.syncBriefly(syncing)
@@ -222,5 +229,15 @@ func (r *Replica) removeEverywhere(ctx context.Context, device commit.Author, st
 			result.Remains = append(result.Remains, d.Doc)
 		}
 	}
-	return result, nil
+
+	// An index stands for the documents of its workspace, but for those that its removal does not reach.
+	for _, d := range following {
+		if w := d.Workspace(); w != nil && d.Shuns(device) {
+			w.tendNow(ctx, d)
+			if role, err := d.Role(ctx, device); err != nil || role > commit.None {
+				result.Remains = append(result.Remains, d.Doc)
+			}
+		}
+	}
+	return result, ctx.Err()
 }

@@ -68,8 +68,20 @@ type amending struct {
 	removes bool
 }
 
-// amend makes an amendment. After a refusal the state is intact.
+// amend makes an amendment in a document that has members of its own. After a refusal the state is intact.
 func (m *amending) amend(a crdt.Amendment) error {
+	if err := checkOwnMembers(m.core); err != nil {
+		return err
+	}
+	if err := m.emit(a); err != nil {
+		return err
+	}
+	m.removes = m.removes || a.Remove != nil
+	return nil
+}
+
+// emit makes an amendment in any document, and leaves a new key to the next edit.
+func (m *amending) emit(a crdt.Amendment) error {
 	b, head, report, err := m.core.Amend(m.key, m.now, a)
 	if err != nil {
 		return err
@@ -77,7 +89,7 @@ func (m *amending) amend(a crdt.Amendment) error {
 	m.add(b)
 	m.report.Void = append(m.report.Void, report.Void...)
 	m.report.Restored = append(m.report.Restored, report.Restored...)
-	m.last, m.removes = head.ID, m.removes || a.Remove != nil
+	m.last = head.ID
 	return nil
 }
 

@@ -27,6 +27,7 @@ type privateDoc struct {
 	mesh         *meshsync.Doc
 	supplying    atomic.Bool // supplyKeys is scheduled
 	wantsHorizon atomic.Bool // the last result of needsHorizon, which can be read without keeping the document loaded
+	place        place
 
 	// The document's mu guards the following.
 	keeping docKeeping
@@ -114,6 +115,7 @@ func (d *privateDoc) shelve() {
 
 func (d *privateDoc) unshelve() {
 	d.mesh.Remove()
+	d.replica.spaces.leave(d)
 
 	r := d.replica
 	r.mu.Lock()
@@ -126,6 +128,7 @@ func (d *privateDoc) noteLog(s *state) {
 	n := s.core.AmendmentCount()
 	amended := n != s.catalogued || n == 0
 	s.catalogued = n
+	d.notePlace(s, amended)
 	d.mesh.Update(s.core, s.tip, amended)
 
 	d.supplySoon(s)
@@ -148,7 +151,13 @@ func (d *privateDoc) charge(from peer.ID, size uint64) error {
 	return d.replica.keeperServer.Charge(d.id, from, size)
 }
 
-func (d *privateDoc) removedBy() (commit.Author, bool) { return d.mesh.RemovedBy() }
+// removedBy leaves the answer to the workspace, if there is one. A role that only the document has lost is granted again.
+func (d *privateDoc) removedBy() (commit.Author, bool) {
+	if w := d.Workspace(); w != nil {
+		return w.index.removedBy()
+	}
+	return d.mesh.RemovedBy()
+}
 
 // introduce records the addresses of a peer that has a private document, and allows requests to it even if the local
 // roster does not name it yet.

@@ -48,7 +48,8 @@ var errSameKey = fmt.Errorf("nobody was removed: the lost device may have this d
 // Recover makes this device an owner of a private document in place of a lost or stolen one. It needs no role: the
 // recovery key catches up with the members and keepers that answer, signs the removal and the grant, replaces the
 // document's key, and supplies this device with the earlier ones. The key is not stored. Recover then syncs for up to
-// five seconds, and unlinks the lost device.
+// five seconds, and unlinks the lost device. With the index of a workspace it recovers all documents that it can fetch:
+// see [Workspace.Pending].
 //
 // The error is [ErrRecoveryKey] for another document's key, and [crdt.ErrMember] if the lost device is ambiguous or may
 // have this device's key. A repeated recovery with an earlier cut voids more.
@@ -70,6 +71,11 @@ func (r *Replica) Recover(ctx context.Context, key RecoveryKey, o RecoverOptions
 		d.introduceMember(ctx, clonePeer(p))
 	}
 	d.syncBriefly(ctx)
+	if w := d.indexed(); w != nil {
+		if _, err := w.Settle(ctx, SettleOptions{Key: &key}); err != nil {
+			return nil, removal, fmt.Errorf("recover %s: %w", o.Doc, err)
+		}
+	}
 	if err := r.unlinkLost(ctx, &removal, o.Lost); err != nil {
 		return nil, removal, fmt.Errorf("recover %s: %w", o.Doc, err)
 	}
@@ -79,10 +85,13 @@ func (r *Replica) Recover(ctx context.Context, key RecoveryKey, o RecoverOptions
 func (d *privateDoc) recover(ctx context.Context, key RecoveryKey, o RecoverOptions, heard answers) (removal Removal, err error) {
 	r := d.replica
 	cloned, err := r.store.Cloned(ctx, d.id)
-	if err != nil {
+	if err := cmp.Or(err, d.checkCut(ctx, o.RemoveOptions)); err != nil {
 		return removal, err
 	}
 	err = d.commitAs(ctx, key, func(m *amending) (err error) {
+		if err := checkOwnMembers(m.core); err != nil {
+			return err
+		}
 		mayBeLost := cloned && o.Lost == (commit.Author{}) && roster.Everyone(m.core).Has(r.author)
 		if mayBeLost || o.Lost == r.author {
 			return errSameKey

@@ -47,6 +47,9 @@ func (d *Doc) Reapply(ctx context.Context, o ReapplyOptions) (w crdt.LostWork, e
 		if w, err = m.core.LostWork(); err != nil {
 			return err
 		}
+		if checkOwnMembers(m.core) != nil { // they are repeated in the workspace's index
+			return nil
+		}
 		for _, a := range w.Removals {
 			if o.Key != nil { // its revocations must name an owner
 				a.Grants = append(a.Grants, me.Grant)
@@ -122,7 +125,7 @@ func (r *Replica) unlinkLost(ctx context.Context, removal *Removal, named commit
 // replaced, since several devices may hear of the recovery at once.
 func (d *privateDoc) followRecovery(commits []block.Block) {
 	r := d.replica
-	if !r.links.IsLinked() {
+	if !r.links.IsLinked() || (d.place.space.Load() != nil && !d.IsWorkspace()) { // there the key removes creators that are not lost
 		return
 	}
 	for _, b := range commits {

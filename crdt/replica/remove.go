@@ -57,6 +57,9 @@ type Removal struct {
 // target's attachments for up to 30 seconds. It cancels this node's open tickets, as does every manager that receives
 // the removal. Repeating it with an earlier cut voids more.
 func (d *Doc) Remove(ctx context.Context, who commit.Author, o RemoveOptions) (Removal, error) {
+	if err := d.checkCut(ctx, o); err != nil {
+		return Removal{}, err
+	}
 	d.syncBriefly(ctx)
 	fetching, cancel := salvaging(ctx)
 	defer cancel()
@@ -69,6 +72,10 @@ func (d *Doc) Remove(ctx context.Context, who commit.Author, o RemoveOptions) (R
 // remove writes the revocation for Remove and for the unlinking of a device, which first try to fetch the target's
 // attachments. The result tells the user the removal's effect, and which attachments are still missing here.
 func (d *Doc) remove(ctx context.Context, who commit.Author, o RemoveOptions) (Removal, error) {
+	if err := d.keepWork(ctx, who, o.Device); err != nil {
+		return Removal{}, err
+	}
+
 	var result Removal
 	var after roster.List
 	id, err := d.changeMembers(ctx, func(m *amending) error {
@@ -183,10 +190,13 @@ func (d *Doc) salvage(ctx context.Context, who commit.Author, o RemoveOptions) (
 		staying = members.Filter(func(m crdt.Device) bool { return !leaving.Has(m.Card.Device) })
 		return err == nil && s.core.Role(r.author) > max(leaving.Highest(), commit.Write) && len(members.Connected(r.o.Host)) > 0
 	})
-	if !due || !r.Online() {
-		return false
-	}
-	orphans := d.orphans(ctx, staying, o.Cut...)
+	return due && r.Online() && d.fetchOrphans(ctx, staying, o.Cut...)
+}
+
+// fetchOrphans fetches the attachments that orphans returns, and reports whether there are any.
+func (d *Doc) fetchOrphans(ctx context.Context, staying roster.List, cut ...commit.ID) bool {
+	r := d.replica
+	orphans := d.orphans(ctx, staying, cut...)
 	var fetches errgroup.Group
 	fetches.SetLimit(keeper.FetchesMax)
 	for _, b := range orphans {

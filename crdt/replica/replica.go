@@ -54,6 +54,9 @@
 // Package keeper implements keepers. Package linked keeps a person's documents on all their devices, through a hidden
 // private document that lists them. Both use documents much as a program does, through handle.go.
 //
+// A [Workspace] gives many documents the members of one. Package workspace makes its decisions. workspace_doc.go applies
+// them to a document's edits and sync, workspace_settle.go to its members, and workspace_run.go in the background.
+//
 // Invariant: a commit is on disk before any peer learns of it, so a crash never makes this node fork its own history.
 package replica
 
@@ -132,6 +135,7 @@ type Replica struct {
 	size         atomic.Int64  // estimated bytes of all documents in memory
 	counts       syncer.Counts
 	links        *linked.Device
+	spaces       spaces
 	pulls        chan struct{} // a semaphore for outgoing pulls
 	serves       chan struct{}
 	surveys      chan struct{}
@@ -189,6 +193,7 @@ func Open(ctx context.Context, o Options) (*Replica, error) {
 	}
 	r.public = publicShelf{replica: r, byTopic: make(map[[32]byte]*publicDoc)}
 	r.private = privateShelf{replica: r, byTopic: make(map[[32]byte]*privateDoc)}
+	r.spaces.init()
 	if o.Host != nil {
 		r.o.Host = r.online.Wrap(o.Host)
 	}
@@ -196,7 +201,7 @@ func Open(ctx context.Context, o Options) (*Replica, error) {
 	if err := r.openDocs(ctx); err != nil {
 		return nil, fmt.Errorf("open documents: %w", err)
 	}
-	if err := errors.Join(r.resumePurges(ctx), r.resumeCuts(ctx)); err != nil {
+	if err := errors.Join(r.resumePurges(ctx), r.resumeCuts(ctx), r.openSpaces(ctx)); err != nil {
 		return nil, fmt.Errorf("open documents: %w", errors.Join(err, r.Close())) // sweeps may have begun
 	}
 	return r, nil
@@ -311,7 +316,12 @@ func ParseID(text string) (commit.ID, error) {
 // Open returns a document by name or ID. An unknown ID is added to the replica and sought among
 // its topic's peers; Open waits for its first commits. A damaged document is returned with its
 // [DamagedError], so that it can be rebuilt.
+//
+// "WORKSPACE/NAME", and an ID that a workspace lists, go to [Workspace.Open].
 func (r *Replica) Open(ctx context.Context, nameOrID string) (*Doc, error) {
+	if w, name := r.workspaceFor(ctx, nameOrID); w != nil {
+		return w.Open(ctx, name)
+	}
 	d, id, err := r.find(nameOrID)
 	if err != nil {
 		return nil, err

@@ -111,6 +111,7 @@ func (r *Replica) run(ctx context.Context) {
 		r.mesh.ReadUnread(ctx)
 	})
 	docs.Go(func() { r.links.Run(ctx) })
+	docs.Go(func() { r.runSpaces(ctx) })
 	docs.Go(func() { r.keeperClient.Run(ctx) })
 
 	// Shut down: end the documents' goroutines, then accept no more requests, and last end those in progress. Each
@@ -175,6 +176,7 @@ func (r *Replica) setOffline(cause netswitch.Cause, holds bool) {
 	}
 	if !holds {
 		r.links.Wake()
+		r.spaces.wake()
 		r.keeperClient.HurryAll()
 	}
 }

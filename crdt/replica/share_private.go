@@ -64,7 +64,7 @@ func (d *privateDoc) issue(ctx context.Context, role commit.Role, life time.Dura
 	var mine commit.Role
 	err := d.use(ctx, func(s *state) error {
 		mine, o.Revocations = s.core.Role(d.replica.author), roster.Revocations(s.core)
-		return nil
+		return checkOwnMembers(s.core)
 	})
 	if err != nil {
 		return Ticket{}, err

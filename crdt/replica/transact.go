@@ -43,7 +43,7 @@ func (d *Doc) transact(ctx context.Context, origin string, edit func(*state) err
 	if err := d.checkRemoved(); err != nil {
 		return nil, err
 	}
-	ids, err := d.editAndWrite(ctx, origin, edit)
+	ids, err := whenReleased(ctx, d, func() ([]commit.ID, error) { return d.editAndWrite(ctx, origin, edit) })
 	if err != nil {
 		return nil, d.explainRole(ctx, err)
 	}

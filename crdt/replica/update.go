@@ -31,13 +31,13 @@ var ErrPending = errors.New("the edits may have been made: they are still being 
 // reads, which do not show its edits; changing or waiting for the same document returns
 // [ErrInUpdate].
 func (d *Doc) Update(ctx context.Context, f func(*crdt.Tx) error) (commit.ID, error) {
-	return d.update(ctx, ownCommit, f)
+	return whenReleased(ctx, d, func() (commit.ID, error) { return d.update(ctx, ownCommit, f) })
 }
 
 // Gather is like Update for edits that need no separate Undo. Edits that arrive while the disk
 // is busy share one commit, which is cheaper.
 func (d *Doc) Gather(ctx context.Context, f func(*crdt.Tx) error) (commit.ID, error) {
-	return d.update(ctx, sharedCommit, f)
+	return whenReleased(ctx, d, func() (commit.ID, error) { return d.update(ctx, sharedCommit, f) })
 }
 
 // commitMode says whether an edit gets its own commit, or may share one with other edits.

@@ -27,6 +27,9 @@ func (d *Doc) Unlock(key ed25519.PrivateKey) error {
 	return nil
 }
 
+// Hold sets the check that precedes edits and wraps.
+func (d *Doc) Hold(check func() error) { d.replica.Hold = check }
+
 // unopenedMax is the size in bytes of the locked commits that stay in memory. Others are read from the store.
 const unopenedMax = 16 << 20
 

@@ -15,6 +15,15 @@ type Replica struct {
 	Keys       *seal.Keyring
 	Signatures history.Signatures
 	Verdicts   map[Claim]bool // whether each horizon's digest is right; finding out takes a replay
+	Hold       func() error   // see Held; may be nil
+}
+
+// Held returns why the replica's user forbids edits and wraps for now, or nil.
+func (r *Replica) Held() error {
+	if r.Hold == nil {
+		return nil
+	}
+	return r.Hold()
 }
 
 // NewReplica returns a Replica that knows nothing yet.

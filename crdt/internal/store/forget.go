@@ -23,6 +23,7 @@ func (s *Store) Forget(ctx context.Context, doc commit.ID) error {
 		b.Put(ctx, key(forgottenPrefix, doc.String()), nil),
 		b.Delete(ctx, key(docsPrefix, doc.String())),
 		b.Delete(ctx, key(privatePrefix, doc.String())),
+		b.Delete(ctx, key(workspacesPrefix, doc.String())),
 		b.Delete(ctx, key(tipsPrefix, doc.String())))
 	if err != nil {
 		return err

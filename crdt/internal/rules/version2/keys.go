@@ -21,6 +21,9 @@ type choice struct {
 
 // EditEpoch returns the epoch for a new edit: one that follows every revocation that ends a grant.
 func (p *Rules) EditEpoch() (commit.Digest, error) {
+	if err := p.replica.Held(); err != nil {
+		return commit.Digest{}, err
+	}
 	unsure := !p.history.IsOpen() && p.lockedCount > 0 && slices.ContainsFunc(p.latest, p.IsLocked) // any edit may change the answer
 	if controls := len(p.amendments) + len(p.keyCommits); p.chosen.controls != controls || unsure {
 		p.chosen = choice{controls: controls}
@@ -112,7 +115,7 @@ func (p *Rules) owed() (list []delivery) {
 	// Only an amendment or a commit with keys can make a key owed, so the search is not repeated until there is a new
 	// one.
 	controls := len(p.amendments) + len(p.keyCommits)
-	if p.supplied == controls {
+	if p.supplied == controls || p.replica.Held() != nil {
 		return nil
 	}
 

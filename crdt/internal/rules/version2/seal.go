@@ -19,7 +19,11 @@ type Genesis struct {
 	Person   commit.Person
 	Recovery commit.Card
 	Members  []commit.Grant
+	Label    [LabelSize]byte
 }
+
+// LabelSize leaves 8 random bytes in the salt, which tell apart the documents of one author and millisecond.
+const LabelSize = 24
 
 // Create returns the first commit of a document, signed with key.
 func Create(key ed25519.PrivateKey, g Genesis) (block.Block, history.Head, error) {
@@ -28,6 +32,9 @@ func Create(key ed25519.PrivateKey, g Genesis) (block.Block, history.Head, error
 	}
 	c := &commit.Commit{Gen: 1, Wall: g.Wall, Author: commit.AuthorOf(key), Envelope: new(commit.Envelope)}
 	rand.Read(c.Envelope.Salt[:]) // it never fails
+	if g.Label != [LabelSize]byte{} {
+		copy(c.Envelope.Salt[:], g.Label[:])
+	}
 	grants := append(slices.Clone(g.Members),
 		commit.Grant{Card: commit.NewCard(key, g.Person), Role: commit.Owner}, commit.Grant{Card: g.Recovery, Role: commit.Recovery})
 	if err := sortGrants(grants); err != nil {

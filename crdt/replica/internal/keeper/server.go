@@ -11,6 +11,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/keep"
@@ -35,6 +36,8 @@ type Copy interface {
 
 // Library holds the device's documents, kept or not.
 type Library interface {
+	// Sponsor returns the index of the workspace to which a document belongs, if the asker writes in that workspace.
+	Sponsor(doc commit.ID, first block.Block, asker commit.Author) (index commit.ID, ok bool)
 	// Find returns a document, or nil. It also answers during a shutdown, when no document must count as gone.
 	Find(commit.ID) Copy
 	// List returns the private documents.

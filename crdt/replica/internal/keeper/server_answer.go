@@ -145,7 +145,8 @@ func (k *Server) demandProof(ctx context.Context, q *request) (*keep.Proof, keep
 	if err != nil {
 		return nil, 0, err
 	}
-	if l := k.ledger; !l.Has(q.Doc) && !l.Serves(creator) && !l.Serves(q.asker) {
+	_, sponsored := k.sponsor(q, first[0])
+	if l := k.ledger; !sponsored && !l.Has(q.Doc) && !l.Serves(creator) && !l.Serves(q.asker) {
 		return nil, keep.NotServed, nil
 	}
 
@@ -163,6 +164,13 @@ func (k *Server) demandProof(ctx context.Context, q *request) (*keep.Proof, keep
 	}
 	proof, err := keep.Prove(q.Doc, slices.Concat(own, first, rest))
 	return proof, keep.OK, err
+}
+
+// sponsor returns the served owner of the kept workspace to which a document belongs.
+func (k *Server) sponsor(q *request, first block.Block) (commit.Author, bool) {
+	index, belongs := k.docs.Sponsor(q.Doc, first, q.asker)
+	a, kept := k.ledger.Account(index)
+	return a.Owner, belongs && kept && k.ledger.Serves(a.Owner)
 }
 
 // failed logs a local failure, and returns the status for the member, which gets no detail.
@@ -193,6 +201,9 @@ func (k *Server) decide(ctx context.Context, q *request, proof *keep.Proof) (Cop
 
 	// An account keeps its owner, unless that one is no longer served and another is.
 	owner, served := k.ledger.Payer(proof, q.asker)
+	if !served {
+		owner, served = k.sponsor(q, proof.First)
+	}
 	if kept && (k.ledger.Serves(a.Owner) || !served) {
 		owner, served = a.Owner, true // Charge refuses new bytes if that owner is no longer served
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/workspace"
 )
 
 // ShareNow gives the linked devices their roles in a document and lists it, ahead of Run. It returns the index, or zero
@@ -130,6 +131,10 @@ func (f *reconciler) share(ctx context.Context, x *index, d Doc) (members roster
 	var amended int
 	var wanted []commit.Grant // grants that a manager must make
 	err = d.ChangeMembers(ctx, func(core *crdt.Doc, amend func(crdt.Amendment) error) error {
+		if kind, _ := workspace.Of(core); kind == workspace.Document { // it follows its workspace, whose index is shared
+			amended = core.AmendmentCount()
+			return nil
+		}
 		err := x.amend(core, amend)
 		if core.Role(f.device.self) == commit.Read {
 			wanted = x.uniting(core)

@@ -181,7 +181,7 @@ func (d *Doc) Update(core *crdt.Doc, tip store.Tip, amended bool) {
 	x.mu.Lock()
 	before := x.table.Circle(d.id)
 	if members != nil {
-		x.table.SetMembers(d.id, *members)
+		x.table.SetMembers(d.id, d.restriction.narrow(members))
 	}
 	if x.table.Summary(d.id) != summary {
 		x.table.SetSummary(d.id, summary)
@@ -197,8 +197,14 @@ func (d *Doc) Update(core *crdt.Doc, tip store.Tip, amended bool) {
 	after := x.table.Circle(d.id)
 	x.mu.Unlock()
 
-	if after != before {
-		d.applyMembership(before, after)
+	if after == before {
+		return
+	}
+	d.applyMembership(before, after)
+	for i := range before.Len() {
+		if a := before.Devices[i]; !after.Has(a) {
+			d.notifyRemoved(a)
+		}
 	}
 }
 
@@ -207,7 +213,6 @@ func (d *Doc) applyMembership(before, after *mesh.Circle) {
 	for i := range before.Len() {
 		if a := before.Devices[i]; !after.Has(a) {
 			d.proven.Remove(roster.Peer(a))
-			d.notifyRemoved(a)
 		}
 	}
 	notify.Send(d.mesh.partners.wake)

@@ -13,6 +13,7 @@
 //	partner.go   the connected members, and the queue of pulls from each
 //	feed.go      news of commits, forwarded among neighbours
 //	compare.go   anti-entropy: one digest for all common documents
+//	restrict.go  the members of a workspace, which narrow those of its documents
 //	locate.go    finding and dialling members
 //	presence.go  presence, which travels in the feeds
 package meshsync
@@ -118,6 +119,8 @@ type Doc struct {
 	proven  *proven.Set
 	pulling lock.Mutex  // held during a queued pull
 	owing   atomic.Bool // a reader lacks a key that this node has
+
+	restriction restriction
 }
 
 // NewDoc returns the sync of a document, which begins with [Doc.Add].

@@ -98,7 +98,7 @@ func (s *Set) members(ctx context.Context, docs ...*replica.Doc) map[peer.ID]com
 	for _, d := range docs {
 		devices, _ := d.Devices(ctx) // a document that cannot be loaded admits no peer
 		for _, device := range devices {
-			if p, err := peerOf(device.Card.Device); err == nil && p != s.host.ID() {
+			if p, err := peerOf(device.Card.Device); err == nil && p != s.host.ID() && !d.Shuns(device.Card.Device) {
 				found[p] = d.ID()
 			}
 		}

@@ -1,0 +1,73 @@
+package meshsync
+
+import (
+	"context"
+	"slices"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/mesh"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
+	"github.com/p2pnode/p2pnode/crdt/wire"
+)
+
+// restriction narrows a document's circle to the members of its workspace. The catalog's mu guards it.
+type restriction struct {
+	admits  func(commit.Author) bool // nil admits all
+	members *mesh.Members            // as the document has them; nil until the first Update with admits
+}
+
+// narrow returns those members that are admitted, and remembers all for the next call.
+func (r *restriction) narrow(members *mesh.Members) mesh.Members {
+	if r.admits == nil {
+		return *members
+	}
+	r.members = members
+	refused := func(a commit.Author) bool { return !r.admits(a) }
+	return mesh.Members{
+		Devices: slices.DeleteFunc(slices.Clone(members.Devices), refused),
+		Keepers: slices.DeleteFunc(slices.Clone(members.Keepers), refused),
+	}
+}
+
+// Restrict limits sync and presence to the members that admits accepts, from the next Update of the members on. Call it
+// again when the answers change: that takes effect at once, without loading the document. admits must take no lock.
+func (d *Doc) Restrict(admits func(commit.Author) bool) {
+	x := &d.mesh.catalog
+	x.mu.Lock()
+	d.restriction.admits = admits
+	before := x.table.Circle(d.id)
+	if members := d.restriction.members; members != nil && before != nil {
+		x.table.SetMembers(d.id, d.restriction.narrow(members))
+	}
+	after := x.table.Circle(d.id)
+	if after != before {
+		x.unsaved[d] = true
+	}
+	x.mu.Unlock()
+
+	if after != before {
+		d.applyMembership(before, after)
+	}
+}
+
+// Differing returns the common documents of which a connected member has another version.
+func (m *Mesh) Differing(ctx context.Context, p peer.ID) (ids []commit.ID, _ error) {
+	a, err := roster.Device(p)
+	if err != nil {
+		return nil, err
+	}
+	buckets := withTable(m, func(t *mesh.Table) []wire.Digest { return t.Digests(a, t.Buckets(a)) })
+	answer, _, err := m.requestComparison(NoDial(ctx), p, buckets)
+	if err != nil {
+		return nil, err
+	}
+	differences := withTable(m, func(t *mesh.Table) map[commit.ID]mesh.Difference { return t.Differences(a, len(buckets), answer) })
+	for id, difference := range differences {
+		if difference.Theirs != (wire.Digest{}) {
+			ids = append(ids, id)
+		}
+	}
+	return ids, nil
+}

@@ -1,0 +1,149 @@
+package workspace
+
+import (
+	"cmp"
+	"encoding/base64"
+	"slices"
+	"strings"
+
+	"github.com/p2pnode/p2pnode/crdt"
+	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/authority"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
+)
+
+// Team is the membership of an index at one moment. It needs no key, so a keeper has it too. It never changes.
+type Team struct {
+	Members  roster.List // with the keepers and the recovery key
+	Recovery commit.Card
+
+	id         commit.ID
+	amendments *authority.Roster
+	numbers    map[mark]int // of the amendments
+	version    string       // the marks of this team's stamps, encoded
+	removals   []removal
+}
+
+// removal is a revocation in the index, with a device that it has left without the right to read.
+type removal struct {
+	amendment int
+	card      commit.Card
+}
+
+// TeamOf reads the membership of an index.
+func TeamOf(index *crdt.Doc) *Team {
+	r := roster.Authority(index)
+	t := &Team{Members: roster.Of(index), id: index.ID(), amendments: r, numbers: make(map[mark]int)}
+	for _, m := range t.Members {
+		if m.Role == commit.Recovery {
+			t.Recovery = m.Card
+		}
+	}
+
+	view := r.View(r.All())
+	former := roster.Everyone(index).Filter(func(m crdt.Device) bool { return !m.Keeper && !t.reads(m.Card.Device) })
+	for i := range r.Len() {
+		e := r.Entry(i)
+		t.numbers[markOf(e)] = i
+		for _, m := range former {
+			if view.Effective().Has(i) && e.Revocation.Names(m.Card) {
+				t.removals = append(t.removals, removal{i, m.Card})
+			}
+		}
+	}
+	t.version = versionOf(r, view)
+	return t
+}
+
+// Amendments returns the number of the index's amendments. The team changes only when it does.
+func (t *Team) Amendments() int { return t.amendments.Len() }
+
+// ChangedBy returns the author of the amendment that has arrived last.
+func (t *Team) ChangedBy() commit.Author { return t.amendments.Entry(t.Amendments() - 1).Author }
+
+// Role returns a device's role in the index.
+func (t *Team) Role(device commit.Author) commit.Role {
+	m, _ := t.Members.Find(device)
+	return m.Role
+}
+
+func (t *Team) reads(device commit.Author) bool {
+	m, ok := t.Members.Find(device)
+	return ok && !m.Keeper
+}
+
+// A stamp names a version of the index in an amendment of a document. It is a keeper's grant to the amendment's own
+// author, and so changes no role. Its addresses are a prefix and, in base64, marks.
+const (
+	stampPrefix = "index:"
+	resetPrefix = "reset:" // by the recovery key: earlier stamps leave no device behind
+	// marksMax is as many as fit into commit.AddrsSizeMax.
+	marksMax = 50
+	// A mark is the first bytes of an amendment's author, and then those of its ID.
+	markAuthorSize = 4
+	markSize       = 15
+)
+
+type mark [markSize]byte
+
+func markOf(e *authority.Entry) mark { return mark(slices.Concat(e.Author[:markAuthorSize], e.ID[:])) }
+
+func (m mark) isBy(d crdt.Device) bool {
+	return [markAuthorSize]byte(m[:]) == [markAuthorSize]byte(d.Card.Device[:])
+}
+
+// versionOf encodes the marks of each author's latest amendments. The index's heads would not do: a device must tell
+// an amendment that it still has to get from a void one, which may never arrive, and only the author shows that.
+func versionOf(r *authority.Roster, view *authority.View) string {
+	var latest []int
+	seen := make(map[commit.Author]authority.Set)
+	for i := r.Len() - 1; i >= 0; i-- {
+		if e := r.Entry(i); !seen[e.Author].Has(i) {
+			latest = append(latest, i)
+			seen[e.Author] = seen[e.Author].Union(e.Past())
+		}
+	}
+
+	// Only managers remove, so the devices that writers have linked must not crowd them out.
+	rank := func(i int) commit.Role { return min(view.Power(i), commit.Manage) }
+	slices.SortStableFunc(latest, func(a, b int) int { return cmp.Compare(rank(b), rank(a)) })
+	var marks []byte
+	for _, i := range latest[:min(len(latest), marksMax)] {
+		m := markOf(r.Entry(i))
+		marks = append(marks, m[:]...)
+	}
+	return base64.StdEncoding.EncodeToString(marks)
+}
+
+// stamp returns this team's stamp for an amendment by the device with this card.
+func (t *Team) stamp(author commit.Card, prefix string) commit.Grant {
+	return commit.Grant{Card: author, Role: commit.Read, Keeper: true, Addrs: prefix + t.version}
+}
+
+// stampOf returns the two parts of an amendment's stamp. Both are "" if it has none.
+func stampOf(e *authority.Entry) (prefix, version string) {
+	for _, g := range e.Grants {
+		for _, prefix := range []string{stampPrefix, resetPrefix} {
+			if version, ok := strings.CutPrefix(g.Addrs, prefix); ok && g.Card.Device == e.Author {
+				return prefix, version
+			}
+		}
+	}
+	return "", ""
+}
+
+// resolve returns this team's amendments in a stamp's version, and whether it lacks one by a member.
+func (t *Team) resolve(version string) (known authority.Set, lacks bool) {
+	marks, err := base64.StdEncoding.DecodeString(version)
+	if err != nil || len(marks)%markSize != 0 {
+		return "", false
+	}
+	for m := range slices.Chunk(marks, markSize) {
+		if i, ok := t.numbers[mark(m)]; ok {
+			known = known.Union(t.amendments.Entry(i).Past())
+		} else if slices.ContainsFunc(t.Members, mark(m).isBy) {
+			lacks = true
+		}
+	}
+	return known, lacks
+}

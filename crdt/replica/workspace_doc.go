@@ -1,0 +1,256 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/crdt"
+	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/meshsync"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/retry"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/workspace"
+	"github.com/p2pnode/p2pnode/internal/base/notify"
+)
+
+// pullBrieflyTime is how long a call that is about to fail waits for the commits that would let it succeed.
+const pullBrieflyTime = 2 * time.Second
+
+var errNoIndex = fmt.Errorf("%w: this device lacks that workspace; join it, or copy the document: p2pnode doc fork --private", ErrHeld)
+
+// place is a private document's part in a workspace. It outlasts the document's eviction, and changes under its mu.
+type place struct {
+	space      atomic.Pointer[space]          // nil for an unrelated document, and before the first load
+	settled    atomic.Pointer[workspace.Team] // the team whose members the document is known to have, or nil
+	granted    atomic.Bool                    // this device has a role
+	amendments int
+
+	name string // the last one in the index; guarded by the space's naming instead
+}
+
+// spaceState is the part of a loaded document that concerns its workspace.
+type spaceState struct {
+	kind    workspace.Kind
+	noted   bool   // notePlace has seen the state
+	end     uint64 // of the log at that time
+	review  *workspace.Review
+	listing *workspace.Listing
+}
+
+// touch loads the document, which thereby takes its place.
+func (d *Doc) touch(ctx context.Context) error { return d.use(ctx, func(*state) error { return nil }) }
+
+// related returns the workspace of which the document is the index or a part, or nil.
+func (d *Doc) related() *Workspace {
+	if p, ok := d.asPrivate(); ok {
+		return p.place.space.Load().workspace()
+	}
+	return nil
+}
+
+// indexed returns the workspace whose index the document is, or nil.
+func (d *Doc) indexed() *Workspace {
+	if w := d.related(); w != nil && w.index.Doc == d {
+		return w
+	}
+	return nil
+}
+
+// Workspace returns the workspace to which an opened document belongs, or nil. An index has none.
+func (d *Doc) Workspace() *Workspace {
+	if w := d.related(); w != nil && w.index.Doc != d {
+		return w
+	}
+	return nil
+}
+
+// Shuns reports whether the document belongs to a workspace of which a device is no member. Such a device gets nothing
+// of the document, even while [Doc.Devices] still lists it. Call Devices first.
+func (d *Doc) Shuns(device commit.Author) bool {
+	w := d.Workspace()
+	return w != nil && !w.space.admits(device)
+}
+
+// notePlace hears of a state that was just loaded or written, before any peer does. mu is held.
+func (d *privateDoc) notePlace(s *state, amended bool) {
+	in := &s.inSpace
+	grown := in.noted && in.end != s.tip.End
+	if !in.noted {
+		s.core.Hold(func() error { return d.hold(s) })
+	}
+	in.noted, in.end = true, s.tip.End
+
+	if amended {
+		var key workspace.Key
+		in.kind, key = workspace.Of(s.core)
+		if n := s.core.AmendmentCount(); n != d.place.amendments {
+			d.noteAmendments(s, key)
+			d.place.amendments = n
+		}
+	}
+
+	sp := d.place.space.Load()
+	if sp == nil || !grown {
+		return
+	}
+	sp.announce(d.id)
+	if in.kind == workspace.Index {
+		in.listing = nil
+		d.replica.spaces.wake()
+	} else if d.place.settled.Load() != sp.team.Load() { // a revocation may have waited for these commits
+		notify.Send(d.replica.spaces.tend)
+	}
+}
+
+func (d *privateDoc) noteAmendments(s *state, key workspace.Key) {
+	r := d.replica
+	switch s.inSpace.kind {
+	case workspace.Index:
+		d.noteTeam(workspace.TeamOf(s.core), key)
+	case workspace.Document:
+		d.place.granted.Store(s.core.Role(r.author) > commit.None)
+		d.place.settled.Store(nil)
+		sp := r.spaces.enter(key, func(sp *space) { sp.docs[d.id] = d })
+		if d.place.space.Swap(sp) == nil {
+			d.mesh.Restrict(sp.admits)
+		} else {
+			sp.prolong()
+		}
+		r.spaces.wake()
+	}
+}
+
+// noteTeam publishes the new members of an index. When it returns, no document serves a removed device any more.
+func (d *privateDoc) noteTeam(team *workspace.Team, key workspace.Key) {
+	r := d.replica
+	sp := r.spaces.enter(key, func(sp *space) {
+		sp.team.Store(team)
+		sp.index.Store(d)
+		sp.due = time.Time{}
+		if team.ChangedBy() != r.author {
+			sp.due = deferredTime()
+		}
+	})
+	for _, doc := range sp.all() {
+		doc.mesh.Restrict(sp.admits)
+		r.store.NoteMembers(doc.id)
+	}
+	r.spaces.wake()
+
+	if d.place.space.Swap(sp) == nil {
+		r.spawn(func() {
+			if err := r.store.SetWorkspace(context.Background(), d.id); err != nil {
+				r.log.Info("record workspace", "doc", d.id, "err", err)
+			}
+		})
+	}
+}
+
+// hold returns why the document must neither be edited nor hand out keys now, or nil. mu is held.
+func (d *privateDoc) hold(s *state) error {
+	kind := s.inSpace.kind
+	if s.catalogued == 0 { // its first commits are being applied
+		kind, _ = workspace.Of(s.core)
+	}
+	if kind != workspace.Document {
+		return nil
+	}
+	w := d.Workspace()
+	if w == nil {
+		return errNoIndex
+	}
+	return s.reviewBy(w.space.team.Load()).Hold(d.replica.author)
+}
+
+func (s *state) reviewBy(team *workspace.Team) *workspace.Review {
+	if !s.inSpace.review.IsOf(team, s.core) {
+		s.inSpace.review = team.Review(s.core)
+	}
+	return s.inSpace.review
+}
+
+// checkOwnMembers refuses a change of members in a document that takes them from its workspace.
+func checkOwnMembers(core *crdt.Doc) error {
+	if kind, _ := workspace.Of(core); kind == workspace.Document {
+		return fmt.Errorf("change members of %s: %w", core.ID(), ErrInWorkspace)
+	}
+	return nil
+}
+
+// whenReleased runs an edit. If the document is held, it fetches or makes the amendments that it lacks, as far as that is
+// possible at once, and runs the edit again.
+func whenReleased[T any](ctx context.Context, d *Doc, edit func() (T, error)) (T, error) {
+	v, err := edit()
+	p, _ := d.asPrivate()
+	if !errors.Is(err, ErrHeld) || p == nil {
+		return v, err
+	}
+	if held := d.use(ctx, p.hold); held == nil { // it was released meanwhile
+		return edit()
+	}
+
+	d.replica.findIndexes(ctx)
+	w := d.Workspace()
+	if w == nil {
+		return v, err
+	}
+	w.index.pullBriefly(ctx)
+	p.pullBriefly(ctx)
+	w.tendNow(ctx, p)
+	return edit()
+}
+
+// pullBriefly pulls from the connected neighbours that answer in time. The caller goes on in any case.
+func (d *privateDoc) pullBriefly(ctx context.Context) {
+	if !d.replica.Online() {
+		return
+	}
+	ctx, cancel := context.WithTimeout(meshsync.NoDial(ctx), pullBrieflyTime)
+	defer cancel()
+	var pulls sync.WaitGroup
+	for _, p := range d.replica.mesh.Audience(d.mesh.Circle()) {
+		pulls.Go(func() {
+			_ = retry.Do(ctx, pullBrieflyTime, isBusy, func() error { _, err := d.pull(ctx, p); return err })
+		})
+	}
+	pulls.Wait()
+}
+
+// tendFor amends the document ahead of the others, since a member of its workspace is asking for it.
+func (d *privateDoc) tendFor(ctx context.Context, client commit.Author) {
+	w := d.Workspace()
+	if w == nil || !w.space.admits(client) {
+		return
+	}
+	if w.space.deferral() == 0 || !d.mesh.Circle().Has(client) {
+		w.tendNow(ctx, d)
+	}
+}
+
+// keepEntry precedes the wait for a keeper. Members find a document of a workspace only by its entry in the index, and
+// the keeper accepts it for the index's sake.
+func (d *Doc) keepEntry(ctx context.Context) error {
+	err := d.touch(ctx)
+	w := d.Workspace()
+	if err != nil || w == nil {
+		return err
+	}
+	p, _ := d.asPrivate()
+	w.tendNow(ctx, p) // the keeper may be new
+	return w.index.WaitKept(ctx)
+}
+
+// Sponsor returns the index of the workspace to which a document belongs, if the asker writes in that workspace.
+func (v view[D]) Sponsor(doc commit.ID, first block.Block, asker commit.Author) (index commit.ID, ok bool) {
+	kind, key := workspace.OfFirst(doc, first)
+	for _, w := range v.r.spaces.joined() {
+		if kind == workspace.Document && w.space.key == key && w.space.team.Load().Role(asker) >= commit.Write {
+			return w.index.id, true
+		}
+	}
+	return index, false
+}

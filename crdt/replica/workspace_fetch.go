@@ -1,0 +1,185 @@
+package replica
+
+import (
+	"cmp"
+	"context"
+	"crypto/ed25519"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/p2pnode/p2pnode/crdt"
+	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/meshsync"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/retry"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/syncer"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/workspace"
+	"github.com/p2pnode/p2pnode/crdt/wire"
+)
+
+// fetchesMax is how many documents of a workspace are fetched at once. It leaves a slot for one that the user opens.
+const fetchesMax = syncer.PullsMax - 1
+
+var (
+	errNoSupplier = fmt.Errorf("%w: no connected member or keeper has the document for this device yet; try again when a manager is online", ErrUnreachable)
+	errForeign    = fmt.Errorf("%w: the entry names a document of another workspace or recovery key", ErrUnknown)
+)
+
+// await returns a listed document, which it fetches unless it is here.
+func (w *Workspace) await(ctx context.Context, id commit.ID) (*Doc, error) {
+	r := w.index.replica
+	err := retry.Do(ctx, syncFirstTime, func(err error) bool { return err == errNoSupplier }, func() error {
+		err := w.fetch(ctx, id, nil)
+		if err == errNoSupplier {
+			r.mesh.DialSoon(w.index.mesh.Circle())
+		}
+		return err
+	})
+	if d := w.space.doc(id); d != nil && (err == nil || errors.Is(err, ErrRemoved)) {
+		return d.Doc, nil
+	}
+	if d := r.byID(id); d != nil && d.Damage() != nil { // as Replica.Open does, so that it can be rebuilt
+		return d, d.Damage()
+	}
+	return nil, cmp.Or(err, errForeign)
+}
+
+// lacks reports whether a listed document, or this device's role in it, has yet to arrive.
+func (w *Workspace) lacks(ctx context.Context, id commit.ID) bool {
+	if d := w.local(ctx, id); d != nil {
+		return !d.place.granted.Load()
+	}
+	return !w.space.isForeign(id)
+}
+
+func (w *Workspace) missing(ctx context.Context, l *workspace.Listing) (ids []commit.ID) {
+	for id := range l.Names {
+		if w.lacks(ctx, id) {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
+
+// suppliers returns the connected members: first this device's inviter and the higher roles, which can grant a missing
+// role at once, and last the keepers.
+func (w *Workspace) suppliers() []peer.ID {
+	r := w.index.replica
+	members := slices.Clone(w.space.team.Load().Members)
+	me, _ := members.Find(r.author)
+	rank := func(m crdt.Device) commit.Role {
+		switch {
+		case m.Keeper:
+			return commit.None
+		case m.Card.Device == me.By:
+			return commit.Recovery
+		}
+		return m.Role
+	}
+	slices.SortStableFunc(members, func(a, b crdt.Device) int { return cmp.Compare(rank(b), rank(a)) })
+	return members.Connected(r.o.Host)
+}
+
+// fetch gets a listed document from the first supplier that has it, unless it is here. For signer, see Doc.request.
+func (w *Workspace) fetch(ctx context.Context, id commit.ID, signer ed25519.PrivateKey) error {
+	r := w.index.replica
+	if !w.lacks(ctx, id) {
+		return nil
+	}
+	if err := cmp.Or(w.index.alive(), w.index.checkRemoved()); err != nil {
+		return err
+	}
+	if !r.Online() {
+		return fmt.Errorf("it has not been fetched yet: %w", ErrOffline)
+	}
+
+	err := errNoSupplier
+	for _, p := range w.suppliers() {
+		if !r.offers(ctx, p, id, signer) {
+			continue
+		}
+		_, err = r.obtain(ctx, id, "", func(d *privateDoc, isNew bool) error {
+			err := d.fetch(ctx, signer, peer.AddrInfo{ID: p})
+			if isNew { // also after a failure: a part may have arrived
+				return cmp.Or(w.checkFetched(context.WithoutCancel(ctx), d, p), err)
+			}
+			return err
+		})
+		if err == nil || errors.Is(err, errForeign) {
+			break
+		}
+	}
+	return err
+}
+
+// checkFetched refuses a document of another workspace, and a keeper's base from before a removal, which the removed
+// member may have forged.
+func (w *Workspace) checkFetched(ctx context.Context, d *privateDoc, from peer.ID) error {
+	if w.local(ctx, d.id) == nil {
+		if w.space.isForeign(d.id) {
+			return errForeign
+		}
+		return nil // nothing has arrived
+	}
+	team := w.space.team.Load()
+	device, _ := roster.Device(from)
+	supplier, _ := team.Members.Find(device)
+	return d.use(ctx, func(s *state) error {
+		if supplier.Keeper && s.core.Compacted() && s.reviewBy(team).LacksRemoval() {
+			return errStaleBase
+		}
+		return nil
+	})
+}
+
+// offers asks a peer whether it would send a document. A fetch that fails costs more: it adds an empty document, and
+// erases that from the disk again.
+func (r *Replica) offers(ctx context.Context, p peer.ID, id commit.ID, signer ed25519.PrivateKey) bool {
+	req := wire.Request{Kind: wire.Survey, Topic: wire.Topic(id), Proof: wire.Proof(id, r.o.Host.ID(), p)}
+	if signer != nil {
+		req.Signer = wire.Sign(signer, req.Proof)
+	}
+	ask := func() error {
+		st, status, err := r.exchange(meshsync.NoDial(ctx), p, wire.PrivateProtocol, req.AppendPrivate(nil))
+		if err != nil {
+			return err
+		}
+		st.Release()
+		if status != wire.OK {
+			return &StatusError{p, status}
+		}
+		return nil
+	}
+	return retry.Do(ctx, syncFirstTime, isBusy, func() error { return r.withSlot(ctx, ask) }) == nil
+}
+
+// catchUp pulls the documents of which a connected member has another version, for up to syncFirstTime, and fetches the
+// missing ones. The caller goes on in any case, and Pending shows what is left.
+func (w *Workspace) catchUp(ctx context.Context, signer ed25519.PrivateKey) {
+	r := w.index.replica
+	l, err := w.listing(ctx)
+	if err != nil || !r.Online() {
+		return
+	}
+	missing := w.missing(ctx, l)
+
+	brief, cancel := context.WithTimeout(ctx, syncFirstTime)
+	defer cancel()
+	_ = each(brief, w.suppliers(), tendsMax, func(p peer.ID) error {
+		return retry.Do(brief, syncFirstTime, isBusy, func() error { return w.pullDiffering(brief, p) })
+	})
+	_ = each(ctx, missing, fetchesMax, func(id commit.ID) error { return w.fetch(ctx, id, signer) })
+}
+
+func (w *Workspace) pullDiffering(ctx context.Context, p peer.ID) error {
+	ids, err := w.index.replica.mesh.Differing(ctx, p)
+	return cmp.Or(err, each(ctx, ids, fetchesMax, func(id commit.ID) (err error) {
+		if d := w.space.doc(id); d != nil {
+			_, err = d.pull(ctx, p)
+		}
+		return err
+	}))
+}

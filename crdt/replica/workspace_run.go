@@ -1,0 +1,142 @@
+package replica
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/network"
+
+	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/retry"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
+	"github.com/p2pnode/p2pnode/internal/base/backoff"
+	"github.com/p2pnode/p2pnode/internal/base/notify"
+)
+
+const (
+	// passPause is the least time between two passes over the workspaces, so that a burst of changes costs one.
+	passPause = 100 * time.Millisecond
+	// The pause before a failed pass is repeated doubles from passRetryMin to passRetryMax.
+	passRetryMin = time.Second
+	passRetryMax = time.Minute
+)
+
+// errDeferred ends a pass that is left to another device for now.
+var errDeferred = errors.New("the author of the last change of members may still be at work")
+
+// runSpaces amends and fetches the documents of all workspaces until ctx ends. Each job has its own loop, so that no
+// download delays a removal.
+func (r *Replica) runSpaces(ctx context.Context) {
+	arrivals := &network.NotifyBundle{ConnectedF: func(_ network.Network, c network.Conn) {
+		if device, err := roster.Device(c.RemotePeer()); err == nil && r.mesh.Knows(device) {
+			notify.Send(r.spaces.fetch)
+		}
+	}}
+	r.o.Host.Network().Notify(arrivals)
+	defer r.o.Host.Network().StopNotify(arrivals)
+
+	var loops sync.WaitGroup
+	defer loops.Wait()
+	loops.Go(func() { r.repeatPass(ctx, r.spaces.fetch, (*Workspace).fetchPass) })
+	r.repeatPass(ctx, r.spaces.tend, (*Workspace).tendPass)
+}
+
+// repeatPass runs a pass over the workspaces in which this device reads, after each token and again after a failure.
+func (r *Replica) repeatPass(ctx context.Context, wake <-chan struct{}, pass func(*Workspace, context.Context) error) {
+	for failures := 0; ; {
+		r.findIndexes(ctx)
+		began := time.Now()
+		var failed error
+		for _, w := range r.spaces.joined() {
+			if me, ok := w.space.team.Load().Members.Find(r.author); ok && !me.Keeper && w.index.checkRemoved() == nil {
+				failed = errors.Join(failed, pass(w, ctx))
+			}
+		}
+
+		// A failed pass rests as long as it has worked, since entries of lost documents make every pass fail.
+		var again <-chan time.Time
+		rest := passPause
+		switch {
+		case failed == nil:
+			failures = 0
+		case errors.Is(failed, errDeferred):
+			again = time.After(passRetryMin)
+		default:
+			r.log.Debug("follow workspaces", "err", failed)
+			again = time.After(retry.Jitter(backoff.Delay(passRetryMin, passRetryMax, failures)))
+			rest += min(time.Since(began), passRetryMax)
+			failures++
+		}
+
+		if !backoff.Sleep(ctx, rest) {
+			return
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-wake:
+			failures = min(failures, 1)
+		case <-again:
+		}
+	}
+}
+
+// findIndexes loads the indexes that documents name and that have no record, since an earlier release has stored them.
+func (r *Replica) findIndexes(ctx context.Context) {
+	for _, sp := range r.spaces.list() {
+		if sp.index.Load() != nil {
+			continue
+		}
+		for _, d := range r.allDocs() {
+			if sp.key.MayName(d.id) {
+				_ = d.touch(ctx) // a damaged index has reported itself
+			}
+		}
+	}
+}
+
+func (w *Workspace) fetchPass(ctx context.Context) error {
+	if err := w.space.fetching.Take(ctx); err != nil {
+		return err
+	}
+	defer w.space.fetching.Unlock()
+	l, err := w.listing(ctx)
+	if err != nil {
+		return err
+	}
+	return each(ctx, w.missing(ctx, l), fetchesMax, func(id commit.ID) error { return w.fetch(ctx, id, nil) })
+}
+
+func (w *Workspace) tendPass(ctx context.Context) error {
+	err := w.relist(ctx)
+	if w.space.deferral() > 0 {
+		return errDeferred
+	}
+	return cmp.Or(w.tendAll(ctx, SettleOptions{}), err)
+}
+
+// relist enters the documents that are here and that the index lacks, under their last names. A crash may have
+// interrupted Create, a removal may have voided the entry, or a writer may have deleted it.
+func (w *Workspace) relist(ctx context.Context) error {
+	sp := w.space
+	if err := sp.naming.Take(ctx); err != nil {
+		return err
+	}
+	defer sp.naming.Unlock()
+	l, err := w.listing(ctx)
+	if err != nil || sp.team.Load().Role(w.index.replica.author) < commit.Write {
+		return err
+	}
+
+	for _, d := range sp.all() {
+		if l.Has(d.id) {
+			d.place.name = l.Names[d.id]
+		} else if err := w.list(ctx, d.id, d.place.name); err != nil {
+			return err
+		}
+	}
+	return nil
+}

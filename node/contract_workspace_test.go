@@ -1,0 +1,38 @@
+package node_test
+
+import (
+	"crypto/rand"
+
+	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/replica"
+)
+
+// newWorkspace returns a workspace with the document "plan".
+func (f *fixture) newWorkspace() *replica.Workspace {
+	w := ok(docs(f.t, f.n).CreateWorkspace(f.t.Context(), rand.Text(), replica.PrivateOptions{Recovery: newCard()}))
+	return ok(w, second(w.Create(f.t.Context(), "plan")))
+}
+
+// workspaceMethods returns the rows of methods for workspaces.
+func workspaceMethods() []method {
+	return []method{
+		{"replica.Doc.IsWorkspace", onPrivate | reports, nil},
+		{"replica.Doc.Shuns", onPrivate | reports | takesZero, with(commit.Author{1})},
+		{"replica.Doc.Workspace", onPrivate | reports, nil},
+		{"replica.Replica.CreateWorkspace", varies, func(*fixture) []any { return []any{"", replica.PrivateOptions{Recovery: newCard()}} }},
+		{"replica.Replica.Workspace", varies, func(f *fixture) []any { return []any{f.newWorkspace().Index().Name()} }},
+		{"replica.Replica.Workspaces", varies, nil},
+		{"replica.Workspace.Create", varies, with("")},
+		{"replica.Workspace.Docs", varies, nil},
+		{"replica.Workspace.Forget", varies, nil},
+		{"replica.Workspace.Index", varies | reports, nil},
+		{"replica.Workspace.Open", varies, with("plan")},
+		{"replica.Workspace.Pending", 0, nil},
+		{"replica.Workspace.Remove", mayFail, with(commit.Author{1}, replica.WorkspaceRemoveOptions{})},
+		{"replica.Workspace.Rename", varies, with("plan", "roadmap")},
+		{"replica.Workspace.Settle", 0, with(replica.SettleOptions{})},
+		{"replica.Workspace.Unlist", mayFail, with("lost")},
+		{"replica.Workspace.WaitKept", mayFail, nil},
+		{"replica.Workspace.Watch", varies | waits, nil},
+	}
+}
