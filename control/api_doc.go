@@ -34,6 +34,8 @@ type Doc struct {
 	LostWork *LostWork `json:"lost_work,omitempty"`
 	// Private is set for a document of version 2.
 	Private bool `json:"private,omitempty"`
+	// Workspace is set for the index of a workspace.
+	Workspace bool `json:"workspace,omitempty"`
 	// RemovedBy is the device that removed this one from a private document, once a member has proven that.
 	RemovedBy string `json:"removed_by,omitempty"`
 	// Locked counts the commits that reads omit because a key is missing. A list of documents leaves it out.
@@ -278,6 +280,7 @@ func summaryOf(ctx context.Context, d *replica.Doc) (Doc, error) {
 	if !errors.Is(unread, replica.ErrDamaged) {
 		err = errors.Join(err, unread)
 	}
+	x.Workspace = d.IsWorkspace()
 	x.Recoverable = convert(versions, stringsOf)
 	return x, err
 }

@@ -71,10 +71,7 @@ func lostWorkOf(w crdt.LostWork) LostWork {
 }
 
 func (s *server) docReapply(ctx context.Context, r *request) (any, error) {
-	var o replica.ReapplyOptions
-	if r.text("key") != "" {
-		o.Key = new(r.recoveryKey())
-	}
+	o := replica.ReapplyOptions{Key: r.optionalKey()}
 	d, err := s.openDoc(ctx, r)
 	if err != nil {
 		return nil, err
@@ -89,6 +86,14 @@ func (p *params) recoveryKey() replica.RecoveryKey {
 		p.refuse("key", err)
 	}
 	return key
+}
+
+// optionalKey returns nil if the recovery key is absent.
+func (p *params) optionalKey() *replica.RecoveryKey {
+	if p.text("key") == "" {
+		return nil
+	}
+	return new(p.recoveryKey())
 }
 
 // sources reads the addresses of peers.

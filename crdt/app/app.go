@@ -1,7 +1,8 @@
 // Package app is the one import of a collaborative app.
 //
 // [Open] starts a node. [Create], [Load] and [Join] return a [Doc], and [Doc.Invite] returns the ticket for Join.
-// [Doc.Read] reads a document, [Doc.Update] edits it, and [Doc.Watch] follows it.
+// [Doc.Read] reads a document, [Doc.Update] edits it, and [Doc.Watch] follows it. A [Workspace] shares many documents
+// with one invitation.
 //
 // A document is a private Go value, which members edit online or offline, and which merges without a server:
 //
@@ -61,6 +62,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -234,8 +236,14 @@ func (a *App) Device() string { return a.docs.Author().String() }
 // Card returns this device's contact card, for [Doc.InviteCard]. It holds no secret.
 func (a *App) Card() string { return a.docs.Card().String() }
 
-// Docs returns the names of this device's documents, or the ID of one without a name. [Load] takes either.
-func (a *App) Docs() (names []string) { return namesOf(a.docs.Docs()) }
+// Docs returns the names of this device's documents, or the ID of one without a name. [Load] takes either. The
+// documents of a workspace have their names only there.
+func (a *App) Docs() (names []string) { return namesOf(a.loadable()) }
+
+// loadable returns the documents without the indexes of workspaces.
+func (a *App) loadable() []*replica.Doc {
+	return slices.DeleteFunc(a.docs.Docs(), (*replica.Doc).IsWorkspace)
+}
 
 func namesOf(docs []*replica.Doc) (names []string) {
 	for _, d := range docs {

@@ -37,14 +37,7 @@ func Create[T any](ctx context.Context, a *App, name string) (*Doc[T], error) {
 	if err != nil {
 		return nil, err
 	}
-	var o replica.PrivateOptions
-	var secret string
-	if a.recovery != nil {
-		o.Recovery = *a.recovery
-	} else {
-		key := replica.NewRecoveryKey()
-		o.Recovery, secret = key.Card(), key.String()
-	}
+	o, secret := a.privateOptions()
 	doc, err := a.docs.CreatePrivate(ctx, name, o)
 	if err != nil {
 		return nil, err
@@ -64,7 +57,7 @@ func (d *Doc[T]) begin(ctx context.Context) error {
 	_, err := d.mirror.Edit(ctx, mirror.Edit{Func: func(*docvalue.Node) (*docvalue.Node, error) {
 		return encode(d.codec, nil, reflect.Zero(d.codec.t)), nil
 	}})
-	if err != nil {
+	if err != nil || d.doc.Workspace() != nil { // a workspace has brought its keepers
 		return err
 	}
 	brief, cancel := briefly(ctx)

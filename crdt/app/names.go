@@ -36,9 +36,19 @@ func (d *Doc[T]) SetName(ctx context.Context, member, name string) error {
 	return nil
 }
 
-// readNames also looks under a member's devices: before it is linked, a device's key is its person's.
+// readNames prefers the document's own names to those of its workspace.
 func (d *Doc[T]) readNames(ctx context.Context, members []Member) error {
-	v, _, err := d.doc.Get(ctx, namesKey)
+	if w := d.doc.Workspace(); w != nil {
+		if err := readNamesIn(ctx, w.Index(), members); err != nil {
+			return err
+		}
+	}
+	return readNamesIn(ctx, d.doc, members)
+}
+
+// readNamesIn also looks under a member's devices: before it is linked, a device's key is its person's.
+func readNamesIn(ctx context.Context, doc *replica.Doc, members []Member) error {
+	v, _, err := doc.Get(ctx, namesKey)
 	names, _ := v.(map[string]any)
 	for i, m := range members {
 		for _, key := range append([]string{m.ID}, m.Devices...) {

@@ -109,15 +109,29 @@ func (d *Doc[T]) LostWork(ctx context.Context) (LostWork, error) {
 // Reapply makes the edits and removals of [Doc.LostWork] again, and returns that work. The recovery key may be "" once
 // a writer that has the work has synced.
 func (d *Doc[T]) Reapply(ctx context.Context, key string) (LostWork, error) {
-	var o replica.ReapplyOptions
-	if key != "" {
-		secret, err := replica.ParseRecoveryKey(key)
-		if err != nil {
-			return LostWork{}, err
-		}
-		o.Key = &secret
+	secret, err := parseOptionalKey(key)
+	if err != nil {
+		return LostWork{}, err
 	}
-	return lostWorkOf(d.doc.Reapply(ctx, o))
+	return lostWorkOf(d.doc.Reapply(ctx, replica.ReapplyOptions{Key: secret}))
+}
+
+// parseOptionalKey returns nil for "".
+func parseOptionalKey(text string) (*replica.RecoveryKey, error) {
+	if text == "" {
+		return nil, nil
+	}
+	key, err := replica.ParseRecoveryKey(text)
+	return &key, err
+}
+
+// privateOptions names the recovery key of a new document or workspace. The secret is "" with Options.Recovery.
+func (a *App) privateOptions() (_ replica.PrivateOptions, secret string) {
+	if a.recovery != nil {
+		return replica.PrivateOptions{Recovery: *a.recovery}, ""
+	}
+	key := replica.NewRecoveryKey()
+	return replica.PrivateOptions{Recovery: key.Card()}, key.String()
 }
 
 func lostWorkOf(w crdt.LostWork, err error) (LostWork, error) {

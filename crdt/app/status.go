@@ -49,7 +49,7 @@ func (a *App) WatchDocs(ctx context.Context) iter.Seq2[[]string, error] {
 	return func(yield func([]string, error) bool) {
 		var known map[*replica.Doc]bool
 		watch(ctx, a, nil, yield, func() ([]string, error) {
-			docs := slices.DeleteFunc(a.docs.Docs(), func(d *replica.Doc) bool {
+			docs := slices.DeleteFunc(a.loadable(), func(d *replica.Doc) bool {
 				if known == nil || known[d] || !d.Private() {
 					return false
 				}

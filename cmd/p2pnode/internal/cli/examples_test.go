@@ -22,6 +22,7 @@ func parsedOnly() map[string]string {
 		"p2pnode get --port-mapping TICKET":   "contacts the router",
 		"p2pnode ui":                          "opens a browser",
 		"p2pnode doc watch notes":             "never ends",
+		"p2pnode workspace watch acme":        "never ends",
 		"p2pnode doc changes notes":           "never ends",
 		"p2pnode offers --follow":             "never ends",
 		"p2pnode pubsub sub news":             "never ends",

@@ -80,7 +80,8 @@ func exampleSetup(command string) []string {
 	case "doc import":
 		return []string{`p2pnode doc export notes notes.car`, noDaemon}
 	}
-	return slices.Concat(membersExampleSetup(command), deviceExampleSetup(command), keeperExampleSetup(command), attachExampleSetup(command), namesExampleSetup(command))
+	return slices.Concat(membersExampleSetup(command), deviceExampleSetup(command), keeperExampleSetup(command), attachExampleSetup(command), namesExampleSetup(command),
+		workspaceExampleSetup(command))
 }
 
 // TestExamplesRun executes the examples of the help in a shell, each in a new folder. Two daemons on

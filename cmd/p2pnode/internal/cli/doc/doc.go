@@ -1,4 +1,4 @@
-// Package doc has the commands for documents, and for their devices and keepers.
+// Package doc has the commands for documents, and for their workspaces, devices and keepers.
 package doc
 
 import (
@@ -20,7 +20,7 @@ type app struct{ *env.Env }
 // Commands returns the commands of this package.
 func Commands(e *env.Env) []*cobra.Command {
 	a := &app{e}
-	return slices.Concat([]*cobra.Command{docCommand(a)}, membersCommands(a), deviceCommands(a), keeperCommands(a))
+	return slices.Concat([]*cobra.Command{docCommand(a), workspaceCommand(a)}, membersCommands(a), deviceCommands(a), keeperCommands(a))
 }
 
 func docCommand(a *app) *cobra.Command {
@@ -101,6 +101,9 @@ func docLsCommand(a *app) *cobra.Command {
 				fields := []string{d.ID, strconv.Itoa(d.Commits), d.Name}
 				if d.Private {
 					fields = append(fields, "(private)")
+				}
+				if d.Workspace {
+					fields = append(fields, "(workspace)")
 				}
 				if err := a.Item(d, fields...); err != nil {
 					return err

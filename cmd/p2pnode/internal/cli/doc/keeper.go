@@ -12,12 +12,20 @@ import (
 
 // docKeeperCommands returns the subcommands of doc for keepers.
 func docKeeperCommands(a *app) []*cobra.Command {
-	ls := a.docAt(env.Reads(), "ls NAME", "List a document's keepers and their addresses", cobra.ExactArgs(1),
+	return []*cobra.Command{env.Group("keeper", "Store a private document on an always-on peer that cannot read it",
+		docKeeperAddCommand(a), docKeeperLsCommand(a), docKeeperRmCommand(a), docKeeperWaitCommand(a))}
+}
+
+func docKeeperLsCommand(a *app) *cobra.Command {
+	return a.docAt(env.Reads(), "ls NAME", "List a document's keepers and their addresses", cobra.ExactArgs(1),
 		func(cmd *cobra.Command, b *env.Backend, args []string) error {
 			return env.PrintEach(a.Env, b.DocKeepers(cmd.Context(), args[0]), func(k control.Keeper) error {
 				return a.Item(k, append([]string{k.Peer}, k.Addrs...)...)
 			})
 		})
+}
+
+func docKeeperRmCommand(a *app) *cobra.Command {
 	rm := a.docAt(env.Writes(), "rm NAME PEER", "Remove a keeper, which then deletes the document", cobra.ExactArgs(2),
 		func(cmd *cobra.Command, b *env.Backend, args []string) error {
 			k, err := b.RemoveKeeper(cmd.Context(), args[0], args[1])
@@ -28,8 +36,7 @@ func docKeeperCommands(a *app) []*cobra.Command {
 		})
 	rm.Long = "Remove a keeper, given by its peer ID or multiaddr. The members' daemons tell the keeper as soon as\n" +
 		"it is reachable, and it deletes the document."
-	return []*cobra.Command{env.Group("keeper", "Store a private document on an always-on peer that cannot read it",
-		docKeeperAddCommand(a), ls, rm, docKeeperWaitCommand(a))}
+	return rm
 }
 
 func docKeeperAddCommand(a *app) *cobra.Command {
@@ -42,7 +49,7 @@ func docKeeperAddCommand(a *app) *cobra.Command {
 				return err
 			}
 			if card != "" {
-				a.Note("the keeper is offered the document when it is reachable; to wait for that: p2pnode doc keeper wait %s", args[0])
+				a.Note("the keeper is offered the document when it is reachable; to wait for that: %s wait %s", cmd.Parent().CommandPath(), args[0])
 			}
 			return a.Result(k, func() error { return a.Println(k.Peer) })
 		})

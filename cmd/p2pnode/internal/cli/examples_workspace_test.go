@@ -1,0 +1,38 @@
+//go:build !windows
+
+package cli
+
+import "strings"
+
+// workspaceExampleSetup is exampleSetup for the commands of workspaces.
+func workspaceExampleSetup(command string) []string {
+	const (
+		noDaemon = `P2PNODE_REPO=p2pnode init --repo ../repo`
+		served   = `p2pnode workspace ls acme || p2pnode workspace create acme`
+	)
+	acme := []string{noDaemon, `p2pnode workspace create acme 2> recovery.txt`, `CARD=p2pnode --repo "$REMOTE" card`}
+	sub, ok := strings.CutPrefix(command, "workspace")
+	if !ok {
+		return nil
+	}
+	switch strings.TrimSpace(sub) {
+	case "", "create":
+		return []string{noDaemon}
+	case "share", "keeper", "keeper add", "keeper ls":
+		return []string{served}
+	case "keeper rm", "keeper wait":
+		return []string{served, `p2pnode workspace keeper add acme MULTIADDR`}
+	case "join":
+		return []string{noDaemon, `p2pnode --repo "$REMOTE" workspace create joined`, `TICKET=p2pnode --repo "$REMOTE" workspace share joined`}
+	case "rename":
+		return append(acme, `p2pnode workspace add acme plan`)
+	case "unlist":
+		return append(acme, `p2pnode doc forget "$(p2pnode workspace add acme draft)"`)
+	case "role", "revoke":
+		return append(acme, `p2pnode workspace invite acme CARD`, `PERSON=echo AUTHOR_KEY`)
+	case "recover":
+		return []string{noDaemon, `p2pnode --repo ../lost workspace create acme 2> recovery.txt`,
+			`p2pnode --repo ../lost doc export acme acme.car`, `p2pnode doc import acme.car acme`}
+	}
+	return acme
+}

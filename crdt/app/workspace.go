@@ -1,0 +1,185 @@
+package app
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+
+	"github.com/p2pnode/p2pnode/crdt/replica"
+)
+
+// Errors of workspaces.
+var (
+	// ErrHeld means that a document takes no edits until a change of members has reached it: see [Workspace.Pending].
+	ErrHeld = replica.ErrHeld
+	// ErrInWorkspace means an attempt to change the members or keepers of one document of a workspace.
+	ErrInWorkspace = replica.ErrInWorkspace
+	// ErrNoWorkspace means that a name, ID or ticket is that of a single document.
+	ErrNoWorkspace = replica.ErrNoWorkspace
+	// ErrUnreachable means that no member or keeper has answered.
+	ErrUnreachable = replica.ErrUnreachable
+)
+
+// Workspace is a set of documents with the same members, keepers and recovery key. [CreateIn] adds a document, and
+// [LoadIn] opens one. Every member gets all of them in the background. It is safe for concurrent use.
+type Workspace struct {
+	space *replica.Workspace
+	index *Doc[struct{}]
+}
+
+// CreateWorkspace creates a workspace, which this device owns. The name is local, and may be "". Options.Recovery and
+// Options.Keepers apply as they do to a document.
+func (a *App) CreateWorkspace(ctx context.Context, name string) (*Workspace, error) {
+	o, secret := a.privateOptions()
+	space, err := a.docs.CreateWorkspace(ctx, name, o)
+	if err != nil {
+		return nil, err
+	}
+	w, err := a.Workspace(ctx, space.Index().ID().String())
+	if err == nil {
+		w.index.recovery, err = secret, w.index.begin(ctx)
+	}
+	if err != nil {
+		return nil, errors.Join(err, space.Forget(context.WithoutCancel(ctx)))
+	}
+	return w, nil
+}
+
+// Workspace opens a workspace of this device by its name or ID. The error is [ErrUnknown] if there is none.
+func (a *App) Workspace(ctx context.Context, nameOrID string) (*Workspace, error) {
+	space, err := a.docs.Workspace(ctx, nameOrID)
+	if err != nil {
+		return nil, err
+	}
+	index, err := Load[struct{}](ctx, a, space.Index().ID().String())
+	if err != nil {
+		return nil, err
+	}
+	return &Workspace{space, index}, nil
+}
+
+// Workspaces returns the names of this device's workspaces, or the ID of one without a name.
+func (a *App) Workspaces(ctx context.Context) (names []string, err error) {
+	list, err := a.docs.Workspaces(ctx)
+	for _, w := range list {
+		names = append(names, cmp.Or(w.Index().Name(), w.Index().ID().String()))
+	}
+	return names, err
+}
+
+// JoinWorkspace is [Join] for a ticket from [Workspace.Invite] or [Workspace.InviteCard]. It returns once the list of
+// documents is here. With the ticket of a single document, it joins that and returns [ErrNoWorkspace].
+func (a *App) JoinWorkspace(ctx context.Context, ticket, name string) (*Workspace, error) {
+	index, err := Join[struct{}](ctx, a, ticket, name)
+	if err != nil {
+		return nil, err
+	}
+	index.Close()
+	return a.Workspace(ctx, index.ID())
+}
+
+// RecoverWorkspace is [Recover] for a workspace with all its documents. [Workspace.Pending] lists those that it could not
+// fetch.
+func (a *App) RecoverWorkspace(ctx context.Context, key, workspace string, o RecoverOptions) (*Workspace, Recovery, error) {
+	index, recovery, err := Recover[struct{}](ctx, a, key, workspace, o)
+	if err != nil {
+		return nil, recovery, err
+	}
+	index.Close()
+	w, err := a.Workspace(ctx, index.ID())
+	return w, recovery, err
+}
+
+// CreateIn creates a document in a workspace. It needs the role Write, and works offline. The name is the same for all
+// members, and may be ""; the error is [ErrName] if it is taken.
+func CreateIn[T any](ctx context.Context, w *Workspace, name string) (*Doc[T], error) {
+	d, err := openIn[T](ctx, w, w.space.Create, name)
+	if err != nil {
+		return nil, err
+	}
+	if err := d.begin(ctx); err != nil {
+		d.Close()
+		return nil, fmt.Errorf("document %s was created, and is empty: %w", d.ID(), err)
+	}
+	return d, nil
+}
+
+// LoadIn opens a document of a workspace by its name or ID, and fetches it if need be. So a link is just [Doc.ID]. The
+// error is [ErrUnknown] if the workspace has no such document, and [ErrUnreachable] or [ErrOffline] if it cannot be
+// fetched now.
+func LoadIn[T any](ctx context.Context, w *Workspace, nameOrID string) (*Doc[T], error) {
+	return openIn[T](ctx, w, w.space.Open, nameOrID)
+}
+
+func openIn[T any](ctx context.Context, w *Workspace, get func(context.Context, string) (*replica.Doc, error), name string) (*Doc[T], error) {
+	c, err := compileRoot[T](w.index.app)
+	if err != nil {
+		return nil, err
+	}
+	doc, err := get(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	return open[T](ctx, w.index.app, doc, c)
+}
+
+// Close frees the Workspace's memory. Its documents stay open, and go on syncing.
+func (w *Workspace) Close() { w.index.Close() }
+
+// ID returns the workspace's ID, which is the same on all devices.
+func (w *Workspace) ID() string { return w.index.ID() }
+
+// RecoveryKey is like [Doc.RecoveryKey]. The owner also needs it to remove a member who has created a document. Whoever
+// has a copy can read all documents, future ones too, and take the workspace over.
+func (w *Workspace) RecoveryKey() string { return w.index.recovery }
+
+// Replica returns the stored workspace, for everything that this package omits.
+func (w *Workspace) Replica() *replica.Workspace { return w.space }
+
+// WorkspaceDoc names a document of a workspace.
+type WorkspaceDoc struct {
+	ID   string
+	Name string // may be ""
+}
+
+func workspaceDocOf(d replica.WorkspaceDoc) WorkspaceDoc { return WorkspaceDoc{d.ID.String(), d.Name} }
+
+// Docs returns the documents, sorted by name and ID. Members that were apart may have given one name to several.
+func (w *Workspace) Docs(ctx context.Context) (docs []WorkspaceDoc, err error) {
+	list, err := w.space.Docs(ctx)
+	for _, d := range list {
+		docs = append(docs, workspaceDocOf(d))
+	}
+	return docs, err
+}
+
+// Watch yields each document that is created, arrives or changes, open or not, until ctx ends. The workspace's own ID
+// stands for a change of Docs or Members, and comes once at the start. A slow consumer gets a document once for several
+// changes.
+func (w *Workspace) Watch(ctx context.Context) iter.Seq2[WorkspaceDoc, error] {
+	return func(yield func(WorkspaceDoc, error) bool) {
+		for d, err := range w.space.Watch(ctx) {
+			if !yield(workspaceDocOf(d), err) {
+				return
+			}
+		}
+	}
+}
+
+// Rename gives a document another name, for all members.
+func (w *Workspace) Rename(ctx context.Context, nameOrID, name string) error {
+	return w.space.Rename(ctx, nameOrID, name)
+}
+
+// Unlist gives up a document that is listed but lost, as when only a removed member had it.
+func (w *Workspace) Unlist(ctx context.Context, nameOrID string) error {
+	return w.space.Unlist(ctx, nameOrID)
+}
+
+// WaitKept waits until a keeper has the list, and all documents and attachments that this device has.
+func (w *Workspace) WaitKept(ctx context.Context) error { return w.space.WaitKept(ctx) }
+
+// Forget deletes the workspace and its documents from this device, with any edits that no other has received.
+func (w *Workspace) Forget(ctx context.Context) error { return w.space.Forget(ctx) }
