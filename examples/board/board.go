@@ -6,7 +6,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/app"
 )
 
-// Board is the shared document.
+// Board is one document of the workspace.
 type Board struct {
 	Title string         `json:"title"`
 	Items app.Tree[Item] `json:"items"` // columns, with cards as their children
@@ -18,6 +18,7 @@ type Item struct {
 	Title  string             `json:"title"`
 	Column bool               `json:"column"`
 	Files  app.List[app.Blob] `json:"files"`
+	Link   string             `json:"link"` // the ID of another board, or ""
 }
 
 // Person is the presence of one browser tab. It is never stored.
@@ -50,6 +51,8 @@ func (b *Board) apply(action string, q request) (err error) {
 		_, err = b.Items.Append(q.Parent, Item{Title: q.Text, Column: q.Parent == app.Root})
 	case "rename":
 		err = b.Items.Update(q.ID, func(item *Item) { item.Title = q.Text })
+	case "link":
+		err = b.Items.Update(q.ID, func(item *Item) { item.Link = q.Text })
 	case "move":
 		err = b.Items.Move(q.ID, q.Parent, q.Index)
 	case "delete":
@@ -66,13 +69,15 @@ func (b *Board) apply(action string, q request) (err error) {
 	return err
 }
 
-// fill gives a new board its title and columns.
-func (b *Board) fill() error {
-	b.Title = "Our board"
-	for _, title := range []string{"To do", "Doing", "Done"} {
-		if err := b.apply("add", request{Text: title}); err != nil {
-			return err
+// titled returns the edit that gives a new board its title and columns.
+func titled(title string) func(*Board) error {
+	return func(b *Board) error {
+		b.Title = title
+		for _, column := range []string{"To do", "Doing", "Done"} {
+			if err := b.apply("add", request{Text: column}); err != nil {
+				return err
+			}
 		}
+		return nil
 	}
-	return nil
 }

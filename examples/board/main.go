@@ -1,10 +1,10 @@
-// Board is a task board with shared notes, cursors and attachments. Each person runs it on their own machine and opens
-// it in a browser; there is no server between them.
+// Board is a workspace of task boards with shared notes, cursors and attachments. Each person runs it on their own
+// machine and opens it in a browser; there is no server between them.
 //
-//	go run ./examples/board               # create or reopen a board, and press Invite
+//	go run ./examples/board               # create or reopen a workspace, and press Invite
 //	go run ./examples/board -join TICKET  # on the other machine
 //
-// Read board.go and tab.go for the use of package app. The rest is an ordinary local web server.
+// Read board.go, workspace.go and tab.go for the use of package app. The rest is an ordinary local web server.
 package main
 
 import (
@@ -17,7 +17,6 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
-	"time"
 
 	"github.com/p2pnode/p2pnode/crdt/app"
 )
@@ -33,7 +32,7 @@ func run(o app.Options) error {
 	config, _ := os.UserConfigDir() // or else the current folder
 	dir := flag.String("dir", filepath.Join(config, "p2pnode-board"), "`folder` for this device's key and boards")
 	port := flag.String("port", "8420", "`port` of the page, on 127.0.0.1")
-	ticket := flag.String("join", "", "join the board of this `ticket`")
+	ticket := flag.String("join", "", "join the workspace of this `ticket`")
 	flag.BoolVar(&o.Internet, "internet", false, "meet members behind NAT through the public IPFS network")
 	flag.Parse()
 	if flag.NArg() > 0 {
@@ -56,8 +55,8 @@ func run(o app.Options) error {
 	var id string
 	if *ticket != "" {
 		id, err = join(ctx, a, *ticket)
-	} else if len(a.Docs()) == 0 {
-		id, err = create(ctx, a)
+	} else {
+		id, err = begin(ctx, a)
 	}
 	if err != nil {
 		return err
@@ -69,26 +68,4 @@ func run(o app.Options) error {
 		return err
 	}
 	return nil
-}
-
-func create(ctx context.Context, a *app.App) (id string, err error) {
-	doc, err := app.Create[Board](ctx, a, "")
-	if err != nil {
-		return "", err
-	}
-	defer doc.Close()
-	fmt.Printf("The recovery key replaces this device if it is lost. Keep it offline; it is shown only once:\n%s\n\n", doc.RecoveryKey())
-	_, err = doc.Update(ctx, (*Board).fill)
-	return doc.ID(), err
-}
-
-func join(ctx context.Context, a *app.App, ticket string) (id string, err error) {
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute) // enough to find a relay
-	defer cancel()
-	doc, err := app.Join[Board](ctx, a, ticket, "")
-	if err != nil {
-		return "", err
-	}
-	defer doc.Close()
-	return doc.ID(), nil
 }

@@ -118,6 +118,30 @@ func TestJoinByFlagAndReopen(t *testing.T) {
 	}
 }
 
+func TestSingleBoardIsCopiedIntoAWorkspace(t *testing.T) {
+	ctx, dir := t.Context(), t.TempDir()
+	a, err := app.Open(ctx, dir, app.Options{Listen: []string{"/ip4/127.0.0.1/tcp/0"}, NoMDNS: true})
+	check(t, err)
+	doc, err := app.Create[Board](ctx, a, "")
+	check(t, err)
+	var card Item
+	blob, err := doc.Attach(ctx, strings.NewReader("content"), "file")
+	check(t, err)
+	card.Files.Append(blob)
+	_, err = doc.Update(ctx, func(b *Board) error { _, err := b.Items.Append(app.Root, card); return err })
+	check(t, err)
+	check(t, a.Close())
+
+	p := start(t, dir)
+	tab, _, items := p.open("")
+	if len(items) != 1 {
+		t.Fatalf("the copy has %d items", len(items))
+	}
+	if got, _ := io.ReadAll(p.request("GET", tab+"/files/"+items[0].ID+"/"+items[0].Value.Files[0].ID, "").Body); string(got) != "content" {
+		t.Errorf("its attachment is %q", got)
+	}
+}
+
 func TestServerRefusals(t *testing.T) {
 	p := start(t, t.TempDir())
 	tab, _, items := p.open("")

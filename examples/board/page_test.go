@@ -89,7 +89,7 @@ func TestTwoPeople(t *testing.T) {
 	}{
 		{"invite", p.invite}, {"cards", p.cards}, {"partition", p.partition}, {"markup", p.markup}, {"deltas", p.deltas},
 		{"typing", p.typing}, {"in flight", p.inFlight}, {"IME", p.compose}, {"undo", p.undo}, {"failures", p.failures},
-		{"kill", p.kill}, {"members", p.members}, {"paste", p.paste},
+		{"kill", p.kill}, {"boards", p.boards}, {"members", p.members}, {"paste", p.paste},
 	} {
 		began := time.Now()
 		step.run()
@@ -353,6 +353,26 @@ func (p pair) kill() {
 	p.see(`[$("#status").dataset.state, all("#others .avatar").length]`, []any{"synced", 1})
 }
 
+func (p pair) boards() {
+	ann, bob := p.ann, p.bob
+	p.see(`card("Pack").querySelector(".author").textContent`, "Added by Ann")
+	bob.load("Runtime.evaluate", object{"expression": `$("#new-board input").value = "Packing"; $("#new-board").requestSubmit()`})
+	bob.See("document.title", "Packing")
+	bob.enter(`column("To do").querySelector("input")`, "Socks")
+	ann.See(`$("#tabs .unread")?.textContent`, "Packing")
+	ann.click(`card("Pack").querySelector("[data-action=link]")`)
+	ann.click(`$("#link-dialog button")`)
+	ann.See(`card("Pack").querySelector(".link").textContent`, "→ Packing")
+	ann.Look("boards")
+	ann.load("Runtime.evaluate", object{"expression": `card("Pack").querySelector(".link").click()`})
+	ann.See(`card("Socks")?.querySelector(".author").textContent`, "Added by Bob")
+	for _, u := range []*user{ann, bob} {
+		u.See(`all("#tabs a").map((e) => e.textContent)`, []string{"Packing", "Weekend in Lisbon"})
+		u.load("Runtime.evaluate", object{"expression": `all("#tabs a")[1].click()`})
+		u.status("synced")
+	}
+}
+
 func (p pair) members() {
 	ann, bob := p.ann, p.bob
 	const names = `all("#member-list span").map((e) => e.textContent).sort()`
@@ -363,6 +383,11 @@ func (p pair) members() {
 	ann.Eval(`void (window.confirm = () => true)`)
 	ann.click(`$("#member-list button")`)
 	ann.See(names, []string{"Ann (you)"})
+	ann.See(`$("#settle").hidden`, false) // Bob has added a board
+	ann.Look("key")
+	ann.enter(`$("#key")`, ann.process.printed)
+	ann.See(`$("#settle").hidden`, true)
+	ann.Press("Escape")
 	bob.status("removed")
 	bob.load("Page.reload", object{})
 	bob.status("removed")

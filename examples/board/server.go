@@ -8,7 +8,6 @@ import (
 	"io/fs"
 	"net"
 	"net/http"
-	"slices"
 	"sync"
 	"time"
 
@@ -45,13 +44,13 @@ func (s *server) handler() http.Handler {
 
 // events opens a tab, and streams its events as lines of JSON. The tab ends with the request.
 func (s *server) events(w http.ResponseWriter, r *http.Request) {
-	boards := s.app.Docs()
-	doc, err := app.Load[Board](r.Context(), s.app, boards[max(0, slices.Index(boards, r.FormValue("board")))])
+	space, doc, err := openBoard(r.Context(), s.app, r.FormValue("board"))
 	if failed(w, err) {
 		return
 	}
+	defer space.Close()
 	defer doc.Close()
-	t := &tab{id: rand.Text(), app: s.app, doc: doc}
+	t := &tab{id: rand.Text(), app: s.app, space: space, doc: doc}
 	if t.session, err = app.Enter(r.Context(), doc, Person{}); err == nil {
 		defer t.session.Close()
 		t.id = t.session.ID()

@@ -16,18 +16,24 @@ type object = map[string]any
 type tab struct {
 	id      string
 	app     *app.App
+	space   *app.Workspace
 	doc     *app.Doc[Board]
 	editor  *app.Editor[Board]
 	session *app.Session[Person] // nil if the page was opened after a removal
 }
 
-// follow sends the board, and then every change, the members and the people present, until ctx ends.
+// follow sends the board, and then every change, the other boards, the members and the people present, until ctx ends.
 func (t *tab) follow(ctx context.Context, send func(object)) error {
 	now, err := t.doc.Read(ctx)
 	if err != nil {
 		return err
 	}
-	send(object{"snapshot": now, "tab": t.id, "id": t.doc.ID(), "boards": t.app.Docs()})
+	all, err := places(ctx, t.app)
+	if err != nil {
+		return err
+	}
+	authors := t.authors(ctx, now.Value, now.Version, nil)
+	send(object{"snapshot": now, "tab": t.id, "id": t.doc.ID(), "places": all, "authors": authors})
 
 	var mu sync.Mutex // orders the events, so that cursors refer to the version sent last
 	var people []app.Presence[Person]
@@ -44,7 +50,14 @@ func (t *tab) follow(ctx context.Context, send func(object)) error {
 		}
 	})
 	watcher.Go(func() {
-		for membership, err := range t.doc.WatchMembers(ctx) {
+		t.followWorkspace(ctx, func(event object) {
+			mu.Lock()
+			defer mu.Unlock()
+			send(event)
+		})
+	})
+	watcher.Go(func() {
+		for membership, err := range t.space.WatchMembers(ctx) {
 			if err != nil {
 				return // Changes fails too
 			}
@@ -65,11 +78,27 @@ func (t *tab) follow(ctx context.Context, send func(object)) error {
 		event := object{"change": change, "people": t.locate(ctx, people, now.Version)}
 		if slices.ContainsFunc(change.Ops, func(op app.Op) bool { return !slices.Equal(op.Path, []string{"notes"}) }) {
 			event["board"] = Board{Title: change.Value.Title, Items: change.Value.Items}
+			authors = t.authors(ctx, change.Value, change.To, authors)
+			event["authors"] = authors
 		}
 		send(event)
 		mu.Unlock()
 	}
 	return nil
+}
+
+// authors returns the member who has added each item, or "" if that is not known. It comes from the signed commits, since
+// any writer could forge a field of the item.
+func (t *tab) authors(ctx context.Context, b Board, v app.Version, known map[app.ID]string) map[app.ID]string {
+	authors := make(map[app.ID]string)
+	for id := range b.Items.All() {
+		authors[id] = known[id]
+		if known[id] == "" {
+			author, _ := t.doc.CreatedBy(ctx, v, "items", string(id)) // the next change asks again
+			authors[id] = author.Member
+		}
+	}
+	return authors
 }
 
 // locate returns people with their selections in a version. A selection is nil if it has arrived before its edit.
@@ -97,9 +126,9 @@ func (t *tab) call(ctx context.Context, action string, q request) (any, error) {
 	case "redo":
 		return t.edited(t.editor.Redo(ctx))
 	case "invite":
-		ticket, err := t.doc.Invite(ctx, app.Write)
+		ticket, err := t.space.Invite(ctx, app.Write)
 		if errors.Is(err, app.ErrRole) {
-			err = errors.New("only the board's creator can invite")
+			err = errors.New("only the workspace's creator can invite")
 		}
 		return ticket, err
 	case "join":
@@ -108,16 +137,22 @@ func (t *tab) call(ctx context.Context, action string, q request) (any, error) {
 		t.app.SetOnline(q.Online)
 		return q.Online, nil
 	case "status":
-		members, err := t.doc.Members(ctx)
+		members, err := t.space.Members(ctx)
 		if err != nil {
 			return nil, err
 		}
 		s, err := t.doc.Status(ctx)
 		return object{"members": len(members), "synced": s.Delivered, "files": len(s.Unsent) + len(s.Missing), "online": t.app.Online()}, err
 	case "name":
-		return nil, t.doc.SetName(ctx, t.app.Device(), q.Text)
+		return nil, t.space.SetName(ctx, t.app.Device(), q.Text)
 	case "remove":
-		return t.doc.Revoke(ctx, q.Text, app.RevokeOptions{})
+		return t.space.Remove(ctx, q.Text, app.RemoveOptions{})
+	case "pending":
+		return t.space.Pending(ctx)
+	case "settle":
+		return t.space.Settle(ctx, app.SettleOptions{Key: q.Text})
+	case "board":
+		return addBoard(ctx, t.space, titled(q.Text))
 	case "presence":
 		if t.session == nil {
 			return nil, app.ErrRemoved

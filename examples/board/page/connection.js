@@ -20,7 +20,8 @@ export class Connection extends EventTarget {
   #seen = null; // the versions since the edit in flight was sent
   #wake = () => {};
 
-  // on listens for "snapshot", "change", "board", "people", "membership", "error", or "state" for any change of the fields above.
+  // on listens for "snapshot", "change", "board", "authors", "workspace", "people", "membership", "error", or "state"
+  // for any change of the fields above.
   on(type, listener) {
     this.addEventListener(type, (event) => listener(event.detail));
   }
@@ -74,9 +75,7 @@ export class Connection extends EventTarget {
       this.#emit("change", event.change);
       this.#wake();
     }
-    if (event.board) this.#emit("board", event.board);
-    if (event.membership) this.#emit("membership", event.membership);
-    if (event.people) this.#emit("people", event.people);
+    for (const type of ["board", "authors", "workspace", "membership", "people"]) if (event[type]) this.#emit(type, event[type]);
     this.#emit("state");
   }
 

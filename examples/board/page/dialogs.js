@@ -44,7 +44,7 @@ function enableInvite(connection) {
 function enableBoards(connection) {
   let boards = [];
   connection.on("snapshot", (event) => {
-    boards = event.boards;
+    boards = event.places.map((place) => place.Board);
     localStorage.board = event.id;
     history.replaceState(null, "", `#${event.id}`);
   });

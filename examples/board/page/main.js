@@ -10,11 +10,13 @@ import { showMembers } from "./members.js";
 import { Notes } from "./notes.js";
 import { People } from "./people.js";
 import { showStatus } from "./status.js";
+import { Workspace } from "./workspace.js";
 
 const connection = new Connection();
 const notes = new Notes(connection, new Field($("#notes")));
 enableDialogs(connection, new People(connection, notes));
 enableDragging(connection, new Cards(connection));
+new Workspace(connection);
 showStatus(connection);
 showMembers(connection);
 enableTitle();

@@ -5,17 +5,36 @@ import { $, element, toast } from "./dom.js";
 const MANAGE = 3; // app.Manage
 
 export function showMembers(connection) {
+  let role;
   const publish = () => localStorage.name && connection.call("name", { text: localStorage.name }).catch(() => {}); // the next snapshot retries
   connection.on("snapshot", publish);
   $("#name-dialog").addEventListener("close", publish);
-  $("#members").onclick = () => $("#members-dialog").showModal();
+  $("#members").onclick = async () => {
+    $("#members-dialog").showModal();
+    askForKey(await connection.call("pending").catch(() => null));
+  };
+  $("#settle").onsubmit = async (event) => {
+    event.preventDefault();
+    try {
+      askForKey(await connection.call("settle", { text: $("#key").value }));
+    } catch (error) {
+      $("#settle-error").textContent = error.message;
+    }
+  };
 
   connection.on("membership", ({ Members, Removed }) => {
-    const role = Members.find((m) => m.Self)?.Role;
+    role = Members.find((m) => m.Self)?.Role;
     $("#removed").hidden = !Removed;
     $("#notes").readOnly = $("#title").readOnly = Removed;
     $("#member-list").replaceChildren(...Members.map((m) => row(m, role >= MANAGE && role > m.Role)));
   });
+
+  // A member owns the boards that they have added, and only the recovery key outranks an owner.
+  function askForKey(pending) {
+    $("#settle").hidden = !(role >= MANAGE && pending?.some((board) => board.Need === "recovery-key"));
+    $("#key").value = $("#settle-error").textContent = "";
+    if (!$("#settle").hidden) $("#members-dialog").showModal();
+  }
 
   function row(member, removable) {
     const name = member.Name || `Guest ${member.ID.slice(0, 6)}`;
@@ -29,7 +48,8 @@ export function showMembers(connection) {
     if (!confirm(`Remove ${name}? They keep what they have seen, and get no later edits.`)) return;
     $("#members-dialog").close();
     try {
-      const { Missing } = await connection.call("remove", { text: member.ID });
+      const { Missing, Pending } = await connection.call("remove", { text: member.ID });
+      askForKey(Pending);
       toast(`${name} was removed.${Missing ? ` These files may be lost: ${Missing.map((file) => file.name).join(", ")}` : ""}`, Boolean(Missing));
     } catch (error) {
       toast(`${name} was not removed: ${error.message}`, true);

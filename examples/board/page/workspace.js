@@ -1,0 +1,76 @@
+// The boards of the workspace, and a card's link to one of them and its author.
+
+import { $, arrange, element, setText, toast } from "./dom.js";
+
+export class Workspace {
+  #titles = new Map(); // by board
+  #unread = new Set(); // the boards that have changed since this page was opened
+  #authors = {}; // members by item
+  #names = null; // by member, once they have arrived
+  #items = [];
+
+  // It must be made after Cards, whose elements it fills in.
+  constructor(connection) {
+    this.connection = connection;
+    const on = (type, update) => connection.on(type, (detail) => (update(detail), this.#draw()));
+    on("board", ({ title, items }) => {
+      this.#titles.set(connection.board, title);
+      this.#items = items;
+    });
+    on("workspace", ({ titles, changed }) => {
+      for (const [id, title] of Object.entries(titles)) this.#titles.set(id, title);
+      this.#unread.add(changed);
+    });
+    on("authors", (authors) => (this.#authors = authors));
+    on("membership", ({ Members }) => (this.#names = new Map(Members.map((m) => [m.ID, m.Name || `Guest ${m.ID.slice(0, 6)}`]))));
+    $("#new-board").onsubmit = (event) => this.#add(event);
+    $("#board").addEventListener("click", ({ target }) => target.closest("[data-action=link]") && this.#link(target.closest(".card").dataset.id));
+  }
+
+  #title(id) {
+    return this.#titles.get(id) || `Board ${id.slice(-6)}`;
+  }
+
+  get #boards() {
+    return [...this.#titles.keys()].sort((a, b) => this.#title(a).localeCompare(this.#title(b)));
+  }
+
+  #draw() {
+    const shown = new Map([...$("#tabs").children].map((tab) => [tab.hash.slice(1), tab]));
+    const tabs = this.#boards.map((id) => {
+      const tab = shown.get(id) ?? Object.assign(element("a"), { href: `#${id}`, ariaCurrent: id === this.connection.board });
+      tab.className = this.#unread.has(id) ? "unread" : "";
+      setText(tab, this.#title(id));
+      return tab;
+    });
+    arrange($("#tabs"), tabs);
+
+    const links = new Map(this.#items.map(({ id, value }) => [id, value.link]));
+    for (const card of document.querySelectorAll(".card")) {
+      const [link, author] = [links.get(card.dataset.id), this.#authors[card.dataset.id]];
+      Object.assign($(".link", card), { hidden: !link, href: `#${link}` });
+      setText($(".link", card), link ? `→ ${this.#title(link)}` : "");
+      setText($(".author", card), author && this.#names ? `Added by ${this.#names.get(author) ?? "a former member"}` : "");
+    }
+  }
+
+  async #add(event) {
+    event.preventDefault();
+    const text = $("#new-board input").value.trim();
+    try {
+      if (text) location.hash = await this.connection.call("board", { text });
+    } catch (error) {
+      toast(`No board was added: ${error.message}`, true);
+    }
+  }
+
+  #link(id) {
+    const choices = [...this.#boards.filter((board) => board !== this.connection.board), ""].map((text) =>
+      Object.assign(element("button", "plain", text ? this.#title(text) : "No link"), {
+        onclick: () => this.connection.edit(() => ({ action: "link", id, text })),
+      }),
+    );
+    $("#link-dialog form").replaceChildren(...choices);
+    $("#link-dialog").showModal();
+  }
+}

@@ -1,0 +1,146 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/p2pnode/p2pnode/crdt/app"
+)
+
+// begin creates this device's first workspace, unless it has one, and returns a new board in it.
+func begin(ctx context.Context, a *app.App) (id string, err error) {
+	if spaces, err := a.Workspaces(ctx); err != nil || len(spaces) > 0 {
+		return "", err
+	}
+	single := a.Docs()
+	space, err := a.CreateWorkspace(ctx, "")
+	if err != nil {
+		return "", err
+	}
+	defer space.Close()
+	fmt.Printf("The recovery key removes members who have added boards, and replaces this device if it is lost.\n"+
+		"Keep it offline; it is shown only once:\n%s\n\n", space.RecoveryKey())
+	if len(single) == 0 {
+		return addBoard(ctx, space, titled("Our board"))
+	}
+
+	// A document cannot move into a workspace, so the boards of an earlier release are copied.
+	fmt.Println("Your boards are copied into a workspace. Invite their members again.")
+	for _, old := range single {
+		board, err := read(ctx, a, old)
+		if err == nil {
+			id, err = addBoard(ctx, space, func(b *Board) error { *b = board; return nil })
+		}
+		if err != nil {
+			return "", err
+		}
+	}
+	return id, nil
+}
+
+func addBoard(ctx context.Context, space *app.Workspace, fill func(*Board) error) (id string, err error) {
+	doc, err := app.CreateIn[Board](ctx, space, "") // a link holds the ID, and titles need not be unique
+	if err != nil {
+		return "", err
+	}
+	defer doc.Close()
+	_, err = doc.Update(ctx, fill)
+	return doc.ID(), err
+}
+
+// join joins a workspace, and returns one of its boards.
+func join(ctx context.Context, a *app.App, ticket string) (id string, err error) {
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute) // enough to find a relay
+	defer cancel()
+	space, err := a.JoinWorkspace(ctx, ticket, "")
+	if err != nil {
+		return "", err
+	}
+	defer space.Close()
+	docs, err := space.Docs(ctx)
+	if len(docs) == 0 {
+		return "", err
+	}
+	return docs[0].ID, nil
+}
+
+// A place is a board in a workspace.
+type place struct{ Space, Board string }
+
+// places returns the boards of all this device's workspaces.
+func places(ctx context.Context, a *app.App) (list []place, err error) {
+	names, err := a.Workspaces(ctx)
+	for _, name := range names {
+		space, err := a.Workspace(ctx, name)
+		if err != nil {
+			return nil, err
+		}
+		docs, err := space.Docs(ctx)
+		space.Close()
+		if err != nil {
+			return nil, err
+		}
+		for _, d := range docs {
+			list = append(list, place{name, d.ID})
+		}
+	}
+	return list, err
+}
+
+// openBoard opens the board with an ID, or else the first one. It fetches a board that has not arrived yet.
+func openBoard(ctx context.Context, a *app.App, id string) (*app.Workspace, *app.Doc[Board], error) {
+	list, err := places(ctx, a)
+	if err != nil {
+		return nil, nil, err
+	}
+	if len(list) == 0 {
+		return nil, nil, app.ErrUnknown
+	}
+	at := list[max(0, slices.IndexFunc(list, func(p place) bool { return p.Board == id }))]
+	space, err := a.Workspace(ctx, at.Space)
+	if err != nil {
+		return nil, nil, err
+	}
+	doc, err := app.LoadIn[Board](ctx, space, at.Board)
+	if err != nil {
+		space.Close()
+	}
+	return space, doc, err
+}
+
+// read returns a board that is on this device.
+func read(ctx context.Context, a *app.App, id string) (Board, error) {
+	doc, err := app.Load[Board](ctx, a, id)
+	if err != nil {
+		return Board{}, err
+	}
+	defer doc.Close()
+	now, err := doc.Read(ctx)
+	return now.Value, err
+}
+
+// followWorkspace sends the titles of the other boards by their IDs, and which one has changed, until ctx ends.
+func (t *tab) followWorkspace(ctx context.Context, send func(object)) {
+	for changed, err := range t.space.Watch(ctx) {
+		docs := []app.WorkspaceDoc{changed}
+		if changed.ID == t.space.ID() {
+			docs, err = t.space.Docs(ctx)
+		}
+		if err != nil {
+			return // the tab's board fails too
+		}
+
+		titles := make(map[string]string)
+		for _, d := range docs {
+			if d.ID != t.doc.ID() {
+				board, _ := read(ctx, t.app, d.ID) // one that has not arrived is reported again
+				titles[d.ID] = board.Title
+			}
+		}
+		if len(titles) > 0 {
+			send(object{"workspace": object{"titles": titles, "changed": changed.ID}})
+		}
+	}
+}
