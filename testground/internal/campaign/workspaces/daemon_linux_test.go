@@ -1,0 +1,102 @@
+package workspaces
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/internal/testbed/process"
+)
+
+var binaryFlag = flag.String("workspaces.binary", "", "p2pnode binary of this code (default: build it)")
+
+// must returns v. A failed step is a panic, which names the line.
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}
+
+func program(t *testing.T) string {
+	if *binaryFlag != "" {
+		return *binaryFlag
+	}
+	return must(process.Build(t.Context(), t.TempDir()))
+}
+
+type daemon struct {
+	*control.Client
+	t   *testing.T
+	pid int
+}
+
+func start(t *testing.T, binary string) *daemon {
+	repo := t.TempDir()
+	cmd := exec.CommandContext(t.Context(), binary, "daemon", "--repo", repo)
+	cmd.Env = append(os.Environ(), "P2PNODE_NETWORK=workspaces", "P2PNODE_MDNS=false", "P2PNODE_GATEWAY=off", "P2PNODE_LISTEN=/ip4/127.0.0.1/tcp/0")
+	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	must(0, cmd.Start())
+	t.Cleanup(func() { cmd.Wait() })
+	d := &daemon{t: t, pid: cmd.Process.Pid}
+	await(t, "the daemon", func() bool {
+		var err error
+		d.Client, err = control.Dial(t.Context(), repo)
+		return err == nil
+	})
+	t.Cleanup(func() { d.Close() })
+	return d
+}
+
+// await polls, since another process has no event to wait for.
+func await(t *testing.T, what string, done func() bool) {
+	t.Helper()
+	for began := time.Now(); !done(); time.Sleep(250 * time.Millisecond) {
+		if time.Since(began) > 3*time.Minute {
+			t.Fatalf("waited in vain for %s", what)
+		}
+	}
+}
+
+func (d *daemon) card() string { return must(d.Card(d.t.Context())).Card }
+
+func (d *daemon) ticket() string { return must(d.ShareDoc(d.t.Context(), "acme", "write", "")).Ticket }
+
+func (d *daemon) join(ticket, name string) { must(d.OpenDoc(d.t.Context(), ticket, name, 0)) }
+
+func (d *daemon) add(name string) {
+	must(d.AddToWorkspace(d.t.Context(), "acme", name))
+	d.set("acme/"+name, "1")
+}
+
+func (d *daemon) set(doc, value string) {
+	must(d.SetDoc(d.t.Context(), control.DocPath{Doc: doc, Path: "/v"}, value))
+}
+
+func (d *daemon) get(doc string) string {
+	v, _ := d.GetDoc(d.t.Context(), control.DocPath{Doc: doc, Path: "/v"}) // the value may not have arrived
+	return string(v)
+}
+
+func (d *daemon) awaitValue(doc, want string) {
+	d.t.Helper()
+	await(d.t, want+" in "+doc, func() bool { return d.get(doc) == want })
+}
+
+func (d *daemon) awaitComplete() {
+	d.t.Helper()
+	await(d.t, "all documents", func() bool { return must(d.WorkspaceStatus(d.t.Context(), "acme")).Complete })
+}
+
+// resident returns the daemon's resident memory in MB, with the pages of its program.
+func (d *daemon) resident() (size int) {
+	_, rest, _ := strings.Cut(string(must(os.ReadFile(fmt.Sprintf("/proc/%d/status", d.pid)))), "VmRSS:")
+	must(fmt.Sscan(rest, &size))
+	return size * 1024 / 1e6
+}

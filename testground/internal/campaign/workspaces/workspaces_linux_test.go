@@ -1,0 +1,119 @@
+package workspaces
+
+import (
+	"flag"
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/p2pnode/p2pnode/control"
+)
+
+var (
+	docsFlag    = flag.Int("workspaces.docs", 0, "number of documents in TestScale (default: skip it)")
+	membersFlag = flag.Int("workspaces.members", 10, "number of members in TestScale")
+	releaseFlag = flag.String("workspaces.0.4.0", "", "binary of release 0.4.0 (default: skip TestRelease)")
+)
+
+// The goals.
+const (
+	firstOpenMax = 2 * time.Second
+	removalMax   = 10 * time.Second
+	residentMax  = 150 // MB
+)
+
+// TestScale has all members online on one machine. All but the newcomer have created an equal share of the documents.
+func TestScale(t *testing.T) {
+	if *docsFlag == 0 {
+		t.Skip("needs -workspaces.docs")
+	}
+	ctx, binary, began := t.Context(), program(t), time.Now()
+	owner := start(t, binary)
+	key := must(owner.CreateWorkspace(ctx, "acme", "")).RecoveryKey
+	members := []*daemon{owner}
+	for len(members) < *membersFlag-1 {
+		m := start(t, binary)
+		m.join(owner.ticket(), "acme")
+		members = append(members, m)
+	}
+	for i := range *docsFlag {
+		members[i%len(members)].add(fmt.Sprint("doc", i))
+	}
+	last := fmt.Sprint("acme/doc", *docsFlag-1)
+	awaitAll := func(what string) {
+		for _, m := range members {
+			m.awaitValue(last, "1")
+			m.awaitComplete()
+		}
+		t.Logf("%s: %.1f s", what, time.Since(began).Seconds())
+	}
+	check := func(what string, limit time.Duration) {
+		took := time.Since(began)
+		t.Logf("%s: %.2f s", what, took.Seconds())
+		if took > limit {
+			t.Errorf("%s has taken more than %v", what, limit)
+		}
+	}
+	awaitAll("all members have all documents")
+
+	newcomer, ticket := start(t, binary), owner.ticket()
+	began = time.Now()
+	newcomer.join(ticket, "acme")
+	if got := newcomer.get(last); got != "1" {
+		t.Errorf("the newcomer reads %q", got)
+	}
+	check("a newcomer joins and reads a document", firstOpenMax)
+	members = append(members, newcomer)
+	awaitAll("all members have the newcomer in all documents")
+
+	began = time.Now()
+	if r := must(owner.RevokeInWorkspace(ctx, "acme", members[1].card(), key, false)); !r.Complete {
+		t.Errorf("the removal lacks %d documents", len(r.Pending))
+	}
+	check("the owner removes a member", removalMax)
+	members = slices.Delete(members, 1, 2)
+	awaitAll("all members have the removal in all documents")
+
+	largest := func() (size int) {
+		for _, m := range members {
+			size = max(size, m.resident())
+		}
+		return size
+	}
+	t.Logf("the largest member right afterwards: %d MB", largest())
+	began = time.Now()
+	await(t, "the members to give their memory back", func() bool { return largest() <= residentMax })
+	t.Logf("the same after %.0f s of rest: %d MB", time.Since(began).Seconds(), largest())
+}
+
+// TestRelease has a device of release 0.4.0 read and write a document, across the removal of its creator, and then its own.
+func TestRelease(t *testing.T) {
+	if *releaseFlag == "" {
+		t.Skip("needs -workspaces.0.4.0")
+	}
+	ctx, binary := t.Context(), program(t)
+	ann, bob, old := start(t, binary), start(t, binary), start(t, *releaseFlag)
+	key := must(ann.CreateWorkspace(ctx, "acme", "")).RecoveryKey
+	bob.join(ann.ticket(), "acme")
+	bob.add("plan")
+	old.join(ann.ticket(), "acme")
+	must(ann.SettleWorkspace(ctx, "acme", "", false))
+	old.join(must(ann.InviteCard(ctx, "acme/plan", old.card(), control.InviteOptions{Role: "write"})).Ticket, "plan")
+	old.awaitValue("plan", "1")
+	old.set("plan", "2")
+	bob.awaitValue("acme/plan", "2")
+
+	must(ann.RevokeInWorkspace(ctx, "acme", bob.card(), key, false))
+	ann.set("acme/plan", "3")
+	old.awaitValue("plan", "3")
+	old.set("plan", "4")
+	ann.awaitValue("acme/plan", "4")
+
+	must(ann.RevokeInWorkspace(ctx, "acme", old.card(), "", false))
+	ann.set("acme/plan", "5")
+	await(t, "the notice of the removal", func() bool { return must(old.OpenDoc(ctx, "acme", "", 0)).RemovedBy != "" })
+	if a, b := bob.get("acme/plan"), old.get("plan"); a != "2" || b != "4" {
+		t.Errorf("the removed devices read %s and %s", a, b)
+	}
+}
