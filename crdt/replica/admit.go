@@ -70,6 +70,9 @@ func (d *privateDoc) sendRequest(ctx context.Context, signer ed25519.PrivateKey,
 
 // mayAsk checks that commits may be named to a peer.
 func (d *privateDoc) mayAsk(ctx context.Context, p peer.ID) error {
+	if w := d.Workspace(); w != nil && w.index.checkRemoved() != nil { // one refusal stands for all documents
+		return errRemoved
+	}
 	if _, err := d.mesh.ReadCircle(ctx); err != nil || d.mesh.IsMember(p) {
 		return err
 	}

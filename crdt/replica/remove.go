@@ -25,6 +25,8 @@ const syncFirstTime = 5 * time.Second
 // ErrRemoved accompanies [crdt.ErrRole] on a device that was removed from a private document.
 var ErrRemoved = errors.New("this device was removed from the document")
 
+var errRemovedBefore = fmt.Errorf("already removed: %w", crdt.ErrMember)
+
 // RemoveOptions are the terms of a removal. The zero value removes a person and keeps their work.
 type RemoveOptions struct {
 	// Device removes only the named device, not the other devices of its person.
@@ -88,7 +90,7 @@ func (d *Doc) remove(ctx context.Context, who commit.Author, o RemoveOptions) (R
 		case named.Has(d.replica.author):
 			return fmt.Errorf("remove %s from %s: that includes this device, and no member can resign; name one other device, or ask a higher role: %w", who, d.id, crdt.ErrRole)
 		case len(named) == 0 && len(o.Cut) == 0:
-			return fmt.Errorf("remove %s from %s: already removed: %w", who, d.id, crdt.ErrMember)
+			return fmt.Errorf("remove %s from %s: %w", who, d.id, errRemovedBefore)
 		}
 		x.Cut = o.Cut
 		err = roster.Revoke(m.core, m.amend, x, nil)

@@ -125,6 +125,9 @@ func (d *Doc) Blame(ctx context.Context, path []string, version ...commit.ID) (b
 		b, err = s.core.Blame(path, version...)
 		return err
 	})
+	if w := d.Workspace(); w != nil { // in the document alone, its creator could add a device to any person
+		b.Person = w.space.team.Load().Person(b.Author)
+	}
 	return b, err
 }
 

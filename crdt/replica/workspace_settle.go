@@ -103,13 +103,14 @@ type WorkspaceRemoveOptions struct {
 
 // Remove is [Doc.Remove] for the index and all documents. It returns [Workspace.Pending] too: those documents take no
 // edits on a device that knows of the removal. Once the index has the removal, an error or a crash does not undo it, and
-// Run or Settle completes it.
+// Run, Settle or another Remove completes it.
 func (w *Workspace) Remove(ctx context.Context, who commit.Author, o WorkspaceRemoveOptions) (removal Removal, _ []PendingDoc, err error) {
 	err = w.call(ctx, "remove a member from", func(ctx context.Context, _ *workspace.Listing) (err error) {
 		if err := w.checkKey(o.Key); err != nil {
 			return err
 		}
-		if removal, err = w.index.Remove(ctx, who, RemoveOptions{Device: o.Device}); err != nil {
+		removal, err = w.index.Remove(ctx, who, RemoveOptions{Device: o.Device})
+		if err != nil && !errors.Is(err, errRemovedBefore) {
 			return err
 		}
 		if err := w.tendAll(ctx, SettleOptions{Key: o.Key}); err != nil {

@@ -118,9 +118,6 @@ func TestWorkspaceRemovesACreatorWithTheKey(t *testing.T) {
 		settle()
 		o.cem.hasPending("notes:recovery-key ")
 		refuses(t, "an edit that Bob could read", tryEdit(o.cem.open("acme/notes")), replica.ErrHeld)
-		offline(phone)
-		refuses(t, "Bob's sync", notes.Sync(o.ctx), replica.ErrUnreachable)
-		phone.SetOnline(true)
 		refuses(t, "Bob's edit", tryEdit(notes), replica.ErrRemoved)
 		refuses(t, "an open ticket", failure(o.bob.Join(o.ctx, spare, "")), replica.ErrRedeemed)
 		o.expect("presence", o.cem.open("acme/notes").SetPresence(o.ctx, "tab", []byte("1")), nil)
@@ -133,7 +130,7 @@ func TestWorkspaceRemovesACreatorWithTheKey(t *testing.T) {
 		}
 
 		refuses(t, "another key", failure(o.ann.acme().Settle(o.ctx, replica.SettleOptions{Key: new(replica.NewRecoveryKey())})), replica.ErrRecoveryKey)
-		done(o.ann.acme().Settle(o.ctx, replica.SettleOptions{Key: &o.key}))
+		o.ann.dismiss(o.bob, &o.key)
 		o.ann.hasPending("")
 		for _, name := range []string{"acme/plan", "acme/notes"} {
 			o.expect("edit", tryEdit(o.cem.open(name)), nil)
@@ -146,6 +143,28 @@ func TestWorkspaceRemovesACreatorWithTheKey(t *testing.T) {
 		shows(t, notes, "map[v:2]")
 		o.expect("an edit after a new invitation", tryEdit(notes), nil)
 		phone.isLinkedWith(2, 4)
+	})
+}
+
+// Bob drops the index, and so asks for his document as if nothing had happened.
+func TestWorkspaceServesNoRemovedCreator(t *testing.T) {
+	inOffice(t, commit.Write, commit.Write, func(t *testing.T, o *office) {
+		notes := o.bob.add("notes")
+		keeper := o.keeperFor(nil, replica.KeepOptions{}, o.ann)
+		o.expect("add keeper", o.ann.acme().Index().AddKeeper(o.ctx, keeper.address()), nil)
+		settle()
+		offline(o.bob)
+		o.expect("forget", o.bob.Forget(o.ctx, "acme"), nil)
+		o.expect("edit", tryEdit(o.cem.open("acme/notes")), nil)
+		o.ann.dismiss(o.bob, nil)
+		settle()
+
+		keeper = o.keeperFor(keeper.quit(), replica.KeepOptions{}, o.ann)
+		o.bob.SetOnline(true)
+		o.connect(o.ann, o.bob, o.cem, keeper)
+		refuses(t, "Bob's sync", notes.Sync(o.ctx), replica.ErrUnreachable)
+		settle()
+		shows(t, notes, "map[v:1]")
 	})
 }
 

@@ -19,6 +19,7 @@ type Team struct {
 
 	id         commit.ID
 	amendments *authority.Roster
+	view       *authority.View
 	numbers    map[mark]int // of the amendments
 	version    string       // the marks of this team's stamps, encoded
 	removals   []removal
@@ -33,25 +34,24 @@ type removal struct {
 // TeamOf reads the membership of an index.
 func TeamOf(index *crdt.Doc) *Team {
 	r := roster.Authority(index)
-	t := &Team{Members: roster.Of(index), id: index.ID(), amendments: r, numbers: make(map[mark]int)}
+	t := &Team{Members: roster.Of(index), id: index.ID(), amendments: r, view: r.View(r.All()), numbers: make(map[mark]int)}
 	for _, m := range t.Members {
 		if m.Role == commit.Recovery {
 			t.Recovery = m.Card
 		}
 	}
 
-	view := r.View(r.All())
 	former := roster.Everyone(index).Filter(func(m crdt.Device) bool { return !m.Keeper && !t.reads(m.Card.Device) })
 	for i := range r.Len() {
 		e := r.Entry(i)
 		t.numbers[markOf(e)] = i
 		for _, m := range former {
-			if view.Effective().Has(i) && e.Revocation.Names(m.Card) {
+			if t.view.Effective().Has(i) && e.Revocation.Names(m.Card) {
 				t.removals = append(t.removals, removal{i, m.Card})
 			}
 		}
 	}
-	t.version = versionOf(r, view)
+	t.version = versionOf(r, t.view)
 	return t
 }
 
@@ -66,6 +66,9 @@ func (t *Team) Role(device commit.Author) commit.Role {
 	m, _ := t.Members.Find(device)
 	return m.Role
 }
+
+// Person returns the person of a present or former member's device, or zero if its claim is in doubt.
+func (t *Team) Person(device commit.Author) commit.Person { return t.view.Person(device) }
 
 func (t *Team) reads(device commit.Author) bool {
 	m, ok := t.Members.Find(device)
