@@ -44,7 +44,7 @@ func readingLines(folder, head, name string) map[string]string {
 		"key export": "site site.key", "name resolve": name,
 		"doc get": "notes", "doc at": "notes " + head, "doc log": "notes", "doc export": "notes notes.car", "doc writers": "notes",
 		"doc cat": "notes /file", "doc attachments": "notes", "doc watch": "notes", "doc changes": "notes",
-		"doc keeper ls": "notes",
+		"doc keeper ls": "notes", "workspace keeper ls": "acme", "workspace members": "acme", "workspace status": "acme", "workspace watch": "acme",
 	}
 }
 
@@ -66,6 +66,8 @@ func TestReadingCommandsLeaveABackupUnchanged(t *testing.T) {
 	created := strings.Fields(prepare("doc create -q --private notes"))
 	head := created[slices.IndexFunc(created, func(word string) bool { return strings.HasPrefix(word, "bafy") })] // the ID names the first commit
 	prepare("doc attach notes /file folder/file")
+	prepare("workspace create acme")
+	prepare("workspace add acme plan")
 	prepare("backup saved")
 	before := fingerprint(t, "saved")
 	lines := readingLines(folder, head, name)
@@ -75,7 +77,7 @@ func TestReadingCommandsLeaveABackupUnchanged(t *testing.T) {
 			continue
 		}
 		limit, want := time.Minute, []control.Code{control.CodeOK, control.CodeUnreachable} // some need a daemon
-		if name == "doc watch" || name == "doc changes" {
+		if name == "doc watch" || name == "doc changes" || name == "workspace watch" {
 			limit, want = time.Second, []control.Code{control.CodeOK, control.CodeTimeout}
 		}
 		if out, code := runUntil(t, limit, "--repo saved "+name+" "+lines[name]); !slices.Contains(want, code) {
