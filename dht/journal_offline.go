@@ -51,7 +51,21 @@ func (p Promises) Reconcile(ctx context.Context, wanted []cid.Cid, here Here) er
 		return fmt.Errorf("load provider journal: %w", err)
 	}
 	has := func(h multihash.Multihash) (bool, error) { return here(ctx, cid.NewCidV1(cid.Raw, h)) }
-	err := errors.Join(p.journal.addMissing(ctx, hashesOf(wanted), has), p.journal.prune(ctx, has))
+
+	// Pruning reads the whole journal in order, and so finds most of the wanted entries. A lookup of each would read it
+	// again at random, which gets dearer once it outgrows the store's cache.
+	hashes := hashesOf(wanted)
+	unseen := make(map[string]bool, len(hashes))
+	for _, h := range hashes {
+		unseen[string(h)] = true
+	}
+	pruneErr := p.journal.prune(ctx, func(h multihash.Multihash) (bool, error) {
+		delete(unseen, string(h))
+		return has(h)
+	})
+
+	hashes = slices.DeleteFunc(hashes, func(h multihash.Multihash) bool { return !unseen[string(h)] })
+	err := errors.Join(p.journal.addMissing(ctx, hashes, has), pruneErr)
 	if err != nil {
 		return fmt.Errorf("reconcile provider journal: %w", err)
 	}
