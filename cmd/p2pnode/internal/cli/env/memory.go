@@ -26,8 +26,8 @@ const (
 	idleTime = 5 * time.Second
 	// streamingHeapMin is the live heap in bytes below which there is little to save.
 	streamingHeapMin = 24 << 20
-	// A heap may double up to doublingMax bytes. A larger one, as for a million files, grows by that much or by half.
-	doublingMax = 128 << 20
+	// A heap may double until it has doubledMax bytes. A larger one, as for a million files, grows by half.
+	doubledMax = 256 << 20
 )
 
 // LimitMemory configures the process's garbage collector. Its limit, which buffers follow, derives from the cgroup's.
@@ -77,8 +77,9 @@ func streamingPeak(before, now heapStats) uint64 {
 // gcPercent holds the heap's goal steady while a stream's queues fill and drain, which trades some memory for far
 // fewer collections and page faults. No collection scans more bytes than were allocated since the last one.
 func gcPercent(now heapStats) int {
-	if now.peak == 0 && now.live > doublingMax {
-		return int(100 * max(doublingMax, now.live/2) / now.live)
+	if now.peak == 0 && 2*now.live > doubledMax {
+		goal := max(doubledMax, now.live+now.live/2)
+		return int(100 * (goal - now.live) / now.live)
 	}
 	if now.peak == 0 {
 		return gcPercentDefault
