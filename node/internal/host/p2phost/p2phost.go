@@ -67,7 +67,10 @@ func New(key crypto.PrivKey, book *peerscore.Book, relays *nat.Relays, o Options
 		return nil, err
 	}
 	if o.Pause != nil {
-		own = append(own, o.Pause.Install)
+		own = append(own, func(c *libp2p.Config) error {
+			c.ConnectionGater, c.ResourceManager = o.Pause.Wrap(c.ConnectionGater, c.ResourceManager)
+			return nil
+		})
 	}
 	h, err := newHost(key, o, append([]libp2p.Option{gate(book, o)}, own...)...)
 	if err != nil {

@@ -3,7 +3,6 @@ package pause
 import (
 	"errors"
 
-	"github.com/libp2p/go-libp2p"
 	"github.com/libp2p/go-libp2p/core/connmgr"
 	"github.com/libp2p/go-libp2p/core/control"
 	"github.com/libp2p/go-libp2p/core/network"
@@ -13,12 +12,9 @@ import (
 
 var errPaused = errors.New("networking is paused")
 
-// Install is the libp2p option that makes a host obey the gate. It must follow those that set the host's gater and
-// resource manager.
-func (g *Gate) Install(c *libp2p.Config) error {
-	c.ConnectionGater = gater{c.ConnectionGater, g}
-	c.ResourceManager = resources{c.ResourceManager, g}
-	return nil
+// Wrap returns the gater and the resource manager by which a host obeys the gate, given those that it would have had.
+func (g *Gate) Wrap(next connmgr.ConnectionGater, limits network.ResourceManager) (connmgr.ConnectionGater, network.ResourceManager) {
+	return gater{next, g}, resources{limits, g}
 }
 
 // resources refuses connections before their handshake. A gater sees one over QUIC only afterwards, so the peer would

@@ -24,7 +24,7 @@ import (
 // redialsMax is how many of its former peers a host dials when it resumes. The protocols find the others.
 const redialsMax = 32
 
-// ErrForeignHost means that the host was not made with Install.
+// ErrForeignHost means that the host was not made with Wrap.
 var ErrForeignHost = errors.New("the host comes from Options.Host; give it a connection gater instead")
 
 // Options connect a Gate to its node. All are required.
@@ -36,7 +36,7 @@ type Options struct {
 	Skip func(peer.ID) bool
 }
 
-// Gate pauses one host. It is made before the host, which takes the option Install, and gets the host by Attach.
+// Gate pauses one host. It is made before the host, which takes the results of Wrap, and gets the host by Attach.
 type Gate struct {
 	o      Options
 	paused atomic.Bool
@@ -51,7 +51,7 @@ type Gate struct {
 // New returns a gate that is not paused.
 func New() *Gate { return &Gate{changed: make(chan struct{})} }
 
-// Attach precedes all other calls but Install.
+// Attach precedes all other calls but Wrap.
 func (g *Gate) Attach(o Options) {
 	g.o = o
 

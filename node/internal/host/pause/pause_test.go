@@ -8,6 +8,7 @@ import (
 
 	"github.com/libp2p/go-libp2p"
 	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/p2p/net/conngater"
 	"github.com/libp2p/go-libp2p/p2p/net/swarm"
@@ -18,8 +19,8 @@ import (
 
 func newHost(t *testing.T, listen string) (*pause.Gate, host.Host) {
 	g := pause.New()
-	open := libp2p.ChainOptions(libp2p.ConnectionGater(new(conngater.BasicConnectionGater)), libp2p.DefaultResourceManager)
-	h, err := libp2p.New(open, g.Install, libp2p.ListenAddrStrings(listen), libp2p.DisableRelay())
+	gater, limits := g.Wrap(new(conngater.BasicConnectionGater), new(network.NullResourceManager))
+	h, err := libp2p.New(libp2p.ConnectionGater(gater), libp2p.ResourceManager(limits), libp2p.ListenAddrStrings(listen), libp2p.DisableRelay())
 	if err != nil {
 		t.Fatal(err)
 	}
