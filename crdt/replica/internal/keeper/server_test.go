@@ -1,11 +1,13 @@
 package keeper
 
 import (
+	"context"
 	"crypto/ed25519"
 	"errors"
 	"slices"
 	"testing"
 
+	"github.com/ipfs/go-cid"
 	ds "github.com/ipfs/go-datastore"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
@@ -42,18 +44,32 @@ func TestQuotaLimitsOnlyKeptDocuments(t *testing.T) {
 	}
 }
 
+type noAttachments struct{ Attachments }
+
+func (noAttachments) Holds(context.Context, cid.Cid) bool { return false }
+
 func TestEndedFetchFreesOneSlot(t *testing.T) {
 	k, owner, d := openServer(t, keep.Policy{}), commit.Author{2}, stub{}
-	var lacks []keep.Lack
+	k.o.Attachments = noAttachments{}
 	for i := range FetchesMax + 2 {
-		lacks = append(lacks, keep.Lack{Root: commit.ID{byte(i)}.Cid(), Status: keep.Pending})
+		k.backlogOf(d).add(commit.ID{byte(i)}.Cid())
 	}
-	first := k.claimFetches(d, owner, lacks, true)
-	if more := k.claimFetches(d, owner, lacks, true); len(first) != FetchesMax || len(more) != 0 {
+	claimAll := func() (roots []cid.Cid) {
+		for {
+			root, ok := k.claimFetch(d, owner, true)
+			if !ok {
+				return roots
+			}
+			roots = append(roots, root)
+		}
+	}
+
+	first := claimAll()
+	if more := claimAll(); len(first) != FetchesMax || len(more) != 0 {
 		t.Fatalf("%d fetches, and then %d", len(first), len(more))
 	}
-	k.endFetch(d, owner, first[0], nil)
-	if next := k.claimFetches(d, owner, lacks, true); len(next) != 1 || slices.Contains(first, next[0]) {
+	k.endFetch(t.Context(), d, owner, first[0], nil)
+	if next := claimAll(); len(next) != 1 || slices.Contains(first, next[0]) {
 		t.Errorf("got %v, want one new attachment", next)
 	}
 }
