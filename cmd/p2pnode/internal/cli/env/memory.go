@@ -27,7 +27,7 @@ const (
 	// streamingHeapMin is the live heap in bytes below which there is little to save.
 	streamingHeapMin = 24 << 20
 	// A heap may double until it has doubledMax bytes. A larger one, as for a million files, grows by half.
-	doubledMax = 256 << 20
+	doubledMax = 192 << 20
 )
 
 // LimitMemory configures the process's garbage collector. Its limit, which buffers follow, derives from the cgroup's.

@@ -18,7 +18,7 @@ func TestOnlyStreamingIsCollectedEarly(t *testing.T) {
 }
 
 func TestLargeHeapsGrowByHalf(t *testing.T) {
-	for liveMiB, want := range map[uint64]int{128: 100, 160: 60, 180: 50, 1000: 50} {
+	for liveMiB, want := range map[uint64]int{96: 100, 120: 60, 180: 50, 1000: 50} {
 		if got := gcPercent(heapStats{live: liveMiB << 20}); got != want {
 			t.Errorf("with %d MiB live, GOGC is %d, want %d", liveMiB, got, want)
 		}

@@ -13,6 +13,10 @@ import (
 	"github.com/p2pnode/p2pnode/node"
 )
 
+// restoreCacheSize is small because a restore reads all DAGs in order, several times. In a large repo, each block has
+// left a cache of the default size before it is read again.
+const restoreCacheSize = 2 << 20 // bytes
+
 func restoreCommand(a *app) *cobra.Command {
 	var o node.RestoreOptions
 	cmd := &cobra.Command{
@@ -30,7 +34,7 @@ func restoreCommand(a *app) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			b, err := env.OpenLocal(cmd.Context(), node.Options{Repo: dir, Offline: true})
+			b, err := env.OpenLocal(cmd.Context(), node.Options{Repo: dir, Offline: true, CacheSizeMax: restoreCacheSize})
 			if err != nil {
 				return err
 			}
