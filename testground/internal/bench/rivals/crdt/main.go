@@ -4,6 +4,7 @@
 //	go run ./crdt                      all measurements
 //	go run ./crdt -only apply -n 9     those with "apply" in their name, nine times
 //	go run ./crdt -private -n 9        private documents beside version 1
+//	go run ./crdt -before OLD          an older build of this program in the rivals' place
 //
 // The rivals are go-ds-crdt, and Yjs, Loro and Automerge in Node.js, which npm installs from this
 // folder's lockfile. A wrong text or a missing key fails the row; package crdttest tests merging itself.
@@ -80,6 +81,7 @@ func run(ctx context.Context, args []string) (err error) {
 	only := flags.String("only", "", "run only measurements with this `text` in their names; | separates alternatives")
 	skip := flags.String("skip", "", "leave out this `rival`, such as the slow Automerge")
 	out := flags.String("out", "", "also write the table to this Markdown `file`, whose \"## \" sections are kept")
+	before := flags.String("before", "", "an older build of this `program`, which takes the rivals' place")
 	private := flags.Bool("private", false, "compare private documents with version 1 instead")
 	flags.IntVar(&v.n, "n", repetitionsMin, "repetitions")
 	if err := flags.Parse(args); err != nil {
@@ -116,6 +118,15 @@ func run(ctx context.Context, args []string) (err error) {
 	}
 	for _, m := range chosen {
 		m.ways = slices.DeleteFunc(m.ways, func(w way) bool { return w.who == *skip })
+	}
+	if *before != "" {
+		dir := filepath.Join(v.dir, "before")
+		if err := os.Mkdir(dir, 0o755); err != nil {
+			return err
+		}
+		for _, m := range chosen {
+			m.pair(*before, dir)
+		}
 	}
 	if err := v.install(ctx, chosen); err != nil {
 		return err
