@@ -84,6 +84,10 @@ func (w *world) begin() {
 	w.create(creator)
 	w.write(creator, w.docs[0])
 	w.spread(creator, w.docs[0])
+
+	// Only one manager has Bob's latest edit.
+	w.write(w.devices[2], w.docs[0])
+	w.sync(w.devices[2], pick(w, w.devices[:2]), w.docs[0], math.MaxInt)
 }
 
 func pick[T any](w *world, list []T) T { return list[w.rand.IntN(len(list))] }
@@ -381,13 +385,20 @@ func TestHistories(t *testing.T) {
 	t.Logf("%d histories from seed %d: an edit was kept from a removed person %d times", *histories, *firstSeed, secrets)
 }
 
+// In this history a creator is removed, returns as a manager, and is demoted.
+func TestReturnedCreatorIsDemoted(t *testing.T) {
+	if _, err := run(t, newCast(), 4168, none); err != nil {
+		t.Error(err)
+	}
+}
+
 // Each search starts at a seed that has shown the mistake, so it is quick until the histories change.
 func TestHistoriesCatchMistakes(t *testing.T) {
 	for _, x := range []struct {
 		mistake mistake
 		want    error
 		seed    uint64
-	}{{ignoreBehind, errLeak, 0}, {ignorePending, errLeak, 0}, {ignoreKept, errLost, 0}} {
+	}{{ignoreBehind, errLeak, 104}, {ignorePending, errLeak, 524}, {ignoreKept, errLost, 10}} {
 		t.Run(string(x.mistake), func(t *testing.T) {
 			c := newCast()
 			for seed := x.seed; seed < x.seed+1000; seed++ {

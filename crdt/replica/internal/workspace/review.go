@@ -82,7 +82,7 @@ func (v *Review) IsOf(t *Team, core *crdt.Doc) bool {
 
 func (v *Review) isSurplus(m crdt.Device) bool {
 	role := v.team.Role(m.Card.Device)
-	if m.Card.Device == v.amendments.Entry(0).Author && role >= commit.Write {
+	if m.Card.Device == v.amendments.Entry(0).Author && m.Role == commit.Owner && role >= commit.Write {
 		return false // the creator stays an owner
 	}
 	return m.Role > role || v.isOutsider(m)
