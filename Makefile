@@ -28,7 +28,7 @@ release:
 # All exploratory tests, at full length and with new seeds: several hours on two processors.
 # make -k nightly goes on after a failure.
 nightly: FIRST = $(shell date +%s)000
-nightly: systems windows race model events growth durability faults habits folders operate interop broken exact converge fuzz
+nightly: systems windows race model events growth durability faults habits folders workspaces operate interop broken exact converge fuzz
 	$(MAKE) soak MINUTES=60 JOBS=2
 
 # Every protocol against every event, at full size and at later moments of a request; as root, on real sockets too.
@@ -264,6 +264,14 @@ habits: $(RELEASES)/p2pnode-0.3.0 $(RELEASES)/p2pnode-0.4.0 | dist
 	$(GO) test -count=1 -timeout 3h ./testground/internal/campaign/habits -run Habits -v -habits.first $(FIRST) -habits.runs $(RUNS) \
 		-habits.0.3.0 "$(realpath $(RELEASES)/p2pnode-0.3.0)" -habits.0.4.0 "$(realpath $(RELEASES)/p2pnode-0.4.0)" >dist/habits.log; \
 		status=$$?; grep -vE '^ *(===|--- PASS)' dist/habits.log; exit $$status
+
+# Workspaces: seeded histories of their rules; then, on Linux, ten daemons with 1,000 documents, and a member on 0.4.0.
+.PHONY: workspaces
+workspaces: FIRST = $(shell date +%s)000
+workspaces: $(RELEASES)/p2pnode-0.4.0
+	$(GO) test -count=1 -timeout 1h -v ./crdt/replica/internal/workspace -seed $(FIRST) -histories 20000
+	$(GO) test -count=1 -timeout 1h -v ./testground/internal/campaign/workspaces -workspaces.docs 1000 \
+		-workspaces.0.4.0 "$(realpath $(RELEASES)/p2pnode-0.4.0)"
 
 COMMIT_0.3.0 = 2597e2ca
 COMMIT_0.4.0 = 68f11c2f

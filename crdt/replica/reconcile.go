@@ -95,6 +95,10 @@ func (x source) requestRanges(ctx context.Context, ranges []reconcile.Range) ([]
 
 // answerSurvey compares the ranges that a peer asks about with the commits here.
 func (d *Doc) answerSurvey(ctx context.Context, st *stream.Stream, ranges []reconcile.Range) error {
+	if len(ranges) == 0 { // it only asks whether the document is here
+		st.Reply(wire.OK)
+		return nil
+	}
 	r := d.replica
 	select {
 	case r.surveys <- struct{}{}:

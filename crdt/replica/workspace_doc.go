@@ -130,9 +130,13 @@ func (d *privateDoc) noteTeam(team *workspace.Team, key workspace.Key) {
 	sp := r.spaces.enter(key, func(sp *space) {
 		sp.team.Store(team)
 		sp.index.Store(d)
-		sp.due = time.Time{}
-		if team.ChangedBy() != r.author {
+		switch by, revokes := team.LastChange(); {
+		case by != r.author:
 			sp.due = deferredTime()
+		case revokes:
+			sp.due = time.Time{}
+		default:
+			sp.due = time.Now().Add(headStart)
 		}
 	})
 	for _, doc := range sp.all() {

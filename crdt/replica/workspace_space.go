@@ -15,8 +15,12 @@ import (
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
-// deferTime is the shortest time for which a device leaves a change of members to its author; the longest is twice that.
-const deferTime = 3 * time.Second
+const (
+	// deferTime is the shortest time for which a device leaves a change of members to its author; the longest is twice that.
+	deferTime = 3 * time.Second
+	// headStart is how long an inviter grants only the documents that the new member asks for.
+	headStart = time.Second
+)
 
 // spaces groups a replica's documents by their workspaces.
 type spaces struct {
@@ -38,7 +42,7 @@ type space struct {
 	mu       sync.Mutex // guards the following; no other lock is taken under it
 	docs     map[commit.ID]*privateDoc
 	foreign  map[commit.ID]bool // listed, but with another label or recovery key
-	due      time.Time          // until then the team's last change is left to its author
+	due      time.Time          // until then only the documents that are needed get the team's last change
 	watchers map[chan struct{}][]commit.ID
 }
 
@@ -162,7 +166,7 @@ func (sp *space) deferral() time.Duration {
 	return max(time.Until(sp.due), 0)
 }
 
-// prolong renews a running deferral, since the other device is still at work.
+// prolong renews a running deferral, since documents are still being amended.
 func (sp *space) prolong() {
 	sp.mu.Lock()
 	defer sp.mu.Unlock()

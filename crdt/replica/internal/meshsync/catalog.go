@@ -219,7 +219,11 @@ func (d *Doc) applyMembership(before, after *mesh.Circle) {
 	neighbours := d.mesh.partners.audience(after, false)
 	d.regroupPresence(after, neighbours)
 	for _, p := range neighbours {
-		if !before.Has(p.author) {
+		switch {
+		case before.Has(p.author):
+		case d.isRestricted(): // a workspace's documents come by the hundred, and one comparison covers them all
+			d.mesh.partners.compareSoon(p.author)
+		default:
 			d.PullSoon(p.id)
 		}
 	}

@@ -52,6 +52,10 @@ func (d *Doc) Restrict(admits func(commit.Author) bool) {
 	}
 }
 
+func (d *Doc) isRestricted() bool {
+	return withTable(d.mesh, func(*mesh.Table) bool { return d.restriction.admits != nil })
+}
+
 // Differing returns the common documents of which a connected member has another version.
 func (m *Mesh) Differing(ctx context.Context, p peer.ID) (ids []commit.ID, _ error) {
 	a, err := roster.Device(p)

@@ -58,8 +58,11 @@ func TeamOf(index *crdt.Doc) *Team {
 // Amendments returns the number of the index's amendments. The team changes only when it does.
 func (t *Team) Amendments() int { return t.amendments.Len() }
 
-// ChangedBy returns the author of the amendment that has arrived last.
-func (t *Team) ChangedBy() commit.Author { return t.amendments.Entry(t.Amendments() - 1).Author }
+// LastChange describes the amendment that has arrived last.
+func (t *Team) LastChange() (by commit.Author, revokes bool) {
+	e := t.amendments.Entry(t.Amendments() - 1)
+	return e.Author, e.Revocation != nil
+}
 
 // Role returns a device's role in the index.
 func (t *Team) Role(device commit.Author) commit.Role {

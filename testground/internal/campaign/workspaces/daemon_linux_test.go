@@ -100,3 +100,11 @@ func (d *daemon) resident() (size int) {
 	must(fmt.Sscan(rest, &size))
 	return size * 1024 / 1e6
 }
+
+func (d *daemon) cpuTime() time.Duration {
+	const tick = 10 * time.Millisecond
+	var user, system time.Duration
+	fields := strings.Fields(string(must(os.ReadFile(fmt.Sprintf("/proc/%d/stat", d.pid)))))
+	must(fmt.Sscan(fields[13]+" "+fields[14], &user, &system))
+	return (user + system) * tick
+}

@@ -8,13 +8,16 @@ import (
 	"time"
 
 	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/crdt/replica"
 )
 
 var (
 	docsFlag    = flag.Int("workspaces.docs", 0, "number of documents in TestScale (default: skip it)")
-	membersFlag = flag.Int("workspaces.members", 10, "number of members in TestScale")
+	onlineFlag  = flag.Int("workspaces.online", memberCount, "how many members of TestScale run a daemon; at least 3")
 	releaseFlag = flag.String("workspaces.0.4.0", "", "binary of release 0.4.0 (default: skip TestRelease)")
 )
+
+const memberCount = 10
 
 // The goals.
 const (
@@ -23,7 +26,7 @@ const (
 	residentMax  = 150 // MB
 )
 
-// TestScale has all members online on one machine. All but the newcomer have created an equal share of the documents.
+// TestScale runs all daemons on one machine. All but the newcomer have created an equal share of the documents.
 func TestScale(t *testing.T) {
 	if *docsFlag == 0 {
 		t.Skip("needs -workspaces.docs")
@@ -32,7 +35,11 @@ func TestScale(t *testing.T) {
 	owner := start(t, binary)
 	key := must(owner.CreateWorkspace(ctx, "acme", "")).RecoveryKey
 	members := []*daemon{owner}
-	for len(members) < *membersFlag-1 {
+	for range memberCount - *onlineFlag {
+		absent := replica.NewRecoveryKey().Card() // any key will do
+		must(owner.InviteCard(ctx, "acme", absent.String(), control.InviteOptions{Role: "write"}))
+	}
+	for len(members) < *onlineFlag-1 {
 		m := start(t, binary)
 		m.join(owner.ticket(), "acme")
 		members = append(members, m)
@@ -68,10 +75,12 @@ func TestScale(t *testing.T) {
 	awaitAll("all members have the newcomer in all documents")
 
 	began = time.Now()
+	spent := owner.cpuTime()
 	if r := must(owner.RevokeInWorkspace(ctx, "acme", members[1].card(), key, false)); !r.Complete {
 		t.Errorf("the removal lacks %d documents", len(r.Pending))
 	}
 	check("the owner removes a member", removalMax)
+	t.Logf("its CPU time for that: %v", owner.cpuTime()-spent)
 	members = slices.Delete(members, 1, 2)
 	awaitAll("all members have the removal in all documents")
 
