@@ -13,8 +13,10 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/meshsync"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/retry"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/workspace"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
+	"github.com/p2pnode/p2pnode/internal/net/redial"
 )
 
 // pullBrieflyTime is how long a call that is about to fail waits for the commits that would let it succeed.
@@ -216,7 +218,9 @@ func (d *privateDoc) pullBriefly(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(meshsync.NoDial(ctx), pullBrieflyTime)
 	defer cancel()
 	var pulls sync.WaitGroup
-	for _, p := range d.replica.mesh.Audience(d.mesh.Circle()) {
+	connected := func(a commit.Author) bool { return redial.Connected(d.replica.o.Host, roster.Peer(a)) }
+	for _, a := range d.mesh.Circle().Neighbours(connected) {
+		p := roster.Peer(a)
 		pulls.Go(func() {
 			_ = retry.Do(ctx, pullBrieflyTime, isBusy, func() error { _, err := d.pull(ctx, p); return err })
 		})
