@@ -30,6 +30,8 @@ type Unlinked struct {
 	Remains []string `json:"remains"` // only a higher role can remove it, or a device that it has added, from these
 	// Missing is as in Removal, for all documents.
 	Missing []Attachment `json:"missing,omitempty"`
+	// Workspaces has the workspace of each document of Remains that is in one: see Client.SettleWorkspace.
+	Workspaces map[string]string `json:"workspaces,omitempty"`
 }
 
 // Card returns the node's contact card.
@@ -99,5 +101,11 @@ func (s *server) deviceUnlink(ctx context.Context, r *request) (any, error) {
 		return nil, err
 	}
 	u, err := docs.Unlink(ctx, device)
-	return Unlinked{convert(u.Removed, docName), convert(u.Remains, docName), convert(u.Missing, missingOf)}, err
+	workspaces := make(map[string]string)
+	for _, d := range u.Remains {
+		if w := d.Workspace(); w != nil {
+			workspaces[docName(d)] = docName(w.Index())
+		}
+	}
+	return Unlinked{convert(u.Removed, docName), convert(u.Remains, docName), convert(u.Missing, missingOf), workspaces}, err
 }

@@ -23,23 +23,28 @@ type WorkspaceDoc struct {
 // PendingDoc is a document that a change of its workspace's members has not reached.
 type PendingDoc struct {
 	WorkspaceDoc
-	Need string `json:"need"` // fetch, index, manager, owner or recovery-key
+	Need string `json:"need"` // fetch, index, manager, owner, recovery-key or copy
 }
 
 // WorkspaceStatus says whether all documents have the members of their workspace, on this node.
 type WorkspaceStatus struct {
 	Complete bool         `json:"complete"`
 	Pending  []PendingDoc `json:"pending"`
+	// LostWork is as in Doc, for all documents. A removal leaves it out.
+	LostWork *LostWork `json:"lost_work,omitempty"`
 }
 
 // WorkspaceRemoval is the outcome of RevokeInWorkspace.
 type WorkspaceRemoval struct {
 	Removal
 	WorkspaceStatus
+	// Unsynced means that no member or keeper was reached first, so the member's work since the last sync is void.
+	Unsynced bool `json:"unsynced,omitempty"`
 }
 
 // CreateWorkspace creates a workspace, and returns its index. The arguments are those of CreatePrivateDoc. ShareDoc,
-// InviteCard, OpenDoc, DocMembers, SetRole, AddKeeper and RecoverDoc take a workspace in place of a document.
+// InviteCard, OpenDoc, DocMembers, SetRole, AddKeeper, RecoverDoc and ReapplyDoc take a workspace in place of a
+// document.
 func (c *Client) CreateWorkspace(ctx context.Context, name, recoveryCard string) (PrivateDoc, error) {
 	return c.postPrivate(ctx, "workspace/create", url.Values{"name": {name}}, recoveryCard)
 }
@@ -177,7 +182,7 @@ func workspaceWatch(ctx context.Context, r *request, w *replica.Workspace) (any,
 }
 
 func workspaceStatusOf(pending []replica.PendingDoc) WorkspaceStatus {
-	return WorkspaceStatus{len(pending) == 0, convert(pending, func(d replica.PendingDoc) PendingDoc {
+	return WorkspaceStatus{Complete: len(pending) == 0, Pending: convert(pending, func(d replica.PendingDoc) PendingDoc {
 		return PendingDoc{workspaceDocOf(d.WorkspaceDoc), string(d.Need)}
 	})}
 }
@@ -188,12 +193,20 @@ func workspaceRevoke(ctx context.Context, r *request, w *replica.Workspace) (any
 		return nil, r.err
 	}
 	removal, pending, err := w.Remove(ctx, who, o)
-	return WorkspaceRemoval{removalOf(removal), workspaceStatusOf(pending)}, err
+	return WorkspaceRemoval{removalOf(removal), workspaceStatusOf(pending), removal.Unsynced}, err
 }
 
 func workspaceStatus(ctx context.Context, _ *request, w *replica.Workspace) (any, error) {
 	pending, err := w.Pending(ctx)
-	return workspaceStatusOf(pending), err
+	if err != nil {
+		return nil, err
+	}
+	status := workspaceStatusOf(pending)
+	lost, err := w.Index().LostWork(ctx)
+	if !lost.Empty() {
+		status.LostWork = new(lostWorkOf(lost))
+	}
+	return status, err
 }
 
 func workspaceSettle(ctx context.Context, r *request, w *replica.Workspace) (any, error) {
@@ -201,8 +214,10 @@ func workspaceSettle(ctx context.Context, r *request, w *replica.Workspace) (any
 	if r.err != nil {
 		return nil, r.err
 	}
-	pending, err := w.Settle(ctx, o)
-	return workspaceStatusOf(pending), err
+	if _, err := w.Settle(ctx, o); err != nil {
+		return nil, err
+	}
+	return workspaceStatus(ctx, r, w)
 }
 
 func workspaceWaitKept(ctx context.Context, _ *request, w *replica.Workspace) (any, error) {

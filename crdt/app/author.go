@@ -31,7 +31,7 @@ type Reason = crdt.Reason
 
 // The reasons.
 const (
-	Unwritten  = crdt.Unwritten  // nothing is stored, as for a field that was always zero
+	Unwritten  = crdt.Unwritten  // nothing is stored, as for a scalar that was always zero, or a misspelt field
 	Compacted  = crdt.Compacted  // the edit precedes this device's history
 	Rewritten  = crdt.Rewritten  // an undo, migration or correction has written it, and may have repeated another's edit
 	Concurrent = crdt.Concurrent // the value merges edits whose authors had not seen each other's

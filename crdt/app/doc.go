@@ -106,7 +106,7 @@ func Load[T any](ctx context.Context, a *App, nameOrID string) (*Doc[T], error) 
 }
 
 // Join redeems a ticket from [Doc.Invite] or [Doc.InviteCard], and fetches the document. The name is local, and may
-// be "". Repeating a Join opens the document, even while the issuer is away.
+// be "". Repeating a Join opens the document, even while the issuer is away, and keeps its first name.
 func Join[T any](ctx context.Context, a *App, ticket, name string) (*Doc[T], error) {
 	c, err := compileRoot[T](a)
 	if err != nil {

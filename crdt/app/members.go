@@ -127,6 +127,13 @@ type RevokeOptions struct {
 type Revoked struct {
 	Invited []string // the devices that a removed one had invited; they stay
 	Missing []Blob   // attachments that are lost, unless a remaining member or keeper has them
+	// Unsynced means that no member or keeper was reached first, as during a pause. The member's work since the last sync
+	// is void.
+	Unsynced bool
+}
+
+func revokedOf(r replica.Removal) Revoked {
+	return Revoked{deviceKeys(r.Invited), r.Missing, r.Unsynced}
 }
 
 // Revoke is Remove with options and an outcome.
@@ -136,11 +143,7 @@ func (d *Doc[T]) Revoke(ctx context.Context, id string, o RevokeOptions) (Revoke
 		return Revoked{}, err
 	}
 	removal, err := d.doc.Remove(ctx, who, replica.RemoveOptions{Device: o.Device})
-	revoked := Revoked{Missing: removal.Missing}
-	for _, m := range removal.Invited {
-		revoked.Invited = append(revoked.Invited, m.Card.Device.String())
-	}
-	return revoked, err
+	return revokedOf(removal), err
 }
 
 func parseMember(id string) (who commit.Author, err error) {

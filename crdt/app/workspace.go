@@ -92,6 +92,15 @@ func (a *App) RecoverWorkspace(ctx context.Context, key, workspace string, o Rec
 	return w, recovery, err
 }
 
+// LostWork is like [Doc.LostWork], for the members, the list and all documents.
+func (w *Workspace) LostWork(ctx context.Context) (LostWork, error) { return w.index.LostWork(ctx) }
+
+// Reapply is like [Doc.Reapply], for all of [Workspace.LostWork]. With the key it also fetches the documents that the
+// recovery has missed.
+func (w *Workspace) Reapply(ctx context.Context, key string) (LostWork, error) {
+	return w.index.Reapply(ctx, key)
+}
+
 // CreateIn creates a document in a workspace. It needs the role Write, and works offline. The name is the same for all
 // members, and may be ""; the error is [ErrName] if it is taken.
 func CreateIn[T any](ctx context.Context, w *Workspace, name string) (*Doc[T], error) {
@@ -108,7 +117,7 @@ func CreateIn[T any](ctx context.Context, w *Workspace, name string) (*Doc[T], e
 
 // LoadIn opens a document of a workspace by its name or ID, and fetches it if need be. So a link is just [Doc.ID]. The
 // error is [ErrUnknown] if the workspace has no such document, and [ErrUnreachable] or [ErrOffline] if it cannot be
-// fetched now.
+// fetched now. One of these accompanies ErrUnknown if no member could be asked for the latest list.
 func LoadIn[T any](ctx context.Context, w *Workspace, nameOrID string) (*Doc[T], error) {
 	return openIn[T](ctx, w, w.space.Open, nameOrID)
 }

@@ -57,11 +57,12 @@ type Need = replica.Need
 
 // The needs.
 const (
-	NeedFetch   = replica.NeedFetch   // the document is not on this device
+	NeedFetch   = replica.NeedFetch   // the document is not on this device; after a recovery, Settle fetches it with the key
 	NeedIndex   = replica.NeedIndex   // this device lacks a change of members that the document has
 	NeedManager = replica.NeedManager // a manager must come online
 	NeedOwner   = replica.NeedOwner   // an owner must come online
 	NeedKey     = replica.NeedKey     // an owner must call Settle with the recovery key
+	NeedCopy    = replica.NeedCopy    // a demotion or removal has voided its entry: copy its content, and forget it
 )
 
 // PendingDoc is a document that a change of members has not reached.
@@ -107,7 +108,7 @@ func (w *Workspace) Remove(ctx context.Context, member string, o RemoveOptions) 
 	}
 	removal, left, err := w.space.Remove(ctx, who, replica.WorkspaceRemoveOptions{Device: o.Device, Key: key})
 	pending, err := pendingOf(left, err)
-	return Removal{Revoked{deviceKeys(removal.Invited), removal.Missing}, pending}, err
+	return Removal{revokedOf(removal), pending}, err
 }
 
 // SettleOptions configure [Workspace.Settle].

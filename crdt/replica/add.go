@@ -167,7 +167,7 @@ func (r *Replica) obtain(ctx context.Context, id commit.ID, name string, fill fu
 	case err == nil:
 		return p, nil
 	case !created:
-	case errors.Is(err, errStaleBase), errors.Is(err, errForeign), errors.Is(err, crdt.ErrVersion):
+	case errors.Is(err, errStaleBase), errors.Is(err, errForeign), errors.Is(err, ErrInWorkspace), errors.Is(err, crdt.ErrVersion):
 		err = errors.Join(err, r.forget(ctx, d))
 	default:
 		r.forgetIfEmpty(ctx, d)

@@ -76,7 +76,7 @@ func (x *privateShelf) meshOptions() meshsync.Options {
 	return meshsync.Options{
 		Key: r.o.Key, Host: r.o.Host, Locator: r.o.Locator, Interval: r.o.Interval,
 		Store: r.store, Addresses: r.addresses, Counts: &r.counts, Logger: r.log,
-		Find: x.findMesh, DocsLock: r.docsLock, MembersChanged: r.changes.notify, Lacking: x.offerAgain,
+		Find: x.findMesh, IndexOf: x.indexOf, DocsLock: r.docsLock, MembersChanged: r.changes.notify, Lacking: x.offerAgain,
 		Alive: r.alive, Online: r.Online, Running: r.runs.Load, Background: r.background, Lingering: r.lingering,
 		IsBusy: isBusy, IsDenied: isDenied, OnFault: r.o.OnFault,
 		Request: func(ctx context.Context, to peer.ID, request []byte) (*stream.Stream, wire.Status, error) {
@@ -91,6 +91,16 @@ func (x *privateShelf) findMesh(topic [32]byte) *meshsync.Doc {
 		return d.mesh
 	}
 	return nil
+}
+
+// indexOf returns the index of a document's workspace, or the zero ID.
+func (x *privateShelf) indexOf(ctx context.Context, doc commit.ID) commit.ID {
+	if d := x.replica.byID(doc); d != nil {
+		if w := d.findWorkspace(ctx); w != nil {
+			return w.index.id
+		}
+	}
+	return commit.ID{}
 }
 
 // offerAgain offers a document to a member that lacks it, if that is a keeper.

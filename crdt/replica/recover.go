@@ -132,6 +132,7 @@ func (d *privateDoc) commitAs(ctx context.Context, key RecoveryKey, f func(*amen
 		if m.core.Role(commit.AuthorOf(m.key)) != commit.Recovery {
 			return fmt.Errorf("%w: it belongs to another document", ErrRecoveryKey)
 		}
+		m.core.Hold(func() error { return d.hold(s) }) // the copy needs no lock
 		if err := m.mergeHeads(); err != nil {
 			return err
 		}

@@ -60,6 +60,9 @@ func (r *Replica) fetchAs(ctx context.Context, key RecoveryKey, o RecoverOptions
 			failures = append(failures, err)
 		}
 
+		if d.place.space.Load() != nil && !d.IsWorkspace() {
+			return fmt.Errorf("%w: recover the workspace by its own ID", ErrInWorkspace)
+		}
 		if err := d.askMembers(ctx, signer, heard); err != nil || heard.count() > 0 {
 			return err
 		}
@@ -125,7 +128,7 @@ func (a answers) silent(members []crdt.Device, me commit.Author) []crdt.Device {
 }
 
 // ListRecoverable asks a member or keeper which of its private documents have this recovery key, and returns their IDs
-// for [Replica.Recover].
+// for [Replica.Recover]. A workspace stands for its documents.
 func (r *Replica) ListRecoverable(ctx context.Context, key RecoveryKey, from peer.AddrInfo) (ids []commit.ID, err error) {
 	ctx, admitted, err := r.calls.Admit(ctx)
 	if err != nil {

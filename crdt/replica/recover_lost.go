@@ -14,9 +14,18 @@ import (
 )
 
 // LostWork returns the work of a lost device that has turned up after its recovery, and is void. Only an owner gets
-// any. [Doc.Reapply] takes it over, and a repeated recovery with a cut rejects it.
+// any. [Doc.Reapply] takes it over, and a repeated recovery with a cut rejects it. The index of a workspace adds the
+// edits of all its documents that are here.
 func (d *Doc) LostWork(ctx context.Context) (w crdt.LostWork, err error) {
 	err = d.use(ctx, func(s *state) (err error) { w, err = s.core.LostWork(); return err })
+	space := d.indexed()
+	if err != nil || space == nil {
+		return w, err
+	}
+	byDoc, err := space.lostEdits(ctx)
+	for _, edits := range byDoc {
+		w.Edits = append(w.Edits, edits...)
+	}
 	return w, err
 }
 
@@ -30,14 +39,31 @@ type ReapplyOptions struct {
 // stays removed. Its invitations are not repeated, since a thief may have made them. The error is [crdt.ErrRole] unless
 // this device is an owner, and [crdt.ErrLocked] if the recovery key is needed.
 //
+// With the index of a workspace it includes [Workspace.Settle], and covers all documents. After an error, another call
+// applies the rest.
+//
 // Call it on one device only: concurrent calls insert texts twice.
 func (d *Doc) Reapply(ctx context.Context, o ReapplyOptions) (w crdt.LostWork, err error) {
-	p, ok := d.asPrivate()
-	if !ok && o.Key != nil {
+	if _, ok := d.asPrivate(); !ok && o.Key != nil {
 		return w, errNoRecoveryKey
 	}
 	d.syncBriefly(ctx)
+	if w, err = d.reapply(ctx, o); err != nil {
+		return w, err
+	}
+	if space := d.indexed(); space != nil {
+		edits, err := space.reapply(ctx, o)
+		if err != nil {
+			return crdt.LostWork{}, err
+		}
+		w.Edits = append(w.Edits, edits...)
+	}
+	d.syncBriefly(ctx)
+	return w, nil
+}
 
+// reapply is Reapply for this document alone, without the network.
+func (d *Doc) reapply(ctx context.Context, o ReapplyOptions) (w crdt.LostWork, err error) {
 	// The removals come first. With the recovery key they are made in its name.
 	remove := func(m *amending) (err error) {
 		me, _ := roster.Of(m.core).Find(d.replica.author)
@@ -48,7 +74,7 @@ func (d *Doc) Reapply(ctx context.Context, o ReapplyOptions) (w crdt.LostWork, e
 			return err
 		}
 		if checkOwnMembers(m.core) != nil { // they are repeated in the workspace's index
-			return nil
+			return m.supply()
 		}
 		for _, a := range w.Removals {
 			if o.Key != nil { // its revocations must name an owner
@@ -62,6 +88,7 @@ func (d *Doc) Reapply(ctx context.Context, o ReapplyOptions) (w crdt.LostWork, e
 	}
 
 	if o.Key != nil {
+		p, _ := d.asPrivate()
 		err = p.commitAs(ctx, *o.Key, remove)
 	} else {
 		_, err = d.changeMembers(ctx, remove)
@@ -76,8 +103,6 @@ func (d *Doc) Reapply(ctx context.Context, o ReapplyOptions) (w crdt.LostWork, e
 	if err != nil {
 		return crdt.LostWork{}, err
 	}
-
-	d.syncBriefly(ctx)
 	return w, nil
 }
 

@@ -49,6 +49,9 @@ type Removal struct {
 	// Missing lists the attachments of removed devices that this node has failed to fetch; after a compaction, also those
 	// of unknown authors. They are lost unless a remaining member or keeper has them. Recover does not set it.
 	Missing []commit.Blob
+	// Unsynced means that Remove has reached no member or keeper first, as while offline. The work of the removed devices
+	// since the last sync is void. Recover does not set it.
+	Unsynced bool
 }
 
 // Remove removes a person from a private document, with all their devices, and replaces the document's key. The
@@ -62,13 +65,15 @@ func (d *Doc) Remove(ctx context.Context, who commit.Author, o RemoveOptions) (R
 	if err := d.checkCut(ctx, o); err != nil {
 		return Removal{}, err
 	}
-	d.syncBriefly(ctx)
+	synced := d.syncBriefly(ctx)
 	fetching, cancel := salvaging(ctx)
 	defer cancel()
 	if d.salvage(fetching, who, o) {
 		d.syncBriefly(ctx)
 	}
-	return d.remove(ctx, who, o)
+	removal, err := d.remove(ctx, who, o)
+	removal.Unsynced = err == nil && !synced
+	return removal, err
 }
 
 // remove writes the revocation for Remove and for the unlinking of a device, which first try to fetch the target's
@@ -117,16 +122,19 @@ func removalEffect(before, after roster.List, x crdt.Removal) Removal {
 	return Removal{Removed: removed, Invited: invited}
 }
 
-// syncBriefly syncs with the members that answer in time. The caller goes on in any case.
-func (d *Doc) syncBriefly(ctx context.Context) {
+// syncBriefly syncs with the members that answer in time, and reports whether Sync has succeeded. The caller goes on
+// in any case.
+func (d *Doc) syncBriefly(ctx context.Context) bool {
 	if d.alive() != nil || !d.Private() || !d.replica.Online() {
-		return
+		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, syncFirstTime)
 	defer cancel()
-	if err := d.Sync(ctx); err != nil {
-		d.replica.log.Debug("sync around a change of members", "doc", d.id, "err", err)
+	err := d.Sync(ctx)
+	if err != nil {
+		d.replica.log.Debug("sync briefly", "doc", d.id, "err", err)
 	}
+	return err == nil
 }
 
 // checkRemoved fails once a member has proven this device's removal. The local copy still shows the role, but this

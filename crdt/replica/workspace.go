@@ -242,15 +242,13 @@ func (w *Workspace) resolve(l *workspace.Listing, nameOrID string) (commit.ID, e
 
 // Open returns a document by its name or ID, and fetches it if need be. Of several with one name, all members get the
 // same. The error is [ErrUnknown] if the workspace has no such document, and [ErrUnreachable] if no member or keeper
-// has begun to send it within five seconds.
+// has begun to send it within five seconds. Without a sync of the list, ErrUnknown comes with [ErrOffline] or
+// ErrUnreachable.
 func (w *Workspace) Open(ctx context.Context, nameOrID string) (d *Doc, err error) {
 	err = w.call(ctx, fmt.Sprintf("open %q in", nameOrID), func(ctx context.Context, l *workspace.Listing) error {
 		id, err := w.resolve(l, nameOrID)
 		if err != nil { // a link to a document may arrive before its entry
-			w.index.pullBriefly(ctx)
-			if l, err = w.listing(ctx); err == nil {
-				id, err = w.resolve(l, nameOrID)
-			}
+			id, err = w.resolveAfterSync(ctx, nameOrID)
 		}
 		if err == nil {
 			d, err = w.await(ctx, id)
@@ -258,6 +256,25 @@ func (w *Workspace) Open(ctx context.Context, nameOrID string) (d *Doc, err erro
 		return err
 	})
 	return d, err
+}
+
+// resolveAfterSync is resolve with the list of the members that can be reached.
+func (w *Workspace) resolveAfterSync(ctx context.Context, nameOrID string) (commit.ID, error) {
+	synced := w.index.syncBriefly(ctx)
+	l, err := w.listing(ctx)
+	if err := cmp.Or(ctx.Err(), err); err != nil {
+		return commit.ID{}, err
+	}
+	id, err := w.resolve(l, nameOrID)
+	if err == nil || synced {
+		return id, err
+	}
+
+	cause := ErrUnreachable
+	if !w.index.replica.Online() {
+		cause = ErrOffline
+	}
+	return id, fmt.Errorf("%w, but the list may be old: %w", err, cause)
 }
 
 // workspaceFor returns the workspace in which Replica.Open finds a document, or nil, and its name or ID there.

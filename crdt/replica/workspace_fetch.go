@@ -24,7 +24,7 @@ import (
 const fetchesMax = syncer.PullsMax - 1
 
 var (
-	errNoSupplier = fmt.Errorf("%w: no connected member or keeper has the document for this device yet; try again when a manager is online", ErrUnreachable)
+	errNoSupplier = fmt.Errorf("%w: no connected member or keeper has the document for this device yet; try again when a manager is online, or after a recovery settle the workspace with its key", ErrUnreachable)
 	errForeign    = fmt.Errorf("%w: the entry names a document of another workspace or recovery key", ErrUnknown)
 )
 

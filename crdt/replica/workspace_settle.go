@@ -29,6 +29,7 @@ const (
 	NeedManager      = Need(workspace.NeedManager) // a manager must amend it, and have the removed member's last edits
 	NeedOwner        = Need(workspace.NeedOwner)   // the same for an owner
 	NeedKey          = Need(workspace.NeedKey)     // a removed or demoted member owns it: see SettleOptions.Key
+	NeedCopy    Need = "copy"                      // its entry is void, and this device may not list it: fork it, and forget it
 )
 
 // PendingDoc is a document whose members may differ from those of its workspace.
@@ -41,10 +42,15 @@ type PendingDoc struct {
 // when there are none. A document that an absent member has created may add to them later.
 func (w *Workspace) Pending(ctx context.Context) (list []PendingDoc, err error) {
 	err = w.call(ctx, "check", func(ctx context.Context, l *workspace.Listing) error {
+		me, _ := w.space.team.Load().Members.Find(w.index.replica.author)
+		isReader := me.Role == commit.Read && !me.Keeper
 		for _, d := range w.present(ctx, l) {
 			need, _, err := w.inspect(ctx, d, w.actor(l))
 			if err != nil {
 				need = NeedFetch
+			}
+			if need == NeedKey && isReader && !l.Has(d.id) { // no owner will hear of it
+				need = NeedCopy
 			}
 			if need != "" {
 				list = append(list, PendingDoc{entryOf(l, d.id), need})
@@ -256,10 +262,7 @@ func (w *Workspace) tend(ctx context.Context, d *privateDoc, o SettleOptions) er
 	if _, amends, err := w.inspect(ctx, d, by); !amends {
 		return err
 	}
-	return d.commitAs(ctx, *o.Key, func(m *amending) error {
-		m.core.Hold(func() error { return w.space.team.Load().Review(m.core).Hold(by.Device) })
-		return cmp.Or(follow(m), m.supply())
-	})
+	return d.commitAs(ctx, *o.Key, func(m *amending) error { return cmp.Or(follow(m), m.supply()) })
 }
 
 // tendNow is tend for a caller that goes on in any case.

@@ -187,10 +187,22 @@ func (m *Mesh) compare(ctx context.Context, p *partner) error {
 			return err
 		}
 	}
-	m.queueDifferences(p, all, withTable(m, func(t *mesh.Table) map[commit.ID]mesh.Difference {
+	differences := withTable(m, func(t *mesh.Table) map[commit.ID]mesh.Difference {
 		return t.Differences(p.author, len(buckets), answer)
-	}))
+	})
+	m.dropShunned(ctx, differences)
+	m.queueDifferences(p, all, differences)
 	return nil
+}
+
+// dropShunned leaves out the documents of a workspace whose index does not name this device at the partner. The partner
+// would refuse their pulls until it has pulled the index, and they would stay fruitless afterwards.
+func (m *Mesh) dropShunned(ctx context.Context, differences map[commit.ID]mesh.Difference) {
+	lacks := func(id commit.ID) bool {
+		difference, ok := differences[id]
+		return ok && difference.Theirs == (wire.Digest{})
+	}
+	maps.DeleteFunc(differences, func(id commit.ID, _ mesh.Difference) bool { return lacks(id) && lacks(m.o.IndexOf(ctx, id)) })
 }
 
 // queueDifferences queues a pull for each difference that is not known to be fruitless.

@@ -1,6 +1,7 @@
 package meshsync
 
 import (
+	"context"
 	"crypto/ed25519"
 	"testing"
 
@@ -35,8 +36,9 @@ func (c protections) Unprotect(p peer.ID, _ string) bool {
 func TestNewNeighboursTakeTheProtectionOfFormerOnes(t *testing.T) {
 	protected := make(map[peer.ID]bool)
 	m := New(Options{
-		Key:  ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize)),
-		Host: protector{protections: protections{peers: protected}},
+		IndexOf: func(context.Context, commit.ID) commit.ID { return commit.ID{} },
+		Key:     ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize)),
+		Host:    protector{protections: protections{peers: protected}},
 	})
 
 	// Each group has one neighbour more than may be protected. A comparison is running with each, so none starts.

@@ -62,6 +62,8 @@ type Options struct {
 
 	// Find returns the document with a topic, or nil.
 	Find func(topic [32]byte) *Doc
+	// IndexOf returns the index of a document's workspace, or the zero ID.
+	IndexOf func(ctx context.Context, doc commit.ID) commit.ID
 	// DocsLock is held while a document is added or forgotten.
 	DocsLock lock.Mutex
 	// MembersChanged is called, without a lock of this package, after a document's members may have changed.

@@ -294,6 +294,9 @@ func (m *Mesh) pullWorker(ctx context.Context, p *partner) {
 			m.o.Counts.Failed.Add(1)
 			m.o.Logger.Debug("pull document", "doc", d.id, "peer", p.id, "err", err)
 		}
+		if err == nil && e.seen != (mesh.Difference{}) && e.seen.Theirs == (wire.Digest{}) {
+			m.partners.compareSoon(p.author) // it has just learnt of this device: see dropShunned
+		}
 		if e.seen != (mesh.Difference{}) && before == d.digest() {
 			m.noteFruitless(p, d, e.seen, err)
 		}

@@ -67,6 +67,8 @@ func Request(ctx context.Context, h host.Host, key ed25519.PrivateKey, from peer
 type Doc interface {
 	ID() commit.ID
 	RecoveryKey(context.Context) (key commit.Author, ok bool)
+	// InWorkspace reports whether the index of its workspace is here, and is listed in its place.
+	InWorkspace(context.Context) bool
 }
 
 // server answers requests. Any stranger may ask, so each document's key is read only once.
@@ -128,7 +130,7 @@ func (x *server) appendDocs(ctx context.Context, b []byte, key commit.Author) []
 		if ok {
 			keys[id] = known
 		}
-		if ok && known == key {
+		if ok && known == key && !d.InWorkspace(ctx) {
 			b = append(b, id[:]...)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/ipfs/go-cid"
+	"golang.org/x/text/unicode/norm"
 
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
@@ -61,10 +62,12 @@ func (l *Listing) Has(doc commit.ID) bool {
 	return ok
 }
 
-// Named returns the documents with a name, sorted. Members that were apart may have given it to several.
+// Named returns the documents with a name in any Unicode normalisation, sorted. Members that were apart may have given
+// it to several.
 func (l *Listing) Named(name string) (ids []commit.ID) {
+	name = norm.NFC.String(name)
 	for id, n := range l.Names {
-		if n == name && name != "" {
+		if norm.NFC.String(n) == name && name != "" {
 			ids = append(ids, id)
 		}
 	}

@@ -2,7 +2,9 @@ package doc
 
 import (
 	"context"
+	"maps"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -173,9 +175,12 @@ func (a *app) printUnlinked(u control.Unlinked, key string) error {
 			return err
 		}
 	}
-	if len(u.Remains) > 0 {
+	for _, w := range slices.Compact(slices.Sorted(maps.Values(u.Workspaces))) {
+		a.Warn("documents of workspace %s are read-only while the device remains in them; on an owner's device: p2pnode workspace settle WORKSPACE --key-file FILE", w)
+	}
+	if single := len(u.Remains) - len(u.Workspaces); single > 0 {
 		a.Warn("the device, or one that it has added, can still read %s; a higher role removes it: p2pnode doc revoke NAME %s --device; for an owner: p2pnode doc recover NAME --device --key-file FILE",
-			env.Count(len(u.Remains), "document"), key)
+			env.Count(single, "document"), key)
 	}
 	return nil
 }

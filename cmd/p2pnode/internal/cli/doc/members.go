@@ -148,13 +148,20 @@ func (a *app) printRemoval(r control.Removal) error {
 			return err
 		}
 	}
+	keepers := 0
 	for _, m := range r.Invited {
+		if m.Keeper {
+			keepers++
+		}
 		if err := a.Println("invited", m.Author, m.Role); err != nil {
 			return err
 		}
 	}
-	if len(r.Invited) > 0 {
-		a.Note("a removed device had invited %s, who can still read; to remove one: p2pnode doc revoke NAME MEMBER", env.Count(len(r.Invited), "member"))
+	if members := len(r.Invited) - keepers; members > 0 {
+		a.Note("a removed device had invited %s, who can still read; to remove one: p2pnode doc revoke NAME MEMBER", env.Count(members, "member"))
+	}
+	if keepers > 0 {
+		a.Note("a removed device had added %s, which can store the content but not read it; to list keepers: p2pnode doc keeper ls NAME", env.Count(keepers, "keeper"))
 	}
 	return nil
 }

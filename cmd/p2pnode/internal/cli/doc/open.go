@@ -76,6 +76,9 @@ func (a *app) docOpen(ctx context.Context, b *env.Backend, text string, o docOpe
 	if err != nil {
 		return err
 	}
+	if o.name != "" && o.name != d.Name {
+		a.Note("--name has no effect, since this node already has it as %s", cmp.Or(d.Name, d.ID))
+	}
 	a.noteTicket(d)
 	a.noteRecoverable(d)
 	a.noteLocked(cmp.Or(d.Name, d.ID), d.Locked)

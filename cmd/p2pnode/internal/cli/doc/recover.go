@@ -258,7 +258,7 @@ func docReapplyCommand(a *app) *cobra.Command {
 		})
 	cmd.Long = "A recovery voids the work of the lost device that it has not seen. When such work turns up, an owner\n" +
 		"applies its edits and removals again with this command. The lost device stays removed, and its\n" +
-		"invitations are only listed. Run the command on one device.\n\n" +
+		"invitations are only listed. Run the command on one device. A workspace stands for all its documents.\n\n" +
 		"After a theft, review the void commits in \"p2pnode doc log\" first. To reject them, repeat\n" +
 		"\"p2pnode doc recover\" with --lost and --cut."
 	cmd.Flags().StringVar(&file, "key-file", "", "open work that only keepers or readers had with the recovery key in this `FILE` (- for standard input)")

@@ -29,7 +29,8 @@ func workspaceMemberCommands(a *app) []*cobra.Command {
 				"documents that they have created until \"p2pnode workspace settle\" has had the recovery key."),
 		forIndex(docRecoverCommand(a), "recover [WORKSPACE] --key-file FILE", "Replace the lost or stolen owner of a workspace",
 			"Make this device an owner of a workspace and of all its documents, as \"p2pnode doc recover\" does for\n"+
-				"one. \"p2pnode workspace status\" then lists the documents that it could not fetch."),
+				"one. \"p2pnode workspace status\" then lists the documents that it could not fetch. Once a member is back,\n"+
+				"\"p2pnode doc reapply WORKSPACE --key-file FILE\" gets those, and the lost device's last work."),
 		workspaceRevokeCommand(a), workspaceStatusCommand(a), workspaceSettleCommand(a),
 	}
 }
@@ -64,6 +65,9 @@ func workspaceRevokeCommand(a *app) *cobra.Command {
 			}
 			if !b.Online {
 				a.Note("no daemon is running; the other members learn of the removal when it starts: p2pnode daemon")
+			}
+			if r.Unsynced {
+				a.Note("no member or keeper was reached first, so the member's work since the last sync is void")
 			}
 			a.noteMissing(r.Missing)
 			err = a.Result(r, func() error { return cmp.Or(a.printRemoval(r.Removal), a.printPending(r.WorkspaceStatus)) })
@@ -108,6 +112,7 @@ func (a *app) settled(workspace string, s control.WorkspaceStatus, err error) er
 	if err != nil {
 		return err
 	}
+	a.noteLostWork(control.Doc{ID: workspace, LostWork: s.LostWork})
 	return cmp.Or(a.Result(s, func() error { return a.printPending(s) }), incomplete(workspace, s))
 }
 
@@ -132,8 +137,12 @@ func incomplete(workspace string, s control.WorkspaceStatus) error {
 	switch replica.Need(s.Pending[0].Need) {
 	case replica.NeedKey:
 		hint = "on an owner's device: p2pnode workspace settle WORKSPACE --key-file FILE"
+	case replica.NeedCopy:
+		hint = fmt.Sprintf("a demotion or removal has voided the document's entry; save its content: p2pnode doc fork --private %[1]s NEW; "+
+			"then: p2pnode doc forget %[1]s", s.Pending[0].ID)
 	case replica.NeedFetch:
-		hint = "keep the daemon running; to give up a document that no member has: p2pnode workspace unlist WORKSPACE NAME"
+		hint = "keep the daemon running; after a recovery: p2pnode workspace settle WORKSPACE --key-file FILE; " +
+			"to give up a document that no member has: p2pnode workspace unlist WORKSPACE NAME"
 	}
 	return &control.Error{Code: control.CodePartial, Hint: hint, Retryable: true,
 		Message: fmt.Sprintf("the members of %s have not reached %s", workspace, env.Count(len(s.Pending), "document"))}
