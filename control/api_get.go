@@ -188,8 +188,8 @@ func (s *server) cat(ctx context.Context, r *request, w *dataWriter) error {
 		return r.err
 	}
 
-	// OpenFile prefetches the file's blocks. For a range, OpenParts fetches only the parts that are read.
-	open := s.node.OpenFile
+	// For a range, OpenParts fetches only the parts that are read.
+	open := s.openWhole
 	if offset > 0 || length >= 0 {
 		open = s.node.OpenParts
 	}
@@ -217,6 +217,20 @@ func (s *server) cat(ctx context.Context, r *request, w *dataWriter) error {
 	f.ReadAheadUntil(offset + rest)
 	_, err = io.CopyBuffer(struct{ io.Writer }{w}, io.LimitReader(f, rest), make([]byte, min(rest, bufferSize)))
 	return err
+}
+
+// catAheadSize is how many bytes of a whole file wait in memory for their reader. The exchange keeps the link busy
+// without them, since it fetches further ahead into the repo.
+const catAheadSize = 8 << 20
+
+// openWhole opens a file that is read from start to end.
+func (s *server) openWhole(ctx context.Context, ref unixfs.Path) (*node.File, error) {
+	f, err := s.node.OpenFile(ctx, ref)
+	if err != nil {
+		return nil, err
+	}
+	f.LimitReadAhead(catAheadSize)
+	return f, nil
 }
 
 // list sends the entries of a directory.
