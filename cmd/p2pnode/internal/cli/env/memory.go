@@ -57,13 +57,19 @@ func pace(before heapStats, release *time.Timer) {
 
 	// Each collection postpones a pending release, so that it happens only after the last one.
 	due := release != nil && release.Stop()
-	busy := now.live > releasedHeapMin && now.bytes-before.bytes > now.live/2
-	if due || busy {
+	if due || leavesGarbage(before, now) {
 		release = time.AfterFunc(idleTime, debug.FreeOSMemory)
 	}
 
 	// The new object is garbage at once, so its cleanup runs after the next collection.
 	runtime.AddCleanup(new(heapStats), func(release *time.Timer) { pace(now, release) }, release)
+}
+
+// leavesGarbage reports whether a large heap is busy, or has shrunk by a third, as when idle documents leave memory.
+func leavesGarbage(before, now heapStats) bool {
+	busy := now.live > releasedHeapMin && now.bytes-before.bytes > now.live/2
+	shrunk := before.live > releasedHeapMin && now.live < before.live/3*2
+	return busy || shrunk
 }
 
 // streamingPeak returns zero unless files stream.

@@ -24,3 +24,12 @@ func TestLargeHeapsGrowByHalf(t *testing.T) {
 		}
 	}
 }
+
+func TestAShrunkHeapIsReleased(t *testing.T) {
+	before := heapStats{live: 100 << 20}
+	for liveMiB, want := range map[uint64]bool{100: false, 80: false, 30: true} {
+		if got := leavesGarbage(before, heapStats{live: liveMiB << 20}); got != want {
+			t.Errorf("from 100 to %d MiB without allocations: released is %t, want %t", liveMiB, got, want)
+		}
+	}
+}
