@@ -379,7 +379,23 @@ func (w *Workspace) present(ctx context.Context, l *workspace.Listing) []*privat
 	for id := range l.Names {
 		w.local(ctx, id)
 	}
+	w.loadUnlisted(ctx)
 	return w.space.all()
+}
+
+// loadUnlisted loads the stored documents that only their labels tie to the workspace. It searches once, since a
+// document that arrives later is loaded on arrival.
+func (w *Workspace) loadUnlisted(ctx context.Context) {
+	if w.space.searched.Load() {
+		return
+	}
+	r := w.index.replica
+	for _, d := range r.private.only(r.Docs()) {
+		if d.related() == nil && d.findWorkspace(ctx) != nil {
+			_ = d.touch(ctx) // a damaged document has reported itself
+		}
+	}
+	w.space.searched.Store(ctx.Err() == nil)
 }
 
 // local returns a document if it is here and belongs to the workspace. It loads one that has not shown its label yet.

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
 )
@@ -156,5 +157,23 @@ func TestWorkspaceNamesIgnoreNormalisation(t *testing.T) {
 			o.expect("open", failure(o.bob.acme().Open(o.ctx, other)), nil)
 			refuses(t, "the other spelling", failure(o.bob.acme().Create(o.ctx, other)), replica.ErrName)
 		}
+	})
+}
+
+// Only its first commit ties an unlisted document to the workspace, and after a restart nothing has loaded that.
+func TestWorkspaceFindsAnUnlistedDocumentAfterARestart(t *testing.T) {
+	inOffice(t, commit.Write, commit.Read, func(t *testing.T, o *office) {
+		notes := o.bob.add("notes")
+		settle()
+		options := replica.Options{Key: keyOf(1), Store: o.ann.quit()}
+
+		stopped := &person{l: o.lab, Replica: done(replica.Open(o.ctx, options))}
+		edit(t, stopped.acme().Index(), func(tx *crdt.Tx) { tx.Map("docs").Remove(notes.ID().String()) })
+		stopped.Close()
+
+		ann := &person{l: o.lab, Replica: done(replica.Open(o.ctx, options))}
+		defer ann.Close()
+		ann.dismiss(o.bob, nil)
+		ann.hasPending(":recovery-key ")
 	})
 }

@@ -36,6 +36,7 @@ type space struct {
 	key      workspace.Key
 	index    atomic.Pointer[privateDoc]     // nil while it is not here
 	team     atomic.Pointer[workspace.Team] // as the index on disk has it; set before index, and never cleared
+	searched atomic.Bool                    // see Workspace.loadUnlisted
 	naming   lock.Mutex                     // held while a document is entered in the index
 	fetching lock.Mutex                     // held while Run fetches documents, and while they are forgotten
 
