@@ -11,6 +11,9 @@ func workspaceExampleSetup(command string) []string {
 		served   = `p2pnode workspace ls acme || p2pnode workspace create acme`
 	)
 	acme := []string{noDaemon, `p2pnode workspace create acme 2> recovery.txt`, `CARD=p2pnode --repo "$REMOTE" card`}
+	if command == "doc set" { // one of its examples names a document of a workspace
+		return []string{served, `p2pnode doc get acme/plan || p2pnode workspace add acme plan`}
+	}
 	sub, ok := strings.CutPrefix(command, "workspace")
 	if !ok {
 		return nil
