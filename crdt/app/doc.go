@@ -28,7 +28,7 @@ type Doc[T any] struct {
 	mirror   *mirror.Doc
 	codec    *codec
 	recovery string
-	blobs    docvalue.AttachmentIndex
+	blobs    *docvalue.AttachmentIndex
 }
 
 // Create creates a private document, which this device owns. The name is local, and may be "".
@@ -168,7 +168,7 @@ func open[T any](ctx context.Context, a *App, doc *replica.Doc, c *codec) (*Doc[
 	if err != nil {
 		return nil, err
 	}
-	return &Doc[T]{app: a, doc: doc, mirror: m, codec: c}, nil
+	return &Doc[T]{app: a, doc: doc, mirror: m, codec: c, blobs: new(docvalue.AttachmentIndex)}, nil
 }
 
 // Close frees the Doc's memory, and ends its Changes. Closing the node does so too.
