@@ -75,7 +75,7 @@ var mistakes = []broken.Bug{{
 }, {
 	Name:  "clear-shallow",
 	Doc:   "removing a map leaves what is in the maps in it",
-	Edits: []broken.Edit{{File: "crdt/internal/state/kind_map.go", Anchor: "	for _, o := range m.Children {\n		o.clear(s)\n	}\n", With: "	for _, o := range m.Children {\n		if o.Name.Kind != commit.Map {\n			o.clear(s)\n		}\n	}\n"}},
+	Edits: []broken.Edit{{File: "crdt/internal/state/kind_map.go", Anchor: "	for _, o := range m.All() {\n		o.clear(s)\n	}\n", With: "	for _, o := range m.All() {\n		if o.Name.Kind != commit.Map {\n			o.clear(s)\n		}\n	}\n"}},
 }}
 
 // Each mistake is found by schedules that pass without it.
