@@ -140,8 +140,8 @@ func (w *Workspace) Close() { w.index.Close() }
 // ID returns the workspace's ID, which is the same on all devices.
 func (w *Workspace) ID() string { return w.index.ID() }
 
-// RecoveryKey is like [Doc.RecoveryKey]. The owner also needs it to remove a member who has created a document. Whoever
-// has a copy can read all documents, future ones too, and take the workspace over.
+// RecoveryKey is like [Doc.RecoveryKey]. The owner also needs it to remove a member who has created a document. Anyone
+// with a copy can read all documents, future ones too, and take the workspace over.
 func (w *Workspace) RecoveryKey() string { return w.index.recovery }
 
 // Replica returns the stored workspace, for everything that this package omits.
