@@ -50,7 +50,13 @@ func (r *Replica) CreateWorkspace(ctx context.Context, name string, o PrivateOpt
 	if _, _, err := r.ensure(ctx, head.ID, name, store.History{Private: true, Blocks: []block.Block{b}, Heads: []crdt.Head{head}}); err != nil {
 		return nil, err
 	}
-	return r.Workspace(context.WithoutCancel(ctx), head.ID.String())
+
+	w, err := r.Workspace(context.WithoutCancel(ctx), head.ID.String())
+	if err != nil {
+		return nil, err
+	}
+	w.space.searched.Store(true) // no stored document can name an index that is new
+	return w, nil
 }
 
 // Workspace returns a workspace of this device by the name or ID of its index, which [Replica.Join] brings here. The
