@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/internal/transfer/assemble"
 	"github.com/p2pnode/p2pnode/internal/transfer/extract"
 	"github.com/p2pnode/p2pnode/node"
@@ -31,7 +32,7 @@ func TestAssembleIsRefusedOverTCP(t *testing.T) {
 	}
 	for _, route := range []string{"assemble?ref=bafkqaaa", "assemble/into?offers=[]"} {
 		resp, err := http.Post(srv.URL+"/api/v1/"+route, "", nil)
-		check(t, err)
+		must.Succeed(t, err)
 		if resp.Body.Close(); resp.StatusCode == http.StatusOK {
 			t.Errorf("%s was accepted", route)
 		}
@@ -53,7 +54,7 @@ func TestAssembledLeavesArePassedOn(t *testing.T) {
 	ctx := t.Context()
 	online := func(bootstrap []string) *node.Node {
 		n, err := node.Open(ctx, node.Options{Listen: []string{"/ip4/127.0.0.1/tcp/0"}, NoMDNS: true, Network: "test", Bootstrap: bootstrap})
-		check(t, err)
+		must.Succeed(t, err)
 		t.Cleanup(func() { n.Close() })
 		return n
 	}
@@ -61,13 +62,13 @@ func TestAssembledLeavesArePassedOn(t *testing.T) {
 	rand.NewChaCha8([32]byte{}).Read(data)
 	sender := online(nil)
 	link, err := sender.Add(ctx, bytes.NewReader(data), node.AddOptions{})
-	check(t, err)
+	must.Succeed(t, err)
 	middle := online(sender.Addrs())
 	passedOn := func() {
 		n := online(middle.Addrs())
 		defer n.Close()
 		f, err := n.OpenFile(ctx, unixfs.Path{Root: link.Cid})
-		check(t, err)
+		must.Succeed(t, err)
 		defer f.Close()
 		if got, err := io.ReadAll(f); !bytes.Equal(got, data) {
 			t.Errorf("%d bytes were passed on: %v", len(got), err)
@@ -75,19 +76,19 @@ func TestAssembledLeavesArePassedOn(t *testing.T) {
 	}
 	c, out := control.Local(control.New(middle, control.Options{})), filepath.Join(t.TempDir(), "film")
 	defer c.Close()
-	check(t, assemble.Of(c)(ctx, control.Ref{Ref: link.Cid.String()}, "", false, func(_, _ int64) {}, func(job assemble.Node) error {
+	must.Succeed(t, assemble.Of(c)(ctx, control.Ref{Ref: link.Cid.String()}, "", false, func(_, _ int64) {}, func(job assemble.Node) error {
 		round, err := job.Plan(ctx)
-		check(t, err)
+		must.Succeed(t, err)
 		_, err = extract.Assemble(ctx, out, beforeCommit{job, func() {
-			check(t, sender.Close())
+			must.Succeed(t, sender.Close())
 			_, err := middle.GC(ctx, node.GCOptions{})
-			check(t, err)
+			must.Succeed(t, err)
 			passedOn()
 		}}, round, extract.Options{Record: extract.Record{InPlace: true}})
 		return err
 	}))
 	passedOn()
-	check(t, os.Remove(out))
+	must.Succeed(t, os.Remove(out))
 	if _, err := unixfs.Fetch(ctx, middle.Local(), link.Cid, unixfs.FetchOptions{}); err == nil {
 		t.Error("the repo has a copy")
 	}

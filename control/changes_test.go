@@ -16,6 +16,7 @@ import (
 	"github.com/p2pnode/p2pnode/control"
 	"github.com/p2pnode/p2pnode/crdt/app"
 	"github.com/p2pnode/p2pnode/internal/doc/docvalue"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 // randomOp returns an operation that may or may not suit the document.
@@ -126,24 +127,24 @@ func TestAMirrorFromChangesEqualsARead(t *testing.T) {
 // startExample runs the JavaScript of the documentation against a device, and returns its output.
 func startExample(t *testing.T, d *device) *bufio.Scanner {
 	page, err := os.ReadFile("../docs/reference/control-api.md")
-	check(t, err)
+	must.Succeed(t, err)
 	dir, err := os.MkdirTemp("", "js") // t.TempDir is too long for a socket's path
-	check(t, err)
+	must.Succeed(t, err)
 	t.Cleanup(func() { os.RemoveAll(dir) })
 	blocks := regexp.MustCompile("(?s)```js\r?\n(.*?)```").FindAllSubmatch(page, -1)
 	for i, name := range []string{"client.mjs", "board.mjs"} {
-		check(t, os.WriteFile(filepath.Join(dir, name), blocks[i][1], 0o600))
+		must.Succeed(t, os.WriteFile(filepath.Join(dir, name), blocks[i][1], 0o600))
 	}
 	l, err := control.Listen(dir)
-	check(t, err)
+	must.Succeed(t, err)
 	server := control.Server(d.api)
 	go server.Serve(l)
 	t.Cleanup(func() { server.Close() })
 	cmd := exec.CommandContext(patient(t), "node", "board.mjs", "api.sock", "board")
 	cmd.Dir, cmd.Stderr = dir, t.Output()
 	out, err := cmd.StdoutPipe()
-	check(t, err)
-	check(t, cmd.Start())
+	must.Succeed(t, err)
+	must.Succeed(t, cmd.Start())
 	t.Cleanup(func() { cmd.Process.Kill(); cmd.Wait() })
 	return bufio.NewScanner(out)
 }
@@ -168,8 +169,8 @@ func TestTheJavaScriptClientMirrorsADocument(t *testing.T) {
 			Version string
 		}
 		var want any
-		check(t, json.Unmarshal(lines.Bytes(), &got))
-		check(t, json.Unmarshal(bob.read("", got.Version).Value, &want))
+		must.Succeed(t, json.Unmarshal(lines.Bytes(), &got))
+		must.Succeed(t, json.Unmarshal(bob.read("", got.Version).Value, &want))
 		if !reflect.DeepEqual(got.Value, want) {
 			t.Fatalf("got  %v\nwant %v", got.Value, want)
 		}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/control"
 	"github.com/p2pnode/p2pnode/crdt/app"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 func TestRichText(t *testing.T) {
@@ -36,24 +37,24 @@ func TestRichText(t *testing.T) {
 	// Routes that know nothing of formats neither show nor erase them.
 	expect(nextOf(t, ann.DocChanges(ctx, "board", plain.Version, ""))().Ops, `[]`)
 	whole, err := ann.GetDoc(ctx, control.DocPath{Doc: "board"})
-	check(t, err)
+	must.Succeed(t, err)
 	_, err = ann.SetDoc(ctx, control.DocPath{Doc: "board", Path: "/"}, strings.Replace(string(whole), "fox", "foxes", 1))
-	check(t, err)
+	must.Succeed(t, err)
 	expect(deltas().Ops, `[{"retain":10},{"insert":"es","attributes":{"bold":true}}]`)
 
 	reader := newDevice(t, ann, app.Read)
 	s, err := reader.ReadRichText(ctx, at, "")
-	check(t, err)
+	must.Succeed(t, err)
 	expect(s.Value, `[{"insert":"😀 red "},{"insert":"foxes","attributes":{"bold":true}}]`)
 	_, err = ann.UndoDoc(ctx, "board", "tab")
-	check(t, err)
+	must.Succeed(t, err)
 	s, err = ann.ReadRichText(ctx, at, "")
-	check(t, err)
+	must.Succeed(t, err)
 	expect(s.Value, `[{"insert":"😀 red foxes"}]`)
 
 	edit(control.EditOptions{Formats: "line-height=line"}, `[{"insert":"a\n","attributes":{"line-height":2}},{"delete":12}]`)
 	s, err = ann.ReadRichText(ctx, at, "")
-	check(t, err)
+	must.Succeed(t, err)
 	expect(s.Value, `[{"insert":"a"},{"insert":"\n","attributes":{"line-height":2}}]`)
 	edit(control.EditOptions{}, `[{"insert":"😀"}]`)
 

@@ -17,6 +17,7 @@ import (
 	"testing"
 
 	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -24,15 +25,15 @@ import (
 func overSocket(t *testing.T, n *node.Node) *control.Client {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "") // short enough for a socket
-	check(t, err)
+	must.Succeed(t, err)
 	t.Cleanup(func() { os.RemoveAll(dir) })
 	l, err := control.Listen(dir)
-	check(t, err)
+	must.Succeed(t, err)
 	srv := control.Server(control.New(n, control.Options{}))
 	go srv.Serve(l)
 	t.Cleanup(func() { srv.Close() })
 	c, err := control.Dial(t.Context(), dir)
-	check(t, err)
+	must.Succeed(t, err)
 	t.Cleanup(func() { c.Close() })
 	return c
 }
@@ -44,7 +45,7 @@ func lendOne(t *testing.T, c *control.Client, f *os.File) (control.Item, error) 
 
 func writeFile(t *testing.T, text string) string {
 	path := filepath.Join(t.TempDir(), "file")
-	check(t, os.WriteFile(path, []byte(text), 0o600))
+	must.Succeed(t, os.WriteFile(path, []byte(text), 0o600))
 	return path
 }
 
@@ -52,12 +53,12 @@ func TestInPlaceAddOfManyFilesNeedsFewDescriptors(t *testing.T) {
 	const files, descriptors = 1000, 300
 	dir := t.TempDir()
 	for i := range files {
-		check(t, os.WriteFile(filepath.Join(dir, fmt.Sprint(i)), fmt.Append(nil, i), 0o600))
+		must.Succeed(t, os.WriteFile(filepath.Join(dir, fmt.Sprint(i)), fmt.Append(nil, i), 0o600))
 	}
 	var limit syscall.Rlimit
-	check(t, syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit))
+	must.Succeed(t, syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit))
 	defer syscall.Setrlimit(syscall.RLIMIT_NOFILE, &limit)
-	check(t, syscall.Setrlimit(syscall.RLIMIT_NOFILE, &syscall.Rlimit{Cur: descriptors, Max: limit.Max}))
+	must.Succeed(t, syscall.Setrlimit(syscall.RLIMIT_NOFILE, &syscall.Rlimit{Cur: descriptors, Max: limit.Max}))
 	for name, c := range map[string]*control.Client{"socket": overSocket(t, newNode(t)), "local": newClient(t)} {
 		root, err := c.AddFiles(t.Context(), func(_ *tar.Writer, lend control.Lend) error {
 			for i := range files {
@@ -71,7 +72,7 @@ func TestInPlaceAddOfManyFilesNeedsFewDescriptors(t *testing.T) {
 			}
 			return nil
 		}, control.AddOptions{InPlace: true}, nil, nil)
-		check(t, err)
+		must.Succeed(t, err)
 		if got, err := c.InPlace(t.Context(), root.Cid); err != nil || got.Files != files || len(got.Problems) > 0 {
 			t.Errorf("%s: %+v, %v", name, got, err)
 		}
@@ -83,7 +84,7 @@ func TestDaemonReadsOnlyWhatTheClientHasOpenForReading(t *testing.T) {
 	c := overSocket(t, n)
 	open := func(path string, flag int, name string) *os.File {
 		fd, err := syscall.Open(path, flag|syscall.O_CLOEXEC, 0)
-		check(t, err)
+		must.Succeed(t, err)
 		return os.NewFile(uintptr(fd), name)
 	}
 	for name, f := range map[string]*os.File{
@@ -124,18 +125,18 @@ func TestNoPathIsReadOverTCP(t *testing.T) {
 	srv := httptest.NewServer(control.New(n, control.Options{}))
 	defer srv.Close()
 	f, err := os.Open(path)
-	check(t, err)
+	must.Succeed(t, err)
 	defer f.Close()
 	if _, err := lendOne(t, control.DialTCP(srv.Listener.Addr().String(), ""), f); codeOf(err) != control.CodeAuth || !errors.Is(err, errors.ErrUnsupported) {
 		t.Errorf("the client: %v", err)
 	}
 	var archive bytes.Buffer
 	w := tar.NewWriter(&archive)
-	check(t, w.WriteHeader(&tar.Header{Name: "x", PAXRecords: map[string]string{"P2PNODE.path": path}}))
-	check(t, w.Close())
+	must.Succeed(t, w.WriteHeader(&tar.Header{Name: "x", PAXRecords: map[string]string{"P2PNODE.path": path}}))
+	must.Succeed(t, w.Close())
 	for _, route := range []string{"loan", "add", "add?in-place=true", "add?in-place=true&loan=x"} {
 		resp, err := http.Post(srv.URL+"/api/v1/"+route, "application/x-tar", bytes.NewReader(archive.Bytes()))
-		check(t, err)
+		must.Succeed(t, err)
 		answer, _ := io.ReadAll(resp.Body)
 		resp.Body.Close()
 		if !bytes.Contains(answer, []byte(`"type":"error"`)) || n.Stats().Pins > 0 {
@@ -148,18 +149,18 @@ func TestLentFileIsCopiedUnlessInPlace(t *testing.T) {
 	n, path := newNode(t), writeFile(t, "text")
 	c := overSocket(t, n)
 	want, err := c.AddFile(t.Context(), strings.NewReader("text"), control.AddOptions{OnlyHash: true})
-	check(t, err)
+	must.Succeed(t, err)
 	lend := func(f *os.File) (control.Item, error) {
 		pack := func(_ *tar.Writer, lend control.Lend) error { return lend(&tar.Header{Name: "."}, f) }
 		return c.AddFiles(t.Context(), pack, control.AddOptions{}, nil, nil)
 	}
 	f, err := os.Open(path)
-	check(t, err)
+	must.Succeed(t, err)
 	if got, err := lend(f); err != nil || got.Cid != want.Cid || n.Stats().InPlace != nil {
 		t.Errorf("%+v, %v", got, err)
 	}
 	r, w, err := os.Pipe()
-	check(t, err)
+	must.Succeed(t, err)
 	defer w.Close()
 	if _, err := lend(r); codeOf(err) != control.CodeUsage {
 		t.Errorf("a pipe: %v", err)

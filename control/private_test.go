@@ -12,19 +12,13 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
-
-func check(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 func membersOf(t *testing.T, c *control.Client, doc string) (list []control.Member) {
 	t.Helper()
 	for m, err := range c.DocMembers(t.Context(), doc) {
-		check(t, err)
+		must.Succeed(t, err)
 		list = append(list, m)
 	}
 	return list
@@ -40,9 +34,9 @@ func TestRecoveryKeyStaysInTheClient(t *testing.T) {
 	}))
 	defer c.Close()
 	first, err := c.CreatePrivateDoc(t.Context(), "first", "")
-	check(t, err)
+	must.Succeed(t, err)
 	key, err := replica.ParseRecoveryKey(first.RecoveryKey)
-	check(t, err)
+	must.Succeed(t, err)
 	if got := <-sent; got != key.Card().String() {
 		t.Errorf("the daemon received %q, want the key's card", got)
 	}
@@ -82,12 +76,12 @@ func TestMembersAreGroupedByPerson(t *testing.T) {
 	defer c.Close()
 	card := func(person byte) commit.Card { return newCard(t, commit.Person{person}) }
 	docs, err := n.Docs()
-	check(t, err)
+	must.Succeed(t, err)
 	_, err = docs.CreatePrivate(t.Context(), "notes", replica.PrivateOptions{Recovery: card(0), Members: []commit.Grant{
 		{Card: card(1), Role: commit.Write}, {Card: card(2), Role: commit.Read}, {Card: card(2), Role: commit.Manage},
 		{Card: card(0), Role: commit.Read, Keeper: true},
 	}})
-	check(t, err)
+	must.Succeed(t, err)
 	var got []string
 	for _, m := range membersOf(t, c, "notes") {
 		switch {
@@ -105,7 +99,7 @@ func TestMembersAreGroupedByPerson(t *testing.T) {
 
 func newCard(t *testing.T, person commit.Person) commit.Card {
 	_, key, err := ed25519.GenerateKey(nil)
-	check(t, err)
+	must.Succeed(t, err)
 	return commit.NewCard(key, person)
 }
 
@@ -124,15 +118,15 @@ func TestErrorsOfPrivateDocumentsHaveCodes(t *testing.T) {
 func TestALockedDocumentIsNotShownAsEmpty(t *testing.T) {
 	owner, stranger, ctx := newClient(t), newClient(t), t.Context()
 	_, err := owner.CreatePrivateDoc(ctx, "notes", "")
-	check(t, err)
+	must.Succeed(t, err)
 	root, title := control.DocPath{Doc: "notes"}, control.DocPath{Doc: "notes", Path: "/title"}
 	if v, err := owner.GetDoc(ctx, root); err != nil || string(v) != "{}" {
 		t.Errorf("an empty document reads as %s, %v", v, err)
 	}
 	edit, err := owner.SetDoc(ctx, title, `"Trip"`)
-	check(t, err)
+	must.Succeed(t, err)
 	archive, err := owner.ExportDoc(ctx, "notes")
-	check(t, err)
+	must.Succeed(t, err)
 	defer archive.Close()
 	if d, err := stranger.ImportDoc(ctx, archive, "notes"); err != nil || d.Locked != 1 {
 		t.Fatalf("import: %+v, %v; want one locked commit", d, err)

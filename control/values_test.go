@@ -15,6 +15,7 @@ import (
 	"github.com/p2pnode/p2pnode/control"
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/app"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 type card struct {
@@ -48,19 +49,19 @@ func patient(t *testing.T) context.Context {
 func newDevice(t *testing.T, owner *device, role app.Role) *device {
 	ctx := patient(t)
 	a, err := app.Open(ctx, "", app.Options{Listen: []string{"/ip4/127.0.0.1/tcp/0"}, NoMDNS: true, Network: "values"})
-	check(t, err)
+	must.Succeed(t, err)
 	d := &device{t: t, app: a, api: control.New(a.Node(), control.Options{})}
 	d.Client = control.Local(d.api)
 	t.Cleanup(func() { d.Close(); a.Close() })
 	if owner == nil {
 		d.doc, err = app.Create[board](ctx, a, "board")
-		check(t, err)
+		must.Succeed(t, err)
 		return d
 	}
 	ticket, err := owner.doc.Invite(ctx, role)
-	check(t, err)
+	must.Succeed(t, err)
 	d.doc, err = app.Join[board](ctx, a, ticket, "board")
-	check(t, err)
+	must.Succeed(t, err)
 	d.pull(owner)
 	return d
 }
@@ -68,7 +69,7 @@ func newDevice(t *testing.T, owner *device, role app.Role) *device {
 func (d *device) read(path, version string) control.Snapshot {
 	d.t.Helper()
 	s, err := d.ReadDoc(patient(d.t), control.DocPath{Doc: "board", Path: path}, control.ReadOptions{Version: version})
-	check(d.t, err)
+	must.Succeed(d.t, err)
 	return s
 }
 
@@ -82,14 +83,14 @@ func (d *device) has(path, want string) {
 func (d *device) edit(o control.EditOptions, ops string, args ...any) control.Applied {
 	d.t.Helper()
 	applied, err := d.EditDoc(patient(d.t), "board", strings.NewReader("["+fmt.Sprintf(ops, args...)+"]"), o)
-	check(d.t, err)
+	must.Succeed(d.t, err)
 	return applied
 }
 
 // pull waits for the latest version of another device.
 func (d *device) pull(from *device) {
 	d.t.Helper()
-	check(d.t, d.WaitDoc(patient(d.t), "board", from.read("", "").Version, control.UntilReceived, 0))
+	must.Succeed(d.t, d.WaitDoc(patient(d.t), "board", from.read("", "").Version, control.UntilReceived, 0))
 }
 
 // nextOf returns a function that waits for the next item of a stream.
@@ -114,29 +115,29 @@ func TestAGoAppAndAClientShareADocument(t *testing.T) {
 		id = b.Cards.Append(card{Title: "Milk", Notes: app.NewText("😀 it is old")})
 		return nil
 	})
-	check(t, err)
+	must.Succeed(t, err)
 	bob.pull(ann)
 	seen := bob.read("", "").Version
 	cursor, err := bob.DocCursor(ctx, control.DocPath{Doc: "board", Path: "/cards/" + string(id) + "/notes"}, seen, 6, "utf16")
-	check(t, err)
+	must.Succeed(t, err)
 	_, err = ann.doc.Update(ctx, func(b *board) error {
 		return b.Cards.Update(id, func(c *card) { c.Notes.Set("Oh 😀 it is very old") })
 	})
-	check(t, err)
+	must.Succeed(t, err)
 	bob.pull(ann)
 
 	applied := bob.edit(control.EditOptions{Base: seen, Unit: "utf16"}, `{"action":"splice","path":["cards",%q,"notes"],"pos":9,"len":3,"text":"new"},
 		{"action":"insert","path":["cards",""],"index":0,"value":{"title":"Tea"}}, {"action":"add","path":"/visits","delta":2}`, id)
-	check(t, bob.WaitDoc(ctx, "board", applied.Version, control.UntilSynced, 0))
-	check(t, ann.doc.Wait(ctx, app.Version(applied.Version)))
+	must.Succeed(t, bob.WaitDoc(ctx, "board", applied.Version, control.UntilSynced, 0))
+	must.Succeed(t, ann.doc.Wait(ctx, app.Version(applied.Version)))
 	s, err := ann.doc.Read(ctx)
-	check(t, err)
+	must.Succeed(t, err)
 	first, tea := s.Value.Cards.At(0)
 	if milk, _ := s.Value.Cards.Get(id); s.Check() != nil || string(first) != applied.IDs[0] || tea.Title != "Tea" || milk.Notes.String() != "Oh 😀 it is very new" {
 		t.Errorf("the app reads %s, %q and %q: %v", first, tea.Title, milk.Notes, s.Check())
 	}
 	hers, err := ann.doc.Locate(ctx, app.Cursor{Version: app.Version(cursor.Version), Path: cursor.Path, Pos: cursor.Pos}, "")
-	check(t, err)
+	must.Succeed(t, err)
 	his, err := bob.LocateCursor(ctx, "board", cursor, "")
 	if want := (control.Position{Version: applied.Version, Runes: 8, UTF16: 9, Bytes: 11}); err != nil || his != want || hers.UTF16 != 9 {
 		t.Errorf("the cursor is at %+v and %+v, want %+v: %v", hers, his, want, err)
@@ -148,9 +149,9 @@ func TestPresenceIsSharedWithAGoApp(t *testing.T) {
 	ctx, ann := patient(t), newDevice(t, nil, 0)
 	bob := newDevice(t, ann, app.Read)
 	_, err := app.Enter(ctx, ann.doc, state{"Ann"})
-	check(t, err)
-	check(t, ann.doc.Replica().SetPresence(ctx, "broken", []byte("\"\xff\"")))
-	check(t, bob.SetPresence(ctx, "board", "tab", json.RawMessage("{\"Name\":\n\"Bob\"}")))
+	must.Succeed(t, err)
+	must.Succeed(t, ann.doc.Replica().SetPresence(ctx, "broken", []byte("\"\xff\"")))
+	must.Succeed(t, bob.SetPresence(ctx, "board", "tab", json.RawMessage("{\"Name\":\n\"Bob\"}")))
 	his, hers := nextOf(t, bob.Presences(ctx, "board")), nextOf(t, app.Presences[state](ctx, ann.doc))
 	states := map[string]bool{}
 	for len(states) < 3 {
@@ -163,7 +164,7 @@ func TestPresenceIsSharedWithAGoApp(t *testing.T) {
 	}
 	for !strings.Contains(fmt.Sprint(hers()), "tab false {Bob}") {
 	}
-	check(t, bob.SetPresence(ctx, "board", "tab", nil))
+	must.Succeed(t, bob.SetPresence(ctx, "board", "tab", nil))
 	for len(hers()) > 2 {
 	}
 }
@@ -179,7 +180,7 @@ func TestEachOriginUndoesItsOwnEdits(t *testing.T) {
 		t.Errorf("undo: %+v, %v", undone, err)
 	}
 	_, err = d.RedoDoc(ctx, "board", "left")
-	check(t, err)
+	must.Succeed(t, err)
 	d.has("/notes", `{"$text":"cba"}`)
 	next := nextOf(t, d.DocChanges(ctx, "board", start, ""))
 	for _, want := range []string{"left", "left", "right", "left", "left"} {
@@ -209,7 +210,7 @@ func TestALargePasteIsOneChange(t *testing.T) {
 		},
 	} {
 		_, err := send()
-		check(t, err)
+		must.Succeed(t, err)
 		c := next()
 		for string(c.Ops) == "[]" {
 			c = next()
@@ -224,9 +225,9 @@ func TestAttachmentsMoveWithoutTheirKey(t *testing.T) {
 	ctx, ann := patient(t), newDevice(t, nil, 0)
 	bob := newDevice(t, ann, app.Write)
 	value, err := ann.UploadAttachment(ctx, "board", "plan.txt", strings.NewReader("the plan"))
-	check(t, err)
+	must.Succeed(t, err)
 	var v map[string]map[string]any
-	if check(t, json.Unmarshal(value, &v)); len(v["$attachment"]) != 3 {
+	if must.Succeed(t, json.Unmarshal(value, &v)); len(v["$attachment"]) != 3 {
 		t.Errorf("the upload is %s, want only root, name and size", value)
 	}
 	root := v["$attachment"]["root"].(string)
@@ -235,7 +236,7 @@ func TestAttachmentsMoveWithoutTheirKey(t *testing.T) {
 	bob.edit(control.EditOptions{}, `{"action":"delete","path":["file"]},{"action":"set","path":["files"],"value":[%s]}`, value)
 	bob.edit(control.EditOptions{}, `{"action":"delete","path":["files"]}`)
 	_, err = bob.CreatePrivateDoc(ctx, "other", "")
-	check(t, err)
+	must.Succeed(t, err)
 	for _, doc := range []string{"board", "other"} {
 		_, err = bob.EditDoc(ctx, doc, strings.NewReader(`[{"action":"set","path":["x"],"value":`+string(value)+`}]`), control.EditOptions{})
 		if codeOf(err) != control.CodeNotFound {
@@ -245,7 +246,7 @@ func TestAttachmentsMoveWithoutTheirKey(t *testing.T) {
 	bob.edit(control.EditOptions{}, `{"action":"insert","path":["cards","a"],"value":{"file":{"$attachment":{"root":%q,"version":%q,"name":"b.txt"}}}}`, root, held)
 	bob.has("/cards/a/file", strings.Replace(string(value), "plan.txt", "b.txt", 1))
 	data, err := bob.DownloadAttachment(ctx, "board", root, "", control.CatOptions{Offset: 4})
-	check(t, err)
+	must.Succeed(t, err)
 	defer data.Close()
 	if text, err := io.ReadAll(data); err != nil || string(text) != "plan" {
 		t.Errorf("download: %q, %v", text, err)
@@ -256,7 +257,7 @@ func TestAnOfflineEditIsNotSynced(t *testing.T) {
 	ctx, ann := patient(t), newDevice(t, nil, 0)
 	bob := newDevice(t, ann, app.Write)
 	_, err := bob.SetDocsOnline(ctx, false)
-	check(t, err)
+	must.Succeed(t, err)
 	version := bob.edit(control.EditOptions{}, `{"action":"set","path":["far"],"value":[{"$float":"Infinity"}]}`).Version
 	if err := bob.WaitDoc(ctx, "board", version, "", 50*time.Millisecond); codeOf(err) != control.CodeTimeout {
 		t.Errorf("wait while offline: %v", err)
@@ -265,8 +266,8 @@ func TestAnOfflineEditIsNotSynced(t *testing.T) {
 		t.Errorf("read a version that has not arrived: %v", err)
 	}
 	_, err = bob.SetDocsOnline(ctx, true)
-	check(t, err)
-	check(t, bob.WaitDoc(ctx, "board", version, "", 0))
+	must.Succeed(t, err)
+	must.Succeed(t, bob.WaitDoc(ctx, "board", version, "", 0))
 	if v, err := ann.GetDoc(ctx, control.DocPath{Doc: "board", Path: "/far"}); err != nil || string(v) != `[{"$float":"Infinity"}]` {
 		t.Errorf("doc/get: %s, %v", v, err)
 	}
@@ -306,9 +307,9 @@ func TestRefusalsHaveAStatusAndChangeNothing(t *testing.T) {
 		server := httptest.NewServer(test.on.api)
 		method, route, _ := strings.Cut(test.request, " ")
 		r, err := http.NewRequestWithContext(patient(t), method, server.URL+"/api/v1/doc/"+route+"&doc=board", strings.NewReader("["+add+","+test.op+"]"))
-		check(t, err)
+		must.Succeed(t, err)
 		response, err := server.Client().Do(r)
-		check(t, err)
+		must.Succeed(t, err)
 		body, _ := io.ReadAll(response.Body)
 		response.Body.Close()
 		if server.Close(); response.StatusCode != test.status || !strings.Contains(string(body), test.want) {

@@ -12,6 +12,7 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 func someBlob(n int) commit.Blob {
@@ -23,9 +24,9 @@ func someBlob(n int) commit.Blob {
 func countListed(d *device, blocks ...block.Block) (n int) {
 	for _, b := range blocks {
 		c, _, err := commit.Decode(b)
-		d.must(err)
+		must.Succeed(d.t, err)
 		control, err := commit.ParseControl(c)
-		d.must(err)
+		must.Succeed(d.t, err)
 		n += len(control.Blobs)
 	}
 	return n
@@ -34,8 +35,8 @@ func countListed(d *device, blocks ...block.Block) (n int) {
 func TestBlobsAreValues(t *testing.T) {
 	team := newTeam(t, 3)
 	ann, bob := team[0], team[1]
-	ann.must(ann.amend(crdt.Amendment{Grants: []commit.Grant{{Card: bob.card, Role: commit.Read}}}))
-	ann.must(ann.edit(func(tx *crdt.Tx) {
+	must.Succeed(ann.t, ann.amend(crdt.Amendment{Grants: []commit.Grant{{Card: bob.card, Role: commit.Read}}}))
+	must.Succeed(ann.t, ann.edit(func(tx *crdt.Tx) {
 		tx.Map("m").Set("register", someBlob(1))
 		tx.MultiRegister("multi").Set(someBlob(2))
 		tx.List("list").Insert(0, "\x07", someBlob(3), someBlob(1))
@@ -75,9 +76,9 @@ func TestBlobsFillCommits(t *testing.T) {
 		}
 	}
 	want := ann.View()
-	ann.must(ann.edit(func(tx *crdt.Tx) { tx.Remove("list") }))
+	must.Succeed(ann.t, ann.edit(func(tx *crdt.Tx) { tx.Remove("list") }))
 	before := len(ann.log)
-	for ann.must(ann.Undo()); ann.keep(ann.Seal(ann.key, 0)); {
+	for must.Succeed(ann.t, ann.Undo()); ann.keep(ann.Seal(ann.key, 0)); {
 	}
 	if got := countListed(ann, ann.log[before:]...); got != total {
 		t.Errorf("the undo lists %d of %d roots", got, total)
@@ -86,7 +87,7 @@ func TestBlobsFillCommits(t *testing.T) {
 		t.Error("another reader does not get the attachments back")
 	}
 	blocks, _, err := ann.ForkPrivate(ann.key, crdt.PrivateGenesis{Recovery: team[1].card})
-	if ann.must(err); countListed(ann, blocks...) != total {
+	if must.Succeed(ann.t, err); countListed(ann, blocks...) != total {
 		t.Errorf("the fork lists %d of %d roots", countListed(ann, blocks...), total)
 	}
 }
@@ -94,7 +95,7 @@ func TestBlobsFillCommits(t *testing.T) {
 func TestVersion1HoldsNoBlob(t *testing.T) {
 	d := newDevice(t, 1)
 	first, head, err := crdt.Create(d.key, crdt.Genesis{})
-	d.must(err)
+	must.Succeed(d.t, err)
 	d.Doc = crdt.New(head.ID, d.card.Device, d)
 	d.receive([]block.Block{first}, []crdt.Head{head})
 	for i, f := range []func(*crdt.Tx){

@@ -6,6 +6,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 // Writers store their own names amid removals, cuts and restarts. A register's author must be the name in it, and every
@@ -28,14 +29,14 @@ func TestBlameIsTrueInRandomHistories(t *testing.T) {
 			_ = d.step(rng, team)
 
 			version, err := d.Version()
-			d.must(err)
+			must.Succeed(d.t, err)
 			replayed, err := d.At(version...)
-			d.must(err)
+			must.Succeed(d.t, err)
 			for _, path := range [][]string{{"m", "a"}, {"m", "b"}, {"m"}, {"text"}} {
 				got, err := d.Blame(path)
-				d.must(err)
+				must.Succeed(d.t, err)
 				want, err := replayed.Blame(path)
-				d.must(err)
+				must.Succeed(d.t, err)
 				if d.Locked() == 0 && got != want {
 					t.Fatalf("seed %d: %q: got %+v, and %+v after a replay", seed, path, got, want)
 				}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 var compactionSeeds = flag.Uint64("compactions", 20, "schedules of TestPrivateCompactionConverges")
@@ -72,7 +73,7 @@ func (d *device) checkAgainst(archive *device) {
 		ids = append(ids, h.ID)
 	}
 	past, err := archive.At(ids...)
-	if d.must(err); d.Locked()+past.Locked() == 0 && !bytes.Equal(past.Dump(), d.Dump()) {
+	if must.Succeed(d.t, err); d.Locked()+past.Locked() == 0 && !bytes.Equal(past.Dump(), d.Dump()) {
 		want, _ := past.Get("text")
 		d.t.Fatalf("the compacted replica has %q, the complete one %q", d.text(), want)
 	}
@@ -128,9 +129,9 @@ func FuzzSealedBase(f *testing.F) {
 	f.Fuzz(func(t *testing.T, at int, insert []byte, cut int) {
 		owner := newTeam(t, 2)[0]
 		owner.jot("a")
-		owner.must(owner.retire())
+		must.Succeed(owner.t, owner.retire())
 		base, err := owner.Base()
-		owner.must(err)
+		must.Succeed(owner.t, err)
 		first := int(uint(at) % uint(len(base.Bytes)))
 		base.Bytes = slices.Replace(base.Bytes, first, first+int(min(uint(cut), uint(len(base.Bytes)-first))), insert...)
 		base.Signature = *commit.SignBase(owner.key, owner.ID(), base.At, digestOf(base))
@@ -139,7 +140,7 @@ func FuzzSealedBase(f *testing.F) {
 		if err != nil {
 			return
 		}
-		owner.must(d.Unlock(owner.key))
+		must.Succeed(owner.t, d.Unlock(owner.key))
 		if _, err := d.Apply(owner.log, owner.heads()); err != nil {
 			t.Fatal(err)
 		}

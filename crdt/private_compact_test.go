@@ -12,17 +12,18 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 func (d *device) admit(o *device, role commit.Role) {
 	d.t.Helper()
-	d.must(d.amend(crdt.Amendment{Grants: []commit.Grant{{Card: o.card, Role: role}}}))
+	must.Succeed(d.t, d.amend(crdt.Amendment{Grants: []commit.Grant{{Card: o.card, Role: role}}}))
 	o.meet(d)
 }
 
 func (d *device) jot(word string) {
 	d.t.Helper()
-	d.must(d.edit(func(tx *crdt.Tx) { tx.Text("text").Insert(0, word) }))
+	must.Succeed(d.t, d.edit(func(tx *crdt.Tx) { tx.Text("text").Insert(0, word) }))
 }
 
 func (d *device) retire() error {
@@ -54,11 +55,11 @@ func (d *device) duplicate(from *device) *device {
 	c.Doc = crdt.New(from.ID(), c.card.Device, c)
 	if from.Compacted() {
 		base, err := from.Origin()
-		d.must(err)
+		must.Succeed(d.t, err)
 		c.Doc, err = crdt.Begin(from.ID(), base, c.card.Device, c)
-		d.must(err)
+		must.Succeed(d.t, err)
 	}
-	d.must(c.Unlock(c.key))
+	must.Succeed(d.t, c.Unlock(c.key))
 	c.receive(from.log, from.heads())
 	if c.Compacted() && !c.Proven() {
 		d.t.Fatal("the base is not proven")
@@ -70,7 +71,7 @@ func (d *device) duplicate(from *device) *device {
 func (d *device) offer(from *device) bool {
 	d.t.Helper()
 	report, err := d.Apply(from.log, from.heads())
-	d.must(err)
+	must.Succeed(d.t, err)
 	for _, x := range report.Rejected {
 		if !errors.Is(x.Err, crdt.ErrBeforeHorizon) {
 			d.t.Fatal(x.Err)
@@ -115,7 +116,7 @@ func gather(team ...*device) {
 func agree(team ...*device) {
 	team[0].t.Helper()
 	gather(team...)
-	team[0].must(team[0].retire())
+	must.Succeed(team[0].t, team[0].retire())
 	gather(team...)
 	if _, ok := team[0].Horizon(); !ok {
 		team[0].t.Fatal("no horizon is in effect")
@@ -139,18 +140,18 @@ func TestPrivateHeirCompacts(t *testing.T) {
 	for range 100 {
 		heir.jot("x")
 	}
-	heir.must(heir.retire())
+	must.Succeed(heir.t, heir.retire())
 	if _, awaited, _ := heir.Pending(); !slices.Equal(awaited, []commit.Author{creator.card.Device}) {
 		t.Fatalf("awaited: %v", awaited)
 	}
 	recovery.meet(heir)
-	recovery.must(recovery.amend(crdt.Amendment{Remove: &crdt.Removal{Device: creator.card.Device}, Grants: []commit.Grant{{Card: spare.card, Role: commit.Owner}}}))
+	must.Succeed(recovery.t, recovery.amend(crdt.Amendment{Remove: &crdt.Removal{Device: creator.card.Device}, Grants: []commit.Grant{{Card: spare.card, Role: commit.Owner}}}))
 	heir.meet(recovery)
 	if _, _, pending := heir.Pending(); pending {
 		t.Error("the horizon still awaits the removed creator")
 	}
 	agree(heir, spare)
-	if heir.must(heir.compact()); heir.Len() > 3 {
+	if must.Succeed(heir.t, heir.compact()); heir.Len() > 3 {
 		t.Errorf("%d commits remain", heir.Len())
 	}
 	heir.admit(late, commit.Write)
@@ -170,14 +171,14 @@ func TestPrivateOldBackupNamesHorizon(t *testing.T) {
 		backup := ann.duplicate(ann)
 		ann.admit(bob, commit.Manage)
 		recovery.meet(ann)
-		recovery.must(recovery.amend(crdt.Amendment{Remove: &crdt.Removal{Device: ann.card.Device}, Grants: []commit.Grant{{Card: bob.card, Role: commit.Owner}}}))
+		must.Succeed(recovery.t, recovery.amend(crdt.Amendment{Remove: &crdt.Removal{Device: ann.card.Device}, Grants: []commit.Grant{{Card: bob.card, Role: commit.Owner}}}))
 		bob.meet(recovery)
 		for range 100 {
 			bob.jot("n")
 		}
 		backup.jot("old")
 		if agree(backup); forgets {
-			backup.must(backup.compact())
+			must.Succeed(backup.t, backup.compact())
 		}
 		bob.meet(backup)
 		wantText(t, strings.Repeat("n", 100), bob)
@@ -195,7 +196,7 @@ func TestPrivateCreatorCannotCompactAnOwnerAway(t *testing.T) {
 	ticket := ann.LatestAmendments()
 	bob.jot("work")
 	agree(fork)
-	fork.must(fork.compact())
+	must.Succeed(fork.t, fork.compact())
 	bob.meet(fork)
 	wantText(t, "work", bob)
 	if bob.duplicate(fork).HasAmendment(ticket[0]) {
@@ -209,9 +210,9 @@ func TestPrivateWithheldVoteErasesNothing(t *testing.T) {
 	owner.admit(liar, commit.Write)
 	twin := liar.duplicate(liar)
 	owner.jot("a")
-	owner.must(owner.retire())
+	must.Succeed(owner.t, owner.retire())
 	liar.meet(owner)
-	twin.must(twin.edit(func(tx *crdt.Tx) { tx.Set("k", 1) }))
+	must.Succeed(twin.t, twin.edit(func(tx *crdt.Tx) { tx.Set("k", 1) }))
 	owner.meet(twin)
 	owner.jot("b")
 	owner.meet(liar)
@@ -232,11 +233,11 @@ func TestPrivateCutBeforeHorizon(t *testing.T) {
 	owner.meet(writer)
 	owner.jot("stolen")
 	agree(owner, heir, writer)
-	heir.must(heir.amend(crdt.Amendment{Remove: &crdt.Removal{Device: writer.card.Device, Cut: early}}))
+	must.Succeed(heir.t, heir.amend(crdt.Amendment{Remove: &crdt.Removal{Device: writer.card.Device, Cut: early}}))
 	recovery.meet(heir)
-	heir.must(heir.compact())
+	must.Succeed(heir.t, heir.compact())
 	wantText(t, "stolenw", heir, recovery)
-	recovery.must(recovery.amend(crdt.Amendment{Remove: &crdt.Removal{Device: owner.card.Device, Cut: early}, Grants: []commit.Grant{{Card: heir.card, Role: commit.Owner}}}))
+	must.Succeed(recovery.t, recovery.amend(crdt.Amendment{Remove: &crdt.Removal{Device: owner.card.Device, Cut: early}, Grants: []commit.Grant{{Card: heir.card, Role: commit.Owner}}}))
 	heir.meet(recovery)
 	wantText(t, "w", heir, recovery)
 }
@@ -248,16 +249,16 @@ func TestPrivateVoidWorkStaysVoidUntilHorizonIsCancelled(t *testing.T) {
 	owner.admit(reader, commit.Read)
 	backup := owner.duplicate(owner)
 	writer.jot("void")
-	owner.must(owner.amend(crdt.Amendment{Remove: &crdt.Removal{Device: writer.card.Device}}))
+	must.Succeed(owner.t, owner.amend(crdt.Amendment{Remove: &crdt.Removal{Device: writer.card.Device}}))
 	owner.meet(writer)
 	owner.jot("a")
 	agree(owner, reader)
-	owner.must(owner.compact())
+	must.Succeed(owner.t, owner.compact())
 	owner.admit(writer, commit.Write)
 	reader.meet(owner)
 	reader.reload()
 	wantText(t, "a", owner, writer, reader)
-	backup.must(backup.edit(func(tx *crdt.Tx) { tx.Set("k", 1) }))
+	must.Succeed(backup.t, backup.edit(func(tx *crdt.Tx) { tx.Set("k", 1) }))
 	reader.meet(backup)
 	owner.meet(reader)
 	if !strings.Contains(reader.text(), "void") || owner.text() != reader.text() {
@@ -268,28 +269,28 @@ func TestPrivateVoidWorkStaysVoidUntilHorizonIsCancelled(t *testing.T) {
 func TestPrivateKeeperCompactsWithoutKey(t *testing.T) {
 	team := newTeam(t, 4)
 	owner, keeper, late := team[0], team[1], team[2]
-	owner.must(owner.amend(crdt.Amendment{Grants: []commit.Grant{{Card: keeper.card, Role: commit.Read, Keeper: true}}}))
+	must.Succeed(owner.t, owner.amend(crdt.Amendment{Grants: []commit.Grant{{Card: keeper.card, Role: commit.Read, Keeper: true}}}))
 	owner.jot("marker")
 	agree(owner, keeper)
 	if err := keeper.compact(); !errors.Is(err, crdt.ErrLocked) {
 		t.Fatalf("the keeper compacts alone: %v", err)
 	}
 	base, err := owner.Base()
-	owner.must(err)
+	must.Succeed(owner.t, err)
 	forged := base
 	forged.Bytes = append(slices.Clone(base.Bytes), 0)
 	if _, err := keeper.CompactTo(forged); !errors.Is(err, crdt.ErrMissing) {
 		t.Errorf("compact to a forged base: %v", err)
 	}
 	gone, err := keeper.CompactTo(base)
-	keeper.must(err)
+	must.Succeed(keeper.t, err)
 	keeper.discard(gone)
 	keeper.reload()
 	snapshot, _ := keeper.Snapshot()
 	if keeper.Len() != 1 || bytes.Contains(snapshot, []byte("marker")) {
 		t.Errorf("the keeper has %d commits, or the content", keeper.Len())
 	}
-	owner.must(owner.amend(crdt.Amendment{Grants: []commit.Grant{{Card: late.card, Role: commit.Write}}}))
+	must.Succeed(owner.t, owner.amend(crdt.Amendment{Grants: []commit.Grant{{Card: late.card, Role: commit.Write}}}))
 	keeper.meet(owner)
 	late.meet(keeper)
 	wantText(t, "marker", late)
@@ -303,13 +304,13 @@ func TestPrivateBaseNeedsManagerAndVotes(t *testing.T) {
 	if err := writer.retire(); !errors.Is(err, crdt.ErrRole) {
 		t.Errorf("a writer names a horizon: %v", err)
 	}
-	owner.must(owner.retire())
+	must.Succeed(owner.t, owner.retire())
 	naming, heads := owner.log[len(owner.log)-1:], owner.heads()
 	gather(owner, writer)
 	base, err := owner.Base()
-	owner.must(err)
+	must.Succeed(owner.t, err)
 	begun, err := crdt.Begin(owner.ID(), base, writer.card.Device, writer)
-	owner.must(err)
+	must.Succeed(owner.t, err)
 	if _, err := begun.Apply(naming, heads); err != nil || begun.Len() != 1 || begun.Proven() {
 		t.Errorf("one vote of two proves the base: %v", err)
 	}
@@ -325,16 +326,16 @@ func TestPrivateWrongDigestGetsNoVote(t *testing.T) {
 	owner.admit(writer, commit.Write)
 	owner.jot("a")
 	writer.meet(owner)
-	owner.must(owner.retire())
+	must.Succeed(owner.t, owner.retire())
 	c, _, err := commit.Decode(owner.log[len(owner.log)-1])
-	owner.must(err)
+	must.Succeed(owner.t, err)
 	control, err := commit.ParseControl(c)
-	owner.must(err)
+	must.Succeed(owner.t, err)
 	at, wrong := commit.ID(control.Horizon), commit.Digest{1}
 	control.Horizon = slices.Concat(control.Horizon[:64], wrong[:], commit.SignBase(owner.key, owner.ID(), at, wrong)[:])
 	c.Envelope.Control = control.Encode()
 	b, err := c.Encode()
-	owner.must(err)
+	must.Succeed(owner.t, err)
 	id, _ := commit.IDOf(b.Cid())
 	writer.receive([]block.Block{b}, []crdt.Head{{ID: id, Signature: commit.Sign(owner.key, owner.ID(), id)}})
 	if writer.keep(writer.Agree(writer.key, 0)) || fmt.Sprint(writer.Wrong()) != fmt.Sprint([]commit.ID{at}) {
@@ -349,15 +350,15 @@ func TestPrivateOwnerUndoesManagerAcrossHorizon(t *testing.T) {
 	owner.jot("work")
 	owner.admit(thief, commit.Manage)
 	early := []commit.ID{owner.heads()[0].ID}
-	thief.must(thief.edit(func(tx *crdt.Tx) { tx.Text("text").Delete(0, 4) }))
+	must.Succeed(thief.t, thief.edit(func(tx *crdt.Tx) { tx.Text("text").Delete(0, 4) }))
 	agree(thief, owner)
-	owner.must(owner.amend(crdt.Amendment{Remove: &crdt.Removal{Device: thief.card.Device, Cut: early}}))
+	must.Succeed(owner.t, owner.amend(crdt.Amendment{Remove: &crdt.Removal{Device: thief.card.Device, Cut: early}}))
 	wantText(t, "work", owner)
 }
 
 func TestContentSizePredictsTheBase(t *testing.T) {
 	d := newTeam(t, 2)[0]
-	d.must(d.edit(func(tx *crdt.Tx) {
+	must.Succeed(d.t, d.edit(func(tx *crdt.Tx) {
 		for i := range 500 {
 			item := tx.Map("items").Map(strconv.Itoa(i))
 			item.Set("n", i)
@@ -365,9 +366,9 @@ func TestContentSizePredictsTheBase(t *testing.T) {
 			item.Counter("votes").Add(1)
 		}
 	}))
-	d.must(d.retire())
+	must.Succeed(d.t, d.retire())
 	base, err := d.Base()
-	d.must(err)
+	must.Succeed(d.t, err)
 	if header := len(base.Bytes) - d.ContentSize(); header < 0 || header > 2000 {
 		t.Errorf("predicted %d bytes for a base of %d", d.ContentSize(), len(base.Bytes))
 	}

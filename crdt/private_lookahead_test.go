@@ -8,29 +8,30 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 func (d *device) write(s string) {
 	d.t.Helper()
-	d.must(d.edit(func(tx *crdt.Tx) { tx.Text("t").Insert(0, s) }))
+	must.Succeed(d.t, d.edit(func(tx *crdt.Tx) { tx.Text("t").Insert(0, s) }))
 }
 
 func (d *device) invite(other *device) {
 	d.t.Helper()
-	d.must(d.amend(crdt.Amendment{Grants: []commit.Grant{{Card: other.card, Role: commit.Write}}}))
+	must.Succeed(d.t, d.amend(crdt.Amendment{Grants: []commit.Grant{{Card: other.card, Role: commit.Write}}}))
 }
 
 // newest returns the device's last commit.
 func (d *device) newest() *commit.Commit {
 	c, _, err := commit.Decode(d.log[len(d.log)-1])
-	d.must(err)
+	must.Succeed(d.t, err)
 	return c
 }
 
 // forge encodes and signs a commit without applying it.
 func (d *device) forge(c *commit.Commit) (block.Block, crdt.Head) {
 	b, err := c.Encode()
-	d.must(err)
+	must.Succeed(d.t, err)
 	id, _ := commit.IDOf(b.Cid())
 	return b, crdt.Head{ID: id, Signature: commit.Sign(d.key, d.ID(), id)}
 }
@@ -65,7 +66,7 @@ func TestRejectedCommitBringsNoKey(t *testing.T) {
 	keys.Gen++
 	b, head := owner.forge(keys)
 	report, err := newcomer.Apply(append(slices.Clone(owner.log[:len(owner.log)-1]), b), []crdt.Head{head})
-	newcomer.must(err)
+	must.Succeed(newcomer.t, err)
 	if len(report.Rejected) != 1 || newcomer.Locked() == 0 || newcomer.text() != "" {
 		t.Fatalf("with %d rejected and %d locked commits, the newcomer reads %q", len(report.Rejected), newcomer.Locked(), newcomer.text())
 	}
@@ -92,7 +93,7 @@ func TestMergeSignsOwnParentOnlyAcrossEpochs(t *testing.T) {
 		t.Error("a merge within an epoch signs its author's parent")
 	}
 
-	owner.must(owner.amend(crdt.Amendment{Remove: &crdt.Removal{Device: third.card.Device}}))
+	must.Succeed(owner.t, owner.amend(crdt.Amendment{Remove: &crdt.Removal{Device: third.card.Device}}))
 	owner.write("e")
 	writer.write("f") // under the old key
 	owner.pull(writer)
@@ -109,7 +110,7 @@ func TestMergeSignsOwnParentOnlyAcrossEpochs(t *testing.T) {
 	}
 	b, head := owner.forge(merge)
 	report, err := writer.Apply([]block.Block{b}, []crdt.Head{head})
-	if writer.must(err); len(report.Rejected) != 1 || !errors.Is(report.Rejected[0].Err, crdt.ErrInvalid) {
+	if must.Succeed(writer.t, err); len(report.Rejected) != 1 || !errors.Is(report.Rejected[0].Err, crdt.ErrInvalid) {
 		t.Errorf("without that signature its rejections are %v", report.Rejected)
 	}
 }
@@ -124,10 +125,10 @@ func TestUndoWhileCommitsAreLocked(t *testing.T) {
 	late.pull(owner)
 	writer.write("b") // under an epoch of its own, which late lacks
 	late.receive(writer.log, writer.heads())
-	late.must(late.edit(func(tx *crdt.Tx) { tx.Set("k", "old") }))
+	must.Succeed(late.t, late.edit(func(tx *crdt.Tx) { tx.Set("k", "old") }))
 	want := late.text()
-	late.must(late.edit(func(tx *crdt.Tx) { tx.Set("k", "new"); tx.Text("t").Insert(0, "c") }))
-	late.must(late.Undo())
+	must.Succeed(late.t, late.edit(func(tx *crdt.Tx) { tx.Set("k", "new"); tx.Text("t").Insert(0, "c") }))
+	must.Succeed(late.t, late.Undo())
 	late.keep(late.Seal(late.key, 0))
 	if k, _ := late.Get("k"); late.Locked() == 0 || k != "old" || late.text() != want {
 		t.Errorf("with %d locked commits the undo leaves %q and %q", late.Locked(), k, late.text())

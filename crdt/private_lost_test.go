@@ -9,12 +9,13 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 var lostSeedsFlag = flag.Uint64("lost.seeds", 30, "schedules in which lost edits are applied again")
 
 func (d *device) scribble(random *rand.Rand) {
-	d.must(d.edit(func(tx *crdt.Tx) {
+	must.Succeed(d.t, d.edit(func(tx *crdt.Tx) {
 		m := tx.Map(fmt.Sprint(random.IntN(2)))
 		switch text, list := m.Text("text"), m.List("list"); random.IntN(12) {
 		case 0:
@@ -39,13 +40,13 @@ func (d *device) scribble(random *rand.Rand) {
 }
 
 func (d *device) replace(lost, heir *device) {
-	d.must(d.amend(crdt.Amendment{Grants: []commit.Grant{{Card: heir.card, Role: commit.Owner}}, Remove: &crdt.Removal{Device: lost.card.Device}}))
+	must.Succeed(d.t, d.amend(crdt.Amendment{Grants: []commit.Grant{{Card: heir.card, Role: commit.Owner}}, Remove: &crdt.Removal{Device: lost.card.Device}}))
 	heir.pull(d)
 }
 
 func (d *device) reapply() {
 	d.t.Helper()
-	for d.must(d.ReapplyEdits()); d.keep(d.Seal(d.key, 0)); {
+	for must.Succeed(d.t, d.ReapplyEdits()); d.keep(d.Seal(d.key, 0)); {
 	}
 	d.reload()
 	if w, err := d.LostWork(); err != nil || !w.Empty() {
@@ -75,7 +76,7 @@ func TestReappliedEditsReadAsIfTheyWereValid(t *testing.T) {
 			heir.scribble(random)
 		}
 		key.pull(heir)
-		key.must(key.amend(crdt.Amendment{Grants: []commit.Grant{{Card: lost.card, Role: commit.Write}}}))
+		must.Succeed(key.t, key.amend(crdt.Amendment{Grants: []commit.Grant{{Card: lost.card, Role: commit.Write}}}))
 		work()
 		lost.pull(bob)
 		for round := range 3 {
@@ -100,7 +101,7 @@ func TestALostCopyIsReappliedOnce(t *testing.T) {
 	first, second, third, key := team[0], team[1], team[2], team[3]
 	key.replace(first, second)
 	for range 2 { // more than one commit holds
-		first.must(first.edit(func(tx *crdt.Tx) { tx.Text("text").Insert(0, long) }))
+		must.Succeed(first.t, first.edit(func(tx *crdt.Tx) { tx.Text("text").Insert(0, long) }))
 	}
 	key.pull(first)
 	second.pull(key)

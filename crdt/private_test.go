@@ -14,6 +14,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/internal/testbed"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 // device is a replica of a private document, and its store.
@@ -42,7 +43,7 @@ func newTeam(t *testing.T, n int) (team []*device) {
 	}
 	for _, d := range team {
 		d.Doc = crdt.New(head.ID, d.card.Device, d)
-		d.must(d.Unlock(d.key))
+		must.Succeed(d.t, d.Unlock(d.key))
 		d.receive([]block.Block{first}, []crdt.Head{head})
 	}
 	return team
@@ -55,17 +56,10 @@ func (d *device) Block(id commit.ID) (block.Block, error) {
 	return block.Block{}, block.ErrNotFound
 }
 
-func (d *device) must(err error) {
-	d.t.Helper()
-	if err != nil {
-		d.t.Fatal(err)
-	}
-}
-
 // keep stores a new commit, and reports whether there was one.
 func (d *device) keep(b block.Block, _ crdt.Head, err error) bool {
 	d.t.Helper()
-	if d.must(err); b.Size() == 0 {
+	if must.Succeed(d.t, err); b.Size() == 0 {
 		return false
 	}
 	id, _ := commit.IDOf(b.Cid())
@@ -76,7 +70,7 @@ func (d *device) keep(b block.Block, _ crdt.Head, err error) bool {
 func (d *device) receive(blocks []block.Block, heads []crdt.Head) {
 	d.t.Helper()
 	report, err := d.Apply(blocks, heads)
-	if d.must(err); len(report.Rejected) > 0 {
+	if must.Succeed(d.t, err); len(report.Rejected) > 0 {
 		d.t.Fatal(report.Rejected[0].Err)
 	}
 	for _, b := range report.Applied {
@@ -86,7 +80,7 @@ func (d *device) receive(blocks []block.Block, heads []crdt.Head) {
 
 func (d *device) heads() []crdt.Head {
 	heads, err := d.Heads()
-	d.must(err)
+	must.Succeed(d.t, err)
 	return heads
 }
 
@@ -125,11 +119,11 @@ func (d *device) edit(f func(*crdt.Tx)) error {
 func (d *device) reload() {
 	d.t.Helper()
 	snapshot, err := d.Snapshot()
-	d.must(err)
+	must.Succeed(d.t, err)
 	dump := d.Dump()
 	d.Doc, err = crdt.Restore(snapshot, d.heads(), d.card.Device, d)
-	d.must(err)
-	if d.must(d.Unlock(d.key)); !bytes.Equal(dump, d.Dump()) {
+	must.Succeed(d.t, err)
+	if must.Succeed(d.t, d.Unlock(d.key)); !bytes.Equal(dump, d.Dump()) {
 		d.t.Fatal("the state has changed with a restore")
 	}
 }
@@ -170,7 +164,7 @@ func TestPrivateConverges(t *testing.T) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			rng, team := rand.New(rand.NewPCG(seed, 0)), newTeam(t, 6)
 			for _, d := range team[1:3] {
-				d.must(team[0].amend(crdt.Amendment{Grants: []commit.Grant{{Card: d.card, Role: commit.Manage}}}))
+				must.Succeed(d.t, team[0].amend(crdt.Amendment{Grants: []commit.Grant{{Card: d.card, Role: commit.Manage}}}))
 				d.pull(team[0])
 			}
 			for range 120 {
@@ -194,13 +188,13 @@ func TestPrivateConverges(t *testing.T) {
 func checkAlike(t *testing.T, team []*device) {
 	owner := team[0]
 	want, err := owner.Snapshot()
-	owner.must(err)
+	must.Succeed(owner.t, err)
 	for i, d := range team {
 		if owner.Role(d.card.Device) == commit.None {
 			continue
 		}
 		got, err := d.Snapshot()
-		if d.must(err); d.text() != owner.text() || !bytes.Equal(got, want) {
+		if must.Succeed(d.t, err); d.text() != owner.text() || !bytes.Equal(got, want) {
 			t.Errorf("device %d has %q with %d locked, the owner %q with %d", i, d.text(), d.Locked(), owner.text(), owner.Locked())
 		}
 	}
@@ -209,21 +203,21 @@ func checkAlike(t *testing.T, team []*device) {
 		ids = append(ids, h.ID)
 	}
 	replayed, err := owner.At(ids...)
-	if owner.must(err); !bytes.Equal(replayed.Dump(), owner.Dump()) {
+	if must.Succeed(owner.t, err); !bytes.Equal(replayed.Dump(), owner.Dump()) {
 		t.Error("a replay differs")
 	}
 	for _, err := range owner.Log() {
-		owner.must(err)
+		must.Succeed(owner.t, err)
 	}
 }
 
 func TestRemovedMemberReadsNoMore(t *testing.T) {
 	team := newTeam(t, 4)
 	owner, member, keeper := team[0], team[1], team[2]
-	owner.must(owner.edit(func(tx *crdt.Tx) { tx.Text("text").Insert(0, "before") }))
-	owner.must(owner.amend(crdt.Amendment{Grants: []commit.Grant{{Card: member.card, Role: commit.Manage}, {Card: keeper.card, Role: commit.Read, Keeper: true}}}))
-	owner.must(owner.amend(crdt.Amendment{Remove: &crdt.Removal{Device: member.card.Device}}))
-	owner.must(owner.edit(func(tx *crdt.Tx) { tx.Text("text").Insert(6, " after") }))
+	must.Succeed(owner.t, owner.edit(func(tx *crdt.Tx) { tx.Text("text").Insert(0, "before") }))
+	must.Succeed(owner.t, owner.amend(crdt.Amendment{Grants: []commit.Grant{{Card: member.card, Role: commit.Manage}, {Card: keeper.card, Role: commit.Read, Keeper: true}}}))
+	must.Succeed(owner.t, owner.amend(crdt.Amendment{Remove: &crdt.Removal{Device: member.card.Device}}))
+	must.Succeed(owner.t, owner.edit(func(tx *crdt.Tx) { tx.Text("text").Insert(6, " after") }))
 	member.pull(owner)
 	keeper.pull(owner)
 	if member.text() != "before" || member.Locked() != 1 || keeper.text() != "" || keeper.Len() != owner.Len() {

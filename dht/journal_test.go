@@ -19,6 +19,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/dht"
 	"github.com/p2pnode/p2pnode/dht/keyspace"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 func hashes(t testing.TB, n int) []multihash.Multihash {
@@ -42,29 +43,23 @@ func TestJournalKeepsCount(t *testing.T) {
 	store := newStore()
 	j := dht.NewJournal(store)
 	h := hashes(t, 10)
-	must := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
-	must(j.Load(ctx))
-	must(j.Add(ctx, h...))
-	must(j.Add(ctx, append(h[:3:3], h[0])...)) // again, and one twice
+	must.Succeed(t, j.Load(ctx))
+	must.Succeed(t, j.Add(ctx, h...))
+	must.Succeed(t, j.Add(ctx, append(h[:3:3], h[0])...)) // again, and one twice
 	wantSizes(t, j, 0, 10)
-	must(j.Finish(ctx, h[:4]...))
+	must.Succeed(t, j.Finish(ctx, h[:4]...))
 	wantSizes(t, j, 4, 6)
-	must(j.Add(ctx, h[0])) // provided again
+	must.Succeed(t, j.Add(ctx, h[0])) // provided again
 	wantSizes(t, j, 4, 7)
-	must(j.Finish(ctx, h[0]))
+	must.Succeed(t, j.Finish(ctx, h[0]))
 	wantSizes(t, j, 4, 6)
-	must(j.Remove(ctx, h[0], h[9], h[9]))
+	must.Succeed(t, j.Remove(ctx, h[0], h[9], h[9]))
 	wantSizes(t, j, 3, 5)
-	must(j.Finish(ctx, h[9])) // removed while its record was on the way
+	must.Succeed(t, j.Finish(ctx, h[9])) // removed while its record was on the way
 	wantSizes(t, j, 3, 5)
 
 	again := dht.NewJournal(store)
-	must(again.Load(ctx))
+	must.Succeed(t, again.Load(ctx))
 	wantSizes(t, again, 3, 5)
 }
 

@@ -2,7 +2,6 @@ package dht_test
 
 import (
 	"encoding/binary"
-	"errors"
 	"net/netip"
 	"sync"
 	"testing/synctest"
@@ -21,6 +20,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/p2pnode/p2pnode/dht/keyspace"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/testground/fabric"
 )
 
@@ -38,29 +38,23 @@ func (s *standIn) info() peer.AddrInfo   { return peer.AddrInfo{ID: s.ID(), Addr
 func (l *lab) standIn(key crypto.PrivKey) *standIn { return l.standInAt(l.nextAddr(), key) }
 
 func (l *lab) standInAt(addr netip.Addr, key crypto.PrivKey) *standIn {
-	check := func(errs ...error) {
-		l.t.Helper()
-		if err := errors.Join(errs...); err != nil {
-			l.t.Fatal(err)
-		}
-	}
 	public := key.GetPublic()
 	id, err := peer.IDFromPublicKey(public)
-	check(err)
+	must.Succeed(l.t, err)
 	peers, err := pstoremem.NewPeerstore()
-	check(err)
-	check(peers.AddPrivKey(id, key), peers.AddPubKey(id, public))
+	must.Succeed(l.t, err)
+	must.Succeed(l.t, peers.AddPrivKey(id, key), peers.AddPubKey(id, public))
 	bus := eventbus.NewBus()
 	net, err := libp2pswarm.NewSwarm(id, peers, bus)
-	check(err)
-	check(net.AddTransport(l.fabric.NIC(addr, fabric.Line{}).NewTransport(id, key, &network.NullResourceManager{})))
-	check(net.Listen(ma.StringCast(l.fabric.Listen(netip.AddrPortFrom(addr, 4001)))))
+	must.Succeed(l.t, err)
+	must.Succeed(l.t, net.AddTransport(l.fabric.NIC(addr, fabric.Line{}).NewTransport(id, key, &network.NullResourceManager{})))
+	must.Succeed(l.t, net.Listen(ma.StringCast(l.fabric.Listen(netip.AddrPortFrom(addr, 4001)))))
 	s := &standIn{Host: blankhost.NewBlankHost(net, blankhost.WithEventBus(bus))}
 	ids, err := identify.NewIDService(s, identify.DisableSignedPeerRecord())
-	check(err)
+	must.Succeed(l.t, err)
 	ids.Start()
 	synctest.Wait() // until it listens for new protocols
-	s.stop = sync.OnceFunc(func() { check(ids.Close(), net.Close(), peers.Close()) })
+	s.stop = sync.OnceFunc(func() { must.Succeed(l.t, ids.Close(), net.Close(), peers.Close()) })
 	l.light = append(l.light, s)
 	return s
 }

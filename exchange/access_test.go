@@ -20,6 +20,7 @@ import (
 	"github.com/p2pnode/p2pnode/exchange"
 	"github.com/p2pnode/p2pnode/exchange/frame"
 	"github.com/p2pnode/p2pnode/exchange/wire"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 // guarded is a node that serves and asks only the peers that it has permitted.
@@ -111,7 +112,7 @@ func TestRestrictedFetchIsSilent(t *testing.T) {
 				}
 			})
 		}
-		must(w.t, g.download(w.ctx, root))
+		must.Succeed(w.t, g.download(w.ctx, root))
 		if lines, _ := plain.take(); len(lines) > 0 {
 			w.t.Errorf("the bitswap stranger heard %q", lines)
 		}
@@ -129,7 +130,7 @@ func TestLatePermission(t *testing.T) {
 			time.AfterFunc(delays[0], func() { seed.permit(g, true) })
 			time.AfterFunc(delays[1], func() { g.permit(seed, true) })
 			began := time.Now()
-			must(w.t, g.download(w.ctx, root))
+			must.Succeed(w.t, g.download(w.ctx, root))
 			if took, limit := time.Since(began), 2*time.Second+linkTime(4<<20, 10*mbit); took > limit {
 				w.t.Errorf("took %v, limit %v", took, limit)
 			}
@@ -162,7 +163,7 @@ func TestLostPermission(t *testing.T) {
 			synctest.Wait() // the other wants fail in the same instant, and would end the next fetch's prefetches too
 			a.permit(b, true)
 			began = time.Now()
-			must(w.t, g.download(w.ctx, root))
+			must.Succeed(w.t, g.download(w.ctx, root))
 			if took := time.Since(began); took > 5*time.Second {
 				w.t.Errorf("the rest took %v", took)
 			}
@@ -193,7 +194,7 @@ func TestWithdrawalNamesNothing(t *testing.T) {
 		former.mu.Lock()
 		former.raw = nil
 		former.mu.Unlock()
-		must(w.t, <-done)
+		must.Succeed(w.t, <-done)
 		if former.names(cids...) {
 			w.t.Error("a CID was named after the withdrawal")
 		}

@@ -22,6 +22,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/blockstore"
 	"github.com/p2pnode/p2pnode/exchange"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 // shutOnce lets no dial through but from the second on.
@@ -129,7 +130,7 @@ func TestDialAgainAfterAnOutage(t *testing.T) {
 		cids := fill(w.t, store, 1, 1000)
 		seed, h := w.seed(mbit, mbit, store), &refusedOnce{Host: w.host(mbit, mbit)}
 		connect(w.t, h.Host, seed)
-		must(w.t, h.Network().ClosePeer(seed.ID()))
+		must.Succeed(w.t, h.Network().ClosePeer(seed.ID()))
 		x := w.run(h, exchange.Options{Finder: finder{{ID: seed.ID(), Addrs: seed.Addrs()}}})
 		getAll(w.ctx, w.t, x.Session(w.ctx), cids)
 	})

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/p2pnode/p2pnode/exchange"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 // TestBitswapFillsLinkWithSmallBlocks: several blocks share a message, and the next must be on its way meanwhile.
@@ -18,7 +19,7 @@ func TestBitswapFillsLinkWithSmallBlocks(t *testing.T) {
 			g.permit(seed, true)
 			root := file(w.t, seed.store, 1, size, blockSize)
 			began := time.Now()
-			must(w.t, g.download(w.ctx, root))
+			must.Succeed(w.t, g.download(w.ctx, root))
 			took, link := time.Since(began), linkTime(size, 10*mbit)
 			w.t.Logf("blocks of %d bytes: %.2f times the link's time", blockSize, float64(took)/float64(link))
 			if took > link*115/100 {

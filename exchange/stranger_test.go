@@ -19,6 +19,7 @@ import (
 	"github.com/p2pnode/p2pnode/exchange"
 	"github.com/p2pnode/p2pnode/exchange/frame"
 	"github.com/p2pnode/p2pnode/exchange/wire"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/unixfs/build"
 )
 
@@ -100,25 +101,18 @@ func (o *observer) names(cids ...cid.Cid) bool {
 func (o *observer) stream(id protocol.ID) network.Stream {
 	if o.streams[id] == nil {
 		s, err := o.host.NewStream(o.w.ctx, o.to, id)
-		must(o.w.t, err)
+		must.Succeed(o.w.t, err)
 		o.streams[id] = s
 	}
 	return o.streams[id]
 }
 
 func (o *observer) send(id protocol.ID, m *wire.Message) {
-	must(o.w.t, wire.NewWriter(o.stream(id), string(id)).Write(m))
+	must.Succeed(o.w.t, wire.NewWriter(o.stream(id), string(id)).Write(m))
 }
 
 func (o *observer) say(f ...frame.Frame) {
-	must(o.w.t, frame.NewWriter(o.stream(frame.Protocol)).Write(f...))
-}
-
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Succeed(o.w.t, frame.NewWriter(o.stream(frame.Protocol)).Write(f...))
 }
 
 // tree returns the blocks of a DAG with a root, two inner nodes and six leaves, breadth first.
@@ -129,10 +123,10 @@ func tree(w *world, p build.Profile) (blocks []block.Block) {
 	}
 	p.ChunkSize, p.LinksMax = 2000, 3
 	l, err := build.File(w.ctx, store, bytes.NewReader(data), build.Options{Profile: p})
-	must(w.t, err)
+	must.Succeed(w.t, err)
 	for todo := []cid.Cid{l.Cid}; len(todo) > 0; todo = todo[1:] {
 		b, err := store.Get(w.ctx, todo[0])
-		must(w.t, err)
+		must.Succeed(w.t, err)
 		blocks, todo = append(blocks, b), append(todo, leavesOf(w.t, store, todo[0])...)
 	}
 	if len(blocks) != 9 {
@@ -159,7 +153,7 @@ func (q interrogation) run(t *testing.T, present bool) (transcript []string) {
 			if slices.Contains(q.secret, i) {
 				secret = append(secret, b.Cid())
 			} else {
-				must(t, store.Put(w.ctx, b))
+				must.Succeed(t, store.Put(w.ctx, b))
 			}
 		}
 		o := exchange.Options{Store: store, Links: linksOf, Copier: &copier{Store: store}}
@@ -169,7 +163,7 @@ func (q interrogation) run(t *testing.T, present bool) (transcript []string) {
 		x := w.run(h, o)
 		gain := func() {
 			if present {
-				must(t, store.Put(w.ctx, blocks...))
+				must.Succeed(t, store.Put(w.ctx, blocks...))
 				x.Announce(secret...)
 			}
 		}
@@ -243,7 +237,7 @@ func TestForbiddenIsAbsent(t *testing.T) {
 func TestNoInvitationForHiddenLeaves(t *testing.T) {
 	inWorld(t, 20*time.Millisecond, func(w *world) {
 		blocks, store, h := tree(w, build.V1_2025), blockstore.NewMem(), w.host(100*mbit, 100*mbit)
-		must(t, store.Put(w.ctx, blocks...))
+		must.Succeed(t, store.Put(w.ctx, blocks...))
 		w.run(h, exchange.Options{Store: store, Links: linksOf, MayServe: func(_ peer.ID, c cid.Cid) bool { return c != blocks[8].Cid() }})
 		stranger, shown := observe(w, h, frame.Protocol), []frame.Range{{First: 0, Count: 5}}
 		stranger.say(frame.Open{Channel: 1, Root: blocks[0].Cid()})

@@ -11,6 +11,7 @@ import (
 	ipld "github.com/ipfs/go-ipld-format"
 
 	"github.com/p2pnode/p2pnode/gateway"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 // BenchmarkSmallFile gets a file of 10 KB over one connection that is kept:
@@ -40,7 +41,7 @@ func BenchmarkSmallFile(b *testing.B) {
 			}
 			s := newSite(b, always(missing("no peers")), d.memory(), gateway.Options{})
 			conn, err := net.Dial("tcp", s.server.Listener.Addr().String())
-			d.must(err)
+			must.Succeed(d.t, err)
 			defer conn.Close()
 			r := bufio.NewReader(conn)
 			b.SetBytes(10 << 10)
@@ -48,7 +49,7 @@ func BenchmarkSmallFile(b *testing.B) {
 			for b.Loop() {
 				fmt.Fprintf(conn, "GET /ipfs/%s HTTP/1.1\r\nHost: 127.0.0.1\r\n%s\r\n", path, tt.header)
 				res, err := http.ReadResponse(r, nil)
-				d.must(err)
+				must.Succeed(d.t, err)
 				if n, err := io.Copy(io.Discard, res.Body); n != 10<<10 || err != nil {
 					b.Fatalf("%d bytes, error %v", n, err)
 				}

@@ -12,6 +12,7 @@ import (
 	ipld "github.com/ipfs/go-ipld-format"
 
 	"github.com/p2pnode/p2pnode/gateway"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 // For the DAGs that boxo can export, the CARs are boxo's, byte for byte.
@@ -24,19 +25,19 @@ func TestCARsEqualBoxos(t *testing.T) {
 	}
 	root := d.directory(map[string]ipld.Node{"plain": d.directory(entries), "sharded": d.shards(entries), "empty": d.directory(nil)})
 	oracle, err := boxo.NewBlocksBackend(blockservice.New(d.store, nil))
-	d.must(err)
+	must.Succeed(d.t, err)
 	s := newSite(t, always(missing("no peers")), d.memory(), gateway.Options{})
 	for _, rest := range []string{"", "/empty", "/plain", "/plain/twins", "/sharded", "/sharded/old", "/sharded/f7", "/sharded/none"} {
 		p, err := path.NewPath("/ipfs/" + root.Cid().String() + rest)
-		d.must(err)
+		must.Succeed(d.t, err)
 		fixed, err := path.NewImmutablePath(p)
-		d.must(err)
+		must.Succeed(d.t, err)
 		for _, scope := range []boxo.DagScope{boxo.DagScopeAll, boxo.DagScopeEntity, boxo.DagScopeBlock} {
 			for _, dups := range []boxo.DuplicateBlocksPolicy{boxo.DuplicateBlocksExcluded, boxo.DuplicateBlocksIncluded} {
 				_, car, err := oracle.GetCAR(t.Context(), fixed, boxo.CarParams{Scope: scope, Duplicates: dups})
-				d.must(err)
+				must.Succeed(d.t, err)
 				want, err := io.ReadAll(car)
-				d.must(err)
+				must.Succeed(d.t, err)
 				s.get(fmt.Sprintf("%s?format=car&dag-scope=%s&car-dups=%s", p, scope, dups)).want(t, 200).wantBody(t, want)
 			}
 		}

@@ -9,6 +9,7 @@ import (
 	ipld "github.com/ipfs/go-ipld-format"
 
 	"github.com/p2pnode/p2pnode/gateway"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 // cborMap adds a map in which one key, given as CBOR, has a link or a list of links.
@@ -25,7 +26,7 @@ func (d *dag) cborMap(key string, links ...cid.Cid) cid.Cid {
 
 func (d *dag) bytesOf(c cid.Cid) []byte {
 	b, err := d.store.Get(d.t.Context(), c)
-	d.must(err)
+	must.Succeed(d.t, err)
 	return b.RawData()
 }
 

@@ -18,18 +18,19 @@ import (
 
 	"github.com/p2pnode/p2pnode/gateway"
 	"github.com/p2pnode/p2pnode/internal/testbed"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 // node makes a node of UnixFS data and links that need not fit it.
 func (d *dag) node(unixfs []byte, links ...*ipld.Link) ipld.Node {
 	d.t.Helper()
 	n := &merkledag.ProtoNode{}
-	d.must(n.SetCidBuilder(merkledag.V1CidPrefix()))
+	must.Succeed(d.t, n.SetCidBuilder(merkledag.V1CidPrefix()))
 	for _, l := range links {
-		d.must(n.AddRawLink(l.Name, l))
+		must.Succeed(d.t, n.AddRawLink(l.Name, l))
 	}
 	n.SetData(unixfs)
-	d.must(d.Add(context.Background(), n))
+	must.Succeed(d.t, d.Add(context.Background(), n))
 	return n
 }
 
@@ -39,7 +40,7 @@ func (d *dag) chain(n ipld.Node, size uint64, levels int) ipld.Node {
 	u := ft.NewFSNode(ft.TFile)
 	u.AddBlockSize(size)
 	data, err := u.GetBytes()
-	d.must(err)
+	must.Succeed(d.t, err)
 	for range levels {
 		n = d.node(data, &ipld.Link{Cid: n.Cid(), Size: 100})
 	}
@@ -60,7 +61,7 @@ func TestDeepFile(t *testing.T) {
 	u.AddBlockSize(2)
 	u.AddBlockSize(1)
 	unixfs, err := u.GetBytes()
-	d.must(err)
+	must.Succeed(d.t, err)
 	wide = d.node(unixfs, &ipld.Link{Cid: wide.Cid()}, &ipld.Link{Cid: deep.Cid()})
 	dir := d.directory(map[string]ipld.Node{"f": deep, "f.bin": deep})
 	most := d.chain(leaf, 1, 64)
@@ -120,7 +121,7 @@ func TestLargeNodes(t *testing.T) {
 			u.AddBlockSize(0)
 		}
 		data, err := u.GetBytes()
-		d.must(err)
+		must.Succeed(d.t, err)
 		n = d.node(data, links...)
 	}
 	s := newSite(t, always(missing("no peers")), d.memory(), gateway.Options{})
@@ -170,7 +171,7 @@ func TestShardBombs(t *testing.T) {
 			links = append(links, &ipld.Link{Name: prefix(slot), Cid: to.Cid()})
 		}
 		data, err := ft.HAMTShardData(bytes.TrimLeft(field, "\x00"), 256, 0x22)
-		d.must(err)
+		must.Succeed(d.t, err)
 		return d.node(data, links...)
 	}
 	inner := func(slot int) string { return fmt.Sprintf("%02X", slot) }

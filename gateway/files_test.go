@@ -7,6 +7,7 @@ import (
 	ipld "github.com/ipfs/go-ipld-format"
 
 	"github.com/p2pnode/p2pnode/gateway"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 // TestShortFileInArchive: an archive with a file that ends before the size that
@@ -17,7 +18,7 @@ func TestShortFileInArchive(t *testing.T) {
 	u := ft.NewFSNode(ft.TFile)
 	u.AddBlockSize(100)
 	data, err := u.GetBytes()
-	d.must(err)
+	must.Succeed(d.t, err)
 	short := d.node(data, &ipld.Link{Cid: leaf.Cid()})
 	dir := d.directory(map[string]ipld.Node{"a": leaf, "b": short, "c": leaf})
 	s := newSite(t, always(missing("no peers")), d.memory(), gateway.Options{})

@@ -27,6 +27,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/gateway"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 // memory is a getter of blocks that a test can take away.
@@ -102,21 +103,14 @@ func newDAG(t testing.TB) *dag {
 	return &dag{t: t, store: bs, DAGService: merkledag.NewDAGService(blockservice.New(bs, nil))}
 }
 
-func (d *dag) must(err error) {
-	d.t.Helper()
-	if err != nil {
-		d.t.Fatal(err)
-	}
-}
-
 // file chunks data and returns the root.
 func (d *dag) file(data []byte, chunkSize int64, raw bool) ipld.Node {
 	d.t.Helper()
 	p := helpers.DagBuilderParams{Dagserv: d, Maxlinks: 4, RawLeaves: raw, CidBuilder: merkledag.V1CidPrefix()}
 	b, err := p.New(chunk.NewSizeSplitter(bytes.NewReader(data), chunkSize))
-	d.must(err)
+	must.Succeed(d.t, err)
 	n, err := balanced.Layout(b)
-	d.must(err)
+	must.Succeed(d.t, err)
 	return n
 }
 
@@ -125,22 +119,22 @@ func (d *dag) directory(entries map[string]ipld.Node) ipld.Node {
 	n := ft.EmptyDirNode()
 	n.SetCidBuilder(merkledag.V1CidPrefix())
 	for name, e := range entries {
-		d.must(n.AddNodeLink(name, e))
+		must.Succeed(d.t, n.AddNodeLink(name, e))
 	}
-	d.must(d.Add(context.Background(), n))
+	must.Succeed(d.t, d.Add(context.Background(), n))
 	return n
 }
 
 func (d *dag) shards(entries map[string]ipld.Node) ipld.Node {
 	d.t.Helper()
 	dir, err := uio.NewHAMTDirectory(d, 0, uio.WithMaxHAMTFanout(8), uio.WithCidBuilder(merkledag.V1CidPrefix()))
-	d.must(err)
+	must.Succeed(d.t, err)
 	for name, e := range entries {
-		d.must(dir.AddChild(context.Background(), name, e))
+		must.Succeed(d.t, dir.AddChild(context.Background(), name, e))
 	}
 	n, err := dir.GetNode()
-	d.must(err)
-	d.must(d.Add(context.Background(), n))
+	must.Succeed(d.t, err)
+	must.Succeed(d.t, d.Add(context.Background(), n))
 	return n
 }
 
@@ -149,15 +143,15 @@ func (d *dag) repeat(part ipld.Node, size uint64, times int) ipld.Node {
 	d.t.Helper()
 	u := ft.NewFSNode(ft.TFile)
 	n := &merkledag.ProtoNode{}
-	d.must(n.SetCidBuilder(merkledag.V1CidPrefix()))
+	must.Succeed(d.t, n.SetCidBuilder(merkledag.V1CidPrefix()))
 	for range times {
 		u.AddBlockSize(size)
-		d.must(n.AddNodeLink("", part))
+		must.Succeed(d.t, n.AddNodeLink("", part))
 	}
 	data, err := u.GetBytes()
-	d.must(err)
+	must.Succeed(d.t, err)
 	n.SetData(data)
-	d.must(d.Add(context.Background(), n))
+	must.Succeed(d.t, d.Add(context.Background(), n))
 	return n
 }
 
@@ -165,8 +159,8 @@ func (d *dag) repeat(part ipld.Node, size uint64, times int) ipld.Node {
 func (d *dag) block(data []byte, codec uint64) cid.Cid {
 	d.t.Helper()
 	b, err := block.New(data, block.Prefix{Codec: codec})
-	d.must(err)
-	d.must(d.store.Put(context.Background(), b))
+	must.Succeed(d.t, err)
+	must.Succeed(d.t, d.store.Put(context.Background(), b))
 	return b.Cid()
 }
 
@@ -175,12 +169,12 @@ func (d *dag) memory() *memory {
 	d.t.Helper()
 	m := &memory{blocks: map[string]block.Block{}}
 	keys, err := d.store.AllKeysChan(context.Background())
-	d.must(err)
+	must.Succeed(d.t, err)
 	for c := range keys {
 		b, err := d.store.Get(context.Background(), c)
-		d.must(err)
+		must.Succeed(d.t, err)
 		verified, err := block.Verify(c, b.RawData())
-		d.must(err)
+		must.Succeed(d.t, err)
 		m.blocks[string(c.Hash())] = verified
 	}
 	return m

@@ -14,6 +14,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/gateway"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 // FuzzRequest sends whatever path, query and headers, of which boxo and this
@@ -48,9 +49,9 @@ func FuzzRequest(f *testing.F) {
 		many["x"+string(rune('0'+i))] = text
 	}
 	js, err := d.Get(f.Context(), d.block([]byte(`{"a":{"b":[1,2]}}`), cid.DagJSON))
-	d.must(err)
+	must.Succeed(d.t, err)
 	bad, err := d.Get(f.Context(), d.block([]byte("\x0a\x02\x08\x63"), cid.DagProtobuf))
-	d.must(err)
+	must.Succeed(d.t, err)
 	root := d.directory(map[string]ipld.Node{
 		"a.txt": text, "big": d.file(noise(5000), 1000, false), "sub": d.directory(map[string]ipld.Node{"index.html": text}),
 		"many": d.shards(many), "json": js, "bad": bad, "_redirects": d.file([]byte("/old/* /a.txt?x=:splat 302\n"), 1000, true),
@@ -62,7 +63,7 @@ func FuzzRequest(f *testing.F) {
 		DNS: zone{"_dnslink.example.org.": {"dnslink=/ipfs/" + root.Cid().String()}}, Names: values{}, Sites: []string{"example.org"},
 		StreamBlocksMax: 1000, StreamSizeMax: 1 << 20, RetrievalTimeout: 10 * time.Second,
 	})
-	d.must(err)
+	must.Succeed(d.t, err)
 	names := strings.NewReplacer("ROOT", root.Cid().String(), "GONE", gone.Cid().String())
 	f.Fuzz(func(t *testing.T, path, query, ranges, host string) {
 		head := "GET " + names.Replace(path+"?"+query) + " HTTP/1.1\r\nHost: " + names.Replace(host) + "\r\nRange: " + ranges + "\r\n"

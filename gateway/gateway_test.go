@@ -13,6 +13,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/gateway"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -97,16 +98,16 @@ func TestQuickIsNotDifferent(t *testing.T) {
 		ipld.Node
 		SetCidBuilder(cid.Builder) error
 	})
-	d.must(v0.SetCidBuilder(cid.V0Builder{}))
-	d.must(d.Add(t.Context(), v0))
+	must.Succeed(d.t, v0.SetCidBuilder(cid.V0Builder{}))
+	must.Succeed(d.t, d.Add(t.Context(), v0))
 	hash, err := mh.Sum([]byte("long"), mh.SHA2_512, -1)
-	d.must(err)
+	must.Succeed(d.t, err)
 	long := cid.NewCidV1(cid.Raw, hash)
 	longBlock, err := block.Verify(long, []byte("long"))
-	d.must(err)
-	d.must(d.store.Put(t.Context(), longBlock))
+	must.Succeed(d.t, err)
+	must.Succeed(d.t, d.store.Put(t.Context(), longBlock))
 	base36, err := root.Cid().StringOfBase('k')
-	d.must(err)
+	must.Succeed(d.t, err)
 	s := newSite(t, always(missing("no peers")), d.memory(), gateway.Options{Hosts: []string{"example.com"}})
 	targets := []string{"", "/", "/sub", "/sub/", "/sub/deep.json", "/sub/none", "/sub/../empty", "//sub", "/sub/deep.json/", "/%6eoext"}
 	for name := range entries {

@@ -14,6 +14,7 @@ import (
 	ipld "github.com/ipfs/go-ipld-format"
 
 	"github.com/p2pnode/p2pnode/gateway"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
 
@@ -99,7 +100,7 @@ func TestLargeResponsesTakeFewWrites(t *testing.T) {
 	d, content := newDAG(t), noise(4<<20)
 	target := "/ipfs/" + d.file(content, 1<<20, true).Cid().String()
 	h, err := gateway.New(nil, d.memory(), gateway.Options{LocalhostInPlace: true})
-	d.must(err)
+	must.Succeed(d.t, err)
 
 	for _, c := range []struct{ query, ranges string }{{"", ""}, {"", "bytes=7-4000000"}, {"?format=car", ""}} {
 		r := httptest.NewRequest(http.MethodGet, "http://127.0.0.1"+target+c.query, nil)

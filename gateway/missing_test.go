@@ -14,6 +14,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/gateway"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 // TestFetch has nothing locally: a session is opened for the request, asked for
@@ -137,13 +138,13 @@ func leaves(d *dag, n ipld.Node) (first, last cid.Cid) {
 	for at := n; len(at.Links()) > 0; {
 		first = at.Links()[0].Cid
 		next, err := d.Get(context.Background(), first)
-		d.must(err)
+		must.Succeed(d.t, err)
 		at = next
 	}
 	for at := n; len(at.Links()) > 0; {
 		last = at.Links()[len(at.Links())-1].Cid
 		next, err := d.Get(context.Background(), last)
-		d.must(err)
+		must.Succeed(d.t, err)
 		at = next
 	}
 	return first, last

@@ -12,6 +12,8 @@ import (
 
 	pb "github.com/libp2p/go-libp2p-pubsub/pb"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 func TestLargeFramesAreReadOnlyWithAPlainTopic(t *testing.T) {
@@ -19,7 +21,7 @@ func TestLargeFramesAreReadOnlyWithAPlainTopic(t *testing.T) {
 	for large, want := range map[bool]error{false: errFrameSize, true: nil} {
 		r, joined := bufio.NewReader(iotest.OneByteReader(bytes.NewReader(frames))), new(atomic.Bool)
 		joined.Store(large)
-		got := must(readFrame(r, joined))
+		got := must.Get(readFrame(r, joined))
 		if _, err := readFrame(r, joined); !errors.Is(err, want) || len(got) <= frameSizeMax {
 			t.Errorf("large %v: read %d bytes, error %v", large, len(got), err)
 		}
@@ -54,14 +56,14 @@ func FuzzAnnounced(f *testing.F) {
 	for i := range 2 * announcedMax {
 		many.Subscriptions = append(many.Subscriptions, &pb.RPC_SubOpts{Subscribe: new(true), Topicid: new(fmt.Sprint(i))})
 	}
-	f.Add(must(proto.Marshal(&many)))
+	f.Add(must.Get(proto.Marshal(&many)))
 	f.Add([]byte{0x0a, 0x7f})
 	f.Fuzz(func(t *testing.T, body []byte) {
 		first, again := announced{}, announced{}
 		first.note(frameOf(body))
 		r := bufio.NewReader(bytes.NewReader(first.frames()))
 		for range first {
-			again.note(must(readFrame(r, new(atomic.Bool))))
+			again.note(must.Get(readFrame(r, new(atomic.Bool))))
 		}
 		if len(first) > announcedMax || !bytes.Equal(first.frames(), again.frames()) {
 			t.Errorf("%d subscriptions, repeated as %d", len(first), len(again))

@@ -11,14 +11,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 
 	"github.com/p2pnode/p2pnode/internal/base/notify"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
-
-func must[T any](v T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return v
-}
 
 // subscriber is in the plain topic "news".
 type subscriber struct {
@@ -27,15 +21,15 @@ type subscriber struct {
 }
 
 func ownSubscriber(g *Gossip) subscriber {
-	topic := must(g.JoinPlain("news"))
-	s := must(topic.Subscribe())
+	topic := must.Get(g.JoinPlain("news"))
+	s := must.Get(topic.Subscribe())
 	return subscriber{topic.Publish, func(ctx context.Context) error { _, err := s.Next(ctx); return err }}
 }
 
 // stockSubscriber runs the library without repairs, as Kubo and earlier releases do.
 func stockSubscriber(ps *pubsub.PubSub) subscriber {
-	topic := must(ps.Join("news"))
-	s := must(topic.Subscribe())
+	topic := must.Get(ps.Join("news"))
+	s := must.Get(topic.Subscribe())
 	return subscriber{
 		func(ctx context.Context, data []byte) error { return topic.Publish(ctx, data) },
 		func(ctx context.Context) error { _, err := s.Next(ctx); return err },
@@ -75,7 +69,7 @@ func TestBrokenStreamsAreRepaired(t *testing.T) {
 				pairOf(t, func(t *testing.T, a, b *Gossip) {
 					both := []subscriber{ownSubscriber(a), {}}
 					if stock {
-						both[1] = stockSubscriber(must(pubsub.NewGossipSub(t.Context(), b.host)))
+						both[1] = stockSubscriber(must.Get(pubsub.NewGossipSub(t.Context(), b.host)))
 					} else {
 						both[1] = ownSubscriber(b)
 					}
@@ -85,7 +79,7 @@ func TestBrokenStreamsAreRepaired(t *testing.T) {
 						if err := allHear(t.Context(), both...); err != nil {
 							t.Fatalf("after %d resets: %v", n, err)
 						}
-						if peers := must(a.PlainPeers(t.Context(), "news")); len(peers) != 1 {
+						if peers := must.Get(a.PlainPeers(t.Context(), "news")); len(peers) != 1 {
 							t.Fatalf("after %d resets: subscribers %v", n, peers)
 						}
 						resetStreams(a, broken...)
@@ -100,7 +94,7 @@ func TestBrokenStreamsAreRepaired(t *testing.T) {
 func TestALeftTopicStaysLeft(t *testing.T) {
 	for _, broken := range []network.Direction{network.DirInbound, network.DirOutbound} {
 		pairOf(t, func(t *testing.T, a, b *Gossip) {
-			here, there := must(a.JoinPlain("news")), must(b.JoinPlain("news"))
+			here, there := must.Get(a.JoinPlain("news")), must.Get(b.JoinPlain("news"))
 			listen(t, there)
 			dial(t, a.host, b.host)
 			time.Sleep(time.Second)
@@ -108,7 +102,7 @@ func TestALeftTopicStaysLeft(t *testing.T) {
 			for range 2 {
 				resetStreams(a, broken)
 				time.Sleep(8 * time.Second)
-				if peers := append(here.Peers(), must(a.PlainPeers(t.Context(), "news"))...); len(peers) > 0 {
+				if peers := append(here.Peers(), must.Get(a.PlainPeers(t.Context(), "news"))...); len(peers) > 0 {
 					t.Errorf("%v: subscribers %v", broken, peers)
 				}
 			}
@@ -136,7 +130,7 @@ func TestOwnMessagesFromBeforeARestartCostNobody(t *testing.T) {
 		listen(t, there)
 		dial(t, a.host, b.host)
 		for run := range 3 {
-			g := must(New(a.host, Options{}))
+			g := must.Get(New(a.host, Options{}))
 			ctx, stop := context.WithCancel(t.Context())
 			go g.Run(ctx)
 			here := enter(t, g)
@@ -160,15 +154,15 @@ func TestARestartInManyTopicsCostsNoScore(t *testing.T) {
 	pairOf(t, func(t *testing.T, a, b *Gossip) {
 		const topics = 30
 		for i := range topics {
-			listen(t, must(a.JoinPlain(fmt.Sprint(i))))
+			listen(t, must.Get(a.JoinPlain(fmt.Sprint(i))))
 		}
 		here := ownSubscriber(a)
 		dial(t, a.host, b.host)
 		for run := range 3 {
 			ctx, stop := context.WithCancel(t.Context())
-			ps := must(pubsub.NewGossipSub(ctx, b.host))
+			ps := must.Get(pubsub.NewGossipSub(ctx, b.host))
 			for i := range topics {
-				time.AfterFunc(7*time.Second, must(must(ps.Join(fmt.Sprint(i))).Subscribe()).Cancel)
+				time.AfterFunc(7*time.Second, must.Get(must.Get(ps.Join(fmt.Sprint(i))).Subscribe()).Cancel)
 			}
 			there := stockSubscriber(ps)
 			time.Sleep(6 * time.Second)

@@ -15,6 +15,7 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/blockstore/disk"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/kubo"
 	"github.com/p2pnode/p2pnode/kubo/internal/mfs"
 	"github.com/p2pnode/p2pnode/node"
@@ -46,19 +47,12 @@ type move struct {
 func newMove(t *testing.T) *move {
 	home := t.TempDir()
 	m := &move{t: t, kubo: filepath.Join(home, "kubo"), progress: func(kubo.Progress) {}}
-	m.must(os.CopyFS(home, os.DirFS("testdata")))
+	must.Succeed(m.t, os.CopyFS(home, os.DirFS("testdata")))
 	var err error
 	m.node, err = node.Open(t.Context(), node.Options{Offline: true})
-	m.must(err)
+	must.Succeed(m.t, err)
 	t.Cleanup(func() { m.node.Close() })
 	return m
-}
-
-func (m *move) must(err error) {
-	m.t.Helper()
-	if err != nil {
-		m.t.Fatal(err)
-	}
 }
 
 func (m *move) try(ctx context.Context, scope kubo.Scope) (kubo.Result, error) {
@@ -80,7 +74,7 @@ func (m *move) try(ctx context.Context, scope kubo.Scope) (kubo.Result, error) {
 func (m *move) run(scope kubo.Scope, problems ...string) kubo.Result {
 	m.t.Helper()
 	r, err := m.try(m.t.Context(), scope)
-	m.must(err)
+	must.Succeed(m.t, err)
 	slices.Sort(m.problems)
 	if !slices.EqualFunc(m.problems, problems, strings.HasPrefix) || r.Problems != len(problems) {
 		m.t.Fatalf("the problems are\n%s\nwant %q", strings.Join(m.problems, "\n"), problems)
@@ -91,7 +85,7 @@ func (m *move) run(scope kubo.Scope, problems ...string) kubo.Result {
 func (m *move) pins() map[string]string {
 	pins := make(map[string]string)
 	for p, err := range m.node.Pins(m.t.Context()) {
-		m.must(err)
+		must.Succeed(m.t, err)
 		if pins[p.Cid.String()] = p.Name; p.Direct {
 			pins[p.Cid.String()] += " only"
 		}
@@ -117,7 +111,7 @@ func (m *move) fileOf(c string) string {
 }
 
 func (m *move) write(name, text string) {
-	m.must(os.WriteFile(filepath.Join(m.kubo, name), []byte(text), 0o600))
+	must.Succeed(m.t, os.WriteFile(filepath.Join(m.kubo, name), []byte(text), 0o600))
 }
 
 func TestEverythingArrivesOnce(t *testing.T) {
@@ -131,7 +125,7 @@ func TestEverythingArrivesOnce(t *testing.T) {
 		t.Errorf("the second result is %+v with %+v", r, r.MFS)
 	}
 	_, err := m.node.GC(t.Context(), node.GCOptions{})
-	m.must(err)
+	must.Succeed(m.t, err)
 	if e, err := mfs.New(m.node).Stat(t.Context(), "/notes/today"); err != nil || e.Size != 5 {
 		t.Errorf("the file in MFS is %+v, %v", e, err)
 	}
@@ -158,27 +152,27 @@ func TestScopes(t *testing.T) {
 func TestPrepareCopiesNoBlockInPlace(t *testing.T) {
 	m := newMove(t)
 	path := filepath.Join(t.TempDir(), "index.html")
-	m.must(os.WriteFile(path, []byte("<p>hello\n"), 0o600))
+	must.Succeed(m.t, os.WriteFile(path, []byte("<p>hello\n"), 0o600))
 	file, err := os.Open(path)
-	m.must(err)
+	must.Succeed(m.t, err)
 	defer file.Close()
 	added, err := m.node.Add(t.Context(), file, node.AddOptions{InPlace: true, Profile: build.V0_2015})
-	m.must(err)
+	must.Succeed(m.t, err)
 	if added.Cid.String() != index {
 		t.Fatalf("the file is %s, which Kubo lacks", added.Cid)
 	}
 
 	from, err := kubo.OpenRepo(m.kubo)
-	m.must(err)
+	must.Succeed(m.t, err)
 	defer from.Close()
 	plan, err := from.Prepare(t.Context(), m.node, kubo.ImportOptions{Progress: m.progress, Problem: func(p kubo.Problem) { t.Error(p) }})
-	m.must(err)
+	must.Succeed(m.t, err)
 	if files, err := m.node.InPlace(t.Context(), added.Cid); err != nil || files.Files != 1 || files.Copied != 0 {
 		t.Errorf("after Prepare the file is %+v, %v; want it in place alone", files, err)
 	}
 
 	r, err := plan.Run(t.Context(), m.node)
-	m.must(err)
+	must.Succeed(m.t, err)
 	if files, err := m.node.InPlace(t.Context(), added.Cid); err != nil || files.Copied == 0 || r.Blocks != 20 {
 		t.Errorf("after %d blocks the file is %+v, %v; want 20 blocks and a copy", r.Blocks, files, err)
 	}
@@ -204,11 +198,11 @@ func TestAnInterruptedImportContinues(t *testing.T) {
 
 func TestDamageIsNamedAndNoPrivateBlockRepairsIt(t *testing.T) {
 	m := newMove(t)
-	m.must(errors.Join(os.WriteFile(m.fileOf(index), []byte("rot"), 0o600), os.Remove(filepath.Join(m.kubo, "..", "outside.txt"))))
+	must.Succeed(m.t, errors.Join(os.WriteFile(m.fileOf(index), []byte("rot"), 0o600), os.Remove(filepath.Join(m.kubo, "..", "outside.txt"))))
 	add := func(o node.AddOptions) {
 		o.Profile = build.V0_2015
 		_, err := m.node.Add(t.Context(), strings.NewReader("<p>hello\n"), o)
-		m.must(err)
+		must.Succeed(m.t, err)
 	}
 	add(node.AddOptions{Share: new(node.ShareOptions)})
 	m.run(kubo.AllBlocks, "block "+index+": "+m.fileOf(index), "block bafk", "block bafk",
@@ -226,7 +220,7 @@ func TestNothingOfTheNodeIsReplaced(t *testing.T) {
 	m := newMove(t)
 	files := mfs.New(m.node)
 	_, keyErr := m.node.GenerateKey(t.Context(), "blog", node.KeyOptions{})
-	m.must(errors.Join(keyErr, files.Mkdir(t.Context(), "/notes", false, nil)))
+	must.Succeed(m.t, errors.Join(keyErr, files.Mkdir(t.Context(), "/notes", false, nil)))
 	for range 2 {
 		if r := m.run(kubo.AllBlocks, "key blog"); r.MFS.Path != "/kubo-"+mfsRoot {
 			t.Errorf("MFS is at %s", r.MFS.Path)
@@ -248,18 +242,18 @@ func TestRefusals(t *testing.T) {
 		"in pebble": {func(m *move) { m.write("datastore_spec", `{"path":"pebbleds","type":"pebbleds"}`) }, kubo.ErrStore},
 		"running": {func(m *move) {
 			lock := flock.New(filepath.Join(m.kubo, "datastore", "LOCK"))
-			m.must(lock.Lock())
+			must.Succeed(m.t, lock.Lock())
 			m.t.Cleanup(func() { lock.Close() })
 		}, kubo.ErrRunning},
 		"too large": {func(m *move) {
 			m.node.Close()
 			var err error
 			m.node, err = node.Open(m.t.Context(), node.Options{Repo: filepath.Join(m.kubo, "..", "ours"), Offline: true, StorageMax: node.StorageMaxMin})
-			m.must(err)
+			must.Succeed(m.t, err)
 			for i := range 200 { // sparse files: the check reads none
 				c, _ := cid.MustParse(index).Prefix().Sum([]byte{byte(i)})
 				name := m.fileOf(c.String())
-				m.must(errors.Join(os.MkdirAll(filepath.Dir(name), 0o700), os.WriteFile(name, nil, 0o600), os.Truncate(name, 2<<20)))
+				must.Succeed(m.t, errors.Join(os.MkdirAll(filepath.Dir(name), 0o700), os.WriteFile(name, nil, 0o600), os.Truncate(name, 2<<20)))
 			}
 		}, disk.ErrLimit},
 	} {

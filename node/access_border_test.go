@@ -9,6 +9,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/internal/testbed"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
@@ -22,21 +23,21 @@ func TestPublicLinkNamesNothingPrivate(t *testing.T) {
 	text := shared(t, issuer, data, node.ShareOptions{})
 	blocks := family(t, issuer, parsed(t, text).Root)
 	_, err := receiver.OpenTicket(ctx, text)
-	succeed(t, err)
+	must.Succeed(t, err)
 	_, err = receiver.Session(ctx).Get(ctx, blocks[0])
-	succeed(t, err)
+	must.Succeed(t, err)
 	awaitStored(t, receiver, blocks[0])
 
 	a := linker.NewAdd(node.AddOptions{})
 	_, err = a.File(ctx, "bait", bytes.NewReader(data), 0, time.Time{})
-	succeed(t, err)
+	must.Succeed(t, err)
 	folder, err := a.Commit(ctx, nil)
-	succeed(t, err)
-	succeed(t, receiver.Connect(ctx, linker.Addrs()[0]))
+	must.Succeed(t, err)
+	must.Succeed(t, receiver.Connect(ctx, linker.Addrs()[0]))
 	_, err = receiver.Session(ctx).Get(ctx, folder.Cid)
-	succeed(t, err)
+	must.Succeed(t, err)
 	awaitStored(t, receiver, folder.Cid)
-	succeed(t, errors.Join(linker.Close(), issuer.Close()))
+	must.Succeed(t, errors.Join(linker.Close(), issuer.Close()))
 
 	watcher.expect("connect", receiver, true, folder.Cid)
 	if err := receiver.ExportCAR(ctx, unixfs.Path{Root: folder.Cid}, io.Discard); !errors.Is(err, block.ErrNotFound) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/blockstore"
 	"github.com/p2pnode/p2pnode/blockstore/disk"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
@@ -19,9 +20,9 @@ func TestPinRepairedByTicketStaysPublic(t *testing.T) {
 		store, data := blockstore.NewMem(), randomBytes(1, 2<<20)
 		issuer, n := online(t, node.Options{}), online(t, node.Options{Store: store})
 		root, err := n.Add(t.Context(), bytes.NewReader(data), node.AddOptions{})
-		succeed(t, err)
+		must.Succeed(t, err)
 		blocks := family(t, n, root.Cid)
-		succeed(t, store.Delete(t.Context(), blocks[lost]))
+		must.Succeed(t, store.Delete(t.Context(), blocks[lost]))
 		mustReceive(t, n, shared(t, issuer, data, node.ShareOptions{}), data)
 		newBystander(t).expect("repaired", n, true, blocks...)
 	}
@@ -35,13 +36,13 @@ func TestVerifyRepairsShareInPrivate(t *testing.T) {
 	text := shared(t, issuer, data, node.ShareOptions{})
 	mustReceive(t, receiver, text, data)
 	lost := family(t, issuer, parsed(t, text).Root)[1]
-	succeed(t, issuer.Close())
+	must.Succeed(t, issuer.Close())
 	store, err := disk.Open(o.Repo+"/blocks", disk.Options{})
-	succeed(t, err)
-	succeed(t, errors.Join(store.Delete(t.Context(), lost), store.Close()))
+	must.Succeed(t, err)
+	must.Succeed(t, errors.Join(store.Delete(t.Context(), lost), store.Close()))
 
 	issuer = online(t, o)
-	succeed(t, issuer.Connect(t.Context(), receiver.Addrs()[0]))
+	must.Succeed(t, issuer.Connect(t.Context(), receiver.Addrs()[0]))
 	watcher.expect("absent", issuer, false, parsed(t, text).Secret.Key())
 	if res, err := issuer.Verify(t.Context(), node.VerifyOptions{}); err != nil || res.Missing != 0 || !here(t, issuer, lost) {
 		t.Errorf("got %+v, %v", res, err)
@@ -60,14 +61,14 @@ func TestFetchFollowsItsTicket(t *testing.T) {
 	text := shared(t, issuer, randomBytes(1, 3<<20), node.ShareOptions{})
 	blocks := family(t, issuer, parsed(t, text).Root)
 	_, err := receiver.OpenTicket(ctx, text)
-	succeed(t, err)
+	must.Succeed(t, err)
 	s := receiver.Session(ctx)
 	_, err = s.Get(ctx, blocks[0])
-	succeed(t, errors.Join(err, issuer.Close()))
+	must.Succeed(t, errors.Join(err, issuer.Close()))
 	issuer = online(t, o)
-	succeed(t, issuer.Connect(ctx, receiver.Addrs()[0]))
+	must.Succeed(t, issuer.Connect(ctx, receiver.Addrs()[0]))
 	_, err = s.Get(ctx, blocks[1])
-	succeed(t, errors.Join(err, issuer.Unshare(ctx, blocks[0])))
+	must.Succeed(t, errors.Join(err, issuer.Unshare(ctx, blocks[0])))
 	if _, err = s.Get(ctx, blocks[2]); !errors.Is(err, node.ErrWithdrawn) {
 		t.Errorf("withdrawn: %v", err)
 	}
@@ -78,14 +79,14 @@ func TestWithdrawnContentCanBePublished(t *testing.T) {
 	t.Parallel()
 	ctx, stranger := t.Context(), newBystander(t)
 	n, other := online(t, node.Options{Repo: t.TempDir()}), online(t, node.Options{})
-	succeed(t, n.Connect(ctx, other.Addrs()[0]))
+	must.Succeed(t, n.Connect(ctx, other.Addrs()[0]))
 	for i, publisher := range []*node.Node{n, other} {
 		data := randomBytes(byte(i), 2<<20)
 		root := parsed(t, shared(t, n, data, node.ShareOptions{})).Root
-		succeed(t, n.Unshare(ctx, root))
+		must.Succeed(t, n.Unshare(ctx, root))
 		_, err := publisher.Add(ctx, bytes.NewReader(data), node.AddOptions{NoPin: true})
-		succeed(t, err)
-		succeed(t, n.ExportCAR(ctx, unixfs.Path{Root: root}, new(bytes.Buffer)))
+		must.Succeed(t, err)
+		must.Succeed(t, n.ExportCAR(ctx, unixfs.Path{Root: root}, new(bytes.Buffer)))
 		stranger.expect("published", awaitStored(t, n, root), true, root)
 	}
 }
@@ -99,10 +100,10 @@ func TestPinnedDownloadIsRepairedByTicket(t *testing.T) {
 	text := shared(t, issuer, data, node.ShareOptions{})
 	mustReceive(t, n, text, data)
 	root, err := n.Pin(t.Context(), unixfs.Path{Root: parsed(t, text).Root}, "", nil)
-	succeed(t, err)
+	must.Succeed(t, err)
 	blocks := family(t, n, root)
 	for _, lost := range blocks[:2] {
-		succeed(t, errors.Join(n.Close(), store.Delete(t.Context(), lost)))
+		must.Succeed(t, errors.Join(n.Close(), store.Delete(t.Context(), lost)))
 		n = online(t, o)
 		mustReceive(t, n, text, data)
 		stranger := newBystander(t)

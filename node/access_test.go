@@ -16,6 +16,7 @@ import (
 	"github.com/p2pnode/p2pnode/exchange"
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
 	"github.com/p2pnode/p2pnode/internal/testbed"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/unixfs"
 	"github.com/p2pnode/p2pnode/unixfs/codec"
@@ -41,13 +42,13 @@ func newBystander(t *testing.T) bystander {
 func (b bystander) gets(from *node.Node, c cid.Cid) bool {
 	b.t.Helper()
 	addr, err := peer.AddrInfoFromString(from.Addrs()[0])
-	succeed(b.t, err)
+	must.Succeed(b.t, err)
 	ctx, cancel := context.WithTimeout(b.t.Context(), time.Minute)
 	defer cancel()
 	for again := time.Tick(10 * time.Millisecond); ; <-again {
-		succeed(b.t, b.Connect(ctx, *addr))
+		must.Succeed(b.t, b.Connect(ctx, *addr))
 		if has, err := b.exchange.Ask(ctx, from.ID(), c); !errors.Is(err, exchange.ErrNotHeard) || ctx.Err() != nil {
-			succeed(b.t, err)
+			must.Succeed(b.t, err)
 			return has
 		}
 	}
@@ -63,17 +64,10 @@ func (b bystander) expect(when string, from *node.Node, want bool, blocks ...cid
 	}
 }
 
-func succeed(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 func parsed(t *testing.T, text string) ticket.Ticket {
 	t.Helper()
 	given, err := ticket.Parse(text)
-	succeed(t, err)
+	must.Succeed(t, err)
 	return given
 }
 
@@ -81,9 +75,9 @@ func parsed(t *testing.T, text string) ticket.Ticket {
 func family(t *testing.T, n *node.Node, root cid.Cid) []cid.Cid {
 	t.Helper()
 	b, err := n.Local().Get(t.Context(), root)
-	succeed(t, err)
+	must.Succeed(t, err)
 	links, err := codec.Links(b)
-	succeed(t, err)
+	must.Succeed(t, err)
 	all := []cid.Cid{root}
 	for _, l := range links {
 		all = append(all, l.Cid)
@@ -136,7 +130,7 @@ func TestStrangerGetsNoPrivateBlock(t *testing.T) {
 	text := shared(t, issuer, data, node.ShareOptions{})
 	blocks := family(t, issuer, parsed(t, text).Root)
 	public, err := issuer.Add(t.Context(), bytes.NewReader(randomBytes(2, 100)), node.AddOptions{})
-	succeed(t, err)
+	must.Succeed(t, err)
 	watcher.expect("not fetched", receiver, false, public.Cid)
 	mustReceive(t, receiver, text, data)
 	for _, c := range blocks {
@@ -151,11 +145,11 @@ func TestStrangerGetsNoPrivateBlock(t *testing.T) {
 	asker.expect("issuer", issuer, false, append(blocks, cid.NewCidV0(blocks[0].Hash()))...)
 	asker.expect("receiver", receiver, false, blocks...)
 
-	succeed(t, errors.Join(issuer.Close(), receiver.Close()))
+	must.Succeed(t, errors.Join(issuer.Close(), receiver.Close()))
 	receiver = online(t, o)
 	asker.expect("restarted", receiver, false, blocks...)
 	late := online(t, node.Options{})
-	succeed(t, late.Connect(t.Context(), receiver.Addrs()[0]))
+	must.Succeed(t, late.Connect(t.Context(), receiver.Addrs()[0]))
 	mustReceive(t, late, text, data)
 }
 
@@ -165,33 +159,33 @@ func TestPinOverridesTicket(t *testing.T) {
 	ctx, o, data, stranger := t.Context(), node.Options{Repo: t.TempDir()}, randomBytes(1, 2<<20), newBystander(t)
 	n := online(t, o)
 	root, err := n.Add(ctx, bytes.NewReader(data), node.AddOptions{})
-	succeed(t, err)
+	must.Succeed(t, err)
 	blocks := family(t, n, root.Cid)
 	shared(t, n, data, node.ShareOptions{})
 	stranger.expect("pinned, then shared", n, true, blocks...)
-	succeed(t, n.Close())
+	must.Succeed(t, n.Close())
 	n = online(t, o)
-	succeed(t, n.Provide(ctx, root.Cid))
+	must.Succeed(t, n.Provide(ctx, root.Cid))
 	stranger.expect("restarted", n, true, blocks...)
-	succeed(t, n.Unpin(ctx, root.Cid))
+	must.Succeed(t, n.Unpin(ctx, root.Cid))
 	stranger.expect("unpinned", n, false, blocks...)
 	other := online(t, node.Options{})
-	succeed(t, n.Connect(ctx, other.Addrs()[0]))
+	must.Succeed(t, n.Connect(ctx, other.Addrs()[0]))
 	for what, err := range map[string]error{"provide": n.Provide(ctx, root.Cid), "offer": n.Offer(ctx, other.ID(), root.Cid)} {
 		if !errors.Is(err, node.ErrPrivate) {
 			t.Errorf("%s: %v", what, err)
 		}
 	}
 	_, err = n.Add(ctx, bytes.NewReader(data), node.AddOptions{NoPin: true})
-	succeed(t, err)
+	must.Succeed(t, err)
 	stranger.expect("added without a pin", n, false, blocks...)
 	legacy := shared(t, n, data, node.ShareOptions{Legacy: true})
 	stranger.expect("legacy ticket", n, true, blocks...)
 	_, err = n.Withdraw(ctx, legacy)
-	succeed(t, err)
+	must.Succeed(t, err)
 	stranger.expect("legacy ticket withdrawn", n, false, blocks...)
 	_, err = n.Pin(ctx, unixfs.Path{Root: root.Cid}, "", nil)
-	succeed(t, err)
+	must.Succeed(t, err)
 	stranger.expect("pinned again", n, true, blocks...)
 }
 
@@ -203,18 +197,18 @@ func TestOrphansStayPrivate(t *testing.T) {
 	n := online(t, o)
 	a := n.NewAdd(node.AddOptions{Share: &node.ShareOptions{}})
 	first, err := a.File(ctx, "first", bytes.NewReader(randomBytes(1, 100)), 0, time.Time{})
-	succeed(t, err)
+	must.Succeed(t, err)
 	_, err = a.File(ctx, "second", bytes.NewReader(randomBytes(2, 12<<20)), 0, time.Time{})
-	succeed(t, err)
+	must.Succeed(t, err)
 	stranger.expect("being added", awaitStored(t, n, first.Cid), false, first.Cid)
 	a.Abort()
 	orphans := []cid.Cid{first.Cid}
 	for i, terms := range []node.ShareOptions{{}, {Legacy: true}} {
 		root := parsed(t, shared(t, n, randomBytes(byte(3+i), 2<<20), terms)).Root
 		orphans = append(orphans, family(t, n, root)...)
-		succeed(t, n.Unshare(ctx, root))
+		must.Succeed(t, n.Unshare(ctx, root))
 	}
-	succeed(t, n.Close())
+	must.Succeed(t, n.Close())
 	o.RebuildIndex = true
 	n = online(t, o)
 	for _, c := range orphans {
@@ -234,23 +228,23 @@ func TestWithdrawnTicketStaysDead(t *testing.T) {
 	wrong, right := shared(t, issuer, data, node.ShareOptions{}), shared(t, issuer, data, node.ShareOptions{})
 	mustReceive(t, early, wrong, data)
 	root, err := issuer.Withdraw(t.Context(), wrong)
-	succeed(t, err)
+	must.Succeed(t, err)
 	if list, err := issuer.Tickets(t.Context(), root); err != nil || len(list) != 1 || list[0].ID != parsed(t, right).Secret.ID() {
 		t.Errorf("left are %+v, %v", list, err)
 	}
 	shared(t, issuer, data, node.ShareOptions{})
-	succeed(t, late.Connect(t.Context(), early.Addrs()[0]))
+	must.Succeed(t, late.Connect(t.Context(), early.Addrs()[0]))
 	if _, err := receive(t, late, wrong); !errors.Is(err, node.ErrWithdrawn) || !errors.Is(err, block.ErrNotFound) {
 		t.Errorf("withdrawn: %v", err)
 	}
 	mustReceive(t, late, right, data)
 
-	succeed(t, issuer.Close())
+	must.Succeed(t, issuer.Close())
 	if _, err := early.OpenTicket(t.Context(), wrong); !errors.Is(err, node.ErrWithdrawn) {
 		t.Errorf("opened again: %v", err)
 	}
 	last := online(t, node.Options{})
-	succeed(t, last.Connect(t.Context(), early.Addrs()[0]))
+	must.Succeed(t, last.Connect(t.Context(), early.Addrs()[0]))
 	if _, err := receive(t, last, wrong); !errors.Is(err, block.ErrNotFound) {
 		t.Errorf("from a former receiver: %v", err)
 	}
@@ -263,7 +257,7 @@ func TestTicketExpiresAlone(t *testing.T) {
 	lasting := shared(t, issuer, data, node.ShareOptions{})
 	var brief string
 	_, err := issuer.Add(t.Context(), bytes.NewReader(data), node.AddOptions{Share: &node.ShareOptions{Expires: time.Now()}, Ticket: func(text string) { brief = text }})
-	succeed(t, err)
+	must.Succeed(t, err)
 	extended := parsed(t, brief)
 	extended.Expires = time.Time{}
 	if _, err := receive(t, receiver, extended.String()); !errors.Is(err, node.ErrWithdrawn) {
@@ -281,18 +275,18 @@ func TestProofGivesOnlyItsDAG(t *testing.T) {
 	given, other := shared(t, issuer, mine, node.ShareOptions{}), shared(t, issuer, theirs, node.ShareOptions{})
 	mustReceive(t, both, given, mine)
 	mustReceive(t, both, other, theirs)
-	succeed(t, one.Connect(t.Context(), both.Addrs()[0]))
+	must.Succeed(t, one.Connect(t.Context(), both.Addrs()[0]))
 	mustReceive(t, one, given, mine)
 	if _, err := one.OpenFile(t.Context(), unixfs.Path{Root: parsed(t, other).Root}); !errors.Is(err, block.ErrNotFound) {
 		t.Errorf("by its CID: %v", err)
 	}
 
 	// Nor does a ticket that merely names the root, even where it was opened.
-	succeed(t, issuer.Close())
+	must.Succeed(t, issuer.Close())
 	made := parsed(t, other)
 	made.Secret = ticket.Secret{1}
 	_, err := both.OpenTicket(t.Context(), made.String())
-	succeed(t, err)
+	must.Succeed(t, err)
 	if _, err := receive(t, one, made.String()); !errors.Is(err, block.ErrNotFound) {
 		t.Errorf("by another secret: %v", err)
 	}
@@ -307,33 +301,33 @@ func TestReceiverNamesNothing(t *testing.T) {
 	var blocks []cid.Cid
 	for i, name := range []string{"a/first", "b/second", "c/third"} {
 		l, err := a.File(ctx, name, bytes.NewReader(randomBytes(byte(i), 2<<20)), 0, time.Time{})
-		succeed(t, err)
+		must.Succeed(t, err)
 		blocks = append(blocks, l.Cid)
 	}
 	root, err := a.Commit(ctx, nil)
-	succeed(t, err)
+	must.Succeed(t, err)
 	blocks = append(append(blocks, family(t, issuer, blocks[1])...), family(t, issuer, root.Cid)...)
 	text, err := issuer.Ticket(ctx, root.Cid)
-	succeed(t, err)
+	must.Succeed(t, err)
 	o.Bootstrap = hub.Addrs()
 	n := online(t, o)
-	succeed(t, n.Connect(ctx, hub.Addrs()[0]))
+	must.Succeed(t, n.Connect(ctx, hub.Addrs()[0]))
 	_, err = n.OpenTicket(ctx, text)
-	succeed(t, err)
+	must.Succeed(t, err)
 	for _, err := range n.List(ctx, unixfs.Path{Root: root.Cid, Segments: []string{"a"}}) {
-		succeed(t, err)
+		must.Succeed(t, err)
 	}
 	read(t, ctx, n, blocks[0])
-	succeed(t, n.Close())
+	must.Succeed(t, n.Close())
 
 	n = online(t, o)
-	succeed(t, n.Connect(ctx, hub.Addrs()[0]))
+	must.Succeed(t, n.Connect(ctx, hub.Addrs()[0]))
 	for _, err := range n.List(ctx, unixfs.Path{Root: family(t, n, root.Cid)[3]}) { // never fetched, but linked
-		succeed(t, err)
+		must.Succeed(t, err)
 	}
 	_, err = fs.ReadFile(n.FSContext(ctx, root.Cid), "b/second")
-	succeed(t, err)
-	succeed(t, n.ExportCAR(ctx, unixfs.Path{Root: root.Cid}, io.Discard))
+	must.Succeed(t, err)
+	must.Succeed(t, n.ExportCAR(ctx, unixfs.Path{Root: root.Cid}, io.Discard))
 	for range n.FindProviders(ctx, blocks[1]) {
 	}
 	for _, c := range blocks {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
@@ -25,7 +26,7 @@ import (
 func TestBrokenReaderPinsNothing(t *testing.T) {
 	ctx, n, source := t.Context(), offline(t), offline(t)
 	var car bytes.Buffer
-	ok(0, source.ExportCAR(ctx, unixfs.Path{Root: addText(t, source, "text", node.AddOptions{})}, &car))
+	must.Do(source.ExportCAR(ctx, unixfs.Path{Root: addText(t, source, "text", node.AddOptions{})}, &car))
 	for _, cause := range []error{io.ErrUnexpectedEOF, fmt.Errorf("download: %w", io.EOF)} {
 		broken := func() io.Reader { return io.MultiReader(bytes.NewReader(car.Bytes()), iotest.ErrReader(cause)) }
 		if _, err := n.Add(ctx, broken(), node.AddOptions{}); err == nil {
@@ -60,7 +61,7 @@ func (s gatedStore) Put(ctx context.Context, blocks ...block.Block) error {
 // is cancelled after File has returned costs no block.
 func TestContextForEachFile(t *testing.T) {
 	store := gatedStore{blockstore.NewMem(), make(chan struct{})}
-	n := ok(node.Open(t.Context(), node.Options{Offline: true, Store: store}))
+	n := must.Get(node.Open(t.Context(), node.Options{Offline: true, Store: store}))
 	defer n.Close()
 	a := n.NewAdd(node.AddOptions{})
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
@@ -69,7 +70,7 @@ func TestContextForEachFile(t *testing.T) {
 		t.Errorf("stalled reader: %v", err)
 	}
 	ctx, cancel = context.WithCancel(t.Context())
-	ok(a.File(ctx, "large", bytes.NewReader(make([]byte, 9<<20)), 0, time.Time{})) // more than a batch
+	must.Get(a.File(ctx, "large", bytes.NewReader(make([]byte, 9<<20)), 0, time.Time{})) // more than a batch
 	cancel()
 	close(store.open)
 	root, err := a.Commit(t.Context(), nil)
@@ -85,7 +86,7 @@ func TestShareOptionsAreCopied(t *testing.T) {
 	n, o := offline(t), node.ShareOptions{Name: "private"}
 	a := n.NewAdd(node.AddOptions{Share: &o})
 	o = node.ShareOptions{Name: "next", Public: true}
-	ok(a.Commit(t.Context(), nil))
+	must.Get(a.Commit(t.Context(), nil))
 	for s, err := range n.Shares(t.Context()) {
 		if err != nil || s.Name != "private" || s.Public {
 			t.Errorf("%+v, %v", s, err)
@@ -107,7 +108,7 @@ func TestOptionsAreCopied(t *testing.T) {
 
 func pinName(t *testing.T, n *node.Node, root cid.Cid) string {
 	for p, err := range n.Pins(t.Context()) {
-		if ok(p, err).Cid == root {
+		if must.Get(p, err).Cid == root {
 			return p.Name
 		}
 	}
@@ -118,7 +119,7 @@ func TestPinningAgainKeepsTheName(t *testing.T) {
 	ctx := t.Context()
 	export := func(n *node.Node, p unixfs.Path) *bytes.Buffer {
 		var car bytes.Buffer
-		return ok(&car, n.ExportCAR(ctx, p, &car))
+		return must.Get(&car, n.ExportCAR(ctx, p, &car))
 	}
 	for way, again := range map[string]func(*node.Node, unixfs.Path) error{
 		"Add": func(n *node.Node, _ unixfs.Path) error {
@@ -131,7 +132,7 @@ func TestPinningAgainKeepsTheName(t *testing.T) {
 		},
 		"Restore": func(n *node.Node, p unixfs.Path) error {
 			file := filepath.Join(t.TempDir(), "a.car")
-			ok(0, os.WriteFile(file, export(n, p).Bytes(), 0o600))
+			must.Do(os.WriteFile(file, export(n, p).Bytes(), 0o600))
 			return second(n.Restore(ctx, []string{file}, node.RestoreOptions{}))
 		},
 	} {
@@ -141,7 +142,7 @@ func TestPinningAgainKeepsTheName(t *testing.T) {
 			if err := again(n, p); err != nil || pinName(t, n, p.Root) != name {
 				t.Errorf("%s: the name %q became %q; error %v", way, name, pinName(t, n, p.Root), err)
 			}
-			if ok(n.Pin(ctx, p, "other", nil)); pinName(t, n, p.Root) != "other" {
+			if must.Get(n.Pin(ctx, p, "other", nil)); pinName(t, n, p.Root) != "other" {
 				t.Errorf("a new name gives %q", pinName(t, n, p.Root))
 			}
 		}
@@ -151,7 +152,7 @@ func TestPinningAgainKeepsTheName(t *testing.T) {
 // A pin reports progress only when it is slow, which none in TestContracts is.
 func TestCloseFromPinProgress(t *testing.T) {
 	store := &stallingStore{Mem: blockstore.NewMem()}
-	n := ok(node.Open(t.Context(), node.Options{Offline: true, Store: store}))
+	n := must.Get(node.Open(t.Context(), node.Options{Offline: true, Store: store}))
 	path := unixfs.Path{Root: addText(t, n, "text", node.AddOptions{})}
 	store.stalls.Store(true)
 	end := start(t, "Pin", func() outcome {

@@ -14,6 +14,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
 	"github.com/p2pnode/p2pnode/internal/testbed"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -25,15 +26,15 @@ func newAlbum(t *testing.T, n *node.Node, others ...*node.Node) *replica.Doc {
 	for _, other := range others {
 		o.Members = append(o.Members, commit.Grant{Card: docs(t, other).Card(), Role: commit.Write})
 	}
-	return ok(docs(t, n).CreatePrivate(t.Context(), albumName, o))
+	return must.Get(docs(t, n).CreatePrivate(t.Context(), albumName, o))
 }
 
 func setValue(t *testing.T, d *replica.Doc, key string, v any) {
-	ok(d.Update(t.Context(), func(tx *crdt.Tx) error { tx.Set(key, v); return nil }))
+	must.Get(d.Update(t.Context(), func(tx *crdt.Tx) error { tx.Set(key, v); return nil }))
 }
 
 func attachTo(t *testing.T, n *node.Node, d *replica.Doc, key string, content []byte) commit.Blob {
-	b := ok(n.Attach(t.Context(), bytes.NewReader(content), key))
+	b := must.Get(n.Attach(t.Context(), bytes.NewReader(content), key))
 	setValue(t, d, key, b)
 	return b
 }
@@ -41,10 +42,10 @@ func attachTo(t *testing.T, n *node.Node, d *replica.Doc, key string, content []
 // handOver gives n a document as it is now, and connects n to the peers.
 func handOver(t *testing.T, d *replica.Doc, n *node.Node, peers ...*node.Node) *replica.Doc {
 	var archive bytes.Buffer
-	succeed(t, d.Export(t.Context(), &archive))
-	here := ok(docs(t, n).Import(t.Context(), &archive, albumName))
+	must.Succeed(t, d.Export(t.Context(), &archive))
+	here := must.Get(docs(t, n).Import(t.Context(), &archive, albumName))
 	for _, p := range peers {
-		succeed(t, n.Connect(t.Context(), p.Addrs()[0]))
+		must.Succeed(t, n.Connect(t.Context(), p.Addrs()[0]))
 	}
 	return here
 }
@@ -66,7 +67,7 @@ func wantAttachment(t *testing.T, n *node.Node, b commit.Blob, want []byte) {
 }
 
 func isComplete(t *testing.T, n *node.Node, d *replica.Doc, b commit.Blob) bool {
-	return ok(n.Attachments(t.Context(), d.ID())).Complete[b.Root]
+	return must.Get(n.Attachments(t.Context(), d.ID())).Complete[b.Root]
 }
 
 // A member who has opened an attachment keeps it, while its cache makes room for other files.
@@ -75,11 +76,11 @@ func TestAttachmentOutlastsEviction(t *testing.T) {
 	d, content := newAlbum(t, ann, bob), randomBytes(1, 2<<20)
 	attachTo(t, ann, d, "file", content)
 	v, _, err := handOver(t, d, bob, ann).Get(t.Context(), "file")
-	succeed(t, err)
+	must.Succeed(t, err)
 	wantAttachment(t, bob, v.(commit.Blob), content)
-	succeed(t, ann.Close())
+	must.Succeed(t, ann.Close())
 	for i := byte(2); bob.Stats().CollectedBytes == 0; i++ {
-		ok(bob.Add(t.Context(), bytes.NewReader(randomBytes(i, 30<<20)), node.AddOptions{NoPin: true}))
+		must.Get(bob.Add(t.Context(), bytes.NewReader(randomBytes(i, 30<<20)), node.AddOptions{NoPin: true}))
 	}
 	wantAttachment(t, bob, v.(commit.Blob), content)
 }
@@ -91,32 +92,32 @@ func TestAttachmentInPart(t *testing.T) {
 	d, content := newAlbum(t, ann, bob), randomBytes(1, 16<<20)
 	b := attachTo(t, ann, d, "film", content)
 	handOver(t, d, bob, ann)
-	a, part := ok(bob.OpenAttachment(t.Context(), b)), make([]byte, 100)
+	a, part := must.Get(bob.OpenAttachment(t.Context(), b)), make([]byte, 100)
 	if _, err := a.ReadAt(part, 8<<20); err != nil || !bytes.Equal(part, content[8<<20:][:100]) {
 		t.Fatalf("read a part: %v", err)
 	}
-	succeed(t, a.Close())
-	gc := ok(bob.GC(t.Context(), node.GCOptions{}))
+	must.Succeed(t, a.Close())
+	gc := must.Get(bob.GC(t.Context(), node.GCOptions{}))
 	if gc.Removed > 0 || gc.Kept < 4 || gc.Kept > 9 || isComplete(t, bob, d, b) {
 		t.Errorf("after reading a part of 17 blocks: %+v", gc)
 	}
-	if res := ok(bob.Verify(t.Context(), node.VerifyOptions{})); res.Missing > 0 {
+	if res := must.Get(bob.Verify(t.Context(), node.VerifyOptions{})); res.Missing > 0 {
 		t.Errorf("verify takes unfetched blocks for damage: %+v", res)
 	}
 	backUp(t, bob, t.TempDir())
 
-	succeed(t, bob.FetchAttachments(t.Context(), d.ID()))
-	lost := ok(bob.Local().Get(t.Context(), family(t, bob, b.Root)[3]))
-	succeed(t, bob.Close())
+	must.Succeed(t, bob.FetchAttachments(t.Context(), d.ID()))
+	lost := must.Get(bob.Local().Get(t.Context(), family(t, bob, b.Root)[3]))
+	must.Succeed(t, bob.Close())
 	rot(t, dir, lost.RawData()[:64])
 	bob = mustOpen(t, dir)
-	if res := ok(bob.Verify(t.Context(), node.VerifyOptions{})); res.Missing != 1 {
+	if res := must.Get(bob.Verify(t.Context(), node.VerifyOptions{})); res.Missing != 1 {
 		t.Errorf("verify overlooks a lost block of a complete attachment: %+v", res)
 	}
-	succeed(t, bob.Close())
+	must.Succeed(t, bob.Close())
 	bob = online(t, node.Options{Repo: dir, Bootstrap: ann.Addrs()})
-	succeed(t, bob.Connect(t.Context(), ann.Addrs()[0]))
-	if res := ok(bob.Verify(t.Context(), node.VerifyOptions{})); res.Missing != 0 {
+	must.Succeed(t, bob.Connect(t.Context(), ann.Addrs()[0]))
+	if res := must.Get(bob.Verify(t.Context(), node.VerifyOptions{})); res.Missing != 0 {
 		t.Errorf("verify does not refetch from a member: %+v", res)
 	}
 }
@@ -128,28 +129,28 @@ func TestAttachmentPolicyAndSeeding(t *testing.T) {
 	d, content := newAlbum(t, ann, bob, cat), randomBytes(1, 3<<20)
 	first := attachTo(t, ann, d, "first", content)
 	handOver(t, d, bob)
-	succeed(t, bob.SetFetchAttachments(t.Context(), d.ID(), true))
-	succeed(t, bob.Close())
+	must.Succeed(t, bob.SetFetchAttachments(t.Context(), d.ID(), true))
+	must.Succeed(t, bob.Close())
 	bob = online(t, node.Options{Repo: dir})
-	succeed(t, bob.Connect(t.Context(), ann.Addrs()[0]))
+	must.Succeed(t, bob.Connect(t.Context(), ann.Addrs()[0]))
 	second := attachTo(t, ann, d, "second", nil)
 	until(t, "fetch by policy", func() bool { return isComplete(t, bob, d, first) && isComplete(t, bob, d, second) })
 	handOver(t, d, cat)
-	succeed(t, ann.Close())
+	must.Succeed(t, ann.Close())
 	backUp(t, bob, saved)
-	succeed(t, bob.Close())
+	must.Succeed(t, bob.Close())
 
 	dir = t.TempDir()
 	bob = mustOpen(t, dir)
-	ok(bob.Restore(t.Context(), []string{saved}, node.RestoreOptions{Key: true}))
-	succeed(t, bob.Close())
+	must.Get(bob.Restore(t.Context(), []string{saved}, node.RestoreOptions{Key: true}))
+	must.Succeed(t, bob.Close())
 	bob = online(t, node.Options{Repo: dir})
-	ok(bob.GC(t.Context(), node.GCOptions{}))
-	if status := ok(bob.Attachments(t.Context(), d.ID())); !status.FetchAll || !status.Complete[first.Root] {
+	must.Get(bob.GC(t.Context(), node.GCOptions{}))
+	if status := must.Get(bob.Attachments(t.Context(), d.ID())); !status.FetchAll || !status.Complete[first.Root] {
 		t.Errorf("after a restore: %+v", status)
 	}
 	newBystander(t).expect("after a restore", bob, false, family(t, bob, first.Root)...)
-	succeed(t, cat.Connect(t.Context(), bob.Addrs()[0]))
+	must.Succeed(t, cat.Connect(t.Context(), bob.Addrs()[0]))
 	wantAttachment(t, cat, first, content)
 	wantAttachment(t, cat, second, nil)
 }
@@ -161,15 +162,15 @@ func TestAttachmentSwarm(t *testing.T) {
 	b := attachTo(t, ann, d, "film", content)
 	for i, n := range []*node.Node{cat, bob} {
 		handOver(t, d, n, ann)
-		a := ok(n.OpenAttachment(t.Context(), b))
-		ok(a.ReadAt(make([]byte, 6<<20), int64(1-i)*6<<20))
-		succeed(t, a.Close())
+		a := must.Get(n.OpenAttachment(t.Context(), b))
+		must.Get(a.ReadAt(make([]byte, 6<<20), int64(1-i)*6<<20))
+		must.Succeed(t, a.Close())
 	}
-	succeed(t, ann.Close())
-	succeed(t, cat.Connect(t.Context(), bob.Addrs()[0]))
+	must.Succeed(t, ann.Close())
+	must.Succeed(t, cat.Connect(t.Context(), bob.Addrs()[0]))
 	fetched := make(chan error)
 	go func() { fetched <- bob.FetchAttachments(t.Context(), d.ID()) }()
-	succeed(t, errors.Join(cat.FetchAttachments(t.Context(), d.ID()), <-fetched))
+	must.Succeed(t, errors.Join(cat.FetchAttachments(t.Context(), d.ID()), <-fetched))
 	wantAttachment(t, bob, b, content)
 	wantAttachment(t, cat, b, content)
 }
@@ -182,7 +183,7 @@ func TestAttachmentIsForMembers(t *testing.T) {
 	d := newAlbum(t, ann, bob)
 	b := attachTo(t, ann, d, "film", randomBytes(1, 8<<20))
 	handOver(t, d, bob, ann)
-	a := ok(bob.OpenAttachment(t.Context(), b)) // admitted, and still fetching
+	a := must.Get(bob.OpenAttachment(t.Context(), b)) // admitted, and still fetching
 	defer a.Close()
 	stranger := newBystander(t)
 	stranger.expect("author", ann, false, family(t, ann, b.Root)...)
@@ -198,7 +199,7 @@ func TestAttachmentIsForMembers(t *testing.T) {
 	if _, err := readAttachment(t, eve, b); !errors.Is(err, node.ErrAttachmentUnavailable) {
 		t.Errorf("a stranger reads the attachment: %v", err)
 	}
-	ok(d.Amend(t.Context(), crdt.Amendment{Remove: &crdt.Removal{Device: docs(t, bob).Author()}}))
+	must.Get(d.Amend(t.Context(), crdt.Amendment{Remove: &crdt.Removal{Device: docs(t, bob).Author()}}))
 	if _, err := a.ReadAt(make([]byte, 1), 4<<20); !errors.Is(err, node.ErrAttachmentUnavailable) {
 		t.Errorf("a removed member reads on: %v", err)
 	}
@@ -215,7 +216,7 @@ func TestAttachmentStaysOffGateways(t *testing.T) {
 	if _, err := readAttachment(t, bob, b); !errors.Is(err, node.ErrAttachmentUnavailable) { // Bob has greeted Cat now
 		t.Fatalf("read without a source: %v", err)
 	}
-	succeed(t, bob.Connect(t.Context(), ann.Addrs()[0]))
+	must.Succeed(t, bob.Connect(t.Context(), ann.Addrs()[0]))
 	wantAttachment(t, bob, b, []byte("note"))
 	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 	defer cancel()
@@ -228,7 +229,7 @@ func TestAttachmentStaysOffGateways(t *testing.T) {
 func TestAttachmentBeforeItsCommit(t *testing.T) {
 	dir, content := t.TempDir(), randomBytes(1, 2<<20)
 	n := mustOpen(t, dir)
-	b := ok(n.Attach(t.Context(), bytes.NewReader(content), ""))
+	b := must.Get(n.Attach(t.Context(), bytes.NewReader(content), ""))
 	cut := io.MultiReader(bytes.NewReader(randomBytes(2, 10<<20)), iotest.ErrReader(io.ErrUnexpectedEOF))
 	if _, err := n.Attach(t.Context(), cut, ""); !errors.Is(err, io.ErrUnexpectedEOF) {
 		t.Errorf("attach a stream that breaks: %v", err)
@@ -236,7 +237,7 @@ func TestAttachmentBeforeItsCommit(t *testing.T) {
 	if _, err := n.Attach(t.Context(), strings.NewReader(""), "\xff"); err == nil {
 		t.Error("a name that is not UTF-8 is accepted")
 	}
-	succeed(t, n.Close())
+	must.Succeed(t, n.Close())
 	n = mustOpen(t, dir)
 	if got := heldBlocks(t, n); got != 4 {
 		t.Errorf("GC keeps %d blocks, want 4", got)
@@ -259,8 +260,8 @@ func TestAttachmentIsReleasedAtAHorizon(t *testing.T) {
 	if got := heldBlocks(t, n); got != 2 {
 		t.Errorf("before the compaction GC keeps %d blocks", got)
 	}
-	ok(d.Compact(t.Context()))
-	if c := ok(d.CompactNow(t.Context())); heldBlocks(t, n) != 1 {
+	must.Get(d.Compact(t.Context()))
+	if c := must.Get(d.CompactNow(t.Context())); heldBlocks(t, n) != 1 {
 		t.Errorf("after %+v GC keeps %d blocks", c, heldBlocks(t, n))
 	}
 	wantAttachment(t, n, b, []byte("new"))

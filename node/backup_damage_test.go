@@ -13,6 +13,7 @@ import (
 	"github.com/ipfs/go-datastore/query"
 
 	"github.com/p2pnode/p2pnode/blockstore/disk/badgerdb"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/node/internal/store/repo"
 )
@@ -32,17 +33,10 @@ func newBackedUp(t *testing.T) backedUp {
 	return b
 }
 
-func noError(t *testing.T, errs ...error) {
-	t.Helper()
-	if err := errors.Join(errs...); err != nil {
-		t.Fatal(err)
-	}
-}
-
 func addNamed(t *testing.T, n *node.Node, name string, content []byte) cid.Cid {
 	t.Helper()
 	link, err := n.Add(t.Context(), bytes.NewReader(content), node.AddOptions{Name: name})
-	noError(t, err)
+	must.Succeed(t, err)
 	return link.Cid
 }
 
@@ -50,13 +44,13 @@ func (b backedUp) with(t *testing.T, f func(*node.Node)) {
 	t.Helper()
 	n := mustOpen(t, b.repo)
 	f(n)
-	noError(t, n.Close())
+	must.Succeed(t, n.Close())
 }
 
 func tryBackUp(t *testing.T, n *node.Node, dir string) (node.BackupResult, error) {
 	t.Helper()
 	folder, err := node.OpenBackup(dir)
-	noError(t, err)
+	must.Succeed(t, err)
 	r, w := io.Pipe()
 	done := make(chan struct{})
 	go func() { defer close(done); w.CloseWithError(n.Backup(t.Context(), w, folder.Have())) }()
@@ -94,7 +88,7 @@ func pinsOf(t *testing.T, n *node.Node) map[cid.Cid]node.Pin {
 	t.Helper()
 	pins := make(map[cid.Cid]node.Pin)
 	for p, err := range n.Pins(t.Context()) {
-		noError(t, err)
+		must.Succeed(t, err)
 		pins[p.Cid] = p
 	}
 	return pins
@@ -106,26 +100,26 @@ func firstSegment(dir string) string { return filepath.Join(dir, "blocks", "segm
 func rot(t *testing.T, dir string, near []byte) {
 	t.Helper()
 	info, err := os.Stat(firstSegment(dir))
-	noError(t, err)
+	must.Succeed(t, err)
 	flip(t, dir, near)
-	noError(t, os.Chtimes(firstSegment(dir), info.ModTime(), info.ModTime()))
+	must.Succeed(t, os.Chtimes(firstSegment(dir), info.ModTime(), info.ModTime()))
 }
 
 func TestBackupOfDamagedBlocks(t *testing.T) {
 	for name, damage := range map[string]func(*testing.T, backedUp){
 		"decayed":       func(t *testing.T, b backedUp) { rot(t, b.repo, b.content[1000:1100]) },
 		"decayed frame": func(t *testing.T, b backedUp) { flip(t, b.repo, b.root.Hash()) },
-		"truncated":     func(t *testing.T, b backedUp) { noError(t, os.Truncate(firstSegment(b.repo), 1000)) },
+		"truncated":     func(t *testing.T, b backedUp) { must.Succeed(t, os.Truncate(firstSegment(b.repo), 1000)) },
 		"segment and index lost": func(t *testing.T, b backedUp) {
-			noError(t, os.Remove(firstSegment(b.repo)), os.RemoveAll(filepath.Join(b.repo, "blocks", "index")))
-			noError(t, ok(node.Open(t.Context(), node.Options{Repo: b.repo, Offline: true, RebuildIndex: true})).Close())
+			must.Succeed(t, os.Remove(firstSegment(b.repo)), os.RemoveAll(filepath.Join(b.repo, "blocks", "index")))
+			must.Succeed(t, must.Get(node.Open(t.Context(), node.Options{Repo: b.repo, Offline: true, RebuildIndex: true})).Close())
 		},
 		"quarantined and compacted": func(t *testing.T, b backedUp) {
 			flip(t, b.repo, b.content[1000:1100])
 			b.with(t, func(n *node.Node) {
 				_, verifyErr := n.Verify(t.Context(), node.VerifyOptions{})
 				_, err := n.GC(t.Context(), node.GCOptions{})
-				noError(t, verifyErr, err)
+				must.Succeed(t, verifyErr, err)
 			})
 		},
 	} {
@@ -148,7 +142,7 @@ func TestBackupOfDamagedBlocks(t *testing.T) {
 			}
 			b.with(t, func(n *node.Node) {
 				_, err := n.Restore(t.Context(), []string{b.backup}, node.RestoreOptions{})
-				noError(t, err)
+				must.Succeed(t, err)
 			})
 			res := b.run(t, nil)
 			if files, _ := os.ReadDir(filepath.Dir(firstSegment(b.backup))); len(files) != res.Segments {
@@ -166,16 +160,16 @@ func TestBackupOfOlderState(t *testing.T) {
 			b := backedUp{repo: t.TempDir(), backup: t.TempDir(), content: []byte("precious")}
 			state, older := filepath.Join(b.repo, "state"), filepath.Join(t.TempDir(), "state")
 			b.run(t, nil)
-			noError(t, os.CopyFS(older, os.DirFS(state)))
+			must.Succeed(t, os.CopyFS(older, os.DirFS(state)))
 			b.with(t, func(n *node.Node) { b.root = addNamed(t, n, "photos", b.content) })
 			b.run(t, nil)
-			noError(t, os.RemoveAll(state), os.Remove(state+".mark"))
+			must.Succeed(t, os.RemoveAll(state), os.Remove(state+".mark"))
 			if how == "rolled back" {
-				noError(t, os.Rename(older, state))
+				must.Succeed(t, os.Rename(older, state))
 			}
 			if how == "emptied, old backup" {
-				noError(t, os.Remove(filepath.Join(b.backup, "backup.origin")))
-				editState(t, b.backup, func(s *repo.State) { noError(t, s.Delete(t.Context(), ds.NewKey("/backups"))) })
+				must.Succeed(t, os.Remove(filepath.Join(b.backup, "backup.origin")))
+				editState(t, b.backup, func(s *repo.State) { must.Succeed(t, s.Delete(t.Context(), ds.NewKey("/backups"))) })
 			} else {
 				b.with(t, func(n *node.Node) {
 					for i := range byte(10) { // more transactions than were lost
@@ -187,7 +181,7 @@ func TestBackupOfOlderState(t *testing.T) {
 			b.check(t)
 			b.with(t, func(n *node.Node) {
 				_, err := n.Restore(t.Context(), []string{b.backup}, node.RestoreOptions{})
-				noError(t, err)
+				must.Succeed(t, err)
 			})
 			b.run(t, nil)
 		})
@@ -197,9 +191,9 @@ func TestBackupOfOlderState(t *testing.T) {
 func editState(t *testing.T, dir string, edit func(*repo.State)) {
 	t.Helper()
 	s, err := repo.OpenState(filepath.Join(dir, "state"))
-	noError(t, err)
+	must.Succeed(t, err)
 	edit(s)
-	noError(t, s.Close())
+	must.Succeed(t, s.Close())
 }
 
 // deleteFirst deletes the first key below a prefix.
@@ -207,7 +201,7 @@ func deleteFirst(t *testing.T, dir, prefix string) {
 	t.Helper()
 	editState(t, dir, func(s *repo.State) {
 		for e, err := range ds.QueryIter(t.Context(), s, query.Query{Prefix: prefix, Limit: 1}) {
-			noError(t, err, s.Delete(t.Context(), ds.RawKey(e.Key)))
+			must.Succeed(t, err, s.Delete(t.Context(), ds.RawKey(e.Key)))
 		}
 	})
 }
@@ -225,7 +219,7 @@ func TestBackupOfDamagedState(t *testing.T) {
 	n := b.check(t)
 	for name, want := range map[string]string{"notes": `{"key":"notes2"}`, "later": `{"key":"later0"}`} {
 		d, err := docs(t, n).Open(t.Context(), name)
-		noError(t, err)
+		must.Succeed(t, err)
 		eventually(t, d, want)
 	}
 
@@ -242,11 +236,11 @@ func TestBackupOfStateThatDecaysWhileOpen(t *testing.T) {
 	b.with(t, func(n *node.Node) {
 		name := filepath.Join(b.repo, "state", filesWith(t, b.repo, "photos")[0])
 		data, err := os.ReadFile(name)
-		noError(t, err)
+		must.Succeed(t, err)
 		f, err := os.OpenFile(name, os.O_WRONLY, 0)
-		noError(t, err)
+		must.Succeed(t, err)
 		_, err = f.WriteAt([]byte("q"), int64(bytes.Index(data, []byte("photos"))))
-		noError(t, err, f.Close())
+		must.Succeed(t, err, f.Close())
 		if _, err := tryBackUp(t, n, b.backup); !errors.Is(err, badgerdb.ErrDamaged) {
 			t.Errorf("got %v, want ErrDamaged", err)
 		}
@@ -259,9 +253,9 @@ func TestBackupIsVerifiedAndRepaired(t *testing.T) {
 	b := newBackedUp(t)
 	verify := func() int64 {
 		n, err := node.Open(t.Context(), node.Options{Repo: b.backup, Offline: true, ReadOnly: true})
-		noError(t, err)
+		must.Succeed(t, err)
 		res, err := n.Verify(t.Context(), node.VerifyOptions{})
-		noError(t, err, n.Close())
+		must.Succeed(t, err, n.Close())
 		return res.Missing + res.Corrupt
 	}
 	if verify() > 0 || b.run(t, nil).New > 0 {
@@ -271,15 +265,15 @@ func TestBackupIsVerifiedAndRepaired(t *testing.T) {
 	if verify() == 0 {
 		t.Fatal("the decay was not noticed")
 	}
-	noError(t, os.WriteFile(filepath.Join(b.backup, "key"), []byte("rust"), 0o600))
+	must.Succeed(t, os.WriteFile(filepath.Join(b.backup, "key"), []byte("rust"), 0o600))
 	if b.run(t, nil).New != 1 || verify() > 0 {
 		t.Error("the decay was not repaired")
 	}
-	noError(t, os.WriteFile(filepath.Join(b.backup, "backup.json"), []byte("rust"), 0o600))
+	must.Succeed(t, os.WriteFile(filepath.Join(b.backup, "backup.json"), []byte("rust"), 0o600))
 	b.run(t, nil)
 
 	state := filepath.Join(b.backup, "state")
-	noError(t, os.RemoveAll(state), os.Mkdir(state, 0o700))
+	must.Succeed(t, os.RemoveAll(state), os.Mkdir(state, 0o700))
 	if _, err := node.Open(t.Context(), node.Options{Repo: b.backup, Offline: true, ReadOnly: true}); !errors.Is(err, badgerdb.ErrDamaged) {
 		t.Errorf("open a backup that has lost its state: %v", err)
 	}
@@ -304,7 +298,7 @@ func TestBackupOfDecayInterrupted(t *testing.T) {
 
 func TestBackupToFreshDisk(t *testing.T) {
 	b := backedUp{repo: t.TempDir(), backup: t.TempDir()}
-	noError(t, os.Mkdir(filepath.Join(b.backup, "lost+found"), 0o700))
+	must.Succeed(t, os.Mkdir(filepath.Join(b.backup, "lost+found"), 0o700))
 	b.run(t, nil)
 }
 
@@ -314,12 +308,12 @@ func TestBackupChecksSegmentsThatItHas(t *testing.T) {
 	rot(t, b.repo, b.content[1000:1100])
 	b.with(t, func(n *node.Node) {
 		folder, err := node.OpenBackup(b.backup)
-		noError(t, err)
+		must.Succeed(t, err)
 		have := folder.Have()
 		for i := range have {
 			have[i].Unchecked = true
 		}
-		noError(t, n.Backup(t.Context(), io.Discard, have))
+		must.Succeed(t, n.Backup(t.Context(), io.Discard, have))
 	})
 	if res := b.run(t, node.ErrSourceDamaged); res.New != 0 || res.Damaged != 1 || res.Lost != 0 {
 		t.Errorf("got %+v", res)

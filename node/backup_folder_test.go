@@ -12,6 +12,7 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -20,7 +21,7 @@ func backupOfOne(t *testing.T, repo string, size int) (pin cid.Cid, stream []byt
 	t.Helper()
 	n := mustOpen(t, repo)
 	pin = addNamed(t, n, "", randomBytes(1, size))
-	noError(t, n.Close())
+	must.Succeed(t, n.Close())
 	stream, ends = streamOf(t, repo)
 	return pin, stream, ends
 }
@@ -97,7 +98,7 @@ func TestBackupKeepsTheOldOne(t *testing.T) {
 	if err := errors.Join(os.Link(filepath.Join(dir, "key"), filepath.Join(same, "key")), os.CopyFS(filepath.Join(same, "state"), os.DirFS(filepath.Join(dir, "state")))); err != nil {
 		t.Fatal(err)
 	}
-	emptied := ok(node.Open(t.Context(), node.Options{Repo: same, Offline: true, RebuildIndex: true}))
+	emptied := must.Get(node.Open(t.Context(), node.Options{Repo: same, Offline: true, RebuildIndex: true}))
 	if err := errors.Join(emptied.Unpin(t.Context(), pin), emptied.Close()); err != nil {
 		t.Fatal(err)
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/internal/adapter"
 	"github.com/p2pnode/p2pnode/internal/fsio/repodir"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
@@ -20,7 +21,7 @@ import (
 func writeIn(t *testing.T, dir, name, text string) string {
 	t.Helper()
 	path := filepath.Join(dir, filepath.FromSlash(name))
-	noError(t, os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, []byte(text), 0o600))
+	must.Succeed(t, os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, []byte(text), 0o600))
 	return path
 }
 
@@ -66,15 +67,15 @@ func TestDenylistsTravelWithTheBlocks(t *testing.T) {
 	inRepo := writeIn(t, b.repo, "denylists/court/notices.deny", "/ipfs/"+b.root.String()+"\n")
 	outside := writeIn(t, t.TempDir(), "configured.txt", "/ipfs/"+other.String()+"\n")
 	n, err := node.Open(t.Context(), node.Options{Repo: b.repo, Offline: true, Denylists: []string{outside}})
-	noError(t, err)
+	must.Succeed(t, err)
 	defer n.Close()
 	backUp(t, n, b.backup)
 	var stream bytes.Buffer
-	noError(t, n.Backup(t.Context(), &stream, nil))
+	must.Succeed(t, n.Backup(t.Context(), &stream, nil))
 
 	denied := func(dir string) (count int) {
 		n, err := node.Open(t.Context(), node.Options{Repo: dir, Offline: true, ReadOnly: true})
-		noError(t, err)
+		must.Succeed(t, err)
 		defer n.Close()
 		for _, path := range []unixfs.Path{{Root: b.root}, {Root: other}} {
 			if errors.Is(n.CheckPath(path), node.ErrDenied) {
@@ -92,15 +93,15 @@ func TestDenylistsTravelWithTheBlocks(t *testing.T) {
 		target := mustOpen(t, dir)
 		for range 2 {
 			_, err := target.Restore(t.Context(), []string{source}, node.RestoreOptions{})
-			noError(t, err)
+			must.Succeed(t, err)
 		}
-		noError(t, target.Close())
+		must.Succeed(t, target.Close())
 		if got, lists := denied(dir), matches(dir, "denylists/*/*"); got != 2 || len(lists) != 3 {
 			t.Errorf("a restore denies %d of 2 roots, by the lists %v", got, lists)
 		}
 	}
 
-	noError(t, os.Remove(inRepo))
+	must.Succeed(t, os.Remove(inRepo))
 	backUp(t, n, b.backup)
 	if got := denied(b.backup); got != 1 {
 		t.Errorf("after a list was lifted, the backup denies %d roots, want 1", got)
@@ -113,8 +114,8 @@ func TestBackupsOfBothFormatsAlternate(t *testing.T) {
 	writeIn(t, b.repo, "denylists/a.deny", "# empty\n")
 	for _, format := range []int{2, 3, 2, 2} {
 		var stream bytes.Buffer
-		b.with(t, func(n *node.Node) { noError(t, adapter.Of(n).BackupAs(t.Context(), &stream, nil, format)) })
-		noError(t, take(b.backup, stream.Bytes()))
+		b.with(t, func(n *node.Node) { must.Succeed(t, adapter.Of(n).BackupAs(t.Context(), &stream, nil, format)) })
+		must.Succeed(t, take(b.backup, stream.Bytes()))
 		latest := format == repodir.Format
 		version, err := repodir.ReadVersion(b.backup)
 		if err != nil || (version == 3) != latest || inPebble(b.backup) != latest {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 // attachMethods returns the rows of methods for attachments.
@@ -32,5 +33,5 @@ func attachMethods() []method {
 }
 
 func (f *fixture) attached() commit.Blob {
-	return ok(f.n.Attach(f.t.Context(), strings.NewReader("the text of an attachment"), ""))
+	return must.Get(f.n.Attach(f.t.Context(), strings.NewReader("the text of an attachment"), ""))
 }

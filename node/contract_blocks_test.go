@@ -4,11 +4,12 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 // blocksMethods returns the rows of the methods for single blocks and peers, which Kubo's RPC is built on.
 func blocksMethods() []method {
-	leaf := func() block.Block { return ok(block.New([]byte("a leaf"), block.Prefix{Codec: cid.Raw})) }
+	leaf := func() block.Block { return must.Get(block.New([]byte("a leaf"), block.Prefix{Codec: cid.Raw})) }
 	return []method{
 		{"node.Node.Blocks", varies, nil},
 		{"node.Node.AddPeering", 0, func(f *fixture) []any { return []any{f.peer.Addrs()} }},

@@ -21,18 +21,11 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
 	"github.com/p2pnode/p2pnode/gossip"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/unixfs"
 	"github.com/p2pnode/p2pnode/unixfs/build"
 )
-
-// ok returns v. A failure of a test's own preparation is a panic, which names the line.
-func ok[T any](v T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return v
-}
 
 func accept(context.Context, gossip.Message) gossip.Verdict { return gossip.Accept }
 
@@ -55,37 +48,37 @@ type fixture struct {
 func newFixture(t *testing.T, o node.Options, other *node.Node) *fixture {
 	ctx := t.Context()
 	o.NoNATTraversal = true // else Ticket waits for an AutoNAT verdict
-	f := &fixture{t: t, n: online(t, o), peer: other, stranger: ok(test.RandPeerID())}
+	f := &fixture{t: t, n: online(t, o), peer: other, stranger: must.Get(test.RandPeerID())}
 	small := build.V1_2025
 	small.ChunkSize = 1 << 10
 	a := f.n.NewAdd(node.AddOptions{Profile: small})
-	f.file = ok(a.File(ctx, "film", bytes.NewReader(randomBytes(1, 4<<10)), 0, time.Time{})).Cid
-	ok(a.File(ctx, "sub/note", strings.NewReader("note"), 0, time.Time{}))
-	ok(a.Symlink(ctx, "link", "film", time.Time{}))
-	f.dir = ok(a.Commit(ctx, nil)).Cid
+	f.file = must.Get(a.File(ctx, "film", bytes.NewReader(randomBytes(1, 4<<10)), 0, time.Time{})).Cid
+	must.Get(a.File(ctx, "sub/note", strings.NewReader("note"), 0, time.Time{}))
+	must.Get(a.Symlink(ctx, "link", "film", time.Time{}))
+	f.dir = must.Get(a.Commit(ctx, nil)).Cid
 	var car bytes.Buffer
-	ok(0, f.n.ExportCAR(ctx, f.path("film"), &car))
+	must.Do(f.n.ExportCAR(ctx, f.path("film"), &car))
 	f.car = car.Bytes()
 	f.share = f.add(node.AddOptions{Share: &node.ShareOptions{}})
-	f.ticket = ok(f.n.Ticket(ctx, f.share))
+	f.ticket = must.Get(f.n.Ticket(ctx, f.share))
 	f.doc, f.private = f.newDoc(f.n), f.newPrivateDoc(f.n)
-	f.head = ok(f.doc.Update(ctx, func(tx *crdt.Tx) error { tx.Set("bytes", []byte("bytes")); return nil }))
-	ok(0, f.topic().Publish(ctx, nil)) // gossip runs
+	f.head = must.Get(f.doc.Update(ctx, func(tx *crdt.Tx) error { tx.Set("bytes", []byte("bytes")); return nil }))
+	must.Do(f.topic().Publish(ctx, nil)) // gossip runs
 	return f
 }
 
 func (f *fixture) path(names ...string) unixfs.Path { return unixfs.Path{Root: f.dir, Segments: names} }
 func (f *fixture) peerInfo() peer.AddrInfo          { return addrInfo(f.t, f.peer.Addrs()[0]) }
-func (f *fixture) topic() *gossip.Topic             { return ok(f.n.Gossip().Join(rand.Text(), accept)) }
+func (f *fixture) topic() *gossip.Topic             { return must.Get(f.n.Gossip().Join(rand.Text(), accept)) }
 
 func (f *fixture) add(o node.AddOptions) cid.Cid { return addText(f.t, f.n, rand.Text(), o) }
 
 // carFile returns the name of an archive whose root is not pinned.
 func (f *fixture) carFile() string {
 	var car bytes.Buffer
-	ok(0, f.peer.ExportCAR(f.t.Context(), unixfs.Path{Root: addText(f.t, f.peer, rand.Text(), node.AddOptions{})}, &car))
+	must.Do(f.peer.ExportCAR(f.t.Context(), unixfs.Path{Root: addText(f.t, f.peer, rand.Text(), node.AddOptions{})}, &car))
 	name := filepath.Join(f.t.TempDir(), "new.car")
-	return ok(name, os.WriteFile(name, car.Bytes(), 0o600))
+	return must.Get(name, os.WriteFile(name, car.Bytes(), 0o600))
 }
 
 func (f *fixture) backup() []byte {
@@ -95,7 +88,7 @@ func (f *fixture) backup() []byte {
 }
 
 func (f *fixture) newDoc(n *node.Node) *replica.Doc {
-	return ok(docs(f.t, n).Create(f.t.Context(), rand.Text()))
+	return must.Get(docs(f.t, n).Create(f.t.Context(), rand.Text()))
 }
 
 func (f *fixture) members() []replica.Member {
@@ -104,11 +97,11 @@ func (f *fixture) members() []replica.Member {
 
 func (f *fixture) docArchive() *bytes.Buffer {
 	var archive bytes.Buffer
-	return ok(&archive, f.newDoc(f.peer).Export(f.t.Context(), &archive))
+	return must.Get(&archive, f.newDoc(f.peer).Export(f.t.Context(), &archive))
 }
 
 func (f *fixture) docTicket() replica.Ticket {
-	return ok(f.newDoc(f.peer).Share(f.t.Context(), commit.Write))
+	return must.Get(f.newDoc(f.peer).Share(f.t.Context(), commit.Write))
 }
 
 // receiver returns a value of the named type, a new one if calls use it up. It obeys ctx.
@@ -118,7 +111,7 @@ func (f *fixture) receiver(ctx context.Context, name string) any {
 		return f.n
 	case "node.Adder":
 		a := f.n.NewAdd(node.AddOptions{Progress: func(int) {}})
-		return ok(a, second(a.File(f.t.Context(), "sub/first", strings.NewReader("first"), 0, time.Time{})))
+		return must.Get(a, second(a.File(f.t.Context(), "sub/first", strings.NewReader("first"), 0, time.Time{})))
 	case "node.BlockWriter":
 		w := f.n.NewBlockWriter()
 		f.t.Cleanup(func() { w.Close() })
@@ -128,24 +121,24 @@ func (f *fixture) receiver(ctx context.Context, name string) any {
 	case "node.Session":
 		return f.n.Session(ctx)
 	case "node.File":
-		return ok(f.n.OpenFile(ctx, f.path("film")))
+		return must.Get(f.n.OpenFile(ctx, f.path("film")))
 	case "node.Attachment":
-		return ok(f.n.OpenAttachment(ctx, f.attached()))
+		return must.Get(f.n.OpenAttachment(ctx, f.attached()))
 	case "node.Tree":
-		tree := ok(f.n.Get(ctx, f.path("film")))
-		return ok(tree, second(tree.Next()))
+		tree := must.Get(f.n.Get(ctx, f.path("film")))
+		return must.Get(tree, second(tree.Next()))
 	case "fs.FS":
 		return f.n.FSContext(ctx, f.dir)
 	case "fs.ReadDirFile":
-		return ok(f.n.FSContext(ctx, f.dir).Open("sub"))
+		return must.Get(f.n.FSContext(ctx, f.dir).Open("sub"))
 	case "node.BackupFolder":
-		return ok(node.OpenBackup(f.t.TempDir()))
+		return must.Get(node.OpenBackup(f.t.TempDir()))
 	case "gossip.Gossip":
 		return f.n.Gossip()
 	case "gossip.Topic":
 		return f.topic()
 	case "gossip.Subscription":
-		return ok(f.topic().Subscribe())
+		return must.Get(f.topic().Subscribe())
 	case "replica.Replica":
 		return docs(f.t, f.n)
 	case "replica.Workspace":

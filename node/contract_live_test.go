@@ -1,6 +1,9 @@
 package node_test
 
-import "github.com/p2pnode/p2pnode/node"
+import (
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
+	"github.com/p2pnode/p2pnode/node"
+)
 
 // liveMethods returns the rows of methods for versions.
 func liveMethods() []method {
@@ -10,6 +13,6 @@ func liveMethods() []method {
 		{"node.Node.FollowingPins", 0, nil},
 		{"node.Node.Newest", varies, func(f *fixture) []any { return []any{live(f)} }},
 		{"node.Node.PinNewest", varies | takesZero, func(f *fixture) []any { return []any{live(f), "name", func(node.PinProgress) {}} }},
-		{"node.Node.UnpinNewest", varies, func(f *fixture) []any { return []any{ok(f.n.PinNewest(f.t.Context(), live(f), "", nil)).Follows} }},
+		{"node.Node.UnpinNewest", varies, func(f *fixture) []any { return []any{must.Get(f.n.PinNewest(f.t.Context(), live(f), "", nil)).Follows} }},
 	}
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -49,13 +50,13 @@ func membersMethods() []method {
 
 func ofRecovery(f *fixture) []any {
 	key, lost := replica.NewRecoveryKey(), commit.Grant{Card: newCard(), Role: commit.Owner}
-	d := ok(docs(f.t, f.n).CreatePrivate(f.t.Context(), "", replica.PrivateOptions{Recovery: key.Card(), Members: []commit.Grant{lost}}))
+	d := must.Get(docs(f.t, f.n).CreatePrivate(f.t.Context(), "", replica.PrivateOptions{Recovery: key.Card(), Members: []commit.Grant{lost}}))
 	return []any{key, replica.RecoverOptions{Doc: d.ID(), Lost: lost.Card.Device}}
 }
 
 // newReader invites a new device to the fixture's private document.
 func (f *fixture) newReader() commit.Author {
 	card := newCard()
-	ok(f.private.InviteCard(f.t.Context(), card, commit.Read))
+	must.Get(f.private.InviteCard(f.t.Context(), card, commit.Read))
 	return card.Device
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -15,9 +16,9 @@ func namesMethods() []method {
 	return []method{
 		{"node.Node.ExportKey", varies, func(f *fixture) []any { return []any{f.newKey(), node.ExportOptions{}} }},
 		{"node.Node.GenerateKey", varies, func(*fixture) []any { return []any{rand.Text(), node.KeyOptions{}} }},
-		{"node.Node.GetCachedValue", varies, func(f *fixture) []any { return []any{"/ipns/" + string(ok(peer.Decode(f.published().Name)))} }},
+		{"node.Node.GetCachedValue", varies, func(f *fixture) []any { return []any{"/ipns/" + string(must.Get(peer.Decode(f.published().Name)))} }},
 		{"node.Node.ImportKey", varies, func(f *fixture) []any {
-			return []any{rand.Text(), ok(f.n.ExportKey(f.t.Context(), f.newKey(), node.ExportOptions{}))}
+			return []any{rand.Text(), must.Get(f.n.ExportKey(f.t.Context(), f.newKey(), node.ExportOptions{}))}
 		}},
 		{"node.Node.ImportNameRecord", varies, ofRecord},
 		{"node.Node.Keys", 0, nil},
@@ -43,9 +44,9 @@ func namesMethods() []method {
 }
 
 func (f *fixture) newKey() string {
-	return ok(f.n.GenerateKey(f.t.Context(), rand.Text(), node.KeyOptions{})).Label
+	return must.Get(f.n.GenerateKey(f.t.Context(), rand.Text(), node.KeyOptions{})).Label
 }
 
 func (f *fixture) published() node.NameRecord {
-	return ok(f.n.PublishName(f.t.Context(), f.dir.String(), node.PublishOptions{Key: f.newKey(), Local: true}))
+	return must.Get(f.n.PublishName(f.t.Context(), f.dir.String(), node.PublishOptions{Key: f.newKey(), Local: true}))
 }

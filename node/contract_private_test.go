@@ -7,6 +7,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -29,9 +30,9 @@ func privateMethods() []method {
 // newCard returns the contact card of a new device.
 func newCard() commit.Card {
 	_, key, err := ed25519.GenerateKey(nil)
-	return commit.NewCard(ok(key, err), commit.Person{})
+	return commit.NewCard(must.Get(key, err), commit.Person{})
 }
 
 func (f *fixture) newPrivateDoc(n *node.Node) *replica.Doc {
-	return ok(docs(f.t, n).CreatePrivate(f.t.Context(), rand.Text(), replica.PrivateOptions{Recovery: newCard()}))
+	return must.Get(docs(f.t, n).CreatePrivate(f.t.Context(), rand.Text(), replica.PrivateOptions{Recovery: newCard()}))
 }

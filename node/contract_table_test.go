@@ -16,6 +16,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/replica"
 	"github.com/p2pnode/p2pnode/exchange"
 	"github.com/p2pnode/p2pnode/gossip"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
@@ -136,7 +137,7 @@ var baseMethods = []method{
 	{"node.Node.JoinDoc", 0, func(f *fixture) []any { return []any{f.docTicket(), rand.Text()} }},
 	{"node.Node.Tickets", 0, func(f *fixture) []any { return []any{f.share} }},
 	{"node.Node.Withdraw", varies, func(f *fixture) []any {
-		return []any{ok(f.n.Ticket(f.t.Context(), f.add(node.AddOptions{Share: &node.ShareOptions{}})))}
+		return []any{must.Get(f.n.Ticket(f.t.Context(), f.add(node.AddOptions{Share: &node.ShareOptions{}})))}
 	}},
 	{"node.Node.UpdatePin", takesZero, func(f *fixture) []any {
 		return []any{f.add(node.AddOptions{}), f.path("film"), func(node.PinProgress) {}}

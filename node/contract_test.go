@@ -26,6 +26,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
 	"github.com/p2pnode/p2pnode/internal/testbed"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
@@ -85,11 +86,11 @@ func testListed(f *fixture) {
 
 // declaredMethods returns the exported methods of exported types in the source of a package.
 func declaredMethods(dir string) (names []string) {
-	for _, name := range ok(fs.Glob(os.DirFS(dir), "*.go")) {
+	for _, name := range must.Get(fs.Glob(os.DirFS(dir), "*.go")) {
 		if strings.HasSuffix(name, "_test.go") {
 			continue
 		}
-		file := ok(parser.ParseFile(token.NewFileSet(), path.Join(dir, name), nil, parser.SkipObjectResolution))
+		file := must.Get(parser.ParseFile(token.NewFileSet(), path.Join(dir, name), nil, parser.SkipObjectResolution))
 		for _, decl := range file.Decls {
 			fn, isFunc := decl.(*ast.FuncDecl)
 			if !isFunc || fn.Recv == nil || !fn.Name.IsExported() {

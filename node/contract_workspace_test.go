@@ -5,12 +5,13 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 // newWorkspace returns a workspace with the document "plan".
 func (f *fixture) newWorkspace() *replica.Workspace {
-	w := ok(docs(f.t, f.n).CreateWorkspace(f.t.Context(), rand.Text(), replica.PrivateOptions{Recovery: newCard()}))
-	return ok(w, second(w.Create(f.t.Context(), "plan")))
+	w := must.Get(docs(f.t, f.n).CreateWorkspace(f.t.Context(), rand.Text(), replica.PrivateOptions{Recovery: newCard()}))
+	return must.Get(w, second(w.Create(f.t.Context(), "plan")))
 }
 
 // workspaceMethods returns the rows of methods for workspaces.

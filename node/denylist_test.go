@@ -15,6 +15,7 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
@@ -23,9 +24,9 @@ import (
 func addFolder(t *testing.T, n *node.Node) (root, bad cid.Cid) {
 	t.Helper()
 	a := n.NewAdd(node.AddOptions{})
-	bad = ok(a.File(t.Context(), "bad", bytes.NewReader(randomBytes(1, 3<<20)), 0, time.Time{})).Cid
-	ok(a.File(t.Context(), "good", strings.NewReader("good"), 0, time.Time{}))
-	return ok(a.Commit(t.Context(), nil)).Cid, bad
+	bad = must.Get(a.File(t.Context(), "bad", bytes.NewReader(randomBytes(1, 3<<20)), 0, time.Time{})).Cid
+	must.Get(a.File(t.Context(), "good", strings.NewReader("good"), 0, time.Time{}))
+	return must.Get(a.Commit(t.Context(), nil)).Cid, bad
 }
 
 // deny replaces a denylist, and waits until the node has the new verdict on a path.
@@ -80,12 +81,12 @@ func TestDeniedIsNotReadAndNotLost(t *testing.T) {
 		}
 		var names []string
 		for l, err := range n.List(ctx, unixfs.Path{Root: root}) {
-			names = append(names, ok(l, err).Name)
+			names = append(names, must.Get(l, err).Name)
 		}
 		if len(names) != 1 || names[0] != "good" {
 			t.Errorf("%s: the listing is %q", rule, names)
 		}
-		ok(n.GC(ctx, node.GCOptions{}))
+		must.Get(n.GC(ctx, node.GCOptions{}))
 		deny(t, n, filepath.Join(lists, "a.deny"), "", probe)
 		if err := walkAll(ctx, n, root); err != nil {
 			t.Errorf("after %s was lifted: %v", rule, err)
@@ -108,7 +109,7 @@ func TestDeniedIsNotExchanged(t *testing.T) {
 			if _, err := strict.Pin(ctx, unixfs.Path{Root: root}, "", nil); !errors.Is(err, node.ErrDenied) {
 				t.Errorf("pin: %v", err)
 			}
-			ok(strict.Pin(ctx, unixfs.Path{Root: root, Segments: []string{"good"}}, "", nil))
+			must.Get(strict.Pin(ctx, unixfs.Path{Root: root, Segments: []string{"good"}}, "", nil))
 			if s := strict.Stats(); s.Standing.Faults > 0 {
 				t.Errorf("the honest peer has %d faults", s.Standing.Faults)
 			}
@@ -117,14 +118,14 @@ func TestDeniedIsNotExchanged(t *testing.T) {
 				t.Errorf("%+v of the denied file were stored", bytes)
 			}
 
-			ok(strict.Pin(ctx, unixfs.Path{Root: root}, "", nil))
+			must.Get(strict.Pin(ctx, unixfs.Path{Root: root}, "", nil))
 			open.Close()
 			deny(t, strict, filepath.Join(lists, "a.deny"), "/ipfs/"+bad.String(), unixfs.Path{Root: bad})
 			client := online(t, node.Options{NoSwarm: noSwarm})
 			if err := client.Connect(ctx, strict.Addrs()[0]); err != nil {
 				t.Fatal(err)
 			}
-			ok(client.Pin(ctx, unixfs.Path{Root: root, Segments: []string{"good"}}, "", nil))
+			must.Get(client.Pin(ctx, unixfs.Path{Root: root, Segments: []string{"good"}}, "", nil))
 			if err := walkAll(ctx, client, root); !errors.Is(err, block.ErrNotFound) {
 				t.Errorf("a peer fetches the denied file: %v", err)
 			}
@@ -135,7 +136,9 @@ func TestDeniedIsNotExchanged(t *testing.T) {
 func TestIsPublished(t *testing.T) {
 	ctx, n := t.Context(), online(t, node.Options{})
 	root, part := addFolder(t, n)
-	add := func(text string, o node.AddOptions) cid.Cid { return ok(n.Add(ctx, strings.NewReader(text), o)).Cid }
+	add := func(text string, o node.AddOptions) cid.Cid {
+		return must.Get(n.Add(ctx, strings.NewReader(text), o)).Cid
+	}
 	for c, want := range map[cid.Cid]bool{
 		part: true,
 		add("cached", node.AddOptions{NoPin: true}):                             false,
@@ -143,11 +146,11 @@ func TestIsPublished(t *testing.T) {
 		add("legacy", node.AddOptions{Share: &node.ShareOptions{Legacy: true}}): false,
 		add("public", node.AddOptions{Share: &node.ShareOptions{Public: true}}): true,
 	} {
-		if ok(n.IsPublished(ctx, c)) != want {
+		if must.Get(n.IsPublished(ctx, c)) != want {
 			t.Errorf("%q is published: %t", read(t, ctx, n, c)[:6], !want)
 		}
 	}
-	if err := n.Unpin(ctx, root); err != nil || ok(n.IsPublished(ctx, part)) {
+	if err := n.Unpin(ctx, root); err != nil || must.Get(n.IsPublished(ctx, part)) {
 		t.Errorf("after Unpin: error %v, or still published", err)
 	}
 }
@@ -155,7 +158,7 @@ func TestIsPublished(t *testing.T) {
 func TestEmptyFolderIsAlwaysThere(t *testing.T) {
 	ctx, n := t.Context(), online(t, node.Options{Offline: true})
 	empty := cid.MustParse("QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn")
-	ok(n.Pin(ctx, unixfs.Path{Root: empty}, "", nil))
+	must.Get(n.Pin(ctx, unixfs.Path{Root: empty}, "", nil))
 	if _, err := n.GC(ctx, node.GCOptions{}); err != nil {
 		t.Errorf("its pin has no block: %v", err)
 	}

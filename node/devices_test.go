@@ -7,33 +7,34 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node"
 )
 
 func TestInternetTicketsOfPrivateDocuments(t *testing.T) {
 	for name, join := range map[string]func(t *testing.T, owner, guest *node.Node) error{
 		"share": func(t *testing.T, owner, guest *node.Node) error {
-			given := ok(owner.ShareDoc(t.Context(), "notes", node.DocShareOptions{Role: commit.Write, Internet: true}))
-			return second(guest.JoinDoc(t.Context(), ok(replica.ParseTicket(given.String())), "notes"))
+			given := must.Get(owner.ShareDoc(t.Context(), "notes", node.DocShareOptions{Role: commit.Write, Internet: true}))
+			return second(guest.JoinDoc(t.Context(), must.Get(replica.ParseTicket(given.String())), "notes"))
 		},
 		"link": func(t *testing.T, owner, guest *node.Node) error {
-			return guest.JoinLink(t.Context(), ok(owner.Link(t.Context(), node.LinkOptions{Internet: true})), "")
+			return guest.JoinLink(t.Context(), must.Get(owner.Link(t.Context(), node.LinkOptions{Internet: true})), "")
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			public := standIn(t)
 			ownerOptions, guestOptions := node.Options{Repo: t.TempDir()}, node.Options{Repo: t.TempDir(), Network: "other"}
 			owner, guest := unrelayed(t, ownerOptions), unrelayed(t, guestOptions)
-			open := func(n *node.Node) *replica.Doc { return ok(docs(t, n).Open(t.Context(), "notes")) }
+			open := func(n *node.Node) *replica.Doc { return must.Get(docs(t, n).Open(t.Context(), "notes")) }
 			set := func(n *node.Node, key string) {
-				ok(open(n).Update(t.Context(), func(tx *crdt.Tx) error { tx.Set(key, 1); return nil }))
+				must.Get(open(n).Update(t.Context(), func(tx *crdt.Tx) error { tx.Set(key, 1); return nil }))
 			}
-			ok(docs(t, owner).CreatePrivate(t.Context(), "notes", replica.PrivateOptions{Recovery: newCard()}))
-			succeed(t, join(t, owner, guest))
+			must.Get(docs(t, owner).CreatePrivate(t.Context(), "notes", replica.PrivateOptions{Recovery: newCard()}))
+			must.Succeed(t, join(t, owner, guest))
 			set(guest, "a")
 			eventually(t, open(owner), `{"a":1}`)
 
-			succeed(t, errors.Join(owner.Close(), guest.Close()))
+			must.Succeed(t, errors.Join(owner.Close(), guest.Close()))
 			owner = unrelayed(t, ownerOptions) // at another port
 			set(owner, "b")
 			until(t, "visit after the restart", func() bool { return seesPeer(owner, public.ID()) })

@@ -14,12 +14,13 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node"
 )
 
 // flakyWay forwards TCP to an address, but resets the first connection, as a collision of two dials does.
 func flakyWay(t *testing.T, to ma.Multiaddr) ma.Multiaddr {
-	l := ok(net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)}))
+	l := must.Get(net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)}))
 	t.Cleanup(func() { l.Close() })
 	go func() {
 		if first, err := l.AcceptTCP(); err == nil {
@@ -37,7 +38,7 @@ func flakyWay(t *testing.T, to ma.Multiaddr) ma.Multiaddr {
 			io.Copy(in, out)
 		}
 	}()
-	return ok(manet.FromNetAddr(l.Addr()))
+	return must.Get(manet.FromNetAddr(l.Addr()))
 }
 
 // A dialRequest is a call that connects a guest to an owner, at the addresses that obstruct returns.
@@ -45,9 +46,9 @@ type dialRequest func(t *testing.T, owner, guest *node.Node, obstruct func(peer.
 
 func dialRequests() map[string]dialRequest {
 	createPrivate := func(t *testing.T, owner *node.Node, recovery commit.Card) *replica.Doc {
-		return ok(docs(t, owner).CreatePrivate(t.Context(), "notes", replica.PrivateOptions{Recovery: recovery}))
+		return must.Get(docs(t, owner).CreatePrivate(t.Context(), "notes", replica.PrivateOptions{Recovery: recovery}))
 	}
-	infoOf := func(n *node.Node) peer.AddrInfo { return *ok(peer.AddrInfoFromString(n.Addrs()[0])) }
+	infoOf := func(n *node.Node) peer.AddrInfo { return *must.Get(peer.AddrInfoFromString(n.Addrs()[0])) }
 	return map[string]dialRequest{
 		"get a file": func(t *testing.T, owner, guest *node.Node, obstruct func(peer.AddrInfo) peer.AddrInfo) error {
 			given := parsed(t, shared(t, owner, randomBytes(1, 1000), node.ShareOptions{}))
@@ -58,42 +59,42 @@ func dialRequests() map[string]dialRequest {
 			original, saved := node.Options{Repo: t.TempDir()}, node.Options{Repo: t.TempDir()}
 			issuer := online(t, original)
 			given := parsed(t, shared(t, issuer, randomBytes(1, 1000), node.ShareOptions{}))
-			succeed(t, issuer.Close())
-			succeed(t, os.CopyFS(saved.Repo, os.DirFS(original.Repo)))
-			succeed(t, os.Chmod(filepath.Join(saved.Repo, "key"), 0o600))
+			must.Succeed(t, issuer.Close())
+			must.Succeed(t, os.CopyFS(saved.Repo, os.DirFS(original.Repo)))
+			must.Succeed(t, os.Chmod(filepath.Join(saved.Repo, "key"), 0o600))
 
 			issuer = online(t, original)
 			given.Peer = infoOf(issuer)
-			ok(issuer.Withdraw(t.Context(), given.String()))
+			must.Get(issuer.Withdraw(t.Context(), given.String()))
 			if _, err := receive(t, guest, given.String()); !errors.Is(err, node.ErrWithdrawn) {
 				t.Fatalf("withdrawn: %v", err)
 			}
-			succeed(t, errors.Join(guest.Disconnect(issuer.ID()), issuer.Close()))
+			must.Succeed(t, errors.Join(guest.Disconnect(issuer.ID()), issuer.Close()))
 
 			given.Peer = obstruct(infoOf(online(t, saved)))
 			return second(receive(t, guest, given.String()))
 		},
 		"join a document": func(t *testing.T, owner, guest *node.Node, obstruct func(peer.AddrInfo) peer.AddrInfo) error {
-			ok(docs(t, owner).Create(t.Context(), "notes"))
-			given := ok(owner.ShareDoc(t.Context(), "notes", node.DocShareOptions{Role: commit.Write}))
+			must.Get(docs(t, owner).Create(t.Context(), "notes"))
+			given := must.Get(owner.ShareDoc(t.Context(), "notes", node.DocShareOptions{Role: commit.Write}))
 			given.Peer = obstruct(given.Peer)
 			return second(guest.JoinDoc(t.Context(), given, ""))
 		},
 		"join a private document": func(t *testing.T, owner, guest *node.Node, obstruct func(peer.AddrInfo) peer.AddrInfo) error {
 			createPrivate(t, owner, newCard())
-			given := ok(owner.ShareDoc(t.Context(), "notes", node.DocShareOptions{Role: commit.Write}))
+			given := must.Get(owner.ShareDoc(t.Context(), "notes", node.DocShareOptions{Role: commit.Write}))
 			given.Peer = obstruct(given.Peer)
 			return second(guest.JoinDoc(t.Context(), given, ""))
 		},
 		"join through a member": func(t *testing.T, owner, guest *node.Node, obstruct func(peer.AddrInfo) peer.AddrInfo) error {
 			createPrivate(t, owner, newCard())
-			given := ok(owner.ShareDoc(t.Context(), "notes", node.DocShareOptions{Card: new(docs(t, guest).Card())}))
+			given := must.Get(owner.ShareDoc(t.Context(), "notes", node.DocShareOptions{Card: new(docs(t, guest).Card())}))
 			given.Others = []peer.AddrInfo{obstruct(given.Peer)}
 			given.Peer = peer.AddrInfo{ID: online(t, node.Options{}).ID()} // without an address
 			return second(guest.JoinDoc(t.Context(), given, ""))
 		},
 		"link a device": func(t *testing.T, owner, guest *node.Node, obstruct func(peer.AddrInfo) peer.AddrInfo) error {
-			given := ok(owner.Link(t.Context(), node.LinkOptions{}))
+			given := must.Get(owner.Link(t.Context(), node.LinkOptions{}))
 			given.Peer = obstruct(given.Peer)
 			return guest.JoinLink(t.Context(), given, "")
 		},
@@ -122,7 +123,7 @@ func TestRequestsOutlastAFailedDial(t *testing.T) {
 		t.Run(name+"/after it", func(t *testing.T) {
 			t.Parallel()
 			owner, guest := online(t, node.Options{}), online(t, node.Options{})
-			succeed(t, request(t, owner, guest, func(p peer.AddrInfo) peer.AddrInfo {
+			must.Succeed(t, request(t, owner, guest, func(p peer.AddrInfo) peer.AddrInfo {
 				guest.BackOff(p)
 				return p
 			}))
@@ -130,7 +131,7 @@ func TestRequestsOutlastAFailedDial(t *testing.T) {
 		t.Run(name+"/its own", func(t *testing.T) {
 			t.Parallel()
 			owner, guest := online(t, node.Options{}), online(t, node.Options{})
-			succeed(t, request(t, owner, guest, func(p peer.AddrInfo) peer.AddrInfo {
+			must.Succeed(t, request(t, owner, guest, func(p peer.AddrInfo) peer.AddrInfo {
 				return peer.AddrInfo{ID: p.ID, Addrs: []ma.Multiaddr{flakyWay(t, p.Addrs[0])}}
 			}))
 		})

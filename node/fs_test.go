@@ -16,6 +16,7 @@ import (
 
 	"github.com/ipfs/go-cid"
 
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/unixfs/build"
 )
@@ -66,12 +67,12 @@ func TestFSContext(t *testing.T) {
 func linked(t *testing.T, n *node.Node, p build.Profile, files []string, links map[string]string) cid.Cid {
 	a := n.NewAdd(node.AddOptions{Profile: p})
 	for _, name := range files {
-		ok(a.File(t.Context(), name, strings.NewReader(name), 0, time.Time{}))
+		must.Get(a.File(t.Context(), name, strings.NewReader(name), 0, time.Time{}))
 	}
 	for name, target := range links {
-		ok(a.Symlink(t.Context(), name, target, time.Time{}))
+		must.Get(a.Symlink(t.Context(), name, target, time.Time{}))
 	}
-	return ok(a.Commit(t.Context(), nil)).Cid
+	return must.Get(a.Commit(t.Context(), nil)).Cid
 }
 
 func TestFSWithSymlinks(t *testing.T) {

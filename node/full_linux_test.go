@@ -170,7 +170,7 @@ func TestCacheMakesRoom(t *testing.T) {
 	add := func(i int, o node.AddOptions) (unixfs.Link, error) {
 		return n.Add(t.Context(), bytes.NewReader(randomBytes(byte(i), size)), o)
 	}
-	must := func(i int, o node.AddOptions) cid.Cid {
+	added := func(i int, o node.AddOptions) cid.Cid {
 		t.Helper()
 		link, err := add(i, o)
 		if err != nil {
@@ -182,10 +182,10 @@ func TestCacheMakesRoom(t *testing.T) {
 		_, err := unixfs.Fetch(t.Context(), n.Local(), c, unixfs.FetchOptions{})
 		return err == nil
 	}
-	pinned := must(0, node.AddOptions{})
+	pinned := added(0, node.AddOptions{})
 	var cache []cid.Cid
 	for i := range 40 {
-		cache = append(cache, must(1+i, node.AddOptions{NoPin: true}))
+		cache = append(cache, added(1+i, node.AddOptions{NoPin: true}))
 		read(t, t.Context(), n, cache[0]) // is in use all the time
 	}
 	if !held(pinned) {

@@ -13,6 +13,7 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/blockstore"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/unixfs"
 	"github.com/p2pnode/p2pnode/unixfs/build"
@@ -21,12 +22,14 @@ import (
 // unpinnedSite adds a directory with a file "film" of several blocks, and returns its root.
 func unpinnedSite(t *testing.T, n *node.Node, film []byte) cid.Cid {
 	a := n.NewAdd(node.AddOptions{NoPin: true, Profile: build.V0_2015})
-	ok(a.File(t.Context(), "film", bytes.NewReader(film), 0, time.Time{}))
-	return ok(a.Commit(t.Context(), nil)).Cid
+	must.Get(a.File(t.Context(), "film", bytes.NewReader(film), 0, time.Time{}))
+	return must.Get(a.Commit(t.Context(), nil)).Cid
 }
 
 // heldBlocks collects garbage, and returns how many blocks are left.
-func heldBlocks(t *testing.T, n *node.Node) int { return ok(n.GC(t.Context(), node.GCOptions{})).Kept }
+func heldBlocks(t *testing.T, n *node.Node) int {
+	return must.Get(n.GC(t.Context(), node.GCOptions{})).Kept
+}
 
 // Whatever is open survives a collection, and closing another handle twice does not change that.
 func TestOpenIsHeld(t *testing.T) {
@@ -40,8 +43,8 @@ func TestOpenIsHeld(t *testing.T) {
 	} {
 		n := offline(t)
 		root := unpinnedSite(t, n, film)
-		file := ok(unixfs.Resolve(ctx, n.Local(), path(root))).Cid
-		held, other := ok(open(n, root)), ok(open(n, root))
+		file := must.Get(unixfs.Resolve(ctx, n.Local(), path(root))).Cid
+		held, other := must.Get(open(n, root)), must.Get(open(n, root))
 		other.Close()
 		other.Close()
 		heldBlocks(t, n)
@@ -82,10 +85,10 @@ func (s *visitedStore) Size(ctx context.Context, c cid.Cid) (int, error) {
 // A collection ends although new readers keep coming, as they do to a busy gateway.
 func TestGCEndsUnderReaders(t *testing.T) {
 	store := &visitedStore{Mem: blockstore.NewMem(), visit: func() {}}
-	n := ok(node.Open(t.Context(), node.Options{Offline: true, Store: store}))
+	n := must.Get(node.Open(t.Context(), node.Options{Offline: true, Store: store}))
 	defer n.Close()
 	popular := addText(t, n, "popular", node.AddOptions{})
-	ok(n.Add(t.Context(), strings.NewReader(rand.Text()), node.AddOptions{NoPin: true}))
+	must.Get(n.Add(t.Context(), strings.NewReader(rand.Text()), node.AddOptions{NoPin: true}))
 	ctx, cancel := context.WithTimeout(t.Context(), hangTime)
 	defer cancel()
 	store.visit = func() { n.Session(ctx).Hold(popular)() }

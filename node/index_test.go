@@ -11,6 +11,7 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -18,32 +19,32 @@ import (
 func TestADecayedIndexLeaksAndLosesNothing(t *testing.T) {
 	const pinned, shared = 1000, 2000
 	ctx, o := t.Context(), node.Options{Repo: t.TempDir(), Offline: true}
-	n := ok(node.Open(ctx, o))
+	n := must.Get(node.Open(ctx, o))
 	defer func() { n.Close() }()
 	add := func(files int, o node.AddOptions) cid.Cid {
 		a := n.NewAdd(o)
 		for i := range files {
-			ok(a.File(ctx, fmt.Sprint(i), strings.NewReader(fmt.Sprint("file ", i)), 0, time.Time{}))
+			must.Get(a.File(ctx, fmt.Sprint(i), strings.NewReader(fmt.Sprint("file ", i)), 0, time.Time{}))
 		}
-		return ok(a.Commit(ctx, nil)).Cid
+		return must.Get(a.Commit(ctx, nil)).Cid
 	}
 	decay := func() {
-		noError(t, n.Close())
-		tables := ok(filepath.Glob(filepath.Join(o.Repo, "derived", "pebble", "*.sst")))
+		must.Succeed(t, n.Close())
+		tables := must.Get(filepath.Glob(filepath.Join(o.Repo, "derived", "pebble", "*.sst")))
 		for _, name := range tables {
-			data, info := ok(os.ReadFile(name)), ok(os.Stat(name))
+			data, info := must.Get(os.ReadFile(name)), must.Get(os.Stat(name))
 			data[len(data)/4]++
-			noError(t, os.WriteFile(name, data, 0o600), os.Chtimes(name, info.ModTime(), info.ModTime()))
+			must.Succeed(t, os.WriteFile(name, data, 0o600), os.Chtimes(name, info.ModTime(), info.ModTime()))
 		}
 		if len(tables) == 0 {
 			t.Fatal("the index has no table")
 		}
-		n = ok(node.Open(ctx, o))
+		n = must.Get(node.Open(ctx, o))
 	}
 	onlyPinned := func(view *node.Node) {
 		t.Helper()
 		for i := range shared {
-			leaf := ok(block.New(fmt.Append(nil, "file ", i), block.Prefix{Codec: cid.Raw}))
+			leaf := must.Get(block.New(fmt.Append(nil, "file ", i), block.Prefix{Codec: cid.Raw}))
 			if _, err := view.Local().Get(ctx, leaf.Cid()); (err == nil) != (i < pinned) {
 				t.Fatalf("file %d: %v", i, err)
 			}
@@ -54,6 +55,6 @@ func TestADecayedIndexLeaksAndLosesNothing(t *testing.T) {
 	decay()
 	onlyPinned(n.Public())
 	decay()
-	noError(t, n.Unshare(ctx, share))
+	must.Succeed(t, n.Unshare(ctx, share))
 	onlyPinned(n)
 }

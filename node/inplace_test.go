@@ -19,6 +19,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore/disk"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/unixfs"
 	"github.com/p2pnode/p2pnode/unixfs/build"
@@ -27,26 +28,26 @@ import (
 // userFile writes a file, and returns its path as the node names it.
 func userFile(t *testing.T, data []byte) string {
 	t.Helper()
-	path := filepath.Join(ok(filepath.EvalSymlinks(t.TempDir())), "film")
-	noError(t, os.WriteFile(path, data, 0o600))
+	path := filepath.Join(must.Get(filepath.EvalSymlinks(t.TempDir())), "film")
+	must.Succeed(t, os.WriteFile(path, data, 0o600))
 	return path
 }
 
 func addInPlace(t *testing.T, n *node.Node, path string, o node.AddOptions) cid.Cid {
 	t.Helper()
-	f := ok(os.Open(path))
+	f := must.Get(os.Open(path))
 	defer f.Close()
 	o.InPlace = true
 	root, err := n.Add(t.Context(), f, o)
-	noError(t, err)
+	must.Succeed(t, err)
 	return root.Cid
 }
 
 // overwriteStart changes a file's first bytes, and keeps its size and modification time.
 func overwriteStart(t *testing.T, path string) {
 	t.Helper()
-	was, f := ok(os.Stat(path)).ModTime(), ok(os.OpenFile(path, os.O_WRONLY, 0))
-	noError(t, second(f.WriteString("other bytes")), f.Close(), os.Chtimes(path, was, was))
+	was, f := must.Get(os.Stat(path)).ModTime(), must.Get(os.OpenFile(path, os.O_WRONLY, 0))
+	must.Succeed(t, second(f.WriteString("other bytes")), f.Close(), os.Chtimes(path, was, was))
 }
 
 func TestInPlaceGivesTheSameCIDsWithoutACopy(t *testing.T) {
@@ -62,17 +63,17 @@ func TestInPlaceGivesTheSameCIDsWithoutACopy(t *testing.T) {
 			a := n.NewAdd(add)
 			defer a.Abort()
 			for i, data := range contents {
-				f := ok(os.Open(userFile(t, data)))
-				if link := ok(a.File(t.Context(), fmt.Sprint("sub/", i), f, o.mode, time.Time{})); link.Name != fmt.Sprint(i) {
+				f := must.Get(os.Open(userFile(t, data)))
+				if link := must.Get(a.File(t.Context(), fmt.Sprint("sub/", i), f, o.mode, time.Time{})); link.Name != fmt.Sprint(i) {
 					t.Errorf("file %d is named %q", i, link.Name)
 				}
 				f.Close()
 			}
-			ok(a.Symlink(t.Context(), "link", "sub/1", time.Time{}))
-			return ok(a.Commit(t.Context(), nil)).Cid
+			must.Get(a.Symlink(t.Context(), "link", "sub/1", time.Time{}))
+			return must.Get(a.Commit(t.Context(), nil)).Cid
 		}
 		root := tree(node.AddOptions{InPlace: true})
-		ok(n.GC(t.Context(), node.GCOptions{}))
+		must.Get(n.GC(t.Context(), node.GCOptions{}))
 		if copied := n.Stats().Store.Bytes; root != tree(node.AddOptions{OnlyHash: true}) || copied > 4096 || !isWhole(t, n, root) {
 			t.Errorf("%s, mode %v: another CID, missing blocks, or %d bytes copied", o.profile.Name, o.mode, copied)
 		}
@@ -83,7 +84,7 @@ func TestChangedFileIsNamedAndNotServed(t *testing.T) {
 	data := randomBytes(3, 3<<20)
 	for name, change := range map[string]func(*testing.T, string){
 		"same size and time": overwriteStart,
-		"moved":              func(t *testing.T, path string) { noError(t, os.Rename(path, path+".old")) },
+		"moved":              func(t *testing.T, path string) { must.Succeed(t, os.Rename(path, path+".old")) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			n, path := online(t, node.Options{Repo: t.TempDir()}), userFile(t, data)
@@ -103,11 +104,11 @@ func TestChangedFileIsNamedAndNotServed(t *testing.T) {
 				t.Errorf("wrong bytes were served: %+v", score)
 			}
 			var problems []node.VerifyProblem
-			res := ok(n.Verify(t.Context(), node.VerifyOptions{Problem: func(p node.VerifyProblem) { problems = append(problems, p) }}))
+			res := must.Get(n.Verify(t.Context(), node.VerifyOptions{Problem: func(p node.VerifyProblem) { problems = append(problems, p) }}))
 			if res.BadFiles != 1 || res.Missing == 0 || len(problems) != 1 || problems[0].File != path || n.Stats().Store.Bytes > 4096 {
 				t.Errorf("verify: %+v, %+v", res, problems)
 			}
-			if files := ok(n.InPlace(t.Context(), root)); files.Path != path || len(files.Problems) != 1 {
+			if files := must.Get(n.InPlace(t.Context(), root)); files.Path != path || len(files.Problems) != 1 {
 				t.Errorf("files: %+v", files)
 			}
 			state(t, findings(t, n), "in-place", node.FindingProblem, path)
@@ -128,17 +129,17 @@ func TestUnpluggedShareSurvivesCollectionAndStaysPrivate(t *testing.T) {
 	n, path := online(t, node.Options{Repo: dir}), userFile(t, data)
 	root := addInPlace(t, n, path, node.AddOptions{Profile: build.V0_2015, Share: &node.ShareOptions{}})
 	blocks := family(t, n, root)
-	noError(t, os.Rename(path, path+".away"))
-	if res := ok(n.GC(t.Context(), node.GCOptions{})); res.Kept != len(blocks) {
+	must.Succeed(t, os.Rename(path, path+".away"))
+	if res := must.Get(n.GC(t.Context(), node.GCOptions{})); res.Kept != len(blocks) {
 		t.Errorf("GC: %+v", res)
 	}
-	noError(t, n.Close(), os.Rename(path+".away", path))
+	must.Succeed(t, n.Close(), os.Rename(path+".away", path))
 
 	n = online(t, node.Options{Repo: dir})
 	newBystander(t).expect("after the file is back", n, false, blocks...)
-	mustReceive(t, online(t, node.Options{}), ok(n.Ticket(t.Context(), root)), data)
-	noError(t, n.Unshare(t.Context(), root))
-	if n.Stats().InPlace != nil || !bytes.Equal(ok(os.ReadFile(path)), data) {
+	mustReceive(t, online(t, node.Options{}), must.Get(n.Ticket(t.Context(), root)), data)
+	must.Succeed(t, n.Unshare(t.Context(), root))
+	if n.Stats().InPlace != nil || !bytes.Equal(must.Get(os.ReadFile(path)), data) {
 		t.Error("the end of the share must drop the references, and leave the file")
 	}
 }
@@ -159,10 +160,10 @@ func TestOrdinaryRootsTakeACopy(t *testing.T) {
 		n, path := mustOpen(t, t.TempDir()), userFile(t, data)
 		root := addInPlace(t, n, path, node.AddOptions{})
 		was := pinsOf(t, n)[root].InPlace
-		noError(t, keep(n, root))
+		must.Succeed(t, keep(n, root))
 		addInPlace(t, n, path, node.AddOptions{})
-		noError(t, os.Remove(path))
-		res := ok(n.Verify(t.Context(), node.VerifyOptions{}))
+		must.Succeed(t, os.Remove(path))
+		res := must.Get(n.Verify(t.Context(), node.VerifyOptions{}))
 		if !was || pinsOf(t, n)[root].InPlace || res.Missing > 0 || !bytes.Equal(read(t, t.Context(), n, root), data) {
 			t.Errorf("%s: the pin still depends on the file: %+v", name, res)
 		}
@@ -171,14 +172,14 @@ func TestOrdinaryRootsTakeACopy(t *testing.T) {
 
 func TestCollectionDropsReferencesAndFreesNoBytesOfFiles(t *testing.T) {
 	n, path := mustOpen(t, t.TempDir()), userFile(t, randomBytes(6, 2<<20))
-	a, f := n.NewAdd(node.AddOptions{InPlace: true}), ok(os.Open(userFile(t, randomBytes(7, 9<<20))))
+	a, f := n.NewAdd(node.AddOptions{InPlace: true}), must.Get(os.Open(userFile(t, randomBytes(7, 9<<20))))
 	defer f.Close()
-	ok(a.File(t.Context(), "file", f, 0, time.Time{}))
+	must.Get(a.File(t.Context(), "file", f, 0, time.Time{}))
 	if a.Abort(); n.Stats().InPlace != nil {
 		t.Error("an aborted add has left references")
 	}
 	addInPlace(t, n, path, node.AddOptions{NoPin: true})
-	if res := ok(n.GC(t.Context(), node.GCOptions{})); res.Removed < 3 || res.Freed > 4096 || n.Stats().InPlace != nil {
+	if res := must.Get(n.GC(t.Context(), node.GCOptions{})); res.Removed < 3 || res.Freed > 4096 || n.Stats().InPlace != nil {
 		t.Errorf("GC: %+v", res)
 	}
 	if _, err := n.Add(t.Context(), strings.NewReader("stream"), node.AddOptions{InPlace: true}); err == nil {
@@ -191,28 +192,28 @@ func TestBackupHoldsReferences(t *testing.T) {
 	n, path := mustOpen(t, t.TempDir()), userFile(t, data)
 	root := addInPlace(t, n, path, node.AddOptions{Share: &node.ShareOptions{}})
 	blocks := family(t, n, root)
-	noError(t, os.Rename(path, path+".away"))
+	must.Succeed(t, os.Rename(path, path+".away"))
 	if res := backUp(t, n, saved); res.Damaged+res.Lost > 0 || res.Bytes > 4096 {
 		t.Errorf("backup: %+v", res)
 	}
 
 	var notes []string
 	n = online(t, node.Options{Repo: t.TempDir()})
-	res := ok(n.Restore(t.Context(), []string{saved}, node.RestoreOptions{Note: func(s string) { notes = append(notes, s) }}))
+	res := must.Get(n.Restore(t.Context(), []string{saved}, node.RestoreOptions{Note: func(s string) { notes = append(notes, s) }}))
 	if res.Roots != 1 || res.Incomplete > 0 || !slices.ContainsFunc(notes, func(s string) bool { return strings.Contains(s, path) }) {
 		t.Errorf("restore: %+v, %q", res, notes)
 	}
-	ok(n.GC(t.Context(), node.GCOptions{}))
-	noError(t, os.Rename(path+".away", path))
+	must.Get(n.GC(t.Context(), node.GCOptions{}))
+	must.Succeed(t, os.Rename(path+".away", path))
 	newBystander(t).expect("after a restore", n, false, blocks...)
-	mustReceive(t, online(t, node.Options{}), ok(n.Ticket(t.Context(), root)), data)
+	mustReceive(t, online(t, node.Options{}), must.Get(n.Ticket(t.Context(), root)), data)
 }
 
 func TestInPlaceFilesStopTheCollectionOfEarlierBuilds(t *testing.T) {
 	store := dssync.MutexWrap(ds.NewMapDatastore())
 	n := online(t, node.Options{State: store, Offline: true})
 	named := func() bool {
-		return bytes.Contains(ok(store.Get(t.Context(), ds.NewKey("/retention"))), []byte("in-place"))
+		return bytes.Contains(must.Get(store.Get(t.Context(), ds.NewKey("/retention"))), []byte("in-place"))
 	}
 	before := named()
 	if addInPlace(t, n, userFile(t, []byte("text")), node.AddOptions{}); before || !named() {
@@ -227,13 +228,13 @@ func TestCheckRoomCountsWhatIsStoredOrEvictable(t *testing.T) {
 	if err := n.CheckRoom(t.Context(), size, absent); !errors.Is(err, disk.ErrLimit) {
 		t.Errorf("new content: %v", err)
 	}
-	noError(t, n.CheckRoom(t.Context(), size, pinned), n.CheckRoom(t.Context(), size, slices.Repeat([]cid.Cid{absent}, 64)...))
+	must.Succeed(t, n.CheckRoom(t.Context(), size, pinned), n.CheckRoom(t.Context(), size, slices.Repeat([]cid.Cid{absent}, 64)...))
 	most := int64(size)
 	for n.CheckRoom(t.Context(), most) != nil {
 		most -= 1 << 20
 	}
-	ok(n.Add(t.Context(), bytes.NewReader(randomBytes(9, 8<<20)), node.AddOptions{NoPin: true}))
-	noError(t, n.CheckRoom(t.Context(), most-2<<20))
+	must.Get(n.Add(t.Context(), bytes.NewReader(randomBytes(9, 8<<20)), node.AddOptions{NoPin: true}))
+	must.Succeed(t, n.CheckRoom(t.Context(), most-2<<20))
 }
 
 func isWhole(t *testing.T, n *node.Node, root cid.Cid) bool {

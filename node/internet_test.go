@@ -17,6 +17,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
 	"github.com/p2pnode/p2pnode/internal/testbed"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
@@ -50,7 +51,7 @@ func fetchesSoon(t *testing.T, n *node.Node, c cid.Cid) bool {
 	defer cancel()
 	f, err := n.OpenFile(ctx, unixfs.Path{Root: c})
 	if err == nil {
-		succeed(t, f.Close())
+		must.Succeed(t, f.Close())
 	}
 	return err == nil
 }
@@ -61,9 +62,9 @@ func TestInternetTicketOpensNothingElse(t *testing.T) {
 	pin, publicPin := addText(t, sharer, "pinned", node.AddOptions{}), addText(t, public, "public", node.AddOptions{})
 	receiverPin := addText(t, receiver, "the receiver's", node.AddOptions{})
 	ownTopic, err := sharer.Gossip().Join("news", nil)
-	succeed(t, err)
+	must.Succeed(t, err)
 	_, err = ownTopic.Subscribe()
-	succeed(t, err)
+	must.Succeed(t, err)
 	shared(t, sharer, []byte("by an ordinary ticket"), node.ShareOptions{})
 	if seesPeer(public, sharer.ID()) {
 		t.Fatal("the public network was contacted without an internet ticket")
@@ -74,7 +75,7 @@ func TestInternetTicketOpensNothingElse(t *testing.T) {
 	until(t, "provider record of the ticket's key", func() bool { return hasProvider(t, public, given.Secret.Key()) })
 	given.Peer.Addrs = nil // as if its relays had gone
 	s, err := receiver.OpenTicket(t.Context(), given.String())
-	succeed(t, err)
+	must.Succeed(t, err)
 	if !bytes.Equal(read(t, t.Context(), receiver, s.Cid), data) {
 		t.Error("the receiver got another file")
 	}
@@ -90,12 +91,12 @@ func TestInternetTicketOpensNothingElse(t *testing.T) {
 	if st := sharer.Stats(); st.DHT.TableSize > 0 || st.Gossip.Peers > 0 {
 		t.Errorf("outsiders are in the sharer's network: %+v, %+v", st.DHT, st.Gossip)
 	}
-	succeed(t, member.Connect(t.Context(), sharer.Addrs()[0]))
+	must.Succeed(t, member.Connect(t.Context(), sharer.Addrs()[0]))
 	if got := read(t, t.Context(), member, pin); string(got) != "pinned" {
 		t.Errorf("a member got %q", got)
 	}
 
-	succeed(t, sharer.Unshare(t.Context(), s.Cid))
+	must.Succeed(t, sharer.Unshare(t.Context(), s.Cid))
 	until(t, "end of the visit", func() bool { return !seesPeer(sharer, public.ID()) })
 	if !seesPeer(sharer, member.ID()) {
 		t.Error("the member was disconnected too")
@@ -116,11 +117,11 @@ func TestInternetTicketOutlivesRestartUntilItExpires(t *testing.T) {
 	public, o := standIn(t), node.Options{Repo: t.TempDir()}
 	sharer := unrelayed(t, o)
 	root := parsed(t, shared(t, sharer, []byte("hello"), node.ShareOptions{Internet: true})).Root
-	succeed(t, sharer.Close())
+	must.Succeed(t, sharer.Close())
 	sharer = unrelayed(t, o)
 	until(t, "visit after the restart", func() bool { return seesPeer(sharer, public.ID()) })
 	addText(t, sharer, "brief", node.AddOptions{Share: &node.ShareOptions{Internet: true, Expires: time.Now().Add(2 * time.Second)}})
-	succeed(t, sharer.Unshare(t.Context(), root))
+	must.Succeed(t, sharer.Unshare(t.Context(), root))
 	until(t, "end of the visit", func() bool { return !seesPeer(sharer, public.ID()) })
 	shared(t, sharer, []byte("again"), node.ShareOptions{Internet: true})
 	until(t, "second visit", func() bool { return seesPeer(sharer, public.ID()) })
@@ -133,23 +134,23 @@ func TestInternetDocumentSyncsAfterRestarts(t *testing.T) {
 	owner, guest := unrelayed(t, ownerOptions), unrelayed(t, guestOptions)
 	open := func(n *node.Node) *replica.Doc {
 		d, err := docs(t, n).Open(t.Context(), "notes")
-		succeed(t, err)
+		must.Succeed(t, err)
 		return d
 	}
 	set := func(n *node.Node, key string) {
 		_, err := open(n).Update(t.Context(), func(tx *crdt.Tx) error { tx.Set(key, 1); return nil })
-		succeed(t, err)
+		must.Succeed(t, err)
 	}
 	_, err := docs(t, owner).Create(t.Context(), "notes")
-	succeed(t, err)
+	must.Succeed(t, err)
 	given, err := owner.ShareDoc(t.Context(), "notes", node.DocShareOptions{Role: commit.Write, Internet: true})
-	succeed(t, err)
+	must.Succeed(t, err)
 	_, err = guest.JoinDoc(t.Context(), given, "notes")
-	succeed(t, err)
+	must.Succeed(t, err)
 	set(guest, "a")
 	eventually(t, open(owner), `{"a":1}`)
 
-	succeed(t, errors.Join(owner.Close(), guest.Close()))
+	must.Succeed(t, errors.Join(owner.Close(), guest.Close()))
 	owner = unrelayed(t, ownerOptions) // at another port
 	set(owner, "b")
 	until(t, "visit after the restart", func() bool { return seesPeer(owner, public.ID()) })
@@ -159,7 +160,7 @@ func TestInternetDocumentSyncsAfterRestarts(t *testing.T) {
 		t.Errorf("outsiders are in the owner's network: %+v, %+v", st.DHT, st.Gossip)
 	}
 
-	succeed(t, docs(t, owner).Forget(t.Context(), "notes"))
+	must.Succeed(t, docs(t, owner).Forget(t.Context(), "notes"))
 	until(t, "end of the visit", func() bool { return !seesPeer(owner, public.ID()) })
 }
 
@@ -188,11 +189,11 @@ func TestInternetBootstrapIsNeededOnlyOnce(t *testing.T) {
 	}
 	share("first")
 	pin := addText(t, sharer, "pinned", node.AddOptions{})
-	succeed(t, entrance.Close())
+	must.Succeed(t, entrance.Close())
 	unrelayed(t, node.Options{Network: "ipfs", Bootstrap: other.Addrs()}) // a lookup needs a peer
 	// The entrance had the first record before the other peer was in the routing table. This one proves that it is.
 	share("second")
-	succeed(t, sharer.Close())
+	must.Succeed(t, sharer.Close())
 	sharer = unrelayed(t, o)
 	share("third")
 	if sharer.Stats().DHT.TableSize > 0 || fetchesSoon(t, other, pin) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/ipfs/go-cid"
 
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
@@ -24,7 +25,7 @@ func lends(t *testing.T, n *node.Node, c cid.Cid) bool {
 func TestLendFollowsTheRulesOfGet(t *testing.T) {
 	t.Parallel()
 	list := filepath.Join(t.TempDir(), "test.deny")
-	succeed(t, os.WriteFile(list, nil, 0o600))
+	must.Succeed(t, os.WriteFile(list, nil, 0o600))
 	n := unrelayed(t, node.Options{Repo: t.TempDir(), Denylists: []string{list}})
 	public := addText(t, n, "public", node.AddOptions{})
 	private := addText(t, n, "private", node.AddOptions{Share: &node.ShareOptions{}})
@@ -49,7 +50,7 @@ func TestFileEndsBeforeADamagedLeaf(t *testing.T) {
 	read(t, t.Context(), n, root)
 	rot(t, dir, content[2<<20+100:][:32])
 
-	f := ok(n.OpenFile(t.Context(), unixfs.Path{Root: root}))
+	f := must.Get(n.OpenFile(t.Context(), unixfs.Path{Root: root}))
 	defer f.Close()
 	got, err := io.ReadAll(f)
 	if err == nil || !bytes.Equal(got, content[:2<<20]) {

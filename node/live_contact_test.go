@@ -7,6 +7,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/p2pnode/p2pnode/internal/adapter"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -40,17 +41,17 @@ func TestAPublisherLearnsItsFollowersVersions(t *testing.T) {
 	f.await("two")
 	awaitReceipt(one.Cid)
 
-	succeed(t, publisher.Close())
+	must.Succeed(t, publisher.Close())
 	if v := f.await("two"); v.Source != node.SourceNone || adapter.Of(f.Node).Contact(text).IsZero() {
 		t.Errorf("without the publisher: %+v, last heard at %s", v, adapter.Of(f.Node).Contact(text))
 	}
 	publisher = unrelayed(t, o)
-	succeed(t, publisher.Connect(t.Context(), f.Addrs()[0]))
+	must.Succeed(t, publisher.Connect(t.Context(), f.Addrs()[0]))
 	awaitReceipt(one.Cid)
 
-	before := ok(publisher.Newest(t.Context(), text))
+	before := must.Get(publisher.Newest(t.Context(), text))
 	publishText(t, publisher, "two", node.ShareOptions{Update: true})
-	if now := ok(publisher.Newest(t.Context(), text)); now.Sequence <= before.Sequence {
+	if now := must.Get(publisher.Newest(t.Context(), text)); now.Sequence <= before.Sequence {
 		t.Error("the first update after a start has not renewed the head")
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -14,12 +15,12 @@ func TestAFollowerPinsThePublicNameOfItsPublisher(t *testing.T) {
 	t.Parallel()
 	publisher := unrelayed(t, node.Options{})
 	mirror := unrelayed(t, node.Options{Bootstrap: publisher.Addrs()})
-	ok(mirror.PinNewest(t.Context(), publishText(t, publisher, "secret", node.ShareOptions{}), "", nil))
+	must.Get(mirror.PinNewest(t.Context(), publishText(t, publisher, "secret", node.ShareOptions{}), "", nil))
 
 	content := make([]byte, 40<<20)
 	rand.NewChaCha8([32]byte{}).Read(content)
-	site := ok(publisher.Add(t.Context(), bytes.NewReader(content), node.AddOptions{})).Cid
-	name := ok(publisher.PublishName(t.Context(), site.String(), node.PublishOptions{})).Name
+	site := must.Get(publisher.Add(t.Context(), bytes.NewReader(content), node.AddOptions{})).Cid
+	name := must.Get(publisher.PublishName(t.Context(), site.String(), node.PublishOptions{})).Name
 	pin, err := mirror.PinNewest(t.Context(), "/ipns/"+name, "", nil)
 	if err != nil || pin.Cid != site {
 		t.Errorf("pinned %s, want %s: %v", pin.Cid, site, err)
@@ -30,12 +31,12 @@ func TestAPublicReadGetsNoUnseenVersionOfALiveShare(t *testing.T) {
 	t.Parallel()
 	publisher := unrelayed(t, node.Options{})
 	mirror := unrelayed(t, node.Options{Bootstrap: publisher.Addrs()})
-	ok(mirror.Newest(t.Context(), publishText(t, publisher, "one", node.ShareOptions{})))
+	must.Get(mirror.Newest(t.Context(), publishText(t, publisher, "one", node.ShareOptions{})))
 	publishText(t, publisher, "two", node.ShareOptions{Update: true})
 
 	stranger := mirror.Public().Session(t.Context())
 	_, err := stranger.Get(t.Context(), addText(t, publisher, "page", node.AddOptions{}))
-	succeed(t, err)
+	must.Succeed(t, err)
 
 	unseen := cidOfText(t, publisher, "two")
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)

@@ -17,6 +17,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -53,7 +54,7 @@ func (f follower) await(text string) node.Version {
 	f.t.Helper()
 	for {
 		v, err, _ := f.next()
-		if succeed(f.t, err); v.Cid == cidOfText(f.t, f.Node, text) {
+		if must.Succeed(f.t, err); v.Cid == cidOfText(f.t, f.Node, text) {
 			read(f.t, f.t.Context(), f.Node, v.Cid)
 			awaitStored(f.t, f.Node, v.Cid)
 			return v
@@ -76,7 +77,7 @@ func awaitFollowingPin(t *testing.T, n *node.Node, root cid.Cid) {
 	t.Helper()
 	until(t, "move of the pin", func() bool {
 		for p, err := range n.FollowingPins(t.Context()) {
-			return ok(p, err).Cid == root
+			return must.Get(p, err).Cid == root
 		}
 		return false
 	})
@@ -97,16 +98,16 @@ func TestLiveShareIsPrivateAndOutlivesItsPublisher(t *testing.T) {
 	if _, err := first.Newest(t.Context(), "/ipns/"+parsed(t, text).Root.String()); !errors.Is(err, node.ErrNameNotFound) {
 		t.Errorf("resolve the key of a private share: %v", err)
 	}
-	succeed(t, errors.Join(publisher.Close(), first.Close()))
+	must.Succeed(t, errors.Join(publisher.Close(), first.Close()))
 
 	seed, late := unrelayed(t, o), unrelayed(t, node.Options{})
-	succeed(t, late.Connect(t.Context(), seed.Addrs()[0]))
+	must.Succeed(t, late.Connect(t.Context(), seed.Addrs()[0]))
 	if v := startFollowing(t, late, text).await("two"); v.Source != node.SourceFollowers || two.Source != node.SourcePublisher {
 		t.Errorf("the sources are %s and then %s", two.Source, v.Source)
 	}
-	opened := ok(late.OpenTicket(t.Context(), text)).Cid
+	opened := must.Get(late.OpenTicket(t.Context(), text)).Cid
 	stranger.expect("at a follower", seed, false, one.Cid, opened)
-	succeed(t, seed.Close())
+	must.Succeed(t, seed.Close())
 	if _, err := late.Newest(t.Context(), text); !errors.Is(err, node.ErrNoVersion) || opened != two.Cid {
 		t.Errorf("got %s, and without any holder: %v", opened, err)
 	}
@@ -115,7 +116,7 @@ func TestLiveShareIsPrivateAndOutlivesItsPublisher(t *testing.T) {
 // isListed is like here, but reads no block: a removal would spare that one.
 func isListed(t *testing.T, n *node.Node, c cid.Cid) bool {
 	for stored, err := range n.Blocks(t.Context()) {
-		if bytes.Equal(ok(stored, err).Hash(), c.Hash()) {
+		if bytes.Equal(must.Get(stored, err).Hash(), c.Hash()) {
 			return true
 		}
 	}
@@ -137,7 +138,7 @@ func TestOldVersionsAreBoundedByTheSizeOfTheShare(t *testing.T) {
 		t.Fatal("a version within the limits was removed")
 	}
 
-	succeed(t, publisher.Close())
+	must.Succeed(t, publisher.Close())
 	publisher = unrelayed(t, o)
 	second := cidOfText(t, publisher, version(1))
 	release := publisher.Session(t.Context()).Hold(first) // as a slow download does
@@ -154,7 +155,7 @@ func TestOldVersionsAreBoundedByTheSizeOfTheShare(t *testing.T) {
 		}
 	}
 
-	ok(publisher.Withdraw(t.Context(), text))
+	must.Get(publisher.Withdraw(t.Context(), text))
 	if here(t, publisher, cidOfText(t, publisher, version(3))) {
 		t.Error("an old version has outlasted its share")
 	}
@@ -176,12 +177,12 @@ func TestLiveTermsAndWithdrawal(t *testing.T) {
 	}
 	publishText(t, publisher, "two", node.ShareOptions{Update: true})
 	publishText(t, publisher, "three", node.ShareOptions{Update: true})
-	if res := ok(publisher.GC(t.Context(), node.GCOptions{})); res.Kept != 2 {
+	if res := must.Get(publisher.GC(t.Context(), node.GCOptions{})); res.Kept != 2 {
 		t.Errorf("%d versions are kept, want 2", res.Kept)
 	}
 	f := startFollowing(t, unrelayed(t, node.Options{}), text)
 	three := f.await("three")
-	ok(publisher.Withdraw(t.Context(), text))
+	must.Get(publisher.Withdraw(t.Context(), text))
 	f.awaitEnd(node.ErrWithdrawn)
 	if err := add(node.ShareOptions{Update: true}); !errors.Is(err, node.ErrNotShared) || here(t, publisher, three.Cid) {
 		t.Errorf("an update after the withdrawal: %v", err)
@@ -198,14 +199,14 @@ func TestLiveFollowerNeverGoesBack(t *testing.T) {
 	dir, saved, f := t.TempDir(), t.TempDir(), unrelayed(t, node.Options{})
 	publisher := unrelayed(t, node.Options{Repo: dir})
 	key := parsed(t, publishText(t, publisher, "one", node.ShareOptions{})).Root
-	succeed(t, errors.Join(publisher.Close(), os.CopyFS(saved, os.DirFS(dir)), os.Chmod(filepath.Join(saved, "key"), 0o600)))
+	must.Succeed(t, errors.Join(publisher.Close(), os.CopyFS(saved, os.DirFS(dir)), os.Chmod(filepath.Join(saved, "key"), 0o600)))
 	publisher = unrelayed(t, node.Options{Repo: dir})
 	publishText(t, publisher, "two", node.ShareOptions{Update: true})
-	three := ok(f.Newest(t.Context(), publishText(t, publisher, "three", node.ShareOptions{})))
-	succeed(t, publisher.Close())
+	three := must.Get(f.Newest(t.Context(), publishText(t, publisher, "three", node.ShareOptions{})))
+	must.Succeed(t, publisher.Close())
 
 	publisher = unrelayed(t, node.Options{Repo: saved})
-	running := startFollowing(t, f, ok(publisher.Ticket(t.Context(), key)))
+	running := startFollowing(t, f, must.Get(publisher.Ticket(t.Context(), key)))
 	if v, err, _ := running.next(); v.Cid != three.Cid {
 		t.Errorf("the follower has gone back to %+v: %v", v, err)
 	}
@@ -223,17 +224,17 @@ func TestLivePublicName(t *testing.T) {
 	if _, err := unrelayed(t, node.Options{Bootstrap: publisher.Addrs()}).Newest(t.Context(), name); err != nil {
 		t.Errorf("a node that has just started: %v", err)
 	}
-	ok(mirror.PinNewest(t.Context(), name, "", nil))
+	must.Get(mirror.PinNewest(t.Context(), name, "", nil))
 	publishText(t, publisher, "two", node.ShareOptions{Update: true})
 	two := startFollowing(t, unrelayed(t, node.Options{}), text).await("two").Cid
 	awaitFollowingPin(t, mirror, two)
 	for _, n := range []*node.Node{publisher, mirror} {
-		if !ok(n.IsPublished(t.Context(), two)) || ok(n.IsPublished(t.Context(), cidOfText(t, n, "one"))) {
+		if !must.Get(n.IsPublished(t.Context(), two)) || must.Get(n.IsPublished(t.Context(), cidOfText(t, n, "one"))) {
 			t.Error("not just the newest version is published")
 		}
 	}
-	ok(publisher.Withdraw(t.Context(), text))
-	if names := ok(publisher.Names(t.Context())); len(names) > 0 {
+	must.Get(publisher.Withdraw(t.Context(), text))
+	if names := must.Get(publisher.Names(t.Context())); len(names) > 0 {
 		t.Errorf("the name is still renewed: %v", names)
 	}
 }
@@ -241,7 +242,7 @@ func TestLivePublicName(t *testing.T) {
 func TestLiveNameCannotPinPrivateContent(t *testing.T) {
 	t.Parallel()
 	n := online(t, node.Options{Offline: true})
-	name := ok(n.PublishName(t.Context(), cidOfText(t, n, "secret").String(), node.PublishOptions{})).Name
+	name := must.Get(n.PublishName(t.Context(), cidOfText(t, n, "secret").String(), node.PublishOptions{})).Name
 	addText(t, n, "secret", node.AddOptions{Share: &node.ShareOptions{}})
 	if _, err := n.PinNewest(t.Context(), "/ipns/"+name, "", nil); !errors.Is(err, block.ErrNotFound) {
 		t.Errorf("got %v", err)
@@ -266,13 +267,13 @@ func TestLivePinSkipsAVanishedVersionAfterARestart(t *testing.T) {
 	t.Parallel()
 	publisher, o := unrelayed(t, node.Options{}), node.Options{Repo: t.TempDir()}
 	mirror := unrelayed(t, o)
-	ok(mirror.PinNewest(t.Context(), publishText(t, publisher, "one", node.ShareOptions{}), "", nil))
-	succeed(t, mirror.Close())
+	must.Get(mirror.PinNewest(t.Context(), publishText(t, publisher, "one", node.ShareOptions{}), "", nil))
+	must.Succeed(t, mirror.Close())
 	path := filepath.Join(t.TempDir(), "file")
-	succeed(t, os.WriteFile(path, randomBytes(1, 2<<20), 0o600))
-	file := ok(os.Open(path))
-	vanished := ok(publisher.Add(t.Context(), file, node.AddOptions{InPlace: true, Share: &node.ShareOptions{Live: liveID}}))
-	succeed(t, errors.Join(file.Close(), os.Remove(path)))
+	must.Succeed(t, os.WriteFile(path, randomBytes(1, 2<<20), 0o600))
+	file := must.Get(os.Open(path))
+	vanished := must.Get(publisher.Add(t.Context(), file, node.AddOptions{InPlace: true, Share: &node.ShareOptions{Live: liveID}}))
+	must.Succeed(t, errors.Join(file.Close(), os.Remove(path)))
 	mirror = awaitStored(t, unrelayed(t, o), vanished.Cid)
 	publishText(t, publisher, "three", node.ShareOptions{})
 	awaitFollowingPin(t, mirror, cidOfText(t, mirror, "three"))
@@ -298,13 +299,13 @@ func TestLiveVersionCostsItsChanges(t *testing.T) {
 	publish := func(change string) cid.Cid {
 		a := publisher.NewAdd(node.AddOptions{Share: &node.ShareOptions{Live: liveID}, Ticket: func(s string) { text = s }})
 		for i := range folders {
-			ok(a.File(t.Context(), fmt.Sprintf("%d/%d/file", i%20, i), strings.NewReader(fmt.Sprint(i)), 0, time.Time{}))
+			must.Get(a.File(t.Context(), fmt.Sprintf("%d/%d/file", i%20, i), strings.NewReader(fmt.Sprint(i)), 0, time.Time{}))
 		}
-		ok(a.File(t.Context(), "0/0/log", strings.NewReader(change), 0, time.Time{}))
-		return ok(a.Commit(t.Context(), nil)).Cid
+		must.Get(a.File(t.Context(), "0/0/log", strings.NewReader(change), 0, time.Time{}))
+		return must.Get(a.Commit(t.Context(), nil)).Cid
 	}
 	publish("one")
-	ok(mirror.PinNewest(t.Context(), text, "", nil))
+	must.Get(mirror.PinNewest(t.Context(), text, "", nil))
 	for _, s := range stores {
 		s.reads.Store(0)
 	}

@@ -9,13 +9,14 @@ import (
 	"runtime"
 	"testing"
 
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node"
 )
 
 // filesHolding returns the files below dir that contain secret.
 func filesHolding(dir string, secret []byte) (paths []string) {
-	ok(0, filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
-		if err == nil && d.Type().IsRegular() && bytes.Contains(ok(os.ReadFile(path)), secret) {
+	must.Do(filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
+		if err == nil && d.Type().IsRegular() && bytes.Contains(must.Get(os.ReadFile(path)), secret) {
 			paths = append(paths, path)
 		}
 		return err
@@ -25,38 +26,38 @@ func filesHolding(dir string, secret []byte) (paths []string) {
 
 func TestKeysAreBackedUpPrivatelyAndErased(t *testing.T) {
 	ctx, dir, saved := t.Context(), t.TempDir(), filepath.Join(t.TempDir(), "backup")
-	n := ok(node.Open(ctx, node.Options{Repo: dir, Offline: true}))
+	n := must.Get(node.Open(ctx, node.Options{Repo: dir, Offline: true}))
 	defer n.Close()
-	key := ok(n.GenerateKey(ctx, "site", node.KeyOptions{Type: "rsa"}))
-	secret := ok(n.ExportKey(ctx, "site", node.ExportOptions{}))
+	key := must.Get(n.GenerateKey(ctx, "site", node.KeyOptions{Type: "rsa"}))
+	secret := must.Get(n.ExportKey(ctx, "site", node.ExportOptions{}))
 	var stream bytes.Buffer
-	ok(0, n.Backup(ctx, &stream, nil))
-	ok(ok(node.OpenBackup(saved)).Take(&stream))
-	last := ok(n.PublishName(ctx, "bafkqaaa", node.PublishOptions{Key: "site", Sequence: 1000}))
+	must.Do(n.Backup(ctx, &stream, nil))
+	must.Get(must.Get(node.OpenBackup(saved)).Take(&stream))
+	last := must.Get(n.PublishName(ctx, "bafkqaaa", node.PublishOptions{Key: "site", Sequence: 1000}))
 
 	holders := append(filesHolding(dir, secret), filesHolding(saved, secret)...)
 	if len(holders) < 2 {
 		t.Fatalf("the key is only in %v", holders)
 	}
 	for _, path := range holders {
-		if mode := ok(os.Stat(filepath.Dir(path))).Mode(); mode&0o077 != 0 && runtime.GOOS != "windows" {
+		if mode := must.Get(os.Stat(filepath.Dir(path))).Mode(); mode&0o077 != 0 && runtime.GOOS != "windows" {
 			t.Errorf("%s is in a folder with mode %s", path, mode)
 		}
 	}
-	ok(n.RemoveKey(ctx, "site"))
+	must.Get(n.RemoveKey(ctx, "site"))
 	if left := filesHolding(dir, secret); len(left) > 0 {
 		t.Errorf("a removed key is still in %v", left)
 	}
 
-	restored := ok(node.Open(ctx, node.Options{Offline: true}))
+	restored := must.Get(node.Open(ctx, node.Options{Offline: true}))
 	defer restored.Close()
-	if res := ok(restored.Restore(ctx, []string{saved}, node.RestoreOptions{})); res.Keys != 1 {
+	if res := must.Get(restored.Restore(ctx, []string{saved}, node.RestoreOptions{})); res.Keys != 1 {
 		t.Errorf("restored %+v", res)
 	}
-	opened := ok(node.Open(ctx, node.Options{Repo: saved, Offline: true}))
+	opened := must.Get(node.Open(ctx, node.Options{Repo: saved, Offline: true}))
 	defer opened.Close()
 	for _, n := range []*node.Node{restored, opened} {
-		if r := ok(n.PublishName(ctx, "bafkqaaa", node.PublishOptions{Key: "site"})); r.Name != key.Name || r.Sequence <= last.Sequence {
+		if r := must.Get(n.PublishName(ctx, "bafkqaaa", node.PublishOptions{Key: "site"})); r.Name != key.Name || r.Sequence <= last.Sequence {
 			t.Errorf("after %d the backup published %+v", last.Sequence, r)
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/exchange"
 	"github.com/p2pnode/p2pnode/internal/adapter"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
@@ -40,13 +41,13 @@ func testPublicFetch(t *testing.T, ctx context.Context, view func(*node.Node) *n
 	issuer, receiver := online(t, node.Options{}), online(t, node.Options{})
 	root := parsed(t, shared(t, issuer, randomBytes(1, 2<<20), node.ShareOptions{})).Root
 	text, err := issuer.Ticket(t.Context(), root)
-	succeed(t, err)
+	must.Succeed(t, err)
 	_, err = receiver.OpenTicket(t.Context(), text)
-	succeed(t, err)
+	must.Succeed(t, err)
 	_, err = receiver.Session(t.Context()).Get(t.Context(), root)
-	succeed(t, err)
+	must.Succeed(t, err)
 	public, err := issuer.Add(t.Context(), bytes.NewReader(randomBytes(2, 100)), node.AddOptions{})
-	succeed(t, err)
+	must.Succeed(t, err)
 	if _, err := view(issuer).Local().Get(ctx, root); !errors.Is(err, block.ErrNotFound) {
 		t.Errorf("local: %v", err)
 	}
@@ -58,7 +59,7 @@ func testPublicFetch(t *testing.T, ctx context.Context, view func(*node.Node) *n
 		}
 	}
 	_, err = view(receiver).Session(ctx).Get(ctx, public.Cid)
-	succeed(t, err)
+	must.Succeed(t, err)
 }
 
 func TestPublicCallsMissPrivateBlocks(t *testing.T) { eachPublicWay(t, testPublicCalls) }
@@ -68,8 +69,8 @@ func errorOf[T any](_ T, err error) error { return err }
 func testPublicCalls(t *testing.T, ctx context.Context, view func(*node.Node) *node.Node) {
 	owner := online(t, node.Options{Offline: true})
 	n := view(owner)
-	private := ok(owner.Add(t.Context(), bytes.NewReader(randomBytes(1, 100)), node.AddOptions{Share: &node.ShareOptions{}})).Cid
-	public := ok(owner.Add(t.Context(), bytes.NewReader(randomBytes(2, 100)), node.AddOptions{})).Cid
+	private := must.Get(owner.Add(t.Context(), bytes.NewReader(randomBytes(1, 100)), node.AddOptions{Share: &node.ShareOptions{}})).Cid
+	public := must.Get(owner.Add(t.Context(), bytes.NewReader(randomBytes(2, 100)), node.AddOptions{})).Cid
 	path, w := unixfs.Path{Root: private}, n.NewBlockWriter()
 	defer w.Close()
 	for name, err := range map[string]error{
@@ -83,20 +84,20 @@ func testPublicCalls(t *testing.T, ctx context.Context, view func(*node.Node) *n
 		"UpdatePin":                     errorOf(n.UpdatePin(ctx, public, path, nil)),
 		"PinDirect":                     n.PinDirect(ctx, private, ""),
 		"BlockWriter.Pin":               w.Pin(ctx, "", private),
-		"RemoveBlocks":                  ok(n.RemoveBlocks(ctx, []cid.Cid{private}))[0],
+		"RemoveBlocks":                  must.Get(n.RemoveBlocks(ctx, []cid.Cid{private}))[0],
 	} {
 		if !errors.Is(err, block.ErrNotFound) {
 			t.Errorf("%s: got %v, want the block to be absent", name, err)
 		}
 	}
 	for c, err := range n.Blocks(ctx) {
-		if !bytes.Equal(ok(c, err).Hash(), public.Hash()) {
+		if !bytes.Equal(must.Get(c, err).Hash(), public.Hash()) {
 			t.Errorf("Blocks yields %s", c)
 		}
 	}
-	ok(n.Local().Get(ctx, public))
-	ok(owner.Local().Get(t.Context(), private))
-	succeed(t, n.Close())
+	must.Get(n.Local().Get(ctx, public))
+	must.Get(owner.Local().Get(t.Context(), private))
+	must.Succeed(t, n.Close())
 	if err := owner.Ready(); !errors.Is(err, node.ErrClosed) {
 		t.Errorf("the owner after Close of the view: %v", err)
 	}
@@ -114,5 +115,5 @@ func TestPublicViewOfAZeroNode(t *testing.T) {
 	if len(errs) != 5 || slices.Contains(errs, nil) {
 		t.Errorf("got %v, want five errors", errs)
 	}
-	succeed(t, n.Close())
+	must.Succeed(t, n.Close())
 }

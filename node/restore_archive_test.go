@@ -11,13 +11,14 @@ import (
 	"testing"
 
 	"github.com/p2pnode/p2pnode/crdt"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node"
 )
 
 func fileWith(t *testing.T, data []byte) string {
 	t.Helper()
 	name := filepath.Join(t.TempDir(), "archive")
-	noError(t, os.WriteFile(name, data, 0o600))
+	must.Succeed(t, os.WriteFile(name, data, 0o600))
 	return name
 }
 
@@ -26,7 +27,7 @@ func gzipped(t *testing.T, data []byte) []byte {
 	var buf bytes.Buffer
 	w := gzip.NewWriter(&buf)
 	_, err := w.Write(data)
-	noError(t, err, w.Close())
+	must.Succeed(t, err, w.Close())
 	return buf.Bytes()
 }
 
@@ -34,13 +35,13 @@ func TestRestoreEachForm(t *testing.T) {
 	b := newBackedUp(t)
 	var id string
 	b.with(t, func(n *node.Node) { writeDoc(t, n, "notes", 3); id = n.ID().String() })
-	noError(t, os.WriteFile(filepath.Join(b.repo, "config.toml"), []byte("# mine\n"), 0o600))
+	must.Succeed(t, os.WriteFile(filepath.Join(b.repo, "config.toml"), []byte("# mine\n"), 0o600))
 	b.run(t, nil)
 	stream, _ := streamOf(t, b.repo)
 	var packed bytes.Buffer // of the folder above the backup
 	above := t.TempDir()
 	w := tar.NewWriter(&packed)
-	noError(t, os.CopyFS(filepath.Join(above, "saved"), os.DirFS(b.backup)), w.AddFS(os.DirFS(above)), w.Close())
+	must.Succeed(t, os.CopyFS(filepath.Join(above, "saved"), os.DirFS(b.backup)), w.AddFS(os.DirFS(above)), w.Close())
 	for form, path := range map[string]string{
 		"folder": b.backup, "tar": fileWith(t, stream), "tar.gz": fileWith(t, gzipped(t, stream)), "packed folder": fileWith(t, packed.Bytes()),
 	} {
@@ -51,7 +52,7 @@ func TestRestoreEachForm(t *testing.T) {
 			if err != nil || !res.PinsKnown || res.Pins != 1 || res.Docs != 1 || res.BadBytes+int64(res.Private) > 0 {
 				t.Fatalf("got %+v, %v", res, err)
 			}
-			noError(t, n.Close())
+			must.Succeed(t, n.Close())
 			n = mustOpen(t, dir)
 			defer n.Close()
 			settings, err := os.ReadFile(filepath.Join(dir, "config.toml"))
@@ -59,7 +60,7 @@ func TestRestoreEachForm(t *testing.T) {
 				t.Errorf("settings, key or name are not the old ones: %v", err)
 			}
 			d, err := docs(t, n).Open(t.Context(), "notes")
-			noError(t, err)
+			must.Succeed(t, err)
 			eventually(t, d, `{"key":"notes2"}`)
 			if left, _ := filepath.Glob(filepath.Join(dir, "p2pnode-*")); len(left) > 0 {
 				t.Errorf("left behind: %v", left)
@@ -83,7 +84,7 @@ func TestRestoreMergesDocuments(t *testing.T) {
 		d := docs(t, old).Docs()[0]
 		for i := range 20 {
 			_, err := d.Update(t.Context(), func(tx *crdt.Tx) error { tx.Set("more", int64(i)); return nil })
-			noError(t, err)
+			must.Succeed(t, err)
 		}
 		_, err := d.Compact(t.Context())
 		if commits, _ := d.Len(t.Context()); err != nil || commits > 20 {
@@ -104,11 +105,11 @@ func TestRestoreFindsNothing(t *testing.T) {
 	outside := t.TempDir()
 	w := tar.NewWriter(&escapes)
 	for _, name := range []string{"../../key", filepath.ToSlash(outside) + "/key", "state/..", "notes.txt"} {
-		noError(t, w.WriteHeader(&tar.Header{Name: name, Typeflag: tar.TypeReg}))
+		must.Succeed(t, w.WriteHeader(&tar.Header{Name: name, Typeflag: tar.TypeReg}))
 	}
-	noError(t, w.WriteHeader(&tar.Header{Name: "state", Typeflag: tar.TypeSymlink, Linkname: outside}), w.Close())
+	must.Succeed(t, w.WriteHeader(&tar.Header{Name: "state", Typeflag: tar.TypeSymlink, Linkname: outside}), w.Close())
 	empty := t.TempDir()
-	noError(t, mustOpen(t, empty).Close())
+	must.Succeed(t, mustOpen(t, empty).Close())
 	n := offline(t)
 	for name, path := range map[string]string{
 		"empty file": fileWith(t, nil), "text": fileWith(t, []byte("hello")), "gzip": fileWith(t, gzipped(t, []byte("hello"))),
@@ -136,15 +137,15 @@ func TestRestoreWithoutAudience(t *testing.T) {
 	stream, ends := streamOf(t, b.repo)
 	expect(fileWith(t, stream[:ends[3]]), node.ErrArchiveDamaged, "restored", true) // after the segment
 
-	for _, manifest := range ok(filepath.Glob(filepath.Join(b.repo, "state", "MANIFEST-*"))) {
-		noError(t, os.WriteFile(manifest, []byte("rust and more rust"), 0o600))
+	for _, manifest := range must.Get(filepath.Glob(filepath.Join(b.repo, "state", "MANIFEST-*"))) {
+		must.Succeed(t, os.WriteFile(manifest, []byte("rust and more rust"), 0o600))
 	}
 	expect(b.repo, nil, "photos", false) // the mark proves that the tables hold all
-	noError(t, os.Remove(filepath.Join(b.repo, "state.mark")))
+	must.Succeed(t, os.Remove(filepath.Join(b.repo, "state.mark")))
 	expect(b.repo, nil, "photos", true)
 
 	table := filepath.Join(b.backup, "state", filesWith(t, b.backup, "photos")[0])
 	data, err := os.ReadFile(table)
-	noError(t, err, os.WriteFile(table, bytes.Replace(data, []byte(`"count"`), []byte(`"mount"`), 1), 0o600))
+	must.Succeed(t, err, os.WriteFile(table, bytes.Replace(data, []byte(`"count"`), []byte(`"mount"`), 1), 0o600))
 	expect(b.backup, nil, "photos", true)
 }

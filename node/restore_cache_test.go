@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"testing"
 
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -13,13 +14,13 @@ func TestRestoredCacheIsCompletedInPublic(t *testing.T) {
 	ctx, data, dir := t.Context(), randomBytes(3, 2<<20), t.TempDir()
 	provider, old, n := online(t, node.Options{}), online(t, node.Options{Repo: t.TempDir()}), online(t, node.Options{})
 	root := addNamed(t, provider, "", data)
-	noError(t, old.Connect(ctx, provider.Addrs()[0]), n.Connect(ctx, provider.Addrs()[0]))
+	must.Succeed(t, old.Connect(ctx, provider.Addrs()[0]), n.Connect(ctx, provider.Addrs()[0]))
 	_, err := old.Session(ctx).Get(ctx, root)
-	noError(t, err)
+	must.Succeed(t, err)
 	_, err = tryBackUp(t, awaitStored(t, old, root), dir)
-	noError(t, err)
+	must.Succeed(t, err)
 	_, err = n.Restore(ctx, []string{dir}, node.RestoreOptions{})
-	noError(t, err)
+	must.Succeed(t, err)
 	if _, err := n.Public().Local().Get(ctx, root); err == nil {
 		t.Error("a restored block without a root is served")
 	}

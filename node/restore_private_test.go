@@ -11,6 +11,7 @@ import (
 	"github.com/ipfs/go-cid"
 	ds "github.com/ipfs/go-datastore"
 
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/node/internal/store/repo"
 )
@@ -22,20 +23,20 @@ func TestRestorePublishesNothingPrivate(t *testing.T) {
 	b.with(t, func(n *node.Node) {
 		share := func(text string) cid.Cid {
 			link, err := n.Add(t.Context(), bytes.NewReader([]byte(text)), node.AddOptions{Share: &node.ShareOptions{Name: text}})
-			noError(t, err)
+			must.Succeed(t, err)
 			return link.Cid
 		}
 		shared, withdrawn = share("shared"), share("withdrawn")
-		noError(t, n.Unshare(t.Context(), withdrawn))
+		must.Succeed(t, n.Unshare(t.Context(), withdrawn))
 	})
 	b.run(t, nil)
 	for _, stateLost := range []bool{false, true} {
 		if stateLost {
-			noError(t, os.RemoveAll(filepath.Join(b.backup, "state")))
+			must.Succeed(t, os.RemoveAll(filepath.Join(b.backup, "state")))
 		}
 		n := offline(t)
 		res, err := n.Restore(t.Context(), []string{b.backup}, node.RestoreOptions{})
-		noError(t, err)
+		must.Succeed(t, err)
 		if !stateLost && (res.Pins != 1 || res.Roots != 1) || stateLost && (res.Pins != 3 || res.Private != 3) {
 			t.Errorf("state lost: %v: got %+v", stateLost, res)
 		}
@@ -56,11 +57,11 @@ func TestRestoreOfUnknownKind(t *testing.T) {
 	var unknown cid.Cid
 	b.with(t, func(n *node.Node) {
 		link, err := n.Add(t.Context(), strings.NewReader("in a folder"), node.AddOptions{NoPin: true})
-		noError(t, err)
+		must.Succeed(t, err)
 		unknown = link.Cid
 	})
 	editState(t, b.repo, func(s *repo.State) {
-		noError(t, s.Put(t.Context(), ds.NewKey("/retention"), []byte(`{"kinds":["pin","folder"]}`)))
+		must.Succeed(t, s.Put(t.Context(), ds.NewKey("/retention"), []byte(`{"kinds":["pin","folder"]}`)))
 	})
 	b.run(t, nil)
 	n, notes := offline(t), ""
@@ -79,7 +80,7 @@ func TestInterruptedBackupPublishesNothingPrivate(t *testing.T) {
 	var shared cid.Cid
 	b.with(t, func(n *node.Node) {
 		link, err := n.Add(t.Context(), strings.NewReader("secret"), node.AddOptions{Share: &node.ShareOptions{}})
-		noError(t, err)
+		must.Succeed(t, err)
 		shared = link.Cid
 	})
 	stream, ends := streamOf(t, b.repo)
@@ -88,12 +89,12 @@ func TestInterruptedBackupPublishesNothingPrivate(t *testing.T) {
 	}
 	for _, readOnly := range []bool{true, false, false} {
 		n, err := node.Open(t.Context(), node.Options{Repo: b.backup, Offline: true, ReadOnly: readOnly})
-		noError(t, err)
+		must.Succeed(t, err)
 		_, own := n.Local().Get(t.Context(), shared)
 		_, pinned := n.Public().Local().Get(t.Context(), b.root)
 		if _, err := n.Public().Local().Get(t.Context(), shared); err == nil {
 			t.Errorf("read-only: %v: the public reads the share", readOnly)
 		}
-		noError(t, own, pinned, n.Close())
+		must.Succeed(t, own, pinned, n.Close())
 	}
 }

@@ -14,6 +14,7 @@ import (
 	dssync "github.com/ipfs/go-datastore/sync"
 
 	"github.com/p2pnode/p2pnode/internal/adapter"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -50,12 +51,12 @@ func rootKinds() map[string]rootKind {
 				add(node.AddOptions{Share: &node.ShareOptions{Live: liveID}})(t, n, c)
 			},
 			func(t *testing.T, n *node.Node, _ cid.Cid) error {
-				return n.Unshare(t.Context(), ok(adapter.Of(n).FindLive(t.Context(), liveID)).Cid)
+				return n.Unshare(t.Context(), must.Get(adapter.Of(n).FindLive(t.Context(), liveID)).Cid)
 			}},
 		"following pin": {
 			func(t *testing.T, n *node.Node, c cid.Cid) {
-				name := ok(n.PublishName(t.Context(), c.String(), node.PublishOptions{Local: true})).Name
-				ok(n.PinNewest(t.Context(), "/ipns/"+name, "", nil))
+				name := must.Get(n.PublishName(t.Context(), c.String(), node.PublishOptions{Local: true})).Name
+				must.Get(n.PinNewest(t.Context(), "/ipns/"+name, "", nil))
 			},
 			func(t *testing.T, n *node.Node, c cid.Cid) error {
 				_, err := n.UnpinNewest(t.Context(), c.String())
@@ -68,13 +69,13 @@ func rootKinds() map[string]rootKind {
 			func(t *testing.T, n *node.Node, _ cid.Cid) error { return docs(t, n).Forget(t.Context(), albumName) }},
 		"MFS root": {
 			func(t *testing.T, n *node.Node, _ cid.Cid) {
-				link := ok(n.Add(t.Context(), bytes.NewReader(randomBytes(7, 3<<20)), node.AddOptions{NoPin: true}))
+				link := must.Get(n.Add(t.Context(), bytes.NewReader(randomBytes(7, 3<<20)), node.AddOptions{NoPin: true}))
 				if err := adapter.Of(n).SetMFSRoot(t.Context(), adapter.MFSRoot{}, adapter.MFSRoot{Cid: link.Cid, Complete: true}); err != nil {
 					t.Fatal(err)
 				}
 			},
 			func(t *testing.T, n *node.Node, c cid.Cid) error {
-				return adapter.Of(n).SetMFSRoot(t.Context(), ok(adapter.Of(n).MFSRoot(t.Context())), adapter.MFSRoot{})
+				return adapter.Of(n).SetMFSRoot(t.Context(), must.Get(adapter.Of(n).MFSRoot(t.Context())), adapter.MFSRoot{})
 			}},
 		"download": {interruptedGet,
 			func(t *testing.T, n *node.Node, c cid.Cid) error { return n.RemoveDownload(t.Context(), c) }},
@@ -106,8 +107,8 @@ func TestEveryKindOfRootHasARow(t *testing.T) {
 	}
 	rootKinds()["live share"].make(t, n, cid.Undef)
 	rootKinds()["following pin"].make(t, n, addText(t, n, "public", node.AddOptions{}))
-	rootKinds()["direct pin"].make(t, n, ok(n.Add(t.Context(), bytes.NewReader(nil), node.AddOptions{NoPin: true})).Cid)
-	ok(n.Attach(t.Context(), bytes.NewReader(nil), ""))
+	rootKinds()["direct pin"].make(t, n, must.Get(n.Add(t.Context(), bytes.NewReader(nil), node.AddOptions{NoPin: true})).Cid)
+	must.Get(n.Attach(t.Context(), bytes.NewReader(nil), ""))
 	rootKinds()["MFS root"].make(t, n, cid.Undef)
 	if !slices.Equal(kinds(), slices.Sorted(maps.Keys(rootKinds()))) {
 		t.Errorf("the node has the kinds %v: add a row to rootKinds", kinds())

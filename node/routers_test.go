@@ -18,6 +18,7 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/unixfs"
 	"github.com/p2pnode/p2pnode/unixfs/codec"
@@ -87,10 +88,10 @@ func TestHTTPRetrieval(t *testing.T) {
 	ctx, owner := t.Context(), online(t, node.Options{Offline: true})
 	a := owner.NewAdd(node.AddOptions{})
 	for i := range 300 {
-		ok(a.File(ctx, fmt.Sprintf("%d/%d", i%7, i), bytes.NewReader(fmt.Append(nil, i)), 0, time.Time{}))
+		must.Get(a.File(ctx, fmt.Sprintf("%d/%d", i%7, i), bytes.NewReader(fmt.Append(nil, i)), 0, time.Time{}))
 	}
-	film := ok(a.File(ctx, "film", bytes.NewReader(randomBytes(1, 5<<20)), 0, time.Time{})).Cid
-	root := ok(a.Commit(ctx, nil)).Cid
+	film := must.Get(a.File(ctx, "film", bytes.NewReader(randomBytes(1, 5<<20)), 0, time.Time{})).Cid
+	root := must.Get(a.Commit(ctx, nil)).Cid
 	liar, w := newWeb(t, owner, true), newWeb(t, owner, false)
 	w.lists(liar.provider[0], w.provider[0])
 
@@ -98,11 +99,11 @@ func TestHTTPRetrieval(t *testing.T) {
 	if !bytes.Equal(read(t, ctx, n, film), randomBytes(1, 5<<20)) {
 		t.Error("the file differs")
 	}
-	ok(n.Pin(ctx, unixfs.Path{Root: root}, "", nil))
+	must.Get(n.Pin(ctx, unixfs.Path{Root: root}, "", nil))
 	if s := n.Stats().Delegated; s.BlocksCorrupt != 1 || s.Blocks < 300 || s.Lookups > 20 {
 		t.Errorf("want one request to the liar, and no lookup for each block: %+v", s)
 	}
-	absent := ok(block.New([]byte("absent"), block.Prefix{Codec: cid.Raw})).Cid()
+	absent := must.Get(block.New([]byte("absent"), block.Prefix{Codec: cid.Raw})).Cid()
 	if _, err := n.Session(ctx).Get(ctx, absent); !errors.Is(err, block.ErrNotFound) {
 		t.Errorf("a block that the provider lacks: %v", err)
 	}
@@ -113,9 +114,9 @@ func TestFailingHTTPProvider(t *testing.T) {
 	owner := online(t, node.Options{Offline: true})
 	a := owner.NewAdd(node.AddOptions{})
 	for i := range 80 {
-		ok(a.File(t.Context(), fmt.Sprint(i), strings.NewReader(fmt.Sprint(i)), 0, time.Time{}))
+		must.Get(a.File(t.Context(), fmt.Sprint(i), strings.NewReader(fmt.Sprint(i)), 0, time.Time{}))
 	}
-	root := ok(a.Commit(t.Context(), nil)).Cid
+	root := must.Get(a.Commit(t.Context(), nil)).Cid
 	for name, x := range map[string]struct {
 		first, last, status int // these requests get the status; 200 with a broken body
 		retryAfter, want    string
@@ -152,7 +153,7 @@ func TestFailingHTTPProvider(t *testing.T) {
 func TestHTTPProvidersNeedBothSettings(t *testing.T) {
 	t.Parallel()
 	owner := online(t, node.Options{Offline: true})
-	c := ok(owner.Add(t.Context(), strings.NewReader("text"), node.AddOptions{})).Cid
+	c := must.Get(owner.Add(t.Context(), strings.NewReader("text"), node.AddOptions{})).Cid
 	for name, change := range map[string]func(*node.Options){
 		"no subnet":    func(o *node.Options) { o.ProviderSubnets = nil },
 		"no retrieval": func(o *node.Options) { o.HTTPRetrieval = false },
@@ -177,7 +178,7 @@ func TestStaleProviderIsLookedUp(t *testing.T) {
 			t.Parallel()
 			ctx, hub := t.Context(), online(t, node.Options{})
 			owner := online(t, node.Options{Bootstrap: hub.Addrs()})
-			c := ok(owner.Add(ctx, strings.NewReader("text"), node.AddOptions{NoPin: true})).Cid
+			c := must.Get(owner.Add(ctx, strings.NewReader("text"), node.AddOptions{NoPin: true})).Cid
 			w := newWeb(t, owner, false)
 			w.lists(strings.Split(hub.Addrs()[0], "/p2p/")[0]) // another peer has that address now
 			o := w.options()
@@ -199,22 +200,22 @@ func TestPrivateCIDsStayOffHTTP(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			ctx, owner := t.Context(), online(t, node.Options{})
-			root := ok(owner.Add(ctx, bytes.NewReader(randomBytes(2, 3<<20)), node.AddOptions{Share: &terms})).Cid
-			public := ok(owner.Add(ctx, strings.NewReader("public"), node.AddOptions{})).Cid
+			root := must.Get(owner.Add(ctx, bytes.NewReader(randomBytes(2, 3<<20)), node.AddOptions{Share: &terms})).Cid
+			public := must.Get(owner.Add(ctx, strings.NewReader("public"), node.AddOptions{})).Cid
 			mirror := online(t, node.Options{Offline: true}) // it would serve the private blocks too
-			ok(mirror.Add(ctx, strings.NewReader("public"), node.AddOptions{}))
-			ok(mirror.Add(ctx, bytes.NewReader(randomBytes(2, 3<<20)), node.AddOptions{}))
+			must.Get(mirror.Add(ctx, strings.NewReader("public"), node.AddOptions{}))
+			must.Get(mirror.Add(ctx, bytes.NewReader(randomBytes(2, 3<<20)), node.AddOptions{}))
 			w := newWeb(t, mirror, false)
 			n := online(t, w.options())
-			ok(n.OpenTicket(ctx, ok(owner.Ticket(ctx, root))))
+			must.Get(n.OpenTicket(ctx, must.Get(owner.Ticket(ctx, root))))
 			s := n.Session(ctx)
 			private := []cid.Cid{root}
-			for _, l := range ok(codec.Links(ok(s.Get(ctx, root)))) {
+			for _, l := range must.Get(codec.Links(must.Get(s.Get(ctx, root)))) {
 				private = append(private, l.Cid)
 			}
-			attachment := ok(owner.Attach(ctx, strings.NewReader("text"), ""))
+			attachment := must.Get(owner.Attach(ctx, strings.NewReader("text"), ""))
 			owner.Close()
-			ok(n.Session(ctx).Get(ctx, public)) // HTTP works
+			must.Get(n.Session(ctx).Get(ctx, public)) // HTTP works
 
 			var tries sync.WaitGroup
 			tries.Go(func() { _ = n.ExportCAR(ctx, unixfs.Path{Root: root}, io.Discard) })

@@ -7,6 +7,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -14,11 +15,11 @@ import (
 func privateNotes(t *testing.T, owner, guest *node.Node, internet bool) {
 	t.Helper()
 	_, err := docs(t, owner).CreatePrivate(t.Context(), "notes", replica.PrivateOptions{Recovery: newCard()})
-	succeed(t, err)
+	must.Succeed(t, err)
 	given, err := owner.ShareDoc(t.Context(), "notes", node.DocShareOptions{Role: commit.Write, Internet: internet})
-	succeed(t, err)
+	must.Succeed(t, err)
 	_, err = guest.JoinDoc(t.Context(), given, "notes")
-	succeed(t, err)
+	must.Succeed(t, err)
 	setNote(t, guest, "a")
 	eventually(t, notesAt(t, owner), `{"a":1}`)
 }
@@ -26,14 +27,14 @@ func privateNotes(t *testing.T, owner, guest *node.Node, internet bool) {
 func notesAt(t *testing.T, n *node.Node) *replica.Doc {
 	t.Helper()
 	d, err := docs(t, n).Open(t.Context(), "notes")
-	succeed(t, err)
+	must.Succeed(t, err)
 	return d
 }
 
 func setNote(t *testing.T, n *node.Node, key string) {
 	t.Helper()
 	_, err := notesAt(t, n).Update(t.Context(), func(tx *crdt.Tx) error { tx.Set(key, 1); return nil })
-	succeed(t, err)
+	must.Succeed(t, err)
 }
 
 // Both members come back at other ports, so only the DHT leads from one to the other.
@@ -43,7 +44,7 @@ func TestPrivateMembersFindEachOtherByPeerID(t *testing.T) {
 	guestOptions := node.Options{Repo: t.TempDir(), Bootstrap: hub.Addrs()}
 	owner, guest := unrelayed(t, ownerOptions), unrelayed(t, guestOptions)
 	privateNotes(t, owner, guest, false)
-	succeed(t, errors.Join(owner.Close(), guest.Close()))
+	must.Succeed(t, errors.Join(owner.Close(), guest.Close()))
 	owner = unrelayed(t, ownerOptions)
 	setNote(t, owner, "b")
 	guest = unrelayed(t, guestOptions)
@@ -56,7 +57,7 @@ func TestPrivateInternetDocumentSyncsAfterRestarts(t *testing.T) {
 	owner, guest := unrelayed(t, ownerOptions), unrelayed(t, guestOptions)
 	privateNotes(t, owner, guest, true)
 
-	succeed(t, errors.Join(owner.Close(), guest.Close()))
+	must.Succeed(t, errors.Join(owner.Close(), guest.Close()))
 	owner = unrelayed(t, ownerOptions) // at another port
 	setNote(t, owner, "b")
 	until(t, "visit after the restart", func() bool { return seesPeer(owner, public.ID()) })
@@ -66,6 +67,6 @@ func TestPrivateInternetDocumentSyncsAfterRestarts(t *testing.T) {
 		t.Errorf("outsiders are in the owner's network: %+v, %+v", st.DHT, st.Gossip)
 	}
 
-	succeed(t, docs(t, owner).Forget(t.Context(), "notes"))
+	must.Succeed(t, docs(t, owner).Forget(t.Context(), "notes"))
 	until(t, "end of the visit", func() bool { return !seesPeer(owner, public.ID()) })
 }

@@ -6,16 +6,17 @@ import (
 	"testing"
 
 	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node"
 )
 
 // A document's ticket names its network. From another one it opens while the issuer answers, and else says which to join.
 func TestDocTicketOfAnotherNetwork(t *testing.T) {
 	ctx, issuer := t.Context(), online(t, node.Options{Network: "family"})
-	if _, err := ok(issuer.Docs()).Create(ctx, "notes"); err != nil {
+	if _, err := must.Get(issuer.Docs()).Create(ctx, "notes"); err != nil {
 		t.Fatal(err)
 	}
-	ticket := ok(replica.ParseTicket(ok(issuer.ShareDoc(ctx, "notes", node.DocShareOptions{})).String()))
+	ticket := must.Get(replica.ParseTicket(must.Get(issuer.ShareDoc(ctx, "notes", node.DocShareOptions{})).String()))
 	if got := issuer.TicketRoute(ticket.String()); got.Works != "this-machine" {
 		t.Errorf("route: %+v", got)
 	}

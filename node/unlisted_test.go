@@ -20,6 +20,7 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore"
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
@@ -151,19 +152,19 @@ func TestRelayReadsNoShare(t *testing.T) {
 	t.Parallel()
 	ctx, watch := t.Context(), newSpy(t)
 	carrier, err := relay.New(watch, relay.WithInfiniteLimits())
-	succeed(t, err)
+	must.Succeed(t, err)
 	defer carrier.Close()
 	online(t, node.Options{Host: watch})
 	home, err := libp2p.New(libp2p.NoListenAddrs, libp2p.EnableRelay())
-	succeed(t, err)
+	must.Succeed(t, err)
 	t.Cleanup(func() { home.Close() })
 	issuer, data := online(t, node.Options{Host: home}), randomBytes(1, 2<<20)
 	given := parsed(t, shared(t, issuer, data, node.ShareOptions{}))
 	_, err = client.Reserve(ctx, home, peer.AddrInfo{ID: watch.ID(), Addrs: watch.Addrs()})
-	succeed(t, err)
+	must.Succeed(t, err)
 	given.Peer.Addrs = []ma.Multiaddr{ma.StringCast(watch.Addrs()[0].String() + "/p2p/" + watch.ID().String() + "/p2p-circuit")}
 	guest, err := libp2p.New(libp2p.NoListenAddrs, libp2p.EnableRelay()) // or the issuer may dial it, past the relay
-	succeed(t, err)
+	must.Succeed(t, err)
 	t.Cleanup(func() { guest.Close() })
 	mustReceive(t, online(t, node.Options{Host: guest}), given.String(), data)
 	for _, c := range family(t, issuer, given.Root) {

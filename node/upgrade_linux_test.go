@@ -14,6 +14,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/blockstore/disk"
 	"github.com/p2pnode/p2pnode/internal/fsio/repodir"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/node/internal/store/repo"
 	"github.com/p2pnode/p2pnode/node/internal/store/retain"
@@ -54,8 +55,8 @@ func unmigrated(t *testing.T, dir string, texts [2]string) (unpinned cid.Cid) {
 		t.Fatal(err)
 	}
 	old := filepath.Join(t.TempDir(), "state")
-	noError(t, state.Delete(t.Context(), ds.NewKey("/retention")), state.CopyTo(t.Context(), old, 1), state.Close())
-	noError(t, os.RemoveAll(filepath.Join(dir, "state")), os.Remove(filepath.Join(dir, "state.mark")))
+	must.Succeed(t, state.Delete(t.Context(), ds.NewKey("/retention")), state.CopyTo(t.Context(), old, 1), state.Close())
+	must.Succeed(t, os.RemoveAll(filepath.Join(dir, "state")), os.Remove(filepath.Join(dir, "state.mark")))
 	err = os.CopyFS(filepath.Join(dir, "state"), os.DirFS(old))
 	for i, name := range formatFiles(dir) {
 		err = errors.Join(err, os.WriteFile(name, []byte(texts[i]), 0o600))

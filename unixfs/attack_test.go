@@ -11,6 +11,7 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/unixfs"
 	"github.com/p2pnode/p2pnode/unixfs/build"
 	"github.com/p2pnode/p2pnode/unixfs/codec"
@@ -19,7 +20,7 @@ import (
 
 func put(t testing.TB, m *memory, code uint64, data []byte) cid.Cid {
 	t.Helper()
-	b := must[block.Block](t)(block.New(data, block.Prefix{Codec: code}))
+	b := must.Get(block.New(data, block.Prefix{Codec: code}))
 	m.Put(context.Background(), b)
 	return b.Cid()
 }
@@ -190,7 +191,7 @@ func TestBombs(t *testing.T) {
 func TestShardsThatDoNotAddUp(t *testing.T) {
 	m := newMemory()
 	leaf := put(t, m, cid.Raw, []byte("x"))
-	w := must[shard.Width](t)(shard.NewWidth(256))
+	w := must.Get(shard.NewWidth(256))
 	slot := w.Slot(shard.Hash("name"), 0)
 	good := node{Type: codec.TypeShard, NoSize: true, Data: w.Field([]int{slot}), HashType: shard.HashCode, Fanout: 256}
 	link := codec.Link{Name: w.Prefix(slot) + "name", Cid: leaf, Tsize: 1}
@@ -203,7 +204,7 @@ func TestShardsThatDoNotAddUp(t *testing.T) {
 		return n
 	}
 	other := (slot + 1) % 256
-	small := must[shard.Width](t)(shard.NewWidth(16))
+	small := must.Get(shard.NewWidth(16))
 	below := putNode(t, m, node{Type: codec.TypeShard, NoSize: true, Data: small.Field([]int{1}), HashType: shard.HashCode, Fanout: 16},
 		codec.Link{Name: "1x", Cid: leaf})
 	for name, root := range map[string]cid.Cid{
@@ -234,7 +235,7 @@ func TestShardsThatDoNotAddUp(t *testing.T) {
 // A HAMT whose nodes all link to the same node below runs out of hash.
 func TestShardBomb(t *testing.T) {
 	m := newMemory()
-	w := must[shard.Width](t)(shard.NewWidth(256))
+	w := must.Get(shard.NewWidth(256))
 	all := make([]int, 256)
 	for i := range all {
 		all[i] = i
@@ -262,13 +263,13 @@ func TestLiesAboutTsize(t *testing.T) {
 	m := newMemory()
 	tree := build.NewTree(m, build.Options{})
 	for i := range 100 {
-		l := must[unixfs.Link](t)(build.File(context.Background(), m, content(100_000+i), build.Options{}))
+		l := must.Get(build.File(context.Background(), m, content(100_000+i), build.Options{}))
 		l.Tsize = 1
 		if err := tree.Add(l.Cid.String(), l); err != nil {
 			t.Fatal(err)
 		}
 	}
-	root := must[unixfs.Link](t)(tree.Finish(context.Background(), nil))
+	root := must.Get(tree.Finish(context.Background(), nil))
 	w := unixfs.NewWalker(context.Background(), m, root.Cid, unixfs.WalkOptions{WindowBytes: 1 << 20})
 	defer w.Close()
 	n := 0
@@ -289,8 +290,8 @@ type liar struct{ b block.Block }
 func (l liar) Get(context.Context, cid.Cid) (block.Block, error) { return l.b, nil }
 
 func TestGetterAnswersWithAnotherBlock(t *testing.T) {
-	b := must[block.Block](t)(block.New([]byte("x"), block.Prefix{Codec: cid.Raw}))
-	c := must[block.Block](t)(block.New([]byte("x"), block.Prefix{Codec: cid.DagProtobuf})).Cid()
+	b := must.Get(block.New([]byte("x"), block.Prefix{Codec: cid.Raw}))
+	c := must.Get(block.New([]byte("x"), block.Prefix{Codec: cid.DagProtobuf})).Cid()
 	if _, err := drain(liar{b}, c, unixfs.WalkOptions{}); err == nil || !strings.Contains(err.Error(), "returned the wrong block") {
 		t.Errorf("%v", err)
 	}
@@ -299,7 +300,7 @@ func TestGetterAnswersWithAnotherBlock(t *testing.T) {
 // Blocks inside identity CIDs need no getter.
 func TestInlineBlocks(t *testing.T) {
 	m := newMemory()
-	inline := must[cid.Cid](t)(cid.Prefix{Version: 1, Codec: cid.Raw, MhType: 0, MhLength: -1}.Sum([]byte("inline")))
+	inline := must.Get(cid.Prefix{Version: 1, Codec: cid.Raw, MhType: 0, MhLength: -1}.Sum([]byte("inline")))
 	root := putNode(t, m, node{Type: codec.TypeDir, NoSize: true}, codec.Link{Name: "x", Cid: inline, Tsize: 6})
 	if n, err := drain(m, root, unixfs.WalkOptions{}); n != 2 || err != nil {
 		t.Errorf("Walker: %d, %v", n, err)

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/unixfs"
 	"github.com/p2pnode/p2pnode/unixfs/build"
 )
@@ -82,8 +83,8 @@ func smallFiles(t testing.TB, m *memory, dirs, files, size int) unixfs.Link {
 		for f := range files {
 			copy(data, fmt.Sprintf("%d %d.", d, f))
 			path := fmt.Sprintf("dir-%04d/file-%04d", d, f)
-			must[unixfs.Link](t)(tree.File(context.Background(), path, bytes.NewReader(data), 0, time.Time{}))
+			must.Get(tree.File(context.Background(), path, bytes.NewReader(data), 0, time.Time{}))
 		}
 	}
-	return must[unixfs.Link](t)(tree.Finish(context.Background(), nil))
+	return must.Get(tree.Finish(context.Background(), nil))
 }

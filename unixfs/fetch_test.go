@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/unixfs"
 	"github.com/p2pnode/p2pnode/unixfs/build"
 )
@@ -35,9 +36,9 @@ func TestFetchVisitsOnce(t *testing.T) {
 	tree := build.NewTree(m, build.Options{})
 	for i := range 50 {
 		path := fmt.Sprintf("d%d/f", i)
-		must[unixfs.Link](t)(tree.File(t.Context(), path, bytes.NewReader(make([]byte, 5<<20)), 0, time.Time{}))
+		must.Get(tree.File(t.Context(), path, bytes.NewReader(make([]byte, 5<<20)), 0, time.Time{}))
 	}
-	root := must[unixfs.Link](t)(tree.Finish(t.Context(), nil))
+	root := must.Get(tree.Finish(t.Context(), nil))
 	s := &slow{g: m, latency: fixed(0)}
 	totals, err := unixfs.Fetch(t.Context(), s, root.Cid, unixfs.FetchOptions{})
 	if asked, _ := s.counts(); err != nil || totals.Blocks != 4 || asked != 4 { // root, directory, file, chunk

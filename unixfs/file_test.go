@@ -17,6 +17,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/internal/testbed"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/unixfs"
 	"github.com/p2pnode/p2pnode/unixfs/build"
 	"github.com/p2pnode/p2pnode/unixfs/codec"
@@ -28,9 +29,9 @@ func TestFile(t *testing.T) {
 	for _, p := range []build.Profile{tiny(), build.V0_2015} {
 		for _, size := range []int{0, 1, 100, 101, 5000, 600_000} {
 			m := newMemory()
-			l := must[unixfs.Link](t)(build.File(ctx, m, content(size), build.Options{Profile: p}))
-			want := must[[]byte](t)(io.ReadAll(content(size)))
-			f := must[*unixfs.File](t)(unixfs.Open(ctx, m, l.Cid))
+			l := must.Get(build.File(ctx, m, content(size), build.Options{Profile: p}))
+			want := must.Get(io.ReadAll(content(size)))
+			f := must.Get(unixfs.Open(ctx, m, l.Cid))
 			if size <= 5000 {
 				if err := iotest.TestReader(f, want); err != nil {
 					t.Errorf("size %d: %v", size, err)
@@ -67,9 +68,9 @@ func TestFileReadAt(t *testing.T) {
 	ctx := context.Background()
 	m := newMemory()
 	const size = 50_000
-	l := must[unixfs.Link](t)(build.File(ctx, m, content(size), build.Options{Profile: tiny()}))
-	want := must[[]byte](t)(io.ReadAll(content(size)))
-	f := must[*unixfs.File](t)(unixfs.Open(ctx, m, l.Cid))
+	l := must.Get(build.File(ctx, m, content(size), build.Options{Profile: tiny()}))
+	want := must.Get(io.ReadAll(content(size)))
+	f := must.Get(unixfs.Open(ctx, m, l.Cid))
 	defer f.Close()
 	var wg sync.WaitGroup
 	for range 8 {
@@ -93,9 +94,9 @@ func TestFileSeekFetchesLittle(t *testing.T) {
 	m := newMemory()
 	p := build.V1_2025
 	p.ChunkSize, p.LinksMax = 10_000, 10
-	l := must[unixfs.Link](t)(build.File(ctx, m, content(10_000_000), build.Options{Profile: p}))
+	l := must.Get(build.File(ctx, m, content(10_000_000), build.Options{Profile: p}))
 	s := &slow{g: m, latency: fixed(0)}
-	f := must[*unixfs.File](t)(unixfs.Open(ctx, s, l.Cid))
+	f := must.Get(unixfs.Open(ctx, s, l.Cid))
 	defer f.Close()
 	if _, err := f.ReadAt(make([]byte, 15_000), 5_555_555); err != nil {
 		t.Fatal(err)
@@ -108,15 +109,15 @@ func TestFileSeekFetchesLittle(t *testing.T) {
 // Readers of headers, such as age and http.ServeContent, go back to bytes that they have just read.
 func TestFileSeeksWithinItsBlock(t *testing.T) {
 	m := newMemory()
-	want := must[[]byte](t)(io.ReadAll(content(3 << 20)))
-	l := must[unixfs.Link](t)(build.File(t.Context(), m, bytes.NewReader(want), build.Options{}))
+	want := must.Get(io.ReadAll(content(3 << 20)))
+	l := must.Get(build.File(t.Context(), m, bytes.NewReader(want), build.Options{}))
 	s := &slow{g: m, latency: fixed(0)}
-	f := must[*unixfs.File](t)(unixfs.Open(t.Context(), s, l.Cid))
+	f := must.Get(unixfs.Open(t.Context(), s, l.Cid))
 	defer f.Close()
 	got := make([]byte, 512)
 	for _, offset := range []int64{0, 0, 100, 1<<20 - 512, 7, 1 << 20, 1<<20 + 1} {
-		must[int64](t)(f.Seek(offset, io.SeekStart))
-		must[int](t)(io.ReadFull(f, got))
+		must.Get(f.Seek(offset, io.SeekStart))
+		must.Get(io.ReadFull(f, got))
 		if !bytes.HasPrefix(want[offset:], got) {
 			t.Errorf("wrong bytes at %d", offset)
 		}
@@ -129,11 +130,11 @@ func TestFileSeeksWithinItsBlock(t *testing.T) {
 // The window of a reader that goes on grows.
 func TestFileReadsAhead(t *testing.T) {
 	m := newMemory()
-	l := must[unixfs.Link](t)(build.File(t.Context(), m, content(100<<20), build.Options{}))
+	l := must.Get(build.File(t.Context(), m, content(100<<20), build.Options{}))
 	synctest.Test(t, func(t *testing.T) {
 		start := time.Now()
 		s := &slow{g: m, latency: fixed(time.Second)}
-		f := must[*unixfs.File](t)(unixfs.Open(t.Context(), s, l.Cid))
+		f := must.Get(unixfs.Open(t.Context(), s, l.Cid))
 		defer f.Close()
 		io.ReadFull(f, make([]byte, 10))
 		if _, most := s.counts(); most > 3 {
@@ -152,10 +153,10 @@ func TestFileReadsAhead(t *testing.T) {
 func TestFileMissingBlock(t *testing.T) {
 	m := newMemory()
 	var err error
-	l := must[unixfs.Link](t)(build.File(t.Context(), m, content(3<<20), build.Options{}))
-	links := must[[]codec.Link](t)(codec.Links(m.m[l.Cid]))
+	l := must.Get(build.File(t.Context(), m, content(3<<20), build.Options{}))
+	links := must.Get(codec.Links(m.m[l.Cid]))
 	m.drop(links[1].Cid)
-	f := must[*unixfs.File](t)(unixfs.Open(t.Context(), m, l.Cid))
+	f := must.Get(unixfs.Open(t.Context(), m, l.Cid))
 	defer f.Close()
 	n, err := io.Copy(io.Discard, f)
 	var missing *block.NotFoundError
@@ -165,7 +166,7 @@ func TestFileMissingBlock(t *testing.T) {
 	if _, err := unixfs.Open(t.Context(), m, links[1].Cid); !errors.Is(err, block.ErrNotFound) {
 		t.Errorf("Open: %v", err)
 	}
-	dir := must[unixfs.Link](t)(build.NewTree(m, build.Options{}).Finish(t.Context(), nil))
+	dir := must.Get(build.NewTree(m, build.Options{}).Finish(t.Context(), nil))
 	var notFile *unixfs.NotFileError
 	if _, err := unixfs.Open(t.Context(), m, dir.Cid); !errors.As(err, &notFile) {
 		t.Errorf("Open of a directory: %v", err)
@@ -187,9 +188,9 @@ func (c *counting) Get(ctx context.Context, id cid.Cid) (block.Block, error) {
 func TestLimitReadAhead(t *testing.T) {
 	ctx := context.Background()
 	m := newMemory()
-	l := must[unixfs.Link](t)(build.File(ctx, m, content(100_000), build.Options{Profile: tiny()}))
+	l := must.Get(build.File(ctx, m, content(100_000), build.Options{Profile: tiny()}))
 	g := &counting{Getter: m}
-	f := must[*unixfs.File](t)(unixfs.Open(ctx, g, l.Cid))
+	f := must.Get(unixfs.Open(ctx, g, l.Cid))
 	defer f.Close()
 	f.LimitReadAhead(0)
 	if _, err := f.Read(make([]byte, 1)); err != nil {
@@ -197,7 +198,7 @@ func TestLimitReadAhead(t *testing.T) {
 	}
 	few := g.n.Load()
 	f.LimitReadAhead(1 << 20)
-	if got := must[[]byte](t)(io.ReadAll(f)); len(got) != 99_999 {
+	if got := must.Get(io.ReadAll(f)); len(got) != 99_999 {
 		t.Errorf("%d bytes follow the first", len(got))
 	}
 	if all := g.n.Load(); few > 20 || all < 10*few {

@@ -11,6 +11,7 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/unixfs"
 	"github.com/p2pnode/p2pnode/unixfs/build"
 	"github.com/p2pnode/p2pnode/unixfs/codec"
@@ -31,7 +32,7 @@ func leaves(t *testing.T, g block.Getter, c cid.Cid) []cid.Cid {
 		return []cid.Cid{c}
 	}
 	var all []cid.Cid
-	for _, l := range must[[]codec.Link](t)(codec.Links(must[block.Block](t)(g.Get(t.Context(), c)))) {
+	for _, l := range must.Get(codec.Links(must.Get(g.Get(t.Context(), c)))) {
 		all = append(all, leaves(t, g, l.Cid)...)
 	}
 	return all
@@ -42,9 +43,9 @@ func leaves(t *testing.T, g block.Getter, c cid.Cid) []cid.Cid {
 func TestHurry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newMemory()
-		root := must[unixfs.Link](t)(build.File(t.Context(), m, content(10_000), build.Options{Profile: tiny()}))
+		root := must.Get(build.File(t.Context(), m, content(10_000), build.Options{Profile: tiny()}))
 		u := &urged{slow: &slow{g: m, latency: random(1, time.Second)}}
-		f := must[*unixfs.File](t)(unixfs.Open(t.Context(), u, root.Cid))
+		f := must.Get(unixfs.Open(t.Context(), u, root.Cid))
 		defer f.Close()
 		if n, err := io.Copy(io.Discard, f); n != 10_000 || err != nil {
 			t.Fatalf("read %d bytes, %v", n, err)

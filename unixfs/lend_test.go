@@ -13,6 +13,7 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/unixfs"
 	"github.com/p2pnode/p2pnode/unixfs/build"
 	"github.com/p2pnode/p2pnode/unixfs/codec"
@@ -44,11 +45,11 @@ func (l *lender) borrow(ctx context.Context, c cid.Cid) ([]byte, func(), error) 
 
 // lentFile opens a file of 100 leaves of 100 bytes.
 func lentFile(t *testing.T, leaves build.Leaves) (*unixfs.File, *lender, []byte) {
-	want := must[[]byte](t)(io.ReadAll(content(10_000)))
+	want := must.Get(io.ReadAll(content(10_000)))
 	l, profile := &lender{memory: newMemory()}, tiny()
 	profile.Leaves = leaves
-	root := must[unixfs.Link](t)(build.File(t.Context(), l, bytes.NewReader(want), build.Options{Profile: profile}))
-	f := must[*unixfs.File](t)(unixfs.OpenWith(t.Context(), l, root.Cid, unixfs.FileOptions{Lend: l.lend}))
+	root := must.Get(build.File(t.Context(), l, bytes.NewReader(want), build.Options{Profile: profile}))
+	f := must.Get(unixfs.OpenWith(t.Context(), l, root.Cid, unixfs.FileOptions{Lend: l.lend}))
 	t.Cleanup(func() { f.Close() })
 	return f, l, want
 }
@@ -57,7 +58,7 @@ func TestLentLeavesAreReadAndGivenBack(t *testing.T) {
 	for _, leaves := range []build.Leaves{build.RawLeaves, build.WrappedLeaves} {
 		f, l, want := lentFile(t, leaves)
 		var got bytes.Buffer
-		must[int64](t)(f.WriteTo(&got))
+		must.Get(f.WriteTo(&got))
 		f.Close()
 		if !bytes.Equal(got.Bytes(), want) || l.lent.Load() < 100 || l.released.Load() != l.lent.Load() {
 			t.Errorf("leaves of kind %d: read %d bytes; %d leaves were lent and %d released, want all 100", leaves, got.Len(), l.lent.Load(), l.released.Load())
@@ -72,9 +73,9 @@ func TestSeeksAmongLentLeaves(t *testing.T) {
 	for range 200 {
 		offset = min(max(offset+random.Int64N(300)-150, 0), 9000) // often within the current leaf
 		read, readAt := make([]byte, 1+random.IntN(150)), make([]byte, 250)
-		must[int64](t)(f.Seek(offset, io.SeekStart))
-		must[int](t)(io.ReadFull(f, read))
-		must[int](t)(f.ReadAt(readAt, offset))
+		must.Get(f.Seek(offset, io.SeekStart))
+		must.Get(io.ReadFull(f, read))
+		must.Get(f.ReadAt(readAt, offset))
 		if !bytes.HasPrefix(want[offset:], read) || !bytes.HasPrefix(want[offset:], readAt) {
 			t.Fatalf("the bytes at %d differ", offset)
 		}
@@ -88,12 +89,12 @@ func TestRangeReadsOnlyItsOwnLeaves(t *testing.T) {
 		from := random.Int64N(9000)
 		to := from + 1 + random.Int64N(999)
 		f.ReadAheadUntil(to)
-		must[int64](t)(f.Seek(from, io.SeekStart))
-		got := must[[]byte](t)(io.ReadAll(io.LimitReader(f, to-from)))
+		must.Get(f.Seek(from, io.SeekStart))
+		got := must.Get(io.ReadAll(io.LimitReader(f, to-from)))
 		if own := (to-1)/100 - from/100 + 1; !bytes.Equal(got, want[from:to]) || l.lent.Load() != own {
 			t.Errorf("bytes %d to %d: read %d leaves, want %d", from, to, l.lent.Load(), own)
 		}
-		if rest := must[[]byte](t)(io.ReadAll(f)); !bytes.Equal(rest, want[to:]) {
+		if rest := must.Get(io.ReadAll(f)); !bytes.Equal(rest, want[to:]) {
 			t.Errorf("the bytes after %d differ", to)
 		}
 	}
@@ -121,7 +122,7 @@ func TestLentLeafOfAnotherSizeIsMalformed(t *testing.T) {
 	l := &lender{memory: newMemory()}
 	leaf := put(t, l.memory, cid.Raw, []byte("short"))
 	n := codec.Node{Type: codec.TypeFile, Links: []codec.Link{{Cid: leaf}}, BlockSizes: []uint64{9}}
-	f := must[*unixfs.File](t)(unixfs.OpenWith(t.Context(), l, put(t, l.memory, cid.DagProtobuf, n.Encode()), unixfs.FileOptions{Lend: l.lend}))
+	f := must.Get(unixfs.OpenWith(t.Context(), l, put(t, l.memory, cid.DagProtobuf, n.Encode()), unixfs.FileOptions{Lend: l.lend}))
 	defer f.Close()
 	if got, err := io.ReadAll(f); !errors.As(err, new(*codec.FormatError)) {
 		t.Errorf("read %q and %v, want a FormatError", got, err)
@@ -130,8 +131,8 @@ func TestLentLeafOfAnotherSizeIsMalformed(t *testing.T) {
 
 func TestBorrowedLeavesAreReadAndGivenBack(t *testing.T) {
 	stored, l, want := lentFile(t, build.RawLeaves)
-	f := must[*unixfs.File](t)(unixfs.OpenWith(t.Context(), l, stored.Link().Cid, unixfs.FileOptions{Borrow: l.borrow}))
-	got := must[[]byte](t)(io.ReadAll(f))
+	f := must.Get(unixfs.OpenWith(t.Context(), l, stored.Link().Cid, unixfs.FileOptions{Borrow: l.borrow}))
+	got := must.Get(io.ReadAll(f))
 	f.Close()
 	if !bytes.Equal(got, want) || l.lent.Load() != 100 || l.released.Load() != 100 {
 		t.Errorf("read %d bytes; %d leaves were borrowed and %d released, want all 100", len(got), l.lent.Load(), l.released.Load())
@@ -143,7 +144,7 @@ func TestBorrowedLeafThatIsMissingOrWrongFailsTheRead(t *testing.T) {
 	read := func(leaf cid.Cid) error {
 		n := codec.Node{Type: codec.TypeFile, Links: []codec.Link{{Cid: leaf}}, BlockSizes: []uint64{9}}
 		root := put(t, l.memory, cid.DagProtobuf, n.Encode())
-		f := must[*unixfs.File](t)(unixfs.OpenWith(t.Context(), l, root, unixfs.FileOptions{Borrow: l.borrow}))
+		f := must.Get(unixfs.OpenWith(t.Context(), l, root, unixfs.FileOptions{Borrow: l.borrow}))
 		defer f.Close()
 		_, err := io.ReadAll(f)
 		return err

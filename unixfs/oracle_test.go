@@ -17,6 +17,7 @@ import (
 	ipld "github.com/ipfs/go-ipld-format"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/unixfs"
 	"github.com/p2pnode/p2pnode/unixfs/build"
 )
@@ -74,20 +75,20 @@ func TestBoxoReadsOurs(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			n := must[ipld.Node](t)(s.dag.Get(ctx, e.Cid))
-			if size := must[uint64](t)(n.Size()); size != e.Tsize {
+			n := must.Get(s.dag.Get(ctx, e.Cid))
+			if size := must.Get(n.Size()); size != e.Tsize {
 				t.Errorf("%s: Tsize %d, boxo says %d", e.Path, e.Tsize, size)
 			}
 			if e.Type == unixfs.TypeFile {
-				r := must[uio.DagReader](t)(uio.NewDagReader(ctx, n, s.dag))
-				if !bytes.Equal(must[[]byte](t)(io.ReadAll(r)), must[[]byte](t)(io.ReadAll(w))) {
+				r := must.Get(uio.NewDagReader(ctx, n, s.dag))
+				if !bytes.Equal(must.Get(io.ReadAll(r)), must.Get(io.ReadAll(w))) {
 					t.Errorf("%s: boxo reads other bytes", e.Path)
 				}
 			}
 			if e.Type == unixfs.TypeDir {
 				dirs[e.Path] = map[string]cid.Cid{}
-				d := must[uio.Directory](t)(uio.NewDirectoryFromNode(s.dag, n))
-				for _, l := range must[[]*ipld.Link](t)(d.Links(ctx)) {
+				d := must.Get(uio.NewDirectoryFromNode(s.dag, n))
+				for _, l := range must.Get(d.Links(ctx)) {
 					dirs[e.Path][l.Name] = l.Cid
 				}
 			}
@@ -118,20 +119,20 @@ func TestWeReadBoxosFiles(t *testing.T) {
 			for _, size := range []int{0, 1, 99, 100, 101, 1000, 12345} {
 				s := newBoxo()
 				params := helpers.DagBuilderParams{Maxlinks: 3, RawLeaves: raw, Dagserv: s.dag, CidBuilder: cid.V1Builder{Codec: cid.DagProtobuf, MhType: 0x12}}
-				db := must[*helpers.DagBuilderHelper](t)(params.New(chunk.NewSizeSplitter(content(size), 100)))
+				db := must.Get(params.New(chunk.NewSizeSplitter(content(size), 100)))
 				layout := balanced.Layout
 				if trickled {
 					layout = trickle.Layout
 				}
-				root := must[ipld.Node](t)(layout(db))
-				f := must[*unixfs.File](t)(unixfs.Open(ctx, s, root.Cid()))
-				want := must[[]byte](t)(io.ReadAll(content(size)))
+				root := must.Get(layout(db))
+				f := must.Get(unixfs.Open(ctx, s, root.Cid()))
+				want := must.Get(io.ReadAll(content(size)))
 				if got, err := io.ReadAll(f); err != nil || !bytes.Equal(got, want) {
 					t.Errorf("trickle %v, raw %v, size %d: %d bytes, %v", trickled, raw, size, len(got), err)
 				}
 				f.Close()
 				if p := tiny(); !trickled && raw {
-					if l := must[unixfs.Link](t)(build.File(ctx, discard{}, content(size), build.Options{Profile: p})); !l.Cid.Equals(root.Cid()) {
+					if l := must.Get(build.File(ctx, discard{}, content(size), build.Options{Profile: p})); !l.Cid.Equals(root.Cid()) {
 						t.Errorf("size %d: we build %s, boxo %s", size, l.Cid, root.Cid())
 					}
 				}

@@ -9,6 +9,7 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/unixfs"
 	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
@@ -32,7 +33,7 @@ func TestPathThroughRecords(t *testing.T) {
 	for code, encode := range encoders() {
 		ctx, m := t.Context(), newMemory()
 		put := func(code uint64, data string) cid.Cid {
-			b := must[block.Block](t)(block.New([]byte(data), block.Prefix{Codec: code}))
+			b := must.Get(block.New([]byte(data), block.Prefix{Codec: code}))
 			m.m[b.Cid()] = b
 			return b.Cid()
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/unixfs"
 	"github.com/p2pnode/p2pnode/unixfs/build"
 	"github.com/p2pnode/p2pnode/unixfs/codec"
@@ -84,7 +85,7 @@ func TestResolve(t *testing.T) {
 		if !errors.As(err, &notDir) || !strings.HasSuffix(notDir.Path, "/a file of number 7") {
 			t.Errorf("below a file: %v", err)
 		}
-		l := must[unixfs.Link](t)(unixfs.Resolve(ctx, m, unixfs.Path{Root: root.Cid, Segments: []string{"d4"}}))
+		l := must.Get(unixfs.Resolve(ctx, m, unixfs.Path{Root: root.Cid, Segments: []string{"d4"}}))
 		m.drop(l.Cid)
 		_, err = unixfs.Resolve(ctx, m, unixfs.Path{Root: root.Cid, Segments: []string{"d4", "x"}})
 		if !errors.Is(err, block.ErrNotFound) || !strings.Contains(err.Error(), l.Cid.String()) || !strings.Contains(err.Error(), "/d4") {
@@ -98,7 +99,7 @@ func TestList(t *testing.T) {
 	for _, p := range []build.Profile{build.V1_2025, tiny()} {
 		m := newMemory()
 		root, want := forest(t, m, p)
-		d4 := must[unixfs.Link](t)(unixfs.Resolve(ctx, m, unixfs.Path{Root: root.Cid, Segments: []string{"d4"}}))
+		d4 := must.Get(unixfs.Resolve(ctx, m, unixfs.Path{Root: root.Cid, Segments: []string{"d4"}}))
 		n := 0
 		for l, err := range unixfs.List(ctx, m, d4.Cid) {
 			body, ok := want["d4/"+l.Name]
@@ -132,7 +133,7 @@ func TestList(t *testing.T) {
 		if n != 6 {
 			t.Errorf("%d entries, one of which is missing", n)
 		}
-		for _, err := range unixfs.List(ctx, m, must[unixfs.Link](t)(build.Symlink(ctx, m, "x", build.Options{})).Cid) {
+		for _, err := range unixfs.List(ctx, m, must.Get(build.Symlink(ctx, m, "x", build.Options{})).Cid) {
 			var notDir *unixfs.NotDirError
 			if !errors.As(err, &notDir) {
 				t.Errorf("list of a symlink: %v", err)
@@ -151,18 +152,18 @@ func TestStatSurvives(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, size := range []int{0, 1, 5 << 20} {
-			must[unixfs.Link](t)(tree.File(ctx, fmt.Sprint(size), content(size), mode, mtime))
+			must.Get(tree.File(ctx, fmt.Sprint(size), content(size), mode, mtime))
 		}
-		must[unixfs.Link](t)(tree.Symlink(ctx, "link", "target", mtime))
+		must.Get(tree.Symlink(ctx, "link", "target", mtime))
 		visited := ""
-		root := must[unixfs.Link](t)(tree.Finish(ctx, func(path string, l unixfs.Link) { visited += path + "." }))
+		root := must.Get(tree.Finish(ctx, func(path string, l unixfs.Link) { visited += path + "." }))
 		if visited != "." {
 			t.Errorf("visited %q", visited)
 		}
 		w := unixfs.NewWalker(ctx, m, root.Cid, unixfs.WalkOptions{})
 		defer w.Close()
 		for range 5 {
-			e := must[*unixfs.Entry](t)(w.Next())
+			e := must.Get(w.Next())
 			if !e.ModTime.Equal(mtime) || e.Type != unixfs.TypeSymlink && e.Mode != mode {
 				t.Errorf("%s: %v %v", e.Path, e.Mode, e.ModTime)
 			}

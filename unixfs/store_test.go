@@ -6,7 +6,6 @@ import (
 	"io"
 	"math/rand/v2"
 	"sync"
-	"testing"
 
 	"github.com/ipfs/go-cid"
 
@@ -54,16 +53,6 @@ func (s *memory) drop(c cid.Cid) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.m, c)
-}
-
-func must[T any](t testing.TB) func(T, error) T {
-	return func(v T, err error) T {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-		return v
-	}
 }
 
 // content is a reproducible stream of size bytes.

@@ -14,6 +14,7 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/unixfs"
 	"github.com/p2pnode/p2pnode/unixfs/build"
 	"github.com/p2pnode/p2pnode/unixfs/codec"
@@ -25,7 +26,7 @@ func TestFirstErrorInOrder(t *testing.T) {
 	root := smallFiles(t, m, 10, 10, 1000)
 	for _, path := range []string{"dir-0007/file-0001", "dir-0003/file-0005"} {
 		p := unixfs.Path{Root: root.Cid, Segments: strings.Split(path, "/")}
-		m.drop(must[unixfs.Link](t)(unixfs.Resolve(t.Context(), m, p)).Cid)
+		m.drop(must.Get(unixfs.Resolve(t.Context(), m, p)).Cid)
 	}
 	for seed := range uint64(10) {
 		synctest.Test(t, func(t *testing.T) {
@@ -102,7 +103,7 @@ func TestTimeoutInTheMiddle(t *testing.T) {
 		data[i] = byte(i * i >> 8)
 	}
 	var last cid.Cid
-	root := must[unixfs.Link](t)(build.File(t.Context(), m, bytes.NewReader(data), build.Options{Profile: tiny()}))
+	root := must.Get(build.File(t.Context(), m, bytes.NewReader(data), build.Options{Profile: tiny()}))
 	for c := range m.m {
 		if c.Type() == cid.Raw {
 			last = c
@@ -120,7 +121,7 @@ func TestTimeoutInTheMiddle(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			defer cancel()
-			f := must[*unixfs.File](t)(unixfs.Open(ctx, g, root.Cid))
+			f := must.Get(unixfs.Open(ctx, g, root.Cid))
 			_, err := f.WriteTo(io.Discard)
 			check("file", err)
 			_ = f.Close()
@@ -158,12 +159,12 @@ func (g cutOff) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
 
 func TestGettersEOFIsNotTheEnd(t *testing.T) {
 	ctx, m := t.Context(), newMemory()
-	root := must[unixfs.Link](t)(build.File(ctx, m, content(3<<20), build.Options{})).Cid
-	g := cutOff{m, must[[]codec.Link](t)(codec.Links(m.m[root]))[1].Cid}
+	root := must.Get(build.File(ctx, m, content(3<<20), build.Options{})).Cid
+	g := cutOff{m, must.Get(codec.Links(m.m[root]))[1].Cid}
 	w := unixfs.NewWalker(ctx, g, root, unixfs.WalkOptions{})
 	defer w.Close()
-	must[*unixfs.Entry](t)(w.Next())
-	f := must[*unixfs.File](t)(unixfs.Open(ctx, g, root))
+	must.Get(w.Next())
+	f := must.Get(unixfs.Open(ctx, g, root))
 	defer f.Close()
 	_, walked := w.WriteTo(io.Discard)
 	_, read := f.WriteTo(io.Discard)

@@ -15,6 +15,7 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/unixfs"
 	"github.com/p2pnode/p2pnode/unixfs/build"
 )
@@ -84,17 +85,17 @@ func forest(t testing.TB, m *memory, p build.Profile) (root unixfs.Link, want ma
 		for f := range 1 + d*40 {
 			path := fmt.Sprintf("%s/a file of number %d", dir, f)
 			body := strings.Repeat(path, f%60)
-			must[unixfs.Link](t)(tree.File(ctx, path, strings.NewReader(body), 0, time.Time{}))
+			must.Get(tree.File(ctx, path, strings.NewReader(body), 0, time.Time{}))
 			want[path] = body
 		}
-		must[unixfs.Link](t)(tree.Symlink(ctx, dir+"/link", "to/"+dir, time.Time{}))
+		must.Get(tree.Symlink(ctx, dir+"/link", "to/"+dir, time.Time{}))
 		want[dir+"/link"] = "to/" + dir
 	}
 	if err := tree.Dir("empty", 0, time.Time{}); err != nil {
 		t.Fatal(err)
 	}
 	want["empty"] = ""
-	return must[unixfs.Link](t)(tree.Finish(ctx, nil)), want
+	return must.Get(tree.Finish(ctx, nil)), want
 }
 
 // readAll walks everything; check, unless nil, is called at every entry.
@@ -225,9 +226,9 @@ func TestWalkerBackpressure(t *testing.T) {
 func TestWalkerSkipsWithoutReading(t *testing.T) {
 	m := newMemory()
 	tree := build.NewTree(m, build.Options{})
-	must[unixfs.Link](t)(tree.File(t.Context(), "a", content(64<<20), 0, time.Time{}))
-	must[unixfs.Link](t)(tree.File(t.Context(), "b", content(5), 0, time.Time{}))
-	root := must[unixfs.Link](t)(tree.Finish(t.Context(), nil))
+	must.Get(tree.File(t.Context(), "a", content(64<<20), 0, time.Time{}))
+	must.Get(tree.File(t.Context(), "b", content(5), 0, time.Time{}))
+	root := must.Get(tree.Finish(t.Context(), nil))
 	s := &slow{g: m, latency: fixed(0)}
 	w := unixfs.NewWalker(t.Context(), s, root.Cid, unixfs.WalkOptions{WindowBytes: 4 << 20})
 	defer w.Close()
@@ -236,7 +237,7 @@ func TestWalkerSkipsWithoutReading(t *testing.T) {
 			t.Fatal(e, err)
 		}
 	}
-	if got := must[[]byte](t)(io.ReadAll(w)); len(got) != 5 {
+	if got := must.Get(io.ReadAll(w)); len(got) != 5 {
 		t.Errorf("%d bytes", len(got))
 	}
 	if asked, _ := s.counts(); asked > 12 {

@@ -25,7 +25,7 @@ type Board struct {
 	Votes  app.Counter
 }
 
-// must returns a value, and panics on an error: Go cannot pass a *testing.T beside two results.
+// must and check stand in for package must, because users copy the examples that call them.
 func must[T any](v T, err error) T {
 	if err != nil {
 		panic(err)

@@ -19,6 +19,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/datastore"
 	"github.com/p2pnode/p2pnode/crdt/replica"
 	"github.com/p2pnode/p2pnode/internal/testbed"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 // person opens the documents of the n-th person.
@@ -85,19 +86,12 @@ func TestSuite(t *testing.T) {
 	dstest.RunBatchPutAndDeleteTest(t, open(t, mine, datastore.Options{}))
 }
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 // all is what a store has under a prefix.
 func all(t *testing.T, s *datastore.Datastore, prefix string) map[string]string {
 	t.Helper()
 	have := make(map[string]string)
 	for e, err := range ds.QueryIter(t.Context(), s, query.Query{Prefix: prefix}) {
-		must(t, err)
+		must.Succeed(t, err)
 		if e.Size != len(e.Value) {
 			t.Errorf("%s has size %d and %d bytes", e.Key, e.Size, len(e.Value))
 		}
@@ -120,9 +114,9 @@ func TestKeys(t *testing.T) {
 	mine, _ := pair(t)
 	s := open(t, mine, datastore.Options{})
 	for _, k := range []string{"/", "/a", "/a/b", "/a/b/c", "/ab", "/z"} {
-		must(t, s.Put(ctx, ds.NewKey(k), []byte(k)))
+		must.Succeed(t, s.Put(ctx, ds.NewKey(k), []byte(k)))
 	}
-	must(t, s.Put(ctx, ds.NewKey("/z"), nil))
+	must.Succeed(t, s.Put(ctx, ds.NewKey("/z"), nil))
 	_, err := mine.Update(ctx, func(tx *crdt.Tx) error {
 		tx.Set("a/b", []byte("a name with a slash"))
 		tx.Map("a").Set("", []byte("a name that is empty"))
@@ -131,10 +125,10 @@ func TestKeys(t *testing.T) {
 		tx.Text("ab").Insert(0, "text")
 		return nil
 	})
-	must(t, err)
+	must.Succeed(t, err)
 	equal(t, "all", all(t, s, "/"), map[string]string{"/": "/", "/a": "/a", "/a/b": "/a/b", "/a/b/c": "/a/b/c", "/ab": "/ab", "/z": ""})
 	equal(t, "under /a", all(t, s, "/a"), map[string]string{"/a/b": "/a/b", "/a/b/c": "/a/b/c"})
-	must(t, s.Delete(ctx, ds.NewKey("/a")))
+	must.Succeed(t, s.Delete(ctx, ds.NewKey("/a")))
 	if _, err := s.Get(ctx, ds.NewKey("/a")); err != ds.ErrNotFound {
 		t.Errorf("get what was deleted: %v", err)
 	}
@@ -145,8 +139,8 @@ func TestKeys(t *testing.T) {
 		t.Errorf("a number is a value: %t, %v", ok, err)
 	}
 	before, err := mine.Heads(ctx)
-	must(t, err)
-	must(t, s.Delete(ctx, ds.NewKey("/never there")))
+	must.Succeed(t, err)
+	must.Succeed(t, s.Delete(ctx, ds.NewKey("/never there")))
 	if after, err := mine.Heads(ctx); err != nil || !slices.Equal(before, after) {
 		t.Errorf("deleting what is not there made a commit: %v", err)
 	}
@@ -163,12 +157,12 @@ func TestSizeError(t *testing.T) {
 		t.Fatalf("put a MiB: %v", err)
 	}
 	most := e.Max
-	must(t, s.Put(ctx, k, make([]byte, most)))
+	must.Succeed(t, s.Put(ctx, k, make([]byte, most)))
 	if err := s.Put(ctx, k, make([]byte, most+1)); !errors.As(err, &e) {
 		t.Errorf("put %d bytes: %v", most+1, err)
 	}
 	b, err := s.Batch(ctx)
-	must(t, err)
+	must.Succeed(t, err)
 	if err := b.Put(ctx, k, make([]byte, most+1)); !errors.As(err, &e) {
 		t.Errorf("put %d bytes in a batch: %v", most+1, err)
 	}
@@ -192,21 +186,21 @@ func TestBatch(t *testing.T) {
 		ctx := t.Context()
 		mine, _ := pair(t)
 		s := open(t, mine, datastore.Options{})
-		must(t, s.Put(ctx, ds.NewKey("/in/0"), []byte("before")))
+		must.Succeed(t, s.Put(ctx, ds.NewKey("/in/0"), []byte("before")))
 		before, err := mine.Len(ctx)
-		must(t, err)
+		must.Succeed(t, err)
 		b, err := s.Batch(ctx)
-		must(t, err)
+		must.Succeed(t, err)
 		for i := range c.edits {
-			must(t, b.Delete(ctx, ds.NewKey(fmt.Sprint("/in/", i))))
-			must(t, b.Put(ctx, ds.NewKey(fmt.Sprint("/in/", i)), make([]byte, c.size)))
+			must.Succeed(t, b.Delete(ctx, ds.NewKey(fmt.Sprint("/in/", i))))
+			must.Succeed(t, b.Put(ctx, ds.NewKey(fmt.Sprint("/in/", i)), make([]byte, c.size)))
 		}
 		if n, err := s.GetSize(ctx, ds.NewKey("/in/0")); n != len("before") || err != nil {
 			t.Errorf("%+v: it is there before it is committed: %d, %v", c, n, err)
 		}
-		must(t, b.Commit(ctx))
+		must.Succeed(t, b.Commit(ctx))
 		after, err := mine.Len(ctx)
-		must(t, err)
+		must.Succeed(t, err)
 		if after-before != c.commits {
 			t.Errorf("%+v: made %d commits", c, after-before)
 		}

@@ -9,11 +9,12 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 // convertAndAdd turns the integer 100 into a counter, and adds to it.
 func (l *lab) convertAndAdd(d *replica.Doc, n int64) {
-	done(d.Transact(l.ctx, "", func(tx *crdt.Tx, _ []replica.Step) error {
+	must.Get(d.Transact(l.ctx, "", func(tx *crdt.Tx, _ []replica.Step) error {
 		tx.Migrate("", func() { tx.Remove("n"); tx.Counter("n").Add(100) })
 		tx.Counter("n").Add(n)
 		return nil
@@ -30,7 +31,7 @@ func TestACrashDoesNotLoseACorrection(t *testing.T) {
 		edit(c.t, a, set("wins", true))
 		c.convertAndAdd(a, 1)
 		var archive bytes.Buffer
-		done(0, a.Export(c.ctx, &archive))
+		must.Do(a.Export(c.ctx, &archive))
 		bob = c.during(bob, func(ctx context.Context) {
 			_, _ = bob.Import(ctx, &archive, "") // the crash fails these
 			for range 2 {
@@ -55,7 +56,7 @@ func TestAConversionIsCorrectedWhenItsRivalIsUnlocked(t *testing.T) {
 			edit(l.t, a, set("wins", true))
 		}
 		l.convertAndAdd(a, 1)
-		if done(cat.copyOf(a).Locked(l.ctx)) == 0 {
+		if must.Get(cat.copyOf(a).Locked(l.ctx)) == 0 {
 			l.t.Fatal("no commit is locked")
 		}
 		ann.copyOf(c)

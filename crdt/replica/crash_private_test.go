@@ -11,6 +11,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
 	"github.com/p2pnode/p2pnode/internal/testbed"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 // fuse is a store whose process dies at a chosen write: that write and all later ones fail, and the host closes.
@@ -159,7 +160,7 @@ func crashDuringRecovery(c *crash) {
 	var err error
 	people[c.victim-1] = c.during(people[c.victim-1], func(ctx context.Context) { _, _, err = people[2].Recover(ctx, key, o) })
 	ann, bob, fresh := people[0], people[1], people[2]
-	if d := fresh.has(a); d != nil && done(d.Role(c.ctx, fresh.Author())) == commit.Owner {
+	if d := fresh.has(a); d != nil && must.Get(d.Role(c.ctx, fresh.Author())) == commit.Owner {
 		shows(c.t, d, "map[title:Trip]") // the keys come with the role
 	}
 	c.connect(bob, fresh)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 // comeBack starts a person that has quit, beside a keeper.
@@ -50,7 +51,7 @@ func TestDocumentsFollowThroughAKeeper(t *testing.T) {
 		shows(l.t, laptop.has(back), "map[by:MARKER]")
 		laptop.isLinkedWith(1, 2)
 		keeper.expectKept(5)
-		refuses(l.t, "linking the keeper", keeper.JoinLink(l.ctx, done(laptop.Link(l.ctx, "")), ""), replica.ErrTicket)
+		refuses(l.t, "linking the keeper", keeper.JoinLink(l.ctx, must.Get(laptop.Link(l.ctx, "")), ""), replica.ErrTicket)
 		for _, e := range storedEntries(l.t, keeper.store) {
 			if strings.Contains(string(e.Value), "MARKER") || strings.Contains(string(e.Value), "served") {
 				l.t.Errorf("the keeper stores plaintext in %s", e.Key)
@@ -61,14 +62,14 @@ func TestDocumentsFollowThroughAKeeper(t *testing.T) {
 		theirs, other := ann.found(), l.person(4, replica.Options{})
 		l.expect("AddKeeperCard", theirs.AddKeeperCard(l.ctx, other.Card(), other.address()), nil)
 		for _, d := range laptop.Docs() {
-			done(d.Remove(l.ctx, keeper.Author(), replica.RemoveOptions{}))
+			must.Get(d.Remove(l.ctx, keeper.Author(), replica.RemoveOptions{}))
 		}
-		done(laptop.Join(l.ctx, done(theirs.Share(l.ctx, commit.Write)), ""))
+		must.Get(laptop.Join(l.ctx, must.Get(theirs.Share(l.ctx, commit.Write)), ""))
 		keeper.expectKept(0)
 		phone = l.comeBack(2, phone, laptop)
 		before := heads(l.t, phone.Indexes()[0])
 		settle()
-		if list := done(phone.Indexes()[0].Keepers(l.ctx)); len(list) > 0 || !slices.Equal(before, heads(l.t, laptop.Indexes()[0])) {
+		if list := must.Get(phone.Indexes()[0].Keepers(l.ctx)); len(list) > 0 || !slices.Equal(before, heads(l.t, laptop.Indexes()[0])) {
 			l.t.Errorf("the index has the keepers %v, or still grows", list)
 		}
 	})
@@ -86,7 +87,7 @@ func TestUnlinkingTravelsThroughAKeeper(t *testing.T) {
 		settle()
 		laptop.quit()
 		tablet.quit()
-		done(phone.Unlink(l.ctx, laptop.Author()))
+		must.Get(phone.Unlink(l.ctx, laptop.Author()))
 		later := phone.found()
 		l.expect("AddKeeper", later.AddKeeper(l.ctx, keeper.address()), nil)
 		settle()

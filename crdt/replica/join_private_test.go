@@ -8,11 +8,12 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 // pastedTicket returns a ticket as its receiver has it.
 func pastedTicket(t replica.Ticket, err error) replica.Ticket {
-	return done(replica.ParseTicket(done(t, err).String()))
+	return must.Get(replica.ParseTicket(must.Get(t, err).String()))
 }
 
 func TestPrivateTicketsAreRedeemedOnce(t *testing.T) {
@@ -22,9 +23,9 @@ func TestPrivateTicketsAreRedeemedOnce(t *testing.T) {
 			a := ann.found()
 			edit(l.t, a, set("title", "Trip"))
 			ticket := pastedTicket(a.Share(l.ctx, role))
-			b := done(bob.Join(l.ctx, ticket, "trip"))
+			b := must.Get(bob.Join(l.ctx, ticket, "trip"))
 			shows(l.t, b, "map[title:Trip]")
-			done(bob.Join(l.ctx, ticket, "trip"))
+			must.Get(bob.Join(l.ctx, ticket, "trip"))
 			refuses(l.t, "a second device", failure(cem.Join(l.ctx, ticket, "")), replica.ErrRedeemed)
 			ticket.Secret[0]++
 			refuses(l.t, "a wrong secret", failure(cem.Join(l.ctx, ticket, "")), replica.ErrRedeemed)
@@ -50,10 +51,10 @@ func TestRemovalCancelsOpenTickets(t *testing.T) {
 		a := ann.found(grantTo(2, commit.Manage))
 		b := bob.copyOf(a)
 		l.connect(ann, bob)
-		used := done(b.Share(l.ctx, commit.Write))
-		done(cem.Join(l.ctx, used, ""))
-		seen := []replica.Ticket{done(a.Share(l.ctx, commit.Write)), done(b.Share(l.ctx, commit.Write)), used}
-		done(a.Remove(l.ctx, cem.Author(), replica.RemoveOptions{}))
+		used := must.Get(b.Share(l.ctx, commit.Write))
+		must.Get(cem.Join(l.ctx, used, ""))
+		seen := []replica.Ticket{must.Get(a.Share(l.ctx, commit.Write)), must.Get(b.Share(l.ctx, commit.Write)), used}
+		must.Get(a.Remove(l.ctx, cem.Author(), replica.RemoveOptions{}))
 		within(l.t, time.Minute, a, b)
 		for _, ticket := range seen {
 			refuses(l.t, "an earlier ticket", failure(cem.Join(l.ctx, ticket, "")), replica.ErrRedeemed)
@@ -62,7 +63,7 @@ func TestRemovalCancelsOpenTickets(t *testing.T) {
 		if _, err := dee.Join(l.ctx, seen[1], ""); err == nil || !strings.Contains(err.Error(), "cancelled") {
 			l.t.Errorf("another device: %v", err)
 		}
-		done(dee.Join(l.ctx, done(b.Share(l.ctx, commit.Write)), ""))
+		must.Get(dee.Join(l.ctx, must.Get(b.Share(l.ctx, commit.Write)), ""))
 		hasRoles(l.t, b, commit.Owner, commit.Manage, commit.None, commit.Write)
 	})
 }
@@ -71,7 +72,7 @@ func TestInvitationByCardNeedsNoMeeting(t *testing.T) {
 	inLab(t, func(l *lab) {
 		ann, bob, cem := l.trio()
 		a := ann.found()
-		b := done(bob.Join(l.ctx, done(a.Share(l.ctx, commit.Read)), ""))
+		b := must.Get(bob.Join(l.ctx, must.Get(a.Share(l.ctx, commit.Read)), ""))
 		edit(l.t, a, set("title", "Trip"))
 		byCard, bySecret := pastedTicket(a.InviteCard(l.ctx, cem.Card(), commit.Write)), pastedTicket(a.Share(l.ctx, commit.Read))
 		within(l.t, time.Minute, a, b)
@@ -84,7 +85,7 @@ func TestInvitationByCardNeedsNoMeeting(t *testing.T) {
 				l.t.Errorf("a stranger joins: %v, and has %d documents", err, len(dee.Docs()))
 			}
 		}
-		c := done(cem.Join(l.ctx, byCard, ""))
+		c := must.Get(cem.Join(l.ctx, byCard, ""))
 		edit(l.t, c, set("by", "Cem"))
 		within(l.t, time.Minute, b, c)
 		shows(l.t, b, "map[by:Cem title:Trip]")
@@ -96,9 +97,9 @@ func TestTicketRefusesAClaimedPerson(t *testing.T) {
 		ann, bob, phone := l.trio()
 		a := ann.found(grantTo(2, commit.Read))
 		link(l, bob, phone)
-		ticket := done(a.Share(l.ctx, commit.Write))
+		ticket := must.Get(a.Share(l.ctx, commit.Write))
 		refuses(l.t, "Join", failure(phone.Join(l.ctx, ticket, "")), replica.ErrRedeemed, replica.ErrPerson)
-		done(bob.Join(l.ctx, ticket, "")) // it is still unused
+		must.Get(bob.Join(l.ctx, ticket, "")) // it is still unused
 		hasRoles(l.t, a, commit.Owner, commit.Write)
 	})
 }
@@ -107,12 +108,12 @@ func TestTicketVouchesForACompactedHistory(t *testing.T) {
 	inLab(t, func(l *lab) {
 		ann, bob, cem := l.trio()
 		a := ann.found()
-		b := done(bob.Join(l.ctx, done(a.Share(l.ctx, commit.Manage)), ""))
-		early := done(a.InviteCard(l.ctx, cem.Card(), commit.Read))
+		b := must.Get(bob.Join(l.ctx, must.Get(a.Share(l.ctx, commit.Manage)), ""))
+		early := must.Get(a.InviteCard(l.ctx, cem.Card(), commit.Read))
 		fillPrivate(l.t, a)
 		l.compactAll(a, b)
-		done(a.Remove(l.ctx, bob.Author(), replica.RemoveOptions{})) // Bob's copy lacks this
-		late := done(a.InviteCard(l.ctx, cem.Card(), commit.Read))
+		must.Get(a.Remove(l.ctx, bob.Author(), replica.RemoveOptions{})) // Bob's copy lacks this
+		late := must.Get(a.InviteCard(l.ctx, cem.Card(), commit.Read))
 		late.Others = early.Others
 		ann.stop()
 		ann.host.Close()
@@ -120,7 +121,7 @@ func TestTicketVouchesForACompactedHistory(t *testing.T) {
 		if _, err := cem.Join(l.ctx, late, ""); err == nil || len(cem.Docs()) > 0 {
 			l.t.Errorf("a base from before a removal: %v, and %d documents", err, len(cem.Docs()))
 		}
-		if n := len(view(l.t, done(cem.Join(l.ctx, early, "")))); n != 20 {
+		if n := len(view(l.t, must.Get(cem.Join(l.ctx, early, "")))); n != 20 {
 			l.t.Errorf("a ticket from before the compaction brings %d of 20 values", n)
 		}
 	})
@@ -129,13 +130,13 @@ func TestTicketVouchesForACompactedHistory(t *testing.T) {
 func TestOfflineInvitationLeadsToAConnectedMember(t *testing.T) {
 	inLab(t, func(l *lab) {
 		bob, cem := l.person(2, replica.Options{}), l.person(3, replica.Options{})
-		ann := done(replica.Open(l.ctx, replica.Options{Store: memory(), Key: keyOf(1)}))
+		ann := must.Get(replica.Open(l.ctx, replica.Options{Store: memory(), Key: keyOf(1)}))
 		defer ann.Close()
-		a := done(ann.CreatePrivate(l.ctx, "", replica.PrivateOptions{Recovery: replica.NewRecoveryKey().Card(), Members: []commit.Grant{grantTo(2, commit.Read)}}))
+		a := must.Get(ann.CreatePrivate(l.ctx, "", replica.PrivateOptions{Recovery: replica.NewRecoveryKey().Card(), Members: []commit.Grant{grantTo(2, commit.Read)}}))
 		edit(l.t, a, set("title", "Trip"))
 		ticket := pastedTicket(a.InviteCard(l.ctx, cem.Card(), commit.Read))
 		bob.copyOf(a)
 		l.connect(bob, cem)
-		shows(l.t, done(cem.Join(l.ctx, ticket, "")), "map[title:Trip]")
+		shows(l.t, must.Get(cem.Join(l.ctx, ticket, "")), "map[title:Trip]")
 	})
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 func link(l *lab, old, fresh *person) {
@@ -32,7 +33,7 @@ func (p *person) has(d *replica.Doc) *replica.Doc {
 func (p *person) isLinkedWith(want ...byte) {
 	p.l.t.Helper()
 	var got []crdt.Device
-	for _, x := range done(p.Linked(p.l.ctx)) {
+	for _, x := range must.Get(p.Linked(p.l.ctx)) {
 		got = append(got, crdt.Device{Grant: commit.Grant{Card: commit.Card{Device: x.Device}}})
 	}
 	areDevices(p.l.t, "linked", got, want...)
@@ -42,7 +43,7 @@ func TestDocumentsFollowALink(t *testing.T) {
 	inLab(t, func(l *lab) {
 		laptop, phone, _ := l.trio()
 		o := replica.PrivateOptions{Recovery: replica.NewRecoveryKey().Card()}
-		present, theirs := done(laptop.CreatePrivate(l.ctx, "notes", o)), done(phone.CreatePrivate(l.ctx, "notes", o))
+		present, theirs := must.Get(laptop.CreatePrivate(l.ctx, "notes", o)), must.Get(phone.CreatePrivate(l.ctx, "notes", o))
 		laptop.create("version 1")
 		edit(l.t, present, set("title", "Trip"))
 		link(l, laptop, phone)
@@ -52,7 +53,7 @@ func TestDocumentsFollowALink(t *testing.T) {
 		shows(l.t, phone.has(present), "map[title:Trip]")
 
 		l.disconnect(laptop, phone)
-		future := done(phone.CreatePrivate(l.ctx, "later", o))
+		future := must.Get(phone.CreatePrivate(l.ctx, "later", o))
 		settle()
 		l.connect(laptop, phone)
 		settle()
@@ -80,22 +81,22 @@ func TestRemovingAPersonRemovesLinkedDevices(t *testing.T) {
 	inLab(t, func(l *lab) {
 		ann, laptop, phone := l.trio()
 		writes, before, reads := ann.found(), ann.found(), ann.found()
-		done(phone.Join(l.ctx, done(before.Share(l.ctx, commit.Write)), "")) // under its former person
+		must.Get(phone.Join(l.ctx, must.Get(before.Share(l.ctx, commit.Write)), "")) // under its former person
 		link(l, laptop, phone)
-		done(laptop.Join(l.ctx, done(writes.Share(l.ctx, commit.Write)), ""))
-		done(laptop.Join(l.ctx, done(reads.Share(l.ctx, commit.Read)), ""))
+		must.Get(laptop.Join(l.ctx, must.Get(writes.Share(l.ctx, commit.Write)), ""))
+		must.Get(laptop.Join(l.ctx, must.Get(reads.Share(l.ctx, commit.Read)), ""))
 		settle()
 		hasRoles(l.t, reads, commit.Owner, commit.Read, commit.None)
-		done(reads.AddDevice(l.ctx, phone.Card()))
+		must.Get(reads.AddDevice(l.ctx, phone.Card()))
 		settle()
 		if len(laptop.Docs()) != 3 || len(phone.Docs()) != 3 {
 			l.t.Fatalf("the devices have %d and %d documents, want 3", len(laptop.Docs()), len(phone.Docs()))
 		}
-		done(writes.Remove(l.ctx, phone.Author(), replica.RemoveOptions{Device: true}))
+		must.Get(writes.Remove(l.ctx, phone.Author(), replica.RemoveOptions{Device: true}))
 		settle()
 		hasRoles(l.t, writes, commit.Owner, commit.Write, commit.None) // the laptop has not added it again
 		for _, d := range []*replica.Doc{before, reads} {
-			areDevices(l.t, "removed", done(d.Remove(l.ctx, phone.Author(), replica.RemoveOptions{})).Removed, 2, 3)
+			areDevices(l.t, "removed", must.Get(d.Remove(l.ctx, phone.Author(), replica.RemoveOptions{})).Removed, 2, 3)
 		}
 	})
 }
@@ -104,10 +105,10 @@ func TestUnlinkAndLinkAgain(t *testing.T) {
 	inLab(t, func(l *lab) {
 		laptop, phone, ann := l.trio()
 		own := laptop.found()
-		shared := done(laptop.Join(l.ctx, done(ann.found().Share(l.ctx, commit.Write)), ""))
+		shared := must.Get(laptop.Join(l.ctx, must.Get(ann.found().Share(l.ctx, commit.Write)), ""))
 		link(l, laptop, phone)
 		settle()
-		u := done(laptop.Unlink(l.ctx, phone.Author()))
+		u := must.Get(laptop.Unlink(l.ctx, phone.Author()))
 		if !slices.Equal(u.Removed, []*replica.Doc{own}) || !slices.Equal(u.Remains, []*replica.Doc{shared}) {
 			l.t.Errorf("Unlink: %+v", u)
 		}
@@ -136,7 +137,7 @@ func TestUnlinkTheFirstDevice(t *testing.T) {
 		tablets := tablet.found()
 		settle()
 		l.disconnect(laptop, phone, tablet)
-		if u := done(phone.Unlink(l.ctx, laptop.Author())); len(u.Remains) != 1 {
+		if u := must.Get(phone.Unlink(l.ctx, laptop.Author())); len(u.Remains) != 1 {
 			l.t.Errorf("Unlink: %+v", u)
 		}
 		thief := l.person(4, replica.Options{})
@@ -155,16 +156,16 @@ func TestUnlinkTheFirstDevice(t *testing.T) {
 func TestLinkTickets(t *testing.T) {
 	inLab(t, func(l *lab) {
 		laptop, phone, ann := l.trio()
-		ticket := done(laptop.Link(l.ctx, ""))
+		ticket := must.Get(laptop.Link(l.ctx, ""))
 		refuses(l.t, "Join", failure(phone.Join(l.ctx, ticket, "")), replica.ErrTicket)
 		refuses(l.t, "its issuer", laptop.JoinLink(l.ctx, ticket, ""), replica.ErrTicket)
-		refuses(l.t, "a document's ticket", phone.JoinLink(l.ctx, done(ann.found().Share(l.ctx, commit.Write)), ""), replica.ErrTicket)
+		refuses(l.t, "a document's ticket", phone.JoinLink(l.ctx, must.Get(ann.found().Share(l.ctx, commit.Write)), ""), replica.ErrTicket)
 		time.Sleep(replica.LinkLife + time.Second) // of virtual time
 		refuses(l.t, "an old ticket", phone.JoinLink(l.ctx, ticket, ""), replica.ErrRedeemed)
 		link(l, laptop, phone)
-		refuses(l.t, "a second person", phone.JoinLink(l.ctx, done(ann.Link(l.ctx, "")), ""), replica.ErrLinked)
+		refuses(l.t, "a second person", phone.JoinLink(l.ctx, must.Get(ann.Link(l.ctx, "")), ""), replica.ErrLinked)
 		refuses(l.t, "a stranger", failure(phone.Unlink(l.ctx, ann.Author())), crdt.ErrMember)
-		done(phone.Unlink(l.ctx, phone.Author()))
+		must.Get(phone.Unlink(l.ctx, phone.Author()))
 		link(l, ann, phone)
 		phone.isLinkedWith(2, 3)
 	})

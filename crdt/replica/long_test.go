@@ -17,6 +17,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 // slowReads is a store whose reads below a prefix take virtual time.
@@ -58,7 +59,7 @@ func TestJoinFromASlowInviter(t *testing.T) {
 				for range c.commits {
 					edit(l.t, a, set("key", noise(c.size)))
 				}
-				ticket, want := done(a.Share(l.ctx, commit.Read)), view(l.t, a)
+				ticket, want := must.Get(a.Share(l.ctx, commit.Read)), view(l.t, a)
 				c.store.Batching = ann.quit()
 				ticket.Peer = l.person(1, replica.Options{Store: c.store}).address()
 

@@ -12,15 +12,8 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
-
-// done returns the value of a call that must succeed.
-func done[T any](v T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return v
-}
 
 func failure[T any](_ T, err error) error { return err }
 
@@ -48,7 +41,7 @@ func hasRoles(t *testing.T, d *replica.Doc, want ...commit.Role) {
 	t.Helper()
 	var got []commit.Role
 	for i := range want {
-		got = append(got, done(d.Role(t.Context(), authorOf(byte(i+1)))))
+		got = append(got, must.Get(d.Role(t.Context(), authorOf(byte(i+1)))))
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("roles are %v, want %v", got, want)
@@ -83,7 +76,7 @@ func TestOwnerCannotGiveUpTheRole(t *testing.T) {
 		refuses(l.t, "SetRole", failure(d.SetRole(l.ctx, ann.Author(), commit.Manage)), crdt.ErrRole)
 		refuses(l.t, "Remove", failure(d.Remove(l.ctx, ann.Author(), replica.RemoveOptions{})), crdt.ErrRole)
 		refuses(l.t, "Remove the recovery key", failure(d.Remove(l.ctx, authorOf(offlineKey), replica.RemoveOptions{})), crdt.ErrRole)
-		done(d.Share(l.ctx, commit.Write))
+		must.Get(d.Share(l.ctx, commit.Write))
 	})
 }
 
@@ -93,12 +86,12 @@ func TestRemovedManagerAppointsNobody(t *testing.T) {
 		a := ann.found(grantTo(2, commit.Manage))
 		edit(l.t, a, set("title", "by Ann"))
 		b := bob.copyOf(a)
-		done(a.Remove(l.ctx, bob.Author(), replica.RemoveOptions{}))
+		must.Get(a.Remove(l.ctx, bob.Author(), replica.RemoveOptions{}))
 
-		done(b.InviteCard(l.ctx, cem.Card(), commit.Manage))
+		must.Get(b.InviteCard(l.ctx, cem.Card(), commit.Manage))
 		c := cem.copyOf(b)
 		edit(l.t, c, set("title", "by Cem"))
-		done(c.InviteCard(l.ctx, grantTo(4, 0).Card, commit.Manage))
+		must.Get(c.InviteCard(l.ctx, grantTo(4, 0).Card, commit.Manage))
 		ann.copyOf(c)
 		hasRoles(l.t, a, commit.Owner, commit.None, commit.None, commit.None)
 		shows(l.t, a, "map[title:by Ann]")
@@ -112,7 +105,7 @@ func TestRemovedManagerErasesNoWork(t *testing.T) {
 			ann, bob, cem := l.trio()
 			a := ann.found(grantTo(2, commit.Manage), grantTo(3, victim))
 			b := bob.copyOf(a)
-			done(a.Remove(l.ctx, bob.Author(), replica.RemoveOptions{}))
+			must.Get(a.Remove(l.ctx, bob.Author(), replica.RemoveOptions{}))
 			c := cem.copyOf(a)
 			for i := range 100 {
 				edit(l.t, c, func(tx *crdt.Tx) { tx.Map("notes").Set(fmt.Sprint(i), "work") })
@@ -136,9 +129,9 @@ func TestRemovedMemberReadsNoMore(t *testing.T) {
 	inLab(t, func(l *lab) {
 		ann, bob, _ := l.trio()
 		a := ann.found()
-		b := done(bob.Join(l.ctx, done(a.Share(l.ctx, commit.Write)), "d"))
+		b := must.Get(bob.Join(l.ctx, must.Get(a.Share(l.ctx, commit.Write)), "d"))
 		edit(l.t, b, set("before", "by Bob"))
-		done(a.Remove(l.ctx, bob.Author(), replica.RemoveOptions{})) // it fetches that edit first
+		must.Get(a.Remove(l.ctx, bob.Author(), replica.RemoveOptions{})) // it fetches that edit first
 		edit(l.t, a, set("later", "not for Bob"))
 		time.Sleep(2 * time.Minute) // of virtual time
 		shows(l.t, a, "map[before:by Bob later:not for Bob]")
@@ -148,9 +141,9 @@ func TestRemovedMemberReadsNoMore(t *testing.T) {
 		bob.copyOf(a) // every block
 		shows(l.t, b, "map[before:by Bob]")
 		refuses(l.t, "an edit after importing it", failure(b.Update(l.ctx, someEdit)), crdt.ErrRole, replica.ErrRemoved)
-		shows(l.t, done(b.ForkPrivate(l.ctx, "mine", replica.PrivateOptions{Recovery: replica.NewRecoveryKey().Card()})), "map[before:by Bob]")
+		shows(l.t, must.Get(b.ForkPrivate(l.ctx, "mine", replica.PrivateOptions{Recovery: replica.NewRecoveryKey().Card()})), "map[before:by Bob]")
 
-		done(bob.Join(l.ctx, done(a.Share(l.ctx, commit.Write)), ""))
+		must.Get(bob.Join(l.ctx, must.Get(a.Share(l.ctx, commit.Write)), ""))
 		edit(l.t, b, set("before", "again"))
 		within(l.t, time.Minute, a, b)
 		shows(l.t, b, "map[before:again later:not for Bob]")
@@ -161,18 +154,18 @@ func TestRemovePersonOrDevice(t *testing.T) {
 	inLab(t, func(l *lab) {
 		ann, bob, _ := l.trio()
 		a := ann.found(grantTo(2, commit.Manage))
-		done(a.AddDevice(l.ctx, deviceOf(3, 2)))
-		done(a.AddDevice(l.ctx, deviceOf(4, 2)))
+		must.Get(a.AddDevice(l.ctx, deviceOf(3, 2)))
+		must.Get(a.AddDevice(l.ctx, deviceOf(4, 2)))
 		b := bob.copyOf(a)
-		done(b.InviteCard(l.ctx, grantTo(5, 0).Card, commit.Write))
+		must.Get(b.InviteCard(l.ctx, grantTo(5, 0).Card, commit.Write))
 		for i := range 8 { // whichever of these grants is shown, none may survive
 			amendWith(l.t, b, crdt.Amendment{Grants: []commit.Grant{{Card: deviceOf(2, byte(100+i)), Role: commit.Write}}})
 		}
 		ann.copyOf(b)
 
-		one := done(a.Remove(l.ctx, authorOf(4), replica.RemoveOptions{Device: true}))
+		one := must.Get(a.Remove(l.ctx, authorOf(4), replica.RemoveOptions{Device: true}))
 		areDevices(l.t, "removed", one.Removed, 4)
-		all := done(a.Remove(l.ctx, authorOf(3), replica.RemoveOptions{}))
+		all := must.Get(a.Remove(l.ctx, authorOf(3), replica.RemoveOptions{}))
 		areDevices(l.t, "removed", all.Removed, 2, 3)
 		areDevices(l.t, "invited", all.Invited, 5)
 		hasRoles(l.t, a, commit.Owner, commit.None, commit.None, commit.None, commit.Write)
@@ -188,11 +181,11 @@ func TestRemovalIsRepeatedWithAnEarlierCut(t *testing.T) {
 		b := bob.copyOf(a)
 		cut := edit(l.t, b, set("title", "by Bob"))
 		edit(l.t, b, set("title", "by a thief"))
-		done(b.InviteCard(l.ctx, grantTo(3, 0).Card, commit.Write))
+		must.Get(b.InviteCard(l.ctx, grantTo(3, 0).Card, commit.Write))
 		ann.copyOf(b)
-		areDevices(l.t, "invited", done(a.Remove(l.ctx, bob.Author(), replica.RemoveOptions{})).Invited, 3)
+		areDevices(l.t, "invited", must.Get(a.Remove(l.ctx, bob.Author(), replica.RemoveOptions{})).Invited, 3)
 		shows(l.t, a, "map[title:by a thief]")
-		areDevices(l.t, "removed", done(a.Remove(l.ctx, bob.Author(), replica.RemoveOptions{Cut: []commit.ID{cut}})).Removed, 3)
+		areDevices(l.t, "removed", must.Get(a.Remove(l.ctx, bob.Author(), replica.RemoveOptions{Cut: []commit.ID{cut}})).Removed, 3)
 		shows(l.t, a, "map[title:by Bob]")
 		edit(l.t, a, set("title", "by Ann"))
 	})
@@ -202,15 +195,15 @@ func TestSetRole(t *testing.T) {
 	inLab(t, func(l *lab) {
 		ann, bob, _ := l.trio()
 		a := ann.found(grantTo(2, commit.Manage))
-		done(a.AddDevice(l.ctx, deviceOf(3, 2)))
+		must.Get(a.AddDevice(l.ctx, deviceOf(3, 2)))
 		b := bob.copyOf(a)
 		edit(l.t, b, set("concurrent", "stays"))
 
-		before := done(a.Len(l.ctx))
-		done(a.SetRole(l.ctx, authorOf(3), commit.Write))
+		before := must.Get(a.Len(l.ctx))
+		must.Get(a.SetRole(l.ctx, authorOf(3), commit.Write))
 		amendments := 0
 		for c, err := range a.Log(l.ctx) {
-			if before--; before < 0 && done(commit.ParseControl(done(c, err))).Amendment != nil {
+			if before--; before < 0 && must.Get(commit.ParseControl(must.Get(c, err))).Amendment != nil {
 				amendments++
 			}
 		}
@@ -221,10 +214,10 @@ func TestSetRole(t *testing.T) {
 		hasRoles(l.t, a, commit.Owner, commit.Write, commit.Write)
 		shows(l.t, a, "map[concurrent:stays]")
 
-		if id := done(a.SetRole(l.ctx, authorOf(2), commit.Write)); id != (commit.ID{}) {
+		if id := must.Get(a.SetRole(l.ctx, authorOf(2), commit.Write)); id != (commit.ID{}) {
 			l.t.Error("the same role made a commit")
 		}
-		done(a.SetRole(l.ctx, authorOf(3), commit.Owner))
+		must.Get(a.SetRole(l.ctx, authorOf(3), commit.Owner))
 		hasRoles(l.t, a, commit.Owner, commit.Manage, commit.Owner)
 		refuses(l.t, "demote an owner", failure(a.SetRole(l.ctx, authorOf(3), commit.Read)), crdt.ErrRole)
 		refuses(l.t, "grant recovery", failure(a.SetRole(l.ctx, authorOf(3), commit.Recovery)), commit.ErrMalformed)
@@ -240,11 +233,11 @@ func TestCardThatClaimsAMembersPerson(t *testing.T) {
 		}
 		refuses(l.t, "AddDevice for no member", failure(a.AddDevice(l.ctx, deviceOf(3, 9))), crdt.ErrMember)
 		refuses(l.t, "AddDevice for the recovery key", failure(a.AddDevice(l.ctx, deviceOf(3, offlineKey))), crdt.ErrMember)
-		done(a.AddDevice(l.ctx, deviceOf(3, 2)))
-		done(a.AddDevice(l.ctx, deviceOf(4, 1)))
+		must.Get(a.AddDevice(l.ctx, deviceOf(3, 2)))
+		must.Get(a.AddDevice(l.ctx, deviceOf(4, 1)))
 		hasRoles(l.t, a, commit.Owner, commit.Read, commit.Read, commit.Manage)
 
-		done(a.InviteCard(l.ctx, deviceOf(5, 6), commit.Read)) // the impostor comes first
+		must.Get(a.InviteCard(l.ctx, deviceOf(5, 6), commit.Read)) // the impostor comes first
 		refuses(l.t, "the real one", failure(a.InviteCard(l.ctx, grantTo(6, 0).Card, commit.Read)), replica.ErrPerson)
 	})
 }
@@ -256,8 +249,8 @@ func TestForksOfPrivateDocuments(t *testing.T) {
 		old := ann.create("old")
 		first := edit(l.t, old, set("title", "one"))
 		edit(l.t, old, set("title", "two"))
-		shows(l.t, done(old.ForkPrivate(l.ctx, "", o, first)), "map[title:one]")
-		d := done(old.ForkPrivate(l.ctx, "new", o))
+		shows(l.t, must.Get(old.ForkPrivate(l.ctx, "", o, first)), "map[title:one]")
+		d := must.Get(old.ForkPrivate(l.ctx, "new", o))
 		if shows(l.t, d, "map[title:two]"); !d.Private() {
 			l.t.Error("the fork is not private")
 		}
@@ -287,7 +280,7 @@ func TestArchiveStaysLockedUntilAnInvitation(t *testing.T) {
 		}
 		history := func() (locked, deltas int) {
 			for e, err := range b.History(l.ctx) {
-				if deltas += len(done(e, err).Deltas); e.Locked {
+				if deltas += len(must.Get(e, err).Deltas); e.Locked {
 					locked++
 				}
 			}
@@ -296,7 +289,7 @@ func TestArchiveStaysLockedUntilAnInvitation(t *testing.T) {
 		if locked, deltas := history(); locked != 1 || deltas != 0 {
 			l.t.Errorf("the history has %d locked commits and %d deltas, want 1 and 0", locked, deltas)
 		}
-		done(a.InviteCard(l.ctx, bob.Card(), commit.Read))
+		must.Get(a.InviteCard(l.ctx, bob.Card(), commit.Read))
 		shows(l.t, bob.copyOf(a), "map[title:a marker]")
 		if locked, deltas := history(); locked != 0 || deltas != 1 {
 			l.t.Errorf("the history has %d locked commits and %d deltas, want 0 and 1", locked, deltas)
@@ -310,10 +303,10 @@ func TestEditWaitsForAKey(t *testing.T) {
 		ann, bob, cem := l.trio()
 		a := ann.found(grantTo(2, commit.Manage), grantTo(4, commit.Read), grantTo(5, commit.Read))
 		b := bob.copyOf(a)
-		done(b.InviteCard(l.ctx, cem.Card(), commit.Write))
-		done(a.Remove(l.ctx, authorOf(4), replica.RemoveOptions{}))
+		must.Get(b.InviteCard(l.ctx, cem.Card(), commit.Write))
+		must.Get(a.Remove(l.ctx, authorOf(4), replica.RemoveOptions{}))
 		edit(l.t, a, set("title", "Trip"))
-		done(a.Remove(l.ctx, authorOf(5), replica.RemoveOptions{}))
+		must.Get(a.Remove(l.ctx, authorOf(5), replica.RemoveOptions{}))
 		cem.copyOf(b)
 		c := cem.copyOf(a)
 		if _, err := c.Update(l.ctx, someEdit); !errors.Is(err, crdt.ErrLocked) || !strings.Contains(err.Error(), "sync with a member") {
@@ -321,7 +314,7 @@ func TestEditWaitsForAKey(t *testing.T) {
 		}
 		l.connect(ann, cem)
 		settle()
-		done(c.Update(l.ctx, someEdit))
+		must.Get(c.Update(l.ctx, someEdit))
 		shows(l.t, c, "map[some:edit title:Trip]")
 	})
 }

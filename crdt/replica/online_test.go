@@ -9,6 +9,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 func TestOfflineReplicaExchangesNothingAndCatchesUp(t *testing.T) {
@@ -58,7 +59,7 @@ func TestOfflineCallsFailAtOnce(t *testing.T) {
 		keeper := l.keeperFor(nil, replica.KeepOptions{}, ann)
 		a := ann.found(grantTo(2, commit.Write), grantTo(3, commit.Write))
 		l.expect("AddKeeper", a.AddKeeper(l.ctx, keeper.address()), nil)
-		ticket := done(bob.found().Share(l.ctx, commit.Write))
+		ticket := must.Get(bob.found().Share(l.ctx, commit.Write))
 		if ann.SetOnline(false); ann.Online() || !bob.Online() {
 			l.t.Error("Online is wrong")
 		}
@@ -138,7 +139,7 @@ func TestDeliveredWaitsForAMember(t *testing.T) {
 		ann.SetOnline(true)
 		l.expect("WaitDelivered", <-result, nil)
 		crashed := l.person(2, replica.Options{Store: l.imageOf(bob.store)}).open(b.ID().String())
-		if took := time.Since(began); took > time.Second || !done(crashed.Has(l.ctx, id)) {
+		if took := time.Since(began); took > time.Second || !must.Get(crashed.Has(l.ctx, id)) {
 			l.t.Errorf("it took %v, or the commit is not on disk", took)
 		}
 
@@ -159,7 +160,7 @@ func TestKeeperAddedOfflineGetsTheDocumentOnGoingOnline(t *testing.T) {
 		time.Sleep(30 * time.Minute) // of virtual time
 		ann.SetOnline(true)
 		time.Sleep(2 * time.Second)
-		if kept := done(keeper.Kept(l.ctx)); len(kept) != 1 {
+		if kept := must.Get(keeper.Kept(l.ctx)); len(kept) != 1 {
 			l.t.Errorf("%d documents are kept", len(kept))
 		}
 	})
@@ -172,7 +173,7 @@ func TestVoidedEditIsNotDelivered(t *testing.T) {
 		b := bob.copyOf(a)
 		valid := edit(l.t, b, set("title", "in time"))
 		ann.copyOf(b)
-		done(a.SetRole(l.ctx, bob.Author(), commit.Read))
+		must.Get(a.SetRole(l.ctx, bob.Author(), commit.Read))
 		late := edit(l.t, b, set("title", "too late"))
 		result := make(chan error, 1)
 		go func() { result <- b.WaitDelivered(l.ctx, late) }()
@@ -181,7 +182,7 @@ func TestVoidedEditIsNotDelivered(t *testing.T) {
 		within(l.t, time.Minute, a, b)
 		shows(l.t, b, "map[title:in time]")
 		l.expect("the voided edit", b.WaitDelivered(l.ctx, late), crdt.ErrRole)
-		if title, _ := done(b.At(l.ctx, late)).Get("title"); title != "too late" {
+		if title, _ := must.Get(b.At(l.ctx, late)).Get("title"); title != "too late" {
 			l.t.Errorf("the version that the error names has the title %v", title)
 		}
 		l.expect("the heads", b.WaitDelivered(l.ctx), crdt.ErrRole)
@@ -191,10 +192,10 @@ func TestVoidedEditIsNotDelivered(t *testing.T) {
 		within(l.t, time.Minute, a, b)
 		l.expect("after a later commit", b.WaitDelivered(l.ctx), crdt.ErrRole)
 		fillPrivate(l.t, a)
-		done(a.CompactNow(l.ctx))
+		must.Get(a.CompactNow(l.ctx))
 		time.Sleep(time.Minute)
-		done(b.CompactNow(l.ctx))
-		if done(b.Has(l.ctx, late)) {
+		must.Get(b.CompactNow(l.ctx))
+		if must.Get(b.Has(l.ctx, late)) {
 			l.t.Fatal("the edit was not compacted")
 		}
 		l.expect("after a compaction", b.WaitDelivered(l.ctx), crdt.ErrRole)

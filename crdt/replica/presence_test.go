@@ -19,6 +19,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
 	"github.com/p2pnode/p2pnode/crdt/wire"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 // onlooker follows the presence in a document.
@@ -165,7 +166,7 @@ func TestPresenceCrossesALargeGroupAndGreetsNewcomers(t *testing.T) {
 		for _, d := range docs {
 			l.look(d).sees(0, all...)
 		}
-		joined := done(l.person(17, replica.Options{}).Join(l.ctx, done(docs[0].Share(l.ctx, commit.Read)), ""))
+		joined := must.Get(l.person(17, replica.Options{}).Join(l.ctx, must.Get(docs[0].Share(l.ctx, commit.Read)), ""))
 		l.look(joined).sees(2*time.Second, all...) // the grant goes round the ring, and the records come back
 
 		again := l.person(9, replica.Options{Store: people[8].quit()})

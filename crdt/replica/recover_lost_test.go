@@ -7,6 +7,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 // loss is a document whose owner, device 1, has removed Cem, invited device 5 and written a chapter since the backup
@@ -26,12 +27,12 @@ func newLoss(l *lab, bobs commit.Grant) *loss {
 	c := cem.copyOf(a)
 	l.connect(ann, bob, cem)
 	x.backup = edit(l.t, a, set("title", "Trip"))
-	done(0, a.Sync(l.ctx))
+	must.Do(a.Sync(l.ctx))
 	within(l.t, time.Minute, a, c)
 	l.disconnect(ann, bob, cem)
-	x.d = done(x.heir.Restore(l.ctx, a, replica.RestoreOptions{}))
-	done(a.Remove(l.ctx, cem.Author(), replica.RemoveOptions{}))
-	done(a.InviteCard(l.ctx, grantTo(5, 0).Card, commit.Read))
+	x.d = must.Get(x.heir.Restore(l.ctx, a, replica.RestoreOptions{}))
+	must.Get(a.Remove(l.ctx, cem.Author(), replica.RemoveOptions{}))
+	must.Get(a.InviteCard(l.ctx, grantTo(5, 0).Card, commit.Read))
 	edit(l.t, a, set("chapter", "written"))
 	bob.copyOf(a)
 	ann.stop()
@@ -45,7 +46,7 @@ func (x *loss) recoverAlone(l *lab) {
 	areDevices(l.t, "unreached", removal.Recovery.Unreached, 2)
 	x.bob.SetOnline(true)
 	settle()
-	w := done(x.d.LostWork(l.ctx))
+	w := must.Get(x.d.LostWork(l.ctx))
 	areDevices(l.t, "void removals", w.Removed, 3)
 	areDevices(l.t, "void invitations", w.Invited, 5)
 	shows(l.t, x.d, "map[title:Trip]")
@@ -66,14 +67,14 @@ func TestReapply(t *testing.T) {
 		x := newLoss(l, grantTo(2, commit.Write))
 		x.recoverAlone(l)
 		refuses(l.t, "a writer", failure(x.b.Reapply(l.ctx, replica.ReapplyOptions{})), crdt.ErrRole)
-		done(x.d.Reapply(l.ctx, replica.ReapplyOptions{}))
+		must.Get(x.d.Reapply(l.ctx, replica.ReapplyOptions{}))
 		hasRoles(l.t, x.b, commit.None, commit.Write, commit.None, commit.Owner, commit.None)
 		shows(l.t, x.b, "map[chapter:written title:Trip]")
 		shows(l.t, x.cem.copyOf(x.d), "map[title:Trip]")
 		for _, n := range []byte{3, 5} {
-			done(x.d.InviteCard(l.ctx, grantTo(n, 0).Card, commit.Read))
+			must.Get(x.d.InviteCard(l.ctx, grantTo(n, 0).Card, commit.Read))
 		}
-		if w := done(x.d.Reapply(l.ctx, replica.ReapplyOptions{})); !w.Empty() {
+		if w := must.Get(x.d.Reapply(l.ctx, replica.ReapplyOptions{})); !w.Empty() {
 			l.t.Errorf("applied %+v twice", w)
 		}
 	})
@@ -87,7 +88,7 @@ func TestReapplyWorkThatNoWriterHas(t *testing.T) {
 				refuses(l.t, "without the key", failure(x.d.Reapply(l.ctx, replica.ReapplyOptions{})), crdt.ErrLocked)
 			}
 			refuses(l.t, "another key", failure(x.d.Reapply(l.ctx, replica.ReapplyOptions{Key: new(replica.NewRecoveryKey())})), replica.ErrRecoveryKey)
-			done(x.d.Reapply(l.ctx, replica.ReapplyOptions{Key: &x.key}))
+			must.Get(x.d.Reapply(l.ctx, replica.ReapplyOptions{Key: &x.key}))
 			shows(l.t, x.b, "map[chapter:written title:Trip]")
 			shows(l.t, x.cem.copyOf(x.d), "map[title:Trip]")
 		})
@@ -99,7 +100,7 @@ func TestACutRejectsLostWork(t *testing.T) {
 		x := newLoss(l, grantTo(2, commit.Write))
 		x.recoverAlone(l)
 		x.heir.recover(x.key, replica.RecoverOptions{Doc: x.d.ID(), Lost: authorOf(1), RemoveOptions: replica.RemoveOptions{Cut: []commit.ID{x.backup}}})
-		if w := done(x.d.LostWork(l.ctx)); !w.Empty() {
+		if w := must.Get(x.d.LostWork(l.ctx)); !w.Empty() {
 			l.t.Errorf("%+v is still offered", w)
 		}
 	})
@@ -121,7 +122,7 @@ func TestRecoveryNeedsANewDeviceKey(t *testing.T) {
 		b, _ := bob.recover(key, replica.RecoverOptions{Doc: a.ID(), From: ann.at()})
 		clone := alone(l.t, 2, memory())
 		defer clone.Close()
-		refused("an heir's restored key", clone, done(clone.Restore(l.ctx, b, replica.RestoreOptions{Cloned: true})), commit.Author{})
+		refused("an heir's restored key", clone, must.Get(clone.Restore(l.ctx, b, replica.RestoreOptions{Cloned: true})), commit.Author{})
 	})
 }
 

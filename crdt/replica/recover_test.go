@@ -12,6 +12,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 func (p *person) at() []peer.AddrInfo {
@@ -19,7 +20,7 @@ func (p *person) at() []peer.AddrInfo {
 }
 
 func (p *person) foundWith(key replica.RecoveryKey, members ...commit.Grant) *replica.Doc {
-	return done(p.CreatePrivate(p.l.ctx, "", replica.PrivateOptions{Recovery: key.Card(), Members: members}))
+	return must.Get(p.CreatePrivate(p.l.ctx, "", replica.PrivateOptions{Recovery: key.Card(), Members: members}))
 }
 
 func (p *person) recover(key replica.RecoveryKey, o replica.RecoverOptions) (*replica.Doc, replica.Removal) {
@@ -50,7 +51,7 @@ func TestRecoveryKeyText(t *testing.T) {
 func FuzzParseRecoveryKey(f *testing.F) {
 	f.Add(replica.RecoveryKey{}.String())
 	f.Fuzz(func(t *testing.T, text string) {
-		if key, err := replica.ParseRecoveryKey(text); err == nil && done(replica.ParseRecoveryKey(key.String())) != key {
+		if key, err := replica.ParseRecoveryKey(text); err == nil && must.Get(replica.ParseRecoveryKey(key.String())) != key {
 			t.Error("the key changes when it is written")
 		}
 	})
@@ -66,13 +67,13 @@ func TestRecoverOnANewDevice(t *testing.T) {
 			b := bob.copyOf(a)
 			bob.found() // under another key
 
-			ids := done(fresh.ListRecoverable(l.ctx, key, bob.at()[0]))
+			ids := must.Get(fresh.ListRecoverable(l.ctx, key, bob.at()[0]))
 			if !slices.Equal(ids, []commit.ID{a.ID()}) {
 				l.t.Fatalf("the key's documents are %v, want %v", ids, a.ID())
 			}
 			o, wrong := replica.RecoverOptions{Doc: ids[0], From: bob.at(), Name: "trip"}, replica.NewRecoveryKey()
 			_, _, err := fresh.Recover(l.ctx, wrong, o)
-			if refuses(l.t, "another key", err, replica.ErrRecoveryKey); len(fresh.Docs())+len(done(fresh.ListRecoverable(l.ctx, wrong, bob.at()[0]))) > 0 {
+			if refuses(l.t, "another key", err, replica.ErrRecoveryKey); len(fresh.Docs())+len(must.Get(fresh.ListRecoverable(l.ctx, wrong, bob.at()[0]))) > 0 {
 				l.t.Error("another key got a document")
 			}
 
@@ -85,7 +86,7 @@ func TestRecoverOnANewDevice(t *testing.T) {
 			if _, again := fresh.recover(key, o); again.Commit != (commit.ID{}) {
 				l.t.Error("a repeated recovery made a commit")
 			}
-			for _, e := range done(done(fresh.store.Query(l.ctx, query.Query{})).Rest()) {
+			for _, e := range must.Get(must.Get(fresh.store.Query(l.ctx, query.Query{})).Rest()) {
 				if strings.Contains(string(e.Value), key.String()[11:]) {
 					l.t.Errorf("%s holds the recovery key", e.Key)
 				}
@@ -103,8 +104,8 @@ func TestRecoveryUndoesAThief(t *testing.T) {
 		b := bob.copyOf(a)
 		edit(l.t, b, set("notes", "by Bob"))
 
-		done(a.Remove(l.ctx, bob.Author(), replica.RemoveOptions{}))
-		done(a.InviteCard(l.ctx, grantTo(4, 0).Card, commit.Owner))
+		must.Get(a.Remove(l.ctx, bob.Author(), replica.RemoveOptions{}))
+		must.Get(a.InviteCard(l.ctx, grantTo(4, 0).Card, commit.Owner))
 		edit(l.t, a, set("title", "by a thief"))
 		bob.copyOf(a)
 		fresh.copyOf(b)
@@ -147,15 +148,15 @@ func TestRemovedManagerRecoversACompactedDocument(t *testing.T) {
 		l.connect(ann, bob, cem)
 		fillPrivate(l.t, a)
 		l.compactAll(a, b, c)
-		done(a.Remove(l.ctx, bob.Author(), replica.RemoveOptions{})) // by a thief
+		must.Get(a.Remove(l.ctx, bob.Author(), replica.RemoveOptions{})) // by a thief
 		settle()
 		refuses(l.t, "an edit", failure(b.Update(l.ctx, someEdit)), replica.ErrRemoved)
 
-		if ids := done(bob.ListRecoverable(l.ctx, key, cem.at()[0])); len(ids) != 1 {
+		if ids := must.Get(bob.ListRecoverable(l.ctx, key, cem.at()[0])); len(ids) != 1 {
 			l.t.Errorf("the key's documents are %v, want one", ids)
 		}
 		bob.recover(key, replica.RecoverOptions{Doc: a.ID()})
-		done(b.Update(l.ctx, someEdit))
+		must.Get(b.Update(l.ctx, someEdit))
 		within(l.t, time.Minute, b, c)
 		hasRoles(l.t, c, commit.None, commit.Owner, commit.Read)
 

@@ -15,6 +15,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 func grant(n byte, role commit.Role) func(*crdt.Tx) {
@@ -364,7 +365,7 @@ func TestRecoveryCommandOfAPrivateDocument(t *testing.T) {
 		a := ann.found(grantTo(2, commit.Write))
 		b := bob.copyOf(a)
 		late := edit(l.t, b, set("title", "by Bob"))
-		done(a.SetRole(l.ctx, bob.Author(), commit.Read))
+		must.Get(a.SetRole(l.ctx, bob.Author(), commit.Read))
 		bob.copyOf(a)
 		bob.stop()
 		if want := fmt.Sprintf("p2pnode doc fork --private %s NEW %s", b.ID(), late); !strings.Contains(log.String(), want) {

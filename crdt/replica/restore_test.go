@@ -12,6 +12,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
 	"github.com/p2pnode/p2pnode/crdt/wire"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 var largeRestoreFlag = flag.Bool("restore.large", false, "restore a history that no archive can hold, in about 2 GB of memory")
@@ -95,7 +96,7 @@ func TestCopiesOfALongHistoryCanBeJoined(t *testing.T) {
 		}
 		cem.copyOf(restored(l.t, bob.Replica, a, replica.RestoreOptions{}))
 		ticket := replica.Ticket{Doc: a.ID(), Encrypted: true, Peer: cem.at()[0]}
-		if d := done(l.person(4, replica.Options{}).Join(l.ctx, ticket, "")); !same(l.t, a, d) {
+		if d := must.Get(l.person(4, replica.Options{}).Join(l.ctx, ticket, "")); !same(l.t, a, d) {
 			l.t.Error("the new member has another document")
 		}
 	})

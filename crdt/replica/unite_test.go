@@ -8,6 +8,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 func TestDevicesThatJoinedSeparatelyAreOnePerson(t *testing.T) {
@@ -18,8 +19,8 @@ func TestDevicesThatJoinedSeparatelyAreOnePerson(t *testing.T) {
 			docs := make(map[string]*replica.Doc)
 			for i := range 2 * len(roles) * len(roles) {
 				d, first, second := ann.found(), roles[i%3], roles[i/3%3]
-				done(laptop.Join(l.ctx, done(d.Share(l.ctx, first)), ""))
-				done(phone.Join(l.ctx, done(d.Share(l.ctx, second)), ""))
+				must.Get(laptop.Join(l.ctx, must.Get(d.Share(l.ctx, first)), ""))
+				must.Get(phone.Join(l.ctx, must.Get(d.Share(l.ctx, second)), ""))
 				docs[fmt.Sprint(2+i/9, first, second)] = d // it starts with the device that Ann names
 			}
 			time.Sleep(time.Second) // of virtual time
@@ -32,7 +33,7 @@ func TestDevicesThatJoinedSeparatelyAreOnePerson(t *testing.T) {
 			}
 			time.Sleep(5 * time.Second) // of virtual time
 			for name, d := range docs {
-				areDevices(l.t, name, done(d.Remove(l.ctx, authorOf(name[0]-'0'), replica.RemoveOptions{})).Removed, 2, 3)
+				areDevices(l.t, name, must.Get(d.Remove(l.ctx, authorOf(name[0]-'0'), replica.RemoveOptions{})).Removed, 2, 3)
 			}
 		})
 	}
@@ -44,7 +45,7 @@ func TestThreeDevicesUniteAndComeToRest(t *testing.T) {
 		tablet, a := l.person(4, replica.Options{}), ann.found()
 		cut := edit(l.t, a, set("title", "by Ann"))
 		for i, p := range []*person{laptop, phone, tablet} {
-			edit(l.t, done(p.Join(l.ctx, done(a.Share(l.ctx, commit.Write+commit.Role(i/2))), "")), set(fmt.Sprint(i), "junk"))
+			edit(l.t, must.Get(p.Join(l.ctx, must.Get(a.Share(l.ctx, commit.Write+commit.Role(i/2))), "")), set(fmt.Sprint(i), "junk"))
 		}
 		link(l, laptop, phone)
 		link(l, phone, tablet)
@@ -54,11 +55,11 @@ func TestThreeDevicesUniteAndComeToRest(t *testing.T) {
 		if settle(); !slices.Equal(before, state()) {
 			l.t.Error("the idle document or index has grown")
 		}
-		done(a.SetRole(l.ctx, laptop.Author(), commit.Write))
+		must.Get(a.SetRole(l.ctx, laptop.Author(), commit.Write))
 		settle()
 		hasRoles(l.t, a, commit.Owner, commit.Write, commit.Write, commit.Write)
-		areDevices(l.t, "removed", done(a.Remove(l.ctx, phone.Author(), replica.RemoveOptions{})).Removed, 2, 3, 4)
-		done(a.Remove(l.ctx, phone.Author(), replica.RemoveOptions{Cut: []commit.ID{cut}}))
+		areDevices(l.t, "removed", must.Get(a.Remove(l.ctx, phone.Author(), replica.RemoveOptions{})).Removed, 2, 3, 4)
+		must.Get(a.Remove(l.ctx, phone.Author(), replica.RemoveOptions{Cut: []commit.ID{cut}}))
 		shows(l.t, a, "map[title:by Ann]")
 	})
 }
@@ -67,30 +68,30 @@ func TestNoGrantSilentlyUndoesACut(t *testing.T) {
 	inLab(t, func(l *lab) {
 		ann, bob, cem := l.trio()
 		a := ann.found(grantTo(2, commit.Manage))
-		done(a.AddDevice(l.ctx, deviceOf(4, 1)))
+		must.Get(a.AddDevice(l.ctx, deviceOf(4, 1)))
 		cut := replica.RemoveOptions{Device: true, Cut: []commit.ID{edit(l.t, a, set("title", "by Ann"))}}
 		b := bob.copyOf(a)
 		edit(l.t, b, set("title", "by a thief"))
-		done(b.InviteCard(l.ctx, cem.Card(), commit.Write))
+		must.Get(b.InviteCard(l.ctx, cem.Card(), commit.Write))
 		ann.copyOf(b)
-		done(a.Remove(l.ctx, bob.Author(), cut))
-		done(a.Remove(l.ctx, authorOf(4), cut))
+		must.Get(a.Remove(l.ctx, bob.Author(), cut))
+		must.Get(a.Remove(l.ctx, authorOf(4), cut))
 
 		refuses(l.t, "InviteCard", failure(a.InviteCard(l.ctx, bob.Card(), commit.Write)), replica.ErrCut)
 		refuses(l.t, "the thief's guest", failure(a.InviteCard(l.ctx, cem.Card(), commit.Write)), replica.ErrCut)
 		refuses(l.t, "AddDevice", failure(a.AddDevice(l.ctx, deviceOf(4, 1))), replica.ErrCut)
-		refuses(l.t, "a ticket", failure(bob.Join(l.ctx, done(a.Share(l.ctx, commit.Write)), "")), replica.ErrCut, replica.ErrRedeemed)
-		done(bob.Join(l.ctx, done(a.Share(l.ctx, commit.Read)), ""))
+		refuses(l.t, "a ticket", failure(bob.Join(l.ctx, must.Get(a.Share(l.ctx, commit.Write)), "")), replica.ErrCut, replica.ErrRedeemed)
+		must.Get(bob.Join(l.ctx, must.Get(a.Share(l.ctx, commit.Read)), ""))
 		refuses(l.t, "SetRole", failure(a.SetRole(l.ctx, bob.Author(), commit.Write)), replica.ErrCut)
 		laptop := l.person(5, replica.Options{})
-		done(laptop.Join(l.ctx, done(a.Share(l.ctx, commit.Write)), ""))
+		must.Get(laptop.Join(l.ctx, must.Get(a.Share(l.ctx, commit.Write)), ""))
 		link(l, laptop, bob)
 		settle()
 		shows(l.t, a, "map[title:by Ann]")
 
-		done(a.Revive(l.ctx, bob.Card(), commit.Write))
+		must.Get(a.Revive(l.ctx, bob.Card(), commit.Write))
 		shows(l.t, a, "map[title:by a thief]")
-		areDevices(l.t, "removed", done(a.Remove(l.ctx, bob.Author(), replica.RemoveOptions{})).Removed, 2, 5)
-		done(a.InviteCard(l.ctx, bob.Card(), commit.Write))
+		areDevices(l.t, "removed", must.Get(a.Remove(l.ctx, bob.Author(), replica.RemoveOptions{})).Removed, 2, 5)
+		must.Get(a.InviteCard(l.ctx, bob.Card(), commit.Write))
 	})
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 // slow is a store of which batches take a while to commit.
@@ -320,7 +321,7 @@ func TestWatchedPrivateDocumentKeepsEveryEdit(t *testing.T) {
 	inLab(t, func(l *lab) {
 		store := &gated{Batching: memory()}
 		ann := l.person(1, replica.Options{Store: store})
-		d := done(ann.CreatePrivate(l.ctx, "", replica.PrivateOptions{Recovery: replica.NewRecoveryKey().Card()}))
+		d := must.Get(ann.CreatePrivate(l.ctx, "", replica.PrivateOptions{Recovery: replica.NewRecoveryKey().Card()}))
 		ctx, cancel := context.WithCancel(l.ctx)
 		var watcher, first sync.WaitGroup
 		watcher.Go(func() {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 // waitBriefly is Wait for a minute of virtual time.
@@ -50,9 +51,9 @@ func TestWaitReturnsForCompactedCommits(t *testing.T) {
 			for round := range 2 {
 				old = append(old, edit(l.t, a, set("round", round)))
 				fillPrivate(l.t, a)
-				done(a.CompactNow(l.ctx))
-				done(a.CompactNow(l.ctx))
-				if done(a.Has(l.ctx, old[round])) {
+				must.Get(a.CompactNow(l.ctx))
+				must.Get(a.CompactNow(l.ctx))
+				if must.Get(a.Has(l.ctx, old[round])) {
 					l.t.Fatal("the commit was not compacted")
 				}
 				l.expect("compacted", l.waitBriefly(a, old...), nil)
@@ -63,13 +64,13 @@ func TestWaitReturnsForCompactedCommits(t *testing.T) {
 			l.expect("with an unknown commit", l.waitBriefly(a, old[0], commit.ID{1}), context.DeadlineExceeded)
 
 			heir := l.person(2, replica.Options{})
-			l.expect("after a restore", l.waitBriefly(done(heir.Restore(l.ctx, a, replica.RestoreOptions{})), old...), nil)
+			l.expect("after a restore", l.waitBriefly(must.Get(heir.Restore(l.ctx, a, replica.RestoreOptions{})), old...), nil)
 
-			done(0, ann.Forget(l.ctx, a.ID().String()))
+			must.Do(ann.Forget(l.ctx, a.ID().String()))
 			if key := "/crdt/dropped/" + a.ID().String(); !slices.Contains(store.prefixes, key) {
 				l.t.Errorf("Forget has not erased the bytes of %s", key)
 			}
-			for _, e := range done(done(ann.store.Query(l.ctx, query.Query{KeysOnly: true})).Rest()) {
+			for _, e := range must.Get(must.Get(ann.store.Query(l.ctx, query.Query{KeysOnly: true})).Rest()) {
 				if strings.Contains(e.Key, a.ID().String()) {
 					l.t.Errorf("Forget has left %s", e.Key)
 				}
@@ -86,10 +87,10 @@ func TestWaitReturnsForCommitsThatABaseHasReplaced(t *testing.T) {
 		b := bob.copyOf(a)
 		fillPrivate(l.t, a)
 		l.compactLater(a)
-		done(a.CompactNow(l.ctx))
+		must.Get(a.CompactNow(l.ctx))
 		l.connect(ann, bob)
 		within(l.t, time.Minute, a, b)
-		if done(b.Has(l.ctx, old)) {
+		if must.Get(b.Has(l.ctx, old)) {
 			l.t.Fatal("the history was not replaced")
 		}
 		l.expect("replaced", l.waitBriefly(b, old), nil)

@@ -8,6 +8,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 // recoverAfter gives a new device copies of the index and of "plan", lets Ann work, and recovers while everyone is away.
@@ -26,7 +27,7 @@ func (o *office) recoverAfter(work func()) (heir *person) {
 
 func (p *person) hasLostEdits(want int) {
 	p.l.t.Helper()
-	if got := len(done(p.acme().Index().LostWork(p.l.ctx)).Edits); got != want {
+	if got := len(must.Get(p.acme().Index().LostWork(p.l.ctx)).Edits); got != want {
 		p.l.t.Errorf("%d edits are lost, want %d", got, want)
 	}
 }
@@ -51,7 +52,7 @@ func TestWorkspaceReappliesLostWorkInAllDocuments(t *testing.T) {
 			})
 			offline(o.bob)
 			o.connect(heir, o.cem)
-			done(heir.acme().Index().Reapply(o.ctx, replica.ReapplyOptions{Key: &o.key}))
+			must.Get(heir.acme().Index().Reapply(o.ctx, replica.ReapplyOptions{Key: &o.key}))
 			shows(t, heir.open("acme/plan"), "map[v:2]")
 			heir.hasPending("")
 			heir.hasLostEdits(0)
@@ -78,7 +79,7 @@ func TestWorkspaceReappliesNoWorkOfARemovedCreator(t *testing.T) {
 		o.bob.carry("acme/notes", heir)
 
 		heir.hasLostEdits(0)
-		done(heir.acme().Index().Reapply(o.ctx, replica.ReapplyOptions{Key: &o.key}))
+		must.Get(heir.acme().Index().Reapply(o.ctx, replica.ReapplyOptions{Key: &o.key}))
 		shows(t, heir.open("acme/notes"), "map[v:1]")
 	})
 }
@@ -93,7 +94,7 @@ func TestWorkspaceIsRecoveredOnlyAsAWhole(t *testing.T) {
 		keeper = o.keeperFor(keeper.quit(), replica.KeepOptions{}, o.ann)
 
 		heir := o.person(4, replica.Options{})
-		if ids := done(heir.ListRecoverable(o.ctx, o.key, keeper.address())); !slices.Equal(ids, []commit.ID{index.ID()}) {
+		if ids := must.Get(heir.ListRecoverable(o.ctx, o.key, keeper.address())); !slices.Equal(ids, []commit.ID{index.ID()}) {
 			t.Errorf("the keeper lists %v, want only the workspace", ids)
 		}
 		terms := replica.RecoverOptions{Doc: o.ann.open("acme/plan").ID(), Name: "acme"}
@@ -128,11 +129,11 @@ func TestWorkspaceReportsTheDocumentOfADemotedWriter(t *testing.T) {
 	inOffice(t, commit.Write, commit.Read, func(t *testing.T, o *office) {
 		offline(o.bob)
 		notes := o.bob.add("notes")
-		done(o.ann.acme().Index().SetRole(o.ctx, o.bob.Author(), commit.Read))
+		must.Get(o.ann.acme().Index().SetRole(o.ctx, o.bob.Author(), commit.Read))
 		o.bob.SetOnline(true)
 		settle()
 		o.bob.hasPending(":copy ")
-		shows(t, done(notes.ForkPrivate(o.ctx, "mine", replica.PrivateOptions{Recovery: o.key.Card()})), "map[v:1]")
+		shows(t, must.Get(notes.ForkPrivate(o.ctx, "mine", replica.PrivateOptions{Recovery: o.key.Card()})), "map[v:1]")
 		o.expect("forget", o.bob.Forget(o.ctx, notes.ID().String()), nil)
 		o.bob.hasPending("")
 	})
@@ -167,11 +168,11 @@ func TestWorkspaceFindsAnUnlistedDocumentAfterARestart(t *testing.T) {
 		settle()
 		options := replica.Options{Key: keyOf(1), Store: o.ann.quit()}
 
-		stopped := &person{l: o.lab, Replica: done(replica.Open(o.ctx, options))}
+		stopped := &person{l: o.lab, Replica: must.Get(replica.Open(o.ctx, options))}
 		edit(t, stopped.acme().Index(), func(tx *crdt.Tx) { tx.Map("docs").Remove(notes.ID().String()) })
 		stopped.Close()
 
-		ann := &person{l: o.lab, Replica: done(replica.Open(o.ctx, options))}
+		ann := &person{l: o.lab, Replica: must.Get(replica.Open(o.ctx, options))}
 		defer ann.Close()
 		ann.dismiss(o.bob, nil)
 		ann.hasPending(":recovery-key ")

@@ -10,6 +10,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 // office is Ann's workspace "acme" with her document "plan". Bob and Cem have joined it.
@@ -23,7 +24,7 @@ func inOffice(t *testing.T, bob, cem commit.Role, f func(t *testing.T, o *office
 	inLab(t, func(l *lab) {
 		o := &office{lab: l, key: replica.NewRecoveryKey()}
 		o.ann, o.bob, o.cem = l.trio()
-		done(o.ann.CreateWorkspace(l.ctx, "acme", replica.PrivateOptions{Recovery: o.key.Card()}))
+		must.Get(o.ann.CreateWorkspace(l.ctx, "acme", replica.PrivateOptions{Recovery: o.key.Card()}))
 		o.ann.add("plan")
 		o.admit(o.bob, bob)
 		o.admit(o.cem, cem)
@@ -34,13 +35,13 @@ func inOffice(t *testing.T, bob, cem commit.Role, f func(t *testing.T, o *office
 }
 
 func (o *office) admit(p *person, role commit.Role) {
-	done(p.Join(o.ctx, pastedTicket(o.ann.acme().Index().Share(o.ctx, role)), "acme"))
+	must.Get(p.Join(o.ctx, pastedTicket(o.ann.acme().Index().Share(o.ctx, role)), "acme"))
 }
 
-func (p *person) acme() *replica.Workspace { return done(p.Workspace(p.l.ctx, "acme")) }
+func (p *person) acme() *replica.Workspace { return must.Get(p.Workspace(p.l.ctx, "acme")) }
 
 func (p *person) add(name string) *replica.Doc {
-	d := done(p.acme().Create(p.l.ctx, name))
+	d := must.Get(p.acme().Create(p.l.ctx, name))
 	edit(p.l.t, d, set("v", 1))
 	return d
 }
@@ -54,7 +55,7 @@ func (p *person) dismiss(who *person, key *replica.RecoveryKey) {
 func (p *person) hasPending(want string) {
 	p.l.t.Helper()
 	var got string
-	for _, d := range done(p.acme().Pending(p.l.ctx)) {
+	for _, d := range must.Get(p.acme().Pending(p.l.ctx)) {
 		got += fmt.Sprintf("%s:%s ", d.Name, d.Need)
 	}
 	if got != want {
@@ -69,7 +70,7 @@ func tryEdit(d *replica.Doc) error {
 // carry takes one document to another person, without the network.
 func (p *person) carry(name string, to *person) *replica.Doc {
 	from := p.open(name)
-	return done(to.Restore(p.l.ctx, from, replica.RestoreOptions{Name: from.Name()}))
+	return must.Get(to.Restore(p.l.ctx, from, replica.RestoreOptions{Name: from.Name()}))
 }
 
 func offline(people ...*person) {
@@ -81,7 +82,7 @@ func offline(people ...*person) {
 func TestWorkspaceSharesPresentAndFutureDocuments(t *testing.T) {
 	inOffice(t, commit.Write, commit.Read, func(t *testing.T, o *office) {
 		notes := o.bob.add("notes")
-		shows(t, done(o.cem.acme().Open(o.ctx, notes.ID().String())), "map[v:1]")
+		shows(t, must.Get(o.cem.acme().Open(o.ctx, notes.ID().String())), "map[v:1]")
 		hasRoles(t, o.cem.open("acme/plan"), commit.Owner, commit.Write, commit.Read)
 		refuses(t, "a reader's document", failure(o.cem.acme().Create(o.ctx, "")), crdt.ErrRole)
 		refuses(t, "a taken name", failure(o.bob.acme().Create(o.ctx, "plan")), replica.ErrName)
@@ -194,12 +195,12 @@ func TestWorkspaceManagerWithAnOldIndexGrantsNothing(t *testing.T) {
 func TestWorkspaceIsForcedPastALostChange(t *testing.T) {
 	inOffice(t, commit.Write, commit.Manage, func(t *testing.T, o *office) {
 		offline(o.cem)
-		done(o.cem.acme().Index().InviteCard(o.ctx, deviceOf(4, 4), commit.Read))
+		must.Get(o.cem.acme().Index().InviteCard(o.ctx, deviceOf(4, 4), commit.Read))
 		settle()
 		plan := o.cem.carry("acme/plan", o.ann)
-		done(o.ann.acme().Settle(o.ctx, replica.SettleOptions{Key: &o.key}))
+		must.Get(o.ann.acme().Settle(o.ctx, replica.SettleOptions{Key: &o.key}))
 		o.ann.hasPending("plan:index ")
-		done(o.ann.acme().Settle(o.ctx, replica.SettleOptions{Key: &o.key, Force: true}))
+		must.Get(o.ann.acme().Settle(o.ctx, replica.SettleOptions{Key: &o.key, Force: true}))
 		hasRoles(t, plan, commit.Owner, commit.Write, commit.Manage, commit.None)
 		o.expect("edit", tryEdit(o.bob.open("acme/plan")), nil)
 	})
@@ -215,8 +216,8 @@ func TestWorkspaceRemovalGoesOnAfterACrash(t *testing.T) {
 
 		// Only the index gets the removal, since this replica does not run.
 		store := o.ann.quit()
-		halfway := &person{l: o.lab, Replica: done(replica.Open(o.ctx, replica.Options{Key: keyOf(1), Store: store}))}
-		done(halfway.acme().Index().Remove(o.ctx, o.bob.Author(), replica.RemoveOptions{}))
+		halfway := &person{l: o.lab, Replica: must.Get(replica.Open(o.ctx, replica.Options{Key: keyOf(1), Store: store}))}
+		must.Get(halfway.acme().Index().Remove(o.ctx, o.bob.Author(), replica.RemoveOptions{}))
 		halfway.hasPending("other:manager plan:manager ")
 		halfway.carry("acme", o.cem)
 		halfway.Close()
@@ -234,8 +235,8 @@ func TestWorkspaceRemovalGoesOnAfterACrash(t *testing.T) {
 
 func TestWorkspaceIgnoresForgedEntries(t *testing.T) {
 	inOffice(t, commit.Write, commit.Read, func(t *testing.T, o *office) {
-		diary := done(o.ann.CreatePrivate(o.ctx, "diary", replica.PrivateOptions{Recovery: o.key.Card()}))
-		bait := done(o.bob.CreatePrivate(o.ctx, "", replica.PrivateOptions{Recovery: o.key.Card(), Members: []commit.Grant{{Card: o.ann.Card(), Role: commit.Write}}}))
+		diary := must.Get(o.ann.CreatePrivate(o.ctx, "diary", replica.PrivateOptions{Recovery: o.key.Card()}))
+		bait := must.Get(o.bob.CreatePrivate(o.ctx, "", replica.PrivateOptions{Recovery: o.key.Card(), Members: []commit.Grant{{Card: o.ann.Card(), Role: commit.Write}}}))
 		plan := o.bob.open("acme/plan").ID()
 		edit(t, o.bob.acme().Index(), func(tx *crdt.Tx) {
 			docs := tx.Map("docs")
@@ -252,7 +253,7 @@ func TestWorkspaceIgnoresForgedEntries(t *testing.T) {
 		refuses(t, "a lost document", failure(o.ann.acme().Open(o.ctx, "lost")), replica.ErrUnreachable)
 		o.ann.hasPending("lost:fetch ")
 		o.expect("unlist", o.ann.acme().Unlist(o.ctx, "lost"), nil)
-		if docs := done(o.ann.acme().Docs(o.ctx)); len(docs) != 1 || docs[0].Name != "plan" || o.ann.has(bait) != nil {
+		if docs := must.Get(o.ann.acme().Docs(o.ctx)); len(docs) != 1 || docs[0].Name != "plan" || o.ann.has(bait) != nil {
 			t.Errorf("the workspace lists %v, or has kept the bait", docs)
 		}
 	})
@@ -300,7 +301,7 @@ func TestWorkspaceOutlastsCompaction(t *testing.T) {
 		}
 		o.ann.dismiss(o.bob, nil)
 		refuses(t, "an edit that Bob could read", tryEdit(o.ann.open("acme/notes")), replica.ErrHeld)
-		done(o.ann.acme().Settle(o.ctx, replica.SettleOptions{Key: &o.key}))
+		must.Get(o.ann.acme().Settle(o.ctx, replica.SettleOptions{Key: &o.key}))
 		fillPrivate(t, o.ann.open("acme/notes"))
 		o.compactAll(o.ann.open("acme/notes"))
 
@@ -317,7 +318,7 @@ func TestWorkspaceDropsAnUnlinkedDevice(t *testing.T) {
 		link(o.lab, o.ann, phone)
 		notes := phone.add("notes")
 		settle()
-		u := done(o.ann.Unlink(o.ctx, phone.Author()))
+		u := must.Get(o.ann.Unlink(o.ctx, phone.Author()))
 		if len(u.Remains) != 1 || u.Remains[0].ID() != notes.ID() {
 			t.Errorf("the phone remains in %d documents, want its own", len(u.Remains))
 		}

@@ -6,13 +6,6 @@ import (
 	"github.com/p2pnode/p2pnode/internal/testbed/chromium"
 )
 
-func check(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 // A window shows the board's page.
 type window struct {
 	chromium.Window

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/p2pnode/p2pnode/crdt/app"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 // TestMain makes the test binary a board on loopback, so that a test can kill and restart one.
@@ -43,15 +44,15 @@ func start(t *testing.T, dir string, args ...string) *process {
 	p := &process{t: t, dir: dir, cmd: exec.Command(os.Args[0], append([]string{"-dir", dir, "-port", "0"}, args...)...)}
 	p.cmd.Env, p.cmd.Stderr = append(os.Environ(), "BOARD_PROCESS=1"), os.Stderr
 	_, err := p.cmd.StdinPipe()
-	check(t, err)
+	must.Succeed(t, err)
 	out, err := p.cmd.StdoutPipe()
-	check(t, err)
-	check(t, p.cmd.Start())
+	must.Succeed(t, err)
+	must.Succeed(t, p.cmd.Start())
 	t.Cleanup(p.kill)
 	for lines := bufio.NewScanner(out); lines.Scan(); p.printed += lines.Text() {
 		if address, ok := strings.CutPrefix(lines.Text(), "Open "); ok {
 			p.url, err = url.Parse(address)
-			check(t, err)
+			must.Succeed(t, err)
 			return p
 		}
 	}
@@ -68,13 +69,13 @@ func (p *process) kill() {
 func (p *process) request(method, path, body string, headers ...string) *http.Response {
 	p.t.Helper()
 	r, err := http.NewRequestWithContext(p.t.Context(), method, "http://"+p.url.Host+path, strings.NewReader(body))
-	check(p.t, err)
+	must.Succeed(p.t, err)
 	for i := 0; i < len(headers); i += 2 {
 		r.Header.Set(headers[i], headers[i+1])
 	}
 	r.Host = r.Header.Get("Host")
 	response, err := http.DefaultClient.Do(r)
-	check(p.t, err)
+	must.Succeed(p.t, err)
 	p.t.Cleanup(func() { response.Body.Close() })
 	return response
 }
@@ -91,7 +92,7 @@ func (p *process) open(board string) (tab, id string, items []item) {
 		Tab, ID  string
 		Snapshot struct{ Value struct{ Items []item } }
 	}
-	check(p.t, json.NewDecoder(p.request("POST", "/events?board="+board, "").Body).Decode(&first))
+	must.Succeed(p.t, json.NewDecoder(p.request("POST", "/events?board="+board, "").Body).Decode(&first))
 	return "/tabs/" + first.Tab, first.ID, first.Snapshot.Value.Items
 }
 
@@ -99,7 +100,7 @@ func TestJoinByFlagAndReopen(t *testing.T) {
 	ann := start(t, t.TempDir())
 	tab, id, _ := ann.open("")
 	var ticket string
-	check(t, json.NewDecoder(ann.request("POST", tab+"/invite", "{}").Body).Decode(&ticket))
+	must.Succeed(t, json.NewDecoder(ann.request("POST", tab+"/invite", "{}").Body).Decode(&ticket))
 	bob := start(t, t.TempDir(), "-join", ticket)
 	if !strings.Contains(ann.printed, "recovery key") || bob.printed != "" || bob.url.Fragment != id {
 		t.Errorf("the creator has printed %q, and the joiner %q and %s", ann.printed, bob.printed, bob.url)
@@ -121,16 +122,16 @@ func TestJoinByFlagAndReopen(t *testing.T) {
 func TestSingleBoardIsCopiedIntoAWorkspace(t *testing.T) {
 	ctx, dir := t.Context(), t.TempDir()
 	a, err := app.Open(ctx, dir, app.Options{Listen: []string{"/ip4/127.0.0.1/tcp/0"}, NoMDNS: true})
-	check(t, err)
+	must.Succeed(t, err)
 	doc, err := app.Create[Board](ctx, a, "")
-	check(t, err)
+	must.Succeed(t, err)
 	var card Item
 	blob, err := doc.Attach(ctx, strings.NewReader("content"), "file")
-	check(t, err)
+	must.Succeed(t, err)
 	card.Files.Append(blob)
 	_, err = doc.Update(ctx, func(b *Board) error { _, err := b.Items.Append(app.Root, card); return err })
-	check(t, err)
-	check(t, a.Close())
+	must.Succeed(t, err)
+	must.Succeed(t, a.Close())
 
 	p := start(t, dir)
 	tab, _, items := p.open("")

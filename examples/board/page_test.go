@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/p2pnode/p2pnode/internal/testbed"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 
 	"github.com/p2pnode/p2pnode/internal/testbed/chromium"
 )
@@ -156,7 +157,7 @@ func (p pair) partition() {
 	p.reset("Friday\nLand at 14:10.\n\nSaturday\nTram 28 to the castle, before the queues.")
 	content, folder := []byte(strings.Repeat(rand.Text(), 12_000)), p.t.TempDir()
 	file := filepath.Join(p.t.TempDir(), "tickets.pdf")
-	check(p.t, os.WriteFile(file, content, 0o644))
+	must.Succeed(p.t, os.WriteFile(file, content, 0o644))
 	ann.status("synced")
 	bob.click(`$("#online")`)
 	bob.status("offline")
@@ -396,7 +397,7 @@ func (p pair) members() {
 
 	tab, _, _ := ann.process.open("")
 	ticket, err := io.ReadAll(ann.process.request("POST", tab+"/invite", "{}").Body)
-	check(p.t, err)
+	must.Succeed(p.t, err)
 	tab, _, _ = bob.process.open("")
 	bob.process.request("POST", tab+"/join", `{"text": `+string(ticket)+`}`)
 	bob.See(names, []string{"Ann", "Bob (you)"})

@@ -15,17 +15,11 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt/app"
 	"github.com/p2pnode/p2pnode/internal/testbed/chromium"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 // patience bounds one wait, on a busy machine too.
 const patience = time.Minute
-
-func check(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 // A user is a node with its page.
 type user struct {
@@ -37,11 +31,11 @@ type user struct {
 
 func newUser(t *testing.T, ticket string) *user {
 	a, err := app.Open(t.Context(), "", app.Options{Listen: []string{"/ip4/127.0.0.1/tcp/0"}, NoMDNS: true})
-	check(t, err)
+	must.Succeed(t, err)
 	t.Cleanup(func() { a.Close() })
 	u := &user{sockets: make(chan net.Conn, 16)}
 	u.doc, err = openNote(t.Context(), a, ticket)
-	check(t, err)
+	must.Succeed(t, err)
 	server := httptest.NewUnstartedServer(handler(a, u.doc))
 	server.Config.ConnState = func(c net.Conn, state http.ConnState) {
 		if state == http.StateHijacked {
@@ -181,7 +175,7 @@ func TestTwoPeople(t *testing.T) {
 			{Insert: "\r\n<b>", Attributes: app.Attributes{"header": "script", "list": markup, "link": []string{"https://a"}}},
 		})
 	})
-	check(t, err)
+	must.Succeed(t, err)
 	both("<p>a\ufffc </p><p>&lt;b&gt;</p>")
 	bob.Eval(`$("#name").select()`)
 	bob.Write(markup)
@@ -252,7 +246,7 @@ func TestInputMethodsAndPictures(t *testing.T) {
 	ann.Eval(`quill.setText("one\ntwo\n", "user")`)
 	ann.saved()
 	ticket, err := ann.doc.Invite(t.Context(), app.Write)
-	check(t, err)
+	must.Succeed(t, err)
 	bob := newUser(t, ticket).open(b, "Bob")
 	both := func(want string) {
 		t.Helper()
@@ -312,10 +306,10 @@ func TestOnlyPicturesAreServed(t *testing.T) {
 	u := newUser(t, "")
 	send := func(method, path, site, body string) *http.Response {
 		r, err := http.NewRequestWithContext(t.Context(), method, u.url+path, strings.NewReader(body))
-		check(t, err)
+		must.Succeed(t, err)
 		r.Header.Set("Sec-Fetch-Site", site)
 		response, err := http.DefaultClient.Do(r)
-		check(t, err)
+		must.Succeed(t, err)
 		t.Cleanup(func() { response.Body.Close() })
 		return response
 	}
@@ -325,7 +319,7 @@ func TestOnlyPicturesAreServed(t *testing.T) {
 
 	for body, want := range map[string]int{"GIF89a": http.StatusOK, "<script>alert(1)</script>": http.StatusUnsupportedMediaType} {
 		var blob app.Blob
-		check(t, json.NewDecoder(send("POST", "/pictures", "same-origin", body).Body).Decode(&blob))
+		must.Succeed(t, json.NewDecoder(send("POST", "/pictures", "same-origin", body).Body).Decode(&blob))
 		if got := send("GET", "/pictures/"+blob.Root.String(), "same-origin", "").StatusCode; got != want {
 			t.Errorf("%s: got %d, want %d", body, got, want)
 		}

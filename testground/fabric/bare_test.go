@@ -14,6 +14,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/transport"
 	ma "github.com/multiformats/go-multiaddr"
 
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/testground/fabric"
 )
 
@@ -43,22 +44,15 @@ func onBareNet(t *testing.T, o fabric.Options, rtt time.Duration, f func(n *bare
 	})
 }
 
-func (n *bareNet) must(err error) {
-	n.t.Helper()
-	if err != nil {
-		n.t.Fatal(err)
-	}
-}
-
 func (n *bareNet) peer(line fabric.Line) *barePeer {
 	n.t.Helper()
 	n.peers++
 	key, _, err := crypto.GenerateEd25519Key(nil)
-	n.must(err)
+	must.Succeed(n.t, err)
 	p := &barePeer{NIC: n.NIC(addr(n.peers), line), id: peer.ID(fmt.Sprint(n.peers))}
 	p.transport = p.NewTransport(p.id, key, &network.NullResourceManager{})
 	p.listener, err = p.transport.Listen(ma.StringCast(n.Listen(netip.AddrPortFrom(addr(n.peers), 4001))))
-	n.must(err)
+	must.Succeed(n.t, err)
 	n.t.Cleanup(p.Crash) // ends the readers and writers that a test leaves
 	return p
 }
@@ -73,16 +67,16 @@ type pipe struct {
 func (n *bareNet) pipe(from, to *barePeer) *pipe {
 	n.t.Helper()
 	near, err := from.transport.Dial(n.t.Context(), to.listener.Multiaddr(), to.id)
-	n.must(err)
+	must.Succeed(n.t, err)
 	far, err := to.listener.Accept()
-	n.must(err)
+	must.Succeed(n.t, err)
 
 	p := &pipe{n: n, conn: near}
 	p.from, err = near.OpenStream(n.t.Context())
-	n.must(err)
+	must.Succeed(n.t, err)
 	p.to, err = far.AcceptStream()
-	n.must(err)
-	n.must(p.to.SetReadDeadline(time.Now().Add(time.Hour)))
+	must.Succeed(n.t, err)
+	must.Succeed(n.t, p.to.SetReadDeadline(time.Now().Add(time.Hour)))
 	return p
 }
 
@@ -92,7 +86,7 @@ func (p *pipe) transfer(size int) time.Duration {
 	began := time.Now()
 	go p.from.Write(make([]byte, size)) // if it fails, so does the read
 	_, err := io.CopyN(io.Discard, p.to, int64(size))
-	p.n.must(err)
+	must.Succeed(p.n.t, err)
 	return time.Since(began)
 }
 
@@ -111,7 +105,7 @@ func TestEarlierRunsReplay(t *testing.T) {
 			b.SetLine(fabric.Line{Down: 8 * mbit, Loss: loss})
 			for _, p := range []*pipe{ab, ac, cb} {
 				_, err := p.from.Write(make([]byte, 200_000))
-				n.must(err)
+				must.Succeed(n.t, err)
 				time.Sleep(time.Millisecond)
 			}
 			time.Sleep(time.Minute)

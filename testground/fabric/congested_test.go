@@ -13,6 +13,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/network"
 
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/testground/fabric"
 )
 
@@ -152,12 +153,12 @@ func TestRecovery(t *testing.T) {
 			// The bucket holds two packets, and refills within a round trip. The last packet is the third.
 			from.SetLine(fabric.Line{Up: mbit, Bucket: 3000})
 			_, err := p.from.Write(make([]byte, (3-c.packets)*packet))
-			n.must(err)
+			must.Succeed(n.t, err)
 			began := time.Now()
 			_, err = p.from.Write(make([]byte, c.packets*packet))
-			n.must(err)
+			must.Succeed(n.t, err)
 			_, err = io.CopyN(io.Discard, p.to, 3*packet)
-			n.must(err)
+			must.Succeed(n.t, err)
 			if took, lost := time.Since(began), from.Traffic().Lost; took != c.want || lost != 1 {
 				n.t.Errorf("%s: took %v with %d losses, want %v with one", c.name, took, lost, c.want)
 			}
@@ -190,7 +191,7 @@ func TestEveryByteArrives(t *testing.T) {
 			}()
 
 			_, err := p.from.Write(sent)
-			n.must(err)
+			must.Succeed(n.t, err)
 			time.Sleep(100*ms + 1)
 			to.SetGroup(1)
 			n.SetCut(int(seed%2), int(1-seed%2), fabric.OneWay)
@@ -217,8 +218,8 @@ func TestCloseUnderLoss(t *testing.T) {
 		p := n.pipe(n.peer(fabric.Line{Loss: 0.1}), n.peer(fabric.Line{}))
 		const size = 100_000
 		_, err := p.from.Write(make([]byte, size))
-		n.must(err)
-		n.must(p.conn.Close())
+		must.Succeed(n.t, err)
+		must.Succeed(n.t, p.conn.Close())
 		began := time.Now()
 		if got, err := io.Copy(io.Discard, p.to); got < size/2 || err == nil || time.Since(began) > time.Minute {
 			n.t.Errorf("read %d bytes, and then %v after %v", got, err, time.Since(began))
@@ -233,7 +234,7 @@ func TestHopelessLoss(t *testing.T) {
 		p := n.pipe(from, n.peer(fabric.Line{}))
 		from.SetLine(fabric.Line{Loss: 0.9999})
 		_, err := p.from.Write([]byte("lost"))
-		n.must(err)
+		must.Succeed(n.t, err)
 		began := time.Now()
 		_, err = p.to.Read(make([]byte, 1))
 		if took := time.Since(began); err == nil || took < 30*time.Second || took > 45*time.Second {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/network"
 
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/testground/lab"
 )
 
@@ -59,7 +60,7 @@ func TestFaulty(t *testing.T) {
 	for _, f := range faults {
 		t.Run(f.name, func(t *testing.T) {
 			lab.Test(t, lab.Scenario{Peers: 2, Limit: time.Minute, Run: func(ctx context.Context, net *lab.Network) error {
-				must(t, net.StartHosts(ctx, nil))
+				must.Succeed(t, net.StartHosts(ctx, nil))
 				return lab.Each(ctx, net.Peers()[1:], func(ctx context.Context, p *lab.Peer) error {
 					f.do(ctx, p, net.Peers()[0])
 					return nil

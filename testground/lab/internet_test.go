@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/testground/lab"
 )
@@ -13,15 +14,15 @@ import (
 func TestTwoHomesMeetOnTheInternet(t *testing.T) {
 	lab.Test(t, lab.Scenario{Peers: 2, Params: lab.InternetParams(), Run: func(ctx context.Context, net *lab.Network) error {
 		internet, err := net.OpenInternet()
-		must(t, err)
+		must.Succeed(t, err)
 		for _, p := range net.Peers() {
 			internet.Join(p, lab.Place{Home: true})
 			p.Configure(func(o *node.Options) { o.Network = "ipfs" })
 		}
-		must(t, net.StartNodes(ctx, nil))
+		must.Succeed(t, net.StartNodes(ctx, nil))
 		ann, bob := net.Peers()[0], net.Peers()[1]
 		added, err := ann.Node().Add(ctx, strings.NewReader("postcard"), node.AddOptions{})
-		must(t, err)
+		must.Succeed(t, err)
 		time.Sleep(time.Minute)
 		if internet.DropRelays(ann) == 0 {
 			t.Error("Ann had no relay")

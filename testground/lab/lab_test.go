@@ -2,7 +2,6 @@ package lab_test
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -18,16 +17,10 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/protocol/ping"
 
 	"github.com/p2pnode/p2pnode/crdt/app"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/testground/lab"
 )
-
-func must(t *testing.T, errs ...error) {
-	t.Helper()
-	if err := errors.Join(errs...); err != nil {
-		t.Fatal(err)
-	}
-}
 
 // roundTrip returns 0 if a does not reach b.
 func roundTrip(ctx context.Context, a, b *lab.Peer) time.Duration {
@@ -43,7 +36,7 @@ func roundTrip(ctx context.Context, a, b *lab.Peer) time.Duration {
 // TestLinks: latencies are the matrix's, and a partition holds for peers that start or restart within it.
 func TestLinks(t *testing.T) {
 	matrix := filepath.Join(t.TempDir(), "latency.csv")
-	must(t, os.WriteFile(matrix, []byte(",a,b\na,5,100\nb,200,5\n"), 0o666))
+	must.Succeed(t, os.WriteFile(matrix, []byte(",a,b\na,5,100\nb,200,5\n"), 0o666))
 	for _, medium := range []string{"mem", "quic"} {
 		lab.Test(t, lab.Scenario{Peers: 4, Run: func(ctx context.Context, net *lab.Network) error {
 			p := net.Peers()
@@ -54,9 +47,9 @@ func TestLinks(t *testing.T) {
 				}
 			}
 			net.Partition(p[1:2], p[3:])
-			must(t, net.StartHosts(ctx, nil))
+			must.Succeed(t, net.StartHosts(ctx, nil))
 			want("0s 10ms 0s")
-			must(t, p[1].Crash(), p[1].Restart(ctx))
+			must.Succeed(t, p[1].Crash(), p[1].Restart(ctx))
 			want("0s 10ms 0s")
 			net.Heal()
 			want("300ms 10ms 10ms")
@@ -78,10 +71,10 @@ func TestOneWay(t *testing.T) {
 					n, _ = io.CopyN(io.Discard, s, 1024)
 				}
 			}
-			must(t, net.StartHosts(ctx, nil), p[0].Host().Connect(ctx, p[1].Info()))
+			must.Succeed(t, net.StartHosts(ctx, nil), p[0].Host().Connect(ctx, p[1].Info()))
 			p[1].Host().SetStreamHandler("/talk", func(s network.Stream) { talk(1, s) })
 			s, err := p[0].Host().NewStream(ctx, p[1].Info().ID, "/talk")
-			must(t, err)
+			must.Succeed(t, err)
 			go talk(0, s)
 			time.Sleep(time.Second)
 			net.PartitionOneWay(p[:1], p)
@@ -110,7 +103,7 @@ func TestLives(t *testing.T) {
 		var a *app.App
 		var life context.Context
 		p.Configure(func(*node.Options) { options++ })
-		must(t, net.StartNodes(ctx, func(ctx context.Context, q *lab.Peer) (err error) {
+		must.Succeed(t, net.StartNodes(ctx, func(ctx context.Context, q *lab.Peer) (err error) {
 			if q == p {
 				life = ctx
 				a, err = app.On(p.Node())
@@ -119,16 +112,16 @@ func TestLives(t *testing.T) {
 			return err
 		}))
 		_, err := app.Create[map[string]int](ctx, a, "counts")
-		must(t, err)
+		must.Succeed(t, err)
 		for i, end := range []func() error{p.Stop, p.Crash, p.Wipe} {
 			before := life
-			must(t, end(), p.Restart(ctx))
+			must.Succeed(t, end(), p.Restart(ctx))
 			if before.Err() == nil || life.Err() != nil || len(a.Docs()) != 1-i/2 || options != i+2 {
 				t.Errorf("end %d: contexts %v and %v, documents %v, %d starts", i, before.Err(), life.Err(), a.Docs(), options)
 			}
 		}
 		late, err := net.Add(1)
-		must(t, err, net.StartNodes(ctx, nil))
+		must.Succeed(t, err, net.StartNodes(ctx, nil))
 		_, err = lab.Converge(ctx, append(late, p), time.Minute, func(_ context.Context, p *lab.Peer) (int, error) { return len(p.Node().Peers()), nil })
 		return err
 	}}, "-seed", "1")

@@ -9,12 +9,13 @@ import (
 	"testing"
 
 	"github.com/p2pnode/p2pnode/internal/testbed"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 func read(t *testing.T, path ...string) string {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join(path...))
-	must(t, err)
+	must.Succeed(t, err)
 	return string(text)
 }
 
@@ -33,10 +34,10 @@ func TestOutside(t *testing.T) {
 	testbed.Long(t)
 	dir := t.TempDir()
 	root, err := filepath.Abs("../..")
-	must(t, err, os.CopyFS(dir, os.DirFS("examples")))
+	must.Succeed(t, err, os.CopyFS(dir, os.DirFS("examples")))
 	const module = "github.com/p2pnode/p2pnode"
 	mod := strings.Replace(read(t, root, "go.mod"), module, "example.com/mine", 1) + "\nrequire " + module + " v0.0.0\n"
-	must(t, os.WriteFile(filepath.Join(dir, "go.mod"), []byte(mod), 0o666), os.WriteFile(filepath.Join(dir, "go.sum"), []byte(read(t, root, "go.sum")), 0o666))
+	must.Succeed(t, os.WriteFile(filepath.Join(dir, "go.mod"), []byte(mod), 0o666), os.WriteFile(filepath.Join(dir, "go.sum"), []byte(read(t, root, "go.sum")), 0o666))
 	run := func(line, want string, more ...string) string {
 		t.Helper()
 		args := append(strings.Fields(line), more...)

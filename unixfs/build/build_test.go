@@ -15,6 +15,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/unixfs"
 	"github.com/p2pnode/p2pnode/unixfs/build"
 )
@@ -29,7 +30,7 @@ func TestTreeRefusesBadPaths(t *testing.T) {
 		}
 	}
 	tree := build.NewTree(discard{}, build.Options{})
-	must[unixfs.Link](t)(tree.File(ctx, "a/b", bytes.NewReader(nil), 0, time.Time{}))
+	must.Get(tree.File(ctx, "a/b", bytes.NewReader(nil), 0, time.Time{}))
 	for _, path := range []string{"a/b", "a", "a/b/c", ""} {
 		if _, err := tree.File(ctx, path, bytes.NewReader(nil), 0, time.Time{}); err == nil {
 			t.Errorf("%q was taken", path)
@@ -119,7 +120,7 @@ func TestPutsInBatches(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	root := must[unixfs.Link](t)(tree.Finish(ctx, nil))
+	root := must.Get(tree.Finish(ctx, nil))
 	if c.calls > 15 || c.blocksMost > 1024 {
 		t.Errorf("%d calls, of up to %d blocks", c.calls, c.blocksMost)
 	}
@@ -129,7 +130,7 @@ func TestPutsInBatches(t *testing.T) {
 	c.calls = 0
 	progress := 0
 	o := build.Options{Progress: func(n int) { progress += n }}
-	must[unixfs.Link](t)(build.File(ctx, c, content(50<<20+7), o))
+	must.Get(build.File(ctx, c, content(50<<20+7), o))
 	if c.calls > 8 || c.bytesMost > 9<<20 || progress != 50<<20+7 {
 		t.Errorf("%d calls, of up to %d bytes; progress %d", c.calls, c.bytesMost, progress)
 	}
@@ -157,13 +158,3 @@ func drain(g block.Getter, c cid.Cid) (entries int, err error) {
 type discard struct{}
 
 func (discard) Put(context.Context, ...block.Block) error { return nil }
-
-func must[T any](t testing.TB) func(T, error) T {
-	return func(v T, err error) T {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-		return v
-	}
-}

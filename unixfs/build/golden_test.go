@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/p2pnode/p2pnode/internal/testbed"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/unixfs"
 	"github.com/p2pnode/p2pnode/unixfs/build"
 )
@@ -246,39 +247,33 @@ func run(t *testing.T, repo string, args ...string) string {
 
 func writeThings(t *testing.T, root string, things []thing) {
 	t.Helper()
-	check := func(err error) {
-		if err != nil {
-			t.Helper()
-			t.Fatal(err)
-		}
-	}
 	if len(things) != 1 || things[0].path != "" || things[0].dir {
-		check(os.Mkdir(root, 0o755))
+		must.Succeed(t, os.Mkdir(root, 0o755))
 	}
 	for _, th := range things {
 		name := filepath.Join(root, th.path)
 		switch {
 		case th.dir:
-			check(os.MkdirAll(name, 0o755))
+			must.Succeed(t, os.MkdirAll(name, 0o755))
 		case th.target != "":
-			check(os.Symlink(th.target, name))
+			must.Succeed(t, os.Symlink(th.target, name))
 		default:
-			check(os.MkdirAll(filepath.Dir(name), 0o755))
+			must.Succeed(t, os.MkdirAll(filepath.Dir(name), 0o755))
 			f, err := os.Create(name)
-			check(err)
+			must.Succeed(t, err)
 			_, err = f.ReadFrom(content(th.size))
-			check(err)
-			check(f.Close())
+			must.Succeed(t, err)
+			must.Succeed(t, f.Close())
 		}
 	}
 	for i := len(things) - 1; i >= 0; i-- { // from the inside out, since a change inside sets the mtime
 		th := things[i]
 		name := filepath.Join(root, th.path)
 		if th.mode != 0 {
-			check(os.Chmod(name, th.mode))
+			must.Succeed(t, os.Chmod(name, th.mode))
 		}
 		if !th.mtime.IsZero() {
-			check(exec.Command("touch", "-h", "-d", fmt.Sprintf("@%d.%09d", th.mtime.Unix(), th.mtime.Nanosecond()), name).Run())
+			must.Succeed(t, exec.Command("touch", "-h", "-d", fmt.Sprintf("@%d.%09d", th.mtime.Unix(), th.mtime.Nanosecond()), name).Run())
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/ipfs/go-cid"
 	ipld "github.com/ipfs/go-ipld-format"
 
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/unixfs"
 	"github.com/p2pnode/p2pnode/unixfs/build"
 )
@@ -25,7 +26,7 @@ func TestShardsEqualBoxos(t *testing.T) {
 			if err := dag.Add(ctx, leaf); err != nil {
 				t.Fatal(err)
 			}
-			theirs := must[*hamt.Shard](t)(hamt.NewShard(dag, fanout))
+			theirs := must.Get(hamt.NewShard(dag, fanout))
 			theirs.SetCidBuilder(cid.V1Builder{Codec: cid.DagProtobuf, MhType: 0x12})
 			p := build.V1_2025
 			p.ShardSize, p.ShardFanout = 1, fanout
@@ -39,8 +40,8 @@ func TestShardsEqualBoxos(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			want := must[ipld.Node](t)(theirs.Node())
-			if got := must[unixfs.Link](t)(tree.Finish(ctx, nil)); !got.Cid.Equals(want.Cid()) {
+			want := must.Get(theirs.Node())
+			if got := must.Get(tree.Finish(ctx, nil)); !got.Cid.Equals(want.Cid()) {
 				t.Errorf("fanout %d, %d entries: %s, boxo has %s", fanout, n, got.Cid, want.Cid())
 			}
 		}

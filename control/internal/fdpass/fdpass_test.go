@@ -12,21 +12,16 @@ import (
 	"strconv"
 	"syscall"
 	"testing"
+
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
-func ok[T any](v T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return v
-}
-
 func socketPair() (net.Conn, net.Conn) {
-	fds := ok(syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM, 0))
+	fds := must.Get(syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM, 0))
 	a, b := os.NewFile(uintptr(fds[0]), ""), os.NewFile(uintptr(fds[1]), "")
 	defer a.Close()
 	defer b.Close()
-	return ok(net.FileConn(a)), ok(net.FileConn(b))
+	return must.Get(net.FileConn(a)), must.Get(net.FileConn(b))
 }
 
 func TestFilesArriveInOrder(t *testing.T) {
@@ -34,19 +29,19 @@ func TestFilesArriveInOrder(t *testing.T) {
 	const files = 3 * Window
 	for name, pair := range map[string]func() (net.Conn, net.Conn){"socket": socketPair, "pipe": Pipe} {
 		a, b := pair()
-		from, to := ok(New(a)), ok(New(b))
+		from, to := must.Get(New(a)), must.Get(New(b))
 		sent := make(chan error, 1)
 		go func() {
 			var err error
 			for i := 0; i < files && err == nil; i++ {
-				f := ok(os.Create(filepath.Join(dir, strconv.Itoa(i))))
+				f := must.Get(os.Create(filepath.Join(dir, strconv.Itoa(i))))
 				err = errors.Join(f.Truncate(int64(i)), from.Send(t.Context(), f))
 			}
 			sent <- err
 		}()
 		for i := range files {
-			f := ok(to.Receive(t.Context(), "x"))
-			if size := ok(f.Stat()).Size(); size != int64(i) {
+			f := must.Get(to.Receive(t.Context(), "x"))
+			if size := must.Get(f.Stat()).Size(); size != int64(i) {
 				t.Fatalf("%s: file %d arrived as number %d", name, size, i)
 			}
 			f.Close()
@@ -64,15 +59,15 @@ func TestFilesArriveInOrder(t *testing.T) {
 func TestSendWaitsForTheReceiver(t *testing.T) {
 	for name, pair := range map[string]func() (net.Conn, net.Conn){"socket": socketPair, "pipe": Pipe} {
 		a, b := pair()
-		from := ok(New(a))
+		from := must.Get(New(a))
 		for range Window {
-			if err := from.Send(t.Context(), ok(os.Open(os.DevNull))); err != nil {
+			if err := from.Send(t.Context(), must.Get(os.Open(os.DevNull))); err != nil {
 				t.Fatal(err)
 			}
 		}
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
-		f := ok(os.Open(os.DevNull))
+		f := must.Get(os.Open(os.DevNull))
 		if err := from.Send(ctx, f); err == nil && name == "socket" || err != nil && !errors.Is(err, context.Canceled) || f.Close() == nil {
 			t.Errorf("%s: %v", name, err)
 		}
@@ -88,8 +83,8 @@ func TestOtherConnectionsAndMessagesAreRefused(t *testing.T) {
 	a, b := socketPair()
 	defer a.Close()
 	defer b.Close()
-	ok(io.WriteString(a, "x"))
-	if _, err := ok(New(b)).Receive(t.Context(), "x"); err == nil {
+	must.Get(io.WriteString(a, "x"))
+	if _, err := must.Get(New(b)).Receive(t.Context(), "x"); err == nil {
 		t.Error("a byte without a file was accepted")
 	}
 }

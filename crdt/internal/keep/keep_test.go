@@ -12,6 +12,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/keep"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 func author(n byte) commit.Author {
@@ -20,21 +21,14 @@ func author(n byte) commit.Author {
 
 func root(n byte) cid.Cid { return commit.ID{n}.Cid() }
 
-func check(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 func TestQuotasCountCommitsAndAttachmentsAcrossRestarts(t *testing.T) {
 	ctx, store := t.Context(), ds.NewMapDatastore()
 	policy := keep.Policy{Owners: []commit.Author{author(1), author(2)}, SizeMax: 1500e3, OwnerSizeMax: 1000e3}
 	l, err := keep.OpenLedger(ctx, store, policy)
-	check(t, err)
+	must.Succeed(t, err)
 	ann, bob := commit.ID{1}, commit.ID{2}
-	check(t, l.Open(ctx, ann, author(1), 2))
-	check(t, l.Open(ctx, bob, author(2), 2))
+	must.Succeed(t, l.Open(ctx, ann, author(1), 2))
+	must.Succeed(t, l.Open(ctx, bob, author(2), 2))
 	reserve := func(doc commit.ID, n byte, size int64, want keep.Status) {
 		t.Helper()
 		if got, err := l.Reserve(ctx, doc, root(n), size, false); err != nil || got != want {
@@ -58,19 +52,19 @@ func TestQuotasCountCommitsAndAttachmentsAcrossRestarts(t *testing.T) {
 	}
 
 	l, err = keep.OpenLedger(ctx, store, policy)
-	check(t, err)
+	must.Succeed(t, err)
 	reserve(ann, 2, 100e3, keep.OwnerQuota)
 	want := []keep.Lack{{Root: root(2), Status: keep.OwnerQuota}, {Root: root(5), Status: keep.Pending}}
 	if got := l.Lacks(ann, []cid.Cid{root(1), root(2), root(5)}, map[cid.Cid]bool{root(1): true}); !reflect.DeepEqual(got, want) {
 		t.Errorf("lacks %v, want %v", got, want)
 	}
-	check(t, l.Release(ctx, ann, []cid.Cid{root(2)}))
+	must.Succeed(t, l.Release(ctx, ann, []cid.Cid{root(2)}))
 	reserve(ann, 2, 900e3, keep.OK)
-	check(t, l.Close(ctx, ann, true))
+	must.Succeed(t, l.Close(ctx, ann, true))
 	reserve(bob, 3, 700e3, keep.OK)
 
 	l, err = keep.OpenLedger(ctx, store, policy)
-	check(t, err)
+	must.Succeed(t, err)
 	if list := l.Accounts(); len(list) != 1 || list[0].Attachments != 700e3+keep.EntrySize || !l.Dropped(ann) {
 		t.Errorf("accounts %+v, dropped %v", list, l.Dropped(ann))
 	}
@@ -79,12 +73,12 @@ func TestQuotasCountCommitsAndAttachmentsAcrossRestarts(t *testing.T) {
 func TestNoticesFollowTheKeepers(t *testing.T) {
 	ctx, store, doc, now := t.Context(), ds.NewMapDatastore(), commit.ID{1}, time.Unix(1e9, 0).UTC()
 	n, err := keep.OpenNotices(ctx, store)
-	check(t, err)
+	must.Succeed(t, err)
 	expect := func(want keep.Kind, keepers ...commit.Author) keep.Notice {
 		t.Helper()
-		check(t, n.Set(ctx, doc, now, func() []commit.Author { return keepers }))
+		must.Succeed(t, n.Set(ctx, doc, now, func() []commit.Author { return keepers }))
 		n, err = keep.OpenNotices(ctx, store)
-		check(t, err)
+		must.Succeed(t, err)
 		due := append(n.Due(), keep.Notice{})
 		if due[0].Kind != want {
 			t.Fatalf("due: %+v, want kind %d", due, want)
@@ -93,16 +87,16 @@ func TestNoticesFollowTheKeepers(t *testing.T) {
 	}
 	offer := expect(keep.Offer, author(1))
 	dismissal := expect(keep.Dismiss)
-	check(t, n.Done(ctx, offer)) // too late to count
+	must.Succeed(t, n.Done(ctx, offer)) // too late to count
 	expect(keep.Dismiss)
 	if dismissal.Expired(now.Add(time.Hour)) || !dismissal.Expired(now.AddDate(0, 2, 0)) {
 		t.Error("a dismissal must last for a while, and not for ever")
 	}
-	check(t, n.Done(ctx, expect(keep.Offer, author(1))))
+	must.Succeed(t, n.Done(ctx, expect(keep.Offer, author(1))))
 	expect(0, author(1))
-	check(t, n.Repeat(ctx, doc, author(1)))
+	must.Succeed(t, n.Repeat(ctx, doc, author(1)))
 	expect(keep.Offer, author(1))
-	check(t, n.Done(ctx, expect(keep.Dismiss)))
+	must.Succeed(t, n.Done(ctx, expect(keep.Dismiss)))
 	expect(0)
 }
 
@@ -118,13 +112,13 @@ func FuzzMessages(f *testing.F) {
 		input := func() *keep.Conn { return keep.NewConn(bytes.NewBuffer(data)) }
 		c := keep.NewConn(new(bytes.Buffer))
 		if q, err := input().ReadRequest(); err == nil {
-			check(t, c.WriteRequest(q))
+			must.Succeed(t, c.WriteRequest(q))
 			if again, err := c.ReadRequest(); err != nil || !reflect.DeepEqual(q, again) {
 				t.Errorf("%+v became %+v, %v", q, again, err)
 			}
 		}
 		if p, err := input().ReadReply(); err == nil {
-			check(t, c.WriteReply(p))
+			must.Succeed(t, c.WriteReply(p))
 			if again, err := c.ReadReply(); err != nil || !reflect.DeepEqual(p, again) {
 				t.Errorf("%+v became %+v, %v", p, again, err)
 			}

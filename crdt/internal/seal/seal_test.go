@@ -12,25 +12,19 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/authority"
 	"github.com/p2pnode/p2pnode/crdt/internal/seal"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 // vectors reads the lines "name = hex" of the specification. A value may continue on indented lines.
 func vectors(t *testing.T) map[string][]byte {
 	page, err := os.ReadFile("../../../docs/protocols/private-format.md")
-	must(t, err)
+	must.Succeed(t, err)
 	v := make(map[string][]byte)
 	for _, m := range regexp.MustCompile(`(?m)^(\w+) += ([0-9a-f]+(?:\r?\n +[0-9a-f]+)*)`).FindAllStringSubmatch(string(page), -1) {
 		v[m[1]], err = hex.DecodeString(strings.Join(strings.Fields(m[2]), ""))
-		must(t, err)
+		must.Succeed(t, err)
 	}
 	return v
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }
 
 func decode(data []byte) (*commit.Commit, error) {
@@ -48,7 +42,7 @@ func TestVectors(t *testing.T) {
 	card := commit.NewCard(signing, commit.Person{})
 	epoch, claim := key.Epoch(), key.Claim(doc, card.Device)
 	edit, err := decode(v["edit"])
-	must(t, err)
+	must.Succeed(t, err)
 	ops, _ := key.Open(doc, edit)
 	for name, got := range map[string][]byte{
 		"device": card.Device[:], "x25519": card.WrapKey[:], "cardsig": card.Signature[:], "epoch": epoch[:], "claim": claim[:],
@@ -59,7 +53,7 @@ func TestVectors(t *testing.T) {
 		}
 	}
 	old, err := decode(v["oldedit"])
-	must(t, err)
+	must.Succeed(t, err)
 	if ops, _ := key.Open(doc, old); !bytes.Equal(ops, v["ops"]) {
 		t.Errorf("the edit of an early build opens as %x", ops)
 	}
@@ -71,9 +65,9 @@ func TestVectors(t *testing.T) {
 		t.Error("the wrap opens in another document")
 	}
 	first, err := commit.Block(v["first"])
-	must(t, err)
+	must.Succeed(t, err)
 	var roster authority.Roster
-	if must(t, roster.Prove(doc, first)); roster.View(roster.All()).Role(card.Device) != commit.Owner {
+	if must.Succeed(t, roster.Prove(doc, first)); roster.View(roster.All()).Role(card.Device) != commit.Owner {
 		t.Error("the first commit does not make its author an owner")
 	}
 }

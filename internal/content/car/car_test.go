@@ -14,19 +14,13 @@ import (
 	"github.com/ipld/go-car/v2/storage"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
-
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 func sample(t testing.TB, sizes ...int) (blocks []block.Block) {
 	for _, size := range sizes {
 		b, err := block.New(bytes.Repeat([]byte{'x'}, size), block.Prefix{Codec: cid.Raw})
-		must(t, err)
+		must.Succeed(t, err)
 		blocks = append(blocks, b)
 	}
 	return blocks
@@ -36,11 +30,11 @@ func sample(t testing.TB, sizes ...int) (blocks []block.Block) {
 func oracle(t testing.TB, roots []cid.Cid, blocks []block.Block) (v1, v2 []byte) {
 	var one, two bytes.Buffer
 	w, err := storage.NewWritable(&one, roots, gocar.WriteAsCarV1(true))
-	must(t, err)
+	must.Succeed(t, err)
 	for _, b := range blocks {
-		must(t, w.Put(t.Context(), b.Cid().KeyString(), b.RawData()))
+		must.Succeed(t, w.Put(t.Context(), b.Cid().KeyString(), b.RawData()))
 	}
-	must(t, gocar.WrapV1(bytes.NewReader(one.Bytes()), &two))
+	must.Succeed(t, gocar.WrapV1(bytes.NewReader(one.Bytes()), &two))
 	return one.Bytes(), two.Bytes()
 }
 
@@ -68,12 +62,12 @@ func TestWriteMatchesGoCar(t *testing.T) {
 	blocks, none := sample(t, 0, 5, 70_000), cid.MustParse("bafkqaaa")
 	for _, root := range []cid.Cid{none, blocks[0].Cid(), cid.NewCidV0(blocks[0].Cid().Hash())} {
 		var got bytes.Buffer
-		must(t, WriteHeader(&got, root))
+		must.Succeed(t, WriteHeader(&got, root))
 		if (got.String() == NoRoots) != (root == none) {
 			t.Errorf("%s: header %q", root, &got)
 		}
 		for _, b := range blocks {
-			must(t, WriteBlock(&got, b))
+			must.Succeed(t, WriteBlock(&got, b))
 		}
 		if want, _ := oracle(t, []cid.Cid{root}, blocks); !bytes.Equal(got.Bytes(), want) {
 			t.Errorf("%s: go-car writes other bytes", root)

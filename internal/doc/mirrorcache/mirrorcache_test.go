@@ -12,24 +12,18 @@ import (
 	dssync "github.com/ipfs/go-datastore/sync"
 
 	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
-
-func check(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 // inBubble runs f with a function that makes documents. A mirror that outlives the replica fails the test.
 func inBubble(t *testing.T, f func(t *testing.T, c *Cache, create func() *replica.Doc)) {
 	synctest.Test(t, func(t *testing.T) {
 		r, err := replica.Open(t.Context(), replica.Options{Key: ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize)), Store: dssync.MutexWrap(ds.NewMapDatastore())})
-		check(t, err)
+		must.Succeed(t, err)
 		defer r.Close()
 		f(t, new(Cache), func() *replica.Doc {
 			doc, err := r.Create(t.Context(), "")
-			check(t, err)
+			must.Succeed(t, err)
 			return doc
 		})
 	})
@@ -38,7 +32,7 @@ func inBubble(t *testing.T, f func(t *testing.T, c *Cache, create func() *replic
 func open(t *testing.T, c *Cache, doc *replica.Doc) (*Doc, func()) {
 	t.Helper()
 	d, release, err := c.Open(t.Context(), doc, [32]byte{})
-	check(t, err)
+	must.Succeed(t, err)
 	return d, release
 }
 

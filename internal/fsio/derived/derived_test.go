@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"testing"
 	"testing/synctest"
+
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 // lab is a table, and the map that it should equal.
@@ -30,20 +32,13 @@ func newLab(t *testing.T) *lab {
 	return l
 }
 
-func (l *lab) must(err error) {
-	if err != nil {
-		l.Helper()
-		l.Fatal(err)
-	}
-}
-
 func (l *lab) open() {
 	l.db = Open(l.o)
 	l.table = l.db.Table("t").Cached()
 }
 
 func (l *lab) rebuild() {
-	l.must(l.table.Rebuild(func() error {
+	must.Succeed(l, l.table.Rebuild(func() error {
 		for key, value := range l.want {
 			l.table.Set(key, value)
 		}
@@ -101,14 +96,14 @@ func tableEqualsAMap(t *testing.T) {
 			l.full = nil
 		case 2:
 			l.db.flush()
-			l.must(l.check())
+			must.Succeed(l, l.check())
 			fallthrough
 		default:
 			l.db.Close()
 			l.open()
 		}
 		l.change(rng, 1<<rng.IntN(13))
-		l.must(l.check())
+		must.Succeed(l, l.check())
 	}
 }
 
@@ -127,7 +122,7 @@ func TestDamageNeverChangesAnAnswer(t *testing.T) {
 		files := append(tables, manifests...)
 		name := append(files, filepath.Join(l.o.Dir, "seal"))[rng.IntN(len(files)+1)]
 		info, err := os.Stat(name)
-		l.must(err)
+		must.Succeed(l, err)
 		data, err := os.ReadFile(name)
 		switch at := rng.IntN(len(data) + 1); rng.IntN(4) {
 		case 0:
@@ -139,7 +134,7 @@ func TestDamageNeverChangesAnAnswer(t *testing.T) {
 		default:
 			copy(data[at:], "x")
 		}
-		l.must(errors.Join(err, os.WriteFile(name, data, 0o600), os.Chtimes(name, info.ModTime(), info.ModTime())))
+		must.Succeed(l, errors.Join(err, os.WriteFile(name, data, 0o600), os.Chtimes(name, info.ModTime(), info.ModTime())))
 		l.open()
 		if l.check() != nil {
 			refusals++
@@ -157,7 +152,7 @@ func TestAStaleTableIsLost(t *testing.T) {
 		"a doubtful source":         func(l *lab) { l.open(); l.db.Discard(); l.db.Close() },
 		"a kill":                    func(l *lab) { Open(l.o) },
 		"a build without the table": func(l *lab) { Open(l.o).Close() },
-		"a change of the source":    func(l *lab) { l.must(os.WriteFile(filepath.Join(l.o.Source, "new"), nil, 0o600)) },
+		"a change of the source":    func(l *lab) { must.Succeed(l, os.WriteFile(filepath.Join(l.o.Source, "new"), nil, 0o600)) },
 	} {
 		l := newLab(t)
 		l.db.Close()
@@ -172,7 +167,7 @@ func TestAStaleTableIsLost(t *testing.T) {
 func TestARepeatedLookupSeesEachFlush(t *testing.T) {
 	l := newLab(t)
 	table := l.db.Table("uncached")
-	l.must(table.Rebuild(func() error { return nil }))
+	must.Succeed(l, table.Rebuild(func() error { return nil }))
 	for _, want := range []string{"first", "second", "", "third"} {
 		table.Set("key", want)
 		l.db.flush()

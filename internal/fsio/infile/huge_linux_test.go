@@ -7,6 +7,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 // A file that is too large for the page cache takes another path, with the same promises.
@@ -14,10 +16,10 @@ func TestHugeFile(t *testing.T) {
 	const hole = 4 << 40
 	data := random(1, 3<<20+5)
 	f, err := os.Create(filepath.Join(t.TempDir(), "sparse"))
-	must(t, err)
+	must.Succeed(t, err)
 	defer f.Close()
 	_, err = f.WriteAt(data, hole)
-	must(t, err)
+	must.Succeed(t, err)
 	read := func(r io.Reader) ([]byte, error) {
 		var got bytes.Buffer
 		_, err := io.CopyBuffer(struct{ io.Writer }{&got}, r, make([]byte, 1<<20))
@@ -27,7 +29,7 @@ func TestHugeFile(t *testing.T) {
 		t.Errorf("read %d bytes, want %d others: %v", len(got), len(data), err)
 	}
 	r := open(t, f.Name(), hole)
-	must(t, f.Truncate(hole+3<<19))
+	must.Succeed(t, f.Truncate(hole+3<<19))
 	if _, err := read(r); !errors.Is(err, ErrChanged) {
 		t.Errorf("a file that shrank: %v", err)
 	}

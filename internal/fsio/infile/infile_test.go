@@ -12,14 +12,9 @@ import (
 	"strings"
 	"testing"
 	"time"
-)
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
+)
 
 func random(seed byte, size int) []byte {
 	b := make([]byte, size)
@@ -30,12 +25,12 @@ func random(seed byte, size int) []byte {
 func open(t *testing.T, name string, offset int64) *Reader {
 	t.Helper()
 	f, err := os.Open(name)
-	must(t, err)
+	must.Succeed(t, err)
 	t.Cleanup(func() { f.Close() })
 	_, err = f.Seek(offset, io.SeekStart)
-	must(t, err)
+	must.Succeed(t, err)
 	r, err := NewReader(f)
-	must(t, err)
+	must.Succeed(t, err)
 	return r
 }
 
@@ -69,11 +64,11 @@ func TestChangesDuringRead(t *testing.T) {
 			continue
 		}
 		name := filepath.Join(t.TempDir(), "file")
-		must(t, errors.Join(save(old)(name), os.Chtimes(name, past, past)))
+		must.Succeed(t, errors.Join(save(old)(name), os.Chtimes(name, past, past)))
 		r := open(t, name, 0)
 		head := make([]byte, 1000)
 		_, err := io.ReadFull(r, head)
-		must(t, errors.Join(err, c.change(name)))
+		must.Succeed(t, errors.Join(err, c.change(name)))
 		rest, err := io.ReadAll(r)
 		if c.fails && (!errors.Is(err, ErrChanged) || !strings.Contains(err.Error(), name)) ||
 			!c.fails && (err != nil || !bytes.Equal(append(head, rest...), old)) {
@@ -85,7 +80,7 @@ func TestChangesDuringRead(t *testing.T) {
 // Standard input may be a file of which another program has read a part.
 func TestReadsFromTheOffset(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "file")
-	must(t, os.WriteFile(name, []byte("header body"), 0o600))
+	must.Succeed(t, os.WriteFile(name, []byte("header body"), 0o600))
 	for offset, want := range map[int64]string{7: "body", 11: "", 20: ""} {
 		r := open(t, name, offset)
 		r.recent = true // forces the second read

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/p2pnode/p2pnode/internal/testbed"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 func put(t *testing.T, path, text string, mode fs.FileMode) {
@@ -75,18 +76,12 @@ func TestWholeOrNotAtAll(t *testing.T) {
 func TestFollowsLinks(t *testing.T) {
 	testbed.NeedLinks(t)
 	dir := t.TempDir()
-	must := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
-	must(os.MkdirAll(filepath.Join(dir, "real", "deep"), 0o755))
-	must(os.Symlink(filepath.Join("real", "deep"), filepath.Join(dir, "d")))
-	must(os.Symlink("d/../file", filepath.Join(dir, "up"))) // real/file
-	must(os.Symlink("up", filepath.Join(dir, "twice")))
-	must(os.Symlink(filepath.Join(dir, "real", "absolute"), filepath.Join(dir, "absolute")))
-	must(os.Symlink("circle", filepath.Join(dir, "circle")))
+	must.Succeed(t, os.MkdirAll(filepath.Join(dir, "real", "deep"), 0o755))
+	must.Succeed(t, os.Symlink(filepath.Join("real", "deep"), filepath.Join(dir, "d")))
+	must.Succeed(t, os.Symlink("d/../file", filepath.Join(dir, "up"))) // real/file
+	must.Succeed(t, os.Symlink("up", filepath.Join(dir, "twice")))
+	must.Succeed(t, os.Symlink(filepath.Join(dir, "real", "absolute"), filepath.Join(dir, "absolute")))
+	must.Succeed(t, os.Symlink("circle", filepath.Join(dir, "circle")))
 	for link, real := range map[string]string{"twice": "real/file", "absolute": "real/absolute"} {
 		for _, text := range []string{"new", "newer"} { // there is nothing at its end, then there is
 			if err := Write(filepath.Join(dir, link), []byte(text), Options{}); err != nil {

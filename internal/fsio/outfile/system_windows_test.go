@@ -10,23 +10,17 @@ import (
 	"golang.org/x/sys/windows"
 
 	"github.com/p2pnode/p2pnode/internal/base/errno"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
-
-func succeed(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 // hold makes the files a and dir\held in a new current folder. It keeps the second open, which forbids deleting it.
 func hold(t *testing.T) *os.File {
 	t.Chdir(t.TempDir())
-	succeed(t, os.Mkdir("dir", 0o777))
-	succeed(t, os.WriteFile("a", []byte("new"), 0o666))
-	succeed(t, os.WriteFile(`dir\held`, []byte("old"), 0o666))
+	must.Succeed(t, os.Mkdir("dir", 0o777))
+	must.Succeed(t, os.WriteFile("a", []byte("new"), 0o666))
+	must.Succeed(t, os.WriteFile(`dir\held`, []byte("old"), 0o666))
 	f, err := os.OpenFile(`dir\held`, os.O_RDWR, 0)
-	succeed(t, err)
+	must.Succeed(t, err)
 	t.Cleanup(func() { f.Close() })
 	return f
 }
@@ -54,7 +48,7 @@ func TestHeldFiles(t *testing.T) {
 				}
 				wantHeld(t, "old")
 				time.AfterFunc(heldMax/2, func() { f.Close() })
-				succeed(t, op())
+				must.Succeed(t, op())
 			})
 		})
 	}
@@ -73,8 +67,8 @@ func TestRenameKeepsASaveDuringItsWait(t *testing.T) {
 
 func TestReadOnlyFileIsReplaced(t *testing.T) {
 	hold(t).Close()
-	succeed(t, os.Chmod(`dir\held`, 0o444))
-	succeed(t, Write(`dir\held`, []byte("newer"), Options{}))
+	must.Succeed(t, os.Chmod(`dir\held`, 0o444))
+	must.Succeed(t, Write(`dir\held`, []byte("newer"), Options{}))
 	wantHeld(t, "newer")
 	if Rename("missing", `dir\held`) == nil {
 		t.Error("a missing file was renamed")
@@ -82,19 +76,19 @@ func TestReadOnlyFileIsReplaced(t *testing.T) {
 	if info, err := os.Stat(`dir\held`); err != nil || info.Mode() != 0o444 {
 		t.Errorf("the attribute is lost: %v, %v", info, err)
 	}
-	succeed(t, Rename("a", `dir\held`))
+	must.Succeed(t, Rename("a", `dir\held`))
 	wantHeld(t, "new")
 }
 
 func TestPrivateFilesInAPublicFolder(t *testing.T) {
 	dir := t.TempDir()
 	sd, err := windows.SecurityDescriptorFromString("D:(A;OICI;FA;;;WD)")
-	succeed(t, err)
+	must.Succeed(t, err)
 	list, _, _ := sd.DACL()
-	succeed(t, windows.SetNamedSecurityInfo(dir, windows.SE_FILE_OBJECT, windows.DACL_SECURITY_INFORMATION, nil, nil, list, nil))
+	must.Succeed(t, windows.SetNamedSecurityInfo(dir, windows.SE_FILE_OBJECT, windows.DACL_SECURITY_INFORMATION, nil, nil, list, nil))
 	path := filepath.Join(dir, "key")
 	for _, o := range []Options{{}, {Mode: 0o600}, {NewMode: 0o600}} {
-		succeed(t, Write(path, nil, o))
+		must.Succeed(t, Write(path, nil, o))
 		if IsExposed(path) != (o == Options{}) {
 			t.Errorf("with %+v, exposed: %v", o, IsExposed(path))
 		}

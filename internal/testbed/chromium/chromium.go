@@ -14,6 +14,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 // patience bounds one wait, on a busy machine too.
@@ -30,13 +32,6 @@ type Browser struct {
 	id   int
 }
 
-func check(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 // Start starts a browser that ends with the test, or skips the test if there is none.
 func Start(t *testing.T) *Browser {
 	program, err := exec.LookPath("chromium")
@@ -45,7 +40,7 @@ func Start(t *testing.T) *Browser {
 	}
 	// Not t.TempDir, which fails the test if a child of the browser is still writing there.
 	profile, err := os.MkdirTemp("", "chromium")
-	check(t, err)
+	must.Succeed(t, err)
 	t.Cleanup(func() { os.RemoveAll(profile) })
 	cmd := exec.CommandContext(t.Context(), program, "--headless", "--remote-debugging-pipe", "--user-data-dir="+profile,
 		"--disable-gpu", "--no-first-run", "--disable-background-networking", "--disable-component-update",
@@ -55,14 +50,14 @@ func Start(t *testing.T) *Browser {
 		cmd.Args = append(cmd.Args, "--no-sandbox")
 	}
 	commands, out, err := os.Pipe()
-	check(t, err)
+	must.Succeed(t, err)
 	defer commands.Close()
 	in, answers, err := os.Pipe()
-	check(t, err)
+	must.Succeed(t, err)
 	defer answers.Close()
 	cmd.ExtraFiles = []*os.File{commands, answers}
 	cmd.Cancel, cmd.WaitDelay = out.Close, 10*time.Second // it quits when the pipe closes
-	check(t, cmd.Start())
+	must.Succeed(t, cmd.Start())
 	t.Cleanup(func() { cmd.Wait(); in.Close() })
 	return &Browser{t: t, pipe: in, in: bufio.NewReader(in), out: out}
 }
@@ -98,19 +93,19 @@ func (b *Browser) NewWindow() Window {
 func (w Window) Send(method string, params object) int {
 	w.id++
 	data, err := json.Marshal(Message{ID: w.id, Session: w.session, Method: method, Params: params})
-	check(w.t, err)
+	must.Succeed(w.t, err)
 	_, err = w.out.Write(append(data, 0))
-	check(w.t, err)
+	must.Succeed(w.t, err)
 	return w.id
 }
 
 // Next reads a message. Errors of any page fail the test.
 func (b *Browser) Next() (m Message) {
 	b.t.Helper()
-	check(b.t, b.pipe.SetReadDeadline(time.Now().Add(2*patience)))
+	must.Succeed(b.t, b.pipe.SetReadDeadline(time.Now().Add(2*patience)))
 	data, err := b.in.ReadBytes(0)
-	check(b.t, err)
-	check(b.t, json.Unmarshal(data[:len(data)-1], &m))
+	must.Succeed(b.t, err)
+	must.Succeed(b.t, json.Unmarshal(data[:len(data)-1], &m))
 	if m.Error != nil || m.Result["exceptionDetails"] != nil || m.Method == "Runtime.exceptionThrown" || m.Method == "Page.javascriptDialogOpening" {
 		b.t.Fatalf("browser: %.2500s", data[:len(data)-1])
 	}
@@ -140,7 +135,7 @@ func (w Window) Eval(code string, args ...any) any {
 	w.t.Helper()
 	for i, arg := range args {
 		data, err := json.Marshal(arg)
-		check(w.t, err)
+		must.Succeed(w.t, err)
 		code = strings.Replace(code, fmt.Sprint("$", i+1), string(data), 1)
 	}
 	r := w.Call("Runtime.evaluate", object{"expression": code, "awaitPromise": true, "returnByValue": true})
@@ -191,6 +186,6 @@ func (w Window) Look(name string) {
 	w.t.Helper()
 	w.See("document.documentElement.scrollWidth <= innerWidth", true)
 	png, err := base64.StdEncoding.DecodeString(w.Call("Page.captureScreenshot", object{})["data"].(string))
-	check(w.t, err)
-	check(w.t, os.WriteFile(filepath.Join(w.t.ArtifactDir(), name+".png"), png, 0o644))
+	must.Succeed(w.t, err)
+	must.Succeed(w.t, os.WriteFile(filepath.Join(w.t.ArtifactDir(), name+".png"), png, 0o644))
 }

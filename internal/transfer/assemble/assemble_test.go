@@ -17,6 +17,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/internal/transfer/assemble"
 	"github.com/p2pnode/p2pnode/unixfs/build"
 	"github.com/p2pnode/p2pnode/unixfs/codec"
@@ -38,15 +39,15 @@ func TestAnyOrderOfArrival(t *testing.T) {
 			var blocks []block.Block
 			for c, listErr := range d.remote.All(t.Context()) {
 				b, err := d.remote.Get(t.Context(), c)
-				must(t, listErr, err)
+				must.Succeed(t, listErr, err)
 				blocks = append(blocks, b)
 			}
 			slices.SortFunc(blocks, func(a, b block.Block) int { return bytes.Compare(a.RawData(), b.RawData()) })
 			r.Shuffle(len(blocks), func(i, j int) { blocks[i], blocks[j] = blocks[j], blocks[i] })
 			for batch := range slices.Chunk(blocks[r.IntN(len(blocks)):], 1+r.IntN(8)) {
-				must(t, d.jobs.Divert(d.files).Put(t.Context(), batch...))
+				must.Succeed(t, d.jobs.Divert(d.files).Put(t.Context(), batch...))
 			}
-			must(t, d.fetch(), d.Close())
+			must.Succeed(t, d.fetch(), d.Close())
 			for path, want := range files {
 				wantFile(t, parts[path], want)
 			}
@@ -81,7 +82,7 @@ func TestOnlyMissingLeavesAreFetched(t *testing.T) {
 					old := d.offer(d.plan()["a"], c.old, os.O_RDONLY)
 					same, err := d.Reuse(t.Context(), []assemble.Offer{old}, toRepo)
 					part := d.into(old.ID, c.part)
-					must(t, err, d.fetch())
+					must.Succeed(t, err, d.fetch())
 					wantFile(t, part, data)
 					wantFile(t, string(old.Path), c.old)
 					if got := d.fetched.Load(); got != c.fetched || same[0] != bytes.Equal(c.old, data) {
@@ -99,7 +100,7 @@ func TestLeavesAreServedFromKeptFiles(t *testing.T) {
 	ids, final := d.plan(), filepath.Join(d.dir, "final")
 	part := d.into(ids["kept"], nil)
 	d.into(ids["dropped"], nil)
-	must(t, d.fetch(), os.Rename(part, final), d.Keep(t.Context(), []assemble.Offer{{ID: ids["kept"], Path: []byte(final)}}), d.Close())
+	must.Succeed(t, d.fetch(), os.Rename(part, final), d.Keep(t.Context(), []assemble.Offer{{ID: ids["kept"], Path: []byte(final)}}), d.Close())
 	for path, data := range files {
 		c := newBlock(t, cid.Raw, data).Cid()
 		if _, err := d.files.Get(t.Context(), c); (err == nil) != (path == "kept") {
@@ -144,7 +145,7 @@ func TestReplacedPartIsNotWritten(t *testing.T) {
 	for name, link := range map[string]func(from, to string) error{"hard link": os.Link, "symlink": os.Symlink} {
 		d := downloadTree(t, build.RawLeaves, tree{"a": randomBytes(1, 2*leafSize)})
 		part, other := d.into(d.plan()["a"], nil), filepath.Join(d.dir, "other")
-		must(t, os.WriteFile(other, []byte("mine"), 0o600), os.Remove(part), link(other, part))
+		must.Succeed(t, os.WriteFile(other, []byte("mine"), 0o600), os.Remove(part), link(other, part))
 		if err := d.fetch(); !errors.As(err, new(*fs.PathError)) {
 			t.Errorf("%s: got %v", name, err)
 		}
@@ -155,12 +156,12 @@ func TestReplacedPartIsNotWritten(t *testing.T) {
 func TestLostLeafCostsOnlyItsFile(t *testing.T) {
 	files := tree{"lost": randomBytes(1, 3*leafSize), "whole": randomBytes(2, 3*leafSize)}
 	d := downloadTree(t, build.RawLeaves, files)
-	must(t, d.remote.Delete(t.Context(), newBlock(t, cid.Raw, files["lost"][:leafSize]).Cid()))
+	must.Succeed(t, d.remote.Delete(t.Context(), newBlock(t, cid.Raw, files["lost"][:leafSize]).Cid()))
 	ids := d.plan()
 	d.into(ids["lost"], nil)
 	whole := d.into(ids["whole"], nil)
 	entries, err := d.Fetch(t.Context())
-	must(t, d.Close())
+	must.Succeed(t, d.Close())
 	if !assemble.IsLost(err) || len(entries) != 3 || !entries[1].Missing || entries[2].Missing || d.ends[0] != assemble.Interrupted {
 		t.Errorf("got %+v, outcome %v, %v", entries, d.ends, err)
 	}
@@ -179,7 +180,7 @@ func TestMalformedContent(t *testing.T) {
 		"long symlink":     {Type: codec.TypeSymlink, Data: bytes.Repeat([]byte("a"), 4097)},
 	} {
 		remote, root := blockstore.NewMem(), newBlock(t, cid.DagProtobuf, n.Encode())
-		must(t, remote.Put(t.Context(), root, leaf))
+		must.Succeed(t, remote.Put(t.Context(), root, leaf))
 		d := downloadRoot(t, remote, root.Cid())
 		round, err := d.Plan(t.Context())
 		if err == nil {
@@ -199,7 +200,7 @@ func TestDryRunAndCallsOutOfOrder(t *testing.T) {
 	}
 	d.plan()
 	entries, err := d.Tree(t.Context())
-	must(t, err, d.Close(), d.Close())
+	must.Succeed(t, err, d.Close(), d.Close())
 	if len(entries) != 3 || d.fetched.Load() > 0 || !slices.Equal(d.ends, []assemble.Outcome{assemble.Abandoned}) {
 		t.Errorf("%d entries, %d leaves fetched, outcomes %v", len(entries), d.fetched.Load(), d.ends)
 	}
@@ -218,13 +219,13 @@ func TestALeafGoesToItsPartAndTheRepo(t *testing.T) {
 		d := downloadTree(t, build.RawLeaves, tree{"a": data})
 		part := d.offer(d.plan()["a"], nil, os.O_RDWR)
 		part.ToRepo = true
-		must(t, d.Into(t.Context(), []assemble.Offer{part}))
+		must.Succeed(t, d.Into(t.Context(), []assemble.Offer{part}))
 		var repo blockstore.Store = d.files
 		if full {
 			repo = fullRepo{repo}
 		}
 		first := newBlock(t, cid.Raw, data[:leafSize])
-		must(t, d.jobs.Divert(repo).Put(t.Context(), first), d.fetch(), d.Close())
+		must.Succeed(t, d.jobs.Divert(repo).Put(t.Context(), first), d.fetch(), d.Close())
 		wantFile(t, string(part.Path), data)
 		_, err := d.repo.Get(t.Context(), first.Cid())
 		if (err != nil) != full || d.fetched.Load() != 1 {

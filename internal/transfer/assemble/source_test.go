@@ -3,7 +3,6 @@ package assemble_test
 import (
 	"bytes"
 	"context"
-	"errors"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -19,19 +18,13 @@ import (
 	"github.com/p2pnode/p2pnode/blockstore"
 	"github.com/p2pnode/p2pnode/exchange"
 	"github.com/p2pnode/p2pnode/internal/base/lifetime"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/internal/transfer/assemble"
 	"github.com/p2pnode/p2pnode/internal/transfer/inplace"
 	"github.com/p2pnode/p2pnode/unixfs/build"
 )
 
 const leafSize = 1024 // bytes
-
-func must(t *testing.T, errs ...error) {
-	t.Helper()
-	if err := errors.Join(errs...); err != nil {
-		t.Fatal(err)
-	}
-}
 
 func randomBytes(seed byte, size int) []byte {
 	data := make([]byte, size)
@@ -63,10 +56,10 @@ func downloadTree(t *testing.T, leaves build.Leaves, files tree) *download {
 	builder := build.NewTree(remote, build.Options{Profile: profile})
 	for path, data := range files {
 		_, err := builder.File(t.Context(), path, bytes.NewReader(data), 0, time.Time{})
-		must(t, err)
+		must.Succeed(t, err)
 	}
 	root, err := builder.Finish(t.Context(), nil)
-	must(t, err)
+	must.Succeed(t, err)
 	return downloadRoot(t, remote, root.Cid)
 }
 
@@ -74,7 +67,7 @@ func downloadRoot(t *testing.T, remote blockstore.Store, root cid.Cid) *download
 	t.Helper()
 	repo := blockstore.NewMem()
 	files, err := inplace.Open(t.Context(), inplace.Options{Copies: repo, State: dssync.MutexWrap(ds.NewMapDatastore())})
-	must(t, err)
+	must.Succeed(t, err)
 	d := &download{t: t, dir: t.TempDir(), remote: remote, repo: repo, files: files}
 	d.Job = d.jobs.Open(root, assemble.Source{
 		Life: new(lifetime.Lifetime), Files: files, Store: files, Session: d,
@@ -85,7 +78,7 @@ func downloadRoot(t *testing.T, remote blockstore.Store, root cid.Cid) *download
 		Announce: func(context.Context, ...cid.Cid) {},
 		End:      func(o assemble.Outcome) { d.ends = append(d.ends, o) },
 	})
-	t.Cleanup(func() { must(t, d.Close()) })
+	t.Cleanup(func() { must.Succeed(t, d.Close()) })
 	return d
 }
 
@@ -110,9 +103,9 @@ func (d *download) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
 func (d *download) offer(id int, data []byte, flag int) assemble.Offer {
 	d.t.Helper()
 	path := filepath.Join(d.t.TempDir(), "file")
-	must(d.t, os.WriteFile(path, data, 0o600))
+	must.Succeed(d.t, os.WriteFile(path, data, 0o600))
 	f, err := os.OpenFile(path, flag, 0)
-	must(d.t, err)
+	must.Succeed(d.t, err)
 	d.t.Cleanup(func() { f.Close() })
 	return assemble.Offer{ID: id, Path: []byte(path), File: f}
 }
@@ -123,7 +116,7 @@ func (d *download) plan() map[string]int {
 	ids := make(map[string]int)
 	for {
 		round, err := d.Plan(d.t.Context())
-		must(d.t, err)
+		must.Succeed(d.t, err)
 		for _, e := range round.Files {
 			ids[string(e.Path)] = e.ID
 		}
@@ -137,7 +130,7 @@ func (d *download) plan() map[string]int {
 func (d *download) into(id int, data []byte) string {
 	d.t.Helper()
 	o := d.offer(id, data, os.O_RDWR)
-	must(d.t, d.Into(d.t.Context(), []assemble.Offer{o}), o.File.Close())
+	must.Succeed(d.t, d.Into(d.t.Context(), []assemble.Offer{o}), o.File.Close())
 	return string(o.Path)
 }
 
@@ -149,7 +142,7 @@ func (d *download) fetch() error {
 func newBlock(t *testing.T, codec uint64, data []byte) block.Block {
 	t.Helper()
 	b, err := block.New(data, block.Prefix{Codec: codec})
-	must(t, err)
+	must.Succeed(t, err)
 	return b
 }
 

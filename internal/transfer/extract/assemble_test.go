@@ -16,6 +16,7 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore"
 	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/internal/transfer/assemble"
 	"github.com/p2pnode/p2pnode/internal/transfer/transfertest"
 	"github.com/p2pnode/p2pnode/unixfs/codec"
@@ -49,7 +50,7 @@ func wantContent(t *testing.T, dir string, content map[string][]byte) {
 		t.Fatalf("%s holds %q", dir, found)
 	}
 	for path, want := range content {
-		if got := ok(os.ReadFile(filepath.Join(dir, path))); !bytes.Equal(got, want) {
+		if got := must.Get(os.ReadFile(filepath.Join(dir, path))); !bytes.Equal(got, want) {
 			t.Errorf("%s has other bytes", path)
 		}
 	}
@@ -63,9 +64,9 @@ func TestAssembleWritesOnceAndReuses(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			sender, content, out := blockstore.NewMem(), sample(), filepath.Join(t.TempDir(), "out")
 			r, o := transfertest.NewReceiver(sender), Options{History: make(History)}
-			done := ok(assembleInPlace(t, r, l.Add(t, sender, content), out, o))
+			done := must.Get(assembleInPlace(t, r, l.Add(t, sender, content), out, o))
 			wantContent(t, out, content)
-			before := ok(os.Stat(filepath.Join(out, "small/x")))
+			before := must.Get(os.Stat(filepath.Join(out, "small/x")))
 			if r.RepoSize() > nodesSize || done.Files != len(content) || done.Bytes != (128*2+29)*transfertest.Chunk-1 {
 				t.Errorf("%d bytes in the repo; %+v", r.RepoSize(), done)
 			}
@@ -73,7 +74,7 @@ func TestAssembleWritesOnceAndReuses(t *testing.T) {
 				t.Errorf("mode %s, time %s", before.Mode(), before.ModTime())
 			}
 			for c := range sender.All(t.Context()) {
-				if _, err := r.Files.Get(t.Context(), c); err != nil && !errors.Is(err, block.ErrNotFound) || err != nil && ok(sender.Size(t.Context(), c)) >= transfertest.Chunk {
+				if _, err := r.Files.Get(t.Context(), c); err != nil && !errors.Is(err, block.ErrNotFound) || err != nil && must.Get(sender.Size(t.Context(), c)) >= transfertest.Chunk {
 					t.Errorf("%s cannot be passed on: %v", c, err)
 				}
 			}
@@ -82,15 +83,15 @@ func TestAssembleWritesOnceAndReuses(t *testing.T) {
 			content["small/xx"], content["new"] = []byte("shorter"), transfertest.Noise(201, 10)
 			root := l.Add(t, sender, content)
 			r = transfertest.NewReceiver(sender)
-			ok(assembleInPlace(t, r, root, out, o))
+			must.Get(assembleInPlace(t, r, root, out, o))
 			wantContent(t, out, content)
-			if r.Received > nodesSize || !os.SameFile(before, ok(os.Stat(filepath.Join(out, "small/x")))) {
+			if r.Received > nodesSize || !os.SameFile(before, must.Get(os.Stat(filepath.Join(out, "small/x")))) {
 				t.Errorf("%d bytes were received, or an unchanged file was replaced", r.Received)
 			}
 
 			r = transfertest.NewReceiver(sender)
 			job, round, _ := r.Open(t, root)
-			if ok(Assemble(t.Context(), out, job, round, o)).Unchanged != len(content) || r.Received > nodesSize || r.RepoSize() < 220*transfertest.Chunk {
+			if must.Get(Assemble(t.Context(), out, job, round, o)).Unchanged != len(content) || r.Received > nodesSize || r.RepoSize() < 220*transfertest.Chunk {
 				t.Errorf("through the repo: %d bytes received, and %d in the repo", r.Received, r.RepoSize())
 			}
 		})
@@ -102,20 +103,20 @@ func TestAssembleResumes(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			sender, content, out := blockstore.NewMem(), sample(), t.TempDir()
 			root, stage := l.Add(t, sender, content), ""
-			ok(0, os.WriteFile(filepath.Join(out, "big"), []byte("old"), 0o600))
+			must.Do(os.WriteFile(filepath.Join(out, "big"), []byte("old"), 0o600))
 			r := transfertest.NewReceiver(sender)
 			r.Limit = 200 * transfertest.Chunk
 			if _, err := assembleInPlace(t, r, root, out, Options{Staging: func(path string) { stage = path }}); !errors.Is(err, block.ErrNotFound) {
 				t.Fatal(err)
 			}
-			if top := ok(os.ReadDir(out)); len(top) != 2 || string(ok(os.ReadFile(filepath.Join(out, "big")))) != "old" {
+			if top := must.Get(os.ReadDir(out)); len(top) != 2 || string(must.Get(os.ReadFile(filepath.Join(out, "big")))) != "old" {
 				t.Errorf("the target has changed: %v", top)
 			}
-			torn := ok(os.OpenFile(filepath.Join(stage, partOf([]byte("big"))), os.O_WRONLY|os.O_CREATE, 0o777))
-			ok(torn.WriteAt([]byte("torn"), 30*transfertest.Chunk))
-			ok(0, torn.Close())
+			torn := must.Get(os.OpenFile(filepath.Join(stage, partOf([]byte("big"))), os.O_WRONLY|os.O_CREATE, 0o777))
+			must.Get(torn.WriteAt([]byte("torn"), 30*transfertest.Chunk))
+			must.Do(torn.Close())
 			r = transfertest.NewReceiver(sender)
-			ok(assembleInPlace(t, r, root, out, Options{}))
+			must.Get(assembleInPlace(t, r, root, out, Options{}))
 			wantContent(t, out, content)
 			if r.Received > 70*transfertest.Chunk+nodesSize {
 				t.Errorf("%d bytes were received again", r.Received)
@@ -125,8 +126,8 @@ func TestAssembleResumes(t *testing.T) {
 }
 
 func nodeBlock(t *testing.T, to *blockstore.Mem, n codec.Node) cid.Cid {
-	b := ok(block.New(n.Encode(), block.Prefix{Codec: cid.DagProtobuf}))
-	ok(0, to.Put(t.Context(), b))
+	b := must.Get(block.New(n.Encode(), block.Prefix{Codec: cid.DagProtobuf}))
+	must.Do(to.Put(t.Context(), b))
 	return b.Cid()
 }
 
@@ -159,7 +160,7 @@ func TestAssembleOddDAGs(t *testing.T) {
 
 func TestAssembleChecksSpaceFirst(t *testing.T) {
 	sender, dir := blockstore.NewMem(), t.TempDir()
-	absent := ok(block.New([]byte("absent"), block.Prefix{Codec: cid.Raw})).Cid()
+	absent := must.Get(block.New([]byte("absent"), block.Prefix{Codec: cid.Raw})).Cid()
 	root := nodeBlock(t, sender, codec.Node{Type: codec.TypeFile, BlockSizes: []uint64{1 << 45}, Links: []codec.Link{{Cid: absent}}})
 	if _, err := assembleInPlace(t, transfertest.NewReceiver(sender), root, dir, Options{}); !errors.As(err, new(*SpaceError)) || len(transfertest.Files(t, dir)) > 0 {
 		t.Errorf("%v; left %q", err, transfertest.Files(t, dir))
@@ -175,21 +176,21 @@ func TestAssembleStaysInside(t *testing.T) {
 	}
 	sender, out, outside := blockstore.NewMem(), t.TempDir(), t.TempDir()
 	mine := map[string][]byte{"file": []byte("mine")}
-	ok(0, os.WriteFile(filepath.Join(outside, "file"), mine["file"], 0o600))
-	ok(0, os.Symlink(filepath.Join(outside, "file"), filepath.Join(out, "file")))
+	must.Do(os.WriteFile(filepath.Join(outside, "file"), mine["file"], 0o600))
+	must.Do(os.Symlink(filepath.Join(outside, "file"), filepath.Join(out, "file")))
 	root := transfertest.Layout{}.Add(t, sender, map[string][]byte{"file": []byte("theirs"), outfile.StagePrefix + "01234567/x": []byte("x")})
-	if done := ok(assembleInPlace(t, transfertest.NewReceiver(sender), root, out, Options{})); done.Parts != 1 {
+	if done := must.Get(assembleInPlace(t, transfertest.NewReceiver(sender), root, out, Options{})); done.Parts != 1 {
 		t.Errorf("%+v", done)
 	}
 	wantContent(t, out, map[string][]byte{"file": []byte("theirs")})
 
-	ok(0, os.Symlink(outside, filepath.Join(out, "dir")))
+	must.Do(os.Symlink(outside, filepath.Join(out, "dir")))
 	root, stage := transfertest.Layout{}.Add(t, sender, map[string][]byte{"dir/file": []byte("theirs")}), ""
-	if done := ok(assembleInPlace(t, transfertest.NewReceiver(sender), root, out, Options{Staging: func(path string) { stage = path }})); len(done.Moved) != 1 {
+	if done := must.Get(assembleInPlace(t, transfertest.NewReceiver(sender), root, out, Options{Staging: func(path string) { stage = path }})); len(done.Moved) != 1 {
 		t.Errorf("a link was taken for a folder: %+v", done)
 	}
-	ok(0, errors.Join(os.RemoveAll(filepath.Join(out, "dir")), os.Symlink(outside, stage)))
-	ok(assembleInPlace(t, transfertest.NewReceiver(sender), root, out, Options{Staging: func(path string) {
+	must.Do(errors.Join(os.RemoveAll(filepath.Join(out, "dir")), os.Symlink(outside, stage)))
+	must.Get(assembleInPlace(t, transfertest.NewReceiver(sender), root, out, Options{Staging: func(path string) {
 		if path == stage {
 			t.Error("a link was taken for the stage")
 		}
@@ -201,13 +202,13 @@ func TestAssembleKeeps(t *testing.T) {
 	sender, out := blockstore.NewMem(), t.TempDir()
 	content := map[string][]byte{"a": transfertest.Noise(1, 3*transfertest.Chunk), "b": transfertest.Noise(2, 3*transfertest.Chunk)}
 	root := transfertest.Layout{}.Add(t, sender, content)
-	ok(0, os.WriteFile(filepath.Join(out, "a"), []byte("mine"), 0o600))
-	if done := ok(assembleInPlace(t, transfertest.NewReceiver(sender), root, out, Options{Existing: KeepBoth})); !slices.Equal(done.Kept, []string{"a"}) || done.Files != 1 {
+	must.Do(os.WriteFile(filepath.Join(out, "a"), []byte("mine"), 0o600))
+	if done := must.Get(assembleInPlace(t, transfertest.NewReceiver(sender), root, out, Options{Existing: KeepBoth})); !slices.Equal(done.Kept, []string{"a"}) || done.Files != 1 {
 		t.Errorf("%+v", done)
 	}
-	ok(0, os.Remove(filepath.Join(out, "a")))
+	must.Do(os.Remove(filepath.Join(out, "a")))
 	r := transfertest.NewReceiver(sender)
-	if done := ok(assembleInPlace(t, r, root, out, Options{Existing: KeepBoth})); len(done.Kept) > 0 || r.Received >= transfertest.Chunk {
+	if done := must.Get(assembleInPlace(t, r, root, out, Options{Existing: KeepBoth})); len(done.Kept) > 0 || r.Received >= transfertest.Chunk {
 		t.Errorf("%+v; %d bytes were received again", done, r.Received)
 	}
 	wantContent(t, out, content)
@@ -221,11 +222,11 @@ func TestOffersProveAccess(t *testing.T) {
 	sender, dir := blockstore.NewMem(), t.TempDir()
 	job, _, _ := transfertest.NewReceiver(sender).Open(t, transfertest.Layout{}.Add(t, sender, map[string][]byte{"": transfertest.Noise(1, 2*transfertest.Chunk)}))
 	offer := func(name, opened string, flag int) []assemble.Offer {
-		f := ok(os.OpenFile(filepath.Join(dir, opened), flag, 0))
+		f := must.Get(os.OpenFile(filepath.Join(dir, opened), flag, 0))
 		t.Cleanup(func() { f.Close() })
 		return []assemble.Offer{{ID: 1, Path: []byte(filepath.Join(dir, name)), File: f}}
 	}
-	ok(0, errors.Join(os.WriteFile(filepath.Join(dir, "other"), []byte("other"), 0o600), os.WriteFile(filepath.Join(dir, "part"), nil, 0o600)))
+	must.Do(errors.Join(os.WriteFile(filepath.Join(dir, "other"), []byte("other"), 0o600), os.WriteFile(filepath.Join(dir, "part"), nil, 0o600)))
 	_, unreadable := job.Reuse(t.Context(), offer("other", "other", os.O_WRONLY), false)
 	for what, err := range map[string]error{
 		"write-only":     unreadable,
@@ -237,8 +238,8 @@ func TestOffersProveAccess(t *testing.T) {
 			t.Errorf("%s was accepted", what)
 		}
 	}
-	ok(0, job.Into(t.Context(), offer("part", "part", os.O_RDWR)))
-	ok(0, os.Rename(filepath.Join(dir, "other"), filepath.Join(dir, "part")))
+	must.Do(job.Into(t.Context(), offer("part", "part", os.O_RDWR)))
+	must.Do(os.Rename(filepath.Join(dir, "other"), filepath.Join(dir, "part")))
 	if _, err := job.Fetch(t.Context()); err == nil {
 		t.Error("another file at the path was accepted")
 	}
@@ -250,22 +251,15 @@ func TestLostFileLeavesTheOthers(t *testing.T) {
 		for _, inPlace := range []bool{true, false} {
 			sender, gone, content, out := blockstore.NewMem(), blockstore.NewMem(), sample(), t.TempDir()
 			root := l.Add(t, sender, content)
-			ok(0, sender.Delete(t.Context(), l.Add(t, gone, map[string][]byte{"": content["small/xx"]})))
+			must.Do(sender.Delete(t.Context(), l.Add(t, gone, map[string][]byte{"": content["small/xx"]})))
 			job, round, _ := transfertest.NewReceiver(sender).Open(t, root)
 			done, err := Assemble(t.Context(), out, job, round, Options{Record: Record{Ref: "first", InPlace: inPlace}})
 			if !errors.Is(err, block.ErrNotFound) || !strings.Contains(err.Error(), "small/xx") || !slices.Equal(done.Missing, []string{"small/xx"}) || done.New != len(content)-1 {
 				t.Fatalf("%s: %+v, %v", name, done, err)
 			}
 			content["small/x"] = []byte("a newer version replaces the delivered files")
-			ok(assembleInPlace(t, transfertest.NewReceiver(sender), l.Add(t, sender, content), out, Options{}))
+			must.Get(assembleInPlace(t, transfertest.NewReceiver(sender), l.Add(t, sender, content), out, Options{}))
 			wantContent(t, out, content)
 		}
 	}
-}
-
-func ok[T any](v T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return v
 }

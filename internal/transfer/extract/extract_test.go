@@ -17,6 +17,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/fsio/outdir"
 	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
 	"github.com/p2pnode/p2pnode/internal/testbed"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/internal/transfer/transfertest"
 )
 
@@ -236,28 +237,22 @@ func TestExtractOverWhatIsThere(t *testing.T) {
 	testbed.NeedLinks(t)
 	parent := t.TempDir()
 	out, outside := filepath.Join(parent, "out"), filepath.Join(parent, "outside")
-	must := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
-	must(os.MkdirAll(filepath.Join(out, "d"), 0o755))
-	must(os.WriteFile(outside, []byte("precious"), 0o644))
-	must(os.WriteFile(filepath.Join(out, "old"), []byte("old"), 0o644))
-	must(os.Symlink(outside, filepath.Join(out, "link")))
-	must(os.Symlink(parent, filepath.Join(out, "away")))
+	must.Succeed(t, os.MkdirAll(filepath.Join(out, "d"), 0o755))
+	must.Succeed(t, os.WriteFile(outside, []byte("precious"), 0o644))
+	must.Succeed(t, os.WriteFile(filepath.Join(out, "old"), []byte("old"), 0o644))
+	must.Succeed(t, os.Symlink(outside, filepath.Join(out, "link")))
+	must.Succeed(t, os.Symlink(parent, filepath.Join(out, "away")))
 
 	_, err := extract(archiveOf(t, dirEntry("."), dirEntry("d"), entry{name: "d/new", text: "1"},
 		entry{name: "link", text: "2"}, entry{name: "old", text: "3"}), out, false)
-	must(err)
+	must.Succeed(t, err)
 	if text, _ := os.ReadFile(outside); string(text) != "precious" {
 		t.Errorf("wrote through a link: %q", text)
 	}
 	if text, _ := os.ReadFile(filepath.Join(out, "link")); string(text) != "2" {
 		t.Errorf("link: %q", text)
 	}
-	done := ok(extract(archiveOf(t, dirEntry("."), dirEntry("away"), entry{name: "away/x", text: "1"}, entry{name: "d"}, dirEntry("old")), out, false))
+	done := must.Get(extract(archiveOf(t, dirEntry("."), dirEntry("away"), entry{name: "away/x", text: "1"}, entry{name: "d"}, dirEntry("old")), out, false))
 	want := []string{"away/", "away/x", "away" + oldTag, "d", "d" + oldTag + "/", "d" + oldTag + "/new", "link", "old/", "old" + oldTag}
 	if got := transfertest.Files(t, out); !slices.Equal(got, want) || len(done.Moved) != 3 {
 		t.Errorf("after changes of type: %q, %+v", got, done)

@@ -4,6 +4,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/internal/transfer/naming"
 	"github.com/p2pnode/p2pnode/internal/transfer/transfertest"
 )
@@ -34,9 +35,9 @@ func TestALookalikeIsTheOlderCopy(t *testing.T) {
 				}
 				o := Options{Existing: c.existing}
 				o.Began = transfertest.Begin(out)
-				done := ok(d.run(t, transfertest.TreeOf(transfertest.Spell(c.tree)), out, o))
+				done := must.Get(d.run(t, transfertest.TreeOf(transfertest.Spell(c.tree)), out, o))
 				if len(done.Kept) > 0 {
-					ok(0, RemoveStage(StagesIn(out)[0].Stage))
+					must.Do(RemoveStage(StagesIn(out)[0].Stage))
 				}
 				wantContent(t, out, transfertest.TreeOf(transfertest.Spell(c.want)))
 			})
@@ -53,7 +54,7 @@ func TestASingleFileTakesTheNameOfItsLookalike(t *testing.T) {
 
 	o := Options{Name: transfertest.Spell("C")}
 	o.Began = transfertest.Begin(out)
-	done := ok(FromTar(out, archiveOf(t, entry{name: ".", text: "new"}), o))
+	done := must.Get(FromTar(out, archiveOf(t, entry{name: ".", text: "new"}), o))
 	if wantContent(t, out, transfertest.TreeOf(transfertest.Spell("D=new"))); done.Out != filepath.Join(out, transfertest.Spell("D")) {
 		t.Errorf("the file is said to be at %+q", done.Out)
 	}

@@ -18,6 +18,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/blockstore"
 	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/internal/transfer/assemble"
 	"github.com/p2pnode/p2pnode/internal/transfer/transfertest"
 )
@@ -33,7 +34,7 @@ var (
 func TestModel(t *testing.T) {
 	for seed := *firstSeed; seed < *firstSeed+*histories; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			dir := ok(os.MkdirTemp(*smallDisk, "model"))
+			dir := must.Get(os.MkdirTemp(*smallDisk, "model"))
 			defer os.RemoveAll(dir)
 			h := &history{History: transfertest.NewHistory(t, rand.NewPCG(uint64(seed), 0), filepath.Join(dir, "out"), *smallDisk != "")}
 			h.play()
@@ -74,7 +75,7 @@ func (h *history) play() {
 	done, _ := h.attempt()
 	for _, at := range done.Kept {
 		i := slices.IndexFunc(done.Beside, func(r Renamed) bool { return r.From == at })
-		if i < 0 || !bytes.Equal(ok(os.ReadFile(filepath.Join(h.Out, done.Beside[i].To))), h.Tree[at]) {
+		if i < 0 || !bytes.Equal(must.Get(os.ReadFile(filepath.Join(h.Out, done.Beside[i].To))), h.Tree[at]) {
 			h.Fatalf("%s is kept without the downloaded version: %+v", at, done)
 		}
 		h.Remove(at)

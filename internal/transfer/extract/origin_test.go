@@ -11,6 +11,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/internal/transfer/assemble"
 	"github.com/p2pnode/p2pnode/internal/transfer/transfertest"
 )
@@ -21,7 +22,7 @@ func getBait(t *testing.T, b *transfertest.Bait, root cid.Cid, out string, o Opt
 	r := transfertest.NewReceiver(b.Sender)
 	job := r.Start(root, assemble.Options{Update: true})
 	defer job.Close()
-	_, err := Assemble(t.Context(), out, job, ok(job.Plan(t.Context())), o)
+	_, err := Assemble(t.Context(), out, job, must.Get(job.Plan(t.Context())), o)
 	if b.IsServedBy(r) != o.SeedExisting {
 		t.Errorf("the node serves the user's file: %t", !o.SeedExisting)
 	}
@@ -51,7 +52,7 @@ func TestOwnFilesAreReusedAndNotServed(t *testing.T) {
 						t.Errorf("a delivered file was not found under its old name: %v", err)
 					}
 					o.SeedExisting = true
-					ok(0, getBait(t, b, b.Share("readme=1", "copy"), out, o))
+					must.Do(getBait(t, b, b.Share("readme=1", "copy"), out, o))
 				})
 			}
 		}
@@ -65,7 +66,7 @@ func TestResumedPartsOfOwnFilesAreNotServed(t *testing.T) {
 	if err := getBait(t, b, root, out, o); !errors.Is(err, transfertest.ErrKilled) {
 		t.Fatal(err)
 	}
-	ok(0, os.Remove(mine))
+	must.Do(os.Remove(mine))
 	o.Fault = nil
 	if err := getBait(t, b, root, out, o); err != nil || !b.IsAt(out, "mine") {
 		t.Errorf("the part was not reused: %v", err)

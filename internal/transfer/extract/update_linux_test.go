@@ -16,6 +16,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/internal/fsio/outdir"
 	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/internal/transfer/transfertest"
 )
 
@@ -36,11 +37,11 @@ func texts(text string, paths ...string) map[string][]byte {
 // aclFor returns an ACL that admits the owner and one more user.
 func aclFor(uid uint32) []byte {
 	const noID = 1<<32 - 1
-	return ok(binary.Append(nil, binary.LittleEndian, []uint32{2, 7<<16 | 1, noID, 7<<16 | 2, uid, 4, noID, 7<<16 | 16, noID, 32, noID}))
+	return must.Get(binary.Append(nil, binary.LittleEndian, []uint32{2, 7<<16 | 1, noID, 7<<16 | 2, uid, 4, noID, 7<<16 | 16, noID, 32, noID}))
 }
 
 func protection(name string) string {
-	st := ok(os.Stat(name)).Sys().(*syscall.Stat_t)
+	st := must.Get(os.Stat(name)).Sys().(*syscall.Stat_t)
 	text := fmt.Sprintf("%o %d:%d", st.Mode, st.Uid, st.Gid)
 	for _, attr := range []string{"system.posix_acl_access", "system.posix_acl_default", "user.tag"} {
 		value := make([]byte, 100)
@@ -65,10 +66,10 @@ func TestProtection(t *testing.T) {
 		want := map[string]string{"team": protection(team), "team/secret": protection(secret), "plain/old": protection(plain)}
 		for _, dir := range []string{".", "team", "plain"} {
 			model := filepath.Join(out, dir, "model")
-			ok(0, errors.Join(os.Mkdir(model, 0o777), os.WriteFile(model+"/file", nil, 0o666)))
+			must.Do(errors.Join(os.Mkdir(model, 0o777), os.WriteFile(model+"/file", nil, 0o666)))
 			want[dir+"/sub"], want[dir+"/sub/new"] = protection(model), protection(model+"/file")
 		}
-		ok(d.run(t, texts("new", "team/secret", "plain/old", "sub/new", "team/sub/new", "plain/sub/new"), out, Options{}))
+		must.Get(d.run(t, texts("new", "team/secret", "plain/old", "sub/new", "team/sub/new", "plain/sub/new"), out, Options{}))
 		for at, want := range want {
 			if got := protection(filepath.Join(out, at)); got != want {
 				t.Errorf("%s has %s, want %s", at, got, want)
@@ -81,14 +82,14 @@ func TestUnchangedFilesAndHoles(t *testing.T) {
 	eachWay(t, func(t *testing.T, d download, out string) {
 		d.layout = transfertest.Layouts()["modes and times"]
 		d.layout.Chunk = 256 << 10
-		before := ok(os.Stat(transfertest.Put(out, "same", "text")))
+		before := must.Get(os.Stat(transfertest.Put(out, "same", "text")))
 		tree := map[string][]byte{"same": []byte("text"), "image": slices.Concat(transfertest.Noise(1, 100), make([]byte, 4<<20), transfertest.Noise(2, 100), make([]byte, 1<<20))}
-		done := ok(d.run(t, tree, out, Options{}))
+		done := must.Get(d.run(t, tree, out, Options{}))
 		wantContent(t, out, tree)
-		if now := ok(os.Stat(out + "/same")); !os.SameFile(before, now) || !now.ModTime().Equal(before.ModTime()) || done.Unchanged != 1 || done.New != 1 {
+		if now := must.Get(os.Stat(out + "/same")); !os.SameFile(before, now) || !now.ModTime().Equal(before.ModTime()) || done.Unchanged != 1 || done.New != 1 {
 			t.Errorf("the unchanged file was touched: %+v", done)
 		}
-		if size := outdir.Allocated(ok(os.Stat(out + "/image"))); size > 100<<10 {
+		if size := outdir.Allocated(must.Get(os.Stat(out + "/image"))); size > 100<<10 {
 			t.Errorf("the image takes %d bytes", size)
 		}
 	})
@@ -101,17 +102,17 @@ func TestDryRunAndSkip(t *testing.T) {
 			transfertest.Put(out, at, string(data))
 		}
 		tree["c"] = old["c"]
-		done := ok(d.run(t, tree, out, Options{DryRun: true}))
+		done := must.Get(d.run(t, tree, out, Options{DryRun: true}))
 		if got := fmt.Sprint(done.Plan); got != "[{replace a} {displace b/} {create b/x} {create d}]" || done.Unchanged != 1 {
 			t.Errorf("%+v", done)
 		}
-		if done = ok(d.run(t, tree, out+"/not/yet", Options{DryRun: true})); done.New != len(tree) {
+		if done = must.Get(d.run(t, tree, out+"/not/yet", Options{DryRun: true})); done.New != len(tree) {
 			t.Errorf("%+v", done)
 		}
 		if got := transfertest.Files(t, out); len(got) != len(old) {
 			t.Errorf("a dry run has left %q", got)
 		}
-		if done = ok(d.run(t, tree, out, Options{Existing: Skip})); done.Existing != 2 || len(done.Kept) > 0 {
+		if done = must.Get(d.run(t, tree, out, Options{Existing: Skip})); done.Existing != 2 || len(done.Kept) > 0 {
 			t.Errorf("%+v", done)
 		}
 		old["d"] = tree["d"]
@@ -127,9 +128,9 @@ func TestResumeAfterChmod(t *testing.T) {
 		if _, err := d.run(t, tree, out, o); !errors.Is(err, transfertest.ErrKilled) {
 			t.Fatal(err)
 		}
-		then := ok(os.Stat(b)).ModTime()
-		ok(0, errors.Join(os.Chmod(a, 0o600), os.WriteFile(b, []byte("own"), 0), os.Chtimes(b, then, then)))
-		if done := ok(d.run(t, tree, out, Options{})); done.Replaced != 1 || !slices.Equal(done.Kept, []string{"b"}) || ok(os.Stat(a)).Mode() != 0o600 {
+		then := must.Get(os.Stat(b)).ModTime()
+		must.Do(errors.Join(os.Chmod(a, 0o600), os.WriteFile(b, []byte("own"), 0), os.Chtimes(b, then, then)))
+		if done := must.Get(d.run(t, tree, out, Options{})); done.Replaced != 1 || !slices.Equal(done.Kept, []string{"b"}) || must.Get(os.Stat(a)).Mode() != 0o600 {
 			t.Errorf("%+v", done)
 		}
 	})
@@ -138,18 +139,18 @@ func TestResumeAfterChmod(t *testing.T) {
 // abandon removes the stage of a refused tar. The other ways find conflicts before they receive a file.
 func (d download) abandon(out string) {
 	if d.way == "tar" {
-		ok(0, RemoveStage(StagesIn(out)[0].Stage))
+		must.Do(RemoveStage(StagesIn(out)[0].Stage))
 	}
 }
 
 func TestConflictChangesNothing(t *testing.T) {
 	eachWay(t, func(t *testing.T, d download, out string) {
 		transfertest.Put(out, "a", "olda")
-		ok(0, unix.Mkfifo(out+"/pipe", 0o600))
+		must.Do(unix.Mkfifo(out+"/pipe", 0o600))
 		if _, err := d.run(t, texts("new", "a", "pipe", "z"), out, Options{}); !errors.As(err, new(*ConflictError)) || !strings.Contains(err.Error(), "pipe (") {
 			t.Error(err)
 		}
-		ok(0, os.Remove(out+"/pipe"))
+		must.Do(os.Remove(out + "/pipe"))
 		d.abandon(out)
 		wantContent(t, out, texts("old", "a"))
 	})
@@ -164,7 +165,7 @@ func TestMountBelowTheTarget(t *testing.T) {
 		defer unix.Unmount(mount, unix.MNT_DETACH)
 		transfertest.Put(out, "m/a", "old")
 		tree := texts("new", "a", "m/a", "m/d/b")
-		ok(d.run(t, tree, out, Options{}))
+		must.Get(d.run(t, tree, out, Options{}))
 		if _, err := d.run(t, map[string][]byte{"a": nil, "m/big": transfertest.Noise(1, 100<<10)}, out, Options{}); !errors.As(err, new(*SpaceError)) {
 			t.Error(err)
 		}
@@ -177,8 +178,8 @@ func TestMountBelowTheTarget(t *testing.T) {
 func TestConcurrentDownloads(t *testing.T) {
 	eachWay(t, func(t *testing.T, d download, out string) {
 		tree := texts("new", "a", "b/c")
-		ok(d.run(t, tree, out, Options{Fault: func() error {
-			if done := ok(d.run(t, tree, out, Options{})); len(done.Stages) != 1 || !outfile.IsStage(filepath.Base(done.Stages[0])) {
+		must.Get(d.run(t, tree, out, Options{Fault: func() error {
+			if done := must.Get(d.run(t, tree, out, Options{})); len(done.Stages) != 1 || !outfile.IsStage(filepath.Base(done.Stages[0])) {
 				t.Errorf("%+v", done)
 			}
 			return nil
@@ -194,8 +195,8 @@ func TestLateOlderCopyProtectsItsSuccessor(t *testing.T) {
 		_ = os.WriteFile(filepath.Join(out, "a"), []byte("mine"), 0o600) // once the folder exists
 		return nil
 	}}
-	ok(FromTar(out, tree, Options{}))
-	if mode := ok(os.Stat(filepath.Join(out, "a"+newTag))).Mode(); mode != 0o600 {
+	must.Get(FromTar(out, tree, Options{}))
+	if mode := must.Get(os.Stat(filepath.Join(out, "a"+newTag))).Mode(); mode != 0o600 {
 		t.Errorf("the downloaded version has mode %v", mode)
 	}
 }

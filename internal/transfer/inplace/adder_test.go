@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 // lagging places each block only when the next one comes, as the batches of an add lag behind its files.
@@ -29,18 +30,18 @@ func TestALargeAddKeepsFewFilesInMemory(t *testing.T) {
 	leaves := newLeaves(t, 110)
 	for i := 0; i < len(leaves); i += 2 {
 		f, err := os.Open(write(t, leaves[i:i+2]))
-		must(t, err)
-		must(t, next.adder.File(f, func(to block.Putter, _ io.Reader) error {
-			must(t, to.Put(t.Context(), leaves[i]))
+		must.Succeed(t, err)
+		must.Succeed(t, next.adder.File(f, func(to block.Putter, _ io.Reader) error {
+			must.Succeed(t, to.Put(t.Context(), leaves[i]))
 			return to.Put(t.Context(), leaves[i+1])
 		}))
-		must(t, f.Close())
+		must.Succeed(t, f.Close())
 		if len(s.paths) > 11 {
 			t.Fatalf("%d files are unsaved", len(s.paths))
 		}
 	}
-	must(t, next.Put(t.Context()))
-	must(t, next.adder.Commit(t.Context()))
+	must.Succeed(t, next.Put(t.Context()))
+	must.Succeed(t, next.adder.Commit(t.Context()))
 	s = open(t, state)
 	for i, b := range leaves {
 		if !serves(t, s, b) {

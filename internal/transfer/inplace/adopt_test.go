@@ -9,16 +9,17 @@ import (
 	ds "github.com/ipfs/go-datastore"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 // saveEach records a file for each leaf. The files do not exist, and their IDs are in the order of the leaves.
 func saveEach(t *testing.T, s *Store, leaves []block.Block) (files []*File) {
 	for i, b := range leaves {
 		f := &File{store: s, id: formatID(int64(i), "A"), path: fmt.Sprint("/files/", i)}
-		must(t, f.Add(b, 0))
+		must.Succeed(t, f.Add(b, 0))
 		files = append(files, f)
 	}
-	must(t, s.Save(t.Context(), files...))
+	must.Succeed(t, s.Save(t.Context(), files...))
 	return files
 }
 
@@ -29,7 +30,7 @@ func TestAdoptHoldsOneBatchAndLooksUpNoFile(t *testing.T) {
 
 	old.reads = 0
 	var batches []int
-	must(t, s.Adopt(t.Context(), old, true, func(cids []cid.Cid) error {
+	must.Succeed(t, s.Adopt(t.Context(), old, true, func(cids []cid.Cid) error {
 		batches = append(batches, len(s.refs)+len(cids))
 		return nil
 	}))
@@ -46,15 +47,15 @@ func TestAdoptPrefersTheLaterReferenceAcrossBatches(t *testing.T) {
 	state, leaves := newState(), newLeaves(t, adoptedMax)
 	stale := saveEach(t, open(t, state), leaves)[0]
 	later := &File{store: open(t, newState()), id: newID(), path: stale.path, stamp: stamp{Size: leafSize}}
-	must(t, later.Add(leaves[0], 0))
+	must.Succeed(t, later.Add(leaves[0], 0))
 	changes, err := later.appendChanges(t.Context(), nil)
-	must(t, err)
+	must.Succeed(t, err)
 	for _, c := range changes {
-		must(t, state.Put(t.Context(), ds.RawKey(c.key), c.value))
+		must.Succeed(t, state.Put(t.Context(), ds.RawKey(c.key), c.value))
 	}
 
 	s := open(t, newState())
-	must(t, s.Adopt(t.Context(), state, true, func([]cid.Cid) error { return nil }))
+	must.Succeed(t, s.Adopt(t.Context(), state, true, func([]cid.Cid) error { return nil }))
 	if files := s.At(stale.path); len(files) != 1 || files[0].stamp != later.stamp {
 		t.Errorf("the files at the path are %v, want the later one alone", files)
 	}
@@ -64,10 +65,10 @@ func TestSweepSkipsOnlyTheFileWhoseRecordIsLost(t *testing.T) {
 	state, leaves := newState(), newLeaves(t, 3)
 	s := open(t, state)
 	files := saveEach(t, s, leaves)
-	must(t, state.Delete(t.Context(), ds.RawKey(filesPrefix+files[1].id)))
+	must.Succeed(t, state.Delete(t.Context(), ds.RawKey(filesPrefix+files[1].id)))
 
 	var met []cid.Cid
-	must(t, s.Sweep(t.Context(), Attributes, func(c cid.Cid) bool { met = append(met, c); return false }, nil))
+	must.Succeed(t, s.Sweep(t.Context(), Attributes, func(c cid.Cid) bool { met = append(met, c); return false }, nil))
 	if want := []cid.Cid{leaves[0].Cid(), leaves[2].Cid()}; !slices.Equal(met, want) {
 		t.Errorf("met %v, want %v", met, want)
 	}

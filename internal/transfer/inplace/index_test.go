@@ -15,6 +15,7 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore"
 	"github.com/p2pnode/p2pnode/internal/fsio/derived"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 var errDisk = errors.New("the disk fails")
@@ -24,7 +25,7 @@ const leafSize = 20
 func newLeaves(t *testing.T, n int) (leaves []block.Block) {
 	for i := range n {
 		b, err := block.New(fmt.Appendf(nil, "%*d", leafSize, i), block.Prefix{Codec: cid.Raw})
-		must(t, err)
+		must.Succeed(t, err)
 		leaves = append(leaves, b)
 	}
 	return leaves
@@ -54,7 +55,7 @@ func (r *rig) reopen(t *testing.T) {
 	}
 	var err error
 	r.store, err = Open(t.Context(), Options{Copies: blockstore.NewMem(), State: r, Indexes: derived.Open(r.dirs)})
-	must(t, err)
+	must.Succeed(t, err)
 }
 
 func (r *rig) Get(ctx context.Context, key ds.Key) ([]byte, error) {
@@ -90,7 +91,7 @@ func (b rigBatch) Commit(ctx context.Context) error {
 
 func TestSavedReferencesAreReadOnlyWhenUsed(t *testing.T) {
 	r, leaves := newRig(t), newLeaves(t, 3000)
-	must(t, r.store.Save(t.Context(), track(t, r.store, write(t, leaves), leaves)))
+	must.Succeed(t, r.store.Save(t.Context(), track(t, r.store, write(t, leaves), leaves)))
 	if len(r.store.refs)+len(r.store.paths) > 0 {
 		t.Error("saved references stay in memory")
 	}
@@ -107,7 +108,7 @@ func TestSavedReferencesAreReadOnlyWhenUsed(t *testing.T) {
 func TestUnreadableStateIsNoMissingReference(t *testing.T) {
 	r, leaves := newRig(t), newLeaves(t, 1)
 	s, c := r.store, leaves[0].Cid()
-	must(t, s.Save(t.Context(), track(t, s, write(t, leaves), leaves)))
+	must.Succeed(t, s.Save(t.Context(), track(t, s, write(t, leaves), leaves)))
 	r.unreadable = true
 	_, indexed := s.Get(t.Context(), c)
 	s.index.Drop()
@@ -136,8 +137,8 @@ func TestUnreadableStateIsNoMissingReference(t *testing.T) {
 func TestKnownCopyNeedsNoReference(t *testing.T) {
 	r, leaves := newRig(t), newLeaves(t, 2)
 	s := r.store
-	must(t, s.Save(t.Context(), track(t, s, write(t, leaves[:1]), leaves[:1])))
-	must(t, s.Put(t.Context(), leaves[1]))
+	must.Succeed(t, s.Save(t.Context(), track(t, s, write(t, leaves[:1]), leaves[:1])))
+	must.Succeed(t, s.Put(t.Context(), leaves[1]))
 	s.index.Drop() // so a lookup would read the state
 	r.reads = 0
 	if size, err := s.Known().Size(t.Context(), leaves[1].Cid()); size != leafSize || err != nil || r.reads > 0 {
@@ -169,7 +170,7 @@ func TestIndexFollowsAnInterruptedWrite(t *testing.T) {
 			if want := open(t, r).saved; r.store.saved != want || err == nil && serves(t, r.store, leaves[0]) != (i == 0) {
 				t.Errorf("%s, step %d: %v; the index has %v, and the state %v", name, i, err, r.store.saved, want)
 			}
-			must(t, step())
+			must.Succeed(t, step())
 		}
 	}
 }
@@ -201,7 +202,7 @@ func (m model) compare(t *testing.T, r *rig, leaves []block.Block) {
 		}
 	}
 	referred, err := r.store.Referred()
-	must(t, err)
+	must.Succeed(t, err)
 	for i, b := range leaves {
 		if want := refs[b.Cid()] > 0; referred.Has(b.Cid()) != want {
 			t.Fatalf("leaf %d should be listed: %t", i, want)
@@ -234,16 +235,16 @@ func TestStoreAgreesWithAModel(t *testing.T) {
 				f, c := files[i], leaves[leaf].Cid()
 				switch op := random.IntN(40); {
 				case op < 18 && !m[modelRef{f, c}]:
-					must(t, f.Add(leaves[leaf], int64(leaf*leafSize)))
+					must.Succeed(t, f.Add(leaves[leaf], int64(leaf*leafSize)))
 					m[modelRef{f, c}] = false
 				case op < 30:
-					must(t, r.store.Save(t.Context(), f))
+					must.Succeed(t, r.store.Save(t.Context(), f))
 					m.save(f)
 				case op < 34:
-					must(t, r.store.Forget(t.Context(), f))
+					must.Succeed(t, r.store.Forget(t.Context(), f))
 					maps.DeleteFunc(m, func(ref modelRef, _ bool) bool { return ref.file == f })
 				case op < 37:
-					must(t, r.store.Delete(t.Context(), c))
+					must.Succeed(t, r.store.Delete(t.Context(), c))
 					maps.DeleteFunc(m, func(ref modelRef, _ bool) bool { return ref.leaf == c })
 				case op < 39:
 					r.store.index.Drop()

@@ -20,22 +20,16 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore"
 	"github.com/p2pnode/p2pnode/blockstore/storetest"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
-
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 func newState() ds.Batching { return dssync.MutexWrap(ds.NewMapDatastore()) }
 
 func open(t testing.TB, state ds.Batching) *Store {
 	t.Helper()
 	s, err := Open(t.Context(), Options{Copies: blockstore.NewMem(), State: state})
-	must(t, err)
+	must.Succeed(t, err)
 	return s
 }
 
@@ -43,27 +37,27 @@ func open(t testing.TB, state ds.Batching) *Store {
 func write(t testing.TB, leaves []block.Block) (path string) {
 	t.Helper()
 	dir, err := filepath.EvalSymlinks(t.TempDir())
-	must(t, err)
+	must.Succeed(t, err)
 	var all []byte
 	for _, b := range leaves {
 		data, _ := Payload(b)
 		all = append(all, data...)
 	}
 	path = filepath.Join(dir, "file")
-	must(t, os.WriteFile(path, all, 0o600))
+	must.Succeed(t, os.WriteFile(path, all, 0o600))
 	return path
 }
 
 func track(t testing.TB, s *Store, path string, leaves []block.Block) *File {
 	t.Helper()
 	f, err := os.Open(path)
-	must(t, err)
+	must.Succeed(t, err)
 	defer f.Close()
 	file, err := s.Track(f, path)
-	must(t, err)
+	must.Succeed(t, err)
 	offset := 0
 	for _, b := range leaves {
-		must(t, file.Add(b, int64(offset)))
+		must.Succeed(t, file.Add(b, int64(offset)))
 		data, _ := Payload(b)
 		offset += len(data)
 	}
@@ -88,7 +82,7 @@ func serves(t *testing.T, s *Store, b block.Block) bool {
 func records(t *testing.T, state ds.Batching) (n int) {
 	t.Helper()
 	for _, err := range ds.QueryIter(t.Context(), state, query.Query{}) {
-		must(t, err)
+		must.Succeed(t, err)
 		n++
 	}
 	return n
@@ -101,7 +95,7 @@ func TestContract(t *testing.T) {
 func TestReferencesLastUntilTheyAreDeleted(t *testing.T) {
 	framed, err := block.New((&codec.Node{Type: codec.TypeFile, Data: []byte("hello"), Size: 5, HasSize: true, Mode: 0o644}).Encode(),
 		block.Prefix{Codec: cid.DagProtobuf})
-	must(t, err)
+	must.Succeed(t, err)
 	leaves, state := append(storetest.NewBlocks(t, 3, 1000), framed), newState()
 	path := write(t, leaves)
 	s := open(t, state)
@@ -109,12 +103,12 @@ func TestReferencesLastUntilTheyAreDeleted(t *testing.T) {
 	if !serves(t, s, framed) || serves(t, open(t, state), framed) {
 		t.Fatal("an unsaved reference must be in memory alone")
 	}
-	must(t, s.Save(t.Context(), f))
-	must(t, s.Save(t.Context(), track(t, s, path, leaves)))
+	must.Succeed(t, s.Save(t.Context(), f))
+	must.Succeed(t, s.Save(t.Context(), track(t, s, path, leaves)))
 	if n := records(t, state); n != 1+len(leaves) {
 		t.Errorf("a file that was added twice has %d records", n)
 	}
-	must(t, open(t, state).Delete(t.Context(), leaves[0].Cid()))
+	must.Succeed(t, open(t, state).Delete(t.Context(), leaves[0].Cid()))
 	s = open(t, state)
 	for i, b := range leaves {
 		if serves(t, s, b) != (i > 0) {
@@ -122,7 +116,7 @@ func TestReferencesLastUntilTheyAreDeleted(t *testing.T) {
 		}
 	}
 	for c, err := range s.All(t.Context()) {
-		must(t, errors.Join(err, s.Delete(t.Context(), c)))
+		must.Succeed(t, errors.Join(err, s.Delete(t.Context(), c)))
 	}
 	if files, size := s.Count(); records(t, state) != 0 || files != 0 || size != 0 {
 		t.Errorf("%d records, %d files and %d bytes are left", records(t, state), files, size)
@@ -170,7 +164,7 @@ func TestChangedFilesAreNamedAndNeverServed(t *testing.T) {
 		}
 		s, path := open(t, newState()), write(t, leaves)
 		track(t, s, path, leaves)
-		must(t, c.change(path))
+		must.Succeed(t, c.change(path))
 		serves(t, s, leaves[0])
 		_, err := s.Get(t.Context(), leaves[0].Cid())
 		if e, _ := errors.AsType[*FileError](err); !errors.Is(err, c.want) || err != nil && e.Path != path {
@@ -195,10 +189,10 @@ func TestChangeThatKeepsTheCRCIsNoticed(t *testing.T) {
 		return binary.LittleEndian.AppendUint32([]byte(text), crc32.Checksum([]byte(text), table))
 	}
 	b, err := block.New(page("before"), block.Prefix{Codec: cid.Raw})
-	must(t, err)
+	must.Succeed(t, err)
 	s, path := open(t, newState()), write(t, []block.Block{b})
 	track(t, s, path, []block.Block{b})
-	must(t, patch(path, page("after!")))
+	must.Succeed(t, patch(path, page("after!")))
 	if crc32.Checksum(page("after!"), table) != crc32.Checksum(b.RawData(), table) || serves(t, s, b) {
 		t.Error("the changed page is served, or has another CRC")
 	}
@@ -208,20 +202,20 @@ func TestAnotherFileOrAReturningOneServes(t *testing.T) {
 	leaves, state := storetest.NewBlocks(t, 1, 1000), newState()
 	s, first, second := open(t, state), write(t, leaves), write(t, leaves)
 	f := track(t, s, first, leaves)
-	must(t, s.Save(t.Context(), f, track(t, s, second, leaves)))
-	must(t, os.Remove(second))
+	must.Succeed(t, s.Save(t.Context(), f, track(t, s, second, leaves)))
+	must.Succeed(t, os.Remove(second))
 	if !serves(t, s, leaves[0]) {
 		t.Error("the first file is not used")
 	}
-	must(t, os.Rename(first, first+"2"))
+	must.Succeed(t, os.Rename(first, first+"2"))
 	if serves(t, s, leaves[0]) {
 		t.Error("served without a file")
 	}
-	must(t, errors.Join(f.Move(first+"2"), s.Save(t.Context(), f)))
+	must.Succeed(t, errors.Join(f.Move(first+"2"), s.Save(t.Context(), f)))
 	if !serves(t, open(t, state), leaves[0]) || len(s.At(filepath.Dir(first))) != 1 {
 		t.Error("the move was not recorded")
 	}
-	must(t, s.Forget(t.Context(), f))
+	must.Succeed(t, s.Forget(t.Context(), f))
 	if serves(t, open(t, state), leaves[0]) {
 		t.Error("a forgotten file is used")
 	}
@@ -231,7 +225,7 @@ func TestTrackNeedsThePathOfTheOpenFile(t *testing.T) {
 	leaves := storetest.NewBlocks(t, 1, 10)
 	mine, other := write(t, leaves), write(t, leaves)
 	f, err := os.Open(mine)
-	must(t, err)
+	must.Succeed(t, err)
 	defer f.Close()
 	for _, path := range []string{other, other + "-missing", filepath.Dir(other), "file", ""} {
 		if _, err := open(t, newState()).Track(f, path); !errors.Is(err, ErrUnreachable) {
@@ -243,10 +237,10 @@ func TestTrackNeedsThePathOfTheOpenFile(t *testing.T) {
 func TestForeignStateCannotNamePartsOfAChunk(t *testing.T) {
 	state, parts, whole := newState(), storetest.NewBlocks(t, 2, 1), []block.Block{storetest.NewBlock(t, 9, 100)}
 	old := open(t, state)
-	must(t, old.Save(t.Context(), track(t, old, write(t, parts), parts), track(t, old, write(t, whole), whole)))
+	must.Succeed(t, old.Save(t.Context(), track(t, old, write(t, parts), parts), track(t, old, write(t, whole), whole)))
 	for _, own := range []bool{true, false} {
 		s := open(t, newState())
-		must(t, s.Adopt(t.Context(), state, own, func(cids []cid.Cid) error {
+		must.Succeed(t, s.Adopt(t.Context(), state, own, func(cids []cid.Cid) error {
 			if s.Refers(cids[0]) {
 				t.Error("a block is readable before it is prepared")
 			}
@@ -261,11 +255,11 @@ func TestForeignStateCannotNamePartsOfAChunk(t *testing.T) {
 func TestOlderStateReplacesNoWorkingReference(t *testing.T) {
 	leaves, older := storetest.NewBlocks(t, 2, 1000), newState()
 	old, path := open(t, older), write(t, leaves[:1])
-	must(t, old.Save(t.Context(), track(t, old, path, leaves[:1])))
-	must(t, os.Rename(write(t, leaves), path))
+	must.Succeed(t, old.Save(t.Context(), track(t, old, path, leaves[:1])))
+	must.Succeed(t, os.Rename(write(t, leaves), path))
 	s := open(t, newState())
-	must(t, s.Save(t.Context(), track(t, s, path, leaves)))
-	must(t, s.Adopt(t.Context(), older, true, func([]cid.Cid) error { return nil }))
+	must.Succeed(t, s.Save(t.Context(), track(t, s, path, leaves)))
+	must.Succeed(t, s.Adopt(t.Context(), older, true, func([]cid.Cid) error { return nil }))
 	if !serves(t, s, leaves[0]) {
 		t.Error("the reference into the replaced file has prevailed")
 	}

@@ -8,19 +8,20 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore/disk"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
 
 // A peer that is sent a node as a leaf blames the sender, so IsLeaf must hold for no block with links.
 func TestIsLeaf(t *testing.T) {
 	copies, err := disk.Open(t.TempDir(), disk.Options{})
-	must(t, err)
+	must.Succeed(t, err)
 	defer copies.Close()
 	s, err := Open(t.Context(), Options{Copies: copies, State: newState()})
-	must(t, err)
+	must.Succeed(t, err)
 	newBlock := func(format uint64, data []byte) block.Block {
 		b, err := block.New(data, block.Prefix{Codec: format})
-		must(t, err)
+		must.Succeed(t, err)
 		return b
 	}
 	encode := func(size int, links ...codec.Link) []byte {
@@ -31,7 +32,7 @@ func TestIsLeaf(t *testing.T) {
 	link := codec.Link{Cid: stored.Cid()}
 	node := newBlock(cid.DagProtobuf, encode(100, link))
 	dataFirst := newBlock(cid.DagProtobuf, append(encode(200), node.RawData()[:2+node.RawData()[1]]...))
-	must(t, s.Put(t.Context(), stored, node, dataFirst))
+	must.Succeed(t, s.Put(t.Context(), stored, node, dataFirst))
 	inPlace := []block.Block{inFile, newBlock(cid.Raw, node.RawData())}
 	track(t, s, write(t, inPlace), inPlace)
 

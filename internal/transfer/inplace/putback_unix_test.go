@@ -15,6 +15,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore/storetest"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 func TestFileThatIsPutBack(t *testing.T) {
@@ -33,11 +34,11 @@ func TestFileThatIsPutBack(t *testing.T) {
 			continue
 		}
 		state, path, twin := newState(), write(t, leaves), write(t, leaves)
-		must(t, os.Chtimes(path, time.Time{}, time.Unix(1e9, 0)))
+		must.Succeed(t, os.Chtimes(path, time.Time{}, time.Unix(1e9, 0)))
 		s, stranger := open(t, state), open(t, newState())
-		must(t, s.Save(t.Context(), track(t, s, path, leaves)))
-		must(t, stranger.Adopt(t.Context(), state, false, func([]cid.Cid) error { return nil }))
-		must(t, replace(twin, path))
+		must.Succeed(t, s.Save(t.Context(), track(t, s, path, leaves)))
+		must.Succeed(t, stranger.Adopt(t.Context(), state, false, func([]cid.Cid) error { return nil }))
+		must.Succeed(t, replace(twin, path))
 		for _, s := range []*Store{s, open(t, state)} {
 			var v Survey
 			s.Inspect(&v, leaves[0].Cid())
@@ -55,13 +56,13 @@ func TestEachLossIsLoggedOnce(t *testing.T) {
 	leaves := []block.Block{storetest.NewBlock(t, 1, 10)}
 	s, path, log := open(t, newState()), write(t, leaves), new(strings.Builder)
 	s.o.Logger = slog.New(slog.NewTextHandler(log, nil))
-	must(t, s.Save(t.Context(), track(t, s, path, leaves)))
+	must.Succeed(t, s.Save(t.Context(), track(t, s, path, leaves)))
 	for losses := 1; losses <= 2; losses++ {
-		must(t, os.Remove(path))
+		must.Succeed(t, os.Remove(path))
 		if serves(t, s, leaves[0]) || strings.Count(log.String(), path) != losses {
 			t.Errorf("after loss %d:\n%s", losses, log)
 		}
-		must(t, os.Rename(write(t, leaves), path))
+		must.Succeed(t, os.Rename(write(t, leaves), path))
 		serves(t, s, leaves[0])
 	}
 }

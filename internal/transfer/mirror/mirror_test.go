@@ -16,6 +16,7 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore"
 	disk "github.com/p2pnode/p2pnode/blockstore/disk/volume"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/internal/transfer/assemble"
 	"github.com/p2pnode/p2pnode/internal/transfer/extract"
 	"github.com/p2pnode/p2pnode/internal/transfer/transfertest"
@@ -32,16 +33,16 @@ type follower struct {
 }
 
 func newFollower(t *testing.T) *follower {
-	dir := ok(os.MkdirTemp(*smallDisk, "mirror"))
+	dir := must.Get(os.MkdirTemp(*smallDisk, "mirror"))
 	f := &follower{t: t, out: filepath.Join(dir, "out"), Receiver: transfertest.NewReceiver(blockstore.NewMem())}
-	f.Mirror = ok(Open(f.out, f.o))
+	f.Mirror = must.Get(Open(f.out, f.o))
 	t.Cleanup(func() { f.Close(); os.RemoveAll(dir) })
 	return f
 }
 
 func (f *follower) restart() {
 	f.Close()
-	f.Mirror = ok(Open(f.out, f.o))
+	f.Mirror = must.Get(Open(f.out, f.o))
 }
 
 func (f *follower) apply(tree map[string][]byte) (extract.Result, error) {
@@ -68,7 +69,7 @@ func (f *follower) applyRoot(root cid.Cid) (extract.Result, error) {
 func (f *follower) sync(tree map[string][]byte) (done extract.Result) {
 	f.t.Helper()
 	root := f.layout.Add(f.t, f.Sender, tree)
-	ok(f.Scan(f.t.Context(), Scope{}))
+	must.Get(f.Scan(f.t.Context(), Scope{}))
 	for pass := 0; !f.Holds(root); pass++ {
 		var err error
 		if done, err = f.applyRoot(root); err != nil || pass == 2 {
@@ -123,7 +124,7 @@ func TestMirrorTraps(t *testing.T) {
 			for at, text := range transfertest.TreeOf(c.local) {
 				transfertest.Put(f.out, at, string(text))
 			}
-			done := ok(f.apply(transfertest.TreeOf(c.second)))
+			done := must.Get(f.apply(transfertest.TreeOf(c.second)))
 			f.want(c.want)
 			if moved := strings.Count(c.want, "kept:") + strings.Count(c.want, ".p2pnode-old"); len(done.Moved) != moved {
 				t.Errorf("reported %v, want %d", done.Moved, moved)
@@ -136,7 +137,7 @@ func TestMirrorRestoresLocalChanges(t *testing.T) {
 	f, tree := newFollower(t), transfertest.TreeOf("d/a=1 d/b=2 e/c=3")
 	f.sync(tree)
 	transfertest.Put(f.out, "d/a", "X")
-	ok(0, os.RemoveAll(filepath.Join(f.out, "e")))
+	must.Do(os.RemoveAll(filepath.Join(f.out, "e")))
 	f.sync(tree)
 	f.want("d/a=1 d/b=2 e/c=3 kept:d/a=X")
 }
@@ -145,9 +146,9 @@ func TestMirrorKeepsALargeEditOfTheSameSizeAndTime(t *testing.T) {
 	f := newFollower(t)
 	f.sync(map[string][]byte{"a": transfertest.Noise(1, extract.RereadSizeMax+1)})
 	name := filepath.Join(f.out, "a")
-	then := ok(os.Stat(name)).ModTime()
-	ok(0, errors.Join(os.WriteFile(name, transfertest.Noise(2, extract.RereadSizeMax+1), 0o644), os.Chtimes(name, then, then)))
-	if done := ok(f.apply(transfertest.TreeOf("a=2"))); len(done.Moved) != 1 {
+	then := must.Get(os.Stat(name)).ModTime()
+	must.Do(errors.Join(os.WriteFile(name, transfertest.Noise(2, extract.RereadSizeMax+1), 0o644), os.Chtimes(name, then, then)))
+	if done := must.Get(f.apply(transfertest.TreeOf("a=2"))); len(done.Moved) != 1 {
 		t.Errorf("the edit was not kept: %+v", done)
 	}
 }
@@ -212,11 +213,11 @@ func TestMirrorFailsAtEveryStep(t *testing.T) {
 				t.Errorf("step %d: %s has %q", steps, at, text)
 			}
 		}
-		ok(f.apply(old)) // without a scan
+		must.Get(f.apply(old)) // without a scan
 		if got := f.contents(""); got["a"] != "11" || got["gone"] != "33" || got["new"] != "" {
 			t.Errorf("step %d: the folder has not gone back", steps)
 		}
-		ok(0, os.RemoveAll(f.State(trashName)))
+		must.Do(os.RemoveAll(f.State(trashName)))
 		f.sync(next)
 		f.want("a=44 d/b=55 new=66 trash:a=11 trash:d/b=22 trash:gone=33")
 	}
@@ -227,7 +228,7 @@ func TestMirrorKeepsTheLeavesOfAVanishedVersion(t *testing.T) {
 	f.sync(transfertest.TreeOf("a=1 b=2"))
 	tree := map[string][]byte{"a": transfertest.Noise(1, 50*transfertest.Chunk), "b": []byte("lost")}
 	root := f.layout.Add(t, f.Sender, tree)
-	ok(0, f.Sender.Delete(t.Context(), ok(block.New(tree["b"], block.Prefix{Codec: cid.Raw})).Cid()))
+	must.Do(f.Sender.Delete(t.Context(), must.Get(block.New(tree["b"], block.Prefix{Codec: cid.Raw})).Cid()))
 	if _, err := f.applyRoot(root); !errors.Is(err, block.ErrNotFound) {
 		t.Fatal(err)
 	}
@@ -247,10 +248,10 @@ func TestMirrorTrash(t *testing.T) {
 	for at, days := range map[string]int{"recent": 6, "d/old": 9, "written": 9} {
 		day := time.Now().UTC().AddDate(0, 0, -days).Format(time.DateOnly)
 		if name := transfertest.Put(f.State(trashName), day+"/"+at, "X"); at != "written" {
-			ok(0, os.Chtimes(name, dayOf(day), dayOf(day)))
+			must.Do(os.Chtimes(name, dayOf(day), dayOf(day)))
 		}
 	}
-	ok(f.Scan(t.Context(), Scope{}))
+	must.Get(f.Scan(t.Context(), Scope{}))
 	f.want("a=2 trash:a=1 trash:recent=X kept:written=X")
 }
 
@@ -277,15 +278,15 @@ func TestOnlyDifferencesTravel(t *testing.T) {
 		f.sync(tree)
 		history := make(extract.History)
 		first, round, err := transfertest.NewReceiver(f.Sender).Open(t, f.layout.Add(t, f.Sender, old))
-		ok(extract.Assemble(t.Context(), out, first, ok(round, err), extract.Options{Record: extract.Record{InPlace: true}, History: history}))
+		must.Get(extract.Assemble(t.Context(), out, first, must.Get(round, err), extract.Options{Record: extract.Record{InPlace: true}, History: history}))
 		r := transfertest.NewReceiver(f.Sender)
 		job := r.Start(f.layout.Add(t, f.Sender, tree), assemble.Options{Update: true})
-		ok(extract.Assemble(t.Context(), out, job, ok(job.Plan(t.Context())), extract.Options{Record: extract.Record{InPlace: name != "cut", Began: transfertest.Begin(out)}, History: history}))
+		must.Get(extract.Assemble(t.Context(), out, job, must.Get(job.Plan(t.Context())), extract.Options{Record: extract.Record{InPlace: name != "cut", Began: transfertest.Begin(out)}, History: history}))
 		if job.Close(); max(f.Received, r.Received) > c.sizeMax {
 			t.Errorf("%s: the mirror received %d bytes and the copy %d, want at most %d", name, f.Received, r.Received, c.sizeMax)
 		}
 		for at, want := range tree {
-			if !slices.Equal(ok(os.ReadFile(filepath.Join(out, at))), want) || !slices.Equal(ok(os.ReadFile(filepath.Join(f.out, at))), want) {
+			if !slices.Equal(must.Get(os.ReadFile(filepath.Join(out, at))), want) || !slices.Equal(must.Get(os.ReadFile(filepath.Join(f.out, at))), want) {
 				t.Errorf("%s: %s differs", name, at)
 			}
 		}
@@ -310,11 +311,4 @@ func TestMirrorServesNoOwnFile(t *testing.T) {
 	if f.sync(map[string][]byte{"readme": []byte("1"), "again": b.Secret}); !b.IsServedBy(f.Receiver) {
 		t.Error("the file is not served, although the user has asked for that")
 	}
-}
-
-func ok[T any](v T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return v
 }

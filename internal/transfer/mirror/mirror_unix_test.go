@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/internal/transfer/transfertest"
 	"github.com/p2pnode/p2pnode/unixfs/build"
 )
@@ -16,7 +17,7 @@ import (
 func TestMirrorFollowsNoLink(t *testing.T) {
 	f, outside := newFollower(t), filepath.Join(t.TempDir(), "d")
 	f.sync(transfertest.TreeOf("d/a=1 d/b=2 d/c=3"))
-	ok(0, errors.Join(os.Rename(filepath.Join(f.out, "d"), outside), os.Symlink(outside, filepath.Join(f.out, "d"))))
+	must.Do(errors.Join(os.Rename(filepath.Join(f.out, "d"), outside), os.Symlink(outside, filepath.Join(f.out, "d"))))
 	f.sync(transfertest.TreeOf("d/b=4 d/c=3"))
 	f.want("d/b=4 d/c=3")
 	f.out = outside
@@ -32,9 +33,9 @@ func TestMirrorLinksReplaceFiles(t *testing.T) {
 	transfertest.Put(f.out, "mine/b", "2")
 	tree := build.NewTree(f.Sender, build.Options{})
 	for at, target := range map[string]string{"a": "nothing", "d": "mine", "out": "../x"} {
-		ok(tree.Symlink(t.Context(), at, target, time.Time{}))
+		must.Get(tree.Symlink(t.Context(), at, target, time.Time{}))
 	}
-	if done := ok(f.applyRoot(ok(tree.Finish(t.Context(), nil)).Cid)); done.Skipped != 1 || ok(os.Readlink(filepath.Join(f.out, "d"))) != "mine" {
+	if done := must.Get(f.applyRoot(must.Get(tree.Finish(t.Context(), nil)).Cid)); done.Skipped != 1 || must.Get(os.Readlink(filepath.Join(f.out, "d"))) != "mine" {
 		t.Errorf("%+v", done)
 	}
 	f.want("mine/b=2 kept:a=X trash:d/b=2")
@@ -45,7 +46,7 @@ func TestMirrorLinksReplaceFiles(t *testing.T) {
 func TestMirrorStopsWhenItsFolderIsGone(t *testing.T) {
 	f := newFollower(t)
 	f.sync(transfertest.TreeOf("a=1"))
-	ok(0, errors.Join(os.Rename(f.out, f.out+"-away"), os.Mkdir(f.out, 0o777)))
+	must.Do(errors.Join(os.Rename(f.out, f.out+"-away"), os.Mkdir(f.out, 0o777)))
 	if _, err := f.apply(transfertest.TreeOf("a=2")); !errors.Is(err, ErrGone) {
 		t.Error(err)
 	}

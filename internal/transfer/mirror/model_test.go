@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/internal/transfer/transfertest"
 )
 
@@ -101,7 +102,7 @@ func (h *history) tryVersion(f *follower) {
 		f.Limit = f.Received + 1 + h.IntN(6*transfertest.Chunk)
 	}
 	if h.IntN(2) == 0 {
-		ok(f.Scan(h.Context(), Scope{}))
+		must.Get(f.Scan(h.Context(), Scope{}))
 	}
 	done, err := f.apply(h.Tree)
 	h.Logf("%v; moved %v", err, done.Moved)

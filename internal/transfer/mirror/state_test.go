@@ -7,6 +7,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/internal/transfer/transfertest"
 )
 
@@ -23,11 +24,11 @@ func TestStateMovesOutOfTheMirror(t *testing.T) {
 	f.o.State = filepath.Join(beside, "states", "site")
 	f.restart()
 	transfertest.Put(f.out, "a", "X")
-	done := ok(f.apply(transfertest.TreeOf("a=3")))
+	done := must.Get(f.apply(transfertest.TreeOf("a=3")))
 	if got := transfertest.Files(t, f.out); !slices.Equal(got, []string{"a"}) || done.Deleted != 1 {
 		t.Errorf("the folder has %q; %+v", got, done)
 	}
-	if string(ok(os.ReadFile(filepath.Join(f.out, done.Moved[0].To)))) != "X" {
+	if string(must.Get(os.ReadFile(filepath.Join(f.out, done.Moved[0].To)))) != "X" {
 		t.Error("the edit was not kept")
 	}
 	f.Close()
@@ -35,7 +36,7 @@ func TestStateMovesOutOfTheMirror(t *testing.T) {
 		t.Errorf("the state of another folder: %v", err)
 	}
 	f.restart()
-	ok(0, errors.Join(os.Rename(f.out, f.out+"-away"), os.Mkdir(f.out, 0o777)))
+	must.Do(errors.Join(os.Rename(f.out, f.out+"-away"), os.Mkdir(f.out, 0o777)))
 	if _, err := f.Scan(t.Context(), Scope{}); !errors.Is(err, ErrGone) {
 		t.Errorf("a replaced folder: %v", err)
 	}
@@ -43,7 +44,7 @@ func TestStateMovesOutOfTheMirror(t *testing.T) {
 
 func TestAnUnreadableIndexIsAnError(t *testing.T) {
 	out := t.TempDir()
-	ok(0, os.MkdirAll(filepath.Join(out, StateName, indexName), 0o700))
+	must.Do(os.MkdirAll(filepath.Join(out, StateName, indexName), 0o700))
 	if m, err := Open(out, Options{}); err == nil {
 		m.Close()
 		t.Error("the mirror has started with an empty index")

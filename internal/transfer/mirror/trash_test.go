@@ -9,6 +9,7 @@ import (
 	"time"
 
 	disk "github.com/p2pnode/p2pnode/blockstore/disk/volume"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/internal/transfer/extract"
 	"github.com/p2pnode/p2pnode/internal/transfer/transfertest"
 )
@@ -28,7 +29,7 @@ func (f *follower) trashNames() string {
 func (f *follower) fillTrash(paths ...string) {
 	for i, at := range paths {
 		day := time.Now().UTC().AddDate(0, 0, -1-i).Format(time.DateOnly)
-		ok(0, os.Chtimes(transfertest.Put(f.State(trashName), day+"/"+at, string(transfertest.Noise(1, 64<<10))), dayOf(day), dayOf(day)))
+		must.Do(os.Chtimes(transfertest.Put(f.State(trashName), day+"/"+at, string(transfertest.Noise(1, 64<<10))), dayOf(day), dayOf(day)))
 	}
 }
 
@@ -98,7 +99,7 @@ func TestMirrorsShareTheDefaultLimit(t *testing.T) {
 	neighbour.noteTrash()
 	want("beside a full trash", whole/2)
 
-	ok(0, os.Chtimes(neighbour.trashNote(), time.Time{}, time.Now().Add(-trashTime-time.Hour)))
+	must.Do(os.Chtimes(neighbour.trashNote(), time.Time{}, time.Now().Add(-trashTime-time.Hour)))
 	want("long after the neighbour's end", whole)
 
 	neighbour.noteTrash()

@@ -9,6 +9,7 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/blockstore"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/internal/transfer/inplace"
 )
 
@@ -26,7 +27,7 @@ func NewBait(t *testing.T, l Layout, sender *blockstore.Mem, size int) *Bait {
 	b, all := &Bait{t: t, layout: l, Sender: sender, Secret: Noise(9, size)}, blockstore.NewMem()
 	l.Add(t, all, map[string][]byte{"": b.Secret})
 	for c := range all.All(t.Context()) {
-		if _, isLeaf := inplace.Payload(ok(all.Get(t.Context(), c))); isLeaf {
+		if _, isLeaf := inplace.Payload(must.Get(all.Get(t.Context(), c))); isLeaf {
 			b.leaves = append(b.leaves, c)
 		}
 	}
@@ -40,7 +41,7 @@ func (b *Bait) Share(others string, paths ...string) cid.Cid {
 		tree[at] = b.Secret
 	}
 	root := b.layout.Add(b.t, b.Sender, tree)
-	ok(0, b.Sender.Delete(b.t.Context(), b.leaves...))
+	must.Do(b.Sender.Delete(b.t.Context(), b.leaves...))
 	return root
 }
 

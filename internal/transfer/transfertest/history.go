@@ -15,6 +15,7 @@ import (
 	"testing"
 
 	disk "github.com/p2pnode/p2pnode/blockstore/disk/volume"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 // History is the model of a destination and its user. Every content but the empty one is unique.
@@ -128,7 +129,7 @@ func (h *History) Moment() error {
 // Remove deletes a file as its user.
 func (h *History) Remove(at string) {
 	if data, err := os.ReadFile(filepath.Join(h.Out, at)); err == nil {
-		ok(0, os.Remove(filepath.Join(h.Out, at)))
+		must.Do(os.Remove(filepath.Join(h.Out, at)))
 		h.Precious[string(data)], h.Touched[at] = false, true
 	}
 }
@@ -144,14 +145,14 @@ func (h *History) Save(at string, byRename bool) {
 	if byRename {
 		temp += "~"
 	}
-	ok(0, os.WriteFile(temp, data, 0o644))
+	must.Do(os.WriteFile(temp, data, 0o644))
 	if byRename {
 		err := os.Rename(temp, name)
 		if err != nil && runtime.GOOS == "windows" { // the download has the file open, and the editor reports that
-			ok(0, os.Remove(temp))
+			must.Do(os.Remove(temp))
 			return
 		}
-		ok(0, err)
+		must.Do(err)
 	}
 	h.Precious[string(earlier)], h.Precious[string(data)] = false, true
 	for ; at != "."; at = path.Dir(at) {

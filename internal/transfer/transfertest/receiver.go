@@ -14,6 +14,7 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore"
 	"github.com/p2pnode/p2pnode/internal/base/lifetime"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/internal/transfer/assemble"
 	"github.com/p2pnode/p2pnode/internal/transfer/inplace"
 )
@@ -32,7 +33,7 @@ type Receiver struct {
 // NewReceiver returns a node that fetches from sender.
 func NewReceiver(sender *blockstore.Mem) *Receiver {
 	r := &Receiver{Sender: sender, Repo: blockstore.NewMem()}
-	r.Files = ok(inplace.Open(context.Background(), inplace.Options{Copies: r.Repo, State: dssync.MutexWrap(ds.NewMapDatastore())}))
+	r.Files = must.Get(inplace.Open(context.Background(), inplace.Options{Copies: r.Repo, State: dssync.MutexWrap(ds.NewMapDatastore())}))
 	return r
 }
 
@@ -70,7 +71,7 @@ func (r *Receiver) Open(t *testing.T, root cid.Cid) (*assemble.Job, assemble.Rou
 // RepoSize returns the bytes of the blocks in the repo.
 func (r *Receiver) RepoSize() (size int) {
 	for c := range r.Repo.All(context.Background()) {
-		size += ok(r.Repo.Size(context.Background(), c))
+		size += must.Get(r.Repo.Size(context.Background(), c))
 	}
 	return size
 }

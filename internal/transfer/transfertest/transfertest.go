@@ -19,18 +19,12 @@ import (
 
 	"github.com/p2pnode/p2pnode/blockstore"
 	"github.com/p2pnode/p2pnode/internal/fsio/infile"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/unixfs/build"
 )
 
 // Chunk is the size of a leaf in bytes.
 const Chunk = 4096
-
-func ok[T any](v T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return v
-}
 
 // Noise returns bytes that depend only on the seed.
 func Noise(seed byte, size int) []byte {
@@ -60,9 +54,9 @@ func Layouts() map[string]Layout {
 func (l Layout) Add(t *testing.T, to *blockstore.Mem, content map[string][]byte) cid.Cid {
 	tree := build.NewTree(to, build.Options{Profile: build.Profile{Name: "test", V0: l.V0, ChunkSize: cmp.Or(l.Chunk, Chunk), LinksMax: 16, ShardSize: 1 << 10, ShardFanout: 8}})
 	for path, data := range content {
-		ok(tree.File(t.Context(), path, bytes.NewReader(data), l.Mode, l.Time))
+		must.Get(tree.File(t.Context(), path, bytes.NewReader(data), l.Mode, l.Time))
 	}
-	return ok(tree.Finish(t.Context(), nil)).Cid
+	return must.Get(tree.Finish(t.Context(), nil)).Cid
 }
 
 // TreeOf returns a tree of "path=content" pairs.
@@ -104,7 +98,7 @@ func Files(t *testing.T, dir string) []string {
 // Put writes a file that was last changed long ago.
 func Put(dir, at, text string) string {
 	name, then := filepath.Join(dir, at), time.Now().Add(-time.Hour)
-	ok(0, errors.Join(os.MkdirAll(filepath.Dir(name), 0o777), os.WriteFile(name, []byte(text), 0o644), os.Chtimes(name, then, then)))
+	must.Do(errors.Join(os.MkdirAll(filepath.Dir(name), 0o777), os.WriteFile(name, []byte(text), 0o644), os.Chtimes(name, then, then)))
 	return name
 }
 
@@ -112,9 +106,9 @@ func Put(dir, at, text string) string {
 func Begin(dir string) time.Time {
 	name := Put(dir, "clock", "")
 	defer os.Remove(name)
-	for last := infile.ChangeTime(ok(os.Stat(name))); ; {
-		ok(0, os.WriteFile(name, []byte("tick"), 0o644))
-		if now := infile.ChangeTime(ok(os.Stat(name))); now.After(last) {
+	for last := infile.ChangeTime(must.Get(os.Stat(name))); ; {
+		must.Do(os.WriteFile(name, []byte("tick"), 0o644))
+		if now := infile.ChangeTime(must.Get(os.Stat(name))); now.After(last) {
 			return now
 		}
 	}

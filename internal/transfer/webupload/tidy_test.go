@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/internal/transfer/extract"
 	"github.com/p2pnode/p2pnode/internal/transfer/inbox"
 )
@@ -16,17 +17,17 @@ import (
 // eachTidying runs a test with each way in which users clear a folder.
 func eachTidying(t *testing.T, f func(w *world, tidy func())) {
 	eachEntry := func(dir string, do func(path string) error) {
-		for _, e := range must(os.ReadDir(dir)) {
-			must(0, do(filepath.Join(dir, e.Name())))
+		for _, e := range must.Get(os.ReadDir(dir)) {
+			must.Do(do(filepath.Join(dir, e.Name())))
 		}
 	}
 	ways := map[string]func(dir, away string){
 		"emptied": func(dir, _ string) { eachEntry(dir, os.RemoveAll) },
-		"deleted": func(dir, _ string) { must(0, os.RemoveAll(dir)) },
-		"moved":   func(dir, away string) { must(0, os.Rename(dir, filepath.Join(away, "in"))) },
+		"deleted": func(dir, _ string) { must.Do(os.RemoveAll(dir)) },
+		"moved":   func(dir, away string) { must.Do(os.Rename(dir, filepath.Join(away, "in"))) },
 		"replaced": func(dir, away string) {
-			must(0, os.Rename(dir, filepath.Join(away, "in")))
-			must(0, os.Mkdir(dir, 0o700))
+			must.Do(os.Rename(dir, filepath.Join(away, "in")))
+			must.Do(os.Mkdir(dir, 0o700))
 		},
 		"sorted": func(dir, away string) {
 			eachEntry(dir, func(path string) error { return os.Rename(path, filepath.Join(away, filepath.Base(path))) })
@@ -51,7 +52,7 @@ func TestFolderIsTidiedBetweenUploads(t *testing.T) {
 	eachTidying(t, func(w *world, tidy func()) {
 		const again = "trip/a?id=1&sender=ann&size=1&offset=0"
 		w.put(201, again, "a")
-		if entries := must(os.ReadDir(w.dir)); len(entries) != 1 {
+		if entries := must.Get(os.ReadDir(w.dir)); len(entries) != 1 {
 			w.Errorf("the folder has %v", entries)
 		}
 
@@ -101,7 +102,7 @@ func TestNameOfARemovedFolderMayBeAnothers(t *testing.T) {
 		tidy()
 		w.put(201, "trip/a?sender=bob", "bob")
 		w.put(201, "trip/b?sender=ann", "ann")
-		must(0, os.Remove(filepath.Join(w.dir, "trip (2)", "b")))
+		must.Do(os.Remove(filepath.Join(w.dir, "trip (2)", "b")))
 		w.put(201, "trip/c?sender=ann", "ann")
 		w.expect(files{"trip/a": "bob", "trip (2)/c": "ann"}, 0)
 	})
@@ -134,18 +135,18 @@ func TestUploadOfRelease040Resumes(t *testing.T) {
 
 	// That release kept the notes beside the parts, in a stage with a fixed name.
 	old := filepath.Join(w.dir, outfile.StageName("inbox"))
-	part := must(filepath.Glob(filepath.Join(w.dir, "*", "*"+inbox.PartSuffix)))[0]
-	note := must(filepath.Glob(filepath.Join(w.home, "*", "*"+noteSuffix)))[0]
-	must(0, os.Rename(filepath.Dir(part), old))
-	must(0, os.Rename(note, filepath.Join(old, filepath.Base(note))))
-	must(0, os.WriteFile(filepath.Join(old, "link.json"), []byte("key"), 0o600))
+	part := must.Get(filepath.Glob(filepath.Join(w.dir, "*", "*"+inbox.PartSuffix)))[0]
+	note := must.Get(filepath.Glob(filepath.Join(w.home, "*", "*"+noteSuffix)))[0]
+	must.Do(os.Rename(filepath.Dir(part), old))
+	must.Do(os.Rename(note, filepath.Join(old, filepath.Base(note))))
+	must.Do(os.WriteFile(filepath.Join(old, "link.json"), []byte("key"), 0o600))
 
 	w.start()
 	w.put(201, at+"2", "23")
-	if entries := must(os.ReadDir(w.dir)); len(entries) != 1 {
+	if entries := must.Get(os.ReadDir(w.dir)); len(entries) != 1 {
 		t.Errorf("the folder has %v", entries)
 	}
-	if key := must(w.receiver.inbox.Notes.ReadFile("link.json")); string(key) != "key" {
+	if key := must.Get(w.receiver.inbox.Notes.ReadFile("link.json")); string(key) != "key" {
 		t.Errorf("the record is %q", key)
 	}
 	w.expect(files{"a": "0123"}, 0)

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/internal/transfer/inbox"
 	"github.com/p2pnode/p2pnode/internal/transfer/naming"
 )
@@ -33,8 +34,8 @@ func TestUploadResumesAndArrivesOnce(t *testing.T) {
 		w.expect(nil, 1)
 		synctest.Wait()
 		w.crash()
-		part := must(filepath.Glob(filepath.Join(w.dir, "*", "*"+inbox.PartSuffix)))[0]
-		must(0, os.Truncate(part, 9)) // a loss of power may leave zeros
+		part := must.Get(filepath.Glob(filepath.Join(w.dir, "*", "*"+inbox.PartSuffix)))[0]
+		must.Do(os.Truncate(part, 9)) // a loss of power may leave zeros
 		w.start()
 		w.put(201, at+"6", "6789")
 		w.crash()
@@ -42,7 +43,7 @@ func TestUploadResumesAndArrivesOnce(t *testing.T) {
 		w.put(201, at+"0", "0123456789")
 		w.do(200, "DELETE", at+"0", nil)
 		w.expect(files{"a": "0123456789"}, 0)
-		if got := must(os.Stat(filepath.Join(w.dir, "a"))).ModTime(); got.Unix() != 9e8 {
+		if got := must.Get(os.Stat(filepath.Join(w.dir, "a"))).ModTime(); got.Unix() != 9e8 {
 			w.Errorf("dated %v", got)
 		}
 	})
@@ -50,8 +51,8 @@ func TestUploadResumesAndArrivesOnce(t *testing.T) {
 
 func TestUploadsOnlyCreate(t *testing.T) {
 	bothWays(t, func(w *world) {
-		must(0, os.WriteFile(filepath.Join(w.dir, "a.jpg"), []byte("mine"), 0o600))
-		must(0, os.Mkdir(filepath.Join(w.dir, "bin"), 0o700))
+		must.Do(os.WriteFile(filepath.Join(w.dir, "a.jpg"), []byte("mine"), 0o600))
+		must.Do(os.Mkdir(filepath.Join(w.dir, "bin"), 0o700))
 		want := files{"a.jpg": "mine"}
 		send := func(path, arrives string) {
 			w.put(201, path, arrives)
@@ -67,8 +68,8 @@ func TestUploadsOnlyCreate(t *testing.T) {
 		send("bin/sub/ls?sender=ann", "bin (2)/sub/ls")
 		w.put(422, "bin/ls/below?sender=ann", "x")
 		if runtime.GOOS != "windows" {
-			must(0, os.Symlink("..", filepath.Join(w.dir, "up")))
-			must(0, os.Symlink("../..", filepath.Join(w.dir, "bin (2)", "up")))
+			must.Do(os.Symlink("..", filepath.Join(w.dir, "up")))
+			must.Do(os.Symlink("../..", filepath.Join(w.dir, "bin (2)", "up")))
 			send("up/x", "up (2)/x")
 			w.put(422, "bin/up/x?sender=ann", "x")
 		}
@@ -214,13 +215,13 @@ func TestRefusalReachesAClientThatStillSends(t *testing.T) {
 	defer server.Close()
 	content := make([]byte, 16<<20) // more than the sockets buffer
 	for _, method := range []string{"PUT", "POST"} {
-		conn := must(net.Dial("tcp", server.Listener.Addr().String()))
+		conn := must.Get(net.Dial("tcp", server.Listener.Addr().String()))
 		defer conn.Close()
-		r := must(http.NewRequest(method, server.URL+Path("ended")+"a", bytes.NewReader(content)))
+		r := must.Get(http.NewRequest(method, server.URL+Path("ended")+"a", bytes.NewReader(content)))
 		if err := r.Write(conn); err != nil {
 			t.Fatalf("%s: %v", method, err)
 		}
-		if answer := must(http.ReadResponse(bufio.NewReader(conn), r)); answer.StatusCode != 404 {
+		if answer := must.Get(http.ReadResponse(bufio.NewReader(conn), r)); answer.StatusCode != 404 {
 			t.Errorf("%s: status %d", method, answer.StatusCode)
 		}
 	}

@@ -16,15 +16,9 @@ import (
 	"time"
 
 	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/internal/transfer/inbox"
 )
-
-func must[T any](v T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return v
-}
 
 const (
 	sizeMax  = 4 << 20
@@ -49,8 +43,8 @@ func newWorld(t *testing.T, host *Host) *world {
 }
 
 func (w *world) start() {
-	in := must(inbox.Open(w.dir, w.home))
-	w.receiver = must(NewReceiver(in, Options{Key: "key", Expires: time.Now().Add(24 * time.Hour), SizeMax: sizeMax, FilesMax: filesMax, Report: func(Event) {}}))
+	in := must.Get(inbox.Open(w.dir, w.home))
+	w.receiver = must.Get(NewReceiver(in, Options{Key: "key", Expires: time.Now().Add(24 * time.Hour), SizeMax: sizeMax, FilesMax: filesMax, Report: func(Event) {}}))
 	near, far := net.Pipe()
 	w.crash = func() { near.Close(); in.Close() }
 	if w.host != nil {
@@ -96,11 +90,11 @@ func (w *world) do(status int, method, path string, body io.Reader) (text, offse
 	near, far := net.Pipe()
 	defer near.Close()
 	go http.Serve(&oneConn{far}, handler)
-	r := must(http.NewRequest(method, "http://files.test/r/key/"+path, body))
+	r := must.Get(http.NewRequest(method, "http://files.test/r/key/"+path, body))
 	r.Header.Set("Content-Type", formType)
 	go r.Write(near)
-	response := must(http.ReadResponse(bufio.NewReader(near), r))
-	text = string(must(io.ReadAll(response.Body)))
+	response := must.Get(http.ReadResponse(bufio.NewReader(near), r))
+	text = string(must.Get(io.ReadAll(response.Body)))
 	if response.StatusCode != status || strings.Contains(text, w.dir) {
 		w.Errorf("%s %s: status %d, want %d: %s", method, path, response.StatusCode, status, text)
 	}
@@ -119,7 +113,7 @@ type files map[string]string
 // read returns the files in and beside the folder, and how many parts its stage has.
 func (w *world) read() (found files, parts int) {
 	found = make(files)
-	must(0, filepath.Walk(filepath.Dir(w.dir), func(at string, info fs.FileInfo, err error) error {
+	must.Do(filepath.Walk(filepath.Dir(w.dir), func(at string, info fs.FileInfo, err error) error {
 		switch {
 		case err != nil || !info.Mode().IsRegular():
 		case outfile.IsStage(filepath.Base(filepath.Dir(at))):
@@ -127,7 +121,7 @@ func (w *world) read() (found files, parts int) {
 		case info.Mode()&0o111 != 0:
 			w.Errorf("%s is executable", at)
 		default:
-			found[filepath.ToSlash(must(filepath.Rel(w.dir, at)))] = string(must(os.ReadFile(at)))
+			found[filepath.ToSlash(must.Get(filepath.Rel(w.dir, at)))] = string(must.Get(os.ReadFile(at)))
 		}
 		return err
 	}))

@@ -14,6 +14,7 @@ import (
 	uio "github.com/ipfs/boxo/ipld/unixfs/io"
 
 	"github.com/p2pnode/p2pnode/internal/adapter"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/kubo/internal/mfs"
 	"github.com/p2pnode/p2pnode/node"
 )
@@ -26,9 +27,9 @@ func (f folder) afterCrash() folder { return folder{mfs.New(f.node), f.t, f.node
 func TestUnflushedChangesSurviveCollectionAndClose(t *testing.T) {
 	dir, ctx, data := t.TempDir(), t.Context(), random(1, 600_000)
 	f := open(t, node.Options{Repo: dir}).flushing(false)
-	f.must(f.flushing(true).put("/old", []byte("old")))
+	must.Succeed(f.t, f.flushing(true).put("/old", []byte("old")))
 	link, err := f.node.Add(ctx, strings.NewReader("added"), node.AddOptions{NoPin: true})
-	f.must(errors.Join(err, f.put("/a/file", data), f.Link(ctx, link.Cid, "added", "/a/", mfs.CopyOptions{}), f.Move(ctx, "/a", "/b"),
+	must.Succeed(f.t, errors.Join(err, f.put("/a/file", data), f.Link(ctx, link.Cid, "added", "/a/", mfs.CopyOptions{}), f.Move(ctx, "/a", "/b"),
 		f.Remove(ctx, "/old", mfs.FileOnly)))
 	if f.Copy(ctx, "/b", "/b/file", mfs.CopyOptions{}) == nil {
 		t.Error("a copy has replaced an unflushed file")
@@ -36,7 +37,7 @@ func TestUnflushedChangesSurviveCollectionAndClose(t *testing.T) {
 	f.collect()
 	f.has("/b/file", data)
 	f.afterCrash().has("/old", []byte("old"))
-	f.must(f.node.Close())
+	must.Succeed(f.t, f.node.Close())
 
 	f = open(t, node.Options{Repo: dir, ReadOnly: true})
 	f.has("/b/file", data)
@@ -60,14 +61,14 @@ func TestWhatFlushes(t *testing.T) {
 			return err
 		},
 	} {
-		f.must(f.put(p, []byte(p)))
+		must.Succeed(f.t, f.put(p, []byte(p)))
 		if _, err := f.afterCrash().get(p); !errors.Is(err, fs.ErrNotExist) {
 			t.Errorf("%s is flushed too early: %v", p, err)
 		}
-		f.must(flush())
+		must.Succeed(f.t, flush())
 		f.afterCrash().has(p, []byte(p))
 	}
-	f.must(f.put("/last", []byte("last")))
+	must.Succeed(f.t, f.put("/last", []byte("last")))
 	if _, err := f.Chroot(ctx, adapter.MFSRoot{}.Cid); err != nil || f.collect().Kept != 0 {
 		t.Errorf("blocks are still held after a chroot: %v", err)
 	}
@@ -76,7 +77,7 @@ func TestWhatFlushes(t *testing.T) {
 func TestTimeFlushes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := open(t, node.Options{}).flushing(false)
-		f.must(f.put("/f", []byte("text")))
+		must.Succeed(f.t, f.put("/f", []byte("text")))
 		time.Sleep(31 * time.Second)
 		f.afterCrash().has("/f", []byte("text"))
 	})
@@ -84,7 +85,7 @@ func TestTimeFlushes(t *testing.T) {
 
 func TestAFlushKeepsARootThatCameMeanwhile(t *testing.T) {
 	f := open(t, node.Options{}).flushing(false)
-	f.must(errors.Join(f.put("/mine", []byte("mine")), f.afterCrash().put("/other", []byte("other"))))
+	must.Succeed(f.t, errors.Join(f.put("/mine", []byte("mine")), f.afterCrash().put("/other", []byte("other"))))
 	other := f.afterCrash().root()
 	f.root()
 	f.has("/mine", []byte("mine"))
@@ -95,13 +96,13 @@ func TestAFlushKeepsARootThatCameMeanwhile(t *testing.T) {
 func TestAFolderEqualsOneBuiltAtOnce(t *testing.T) {
 	for seed := range *seeds {
 		f, ctx, rng := open(t, node.Options{}), t.Context(), rand.New(rand.NewPCG(seed, 0))
-		f.must(errors.Join(f.put("/0", nil), f.put("/1", []byte("1")), f.Mkdir(ctx, "/d", false, nil)))
+		must.Succeed(f.t, errors.Join(f.put("/0", nil), f.put("/1", []byte("1")), f.Mkdir(ctx, "/d", false, nil)))
 		entries := make(map[string]string)
 		for step := range 3000 {
 			name, files := fmt.Sprintf("%d-%0900d", seed, rng.IntN(600)), f.Flushing(rng.IntN(30) == 0)
 			if growing := step < 1500; growing == (rng.IntN(6) > 0) {
 				entries[name] = fmt.Sprint("/", rng.IntN(2))
-				f.must(files.Copy(ctx, entries[name], "/d/"+name, mfs.CopyOptions{Force: true}))
+				must.Succeed(f.t, files.Copy(ctx, entries[name], "/d/"+name, mfs.CopyOptions{Force: true}))
 			} else if err := files.Remove(ctx, "/d/"+name, mfs.FileOnly); (err == nil) != (entries[name] != "") {
 				t.Fatalf("seed %d, step %d: remove: %v", seed, step, err)
 			} else {
@@ -112,9 +113,9 @@ func TestAFolderEqualsOneBuiltAtOnce(t *testing.T) {
 			}
 			f.collect()
 			want, err := uio.NewDirectory(service{node: f.node})
-			f.must(err)
+			must.Succeed(f.t, err)
 			for name, src := range entries {
-				f.must(want.AddChild(ctx, name, f.nodeAt(src)))
+				must.Succeed(f.t, want.AddChild(ctx, name, f.nodeAt(src)))
 			}
 			got := f.nodeAt("/d").Cid()
 			f.collect() // fails if a shard is missing

@@ -25,6 +25,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/internal/adapter"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/kubo/internal/mfs"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/unixfs/codec"
@@ -69,9 +70,9 @@ func (s service) Add(ctx context.Context, nd ipld.Node) error {
 func (f folder) nodeAt(p string) ipld.Node {
 	f.t.Helper()
 	e, err := f.Stat(f.t.Context(), p)
-	f.must(err)
+	must.Succeed(f.t, err)
 	nd, err := service{node: f.node}.Get(f.t.Context(), e.Cid)
-	f.must(err)
+	must.Succeed(f.t, err)
 	return nd
 }
 
@@ -80,7 +81,7 @@ func (f folder) hasForKubo(p string, want []byte) {
 	f.t.Helper()
 	f.has(p, want)
 	r, err := uio.NewDagReader(f.t.Context(), f.nodeAt(p), service{node: f.node})
-	f.must(err)
+	must.Succeed(f.t, err)
 	defer r.Close()
 	if got, err := io.ReadAll(r); err != nil || !bytes.Equal(got, want) || r.Size() != uint64(len(want)) {
 		f.t.Fatalf("boxo reads %d of %d bytes, %v; want the %d that were written", len(got), r.Size(), err, len(want))
@@ -89,8 +90,8 @@ func (f folder) hasForKubo(p string, want []byte) {
 
 func (f folder) storeNode(n codec.Node) cid.Cid {
 	b, err := block.New(n.Encode(), block.Prefix{Codec: cid.DagProtobuf, V0: true})
-	f.must(err)
-	f.must(adapter.Of(f.node).Stage(func(to block.Putter) error { return to.Put(f.t.Context(), b) }))
+	must.Succeed(f.t, err)
+	must.Succeed(f.t, adapter.Of(f.node).Stage(func(to block.Putter) error { return to.Put(f.t.Context(), b) }))
 	return b.Cid()
 }
 
@@ -105,20 +106,20 @@ func (f folder) writeAtRandom(rng *rand.Rand, old []byte, sizeMax int) (want, da
 	want = slices.Concat(old, make([]byte, max(0, int(o.Offset)+len(data)-len(old))))
 	copy(want[o.Offset:], data)
 	f.t.Logf("%d bytes at %d, truncate %t", len(data), o.Offset, o.Truncate)
-	f.must(f.Flushing(rng.IntN(2) == 0).Write(f.t.Context(), "/f", bytes.NewReader(data), o))
+	must.Succeed(f.t, f.Flushing(rng.IntN(2) == 0).Write(f.t.Context(), "/f", bytes.NewReader(data), o))
 	return want, data, o
 }
 
 // checkWrites compares writes into the file c with writes into its content.
 func (f folder) checkWrites(rng *rand.Rand, c cid.Cid, content []byte) {
 	ctx := f.t.Context()
-	f.must(f.Link(ctx, c, "", "/original", mfs.CopyOptions{}))
+	must.Succeed(f.t, f.Link(ctx, c, "", "/original", mfs.CopyOptions{}))
 	for range 2 * *seeds {
-		f.must(f.Copy(ctx, "/original", "/f", mfs.CopyOptions{Force: true}))
+		must.Succeed(f.t, f.Copy(ctx, "/original", "/f", mfs.CopyOptions{Force: true}))
 		want := content
 		for range 5 {
 			if rng.IntN(9) == 0 {
-				f.must(errors.Join(f.Chmod(ctx, "/f", 0o640), f.Touch(ctx, "/f", time.Unix(1, 0))))
+				must.Succeed(f.t, errors.Join(f.Chmod(ctx, "/f", 0o640), f.Touch(ctx, "/f", time.Unix(1, 0))))
 			}
 			want, _, _ = f.writeAtRandom(rng, want, 9000)
 			f.collect()
@@ -139,9 +140,9 @@ func TestWritesIntoEveryLayout(t *testing.T) {
 				format, _ := merkledag.PrefixForCidVersion(version)
 				params := helpers.DagBuilderParams{Dagserv: service{node: f.node}, Maxlinks: shape.width, RawLeaves: raw, CidBuilder: format}
 				builder, err := params.New(chunker.NewSizeSplitter(bytes.NewReader(content), leafSize))
-				f.must(err)
+				must.Succeed(f.t, err)
 				root, err := layouts[layout](builder)
-				f.must(err)
+				must.Succeed(f.t, err)
 				f.checkWrites(rand.New(rand.NewPCG(uint64(i), uint64(kind))), root.Cid(), content)
 			})
 		}
@@ -182,23 +183,23 @@ func TestWritesGiveTheCIDsOfKubo(t *testing.T) {
 	for seed := range *seeds {
 		f, rng := open(t, node.Options{}), rand.New(rand.NewPCG(seed, 0))
 		format, _ := merkledag.PrefixForCidVersion(int(seed % 2))
-		f.must(f.Write(t.Context(), "/f", strings.NewReader(""), mfs.WriteOptions{Create: true, Format: &format}))
+		must.Succeed(f.t, f.Write(t.Context(), "/f", strings.NewReader(""), mfs.WriteOptions{Create: true, Format: &format}))
 		var content []byte
 		for range 20 {
 			m, err := mod.NewDagModifier(t.Context(), f.nodeAt("/f"), service{node: f.node}, chunker.DefaultSplitter)
-			f.must(err)
+			must.Succeed(f.t, err)
 			want, data, o := f.writeAtRandom(rng, content, 3<<20)
 			if content = want; o.RawLeaves != nil {
 				m.RawLeaves = *o.RawLeaves
 			}
 			if o.Truncate {
-				f.must(m.Truncate(0))
+				must.Succeed(f.t, m.Truncate(0))
 			}
 			_, err = m.Seek(o.Offset, io.SeekStart)
-			f.must(err)
+			must.Succeed(f.t, err)
 			for piece := range slices.Chunk(data, 32<<10) {
 				_, err = m.Write(piece)
-				f.must(err)
+				must.Succeed(f.t, err)
 			}
 			if nd, err := m.GetNode(); err != nil || nd.Cid() != f.nodeAt("/f").Cid() {
 				t.Fatalf("seed %d: the file is %s, and in boxo %v, %v", seed, f.nodeAt("/f").Cid(), nd, err)
@@ -211,7 +212,7 @@ func TestWritesGiveTheCIDsOfKubo(t *testing.T) {
 func TestARewrittenFileDoesNotGrow(t *testing.T) {
 	f := open(t, node.Options{})
 	for range 100 {
-		f.must(f.Write(t.Context(), "/f", strings.NewReader("text"), mfs.WriteOptions{Create: true, Truncate: true}))
+		must.Succeed(f.t, f.Write(t.Context(), "/f", strings.NewReader("text"), mfs.WriteOptions{Create: true, Truncate: true}))
 		if f.hasForKubo("/f", []byte("text")); len(f.nodeAt("/f").Links()) > 33 {
 			t.Fatal("empty leaves pile up")
 		}

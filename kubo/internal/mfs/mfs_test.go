@@ -19,6 +19,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/internal/adapter"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/kubo/internal/mfs"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/unixfs/build"
@@ -42,13 +43,6 @@ func open(t *testing.T, o node.Options) folder {
 	return folder{mfs.New(n), t, n}
 }
 
-func (f folder) must(err error) {
-	f.t.Helper()
-	if err != nil {
-		f.t.Fatal(err)
-	}
-}
-
 func (f folder) put(p string, data []byte) error {
 	return f.Write(f.t.Context(), p, bytes.NewReader(data), mfs.WriteOptions{Create: true, Parents: true})
 }
@@ -68,14 +62,14 @@ func (f folder) has(p string, want []byte) {
 func (f folder) root() cid.Cid {
 	f.t.Helper()
 	e, err := f.Stat(f.t.Context(), "/")
-	f.must(err)
+	must.Succeed(f.t, err)
 	return e.Cid
 }
 
 func (f folder) collect() node.GCResult {
 	f.t.Helper()
 	res, err := f.node.GC(f.t.Context(), node.GCOptions{})
-	f.must(err)
+	must.Succeed(f.t, err)
 	return res
 }
 
@@ -93,8 +87,8 @@ func TestWritesMatchAByteSlice(t *testing.T) {
 		if seed%4 > 1 { // a file of another layout
 			want = random(9, []int{9, 300_000, 600_000}[seed/4])
 			link, err := f.node.Add(t.Context(), bytes.NewReader(want), node.AddOptions{Profile: []build.Profile{build.V0_2015, build.V1_2025}[seed%2]})
-			f.must(err)
-			f.must(f.Link(t.Context(), link.Cid, "", "/f", mfs.CopyOptions{}))
+			must.Succeed(f.t, err)
+			must.Succeed(f.t, f.Link(t.Context(), link.Cid, "", "/f", mfs.CopyOptions{}))
 		}
 		for step := range 8 {
 			data := random(byte(step), rng.IntN([]int{2, 99, 300_000}[rng.IntN(3)]))
@@ -105,7 +99,7 @@ func TestWritesMatchAByteSlice(t *testing.T) {
 			want = append(want, make([]byte, max(0, int(o.Offset)+len(data)-len(want)))...)
 			copy(want[o.Offset:], data)
 			t.Logf("seed %d: %d bytes at %d, truncate %t", seed, len(data), o.Offset, o.Truncate)
-			f.must(f.Write(t.Context(), "/f", bytes.NewReader(data), o))
+			must.Succeed(f.t, f.Write(t.Context(), "/f", bytes.NewReader(data), o))
 			f.collect()
 			f.has("/f", want)
 		}
@@ -114,7 +108,7 @@ func TestWritesMatchAByteSlice(t *testing.T) {
 
 func TestAFailedCallChangesNothing(t *testing.T) {
 	f, ctx := open(t, node.Options{}), t.Context()
-	f.must(f.put("/a/b/file", []byte("text")))
+	must.Succeed(f.t, f.put("/a/b/file", []byte("text")))
 	before := f.root()
 	create := mfs.WriteOptions{Create: true, Parents: true, Truncate: true}
 	cut := io.MultiReader(strings.NewReader("half"), iotest.ErrReader(io.ErrUnexpectedEOF))
@@ -146,7 +140,7 @@ func TestAFailedCallChangesNothing(t *testing.T) {
 // boxo's Mv takes two folders of the same name for one, and leaves the source.
 func TestMoveBetweenFoldersOfOneName(t *testing.T) {
 	f := open(t, node.Options{})
-	f.must(errors.Join(f.put("/a/x/f", []byte("new")), f.put("/b/x/f", []byte("old")), f.Move(t.Context(), "/a/x/f", "/b/x/")))
+	must.Succeed(f.t, errors.Join(f.put("/a/x/f", []byte("new")), f.put("/b/x/f", []byte("old")), f.Move(t.Context(), "/a/x/f", "/b/x/")))
 	f.has("/b/x/f", []byte("new"))
 	if _, err := f.get("/a/x/f"); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("read the source: %v", err)
@@ -189,12 +183,12 @@ func TestConcurrentCallsAndCollections(t *testing.T) {
 
 func TestASlowUploadHoldsUpNoOtherCall(t *testing.T) {
 	f := open(t, node.Options{})
-	f.must(f.put("/slow", []byte("old")))
+	must.Succeed(f.t, f.put("/slow", []byte("old")))
 	r, w := io.Pipe()
 	result := make(chan error)
 	go func() { result <- f.Write(t.Context(), "/slow", r, mfs.WriteOptions{}) }()
 	w.Write([]byte("new"))
-	f.must(errors.Join(f.put("/other", []byte("x")), f.Move(t.Context(), "/other", "/slow")))
+	must.Succeed(f.t, errors.Join(f.put("/other", []byte("x")), f.Move(t.Context(), "/other", "/slow")))
 	w.Close()
 	if err := <-result; err == nil || !strings.Contains(err.Error(), "repeat the write") {
 		t.Errorf("a write into a file that was replaced: %v", err)
@@ -205,11 +199,11 @@ func TestASlowUploadHoldsUpNoOtherCall(t *testing.T) {
 func TestAFileWithFalseSizesIsRefused(t *testing.T) {
 	f := open(t, node.Options{})
 	b, err := block.Verify(merkledag.NodeWithData(ft.FilePBData([]byte("x"), 999)).Cid(), merkledag.NodeWithData(ft.FilePBData([]byte("x"), 999)).RawData())
-	f.must(err)
-	f.must(adapter.Of(f.node).Stage(func(to block.Putter) error { return to.Put(t.Context(), b) }))
-	f.must(f.Link(t.Context(), b.Cid(), "", "/liar", mfs.CopyOptions{}))
+	must.Succeed(f.t, err)
+	must.Succeed(f.t, adapter.Of(f.node).Stage(func(to block.Putter) error { return to.Put(t.Context(), b) }))
+	must.Succeed(f.t, f.Link(t.Context(), b.Cid(), "", "/liar", mfs.CopyOptions{}))
 	if err := f.Write(t.Context(), "/liar", strings.NewReader("text"), mfs.WriteOptions{Offset: 500}); err == nil {
 		t.Error("the write succeeded")
 	}
-	f.must(errors.Join(f.Remove(t.Context(), "/liar", mfs.FileOnly), f.put("/liar", nil)))
+	must.Succeed(f.t, errors.Join(f.Remove(t.Context(), "/liar", mfs.FileOnly), f.put("/liar", nil)))
 }

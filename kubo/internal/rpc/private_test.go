@@ -15,27 +15,21 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/replica"
 	"github.com/p2pnode/p2pnode/internal/content/car"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node"
 )
 
 const secret = "what only ticket holders and members may read"
 
-func ok[T any](v T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return v
-}
-
 // keepSecrets gives a node a share of two leaves, and a private document with an attachment. It returns all its blocks.
 func keepSecrets(t *testing.T, n *node.Node) (share cid.Cid, blocks []cid.Cid) {
 	ctx := t.Context()
-	share = ok(n.Add(ctx, strings.NewReader(strings.Repeat(secret, 30_000)), node.AddOptions{Share: &node.ShareOptions{}})).Cid
-	doc := ok(ok(n.Docs()).CreatePrivate(ctx, "diary", replica.PrivateOptions{Recovery: replica.NewRecoveryKey().Card()}))
-	attachment := ok(n.Attach(ctx, strings.NewReader(secret), "note"))
-	ok(doc.Update(ctx, func(tx *crdt.Tx) error { tx.Set("text", secret); tx.Set("file", attachment); return nil }))
+	share = must.Get(n.Add(ctx, strings.NewReader(strings.Repeat(secret, 30_000)), node.AddOptions{Share: &node.ShareOptions{}})).Cid
+	doc := must.Get(must.Get(n.Docs()).CreatePrivate(ctx, "diary", replica.PrivateOptions{Recovery: replica.NewRecoveryKey().Card()}))
+	attachment := must.Get(n.Attach(ctx, strings.NewReader(secret), "note"))
+	must.Get(doc.Update(ctx, func(tx *crdt.Tx) error { tx.Set("text", secret); tx.Set("file", attachment); return nil }))
 	for c, err := range n.Blocks(ctx) {
-		blocks = append(blocks, ok(c, err))
+		blocks = append(blocks, must.Get(c, err))
 	}
 	if len(blocks) < 4 {
 		t.Fatalf("only %d blocks are stored", len(blocks))
@@ -59,14 +53,14 @@ func TestPrivateBlocksLookAbsentToEveryCommand(t *testing.T) {
 	dir := t.TempDir()
 	f := serve(t, openNode(t, node.Options{Repo: dir, Offline: true}), Options{})
 	_, blocks := keepSecrets(t, f.node)
-	key := ok(os.ReadFile(filepath.Join(dir, "key")))
+	key := must.Get(os.ReadFile(filepath.Join(dir, "key")))
 	public := f.added("", sent{data: hello})
 	for name, cmd := range NewServer(f.node, nil, Options{}).Handler.(*server).commands {
 		if cmd.endless || strings.HasPrefix(name, "key/") && cmd.argsMin > 0 { // a key may have any name
 			continue
 		}
 		for _, private := range blocks {
-			absent := ok(private.Prefix().Sum([]byte("absent")))
+			absent := must.Get(private.Prefix().Sum([]byte("absent")))
 			ask := func(c cid.Cid) string {
 				args := map[string]string{"pin/update": public + "&arg=" + c.String(), "files/cp": "/ipfs/" + c.String() + "&arg=/copy",
 					"files/stat": "/ipfs/" + c.String()}[name]
@@ -99,10 +93,10 @@ func TestOwnDagCannotReachAPrivateChild(t *testing.T) {
 	share, blocks := keepSecrets(t, f.node)
 	for _, child := range blocks {
 		record := `{"child":{"/":"` + child.String() + `"}}`
-		parent := ok(block.New([]byte(record), block.Prefix{Codec: cid.DagJSON}))
+		parent := must.Get(block.New([]byte(record), block.Prefix{Codec: cid.DagJSON}))
 		var archive bytes.Buffer
-		check(car.WriteHeader(&archive, parent.Cid()))
-		check(car.WriteBlock(&archive, parent))
+		must.Do(car.WriteHeader(&archive, parent.Cid()))
+		must.Do(car.WriteBlock(&archive, parent))
 		if got := objects[importEvent](f, "dag/import", sent{data: archive.String()})[0]; got.Root.PinErrorMsg == "" {
 			t.Errorf("dag/import has pinned a parent of %s", child)
 		}
@@ -120,10 +114,10 @@ func TestOwnDagCannotReachAPrivateChild(t *testing.T) {
 
 func TestListsOmitLegacySharesAndPrivateGarbage(t *testing.T) {
 	f := newFixture(t)
-	ok(f.node.Add(t.Context(), strings.NewReader(noise(5, 2<<20)), node.AddOptions{Share: &node.ShareOptions{Legacy: true}}))
-	ok(f.node.Attach(t.Context(), strings.NewReader(secret), "in no document"))
+	must.Get(f.node.Add(t.Context(), strings.NewReader(noise(5, 2<<20)), node.AddOptions{Share: &node.ShareOptions{Legacy: true}}))
+	must.Get(f.node.Attach(t.Context(), strings.NewReader(secret), "in no document"))
 	unfinished := f.node.NewAdd(node.AddOptions{Share: &node.ShareOptions{}})
-	ok(unfinished.File(t.Context(), "", strings.NewReader(noise(6, 9<<20)), 0, time.Time{}))
+	must.Get(unfinished.File(t.Context(), "", strings.NewReader(noise(6, 9<<20)), 0, time.Time{}))
 	unfinished.Abort()
 	f.added("pin=false", sent{data: hello})
 	for _, call := range []string{"refs/local", "repo/gc"} {
@@ -135,12 +129,12 @@ func TestListsOmitLegacySharesAndPrivateGarbage(t *testing.T) {
 
 func TestPrivatePinsDoNotExist(t *testing.T) {
 	var archive bytes.Buffer
-	orphan := ok(block.New([]byte(secret), block.Prefix{Codec: cid.Raw}))
-	check(car.WriteHeader(&archive, cid.MustParse(helloCid)))
-	check(car.WriteBlock(&archive, orphan))
+	orphan := must.Get(block.New([]byte(secret), block.Prefix{Codec: cid.Raw}))
+	must.Do(car.WriteHeader(&archive, cid.MustParse(helloCid)))
+	must.Do(car.WriteBlock(&archive, orphan))
 	path, f := filepath.Join(t.TempDir(), "old.car"), newFixture(t)
-	check(os.WriteFile(path, archive.Bytes(), 0o600))
-	if res := ok(f.node.Restore(t.Context(), []string{path}, node.RestoreOptions{})); res.Private != 1 {
+	must.Do(os.WriteFile(path, archive.Bytes(), 0o600))
+	if res := must.Get(f.node.Restore(t.Context(), []string{path}, node.RestoreOptions{})); res.Private != 1 {
 		t.Fatalf("the restore made no private pin: %+v", res)
 	}
 	if got := f.must("pin/ls") + f.must("pin/verify?verbose"); got != "{}\n" {
@@ -155,7 +149,7 @@ func TestPrivatePinsDoNotExist(t *testing.T) {
 // A client that sends a block knows it. That a share has the same block must not fail its pin.
 func TestOwnBlockThatAShareHasToo(t *testing.T) {
 	f := newFixture(t)
-	shared := ok(f.node.Add(t.Context(), strings.NewReader(hello), node.AddOptions{Share: &node.ShareOptions{}})).Cid
+	shared := must.Get(f.node.Add(t.Context(), strings.NewReader(hello), node.AddOptions{Share: &node.ShareOptions{}})).Cid
 	id := objects[blockStat](f, "block/put", sent{data: hello})[0].Key
 	if id != shared.String() {
 		t.Fatalf("block/put gives %s, and the share is %s", id, shared)
@@ -164,5 +158,3 @@ func TestOwnBlockThatAShareHasToo(t *testing.T) {
 	f.must("pin/rm?arg=" + id)
 	wantPrivate(t, f.node, []cid.Cid{shared})
 }
-
-func check(err error) { ok(0, err) }

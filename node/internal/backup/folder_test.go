@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/node/internal/backup"
 )
@@ -18,7 +19,7 @@ import (
 func TestOpenAcceptsOnlyEmptyFolders(t *testing.T) {
 	for name, want := range map[string]error{"lost+found": nil, ".Trash-1000": nil, "photos": backup.ErrNoBackup, "state": backup.ErrNoBackup} {
 		dir := t.TempDir()
-		must(t, os.Mkdir(filepath.Join(dir, name), 0o700))
+		must.Succeed(t, os.Mkdir(filepath.Join(dir, name), 0o700))
 		if _, err := backup.Open(dir); !errors.Is(err, want) || err != nil && len(filesIn(t, dir)) > 0 {
 			t.Errorf("a folder with %s: changed, or got %v, want %v", name, err, want)
 		}
@@ -30,7 +31,7 @@ func TestBadStreamLeavesTheBackup(t *testing.T) {
 	dir := filepath.Join(above, "backup")
 	s.pin("photos")
 	older, good := s.stream(), s.stream()
-	ok(take(dir, good.tar()))
+	must.Get(take(dir, good.tar()))
 	before := filesIn(t, above)
 	for _, c := range []struct {
 		want string
@@ -64,9 +65,9 @@ func TestBadStreamLeavesTheBackup(t *testing.T) {
 func TestInterruptedRunsLeaveTheBackup(t *testing.T) {
 	s, dir := newSource(t), t.TempDir()
 	old := s.pin("old")
-	ok(take(dir, s.stream().tar()))
-	must(t, s.Unpin(t.Context(), old))
-	ok(s.GC(t.Context(), node.GCOptions{}))
+	must.Get(take(dir, s.stream().tar()))
+	must.Succeed(t, s.Unpin(t.Context(), old))
+	must.Get(s.GC(t.Context(), node.GCOptions{}))
 	s.pin("new")
 	next := s.stream()
 	for i := 1; i < len(next); i++ {
@@ -75,9 +76,9 @@ func TestInterruptedRunsLeaveTheBackup(t *testing.T) {
 		}
 	}
 	wantRestored(t, dir, "old")
-	res := ok(take(dir, next.tar()))
+	res := must.Get(take(dir, next.tar()))
 	wantRestored(t, dir, "new")
-	if files := ok(os.ReadDir(filepath.Join(dir, "blocks", "segments"))); len(files) != res.Segments {
+	if files := must.Get(os.ReadDir(filepath.Join(dir, "blocks", "segments"))); len(files) != res.Segments {
 		t.Errorf("%d segments are left, and %d listed", len(files), res.Segments)
 	}
 }
@@ -87,7 +88,7 @@ func TestOnlyDecayedSegmentsAreCopiedAgain(t *testing.T) {
 	s.pin("photos")
 	run := func(step string, want int) {
 		t.Helper()
-		folder := ok(backup.Open(dir))
+		folder := must.Get(backup.Open(dir))
 		if res, err := folder.Take(bytes.NewReader(s.stream(folder.Have()...).tar())); err != nil || res.New != want {
 			t.Errorf("%s: got %+v, %v, want %d new segments", step, res, err, want)
 		}
@@ -102,7 +103,7 @@ func TestOnlyDecayedSegmentsAreCopiedAgain(t *testing.T) {
 func TestDamagedSourceCostsNoGoodCopy(t *testing.T) {
 	s, dir := newSource(t), t.TempDir()
 	s.pin("photos")
-	ok(take(dir, s.stream().tar()))
+	must.Get(take(dir, s.stream().tar()))
 	s.pin("letters")
 	decay(t, s.dir, "photos")
 	damaged := s.stream().tar()

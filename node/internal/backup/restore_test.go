@@ -19,6 +19,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/blockstore"
 	"github.com/p2pnode/p2pnode/internal/testbed"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/node/internal/backup"
 	"github.com/p2pnode/p2pnode/node/internal/store/repo"
@@ -30,8 +31,8 @@ func TestRestoreOfDamagedArchives(t *testing.T) {
 	root, good := s.pin("photos"), s.stream()
 	var zipped bytes.Buffer
 	w := gzip.NewWriter(&zipped)
-	ok(w.Write(good.tar()))
-	must(t, w.Close())
+	must.Get(w.Write(good.tar()))
+	must.Succeed(t, w.Close())
 	badSum := slices.Clone(zipped.Bytes())
 	badSum[len(badSum)-8] ^= 1
 	state := slices.IndexFunc(good, func(f file) bool { return strings.HasPrefix(f.name, "state") })
@@ -58,10 +59,10 @@ func TestRestoreOfDecayedFolder(t *testing.T) {
 	s, dir := newSource(t), t.TempDir()
 	s.pin("photos")
 	s.pin("letters")
-	ok(take(dir, s.stream().tar()))
+	must.Get(take(dir, s.stream().tar()))
 	decay(t, dir, "photos")
 	before, n := filesIn(t, dir), openNode(t, "")
-	res := ok(n.Restore(t.Context(), []string{dir}, node.RestoreOptions{}))
+	res := must.Get(n.Restore(t.Context(), []string{dir}, node.RestoreOptions{}))
 	if res.Incomplete != 1 || res.BadBytes == 0 || !pinsOf(t, n)["letters"].Cid.Defined() {
 		t.Errorf("got %+v", res)
 	}
@@ -73,13 +74,13 @@ func TestRestoreOfDecayedFolder(t *testing.T) {
 func TestRestoreReplacesKeyAndSettingsOnlyOnRequest(t *testing.T) {
 	s, target := newSource(t), newSource(t)
 	s.pin("photos")
-	must(t, os.WriteFile(filepath.Join(s.dir, "config.toml"), []byte("# mine\n"), 0o600))
+	must.Succeed(t, os.WriteFile(filepath.Join(s.dir, "config.toml"), []byte("# mine\n"), 0o600))
 	paths := []string{fileWith(t, s.stream().tar())}
 	for _, o := range []node.RestoreOptions{{}, {Settings: true}, {Settings: true, Key: true}} {
-		ok(target.Restore(t.Context(), paths, o))
+		must.Get(target.Restore(t.Context(), paths, o))
 		for name, want := range map[string]bool{"key": o.Key, "config.toml": o.Settings} {
 			got, _ := os.ReadFile(filepath.Join(target.dir, name))
-			if bytes.Equal(got, ok(os.ReadFile(filepath.Join(s.dir, name)))) != want {
+			if bytes.Equal(got, must.Get(os.ReadFile(filepath.Join(s.dir, name)))) != want {
 				t.Errorf("%+v: want %s replaced: %v", o, name, want)
 			}
 		}
@@ -93,10 +94,10 @@ func TestRestoreReplacesKeyAndSettingsOnlyOnRequest(t *testing.T) {
 func TestRestoreLabelsOnlyThePrivateLeavesInPlace(t *testing.T) {
 	s, dir := newSource(t), t.TempDir()
 	addInPlace := func(text string, o node.AddOptions) cid.Cid {
-		f := ok(os.Open(fileWith(t, []byte(text))))
+		f := must.Get(os.Open(fileWith(t, []byte(text))))
 		defer f.Close()
 		o.InPlace = true
-		return ok(s.Add(t.Context(), f, o)).Cid
+		return must.Get(s.Add(t.Context(), f, o)).Cid
 	}
 	share := node.AddOptions{Share: new(node.ShareOptions)}
 	public, private := addInPlace("public", node.AddOptions{}), addInPlace("private", share)
@@ -104,20 +105,20 @@ func TestRestoreLabelsOnlyThePrivateLeavesInPlace(t *testing.T) {
 	both := addInPlace("both", node.AddOptions{})
 
 	n := openNode(t, dir)
-	ok(n.Restore(t.Context(), []string{fileWith(t, s.stream().tar())}, node.RestoreOptions{}))
+	must.Get(n.Restore(t.Context(), []string{fileWith(t, s.stream().tar())}, node.RestoreOptions{}))
 	for c, want := range map[cid.Cid]bool{public: true, both: true, private: false} {
-		ok(n.Local().Get(t.Context(), c))
+		must.Get(n.Local().Get(t.Context(), c))
 		if _, err := n.Public().Local().Get(t.Context(), c); (err == nil) != want {
 			t.Errorf("%s should be public: %t; got %v", c, want, err)
 		}
 	}
-	must(t, n.Close())
+	must.Succeed(t, n.Close())
 
-	state := ok(repo.ReadState(repo.StateDir(dir)))
+	state := must.Get(repo.ReadState(repo.StateDir(dir)))
 	defer state.Close()
 	var pages []byte
 	for page, err := range ds.QueryIter(t.Context(), state, query.Query{Prefix: "/private"}) {
-		must(t, err)
+		must.Succeed(t, err)
 		pages = append(pages, page.Value...)
 	}
 	for c, want := range map[cid.Cid]bool{public: false, both: true, private: true} {
@@ -130,7 +131,7 @@ func TestRestoreLabelsOnlyThePrivateLeavesInPlace(t *testing.T) {
 func fileWith(t *testing.T, data []byte) string {
 	t.Helper()
 	name := filepath.Join(t.TempDir(), "archive")
-	must(t, os.WriteFile(name, data, 0o600))
+	must.Succeed(t, os.WriteFile(name, data, 0o600))
 	return name
 }
 
@@ -139,10 +140,10 @@ func TestRestoreOfUnreadableSegments(t *testing.T) {
 	testbed.NeedLinks(t)
 	s, dir := newSource(t), t.TempDir()
 	s.pin("photos")
-	ok(take(dir, s.stream().tar()))
+	must.Get(take(dir, s.stream().tar()))
 	segments := filepath.Join(dir, "blocks", "segments")
-	must(t, os.RemoveAll(segments))
-	must(t, os.Symlink("segments", segments)) // a loop, which even root cannot open
+	must.Succeed(t, os.RemoveAll(segments))
+	must.Succeed(t, os.Symlink("segments", segments)) // a loop, which even root cannot open
 	n := openNode(t, "")
 	_, err := n.Restore(t.Context(), []string{dir}, node.RestoreOptions{})
 	if pins := pinsOf(t, n); err == nil || len(pins) > 0 {
@@ -154,10 +155,10 @@ func TestRestoreOfUnreadableSegments(t *testing.T) {
 func TestRestoreOfUnreadableKey(t *testing.T) {
 	s, dir := newSource(t), t.TempDir()
 	s.pin("photos")
-	ok(take(dir, s.stream().tar()))
-	must(t, os.Remove(filepath.Join(dir, "key")))
-	must(t, os.Mkdir(filepath.Join(dir, "key"), 0o700))
-	res := ok(s.Restore(t.Context(), []string{dir}, node.RestoreOptions{}))
+	must.Get(take(dir, s.stream().tar()))
+	must.Succeed(t, os.Remove(filepath.Join(dir, "key")))
+	must.Succeed(t, os.Mkdir(filepath.Join(dir, "key"), 0o700))
+	res := must.Get(s.Restore(t.Context(), []string{dir}, node.RestoreOptions{}))
 	if res.Skipped != 1 {
 		t.Errorf("got %+v, want one thing skipped", res)
 	}
@@ -182,7 +183,7 @@ func TestRestoreTakesNoFailedReadForAMissingBlock(t *testing.T) {
 	paths := []string{fileWith(t, s.stream().tar())}
 	for nth, failed := int64(1), true; failed; nth++ {
 		store := &stumbling{Store: blockstore.NewMem()}
-		n := ok(node.Open(t.Context(), node.Options{Store: store, Offline: true}))
+		n := must.Get(node.Open(t.Context(), node.Options{Store: store, Offline: true}))
 		store.nth.Store(nth)
 		var notes []string
 		_, err := n.Restore(t.Context(), paths, node.RestoreOptions{Note: func(note string) { notes = append(notes, note) }})
@@ -190,6 +191,6 @@ func TestRestoreTakesNoFailedReadForAMissingBlock(t *testing.T) {
 			t.Errorf("lookup %d: the restore succeeds with %q", nth, notes)
 		}
 		failed = store.nth.Load() <= 0
-		must(t, n.Close())
+		must.Succeed(t, n.Close())
 	}
 }

@@ -15,31 +15,17 @@ import (
 
 	"github.com/ipfs/go-cid"
 
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/node/internal/backup"
 	"github.com/p2pnode/p2pnode/unixfs"
 	"github.com/p2pnode/p2pnode/unixfs/build"
 )
 
-func must(t *testing.T, errs ...error) {
-	t.Helper()
-	if err := errors.Join(errs...); err != nil {
-		t.Fatal(err)
-	}
-}
-
-// ok unwraps the result of a step of the setup.
-func ok[T any](v T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return v
-}
-
 // openNode returns an offline node, since a Source and a Target consist of most of its parts.
 func openNode(t *testing.T, dir string) *node.Node {
-	n := ok(node.Open(t.Context(), node.Options{Repo: dir, Offline: true}))
-	t.Cleanup(func() { must(t, n.Close()) })
+	n := must.Get(node.Open(t.Context(), node.Options{Repo: dir, Offline: true}))
+	t.Cleanup(func() { must.Succeed(t, n.Close()) })
 	return n
 }
 
@@ -59,7 +45,7 @@ func newSource(t *testing.T) source {
 func (s source) pin(name string) cid.Cid {
 	o := node.AddOptions{Name: name, Profile: build.V1_2025}
 	o.Profile.ChunkSize = 1024
-	return ok(s.Add(s.t.Context(), strings.NewReader(name+strings.Repeat(name[:1], 2500)), o)).Cid
+	return must.Get(s.Add(s.t.Context(), strings.NewReader(name+strings.Repeat(name[:1], 2500)), o)).Cid
 }
 
 // stream is the files of a tar.
@@ -75,15 +61,15 @@ func (s source) stream(have ...backup.Segment) (files stream) {
 	}
 	var buf bytes.Buffer
 	if err := s.Backup(s.t.Context(), &buf, saved); !errors.Is(err, backup.ErrDamaged) {
-		must(s.t, err)
+		must.Succeed(s.t, err)
 	}
 	for in := tar.NewReader(&buf); ; {
 		h, err := in.Next()
 		if err == io.EOF {
 			return files
 		}
-		must(s.t, err)
-		files = append(files, file{h.Name, string(ok(io.ReadAll(in)))})
+		must.Succeed(s.t, err)
+		files = append(files, file{h.Name, string(must.Get(io.ReadAll(in)))})
 	}
 }
 
@@ -100,28 +86,28 @@ func (s stream) tar() []byte {
 	w := tar.NewWriter(&buf)
 	for _, f := range s {
 		_ = w.WriteHeader(&tar.Header{Name: f.name, Size: int64(len(f.data))}) // the write fails too
-		ok(io.WriteString(w, f.data))
+		must.Get(io.WriteString(w, f.data))
 	}
-	return ok(&buf, w.Close()).Bytes()
+	return must.Get(&buf, w.Close()).Bytes()
 }
 
 func take(dir string, archive []byte) (backup.Result, error) {
-	return ok(backup.Open(dir)).Take(bytes.NewReader(archive))
+	return must.Get(backup.Open(dir)).Take(bytes.NewReader(archive))
 }
 
 // decay damages the first leaf of a pin in a repo or backup, and keeps the segment's time.
 func decay(t *testing.T, dir, name string) {
 	path := filepath.Join(dir, "blocks", "segments", "00000001.car")
-	modified, f := ok(os.Stat(path)).ModTime(), ok(os.OpenFile(path, os.O_RDWR, 0))
-	ok(f.WriteAt([]byte{0}, int64(bytes.Index(ok(io.ReadAll(f)), []byte(name)))))
-	must(t, f.Close(), os.Chtimes(path, modified, modified))
+	modified, f := must.Get(os.Stat(path)).ModTime(), must.Get(os.OpenFile(path, os.O_RDWR, 0))
+	must.Get(f.WriteAt([]byte{0}, int64(bytes.Index(must.Get(io.ReadAll(f)), []byte(name)))))
+	must.Succeed(t, f.Close(), os.Chtimes(path, modified, modified))
 }
 
 func filesIn(t *testing.T, dir string) map[string]string {
 	files := make(map[string]string)
-	must(t, fs.WalkDir(os.DirFS(dir), ".", func(name string, e fs.DirEntry, err error) error {
+	must.Succeed(t, fs.WalkDir(os.DirFS(dir), ".", func(name string, e fs.DirEntry, err error) error {
 		if err == nil && !e.IsDir() {
-			files[name] = string(ok(fs.ReadFile(os.DirFS(dir), name)))
+			files[name] = string(must.Get(fs.ReadFile(os.DirFS(dir), name)))
 		}
 		return err
 	}))
@@ -134,7 +120,7 @@ func pinsOf(t *testing.T, n *node.Node) map[string]node.Pin {
 	pins := make(map[string]node.Pin)
 	for p, listErr := range n.Pins(t.Context()) {
 		_, err := unixfs.Fetch(t.Context(), n.Local(), p.Cid, unixfs.FetchOptions{})
-		must(t, listErr, err)
+		must.Succeed(t, listErr, err)
 		pins[p.Name] = p
 	}
 	return pins

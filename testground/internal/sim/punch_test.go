@@ -19,6 +19,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/p2pnode/p2pnode/crdt"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/testground/fabric"
 	"github.com/p2pnode/p2pnode/unixfs"
@@ -35,25 +36,25 @@ func relayed(t *testing.T, limits []relay.Option, f func(p pair, sender, receive
 			addr := netip.AddrFrom4([4]byte{20, 1, byte(i), 1})
 			h, err := libp2p.New(net.NIC(addr, fabric.Line{Up: 4e6}).Transport(), libp2p.ListenAddrStrings(fmt.Sprintf("/ip4/%s/tcp/4001", addr)),
 				libp2p.DisableMetrics(), libp2p.EnableRelay(), libp2p.DisableIdentifyAddressDiscovery())
-			p.must(err)
+			must.Succeed(p, err)
 			defer h.Close()
 			hosts = append(hosts, h)
 		}
 		service, err := relay.New(hosts[2], limits...)
-		p.must(err)
+		must.Succeed(p, err)
 		defer service.Close()
 		var nodes []*node.Node
 		for _, h := range hosts[:2] {
 			n, err := node.Open(t.Context(), node.Options{Host: h, NoMDNS: true})
-			p.must(err)
+			must.Succeed(p, err)
 			defer n.Close()
 			nodes = append(nodes, n)
 		}
 		_, err = client.Reserve(t.Context(), hosts[0], *host.InfoFromHost(hosts[2]))
-		p.must(err)
+		must.Succeed(p, err)
 		f(p, nodes[0], nodes[1], func(d time.Duration) {
 			way := hosts[2].Addrs()[0].Encapsulate(ma.StringCast("/p2p/" + hosts[2].ID().String() + "/p2p-circuit"))
-			p.must(hosts[1].Connect(t.Context(), peer.AddrInfo{ID: hosts[0].ID(), Addrs: []ma.Multiaddr{way}}))
+			must.Succeed(p, hosts[1].Connect(t.Context(), peer.AddrInfo{ID: hosts[0].ID(), Addrs: []ma.Multiaddr{way}}))
 			time.AfterFunc(d, func() {
 				hosts[1].Connect(network.WithForceDirectDial(t.Context(), "punch"), *host.InfoFromHost(hosts[0]))
 			})
@@ -81,16 +82,16 @@ func TestTicketSurvivesPunch(t *testing.T) {
 	atEveryMoment(t, func(p pair, sender, receiver *node.Node, connect func()) {
 		data := bytes.Repeat([]byte("film"), 100_000)
 		root, err := sender.Add(p.Context(), bytes.NewReader(data), node.AddOptions{Share: &node.ShareOptions{}})
-		p.must(err)
+		must.Succeed(p, err)
 		text, err := sender.Ticket(p.Context(), root.Cid)
-		p.must(err)
+		must.Succeed(p, err)
 		connect()
 		ctx, cancel := context.WithTimeout(p.Context(), 6*time.Second)
 		defer cancel()
 		_, err = receiver.OpenTicket(ctx, text)
-		p.must(err)
+		must.Succeed(p, err)
 		f, err := receiver.OpenFile(ctx, unixfs.Path{Root: root.Cid})
-		p.must(err)
+		must.Succeed(p, err)
 		defer f.Close()
 		if got, err := io.ReadAll(f); !bytes.Equal(got, data) {
 			p.Errorf("read %d bytes, %v", len(got), err)
@@ -105,15 +106,15 @@ func TestDocumentSurvivesPunch(t *testing.T) {
 		ctx, cancel := context.WithTimeout(p.Context(), 8*time.Second) // before any periodic comparison
 		defer cancel()
 		d, err := p.docs(receiver).Join(ctx, ticket, "notes")
-		p.must(err)
+		must.Succeed(p, err)
 		if has, err := d.Has(ctx, last); !has {
 			p.Fatalf("the document is incomplete: %v", err)
 		}
 		back, err := d.Update(ctx, func(tx *crdt.Tx) error { tx.Set("by", "guest"); return nil })
-		p.must(err)
+		must.Succeed(p, err)
 		own, err := p.docs(sender).Open(ctx, "notes")
-		p.must(err)
-		p.must(own.Wait(ctx, back))
-		p.must(d.Wait(ctx, p.write(sender, 1)))
+		must.Succeed(p, err)
+		must.Succeed(p, own.Wait(ctx, back))
+		must.Succeed(p, d.Wait(ctx, p.write(sender, 1)))
 	})
 }

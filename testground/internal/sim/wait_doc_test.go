@@ -11,26 +11,27 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/testground/fabric"
 )
 
 func (p pair) docs(of *node.Node) *replica.Replica {
 	r, err := of.Docs()
-	p.must(err)
+	must.Succeed(p, err)
 	return r
 }
 
 // write adds pages of 10 kB to the document of a node, and returns the last commit.
 func (p pair) write(at *node.Node, pages int) (last commit.ID) {
 	d, err := p.docs(at).Open(p.Context(), "notes")
-	p.must(err)
+	must.Succeed(p, err)
 	noise := rand.NewChaCha8([32]byte{byte(pages)})
 	for i := range pages {
 		page := make([]byte, 10_000)
 		noise.Read(page)
 		last, err = d.Update(p.Context(), func(tx *crdt.Tx) error { tx.Set(fmt.Sprint(i), hex.EncodeToString(page)); return nil })
-		p.must(err)
+		must.Succeed(p, err)
 	}
 	return last
 }
@@ -38,10 +39,10 @@ func (p pair) write(at *node.Node, pages int) (last commit.ID) {
 // invite makes a document at a node, and returns a ticket to write in it.
 func (p pair) invite(at *node.Node, pages int) (replica.Ticket, commit.ID) {
 	d, err := p.docs(at).Create(p.Context(), "notes")
-	p.must(err)
+	must.Succeed(p, err)
 	last := p.write(at, pages)
 	ticket, err := d.Share(p.Context(), commit.Write)
-	p.must(err)
+	must.Succeed(p, err)
 	return ticket, last
 }
 
@@ -65,7 +66,7 @@ func TestJoinOutlastsOutage(t *testing.T) {
 			time.Sleep(2 * time.Minute)
 			p.sender.SetLine(fabric.Line{Up: 8e6, Down: 8e6})
 			heal()
-			p.must(p.ends(done, resumeTime))
+			must.Succeed(p, p.ends(done, resumeTime))
 		})
 	}
 }
@@ -76,7 +77,7 @@ func TestSyncOutlastsOutage(t *testing.T) {
 			inPair(t, name+"/"+length.String(), func(p pair) {
 				ticket, _ := p.invite(p.sender.Node(), 1)
 				d, err := p.docs(p.receiver.Node()).Join(p.Context(), ticket, "notes")
-				p.must(err)
+				must.Succeed(p, err)
 				time.Sleep(10 * time.Second)
 				heal := outages()[name](p)
 				last := p.write(p.sender.Node(), 2)
@@ -84,7 +85,7 @@ func TestSyncOutlastsOutage(t *testing.T) {
 				heal()
 				ctx, cancel := context.WithTimeout(p.Context(), resumeTime)
 				defer cancel()
-				p.must(d.Wait(ctx, last))
+				must.Succeed(p, d.Wait(ctx, last))
 			})
 		}
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/internal/testbed"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/testground/fabric"
 	"github.com/p2pnode/p2pnode/testground/internal/sim"
@@ -47,13 +48,6 @@ func inPair(t *testing.T, name string, f func(pair)) {
 	})
 }
 
-func (p pair) must(err error) {
-	p.Helper()
-	if err != nil {
-		p.Fatal(err)
-	}
-}
-
 // An outage takes the sender away, and returns what brings it back.
 type outage func(pair) (heal func())
 
@@ -65,10 +59,10 @@ func outages() map[string]outage {
 			return func() { p.net.Fabric().SetCut(0, 1, fabric.Open) }
 		}
 	}
-	restart := func(p pair) func() { return func() { p.must(p.sender.Start(p.Context())) } }
+	restart := func(p pair) func() { return func() { must.Succeed(p, p.sender.Start(p.Context())) } }
 	return map[string]outage{
-		"restart":          func(p pair) func() { p.must(p.sender.Stop()); return restart(p) },
-		"crash":            func(p pair) func() { p.must(p.sender.Crash(false)); return restart(p) },
+		"restart":          func(p pair) func() { must.Succeed(p, p.sender.Stop()); return restart(p) },
+		"crash":            func(p pair) func() { must.Succeed(p, p.sender.Crash(false)); return restart(p) },
 		"sender offline":   cut(func(p pair) *sim.Peer { return p.sender }),
 		"receiver offline": cut(func(p pair) *sim.Peer { return p.receiver }),
 	}
@@ -86,12 +80,12 @@ func (p pair) offer(share *node.ShareOptions) (cid.Cid, []byte) {
 	data := make([]byte, filmSize)
 	rand.NewChaCha8([32]byte{}).Read(data)
 	root, err := p.sender.Node().Add(p.Context(), bytes.NewReader(data), node.AddOptions{Share: share})
-	p.must(err)
+	must.Succeed(p, err)
 	if share != nil {
 		text, err := p.sender.Node().Ticket(p.Context(), root.Cid)
-		p.must(err)
+		must.Succeed(p, err)
 		_, err = p.receiver.Node().OpenTicket(p.Context(), text)
-		p.must(err)
+		must.Succeed(p, err)
 	}
 	time.Sleep(5 * time.Second)
 	return root.Cid, data
@@ -101,7 +95,7 @@ func (p pair) offer(share *node.ShareOptions) (cid.Cid, []byte) {
 func (p pair) fetch(ctx context.Context, share *node.ShareOptions) film {
 	root, data := p.offer(share)
 	f, err := p.receiver.Node().OpenFile(ctx, unixfs.Path{Root: root})
-	p.must(err)
+	must.Succeed(p, err)
 	done := make(chan error, 1)
 	go func() {
 		defer f.Close()
@@ -145,7 +139,7 @@ func TestFetchOutlastsOutage(t *testing.T) {
 						p.Errorf("phase %q during the outage", phase)
 					}
 					heal()
-					p.must(p.ends(f.done, resumeTime))
+					must.Succeed(p, p.ends(f.done, resumeTime))
 				})
 			}
 		}
@@ -163,12 +157,12 @@ func TestWaitEnds(t *testing.T) {
 	share := &node.ShareOptions{}
 	inPair(t, "without WithWait", func(p pair) {
 		f := p.fetch(p.Context(), share)
-		p.must(p.sender.Stop())
+		must.Succeed(p, p.sender.Stop())
 		want(p, p.ends(f.done, 20*time.Second), block.ErrNotFound, "")
 	})
 	inPair(t, "not begun", func(p pair) {
 		root, _ := p.offer(share)
-		p.must(p.sender.Stop())
+		must.Succeed(p, p.sender.Stop())
 		began := time.Now()
 		_, err := p.receiver.Node().OpenFile(node.WithWait(p.Context(), time.Hour), unixfs.Path{Root: root})
 		if want(p, err, block.ErrNotFound, ""); time.Since(began) > 20*time.Second {
@@ -177,29 +171,29 @@ func TestWaitEnds(t *testing.T) {
 	})
 	inPair(t, "limit", func(p pair) {
 		f := p.fetch(node.WithWait(p.Context(), time.Minute), share)
-		p.must(p.sender.Stop())
+		must.Succeed(p, p.sender.Stop())
 		want(p, p.ends(f.done, 90*time.Second), block.ErrNotFound, "waited 1m")
 	})
 	inPair(t, "deadline", func(p pair) {
 		ctx, cancel := context.WithTimeout(node.WithWait(p.Context(), time.Hour), time.Minute)
 		defer cancel()
 		f := p.fetch(ctx, share)
-		p.must(p.sender.Stop())
+		must.Succeed(p, p.sender.Stop())
 		want(p, p.ends(f.done, time.Minute), context.DeadlineExceeded, "waiting for the sender")
 	})
 	inPair(t, "withdrawn meanwhile", func(p pair) {
 		f := p.fetch(node.WithWait(p.Context(), time.Hour), share)
 		heal := outages()["sender offline"](p)
 		time.Sleep(time.Minute)
-		p.must(p.sender.Node().Unshare(p.Context(), f.root))
+		must.Succeed(p, p.sender.Node().Unshare(p.Context(), f.root))
 		heal()
 		want(p, p.ends(f.done, resumeTime), node.ErrWithdrawn, "")
 	})
 	inPair(t, "back without the blocks", func(p pair) {
 		f := p.fetch(node.WithWait(p.Context(), time.Hour), nil)
-		p.must(p.sender.Crash(true))
+		must.Succeed(p, p.sender.Crash(true))
 		time.Sleep(time.Minute)
-		p.must(p.sender.Start(p.Context()))
+		must.Succeed(p, p.sender.Start(p.Context()))
 		want(p, p.ends(f.done, 45*time.Second), block.ErrNotFound, "")
 	})
 }
@@ -219,7 +213,7 @@ func TestPinOutlastsOutage(t *testing.T) {
 		heal := outages()["restart"](p)
 		time.Sleep(time.Minute)
 		heal()
-		if p.must(p.ends(done, resumeTime)); !waited.Load() {
+		if must.Succeed(p, p.ends(done, resumeTime)); !waited.Load() {
 			p.Error("the progress never showed the wait")
 		}
 	})

@@ -14,14 +14,8 @@ import (
 
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/live"
 	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 func followed(l List, name string) Folder {
 	return Folder{ID: name, Path: filepath.Join(l.Repo, name), Ref: "/ipns/example.org", Follow: &Follow{Exec: "reload"}}
@@ -38,17 +32,17 @@ func wantStates(t *testing.T, l List, want ...live.State) []Report {
 
 func TestOnlyACommandGivesConsent(t *testing.T) {
 	l := List{Repo: t.TempDir()}
-	must(t, errors.Join(l.Put(t.Context(), followed(l, "a")), l.Put(t.Context(), followed(l, "b"))))
+	must.Succeed(t, errors.Join(l.Put(t.Context(), followed(l, "a")), l.Put(t.Context(), followed(l, "b"))))
 	saved, err := os.ReadFile(l.file())
-	must(t, err)
-	must(t, os.WriteFile(l.file(), bytes.Replace(saved, []byte("reload"), []byte("other"), 1), 0o600))
+	must.Succeed(t, err)
+	must.Succeed(t, os.WriteFile(l.file(), bytes.Replace(saved, []byte("reload"), []byte("other"), 1), 0o600))
 	wantStates(t, l, live.Paused, live.Stopped)
-	must(t, l.Remove(t.Context(), followed(l, "b")))
+	must.Succeed(t, l.Remove(t.Context(), followed(l, "b")))
 	wantStates(t, l, live.Paused)
-	must(t, os.WriteFile(l.file(), saved, 0o600))
+	must.Succeed(t, os.WriteFile(l.file(), saved, 0o600))
 	wantStates(t, l, live.Paused, live.Paused)
 
-	must(t, os.WriteFile(l.file(), bytes.Replace(saved, []byte("exec"), []byte("later_flag"), 1), 0o600))
+	must.Succeed(t, os.WriteFile(l.file(), bytes.Replace(saved, []byte("exec"), []byte("later_flag"), 1), 0o600))
 	if l.Put(t.Context(), followed(l, "c")) == nil {
 		t.Error("the list of a later release was overwritten")
 	}
@@ -74,7 +68,7 @@ func TestConcurrentCommandsLoseNoFolder(t *testing.T) {
 		go func() { failures <- l.Put(t.Context(), followed(l, strconv.Itoa(i))) }()
 	}
 	for range 6 {
-		must(t, <-failures)
+		must.Succeed(t, <-failures)
 	}
 	wantStates(t, l, slices.Repeat([]live.State{live.Stopped}, 6)...)
 }
@@ -96,7 +90,7 @@ func TestTheRunnerObeysTheList(t *testing.T) {
 		<-ctx.Done()
 		return nil
 	}
-	must(t, l.Put(ctx, followed(l, "broken")))
+	must.Succeed(t, l.Put(ctx, followed(l, "broken")))
 	go func() {
 		ended <- Run(ctx, l, RunOptions{Folder: folder, Note: t.Logf, Begin: func([]Folder) error { return nil },
 			Warn: func(string, ...any) { events <- struct{}{} }})
@@ -106,7 +100,7 @@ func TestTheRunnerObeysTheList(t *testing.T) {
 	case err := <-ended:
 		t.Fatal(err)
 	}
-	must(t, l.Put(ctx, followed(l, "a")))
+	must.Succeed(t, l.Put(ctx, followed(l, "a")))
 	<-events
 	wantStates(t, l, live.UpToDate, live.Failing)
 	_ = l.Change(ctx, followed(l, "a"), func() (Folder, error) {
@@ -117,7 +111,7 @@ func TestTheRunnerObeysTheList(t *testing.T) {
 	})
 	<-events
 	cancel()
-	must(t, <-ended)
+	must.Succeed(t, <-ended)
 	if r := wantStates(t, l, live.Stopped, live.Stopped); r[0].Version == "" {
 		t.Error("the version is forgotten")
 	}

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 // publishTimes returns the seconds at which a file is published that changes at the given seconds.
@@ -55,7 +57,7 @@ func TestACoolingFileDelaysNoOther(t *testing.T) {
 	s.write("log", large+"2")
 	s.write("notes", "new")
 	before := s.last.Find("log")
-	await(t, "the small file", func() bool { return ok(s.publishNoticed(t.Context())).Hashed > 0 })
+	await(t, "the small file", func() bool { return must.Get(s.publishNoticed(t.Context())).Hashed > 0 })
 	if s.last.Find("log") != before || !slices.Equal(s.held, []string{"log"}) {
 		t.Errorf("the large file was published, or is not among %q", s.held)
 	}

@@ -11,32 +11,33 @@ import (
 
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/scan/ignore"
 	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
 
 // rerun restarts the publisher with other flags, and without its index.
 func (s *source) rerun(flags ignore.Options, reset bool) {
 	s.options.Watch.Ignore, s.options.ResetExcludes = flags, reset
-	ok(0, os.RemoveAll(s.indexFile))
+	must.Do(os.RemoveAll(s.indexFile))
 	s.restart()
 }
 
 // wantPaths publishes, and compares the files of the node's newest version.
 func (s *source) wantPaths(want string) {
 	s.t.Helper()
-	ok(s.Publish(s.t.Context()))
+	must.Get(s.Publish(s.t.Context()))
 	var got []string
 	var list func(ref, prefix string)
 	list = func(ref, prefix string) {
 		for it, err := range s.o.Client.List(s.t.Context(), control.Ref{Ref: ref}) {
-			if ok(it, err).Type == unixfs.TypeDir.String() {
+			if must.Get(it, err).Type == unixfs.TypeDir.String() {
 				list(it.Cid, prefix+it.Name+"/")
 			} else {
 				got = append(got, prefix+it.Name)
 			}
 		}
 	}
-	list(ok(s.o.Client.FindLive(s.t.Context(), s.o.Add.Share.Live)).Version, "")
+	list(must.Get(s.o.Client.FindLive(s.t.Context(), s.o.Add.Share.Live)).Version, "")
 	if slices.Sort(got); strings.Join(got, " ") != want {
 		s.t.Fatalf("the version has %s, want %s", got, want)
 	}
@@ -65,9 +66,9 @@ func TestVanishedIgnoreFilesWidenNothing(t *testing.T) {
 	s.rerun(ignore.Options{Git: true}, false)
 	s.wantPaths("a b keep.log")
 	s.write(".gitignore", "")
-	ok(0, os.Remove(s.path("d/.gitignore")))
+	must.Do(os.Remove(s.path("d/.gitignore")))
 	s.wantPaths("a b keep.log")
-	ok(0, errors.Join(os.Remove(s.path(".gitignore")), os.Remove(s.path("../.gitignore")), os.RemoveAll(s.path("../.git"))))
+	must.Do(errors.Join(os.Remove(s.path(".gitignore")), os.Remove(s.path("../.gitignore")), os.RemoveAll(s.path("../.git"))))
 	s.rerun(ignore.Options{}, false)
 	s.wantPaths("a b keep.log")
 	s.write(".gitignore", ".gitignore\n*.log")
@@ -82,16 +83,16 @@ func TestUnrecordedExclusionsAreNotForgotten(t *testing.T) {
 	s.rerun(flags, false)
 	s.wantPaths("a d/b")
 	forget := func(flags ignore.Options) {
-		ok(0, s.o.Client.SetExclusions(t.Context(), s.dir, ""))
+		must.Do(s.o.Client.SetExclusions(t.Context(), s.dir, ""))
 		s.options.Watch.Ignore = flags
 		s.restart()
 	}
 	forget(ignore.Options{})
 	s.wantRefusal("left out d/pay")
 	s.wantRefusal("left out d/pay")
-	ok(0, os.Chtimes(s.indexFile, time.Time{}, time.Now().Add(-100*time.Millisecond))) // below the volume's coarse clock
+	must.Do(os.Chtimes(s.indexFile, time.Time{}, time.Now().Add(-100*time.Millisecond))) // below the volume's coarse clock
 	s.write("new", "text")
-	ok(0, os.Rename(s.path("d"), filepath.Join(s.dir, "moved")))
+	must.Do(os.Rename(s.path("d"), filepath.Join(s.dir, "moved")))
 	forget(flags)
 	s.wantPaths("a moved/b new")
 }
@@ -101,7 +102,7 @@ func TestLongExclusionsAreRecorded(t *testing.T) {
 	s.write(".gitignore", strings.Repeat("\xff"+strings.Repeat("x", 200)+"\n", 4000)+"secret\n.gitignore")
 	s.rerun(ignore.Options{Git: true}, false)
 	s.wantPaths("a")
-	ok(0, os.Remove(s.path(".gitignore")))
+	must.Do(os.Remove(s.path(".gitignore")))
 	s.rerun(ignore.Options{}, false)
 	s.wantPaths("a")
 }

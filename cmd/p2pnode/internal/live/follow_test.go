@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/internal/transfer/extract"
 	"github.com/p2pnode/p2pnode/internal/transfer/mirror"
 	"github.com/p2pnode/p2pnode/node"
@@ -16,7 +17,7 @@ import (
 
 func newFollower(t *testing.T, ticket string) (_ *Follower, dir string) {
 	dir = t.TempDir()
-	m := ok(mirror.Open(dir, mirror.Options{}))
+	m := must.Get(mirror.Open(dir, mirror.Options{}))
 	t.Cleanup(func() { m.Close() })
 	return &Follower{Node: openNode(t), Mirror: m, Ref: ticket, Board: new(Board), Note: t.Logf,
 		OnUpdate: func(node.Version, extract.Result, bool) {}, OnState: func(_ node.Version, problem string) { t.Log(problem) }}, dir
@@ -28,8 +29,8 @@ func TestFollowerRunsUntilWithdrawal(t *testing.T) {
 	f, dir := newFollower(t, ticket)
 	steps := []func(){
 		func() { s.write("a", "second"); s.want(2, 1, 0) },
-		func() { ok(0, os.Remove(filepath.Join(dir, "a"))) },
-		func() { ok(s.o.Client.Withdraw(t.Context(), ticket)) },
+		func() { must.Do(os.Remove(filepath.Join(dir, "a"))) },
+		func() { must.Get(s.o.Client.Withdraw(t.Context(), ticket)) },
 	}
 	f.OnUpdate = func(_ node.Version, _ extract.Result, whole bool) {
 		if whole {
@@ -39,7 +40,7 @@ func TestFollowerRunsUntilWithdrawal(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
-	if err := f.Run(ctx); !errors.Is(err, node.ErrWithdrawn) || string(ok(os.ReadFile(filepath.Join(dir, "a")))) != "second" {
+	if err := f.Run(ctx); !errors.Is(err, node.ErrWithdrawn) || string(must.Get(os.ReadFile(filepath.Join(dir, "a")))) != "second" {
 		t.Errorf("%v, with %d steps left", err, len(steps))
 	}
 }
@@ -47,15 +48,15 @@ func TestFollowerRunsUntilWithdrawal(t *testing.T) {
 func TestFollowerCollectsAndNeverGoesBack(t *testing.T) {
 	s := newSource(t, "a", "d/b")
 	f, _ := newFollower(t, s.want(2, 2, 0).Ticket)
-	first := ok(f.Once(t.Context()))
+	first := must.Get(f.Once(t.Context()))
 	s.write("a", "second")
 	s.want(2, 1, 0)
-	ok(0, os.Chtimes(f.Mirror.State("collected"), time.Time{}, time.Now().Add(-2*collectPeriod)))
-	second := ok(f.Once(t.Context()))
+	must.Do(os.Chtimes(f.Mirror.State("collected"), time.Time{}, time.Now().Add(-2*collectPeriod)))
+	second := must.Get(f.Once(t.Context()))
 	if _, err := f.Node.Local().Get(t.Context(), first.Cid); err == nil {
 		t.Error("the first root is still stored")
 	}
-	if files := ok(f.Node.InPlace(t.Context(), second.Cid)); files.Files != 2 || len(files.Problems) > 0 {
+	if files := must.Get(f.Node.InPlace(t.Context(), second.Cid)); files.Files != 2 || len(files.Problems) > 0 {
 		t.Errorf("the follower serves %+v", files)
 	}
 	if err := f.sync(t.Context(), first, true); err == nil || !strings.Contains(err.Error(), "newer version") {
@@ -66,10 +67,10 @@ func TestFollowerCollectsAndNeverGoesBack(t *testing.T) {
 func TestReplacedFilesBringACollection(t *testing.T) {
 	s := newSource(t, "a", "b")
 	f, _ := newFollower(t, s.want(2, 2, 0).Ticket)
-	first := ok(f.Once(t.Context()))
+	first := must.Get(f.Once(t.Context()))
 	s.write("a", "second")
 	s.want(2, 1, 0)
-	ok(f.Once(t.Context()))
+	must.Get(f.Once(t.Context()))
 	if _, err := f.Node.Local().Get(t.Context(), first.Cid); err != nil || f.replaced != 1 {
 		t.Fatalf("after %d replaced files: %v", f.replaced, err)
 	}
@@ -77,7 +78,7 @@ func TestReplacedFilesBringACollection(t *testing.T) {
 	f.replaced = 2 * growthMin / referenceSize
 	s.write("a", "third")
 	s.want(2, 1, 0)
-	ok(f.Once(t.Context()))
+	must.Get(f.Once(t.Context()))
 	if _, err := f.Node.Local().Get(t.Context(), first.Cid); err == nil || f.replaced != 0 {
 		t.Errorf("the first root is still stored, or %d replaced files still count", f.replaced)
 	}

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/scan/ignore"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/internal/transfer/mirror"
 )
 
@@ -18,10 +19,10 @@ func TestAReplacementIsNoMassDeletion(t *testing.T) {
 		s.write(fmt.Sprint(".git/objects/", i), "loose")
 	}
 	s.want(26, 26, 0)
-	ok(0, os.RemoveAll(s.path(".git/objects")))
+	must.Do(os.RemoveAll(s.path(".git/objects")))
 	s.write(".git/objects/pack/1", "all objects")
 	s.want(7, 1, 20)
-	ok(0, errors.Join(os.RemoveAll(s.path("assets")), os.Remove(s.path("index"))))
+	must.Do(errors.Join(os.RemoveAll(s.path("assets")), os.Remove(s.path("index"))))
 	s.wantRefusal("delete 4 of 7")
 	for _, at := range []string{"home", "assets/a-22", "assets/b-22"} {
 		s.write(at, at)
@@ -32,7 +33,7 @@ func TestAReplacementIsNoMassDeletion(t *testing.T) {
 func TestAHeldVersionIsReleased(t *testing.T) {
 	s := newSource(t, "a", "d/b", "d/c")
 	s.want(3, 3, 0)
-	ok(0, os.RemoveAll(s.path("d")))
+	must.Do(os.RemoveAll(s.path("d")))
 	s.wantRefusal("delete 2 of 3")
 	other := s.options
 	other.Watch.Ignore.Exclude = []string{"a"}
@@ -43,18 +44,18 @@ func TestAHeldVersionIsReleased(t *testing.T) {
 	defer cancel()
 	ended := make(chan error, 1)
 	go func() { ended <- s.Run(ctx, func(Published) error { return nil }) }()
-	ok(0, Release(ctx, s.options))
+	must.Do(Release(ctx, s.options))
 	cancel()
-	ok(0, <-ended)
+	must.Do(<-ended)
 	s.wantPaths("a")
-	ok(0, os.Remove(s.path("a")))
+	must.Do(os.Remove(s.path("a")))
 	s.wantRefusal("delete 1 of 1")
 }
 
 func TestLoopsAndNestedCopiesAreRefused(t *testing.T) {
 	s := newSource(t, "a", "b", "c")
 	follow := func(at string, o mirror.Options) {
-		ok(0, ok(mirror.Open(s.path(at), o)).Close())
+		must.Do(must.Get(mirror.Open(s.path(at), o)).Close())
 		s.write(at+"/file", "text")
 	}
 	follow("chain", mirror.Options{Source: "upstream"})
@@ -71,7 +72,7 @@ func TestLoopsAndNestedCopiesAreRefused(t *testing.T) {
 		}
 	}
 
-	follow("copy", mirror.Options{Source: ok(s.o.Client.FindLive(t.Context(), s.dir)).Cid, Nested: true})
+	follow("copy", mirror.Options{Source: must.Get(s.o.Client.FindLive(t.Context(), s.dir)).Cid, Nested: true})
 	follow("later", mirror.Options{Source: "other"})
 	follow("agreed", mirror.Options{Source: "other", Nested: true})
 	follow("../apart", mirror.Options{Source: "other", State: s.path("state")})
@@ -86,7 +87,7 @@ func TestLoopsAndNestedCopiesAreRefused(t *testing.T) {
 func TestJournalsAreNoLoss(t *testing.T) {
 	s := newSource(t, "app.db", "app.db-wal", "app.db-shm")
 	s.want(3, 3, 0)
-	ok(0, errors.Join(os.Remove(s.path("app.db-wal")), os.Remove(s.path("app.db-shm"))))
+	must.Do(errors.Join(os.Remove(s.path("app.db-wal")), os.Remove(s.path("app.db-shm"))))
 	s.want(1, 0, 2)
 }
 
@@ -94,7 +95,7 @@ func TestFilesThatVanishDuringTheReadMakeUpForNothing(t *testing.T) {
 	s := newSource(t, "a", "old/1", "old/2", "old/3")
 	s.want(4, 4, 0)
 	s.write("a", "read first")
-	ok(0, os.Rename(s.path("old"), s.path("new")))
+	must.Do(os.Rename(s.path("old"), s.path("new")))
 	s.o.Watch.OnRead = func(int) { _ = os.RemoveAll(s.path("new")) }
 	s.wantRefusal("delete 3 of 4")
 }

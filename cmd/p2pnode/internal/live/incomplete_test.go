@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/scan/ignore"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 // listen collects the warnings of the publishers that start from now on.
@@ -29,20 +30,20 @@ func TestAnExcludedMemberHoldsItsGroupBack(t *testing.T) {
 			s := newSource(t, append(strings.Fields(c.paths), "notes")...)
 			told := s.listen()
 			s.rerun(ignore.Options{Exclude: strings.Fields(c.patterns)}, false)
-			if v := ok(s.Publish(t.Context())); v.Stale != 0 {
+			if v := must.Get(s.Publish(t.Context())); v.Stale != 0 {
 				t.Fatalf("%d paths are held without a reason: %s", v.Stale, told)
 			}
 
 			s.write(c.member, "excluded data")
 			s.write(c.changed, "new")
 			s.write("notes", "new")
-			if v := ok(s.Publish(t.Context())); v.Stale != 1 || !strings.Contains(told.String(), "which is excluded") {
+			if v := must.Get(s.Publish(t.Context())); v.Stale != 1 || !strings.Contains(told.String(), "which is excluded") {
 				t.Errorf("%d paths are held, and the publisher was told %q", v.Stale, told)
 			}
 			s.wantFiles("notes=new " + c.changed + "=" + c.changed + " " + c.member + "=")
 
-			ok(0, os.Remove(s.path(c.member)))
-			ok(s.Publish(t.Context()))
+			must.Do(os.Remove(s.path(c.member)))
+			must.Get(s.Publish(t.Context()))
 			s.wantFiles(c.changed + "=new")
 		})
 	}
@@ -59,19 +60,19 @@ func TestASpentJournalHoldsNothingBack(t *testing.T) {
 
 func TestAnIncompleteGroupKeepsNoExcludedFileInTheShare(t *testing.T) {
 	s := newSource(t, "a", "b", "c", "d", "e", "app", "app-wal", "db/CURRENT", "db/LOCK", "db/1.log")
-	ok(s.Publish(t.Context()))
-	ok(0, os.Rename(s.path("db/1.log"), s.path("db/2.log")))
+	must.Get(s.Publish(t.Context()))
+	must.Do(os.Rename(s.path("db/1.log"), s.path("db/2.log")))
 	s.rerun(ignore.Options{Exclude: []string{"*-wal", "*.log"}}, false)
 	s.wantPaths("a b c d e")
 
-	ok(0, os.Remove(s.path("app-wal")))
+	must.Do(os.Remove(s.path("app-wal")))
 	s.write("db/2.log", "")
 	s.wantPaths("a app b c d db/CURRENT db/LOCK e")
 }
 
 func TestAFileThatOnlyLooksExcludedIsNamedOnce(t *testing.T) {
 	s := newSource(t, "a", "b", "x.log", "Vertra\u0308ge/pay")
-	ok(s.Publish(t.Context()))
+	must.Get(s.Publish(t.Context()))
 	told := s.listen()
 	for range 2 {
 		s.rerun(ignore.Options{Exclude: []string{"Vertr\u00e4ge", "*.log"}}, false)
@@ -83,7 +84,7 @@ func TestAFileThatOnlyLooksExcludedIsNamedOnce(t *testing.T) {
 }
 
 func TestSelection(t *testing.T) {
-	wants := ok(Selection(t.TempDir(), []string{"Vertr\u00e4ge", "*.db", "*.txt", "!\u00e4.txt"}))
+	wants := must.Get(Selection(t.TempDir(), []string{"Vertr\u00e4ge", "*.db", "*.txt", "!\u00e4.txt"}))
 	for at, want := range map[string]bool{
 		"Vertra\u0308ge/pay": true, "a.txt\u200f": true, "a\u0308.txt": false, "d/app.db-wal": true, "d/app-wal": false,
 	} {

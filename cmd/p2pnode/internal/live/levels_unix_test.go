@@ -24,6 +24,7 @@ import (
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/scan"
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/watch"
 	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/internal/transfer/extract"
 	"github.com/p2pnode/p2pnode/internal/transfer/mirror"
 	"github.com/p2pnode/p2pnode/node"
@@ -68,7 +69,7 @@ func usageOf(home string) usage {
 
 func openNodeIn(t *testing.T, home string) *node.Node {
 	o := node.Options{Repo: filepath.Join(home, "repo"), Listen: []string{"/ip4/127.0.0.1/tcp/0"}, Network: "live-test", NoMDNS: true, NoNATTraversal: true}
-	n := ok(node.Open(t.Context(), o))
+	n := must.Get(node.Open(t.Context(), o))
 	t.Cleanup(func() { n.Close() })
 	return n
 }
@@ -91,7 +92,7 @@ func TestUsageLevelsOff(t *testing.T) {
 		t.Skip("takes many minutes; make levels runs it")
 	}
 
-	home := ok(filepath.EvalSymlinks(t.TempDir()))
+	home := must.Get(filepath.EvalSymlinks(t.TempDir()))
 	publishers, tickets := openPublishers(t, home)
 	update := startFollowerProcess(t)
 	writeAll := func(round int) { inEachFolder(func(i int) { writeRound(publishers[i].o.Watch.Path, round) }) }
@@ -142,19 +143,19 @@ func openPublishers(t *testing.T, home string) (publishers []*Publisher, tickets
 	events := new(watch.Queue)
 	for i := range levelFolders {
 		dir := filepath.Join(home, fmt.Sprint(i))
-		ok(0, os.Mkdir(dir, 0o777))
+		must.Do(os.Mkdir(dir, 0o777))
 		for round := 1 - levelFiles; round <= 0; round++ {
 			writeRound(dir, round)
 		}
 
-		p := ok(OpenPublisher(PublishOptions{
+		p := must.Get(OpenPublisher(PublishOptions{
 			Client: client, Repo: home, Events: events, Warn: t.Logf, Note: t.Logf,
 			Add:   control.AddOptions{Share: &control.ShareOptions{Live: dir}},
 			Watch: scan.Watch{Source: scan.Source{Path: dir}},
 		}))
 		t.Cleanup(func() { p.Close() })
 		publishers = append(publishers, p)
-		tickets = append(tickets, ok(p.Publish(t.Context())).Ticket)
+		tickets = append(tickets, must.Get(p.Publish(t.Context())).Ticket)
 	}
 	return publishers, tickets
 }
@@ -163,35 +164,35 @@ func openPublishers(t *testing.T, home string) (publishers []*Publisher, tickets
 func writeRound(dir string, round int) {
 	for _, name := range []string{"replaced", fmt.Sprint(round)} {
 		text := strings.Repeat(fmt.Sprintln(dir, name, round), 20)
-		ok(0, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644))
+		must.Do(os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644))
 	}
 	_ = os.Remove(filepath.Join(dir, fmt.Sprint(round-levelFiles))) // the first rounds find none
 }
 
 // publishRound publishes a change after one scan. If its files are too recent for that, Publish awaits them.
 func publishRound(ctx context.Context, p *Publisher, round int) {
-	if now := ok(p.begin(ctx)); now.Find(fmt.Sprint(round)).Stamp != (scan.Stamp{}) {
-		ok(p.add(ctx, *now))
+	if now := must.Get(p.begin(ctx)); now.Find(fmt.Sprint(round)).Stamp != (scan.Stamp{}) {
+		must.Get(p.add(ctx, *now))
 	} else {
-		ok(p.Publish(ctx))
+		must.Get(p.Publish(ctx))
 	}
 }
 
 // startFollowerProcess returns a function that has an order carried out.
 func startFollowerProcess(t *testing.T) func(order) usage {
 	answers, answering, err := os.Pipe()
-	ok(0, err)
+	must.Do(err)
 	cmd := exec.Command(os.Args[0], "-test.run", t.Name(), "-test.timeout", "0")
 	cmd.Env = append(os.Environ(), followerHome+"="+t.TempDir())
 	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
 	cmd.ExtraFiles = []*os.File{answering}
-	orders := ok(cmd.StdinPipe())
-	ok(0, errors.Join(cmd.Start(), answering.Close()))
-	t.Cleanup(func() { ok(0, errors.Join(orders.Close(), cmd.Wait(), answers.Close())) })
+	orders := must.Get(cmd.StdinPipe())
+	must.Do(errors.Join(cmd.Start(), answering.Close()))
+	t.Cleanup(func() { must.Do(errors.Join(orders.Close(), cmd.Wait(), answers.Close())) })
 
 	send, receive := gob.NewEncoder(orders), gob.NewDecoder(answers)
 	return func(o order) (u usage) {
-		ok(0, errors.Join(send.Encode(o), receive.Decode(&u)))
+		must.Do(errors.Join(send.Encode(o), receive.Decode(&u)))
 		return u
 	}
 }
@@ -213,7 +214,7 @@ func obeyOrders(t *testing.T, home string) {
 	receive, send := gob.NewDecoder(os.Stdin), gob.NewEncoder(os.NewFile(3, "answers"))
 	for o := (order{}); receive.Decode(&o) == nil; o = (order{}) {
 		for i, text := range o.Tickets {
-			m := ok(mirror.Open(filepath.Join(home, fmt.Sprint(i)), mirror.Options{TrashMax: 100 << 10}))
+			m := must.Get(mirror.Open(filepath.Join(home, fmt.Sprint(i)), mirror.Options{TrashMax: 100 << 10}))
 			t.Cleanup(func() { m.Close() })
 			followers = append(followers, &Follower{
 				Node: n, Mirror: m, Ref: text, Board: new(Board), Collector: collector,
@@ -226,11 +227,11 @@ func obeyOrders(t *testing.T, home string) {
 			})
 		}
 
-		inEachFolder(func(i int) { ok(followers[i].Once(t.Context())) })
+		inEachFolder(func(i int) { must.Get(followers[i].Once(t.Context())) })
 		var u usage
 		if o.Measure {
 			u = usageOf(home)
 		}
-		ok(0, send.Encode(u))
+		must.Do(send.Encode(u))
 	}
 }

@@ -6,21 +6,22 @@ import (
 	"testing"
 
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/scan/ignore"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 func TestEditOfTheSameSizeAndTime(t *testing.T) {
 	s := newSource(t, "a", "not UTF-8 \xff")
 	s.want(2, 2, 0)
-	then := ok(os.Stat(s.path("a"))).ModTime()
+	then := must.Get(os.Stat(s.path("a"))).ModTime()
 	s.write("a", "b")
-	ok(0, os.Chtimes(s.path("a"), then, then))
+	must.Do(os.Chtimes(s.path("a"), then, then))
 	s.want(2, 1, 0)
 }
 
 func TestUnmountedDiskDeletesNothing(t *testing.T) {
 	s := newSource(t)
 	for _, dir := range []string{s.dir, s.path("disk")} {
-		ok(0, os.Mkdir(dir, 0o777))
+		must.Do(os.Mkdir(dir, 0o777))
 		if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size=1m"); err != nil {
 			t.Skip("cannot mount:", err)
 		}
@@ -30,13 +31,13 @@ func TestUnmountedDiskDeletesNothing(t *testing.T) {
 		s.write(at, at)
 	}
 	s.want(4, 4, 0)
-	ok(0, syscall.Unmount(s.path("disk"), syscall.MNT_DETACH))
+	must.Do(syscall.Unmount(s.path("disk"), syscall.MNT_DETACH))
 	s.write("a", "new text")
 	s.restart()
 	s.want(4, 1, 0)
-	ok(0, os.Remove(s.path("disk"))) // as an automounter does
+	must.Do(os.Remove(s.path("disk"))) // as an automounter does
 	s.wantRefusal("not to be mounted")
-	ok(0, syscall.Unmount(s.dir, syscall.MNT_DETACH))
+	must.Do(syscall.Unmount(s.dir, syscall.MNT_DETACH))
 	s.options.Watch.AllowDeletes = true
 	s.restart()
 	s.wantRefusal("not to be mounted")
@@ -46,7 +47,7 @@ func TestEveryWriteThroughAMappingIsPublished(t *testing.T) {
 	for _, system := range []string{"that of the test", "tmpfs", "overlay"} {
 		t.Run(system, func(t *testing.T) {
 			s := newSource(t)
-			ok(0, os.Mkdir(s.dir, 0o777))
+			must.Do(os.Mkdir(s.dir, 0o777))
 			if system != "that of the test" {
 				options := map[string]string{"overlay": "lowerdir=" + t.TempDir() + ",upperdir=" + t.TempDir() + ",workdir=" + t.TempDir()}
 				if err := syscall.Mount(system, s.dir, system, 0, options[system]); err != nil {
@@ -56,9 +57,9 @@ func TestEveryWriteThroughAMappingIsPublished(t *testing.T) {
 			}
 
 			s.write("readings", "-----")
-			f := ok(os.OpenFile(s.path("readings"), os.O_RDWR, 0))
+			f := must.Get(os.OpenFile(s.path("readings"), os.O_RDWR, 0))
 			defer f.Close()
-			mapped := ok(syscall.Mmap(int(f.Fd()), 0, 5, syscall.PROT_WRITE, syscall.MAP_SHARED))
+			mapped := must.Get(syscall.Mmap(int(f.Fd()), 0, 5, syscall.PROT_WRITE, syscall.MAP_SHARED))
 			defer syscall.Munmap(mapped)
 			for _, text := range []string{"first", "later", "final"} {
 				copy(mapped, text)

@@ -13,18 +13,12 @@ import (
 
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/scan"
 	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node"
 )
 
-func ok[T any](v T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return v
-}
-
 func openNode(t *testing.T) *node.Node {
-	n := ok(node.Open(t.Context(), node.Options{Listen: []string{"/ip4/127.0.0.1/tcp/0"}, Network: "live-test", NoMDNS: true, NoNATTraversal: true}))
+	n := must.Get(node.Open(t.Context(), node.Options{Listen: []string{"/ip4/127.0.0.1/tcp/0"}, Network: "live-test", NoMDNS: true, NoNATTraversal: true}))
 	t.Cleanup(func() { n.Close() })
 	return n
 }
@@ -39,26 +33,26 @@ type source struct {
 
 func newSource(t *testing.T, paths ...string) *source {
 	t.Parallel()
-	s := &source{t: t, dir: filepath.Join(ok(filepath.EvalSymlinks(t.TempDir())), "maps")}
+	s := &source{t: t, dir: filepath.Join(must.Get(filepath.EvalSymlinks(t.TempDir())), "maps")}
 	s.options = PublishOptions{Client: control.Local(control.New(openNode(t), control.Options{})), Repo: t.TempDir(), Warn: t.Logf, Note: t.Logf,
 		Add: control.AddOptions{Share: &control.ShareOptions{Live: s.dir}}, Watch: scan.Watch{Source: scan.Source{Path: s.dir}}}
 	for _, at := range paths {
 		s.write(at, at)
 	}
-	s.Publisher = ok(OpenPublisher(s.options))
+	s.Publisher = must.Get(OpenPublisher(s.options))
 	t.Cleanup(func() { s.Close(); s.options.Client.Close() })
 	return s
 }
 
 func (s *source) restart() {
 	s.Close()
-	s.Publisher = ok(OpenPublisher(s.options))
+	s.Publisher = must.Get(OpenPublisher(s.options))
 }
 
 func (s *source) path(at string) string { return filepath.Join(s.dir, at) }
 
 func (s *source) write(at, text string) {
-	ok(0, errors.Join(os.MkdirAll(filepath.Dir(s.path(at)), 0o777), os.WriteFile(s.path(at), []byte(text), 0o644)))
+	must.Do(errors.Join(os.MkdirAll(filepath.Dir(s.path(at)), 0o777), os.WriteFile(s.path(at), []byte(text), 0o644)))
 }
 
 func (s *source) want(files, hashed, deleted int) Published {
@@ -91,7 +85,7 @@ func TestOnlyChangedFilesAreHashed(t *testing.T) {
 	if s.want(3, 0, 1).Ticket != first.Ticket {
 		t.Error("the ticket has changed")
 	}
-	ok(s.options.Client.Withdraw(t.Context(), first.Ticket))
+	must.Get(s.options.Client.Withdraw(t.Context(), first.Ticket))
 	s.wantRefusal(ErrEnded.Error())
 }
 
@@ -106,11 +100,11 @@ func TestVersionsEqualAFreshAdd(t *testing.T) {
 		}
 		_, _ = os.RemoveAll(anyPath()), os.Rename(anyPath(), anyPath())
 		s.o.Watch.AllowDeletes = true
-		ok(s.Publish(t.Context()))
+		must.Get(s.Publish(t.Context()))
 		pack := func(w *tar.Writer) error {
 			return scan.New(scan.Options{}).PackSource(t.Context(), w, s.o.Watch.Source)
 		}
-		if fresh := ok(s.o.Client.AddTree(t.Context(), pack, control.AddOptions{OnlyHash: true}, nil)); fresh.Cid != s.last.Cid {
+		if fresh := must.Get(s.o.Client.AddTree(t.Context(), pack, control.AddOptions{OnlyHash: true}, nil)); fresh.Cid != s.last.Cid {
 			t.Fatalf("version %d is %s, and a fresh add %s", i, s.last.Cid, fresh.Cid)
 		}
 	}
@@ -119,19 +113,19 @@ func TestVersionsEqualAFreshAdd(t *testing.T) {
 func TestMassDeletionNeedsConsent(t *testing.T) {
 	s := newSource(t, "d/a", "d/b", "d/c")
 	s.want(3, 3, 0)
-	ok(0, os.Rename(s.path("d"), s.path("renamed")))
+	must.Do(os.Rename(s.path("d"), s.path("renamed")))
 	s.want(3, 3, 0)
-	ok(0, os.Rename(s.dir, s.dir+"-away"))
+	must.Do(os.Rename(s.dir, s.dir+"-away"))
 	s.wantRefusal("maps")
 	s.write("marker", "")
 	s.wantRefusal("delete 3 of 3")
-	ok(0, os.Remove(s.indexFile))
+	must.Do(os.Remove(s.indexFile))
 	s.restart()
 	s.wantRefusal("delete 3 of 3")
 	s.options.Watch.AllowDeletes = true
 	s.restart()
 	s.want(1, 1, 3)
-	ok(0, os.Remove(s.path("marker")))
+	must.Do(os.Remove(s.path("marker")))
 	s.wantRefusal("delete 1 of 1")
 }
 
@@ -142,7 +136,7 @@ func TestUnreadableFolderStays(t *testing.T) {
 	s.restart()
 	s.want(3, 3, 0)
 	s.write("d/.gitignore", "no text\x00")
-	ok(0, os.Remove(s.path("d/c")))
+	must.Do(os.Remove(s.path("d/c")))
 	s.write("a", "new text")
 	if v := s.want(3, 1, 0); v.Stale != 1 {
 		t.Errorf("%d stale paths", v.Stale)
@@ -160,7 +154,7 @@ func TestRestlessFileKeepsItsLastVersion(t *testing.T) {
 		lines += "line\n"
 		s.write("log", lines)
 	}
-	for deadline := time.Now().Add(time.Minute); ok(s.Publish(t.Context())).Hashed == 0; { // until the times of a have settled
+	for deadline := time.Now().Add(time.Minute); must.Get(s.Publish(t.Context())).Hashed == 0; { // until the times of a have settled
 		if time.Now().After(deadline) {
 			t.Fatal("the calm file is not published")
 		}
@@ -179,7 +173,7 @@ func TestUnservedFileIsHashedAgain(t *testing.T) {
 	s.write("d/b", "new")
 	var stamp scan.Stamp
 	for stamp == (scan.Stamp{}) {
-		stamp = ok(s.scan(t.Context())).Find("d").Find("b").Stamp
+		stamp = must.Get(s.scan(t.Context())).Find("d").Find("b").Stamp
 	}
 	s.last.Find("d").Find("b").Stamp = stamp // as if the write had left the times alone
 	s.want(0, 0, 0)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/p2pnode/p2pnode/internal/base/notify"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 // hotSource has a large log whose third version has cooled down. A stream of it stalls until resume is called.
@@ -47,21 +48,21 @@ func newHotSource(t *testing.T, inPlace bool) hotSource {
 
 func (s *source) attemptUntil(what string, holds func() bool) {
 	s.t.Helper()
-	await(s.t, what, func() bool { ok(s.attempt(s.t.Context())); return holds() })
+	await(s.t, what, func() bool { must.Get(s.attempt(s.t.Context())); return holds() })
 }
 
 // endReading lets the read go on, and makes the attempt that follows it.
 func (s hotSource) endReading() {
 	s.resume()
 	<-s.readings["d/log"].ready
-	ok(s.attempt(s.t.Context()))
+	must.Get(s.attempt(s.t.Context()))
 }
 
 func TestVersionsOvertakeTheReadOfALargeFile(t *testing.T) {
 	s := newHotSource(t, false)
 	before := s.last.At("d/notes")
 	s.write("d/notes", "new")
-	ok(0, os.Remove(s.path("a")))
+	must.Do(os.Remove(s.path("a")))
 	s.attemptUntil("the small files", func() bool { return s.last.At("d/notes") != before && s.last.At("a") == nil })
 	s.wantFiles("d/notes=new d/log=" + largeText("1"))
 
@@ -79,7 +80,7 @@ func TestALargeFileInPlaceIsReadAside(t *testing.T) {
 
 func TestAReadingIsDroppedWithItsFile(t *testing.T) {
 	for name, drop := range map[string]func(*source){
-		"deleted":  func(s *source) { ok(0, os.RemoveAll(s.path("d"))) },
+		"deleted":  func(s *source) { must.Do(os.RemoveAll(s.path("d"))) },
 		"excluded": func(s *source) { s.write(".gitignore", "log") },
 	} {
 		t.Run(name, func(t *testing.T) {

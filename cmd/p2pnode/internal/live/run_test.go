@@ -19,6 +19,7 @@ import (
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/scan"
 	"github.com/p2pnode/p2pnode/control"
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -68,7 +69,7 @@ func TestBothEndsNoticeChangesAndShowThem(t *testing.T) {
 	arrives("d/e/c", "edited")
 	s.write(".gitignore", "*.log")
 	arrives("calm/x.log", "")
-	ok(0, os.Remove(filepath.Join(dir, "d/e/c")))
+	must.Do(os.Remove(filepath.Join(dir, "d/e/c")))
 	arrives("d/e/c", "edited")
 	await(t, "the receipt", func() (current bool) {
 		for peer := range s.options.Client.Followers(t.Context(), s.dir) {
@@ -83,17 +84,17 @@ func TestBothEndsNoticeChangesAndShowThem(t *testing.T) {
 func TestAResumedPublisherMakesNoShareAndForgetsNoExclusion(t *testing.T) {
 	s := newSource(t, "a")
 	s.options.Ticket = s.want(1, 1, 0).Ticket
-	ok(0, s.o.Client.SetExclusions(t.Context(), s.dir, ""))
+	must.Do(s.o.Client.SetExclusions(t.Context(), s.dir, ""))
 	s.restart()
 	s.wantRefusal("no record")
-	ok(s.o.Client.Withdraw(t.Context(), s.options.Ticket))
+	must.Get(s.o.Client.Withdraw(t.Context(), s.options.Ticket))
 	s.restart()
 	s.wantRefusal(ErrEnded.Error())
 }
 
 func TestATicketOfAnotherKeyIsNotUpToDate(t *testing.T) {
 	s := newSource(t, "a")
-	old := ok(ticket.Parse(s.want(1, 1, 0).Ticket))
+	old := must.Get(ticket.Parse(s.want(1, 1, 0).Ticket))
 	old.Peer.ID = openNode(t).ID()
 	s.options.Ticket = old.String()
 	s.restart()
@@ -113,7 +114,7 @@ func TestAMoveWidensNoShare(t *testing.T) {
 			s.restart()
 			s.options.Ticket = s.want(1, 1, 0).Ticket
 			s.Close()
-			to := filepath.Join(ok(filepath.EvalSymlinks(t.TempDir())), "atlas")
+			to := filepath.Join(must.Get(filepath.EvalSymlinks(t.TempDir())), "atlas")
 			if err := Move(t.Context(), s.options, to, func() error { return os.Rename(s.dir, to) }); (err != nil) != refused {
 				t.Fatalf("with %q: %v", pattern, err)
 			}
@@ -129,13 +130,13 @@ func TestAMoveWidensNoShare(t *testing.T) {
 func TestACollectionKeepsTheVersionsOfOtherFolders(t *testing.T) {
 	s := newSource(t, "a")
 	f, _ := newFollower(t, s.want(1, 1, 0).Ticket)
-	paused := ok(f.Once(t.Context())).Cid
+	paused := must.Get(f.Once(t.Context())).Cid
 	f.Collector = &Collector{Mark: f.Mirror.State("collected")}
 	f.Collector.Versions = func(context.Context) ([]cid.Cid, error) { return []cid.Cid{paused}, nil }
-	ok(0, os.Chtimes(f.Collector.Mark, time.Time{}, time.Now().Add(-2*collectPeriod)))
+	must.Do(os.Chtimes(f.Collector.Mark, time.Time{}, time.Now().Add(-2*collectPeriod)))
 	s.write("a", "second")
 	s.want(1, 1, 0)
-	ok(f.Once(t.Context()))
+	must.Get(f.Once(t.Context()))
 	if _, err := f.Node.Local().Get(t.Context(), paused); err != nil {
 		t.Error(err)
 	}
@@ -145,10 +146,10 @@ func TestALostVersionGivesWayToTheNext(t *testing.T) {
 	s := newSource(t, "a", "b")
 	s.o.Add.InPlace = true
 	f, _ := newFollower(t, s.want(2, 2, 0).Ticket)
-	ok(0, os.Remove(s.path("b")))
+	must.Do(os.Remove(s.path("b")))
 	f.newest = make(chan node.Version, 1)
 	f.newest <- node.Version{}
-	if _, err := f.apply(t.Context(), ok(f.Node.Newest(t.Context(), f.Ref))); !errors.Is(err, errSuperseded) {
+	if _, err := f.apply(t.Context(), must.Get(f.Node.Newest(t.Context(), f.Ref))); !errors.Is(err, errSuperseded) {
 		t.Error(err)
 	}
 }
@@ -172,7 +173,7 @@ func TestEventsLoseNoChange(t *testing.T) {
 			_ = os.Rename(anyPath(), anyPath())
 		}
 		_ = os.RemoveAll(anyPath())
-		fresh := ok(s.options.Client.AddTree(t.Context(), pack, control.AddOptions{OnlyHash: true}, nil))
+		fresh := must.Get(s.options.Client.AddTree(t.Context(), pack, control.AddOptions{OnlyHash: true}, nil))
 		await(t, fmt.Sprint("round ", i), func() bool { return s.o.Board.Read().Version == fresh.Cid })
 	}
 }

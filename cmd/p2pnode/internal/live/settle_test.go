@@ -11,6 +11,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/scan"
 	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 // wantFiles compares the last version with "path=content" pairs. An empty content means that the path is absent.
@@ -36,7 +37,7 @@ func (s *source) publishUntil(name string) {
 		if attempts == 20 {
 			s.t.Fatalf("%s is not published", name)
 		}
-		ok(s.Publish(s.t.Context()))
+		must.Get(s.Publish(s.t.Context()))
 	}
 }
 
@@ -55,14 +56,14 @@ func TestFilesThatBelongTogetherAreHeldTogether(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s, writes := newSource(t, append(strings.Fields(c.paths), "notes")...), 0
-			ok(s.Publish(t.Context()))
+			must.Get(s.Publish(t.Context()))
 			var told []string
 			s.o.Warn = func(format string, args ...any) {
 				told = append(told, strings.ReplaceAll(fmt.Sprintf(format, args...), `\`, "/"))
 			}
 			s.write(c.calm, "new")
 			s.write("notes", "new")
-			ok(0, os.Remove(s.path(c.deleted)))
+			must.Do(os.Remove(s.path(c.deleted)))
 			s.atEachScan(func() { writes++; s.write(c.busy, strings.Repeat("x", writes)) })
 			s.write(c.busy, "")
 			s.publishUntil("notes")
@@ -76,7 +77,7 @@ func TestFilesThatBelongTogetherAreHeldTogether(t *testing.T) {
 			if !strings.Contains(fmt.Sprint(told), "not updating "+c.told) {
 				t.Errorf("the publisher was told %q", told)
 			}
-			if v := ok(s.Publish(t.Context())); v.Cid != "" {
+			if v := must.Get(s.Publish(t.Context())); v.Cid != "" {
 				t.Error("a version was added without a change")
 			}
 			s.atEachScan(func() {})
@@ -116,7 +117,7 @@ func TestARepointedLinkIsFollowed(t *testing.T) {
 	turn("r2")
 	s.want(1, 1, 0)
 	s.wantFiles("index=r2/index")
-	ok(0, os.Rename(s.path("r2"), s.path("r3")))
+	must.Do(os.Rename(s.path("r2"), s.path("r3")))
 	turn("r3")
 	s.want(1, 1, 0)
 	s.wantFiles("index=r2/index")

@@ -11,6 +11,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node/internal/access/attach"
 )
 
@@ -61,12 +62,12 @@ func TestBadGreetings(t *testing.T) {
 func TestAdmissionEnds(t *testing.T) {
 	for name, end := range map[string]func(t *testing.T, owner, member *device){
 		"removed": func(t *testing.T, owner, member *device) {
-			ok(owner.doc.Remove(t.Context(), member.docs.Author(), replica.RemoveOptions{}))
+			must.Get(owner.doc.Remove(t.Context(), member.docs.Author(), replica.RemoveOptions{}))
 		},
-		"forgotten": func(t *testing.T, owner, _ *device) { must(t, owner.docs.Forget(t.Context(), "album")) },
+		"forgotten": func(t *testing.T, owner, _ *device) { must.Succeed(t, owner.docs.Forget(t.Context(), "album")) },
 		"offline":   func(_ *testing.T, owner, _ *device) { owner.docs.SetOnline(false) },
 		"disconnected": func(t *testing.T, owner, member *device) {
-			must(t, owner.host.Network().ClosePeer(member.host.ID()))
+			must.Succeed(t, owner.host.Network().ClosePeer(member.host.ID()))
 			synctest.Wait()
 		},
 	} {
@@ -91,11 +92,11 @@ func TestFetchAndRepair(t *testing.T) {
 			t.Error("a stranger has learned the root")
 			_ = s.Reset()
 		})
-		must(t, owner.Confirm(ctx, owner.doc))
+		must.Succeed(t, owner.Confirm(ctx, owner.doc))
 		if owner.Status(ctx, f.root).Copied {
 			t.Error("copied before any fetch")
 		}
-		must(t, member.FetchAll(ctx, member.doc.ID()), owner.Confirm(ctx, owner.doc))
+		must.Succeed(t, member.FetchAll(ctx, member.doc.ID()), owner.Confirm(ctx, owner.doc))
 		for _, d := range []*device{owner, member} {
 			if got := d.Status(ctx, f.root); got != (attach.Status{Size: f.size, Complete: true, Copied: true}) || !d.keeps(f.leaf) {
 				t.Errorf("collected, or the status is %+v", got)
@@ -107,7 +108,7 @@ func TestFetchAndRepair(t *testing.T) {
 		if err := stranger.Fetch(ctx, f.root, nil); !errors.Is(err, attach.ErrUnavailable) {
 			t.Errorf("a stranger's fetch: %v", err)
 		}
-		must(t, member.o.Collector.Store().Delete(ctx, f.leaf))
+		must.Succeed(t, member.o.Collector.Store().Delete(ctx, f.leaf))
 		if ours, err := member.Repair(ctx, f.leaf); !ours || err != nil || !member.has(f.leaf) {
 			t.Errorf("repair: %v, %v", ours, err)
 		}
@@ -129,7 +130,7 @@ func TestFailedFetch(t *testing.T) {
 		withDevices(t, func(t *testing.T, owner, member, _ *device) {
 			ctx, f := t.Context(), owner.list(owner.add(1, c.declared), member)
 			if c.lost {
-				must(t, owner.o.Collector.Store().Delete(ctx, f.leaf))
+				must.Succeed(t, owner.o.Collector.Store().Delete(ctx, f.leaf))
 			}
 			err := member.Fetch(ctx, f.root, func(int64) error { return c.refusal })
 			if !errors.Is(err, c.want) || member.Status(ctx, f.root).Complete || c.refusal != nil && member.has(f.leaf) {
@@ -145,7 +146,7 @@ func TestFailedFetch(t *testing.T) {
 func TestBlocksAreKeptWhileListed(t *testing.T) {
 	withDevices(t, func(t *testing.T, owner, _, _ *device) {
 		listed, fresh := owner.list(owner.add(1, leafSize)), owner.add(2, leafSize)
-		must(t, owner.docs.Forget(t.Context(), "album"))
+		must.Succeed(t, owner.docs.Forget(t.Context(), "album"))
 		if owner.keeps(listed.leaf) || !owner.keeps(fresh.leaf) {
 			t.Error("want the forgotten attachment collected, and the new one kept")
 		}
@@ -169,11 +170,11 @@ func TestPolicyFetchesAndOutlastsARestart(t *testing.T) {
 	withDevices(t, func(t *testing.T, owner, member, _ *device) {
 		ctx, f := t.Context(), owner.list(owner.add(1, leafSize), member)
 		for _, all := range []bool{false, true} {
-			must(t, member.SetFetchAll(ctx, member.doc.ID(), all))
+			must.Succeed(t, member.SetFetchAll(ctx, member.doc.ID(), all))
 			time.Sleep(time.Minute) // of virtual time
 			restored := open(t, newState())
-			for _, saved := range ok(restored.Saved(ctx, member.o.State)) {
-				ok(saved.Adopt(ctx))
+			for _, saved := range must.Get(restored.Saved(ctx, member.o.State)) {
+				must.Get(saved.Adopt(ctx))
 			}
 			for name, d := range map[string]*device{"running": member, "restarted": open(t, member.o.State), "restored": restored} {
 				if got := d.Status(ctx, f.root); got.Complete != all || d.FetchesAll(member.doc.ID()) != all {

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"crypto/ed25519"
-	"errors"
 	"fmt"
 	"io"
 	"iter"
@@ -30,6 +29,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/replica"
 	"github.com/p2pnode/p2pnode/exchange"
 	"github.com/p2pnode/p2pnode/internal/base/lifetime"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node/internal/access/attach"
 	"github.com/p2pnode/p2pnode/node/internal/access/labels"
 	"github.com/p2pnode/p2pnode/node/internal/store/retain"
@@ -41,21 +41,6 @@ const (
 	greeting     = "/p2pnode/attachment/1"
 	copyQuestion = "/p2pnode/attachment-copy/1"
 )
-
-func must(t *testing.T, errs ...error) {
-	t.Helper()
-	if err := errors.Join(errs...); err != nil {
-		t.Fatal(err)
-	}
-}
-
-// ok unwraps the result of a step of the setup.
-func ok[T any](v T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return v
-}
 
 // device is a Set with the parts of a node that it needs.
 type device struct {
@@ -74,14 +59,14 @@ func open(t *testing.T, state ds.Batching) *device {
 	store := blockstore.NewMem()
 	o := attach.Options{State: state, Collector: retain.New(retain.Options{Store: store, State: state}),
 		Life: new(lifetime.Lifetime), Logger: slog.New(slog.DiscardHandler)}
-	o.Labels = ok(labels.Open(t.Context(), labels.Options{State: state, Store: store, Counts: o.Collector.Counts(), Changed: func(context.Context, []cid.Cid) {}}))
-	return &device{Set: ok(attach.Open(t.Context(), o)), t: t, o: o}
+	o.Labels = must.Get(labels.Open(t.Context(), labels.Options{State: state, Store: store, Counts: o.Collector.Counts(), Changed: func(context.Context, []cid.Cid) {}}))
+	return &device{Set: must.Get(attach.Open(t.Context(), o)), t: t, o: o}
 }
 
 func join(t *testing.T, net mocknet.Mocknet, n byte) *device {
 	d, key := open(t, newState()), ed25519.NewKeyFromSeed(bytes.Repeat([]byte{n}, ed25519.SeedSize))
-	d.host = ok(net.AddPeer(ok(crypto.UnmarshalEd25519PrivateKey(key)), ma.StringCast(fmt.Sprint("/ip4/127.0.0.1/tcp/", n))))
-	d.docs = ok(replica.Open(t.Context(), replica.Options{Store: d.o.State, Key: key, Host: d.host}))
+	d.host = must.Get(net.AddPeer(must.Get(crypto.UnmarshalEd25519PrivateKey(key)), ma.StringCast(fmt.Sprint("/ip4/127.0.0.1/tcp/", n))))
+	d.docs = must.Get(replica.Open(t.Context(), replica.Options{Store: d.o.State, Key: key, Host: d.host}))
 	x := exchange.New(d.host, exchange.Options{Store: d.o.Labels.Guard(d.o.Collector.Store()), MayServe: d.MayServe, Finder: d.Finder(noDHT{t})})
 	d.Follow(d.docs)
 	stop := d.Serve(d.host, x)
@@ -97,7 +82,7 @@ func join(t *testing.T, net mocknet.Mocknet, n byte) *device {
 		d.o.Life.Close(context.Canceled)
 		running.Wait()
 		stop()
-		must(t, d.docs.Close())
+		must.Succeed(t, d.docs.Close())
 	})
 	return d
 }
@@ -114,12 +99,12 @@ func (n noDHT) FindProviders(_ context.Context, c cid.Cid) iter.Seq2[peer.AddrIn
 func withDevices(t *testing.T, f func(t *testing.T, owner, member, stranger *device)) {
 	synctest.Test(t, func(t *testing.T) {
 		net := mocknet.New()
-		t.Cleanup(func() { must(t, net.Close()) })
+		t.Cleanup(func() { must.Succeed(t, net.Close()) })
 		owner, member, stranger := join(t, net, 1), join(t, net, 2), join(t, net, 3)
-		owner.doc = ok(owner.docs.CreatePrivate(t.Context(), "album", replica.PrivateOptions{
+		owner.doc = must.Get(owner.docs.CreatePrivate(t.Context(), "album", replica.PrivateOptions{
 			Recovery: replica.NewRecoveryKey().Card(), Members: []commit.Grant{{Card: member.docs.Card(), Role: commit.Write}}}))
 		synctest.Wait()
-		must(t, net.LinkAll(), net.ConnectAllButSelf())
+		must.Succeed(t, net.LinkAll(), net.ConnectAllButSelf())
 		synctest.Wait()
 		f(t, owner, member, stranger)
 	})
@@ -135,31 +120,31 @@ type file struct {
 
 // add stores a file whose root declares a size for its leaf.
 func (d *device) add(fill byte, declared uint64) file {
-	leaf := ok(block.New(bytes.Repeat([]byte{fill}, leafSize), block.Prefix{Codec: cid.Raw}))
+	leaf := must.Get(block.New(bytes.Repeat([]byte{fill}, leafSize), block.Prefix{Codec: cid.Raw}))
 	n := codec.Node{Type: codec.TypeFile, Links: []codec.Link{{Cid: leaf.Cid(), Tsize: declared}}, BlockSizes: []uint64{leafSize}}
-	root := ok(block.New(n.Encode(), block.Prefix{Codec: cid.DagProtobuf}))
+	root := must.Get(block.New(n.Encode(), block.Prefix{Codec: cid.DagProtobuf}))
 	f := file{root.Cid(), leaf.Cid(), int64(root.Size() + leafSize)}
-	must(d.t, d.o.Collector.Store().Put(d.t.Context(), root, leaf), d.Added(d.t.Context(), f.root, f.size))
+	must.Succeed(d.t, d.o.Collector.Store().Put(d.t.Context(), root, leaf), d.Added(d.t.Context(), f.root, f.size))
 	return f
 }
 
 // list puts a file into the document, and hands that to the others.
 func (d *device) list(f file, others ...*device) file {
 	ctx := d.t.Context()
-	ok(d.doc.Update(ctx, func(tx *crdt.Tx) error { tx.Set(f.root.String(), commit.Blob{Root: f.root}); return nil }))
+	must.Get(d.doc.Update(ctx, func(tx *crdt.Tx) error { tx.Set(f.root.String(), commit.Blob{Root: f.root}); return nil }))
 	for _, other := range others {
 		var archive bytes.Buffer
-		must(d.t, d.doc.Export(ctx, &archive))
-		other.doc = ok(other.docs.Import(ctx, &archive, "album"))
+		must.Succeed(d.t, d.doc.Export(ctx, &archive))
+		other.doc = must.Get(other.docs.Import(ctx, &archive, "album"))
 	}
 	return f
 }
 
 // ask sends a request, and returns the answer; a reset stream gives none.
 func (d *device) ask(to *device, id protocol.ID, request []byte) string {
-	stream := ok(d.host.NewStream(d.t.Context(), to.host.ID(), id))
+	stream := must.Get(d.host.NewStream(d.t.Context(), to.host.ID(), id))
 	defer stream.Close()
-	ok(stream.Write(request))
+	must.Get(stream.Write(request))
 	answer, _ := io.ReadAll(stream)
 	return string(answer)
 }
@@ -171,6 +156,6 @@ func (d *device) has(c cid.Cid) bool {
 
 // keeps reports whether a block outlasts a collection.
 func (d *device) keeps(c cid.Cid) bool {
-	ok(d.o.Collector.GC(d.t.Context(), false))
+	must.Get(d.o.Collector.GC(d.t.Context(), false))
 	return d.has(c)
 }

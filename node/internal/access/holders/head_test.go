@@ -15,25 +15,26 @@ import (
 	mocknet "github.com/libp2p/go-libp2p/p2p/net/mock"
 
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node/internal/routing/namesys"
 )
 
 func TestHeadsNeedAProofAndASignature(t *testing.T) {
 	net, err := mocknet.FullMeshConnected(2)
-	must(t, err)
+	must.Succeed(t, err)
 	defer net.Close()
 	at, other := net.Hosts()[0], net.Hosts()[1]
 	h, content := issuing(t, at)
 	key, _, err := crypto.GenerateKeyPair(crypto.Ed25519, 0)
-	must(t, err)
+	must.Succeed(t, err)
 	id, err := peer.IDFromPrivateKey(key)
-	must(t, err)
+	must.Succeed(t, err)
 	live := newHeldTicket(ticket.Ticket{Root: peer.ToCid(id), Secret: ticket.Secret{2}, Live: true, Proof: true}, time.Time{})
-	must(t, h.Receive(t.Context(), live.Ticket))
+	must.Succeed(t, h.Receive(t.Context(), live.Ticket))
 	h.grant(t.Context(), other.ID(), live)
 	after := func(old namesys.Head, key crypto.PrivKey) namesys.Head {
 		head, err := old.Next(key, content.Root)
-		must(t, err)
+		must.Succeed(t, err)
 		return head
 	}
 	var expired namesys.Head

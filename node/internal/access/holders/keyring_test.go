@@ -11,6 +11,7 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore"
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/unixfs/build"
 )
 
@@ -28,9 +29,9 @@ func TestExploreReadsNoLeaf(t *testing.T) {
 	store := &countingStore{Store: blockstore.NewMem()}
 	tree := build.NewTree(store, build.Options{Profile: build.V0_2015})
 	leaf, err := tree.File(t.Context(), "a", strings.NewReader("a"), 0, time.Time{})
-	must(t, err)
+	must.Succeed(t, err)
 	root, err := tree.Finish(t.Context(), nil)
-	must(t, err)
+	must.Succeed(t, err)
 	h, given := &Holders{o: Options{Store: store, IsLeaf: leaf.Cid.Equals}}, newHeldTicket(ticket.Ticket{Root: root.Cid}, time.Time{})
 	h.walkDAG(t.Context(), given)
 	h.walkDAG(t.Context(), given)

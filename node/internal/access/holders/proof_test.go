@@ -18,28 +18,22 @@ import (
 	"github.com/p2pnode/p2pnode/blockstore"
 	"github.com/p2pnode/p2pnode/internal/base/lifetime"
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node/internal/access/labels"
 	"github.com/p2pnode/p2pnode/node/internal/access/share"
 )
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 // issuing returns the Holders of a node with one private share, and its ticket.
 func issuing(t *testing.T, at host.Host) (*Holders, *heldTicket) {
 	state, store, life := dssync.MutexWrap(ds.NewMapDatastore()), blockstore.NewMem(), new(lifetime.Lifetime)
 	t.Cleanup(func() { life.Close(errors.New("closed")) })
 	private, err := labels.Open(t.Context(), labels.Options{State: state, Store: store})
-	must(t, err)
+	must.Succeed(t, err)
 	s := share.Share{Cid: cid.MustParse("bafkreifwe6xvptsdamveoqjifwozm7y3u3p4omb7fbifxkkemi6uhqxshq"), Tickets: []share.Ticket{{Secret: ticket.Secret{1}}}}
 	private.Claim(t.Context(), labels.Scope{}, s.Cid)
 	h, err := Open(t.Context(), Options{State: state, Store: store, Labels: private, Life: life, Logger: slog.Default(),
 		Shares: func(context.Context) []share.Share { return []share.Share{s} }})
-	must(t, err)
+	must.Succeed(t, err)
 	t.Cleanup(h.Attach(Network{Host: at}))
 	return h, newHeldTicket(s.Ticket(s.Newest()), time.Time{})
 }
@@ -47,18 +41,18 @@ func issuing(t *testing.T, at host.Host) (*Holders, *heldTicket) {
 // Only the tag of the right secret, root, role and pair of peers is accepted; every other gets fresh random bytes.
 func TestProofIsBoundToBothPeers(t *testing.T) {
 	net, err := mocknet.FullMeshConnected(3)
-	must(t, err)
+	must.Succeed(t, err)
 	defer net.Close()
 	at, from, third := net.Hosts()[0], net.Hosts()[1], net.Hosts()[2]
 	h, given := issuing(t, at)
 	send := func(tag []byte) []byte {
 		s, err := from.NewStream(t.Context(), at.ID(), protocolID)
-		must(t, err)
+		must.Succeed(t, err)
 		defer s.Close()
 		_, err = s.Write(append([]byte{given.hint()}, tag...))
-		must(t, err)
+		must.Succeed(t, err)
 		answer, err := io.ReadAll(s)
-		must(t, err)
+		must.Succeed(t, err)
 		return answer
 	}
 	otherSecret, otherRoot := *given, *given
@@ -90,7 +84,7 @@ func TestProofIsBoundToBothPeers(t *testing.T) {
 
 func TestLoadRevivesNoTicket(t *testing.T) {
 	at, err := mocknet.New().GenPeer()
-	must(t, err)
+	must.Succeed(t, err)
 	defer at.Close()
 	h, issued := issuing(t, at)
 	read := h.o.Shares

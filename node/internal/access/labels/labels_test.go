@@ -12,6 +12,7 @@ import (
 	"github.com/p2pnode/p2pnode/blockstore"
 	"github.com/p2pnode/p2pnode/internal/base/lifetime"
 	"github.com/p2pnode/p2pnode/internal/fsio/derived"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node/internal/access/labels"
 	"github.com/p2pnode/p2pnode/node/internal/store/refcount"
 	"github.com/p2pnode/p2pnode/node/internal/store/retain"
@@ -37,25 +38,18 @@ func newRepo(t *testing.T) *repo {
 	return &repo{t: t, state: ds.NewMapDatastore(), store: blockstore.NewMem()}
 }
 
-func (r *repo) must(err error) {
-	r.t.Helper()
-	if err != nil {
-		r.t.Fatal(err)
-	}
-}
-
 func (r *repo) open() *labels.Labels {
 	r.indexes = new(derived.DB)
 	r.counts = refcount.New(refcount.Options{DB: r.indexes, Roots: r, Blocks: r.store, Life: new(lifetime.Lifetime)})
 	l, err := labels.Open(r.t.Context(), labels.Options{State: r.state, Store: r.store, Changed: func(context.Context, []cid.Cid) {},
 		Indexes: r.indexes, Counts: r.counts})
-	r.must(err)
+	must.Succeed(r.t, err)
 	return l
 }
 
 func (r *repo) leaf(data string) block.Block {
 	b, err := block.New([]byte(data), block.Prefix{Codec: cid.Raw})
-	r.must(err)
+	must.Succeed(r.t, err)
 	return b
 }
 
@@ -67,7 +61,7 @@ func TestLabelIsSavedBeforeItsBlock(t *testing.T) {
 	ctx, r := t.Context(), newRepo(t)
 	b, l := r.leaf("a"), r.open()
 	l.Claim(ctx, labels.Scope{1}, b.Cid())
-	r.must(l.Guard(r.store).Put(ctx, b))
+	must.Succeed(r.t, l.Guard(r.store).Put(ctx, b))
 	if s, private := r.open().Scope(b.Cid()); !private || s != (labels.Scope{1}) {
 		t.Errorf("after a crash: %x, private %t", s, private)
 	}
@@ -78,7 +72,7 @@ func TestLabelIsSavedBeforeItsBlock(t *testing.T) {
 	if err := l.Guard(r.store).Put(ctx, b); err == nil {
 		t.Error("a block was stored without its label")
 	}
-	r.must(l.Guard(r.store).Put(ctx, r.leaf("public")))
+	must.Succeed(r.t, l.Guard(r.store).Put(ctx, r.leaf("public")))
 }
 
 func TestClaimTakesOnlyMissingBlocks(t *testing.T) {
@@ -86,10 +80,10 @@ func TestClaimTakesOnlyMissingBlocks(t *testing.T) {
 	l, first, second := r.open(), labels.Scope{1}, labels.Scope{2}
 	cached, received, missing, own := r.leaf("cached"), r.leaf("received"), r.leaf("missing"), r.leaf("own")
 	l.Claim(ctx, first, received.Cid(), missing.Cid())
-	r.must(l.Hide(ctx, []cid.Cid{own.Cid()}))
-	r.must(r.store.Put(ctx, cached, received))
+	must.Succeed(r.t, l.Hide(ctx, []cid.Cid{own.Cid()}))
+	must.Succeed(r.t, r.store.Put(ctx, cached, received))
 	l.Claim(ctx, second, cached.Cid(), received.Cid(), missing.Cid(), own.Cid())
-	r.must(l.Save(ctx))
+	must.Succeed(r.t, l.Save(ctx))
 	l = r.open()
 	for c, want := range map[cid.Cid]labels.Scope{received.Cid(): first, missing.Cid(): second, own.Cid(): {}} {
 		if got, private := l.Scope(c); !private || got != want {
@@ -104,9 +98,9 @@ func TestClaimTakesOnlyMissingBlocks(t *testing.T) {
 func TestUnreadableRootsExposeNothing(t *testing.T) {
 	ctx, r := t.Context(), newRepo(t)
 	b, l := r.leaf("a"), r.open()
-	r.must(r.store.Put(ctx, b))
+	must.Succeed(r.t, r.store.Put(ctx, b))
 	r.roots = []refcount.Root{{ID: "pin", Cid: b.Cid(), Class: refcount.Whole | refcount.Public}}
-	r.must(l.Protect(ctx, b.Cid()))
+	must.Succeed(r.t, l.Protect(ctx, b.Cid()))
 	if l.Private(ctx, b.Cid()) {
 		t.Error("a pinned block is private")
 	}
@@ -125,12 +119,12 @@ func TestUnreadableRootsExposeNothing(t *testing.T) {
 func TestALostIndexExposesNothing(t *testing.T) {
 	ctx, r := t.Context(), newRepo(t)
 	l, private, public := r.open(), r.leaf("private").Cid(), r.leaf("public").Cid()
-	r.must(l.Hide(ctx, []cid.Cid{private}))
+	must.Succeed(r.t, l.Hide(ctx, []cid.Cid{private}))
 	r.indexes.Table("labels").Drop()
 	if l.Empty() || !l.Private(ctx, private) || l.Private(ctx, public) {
 		t.Error("a rebuild has changed the labels")
 	}
-	r.must(r.state.Put(ctx, ds.NewKey("/private/0000000000000000"), []byte("torn")))
+	must.Succeed(r.t, r.state.Put(ctx, ds.NewKey("/private/0000000000000000"), []byte("torn")))
 	r.indexes.Table("labels").Drop()
 	if !l.Private(ctx, private) || l.Empty() {
 		t.Error("a block is public while its label cannot be read")
@@ -144,8 +138,8 @@ func TestPrune(t *testing.T) {
 	l, download := r.open(), labels.Scope{1}
 	kept, deleted, arrived, expected := r.leaf("kept"), r.leaf("deleted"), r.leaf("arrived"), r.leaf("expected")
 	l.Claim(ctx, download, arrived.Cid(), expected.Cid())
-	r.must(l.Hide(ctx, []cid.Cid{kept.Cid(), deleted.Cid()}))
-	r.must(r.store.Put(ctx, kept, arrived))
+	must.Succeed(r.t, l.Hide(ctx, []cid.Cid{kept.Cid(), deleted.Cid()}))
+	must.Succeed(r.t, r.store.Put(ctx, kept, arrived))
 	prune := func(when string, final, resumable bool, want map[cid.Cid]bool) {
 		t.Helper()
 		o := labels.PruneOptions{
@@ -156,7 +150,7 @@ func TestPrune(t *testing.T) {
 			o.Gone = allGone
 		}
 		_, err := l.Prune(ctx, o)
-		r.must(err)
+		must.Succeed(r.t, err)
 		want[kept.Cid()], want[arrived.Cid()] = true, true
 		for c, private := range want {
 			if got := r.open().Private(ctx, c); got != private {
@@ -180,18 +174,18 @@ func TestOverlappingFetchesKeepOnlyTheLabelsThatTheyNeed(t *testing.T) {
 
 	endFirst := l.Use(followed)
 	l.Claim(ctx, followed, stored.Cid(), newest.Cid(), old.Cid(), late.Cid(), again.Cid())
-	r.must(r.store.Put(ctx, stored))
+	must.Succeed(r.t, r.store.Put(ctx, stored))
 	done, err := l.Prune(ctx, o)
 	if err != nil || !done.Waiting || !l.Private(ctx, old.Cid()) {
 		t.Fatalf("during the first fetch: %+v, %v", done, err)
 	}
 
-	r.must(r.store.Put(ctx, late))
+	must.Succeed(r.t, r.store.Put(ctx, late))
 	defer l.Use(followed)()
 	l.Claim(ctx, followed, again.Cid())
 	endFirst()
 	_, err = l.Prune(ctx, o)
-	r.must(err)
+	must.Succeed(r.t, err)
 	reopened := r.open()
 	for _, b := range []block.Block{stored, newest, old, late, again} {
 		if got := reopened.Private(ctx, b.Cid()); got == (b.Cid() == old.Cid()) {
@@ -205,7 +199,7 @@ func FuzzPage(f *testing.F) {
 	f.Add(append(make([]byte, 16), 0x12, 2, 'a', 'b'))
 	f.Fuzz(func(t *testing.T, page []byte) {
 		r := newRepo(t)
-		r.must(r.state.Put(t.Context(), ds.NewKey("/private/0000000000000001"), page))
+		must.Succeed(r.t, r.state.Put(t.Context(), ds.NewKey("/private/0000000000000001"), page))
 		l, err := labels.Open(t.Context(), labels.Options{State: r.state, Store: r.store})
 		if (l == nil) == (err == nil) {
 			t.Errorf("got %v, %v", l, err)

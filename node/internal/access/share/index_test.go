@@ -14,6 +14,7 @@ import (
 	dssync "github.com/ipfs/go-datastore/sync"
 
 	"github.com/p2pnode/p2pnode/internal/fsio/derived"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node/internal/access/share"
 )
 
@@ -50,7 +51,7 @@ func TestOpenWithdrawalAndExpiryListNothing(t *testing.T) {
 		state.queries = 0
 		r = openIndexed(t, state, indexes)
 		_, err := r.Withdraw(t.Context(), withdrawn.ID())
-		r.must(err)
+		must.Succeed(r.t, err)
 		go r.Run(t.Context())
 		<-r.removed
 		synctest.Wait()
@@ -92,6 +93,6 @@ func TestWithdrawalRebuildsALostIndex(t *testing.T) {
 	indexes.Table("shares").Drop()
 	wrong, right := r.issue(share.Ticket{}), r.issue(share.Ticket{})
 	_, err := r.Withdraw(t.Context(), wrong.ID())
-	r.must(err)
+	must.Succeed(r.t, err)
 	r.expect("withdrawn", right)
 }

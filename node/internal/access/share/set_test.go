@@ -14,6 +14,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/internal/fsio/derived"
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node/internal/access/share"
 	"github.com/p2pnode/p2pnode/node/internal/store/retain"
 )
@@ -43,31 +44,24 @@ func openIndexed(t *testing.T, state ds.Batching, indexes *derived.DB) repo {
 		Protect:   func(context.Context, cid.Cid) error { return nil },
 		Unprovide: func(context.Context, ...cid.Cid) error { return nil },
 		Remove:    func(_ context.Context, c cid.Cid) error { r.removed <- c; return nil }})
-	r.must(err)
+	must.Succeed(r.t, err)
 	r.Set = set
 	return r
 }
 
-func (r repo) must(err error) {
-	r.t.Helper()
-	if err != nil {
-		r.t.Fatal(err)
-	}
-}
-
 func (r repo) issue(terms share.Ticket) ticket.Secret {
 	s, err := r.Issue(r.t.Context(), share.Share{Cid: r.root}, terms)
-	r.must(err)
+	must.Succeed(r.t, err)
 	return s.Newest().Secret
 }
 
 // restore adopts all shares of another state.
 func (r repo) restore(from ds.Batching) repo {
 	saved, err := r.Saved(r.t.Context(), from)
-	r.must(err)
+	must.Succeed(r.t, err)
 	for _, s := range saved {
 		_, err := s.Adopt(r.t.Context())
-		r.must(err)
+		must.Succeed(r.t, err)
 	}
 	return r
 }
@@ -91,11 +85,11 @@ func TestNoBackupRevivesATicket(t *testing.T) {
 	older := open(t, nil).restore(r.state)
 	older.expect("restored", wrong, right)
 	_, err := r.Withdraw(t.Context(), wrong.ID())
-	r.must(err)
+	must.Succeed(r.t, err)
 	open(t, r.state).restore(older.state).expect("an older backup", right)
 	open(t, nil).restore(r.state).restore(older.state).expect("a later backup, then an older one", right)
 	older.restore(r.state).expect("an older backup, then a later one", right)
-	r.must(r.Unshare(t.Context(), r.root))
+	must.Succeed(r.t, r.Unshare(t.Context(), r.root))
 	older.restore(r.state).expect("all withdrawn")
 	if len(older.removed) != 1 {
 		t.Error("the blocks of the withdrawn share stay")
@@ -134,9 +128,9 @@ func (f format1) RootCid() cid.Cid { return f.Cid }
 func TestFormat1SharesAreLegacy(t *testing.T) {
 	r := open(t, nil)
 	ledger, err := retain.OpenLedger[format1](t.Context(), r.state, false, "/shares", "/sharesummary")
-	r.must(err)
+	must.Succeed(r.t, err)
 	old := format1{r.root, "letter", ticket.Secret{7}}
-	r.must(ledger.Update(t.Context(), r.root, func(format1) format1 { return old }))
+	must.Succeed(r.t, ledger.Update(t.Context(), r.root, func(format1) format1 { return old }))
 	for _, r := range []repo{open(t, nil).restore(r.state), open(t, r.state)} {
 		r.expect("kept", old.Secret, r.issue(share.Ticket{Name: "letter"}))
 		s, err := r.Get(t.Context(), r.root)

@@ -16,6 +16,7 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/relay"
 	ma "github.com/multiformats/go-multiaddr"
 
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node/internal/host/nat"
 )
 
@@ -24,18 +25,11 @@ const (
 	echo = "/test/echo"
 )
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 // newHost returns a host that claims to be a member of a network.
 func newHost(t *testing.T, networkName string, options ...libp2p.Option) host.Host {
 	t.Helper()
 	h, err := libp2p.New(append(options, libp2p.ListenAddrStrings("/ip4/127.0.0.1/tcp/0"), libp2p.EnableRelay())...)
-	must(t, err)
+	must.Succeed(t, err)
 	t.Cleanup(func() { h.Close() })
 	h.SetStreamHandler(nat.Member(networkName), func(s network.Stream) { s.Reset() })
 	return h
@@ -46,7 +40,7 @@ func newGuarded(t *testing.T) (host.Host, *Border) {
 	t.Helper()
 	b := NewBorder()
 	lenient, err := conngater.NewBasicConnectionGater(nil)
-	must(t, err)
+	must.Succeed(t, err)
 	h := newHost(t, home, libp2p.ConnectionGater(b.Gater(lenient)))
 	b.Attach(h, home, func(...peer.ID) {})
 	b.Inside(h).SetStreamHandler(echo, func(s network.Stream) { s.Write([]byte{1}); s.Close() })
@@ -70,11 +64,11 @@ func reserve(t *testing.T, h, via host.Host) ma.Multiaddr {
 	t.Helper()
 	r := newHost(t, "ipfs")
 	service, err := relay.New(r)
-	must(t, err)
+	must.Succeed(t, err)
 	t.Cleanup(func() { service.Close() })
-	must(t, via.Connect(t.Context(), infoOf(r)))
+	must.Succeed(t, via.Connect(t.Context(), infoOf(r)))
 	_, err = circuit.Reserve(t.Context(), h, infoOf(r))
-	must(t, err)
+	must.Succeed(t, err)
 	return r.Addrs()[0].Encapsulate(ma.StringCast("/p2p/" + r.ID().String() + "/p2p-circuit"))
 }
 
@@ -96,14 +90,14 @@ func TestRouteCountsBeforeMembership(t *testing.T) {
 		{"stranger, direct", "ipfs", h.Addrs()[0], false},
 	} {
 		p := newHost(t, c.network)
-		must(t, p.Connect(t.Context(), peer.AddrInfo{ID: h.ID(), Addrs: []ma.Multiaddr{c.route}}))
+		must.Succeed(t, p.Connect(t.Context(), peer.AddrInfo{ID: h.ID(), Addrs: []ma.Multiaddr{c.route}}))
 		if got := isAnswered(t, p, h); got != c.inside {
 			t.Errorf("%s: answered is %t", c.name, got)
 		}
-		must(t, p.Network().ClosePeer(h.ID()))
+		must.Succeed(t, p.Network().ClosePeer(h.ID()))
 		p.Peerstore().ClearAddrs(h.ID())
 		p.Peerstore().AddAddrs(h.ID(), h.Addrs(), time.Hour) // identify may yet see the disconnect, and drop temporary ones
-		must(t, p.Connect(t.Context(), infoOf(h)))           // as after a hole punch
+		must.Succeed(t, p.Connect(t.Context(), infoOf(h)))   // as after a hole punch
 		if got := isAnswered(t, p, h); got != c.inside {
 			t.Errorf("%s, then direct: answered is %t", c.name, got)
 		}
@@ -116,7 +110,7 @@ func TestRouteCountsBeforeMembership(t *testing.T) {
 func TestEarlierPeersStayInside(t *testing.T) {
 	h, b := newGuarded(t)
 	p := newHost(t, "ipfs")
-	must(t, h.Connect(t.Context(), infoOf(p)))
+	must.Succeed(t, h.Connect(t.Context(), infoOf(p)))
 	b.setOpen(true)
 	if b.exclude(p.ID()); !isAnswered(t, p, h) {
 		t.Error("a peer that was connected before the border opened is not answered")
@@ -128,7 +122,7 @@ func TestClosedBorderDialsNoOutsider(t *testing.T) {
 	p := newHost(t, home)
 	p.SetStreamHandler(echo, func(s network.Stream) { s.Close() })
 	b.setOpen(true)
-	must(t, outside{h, b}.Connect(t.Context(), infoOf(p)))
+	must.Succeed(t, outside{h, b}.Connect(t.Context(), infoOf(p)))
 	if _, err := b.Inside(h).NewStream(t.Context(), p.ID(), echo); !errors.Is(err, errOutsider) {
 		t.Errorf("stream to an outsider: got %v", err)
 	}
@@ -137,5 +131,5 @@ func TestClosedBorderDialsNoOutsider(t *testing.T) {
 	if err := h.Connect(t.Context(), infoOf(p)); !errors.Is(err, swarm.ErrGaterDisallowedConnection) {
 		t.Errorf("dial to an outsider: got %v", err)
 	}
-	must(t, b.Inside(h).Connect(t.Context(), infoOf(p)))
+	must.Succeed(t, b.Inside(h).Connect(t.Context(), infoOf(p)))
 }

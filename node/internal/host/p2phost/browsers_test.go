@@ -25,6 +25,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/net/addrfilter"
 	"github.com/p2pnode/p2pnode/internal/net/connstats"
 	"github.com/p2pnode/p2pnode/internal/net/maddr"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node/internal/host/multipath"
 	"github.com/p2pnode/p2pnode/node/internal/host/nat"
 	"github.com/p2pnode/p2pnode/node/internal/host/peerscore"
@@ -32,20 +33,13 @@ import (
 
 const anyQUIC, anyTCP = "/ip4/127.0.0.1/udp/0/quic-v1", "/ip4/127.0.0.1/tcp/0"
 
-func must[T any](v T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return v
-}
-
 func newKey() crypto.PrivKey {
 	key, _, err := crypto.GenerateEd25519Key(nil)
-	return must(key, err)
+	return must.Get(key, err)
 }
 
 func open(t *testing.T, key crypto.PrivKey, o Options) (host.Host, error) {
-	h, err := New(key, must(peerscore.Open(t.Context(), datastore.NewMapDatastore())), nat.NewRelays(), o)
+	h, err := New(key, must.Get(peerscore.Open(t.Context(), datastore.NewMapDatastore())), nat.NewRelays(), o)
 	if err == nil {
 		t.Cleanup(func() { h.Close() })
 	}
@@ -55,7 +49,7 @@ func open(t *testing.T, key crypto.PrivKey, o Options) (host.Host, error) {
 // freePort returns a port that is free for TCP and UDP at the moment.
 func freePort() int {
 	for {
-		l := must(net.Listen("tcp4", "127.0.0.1:0"))
+		l := must.Get(net.Listen("tcp4", "127.0.0.1:0"))
 		c, err := net.ListenPacket("udp4", l.Addr().String())
 		l.Close()
 		if err == nil {
@@ -94,7 +88,7 @@ func TestListenersShareAPort(t *testing.T) {
 	key, port := newKey(), freePort()
 	var first []ma.Multiaddr
 	for _, order := range []string{"udp/webrtc-direct udp/quic-v1/webtransport tcp/ws udp/quic-v1 tcp", "tcp udp/quic-v1 tcp/ws tcp/ws udp/quic-v1"} {
-		h := must(open(t, key, Options{Listen: onPort(port, order), Multipath: multipath.New(slog.New(slog.DiscardHandler), "/test")}))
+		h := must.Get(open(t, key, Options{Listen: onPort(port, order), Multipath: multipath.New(slog.New(slog.DiscardHandler), "/test")}))
 		if got := withoutCerts(h.Addrs()); !slices.Equal(got, onPort(port, all)) {
 			t.Fatalf("%s: advertises %v", order, got)
 		}
@@ -104,7 +98,7 @@ func TestListenersShareAPort(t *testing.T) {
 		first = h.Addrs()
 
 		for _, a := range h.Addrs() {
-			visitor := must(open(t, newKey(), Options{Listen: []string{}}))
+			visitor := must.Get(open(t, newKey(), Options{Listen: []string{}}))
 			if err := visitor.Connect(t.Context(), peer.AddrInfo{ID: h.ID(), Addrs: []ma.Multiaddr{a}}); err != nil {
 				t.Fatalf("%s: %v", order, err)
 			}
@@ -146,7 +140,7 @@ func TestAnnouncedCertsAreCurrent(t *testing.T) {
 	const stale = "/certhash/uEiAkH5a4DPGKUuOBjYw0CgwjvcJCJMD2K_1aluKR_tpevQ"
 	announce := []string{"/ip4/8.8.8.8/udp/7/quic-v1/webtransport" + stale, "/ip4/8.8.8.8/udp/7/webrtc-direct" + stale}
 	for noBrowsers, want := range map[bool]int{false: 2, true: 0} {
-		h := must(open(t, newKey(), Options{Listen: []string{anyQUIC}, Announce: announce, NoBrowsers: noBrowsers}))
+		h := must.Get(open(t, newKey(), Options{Listen: []string{anyQUIC}, Announce: announce, NoBrowsers: noBrowsers}))
 		public := fmt.Sprint(ma.FilterAddrs(h.Addrs(), manet.IsPublicAddr))
 		if strings.Count(public, "/ip4/") != want || strings.Count(public, "/certhash/") < want || strings.Contains(public, stale) {
 			t.Errorf("with NoBrowsers %t: %s", noBrowsers, public)
@@ -166,9 +160,9 @@ func TestBrowserAddrs(t *testing.T) {
 		"key":          {Options{Listen: []string{anyTCP}, PSK: make([]byte, 32)}, 0},
 		"announced":    {Options{Listen: []string{anyTCP, anyQUIC}, Announce: []string{quic}}, 4},
 		"hidden":       {Options{Listen: []string{anyTCP, anyQUIC}, Hidden: addrfilter.List{Subnets: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}}}, 0},
-		"hidden in it": {Options{Listen: []string{anyTCP, anyQUIC}, Announce: []string{quic}, Hidden: must(addrfilter.Parse([]string{quic + "/webtransport"}))}, 3},
+		"hidden in it": {Options{Listen: []string{anyTCP, anyQUIC}, Announce: []string{quic}, Hidden: must.Get(addrfilter.Parse([]string{quic + "/webtransport"}))}, 3},
 	} {
-		addrs := must(open(t, newKey(), c.Options)).Addrs()
+		addrs := must.Get(open(t, newKey(), c.Options)).Addrs()
 		browser := ma.FilterAddrs(addrs, maddr.IsBrowser)
 		if len(browser) != c.want {
 			t.Errorf("%s: %v", name, addrs)
@@ -181,7 +175,7 @@ func TestBrowserAddrs(t *testing.T) {
 	}
 
 	listen := onPort(freePort(), "tcp udp/quic-v1")
-	h := must(open(t, newKey(), Options{Listen: listen, Hidden: must(addrfilter.Parse(listen[1:]))}))
+	h := must.Get(open(t, newKey(), Options{Listen: listen, Hidden: must.Get(addrfilter.Parse(listen[1:]))}))
 	if got := withoutCerts(h.Addrs()); !slices.Equal(got, listen[:1]) {
 		t.Errorf("with QUIC hidden: %v", got)
 	}
@@ -205,15 +199,15 @@ func TestBrowserAddrsAreDialledLast(t *testing.T) {
 // A machine sleeps past a rotation. The certificates and their dates must follow the wall clock.
 func TestCertsRotate(t *testing.T) {
 	key, clock := newKey(), NewCertClock()
-	h := must(open(t, key, Options{Listen: []string{anyQUIC}, CertClock: clock}))
+	h := must.Get(open(t, key, Options{Listen: []string{anyQUIC}, CertClock: clock}))
 	_, port, _ := manet.DialArgs(ma.FilterAddrs(h.Addrs(), maddr.IsPlainQUIC)[0])
 	inUseUntil := func() time.Time {
-		c := must(quic.DialAddr(t.Context(), port, &tls.Config{InsecureSkipVerify: true, NextProtos: []string{"h3"}}, nil))
+		c := must.Get(quic.DialAddr(t.Context(), port, &tls.Config{InsecureSkipVerify: true, NextProtos: []string{"h3"}}, nil))
 		defer c.CloseWithError(0, "")
 		return c.ConnectionState().TLS.PeerCertificates[0].NotAfter.Add(-certMargin)
 	}
 
-	expires := must(CertsExpire(key.GetPublic(), clock.stepped.Now()))
+	expires := must.Get(CertsExpire(key.GetPublic(), clock.stepped.Now()))
 	if next := inUseUntil().Add(certUse); !next.Equal(expires) {
 		t.Fatalf("the address expires at %v, but its second certificate at %v", expires, next)
 	}

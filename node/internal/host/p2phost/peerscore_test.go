@@ -7,14 +7,15 @@ import (
 	"github.com/ipfs/go-datastore"
 
 	"github.com/p2pnode/p2pnode/internal/net/fault"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node/internal/host/peerscore"
 )
 
 func TestOnlyLeftoversAreExcusedAfterARestart(t *testing.T) {
 	state := datastore.NewMapDatastore()
 	for _, restarted := range []bool{false, true} {
-		book := must(peerscore.Open(t.Context(), datastore.NewMapDatastore()))
-		judge := must(OpenExchangeJudge(t.Context(), book, state, slog.New(slog.DiscardHandler)))
+		book := must.Get(peerscore.Open(t.Context(), datastore.NewMapDatastore()))
+		judge := must.Get(OpenExchangeJudge(t.Context(), book, state, slog.New(slog.DiscardHandler)))
 
 		judge.Report("junk", fault.ExchangeJunk)
 		judge.Report("malformed", fault.ExchangeMalformed)

@@ -24,6 +24,7 @@ import (
 	madns "github.com/multiformats/go-multiaddr-dns"
 
 	"github.com/p2pnode/p2pnode/internal/net/dialerr"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node/internal/host/peering"
 	"github.com/p2pnode/p2pnode/testground/fabric"
 )
@@ -57,19 +58,12 @@ func (w *world) LookupIPAddr(context.Context, string) ([]net.IPAddr, error) {
 
 func (w *world) LookupTXT(context.Context, string) ([]string, error) { return nil, nil }
 
-func (w *world) must(err error) {
-	w.Helper()
-	if err != nil {
-		w.Fatal(err)
-	}
-}
-
 func (w *world) host(n int64, more ...libp2p.Option) host.Host {
 	dns, err := madns.NewResolver(madns.WithDefaultResolver(w))
-	w.must(err)
+	must.Succeed(w, err)
 	h, err := libp2p.New(append(more, w.fabric.NIC(ipOf(n), fabric.Line{}).Transport(), libp2p.ListenAddrStrings(fmt.Sprintf("/ip4/%s/tcp/4001", ipOf(n))),
 		libp2p.MultiaddrResolver(swarm.ResolverFromMaDNS{Resolver: dns}), libp2p.DisableMetrics(), libp2p.DisableRelay(), libp2p.DisableIdentifyAddressDiscovery())...)
-	w.must(err)
+	must.Succeed(w, err)
 	w.Cleanup(func() { h.Close() })
 	return h
 }
@@ -77,7 +71,7 @@ func (w *world) host(n int64, more ...libp2p.Option) host.Host {
 // identity lets a host start again with its ID.
 func (w *world) identity() libp2p.Option {
 	key, _, err := crypto.GenerateEd25519Key(nil)
-	w.must(err)
+	must.Succeed(w, err)
 	return libp2p.Identity(key)
 }
 
@@ -94,7 +88,7 @@ func (w *world) keep(h host.Host, p peer.AddrInfo) *peering.Set {
 			}
 		},
 	})
-	w.must(s.Add(p))
+	must.Succeed(w, s.Add(p))
 	done := make(chan struct{})
 	go func() { s.Run(w.Context()); close(done) }()
 	w.Cleanup(func() { <-done })
@@ -171,7 +165,7 @@ func TestPeersThatNameEachOtherSettle(t *testing.T) {
 		s := w.keep(a, *host.InfoFromHost(b))
 		w.keep(b, *host.InfoFromHost(a))
 		w.after(time.Minute, s, "")
-		w.must(a.Network().ClosePeer(b.ID()))
+		must.Succeed(w, a.Network().ClosePeer(b.ID()))
 		w.after(5*time.Second, s, "")
 		dials := w.dials.Load()
 		if w.after(10*time.Minute, s, ""); w.dials.Load() != dials {
@@ -197,16 +191,16 @@ func TestGatersStillApply(t *testing.T) {
 	inWorld(t, func(w *world) {
 		origin := w.host(1)
 		gater, err := conngater.NewBasicConnectionGater(nil)
-		w.must(err)
-		w.must(gater.BlockPeer(origin.ID()))
-		w.must(gater.BlockAddr(ipOf(1).AsSlice()))
+		must.Succeed(w, err)
+		must.Succeed(w, gater.BlockPeer(origin.ID()))
+		must.Succeed(w, gater.BlockAddr(ipOf(1).AsSlice()))
 		s := w.keep(w.host(0, libp2p.ConnectionGater(gater)), *host.InfoFromHost(origin))
 		if w.after(time.Minute, s, dialerr.Banned); w.lookups.Load() > 0 {
 			w.Error("a banned peer was looked up")
 		}
-		w.must(gater.UnblockPeer(origin.ID()))
+		must.Succeed(w, gater.UnblockPeer(origin.ID()))
 		w.after(time.Minute, s, dialerr.Filtered)
-		w.must(gater.UnblockAddr(ipOf(1).AsSlice()))
+		must.Succeed(w, gater.UnblockAddr(ipOf(1).AsSlice()))
 		s.Retry(origin.ID())
 		w.after(time.Second, s, "")
 	})
@@ -215,10 +209,10 @@ func TestGatersStillApply(t *testing.T) {
 func TestAPeerIsTrimmedOnlyOnceRemoved(t *testing.T) {
 	inWorld(t, func(w *world) {
 		trimmer, err := connmgr.NewConnManager(1, 1, connmgr.WithGracePeriod(0))
-		w.must(err)
+		must.Succeed(w, err)
 		h, origin, useful := w.host(0, libp2p.ConnectionManager(trimmer)), w.host(1), w.host(2)
 		s := w.keep(h, *host.InfoFromHost(origin))
-		w.must(h.Connect(w.Context(), *host.InfoFromHost(useful)))
+		must.Succeed(w, h.Connect(w.Context(), *host.InfoFromHost(useful)))
 		trimmer.TagPeer(useful.ID(), "useful", 100)
 		if w.after(time.Minute, s, ""); w.dials.Load() != 1 {
 			w.Errorf("%d dials", w.dials.Load())

@@ -13,6 +13,8 @@ import (
 	"github.com/ipfs/go-datastore/query"
 	dssync "github.com/ipfs/go-datastore/sync"
 	"github.com/libp2p/go-libp2p/core/crypto"
+
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 const (
@@ -22,13 +24,6 @@ const (
 )
 
 var errDown = errors.New("no peers")
-
-func ok[T any](v T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return v
-}
 
 // network is a router that validates and selects as a DHT server does.
 type network struct {
@@ -65,7 +60,7 @@ func (n *network) PutValue(_ context.Context, key string, record []byte) error {
 	if err := v.Validate(key, record); err != nil {
 		return err
 	}
-	if old := n.records[key]; v.Validate(key, old) == nil && ok(v.Select(key, [][]byte{record, old})) != 0 {
+	if old := n.records[key]; v.Validate(key, old) == nil && must.Get(v.Select(key, [][]byte{record, old})) != 0 {
 		return errors.New("older than the stored record")
 	}
 	n.records[key] = record
@@ -90,12 +85,12 @@ func newDisk() *disk { return &disk{Batching: dssync.MutexWrap(ds.NewMapDatastor
 func backUp(t *testing.T, s *System) *disk {
 	copied := newDisk()
 	for e := range ds.QueryIter(t.Context(), s.o.State, query.Query{}) {
-		ok(0, copied.Put(t.Context(), ds.RawKey(e.Key), e.Value))
+		must.Do(copied.Put(t.Context(), ds.RawKey(e.Key), e.Value))
 	}
 	return copied
 }
 
-func newKey() crypto.PrivKey { return ok(NewKey("", 0)) }
+func newKey() crypto.PrivKey { return must.Get(NewKey("", 0)) }
 
 func newSystem(routers ...Router) *System {
 	return New(Options{State: newDisk(), Self: newKey(), Routers: routers})

@@ -9,10 +9,11 @@ import (
 	"github.com/libp2p/go-libp2p/core/crypto"
 
 	"github.com/p2pnode/p2pnode/internal/fsio/keyfile"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 func labels(t *testing.T, s *System) (all []string) {
-	for _, k := range ok(s.Keys(t.Context())) {
+	for _, k := range must.Get(s.Keys(t.Context())) {
 		all = append(all, k.Label)
 	}
 	return all
@@ -22,21 +23,21 @@ func TestEveryTypeOfKeyTravelsAndPublishes(t *testing.T) {
 	ctx, n := t.Context(), newNetwork()
 	for _, kind := range []string{"ed25519", "rsa", "secp256k1"} {
 		s := newSystem(n)
-		k := ok(s.Add(ctx, "a/b ü", ok(NewKey(kind, 0))))
+		k := must.Get(s.Add(ctx, "a/b ü", must.Get(NewKey(kind, 0))))
 		for _, pem := range []bool{false, true} {
 			data, err := s.Export(ctx, k.Label, pem)
 			if pem && kind == "secp256k1" {
 				wantErr(t, "secp256k1 as PEM", err, ErrInvalid)
 				continue
 			}
-			if again := describe("", ok(ParseKey(data))); again.ID != k.ID || again.Type != kind {
+			if again := describe("", must.Get(ParseKey(data))); again.ID != k.ID || again.Type != kind {
 				t.Errorf("%s, PEM %v: got %+v", kind, pem, again)
 			}
 			for size := range len(data) - 1 { // a PEM file may lack its last line end
 				wantErr(t, "a truncated key", second(ParseKey(data[:size])), ErrInvalid)
 			}
 		}
-		ok(s.Publish(ctx, one, PublishOptions{Key: k.Name}))
+		must.Get(s.Publish(ctx, one, PublishOptions{Key: k.Name}))
 		want(t, seen(t, n, k.Name), one, 0)
 		_, signature, err := s.Sign(ctx, k.Label, []byte("text"))
 		if err != nil || !Verify(k.Public, []byte("text"), signature) || Verify(k.Public, []byte("test"), signature) {
@@ -46,11 +47,11 @@ func TestEveryTypeOfKeyTravelsAndPublishes(t *testing.T) {
 }
 
 func TestBadKeysAreRefused(t *testing.T) {
-	damaged := ok(crypto.MarshalPrivateKey(newKey()))
+	damaged := must.Get(crypto.MarshalPrivateKey(newKey()))
 	damaged[10] ^= 1
-	pem := ok(toPEM(newKey()))
+	pem := must.Get(toPEM(newKey()))
 	for what, data := range map[string][]byte{
-		"damaged": damaged, "public": ok(crypto.MarshalPublicKey(newKey().GetPublic())), "huge": make([]byte, keyfile.SizeMax+1),
+		"damaged": damaged, "public": must.Get(crypto.MarshalPublicKey(newKey().GetPublic())), "huge": make([]byte, keyfile.SizeMax+1),
 		"encrypted": bytes.ReplaceAll(pem, []byte("PRIVATE"), []byte("ENCRYPTED PRIVATE")),
 	} {
 		wantErr(t, what, second(ParseKey(data)), ErrInvalid)
@@ -65,8 +66,8 @@ func TestBadKeysAreRefused(t *testing.T) {
 
 func TestLabels(t *testing.T) {
 	ctx, s, key := t.Context(), newSystem(), newKey()
-	a, b := ok(s.Add(ctx, "a", key)), ok(s.Add(ctx, "b", newKey()))
-	ok(s.Add(ctx, "a", key))
+	a, b := must.Get(s.Add(ctx, "a", key)), must.Get(s.Add(ctx, "b", newKey()))
+	must.Get(s.Add(ctx, "a", key))
 	wantErr(t, "a taken label", second(s.Add(ctx, "b", key)), ErrKeyExists)
 	wantErr(t, "rename to a taken label", second(s.Rename(ctx, "a", "b", false)), ErrKeyExists)
 	wantErr(t, "export the identity", second(s.Export(ctx, Self, false)), ErrInvalid)
@@ -76,14 +77,14 @@ func TestLabels(t *testing.T) {
 		wantErr(t, "add "+label, second(s.Add(ctx, label, key)), ErrInvalid)
 		wantErr(t, "rename to "+label, second(s.Rename(ctx, "a", label, true)), ErrInvalid)
 	}
-	ok(s.Rename(ctx, "a", "a", true))
+	must.Get(s.Rename(ctx, "a", "a", true))
 	backup := backUp(t, s)
-	if k := ok(s.Rename(ctx, "a", "b", true)); k.ID != a.ID || !slices.Equal(labels(t, s), []string{Self, "b"}) {
+	if k := must.Get(s.Rename(ctx, "a", "b", true)); k.ID != a.ID || !slices.Equal(labels(t, s), []string{Self, "b"}) {
 		t.Errorf("renamed to %+v, and has %v", k, labels(t, s))
 	}
 
 	var notes []string
-	res := ok(s.Restore(ctx, backup, nil, func(note string) { notes = append(notes, note) }))
+	res := must.Get(s.Restore(ctx, backup, nil, func(note string) { notes = append(notes, note) }))
 	if res.Keys != 1 || len(notes) != 1 || !slices.Equal(labels(t, s), []string{Self, "b", b.Name}) {
 		t.Errorf("restored %+v with the notes %q, and has %v", res, notes, labels(t, s))
 	}

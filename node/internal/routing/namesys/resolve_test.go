@@ -8,12 +8,14 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 func TestResolve(t *testing.T) {
 	ctx, n := t.Context(), newNetwork()
 	publisher, s := newSystem(n), newSystem(n)
-	r := ok(publisher.Publish(ctx, one+"/site", PublishOptions{}))
+	r := must.Get(publisher.Publish(ctx, one+"/site", PublishOptions{}))
 	s.o.LookupTXT = func(_ context.Context, domain string) ([]string, error) {
 		txt, found := map[string][]string{
 			"_dnslink.example.org.":        {"v=spf1", "dnslink=/ipns/" + r.Name + "/blog"},
@@ -58,19 +60,19 @@ func TestTheCacheEndsWithTheTTLAndNeverGoesBack(t *testing.T) {
 		ctx, n := t.Context(), newNetwork()
 		publisher, s := newSystem(n), newSystem(n)
 		o := PublishOptions{TTL: 7 * time.Second}
-		first := ok(publisher.Publish(ctx, one, o))
-		want(t, ok(s.Lookup(ctx, first.Name, false)), one, 0)
-		ok(publisher.Publish(ctx, two, o))
-		want(t, ok(publisher.Lookup(ctx, first.Name, false)), two, 1)
-		want(t, ok(s.Lookup(ctx, first.Name, false)), one, 0)
+		first := must.Get(publisher.Publish(ctx, one, o))
+		want(t, must.Get(s.Lookup(ctx, first.Name, false)), one, 0)
+		must.Get(publisher.Publish(ctx, two, o))
+		want(t, must.Get(publisher.Lookup(ctx, first.Name, false)), two, 1)
+		want(t, must.Get(s.Lookup(ctx, first.Name, false)), one, 0)
 		time.Sleep(o.TTL)
-		want(t, ok(s.Lookup(ctx, first.Name, false)), two, 1)
-		ok(publisher.Publish(ctx, three, o))
-		want(t, ok(s.Lookup(ctx, first.Name, true)), three, 2)
+		want(t, must.Get(s.Lookup(ctx, first.Name, false)), two, 1)
+		must.Get(publisher.Publish(ctx, three, o))
+		want(t, must.Get(s.Lookup(ctx, first.Name, true)), three, 2)
 		for key := range n.records {
 			n.records[key] = first.Data
 		}
-		want(t, ok(s.Lookup(ctx, first.Name, true)), three, 2)
+		want(t, must.Get(s.Lookup(ctx, first.Name, true)), three, 2)
 		wantErr(t, "put an older record", second(s.Put(ctx, first.Name, first.Data)), ErrSequence)
 	})
 }
@@ -94,12 +96,12 @@ func (a answer) GetValue(ctx context.Context, _ string) ([]byte, error) {
 func TestTheBestValidAnswerOfAllRoutersCounts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, publisher := t.Context(), newSystem()
-		old, latest := ok(publisher.Publish(ctx, one, PublishOptions{})), ok(publisher.Publish(ctx, two, PublishOptions{}))
-		forged := ok(newSystem().Publish(ctx, three, PublishOptions{Sequence: 99}))
+		old, latest := must.Get(publisher.Publish(ctx, one, PublishOptions{})), must.Get(publisher.Publish(ctx, two, PublishOptions{}))
+		forged := must.Get(newSystem().Publish(ctx, three, PublishOptions{Sequence: 99}))
 		s := newSystem(answer{record: []byte("junk")}, answer{record: forged.Data}, answer{record: old.Data},
 			answer{record: latest.Data, delay: time.Second}, answer{delay: time.Hour})
 		began := time.Now()
-		want(t, ok(s.Lookup(ctx, old.Name, false)), two, 1)
+		want(t, must.Get(s.Lookup(ctx, old.Name, false)), two, 1)
 		if took := time.Since(began); took != routerGrace {
 			t.Errorf("a silent router held the answer up for %s", took)
 		}
@@ -109,9 +111,9 @@ func TestTheBestValidAnswerOfAllRoutersCounts(t *testing.T) {
 
 func FuzzParse(f *testing.F) {
 	publisher := newSystem()
-	r := ok(publisher.Publish(f.Context(), one, PublishOptions{}))
+	r := must.Get(publisher.Publish(f.Context(), one, PublishOptions{}))
 	f.Add(r.Data)
-	f.Add(ok(toPEM(publisher.o.Self)))
+	f.Add(must.Get(toPEM(publisher.o.Self)))
 	f.Add([]byte("ipns://" + r.Name + "/a"))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		if _, got, err := parseNamed(r.Name, data); err == nil && got.Value != one {
@@ -120,7 +122,7 @@ func FuzzParse(f *testing.F) {
 		if _, err := ParseKey(data); err != nil && !errors.Is(err, ErrInvalid) {
 			t.Error(err)
 		}
-		if p, err := ParsePath(string(data)); err == nil && ok(ParsePath(p.String())) != p {
+		if p, err := ParsePath(string(data)); err == nil && must.Get(ParsePath(p.String())) != p {
 			t.Errorf("%q changes when it is parsed again", p)
 		}
 	})
@@ -133,23 +135,23 @@ func TestAnOwnNameFollowsAnotherMachine(t *testing.T) {
 			server := newSystem(n, answer{Router: n, delay: delay})
 			laptop := New(Options{State: newDisk(), Self: server.o.Self, Routers: []Router{n}})
 			defer run(t, server)()
-			name := ok(server.Publish(ctx, one, o)).Name
-			ok(laptop.Publish(ctx, two, o))
-			want(t, ok(server.Lookup(ctx, name, false)), one, 0)
+			name := must.Get(server.Publish(ctx, one, o)).Name
+			must.Get(laptop.Publish(ctx, two, o))
+			want(t, must.Get(server.Lookup(ctx, name, false)), one, 0)
 			time.Sleep(o.TTL)
 			if began := time.Now(); delay > 0 {
-				want(t, ok(server.Lookup(ctx, name, false)), one, 0)
-				want(t, ok(server.Lookup(ctx, name, false)), one, 0)
+				want(t, must.Get(server.Lookup(ctx, name, false)), one, 0)
+				want(t, must.Get(server.Lookup(ctx, name, false)), one, 0)
 				if took := time.Since(began); took != checkWait {
 					t.Errorf("a slow router delayed two lookups by %s", took)
 				}
 				time.Sleep(delay)
 			}
-			want(t, ok(server.Lookup(ctx, name, false)), two, 1)
+			want(t, must.Get(server.Lookup(ctx, name, false)), two, 1)
 			time.Sleep(time.Minute)
 			n.setDown(true)
-			want(t, ok(server.Lookup(ctx, name, false)), two, 1)
-			want(t, ok(server.Published(ctx))[0], two, 1)
+			want(t, must.Get(server.Lookup(ctx, name, false)), two, 1)
+			want(t, must.Get(server.Published(ctx))[0], two, 1)
 		})
 	}
 }

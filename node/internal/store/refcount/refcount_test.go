@@ -17,6 +17,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/base/lifetime"
 	"github.com/p2pnode/p2pnode/internal/content/dag"
 	"github.com/p2pnode/p2pnode/internal/fsio/derived"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
 
@@ -51,21 +52,14 @@ func (w *world) Unwatched(context.Context) ([]Root, error) {
 }
 func (w *world) Lookup(_ context.Context, id string) (Root, error) { return w.watched[id], nil }
 
-func (w *world) must(err error) {
-	if err != nil {
-		w.t.Helper()
-		w.t.Fatal(err)
-	}
-}
-
 func (w *world) add(links ...cid.Cid) cid.Cid {
 	n := codec.Node{Type: codec.TypeFile, Data: fmt.Append(nil, len(w.blocks))}
 	for _, c := range links {
 		n.Links, n.BlockSizes = append(n.Links, codec.Link{Cid: c}), append(n.BlockSizes, 1)
 	}
 	b, err := block.New(n.Encode(), block.Prefix{Codec: cid.DagProtobuf})
-	w.must(err)
-	w.must(w.Put(w.t.Context(), b))
+	must.Succeed(w.t, err)
+	must.Succeed(w.t, w.Put(w.t.Context(), b))
 	w.blocks = append(w.blocks, b)
 	return b.Cid()
 }
@@ -77,7 +71,7 @@ func (w *world) set(c cid.Cid, class Class) {
 
 func (w *world) classes(c cid.Cid) Class {
 	class, err := w.index.Classes(w.t.Context(), c)
-	w.must(err)
+	must.Succeed(w.t, err)
 	return class
 }
 
@@ -86,7 +80,7 @@ func (w *world) reached(class Class) *dag.Set {
 	seen := new(dag.Set)
 	for _, r := range slices.AppendSeq(slices.Collect(maps.Values(w.watched)), maps.Values(w.unwatched)) {
 		if r.Class&class != 0 {
-			w.must(seen.AddPartial(w.t.Context(), w.Store, r.Cid))
+			must.Succeed(w.t, seen.AddPartial(w.t.Context(), w.Store, r.Cid))
 		}
 	}
 	return seen
@@ -107,7 +101,7 @@ func TestCountsAgreeWithAWalk(t *testing.T) {
 		for step := range 100 {
 			switch c := pick(); rng.IntN(6) {
 			case 0:
-				w.must(w.Put(ctx, w.blocks...))
+				must.Succeed(w.t, w.Put(ctx, w.blocks...))
 				w.set(c, Whole|Class(rng.IntN(8))*Public)
 			case 1:
 				for _, id := range slices.Sorted(maps.Keys(w.watched)) {
@@ -120,9 +114,9 @@ func TestCountsAgreeWithAWalk(t *testing.T) {
 				w.unwatched[c.String()] = Root{c.String(), c, Partial}
 			case 4:
 				w.index.Release(ctx)
-				w.must(w.Delete(ctx, slices.DeleteFunc(slices.Clone(all), w.reached(Whole|Partial).Has)...))
+				must.Succeed(w.t, w.Delete(ctx, slices.DeleteFunc(slices.Clone(all), w.reached(Whole|Partial).Has)...))
 			default:
-				w.must(w.Put(ctx, w.blocks[rng.IntN(len(all)):]...))
+				must.Succeed(w.t, w.Put(ctx, w.blocks[rng.IntN(len(all)):]...))
 			}
 			class := Public << rng.IntN(3)
 			for want, i := w.reached(class), 0; i < len(all) && step%2 == 0; i++ {
@@ -173,7 +167,7 @@ func TestLostAndCollectedNodes(t *testing.T) {
 		leaf := w.add()
 		inner := w.add(leaf)
 		root := w.add(inner)
-		w.must(w.Delete(ctx, inner))
+		must.Succeed(w.t, w.Delete(ctx, inner))
 		w.set(root, Whole)
 		if w.classes(inner) == 0 || w.classes(leaf) != 0 || !w.index.IsLost(inner) {
 			t.Error("a lost node hides more or less than its links")
@@ -181,12 +175,12 @@ func TestLostAndCollectedNodes(t *testing.T) {
 		if _, err := w.index.Unreached(ctx, []cid.Cid{leaf}); err == nil {
 			t.Error("a block below a lost node may be removed")
 		}
-		w.must(w.Put(ctx, w.blocks...))
+		must.Succeed(w.t, w.Put(ctx, w.blocks...))
 		time.Sleep(repairPeriod)
 		if w.classes(leaf) == 0 || w.index.Damaged() != 0 {
 			t.Error("the repair went unnoticed")
 		}
-		w.must(w.Delete(ctx, root))
+		must.Succeed(w.t, w.Delete(ctx, root))
 		w.set(root, 0)
 		if w.classes(leaf) != 0 {
 			t.Error("the leaf of an unpinned and collected root is counted")

@@ -15,6 +15,7 @@ import (
 	"github.com/ipfs/go-datastore/query"
 
 	"github.com/p2pnode/p2pnode/internal/fsio/repodir"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node/internal/store/repo"
 	"github.com/p2pnode/p2pnode/node/internal/store/statedb"
 )
@@ -24,13 +25,13 @@ func oldRepo(t *testing.T, from *repo.State) (r *repo.Repo, state string) {
 	t.Helper()
 	dir := t.TempDir()
 	r, err := repo.Open(dir)
-	check(t, err)
+	must.Succeed(t, err)
 	t.Cleanup(func() { r.Close() })
 	state = filepath.Join(dir, "state")
-	check(t, from.CopyTo(t.Context(), state, 2))
+	must.Succeed(t, from.CopyTo(t.Context(), state, 2))
 	old := open(t, state)
-	check(t, old.Put(t.Context(), key(0), value(0))) // which raises the mark
-	check(t, old.Close())
+	must.Succeed(t, old.Put(t.Context(), key(0), value(0))) // which raises the mark
+	must.Succeed(t, old.Close())
 	return r, state
 }
 
@@ -57,11 +58,11 @@ func TestMigrationContinuesAfterEachStep(t *testing.T) {
 	from := open(t, filled(t))
 	converted := func(t *testing.T, state, below string) {
 		to := filepath.Join(state, below)
-		check(t, from.CopyTo(t.Context(), to, repodir.Format))
-		check(t, os.Remove(to+repo.MarkSuffix))
+		must.Succeed(t, from.CopyTo(t.Context(), to, repodir.Format))
+		must.Succeed(t, os.Remove(to+repo.MarkSuffix))
 	}
 	renamed := func(t *testing.T, state string) {
-		check(t, repodir.RequireFormat3(filepath.Dir(state)))
+		must.Succeed(t, repodir.RequireFormat3(filepath.Dir(state)))
 		converted(t, state, repo.MigratedFolder)
 	}
 	for name, interrupt := range map[string]func(t *testing.T, state string){
@@ -70,21 +71,21 @@ func TestMigrationContinuesAfterEachStep(t *testing.T) {
 		"renamed":   renamed,
 		"half installed": func(t *testing.T, state string) {
 			renamed(t, state)
-			check(t, os.Remove(filepath.Join(state, "MANIFEST")))
-			check(t, os.WriteFile(filepath.Join(state, "000004.sst"), []byte("half a copy"), 0o600))
+			must.Succeed(t, os.Remove(filepath.Join(state, "MANIFEST")))
+			must.Succeed(t, os.WriteFile(filepath.Join(state, "000004.sst"), []byte("half a copy"), 0o600))
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r, state := oldRepo(t, from)
 			interrupt(t, state)
 			read, err := repo.ReadState(state)
-			check(t, err)
+			must.Succeed(t, err)
 			wantRecords(t, read)
-			check(t, read.Close())
+			must.Succeed(t, read.Close())
 
-			check(t, r.Migrate(t.Context()))
+			must.Succeed(t, r.Migrate(t.Context()))
 			entries, err := os.ReadDir(state)
-			check(t, err)
+			must.Succeed(t, err)
 			for _, e := range entries {
 				if e.IsDir() || e.Name() == "KEYREGISTRY" || filepath.Ext(e.Name()) == ".vlog" {
 					t.Errorf("%s is left", e.Name())
@@ -102,9 +103,9 @@ func TestDamagedStateIsNotMigrated(t *testing.T) {
 	r, state := oldRepo(t, open(t, filled(t)))
 	table := filepath.Join(state, "000001.sst")
 	data, err := os.ReadFile(table)
-	check(t, err)
+	must.Succeed(t, err)
 	data[bytes.Index(data, value(records/2))] ^= 1
-	check(t, os.WriteFile(table, data, 0o600))
+	must.Succeed(t, os.WriteFile(table, data, 0o600))
 
 	if err := r.Migrate(t.Context()); !errors.Is(err, statedb.ErrDamaged) {
 		t.Fatalf("got %v, want ErrDamaged", err)
@@ -121,12 +122,12 @@ func TestDamagedStateIsNotMigrated(t *testing.T) {
 func TestRollbackAcrossTheMigrationIsNoticed(t *testing.T) {
 	r, state := oldRepo(t, open(t, filled(t)))
 	saved := filepath.Join(t.TempDir(), "state")
-	check(t, os.CopyFS(saved, os.DirFS(state)))
-	check(t, r.Migrate(t.Context()))
+	must.Succeed(t, os.CopyFS(saved, os.DirFS(state)))
+	must.Succeed(t, r.Migrate(t.Context()))
 	s := open(t, state)
-	check(t, errors.Join(s.Put(t.Context(), ds.NewKey("/later"), nil), s.Close()))
+	must.Succeed(t, errors.Join(s.Put(t.Context(), ds.NewKey("/later"), nil), s.Close()))
 
-	check(t, errors.Join(os.RemoveAll(state), os.Rename(saved, state)))
+	must.Succeed(t, errors.Join(os.RemoveAll(state), os.Rename(saved, state)))
 	if err := r.Migrate(t.Context()); !errors.Is(err, statedb.ErrDamaged) {
 		t.Errorf("got %v, want ErrDamaged", err)
 	}
@@ -138,10 +139,10 @@ func TestACopyAcrossTheMigrationShowsTheSource(t *testing.T) {
 	dir := filepath.Dir(state)
 	before, after := t.TempDir(), t.TempDir()
 	copyOver(t, dir, before)
-	check(t, r.Migrate(t.Context()))
+	must.Succeed(t, r.Migrate(t.Context()))
 	s := open(t, state)
 	later := ds.NewKey("/later")
-	check(t, errors.Join(s.Put(t.Context(), later, nil), s.Close(), r.Close()))
+	must.Succeed(t, errors.Join(s.Put(t.Context(), later, nil), s.Close(), r.Close()))
 	copyOver(t, dir, after)
 
 	for source, target := range map[string]string{before: after, after: before} {
@@ -149,19 +150,19 @@ func TestACopyAcrossTheMigrationShowsTheSource(t *testing.T) {
 		copyOver(t, target, mixed)
 		copyOver(t, source, mixed)
 		r, err := repo.Open(mixed)
-		check(t, err)
+		must.Succeed(t, err)
 		o := repo.StateOptions{MakeRoom: func(int64) error { return nil }, Logger: slog.New(slog.DiscardHandler)}
-		check(t, r.Prepare(t.Context(), o))
+		must.Succeed(t, r.Prepare(t.Context(), o))
 		s, err := r.OpenState(o)
-		check(t, err)
+		must.Succeed(t, err)
 
 		has, err := s.Has(t.Context(), later)
 		if err != nil || has != (source == after) || !r.Mixed() {
 			t.Errorf("the newer copy is the source: %v; has its key: %v, %v; mixed: %v", source == after, has, err, r.Mixed())
 		}
-		check(t, s.Delete(t.Context(), later))
+		must.Succeed(t, s.Delete(t.Context(), later))
 		wantRecords(t, s)
-		check(t, errors.Join(s.Close(), r.Close()))
+		must.Succeed(t, errors.Join(s.Close(), r.Close()))
 	}
 }
 
@@ -170,12 +171,12 @@ func TestTheLogOfAKilledCopyIsNotReplayed(t *testing.T) {
 	dir := filepath.Dir(state)
 	closed, mixed := t.TempDir(), t.TempDir()
 	copyOver(t, dir, closed)
-	check(t, os.CopyFS(closed, fstest.MapFS{"blocks/clean": {}}))
+	must.Succeed(t, os.CopyFS(closed, fstest.MapFS{"blocks/clean": {}}))
 
 	s := open(t, state)
-	check(t, s.Put(t.Context(), ds.NewKey("/later"), nil))
+	must.Succeed(t, s.Put(t.Context(), ds.NewKey("/later"), nil))
 	copyOver(t, dir, mixed)
-	check(t, errors.Join(s.Close(), r.Close()))
+	must.Succeed(t, errors.Join(s.Close(), r.Close()))
 	copyOver(t, closed, mixed)
 
 	if _, err := repo.Open(mixed); !errors.Is(err, statedb.ErrMixed) {
@@ -185,7 +186,7 @@ func TestTheLogOfAKilledCopyIsNotReplayed(t *testing.T) {
 
 func copyOver(t *testing.T, from, to string) {
 	t.Helper()
-	check(t, fs.WalkDir(os.DirFS(from), ".", func(name string, d fs.DirEntry, err error) error {
+	must.Succeed(t, fs.WalkDir(os.DirFS(from), ".", func(name string, d fs.DirEntry, err error) error {
 		if err != nil || name == "lock" { // which Windows does not let others read
 			return err
 		}

@@ -9,6 +9,7 @@ import (
 	ds "github.com/ipfs/go-datastore"
 	"github.com/ipfs/go-datastore/query"
 
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node/internal/store/repo"
 )
 
@@ -18,17 +19,10 @@ const records = 6000
 func key(i int) ds.Key   { return ds.RawKey(fmt.Sprintf("/records/%06d", i)) }
 func value(i int) []byte { return fmt.Appendf(nil, "value %-1018d", i) }
 
-func check(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 func open(t *testing.T, dir string) *repo.State {
 	t.Helper()
 	s, err := repo.OpenState(dir)
-	check(t, err)
+	must.Succeed(t, err)
 	t.Cleanup(func() { s.Close() })
 	return s
 }
@@ -40,11 +34,11 @@ func filled(t *testing.T) string {
 	for from := 0; from < records; from += 1000 {
 		b, _ := s.Batch(t.Context())
 		for i := range 1000 {
-			check(t, b.Put(t.Context(), key(from+i), value(from+i)))
+			must.Succeed(t, b.Put(t.Context(), key(from+i), value(from+i)))
 		}
-		check(t, b.Commit(t.Context()))
+		must.Succeed(t, b.Commit(t.Context()))
 	}
-	check(t, s.Close())
+	must.Succeed(t, s.Close())
 	return dir
 }
 
@@ -55,7 +49,7 @@ func TestQueryReadsPages(t *testing.T) {
 		t.Errorf("%v allocations for one result", allocs)
 	}
 	res, err := s.Query(t.Context(), query.Query{})
-	check(t, errors.Join(err, s.Close()))
+	must.Succeed(t, errors.Join(err, s.Close()))
 	if all, err := res.Rest(); err == nil {
 		t.Errorf("%d results and no error from a closed state", len(all))
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/p2pnode/p2pnode/blockstore"
 	"github.com/p2pnode/p2pnode/blockstore/disk"
 	"github.com/p2pnode/p2pnode/blockstore/storetest"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 // The sweep's deletion starts a merge that loses the index's tables. The compaction then rebuilds the index from the
@@ -24,24 +25,18 @@ func TestGCRemovesBlocksThatARepairBringsBack(t *testing.T) {
 	ctx := t.Context()
 	dir := t.TempDir()
 	table := func(n int) string { return filepath.Join(dir, "index", fmt.Sprintf("%06d.sst", n)) }
-	must := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
 	blocks := storetest.NewBlocks(t, tables, 100)
 	for _, b := range blocks {
 		store, err := disk.Open(dir, disk.Options{})
-		must(err)
-		must(errors.Join(store.Put(ctx, b), store.Close()))
+		must.Succeed(t, err)
+		must.Succeed(t, errors.Join(store.Put(ctx, b), store.Close()))
 	}
 	store, err := disk.Open(dir, disk.Options{})
-	must(err)
+	must.Succeed(t, err)
 	defer store.Close()
-	must(os.WriteFile(table(tables+1), nil, 0o600)) // so the merge cannot create it
+	must.Succeed(t, os.WriteFile(table(tables+1), nil, 0o600)) // so the merge cannot create it
 	k := New(Options{Store: store, Disk: store})
-	must(k.Register(ctx))
+	must.Succeed(t, k.Register(ctx))
 	kept, garbage := blocks[0], blocks[1:]
 	defer k.store.Hold(kept.Cid())()
 
@@ -51,7 +46,7 @@ func TestGCRemovesBlocksThatARepairBringsBack(t *testing.T) {
 		}
 	}
 	res, err := k.GCEach(ctx, false, awaitMerge)
-	must(err)
+	must.Succeed(t, err)
 	if store.Repairs() != 1 {
 		t.Errorf("%d repairs, want 1", store.Repairs())
 	}

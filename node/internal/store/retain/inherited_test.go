@@ -13,6 +13,7 @@ import (
 	"github.com/p2pnode/p2pnode/blockstore"
 	"github.com/p2pnode/p2pnode/blockstore/storetest"
 	"github.com/p2pnode/p2pnode/internal/content/dag"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 // fixedSet is a root set of a kind with the given roots.
@@ -49,17 +50,10 @@ func collectorOf(store blockstore.Store, state ds.Datastore, sets ...RootSet) *C
 	return k
 }
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 // survivesRemove removes what is below b, as the withdrawal of a share does, and reports whether b stays.
 func survivesRemove(t *testing.T, k *Collector, b block.Block) bool {
 	t.Helper()
-	must(t, k.Remove(t.Context(), b.Cid()))
+	must.Succeed(t, k.Remove(t.Context(), b.Cid()))
 	_, err := k.Store().Size(t.Context(), b.Cid())
 	return err == nil
 }
@@ -68,16 +62,16 @@ func TestUnreferencedBlocksAreInheritedUntilGC(t *testing.T) {
 	ctx, store, state := t.Context(), blockstore.NewMem(), ds.NewMapDatastore()
 	blocks := storetest.NewBlocks(t, 3, 20)
 	unpinned, pinned, later := blocks[0], blocks[1], blocks[2]
-	must(t, store.Put(ctx, unpinned, pinned))
+	must.Succeed(t, store.Put(ctx, unpinned, pinned))
 	pins := &fixedSet{kind: "pin", roots: []Root{{Cid: pinned.Cid(), Partial: true}}}
-	must(t, collectorOf(store, state, pins).Register(ctx))
+	must.Succeed(t, collectorOf(store, state, pins).Register(ctx))
 
-	must(t, store.Put(ctx, later))
+	must.Succeed(t, store.Put(ctx, later))
 	pins.roots = nil
 	k := collectorOf(store, state, pins) // the next start
-	must(t, k.Register(ctx))
+	must.Succeed(t, k.Register(ctx))
 	_, err := k.GC(ctx, true)
-	must(t, err)
+	must.Succeed(t, err)
 	if !survivesRemove(t, k, unpinned) {
 		t.Error("an inherited block is gone without a GC")
 	}
@@ -87,7 +81,7 @@ func TestUnreferencedBlocksAreInheritedUntilGC(t *testing.T) {
 	if res, err := k.GC(ctx, false); err != nil || res.Removed != 1 {
 		t.Errorf("GC: %+v, %v; want the inherited block removed", res, err)
 	}
-	must(t, store.Put(ctx, unpinned))
+	must.Succeed(t, store.Put(ctx, unpinned))
 	if survivesRemove(t, k, unpinned) {
 		t.Error("a block is still inherited after GC")
 	}
@@ -95,7 +89,7 @@ func TestUnreferencedBlocksAreInheritedUntilGC(t *testing.T) {
 
 func TestRegisterIsCompletedAfterDeathAtEveryWrite(t *testing.T) {
 	ctx, store := t.Context(), blockstore.NewMem()
-	must(t, store.Put(ctx, storetest.NewBlocks(t, pageSize/keySize+1, 20)...)) // two pages
+	must.Succeed(t, store.Put(ctx, storetest.NewBlocks(t, pageSize/keySize+1, 20)...)) // two pages
 	for writes := 0; ; writes++ {
 		state := ds.NewMapDatastore()
 		dying := collectorOf(store, &dyingState{state, writes})
@@ -104,7 +98,7 @@ func TestRegisterIsCompletedAfterDeathAtEveryWrite(t *testing.T) {
 			t.Errorf("after %d writes: blocks may be evicted without the list", writes)
 		}
 		marked := new(dag.Set)
-		must(t, collectorOf(store, state).markInherited(ctx, marked))
+		must.Succeed(t, collectorOf(store, state).markInherited(ctx, marked))
 		if marked.Len() != pageSize/keySize+1 {
 			t.Errorf("after %d writes: %d blocks are inherited", writes, marked.Len())
 		}
@@ -120,13 +114,13 @@ func TestRegisterIsCompletedAfterDeathAtEveryWrite(t *testing.T) {
 func TestUnknownKindStopsCollection(t *testing.T) {
 	ctx, store, state := t.Context(), blockstore.NewMem(), ds.NewMapDatastore()
 	pins := &fixedSet{kind: "pin"}
-	must(t, collectorOf(store, state, pins).Register(ctx))
-	must(t, collectorOf(store, state, pins, &fixedSet{kind: "folder"}).Register(ctx)) // a later build
+	must.Succeed(t, collectorOf(store, state, pins).Register(ctx))
+	must.Succeed(t, collectorOf(store, state, pins, &fixedSet{kind: "folder"}).Register(ctx)) // a later build
 	b := storetest.NewBlocks(t, 1, 20)[0]
-	must(t, store.Put(ctx, b))
+	must.Succeed(t, store.Put(ctx, b))
 
 	k := collectorOf(store, state, pins)
-	must(t, k.Register(ctx))
+	must.Succeed(t, k.Register(ctx))
 	_, gcErr := k.GC(ctx, false)
 	_, markErr := k.mark(ctx, nil) // eviction begins with it
 	_, savedErr := k.Saved(ctx, state)
@@ -144,13 +138,13 @@ func TestInheritFromAnotherRepo(t *testing.T) {
 	ctx, blocks := t.Context(), storetest.NewBlocks(t, 2, 20)
 	early, late := blocks[0], blocks[1]
 	format1, migrated, store := ds.NewMapDatastore(), ds.NewMapDatastore(), blockstore.NewMem()
-	must(t, store.Put(ctx, early))
-	must(t, collectorOf(store, migrated).Register(ctx))
+	must.Succeed(t, store.Put(ctx, early))
+	must.Succeed(t, collectorOf(store, migrated).Register(ctx))
 	for _, state := range []ds.Datastore{format1, migrated} {
 		k := collectorOf(blockstore.NewMem(), ds.NewMapDatastore())
-		must(t, k.Register(ctx))
-		must(t, k.Store().Put(ctx, blocks...))
-		must(t, k.Inherit(ctx, state, []cid.Cid{early.Cid(), late.Cid()}))
+		must.Succeed(t, k.Register(ctx))
+		must.Succeed(t, k.Store().Put(ctx, blocks...))
+		must.Succeed(t, k.Inherit(ctx, state, []cid.Cid{early.Cid(), late.Cid()}))
 		if old := state == ds.Datastore(format1); !survivesRemove(t, k, early) || survivesRemove(t, k, late) != old {
 			t.Errorf("format 1: %v: the wrong blocks are inherited", old)
 		}

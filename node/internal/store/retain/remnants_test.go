@@ -9,26 +9,21 @@ import (
 
 	"github.com/p2pnode/p2pnode/blockstore/disk"
 	"github.com/p2pnode/p2pnode/blockstore/storetest"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 func TestABlockIsGoneOnceNoSegmentHasIt(t *testing.T) {
 	ctx := t.Context()
-	must := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
 	store, err := disk.Open(t.TempDir(), disk.Options{})
-	must(err)
+	must.Succeed(t, err)
 	defer store.Close()
 	k := New(Options{Store: store, Disk: store})
-	must(k.Register(ctx))
+	must.Succeed(t, k.Register(ctx))
 
 	blocks := storetest.NewBlocks(t, 5, 100)
 	compacted, lingering := blocks[0].Cid(), blocks[1].Cid()
-	must(errors.Join(k.store.Put(ctx, blocks[0]), k.Discard(ctx, []cid.Cid{compacted})))
-	must(errors.Join(k.store.Put(ctx, blocks[1:]...), k.Discard(ctx, []cid.Cid{lingering})))
+	must.Succeed(t, errors.Join(k.store.Put(ctx, blocks[0]), k.Discard(ctx, []cid.Cid{compacted})))
+	must.Succeed(t, errors.Join(k.store.Put(ctx, blocks[1:]...), k.Discard(ctx, []cid.Cid{lingering})))
 	if store.Stats().Blocks != 3 {
 		t.Fatalf("%d blocks are left, want 3", store.Stats().Blocks)
 	}

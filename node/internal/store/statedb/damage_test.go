@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/p2pnode/p2pnode/internal/testbed"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 // killed returns the files that a kill leaves of a database with tables and a log, and its entries.
@@ -21,15 +22,15 @@ func killed(t *testing.T) (map[string][]byte, map[string]string) {
 	var db *DB
 	for run := range 3 {
 		if db != nil {
-			check(t, db.Close())
+			must.Succeed(t, db.Close())
 		}
 		db = open(t, at(root))
 		for i := range 4 {
-			check(t, put(db, fmt.Sprintf("/%d/%d", run, i), fmt.Sprint("value ", run, i)))
+			must.Succeed(t, put(db, fmt.Sprintf("/%d/%d", run, i), fmt.Sprint("value ", run, i)))
 		}
 	}
 	want, err := entries(db)
-	check(t, err)
+	must.Succeed(t, err)
 	return files(t, root), want
 }
 
@@ -100,13 +101,13 @@ func TestRollbackIsNoticed(t *testing.T) {
 	older, _ := killed(t)
 	root := restore(t, older)
 	db := open(t, at(root))
-	check(t, put(db, "/later", ""), db.Close())
+	must.Succeed(t, put(db, "/later", ""), db.Close())
 	older["state.mark"] = files(t, root)["state.mark"]
 	if refused, err := intactOrRefused(t, older, nil); !refused || err != nil {
 		t.Errorf("an older folder: refused %v, %v", refused, err)
 	}
 
-	check(t, os.RemoveAll(at(root).Dir))
+	must.Succeed(t, os.RemoveAll(at(root).Dir))
 	if _, err := Open(at(root)); !errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), "mount") {
 		t.Errorf("a missing folder: %v", err)
 	}
@@ -120,7 +121,7 @@ func TestDamageIsFoundByTheReadThatReachesIt(t *testing.T) {
 	root := t.TempDir()
 	db := open(t, at(root))
 	fill(t, db, "/")
-	check(t, db.instance.compact([][]byte{[]byte("/")}), db.Close())
+	must.Succeed(t, db.instance.compact([][]byte{[]byte("/")}), db.Close())
 	all := files(t, root)
 	const key = "/128-24"
 	for name, data := range all {
@@ -149,11 +150,11 @@ func TestDamageIsFoundByTheReadThatReachesIt(t *testing.T) {
 func TestSalvage(t *testing.T) {
 	root := t.TempDir()
 	db := open(t, at(root))
-	check(t, put(db, "/table", "old"), put(db, "/deleted", "value"), db.Close())
+	must.Succeed(t, put(db, "/table", "old"), put(db, "/deleted", "value"), db.Close())
 	db = open(t, at(root))
 	long := strings.Repeat("several chunks ", 5000)
-	check(t, put(db, "/table", "new"), put(db, "/decays", "value"), put(db, "/long", long))
-	check(t, db.Commit([]Change{{Key: []byte("/deleted"), Delete: true}}))
+	must.Succeed(t, put(db, "/table", "new"), put(db, "/decays", "value"), put(db, "/long", long))
+	must.Succeed(t, db.Commit([]Change{{Key: []byte("/deleted"), Delete: true}}))
 	all := files(t, root)
 	maps.DeleteFunc(all, func(name string, _ []byte) bool { return strings.Contains(name, "MANIFEST") })
 	want := map[string][]byte{"/table": []byte("new"), "/decays": []byte("value"), "/long": []byte(long)}
@@ -191,7 +192,7 @@ func FuzzSalvage(f *testing.F) {
 	root := f.TempDir()
 	for range 2 {
 		db := open(f, at(root))
-		check(f, put(db, "/key", "value"), db.Close())
+		must.Succeed(f, put(db, "/key", "value"), db.Close())
 	}
 	for name, data := range files(f, root) {
 		if ext := path.Ext(name); ext == tableExt || ext == logExt {

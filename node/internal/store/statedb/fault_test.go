@@ -11,6 +11,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 var faultStep = flag.Int64("faults.step", 7, "fail every so many calls in turn; 1 fails each")
@@ -58,7 +60,7 @@ func aged(t *testing.T) (map[string][]byte, ledger) {
 	root, l := t.TempDir(), make(ledger)
 	for run := range 5 {
 		db := open(t, at(root))
-		check(t, l.put(db, fmt.Sprint("/pins/", run), "pinned"), l.put(db, "/docs/a", fmt.Sprint("secret ", run)), db.Close())
+		must.Succeed(t, l.put(db, fmt.Sprint("/pins/", run), "pinned"), l.put(db, "/docs/a", fmt.Sprint("secret ", run)), db.Close())
 	}
 	return files(t, root), l
 }
@@ -69,12 +71,12 @@ func work(t *testing.T, o Options, l ledger) (failures int) {
 	if err != nil {
 		t.Fatalf("a database that cannot be written must open for reading: %v", err)
 	}
-	defer func() { check(t, db.Close()) }()
+	defer func() { must.Succeed(t, db.Close()) }()
 	step := func(err error) {
 		if err != nil {
 			failures++
 		}
-		check(t, l.check(db))
+		must.Succeed(t, l.check(db))
 	}
 	for i := range 4 {
 		step(l.put(db, fmt.Sprint("/large/", i), strings.Repeat("x", 100<<10)))
@@ -115,7 +117,7 @@ func TestEachCallFails(t *testing.T) {
 				t.Fatalf("after a failure of call %d (lasting: %v): %v", n, lasting, err)
 			}
 			_, err := db.Get([]byte("/docs/a"))
-			check(t, db.Close())
+			must.Succeed(t, db.Close())
 			if found := filesWith(t, root, "secret"); errors.Is(err, ErrNotFound) && len(found) > 0 {
 				t.Errorf("after a failure of call %d (lasting: %v), erased values stay in %v", n, lasting, found)
 			}
@@ -137,13 +139,13 @@ func TestCloseFlushesTheLog(t *testing.T) {
 			return nil
 		}
 		db := open(t, o)
-		check(t, l.put(db, "/large", strings.Repeat("x", 100<<10)), l.put(db, "/last", "the last value"))
+		must.Succeed(t, l.put(db, "/large", strings.Repeat("x", 100<<10)), l.put(db, "/last", "the last value"))
 		closing.Store(true)
-		check(t, db.Close())
+		must.Succeed(t, db.Close())
 		holders := filesWith(t, root, "the last value")
 
 		db = open(t, at(root))
-		check(t, l.check(db), db.Verify(), db.Close())
+		must.Succeed(t, l.check(db), db.Verify(), db.Close())
 		if calls.Load() >= n {
 			continue
 		}
@@ -197,5 +199,5 @@ func TestListingFailsDuringACompaction(t *testing.T) {
 		}
 		return nil
 	}
-	check(t, acknowledged.check(open(t, o)))
+	must.Succeed(t, acknowledged.check(open(t, o)))
 }

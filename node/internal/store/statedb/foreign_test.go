@@ -13,6 +13,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/internal/fsio/markfile"
 	"github.com/p2pnode/p2pnode/internal/testbed"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 // A copyOfDB is the files of a database at one moment, and the entries that it had.
@@ -26,20 +27,20 @@ func runOn(t *testing.T, c copyOfDB, rnd *rand.Rand) copyOfDB {
 	root := restore(t, c.files)
 	db := open(t, at(root))
 	for range rnd.IntN(4) {
-		check(t, put(db, fmt.Sprint("/", rnd.IntN(5)), fmt.Sprint(rnd.Uint64())))
+		must.Succeed(t, put(db, fmt.Sprint("/", rnd.IntN(5)), fmt.Sprint(rnd.Uint64())))
 	}
 	want, err := entries(db)
-	check(t, err)
+	must.Succeed(t, err)
 
 	// The files are taken while no compaction changes them.
 	if rnd.IntN(2) == 0 && db.instance.pebble.Metrics().Compact.NumInProgress == 0 {
 		killed := files(t, root)
 		if db.instance.pebble.Metrics().Compact.Count == 0 {
-			check(t, db.Close())
+			must.Succeed(t, db.Close())
 			return copyOfDB{killed, want}
 		}
 	}
-	check(t, db.Close())
+	must.Succeed(t, db.Close())
 	return copyOfDB{files(t, root), want}
 }
 
@@ -73,7 +74,7 @@ func TestACopyOverAnotherShowsTheSource(t *testing.T) {
 						t.Fatalf("seed %d, copy %d over %d: %v", seed, i, j, err)
 					}
 					got, err := entries(db)
-					check(t, err, db.Close())
+					must.Succeed(t, err, db.Close())
 					if !maps.Equal(got, source.want) {
 						t.Fatalf("seed %d, copy %d over %d: got %v, want %v", seed, i, j, got, source.want)
 					}
@@ -89,7 +90,7 @@ func TestWithoutANoteTheNumberDecides(t *testing.T) {
 	var copies []copyOfDB
 	for run := range 3 {
 		db := open(t, at(root))
-		check(t, put(db, "/run", fmt.Sprint(run)), db.Close())
+		must.Succeed(t, put(db, "/run", fmt.Sprint(run)), db.Close())
 		all := files(t, root)
 		all["state.mark"] = markfile.Encode(db.last)
 		copies = append(copies, copyOfDB{all, map[string]string{"/run": fmt.Sprint(run)}})
@@ -113,7 +114,7 @@ func TestForeignFilesStayUntilTheCallerKnows(t *testing.T) {
 	var copies []copyOfDB
 	for run := range 2 {
 		db := open(t, at(root))
-		check(t, put(db, "/run", fmt.Sprint(run)), db.Close())
+		must.Succeed(t, put(db, "/run", fmt.Sprint(run)), db.Close())
 		copies = append(copies, copyOfDB{files: files(t, root)})
 	}
 
@@ -124,7 +125,7 @@ func TestForeignFilesStayUntilTheCallerKnows(t *testing.T) {
 		o.Overwritten = func() error { return answer }
 		db := open(t, o)
 		value, err := db.Get([]byte("/run"))
-		check(t, err, db.Close())
+		must.Succeed(t, err, db.Close())
 		if string(value) != "0" || !db.Overwritten() || IsMixed(o.Dir) != (answer != nil) {
 			t.Errorf("after the answer %v: value %s, overwritten %v, still mixed %v", answer, value, db.Overwritten(), IsMixed(o.Dir))
 		}
@@ -134,17 +135,17 @@ func TestForeignFilesStayUntilTheCallerKnows(t *testing.T) {
 // After a power loss, the note is the one that was last synced. It must not hide a log with acknowledged commits.
 func TestTheNoteIsSyncedBeforeItCouldHideACommit(t *testing.T) {
 	root := t.TempDir()
-	check(t, open(t, at(root)).Close())
+	must.Succeed(t, open(t, at(root)).Close())
 	db := open(t, at(root))
 	if !db.noteOutdated {
 		t.Fatal("the closed database's note omits the new log, and no sync is due")
 	}
 	for i := range 40 { // several logs
-		check(t, put(db, fmt.Sprint("/", i), strings.Repeat("x", 100<<10)))
+		must.Succeed(t, put(db, fmt.Sprint("/", i), strings.Repeat("x", 100<<10)))
 		mark, err := markfile.Read(db.o.Mark)
-		check(t, err)
+		must.Succeed(t, err)
 		l, err := list(db.o.Dir)
-		check(t, err)
+		must.Succeed(t, err)
 		if db.noteOutdated || !strings.Contains(mark.Note, l.logs[len(l.logs)-1]) {
 			t.Fatalf("commit %d is acknowledged in %v with the note %q, unsynced: %v", i, l.logs, mark.Note, db.noteOutdated)
 		}
@@ -154,7 +155,7 @@ func TestTheNoteIsSyncedBeforeItCouldHideACommit(t *testing.T) {
 func TestAClosedDatabaseHasNoLog(t *testing.T) {
 	root := t.TempDir()
 	db := open(t, at(root))
-	check(t, put(db, "/key", "value"), db.Close())
+	must.Succeed(t, put(db, "/key", "value"), db.Close())
 	all := files(t, root)
 	if slices.ContainsFunc(slices.Collect(maps.Keys(all)), func(name string) bool { return strings.HasSuffix(name, logExt) }) {
 		t.Errorf("the files are %v, want no log", slices.Sorted(maps.Keys(all)))
@@ -175,7 +176,7 @@ func TestADeletedLogLosesNoCommit(t *testing.T) {
 	for i := range 3 {
 		removeLogs(db.o.Dir)
 		for _, key := range []string{fmt.Sprint("/first/", i), fmt.Sprint("/second/", i)} {
-			check(t, put(db, key, "value"))
+			must.Succeed(t, put(db, key, "value"))
 			want[key] = "value"
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/p2pnode/p2pnode/blockstore/disk/volume"
 	"github.com/p2pnode/p2pnode/internal/base/stall"
 	"github.com/p2pnode/p2pnode/internal/fsio/failstop"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 // large returns changes that set or delete 10 MiB below a prefix.
@@ -50,14 +51,14 @@ func TestAFailedFlushLeavesNoTable(t *testing.T) {
 		return nil
 	}
 	db := open(t, o)
-	check(t, db.Commit(large("/", false)), db.Close())
+	must.Succeed(t, db.Commit(large("/", false)), db.Close())
 
 	for run := range 3 {
 		if size := tableBytes(t, root); size > 0 {
 			t.Fatalf("after %d starts, unfinished tables take %d bytes", run, size)
 		}
 		tables.Store(0)
-		check(t, open(t, o).Close())
+		must.Succeed(t, open(t, o).Close())
 	}
 	if got, err := entries(open(t, at(root))); err != nil || len(got) != 40 {
 		t.Errorf("with room again: %d entries, %v; want 40", len(got), err)
@@ -75,18 +76,18 @@ func TestReclaim(t *testing.T) {
 		return nil
 	}
 	db := open(t, o)
-	check(t, db.Commit(large("/doc/", false)), put(db, "/doc/kept", "value"), db.Commit(large("/doc/", true)))
+	must.Succeed(t, db.Commit(large("/doc/", false)), put(db, "/doc/kept", "value"), db.Commit(large("/doc/", true)))
 
 	full.Store(true)
 	if err := db.Reclaim([]string{"/doc/"}); !errors.Is(err, volume.ErrFull) {
 		t.Errorf("without room: got %v, want ErrFull", err)
 	}
-	check(t, db.instance.fs.Err(), put(db, "/after", "a compaction without room stops nothing"))
+	must.Succeed(t, db.instance.fs.Err(), put(db, "/after", "a compaction without room stops nothing"))
 
 	full.Store(false)
-	check(t, db.Reclaim([]string{"/doc/"}))
+	must.Succeed(t, db.Reclaim([]string{"/doc/"}))
 	got, err := entries(db)
-	check(t, err, db.Close())
+	must.Succeed(t, err, db.Close())
 	if size := tableBytes(t, root); size > 100<<10 || len(got) != 2 {
 		t.Errorf("the tables have %d bytes and %d entries, want a few bytes and 2", size, len(got))
 	}
@@ -103,9 +104,9 @@ func TestCompactionsResumeAfterAPause(t *testing.T) {
 			return nil
 		}})
 		in, err := openInstance(t.TempDir(), pebbleOptions(files, files.Stop))
-		check(t, err)
+		must.Succeed(t, err)
 		for i := range 10 {
-			check(t, in.pebble.Set([]byte("/key"), fmt.Append(nil, i), nil), in.pebble.Flush(), in.publish())
+			must.Succeed(t, in.pebble.Set([]byte("/key"), fmt.Append(nil, i), nil), in.pebble.Flush(), in.publish())
 		}
 		synctest.Wait()
 		before := in.pebble.Metrics().Levels[0].TablesCount
@@ -115,7 +116,7 @@ func TestCompactionsResumeAfterAPause(t *testing.T) {
 		if after := in.pebble.Metrics().Levels[0].TablesCount; before < 10 || after >= before {
 			t.Errorf("level 0 has %d tables on a full disk and %d afterwards, want 10 and fewer", before, after)
 		}
-		check(t, in.close())
+		must.Succeed(t, in.close())
 	})
 }
 
@@ -142,6 +143,6 @@ func TestAHangingSyncIsAStall(t *testing.T) {
 		}
 
 		close(release)
-		check(t, <-done, o.Watch.Err(), db.Close())
+		must.Succeed(t, <-done, o.Watch.Err(), db.Close())
 	})
 }

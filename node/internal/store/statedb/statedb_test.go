@@ -16,14 +16,8 @@ import (
 	"testing"
 
 	"github.com/p2pnode/p2pnode/internal/fsio/markfile"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
-
-func check(t testing.TB, errs ...error) {
-	t.Helper()
-	if err := errors.Join(errs...); err != nil {
-		t.Fatal(err)
-	}
-}
 
 // at returns the options of a database in a folder, with its mark beside it.
 func at(root string) Options {
@@ -33,7 +27,7 @@ func at(root string) Options {
 func open(t testing.TB, o Options) *DB {
 	t.Helper()
 	db, err := Open(o)
-	check(t, err)
+	must.Succeed(t, err)
 	t.Cleanup(func() { db.Close() })
 	return db
 }
@@ -55,7 +49,7 @@ func entries(db *DB) (map[string]string, error) {
 func files(t testing.TB, root string) map[string][]byte {
 	t.Helper()
 	all := make(map[string][]byte)
-	check(t, fs.WalkDir(os.DirFS(root), ".", func(name string, d fs.DirEntry, err error) error {
+	must.Succeed(t, fs.WalkDir(os.DirFS(root), ".", func(name string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
 			return err
 		}
@@ -73,9 +67,9 @@ func files(t testing.TB, root string) map[string][]byte {
 func restore(t testing.TB, all map[string][]byte) (root string) {
 	t.Helper()
 	root = t.TempDir()
-	check(t, os.Mkdir(filepath.Join(root, "state"), 0o700))
+	must.Succeed(t, os.Mkdir(filepath.Join(root, "state"), 0o700))
 	for name, data := range all {
-		check(t, os.WriteFile(filepath.Join(root, name), data, 0o600))
+		must.Succeed(t, os.WriteFile(filepath.Join(root, name), data, 0o600))
 	}
 	return root
 }
@@ -83,8 +77,8 @@ func restore(t testing.TB, all map[string][]byte) (root string) {
 func TestCommitsLastAndScansAreOrdered(t *testing.T) {
 	o := at(t.TempDir())
 	db := open(t, o)
-	check(t, put(db, "/b/2", "two"), put(db, "/a", ""), put(db, "/b/1", "one"), put(db, "/b/3", "three"), put(db, "/c", "gone"))
-	check(t, db.Commit([]Change{{Key: []byte("/c"), Delete: true}}), db.Close())
+	must.Succeed(t, put(db, "/b/2", "two"), put(db, "/a", ""), put(db, "/b/1", "one"), put(db, "/b/3", "three"), put(db, "/c", "gone"))
+	must.Succeed(t, db.Commit([]Change{{Key: []byte("/c"), Delete: true}}), db.Close())
 	if err := put(db, "/d", ""); !errors.Is(err, ErrClosed) {
 		t.Errorf("write after Close: %v", err)
 	}
@@ -97,7 +91,7 @@ func TestCommitsLastAndScansAreOrdered(t *testing.T) {
 		t.Errorf("a deleted key: %v", err)
 	}
 	var got []string
-	check(t, db.Scan([]byte("/b/"), []byte("/b/2"), func(_, value []byte) bool {
+	must.Succeed(t, db.Scan([]byte("/b/"), []byte("/b/2"), func(_, value []byte) bool {
 		got = append(got, string(value))
 		return true
 	}))
@@ -143,7 +137,7 @@ func TestWaitingCommitsShareASync(t *testing.T) {
 	}
 	close(release)
 	all.Wait()
-	check(t, errs...)
+	must.Succeed(t, errs...)
 	if got, _ := entries(db); len(got) != writers || syncs.Load() != 2 {
 		t.Errorf("%d entries after %d syncs, want %d after 2", len(got), syncs.Load(), writers)
 	}
@@ -163,12 +157,12 @@ func TestReadOnlyChangesNothing(t *testing.T) {
 		if err := put(db, "/b", "2"); !errors.Is(err, ErrReadOnly) {
 			t.Errorf("write: %v", err)
 		}
-		check(t, db.Verify(), db.Close())
+		must.Succeed(t, db.Verify(), db.Close())
 		if !maps.EqualFunc(before, files(t, root), bytes.Equal) {
 			t.Error("files have changed")
 		}
 		db = open(t, at(root))
-		check(t, put(db, "/a", "1"), db.Close())
+		must.Succeed(t, put(db, "/a", "1"), db.Close())
 	}
 }
 
@@ -181,7 +175,7 @@ func fill(t testing.TB, db *DB, prefix string) {
 			key := fmt.Appendf(nil, "%s%03d-%02d", prefix, i, batch)
 			changes = append(changes, Change{Key: key, Value: fmt.Appendf(nil, "%-1024s", key)})
 		}
-		check(t, db.Commit(changes))
+		must.Succeed(t, db.Commit(changes))
 	}
 }
 
@@ -198,20 +192,20 @@ func filesWith(t testing.TB, root, text string) (names []string) {
 func TestEraseRemovesBytesFromEveryLevelAndLog(t *testing.T) {
 	root := t.TempDir()
 	db := open(t, at(root))
-	check(t, put(db, "/m/old", "secret in a deep table"))
+	must.Succeed(t, put(db, "/m/old", "secret in a deep table"))
 	fill(t, db, "/a/")
-	check(t, put(db, "/m/old", "secret that overwrites it"), put(db, "/m/deleted", "secret of a deleted key"))
+	must.Succeed(t, put(db, "/m/old", "secret that overwrites it"), put(db, "/m/deleted", "secret of a deleted key"))
 	fill(t, db, "/z/")
-	check(t, db.Commit([]Change{{Key: []byte("/m/deleted"), Delete: true}}), put(db, "/m/new", "secret in the log"))
+	must.Succeed(t, db.Commit([]Change{{Key: []byte("/m/deleted"), Delete: true}}), put(db, "/m/new", "secret in the log"))
 	before, err := entries(db)
-	check(t, err)
+	must.Succeed(t, err)
 
-	check(t, db.Erase([]string{"/m/", "/never/"}))
+	must.Succeed(t, db.Erase([]string{"/m/", "/never/"}))
 	if found := filesWith(t, root, "secret"); len(found) > 0 {
 		t.Errorf("the values are still in %v", found)
 	}
 	maps.DeleteFunc(before, func(key, _ string) bool { return strings.HasPrefix(key, "/m/") })
-	check(t, db.Close())
+	must.Succeed(t, db.Close())
 	if after, err := entries(open(t, at(root))); err != nil || !maps.Equal(before, after) {
 		t.Errorf("%d entries are left, want %d: %v", len(after), len(before), err)
 	}
@@ -222,13 +216,13 @@ func TestCreateContinuesAMark(t *testing.T) {
 	fill(t, from, "/")
 	want, err := entries(from)
 	o := at(t.TempDir())
-	check(t, err, os.WriteFile(o.Mark, markfile.Encode(77), 0o600))
-	check(t, Create(o.Dir, 77, func(visit Visitor) error { return from.Scan(nil, nil, visit) }))
+	must.Succeed(t, err, os.WriteFile(o.Mark, markfile.Encode(77), 0o600))
+	must.Succeed(t, Create(o.Dir, 77, func(visit Visitor) error { return from.Scan(nil, nil, visit) }))
 	db := open(t, o)
 	if got, err := entries(db); err != nil || !maps.Equal(got, want) {
 		t.Errorf("the copy has %d of %d entries: %v", len(got), len(want), err)
 	}
-	check(t, put(db, "/next", ""))
+	must.Succeed(t, put(db, "/next", ""))
 	if mark, _ := markfile.Read(o.Mark); mark.Number != 78 {
 		t.Errorf("the mark is %d, want 78", mark.Number)
 	}

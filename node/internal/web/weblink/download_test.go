@@ -12,13 +12,14 @@ import (
 
 	"github.com/p2pnode/p2pnode/internal/adapter"
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node"
 )
 
 const browser = "text/html,*/*"
 
 func entriesOf(archive string) []*zip.File {
-	return must(zip.NewReader(strings.NewReader(archive), int64(len(archive)))).File
+	return must.Get(zip.NewReader(strings.NewReader(archive), int64(len(archive)))).File
 }
 
 func TestAddressNamesItsVersion(t *testing.T) {
@@ -66,7 +67,7 @@ func TestArchiveKeepsItsBytes(t *testing.T) {
 		sender.link(server, text)
 		server.expect(archive.Body.String()[9:], 206, url, "Range", "bytes=9-")
 
-		sum := sha256.Sum256(must(ticket.Parse(text)).Root.Bytes())
+		sum := sha256.Sum256(must.Get(ticket.Parse(text)).Root.Bytes())
 		for _, earlier := range []string{link + "zip/", fmt.Sprintf("%szip/?version=%x", link, sum[:4])} { // as release 0.3.0 printed them
 			original := server.get(200, earlier)
 			if e := entriesOf(original.Body.String())[1]; e.Modified.Year() != 1980 || e.Name != "top/why?" {
@@ -99,7 +100,7 @@ func TestSymlinksNeverDownloadAsText(t *testing.T) {
 					continue
 				}
 				names = append(names, e.Name)
-				if got := string(must(io.ReadAll(must(e.Open())))); got != "photo" {
+				if got := string(must.Get(io.ReadAll(must.Get(e.Open())))); got != "photo" {
 					w.Errorf("%s holds %q", e.Name, got)
 				}
 			}
@@ -140,14 +141,14 @@ func TestPageAtHostFetchesNoContent(t *testing.T) {
 			text := sender.share(node.ShareOptions{}, content)
 			link := sender.link(host, text)
 			host.get(200, link)
-			if root := must(ticket.Parse(text)).Root; !adapter.Of(sender.Node).IsLinkHost(host.ID(), root) || adapter.Of(sender.Node).IsLinkHost(sender.ID(), root) {
+			if root := must.Get(ticket.Parse(text)).Root; !adapter.Of(sender.Node).IsLinkHost(host.ID(), root) || adapter.Of(sender.Node).IsLinkHost(sender.ID(), root) {
 				w.Error("the sender does not know its host")
 			}
 			if len(content) > 1 && host.href(link+"f/example.org", "/f/example.org/b", "Accept", browser) == "" {
 				w.Error("a folder that looks like a file does not open")
 			}
 		}
-		if _, err := host.Local().Get(w.Context(), must(ticket.Parse(sender.share(node.ShareOptions{}, files{"": photo}))).Root); err == nil {
+		if _, err := host.Local().Get(w.Context(), must.Get(ticket.Parse(sender.share(node.ShareOptions{}, files{"": photo}))).Root); err == nil {
 			w.Error("the host has fetched the photo")
 		}
 	})

@@ -14,14 +14,15 @@ import (
 
 	"github.com/p2pnode/p2pnode/internal/adapter"
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/node/internal/web/weblink"
 )
 
 // lease sends a request as it is, and reports whether the host has accepted it.
 func (m *machine) lease(host *machine, request string) bool {
-	must(0, m.Connect(m.w.Context(), host.Addrs()[0]))
-	s := must(m.host.NewStream(m.w.Context(), host.ID(), "/p2pnode/web/1"))
+	must.Do(m.Connect(m.w.Context(), host.Addrs()[0]))
+	s := must.Get(m.host.NewStream(m.w.Context(), host.ID(), "/p2pnode/web/1"))
 	defer s.Close()
 	io.WriteString(s, request)
 	answer, _ := io.ReadAll(s)
@@ -37,7 +38,7 @@ func TestHostRefuses(t *testing.T) {
 				w.Errorf("got %v, want a refusal", err)
 			}
 		}
-		must(listed.OpenTicket(w.Context(), text))
+		must.Get(listed.OpenTicket(w.Context(), text))
 		if _, err := adapter.Of(listed.Node).AddHostedLink(w.Context(), text, host.Addrs()[0]); !errors.Is(err, node.ErrNotShared) {
 			w.Errorf("link of a received ticket: %v", err)
 		}
@@ -58,7 +59,7 @@ func TestHostServesOnlyBlocksThatTheSenderHas(t *testing.T) {
 		archive := host.get(200, link+"zip/").Body.String()
 		for _, private := range []string{text, host.share(node.ShareOptions{}, files{"": "the host's own"})} {
 			for _, proof := range []bool{true, false} {
-				forged := ticket.Ticket{Root: must(ticket.Parse(private)).Root, Secret: ticket.Secret([]byte(noise(16))), Proof: proof,
+				forged := ticket.Ticket{Root: must.Get(ticket.Parse(private)).Root, Secret: ticket.Secret([]byte(noise(16))), Proof: proof,
 					Peer: peer.AddrInfo{ID: a.ID(), Addrs: []ma.Multiaddr{elsewhere}}}
 				if !b.lease(host, fmt.Sprintf(`{"tickets":[%q]}`, forged)) {
 					w.Fatal("the lease is refused")
@@ -70,9 +71,9 @@ func TestHostServesOnlyBlocksThatTheSenderHas(t *testing.T) {
 			w.Error("the host took an address from a ticket")
 		}
 		host.expect(archive, 200, b.link(host, b.share(node.ShareOptions{}, content))+"zip/")
-		must(0, b.Close())
+		must.Do(b.Close())
 		time.Sleep(time.Minute)
-		must(host.GC(w.Context(), node.GCOptions{}))
+		must.Get(host.GC(w.Context(), node.GCOptions{}))
 		host.expect(archive, 200, link+"zip/")
 	})
 }
@@ -83,16 +84,16 @@ func TestLease(t *testing.T) {
 		host := w.machine(node.Options{Repo: w.TempDir()}).hostFor(sender.ID())
 		first, second := sender.share(node.ShareOptions{}, files{"": "1"}), sender.share(node.ShareOptions{}, files{"": "2"})
 		one, two := sender.link(host, first)+"f/", sender.link(host, second)+"f/"
-		must(0, host.Close())
+		must.Do(host.Close())
 		host.start()
 		host.hostFor(sender.ID()).get(503, one)
 		time.Sleep(3 * time.Second)
 		host.expect("1", 200, one)
 
-		must(0, sender.Close())
-		offline := must(node.Open(w.Context(), node.Options{Repo: sender.options.Repo, Offline: true}))
-		must(offline.Withdraw(w.Context(), first))
-		must(0, offline.Close())
+		must.Do(sender.Close())
+		offline := must.Get(node.Open(w.Context(), node.Options{Repo: sender.options.Repo, Offline: true}))
+		must.Get(offline.Withdraw(w.Context(), first))
+		must.Do(offline.Close())
 		time.Sleep(45 * time.Second)
 		host.get(503, one)
 		sender.start()
@@ -100,8 +101,8 @@ func TestLease(t *testing.T) {
 		host.get(404, one)
 		host.expect("2", 200, two)
 
-		must(sender.Withdraw(w.Context(), second))
-		must(0, sender.Close())
+		must.Get(sender.Withdraw(w.Context(), second))
+		must.Do(sender.Close())
 		host.get(404, two)
 	})
 }

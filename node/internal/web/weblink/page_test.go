@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -83,16 +84,16 @@ func TestPageOutlastsAFile(t *testing.T) {
 		a := sender.NewAdd(node.AddOptions{InPlace: true, Share: new(node.ShareOptions), Ticket: func(t string) { text = t }})
 		for _, name := range []string{"1.jpg", "2.jpg", "3.jpg", "notes"} {
 			path := filepath.Join(dir, name)
-			must(0, os.WriteFile(path, []byte(noise(300e3)), 0o600))
-			f := must(os.Open(path))
-			must(a.File(w.Context(), name, f, 0, time.Now()))
+			must.Do(os.WriteFile(path, []byte(noise(300e3)), 0o600))
+			f := must.Get(os.Open(path))
+			must.Get(a.File(w.Context(), name, f, 0, time.Now()))
 			f.Close()
 		}
-		must(a.Commit(w.Context(), nil))
+		must.Get(a.Commit(w.Context(), nil))
 		link := sender.link(server, text)
 
-		must(0, os.Remove(filepath.Join(dir, "2.jpg")))
-		must(0, os.Remove(filepath.Join(dir, "notes")))
+		must.Do(os.Remove(filepath.Join(dir, "2.jpg")))
+		must.Do(os.Remove(filepath.Join(dir, "notes")))
 		server.get(200, server.href(link, "/f/3.jpg"))
 		server.get(200, link+"d/1.jpg")
 		for _, tile := range server.all(link, `<img src="([^"]*)"`) {

@@ -14,12 +14,13 @@ import (
 	"time"
 
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/internal/testbed/rangetest"
 	"github.com/p2pnode/p2pnode/node"
 )
 
 func unzip(archive, path string) string {
-	return string(must(fs.ReadFile(must(zip.NewReader(strings.NewReader(archive), int64(len(archive)))), path)))
+	return string(must.Get(fs.ReadFile(must.Get(zip.NewReader(strings.NewReader(archive), int64(len(archive)))), path)))
 }
 
 func TestRanges(t *testing.T) {
@@ -54,7 +55,7 @@ func TestKeyOpensOneShareWhileItsTicketLives(t *testing.T) {
 	bothWays(t, func(w *world, sender, server *machine) {
 		data := noise(1 << 20)
 		other := sender.share(node.ShareOptions{Expires: time.Now().Add(time.Minute)}, files{"b": "other"})
-		brief, root := sender.link(server, other), must(ticket.Parse(other)).Root.String()
+		brief, root := sender.link(server, other), must.Get(ticket.Parse(other)).Root.String()
 		server.expect("other", 200, brief+"f/b")
 		unknown := server.get(404, "/s/aaaaaaaaaaaaaaaaaaaaaaaaaa/").Body.String()
 		for _, o := range []node.ShareOptions{{}, {Legacy: true}, {Public: true}} {
@@ -69,7 +70,7 @@ func TestKeyOpensOneShareWhileItsTicketLives(t *testing.T) {
 				sender.get(404, link)
 			}
 			withdraw := func() {
-				if must(sender.Withdraw(w.Context(), text)); server != sender {
+				if must.Get(sender.Withdraw(w.Context(), text)); server != sender {
 					time.Sleep(2 * time.Second)
 				}
 			}
@@ -79,7 +80,7 @@ func TestKeyOpensOneShareWhileItsTicketLives(t *testing.T) {
 			sender.share(o, files{"a": data})
 			server.expect(unknown, 404, link)
 		}
-		time.Sleep(time.Until(must(ticket.Parse(other)).Expires))
+		time.Sleep(time.Until(must.Get(ticket.Parse(other)).Expires))
 		for _, url := range []string{brief, brief + "f/b", "/", "/s/", "/ipfs/" + root, "/s/" + root, "/s/" + other} {
 			server.expect(unknown, 404, url)
 		}
@@ -120,7 +121,7 @@ func TestDenylistOfHost(t *testing.T) {
 	inWorld(t, func(w *world) {
 		sender, list := w.machine(node.Options{}), filepath.Join(w.TempDir(), "a.deny")
 		text := sender.share(node.ShareOptions{}, files{"bad": "1", "good": "2"})
-		must(0, os.WriteFile(list, fmt.Appendf(nil, "/ipfs/%s/bad\n", must(ticket.Parse(text)).Root), 0o600))
+		must.Do(os.WriteFile(list, fmt.Appendf(nil, "/ipfs/%s/bad\n", must.Get(ticket.Parse(text)).Root), 0o600))
 		host := w.machine(node.Options{Denylists: []string{list}}).hostFor(sender.ID())
 		link := sender.link(host, text)
 		host.expect("2", 200, link+"f/good")
@@ -148,7 +149,7 @@ func TestLiveLinkMixesNoVersions(t *testing.T) {
 			if server == sender { // its own download holds even a version that the share has dropped
 				publish("third")
 			}
-			must(sender.GC(w.Context(), node.GCOptions{}))
+			must.Get(sender.GC(w.Context(), node.GCOptions{}))
 		})
 		if unzip(archive, "top/a") != first || unzip(archive, "top/b") != first[:3] {
 			w.Error("a running download has changed its version")

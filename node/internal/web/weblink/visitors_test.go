@@ -23,6 +23,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/internal/adapter"
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/internal/transfer/inbox"
 	"github.com/p2pnode/p2pnode/internal/transfer/webupload"
 	"github.com/p2pnode/p2pnode/node"
@@ -97,7 +98,7 @@ func TestVisitorsWaitTheirTurn(t *testing.T) {
 func TestGalleryCostsNoPhoto(t *testing.T) {
 	bothWays(t, func(w *world, sender, server *machine) {
 		var photo strings.Builder
-		must(0, png.Encode(&photo, &image.Gray{Pix: []byte(noise(320 * 320)), Stride: 320, Rect: image.Rect(0, 0, 320, 320)}))
+		must.Do(png.Encode(&photo, &image.Gray{Pix: []byte(noise(320 * 320)), Stride: 320, Rect: image.Rect(0, 0, 320, 320)}))
 		album := files{"broken.jpg": "no photo"}
 		for i := range 70 {
 			album[fmt.Sprint(i, ".png")] = photo.String()
@@ -115,7 +116,7 @@ func TestGalleryCostsNoPhoto(t *testing.T) {
 		}
 		server.get(404, link+"t/broken.jpg")
 		server.get(404, link+"t/none.jpg")
-		file := must(ticket.Parse(sender.share(node.ShareOptions{}, files{"": photo.String()}))).Root
+		file := must.Get(ticket.Parse(sender.share(node.ShareOptions{}, files{"": photo.String()}))).Root
 		if _, err := server.Local().Get(w.Context(), file); err == nil && server != sender {
 			w.Error("the host has fetched a photo")
 		}
@@ -153,9 +154,9 @@ func TestStrangerGetsNoTunnelOrThumbnail(t *testing.T) {
 		host := w.machine(node.Options{}).hostFor(sender.ID())
 		text := sender.share(node.ShareOptions{}, files{"": "linked"})
 		sender.link(host, text)
-		linked, other := must(ticket.Parse(text)), must(ticket.Parse(sender.share(node.ShareOptions{}, files{"": "other"})))
+		linked, other := must.Get(ticket.Parse(text)), must.Get(ticket.Parse(sender.share(node.ShareOptions{}, files{"": "other"})))
 		answers := func(from, to *machine, id protocol.ID, file cid.Cid) bool {
-			must(0, from.Connect(w.Context(), to.Addrs()[0]))
+			must.Do(from.Connect(w.Context(), to.Addrs()[0]))
 			s, err := from.host.NewStream(w.Context(), to.ID(), id)
 			if err != nil {
 				return false
@@ -187,8 +188,8 @@ func TestMalformedReportIsDropped(t *testing.T) {
 		text := sender.share(node.ShareOptions{}, files{"": "a"})
 		sender.link(host, text)
 		for _, v := range []site.Visit{{State: site.Stopped}, {State: "other"}, {State: site.Running, Size: -1}, {State: site.Running, Name: strings.Repeat("a", 101)}} {
-			s := must(host.host.NewStream(w.Context(), sender.ID(), "/p2pnode/web-visits/1"))
-			json.NewEncoder(s).Encode(map[string]any{"secret": must(ticket.Parse(text)).Secret, "visits": []site.Visit{v}})
+			s := must.Get(host.host.NewStream(w.Context(), sender.ID(), "/p2pnode/web-visits/1"))
+			json.NewEncoder(s).Encode(map[string]any{"secret": must.Get(ticket.Parse(text)).Secret, "visits": []site.Visit{v}})
 			sender.expectVisits("stopped 0")
 			s.Close()
 		}
@@ -199,14 +200,14 @@ func TestUploadObeysTheHostsRate(t *testing.T) {
 	inWorld(t, func(w *world) {
 		owner, host := w.machine(node.Options{}), w.machine(node.Options{})
 		host.handler = adapter.Of(host.Node).HostLinks(origin, []peer.ID{owner.ID()}, 100e3)
-		in := must(inbox.Open(w.TempDir(), w.TempDir()))
+		in := must.Get(inbox.Open(w.TempDir(), w.TempDir()))
 		defer in.Close()
 		terms := webupload.Options{Key: "key", Expires: time.Now().Add(time.Hour), SizeMax: 1e6, FilesMax: 1, Report: func(webupload.Event) {}}
 		conn, link, err := adapter.Of(owner.Node).OpenTunnel(w.Context(), "key", host.Addrs()[0])
 		ready := make(chan time.Time)
-		go must(webupload.NewReceiver(in, terms)).ServeTunnel(w.Context(), must(conn, err), func() { ready <- time.Now() })
+		go must.Get(webupload.NewReceiver(in, terms)).ServeTunnel(w.Context(), must.Get(conn, err), func() { ready <- time.Now() })
 		began := <-ready
-		answer := must(host.do(httptest.NewRequest("PUT", link+"a", strings.NewReader(noise(1e6)))))
+		answer := must.Get(host.do(httptest.NewRequest("PUT", link+"a", strings.NewReader(noise(1e6)))))
 		if took := time.Since(began); answer.StatusCode != 201 || took < 8*time.Second {
 			w.Errorf("status %d after %v", answer.StatusCode, took)
 		}

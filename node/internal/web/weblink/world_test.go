@@ -18,18 +18,12 @@ import (
 	"go.uber.org/fx"
 
 	"github.com/p2pnode/p2pnode/internal/adapter"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/testground/fabric"
 )
 
 const origin = "https://files.test"
-
-func must[T any](v T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return v
-}
 
 func noise(size int) string {
 	b := make([]byte, size)
@@ -76,7 +70,7 @@ func (m *machine) start() {
 	o.NoMDNS, o.Listen = true, []string{m.w.fabric.Listen(netip.AddrPortFrom(m.addr, 4101))}
 	o.Libp2p = []libp2p.Option{m.w.fabric.NIC(m.addr, fabric.Line{}).Transport(), libp2p.DisableIdentifyAddressDiscovery(),
 		libp2p.WithFxOption(fx.Invoke(func(h host.Host) { m.host = h }))}
-	m.Node = must(node.Open(m.w.Context(), o))
+	m.Node = must.Get(node.Open(m.w.Context(), o))
 	m.handler = adapter.Of(m.Node).LocalLinks()
 }
 
@@ -92,21 +86,21 @@ func (m *machine) share(o node.ShareOptions, content files) (ticket string) {
 	a := m.NewAdd(node.AddOptions{Share: &o, Ticket: func(text string) { ticket = text }})
 	for path, data := range content {
 		if target, symlink := strings.CutPrefix(data, "-> "); symlink {
-			must(a.Symlink(m.w.Context(), path, target, time.Time{}))
+			must.Get(a.Symlink(m.w.Context(), path, target, time.Time{}))
 		} else {
-			must(a.File(m.w.Context(), path, strings.NewReader(data), 0, m.modified))
+			must.Get(a.File(m.w.Context(), path, strings.NewReader(data), 0, m.modified))
 		}
 	}
-	must(a.Commit(m.w.Context(), nil))
+	must.Get(a.Commit(m.w.Context(), nil))
 	return ticket
 }
 
 // link makes a link that server serves, which may be m itself.
 func (m *machine) link(server *machine, ticket string) string {
 	if server == m {
-		return must(adapter.Of(m.Node).AddLocalLink(m.w.Context(), ticket, 1))
+		return must.Get(adapter.Of(m.Node).AddLocalLink(m.w.Context(), ticket, 1))
 	}
-	return must(adapter.Of(m.Node).AddHostedLink(m.w.Context(), ticket, server.Addrs()[0]))
+	return must.Get(adapter.Of(m.Node).AddHostedLink(m.w.Context(), ticket, server.Addrs()[0]))
 }
 
 // bothWays runs a test with the sender as server, and with a host.

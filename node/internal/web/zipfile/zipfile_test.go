@@ -21,16 +21,10 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/unixfs"
 	"github.com/p2pnode/p2pnode/unixfs/build"
 )
-
-func must[T any](v T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return v
-}
 
 type sums map[cid.Cid]uint32
 
@@ -55,12 +49,12 @@ func folderOf(t *testing.T, profile build.Profile, fill func(*build.Tree)) Folde
 	store := blockstore.NewMem()
 	tree := build.NewTree(store, build.Options{Profile: profile})
 	fill(tree)
-	return Folder{Blocks: &counted{Getter: store}, Root: must(tree.Finish(t.Context(), nil)).Cid, Name: "top", Check: func(unixfs.Entry) error { return nil }}
+	return Folder{Blocks: &counted{Getter: store}, Root: must.Get(tree.Finish(t.Context(), nil)).Cid, Name: "top", Check: func(unixfs.Entry) error { return nil }}
 }
 
 // partOf plans anew, as each request does.
 func partOf(t *testing.T, f Folder, layout Layout, from, to int64, known sums) (data []byte, planned int64, err error) {
-	plan := must(New(t.Context(), f, layout))
+	plan := must.Get(New(t.Context(), f, layout))
 	var out bytes.Buffer
 	err = plan.Write(t.Context(), &out, Part{From: from, To: min(to, plan.Size()), Checksums: known})
 	return out.Bytes(), plan.Size(), err
@@ -76,12 +70,12 @@ func TestDefaultLayout(t *testing.T) {
 	ctx, own, shared := t.Context(), time.Unix(1_700_000_000, 0), time.Unix(1_800_000_000, 0)
 	var photo unixfs.Link
 	f := folderOf(t, build.V1_2025, func(tree *build.Tree) {
-		photo = must(tree.File(ctx, "photo", strings.NewReader("content"), 0, own))
+		photo = must.Get(tree.File(ctx, "photo", strings.NewReader("content"), 0, own))
 		for _, name := range []string{"5* hits/Why?.mp3", "aux.c", "dot.", "caf\xe9", strings.Repeat("語", 100)} {
-			must(tree.File(ctx, name, strings.NewReader("content"), 0, time.Time{}))
+			must.Get(tree.File(ctx, name, strings.NewReader("content"), 0, time.Time{}))
 		}
-		must(tree.Symlink(ctx, "in", "photo", time.Time{}))
-		must(tree.Symlink(ctx, "out", "../x", time.Time{}))
+		must.Get(tree.Symlink(ctx, "in", "photo", time.Time{}))
+		must.Get(tree.Symlink(ctx, "out", "../x", time.Time{}))
 	})
 	f.Name = "con"
 	f.Follow = func(path string) (unixfs.Link, error) { return map[string]unixfs.Link{"in": photo}[path], nil }
@@ -90,7 +84,7 @@ func TestDefaultLayout(t *testing.T) {
 		t.Errorf("digest %s: %v", got, err)
 	}
 	refused := regexp.MustCompile(`[*?\x{fffd}]|\.(/|$)|(^|/)(con|aux)[./]|語{80}`)
-	entries := must(zip.NewReader(bytes.NewReader(data), planned)).File
+	entries := must.Get(zip.NewReader(bytes.NewReader(data), planned)).File
 	for _, e := range entries {
 		date := shared
 		if name := path.Base(e.Name); name == "photo" || name == "in" {
@@ -99,7 +93,7 @@ func TestDefaultLayout(t *testing.T) {
 		if refused.MatchString(e.Name) || !e.Modified.Equal(date) {
 			t.Errorf("%q is dated %v", e.Name, e.Modified)
 		}
-		if !e.Mode().IsDir() && (!e.Mode().IsRegular() || string(must(io.ReadAll(must(e.Open())))) != "content") {
+		if !e.Mode().IsDir() && (!e.Mode().IsRegular() || string(must.Get(io.ReadAll(must.Get(e.Open())))) != "content") {
 			t.Errorf("%q is no copy of a file", e.Name)
 		}
 	}
@@ -111,9 +105,9 @@ func TestDefaultLayout(t *testing.T) {
 func TestEveryRange(t *testing.T) {
 	f := folderOf(t, build.V1_2025, func(tree *build.Tree) {
 		for name, content := range map[string]string{"a": "first", "b/c": "second", "d": "", "e": "first"} {
-			must(tree.File(t.Context(), name, strings.NewReader(content), 0, time.Time{}))
+			must.Get(tree.File(t.Context(), name, strings.NewReader(content), 0, time.Time{}))
 		}
-		must(tree.Symlink(t.Context(), "c", "a", time.Time{}))
+		must.Get(tree.Symlink(t.Context(), "c", "a", time.Time{}))
 	})
 	layout, shared := Layout{Original: true}, sums{}
 	whole, size, _ := partOf(t, f, layout, 0, math.MaxInt64, sums{})
@@ -132,7 +126,7 @@ func TestRangesReadTheFolderOnce(t *testing.T) {
 	const ranges = 16
 	f := folderOf(t, build.V1_2025, func(tree *build.Tree) {
 		for i := range 2*batchSize + 1 {
-			must(tree.File(t.Context(), fmt.Sprint(i), strings.NewReader(fmt.Sprintf("%1000d", i)), 0, time.Time{}))
+			must.Get(tree.File(t.Context(), fmt.Sprint(i), strings.NewReader(fmt.Sprintf("%1000d", i)), 0, time.Time{}))
 		}
 	})
 	whole, size, _ := partOf(t, f, Layout{}, 0, math.MaxInt64, sums{})
@@ -140,7 +134,7 @@ func TestRangesReadTheFolderOnce(t *testing.T) {
 	once, known, joined := read.Swap(0), sums{}, []byte(nil)
 	for i := range int64(ranges) {
 		part, _, err := partOf(t, f, Layout{}, i*size/ranges, (i+1)*size/ranges, known)
-		joined = append(joined, must(part, err)...)
+		joined = append(joined, must.Get(part, err)...)
 	}
 	if !bytes.Equal(joined, whole) || read.Load() > once+ranges*1000 {
 		t.Errorf("%d bytes were read for %d; equal: %t", read.Load(), once, bytes.Equal(joined, whole))
@@ -153,22 +147,22 @@ func TestArchiveIsStable(t *testing.T) {
 	ctx, long, date := t.Context(), strings.Repeat("0123456789", 200e3), time.Unix(1_700_000_001, 0)
 	for _, profile := range []build.Profile{build.V1_2025, build.V0_2015} {
 		data, planned, err := archiveOf(t, profile, func(tree *build.Tree) {
-			must(tree.File(ctx, "été/日本", strings.NewReader(long), 0o700, date))
-			must(tree.File(ctx, "empty", strings.NewReader(""), 0, time.Time{}))
-			must(tree.File(ctx, "small", strings.NewReader("hi"), 0, time.Time{}))
-			must(tree.Symlink(ctx, "in", "small", time.Time{}))
-			must(tree.Symlink(ctx, "out", "../x", time.Time{}))
+			must.Get(tree.File(ctx, "été/日本", strings.NewReader(long), 0o700, date))
+			must.Get(tree.File(ctx, "empty", strings.NewReader(""), 0, time.Time{}))
+			must.Get(tree.File(ctx, "small", strings.NewReader("hi"), 0, time.Time{}))
+			must.Get(tree.Symlink(ctx, "in", "small", time.Time{}))
+			must.Get(tree.Symlink(ctx, "out", "../x", time.Time{}))
 		})
 		if got := fmt.Sprintf("%x", sha256.Sum256(data)); err != nil || int64(len(data)) != planned || got != digest {
 			t.Errorf("%s: %d bytes of %d, digest %s: %v", profile.Name, len(data), planned, got, err)
 		}
-		r := must(zip.NewReader(bytes.NewReader(data), planned))
+		r := must.Get(zip.NewReader(bytes.NewReader(data), planned))
 		for name, want := range map[string]struct {
 			content string
 			mode    fs.FileMode
 		}{"été/日本": {long, 0o700}, "empty": {"", 0o644}, "small": {"hi", 0o644}, "in": {"small", fs.ModeSymlink | 0o777}, "out": {"../x", 0o644}} {
-			info := must(fs.Stat(r, "top/"+name))
-			if string(must(fs.ReadFile(r, "top/"+name))) != want.content || info.Mode() != want.mode || info.ModTime().Equal(date) != (want.content == long) {
+			info := must.Get(fs.Stat(r, "top/"+name))
+			if string(must.Get(fs.ReadFile(r, "top/"+name))) != want.content || info.Mode() != want.mode || info.ModTime().Equal(date) != (want.content == long) {
 				t.Errorf("%s: %v", profile.Name, info)
 			}
 		}
@@ -178,9 +172,9 @@ func TestArchiveIsStable(t *testing.T) {
 func TestFalseSizeNeverCompletes(t *testing.T) {
 	for _, declared := range []uint64{0, 1, 5000} { // 0 declares nothing
 		data, planned, err := archiveOf(t, build.V1_2025, func(tree *build.Tree) {
-			l := must(tree.File(t.Context(), "a", bytes.NewReader(make([]byte, 1000)), 0, time.Time{}))
+			l := must.Get(tree.File(t.Context(), "a", bytes.NewReader(make([]byte, 1000)), 0, time.Time{}))
 			l.Tsize = declared
-			must(0, tree.Add("b", l))
+			must.Do(tree.Add("b", l))
 		})
 		if whole := declared == 0; (err == nil) != whole || (int64(len(data)) >= planned) != whole {
 			t.Errorf("declared %d: %d bytes of %d: %v", declared, len(data), planned, err)
@@ -207,10 +201,10 @@ func TestZip64(t *testing.T) {
 	for _, sizes := range [][]uint64{{overflow - 1, 1}, {overflow, 0}, {1, 5 << 30, 1}, make([]uint64, math.MaxUint16+1)} {
 		p, directory := new(Plan), []byte(nil)
 		for i, size := range sizes {
-			must(0, p.add(entry{name: fmt.Sprint(i), size: size, mtime: timeMin}))
+			must.Do(p.add(entry{name: fmt.Sprint(i), size: size, mtime: timeMin}))
 			directory = append(directory, p.entries[i].centralHeader()...)
 		}
-		r := must(zip.NewReader(tail{int64(p.contentSize), append(directory, p.end()...)}, p.Size()))
+		r := must.Get(zip.NewReader(tail{int64(p.contentSize), append(directory, p.end()...)}, p.Size()))
 		for i, size := range sizes {
 			if got := r.File[i].UncompressedSize64; got != size {
 				t.Errorf("entry %d has %d bytes, want %d", i, got, size)

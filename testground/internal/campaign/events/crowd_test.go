@@ -17,6 +17,7 @@ import (
 	"github.com/p2pnode/p2pnode/gossip"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
 	"github.com/p2pnode/p2pnode/internal/testbed"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 var subscribers = flag.Int("events.subscribers", 12, "size of the crowd")
@@ -32,20 +33,20 @@ type subscriber struct {
 }
 
 func (s *subscriber) start() {
-	h := must(libp2p.New(s.plugIn(), libp2p.Identity(s.key), libp2p.ListenAddrStrings(s.listen()), libp2p.DisableRelay(), libp2p.DisableMetrics()))
-	g := must(gossip.New(h, gossip.Options{Store: s.store}))
-	s.topic = must(g.JoinPlain("news"))
-	messages := must(s.topic.Subscribe())
+	h := must.Get(libp2p.New(s.plugIn(), libp2p.Identity(s.key), libp2p.ListenAddrStrings(s.listen()), libp2p.DisableRelay(), libp2p.DisableMetrics()))
+	g := must.Get(gossip.New(h, gossip.Options{Store: s.store}))
+	s.topic = must.Get(g.JoinPlain("news"))
+	messages := must.Get(s.topic.Subscribe())
 	ctx, cancel := context.WithCancel(s.w.ctx)
 	var tasks sync.WaitGroup
-	tasks.Go(func() { check(g.Run(ctx)) })
+	tasks.Go(func() { must.Do(g.Run(ctx)) })
 	tasks.Go(func() { redial.Watch(ctx, h) })
 	tasks.Go(func() {
 		for errOf(messages.Next(ctx)) == nil {
 			s.heard.Add(1)
 		}
 	})
-	s.stop = func() { cancel(); tasks.Wait(); check(h.Close()) }
+	s.stop = func() { cancel(); tasks.Wait(); must.Do(h.Close()) }
 }
 
 // The subscribers form a tree, so a single pair that stays deaf loses messages.
@@ -62,7 +63,7 @@ func TestCrowdAfterRestartsAndNewAddresses(t *testing.T) {
 		}
 		for i := range crowd {
 			key, _, err := crypto.GenerateKeyPair(crypto.Ed25519, 0)
-			crowd[i] = &subscriber{machine: w.newMachine(false), key: must(key, err), store: dssync.MutexWrap(ds.NewMapDatastore())}
+			crowd[i] = &subscriber{machine: w.newMachine(false), key: must.Get(key, err), store: dssync.MutexWrap(ds.NewMapDatastore())}
 			crowd[i].start()
 			defer func() { crowd[i].stop() }()
 			connect(i)
@@ -85,7 +86,7 @@ func TestCrowdAfterRestartsAndNewAddresses(t *testing.T) {
 		}
 		time.Sleep(repairTime)
 		for _, s := range crowd {
-			check(s.topic.Publish(w.ctx, []byte("hello")))
+			must.Do(s.topic.Publish(w.ctx, []byte("hello")))
 			time.Sleep(latency)
 		}
 		time.Sleep(5 * time.Second)

@@ -16,6 +16,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/internal/net/maddr"
 	"github.com/p2pnode/p2pnode/internal/testbed"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -88,7 +89,7 @@ func restart(before condition) func(*world, *side) {
 		for i := range *restarts {
 			time.Sleep(time.Duration(i%4) * 700 * time.Millisecond)
 			s.become(before)
-			check(s.Close())
+			must.Do(s.Close())
 			s.start()
 			w.connect()
 		}
@@ -97,11 +98,11 @@ func restart(before condition) func(*world, *side) {
 
 func (w *world) connectByRelay(t *testing.T) {
 	m := w.newMachine(false)
-	h := must(libp2p.New(m.plugIn(), libp2p.ListenAddrStrings(m.listen()), libp2p.DisableMetrics()))
-	service := must(relay.New(h, relay.WithInfiniteLimits()))
+	h := must.Get(libp2p.New(m.plugIn(), libp2p.ListenAddrStrings(m.listen()), libp2p.DisableMetrics()))
+	service := must.Get(relay.New(h, relay.WithInfiniteLimits()))
 	t.Cleanup(func() { service.Close(); h.Close() })
-	must(client.Reserve(w.ctx, w.server.host, m.info()))
-	check(w.client.Connect(w.ctx, fmt.Sprintf("%s/p2p/%s/p2p-circuit/p2p/%s", m.listen(), h.ID(), w.server.ID())))
+	must.Get(client.Reserve(w.ctx, w.server.host, m.info()))
+	must.Do(w.client.Connect(w.ctx, fmt.Sprintf("%s/p2p/%s/p2p-circuit/p2p/%s", m.listen(), h.ID(), w.server.ID())))
 }
 
 // open starts and connects the two sides, and returns the one that the event hits.
@@ -115,7 +116,7 @@ func (w *world) open(t *testing.T, e event, hit string) *side {
 	if e.relayed {
 		w.connectByRelay(t)
 	} else {
-		check(w.client.Connect(w.ctx, w.server.Addrs()[0]))
+		must.Do(w.client.Connect(w.ctx, w.server.Addrs()[0]))
 	}
 	return map[string]*side{"client": w.client, "server": w.server}[hit]
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/libp2p/go-libp2p"
 
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/testground/fabric"
 )
 
@@ -42,7 +43,7 @@ type simPlug struct {
 
 func (p *simPlug) listen() string    { return p.net.Listen(netip.AddrPortFrom(p.addr, port)) }
 func (p *simPlug) readdress()        { p.addr = p.net.newAddr(); p.nic.Move(p.addr) }
-func (p *simPlug) punch(to *machine) { check(p.nic.Punch(to.plug.(*simPlug).nic, port)) }
+func (p *simPlug) punch(to *machine) { must.Do(p.nic.Punch(to.plug.(*simPlug).nic, port)) }
 
 func (p *simPlug) transport() libp2p.Option {
 	p.nic = p.net.NIC(p.addr, fabric.Line{Up: rate, Down: rate, NoInbound: p.nat})

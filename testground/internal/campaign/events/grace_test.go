@@ -8,6 +8,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 
 	"github.com/p2pnode/p2pnode/internal/net/maddr"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 // The protocol of this test repeats nothing, so only the grace period lets its request finish.
@@ -16,7 +17,7 @@ func TestGracePeriodOfARelayedConnection(t *testing.T) {
 		inWorld(t, func(t *testing.T, w *world) {
 			w.open(t, event{relayed: true}, "")
 			w.server.host.SetStreamHandler("/slow", func(s network.Stream) { time.Sleep(4 * time.Second); s.Write([]byte{1}) })
-			s := must(w.client.host.NewStream(w.ctx, w.server.ID(), "/slow"))
+			s := must.Get(w.client.host.NewStream(w.ctx, w.server.ID(), "/slow"))
 			w.connect()
 			if _, err := io.ReadFull(s, make([]byte, 1)); err != nil {
 				t.Fatal(err)

@@ -19,6 +19,7 @@ import (
 	"github.com/p2pnode/p2pnode/blockstore"
 	"github.com/p2pnode/p2pnode/internal/adapter"
 	"github.com/p2pnode/p2pnode/internal/testbed"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -27,8 +28,8 @@ var followers = flag.Int("events.followers", 8, "how many nodes follow a live sh
 // publishVersion returns the root and the ticket of a folder with one new file.
 func (s *side) publishVersion(size int) (root cid.Cid, ticket string) {
 	a := s.NewAdd(node.AddOptions{Share: &node.ShareOptions{Live: "maps"}, Ticket: func(text string) { ticket = text }})
-	must(a.File(s.w.ctx, "map", bytes.NewReader(random(size)), 0, time.Time{}))
-	root = must(a.Commit(s.w.ctx, nil)).Cid
+	must.Get(a.File(s.w.ctx, "map", bytes.NewReader(random(size)), 0, time.Time{}))
+	root = must.Get(a.Commit(s.w.ctx, nil)).Cid
 	return root, ticket
 }
 
@@ -42,7 +43,7 @@ func pinsVersion(ctx context.Context, n *node.Node, root cid.Cid) (bool, error) 
 // followHead has a pin follow throughout, so each event hits a long poll.
 func followHead(w *world) func() request {
 	_, ticket := w.server.publishVersion(100)
-	must(w.client.PinNewest(w.ctx, ticket, "", nil))
+	must.Get(w.client.PinNewest(w.ctx, ticket, "", nil))
 	return each(func(w *world) request {
 		return func(ctx context.Context) error {
 			client := w.client.Node
@@ -124,7 +125,7 @@ func TestFollowersUnderChurn(t *testing.T) {
 		for i := range crowd {
 			crowd[i] = w.newSide(t, event{}, node.Options{Bootstrap: hub.Addrs(),
 				Store: internedStore{blockstore.NewMem(), blocks}, State: dssync.MutexWrap(ds.NewMapDatastore())})
-			joining.Go(func() { must(crowd[i].PinNewest(w.ctx, ticket, "", nil)) })
+			joining.Go(func() { must.Get(crowd[i].PinNewest(w.ctx, ticket, "", nil)) })
 			time.Sleep(latency)
 		}
 		joining.Wait()
@@ -138,7 +139,7 @@ func TestFollowersUnderChurn(t *testing.T) {
 			ctx, cancel := context.WithTimeout(w.ctx, 5*time.Minute)
 			defer cancel()
 			for i, s := range crowd {
-				if err := until(ctx, "new version", func() bool { return must(pinsVersion(w.ctx, s.Node, root)) }); err != nil {
+				if err := until(ctx, "new version", func() bool { return must.Get(pinsVersion(w.ctx, s.Node, root)) }); err != nil {
 					t.Fatalf("follower %d: %v", i, err)
 				}
 			}
@@ -147,7 +148,7 @@ func TestFollowersUnderChurn(t *testing.T) {
 		late := len(crowd) / 8
 		for i, s := range crowd[:2*late] {
 			s.become(crashed)
-			check(s.Close())
+			must.Do(s.Close())
 			if time.Sleep(8 * time.Second / time.Duration(late)); i >= late {
 				s.start()
 			}
@@ -158,7 +159,7 @@ func TestFollowersUnderChurn(t *testing.T) {
 			t.Fail()
 		}
 		publisher.become(crashed)
-		check(publisher.Close())
+		must.Do(publisher.Close())
 		for _, s := range crowd[:late] {
 			s.start()
 		}

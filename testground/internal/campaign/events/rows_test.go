@@ -23,6 +23,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/replica"
 	"github.com/p2pnode/p2pnode/dht"
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/unixfs"
 	"github.com/p2pnode/p2pnode/unixfs/build"
@@ -60,7 +61,7 @@ var rows = []row{
 	{name: "web upload", prefixes: []string{"/p2pnode/web-upload/"}, begin: openTunnel},
 	{name: "gossip", prefixes: []string{"/meshsub/", "/floodsub/", "/p2pnode/internet/meshsub/"}, begin: publish},
 	{name: "document", prefixes: []string{"/p2pnode/crdt/sync/1", "/p2pnode/crdt/hello/"}, begin: func(w *world) func() request {
-		return edit(w, must(w.server.docs.Create(w.ctx, "notes")))
+		return edit(w, must.Get(w.server.docs.Create(w.ctx, "notes")))
 	}},
 	{name: "private document", prefixes: []string{"/p2pnode/crdt/sync/2"}, begin: func(w *world) func() request {
 		return edit(w, w.server.createPrivate("notes", replica.NewRecoveryKey()))
@@ -107,15 +108,15 @@ func random(size int) []byte {
 }
 
 func (s *side) add(size int, o node.AddOptions) cid.Cid {
-	return must(s.Add(s.w.ctx, bytes.NewReader(random(size)), o)).Cid
+	return must.Get(s.Add(s.w.ctx, bytes.NewReader(random(size)), o)).Cid
 }
 
 func (s *side) createPrivate(name string, key replica.RecoveryKey) *replica.Doc {
-	return must(s.docs.CreatePrivate(s.w.ctx, name, replica.PrivateOptions{Recovery: key.Card()}))
+	return must.Get(s.docs.CreatePrivate(s.w.ctx, name, replica.PrivateOptions{Recovery: key.Card()}))
 }
 
 func (s *side) set(key string, value any) commit.ID {
-	return must(must(s.docs.Open(s.w.ctx, "notes")).Update(s.w.ctx, func(tx *crdt.Tx) error { tx.Set(key, value); return nil }))
+	return must.Get(must.Get(s.docs.Open(s.w.ctx, "notes")).Update(s.w.ctx, func(tx *crdt.Tx) error { tx.Set(key, value); return nil }))
 }
 
 func (s *side) await(ctx context.Context, id commit.ID) error {
@@ -172,7 +173,7 @@ func fetchFile(w *world) request {
 
 func fetchTicket(w *world) request {
 	c := w.server.add(10e3, node.AddOptions{Share: &node.ShareOptions{}})
-	text := must(w.server.Ticket(w.ctx, c))
+	text := must.Get(w.server.Ticket(w.ctx, c))
 	return func(ctx context.Context) error {
 		client := w.client.Node
 		if _, err := client.OpenTicket(ctx, text); err != nil {
@@ -215,7 +216,7 @@ func publish(w *world) func() request {
 }
 
 func (w *world) join(d *replica.Doc) {
-	must(w.client.JoinDoc(w.ctx, must(w.server.ShareDoc(w.ctx, d.ID().String(), node.DocShareOptions{Role: commit.Write})), "notes"))
+	must.Get(w.client.JoinDoc(w.ctx, must.Get(w.server.ShareDoc(w.ctx, d.ID().String(), node.DocShareOptions{Role: commit.Write})), "notes"))
 }
 
 // edit makes one edit on each side, and never repeats it. The server's is too large for an announcement.
@@ -234,8 +235,8 @@ func edit(w *world, d *replica.Doc) func() request {
 func fetchAttachment(w *world) func() request {
 	w.join(w.server.createPrivate("notes", replica.NewRecoveryKey()))
 	return func() request {
-		blob := must(w.server.Attach(w.ctx, bytes.NewReader(random(10e3)), "file"))
-		check(w.client.await(w.ctx, w.server.set("file", blob)))
+		blob := must.Get(w.server.Attach(w.ctx, bytes.NewReader(random(10e3)), "file"))
+		must.Do(w.client.await(w.ctx, w.server.set("file", blob)))
 		return func(ctx context.Context) error { return drain(w.client.OpenAttachment(ctx, blob)) }
 	}
 }
@@ -245,9 +246,9 @@ func confirmCopy(w *world) request {
 	doc := w.server.createPrivate("notes", replica.NewRecoveryKey())
 	id := doc.ID()
 	w.join(doc)
-	blob := must(w.client.Attach(w.ctx, bytes.NewReader(random(10e3)), "file"))
-	check(w.server.await(w.ctx, w.client.set("file", blob)))
-	check(w.server.FetchAttachments(w.ctx, id))
+	blob := must.Get(w.client.Attach(w.ctx, bytes.NewReader(random(10e3)), "file"))
+	must.Do(w.server.await(w.ctx, w.client.set("file", blob)))
+	must.Do(w.server.FetchAttachments(w.ctx, id))
 	return func(ctx context.Context) error {
 		for {
 			brief, cancel := context.WithTimeout(ctx, 3*time.Second)
@@ -263,12 +264,12 @@ func confirmCopy(w *world) request {
 func addKeeper(w *world) request {
 	id := w.client.createPrivate("", replica.NewRecoveryKey()).ID()
 	return func(ctx context.Context) error {
-		return must(w.client.docs.Open(w.ctx, id.String())).AddKeeper(ctx, w.server.info())
+		return must.Get(w.client.docs.Open(w.ctx, id.String())).AddKeeper(ctx, w.server.info())
 	}
 }
 
 func link(w *world) request {
-	ticket := must(w.server.Link(w.ctx, node.LinkOptions{}))
+	ticket := must.Get(w.server.Link(w.ctx, node.LinkOptions{}))
 	return func(ctx context.Context) error { return w.client.JoinLink(ctx, ticket, "") }
 }
 

@@ -22,6 +22,7 @@ import (
 	"go.uber.org/fx"
 
 	"github.com/p2pnode/p2pnode/internal/net/handshake"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/internal/testbed/netns"
 	"github.com/p2pnode/p2pnode/testground/fabric"
 )
@@ -41,8 +42,8 @@ func inNamespaces(t *testing.T, f func(*testing.T, *world)) {
 	if _, ok := errors.AsType[*netns.UnavailableError](err); ok {
 		t.Skip(err)
 	}
-	check(err)
-	t.Cleanup(func() { t.Logf("packets were up to %v late", lab.Lateness().Max); check(lab.Close()) })
+	must.Do(err)
+	t.Cleanup(func() { t.Logf("packets were up to %v late", lab.Lateness().Max); must.Do(lab.Close()) })
 	starting.Lock()
 	time.Sleep(time.Second)
 	starting.Unlock()
@@ -68,7 +69,7 @@ type realPlug struct {
 	listener *listener // the latest
 }
 
-func (p *realPlug) readdress()         { check(p.Move()) }
+func (p *realPlug) readdress()         { must.Do(p.Move()) }
 func (p *realPlug) become(c condition) { p.SetSilent(c != working) }
 
 func (p *realPlug) listen() string {
@@ -88,7 +89,7 @@ func (p *realPlug) punch(to *machine) {
 	notice := &network.NotifyBundle{ConnectedF: func(network.Network, network.Conn) { tell() }}
 	to.host.Network().Notify(notice)
 	defer to.host.Network().StopNotify(notice)
-	p.listener.conns <- must(p.listener.dialer.Dial(ctx, ma.StringCast(to.listen()), to.host.ID()))
+	p.listener.conns <- must.Get(p.listener.dialer.Dial(ctx, ma.StringCast(to.listen()), to.host.ID()))
 	select {
 	case <-accepted:
 	case <-ctx.Done():
@@ -108,7 +109,7 @@ func (p *realPlug) transport() libp2p.Option {
 }
 
 func (p *realPlug) newUDP(reset quic.StatelessResetKey, token quic.TokenGeneratorKey, life fx.Lifecycle) *quicreuse.ConnManager {
-	conns := must(quicreuse.NewConnManager(reset, token,
+	conns := must.Get(quicreuse.NewConnManager(reset, token,
 		quicreuse.OverrideSourceIPSelector(func() (quicreuse.SourceIPSelector, error) { return p, nil }),
 		quicreuse.OverrideListenUDP(func(kind string, a *net.UDPAddr) (c net.PacketConn, err error) {
 			err = p.Do(func() (err error) { c, err = net.ListenUDP(kind, a); return err })

@@ -14,6 +14,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/internal/adapter"
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -34,7 +35,7 @@ func newWebHost(w *world, host, sender *side) *webHost {
 }
 
 func (h *webHost) share(data []byte) (ticket string) {
-	return must(h.sender.Ticket(h.ctx, must(h.sender.Add(h.ctx, bytes.NewReader(data), node.AddOptions{Share: &node.ShareOptions{}})).Cid))
+	return must.Get(h.sender.Ticket(h.ctx, must.Get(h.sender.Add(h.ctx, bytes.NewReader(data), node.AddOptions{Share: &node.ShareOptions{}})).Cid))
 }
 
 func (h *webHost) link(ctx context.Context, ticket string) (string, error) {
@@ -79,8 +80,8 @@ func visitCachedLink(w *world) func() request {
 	h := newWebHost(w, w.client, w.server)
 	return func() request {
 		data := random(10e3)
-		must(h.host.Add(w.ctx, bytes.NewReader(data), node.AddOptions{}))
-		link := must(h.link(w.ctx, h.share(data)))
+		must.Get(h.host.Add(w.ctx, bytes.NewReader(data), node.AddOptions{}))
+		link := must.Get(h.link(w.ctx, h.share(data)))
 		return func(ctx context.Context) error { return h.visit(ctx, link, data) }
 	}
 }
@@ -90,7 +91,7 @@ func reportVisit(w *world) func() request {
 	h := newWebHost(w, w.client, w.server)
 	return func() request {
 		data := random(10e3)
-		link := must(h.link(w.ctx, h.share(data)))
+		link := must.Get(h.link(w.ctx, h.share(data)))
 		return func(ctx context.Context) error {
 			for h.visit(ctx, link, data) == nil && backoff.Sleep(ctx, time.Second) {
 				for _, l := range adapter.Of(h.sender.Node).Links() {
@@ -108,7 +109,7 @@ func reportVisit(w *world) func() request {
 func askThumbnail(w *world) func() request {
 	h := newWebHost(w, w.client, w.server)
 	return func() request {
-		link := must(h.link(w.ctx, h.share(random(10e3))))
+		link := must.Get(h.link(w.ctx, h.share(random(10e3))))
 		return func(ctx context.Context) error { return h.ask(ctx, link+"t/", []byte("No such file")) }
 	}
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt/replica"
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -26,18 +27,6 @@ const (
 	// repairTime is how long a protocol may take to work again.
 	repairTime = 10 * time.Second
 )
-
-// must and check are for setup, which no event disturbs.
-func must[T any](v T, err error) T {
-	check(err)
-	return v
-}
-
-func check(err error) {
-	if err != nil {
-		panic(err)
-	}
-}
 
 func errOf[T any](_ T, err error) error { return err }
 
@@ -100,7 +89,7 @@ func (m *machine) move() {
 	s.ListenClose(ma.StringCast(m.listen()))
 	m.w.settle()
 	m.readdress()
-	check(s.Listen(ma.StringCast(m.listen())))
+	must.Do(s.Listen(ma.StringCast(m.listen())))
 }
 
 func (m *machine) streams() (all []network.Stream) {
@@ -122,15 +111,15 @@ type side struct {
 func (w *world) newSide(t *testing.T, e event, o node.Options) *side {
 	s := &side{machine: w.newMachine(e.relayed), options: o, started: func() {}}
 	s.start()
-	t.Cleanup(func() { check(s.Close()) })
+	t.Cleanup(func() { must.Do(s.Close()) })
 	return s
 }
 
 func (s *side) start() {
 	o := s.options
 	o.Network, o.NoMDNS, o.Listen, o.Libp2p = "test", true, []string{s.listen()}, []libp2p.Option{s.plugIn()}
-	s.Node = must(node.Open(s.w.ctx, o))
-	s.docs = must(s.Docs())
+	s.Node = must.Get(node.Open(s.w.ctx, o))
+	s.docs = must.Get(s.Docs())
 	s.started()
 }
 

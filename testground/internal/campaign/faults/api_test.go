@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/p2pnode/p2pnode/internal/fsio/sockfile"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/internal/testbed/process"
 )
 
@@ -50,7 +51,7 @@ func (m machine) connect(daemon *process.Process, repo string) *api {
 // startDaemon returns a daemon that the caller must stop.
 func (m machine) startDaemon(repo string) (*process.Process, *api) {
 	daemon, err := process.Start(m.Context(), m.command("--repo", m.path(repo), "daemon"))
-	check(m.T, err)
+	must.Succeed(m.T, err)
 	return daemon, m.connect(daemon, repo)
 }
 

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/internal/testbed/process"
 	"github.com/p2pnode/p2pnode/testground/internal/campaign/faults/inject"
 )
@@ -33,7 +34,7 @@ func newAgedFixture(m machine) snapshot {
 	m.write("in/album/a.txt", "a picture", "in/album/sub/b.txt", "another one", "in/old.txt", "an old pin",
 		"in/secret.txt", "a private share", "in/scan.txt", "an attachment", "in/garbage.txt", strings.Repeat("garbage ", 1000))
 	daemon, a := m.startDaemon("repo")
-	check(m.T, a.err)
+	must.Succeed(m.T, a.err)
 	m.run("add", "in/album", "in/old.txt")
 	m.run("add", "--no-pin", "in/garbage.txt")
 	m.run("share", "in/secret.txt")
@@ -42,9 +43,9 @@ func newAgedFixture(m machine) snapshot {
 	m.run("doc", "create", "--private", "diary")
 	m.run("doc", "set", "diary", "/title", "Monday")
 	m.run("doc", "attach", "diary", "/"+attachmentKey, "in/scan.txt")
-	check(m.T, daemon.Stop())
+	must.Succeed(m.T, daemon.Stop())
 	m.run("config", "set", "limit_up", "100mbit")
-	check(m.T, os.RemoveAll(m.path("in")))
+	must.Succeed(m.T, os.RemoveAll(m.path("in")))
 	m.age()
 	return m.save(".")
 }
@@ -67,7 +68,7 @@ func (m machine) age() {
 		case stateHasTables && !isDue("repo/state"):
 			m.run("doc", "set", "notes", "/round", fmt.Sprint(round)) // leaves the index alone
 		default:
-			check(m.T, os.Remove(m.path("filler")))
+			must.Succeed(m.T, os.Remove(m.path("filler")))
 			return
 		}
 	}
@@ -81,8 +82,8 @@ func isTable(path, folder string) bool {
 // trace runs a command without a fault, and returns its calls.
 func (m machine) trace(args ...string) []inject.Call {
 	p, err := inject.Start(m.Context(), m.command(args...), m.dir, inject.Fault{})
-	check(m.T, err)
-	check(m.T, p.Wait())
+	must.Succeed(m.T, err)
+	must.Succeed(m.T, p.Wait())
 	return p.Calls()
 }
 
@@ -91,15 +92,15 @@ func (m machine) loadEarlier() facts {
 	m.load(nil)
 	m.tar("-xzf", earlierArchive)
 	text, err := os.ReadFile(m.path(factsFile))
-	check(m.T, err)
+	must.Succeed(m.T, err)
 	var known facts
-	check(m.T, json.Unmarshal(text, &known))
+	must.Succeed(m.T, json.Unmarshal(text, &known))
 	return known
 }
 
 func (m machine) tar(args ...string) {
 	_, err := process.Run(m.Context(), process.Command{Path: "tar", Args: append([]string{"-C", m.dir, "--no-same-owner"}, args...)})
-	check(m.T, err)
+	must.Succeed(m.T, err)
 }
 
 func TestRewriteArchive(t *testing.T) {
@@ -109,9 +110,9 @@ func TestRewriteArchive(t *testing.T) {
 	m := newMachine(t, *earlierFlag)
 	newAgedFixture(m)
 	known, err := m.observe("repo", m.save("repo"), nil)
-	check(t, err)
+	must.Succeed(t, err)
 	text, err := json.MarshalIndent(known, "", "\t")
-	check(t, err)
+	must.Succeed(t, err)
 	m.write(factsFile, string(text))
 	m.tar("--format=posix", "--sparse", "-czf", earlierArchive, "repo", factsFile)
 }

@@ -15,6 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/internal/testbed/process"
 )
 
@@ -48,7 +49,7 @@ func (m machine) try(args ...string) (string, error) {
 func (m machine) run(args ...string) string {
 	m.Helper()
 	out, err := m.try(args...)
-	check(m.T, err)
+	must.Succeed(m.T, err)
 	return out
 }
 
@@ -56,8 +57,8 @@ func (m machine) run(args ...string) string {
 func (m machine) write(pairs ...string) {
 	m.Helper()
 	for i := 0; i < len(pairs); i += 2 {
-		check(m.T, os.MkdirAll(filepath.Dir(m.path(pairs[i])), 0o777))
-		check(m.T, os.WriteFile(m.path(pairs[i]), []byte(pairs[i+1]), 0o666))
+		must.Succeed(m.T, os.MkdirAll(filepath.Dir(m.path(pairs[i])), 0o777))
+		must.Succeed(m.T, os.WriteFile(m.path(pairs[i]), []byte(pairs[i+1]), 0o666))
 	}
 }
 
@@ -98,7 +99,7 @@ func (m machine) save(name string) snapshot {
 		return err
 	})
 	if len(s) > 0 || !errors.Is(err, fs.ErrNotExist) {
-		check(m.T, err)
+		must.Succeed(m.T, err)
 	}
 	return s
 }
@@ -128,17 +129,17 @@ func readSparse(path string) ([]byte, error) {
 // load replaces all files of the machine.
 func (m machine) load(s snapshot) {
 	m.Helper()
-	check(m.T, errors.Join(os.RemoveAll(m.dir), os.Mkdir(m.dir, 0o700)))
+	must.Succeed(m.T, errors.Join(os.RemoveAll(m.dir), os.Mkdir(m.dir, 0o700)))
 	for _, e := range s {
 		path := m.path(e.name)
 		if e.info.IsDir() {
-			check(m.T, os.Mkdir(path, e.info.Mode()))
+			must.Succeed(m.T, os.Mkdir(path, e.info.Mode()))
 			continue
 		}
-		check(m.T, os.WriteFile(path, e.data, e.info.Mode()))
-		check(m.T, os.Truncate(path, e.info.Size()))
-		check(m.T, os.Chtimes(path, e.info.ModTime(), e.info.ModTime()))
+		must.Succeed(m.T, os.WriteFile(path, e.data, e.info.Mode()))
+		must.Succeed(m.T, os.Truncate(path, e.info.Size()))
+		must.Succeed(m.T, os.Chtimes(path, e.info.ModTime(), e.info.ModTime()))
 	}
 }
 
-func (m machine) remove() { check(m.T, os.RemoveAll(m.dir)) }
+func (m machine) remove() { must.Succeed(m.T, os.RemoveAll(m.dir)) }

@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/testground/internal/campaign/faults/inject"
 )
 
@@ -44,7 +45,7 @@ func TestMain(m *testing.M) {
 
 func TestSweep(t *testing.T) {
 	only, err := regexp.Compile(*onlyFlag)
-	check(t, err)
+	must.Succeed(t, err)
 	aged := newAgedFixture(newMachine(t, *binaryFlag))
 	var rows []*row
 	t.Cleanup(func() { printTable(rows) })
@@ -66,7 +67,7 @@ func sweep(t *testing.T, s *script, r *row) {
 	r.calls = len(s.calls)
 	all := inject.Faults(s.calls)
 	wanted, err := regexp.Compile(*callsFlag)
-	check(t, err)
+	must.Succeed(t, err)
 	faults := slices.DeleteFunc(slices.Clone(all), func(f inject.Fault) bool { return !wanted.MatchString(f.First(s.calls).String()) })
 	if *trialsFlag != allTrials {
 		for _, fault := range sample(t, faults) {
@@ -87,7 +88,7 @@ func sweep(t *testing.T, s *script, r *row) {
 
 func sample(t *testing.T, faults []inject.Fault) []inject.Fault {
 	size, err := strconv.ParseUint(*trialsFlag, 10, 31)
-	check(t, err)
+	must.Succeed(t, err)
 	rnd := rand.New(rand.NewPCG(*seedFlag, 0))
 	rnd.Shuffle(len(faults), func(i, j int) { faults[i], faults[j] = faults[j], faults[i] })
 	return faults[:min(int(size), len(faults))]
@@ -148,21 +149,14 @@ func scratch(t *testing.T) string {
 	if err != nil {
 		dir, err = os.MkdirTemp("", "faults")
 	}
-	check(t, err)
-	t.Cleanup(func() { check(t, os.RemoveAll(dir)) })
+	must.Succeed(t, err)
+	t.Cleanup(func() { must.Succeed(t, os.RemoveAll(dir)) })
 	resolved, err := filepath.EvalSymlinks(dir)
-	check(t, err)
+	must.Succeed(t, err)
 	return resolved
 }
 
 // limited returns a context for one command or request.
 func limited(t *testing.T) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(t.Context(), *timeoutFlag)
-}
-
-func check(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"os"
 	"strings"
+
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 // An operation is a command, with the files that it starts from.
@@ -59,7 +61,7 @@ func command(args ...string) func(machine) []string {
 
 func without(folder string, prepare func(machine) []string) func(machine) []string {
 	return func(m machine) []string {
-		check(m.T, os.RemoveAll(m.path(folder)))
+		must.Succeed(m.T, os.RemoveAll(m.path(folder)))
 		return prepare(m)
 	}
 }
@@ -89,7 +91,7 @@ func prepareLargePinRm(m machine) []string {
 		m.write(fmt.Sprint("in/", i), fmt.Sprint("file ", i))
 	}
 	root := m.run("add", "-q", "in")
-	check(m.T, os.RemoveAll(m.path("in")))
+	must.Succeed(m.T, os.RemoveAll(m.path("in")))
 	return []string{"pin", "rm", root}
 }
 
@@ -98,7 +100,7 @@ func (m machine) startSender() machine {
 	sender := newMachine(m.T, m.binary)
 	daemon, a := sender.startDaemon("repo")
 	m.Cleanup(daemon.Kill)
-	check(m.T, a.err)
+	must.Succeed(m.T, a.err)
 	return sender
 }
 
@@ -118,7 +120,7 @@ func prepareFollow(m machine) []string {
 	m.run(follow...)
 	m.write("out/edited.txt", usersEdit)
 	sender.write("in/changed.txt", "second version", "in/sub/new.txt", "a new file")
-	check(m.T, os.Remove(sender.path("in/deleted.txt")))
+	must.Succeed(m.T, os.Remove(sender.path("in/deleted.txt")))
 	sender.run("share", "--live", "--once", "in")
 	return follow
 }

@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/internal/testbed/process"
 	"github.com/p2pnode/p2pnode/testground/internal/campaign/faults/inject"
 )
@@ -56,7 +57,7 @@ func rehearse(m machine, op operation, aged snapshot) *script {
 		all := make(facts)
 		for _, place := range op.places {
 			found, err := m.observe(place, m.save(place), s.before)
-			check(m.T, err)
+			must.Succeed(m.T, err)
 			maps.Copy(all, found)
 		}
 		return all
@@ -121,7 +122,7 @@ func (s *script) play(tt *testing.T, fault inject.Fault) *trial {
 	}
 	var err error
 	t.process, err = inject.Start(t.Context(), command, t.dir, fault)
-	check(tt, err)
+	must.Succeed(tt, err)
 	if s.drive == nil {
 		t.awaitAcknowledgement()
 	} else {

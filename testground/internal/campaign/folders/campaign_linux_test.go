@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/p2pnode/p2pnode/internal/testbed"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/internal/testbed/netns"
 	"github.com/p2pnode/p2pnode/internal/testbed/process"
 )
@@ -48,9 +49,9 @@ func TestUnattended(t *testing.T) {
 	testbed.Long(t)
 	t.Logf("seed %d", *seedFlag)
 	c := newCampaign(t)
-	check(t, unix.Mkfifo(c.reports, 0o600))
+	must.Succeed(t, unix.Mkfifo(c.reports, 0o600))
 	pipe, err := os.OpenFile(c.reports, os.O_RDWR, 0) // as a writer too, so that it does not end with a hook
-	check(t, err)
+	must.Succeed(t, err)
 	defer pipe.Close()
 	c.remember()
 	for _, m := range c.machines() {
@@ -62,13 +63,13 @@ func TestUnattended(t *testing.T) {
 	c.publishVersions(pipe, reports)
 	stopTools()
 	c.awaitRest()
-	check(t, pipe.SetReadDeadline(time.Now().Add(time.Second)))
+	must.Succeed(t, pipe.SetReadDeadline(time.Now().Add(time.Second)))
 	for reports.Scan() {
 		c.judge(reports.Text())
 	}
 	for _, m := range c.machines() {
 		m.checkLevels()
-		check(t, m.runner.Stop())
+		must.Succeed(t, m.runner.Stop())
 	}
 	for _, m := range c.followers {
 		m.checkCopies()
@@ -86,14 +87,14 @@ func newCampaign(t *testing.T) *campaign {
 	if _, unavailable := errors.AsType[*netns.UnavailableError](err); unavailable {
 		t.Skip(err)
 	}
-	check(t, err)
-	t.Cleanup(func() { check(t, lab.Close()) })
+	must.Succeed(t, err)
+	t.Cleanup(func() { must.Succeed(t, lab.Close()) })
 	c := &campaign{T: t, binary: *binaryFlag, reports: filepath.Join(t.TempDir(), "reports")}
 	c.testdata, err = filepath.Abs("testdata")
-	check(t, err)
+	must.Succeed(t, err)
 	if c.binary == "" {
 		c.binary, err = process.Build(t.Context(), t.TempDir())
-		check(t, err)
+		must.Succeed(t, err)
 	}
 	c.publisher = c.newMachine("publisher", lab.Hosts()[0])
 	for i, host := range lab.Hosts()[1:] {
@@ -110,8 +111,8 @@ func (c *campaign) script(name string) string { return filepath.Join(c.testdata,
 func (c *campaign) remember() {
 	hook := fmt.Sprintf("sh '%s' $PPID", c.script("inspect.sh"))
 	for _, folder := range folderNames() {
-		check(c.T, os.Mkdir(c.publisher.path(folder), 0o755))
-		check(c.T, c.publisher.work(folder, 0))
+		must.Succeed(c.T, os.Mkdir(c.publisher.path(folder), 0o755))
+		must.Succeed(c.T, c.publisher.work(folder, 0))
 		share := append([]string{"share", "-q", "--live", "--remember", folder}, c.exclude(folder)...)
 		ticket := c.publisher.run(share...)
 		for _, m := range c.followers {
@@ -125,7 +126,7 @@ func (c *campaign) exclude(folder string) (flags []string) {
 	flags = []string{"--exclude=*.key"}
 	patterns := append(ignoredIn(folder), ".env")
 	if toolOf(folder) != "git" {
-		check(c.T, os.WriteFile(c.publisher.path(folder+"/.gitignore"), []byte(strings.Join(patterns, "\n")), 0o644))
+		must.Succeed(c.T, os.WriteFile(c.publisher.path(folder+"/.gitignore"), []byte(strings.Join(patterns, "\n")), 0o644))
 		return append(flags, "--gitignore")
 	}
 	for _, pattern := range patterns { // its .git must arrive
@@ -141,7 +142,7 @@ func (c *campaign) publishVersions(pipe *os.File, reports *bufio.Scanner) {
 	arrivals := make(map[string]int) // by folder
 	kills := 0
 	for len(versions) < *versionsFlag && !c.Failed() {
-		check(c.T, pipe.SetReadDeadline(time.Now().Add(stallMax)))
+		must.Succeed(c.T, pipe.SetReadDeadline(time.Now().Add(stallMax)))
 		if !reports.Scan() {
 			c.Fatalf("after %d versions and %d kills: %v; %v", len(versions), kills, reports.Err(), c.compare())
 		}

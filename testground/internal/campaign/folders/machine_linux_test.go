@@ -6,10 +6,10 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"testing"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/internal/testbed/netns"
 	"github.com/p2pnode/p2pnode/internal/testbed/process"
 )
@@ -29,7 +29,7 @@ type machine struct {
 
 func (c *campaign) newMachine(name string, host *netns.Host) *machine {
 	m := &machine{campaign: c, name: name, home: c.TempDir(), host: host}
-	check(c.T, unix.Mount("tmpfs", m.home, "tmpfs", 0, "mode=0700,size="+diskSize))
+	must.Succeed(c.T, unix.Mount("tmpfs", m.home, "tmpfs", 0, "mode=0700,size="+diskSize))
 	c.Cleanup(func() {
 		if m.runner != nil {
 			m.runner.Kill()
@@ -37,7 +37,7 @@ func (c *campaign) newMachine(name string, host *netns.Host) *machine {
 				c.Logf("%s:\n%s", m.name, m.runner.Tail())
 			}
 		}
-		check(c.T, unix.Unmount(m.home, unix.MNT_DETACH))
+		must.Succeed(c.T, unix.Unmount(m.home, unix.MNT_DETACH))
 	})
 	return m
 }
@@ -57,14 +57,14 @@ func (m *machine) try(program string, args ...string) (string, error) {
 func (m *machine) run(args ...string) string {
 	m.Helper()
 	out, err := m.try(m.binary, args...)
-	check(m.T, err)
+	must.Succeed(m.T, err)
 	return out
 }
 
 func (m *machine) start() {
 	var err error
 	m.runner, err = process.Start(m.Context(), m.command(m.binary, "folders", "run"))
-	check(m.T, err)
+	must.Succeed(m.T, err)
 }
 
 func (m *machine) checkRunning() {
@@ -86,7 +86,7 @@ func (m *machine) statuses() map[string]status {
 	all := make(map[string]status)
 	for line := range strings.Lines(m.run("--json", "folders", "ls")) {
 		var s status
-		check(m.T, json.Unmarshal([]byte(line), &s))
+		must.Succeed(m.T, json.Unmarshal([]byte(line), &s))
 		if s.Type == "item" {
 			all[filepath.Base(s.Path)] = s
 		}
@@ -97,22 +97,15 @@ func (m *machine) statuses() map[string]status {
 // measure records the present usage of the machine.
 func (m *machine) measure(quarter int) {
 	var disk unix.Statfs_t
-	check(m.T, unix.Statfs(m.home, &disk))
+	must.Succeed(m.T, unix.Statfs(m.home, &disk))
 	memory, err := m.runner.Memory()
-	check(m.T, err)
+	must.Succeed(m.T, err)
 	descriptors, err := os.ReadDir(fmt.Sprintf("/proc/%d/fd", m.runner.Pid()))
-	check(m.T, err)
+	must.Succeed(m.T, err)
 	m.usages = append(m.usages, usage{
 		quarter:     quarter,
 		diskMB:      int64(disk.Blocks-disk.Bfree) * int64(disk.Bsize) / 1e6,
 		memoryMB:    memory.RSS / 1e6,
 		descriptors: int64(len(descriptors)),
 	})
-}
-
-func check(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }

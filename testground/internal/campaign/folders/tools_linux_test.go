@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/internal/testbed/process"
 )
 
@@ -56,13 +57,13 @@ func (m *machine) work(folder string, round int) error {
 func (m *machine) writeMapped(folder string, round int) error {
 	if round == 0 {
 		name := m.path(folder + "/readings")
-		check(m.T, os.WriteFile(name, make([]byte, mappedSize), 0o644))
+		must.Succeed(m.T, os.WriteFile(name, make([]byte, mappedSize), 0o644))
 		f, err := os.OpenFile(name, os.O_RDWR, 0)
-		check(m.T, err)
+		must.Succeed(m.T, err)
 		defer f.Close()
 		m.mapped, err = unix.Mmap(int(f.Fd()), 0, mappedSize, unix.PROT_WRITE, unix.MAP_SHARED)
-		check(m.T, err)
-		m.Cleanup(func() { check(m.T, unix.Munmap(m.mapped)) })
+		must.Succeed(m.T, err)
+		m.Cleanup(func() { must.Succeed(m.T, unix.Munmap(m.mapped)) })
 	}
 	copy(m.mapped, fmt.Sprintln("round", round))
 	return nil

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/internal/transfer/assemble"
 	"github.com/p2pnode/p2pnode/internal/transfer/extract"
 )
@@ -119,9 +120,9 @@ func field(answer []byte, key string) (string, error) {
 // addInPlace adds a file, and sets $lent.
 func (w *world) addInPlace(ctx context.Context) error {
 	path := filepath.Join(w.dir, rand.Text())
-	must(w.t, os.WriteFile(path, []byte(path), 0o666))
+	must.Succeed(w.t, os.WriteFile(path, []byte(path), 0o666))
 	file, err := os.Open(path)
-	must(w.t, err)
+	must.Succeed(w.t, err)
 	pack := func(_ *tar.Writer, lend control.Lend) error {
 		return lend(&tar.Header{Name: ".", Typeflag: tar.TypeReg}, file)
 	}

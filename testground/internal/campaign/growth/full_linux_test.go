@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/internal/testbed/process"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/testground/internal/report"
@@ -40,7 +41,7 @@ func TestFullRepo(t *testing.T) {
 		t.Skip("needs -growth.files")
 	}
 	binary, err := process.Build(t.Context(), t.TempDir())
-	must(t, err)
+	must.Succeed(t, err)
 	dir := cmp.Or(*fullDir, t.TempDir())
 	var runs [3]map[string]float64
 	for i, files := range []int{0, *fullFiles / 10, *fullFiles} {
@@ -75,13 +76,13 @@ func fill(t *testing.T, dir string, files int) (repo string) {
 		return repo
 	}
 	n, err := node.Open(t.Context(), node.Options{Repo: repo, Offline: true})
-	must(t, err)
+	must.Succeed(t, err)
 	f := filler{n, dir}
-	must(t, f.add(t.Context(), "pins", files/10))
-	must(t, f.add(t.Context(), "shares", files/100))
+	must.Succeed(t, f.add(t.Context(), "pins", files/10))
+	must.Succeed(t, f.add(t.Context(), "shares", files/100))
 	_, err = f.folder(t.Context(), max(1, files), node.AddOptions{InPlace: true, Name: "folder"}, func(int) string { return rand.Text() })
-	must(t, err)
-	must(t, n.Close())
+	must.Succeed(t, err)
+	must.Succeed(t, n.Close())
 	return repo
 }
 
@@ -95,44 +96,44 @@ type bench struct {
 func (b bench) run() {
 	t, ctx, scratch := b.t, b.t.Context(), b.t.TempDir()
 	began := time.Now()
-	must(t, b.Start(ctx))
+	must.Succeed(t, b.Start(ctx))
 	defer b.Stop()
 	b.figures["ready"] = time.Since(began).Seconds()
 	b.settle()
 	b.figures["start"] = b.cpu()
 	time.Sleep(10 * time.Second) // as long as in make versus, until a daemon counts as idle
 	memory, err := b.Memory()
-	must(t, err)
+	must.Succeed(t, err)
 	b.figures["idle"] = float64(memory.RSS) / 1e6
 
 	friend := &process.P2PNode{Binary: b.Binary, Repo: filepath.Join(scratch, "friend")}
-	must(t, friend.Start(ctx))
+	must.Succeed(t, friend.Start(ctx))
 	defer friend.Stop()
-	must(t, friend.Connect(ctx, b.Addr()))
+	must.Succeed(t, friend.Connect(ctx, b.Addr()))
 	own, friends := dial(t, b.Repo), dial(t, friend.Repo)
 	b.small(own, friends)
 
 	for pin, err := range own.Pins(ctx) {
-		if must(t, err); pin.Name == "folder" {
+		if must.Succeed(t, err); pin.Name == "folder" {
 			b.settle()
 			before := b.cpu()
 			_, err := friends.Pin(ctx, control.Ref{Ref: pin.Cid}, "", func(control.Progress) {})
-			must(t, err)
+			must.Succeed(t, err)
 			b.figures["send"] = b.cpu() - before
 		}
 	}
-	must(t, friend.Stop())
+	must.Succeed(t, friend.Stop())
 	backup := filepath.Join(scratch, "backup")
 	b.command("gc")
 	b.command("verify")
 	b.command("backup", backup)
 	b.command("restore", backup, "--repo", filepath.Join(scratch, "restored"))
-	must(t, os.RemoveAll(scratch))
+	must.Succeed(t, os.RemoveAll(scratch))
 }
 
 func dial(t *testing.T, repo string) *control.Client {
 	c, err := control.Dial(t.Context(), repo)
-	must(t, err)
+	must.Succeed(t, err)
 	t.Cleanup(func() { c.Close() })
 	return c
 }
@@ -142,7 +143,7 @@ func (b bench) small(own, friends *control.Client) {
 	t, ctx := b.t, b.t.Context()
 	add := func(c *control.Client, share *control.ShareOptions) (ticket string) {
 		item, err := c.AddFile(ctx, strings.NewReader(rand.Text()), control.AddOptions{Share: share})
-		must(t, err)
+		must.Succeed(t, err)
 		return item.Ticket
 	}
 	samples := make(map[string]report.Sample)
@@ -157,16 +158,16 @@ func (b bench) small(own, friends *control.Client) {
 		var ticket string
 		timed("add", func() { add(own, nil) })
 		timed("share", func() { ticket = add(own, new(control.ShareOptions)) })
-		timed("withdraw", func() { _, err := own.Withdraw(ctx, ticket); must(t, err) })
+		timed("withdraw", func() { _, err := own.Withdraw(ctx, ticket); must.Succeed(t, err) })
 		ticket = add(friends, new(control.ShareOptions))
 		timed("get", func() {
 			share, err := own.OpenTicket(ctx, ticket)
-			must(t, err)
+			must.Succeed(t, err)
 			data, err := own.Cat(ctx, control.Ref{Ref: share.Cid}, 0, -1, "")
-			must(t, err)
+			must.Succeed(t, err)
 			defer data.Close()
 			_, err = io.CopyN(io.Discard, data, int64(len(rand.Text())))
-			must(t, err)
+			must.Succeed(t, err)
 		})
 	}
 }
@@ -175,15 +176,15 @@ func (b bench) small(own, friends *control.Client) {
 func (b bench) command(args ...string) {
 	both := func() float64 {
 		var children unix.Rusage
-		must(b.t, unix.Getrusage(unix.RUSAGE_CHILDREN, &children))
+		must.Succeed(b.t, unix.Getrusage(unix.RUSAGE_CHILDREN, &children))
 		return b.cpu() + time.Duration(children.Utime.Nano()+children.Stime.Nano()).Seconds()
 	}
 	b.settle()
 	before := both()
 	p, err := process.Start(b.t.Context(), process.Command{Path: b.Binary, Args: append([]string{"--repo", b.Repo}, args...), Stdout: io.Discard})
-	must(b.t, err)
+	must.Succeed(b.t, err)
 	b.figures[args[0]+"'s peak"] = float64(awaitPeak(p)) / 1e6
-	must(b.t, p.Wait())
+	must.Succeed(b.t, p.Wait())
 	b.figures[args[0]] = both() - before
 }
 
@@ -205,7 +206,7 @@ func awaitPeak(p *process.Process) (peak int64) {
 // cpu returns the daemon's CPU time in seconds.
 func (b bench) cpu() float64 {
 	var now unix.Timespec
-	must(b.t, unix.ClockGettime(int32(^b.Pid()<<3|2), &now)) // as clock_getcpuclockid(3) computes the clock
+	must.Succeed(b.t, unix.ClockGettime(int32(^b.Pid()<<3|2), &now)) // as clock_getcpuclockid(3) computes the clock
 	return time.Duration(now.Nano()).Seconds()
 }
 

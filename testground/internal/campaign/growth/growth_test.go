@@ -16,6 +16,7 @@ import (
 	"github.com/p2pnode/p2pnode/blockstore/disk/volume"
 	"github.com/p2pnode/p2pnode/internal/adapter"
 	"github.com/p2pnode/p2pnode/internal/testbed"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -46,11 +47,11 @@ func newWorld(t *testing.T) *world {
 	w.start("friend", node.Options{Repo: friends, KeepFor: []peer.ID{w.peers["self"].ID()}})
 	w.start("self", node.Options{Repo: own, KeepFor: []peer.ID{w.peers["friend"].ID()}, Relay: true})
 	site, err := w.filler().version(t.Context())
-	must(t, err)
+	must.Succeed(t, err)
 	w.vars["site"] = site.String()
 	for _, name := range []string{"team", "album"} {
 		_, err = w.filler().createDoc(t.Context(), name)
-		must(t, err)
+		must.Succeed(t, err)
 	}
 	subscribed := make(chan struct{}) // a publisher would wait for a subscriber
 	messages := w.peers["friend"].Subscribe(t.Context(), "news", func() { close(subscribed) })
@@ -180,16 +181,16 @@ func excesses(rows []row, kind string, before, after, later []cost) (list []stri
 func grow(t *testing.T, rows []row, kinds ...string) {
 	w := newWorld(t)
 	for _, kind := range kinds {
-		must(t, w.filler().add(t.Context(), kind, *size))
+		must.Succeed(t, w.filler().add(t.Context(), kind, *size))
 	}
 	before := w.round(rows, w.round(rows, nil))
 	var failures []string
 	for _, kind := range kinds {
-		must(t, w.filler().add(t.Context(), kind, 9**size))
+		must.Succeed(t, w.filler().add(t.Context(), kind, 9**size))
 		after := w.settle(rows, func(after []cost) []string { return excesses(rows, kind, before, after, nil) })
 		if suspects := excesses(rows, kind, before, after, nil); suspects != nil {
 			t.Log("adding more to confirm:", suspects)
-			must(t, w.filler().add(t.Context(), kind, 9**size))
+			must.Succeed(t, w.filler().add(t.Context(), kind, 9**size))
 			later := w.settle(rows, func(later []cost) []string { return excesses(rows, kind, before, after, later) })
 			failures, after = append(failures, excesses(rows, kind, before, after, later)...), later
 		}
@@ -224,7 +225,7 @@ func TestGrowth(t *testing.T) {
 			// The guest is the first peer, so all provider records would go out during the join. Shares always have one.
 			w.start("self", node.Options{Repo: w.peers["self"].options.Repo, NoProvide: true})
 			for _, kind := range []string{"pins", "files", "in-place"} {
-				must(t, w.filler().add(t.Context(), kind, count))
+				must.Succeed(t, w.filler().add(t.Context(), kind, count))
 			}
 			return w.round(rows, lowest)
 		}

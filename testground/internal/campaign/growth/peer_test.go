@@ -10,6 +10,7 @@ import (
 	"github.com/p2pnode/p2pnode/control"
 	"github.com/p2pnode/p2pnode/gateway"
 	"github.com/p2pnode/p2pnode/internal/adapter"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/kubo"
 	"github.com/p2pnode/p2pnode/node"
 )
@@ -25,7 +26,7 @@ type daemon struct {
 func start(t *testing.T, o node.Options) *daemon {
 	o.Network, o.Listen, o.NoMDNS = "growth", []string{"/ip4/127.0.0.1/tcp/0"}, true
 	n, err := node.Open(t.Context(), o)
-	must(t, err)
+	must.Succeed(t, err)
 	mux := http.NewServeMux()
 	api := control.New(n, control.Options{Stop: func() {}, Page: func() (string, error) { return "", nil },
 		LocalLink: func(ctx context.Context, ticket string) (string, error) {
@@ -34,12 +35,12 @@ func start(t *testing.T, o node.Options) *daemon {
 	d := &daemon{Node: n, options: o, server: httptest.NewServer(mux), client: control.Local(api)}
 	mux.Handle("/api/v1/", api)
 	rpc, err := kubo.NewServer(n, d.server.Listener.Addr(), kubo.ServerOptions{Repo: o.Repo})
-	must(t, err)
+	must.Succeed(t, err)
 	mux.Handle("/api/v0/", rpc.Handler)
 	public := n.Public()
 	for mode, o := range map[string]gateway.Options{"fetch": {}, "no-fetch": {NoFetch: true}, "pinned": {Serves: n.IsPublished}} {
 		h, err := gateway.New(func(ctx context.Context) block.Getter { return public.Session(ctx) }, public.Local(), o)
-		must(t, err)
+		must.Succeed(t, err)
 		mux.Handle("/"+mode+"/", http.StripPrefix("/"+mode, h))
 	}
 	return d
@@ -48,5 +49,5 @@ func start(t *testing.T, o node.Options) *daemon {
 func (d *daemon) stop(t *testing.T) {
 	d.server.Close()
 	d.client.Close()
-	must(t, d.Close())
+	must.Succeed(t, d.Close())
 }

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 // A row is a line of costs.txt.
@@ -60,15 +62,8 @@ func readTable(t *testing.T) (rows []row) {
 
 func readFile(t *testing.T, name string) string {
 	text, err := os.ReadFile(name)
-	must(t, err)
+	must.Succeed(t, err)
 	return string(text)
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }
 
 func TestEveryRouteIsListed(t *testing.T) {

@@ -99,10 +99,3 @@ func (t *tally) print() {
 		fmt.Printf("%6d  %s\n", t.counts[name], name)
 	}
 }
-
-func check(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}

@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/p2pnode/p2pnode/blockstore/disk/badgerdb"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -124,7 +125,7 @@ func (w *world) judgeDamaged(r *repo, cause error) {
 func (w *world) observe(dir string) (history, error) {
 	probe := w.newPath(w.aside, "probe")
 	w.copyFiles(dir, probe)
-	defer func() { check(w.T, os.RemoveAll(probe)) }()
+	defer func() { must.Succeed(w.T, os.RemoveAll(probe)) }()
 	before := w.stamp(probe, "state", "state.mark", "blocks/segments")
 
 	n, err := node.Open(w.Context(), node.Options{Repo: probe, Offline: true})
@@ -201,7 +202,7 @@ func (w *world) walk(path string, visit func(path string, info fs.FileInfo)) {
 	if errors.Is(err, fs.ErrNotExist) {
 		return
 	}
-	check(w.T, err)
+	must.Succeed(w.T, err)
 	if info.Mode().IsRegular() {
 		visit(path, info)
 	}
@@ -210,7 +211,7 @@ func (w *world) walk(path string, visit func(path string, info fs.FileInfo)) {
 	}
 
 	entries, err := os.ReadDir(path)
-	check(w.T, err)
+	must.Succeed(w.T, err)
 	for _, e := range entries {
 		w.walk(filepath.Join(path, e.Name()), visit)
 	}
@@ -234,8 +235,8 @@ func (w *world) copyFiles(from, to string) {
 			return
 		}
 		target := filepath.Join(to, strings.TrimPrefix(path, from))
-		check(w.T, os.MkdirAll(filepath.Dir(target), 0o700))
-		check(w.T, copySparse(path, target, info))
+		must.Succeed(w.T, os.MkdirAll(filepath.Dir(target), 0o700))
+		must.Succeed(w.T, copySparse(path, target, info))
 	})
 }
 

@@ -14,6 +14,8 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 const (
@@ -149,7 +151,7 @@ func (w *world) adopt(r *repo, a actor) bool {
 	}
 
 	var doc struct{ Title string }
-	check(w.T, json.Unmarshal([]byte(title), &doc))
+	must.Succeed(w.T, json.Unmarshal([]byte(title), &doc))
 	r.want = history{title: doc.Title}
 	for line := range strings.Lines(list) {
 		r.want = r.want.with(strings.Fields(line)[0])
@@ -284,7 +286,7 @@ func (w *world) copyOver(from, to *repo) {
 		w.drop(to)
 		return
 	}
-	check(w.T, err)
+	must.Succeed(w.T, err)
 
 	*to = repo{dir: to.dir, outside: to.outside, want: from.want, format: from.format, writer: from.writer, trust: from.trust, mixed: from.mixed || !isEmpty}
 	mayBeRefused := from.daemon != nil || (to.mixed && from.writer.isEarlier())
@@ -315,7 +317,7 @@ func (w *world) rollBack(r *repo) bool {
 	if w.workAs(r, w.drawRelease(r).byUser()) {
 		w.copyOver(backup, r)
 	}
-	check(w.T, os.RemoveAll(backup.dir))
+	must.Succeed(w.T, os.RemoveAll(backup.dir))
 	return true
 }
 
@@ -330,7 +332,7 @@ func (w *world) moveFolder(r *repo) bool {
 	script := pick(w, `mv "$1" "$2" && ln -s "$2" "$1"`, `mv "$1" "$2" && mkdir "$1" && mount --bind "$2" "$1"`)
 	elsewhere := w.newPath(w.disk, "elsewhere")
 	w.tell("%s", strings.NewReplacer(`"$1"`, path, `"$2"`, elsewhere).Replace(script))
-	check(w.T, w.shell(script, path, elsewhere))
+	must.Succeed(w.T, w.shell(script, path, elsewhere))
 	r.outside, r.claimed = []string{name}, false
 	return true
 }
@@ -357,7 +359,7 @@ func (w *world) runTwice(r *repo) bool {
 		return false // the daemon has changed a file
 	}
 	defer func() {
-		check(w.T, w.shell(`! mountpoint -q "$1/$2" || test -L "$1/$2" || umount "$1/$2"; rm -rf "$1"`, second, name))
+		must.Succeed(w.T, w.shell(`! mountpoint -q "$1/$2" || test -L "$1/$2" || umount "$1/$2"; rm -rf "$1"`, second, name))
 	}()
 
 	a := w.current().byUser()

@@ -18,6 +18,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 const (
@@ -48,9 +50,9 @@ func installReleases(t *testing.T) (all []release) {
 			continue
 		}
 		program, err := os.ReadFile(r.binary)
-		check(t, err)
+		must.Succeed(t, err)
 		r.binary = filepath.Join(dir, fmt.Sprint(len(all)))
-		check(t, os.WriteFile(r.binary, program, 0o755))
+		must.Succeed(t, os.WriteFile(r.binary, program, 0o755))
 		all = append(all, r)
 	}
 	return all
@@ -59,9 +61,9 @@ func installReleases(t *testing.T) (all []release) {
 // openTempDir returns a folder that the user can reach, and whose path is short enough for a socket.
 func openTempDir(t *testing.T) string {
 	dir, err := os.MkdirTemp("", "habits")
-	check(t, err)
-	check(t, os.Chmod(dir, 0o755))
-	t.Cleanup(func() { check(t, os.RemoveAll(dir)) })
+	must.Succeed(t, err)
+	must.Succeed(t, os.Chmod(dir, 0o755))
+	t.Cleanup(func() { must.Succeed(t, os.RemoveAll(dir)) })
 	return dir
 }
 
@@ -89,8 +91,8 @@ func newWorld(t *testing.T, seed uint64, releases []release, counts *tally) *wor
 
 func (w *world) mountDisk() string {
 	dir := openTempDir(w.T)
-	check(w.T, unix.Mount("none", dir, "tmpfs", 0, fmt.Sprintf("size=%s,mode=755,uid=%d,gid=%d", diskSize, user, user)))
-	w.Cleanup(func() { check(w.T, unix.Unmount(dir, unix.MNT_DETACH)) })
+	must.Succeed(w.T, unix.Mount("none", dir, "tmpfs", 0, fmt.Sprintf("size=%s,mode=755,uid=%d,gid=%d", diskSize, user, user)))
+	w.Cleanup(func() { must.Succeed(w.T, unix.Unmount(dir, unix.MNT_DETACH)) })
 	return dir
 }
 
@@ -179,8 +181,8 @@ type daemon struct {
 func (w *world) startDaemon(r release, dir string) (*daemon, error) {
 	d := &daemon{r, w.command(context.Background(), r.byUser(), dir, "daemon")}
 	stderr, err := d.process.StderrPipe()
-	check(w.T, err)
-	check(w.T, d.process.Start())
+	must.Succeed(w.T, err)
+	must.Succeed(w.T, d.process.Start())
 	watchdog := time.AfterFunc(commandTime, func() { _ = d.process.Process.Kill() })
 	defer watchdog.Stop()
 
@@ -204,7 +206,7 @@ func (d *daemon) end(signal syscall.Signal) {
 func (w *world) fillDisk(free int64) (empty func()) {
 	// Shrinking the disk is quicker than writing a file of that size, and the same to a program.
 	var st unix.Statfs_t
-	check(w.T, unix.Statfs(w.disk, &st))
+	must.Succeed(w.T, unix.Statfs(w.disk, &st))
 	used := int64(st.Blocks-st.Bfree) * int64(st.Bsize)
 	resize := func(size any) error { return unix.Mount("", w.disk, "", unix.MS_REMOUNT, fmt.Sprint("size=", size)) }
 	for size := used + free; resize(size) != nil; size += int64(st.Bsize) { // a daemon may have written meanwhile
@@ -212,5 +214,5 @@ func (w *world) fillDisk(free int64) (empty func()) {
 			w.Fatal("the disk cannot be shrunk")
 		}
 	}
-	return func() { check(w.T, resize(diskSize)) }
+	return func() { must.Succeed(w.T, resize(diskSize)) }
 }

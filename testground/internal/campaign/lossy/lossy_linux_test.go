@@ -14,6 +14,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/internal/net/connstats"
 	"github.com/p2pnode/p2pnode/internal/testbed"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/internal/testbed/netns"
 	"github.com/p2pnode/p2pnode/internal/testbed/process"
 	"github.com/p2pnode/p2pnode/testground/fabric"
@@ -40,7 +41,7 @@ type trial struct {
 func TestLossyLink(t *testing.T) {
 	testbed.Long(t)
 	binary, err := process.Build(t.Context(), t.TempDir())
-	must(t, err)
+	must.Succeed(t, err)
 	for _, c := range []trial{
 		{name: "TCP with BBR joins QUIC", dial: quic, bbr: true, finding: "over TCP with BBR"},
 		{name: "several QUIC connections", dial: quic, senderDials: true, finding: spread},
@@ -65,16 +66,16 @@ func (c trial) run(t *testing.T, binary string) {
 	if c.senderDials {
 		dialler, listener, at = sender, receiver, hosts[1]
 	}
-	must(t, dialler.Connect(ctx, fmt.Sprintf(c.dial+"/p2p/%s", at.Addr(), filepath.Base(listener.Addr()))))
+	must.Succeed(t, dialler.Connect(ctx, fmt.Sprintf(c.dial+"/p2p/%s", at.Addr(), filepath.Base(listener.Addr()))))
 
 	content, path := make([]byte, fileSize), filepath.Join(t.TempDir(), "film")
 	rand.Read(content)
-	must(t, os.WriteFile(path, content, 0o600))
+	must.Succeed(t, os.WriteFile(path, content, 0o600))
 	cid, err := sender.Command(ctx, "add", "-q", path)
-	must(t, err)
+	must.Succeed(t, err)
 	began := time.Now()
 	var got, findings strings.Builder
-	must(t, receiver.CommandTo(ctx, &got, "cat", strings.TrimSpace(cid)))
+	must.Succeed(t, receiver.CommandTo(ctx, &got, "cat", strings.TrimSpace(cid)))
 	took := time.Since(began)
 	t.Log(took)
 	if got.String() != string(content) || took < c.timeMin {
@@ -102,11 +103,11 @@ func (c trial) openLink(t *testing.T) []*netns.Host {
 	if _, none := errors.AsType[*netns.UnavailableError](err); none {
 		t.Skip(err)
 	}
-	must(t, err)
+	must.Succeed(t, err)
 	t.Cleanup(func() { lab.Close() })
 	hosts := lab.Hosts()
 	hosts[0].SetLine(line)
-	must(t, hosts[0].UseCubic(hosts[1].Addr(), !c.bbr))
+	must.Succeed(t, hosts[0].UseCubic(hosts[1].Addr(), !c.bbr))
 	return hosts
 }
 
@@ -117,16 +118,9 @@ func start(ctx context.Context, t *testing.T, binary string, h *netns.Host, sett
 	}
 	if setting != nil {
 		_, err := n.Command(ctx, "config", "set", setting[0], setting[1])
-		must(t, err)
+		must.Succeed(t, err)
 	}
-	must(t, n.Start(ctx))
+	must.Succeed(t, n.Start(ctx))
 	t.Cleanup(func() { n.Kill() })
 	return n
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }

@@ -7,12 +7,14 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 // files returns the repository's files below dir that have one of the extensions.
 func files(t *testing.T, dir string, extensions ...string) (names []string) {
 	t.Helper()
-	must(t, fs.WalkDir(os.DirFS(root), dir, func(name string, d fs.DirEntry, err error) error {
+	must.Succeed(t, fs.WalkDir(os.DirFS(root), dir, func(name string, d fs.DirEntry, err error) error {
 		switch {
 		case err != nil:
 			return err

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 // runPrivateGuide runs all commands of the guide in one shell, with the program in bin.
@@ -24,11 +26,11 @@ func runPrivateGuide(t *testing.T, bin string) {
 	m := machine{bin: bin, repo: newRepo(t)}
 	m.folder = filepath.Dir(m.repo)
 	out, err := os.Create(filepath.Join(t.TempDir(), "output")) // a pipe would stay open while a daemon runs
-	must(t, err)
+	must.Succeed(t, err)
 	defer out.Close()
 	cmd := m.command(t, script)
 	cmd.Stdout, cmd.Stderr = out, out
-	must(t, cmd.Start())
+	must.Succeed(t, cmd.Start())
 	if err = cmd.Wait(); err != nil {
 		syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) // the daemons that the script has left
 	}

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 const (
@@ -17,18 +19,11 @@ const (
 	testCommand = "go test ./..."
 )
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 // read returns a file of the repository, with Unix line ends.
 func read(t *testing.T, name string) string {
 	t.Helper()
 	data, err := os.ReadFile(filepath.Join(root, name))
-	must(t, err)
+	must.Succeed(t, err)
 	return strings.ReplaceAll(string(data), "\r\n", "\n")
 }
 
@@ -101,10 +96,10 @@ func TestSearchTerms(t *testing.T) {
 
 func packageComment(t *testing.T, pkg string) (text string) {
 	names, err := filepath.Glob(filepath.Join(root, pkg, "*.go"))
-	must(t, err)
+	must.Succeed(t, err)
 	for _, name := range names {
 		f, err := parser.ParseFile(token.NewFileSet(), name, nil, parser.PackageClauseOnly|parser.ParseComments)
-		must(t, err)
+		must.Succeed(t, err)
 		text += f.Doc.Text()
 	}
 	return text

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/p2pnode/p2pnode/internal/testbed"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 // commandTimeout bounds one command, including its compilation on a busy machine.
@@ -100,7 +101,7 @@ type machine struct{ bin, folder, repo string }
 // newRepo avoids t.TempDir, whose path can be too long for the daemon's socket.
 func newRepo(t *testing.T) string {
 	dir, err := os.MkdirTemp("", "readme")
-	must(t, err)
+	must.Succeed(t, err)
 	t.Cleanup(func() { os.RemoveAll(dir) })
 	return filepath.Join(dir, "repo")
 }
@@ -128,9 +129,9 @@ func (m machine) command(t *testing.T, script string) *exec.Cmd {
 func (m machine) serve(t *testing.T, line string, ready *regexp.Regexp) string {
 	cmd := m.command(t, "exec "+line)
 	pipe, err := cmd.StdoutPipe()
-	must(t, err)
+	must.Succeed(t, err)
 	cmd.Stderr = cmd.Stdout
-	must(t, cmd.Start())
+	must.Succeed(t, cmd.Start())
 	t.Cleanup(func() {
 		io.Copy(io.Discard, pipe)
 		cmd.Wait() // its exit status after an interrupt is not the README's subject

@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/internal/testbed/process"
 	"github.com/p2pnode/p2pnode/internal/transfer/mirror"
 )
@@ -41,13 +42,6 @@ func (m machine) command(args []string) process.Command {
 	return process.Command{Path: m.program[0], Args: slices.Concat(m.program[1:], args), Dir: m.dir, Env: env}
 }
 
-func (m machine) check(err error) {
-	m.Helper()
-	if err != nil {
-		m.Fatal(err)
-	}
-}
-
 func (m machine) try(args ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(m.Context(), stepMax)
 	defer cancel()
@@ -58,7 +52,7 @@ func (m machine) try(args ...string) (string, error) {
 func (m machine) run(args ...string) string {
 	m.Helper()
 	out, err := m.try(args...)
-	m.check(err)
+	must.Succeed(m, err)
 	return out
 }
 
@@ -74,7 +68,7 @@ func (m machine) expect(want string, args ...string) {
 func (m machine) start(expr string, args ...string) *process.Process {
 	m.Helper()
 	p, err := process.Start(m.Context(), m.command(args))
-	m.check(err)
+	must.Succeed(m, err)
 	m.Cleanup(p.Kill)
 	m.await(p, expr)
 	return p
@@ -89,21 +83,21 @@ func (m machine) await(p *process.Process, expr string) string {
 	defer cancel()
 	re := regexp.MustCompile(expr)
 	line, err := p.Await(ctx, re.MatchString)
-	m.check(err)
+	must.Succeed(m, err)
 	return re.FindString(line)
 }
 
 func (m machine) write(name, content string) {
 	m.Helper()
-	m.check(os.MkdirAll(filepath.Dir(filepath.Join(m.dir, name)), 0o777))
-	m.check(os.WriteFile(filepath.Join(m.dir, name), []byte(content), 0o666))
+	must.Succeed(m, os.MkdirAll(filepath.Dir(filepath.Join(m.dir, name)), 0o777))
+	must.Succeed(m, os.WriteFile(filepath.Join(m.dir, name), []byte(content), 0o666))
 }
 
 // sums returns the checksums of the files below a folder.
 func (m machine) sums(folder string) map[string][sha256.Size]byte {
 	m.Helper()
 	sums, files := make(map[string][sha256.Size]byte), os.DirFS(filepath.Join(m.dir, folder))
-	m.check(fs.WalkDir(files, ".", func(name string, d fs.DirEntry, err error) error {
+	must.Succeed(m, fs.WalkDir(files, ".", func(name string, d fs.DirEntry, err error) error {
 		if name == mirror.StateName {
 			return fs.SkipDir
 		}
@@ -128,10 +122,10 @@ func (m machine) expectCopy(folder string, of machine) {
 func (m machine) expectStyleSheet(url string) {
 	m.Helper()
 	r, err := (&http.Client{Timeout: stepMax}).Get(url)
-	m.check(err)
+	must.Succeed(m, err)
 	defer r.Body.Close()
 	body, err := io.ReadAll(r.Body)
-	m.check(err)
+	must.Succeed(m, err)
 	if kind := r.Header.Get("Content-Type"); !strings.HasPrefix(kind, "text/css") || !bytes.Contains(body, []byte("{")) {
 		m.Fatalf("%s: %s, %s, %.100q", url, r.Status, kind, body)
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/internal/testbed/process"
 )
 
@@ -60,7 +61,7 @@ func send(guest, host machine) {
 		host.run("get", guest.await(share, ticketLine), "-o", "copy")
 		host.expectCopy("copy", guest)
 		guest.run("stop")
-		guest.check(share.Wait())
+		must.Succeed(guest, share.Wait())
 	}
 }
 
@@ -99,7 +100,7 @@ func serve(guest, host machine) {
 	guest.expectCopy("copy", host)
 	guest.run("status")
 	guest.run("stop")
-	guest.check(daemon.Wait())
+	must.Succeed(guest, daemon.Wait())
 }
 
 // publish edits, renames and deletes in a live folder.
@@ -111,8 +112,8 @@ func publish(from, to machine) {
 	to.expectCopy("copy", from)
 
 	from.write("album/style.css", "p { margin: 0 }")
-	from.check(os.Rename(filepath.Join(from.dir, "album/film.bin"), filepath.Join(from.dir, "album/renamed.bin")))
-	from.check(os.RemoveAll(filepath.Join(from.dir, "album/Grüße 日本")))
+	must.Succeed(from, os.Rename(filepath.Join(from.dir, "album/film.bin"), filepath.Join(from.dir, "album/renamed.bin")))
+	must.Succeed(from, os.RemoveAll(filepath.Join(from.dir, "album/Grüße 日本")))
 	from.start(ticketLine, "share", "--live", "album")
 	to.start("^hooked", "follow", "--exec", "echo hooked", ticket, "copy")
 	to.expectCopy("copy", from)

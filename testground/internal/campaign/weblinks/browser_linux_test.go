@@ -10,6 +10,7 @@ import (
 
 	"github.com/gorilla/websocket"
 
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/internal/testbed/process"
 )
 
@@ -31,14 +32,14 @@ type browser struct {
 }
 
 func (l lab) newBrowser() *browser {
-	return &browser{lab: l, folder: filepath.Base(must(os.MkdirTemp(l.dir, "browser")))}
+	return &browser{lab: l, folder: filepath.Base(must.Get(os.MkdirTemp(l.dir, "browser")))}
 }
 
 func (b *browser) connect(p *process.Process, path string) {
 	address := regexp.MustCompile(`ws://\S+`)
 	dialer := websocket.Dialer{NetDialContext: b.visitor.DialContext}
-	socket, _, err := dialer.Dial(address.FindString(must(p.Await(b.Context(), address.MatchString)))+path, nil)
-	b.socket = must(socket, err)
+	socket, _, err := dialer.Dial(address.FindString(must.Get(p.Await(b.Context(), address.MatchString)))+path, nil)
+	b.socket = must.Get(socket, err)
 	b.Cleanup(func() { socket.Close() })
 }
 
@@ -49,7 +50,7 @@ func (b *browser) call(method string, params object) object {
 	if b.session != nil {
 		request["sessionId"] = b.session
 	}
-	must(0, b.socket.WriteJSON(request))
+	must.Do(b.socket.WriteJSON(request))
 	for b.socket.SetReadDeadline(time.Now().Add(patience)); ; {
 		var m object
 		if err := b.socket.ReadJSON(&m); err != nil || m["error"] != nil {
@@ -88,7 +89,7 @@ func (b *browser) look(moment string) {
 	picture := b.capture() // in any case, since keys are lost before the first frame
 	if *screenshots != "" {
 		name := regexp.MustCompile(`\W`).ReplaceAllString(b.Name()+"-"+moment, "-") + ".png"
-		must(0, os.WriteFile(filepath.Join(*screenshots, name), must(base64.StdEncoding.DecodeString(picture["data"].(string))), 0o600))
+		must.Do(os.WriteFile(filepath.Join(*screenshots, name), must.Get(base64.StdEncoding.DecodeString(picture["data"].(string))), 0o600))
 	}
 }
 
@@ -125,7 +126,7 @@ func (l lab) firefox(link string) *browser {
 	b := l.newBrowser()
 	folder := filepath.Join(l.dir, b.folder)
 	prefs := fmt.Sprintf(`user_pref("browser.download.folderList", 2); user_pref("browser.download.dir", %q); user_pref("ui.systemUsesDarkTheme", 1);`, folder)
-	must(0, os.WriteFile(filepath.Join(folder, "user.js"), []byte(prefs), 0o600))
+	must.Do(os.WriteFile(filepath.Join(folder, "user.js"), []byte(prefs), 0o600))
 	b.connect(l.start(l.visitor, "firefox-esr --headless --no-remote --remote-debugging-port 0 --profile %s", folder), "/session")
 	b.call("session.new", object{"capabilities": object{"alwaysMatch": object{"acceptInsecureCerts": true}}})
 	tab := b.call("browsingContext.create", object{"type": "tab"})["context"]

@@ -9,6 +9,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 // photo returns a JPEG of 12 megapixels, whose grain brings it near photoSize.
@@ -21,7 +23,7 @@ func photo() []byte {
 		picture.Cb[picture.COffset(x, y)], picture.Cr[picture.COffset(x, y)] = uint8(180-y/30), uint8(80+x/40)
 	}
 	var file bytes.Buffer
-	must(0, jpeg.Encode(&file, picture, &jpeg.Options{Quality: 88}))
+	must.Do(jpeg.Encode(&file, picture, &jpeg.Options{Quality: 88}))
 	return file.Bytes()
 }
 
@@ -32,7 +34,7 @@ func TestGallery(t *testing.T) {
 	data = append(data, make([]byte, max(0, photoSize-len(data)))...)
 	l.sh(l.sender, "mkdir holiday")
 	for i := range *photos { // the ending gives each its own CID, and so its own thumbnail
-		must(0, os.WriteFile(filepath.Join(l.dir, fmt.Sprintf("holiday/IMG_%d.jpg", i)), fmt.Append(data, i), 0o600))
+		must.Do(os.WriteFile(filepath.Join(l.dir, fmt.Sprintf("holiday/IMG_%d.jpg", i)), fmt.Append(data, i), 0o600))
 	}
 	daemon := l.daemon(l.sender, "sender")
 	link := l.share(l.sender, "--web holiday")
@@ -41,7 +43,7 @@ func TestGallery(t *testing.T) {
 		b := open(l, link)
 		b.await("document.images.length > 0 && [...document.images].every((i) => i.naturalWidth > 0)")
 		l.atMost("MB for the whole first page", (l.lanBytes(l.sender)-before)/1e6, 3)
-		l.Logf("%.1f s of the sender's CPU, and %d MB of memory", cpuSeconds(daemon)-cpu, must(daemon.Memory()).Peak/1e6)
+		l.Logf("%.1f s of the sender's CPU, and %d MB of memory", cpuSeconds(daemon)-cpu, must.Get(daemon.Memory()).Peak/1e6)
 		b.visit(link + "d/IMG_1.jpg")
 		b.await("document.images[0].naturalWidth == 4000")
 		b.look("photo")

@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/internal/testbed/netns"
 	"github.com/p2pnode/p2pnode/internal/testbed/netns/nat"
 	"github.com/p2pnode/p2pnode/internal/testbed/process"
@@ -35,13 +36,6 @@ const (
 // patience bounds every wait.
 const patience = 10 * time.Minute
 
-func must[T any](v T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return v
-}
-
 // lab has three machines with public addresses, and one behind a symmetric NAT. All share the folder dir.
 type lab struct {
 	*testing.T
@@ -54,7 +48,7 @@ func newLab(t *testing.T) lab {
 		t.Skip("run make web")
 	}
 	dir := t.TempDir()
-	net := must(netns.Open(netns.Options{Hosts: 4, Parallel: true, Latency: func(_, _ int) time.Duration { return 20 * time.Millisecond },
+	net := must.Get(netns.Open(netns.Options{Hosts: 4, Parallel: true, Latency: func(_, _ int) time.Duration { return 20 * time.Millisecond },
 		Routers: func(i int) []nat.Options { return map[int][]nat.Options{3: {{Symmetric: true}}}[i] }}))
 	t.Cleanup(func() { net.Close() })
 	h := net.Hosts()
@@ -93,7 +87,7 @@ func (l lab) sh(h *netns.Host, format string, args ...any) string {
 }
 
 func (l lab) start(h *netns.Host, format string, args ...any) *process.Process {
-	p := must(process.Start(context.WithoutCancel(l.Context()), l.command(h, "exec "+format, args...)))
+	p := must.Get(process.Start(context.WithoutCancel(l.Context()), l.command(h, "exec "+format, args...)))
 	l.Cleanup(func() { p.Stop() })
 	return p
 }
@@ -124,8 +118,8 @@ var linkPattern = regexp.MustCompile(`https?://[\d.:]+/[sr]/([a-z2-7]{26})/`)
 func (l lab) share(h *netns.Host, args string) string {
 	m := linkPattern.FindStringSubmatch(l.sh(h, "p2pnode --repo sender share %s 2>&1", args))
 	l.Cleanup(func() {
-		for _, log := range must(filepath.Glob(filepath.Join(l.dir, "*.log"))) {
-			if strings.Contains(strings.ToLower(string(must(os.ReadFile(log)))), m[1]) {
+		for _, log := range must.Get(filepath.Glob(filepath.Join(l.dir, "*.log"))) {
+			if strings.Contains(strings.ToLower(string(must.Get(os.ReadFile(log)))), m[1]) {
 				l.Errorf("%s has a key", log)
 			}
 		}
@@ -139,10 +133,10 @@ func (l lab) status(url string) string {
 
 func (l lab) write(name string, size int64) {
 	path := filepath.Join(l.dir, name)
-	must(0, os.MkdirAll(filepath.Dir(path), 0o700))
-	f := must(os.Create(path))
-	must(io.CopyN(f, rand.Reader, size))
-	must(0, f.Close())
+	must.Do(os.MkdirAll(filepath.Dir(path), 0o700))
+	f := must.Get(os.Create(path))
+	must.Get(io.CopyN(f, rand.Reader, size))
+	must.Do(f.Close())
 }
 
 func (l lab) size(name string) int64 {
@@ -160,9 +154,9 @@ func (l lab) atMost(what string, got, limit float64) {
 	}
 }
 
-func number(text string) float64 { return must(strconv.ParseFloat(text, 64)) }
+func number(text string) float64 { return must.Get(strconv.ParseFloat(text, 64)) }
 
 func cpuSeconds(p *process.Process) float64 {
-	stat := strings.Fields(string(must(os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.Pid())))))
+	stat := strings.Fields(string(must.Get(os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.Pid())))))
 	return (number(stat[13]) + number(stat[14])) / 100
 }

@@ -24,6 +24,7 @@ import (
 	"github.com/multiformats/go-multihash"
 
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/internal/testbed/netns"
 	"github.com/p2pnode/p2pnode/internal/testbed/netns/nat"
 	"github.com/p2pnode/p2pnode/testground/fabric"
@@ -44,14 +45,14 @@ func newPeerLab(t *testing.T) lab {
 		t.Skip("run make browsers")
 	}
 	symmetric := []nat.Options{{Symmetric: true}}
-	hosts := must(netns.Open(netns.Options{Hosts: 4, Parallel: true, Latency: func(_, _ int) time.Duration { return 25 * time.Millisecond },
+	hosts := must.Get(netns.Open(netns.Options{Hosts: 4, Parallel: true, Latency: func(_, _ int) time.Duration { return 25 * time.Millisecond },
 		Routers: func(i int) []nat.Options { return map[int][]nat.Options{1: symmetric, 3: symmetric}[i] }}))
 	t.Cleanup(func() { hosts.Close() })
 	h := hosts.Hosts()
 	l := lab{t, t.TempDir(), h[0], h[1], h[2], h[3]}
 
 	var listener net.Listener
-	must(0, l.visitor.Do(func() (err error) { listener, err = net.Listen("tcp", "127.0.0.1:8000"); return err }))
+	must.Do(l.visitor.Do(func() (err error) { listener, err = net.Listen("tcp", "127.0.0.1:8000"); return err }))
 	t.Cleanup(func() { listener.Close() })
 	go http.Serve(listener, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if strings.Contains(fmt.Sprint(r.URL, r.Header), "p2pget") {
@@ -101,7 +102,7 @@ func (b *browser) refuses(text string) {
 	if got := fmt.Sprint(b.eval("document.body.innerText")["value"]); !strings.Contains(got, text) {
 		b.Errorf("the page says %q, want %q", got, text)
 	}
-	if saved := must(filepath.Glob(filepath.Join(b.dir, b.folder, "*.bin*"))); len(saved) > 0 {
+	if saved := must.Get(filepath.Glob(filepath.Join(b.dir, b.folder, "*.bin*"))); len(saved) > 0 {
 		b.Errorf("the page has saved %v", saved)
 	}
 }
@@ -200,15 +201,15 @@ func TestPeerLosesSender(t *testing.T) {
 func TestPeerRefusesCorruptBlock(t *testing.T) {
 	const bitswap = "/ipfs/bitswap/1.2.0"
 	l := newPeerLab(t)
-	root := cid.NewCidV1(cid.Raw, must(multihash.Sum([]byte("right"), multihash.SHA2_256, -1)))
-	liar := must(libp2p.New(libp2p.NoListenAddrs))
+	root := cid.NewCidV1(cid.Raw, must.Get(multihash.Sum([]byte("right"), multihash.SHA2_256, -1)))
+	liar := must.Get(libp2p.New(libp2p.NoListenAddrs))
 	defer liar.Close()
 	at := ma.StringCast(fmt.Sprintf("/ip4/%s/udp/4101/quic-v1/webtransport", l.sender.Addr()))
-	must(0, l.sender.Do(func() error { return liar.Network().Listen(at) }))
+	must.Do(l.sender.Do(func() error { return liar.Network().Listen(at) }))
 	liar.SetStreamHandler(bitswap, func(wants network.Stream) {
 		message.FromNet(wants)
 		answer := message.New(false)
-		answer.AddBlock(must(blocks.NewBlockWithCid([]byte("wrong"), root)))
+		answer.AddBlock(must.Get(blocks.NewBlockWithCid([]byte("wrong"), root)))
 		if s, err := liar.NewStream(t.Context(), wants.Conn().RemotePeer(), bitswap); err == nil {
 			answer.ToNetV1(s)
 			s.Close()
@@ -255,9 +256,9 @@ func (b *browser) callHelia(function string, args ...string) (r struct {
 	b.Helper()
 	b.visit("about:blank")
 	b.visit(pagesURL + "helia.html")
-	b.eval(fmt.Sprintf("%s(...%s).catch(e => ({error: e.stack})).then(r => window.result = JSON.stringify(r))", function, must(json.Marshal(args))))
+	b.eval(fmt.Sprintf("%s(...%s).catch(e => ({error: e.stack})).then(r => window.result = JSON.stringify(r))", function, must.Get(json.Marshal(args))))
 	b.await("!!window.result")
-	must(0, json.Unmarshal([]byte(b.eval("result")["value"].(string)), &r))
+	must.Do(json.Unmarshal([]byte(b.eval("result")["value"].(string)), &r))
 	if want := b.sh(b.visitor, "sha256sum public.bin")[:64]; r.Hash != want {
 		b.Fatalf("%s%q: %+v", function, args, r)
 	}
@@ -324,7 +325,7 @@ func TestPeerListenersMemory(t *testing.T) {
 		l.sh(l.sender, "p2pnode --repo sender config set browsers %t", on)
 		daemon := l.daemon(l.sender, "sender")
 		time.Sleep(settle)
-		mb := number(string(anonymous.FindSubmatch(must(os.ReadFile(fmt.Sprintf("/proc/%d/status", daemon.Pid()))))[1])) * 1024 / 1e6
+		mb := number(string(anonymous.FindSubmatch(must.Get(os.ReadFile(fmt.Sprintf("/proc/%d/status", daemon.Pid()))))[1])) * 1024 / 1e6
 		l.Logf("browsers %t: %.1f MB", on, mb)
 		if i < 2 || mb < least[on] {
 			least[on] = mb

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/internal/testbed/netns"
 	"github.com/p2pnode/p2pnode/internal/testbed/process"
 	"github.com/p2pnode/p2pnode/testground/fabric"
@@ -20,13 +21,13 @@ import (
 // receive starts the command, and returns its link.
 func (l lab) receive(h *netns.Host, args string) (*process.Process, string) {
 	p := l.start(h, "p2pnode --repo sender receive %s >&2", args)
-	return p, linkPattern.FindString(must(p.Await(l.Context(), linkPattern.MatchString)))
+	return p, linkPattern.FindString(must.Get(p.Await(l.Context(), linkPattern.MatchString)))
 }
 
 // cutter passes port 8000 of the sender on to its link. It resets the connection after every so many bytes, and calls cut.
 func (l lab) cutter(every int64, cut func()) {
 	var listener net.Listener
-	must(0, l.sender.Do(func() (err error) { listener, err = net.Listen("tcp", "10.9.0.2:8000"); return err }))
+	must.Do(l.sender.Do(func() (err error) { listener, err = net.Listen("tcp", "10.9.0.2:8000"); return err }))
 	l.Cleanup(func() { listener.Close() })
 	var total atomic.Int64
 	pass := func(from *net.TCPConn) {
@@ -61,7 +62,7 @@ func (l lab) uploadWithCuts(open func(lab, string) *browser, size int64, names .
 	var cuts atomic.Int32
 	l.cutter(size/23*2, func() {
 		if cuts.Add(1) == 6 {
-			peak := must(first.Memory()).Peak
+			peak := must.Get(first.Memory()).Peak
 			first.Kill()
 			killed <- peak
 		}
@@ -81,7 +82,7 @@ func (l lab) uploadWithCuts(open func(lab, string) *browser, size int64, names .
 		l.Errorf("only %d cuts", cuts.Load())
 	}
 	l.atMost("copies sent", (l.lanBytes(l.visitor)-before)/float64(size), 1.05)
-	l.atMost("MB of memory", float64(max(<-killed, must(receiver.Memory()).Peak))/1e6, 200)
+	l.atMost("MB of memory", float64(max(<-killed, must.Get(receiver.Memory()).Peak))/1e6, 200)
 	receiver.Stop()
 }
 
@@ -102,7 +103,7 @@ func TestUploadPhotos(t *testing.T) {
 	for i := range *photos { // a fifth have the same name, and all have the same size and time
 		name := fmt.Sprintf("camera/%d/IMG_%d.jpg", i, max(i, *photos/5))
 		l.write(name, photoSize)
-		must(0, os.Chtimes(filepath.Join(l.dir, name), time.Time{}, time.Unix(1e9, 0)))
+		must.Do(os.Chtimes(filepath.Join(l.dir, name), time.Time{}, time.Unix(1e9, 0)))
 		names = append(names, name)
 	}
 	const sums = "cksum %s | cut -d' ' -f1,2 | sort"
@@ -133,7 +134,7 @@ func TestUploadFolderAndText(t *testing.T) {
 	l.atMost("kB for a folder that is chosen again", (l.lanBytes(l.visitor)-before)/1e3, 100)
 
 	b.eval(`document.querySelector("#text").value = "the door code"; document.querySelector("#send").click()`)
-	must(receiver.Await(l.Context(), func(line string) bool { return strings.HasSuffix(line, "writes: the door code") }))
+	must.Get(receiver.Await(l.Context(), func(line string) bool { return strings.HasSuffix(line, "writes: the door code") }))
 	b.choose("#files", "aux.txt")
 	b.see("device on Windows")
 	b.see("Only")
@@ -158,7 +159,7 @@ func TestUploadLeavesRoom(t *testing.T) {
 	l.write("large", 39<<20) // it would fit, but for the reserve
 	l.write("small", 1<<20)
 	p := l.start(l.sender, "unshare -m sh -ec 'mkdir in; mount -t tmpfs -o size=40m none in; exec p2pnode --repo sender receive --web in' >&2")
-	link := linkPattern.FindString(must(p.Await(l.Context(), linkPattern.MatchString)))
+	link := linkPattern.FindString(must.Get(p.Await(l.Context(), linkPattern.MatchString)))
 	inside := fmt.Sprintf("/proc/%d/cwd/in", p.Pid())
 	refused := func(args string) {
 		if said := l.sh(l.visitor, "curl -sS "+args, link); !strings.Contains(said, "no room") {
@@ -225,9 +226,9 @@ func TestUploadThroughHost(t *testing.T) {
 func TestNginx(t *testing.T) {
 	l := newLab(t)
 	l.cable(l.host)
-	server := regexp.MustCompile("```nginx\n([^`]*)").FindSubmatch(must(os.ReadFile(guidePath)))[1]
+	server := regexp.MustCompile("```nginx\n([^`]*)").FindSubmatch(must.Get(os.ReadFile(guidePath)))[1]
 	server = regexp.MustCompile(`.*(ssl|return 301).*`).ReplaceAll(server, nil)
-	must(0, os.WriteFile(filepath.Join(l.dir, "nginx.conf"), fmt.Appendf(nil, "daemon off; pid nginx.pid; events {} http { %s }", server), 0o600))
+	must.Do(os.WriteFile(filepath.Join(l.dir, "nginx.conf"), fmt.Appendf(nil, "daemon off; pid nginx.pid; events {} http { %s }", server), 0o600))
 	l.start(l.host, "nginx -p . -e nginx.log -c nginx.conf")
 	l.daemon(l.home, "sender")
 	l.sh(l.host, `alias p="p2pnode --repo host"

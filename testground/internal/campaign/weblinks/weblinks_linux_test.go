@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/testground/fabric"
 )
 
@@ -50,11 +51,11 @@ func TestManyFiles(t *testing.T) {
 	}
 	l.write("holiday/&amp;"+strings.Repeat("long", 20)+".html", 3<<20) // a zip would rename < and >, which Windows refuses
 	link := l.share(l.sender, "--web --expires 7d holiday")
-	l.Logf("%d MB of memory before any download", must(daemon.Memory()).Peak/1e6)
+	l.Logf("%d MB of memory before any download", must.Get(daemon.Memory()).Peak/1e6)
 	l.sh(l.visitor, "curl -fsS -o holiday.zip %s", l.zipAddress(link))
 	l.unpack("holiday")
 	l.inBrowsers(link, "holiday.zip", "holiday.zip")
-	l.atMost("MB of memory", float64(must(daemon.Memory()).Peak)/1e6, 200)
+	l.atMost("MB of memory", float64(must.Get(daemon.Memory()).Peak)/1e6, 200)
 	if got := l.status(strings.Replace(link, "10.9.0.2", l.sender.Addr().String(), 1)); got != "000" {
 		l.Errorf("a public address gets status %s", got)
 	}
@@ -67,7 +68,7 @@ func TestLargeFile(t *testing.T) {
 	l.write("large/日本", 100) // its offset needs zip64
 	daemon, peak := l.daemon(l.sender, "sender"), int64(0)
 	folder, file := l.share(l.sender, "--web large"), l.share(l.sender, "--web large/été.bin")
-	l.Logf("%d MB of memory before any download", must(daemon.Memory()).Peak/1e6)
+	l.Logf("%d MB of memory before any download", must.Get(daemon.Memory()).Peak/1e6)
 	l.inBrowsers(file, "été.bin", "large/été.bin")
 	resume := func(url, name string) {
 		before := l.lanBytes(l.sender)
@@ -75,7 +76,7 @@ func TestLargeFile(t *testing.T) {
 			curl := l.start(l.visitor, "curl -fsS --limit-rate %d -C - -o %s %s", *largeSize/12, name, url)
 			l.until("progress", func() bool { return l.size(name) > *largeSize*(cut+1)/14 })
 			if cut == 5 {
-				peak = max(peak, must(daemon.Memory()).Peak)
+				peak = max(peak, must.Get(daemon.Memory()).Peak)
 				daemon.Kill()
 				daemon = l.daemon(l.sender, "sender")
 			} else {
@@ -92,7 +93,7 @@ func TestLargeFile(t *testing.T) {
 	l.sh(l.visitor, "cmp file large/été.bin; rm file")
 	resume(l.zipAddress(folder), "large.zip")
 	l.unpack("large")
-	l.atMost("MB of memory", float64(max(peak, must(daemon.Memory()).Peak))/1e6, 200)
+	l.atMost("MB of memory", float64(max(peak, must.Get(daemon.Memory()).Peak))/1e6, 200)
 }
 
 func TestCPU(t *testing.T) {
@@ -112,9 +113,9 @@ func TestCPU(t *testing.T) {
 // followGuide configures the host and starts Caddy. Only the name differs, and the certificate comes from Caddy's own authority.
 func (l lab) followGuide(sender string) {
 	guide := strings.NewReplacer("files.example.org", "10.9.0.2", "PEER", sender, "p2pnode config", "p2pnode --repo host config",
-		"\tlog {", "\tlocal_certs\n\tskip_install_trust\n\tlog {").Replace(string(must(os.ReadFile(guidePath))))
+		"\tlog {", "\tlocal_certs\n\tskip_install_trust\n\tlog {").Replace(string(must.Get(os.ReadFile(guidePath))))
 	l.sh(l.host, "p2pnode --repo host init\n%s", regexp.MustCompile(`(p2pnode --repo host config .*\n)+`).FindString(guide))
-	must(0, os.WriteFile(filepath.Join(l.dir, "Caddyfile"), []byte(regexp.MustCompile("```caddyfile\n([^`]*)").FindStringSubmatch(guide)[1]), 0o600))
+	must.Do(os.WriteFile(filepath.Join(l.dir, "Caddyfile"), []byte(regexp.MustCompile("```caddyfile\n([^`]*)").FindStringSubmatch(guide)[1]), 0o600))
 	l.start(l.host, "caddy run >caddy.log 2>&1")
 	l.sh(l.visitor, "echo cacert = .local/share/caddy/pki/authorities/local/root.crt >.curlrc")
 	l.until("proxy", func() bool { return l.status("https://10.9.0.2/") == "502" })
@@ -138,7 +139,7 @@ func TestHost(t *testing.T) {
 		curl := l.start(l.visitor, "curl -fsS -o got %s", link)
 		l.until("byte", func() bool { return l.size("got") > 0 })
 		slowest = max(slowest, time.Since(began).Seconds())
-		must(0, curl.Wait())
+		must.Do(curl.Wait())
 		l.sh(l.visitor, "cmp file got; rm got")
 	}
 	l.atMost("seconds to the first byte of content, the slowest of 20", slowest, 3)

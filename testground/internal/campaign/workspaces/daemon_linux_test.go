@@ -11,24 +11,17 @@ import (
 	"time"
 
 	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/internal/testbed/process"
 )
 
 var binaryFlag = flag.String("workspaces.binary", "", "p2pnode binary of this code (default: build it)")
 
-// must returns v. A failed step is a panic, which names the line.
-func must[T any](v T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return v
-}
-
 func program(t *testing.T) string {
 	if *binaryFlag != "" {
 		return *binaryFlag
 	}
-	return must(process.Build(t.Context(), t.TempDir()))
+	return must.Get(process.Build(t.Context(), t.TempDir()))
 }
 
 type daemon struct {
@@ -42,7 +35,7 @@ func start(t *testing.T, binary string) *daemon {
 	cmd := exec.CommandContext(t.Context(), binary, "daemon", "--repo", repo)
 	cmd.Env = append(os.Environ(), "P2PNODE_NETWORK=workspaces", "P2PNODE_MDNS=false", "P2PNODE_GATEWAY=off", "P2PNODE_LISTEN=/ip4/127.0.0.1/tcp/0")
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	must(0, cmd.Start())
+	must.Do(cmd.Start())
 	t.Cleanup(func() { cmd.Wait() })
 	d := &daemon{t: t, pid: cmd.Process.Pid}
 	await(t, "the daemon", func() bool {
@@ -64,19 +57,21 @@ func await(t *testing.T, what string, done func() bool) {
 	}
 }
 
-func (d *daemon) card() string { return must(d.Card(d.t.Context())).Card }
+func (d *daemon) card() string { return must.Get(d.Card(d.t.Context())).Card }
 
-func (d *daemon) ticket() string { return must(d.ShareDoc(d.t.Context(), "acme", "write", "")).Ticket }
+func (d *daemon) ticket() string {
+	return must.Get(d.ShareDoc(d.t.Context(), "acme", "write", "")).Ticket
+}
 
-func (d *daemon) join(ticket, name string) { must(d.OpenDoc(d.t.Context(), ticket, name, 0)) }
+func (d *daemon) join(ticket, name string) { must.Get(d.OpenDoc(d.t.Context(), ticket, name, 0)) }
 
 func (d *daemon) add(name string) {
-	must(d.AddToWorkspace(d.t.Context(), "acme", name))
+	must.Get(d.AddToWorkspace(d.t.Context(), "acme", name))
 	d.set("acme/"+name, "1")
 }
 
 func (d *daemon) set(doc, value string) {
-	must(d.SetDoc(d.t.Context(), control.DocPath{Doc: doc, Path: "/v"}, value))
+	must.Get(d.SetDoc(d.t.Context(), control.DocPath{Doc: doc, Path: "/v"}, value))
 }
 
 func (d *daemon) get(doc string) string {
@@ -91,20 +86,20 @@ func (d *daemon) awaitValue(doc, want string) {
 
 func (d *daemon) awaitComplete() {
 	d.t.Helper()
-	await(d.t, "all documents", func() bool { return must(d.WorkspaceStatus(d.t.Context(), "acme")).Complete })
+	await(d.t, "all documents", func() bool { return must.Get(d.WorkspaceStatus(d.t.Context(), "acme")).Complete })
 }
 
 // resident returns the daemon's resident memory in MB, with the pages of its program.
 func (d *daemon) resident() (size int) {
-	_, rest, _ := strings.Cut(string(must(os.ReadFile(fmt.Sprintf("/proc/%d/status", d.pid)))), "VmRSS:")
-	must(fmt.Sscan(rest, &size))
+	_, rest, _ := strings.Cut(string(must.Get(os.ReadFile(fmt.Sprintf("/proc/%d/status", d.pid)))), "VmRSS:")
+	must.Get(fmt.Sscan(rest, &size))
 	return size * 1024 / 1e6
 }
 
 func (d *daemon) cpuTime() time.Duration {
 	const tick = 10 * time.Millisecond
 	var user, system time.Duration
-	fields := strings.Fields(string(must(os.ReadFile(fmt.Sprintf("/proc/%d/stat", d.pid)))))
-	must(fmt.Sscan(fields[13]+" "+fields[14], &user, &system))
+	fields := strings.Fields(string(must.Get(os.ReadFile(fmt.Sprintf("/proc/%d/stat", d.pid)))))
+	must.Get(fmt.Sscan(fields[13]+" "+fields[14], &user, &system))
 	return (user + system) * tick
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/control"
 	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 var (
@@ -33,11 +34,11 @@ func TestScale(t *testing.T) {
 	}
 	ctx, binary, began := t.Context(), program(t), time.Now()
 	owner := start(t, binary)
-	key := must(owner.CreateWorkspace(ctx, "acme", "")).RecoveryKey
+	key := must.Get(owner.CreateWorkspace(ctx, "acme", "")).RecoveryKey
 	members := []*daemon{owner}
 	for range memberCount - *onlineFlag {
 		absent := replica.NewRecoveryKey().Card() // any key will do
-		must(owner.InviteCard(ctx, "acme", absent.String(), control.InviteOptions{Role: "write"}))
+		must.Get(owner.InviteCard(ctx, "acme", absent.String(), control.InviteOptions{Role: "write"}))
 	}
 	for len(members) < *onlineFlag-1 {
 		m := start(t, binary)
@@ -76,7 +77,7 @@ func TestScale(t *testing.T) {
 
 	began = time.Now()
 	spent := owner.cpuTime()
-	if r := must(owner.RevokeInWorkspace(ctx, "acme", members[1].card(), key, false)); !r.Complete {
+	if r := must.Get(owner.RevokeInWorkspace(ctx, "acme", members[1].card(), key, false)); !r.Complete {
 		t.Errorf("the removal lacks %d documents", len(r.Pending))
 	}
 	check("the owner removes a member", removalMax)
@@ -103,25 +104,25 @@ func TestRelease(t *testing.T) {
 	}
 	ctx, binary := t.Context(), program(t)
 	ann, bob, old := start(t, binary), start(t, binary), start(t, *releaseFlag)
-	key := must(ann.CreateWorkspace(ctx, "acme", "")).RecoveryKey
+	key := must.Get(ann.CreateWorkspace(ctx, "acme", "")).RecoveryKey
 	bob.join(ann.ticket(), "acme")
 	bob.add("plan")
 	old.join(ann.ticket(), "acme")
-	must(ann.SettleWorkspace(ctx, "acme", "", false))
-	old.join(must(ann.InviteCard(ctx, "acme/plan", old.card(), control.InviteOptions{Role: "write"})).Ticket, "plan")
+	must.Get(ann.SettleWorkspace(ctx, "acme", "", false))
+	old.join(must.Get(ann.InviteCard(ctx, "acme/plan", old.card(), control.InviteOptions{Role: "write"})).Ticket, "plan")
 	old.awaitValue("plan", "1")
 	old.set("plan", "2")
 	bob.awaitValue("acme/plan", "2")
 
-	must(ann.RevokeInWorkspace(ctx, "acme", bob.card(), key, false))
+	must.Get(ann.RevokeInWorkspace(ctx, "acme", bob.card(), key, false))
 	ann.set("acme/plan", "3")
 	old.awaitValue("plan", "3")
 	old.set("plan", "4")
 	ann.awaitValue("acme/plan", "4")
 
-	must(ann.RevokeInWorkspace(ctx, "acme", old.card(), "", false))
+	must.Get(ann.RevokeInWorkspace(ctx, "acme", old.card(), "", false))
 	ann.set("acme/plan", "5")
-	await(t, "the notice of the removal", func() bool { return must(old.OpenDoc(ctx, "acme", "", 0)).RemovedBy != "" })
+	await(t, "the notice of the removal", func() bool { return must.Get(old.OpenDoc(ctx, "acme", "", 0)).RemovedBy != "" })
 	if a, b := bob.get("acme/plan"), old.get("plan"); a != "2" || b != "4" {
 		t.Errorf("the removed devices read %s and %s", a, b)
 	}

@@ -16,19 +16,13 @@ import (
 
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/daemon/routingapi"
 	"github.com/p2pnode/p2pnode/internal/adapter"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node"
 )
 
-func ok[T any](v T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return v
-}
-
 func open(t *testing.T, o node.Options) *node.Node {
 	o.Listen, o.NoMDNS, o.Network = []string{"/ip4/127.0.0.1/tcp/0"}, true, "test"
-	n := ok(node.Open(t.Context(), o))
+	n := must.Get(node.Open(t.Context(), o))
 	t.Cleanup(func() { n.Close() })
 	return n
 }
@@ -40,7 +34,7 @@ func serve(t *testing.T, n *node.Node, shows bool) string {
 }
 
 func add(t *testing.T, n *node.Node, text string, o node.AddOptions) cid.Cid {
-	return ok(n.Add(t.Context(), strings.NewReader(text), o)).Cid
+	return must.Get(n.Add(t.Context(), strings.NewReader(text), o)).Cid
 }
 
 // A node without any peer finds content, peers and names through the router, and publishes a name there.
@@ -48,13 +42,13 @@ func TestClientWithoutDHT(t *testing.T) {
 	ctx, hub := t.Context(), open(t, node.Options{})
 	router := open(t, node.Options{Bootstrap: hub.Addrs()})
 	c := add(t, router, "text", node.AddOptions{})
-	theirs := ok(router.PublishName(ctx, c.String(), node.PublishOptions{}))
+	theirs := must.Get(router.PublishName(ctx, c.String(), node.PublishOptions{}))
 	n := open(t, node.Options{Routers: []string{serve(t, router, true)}, ProviderSubnets: []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")}})
 
 	if path, err := n.ResolveName(ctx, theirs.Name, node.ResolveOptions{}); path != "/ipfs/"+c.String() {
 		t.Errorf("resolved to %q: %v", path, err)
 	}
-	own := ok(n.PublishName(ctx, c.String()+"/own", node.PublishOptions{}))
+	own := must.Get(n.PublishName(ctx, c.String()+"/own", node.PublishOptions{}))
 	if path, err := hub.ResolveName(ctx, own.Name, node.ResolveOptions{}); path != own.Value {
 		t.Errorf("in the DHT, the name resolves to %q: %v", path, err)
 	}
@@ -75,7 +69,7 @@ func TestAnswersToStrangers(t *testing.T) {
 	issuer := open(t, node.Options{})
 	n := open(t, node.Options{Denylists: []string{list}, Bootstrap: issuer.Addrs()})
 	received := add(t, issuer, "received", node.AddOptions{Share: &node.ShareOptions{}})
-	ok(n.OpenTicket(t.Context(), ok(issuer.Ticket(t.Context(), received))))
+	must.Get(n.OpenTicket(t.Context(), must.Get(issuer.Ticket(t.Context(), received))))
 	url, id := serve(t, n, false)+"/routing/v1/", n.ID().String()
 	for _, x := range []struct {
 		method, path string
@@ -90,14 +84,14 @@ func TestAnswersToStrangers(t *testing.T) {
 		{"GET", "peers/" + id, 200, id, "127.0.0.1"},
 		{"GET", "providers/nonsense", 400, "", "12D3"},
 		{"GET", "peers/" + strings.Repeat("Q", 9999), 400, "too long", "12D3"},
-		{"PUT", "ipns/" + strings.TrimPrefix(ok(n.PublishName(t.Context(), "bafkqaaa", node.PublishOptions{Local: true})).Name, "/ipns/"), 400, "invalid", "12D3"},
+		{"PUT", "ipns/" + strings.TrimPrefix(must.Get(n.PublishName(t.Context(), "bafkqaaa", node.PublishOptions{Local: true})).Name, "/ipns/"), 400, "invalid", "12D3"},
 		{"PUT", "providers/", 501, "", "12D3"},
 		{"OPTIONS", "ipns/" + id, 204, "", "12D3"},
 	} {
-		request := ok(http.NewRequest(x.method, url+x.path, strings.NewReader("junk")))
+		request := must.Get(http.NewRequest(x.method, url+x.path, strings.NewReader("junk")))
 		request.Header.Set("Content-Type", "application/vnd.ipfs.ipns-record")
-		response := ok(http.DefaultClient.Do(request))
-		body := string(ok(io.ReadAll(response.Body)))
+		response := must.Get(http.DefaultClient.Do(request))
+		body := string(must.Get(io.ReadAll(response.Body)))
 		response.Body.Close()
 		if response.StatusCode != x.status || !strings.Contains(body, x.has) || strings.Contains(body, x.lacks) || response.Header.Get("Access-Control-Allow-Origin") != "*" {
 			t.Errorf("%s %.80s: %d %.200s", x.method, x.path, response.StatusCode, body)

@@ -15,6 +15,7 @@ import (
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/daemon/ui"
 	"github.com/p2pnode/p2pnode/control"
 	"github.com/p2pnode/p2pnode/internal/testbed"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -25,10 +26,10 @@ func (fullStore) Put(context.Context, ...block.Block) error { return disk.ErrLim
 // fullPage is the page of a node at its storage limit.
 func fullPage(t *testing.T) *ui.Page {
 	n, err := node.Open(t.Context(), node.Options{Offline: true, Store: fullStore{blockstore.NewMem()}})
-	must(t, err)
+	must.Succeed(t, err)
 	t.Cleanup(func() { n.Close() })
 	page, err := ui.New(n, control.New(n, control.Options{Token: "token"}), ui.Options{Token: "token"})
-	must(t, err)
+	must.Succeed(t, err)
 	return page
 }
 
@@ -39,7 +40,7 @@ func TestPageNamesRefusalWhileSending(t *testing.T) {
 	server := httptest.NewServer(page)
 	defer server.Close()
 	film := file(t, "film", noise(16<<20))
-	must(t, os.Truncate(film, 100<<30)) // sparse
+	must.Succeed(t, os.Truncate(film, 100<<30)) // sparse
 	b.open(server.URL + page.Link())
 	b.see("#who", "peer")
 	b.drop(film)
@@ -53,14 +54,14 @@ func TestAnswerNeedsToken(t *testing.T) {
 	defer server.Close()
 	ask := func(method, path, token, id string) string {
 		r, err := http.NewRequestWithContext(t.Context(), method, server.URL+path, strings.NewReader(strings.Repeat("x", 100)))
-		must(t, err)
+		must.Succeed(t, err)
 		r.Header.Set("Authorization", "Bearer "+token)
 		r.Header.Set("Upload-Id", id)
 		resp, err := server.Client().Do(r)
-		must(t, err)
+		must.Succeed(t, err)
 		defer resp.Body.Close()
 		body, err := io.ReadAll(resp.Body)
-		must(t, err)
+		must.Succeed(t, err)
 		return string(body)
 	}
 	want := ask("POST", "/api/v1/add", "token", "own")

@@ -13,6 +13,8 @@ import (
 	"runtime"
 	"testing"
 	"time"
+
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 // patience bounds a whole session with the browser, on a busy machine too.
@@ -30,13 +32,6 @@ type browser struct {
 	id      int
 }
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 func newBrowser(t *testing.T) *browser {
 	program, err := exec.LookPath("chromium")
 	if err != nil || runtime.GOOS == "windows" {
@@ -44,7 +39,7 @@ func newBrowser(t *testing.T) *browser {
 	}
 	// Not t.TempDir, which fails the test if a child of the browser is still writing there.
 	profile, err := os.MkdirTemp("", "chromium")
-	must(t, err)
+	must.Succeed(t, err)
 	t.Cleanup(func() { os.RemoveAll(profile) })
 	cmd := exec.CommandContext(t.Context(), program, "--headless", "--remote-debugging-pipe", "--user-data-dir="+profile,
 		"--disable-gpu", "--no-first-run", "--disable-background-networking", "--disable-component-update",
@@ -53,16 +48,16 @@ func newBrowser(t *testing.T) *browser {
 		cmd.Args = append(cmd.Args, "--no-sandbox")
 	}
 	commands, out, err := os.Pipe()
-	must(t, err)
+	must.Succeed(t, err)
 	defer commands.Close()
 	in, answers, err := os.Pipe()
-	must(t, err)
+	must.Succeed(t, err)
 	defer answers.Close()
 	cmd.ExtraFiles = []*os.File{commands, answers}
 	cmd.Cancel, cmd.WaitDelay = out.Close, 10*time.Second // it quits when the pipe closes
-	must(t, cmd.Start())
+	must.Succeed(t, cmd.Start())
 	t.Cleanup(func() { cmd.Wait(); in.Close() })
-	must(t, in.SetReadDeadline(time.Now().Add(patience)))
+	must.Succeed(t, in.SetReadDeadline(time.Now().Add(patience)))
 
 	b := &browser{t: t, in: bufio.NewReader(in), out: out}
 	tab := b.call("Target.createTarget", object{"url": "about:blank"})
@@ -86,9 +81,9 @@ type message struct {
 func (b *browser) send(method string, params object) int {
 	b.id++
 	data, err := json.Marshal(message{ID: b.id, Session: b.session, Method: method, Params: params})
-	must(b.t, err)
+	must.Succeed(b.t, err)
 	_, err = b.out.Write(append(data, 0))
-	must(b.t, err)
+	must.Succeed(b.t, err)
 	return b.id
 }
 
@@ -96,8 +91,8 @@ func (b *browser) send(method string, params object) int {
 func (b *browser) next() (m message) {
 	b.t.Helper()
 	data, err := b.in.ReadBytes(0)
-	must(b.t, err)
-	must(b.t, json.Unmarshal(data[:len(data)-1], &m))
+	must.Succeed(b.t, err)
+	must.Succeed(b.t, json.Unmarshal(data[:len(data)-1], &m))
 	switch {
 	case m.Error != nil, m.Result["exceptionDetails"] != nil, m.Method == "Runtime.exceptionThrown", m.Method == "Page.javascriptDialogOpening":
 		b.t.Fatalf("browser: %s", data[:len(data)-1])
@@ -224,6 +219,6 @@ func (b *browser) drop(files ...string) {
 
 func (b *browser) screenshot(name string) {
 	png, err := base64.StdEncoding.DecodeString(b.call("Page.captureScreenshot", object{"captureBeyondViewport": true})["data"].(string))
-	must(b.t, err)
-	must(b.t, os.WriteFile(filepath.Join(b.t.ArtifactDir(), name+".png"), png, 0o644))
+	must.Succeed(b.t, err)
+	must.Succeed(b.t, os.WriteFile(filepath.Join(b.t.ArtifactDir(), name+".png"), png, 0o644))
 }

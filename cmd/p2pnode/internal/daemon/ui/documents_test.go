@@ -5,24 +5,19 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/internal/doc/mirrorcache"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node"
 )
 
 func TestTypingAppliesToTheVersionThatWasShown(t *testing.T) {
-	check := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
 	ctx := t.Context()
 	n, err := node.Open(ctx, node.Options{Offline: true})
-	check(err)
+	must.Succeed(t, err)
 	defer n.Close()
 	docs, err := n.Docs()
-	check(err)
+	must.Succeed(t, err)
 	doc, err := docs.Create(ctx, "notes")
-	check(err)
+	must.Succeed(t, err)
 	d, path := documents{n, new(mirrorcache.Cache)}, []string{"cards", "$list", "id", "value", "body"}
 	insert := func(s string) {
 		_, err := doc.Update(ctx, func(tx *crdt.Tx) error {
@@ -31,7 +26,7 @@ func TestTypingAppliesToTheVersionThatWasShown(t *testing.T) {
 			item.Map("value").Text("body").Insert(0, s)
 			return nil
 		})
-		check(err)
+		must.Succeed(t, err)
 	}
 	has := func(want string) {
 		t.Helper()
@@ -41,14 +36,14 @@ func TestTypingAppliesToTheVersionThatWasShown(t *testing.T) {
 	}
 	insert("buy milk\n")
 	shown, err := d.sync(ctx, typing{Doc: "notes", Path: path})
-	check(err)
+	must.Succeed(t, err)
 	insert("buy milk\n") // a comparison of texts cannot tell which line is new
 	typed := typing{Doc: "notes", Path: path, Version: shown.Version, Base: "buy milk\n", Text: "buy oat milk\n"}
 	_, err = d.sync(ctx, typed)
-	check(err)
+	must.Succeed(t, err)
 	has("buy milk\nbuy oat milk\n")
 
 	_, err = d.sync(ctx, typing{Doc: "notes", Path: path, Version: "gone", Base: "buy milk\nbuy oat milk\n", Text: "buy oat milk\n"})
-	check(err)
+	must.Succeed(t, err)
 	has("buy oat milk\n")
 }

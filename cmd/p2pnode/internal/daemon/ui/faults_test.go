@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -51,7 +52,7 @@ func typeWithoutDaemon(u user) {
 	u.faults.noSync.Store(false)
 	u.see("#saved", "Saved")
 	docs, err := u.node.Docs()
-	must(u.t, err)
+	must.Succeed(u.t, err)
 	if text, _, err := docs.Docs()[0].Get(u.t.Context(), "body"); !strings.Contains(fmt.Sprint(text), "draft") {
 		u.t.Errorf("the document has %q: %v", text, err)
 	}
@@ -78,7 +79,7 @@ func chooseTerms(t *testing.T, u user) {
 		t.Error("the list does not show the expiry")
 	}
 	for s, err := range u.node.Shares(t.Context()) {
-		must(t, err)
+		must.Succeed(t, err)
 		if inAnHour := s.Expires.After(earliest) && time.Until(s.Expires) <= time.Hour+time.Second; inAnHour != (s.Name == "brief.txt") {
 			t.Errorf("%s expires at %v", s.Name, s.Expires)
 		}
@@ -103,18 +104,18 @@ func waitAndRetry(t *testing.T, provider, u user) {
 	gone := newNode(t)
 	var ticket string
 	_, err := gone.Add(t.Context(), strings.NewReader("gone"), node.AddOptions{Share: &node.ShareOptions{Name: "gone.txt"}, Ticket: func(s string) { ticket = s }})
-	must(t, err)
-	must(t, gone.Close())
+	must.Succeed(t, err)
+	must.Succeed(t, gone.Close())
 	u.enter("#ticket", ticket)
 	u.see("#downloads li:first-child", "Looking for the sender")
 
 	late, err := provider.node.Add(t.Context(), strings.NewReader("late"), node.AddOptions{OnlyHash: true})
-	must(t, err)
+	must.Succeed(t, err)
 	u.enter("#ticket", late.Cid.String())
 	u.see("#downloads li:first-child [data-key=Retry]", "")
 	u.look("waiting")
 	_, err = provider.node.Add(t.Context(), strings.NewReader("late"), node.AddOptions{})
-	must(t, err)
+	must.Succeed(t, err)
 	u.enter("#downloads li:first-child [data-key=Retry]", "")
 	u.see("#downloads li:first-child", "Ready to save")
 

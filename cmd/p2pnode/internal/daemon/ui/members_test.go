@@ -6,6 +6,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 func memberRow(device commit.Author) string { return fmt.Sprintf("#members [data-key='%s']", device) }
@@ -16,7 +17,7 @@ func storeRecoveryKey(t *testing.T, u user) {
 	u.press("Escape") // it must not close the dialog
 	u.look("recovery-key")
 	key, err := replica.ParseRecoveryKey(u.copy("#copy-recovery"))
-	must(t, err)
+	must.Succeed(t, err)
 	u.enter("#stored", "")
 	u.see(memberRow(key.Card().Device), "recovery")
 	if u.eval(`(document.body.textContent + JSON.stringify([sessionStorage, localStorage])).includes("p2precovery")`).(bool) {
@@ -27,7 +28,7 @@ func storeRecoveryKey(t *testing.T, u user) {
 // changeMembers needs an open private document in which guest writes.
 func changeMembers(t *testing.T, owner, guest user) {
 	card, err := commit.ParseCard(guest.copy("#copy-card"))
-	must(t, err)
+	must.Succeed(t, err)
 	if guest.eval(`document.querySelector("#invite").checkVisibility() || !!document.querySelector("#members button")`).(bool) {
 		t.Error("a writer is offered to invite or remove")
 	}
@@ -37,7 +38,7 @@ func changeMembers(t *testing.T, owner, guest user) {
 	owner.see("#members-state", "Removed")
 	owner.until(fmt.Sprintf("!document.querySelector(%q)", memberRow(card.Device)))
 	docs, err := guest.node.Docs()
-	must(t, err)
+	must.Succeed(t, err)
 	_ = docs.Docs()[0].Sync(t.Context()) // it fails, and brings the news before the next periodic sync
 	guest.see("#doc-state", "has removed this device")
 	guest.see("#saved", "Read only")

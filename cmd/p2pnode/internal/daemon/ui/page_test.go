@@ -19,6 +19,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/internal/adapter"
 	"github.com/p2pnode/p2pnode/internal/testbed"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -35,7 +36,7 @@ type user struct {
 
 func newNode(t *testing.T) *node.Node {
 	n, err := node.Open(t.Context(), node.Options{Repo: t.TempDir(), Network: "test", NoMDNS: true, Listen: []string{"/ip4/127.0.0.1/tcp/0"}})
-	must(t, err)
+	must.Succeed(t, err)
 	t.Cleanup(func() { n.Close() })
 	return n
 }
@@ -50,7 +51,7 @@ func newUser(t *testing.T, width int, scheme string) user {
 	}
 	page, err := ui.New(u.node, control.New(u.node, control.Options{LocalLink: link, Token: "token", Status: control.Status{Network: "test"}}),
 		ui.Options{Token: "token", Repo: u.repo, Inbox: u.folder, Listen: []string{"/ip4/127.0.0.1/tcp/0"}})
-	must(t, err)
+	must.Succeed(t, err)
 	t.Cleanup(page.Close)
 	u.faults = &faults{page: page, abandoned: make(chan struct{})}
 	u.server = httptest.NewServer(u.faults)
@@ -108,7 +109,7 @@ func noise(size int) []byte {
 
 func file(t *testing.T, name string, data []byte) string {
 	path := filepath.Join(t.TempDir(), name)
-	must(t, os.WriteFile(path, data, 0o600))
+	must.Succeed(t, os.WriteFile(path, data, 0o600))
 	return path
 }
 
@@ -148,7 +149,7 @@ func sendLink(t *testing.T, from, to user) {
 	from.enter("#web-link button", "")
 	from.see("#ticket-facts", "can see the content")
 	answer, err := http.Get(from.ticket() + "zip/")
-	must(t, err)
+	must.Succeed(t, err)
 	defer answer.Body.Close()
 	if got, err := io.ReadAll(answer.Body); err != nil || !bytes.Equal(got, to.saved("album.zip")) {
 		t.Errorf("the link gives another archive than Save: %v", err)
@@ -158,8 +159,8 @@ func sendLink(t *testing.T, from, to user) {
 func sendFolder(t *testing.T, from, to user) {
 	album, name, data := filepath.Join(t.TempDir(), "album"), "<i>Été & "+strings.Repeat("long", 30)+".html", noise(3<<20)
 	for path, content := range map[string][]byte{"inner/" + name: data, "repo/key": nil, "repo/version": nil} {
-		must(t, os.MkdirAll(filepath.Dir(filepath.Join(album, path)), 0o700))
-		must(t, os.WriteFile(filepath.Join(album, path), content, 0o600))
+		must.Succeed(t, os.MkdirAll(filepath.Dir(filepath.Join(album, path)), 0o700))
+		must.Succeed(t, os.WriteFile(filepath.Join(album, path), content, 0o600))
 	}
 	from.drop(album)
 	from.see("#added", "without repo/")
@@ -169,7 +170,7 @@ func sendFolder(t *testing.T, from, to user) {
 	to.enter("#downloads [data-key=Save]", "")
 	got := to.saved("album.zip")
 	archive, err := zip.NewReader(bytes.NewReader(got), int64(len(got)))
-	must(t, err)
+	must.Succeed(t, err)
 	if inner, err := fs.ReadFile(archive, "album/inner/"+name); !bytes.Equal(inner, data) || len(archive.File) != 3 {
 		t.Errorf("the zip has %d entries and a file of %d bytes: %v", len(archive.File), len(inner), err)
 	}
@@ -233,12 +234,12 @@ func editTogether(t *testing.T, owner, guest user) {
 	guest.eval("document.activeElement.setSelectionRange(99, 99)")
 	guest.write("two")
 	docs, err := owner.node.Docs()
-	must(t, err)
+	must.Succeed(t, err)
 	head, err := docs.Docs()[0].Update(t.Context(), func(tx *crdt.Tx) error { tx.Text("body").Insert(2, "zero "); return nil })
-	must(t, err)
+	must.Succeed(t, err)
 	docs, err = guest.node.Docs()
-	must(t, err)
-	must(t, docs.Docs()[0].Wait(t.Context(), head))
+	must.Succeed(t, err)
+	must.Succeed(t, docs.Docs()[0].Wait(t.Context(), head))
 	guest.eval("release()")
 	guest.see("textarea", "🙂 zero one\ntwo")
 	guest.write("!") // the caret has moved with its text
@@ -249,7 +250,7 @@ func editTogether(t *testing.T, owner, guest user) {
 
 func pinAndUnpin(t *testing.T, u user) {
 	want, err := u.node.Add(t.Context(), strings.NewReader("1"), node.AddOptions{OnlyHash: true})
-	must(t, err)
+	must.Succeed(t, err)
 	u.visit("pins")
 	u.drop(file(t, "first.txt", []byte("1")), file(t, "second.txt", []byte("2")))
 	u.see("#kept", "second.txt")

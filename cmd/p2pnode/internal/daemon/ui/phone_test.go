@@ -9,12 +9,13 @@ import (
 
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/folders"
 	"github.com/p2pnode/p2pnode/internal/testbed"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 func TestPageShowsFoldersAndLinks(t *testing.T) {
 	testbed.Long(t)
 	u := newUser(t, 360, "light")
-	must(t, folders.List{Repo: u.repo}.Put(t.Context(), folders.Folder{ID: "1", Path: filepath.Join(u.folder, "maps"), Follow: new(folders.Follow)}))
+	must.Succeed(t, folders.List{Repo: u.repo}.Put(t.Context(), folders.Folder{ID: "1", Path: filepath.Join(u.folder, "maps"), Follow: new(folders.Follow)}))
 	u.see("#folders", "start it with p2pnode folders run")
 
 	input := u.call("Runtime.evaluate", object{"expression": `document.querySelector("#files")`})["result"].(object)
@@ -22,7 +23,7 @@ func TestPageShowsFoldersAndLinks(t *testing.T) {
 	u.enter("#web-link button", "")
 	u.see("#ticket-facts", "can see the content")
 	answer, err := http.Get(u.ticket() + "f/a (2).txt")
-	must(t, err)
+	must.Succeed(t, err)
 	got, _ := io.ReadAll(answer.Body)
 	answer.Body.Close()
 	if string(got) != "2" {
@@ -48,9 +49,9 @@ func TestPageShowsFoldersAndLinks(t *testing.T) {
 	u.see("#arrivals", "photo.jpg")
 	for name, text := range map[string]string{"a%E2%80%AEgpj.exe": "", "message.txt?text": "two\nlines"} {
 		upload, err := http.NewRequest(http.MethodPut, link+name, strings.NewReader(text))
-		must(t, err)
+		must.Succeed(t, err)
 		answer, err := http.DefaultClient.Do(upload)
-		must(t, err)
+		must.Succeed(t, err)
 		answer.Body.Close()
 	}
 	u.see("#arrivals", "a\ufffdgpj.exe")

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/daemon/ui"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 // TestHandler: the page and its files are served with a policy that loads nothing from elsewhere, and all
@@ -39,7 +40,7 @@ func TestHandler(t *testing.T) {
 
 func TestRoutesNeedTokenOrKey(t *testing.T) {
 	page, err := ui.New(nil, http.NotFoundHandler(), ui.Options{Token: "token"})
-	must(t, err)
+	must.Succeed(t, err)
 	for _, route := range []string{"POST /ui/save", "POST /ui/describe", "POST /ui/qr", "POST /ui/sensitive", "POST /ui/downloads/add", "POST /ui/downloads/ls",
 		"POST /ui/downloads/rm", "POST /ui/downloads/retry", "POST /ui/doc/outline", "POST /ui/doc/sync", "GET /save/KEY",
 		"POST /ui/inbox/start", "POST /ui/inbox/state", "POST /ui/inbox/end", "POST /ui/folders"} {
@@ -54,7 +55,7 @@ func TestRoutesNeedTokenOrKey(t *testing.T) {
 
 func TestKeyWorksOnce(t *testing.T) {
 	page, err := ui.New(nil, http.NotFoundHandler(), ui.Options{Token: "secret"})
-	must(t, err)
+	must.Succeed(t, err)
 	opens := func(link string) bool {
 		w, r := httptest.NewRecorder(), httptest.NewRequest("POST", "/token", nil)
 		r.Header.Set("Authorization", "bearer "+strings.TrimPrefix(link, "/#"))
