@@ -31,6 +31,7 @@ func shell(t *testing.T, dir, script string, args ...string) string {
 }
 
 // buildImage follows the Containerfile, with this machine's Go on the current commit, and returns the image's root.
+// This machine stands in for the builder's image, so it provides the CA roots. Only /out moves to a temporary folder.
 func buildImage(t *testing.T) string {
 	t.Helper()
 	src, stage, root := t.TempDir(), t.TempDir(), t.TempDir()
@@ -40,8 +41,12 @@ func buildImage(t *testing.T) string {
 		case in.word == "RUN":
 			shell(t, src, strings.ReplaceAll(in.rest, " /out/", " "+stage+"/out/"))
 		case in.word == "COPY" && w[0] == "--from=build":
+			from := w[len(w)-2]
+			if strings.HasPrefix(from, "/out/") {
+				from = stage + from
+			}
 			to := root + w[len(w)-1]
-			shell(t, root, `mkdir -p "$(dirname "$2")"; cp -r "$1" "$2"`, stage+w[len(w)-2], to)
+			shell(t, root, `mkdir -p "$(dirname "$2")"; cp -r "$1" "$2"`, from, to)
 			if owner, ok := strings.CutPrefix(w[1], "--chown="); ok {
 				shell(t, root, `chown -R "$1" "$2"`, owner, to)
 			}
