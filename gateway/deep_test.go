@@ -17,6 +17,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/p2pnode/p2pnode/gateway"
+	"github.com/p2pnode/p2pnode/internal/base/cputime"
 	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
@@ -145,7 +146,7 @@ func TestDeepDirectory(t *testing.T) {
 	if a := s.get("/ipfs/"+ends[0].Cid().String()+"?format=tar").want(t, 200); a.err != nil {
 		t.Errorf("1001 levels: %v", a.err)
 	}
-	began := testbed.CPUTime()
+	began := cputime.Used()
 	if a := s.get("/ipfs/"+ends[1].Cid().String()+"?format=tar").want(t, 200).wantBroken(t); len(a.body) > 8<<20 {
 		t.Errorf("%d bytes were sent", len(a.body))
 	}
@@ -153,7 +154,7 @@ func TestDeepDirectory(t *testing.T) {
 		t.Errorf("the CAR has %d blocks: %v", len(blocks), err)
 	}
 	s.get("/ipfs/"+ends[1].Cid().String()+"/").want(t, 200).wantText(t, "?filename=d")
-	if took := testbed.CPUTime() - began; took > 10*time.Second {
+	if took := cputime.Used() - began; took > 10*time.Second {
 		t.Errorf("took %v of CPU time", took)
 	}
 }
@@ -196,9 +197,9 @@ func TestShardBombs(t *testing.T) {
 		for _, query := range []string{"/", "/x", "?format=tar", "?format=car"} {
 			var before, after runtime.MemStats
 			runtime.ReadMemStats(&before)
-			began := testbed.CPUTime()
+			began := cputime.Used()
 			a := s.get("/ipfs/" + n.Cid().String() + query)
-			took := testbed.CPUTime() - began
+			took := cputime.Used() - began
 			runtime.ReadMemStats(&after)
 			mib := (after.TotalAlloc - before.TotalAlloc) >> 20
 			t.Logf("%s %s: %d, %d bytes, error %v, %v, %d MiB", name, query, a.StatusCode, len(a.body), a.err, took, mib)

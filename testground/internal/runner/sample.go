@@ -4,9 +4,9 @@ import (
 	"runtime/metrics"
 	"time"
 
+	"github.com/p2pnode/p2pnode/internal/base/cputime"
 	"github.com/p2pnode/p2pnode/testground/internal/det"
 	"github.com/p2pnode/p2pnode/testground/internal/sim"
-	"github.com/p2pnode/p2pnode/testground/internal/sysinfo"
 )
 
 const (
@@ -29,7 +29,7 @@ type sampler struct {
 	period time.Duration
 	last   time.Duration // simulated time of the last sample
 	wall   time.Duration
-	cpu    float64
+	cpu    time.Duration
 	bytes  map[*sim.Peer][2]int64 // out, in
 }
 
@@ -64,9 +64,9 @@ func (s *sampler) look(at time.Duration) {
 	if det.Exact {
 		return // the process's figures would differ between runs
 	}
-	wall, cpu := wallTime(), sysinfo.CPUSeconds()
+	wall, cpu := wallTime(), cputime.Used()
 	add(ofProcess+"heap_mb", at, -1, heapMB())
-	add(ofProcess+"cpu_s_per_s", at, -1, (cpu-s.cpu)/span)
+	add(ofProcess+"cpu_s_per_s", at, -1, (cpu-s.cpu).Seconds()/span)
 	add(ofProcess+"wall_s_per_s", at, -1, (wall-s.wall).Seconds()/span)
 	s.wall, s.cpu = wall, cpu
 }

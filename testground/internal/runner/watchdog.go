@@ -13,9 +13,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/p2pnode/p2pnode/internal/base/cputime"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 	"github.com/p2pnode/p2pnode/testground/internal/det"
-	"github.com/p2pnode/p2pnode/testground/internal/sysinfo"
 )
 
 const (
@@ -125,7 +125,7 @@ func (g *watchdog) panicked(v any) {
 func (g *watchdog) watch() *fault {
 	clock, blocked, spent := int64(0), 0, time.Duration(0)
 	for {
-		cpu := sysinfo.CPUSeconds()
+		cpu := cputime.Used()
 		select {
 		case <-g.over:
 			return nil
@@ -138,7 +138,7 @@ func (g *watchdog) watch() *fault {
 
 		// The clock has not moved. If all goroutines that hold it are waiting, check after check, the run is blocked.
 		// Reading all stacks is expensive, so a large run is examined only when it is idle.
-		used := min(g.period, time.Duration((sysinfo.CPUSeconds()-cpu)*float64(time.Second)))
+		used := min(g.period, cputime.Used()-cpu)
 		var awake []string
 		if idle := used < g.period/500; idle || runtime.NumGoroutine() < goroutinesFew {
 			awake = filter(g.stacks(), stopsClock)
@@ -153,7 +153,7 @@ func (g *watchdog) watch() *fault {
 
 		// Otherwise the run is computing, which it may do for g.stall. A system call uses no CPU time, so it is charged
 		// the whole period.
-		if cpu == 0 || slices.ContainsFunc(awake, inSyscall) { // Windows reports no CPU time
+		if slices.ContainsFunc(awake, inSyscall) {
 			used = g.period
 		}
 		spent += used

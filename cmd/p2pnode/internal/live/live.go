@@ -11,6 +11,8 @@ package live
 import (
 	"slices"
 	"time"
+
+	"github.com/p2pnode/p2pnode/internal/base/cputime"
 )
 
 const (
@@ -35,9 +37,9 @@ type pace struct {
 // measure records a scan that lasts until end is called. The process may also work on other folders meanwhile.
 func (p *pace) measure() (end func()) {
 	began := time.Now()
-	used := cpuTime()
+	used := cputime.Used()
 	return func() {
-		p.took[p.scans%len(p.took)] = min(cpuTime()-used, time.Since(began))
+		p.took[p.scans%len(p.took)] = min(cputime.Used()-used, time.Since(began))
 		p.scans++
 	}
 }

@@ -15,8 +15,8 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/internal/base/cputime"
 	"github.com/p2pnode/p2pnode/testground/fabric"
-	"github.com/p2pnode/p2pnode/testground/internal/sysinfo"
 )
 
 const (
@@ -67,15 +67,12 @@ func checkKeys(ctx context.Context, d *replica.Doc, n int) (int, error) {
 	return n, nil
 }
 
-// processorTime returns the seconds of processor time that f takes, or of real time on Windows.
+// processorTime returns the seconds of processor time that f takes.
 func processorTime(f func() error) (float64, error) {
 	runtime.GC()
-	began, used := time.Now(), sysinfo.CPUSeconds()
+	before := cputime.Used()
 	err := f()
-	if runtime.GOOS == "windows" {
-		return time.Since(began).Seconds(), err
-	}
-	return sysinfo.CPUSeconds() - used, err
+	return (cputime.Used() - before).Seconds(), err
 }
 
 func (w keyWork) save(ctx context.Context) (r result, err error) {
