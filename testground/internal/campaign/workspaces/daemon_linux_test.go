@@ -4,9 +4,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
-	"os/exec"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -26,25 +24,18 @@ func program(t *testing.T) string {
 
 type daemon struct {
 	*control.Client
-	t   *testing.T
-	pid int
+	t       *testing.T
+	process *process.Process
 }
 
 func start(t *testing.T, binary string) *daemon {
-	repo := t.TempDir()
-	cmd := exec.CommandContext(t.Context(), binary, "daemon", "--repo", repo)
-	cmd.Env = append(os.Environ(), "P2PNODE_NETWORK=workspaces", "P2PNODE_MDNS=false", "P2PNODE_GATEWAY=off", "P2PNODE_LISTEN=/ip4/127.0.0.1/tcp/0")
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	must.Do(cmd.Start())
-	t.Cleanup(func() { cmd.Wait() })
-	d := &daemon{t: t, pid: cmd.Process.Pid}
-	await(t, "the daemon", func() bool {
-		var err error
-		d.Client, err = control.Dial(t.Context(), repo)
-		return err == nil
-	})
-	t.Cleanup(func() { d.Close() })
-	return d
+	n := process.P2PNode{Binary: binary, Repo: t.TempDir(), Tied: true}
+	must.Succeed(t, n.Start(t.Context()))
+	t.Cleanup(n.Kill)
+
+	client := must.Get(control.Dial(t.Context(), n.Repo))
+	t.Cleanup(func() { client.Close() })
+	return &daemon{Client: client, t: t, process: n.Process}
 }
 
 // await polls, since another process has no event to wait for.
@@ -90,16 +81,12 @@ func (d *daemon) awaitComplete() {
 }
 
 // resident returns the daemon's resident memory in MB, with the pages of its program.
-func (d *daemon) resident() (size int) {
-	_, rest, _ := strings.Cut(string(must.Get(os.ReadFile(fmt.Sprintf("/proc/%d/status", d.pid)))), "VmRSS:")
-	must.Get(fmt.Sscan(rest, &size))
-	return size * 1024 / 1e6
-}
+func (d *daemon) resident() int { return int(must.Get(d.process.Memory()).RSS / 1e6) }
 
 func (d *daemon) cpuTime() time.Duration {
 	const tick = 10 * time.Millisecond
 	var user, system time.Duration
-	fields := strings.Fields(string(must.Get(os.ReadFile(fmt.Sprintf("/proc/%d/stat", d.pid)))))
+	fields := strings.Fields(string(must.Get(os.ReadFile(fmt.Sprintf("/proc/%d/stat", d.process.Pid())))))
 	must.Get(fmt.Sscan(fields[13]+" "+fields[14], &user, &system))
 	return (user + system) * tick
 }
