@@ -45,7 +45,7 @@ func TestReconcile(t *testing.T) {
 	if err := again.Load(ctx); err != nil {
 		t.Fatal(err)
 	}
-	wantSizes(t, again, 1, 3) // sent; waits, unknown, pinned
+	wantSizes(t, again, journalSizes{done: 1, todo: 3}) // sent; waits, unknown, pinned
 	if err := p.Unprovide(ctx, unknown); err != nil {
 		t.Fatal(err)
 	}

@@ -31,10 +31,14 @@ func hashes(t testing.TB, n int) []multihash.Multihash {
 	return h
 }
 
-func wantSizes(t *testing.T, j dht.Journal, done, todo int) {
+type journalSizes struct{ done, todo int }
+
+func wantSizes(t *testing.T, j dht.Journal, want journalSizes) {
 	t.Helper()
-	if d, w := j.Sizes(); d != done || w != todo {
-		t.Errorf("journal holds %d done and %d to do, want %d and %d", d, w, done, todo)
+	var got journalSizes
+	got.done, got.todo = j.Sizes()
+	if got != want {
+		t.Errorf("the journal holds %+v, want %+v", got, want)
 	}
 }
 
@@ -46,21 +50,21 @@ func TestJournalKeepsCount(t *testing.T) {
 	must.Succeed(t, j.Load(ctx))
 	must.Succeed(t, j.Add(ctx, h...))
 	must.Succeed(t, j.Add(ctx, append(h[:3:3], h[0])...)) // again, and one twice
-	wantSizes(t, j, 0, 10)
+	wantSizes(t, j, journalSizes{done: 0, todo: 10})
 	must.Succeed(t, j.Finish(ctx, h[:4]...))
-	wantSizes(t, j, 4, 6)
+	wantSizes(t, j, journalSizes{done: 4, todo: 6})
 	must.Succeed(t, j.Add(ctx, h[0])) // provided again
-	wantSizes(t, j, 4, 7)
+	wantSizes(t, j, journalSizes{done: 4, todo: 7})
 	must.Succeed(t, j.Finish(ctx, h[0]))
-	wantSizes(t, j, 4, 6)
+	wantSizes(t, j, journalSizes{done: 4, todo: 6})
 	must.Succeed(t, j.Remove(ctx, h[0], h[9], h[9]))
-	wantSizes(t, j, 3, 5)
+	wantSizes(t, j, journalSizes{done: 3, todo: 5})
 	must.Succeed(t, j.Finish(ctx, h[9])) // removed while its record was on the way
-	wantSizes(t, j, 3, 5)
+	wantSizes(t, j, journalSizes{done: 3, todo: 5})
 
 	again := dht.NewJournal(store)
 	must.Succeed(t, again.Load(ctx))
-	wantSizes(t, again, 3, 5)
+	wantSizes(t, again, journalSizes{done: 3, todo: 5})
 }
 
 // TestJournalFindsByPrefix compares a subtree's entries with their definition.
@@ -114,7 +118,7 @@ func TestLargeJournalIsReadInParts(t *testing.T) {
 	if err := errors.Join(j.Load(ctx), j.Add(ctx, h...), j.Finish(ctx, h...)); err != nil {
 		t.Fatal(err)
 	}
-	wantSizes(t, j, len(h), 0)
+	wantSizes(t, j, journalSizes{done: len(h), todo: 0})
 	found, err := j.Subtree(ctx, 0, 0)
 	if err != nil || len(found) != len(h) {
 		t.Errorf("found %d hashes, %v", len(found), err)

@@ -40,7 +40,7 @@ func (l *lab) compactionOf(d *replica.Doc) replica.CompactionStatus {
 	return s
 }
 
-func (l *lab) wantCommits(least, most int, docs ...*replica.Doc) {
+func (l *lab) wantCommitsBetween(least, most int, docs ...*replica.Doc) {
 	l.t.Helper()
 	for i, d := range docs {
 		if n, err := d.Len(l.ctx); n < least || n > most {
@@ -67,11 +67,11 @@ func TestAutoCompactionAwaitsWritersAndKeepsTheirEdits(t *testing.T) {
 		if s := l.compactionOf(a); len(s.Awaited) > 0 || !s.Due.After(time.Now()) {
 			l.t.Fatalf("during the wait: %+v", s)
 		}
-		l.wantCommits(300, 320, a, b)
+		l.wantCommitsBetween(300, 320, a, b)
 
 		for range 2 {
 			time.Sleep(3 * autoWait)
-			l.wantCommits(1, 20, a, b)
+			l.wantCommitsBetween(1, 20, a, b)
 			if got := fmt.Sprint(view(l.t, a)); got != "map[n:299 offline:edit]" {
 				l.t.Fatal(got)
 			}
@@ -94,7 +94,7 @@ func TestAutoCompactionLoadsOnlyDueDocuments(t *testing.T) {
 			if size := ann.Stats().MemorySize; size > 0 {
 				l.t.Fatalf("%d bytes are loaded", size)
 			}
-			l.wantCommits(least, least+10, ann.Docs()...)
+			l.wantCommitsBetween(least, least+10, ann.Docs()...)
 			time.Sleep(2 * autoWait)
 		}
 	})
@@ -109,7 +109,7 @@ func TestAutoCompactionWritesNothingOnAnOldCopy(t *testing.T) {
 		time.Sleep(time.Minute)
 		a = l.restartAutomatic(ann, 1).open(a.ID().String())
 		time.Sleep(3 * autoWait)
-		l.wantCommits(n, n, a)
+		l.wantCommitsBetween(n, n, a)
 	})
 }
 
@@ -126,7 +126,7 @@ func TestAutoCompactionWarnsBeforeTheLimitOfABase(t *testing.T) {
 			}
 		}
 		time.Sleep(3 * autoWait)
-		l.wantCommits(33*8, 34*8, a)
+		l.wantCommitsBetween(33*8, 34*8, a)
 
 		_, err := a.Update(l.ctx, func(tx *crdt.Tx) error {
 			for i := range 32 * 8 {
@@ -138,6 +138,6 @@ func TestAutoCompactionWarnsBeforeTheLimitOfABase(t *testing.T) {
 			l.t.Fatalf("after the deletion: %+v, %v", s, err)
 		}
 		time.Sleep(3 * autoWait)
-		l.wantCommits(1, 10, a)
+		l.wantCommitsBetween(1, 10, a)
 	})
 }

@@ -49,9 +49,9 @@ func TestAFileCoolsDownInProportionToItsSize(t *testing.T) {
 
 func TestACoolingFileDelaysNoOther(t *testing.T) {
 	s, large := newSource(t, "log", "notes"), strings.Repeat("x", costMin)
-	s.want(2, 2, 0)
+	s.wantVersion(counts{files: 2, hashed: 2})
 	s.write("log", large+"1")
-	s.want(2, 1, 0)
+	s.wantVersion(counts{files: 2, hashed: 1})
 	s.cooling["log"].doublings = 20 // however slow the machine is
 
 	s.write("log", large+"2")
@@ -61,5 +61,5 @@ func TestACoolingFileDelaysNoOther(t *testing.T) {
 	if s.last.Find("log") != before || !slices.Equal(s.held, []string{"log"}) {
 		t.Errorf("the large file was published, or is not among %q", s.held)
 	}
-	s.want(2, 1, 0) // as --once asks for it
+	s.wantVersion(counts{files: 2, hashed: 1}) // as --once asks for it
 }

@@ -25,10 +25,10 @@ func newFollower(t *testing.T, ticket string) (_ *Follower, dir string) {
 
 func TestFollowerRunsUntilWithdrawal(t *testing.T) {
 	s := newSource(t, "a", "d/b")
-	ticket := s.want(2, 2, 0).Ticket
+	ticket := s.wantVersion(counts{files: 2, hashed: 2}).Ticket
 	f, dir := newFollower(t, ticket)
 	steps := []func(){
-		func() { s.write("a", "second"); s.want(2, 1, 0) },
+		func() { s.write("a", "second"); s.wantVersion(counts{files: 2, hashed: 1}) },
 		func() { must.Do(os.Remove(filepath.Join(dir, "a"))) },
 		func() { must.Get(s.o.Client.Withdraw(t.Context(), ticket)) },
 	}
@@ -47,10 +47,10 @@ func TestFollowerRunsUntilWithdrawal(t *testing.T) {
 
 func TestFollowerCollectsAndNeverGoesBack(t *testing.T) {
 	s := newSource(t, "a", "d/b")
-	f, _ := newFollower(t, s.want(2, 2, 0).Ticket)
+	f, _ := newFollower(t, s.wantVersion(counts{files: 2, hashed: 2}).Ticket)
 	first := must.Get(f.Once(t.Context()))
 	s.write("a", "second")
-	s.want(2, 1, 0)
+	s.wantVersion(counts{files: 2, hashed: 1})
 	must.Do(os.Chtimes(f.Mirror.State("collected"), time.Time{}, time.Now().Add(-2*collectPeriod)))
 	second := must.Get(f.Once(t.Context()))
 	if _, err := f.Node.Local().Get(t.Context(), first.Cid); err == nil {
@@ -66,10 +66,10 @@ func TestFollowerCollectsAndNeverGoesBack(t *testing.T) {
 
 func TestReplacedFilesBringACollection(t *testing.T) {
 	s := newSource(t, "a", "b")
-	f, _ := newFollower(t, s.want(2, 2, 0).Ticket)
+	f, _ := newFollower(t, s.wantVersion(counts{files: 2, hashed: 2}).Ticket)
 	first := must.Get(f.Once(t.Context()))
 	s.write("a", "second")
-	s.want(2, 1, 0)
+	s.wantVersion(counts{files: 2, hashed: 1})
 	must.Get(f.Once(t.Context()))
 	if _, err := f.Node.Local().Get(t.Context(), first.Cid); err != nil || f.replaced != 1 {
 		t.Fatalf("after %d replaced files: %v", f.replaced, err)
@@ -77,7 +77,7 @@ func TestReplacedFilesBringACollection(t *testing.T) {
 
 	f.replaced = 2 * growthMin / referenceSize
 	s.write("a", "third")
-	s.want(2, 1, 0)
+	s.wantVersion(counts{files: 2, hashed: 1})
 	must.Get(f.Once(t.Context()))
 	if _, err := f.Node.Local().Get(t.Context(), first.Cid); err == nil || f.replaced != 0 {
 		t.Errorf("the first root is still stored, or %d replaced files still count", f.replaced)

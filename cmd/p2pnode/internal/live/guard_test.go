@@ -18,21 +18,21 @@ func TestAReplacementIsNoMassDeletion(t *testing.T) {
 	for i := range 20 {
 		s.write(fmt.Sprint(".git/objects/", i), "loose")
 	}
-	s.want(26, 26, 0)
+	s.wantVersion(counts{files: 26, hashed: 26})
 	must.Do(os.RemoveAll(s.path(".git/objects")))
 	s.write(".git/objects/pack/1", "all objects")
-	s.want(7, 1, 20)
+	s.wantVersion(counts{files: 7, hashed: 1, deleted: 20})
 	must.Do(errors.Join(os.RemoveAll(s.path("assets")), os.Remove(s.path("index"))))
 	s.wantRefusal("delete 4 of 7")
 	for _, at := range []string{"home", "assets/a-22", "assets/b-22"} {
 		s.write(at, at)
 	}
-	s.want(6, 3, 4)
+	s.wantVersion(counts{files: 6, hashed: 3, deleted: 4})
 }
 
 func TestAHeldVersionIsReleased(t *testing.T) {
 	s := newSource(t, "a", "d/b", "d/c")
-	s.want(3, 3, 0)
+	s.wantVersion(counts{files: 3, hashed: 3})
 	must.Do(os.RemoveAll(s.path("d")))
 	s.wantRefusal("delete 2 of 3")
 	other := s.options
@@ -86,14 +86,14 @@ func TestLoopsAndNestedCopiesAreRefused(t *testing.T) {
 
 func TestJournalsAreNoLoss(t *testing.T) {
 	s := newSource(t, "app.db", "app.db-wal", "app.db-shm")
-	s.want(3, 3, 0)
+	s.wantVersion(counts{files: 3, hashed: 3})
 	must.Do(errors.Join(os.Remove(s.path("app.db-wal")), os.Remove(s.path("app.db-shm"))))
-	s.want(1, 0, 2)
+	s.wantVersion(counts{files: 1, deleted: 2})
 }
 
 func TestFilesThatVanishDuringTheReadMakeUpForNothing(t *testing.T) {
 	s := newSource(t, "a", "old/1", "old/2", "old/3")
-	s.want(4, 4, 0)
+	s.wantVersion(counts{files: 4, hashed: 4})
 	s.write("a", "read first")
 	must.Do(os.Rename(s.path("old"), s.path("new")))
 	s.o.Watch.OnRead = func(int) { _ = os.RemoveAll(s.path("new")) }

@@ -11,11 +11,11 @@ import (
 
 func TestEditOfTheSameSizeAndTime(t *testing.T) {
 	s := newSource(t, "a", "not UTF-8 \xff")
-	s.want(2, 2, 0)
+	s.wantVersion(counts{files: 2, hashed: 2})
 	then := must.Get(os.Stat(s.path("a"))).ModTime()
 	s.write("a", "b")
 	must.Do(os.Chtimes(s.path("a"), then, then))
-	s.want(2, 1, 0)
+	s.wantVersion(counts{files: 2, hashed: 1})
 }
 
 func TestUnmountedDiskDeletesNothing(t *testing.T) {
@@ -30,11 +30,11 @@ func TestUnmountedDiskDeletesNothing(t *testing.T) {
 	for _, at := range []string{"a", "b", "c", "disk/d"} {
 		s.write(at, at)
 	}
-	s.want(4, 4, 0)
+	s.wantVersion(counts{files: 4, hashed: 4})
 	must.Do(syscall.Unmount(s.path("disk"), syscall.MNT_DETACH))
 	s.write("a", "new text")
 	s.restart()
-	s.want(4, 1, 0)
+	s.wantVersion(counts{files: 4, hashed: 1})
 	must.Do(os.Remove(s.path("disk"))) // as an automounter does
 	s.wantRefusal("not to be mounted")
 	must.Do(syscall.Unmount(s.dir, syscall.MNT_DETACH))
@@ -63,10 +63,10 @@ func TestEveryWriteThroughAMappingIsPublished(t *testing.T) {
 			defer syscall.Munmap(mapped)
 			for _, text := range []string{"first", "later", "final"} {
 				copy(mapped, text)
-				s.want(1, 1, 0)
+				s.wantVersion(counts{files: 1, hashed: 1})
 				s.wantFiles("readings=" + text)
 			}
-			s.want(0, 0, 0)
+			s.wantNoVersion()
 		})
 	}
 }
@@ -75,8 +75,8 @@ func TestChangesOfExcludedFilesStartNoScan(t *testing.T) {
 	s := newSource(t, "busy/x.log", "busy/a", "end/mark")
 	s.write(".gitignore", "*.log")
 	s.rerun(ignore.Options{Git: true}, false)
-	s.want(3, 3, 0)
-	s.want(0, 0, 0)
+	s.wantVersion(counts{files: 3, hashed: 3})
+	s.wantNoVersion()
 
 	s.write("busy/x.log", "a line")
 	s.write("busy/y.log", "a line")

@@ -55,13 +55,26 @@ func (s *source) write(at, text string) {
 	must.Do(errors.Join(os.MkdirAll(filepath.Dir(s.path(at)), 0o777), os.WriteFile(s.path(at), []byte(text), 0o644)))
 }
 
-func (s *source) want(files, hashed, deleted int) Published {
+// counts are the files of a version, and those that were hashed or deleted for it.
+type counts struct{ files, hashed, deleted int }
+
+// wantVersion publishes the folder, and checks the version's counts.
+func (s *source) wantVersion(want counts) Published {
 	s.t.Helper()
 	v, err := s.Publish(s.t.Context())
-	if err != nil || v.Files != files || v.Hashed != hashed || v.Deleted != deleted {
-		s.t.Fatalf("published %d files, hashed %d and deleted %d; want %d, %d and %d: %v", v.Files, v.Hashed, v.Deleted, files, hashed, deleted, err)
+	must.Succeed(s.t, err)
+
+	got := counts{files: v.Files, hashed: v.Hashed, deleted: v.Deleted}
+	if got != want {
+		s.t.Fatalf("published %+v, want %+v", got, want)
 	}
 	return v
+}
+
+// wantNoVersion checks that the folder has nothing to publish.
+func (s *source) wantNoVersion() {
+	s.t.Helper()
+	s.wantVersion(counts{})
 }
 
 func (s *source) wantRefusal(cause string) {
@@ -73,16 +86,16 @@ func (s *source) wantRefusal(cause string) {
 
 func TestOnlyChangedFilesAreHashed(t *testing.T) {
 	s := newSource(t, "a", "d/b", "d/c", "e/f", ".p2pnode/index")
-	first := s.want(4, 4, 0)
-	s.want(0, 0, 0)
+	first := s.wantVersion(counts{files: 4, hashed: 4})
+	s.wantNoVersion()
 	s.write("d/b", "new text")
-	s.want(4, 1, 0)
+	s.wantVersion(counts{files: 4, hashed: 1})
 	if _, err := OpenPublisher(s.options); err == nil {
 		t.Error("a second publisher has started")
 	}
 	s.options.Watch.Ignore.Exclude = []string{"f"}
 	s.restart()
-	if s.want(3, 0, 1).Ticket != first.Ticket {
+	if s.wantVersion(counts{files: 3, deleted: 1}).Ticket != first.Ticket {
 		t.Error("the ticket has changed")
 	}
 	must.Get(s.options.Client.Withdraw(t.Context(), first.Ticket))
@@ -112,9 +125,9 @@ func TestVersionsEqualAFreshAdd(t *testing.T) {
 
 func TestMassDeletionNeedsConsent(t *testing.T) {
 	s := newSource(t, "d/a", "d/b", "d/c")
-	s.want(3, 3, 0)
+	s.wantVersion(counts{files: 3, hashed: 3})
 	must.Do(os.Rename(s.path("d"), s.path("renamed")))
-	s.want(3, 3, 0)
+	s.wantVersion(counts{files: 3, hashed: 3})
 	must.Do(os.Rename(s.dir, s.dir+"-away"))
 	s.wantRefusal("maps")
 	s.write("marker", "")
@@ -124,7 +137,7 @@ func TestMassDeletionNeedsConsent(t *testing.T) {
 	s.wantRefusal("delete 3 of 3")
 	s.options.Watch.AllowDeletes = true
 	s.restart()
-	s.want(1, 1, 3)
+	s.wantVersion(counts{files: 1, hashed: 1, deleted: 3})
 	must.Do(os.Remove(s.path("marker")))
 	s.wantRefusal("delete 1 of 1")
 }
@@ -134,18 +147,18 @@ func TestUnreadableFolderStays(t *testing.T) {
 	s := newSource(t, "a", "b", "d/c")
 	s.options.Watch.Ignore.Git = true
 	s.restart()
-	s.want(3, 3, 0)
+	s.wantVersion(counts{files: 3, hashed: 3})
 	s.write("d/.gitignore", "no text\x00")
 	must.Do(os.Remove(s.path("d/c")))
 	s.write("a", "new text")
-	if v := s.want(3, 1, 0); v.Stale != 1 {
+	if v := s.wantVersion(counts{files: 3, hashed: 1}); v.Stale != 1 {
 		t.Errorf("%d stale paths", v.Stale)
 	}
 }
 
 func TestRestlessFileKeepsItsLastVersion(t *testing.T) {
 	s := newSource(t, "a", "log")
-	s.want(2, 2, 0)
+	s.wantVersion(counts{files: 2, hashed: 2})
 	before, lines := s.last.Find("log").Cid, ""
 	s.write("a", "new text")
 	s.write("p2pnode-unfinished-00000000/x", "")       // each scan reports it
@@ -163,20 +176,20 @@ func TestRestlessFileKeepsItsLastVersion(t *testing.T) {
 		t.Error("the restless file was published")
 	}
 	s.restart()
-	s.want(2, 1, 0)
+	s.wantVersion(counts{files: 2, hashed: 1})
 }
 
 func TestUnservedFileIsHashedAgain(t *testing.T) {
 	s := newSource(t, "a", "d/b")
 	s.o.Add.InPlace = true
-	s.want(2, 2, 0)
+	s.wantVersion(counts{files: 2, hashed: 2})
 	s.write("d/b", "new")
 	var stamp scan.Stamp
 	for stamp == (scan.Stamp{}) {
 		stamp = must.Get(s.scan(t.Context())).Find("d").Find("b").Stamp
 	}
 	s.last.Find("d").Find("b").Stamp = stamp // as if the write had left the times alone
-	s.want(0, 0, 0)
+	s.wantNoVersion()
 	s.doubtUnserved(t.Context())
-	s.want(2, 1, 0)
+	s.wantVersion(counts{files: 2, hashed: 1})
 }

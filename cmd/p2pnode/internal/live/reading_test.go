@@ -23,9 +23,9 @@ func newHotSource(t *testing.T, inPlace bool) hotSource {
 	s := newSource(t, "d/log", "d/notes", "a", "b")
 	s.o.Add.InPlace = inPlace
 	s.o.Watch.Ignore.Git = true
-	s.want(4, 4, 0)
+	s.wantVersion(counts{files: 4, hashed: 4})
 	s.write("d/log", largeText("1"))
-	s.want(4, 1, 0)
+	s.wantVersion(counts{files: 4, hashed: 1})
 
 	stalled, resumed := make(chan struct{}, 1), make(chan struct{})
 	s.o.Watch.OnRead = func(size int) {
@@ -68,14 +68,14 @@ func TestVersionsOvertakeTheReadOfALargeFile(t *testing.T) {
 
 	s.endReading()
 	s.wantFiles("a= b=b d/notes=new d/log=" + largeText("2"))
-	s.want(0, 0, 0)
+	s.wantNoVersion()
 }
 
 func TestALargeFileInPlaceIsReadAside(t *testing.T) {
 	s := newHotSource(t, true)
 	s.endReading()
 	s.wantFiles("d/notes=d/notes d/log=" + largeText("2"))
-	s.want(0, 0, 0)
+	s.wantNoVersion()
 }
 
 func TestAReadingIsDroppedWithItsFile(t *testing.T) {

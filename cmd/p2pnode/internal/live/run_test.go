@@ -57,7 +57,7 @@ func TestBothEndsNoticeChangesAndShowThem(t *testing.T) {
 	s := newSource(t, "a", "b", "d/e/c", "calm/x.log")
 	s.options.Watch.Ignore.Git = true
 	s.restart()
-	f, dir := newFollower(t, s.want(4, 4, 0).Ticket)
+	f, dir := newFollower(t, s.wantVersion(counts{files: 4, hashed: 4}).Ticket)
 	during(t, s.run)
 	during(t, f.Run)
 	arrives := func(at, text string) {
@@ -83,7 +83,7 @@ func TestBothEndsNoticeChangesAndShowThem(t *testing.T) {
 
 func TestAResumedPublisherMakesNoShareAndForgetsNoExclusion(t *testing.T) {
 	s := newSource(t, "a")
-	s.options.Ticket = s.want(1, 1, 0).Ticket
+	s.options.Ticket = s.wantVersion(counts{files: 1, hashed: 1}).Ticket
 	must.Do(s.o.Client.SetExclusions(t.Context(), s.dir, ""))
 	s.restart()
 	s.wantRefusal("no record")
@@ -94,7 +94,7 @@ func TestAResumedPublisherMakesNoShareAndForgetsNoExclusion(t *testing.T) {
 
 func TestATicketOfAnotherKeyIsNotUpToDate(t *testing.T) {
 	s := newSource(t, "a")
-	old := must.Get(ticket.Parse(s.want(1, 1, 0).Ticket))
+	old := must.Get(ticket.Parse(s.wantVersion(counts{files: 1, hashed: 1}).Ticket))
 	old.Peer.ID = openNode(t).ID()
 	s.options.Ticket = old.String()
 	s.restart()
@@ -112,7 +112,7 @@ func TestAMoveWidensNoShare(t *testing.T) {
 			s.write("../.gitignore", pattern)
 			s.options.Watch.Ignore.Git = true
 			s.restart()
-			s.options.Ticket = s.want(1, 1, 0).Ticket
+			s.options.Ticket = s.wantVersion(counts{files: 1, hashed: 1}).Ticket
 			s.Close()
 			to := filepath.Join(must.Get(filepath.EvalSymlinks(t.TempDir())), "atlas")
 			if err := Move(t.Context(), s.options, to, func() error { return os.Rename(s.dir, to) }); (err != nil) != refused {
@@ -121,7 +121,7 @@ func TestAMoveWidensNoShare(t *testing.T) {
 			if !refused {
 				s.options.Add.Share.Live = to
 				s.restart()
-				s.want(1, 1, 0)
+				s.wantVersion(counts{files: 1, hashed: 1})
 			}
 		})
 	}
@@ -129,13 +129,13 @@ func TestAMoveWidensNoShare(t *testing.T) {
 
 func TestACollectionKeepsTheVersionsOfOtherFolders(t *testing.T) {
 	s := newSource(t, "a")
-	f, _ := newFollower(t, s.want(1, 1, 0).Ticket)
+	f, _ := newFollower(t, s.wantVersion(counts{files: 1, hashed: 1}).Ticket)
 	paused := must.Get(f.Once(t.Context())).Cid
 	f.Collector = &Collector{Mark: f.Mirror.State("collected")}
 	f.Collector.Versions = func(context.Context) ([]cid.Cid, error) { return []cid.Cid{paused}, nil }
 	must.Do(os.Chtimes(f.Collector.Mark, time.Time{}, time.Now().Add(-2*collectPeriod)))
 	s.write("a", "second")
-	s.want(1, 1, 0)
+	s.wantVersion(counts{files: 1, hashed: 1})
 	must.Get(f.Once(t.Context()))
 	if _, err := f.Node.Local().Get(t.Context(), paused); err != nil {
 		t.Error(err)
@@ -145,7 +145,7 @@ func TestACollectionKeepsTheVersionsOfOtherFolders(t *testing.T) {
 func TestALostVersionGivesWayToTheNext(t *testing.T) {
 	s := newSource(t, "a", "b")
 	s.o.Add.InPlace = true
-	f, _ := newFollower(t, s.want(2, 2, 0).Ticket)
+	f, _ := newFollower(t, s.wantVersion(counts{files: 2, hashed: 2}).Ticket)
 	must.Do(os.Remove(s.path("b")))
 	f.newest = make(chan node.Version, 1)
 	f.newest <- node.Version{}
@@ -159,7 +159,7 @@ func TestEventsLoseNoChange(t *testing.T) {
 	for i := range 30 { // so that no round is a mass deletion
 		s.write(fmt.Sprint("keep/", i), "")
 	}
-	s.want(30, 30, 0)
+	s.wantVersion(counts{files: 30, hashed: 30})
 	during(t, s.run)
 	anyPath := func() string { return s.path(fmt.Sprintf("%d/%d/%d", r.IntN(3), r.IntN(3), r.IntN(3))[:1+2*r.IntN(3)]) }
 	pack := func(w *tar.Writer) error {

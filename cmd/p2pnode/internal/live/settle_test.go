@@ -89,7 +89,7 @@ func TestFilesThatBelongTogetherAreHeldTogether(t *testing.T) {
 
 func TestACheckpointDuringTheReadPublishesNoMix(t *testing.T) {
 	s := newSource(t, "app", "app-wal")
-	s.want(2, 2, 0)
+	s.wantVersion(counts{files: 2, hashed: 2})
 	s.write("app", "2")
 	s.write("app-wal", "2")
 	checkpoints := 0
@@ -113,13 +113,13 @@ func TestARepointedLinkIsFollowed(t *testing.T) {
 	s.options.Add.Share.Live, s.options.Watch.Path, s.options.Watch.Private = s.path("current"), s.path("r1"), scan.OpenPrivate(s.path("repo"))
 	s.options.Add.InPlace = true
 	s.restart()
-	s.want(1, 1, 0)
+	s.wantVersion(counts{files: 1, hashed: 1})
 	turn("r2")
-	s.want(1, 1, 0)
+	s.wantVersion(counts{files: 1, hashed: 1})
 	s.wantFiles("index=r2/index")
 	must.Do(os.Rename(s.path("r2"), s.path("r3")))
 	turn("r3")
-	s.want(1, 1, 0)
+	s.wantVersion(counts{files: 1, hashed: 1})
 	s.wantFiles("index=r2/index")
 	turn("repo")
 	s.wantRefusal("private key")
@@ -127,7 +127,7 @@ func TestARepointedLinkIsFollowed(t *testing.T) {
 
 func TestAFileThatAScanMeetsAtItsWriteIsAwaited(t *testing.T) {
 	s := newSource(t, "a")
-	s.want(1, 1, 0)
+	s.wantVersion(counts{files: 1, hashed: 1})
 	s.write("a", "the start of a build")
 	s.write("z/first", "")
 	scans := 0
@@ -137,5 +137,5 @@ func TestAFileThatAScanMeetsAtItsWriteIsAwaited(t *testing.T) {
 			s.write("z/last", "its end")
 		}
 	})
-	s.want(3, 3, 0)
+	s.wantVersion(counts{files: 3, hashed: 3})
 }

@@ -134,26 +134,33 @@ func TestReload(t *testing.T) {
 		}
 		changes := make(chan struct{}, 9)
 		go l.Run(t.Context(), func(context.Context) { changes <- struct{}{} })
-		expect := func(step string, deniesA, deniesB bool, changed, stale int) {
+
+		type state struct {
+			deniesA, deniesB bool
+			changes, stale   int
+		}
+		expect := func(step string, want state) {
 			t.Helper()
 			time.Sleep(pollPeriod)
 			synctest.Wait()
-			if l.Denies(a) != deniesA || l.Denies(b) != deniesB || len(changes) != changed || l.Stats().Stale != stale {
-				t.Errorf("%s: denied %t and %t after %d changes, %+v", step, l.Denies(a), l.Denies(b), len(changes), l.Stats())
+			got := state{deniesA: l.Denies(a), deniesB: l.Denies(b), changes: len(changes), stale: l.Stats().Stale}
+			if got != want {
+				t.Errorf("%s: got %+v, want %+v", step, got, want)
 			}
 		}
+
 		path := filepath.Join(dir, "x.deny")
 		write(t, path, "/ipfs/"+a.String())
-		expect("new file", true, false, 1, 0)
-		expect("no change", true, false, 1, 0)
+		expect("new file", state{deniesA: true, changes: 1})
+		expect("no change", state{deniesA: true, changes: 1})
 		write(t, path, "/ipfs/"+b.String())
-		expect("replaced", false, true, 2, 0)
+		expect("replaced", state{deniesB: true, changes: 2})
 		write(t, path, "502 Bad Gateway")
-		expect("broken", false, true, 2, 1)
+		expect("broken", state{deniesB: true, changes: 2, stale: 1})
 		if err := os.Remove(path); err != nil {
 			t.Fatal(err)
 		}
-		expect("removed", false, false, 3, 0)
+		expect("removed", state{changes: 3})
 	})
 }
 
