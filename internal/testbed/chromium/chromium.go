@@ -18,8 +18,8 @@ import (
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
-// patience bounds one wait, on a busy machine too.
-const patience = time.Minute
+// Patience bounds one wait, on a busy machine too.
+const Patience = time.Minute
 
 type object = map[string]any
 
@@ -102,7 +102,7 @@ func (w Window) Send(method string, params object) int {
 // Next reads a message. Errors of any page fail the test.
 func (b *Browser) Next() (m Message) {
 	b.t.Helper()
-	must.Succeed(b.t, b.pipe.SetReadDeadline(time.Now().Add(2*patience)))
+	must.Succeed(b.t, b.pipe.SetReadDeadline(time.Now().Add(2*Patience)))
 	data, err := b.in.ReadBytes(0)
 	must.Succeed(b.t, err)
 	must.Succeed(b.t, json.Unmarshal(data[:len(data)-1], &m))
@@ -150,7 +150,7 @@ func (w Window) See(expression string, want any) {
 		const look = () => get() === want ? done(clearTimeout(timer)) : setTimeout(look, 20); // a field's value changes without an event
 		const timer = setTimeout(() => failed("got " + get()?.slice(0, 400) + ", want " + want.slice(0, 400) + " in " + document.body.innerText.slice(0, 400)), $2);
 		look();
-	})`, want, patience.Milliseconds())
+	})`, want, Patience.Milliseconds())
 }
 
 // Press presses keys such as "Enter" and "Shift+ArrowUp".
@@ -162,7 +162,7 @@ func (w Window) Press(keys ...string) {
 		for _, name := range names {
 			modifiers |= map[string]int{"Ctrl": 2, "Shift": 8}[name]
 		}
-		event := object{"key": key, "modifiers": modifiers, "windowsVirtualKeyCode": map[string]int{"Backspace": 8, "Enter": 13, "Escape": 27}[key]}
+		event := object{"key": key, "modifiers": modifiers, "windowsVirtualKeyCode": map[string]int{"Backspace": 8, "Tab": 9, "Enter": 13, "Escape": 27}[key]}
 		if key == "Enter" {
 			event["text"] = "\r"
 		}
@@ -181,11 +181,18 @@ func (w Window) Resize(width int, scheme string) {
 	w.Call("Emulation.setEmulatedMedia", object{"features": []object{{"name": "prefers-color-scheme", "value": scheme}}})
 }
 
-// Look checks that nothing is wider than the window, and takes a screenshot, which go test -artifacts keeps.
+// Look checks that nothing is wider than the window, and takes a screenshot.
 func (w Window) Look(name string) {
 	w.t.Helper()
 	w.See("document.documentElement.scrollWidth <= innerWidth", true)
-	png, err := base64.StdEncoding.DecodeString(w.Call("Page.captureScreenshot", object{})["data"].(string))
+	w.Screenshot(name)
+}
+
+// Screenshot saves a picture of the whole page, which go test -artifacts keeps.
+func (w Window) Screenshot(name string) {
+	w.t.Helper()
+	picture := w.Call("Page.captureScreenshot", object{"captureBeyondViewport": true})
+	png, err := base64.StdEncoding.DecodeString(picture["data"].(string))
 	must.Succeed(w.t, err)
 	must.Succeed(w.t, os.WriteFile(filepath.Join(w.t.ArtifactDir(), name+".png"), png, 0o644))
 }

@@ -17,6 +17,7 @@ import (
 type object = map[string]any
 
 // browser shows a link's page at a phone's width.
+// It does without package chromium, because the same tests drive Firefox, which needs a socket.
 type browser struct {
 	lab
 	socket  *websocket.Conn

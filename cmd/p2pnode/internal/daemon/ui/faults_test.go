@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/p2pnode/p2pnode/internal/testbed/chromium"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node"
 )
@@ -45,7 +46,7 @@ func (f *faults) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func typeWithoutDaemon(u user) {
 	u.faults.noSync.Store(true)
 	u.tabTo("textarea")
-	u.write("draft")
+	u.Write("draft")
 	u.see("#saved", "Not saved")
 	u.see("#editor .hint", "stays in this tab")
 	u.look("not-saved")
@@ -69,13 +70,13 @@ func chooseTerms(t *testing.T, u user) {
 	u.see("#added .error", "Internet ticket requested at /api/v1/add")
 	u.click("#internet")
 
-	u.eval(`document.querySelector("#expires").value = "1h"`)
+	u.Eval(`document.querySelector("#expires").value = "1h"`)
 	earliest := time.Now().Add(time.Hour - time.Second) // the expiry is in whole seconds
 	u.drop(file(t, "brief.txt", []byte("brief")))
 	u.ticket()
 	u.see("#shares li:first-child", "brief.txt")
 	u.look("terms")
-	if u.eval(`document.querySelector("#shares li").innerText.includes("never")`).(bool) {
+	if u.Eval(`document.querySelector("#shares li").innerText.includes("never")`).(bool) {
 		t.Error("the list does not show the expiry")
 	}
 	for s, err := range u.node.Shares(t.Context()) {
@@ -92,10 +93,10 @@ func cancelUpload(t *testing.T, u user) {
 	u.see("#added", "storing")
 	u.look("upload")
 	u.enter("#added [data-key=Cancel]", "")
-	u.until(`!document.querySelector("#added [data-key]")`)
+	u.See(`!document.querySelector("#added [data-key]")`, true)
 	select {
 	case <-u.faults.abandoned:
-	case <-time.After(patience):
+	case <-time.After(chromium.Patience):
 		t.Error("Cancel did not end the request")
 	}
 }
@@ -120,5 +121,5 @@ func waitAndRetry(t *testing.T, provider, u user) {
 	u.see("#downloads li:first-child", "Ready to save")
 
 	u.enter("#downloads [data-key=Cancel]", "")
-	u.until(`!document.querySelector("#downloads").innerText.includes("gone.txt")`)
+	u.See(`!document.querySelector("#downloads").innerText.includes("gone.txt")`, true)
 }

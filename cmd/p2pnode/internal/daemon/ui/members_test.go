@@ -14,13 +14,13 @@ func memberRow(device commit.Author) string { return fmt.Sprintf("#members [data
 // storeRecoveryKey needs the dialog of a new private document.
 func storeRecoveryKey(t *testing.T, u user) {
 	u.see("#recovery-key", "p2precovery")
-	u.press("Escape") // it must not close the dialog
+	u.Press("Escape") // it must not close the dialog
 	u.look("recovery-key")
 	key, err := replica.ParseRecoveryKey(u.copy("#copy-recovery"))
 	must.Succeed(t, err)
 	u.enter("#stored", "")
 	u.see(memberRow(key.Card().Device), "recovery")
-	if u.eval(`(document.body.textContent + JSON.stringify([sessionStorage, localStorage])).includes("p2precovery")`).(bool) {
+	if u.Eval(`(document.body.textContent + JSON.stringify([sessionStorage, localStorage])).includes("p2precovery")`).(bool) {
 		t.Error("the page keeps the recovery key")
 	}
 }
@@ -29,14 +29,14 @@ func storeRecoveryKey(t *testing.T, u user) {
 func changeMembers(t *testing.T, owner, guest user) {
 	card, err := commit.ParseCard(guest.copy("#copy-card"))
 	must.Succeed(t, err)
-	if guest.eval(`document.querySelector("#invite").checkVisibility() || !!document.querySelector("#members button")`).(bool) {
+	if guest.Eval(`document.querySelector("#invite").checkVisibility() || !!document.querySelector("#members button")`).(bool) {
 		t.Error("a writer is offered to invite or remove")
 	}
 	owner.enter(memberRow(card.Device)+" [data-key=Remove]", "")
 	owner.look("remove")
 	owner.enter("#yes", "")
 	owner.see("#members-state", "Removed")
-	owner.until(fmt.Sprintf("!document.querySelector(%q)", memberRow(card.Device)))
+	owner.See(fmt.Sprintf("!document.querySelector(%q)", memberRow(card.Device)), true)
 	docs, err := guest.node.Docs()
 	must.Succeed(t, err)
 	_ = docs.Docs()[0].Sync(t.Context()) // it fails, and brings the news before the next periodic sync
@@ -47,7 +47,7 @@ func changeMembers(t *testing.T, owner, guest user) {
 
 	owner.enter("#card", "p2pcardabc")
 	owner.see("#invite .error", "cut off")
-	owner.eval(`document.querySelector("#card").value = ""; document.querySelector("#role").value = "manage"`)
+	owner.Eval(`document.querySelector("#card").value = ""; document.querySelector("#role").value = "manage"`)
 	owner.enter("#card", card.String())
 	owner.see("#ticket-facts", "Only the device with that card")
 	owner.ticket()

@@ -56,9 +56,9 @@ func newUser(t *testing.T, width int, scheme string) user {
 	u.faults = &faults{page: page, abandoned: make(chan struct{})}
 	u.server = httptest.NewServer(u.faults)
 	t.Cleanup(u.server.Close)
-	u.call("Emulation.setDeviceMetricsOverride", object{"width": width, "height": 800, "deviceScaleFactor": 1, "mobile": width < 500})
-	u.call("Emulation.setEmulatedMedia", object{"features": []object{{"name": "prefers-color-scheme", "value": scheme}}})
-	u.call("Browser.setDownloadBehavior", object{"behavior": "allow", "downloadPath": u.folder})
+	u.Call("Emulation.setDeviceMetricsOverride", object{"width": width, "height": 800, "deviceScaleFactor": 1, "mobile": width < 500})
+	u.Call("Emulation.setEmulatedMedia", object{"features": []object{{"name": "prefers-color-scheme", "value": scheme}}})
+	u.Call("Browser.setDownloadBehavior", object{"behavior": "allow", "downloadPath": u.folder})
 	u.open(u.server.URL)
 	u.see("#error", "p2pnode ui")
 	u.open(u.server.URL + page.Link())
@@ -69,10 +69,10 @@ func newUser(t *testing.T, width int, scheme string) user {
 // look takes a screenshot, and checks that nothing is wider than the screen.
 func (u user) look(name string) {
 	u.t.Helper()
-	if got := u.eval("document.documentElement.scrollWidth").(float64); got > float64(u.width) {
+	if got := u.Eval("document.documentElement.scrollWidth").(float64); got > float64(u.width) {
 		u.t.Errorf("%s is %v pixels wide, the screen %d", name, got, u.width)
 	}
-	u.screenshot(name)
+	u.Screenshot(name)
 }
 
 func (u user) visit(view string) {
@@ -87,18 +87,18 @@ func (u user) ticket() string {
 	u.see("#qr", "")
 	u.look("ticket")
 	text := u.copy("#copy-ticket")
-	u.press("Escape")
+	u.Press("Escape")
 	return text
 }
 
 // saved waits for a download of the browser.
-func (u user) saved(name string) []byte {
-	for { // patience ends this
-		if data, _ := os.ReadFile(filepath.Join(u.folder, name)); len(data) > 0 {
-			return data
-		}
-		u.eval("new Promise((done) => setTimeout(done, 50))")
-	}
+func (u user) saved(name string) (data []byte) {
+	u.t.Helper()
+	u.await("the download of "+name, func() bool {
+		data, _ = os.ReadFile(filepath.Join(u.folder, name)) // it may not exist yet
+		return len(data) > 0
+	})
+	return data
 }
 
 func noise(size int) []byte {
@@ -128,7 +128,7 @@ func TestPage(t *testing.T) {
 	cancelUpload(t, phone)
 	waitAndRetry(t, desk, phone)
 	pinAndUnpin(t, phone)
-	desk.until(`!/no peer is connected/i.test(document.querySelector("#health").innerText)`)
+	desk.See(`!/no peer is connected/i.test(document.querySelector("#health").innerText)`, true)
 	desk.visit("node")
 	desk.see("#identity", desk.node.ID().String())
 	desk.see("#peers", "direct")
@@ -183,7 +183,7 @@ func sendFolder(t *testing.T, from, to user) {
 	to.enter("#entries .link", "")
 	to.see("#entries", name)
 	to.look("browse")
-	to.press("Escape")
+	to.Press("Escape")
 	for pin, err := range to.node.Pins(t.Context()) {
 		t.Errorf("a download made a public pin: %+v, %v", pin, err)
 	}
@@ -211,7 +211,7 @@ func withdraw(t *testing.T, from, to user) {
 	to.enter("#ticket", ticket[:60])
 	to.see("#receive .hint", "copy")
 	to.look("errors")
-	to.eval(`document.querySelector("#ticket").value = ""`)
+	to.Eval(`document.querySelector("#ticket").value = ""`)
 }
 
 func editTogether(t *testing.T, owner, guest user) {
@@ -220,7 +220,7 @@ func editTogether(t *testing.T, owner, guest user) {
 	storeRecoveryKey(t, owner)
 	owner.enter("textarea", "🙂 one")
 	owner.see("#docs", "3 commits") // the members, a key and the edit
-	owner.eval(`document.querySelector("#role").value = "write"`)
+	owner.Eval(`document.querySelector("#role").value = "write"`)
 	owner.enter("#invite button", "")
 	guest.enter("#ticket", owner.ticket())
 	guest.enter("#join-name", "theirs")
@@ -229,10 +229,10 @@ func editTogether(t *testing.T, owner, guest user) {
 
 	// The guest's next request waits until its node has an edit of the owner.
 	guest.see("textarea:not([readonly])", "")
-	guest.eval(`{ const real = fetch, gate = new Promise((open) => { window.release = open; }); window.fetch = async (...a) => (await gate, real(...a)); 0 }`)
+	guest.Eval(`{ const real = fetch, gate = new Promise((open) => { window.release = open; }); window.fetch = async (...a) => (await gate, real(...a)); 0 }`)
 	guest.tabTo("textarea")
-	guest.eval("document.activeElement.setSelectionRange(99, 99)")
-	guest.write("two")
+	guest.Eval("document.activeElement.setSelectionRange(99, 99)")
+	guest.Write("two")
 	docs, err := owner.node.Docs()
 	must.Succeed(t, err)
 	head, err := docs.Docs()[0].Update(t.Context(), func(tx *crdt.Tx) error { tx.Text("body").Insert(2, "zero "); return nil })
@@ -240,9 +240,9 @@ func editTogether(t *testing.T, owner, guest user) {
 	docs, err = guest.node.Docs()
 	must.Succeed(t, err)
 	must.Succeed(t, docs.Docs()[0].Wait(t.Context(), head))
-	guest.eval("release()")
+	guest.Eval("release()")
 	guest.see("textarea", "🙂 zero one\ntwo")
-	guest.write("!") // the caret has moved with its text
+	guest.Write("!") // the caret has moved with its text
 	owner.see("textarea", "🙂 zero one\ntwo!")
 	owner.look("document")
 	guest.look("document-phone")
@@ -258,7 +258,7 @@ func pinAndUnpin(t *testing.T, u user) {
 	u.enter("#filter", "FIRST")
 	u.enter("#kept li:only-child .link", "")
 	u.see("#entries", "A file of 1 B")
-	u.press("Escape")
+	u.Press("Escape")
 	if got := u.copy(`#kept [data-key="Copy CID"]`); got != want.Cid.String() {
 		t.Errorf("copied %v, want %s", got, want.Cid)
 	}

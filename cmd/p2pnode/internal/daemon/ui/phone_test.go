@@ -18,8 +18,8 @@ func TestPageShowsFoldersAndLinks(t *testing.T) {
 	must.Succeed(t, folders.List{Repo: u.repo}.Put(t.Context(), folders.Folder{ID: "1", Path: filepath.Join(u.folder, "maps"), Follow: new(folders.Follow)}))
 	u.see("#folders", "start it with p2pnode folders run")
 
-	input := u.call("Runtime.evaluate", object{"expression": `document.querySelector("#files")`})["result"].(object)
-	u.call("DOM.setFileInputFiles", object{"objectId": input["objectId"], "files": []string{file(t, "a.txt", []byte("1")), file(t, "a.txt", []byte("2"))}})
+	input := u.Call("Runtime.evaluate", object{"expression": `document.querySelector("#files")`})["result"].(object)
+	u.Call("DOM.setFileInputFiles", object{"objectId": input["objectId"], "files": []string{file(t, "a.txt", []byte("1")), file(t, "a.txt", []byte("2"))}})
 	u.enter("#web-link button", "")
 	u.see("#ticket-facts", "can see the content")
 	answer, err := http.Get(u.ticket() + "f/a (2).txt")
@@ -35,7 +35,7 @@ func TestPageShowsFoldersAndLinks(t *testing.T) {
 	u.enter("#inbox button", "")
 	u.see("#ticket-facts", "Saves to")
 	link := u.copy("#copy-ticket")
-	u.press("Escape")
+	u.Press("Escape")
 	u.see("#arrivals", "Link for uploads")
 
 	phone := newBrowser(t)
