@@ -1,4 +1,4 @@
-// Package sysinfo describes the machine, and measures the processor time and memory that a process uses.
+// Package sysinfo describes the machine, and measures the memory that a process uses.
 package sysinfo
 
 import (
