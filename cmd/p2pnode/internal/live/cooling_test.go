@@ -58,8 +58,11 @@ func TestACoolingFileDelaysNoOther(t *testing.T) {
 	s.write("notes", "new")
 	before := s.last.Find("log")
 	await(t, "the small file", func() bool { return must.Get(s.publishNoticed(t.Context())).Hashed > 0 })
-	if s.last.Find("log") != before || !slices.Equal(s.held, []string{"log"}) {
-		t.Errorf("the large file was published, or is not among %q", s.held)
+	if s.last.Find("log") != before {
+		t.Error("the large file was published, want it held back")
+	}
+	if want := []string{"log"}; !slices.Equal(s.held, want) {
+		t.Errorf("the held files are %q, want %q", s.held, want)
 	}
 	s.wantVersion(counts{files: 2, hashed: 1}) // as --once asks for it
 }

@@ -40,8 +40,11 @@ func TestFollowerRunsUntilWithdrawal(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
-	if err := f.Run(ctx); !errors.Is(err, node.ErrWithdrawn) || string(must.Get(os.ReadFile(filepath.Join(dir, "a")))) != "second" {
-		t.Errorf("%v, with %d steps left", err, len(steps))
+	if err := f.Run(ctx); !errors.Is(err, node.ErrWithdrawn) {
+		t.Errorf("Run returned %v with %d steps left, want %v", err, len(steps), node.ErrWithdrawn)
+	}
+	if got := string(must.Get(os.ReadFile(filepath.Join(dir, "a")))); got != "second" {
+		t.Errorf("the file has %q, want %q", got, "second")
 	}
 }
 
@@ -57,10 +60,10 @@ func TestFollowerCollectsAndNeverGoesBack(t *testing.T) {
 		t.Error("the first root is still stored")
 	}
 	if files := must.Get(f.Node.InPlace(t.Context(), second.Cid)); files.Files != 2 || len(files.Problems) > 0 {
-		t.Errorf("the follower serves %+v", files)
+		t.Errorf("the follower serves %+v, want 2 files without problems", files)
 	}
 	if err := f.sync(t.Context(), first, true); err == nil || !strings.Contains(err.Error(), "newer version") {
-		t.Errorf("going back: %v", err)
+		t.Errorf("going back: got %v, want a refusal that names a newer version", err)
 	}
 }
 
@@ -72,7 +75,7 @@ func TestReplacedFilesBringACollection(t *testing.T) {
 	s.wantVersion(counts{files: 2, hashed: 1})
 	must.Get(f.Once(t.Context()))
 	if _, err := f.Node.Local().Get(t.Context(), first.Cid); err != nil || f.replaced != 1 {
-		t.Fatalf("after %d replaced files: %v", f.replaced, err)
+		t.Fatalf("%d replaced files count, want 1; reading the first root gives %v, want no error", f.replaced, err)
 	}
 
 	f.replaced = 2 * growthMin / referenceSize
@@ -80,6 +83,6 @@ func TestReplacedFilesBringACollection(t *testing.T) {
 	s.wantVersion(counts{files: 2, hashed: 1})
 	must.Get(f.Once(t.Context()))
 	if _, err := f.Node.Local().Get(t.Context(), first.Cid); err == nil || f.replaced != 0 {
-		t.Errorf("the first root is still stored, or %d replaced files still count", f.replaced)
+		t.Errorf("%d replaced files count, want 0; reading the first root gives %v, want an error", f.replaced, err)
 	}
 }

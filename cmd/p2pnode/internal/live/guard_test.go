@@ -38,7 +38,7 @@ func TestAHeldVersionIsReleased(t *testing.T) {
 	other := s.options
 	other.Watch.Ignore.Exclude = []string{"a"}
 	if err := Release(t.Context(), other); !errors.Is(err, ErrRunning) {
-		t.Errorf("a release with other exclusions: %v", err)
+		t.Errorf("a release with other exclusions: got %v, want %v", err, ErrRunning)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
@@ -63,12 +63,12 @@ func TestLoopsAndNestedCopiesAreRefused(t *testing.T) {
 	s.wantPaths("a b c chain/file")
 	for at, refused := range map[string]bool{".": true, "..": true, "d/new": true, "inbox/new": false, "../beside": false} {
 		if err := CheckUnpublished(t.Context(), s.o.Client, s.path(at)); (err != nil) != refused {
-			t.Errorf("a follow into %s: %v", at, err)
+			t.Errorf("a follow into %s: got %v, want a refusal: %t", at, err, refused)
 		}
 	}
 	for at, refused := range map[string]bool{".": true, "chain/below": true, "chain": false, "d": false} {
 		if err := CheckUnfollowed(s.path(at)); (err != nil) != refused {
-			t.Errorf("a second follow into %s: %v", at, err)
+			t.Errorf("a second follow into %s: got %v, want a refusal: %t", at, err, refused)
 		}
 	}
 
@@ -78,7 +78,7 @@ func TestLoopsAndNestedCopiesAreRefused(t *testing.T) {
 	follow("../apart", mirror.Options{Source: "other", State: s.path("state")})
 	s.wantPaths("a agreed/file b c chain/file")
 	if told := fmt.Sprint(s.warned); !strings.Contains(told, "nest without end") || !strings.Contains(told, "loop") {
-		t.Errorf("the publisher was told %s", told)
+		t.Errorf("the publisher was told %s, want warnings of endless nesting and of a loop", told)
 	}
 	follow(".", mirror.Options{Source: "other"})
 	s.wantRefusal("loop")

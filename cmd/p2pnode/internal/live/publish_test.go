@@ -152,7 +152,7 @@ func TestUnreadableFolderStays(t *testing.T) {
 	must.Do(os.Remove(s.path("d/c")))
 	s.write("a", "new text")
 	if v := s.wantVersion(counts{files: 3, hashed: 1}); v.Stale != 1 {
-		t.Errorf("%d stale paths", v.Stale)
+		t.Errorf("the version has %d stale paths, want 1", v.Stale)
 	}
 }
 

@@ -48,7 +48,7 @@ func TestAnOldWordIsNotUpToDate(t *testing.T) {
 	for age, want := range map[time.Duration]State{0: UpToDate, time.Minute: Unknown} {
 		b.setContact(func() time.Time { return time.Now().Add(-age) })
 		if got := b.Read().State; got != want {
-			t.Errorf("after %s the state is %s", age, got)
+			t.Errorf("after %s the state is %s, want %s", age, got, want)
 		}
 	}
 }
@@ -101,7 +101,7 @@ func TestATicketOfAnotherKeyIsNotUpToDate(t *testing.T) {
 	during(t, s.run)
 	await(t, "the failure", func() bool { return strings.Contains(s.o.Board.Read().Problem, "another key") })
 	if got := s.o.Board.Read().State; got != Failing {
-		t.Errorf("the state is %s", got)
+		t.Errorf("the state is %s, want %s", got, Failing)
 	}
 }
 
@@ -116,7 +116,7 @@ func TestAMoveWidensNoShare(t *testing.T) {
 			s.Close()
 			to := filepath.Join(must.Get(filepath.EvalSymlinks(t.TempDir())), "atlas")
 			if err := Move(t.Context(), s.options, to, func() error { return os.Rename(s.dir, to) }); (err != nil) != refused {
-				t.Fatalf("with %q: %v", pattern, err)
+				t.Fatalf("a move with %q: got %v, want a refusal: %t", pattern, err, refused)
 			}
 			if !refused {
 				s.options.Add.Share.Live = to

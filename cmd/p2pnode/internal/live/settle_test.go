@@ -75,7 +75,7 @@ func TestFilesThatBelongTogetherAreHeldTogether(t *testing.T) {
 				}
 			}
 			if !strings.Contains(fmt.Sprint(told), "not updating "+c.told) {
-				t.Errorf("the publisher was told %q", told)
+				t.Errorf("the publisher was told %q, want that it is not updating %s", told, c.told)
 			}
 			if v := must.Get(s.Publish(t.Context())); v.Cid != "" {
 				t.Error("a version was added without a change")
