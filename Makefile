@@ -1,6 +1,10 @@
 # Everything here is also a plain command; make only saves typing.
 GO ?= go
-FUZZTIME ?= 20s
+# SIZE=-short runs a campaign at its smallest size, which shows only that the campaign still works.
+# $(call size,SHORT,FULL) chooses between the two.
+SIZE =
+size = $(if $(SIZE),$1,$2)
+FUZZTIME ?= $(call size,1x,20s)
 # The benchmarks against other programs are a module of their own, which ./... leaves out.
 RIVALS = testground/internal/bench/rivals
 
@@ -25,28 +29,33 @@ test:
 release:
 	cd deploy/release && $(GO) run . -version "$(VERSION)" -out ../../dist
 
-# All exploratory tests, at full length and with new seeds: several hours on two processors.
-# make -k nightly goes on after a failure.
+# All campaigns, with new seeds: many hours on two processors. make nightly SIZE=-short starts each of them once.
+# It needs what each target needs; make -k goes on after a failure.
 nightly: FIRST = $(shell date +%s)000
-nightly: systems windows race model events growth durability faults habits folders workspaces operate interop broken exact converge fuzz
-	$(MAKE) soak MINUTES=60 JOBS=2
+nightly: MINUTES = 60
+nightly: JOBS = 2
+nightly: race fuzz model events growth durability faults habits folders levels
+nightly: converge evolve workspaces rich-text
+nightly: broken exact attacks-smoke internet soak
+nightly: systems windows arm test32 interop web browsers operate containers
 
 # Every protocol against every event, at full size and at later moments of a request; as root, on real sockets too.
+PROTOCOLS = $(call size,^dht,.)
 EVENTS = $(GO) test -count=1 -timeout 30m ./testground/internal/campaign/events
 events:
-	$(EVENTS) -run . -events.restarts 20 -events.subscribers 200 -events.followers 200
-	$(EVENTS) -run Every////busy -events.delay 50ms
-	$(EVENTS) -run Every////busy -events.delay 110ms
-	$(EVENTS) -run AfterEvery -parallel 32 -events.sockets tcp
-	$(EVENTS) -run AfterEvery -parallel 32 -events.sockets quic
+	$(EVENTS) -run './$(PROTOCOLS)' -events.restarts $(call size,1,20) -events.subscribers $(call size,12,200) -events.followers $(call size,8,200)
+	$(EVENTS) -run 'Every/$(PROTOCOLS)///busy' -events.delay 50ms
+	$(EVENTS) -run 'Every/$(PROTOCOLS)///busy' -events.delay 110ms
+	$(EVENTS) -run 'AfterEvery/$(PROTOCOLS)' -parallel 32 -events.sockets tcp
+	$(EVENTS) -run 'AfterEvery/$(PROTOCOLS)' -parallel 32 -events.sockets quic
 
 # A daemon beside 100,000 pins, 10,000 shares and a million files in place, on Linux. It needs 10 GB of disk.
 growth:
-	$(GO) test -count=1 -timeout 2h -v ./testground/internal/campaign/growth -run FullRepo -growth.files 1000000
-	$(GO) test -count=1 -timeout 30m -v ./dht -run UnknownAges/first -sweep.keys 100000
+	$(GO) test -count=1 -timeout 2h -v ./testground/internal/campaign/growth -run FullRepo -growth.files $(call size,1000,1000000)
+	$(GO) test -count=1 -timeout 30m -v ./dht -run UnknownAges/first -sweep.keys $(call size,20,100000)
 
 # Cross-compile the command, and vet everything, for each supported system.
-SYSTEMS = darwin/amd64 darwin/arm64 windows/amd64 windows/arm64 linux/arm64 linux/arm
+SYSTEMS = $(call size,darwin/arm64,darwin/amd64 darwin/arm64 windows/amd64 windows/arm64 linux/arm64 linux/arm)
 systems: phones
 	@set -e; for system in $(SYSTEMS); do \
 		echo "build for $$system"; \
@@ -64,7 +73,7 @@ phones:
 		GOOS=ios GOARCH=arm64 CGO_ENABLED=1 CC="xcrun --sdk iphoneos clang" $(GO) build -buildmode=c-archive -o dist/board-ios.a ./examples/board; \
 	else echo "compiled for iOS, but not linked: that needs Xcode"; fi
 
-# The tour of the commands and the quick tests of files and sockets, under Wine. SIZE=-short is the form for CI.
+# The tour of the commands and the quick tests of files and sockets, under Wine.
 .PHONY: windows
 windows:
 	testground/internal/campaign/tour/wine/test.sh $(SIZE)
@@ -72,7 +81,7 @@ windows:
 # Timers of a synctest bubble that fire on two processors at once crash the race detector
 # (golang/go#78156), so packages with bubbles get one processor each, which still finds
 # unsynchronised accesses. The schedules of the CRDT start hardly any goroutines, so a few suffice.
-RACE = ./...
+RACE = $(call size,./gossip,./...)
 race:
 	@set -e; list=$$($(GO) list -f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}' $(RACE) | grep -v '/crdttest '); \
 	bubbles='/testground| testing/synctest|[[]testing/synctest'; \
@@ -84,7 +93,7 @@ race:
 
 # Every fuzz target of the module, one after the other. A failure does not stop the others.
 fuzz:
-	@failed=; for pkg in $$(grep -rl --include='*_test.go' '^func Fuzz' . | xargs -n1 dirname | sort -u); do \
+	@failed=; for pkg in $$(grep -rl --exclude-dir=dist --include='*_test.go' '^func Fuzz' . | xargs -n1 dirname | sort -u); do \
 		for target in $$(sed -n 's/^func \(Fuzz[^(]*\).*/\1/p' $$pkg/*_test.go); do \
 			echo "$$pkg $$target"; \
 			$(GO) test -run '^$$' -fuzz "^$$target\$$" -fuzztime $(FUZZTIME) -fuzzminimizetime 1x $$pkg || failed="$$failed $$pkg:$$target"; \
@@ -133,13 +142,14 @@ attacks-smoke:
 
 # Tickets and lookups in the model of the public network, with their goals, for five seeds.
 .PHONY: internet
-INTERNET = $(GO) run ./testground run internet -seeds 1..5 -jobs 2
+INTERNET = $(GO) run ./testground run internet -seeds $(call size,1..1,1..5) -jobs 2
+STRICT = $(call size,false,true)
 internet:
-	$(INTERNET) -set strict=true -peers 100
-	$(INTERNET) -set strict=true -peers 100 -set age=24h -set owners=1
-	$(INTERNET) -set strict=true -set use=lookups
+	$(INTERNET) -set strict=$(STRICT) -peers $(call size,20,100)
+	$(INTERNET) -set strict=$(STRICT) -peers $(call size,20,100) -set age=24h -set owners=1
+	$(INTERNET) -set strict=$(STRICT) -set use=lookups
 	$(INTERNET) -set client=kad-dht -set use=lookups
-	$(INTERNET) -set strict=true -set use=provider -set age=30m
+	$(INTERNET) -set strict=$(STRICT) -set use=provider -set age=30m
 
 # NAT traversal, compared with Kubo; as root on an idle Linux machine. KEEP caches runs; ONLY selects rows by
 # a regular expression, and needs a single table in TABLES.
@@ -158,7 +168,7 @@ bench-crdt:
 .PHONY: rich-text
 rich-text:
 	cd $(RIVALS)/crdt && npm ci --no-audit --no-fund
-	$(GO) test -count=1 -timeout 1h -v ./crdt/app -run RichText -bench RichText -rich.histories 10000 \
+	$(GO) test -count=1 -timeout 1h -v ./crdt/app -run RichText -bench RichText -benchtime $(call size,1x,1s) -rich.histories $(call size,60,10000) \
 		-rich.loro "$(CURDIR)/$(RIVALS)/crdt" -rich.release "$(OLD)"
 
 # Web links at full size, as root on Linux. It needs 20 GiB of disk, and Debian's chromium, firefox-esr, curl, caddy,
@@ -166,7 +176,8 @@ rich-text:
 .PHONY: web
 web:
 	$(GO) build -o dist/web/ ./cmd/p2pnode
-	$(GO) test -count=1 -timeout 1h -v ./testground/internal/campaign/weblinks -web.binary $(CURDIR)/dist/web/p2pnode -web.screenshots $(CURDIR)/dist/web
+	$(GO) test -count=1 -timeout 1h -v ./testground/internal/campaign/weblinks -web.binary $(CURDIR)/dist/web/p2pnode -web.screenshots $(CURDIR)/dist/web \
+		$(call size,-web.size 2000000000,)
 
 # Browsers as peers: examples/browser, and Helia beside Kubo; as root on Linux. It needs 5 GiB of disk, npm, and Debian's chromium,
 # firefox-esr, curl and python3. Screenshots go to dist/browsers.
@@ -179,68 +190,68 @@ browsers:
 		npm ci --prefix $$page --ignore-scripts --no-audit --no-fund; npm run --prefix $$page build -- --outdir=$(OUT)/pages; \
 	done
 	$(GO) test -count=1 -timeout 1h -v ./testground/internal/campaign/weblinks -run '^TestPeer' -web.binary $(OUT)/p2pnode \
-		-web.screenshots $(OUT) -peers.pages $(OUT)/pages -peers.kubo $(OUT)/ipfs
+		-web.screenshots $(OUT) -peers.pages $(OUT)/pages -peers.kubo $(OUT)/ipfs $(call size,-peers.size 100000000,)
 
 # Real Kubo peers, built by Go from a module of their own.
-SIZE = # -short: smaller files, and fewer
 interop:
 	cd testground/internal/campaign/interop && $(GO) test -count=1 -timeout 15m $(SIZE) .
 
 # Crashes, power cuts, flipped bits, full disks: the full counts.
 durability:
-	$(GO) test -count=1 -timeout 1h ./testground/internal/campaign/durability -durability.full
-	$(GO) test -count=1 -timeout 30m ./blockstore/disk -run '^(TestPowerLoss|TestKill|TestBitFlips)$$' -args -times 40
-	$(GO) test -count=1 -timeout 30m ./node/internal/store/statedb -faults.step 1
-	$(GO) test -count=1 -timeout 30m ./internal/transfer/extract ./internal/transfer/mirror -run Model -model.histories 1000
-	$(GO) test -count=1 -timeout 30m ./blockstore/disk -run '^TestModel$$' -rapid.checks 200
+	$(GO) test -count=1 -timeout 1h ./testground/internal/campaign/durability $(call size,-durability.cycles 2,-durability.full)
+	$(GO) test -count=1 -timeout 30m ./blockstore/disk -run '^(TestPowerLoss|TestKill|TestBitFlips)$$' -args -times $(call size,1,40)
+	$(GO) test -count=1 -timeout 30m ./node/internal/store/statedb -faults.step $(call size,7,1)
+	$(GO) test -count=1 -timeout 30m ./internal/transfer/extract ./internal/transfer/mirror -run Model -model.histories $(call size,20,1000)
+	$(GO) test -count=1 -timeout 30m ./blockstore/disk -run '^TestModel$$' -rapid.checks $(call size,5,200)
 
 # Each call on a file fails in turn, in every operation, on Linux. EARLIER may name the binary of an earlier release.
 faults:
-	$(GO) test -count=1 -timeout 3h ./testground/internal/campaign/faults -run Sweep -v -faults.trials all -faults.earlier "$(EARLIER)"
+	$(GO) test -count=1 -timeout 3h ./testground/internal/campaign/faults -run Sweep -v -faults.trials $(call size,1,all) -faults.earlier "$(EARLIER)"
 
 # Ten remembered folders and three followers under git, sqlite3, a build, logrotate and mmap, as root on Linux.
 .PHONY: folders
 folders:
-	$(GO) test -count=1 -timeout 1h -v ./testground/internal/campaign/folders -run Unattended -folders.versions 1000 -folders.kills 20
+	$(GO) test -count=1 -timeout 1h -v ./testground/internal/campaign/folders -run Unattended -folders.versions $(call size,40,1000) -folders.kills $(call size,2,20)
 
 # 50,000 versions of ten live folders: disk and heap of both sides must level off.
 .PHONY: levels
 levels:
-	TMPDIR=$(or $(wildcard /dev/shm),$(TMPDIR)) $(GO) test -count=1 -timeout 2h -v ./cmd/p2pnode/internal/live -run UsageLevelsOff -live.versions 50000
+	TMPDIR=$(or $(wildcard /dev/shm),$(TMPDIR)) $(GO) test -count=1 -timeout 2h -v ./cmd/p2pnode/internal/live -run UsageLevelsOff -live.versions $(call size,1000,50000)
 
 # The features against each other, from a new seed each night; then with each seeded mistake.
-MODEL_STEPS = 100000
+MODEL_STEPS = $(call size,300,100000)
 model:
 	TMPDIR=$(or $(wildcard /dev/shm),$(TMPDIR)) $(GO) test ./testground/internal/campaign/model -timeout 6h -v -run TestModel -model.steps $(MODEL_STEPS) -model.seed $(shell date +%s)
-	$(GO) test ./testground/internal/campaign/model -timeout 1h -run TestMistakes -model.mistakes
+	$(GO) test ./testground/internal/campaign/model -timeout 1h -run TestMistakes/$(call size,shares-are-no-roots,.) -model.mistakes
 
 # Operations, as root on Linux: packages, the manifests, and an hour against a storage limit.
 # It needs etcd, kube-apiserver, kube-controller-manager and kubectl on PATH.
 operate:
-	$(GO) -C deploy/release test -count=1 -timeout 1h
+	$(GO) -C deploy/release test -count=1 -timeout 1h $(SIZE)
 	$(GO) test -count=1 -timeout 30m ./deploy -run TestCluster -deploy.cluster
 	$(GO) test -count=1 -timeout 30m ./deploy -run TestApply -deploy.kubernetes
-	$(GO) test -count=1 -timeout 2h ./testground/internal/campaign/durability -run TestStorageLimit -v -durability.load 1h
+	$(GO) test -count=1 -timeout 2h ./testground/internal/campaign/durability -run TestStorageLimit -v -durability.load $(call size,0s,1h)
 
 # docs/operate/deploy.md on a real Docker engine, then partitions, crashes and an upgrade. It tests the current commit, and pulls
 # no image. CLUSTER names a folder with ipfs-cluster-service and ipfs-cluster-ctl; without it, their profile is skipped.
 .PHONY: containers
 containers:
 	trap 'deploy/containers/images remove' EXIT; deploy/containers/images make $(CLUSTER) && \
-		$(GO) test -count=1 -timeout 1h -v ./deploy/containers -containers.engine
+		$(GO) test -count=1 -timeout 1h -v ./deploy/containers -containers.engine -containers.peers $(call size,5,20)
 
 # The quick tests with 32-bit words, on Linux for amd64. If the kernel runs no 32-bit programs, add
 # ARCH=arm EXEC=qemu-arm; Go crashes under qemu-i386 7.2. Tests that start programs then need qemu-user-binfmt.
 .PHONY: test32
 ARCH = 386
-PACKAGES = ./...
+PACKAGES = $(call size,./blockstore/disk/index,./...)
+test32: export P2PNODE_LONG = 0
 test32:
 	GOARCH=$(ARCH) CGO_ENABLED=0 $(GO) test -timeout 30m -exec "$(EXEC)" $(PACKAGES)
 
 # The tour of the commands as arm64 and as arm, against a native peer. It needs Debian's qemu-user.
 .PHONY: arm
 arm:
-	set -e; for pair in arm64:aarch64 arm:arm; do \
+	set -e; for pair in $(call size,arm:arm,arm64:aarch64 arm:arm); do \
 		program="$(CURDIR)/bin/p2pnode-$${pair%:*}"; \
 		GOARCH=$${pair%:*} CGO_ENABLED=0 $(GO) build -o "$$program" ./cmd/p2pnode; \
 		$(GO) test -count=1 ./testground/internal/campaign/tour -tour.program "$$program" -tour.wrapper qemu-$${pair#*:}; \
@@ -250,7 +261,7 @@ arm:
 # make soak MINUTES=60 JOBS=2
 MINUTES ?= 10
 JOBS ?= 1
-RUNS ?= 0
+RUNS ?= $(call size,1,0)
 soak:
 	$(GO) run ./testground soak -det -minutes $(MINUTES) -runs $(RUNS) -jobs $(JOBS) $(if $(SEED),-seed $(SEED))
 
@@ -258,7 +269,7 @@ soak:
 RELEASES ?= $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/p2pnode/releases
 # Copies, links, full disks and changes of release; as root on Linux. A clone without the releases' commits does without them.
 .PHONY: habits
-habits: RUNS = 2000
+habits: RUNS = $(call size,1,2000)
 habits: FIRST = $(shell date +%s)000
 habits: $(RELEASES)/p2pnode-0.3.0 $(RELEASES)/p2pnode-0.4.0 | dist
 	$(GO) test -count=1 -timeout 3h ./testground/internal/campaign/habits -run Habits -v -habits.first $(FIRST) -habits.runs $(RUNS) \
@@ -269,8 +280,8 @@ habits: $(RELEASES)/p2pnode-0.3.0 $(RELEASES)/p2pnode-0.4.0 | dist
 .PHONY: workspaces
 workspaces: FIRST = $(shell date +%s)000
 workspaces: $(RELEASES)/p2pnode-0.4.0
-	$(GO) test -count=1 -timeout 1h -v ./crdt/replica/internal/workspace -seed $(FIRST) -histories 20000
-	$(GO) test -count=1 -timeout 1h -v ./testground/internal/campaign/workspaces -workspaces.docs 1000 \
+	$(GO) test -count=1 -timeout 1h -v ./crdt/replica/internal/workspace -seed $(FIRST) -histories $(call size,40,20000)
+	$(GO) test -count=1 -timeout 1h -v ./testground/internal/campaign/workspaces -workspaces.docs $(call size,10,1000) \
 		-workspaces.0.4.0 "$(realpath $(RELEASES)/p2pnode-0.4.0)"
 
 COMMIT_0.3.0 = 2597e2ca
@@ -284,24 +295,25 @@ $(RELEASES)/p2pnode-0.%: | dist
 # CRDT convergence: millions of scattered edits in long texts, 100,000 schedules, and seeded mistakes.
 FIRST ?= 0
 converge:
-	$(GO) test -count=1 -timeout 3h -v -run '^TestScattered$$' ./crdt/sequence -scattered.first $(FIRST) -scattered.edits 10000000
-	$(GO) test -count=1 -timeout 3h -v -run '^TestAuthorsApart$$' ./crdt -authors.first $(FIRST) -authors.edits 1000000
-	$(GO) test -count=1 -timeout 3h -v -run '^TestScatteredEdits$$' ./crdt/rope -rope.first $(FIRST) -rope.edits 10000000
-	$(GO) test -count=1 -timeout 3h -v ./crdt/crdttest -converge.first $(FIRST) -converge.schedules 100000 -converge.long 100000 -converge.intent 100000 -converge.values 2000 -converge.broken
+	$(GO) test -count=1 -timeout 3h -v -run '^TestScattered$$' ./crdt/sequence -scattered.first $(FIRST) -scattered.edits $(call size,50000,10000000)
+	$(GO) test -count=1 -timeout 3h -v -run '^TestAuthorsApart$$' ./crdt -authors.first $(FIRST) -authors.edits $(call size,20000,1000000)
+	$(GO) test -count=1 -timeout 3h -v -run '^TestScatteredEdits$$' ./crdt/rope -rope.first $(FIRST) -rope.edits $(call size,100000,10000000)
+	$(GO) test -count=1 -timeout 3h -v ./crdt/crdttest -converge.first $(FIRST) -converge.schedules $(call size,50,100000) \
+		-converge.long $(call size,10,100000) -converge.intent $(call size,200,100000) -converge.values $(call size,60,2000) -converge.broken=$(call size,false,true)
 
 # Several versions of an app share a document. In the later runs one device is release 0.3.0 or 0.4.0, built from the git history.
 .PHONY: evolve
 evolve:
-	$(GO) test -count=1 -timeout 3h -v -run '^TestIntent' ./crdt/app -histories.first $(FIRST) -histories 100000
+	$(GO) test -count=1 -timeout 3h -v -run '^TestIntent' ./crdt/app -histories.first $(FIRST) -histories $(call size,600,100000)
 	mkdir -p dist/_0.3.0 && git archive 2597e2ca | tar -x -C dist/_0.3.0
-	$(GO) test -count=1 -timeout 3h -v -run '^TestIntentAcrossVersions$$' ./crdt/app -histories.first $(FIRST) -histories 2000 -histories.release $(CURDIR)/dist/_0.3.0
+	$(GO) test -count=1 -timeout 3h -v -run '^TestIntentAcrossVersions$$' ./crdt/app -histories.first $(FIRST) -histories $(call size,100,2000) -histories.release $(CURDIR)/dist/_0.3.0
 	mkdir -p dist/_0.4.0 && git archive 68f11c2f | tar -x -C dist/_0.4.0
-	$(GO) test -count=1 -timeout 3h -v -run '^TestIntentOfEdits$$' ./crdt/app -histories.first $(FIRST) -histories 5000 -histories.member $(CURDIR)/dist/_0.4.0
+	$(GO) test -count=1 -timeout 3h -v -run '^TestIntentOfEdits$$' ./crdt/app -histories.first $(FIRST) -histories $(call size,100,5000) -histories.member $(CURDIR)/dist/_0.4.0
 	rm -r dist/_0.3.0 dist/_0.4.0
 
 # Builds with a mistake each, which a simulation must find.
 broken:
-	$(GO) run ./testground broken
+	$(GO) run ./testground broken $(call size,-only contacts-unused,)
 
 # Determinism: a seed repeats a run of state machines, and with -det one of complete nodes. Without -det
 # the measurements must be similar. A quarter of an hour on one processor.
@@ -310,9 +322,9 @@ exact:
 	P2PNODE_LONG=1 $(GO) test -count=1 -run '^(TestSameSeed|TestOnlookers)$$' ./testground/internal/machine
 	$(GO) test -count=1 -timeout 30m ./testground/internal/det -det.full
 	$(GO) test -count=1 -timeout 30m ./testground/internal/runner -run TestShards -runner.det
-	$(GO) run ./testground run $(CHURN) -peers 100 -det -times 10
-	$(GO) run ./testground run $(CHURN) -peers 300 -det -times 3
+	$(GO) run ./testground run $(CHURN) -peers $(call size,20,100) -det -times $(call size,2,10)
+	$(GO) run ./testground run $(CHURN) -peers $(call size,30,300) -det -times 3
 	$(GO) run ./testground run mixed-faults -peers 20 -det -times 3
-	$(GO) run ./testground run mixed-faults -peers 20 -det -schedules 1..20
+	$(GO) run ./testground run mixed-faults -peers 20 -det -schedules $(call size,1..2,1..20)
 	$(GO) run ./testground run churn -set loss=0.02 -times 3
 	$(GO) run ./testground run gossip -set loss=0.02 -times 3
