@@ -52,6 +52,7 @@ type attackSuite struct {
 	from, to        uint64 // of the seeds
 	short, force    bool
 	jobs            int
+	net             string
 	seeds, out, dir string // dir keeps runs; empty: none
 
 	mu     sync.Mutex             // guards the following
@@ -71,6 +72,7 @@ func parseAttacks(c runner.CLI, args []string) (*attackSuite, error) {
 	flags.IntVar(&s.jobs, "jobs", 1, "parallel runs; 0 only shows the cached ones")
 	flags.BoolVar(&s.short, "short", false, "one seed, smaller networks, and only p2pnode")
 	flags.BoolVar(&s.force, "force", false, "run even if memory may run out")
+	runner.NetFlag(flags, &s.net)
 	err := c.ParseFlags(flags, args)
 	if err != nil {
 		return nil, err
@@ -109,7 +111,7 @@ func (s *attackSuite) plan() (list []runner.Job, err error) {
 	for seed := s.from; seed <= s.to; seed++ {
 		for _, a := range s.list {
 			for _, client := range s.clients(a) {
-				j, err := a.job(client, seed, s.short)
+				j, err := a.job(client, s.net, seed, s.short)
 				if err := errors.Join(err, j.Check()); err != nil {
 					return nil, err
 				}
@@ -130,7 +132,8 @@ func (s *attackSuite) one(ctx context.Context, c runner.CLI, j runner.Job, all i
 	kept := false
 	if s.dir != "" {
 		one, _, err := measure.LoadRun(file)
-		run.Run, kept = one, err == nil
+		run.Run = one
+		kept = err == nil && one.Net == j.Net // a file's name omits the default network, which may change
 	}
 	switch {
 	case kept:

@@ -128,9 +128,9 @@ func honest() (list []attack) {
 }
 
 // job is a run of the attack.
-func (a attack) job(client string, seed uint64, quick bool) (runner.Job, error) {
+func (a attack) job(client, net string, seed uint64, quick bool) (runner.Job, error) {
 	scene, err := scenario.Find(a.scenario)
-	j := runner.Job{Scenario: scene, Peers: a.peers, Seed: seed, Values: withClient(client, a.values)}
+	j := runner.Job{Scenario: scene, Peers: a.peers, Seed: seed, Values: withClient(client, a.values), Net: net}
 	if quick && a.small != nil {
 		j.Peers, j.Values = a.small.peers, withClient(client, a.values, a.small.values)
 	}

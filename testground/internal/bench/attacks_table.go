@@ -34,7 +34,7 @@ func (s *attackSuite) results() (list []result) {
 		runs := make(map[string][]measure.Run)
 		for _, client := range s.clients(a) {
 			for seed := s.from; seed <= s.to; seed++ {
-				j, _ := a.job(client, seed, s.short) // plan has checked it
+				j, _ := a.job(client, s.net, seed, s.short) // plan has checked it
 				if run, ok := s.ran[j.String()]; ok {
 					runs[client] = append(runs[client], run)
 				}
@@ -98,7 +98,7 @@ func (r result) String() string {
 
 // section is the table in Markdown.
 func (s *attackSuite) section(results []result) string {
-	command := "go run ./testground attacks -seeds " + s.seeds
+	command := onNet("go run ./testground attacks -seeds "+s.seeds, s.net)
 	if s.short {
 		command += " -short"
 	}

@@ -67,7 +67,7 @@ func TestAttackList(t *testing.T) {
 		}
 		for _, client := range clients {
 			for _, short := range []bool{false, true} {
-				if j, err := a.job(client, 1, short); err != nil || j.Check() != nil {
+				if j, err := a.job(client, "", 1, short); err != nil || j.Check() != nil {
 					t.Errorf("%s: %v, %v", a.name, err, j.Check())
 				}
 			}
@@ -97,7 +97,7 @@ func TestVerdict(t *testing.T) {
 func TestResults(t *testing.T) {
 	s := &attackSuite{list: []attack{{scenario: "censor", peers: 9, goals: []metric{findIt, records}}}, from: 1, to: 3, ran: make(map[string]measure.Run)}
 	for seed, v := range map[uint64]float64{1: 0.5, 2: 1, 3: 0.75} {
-		j, err := s.list[0].job(scenario.Ours, seed, false)
+		j, err := s.list[0].job(scenario.Ours, "", seed, false)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -1,7 +1,10 @@
 // Package bench makes the tables of docs/benchmarks.md from simulated runs and from real daemons.
 package bench
 
-import "github.com/p2pnode/p2pnode/testground/internal/runner"
+import (
+	"github.com/p2pnode/p2pnode/testground/internal/runner"
+	"github.com/p2pnode/p2pnode/testground/internal/sim"
+)
 
 // Commands are those that testground adds to the simulator's own.
 func Commands() []runner.Command {
@@ -12,4 +15,12 @@ func Commands() []runner.Command {
 		{Name: "costs", Do: costs, Doc: "measure the simulator's CPU time and memory by network size"},
 		{Name: "reach", Do: traversal, Doc: "measure NAT traversal with real p2pnode and Kubo daemons (root on Linux)"},
 	}
+}
+
+// onNet returns a command with the flag that selects net, unless that is the default.
+func onNet(command, net string) string {
+	if net == sim.DefaultMedium {
+		return command
+	}
+	return command + " -net " + net
 }

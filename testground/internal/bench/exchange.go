@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -25,6 +26,7 @@ func exchange(ctx context.Context, c runner.CLI, args []string) error {
 	flags.StringVar(&out, "out", "", "write the section into this Markdown `file`")
 	flags.BoolVar(&b.force, "force", false, "run even if memory may run out")
 	flags.BoolVar(&rivals, "rivals", true, "run boxo too, which takes most of the time")
+	runner.NetFlag(flags, &b.net)
 	err := c.ParseFlags(flags, args)
 	if err != nil {
 		return err
@@ -68,6 +70,7 @@ func exchange(ctx context.Context, c runner.CLI, args []string) error {
 type benchmark struct {
 	seeds, only string
 	from, to    uint64 // of the seeds
+	net         string // of the trials that need no particular one
 	force       bool
 	ran         map[string]report.Run // by their commands, because many trials share runs
 	tables      []table
@@ -111,7 +114,7 @@ func runSeeds(ctx context.Context, c runner.CLI, b *benchmark, what string, t tr
 		return nil, err
 	}
 	for seed := b.from; seed <= b.to; seed++ {
-		j := runner.Job{Scenario: scene, Peers: peers, Seed: seed, Values: values, Net: t.net}
+		j := runner.Job{Scenario: scene, Peers: peers, Seed: seed, Values: values, Net: cmp.Or(t.net, b.net)}
 		run, done := b.ran[j.String()]
 		if !done {
 			if err := errors.Join(j.Check(), c.Admit(j, runner.Outputs{Force: b.force}, 1)); err != nil {
@@ -136,7 +139,7 @@ func runSeeds(ctx context.Context, c runner.CLI, b *benchmark, what string, t tr
 
 // section is the tables in Markdown.
 func (b *benchmark) section() string {
-	command := "go run ./testground bench -seeds " + b.seeds
+	command := onNet("go run ./testground bench -seeds "+b.seeds, b.net)
 	if b.only != "" {
 		command += fmt.Sprintf(" -only %q", b.only)
 	}

@@ -19,7 +19,7 @@ type trial struct {
 	series   string     // of times or other figures; its maximum counts
 	goal     score.Goal // on the figure divided by the limit
 	rivals   []string
-	net      string // one of sim.MediumNames; empty: modelled connections
+	net      string // one of sim.MediumNames; empty: that of the flag -net
 	than     *other // the run that sets the limit; nil: the bound that the trial's own run records
 }
 

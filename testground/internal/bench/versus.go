@@ -49,6 +49,7 @@ type match struct {
 	set      map[string]string // parameters that were given
 	seeds    string
 	from, to uint64
+	net      string
 	out      string
 	clients  []string // ours first
 
@@ -81,6 +82,7 @@ func parseMatch(c runner.CLI, args []string) (*match, error) {
 	flags.StringVar(&m.seeds, "seeds", "1..5", "`range` of seeds; each client runs once per seed")
 	flags.StringVar(&m.out, "out", "", "write the section into this Markdown `file`")
 	flags.BoolVar(&force, "force", false, "run even if memory may run out")
+	runner.NetFlag(flags, &m.net)
 	flags.Func("set", "parameter as `name=value`; may be repeated", func(text string) error {
 		name, value, ok := strings.Cut(text, "=")
 		if !ok || name == "client" {
@@ -103,7 +105,7 @@ func parseMatch(c runner.CLI, args []string) (*match, error) {
 
 // job returns the run of a client with a seed.
 func (m *match) job(client string, seed uint64) runner.Job {
-	return runner.Job{Scenario: m.scene, Peers: m.peers, Seed: seed, Values: withClient(client, m.values, m.set)}
+	return runner.Job{Scenario: m.scene, Peers: m.peers, Seed: seed, Values: withClient(client, m.values, m.set), Net: m.net}
 }
 
 // take records a run's result.
@@ -130,7 +132,7 @@ func (m *match) command() string {
 	for _, name := range slices.Sorted(maps.Keys(m.set)) {
 		text += fmt.Sprintf(" -set %s=%s", name, m.set[name])
 	}
-	return text
+	return onNet(text, m.net)
 }
 
 // section is the match in Markdown.

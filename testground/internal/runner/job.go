@@ -102,13 +102,23 @@ func quote(a string) string {
 // medium returns the name of the simulated network.
 func (j Job) medium() string { return cmp.Or(j.Net, sim.DefaultMedium) }
 
+// namesDefaultNet reports whether the network is the default of this release or of an earlier one. Daemons and state
+// machines have their own networks, and ignore such a name.
+func (j Job) namesDefaultNet() bool { return j.medium() == sim.DefaultMedium || j.Net == sim.NameMem }
+
+// NetFlag registers the flag that selects the simulated network.
+func NetFlag(set *flag.FlagSet, net *string) {
+	set.StringVar(net, "net", cmp.Or(*net, sim.DefaultMedium),
+		"simulated `network`: cubic (modelled TCP), mem (the same without congestion control) or quic (QUIC over simulated packets)")
+}
+
 // flags registers the flags that define a job.
 func (j *Job) flags(set *flag.FlagSet) {
 	set.IntVar(&j.Peers, "peers", j.Scenario.Peers, "number of `peers`")
 	set.Uint64Var(&j.Seed, "seed", 1, "seed of all random choices")
 	set.DurationVar(&j.limit, "limit", 0, "limit of simulated `time` (default: the scenario's, "+j.Scenario.TimeMax.String()+")")
 	set.DurationVar(&j.stall, "stall", 0, "real `time` for which the simulated clock may stand still (default: 30s and 250ms per peer; 15m in built-in scenarios)")
-	set.StringVar(&j.Net, "net", j.medium(), "simulated `network`: mem (modelled connections), cubic (with slow start and congestion control) or quic (QUIC over simulated packets)")
+	NetFlag(set, &j.Net)
 	set.BoolVar(&j.real, "real", false, "use the real clock, for a debugger; latencies then include this machine's")
 	if j.program == "" { // a program's own scenario is Go code, which runs neither on state machines nor on daemons
 		set.StringVar(&j.floor, "floor", j.floorName(), floorDoc)

@@ -13,7 +13,6 @@ import (
 	"github.com/p2pnode/p2pnode/testground/internal/machine"
 	"github.com/p2pnode/p2pnode/testground/internal/measure"
 	"github.com/p2pnode/p2pnode/testground/internal/scenario"
-	"github.com/p2pnode/p2pnode/testground/internal/sim"
 )
 
 // A floor is a level of simulation: complete nodes, or only the pure state machines, which allows far more peers.
@@ -93,7 +92,7 @@ func (j Job) checkMachines() error {
 	switch {
 	case j.Exact:
 		return Usagef("-det needs complete nodes: -floor machine is always deterministic")
-	case j.medium() != sim.DefaultMedium || j.real || j.procs:
+	case !j.namesDefaultNet() || j.real || j.procs:
 		return Usagef("-net, -real and -procs need complete nodes: -floor machine has its own network model")
 	}
 	if _, err := j.machine.Values(j.Values); err != nil {

@@ -14,7 +14,6 @@ import (
 	"github.com/p2pnode/p2pnode/internal/testbed/process"
 	"github.com/p2pnode/p2pnode/testground/internal/procs"
 	"github.com/p2pnode/p2pnode/testground/internal/scenario"
-	"github.com/p2pnode/p2pnode/testground/internal/sim"
 )
 
 const (
@@ -34,7 +33,7 @@ func (j Job) checkProcs() error {
 		return nil
 	case j.Exact:
 		return errors.New("-procs and -det: a run of processes cannot be deterministic")
-	case j.medium() != sim.DefaultMedium && j.medium() != sim.NameMem:
+	case !j.namesDefaultNet():
 		return fmt.Errorf("-procs and -net %s: daemons use the kernel's network", j.Net)
 	case client != "" && client != scenario.Ours:
 		return fmt.Errorf("-procs and client=%s: only p2pnode runs as a daemon", client)

@@ -50,7 +50,7 @@ const (
 )
 
 // DefaultMedium carries a run that names no other. All recorded figures depend on it.
-const DefaultMedium = NameMem
+const DefaultMedium = NameCubic
 
 // MediumNames lists the media by name.
 func MediumNames() []string { return []string{NameMem, NameQUIC, NameCubic} }
