@@ -145,13 +145,19 @@ func (f *Fabric) catchUp() (next time.Time, any bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	now := time.Now()
-	for age := now.Sub(f.began); len(f.events) > 0; {
-		if f.events[0].at > age {
-			return f.began.Add(f.events[0].at), true
-		}
+	for age := now.Sub(f.began); len(f.events) > 0 && f.events[0].at <= age; {
 		f.events.pop().do(now)
 	}
-	return next, false
+
+	// Those events have asked for another look at the ones that they scheduled, which the result already covers.
+	select {
+	case <-f.wake:
+	default:
+	}
+	if len(f.events) == 0 {
+		return next, false
+	}
+	return f.began.Add(f.events[0].at), true
 }
 
 // delay draws the travel time of a packet from a to b: latency plus jitter.

@@ -89,7 +89,14 @@ func (h *half) sent(n int) {
 	}
 	h.unsent -= n
 	h.s.c.sent(n)
-	h.changed.Broadcast()
+	h.wakeWriter()
+}
+
+// wakeWriter wakes the writer, unless it would only go on waiting for its turn in the connection's queue.
+func (h *half) wakeWriter() {
+	if !h.queued || !h.full() {
+		h.changed.Broadcast()
+	}
 }
 
 // full reports whether h must wait for room in the connection's queue. Each stream may always queue one frame, so that
@@ -116,7 +123,7 @@ func (c *conn) sent(n int) {
 func (h *half) credit(n int) {
 	if far := h.s.c.remote.streams[h.s.id]; far != nil {
 		far.out.unread -= n
-		far.out.changed.Broadcast()
+		far.out.wakeWriter()
 	}
 }
 

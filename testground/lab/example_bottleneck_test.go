@@ -11,7 +11,7 @@ import (
 	"github.com/p2pnode/p2pnode/testground/lab"
 )
 
-// Two peers of an office download at once, behind their provider's policer. "go run . run office -net cubic" plays it.
+// Two peers of an office download at once, behind their provider's policer. "go run . run office" plays it.
 func ExampleBottleneck() {
 	lab.Main(office)
 }
