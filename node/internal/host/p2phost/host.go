@@ -56,7 +56,7 @@ func newHost(key crypto.PrivKey, o Options, own ...libp2p.Option) (host.Host, er
 	}
 
 	route := proxyws.FromEnvironment(o.Logger)
-	opts = append(opts, connections(o), identity(key), security)
+	opts = append(opts, connections(o), identity(key), security, smallPeerstore)
 	overTCP, overQUIC := libp2p.Transport(tcp.NewTCPTransport), libp2p.Transport(libp2pquic.NewTransport, handshake.QUIC())
 	if o.Multipath != nil {
 		overTCP, overQUIC = libp2p.Transport(o.Multipath.TCP), libp2p.Transport(o.Multipath.QUIC, handshake.QUIC())
