@@ -22,14 +22,17 @@ func (r *Relays) Told(addrs []ma.Multiaddr) []ma.Multiaddr {
 	r.mu.Lock()
 	r.local = slices.DeleteFunc(ma.FilterAddrs(addrs, manet.IsPrivateAddr), maddr.IsRelayed)
 	r.mu.Unlock()
+
+	// A relay at a private address is one that the user has named.
+	told := ma.FilterAddrs(addrs, func(a ma.Multiaddr) bool { return manet.IsPublicAddr(a) || maddr.IsRelayed(a) })
+	if len(told) == len(addrs) || !slices.ContainsFunc(told, manet.IsPublicAddr) {
+		return addrs
+	}
 	relayed := func(a ma.Multiaddr) bool { return maddr.IsRelayed(a) && manet.IsPublicAddr(a) }
 	if r.Reachability() != network.ReachabilityPublic && !slices.ContainsFunc(addrs, relayed) && !r.own.public() {
 		return addrs
 	}
-	if slices.ContainsFunc(addrs, manet.IsPublicAddr) { // a relay at a private address is one that the user has named
-		return ma.FilterAddrs(addrs, func(a ma.Multiaddr) bool { return manet.IsPublicAddr(a) || maddr.IsRelayed(a) })
-	}
-	return addrs
+	return told
 }
 
 // neighbours lets peers behind the same NAT exchange their private addresses during a hole punch, because few
