@@ -219,7 +219,7 @@ func (c *conn) AcceptStream() (network.MuxedStream, error) {
 		c.ready.Wait()
 	}
 	s := c.accepted[0]
-	c.accepted = c.accepted[1:]
+	c.accepted = slices.Delete(c.accepted, 0, 1)
 	return s, nil
 }
 

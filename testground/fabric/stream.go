@@ -30,10 +30,9 @@ type stream struct {
 
 // half is one direction of a stream, as one end sees it.
 type half struct {
-	s        *stream
-	changed  *sync.Cond
-	deadline time.Time
-	ended    error // io.EOF after a FIN
+	s *stream
+	*signal
+	ended error // io.EOF after a FIN
 
 	data   [][]byte // in: arrived, not read
 	unsent int      // out: bytes that wait for the line
@@ -41,10 +40,18 @@ type half struct {
 	unread int      // out: bytes written, not read at the other end
 }
 
+// signal wakes the goroutines that wait on a half. It is an object of its own, so that the event of a distant deadline
+// does not keep a closed stream and its connection in memory.
+type signal struct {
+	changed  sync.Cond
+	deadline time.Time
+	alarm    time.Time // the last deadline for which an event was scheduled
+}
+
 func (c *conn) newStream(id uint64) *stream {
 	s := &stream{c: c, id: id}
 	for _, h := range []*half{&s.in, &s.out} {
-		h.s, h.changed = s, sync.NewCond(&c.nic.f.mu)
+		h.s, h.signal = s, &signal{changed: sync.Cond{L: &c.nic.f.mu}}
 	}
 	if tap := c.nic.f.o.Tap; tap != nil {
 		s.tap = tap()
@@ -155,9 +162,23 @@ func (h *half) wait() error {
 		if !time.Now().Before(h.deadline) {
 			return os.ErrDeadlineExceeded
 		}
+		h.setAlarm(h.s.c.nic.f)
 	}
 	h.changed.Wait()
 	return nil
+}
+
+// setAlarm schedules the deadline's event, once. Most deadlines need none, because no call waits under them.
+func (s *signal) setAlarm(f *Fabric) {
+	if s.alarm.Equal(s.deadline) {
+		return
+	}
+	s.alarm = s.deadline
+	f.at(s.alarm, func(now time.Time) {
+		if !s.deadline.IsZero() && !now.Before(s.deadline) {
+			s.changed.Broadcast()
+		}
+	})
 }
 
 func (s *stream) Read(p []byte) (int, error) {
@@ -281,12 +302,4 @@ func (s *stream) SetWriteDeadline(t time.Time) error {
 func (h *half) setDeadline(t time.Time) {
 	h.deadline = t
 	h.changed.Broadcast()
-	if t.IsZero() {
-		return
-	}
-	h.s.c.nic.f.at(t, func(time.Time) {
-		if h.deadline.Equal(t) {
-			h.changed.Broadcast()
-		}
-	})
 }
