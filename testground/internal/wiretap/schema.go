@@ -19,21 +19,21 @@ type schema struct {
 	frames bool
 }
 
-// schemaOf is how messages of a protocol are counted; ok is false if it is not known.
-func schemaOf(protocol string) (s schema, ok bool) {
+// schemaOf is how messages of a protocol are counted. That of an unknown one counts nothing.
+func (t *Tap) schemaOf(protocol string) schema {
 	switch {
 	case strings.HasSuffix(protocol, "/kad/1.0.0"):
-		return schema{name: kadType}, true
+		return schema{name: kadType}
 	case strings.HasPrefix(protocol, "/meshsub/"):
-		return gossipsub(), true
+		return t.gossipsub
 	case strings.HasPrefix(protocol, "/ipfs/bitswap"):
-		return bitswap(), true
+		return t.bitswap
 	case protocol == frame.Protocol:
-		return schema{frames: true}, true
+		return schema{frames: true}
 	case strings.HasPrefix(protocol, "/ipfs/id/"):
-		return schema{name: always("identify")}, true
+		return schema{name: always("identify")}
 	}
-	return schema{}, false
+	return schema{}
 }
 
 func always(name string) func(map[protowire.Number]uint64) string {

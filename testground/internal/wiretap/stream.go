@@ -34,21 +34,21 @@ type stream struct {
 
 // Write takes the next bytes.
 func (s *stream) Write(p []byte) (int, error) {
-	n := len(p)
-	for len(p) > 0 && !s.dead {
-		if s.skip > 0 {
-			m := min(s.skip, len(p))
-			p, s.skip = p[m:], s.skip-m
-			continue
-		}
+	if s.dead {
+		return len(p), nil
+	}
+	if len(s.pending) > 0 {
 		s.pending = append(s.pending, p...)
-		p = nil
 		s.advance()
+	} else { // most writes hold whole items, which need no copy
+		s.pending = p
+		s.advance()
+		s.pending = bytes.Clone(s.pending)
 	}
 	if s.dead || len(s.pending) == 0 { // most streams are idle most of the time
 		s.pending = nil
 	}
-	return n, nil
+	return len(p), nil
 }
 
 // advance consumes all complete items in pending.
@@ -94,7 +94,7 @@ func (s *stream) next() (used int) {
 	case s.schema.frames:
 		return s.frame(n, int(size))
 	}
-	s.inside, s.left, s.fields = true, int(size), nil
+	s.inside, s.left = true, int(size)
 	return n
 }
 
@@ -109,7 +109,7 @@ func (s *stream) token() (used int) {
 	case bytes.HasPrefix(text, []byte("/multistream/")) || string(text) == "na":
 	case bytes.HasPrefix(text, []byte("/")):
 		s.protocol = string(text)
-		s.schema, _ = schemaOf(s.protocol)
+		s.schema = s.tap.schemaOf(s.protocol)
 	default:
 		s.dead = true
 	}
@@ -120,7 +120,7 @@ func (s *stream) end() {
 	if s.schema.name != nil {
 		s.tap.count(s.protocol, s.schema.name(s.fields))
 	}
-	s.inside = false
+	s.inside, s.fields = false, nil
 }
 
 // field consumes one field of a message, or the start of a large one.

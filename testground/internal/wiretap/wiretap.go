@@ -28,12 +28,16 @@ type kind struct{ protocol, name string }
 
 // Tap counts the messages on streams. It is safe for concurrent use.
 type Tap struct {
+	gossipsub, bitswap schema // shared by all streams
+
 	mu     sync.Mutex // guards the following
 	counts map[kind]int64
 }
 
 // New returns a tap that has counted nothing.
-func New() *Tap { return &Tap{counts: make(map[kind]int64)} }
+func New() *Tap {
+	return &Tap{gossipsub: gossipsub(), bitswap: bitswap(), counts: make(map[kind]int64)}
+}
 
 // Stream returns a writer for the bytes of one direction of a stream, from its first byte on. It is for one goroutine.
 func (t *Tap) Stream() io.Writer { return &stream{tap: t} }
