@@ -36,8 +36,10 @@ func isFair(p *sim.Peer, honest []*sim.Peer) error {
 		return nil
 	}
 	for _, s := range n.PeerScores() {
-		i := slices.IndexFunc(honest, func(o *sim.Peer) bool { return o.ID().String() == s.ID })
-		if i >= 0 && (s.Status == node.PeerBanned || worst(s.Faults) >= banWeight) {
+		if s.Status != node.PeerBanned && worst(s.Faults) < banWeight {
+			continue
+		}
+		if i := slices.IndexFunc(honest, func(o *sim.Peer) bool { return o.ID().String() == s.ID }); i >= 0 {
 			return fmt.Errorf("%s, which is honest, is banned by %s, or would be: %+v", honest[i], p, s.Faults)
 		}
 	}
