@@ -10,7 +10,6 @@ import (
 	"os"
 	"os/signal"
 	"runtime"
-	"runtime/debug"
 	"runtime/pprof"
 	"sync"
 	"syscall"
@@ -54,9 +53,7 @@ func (c CLI) child(t *testing.T, args []string) int {
 		return ExitUsage
 	}
 
-	if os.Getenv("GOGC") == "" {
-		debug.SetGCPercent(j.gcPercent())
-	}
+	j.tuneMemory(t.Context())
 	stopProfile, err := j.startProfile()
 	if err != nil {
 		fmt.Fprintln(errs, "testground:", err)

@@ -13,18 +13,20 @@ import (
 // A run's memory in MB, as measured with bootstrap and gossip on 25 to 400 peers. The process and each peer take some,
 // and the ends of connections take most. The connection manager soon trims a peer to connsMany of those.
 const (
-	baseMB     = 50
-	peerMB     = 1.5
-	connMB     = 0.073
-	connsMany  = 70  // in scenarios where all peers look each other up, and so connect
-	connsFew   = 40  // elsewhere
-	quicTimes  = 2.2 // factor for peers and connections that use real QUIC
-	copies     = 2   // of a peer's data: the data itself, and uncollected garbage
-	reserve    = 0.9 // share of the available memory that a run may take
-	unlimited  = 1 << 60
-	megabyte   = 1e6
-	cgroupMax  = "/sys/fs/cgroup/memory.max"
-	cgroupUsed = "/sys/fs/cgroup/memory.current"
+	baseMB      = 50
+	peerMB      = 1.9
+	connMB      = 0.08
+	connsMany   = 70   // in scenarios where all peers look each other up, and so connect
+	connsFew    = 40   // elsewhere
+	connsYoung  = 30   // beyond the high watermark, since new ones are not trimmed
+	quicTimes   = 2.2  // factor for peers and connections that use real QUIC
+	copies      = 2.6  // of a peer's data: the data itself, and uncollected garbage
+	thriftShare = 0.55 // of the memory at gcPercentMax that remains at gcPercentMin
+	reserve     = 0.9  // share of the available memory that a run may take
+	unlimited   = 1 << 60
+	megabyte    = 1e6
+	cgroupMax   = "/sys/fs/cgroup/memory.max"
+	cgroupUsed  = "/sys/fs/cgroup/memory.current"
 )
 
 // EstimateMB estimates the job's memory.
@@ -35,10 +37,11 @@ func (j Job) EstimateMB() float64 {
 	if j.procs {
 		return baseMB + float64(j.Peers)*daemonMB
 	}
-	return j.nodesMB() * float64(100+j.gcPercent()) / (100 + gcPercent)
+	ample := j.nodesMB()
+	return min(ample, max(thriftMB, thriftShare*ample))
 }
 
-// nodesMB estimates the memory of complete nodes, with the collector at gcPercent.
+// nodesMB estimates the memory of complete nodes, with the collector at gcPercentMax.
 func (j Job) nodesMB() float64 {
 	// Scenarios declare no memory needs, so these are inferred from well-known parameter names.
 	conns, limit, heldMB, n := connsFew, math.MaxInt, 0.0, float64(j.Peers)
@@ -52,7 +55,7 @@ func (j Job) nodesMB() float64 {
 			conns = max(conns, connsMany)
 		case "conns":
 			if kept, err := strconv.Atoi(v); err == nil && kept > 0 {
-				limit = 3 * kept
+				limit = 3*kept + connsYoung
 			}
 		case "attackers": // in addition to the peers
 			if more, err := strconv.ParseFloat(v, 64); err == nil && more > 0 {
@@ -74,22 +77,6 @@ func (j Job) nodesMB() float64 {
 		each *= quicTimes
 	}
 	return baseMB + n*(each+heldMB)
-}
-
-// Networks that would take gcLargeMB or more have their garbage collected sooner, which
-// trades time for memory.
-const (
-	gcPercent      = 75 // below Go's 100: a tenth less memory for a tenth more time
-	gcLargePercent = 20 // a third less memory for a third more time
-	gcLargeMB      = 4000
-)
-
-// gcPercent returns the job's GOGC.
-func (j Job) gcPercent() int {
-	if !j.onMachines() && !j.procs && j.nodesMB() >= gcLargeMB {
-		return gcLargePercent
-	}
-	return gcPercent
 }
 
 // Memory per peer must be bounded. A run that takes more than memoryTimes its estimate plus memoryMore counts as a

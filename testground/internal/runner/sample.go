@@ -1,7 +1,6 @@
 package runner
 
 import (
-	"runtime/metrics"
 	"time"
 
 	"github.com/p2pnode/p2pnode/internal/base/cputime"
@@ -65,7 +64,7 @@ func (s *sampler) look(at time.Duration) {
 		return // the process's figures would differ between runs
 	}
 	wall, cpu := wallTime(), cputime.Used()
-	add(ofProcess+"heap_mb", at, -1, heapMB())
+	add(ofProcess+"heap_mb", at, -1, metricMB("/memory/classes/heap/objects:bytes")) // garbage included
 	add(ofProcess+"cpu_s_per_s", at, -1, (cpu-s.cpu).Seconds()/span)
 	add(ofProcess+"wall_s_per_s", at, -1, (wall-s.wall).Seconds()/span)
 	s.wall, s.cpu = wall, cpu
@@ -79,11 +78,4 @@ func connections(p *sim.Peer) int {
 		return conns
 	}
 	return len(p.Connected())
-}
-
-// heapMB returns the size of the heap, garbage included.
-func heapMB() float64 {
-	sample := []metrics.Sample{{Name: "/memory/classes/heap/objects:bytes"}}
-	metrics.Read(sample)
-	return float64(sample[0].Value.Uint64()) / megabyte
 }
