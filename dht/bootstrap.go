@@ -37,6 +37,8 @@ const (
 
 	bootstrapRetryMin = time.Second
 	bootstrapRetryMax = time.Minute
+	// dropTime is how long a connection must last for its dial to count as a success.
+	dropTime = 10 * time.Second
 )
 
 // join enters the network in two ways at once. It dials the peers of the last run, so that a restart depends on no
@@ -99,13 +101,16 @@ func (d *DHT) awaitJoin(ctx context.Context, c *core) {
 // keepJoined dials the bootstrap peers while the routing table is low, and the saved peers too while
 // the node has no connection.
 func (d *DHT) keepJoined(ctx context.Context, c *core) {
-	known := false // in the first round, join dials the saved peers
+	known := false         // in the first round, join dials the saved peers
+	var answered time.Time // when a dial last succeeded
+	drops := 0             // such dials in a row whose connections did not last
 	for attempt := 1; ctx.Err() == nil; attempt++ {
 		d.readmit(ctx, c)
 		if alone := d.alone(); !alone && c.RoutingTable().Size() >= tableLow {
 			attempt = 1
 		} else if n := d.dial(ctx, d.joinCandidates(alone && known), joinedPeers); n > 0 {
 			attempt = 1
+			answered = time.Now()
 			d.refreshSoon()
 		}
 		known = true
@@ -116,7 +121,33 @@ func (d *DHT) keepJoined(ctx context.Context, c *core) {
 		if await(ctx, wait, d.rejoining) {
 			attempt = 0
 		}
+
+		// A peer that is full, or has banned this node, accepts a connection and then closes it.
+		if time.Since(answered) >= dropTime {
+			drops = 0
+		} else if !d.reachesCandidate() {
+			d.pauseAfterDrop(ctx, drops)
+			drops++
+			answered = time.Time{}
+		}
 	}
+}
+
+// reachesCandidate reports whether the node is connected to any of the peers through which it joins.
+func (d *DHT) reachesCandidate() bool {
+	return slices.ContainsFunc(d.joinCandidates(true), func(p peer.AddrInfo) bool { return d.pacer.connected(p.ID) })
+}
+
+// pauseAfterDrop backs off as after failed dials, except that a first drop may be chance. A lookup ends the pause.
+func (d *DHT) pauseAfterDrop(ctx context.Context, earlierDrops int) {
+	if earlierDrops == 0 {
+		return
+	}
+	select {
+	case <-d.rejoining: // from the drop itself; a waiting lookup asks again
+	default:
+	}
+	await(ctx, retryDelay(earlierDrops, bootstrapRetryMin, bootstrapRetryMax), d.rejoining)
 }
 
 // readmit refills an empty table with servers that are still connected. A stalled link makes requests
