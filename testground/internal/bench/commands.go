@@ -13,6 +13,7 @@ func Commands() []runner.Command {
 		{Name: "bench", Do: exchange, Doc: "compare the block exchange with the bandwidth bound and with boxo"},
 		{Name: "attacks", Do: attacks, Doc: "check the goals under Sybil, eclipse and invalid-data attacks"},
 		{Name: "costs", Do: costs, Doc: "measure the simulator's CPU time and memory by network size"},
+		{Name: "validate", Do: validate, Doc: "compare the simulated networks with real daemons (root on Linux)"},
 		{Name: "reach", Do: traversal, Doc: "measure NAT traversal with real p2pnode and Kubo daemons (root on Linux)"},
 	}
 }

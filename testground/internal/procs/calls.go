@@ -2,10 +2,14 @@ package procs
 
 import (
 	"bytes"
+	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
 	"io"
 	"iter"
+	"strconv"
+	"sync"
 	"time"
 
 	"github.com/ipfs/go-cid"
@@ -127,6 +131,66 @@ func infoOf(p control.Provider) (info peer.AddrInfo, err error) {
 		info.Addrs = append(info.Addrs, addr)
 	}
 	return info, nil
+}
+
+// Listen calls hear with each message of a topic, until the daemon ends. The API does not name the forwarder.
+func (d *Daemon) Listen(topic string, hear func(data []byte, via peer.ID)) (publish func(context.Context, []byte) error, err error) {
+	ready, ended := make(chan struct{}), make(chan error, 1)
+	go func() {
+		ended <- d.api.Subscribe(context.Background(), topic, sync.OnceFunc(func() { close(ready) }), func(m node.TopicMessage) error {
+			hear(m.Data, "")
+			return nil
+		})
+	}()
+	select {
+	case <-ready:
+	case err := <-ended:
+		return nil, fmt.Errorf("subscribe to %s: %w", topic, cmp.Or(err, io.ErrUnexpectedEOF))
+	}
+
+	return func(ctx context.Context, data []byte) error {
+		_, err := d.api.PublishMessage(ctx, topic, data)
+		return err
+	}, nil
+}
+
+// Repeated returns the number of duplicate messages received.
+func (d *Daemon) Repeated() uint64 {
+	if s := d.stats().Gossip; s != nil {
+		return s.Duplicate
+	}
+	return 0
+}
+
+// WriteDoc creates a document with one commit for each value, whose key is its index, and returns a reader's ticket.
+func (d *Daemon) WriteDoc(ctx context.Context, name string, values []string) (ticket string, err error) {
+	if _, err := d.api.CreateDoc(ctx, name); err != nil {
+		return "", err
+	}
+	for i, v := range values {
+		text, _ := json.Marshal(v) // a string always encodes
+		if _, err := d.api.SetDoc(ctx, control.DocPath{Doc: name, Path: "/" + strconv.Itoa(i)}, string(text)); err != nil {
+			return "", err
+		}
+	}
+	t, err := d.api.ShareDoc(ctx, name, "read", "")
+	return t.Ticket, err
+}
+
+// JoinDoc returns when the first commits of a ticket's document have arrived.
+func (d *Daemon) JoinDoc(ctx context.Context, name, ticket string) error {
+	_, err := d.api.OpenDoc(ctx, ticket, name, 0)
+	return err
+}
+
+// ViewDoc returns a document's present content.
+func (d *Daemon) ViewDoc(ctx context.Context, name string) (view map[string]any, err error) {
+	text, err := d.api.GetDoc(ctx, control.DocPath{Doc: name})
+	if err != nil {
+		return nil, err
+	}
+	err = json.Unmarshal(text, &view)
+	return view, err
 }
 
 // Connect implements sim.Remote.

@@ -82,6 +82,9 @@ func (d *Daemon) settle(key crypto.PrivKey) error {
 // launch starts the process in the peer's host. It ends with Close, Kill or the ground.
 func (g *Ground) launch(ctx context.Context, repo string, s sim.Seat) (*process.Process, error) {
 	n := process.P2PNode{Binary: g.o.Binary, Repo: repo, Listen: s.Listen, Tied: true, Args: []string{"--gateway", "off"}}
+	if s.NoMultipath {
+		n.Args = append(n.Args, "--no-multipath")
+	}
 	known := s.Bootstrap
 	if len(known) == 0 {
 		known = s.Table[:min(len(s.Table), bootstrapMax)]

@@ -70,8 +70,26 @@ func Open(o Options) (*Ground, error) {
 	}
 	if g.lab == nil {
 		g.loopback = process.NewThread()
+		return g, nil
+	}
+	if err := g.useCubic(); err != nil {
+		return nil, fmt.Errorf("open ground: %w", errors.Join(err, g.lab.Close()))
 	}
 	return g, nil
+}
+
+// useCubic gives the hosts the congestion control of most machines, so that a run does not depend on this kernel's
+// default. A daemon may still ask for BBR.
+func (g *Ground) useCubic() error {
+	hosts := g.lab.Hosts()
+	for _, from := range hosts {
+		for _, to := range hosts {
+			if err := from.UseCubic(to.Addr(), false); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 // Lines returns nil if the daemons have lines of their own, and otherwise the reason.

@@ -51,6 +51,12 @@ func (j Job) checkProcs() error {
 	return nil
 }
 
+// OnDaemons returns the job with real daemons as its peers, which run the executable file.
+func (j Job) OnDaemons(file string) Job {
+	j.procs, j.daemon, j.Net = true, file, ""
+	return j
+}
+
 // fewDaemons limits a run of daemons to daemonsFew peers, unless -peers was given.
 func (j *Job) fewDaemons(set *flag.FlagSet) {
 	if j.procs && !given(set, "peers") {

@@ -46,6 +46,14 @@ type (
 		// Repeated returns the number of duplicate messages received.
 		Repeated() uint64
 	}
+	// author writes and reads documents, which it knows by a local name.
+	author interface {
+		// WriteDoc creates a document with one commit for each value, whose key is its index, and returns a reader's ticket.
+		WriteDoc(ctx context.Context, name string, values []string) (ticket string, err error)
+		// JoinDoc returns when the first commits of a ticket's document have arrived.
+		JoinDoc(ctx context.Context, name, ticket string) error
+		ViewDoc(ctx context.Context, name string) (map[string]any, error)
+	}
 )
 
 var (
@@ -53,6 +61,7 @@ var (
 	_ finder  = ours{}
 	_ speaker = ours{}
 	_ keeper  = ours{}
+	_ author  = ours{}
 	_ sharer  = (*rival.Boxo)(nil)
 	_ keeper  = (*rival.Boxo)(nil)
 	_ finder  = (*rival.Kad)(nil)

@@ -6,12 +6,16 @@ import (
 	"fmt"
 	"io"
 	"iter"
+	"strconv"
 	"time"
 
 	"github.com/ipfs/go-cid"
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/crdt"
+	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/replica"
 	nodegossip "github.com/p2pnode/p2pnode/gossip"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 	"github.com/p2pnode/p2pnode/internal/content/car"
@@ -111,3 +115,45 @@ func (o ours) subscribe(topic string, validate nodegossip.Validator, hear func([
 }
 
 func (o ours) Repeated() uint64 { return o.node.Stats().Gossip.Duplicate }
+
+func (o ours) WriteDoc(ctx context.Context, name string, values []string) (ticket string, err error) {
+	docs, err := o.node.Docs()
+	if err != nil {
+		return "", err
+	}
+	d, err := docs.Create(ctx, name)
+	if err != nil {
+		return "", err
+	}
+	for i, v := range values {
+		if _, err := d.Update(ctx, func(tx *crdt.Tx) error { tx.Set(strconv.Itoa(i), v); return nil }); err != nil {
+			return "", err
+		}
+	}
+	t, err := d.Share(ctx, commit.Read)
+	if err != nil {
+		return "", err
+	}
+	return t.String(), nil
+}
+
+func (o ours) JoinDoc(ctx context.Context, name, ticket string) error {
+	t, err := replica.ParseTicket(ticket)
+	if err != nil {
+		return err
+	}
+	_, err = o.node.JoinDoc(ctx, t, name)
+	return err
+}
+
+func (o ours) ViewDoc(ctx context.Context, name string) (map[string]any, error) {
+	docs, err := o.node.Docs()
+	if err != nil {
+		return nil, err
+	}
+	d, err := docs.Open(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	return d.View(ctx)
+}

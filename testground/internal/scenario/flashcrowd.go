@@ -3,6 +3,7 @@ package scenario
 import (
 	"context"
 	"errors"
+	"strconv"
 	"time"
 
 	"github.com/p2pnode/p2pnode/node"
@@ -23,6 +24,7 @@ var flashCrowd = Scenario{
 		{"other", "", "software of every second downloader; empty uses client"},
 		{"limit", "0", "each node's own upload limit, such as 4mbit; 0 is unlimited"},
 		{"queue", "0s", "length of a FIFO queue before each uplink; needs -net quic"},
+		{"multipath", "true", "false: the daemons of -procs keep to cubic on lossy paths, as simulated nodes do"},
 		rttParam, wireParam,
 	},
 	Run: runFlashCrowd,
@@ -36,6 +38,10 @@ func runFlashCrowd(ctx context.Context, r *Run) error {
 	r.speak()
 
 	peers := r.Net.Peers()
+	multipath := parseAs(r, "multipath", "true or false", strconv.ParseBool)
+	for _, p := range peers {
+		p.SetNoMultipath(!multipath)
+	}
 	from, other := r.clientOf("from"), r.clientOf("other")
 	start := func(ctx context.Context, p *sim.Peer) error {
 		switch {

@@ -13,10 +13,10 @@ const (
 	AtMost  = "the maximum"
 )
 
-// strictParam is a parameter of the attack scenarios. Without it a run only measures.
+// strictParam is a parameter of the scenarios with goals. Without it a run only measures.
 var strictParam = Param{"strict", "false", "true: a missed goal fails the run"}
 
-// goals compares the results of an attack with their goals.
+// goals compares the results of a run with their goals.
 type goals struct {
 	r    *Run
 	errs []error

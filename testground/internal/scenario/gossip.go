@@ -22,7 +22,7 @@ const (
 // gossip: peers broadcast messages, and the run measures how they spread.
 var gossip = Scenario{
 	Name: "gossip", Doc: "broadcasts, with their delivery times and hop counts", Peers: 100,
-	TimeMax: time.Hour, Clients: speakers,
+	TimeMax: time.Hour, Clients: speakers, Daemons: AnyDaemons,
 	Params: []Param{
 		{"degree", "10", "minimum connections per peer"},
 		{"messages", "20", "messages that random peers publish, one per second"},
@@ -152,8 +152,11 @@ func (g *spread) measure(before sim.Bytes, deliveries, size int) {
 		again += running[speaker](p).Repeated()
 	}
 	n := float64(max(deliveries, 1))
-	g.r.Measure.Add("sent_copies_per_delivery", at, -1, float64(now.Out-before.Out)/float64(max(size, 1))/n)
 	g.r.Measure.Add("duplicates_per_delivery", at, -1, float64(again)/n)
+	if g.r.Daemon != nil {
+		return // daemons' traffic is not counted by protocol
+	}
+	g.r.Measure.Add("sent_copies_per_delivery", at, -1, float64(now.Out-before.Out)/float64(max(size, 1))/n)
 	g.r.Measure.Add("messages_per_delivery", at, -1, float64(now.Writes-before.Writes)/n)
 }
 

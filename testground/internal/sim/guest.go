@@ -62,6 +62,8 @@ type Seat struct {
 	Bootstrap []peer.AddrInfo
 	// Table lists the peers that it knows from an earlier run, nearest first.
 	Table []peer.AddrInfo
+	// NoMultipath turns off a daemon's remedies for lossy paths.
+	NoMultipath bool
 }
 
 // StartGuest runs the guest that open returns in place of a node, until Stop or Crash.
@@ -76,6 +78,7 @@ func (p *Peer) StartGuest(ctx context.Context, open func(context.Context, Seat) 
 	s := Seat{
 		Options: append(p.hostOptions(), noLimits, libp2p.ListenAddrStrings(p.listenAddrs()...)), Key: p.key, At: p.addr, Listen: p.listen(),
 		DHT: "/p2pnode/" + networkName, Bootstrap: infos(p.o.Bootstrap), Table: infos(p.o.Table),
+		NoMultipath: p.noMultipath,
 	}
 	if p.access != nil {
 		s.DHT, s.Bootstrap = publicnet.Prefix, p.access.Bootstrap()

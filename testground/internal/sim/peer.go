@@ -74,6 +74,8 @@ type Peer struct {
 	traffic *Traffic
 	change  func(*node.Options)
 	access  *publicnet.Access // nil without JoinInternet
+
+	noMultipath bool
 }
 
 // Add creates a peer without starting it.
@@ -264,6 +266,14 @@ func (p *Peer) SetNoSwarm(alone bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.o.NoSwarm = alone
+}
+
+// SetNoMultipath sets whether the peer, as a daemon, keeps to one connection and to cubic from its next start on.
+// Simulated nodes always do.
+func (p *Peer) SetNoMultipath(off bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.noMultipath = off
 }
 
 // Configure has change edit the node's options before each start.
