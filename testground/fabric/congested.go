@@ -7,10 +7,6 @@ import (
 	"github.com/p2pnode/p2pnode/internal/testbed/lastmile"
 )
 
-// windowParts is the least number of frames that a window is cut into. A small window could otherwise not be kept,
-// since one frame has a dozen packets.
-const windowParts = 4
-
 // congested is a sender with a congestion window, which learns its path's rate from losses.
 //
 // A frame travels as a whole, with a count of the bytes that were dropped. Its acknowledgement reports what has
@@ -51,8 +47,16 @@ func (s *congested) age(t time.Time) time.Duration { return t.Sub(s.c.nic.f.bega
 // timeout returns how long the sender waits for an acknowledgement.
 func (s *congested) timeout() time.Duration { return max(2*s.rtt, timeoutMin) }
 
-// part returns the most packets that a frame may have in the present window.
-func (s *congested) part() int { return max(1, int(s.window.size/windowParts)) }
+// part returns the most packets that a frame may have in the present window. A whole frame has a dozen, with which a
+// small window could not be kept. Slow start multiplies every error, and so needs quarters of the window. After it,
+// halves give the same rate with fewer events.
+func (s *congested) part() int {
+	size := int(s.window.size)
+	if s.window.size < s.window.threshold {
+		return max(1, size/4)
+	}
+	return (size + 1) / 2
+}
 
 func (s *congested) ready(now time.Time) bool {
 	s.hear(now)

@@ -18,6 +18,9 @@ const (
 )
 
 // cubic is the congestion window of CUBIC (RFC 9438), in packets. Its times count from any fixed moment.
+//
+// In two points it follows Linux, which is slower on lossy paths than the RFC: a loss rounds the window down to whole
+// packets, and renoAlpha applies beyond the plateau too.
 type cubic struct {
 	size      float64
 	threshold float64 // where slow start ends
@@ -58,11 +61,7 @@ func (w *cubic) grow(now, rtt time.Duration, acked float64) {
 	t := (now + rtt - w.plateauAt).Seconds()
 	target := min(max(w.plateau+cubicC*t*t*t, w.size), growthMax*w.size)
 	share := min(acked/w.size, 1) // of a round trip
-	if w.reno < w.plateau {
-		w.reno += renoAlpha * share
-	} else {
-		w.reno += share
-	}
+	w.reno += renoAlpha * share
 	w.size = max(w.size+(target-w.size)*share, w.reno)
 }
 
@@ -73,7 +72,7 @@ func (w *cubic) shrink() {
 	} else {
 		w.plateau = w.size
 	}
-	w.threshold = max(w.size*cubicBeta, windowMin)
+	w.threshold = max(math.Floor(math.Floor(w.size)*cubicBeta), windowMin)
 	w.restart(w.threshold)
 }
 
