@@ -145,5 +145,5 @@ func incomplete(workspace string, s control.WorkspaceStatus) error {
 			"to give up a document that no member has: p2pnode workspace unlist WORKSPACE NAME"
 	}
 	return &control.Error{Code: control.CodePartial, Hint: hint, Retryable: true,
-		Message: fmt.Sprintf("the members of %s have not reached %s", workspace, env.Count(len(s.Pending), "document"))}
+		Message: fmt.Sprintf("a change of members in %s is pending for %s", workspace, env.Count(len(s.Pending), "document"))}
 }

@@ -36,7 +36,7 @@ func (a *app) noteBrowser(r control.BrowserRoute) {
 	if r.Expires.IsZero() {
 		return
 	}
-	a.Note("the ticket's browser address expires on %s; p2pnode get works after that too", r.Expires.Local().Format(time.DateTime))
+	a.Note("the ticket's browser address expires on %s; p2pnode get TICKET works after that too", r.Expires.Local().Format(time.DateTime))
 
 	switch {
 	case r.Relay != "":
