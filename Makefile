@@ -216,7 +216,7 @@ folders:
 # 50,000 versions of ten live folders: disk and heap of both sides must level off.
 .PHONY: levels
 levels:
-	TMPDIR=$(or $(wildcard /dev/shm),$(TMPDIR)) $(GO) test -count=1 -timeout 2h -v ./cmd/p2pnode/internal/live -run UsageLevelsOff -live.versions $(call size,1000,50000)
+	TMPDIR=$(or $(wildcard /dev/shm),$(TMPDIR)) $(GO) test -count=1 -timeout 2h -v ./cmd/p2pnode/internal/live -run UsageLevelsOff $(SIZE) -live.versions $(call size,1000,50000)
 
 # The features against each other, from a new seed each night; then with each seeded mistake.
 MODEL_STEPS = $(call size,300,100000)

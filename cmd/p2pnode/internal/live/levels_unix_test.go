@@ -114,6 +114,9 @@ func TestUsageLevelsOff(t *testing.T) {
 		}
 	}
 
+	if testing.Short() {
+		t.Skip("the usage is not judged, since a short run ends while the repos still fill")
+	}
 	for i, side := range []string{"publisher", "follower"} {
 		all, half := samples[i], samples[i][:len(samples[i])/2]
 		t.Logf("%s: last samples %v and %v", side, half[len(half)-1], all[len(all)-1])
