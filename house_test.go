@@ -90,7 +90,7 @@ var testSupport = []string{"testground", "internal/testbed", "internal/transfer/
 var wrappers = map[string][]string{
 	"filippo.io/age":                      {"node/internal/access/attach/agefile"},
 	"filippo.io/edwards25519":             {"crdt/internal/batch"},
-	"github.com/minio/sha256-simd":        {"block/internal/lanes"},
+	"github.com/minio/sha256-simd":        {"block/internal/multibuffer"},
 	"github.com/ipfs/boxo":                {"gateway", "node/internal/routing/namesys", "kubo", "cmd/p2pnode/internal/daemon/routingapi"},
 	"github.com/dgraph-io/badger":         {"blockstore/disk/badgerdb", "blockstore/disk/index", "node/internal/store/repo"},
 	"github.com/cockroachdb/pebble":       {"node/internal/store/statedb", "internal/fsio/failstop", "internal/fsio/derived"},
@@ -113,7 +113,7 @@ const verifiesInParallel = "crdt/internal/history/signatures.go"
 // so that a script or a seed decides everything they do. unixfs and its builder
 // read no clock either, but keep Gets in flight and hash on all cores.
 var (
-	noGoroutines = append([]string{"block/internal/lanes", "internal/base/binread", "internal/base/diff", "internal/content/dag", "internal/base/ranked", "internal/doc/docvalue", "crdt/internal/batch", "crdt/internal/presence", "block", "blockstore", "internal/net/ticket", "unixfs/codec", "unixfs/shard", "exchange/wire", "exchange/swap", "exchange/swarm", "exchange/exchangetest", "exchange/internal/machine", "exchange/internal/source", "exchange/internal/upload", "exchange/skeleton", "exchange/alarm", "exchange/flow", "exchange/frame", "gossip/internal/discovery", "dht/keyspace", "dht/internal/addrbook", "crdt/causal", "crdt/internal/authority", "crdt/internal/horizon", "crdt/internal/mesh", "crdt/internal/seal", "crdt/internal/trail", "crdt/internal/repair", "crdt/sequence", "crdt/rope", "crdt/pack", "crdt/commit", "crdt", "crdt/crdttest", "crdt/archive", "crdt/reconcile", "crdt/wire", "crdt/internal/anchor", "internal/base/marks", "internal/doc/quill"}, documentPackages()...)
+	noGoroutines = append([]string{"block/internal/multibuffer", "internal/base/binread", "internal/base/diff", "internal/content/dag", "internal/base/ranked", "internal/doc/docvalue", "crdt/internal/batch", "crdt/internal/presence", "block", "blockstore", "internal/net/ticket", "unixfs/codec", "unixfs/shard", "exchange/wire", "exchange/swap", "exchange/swarm", "exchange/exchangetest", "exchange/internal/machine", "exchange/internal/source", "exchange/internal/upload", "exchange/skeleton", "exchange/alarm", "exchange/flow", "exchange/frame", "gossip/internal/discovery", "dht/keyspace", "dht/internal/addrbook", "crdt/causal", "crdt/internal/authority", "crdt/internal/horizon", "crdt/internal/mesh", "crdt/internal/seal", "crdt/internal/trail", "crdt/internal/repair", "crdt/sequence", "crdt/rope", "crdt/pack", "crdt/commit", "crdt", "crdt/crdttest", "crdt/archive", "crdt/reconcile", "crdt/wire", "crdt/internal/anchor", "internal/base/marks", "internal/doc/quill"}, documentPackages()...)
 	noClock      = append([]string{"unixfs", "unixfs/build"}, noGoroutines...)
 )
 

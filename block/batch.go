@@ -4,16 +4,16 @@ import (
 	"github.com/ipfs/go-cid"
 	"github.com/multiformats/go-multihash"
 
-	"github.com/p2pnode/p2pnode/block/internal/lanes"
+	"github.com/p2pnode/p2pnode/block/internal/multibuffer"
 )
 
 // BatchSize returns how many blocks [NewAll] and [VerifyAll] hash at once: 16 on a CPU with AVX-512 and without SHA
 // instructions, otherwise 1.
 func BatchSize() int {
-	if lanes.Native() == nil {
+	if multibuffer.Native() == nil {
 		return 1
 	}
-	return lanes.Count
+	return multibuffer.Count
 }
 
 // NewAll is [New] for each element of data. It returns the first error.
@@ -49,7 +49,7 @@ func sumAll(data [][]byte, wanted func(i int) bool) [][]byte {
 		}
 	}
 	digests := make([][]byte, len(data))
-	for k, d := range lanes.Sum(lanes.Native(), messages) {
+	for k, d := range multibuffer.Sum(multibuffer.Native(), messages) {
 		digests[indexes[k]] = d[:]
 	}
 	return digests

@@ -16,9 +16,9 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/internal/doc/doccache"
+	"github.com/p2pnode/p2pnode/internal/doc/doctree"
 	"github.com/p2pnode/p2pnode/internal/doc/docvalue"
-	"github.com/p2pnode/p2pnode/internal/doc/mirror"
-	"github.com/p2pnode/p2pnode/internal/doc/mirrorcache"
 )
 
 // The routes for apps see a document as package crdt/app does. They are routes of their own, because an older daemon
@@ -157,7 +157,7 @@ func (c *Client) WaitDoc(ctx context.Context, doc, version, until string, timeou
 
 // docRead answers doc/read with a Snapshot of the value at a path, in the requested version or the current one. While
 // some commits cannot be decrypted, a missing value may be among them, so it is reported as locked instead.
-func (s *server) docRead(ctx context.Context, r *request, d *mirrorcache.Doc) (any, error) {
+func (s *server) docRead(ctx context.Context, r *request, d *doccache.Doc) (any, error) {
 	path, version, plain := r.keys(), r.version("version"), r.flag("plain")
 	if r.err != nil {
 		return nil, r.err
@@ -187,13 +187,13 @@ func (s *server) docRead(ctx context.Context, r *request, d *mirrorcache.Doc) (a
 
 // An editRequest is an edit whose Func is yet to be made from its body.
 type editRequest struct {
-	mirror.Edit
+	doctree.Edit
 	body     []byte
 	newGroup bool
 }
 
 func readEdit(r *request) (e editRequest, err error) {
-	e.Edit = mirror.Edit{Base: r.version("base"), Origin: r.origin()}
+	e.Edit = doctree.Edit{Base: r.version("base"), Origin: r.origin()}
 	e.newGroup = r.flag("new-group")
 	if r.err != nil {
 		return e, r.err
@@ -208,7 +208,7 @@ func readEdit(r *request) (e editRequest, err error) {
 }
 
 // run makes the edit, and adds the version and the undo history to its result.
-func (e editRequest) run(ctx context.Context, d *mirrorcache.Doc, applied *Applied) (err error) {
+func (e editRequest) run(ctx context.Context, d *doccache.Doc, applied *Applied) (err error) {
 	if e.Origin != "" {
 		e.Undoer = d.Undoer(e.Origin)
 		if e.newGroup {
@@ -223,7 +223,7 @@ func (e editRequest) run(ctx context.Context, d *mirrorcache.Doc, applied *Appli
 }
 
 // docEdit applies the operations in the body to a base version.
-func docEdit(ctx context.Context, r *request, d *mirrorcache.Doc) (any, error) {
+func docEdit(ctx context.Context, r *request, d *doccache.Doc) (any, error) {
 	unit := r.unit()
 	e, err := readEdit(r)
 	if err != nil {
@@ -250,8 +250,8 @@ func docEdit(ctx context.Context, r *request, d *mirrorcache.Doc) (any, error) {
 }
 
 // revert makes the route for undo or redo.
-func revert(f func(*mirror.Undoer, context.Context) (string, error)) handlerOf[*mirrorcache.Doc] {
-	return func(ctx context.Context, r *request, d *mirrorcache.Doc) (any, error) {
+func revert(f func(*doctree.Undoer, context.Context) (string, error)) handlerOf[*doccache.Doc] {
+	return func(ctx context.Context, r *request, d *doccache.Doc) (any, error) {
 		origin := r.origin()
 		if origin == "" {
 			r.refuse("origin", errors.New("name the origin of the edits"))
@@ -266,9 +266,9 @@ func revert(f func(*mirror.Undoer, context.Context) (string, error)) handlerOf[*
 	}
 }
 
-func docChanges(ctx context.Context, r *request, d *mirrorcache.Doc) (any, error) {
+func docChanges(ctx context.Context, r *request, d *doccache.Doc) (any, error) {
 	unit := r.unit()
-	return nil, streamChanges(ctx, r, d, func(_ *docvalue.Node, c mirror.Change) (any, error) {
+	return nil, streamChanges(ctx, r, d, func(_ *docvalue.Node, c doctree.Change) (any, error) {
 		ops := slices.DeleteFunc(c.Ops, func(op docvalue.Op) bool { return op.Action == docvalue.Format })
 		return convert(ops, func(op docvalue.Op) any { return op.JSON(unit) }), nil
 	})
@@ -276,13 +276,13 @@ func docChanges(ctx context.Context, r *request, d *mirrorcache.Doc) (any, error
 
 // streamChanges streams the changes after a version. Without one, the first change sets the whole document. opsOf
 // returns a change's operations for JSON, given the root before it.
-func streamChanges(ctx context.Context, r *request, d *mirrorcache.Doc, opsOf func(*docvalue.Node, mirror.Change) (any, error)) error {
+func streamChanges(ctx context.Context, r *request, d *doccache.Doc, opsOf func(*docvalue.Node, doctree.Change) (any, error)) error {
 	after := r.version("after")
 	if r.err != nil {
 		return r.err
 	}
 
-	send := func(before *docvalue.Node, c mirror.Change) error {
+	send := func(before *docvalue.Node, c doctree.Change) error {
 		ops, err := opsOf(before, c)
 		if err != nil {
 			return err
@@ -307,7 +307,7 @@ func streamChanges(ctx context.Context, r *request, d *mirrorcache.Doc, opsOf fu
 		return err
 	}
 	if after == "" {
-		err = send(nil, mirror.Change{To: mirror.State{Version: last.Version, Root: last.Root}, Ops: docvalue.Diff(nil, last.Root)})
+		err = send(nil, doctree.Change{To: doctree.State{Version: last.Version, Root: last.Root}, Ops: docvalue.Diff(nil, last.Root)})
 	} else {
 		err = r.out.progress(nil) // the client learns that its version is accepted
 	}
@@ -327,7 +327,7 @@ func streamChanges(ctx context.Context, r *request, d *mirrorcache.Doc, opsOf fu
 	return ctx.Err()
 }
 
-func docCursor(ctx context.Context, r *request, d *mirrorcache.Doc) (any, error) {
+func docCursor(ctx context.Context, r *request, d *doccache.Doc) (any, error) {
 	path, version, unit, left := r.place(), r.version("version"), r.unit(), r.flag("left")
 	var pos uint32
 	if json.Unmarshal([]byte(r.text("pos")), &pos) != nil {
@@ -345,7 +345,7 @@ func docCursor(ctx context.Context, r *request, d *mirrorcache.Doc) (any, error)
 	return cursorResult{Cursor(c)}, err
 }
 
-func docLocate(ctx context.Context, r *request, d *mirrorcache.Doc) (any, error) {
+func docLocate(ctx context.Context, r *request, d *doccache.Doc) (any, error) {
 	version := r.version("version")
 	var c Cursor
 	if err := json.Unmarshal([]byte(r.text("cursor")), &c); err != nil || c.Version == "" {
@@ -358,13 +358,13 @@ func docLocate(ctx context.Context, r *request, d *mirrorcache.Doc) (any, error)
 	if err != nil {
 		return nil, err
 	}
-	at, err := d.Locate(ctx, mirror.Cursor(c), state.Version)
+	at, err := d.Locate(ctx, doctree.Cursor(c), state.Version)
 	return Position{Version: state.Version, Runes: at.Runes, UTF16: at.UTF16, Bytes: at.Bytes}, err
 }
 
 // docWait waits until a version has reached this node, another device or a keeper.
-func docWait(ctx context.Context, r *request, d *mirrorcache.Doc) (any, error) {
-	heads, _ := mirror.Heads(r.version("version"))
+func docWait(ctx context.Context, r *request, d *doccache.Doc) (any, error) {
+	heads, _ := doctree.Heads(r.version("version"))
 	switch until := r.text("until"); {
 	case r.err != nil:
 	case until == UntilSynced || until == "":
@@ -381,7 +381,7 @@ func docWait(ctx context.Context, r *request, d *mirrorcache.Doc) (any, error) {
 
 // version reads a version, which is "" for the latest.
 func (p *params) version(name string) string {
-	if _, err := mirror.Heads(p.text(name)); err != nil {
+	if _, err := doctree.Heads(p.text(name)); err != nil {
 		p.refuse(name, errors.New("use a version that a read, an edit or a change has returned"))
 	}
 	return p.text(name)

@@ -18,8 +18,8 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/internal/doc/doccache"
 	"github.com/p2pnode/p2pnode/internal/doc/docvalue"
-	"github.com/p2pnode/p2pnode/internal/doc/mirrorcache"
 )
 
 // Attachment describes a file that is attached to a private document. Its key never leaves the node.
@@ -243,7 +243,7 @@ func (s *server) docAttachmentPolicy(ctx context.Context, r *request) (any, erro
 }
 
 // docUpload encrypts and stores the body, and answers with the value that an edit can put into the document.
-func (s *server) docUpload(ctx context.Context, r *request, d *mirrorcache.Doc) (any, error) {
+func (s *server) docUpload(ctx context.Context, r *request, d *doccache.Doc) (any, error) {
 	if err := checkAttach(ctx, d.Replica, []string{"any"}); err != nil {
 		return nil, err
 	}
@@ -258,7 +258,7 @@ func (s *server) docUpload(ctx context.Context, r *request, d *mirrorcache.Doc) 
 
 // docDownload is docCat for the attachment with a root.
 func (s *server) docDownload(ctx context.Context, r *request, w *dataWriter) error {
-	_, err := s.onMirror(func(ctx context.Context, r *request, d *mirrorcache.Doc) (any, error) {
+	_, err := s.onCachedDoc(func(ctx context.Context, r *request, d *doccache.Doc) (any, error) {
 		version, offset, length := r.version("version"), r.size("offset", 0), r.size("length", -1)
 		if r.err != nil {
 			return nil, r.err
@@ -276,7 +276,7 @@ func (s *server) docDownload(ctx context.Context, r *request, w *dataWriter) err
 // An attachmentFinder finds the keys of the attachments that one request names. It looks only in one document and its
 // uploads, so a root is of no use elsewhere.
 type attachmentFinder struct {
-	doc      *mirrorcache.Doc
+	doc      *doccache.Doc
 	base     string // the version to search by default
 	uploads  map[string]commit.Blob
 	versions map[string]map[string]commit.Blob

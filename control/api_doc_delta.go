@@ -10,9 +10,9 @@ import (
 	"strings"
 
 	"github.com/p2pnode/p2pnode/internal/base/marks"
+	"github.com/p2pnode/p2pnode/internal/doc/doccache"
+	"github.com/p2pnode/p2pnode/internal/doc/doctree"
 	"github.com/p2pnode/p2pnode/internal/doc/docvalue"
-	"github.com/p2pnode/p2pnode/internal/doc/mirror"
-	"github.com/p2pnode/p2pnode/internal/doc/mirrorcache"
 	"github.com/p2pnode/p2pnode/internal/doc/quill"
 )
 
@@ -57,7 +57,7 @@ func richTextAt(root *docvalue.Node, path []string) (*docvalue.Node, error) {
 }
 
 // docReadDelta is docRead for rich text. The Snapshot's value is a Quill delta, which an editor can load.
-func (s *server) docReadDelta(ctx context.Context, r *request, d *mirrorcache.Doc) (any, error) {
+func (s *server) docReadDelta(ctx context.Context, r *request, d *doccache.Doc) (any, error) {
 	path := r.place()
 	version := r.version("version")
 	if r.err != nil {
@@ -82,7 +82,7 @@ func (s *server) docReadDelta(ctx context.Context, r *request, d *mirrorcache.Do
 	return Snapshot{Value: data, Version: state.Version, Locked: locked}, err
 }
 
-func docEditDelta(ctx context.Context, r *request, d *mirrorcache.Doc) (any, error) {
+func docEditDelta(ctx context.Context, r *request, d *doccache.Doc) (any, error) {
 	path := r.place()
 	e, err := readEdit(r)
 	if err != nil {
@@ -131,9 +131,9 @@ func parseFormats(list string) (marks.Formats, error) {
 	return formats, nil
 }
 
-func docDeltas(ctx context.Context, r *request, d *mirrorcache.Doc) (any, error) {
+func docDeltas(ctx context.Context, r *request, d *doccache.Doc) (any, error) {
 	path := r.place()
-	return nil, streamChanges(ctx, r, d, func(before *docvalue.Node, c mirror.Change) (any, error) {
+	return nil, streamChanges(ctx, r, d, func(before *docvalue.Node, c doctree.Change) (any, error) {
 		old, _ := richTextAt(before, path) // another type counts as empty
 		text, err := richTextAt(c.To.Root, path)
 		return quill.Diff(old, text), err

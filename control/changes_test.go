@@ -92,7 +92,7 @@ func editAtRandom(t *testing.T, ann, bob *device) string {
 	return last
 }
 
-func TestAMirrorFromChangesEqualsARead(t *testing.T) {
+func TestReplayedChangesEqualARead(t *testing.T) {
 	ctx, ann := patient(t), newDevice(t, nil, 0)
 	bob := newDevice(t, ann, app.Write)
 	var streams [2]func() control.Change
@@ -104,13 +104,13 @@ func TestAMirrorFromChangesEqualsARead(t *testing.T) {
 	}
 	last := editAtRandom(t, ann, bob)
 	for i, d := range devices {
-		var mirror *docvalue.Node
+		var replayed *docvalue.Node
 		for n, version, c := 0, "", changes[i]; ; n, version, c = n+1, c.To, streams[i]() {
 			script, err := docvalue.Decoder{Unit: units[i]}.Script(c.Ops)
 			if err == nil {
-				mirror, err = script.Apply(mirror)
+				replayed, err = script.Apply(replayed)
 			}
-			got, _ := json.Marshal(mirror.JSON())
+			got, _ := json.Marshal(replayed.JSON())
 			if want := d.read("", c.To).Value; err != nil || c.From != version || string(got) != string(want) {
 				t.Fatalf("after %s: %v\ngot  %s\nwant %s", c.Ops, err, got, want)
 			}
@@ -149,7 +149,7 @@ func startExample(t *testing.T, d *device) *bufio.Scanner {
 	return bufio.NewScanner(out)
 }
 
-func TestTheJavaScriptClientMirrorsADocument(t *testing.T) {
+func TestTheJavaScriptClientFollowsADocument(t *testing.T) {
 	if _, err := exec.LookPath("node"); err != nil || filepath.Separator != '/' {
 		t.Skip("the example needs Node.js and a Unix socket")
 	}

@@ -39,7 +39,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/p2pnode/p2pnode/internal/base/tracing"
-	"github.com/p2pnode/p2pnode/internal/doc/mirrorcache"
+	"github.com/p2pnode/p2pnode/internal/doc/doccache"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/unixfs/build"
 )
@@ -96,7 +96,7 @@ type server struct {
 	fetches    fetches
 	loans      loans
 	assemblies assemblies
-	mirrors    mirrorcache.Cache
+	docCache   doccache.Cache
 }
 
 // New returns the handler of a node's control API.

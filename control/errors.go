@@ -18,9 +18,9 @@ import (
 	"github.com/p2pnode/p2pnode/exchange"
 	"github.com/p2pnode/p2pnode/gossip"
 	"github.com/p2pnode/p2pnode/internal/base/errno"
+	"github.com/p2pnode/p2pnode/internal/doc/doccache"
+	"github.com/p2pnode/p2pnode/internal/doc/doctree"
 	"github.com/p2pnode/p2pnode/internal/doc/docvalue"
-	"github.com/p2pnode/p2pnode/internal/doc/mirror"
-	"github.com/p2pnode/p2pnode/internal/doc/mirrorcache"
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
 	"github.com/p2pnode/p2pnode/internal/transfer/assemble"
 	"github.com/p2pnode/p2pnode/internal/transfer/inplace"
@@ -335,14 +335,14 @@ func withReason(err error) error {
 		reason string
 		class
 	}{
-		{"version", class{CodeStale, "nothing was changed; a version from another device works once it has arrived", false, is(mirror.ErrVersion, crdt.ErrMissing, crdt.ErrBeforeHorizon)}},
+		{"version", class{CodeStale, "nothing was changed; a version from another device works once it has arrived", false, is(doctree.ErrVersion, crdt.ErrMissing, crdt.ErrBeforeHorizon)}},
 		{reasonTooLarge, class{CodeUsage, "nothing was changed: split the edit, or use an attachment", false, is(crdt.ErrFull)}},
 		{"position", class{CodeUsage, "a position refers to the base version after the preceding operations, and counts in the given unit", false, is(crdt.ErrPosition)}},
 		{"cycle", class{CodeUsage, "", false, is(docvalue.ErrCycle)}},
 		{"value", class{CodeUsage, "", false, is(docvalue.ErrValue)}},
 		{"path", class{CodeNotFound, "", false, is(docvalue.ErrNotFound)}},
-		{"no-undo", class{CodeNotFound, "", false, is(mirror.ErrNoUndo)}},
-		{"busy", class{CodeGeneral, "end the streams of documents that are no longer shown", true, is(mirrorcache.ErrBusy)}},
+		{"no-undo", class{CodeNotFound, "", false, is(doctree.ErrNoUndo)}},
+		{"busy", class{CodeGeneral, "end the streams of documents that are no longer shown", true, is(doccache.ErrBusy)}},
 	} {
 		if r.is(err) {
 			return &Error{Code: r.code, Message: messageOf(err), Hint: r.hint, Retryable: r.retryable, Reason: r.reason, cause: err}

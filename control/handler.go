@@ -7,7 +7,7 @@ import (
 	"net/http"
 
 	"github.com/p2pnode/p2pnode/crdt/replica"
-	"github.com/p2pnode/p2pnode/internal/doc/mirrorcache"
+	"github.com/p2pnode/p2pnode/internal/doc/doccache"
 )
 
 // A request is one call of a route.
@@ -99,15 +99,15 @@ func onDocWith[T any](s *server, read func(*params) T, f func(context.Context, *
 	}
 }
 
-// onMirror passes f the request's document as a mirrorcache.Doc, and adds a reason to f's error. f reads and checks its
+// onCachedDoc passes f the request's document as a doccache.Doc, and adds a reason to f's error. f reads and checks its
 // own parameters.
-func (s *server) onMirror(f handlerOf[*mirrorcache.Doc]) handler {
+func (s *server) onCachedDoc(f handlerOf[*doccache.Doc]) handler {
 	return s.onDoc(func(ctx context.Context, r *request, doc *replica.Doc) (any, error) {
 		docs, err := s.node.Docs()
 		if err != nil {
 			return nil, err
 		}
-		d, release, err := s.mirrors.Open(ctx, doc, docs.Author())
+		d, release, err := s.docCache.Open(ctx, doc, docs.Author())
 		if err != nil {
 			return nil, withReason(err)
 		}

@@ -4,7 +4,7 @@ import (
 	"net/http"
 	"slices"
 
-	"github.com/p2pnode/p2pnode/internal/doc/mirror"
+	"github.com/p2pnode/p2pnode/internal/doc/doctree"
 )
 
 const pathPrefix = "/api/v1/"
@@ -159,20 +159,20 @@ func (s *server) docRoutes() []route {
 		{"GET", "doc/attachments", s.events(s.onDoc(s.docAttachments))},
 		{"POST", "doc/attachments/fetch", s.events(s.onDoc(s.docFetchAttachments))},
 		{"POST", "doc/attachments/policy", s.events(s.docAttachmentPolicy)},
-		{"POST", "doc/upload", s.upload(s.onMirror(s.docUpload))},
+		{"POST", "doc/upload", s.upload(s.onCachedDoc(s.docUpload))},
 		{"GET", "doc/download", s.data(s.docDownload)},
 		// api_doc_app.go
-		{"GET", "doc/read", s.events(s.onMirror(s.docRead))},
-		{"GET", "doc/changes", s.events(endless(s.onMirror(docChanges)))},
-		{"POST", "doc/undo", s.events(s.onMirror(revert((*mirror.Undoer).Undo)))},
-		{"POST", "doc/redo", s.events(s.onMirror(revert((*mirror.Undoer).Redo)))},
-		{"GET", "doc/cursor", s.events(s.onMirror(docCursor))},
-		{"GET", "doc/locate", s.events(s.onMirror(docLocate))},
-		{"POST", "doc/wait", s.events(s.onMirror(docWait))},
-		{"POST", "doc/edit", s.upload(s.onMirror(docEdit))},
-		{"GET", "doc/delta", s.events(s.onMirror(s.docReadDelta))},
-		{"POST", "doc/delta", s.upload(s.onMirror(docEditDelta))},
-		{"GET", "doc/deltas", s.events(endless(s.onMirror(docDeltas)))},
+		{"GET", "doc/read", s.events(s.onCachedDoc(s.docRead))},
+		{"GET", "doc/changes", s.events(endless(s.onCachedDoc(docChanges)))},
+		{"POST", "doc/undo", s.events(s.onCachedDoc(revert((*doctree.Undoer).Undo)))},
+		{"POST", "doc/redo", s.events(s.onCachedDoc(revert((*doctree.Undoer).Redo)))},
+		{"GET", "doc/cursor", s.events(s.onCachedDoc(docCursor))},
+		{"GET", "doc/locate", s.events(s.onCachedDoc(docLocate))},
+		{"POST", "doc/wait", s.events(s.onCachedDoc(docWait))},
+		{"POST", "doc/edit", s.upload(s.onCachedDoc(docEdit))},
+		{"GET", "doc/delta", s.events(s.onCachedDoc(s.docReadDelta))},
+		{"POST", "doc/delta", s.upload(s.onCachedDoc(docEditDelta))},
+		{"GET", "doc/deltas", s.events(endless(s.onCachedDoc(docDeltas)))},
 		// api_doc_presence.go
 		{"POST", "doc/presence", s.events(s.docSetPresence)},
 		{"GET", "doc/presences", s.events(endless(s.onDoc(s.docPresences)))},

@@ -28,7 +28,7 @@
 // Put is durable when it returns. Concurrent callers share a group commit: one pwritev, one fdatasync, and one synced
 // index transaction.
 //
-// The index records a mark, the position up to which the segments are indexed. Open scans from the mark, keeps every
+// The index records a high-water mark, the position up to which the segments are indexed. Open scans from the mark, keeps every
 // section that hashes to its CID, and truncates a torn tail. A rebuild restores deleted blocks that were not yet
 // compacted; the next garbage collection deletes them again.
 //
@@ -165,7 +165,7 @@ type Store struct {
 	readOnly bool
 	refusal  error // why it is read-only, if not for the file system
 	created  bool  // by this Open
-	anchor   anchor
+	folder   openedFolder
 	scratch  string // temporary copy of the index of a read-only store
 
 	segs    *segment.Set
@@ -226,7 +226,7 @@ func OpenContext(ctx context.Context, dir string, o Options) (*Store, error) {
 		if s.segs != nil {
 			s.segs.Close()
 		}
-		s.anchor.dir.Close() // which takes nil
+		s.folder.dir.Close() // which takes nil
 		s.removeScratch()
 		return nil, fmt.Errorf("open store %s: %w", dir, err)
 	}
@@ -243,7 +243,7 @@ func (s *Store) open(ctx context.Context) error {
 	if s.segs, err = segment.List(s.segmentsDir()); err != nil {
 		return err
 	}
-	if err := s.setAnchor(); err != nil {
+	if err := s.rememberFolder(); err != nil {
 		return err
 	}
 	s.sizeSegments()
@@ -306,7 +306,7 @@ func (s *Store) Close() error {
 		err = writeClean(s.cleanPath(), x.State())
 	}
 
-	s.anchor.dir.Close()
+	s.folder.dir.Close()
 	s.removeScratch()
 	if err != nil {
 		return fmt.Errorf("close store %s: %w", s.dir, err)

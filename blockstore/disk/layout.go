@@ -36,7 +36,7 @@ func (s *Store) checkVersion() error {
 	if err != nil {
 		return cmp.Or(checkLink(s.dir), fmt.Errorf("read version: %w", err))
 	}
-	// The store's owner may append a note after a comma or a semicolon, which keeps out builds that predate that mark.
+	// The store's owner may append a note after a comma or a semicolon, which keeps out builds that predate that note.
 	format := string(got)
 	if note := strings.IndexAny(format, ",;"); note >= 0 {
 		format = format[:note] + "\n"

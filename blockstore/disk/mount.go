@@ -64,35 +64,35 @@ func (s *Store) Abandon() error {
 	return err
 }
 
-// An anchor is the folder of the segments as Open found it. After a disk is mounted or unmounted there, the same paths
+// An openedFolder is the folder of the segments as Open found it. After a disk is mounted or unmounted there, the same paths
 // name other files, which a write would destroy, or a place that the disk will hide again.
-type anchor struct {
+type openedFolder struct {
 	dir  *os.File // kept open, since FAT renumbers a folder otherwise; nil on Windows, where that would lock it
 	info fs.FileInfo
 }
 
-func (s *Store) setAnchor() (err error) {
+func (s *Store) rememberFolder() (err error) {
 	if s.readOnly || runtime.GOOS == "windows" {
 		return nil
 	}
-	if s.anchor.dir, err = os.Open(s.segmentsDir()); err != nil {
+	if s.folder.dir, err = os.Open(s.segmentsDir()); err != nil {
 		return err
 	}
-	s.anchor.info, err = s.anchor.dir.Stat()
+	s.folder.info, err = s.folder.dir.Stat()
 	return err
 }
 
 // CheckMount returns ErrBroken if a disk was mounted or unmounted at the folder of the segments since Open. Writes fail
 // until that is undone, or the store is opened again.
 func (s *Store) CheckMount() error {
-	if s.anchor.dir == nil {
+	if s.folder.dir == nil {
 		return nil
 	}
 	now, err := os.Stat(s.segmentsDir())
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	if err != nil || !os.SameFile(now, s.anchor.info) {
+	if err != nil || !os.SameFile(now, s.folder.info) {
 		return fmt.Errorf("%s was mounted, unmounted or moved while the store was open: %w", s.segmentsDir(), ErrBroken)
 	}
 	return nil

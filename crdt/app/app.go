@@ -44,7 +44,7 @@
 //
 // This package and the control API share one layer above crdt/replica. Read doc.go first, then codec.go.
 //
-//  1. [replica.Doc.FollowPacked] passes the deltas of each step to internal/doc/mirror, which applies them to an immutable
+//  1. [replica.Doc.FollowPacked] passes the deltas of each step to internal/doc/doctree, which applies them to an immutable
 //     tree (internal/doc/docvalue). Versions share their unchanged nodes, so up to a thousand stay in memory.
 //     decode.go reads a tree as a Go value.
 //  2. An edit is a changed copy of one version's tree. encode.go makes it from the Go value, as docvalue.Patch does
@@ -71,8 +71,8 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
 	"github.com/p2pnode/p2pnode/internal/base/lifetime"
+	"github.com/p2pnode/p2pnode/internal/doc/doctree"
 	"github.com/p2pnode/p2pnode/internal/doc/docvalue"
-	"github.com/p2pnode/p2pnode/internal/doc/mirror"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -94,9 +94,9 @@ var (
 	ErrTooLarge = crdt.ErrFull
 	// ErrVersion means that a version is malformed, has not arrived yet, was compacted away, or is partly void after a
 	// member's removal.
-	ErrVersion = mirror.ErrVersion
+	ErrVersion = doctree.ErrVersion
 	// ErrNoUndo means that there is nothing to undo or redo.
-	ErrNoUndo = mirror.ErrNoUndo
+	ErrNoUndo = doctree.ErrNoUndo
 	// ErrRole means that this device's role does not permit a call.
 	ErrRole = crdt.ErrRole
 	// ErrUnknown means that this device has no such document.

@@ -9,8 +9,8 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/internal/base/docitem"
+	"github.com/p2pnode/p2pnode/internal/doc/doctree"
 	"github.com/p2pnode/p2pnode/internal/doc/docvalue"
-	"github.com/p2pnode/p2pnode/internal/doc/mirror"
 )
 
 // Author is the maker of an edit, as the signature of its commit proves.
@@ -55,7 +55,7 @@ func (d *Doc[T]) ChangedBy(ctx context.Context, v Version, path ...string) (Auth
 
 // author returns who has last changed the object that locate finds for a path.
 func (d *Doc[T]) author(ctx context.Context, v Version, path []string, locate func(*docvalue.Node, []string) ([]string, bool)) (Author, error) {
-	s, err := d.mirror.At(ctx, string(v))
+	s, err := d.trees.At(ctx, string(v))
 	if err != nil {
 		return Author{}, fmt.Errorf("find author of %s: %w", docvalue.Describe(path), err)
 	}
@@ -63,7 +63,7 @@ func (d *Doc[T]) author(ctx context.Context, v Version, path []string, locate fu
 	if !ok {
 		return Author{}, fmt.Errorf("find author of %s: item %w", docvalue.Describe(path), ErrNotFound)
 	}
-	heads, err := mirror.Heads(s.Version)
+	heads, err := doctree.Heads(s.Version)
 	if err != nil {
 		return Author{}, err
 	}

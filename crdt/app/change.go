@@ -60,7 +60,7 @@ type Op struct {
 // thousand missed changes become one, without Authors and Origin.
 func (d *Doc[T]) Changes(ctx context.Context, after Version) iter.Seq2[Change[T], error] {
 	return func(yield func(Change[T], error) bool) {
-		for c, err := range d.mirror.Changes(ctx, string(after)) {
+		for c, err := range d.trees.Changes(ctx, string(after)) {
 			if err != nil {
 				yield(Change[T]{}, err)
 				return
@@ -86,7 +86,7 @@ func (d *Doc[T]) Changes(ctx context.Context, after Version) iter.Seq2[Change[T]
 // Watch yields the document at once, and again after every change, until ctx ends. A slow consumer skips versions.
 func (d *Doc[T]) Watch(ctx context.Context) iter.Seq2[Snapshot[T], error] {
 	return func(yield func(Snapshot[T], error) bool) {
-		for s, err := range d.mirror.Watch(ctx) {
+		for s, err := range d.trees.Watch(ctx) {
 			if !yield(d.snapshot(s), err) {
 				return
 			}

@@ -11,8 +11,8 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/internal/doc/doctree"
 	"github.com/p2pnode/p2pnode/internal/doc/docvalue"
-	"github.com/p2pnode/p2pnode/internal/doc/mirror"
 )
 
 // Version names one state of a document, on every device that has received it and across restarts. As an argument, ""
@@ -25,7 +25,7 @@ type Version string
 type Doc[T any] struct {
 	app      *App
 	doc      *replica.Doc
-	mirror   *mirror.Doc
+	trees    *doctree.Doc
 	codec    *codec
 	recovery string
 	blobs    *docvalue.AttachmentIndex
@@ -54,7 +54,7 @@ func Create[T any](ctx context.Context, a *App, name string) (*Doc[T], error) {
 
 // begin writes the empty texts and collections of a new document, and adds its keepers.
 func (d *Doc[T]) begin(ctx context.Context) error {
-	_, err := d.mirror.Edit(ctx, mirror.Edit{Func: func(*docvalue.Node) (*docvalue.Node, error) {
+	_, err := d.trees.Edit(ctx, doctree.Edit{Func: func(*docvalue.Node) (*docvalue.Node, error) {
 		return encode(d.codec, nil, reflect.Zero(d.codec.t)), nil
 	}})
 	if err != nil || d.doc.Workspace() != nil { // a workspace has brought its keepers
@@ -164,15 +164,15 @@ func compileRoot[T any](a *App) (*codec, error) {
 }
 
 func open[T any](ctx context.Context, a *App, doc *replica.Doc, c *codec) (*Doc[T], error) {
-	m, err := mirror.Open(ctx, doc, a.docs.Author())
+	trees, err := doctree.Open(ctx, doc, a.docs.Author())
 	if err != nil {
 		return nil, err
 	}
-	return &Doc[T]{app: a, doc: doc, mirror: m, codec: c, blobs: new(docvalue.AttachmentIndex)}, nil
+	return &Doc[T]{app: a, doc: doc, trees: trees, codec: c, blobs: new(docvalue.AttachmentIndex)}, nil
 }
 
 // Close frees the Doc's memory, and ends its Changes. Closing the node does so too.
-func (d *Doc[T]) Close() { d.mirror.Close() }
+func (d *Doc[T]) Close() { d.trees.Close() }
 
 // ID returns the document's ID, which is the same on all devices.
 func (d *Doc[T]) ID() string { return d.doc.ID().String() }
@@ -193,7 +193,7 @@ type Snapshot[T any] struct {
 	codec *codec
 }
 
-func (d *Doc[T]) snapshot(s mirror.State) Snapshot[T] {
+func (d *Doc[T]) snapshot(s doctree.State) Snapshot[T] {
 	s.Root = withoutNames(s.Root)
 	snapshot := Snapshot[T]{Version: Version(s.Version), root: s.Root, codec: d.codec}
 	d.codec.decode(s.Root, reflect.ValueOf(&snapshot.Value).Elem())
@@ -214,7 +214,7 @@ func (d *Doc[T]) Read(ctx context.Context) (Snapshot[T], error) { return d.ReadA
 
 // ReadAt returns a version.
 func (d *Doc[T]) ReadAt(ctx context.Context, v Version) (Snapshot[T], error) {
-	s, err := d.mirror.At(ctx, string(v))
+	s, err := d.trees.At(ctx, string(v))
 	if err != nil {
 		return Snapshot[T]{}, fmt.Errorf("read %s: %w", d.doc.ID(), err)
 	}
@@ -228,7 +228,7 @@ func (d *Doc[T]) ReadAt(ctx context.Context, v Version) (Snapshot[T], error) {
 // An edit is atomic: after an error nothing has changed, and no member ever sees a part of it. f runs with the
 // document locked, and may run more than once. It must not edit the document or wait for it.
 func (d *Doc[T]) Edit(ctx context.Context, base Version, f func(*T) error) (Version, error) {
-	return d.edit(ctx, mirror.Edit{Base: string(base)}, f)
+	return d.edit(ctx, doctree.Edit{Base: string(base)}, f)
 }
 
 // Update is Edit for the latest version. No other edit comes between reading and writing it on this device.
@@ -236,13 +236,13 @@ func (d *Doc[T]) Update(ctx context.Context, f func(*T) error) (Version, error) 
 	return d.Edit(ctx, "", f)
 }
 
-func (d *Doc[T]) edit(ctx context.Context, e mirror.Edit, f func(*T) error) (Version, error) {
+func (d *Doc[T]) edit(ctx context.Context, e doctree.Edit, f func(*T) error) (Version, error) {
 	if f == nil {
 		return "", fmt.Errorf("edit %s: the function is nil", d.doc.ID())
 	}
 	e.Formats = declared(d.codec.formats)
 	e.Func = func(root *docvalue.Node) (*docvalue.Node, error) { return edited(d.codec, root, f) }
-	v, err := d.mirror.Edit(ctx, e)
+	v, err := d.trees.Edit(ctx, e)
 	return Version(v), err
 }
 
@@ -262,17 +262,17 @@ func edited[T any](c *codec, root *docvalue.Node, f func(*T) error) (*docvalue.N
 
 // Wait waits until this device has received a version, such as one that another member has sent along with a message.
 func (d *Doc[T]) Wait(ctx context.Context, v Version) error {
-	heads, err := mirror.Heads(string(v))
+	heads, err := doctree.Heads(string(v))
 	if err != nil || len(heads) == 0 {
 		return err
 	}
-	return d.mirror.Wait(ctx, heads)
+	return d.trees.Wait(ctx, heads)
 }
 
 // WaitDelivered waits until another device has a version on disk, so that losing this one would not lose it. Without other
 // members or keepers it returns at once. Attachments travel separately: see [Doc.Status].
 func (d *Doc[T]) WaitDelivered(ctx context.Context, v Version) error {
-	heads, err := mirror.Heads(string(v))
+	heads, err := doctree.Heads(string(v))
 	if err != nil {
 		return err
 	}
@@ -282,7 +282,7 @@ func (d *Doc[T]) WaitDelivered(ctx context.Context, v Version) error {
 // WaitKept is like WaitDelivered, but waits for a keeper, and for the attachments too. Members then receive them
 // while this device is away.
 func (d *Doc[T]) WaitKept(ctx context.Context, v Version) error {
-	heads, err := mirror.Heads(string(v))
+	heads, err := doctree.Heads(string(v))
 	if err != nil {
 		return err
 	}
@@ -328,7 +328,7 @@ func (d *Doc[T]) OpenAttachment(ctx context.Context, b Blob) (_ io.ReadSeekClose
 
 // storedAttachment returns the attachment of the latest version that has the root of b.
 func (d *Doc[T]) storedAttachment(ctx context.Context, b Blob) (Blob, error) {
-	latest, err := d.mirror.At(ctx, "")
+	latest, err := d.trees.At(ctx, "")
 	if err != nil {
 		return b, err
 	}

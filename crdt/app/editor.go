@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/p2pnode/p2pnode/internal/doc/doctree"
 	"github.com/p2pnode/p2pnode/internal/doc/docvalue"
-	"github.com/p2pnode/p2pnode/internal/doc/mirror"
 )
 
 // EditorOptions configure an [Editor]. The zero value works.
@@ -24,17 +24,17 @@ type EditorOptions struct {
 type Editor[T any] struct {
 	doc    *Doc[T]
 	origin string
-	undoer *mirror.Undoer
+	undoer *doctree.Undoer
 }
 
 // Editor returns a new editor with an empty history.
 func (d *Doc[T]) Editor(o EditorOptions) *Editor[T] {
-	return &Editor[T]{d, o.Origin, d.mirror.NewUndoer(o.Origin, cmp.Or(o.Pause, mirror.UndoPause))}
+	return &Editor[T]{d, o.Origin, d.trees.NewUndoer(o.Origin, cmp.Or(o.Pause, doctree.UndoPause))}
 }
 
 // Edit is [Doc.Edit], with the editor's origin and history.
 func (e *Editor[T]) Edit(ctx context.Context, base Version, f func(*T) error) (Version, error) {
-	return e.doc.edit(ctx, mirror.Edit{Base: string(base), Origin: e.origin, Undoer: e.undoer}, f)
+	return e.doc.edit(ctx, doctree.Edit{Base: string(base), Origin: e.origin, Undoer: e.undoer}, f)
 }
 
 // Update is Edit for the latest version.
@@ -56,7 +56,7 @@ func (e *Editor[T]) Redo(ctx context.Context) (Version, error) {
 
 // Select records the user's selection, as any number of cursors. Call it before each edit, Undo and Redo.
 func (e *Editor[T]) Select(cursors ...Cursor) {
-	var list []mirror.Cursor
+	var list []doctree.Cursor
 	for _, c := range cursors {
 		list = append(list, c.stored())
 	}
@@ -90,19 +90,19 @@ type Cursor struct {
 	Left bool `json:"left,omitempty"`
 }
 
-func cursorOf(c mirror.Cursor) Cursor {
+func cursorOf(c doctree.Cursor) Cursor {
 	return Cursor{Version: Version(c.Version), Path: c.Path, Pos: c.Pos, Left: c.Left}
 }
 
-func (c Cursor) stored() mirror.Cursor {
-	return mirror.Cursor{Version: string(c.Version), Path: c.Path, Pos: c.Pos, Left: c.Left}
+func (c Cursor) stored() doctree.Cursor {
+	return doctree.Cursor{Version: string(c.Version), Path: c.Path, Pos: c.Pos, Left: c.Left}
 }
 
 // Cursor returns a cursor at a position of a text in a version. The path holds the keys and item IDs that lead to the
 // text.
 func (d *Doc[T]) Cursor(ctx context.Context, v Version, u Unit, pos int, path ...string) (Cursor, error) {
-	s, err := d.mirror.At(ctx, string(v))
-	var c mirror.Cursor
+	s, err := d.trees.At(ctx, string(v))
+	var c doctree.Cursor
 	if err == nil {
 		c, err = s.Cursor(d.codec.storedPath(s.Root, path), pos, docvalue.Unit(u))
 	}
@@ -115,7 +115,7 @@ func (d *Doc[T]) Cursor(ctx context.Context, v Version, u Unit, pos int, path ..
 // Locate returns a cursor's position in a version. The error is [ErrVersion] until the cursor's own version has
 // arrived, and [ErrNotFound] if its text is gone.
 func (d *Doc[T]) Locate(ctx context.Context, c Cursor, v Version) (Offset, error) {
-	at, err := d.mirror.Locate(ctx, c.stored(), string(v))
+	at, err := d.trees.Locate(ctx, c.stored(), string(v))
 	if err != nil {
 		return Offset{}, fmt.Errorf("locate cursor: %w", err)
 	}

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"unicode/utf8"
 
+	"github.com/p2pnode/p2pnode/internal/doc/doctree"
 	"github.com/p2pnode/p2pnode/internal/doc/docvalue"
-	"github.com/p2pnode/p2pnode/internal/doc/mirror"
 )
 
 const (
@@ -33,7 +33,7 @@ func (d *Doc[T]) Migrate(ctx context.Context, name string, f func(*T) error) (Ve
 	if name == "" || len(name) > migrationNameSizeMax || !utf8.ValidString(name) {
 		return "", fmt.Errorf("migrate %s: %w: a name must be UTF-8 of 1 to %d bytes", d.doc.ID(), ErrValue, migrationNameSizeMax)
 	}
-	latest, err := d.mirror.At(ctx, "")
+	latest, err := d.trees.At(ctx, "")
 	if err != nil {
 		return "", fmt.Errorf("migrate %s: %w", d.doc.ID(), err)
 	}
@@ -42,7 +42,7 @@ func (d *Doc[T]) Migrate(ctx context.Context, name string, f func(*T) error) (Ve
 	}
 
 	mayWrite := false
-	v, err := d.mirror.Edit(ctx, mirror.Edit{Migration: name, Formats: declared(d.codec.formats), Func: func(root *docvalue.Node) (*docvalue.Node, error) {
+	v, err := d.trees.Edit(ctx, doctree.Edit{Migration: name, Formats: declared(d.codec.formats), Func: func(root *docvalue.Node) (*docvalue.Node, error) {
 		mayWrite = true
 		return migrated(d.codec, root, name, f)
 	}})

@@ -35,7 +35,7 @@ func Enter[P, T any](ctx context.Context, d *Doc[T], state P) (*Session[P], erro
 		return nil, err
 	}
 	ctx, s.end = context.WithCancel(ctx)
-	go s.renew(ctx, d.mirror.Done())
+	go s.renew(ctx, d.trees.Done())
 	return s, nil
 }
 

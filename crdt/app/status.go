@@ -31,14 +31,14 @@ func (d *Doc[T]) WatchMembers(ctx context.Context) iter.Seq2[Membership, error] 
 		defer cancel()
 		edited := make(chan struct{}, 1)
 		watcher.Go(func() {
-			for range d.mirror.Watch(ctx) {
+			for range d.trees.Watch(ctx) {
 				notify.Send(edited)
 			}
 		})
 		watch(ctx, d.app, edited, yield, func() (Membership, error) {
 			members, err := d.Members(ctx)
 			self := func(m Member) bool { return m.Self }
-			return Membership{members, !slices.ContainsFunc(members, self)}, errors.Join(err, d.mirror.Err())
+			return Membership{members, !slices.ContainsFunc(members, self)}, errors.Join(err, d.trees.Err())
 		})
 	}
 }
@@ -133,7 +133,7 @@ const (
 // Status asks the connected members and keepers about the latest version, for up to three seconds. Offline it returns at
 // once, and Delivered is false.
 func (d *Doc[T]) Status(ctx context.Context) (status Status, err error) {
-	s, err := d.mirror.At(ctx, "")
+	s, err := d.trees.At(ctx, "")
 	if err != nil {
 		return status, err
 	}

@@ -92,7 +92,7 @@ func TestUnavailableVersions(t *testing.T) {
 	same(t, must(d.Read(ctx)).Value.Notes, "71819")
 }
 
-func TestChangesMirrorATextUnderConcurrentTyping(t *testing.T) {
+func TestChangesReproduceATextUnderConcurrentTyping(t *testing.T) {
 	const letters = 150
 	ctx, p := patient(t), newPair(t, func(*Board) {})
 	start := must(p.ann.Read(ctx))

@@ -148,7 +148,7 @@ func (d *privateDoc) withLocal(ctx context.Context, b *candidate, tip store.Tip)
 	if err != nil {
 		return store.History{}, fmt.Errorf("merge the history before the horizon: %w", err)
 	}
-	checkpoints, err := packer.Checkpoints(ctx, d.replica.store, d.id, b.core) // the signatures in the marks would be lost with the local log
+	checkpoints, err := packer.Checkpoints(ctx, d.replica.store, d.id, b.core) // the signatures in earlier tips would be lost with the local log
 	if err := errors.Join(err, d.replica.store.PutCheckpoints(ctx, d.id, checkpoints)); err != nil {
 		return store.History{}, err
 	}

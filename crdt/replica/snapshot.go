@@ -98,7 +98,7 @@ func (d *Doc) loadSnapshot(ctx context.Context, t store.Tip) (*state, error) {
 	return s, d.applyLog(ctx, s, of.End)
 }
 
-// applyLog applies the log from entry first to its end. It goes from mark to mark, since each mark holds the signed
+// applyLog applies the log from entry first to its end. It goes from tip to tip, since each tip holds the signed
 // heads that prove the commits before it.
 func (d *Doc) applyLog(ctx context.Context, s *state, first uint64) error {
 	if err := d.version.repairLog(ctx, s.tip); err != nil {
@@ -108,33 +108,33 @@ func (d *Doc) applyLog(ctx context.Context, s *state, first uint64) error {
 		return nil
 	}
 
-	marks, err := d.replica.store.Marks(ctx, d.id, s.tip)
+	tips, err := d.replica.store.Marks(ctx, d.id, s.tip)
 	if err != nil {
 		return err
 	}
-	for _, m := range marks {
-		if m.End <= first {
+	for _, end := range tips {
+		if end.End <= first {
 			continue
 		}
 		var blocks []block.Block
-		err := d.replica.store.Read(ctx, d.id, first, m.End, func(b block.Block) error { blocks = append(blocks, b); return nil })
+		err := d.replica.store.Read(ctx, d.id, first, end.End, func(b block.Block) error { blocks = append(blocks, b); return nil })
 		if err != nil {
 			return err
 		}
-		report, err := s.core.Apply(blocks, m.Heads)
+		report, err := s.core.Apply(blocks, end.Heads)
 		if err != nil {
 			return err
 		}
 
 		// Every entry up to this tip must now be applied or excluded, or else the log is damaged.
-		s.tip.Excluded += m.End - first - uint64(len(blocks)) + outside(report)
-		got, want := uint64(s.core.Len())+s.tip.Excluded, m.End-s.tip.First
-		if got < want && pastHorizon(s.core, m.Heads) {
+		s.tip.Excluded += end.End - first - uint64(len(blocks)) + outside(report)
+		got, want := uint64(s.core.Len())+s.tip.Excluded, end.End-s.tip.First
+		if got < want && pastHorizon(s.core, end.Heads) {
 			s.tip.Excluded += want - got // no head leads to an excluded branch, so it was never applied
 		} else if got != want {
 			return fmt.Errorf("only %d of %d commits can be applied: %w", got, want, ErrDamaged)
 		}
-		first = m.End
+		first = end.End
 	}
 	return nil
 }

@@ -8,7 +8,7 @@
 //
 // Invariant: the index detects lost entries. Every transaction that changes entries rewrites their count and sum, and
 // a listing that does not match them fails with ErrDamaged. The check is needed because badger ends an iteration
-// silently on a read error, and drops all transactions after a flipped bit in its log. The mark, the position up to
+// silently on a read error, and drops all transactions after a flipped bit in its log. The high-water mark, the position up to
 // which the segments are indexed, rolls back with those transactions. Badger can also lose a table when it merges
 // tables. badgerdb/step.go checks each merge, and a lookup waits for that check.
 //

@@ -22,8 +22,8 @@ const (
 	// A filler has at least fillerSizeMin bytes. Its length then always takes two bytes, and its CID 36.
 	fillerSizeMin    = 256
 	fillerHeaderSize = 2 + 36
-	// fillerMark begins the data of a filler. Zeros follow.
-	fillerMark = "p2pnode segment filler\n"
+	// fillerPrefix begins the data of a filler. Zeros follow.
+	fillerPrefix = "p2pnode segment filler\n"
 )
 
 // fillerFor returns the section that aligns the data of b, which would otherwise begin at offset; or nil.
@@ -36,14 +36,14 @@ func fillerFor(b block.Block, offset int64) []byte {
 		size += reflink.PageSize
 	}
 	data := make([]byte, size-fillerHeaderSize)
-	copy(data, fillerMark)
+	copy(data, fillerPrefix)
 	filler, _ := block.New(data, block.Prefix{Codec: cid.Raw}) // a small raw block is valid
 	return append(car.AppendSectionHeader(nil, filler), data...)
 }
 
 // IsFiller reports whether a block has the bytes of a filler.
 func IsFiller(b block.Block) bool {
-	rest, marked := bytes.CutPrefix(b.RawData(), []byte(fillerMark))
+	rest, marked := bytes.CutPrefix(b.RawData(), []byte(fillerPrefix))
 	return marked && outfile.IsZero(rest)
 }
 

@@ -98,8 +98,8 @@ func (d *Doc) VoidEdit(heads []commit.ID) (id commit.ID, ok bool, err error) {
 		if err != nil {
 			return id, false, fmt.Errorf("read void commits of %s: %w", d.ID, err)
 		}
-		mark := d.Reader().Marker(n)
-		if edits && mark != marker.Trail && !marker.IsRepair(mark) {
+		m := d.Reader().Marker(n)
+		if edits && m != marker.Trail && !marker.IsRepair(m) {
 			return h.IDs[n], true, nil
 		}
 	}

@@ -84,8 +84,8 @@ func (r repairing) Lifetimes(path []state.Name) []sequence.Lifetime {
 	return r.doc.State.Root.Descend(path).Sequence().Lifetimes(&h.Graph, r.doc.Rules)
 }
 
-func (r repairing) Begin(path []state.Name, mark string) bool {
-	r.tx.Marker = mark
+func (r repairing) Begin(path []state.Name, marker string) bool {
+	r.tx.Marker = marker
 	p := r.tx.PathOf(path)
 	return len(r.tx.Ops(p)) == 0 && !p.Cleared
 }

@@ -97,7 +97,7 @@ func (v *Reviewer) toReview(read *core.Reader, late []int) (marked []int) {
 		_, critical := h.Graph.Critical(n)
 		return !critical && (h.AuthorOf(n) == d.Author || !v.mayCorrect(h.AuthorOf(n)))
 	}
-	repaired := make(map[string]bool) // the marks of named migrations
+	repaired := make(map[string]bool) // the markers of named migrations
 	for _, n := range suspects {
 		if concerns(n) && read.Marker(n) != "" && read.Marker(n) != marker.Trail {
 			marked = append(marked, n)
@@ -115,8 +115,8 @@ func (v *Reviewer) toReview(read *core.Reader, late []int) (marked []int) {
 	}
 
 	// The repair of one run may call for an update by the steward of another.
-	for n, mark := range known.All() {
-		if repaired[mark] && mark != marker.LineEnd && concerns(n) {
+	for n, m := range known.All() {
+		if repaired[m] && m != marker.LineEnd && concerns(n) {
 			marked = append(marked, n)
 		}
 	}

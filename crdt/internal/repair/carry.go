@@ -35,7 +35,7 @@ func (c *correction) plainEdits() []*changeset {
 	at := beside(c.path, commit.Register)
 	runs := append(c.rivals(), c.own)
 	return c.all.changing(at, func(s *changeset) bool {
-		return s.mark == "" && s.on(at).set && !slices.ContainsFunc(runs, func(m *changeset) bool { return c.saw(s.first(), m) })
+		return s.marker == "" && s.on(at).set && !slices.ContainsFunc(runs, func(m *changeset) bool { return c.saw(s.first(), m) })
 	})
 }
 

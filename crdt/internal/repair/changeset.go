@@ -13,7 +13,7 @@ import (
 
 // A changeset is the commits of one transaction that have one marker. Ordinary edits have the marker "".
 type changeset struct {
-	mark    string
+	marker  string
 	commits []int
 	void    bool
 	// isRanked means that it is a run of a named migration, and that its author's release writes updates.
@@ -25,9 +25,9 @@ type changeset struct {
 func (s *changeset) first() int         { return s.commits[0] }
 func (s *changeset) last() int          { return s.commits[len(s.commits)-1] }
 func (s *changeset) has(n int) bool     { return slices.Contains(s.commits, n) }
-func (s *changeset) isMigration() bool  { return strings.HasPrefix(s.mark, marker.Migration) }
-func (s *changeset) isConversion() bool { return s.mark == marker.Migration }
-func (s *changeset) endsLine() bool     { return s.mark == marker.LineEnd }
+func (s *changeset) isMigration() bool  { return strings.HasPrefix(s.marker, marker.Migration) }
+func (s *changeset) isConversion() bool { return s.marker == marker.Migration }
+func (s *changeset) endsLine() bool     { return s.marker == marker.LineEnd }
 
 // removes reports whether the changeset has cleared an object, or a map above it.
 func (s *changeset) removes(path []Name) bool {
@@ -100,7 +100,7 @@ func (all changesets) list() []*changeset {
 
 // runsBeside returns a run with the valid ones that are concurrent with it.
 func (all changesets) runsBeside(d *Doc, run *changeset) []*changeset {
-	return where(all.runs[run.mark], func(s *changeset) bool { return s == run || (!s.void && d.concurrent(s, run)) })
+	return where(all.runs[run.marker], func(s *changeset) bool { return s == run || (!s.void && d.concurrent(s, run)) })
 }
 
 // writersOf returns the runs that count for an object. Inside an item that runs have created, only its makers count.
@@ -119,14 +119,14 @@ func (all changesets) writersOf(runs []*changeset, path []Name) []*changeset {
 // load adds a commit, after the earlier ones of its transaction. Of ordinary edits it keeps only removals, and the
 // operations on objects and items that a loaded changeset has changed.
 func (all changesets) load(d *Doc, n int) {
-	mark := d.MarkOf(n)
+	m := d.MarkOf(n)
 	ops := d.Ops(n)
 
 	s := all.byCommit[d.Graph.Parents(nil, n)[0]]
-	if s == nil || s.mark != mark || !marker.Continues(ops, d.IDs[s.last()]) {
-		s = &changeset{mark: mark, void: d.IsVoid(d.Graph.Heads(), n), byPath: make(map[string]*effect)}
-		if marker.IsNamed(mark) {
-			all.runs[mark] = append(all.runs[mark], s)
+	if s == nil || s.marker != m || !marker.Continues(ops, d.IDs[s.last()]) {
+		s = &changeset{marker: m, void: d.IsVoid(d.Graph.Heads(), n), byPath: make(map[string]*effect)}
+		if marker.IsNamed(m) {
+			all.runs[m] = append(all.runs[m], s)
 		}
 	}
 	s.commits = append(s.commits, n)
@@ -141,7 +141,7 @@ func (all changesets) load(d *Doc, n int) {
 		if len(path) == 1 && path[0].Key == marker.RankedKey {
 			s.isRanked = true
 		}
-		if mark == "" && op.Code != commit.OpClear && all.byPath[key] == nil && !all.concernsItem(path) {
+		if m == "" && op.Code != commit.OpClear && all.byPath[key] == nil && !all.concernsItem(path) {
 			continue
 		}
 
@@ -207,7 +207,7 @@ func (d *Doc) changesetsAround(marked []int) changesets {
 	// The marked commits come first, because they decide which operations of the others are kept.
 	oldest, _ := d.Graph.Base(marked[0])
 	for n := oldest + 1; n < d.Graph.Len(); n++ {
-		if mark := d.MarkOf(n); strings.HasPrefix(mark, marker.Migration) || marker.IsRepair(mark) {
+		if m := d.MarkOf(n); strings.HasPrefix(m, marker.Migration) || marker.IsRepair(m) {
 			all.load(d, n)
 		}
 	}
@@ -216,7 +216,7 @@ func (d *Doc) changesetsAround(marked []int) changesets {
 	next := 1
 	for _, n := range marked {
 		before, after := d.Graph.Base(n)
-		if mark := d.MarkOf(n); len(all.runs[mark]) > 1 && mark != marker.LineEnd {
+		if m := d.MarkOf(n); len(all.runs[m]) > 1 && m != marker.LineEnd {
 			after = d.Graph.Len()
 		}
 		for next = max(next, before+1); next < after; next++ {

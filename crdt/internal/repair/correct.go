@@ -51,14 +51,14 @@ func (c *correction) correct() {
 
 // repairAs calls repair if this replica is the steward, and gives its edits a marker. Repairs read the state before all
 // edits, so an object that has been edited already waits for the next Run.
-func (c *correction) repairAs(mark string, repair func()) {
+func (c *correction) repairAs(prefix string, repair func()) {
 	if c.steward() == c.Author {
-		c.repair(mark, repair)
+		c.repair(prefix, repair)
 	}
 }
 
-func (c *correction) repair(mark string, repair func()) {
-	ready := c.Begin(c.path, c.markFor(mark, c.own))
+func (c *correction) repair(prefix string, repair func()) {
+	ready := c.Begin(c.path, c.markerFor(prefix, c.own))
 	if !ready {
 		c.deferred = true
 		return
@@ -86,14 +86,15 @@ func (d *Doc) leastWriter() commit.Author {
 	return slices.MinFunc(d.Writers, func(a, b commit.Author) int { return slices.Compare(a[:], b[:]) })
 }
 
-func (d *Doc) markFor(mark string, s *changeset) string {
-	return mark + ":" + d.IDs[s.first()].String()
+// markerFor returns the marker of a repair of s. The prefix says which repair it is.
+func (d *Doc) markerFor(prefix string, s *changeset) string {
+	return prefix + ":" + d.IDs[s.first()].String()
 }
 
 // repairs returns the valid corrections, carries or revivals of a changeset that have changed the object.
-func (c *correction) repairs(mark string, of *changeset) []*changeset {
-	mark = c.markFor(mark, of)
-	return c.all.changing(c.path, func(s *changeset) bool { return !s.void && s.mark == mark })
+func (c *correction) repairs(prefix string, of *changeset) []*changeset {
+	wanted := c.markerFor(prefix, of)
+	return c.all.changing(c.path, func(s *changeset) bool { return !s.void && s.marker == wanted })
 }
 
 // withdrawn reports whether a correction has taken back a migration's additions to the object.
@@ -109,19 +110,19 @@ func (d *Doc) concurrent(a, b *changeset) bool {
 
 // crosses reports whether a changeset has valid ordinary edits that are concurrent with the corrected one.
 func (c *correction) crosses(s *changeset) bool {
-	return s.mark == "" && !s.void && c.concurrent(s, c.own)
+	return s.marker == "" && !s.void && c.concurrent(s, c.own)
 }
 
 // repeats reports whether a changeset is another run of the migration that has added to the object. Release 0.3.0
-// converts a value without a mark.
+// converts a value without a marker.
 func (c *correction) repeats(s *changeset) bool {
 	switch e := s.on(c.path); {
 	case s == c.own || !e.adds():
 		return false
 	case c.own.isConversion():
-		return s.isConversion() || (s.mark == "" && s.replacesRegister(c.path))
+		return s.isConversion() || (s.marker == "" && s.replacesRegister(c.path))
 	default:
-		return s.mark == c.own.mark && (e.added != state.Sum{} || len(e.inserted) > 0)
+		return s.marker == c.own.marker && (e.added != state.Sum{} || len(e.inserted) > 0)
 	}
 }
 
@@ -135,9 +136,9 @@ func (c *correction) rivals() []*changeset {
 func (d *Doc) best(list []*changeset) (best *changeset) {
 	for _, s := range list {
 		switch {
-		case best == nil, s.mark == "" && best.mark != "":
+		case best == nil, s.marker == "" && best.marker != "":
 			best = s
-		case s.mark != "" && best.mark == "":
+		case s.marker != "" && best.marker == "":
 		case d.Beats(s.first(), best.first()):
 			best = s
 		}
@@ -187,10 +188,10 @@ func (c *correction) edited(o *Object) (value string, ok bool) {
 		return "", false
 	}
 	for _, d := range o.Dots {
-		switch mark := c.MarkOf(d.Commit); {
-		case mark == "":
+		switch m := c.MarkOf(d.Commit); {
+		case m == "":
 			return d.Value, true
-		case strings.HasPrefix(mark, marker.Correction) && c.own.isMigration() && !ok:
+		case strings.HasPrefix(m, marker.Correction) && c.own.isMigration() && !ok:
 			value = d.Value
 			ok = true
 		}
@@ -220,7 +221,7 @@ func (c *correction) register() {
 // isUnanswered reports whether a removal crosses the migration, and no other run has set the register after it.
 func (c *correction) isUnanswered(removal *changeset) bool {
 	answers := func(run *changeset) bool { return !run.void && run.on(c.path).set && c.saw(run.first(), removal) }
-	return c.crosses(removal) && !slices.ContainsFunc(c.all.runs[c.own.mark], answers)
+	return c.crosses(removal) && !slices.ContainsFunc(c.all.runs[c.own.marker], answers)
 }
 
 // moveOrigin handles a register that a conversion has moved into a map. If its old place has a value, it moves that

@@ -53,7 +53,7 @@ func (u *update) items(paths [][]Name) {
 		}
 
 		// Hide it, and repeat the edits in the successor. Each steward sums only the additions of its own run's author.
-		u.setRegister(updateMark, liveKeyOf(x.path), "")
+		u.setRegister(updatePrefix, liveKeyOf(x.path), "")
 		if successor == nil {
 			continue
 		}
@@ -123,7 +123,7 @@ func (u *update) sawHidden(s *changeset, x *item) bool {
 func (u *update) show(x *item) {
 	live := liveKeyOf(x.path)
 	if u.isUpdated(live) && !u.all.removes(live, isEdit) && u.Object(placeOf(x.path)).hasValue() {
-		u.setRegister(updateMark, live, x.makers[0].on(live).value)
+		u.setRegister(updatePrefix, live, x.makers[0].on(live).value)
 	}
 }
 
@@ -253,7 +253,7 @@ func (u *update) carryText(last edit, to *correction) {
 	if len(to.repairs(marker.Correction, u.own)) > 0 {
 		return
 	}
-	if !u.Begin(to.path, u.markFor(marker.Correction, u.own)) {
+	if !u.Begin(to.path, u.markerFor(marker.Correction, u.own)) {
 		u.deferred = true
 		return
 	}

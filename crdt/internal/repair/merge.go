@@ -125,22 +125,22 @@ func (c *correction) planMerge(p *plan, m merge, twins []twin, moved map[int]ele
 
 // isWrittenBy reports whether a commit belongs to a run or to one of its carries.
 func (c *correction) isWrittenBy(run *changeset, n int) bool {
-	return run.has(n) || c.MarkOf(n) == c.markFor(marker.Carry, run)
+	return run.has(n) || c.MarkOf(n) == c.markerFor(marker.Carry, run)
 }
 
 // isTyped reports whether users have typed a stretch, or a correction has moved their text there.
 func (c *correction) isTyped(s *stretch) bool {
-	mark := c.MarkOf(s.Inserted)
-	return !c.own.has(s.Inserted) && (mark == "" || (strings.HasPrefix(mark, marker.Correction) && mark != c.markFor(marker.Correction, c.own)))
+	m := c.MarkOf(s.Inserted)
+	return !c.own.has(s.Inserted) && (m == "" || (strings.HasPrefix(m, marker.Correction) && m != c.markerFor(marker.Correction, c.own)))
 }
 
 // wasDeleted reports whether an element was deleted for a user that did not see its counterpart.
 func (c *correction) wasDeleted(e, counterpart element) bool {
-	withdrawal := c.markFor(marker.Correction, c.own)
+	withdrawal := c.markerFor(marker.Correction, c.own)
 	return !c.own.endsLine() && slices.ContainsFunc(e.Deleted, func(n int) bool {
-		mark := c.MarkOf(n)
-		isRepeated := mark != withdrawal && strings.HasPrefix(mark, marker.Correction)
-		return (mark == "" || isRepeated) && !c.Graph.Contains([]int{n}, counterpart.Inserted)
+		m := c.MarkOf(n)
+		isRepeated := m != withdrawal && strings.HasPrefix(m, marker.Correction)
+		return (m == "" || isRepeated) && !c.Graph.Contains([]int{n}, counterpart.Inserted)
 	})
 }
 

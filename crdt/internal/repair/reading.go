@@ -312,9 +312,9 @@ func (r *ranking) compareEarlier(a, b *changeset) (c comparison) {
 	seenOnlyBy := func(run, other *changeset, runs []*changeset) *changeset {
 		return r.best(where(runs, func(s *changeset) bool { return s != run && r.saw(run.first(), s) && !r.saw(other.first(), s) }))
 	}
-	for mark, runs := range r.all.runs {
+	for m, runs := range r.all.runs {
 		x, y := seenOnlyBy(a, b, runs), seenOnlyBy(b, a, runs)
-		if mark != marker.LineEnd && x != nil && y != nil {
+		if m != marker.LineEnd && x != nil && y != nil {
 			c.isAhead = c.isAhead || r.compare(x, y).isAhead
 			c.isBehind = c.isBehind || r.compare(x, y).isBehind
 		}

@@ -5,9 +5,8 @@
 // names the migration. The commits alone thus show which repairs are missing.
 //
 // A run is one member's execution of a migration, and its rivals are the concurrent runs of the same migration. A
-// conversion is a migration that only changes a value's kind. A marker, called Mark in identifiers, is a string that
-// tells the commits of migrations and repairs from a user's edits. The steward of a run is the member that repairs it,
-// normally its author.
+// conversion is a migration that only changes a value's kind. A marker is a string that tells the commits of migrations
+// and repairs from a user's edits. The steward of a run is the member that repairs it, normally its author.
 //
 // For example, a migration turns each line into a task, and adds their number to a counter. Ann deletes "book" from the
 // lines "pack" and "book", and migrates. Bob's laptop was off, and migrates both lines. The merged runs show both tasks
@@ -44,14 +43,14 @@ import (
 
 // These markers begin like marker.Carry, so that earlier releases take them for repairs.
 const (
-	updateMark    = marker.Carry + ".update"
-	restoreMark   = marker.Carry + ".restore"
-	reinstateMark = marker.Carry + ".reinstate"
+	updatePrefix    = marker.Carry + ".update"
+	restorePrefix   = marker.Carry + ".restore"
+	reinstatePrefix = marker.Carry + ".reinstate"
 )
 
 // TargetOf returns the commit that a repair's marker names, or the zero ID.
-func TargetOf(mark string) commit.ID {
-	_, text, _ := strings.Cut(mark, ":")
+func TargetOf(marker string) commit.ID {
+	_, text, _ := strings.Cut(marker, ":")
 	c, _ := cid.Decode(text)
 	id, _ := commit.IDOf(c)
 	return id
@@ -77,7 +76,7 @@ type History interface {
 	// Beats ranks commits like the values of a register.
 	Beats(a, b int) bool
 	IsVoid(version []int, n int) bool
-	// MarkOf returns "" for ordinary edits.
+	// MarkOf returns a commit's marker, which is "" for ordinary edits.
 	MarkOf(n int) string
 	Ops(n int) *commit.Ops
 }
@@ -94,7 +93,7 @@ type State interface {
 // Editor collects the repairs.
 type Editor interface {
 	// Begin sets the marker of the next edits, and reports whether the object at a path is still unedited in this Run.
-	Begin(path []Name, mark string) bool
+	Begin(path []Name, marker string) bool
 	Add(path []Name, op commit.Op)
 	// Rebase applies edits to a text. Both lists of runs start from one content: theirs lead to the text, and edits to
 	// edited.

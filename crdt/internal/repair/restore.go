@@ -51,14 +51,14 @@ func (u *update) restore(remover *changeset, e effect) {
 		switch leaf.Path[len(leaf.Path)-1].Kind {
 		case commit.Register:
 			if !u.Object(leaf.Path).hasValue() {
-				u.setRegister(updateMark, leaf.Path, leaf.Data)
+				u.setRegister(updatePrefix, leaf.Path, leaf.Data)
 			}
 		case commit.Counter:
 			// Additions add up, so one steward restores the amount, and the others take back theirs.
 			if u.actor(outdated) != u.own {
 				leaf.Amount = state.Sum{}
 			}
-			u.settle(restoreMark, leaf.Path, leaf.Amount)
+			u.settle(restorePrefix, leaf.Path, leaf.Amount)
 		default:
 			u.restoreElements(leaf.Path)
 		}
@@ -92,7 +92,7 @@ func (u *update) restoreElements(path []Name) {
 	u.restored[state.PathKey(path)] = true // the removals of a map and of its text both lead here
 
 	missed, deleters := u.missedElements(c)
-	u.keepCopies(c, restoreMark, missed, deleters)
+	u.keepCopies(c, restorePrefix, missed, deleters)
 }
 
 // reinstate inserts copies of the insertions that stand, but were withdrawn.
@@ -102,7 +102,7 @@ func (u *update) restoreElements(path []Name) {
 func (u *update) reinstate(path []Name) {
 	c := u.on(u.own, path)
 	isVoid := func(run *changeset) bool { return run.void }
-	if c.target == nil || slices.ContainsFunc(u.all.runs[u.own.mark], isVoid) { // a revival stands in for a void run
+	if c.target == nil || slices.ContainsFunc(u.all.runs[u.own.marker], isVoid) { // a revival stands in for a void run
 		return
 	}
 
@@ -116,7 +116,7 @@ func (u *update) reinstate(path []Name) {
 			owners = append(owners, run)
 		}
 	}
-	u.keepCopies(c, reinstateMark, missed, owners)
+	u.keepCopies(c, reinstatePrefix, missed, owners)
 }
 
 // withdrawnSurvivors returns the elements of the run's standing insertions that only its withdrawal has deleted.
@@ -126,7 +126,7 @@ func (c *correction) withdrawnSurvivors() (list []element) {
 		return nil
 	}
 
-	withdrawal := c.markFor(marker.Correction, c.own)
+	withdrawal := c.markerFor(marker.Correction, c.own)
 	isOtherDeletion := func(n int) bool { return c.MarkOf(n) != withdrawal }
 	isOnlyWithdrawn := func(e element) bool { return !e.shown() && !slices.ContainsFunc(e.Deleted, isOtherDeletion) }
 	for _, mine := range k.insertions[c.own] {
@@ -139,8 +139,8 @@ func (c *correction) withdrawnSurvivors() (list []element) {
 
 // keepCopies inserts one copy of each missed element, if that falls to this steward. Otherwise it deletes the copies that
 // the steward has made under the marker. runs are the runs that have caused the elements' deletion.
-func (u *update) keepCopies(c *correction, mark string, missed []element, runs []*changeset) {
-	earlier := c.repairs(mark, u.own)
+func (u *update) keepCopies(c *correction, prefix string, missed []element, runs []*changeset) {
+	earlier := c.repairs(prefix, u.own)
 	hasCopies := len(earlier)%2 == 1 // insertions and their withdrawals alternate
 	needsCopies := len(missed) > 0 && u.actor(runs) == u.own
 	if hasCopies == needsCopies {
@@ -148,7 +148,7 @@ func (u *update) keepCopies(c *correction, mark string, missed []element, runs [
 	}
 
 	// Positions refer to the state before this Run, so earlier edits of the object must be accounted for.
-	isUnedited := u.Begin(c.path, u.markFor(mark, u.own))
+	isUnedited := u.Begin(c.path, u.markerFor(prefix, u.own))
 	if !isUnedited && len(u.plans[state.PathKey(c.path)]) == 0 { // only a plan says how it has moved the positions
 		u.deferred = true
 		return

@@ -55,7 +55,7 @@ func (c *correction) source() effect {
 	for _, m := range c.all.changing(c.path, c.repeats) {
 		switch {
 		case c.saw(c.own.first(), m): // an earlier run is no rival
-		case m.mark != "" && c.isMissed(m):
+		case m.marker != "" && c.isMissed(m):
 			missed = append(missed, m)
 		case m.void:
 		case c.withdrawn(m):
@@ -112,7 +112,7 @@ func (c *correction) reviveSequence() {
 // standingRevivals returns the revivals that have inserted elements, and that no later one has taken back.
 func (c *correction) standingRevivals() []*changeset {
 	return slices.DeleteFunc(c.repairs(marker.Revival, c.own), func(r *changeset) bool {
-		takesBack := func(n int) bool { return c.MarkOf(n) == r.mark }
+		takesBack := func(n int) bool { return c.MarkOf(n) == r.marker }
 		isTakenBack := func(s stretch) bool { return r.has(s.Inserted) && slices.ContainsFunc(s.Deleted, takesBack) }
 		return !r.on(c.path).adds() || slices.ContainsFunc(c.outline(), isTakenBack)
 	})

@@ -50,7 +50,7 @@ func (c *correction) sequence() {
 // since it may have read that there is nothing to insert.
 func (c *correction) newContest() *contest {
 	rivals := c.rivals()
-	if marker.IsNamed(c.own.mark) {
+	if marker.IsNamed(c.own.marker) {
 		runs := c.all.writersOf(c.all.runsBeside(c.Doc, c.own), c.path)
 		rivals = where(runs, func(s *changeset) bool { return s != c.own })
 	}

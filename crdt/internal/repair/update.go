@@ -33,7 +33,7 @@ func (r *ranking) newUpdate(own *changeset) *update {
 	if !r.mayCorrect(steward) {
 		steward = r.leastWriter()
 	}
-	if !own.isRanked || own.void || own.endsLine() || steward != r.Author || len(r.all.runs[own.mark]) < 2 {
+	if !own.isRanked || own.void || own.endsLine() || steward != r.Author || len(r.all.runs[own.marker]) < 2 {
 		return nil
 	}
 
@@ -111,8 +111,8 @@ func (u *update) complete(run *changeset, path []Name) {
 }
 
 // write adds an edit that does not depend on the other edits of its object.
-func (u *update) write(mark string, path []Name, op commit.Op) {
-	u.Begin(path, u.markFor(mark, u.own))
+func (u *update) write(prefix string, path []Name, op commit.Op) {
+	u.Begin(path, u.markerFor(prefix, u.own))
 	u.Add(path, op)
 }
 
@@ -122,11 +122,11 @@ func (u *update) isUpdated(path []Name) bool {
 }
 
 func (u *update) isUpdate(s *changeset) bool {
-	return !s.void && slices.ContainsFunc(u.runs, func(run *changeset) bool { return s.mark == u.markFor(updateMark, run) })
+	return !s.void && slices.ContainsFunc(u.runs, func(run *changeset) bool { return s.marker == u.markerFor(updatePrefix, run) })
 }
 
 // isEdit reports whether a changeset has valid edits of a user.
-func isEdit(s *changeset) bool { return s.mark == "" && !s.void }
+func isEdit(s *changeset) bool { return s.marker == "" && !s.void }
 
 // current returns the runs whose outcome for an object stands, and the others. outcome identifies that of a run. Runs with
 // one outcome stand or fall together, so a rival must be newer than all of them.
@@ -187,17 +187,17 @@ func (u *update) register(path []Name) {
 	if wanted == "" && !leader.removes(path) {
 		wanted = u.reading(leader)[state.PathKey(path)].Data
 	}
-	u.setRegister(updateMark, path, wanted)
+	u.setRegister(updatePrefix, path, wanted)
 }
 
 // setRegister gives a register a value, or none for "", unless it has that.
-func (u *update) setRegister(mark string, path []Name, value string) {
+func (u *update) setRegister(prefix string, path []Name, value string) {
 	o := u.Object(path)
 	switch {
 	case value == "" && o.hasValue():
-		u.write(mark, path, commit.Op{Code: commit.OpClear})
+		u.write(prefix, path, commit.Op{Code: commit.OpClear})
 	case value != "" && (!o.hasValue() || o.winner() != value):
-		u.write(mark, path, commit.Op{Code: commit.OpSet, Data: []byte(value)})
+		u.write(prefix, path, commit.Op{Code: commit.OpSet, Data: []byte(value)})
 	}
 }
 
@@ -220,17 +220,17 @@ func (u *update) counter(path []Name) {
 		}
 		wanted = wanted.Minus(standing.on(path).added)
 	}
-	u.settle(updateMark, path, wanted)
+	u.settle(updatePrefix, path, wanted)
 }
 
 // settle makes the steward's repairs with one marker contribute an amount to a counter.
-func (u *update) settle(mark string, path []Name, wanted state.Sum) {
+func (u *update) settle(prefix string, path []Name, wanted state.Sum) {
 	c := u.on(u.own, path)
 	if c.target == nil {
 		c.target = &Object{Kind: commit.Counter}
 	}
-	u.Begin(path, u.markFor(mark, u.own))
-	c.settle(wanted, c.repairs(mark, u.own))
+	u.Begin(path, u.markerFor(prefix, u.own))
+	c.settle(wanted, c.repairs(prefix, u.own))
 }
 
 func where[T any](list []T, wanted func(T) bool) []T {

@@ -42,7 +42,7 @@ func (s *Store) Cut(ctx context.Context, doc commit.ID, old Tip, base *crdt.Base
 	}
 
 	// Keep the number of bytes since the last of the log's Marks, which decides when the next is due.
-	t.markedSize = t.Size - min(t.Size, old.Size-old.markedSize)
+	t.sectionStart = t.Size - min(t.Size, old.Size-old.sectionStart)
 
 	// Children are removed before their parents. The cut itself takes effect last, with the new tip.
 	slices.Reverse(excluded)

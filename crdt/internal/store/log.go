@@ -22,8 +22,8 @@ const (
 	pageBits = 8
 	// singleReadsMax is up to how many entries single reads are cheaper than a query for their page.
 	singleReadsMax = 32
-	// markSize is roughly how many bytes of commits lie between two marks. An interrupted pull loses that much.
-	markSize = 512 << 10
+	// sectionSize is roughly how many bytes of commits lie between two recorded tips. An interrupted pull loses that much.
+	sectionSize = 512 << 10
 )
 
 func pageKey(doc commit.ID, page uint64) string {
@@ -34,8 +34,8 @@ func entryKey(doc commit.ID, n uint64) ds.Key {
 	return key(pageKey(doc, n>>pageBits), fmt.Sprintf("%02x", n&(1<<pageBits-1)))
 }
 
-func markKey(doc commit.ID, n uint64) ds.Key {
-	return key(marksPrefix, doc.String(), fmt.Sprintf("%010x", n))
+func earlierTipKey(doc commit.ID, n uint64) ds.Key {
+	return key(earlierTipsPrefix, doc.String(), fmt.Sprintf("%010x", n))
 }
 
 // Append adds commits to the log that ends at t, sets its heads, and returns the new tip. The
@@ -81,9 +81,9 @@ func (s *Store) appendTo(ctx context.Context, b ds.Batch, doc commit.ID, t Tip, 
 // still open, with the tip that would cover the commits.
 func (s *Store) putEntries(ctx context.Context, b ds.Batch, doc commit.ID, t Tip, blocks []block.Block) (ds.Batch, Tip, error) {
 	// Record the present tip as one of the log's Marks if these commits would make its section too large.
-	if t.Size > t.markedSize && t.Size+SizeOf(blocks)-t.markedSize > markSize {
-		t.markedSize = t.Size
-		if err := b.Put(ctx, markKey(doc, t.End), t.encode()); err != nil {
+	if t.Size > t.sectionStart && t.Size+SizeOf(blocks)-t.sectionStart > sectionSize {
+		t.sectionStart = t.Size
+		if err := b.Put(ctx, earlierTipKey(doc, t.End), t.encode()); err != nil {
 			return b, t, err
 		}
 	}
@@ -125,23 +125,23 @@ func SizeOf(blocks []block.Block) (size uint64) {
 
 // Marks returns some earlier tips of the log, oldest first, and then t. The signed heads of each
 // prove the commits before it, so a long log can be applied or sent in sections. A section has at
-// most markSize bytes, or those of a single Append.
+// most sectionSize bytes, or those of a single Append.
 func (s *Store) Marks(ctx context.Context, doc commit.ID, t Tip) ([]Tip, error) {
-	var marks []Tip
-	for e, err := range ds.QueryIter(ctx, s.ds, query.Query{Prefix: marksPrefix + "/" + doc.String()}) {
+	var tips []Tip
+	for e, err := range ds.QueryIter(ctx, s.ds, query.Query{Prefix: earlierTipsPrefix + "/" + doc.String()}) {
 		if err != nil {
-			return nil, fmt.Errorf("read marks of %s: %w", doc, err)
+			return nil, fmt.Errorf("read earlier tips of %s: %w", doc, err)
 		}
 		m, err := decodeTip(e.Value)
 		if err != nil {
-			return nil, fmt.Errorf("read mark %s: %w", e.Key, err)
+			return nil, fmt.Errorf("read earlier tip %s: %w", e.Key, err)
 		}
 		if m.End < t.End {
-			marks = append(marks, m)
+			tips = append(tips, m)
 		}
 	}
-	slices.SortFunc(marks, func(a, b Tip) int { return cmp.Compare(a.End, b.End) })
-	return append(marks, t), nil
+	slices.SortFunc(tips, func(a, b Tip) int { return cmp.Compare(a.End, b.End) })
+	return append(tips, t), nil
 }
 
 // Read yields the commits in entries first to end-1, skipping empty entries.

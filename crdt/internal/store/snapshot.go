@@ -138,7 +138,7 @@ func (s *Store) DropSnapshot(ctx context.Context, doc commit.ID) error {
 
 const checkpointsPrefix = "/crdt/checkpoints"
 
-// PutCheckpoints stores former heads of a history that is written at once, and so gets no marks.
+// PutCheckpoints stores former heads of a history that is written at once, and so has no earlier tips.
 func (s *Store) PutCheckpoints(ctx context.Context, doc commit.ID, heads []crdt.Head) error {
 	for _, h := range heads {
 		if err := s.ds.Put(ctx, key(checkpointsPrefix, doc.String(), h.ID.String()), h.Signature[:]); err != nil {

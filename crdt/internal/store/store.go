@@ -49,17 +49,17 @@ import (
 )
 
 const (
-	docsPrefix      = "/crdt/docs"
-	tipsPrefix      = "/crdt/tips"
-	logPrefix       = "/crdt/log"
-	privatePrefix   = "/crdt/private"
-	marksPrefix     = "/crdt/marks"
-	commitsPrefix   = "/crdt/commits"
-	snapshotsPrefix = "/crdt/snapshots"
-	basesPrefix     = "/crdt/bases"
-	cutsPrefix      = "/crdt/cuts"
-	forgottenPrefix = "/crdt/forgotten"
-	ticketsPrefix   = "/crdt/tickets"
+	docsPrefix        = "/crdt/docs"
+	tipsPrefix        = "/crdt/tips"
+	logPrefix         = "/crdt/log"
+	privatePrefix     = "/crdt/private"
+	earlierTipsPrefix = "/crdt/marks"
+	commitsPrefix     = "/crdt/commits"
+	snapshotsPrefix   = "/crdt/snapshots"
+	basesPrefix       = "/crdt/bases"
+	cutsPrefix        = "/crdt/cuts"
+	forgottenPrefix   = "/crdt/forgotten"
+	ticketsPrefix     = "/crdt/tickets"
 )
 
 // Limits on a batch: a datastore whose batches are transactions refuses large ones.

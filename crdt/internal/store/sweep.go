@@ -122,18 +122,18 @@ func (s *Store) unindex(ctx context.Context, b ds.Batch, id commit.ID, n uint64)
 	return b.Delete(ctx, key(commitsPrefix, id.String()))
 }
 
-// removeOld removes the marks and bases from before a log was cut.
+// removeOld removes the tips and bases from before a log was cut.
 func (s *Store) removeOld(ctx context.Context, doc commit.ID, t Tip) error {
 	var old []string
-	for _, prefix := range []string{marksPrefix, basesPrefix} {
+	for _, prefix := range []string{earlierTipsPrefix, basesPrefix} {
 		for e, err := range ds.QueryIter(ctx, s.ds, query.Query{Prefix: prefix + "/" + doc.String(), KeysOnly: true}) {
 			if err != nil {
 				return err
 			}
 			// Numbers are padded, so keys sort as they do.
-			oldMark := prefix == marksPrefix && e.Key <= markKey(doc, t.First).String()
+			oldTip := prefix == earlierTipsPrefix && e.Key <= earlierTipKey(doc, t.First).String()
 			oldBase := prefix == basesPrefix && e.Key < baseKey(doc, t.First)
-			if oldMark || oldBase {
+			if oldTip || oldBase {
 				old = append(old, e.Key)
 			}
 		}

@@ -21,7 +21,7 @@ type Tip struct {
 	Size      uint64 // bytes of the commits from First on
 	Heads     []crdt.Head
 
-	markedSize uint64 // Size at the last mark
+	sectionStart uint64 // Size at the last recorded tip
 }
 
 // BaseSize returns an upper bound on the size of the log's base in bytes.
@@ -49,7 +49,7 @@ const tipVersion = 2
 // each head.
 func (t *Tip) encode() []byte {
 	b := []byte{tipVersion}
-	for _, n := range []uint64{t.First, t.End, t.Excluded, t.BaseParts, t.Size, t.markedSize, uint64(len(t.Heads))} {
+	for _, n := range []uint64{t.First, t.End, t.Excluded, t.BaseParts, t.Size, t.sectionStart, uint64(len(t.Heads))} {
 		b = binary.AppendUvarint(b, n)
 	}
 	for _, h := range t.Heads {
@@ -65,9 +65,9 @@ func decodeTip(b []byte) (t Tip, err error) {
 		return t, fmt.Errorf("decode tip: %w", ErrDamaged)
 	}
 	var heads uint64
-	numbers := []*uint64{&t.First, &t.End, &t.Excluded, &t.BaseParts, &t.Size, &t.markedSize, &heads}
+	numbers := []*uint64{&t.First, &t.End, &t.Excluded, &t.BaseParts, &t.Size, &t.sectionStart, &heads}
 	if b[0] == 1 {
-		numbers = []*uint64{&t.End, &t.Size, &t.markedSize, &heads}
+		numbers = []*uint64{&t.End, &t.Size, &t.sectionStart, &heads}
 	}
 	b = b[1:]
 	for _, n := range numbers {

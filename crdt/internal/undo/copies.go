@@ -21,14 +21,14 @@ func (r *reverting) align(o *state.Object) []sequence.Part {
 	return alignElements(r, r.Values(o), func(value string, _ anchor.Locus) string { return value })
 }
 
-// aligning turns contrasts into the parts of a text or list. An anchor is an element that is there
+// aligning turns contrasts into the parts of a text or list. A survivor is an element that is there
 // both now and before the transition, and needs no matching.
 type aligning[E comparable] struct {
 	*state.Elements[E]
 	undo    *reverting
 	name    func(e E, at anchor.Locus) E // returns the value by which an element is matched
 	pos     int                          // present elements so far
-	present []sequence.Part              // runs of anchors, and each copy by itself
+	present []sequence.Part              // runs of survivors, and each copy by itself
 	drop    map[int]bool                 // positions of the copies that the transition deletes
 	back    map[int][]int                // by position, the numbers of the elements that come back there
 
@@ -39,9 +39,9 @@ type aligning[E comparable] struct {
 	gaps      []gap // never empty
 }
 
-// gap is the elements between two anchors that are not there now, but before or after the transition.
+// gap is the elements between two survivors that are not there now, but before or after the transition.
 type gap struct {
-	pos               int // after the first anchor
+	pos               int // after the first survivor
 	copies, originals int // how many were waiting before it
 	absent            []absent
 }
@@ -67,7 +67,7 @@ func alignElements[E comparable](r *reverting, i *state.Elements[E], name func(e
 		case !c.Is:
 			a.addAbsent(c)
 		case c.From || c.To:
-			a.addAnchors(c)
+			a.addSurvivors(c)
 		default:
 			a.addCopies(c.N)
 		}
@@ -105,7 +105,7 @@ func (a *aligning[E]) openGap() {
 	a.gaps = append(a.gaps, gap{pos: a.pos, copies: len(a.copies), originals: len(a.originals)})
 }
 
-func (a *aligning[E]) addAnchors(c sequence.Contrast) {
+func (a *aligning[E]) addSurvivors(c sequence.Contrast) {
 	if len(a.copies) <= len(a.originals) && a.undo.Err == nil && !a.awaitsOriginals() { // else more originals are to come
 		a.matchFrom(0)
 	}

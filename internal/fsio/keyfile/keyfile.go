@@ -82,13 +82,13 @@ func findPEM(data []byte) *pem.Block {
 
 // HoldsOther reports whether a file has a private key, even an encrypted one, besides the encoded one.
 func HoldsOther(file, encoded []byte) bool {
-	marks := bytes.Count(textfile.Decode(file), []byte(PEMType)) // two for each key
+	boundaries := bytes.Count(textfile.Decode(file), []byte(PEMType)) // two for each key
 	found, err := Parse(file)
 	if err != nil {
-		return marks > 0
+		return boundaries > 0
 	}
 	key, err := Parse(encoded)
-	return err != nil || marks > 2 || !key.GetPublic().Equals(found.GetPublic())
+	return err != nil || boundaries > 2 || !key.GetPublic().Equals(found.GetPublic())
 }
 
 // fromPEM converts a key to the protobuf encoding.

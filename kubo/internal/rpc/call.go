@@ -120,8 +120,8 @@ func (c *call) spell(id cid.Cid) string {
 	return cid.NewCidV1(id.Type(), id.Hash()).Encode(*c.base)
 }
 
-// begin sends the status and the headers, once. mark is the header by which clients recognise a stream, if any.
-func (c *call) begin(contentType, mark string) {
+// begin sends the status and the headers, once. streamHeader is the header by which clients recognise a stream, if any.
+func (c *call) begin(contentType, streamHeader string) {
 	if c.begun {
 		return
 	}
@@ -129,8 +129,8 @@ func (c *call) begin(contentType, mark string) {
 	h := c.w.Header()
 	h.Set("Content-Type", contentType)
 	h.Set("Trailer", "X-Stream-Error") // never sent, see end; announcing it also forces chunks, whose end is explicit
-	if mark != "" {
-		h.Set(mark, "1")
+	if streamHeader != "" {
+		h.Set(streamHeader, "1")
 	}
 	c.closeIfUnread()
 	c.w.WriteHeader(http.StatusOK)

@@ -70,11 +70,11 @@ func (u *update) prune(ctx context.Context, res *Result) error {
 
 	all := len(unneeded)
 	if u.doubtful() {
-		// The marker is written first, so that the next run surveys too if this one is interrupted.
+		// The marker is written first, so that the next run checks the segments too if this one is interrupted.
 		if err := Suspect(u.dir); err != nil {
 			return err
 		}
-		needed, err := u.survey(ctx, unneeded, res)
+		needed, err := u.findNeeded(ctx, unneeded, res)
 		if err != nil {
 			return err
 		}
@@ -104,9 +104,9 @@ func (u *update) prune(ctx context.Context, res *Result) error {
 	return outfile.RemoveAll(u.path(repo.BackupSuspect))
 }
 
-// survey hashes all segments, follows the roots through them, and returns which of the unlisted ones are needed.
+// findNeeded hashes all segments, follows the roots through them, and returns which of the unlisted ones are needed.
 // If roots may be unknown, every block counts as needed.
-func (u *update) survey(ctx context.Context, unlisted []string, res *Result) (needed map[string]bool, err error) {
+func (u *update) findNeeded(ctx context.Context, unlisted []string, res *Result) (needed map[string]bool, err error) {
 	// The listed segments are scanned first. The catalog keeps the first good copy of a block, so it points into an
 	// unlisted segment only for a block that they lack.
 	c := catalog{dir: u.path(repo.SegmentsFolder), places: make(map[string]place), needed: make(map[string]bool)}

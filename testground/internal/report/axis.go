@@ -10,7 +10,7 @@ type axis struct {
 	low, high   float64
 	logarithmic bool     // then low must be positive
 	categories  []string // if set, the labels of 0, 1, 2, …
-	marks       []Tick   // if set, the ticks
+	fixed       []Tick   // if set, the ticks
 }
 
 // newAxis returns an axis whose range is empty.
@@ -36,13 +36,13 @@ type Tick struct {
 	Label string
 }
 
-// mark gives the axis these ticks, with a margin at both ends.
-func (a *axis) mark(ticks []Tick) {
+// fixTicks gives the axis these ticks, with a margin at both ends.
+func (a *axis) fixTicks(ticks []Tick) {
 	const margin = 0.06
 	for _, t := range ticks {
 		a.include(t.Value)
 	}
-	a.marks, a.logarithmic = ticks, a.low > 0 && a.high > spanLinear*a.low
+	a.fixed, a.logarithmic = ticks, a.low > 0 && a.high > spanLinear*a.low
 	if a.logarithmic {
 		by := math.Pow(a.high/a.low, margin)
 		a.low, a.high = a.low/by, a.high*by
@@ -55,8 +55,8 @@ func (a *axis) mark(ticks []Tick) {
 
 func (a *axis) ticks() (all []Tick) {
 	switch {
-	case a.marks != nil:
-		return a.marks
+	case a.fixed != nil:
+		return a.fixed
 	case a.low > a.high:
 		return nil
 	case a.low == a.high:

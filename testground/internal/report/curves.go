@@ -115,7 +115,7 @@ func (panel Panel) draw(c *canvas, all Curves) {
 
 	// Both axes are logarithmic, unless there are ticks; see Curves.Ticks.
 	if all.Ticks != nil {
-		p.x.mark(all.Ticks)
+		p.x.fixTicks(all.Ticks)
 		p.y.logarithmic = false
 		p.y.include(0)
 		p.y.include(p.y.high * 1.05)

@@ -23,7 +23,7 @@ import (
 // Every line is a single write, so that a process that dies loses no event. The scenario prints to the same pipe,
 // because Windows passes no other to a child. Each event line therefore begins with this prefix, which may follow an
 // unfinished line of the scenario.
-const mark = "\x00testground\x00"
+const eventPrefix = "\x00testground\x00"
 
 // event is any report other than a measured value.
 type event struct {
@@ -55,7 +55,7 @@ type eventWriter struct {
 func (t *eventWriter) Value(name string, p measure.Point) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	b := append(t.buf[:0], mark+"v "...)
+	b := append(t.buf[:0], eventPrefix+"v "...)
 	b = append(strconv.AppendInt(b, int64(p.At), 10), ' ')
 	b = append(strconv.AppendInt(b, int64(p.Peer), 10), ' ')
 	b = append(strconv.AppendFloat(b, p.Value, 'g', -1, 64), ' ')
@@ -77,7 +77,7 @@ func (t *eventWriter) event(e event) {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.to.Write(fmt.Appendf(nil, "%s%s\n", mark, b)) // see Value
+	t.to.Write(fmt.Appendf(nil, "%s%s\n", eventPrefix, b)) // see Value
 }
 
 // hear reads an eventWriter's output to its end. Lines that the scenario printed go to other.
@@ -89,7 +89,7 @@ func hear(from io.Reader, value func(name string, p measure.Point), tell func(ev
 	defer printed.flush()
 	for lines.Scan() {
 		var e event
-		if line, marked := bytes.CutPrefix(lines.Bytes(), []byte(mark)); !marked {
+		if line, marked := bytes.CutPrefix(lines.Bytes(), []byte(eventPrefix)); !marked {
 			printed.Write(line)
 		} else if name, p, ok := parseValue(string(line)); ok {
 			value(name, p)
@@ -104,14 +104,14 @@ func hear(from io.Reader, value func(name string, p measure.Point), tell func(ev
 
 // scanMarked splits a stream into marked lines and pieces of the text between them.
 func scanMarked(data []byte, atEOF bool) (advance int, token []byte, err error) {
-	n := bytes.Index(data, []byte(mark))
+	n := bytes.Index(data, []byte(eventPrefix))
 	switch {
 	case n == 0:
 		return bufio.ScanLines(data, false) // a process that is killed may leave half a line
 	case n < 0 && atEOF:
 		n = len(data)
 	case n < 0:
-		n = max(bytes.LastIndexByte(data, '\n')+1, len(data)-len(mark)) // the rest may begin a mark
+		n = max(bytes.LastIndexByte(data, '\n')+1, len(data)-len(eventPrefix)) // the rest may begin the prefix
 	}
 	if n == 0 {
 		return 0, nil, nil

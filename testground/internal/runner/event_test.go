@@ -41,8 +41,8 @@ func TestEvents(t *testing.T) {
 }
 
 func FuzzHear(f *testing.F) {
-	f.Add([]byte(mark + "v 1 2 3 name\n" + mark + "{\"at\":1}\nother"))
-	f.Add([]byte(mark + "v 1 2 NaN x\nv\n{"))
+	f.Add([]byte(eventPrefix + "v 1 2 3 name\n" + eventPrefix + "{\"at\":1}\nother"))
+	f.Add([]byte(eventPrefix + "v 1 2 NaN x\nv\n{"))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		r := measure.New()
 		lines := 0

@@ -154,17 +154,17 @@ func (c *falseProvider) victim(ctx context.Context, id peer.ID) *victim {
 	if v == nil {
 		v = &victim{id: id, control: make(chan []frame.Frame), data: make(chan []frame.Frame)}
 		c.victims[id] = v
-		for _, lane := range []chan []frame.Frame{v.control, v.data} {
-			c.tasks.Go(func() { c.write(ctx, v, lane) })
+		for _, queue := range []chan []frame.Frame{v.control, v.data} {
+			c.tasks.Go(func() { c.write(ctx, v, queue) })
 		}
 	}
 	return v
 }
 
 // write writes frames, on a new stream when one has broken.
-func (c *falseProvider) write(ctx context.Context, v *victim, lane chan []frame.Frame) {
+func (c *falseProvider) write(ctx context.Context, v *victim, queue chan []frame.Frame) {
 	var to *frame.Writer
-	for frames := range notify.Each(ctx, lane) {
+	for frames := range notify.Each(ctx, queue) {
 		if to == nil {
 			s := c.stream(ctx, v, frame.Protocol)
 			if s == nil {
@@ -191,13 +191,13 @@ func (c *falseProvider) stream(ctx context.Context, v *victim, id protocol.ID) n
 
 // say queues frames for writing: control frames on one stream, and data on another.
 func (c *falseProvider) say(ctx context.Context, v *victim, frames ...frame.Frame) {
-	lane := v.control
+	queue := v.control
 	switch frames[0].(type) {
 	case frame.Nodes, frame.Index, frame.Block:
-		lane = v.data
+		queue = v.data
 	}
 	select {
-	case lane <- frames:
+	case queue <- frames:
 	case <-ctx.Done():
 	}
 }

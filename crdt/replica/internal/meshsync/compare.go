@@ -106,7 +106,7 @@ func (m *Mesh) compareDue(neighbours map[commit.Author]bool) time.Time {
 	return next
 }
 
-// chooseProtected marks up to mesh.ConnectionsMax neighbours as protected, and returns the marks that have changed.
+// chooseProtected marks up to mesh.ConnectionsMax neighbours as protected, and returns the changes.
 // Former neighbours lose theirs first, so that new ones can take their places at once. mu is held.
 func (s *partners) chooseProtected(neighbours map[commit.Author]bool) (changed map[peer.ID]bool) {
 	changed = make(map[peer.ID]bool)

@@ -29,7 +29,7 @@ type Packer struct {
 	Live func(context.Context, []crdt.Head) ([]crdt.Head, error)
 }
 
-// Pack writes these commits, in sections between the marks of the log.
+// Pack writes these commits, in sections between the recorded tips of the log.
 func (p *Packer) Pack(ctx context.Context, t store.Tip, ids []commit.ID) error {
 	if len(ids) == 0 {
 		return nil
@@ -42,27 +42,27 @@ func (p *Packer) Pack(ctx context.Context, t store.Tip, ids []commit.ID) error {
 
 	// Marks returns earlier tips of the log, and then t. The signed heads of each prove the commits before it, so each
 	// ends a section with the commits not yet written.
-	marks, err := p.Store.Marks(ctx, p.Doc, t)
+	tips, err := p.Store.Marks(ctx, p.Doc, t)
 	if err != nil {
 		return err
 	}
-	numbers, err := p.locate(ctx, marks, unsent)
+	numbers, err := p.locate(ctx, tips, unsent)
 	if err != nil {
 		return err
 	}
-	sent := make(map[commit.ID]bool) // heads; most outlast a mark when a document has many writers
-	for _, m := range marks {
-		k, _ := slices.BinarySearch(numbers, m.End)
+	sent := make(map[commit.ID]bool) // heads; most outlast a tip when a document has many writers
+	for _, end := range tips {
+		k, _ := slices.BinarySearch(numbers, end.End)
 		if k == 0 {
 			continue
 		}
-		heads, err := p.Live(ctx, m.Heads)
+		heads, err := p.Live(ctx, end.Heads)
 		if err != nil {
 			return err
 		}
 		heads = slices.DeleteFunc(heads, func(h crdt.Head) bool { return sent[h.ID] })
 		if len(heads) == 0 {
-			continue // the heads of a later mark prove these commits
+			continue // the heads of a later tip prove these commits
 		}
 		for _, h := range heads {
 			sent[h.ID] = true
@@ -84,9 +84,9 @@ const lookupsMax = 1 << 10
 
 // locate returns ascending numbers of entries that include the wanted commits. The log has parents before children.
 //
-// The receiver hears nothing meanwhile, so many commits are not looked up. They follow the last mark whose heads the
+// The receiver hears nothing meanwhile, so many commits are not looked up. They follow the last tip whose heads the
 // receiver has, since it then has all their ancestors too.
-func (p *Packer) locate(ctx context.Context, marks []store.Tip, wanted map[commit.ID]bool) (numbers []uint64, _ error) {
+func (p *Packer) locate(ctx context.Context, tips []store.Tip, wanted map[commit.ID]bool) (numbers []uint64, _ error) {
 	if len(wanted) <= lookupsMax {
 		for id := range wanted {
 			_, n, err := p.Store.Find(ctx, id)
@@ -99,18 +99,18 @@ func (p *Packer) locate(ctx context.Context, marks []store.Tip, wanted map[commi
 		return numbers, nil
 	}
 
-	tip := marks[len(marks)-1]
+	tip := tips[len(tips)-1]
 	first := tip.First
-	for _, m := range marks {
-		if slices.ContainsFunc(m.Heads, func(h crdt.Head) bool { return wanted[h.ID] }) {
+	for _, end := range tips {
+		if slices.ContainsFunc(end.Heads, func(h crdt.Head) bool { return wanted[h.ID] }) {
 			break
 		}
-		live, err := p.Live(ctx, m.Heads)
+		live, err := p.Live(ctx, end.Heads)
 		if err != nil {
 			return nil, err
 		}
-		if len(live) == len(m.Heads) { // an excluded head says nothing about its ancestors
-			first = max(first, m.End)
+		if len(live) == len(end.Heads) { // an excluded head says nothing about its ancestors
+			first = max(first, end.End)
 		}
 	}
 	for n := first; n < tip.End; n++ {
@@ -178,7 +178,7 @@ func (p *Packer) write(s wire.Section) error {
 	return err
 }
 
-// SplitSize is the memory in bytes from which a section is split. One between two ordinary marks is smaller.
+// SplitSize is the memory in bytes from which a section is split. One between two ordinary tips is smaller.
 const SplitSize = 4 << 20
 
 // Checkpoints returns the signed commits of a copy of the document, oldest first; none if one section holds it easily.
@@ -191,9 +191,9 @@ func Checkpoints(ctx context.Context, s *store.Store, doc commit.ID, core *crdt.
 	if err != nil {
 		return nil, err
 	}
-	marks, err := s.Marks(ctx, doc, t)
-	for _, m := range marks {
-		for _, h := range m.Heads {
+	tips, err := s.Marks(ctx, doc, t)
+	for _, end := range tips {
+		for _, h := range end.Heads {
 			signed[h.ID] = h.Signature
 		}
 	}

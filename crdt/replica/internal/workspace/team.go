@@ -20,8 +20,8 @@ type Team struct {
 	id         commit.ID
 	amendments *authority.Roster
 	view       *authority.View
-	numbers    map[mark]int // of the amendments
-	version    string       // the marks of this team's stamps, encoded
+	numbers    map[ref]int // of the amendments
+	version    string      // the refs of this team's stamps, encoded
 	removals   []removal
 }
 
@@ -34,7 +34,7 @@ type removal struct {
 // TeamOf reads the membership of an index.
 func TeamOf(index *crdt.Doc) *Team {
 	r := roster.Authority(index)
-	t := &Team{Members: roster.Of(index), id: index.ID(), amendments: r, view: r.View(r.All()), numbers: make(map[mark]int)}
+	t := &Team{Members: roster.Of(index), id: index.ID(), amendments: r, view: r.View(r.All()), numbers: make(map[ref]int)}
 	for _, m := range t.Members {
 		if m.Role == commit.Recovery {
 			t.Recovery = m.Card
@@ -44,7 +44,7 @@ func TeamOf(index *crdt.Doc) *Team {
 	former := roster.Everyone(index).Filter(func(m crdt.Device) bool { return !m.Keeper && !t.reads(m.Card.Device) })
 	for i := range r.Len() {
 		e := r.Entry(i)
-		t.numbers[markOf(e)] = i
+		t.numbers[refOf(e)] = i
 		for _, m := range former {
 			if t.view.Effective().Has(i) && e.Revocation.Names(m.Card) {
 				t.removals = append(t.removals, removal{i, m.Card})
@@ -79,26 +79,26 @@ func (t *Team) reads(device commit.Author) bool {
 }
 
 // A stamp names a version of the index in an amendment of a document. It is a keeper's grant to the amendment's own
-// author, and so changes no role. Its addresses are a prefix and, in base64, marks.
+// author, and so changes no role. Its addresses are a prefix and, in base64, refs.
 const (
 	stampPrefix = "index:"
 	resetPrefix = "reset:" // by the recovery key: earlier stamps leave no device behind
-	// marksMax is as many as fit into commit.AddrsSizeMax.
-	marksMax = 50
-	// A mark is the first bytes of an amendment's author, and then those of its ID.
-	markAuthorSize = 4
-	markSize       = 15
+	// refsMax is as many as fit into commit.AddrsSizeMax.
+	refsMax = 50
+	// A ref is the first bytes of an amendment's author, and then those of its ID.
+	refAuthorSize = 4
+	refSize       = 15
 )
 
-type mark [markSize]byte
+type ref [refSize]byte
 
-func markOf(e *authority.Entry) mark { return mark(slices.Concat(e.Author[:markAuthorSize], e.ID[:])) }
+func refOf(e *authority.Entry) ref { return ref(slices.Concat(e.Author[:refAuthorSize], e.ID[:])) }
 
-func (m mark) isBy(d crdt.Device) bool {
-	return [markAuthorSize]byte(m[:]) == [markAuthorSize]byte(d.Card.Device[:])
+func (r ref) isBy(d crdt.Device) bool {
+	return [refAuthorSize]byte(r[:]) == [refAuthorSize]byte(d.Card.Device[:])
 }
 
-// versionOf encodes the marks of each author's latest amendments. The index's heads would not do: a device must tell
+// versionOf encodes the refs of each author's latest amendments. The index's heads would not do: a device must tell
 // an amendment that it still has to get from a void one, which may never arrive, and only the author shows that.
 func versionOf(r *authority.Roster, view *authority.View) string {
 	var latest []int
@@ -113,12 +113,12 @@ func versionOf(r *authority.Roster, view *authority.View) string {
 	// Only managers remove, so the devices that writers have linked must not crowd them out.
 	rank := func(i int) commit.Role { return min(view.Power(i), commit.Manage) }
 	slices.SortStableFunc(latest, func(a, b int) int { return cmp.Compare(rank(b), rank(a)) })
-	var marks []byte
-	for _, i := range latest[:min(len(latest), marksMax)] {
-		m := markOf(r.Entry(i))
-		marks = append(marks, m[:]...)
+	var refs []byte
+	for _, i := range latest[:min(len(latest), refsMax)] {
+		latestRef := refOf(r.Entry(i))
+		refs = append(refs, latestRef[:]...)
 	}
-	return base64.StdEncoding.EncodeToString(marks)
+	return base64.StdEncoding.EncodeToString(refs)
 }
 
 // stamp returns this team's stamp for an amendment by the device with this card.
@@ -140,14 +140,14 @@ func stampOf(e *authority.Entry) (prefix, version string) {
 
 // resolve returns this team's amendments in a stamp's version, and whether it lacks one by a member.
 func (t *Team) resolve(version string) (known authority.Set, lacks bool) {
-	marks, err := base64.StdEncoding.DecodeString(version)
-	if err != nil || len(marks)%markSize != 0 {
+	refs, err := base64.StdEncoding.DecodeString(version)
+	if err != nil || len(refs)%refSize != 0 {
 		return "", false
 	}
-	for m := range slices.Chunk(marks, markSize) {
-		if i, ok := t.numbers[mark(m)]; ok {
+	for encoded := range slices.Chunk(refs, refSize) {
+		if i, ok := t.numbers[ref(encoded)]; ok {
 			known = known.Union(t.amendments.Entry(i).Past())
-		} else if slices.ContainsFunc(t.Members, mark(m).isBy) {
+		} else if slices.ContainsFunc(t.Members, ref(encoded).isBy) {
 			lacks = true
 		}
 	}

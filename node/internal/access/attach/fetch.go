@@ -52,7 +52,7 @@ func (s *Set) Fetch(ctx context.Context, root cid.Cid, allow func(size int64) er
 		refusal = allow(size)
 	}
 	if err == nil && refusal == nil {
-		err = s.mark(ctx, root, partial, size)
+		err = s.setState(ctx, root, partial, size)
 		if err == nil && !s.Status(ctx, root).Complete {
 			err = s.o.Collector.WithRoom(ctx, func() error { return s.fetch(ctx, root, size) })
 		}
@@ -61,7 +61,7 @@ func (s *Set) Fetch(ctx context.Context, root cid.Cid, allow func(size int64) er
 		err = fmt.Errorf("%w: %w", ErrMalformed, err)
 	}
 	if refusal != nil || errors.Is(err, ErrMalformed) {
-		err = errors.Join(err, refusal, s.mark(ctx, root, declined, 0))
+		err = errors.Join(err, refusal, s.setState(ctx, root, declined, 0))
 	}
 	if err != nil {
 		return fmt.Errorf("fetch attachment %s: %w", root, err)
@@ -118,7 +118,7 @@ func (s *Set) fetch(outer context.Context, root cid.Cid, size int64) error {
 	case !whole:
 		return fmt.Errorf("%w: it links to blocks that cannot be stored", ErrMalformed)
 	}
-	return s.mark(outer, root, complete, stored)
+	return s.setState(outer, root, complete, stored)
 }
 
 // limit cancels the session when more than so many bytes have arrived. A block that arrives twice counts once.

@@ -81,8 +81,8 @@ func (s *Set) settle(ctx context.Context, root cid.Cid) error {
 	return err
 }
 
-// mark records the state of a listed root. One that is complete stays so.
-func (s *Set) mark(ctx context.Context, root cid.Cid, to state, size int64) error {
+// setState records the state of a listed root. One that is complete stays so.
+func (s *Set) setState(ctx context.Context, root cid.Cid, to state, size int64) error {
 	_, err := s.update(ctx, root, func(r *record) {
 		if r.State != complete {
 			r.State, r.Size, r.Copied = to, size, to == complete

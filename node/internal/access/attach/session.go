@@ -211,7 +211,7 @@ func (g *Session) Finish() {
 		return
 	}
 	if size, whole, err := g.set.o.Collector.Survey(ctx, g.root); err == nil && whole {
-		_ = g.set.mark(ctx, g.root, complete, size) // a partial root keeps the blocks too
+		_ = g.set.setState(ctx, g.root, complete, size) // a partial root keeps the blocks too
 	}
 }
 

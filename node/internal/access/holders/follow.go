@@ -78,8 +78,8 @@ func (h *Holders) otherHolders(t *heldTicket) (peers []peer.ID) {
 func (h *Holders) followed(t *heldTicket) bool {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
-	for l := range h.lanes {
-		if l.ticket.scope == t.scope && l.follows.Load() {
+	for s := range h.sessions {
+		if s.ticket.scope == t.scope && s.follows.Load() {
 			return true
 		}
 	}
@@ -207,10 +207,10 @@ func (h *Holders) Follow(ctx context.Context, given ticket.Ticket, yield func(Ve
 // keepCurrent catches up, and then keeps a ticket's head and proofs current until ctx ends. The caller must ensure that
 // closing the node ends ctx.
 func (h *Holders) keepCurrent(ctx context.Context, t *heldTicket) {
-	l := h.NewReader(ctx, false, nil).laneOf(t) // no other goroutine has that reader
-	l.releaseLabels()                           // it fetches no block
-	_ = h.catchUp(ctx, t)                       // the polls go on trying
-	l.follows.Store(true)
+	s := h.NewReader(ctx, false, nil).sessionOf(t) // no other goroutine has that reader
+	s.releaseLabels()                              // it fetches no block
+	_ = h.catchUp(ctx, t)                          // the polls go on trying
+	s.follows.Store(true)
 
 	// Look for other holders until a head is known, and then join them.
 	h.spawn(func(context.Context) {
@@ -220,7 +220,7 @@ func (h *Holders) keepCurrent(ctx context.Context, t *heldTicket) {
 			}
 			h.lookForOthers(ctx, t)
 		}
-		h.joinOthers(ctx, t, l.done)
+		h.joinOthers(ctx, t, s.done)
 	})
 
 	// Poll the issuer, with longer pauses while that fails.

@@ -7,7 +7,7 @@
 // which blocks are private, and package share issues the tickets. docs/reference/security.md has the threat model.
 //
 // Read grants.go first, which has the rule for serving, and then reader.go, which fetches. A [Reader] runs one exchange
-// session per ticket, called a lane (lane.go), so that only proven peers see a private CID. Holders find each other by
+// session per ticket (session.go), so that only proven peers see a private CID. Holders find each other by
 // provider records under a rendezvous key that reveals nothing to other peers (find.go, rendezvous.go). A fetch outlasts the
 // loss of its sources (wait.go, reconnect.go), but not the end of its ticket (withdrawal.go). A read for a stranger takes
 // from holders only the blocks that they call public (public.go, vouch.go).
@@ -90,19 +90,19 @@ type Holders struct {
 	receiving sync.Mutex  // held while received tickets are written
 	repruning atomic.Bool // a second pruning of the labels is due
 
-	mu      sync.RWMutex // guards the following fields
-	ring    keyring
-	newer   map[cid.Cid]bool                     // during Load, the roots that Issued has changed
-	grants  map[peer.ID]map[labels.Scope]*holder // the tickets that connected peers have proven
-	lanes   map[*lane]struct{}                   // running fetches by ticket
-	stalled map[*wait]struct{}                   // fetches that are reconnecting to their sources
-	news    chan struct{}                        // closed and replaced when a ticket ends, or its head or sources change
+	mu       sync.RWMutex // guards the following fields
+	ring     keyring
+	newer    map[cid.Cid]bool                     // during Load, the roots that Issued has changed
+	grants   map[peer.ID]map[labels.Scope]*holder // the tickets that connected peers have proven
+	sessions map[*session]struct{}                // running fetches by ticket
+	stalled  map[*wait]struct{}                   // fetches that are reconnecting to their sources
+	news     chan struct{}                        // closed and replaced when a ticket ends, or its head or sources change
 }
 
 // Open reads the received tickets from the state.
 func Open(ctx context.Context, o Options) (*Holders, error) {
 	h := &Holders{o: o, began: time.Now(), salt: rand.Text(), meetings: make(chan struct{}, meetingsMax), ring: newKeyring(),
-		grants: make(map[peer.ID]map[labels.Scope]*holder), lanes: make(map[*lane]struct{}),
+		grants: make(map[peer.ID]map[labels.Scope]*holder), sessions: make(map[*session]struct{}),
 		stalled: make(map[*wait]struct{}), news: make(chan struct{})}
 	h.proofs = &reqresp.Protocol{Life: o.Life, RequestSize: 1 + sha256.Size, AnswerSize: sha256.Size,
 		Timeout: proofTime, AnswersPerPeerMax: answersPerPeerMax}

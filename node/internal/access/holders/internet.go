@@ -32,8 +32,8 @@ func (h *Holders) InternetKeys() (keys []cid.Cid, fetching bool) {
 			keys = append(keys, t.key)
 		}
 	}
-	for l := range h.lanes {
-		if t := l.ticket; t.Internet && !t.issued {
+	for s := range h.sessions {
+		if t := s.ticket; t.Internet && !t.issued {
 			fetching = true
 			if time.Since(t.since) > meetDelay {
 				keys = append(keys, t.key)

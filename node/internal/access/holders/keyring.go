@@ -95,14 +95,14 @@ func (h *Holders) walkDAG(ctx context.Context, t *heldTicket) {
 	h.mu.RLock()
 	now := cmp.Or(h.ring.byScope[t.scope], t)
 	h.mu.RUnlock()
-	root, marks, whole := now.content(), new(dag.Set), true
+	root, reached, whole := now.content(), new(dag.Set), true
 	if known := t.dag.blocks.Load(); t.dag.whole.Load() && t.dag.root == root {
 		return
 	} else if t.dag.whole.Load() && known.Len() <= 2*t.dag.size+earlierBlocksMin {
-		marks = known.Clone()
+		reached = known.Clone()
 	}
-	anew := marks.Len() == 0
-	walker := dag.Walker{Blocks: h.o.Store, IsLeaf: h.o.IsLeaf, Seen: marks}
+	anew := reached.Len() == 0
+	walker := dag.Walker{Blocks: h.o.Store, IsLeaf: h.o.IsLeaf, Seen: reached}
 	visit := func(n *dag.Node) error {
 		whole = whole && (n.Err == nil || n.State == dag.InPlace)
 		return nil
@@ -113,16 +113,16 @@ func (h *Holders) walkDAG(ctx context.Context, t *heldTicket) {
 	}
 	t.dag.root = root
 	if anew {
-		t.dag.size = marks.Len()
+		t.dag.size = reached.Len()
 	}
-	t.dag.blocks.Store(marks)
+	t.dag.blocks.Store(reached)
 	t.dag.whole.Store(whole && err == nil) // or the next walk finds the rest
 }
 
 // has reports whether the walks so far have found a block in the DAG.
 func (d *ticketDAG) has(c cid.Cid) bool {
-	marks := d.blocks.Load()
-	return marks != nil && marks.Has(c)
+	reached := d.blocks.Load()
+	return reached != nil && reached.Has(c)
 }
 
 // keyring indexes the tickets of a node.

@@ -26,49 +26,49 @@ const endedTicketsMax = 8
 // A Reader is the network part of a fetch. It asks for each block in the way that it was reached: by the ticket of
 // the node that links to it, by its own ticket or label, or in public. It is safe for concurrent use.
 type Reader struct {
-	h         *Holders
-	newLane   func(*heldTicket) *lane
-	open      *lane // for public blocks, and those of legacy tickets
-	public    bool  // it reads for a stranger
-	avoidOnce sync.Once
-	vouched   *vouchedFetch           // set by avoidOnce, if there are holders to avoid
-	repairs   atomic.Bool             // see Repair
-	first     atomic.Pointer[cid.Cid] // see Begin
+	h          *Holders
+	newSession func(*heldTicket) *session
+	open       *session // for public blocks, and those of legacy tickets
+	public     bool     // it reads for a stranger
+	avoidOnce  sync.Once
+	vouched    *vouchedFetch           // set by avoidOnce, if there are holders to avoid
+	repairs    atomic.Bool             // see Repair
+	first      atomic.Pointer[cid.Cid] // see Begin
 
 	fallbackOnce sync.Once
-	fallback     *lane // see fallbackFor
+	fallback     *session // see fallbackFor
 
 	rootAudience chan audience // holds one value, and is empty while the network is asked; see rootIsPublic
 
-	mu     sync.Mutex // guards the following fields
-	lanes  map[labels.Scope]*lane
-	last   *lane            // the lane that was asked last
-	linked map[string]route // by multihash, where the route of the linking node differs from the block's own
-	within bool             // a private node was read
+	mu       sync.Mutex // guards the following fields
+	sessions map[labels.Scope]*session
+	last     *session         // the session that was asked last
+	linked   map[string]route // by multihash, where the route of the linking node differs from the block's own
+	within   bool             // a private node was read
 }
 
 // NewReader starts a fetch on an online node. The fetch lasts until ctx ends. observe, if not nil, is
 // passed to exchange.Session.Observe. With public set, the fetch acts for a stranger and treats private
 // blocks as missing.
 func (h *Holders) NewReader(ctx context.Context, public bool, observe func(peer.ID, cid.Cid, int)) *Reader {
-	r := &Reader{h: h, public: public, lanes: make(map[labels.Scope]*lane), linked: make(map[string]route)}
+	r := &Reader{h: h, public: public, sessions: make(map[labels.Scope]*session), linked: make(map[string]route)}
 	r.rootAudience = make(chan audience, 1)
 	r.rootAudience <- audienceUnknown
-	r.newLane = func(t *heldTicket) *lane {
+	r.newSession = func(t *heldTicket) *session {
 		ctx, cancel := ctx, context.CancelFunc(nil)
 		if t != nil {
 			ctx, cancel = context.WithCancel(ctx)
 		}
-		l := &lane{Session: h.net.Exchange.Session(ctx), ticket: t, done: ctx.Done(), cancel: cancel}
+		s := &session{Session: h.net.Exchange.Session(ctx), ticket: t, done: ctx.Done(), cancel: cancel}
 		if patience := redial.PatienceOf(ctx); patience.Limit > 0 {
-			l.wait = h.newWait(l, patience, r.root)
+			s.wait = h.newWait(s, patience, r.root)
 		}
 		if observe != nil {
-			l.Observe(observe)
+			s.Observe(observe)
 		}
-		return l
+		return s
 	}
-	r.open = r.newLane(nil)
+	r.open = r.newSession(nil)
 	r.last = r.open
 	return r
 }
@@ -167,8 +167,8 @@ func (r *Reader) Read(ctx context.Context, b block.Block) {
 	}
 }
 
-// laneFor returns the lane in which a missing block is asked for, after labelling the block if that is private.
-func (r *Reader) laneFor(ctx context.Context, c cid.Cid) (*lane, error) {
+// sessionFor returns the session in which a missing block is asked for, after labelling the block if that is private.
+func (r *Reader) sessionFor(ctx context.Context, c cid.Cid) (*session, error) {
 	r.h.o.Labels.Private(ctx, c) // waits until Labels knows whether a pin makes it public
 	way := r.route(c)
 	var t *heldTicket
@@ -179,20 +179,20 @@ func (r *Reader) laneFor(ctx context.Context, c cid.Cid) (*lane, error) {
 		return nil, &refusal{errors.New("a block of private content is missing, and this node has no ticket for it")}
 	}
 	r.mu.Lock()
-	l := r.open
+	s := r.open
 	switch {
 	case t != nil && t.Proof:
-		l = r.laneOf(t)
+		s = r.sessionOf(t)
 	case way.private:
 		// The caller has named a block of which only a label is left, or a legacy share has it.
 		r.linked[string(c.Hash())] = route{}
 	}
-	r.last = l
+	r.last = s
 	r.mu.Unlock()
-	if l != r.open {
+	if s != r.open {
 		r.h.o.Labels.Claim(ctx, t.labelScope(), c)
 	}
-	return l, nil
+	return s, nil
 }
 
 func (r *Reader) isWithin() bool {
@@ -201,33 +201,33 @@ func (r *Reader) isWithin() bool {
 	return r.within
 }
 
-// laneOf returns the lane of a ticket. It is called with mu held.
-func (r *Reader) laneOf(t *heldTicket) *lane {
-	if r.lanes[t.scope] == nil {
-		l := r.newLane(t)
-		r.h.restrict(l)
-		r.lanes[t.scope] = l
+// sessionOf returns the session of a ticket. It is called with mu held.
+func (r *Reader) sessionOf(t *heldTicket) *session {
+	if r.sessions[t.scope] == nil {
+		s := r.newSession(t)
+		r.h.restrict(s)
+		r.sessions[t.scope] = s
 	}
-	return r.lanes[t.scope]
+	return r.sessions[t.scope]
 }
 
-// retire reports whether a lane was ended because its ticket ended, and has the next block take a new lane. That one
+// retire reports whether a session was ended because its ticket ended, and has the next block take a new session. That one
 // asks the issuer, which may have published the content since.
-func (r *Reader) retire(l *lane) bool {
-	if !notify.Closed(l.done) {
+func (r *Reader) retire(s *session) bool {
+	if !notify.Closed(s.done) {
 		return false
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.lanes[l.ticket.scope] == l {
-		delete(r.lanes, l.ticket.scope)
+	if r.sessions[s.ticket.scope] == s {
+		delete(r.sessions, s.ticket.scope)
 	}
 	return true
 }
 
-// fallbackFor returns the lane of a valid ticket for a block that a pin has made public here, or nil. The block may
-// be private everywhere else. Starting the lane proves the ticket, so its holders answer public wants too.
-func (r *Reader) fallbackFor(ctx context.Context, c cid.Cid) *lane {
+// fallbackFor returns the session of a valid ticket for a block that a pin has made public here, or nil. The block may
+// be private everywhere else. Starting the session proves the ticket, so its holders answer public wants too.
+func (r *Reader) fallbackFor(ctx context.Context, c cid.Cid) *session {
 	if !r.h.o.Labels.Exposed(c) {
 		return nil
 	}
@@ -235,7 +235,7 @@ func (r *Reader) fallbackFor(ctx context.Context, c cid.Cid) *lane {
 		if t := r.h.ticketReaching(ctx, c, func(t *heldTicket) bool { return t.Proof && t.ended() == nil }); t != nil {
 			r.mu.Lock()
 			defer r.mu.Unlock()
-			r.fallback = r.laneOf(t)
+			r.fallback = r.sessionOf(t)
 		}
 	})
 	return r.fallback
@@ -247,28 +247,28 @@ func (r *Reader) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
 		return r.getPublic(ctx, c)
 	}
 
-	l, err := r.laneFor(ctx, c)
+	s, err := r.sessionFor(ctx, c)
 	if err != nil {
 		return block.Block{}, err
 	}
 	fallback := r.fallbackFor(ctx, c)
-	b, err := l.get(ctx, c)
-	// If the lane's ticket has ended during the fetch, try again on a new lane.
-	for i := 0; i < endedTicketsMax && errors.As(err, new(*refusal)) && r.retire(l); i++ {
-		if l, err = r.laneFor(ctx, c); err != nil {
+	b, err := s.get(ctx, c)
+	// If the session's ticket has ended during the fetch, try again on a new session.
+	for i := 0; i < endedTicketsMax && errors.As(err, new(*refusal)) && r.retire(s); i++ {
+		if s, err = r.sessionFor(ctx, c); err != nil {
 			return b, err
 		}
-		b, err = l.get(ctx, c)
+		b, err = s.get(ctx, c)
 	}
 
-	if fallback != nil && fallback != l && errors.Is(err, block.ErrNotFound) {
+	if fallback != nil && fallback != s && errors.Is(err, block.ErrNotFound) {
 		if b, err := fallback.get(ctx, c); err == nil { // it also finds holders that are not connected
 			return b, nil
 		}
 	}
 
 	// A private block that has arrived in public may lose its label.
-	if err == nil && l == r.open {
+	if err == nil && s == r.open {
 		if way := r.h.route(c); way.private && r.h.ticketFor(ctx, way, c) == nil {
 			r.h.o.Labels.Reveal(c) // its ticket is gone, and a peer serves it without one
 			if c.Type() != cid.Raw {
@@ -281,19 +281,19 @@ func (r *Reader) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
 
 // Prefetch has missing blocks fetched that Get will be asked for soon.
 func (r *Reader) Prefetch(ctx context.Context, cids ...cid.Cid) {
-	byLane := make(map[*lane][]cid.Cid)
+	bySession := make(map[*session][]cid.Cid)
 	for _, c := range cids {
 		if !c.Defined() {
 			continue
 		}
 		if r.public {
-			byLane[r.open] = append(byLane[r.open], r.publicName(ctx, c))
-		} else if l, err := r.laneFor(ctx, c); err == nil { // Get reports it
-			byLane[l] = append(byLane[l], c)
+			bySession[r.open] = append(bySession[r.open], r.publicName(ctx, c))
+		} else if s, err := r.sessionFor(ctx, c); err == nil { // Get reports it
+			bySession[s] = append(bySession[s], c)
 		}
 	}
-	for l, cids := range byLane {
-		l.Prefetch(ctx, cids...)
+	for s, cids := range bySession {
+		s.Prefetch(ctx, cids...)
 		if r.vouched != nil {
 			r.vouched.prefetch(ctx, cids)
 		}
@@ -306,33 +306,33 @@ func (r *Reader) FetchDAG(ctx context.Context, root cid.Cid, o exchange.FetchOpt
 		r.open.FetchDAG(r.publicName(ctx, root), o)
 		return
 	}
-	l, err := r.laneFor(ctx, root)
+	s, err := r.sessionFor(ctx, root)
 	if err != nil {
 		return // Get reports it
 	}
-	t := l.ticket
+	t := s.ticket
 	if way := r.h.route(root); t == nil && way.unlisted && !way.private {
 		t = r.h.ticketFor(ctx, way, root)
 	}
-	if before := l.dag.Swap(&root); t != nil && t.ended() == nil && !r.h.followed(t) && (before == nil || *before != root) {
-		r.h.startRendezvous(t, l.done)
+	if before := s.dag.Swap(&root); t != nil && t.ended() == nil && !r.h.followed(t) && (before == nil || *before != root) {
+		r.h.startRendezvous(t, s.done)
 	}
-	l.FetchDAG(root, o)
+	s.FetchDAG(root, o)
 }
 
-// Progress returns the progress of the lane that was asked last, with the blocks and bytes of all lanes.
+// Progress returns the progress of the session that was asked last, with the blocks and bytes of all sessions.
 func (r *Reader) Progress() exchange.Progress {
 	r.mu.Lock()
-	l, lanes := r.last, slices.AppendSeq([]*lane{r.open}, maps.Values(r.lanes))
+	s, sessions := r.last, slices.AppendSeq([]*session{r.open}, maps.Values(r.sessions))
 	r.mu.Unlock()
-	p := l.Progress()
-	for _, other := range lanes {
-		if other != l {
+	p := s.Progress()
+	for _, other := range sessions {
+		if other != s {
 			more := other.Progress()
 			p.Blocks, p.Bytes = p.Blocks+more.Blocks, p.Bytes+more.Bytes
 		}
 	}
-	if l.wait != nil && l.wait.waiting.Load() {
+	if s.wait != nil && s.wait.waiting.Load() {
 		p.Phase = string(redial.PeerAway)
 	}
 	return p
@@ -341,10 +341,10 @@ func (r *Reader) Progress() exchange.Progress {
 // Flush returns nil when every block that was fetched is in the store.
 func (r *Reader) Flush(ctx context.Context) error {
 	r.mu.Lock()
-	lanes := slices.AppendSeq([]*lane{r.open}, maps.Values(r.lanes))
+	sessions := slices.AppendSeq([]*session{r.open}, maps.Values(r.sessions))
 	r.mu.Unlock()
-	for _, l := range lanes {
-		if err := l.Flush(ctx); err != nil {
+	for _, s := range sessions {
+		if err := s.Flush(ctx); err != nil {
 			return err
 		}
 	}

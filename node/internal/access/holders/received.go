@@ -215,8 +215,8 @@ func (h *Holders) ReceivedKeys(root cid.Cid) (keys []cid.Cid) {
 func (h *Holders) fetching(t *heldTicket) bool {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
-	for l := range h.lanes {
-		if l.ticket.scope == t.scope {
+	for s := range h.sessions {
+		if s.ticket.scope == t.scope {
 			return true
 		}
 	}

@@ -24,11 +24,11 @@ const (
 	searchTime = 10 * time.Second
 )
 
-// watch reconnects to the lane's sources whenever blocks are wanted and none arrives, until the lane ends.
+// watch reconnects to the session's sources whenever blocks are wanted and none arrives, until the session ends.
 func (w *wait) watch(ctx context.Context) {
 	blocks, moved := int64(0), time.Now()
-	for sleep(ctx, w.lane.done, watchInterval) {
-		p := w.lane.Progress()
+	for sleep(ctx, w.session.done, watchInterval) {
+		p := w.session.Progress()
 		sources := w.sources(p)
 		if w.progressing(p.Blocks, blocks) {
 			blocks, moved = p.Blocks, time.Now()
@@ -59,7 +59,7 @@ func (w *wait) reconnect(ctx context.Context, sources []peer.AddrInfo, blocks in
 			}
 		}
 	})
-	for p := w.lane.Progress(); !w.progressing(p.Blocks, blocks); p = w.lane.Progress() {
+	for p := w.session.Progress(); !w.progressing(p.Blocks, blocks); p = w.session.Progress() {
 		away := w.lacksSource(sources, p)
 		w.waiting.Store(away)
 		if away {
@@ -68,7 +68,7 @@ func (w *wait) reconnect(ctx context.Context, sources []peer.AddrInfo, blocks in
 		if w.waited() >= w.patience.Limit {
 			w.wake()
 		}
-		if !sleep(ctx, w.lane.done, watchInterval) {
+		if !sleep(ctx, w.session.done, watchInterval) {
 			return
 		}
 	}
@@ -86,7 +86,7 @@ func (w *wait) lacksSource(sources []peer.AddrInfo, progress exchange.Progress) 
 	return progress.Peers == 0
 }
 
-// keepConnected probes a source, redials it and proves the lane's ticket again, until ctx ends.
+// keepConnected probes a source, redials it and proves the session's ticket again, until ctx ends.
 func (w *wait) keepConnected(ctx context.Context, p peer.AddrInfo) {
 	host := w.h.net.Host
 	for ready := true; ctx.Err() == nil; backoff.Sleep(ctx, redial.Pause) {
@@ -105,7 +105,7 @@ func (w *wait) keepConnected(ctx context.Context, p peer.AddrInfo) {
 				continue
 			}
 		}
-		if t := w.lane.ticket; t != nil && (!ready || !w.proven(p.ID)) && w.h.prove(ctx, p.ID, t) != nil {
+		if t := w.session.ticket; t != nil && (!ready || !w.proven(p.ID)) && w.h.prove(ctx, p.ID, t) != nil {
 			continue
 		}
 		if !ready {
@@ -126,10 +126,10 @@ func (w *wait) ban(p peer.ID) {
 	w.wake()
 }
 
-// search dials the providers of the lane's content: a source may be back at another address, or a new one have come.
+// search dials the providers of the session's content: a source may be back at another address, or a new one have come.
 func (w *wait) search(ctx context.Context) {
 	key := w.root()
-	if t := w.lane.ticket; t != nil {
+	if t := w.session.ticket; t != nil {
 		key = t.key
 	}
 	if !key.Defined() {
@@ -140,7 +140,7 @@ func (w *wait) search(ctx context.Context) {
 	search, cancel := context.WithTimeout(ctx, searchTime)
 	defer cancel()
 	if w.issuer().ID != "" {
-		dials.Go(func() { w.h.findIssuer(ctx, w.lane.ticket) })
+		dials.Go(func() { w.h.findIssuer(ctx, w.session.ticket) })
 	}
 	host, found := w.h.net.Host, 0
 	for p, err := range w.h.Providers(search, key) {
@@ -164,7 +164,7 @@ func (h *Holders) Transfers() []exchange.Transfer {
 	waiting := make(map[cid.Cid]bool)
 	h.mu.RLock()
 	for w := range h.stalled {
-		if root := w.lane.dag.Load(); root != nil && w.waiting.Load() {
+		if root := w.session.dag.Load(); root != nil && w.waiting.Load() {
 			waiting[*root] = true
 		}
 	}

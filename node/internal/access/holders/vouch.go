@@ -78,17 +78,17 @@ type vouchedFetch struct {
 	ahead errgroup.Group // the read-ahead
 
 	mu       sync.Mutex // guards the following fields
-	lanes    map[peer.ID]*lane
+	sessions map[peer.ID]*session
 	searched bool // all holders were asked about the first block
 }
 
 func newVouchedFetch(r *Reader) *vouchedFetch {
-	f := &vouchedFetch{r: r, lanes: make(map[peer.ID]*lane)}
+	f := &vouchedFetch{r: r, sessions: make(map[peer.ID]*session)}
 	f.ahead.SetLimit(vouchesAheadMax)
 	return f
 }
 
-// get asks the public network and the likely holders at once. The exchange hands the block to every lane that wants it.
+// get asks the public network and the likely holders at once. The exchange hands the block to every session that wants it.
 func (f *vouchedFetch) get(ctx context.Context, c cid.Cid) (block.Block, error) {
 	var asking sync.WaitGroup
 	defer asking.Wait()
@@ -99,8 +99,8 @@ func (f *vouchedFetch) get(ctx context.Context, c cid.Cid) (block.Block, error) 
 	if err == nil || ctx.Err() != nil {
 		return b, err
 	}
-	for _, l := range f.request(ctx, f.allHolders(), []cid.Cid{c}) {
-		if b, err := l.Get(ctx, c); err == nil {
+	for _, s := range f.request(ctx, f.allHolders(), []cid.Cid{c}) {
+		if b, err := s.Get(ctx, c); err == nil {
 			return b, nil
 		}
 	}
@@ -117,30 +117,30 @@ func (f *vouchedFetch) prefetch(ctx context.Context, cids []cid.Cid) {
 	}
 }
 
-// request starts to fetch the blocks from the holders that vouch for them, and returns their lanes.
-func (f *vouchedFetch) request(ctx context.Context, holders []peer.ID, cids []cid.Cid) []*lane {
-	lanes := make([]*lane, len(holders))
+// request starts to fetch the blocks from the holders that vouch for them, and returns their sessions.
+func (f *vouchedFetch) request(ctx context.Context, holders []peer.ID, cids []cid.Cid) []*session {
+	sessions := make([]*session, len(holders))
 	var asking sync.WaitGroup
 	for i, p := range holders {
 		asking.Go(func() {
 			if public := f.r.h.vouchedBy(ctx, p, cids); len(public) > 0 {
-				lanes[i] = f.laneTo(p)
-				lanes[i].Prefetch(ctx, public...)
+				sessions[i] = f.sessionTo(p)
+				sessions[i].Prefetch(ctx, public...)
 			}
 		})
 	}
 	asking.Wait()
-	return slices.DeleteFunc(lanes, func(l *lane) bool { return l == nil })
+	return slices.DeleteFunc(sessions, func(s *session) bool { return s == nil })
 }
 
-func (f *vouchedFetch) laneTo(holder peer.ID) *lane {
+func (f *vouchedFetch) sessionTo(holder peer.ID) *session {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.lanes[holder] == nil {
-		f.lanes[holder] = f.r.newLane(nil)
-		f.lanes[holder].Restrict(func(p peer.ID) bool { return p == holder })
+	if f.sessions[holder] == nil {
+		f.sessions[holder] = f.r.newSession(nil)
+		f.sessions[holder].Restrict(func(p peer.ID) bool { return p == holder })
 	}
-	return f.lanes[holder]
+	return f.sessions[holder]
 }
 
 // likelyHolders returns all holders for the first block, and then those that have vouched for one. So a read of
@@ -149,7 +149,7 @@ func (f *vouchedFetch) likelyHolders() []peer.ID {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.searched {
-		return slices.Collect(maps.Keys(f.lanes))
+		return slices.Collect(maps.Keys(f.sessions))
 	}
 	f.searched = true
 	return f.allHolders()

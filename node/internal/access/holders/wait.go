@@ -35,12 +35,12 @@ const (
 	searchShare    = 30
 )
 
-// A wait keeps the fetch of one lane alive while its sources are away. A block that the exchange has given up on
+// A wait keeps the fetch of one session alive while its sources are away. A block that the exchange has given up on
 // is requested again when a source is back; reconnect.go redials the sources. A fetch that has not begun, or
 // whose sources are connected and lack the block, fails as it does without a wait; see firstContactTime for the exception.
 type wait struct {
 	h        *Holders
-	lane     *lane
+	session  *session
 	patience redial.Patience
 	root     func() cid.Cid // the CID that the fetch began with
 	created  time.Time
@@ -59,13 +59,13 @@ type wait struct {
 	banned       []peer.ID     // sources that are not waited for
 }
 
-func (h *Holders) newWait(l *lane, p redial.Patience, root func() cid.Cid) *wait {
-	w := &wait{h: h, lane: l, patience: p, root: root, created: time.Now(), retryToken: make(chan struct{}, 1), changed: make(chan struct{})}
+func (h *Holders) newWait(s *session, p redial.Patience, root func() cid.Cid) *wait {
+	w := &wait{h: h, session: s, patience: p, root: root, created: time.Now(), retryToken: make(chan struct{}, 1), changed: make(chan struct{})}
 	w.begun.Store(p.Resumed)
 	return w
 }
 
-// get is the lane's Get, repeated for as long as a source may come back.
+// get is the session's Get, repeated for as long as a source may come back.
 func (w *wait) get(ctx context.Context, c cid.Cid) (block.Block, error) {
 	w.watching.Do(func() { w.h.spawn(w.watch) })
 	w.gets.Add(1)
@@ -76,7 +76,7 @@ func (w *wait) get(ctx context.Context, c cid.Cid) (block.Block, error) {
 	var last *exchange.NotFoundError
 	for release := func() {}; ; {
 		began, changed := time.Now(), w.nextChange()
-		b, err := w.lane.Get(ctx, c)
+		b, err := w.session.Get(ctx, c)
 		release()
 		missing, ok := errors.AsType[*exchange.NotFoundError](err)
 		if !ok {
@@ -124,7 +124,7 @@ func (w *wait) explain(c cid.Cid, err error, last *exchange.NotFoundError) error
 // shouldRetry reports whether a block is worth another attempt, after the attempt that started at began has
 // failed.
 func (w *wait) shouldRetry(missing *exchange.NotFoundError, began time.Time, slept bool) bool {
-	sources := w.sources(w.lane.Progress())
+	sources := w.sources(w.session.Progress())
 	wasUnreachable := func(p peer.AddrInfo) bool { return !w.wasReachable(p.ID, began) }
 	switch issuer := w.issuer(); {
 	case !w.begun.Load():
@@ -145,7 +145,7 @@ func (w *wait) seeksFirstContact(missing *exchange.NotFoundError) bool {
 		return false
 	}
 	if w.issuer().ID != "" {
-		return w.lane.ticket.Internet
+		return w.session.ticket.Internet
 	}
 	if w.waited() > 0 {
 		return true // a retry may have joined the end of a running search, and so have seen no provider
@@ -171,12 +171,12 @@ func (w *wait) wasReachable(p peer.ID, began time.Time) bool {
 }
 
 func (w *wait) proven(p peer.ID) bool {
-	return w.lane.ticket == nil || w.h.mayLearnCIDs(p, w.lane.ticket)
+	return w.session.ticket == nil || w.h.mayLearnCIDs(p, w.session.ticket)
 }
 
-// issuer returns the peer that has issued the lane's ticket, if that is another node.
+// issuer returns the peer that has issued the session's ticket, if that is another node.
 func (w *wait) issuer() peer.AddrInfo {
-	if t := w.lane.ticket; t != nil && !t.issued {
+	if t := w.session.ticket; t != nil && !t.issued {
 		return t.Peer
 	}
 	return peer.AddrInfo{}
@@ -220,13 +220,13 @@ func (w *wait) park(ctx context.Context, changed <-chan struct{}) (release func(
 		case <-time.After(w.searchPause()):
 		case <-changed:
 		case <-ctx.Done():
-		case <-w.lane.done:
+		case <-w.session.done:
 		}
 		return release, nil // the attempt reports the end of either context
 	case <-changed:
 	case <-ctx.Done():
 		return nil, ctx.Err()
-	case <-w.lane.done:
+	case <-w.session.done:
 	}
 	return func() {}, nil
 }

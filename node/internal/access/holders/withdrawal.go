@@ -88,9 +88,9 @@ func (h *Holders) markWithdrawn(ctx context.Context, scope labels.Scope) {
 	t.withdrawn = true
 	h.ring.put(&t)
 	h.wakeFollowers()
-	for l := range h.lanes {
-		if l.ticket.scope == scope {
-			l.end(t.ended())
+	for s := range h.sessions {
+		if s.ticket.scope == scope {
+			s.end(t.ended())
 		}
 	}
 	h.mu.Unlock()

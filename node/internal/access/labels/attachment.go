@@ -8,17 +8,17 @@ import (
 	"github.com/ipfs/go-cid"
 )
 
-// attachmentMark begins the Scope of an attachment. The rest is 96 bits of a hash of its root.
-const attachmentMark = "blob"
+// attachmentPrefix begins the Scope of an attachment. The rest is 96 bits of a hash of its root.
+const attachmentPrefix = "blob"
 
 // AttachmentScope returns the label of the blocks of a document's attachment.
 func AttachmentScope(root cid.Cid) (s Scope) {
 	digest := sha256.Sum256(append([]byte("p2pnode attachment scope\x00"), root.KeyString()...))
-	copy(s[copy(s[:], attachmentMark):], digest[:])
+	copy(s[copy(s[:], attachmentPrefix):], digest[:])
 	return s
 }
 
-func (s Scope) isAttachment() bool { return string(s[:len(attachmentMark)]) == attachmentMark }
+func (s Scope) isAttachment() bool { return string(s[:len(attachmentPrefix)]) == attachmentPrefix }
 
 // Assign gives the blocks of a new attachment, which Hide has labelled before the root was known, the attachment's
 // Scope. The labels are on disk when it returns.

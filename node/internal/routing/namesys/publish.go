@@ -133,7 +133,7 @@ func (s *System) send(ctx context.Context, id peer.ID, r Record) error {
 		e.Pending = false
 		err = s.save(ctx, id, e)
 	}
-	if err != nil { // the next renewal clears the mark
+	if err != nil { // the next renewal clears Pending
 		s.o.Logger.Debug("note that a name was published", "name", r.Name, "err", err)
 	}
 	return nil

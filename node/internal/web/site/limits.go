@@ -30,21 +30,21 @@ const (
 	stallMax = 2 * time.Minute
 )
 
-// A lane is a kind of request with a queue of its own, so that a page never waits for long downloads.
-type lane int
+// A class is a kind of request with a queue of its own, so that a page never waits for long downloads.
+type class int
 
 const (
-	downloadLane lane = iota
-	pageLane
-	thumbnailLane
-	lanes
+	downloadClass class = iota
+	pageClass
+	thumbnailClass
+	classes
 )
 
 // A Quota limits the requests of a link.
 type Quota struct {
 	admitted *semaphore.Weighted
 	arrivals *rate.Limiter
-	running  [lanes]chan struct{}
+	running  [classes]chan struct{}
 }
 
 // NewQuota returns the quota of one link.
@@ -55,20 +55,20 @@ func newQuota(links int) *Quota {
 		admitted: semaphore.NewWeighted(int64(links * admittedMax)),
 		arrivals: rate.NewLimiter(rate.Limit(links*requestsPerSec), links*requestBurst),
 	}
-	for l, limit := range [lanes]int{downloadLane: downloadsMax, pageLane: pagesMax, thumbnailLane: pagesMax} {
-		q.running[l] = make(chan struct{}, links*limit)
+	for c, limit := range [classes]int{downloadClass: downloadsMax, pageClass: pagesMax, thumbnailClass: pagesMax} {
+		q.running[c] = make(chan struct{}, links*limit)
 	}
 	return q
 }
 
 // enter waits for a request's turn. Unless it fails, leave must follow.
-func (q *Quota) enter(ctx context.Context, l lane) error {
+func (q *Quota) enter(ctx context.Context, c class) error {
 	if !q.admitted.TryAcquire(1) {
 		return errBusy
 	}
-	if l == thumbnailLane || q.arrivals.Wait(ctx) == nil { // one page has dozens of thumbnails
+	if c == thumbnailClass || q.arrivals.Wait(ctx) == nil { // one page has dozens of thumbnails
 		select {
-		case q.running[l] <- struct{}{}:
+		case q.running[c] <- struct{}{}:
 			return nil
 		case <-ctx.Done():
 		}
@@ -77,14 +77,14 @@ func (q *Quota) enter(ctx context.Context, l lane) error {
 	return errBusy
 }
 
-func (q *Quota) leave(l lane) {
-	<-q.running[l]
+func (q *Quota) leave(c class) {
+	<-q.running[c]
 	q.admitted.Release(1)
 }
 
 // readAhead returns the bytes that a new download may hold beyond its current block.
 func (q *Quota) readAhead() int64 {
-	if len(q.running[downloadLane]) > crowd {
+	if len(q.running[downloadClass]) > crowd {
 		return writeSize
 	}
 	return readAheadMax

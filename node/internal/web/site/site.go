@@ -116,14 +116,14 @@ const (
 	pagePolicy    = "sandbox allow-downloads allow-same-origin; img-src 'self'; media-src 'self'; frame-src 'self'"
 )
 
-func laneOf(route string) (_ lane, known bool) {
+func classOf(route string) (_ class, known bool) {
 	switch route {
 	case "", "d":
-		return pageLane, true
+		return pageClass, true
 	case "f", "zip", "v":
-		return downloadLane, true
+		return downloadClass, true
 	}
-	return thumbnailLane, route == "t"
+	return thumbnailClass, route == "t"
 }
 
 func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -159,17 +159,17 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request) error {
 		return cmp.Or[error](err, ErrGone)
 	}
 	names, err := unixfs.SplitPath(path)
-	lane, known := laneOf(route)
+	class, known := classOf(route)
 	if err != nil || !known {
 		return errNoEntry
 	}
 
 	// The request needs a place in the link's own quota, and then in the one that all links share.
 	for _, q := range []*Quota{link.Quota, h.all} {
-		if err := q.enter(r.Context(), lane); err != nil {
+		if err := q.enter(r.Context(), class); err != nil {
 			return err
 		}
-		defer q.leave(lane)
+		defer q.leave(class)
 	}
 	if _, err := h.Find(key); err != nil { // it may have ended during the wait
 		return err
@@ -199,10 +199,10 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}}
 
-	switch lane {
-	case pageLane:
+	switch class {
+	case pageClass:
 		return h.servePage(w, r, key, link, c)
-	case thumbnailLane:
+	case thumbnailClass:
 		return h.serveThumbnail(w, r, key, c)
 	}
 

@@ -12,9 +12,9 @@ import (
 	"github.com/p2pnode/p2pnode/control"
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/internal/doc/doccache"
+	"github.com/p2pnode/p2pnode/internal/doc/doctree"
 	"github.com/p2pnode/p2pnode/internal/doc/docvalue"
-	"github.com/p2pnode/p2pnode/internal/doc/mirror"
-	"github.com/p2pnode/p2pnode/internal/doc/mirrorcache"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -27,8 +27,8 @@ const (
 
 // documents serves the editor.
 type documents struct {
-	node    *node.Node
-	mirrors *mirrorcache.Cache
+	node     *node.Node
+	docCache *doccache.Cache
 }
 
 func (d documents) open(ctx context.Context, id string) (*replica.Replica, *replica.Doc, error) {
@@ -131,7 +131,7 @@ func (d documents) sync(ctx context.Context, in typing) (synced, error) {
 	if err != nil {
 		return synced{}, err
 	}
-	m, release, err := d.mirrors.Open(ctx, doc, docs.Author())
+	cached, release, err := d.docCache.Open(ctx, doc, docs.Author())
 	if err != nil {
 		return synced{}, err
 	}
@@ -140,10 +140,10 @@ func (d documents) sync(ctx context.Context, in typing) (synced, error) {
 	// Apply the typing to the editor's version. If that is unknown here or was compacted away, apply it to the latest
 	// one, with whose text apply merges it.
 	if in.Base != in.Text {
-		_, err = m.Edit(ctx, mirror.Edit{Base: in.Version, Func: in.apply})
+		_, err = cached.Edit(ctx, doctree.Edit{Base: in.Version, Func: in.apply})
 	}
-	if errors.Is(err, mirror.ErrVersion) || errors.Is(err, crdt.ErrBeforeHorizon) {
-		_, err = m.Edit(ctx, mirror.Edit{Func: in.apply})
+	if errors.Is(err, doctree.ErrVersion) || errors.Is(err, crdt.ErrBeforeHorizon) {
+		_, err = cached.Edit(ctx, doctree.Edit{Func: in.apply})
 	}
 	if err == nil {
 		err = doc.Flush(ctx) // the page may have seen heads that m gets only once they are on disk
@@ -152,7 +152,7 @@ func (d documents) sync(ctx context.Context, in typing) (synced, error) {
 		return synced{}, err
 	}
 
-	now, err := m.At(ctx, "")
+	now, err := cached.At(ctx, "")
 	text, _ := now.Root.Find(valuePath(now.Root, in.Path)...)
 	return synced{browserSplices(in.Text, asTyped(text.String())), now.Version}, err
 }

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/p2pnode/p2pnode/crdt"
-	"github.com/p2pnode/p2pnode/internal/doc/mirrorcache"
+	"github.com/p2pnode/p2pnode/internal/doc/doccache"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node"
 )
@@ -18,7 +18,7 @@ func TestTypingAppliesToTheVersionThatWasShown(t *testing.T) {
 	must.Succeed(t, err)
 	doc, err := docs.Create(ctx, "notes")
 	must.Succeed(t, err)
-	d, path := documents{n, new(mirrorcache.Cache)}, []string{"cards", "$list", "id", "value", "body"}
+	d, path := documents{n, new(doccache.Cache)}, []string{"cards", "$list", "id", "value", "body"}
 	insert := func(s string) {
 		_, err := doc.Update(ctx, func(tx *crdt.Tx) error {
 			item := tx.Map("cards").Map("$list").Map("id")

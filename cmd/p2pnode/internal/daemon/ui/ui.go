@@ -18,7 +18,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/uploadlink"
 	"github.com/p2pnode/p2pnode/internal/adapter"
-	"github.com/p2pnode/p2pnode/internal/doc/mirrorcache"
+	"github.com/p2pnode/p2pnode/internal/doc/doccache"
 	"github.com/p2pnode/p2pnode/internal/net/connlimit"
 	"github.com/p2pnode/p2pnode/node"
 )
@@ -66,7 +66,7 @@ func New(n *node.Node, api http.Handler, o Options) (*Page, error) {
 	p := &Page{Handler: mux, token: token, downloads: &downloads{node: n}, inbox: in}
 	uploads := &answers{token: token}
 	saves := &saves{node: n}
-	docs := documents{n, new(mirrorcache.Cache)}
+	docs := documents{n, new(doccache.Cache)}
 
 	// These handlers check a token or a single-use key themselves.
 	mux.Handle("/api/", uploads.record(api))

@@ -11,9 +11,9 @@ import (
 
 // glob is the compiled text of a pattern, without its "!".
 type glob struct {
-	dirOnly  bool // a trailing slash
-	anchored bool // any other slash: it matches the path from its folder, and not a name at any depth
-	parts    []part
+	dirOnly bool // a trailing slash
+	rooted  bool // any other slash: it matches the path from its folder, and not a name at any depth
+	parts   []part
 }
 
 // part matches one name of a path or, if it is "**", any number of names.
@@ -44,7 +44,7 @@ var (
 // compileGlob parses UTF-8 text. Git treats a pattern that fails here as matching nothing.
 func compileGlob(text string) (g glob, err error) {
 	text, g.dirOnly = strings.CutSuffix(text, "/")
-	g.anchored = strings.Contains(text, "/")
+	g.rooted = strings.Contains(text, "/")
 	text = strings.TrimPrefix(text, "/")
 	if text == "" {
 		return glob{}, errEmpty
@@ -54,7 +54,7 @@ func compileGlob(text string) (g glob, err error) {
 		if next, text, more, err = cutPart(text); err != nil {
 			return glob{}, err
 		}
-		next.anyDepth = next.anyDepth && g.anchored
+		next.anyDepth = next.anyDepth && g.rooted
 		if next.anyDepth && !more { // "a/**" matches the content of a, not a itself
 			g.parts = append(g.parts, part{tokens: []token{{star: true}}})
 		}
@@ -173,7 +173,7 @@ func (g *glob) matches(path []name, dir bool, as spelling) bool {
 	if len(g.parts) == 0 || (g.dirOnly && !dir) {
 		return false
 	}
-	if !g.anchored {
+	if !g.rooted {
 		path = path[len(path)-1:]
 	}
 	return wildcard(len(g.parts), len(path),

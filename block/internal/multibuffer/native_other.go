@@ -1,6 +1,6 @@
 //go:build !amd64 || !gc || noasm || appengine || purego
 
-package lanes
+package multibuffer
 
 // Native returns nil: this build has no kernel.
 func Native() Kernel { return nil }

@@ -1,4 +1,4 @@
-package mirror
+package doctree
 
 import (
 	"context"
@@ -55,12 +55,12 @@ func prepend(ctx context.Context, d *Doc, base, s string) (string, error) {
 	}})
 }
 
-// expect checks the text in the mirror and in the document.
+// expect checks the text in the tree and in the document.
 func expect(t *testing.T, d *Doc, want string) {
 	t.Helper()
 	view, err := d.doc.View(t.Context())
 	if got := d.latest().Root.Plain(); err != nil || !reflect.DeepEqual(got, view) || view["t"] != want {
-		t.Fatalf("the mirror has %v and the document %v, %v; want %q", got, view, err, want)
+		t.Fatalf("the tree has %v and the document %v, %v; want %q", got, view, err, want)
 	}
 }
 
@@ -89,7 +89,7 @@ func TestAnUnwrittenEditIsNeverShown(t *testing.T) {
 	}
 }
 
-func TestTheMirrorOutlastsEvictionAndRebuilds(t *testing.T) {
+func TestTreesOutlastEvictionAndRebuilds(t *testing.T) {
 	ctx, d := t.Context(), open(t, replica.Options{Store: dssync.MutexWrap(ds.NewMapDatastore()), MemorySizeMax: 1})
 	want := ""
 	for i := range 40 {

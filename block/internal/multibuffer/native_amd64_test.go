@@ -1,6 +1,6 @@
 //go:build gc && !noasm && !appengine && !purego
 
-package lanes
+package multibuffer
 
 import (
 	"runtime/debug"
@@ -20,14 +20,14 @@ func TestAVX512(t *testing.T) {
 }
 
 //go:linkname getDigest github.com/minio/sha256-simd.getDigest
-func getDigest(lane int, state []byte) Digest
+func getDigest(slot int, state []byte) Digest
 
 // TestStateLayout runs on any CPU: the library reads a digest from the same bytes of a State.
 func TestStateLayout(t *testing.T) {
 	s := State(random(len(State{}), 1))
-	for lane := range Count {
-		if got, want := digestOf(&s, lane), getDigest(lane, s[:]); got != want {
-			t.Errorf("lane %d: digest %x, the library reads %x", lane, got, want)
+	for slot := range Count {
+		if got, want := digestOf(&s, slot), getDigest(slot, s[:]); got != want {
+			t.Errorf("slot %d: digest %x, the library reads %x", slot, got, want)
 		}
 	}
 }

@@ -1,4 +1,4 @@
-package mirrorcache
+package doccache
 
 import (
 	"crypto/ed25519"
@@ -15,7 +15,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
-// inBubble runs f with a function that makes documents. A mirror that outlives the replica fails the test.
+// inBubble runs f with a function that makes documents. A Doc that outlives the replica fails the test.
 func inBubble(t *testing.T, f func(t *testing.T, c *Cache, create func() *replica.Doc)) {
 	synctest.Test(t, func(t *testing.T) {
 		r, err := replica.Open(t.Context(), replica.Options{Key: ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize)), Store: dssync.MutexWrap(ds.NewMapDatastore())})
@@ -36,7 +36,7 @@ func open(t *testing.T, c *Cache, doc *replica.Doc) (*Doc, func()) {
 	return d, release
 }
 
-func TestOnlyAnIdleMirrorExpires(t *testing.T) {
+func TestOnlyAnIdleDocExpires(t *testing.T) {
 	inBubble(t, func(t *testing.T, c *Cache, create func() *replica.Doc) {
 		doc := create()
 		first, release := open(t, c, doc)
@@ -44,7 +44,7 @@ func TestOnlyAnIdleMirrorExpires(t *testing.T) {
 		time.Sleep(idleTimeout - time.Second)
 		second, release := open(t, c, doc)
 		if time.Sleep(2 * idleTimeout); second != first || first.Err() != nil {
-			t.Fatalf("a mirror in use was closed: %v", first.Err())
+			t.Fatalf("a Doc in use was closed: %v", first.Err())
 		}
 		release()
 		<-first.Done()
@@ -54,7 +54,7 @@ func TestOnlyAnIdleMirrorExpires(t *testing.T) {
 	})
 }
 
-func TestAFullCacheClosesAnIdleMirrorOrRefuses(t *testing.T) {
+func TestAFullCacheClosesAnIdleDocOrRefuses(t *testing.T) {
 	inBubble(t, func(t *testing.T, c *Cache, create func() *replica.Doc) {
 		for range docsMax - 1 {
 			open(t, c, create())
@@ -65,7 +65,7 @@ func TestAFullCacheClosesAnIdleMirrorOrRefuses(t *testing.T) {
 		}
 		release()
 		if open(t, c, create()); last.Err() == nil {
-			t.Error("the idle mirror is still open")
+			t.Error("the idle Doc is still open")
 		}
 	})
 }

@@ -23,8 +23,8 @@ import (
 // lateTime is how long after the end of a fetch the blocks that it has asked for may still arrive.
 const lateTime = 10 * time.Second
 
-// A lane is the exchange session for the blocks of one ticket, or for public blocks.
-type lane struct {
+// A session fetches the blocks of one ticket, or public blocks.
+type session struct {
 	*exchange.Session
 	ticket      *heldTicket // nil for public blocks
 	wait        *wait       // nil if the fetch fails when its sources are lost
@@ -36,22 +36,22 @@ type lane struct {
 
 	releaseLabels func() // ends its labels.Labels.Use; it may be repeated
 
-	follows atomic.Bool // it fetches nothing, but keeps the proofs for the other lanes of its ticket
+	follows atomic.Bool // it fetches nothing, but keeps the proofs for the other sessions of its ticket
 }
 
-// end fails the lane's fetches because its ticket has ended.
-func (l *lane) end(why error) {
-	l.ended.CompareAndSwap(nil, &why)
-	l.cancel()
+// end fails the session's fetches because its ticket has ended.
+func (s *session) end(why error) {
+	s.ended.CompareAndSwap(nil, &why)
+	s.cancel()
 }
 
-func (l *lane) get(ctx context.Context, c cid.Cid) (block.Block, error) {
-	get := l.Get
-	if l.wait != nil && l.ended.Load() == nil {
-		get = l.wait.get
+func (s *session) get(ctx context.Context, c cid.Cid) (block.Block, error) {
+	get := s.Get
+	if s.wait != nil && s.ended.Load() == nil {
+		get = s.wait.get
 	}
 	b, err := get(ctx, c)
-	if why := l.ended.Load(); why != nil && err != nil && ctx.Err() == nil {
+	if why := s.ended.Load(); why != nil && err != nil && ctx.Err() == nil {
 		err = &refusal{*why}
 	}
 	return b, err
@@ -63,15 +63,15 @@ type refusal struct{ why error }
 func (r *refusal) Error() string   { return fmt.Sprintf("fetch: %v", r.why) }
 func (r *refusal) Unwrap() []error { return []error{r.why, block.ErrNotFound} }
 
-// restrict has a new lane ask only the peers that prove its ticket. If the ticket has already ended, the lane
+// restrict has a new session ask only the peers that prove its ticket. If the ticket has already ended, the session
 // asks only the issuer, which knows the CIDs and may have published the content since.
-func (h *Holders) restrict(l *lane) {
-	t := l.ticket
+func (h *Holders) restrict(s *session) {
+	t := s.ticket
 	h.meetIssuer(t)
-	l.releaseLabels = h.o.Labels.Use(t.labelScope())
-	l.SearchBy(t.key)
+	s.releaseLabels = h.o.Labels.Use(t.labelScope())
+	s.SearchBy(t.key)
 
-	// The keyring may have a newer entry for the ticket than the lane has. Only the lane of a valid ticket is
+	// The keyring may have a newer entry for the ticket than the session has. Only the session of a valid ticket is
 	// registered.
 	h.mu.Lock()
 	why := t.ended()
@@ -79,40 +79,40 @@ func (h *Holders) restrict(l *lane) {
 		why = current.ended()
 	}
 	if why == nil {
-		h.lanes[l] = struct{}{}
+		h.sessions[s] = struct{}{}
 	}
 	h.mu.Unlock()
 
 	// Other holders are asked only after the issuer has answered, or has had its time.
 	if why == nil {
-		l.Restrict(func(p peer.ID) bool { return (p == t.Peer.ID || l.issuerAsked.Load()) && h.mayLearnCIDs(p, t) })
+		s.Restrict(func(p peer.ID) bool { return (p == t.Peer.ID || s.issuerAsked.Load()) && h.mayLearnCIDs(p, t) })
 	} else {
-		l.ended.Store(&why)
-		l.Restrict(func(p peer.ID) bool { return p == t.Peer.ID })
+		s.ended.Store(&why)
+		s.Restrict(func(p peer.ID) bool { return p == t.Peer.ID })
 	}
 
-	// The lane's labels stay in use for lateTime after its end, since blocks may still arrive.
+	// The session's labels stay in use for lateTime after its end, since blocks may still arrive.
 	h.spawn(func(ctx context.Context) {
-		defer l.releaseLabels()
+		defer s.releaseLabels()
 		if why == nil {
-			h.keepProving(ctx, l)
+			h.keepProving(ctx, s)
 		}
-		notify.Wait(ctx, l.done)
+		notify.Wait(ctx, s.done)
 		h.mu.Lock()
-		delete(h.lanes, l)
+		delete(h.sessions, s)
 		h.mu.Unlock()
 		backoff.Sleep(ctx, lateTime)
 	})
 }
 
-// keepProving proves the ticket of a lane until the lane ends or the ticket expires. It proves it to the issuer,
+// keepProving proves the ticket of a session until the session ends or the ticket expires. It proves it to the issuer,
 // and to every peer that speaks the protocol and is connected or connects later. Receivers that know each other
 // therefore swarm at once, and a proof survives a reconnect.
-func (h *Holders) keepProving(ctx context.Context, l *lane) {
-	t := l.ticket
+func (h *Holders) keepProving(ctx context.Context, s *session) {
+	t := s.ticket
 	identified, err := h.net.Host.EventBus().Subscribe(new(event.EvtPeerIdentificationCompleted))
 	if err != nil {
-		l.end(fmt.Errorf("watch connections: %w", err))
+		s.end(fmt.Errorf("watch connections: %w", err))
 		return
 	}
 
@@ -121,14 +121,14 @@ func (h *Holders) keepProving(ctx context.Context, l *lane) {
 	later.SetLimit(proofsMax)
 	ctx, cancel := context.WithCancel(ctx)
 	defer func() { cancel(); _ = identified.Close(); first.Wait(); _ = later.Wait() }() // neither fails
-	proven := h.followed(t) && !l.follows.Load()                                        // a version may take hundreds of lanes
+	proven := h.followed(t) && !s.follows.Load()                                        // a version may take hundreds of sessions
 
-	// The first proofs go to the issuer and the connected peers, unless a follower's lane keeps the proofs already.
+	// The first proofs go to the issuer and the connected peers, unless a follower's session keeps the proofs already.
 	first.Go(func() {
 		if !t.issued && !proven {
 			h.consultIssuer(ctx, t)
 		}
-		l.issuerAsked.Store(true)
+		s.issuerAsked.Store(true)
 		h.Reconsider()
 	})
 	if !proven {
@@ -147,8 +147,8 @@ func (h *Holders) keepProving(ctx context.Context, l *lane) {
 				later.TryGo(func() error { _ = h.prove(ctx, e.Peer, t); return nil }) // a search finds the rest
 			}
 		case <-expiry:
-			l.end(ticket.ErrExpired)
-		case <-l.done:
+			s.end(ticket.ErrExpired)
+		case <-s.done:
 			return
 		case <-ctx.Done():
 			return

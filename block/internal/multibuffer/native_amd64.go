@@ -1,6 +1,6 @@
 //go:build gc && !noasm && !appengine && !purego
 
-package lanes
+package multibuffer
 
 import (
 	"crypto/sha256"
@@ -27,7 +27,7 @@ func avx512Kernel() Kernel {
 }
 
 func compress(state *State, inputs [Count][]byte) {
-	var masks [stepMax / sha256.BlockSize]uint64 // for each block, the lanes that take part
+	var masks [stepMax / sha256.BlockSize]uint64 // for each block, the slots that take part
 	used := masks[:len(inputs[0])/sha256.BlockSize]
 	for i := range used {
 		used[i] = 1<<Count - 1
@@ -37,7 +37,7 @@ func compress(state *State, inputs [Count][]byte) {
 
 // blockAvx512 is the function behind the library's Avx512Server. The server itself does not suit a
 // daemon: its goroutine cannot be stopped and polls a 1 µs timer while idle, it uses one core, and
-// it runs with whichever lanes happen to be filled when that timer fires.
+// it runs with whichever slots happen to be filled when that timer fires.
 //
 //go:linkname blockAvx512 github.com/minio/sha256-simd.blockAvx512
 //go:noescape

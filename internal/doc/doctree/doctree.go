@@ -1,8 +1,8 @@
-// Package mirror keeps the latest versions of a stored document as immutable trees of values. Package crdt/app and the
+// Package doctree keeps the latest versions of a stored document as immutable trees of values. Package crdt/app and the
 // control API read, edit and follow documents through it.
 //
 // Invariant: a version names exactly one content, so an edit or a change can refer to it.
-package mirror
+package doctree
 
 import (
 	"context"

@@ -1,8 +1,8 @@
-// Package mirrorcache keeps a [mirror.Doc] for each document open between requests. It also holds the state that a
+// Package doccache keeps a [doctree.Doc] for each document open between requests. It also holds the state that a
 // stateless client needs: an undo history for each origin, and the attachments that are not yet part of the document.
 //
 // Invariant: a Doc is closed only while no request uses it, or when its document or node is gone.
-package mirrorcache
+package doccache
 
 import (
 	"context"
@@ -14,7 +14,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
-	"github.com/p2pnode/p2pnode/internal/doc/mirror"
+	"github.com/p2pnode/p2pnode/internal/doc/doctree"
 )
 
 const (
@@ -39,7 +39,7 @@ type Cache struct {
 
 // Doc is an open document.
 type Doc struct {
-	*mirror.Doc
+	*doctree.Doc
 	Replica *replica.Doc
 
 	users int         // guarded by the cache's mu, as is idle
@@ -52,19 +52,19 @@ type Doc struct {
 
 type history struct {
 	origin string
-	undoer *mirror.Undoer
+	undoer *doctree.Undoer
 }
 
 // Open returns the Doc of a document that this device edits as author. Call release once when the request ends.
 func (c *Cache) Open(ctx context.Context, doc *replica.Doc, author commit.Author) (d *Doc, release func(), err error) {
 	d = c.find(doc)
 	if d == nil {
-		m, err := mirror.Open(ctx, doc, author) // without mu: it loads the document
+		trees, err := doctree.Open(ctx, doc, author) // without mu: it loads the document
 		if err != nil {
 			return nil, nil, err
 		}
-		var surplus *mirror.Doc
-		d, surplus = c.add(&Doc{Doc: m, Replica: doc})
+		var surplus *doctree.Doc
+		d, surplus = c.add(&Doc{Doc: trees, Replica: doc})
 		if surplus != nil {
 			surplus.Close()
 		}
@@ -100,7 +100,7 @@ func (c *Cache) use(doc *replica.Doc) *Doc {
 
 // add returns the Doc to use, or nil if there is no room. The caller must close surplus unless it is nil. That is the
 // evicted Doc, or else fresh itself if there is no room or another request has opened the document meanwhile.
-func (c *Cache) add(fresh *Doc) (d *Doc, surplus *mirror.Doc) {
+func (c *Cache) add(fresh *Doc) (d *Doc, surplus *doctree.Doc) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if d := c.use(fresh.Replica); d != nil {
@@ -143,7 +143,7 @@ func (c *Cache) release(d *Doc) {
 }
 
 // Undoer returns the undo history of an origin. A new origin displaces the one that was unused for longest.
-func (d *Doc) Undoer(origin string) *mirror.Undoer {
+func (d *Doc) Undoer(origin string) *doctree.Undoer {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	h := history{origin: origin}
@@ -151,7 +151,7 @@ func (d *Doc) Undoer(origin string) *mirror.Undoer {
 		h = d.histories[i]
 		d.histories = slices.Delete(d.histories, i, i+1)
 	} else {
-		h.undoer = d.NewUndoer(origin, mirror.UndoPause)
+		h.undoer = d.NewUndoer(origin, doctree.UndoPause)
 	}
 	d.histories = push(d.histories, h, originsMax)
 	return h.undoer

@@ -1,4 +1,4 @@
-package lanes
+package multibuffer
 
 import (
 	"crypto/sha256"
@@ -14,11 +14,11 @@ import (
 func portable(t testing.TB, calls *int) Kernel {
 	return func(state *State, inputs [Count][]byte) {
 		*calls++
-		for lane, in := range inputs {
+		for slot, in := range inputs {
 			if len(in) == 0 || len(in) > stepMax || len(in)%sha256.BlockSize != 0 || len(in) != len(inputs[0]) {
-				t.Fatalf("lane %d has %d bytes, lane 0 has %d", lane, len(in), len(inputs[0]))
+				t.Fatalf("slot %d has %d bytes, slot 0 has %d", slot, len(in), len(inputs[0]))
 			}
-			h, words := sha256.New(), digestOf(state, lane)
+			h, words := sha256.New(), digestOf(state, slot)
 			saved, _ := h.(encoding.BinaryMarshaler).MarshalBinary()
 			copy(saved[4:], words[:])
 			if err := h.(encoding.BinaryUnmarshaler).UnmarshalBinary(saved); err != nil {
@@ -27,7 +27,7 @@ func portable(t testing.TB, calls *int) Kernel {
 			h.Write(in)
 			saved, _ = h.(encoding.BinaryMarshaler).MarshalBinary()
 			for w := range 8 {
-				binary.LittleEndian.PutUint32(state[4*(w*Count+lane):], binary.BigEndian.Uint32(saved[4+4*w:]))
+				binary.LittleEndian.PutUint32(state[4*(w*Count+slot):], binary.BigEndian.Uint32(saved[4+4*w:]))
 			}
 		}
 	}
@@ -59,7 +59,7 @@ func compare(t *testing.T, got []Digest, messages [][]byte) {
 }
 
 // checkLengths hashes every length around the boundaries of padding, steps and blocks, in groups of
-// unequal lengths. The lengths up to 320 visit every lane.
+// unequal lengths. The lengths up to 320 visit every slot.
 func checkLengths(t *testing.T, k Kernel) {
 	const margin = 2*sha256.BlockSize + 1
 	data := random(2<<20+2*margin, 0)
@@ -73,8 +73,8 @@ func checkLengths(t *testing.T, k Kernel) {
 	} {
 		for size := c.from; size <= c.to; size += c.stride {
 			group := make([][]byte, Count)
-			for lane := range group {
-				group[lane] = data[lane:][:size+lane]
+			for slot := range group {
+				group[slot] = data[slot:][:size+slot]
 			}
 			compare(t, sumGroup(k, group), group)
 		}
@@ -122,13 +122,13 @@ func TestKernelOnlyWhereFaster(t *testing.T) {
 
 func TestWrongKernelIsNotUsed(t *testing.T) {
 	good, messages := portable(t, new(int)), ofSizes(slices.Repeat([]int{sizeMin}, 2*Count)...)
-	for lane := range Count {
+	for slot := range Count {
 		flips := func(s *State, inputs [Count][]byte) {
 			good(s, inputs)
-			s[4*lane] ^= 1
+			s[4*slot] ^= 1
 		}
 		confuses := func(s *State, inputs [Count][]byte) {
-			inputs[lane] = inputs[(lane+1)%Count]
+			inputs[slot] = inputs[(slot+1)%Count]
 			good(s, inputs)
 		}
 		compare(t, Sum(flips, messages), messages)
