@@ -41,7 +41,7 @@
 //   - The census estimates the network's size, which distinguishes such a cluster from chance (netsize.go).
 //   - A key's region is the part of the key space where its nearest peers should lie. It is crowded if they lie
 //     much closer to the key. Records and searches then go to the whole region (region.go).
-//   - A survey crawls a crowded region for the peers that the node has never met (region_crawl.go).
+//   - A crawl searches a crowded region for the peers that the node has never met (region_crawl.go).
 //
 // Sybils all over the key space can capture a lookup at its first hop. Four more mechanisms, which are off in the
 // "ipfs" network, keep honest peers in touch:

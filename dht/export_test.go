@@ -116,11 +116,11 @@ func (d *DHT) HasRecordOf(ctx context.Context, h multihash.Multihash, provider p
 // Attacked reports whether the node sees signs of Sybils all over the key space.
 func (d *DHT) Attacked() bool { return d.suspicion.active() }
 
-// Survey returns the peers that a survey of a key's region finds besides the crowd.
-func (d *DHT) Survey(ctx context.Context, key keyspace.Key, size int, crowd []peer.ID) (found []peer.ID) {
+// Crawl returns the peers that a crawl of a key's region finds besides the crowd.
+func (d *DHT) Crawl(ctx context.Context, key keyspace.Key, size int, crowd []peer.ID) (found []peer.ID) {
 	c, _ := d.gate.peek()
 	var mu sync.Mutex
-	d.survey(ctx, c, region{key, size}, crowd, func(p peer.ID) {
+	d.crawl(ctx, c, region{key, size}, crowd, func(p peer.ID) {
 		mu.Lock()
 		defer mu.Unlock()
 		found = append(found, p)

@@ -29,7 +29,7 @@ const (
 	// regionMax is how many peers of a crowded region get a record.
 	regionMax = 100
 	// slowLookupTime is how long a lookup may run before its region is checked for a crowd. It
-	// is also the timeout of a survey's lookups.
+	// is also the timeout of a crawl's lookups.
 	slowLookupTime = 5 * time.Second
 )
 
@@ -89,7 +89,7 @@ func (d *DHT) widen(ctx context.Context, c *core, hash multihash.Multihash, near
 		peers = slices.DeleteFunc(peers, func(p peer.ID) bool { return !connected(c, p) })
 	}
 	var mu sync.Mutex // guards peers
-	d.survey(ctx, c, r, near, func(p peer.ID) {
+	d.crawl(ctx, c, r, near, func(p peer.ID) {
 		mu.Lock()
 		defer mu.Unlock()
 		peers = append(peers, p)
@@ -119,7 +119,7 @@ func (d *DHT) askRegion(ctx context.Context, c *core, request *pb.Message, near 
 		return false
 	}
 	var tasks sync.WaitGroup
-	d.survey(ctx, c, r, near, func(p peer.ID) {
+	d.crawl(ctx, c, r, near, func(p peer.ID) {
 		tasks.Go(func() {
 			if answer, err := c.MessageSender().SendRequest(ctx, p, request); err == nil {
 				answers <- answer

@@ -13,23 +13,23 @@ import (
 	"github.com/p2pnode/p2pnode/dht/keyspace"
 )
 
-// survey crawls a region, and calls report, possibly concurrently, for each reachable peer that is not in near.
-func (d *DHT) survey(ctx context.Context, c *core, r region, near []peer.ID, report func(peer.ID)) {
-	s := survey{
+// crawl explores a region, and calls report, possibly concurrently, for each reachable peer that is not in near.
+func (d *DHT) crawl(ctx context.Context, c *core, r region, near []peer.ID, report func(peer.ID)) {
+	cr := crawler{
 		dht: d, core: c, region: r, report: report, reported: make(map[peer.ID]bool),
 		deepest: min(bits.Len(uint(r.size))-2, int(kbucket.PeerIDPreimageMaxCpl)),
 	}
 	for _, p := range near {
-		s.reported[p] = true
+		cr.reported[p] = true
 	}
-	s.crawlSiblings(ctx, r.key, r.bits(), near)
-	if len(s.reported) == len(near) {
-		s.dialKnown(ctx, d.contacts.list())
+	cr.crawlSiblings(ctx, r.key, r.bits(), near)
+	if len(cr.reported) == len(near) {
+		cr.dialKnown(ctx, d.contacts.list())
 	}
 }
 
-// survey is the state of a crawl through a region, subtree by subtree.
-type survey struct {
+// crawler is the state of a crawl through a region, subtree by subtree.
+type crawler struct {
 	region
 	core    *core
 	dht     *DHT
@@ -43,9 +43,9 @@ type survey struct {
 // crawlSiblings explores the subtree of the keys that have shared leading bits in common with at. near, the peers
 // nearest to at, covers the innermost part of it. Each sibling subtree outside that part gets a lookup of a random
 // key, and is then explored in the same way.
-func (s *survey) crawlSiblings(ctx context.Context, at keyspace.Key, shared int, near []peer.ID) {
-	// edge is the prefix length that all of near share with at, up to s.deepest. near covers the deeper subtrees.
-	edge := s.deepest
+func (cr *crawler) crawlSiblings(ctx context.Context, at keyspace.Key, shared int, near []peer.ID) {
+	// edge is the prefix length that all of near share with at, up to cr.deepest. near covers the deeper subtrees.
+	edge := cr.deepest
 	for _, p := range near {
 		edge = min(edge, keyspace.CommonPrefixLen(at, keyspace.Of([]byte(p))))
 	}
@@ -53,25 +53,25 @@ func (s *survey) crawlSiblings(ctx context.Context, at keyspace.Key, shared int,
 	var tasks sync.WaitGroup
 	for shared := shared; shared <= edge && len(near) >= replicas; shared++ { // with fewer, the lookup saw the whole network
 		tasks.Go(func() {
-			if s.full() || ctx.Err() != nil {
+			if cr.full() || ctx.Err() != nil {
 				return
 			}
 			id, err := kbucket.GenRandPeerIDWithCPL(at[:], uint(shared))
 			if err != nil {
 				return // cannot happen: kbucket has a key for each prefix
 			}
-			near := s.lookup(ctx, id)
+			near := cr.lookup(ctx, id)
 			next := keyspace.Of([]byte(id))
 
-			// Report only the peers that lie both in this sibling and within the survey's radius.
+			// Report only the peers that lie both in this sibling and within the crawl's radius.
 			for _, p := range near {
-				if k := keyspace.Of([]byte(p)); keyspace.CommonPrefixLen(next, k) > shared && keyspace.Distance(s.key, k) <= s.radius() {
-					s.found(ctx, p)
+				if k := keyspace.Of([]byte(p)); keyspace.CommonPrefixLen(next, k) > shared && keyspace.Distance(cr.key, k) <= cr.radius() {
+					cr.found(ctx, p)
 				}
 			}
-			s.crawlSiblings(ctx, next, shared+1, near)
+			cr.crawlSiblings(ctx, next, shared+1, near)
 		})
-		if s.dht.pacer.paces(ctx) { // concurrent paced lookups would outlast the addresses that they learn
+		if cr.dht.pacer.paces(ctx) { // concurrent paced lookups would outlast the addresses that they learn
 			tasks.Wait()
 		}
 	}
@@ -80,55 +80,55 @@ func (s *survey) crawlSiblings(ctx context.Context, at keyspace.Key, shared int,
 
 // lookup returns the nearest peers of a key that are found in time. It asks no peer in the midst of the
 // crowd, as these name only each other.
-func (s *survey) lookup(ctx context.Context, key peer.ID) []peer.ID {
-	ctx, cancel := s.dht.pacer.within(ctx, slowLookupTime)
+func (cr *crawler) lookup(ctx context.Context, key peer.ID) []peer.ID {
+	ctx, cancel := cr.dht.pacer.within(ctx, slowLookupTime)
 	defer cancel()
-	w := walk{dht: s.dht, core: s.core, request: findNode(key), width: replicas, avoid: func(k keyspace.Key) bool {
-		return keyspace.CommonPrefixLen(s.key, k) > s.deepest
+	w := walk{dht: cr.dht, core: cr.core, request: findNode(key), width: replicas, avoid: func(k keyspace.Key) bool {
+		return keyspace.CommonPrefixLen(cr.key, k) > cr.deepest
 	}}
 	w.run(ctx)
 	near := peer.AddrInfosToIDs(w.nearest())
-	s.dht.pacer.rememberAddrs(ctx, near)
+	cr.dht.pacer.rememberAddrs(ctx, near)
 	return near
 }
 
 // dialKnown tries the peers of the region that this node remembers. Lookups find none of them if
 // the crowd fills the bucket that leads there, as it can after a long absence.
-func (s *survey) dialKnown(ctx context.Context, known []knownPeer) {
-	ctx, cancel := s.dht.pacer.within(ctx, slowLookupTime)
+func (cr *crawler) dialKnown(ctx context.Context, known []knownPeer) {
+	ctx, cancel := cr.dht.pacer.within(ctx, slowLookupTime)
 	defer cancel()
 	known = slices.DeleteFunc(known, func(p knownPeer) bool {
-		return s.reported[p.ID] || keyspace.Distance(s.key, keyspace.Of([]byte(p.ID))) > s.radius()
+		return cr.reported[p.ID] || keyspace.Distance(cr.key, keyspace.Of([]byte(p.ID))) > cr.radius()
 	})
 	var tasks sync.WaitGroup
 	for _, p := range known[:min(len(known), regionMax)] {
 		tasks.Go(func() {
-			if s.core.Host().Connect(ctx, p.AddrInfo) == nil {
-				s.found(ctx, p.ID)
+			if cr.core.Host().Connect(ctx, p.AddrInfo) == nil {
+				cr.found(ctx, p.ID)
 			}
 		})
 	}
 	tasks.Wait()
 }
 
-func (s *survey) full() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return len(s.reported) >= regionMax
+func (cr *crawler) full() bool {
+	cr.mu.Lock()
+	defer cr.mu.Unlock()
+	return len(cr.reported) >= regionMax
 }
 
 // found reports a peer once, if it is reachable.
-func (s *survey) found(ctx context.Context, p peer.ID) {
+func (cr *crawler) found(ctx context.Context, p peer.ID) {
 	// A paced lookup outlasts its connections.
-	if s.dht.pacer.dialInTurn(ctx, peer.AddrInfo{ID: p}) != nil || !connected(s.core, p) {
+	if cr.dht.pacer.dialInTurn(ctx, peer.AddrInfo{ID: p}) != nil || !connected(cr.core, p) {
 		return
 	}
-	s.mu.Lock()
-	news := !s.reported[p] && len(s.reported) < regionMax
-	s.reported[p] = true
-	s.mu.Unlock()
+	cr.mu.Lock()
+	news := !cr.reported[p] && len(cr.reported) < regionMax
+	cr.reported[p] = true
+	cr.mu.Unlock()
 	if news {
-		s.report(p)
+		cr.report(p)
 	}
 }
 

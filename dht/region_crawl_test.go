@@ -11,14 +11,14 @@ import (
 	"github.com/p2pnode/p2pnode/dht/keyspace"
 )
 
-// The table's twenty peers nearest to a region are all in the crowd, which a survey does not ask. It
+// The table's twenty peers nearest to a region are all in the crowd, which a crawl does not ask. It
 // must start from farther ones, and leave the table as it is.
-func TestSurveyStartsBeyondTheCrowd(t *testing.T) {
+func TestCrawlStartsBeyondTheCrowd(t *testing.T) {
 	inLab(t, func(t *testing.T, l *lab) {
 		key := keyspace.Of([]byte("crowded"))
 		far, beside := key, key
 		far[0] ^= 0x80
-		beside[0] ^= 0x08 // the first subtree of the survey
+		beside[0] ^= 0x08 // the first subtree of the crawl
 		n := l.start(l.keys(1, far, 1)[0], dht.Options{})
 		crowd, hidden := l.standIns(l.keys(20, key, 8), func(peer.ID) {}), l.standIns(l.keys(12, beside, 5), func(peer.ID) {})
 		guide := l.standIn(l.keys(1, far, 1)[0])
@@ -35,7 +35,7 @@ func TestSurveyStartsBeyondTheCrowd(t *testing.T) {
 		}
 		time.Sleep(5 * time.Minute)
 		naming(hidden[0].info())
-		if found := n.Survey(t.Context(), key, 320, idsOf(crowd)); len(found) != len(hidden) {
+		if found := n.Crawl(t.Context(), key, 320, idsOf(crowd)); len(found) != len(hidden) {
 			t.Errorf("found %d of the region's %d peers", len(found), len(hidden))
 		}
 		for _, s := range crowd {

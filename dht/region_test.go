@@ -202,7 +202,7 @@ func TestCrowdAmongManyRecords(t *testing.T) {
 	})
 }
 
-// Neighbouring CIDs in a crowded region share its survey.
+// Neighbouring CIDs in a crowded region share its crawl.
 func TestManyRecordsInCrowd(t *testing.T) {
 	testbed.Long(t)
 	inLab(t, func(t *testing.T, l *lab) {

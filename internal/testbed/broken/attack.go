@@ -43,7 +43,7 @@ func attackBugs() []Bug {
 		},
 		{
 			Name: "contacts-unused", Doc: "an eclipsed node does not try its saved peers",
-			Edits:   []Edit{{"dht/region_crawl.go", "s.dialKnown(ctx, d.contacts.list())", "s.dialKnown(ctx, nil)"}},
+			Edits:   []Edit{{"dht/region_crawl.go", "cr.dialKnown(ctx, d.contacts.list())", "cr.dialKnown(ctx, nil)"}},
 			Package: "dht", Test: "TestCrowdFillsTable",
 			Shows: "no honest peer",
 		},
