@@ -25,7 +25,7 @@ var churn = Scenario{
 
 func runChurn(ctx context.Context, r *Run) error {
 	minutes, leave, away, size := r.Int("minutes"), r.Share("leave"), r.Duration("away"), r.Int("size")
-	peers, err := r.startNetwork(ctx, 4)
+	peers, err := r.startNetwork(ctx, fewConnections)
 	if err != nil {
 		return err
 	}

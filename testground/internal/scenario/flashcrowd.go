@@ -195,6 +195,12 @@ const (
 	drainTimeMax = 10 * time.Minute
 )
 
+// The connections that each peer opens at the start of a scenario that has no parameter for them.
+const (
+	fewConnections  = 4
+	moreConnections = 6
+)
+
 // startNetwork adds the run's peers, starts them and connects each to degree others.
 func (r *Run) startNetwork(ctx context.Context, degree int) ([]*sim.Peer, error) {
 	if err := r.Populate(); err != nil {

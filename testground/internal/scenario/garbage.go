@@ -45,7 +45,7 @@ func runGarbage(ctx context.Context, r *Run) error {
 	if !slices.Contains(garbageKinds, kind) {
 		return fmt.Errorf("parameter kind: %q, want one of %s", kind, strings.Join(garbageKinds, ", "))
 	}
-	honest, err := r.startNetwork(ctx, 4)
+	honest, err := r.startNetwork(ctx, fewConnections)
 	if err != nil {
 		return err
 	}

@@ -27,7 +27,7 @@ func runPartition(ctx context.Context, r *Run) error {
 	if !known {
 		return fmt.Errorf("parameter way: %q is not hold, drop or oneway", r.Text("way"))
 	}
-	peers, err := r.startNetwork(ctx, 6)
+	peers, err := r.startNetwork(ctx, moreConnections)
 	if err != nil {
 		return err
 	}

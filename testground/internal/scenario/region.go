@@ -18,7 +18,7 @@ var region = Scenario{
 
 func runRegion(ctx context.Context, r *Run) error {
 	size := r.Int("size")
-	peers, err := r.startNetwork(ctx, 6)
+	peers, err := r.startNetwork(ctx, moreConnections)
 	if err != nil {
 		return err
 	}

@@ -20,7 +20,7 @@ var restart = Scenario{
 
 func runRestart(ctx context.Context, r *Run) error {
 	down, size := r.Duration("down"), r.Int("size")
-	peers, err := r.startNetwork(ctx, 4)
+	peers, err := r.startNetwork(ctx, fewConnections)
 	if err != nil {
 		return err
 	}
