@@ -51,6 +51,7 @@ type attackSuite struct {
 	list            []attack
 	from, to        uint64 // of the seeds
 	short, force    bool
+	rivals          bool
 	jobs            int
 	net             string
 	seeds, out, dir string // dir keeps runs; empty: none
@@ -71,6 +72,7 @@ func parseAttacks(c runner.CLI, args []string) (*attackSuite, error) {
 	flags.StringVar(&s.dir, "keep", "", "`folder` that caches runs; cached runs are not repeated")
 	flags.IntVar(&s.jobs, "jobs", 1, "parallel runs; 0 only shows the cached ones")
 	flags.BoolVar(&s.short, "short", false, "one seed, smaller networks, and only p2pnode")
+	flags.BoolVar(&s.rivals, "rivals", true, "run the stock libraries too, for comparison")
 	flags.BoolVar(&s.force, "force", false, "run even if memory may run out")
 	runner.NetFlag(flags, &s.net)
 	err := c.ParseFlags(flags, args)
@@ -99,7 +101,7 @@ func parseAttacks(c runner.CLI, args []string) (*attackSuite, error) {
 
 // clients returns the software that an attack is run against, ours first.
 func (s *attackSuite) clients(a attack) []string {
-	if a.rival == "" || s.short {
+	if a.rival == "" || s.short || !s.rivals {
 		return []string{scenario.Ours}
 	}
 	return []string{scenario.Ours, a.rival}
