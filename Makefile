@@ -36,7 +36,7 @@ nightly: MINUTES = 60
 nightly: JOBS = 2
 nightly: race fuzz model events growth durability faults habits folders levels
 nightly: converge evolve workspaces rich-text
-nightly: broken exact attacks-smoke internet soak
+nightly: broken exact attacks-smoke internet validate soak
 nightly: systems windows arm test32 interop web browsers operate containers
 
 # Every protocol against every event, at full size and at later moments of a request; as root, on real sockets too.
@@ -150,6 +150,12 @@ internet:
 	$(INTERNET) -set strict=$(STRICT) -set use=lookups
 	$(INTERNET) -set client=kad-dht -set use=lookups
 	$(INTERNET) -set strict=$(STRICT) -set use=provider -set age=30m
+
+# The simulated networks against real daemons; as root on an idle Linux machine. It takes half an hour, mostly waiting.
+.PHONY: validate
+validate: | dist
+	$(GO) build -o dist/p2pnode ./cmd/p2pnode
+	$(GO) run ./testground validate $(SIZE) -daemon "$(CURDIR)/dist/p2pnode" -out dist/validation.md
 
 # NAT traversal, compared with Kubo; as root on an idle Linux machine. KEEP caches runs; ONLY selects rows by
 # a regular expression, and needs a single table in TABLES.

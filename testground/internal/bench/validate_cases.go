@@ -36,8 +36,9 @@ func workloads() []workload {
 			time: last, small: smaller{3, smallFile},
 		},
 		{
-			// Twenty peers hold each record, so a smaller network would need no lookups.
-			name: "lookups, mean", scenario: "bootstrap", peers: 32, values: values{"settle": "20s", "turn": "8"},
+			// Twenty peers hold each record, so a smaller network would need no lookups. Among near peers, a lookup
+			// would take less time than the call of a daemon's API.
+			name: "lookups, mean", scenario: "bootstrap", peers: 32, values: values{"settle": "20s", "turn": "4", "rtt": "100ms"},
 			time: metric{series: "find_time_s", figure: mean, scale: 1}, small: smaller{26, values{"ramp": "10s"}},
 		},
 		{

@@ -15,6 +15,7 @@ import (
 	"github.com/p2pnode/p2pnode/testground/internal/report"
 	"github.com/p2pnode/p2pnode/testground/internal/runner"
 	"github.com/p2pnode/p2pnode/testground/internal/scenario"
+	"github.com/p2pnode/p2pnode/testground/internal/sim"
 )
 
 // broken builds the simulator with one seeded mistake at a time, and checks that each is found by a run that passes
@@ -145,7 +146,8 @@ func bugJob(b bugs.Bug) (runner.Job, error) {
 	if err != nil {
 		return runner.Job{}, err
 	}
-	j := runner.Job{Scenario: s, Peers: b.Peers, Seed: b.Seed, Values: maps.Clone(b.Set)}
+	// The seeds were chosen because they show their mistakes with the timing of this network.
+	j := runner.Job{Scenario: s, Peers: b.Peers, Seed: b.Seed, Values: maps.Clone(b.Set), Net: sim.NameMem}
 	return j, j.Check()
 }
 

@@ -49,6 +49,20 @@ func TestRun(t *testing.T) {
 	checkXML(t, both)
 }
 
+// TestReplayKeepsItsNet: a run of an earlier release names mem or no network, and does not replay in today's default.
+func TestReplayKeepsItsNet(t *testing.T) {
+	c := newConsole(t, ChildCommand)
+	for saved, want := range map[string]string{"": "mem", "mem": "mem", "cubic": "cubic"} {
+		j, err := c.jobOf(measure.Run{Scenario: "gossip", Peers: 4, Net: saved})
+		if err == nil {
+			j, err = c.childJob(j.Args())
+		}
+		if err != nil || j.Record().Net != want {
+			t.Errorf("a run on %q replays on %q, want %q: %v", saved, j.Net, want, err)
+		}
+	}
+}
+
 // TestNets: a run is kept with the network that its peers talked over, and replayed on
 // the same; real time is as long as it says.
 func TestNets(t *testing.T) {

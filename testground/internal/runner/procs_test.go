@@ -35,6 +35,8 @@ func TestProcs(t *testing.T) {
 	if lines := values.Summarize("packets_late_max_s").Count; (lines > 0) == strings.Contains(c.errs.String(), "on loopback") {
 		t.Errorf("lateness of lines is told %d times, and it says %s", lines, c.errs.String())
 	}
+	c.do(t, ExitOK, "run", "catch-up", "-procs", "-daemon", binary, "-set", "commits=5")
+	c.says(t, "catch_up_time_s")
 	gone(t, scratch)
 
 	j, err := c.findJob("run", []string{"bootstrap"})

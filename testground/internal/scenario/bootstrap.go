@@ -32,7 +32,7 @@ var bootstrap = Scenario{
 		{"settle", "60s", "time between joining and the first lookup"},
 		{"finds", "20", "lookups per peer"},
 		{"turn", "0", "peers that provide or search at once; 0 is all"},
-		connsParam,
+		connsParam, rttParam,
 	},
 	Run: runBootstrap,
 }
@@ -49,7 +49,7 @@ func runBootstrap(ctx context.Context, r *Run) error {
 		ramp = rampCold
 	}
 
-	if err := r.Populate(); err != nil {
+	if err := r.populateAt(r.Duration("rtt")); err != nil {
 		return err
 	}
 	peers := r.Net.Peers()
