@@ -9,6 +9,8 @@ const (
 	// DefaultQueue is how long a packet may wait for a busy line.
 	DefaultQueue = 100 * time.Millisecond
 
+	// bucketMax keeps the time in which a bucket fills within a time.Duration, at any rate.
+	bucketMax = 1 << 30
 	// packetMax is Ethernet's MTU, in bytes. A smaller bucket would never pass a full packet.
 	packetMax = 1500
 

@@ -78,6 +78,8 @@ func (b Bottleneck) check() error {
 		return fmt.Errorf("queue: %v is not between 0 and %v", b.Queue, DelayMax)
 	case b.Bucket != 0 && b.Bucket < packetMax:
 		return fmt.Errorf("bucket: %d bytes is less than a packet of %d", b.Bucket, packetMax)
+	case b.Bucket > bucketMax:
+		return fmt.Errorf("bucket: %d bytes is more than the limit of %d", b.Bucket, bucketMax)
 	case b.Bucket != 0 && b.Queue != 0:
 		return errors.New("bucket and queue: a policer has no queue; set only one of them")
 	}

@@ -89,6 +89,7 @@ func TestBursts(t *testing.T) {
 func TestCheck(t *testing.T) {
 	for want, l := range map[string]lastmile.Line{
 		"bucket: 100 bytes":           {Bucket: 100},
+		"more than the limit":         {Bucket: 1<<30 + 1},
 		"no queue":                    {Bucket: 5000, Queue: time.Second},
 		"queue: -1s":                  {Queue: -time.Second},
 		"burst":                       {Burst: -1},
