@@ -129,13 +129,13 @@ func (s *attackSuite) plan() (list []runner.Job, err error) {
 
 // one makes a run, unless it is cached.
 func (s *attackSuite) one(ctx context.Context, c runner.CLI, j runner.Job, all int) {
-	file := filepath.Join(s.dir, strings.Join(j.Args(), " ")+".json")
+	file := filepath.Join(s.dir, strings.Join(j.CacheKey(), " ")+".json")
 	var run report.Run
 	kept := false
 	if s.dir != "" {
 		one, _, err := measure.LoadRun(file)
 		run.Run = one
-		kept = err == nil && one.Net == j.Net // a file's name omits the default network, which may change
+		kept = err == nil
 	}
 	switch {
 	case kept:

@@ -27,7 +27,7 @@ const (
 	Passed      = "passed"
 	Failed      = "failed"      // an invariant does not hold, or the scenario gave up
 	Panicked    = "panicked"    // the process ended in a trace
-	Interrupted = "interrupted" // by the user
+	Interrupted = "interrupted" // by the user or a scheduler
 )
 
 // Run holds a run's settings and outcome. It is the content of run.json.

@@ -130,7 +130,7 @@ type runCache struct {
 const buildVersion = "build"
 
 func (s runCache) file(j Job) string {
-	sum := sha256.Sum256([]byte(strings.Join(j.Args(), "\x00") + checksum(j.Values["latency"])))
+	sum := sha256.Sum256([]byte(strings.Join(j.CacheKey(), "\x00") + checksum(j.Values["latency"])))
 	return filepath.Join(s.dir, fmt.Sprintf("%s-seed-%d-%x.json", j.Scenario.Name, j.Seed, sum[:8]))
 }
 
@@ -139,8 +139,7 @@ func (s runCache) load(j Job) (report.Run, bool) {
 		return report.Run{}, false
 	}
 	run, _, err := measure.LoadRun(s.file(j))
-	sameNet := j.onMachines() || run.Net == j.medium() // a file's name omits the default network, which may change
-	return report.Run{Run: run}, err == nil && sameNet
+	return report.Run{Run: run}, err == nil
 }
 
 // save stores failed runs too, because repeating only those would hide rare failures.

@@ -39,8 +39,19 @@ type Job struct {
 }
 
 // Args returns the job's command line, without the command. Flags at their zero value are left out. The run's process
-// parses it, and the cache of runs uses it as its key.
-func (j Job) Args() []string {
+// parses it.
+func (j Job) Args() []string { return j.args(sim.DefaultMedium) }
+
+// CacheKey identifies the job among kept runs. It is the same in every release, whatever the default network is.
+func (j Job) CacheKey() []string {
+	if j.onMachines() || j.procs { // these have their own networks
+		return j.args(j.medium())
+	}
+	return j.args(sim.NameMem)
+}
+
+// args is Args for a program whose default network is implied.
+func (j Job) args(implied string) []string {
 	a := []string{j.Scenario.Name, "-peers", strconv.Itoa(j.Peers), "-seed", strconv.FormatUint(j.Seed, 10)}
 	for _, name := range slices.Sorted(maps.Keys(j.Values)) {
 		a = append(a, "-set", name+"="+j.Values[name])
@@ -56,8 +67,8 @@ func (j Job) Args() []string {
 	if j.onMachines() {
 		a = append(a, "-floor", j.floor)
 	}
-	if j.medium() != sim.DefaultMedium {
-		a = append(a, "-net", j.Net)
+	if j.medium() != implied {
+		a = append(a, "-net", j.medium())
 	}
 	if j.real {
 		a = append(a, "-real")

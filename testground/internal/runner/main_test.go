@@ -8,12 +8,15 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
 	"github.com/p2pnode/p2pnode/gossip"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/testground/internal/measure"
 	"github.com/p2pnode/p2pnode/testground/internal/scenario"
 	"github.com/p2pnode/p2pnode/testground/internal/sim"
@@ -61,6 +64,12 @@ func broken(name string) Job {
 				return err
 			}
 			return self.Kill()
+		},
+		"preempted": func(context.Context, *scenario.Run) error {
+			must.Do(must.Get(os.FindProcess(os.Getpid())).Signal(syscall.SIGTERM))
+			for { // until the signal arrives
+				runtime.Gosched()
+			}
 		},
 		"spins": func(_ context.Context, r *scenario.Run) error {
 			r.Measure.Add("value_s", 0, 0, 1)

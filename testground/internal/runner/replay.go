@@ -1,6 +1,7 @@
 package runner
 
 import (
+	"cmp"
 	"context"
 	"flag"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/testground/internal/measure"
 	"github.com/p2pnode/p2pnode/testground/internal/report"
+	"github.com/p2pnode/p2pnode/testground/internal/sim"
 )
 
 // replay repeats a saved run.
@@ -63,6 +65,9 @@ func (c CLI) compare(_ context.Context, args []string) error {
 		runs = append(runs, report.Run{Run: run, Label: labels[i], Values: values})
 		fmt.Fprintf(c.Out, "%s: %s, %d peers, seed %d, %s: %.0f s simulated in %.1f s, %.1f CPU s, %.0f MB\n",
 			labels[i], run.Scenario, run.Peers, run.Seed, run.Result, run.TimeS, run.WallS, run.CPUS, run.PeakMB)
+		if net, first := cmp.Or(run.Net, sim.NameMem), cmp.Or(runs[0].Net, sim.NameMem); net != first {
+			fmt.Fprintf(c.Errs, "warning: %s ran on -net %s, and %s on -net %s\n", labels[i], net, labels[0], first)
+		}
 	}
 	fmt.Fprintln(c.Out)
 	if err := report.WriteComparison(c.Out, runs...); err != nil {

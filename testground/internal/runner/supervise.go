@@ -22,7 +22,10 @@ import (
 	"github.com/p2pnode/p2pnode/testground/internal/sysinfo"
 )
 
-var errStalled = errors.New("simulated time stands still")
+var (
+	errStalled    = errors.New("simulated time stands still")
+	errTerminated = errors.New("the run was terminated")
+)
 
 // Supervised runs a job in a process of its own. However that process ends, the result has all measurements up to then.
 // A deterministic job needs a CLI that is Prepared.
@@ -54,7 +57,7 @@ func (c CLI) Supervised(ctx context.Context, j Job, show *Progress) (run report.
 	run.Hash = s.end.Hash
 	switch {
 	case run.Result == measure.Panicked:
-	case ctx.Err() != nil:
+	case ctx.Err() != nil, errors.Is(err, errTerminated):
 		run.Result, run.Error = measure.Interrupted, "interrupted"
 	case err != nil:
 		run.Result, run.Error = measure.Failed, err.Error()
@@ -200,6 +203,8 @@ func (s *supervisor) judge(said *tail, cause, err error) error {
 		return nil
 	case cause != nil:
 		return cause
+	case isTermination(err):
+		return errTerminated
 	case err != nil && strings.Contains(err.Error(), "signal: killed"):
 		return errors.New("the run was killed, perhaps for lack of memory")
 	case err != nil:
@@ -207,6 +212,17 @@ func (s *supervisor) judge(said *tail, cause, err error) error {
 	default:
 		return errors.New("the run ended without a result")
 	}
+}
+
+// isTermination reports whether SIGTERM has ended a run's process. A scheduler sends it to all processes of a job that
+// it pre-empts, so it may reach the run before its supervisor.
+func isTermination(err error) bool {
+	exit, ok := errors.AsType[*exec.ExitError](err)
+	if !ok {
+		return false
+	}
+	status, _ := exit.Sys().(syscall.WaitStatus)
+	return status.Signal() == syscall.SIGTERM || exit.ExitCode() == exitInterrupted // a run of daemons handles it
 }
 
 // used records the process's CPU time and peak memory.
