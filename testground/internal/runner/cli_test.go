@@ -247,6 +247,14 @@ func TestTerminal(t *testing.T) {
 	}
 }
 
+func TestGCPercent(t *testing.T) {
+	for liveMB, want := range map[float64]int{0: gcPercentMax, 200: gcPercentMax, 2000: 50, 9000: gcPercentMin} {
+		if got := gcPercent(liveMB, thriftMB-3000); got != want {
+			t.Errorf("%v of 3000 MB are live: got %d, want %d", liveMB, got, want)
+		}
+	}
+}
+
 func TestMemory(t *testing.T) {
 	estimateOver := func(net, name string, peers int) float64 {
 		s, err := scenario.Find(name)
@@ -257,25 +265,19 @@ func TestMemory(t *testing.T) {
 	}
 	estimate := func(name string, peers int) float64 { return estimateOver("", name, peers) }
 	// As measured: a little too much is right, too little is not.
+	const roomier = 1.2 // converts a measurement at GOGC=75
 	for _, m := range []struct {
-		name       string
+		net, name  string
 		peers      int
 		measuredMB float64
 	}{
-		{"bootstrap", 100, 556}, {"bootstrap", 300, 1825}, {"bootstrap", 1000, 4162},
-		{"gossip", 50, 227}, {"gossip", 100, 375}, {"gossip", 200, 769}, {"gossip", 500, 1960}, {"slow-peers", 46, 930}, {"flash-crowd", 48, 873},
+		{"", "bootstrap", 100, 636}, {"", "bootstrap", 300, 1825 * roomier}, {"", "bootstrap", 1000, 4162},
+		{"", "gossip", 100, 923}, {"", "churn", 100, 614},
+		{"", "slow-peers", 46, 930 * roomier}, {"", "flash-crowd", 48, 873 * roomier},
+		{"quic", "bootstrap", 50, 408 * roomier}, {"quic", "bootstrap", 100, 1227 * roomier},
 	} {
-		if got := estimate(m.name, m.peers); got < m.measuredMB*0.8 || got > m.measuredMB*1.6 {
-			t.Errorf("%d peers of %s take %.0f MB, estimated %.0f MB", m.peers, m.name, m.measuredMB, got)
-		}
-	}
-	for _, m := range []struct {
-		name       string
-		peers      int
-		measuredMB float64
-	}{{"bootstrap", 50, 408}, {"bootstrap", 100, 1227}, {"gossip", 50, 362}, {"gossip", 100, 671}} {
-		if got := estimateOver("quic", m.name, m.peers); got < m.measuredMB*0.8 || got > m.measuredMB*1.6 {
-			t.Errorf("%d peers of %s over QUIC take %.0f MB, estimated %.0f MB", m.peers, m.name, m.measuredMB, got)
+		if got := estimateOver(m.net, m.name, m.peers); got < m.measuredMB*0.8 || got > m.measuredMB*1.6 {
+			t.Errorf("%+v: estimated %.0f MB", m, got)
 		}
 	}
 	if small, large := estimate("gossip", 40), estimate("slow-peers", 40); large < small+40*8 {

@@ -10,18 +10,19 @@ import (
 	"github.com/p2pnode/p2pnode/testground/internal/sim"
 )
 
-// A run's memory in MB, as measured with bootstrap and gossip on 25 to 400 peers. The process and each peer take some,
-// and the ends of connections take most. The connection manager soon trims a peer to connsMany of those.
+// A run's memory in MB, as measured with bootstrap, gossip and churn. The process and each peer take some, and the ends
+// of connections take most. Their number peaks in a burst of lookups, before the connection manager trims them.
 const (
 	baseMB      = 50
 	peerMB      = 1.9
 	connMB      = 0.08
-	connsMany   = 70   // in scenarios where all peers look each other up, and so connect
-	connsFew    = 40   // elsewhere
+	connsMany   = 60   // in scenarios where all peers look each other up, and so connect
+	connsFew    = 45   // elsewhere
 	connsYoung  = 30   // beyond the high watermark, since new ones are not trimmed
+	gossipTimes = 1.4  // factor for connections that carry gossipsub's streams
 	quicTimes   = 2.2  // factor for peers and connections that use real QUIC
 	copies      = 2.6  // of a peer's data: the data itself, and uncollected garbage
-	thriftShare = 0.55 // of the memory at gcPercentMax that remains at gcPercentMin
+	thriftShare = 0.65 // of the memory at gcPercentMax that remains at gcPercentMin
 	reserve     = 0.9  // share of the available memory that a run may take
 	unlimited   = 1 << 60
 	megabyte    = 1e6
@@ -45,6 +46,7 @@ func (j Job) EstimateMB() float64 {
 func (j Job) nodesMB() float64 {
 	// Scenarios declare no memory needs, so these are inferred from well-known parameter names.
 	conns, limit, heldMB, n := connsFew, math.MaxInt, 0.0, float64(j.Peers)
+	perConnMB := connMB
 	for _, p := range j.Scenario.AllParams() {
 		v := p.Default
 		if given, ok := j.Values[p.Name]; ok {
@@ -53,6 +55,9 @@ func (j Job) nodesMB() float64 {
 		switch p.Name {
 		case "finds":
 			conns = max(conns, connsMany)
+		case "messages": // of a topic, whose members look each other up
+			conns = max(conns, connsMany)
+			perConnMB = gossipTimes * connMB
 		case "conns":
 			if kept, err := strconv.Atoi(v); err == nil && kept > 0 {
 				limit = 3*kept + connsYoung
@@ -72,7 +77,7 @@ func (j Job) nodesMB() float64 {
 		}
 	}
 
-	each := peerMB + connMB*min(n-1, float64(min(conns, limit)))
+	each := peerMB + perConnMB*min(n-1, float64(min(conns, limit)))
 	if j.medium() == sim.NameQUIC {
 		each *= quicTimes
 	}
