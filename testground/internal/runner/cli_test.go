@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/p2pnode/p2pnode/internal/testbed"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/testground/internal/measure"
 	"github.com/p2pnode/p2pnode/testground/internal/scenario"
 )
@@ -279,6 +280,10 @@ func TestMemory(t *testing.T) {
 		if got := estimateOver(m.net, m.name, m.peers); got < m.measuredMB*0.8 || got > m.measuredMB*1.6 {
 			t.Errorf("%+v: estimated %.0f MB", m, got)
 		}
+	}
+	long := Job{Scenario: must.Get(scenario.Find("catch-up")), Peers: 10, Values: map[string]string{"commits": "5000"}}
+	if got := long.EstimateMB(); got < 684*0.8 || got > 684*1.6 {
+		t.Errorf("%s takes 684 MB, estimated %.0f MB", long, got)
 	}
 	if small, large := estimate("gossip", 40), estimate("slow-peers", 40); large < small+40*8 {
 		t.Errorf("40 peers with a large file take %v MB, without %v MB", large, small)

@@ -16,14 +16,15 @@ const (
 	baseMB      = 50
 	peerMB      = 1.9
 	connMB      = 0.08
-	connsMany   = 60   // in scenarios where all peers look each other up, and so connect
-	connsFew    = 45   // elsewhere
-	connsYoung  = 30   // beyond the high watermark, since new ones are not trimmed
-	gossipTimes = 1.4  // factor for connections that carry gossipsub's streams
-	quicTimes   = 2.2  // factor for peers and connections that use real QUIC
-	copies      = 2.6  // of a peer's data: the data itself, and uncollected garbage
-	thriftShare = 0.65 // of the memory at gcPercentMax that remains at gcPercentMin
-	reserve     = 0.9  // share of the available memory that a run may take
+	commitMB    = 0.014 // as measured with catch-up
+	connsMany   = 60    // in scenarios where all peers look each other up, and so connect
+	connsFew    = 45    // elsewhere
+	connsYoung  = 30    // beyond the high watermark, since new ones are not trimmed
+	gossipTimes = 1.4   // factor for connections that carry gossipsub's streams
+	quicTimes   = 2.2   // factor for peers and connections that use real QUIC
+	copies      = 2.6   // of a peer's data: the data itself, and uncollected garbage
+	thriftShare = 0.65  // of the memory at gcPercentMax that remains at gcPercentMin
+	reserve     = 0.9   // share of the available memory that a run may take
 	unlimited   = 1 << 60
 	megabyte    = 1e6
 	cgroupMax   = "/sys/fs/cgroup/memory.max"
@@ -69,6 +70,10 @@ func (j Job) nodesMB() float64 {
 		case "ratio": // attackers per peer
 			if more, err := strconv.ParseFloat(v, 64); err == nil && more > 0 {
 				n *= 1 + more
+			}
+		case "commits": // of a document that every peer fetches
+			if count, err := strconv.ParseFloat(v, 64); err == nil && count > 0 {
+				heldMB = commitMB * count
 			}
 		case "size": // of a file that every peer may end up storing
 			if size, err := strconv.ParseFloat(v, 64); err == nil && size > 0 {
