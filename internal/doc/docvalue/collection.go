@@ -168,9 +168,9 @@ func (n *Node) Move(id, parent string, index int, tag Tag) (*Node, error) {
 		return n, nil
 	}
 
-	// The new parent must not be the item itself, or one of its descendants.
+	// The new parent must not be the item itself, or one of its descendants. A map's key "" would be its own parent.
 	x := n.items().index
-	for p := x.place(parent); p != nil; p = x.place(p.parent) {
+	for p := x.place(parent); p != nil && p.id != ""; p = x.place(p.parent) {
 		if p.id == id {
 			return n, fmt.Errorf("item %q: %w", id, ErrCycle)
 		}
