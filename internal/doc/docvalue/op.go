@@ -61,6 +61,11 @@ func (d *differ) value(path []string, old, new *Node) {
 		d.add(Op{Action: Delete, Path: path})
 	case old.Type() != t:
 		d.add(Op{Action: Set, Path: path, Value: new})
+	case t == Tree && old.items().index.of != new.items().index.of:
+		// A list reads as a tree only while it has nested items. A copy must be stored like the original, or their types
+		// would differ once they are flat, and Set alone keeps the storage of an equal type.
+		d.add(Op{Action: Delete, Path: path})
+		d.add(Op{Action: Set, Path: path, Value: new})
 	case t == Text:
 		d.text(path, old, new)
 	case old.kind == commit.List && new.kind == commit.List:
