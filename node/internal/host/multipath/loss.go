@@ -19,6 +19,8 @@ const (
 	meanSamples = 2 * samplesPerTrip
 	// jitterSpread is how many mean deviations the mean of jittery round trips lies above their minimum, with one to spare.
 	jitterSpread = 3
+	// starvedWindow is about the congestion window that 0.1 % of random loss leaves to cubic or Reno.
+	starvedWindow = 40 * packetSize
 	// baseTime is how long the least round trip is remembered, at least, and half as long as at most. Routes change.
 	baseTime = time.Minute
 )
@@ -28,6 +30,7 @@ type gauge struct {
 	mean      time.Duration    // of about meanSamples
 	floor     time.Duration    // the same mean of the transport's true minimum plus its jitter
 	least     [2]time.Duration // of those two since rotatedAt, and in the period before
+	jitter    time.Duration    // the same mean of the transport's jitter
 	rotatedAt time.Time
 	beganAt   time.Time
 
@@ -44,11 +47,21 @@ type gauge struct {
 // base returns the round trip without a queue. It is the least of means, so it includes the usual jitter.
 func (g *gauge) base() time.Duration { return min(g.least[0], g.least[1]) }
 
+// noise returns the added delay below which a sample shows no queue. Jitter can look like a shallow queue for ever. Only
+// a starved sender gets the benefit of that doubt, because the remedy would crowd others out of a real one.
+func (g *gauge) noise(window int64) time.Duration {
+	if window > starvedWindow {
+		return queueMin
+	}
+	return max(queueMin, jitterSpread*g.jitter)
+}
+
 // observe takes in a sample of the round trip. It updates the base, notes a queue if the sample exceeds the base by
 // enough, and revises whether earlier losses were random.
 func (g *gauge) observe(now time.Time, stats connstats.Stats) {
 	rtt := stats.RTT
 	g.mean += (rtt - g.mean) / meanSamples
+	g.jitter += (stats.Jitter - g.jitter) / meanSamples
 	if now.Sub(g.rotatedAt) > baseTime {
 		g.least, g.rotatedAt = [2]time.Duration{g.mean, g.least[0]}, now
 	}
@@ -63,7 +76,7 @@ func (g *gauge) observe(now time.Time, stats connstats.Stats) {
 	if g.base()+2*queueMin <= g.randomBase { // other traffic had kept a queue standing all along
 		g.randomAt = time.Time{}
 	}
-	if rtt >= g.base()+queueMin {
+	if rtt >= g.base()+g.noise(stats.Window) {
 		g.queueAt, g.queue = now, rtt-g.base()
 	}
 	if rtt >= g.base()+max(deepMin, g.base()/2) {

@@ -112,3 +112,31 @@ func TestJitterHidesNoLoss(t *testing.T) {
 		}
 	}
 }
+
+// Jitter that keeps packets in order delays most of them by nearly its maximum, which looks like a standing queue. The
+// figures are those of TCP across 50 ms, with up to 5 ms of jitter at each end.
+func TestJitterDoesNotKeepASenderStarved(t *testing.T) {
+	for _, c := range []struct {
+		name        string
+		rtt, jitter time.Duration
+		window      int64
+		lossy       bool
+	}{
+		{"jitter and a small window", 66 * ms, 3 * ms, 20_000, true},
+		{"jitter and a window that may fill a shallow queue", 66 * ms, 3 * ms, 400_000, false},
+		{"a shallow queue that others keep full", 66 * ms, ms, 20_000, false},
+		{"jitter and the queue of a slow link", 90 * ms, 3 * ms, 20_000, false},
+	} {
+		now := time.Now()
+		k := newClassifier()
+		for range 100 {
+			now = now.Add(10 * ms)
+			k.observe(now, overTCP, connstats.Stats{RTT: c.rtt, MinRTT: 51 * ms, Jitter: c.jitter, Window: c.window})
+		}
+
+		k.lost(now, overTCP)
+		if got := k.isLossy(); got != c.lossy {
+			t.Errorf("%s: lossy is %t, want %t", c.name, got, c.lossy)
+		}
+	}
+}
