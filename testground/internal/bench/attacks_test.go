@@ -1,12 +1,14 @@
 package bench
 
 import (
+	"cmp"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/testground/internal/bench/score"
 	"github.com/p2pnode/p2pnode/testground/internal/measure"
 	"github.com/p2pnode/p2pnode/testground/internal/runner"
@@ -112,5 +114,24 @@ func TestResults(t *testing.T) {
 	}
 	if got := results[1]; !slices.Equal(got.ours, []float64{50, 75, 100}) || !got.holds() {
 		t.Errorf("%+v", got)
+	}
+}
+
+func TestAttacksWithoutRivals(t *testing.T) {
+	plan := func(args ...string) []runner.Job {
+		suite := must.Get(parseAttacks(runner.CLI{}, args))
+		return must.Get(suite.plan())
+	}
+	all := plan()
+	want := slices.DeleteFunc(slices.Clone(all), func(j runner.Job) bool {
+		return cmp.Or(j.Values["client"], scenario.Ours) != scenario.Ours
+	})
+	if len(want) == len(all) {
+		t.Fatal("no rival runs by default")
+	}
+
+	got := plan("-rivals=false")
+	if !slices.EqualFunc(got, want, func(a, b runner.Job) bool { return a.String() == b.String() }) {
+		t.Errorf("the runs without rivals are %v, want %v", got, want)
 	}
 }
